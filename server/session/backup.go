@@ -238,7 +238,7 @@ func (s *Session) readBackupRows(ctx context.Context, r backup.Request, w *pgwir
 	for i := range p.Fields {
 		p.Fields[i].Type.Def = t.Columns[i].Type.Def
 	}
-	rows, err := s.copyTo(ctx, p, params, options, w)
+	rows, err := s.copyTo(ctx, request{plan: p}, params, options, w)
 	if err != nil {
 		return 0, err
 	}

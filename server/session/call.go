@@ -95,31 +95,18 @@ func describeDimension(s *Session, _ *op.Context, c *ddl.Call) ([][]vector.Datum
 
 // runCall runs a call that changes definitions, as a statement within the one that is running.
 func (s *Session) runCall(q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
-	plan, err := s.beginWithoutExpired(q.Go, &statement{call: c})
+	var row []vector.Datum
+	_, err := s.run(q.Go, request{origin: asPart, statement: &statement{call: c}}, sink{
+		accept: func(p *plan) (opening, error) {
+			return opening{}, s.checkNotWrittenByCaller(c, changes(p.Plan, s.view())...)
+		},
+		drain: func(e *execution) (err error) {
+			row, err = e.firstRow()
+			return err
+		},
+	})
 	if err != nil {
 		return nil, err
-	}
-	if err := s.checkNotWrittenByCaller(c, changes(plan.Plan, s.view())...); err != nil {
-		return nil, err
-	}
-	if err := s.checkNotPending(plan.Plan, plan.Tag); err != nil {
-		return nil, err
-	}
-	for _, n := range plan.Notices {
-		s.notice(n)
-	}
-	cur, err := s.open(q.Go, plan.Prepared, nil, nil)
-	if err != nil {
-		return nil, err
-	}
-	defer cur.close()
-	b, err := cur.root.Next()
-	if err != nil {
-		return nil, err
-	}
-	row := make([]vector.Datum, len(b.Cols))
-	for i := range row {
-		row[i] = vector.At(b.Cols[i], 0)
 	}
 	return [][]vector.Datum{row}, nil
 }

@@ -99,7 +99,6 @@ func (s *Session) deleteDropped(ctx context.Context, p *plan) error {
 		if err := (keySession{s}).Run(ctx, statement, func(*vector.Batch) {}); err != nil {
 			return err
 		}
-		s.tx.frame.shown = nil
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func (s *Session) simpleStatement(text string, tree ast.Stmt) *statement {
 }
 
 // copy runs COPY FROM STDIN and COPY TO STDOUT.
-func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, w *pgwire.Writer) (err error) {
+func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, w *pgwire.Writer) error {
 	switch {
 	case st.Program:
 		return sqlerr.NotSupported("COPY with a program").At(st.Pos)
@@ -60,54 +60,27 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 	if namesFrozenRows(st) {
 		return s.copyFrozenRows(ctx, st, options, last, w)
 	}
-	plan, err := s.ready(ctx, p.statement)
-	if err == nil && st.From {
-		plan, err = s.settled(ctx, p.statement, plan)
-	}
-	if err != nil {
-		return err
-	}
-	if err := s.permitted(plan.Prepared); err != nil {
-		return err
-	}
-	if err := s.writable(plan); err != nil {
-		return err
-	}
-	s.tx.ran++
-	s.beginStatement()
-	var rows, committed int64
-	source := new(copySource)
-	defer func() {
-		if err != nil && committed > 0 {
-			s.notice(warning(sqlerr.Warning, fmt.Sprintf("the first %d rows are committed", committed)))
-		}
-	}()
+	var rows int64
 	if st.From {
-		rows, committed, err = s.copyFrom(ctx, p.statement, plan, source, options, w)
-	} else {
-		rows, err = s.copyTo(ctx, plan, nil, options, w)
-	}
-	if err == nil && s.outdated() {
-		err = txn.ErrConflict
-	}
-	if err == nil {
-		err = s.endStatement(ctx)
+		rows, err = s.copyFrom(ctx, p.statement, options, last, w)
+	} else if rows, err = s.copyTo(ctx, request{statement: p.statement}, nil, options, w); err == nil {
+		err = s.commitIfLast(ctx, last)
 	}
 	if err != nil {
 		return err
-	}
-	if last && s.tx.status == txImplicit {
-		if err := s.commit(ctx); err != nil {
-			return source.withCommitLine(err)
-		}
 	}
 	s.completeRows(w, "COPY", rows)
 	return nil
 }
 
-// settled waits for those who change the table of a COPY FROM, which cannot begin again once
-// the client has sent its rows, and returns the plan for the table as it stays from now on.
-func (s *Session) settled(ctx context.Context, st *statement, p *plan) (*plan, error) {
+// planCopyFrom returns the plan of a COPY FROM, which cannot restart once the client has sent its rows.
+// It therefore waits for those who change the table, and keeps others from changing it.
+func (s *Session) planCopyFrom(ctx context.Context, st *statement) (*plan, error) {
+	s.tx.ran++
+	p, err := s.ready(ctx, st)
+	if err != nil {
+		return nil, err
+	}
 	for {
 		t, err := s.transaction()
 		if err == nil {
@@ -124,64 +97,90 @@ func (s *Session) settled(ctx context.Context, st *statement, p *plan) (*plan, e
 	}
 }
 
-// copyFrom feeds the client's rows into the plan, an insert over physical.Input.
-// What is wrong with the options or the table is said before the client is asked
-// for data. Of the rows some may be committed, with copy_from_atomic = off.
-func (s *Session) copyFrom(ctx context.Context, st *statement, plan *plan, source *copySource, options copyio.Options, w *pgwire.Writer) (rows, committed int64, err error) {
-	values := s.valuesNow()
-	source.inPieces = !s.vars.Values().CopyFromAtomic
-	if source.inPieces && (s.tx.status == txBlock || s.several || s.tx.statements > 1) {
-		return 0, 0, sqlerr.New(sqlerr.ActiveSQLTransaction, "COPY with copy_from_atomic = off cannot run inside a transaction block")
+// copyFrom feeds the client's rows into the plan of st, an insert over physical.Input, and commits them
+// if last is set. What is wrong with the options or the table is said before the client is asked for
+// data. With copy_from_atomic = off, the rows are committed in pieces.
+func (s *Session) copyFrom(ctx context.Context, st *statement, options copyio.Options, last bool, w *pgwire.Writer) (rows int64, err error) {
+	plan, err := s.planCopyFrom(ctx, st)
+	if err != nil {
+		return 0, err
 	}
-	if source.reader, err = copyio.NewReader(source.read, options, plan.Copy.Table.Name, copyColumns(plan.Fields), values); err != nil {
-		return 0, 0, err
+	// As in PostgreSQL, a missing privilege is reported before anything else.
+	if err := s.permitted(plan.Prepared); err != nil {
+		return 0, err
+	}
+	source := &copySource{inPieces: !s.vars.Values().CopyFromAtomic}
+	if source.inPieces && (s.tx.status == txBlock || s.several || s.tx.statements > 1) {
+		return 0, sqlerr.New(sqlerr.ActiveSQLTransaction, "COPY with copy_from_atomic = off cannot run inside a transaction block")
+	}
+	if source.reader, err = copyio.NewReader(source.read, options, plan.Copy.Table.Name, copyColumns(plan.Fields), s.valuesNow()); err != nil {
+		return 0, err
 	}
 	defer source.reader.Close()
 	if source.inPieces {
 		source.fitPieces(plan.Copy.Table, s.engine.DB.MaxTxnBytes())
-	} else {
-		source.load = newCopyLoad(s, plan)
 	}
+	var committed int64
+	defer func() {
+		if err != nil && committed > 0 {
+			s.notice(warning(sqlerr.Warning, fmt.Sprintf("the first %d rows are committed", committed)))
+		}
+	}()
 	for {
 		n, err := s.copyPiece(ctx, plan, source, options, w)
-		if rows += n; err == nil && source.more {
-			if err = s.commitPiece(ctx); err == nil {
-				committed = rows
-				plan, err = s.nextPiece(ctx, st, plan)
-			}
+		if rows += n; err != nil {
+			return 0, err
 		}
-		if err != nil || !source.more {
-			if warning := source.reader.Warning(); warning != nil && err == nil {
-				s.notice(warning)
-			}
-			return rows, committed, err
+		if !source.more {
+			break
 		}
-	}
-}
-
-// copyPiece inserts the rows that the source gives until it ends.
-func (s *Session) copyPiece(ctx context.Context, plan *plan, source *copySource, options copyio.Options, w *pgwire.Writer) (int64, error) {
-	c, err := s.open(ctx, plan.Prepared, nil, source)
-	if err != nil {
-		return 0, err
-	}
-	defer c.close()
-	if source.in == nil {
-		if source.in, err = w.CopyIn(ctx, len(plan.Fields), options.Binary()); err != nil {
+		if err := s.commit(ctx); err != nil {
+			return 0, err
+		}
+		committed = rows
+		if plan, err = s.nextPiece(ctx, st, plan); err != nil {
 			return 0, err
 		}
 	}
-	// Triggers and foreign keys act before the commit, so their errors would hide a duplicate key.
-	if t := plan.Copy.Table; s.tx.alone && !source.inPieces && !plan.Routines && len(t.Triggers)+len(t.ForeignKeys) == 0 && t.Partitioning == nil && t.PartitionOf == nil {
-		source.autocommit = s.tx.txn
+	if warning := source.reader.Warning(); warning != nil {
+		s.notice(warning)
 	}
-	var rows int64
-	if source.load != nil {
-		rows, err = source.load.run(ctx, c)
-	} else {
-		rows, err = c.drain(ctx, w)
+	return rows, source.withCommitLine(s.commitIfLast(ctx, last))
+}
+
+// copyPiece inserts the rows that the source gives until it ends.
+func (s *Session) copyPiece(ctx context.Context, p *plan, source *copySource, options copyio.Options, w *pgwire.Writer) (rows int64, err error) {
+	var load *copyLoad
+	accept := func(*plan) (opening, error) {
+		how := opening{input: source}
+		if !source.inPieces {
+			load = newCopyLoad(s, p)
+		}
+		if load != nil {
+			how.replaceTxn = load
+		}
+		return how, nil
 	}
-	return rows, source.withLine(err)
+	drain := func(e *execution) (err error) {
+		if source.in == nil {
+			if source.in, err = w.CopyIn(ctx, len(p.Fields), options.Binary()); err != nil {
+				return err
+			}
+		}
+		// Triggers and foreign keys act before the commit, so their errors would hide a duplicate key.
+		if t := p.Copy.Table; s.tx.alone && !source.inPieces && !p.Routines && len(t.Triggers)+len(t.ForeignKeys) == 0 && t.Partitioning == nil && t.PartitionOf == nil {
+			source.autocommit = s.tx.txn
+		}
+		if load != nil {
+			err = load.run(ctx, e)
+		} else {
+			err = e.discard()
+		}
+		rows = e.rowsAffected()
+		return source.withLine(err)
+	}
+	_, err = s.run(ctx, request{origin: fromClient, plan: p}, sink{accept, drain})
+	return rows, err
 }
 
 // withLine adds the line of the failing row to an error, if it is about a row of the last batch.
@@ -197,35 +196,24 @@ func (s *copySource) withLine(err error) error {
 
 // withCommitLine is withLine for an error of the commit.
 func (s *copySource) withCommitLine(err error) error {
-	if s.autocommit == nil {
+	if err == nil || s.autocommit == nil {
 		return err // a failing row would be one that a deferred trigger has written
 	}
 	return s.withLine(err)
 }
 
-func (s *Session) commitPiece(ctx context.Context) error {
-	if s.outdated() { // its rows cannot come again
-		return txn.ErrConflict
-	}
-	if err := s.endStatement(ctx); err != nil {
-		return err
-	}
-	return s.commit(ctx)
-}
-
 // nextPiece begins the transaction of the next piece, and returns its plan.
 func (s *Session) nextPiece(ctx context.Context, st *statement, last *plan) (*plan, error) {
 	s.enter()
-	s.tx.statements, s.tx.ran, s.tx.alone = 1, 1, true
-	s.beginStatement()
-	p, err := s.settled(ctx, st, last)
+	s.tx.statements, s.tx.alone = 1, true
+	p, err := s.planCopyFrom(ctx, st)
 	if err != nil {
 		return nil, err
 	}
 	if p.Copy.Table.ID != last.Copy.Table.ID || !slices.Equal(p.Fields, last.Fields) {
 		return nil, errChangedDuringCopy(last.Copy.Table)
 	}
-	return p, s.writable(p)
+	return p, nil
 }
 
 func errChangedDuringCopy(t *schema.Table) error {
@@ -255,8 +243,6 @@ type copySource struct {
 	size, maxSize, rowSize int
 	// autocommit is the transaction, if nothing happens between the last batch and its commit.
 	autocommit *txn.Txn
-	// load takes the rows in place of the transaction, unless it is nil.
-	load *copyLoad
 }
 
 // fitPieces ends pieces early enough for a transaction to hold them. The client's bytes are no
@@ -307,35 +293,39 @@ func (s *copySource) Next() (*vector.Batch, error) {
 
 func (s *copySource) Close() error { return nil }
 
-// copyTo sends the rows of the plan, a query.
-func (s *Session) copyTo(ctx context.Context, plan *plan, params []vector.Datum, options copyio.Options, w *pgwire.Writer) (int64, error) {
-	values := s.valuesNow()
-	out, err := copyio.NewWriter(options, copyColumns(plan.Fields), values)
-	if err != nil {
-		return 0, err
+// copyTo sends the rows of a query. The request needs no origin.
+func (s *Session) copyTo(ctx context.Context, r request, params []vector.Datum, options copyio.Options, w *pgwire.Writer) (rows int64, err error) {
+	var out *copyio.Writer
+	accept := func(p *plan) (_ opening, err error) {
+		out, err = copyio.NewWriter(options, copyColumns(p.Fields), s.valuesNow())
+		return opening{params: params}, err
 	}
-	c, err := s.open(ctx, plan.Prepared, params, nil)
-	if err != nil {
-		return 0, err
+	drain := func(e *execution) (err error) {
+		rows, err = s.sendCopyRows(e, out, options.Binary(), w)
+		return err
 	}
-	defer c.close()
-	defer c.link(ctx)()
+	r.origin = fromClient
+	_, err = s.run(ctx, r, sink{accept, drain})
+	return rows, err
+}
+
+func (s *Session) sendCopyRows(e *execution, out *copyio.Writer, isBinary bool, w *pgwire.Writer) (int64, error) {
 	// CopyOutResponse waits for the first rows: a query that fails at once answers
 	// nothing but the error.
-	b, err := c.root.Next()
+	b, err := e.next()
 	if err != nil {
 		return 0, err
 	}
-	w.CopyOut(len(plan.Fields), options.Binary())
+	w.CopyOut(len(e.plan.Fields), isBinary)
 	line := out.AppendHeader(nil)
-	if len(line) > 0 && !options.Binary() { // a binary header shares the first message
+	if len(line) > 0 && !isBinary { // a binary header shares the first message
 		if err := w.CopyRow(line); err != nil {
 			return 0, err
 		}
 		line = line[:0]
 	}
 	var rows int64
-	for ; b != nil && err == nil; b, err = c.root.Next() {
+	for ; b != nil && err == nil; b, err = e.next() {
 		for i := range b.Count() {
 			if i%64 == 63 { // rows may be wide
 				if err := s.check(); err != nil {

@@ -36,10 +36,8 @@ func newCopyLoad(s *Session, p *plan) *copyLoad {
 		slices.ContainsFunc(s.view().Lineage(insert.Table), func(t *schema.Table) bool { return len(t.ForeignKeys) > 0 }) {
 		return nil
 	}
-	for _, other := range s.portals {
-		if other.cursor != nil {
-			return nil
-		}
+	if len(s.openExecutions()) > 0 {
+		return nil
 	}
 	return &copyLoad{s: s, insert: insert}
 }
@@ -54,25 +52,30 @@ func (l *copyLoad) Expect(ctx context.Context, t *schema.Table, batches iter.Seq
 	return l.load.Expect(ctx, t, batches)
 }
 
-// run runs the open operators of the COPY to their end, and returns the number of rows.
-func (l *copyLoad) run(ctx context.Context, c *cursor) (rows int64, err error) {
-	l.q, l.load = c.q, txn.NewLoad(l.Txn, l.newDraft)
+func (l *copyLoad) replace(t *executor.Bound) executor.Txn {
+	l.Bound = t
+	return l
+}
+
+// run runs the open operators of the COPY to their end.
+func (l *copyLoad) run(ctx context.Context, e *execution) (err error) {
+	l.q, l.load = e.q, txn.NewLoad(l.Txn, l.newDraft)
 	defer func() {
 		if failure := l.load.Close(ctx); failure != nil {
 			err = errors.Join(err, failure)
 		}
 	}()
-	if rows, err = c.drain(ctx, nil); err != nil {
-		return 0, err
+	if err := e.discard(); err != nil {
+		return err
 	}
 	draft, err := l.load.Finish(ctx)
 	if err != nil {
-		return 0, l.q.Explain(write.Error(err, l.q.Values))
+		return l.q.Explain(write.Error(err, l.q.Values))
 	}
 	if draft == nil {
-		return rows, nil
+		return nil
 	}
-	return rows, l.replaceStorage(ctx, draft)
+	return l.replaceStorage(ctx, draft)
 }
 
 func (l *copyLoad) newDraft(ctx context.Context) (*schema.Table, txn.Derive, error) {

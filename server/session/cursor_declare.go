@@ -30,73 +30,53 @@ func errPinned(name string) error {
 	return sqlerr.New(invalidCursorState, "cannot drop pinned portal \"%s\"", name)
 }
 
-// declare is DECLARE CURSOR: a portal that FETCH reads.
-func (s *Session) declare(ctx context.Context, p *portal, st *ast.Declare) error {
+// declare is DECLARE CURSOR: a portal that FETCH reads. keepsSnapshot is set in a STABLE function.
+//
+// A query with side effects runs on demand if it can, and otherwise takes all its rows at once, while
+// it can still restart. A cursor WITH HOLD computes all its rows in any case. A query without side
+// effects is read at once only if a function opens it.
+func (s *Session) declare(ctx context.Context, p *portal, st *ast.Declare, keepsSnapshot bool) error {
 	if !st.Hold && s.tx.status != txBlock && !s.several {
 		return sqlerr.New(sqlerr.NoActiveSQLTransaction, "DECLARE CURSOR can only be used in transaction blocks")
 	}
-	plan, err := s.ready(ctx, p.statement)
+	opened := &portal{name: st.Name, statement: p.statement, declared: &declared{binary: st.Binary, scroll: st.Scroll, hold: st.Hold}}
+	accept := func(plan *plan) (how opening, err error) {
+		switch {
+		case plan.Writes:
+			return how, sqlerr.New(sqlerr.FeatureNotSupported, "DECLARE CURSOR must not contain data-modifying statements in WITH")
+		case s.portals[st.Name] != nil:
+			return how, sqlerr.New(sqlerr.DuplicateCursor, "cursor %q already exists", st.Name)
+		case len(s.portals) >= portalsMax:
+			return how, sqlerr.New(sqlerr.ConfigurationLimitExceeded, "a session holds at most %d portals", portalsMax)
+		}
+		err = p.takeVariables(p.statement, plan)
+		if how.params, how.lifetime = p.params, lastingOnDemand; st.Hold {
+			how.lifetime = lasting
+		}
+		return how, err
+	}
+	drain := func(e *execution) error {
+		c := opened.attach(e)
+		if c.columns = columnsOf(e.plan); st.Scroll || st.Hold {
+			c.past = &past{memory: c.resultMemory("cursor")}
+		}
+		if c.onDemand == nil && (e.plan.Locks != "" || e.plan.Routines || s.routines.InCall()) {
+			return c.keepAll(ctx)
+		}
+		return nil
+	}
+	plan, err := s.run(ctx, request{origin: asPart, statement: p.statement, keepsSnapshot: keepsSnapshot}, sink{accept, drain})
 	if err != nil {
 		return err
 	}
-	if plan.Writes {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "DECLARE CURSOR must not contain data-modifying statements in WITH")
-	}
-	if _, taken := s.portals[st.Name]; taken {
-		return sqlerr.New(sqlerr.DuplicateCursor, "cursor %q already exists", st.Name)
-	}
-	if len(s.portals) >= portalsMax {
-		return sqlerr.New(sqlerr.ConfigurationLimitExceeded, "a session holds at most %d portals", portalsMax)
-	}
-	if err := p.takeVariables(p.statement, plan); err != nil {
-		return err
-	}
-	c, err := s.openDeclared(ctx, plan, p, st)
-	switch {
-	case s.outdated(): // a table is not any more what was planned, or a row that it locks
-		if c != nil {
-			c.close()
-		}
-		return txn.ErrConflict
-	case err != nil:
-		return err
-	}
 	s.nest.cursors++
-	opened := &portal{
-		name: st.Name, statement: p.statement, cursor: c, at: s.engine.Clock(),
-		declared: &declared{binary: st.Binary, scroll: st.Scroll, hold: st.Hold, number: s.nest.cursors},
-	}
+	opened.at, opened.declared.number = s.engine.Clock(), s.nest.cursors
 	if err := s.memory.chargePortal(opened, plan, p.params); err != nil {
-		c.close()
+		opened.close()
 		return err
 	}
 	s.portals[st.Name] = opened
 	return nil
-}
-
-// openDeclared starts the plan of a cursor. A query with side effects runs on demand if it can, and
-// otherwise takes all its rows at once, while it can still restart. A cursor WITH HOLD computes all its
-// rows in any case. A query without side effects is read at once only if a function opens it.
-func (s *Session) openDeclared(ctx context.Context, plan *plan, p *portal, st *ast.Declare) (c *cursor, err error) {
-	if !st.Hold && fetchesOnDemand(plan.Prepared) {
-		c, err = openOnDemand(ctx, s, plan.Prepared, p.params)
-	} else {
-		c, err = s.openLasting(ctx, plan.Prepared, p.params)
-	}
-	if err != nil {
-		return nil, err
-	}
-	c.tag, c.columns = plan.Tag, columnsOf(plan)
-	if st.Scroll || st.Hold {
-		c.past = &past{memory: c.q.Memory.Child("cursor")}
-	}
-	if c.onDemand == nil && (plan.Locks != "" || plan.Routines || s.routines.InCall()) {
-		if err := c.keepAll(ctx); err != nil {
-			c.close()
-			return nil, err
-		}
-	}
-	return c, nil
 }
 
 // closeStatement is CLOSE; CLOSE ALL leaves the portal that runs it.
@@ -397,7 +377,7 @@ func (s *Session) keepHeld(ctx context.Context) error {
 // nextStatement begins one in t. Cursors that have yet to begin a scan take their rows before.
 func (s *Session) nextStatement(ctx context.Context, t *txn.Txn) error {
 	for _, p := range s.portals {
-		if c := p.cursor; c != nil && c.root != nil && c.held == nil && c.onDemand == nil && !c.running && c.cancel != nil && c.txn.ScansLeft(c.plan.Plan) {
+		if c := p.cursor; c != nil && c.held == nil && c.needsSnapshot() {
 			before := s.notifications.Mark()
 			if err := c.keepAll(ctx); err != nil {
 				p.close()
@@ -419,7 +399,7 @@ func (s *Session) nextStatement(ctx context.Context, t *txn.Txn) error {
 func (c *cursor) keepAll(ctx context.Context) (err error) {
 	defer c.link(ctx)()
 	if c.past == nil {
-		c.past = &past{memory: c.q.Memory.Child("cursor"), before: c.row - int64(c.at)}
+		c.past = &past{memory: c.resultMemory("cursor"), before: c.row - int64(c.at)}
 		if c.batch != nil {
 			if c.batch, err = c.past.add(c.batch); err != nil {
 				return err

@@ -2,17 +2,13 @@ package session
 
 import (
 	"context"
-	"slices"
-	"strings"
 
 	"github.com/dejaq/fasti/executor/lock"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // onDemand runs a cursor or a suspended portal whose query has side effects. Such a query computes a
@@ -53,29 +49,13 @@ func endsWithin(n physical.Node, params []vector.Datum, rows int64) bool {
 	return false
 }
 
-// openOnDemand is openLasting for a plan that fetchesOnDemand.
-func openOnDemand(ctx context.Context, s *Session, p *planner.Prepared, params []vector.Datum) (*cursor, error) {
-	s.tx.alone, s.tx.again = false, false // the commit follows the rows, too late for a retry
-	s.saveForRestart()
-	d := &onDemand{s: s}
-	// Workers would go on using the transaction while later statements do.
-	s.nest.serial, s.nest.onDemand = true, d
-	defer func() { s.nest.serial, s.nest.onDemand = false, nil }()
-	c, err := s.openLasting(ctx, p, params)
-	if err != nil {
-		return nil, err
-	}
-	d.snapshot, c.onDemand = s.tx.txn.OpenCursor(), d
-	return c, nil
-}
-
-// next computes the next rows of c.
-func (d *onDemand) next(c *cursor) (b *vector.Batch, err error) {
+// next computes the next rows of e.
+func (d *onDemand) next(e *execution) (b *vector.Batch, err error) {
 	s := d.s
 	err = s.nested(func() (err error) {
 		d.snapshot.Enter()
-		s.tx.frame.plan = c.plan
-		if b, err = c.root.Next(); s.outdated() {
+		s.tx.frame.plan = e.plan.Prepared
+		if b, err = e.root.Next(); s.outdated() {
 			b, err = nil, txn.ErrConflict
 		}
 		return err
@@ -94,45 +74,4 @@ func (d *onDemand) close() {
 		d.snapshot.Close()
 		d.snapshot = nil
 	}
-}
-
-// checkNotFetched refuses to alter or drop a table that an onDemand may still read.
-func checkNotFetched(s *Session, ddl *planner.Prepared) error {
-	if !disturbsReaders(ddl.Tag) {
-		return nil
-	}
-	for _, p := range s.portals {
-		if p.cursor == nil || p.cursor.onDemand == nil {
-			continue
-		}
-		storages := changes(ddl.Plan, s.view())
-		for _, a := range p.cursor.plan.Access {
-			if t := storedAmong(s.view(), a, storages); t != nil {
-				return errTableInUse(ddl.Tag, t)
-			}
-		}
-	}
-	return nil
-}
-
-func disturbsReaders(tag string) bool {
-	return slices.Contains([]string{"ALTER TABLE", "DROP TABLE", "TRUNCATE TABLE", "CREATE INDEX", "DROP INDEX"}, tag)
-}
-
-func errTableInUse(tag string, t *schema.Table) error {
-	command := strings.Replace(tag, "TRUNCATE TABLE", "TRUNCATE", 1)
-	return sqlerr.New(sqlerr.ObjectInUse, "cannot %s \"%s\" because it is being used by active queries in this session", command, t.Name)
-}
-
-// wanted returns how many more rows a statement inside a function has to compute. A FOR loop may exit
-// early, and reads ahead as far as PostgreSQL's does.
-func (r *nestedRun) wanted() int64 {
-	const first, later = 10, 50
-	switch {
-	case r.limit > 0:
-		return r.limit - r.count
-	case r.count < first:
-		return first - r.count
-	}
-	return later - (r.count-first)%later
 }

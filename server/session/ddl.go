@@ -13,8 +13,6 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/sql/ast"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // endTimeout bounds the removal of rows that no statement waits for; what it leaves is
@@ -239,40 +237,4 @@ func (s *Session) remove(storages []schema.TableID) {
 				slog.Uint64("storage", uint64(id)), slog.Any("error", err))
 		}
 	}
-}
-
-// alone refuses a statement that cannot be part of a transaction with others.
-func (s *Session) alone(stmt ast.Stmt) error {
-	what := ""
-	switch stmt := stmt.(type) {
-	case *ast.CreateIndex:
-		if stmt.Concurrently {
-			what = "CREATE INDEX CONCURRENTLY"
-		}
-	case *ast.CreateDatabase:
-		what = "CREATE DATABASE"
-	case *ast.Drop:
-		if stmt.Kind == "DATABASE" {
-			what = "DROP DATABASE"
-		}
-	case *ast.DropIndex:
-		if stmt.Concurrently {
-			what = "DROP INDEX CONCURRENTLY"
-		}
-	case *ast.Reindex:
-		switch {
-		case stmt.Concurrently:
-			what = "REINDEX CONCURRENTLY"
-		case stmt.Kind == "SCHEMA" || stmt.Kind == "DATABASE" || stmt.Kind == "SYSTEM":
-			what = "REINDEX " + stmt.Kind
-		}
-	}
-	switch {
-	case what == "":
-	case s.tx.status == txBlock || s.several:
-		return sqlerr.New(sqlerr.ActiveSQLTransaction, "%s cannot run inside a transaction block", what)
-	case s.tx.statements > 1:
-		return sqlerr.New(sqlerr.ActiveSQLTransaction, "%s cannot be executed within a pipeline", what)
-	}
-	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/types"
@@ -89,20 +88,19 @@ func (d *Direct) Scan(ctx context.Context, text string, params []vector.Datum, e
 func (d *Direct) Copy(ctx context.Context, text string, typs []types.ID, columns []*vector.Vector) error {
 	return d.run(ctx, text, nil, func(ctx context.Context, p *portal) error {
 		s := d.s
-		plan, err := s.ready(ctx, p.statement)
-		if err == nil {
-			plan, err = s.settled(ctx, p.statement, plan)
-		}
+		insert, err := s.planCopyFrom(ctx, p.statement)
 		if err != nil {
 			return err
 		}
-		if !slices.EqualFunc(plan.Fields, typs, func(f physical.Field, id types.ID) bool { return f.Type.ID == id }) {
-			return sqlerr.New(sqlerr.SerializationFailure, "table \"%s\" has changed during COPY", plan.Copy.Table.Name)
+		if !slices.EqualFunc(insert.Fields, typs, func(f physical.Field, id types.ID) bool { return f.Type.ID == id }) {
+			return errChangedDuringCopy(insert.Copy.Table)
 		}
-		s.tx.ran++
-		s.beginStatement()
 		s.taggedRows = int64(columns[0].Len)
-		return d.runPlan(ctx, p, plan, &vectorSource{columns: columns}, nil)
+		_, err = s.run(ctx, request{origin: fromClient, plan: insert}, sink{
+			accept: func(*plan) (opening, error) { return opening{input: &vectorSource{columns: columns}}, nil },
+			drain:  (*execution).discard,
+		})
+		return err
 	})
 }
 
@@ -130,40 +128,21 @@ func (d *Direct) sync(ctx context.Context, failure error) error {
 	return failure
 }
 
+// attempt runs the statement of a portal once, and passes its rows to each.
 func (d *Direct) attempt(ctx context.Context, p *portal, each func([]*vector.Vector) error) error {
-	d.s.beginStatement()
-	plan, err := d.s.begin(ctx, p.statement)
-	if err != nil {
-		return err
-	}
-	return d.runPlan(ctx, p, plan, nil, each)
-}
-
-func (d *Direct) runPlan(ctx context.Context, p *portal, plan *plan, input op.Operator, each func([]*vector.Vector) error) (err error) {
-	s := d.s
-	if err := s.writable(plan); err != nil {
-		return err
-	}
-	if p.cursor, err = s.open(ctx, plan.Prepared, p.params, input); err != nil {
-		return err
-	}
 	var flattener flattener
-	for err = p.cursor.next(); err == nil && p.cursor.batch != nil; err = p.cursor.next() {
-		if b := p.cursor.batch; each != nil && b.Count() > 0 && len(b.Cols) > 0 {
-			s.taggedRows += int64(b.Count())
-			if err := each(flattener.flatten(b)); err != nil {
-				return err
-			}
+	pass := func(b *vector.Batch) error {
+		if len(b.Cols) == 0 {
+			return nil
 		}
+		d.s.taggedRows += int64(b.Count())
+		return each(flattener.flatten(b))
 	}
-	if err != nil {
-		return err
-	}
-	if s.outdated() {
-		return txn.ErrConflict
-	}
-	s.finish(p)
-	return s.endStatement(ctx)
+	_, err := d.s.run(ctx, request{origin: fromClient, statement: p.statement}, sink{
+		accept: func(*plan) (opening, error) { return opening{params: p.params}, nil },
+		drain:  func(e *execution) error { return e.each(pass) },
+	})
+	return err
 }
 
 // flattener turns batches into flat vectors of their selected rows.

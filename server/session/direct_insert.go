@@ -14,7 +14,6 @@ import (
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // A request of a metrics agent can have a few rows for each of a thousand tables. A statement for
@@ -49,43 +48,38 @@ func (d *Direct) NeedsPlan(t *schema.Table, ordinals []int) bool {
 // when it takes the next. If a table has changed, it fails with 40001 (serialization_failure).
 func (d *Direct) InsertAll(ctx context.Context, tables iter.Seq[TableRows]) error {
 	// The text only names the statement in the statistics and in pg_stat_activity.
-	return d.run(ctx, `COPY "tables of a write request" FROM STDIN`, nil, func(ctx context.Context, p *portal) error {
-		s := d.s
-		p.done = true
-		if err := s.writable(&plan{Prepared: &planner.Prepared{Tag: "COPY", Writes: true}}); err != nil {
+	return d.run(ctx, `COPY "tables of a write request" FROM STDIN`, nil, func(ctx context.Context, _ *portal) error {
+		d.s.tx.ran++
+		drain := func(e *execution) error { return d.insertEach(e.q, tables) }
+		if _, err := d.s.run(ctx, request{origin: fromClient, plan: withoutOperators}, sink{drain: drain}); err != nil {
 			return err
 		}
-		s.tx.ran++
-		t, err := s.data(ctx)
-		if err != nil {
-			return err
-		}
-		t.OnlyInserts = s.tx.alone
-		q, err := s.opContext(ctx, nil)
-		if err != nil {
-			return err
-		}
-		defer q.Close()
-		store, source := executor.Over(t), new(vectorSource)
-		for rows := range tables {
-			if err := d.checkInsert(rows); err != nil {
-				return err
-			}
-			source.columns, source.at = rows.appendAllColumns(source.columns[:0]), 0
-			err := insertRows(q, source, store, rows.Table)
-			if s.outdated() {
-				return txn.ErrConflict
-			}
-			if err != nil {
-				return err
-			}
-			s.taggedRows += int64(rows.Values[0].Len)
-		}
-		if s.tx.status == txImplicit {
-			return s.commit(ctx)
-		}
-		return nil
+		return d.s.commitIfLast(ctx, true)
 	})
+}
+
+// withoutOperators is the plan of InsertAll. It is never changed.
+var withoutOperators = &plan{Prepared: &planner.Prepared{Tag: "COPY", Writes: true}}
+
+func (d *Direct) insertEach(q *op.Context, tables iter.Seq[TableRows]) error {
+	s, t := d.s, d.s.tx.txn
+	t.OnlyInserts = s.tx.alone
+	store, source := executor.Over(t), new(vectorSource)
+	for rows := range tables {
+		if err := d.checkInsert(rows); err != nil {
+			return err
+		}
+		source.columns, source.at = rows.appendAllColumns(source.columns[:0]), 0
+		err := insertRows(q, source, store, rows.Table)
+		if s.outdated() {
+			return txn.ErrConflict
+		}
+		if err != nil {
+			return err
+		}
+		s.taggedRows += int64(rows.Values[0].Len)
+	}
+	return nil
 }
 
 func insertRows(q *op.Context, source *vectorSource, store write.Store, t *schema.Table) error {
@@ -108,7 +102,7 @@ func (d *Direct) checkInsert(rows TableRows) error {
 	t := rows.Table
 	namespace := a.view.Object(schema.NamespaceObject, "", t.Namespace)
 	if namespace == nil || a.view.TableByID(t.ID) != t || d.NeedsPlan(t, rows.Ordinals) {
-		return sqlerr.New(sqlerr.SerializationFailure, "table \"%s\" has changed during COPY", t.Name)
+		return errChangedDuringCopy(t)
 	}
 	if have, _ := privilege.Rights(a.view, a.current.ID, privilege.Object(namespace)); have&schema.Usage == 0 {
 		return privilege.Denied("schema", t.Namespace)

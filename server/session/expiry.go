@@ -59,7 +59,6 @@ func (s *Session) beginWithoutExpired(ctx context.Context, st *statement) (*plan
 			return nil, err
 		}
 	}
-	s.tx.frame.shown = nil
 	return s.begin(ctx, st) // the catalog may have changed meanwhile
 }
 

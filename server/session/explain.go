@@ -53,15 +53,10 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 	if st.Analyze {
 		s.tx.alone = false // its commit comes behind the printing of its plan
 		err = s.retry(ctx, p, w, func() (err error) {
-			if plan, err = s.planExplained(ctx, inner, true, &o); err == nil {
-				err = p.takeVariables(inner, plan)
-			}
-			if err == nil {
-				profile, err = s.analyze(ctx, plan, p, &o)
-			}
+			plan, profile, err = s.analyze(ctx, inner, p, &o)
 			return err
 		})
-	} else if plan, err = s.planExplained(ctx, inner, false, &o); err == nil {
+	} else if plan, err = s.planExplained(inner, &o); err == nil {
 		err = p.takeVariables(inner, plan)
 	}
 	if err != nil {
@@ -71,10 +66,8 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 	if err != nil {
 		return err
 	}
-	if st.Analyze && last && s.tx.status == txImplicit {
-		if err := s.commit(ctx); err != nil {
-			return err
-		}
+	if err := s.commitIfLast(ctx, st.Analyze && last); err != nil {
+		return err
 	}
 	rows := [][]string{{strings.Join(lines, "\n")}} // of a document
 	if o.format == "TEXT" {
@@ -86,14 +79,10 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 	return s.sendText(p, w, rows, "EXPLAIN")
 }
 
-// planExplained returns the plan of the statement that EXPLAIN is about; run says that it is going to be run.
-func (s *Session) planExplained(ctx context.Context, st *statement, run bool, o *explaining) (p *plan, err error) {
+// planExplained returns the plan of a statement that EXPLAIN does not run.
+func (s *Session) planExplained(st *statement, o *explaining) (*plan, error) {
 	began := time.Now()
-	if run {
-		p, err = s.ready(ctx, st)
-	} else {
-		p, err = s.prepared(st)
-	}
+	p, err := s.prepared(st)
 	if err != nil {
 		return nil, err
 	}
@@ -101,10 +90,7 @@ func (s *Session) planExplained(ctx context.Context, st *statement, run bool, o 
 	if err := s.permitted(p.Prepared); err != nil {
 		return nil, err
 	}
-	for _, n := range p.Notices {
-		s.notice(n)
-	}
-	return p, nil
+	return p, s.reportNotices(p)
 }
 
 // explaining is how EXPLAIN prints, and what it has measured of the whole.
@@ -140,39 +126,31 @@ func explainOptions(st *ast.Explain) (o explaining, err error) {
 	return o, nil
 }
 
-// analyze runs a plan to its end, in the current transaction, and drops its rows.
-func (s *Session) analyze(ctx context.Context, plan *plan, p *portal, o *explaining) (*executor.Profile, error) {
-	if err := s.writable(plan); err != nil {
-		return nil, err
+// analyze runs a statement to its end, in the current transaction, and drops its rows.
+func (s *Session) analyze(ctx context.Context, st *statement, p *portal, o *explaining) (*plan, *executor.Profile, error) {
+	profile, began := executor.NewProfile(), time.Now()
+	var q *op.Context
+	accept := func(plan *plan) (opening, error) {
+		if plan.Copy != nil {
+			return opening{}, sqlerr.NotSupported("EXPLAIN ANALYZE of COPY")
+		}
+		o.planning, began = time.Since(began), time.Now()
+		err := p.takeVariables(st, plan)
+		return opening{params: p.params, profile: profile}, err
 	}
-	if plan.Copy != nil {
-		return nil, sqlerr.NotSupported("EXPLAIN ANALYZE of COPY")
+	drain := func(e *execution) error {
+		q = e.q
+		if err := e.discard(); err != nil {
+			return err
+		}
+		return e.end() // operators tell what they did when they are closed
 	}
-	profile := executor.NewProfile()
-	began := time.Now()
-	s.beginStatement()
-	c, err := s.start(ctx, plan.Prepared, p.params, nil, profile)
+	plan, err := s.run(ctx, request{origin: fromClient, statement: st}, sink{accept, drain})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	defer c.close()
-	if _, err := c.drain(ctx, nil); err != nil {
-		return nil, err
-	}
-	if err := c.end(); err != nil { // operators tell what they did when they are closed
-		return nil, err
-	}
-	if s.outdated() {
-		return nil, txn.ErrConflict
-	}
-	if plan.DDL {
-		s.madeTemporary(plan.Temporary)
-	}
-	if err := s.endStatement(ctx); err != nil {
-		return nil, err
-	}
-	o.execution, o.memory, o.files = time.Since(began), c.q.Memory.Peak(), c.q.Spool.Written()
-	return profile, nil
+	o.execution, o.memory, o.files = time.Since(began), q.Memory.Peak(), q.Spool.Written()
+	return plan, profile, nil
 }
 
 // printPlan returns the lines of a plan; profile is nil when it was not run.
@@ -218,7 +196,7 @@ type shardCounter struct {
 }
 
 func (s *Session) shards(q *op.Context, t *txn.Txn) *shardCounter {
-	return &shardCounter{q: q, env: s.env(executor.Over(t), nil)}
+	return &shardCounter{q: q, env: s.env(executor.Over(t))}
 }
 
 func (c *shardCounter) count(scan *physical.Scan) (kept, known int) {

@@ -62,7 +62,7 @@ func (s *Session) nested(run func() error) error {
 	suspended := t.Suspend(outer.plan != nil && outer.plan.Writes)
 	keys, resumeAdvisory := s.foreign.Suspend(), s.advisory.Nest()
 	s.triggers.Suspend()
-	s.tx.frame, s.nest.serial = frame{outer: &outer, caller: outer.caller, unconfigured: outer.unconfigured}, false
+	s.tx.frame = frame{outer: &outer, caller: outer.caller, unconfigured: outer.unconfigured}
 	defer func() {
 		s.tx.frame = outer
 		if !expiry.IsZero() {

@@ -22,7 +22,7 @@ func setIntegerNow(s *Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, er
 	}
 	// A function that is not inlined may read the newest row of a table, and only agree with the clock for now.
 	if !p.Routines {
-		row, err := s.firstRow(q.Go, p, nil)
+		row, err := s.firstRow(q.Go, p)
 		if err != nil {
 			return nil, err
 		}

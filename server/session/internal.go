@@ -6,15 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
-	"github.com/dejaq/fasti/executor"
 	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/foreignkey"
 	"github.com/dejaq/fasti/server/quota"
@@ -97,17 +96,8 @@ func (k keySession) Run(ctx context.Context, statement func() foreignkey.Stateme
 // lockEagerly makes the transaction lock rows as it writes them, even in autocommit.
 func (s *Session) lockEagerly() { s.tx.alone, s.tx.txn.Early = false, true }
 
+// runOnce runs the plan of one of the server's own statements, whose snapshot has been taken.
 func (s *Session) runOnce(ctx context.Context, p *plan, sql foreignkey.Statement, each func(*vector.Batch)) error {
-	if err := s.mayUseSequences(p); err != nil {
-		return err
-	}
-	if err := s.openDrafts(ctx); err != nil {
-		return err
-	}
-	t, err := s.data(ctx)
-	if err != nil {
-		return err
-	}
 	s.lockEagerly()
 	// As in PostgreSQL, the BEFORE triggers, defaults and checks of a referential action run as the
 	// table's owner, because the client may have no privileges on that table or on what they use.
@@ -122,48 +112,21 @@ func (s *Session) runOnce(ctx context.Context, p *plan, sql foreignkey.Statement
 			defer restore()
 		}
 	}
-	q, err := s.opContext(ctx, sql.Params)
-	if err != nil {
-		return err
-	}
-	defer q.Close()
-	// The server's own statements see expired rows too. Another transaction may be about to commit
-	// an extension of such a row, which must not then refer to a key that is gone.
-	q.Expiry = time.Time{}
-	env := s.env(executor.Over(t), nil)
-	if !sql.FiresTriggers {
-		env.Triggers = nil
-	}
-	if p.Routines {
-		outer := s.tx.frame.plan
-		defer func() { s.tx.frame.plan = outer }()
-		s.allowRoutines(p.Prepared, q)
-		env.Pushdown = nil
-	}
-	root, err := executor.Build(p.Plan, env)
-	if err != nil {
-		return err
-	}
-	return executor.Run(q, root, func(b *vector.Batch) error {
-		if b.Count() > 0 {
-			each(b)
-		}
-		return nil
+	// The statement has no frame of its own.
+	defer func(outer *planner.Prepared) { s.tx.frame.plan = outer }(s.tx.frame.plan)
+	_, err := s.run(ctx, request{origin: fromServer, plan: p}, sink{
+		accept: func(*plan) (opening, error) {
+			return opening{params: sql.Params, skipsTriggers: !sql.FiresTriggers}, nil
+		},
+		drain: func(e *execution) error {
+			err := e.each(func(b *vector.Batch) error {
+				each(b)
+				return nil
+			})
+			return cmp.Or(err, e.end())
+		},
 	})
-}
-
-// mayUseSequences checks the identity sequences that SET DEFAULT names, for the owner of the table that it changes.
-func (s *Session) mayUseSequences(p *plan) error {
-	view, owner := s.view(), schema.BootstrapRole
-	var calls []*privilege.Access
-	for _, a := range p.Access {
-		if t := view.TableByID(schema.TableID(a.Relation)); t == nil {
-			calls = append(calls, a)
-		} else if len(a.Updated) > 0 {
-			owner = cmp.Or(t.Owner, owner)
-		}
-	}
-	return privilege.Check(view, owner, calls)
+	return err
 }
 
 // innerStatement returns a statement of the server's own, with the plan that it had the last time.

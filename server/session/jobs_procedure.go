@@ -90,8 +90,8 @@ func restoreJobs(ctx context.Context, s *Session, st *ast.Copy, options copyio.O
 			rows++
 		}
 	}
-	if err == nil && last && s.tx.status == txImplicit {
-		err = s.commit(ctx)
+	if err == nil {
+		err = s.commitIfLast(ctx, last)
 	}
 	if err == nil {
 		s.completeRows(w, "COPY", rows)

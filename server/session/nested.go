@@ -1,21 +1,17 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
 
-	"github.com/dejaq/fasti/executor"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/planner"
-	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/udf"
-	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // This file runs a statement inside another one, on behalf of a function. The outer statement is
@@ -24,13 +20,6 @@ import (
 
 // nesting is the session's state for the statements that functions run.
 type nesting struct {
-	// batchRows, if positive, is the batch size of the next plan that starts.
-	batchRows int
-	// serial keeps the plan that starts next on the session's goroutine.
-	serial bool
-	// partial says that not all rows of the next plan may be read. onDemand is set if a cursor reads them.
-	partial  bool
-	onDemand *onDemand
 	// mayCommit is set while a built-in procedure runs that a procedure or DO has called outside a transaction block.
 	mayCommit bool
 	// portal and writer are those of the client's statement, and nil between statements.
@@ -42,26 +31,6 @@ type nesting struct {
 	textRows [][]string
 	// cursors counts the cursors that have been declared, and unnamed the names made for them.
 	cursors, unnamed int
-}
-
-// allowRoutines prepares for running p, which may call user-defined functions or fire triggers.
-// They run statements in the session's transaction, so p must run on the session's goroutine.
-func (s *Session) allowRoutines(p *planner.Prepared, q *op.Context) {
-	if p.Routines {
-		s.tx.frame.plan, q.Workers, q.CallsRoutines = p, 1, true
-		s.lockEagerly()
-	} else if s.nest.serial {
-		q.Workers = 1
-	}
-}
-
-// endStatement does the work that follows the last row of any statement.
-func (s *Session) endStatement(ctx context.Context) error {
-	s.tx.frame.plan = nil
-	if err := s.foreign.Enforce(ctx); err != nil {
-		return err
-	}
-	return s.triggers.Fire(ctx)
 }
 
 // undoCalls takes back what the functions of a restarting statement have done besides writing rows.
@@ -138,106 +107,24 @@ func (r *nestedRun) streams() bool {
 	return r.stream != nil && r.plan != nil && !r.plan.Writes && r.plan.Locks == "" && r.plan.Procedure == nil
 }
 
-// attemptNested is attempt for a statement inside a function.
-func (f frameRunner) attemptNested(r *nestedRun) (err error) {
-	s, ctx := f.s, f.Context()
+// attemptNested runs a statement inside a function once.
+func (f frameRunner) attemptNested(r *nestedRun) error {
 	r.plan, r.rows, r.count = nil, nil, 0
-	s.beginStatement()
 	r.prepare()
-	if f.Rules().Fresh {
-		r.plan, err = s.beginWithoutExpired(ctx, r.statement)
-	} else {
-		r.plan, err = s.ready(ctx, r.statement)
-		s.tx.frame.hasSnapshot = err == nil && s.tx.txn.ReadTS() != 0 && !s.tx.hasJustDeletedFrom(s.view(), r.plan)
+	accept := func(p *plan) (opening, error) {
+		r.plan = p
+		params, err := r.args(p)
+		return opening{params: params, limit: r.limit, isStreamed: r.streams()}, err
 	}
-	if err != nil {
-		return err
-	}
-	plan := r.plan
-	if err := f.mayRunNested(plan); err != nil {
-		return err
-	}
-	for _, n := range plan.Notices {
-		s.notice(n)
-	}
-	params, err := r.args(plan)
-	if err != nil {
-		return err
-	}
-	if r.limit > 0 && !plan.Writes && (plan.Locks != "" || plan.Routines) {
-		s.nest.batchRows = int(min(r.limit, vector.MaxRows)) // no row beyond the limit is locked or computed
-	}
-	// The body of a loop uses the transaction between two rows. A worker that began a scan meanwhile,
-	// as for the right side of a join, would race with the body and see its writes.
-	s.nest.serial = r.streams() && countScans(plan.Plan) > 1
-	s.nest.partial = plan.Effect != expr.Pure && !plan.Writes && (r.limit > 0 || r.streams())
-	c, err := s.open(ctx, plan.Prepared, params, nil)
-	s.nest.batchRows, s.nest.serial, s.nest.partial = 0, false, false
-	if err != nil {
-		return err
-	}
-	s.tx.frame.plan = plan.Prepared
-	if err := f.drainNested(c, r); err != nil {
-		return err
-	}
-	if plan.DDL {
-		s.madeTemporary(plan.Temporary)
-	}
-	if err := s.endStatement(ctx); err != nil {
-		return err
-	}
-	for _, k := range plan.Validate {
-		if err := s.foreign.Validate(ctx, k); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err := f.s.run(f.Context(), request{origin: fromFunction, statement: r.statement, keepsSnapshot: !f.Rules().Fresh}, sink{accept, r.drain})
+	return err
 }
 
-func countScans(n physical.Node) (scans int) {
-	if _, ok := n.(*physical.Scan); ok {
-		scans++
-	}
-	for _, in := range n.Inputs() {
-		scans += countScans(in)
-	}
-	return scans
-}
-
-// mayRunNested refuses a plan that the transaction or the suspended statements do not allow.
-func (f frameRunner) mayRunNested(p *plan) error {
-	s := f.s
-	if err := s.writable(p); err != nil || !p.DDL {
-		return err
-	}
-	if p.Temporary != nil && s.routines.IsRestricted() {
-		return errRestrictedOperation("create a temporary object")
-	}
-	if p.Populate != nil {
-		return sqlerr.New(sqlerr.ActiveSQLTransaction, "CREATE MATERIALIZED VIEW ... WITH DATA cannot be executed from a function")
-	}
-	// A suspended statement was planned for the old definition of its tables.
-	storages := changes(p.Plan, s.view())
-	for outer := s.tx.frame.outer; outer != nil; outer = outer.outer {
-		if outer.plan == nil {
-			continue
-		}
-		for _, a := range outer.plan.Access {
-			if t := storedAmong(s.view(), a, storages); t != nil && (disturbsReaders(p.Tag) || writesRows(a)) {
-				return errTableInUse(p.Tag, t)
-			}
-		}
-	}
-	return s.checkNotPending(p.Plan, p.Tag)
-}
-
-// drainNested takes the rows of a cursor, and closes it.
-func (f frameRunner) drainNested(c *cursor, r *nestedRun) error {
-	s := f.s
-	defer c.close()
+// drain takes the rows that the function wants.
+func (r *nestedRun) drain(e *execution) error {
 	for more := true; more; {
-		c.demand.Set(r.wanted())
-		b, err := c.root.Next()
+		e.want(r.wanted())
+		b, err := e.next()
 		if err != nil {
 			return err
 		}
@@ -248,20 +135,8 @@ func (f frameRunner) drainNested(c *cursor, r *nestedRun) error {
 			return err
 		}
 	}
-	if n := executor.RowsAffected(c.root); n > 0 {
-		r.count = n
-	}
-	if s.outdated() {
-		return txn.ErrConflict
-	}
-	o, idle := c.operators, little(c.q)
-	if err := c.end(); err != nil {
-		return err
-	}
-	if idle {
-		s.reuse(r.plan, o)
-	}
-	return nil
+	r.count = cmp.Or(e.rowsAffected(), r.count)
+	return e.end()
 }
 
 // take passes on or keeps the rows of a batch, and reports whether the statement has to go on.
@@ -304,4 +179,17 @@ func (p *plan) resultFields() []types.Field {
 		p.columns = udf.ResultFields(p.Prepared)
 	}
 	return p.columns
+}
+
+// wanted returns how many more rows a statement inside a function has to compute. A FOR loop may exit
+// early, and reads ahead as far as PostgreSQL's does.
+func (r *nestedRun) wanted() int64 {
+	const first, later = 10, 50
+	switch {
+	case r.limit > 0:
+		return r.limit - r.count
+	case r.count < first:
+		return first - r.count
+	}
+	return later - (r.count-first)%later
 }

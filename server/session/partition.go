@@ -10,7 +10,6 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -36,7 +35,8 @@ func storedAmong(view *catalog.View, a *privilege.Access, storages []schema.Tabl
 // checkPartitions refuses a plan that reads a partitioned table whose partitions have changed since
 // the snapshot. The plan scans the present partitions, so it would miss rows or find foreign ones.
 // No scan can notice that, because none reads the parent, and pruning may leave no scan at all.
-func checkPartitions(s *Session, p *planner.Prepared, snapshot schema.Timestamp) error {
+func (s *Session) checkPartitions(p *plan) error {
+	snapshot := s.tx.txn.ReadTS()
 	for _, a := range p.Access {
 		if a.Need == schema.Insert {
 			continue // new rows belong in the present partitions

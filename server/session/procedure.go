@@ -10,7 +10,6 @@ import (
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // This file has CALL and DO. No plan is running while their bodies run, so they can end the
@@ -34,23 +33,15 @@ func (s *Session) doStatement(ctx context.Context, p *portal, st *ast.Do, last b
 		if err := s.routines.RunBlock(ctx, st, s.mayCommit()); err != nil {
 			return err
 		}
-		if last && s.tx.status == txImplicit {
-			return s.commit(ctx)
-		}
-		return nil
+		return s.commitIfLast(ctx, last)
 	})
 }
 
-// callStatement runs a CALL that the client has sent. The plan computes the arguments.
-func (s *Session) callStatement(ctx context.Context, p *portal, plan *plan, last bool, w *pgwire.Writer) error {
-	inputs, err := s.firstRow(ctx, plan, p.params)
-	if err != nil {
-		return err
-	}
-	s.tx.frame.plan = nil
+// callStatement runs a CALL that the client has sent. Its plan has computed the inputs.
+func (s *Session) callStatement(ctx context.Context, p *portal, plan *plan, inputs []vector.Datum, last bool, w *pgwire.Writer) error {
 	row, err := callProcedure(ctx, s, plan.Prepared, inputs, s.mayCommit())
-	if err == nil && last && s.tx.status == txImplicit {
-		err = s.commit(ctx)
+	if err == nil {
+		err = s.commitIfLast(ctx, last)
 	}
 	if err != nil {
 		return err
@@ -72,34 +63,6 @@ func (s *Session) callStatement(ctx context.Context, p *portal, plan *plan, last
 	p.done = true
 	s.complete(w, "CALL")
 	return nil
-}
-
-// firstRow runs a plan that returns exactly one row.
-func (s *Session) firstRow(ctx context.Context, p *plan, params []vector.Datum) ([]vector.Datum, error) {
-	c, err := s.open(ctx, p.Prepared, params, nil)
-	if err != nil {
-		return nil, err
-	}
-	defer c.close()
-	b, err := c.root.Next()
-	if err != nil {
-		return nil, err
-	}
-	if b == nil || b.Count() == 0 {
-		return nil, errSetForValue()
-	}
-	return appendRow(nil, b.Cols, int(b.Rows().Selection()[0])), nil
-}
-
-func errSetForValue() error {
-	return sqlerr.New(sqlerr.FeatureNotSupported, "set-valued function called in context that cannot accept a set")
-}
-
-func appendRow(dst []vector.Datum, cols []*vector.Vector, row int) []vector.Datum {
-	for _, v := range cols {
-		dst = append(dst, vector.At(v, row))
-	}
-	return dst
 }
 
 // callProcedure runs the procedure of a CALL, and returns the values of its output parameters.

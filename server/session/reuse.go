@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/sql/expr"
 )
 
 const (
@@ -28,38 +29,43 @@ type operators struct {
 	scalars *compute.ScalarCache
 }
 
-// build makes the operators of a plan, or takes those that its last run has left.
-func (s *Session) build(p *planner.Prepared, t *txn.Txn, input op.Operator, profile *executor.Profile) (operators, error) {
-	partial, cursor := s.nest.partial, s.nest.onDemand
-	s.nest.partial, s.nest.onDemand = false, nil // functions that the plan calls must not inherit them
-	if o, ok := s.resting[p]; ok && profile == nil && cursor == nil && partial == (o.demand != nil) {
+// build makes the operators of a plan, or takes those that its last run has left. isSerial says that
+// other statements use the transaction while they are open.
+func (s *Session) build(e *execution, t *txn.Txn, how *opening, isSerial bool) (operators, error) {
+	p := e.plan.Prepared
+	// Side effects must not happen for rows that the sink may never read.
+	isPartial := p.Effect != expr.Pure && !p.Writes && (how.lifetime != withinRun || how.limit > 0 || how.isStreamed)
+	if o, ok := s.resting[p]; ok && e.statement != nil && e.onDemand == nil && isPartial == (o.demand != nil) {
 		delete(s.resting, p)
 		o.txn.Rebind(t)
 		return o, nil
 	}
 	o := operators{txn: executor.Over(t)}
-	env := s.env(o.txn, input)
-	env.Profile = profile
-	if partial {
+	env := s.env(o.txn)
+	env.Input, env.Profile = how.input, how.profile
+	if how.replaceTxn != nil {
+		env.Txn = how.replaceTxn.replace(o.txn)
+	}
+	if how.skipsTriggers {
+		env.Triggers = nil
+	}
+	if isPartial {
 		o.demand = new(op.Demand)
 		env.Demand = o.demand
 	}
-	if cursor != nil {
-		env.Cursor = cursor
+	if e.onDemand != nil {
+		env.Cursor = e.onDemand
 	}
-	if p.Routines || s.nest.serial {
-		env.Pushdown = nil // its goroutines would use the transaction while a function does
+	if isSerial {
+		env.Pushdown = nil // its goroutines would use the transaction too
 	}
 	var err error
 	o.root, err = executor.Build(p.Plan, env)
 	return o, err
 }
 
-func (s *Session) env(t *executor.Bound, input op.Operator) *executor.Env {
-	env := &executor.Env{Txn: t, DB: t.Txn, Catalog: definitions{s}, Virtual: s.virtualTables(), Keys: s.foreign.Watch, Triggers: s.triggers, Input: input}
-	if source, ok := input.(*copySource); ok && source.load != nil {
-		source.load.Bound, env.Txn = t, source.load
-	}
+func (s *Session) env(t *executor.Bound) *executor.Env {
+	env := &executor.Env{Txn: t, DB: t.Txn, Catalog: definitions{s}, Virtual: s.virtualTables(), Keys: s.foreign.Watch, Triggers: s.triggers}
 	// A single node does not even look for parts of a plan that could run elsewhere.
 	if e := s.engine; s.vars.Values().Pushdown && len(e.Cluster.View().Nodes()) > 1 {
 		env.Pushdown = &fragment.Coordinator{Router: t, Network: e.DB.Network(), Version: e.Version}
@@ -76,7 +82,17 @@ func little(q *op.Context) bool {
 	return n <= idleText
 }
 
-// reuse keeps the operators of a cursor at its end, which is closed, for the next run of its
+// finishExecution closes an execution that has succeeded, and keeps its operators if they are of use.
+func (s *Session) finishExecution(e *execution) {
+	// Operators that fetch on demand are tied to this execution.
+	o, isUseful := e.operators, e.statement != nil && e.statement.plan == e.plan && e.onDemand == nil && little(e.q)
+	e.close()
+	if isUseful {
+		s.reuse(e.plan, o)
+	}
+}
+
+// reuse keeps the operators of a closed execution for the next run of its
 // plan. The first run keeps none, since most plans have no other.
 func (s *Session) reuse(p *plan, o operators) {
 	switch {

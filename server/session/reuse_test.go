@@ -18,8 +18,8 @@ func TestLongParametersAreNotKept(t *testing.T) {
 	for size, kept := range map[int]int{100: 1, 1 << 20: 0} {
 		s, of := &Session{}, &plan{Prepared: &planner.Prepared{}, ran: true}
 		q := op.NewContext(t.Context(), op.Options{Params: []vector.Datum{vector.StringDatum(strings.Repeat("x", size))}})
-		c := &cursor{operators: operators{root: values.New(nil, nil), txn: executor.Over(nil)}, plan: of.Prepared, q: q}
-		s.finish(&portal{statement: &statement{plan: of}, cursor: c})
+		o := operators{root: values.New(nil, nil), txn: executor.Over(nil)}
+		s.finishExecution(&execution{operators: o, plan: of, statement: &statement{plan: of}, q: q})
 		require.Len(t, s.resting, kept, "%d bytes", size)
 	}
 }

@@ -46,8 +46,8 @@ func (s *Session) copyFrozenRows(ctx context.Context, st *ast.Copy, options copy
 	} else {
 		rows, err = s.dumpFrozenRows(ctx, options, w)
 	}
-	if err == nil && last && s.tx.status == txImplicit {
-		err = s.commit(ctx)
+	if err == nil {
+		err = s.commitIfLast(ctx, last)
 	}
 	if err == nil {
 		s.completeRows(w, "COPY", rows)
@@ -96,7 +96,7 @@ func (s *Session) dumpFrozenRows(ctx context.Context, options copyio.Options, w 
 		return 0, err
 	}
 	plan.Access = nil // the hidden tables have no grants, and their views have been checked
-	return s.copyTo(ctx, plan, params, options, w)
+	return s.copyTo(ctx, request{plan: plan}, params, options, w)
 }
 
 // frozenRowsQuery returns the query for the rows of syscat.FrozenRows. It reads the stored rows

@@ -323,8 +323,7 @@ func (f frameRunner) declare(st *statement, d *ast.Declare, vars udf.Variables) 
 			if plan.Fields == nil || plan.Procedure != nil || plan.Copy != nil {
 				return false, sqlerr.New(sqlerr.InvalidCursorDefinition, "cannot open %s query as cursor", plan.Tag)
 			}
-			s.tx.frame.hasSnapshot = !f.Rules().Fresh && s.tx.txn.ReadTS() != 0
-			return false, s.declare(f.Context(), &portal{statement: st}, d)
+			return false, s.declare(f.Context(), &portal{statement: st}, d, !f.Rules().Fresh)
 		})
 	})
 }
@@ -335,7 +334,7 @@ func (f frameRunner) fetch(st *ast.Fetch, each routine.RowFunc) (routine.Result,
 	switch {
 	case p == nil:
 		return routine.Result{}, noCursor(st.Name)
-	case p.cursor == nil || p.declared == nil || p.cursor.running:
+	case p.cursor == nil || p.declared == nil || p.cursor.isRunning:
 		return routine.Result{}, sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "portal \"%s\" cannot be run", st.Name)
 	}
 	c := p.cursor

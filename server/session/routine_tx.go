@@ -91,7 +91,7 @@ func (r routineSession) PinCursor(name string) (unpin func()) {
 // on after the transaction has ended, when the cursors' plans can no longer run.
 func (r routineSession) finishPinnedCursors(ctx context.Context) error {
 	for _, p := range r.s.portals {
-		if c := p.cursor; p.isPinned() && c != nil && c.root != nil && c.onDemand != nil {
+		if c := p.cursor; p.isPinned() && c != nil && !c.hasEnded && c.onDemand != nil {
 			if err := c.keepAll(ctx); err != nil {
 				return err
 			}

@@ -297,6 +297,11 @@ func (s *Session) valuesNow() *value.Settings {
 
 // opContext makes the context of one statement's execution.
 func (s *Session) opContext(ctx context.Context, params []vector.Datum) (*op.Context, error) {
+	return s.opContextWith(ctx, params, 0)
+}
+
+// opContextWith is opContext with a size of batches, or 0 for that of the settings.
+func (s *Session) opContextWith(ctx context.Context, params []vector.Datum, batchRows int) (*op.Context, error) {
 	values := s.valuesNow()
 	limits := s.vars.Values()
 	rights, err := s.authority()
@@ -310,7 +315,7 @@ func (s *Session) opContext(ctx context.Context, params []vector.Datum) (*op.Con
 		clock = s.statementTime()
 	}
 	q := op.NewContext(ctx, op.Options{
-		BatchRows: cmp.Or(s.nest.batchRows, limits.BatchRows), Workers: cmp.Or(s.workers, s.engine.Workers), Memory: memory, MemoryLimit: limits.MaxQueryMemory,
+		BatchRows: cmp.Or(batchRows, limits.BatchRows), Workers: cmp.Or(s.workers, s.engine.Workers), Memory: memory, MemoryLimit: limits.MaxQueryMemory,
 		WorkMem: limits.WorkMem, Spool: s.engine.Spool.Space(limits.TempFileLimit), Values: values,
 		Now: s.tx.now(), Clock: clock, Expiry: s.expiryTime(), Params: params, Notice: s.notice,
 		Session: op.Session{
@@ -321,7 +326,6 @@ func (s *Session) opContext(ctx context.Context, params []vector.Datum) (*op.Con
 	})
 	q.Rows = &s.recorder.Rows
 	q.Task = s.backend.Task // the context of a cursor does not descend from a statement's
-	s.nest.batchRows = 0
 	if !s.routines.InCall() {
 		s.holds(q.Memory)
 	}

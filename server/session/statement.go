@@ -74,6 +74,7 @@ type portal struct {
 	params    []vector.Datum
 	results   []int16
 	cursor    *cursor   // while it runs or is suspended
+	storage   cursor    // of cursor, which saves an allocation
 	declared  *declared // of DECLARE, else nil
 	at        time.Time // when it was made
 	done      bool
@@ -530,7 +531,7 @@ func (s *Session) CloseStatement(name string) { s.statements.remove(name) }
 // ClosePortal closes a portal and its cursor.
 func (s *Session) ClosePortal(name string) {
 	// A function must not close the portal whose plan has called it.
-	if p, ok := s.portals[name]; ok && (!s.routines.InCall() || p.cursor == nil || !p.cursor.running && p != s.nest.portal) {
+	if p, ok := s.portals[name]; ok && (!s.routines.InCall() || p.cursor == nil || !p.cursor.isRunning && p != s.nest.portal) {
 		p.close()
 		s.recordSuspended(p)
 		s.memory.revert(&p.charged, 0)
@@ -544,7 +545,7 @@ func (s *Session) closePortals() { s.closePortalsSince(0) }
 // closePortalsSince leaves those too that were running before a statement of the transaction.
 func (s *Session) closePortalsSince(statement int) {
 	for name, p := range s.portals {
-		older := p.cursor != nil && p.cursor.statement < statement
+		older := p.cursor != nil && p.cursor.openedBy < statement
 		if !older && !p.isPinned() && (p.declared == nil || !p.declared.survives) {
 			s.ClosePortal(name)
 		}
@@ -557,11 +558,28 @@ func (s *Session) closeAllPortals() {
 	}
 }
 
+// attach makes an execution the portal's cursor.
+func (p *portal) attach(e *execution) *cursor {
+	p.storage = cursor{execution: e, tag: e.plan.Tag}
+	p.cursor = &p.storage
+	return p.cursor
+}
+
 func (p *portal) close() {
 	if p.cursor != nil {
 		p.cursor.close()
-		p.cursor = nil
+		p.cursor, p.storage = nil, cursor{}
 	}
+}
+
+// openExecutions returns the executions of the session's portals.
+func (s *Session) openExecutions() (list []*execution) {
+	for _, p := range s.portals {
+		if p.cursor != nil {
+			list = append(list, p.cursor.execution)
+		}
+	}
+	return list
 }
 
 // allowed refuses everything but the end of a block that has failed.

@@ -2,17 +2,13 @@ package session
 
 import (
 	"context"
-	"slices"
-	"strings"
 
 	"github.com/dejaq/fasti/executor/trigger"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/routine"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // triggerSession is the session as its trigger.Queue sees it.
@@ -37,26 +33,6 @@ func (t triggerSession) CheckMayDefer() error {
 
 // TriggerDepth implements syscat.Session.
 func (s *Session) TriggerDepth() int { return s.triggers.Depth() }
-
-// beginStatement forgets the work that a failed statement or attempt has left for endStatement.
-func (s *Session) beginStatement() {
-	s.foreign.BeginStatement()
-	s.triggers.BeginStatement()
-}
-
-// checkNotPending refuses DDL on a table whose triggers or foreign keys have not seen all changes yet.
-func (s *Session) checkNotPending(plan physical.Node, tag string) error {
-	if slices.Contains([]string{"ALTER TABLE", "DROP TABLE", "TRUNCATE TABLE"}, tag) {
-		storages := changes(plan, s.view())
-		for _, t := range s.view().Tables() {
-			if len(t.Triggers) > 0 && slices.Contains(storages, t.Storage()) && (s.triggers.HasDeferred(t.ID) || s.triggers.IsInUse(t.ID)) {
-				command := strings.Replace(tag, "TRUNCATE TABLE", "TRUNCATE", 1)
-				return sqlerr.New(sqlerr.ObjectInUse, "cannot %s \"%s\" because it has pending trigger events", command, t.Name)
-			}
-		}
-	}
-	return s.foreign.CheckNotPending(plan, tag)
-}
 
 // setConstraints runs SET CONSTRAINTS, which names foreign keys and constraint triggers.
 func (s *Session) setConstraints(ctx context.Context, st *ast.SetConstraints) error {

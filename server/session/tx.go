@@ -614,3 +614,15 @@ func (s *Session) undoSince(p *savepoint) (catalogChanged bool) {
 func warning(code, text string) *sqlerr.Error {
 	return &sqlerr.Error{Severity: "WARNING", Code: code, Message: text}
 }
+
+// commitsLate tells an autocommit statement that its rows or its plan's output are sent before the
+// commit. That is too late to hear of conflicts, so the statement locks rows as it writes them.
+func (s *Session) commitsLate() { s.tx.alone, s.tx.again = false, false }
+
+// commitIfLast commits an implicit transaction whose last statement has succeeded.
+func (s *Session) commitIfLast(ctx context.Context, isLast bool) error {
+	if !isLast || s.tx.status != txImplicit {
+		return nil
+	}
+	return s.commit(ctx)
+}

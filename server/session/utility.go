@@ -65,7 +65,7 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 		}
 	case *ast.Declare:
 		s.tx.alone = false // its commit is not part of it
-		tag, err = "DECLARE CURSOR", s.retry(ctx, p, w, func() error { return s.declare(ctx, p, st) })
+		tag, err = "DECLARE CURSOR", s.retry(ctx, p, w, func() error { return s.declare(ctx, p, st, false) })
 	case *ast.Fetch:
 		tag, err = "", s.fetchStatement(ctx, p, st, w)
 	case *ast.Close:
@@ -324,24 +324,11 @@ func (s *Session) arguments(ctx context.Context, args []ast.Expr, to []types.Typ
 			Pos: arg.Offset(), Expr: &ast.Cast{Node: ast.Node{Pos: arg.Offset()}, X: arg, Type: name},
 		})
 	}
-	plan, err := planner.Plan(row, s.planOptions(s.view(), nil, values))
+	prepared, err := planner.Plan(row, s.planOptions(s.view(), nil, values))
 	if err != nil {
 		return nil, err
 	}
-	c, err := s.open(ctx, plan, nil, nil)
-	if err != nil {
-		return nil, err
-	}
-	defer c.close()
-	b, err := c.root.Next()
-	if err != nil {
-		return nil, err
-	}
-	params := make([]vector.Datum, len(to))
-	for i := range params {
-		params[i] = vector.At(b.Cols[i], 0)
-	}
-	return params, nil
+	return s.firstRow(ctx, &plan{Prepared: prepared})
 }
 
 func (s *Session) deallocate(st *ast.Deallocate) (string, error) {
