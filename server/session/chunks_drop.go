@@ -96,7 +96,7 @@ func (s *Session) deleteDropped(ctx context.Context, p *plan) error {
 		}
 		d.deleted, d.deletedBy = true, s.tx.statements // the DELETE comes here too
 		statement := func() foreignkey.Statement { return d.deleteStatement(s.view().TableByID(d.table.ID)) }
-		if err := (keySession{s}).Run(ctx, statement, func(*vector.Batch) {}); err != nil {
+		if err := s.runInternal(ctx, statement, func(*vector.Batch) {}); err != nil {
 			return err
 		}
 	}

@@ -69,7 +69,7 @@ func computedChunks(s *Session, q *op.Context, c *ddl.Call, t *schema.Table) ([]
 	}
 	err = s.nested(func() error {
 		s.beginStatement()
-		return keySession{s}.Run(q.Go, statement, collect)
+		return s.runInternal(q.Go, statement, collect)
 	})
 	switch {
 	case err != nil:

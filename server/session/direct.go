@@ -48,7 +48,7 @@ func (d *Direct) Exec(ctx context.Context, text string) error {
 // parameter to the type that its value has.
 func (d *Direct) Rows(ctx context.Context, text string, params ...vector.Datum) (rows [][]vector.Datum, err error) {
 	err = d.run(ctx, text, params, func(ctx context.Context, p *portal) error {
-		return d.s.retry(ctx, p, d.w, func() error {
+		return d.s.retryPortal(ctx, p, func() error {
 			rows = nil
 			return d.attempt(ctx, p, func(columns []*vector.Vector) error {
 				for i := range columns[0].Len {
@@ -69,9 +69,9 @@ func (d *Direct) Rows(ctx context.Context, text string, params ...vector.Datum) 
 func (d *Direct) Scan(ctx context.Context, text string, params []vector.Datum, each func(columns []*vector.Vector) error) error {
 	var refusal error
 	err := d.run(ctx, text, params, func(ctx context.Context, p *portal) error {
-		return d.s.retry(ctx, p, d.w, func() error {
+		return d.s.retryPortal(ctx, p, func() error {
 			return d.attempt(ctx, p, func(columns []*vector.Vector) error {
-				p.committed = true // a second run would repeat these rows
+				d.s.markDelivered()
 				refusal = each(columns)
 				return refusal
 			})

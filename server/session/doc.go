@@ -10,7 +10,7 @@
 // one in its implicit transaction (autocommit) is committed before its CommandComplete is sent.
 //
 // A statement that conflicts with a concurrent write is rerun if none of its result has been
-// sent yet. retry.go describes the states of that loop.
+// sent yet. retry.go has that loop.
 //
 // DDL is transactional. Statements are planned over Session.view, which is the committed catalog
 // plus the transaction's own changes. DDL locks the tables that it changes, and other sessions

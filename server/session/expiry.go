@@ -55,7 +55,7 @@ func (s *Session) beginWithoutExpired(ctx context.Context, st *statement) (*plan
 	}
 	for _, t := range tables {
 		purge := foreignkey.Statement{Text: "DELETE FROM " + expiry.TableAs(t) + " WHERE " + expiry.Condition(t, s.expiryTime())}
-		if err := (keySession{s}).Run(ctx, func() foreignkey.Statement { return purge }, func(*vector.Batch) {}); err != nil {
+		if err := s.runInternal(ctx, func() foreignkey.Statement { return purge }, func(*vector.Batch) {}); err != nil {
 			return nil, err
 		}
 	}

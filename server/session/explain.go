@@ -52,7 +52,7 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 	var profile *executor.Profile
 	if st.Analyze {
 		s.tx.alone = false // its commit comes behind the printing of its plan
-		err = s.retry(ctx, p, w, func() (err error) {
+		err = s.retryPortal(ctx, p, func() (err error) {
 			plan, profile, err = s.analyze(ctx, inner, p, &o)
 			return err
 		})

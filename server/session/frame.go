@@ -30,6 +30,8 @@ type frame struct {
 	callerWrites []*privilege.Access
 	// hasCalled says that the statement has made such a call.
 	hasCalled bool
+	// hasDelivered says that the statement has passed on rows that cannot be taken back.
+	hasDelivered bool
 
 	// The rest is what a restart of the statement returns to.
 

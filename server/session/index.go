@@ -59,7 +59,7 @@ func concurrent(p physical.Node) *physical.CreateIndex {
 
 // buildConcurrently is the rest of CREATE INDEX CONCURRENTLY, whose transaction has given the table an index without
 // entries. Where PostgreSQL leaves an invalid index after a failure, it leaves none.
-func (s *Session) buildConcurrently(ctx context.Context, p *portal, n *physical.CreateIndex) error {
+func (s *Session) buildConcurrently(ctx context.Context, n *physical.CreateIndex) error {
 	work := indexWork{table: n.Table.ID, index: s.view().TableByID(n.Table.ID).IndexNamed(n.Index().Name).ID}
 	locking := s.tx.txn.Locking
 	q, err := s.opContext(ctx, nil)
@@ -68,7 +68,6 @@ func (s *Session) buildConcurrently(ctx context.Context, p *portal, n *physical.
 	}
 	defer q.Close()
 	if err = s.commit(ctx); err == nil {
-		p.committed = true
 		err = s.engine.finishIndex(q, locking, work)
 	}
 	if err == nil {

@@ -3,7 +3,6 @@ package session
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -56,41 +55,35 @@ func (k keySession) BlockWriters(ctx context.Context, t *schema.Table) error {
 }
 
 func (k keySession) Run(ctx context.Context, statement func() foreignkey.Statement, each func(*vector.Batch)) error {
-	s := k.s
-	// A restart of this statement undoes only the functions that it has called itself.
-	outer := s.tx.frame.undo
-	defer func() { s.tx.frame.undo = outer }()
-	events := s.triggers.Mark()
-	for {
-		s.triggers.Undo(events)
-		s.tx.frame.undo = nil
+	return k.s.runInternal(ctx, statement, each)
+}
+
+// runInternal runs SQL that the server has written, without the client's privileges. It calls write for
+// the statement, again whenever a name may have changed, and does nothing if the text is empty. each
+// gets the rows, and nil before each attempt.
+func (s *Session) runInternal(ctx context.Context, write func() foreignkey.Statement, each func(*vector.Batch)) error {
+	return s.retry(ctx, serverLevel, nil, func() error {
 		each(nil)
-		view := s.view()
-		sql := statement()
-		if sql.Text == "" {
-			return nil
+		for {
+			view := s.view()
+			sql := write()
+			if sql.Text == "" {
+				return nil
+			}
+			st, err := s.innerStatement(sql.Text, sql.Types)
+			if err != nil {
+				return err
+			}
+			plan, err := s.begin(ctx, st)
+			if s.view().DefinitionsRev() != view.DefinitionsRev() && ctx.Err() == nil {
+				continue // something may have another name
+			}
+			if err != nil {
+				return err
+			}
+			return s.runOnce(ctx, plan, sql, each)
 		}
-		st, err := s.innerStatement(sql.Text, sql.Types)
-		if err != nil {
-			return err
-		}
-		plan, err := s.begin(ctx, st)
-		if s.view().DefinitionsRev() != view.DefinitionsRev() && ctx.Err() == nil {
-			continue // something may have another name
-		}
-		if err == nil {
-			err = s.runOnce(ctx, plan, sql, each)
-		}
-		if errors.Is(err, txn.ErrIndexNewer) && !s.tx.behind {
-			s.tx.behind = true
-		} else if !s.outdated() {
-			return err
-		}
-		if err := errors.Join(s.tx.txn.Restart(), context.Cause(ctx)); err != nil {
-			return err
-		}
-		s.undoCalls()
-	}
+	})
 }
 
 // lockEagerly makes the transaction lock rows as it writes them, even in autocommit.

@@ -2,12 +2,9 @@ package session
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"time"
 
 	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/pgwire"
@@ -33,45 +30,6 @@ type nesting struct {
 	cursors, unnamed int
 }
 
-// undoCalls takes back what the functions of a restarting statement have done besides writing rows.
-func (s *Session) undoCalls() {
-	if p := s.tx.frame.undo; p != nil {
-		if s.undoSince(p) {
-			s.tx.txn.ForgetDescriptors()
-		}
-	}
-}
-
-// retryNested is retry for a statement inside a function. run reports whether it has passed on
-// rows, after which it cannot be repeated. fresh says that the statement takes its own snapshot.
-func (s *Session) retryNested(ctx context.Context, fresh bool, run func() (delivered bool, err error)) error {
-	before, notices := s.newSavepoint(), len(s.notices)
-	s.tx.frame.undo = &before
-	for {
-		s.tx.frame.hasCalled = false
-		delivered, err := run()
-		switch {
-		case delivered:
-			// The outer statement must not restart for this error, because it may have ended already.
-			s.tx.behind = s.tx.behind || errors.Is(err, txn.ErrIndexNewer) && s.tx.txn.Snapshot() != 0
-			return err
-		case errors.Is(err, txn.ErrIndexNewer) && !s.tx.behind && s.tx.txn.Snapshot() != 0:
-			s.tx.behind = true
-		case !s.outdated():
-			return err
-		}
-		s.recorder.CountRetry()
-		s.notices = s.notices[:min(notices, len(s.notices))]
-		if !fresh {
-			continue // it has written nothing, and Restart would undo the writes of its caller
-		}
-		if err := errors.Join(s.tx.txn.Restart(), s.advisory.Undo(), context.Cause(ctx)); err != nil {
-			return err
-		}
-		s.undoCalls()
-	}
-}
-
 // nestedRun is one execution of a planned statement inside a function.
 type nestedRun struct {
 	statement *statement
@@ -93,12 +51,22 @@ type nestedRun struct {
 
 // runNested runs a planned statement inside the running one.
 func (f frameRunner) runNested(r *nestedRun) error {
-	return f.s.nested(func() error {
-		return f.s.retryNested(f.Context(), f.Rules().Fresh, func() (bool, error) {
-			err := f.attemptNested(r)
-			return r.streams() && r.count > 0, err
-		})
+	return f.retryNested(func() error {
+		err := f.attemptNested(r)
+		if r.streams() && r.count > 0 {
+			f.s.markDelivered()
+		}
+		return err
 	})
+}
+
+// retryNested suspends the running statement, and repeats attempt until its outcome is final.
+func (f frameRunner) retryNested(attempt func() error) error {
+	at := stableLevel
+	if f.Rules().Fresh {
+		at = functionLevel
+	}
+	return f.s.nested(func() error { return f.s.retry(f.Context(), at, nil, attempt) })
 }
 
 // streams reports whether rows are passed on while the statement runs. A statement that writes or

@@ -19,8 +19,8 @@ import (
 func (s *Session) mayCommit() bool { return s.tx.status == txImplicit && !s.several }
 
 // doStatement runs a DO that the client has sent.
-func (s *Session) doStatement(ctx context.Context, p *portal, st *ast.Do, last bool, w *pgwire.Writer) error {
-	return s.retry(ctx, p, w, func() error {
+func (s *Session) doStatement(ctx context.Context, p *portal, st *ast.Do, last bool) error {
+	return s.retryPortal(ctx, p, func() error {
 		s.beginStatement()
 		// As for any statement, the snapshot brings the catalog up to date and marks where a
 		// restart would return to.

@@ -133,7 +133,7 @@ func (s *Session) execute(ctx context.Context, p *portal, limit uint32, last boo
 	s.enter()
 	s.tx.statements++
 	s.tx.alone = last && s.tx.status == txImplicit && s.tx.statements == 1
-	s.tx.frame = frame{}
+	s.tx.frame, s.isCommitted = frame{}, false
 	began := s.active(p.statement.text)
 	measured := s.beginExecution(p)
 	ctx, scope := s.withStatementTimeout(admission.WithTask(ctx, s.backend.Task))
@@ -194,7 +194,20 @@ func (s *Session) again(p *portal, w *pgwire.Writer) error {
 
 // query runs a planned statement.
 func (s *Session) query(ctx context.Context, p *portal, limit uint32, last bool, w *pgwire.Writer) error {
-	return s.retry(ctx, p, w, func() error { return s.attempt(ctx, p, limit, last, w) })
+	return s.retryPortal(ctx, p, func() error { return s.attempt(ctx, p, limit, last, w) })
+}
+
+// retryPortal is retry for the statement of a portal.
+func (s *Session) retryPortal(ctx context.Context, p *portal, attempt func() error) error {
+	// A restart in a new transaction forgets all portals. This one must stay listed, or nothing would
+	// close the cursor of its next attempt.
+	isListed := s.portals[p.name] == p
+	return s.retry(ctx, clientLevel, p, func() error {
+		if isListed {
+			s.portals[p.name] = p
+		}
+		return attempt()
+	})
 }
 
 // attempt runs a planned statement once. It sends at most limit rows, or all if limit is 0.
@@ -251,7 +264,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 	case isSuspendable:
 		return s.fetch(ctx, p, limit, w)
 	}
-	if err := s.commitPlanned(ctx, p, plan, last); err != nil {
+	if err := s.commitPlanned(ctx, plan, last); err != nil {
 		return err
 	}
 	if late != nil {
@@ -302,9 +315,9 @@ func (s *Session) beginResult(ctx context.Context, c *cursor, columns []pgwire.C
 
 // commitPlanned commits a statement that is the last of an implicit transaction, and does the work that
 // some statements have after their commit.
-func (s *Session) commitPlanned(ctx context.Context, p *portal, plan *plan, last bool) error {
+func (s *Session) commitPlanned(ctx context.Context, plan *plan, last bool) error {
 	if n := concurrent(plan.Plan); n != nil {
-		return s.buildConcurrently(ctx, p, n)
+		return s.buildConcurrently(ctx, n)
 	}
 	if !last || s.tx.status != txImplicit {
 		return nil
@@ -312,7 +325,6 @@ func (s *Session) commitPlanned(ctx context.Context, p *portal, plan *plan, last
 	if err := s.commit(ctx); err != nil || plan.Populate == nil {
 		return err
 	}
-	p.committed = true
 	return s.populate(ctx, plan.Populate[0], plan.Populate[1])
 }
 

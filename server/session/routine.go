@@ -45,17 +45,6 @@ func (f refreshFunctions) CallRoutine(q *op.Context, site *system.RoutineSite, a
 	return s.routines.CallRestricted(q, site, args, emit)
 }
 
-// saveForRestart records the state to which a restart of the statement returns. It must precede
-// any temporary change of the role, or the restart would make that change last.
-func (s *Session) saveForRestart() {
-	if s.tx.frame.undo == nil {
-		s.tx.frame.undo = new(s.newSavepoint())
-	}
-	if s.tx.frame.unconfigured == nil { // else a restart could return to the settings of a SET clause
-		s.tx.frame.unconfigured = new(s.vars.Save())
-	}
-}
-
 // routineSession is the session as its udf.Runtime sees it.
 type routineSession struct{ s *Session }
 

@@ -310,21 +310,19 @@ func (f frameRunner) executePrepared(tree *ast.Execute, each routine.RowFunc) (r
 // declare opens st as a cursor with the name and options of d.
 func (f frameRunner) declare(st *statement, d *ast.Declare, vars udf.Variables) error {
 	s := f.s
-	return s.nested(func() error {
-		return s.retryNested(f.Context(), f.Rules().Fresh, func() (bool, error) {
-			st.use(vars)
-			plan, err := s.prepared(st)
-			if err != nil {
-				return false, err
-			}
-			if f.Rules().ReadOnly && plan.Locks != "" {
-				return false, errNotVolatile(plan.Locks)
-			}
-			if plan.Fields == nil || plan.Procedure != nil || plan.Copy != nil {
-				return false, sqlerr.New(sqlerr.InvalidCursorDefinition, "cannot open %s query as cursor", plan.Tag)
-			}
-			return false, s.declare(f.Context(), &portal{statement: st}, d, !f.Rules().Fresh)
-		})
+	return f.retryNested(func() error {
+		st.use(vars)
+		plan, err := s.prepared(st)
+		if err != nil {
+			return err
+		}
+		if f.Rules().ReadOnly && plan.Locks != "" {
+			return errNotVolatile(plan.Locks)
+		}
+		if plan.Fields == nil || plan.Procedure != nil || plan.Copy != nil {
+			return sqlerr.New(sqlerr.InvalidCursorDefinition, "cannot open %s query as cursor", plan.Tag)
+		}
+		return s.declare(f.Context(), &portal{statement: st}, d, !f.Rules().Fresh)
 	})
 }
 

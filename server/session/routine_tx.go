@@ -63,7 +63,7 @@ func (r routineSession) EndTransaction(ctx context.Context, commit, chain bool) 
 		return err
 	}
 	// The client's statement cannot be run again once a part of it has been committed.
-	s.nest.portal.committed = true
+	s.isCommitted = true
 	old := s.tx
 	if commit {
 		err = s.commit(ctx)

@@ -122,6 +122,8 @@ type Session struct {
 	notices []*sqlerr.Error // not sent yet
 	tx      transaction
 	nest    nesting
+	// isCommitted says that the client's statement has ended a transaction, so that it cannot be repeated.
+	isCommitted bool
 	// several: the statements of a query string run, of which there are several;
 	// they make what PostgreSQL calls an implicit transaction block.
 	several bool

@@ -78,7 +78,6 @@ type portal struct {
 	declared  *declared // of DECLARE, else nil
 	at        time.Time // when it was made
 	done      bool
-	committed bool   // a part of its statement is, so that it cannot be run again
 	tag       string // of a portal that is done and gives rows, else ""
 	// measured is what its runs have taken so far. isUnrecorded says that the statistics lack it.
 	measured     stats.Execution

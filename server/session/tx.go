@@ -288,6 +288,7 @@ func (s *Session) commit(ctx context.Context) error {
 		s.rollback()
 		return s.translate(err)
 	}
+	s.isCommitted = true
 	s.recorder.CountCommit()
 	s.memory.endTransaction()
 	s.vars.EndTransaction()

@@ -29,7 +29,7 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 	case *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.SetTransaction:
 		tag, err = s.control(ctx, st)
 	case *ast.Do:
-		tag, err = "DO", s.doStatement(ctx, p, st, last, w)
+		tag, err = "DO", s.doStatement(ctx, p, st, last)
 	case *ast.SetVar:
 		tag, err = s.set(p, st)
 	case *ast.Show:
@@ -61,11 +61,11 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 			err = run() // the client sends its rows once
 		} else {
 			s.tx.alone = false // its commit comes behind its rows
-			err = s.retry(ctx, p, w, run)
+			err = s.retryPortal(ctx, p, run)
 		}
 	case *ast.Declare:
 		s.tx.alone = false // its commit is not part of it
-		tag, err = "DECLARE CURSOR", s.retry(ctx, p, w, func() error { return s.declare(ctx, p, st, false) })
+		tag, err = "DECLARE CURSOR", s.retryPortal(ctx, p, func() error { return s.declare(ctx, p, st, false) })
 	case *ast.Fetch:
 		tag, err = "", s.fetchStatement(ctx, p, st, w)
 	case *ast.Close:
