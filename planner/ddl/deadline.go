@@ -29,33 +29,6 @@ func optionPrefix(p schema.IndexPurpose) string {
 	return "ttl"
 }
 
-func isDeadlineOption(name string) bool {
-	return slices.Contains([]string{"due_column", "due_by", "due_unit", "due_index", "ttl_column", "ttl_unit", "ttl_index"}, name)
-}
-
-// deadlineOptions returns the due and ttl options of t as name=value.
-func deadlineOptions(t *schema.Table) []string {
-	var list []string
-	for _, p := range deadlinePurposes() {
-		d, ok := t.Deadline(p)
-		if !ok {
-			continue
-		}
-		list = append(list, optionPrefix(p)+"_column="+format.Ident(t.Columns[d.Column].Name))
-		if d.By >= 0 {
-			list = append(list, "due_by="+format.Ident(t.Columns[d.By].Name))
-		}
-		if d.Unit != 0 {
-			list = append(list, optionPrefix(p)+"_unit="+d.UnitName())
-		}
-		// A dump also has a CREATE INDEX with this name; see repeatsDeadlineIndex.
-		if d.Index.Name != relationName(t.Name, optionPrefix(p), "idx") {
-			list = append(list, optionPrefix(p)+"_index="+format.Ident(d.Index.Name))
-		}
-	}
-	return list
-}
-
 // setDeadlines sets or resets the due and ttl options in list. An index that it adds to t has no ID.
 func (b *binder) setDeadlines(t *schema.Table, list []ast.Option, reset bool) error {
 	for _, p := range deadlinePurposes() {

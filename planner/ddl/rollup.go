@@ -229,7 +229,7 @@ func (b *binder) setRollupOptions(c *bound.Change, st *bound.Statement, o *schem
 			}
 		case creating && v != nil && (name == "chunk_interval" || w.Name == "slice") && !namesUnit:
 			rows.Width, err = b.duration(rows, "slice", v)
-		case compressionOption(w.Name) != "" || slices.Contains([]string{"retention", retentionPausedOption, "gc_ttl", "time_unit", "slice"}, w.Name):
+		case compressionOption(w.Name) != "" || optionNamed(w.Name).ofRollups:
 			ofTable = append(ofTable, w)
 		case name == "chunk_interval":
 			w.Name = "slice"

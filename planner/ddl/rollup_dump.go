@@ -1,7 +1,6 @@
 package ddl
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/dejaq/fasti/meta/schema"
@@ -16,7 +15,7 @@ func RollupOptions(o *schema.Object, rows, source *schema.Table) []string {
 		list = append(list, "timescaledb.materialized_only=true")
 	}
 	for _, option := range TableOptions(rows) {
-		if name, _, _ := strings.Cut(option, "="); slices.Contains([]string{"time_unit", "slice", "retention", retentionPausedOption, "gc_ttl"}, name) {
+		if name, _, _ := strings.Cut(option, "="); optionNamed(name).ofRollups {
 			list = append(list, option)
 		}
 	}

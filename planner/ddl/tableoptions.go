@@ -11,10 +11,8 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
-	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
-	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -38,10 +36,6 @@ var unitNames = map[int64]string{1000000: "s", 1000: "ms", 1: "us", -1000: "ns"}
 // unknownUnit is the time_unit of an integer time column whose unit nobody has named.
 const unknownUnit = "unknown"
 
-// knownOptions are listed when an option is not one of them.
-const knownOptions = "time_column, time_unit, slice, origin, max_rows, partitions, partition_by, order_by, replicas, retention, gc_ttl, " +
-	"partition_stripe, retention_paused, due_column, due_by, due_unit, ttl_column, ttl_unit"
-
 // options are the options as written; what is nil or 0 was not given.
 type options struct {
 	timeColumn           *string
@@ -52,10 +46,15 @@ type options struct {
 	stripe               int64
 	partitionBy, orderBy []string
 	replicas             int
-	retention, gcTTL     *option
-	partitionByPos       int
+	plain                []plainValue
 	hypertable           bool // see makeHypertable
 	guessed              bool // see guessedOption
+}
+
+// plainValue is the value of a plainOption, with the function that applies it.
+type plainValue struct {
+	apply func(*binder, *schema.Table, *option) error
+	value *option
 }
 
 // option is the value of an option and where it stands.
@@ -88,7 +87,8 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 		if err != nil {
 			return err
 		}
-		if isDeadlineOption(w.Name) {
+		kind := optionNamed(w.Name).kind
+		if kind == deadlineOption {
 			deadlines = append(deadlines, w)
 			continue
 		}
@@ -96,7 +96,7 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 			compression = append(compression, w)
 			continue
 		}
-		if w.Name == retentionPausedOption {
+		if kind == pauseOption {
 			continue // it is applied after the retention
 		}
 		if name == "oids" {
@@ -214,58 +214,20 @@ func (v *option) integer(name string, low, high int64) (int64, error) {
 	return n, nil
 }
 
-// set takes one of our options.
+// set takes one of our options, except those that are applied from the list as it was written.
 func (o *options) set(name string, v *option) error {
-	switch name {
-	case "time_column", "time_unit", "slice", "origin", "max_rows", "partitions", "partition_by", "partition_stripe", "order_by", "replicas", "retention", "gc_ttl":
-		if v == nil {
-			return sqlerr.New(sqlerr.InvalidParameterValue, "parameter \"%s\" requires a value", name)
-		}
-	}
-	var err error
-	var n int64
-	switch name {
-	case "time_column":
-		s := resolve.Identifier(v.text)
-		o.timeColumn = &s
-	case guessedOption:
-		o.guessed, err = v.boolean(name)
-	case "time_unit":
-		o.timeUnit = strings.ToLower(v.text)
-		if !slices.Contains([]string{"s", "ms", "us", "ns", unknownUnit}, o.timeUnit) {
-			return sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for option \"time_unit\": %s", v.text).
-				WithDetail("Valid values are \"s\", \"ms\", \"us\" and \"ns\".").At(v.pos)
-		}
-	case "slice":
-		o.slice = v
-	case "origin":
-		o.origin = v
-	case "max_rows":
-		n, err = v.integer(name, 0, 1<<40)
-		o.maxRows = &n
-	case "partitions":
-		n, err = v.integer(name, 1, maxPartitions)
-		o.partitions = int(n)
-	case "partition_by":
-		o.partitionBy, o.partitionByPos = identifiers(v.text), v.pos
-	case "partition_stripe":
-		o.stripe, err = v.integer(name, 1, math.MaxInt64)
-	case "order_by":
-		o.orderBy = identifiers(v.text)
-	case "replicas":
-		n, err = v.integer(name, 1, maxReplicas)
-		if o.replicas = int(n); err == nil && n > 1 {
-			err = sqlerr.NotSupported("more than one replica of a table").At(v.pos)
-		}
-	case "retention":
-		o.retention = v
-	case "gc_ttl":
-		o.gcTTL = v
-	default:
+	d := optionNamed(name)
+	switch {
+	case d.kind == 0:
 		return sqlerr.New(sqlerr.InvalidParameterValue, "unrecognized parameter \"%s\"", name).
-			WithHint("Known parameters are %s.", knownOptions)
+			WithHint("Known parameters are %s.", knownOptions())
+	case v == nil && name != guessedOption:
+		return sqlerr.New(sqlerr.InvalidParameterValue, "parameter \"%s\" requires a value", name)
+	case d.kind == plainOption:
+		o.plain = append(o.plain, plainValue{d.apply, v})
+		return nil
 	}
-	return err
+	return d.read(o, name, v)
 }
 
 // timescale takes an option in TimescaleDB's spelling.
@@ -284,7 +246,7 @@ func (o *options) timescale(name string, v *option, w ast.Option) error {
 		return nil
 	}
 	return sqlerr.New(sqlerr.InvalidParameterValue, "unrecognized parameter \"%s\"", w.Name).
-		WithHint("Known parameters are tsdb.hypertable, tsdb.partition_column, tsdb.chunk_interval, %s.", knownOptions)
+		WithHint("Known parameters are tsdb.hypertable, tsdb.partition_column, tsdb.chunk_interval, %s.", knownOptions())
 }
 
 func identifiers(s string) []string {
@@ -341,13 +303,8 @@ func (b *binder) applyOptions(t *schema.Table, o *options) error {
 			}
 		}
 	}
-	if o.retention != nil {
-		if err := b.retention(t, o.retention); err != nil {
-			return err
-		}
-	}
-	if o.gcTTL != nil {
-		if err := b.history(t, o.gcTTL); err != nil {
+	for _, p := range o.plain {
+		if err := p.apply(b, t, p.value); err != nil {
 			return err
 		}
 	}
@@ -372,69 +329,6 @@ func laidOutPlainly(t *schema.Table) bool {
 	return !t.FixedOrigin && (&binder{}).applyOptions(plain, &options{replicas: t.Replicas}) == nil && plain.MaxRows == t.MaxRows && plain.SameLayout(t)
 }
 
-// TableOptions returns the options, as name=value, that make CREATE TABLE lay rows out as
-// those of t: none for a table that was made without.
-func TableOptions(t *schema.Table) []string {
-	var list []string
-	if !laidOutPlainly(t) || orderIsOption(t) || IsTimeSeries(t) {
-		list = layoutOptions(t)
-		if t.Sliced() && !IsTimeSeries(t) {
-			list = append(list, guessedOption+"=true")
-		}
-	}
-	if t.Retention > 0 {
-		list = append(list, "retention="+retentionText(t))
-	}
-	if policy.RetentionPaused(t) {
-		list = append(list, retentionPausedOption+"=true")
-	}
-	if t.History > 0 {
-		list = append(list, "gc_ttl="+intervalText(t.History))
-	}
-	return append(list, deadlineOptions(t)...)
-}
-
-// layoutOptions returns where the rows of t lie as options, name=value.
-func layoutOptions(t *schema.Table) []string {
-	var list []string
-	add := func(name, value string) { list = append(list, name+"="+value) }
-	names := func(ordinals []int) string {
-		quoted := make([]string, len(ordinals))
-		for i, o := range ordinals {
-			quoted[i] = format.Ident(t.Columns[o].Name)
-		}
-		return strings.Join(quoted, ", ")
-	}
-	if !t.Sliced() {
-		add("time_column", "")
-	} else {
-		add("time_column", format.Ident(t.Columns[t.Time].Name))
-		if t.UnitUnknown {
-			add("time_unit", unknownUnit)
-		} else if t.TimeUnit != 0 {
-			add("time_unit", unitNames[t.TimeUnit])
-		}
-		add("slice", intervalText(t.Width))
-		if t.FixedOrigin {
-			add("origin", originText(t))
-		}
-	}
-	if t.MaxRows > 0 || t.Sliced() {
-		add("max_rows", strconv.FormatInt(t.MaxRows, 10))
-	}
-	add("partitions", strconv.Itoa(t.Partitions))
-	if len(t.PartitionBy) > 0 {
-		add("partition_by", names(t.PartitionBy))
-	}
-	if t.Stripe() > 0 {
-		add("partition_stripe", strconv.FormatInt(t.Stripe(), 10))
-	}
-	if orderIsOption(t) {
-		add("order_by", names(t.OrderBy))
-	}
-	return list
-}
-
 // orderIsOption reports whether t's order is listed among its options. An order that comes from an
 // index is not, because a dump restores the index.
 func orderIsOption(t *schema.Table) bool {
@@ -442,7 +336,7 @@ func orderIsOption(t *schema.Table) bool {
 }
 
 func intervalText(µs int64) string {
-	return value.Text(types.Of(types.Interval), vector.WordDatum(vector.Interval{Micros: µs}.Word()), value.Default())
+	return value.Text(types.Of(types.Interval), microsDatum(µs), value.Default())
 }
 
 // setOptions binds ALTER TABLE SET (…) and RESET (…).
@@ -455,33 +349,24 @@ func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option
 			st.Notice("storage parameter \"%s\" has no effect", w.Name)
 			continue
 		}
-		if isDeadlineOption(w.Name) {
-			deadlines = append(deadlines, w)
-			continue
+		if w.Name == "timescaledb.chunk_interval" || w.Name == "tsdb.chunk_interval" {
+			w.Name = "slice"
 		}
-		if compressionOption(w.Name) != "" {
+		switch d := optionNamed(w.Name); {
+		case compressionOption(w.Name) != "":
 			compression = append(compression, w)
-			continue
-		}
-		switch w.Name {
-		case "retention":
-			t.Retention, t.RetentionMonths, others = 0, 0, append(others, w)
-			if reset {
-				t.RemovePolicy(schema.JobRetention)
-			}
-		case "time_column":
+		case w.Name == "time_column":
 			if err := b.declareTimeColumn(t, w); err != nil {
 				return err
 			}
-		case retentionPausedOption: // it is applied after the retention
-		case "timescaledb.chunk_interval", "tsdb.chunk_interval":
-			w.Name = "slice"
+		case d.kind == deadlineOption:
+			deadlines = append(deadlines, w)
+		case d.kind == layoutOption:
 			layout = append(layout, w)
-		case "gc_ttl":
-			t.History, others = 0, append(others, w)
-		case "time_unit", "slice", "origin", "max_rows", "partitions", "partition_by", "partition_stripe", "order_by":
-			layout = append(layout, w)
-		default:
+		case d.kind == plainOption:
+			d.clear(t, reset)
+			others = append(others, w)
+		case d.kind != pauseOption: // that one is applied after the retention
 			return sqlerr.NotSupported("changing option \"%s\" of an existing table", w.Name).At(w.Pos)
 		}
 	}
@@ -515,9 +400,7 @@ func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option
 		if err != nil {
 			return err
 		}
-		if w.Name == "gc_ttl" {
-			err = b.history(t, v)
-		} else if err = b.retention(t, v); err == nil {
+		if err = optionNamed(w.Name).apply(b, t, v); err == nil && w.Name == "retention" {
 			err = checkRetentionUnit(t)
 		}
 		if err != nil {
@@ -538,7 +421,7 @@ func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option
 func (b *binder) setLayout(r *alterRows, list []ast.Option, reset bool) error {
 	t, was := r.table, r.table.Clone()
 	o := options{replicas: t.Replicas}
-	for _, have := range layoutOptions(t) {
+	for _, have := range optionsOfKinds(t, layoutOption, fixedOption) {
 		name, text, _ := strings.Cut(have, "=")
 		given := slices.ContainsFunc(list, func(w ast.Option) bool {
 			return w.Name == name || w.Name == "partition_by" && name == "partition_stripe" // a stripe goes with its column

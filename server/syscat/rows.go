@@ -11,7 +11,6 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/placement"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/server/monitor"
 )
 
@@ -22,12 +21,7 @@ const fastiOID = 16000
 // fastiTables are the relations of namespace fasti.
 func fastiTables() []fastiTable {
 	return []fastiTable{
-		{
-			name{catalog.Fasti, "tables"}, (*Reader).tableRows, "table_schema text, table_name text, table_id int4, time_column text, origin timestamp, " +
-				"slice interval, max_rows int8, partitions int4, partition_by text, order_by text, primary_key text, replicas int4, " +
-				"retention interval, gc_ttl interval, shards int8, rows int8, bytes int8, " +
-				"due_column text, due_by text, due_unit text, ttl_column text, ttl_unit text",
-		},
+		{name{catalog.Fasti, "tables"}, (*Reader).tableRows, tableColumnList()},
 		{
 			name{catalog.Fasti, "shards"}, (*Reader).shardRows, "table_schema text, table_name text, range_start timestamp, range_end timestamp, " +
 				"partition int4, sequence int4, group_id int4, state text, rows int8, bytes int8, leader int4, replicas text",
@@ -95,64 +89,6 @@ func orNull(none bool, d vector.Datum) vector.Datum {
 }
 
 func micros(us int64) vector.Datum { return vector.WordDatum(vector.Interval{Micros: us}.Word()) }
-
-// retentionOf returns a table's retention as an interval, or NULL.
-func retentionOf(t *schema.Table) vector.Datum {
-	if t.RetentionMonths != 0 {
-		return policy.IntervalDatum(policy.Retention(t))
-	}
-	return orNull(t.Retention == 0, micros(t.Retention))
-}
-
-func columnNames(t *schema.Table, ordinals []int) vector.Datum {
-	names := make([]string, len(ordinals))
-	for i, o := range ordinals {
-		names[i] = t.Columns[o].Name
-	}
-	return orNull(len(names) == 0, text(strings.Join(names, ", ")))
-}
-
-// deadlineOptions returns the values of a table's due or ttl options, with NULL for those not set.
-func deadlineOptions(t *schema.Table, p schema.IndexPurpose) (column, by, unit vector.Datum) {
-	d, ok := t.Deadline(p)
-	if !ok {
-		return vector.NullDatum, vector.NullDatum, vector.NullDatum
-	}
-	keys := d.Index.Columns()
-	return columnNames(t, keys[:1]), columnNames(t, keys[1:]), orNull(d.Unit == 0, text(d.UnitName()))
-}
-
-func (r *Reader) tableRows(ts schema.Timestamp) ([][]vector.Datum, error) {
-	usage, err := r.monitor.Usage(r.q.Go, monitor.Query{After: ts, Disk: true, Partial: true})
-	if err != nil {
-		return nil, err
-	}
-	var rows [][]vector.Datum
-	for _, d := range r.Tables.catalog.View().In(r.view.DatabaseID()).Tables() {
-		if d.RollupID() != 0 {
-			continue
-		}
-		shards := r.cluster.View().Shards(d.Storage(), minTime, maxTime, true)
-		totals := usage.Tables[d.Storage()]
-		unknown := slices.ContainsFunc(shards, func(s schema.Shard) bool { return slices.Contains(usage.Missing, s.Group) })
-		timeColumn := vector.NullDatum
-		if d.Sliced() {
-			timeColumn = text(d.Columns[d.Time].Name)
-		}
-		dueColumn, dueBy, dueUnit := deadlineOptions(d, schema.DueIndex)
-		ttlColumn, _, ttlUnit := deadlineOptions(d, schema.TTLIndex)
-		rows = append(rows, []vector.Datum{
-			text(d.Namespace), text(d.Name), number(d.ID), timeColumn,
-			orNull(!d.Sliced(), number(d.Origin)), orNull(!d.Sliced(), micros(d.Width)),
-			orNull(d.MaxRows == 0, number(d.MaxRows)), number(d.Partitions),
-			columnNames(d, d.PartitionBy), columnNames(d, d.OrderBy), columnNames(d, d.Key),
-			number(d.Replicas), retentionOf(d), orNull(d.History == 0, micros(d.History)),
-			number(len(shards)), orNull(unknown, number(totals.Rows)), orNull(unknown, number(totals.Size())),
-			dueColumn, dueBy, dueUnit, ttlColumn, ttlUnit,
-		})
-	}
-	return rows, nil
-}
 
 // The range of every time there is.
 const (

@@ -129,7 +129,7 @@ func (r *Reader) dimensionRows() [][]vector.Datum {
 		if len(t.PartitionBy) > 0 {
 			// The hash is of all these columns together; the type is that of the first.
 			rows = append(rows, []vector.Datum{
-				text(t.Namespace), text(t.Name), number(2), columnNames(t, t.PartitionBy), r.columnTypeOf(t, t.PartitionBy[0]), text("Space"),
+				text(t.Namespace), text(t.Name), number(2), ddl.ColumnNames(t, t.PartitionBy), r.columnTypeOf(t, t.PartitionBy[0]), text("Space"),
 				vector.NullDatum, vector.NullDatum, vector.NullDatum, number(t.Partitions),
 			})
 		}
