@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/expiry"
+	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/jobs"
 	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/server/pgwire"
@@ -244,7 +245,7 @@ func (n *Node) openEngine(c *coordinator) {
 	})
 	c.onClose(func(context.Context) error { watcher.Close(); return nil })
 	samples := statistics.New(c.db, c.catalog, n.cluster, n.log.With(slog.String("component", "statistics")))
-	c.engine = &session.Engine{
+	c.engine = &session.Engine{Engine: statement.Engine{
 		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, System: syscat.New(c.catalog, n.cluster, n.routing.oracle, watcher, samples, n.meta, n.began),
 		Activity: activity, Monitor: watcher, Statistics: samples, Sequences: n.routing.sequences,
 		Notifications: n.notifications, Epoch: c.registration.Epoch, Stats: n.stats,
@@ -253,7 +254,7 @@ func (n *Node) openEngine(c *coordinator) {
 		StateMemory: op.NewAccount(nil, n.memory.Statements), PlanMemory: op.NewAccount(nil, n.memory.Statements/2),
 		Workers: n.opts.Workers, Version: Version, Clock: n.clock.Now, ConfirmedClock: n.clock.Confirmed,
 		Logger: n.log.With(slog.String("component", "session")),
-	}
+	}}
 	if d := n.opts.Config.LogMinDuration; d != nil {
 		c.engine.Settings.LogStatementsFrom(*d)
 	}

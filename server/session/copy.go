@@ -8,12 +8,13 @@ import (
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/write"
-	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/copyio"
+	"github.com/dejaq/fasti/server/internal/dump"
+	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -25,13 +26,13 @@ const maxKeptCopy = 4 << 10
 // simpleStatement returns the statement for a part of a query string. Drivers never prepare a COPY,
 // but a producer sends the same one for each batch, so the session keeps the last one with its plan.
 // The plan is renewed like that of a prepared statement.
-func (s *Session) simpleStatement(text string, tree ast.Stmt) *statement {
+func (s *Session) simpleStatement(text string, tree ast.Stmt) *statement.Statement {
 	// A condition may have literals such as 'now', which must be read again each time.
-	if c, ok := tree.(*ast.Copy); !ok || !c.From || c.Where != nil || s.several || len(text) > maxKeptCopy {
-		return &statement{text: text, ast: tree}
+	if c, ok := tree.(*ast.Copy); !ok || !c.From || c.Where != nil || s.InScript() || len(text) > maxKeptCopy {
+		return &statement.Statement{Text: text, AST: tree}
 	}
-	if s.lastCopy == nil || s.lastCopy.text != text {
-		s.lastCopy = &statement{text: text, ast: tree}
+	if s.lastCopy == nil || s.lastCopy.Text != text {
+		s.lastCopy = &statement.Statement{Text: text, AST: tree}
 	}
 	return s.lastCopy
 }
@@ -44,28 +45,7 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 	case st.File != "":
 		return sqlerr.NotSupported("COPY with a file of the server").WithHint(`psql's \copy reads and writes files of the client.`).At(st.Pos)
 	}
-	if namesBackup(st) {
-		return s.backupStep(ctx, st, w)
-	}
-	options, err := copyio.ParseOptions(st.Options, st.From, s.Encoding())
-	if err != nil {
-		return err
-	}
-	if options.Freeze {
-		s.notice(&sqlerr.Error{Severity: "NOTICE", Code: sqlerr.SuccessfulCompletion, Message: "COPY FREEZE has no effect"})
-	}
-	if restoresJobs(st) {
-		return restoreJobs(ctx, s, st, options, last, w)
-	}
-	if namesFrozenRows(st) {
-		return s.copyFrozenRows(ctx, st, options, last, w)
-	}
-	var rows int64
-	if st.From {
-		rows, err = s.copyFrom(ctx, p.statement, options, last, w)
-	} else if rows, err = s.copyTo(ctx, request{statement: p.statement}, nil, options, w); err == nil {
-		err = s.commitIfLast(ctx, last)
-	}
+	rows, err := s.copyRows(ctx, p.statement, st, last, w)
 	if err != nil {
 		return err
 	}
@@ -73,57 +53,56 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 	return nil
 }
 
-// planCopyFrom returns the plan of a COPY FROM, which cannot restart once the client has sent its rows.
-// It therefore waits for those who change the table, and keeps others from changing it.
-func (s *Session) planCopyFrom(ctx context.Context, st *statement) (*plan, error) {
-	s.tx.ran++
-	p, err := s.ready(ctx, st)
+// copyRows runs a COPY, commits it if last is set, and returns the number of its rows.
+func (s *Session) copyRows(ctx context.Context, st *statement.Statement, tree *ast.Copy, last bool, w *pgwire.Writer) (rows int64, err error) {
+	if dump.Handles(tree) {
+		if s.dump == nil {
+			s.dump = dump.NewSession(s.Runner, s.indexes, s.copyPlanTo)
+		}
+		rows, err = s.dump.Copy(ctx, tree, w)
+	} else {
+		var options copyio.Options
+		if options, err = s.CopyOptions(tree); err != nil {
+			return 0, err
+		}
+		if tree.From {
+			return s.copyFrom(ctx, st, options, last, w)
+		}
+		rows, err = s.copyTo(ctx, statement.Request{Statement: st}, nil, options, w)
+	}
 	if err != nil {
-		return nil, err
+		return 0, err
 	}
-	for {
-		t, err := s.transaction()
-		if err == nil {
-			err = t.LockTable(ctx, p.Copy.Table.Storage(), tablelock.RowExclusive, true)
-		}
-		if err != nil && !errors.Is(err, txn.ErrTableGone) {
-			return nil, s.translate(err)
-		}
-		now, err := s.ready(ctx, st)
-		if err != nil || now.definitions == p.definitions {
-			return now, err
-		}
-		p = now
-	}
+	return rows, s.CommitIfLast(ctx, last)
 }
 
 // copyFrom feeds the client's rows into the plan of st, an insert over physical.Input, and commits them
 // if last is set. What is wrong with the options or the table is said before the client is asked for
 // data. With copy_from_atomic = off, the rows are committed in pieces.
-func (s *Session) copyFrom(ctx context.Context, st *statement, options copyio.Options, last bool, w *pgwire.Writer) (rows int64, err error) {
-	plan, err := s.planCopyFrom(ctx, st)
+func (s *Session) copyFrom(ctx context.Context, st *statement.Statement, options copyio.Options, last bool, w *pgwire.Writer) (rows int64, err error) {
+	plan, err := s.PlanCopyFrom(ctx, st)
 	if err != nil {
 		return 0, err
 	}
 	// As in PostgreSQL, a missing privilege is reported before anything else.
-	if err := s.permitted(plan.Prepared); err != nil {
+	if err := s.Authorize(plan.Prepared); err != nil {
 		return 0, err
 	}
-	source := &copySource{inPieces: !s.vars.Values().CopyFromAtomic}
-	if source.inPieces && (s.tx.status == txBlock || s.several || s.tx.statements > 1) {
+	source := &copySource{inPieces: !s.Vars.Values().CopyFromAtomic}
+	if source.inPieces && (s.HasOtherStatements()) {
 		return 0, sqlerr.New(sqlerr.ActiveSQLTransaction, "COPY with copy_from_atomic = off cannot run inside a transaction block")
 	}
-	if source.reader, err = copyio.NewReader(source.read, options, plan.Copy.Table.Name, copyColumns(plan.Fields), s.valuesNow()); err != nil {
+	if source.reader, err = copyio.NewReader(source.read, options, plan.Copy.Table.Name, copyColumns(plan.Fields), s.ValuesNow()); err != nil {
 		return 0, err
 	}
 	defer source.reader.Close()
 	if source.inPieces {
-		source.fitPieces(plan.Copy.Table, s.engine.DB.MaxTxnBytes())
+		source.fitPieces(plan.Copy.Table, s.Engine.DB.MaxTxnBytes())
 	}
 	var committed int64
 	defer func() {
 		if err != nil && committed > 0 {
-			s.notice(warning(sqlerr.Warning, fmt.Sprintf("the first %d rows are committed", committed)))
+			s.Notice(statement.Warning(sqlerr.Warning, fmt.Sprintf("the first %d rows are committed", committed)))
 		}
 	}()
 	for {
@@ -134,7 +113,7 @@ func (s *Session) copyFrom(ctx context.Context, st *statement, options copyio.Op
 		if !source.more {
 			break
 		}
-		if err := s.commit(ctx); err != nil {
+		if err := s.CommitPiece(ctx); err != nil {
 			return 0, err
 		}
 		committed = rows
@@ -143,43 +122,43 @@ func (s *Session) copyFrom(ctx context.Context, st *statement, options copyio.Op
 		}
 	}
 	if warning := source.reader.Warning(); warning != nil {
-		s.notice(warning)
+		s.Notice(warning)
 	}
-	return rows, source.withCommitLine(s.commitIfLast(ctx, last))
+	return rows, source.withCommitLine(s.CommitIfLast(ctx, last))
 }
 
 // copyPiece inserts the rows that the source gives until it ends.
-func (s *Session) copyPiece(ctx context.Context, p *plan, source *copySource, options copyio.Options, w *pgwire.Writer) (rows int64, err error) {
+func (s *Session) copyPiece(ctx context.Context, p *statement.Plan, source *copySource, options copyio.Options, w *pgwire.Writer) (rows int64, err error) {
 	var load *copyLoad
-	accept := func(*plan) (opening, error) {
-		how := opening{input: source}
+	accept := func(*statement.Plan) (statement.Opening, error) {
+		how := statement.Opening{Input: source}
 		if !source.inPieces {
 			load = newCopyLoad(s, p)
 		}
 		if load != nil {
-			how.replaceTxn = load
+			how.ReplaceTxn = load
 		}
 		return how, nil
 	}
-	drain := func(e *execution) (err error) {
+	drain := func(e *statement.Execution) (err error) {
 		if source.in == nil {
 			if source.in, err = w.CopyIn(ctx, len(p.Fields), options.Binary()); err != nil {
 				return err
 			}
 		}
 		// Triggers and foreign keys act before the commit, so their errors would hide a duplicate key.
-		if t := p.Copy.Table; s.tx.alone && !source.inPieces && !p.Routines && len(t.Triggers)+len(t.ForeignKeys) == 0 && t.Partitioning == nil && t.PartitionOf == nil {
-			source.autocommit = s.tx.txn
+		if t := p.Copy.Table; s.IsAutocommit() && !source.inPieces && !p.Routines && len(t.Triggers)+len(t.ForeignKeys) == 0 && t.Partitioning == nil && t.PartitionOf == nil {
+			source.autocommit = s.CurrentTxn()
 		}
 		if load != nil {
 			err = load.run(ctx, e)
 		} else {
-			err = e.discard()
+			err = e.Discard()
 		}
-		rows = e.rowsAffected()
+		rows = e.RowsAffected()
 		return source.withLine(err)
 	}
-	_, err = s.run(ctx, request{origin: fromClient, plan: p}, sink{accept, drain})
+	_, err = s.Run(ctx, statement.Request{Origin: statement.FromClient, Plan: p}, statement.Sink{Accept: accept, Drain: drain})
 	return rows, err
 }
 
@@ -202,11 +181,9 @@ func (s *copySource) withCommitLine(err error) error {
 	return s.withLine(err)
 }
 
-// nextPiece begins the transaction of the next piece, and returns its plan.
-func (s *Session) nextPiece(ctx context.Context, st *statement, last *plan) (*plan, error) {
-	s.enter()
-	s.tx.statements, s.tx.alone = 1, true
-	p, err := s.planCopyFrom(ctx, st)
+// nextPiece returns the plan of the next piece.
+func (s *Session) nextPiece(ctx context.Context, st *statement.Statement, last *statement.Plan) (*statement.Plan, error) {
+	p, err := s.PlanCopyFrom(ctx, st)
 	if err != nil {
 		return nil, err
 	}
@@ -294,29 +271,33 @@ func (s *copySource) Next() (*vector.Batch, error) {
 func (s *copySource) Close() error { return nil }
 
 // copyTo sends the rows of a query. The request needs no origin.
-func (s *Session) copyTo(ctx context.Context, r request, params []vector.Datum, options copyio.Options, w *pgwire.Writer) (rows int64, err error) {
+func (s *Session) copyTo(ctx context.Context, r statement.Request, params []vector.Datum, options copyio.Options, w *pgwire.Writer) (rows int64, err error) {
 	var out *copyio.Writer
-	accept := func(p *plan) (_ opening, err error) {
-		out, err = copyio.NewWriter(options, copyColumns(p.Fields), s.valuesNow())
-		return opening{params: params}, err
+	accept := func(p *statement.Plan) (_ statement.Opening, err error) {
+		out, err = copyio.NewWriter(options, copyColumns(p.Fields), s.ValuesNow())
+		return statement.Opening{Params: params}, err
 	}
-	drain := func(e *execution) (err error) {
+	drain := func(e *statement.Execution) (err error) {
 		rows, err = s.sendCopyRows(e, out, options.Binary(), w)
 		return err
 	}
-	r.origin = fromClient
-	_, err = s.run(ctx, r, sink{accept, drain})
+	r.Origin = statement.FromClient
+	_, err = s.Run(ctx, r, statement.Sink{Accept: accept, Drain: drain})
 	return rows, err
 }
 
-func (s *Session) sendCopyRows(e *execution, out *copyio.Writer, isBinary bool, w *pgwire.Writer) (int64, error) {
+func (s *Session) copyPlanTo(ctx context.Context, p *statement.Plan, params []vector.Datum, options copyio.Options, w *pgwire.Writer) (int64, error) {
+	return s.copyTo(ctx, statement.Request{Plan: p}, params, options, w)
+}
+
+func (s *Session) sendCopyRows(e *statement.Execution, out *copyio.Writer, isBinary bool, w *pgwire.Writer) (int64, error) {
 	// CopyOutResponse waits for the first rows: a query that fails at once answers
 	// nothing but the error.
-	b, err := e.next()
+	b, err := e.Next()
 	if err != nil {
 		return 0, err
 	}
-	w.CopyOut(len(e.plan.Fields), isBinary)
+	w.CopyOut(len(e.Plan.Fields), isBinary)
 	line := out.AppendHeader(nil)
 	if len(line) > 0 && !isBinary { // a binary header shares the first message
 		if err := w.CopyRow(line); err != nil {
@@ -325,10 +306,10 @@ func (s *Session) sendCopyRows(e *execution, out *copyio.Writer, isBinary bool, 
 		line = line[:0]
 	}
 	var rows int64
-	for ; b != nil && err == nil; b, err = e.next() {
+	for ; b != nil && err == nil; b, err = e.Next() {
 		for i := range b.Count() {
 			if i%64 == 63 { // rows may be wide
-				if err := s.check(); err != nil {
+				if err := s.CheckCanceled(); err != nil {
 					return 0, err
 				}
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/server/internal/statement"
 )
 
 // copyLoad is the transaction as the operators of an atomic COPY see it. It sends their inserts
@@ -27,16 +28,16 @@ type copyLoad struct {
 }
 
 // newCopyLoad returns nil if the table's rows cannot move to another storage during the COPY.
-func newCopyLoad(s *Session, p *plan) *copyLoad {
+func newCopyLoad(s *Session, p *statement.Plan) *copyLoad {
 	// Functions, triggers, foreign keys and cursors could look for the rows in the old storage. Reads of the
 	// past need that storage, and so does an index that is being built concurrently.
 	insert, ok := p.Plan.(*physical.Insert)
 	if !ok || p.Routines || insert.Triggers != nil || len(insert.Table.Triggers) > 0 || insert.Routing != nil || insert.Table.History > 0 ||
 		slices.ContainsFunc(insert.Table.Indexes, func(x schema.Index) bool { return x.State == schema.IndexBuilding }) ||
-		slices.ContainsFunc(s.view().Lineage(insert.Table), func(t *schema.Table) bool { return len(t.ForeignKeys) > 0 }) {
+		slices.ContainsFunc(s.View().Lineage(insert.Table), func(t *schema.Table) bool { return len(t.ForeignKeys) > 0 }) {
 		return nil
 	}
-	if len(s.openExecutions()) > 0 {
+	if len(sessionHost{s}.OpenExecutions()) > 0 {
 		return nil
 	}
 	return &copyLoad{s: s, insert: insert}
@@ -52,20 +53,21 @@ func (l *copyLoad) Expect(ctx context.Context, t *schema.Table, batches iter.Seq
 	return l.load.Expect(ctx, t, batches)
 }
 
-func (l *copyLoad) replace(t *executor.Bound) executor.Txn {
+// Replace implements TxnReplacer.
+func (l *copyLoad) Replace(t *executor.Bound) executor.Txn {
 	l.Bound = t
 	return l
 }
 
 // run runs the open operators of the COPY to their end.
-func (l *copyLoad) run(ctx context.Context, e *execution) (err error) {
-	l.q, l.load = e.q, txn.NewLoad(l.Txn, l.newDraft)
+func (l *copyLoad) run(ctx context.Context, e *statement.Execution) (err error) {
+	l.q, l.load = e.Context, txn.NewLoad(l.Txn, l.newDraft)
 	defer func() {
 		if failure := l.load.Close(ctx); failure != nil {
 			err = errors.Join(err, failure)
 		}
 	}()
-	if err := e.discard(); err != nil {
+	if err := e.Discard(); err != nil {
 		return err
 	}
 	draft, err := l.load.Finish(ctx)
@@ -84,10 +86,7 @@ func (l *copyLoad) newDraft(ctx context.Context) (*schema.Table, txn.Derive, err
 	if err != nil {
 		return nil, nil, err
 	}
-	if s.tx.catalog == nil {
-		s.tx.catalog = s.engine.Catalog.BeginIn(s.databaseID)
-	}
-	draft, err := s.tx.catalog.Draft(ctx, l.insert.Table)
+	draft, err := s.CatalogTx().Draft(ctx, l.insert.Table)
 	return draft, func(b *vector.Batch) (*vector.Batch, error) { return deriver.Derive(l.q, b) }, err
 }
 
@@ -97,16 +96,16 @@ func (l *copyLoad) replaceStorage(ctx context.Context, draft *schema.Table) erro
 	if err := l.ChangeTable(ctx, planned.Storage()); err != nil {
 		return err
 	}
-	if err := s.refresh(ctx); err != nil {
+	if err := s.RefreshCatalog(ctx); err != nil {
 		return err
 	}
-	view := s.view()
+	view := s.View()
 	t := view.TableByID(planned.ID)
 	if t == nil || t.Version != planned.Version {
 		return errChangedDuringCopy(planned)
 	}
 	t = t.Clone()
 	ddl.UseDraft(t, draft)
-	_, err := definitions{s}.Apply(ctx, &schema.Change{At: view.DefinitionsRev(), Tables: []*schema.Table{t}})
+	_, err := s.ApplyChange(ctx, &schema.Change{At: view.DefinitionsRev(), Tables: []*schema.Table{t}})
 	return err
 }

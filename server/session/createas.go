@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 
+	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -25,11 +26,11 @@ func (s *Session) asExecuted(ctx context.Context, p *portal, st *ast.CreateTable
 	if err != nil {
 		return nil, err
 	}
-	plan, err := s.prepared(inner)
+	plan, err := s.Plan(inner)
 	if err != nil {
 		return nil, err
 	}
-	query, ok := inner.ast.(ast.Query)
+	query, ok := inner.AST.(ast.Query)
 	if !ok || plan.DDL {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "prepared statement is not a SELECT")
 	}
@@ -39,5 +40,5 @@ func (s *Session) asExecuted(ctx context.Context, p *portal, st *ast.CreateTable
 	}
 	made := *st
 	made.As, made.Execute = query, nil
-	return &portal{name: p.name, statement: &statement{text: inner.text, ast: &made, given: kinds}, params: params, results: p.results}, nil
+	return &portal{name: p.name, statement: &statement.Statement{Text: inner.Text, AST: &made, ParamTypes: kinds}, params: params, results: p.results}, nil
 }

@@ -8,13 +8,16 @@ import (
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/rowenc"
+	"github.com/dejaq/fasti/sql/expr"
 )
 
 // cursor is an open plan whose rows go to the client.
 type cursor struct {
-	*execution
+	*statement.Execution
 	tag string
 	// columns, their formats and the encoder; nil when there are no rows to send.
 	columns   []pgwire.Column
@@ -56,13 +59,13 @@ func (h *held) recycle() {
 // drain sends every row, or runs a statement without rows to its end, and returns the count for the command tag.
 func (c *cursor) drain(ctx context.Context, w *pgwire.Writer) (rows int64, err error) {
 	rows, _, err = c.fetch(ctx, w, -1)
-	return cmp.Or(c.rowsAffected(), rows), err
+	return cmp.Or(c.RowsAffected(), rows), err
 }
 
 // fetch sends at most limit rows (below 0: all). more says that it stopped at
 // the limit, which says nothing about what is left.
 func (c *cursor) fetch(ctx context.Context, w *pgwire.Writer, limit int64) (rows int64, more bool, err error) {
-	defer c.link(ctx)()
+	defer c.Link(ctx)()
 	if limit == 0 {
 		limit = -1
 	}
@@ -105,8 +108,8 @@ func (c *cursor) took(n int) {
 // batch from at on; 0 at the end.
 func (c *cursor) advance(limit int64) (n int, err error) {
 	if c.batch == nil || c.at == c.batch.Count() {
-		if c.want(limit); limit < 0 {
-			c.want(vector.MaxRows)
+		if c.Want(limit); limit < 0 {
+			c.Want(vector.MaxRows)
 		}
 		if err := c.nextBatch(); c.batch == nil || err != nil {
 			return 0, err
@@ -126,7 +129,7 @@ func (c *cursor) nextBatch() (err error) {
 		c.at = c.past.seek(c, c.row)
 		return nil
 	}
-	c.batch, err = c.next()
+	c.batch, err = c.Next()
 	if c.past != nil && c.batch != nil && err == nil {
 		c.batch, err = c.past.add(c.batch)
 	}
@@ -135,9 +138,9 @@ func (c *cursor) nextBatch() (err error) {
 
 // hold runs the plan to its end and keeps its rows.
 func (c *cursor) hold(ctx context.Context) error {
-	defer c.link(ctx)()
+	defer c.Link(ctx)()
 	h := spareResults.Get().(*held) //nolint:errcheck // the pool holds only *held
-	h.memory, c.held = c.resultMemory("result"), h
+	h.memory, c.held = c.ResultMemory("result"), h
 	for {
 		n, err := c.advance(-1)
 		if n == 0 || err != nil {
@@ -167,4 +170,29 @@ func (h *held) send(w *pgwire.Writer, limit int64) (rows int64, more bool, err e
 		rows++
 	}
 	return rows, true, nil
+}
+
+// endsWithin reports whether the LIMIT of a plan keeps it within a number of rows. Drivers send a fetch
+// size with every statement, and a queue's claims should not pay for being suspendable.
+func endsWithin(n physical.Node, params []vector.Datum, rows int64) bool {
+	switch n := n.(type) {
+	case *physical.Project:
+		return endsWithin(n.Input, params, rows)
+	case *physical.Values:
+		return int64(len(n.Rows)) <= rows
+	case *physical.Limit:
+		count := n.Count
+		if cast, ok := count.(expr.Call); ok && cast.Func == "cast(int4,int8)" {
+			count = cast.Args[0]
+		}
+		value := vector.NullDatum
+		switch count := count.(type) {
+		case expr.Const:
+			value = count.Value
+		case expr.Param:
+			value = params[count.N-1]
+		}
+		return !value.Null && value.I <= rows && len(n.Ties) == 0
+	}
+	return false
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -30,17 +30,17 @@ func errPinned(name string) error {
 	return sqlerr.New(invalidCursorState, "cannot drop pinned portal \"%s\"", name)
 }
 
-// declare is DECLARE CURSOR: a portal that FETCH reads. keepsSnapshot is set in a STABLE function.
+// declare is DECLARE CURSOR: a portal that FETCH reads. KeepsSnapshot is set in a STABLE function.
 //
 // A query with side effects runs on demand if it can, and otherwise takes all its rows at once, while
 // it can still restart. A cursor WITH HOLD computes all its rows in any case. A query without side
 // effects is read at once only if a function opens it.
 func (s *Session) declare(ctx context.Context, p *portal, st *ast.Declare, keepsSnapshot bool) error {
-	if !st.Hold && s.tx.status != txBlock && !s.several {
+	if !st.Hold && !s.InBlock() {
 		return sqlerr.New(sqlerr.NoActiveSQLTransaction, "DECLARE CURSOR can only be used in transaction blocks")
 	}
 	opened := &portal{name: st.Name, statement: p.statement, declared: &declared{binary: st.Binary, scroll: st.Scroll, hold: st.Hold}}
-	accept := func(plan *plan) (how opening, err error) {
+	accept := func(plan *statement.Plan) (how statement.Opening, err error) {
 		switch {
 		case plan.Writes:
 			return how, sqlerr.New(sqlerr.FeatureNotSupported, "DECLARE CURSOR must not contain data-modifying statements in WITH")
@@ -50,29 +50,29 @@ func (s *Session) declare(ctx context.Context, p *portal, st *ast.Declare, keeps
 			return how, sqlerr.New(sqlerr.ConfigurationLimitExceeded, "a session holds at most %d portals", portalsMax)
 		}
 		err = p.takeVariables(p.statement, plan)
-		if how.params, how.lifetime = p.params, lastingOnDemand; st.Hold {
-			how.lifetime = lasting
+		if how.Params, how.Lifetime = p.params, statement.LastingOnDemand; st.Hold {
+			how.Lifetime = statement.Lasting
 		}
 		return how, err
 	}
-	drain := func(e *execution) error {
+	drain := func(e *statement.Execution) error {
 		c := opened.attach(e)
-		if c.columns = columnsOf(e.plan); st.Scroll || st.Hold {
-			c.past = &past{memory: c.resultMemory("cursor")}
+		if c.columns = columnsOf(e.Plan); st.Scroll || st.Hold {
+			c.past = &past{memory: c.ResultMemory("cursor")}
 		}
-		if c.onDemand == nil && (e.plan.Locks != "" || e.plan.Routines || s.routines.InCall()) {
+		if !c.IsOnDemand() && (e.Plan.Locks != "" || e.Plan.Routines || s.Routines.InCall()) {
 			return c.keepAll(ctx)
 		}
 		return nil
 	}
-	plan, err := s.run(ctx, request{origin: asPart, statement: p.statement, keepsSnapshot: keepsSnapshot}, sink{accept, drain})
+	plan, err := s.Run(ctx, statement.Request{Origin: statement.AsPart, Statement: p.statement, KeepsSnapshot: keepsSnapshot}, statement.Sink{Accept: accept, Drain: drain})
 	if err != nil {
 		return err
 	}
-	s.nest.cursors++
-	opened.at, opened.declared.number = s.engine.Clock(), s.nest.cursors
-	if err := s.memory.chargePortal(opened, plan, p.params); err != nil {
-		opened.close()
+	s.cursors++
+	opened.at, opened.declared.number = s.Engine.Clock(), s.cursors
+	if err := s.ChargePortal(&opened.charged, st.Name, p.statement, plan, p.params); err != nil {
+		opened.Close()
 		return err
 	}
 	s.portals[st.Name] = opened
@@ -116,7 +116,7 @@ func (s *Session) fetchStatement(ctx context.Context, p *portal, st *ast.Fetch, 
 		return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "portal %q cannot be run", st.Name)
 	}
 	c := of.cursor
-	defer c.link(ctx)()
+	defer c.Link(ctx)()
 	f := fetching{cursor: c, scroll: of.declared != nil && of.declared.scroll}
 	if !st.Move {
 		formats := p.results
@@ -159,7 +159,7 @@ func (s *Session) fetchStatement(ctx context.Context, p *portal, st *ast.Fetch, 
 // executeDeclared is Execute of a cursor's portal.
 func (s *Session) executeDeclared(ctx context.Context, p *portal, limit uint32, w *pgwire.Writer) error {
 	c := p.cursor
-	defer c.link(ctx)()
+	defer c.Link(ctx)()
 	enc, err := s.encoder(c.columns, nil)
 	if err != nil {
 		return err
@@ -360,46 +360,11 @@ func forwardOnly() error {
 		WithHint("Declare it with SCROLL option to enable backward scan.")
 }
 
-// keepHeld takes all rows of the cursors that outlive the transaction.
-func (s *Session) keepHeld(ctx context.Context) error {
-	for _, p := range s.portals {
-		if p.declared == nil || !p.declared.hold || p.declared.survives || p.cursor == nil {
-			continue
-		}
-		if err := p.cursor.keepAll(ctx); err != nil {
-			return err
-		}
-		p.declared.survives = true
-	}
-	return nil
-}
-
-// nextStatement begins one in t. Cursors that have yet to begin a scan take their rows before.
-func (s *Session) nextStatement(ctx context.Context, t *txn.Txn) error {
-	for _, p := range s.portals {
-		if c := p.cursor; c != nil && c.held == nil && c.needsSnapshot() {
-			before := s.notifications.Mark()
-			if err := c.keepAll(ctx); err != nil {
-				p.close()
-				p.done = true // the statement may be run again and succeed; the portal must not
-				return err
-			}
-			// A restart of the statement does not run the cursor again, so its calls of pg_notify stay.
-			if s.tx.frame.notified == before {
-				s.tx.frame.notified = s.notifications.Mark()
-			}
-		}
-	}
-	err := t.Statement(ctx)
-	s.advanceExpiry()
-	return err
-}
-
 // keepAll takes the rows that are left into past and ends the plan. The cursor stays where it is.
 func (c *cursor) keepAll(ctx context.Context) (err error) {
-	defer c.link(ctx)()
+	defer c.Link(ctx)()
 	if c.past == nil {
-		c.past = &past{memory: c.resultMemory("cursor"), before: c.row - int64(c.at)}
+		c.past = &past{memory: c.ResultMemory("cursor"), before: c.row - int64(c.at)}
 		if c.batch != nil {
 			if c.batch, err = c.past.add(c.batch); err != nil {
 				return err
@@ -412,5 +377,5 @@ func (c *cursor) keepAll(ctx context.Context) (err error) {
 	}
 	c.begun, c.atEnd = begun, atEnd
 	c.place(row)
-	return c.end()
+	return c.End()
 }

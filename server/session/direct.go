@@ -9,7 +9,9 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -18,7 +20,7 @@ import (
 type Direct struct {
 	s       *Session
 	w       *pgwire.Writer
-	sharing planSharing
+	sharing statement.PlanSharing
 }
 
 // RunDirect calls use with a new session of server, which must serve an Engine. A transaction that
@@ -34,10 +36,16 @@ func RunDirect(ctx context.Context, server *pgwire.Server, startup pgwire.Startu
 }
 
 // View returns the catalog of the session's database.
-func (d *Direct) View() *catalog.View { return d.s.view() }
+func (d *Direct) View() *catalog.View { return d.s.View() }
 
 // SetWorkers sets how many goroutines each later statement may use. 0 restores the default.
-func (d *Direct) SetWorkers(n int) { d.s.workers = n }
+func (d *Direct) SetWorkers(n int) { d.s.SetWorkers(n) }
+
+// PlanPool holds the plans that Direct sessions of one Engine pass on to each other.
+type PlanPool = statement.PlanPool
+
+// SharePlans makes Rows, Scan and Copy take their plans from a pool, and leave them there.
+func (d *Direct) SharePlans(pool *PlanPool) { d.sharing = d.s.SharePlans(pool) }
 
 // Exec runs a query string of one or more statements, and discards their results.
 func (d *Direct) Exec(ctx context.Context, text string) error {
@@ -71,7 +79,7 @@ func (d *Direct) Scan(ctx context.Context, text string, params []vector.Datum, e
 	err := d.run(ctx, text, params, func(ctx context.Context, p *portal) error {
 		return d.s.retryPortal(ctx, p, func() error {
 			return d.attempt(ctx, p, func(columns []*vector.Vector) error {
-				d.s.markDelivered()
+				d.s.MarkDelivered()
 				refusal = each(columns)
 				return refusal
 			})
@@ -88,7 +96,7 @@ func (d *Direct) Scan(ctx context.Context, text string, params []vector.Datum, e
 func (d *Direct) Copy(ctx context.Context, text string, typs []types.ID, columns []*vector.Vector) error {
 	return d.run(ctx, text, nil, func(ctx context.Context, p *portal) error {
 		s := d.s
-		insert, err := s.planCopyFrom(ctx, p.statement)
+		insert, err := s.PlanCopyFrom(ctx, p.statement)
 		if err != nil {
 			return err
 		}
@@ -96,9 +104,11 @@ func (d *Direct) Copy(ctx context.Context, text string, typs []types.ID, columns
 			return errChangedDuringCopy(insert.Copy.Table)
 		}
 		s.taggedRows = int64(columns[0].Len)
-		_, err = s.run(ctx, request{origin: fromClient, plan: insert}, sink{
-			accept: func(*plan) (opening, error) { return opening{input: &vectorSource{columns: columns}}, nil },
-			drain:  (*execution).discard,
+		_, err = s.Run(ctx, statement.Request{Origin: statement.FromClient, Plan: insert}, statement.Sink{
+			Accept: func(*statement.Plan) (statement.Opening, error) {
+				return statement.Opening{Input: &vectorSource{columns: columns}}, nil
+			},
+			Drain: (*statement.Execution).Discard,
 		})
 		return err
 	})
@@ -111,12 +121,23 @@ func (d *Direct) run(ctx context.Context, text string, params []vector.Datum, bo
 		err = d.s.execute(ctx, &portal{statement: st, params: params, direct: body}, 0, true, d.w)
 	}
 	if err != nil {
-		err = d.s.fail(err, text)
+		err = d.s.Fail(err, text)
 	}
 	if err = d.sync(ctx, err); err == nil {
-		d.releaseStatement(st)
+		d.sharing.Release(st)
 	}
 	return err
+}
+
+func (d *Direct) takeStatement(text string) (*statement.Statement, error) {
+	if st := d.sharing.Take(text); st != nil {
+		return st, nil
+	}
+	list, err := parse.Parse(text, d.s.ParseOptions())
+	if err != nil {
+		return nil, err
+	}
+	return &statement.Statement{Text: text, AST: list[0].AST, Described: describeForStats(&list[0])}, nil
 }
 
 // sync ends an implicit transaction after a statement with the given result.
@@ -138,9 +159,9 @@ func (d *Direct) attempt(ctx context.Context, p *portal, each func([]*vector.Vec
 		d.s.taggedRows += int64(b.Count())
 		return each(flattener.flatten(b))
 	}
-	_, err := d.s.run(ctx, request{origin: fromClient, statement: p.statement}, sink{
-		accept: func(*plan) (opening, error) { return opening{params: p.params}, nil },
-		drain:  func(e *execution) error { return e.each(pass) },
+	_, err := d.s.Run(ctx, statement.Request{Origin: statement.FromClient, Statement: p.statement}, statement.Sink{
+		Accept: func(*statement.Plan) (statement.Opening, error) { return statement.Opening{Params: p.params}, nil },
+		Drain:  func(e *statement.Execution) error { return e.Each(pass) },
 	})
 	return err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/server/internal/statement"
 )
 
 // A request of a metrics agent can have a few rows for each of a thousand tables. A statement for
@@ -30,9 +31,9 @@ type TableRows struct {
 // NeedsPlan reports whether an insert into some columns of a table has to evaluate or check anything
 // that the planner derives, such as a default, a cast, a policy or a trigger.
 func (d *Direct) NeedsPlan(t *schema.Table, ordinals []int) bool {
-	a, err := d.s.authority()
+	a, err := d.s.Authority()
 	if err != nil || len(t.Checks)+len(t.ForeignKeys)+len(t.Triggers)+len(t.Derived()) > 0 || t.Materialized != nil || t.Partitioning != nil || t.PartitionOf != nil ||
-		t.Temporary != 0 || t.Namespace == schema.RollupNamespace || privilege.RowSecurityApplies(a.view, a.current.ID, t) {
+		t.Temporary != 0 || t.Namespace == schema.RollupNamespace || privilege.RowSecurityApplies(a.View, a.Current.ID, t) {
 		return true
 	}
 	for i := range t.Columns {
@@ -49,21 +50,21 @@ func (d *Direct) NeedsPlan(t *schema.Table, ordinals []int) bool {
 func (d *Direct) InsertAll(ctx context.Context, tables iter.Seq[TableRows]) error {
 	// The text only names the statement in the statistics and in pg_stat_activity.
 	return d.run(ctx, `COPY "tables of a write request" FROM STDIN`, nil, func(ctx context.Context, _ *portal) error {
-		d.s.tx.ran++
-		drain := func(e *execution) error { return d.insertEach(e.q, tables) }
-		if _, err := d.s.run(ctx, request{origin: fromClient, plan: withoutOperators}, sink{drain: drain}); err != nil {
+		d.s.CountQuery()
+		drain := func(e *statement.Execution) error { return d.insertEach(e.Context, tables) }
+		if _, err := d.s.Run(ctx, statement.Request{Origin: statement.FromClient, Plan: withoutOperators}, statement.Sink{Drain: drain}); err != nil {
 			return err
 		}
-		return d.s.commitIfLast(ctx, true)
+		return d.s.CommitIfLast(ctx, true)
 	})
 }
 
 // withoutOperators is the plan of InsertAll. It is never changed.
-var withoutOperators = &plan{Prepared: &planner.Prepared{Tag: "COPY", Writes: true}}
+var withoutOperators = &statement.Plan{Prepared: &planner.Prepared{Tag: "COPY", Writes: true}}
 
 func (d *Direct) insertEach(q *op.Context, tables iter.Seq[TableRows]) error {
-	s, t := d.s, d.s.tx.txn
-	t.OnlyInserts = s.tx.alone
+	s, t := d.s, d.s.CurrentTxn()
+	t.OnlyInserts = s.IsAutocommit()
 	store, source := executor.Over(t), new(vectorSource)
 	for rows := range tables {
 		if err := d.checkInsert(rows); err != nil {
@@ -71,7 +72,7 @@ func (d *Direct) insertEach(q *op.Context, tables iter.Seq[TableRows]) error {
 		}
 		source.columns, source.at = rows.appendAllColumns(source.columns[:0]), 0
 		err := insertRows(q, source, store, rows.Table)
-		if s.outdated() {
+		if s.MustRestart() {
 			return txn.ErrConflict
 		}
 		if err != nil {
@@ -95,24 +96,24 @@ func insertRows(q *op.Context, source *vectorSource, store write.Store, t *schem
 
 // checkInsert makes the checks of the planner. The transaction notices later changes of the table.
 func (d *Direct) checkInsert(rows TableRows) error {
-	a, err := d.s.authority()
+	a, err := d.s.Authority()
 	if err != nil {
 		return err
 	}
 	t := rows.Table
-	namespace := a.view.Object(schema.NamespaceObject, "", t.Namespace)
-	if namespace == nil || a.view.TableByID(t.ID) != t || d.NeedsPlan(t, rows.Ordinals) {
+	namespace := a.View.Object(schema.NamespaceObject, "", t.Namespace)
+	if namespace == nil || a.View.TableByID(t.ID) != t || d.NeedsPlan(t, rows.Ordinals) {
 		return errChangedDuringCopy(t)
 	}
-	if have, _ := privilege.Rights(a.view, a.current.ID, privilege.Object(namespace)); have&schema.Usage == 0 {
+	if have, _ := privilege.Rights(a.View, a.Current.ID, privilege.Object(namespace)); have&schema.Usage == 0 {
 		return privilege.Denied("schema", t.Namespace)
 	}
-	if have, _ := privilege.Rights(a.view, a.current.ID, privilege.Table(t)); have&schema.Insert != 0 {
+	if have, _ := privilege.Rights(a.View, a.Current.ID, privilege.Table(t)); have&schema.Insert != 0 {
 		return nil // the columns need not be listed
 	}
 	need := &privilege.Access{Relation: schema.ObjectID(t.ID), Kind: t.Kind(), Name: t.Name, Need: schema.Insert}
 	need.Inserted = resolve.ColumnIDs(t, rows.Ordinals)
-	return privilege.Check(a.view, a.current.ID, []*privilege.Access{need})
+	return privilege.Check(a.View, a.Current.ID, []*privilege.Access{need})
 }
 
 // appendAllColumns appends a vector for each column of the table to an empty slice.

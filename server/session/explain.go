@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -23,9 +24,9 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 	if err != nil {
 		return err
 	}
-	inner := &statement{text: p.statement.text, ast: st.Stmt, given: p.statement.given}
-	if p.statement.hasVariables {
-		inner.use(p.statement.variables)
+	inner := &statement.Statement{Text: p.statement.Text, AST: st.Stmt, ParamTypes: p.statement.ParamTypes}
+	if p.statement.HasVariables {
+		inner.Use(p.statement.Variables)
 	}
 	if e, ok := st.Stmt.(*ast.Execute); ok {
 		if inner, err = s.statement(e.Name); err != nil {
@@ -45,13 +46,13 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 		inner = run.statement
 		p = &portal{name: p.name, statement: p.statement, params: run.params, results: p.results}
 	}
-	if !planned(inner.ast) {
+	if !statement.IsPlanned(inner.AST) {
 		return sqlerr.NotSupported("EXPLAIN of this statement").At(st.Pos)
 	}
-	var plan *plan
+	var plan *statement.Plan
 	var profile *executor.Profile
 	if st.Analyze {
-		s.tx.alone = false // its commit comes behind the printing of its plan
+		s.CommitLate() // its commit comes behind the printing of its plan
 		err = s.retryPortal(ctx, p, func() (err error) {
 			plan, profile, err = s.analyze(ctx, inner, p, &o)
 			return err
@@ -66,7 +67,7 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 	if err != nil {
 		return err
 	}
-	if err := s.commitIfLast(ctx, st.Analyze && last); err != nil {
+	if err := s.CommitIfLast(ctx, st.Analyze && last); err != nil {
 		return err
 	}
 	rows := [][]string{{strings.Join(lines, "\n")}} // of a document
@@ -80,17 +81,20 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 }
 
 // planExplained returns the plan of a statement that EXPLAIN does not run.
-func (s *Session) planExplained(st *statement, o *explaining) (*plan, error) {
+func (s *Session) planExplained(st *statement.Statement, o *explaining) (*statement.Plan, error) {
 	began := time.Now()
-	p, err := s.prepared(st)
+	p, err := s.Plan(st)
 	if err != nil {
 		return nil, err
 	}
 	o.planning = time.Since(began)
-	if err := s.permitted(p.Prepared); err != nil {
+	if err := s.Authorize(p.Prepared); err != nil {
 		return nil, err
 	}
-	return p, s.reportNotices(p)
+	for _, n := range p.Notices {
+		s.Notice(n)
+	}
+	return p, nil
 }
 
 // explaining is how EXPLAIN prints, and what it has measured of the whole.
@@ -127,25 +131,25 @@ func explainOptions(st *ast.Explain) (o explaining, err error) {
 }
 
 // analyze runs a statement to its end, in the current transaction, and drops its rows.
-func (s *Session) analyze(ctx context.Context, st *statement, p *portal, o *explaining) (*plan, *executor.Profile, error) {
+func (s *Session) analyze(ctx context.Context, st *statement.Statement, p *portal, o *explaining) (*statement.Plan, *executor.Profile, error) {
 	profile, began := executor.NewProfile(), time.Now()
 	var q *op.Context
-	accept := func(plan *plan) (opening, error) {
+	accept := func(plan *statement.Plan) (statement.Opening, error) {
 		if plan.Copy != nil {
-			return opening{}, sqlerr.NotSupported("EXPLAIN ANALYZE of COPY")
+			return statement.Opening{}, sqlerr.NotSupported("EXPLAIN ANALYZE of COPY")
 		}
 		o.planning, began = time.Since(began), time.Now()
 		err := p.takeVariables(st, plan)
-		return opening{params: p.params, profile: profile}, err
+		return statement.Opening{Params: p.params, Profile: profile}, err
 	}
-	drain := func(e *execution) error {
-		q = e.q
-		if err := e.discard(); err != nil {
+	drain := func(e *statement.Execution) error {
+		q = e.Context
+		if err := e.Discard(); err != nil {
 			return err
 		}
-		return e.end() // operators tell what they did when they are closed
+		return e.End() // operators tell what they did when they are closed
 	}
-	plan, err := s.run(ctx, request{origin: fromClient, statement: st}, sink{accept, drain})
+	plan, err := s.Run(ctx, statement.Request{Origin: statement.FromClient, Statement: st}, statement.Sink{Accept: accept, Drain: drain})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -155,11 +159,11 @@ func (s *Session) analyze(ctx context.Context, st *statement, p *portal, o *expl
 
 // printPlan returns the lines of a plan; profile is nil when it was not run.
 func (s *Session) printPlan(ctx context.Context, root physical.Node, p *portal, o explaining, profile *executor.Profile) ([]string, error) {
-	t, err := s.data(ctx)
+	t, err := s.TxnAtSnapshot(ctx)
 	if err != nil {
 		return nil, err
 	}
-	q, err := s.opContext(ctx, p.params)
+	q, err := s.NewContext(ctx, p.params)
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +171,7 @@ func (s *Session) printPlan(ctx context.Context, root physical.Node, p *portal, 
 	shards := s.shards(q, t)
 	options := planner.ExplainOptions{Format: o.format, Verbose: o.verbose, NoTiming: !o.timing, Shards: shards.count}
 	if o.costs {
-		options.Estimates = estimate.Plan(root, s.engine.estimates())
+		options.Estimates = estimate.Plan(root, s.Engine.Estimates())
 	}
 	if o.summary {
 		options.Summary = append(options.Summary, inMilliseconds("Planning Time", o.planning))
@@ -196,7 +200,7 @@ type shardCounter struct {
 }
 
 func (s *Session) shards(q *op.Context, t *txn.Txn) *shardCounter {
-	return &shardCounter{q: q, env: s.env(executor.Over(t))}
+	return &shardCounter{q: q, env: s.Env(executor.Over(t))}
 }
 
 func (c *shardCounter) count(scan *physical.Scan) (kept, known int) {

@@ -2,12 +2,13 @@ package session
 
 import (
 	"context"
-	"errors"
-	"time"
 
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/server/internal/maintenance"
+	"github.com/dejaq/fasti/server/internal/statement"
+	"github.com/dejaq/fasti/server/internal/timescale"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/rowenc"
 	"github.com/dejaq/fasti/sql/parse"
@@ -16,32 +17,32 @@ import (
 
 // Query runs a simple query string.
 func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) error {
-	s.statements.remove("")
+	s.Prepared.Remove("")
 	s.ClosePortal("")
 	script, err := s.read(ctx, text)
 	if err != nil {
-		return s.fail(err, text)
+		return s.Fail(err, text)
 	}
 	if script.Len == 0 {
 		w.Empty()
 		return nil
 	}
 	for _, n := range script.Notices {
-		s.notice(n)
+		s.Notice(n)
 	}
-	s.several = script.Len > 1
-	defer func() { s.several = false }()
+	s.SetScript(script.Len > 1)
+	defer s.SetScript(false)
 	for i := range script.Len {
 		next, err := script.Next()
 		if err != nil {
-			return s.fail(err, text)
+			return s.Fail(err, text)
 		}
 		p := &portal{statement: s.simpleStatement(text, next.AST)}
-		p.statement.described = describeForStats(&next)
-		p.statement.start, p.statement.end = next.Pos, next.Pos+len(next.Source)
+		p.statement.Described = describeForStats(&next)
+		p.statement.Start, p.statement.End = next.Pos, next.Pos+len(next.Source)
 		last := i == script.Len-1
 		if err := s.execute(ctx, p, 0, last, w); err != nil {
-			return s.fail(err, text)
+			return s.Fail(err, text)
 		}
 	}
 	return nil
@@ -49,73 +50,23 @@ func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) erro
 
 // read parses a text, which counts as its first statement's time.
 func (s *Session) read(ctx context.Context, text string) (parse.Script, error) {
-	_, scope := s.withStatementTimeout(ctx)
-	defer scope.end()
-	return parse.NewScript(text, s.parseOptions())
-}
-
-// withStatementTimeout returns ctx with the deadline that statement_timeout sets. A statement may
-// come in several messages, and its time starts with the first. Until the scope ends, parsing and
-// planning also end with the returned context.
-func (s *Session) withStatementTimeout(ctx context.Context) (context.Context, timeoutScope) {
-	cancel := func() {}
-	if timeout := s.vars.Values().StatementTimeout; timeout == 0 {
-		s.due = time.Time{}
-	} else {
-		if s.due.IsZero() {
-			s.due = time.Now().Add(timeout)
-		}
-		ctx, cancel = context.WithDeadlineCause(ctx, s.due, sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to statement timeout"))
-	}
-	before := s.running
-	s.running = ctx
-	return ctx, timeoutScope{s, before, cancel}
-}
-
-// timeoutScope undoes withStatementTimeout. A closure would cost an allocation for each message.
-type timeoutScope struct {
-	session *Session
-	before  context.Context
-	cancel  context.CancelFunc
-}
-
-func (t timeoutScope) end() {
-	t.session.running = t.before
-	t.cancel()
-}
-
-// interrupted returns why reading and planning have to end, nil while they need not.
-func (s *Session) interrupted() *sqlerr.Error {
-	if s.running == nil || s.running.Err() == nil {
-		return nil
-	}
-	var e *sqlerr.Error
-	if !errors.As(s.translate(context.Cause(s.running)), &e) {
-		e = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request")
-	}
-	return e
-}
-
-// check is interrupted for those who take any error.
-func (s *Session) check() error {
-	if e := s.interrupted(); e != nil {
-		return e
-	}
-	return nil
+	_, scope := s.WithStatementTimeout(ctx)
+	defer scope.End()
+	return parse.NewScript(text, s.ParseOptions())
 }
 
 // Execute runs a portal.
 func (s *Session) Execute(ctx context.Context, name string, limit uint32, w *pgwire.Writer) error {
 	p, ok := s.portals[name]
 	if !ok {
-		return s.fail(sqlerr.New(sqlerr.InvalidCursorName, "portal %q does not exist", name), "")
+		return s.Fail(sqlerr.New(sqlerr.InvalidCursorName, "portal %q does not exist", name), "")
 	}
-	if p.statement.ast == nil {
+	if p.statement.AST == nil {
 		w.Empty()
 		return nil
 	}
 	if err := s.execute(ctx, p, limit, w.SyncFollows(), w); err != nil {
-		return s.fail(err, p.statement.text)
+		return s.Fail(err, p.statement.Text)
 	}
 	return nil
 }
@@ -124,28 +75,24 @@ func (s *Session) Execute(ctx context.Context, name string, limit uint32, w *pgw
 // follows in an implicit transaction, so it is committed before its
 // CommandComplete. After an error, or a panic, the portal's cursor is closed.
 func (s *Session) execute(ctx context.Context, p *portal, limit uint32, last bool, w *pgwire.Writer) error {
-	if err := s.allowed(p.statement.ast); err != nil {
+	if err := s.CheckAllowed(p.statement.AST); err != nil {
 		return err
 	}
 	if p.done {
 		return s.again(p, w)
 	}
-	s.enter()
-	s.tx.statements++
-	s.tx.alone = last && s.tx.status == txImplicit && s.tx.statements == 1
-	s.tx.frame, s.isCommitted = frame{}, false
-	began := s.active(p.statement.text)
+	began := s.EnterStatement(p.statement.Text, last, w)
+	defer s.LeaveStatement()
 	measured := s.beginExecution(p)
-	ctx, scope := s.withStatementTimeout(admission.WithTask(ctx, s.backend.Task))
-	defer scope.end()
-	defer s.backend.Task.Finish()
-	defer s.sendNotices(w)
-	s.nest.portal, s.nest.writer = p, w
-	defer func() { s.nest.portal, s.nest.writer, s.tx.frame = nil, nil, frame{} }()
-	err := s.because(ctx, s.dispatch(ctx, p, limit, last, w))
+	ctx, scope := s.WithStatementTimeout(admission.WithTask(ctx, s.Backend.Task))
+	defer scope.End()
+	defer s.Backend.Task.Finish()
+	s.current = p
+	defer func() { s.current = nil }()
+	err := s.WithCause(ctx, s.dispatch(ctx, p, limit, last, w))
 	s.endExecution(p, measured, began, err)
 	if p.done {
-		s.due = time.Time{}
+		s.ResetTimeout()
 	}
 	return err
 }
@@ -155,7 +102,7 @@ func (s *Session) dispatch(ctx context.Context, p *portal, limit uint32, last bo
 	running := true
 	defer func() {
 		if running {
-			p.close()
+			p.Close()
 		}
 	}()
 	var err error
@@ -197,12 +144,12 @@ func (s *Session) query(ctx context.Context, p *portal, limit uint32, last bool,
 	return s.retryPortal(ctx, p, func() error { return s.attempt(ctx, p, limit, last, w) })
 }
 
-// retryPortal is retry for the statement of a portal.
+// retryPortal is Retry for the statement of a portal.
 func (s *Session) retryPortal(ctx context.Context, p *portal, attempt func() error) error {
 	// A restart in a new transaction forgets all portals. This one must stay listed, or nothing would
 	// close the cursor of its next attempt.
 	isListed := s.portals[p.name] == p
-	return s.retry(ctx, clientLevel, p, func() error {
+	return s.Retry(ctx, statement.ClientLevel, p, func() error {
 		if isListed {
 			s.portals[p.name] = p
 		}
@@ -223,19 +170,19 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		late *held
 		rows int64
 	)
-	accept := func(plan *plan) (how opening, err error) {
-		how.params, columns = p.params, columnsOf(plan)
+	accept := func(plan *statement.Plan) (how statement.Opening, err error) {
+		how.Params, columns = p.params, columnsOf(plan)
 		if isSuspendable = limit > 0 && columns != nil && plan.Procedure == nil; isSuspendable {
-			how.lifetime = s.lifetimeOfPortal(plan, p.params, int64(limit))
+			how.Lifetime = s.lifetimeOfPortal(plan, p.params, int64(limit))
 		}
 		if plan.DDL {
-			err = s.vacateDatabase(ctx, p.statement.ast)
+			err = maintenance.VacateDatabase(ctx, s.Runner, p.statement.AST)
 		}
 		return how, err
 	}
-	drain := func(e *execution) (err error) {
-		if e.plan.Procedure != nil {
-			arguments, err = e.firstRow()
+	drain := func(e *statement.Execution) (err error) {
+		if e.Plan.Procedure != nil {
+			arguments, err = e.FirstRow()
 			return err
 		}
 		c := p.attach(e)
@@ -245,7 +192,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		switch {
 		case err != nil || isSuspendable:
 			return err
-		case c.held != nil && s.tx.alone:
+		case c.held != nil && s.IsAutocommit():
 			late = c.held
 		default:
 			if rows, err = c.drain(ctx, w); err != nil {
@@ -255,7 +202,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		p.finish()
 		return nil
 	}
-	plan, err := s.run(ctx, request{origin: fromClient, statement: p.statement}, sink{accept, drain})
+	plan, err := s.Run(ctx, statement.Request{Origin: statement.FromClient, Statement: p.statement}, statement.Sink{Accept: accept, Drain: drain})
 	switch {
 	case err != nil:
 		return err
@@ -283,14 +230,14 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 }
 
 // lifetimeOfPortal chooses how a plan runs whose client fetches so many rows at a time.
-func (s *Session) lifetimeOfPortal(plan *plan, params []vector.Datum, rows int64) lifetime {
+func (s *Session) lifetimeOfPortal(plan *statement.Plan, params []vector.Datum, rows int64) statement.Lifetime {
 	if plan.Writes || plan.Routines {
-		s.commitsLate()
+		s.CommitLate()
 	}
 	if endsWithin(plan.Plan, params, rows) {
-		return lasting
+		return statement.Lasting
 	}
-	return lastingOnDemand
+	return statement.LastingOnDemand
 }
 
 // beginResult prepares a cursor for sending rows. A statement that writes or locks rows runs to its end
@@ -300,13 +247,13 @@ func (s *Session) beginResult(ctx context.Context, c *cursor, columns []pgwire.C
 	if c.enc, err = s.encoder(columns, formats); err != nil {
 		return err
 	}
-	if plan := c.plan; c.onDemand != nil || !plan.Writes && plan.Locks == "" && (!plan.Routines || !isSuspendable) {
+	if plan := c.Plan; c.IsOnDemand() || !plan.Writes && plan.Locks == "" && (!plan.Routines || !isSuspendable) {
 		return nil
 	}
 	if err := c.hold(ctx); err != nil {
 		return err
 	}
-	if err := s.endEarly(ctx, c.execution); err != nil {
+	if err := s.EndEarly(ctx, c.Execution); err != nil {
 		return err
 	}
 	w.Columns(columns, formats)
@@ -315,22 +262,22 @@ func (s *Session) beginResult(ctx context.Context, c *cursor, columns []pgwire.C
 
 // commitPlanned commits a statement that is the last of an implicit transaction, and does the work that
 // some statements have after their commit.
-func (s *Session) commitPlanned(ctx context.Context, plan *plan, last bool) error {
-	if n := concurrent(plan.Plan); n != nil {
-		return s.buildConcurrently(ctx, n)
+func (s *Session) commitPlanned(ctx context.Context, plan *statement.Plan, last bool) error {
+	if n := statement.ConcurrentIndex(plan.Plan); n != nil {
+		return maintenance.BuildConcurrently(ctx, s.Runner, s.indexes, n)
 	}
-	if !last || s.tx.status != txImplicit {
+	if !last || s.Status() != statement.Implicit {
 		return nil
 	}
-	if err := s.commit(ctx); err != nil || plan.Populate == nil {
+	if err := s.Commit(ctx); err != nil || plan.Populate == nil {
 		return err
 	}
-	return s.populate(ctx, plan.Populate[0], plan.Populate[1])
+	return timescale.Populate(ctx, s.Runner, plan.Populate[0], plan.Populate[1])
 }
 
 // encoder returns the encoder of rows with these columns.
 func (s *Session) encoder(columns []pgwire.Column, formats []int16) (*rowenc.Encoder, error) {
-	values := s.valuesNow()
+	values := s.ValuesNow()
 	ts := make([]types.Type, len(columns))
 	for i := range columns {
 		ts[i] = columns[i].Type
@@ -355,7 +302,7 @@ func (s *Session) fetch(ctx context.Context, p *portal, limit uint32, w *pgwire.
 		s.taggedRows = rows
 		w.Suspended()
 	default:
-		s.finishExecution(p.cursor.execution)
+		s.Finish(p.cursor.Execution)
 		p.finish()
 		s.completeRows(w, p.tag, rows)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/stats"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/parse"
@@ -43,8 +44,8 @@ func (s *Session) beginExecution(p *portal) stats.Execution {
 	x := p.measured
 	p.isUnrecorded, s.taggedRows = false, 0
 	// The role is read now, because the statement may change it.
-	if a, err := s.authority(); err == nil && x.Role == 0 {
-		x.Role = a.current.ID
+	if a, err := s.Authority(); err == nil && x.Role == 0 {
+		x.Role = a.Current.ID
 	}
 	return x
 }
@@ -56,7 +57,7 @@ func (s *Session) endExecution(p *portal, x stats.Execution, began time.Time, er
 	x.Rows += s.taggedRows
 	isSuspended := err == nil && !p.done
 	x.ReturnsRows = x.ReturnsRows || isSuspended || p.tag != ""
-	switch st := p.statement.ast.(type) {
+	switch st := p.statement.AST.(type) {
 	case *ast.Copy:
 		x.ReturnsRows = !st.From
 	case *ast.Fetch:
@@ -78,21 +79,21 @@ func (s *Session) recordSuspended(p *portal) {
 }
 
 // record passes an execution to the statistics and, if it was slow, to the log.
-func (s *Session) record(st *statement, x stats.Execution, err error) {
-	described := &st.described
+func (s *Session) record(st *statement.Statement, x stats.Execution, err error) {
+	described := &st.Described
 	// As in PostgreSQL, pg_stat_statements shows EXECUTE as the statement that it runs, and leaves
 	// out PREPARE and DEALLOCATE.
-	switch tree := st.ast.(type) {
+	switch tree := st.AST.(type) {
 	case *ast.Execute:
-		if inner := s.statements.byName[tree.Name]; inner != nil {
-			described = &inner.described
+		if inner := s.Prepared.Lookup(tree.Name); inner != nil {
+			described = &inner.Described
 		}
 	case *ast.Prepare, *ast.Deallocate:
 		described = &stats.Statement{Kind: stats.Other, Source: described.Source}
 	}
 	x.Failed = err != nil
-	s.recorder.Record(described, x)
-	if limit := s.vars.Values().LogMinDuration; limit >= 0 && x.Duration >= limit {
+	s.Recorder.Record(described, x)
+	if limit := s.Vars.Values().LogMinDuration; limit >= 0 && x.Duration >= limit {
 		s.logSlow(described, x, err)
 	}
 }
@@ -108,18 +109,11 @@ func (s *Session) logSlow(st *stats.Statement, x stats.Execution, err error) {
 	}
 	attrs := []slog.Attr{
 		slog.Float64("duration_ms", float64(x.Duration.Microseconds())/1000), slog.String("statement", text), slog.Int64("rows", x.Rows),
-		slog.String("user", s.user), slog.String("application", s.vars.Values().ApplicationName),
-		slog.Uint64("pid", uint64(s.pid)), slog.Int64("queryid", int64(st.Fingerprint)),
+		slog.String("user", s.Backend.User), slog.String("application", s.Vars.Values().ApplicationName),
+		slog.Uint64("pid", uint64(s.Backend.PID)), slog.Int64("queryid", int64(st.Fingerprint)),
 	}
 	if err != nil {
-		attrs = append(attrs, slog.String("sqlstate", sqlerr.Code(s.translate(err))))
+		attrs = append(attrs, slog.String("sqlstate", sqlerr.Code(s.Translate(err))))
 	}
-	s.engine.Logger.LogAttrs(context.Background(), slog.LevelWarn, "slow statement", attrs...)
-}
-
-// countError counts an error, unless it is nil, that the client is about to get.
-func (s *Session) countError(err error) {
-	if err != nil {
-		s.recorder.CountError(sqlerr.Code(s.translate(err)))
-	}
+	s.Engine.Logger.LogAttrs(context.Background(), slog.LevelWarn, "slow statement", attrs...)
 }

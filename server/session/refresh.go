@@ -1,12 +1,13 @@
 package session
 
 import (
+	"github.com/dejaq/fasti/executor/builtin/system"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/function"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // refreshFunctions is the op.System of REFRESH MATERIALIZED VIEW. The view's owner wrote the query,
@@ -22,6 +23,11 @@ func (f refreshFunctions) Function(id function.ID) func(*op.Context, []vector.Da
 	return f.functions.Function(id)
 }
 
+// CallRoutine is system.RoutineCaller's.
+func (f refreshFunctions) CallRoutine(q *op.Context, site *system.RoutineSite, args []vector.Datum, emit func([]vector.Datum) error) (vector.Datum, error) {
+	return f.s.CallAsViewOwner(q, site, args, emit)
+}
+
 // Manage is system.TableManager's.
 func (f refreshFunctions) Manage(q *op.Context, sig *function.Signature, argTypes []types.Type, args []vector.Datum) ([][]vector.Datum, error) {
 	// functions.Manage refuses those that change tables.
@@ -32,21 +38,17 @@ func (f refreshFunctions) Manage(q *op.Context, sig *function.Signature, argType
 }
 
 func errRestricted(sig *function.Signature) error {
-	return errRestrictedOperation("call " + sig.Name)
-}
-
-func errRestrictedOperation(action string) error {
-	return sqlerr.New(sqlerr.InsufficientPrivilege, "cannot %s within security-restricted operation", action)
+	return statement.ErrRestrictedOperation("call " + sig.Name)
 }
 
 // checkRestrictedUtility refuses the utility statements whose effects would outlast a refresh.
-func checkRestrictedUtility(st *statement) error {
-	switch tree := st.ast.(type) {
+func checkRestrictedUtility(st *statement.Statement) error {
+	switch tree := st.AST.(type) {
 	case *ast.Prepare, *ast.Deallocate, *ast.Discard, *ast.Listen:
-		return errRestrictedOperation("execute " + commandOf(st))
+		return statement.ErrRestrictedOperation("execute " + commandOf(st))
 	case *ast.Declare:
 		if tree.Hold {
-			return errRestrictedOperation("create a cursor WITH HOLD")
+			return statement.ErrRestrictedOperation("create a cursor WITH HOLD")
 		}
 	}
 	return nil

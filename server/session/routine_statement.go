@@ -1,16 +1,12 @@
 package session
 
 import (
-	"cmp"
-	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/values"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/planner/bind"
+	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/udf"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/routine"
@@ -20,79 +16,46 @@ import (
 // routineStatement is a statement of a function.
 type routineStatement struct {
 	s         *Session
-	statement statement
+	statement *statement.Statement
 }
 
 var _ udf.Statement = (*routineStatement)(nil)
 
-func (r *routineStatement) TreeSize() int64 { return r.statement.treeSize() }
+func (r *routineStatement) TreeSize() int64 { return r.statement.TreeSize() }
 
 func (r *routineStatement) Plan(vars udf.Variables) (*udf.Plan, error) {
-	r.statement.use(vars)
-	p, err := r.s.prepared(&r.statement)
+	r.statement.Use(vars)
+	p, err := r.s.Plan(r.statement)
 	if err != nil || p == nil {
 		return nil, err
 	}
-	return p.examine(), nil
+	return p.Examine(), nil
 }
 
 func (r *routineStatement) Run(f *udf.Frame, vars udf.Variables, limit int64, each routine.RowFunc) (routine.Result, error) {
-	return frameRunner{f, r.s}.runOne(&r.statement, vars, limit, each)
+	return frameRunner{f, r.s}.runOne(r.statement, vars, limit, each)
 }
 
 func (r *routineStatement) CheckCursor() error {
-	if !planned(r.statement.ast) {
-		return sqlerr.New(sqlerr.InvalidCursorDefinition, "cannot open %s query as cursor", commandOf(&r.statement))
+	if !statement.IsPlanned(r.statement.AST) {
+		return sqlerr.New(sqlerr.InvalidCursorDefinition, "cannot open %s query as cursor", commandOf(r.statement))
 	}
 	return nil
 }
 
 func (r *routineStatement) OpenCursor(f *udf.Frame, vars udf.Variables, name string, scroll bool) (string, error) {
-	for n := r.s.nest.unnamed + 1; name == ""; n++ {
+	for n := r.s.unnamed + 1; name == ""; n++ {
 		if free := "<unnamed portal " + strconv.Itoa(n) + ">"; r.s.portals[free] == nil {
-			name, r.s.nest.unnamed = free, n
+			name, r.s.unnamed = free, n
 		}
 	}
-	return name, frameRunner{f, r.s}.declare(&r.statement, &ast.Declare{Name: name, Scroll: scroll}, vars)
-}
-
-// examine returns what the runtime of functions keeps with p.
-func (p *plan) examine() *udf.Plan {
-	if p.examined == nil {
-		p.examined = udf.NewPlan(p.Prepared, p.binding)
-	}
-	return p.examined
-}
-
-// use makes vars the variables with which st is planned next, and drops a plan for other types.
-func (st *statement) use(vars udf.Variables) {
-	switch tree := st.ast.(type) {
-	case ast.Query, *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.Call, *ast.Declare:
-	case *ast.CreateTable:
-		if tree.As == nil {
-			return
-		}
-	default:
-		return // as in PostgreSQL, other statements see no variables
-	}
-	st.variables, st.hasVariables = vars, true
-	if st.plan != nil && !st.plan.binding.Fits(vars.Values) {
-		st.plan = nil
-	}
-}
-
-// argsOf returns the values of a plan's parameters.
-func argsOf(p *plan, v udf.Variables) ([]vector.Datum, error) {
-	if p.binding == nil {
-		return nil, nil
-	}
-	return p.binding.AppendArgs(nil, v.Values)
+	return name, frameRunner{f, r.s}.declare(r.statement, &ast.Declare{Name: name, Scroll: scroll}, vars)
 }
 
 // takeVariables gives a portal the parameters of st's plan, if a function runs st.
-func (p *portal) takeVariables(st *statement, plan *plan) (err error) {
-	if st.hasVariables {
-		p.params, err = argsOf(plan, st.variables)
+func (p *portal) takeVariables(st *statement.Statement, plan *statement.Plan) (err error) {
+	if st.HasVariables {
+		p.params, err = plan.Args(st.Variables)
 	}
 	return err
 }
@@ -104,53 +67,53 @@ type frameRunner struct {
 }
 
 // runOne runs one statement of any kind.
-func (f frameRunner) runOne(st *statement, vars udf.Variables, limit int64, each routine.RowFunc) (routine.Result, error) {
+func (f frameRunner) runOne(st *statement.Statement, vars udf.Variables, limit int64, each routine.RowFunc) (routine.Result, error) {
 	if err := f.Check(); err != nil {
 		return routine.Result{}, err
 	}
-	switch st.ast.(type) {
+	switch st.AST.(type) {
 	case *ast.Copy, *ast.Declare:
 		return f.runUtility(st, vars, each)
 	}
-	if !planned(st.ast) {
+	if !statement.IsPlanned(st.AST) {
 		return f.runUtility(st, vars, each)
 	}
-	if err := cmp.Or(checkNestable(st.ast), f.s.alone(st.ast)); err != nil {
+	if err := f.s.CheckNestable(st.AST); err != nil {
 		return routine.Result{}, err
 	}
-	st.use(vars)
-	p, err := f.s.prepared(st)
+	st.Use(vars)
+	p, err := f.s.Plan(st)
 	if err != nil {
 		return routine.Result{}, err
 	}
-	if examined := p.examine(); examined.IsSimple() {
+	if examined := p.Examine(); examined.IsSimple() {
 		row, err := f.EvalRow(examined, vars.Values)
 		if err == nil && each != nil {
-			_, err = each(p.resultFields(), row)
+			_, err = each(p.ResultFields(), row)
 		}
-		return routine.Result{Tag: p.Tag, Count: 1, Columns: p.resultFields()}, err
+		return routine.Result{Tag: p.Tag, Count: 1, Columns: p.ResultFields()}, err
 	}
-	args := func(p *plan) ([]vector.Datum, error) { return argsOf(p, vars) }
-	return f.runPlanned(&nestedRun{statement: st, prepare: func() { st.use(vars) }, args: args, limit: limit}, p, each)
+	args := func(p *statement.Plan) ([]vector.Datum, error) { return p.Args(vars) }
+	return f.runPlanned(&nestedRun{statement: st, prepare: func() { st.Use(vars) }, args: args, limit: limit}, p, each)
 }
 
 // runPlanned runs a statement whose latest plan is p through the executor.
-func (f frameRunner) runPlanned(r *nestedRun, p *plan, each routine.RowFunc) (routine.Result, error) {
+func (f frameRunner) runPlanned(r *nestedRun, p *statement.Plan, each routine.RowFunc) (routine.Result, error) {
 	if f.Rules().ReadOnly && (p.Writes || p.Locks != "" || p.Procedure != nil) {
 		if p.Writes || p.Locks == "" {
 			return routine.Result{}, errNotVolatile(p.Tag)
 		}
 		return routine.Result{}, errNotVolatile(p.Locks)
 	}
-	r.keep, r.memory = each != nil || p.Procedure != nil, f.s.routines.Memory().Child("result of a statement in a function")
+	r.keep, r.memory = each != nil || p.Procedure != nil, f.s.Routines.Memory().Child("result of a statement in a function")
 	defer r.memory.Close()
 	var row []vector.Datum
 	// The body of a loop may commit, which an open plan would not survive.
 	if each != nil && r.limit <= 0 && !f.MayCommit() {
-		r.stream = func(p *plan, b *vector.Batch) (more bool, err error) {
+		r.stream = func(p *statement.Plan, b *vector.Batch) (more bool, err error) {
 			for _, i := range b.Rows().Selection() {
-				row = appendRow(row[:0], b.Cols, int(i))
-				if more, err = each(p.resultFields(), row); !more || err != nil {
+				row = statement.AppendRow(row[:0], b.Cols, int(i))
+				if more, err = each(p.ResultFields(), row); !more || err != nil {
 					return false, err
 				}
 			}
@@ -160,20 +123,20 @@ func (f frameRunner) runPlanned(r *nestedRun, p *plan, each routine.RowFunc) (ro
 	if err := f.runNested(r); err != nil {
 		return routine.Result{}, err
 	}
-	result := routine.Result{Tag: r.plan.Tag, Count: r.count, Columns: r.plan.resultFields()}
+	result := routine.Result{Tag: r.plan.Tag, Count: r.count, Columns: r.plan.ResultFields()}
 	if procedure := r.plan.Procedure; procedure != nil {
 		if r.count != 1 {
-			return result, errSetForValue()
+			return result, statement.ErrSetForValue()
 		}
 		result.Outputs = procedure.Slots
-		row, err := callProcedure(f.Context(), f.s, r.plan.Prepared, appendRow(nil, r.rows.Columns(), 0), f.MayCommit())
+		row, err := callProcedure(f.Context(), f.s, r.plan.Prepared, statement.AppendRow(nil, r.rows.Columns(), 0), f.MayCommit())
 		if err == nil && each != nil && row != nil {
 			_, err = each(result.Columns, row)
 		}
 		return result, err
 	}
 	for i := 0; r.rows != nil && result.Columns != nil && i < r.rows.Len(); i++ {
-		row = appendRow(row[:0], r.rows.Columns(), i)
+		row = statement.AppendRow(row[:0], r.rows.Columns(), i)
 		if more, err := each(result.Columns, row); !more || err != nil {
 			return result, err
 		}
@@ -187,14 +150,14 @@ func errNotVolatile(command string) error {
 
 // runUtility runs a statement that does not go through the planner, or that returns its rows in
 // another way than a plan does.
-func (f frameRunner) runUtility(st *statement, vars udf.Variables, each routine.RowFunc) (result routine.Result, err error) {
+func (f frameRunner) runUtility(st *statement.Statement, vars udf.Variables, each routine.RowFunc) (result routine.Result, err error) {
 	s := f.s
 	if f.Rules().Restricted {
 		if err := checkRestrictedUtility(st); err != nil {
 			return result, err
 		}
 	}
-	switch tree := st.ast.(type) {
+	switch tree := st.AST.(type) {
 	case *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release:
 		if f.Rules().IsSQL {
 			return result, sqlerr.New(sqlerr.FeatureNotSupported, "%s is not allowed in an SQL function", commandOf(st))
@@ -211,11 +174,11 @@ func (f frameRunner) runUtility(st *statement, vars udf.Variables, each routine.
 		}
 	}
 	p := &portal{statement: st}
-	switch tree := st.ast.(type) {
+	switch tree := st.AST.(type) {
 	case *ast.Do:
-		return routine.Result{Tag: "DO"}, s.routines.RunBlock(f.Context(), tree, f.MayCommit())
+		return routine.Result{Tag: "DO"}, s.Routines.RunBlock(f.Context(), tree, f.MayCommit())
 	case *ast.SetTransaction: // must not begin the transaction, which it may follow COMMIT to set up
-		return routine.Result{Tag: "SET"}, s.setTransaction(f.Context(), tree)
+		return routine.Result{Tag: "SET"}, s.SetTransaction(f.Context(), tree)
 	case *ast.Declare:
 		return routine.Result{Tag: "DECLARE CURSOR"}, f.declare(st, tree, vars)
 	case *ast.Execute:
@@ -223,10 +186,10 @@ func (f frameRunner) runUtility(st *statement, vars udf.Variables, each routine.
 	case *ast.CreateTable:
 		return result, sqlerr.NotSupported("CREATE TABLE AS EXECUTE inside a function")
 	case *ast.Explain:
-		st.variables, st.hasVariables = vars, true
+		st.Variables, st.HasVariables = vars, true
 	}
-	s.nest.textRows = nil
-	err = s.nested(func() (err error) {
+	s.textRows = nil
+	err = s.Nested(func() (err error) {
 		var ok bool
 		if result.Tag, ok, err = s.utility(f.Context(), p, false, nil); !ok {
 			return sqlerr.NotSupported("%s inside a function", commandOf(st))
@@ -240,8 +203,8 @@ func (f frameRunner) runUtility(st *statement, vars udf.Variables, each routine.
 }
 
 // commandOf returns the first word of a utility statement.
-func commandOf(st *statement) string {
-	switch st.ast.(type) {
+func commandOf(st *statement.Statement) string {
+	switch st.AST.(type) {
 	case *ast.SetVar, *ast.SetTransaction:
 		return "SET"
 	case *ast.Begin:
@@ -253,14 +216,14 @@ func commandOf(st *statement) string {
 	case *ast.LockTable:
 		return "LOCK TABLE"
 	}
-	word, _, _ := strings.Cut(strings.TrimSpace(st.text), " ")
+	word, _, _ := strings.Cut(strings.TrimSpace(st.Text), " ")
 	return strings.ToUpper(word)
 }
 
-// deliverText passes on the rows that SHOW or EXPLAIN has left in nesting.textRows.
+// deliverText passes on the rows that SHOW or EXPLAIN has left in Session.textRows.
 func (f frameRunner) deliverText(p *portal, each routine.RowFunc) (routine.Result, error) {
-	rows := f.s.nest.textRows
-	f.s.nest.textRows = nil
+	rows := f.s.textRows
+	f.s.textRows = nil
 	result := routine.Result{Tag: p.tag, Count: int64(len(rows))}
 	columns, err := f.s.columns(p.statement)
 	if err != nil {
@@ -288,31 +251,31 @@ func (f frameRunner) executePrepared(tree *ast.Execute, each routine.RowFunc) (r
 	if err != nil {
 		return routine.Result{}, err
 	}
-	if _, isCopy := st.ast.(*ast.Copy); isCopy || !planned(st.ast) {
+	if _, isCopy := st.AST.(*ast.Copy); isCopy || !statement.IsPlanned(st.AST) {
 		return routine.Result{}, sqlerr.NotSupported("EXECUTE of this kind of statement inside a function")
 	}
 	var params []vector.Datum
-	err = s.nested(func() (err error) {
+	err = s.Nested(func() (err error) {
 		params, _, err = s.executeParams(f.Context(), st, tree)
 		return err
 	})
 	if err != nil {
 		return routine.Result{}, err
 	}
-	p, err := s.prepared(st)
+	p, err := s.Plan(st)
 	if err != nil {
 		return routine.Result{}, err
 	}
-	args := func(*plan) ([]vector.Datum, error) { return params, nil }
+	args := func(*statement.Plan) ([]vector.Datum, error) { return params, nil }
 	return f.runPlanned(&nestedRun{statement: st, prepare: func() {}, args: args}, p, each)
 }
 
 // declare opens st as a cursor with the name and options of d.
-func (f frameRunner) declare(st *statement, d *ast.Declare, vars udf.Variables) error {
+func (f frameRunner) declare(st *statement.Statement, d *ast.Declare, vars udf.Variables) error {
 	s := f.s
 	return f.retryNested(func() error {
-		st.use(vars)
-		plan, err := s.prepared(st)
+		st.Use(vars)
+		plan, err := s.Plan(st)
 		if err != nil {
 			return err
 		}
@@ -332,7 +295,7 @@ func (f frameRunner) fetch(st *ast.Fetch, each routine.RowFunc) (routine.Result,
 	switch {
 	case p == nil:
 		return routine.Result{}, noCursor(st.Name)
-	case p.cursor == nil || p.declared == nil || p.cursor.isRunning:
+	case p.cursor == nil || p.declared == nil || p.cursor.Running():
 		return routine.Result{}, sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "portal \"%s\" cannot be run", st.Name)
 	}
 	c := p.cursor
@@ -340,7 +303,7 @@ func (f frameRunner) fetch(st *ast.Fetch, each routine.RowFunc) (routine.Result,
 	step := fetching{cursor: c, scroll: p.declared.scroll}
 	// The rows are collected first, because each may move or close the cursor.
 	var rows [][]vector.Datum
-	memory := f.s.routines.Memory().Child("result of FETCH")
+	memory := f.s.Routines.Memory().Child("result of FETCH")
 	defer memory.Close()
 	if !st.Move {
 		result.Tag, result.Columns = "FETCH", make([]types.Field, len(c.columns))
@@ -351,7 +314,7 @@ func (f frameRunner) fetch(st *ast.Fetch, each routine.RowFunc) (routine.Result,
 			const datumBytes = 64
 			size := 0
 			for _, i := range c.batch.Rows().Selection()[from:to] {
-				row := appendRow(nil, c.batch.Cols, int(i))
+				row := statement.AppendRow(nil, c.batch.Cols, int(i))
 				for _, d := range row {
 					size += datumBytes + len(d.S)
 				}
@@ -360,7 +323,7 @@ func (f frameRunner) fetch(st *ast.Fetch, each routine.RowFunc) (routine.Result,
 			return memory.Set(memory.Used() + int64(size))
 		}
 	}
-	unlink := c.link(f.Context())
+	unlink := c.Link(f.Context())
 	count, err := step.run(st)
 	unlink()
 	result.Count = count
@@ -368,40 +331,4 @@ func (f frameRunner) fetch(st *ast.Fetch, each routine.RowFunc) (routine.Result,
 		more, err = each(result.Columns, rows[0])
 	}
 	return result, err
-}
-
-// virtualTables returns the provider of system tables and, inside a trigger, of transition tables.
-func (s *Session) virtualTables() values.Provider {
-	system := s.system().Scan
-	relations := s.routines.Relations()
-	if relations == nil {
-		return system
-	}
-	return func(q *op.Context, namespace, name string, ordinals []int) ([]*vector.Vector, int, error) {
-		i := slices.IndexFunc(relations, func(r routine.Relation) bool { return r.Name == name })
-		if namespace != bind.TransitionNamespace || i < 0 {
-			return system(q, namespace, name, ordinals)
-		}
-		return columnsOfRelation(&relations[i], ordinals)
-	}
-}
-
-// columnsOfRelation joins the batches of a transition table for the wanted columns.
-func columnsOfRelation(r *routine.Relation, ordinals []int) ([]*vector.Vector, int, error) {
-	kinds := make([]vector.Kind, len(ordinals))
-	for i, o := range ordinals {
-		kinds[i] = vector.KindOf(r.Columns[o].Type)
-	}
-	all, rows := vector.NewBuilder(kinds...), 0
-	for _, b := range r.Batches {
-		part := &vector.Batch{Len: b.Len, Sel: b.Sel, Cols: make([]*vector.Vector, len(ordinals))}
-		for i, o := range ordinals {
-			part.Cols[i] = b.Cols[o]
-		}
-		if err := all.Append(part); err != nil {
-			return nil, 0, err
-		}
-		rows += b.Count()
-	}
-	return all.Columns(), rows, nil
 }

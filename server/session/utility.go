@@ -3,31 +3,30 @@ package session
 import (
 	"context"
 	"errors"
-	"strconv"
 	"strings"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/server/internal/maintenance"
+	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/sql/ast"
-	"github.com/dejaq/fasti/sql/lex"
 	"github.com/dejaq/fasti/sql/sqlerr"
-	"github.com/dejaq/fasti/sql/value"
 )
 
 // utility runs a statement that is not planned. ok is false for one that is. A
 // tag of "" has been sent already.
 func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.Writer) (tag string, ok bool, err error) {
-	if readsCatalogEarly(p.statement.ast) {
-		if err := s.catchUp(ctx); err != nil {
+	if statement.ReadsCatalogEarly(p.statement.AST) {
+		if err := s.SyncCatalog(ctx); err != nil {
 			return "", true, err
 		}
 	}
-	switch st := p.statement.ast.(type) {
+	switch st := p.statement.AST.(type) {
 	case *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.SetTransaction:
-		tag, err = s.control(ctx, st)
+		tag, err = s.Control(ctx, st)
 	case *ast.Do:
 		tag, err = "DO", s.doStatement(ctx, p, st, last)
 	case *ast.SetVar:
@@ -37,12 +36,12 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 	case *ast.Discard:
 		tag, err = s.discard(ctx, st)
 	case *ast.Extension:
-		tag, err = s.extension(st)
+		tag, err = maintenance.Extension(s.Runner, st)
 	case *ast.SetConstraints:
-		s.wantBlock("SET CONSTRAINTS")
-		tag, err = "SET CONSTRAINTS", s.setConstraints(ctx, st)
+		s.WarnOutsideBlock("SET CONSTRAINTS")
+		tag, err = "SET CONSTRAINTS", s.SetConstraints(ctx, st)
 	case *ast.LockTable:
-		tag, err = "LOCK TABLE", s.lock(ctx, st)
+		tag, err = "LOCK TABLE", maintenance.LockTable(ctx, s.Runner, st)
 	case *ast.Prepare:
 		tag, err = "PREPARE", s.prepareStatement(p, st)
 	case *ast.CreateTable:
@@ -60,24 +59,24 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 		if run := func() error { return s.copy(ctx, p, st, last, w) }; st.From {
 			err = run() // the client sends its rows once
 		} else {
-			s.tx.alone = false // its commit comes behind its rows
+			s.CommitLate() // its commit comes behind its rows
 			err = s.retryPortal(ctx, p, run)
 		}
 	case *ast.Declare:
-		s.tx.alone = false // its commit is not part of it
+		s.CommitLate() // its commit is not part of it
 		tag, err = "DECLARE CURSOR", s.retryPortal(ctx, p, func() error { return s.declare(ctx, p, st, false) })
 	case *ast.Fetch:
 		tag, err = "", s.fetchStatement(ctx, p, st, w)
 	case *ast.Close:
 		tag, err = s.closeStatement(p, st)
 	case *ast.Vacuum:
-		tag, err = s.vacuum(ctx, st)
+		tag, err = maintenance.Vacuum(ctx, s.Runner, st)
 	case *ast.Listen:
-		tag, err = "LISTEN", s.notifications.Listen(st.Channel)
+		tag, err = "LISTEN", s.Notifications.Listen(st.Channel)
 	case *ast.Unlisten:
-		tag, err = "UNLISTEN", s.notifications.Unlisten(st.Channel)
+		tag, err = "UNLISTEN", s.Notifications.Unlisten(st.Channel)
 	case *ast.Notify:
-		tag, err = "NOTIFY", s.notifications.Notify(st.Channel, st.Payload)
+		tag, err = "NOTIFY", s.Notifications.Notify(st.Channel, st.Payload)
 	case *ast.NoOp:
 		tag = st.Tag
 	case *ast.Unsupported:
@@ -91,109 +90,44 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 func (s *Session) set(p *portal, st *ast.SetVar) (string, error) {
 	scope := settings.Session
 	if st.Local {
-		s.wantBlock("SET LOCAL")
+		s.WarnOutsideBlock("SET LOCAL")
 		scope = settings.Local
 	}
 	switch {
 	case st.Default && st.Name == "":
-		s.vars.ResetAll()
+		s.Vars.ResetAll()
 		return "RESET", nil
 	case st.Default:
 		tag := "SET"
-		if text := p.statement.text[st.Pos:]; len(text) >= 5 && strings.EqualFold(text[:5], "RESET") {
+		if text := p.statement.Text[st.Pos:]; len(text) >= 5 && strings.EqualFold(text[:5], "RESET") {
 			tag = "RESET" // RESET x is SET x TO DEFAULT but for its tag
 		}
-		return tag, s.unassign(scope, st.Name)
+		return tag, s.Reset(scope, st.Name)
 	}
-	text, err := s.settingText(st)
+	text, err := s.SettingText(st)
 	if err != nil {
 		return "", err
 	}
-	err = s.assign(scope, st.Name, text)
-	if name := strings.ToLower(st.Name); err == nil && s.engine.Settings.HasNoEffect(name) {
-		s.notice(&sqlerr.Error{Severity: "NOTICE", Code: sqlerr.SuccessfulCompletion, Message: "parameter \"" + name + "\" has no effect"})
+	err = s.Set(scope, st.Name, text)
+	if name := strings.ToLower(st.Name); err == nil && s.Engine.Settings.HasNoEffect(name) {
+		s.Notice(&sqlerr.Error{Severity: "NOTICE", Code: sqlerr.SuccessfulCompletion, Message: "parameter \"" + name + "\" has no effect"})
 	}
 	return "SET", err
-}
-
-// settingText joins the values of SET; a list is stored as SHOW prints it.
-func (s *Session) settingText(st *ast.SetVar) (string, error) {
-	path := strings.EqualFold(st.Name, "search_path")
-	list := path || strings.EqualFold(st.Name, "datestyle")
-	if len(st.Values) > 1 && !list {
-		return "", sqlerr.New(sqlerr.InvalidParameterValue, "SET %s takes only one argument", st.Name)
-	}
-	var words []string
-	for _, v := range st.Values {
-		switch e := v.(type) {
-		case *ast.Const:
-			word := e.Raw
-			switch e.Kind {
-			case ast.True:
-				word = "true"
-			case ast.False:
-				word = "false"
-			case ast.String:
-				if path {
-					word = lex.QuoteIdent(word)
-				}
-			}
-			words = append(words, word)
-		case *ast.ColumnRef:
-			word := strings.Join(e.Parts, ".")
-			if path {
-				word = lex.QuoteIdent(word)
-			}
-			words = append(words, word)
-		case *ast.Cast:
-			word, err := s.zoneInterval(e)
-			if err != nil {
-				return "", err
-			}
-			words = append(words, word)
-		default:
-			return "", sqlerr.NotSupported("this form of SET %s", st.Name)
-		}
-	}
-	return strings.Join(words, ", "), nil
-}
-
-// zoneInterval is SET TIME ZONE INTERVAL '…': the seconds east of Greenwich, as the
-// hours that the setting takes.
-func (s *Session) zoneInterval(e *ast.Cast) (string, error) {
-	c, ok := e.X.(*ast.Const)
-	if !ok {
-		return "", sqlerr.NotSupported("this form of SET TIME ZONE").At(e.Pos)
-	}
-	t, err := planner.Type(e.Type, planner.Options{})
-	if err != nil {
-		return "", err
-	}
-	values := s.valueFormat()
-	d, err := value.Parse(t, c.Raw, values)
-	if err != nil {
-		return "", err
-	}
-	v := vector.IntervalOf(d.W)
-	if t.ID != types.Interval || v.Months != 0 || v.Days != 0 {
-		return "", settings.Invalid("TimeZone", c.Raw).WithDetail("Cannot specify months or days in time zone interval.")
-	}
-	return strconv.FormatFloat(float64(v.Micros)/3.6e9, 'g', -1, 64), nil
 }
 
 func (s *Session) show(st *ast.Show, p *portal, w *pgwire.Writer) error {
 	if st.Name == "all" {
 		var rows [][]string
-		for _, def := range s.engine.Settings.All() {
+		for _, def := range s.Engine.Settings.All() {
 			if settings.IsRole(def.Name) {
 				continue // as PostgreSQL's GUC_NO_SHOW_ALL
 			}
-			v, _ := s.setting(def.Name)
+			v, _ := s.Setting(def.Name)
 			rows = append(rows, []string{def.Name, v, def.Description})
 		}
 		return s.sendText(p, w, rows, "SHOW")
 	}
-	v, ok := s.setting(strings.ToLower(st.Name))
+	v, ok := s.Setting(strings.ToLower(st.Name))
 	if !ok {
 		return settings.Unknown(st.Name)
 	}
@@ -202,8 +136,8 @@ func (s *Session) show(st *ast.Show, p *portal, w *pgwire.Writer) error {
 
 // sendText sends rows of text columns and completes with tag.
 func (s *Session) sendText(p *portal, w *pgwire.Writer, rows [][]string, tag string) error {
-	if s.routines.InCall() {
-		s.nest.textRows, p.tag = rows, tag
+	if s.Routines.InCall() {
+		s.textRows, p.tag = rows, tag
 		return nil
 	}
 	columns, err := s.columns(p.statement)
@@ -232,25 +166,22 @@ func (s *Session) sendText(p *portal, w *pgwire.Writer, rows [][]string, tag str
 func (s *Session) discard(ctx context.Context, st *ast.Discard) (string, error) {
 	what := strings.ToUpper(st.What)
 	if what == "ALL" || what == "SEQUENCES" {
-		s.sequences.Discard()
+		s.Sequences.Discard()
 	}
 	if what == "ALL" {
-		if s.tx.status == txBlock || s.several {
+		if s.InBlock() {
 			return "", sqlerr.New(sqlerr.ActiveSQLTransaction, "DISCARD ALL cannot run inside a transaction block")
 		}
 		s.closeAllPortals()
-		s.statements.removeAll()
-		if err := errors.Join(s.advisory.UnlockAll(), s.notifications.Unlisten("")); err != nil {
+		s.Prepared.RemoveAll()
+		if err := errors.Join(s.Advisory.UnlockAll(), s.Notifications.Unlisten("")); err != nil {
 			return "", err
 		}
-		s.vars.ResetAll()
-		s.vars.ResetRoles()
+		s.Vars.ResetAll()
+		s.Vars.ResetRoles()
 	}
 	if what == "ALL" || what == "TEMP" || what == "TEMPORARY" {
-		if s.tx.status == txBlock && s.temporary.made {
-			return "", sqlerr.NotSupported("DISCARD TEMP inside a transaction block")
-		}
-		if err := s.discardTemporary(ctx); err != nil {
+		if err := s.DiscardTemporary(ctx); err != nil {
 			return "", err
 		}
 	}
@@ -259,22 +190,22 @@ func (s *Session) discard(ctx context.Context, st *ast.Discard) (string, error) 
 
 // prepareStatement is PREPARE.
 func (s *Session) prepareStatement(p *portal, st *ast.Prepare) error {
-	if _, taken := s.statements.byName[st.Name]; taken {
+	if s.Prepared.Lookup(st.Name) != nil {
 		return sqlerr.New(sqlerr.DuplicatePreparedStatement, "prepared statement %q already exists", st.Name)
 	}
-	inner := &statement{text: p.statement.text, ast: st.Stmt, sql: true, described: p.statement.described}
-	inner.described.Kind = kindOf(st.Stmt)
+	inner := &statement.Statement{Text: p.statement.Text, AST: st.Stmt, IsSQL: true, Described: p.statement.Described}
+	inner.Described.Kind = kindOf(st.Stmt)
 	for _, name := range st.Types {
-		t, err := planner.Type(name, s.planOptions(s.view(), nil, nil))
+		t, err := planner.Type(name, s.PlanOptions(s.View(), nil, nil))
 		if err != nil {
 			return err
 		}
-		inner.given = append(inner.given, t)
+		inner.ParamTypes = append(inner.ParamTypes, t)
 	}
-	if _, err := s.prepared(inner); err != nil {
+	if _, err := s.Plan(inner); err != nil {
 		return err
 	}
-	return s.statements.add(st.Name, inner)
+	return s.Prepared.Add(st.Name, inner)
 }
 
 // executeStatement is EXECUTE: arguments are constant expressions, computed by
@@ -294,8 +225,8 @@ func (s *Session) executeStatement(ctx context.Context, p *portal, st *ast.Execu
 
 // executeParams computes the arguments of EXECUTE for a prepared statement, and
 // returns their types.
-func (s *Session) executeParams(ctx context.Context, inner *statement, st *ast.Execute) ([]vector.Datum, []types.Type, error) {
-	plan, err := s.prepared(inner)
+func (s *Session) executeParams(ctx context.Context, inner *statement.Statement, st *ast.Execute) ([]vector.Datum, []types.Type, error) {
+	plan, err := s.Plan(inner)
 	if plan == nil || err != nil {
 		return nil, nil, err
 	}
@@ -313,7 +244,7 @@ func (s *Session) arguments(ctx context.Context, args []ast.Expr, to []types.Typ
 	if len(args) == 0 {
 		return nil, nil
 	}
-	values := s.valueFormat()
+	values := s.ValueFormat()
 	row := &ast.Select{}
 	for i, arg := range args {
 		name := ast.TypeName{Pos: arg.Offset(), Name: ast.Name{Parts: []string{to[i].Udt()}}}
@@ -324,21 +255,21 @@ func (s *Session) arguments(ctx context.Context, args []ast.Expr, to []types.Typ
 			Pos: arg.Offset(), Expr: &ast.Cast{Node: ast.Node{Pos: arg.Offset()}, X: arg, Type: name},
 		})
 	}
-	prepared, err := planner.Plan(row, s.planOptions(s.view(), nil, values))
+	prepared, err := planner.Plan(row, s.PlanOptions(s.View(), nil, values))
 	if err != nil {
 		return nil, err
 	}
-	return s.firstRow(ctx, &plan{Prepared: prepared})
+	return s.FirstRow(ctx, &statement.Plan{Prepared: prepared})
 }
 
 func (s *Session) deallocate(st *ast.Deallocate) (string, error) {
 	if st.Name == "" {
-		s.statements.removeAll()
+		s.Prepared.RemoveAll()
 		return "DEALLOCATE ALL", nil
 	}
 	if _, err := s.statement(st.Name); err != nil {
 		return "", err
 	}
-	s.statements.remove(st.Name)
+	s.Prepared.Remove(st.Name)
 	return "DEALLOCATE", nil
 }

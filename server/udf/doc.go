@@ -9,7 +9,7 @@
 //
 // A Frame itself computes casts and the expressions that read no table (types.go, eval.go). It hands
 // all other statements to the session, because they need snapshots, cursors and restarts like those
-// of a client. session.go has the interfaces for that, and package session implements them.
+// of a client. session.go has the interfaces for that, and packages statement and session implement them.
 //
 // A Runtime belongs to the goroutine of its session.
 package udf

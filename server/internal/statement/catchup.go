@@ -1,0 +1,52 @@
+package statement
+
+import (
+	"context"
+
+	"github.com/dejaq/fasti/sql/ast"
+)
+
+// A node's copy of the catalog may lag behind a change that another node has acknowledged. Taking a
+// snapshot brings it up to date, so queries and writes notice an outdated plan by themselves (see
+// take). This file covers what uses the catalog without a snapshot.
+
+// SyncCatalog returns when the session's view of the catalog has all changes that were acknowledged before.
+func (r *Runner) SyncCatalog(ctx context.Context) error {
+	if err := r.Engine.DB.Sync(ctx); err != nil {
+		return r.WithCause(ctx, r.Translate(err))
+	}
+	return r.RefreshCatalog(ctx)
+}
+
+// Plan returns the plan of a statement, or nil if its kind has none. It takes no snapshot, but makes sure
+// that a failure is not due to an outdated catalog.
+func (r *Runner) Plan(st *Statement) (p *Plan, err error) {
+	if r.Routines.InCall() {
+		defer func() {
+			if p != nil {
+				r.Routines.HoldPlan(p.size())
+			}
+		}()
+	}
+	seen := r.View().DefinitionsRev()
+	p, err = r.planStatement(st)
+	if err == nil || r.running == nil || r.Engine.DB.Sync(r.running) != nil {
+		return p, err
+	}
+	if r.RefreshCatalog(r.running) != nil || r.View().DefinitionsRev() == seen {
+		return nil, err
+	}
+	return r.planStatement(st)
+}
+
+// ReadsCatalogEarly reports whether a utility statement uses the catalog before, or without, taking
+// a snapshot.
+func ReadsCatalogEarly(stmt ast.Stmt) bool {
+	switch stmt := stmt.(type) {
+	case *ast.SetVar:
+		return stmt.Name == "role" || stmt.Name == "session_authorization"
+	case *ast.LockTable, *ast.Prepare, *ast.Explain, *ast.Copy, *ast.Vacuum, *ast.SetConstraints, *ast.Extension:
+		return true
+	}
+	return false
+}

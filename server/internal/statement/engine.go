@@ -1,0 +1,93 @@
+package statement
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/dejaq/fasti/executor/compute"
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/spool"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/estimate"
+	"github.com/dejaq/fasti/server/jobs"
+	"github.com/dejaq/fasti/server/monitor"
+	"github.com/dejaq/fasti/server/notify"
+	"github.com/dejaq/fasti/server/rollup"
+	"github.com/dejaq/fasti/server/sequence"
+	"github.com/dejaq/fasti/server/settings"
+	"github.com/dejaq/fasti/server/statistics"
+	"github.com/dejaq/fasti/server/stats"
+	"github.com/dejaq/fasti/server/syscat"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/skel"
+)
+
+// Engine is what all sessions of a node share.
+type Engine struct {
+	Catalog   *catalog.Catalog
+	Cluster   *cluster.Cluster
+	DB        *txn.DB
+	System    *syscat.Tables
+	Activity  *monitor.Activity
+	Monitor   *monitor.Monitor
+	Sequences *sequence.Service
+	Settings  *settings.Registry
+	// Statistics holds the samples of tables that the planner uses.
+	Statistics *statistics.Store
+	// Stats counts what the sessions do.
+	Stats *stats.Node
+	// Jobs runs the background jobs of tables.
+	Jobs *jobs.Scheduler
+	// Notifications carries LISTEN and NOTIFY, and Epoch identifies this coordinator to it.
+	Notifications *notify.Hub
+	Epoch         uint64
+	// ConfirmedClock is Clock for retention. It fails if the time is too uncertain to delete by.
+	ConfirmedClock func() (time.Time, error)
+	// Rollups refreshes continuous aggregates.
+	Rollups *rollup.Service
+	// Skeletons caches parsed statement shapes.
+	Skeletons *skel.Cache
+	// Memory is the node's budget for running statements.
+	Memory *op.Account
+	// StateMemory and PlanMemory are its budgets for what sessions keep between statements. They are
+	// separate, so that idle sessions cannot take the memory of running statements.
+	StateMemory, PlanMemory *op.Account
+	// Spool is where statements put what does not fit in memory; nil for nowhere.
+	Spool *spool.Dir
+	// Workers is how many goroutines one statement may use.
+	Workers int
+	// Version is Fasti's own version.
+	Version string
+	Clock   func() time.Time
+	Logger  *slog.Logger
+}
+
+func (e *Engine) upgrading() bool { return e.Cluster.View().Level() < cluster.LevelDeadlines }
+
+// rows estimates the rows of a table from the last report of the leaders.
+func (e *Engine) rows(t *schema.Table) (int64, bool) {
+	n, _, ok := e.Cluster.View().TableRows(t.Storage())
+	return n, ok
+}
+
+// Estimates returns what the planner knows about the contents of tables.
+func (e *Engine) Estimates() estimate.Source {
+	return estimate.Source{Rows: e.rows, Statistics: e.Statistics.Of, Evaluate: e.evaluateConstant}
+}
+
+// constantTimeout bounds the work on one constant, which a cancel request does not reach.
+const constantTimeout = 10 * time.Second
+
+// evaluateConstant is planner.Options.Evaluate. The expression is immutable, so it needs no session.
+func (e *Engine) evaluateConstant(x expr.Expr) (vector.Datum, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), constantTimeout)
+	defer cancel()
+	q := op.NewContext(ctx, op.Options{Memory: e.Memory, Workers: 1})
+	defer q.Close()
+	return compute.Eval(q, x)
+}

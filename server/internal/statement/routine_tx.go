@@ -1,0 +1,135 @@
+package statement
+
+import (
+	"context"
+	"errors"
+
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/server/quota"
+	"github.com/dejaq/fasti/server/udf"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// This file implements udf.Transaction.
+
+func (r routineSession) Status() udf.Status {
+	return udf.Status{HasTransaction: r.runner.tx.txn != nil, MustRestart: r.runner.MustRestart(), HasTemporary: r.runner.temporary.made}
+}
+
+func (r routineSession) StateVersion() quota.StateVersion {
+	return versionOf(&r.runner.tx, r.runner.Vars.Values())
+}
+
+func (r routineSession) NewStatement(text string, tree ast.Stmt, kind quota.Kind) udf.Statement {
+	return r.runner.host.NewRoutineStatement(&Statement{Text: text, AST: tree, Kind: kind})
+}
+
+// transaction returns the storage transaction, which does not exist yet after COMMIT.
+func (r routineSession) transaction() (*txn.Txn, error) {
+	r.runner.tx.alone = false
+	r.runner.tx.ran++
+	return r.runner.Txn()
+}
+
+func (r routineSession) NewContext(ctx context.Context) (*op.Context, error) {
+	return r.runner.NewContextWithoutPlan(ctx)
+}
+
+// NewContextWithoutPlan is NewContext for work that uses the transaction, but has no plan.
+func (r *Runner) NewContextWithoutPlan(ctx context.Context) (*op.Context, error) {
+	if _, err := (routineSession{r}).transaction(); err != nil { // advisory locks may belong to it
+		return nil, err
+	}
+	return r.NewContext(ctx, nil)
+}
+
+func (r routineSession) Authorize(ctx context.Context, p *planner.Prepared) error {
+	if err := r.runner.Authorize(p); err != nil {
+		return err
+	}
+	return r.runner.OpenDrafts(ctx)
+}
+
+func (r routineSession) WithSnapshot(ctx context.Context, run func() error) error {
+	return r.runner.Nested(func() error {
+		if err := r.runner.nextStatement(ctx, r.runner.tx.txn); err != nil {
+			return err
+		}
+		return run()
+	})
+}
+
+func (r routineSession) EndTransaction(ctx context.Context, commit, chain bool) error {
+	return r.runner.EndInProcedure(ctx, commit, chain)
+}
+
+// EndInProcedure commits or rolls back for a procedure, and begins the next transaction. chain gives that
+// the modes of the old one.
+func (r *Runner) EndInProcedure(ctx context.Context, commit, chain bool) (err error) {
+	if err := r.host.FinishPinned(ctx); err != nil {
+		return err
+	}
+	// The client's statement cannot be run again once a part of it has been committed.
+	r.isCommitted = true
+	old := r.tx
+	if commit {
+		err = r.Commit(ctx)
+	} else {
+		r.rollback()
+	}
+	r.BeginImplicit()
+	r.tx.statements = old.statements
+	if chain {
+		r.tx.isolation, r.tx.readOnly = old.isolation, old.readOnly
+	}
+	r.flushNotices()
+	return err
+}
+
+func (r routineSession) PinCursor(name string) (unpin func()) { return r.runner.host.PinCursor(name) }
+
+// Try implements udf.Session.
+func (rs routineSession) Try(ctx context.Context, body func() error) (caught *sqlerr.Error, err error) {
+	r := rs.runner
+	if r.MustRestart() {
+		return nil, txn.ErrConflict
+	}
+	t, err := rs.transaction()
+	if err != nil {
+		return nil, err
+	}
+	before := r.newSavepoint()
+	before.mark = t.Savepoint()
+	err = body()
+	if err == nil {
+		return nil, nil
+	}
+	if err = r.Translate(err); !errors.As(err, &caught) || !rs.mayCatch(ctx, caught) {
+		return nil, err
+	}
+	if err := t.RollbackTo(before.mark); err != nil {
+		return nil, r.Translate(err)
+	}
+	r.undoSince(&before)
+	r.tx.readOnly = before.readOnly
+	return caught, nil
+}
+
+// mayCatch reports whether an exception handler may see e. It may not see the errors that have no
+// counterpart in PostgreSQL and that the session or the client answers with a retry. WHEN OTHERS
+// would otherwise turn a change of leader into a silently skipped statement.
+func (rs routineSession) mayCatch(ctx context.Context, e *sqlerr.Error) bool {
+	r := rs.runner
+	switch {
+	case r.MustRestart(), ctx.Err() != nil, e.Severity == "FATAL":
+		return false
+	case e.Cause == nil: // such as the errors of RAISE
+		return true
+	case e.Code == sqlerr.SerializationFailure:
+		return r.tx.isolationName(r) != "read committed" && !errors.Is(e, txn.ErrLost)
+	}
+	return e.Code != sqlerr.CannotConnectNow && e.Code != sqlerr.TransactionResolutionUnknown
+}

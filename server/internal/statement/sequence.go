@@ -1,0 +1,21 @@
+package statement
+
+import (
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// sequenceConnection implements sequence.Connection.
+type sequenceConnection struct{ runner *Runner }
+
+func (c sequenceConnection) View() *catalog.View { return c.runner.View() }
+
+func (c sequenceConnection) ReadOnly() bool { return c.runner.tx.isReadOnly(c.runner) }
+
+func (c sequenceConnection) Role() (schema.ObjectID, error) {
+	a, err := c.runner.Authority()
+	if err != nil {
+		return 0, err
+	}
+	return a.Current.ID, nil
+}

@@ -1,0 +1,138 @@
+package statement
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+// This file has the transaction's ID, and the ways in which a client sees and shares snapshots.
+
+// xidState is what the workers of a statement share about transaction IDs.
+type xidState struct {
+	mu  sync.Mutex
+	xid *txn.XID // nil until the transaction asks for one
+	// described is the last snapshot that DescribeSnapshot was given, and description its result.
+	described   txn.StatementSnapshot
+	description vector.Datum
+}
+
+// TransactionID is syscat.Session's. The ID is a timestamp from the oracle, so it is unique in the
+// cluster and above all IDs that were assigned before, whatever the nodes' clocks say.
+func (r *Runner) TransactionID(ctx context.Context) (id uint64, err error) {
+	r.xids.mu.Lock()
+	defer r.xids.mu.Unlock()
+	if r.xids.xid == nil {
+		if r.xids.xid, err = r.Engine.DB.NewXID(ctx); err != nil {
+			return 0, err
+		}
+	}
+	return r.xids.xid.ID(), nil
+}
+
+// AssignedTransactionID is syscat.Session's.
+func (r *Runner) AssignedTransactionID() uint64 {
+	r.xids.mu.Lock()
+	defer r.xids.mu.Unlock()
+	if r.xids.xid == nil {
+		return 0
+	}
+	return r.xids.xid.ID()
+}
+
+// handOverXID makes the transaction's ID end together with t, or at once if t is nil.
+func (r *Runner) handOverXID(t *txn.Txn) {
+	r.xids.mu.Lock()
+	defer r.xids.mu.Unlock()
+	switch xid := r.xids.xid; {
+	case xid == nil:
+	case t == nil:
+		xid.Release()
+	default:
+		t.Carry(xid)
+	}
+	r.xids.xid = nil
+}
+
+// requireSharedSnapshots refuses a feature that nodes of an earlier release cannot serve.
+func (r *Runner) requireSharedSnapshots(feature string) error {
+	if r.Engine.Cluster.View().Level() < cluster.LevelSharedSnapshots {
+		return sqlerr.NotSupported("%s before all nodes have been upgraded", feature)
+	}
+	return nil
+}
+
+// DescribeSnapshot is syscat.Session's. It asks the other nodes only once for each snapshot.
+func (r *Runner) DescribeSnapshot(ctx context.Context, snapshot txn.StatementSnapshot) (vector.Datum, error) {
+	if snapshot == (txn.StatementSnapshot{}) {
+		return vector.NullDatum, sqlerr.NotSupported("pg_current_snapshot() in this kind of statement")
+	}
+	if err := r.requireSharedSnapshots("pg_current_snapshot()"); err != nil {
+		return vector.NullDatum, err
+	}
+	own := r.AssignedTransactionID()
+	r.xids.mu.Lock()
+	defer r.xids.mu.Unlock()
+	if r.xids.described == snapshot {
+		return r.xids.description, nil
+	}
+	running, next, err := snapshot.RunningXIDs(ctx)
+	if err != nil {
+		return vector.NullDatum, err
+	}
+	result := value.Snapshot{Xmin: uint64(slices.Min(append(running, next))), Xmax: uint64(next)}
+	for _, id := range running {
+		if uint64(id) != own { // as in PostgreSQL, the transaction's own ID only holds xmin back
+			result.Running = append(result.Running, uint64(id))
+		}
+	}
+	r.xids.described, r.xids.description = snapshot, result.Datum()
+	return r.xids.description, nil
+}
+
+// ExportSnapshot is syscat.Session's.
+func (r *Runner) ExportSnapshot() (string, error) {
+	switch {
+	case r.tx.txn == nil || r.tx.txn.ReadTS() == 0:
+		return "", sqlerr.NotSupported("pg_export_snapshot() in this kind of statement")
+	case !r.tx.asOf.IsZero():
+		return "", sqlerr.NotSupported("pg_export_snapshot() with AS OF SYSTEM TIME")
+	case len(r.tx.points) > 0:
+		return "", sqlerr.New(sqlerr.ActiveSQLTransaction, "cannot export a snapshot from a subtransaction")
+	}
+	if err := r.requireSharedSnapshots("pg_export_snapshot()"); err != nil {
+		return "", err
+	}
+	name, err := r.tx.txn.ExportSnapshot()
+	if errors.Is(err, txn.ErrTooManyExports) {
+		err = sqlerr.New(sqlerr.ProgramLimitExceeded, "a transaction can export at most %d snapshots", txn.MaxExports)
+	}
+	return name, err
+}
+
+// importSnapshot is SET TRANSACTION SNAPSHOT.
+func (r *Runner) importSnapshot(ctx context.Context, name string) error {
+	switch {
+	case r.tx.ran > 0 || len(r.tx.points) > 0 || !r.tx.asOf.IsZero():
+		return sqlerr.New(sqlerr.ActiveSQLTransaction, "SET TRANSACTION SNAPSHOT must be called before any query")
+	case !r.KeepsSnapshot():
+		return sqlerr.New(sqlerr.FeatureNotSupported, "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ")
+	}
+	t, err := r.Txn()
+	if err == nil {
+		err = t.ImportSnapshot(ctx, name)
+	}
+	if errors.Is(err, txn.ErrNoSnapshot) {
+		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid snapshot identifier: \"%s\"", name)
+	}
+	// The transaction has its snapshot now, so its isolation level can no longer change.
+	r.tx.ran++
+	return r.Translate(err)
+}

@@ -1,0 +1,33 @@
+package timescale
+
+import (
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/planner/ddl"
+	"github.com/dejaq/fasti/server/internal/statement"
+	"github.com/dejaq/fasti/server/quota"
+)
+
+// setIntegerNow is set_integer_now_func. It finds the unit in which the function counts.
+func setIntegerNow(r *statement.Runner, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
+	present, err := ddl.PresentOf(c, q.Values)
+	if err != nil {
+		return nil, err
+	}
+	p, err := r.Plan(&statement.Statement{AST: present, Kind: quota.NotCached})
+	if err != nil {
+		return nil, err
+	}
+	if err := r.Authorize(p.Prepared); err != nil {
+		return nil, err
+	}
+	// A function that is not inlined may read the newest row of a table, and only agree with the clock for now.
+	if !p.Routines {
+		row, err := r.FirstRow(q.Go, p)
+		if err != nil {
+			return nil, err
+		}
+		c.TimeUnit = ddl.UnitOfPresent(row[0].I, q.Now)
+	}
+	return r.RunCall(q, c)
+}

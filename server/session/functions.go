@@ -1,0 +1,147 @@
+package session
+
+import (
+	"context"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/dejaq/fasti/executor/builtin/system"
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/server/internal/maintenance"
+	"github.com/dejaq/fasti/server/internal/statement"
+	"github.com/dejaq/fasti/server/internal/timescale"
+	"github.com/dejaq/fasti/server/rollup"
+	"github.com/dejaq/fasti/server/syscat"
+	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+// functions answers what statements ask of the system: the catalogs, the session's
+// advisory locks (manual 9.27.10), and who waits for whom.
+type functions struct {
+	*syscat.Reader
+	s *Session
+}
+
+var _ op.System = functions{}
+
+// Set is op.System's: the catalogs' sets and pg_listening_channels.
+func (f functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]vector.Datum) error) error {
+	if sig := function.ByID(id); sig != nil && sig.Name == "pg_listening_channels" {
+		return f.s.listeningChannels
+	}
+	if id == "pg_snapshot_xip(pg_snapshot)" {
+		return runningIDs
+	}
+	if id == function.RollupRanges || id == function.RollupPatch || id == function.RollupNulls {
+		return f.rollupFunctions().Set(id)
+	}
+	return f.Reader.Set(id)
+}
+
+// Function is op.System's.
+func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (vector.Datum, error) {
+	sig := function.ByID(id)
+	switch {
+	case sig != nil && sig.Name == "pg_blocking_pids":
+		return func(q *op.Context, args []vector.Datum) (vector.Datum, error) {
+			return f.blockers(q.Go, replica.SessionID(args[0].I), types.Of(sig.Result))
+		}
+	case sig != nil && sig.Name == "compact":
+		return func(q *op.Context, args []vector.Datum) (vector.Datum, error) {
+			return maintenance.Compact(f.s.Runner, q, args)
+		}
+	case sig != nil && sig.Name == "pg_notify":
+		return f.s.pgNotify
+	case sig != nil && sig.Name == "pg_notification_queue_usage":
+		return f.s.queueUsage
+	case sig == nil || !strings.Contains(sig.Name, "advisory"):
+		return f.Reader.Function(id)
+	}
+	shared, xact := strings.Contains(sig.Name, "_shared"), strings.Contains(sig.Name, "_xact")
+	return func(q *op.Context, args []vector.Datum) (vector.Datum, error) {
+		none := vector.StringDatum("") // void
+		var key txn.AdvisoryKey
+		switch len(args) {
+		case 1:
+			key.N = args[0].I
+		case 2:
+			key = txn.AdvisoryKey{N: args[0].I<<32 | int64(uint32(args[1].I)), Pair: true}
+		}
+		key.Database = schema.StoredDatabase(f.s.CurrentDatabase())
+		a := f.s.Advisory
+		switch {
+		case sig.Name == "pg_advisory_unlock_all":
+			return none, a.UnlockAll()
+		case strings.HasPrefix(sig.Name, "pg_advisory_unlock"):
+			ok, err := a.Unlock(key, shared)
+			if !ok && err == nil && q.Notice != nil {
+				kind := "ExclusiveLock"
+				if shared {
+					kind = "ShareLock"
+				}
+				q.Notice(statement.Warning(sqlerr.Warning, "you don't own a lock of type "+kind))
+			}
+			return vector.BoolDatum(ok), err
+		}
+		var t *txn.Txn
+		if xact {
+			t = f.s.CurrentTxn()
+		}
+		if strings.HasPrefix(sig.Name, "pg_try") {
+			ok, err := a.Lock(q.Go, t, key, shared, replica.SkipLocked, 0)
+			return vector.BoolDatum(ok), err
+		}
+		_, err := a.Lock(q.Go, t, key, shared, replica.WaitForLock, f.s.Vars.Values().LockTimeout)
+		return none, q.Explain(err)
+	}
+}
+
+// blockers returns an array of the processes that keep a session waiting.
+func (f functions) blockers(ctx context.Context, session replica.SessionID, array types.Type) (vector.Datum, error) {
+	var pids []string
+	for _, s := range f.s.Engine.DB.Blockers(ctx, session) {
+		if s <= math.MaxInt32 { // else a transaction that no session runs
+			pids = append(pids, strconv.FormatUint(uint64(s), 10))
+		}
+	}
+	return value.Parse(array, "{"+strings.Join(pids, ",")+"}", value.Default())
+}
+
+var _ system.RoutineCaller = functions{}
+
+// CallRoutine implements system.RoutineCaller.
+func (f functions) CallRoutine(q *op.Context, site *system.RoutineSite, args []vector.Datum, emit func([]vector.Datum) error) (vector.Datum, error) {
+	return f.s.Routines.Call(q, site, args, emit)
+}
+
+// rollupFunctions returns the functions by which the running statement reads continuous aggregates.
+func (f functions) rollupFunctions() rollup.Functions {
+	return rollup.Functions{Txn: f.s.CurrentTxn(), Catalog: f.s.View(), Service: f.s.Engine.Rollups}
+}
+
+// runningIDs is pg_snapshot_xip.
+func runningIDs(_ *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
+	if args[0].Null {
+		return nil
+	}
+	snapshot, err := value.ParseSnapshot(args[0].S)
+	for i := 0; i < len(snapshot.Running) && err == nil; i++ {
+		err = add([]vector.Datum{value.Xid8Datum(snapshot.Running[i])})
+	}
+	return err
+}
+
+var _ system.TableManager = functions{}
+
+// Manage is system.TableManager's.
+func (f functions) Manage(q *op.Context, sig *function.Signature, argTypes []types.Type, args []vector.Datum) ([][]vector.Datum, error) {
+	return timescale.Call(f.s.Runner, q, sig, argTypes, args)
+}

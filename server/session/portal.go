@@ -1,0 +1,365 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/server/internal/statement"
+	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/rowenc"
+	"github.com/dejaq/fasti/server/stats"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// portal is a statement bound to values.
+type portal struct {
+	name      string
+	statement *statement.Statement
+	params    []vector.Datum
+	results   []int16
+	cursor    *cursor   // while it runs or is suspended
+	storage   cursor    // of cursor, which saves an allocation
+	declared  *declared // of DECLARE, else nil
+	at        time.Time // when it was made
+	done      bool
+	tag       string // of a portal that is done and gives rows, else ""
+	// measured is what its runs have taken so far. isUnrecorded says that the statistics lack it.
+	measured     stats.Execution
+	isUnrecorded bool
+	charged      int64 // its part of the session's memory
+	// direct, unless nil, runs the statement for a Direct.
+	direct func(context.Context, *portal) error
+}
+
+// columns describes the result of a statement; nil when it gives no rows.
+func (s *Session) columns(st *statement.Statement) ([]pgwire.Column, error) {
+	text := func(name string) []pgwire.Column {
+		return []pgwire.Column{{Name: name, Type: types.Of(types.Text)}}
+	}
+	switch a := st.AST.(type) {
+	case *ast.Explain:
+		return text("QUERY PLAN"), nil
+	case *ast.Show:
+		if a.Name == "all" {
+			return []pgwire.Column{
+				{Name: "name", Type: types.Of(types.Text)},
+				{Name: "setting", Type: types.Of(types.Text)},
+				{Name: "description", Type: types.Of(types.Text)},
+			}, nil
+		}
+		name := a.Name
+		if def := s.Engine.Settings.Lookup(name); def != nil {
+			name = def.Name
+		}
+		return text(name), nil
+	case *ast.Execute:
+		if inner, err := s.statement(a.Name); err == nil {
+			return s.columns(inner)
+		}
+		return nil, nil
+	case *ast.Declare:
+		return nil, nil
+	case *ast.Fetch:
+		if p := s.portals[a.Name]; p != nil && p.cursor != nil && !a.Move {
+			return p.cursor.columns, nil
+		}
+		return nil, nil
+	}
+	p, err := s.Plan(st)
+	if p == nil || err != nil {
+		return nil, err
+	}
+	return columnsOf(p), nil
+}
+
+func columnsOf(p *statement.Plan) []pgwire.Column {
+	if p.Fields == nil || p.Copy != nil {
+		return nil
+	}
+	columns := make([]pgwire.Column, len(p.Fields))
+	for i, f := range p.Fields {
+		columns[i] = pgwire.Column{Name: f.Name, Type: f.Type}
+	}
+	for i, source := range p.Sources {
+		columns[i].Table, columns[i].Number = source.Relation, source.Column
+	}
+	return columns
+}
+
+// Parse makes a prepared statement.
+func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) error {
+	if s.Prepared.Lookup(name) != nil && name != "" {
+		return s.Fail(sqlerr.New(sqlerr.DuplicatePreparedStatement, "prepared statement %q already exists", name), "")
+	}
+	s.Prepared.Remove("")
+	ctx, scope := s.WithStatementTimeout(ctx)
+	defer scope.End()
+	list, err := parse.Parse(text, s.ParseOptions())
+	if err != nil {
+		return s.Fail(err, text)
+	}
+	if len(list) > 1 {
+		return s.Fail(sqlerr.New(sqlerr.SyntaxError, "cannot insert multiple commands into a prepared statement"), text)
+	}
+	st := &statement.Statement{Text: text}
+	for _, oid := range oids {
+		t, ok := types.ByOID(oid)
+		if !ok {
+			t, ok = s.View().TypeByOID(oid)
+		}
+		if !ok && oid != 0 {
+			return s.Fail(sqlerr.NotSupported("parameter type with OID %d", oid), text)
+		}
+		if t.ID == types.Unknown {
+			t = types.Type{}
+		}
+		st.ParamTypes = append(st.ParamTypes, t)
+	}
+	if len(list) == 1 {
+		st.AST, st.Described = list[0].AST, describeForStats(&list[0])
+		st.Start, st.End = list[0].Pos, list[0].Pos+len(list[0].Source)
+		if err := s.CheckAllowed(st.AST); err != nil {
+			return s.Fail(err, text)
+		}
+		s.BeginImplicit() // literals may be now, the start of the transaction
+		// The client is told the result columns, which must not be those of an outdated table.
+		if statement.IsPlanned(st.AST) {
+			if err := s.SyncCatalog(ctx); err != nil {
+				return s.Fail(err, text)
+			}
+		}
+		if _, err := s.Plan(st); err != nil {
+			return s.Fail(err, text)
+		}
+	}
+	if err := s.Prepared.Add(name, st); err != nil {
+		return s.Fail(err, text)
+	}
+	return nil
+}
+
+// statement finds a prepared statement.
+func (s *Session) statement(name string) (*statement.Statement, error) {
+	switch st := s.Prepared.Lookup(name); {
+	case st != nil:
+		return st, nil
+	case name == "":
+		return nil, sqlerr.New(sqlerr.InvalidSQLStatementName, "unnamed prepared statement does not exist")
+	}
+	return nil, sqlerr.New(sqlerr.InvalidSQLStatementName, "prepared statement %q does not exist", name)
+}
+
+// Bind makes a portal.
+func (s *Session) Bind(ctx context.Context, b pgwire.Bind) error {
+	st, err := s.statement(b.Statement)
+	if err != nil {
+		return s.Fail(err, "")
+	}
+	_, scope := s.WithStatementTimeout(ctx)
+	defer scope.End()
+	if err := s.CheckAllowed(st.AST); err != nil || (st.AST == nil && s.Status() == statement.Failed) {
+		return s.Fail(statement.ErrAborted(), "")
+	}
+	s.BeginImplicit() // parameters may be now, the start of the transaction
+	p := &portal{name: b.Portal, statement: st, at: s.Engine.Clock()}
+	if err := s.bind(p, b); err != nil {
+		return s.Fail(err, st.Text)
+	}
+	if old, taken := s.portals[b.Portal]; taken {
+		if b.Portal != "" {
+			return s.Fail(sqlerr.New(sqlerr.DuplicateCursor, "cursor %q already exists", b.Portal), "")
+		}
+		old.Close()
+		s.recordSuspended(old)
+	}
+	if len(s.portals) >= portalsMax {
+		return s.Fail(sqlerr.New(sqlerr.ConfigurationLimitExceeded, "a session holds at most %d portals", portalsMax), "")
+	}
+	if err := s.ChargePortal(&p.charged, p.name, st, st.LastPlan, p.params); err != nil {
+		return s.Fail(err, "")
+	}
+	s.portals[b.Portal] = p
+	return nil
+}
+
+func (s *Session) bind(p *portal, b pgwire.Bind) error {
+	st := p.statement
+	plan, err := s.Plan(st)
+	if err != nil {
+		return err
+	}
+	var params []types.Type
+	if plan != nil {
+		params = plan.Params
+	}
+	if n := len(b.Formats); n > 1 && n != len(b.Values) {
+		return sqlerr.New(sqlerr.ProtocolViolation, "bind message has %d parameter formats but %d parameters", n, len(b.Values))
+	}
+	if len(b.Values) != len(params) {
+		return sqlerr.New(sqlerr.ProtocolViolation,
+			"bind message supplies %d parameters, but prepared statement %q requires %d", len(b.Values), b.Statement, len(params))
+	}
+	values := s.ValuesNow()
+	p.params = make([]vector.Datum, len(params))
+	for i, raw := range b.Values {
+		if raw == nil {
+			p.params[i] = vector.NullDatum
+			continue
+		}
+		if client := s.Encoding(); client != nil {
+			// The result must not be nil, which would mean NULL.
+			if raw, err = rowenc.Conversion(client.Decode).Input([]byte{}, params[i], format(b.Formats, i), raw); err != nil {
+				return badParam(err, b, i)
+			}
+		}
+		if p.params[i], err = rowenc.DecodeParam(params[i], format(b.Formats, i), raw, values); err != nil {
+			return badParam(err, b, i)
+		}
+	}
+	columns, err := s.columns(st)
+	if err != nil {
+		return err
+	}
+	if n := len(b.Results); n > 1 && n != len(columns) {
+		return sqlerr.New(sqlerr.ProtocolViolation, "bind message has %d result formats but query has %d columns", n, len(columns))
+	}
+	p.results = make([]int16, len(columns))
+	for i := range columns {
+		p.results[i] = format(b.Results, i)
+		if p.results[i] != 0 && p.results[i] != 1 {
+			return sqlerr.New(sqlerr.InvalidParameterValue, "unsupported format code: %d", p.results[i])
+		}
+	}
+	return nil
+}
+
+// badParam adds to an error which parameter was wrong, in PostgreSQL's words: the
+// value itself is not repeated.
+func badParam(err error, b pgwire.Bind, i int) error {
+	var e *sqlerr.Error
+	if !errors.As(err, &e) || e.Context != "" {
+		return err
+	}
+	c := *e
+	c.Context = fmt.Sprintf("unnamed portal parameter $%d", i+1)
+	if b.Portal != "" {
+		c.Context = fmt.Sprintf("portal %q parameter $%d", b.Portal, i+1)
+	}
+	switch {
+	case c.Code == sqlerr.InvalidBinaryRepresentation:
+		c.Message += fmt.Sprintf(" in bind parameter %d", i+1)
+	case format(b.Formats, i) != rowenc.Text, c.Code == sqlerr.CharacterNotInRepertoire, c.Code == sqlerr.UntranslatableCharacter:
+	case len(b.Values[i]) == 0:
+		c.Context += " = ''"
+	default:
+		c.Context += " = '...'"
+	}
+	return &c
+}
+
+// format returns the i-th of a list of formats that may be empty or hold one for
+// all.
+func format(formats []int16, i int) int16 {
+	switch len(formats) {
+	case 0:
+		return 0
+	case 1:
+		return formats[0]
+	}
+	return formats[i]
+}
+
+// DescribeStatement returns the parameters and the result columns.
+func (s *Session) DescribeStatement(ctx context.Context, name string) ([]uint32, []pgwire.Column, error) {
+	st, err := s.statement(name)
+	if err != nil {
+		return nil, nil, s.Fail(err, "")
+	}
+	_, scope := s.WithStatementTimeout(ctx)
+	defer scope.End()
+	plan, err := s.Plan(st)
+	if err != nil {
+		return nil, nil, s.Fail(err, st.Text)
+	}
+	var params []uint32
+	if plan != nil {
+		for _, t := range plan.Params {
+			params = append(params, t.OID())
+		}
+	}
+	columns, err := s.described(st)
+	return params, columns, err
+}
+
+// described returns the result columns for Describe.
+func (s *Session) described(st *statement.Statement) ([]pgwire.Column, error) {
+	columns, err := s.columns(st)
+	if err == nil && columns != nil && s.Status() == statement.Failed {
+		err = statement.ErrAborted()
+	}
+	if err != nil {
+		return nil, s.Fail(err, st.Text)
+	}
+	return columns, nil
+}
+
+// DescribePortal returns the result columns and their formats.
+func (s *Session) DescribePortal(ctx context.Context, name string) ([]pgwire.Column, []int16, error) {
+	p, ok := s.portals[name]
+	if !ok {
+		return nil, nil, s.Fail(sqlerr.New(sqlerr.InvalidCursorName, "portal %q does not exist", name), "")
+	}
+	_, scope := s.WithStatementTimeout(ctx)
+	defer scope.End()
+	if p.declared != nil && p.cursor != nil {
+		// The portal's statement is the DECLARE, which has no columns. The client asks for those
+		// of the cursor.
+		if s.Status() == statement.Failed {
+			return nil, nil, s.Fail(statement.ErrAborted(), "")
+		}
+		return p.cursor.columns, nil, nil
+	}
+	columns, err := s.described(p.statement)
+	return columns, p.results, err
+}
+
+// CloseStatement and ClosePortal forget a name.
+func (s *Session) CloseStatement(name string) { s.Prepared.Remove(name) }
+
+// ClosePortal closes a portal and its cursor.
+func (s *Session) ClosePortal(name string) {
+	// A function must not close the portal whose plan has called it.
+	if p, ok := s.portals[name]; ok && (!s.Routines.InCall() || p.cursor == nil || !p.cursor.Running() && p != s.current) {
+		p.Close()
+		s.recordSuspended(p)
+		s.ReleasePortal(&p.charged)
+		delete(s.portals, name)
+	}
+}
+
+func (s *Session) closeAllPortals() {
+	for name := range s.portals {
+		s.ClosePortal(name)
+	}
+}
+
+// attach makes an execution the portal's cursor.
+func (p *portal) attach(e *statement.Execution) *cursor {
+	p.storage = cursor{Execution: e, tag: e.Plan.Tag}
+	p.cursor = &p.storage
+	return p.cursor
+}
+
+// Close closes the portal's cursor, if it has one.
+func (p *portal) Close() {
+	if p.cursor != nil {
+		p.cursor.Close()
+		p.cursor, p.storage = nil, cursor{}
+	}
+}
