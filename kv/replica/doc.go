@@ -122,7 +122,7 @@
 //
 // # Rewriting cold rows
 //
-// Rows are first stored as versions or parts. When a shard becomes idle, package txn repacks its
+// Rows are first stored as versions or parts. When a shard becomes idle, package seal repacks its
 // rows and moves them into segments. It does so on the leader, through the type Local, which writes
 // log entries called rewrites. A rewrite carries the finished bytes and the key ranges that they
 // replace, so followers end up with the same data without knowing about tables or transactions.
