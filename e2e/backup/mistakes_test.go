@@ -18,7 +18,7 @@ import (
 // TestPlaceOfTwoClusters backs up an empty replacement into the place of the original. A restore must
 // not guess which of the two the user wants.
 func TestPlaceOfTwoClusters(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	original, replacement, place := startNode(t), startNode(t), t.TempDir()
 	psql(t, original, "CREATE TABLE t AS SELECT 1 AS n")
 	backUp(t, original, place)
@@ -39,7 +39,7 @@ func TestPlaceOfTwoClusters(t *testing.T) {
 
 // TestLikelyMistakes checks the warnings about short times and about a place inside the data directory.
 func TestLikelyMistakes(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	data, outside := t.TempDir(), t.TempDir()
 	dsn := fastitest.Start(t, "--data", data).DSN()
 	require.NoError(t, os.Symlink(data, filepath.Join(outside, "link")))
@@ -70,7 +70,7 @@ func TestLikelyMistakes(t *testing.T) {
 // TestOverwriteBesideNewMetric restores over the tables of the Prometheus endpoint. The view of a
 // metric that the backup lacks must stay with its privileges, and read the restored tables.
 func TestOverwriteBesideNewMetric(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	server, place := fastitest.Start(t, "--memory"), t.TempDir()
 	dsn := server.DSN()
 	send := func(metric string, value int) {

@@ -76,7 +76,7 @@ func requireRelease10Works(t *testing.T, s *fastitest.Server) {
 
 // TestRelease10Node checks and recovers the killed node, and kills it again after the upgrade.
 func TestRelease10Node(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	dir := filepath.Join(unpack(t, release10, "single.tar.gz"), "single")
 	out, err := fastitest.Run(t, "check", "--data", dir)
 	require.NoError(t, err, out)
@@ -90,7 +90,7 @@ func TestRelease10Node(t *testing.T) {
 
 // TestRelease10Cluster reads the data through each node of the old cluster, and writes after a failover.
 func TestRelease10Cluster(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	nodes := startOldCluster(t, release10, "127.83.11.%d:24999")
 	nodes[0].Stop(t)
 	fastitest.AwaitValue(t, nodes[2].DSN(), "SELECT count(*) FROM readings", "1500")
@@ -99,7 +99,7 @@ func TestRelease10Cluster(t *testing.T) {
 
 // TestRelease10Backups restores the node's incremental backup and the cluster's full one.
 func TestRelease10Backups(t *testing.T) {
-	t.Parallel()
+	fastitest.Parallel(t)
 	dir := unpack(t, release10, "backups.tar.gz")
 	for _, source := range []string{"single", "cluster"} {
 		place := filepath.Join(dir, "backups", source)
