@@ -321,7 +321,9 @@ func ColumnNames(t *schema.Table, ordinals []int) vector.Datum {
 	return onlyIf(len(ordinals) > 0, vector.StringDatum(spellNames(t, ordinals, func(name string) string { return name })))
 }
 
-func quotedNames(t *schema.Table, ordinals []int) string { return spellNames(t, ordinals, format.Ident) }
+func quotedNames(t *schema.Table, ordinals []int) string {
+	return spellNames(t, ordinals, format.Ident)
+}
 
 func spellNames(t *schema.Table, ordinals []int, spell func(string) string) string {
 	names := make([]string, len(ordinals))

@@ -89,7 +89,7 @@ func (s *Session) copyFrom(ctx context.Context, st *statement.Statement, options
 		return 0, err
 	}
 	source := &copySource{inPieces: !s.Vars.Values().CopyFromAtomic}
-	if source.inPieces && (s.HasOtherStatements()) {
+	if source.inPieces && s.HasOtherStatements() {
 		return 0, sqlerr.New(sqlerr.ActiveSQLTransaction, "COPY with copy_from_atomic = off cannot run inside a transaction block")
 	}
 	if source.reader, err = copyio.NewReader(source.read, options, plan.Copy.Table.Name, copyColumns(plan.Fields), s.ValuesNow()); err != nil {
