@@ -103,8 +103,9 @@ func (s *Session) TxStatus() byte {
 		return 'T'
 	case statement.Failed:
 		return 'E'
+	default:
+		return 'I'
 	}
-	return 'I'
 }
 
 // Patience is idle_in_transaction_session_timeout or idle_session_timeout.

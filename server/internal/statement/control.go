@@ -32,7 +32,7 @@ func (r *Runner) Control(ctx context.Context, stmt ast.Stmt) (tag string, err er
 		return r.commitStatement(ctx, st)
 	case *ast.Rollback:
 		if st.Savepoint != "" {
-			return "ROLLBACK", r.rollbackTo(ctx, st.Savepoint)
+			return "ROLLBACK", r.rollbackTo(st.Savepoint)
 		}
 		if err := r.chainable(st.Chain, "ROLLBACK"); err != nil {
 			return "", err
@@ -204,7 +204,7 @@ func (r *Runner) point(name, command string) (int, error) {
 	if r.tx.status != Block && r.tx.status != Failed {
 		return 0, sqlerr.New(sqlerr.NoActiveSQLTransaction, "%s can only be used in transaction blocks", command)
 	}
-	for i := len(r.tx.points) - 1; i >= 0; i-- {
+	for i := range slices.Backward(r.tx.points) {
 		if r.tx.points[i].name == name {
 			return i, nil
 		}
@@ -212,7 +212,7 @@ func (r *Runner) point(name, command string) (int, error) {
 	return 0, sqlerr.New(sqlerr.InvalidSavepoint, "savepoint %q does not exist", name)
 }
 
-func (r *Runner) rollbackTo(ctx context.Context, name string) error {
+func (r *Runner) rollbackTo(name string) error {
 	i, err := r.point(name, "ROLLBACK TO SAVEPOINT")
 	if err != nil {
 		return err

@@ -178,6 +178,7 @@ func (r *Runner) failed() {
 		r.Vars.Restore(saved)
 	case Implicit:
 		r.abandon()
+	case NoTransaction, Failed: // there is nothing to give up
 	}
 }
 

@@ -89,7 +89,7 @@ func (r *Runner) assume(scope settings.Scope, name, role string) error {
 	if role == r.user {
 		o = login
 	}
-	if o == nil && !(name == "role" && role == "none") {
+	if o == nil && (name != "role" || role != "none") {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "role \"%s\" does not exist", role)
 	}
 	if name == "role" {

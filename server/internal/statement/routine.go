@@ -47,18 +47,18 @@ type routineSession struct{ runner *Runner }
 
 var _ udf.Session = routineSession{}
 
-func (r routineSession) View() *catalog.View                { return r.runner.View() }
-func (r routineSession) Values() *value.Settings            { return r.runner.ValuesNow() }
-func (r routineSession) Setting(name string) (string, bool) { return r.runner.Setting(name) }
-func (r routineSession) ParseOptions() parse.Options        { return r.runner.ParseOptions() }
-func (r routineSession) Pace(ctx context.Context)           { r.runner.Backend.Task.Pace(ctx) }
+func (rs routineSession) View() *catalog.View                { return rs.runner.View() }
+func (rs routineSession) Values() *value.Settings            { return rs.runner.ValuesNow() }
+func (rs routineSession) Setting(name string) (string, bool) { return rs.runner.Setting(name) }
+func (rs routineSession) ParseOptions() parse.Options        { return rs.runner.ParseOptions() }
+func (rs routineSession) Pace(ctx context.Context)           { rs.runner.Backend.Task.Pace(ctx) }
 
-func (r routineSession) PlanOptions(values *value.Settings) planner.Options {
-	return r.runner.PlanOptions(r.runner.View(), nil, values)
+func (rs routineSession) PlanOptions(values *value.Settings) planner.Options {
+	return rs.runner.PlanOptions(rs.runner.View(), nil, values)
 }
 
-func (r routineSession) SetLocal(name, text string) error {
-	return r.runner.Set(settings.Local, name, text)
+func (rs routineSession) SetLocal(name, text string) error {
+	return rs.runner.Set(settings.Local, name, text)
 }
 
 // BecomeRole makes a role the current one without checking membership.
@@ -83,8 +83,8 @@ func (rs routineSession) EnterCall(ctx context.Context) (leave func()) {
 	return func() { r.several, r.running = several, running }
 }
 
-func (r routineSession) NewBudget() (*op.Account, time.Time) {
-	return op.NewAccount(r.runner.Engine.Memory, r.runner.Vars.Values().MaxQueryMemory), r.runner.statementTime()
+func (rs routineSession) NewBudget() (*op.Account, time.Time) {
+	return op.NewAccount(rs.runner.Engine.Memory, rs.runner.Vars.Values().MaxQueryMemory), rs.runner.statementTime()
 }
 
 // DetachError removes from an error what would be misread outside its statement: the position in the

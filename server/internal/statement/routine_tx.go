@@ -15,27 +15,27 @@ import (
 
 // This file implements udf.Transaction.
 
-func (r routineSession) Status() udf.Status {
-	return udf.Status{HasTransaction: r.runner.tx.txn != nil, MustRestart: r.runner.MustRestart(), HasTemporary: r.runner.temporary.made}
+func (rs routineSession) Status() udf.Status {
+	return udf.Status{HasTransaction: rs.runner.tx.txn != nil, MustRestart: rs.runner.MustRestart(), HasTemporary: rs.runner.temporary.made}
 }
 
-func (r routineSession) StateVersion() quota.StateVersion {
-	return versionOf(&r.runner.tx, r.runner.Vars.Values())
+func (rs routineSession) StateVersion() quota.StateVersion {
+	return versionOf(&rs.runner.tx, rs.runner.Vars.Values())
 }
 
-func (r routineSession) NewStatement(text string, tree ast.Stmt, kind quota.Kind) udf.Statement {
-	return r.runner.host.NewRoutineStatement(&Statement{Text: text, AST: tree, Kind: kind})
+func (rs routineSession) NewStatement(text string, tree ast.Stmt, kind quota.Kind) udf.Statement {
+	return rs.runner.host.NewRoutineStatement(&Statement{Text: text, AST: tree, Kind: kind})
 }
 
 // transaction returns the storage transaction, which does not exist yet after COMMIT.
-func (r routineSession) transaction() (*txn.Txn, error) {
-	r.runner.tx.alone = false
-	r.runner.tx.ran++
-	return r.runner.Txn()
+func (rs routineSession) transaction() (*txn.Txn, error) {
+	rs.runner.tx.alone = false
+	rs.runner.tx.ran++
+	return rs.runner.Txn()
 }
 
-func (r routineSession) NewContext(ctx context.Context) (*op.Context, error) {
-	return r.runner.NewContextWithoutPlan(ctx)
+func (rs routineSession) NewContext(ctx context.Context) (*op.Context, error) {
+	return rs.runner.NewContextWithoutPlan(ctx)
 }
 
 // NewContextWithoutPlan is NewContext for work that uses the transaction, but has no plan.
@@ -46,24 +46,24 @@ func (r *Runner) NewContextWithoutPlan(ctx context.Context) (*op.Context, error)
 	return r.NewContext(ctx, nil)
 }
 
-func (r routineSession) Authorize(ctx context.Context, p *planner.Prepared) error {
-	if err := r.runner.Authorize(p); err != nil {
+func (rs routineSession) Authorize(ctx context.Context, p *planner.Prepared) error {
+	if err := rs.runner.Authorize(p); err != nil {
 		return err
 	}
-	return r.runner.OpenDrafts(ctx)
+	return rs.runner.OpenDrafts(ctx)
 }
 
-func (r routineSession) WithSnapshot(ctx context.Context, run func() error) error {
-	return r.runner.Nested(func() error {
-		if err := r.runner.nextStatement(ctx, r.runner.tx.txn); err != nil {
+func (rs routineSession) WithSnapshot(ctx context.Context, run func() error) error {
+	return rs.runner.Nested(func() error {
+		if err := rs.runner.nextStatement(ctx, rs.runner.tx.txn); err != nil {
 			return err
 		}
 		return run()
 	})
 }
 
-func (r routineSession) EndTransaction(ctx context.Context, commit, chain bool) error {
-	return r.runner.EndInProcedure(ctx, commit, chain)
+func (rs routineSession) EndTransaction(ctx context.Context, commit, chain bool) error {
+	return rs.runner.EndInProcedure(ctx, commit, chain)
 }
 
 // EndInProcedure commits or rolls back for a procedure, and begins the next transaction. chain gives that
@@ -89,7 +89,7 @@ func (r *Runner) EndInProcedure(ctx context.Context, commit, chain bool) (err er
 	return err
 }
 
-func (r routineSession) PinCursor(name string) (unpin func()) { return r.runner.host.PinCursor(name) }
+func (rs routineSession) PinCursor(name string) (unpin func()) { return rs.runner.host.PinCursor(name) }
 
 // Try implements udf.Session.
 func (rs routineSession) Try(ctx context.Context, body func() error) (caught *sqlerr.Error, err error) {

@@ -143,6 +143,7 @@ func (r *Runner) SettingText(st *ast.SetVar) (string, error) {
 				if path {
 					word = lex.QuoteIdent(word)
 				}
+			default: // it is taken as it was written
 			}
 			words = append(words, word)
 		case *ast.ColumnRef:
