@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/executor/agg"
+	"github.com/dejaq/fasti/executor/chunk"
 	"github.com/dejaq/fasti/executor/ddl"
 	"github.com/dejaq/fasti/executor/demand"
 	"github.com/dejaq/fasti/executor/gapfill"
@@ -88,6 +89,8 @@ type builder struct {
 	kept map[physical.Node]op.Operator
 	// checks are the queries with which the plan's writes test new rows.
 	checks write.CheckQueries
+	// chunk is what a physical.Chunk stands for, in the body of a Chunked.
+	chunk *chunk.Source
 	// fetch is the Fetch that was built last.
 	fetch *write.Fetch
 }
@@ -182,13 +185,17 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		return v, nil
 	case *physical.Append:
 		if n.Pruning != nil {
-			return &prunedAppend{values.NewAppend(nil), b, n}, nil
+			return &prunedAppend{Operator: values.NewAppend(nil), builder: b, node: n}, nil
 		}
 		all, err := b.all(b.missing.prune(n.All))
 		if err != nil {
 			return nil, err
 		}
-		return values.NewAppend(all), nil
+		return concatenate(all, n)
+	case *physical.Chunked:
+		return b.chunked(n)
+	case *physical.Chunk:
+		return b.chunk, nil
 	case *physical.SingleRow:
 		in, err := b.build(n.Input)
 		if err != nil {
@@ -426,6 +433,32 @@ func (b *builder) apply(n *physical.Apply) (op.Operator, error) {
 		a.Follow(b.env.analysis.On(n), b.env.analysis.On(n.Right))
 	}
 	return made(a, err)
+}
+
+func (b *builder) chunked(n *physical.Chunked) (op.Operator, error) {
+	in, err := b.build(n.Input)
+	if err != nil {
+		return nil, err
+	}
+	c, err := chunk.New(in, inputTypes(n), n, func(source *chunk.Source) (op.Operator, error) {
+		body := &builder{env: b.env, serial: b.serial, work: b.work, ctes: b.ctes, chunk: source}
+		return body.build(n.Body)
+	})
+	if err == nil && b.env.analysis.ForbidsReadAhead(n.Input) {
+		c.ReadNoRowAhead()
+	}
+	return made(c, err)
+}
+
+// concatenate returns the operator of n over the operators of some of its inputs.
+func concatenate(inputs []op.Operator, n *physical.Append) (op.Operator, error) {
+	if n.Order == nil || len(inputs) < 2 {
+		return values.NewAppend(inputs), nil
+	}
+	for i := range inputs {
+		inputs[i] = sort.Flat(inputs[i])
+	}
+	return made(sort.NewMerger(inputs, typesOf(n.Out), n.Order))
 }
 
 func (b *builder) with(n *physical.With) (op.Operator, error) {

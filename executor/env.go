@@ -84,7 +84,7 @@ func (t *Bound) ScansLeft(plan physical.Node) bool {
 		switch n.(type) {
 		case *physical.Scan:
 			scans++
-		case *physical.Apply, *physical.Recursive:
+		case *physical.Apply, *physical.Recursive, *physical.Chunked:
 			again = true
 		}
 		for _, in := range n.Inputs() {

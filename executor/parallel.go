@@ -38,7 +38,7 @@ func (b *builder) gather(n *physical.Gather) (op.Operator, error) {
 
 // alone returns a builder for a part of b's plan that is built once and not shared by workers.
 func (b *builder) alone() *builder {
-	return &builder{env: b.env, work: b.work, ctes: b.ctes, placed: b.placed, inputs: b.inputs}
+	return &builder{env: b.env, work: b.work, ctes: b.ctes, placed: b.placed, inputs: b.inputs, chunk: b.chunk}
 }
 
 // divisible reports whether workers that share the scans of n give, together,
@@ -64,7 +64,7 @@ func divisible(n physical.Node) bool {
 				return false
 			}
 		}
-		return true
+		return n.Order == nil
 	}
 	return false
 }

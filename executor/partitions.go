@@ -1,20 +1,17 @@
 package executor
 
 import (
-	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/values"
+	"github.com/dejaq/fasti/executor/scan"
 	"github.com/dejaq/fasti/executor/write"
-	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/planner/partition"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/sql/expr"
 )
 
 // prunedAppend reads the partitions that match the parameters of one run. It builds their operators
 // only when it is opened, so the other partitions cost nothing.
 type prunedAppend struct {
-	*values.Append
+	op.Operator
 	builder *builder
 	node    *physical.Append
 }
@@ -22,10 +19,7 @@ type prunedAppend struct {
 // Open chooses the partitions.
 func (p *prunedAppend) Open(q *op.Context) error {
 	var chosen []physical.Node
-	p.node.Pruning.EachMatch(func(e expr.Expr) (vector.Datum, bool) {
-		d, err := compute.Eval(q, e) // the scans repeat the condition, and report its error
-		return d, err == nil
-	}, func(leaf *physical.PartitionTree) {
+	p.node.Pruning.EachMatch(new(scan.NewEvaluator(q)), func(leaf *physical.PartitionTree) {
 		if leaf.Leaf != partition.None {
 			chosen = append(chosen, p.node.All[leaf.Leaf])
 		}
@@ -34,8 +28,12 @@ func (p *prunedAppend) Open(q *op.Context) error {
 	if err != nil {
 		return err
 	}
-	p.Append = values.NewAppend(inputs)
-	return p.Append.Open(q)
+	all, err := concatenate(inputs, p.node)
+	if err != nil {
+		return err
+	}
+	p.Operator = all
+	return all.Open(q)
 }
 
 // routingOf returns the Routing of a write or a Conflict, or nil.

@@ -168,7 +168,7 @@ func (p *pushdown) start(q *op.Context, b *builder) (stays physical.Node, err er
 		}
 		fed = append(fed, q)
 	}
-	spec, _, some := scan.SpecOf(q, s.Scan)
+	spec, some := scan.SpecOf(q, s.Scan)
 	if !some {
 		return s.Scan, nil
 	}

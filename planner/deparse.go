@@ -16,6 +16,8 @@ type deparser struct {
 	depth   int
 	// expanded counts the computed columns that the current expression has spelled out.
 	expanded int
+	// chunks has the node whose rows each Chunk returns.
+	chunks map[*physical.Chunk]physical.Node
 }
 
 // maxText bounds one printed expression; nesting beyond maxTextDepth is cut.
@@ -145,6 +147,12 @@ func (d *deparser) column(n physical.Node, i int) string {
 			return d.windowCall(n, i-w)
 		}
 		return d.column(n.Input, i)
+	case *physical.Chunked:
+		return d.column(n.Body, i)
+	case *physical.Chunk:
+		if i < len(n.Out)-1 {
+			return d.column(d.chunks[n], i)
+		}
 	case *physical.Fetch:
 		if i >= len(n.Input.Fields()) {
 			return d.name(n.Alias, n.Out[i].Name)

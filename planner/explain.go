@@ -97,7 +97,8 @@ func Explain(plan physical.Node, o ExplainOptions) ([]string, error) {
 	case *physical.Change: // of CREATE TABLE AS when there is a table
 		return nil, nil
 	}
-	x := &explainer{o: o, d: deparser{qualify: scans(plan) > 1 || o.Verbose}}
+	x := &explainer{o: o, d: deparser{qualify: scans(plan) > 1 || o.Verbose, chunks: map[*physical.Chunk]physical.Node{}}}
+	x.d.findChunks(plan, nil)
 	root := x.node(plan)
 	switch strings.ToUpper(o.Format) {
 	case "", "TEXT":
@@ -247,6 +248,9 @@ func (x *explainer) node(n physical.Node) *block {
 		q.cte = w.Name
 		b.in = append([]*block{q}, b.in...)
 		return b
+	}
+	if c, ok := n.(*physical.Chunked); ok {
+		return x.chunked(c)
 	}
 	if p, ok := n.(*physical.Project); ok && !x.o.Verbose {
 		if v, ok := p.Input.(*physical.Values); !ok || len(v.Out) > 0 {
@@ -414,6 +418,10 @@ func (x *explainer) describe(n physical.Node) *block {
 		return b
 	case *physical.Append:
 		b := x.leaf("Append", "")
+		if n.Order != nil {
+			b = x.leaf("Merge Append", "")
+			b.addList("Sort Key", x.d.sortKeys(n.Order, n.All[0]))
+		}
 		if n.Pruning != nil {
 			b.add("Partition Pruning", "at run time")
 		}
@@ -490,7 +498,9 @@ func (x *explainer) conflict(n *physical.Conflict) *block {
 
 func (x *explainer) scan(n *physical.Scan) *block {
 	kind := "Scan"
-	if len(n.Key) > 0 && len(n.Key) == len(n.Table.Key) || n.KeyIn != nil {
+	if n.Locators != nil {
+		kind = "Tid Scan"
+	} else if n.KeySpans != nil && (len(n.KeySpans) > 1 || n.KeySpans[0].Single() == len(n.Table.Key) || n.KeySpans[0].Single() < n.KeySpans[0].Fixed()) {
 		kind = "Key Scan"
 	}
 	on := tableName(n.Table, n.Alias)
@@ -508,16 +518,11 @@ func (x *explainer) scan(n *physical.Scan) *block {
 		}
 		b.add("Sampling", "%s", text)
 	}
-	var conds []string
-	column := func(key int) string { return x.d.name(n.Alias, n.Table.Columns[n.Table.Key[key]].Name) }
-	for i, v := range n.Key {
-		conds = append(conds, "("+column(i)+" = "+x.d.text(v)+")")
+	if n.KeySpans != nil && (n.Index == 0 || n.Order.By == physical.NoOrder && x.o.Verbose) {
+		b.add("Key Cond", "%s", x.spans(n, n.KeySpans, func(key int) string { return x.d.name(n.Alias, n.Table.Columns[n.Table.Key[key]].Name) }))
 	}
-	if n.KeyIn != nil {
-		conds = append(conds, x.keyCond(n, n.KeyIn, column(len(n.Key))))
-	}
-	if len(conds) > 0 {
-		b.add("Key Cond", "%s", all(conds))
+	if n.Locators != nil {
+		b.add("TID Cond", "%s", x.keyCond(n, n.Locators, x.d.name(n.Alias, "ctid")))
 	}
 	if n.Order.By == physical.KeyOrder {
 		b.label, b.kind = "Key Scan on "+on, "Key Scan"
@@ -531,14 +536,14 @@ func (x *explainer) scan(n *physical.Scan) *block {
 			}
 			b.add("First Rows Of", "%s", strings.Join(keys, ", "))
 		}
-		if len(n.KeyBounds) > 0 {
-			b.add("Key Bounds", "%s", x.bounds(n, n.Table.Key[len(n.Key)], n.KeyBounds))
-		}
 	}
 	if len(n.Bounds) > 0 {
 		b.add("Time Bounds", "%s", x.bounds(n, n.Table.Time, n.Bounds))
 	}
-	if n.Lead != nil && n.Lead.Op != physical.KeyEqual && n.Index == 0 && n.KeyIn == nil {
+	if n.Times != nil {
+		b.add("Time Cond", "%s", x.spans(n, []physical.Span{n.Times}, func(int) string { return x.d.name(n.Alias, n.Table.Columns[n.Table.Time].Name) }))
+	}
+	if n.Lead != nil && (n.Lead.Op != physical.KeyEqual || n.Lead.IsFed) && n.Index == 0 && n.KeySpans == nil {
 		b.add("Seek Cond", "%s", x.keyCond(n, n.Lead, x.d.name(n.Alias, n.Table.Columns[n.Table.SortedBy()[0]].Name)))
 	}
 	if l := n.BucketLimit; l != nil {

@@ -30,56 +30,63 @@ func (x *explainer) indexScan(n *physical.Scan, index *schema.Index, on string) 
 			b.add("First Rows Of", "%s", strings.Join(keys[:n.Order.Groups], ", "))
 		}
 	}
-	if len(n.IndexConds) > 0 {
-		b.add("Index Cond", "%s", x.indexCond(n, index))
+	key := func(key int) string { return x.indexKey(n, index, key) }
+	if n.IndexSpans != nil {
+		b.add("Index Cond", "%s", x.spans(n, n.IndexSpans, key))
 	}
 	if index.Inverted {
-		b.add("Recheck Cond", "%s", x.indexCond(n, index))
+		b.add("Recheck Cond", "%s", x.spans(n, n.IndexSpans, key))
 	}
 	return b
 }
 
-// indexCond prints what a scan looks up in its index.
-func (x *explainer) indexCond(n *physical.Scan, index *schema.Index) string {
-	var conds []string
-	for i, c := range n.IndexConds {
-		key := x.indexKey(n, index, c.Key)
-		if p, ok := likePattern(&c); ok {
-			conds = append(conds, prefixConds(key, p, func(e expr.Expr) string { return x.d.text(e) })...)
-			continue
+// spans prints what a scan looks up in a key, whose columns have some names.
+func (x *explainer) spans(n *physical.Scan, spans []physical.Span, name func(key int) string) string {
+	const maxPrinted = 32
+	var arms []string
+	for _, s := range spans[:min(len(spans), maxPrinted)] {
+		var conds []string
+		for i, c := range s {
+			if !c.Op.IsPattern() {
+				conds = append(conds, x.keyCond(n, &s[i], name(c.Key)))
+			} else if p, isKnown := c.Values[0].(expr.Const); isKnown {
+				conds = append(conds, prefixConds(name(c.Key), c.Op.Prefix(p.Value.S), func(e expr.Expr) string { return x.d.text(e) })...)
+			} else {
+				conds = append(conds, x.keyCond(n, &s[i], name(c.Key)))
+			}
 		}
-		conds = append(conds, x.keyCond(n, &n.IndexConds[i], key))
+		arms = append(arms, all(conds))
 	}
-	return all(conds)
+	if len(spans) > maxPrinted {
+		arms = append(arms, "…")
+	}
+	if len(arms) == 1 {
+		return arms[0]
+	}
+	return "(" + strings.Join(arms, " OR ") + ")"
 }
 
-// likePattern returns the pattern of a condition that no conjunct says just so.
-func likePattern(c *physical.KeyCond) (pattern string, ok bool) {
-	if c.Op != physical.KeyLike || c.Cond >= 0 {
-		return "", false
-	}
-	p, ok := c.Values[0].(expr.Const)
-	return p.Value.S, ok
-}
-
-// keyCond prints what a scan looks up in a key: the condition that says it, if there is
-// one.
+// keyCond prints what a scan looks up in one column of a key: the conjunct that says it, if there is one.
+// The value of a fed condition is an array, with an element for each row of the other side of the join.
 func (x *explainer) keyCond(n *physical.Scan, c *physical.KeyCond, key string) string {
-	if c.Cond >= 0 {
+	switch {
+	case c.Cond >= 0:
 		return paren(x.d.text(n.Filter[c.Cond], n))
-	}
-	if c.Op == physical.KeyAny {
+	case c.Op == physical.KeyAny, c.Op == physical.KeyIn && c.IsFed:
 		return "(" + key + " = ANY (" + x.d.list(c.Values) + "))"
+	case c.Op == physical.KeyIn:
+		return "(" + key + " IN (" + x.d.list(c.Values) + "))"
+	case c.IsFed:
+		return "(" + key + " " + c.Op.String() + " ANY (" + x.d.list(c.Values) + "))"
 	}
-	return "(" + key + " " + c.Op.String() + " " + x.d.list(c.Values) + ")"
+	return "(" + strings.TrimSpace(key+" "+c.Op.String()+" "+x.d.list(c.Values)) + ")"
 }
 
-// prefixConds prints the range of a pattern of LIKE.
-func prefixConds(key, pattern string, text func(expr.Expr) string) []string {
+// prefixConds prints the range of the texts with a prefix.
+func prefixConds(key, prefix string, text func(expr.Expr) string) []string {
 	literal := func(s string) string {
 		return text(expr.Const{Value: vector.StringDatum(s), T: types.Of(types.Text)})
 	}
-	prefix := physical.LikePrefix(pattern)
 	conds := []string{"(" + key + " >= " + literal(prefix) + ")"}
 	if next, ok := physical.AfterPrefix(prefix); ok {
 		conds = append(conds, "("+key+" < "+literal(next)+")")
@@ -95,15 +102,18 @@ func (x *explainer) indexKey(n *physical.Scan, index *schema.Index, key int) str
 	return index.Keys[key].Expr
 }
 
-// unindexed returns the conditions of a scan that its index, or KeyIn, does not decide.
+// unindexed returns the conditions of a scan that its index, or its list of keys, does not decide.
 func unindexed(n *physical.Scan) []expr.Expr {
-	if n.Index == 0 && n.KeyIn == nil {
-		return n.Filter
+	spans := n.IndexSpans
+	if n.Index == 0 {
+		spans = n.KeySpans
 	}
 	var rest []expr.Expr
 	for i, f := range n.Filter {
-		decides := func(c physical.KeyCond) bool { return c.Cond == i }
-		if !slices.ContainsFunc(n.IndexConds, decides) && (n.KeyIn == nil || !decides(*n.KeyIn)) {
+		decides := func(c physical.KeyCond) bool {
+			return c.Cond == i && (n.Index != 0 || c.Op == physical.KeyIn || c.Op == physical.KeyAny)
+		}
+		if spans == nil || !slices.ContainsFunc(spans[0], decides) {
 			rest = append(rest, f)
 		}
 	}

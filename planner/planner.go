@@ -3,6 +3,7 @@ package planner
 import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/acl"
@@ -12,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/lower"
+	"github.com/dejaq/fasti/planner/path"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/planner/resolve"
@@ -244,7 +246,7 @@ func surroundings(o Options) resolve.Options {
 	}
 }
 
-// optimize applies the rules.
+// optimize applies the rules, and chooses the access paths.
 func optimize(st *bound.Statement, o Options) (logical.Node, error) {
 	need := logical.Set{}
 	for _, c := range st.Out {
@@ -256,7 +258,11 @@ func optimize(st *bound.Statement, o Options) (logical.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return rules.KeepSmallTables(root, options), nil
+	root = rules.KeepSmallTables(root, options)
+	return path.Choose(root, path.Options{
+		Tables: estimate.Source{Rows: o.Rows, Statistics: o.Statistics, Evaluate: o.Evaluate},
+		NextID: st.NextID, Params: len(st.Params), MergesSlices: o.Level == 0 || o.Level >= cluster.LevelKeyRanges,
+	}), nil
 }
 
 func planExplain(e *ast.Explain, o Options) (*Prepared, error) {

@@ -30,14 +30,14 @@ var order = []string{
 	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/ranges", "sql/json", "sql/json/path", "sql/inverted", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
 	"sql/utility", "sql/parse", "sql/plsyntax", "sql/format", "sql/summary", "sql/value", "sql/pghash", "sql/tochar", "sql/function", "sql/expr", "sql/routine",
 
-	"planner/privilege", "planner/policy", "planner/partition", "planner/physical", "planner/logical", "planner/resolve", "planner/stored", "planner/bound", "planner/acl", "planner/bind",
-	"planner/ddl", "planner/joingraph", "planner/estimate", "planner/lower", "planner/rules", "planner", "planner/reuse",
+	"planner/privilege", "planner/policy", "planner/partition", "planner/keytype", "planner/physical", "planner/logical", "planner/span", "planner/resolve", "planner/stored", "planner/bound", "planner/acl", "planner/bind",
+	"planner/ddl", "planner/joingraph", "planner/estimate", "planner/path", "planner/lower", "planner/rules", "planner", "planner/reuse",
 
 	"executor/spool", "executor/op", "executor/op/optest", "executor/sketch", "executor/kernel",
 	"executor/builtin/compare", "executor/builtin/numeric", "executor/builtin/datetime", "executor/builtin/text", "executor/builtin/array",
 	"executor/builtin/json", "executor/builtin/inet", "executor/builtin/ranges", "executor/builtin/series", "executor/builtin/system", "executor/builtin/cast", "executor/builtin/toolkit",
 	"executor/builtin", "executor/compute", "executor/hash", "executor/keyfilter", "executor/demand", "executor/filter",
-	"executor/project", "executor/scan", "executor/scan/scantest", "executor/sort", "executor/agg", "executor/join",
+	"executor/project", "executor/scan", "executor/scan/scantest", "executor/sort", "executor/agg", "executor/join", "executor/chunk",
 	"executor/window", "executor/gapfill", "executor/limit", "executor/lock", "executor/values", "executor/trigger", "executor/write", "executor/ddl",
 	"executor/sqlfunc", "executor/plpgsql", "executor/exchange", "executor/fragment", "executor",
 

@@ -90,6 +90,9 @@ func (a *Analysis) assign(n physical.Node, d *op.Demand) {
 	case *physical.Apply:
 		a.assign(n.Left, newIf(partial))
 		a.assign(n.Right, newIf(partial && !n.PerRange || n.Kind >= physical.Semi))
+	case *physical.Chunked:
+		a.assign(n.Input, newIf(partial))
+		a.assign(n.Body, d)
 	case *physical.Join:
 		a.assign(n.Left, newIf(partial))
 		a.assign(n.Right, newIf(partial && n.Merge != physical.NotMerged))

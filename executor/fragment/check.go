@@ -59,24 +59,30 @@ func validScan(s *physical.Scan) bool {
 		}
 		return ordinal >= 0 && ordinal < len(t.Columns) && sameKind(t.Columns[ordinal].Type, f.Type)
 	})
-	keys := len(s.Key)
-	if s.KeyIn != nil {
-		keys++
-	}
-	return columns && keys <= len(t.Key) &&
+	return columns && validPath(s) &&
 		allBelow(slices.Concat(s.Unread, s.Decimals, s.Runs, s.FirstOf), len(s.Out)) && allBelow(s.Implied, len(s.Filter)) &&
-		(s.Lead == nil || t.Searched()) && (s.BucketLimit == nil || s.BucketLimit.Count > 0) &&
+		(s.BucketLimit == nil || s.BucketLimit.Count > 0) &&
 		(len(s.FirstOf) == 0 && s.BucketLimit == nil || t.Sliced() && slices.Contains(s.Columns, t.Time)) &&
-		(s.Index == 0 || t.Index(s.Index) != nil) && validEntryConds(s) &&
 		(s.Sample == nil || slices.Contains(s.Columns, physical.LocatorColumn)) &&
-		(len(s.Bounds) == 0 && len(s.Coarse) == 0 || t.Sliced())
+		(len(s.Bounds) == 0 && len(s.Times) == 0 && len(s.Coarse) == 0 || t.Sliced())
 }
 
-func validEntryConds(s *physical.Scan) bool {
-	x := s.Table.Index(s.Index)
-	return !slices.ContainsFunc(s.EntryConds, func(c physical.KeyCond) bool {
-		return x == nil || len(c.Values) != 1 || c.Key < 0 || c.Key >= len(x.Keys)+min(1, len(s.Table.Key))
+// validPath checks that the conditions of a path have their values, and name columns that the keys have.
+func validPath(s *physical.Scan) bool {
+	t, x := s.Table, s.Table.Index(s.Index)
+	if s.Lead != nil && !t.Searched() || x == nil && (s.Index != 0 || len(s.IndexSpans)+len(s.EntryConds) > 0) || s.Exact && !s.ReadsOneKey() {
+		return false
+	}
+	isValid := true
+	s.Conds(func(c *physical.KeyCond) {
+		isNullTest := c.Op == physical.KeyNull || c.Op == physical.KeyNotNull
+		isValid = isValid && (len(c.Values) > 0 || isNullTest && !c.IsFed)
 	})
+	within := func(spans []physical.Span, columns int) bool {
+		return !slices.ContainsFunc(slices.Concat(spans...), func(c physical.KeyCond) bool { return c.Key < 0 || c.Key >= columns })
+	}
+	return isValid && within(s.KeySpans, len(t.Key)) &&
+		(x == nil || within(s.IndexSpans, len(x.Keys)) && within([]physical.Span{s.EntryConds}, len(x.Keys)+min(1, len(t.Key))))
 }
 
 func validJoin(j *physical.Join) bool {

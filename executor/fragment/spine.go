@@ -109,21 +109,16 @@ func mapExprs(n physical.Node, f exprMap) physical.Node {
 }
 
 func (f exprMap) scan(s *physical.Scan) {
-	bound := func(b *physical.Bound) { f.one(&b.Value, nil) }
-	cond := func(c *physical.KeyCond) { f.list(&c.Values, nil) }
+	s.Path = s.Clone()
+	s.Conds(func(c *physical.KeyCond) { f.list(&c.Values, nil) })
+	for i := range s.Bounds {
+		f.one(&s.Bounds[i].Value, nil)
+	}
+	f.list(&s.Guards, nil)
 	f.list(&s.Filter, s.Out)
 	f.list(&s.Coarse, s.Out)
-	f.list(&s.Key, nil)
-	if s.Lead != nil {
-		s.Lead = edited(s.Lead, cond)
-	}
 	if s.BucketLimit != nil {
 		s.BucketLimit = edited(s.BucketLimit, func(l *physical.BucketLimit) { f.one(&l.Bucket, s.Out) })
-	}
-	s.Bounds, s.KeyBounds, s.IndexConds = editedAll(s.Bounds, bound), editedAll(s.KeyBounds, bound), editedAll(s.IndexConds, cond)
-	s.EntryConds = editedAll(s.EntryConds, cond)
-	if s.KeyIn != nil {
-		s.KeyIn = edited(s.KeyIn, cond)
 	}
 	if s.Sample != nil {
 		s.Sample = edited(s.Sample, func(c *physical.Sample) {
@@ -144,7 +139,9 @@ func (f exprMap) join(j *physical.Join) {
 	f.one(&j.LeftTime, left)
 	f.one(&j.RightTime, right)
 	if j.Feed != nil {
-		j.Feed = edited(j.Feed, func(feed *physical.Feed) { f.one(&feed.Value, right) })
+		j.Feed = edited(j.Feed, func(feed *physical.Feed) {
+			feed.Values = editedAll(feed.Values, func(v *physical.FedValue) { f.one(&v.Value, right) })
+		})
 	}
 	f.list(&j.Residual, slices.Concat(left, right))
 }

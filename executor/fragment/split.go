@@ -95,8 +95,7 @@ func splittable(a *physical.Aggregate) bool {
 // readable reports whether sites may run a scan. A lookup of one row is cheaper without a plan. A
 // scan that returns only the first row of each group would return one from each site.
 func (f finder) readable(s *physical.Scan) bool {
-	oneRow := len(s.Key) > 0 && len(s.Key) == len(s.Table.Key)
-	return !f.stays[s] && !oneRow && s.Order.Groups == 0
+	return !f.stays[s] && !s.ReadsOneKey() && s.Order.Groups == 0
 }
 
 // rowwise returns the scan below n if n computes its result from each row of that scan separately,
@@ -332,11 +331,10 @@ func withoutConditions(s *physical.Scan, positions []int) *physical.Scan {
 		return s
 	}
 	return edited(s, func(c *physical.Scan) {
+		c.Path = s.Clone()
 		c.Filter, c.Implied, c.Unread, c.Coarse = nil, nil, nil, nil
-		if c.KeyIn != nil { // the positions change
-			c.KeyIn = edited(c.KeyIn, func(k *physical.KeyCond) { k.Cond = -1 })
-		}
-		c.BucketLimit = nil // it would count the buckets of rows that are dropped later
+		c.Conds(func(k *physical.KeyCond) { k.Cond = -1 }) // the positions change
+		c.BucketLimit = nil                                // it would count the buckets of rows that are dropped later
 		for i, e := range s.Filter {
 			if slices.Contains(positions, i) {
 				continue
@@ -371,7 +369,7 @@ func Branches(g *physical.Gather, copied func(rewritten, original physical.Node)
 		return true
 	})
 	union, ok := nodes[depth].(*physical.Append)
-	if !ok {
+	if !ok || union.Order != nil {
 		return nil
 	}
 	columns := make([]expr.Expr, len(union.Out))

@@ -34,6 +34,10 @@ type Apply struct {
 	// wanted is the demand on the Apply, and wantedRight its own demand on the right side.
 	wanted, wantedRight *op.Demand
 
+	// isLimited says that the consumer is expected to stop early. batchRows then starts at 1 and grows.
+	isLimited bool
+	batchRows int
+
 	q       *op.Context
 	account *op.Account
 	child   *op.Context // with the parameters
@@ -66,7 +70,7 @@ type Apply struct {
 func NewApply(left op.Operator, right func() (op.Operator, error), n *physical.Apply) (*Apply, error) {
 	l, r := fieldTypes(n.Left), fieldTypes(n.Right)
 	a := &Apply{
-		kind: n.Kind, left: left, make: right, params: n.Params, first: n.First, memo: n.Memo,
+		kind: n.Kind, left: left, make: right, params: n.Params, first: n.First, memo: n.Memo, isLimited: n.IsLimited,
 		lkinds: kindsOf(l), rkinds: kindsOf(r), known: map[string][2]int{},
 	}
 	a.kept, a.row = vector.NewBuilder(a.rkinds...), make([]vector.Datum, len(l))
@@ -109,6 +113,9 @@ func (a *Apply) Follow(wanted, right *op.Demand) { a.wanted, a.wantedRight = wan
 // Open opens the left side.
 func (a *Apply) Open(q *op.Context) error {
 	a.q, a.account = q, q.Memory.Child("nested loop")
+	if a.batchRows = q.BatchRows; a.isLimited {
+		a.batchRows = 1
+	}
 	a.child = q.Child(q.Go)
 	params := make([]vector.Datum, max(len(q.Params), a.first-1+len(a.params)))
 	copy(params, q.Params)
@@ -124,7 +131,7 @@ func (a *Apply) Next() (*vector.Batch, error) {
 		}
 		a.out.Reset()
 		a.sent = 0
-		for rows := a.wanted.Of(a.q.BatchRows); a.out.Len() < rows; {
+		for rows := a.wanted.Of(a.batchRows); a.out.Len() < rows; {
 			if !a.filters() {
 				a.wantedRight.Set(int64(rows - a.out.Len()))
 			}
@@ -146,6 +153,7 @@ func (a *Apply) Next() (*vector.Batch, error) {
 				return nil, a.q.Explain(err)
 			}
 		}
+		a.batchRows = min(a.batchRows+(a.batchRows+1)/2, a.q.BatchRows)
 		if a.out.Len() == 0 && a.batch == nil {
 			return nil, nil
 		}

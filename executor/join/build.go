@@ -28,6 +28,7 @@ type Build struct {
 	fed   *op.Context // of the left side; nil if Feed has added nothing to it
 	level int         // how many joins have passed the rows on in files
 
+	feeder  feeder
 	targets []keyfilter.Target
 	sets    []*keyfilter.Set // by key
 
@@ -63,7 +64,10 @@ func NewBuild(input op.Operator, n *physical.Join) (*Build, error) {
 		kinds = append(kinds, vector.KindOf(f.Type))
 	}
 	b.rows = vector.NewBuilder(kinds...)
-	var err error
+	err := b.prepareFeed(in)
+	if err != nil {
+		return nil, err
+	}
 	if b.times, err = newTimes(n, in); err != nil || len(n.RightKeys) == 0 {
 		return b, err
 	}
@@ -73,7 +77,7 @@ func NewBuild(input op.Operator, n *physical.Join) (*Build, error) {
 	if b.keys, err = compute.Compile(n.RightKeys, in); err != nil {
 		return nil, err
 	}
-	b.keep = n.Kind < physical.Semi || len(n.Residual) > 0
+	b.keep = n.Kind < physical.Semi || len(n.Residual) > 0 || b.feeder.values != nil
 	if n.Kind == physical.AntiNull && (len(n.RightKeys) > 1 || len(n.Residual) > 0) {
 		b.wild, b.keep = newWild(b.types), true
 	}
@@ -89,7 +93,7 @@ func NewBuild(input op.Operator, n *physical.Join) (*Build, error) {
 // newTable returns an empty table of keys; it keeps them only for Feed, or where no rows
 // are kept.
 func (b *Build) newTable() *hash.Table {
-	if b.keep && b.node.Feed == nil && (b.targets == nil || b.late) {
+	if b.keep && b.feeder.keys == nil && (b.targets == nil || b.late) {
 		return hash.NewNumbers(b.types)
 	}
 	return hash.New(b.types)
@@ -216,7 +220,8 @@ func (b *Build) read(q *op.Context) error {
 func (b *Build) fit(q *op.Context) error {
 	// The list takes as much again as the numbers.
 	n := b.bytes() + int64(len(b.numbers))*4 + b.times.bytes(true)
-	if !b.spills() {
+	// A join with a single row must keep the order of its left side, and files would not save memory.
+	if !b.spills() || b.count == 1 {
 		return b.account.Set(n)
 	}
 	spill, err := q.Keep(b.account, n)

@@ -18,8 +18,8 @@
 // are attached to it. A right key column simply reuses the left one. In all other cases the
 // matching pairs are gathered into batches, and the remaining join condition is evaluated on them.
 //
-// Before the left side is opened, its scans get the keys of the right side: as values to look up if they
-// are few (physical.Feed), and as filters (package keyfilter).
+// Before the left side is opened, its scans get values of the right side: to look up if they are few
+// (physical.Feed), and as filters (package keyfilter).
 //
 // An ASOF join sorts the right rows of each key by time and searches them for each left row's time.
 // A left row has at most one match.

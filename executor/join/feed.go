@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 )
@@ -39,7 +40,7 @@ func (b *Build) Feed(q *op.Context) (*op.Context, error) {
 		b.fed = q.Child(b.withFilters(q))
 	}
 	if f != nil {
-		b.setParameter(b.fed, f)
+		b.setParameters(b.fed, f)
 	}
 	return b.fed, nil
 }
@@ -66,40 +67,88 @@ func (b *Build) withFilters(q *op.Context) context.Context {
 	return keyfilter.With(q.Go, filters)
 }
 
-// setParameter gives fed the parameter of f.
-func (b *Build) setParameter(fed *op.Context, f *physical.Feed) {
-	fed.Params = slices.Clone(fed.Params)
-	for len(fed.Params) < f.Param {
-		fed.Params = append(fed.Params, vector.Datum{})
-	}
-	// Without a value it is no array, which a scan takes for not known; a join around may
-	// have left another's.
-	fed.Params[f.Param-1] = vector.Datum{}
-	switch {
-	case b.parts != nil:
-	case f.Key == physical.NoKey:
-		fed.Params[f.Param-1] = b.valueOfRow(fed, f.Value)
-	case b.table.Len() <= f.Most():
-		var values nested.Builder
-		col := b.table.Keys()[f.Key]
-		values.Reset(col.Kind)
-		for i := range b.table.Len() {
-			values.AppendRow(col, i)
-		}
-		fed.Params[f.Param-1] = vector.StringDatum(string(values.AppendTo(nil)))
-	}
+// maxFedBytes bounds the size of each parameter of a Feed.
+const maxFedBytes = 16 << 20
+
+// feeder computes the parameters of a physical.Feed.
+type feeder struct {
+	// keys has the position of each value among the join's keys. If one is no key, keys is nil, and values
+	// computes them all from the right rows.
+	keys   []int
+	values *compute.Program
 }
 
-// valueOfRow evaluates e for the only right row. It returns the zero Datum if that fails, because
-// the error is the statement's only if the join evaluates e for a left row.
-func (b *Build) valueOfRow(q *op.Context, e expr.Expr) vector.Datum {
-	p, err := compute.Compile([]expr.Expr{e}, fieldTypes(b.node.Right))
-	if err != nil || b.rows.Len() != 1 {
-		return vector.Datum{}
+// prepareFeed decides where the values of the Feed come from. in has the types of the right columns.
+func (b *Build) prepareFeed(in []types.Type) (err error) {
+	f := b.node.Feed
+	if f == nil {
+		return nil
 	}
-	out, err := p.Run(q, &vector.Batch{Len: 1, Cols: b.rows.Columns()})
-	if err != nil {
-		return vector.Datum{}
+	values := make([]expr.Expr, len(f.Values))
+	for i, v := range f.Values {
+		values[i] = v.Value
+		b.feeder.keys = append(b.feeder.keys, slices.IndexFunc(b.node.RightKeys, func(k expr.Expr) bool { return expr.Equal(k, v.Value) }))
 	}
-	return vector.At(out[0], 0)
+	if slices.Contains(b.feeder.keys, -1) {
+		b.feeder.keys = nil
+		b.feeder.values, err = compute.Compile(values, in)
+	}
+	return err
+}
+
+// setParameters gives fed the parameters of f.
+func (b *Build) setParameters(fed *op.Context, f *physical.Feed) {
+	arrays := b.fedArrays(fed, f)
+	params := slices.Clone(fed.Params)
+	for i, v := range f.Values {
+		params = append(params, make([]vector.Datum, max(0, v.Param-len(params)))...)
+		// The zero Datum is no array, so a scan takes it for unknown.
+		if params[v.Param-1] = (vector.Datum{}); arrays != nil {
+			params[v.Param-1] = vector.StringDatum(string(arrays[i].AppendTo(nil)))
+		}
+	}
+	fed.Params = params
+}
+
+// fedArrays returns an array for each value of f, or nil if the Feed gives up. It does so if a value fails,
+// because the error is the statement's only if the join computes that value for a left row.
+func (b *Build) fedArrays(q *op.Context, f *physical.Feed) []nested.Builder {
+	if b.parts != nil {
+		return nil
+	}
+	arrays := make([]nested.Builder, len(f.Values))
+	for i, v := range f.Values {
+		arrays[i].Reset(vector.KindOf(v.Value.Type()))
+	}
+	add := func(i int, column *vector.Vector, rows int) (fits bool) {
+		for row := 0; row < rows && arrays[i].Size() <= maxFedBytes; row++ {
+			arrays[i].AppendRow(column, row)
+		}
+		return arrays[i].Size() <= maxFedBytes
+	}
+	for i, key := range b.feeder.keys {
+		if b.table.Len() > f.Most || !add(i, b.table.Keys()[key], b.table.Len()) {
+			return nil
+		}
+	}
+	if b.feeder.keys != nil {
+		return arrays
+	}
+	if b.rows.Len() > f.Most {
+		return nil
+	}
+	var w vector.Window
+	for at := 0; at < b.rows.Len(); at += q.BatchRows {
+		batch := w.Slice(b.rows.Columns(), at, min(at+q.BatchRows, b.rows.Len()))
+		columns, err := b.feeder.values.Run(q, batch)
+		if err != nil {
+			return nil
+		}
+		for i, column := range columns {
+			if !add(i, column, batch.Len) {
+				return nil
+			}
+		}
+	}
+	return arrays
 }

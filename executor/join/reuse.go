@@ -29,7 +29,7 @@ func (j *Join) rewind() {
 // whether it is.
 func (b *Build) rewind() bool {
 	b.reusable = b.table != nil && b.err == nil && b.parts == nil && b.times == nil && b.wild == nil && b.ranges == nil &&
-		b.rows.Len() <= op.ReusedRows && b.rows.Bytes() <= op.ReusedRowBytes && keepsLittleText(b.keys)
+		b.rows.Len() <= op.ReusedRows && b.rows.Bytes() <= op.ReusedRowBytes && keepsLittleText(b.keys) && keepsLittleText(b.feeder.values)
 	if b.reusable {
 		b.rows.Reset()
 		b.table, b.numbers, b.starts, b.list = b.newTable(), nil, nil, nil

@@ -32,7 +32,7 @@ func (b *Build) onFiles() *physical.Join {
 	}
 	n := *b.node
 	right := &physical.Input{}
-	n.RightKeys = nil
+	n.RightKeys, n.Feed = nil, nil
 	for i, t := range b.types {
 		right.Out = append(right.Out, physical.Field{Type: t})
 		n.RightKeys = append(n.RightKeys, expr.Column{Index: i, T: t})

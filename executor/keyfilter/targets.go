@@ -105,10 +105,9 @@ func (s *search) followJoin(j *physical.Join, c expr.Column, t Target) {
 
 // accepts reports whether filtering the column c of a scan is correct and can save work.
 func accepts(s *physical.Scan, c expr.Column) bool {
-	oneRow := len(s.Key) > 0 && len(s.Key) == len(s.Table.Key)
 	// Testing run-length encoded values would expand them, and the scan seeks the keys anyway.
 	seeksRuns := s.Lead != nil && slices.Contains(s.Runs, c.Index)
-	return !oneRow && !seeksRuns && len(s.FirstOf) == 0 && s.Columns[c.Index] >= 0 && alike(s.Out[c.Index].Type, c.T)
+	return !s.ReadsOneKey() && !seeksRuns && len(s.FirstOf) == 0 && s.Columns[c.Index] >= 0 && alike(s.Out[c.Index].Type, c.T)
 }
 
 // alike reports whether two types agree on which values are equal.

@@ -21,7 +21,7 @@ func Resumable(plan physical.Node) bool {
 	case *physical.Project, *physical.Limit, *physical.Filter:
 		return Resumable(n.Inputs()[0])
 	case *physical.Lock:
-		if repeatable(n.Input) && identifyingScans(n.Input) == len(n.Rows) {
+		if repeatable(n.Input) && identifyingScans(n.Input, 0) == len(n.Rows) {
 			return true
 		}
 	}
@@ -46,15 +46,24 @@ func repeatable(n physical.Node) bool {
 }
 
 // identifyingScans returns how many locators it takes to tell the rows of n apart, or 0 if locators
-// cannot do that.
-func identifyingScans(n physical.Node) int {
+// cannot do that. inChunk is that number for a physical.Chunk.
+func identifyingScans(n physical.Node, inChunk int) int {
 	switch n := n.(type) {
 	case *physical.Scan:
 		return 1
 	case *physical.Project, *physical.Filter, *physical.Sort, *physical.Gather:
-		return identifyingScans(n.Inputs()[0])
+		return identifyingScans(n.Inputs()[0], inChunk)
+	case *physical.Chunked:
+		return identifyingScans(n.Body, identifyingScans(n.Input, inChunk))
+	case *physical.Chunk:
+		return inChunk
+	case *physical.Append:
+		// The planner splits a scan into several for an OR. A UNION of the statement's own cannot be locked.
+		if !slices.ContainsFunc(n.All, func(in physical.Node) bool { return identifyingScans(in, inChunk) != 1 }) {
+			return 1
+		}
 	case *physical.Join:
-		left, right := identifyingScans(n.Left), identifyingScans(n.Right)
+		left, right := identifyingScans(n.Left, inChunk), identifyingScans(n.Right, inChunk)
 		if n.Kind >= physical.Semi {
 			return left
 		}

@@ -1,10 +1,10 @@
 package scan
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
-	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/invariants"
 	"github.com/dejaq/fasti/kv/keys"
@@ -13,124 +13,129 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/span"
 	"github.com/dejaq/fasti/sql/expr"
 )
 
 // microsPerDay converts dates.
 const microsPerDay = 24 * 3600 * 1000 * 1000
 
-// SpecOf evaluates the bounds and the key of a plan's scan. ok is false when no
-// row can match, since one of them is NULL or they exclude each other; exact says that no
-// bound had to be left out.
-func SpecOf(q *op.Context, n *physical.Scan) (s read.Spec, exact, ok bool) {
-	exact = true
-	s = read.Spec{Table: n.Table, Columns: n.Columns, Decimals: n.Decimals, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: len(n.Bounds) == 0}
-	s.Sums, s.Runs = passedOn(n, n.Decimals), passedOn(n, n.Runs)
+// request is the path of a scan, evaluated for one execution.
+type request struct {
+	read.Spec
+	node *physical.Scan
+	eval physical.Evaluator
+	// hasExactTimes says that all times in [Lo, Hi) are within the Bounds of the path. hasExactKeys says
+	// that all keys in the ranges satisfy the conditions that the ranges come from.
+	hasExactTimes, hasExactKeys bool
+}
+
+// SpecOf evaluates the path of a scan. ok is false if no row can match.
+func SpecOf(q *op.Context, n *physical.Scan) (s read.Spec, ok bool) {
+	var r request
+	ok = r.evaluate(q, n)
+	return r.Spec, ok
+}
+
+func (r *request) evaluate(q *op.Context, n *physical.Scan) (isPossible bool) {
+	r.node, r.eval, r.hasExactTimes = n, NewEvaluator(q), true
+	r.Spec = read.Spec{Table: n.Table, Columns: n.Columns, Decimals: n.Decimals, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: len(n.Bounds) == 0}
+	r.Sums, r.Runs = passedOn(n, n.Decimals), passedOn(n, n.Runs)
 	if n.OnePerRun {
-		s.Runs = append(s.Runs, n.FirstOf[0])
+		r.Runs = append(r.Runs, n.FirstOf[0])
 	}
-	for _, b := range n.Bounds {
-		d, err := compute.Eval(q, b.Value)
-		if err != nil {
-			exact = false // it overflows: the filter repeats the condition
-			continue
-		}
-		if d.Null {
-			return s, exact, false
-		}
-		o := b.Op
-		us := micros(n.Table, d.I)
-		if n.Table.TimeUnit != 0 || us == math.MaxInt64-1 || us == math.MinInt64+1 { // several values may share an instant
-			switch o {
-			case physical.Less:
-				o = physical.AtMost
-			case physical.Greater:
-				o = physical.AtLeast
-			}
-		}
-		if o == physical.Less && infinite(b.Value, d) {
-			o, exact = physical.AtMost, false
-		}
-		lo, hi := span(o, us)
-		s.Lo, s.Hi = max(s.Lo, lo), min(s.Hi, hi)
-	}
-	for _, e := range n.Key {
-		d, err := compute.Eval(q, e)
-		if err != nil {
-			invariants.Check(!n.ByKey(), "scan: a parameter is missing")
-			break // what leads is still a key
-		}
-		if d.Null {
-			return s, exact, false
-		}
-		s.Key = append(s.Key, d)
-	}
-	if n.Lead != nil {
-		if values, known := leadsOf(q, n); known {
-			if s.Leads, s.Series = values, n.Series; len(values) == 0 {
-				return s, exact, false
-			}
-		}
-	}
-	if n.KeyIn != nil && len(s.Key) == len(n.Key) {
-		col := &n.Table.Columns[n.Table.Key[len(s.Key)]]
-		if values, known := valuesOf(q, n.KeyIn, col.Type, keys.Order{}); known && len(values) <= maxRanges {
-			if len(values) == 0 {
-				return s, exact, false
-			}
-			s.KeyIn = values
-		}
-	}
-	if n.Index != 0 {
-		ranges, ok := rangesOf(q, n)
-		if !ok {
-			return s, exact, false
-		}
-		if len(ranges) > 0 {
-			s.Index, s.Ranges, s.Hints = n.Index, ranges, hintsOf(q, n)
-		}
-	}
-	// A scan with key bounds reads no segments, so it gets them only if it could not read those anyway.
-	seeks := n.Order.By == physical.KeyOrder || slices.Contains(n.Columns, physical.LocatorColumn)
-	keyLo, keyHi := &s.FilterLo, &s.FilterHi
-	if seeks {
-		keyLo, keyHi = &s.KeyLo, &s.KeyHi
-	}
-	for _, b := range n.KeyBounds {
-		if !seeks && s.KeyIn != nil || len(s.Key) < len(n.Key) {
-			break
-		}
-		if s.KeyIn != nil {
-			// The list is sorted. Evaluating the least and the greatest of a hundred parameters
-			// would cost more than looking the keys up.
-			s.KeyLo, s.KeyHi = &read.IndexBound{Value: s.KeyIn[0]}, &read.IndexBound{Value: s.KeyIn[len(s.KeyIn)-1]}
-			break
-		}
-		d, err := compute.Eval(q, b.Value)
-		if err != nil {
-			continue
-		}
-		if d.Null {
-			return s, exact, false
-		}
-		end := &read.IndexBound{Value: d, Strict: b.Op == physical.Less && !infinite(b.Value, d) || b.Op == physical.Greater}
-		if b.Op >= physical.Equal && *keyLo == nil {
-			*keyLo = end
-		}
-		if b.Op <= physical.Equal && *keyHi == nil {
-			*keyHi = end
-		}
-	}
-	s.Order = read.Order{
+	r.Order = read.Order{
 		By: read.OrderBy(n.Order.By), Desc: n.Order.Desc, NullsFirst: n.Order.NullsFirst,
 		Skip: n.Order.Skip, Groups: n.Order.Groups, Wanted: n.Order.Wanted,
 	}
-	if s.Nulls && len(s.Key) == 0 && s.KeyIn == nil && s.Index == 0 && slices.ContainsFunc(n.Filter, func(e expr.Expr) bool { return isNullTime(n, e) }) {
-		s.Lo, s.Hi = 0, 0 // only the shard of the rows without a time
-		return s, false, true
+	for _, guard := range n.Guards {
+		if d, isKnown := r.eval.Compute(guard); isKnown && (d.Null || d.I == 0) {
+			return false
+		}
+	}
+	if !r.restrictTimes() || !r.restrictFedTimes() || !r.restrictLocators() {
+		return false
+	}
+	if r.Locators != nil {
+		return true
+	}
+	if !r.restrictKey() || !r.restrictLeads() || !r.restrictIndex() {
+		return false
+	}
+	invariants.Check(!n.Exact || r.HasWholeKeys(), "scan: a parameter is missing")
+	if r.Nulls && !r.HasKeys() && r.Index == 0 && slices.ContainsFunc(n.Filter, func(e expr.Expr) bool { return isNullTime(n, e) }) {
+		r.Lo, r.Hi, r.hasExactTimes = 0, 0, false // only the shard of the rows without a time
+		return true
 	}
 	// Equal ends at the top are the infinity alone.
-	return s, exact, s.Lo < s.Hi || s.Lo == math.MaxInt64
+	return r.Lo < r.Hi || r.Lo == math.MaxInt64
+}
+
+func (r *request) restrictTimes() bool {
+	t := r.node.Table
+	for _, b := range r.node.Bounds {
+		d, isKnown := r.eval.Compute(b.Value)
+		if !isKnown {
+			r.hasExactTimes = false // it overflows, and the filter repeats the condition
+			continue
+		}
+		if d.Null {
+			return false
+		}
+		o := b.Op
+		us := micros(t, d.I)
+		if t.TimeUnit != 0 || us == math.MaxInt64-1 || us == math.MinInt64+1 { // several values may share an instant
+			o = min(max(o, physical.AtMost), physical.AtLeast)
+		}
+		if o == physical.Less && infinite(b.Value, d) {
+			o, r.hasExactTimes = physical.AtMost, false
+		}
+		r.narrowTimes(o, us)
+	}
+	return true
+}
+
+// restrictFedTimes narrows the scan to the times from the earliest to the latest that some row of a Feed allows.
+func (r *request) restrictFedTimes() bool {
+	t := r.node.Table
+	for i := range r.node.Times {
+		c := &r.node.Times[i]
+		values, isKnown := r.fedTimes(c, t.Columns[t.Time].Type)
+		if !isKnown {
+			continue
+		}
+		if len(values) == 0 {
+			return false
+		}
+		byTime := func(a, b vector.Datum) int { return cmp.Compare(a.I, b.I) }
+		if r.Nulls = false; c.Op >= physical.KeyEqual {
+			r.narrowTimes(physical.AtLeast, micros(t, slices.MinFunc(values, byTime).I))
+		}
+		if c.Op <= physical.KeyEqual || c.Op.Fixes() {
+			r.narrowTimes(physical.AtMost, micros(t, slices.MaxFunc(values, byTime).I))
+		}
+	}
+	return true
+}
+
+// fedTimes returns the values other than NULL that a fed condition compares the time column with.
+func (r *request) fedTimes(c *physical.KeyCond, t types.Type) (values []vector.Datum, isKnown bool) {
+	if c.Op.Fixes() {
+		return span.Values(c, t, &r.eval)
+	}
+	rows, isKnown := r.eval.FedRows(c)
+	for r.eval.Row = 0; r.eval.Row < rows && isKnown; r.eval.Row++ {
+		var b *keys.Bound
+		if b, isKnown = r.eval.Bound(c, t); b != nil {
+			values = append(values, b.Value)
+		}
+	}
+	return values, isKnown
+}
+
+func (r *request) narrowTimes(o physical.BoundOp, us int64) {
+	lo, hi := timesWith(o, us)
+	r.Lo, r.Hi = max(r.Lo, lo), min(r.Hi, hi)
 }
 
 // isNullTime reports whether a condition of the scan n is that its time column IS NULL.
@@ -138,17 +143,6 @@ func isNullTime(n *physical.Scan, cond expr.Expr) bool {
 	test, ok := cond.(expr.IsNull)
 	column, plain := test.X.(expr.Column)
 	return ok && plain && !test.Not && n.Table.Sliced() && n.Columns[column.Index] == n.Table.Time
-}
-
-// leadsOf evaluates Lead. If known is false all rows are read, and the filter or a join above
-// applies the condition.
-func leadsOf(q *op.Context, n *physical.Scan) (values []vector.Datum, known bool) {
-	values, known = evaluate(q, n.Lead)
-	if vector.KindOf(n.Table.Columns[n.Table.SortedBy()[0]].Type) == vector.Int32 { // a join's keys may be wider
-		values = slices.DeleteFunc(values, func(d vector.Datum) bool { return d.I < math.MinInt32 || d.I > math.MaxInt32 })
-	}
-	slices.SortFunc(values, read.CompareLeads)
-	return slices.Compact(values), known
 }
 
 // infinite reports whether the value of an expression is an infinite time. A bucket that begins there ends there too, so
@@ -163,9 +157,9 @@ func infinite(e expr.Expr, d vector.Datum) bool {
 	return false
 }
 
-// span returns the half-open range of times t with t op us. MaxInt64 as its end
+// timesWith returns the half-open range of times t with t op us. MaxInt64 as its end
 // takes infinity in, which at worst reads a shard in vain.
-func span(o physical.BoundOp, us int64) (lo, hi int64) {
+func timesWith(o physical.BoundOp, us int64) (lo, hi int64) {
 	next := us
 	if us < math.MaxInt64 {
 		next++

@@ -1,8 +1,8 @@
 package scan
 
 import (
-	"bytes"
 	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/op"
@@ -12,161 +12,136 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/span"
 	"github.com/dejaq/fasti/sql/expr"
 )
 
-// maxRanges bounds the ranges of one scan through an index: keys that would give more
-// are left to the filter, but for those that the order of the rows depends on.
-const maxRanges = 1 << 12
+// This file evaluates the conditions of a scan's path on keys. Each restrict method reports false if no
+// row can match.
 
-// rangesOf evaluates the conditions on the index of a plan's scan: disjoint ranges in
-// the order of the index, none when all rows must be read. ok is false when no row can
-// match.
-func rangesOf(q *op.Context, n *physical.Scan) (ranges []read.IndexRange, ok bool) {
-	x := n.Table.Index(n.Index)
-	if x.Inverted {
-		return termRanges(q, n, x)
+// NewEvaluator returns an Evaluator for the parameters and the time zone of a statement. It ignores an
+// error, because the filter reports that if a row gets far enough.
+func NewEvaluator(q *op.Context) physical.Evaluator {
+	return physical.Evaluator{
+		Compute: func(e expr.Expr) (vector.Datum, bool) {
+			d, err := compute.Eval(q, e)
+			return d, err == nil
+		},
+		Zone: func() *time.Location { return q.Values.Zone },
 	}
-	ranges = []read.IndexRange{{}}
-	conds := n.IndexConds
-	for len(conds) > 0 {
-		c := &conds[0]
-		k := &x.Keys[c.Key]
-		t, order := n.Table.KeyType(x, c.Key), keys.Order{Desc: k.Desc, NullsFirst: k.NullsFirst}
-		if !c.Op.Fixes() {
-			last, any := rangeOf(q, conds, t)
-			if !any {
-				return nil, false
-			}
-			if last.Lo == nil && last.Hi == nil && !last.NotNull {
-				break
-			}
-			for i := range ranges {
-				last.Equal = ranges[i].Equal
-				ranges[i] = last
-			}
-			return ranges, true
-		}
-		values, known := valuesOf(q, c, t, order)
-		if !known || len(values)*len(ranges) > maxRanges && c.Key >= n.Order.Skip {
-			break
-		}
-		if len(values) == 0 {
-			return nil, false
-		}
-		next := make([]read.IndexRange, 0, len(values)*len(ranges))
-		for _, r := range ranges {
-			for _, v := range values {
-				next = append(next, read.IndexRange{Equal: append(slices.Clone(r.Equal), v)})
-			}
-		}
-		ranges, conds = next, conds[1:]
-	}
-	if len(ranges[0].Equal) == 0 && n.Order.By != physical.IndexOrder {
-		return nil, true
-	}
-	return ranges, true
 }
 
-// hintsOf evaluates what a scan can test on the entries of its index. It leaves a comparison with
-// NULL, or with a value that cannot be evaluated, to the filter.
-func hintsOf(q *op.Context, n *physical.Scan) read.EntryHints {
+func (r *request) restrictKey() bool {
+	n := r.node
+	if n.KeySpans == nil {
+		return true
+	}
+	r.eval.IsInexact = false
+	ranges := span.Ranges(n.KeySpans, keys.FormatOf(n.Table, nil), &r.eval, 0)
+	if r.hasExactKeys = !r.eval.IsInexact; len(ranges) == 0 {
+		return false
+	}
+	// The ranges are sorted, so what the first and the last have in common is common to all.
+	first, last := ranges[0].Equal, ranges[len(ranges)-1].Equal
+	common := 0
+	for common < min(len(first), len(last)) && (len(ranges) == 1 || first[common] == last[common]) {
+		common++
+	}
+	if r.Key = first[:common:common]; len(ranges) > 1 || ranges[0].IsBounded() {
+		r.KeyRanges = ranges
+	}
+	return true
+}
+
+func (r *request) restrictIndex() bool {
+	n := r.node
+	if n.Index == 0 {
+		return true
+	}
+	x := n.Table.Index(n.Index)
+	if x.Inverted {
+		ranges, isPossible := r.termRanges(x)
+		if r.Ranges = ranges; len(ranges) == 0 {
+			return isPossible
+		}
+	} else {
+		ranges := span.Ranges(n.IndexSpans, keys.FormatOf(n.Table, x), &r.eval, n.Order.Skip)
+		if len(ranges) == 0 {
+			return false
+		}
+		if isAll := len(ranges[0].Equal) == 0 && !ranges[0].IsBounded(); isAll && x.Predicate == "" && n.Order.By != physical.IndexOrder {
+			return true
+		}
+		r.Ranges = ranges
+	}
+	r.Index, r.Hints = n.Index, r.hints()
+	return true
+}
+
+// hints evaluates what a scan can test on the entries of its index.
+func (r *request) hints() read.EntryHints {
+	n := r.node
 	hints := read.EntryHints{SkipLocked: n.SkipLocked, Strength: replica.Strength(n.LockStrength)}
-	for _, c := range n.EntryConds {
-		if d, err := compute.Eval(q, c.Values[0]); err == nil && !d.Null {
+	index := keys.FormatOf(n.Table, n.Table.Index(n.Index))
+	for i := range n.EntryConds {
+		c := &n.EntryConds[i]
+		var t types.Type
+		if c.Key < index.Len() {
+			t = index.Type(c.Key)
+		} else {
+			t = keys.FormatOf(n.Table, nil).Type(0)
+		}
+		r.eval.IsInexact = false
+		if b, _ := r.eval.Bound(c, t); b != nil && (c.Op != physical.KeyEqual || !r.eval.IsInexact) {
 			hints.Comparisons = append(hints.Comparisons, read.EntryComparison{
-				Key: c.Key, Value: d,
-				Below: c.Op < physical.KeyEqual, Same: c.Op != physical.KeyLess && c.Op != physical.KeyGreater, Over: c.Op > physical.KeyEqual,
+				Key: c.Key, Value: b.Value, Below: c.Op < physical.KeyEqual, Same: !b.Strict, Over: c.Op > physical.KeyEqual,
 			})
 		}
 	}
 	return hints
 }
 
-// valuesOf returns the different values that a condition leaves of a key, in the order
-// of the index; known is false when it cannot be evaluated.
-func valuesOf(q *op.Context, c *physical.KeyCond, t types.Type, order keys.Order) (values []vector.Datum, known bool) {
-	if c.Op == physical.KeyNull {
-		return []vector.Datum{vector.NullDatum}, true
+func (r *request) restrictLeads() bool {
+	n := r.node
+	if n.Lead == nil {
+		return true
 	}
-	if values, known = evaluate(q, c); len(values) < 2 {
-		return values, known
+	values, isKnown := span.Values(n.Lead, n.Table.Columns[n.Table.SortedBy()[0]].Type, &r.eval)
+	if !isKnown {
+		return true
 	}
-	type coded struct {
-		key      []byte
-		position int
-	}
-	all, arena := make([]coded, len(values)), make([]byte, 0, 24*len(values))
-	for i, d := range values {
-		from := len(arena)
-		arena = keys.AppendIndexedDatum(arena, t, order, d)
-		all[i] = coded{arena[from:], i}
-	}
-	slices.SortFunc(all, func(a, b coded) int { return bytes.Compare(a.key, b.key) })
-	all = slices.CompactFunc(all, func(a, b coded) bool { return bytes.Equal(a.key, b.key) })
-	sorted := make([]vector.Datum, len(all))
-	for i, c := range all {
-		sorted[i] = values[c.position]
-	}
-	return sorted, true
+	slices.SortFunc(values, read.CompareLeads)
+	r.Leads, r.Series = slices.Compact(values), n.Series
+	return len(values) > 0
 }
 
-// evaluate returns the values of an equality, IN or ANY that are not NULL. known is false if one
-// cannot be evaluated.
-func evaluate(q *op.Context, c *physical.KeyCond) (values []vector.Datum, known bool) {
-	return c.Evaluate(func(e expr.Expr) (vector.Datum, bool) {
-		d, err := compute.Eval(q, e)
-		return d, err == nil
-	})
+func (r *request) restrictLocators() bool {
+	if r.node.Locators == nil {
+		return true
+	}
+	values, isKnown := span.Values(r.node.Locators, types.Of(types.Tid), &r.eval)
+	if !isKnown {
+		return true
+	}
+	for _, d := range values {
+		r.Locators = append(r.Locators, []byte(d.S))
+	}
+	return len(values) > 0
 }
 
-// rangeOf returns the narrowest range that conditions on one key leave, without what
-// cannot be evaluated; ok is false when there is none.
-func rangeOf(q *op.Context, conds []physical.KeyCond, t types.Type) (r read.IndexRange, ok bool) {
-	lower := func(v vector.Datum, strict bool) { r.Lo = tighter(r.Lo, v, strict, t, 1) }
-	upper := func(v vector.Datum, strict bool) { r.Hi = tighter(r.Hi, v, strict, t, -1) }
+// listConds returns the positions of the conditions of a scan's filter that are lists of keys. A scan that
+// has looked those keys up need not test them, which spares it compiling the lists.
+func listConds(n *physical.Scan) (positions []int) {
+	if len(n.KeySpans) != 1 || n.Index != 0 {
+		return nil
+	}
+	conds := n.KeySpans[0]
 	for i := range conds {
 		c := &conds[i]
-		if c.Op == physical.KeyNotNull {
-			r.NotNull = true
-			continue
-		}
-		d, err := compute.Eval(q, c.Values[0])
-		if err != nil {
-			continue
-		}
-		if d.Null {
-			return r, false
-		}
-		switch c.Op {
-		case physical.KeyLess, physical.KeyAtMost:
-			upper(d, c.Op == physical.KeyLess)
-		case physical.KeyAtLeast, physical.KeyGreater:
-			lower(d, c.Op == physical.KeyGreater)
-		case physical.KeyLike:
-			prefix := physical.LikePrefix(d.S)
-			if r.NotNull = true; prefix == "" {
-				continue
-			}
-			lower(vector.StringDatum(prefix), false)
-			if next, ok := physical.AfterPrefix(prefix); ok {
-				upper(vector.StringDatum(next), true)
-			}
+		isUsed := i == 0 || conds[i-1].Key != c.Key
+		if isUsed && (c.Op == physical.KeyIn || c.Op == physical.KeyAny) && c.Cond >= 0 && c.Cond < len(n.Filter) && !c.IsInexact {
+			positions = append(positions, c.Cond)
 		}
 	}
-	return r, true
-}
-
-// tighter returns the narrower of a bound, which may be nil, and one at v; side is 1
-// for lower bounds and -1 for upper ones.
-func tighter(b *read.IndexBound, v vector.Datum, strict bool, t types.Type, side int) *read.IndexBound {
-	if b != nil {
-		switch side * bytes.Compare(keys.Append(nil, t, v), keys.Append(nil, t, b.Value)) {
-		case -1:
-			return b
-		case 0:
-			return &read.IndexBound{Value: v, Strict: strict || b.Strict}
-		}
-	}
-	return &read.IndexBound{Value: v, Strict: strict}
+	return positions
 }

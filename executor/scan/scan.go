@@ -35,6 +35,9 @@ type Source struct {
 	// segments are those that the readers have come to: true if one has read rows there.
 	segments map[segment.ID]bool
 	leads    []vector.Datum // Spec.Leads; set by Open
+	// isLookedUp says that all rows satisfy the conditions that listConds returns; set by Open.
+	isLookedUp bool
+	counts     *op.RowCounts
 	// keyFilters come from the joins above the scan; set by Open.
 	keyFilters []keyfilter.Filter
 	// lastStretch is the last stretch that a physical.BucketLimit needs. Readers load it without mu.
@@ -57,16 +60,21 @@ func (s *Source) Open(q *op.Context) error {
 			return s.err
 		}
 	}
-	spec, exact, ok := SpecOf(q, s.node)
-	s.leads, s.keyFilters = spec.Leads, keyfilter.Of(q.Go, s.node)
+	var r request
+	isPossible := r.evaluate(q, s.node)
+	s.leads, s.keyFilters, s.counts = r.Leads, keyfilter.Of(q.Go, s.node), q.Rows
 	s.lastStretch.Store(math.MaxUint64)
-	if s.lo, s.hi = spec.Lo, spec.Hi; !exact {
+	if s.lo, s.hi = r.Lo, r.Hi; !r.hasExactTimes {
 		s.lo, s.hi = math.MaxInt64, math.MinInt64
 	}
-	if ok {
-		s.rows, s.err = s.store.Scan(q.Go, spec)
-		s.err = q.Explain(s.err)
+	if !isPossible {
+		return nil
 	}
+	s.rows, s.err = s.store.Scan(q.Go, r.Spec)
+	// The store may prefer reading all rows to looking many keys up.
+	rows, tells := s.rows.(interface{ LookedUp() bool })
+	s.isLookedUp = r.hasExactKeys && (r.KeyRanges == nil || tells && rows.LookedUp())
+	s.err = q.Explain(s.err)
 	return s.err
 }
 
@@ -104,7 +112,16 @@ func (s *Source) Close() error {
 	if rows == nil {
 		return nil
 	}
+	s.counts.AddRead(int(skippedEntries(rows)))
 	return rows.Close()
+}
+
+// skippedEntries returns how many index entries a scan has examined without reading their rows.
+func skippedEntries(rows read.Scan) int64 {
+	if counter, ok := rows.(interface{ SkippedEntries() int64 }); ok {
+		return counter.SkippedEntries()
+	}
+	return 0
 }
 
 // Scan is the operator: one reader of a Source.
@@ -119,9 +136,9 @@ type Scan struct {
 	lead         int     // how many columns firsts uses
 	firsts       *firsts // nil when all rows are wanted
 	coarse       *coarse // nil when all times are wanted as they are
-	// lookedUp is the filter without the condition of KeyIn, for a scan that has looked those keys
-	// up; nil without such a condition. unlisted is the whole filter, compiled when a scan has not.
-	// Open sets whole to one of them.
+	// lookedUp is the filter without its listConds, for a scan that has looked those keys up. It is
+	// nil without such conditions. unlisted is the whole filter, compiled when a scan has not. Open
+	// sets whole to one of them.
 	lookedUp, unlisted *reading
 	// buckets is nil unless the scan has a physical.BucketLimit.
 	buckets *bucketCounter
@@ -194,12 +211,12 @@ func New(source *Source, owned bool) (*Scan, error) {
 		}
 	}
 	filter := n.Filter
-	if n.ByKey() {
+	if n.Exact {
 		filter = nil
 	}
 	var err error
-	if c := n.KeyIn; c != nil && c.Cond >= 0 && c.Cond < len(filter) {
-		s.lookedUp, err = s.newReading(slices.Delete(slices.Clone(filter), c.Cond, c.Cond+1), in)
+	if lists := listConds(n); lists != nil {
+		s.lookedUp, err = s.newReading(without(filter, lists), in)
 		s.whole = s.lookedUp
 	} else {
 		s.whole, err = s.newReading(filter, in)
@@ -208,12 +225,7 @@ func New(source *Source, owned bool) (*Scan, error) {
 		return nil, err
 	}
 	if len(n.Implied) > 0 && len(filter) > 0 {
-		s.left = []expr.Expr{}
-		for i, e := range filter {
-			if !slices.Contains(n.Implied, i) {
-				s.left = append(s.left, e)
-			}
-		}
+		s.left = without(filter, n.Implied)
 	}
 	if n.BucketLimit != nil {
 		if s.buckets, err = newBucketCounter(n, in); err != nil {
@@ -225,6 +237,17 @@ func New(source *Source, owned bool) (*Scan, error) {
 		s.coarse, err = newCoarse(n, in)
 	}
 	return s, err
+}
+
+// without returns the conditions that are not at some positions. The result is not nil.
+func without(conds []expr.Expr, positions []int) []expr.Expr {
+	rest := []expr.Expr{}
+	for i, e := range conds {
+		if !slices.Contains(positions, i) {
+			rest = append(rest, e)
+		}
+	}
+	return rest
 }
 
 // types returns those of the columns.
@@ -351,11 +374,10 @@ func (s *Scan) Open(q *op.Context) (err error) {
 	return q.Explain(err)
 }
 
-// chooseKeyFilter decides whether rows must be tested against the list of KeyIn. They must if the
-// store has preferred reading all rows to looking the keys up.
+// chooseKeyFilter decides whether rows must be tested against the lists of keys.
 func (s *Scan) chooseKeyFilter() (err error) {
 	s.whole = s.lookedUp
-	if rows, ok := s.source.rows.(interface{ LookedUp() bool }); !ok || !rows.LookedUp() {
+	if !s.source.isLookedUp {
 		if s.unlisted == nil {
 			if s.unlisted, err = s.newReading(s.source.node.Filter, s.types()); err != nil {
 				return err
@@ -641,10 +663,13 @@ func (s *Scan) Figures() (f []op.Figure) {
 	if s.unmatched > 0 {
 		f = append(f, op.Figure{Name: "Rows Removed by Join Keys", Value: s.unmatched})
 	}
+	if skipped := skippedEntries(s.source.rows); s.owned && skipped > 0 {
+		f = append(f, op.Figure{Name: "Index Entries Skipped", Value: skipped})
+	}
 	f = s.segments.appendFigures(f)
 	if rows := s.source.rows; rows != nil && s.owned && s.source.node.Order.By != physical.NoOrder {
 		kept, _ := rows.Shards()
-		begun := rows.Begun()
+		begun := min(rows.Begun(), kept) // a shard counts once for each range
 		f = append(f, op.Figure{Name: "Shards Read", Value: int64(begun)}, op.Figure{Name: "Shards Skipped", Value: int64(kept - begun)})
 	}
 	return f

@@ -231,7 +231,7 @@ func TestSpecOf(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			tbl := &schema.Table{Time: 0, TimeUnit: c.unit, Columns: []schema.Column{{Name: "ts", Type: c.t}}}
-			s, _, ok := scan.SpecOf(optest.Context(t, op.Options{}), &physical.Scan{Table: tbl, Bounds: c.bounds})
+			s, ok := scan.SpecOf(optest.Context(t, op.Options{}), &physical.Scan{Table: tbl, Path: physical.Path{Bounds: c.bounds}})
 			require.Equal(t, !c.none, ok)
 			if ok {
 				require.Equal(t, []int64{c.lo, c.hi}, []int64{s.Lo, s.Hi})

@@ -1,8 +1,8 @@
 package scan
 
 import (
-	"github.com/dejaq/fasti/executor/compute"
-	"github.com/dejaq/fasti/executor/op"
+	"slices"
+
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -10,12 +10,14 @@ import (
 	"github.com/dejaq/fasti/sql/inverted"
 )
 
-// termRanges is rangesOf for an inverted index. Each range lists terms that a row must all have.
-func termRanges(q *op.Context, n *physical.Scan, x *schema.Index) (ranges []read.IndexRange, ok bool) {
+// termRanges returns the ranges of an inverted index, each with terms that a row must all have. There are
+// none if all rows must be read, or if ok is false because no row can match.
+func (r *request) termRanges(x *schema.Index) (ranges []read.IndexRange, ok bool) {
+	n := r.node
 	search := inverted.All()
-	for _, c := range n.IndexConds {
-		d, err := compute.Eval(q, c.Values[0])
-		if err != nil {
+	for _, c := range slices.Concat(n.IndexSpans...) {
+		d, isKnown := r.eval.Compute(c.Values[0])
+		if !isKnown {
 			continue // the filter reports the error if a row gets that far
 		}
 		if d.Null {

@@ -182,3 +182,31 @@ func (k *keyedInput) Next() (*vector.Batch, error) {
 
 // Memory implements blockReader.
 func (k *keyedInput) Memory() int64 { return 0 }
+
+// Flat returns the rows of input in batches that a Merger can read.
+func Flat(input op.Operator) op.Operator { return &flattener{Operator: input} }
+
+type flattener struct {
+	op.Operator
+	window vector.Window
+	flat   []vector.Scratch
+	out    vector.Batch
+}
+
+func (f *flattener) Next() (*vector.Batch, error) {
+	b, err := f.Operator.Next()
+	if b == nil || err != nil {
+		return nil, err
+	}
+	if b.Sel != nil {
+		b = f.window.Select(b, b.Sel)
+	}
+	if f.flat == nil {
+		f.flat = make([]vector.Scratch, len(b.Cols))
+	}
+	f.out = vector.Batch{Len: b.Len, Cols: f.out.Cols[:0]}
+	for i, v := range b.Cols {
+		f.out.Cols = append(f.out.Cols, f.flat[i].Flatten(v, b.Rows()))
+	}
+	return &f.out, nil
+}

@@ -2,6 +2,7 @@ package values
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
@@ -20,7 +21,7 @@ func NewAppend(inputs []op.Operator) *Append { return &Append{inputs: inputs} }
 
 // Open remembers the context.
 func (a *Append) Open(q *op.Context) error {
-	a.q = q
+	a.q, a.opened = q, 0
 	return nil
 }
 
@@ -41,6 +42,11 @@ func (a *Append) Next() (*vector.Batch, error) {
 			return nil, err
 		}
 	}
+}
+
+// Reusable reports whether all inputs are.
+func (a *Append) Reusable() bool {
+	return !slices.ContainsFunc(a.inputs, func(in op.Operator) bool { return !op.CanReuse(in) })
 }
 
 // Close closes the inputs, those that were never opened too.

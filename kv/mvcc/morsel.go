@@ -500,3 +500,9 @@ func (m *Morsel) decodeKeyFixed(col *column, k *keyColumn, from, n int, rows []u
 	}
 	return nil
 }
+
+// Entry returns the locator and the value of a row, which are valid until Reset. The Scanner must have
+// been made with keys.
+func (m *Morsel) Entry(row int) (locator, value []byte) {
+	return m.keys[m.keyEnd[row]:m.keyEnd[row+1]], m.values[m.valueEnd[row]:m.valueEnd[row+1]]
+}

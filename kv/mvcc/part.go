@@ -559,10 +559,29 @@ func (p *Parts) noneStored(from, to []byte) (bool, error) {
 // timestamp: the part does not count for them. It is cheap for parts in order.
 func (p *Parts) Changed(dst []uint16, of *Part) ([]uint16, error) { return p.changed(dst, of, false) }
 
+// ChangedWithin is Changed for the rows [first, end) of a part. Its cost does not depend on what has
+// happened to the other rows.
+func (p *Parts) ChangedWithin(dst []uint16, of *Part, first, end int) ([]uint16, error) {
+	from, err := of.boundBefore(first)
+	if err != nil {
+		return dst, err
+	}
+	to, err := of.boundAfter(end - 1)
+	if err != nil {
+		return dst, err
+	}
+	p.key = from
+	return p.changedUpTo(dst, of, to, false)
+}
+
 // changed is Changed. With leadingOnly it stops at the first row that has no version.
 func (p *Parts) changed(dst []uint16, of *Part, leadingOnly bool) ([]uint16, error) {
 	p.key = keys.AppendEnd(append(p.key[:0], of.Locator...))
-	to := of.end()
+	return p.changedUpTo(dst, of, of.end(), leadingOnly)
+}
+
+// changedUpTo is changed for the rows between the bounds p.key and to.
+func (p *Parts) changedUpTo(dst []uint16, of *Part, to []byte, leadingOnly bool) ([]uint16, error) {
 	if alone, err := p.noneStored(p.key, to); alone || err != nil {
 		return dst, err
 	}

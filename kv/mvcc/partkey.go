@@ -286,3 +286,21 @@ func (p *Part) keyChunk(id schema.ColumnID, row int) (_ *encoding.Chunk, shift i
 	}
 	return chunk, 0, nil
 }
+
+// boundBefore returns the bound of row keys that lies just before a row.
+func (p *Part) boundBefore(row int) ([]byte, error) {
+	if row == 0 {
+		return keys.AppendEnd(bytes.Clone(p.Locator)), nil
+	}
+	key, err := p.rowKey(row, nil)
+	return keys.AppendEnd(slices.Concat(p.Locator[:keys.RowOffset], key)), err
+}
+
+// boundAfter returns the bound of row keys that lies just after a row.
+func (p *Part) boundAfter(row int) ([]byte, error) {
+	if row == p.rows-1 {
+		return p.end(), nil
+	}
+	before, err := p.boundBefore(row)
+	return keys.AppendAfter(before[:0], before[:len(before)-1]), err
+}

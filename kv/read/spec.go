@@ -3,7 +3,9 @@ package read
 import (
 	"cmp"
 	"math"
+	"slices"
 
+	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
@@ -34,9 +36,13 @@ type Spec struct {
 	// Key fixes the leading columns of the primary key; only rows that have them
 	// are read. Values are of the columns' types and not NULL.
 	Key []vector.Datum
-	// KeyIn, if not nil, are the values that the key column behind those that Key fixes
-	// may have: different ones, not NULL. Where it costs less all rows are read.
-	KeyIn []vector.Datum
+	// KeyRanges, if not nil, are the wanted ranges of the primary key, as keys.Format.Normalize returns
+	// them. There is at least one, and all begin with Key. Where that costs less, the scan returns all
+	// rows that have Key.
+	KeyRanges []IndexRange
+	// Locators, if not nil, name the only rows to read. Their groups are ignored, and a locator that
+	// names no row of the table is no error. The scan then has no keys, no index and no order.
+	Locators [][]byte
 	// Leads, unless empty, are the wanted values of the first column of Table.SortedBy, which has
 	// integers or text. Rows with other values may be left out. The values are distinct, not NULL,
 	// and sorted by CompareLeads.
@@ -51,12 +57,6 @@ type Spec struct {
 	// Order asks for the rows in an order; txn.ErrIndexNewer when that is an index's that
 	// cannot be used yet.
 	Order Order
-	// KeyLo and KeyHi restrict the key column behind those that Key fixes. No segments are
-	// read then.
-	KeyLo, KeyHi *IndexBound
-	// FilterLo and FilterHi are bounds of the same column that the caller applies itself. They only
-	// narrow what a serializable transaction records, and are not sent to sites.
-	FilterLo, FilterHi *IndexBound
 	// Hints let a scan through Index leave rows out. They are not sent to sites.
 	Hints EntryHints
 }
@@ -91,22 +91,30 @@ func KindsOf(t *schema.Table, columns []int) []vector.Kind {
 	return kinds
 }
 
-// IndexRange is a range of an index: its leading keys are Equal, values of their types
-// or NULL, and the next one lies between Lo and Hi, if it has them; it is then, and
-// with NotNull, not NULL.
-//
-// For an inverted index, Equal lists one or more terms, as integers. The range has the rows that have
-// all of them. Such ranges may overlap, and the scan still returns each row once.
-type IndexRange struct {
-	Equal   []vector.Datum
-	Lo, Hi  *IndexBound
-	NotNull bool
-}
+// IndexRange is a range of an index or of the primary key. The ranges of an inverted index may
+// overlap, and the scan still returns each row once.
+type IndexRange = keys.Range
 
 // IndexBound is one end of an IndexRange.
-type IndexBound struct {
-	Value  vector.Datum // not NULL
-	Strict bool         // the value itself is outside
+type IndexBound = keys.Bound
+
+// HasKeys reports whether the scan restricts the primary key.
+func (s *Spec) HasKeys() bool { return len(s.Key) > 0 || s.KeyRanges != nil }
+
+// HasWholeKeys reports whether the scan asks for one or more complete primary keys.
+func (s *Spec) HasWholeKeys() bool {
+	if s.KeyRanges == nil {
+		return len(s.Key) > 0 && len(s.Key) == len(s.Table.Key)
+	}
+	return !slices.ContainsFunc(s.KeyRanges, func(r IndexRange) bool { return len(r.Equal) < len(s.Table.Key) })
+}
+
+// RangesOfKey returns the wanted ranges of the primary key, also if KeyRanges is nil.
+func (s *Spec) RangesOfKey() []IndexRange {
+	if s.KeyRanges == nil {
+		return []IndexRange{{Equal: s.Key}}
+	}
+	return s.KeyRanges
 }
 
 // EntryHints name rows that a scan through an index may leave out, judging by their index entries

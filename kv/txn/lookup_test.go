@@ -66,7 +66,7 @@ func TestPrefixesWorthLookingUp(t *testing.T) {
 	tbl := e.table(func(t *schema.Table) { t.Key, t.Time, t.Width, t.Origin = []int{1, 0}, -1, 0, 0 })
 	rows, ids := make([]row, 20000), make([]int, 20000)
 	for i := range rows {
-		rows[i], ids[i] = row{id: int64(i)}, i
+		rows[i], ids[i] = row{id: int64(i)}, 2*i // neighbouring IDs would be read as one range
 	}
 	for part := range slices.Chunk(rows, vector.MaxRows) {
 		e.insert(tbl, part...)
@@ -74,7 +74,7 @@ func TestPrefixesWorthLookingUp(t *testing.T) {
 	path := func(prefixes int) string {
 		tx := e.begin(ReadCommitted)
 		defer func() { require.NoError(t, tx.Rollback(bg)) }()
-		return describePath(t, tx, read.Spec{Table: tbl, Columns: []int{1}, KeyIn: intDatums(ids[:prefixes]...)})
+		return describePath(t, tx, read.Spec{Table: tbl, Columns: []int{1}, KeyRanges: keyList(nil, intDatums(ids[:prefixes]...))})
 	}
 	require.Regexp(t, "^versions", path(300))
 	require.NoError(t, e.db.Seal(bg, tbl.Storage()))

@@ -437,10 +437,12 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 					values = append(values, column(w))
 				}
 			}
+			var listed []vector.Datum
 			for _, v := range values {
-				spec.KeyIn = append(spec.KeyIn, vector.IntDatum(v))
+				listed = append(listed, vector.IntDatum(v))
 			}
 			spec.Key = spec.Key[:last]
+			spec.KeyRanges = keyList(spec.Key, listed)
 			found, err = tryScan(x.tx, spec)
 			require.NoError(t, err)
 			other := func(w row) bool { return !slices.Contains(values, column(w)) }

@@ -154,34 +154,37 @@ func TestKeyOrder(t *testing.T) {
 			check := func(tx *Txn) {
 				all := rowsOf(scan(t, tx, read.Spec{Table: tbl}))
 				five, nine := vector.IntDatum(5), vector.IntDatum(200)
-				for _, s := range []read.Spec{
+				for _, wanted := range []read.IndexRange{
 					{},
-					{Key: []vector.Datum{vector.StringDatum("b")}},
-					{Key: []vector.Datum{vector.StringDatum("b")}, KeyLo: &read.IndexBound{Value: five, Strict: false}, KeyHi: &read.IndexBound{Value: nine, Strict: false}},
-					{Key: []vector.Datum{vector.StringDatum("c")}, KeyLo: &read.IndexBound{Value: five, Strict: true}, KeyHi: &read.IndexBound{Value: nine, Strict: true}},
-					{KeyLo: &read.IndexBound{Value: vector.StringDatum("a"), Strict: true}},
-					{KeyHi: &read.IndexBound{Value: vector.StringDatum("b"), Strict: true}},
-					{KeyLo: &read.IndexBound{Value: vector.StringDatum("c"), Strict: false}, KeyHi: &read.IndexBound{Value: vector.StringDatum("a"), Strict: true}},
+					{Equal: []vector.Datum{vector.StringDatum("b")}},
+					{Equal: []vector.Datum{vector.StringDatum("b")}, Lo: &read.IndexBound{Value: five, Strict: false}, Hi: &read.IndexBound{Value: nine, Strict: false}},
+					{Equal: []vector.Datum{vector.StringDatum("c")}, Lo: &read.IndexBound{Value: five, Strict: true}, Hi: &read.IndexBound{Value: nine, Strict: true}},
+					{Lo: &read.IndexBound{Value: vector.StringDatum("a"), Strict: true}},
+					{Hi: &read.IndexBound{Value: vector.StringDatum("b"), Strict: true}},
+					{Lo: &read.IndexBound{Value: vector.StringDatum("c"), Strict: false}, Hi: &read.IndexBound{Value: vector.StringDatum("a"), Strict: true}},
 				} {
 					want := []row{}
 					for _, r := range all {
 						v := vector.StringDatum(r.host)
-						if len(s.Key) > 0 {
-							if v != s.Key[0] {
+						if len(wanted.Equal) > 0 {
+							if v != wanted.Equal[0] {
 								continue
 							}
 							v = vector.IntDatum(r.id)
 						}
 						c := func(b *read.IndexBound) int { return cmp.Or(cmp.Compare(v.I, b.Value.I), cmp.Compare(v.S, b.Value.S)) }
-						if s.KeyLo != nil && (c(s.KeyLo) < 0 || c(s.KeyLo) == 0 && s.KeyLo.Strict) ||
-							s.KeyHi != nil && (c(s.KeyHi) > 0 || c(s.KeyHi) == 0 && s.KeyHi.Strict) {
+						if wanted.Lo != nil && (c(wanted.Lo) < 0 || c(wanted.Lo) == 0 && wanted.Lo.Strict) ||
+							wanted.Hi != nil && (c(wanted.Hi) > 0 || c(wanted.Hi) == 0 && wanted.Hi.Strict) {
 							continue
 						}
 						want = append(want, r)
 					}
 					byKey := func(a, b row) int { return cmp.Or(cmp.Compare(a.host, b.host), cmp.Compare(a.id, b.id)) }
 					slices.SortFunc(want, byKey)
-					s.Table = tbl
+					s := read.Spec{Table: tbl, Key: wanted.Equal}
+					if wanted.IsBounded() {
+						s.KeyRanges = []read.IndexRange{wanted}
+					}
 					plain := append([]row{}, rowsOf(scan(t, tx, s))...)
 					slices.SortFunc(plain, byKey)
 					require.Equal(t, want, plain, "%+v", s)

@@ -3,6 +3,7 @@ package txn
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 
@@ -70,13 +71,14 @@ func TestPaths(t *testing.T) {
 		}
 		s := read.Spec{
 			Table: tbl, Columns: []int{0, 1, 2, 3}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true,
-			Key: intDatums(ints("key")...), KeyIn: intDatums(ints("in")...),
+			Key: intDatums(ints("key")...),
 		}
+		s.KeyRanges = keyList(s.Key, intDatums(ints("in")...))
 		if columns := ints("columns"); columns != nil {
 			s.Columns = columns
 		}
 		for _, from := range intDatums(ints("from")...) {
-			s.KeyLo = &read.IndexBound{Value: from}
+			s.KeyRanges = []read.IndexRange{{Lo: &read.IndexBound{Value: from}}}
 		}
 		for _, i := range ints("index") {
 			s.Index, s.Ranges = tbl.Indexes[i].ID, []read.IndexRange{{Equal: intDatums(ints("equal")...)}}
@@ -92,6 +94,14 @@ func TestPaths(t *testing.T) {
 		}
 		return describePath(t, tx, s)
 	})
+}
+
+// keyList returns a range for each value of the key column after a prefix. The values are integers.
+func keyList(prefix, values []vector.Datum) (ranges []read.IndexRange) {
+	for _, v := range slices.SortedFunc(slices.Values(values), read.CompareLeads) {
+		ranges = append(ranges, read.IndexRange{Equal: append(slices.Clip(prefix), v)})
+	}
+	return ranges
 }
 
 func describePath(t *testing.T, tx *Txn, s read.Spec) string {
@@ -139,7 +149,7 @@ func BenchmarkShortReads(b *testing.B) {
 		spec read.Spec
 	}{
 		{"key", read.Spec{Columns: all, Key: intDatums(7)}},
-		{"list", read.Spec{Columns: all, KeyIn: intDatums(1, 2, 3, 5, 8, 13, 21, 34)}},
+		{"list", read.Spec{Columns: all, KeyRanges: keyList(nil, intDatums(1, 2, 3, 5, 8, 13, 21, 34))}},
 		{"index", read.Spec{Columns: all, Index: tbl.Indexes[0].ID, Ranges: []read.IndexRange{{}}, Order: limit}},
 		{"covering", read.Spec{Columns: []int{3, read.Locator}, Index: tbl.Indexes[0].ID, Ranges: []read.IndexRange{{}}, Order: limit}},
 		{"merge", read.Spec{Columns: all, Order: read.Order{By: read.KeyOrder, Wanted: 10}}},

@@ -29,9 +29,7 @@ func (t *Txn) Scan(ctx context.Context, s read.Spec) (sc read.Scan, err error) {
 	if err != nil {
 		return nil, t.scanError(s.Table, err)
 	}
-	if err := t.noteScan(&s); err != nil {
-		return nil, errors.Join(err, sc.Close())
-	}
+	t.noteScan(&s)
 	return sc, nil
 }
 
@@ -59,9 +57,7 @@ func (t *Txn) Divisible(ctx context.Context, s read.Spec) (bool, error) {
 func (t *Txn) AtSites(ctx context.Context, s read.Spec, open func(ctx context.Context, node schema.NodeID, request []byte) error) error {
 	err := t.beginRead(ctx)
 	if err == nil {
-		err = t.noteScan(&s)
-	}
-	if err == nil {
+		t.noteScan(&s)
 		err = t.statement().remote().AtSites(ctx, &s, open)
 	}
 	return t.scanError(s.Table, err)
@@ -122,13 +118,8 @@ func (t *Txn) recordsReads(tbl *schema.Table) bool {
 }
 
 // noteScan records the rows that a Spec asks for, if the transaction is serializable.
-func (t *Txn) noteScan(spec *read.Spec) error {
-	if !t.recordsReads(spec.Table) {
-		return nil
+func (t *Txn) noteScan(spec *read.Spec) {
+	if t.recordsReads(spec.Table) {
+		t.reads.AddScan(spec, t.readsSince)
 	}
-	codec, err := t.db.codec(spec.Table)
-	if err == nil {
-		t.reads.AddScan(spec, codec, t.readsSince)
-	}
-	return err
 }

@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -77,5 +76,6 @@ func (t *Txn) explainDuplicate(ctx context.Context, err error) error {
 	if duplicate.Index != nil {
 		spec.Key, spec.Index, spec.Ranges = nil, duplicate.Index.ID, []read.IndexRange{{Equal: duplicate.Key}}
 	}
-	return cmp.Or(t.noteScan(&spec), err)
+	t.noteScan(&spec)
+	return err
 }

@@ -33,12 +33,13 @@ func (e *Estimator) compute(n logical.Node) Relation {
 		if n.Virtual {
 			return Relation{Rows: UnknownRows}.filter(n.Filter)
 		}
-		return e.table(n.Table, func(id int) int {
-			if i := position(n.Out, id); i >= 0 {
-				return n.Ordinals[i]
-			}
-			return -1
-		}).filter(n.Filter)
+		all := e.Table(n, 1)
+		r := all.filter(n.Filter)
+		kept := 1.0
+		for i := range n.Probes {
+			kept = min(kept, n.Probes[i].Rows*all.share(n.Probes[i].Conds))
+		}
+		return r.withRows(r.Rows * kept)
 	case *logical.Values:
 		return Relation{}.withRows(float64(len(n.Rows)))
 	case *logical.Recursive:
@@ -46,7 +47,14 @@ func (e *Estimator) compute(n logical.Node) Relation {
 	case *logical.WorkTable:
 		return Relation{Rows: recursions}
 	case *logical.CTEScan:
+		for _, w := range e.Queries {
+			if w.ID == n.ID {
+				return e.query(w, n)
+			}
+		}
 		return Relation{Rows: cteRows}
+	case *logical.With:
+		return e.Of(n.Input)
 	case *logical.ProjectSet:
 		in, rows := e.Of(n.Input), 1.0
 		for _, c := range n.Calls {
@@ -81,6 +89,16 @@ func (e *Estimator) compute(n logical.Node) Relation {
 	return Relation{Rows: UnknownRows}
 }
 
+// query returns the rows of a WITH query under the column IDs of one of its scans.
+func (e *Estimator) query(w *logical.With, n *logical.CTEScan) Relation {
+	return e.Of(w.Query).project(func(id int) expr.Expr {
+		if i := position(n.Out, id); i >= 0 && i < len(w.Out) {
+			return w.Out[i].Ref()
+		}
+		return nil
+	})
+}
+
 func (e *Estimator) join(n *logical.Join) Relation {
 	left, right := e.Of(n.Left), e.Of(n.Right)
 	on := SplitCondition(n.On, logical.Columns(n.Left), logical.Columns(n.Right))
@@ -92,7 +110,7 @@ func (e *Estimator) join(n *logical.Join) Relation {
 		if c, ok := foreignKeys[id]; ok {
 			return c
 		}
-		if c := left.describe(expr.Column{Index: id}); c != (column{}) || n.Filters() {
+		if c := left.describe(expr.Column{Index: id}); c.sourceRows > 0 || n.Filters() {
 			return c
 		}
 		return right.describe(expr.Column{Index: id})
@@ -130,8 +148,10 @@ func describeForeignKeys(left, right Relation, on Condition) map[int]column {
 func SplitCondition(conds []expr.Expr, left, right logical.Set) Condition {
 	var on Condition
 	for _, c := range conds {
-		if logical.Between(c, left, right) != "=" {
-			on.Others++
+		if op := logical.Between(c, left, right); op != "=" {
+			if on.Others++; mirrored[op] != "" {
+				on.Inequalities++
+			}
 			continue
 		}
 		_, l, r := comparison(c)

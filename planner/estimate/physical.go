@@ -32,14 +32,15 @@ type planEstimator struct {
 	tables Source
 	nodes  map[physical.Node]Node
 	ctes   map[int]Relation // by the ID of their With
+	chunks []Relation       // the inputs of the Chunked nodes whose Chunk is still to come
 }
 
 func (p *planEstimator) visit(n physical.Node) Node {
 	var in []Node
 	for i, child := range n.Inputs() {
 		in = append(in, p.visit(child))
-		if with, ok := n.(*physical.With); ok && i == 0 {
-			p.ctes[with.ID] = in[0].Relation
+		if i == 0 {
+			p.noteFirstInput(n, in[0].Relation)
 		}
 	}
 	out := Node{Relation: p.output(n, in)}
@@ -49,6 +50,16 @@ func (p *planEstimator) visit(n physical.Node) Node {
 	}
 	p.nodes[n] = out
 	return out
+}
+
+// noteFirstInput remembers the first input of n if its second input reads those rows.
+func (p *planEstimator) noteFirstInput(n physical.Node, r Relation) {
+	switch n := n.(type) {
+	case *physical.With:
+		p.ctes[n.ID] = r
+	case *physical.Chunked:
+		p.chunks = append(p.chunks, r)
+	}
 }
 
 func (p *planEstimator) output(n physical.Node, in []Node) Relation {
@@ -63,8 +74,18 @@ func (p *planEstimator) output(n physical.Node, in []Node) Relation {
 		return Relation{}.withRows(recursions * in[0].Rows)
 	case *physical.WorkTable:
 		return Relation{Rows: recursions}
-	case *physical.With:
+	case *physical.With, *physical.Chunked:
 		return in[1].Relation
+	case *physical.Chunk:
+		last := len(p.chunks) - 1
+		r := p.chunks[last]
+		p.chunks = p.chunks[:last]
+		return r.project(func(i int) expr.Expr {
+			if i == len(n.Out)-1 { // the number of the row
+				return nil
+			}
+			return expr.Column{Index: i}
+		})
 	case *physical.CTEScan:
 		return p.ctes[n.ID]
 	case *physical.Filter:
@@ -101,9 +122,9 @@ func (p *planEstimator) output(n physical.Node, in []Node) Relation {
 		}
 		if n.Only != physical.AllRows {
 			kind := [...]physical.JoinKind{physical.Matched: physical.Semi, physical.Unmatched: physical.Anti}[n.Only]
-			return both.withRows(joinRows(kind, in[1].Relation, in[0].Relation, Condition{n.RightKeys, n.LeftKeys, len(n.Residual)}))
+			return both.withRows(joinRows(kind, in[1].Relation, in[0].Relation, Condition{LeftKeys: n.RightKeys, RightKeys: n.LeftKeys, Others: len(n.Residual)}))
 		}
-		return both.withRows(joinRows(n.Kind, in[0].Relation, in[1].Relation, Condition{n.LeftKeys, n.RightKeys, len(n.Residual)}))
+		return both.withRows(joinRows(n.Kind, in[0].Relation, in[1].Relation, Condition{LeftKeys: n.LeftKeys, RightKeys: n.RightKeys, Others: len(n.Residual)}))
 	case *physical.Apply:
 		rows := joinRows(n.Kind, in[0].Relation, in[1].Relation, Condition{Others: len(n.Residual)})
 		if n.RightOnly {
@@ -141,7 +162,7 @@ func (p *planEstimator) cost(n physical.Node, in []Node, rows float64) (startup,
 	}
 	switch n := n.(type) {
 	case *physical.Scan:
-		if n.Index == 0 && len(n.Key) == 0 && n.KeyIn == nil && n.Lead == nil && len(n.Bounds) == 0 {
+		if n.Index == 0 && n.KeySpans == nil && n.Locators == nil && n.Lead == nil && len(n.Bounds) == 0 {
 			total = max(total, p.tables.TableRows(n.Table)*rowCost)
 		}
 	case *physical.Aggregate:

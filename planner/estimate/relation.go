@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
@@ -18,8 +20,8 @@ const (
 	OtherShare = 0.3
 	// LimitRows is the value of a LIMIT that is not a constant.
 	LimitRows = 100
-	// SetRows is the number of rows from one call of a set-returning function, as in PostgreSQL.
-	SetRows = 1000
+	// SetRows is the number of rows from one call of a set-returning function.
+	SetRows = 100
 
 	groupShare    = 0.1   // groups per row
 	minRangeShare = 0.001 // rows may have arrived beyond the sampled range
@@ -41,7 +43,9 @@ type Relation struct {
 // value stands for a column of unknown origin.
 type column struct {
 	Values
+	typ        types.ID
 	sourceRows float64
+	isSampled  bool // Values come from a sample that is large enough to rely on
 	fixed      bool // a filter has left only one of the values
 }
 
@@ -107,9 +111,8 @@ func (r Relation) filter(conds []expr.Expr) Relation {
 func (r Relation) share(conds []expr.Expr) float64 {
 	// The bounds of one column are not independent: together they leave one interval.
 	type interval struct {
-		of        expr.Expr
-		values    Values
-		low, high float64
+		of expr.Expr
+		bounds
 	}
 	var intervals []interval
 	share := 1.0
@@ -117,52 +120,22 @@ func (r Relation) share(conds []expr.Expr) float64 {
 		op, x, y := comparison(c)
 		at, ok := 0.0, false
 		if mirrored[op] != "" {
-			at, ok = r.position(y)
+			at, ok = r.shareBelow(r.describe(x), y, op == "<=" || op == ">")
 		}
 		if !ok {
 			share *= r.shareOf(c)
 			continue
 		}
-		v := r.describe(x).Values
-		if v.Min >= v.Max {
-			share *= OtherShare
-			continue
-		}
 		i := slices.IndexFunc(intervals, func(in interval) bool { return expr.Equal(in.of, x) })
 		if i < 0 {
-			i, intervals = len(intervals), append(intervals, interval{x, v, v.Min, v.Max})
+			i, intervals = len(intervals), append(intervals, interval{x, allValues})
 		}
-		if op[0] == '<' {
-			intervals[i].high = min(intervals[i].high, at)
-		} else {
-			intervals[i].low = max(intervals[i].low, at)
-		}
+		intervals[i].narrow(at, op[0] == '<')
 	}
 	for _, in := range intervals {
-		v := in.values
-		share *= (1 - v.NullShare) * max((in.high-in.low)/(v.Max-v.Min), minRangeShare, 1/max(1, v.Distinct))
+		share *= in.share(r.describe(in.of))
 	}
 	return share
-}
-
-// position returns the Position of a bound that is known while planning, such as a date plus an interval.
-func (r Relation) position(bound expr.Expr) (float64, bool) {
-	if c, ok := bound.(expr.Const); ok {
-		return Position(c.T.ID, c.Value)
-	}
-	isUnknown := func(e expr.Expr) bool {
-		_, isParam := e.(expr.Param)
-		return isParam
-	}
-	if r.evaluate == nil || hasColumns(bound) || expr.Any(bound, isUnknown) ||
-		expr.VolatilityOf(bound) != function.Immutable || expr.EffectOf(bound) >= expr.Raises {
-		return 0, false
-	}
-	value, err := r.evaluate(bound)
-	if err != nil {
-		return 0, false // the statement reports it, if it comes to the condition
-	}
-	return Position(bound.Type().ID, value)
 }
 
 // shareOf returns the fraction of the rows on which one condition holds.
@@ -171,6 +144,13 @@ func (r Relation) shareOf(cond expr.Expr) float64 {
 	case expr.Call:
 		if c.Func == function.Unexpired {
 			return 1 // expired rows are soon removed, so nearly all rows pass
+		}
+		if x, array, ok := equalsAny(c); ok {
+			return min(1, Elements(array)*r.equalShare(x))
+		}
+	case expr.Column:
+		if v := r.describe(c); v.isSampled && v.typ == types.Bool {
+			return r.listShare(c, []expr.Expr{logical.True()})
 		}
 	case expr.And:
 		return r.share(c.Args)
@@ -183,7 +163,7 @@ func (r Relation) shareOf(cond expr.Expr) float64 {
 	case expr.Not:
 		return negateIf(true, r.shareOf(c.X))
 	case expr.In:
-		return negateIf(c.Not, min(1, float64(len(c.List))*r.equalShare(c.X)))
+		return negateIf(c.Not, r.listShare(c.X, c.List))
 	case expr.IsNull:
 		if v := r.describe(c.X); v.Distinct > 0 || v.NullShare > 0 {
 			return negateIf(c.Not, v.NullShare)
@@ -195,7 +175,7 @@ func (r Relation) shareOf(cond expr.Expr) float64 {
 		if hasColumns(y) {
 			return negateIf(op == "<>", EqualShare)
 		}
-		return negateIf(op == "<>", r.equalShare(x))
+		return negateIf(op == "<>", r.listShare(x, []expr.Expr{y}))
 	case "~~", "~~*", "!~~", "!~~*": // people search with LIKE for what is rare
 		return negateIf(op[0] == '!', max(EqualShare, r.equalShare(x)))
 	}
@@ -253,8 +233,8 @@ func (r Relation) limit(count expr.Expr) Relation {
 type Condition struct {
 	// LeftKeys and RightKeys are expressions over the two sides that are equal in pairs.
 	LeftKeys, RightKeys []expr.Expr
-	// Others is the number of further conditions.
-	Others int
+	// Others is the number of further conditions, and Inequalities how many of those order the two sides.
+	Others, Inequalities int
 }
 
 // PairShare returns the fraction of all pairs of rows that satisfy a join condition.
@@ -300,6 +280,9 @@ func callRows(f function.ID, args []expr.Expr) float64 {
 	sig := function.ByID(f)
 	if sig == nil { // a plain value
 		return 1
+	}
+	if sig.Name == "unnest" && len(args) > 0 {
+		return Elements(args[0])
 	}
 	if sig.Name != "generate_series" {
 		return SetRows

@@ -13,8 +13,8 @@ func (p *planEstimator) visitRows(n physical.Node, visit func(physical.Node, flo
 	in := make([]Node, 0, 2)
 	for i, child := range n.Inputs() {
 		in = append(in, Node{Relation: p.visitRows(child, visit)})
-		if with, ok := n.(*physical.With); ok && i == 0 {
-			p.ctes[with.ID] = in[0].Relation
+		if i == 0 {
+			p.noteFirstInput(n, in[0].Relation)
 		}
 	}
 	out := p.output(n, in)

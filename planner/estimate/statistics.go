@@ -6,6 +6,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/sql/expr"
 )
 
@@ -23,6 +24,24 @@ type Values struct {
 	NullShare float64
 	// Min and Max are the Positions of the extreme values. The range is unknown unless Min < Max.
 	Min, Max float64
+	// Common has the most common values, the most frequent first.
+	Common []Frequency
+	// Histogram has values in ascending order. Between any two neighbours lie equally many of the rows
+	// whose values are neither NULL nor in Common.
+	Histogram []Value
+}
+
+// Value is a value of a column that is not NULL.
+type Value struct {
+	Datum vector.Datum
+	// Key is the value as keys.Append encodes it, so that values of any type can be compared.
+	Key string
+}
+
+// Frequency says which fraction of all rows have a value.
+type Frequency struct {
+	Value
+	Share float64
 }
 
 // Position maps a number or a time to a number line, so that ranges can be compared by length. It
@@ -54,7 +73,12 @@ type Source struct {
 	Statistics func(*schema.Table) *Statistics
 	// Evaluate computes an immutable expression without columns.
 	Evaluate func(expr.Expr) (vector.Datum, error)
+	// Queries are the WITH queries that the statement can read. Their Input is not used.
+	Queries []*logical.With
 }
+
+// minSampledRows is the size below which a table may soon look quite different from its sample.
+const minSampledRows = 100
 
 // UnknownRows is the assumed size of a table without a row count.
 const UnknownRows = 100000
@@ -99,15 +123,30 @@ func (s Source) statistics(t *schema.Table) *Statistics {
 // table returns all rows of t. ordinal maps a column of the result to its ordinal in t, or to a
 // negative number.
 func (s Source) table(t *schema.Table, ordinal func(int) int) Relation {
-	rows, stats := max(1, s.TableRows(t)), s.statistics(t)
+	return s.grownTable(t, 1, ordinal)
+}
+
+// Table returns all rows of the table of a scan, as if there were at least so many.
+func (s Source) Table(n *logical.Scan, atLeast float64) Relation {
+	return s.grownTable(n.Table, atLeast, func(id int) int {
+		if i := position(n.Out, id); i >= 0 {
+			return n.Ordinals[i]
+		}
+		return -1
+	})
+}
+
+func (s Source) grownTable(t *schema.Table, atLeast float64, ordinal func(int) int) Relation {
+	rows, stats := max(atLeast, s.TableRows(t)), s.statistics(t)
 	return Relation{Rows: rows, evaluate: s.Evaluate, column: func(i int) column {
 		o := ordinal(i)
 		if o < 0 {
 			return column{}
 		}
-		c := column{sourceRows: rows}
+		c := column{sourceRows: rows, typ: t.Columns[o].Type.ID}
 		if stats != nil {
-			c.Values = stats.Columns[t.Columns[o].ID]
+			c.Values, c.isSampled = stats.Columns[t.Columns[o].ID]
+			c.isSampled = c.isSampled && stats.Rows >= minSampledRows
 			// A column with few repeated values gains new ones as the table grows.
 			if c.Distinct > stats.Rows/10 {
 				c.Distinct *= rows / max(1, stats.Rows)

@@ -1,6 +1,7 @@
 package logical
 
 import (
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 )
@@ -21,4 +22,39 @@ func Between(c expr.Expr, left, right Set) string {
 		return sig.Name
 	}
 	return ""
+}
+
+// Commutator is the operator with its operands exchanged; "" for none.
+func Commutator(op string) string {
+	switch op {
+	case "=", "<>":
+		return op
+	case "<":
+		return ">"
+	case "<=":
+		return ">="
+	case ">":
+		return "<"
+	case ">=":
+		return "<="
+	}
+	return ""
+}
+
+// ColumnLeft turns 5 < x into x > 5.
+func ColumnLeft(cond expr.Expr) expr.Expr {
+	e, ok := cond.(expr.Call)
+	if !ok || len(e.Args) != 2 || !Constant(e.Args[0]) || Constant(e.Args[1]) {
+		return cond
+	}
+	sig := function.ByID(e.Func)
+	if sig == nil || len(sig.Args) != 2 { // a variadic or user-defined function declares fewer
+		return e
+	}
+	com := function.ByID(function.MakeID(Commutator(sig.Name), []types.ID{sig.Args[1], sig.Args[0]}, false))
+	if com == nil {
+		return e
+	}
+	e.Func, e.Args = com.ID, []expr.Expr{e.Args[1], e.Args[0]}
+	return e
 }

@@ -141,6 +141,10 @@ func (f *formatter) node(n Node, d int) {
 			f.node(in, d+2)
 		}
 		return
+	case *Chunked:
+		f.line(d, "chunked rows=%d groups=[%s]", n.Rows, f.list(n.Groups))
+	case *Chunk:
+		f.line(d, "chunk [%s]", f.cols(n.Cols()))
 	case *Recursive:
 		f.line(d, "recursive %d [%s] from [%s], [%s]%s", n.ID, f.cols(n.Out), f.ids(n.In[0]), f.ids(n.In[1]), map[bool]string{true: " all"}[n.All])
 	case *With:

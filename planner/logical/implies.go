@@ -138,7 +138,7 @@ func restrictions(e expr.Expr) *restriction {
 func comparable(t types.ID) bool {
 	switch t {
 	case types.Bool, types.Int2, types.Int4, types.Int8, types.Float4, types.Float8, types.Numeric, types.Text,
-		types.Date, types.Timestamp, types.Timestamptz, types.UUID:
+		types.Date, types.Timestamp, types.Timestamptz, types.UUID, types.Varchar, types.Enum:
 		return true
 	}
 	return false

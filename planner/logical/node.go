@@ -1,6 +1,8 @@
 package logical
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
@@ -48,17 +50,11 @@ type (
 		Derived []expr.Expr
 		// Sample as in physical.Scan.
 		Sample *physical.Sample
-		// Rows is a guess how many rows the table has.
-		Rows float64
-		// Series is as in physical.Scan.
-		Series int
-		// Order is the order in which what is above wants the rows, by expressions over
-		// ids of Out, and Wanted a guess how many of them, +Inf for all.
-		Order  []physical.SortKey
-		Wanted float64
-		// Groups, if not 0, says that of rows that agree in the first so many of Order
-		// only the first is wanted.
-		Groups int
+		// Probes say which rows the joins above have a use for, and Path is how the scan finds its rows.
+		// Package planner/path sets both. IsParallel says that workers may share the scan.
+		Probes     []Probe
+		Path       physical.Path
+		IsParallel bool
 		// Target says that the statement updates or deletes rows of this scan. Assigned lists the
 		// ordinals of the columns that it gives new values.
 		Target   bool
@@ -129,15 +125,15 @@ type (
 		PerRange bool
 		// PerRow says that Right is evaluated for each left row even if it reads no left column.
 		PerRow bool
+		// IsLimited is as in physical.Apply.
+		IsLimited bool
 		// BuildLeft says that a Semi or Anti join should keep its left side in memory, as the smaller one.
 		BuildLeft bool
-		// Param is the parameter of a physical.Feed that the join may have, 0 if none.
-		Param int
-		// LeftOrder and RightOrder, columns that On finds equal in pairs, are the orders
-		// in which the sides are wanted, to be merged; nil: in any. The first Ordered are
-		// wanted of the join.
+		// Feed is as in physical.Join. Its values are over the IDs of the side that is built.
+		Feed *physical.Feed
+		// LeftOrder and RightOrder, if not nil, make a merge join. They are the orders in which the sides
+		// return their rows, by columns that On finds equal in pairs.
 		LeftOrder, RightOrder []physical.SortKey
-		Ordered               int
 	}
 	// Sort orders its input; with Limit ≥ 0 it keeps the first Limit rows. Count
 	// and Offset as in physical.Sort.
@@ -146,6 +142,9 @@ type (
 		Keys          []physical.SortKey
 		Limit         int64
 		Count, Offset expr.Expr
+		// Presorted and Slices are as in physical.Sort.
+		Presorted int
+		Slices    bool
 	}
 	// Limit skips Offset rows and gives at most Count; nil means 0 and no limit. Ties
 	// as in physical.Limit.
@@ -171,6 +170,7 @@ type (
 		// OfPartitions says that the inputs read the partitions of a table, under the ids of Out.
 		OfPartitions bool
 		Pruning      *physical.PartitionTree // see physical.Append
+		Order        []physical.SortKey      // over the IDs of Out; see physical.Append
 	}
 	// DistinctOn keeps the first row of each combination of Keys.
 	DistinctOn struct {
@@ -259,6 +259,18 @@ type (
 		Routing   *physical.Routing // nil unless Table is partitioned
 	}
 )
+
+// Probe is a condition that a scan's row must satisfy with some row of a join's other side. The scan may
+// use it to read less, and need not test it.
+type Probe struct {
+	// Conds are conjuncts in which parameters stand for the values of the other side; see physical.Feed.
+	// There are Params of them, from the number First on.
+	Conds         []expr.Expr
+	First, Params int
+	// Rows is the estimated number of rows on the other side. IsSingle says that it never has more than one.
+	Rows     float64
+	IsSingle bool
+}
 
 // RowLock says how the rows of a table are locked; Locator is the column that names
 // them.
@@ -407,3 +419,11 @@ func (n *Conflict) With(in []Node) Node   { c := *n; c.Input = in[0]; return &c 
 func (n *Upsert) With(in []Node) Node     { c := *n; c.Input = in[0]; return &c }
 func (n *Update) With(in []Node) Node     { c := *n; c.Input = in[0]; return &c }
 func (n *Delete) With(in []Node) Node     { c := *n; c.Input = in[0]; return &c }
+
+// ColumnID returns the ID of the table's column with an ordinal, or 0 if the scan does not read it.
+func (n *Scan) ColumnID(ordinal int) int {
+	if i := slices.Index(n.Ordinals, ordinal); i >= 0 {
+		return n.Out[i].ID
+	}
+	return 0
+}

@@ -106,6 +106,8 @@ func Exprs(n Node, f func(expr.Expr)) {
 		opt(n.Count)
 		opt(n.Offset)
 		all(n.Ties)
+	case *Chunked:
+		all(n.Groups)
 	case *Fetch:
 		f(n.Locator.Ref())
 	case *Lock:
@@ -188,4 +190,16 @@ func (s Set) Meets(t Set) bool {
 func (l *Limit) Foreseen() bool {
 	volatile := func(e expr.Expr) bool { return e != nil && expr.VolatilityOf(e) == function.Volatile }
 	return !volatile(l.Count) && !volatile(l.Offset)
+}
+
+// IsOneRow reports whether n is a scalar subquery, which returns exactly one row.
+func IsOneRow(n Node) bool {
+	switch n := n.(type) {
+	case *Project:
+		return IsOneRow(n.Input)
+	case *Aggregate:
+		return len(n.Keys) == 0
+	}
+	_, ok := n.(*SingleRow)
+	return ok
 }

@@ -17,6 +17,8 @@ type (
 		Order     []physical.SortKey
 		Calls     []WindowCall
 		Out       []Col
+		// IsSorted says that Input is in the order of the partitions, and in Order within each.
+		IsSorted bool
 	}
 	// WindowCall is one call; Filter may be nil. See physical.WindowCall, but
 	// Args and Filter are any expressions.

@@ -13,7 +13,7 @@ func applyOver(n *logical.Join, need logical.Set) (*physical.Apply, rel) {
 		bound.Add(b.Col.ID)
 	}
 	left := narrow(gather(lower(withWantedBuckets(n), bound), bound), bound)
-	a := &physical.Apply{Kind: n.Kind, Left: left.node, Memo: !logical.Volatile(n.Right)}
+	a := &physical.Apply{Kind: n.Kind, Left: left.node, Memo: !logical.Volatile(n.Right), IsLimited: n.IsLimited}
 	// An uncorrelated subquery has one value for all rows, even if it is volatile.
 	a.Memo = a.Memo || n.Guard.ID != 0 && len(n.Binds) == 0 && !n.PerRow
 	a.PerRange = n.PerRange && len(n.On) == 0
@@ -40,7 +40,7 @@ func lowerApply(n *logical.Join, need logical.Set) rel {
 	for id, p := range right.pos {
 		both.pos[id] = width + p
 	}
-	a.Residual = both.exprs(cheapFirst(n.On))
+	a.Residual = both.exprs(logical.CheapFirst(n.On))
 	a.Out = append(a.Out, left.node.Fields()...)
 	if n.Filters() {
 		return rel{node: a, pos: left.pos}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/span"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 )
@@ -45,10 +46,10 @@ func limitBuckets(sort *physical.Sort) {
 }
 
 func stopAfterBuckets(s *physical.Scan, bucket expr.Expr, sort *physical.Sort) {
-	if !s.Table.Sliced() || s.Index != 0 || len(s.Key) > 0 || s.KeyIn != nil || s.Order.By != physical.NoOrder {
+	if !s.Table.Sliced() || s.Index != 0 || s.KeySpans != nil || s.Locators != nil || s.Order.By != physical.NoOrder {
 		return
 	}
-	if !buckets(bucket, slices.Index(s.Columns, s.Table.Time)) || !instants(s.Table.Columns[s.Table.Time].Type.ID) ||
+	if !buckets(bucket, slices.Index(s.Columns, s.Table.Time)) || !span.Instants(s.Table.Columns[s.Table.Time].Type.ID) ||
 		expr.VolatilityOf(bucket) == function.Volatile {
 		return
 	}

@@ -1,18 +1,12 @@
-// Package lower turns a logical plan into a physical plan. It replaces column IDs with positions,
-// turns equalities into join keys, and derives time bounds and row keys from a scan's conditions.
-// It also splits an aggregate in two where parallel workers can compute the first half.
+// Package lower turns a logical plan into a physical plan, after package path has chosen how scans and
+// joins find their rows. It replaces column IDs with positions and turns equalities into join keys. It
+// also splits an aggregate in two where parallel workers can compute the first half.
 //
 // # Column order
 //
 // This package chooses the order of each physical node's columns and tracks it in the type rel. A
 // projection that only renames or reorders columns changes the rel and produces no node. Unused
 // columns are dropped before operators that copy rows: sort, join and exchange.
-//
-// # Merge joins
-//
-// Package planner/rules may ask for a join's rows in the order of its keys. If both inputs can be
-// read in that order, the join becomes a merge join. It keeps neither input in memory, and a LIMIT
-// ends it early. Otherwise the join becomes a hash join.
 //
 // # Parallel workers
 //

@@ -32,7 +32,7 @@ func inequalities(conds []expr.Expr, left, right logical.Set) []physical.Inequal
 			x = physical.Inequality{Right: args[1], Op: physical.Greater - x.Op, Left: args[0]}
 		}
 		var ok bool
-		x.Left, x.Right, ok = sameType(x.Left, x.Right)
+		x.Left, x.Right, ok = logical.SameType(x.Left, x.Right)
 		if ok && slices.Contains(searchable, x.Right.Type().ID) && vector.KindOf(x.Left.Type()) == vector.KindOf(x.Right.Type()) {
 			all = append(all, x)
 		}
@@ -52,18 +52,6 @@ func inequalities(conds []expr.Expr, left, right logical.Set) []physical.Inequal
 		}
 	}
 	return all[:min(len(all), physical.MaxInequalities)]
-}
-
-// isOneRow reports whether n is a scalar subquery, whose single row needs no search.
-func isOneRow(n logical.Node) bool {
-	switch n := n.(type) {
-	case *logical.Project:
-		return isOneRow(n.Input)
-	case *logical.Aggregate:
-		return len(n.Keys) == 0
-	}
-	_, ok := n.(*logical.SingleRow)
-	return ok
 }
 
 // nullAwareKeys turns an anti join without keys into a null-aware one, if a condition has the form

@@ -1,10 +1,7 @@
 package lower
 
 import (
-	"slices"
-
 	"github.com/dejaq/fasti/kv/invariants"
-	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
@@ -20,10 +17,7 @@ func lowerJoin(n *logical.Join, need logical.Set) rel {
 		return lowerApply(n, need)
 	}
 	if len(n.LeftOrder) > 0 {
-		if r, ok := lowerMerge(n, need); ok {
-			return r
-		}
-		n = unordered(n).(*logical.Join)
+		return lowerMerge(n, need)
 	}
 	if n.BuildLeft {
 		return lowerReversed(n, need)
@@ -40,7 +34,7 @@ func lowerJoin(n *logical.Join, need logical.Set) rel {
 	both := beside(left, right)
 	conds := n.On
 	if !n.Asof { // its first inequality chooses the row, and a later one is a tolerance
-		conds = cheapFirst(conds)
+		conds = logical.CheapFirst(conds)
 	}
 	if n.Kind == physical.Anti {
 		var l, r []expr.Expr
@@ -48,7 +42,7 @@ func lowerJoin(n *logical.Join, need logical.Set) rel {
 			j.Kind, j.LeftKeys, j.RightKeys = physical.AntiNull, left.exprs(l), right.exprs(r)
 		}
 	}
-	if !n.Asof && j.Kind != physical.AntiNull && !isOneRow(n.Right) {
+	if !n.Asof && j.Kind != physical.AntiNull && !logical.IsOneRow(n.Right) {
 		for _, x := range inequalities(conds, lcols, rcols) {
 			j.Inequalities = append(j.Inequalities, physical.Inequality{Right: right.expr(x.Right), Op: x.Op, Left: left.expr(x.Left)})
 		}
@@ -69,8 +63,12 @@ func lowerJoin(n *logical.Join, need logical.Set) rel {
 	}
 	// Every "=" of the function table is over one type or one family of widest.
 	invariants.Check(n.Kind != physical.AntiNull || len(j.LeftKeys) == 1, "NOT IN over %v has no key", n.On)
-	feed(j, n.Param)
-	feedValue(j, n, left, right)
+	if n.Feed != nil {
+		j.Feed = &physical.Feed{Most: n.Feed.Most}
+		for _, v := range n.Feed.Values {
+			j.Feed.Values = append(j.Feed.Values, physical.FedValue{Param: v.Param, Value: right.expr(v.Value)})
+		}
+	}
 	j.Out = append(j.Out, left.node.Fields()...)
 	if n.Filters() {
 		return rel{node: j, pos: left.pos, chain: left.chain}
@@ -82,21 +80,9 @@ func lowerJoin(n *logical.Join, need logical.Set) rel {
 
 // lowerReversed lowers a semi or anti join that should build its left side.
 func lowerReversed(n *logical.Join, need logical.Set) rel {
-	left, right := logical.Columns(n.Left), logical.Columns(n.Right)
-	hasKey := slices.ContainsFunc(n.On, func(c expr.Expr) bool {
-		_, _, ok := hashKeys(c, left, right, false)
-		return ok
-	})
-	// The usual join searches by inequalities and stops at a row's first partner, which saves more.
-	if !hasKey || len(inequalities(n.On, left, right)) > 0 {
-		usual := *n
-		if usual.BuildLeft = false; n.Kind == physical.Anti {
-			usual.Param = 0 // it needs the left rows without a partner
-		}
-		return lowerJoin(&usual, need)
-	}
-	r := lowerJoin(&logical.Join{Kind: physical.Right, Left: n.Right, Right: n.Left, On: n.On, Param: n.Param}, need)
+	r := lowerJoin(&logical.Join{Kind: physical.Right, Left: n.Right, Right: n.Left, On: n.On, Feed: n.Feed}, need)
 	j := r.node.(*physical.Join) //nolint:errcheck // a plain right join is lowered to nothing else
+	j.Inequalities = nil         // their search needs the lists of rows, from which this join removes the matched ones
 	if j.Only = physical.Matched; n.Kind == physical.Anti {
 		j.Only = physical.Unmatched
 	}
@@ -125,7 +111,7 @@ func hashKeys(c expr.Expr, left, right logical.Set, constants bool) (l, r expr.E
 			return nil, nil, false
 		}
 	}
-	return sameType(l, r)
+	return logical.SameType(l, r)
 }
 
 // nearest splits the inequality of an ASOF join into a left and a right time of
@@ -147,67 +133,8 @@ func nearest(c expr.Expr, left, right logical.Set) (by physical.Asof, l, r expr.
 			physical.AtOrAfter: physical.AtOrBefore, physical.After: physical.Before,
 		}[by]
 	}
-	l, r, ok := sameType(l, r)
+	l, r, ok := logical.SameType(l, r)
 	// As "=", every other comparison is over one type or one family of widest.
 	invariants.Check(ok, "%v cannot be ordered with %v", l, r)
 	return by, l, r
-}
-
-// sameType brings two sides of a comparison to one type: that which both casts
-// reach without loss, if there is one.
-func sameType(l, r expr.Expr) (expr.Expr, expr.Expr, bool) {
-	lt, rt := l.Type().ID, r.Type().ID
-	if lt == rt || isText(lt) && isText(rt) {
-		return l, r, true
-	}
-	common, ok := widest(lt, rt)
-	if !ok {
-		return nil, nil, false
-	}
-	l, lok := castTo(l, common)
-	r, rok := castTo(r, common)
-	return l, r, lok && rok
-}
-
-func isText(t types.ID) bool { return t == types.Text || t == types.Varchar || t == types.Name }
-
-// widest returns the wider of two types of one family.
-func widest(a, b types.ID) (types.ID, bool) {
-	for _, family := range [][]types.ID{
-		{types.Int2, types.Int4, types.Int8},
-		{types.Float4, types.Float8},
-		{types.Date, types.Timestamp},
-		{types.Timestamp, types.Timestamptz},
-		{types.Date, types.Timestamptz},
-	} {
-		ia, ib := -1, -1
-		for i, t := range family {
-			if t == a {
-				ia = i
-			}
-			if t == b {
-				ib = i
-			}
-		}
-		if ia >= 0 && ib >= 0 {
-			return family[max(ia, ib)], true
-		}
-	}
-	return 0, false
-}
-
-// castTo casts e implicitly; a small integer constant is widened in place.
-func castTo(e expr.Expr, t types.ID) (expr.Expr, bool) {
-	if e.Type().ID == t {
-		return e, true
-	}
-	if c, ok := e.(expr.Const); ok && isInt(c.T.ID) && isInt(t) && c.T.ID < t {
-		c.T = types.Of(t)
-		return c, true
-	}
-	sig, ok := function.CastFor(e.Type().ID, t, function.Implicit)
-	if !ok {
-		return nil, false
-	}
-	return expr.Call{Func: sig.ID, Args: []expr.Expr{e}, T: types.Of(t)}, true
 }

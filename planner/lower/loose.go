@@ -6,6 +6,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/span"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 )
@@ -21,7 +22,7 @@ func loosen(a *physical.Aggregate) {
 	var others []expr.Expr
 	var summed []int
 	time := -1
-	if t := s.Table.Time; t >= 0 && instants(s.Table.Columns[t].Type.ID) {
+	if t := s.Table.Time; t >= 0 && span.Instants(s.Table.Columns[t].Type.ID) {
 		time = slices.Index(s.Columns, t)
 	}
 	var coarse []expr.Expr
@@ -85,7 +86,7 @@ func sums(g physical.Agg) bool {
 // has one offset, and reads no other.
 func buckets(e expr.Expr, time int) bool {
 	call, ok := e.(expr.Call)
-	if !ok || len(call.Args) < 2 || !instants(call.T.ID) {
+	if !ok || len(call.Args) < 2 || !span.Instants(call.T.ID) {
 		return false
 	}
 	switch function.ByID(call.Func).Name {
@@ -98,7 +99,7 @@ func buckets(e expr.Expr, time int) bool {
 			if c, ok := a.(expr.Column); !ok || c.Index != time {
 				return false
 			}
-		} else if !logical.Constant(a) || i > 1 && !movesAlike(a) {
+		} else if !logical.Constant(a) || i > 1 && !span.MovesAlike(a) {
 			return false
 		}
 	}

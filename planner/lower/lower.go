@@ -19,7 +19,6 @@ type rel struct {
 	// chain says that node is filters, projections and joins over scans that
 	// workers can share.
 	chain bool
-	given given
 }
 
 // Plan lowers a statement's tree; out are the columns of its result in order
@@ -49,6 +48,10 @@ func lower(n logical.Node, need logical.Set) rel {
 	switch n := n.(type) {
 	case *logical.Scan:
 		return lowerScan(n)
+	case *logical.Chunked:
+		return lowerChunked(n, need)
+	case *logical.Chunk:
+		return newRel(&physical.Chunk{Out: fields(n.Cols())}, n.Cols())
 	case *logical.Input:
 		return newRel(&physical.Input{Out: fields(n.Out)}, n.Out)
 	case *logical.Values:
@@ -64,7 +67,7 @@ func lower(n logical.Node, need logical.Set) rel {
 		return lowerProjectSet(n, need)
 	case *logical.Filter:
 		r := lower(n.Input, plus(need, n.Conds...))
-		conds := cheapFirst(n.Conds)
+		conds := logical.CheapFirst(n.Conds)
 		r.node = &physical.Filter{Input: r.node, Conds: r.exprs(conds)}
 		return r
 	case *logical.Project:
@@ -83,9 +86,6 @@ func lower(n logical.Node, need logical.Set) rel {
 		need = plus(need, n.Locator.Ref())
 		return lowerFetch(gather(lower(n.Input, need), need), n)
 	case *logical.Limit:
-		if r, ok := lowerLimitedChange(n); ok {
-			return r
-		}
 		if len(n.Ties) > 0 {
 			need = plus(need)
 			for _, k := range n.Ties {
@@ -103,7 +103,7 @@ func lower(n logical.Node, need logical.Set) rel {
 	case *logical.Append:
 		a := &physical.Append{Out: fields(n.Out), Pruning: n.Pruning}
 		ins := make([]rel, len(n.All))
-		chain := n.Pruning == nil // workers can share only scans that are known in advance
+		chain := n.Pruning == nil && n.Order == nil // workers can share only scans that are known in advance
 		for i, in := range n.All {
 			need := logical.Set{}
 			for _, id := range n.In[i] {
@@ -125,7 +125,7 @@ func lower(n logical.Node, need logical.Set) rel {
 			a.All = append(a.All, exact(in, cols))
 		}
 		r := newRel(a, n.Out)
-		r.chain = chain
+		r.chain, a.Order = chain, r.sortKeys(n.Order)
 		return r
 	case *logical.Lock:
 		return lowerLock(n, need)
@@ -202,7 +202,7 @@ func (r rel) exprs(list []expr.Expr) []expr.Expr {
 // project puts a Project on r with these expressions over r's ids.
 func project(r rel, es []expr.Expr, out []logical.Col) rel {
 	n := newRel(&physical.Project{Input: r.node, Exprs: r.exprs(es), Out: fields(out)}, out)
-	n.chain, n.given = r.chain, r.given
+	n.chain = r.chain
 	return n
 }
 
@@ -256,7 +256,7 @@ func narrow(r rel, need logical.Set) rel {
 			p.Out = append(p.Out, have[i])
 		}
 	}
-	out := rel{node: p, pos: make(map[int]int, len(p.Out)), chain: r.chain, given: r.given}
+	out := rel{node: p, pos: make(map[int]int, len(p.Out)), chain: r.chain}
 	for id, i := range r.pos {
 		if move[i] >= 0 {
 			out.pos[id] = move[i]
@@ -309,7 +309,7 @@ func lowerProject(n *logical.Project, need logical.Set) rel {
 	in := plus(nil, es...)
 	r := lower(n.Input, in)
 	if len(es) == 0 {
-		return rel{node: r.node, chain: r.chain, given: r.given}
+		return rel{node: r.node, chain: r.chain}
 	}
 	plain := true
 	for _, e := range es {
@@ -317,7 +317,7 @@ func lowerProject(n *logical.Project, need logical.Set) rel {
 		plain = plain && ok
 	}
 	if plain {
-		out := rel{node: r.node, pos: make(map[int]int, len(es)), chain: r.chain, given: r.given}
+		out := rel{node: r.node, pos: make(map[int]int, len(es)), chain: r.chain}
 		for i, c := range n.Out {
 			if need.Has(c.ID) {
 				out.pos[c.ID] = r.pos[n.Exprs[i].(expr.Column).Index]
@@ -425,14 +425,9 @@ func lowerSort(n *logical.Sort, need logical.Set) rel {
 		need.AddExpr(k.Expr)
 	}
 	r := lower(n.Input, need)
-	if g := r.given; g != (given{}) {
+	if n.Slices || n.Presorted > 0 {
 		r = narrow(r, need)
-		if g.keys == len(n.Keys) {
-			return rel{node: r.node, pos: r.pos}
-		}
-		s := sortOf(r, n)
-		s.Slices, s.Presorted = g.slices, g.keys
-		return rel{node: s, pos: r.pos}
+		return rel{node: sortOf(r, n), pos: r.pos}
 	}
 	if r.chain && n.Limit >= 0 {
 		r = narrow(r, need)
@@ -451,11 +446,17 @@ func lowerSort(n *logical.Sort, need logical.Set) rel {
 }
 
 func sortOf(r rel, n *logical.Sort) *physical.Sort {
-	s := &physical.Sort{Input: r.node, Limit: n.Limit, Count: n.Count, Offset: n.Offset}
-	for _, k := range n.Keys {
-		s.Keys = append(s.Keys, physical.SortKey{Expr: r.expr(k.Expr), Desc: k.Desc, NullsFirst: k.NullsFirst})
+	return &physical.Sort{
+		Input: r.node, Keys: r.sortKeys(n.Keys), Limit: n.Limit, Count: n.Count, Offset: n.Offset, Presorted: n.Presorted, Slices: n.Slices,
 	}
-	return s
+}
+
+func (r rel) sortKeys(keys []physical.SortKey) (out []physical.SortKey) {
+	for _, k := range keys {
+		k.Expr = r.expr(k.Expr)
+		out = append(out, k)
+	}
+	return out
 }
 
 func lowerLock(n *logical.Lock, need logical.Set) rel {
@@ -466,9 +467,6 @@ func lowerLock(n *logical.Lock, need logical.Set) rel {
 	for _, x := range n.Rows {
 		at := r.expr(x.Locator).(expr.Column).Index
 		l.Rows = append(l.Rows, physical.RowLock{Table: x.Table, Locator: at, Strength: x.Strength, Wait: x.Wait})
-		if s, _ := source(r.node, at); s != nil && s.Index != 0 && x.Wait == physical.SkipLocked {
-			s.SkipLocked, s.LockStrength = true, x.Strength
-		}
 	}
 	return rel{node: l, pos: r.pos}
 }

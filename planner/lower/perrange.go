@@ -14,7 +14,7 @@ func readsRanges(n logical.Node) bool {
 	case *logical.Join:
 		return n.PerRange && len(n.On) == 0
 	case *logical.Append:
-		return n.Pruning != nil || slices.ContainsFunc(n.All, readsRanges)
+		return n.Order == nil && (n.Pruning != nil || slices.ContainsFunc(n.All, readsRanges))
 	case *logical.Project, *logical.Filter:
 		return slices.ContainsFunc(n.Inputs(), readsRanges)
 	}

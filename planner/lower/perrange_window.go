@@ -6,6 +6,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/span"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 )
@@ -31,14 +32,13 @@ func withWantedBuckets(n *logical.Join) logical.Node {
 		p, ok := e.(expr.Param)
 		return ok && slices.ContainsFunc(n.Binds, func(b logical.Bind) bool { return b.N == p.N })
 	}
-	t, call := stored.Table, ranges.Calls[0]
-	bucket := bounder{id: columnID(stored, t.Time), t: t.Columns[t.Time].Type.ID}
+	call := ranges.Calls[0]
 	for _, cond := range stored.Filter {
-		compared, _ := cond.(expr.Call)
-		if op, l, r, ok := comparison(compared); ok && bucket.is(l) && !expr.Any(r, isOfRange) {
-			for _, b := range bucket.column(op, r) {
-				call.Args = append(slices.Clip(call.Args), expr.Const{Value: vector.IntDatum(int64(b.Op)), T: types.Of(types.Int4)}, b.Value)
-			}
+		if expr.Any(cond, isOfRange) {
+			continue
+		}
+		for _, b := range span.PlainTimeBounds(stored, cond) {
+			call.Args = append(slices.Clip(call.Args), expr.Const{Value: vector.IntDatum(int64(b.Op)), T: types.Of(types.Int4)}, b.Value)
 		}
 	}
 	return &logical.ProjectSet{Input: ranges.Input, Calls: []logical.SetCall{call}}

@@ -37,7 +37,7 @@ func lowerWindow(n *logical.Window, need logical.Set) rel {
 		w.Calls = append(w.Calls, p)
 	}
 	w.Input, w.Out = c.node(), fields(n.Out)
-	if !ordered(physical.Ordering(w.Input), w.Partition, w.Order) {
+	if !n.IsSorted && !ordered(physical.Ordering(w.Input), w.Partition, w.Order) {
 		s := &physical.Sort{Input: w.Input, Limit: -1}
 		for _, e := range w.Partition {
 			s.Keys = append(s.Keys, physical.SortKey{Expr: e})

@@ -42,6 +42,8 @@ const (
 	kindCreateTableAs
 	kindLock
 	kindFetch
+	kindChunked
+	kindChunk
 	kindEnd
 )
 
@@ -92,6 +94,10 @@ func newNode(kind byte) Node {
 		return &DistinctOn{}
 	case kindFetch:
 		return &Fetch{}
+	case kindChunked:
+		return &Chunked{}
+	case kindChunk:
+		return &Chunk{}
 	case kindLock:
 		return &Lock{}
 	case kindApply:
@@ -166,6 +172,10 @@ func kindOf(n Node) byte {
 		return kindDistinctOn
 	case *Fetch:
 		return kindFetch
+	case *Chunked:
+		return kindChunked
+	case *Chunk:
+		return kindChunk
 	case *Lock:
 		return kindLock
 	case *Apply:
@@ -222,32 +232,14 @@ func (c *coder) node(v *Node) {
 		c.ints(&n.Decimals)
 		c.ints(&n.Runs)
 		c.exprs(&n.Filter)
-		list(c, &n.Bounds, c.bound)
-		c.ints(&n.Implied)
+		c.path(&n.Path)
 		c.exprs(&n.Coarse)
-		c.exprs(&n.Key)
-		maybe(c, &n.Lead, c.keyCond)
-		small(c, &n.Series)
 		maybe(c, &n.BucketLimit, func(l *BucketLimit) {
 			c.expr(&l.Bucket)
 			small(c, &l.Count)
 		})
-		c.bool(&n.Exact)
-		c.tableID(&n.Index)
-		list(c, &n.IndexConds, c.keyCond)
-		list(c, &n.EntryConds, c.keyCond)
-		c.bool(&n.SkipLocked)
-		enum(c, &n.LockStrength, ForUpdate+1)
-		maybe(c, &n.KeyIn, c.keyCond)
-		enum(c, &n.Order.By, IndexOrder+1)
-		c.bool(&n.Order.Desc)
-		c.bool(&n.Order.NullsFirst)
-		small(c, &n.Order.Skip)
-		small(c, &n.Order.Groups)
-		small(c, &n.Order.Wanted)
 		c.ints(&n.FirstOf)
 		c.bool(&n.OnePerRun)
-		list(c, &n.KeyBounds, c.bound)
 		maybe(c, &n.Sample, c.sample)
 		c.fields(&n.Out)
 	case *VirtualScan:
@@ -295,13 +287,11 @@ func (c *coder) node(v *Node) {
 			c.expr(&x.Left)
 		})
 		maybe(c, &n.Feed, func(f *Feed) {
-			small(c, &f.Key)
-			small(c, &f.Param)
-			c.bool(&f.FirstRows)
-			c.bool(&f.ByKey)
-			if f.Key == NoKey {
-				c.expr(&f.Value)
-			}
+			list(c, &f.Values, func(v *FedValue) {
+				small(c, &v.Param)
+				c.expr(&v.Value)
+			})
+			small(c, &f.Most)
 		})
 		enum(c, &n.Merge, MergeDescending+1)
 		enum(c, &n.Asof, After+1)
@@ -325,6 +315,14 @@ func (c *coder) node(v *Node) {
 		list(c, &n.All, func(x *Node) { c.node(x) })
 		c.fields(&n.Out)
 		maybe(c, &n.Pruning, c.partitionTree)
+		c.sortKeys(&n.Order)
+	case *Chunked:
+		c.node(&n.Input)
+		c.node(&n.Body)
+		small(c, &n.Rows)
+		c.exprs(&n.Groups)
+	case *Chunk:
+		c.fields(&n.Out)
 	case *Gather:
 		c.node(&n.Input)
 	case *Insert:
@@ -443,6 +441,7 @@ func (c *coder) node(v *Node) {
 		c.bool(&n.Memo)
 		c.bool(&n.PerRange)
 		c.bool(&n.RightOnly)
+		c.bool(&n.IsLimited)
 		c.fields(&n.Out)
 	case *Lock:
 		c.node(&n.Input)
@@ -539,6 +538,8 @@ func (c *coder) keyCond(k *KeyCond) {
 	enum(c, &k.Op, keyOpEnd)
 	c.exprs(&k.Values)
 	small(c, &k.Cond)
+	c.bool(&k.IsFed)
+	c.bool(&k.IsInexact)
 }
 
 func (c *coder) bound(b *Bound) {

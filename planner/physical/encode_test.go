@@ -128,6 +128,16 @@ func (g *gen) expr(depth int) expr.Expr {
 
 func (g *gen) tableID() schema.TableID { return schema.TableID(g.int(0, 1<<31-1)) }
 
+func (g *gen) path() Path {
+	span := func() Span { return g.keyConds() }
+	return Path{
+		Guards: g.exprs(1), Bounds: drawList(g, func() Bound { return Bound{BoundOp(g.int(0, 4)), g.expr(1)} }), Implied: g.ints(),
+		Times: g.keyConds(), Lead: &KeyCond{Op: KeyIn, Values: g.exprs(1), IsFed: g.bool()}, Series: g.int(0, 9),
+		Locators: &KeyCond{Op: KeyAny, Values: g.exprs(1), IsInexact: g.bool()}, KeySpans: drawList(g, span), Exact: g.bool(),
+		Index: g.tableID(), IndexSpans: drawList(g, span), EntryConds: g.keyConds(), SkipLocked: g.bool(),
+	}
+}
+
 func (g *gen) node(depth int) Node {
 	kinds := []byte{kindScan, kindVirtualScan, kindInput, kindValues, kindCreateTable, kindChange, kindTruncate}
 	if depth > 0 {
@@ -140,8 +150,8 @@ func (g *gen) node(depth int) Node {
 	switch rapid.SampledFrom(kinds).Draw(g.t, "kind") {
 	case kindScan:
 		return &Scan{
-			Table: g.table(), Alias: g.string(), Columns: g.ints(), FirstOf: g.ints(), OnePerRun: g.bool(), Series: g.int(0, 9), Unread: g.ints(), Decimals: g.ints(), Runs: g.ints(), Filter: g.exprs(2), Implied: g.ints(), Coarse: g.exprs(1), Lead: &KeyCond{Op: KeyIn, Values: g.exprs(1)}, BucketLimit: &BucketLimit{g.expr(1), g.int(0, 9)}, Key: g.exprs(1), Index: g.tableID(), IndexConds: g.keyConds(), Out: g.fields(),
-			Bounds: drawList(g, func() Bound { return Bound{BoundOp(g.int(0, 4)), g.expr(1)} }),
+			Table: g.table(), Alias: g.string(), Columns: g.ints(), FirstOf: g.ints(), OnePerRun: g.bool(), Unread: g.ints(), Decimals: g.ints(),
+			Runs: g.ints(), Filter: g.exprs(2), Coarse: g.exprs(1), BucketLimit: &BucketLimit{g.expr(1), g.int(0, 9)}, Path: g.path(), Out: g.fields(),
 		}
 	case kindVirtualScan:
 		return &VirtualScan{Namespace: g.string(), Name: g.string(), Alias: g.string(), Columns: g.ints(), Out: g.fields()}
@@ -174,13 +184,17 @@ func (g *gen) node(depth int) Node {
 			return Agg{Func: g.id(), Args: g.exprs(1), Distinct: g.bool(), Filter: g.optional(1), T: g.typ(), Direct: g.exprs(1), Order: drawList(g, func() SortKey { return SortKey{g.expr(1), g.bool(), g.bool()} })}
 		})}
 	case kindJoin:
-		return &Join{Kind: JoinKind(g.int(0, 6)), Left: in(), Right: in(), LeftKeys: g.exprs(1), RightKeys: g.exprs(1), Residual: g.exprs(1), Merge: Merge(g.int(0, 2)), Asof: Asof(g.int(0, 4)), LeftTime: g.optional(1), RightTime: g.optional(1), Out: g.fields()}
+		return &Join{Kind: JoinKind(g.int(0, 6)), Left: in(), Right: in(), LeftKeys: g.exprs(1), RightKeys: g.exprs(1), Residual: g.exprs(1), Merge: Merge(g.int(0, 2)), Asof: Asof(g.int(0, 4)), LeftTime: g.optional(1), RightTime: g.optional(1), Feed: &Feed{drawList(g, func() FedValue { return FedValue{g.int(1, 9), g.expr(1)} }), g.int(0, 9)}, Out: g.fields()}
 	case kindSort:
 		return &Sort{Input: in(), Limit: int64(g.int(-1, 100)), Count: g.optional(1), Offset: g.optional(1), Keys: drawList(g, func() SortKey { return SortKey{g.expr(1), g.bool(), g.bool()} })}
 	case kindLimit:
 		return &Limit{Input: in(), Count: g.optional(1), Offset: g.optional(1)}
 	case kindAppend:
-		return &Append{All: drawList(g, in), Out: g.fields()}
+		return &Append{All: drawList(g, in), Out: g.fields(), Order: drawList(g, func() SortKey { return SortKey{g.expr(1), g.bool(), g.bool()} })}
+	case kindChunked:
+		return &Chunked{Input: in(), Body: in(), Rows: g.int(0, 9), Groups: g.exprs(1)}
+	case kindChunk:
+		return &Chunk{Out: g.fields()}
 	case kindGather:
 		return &Gather{Input: in()}
 	case kindInsert:
@@ -204,7 +218,7 @@ func (g *gen) node(depth int) Node {
 	case kindCTEScan:
 		return &CTEScan{ID: g.int(0, 9), Name: "w", Alias: "x", Out: g.fields()}
 	case kindApply:
-		return &Apply{Kind: JoinKind(g.int(0, 6)), Left: in(), Right: in(), Params: g.ints(), First: g.int(1, 9), Residual: g.exprs(1), Memo: g.bool(), PerRange: g.bool(), RightOnly: g.bool(), Out: g.fields()}
+		return &Apply{Kind: JoinKind(g.int(0, 6)), Left: in(), Right: in(), Params: g.ints(), First: g.int(1, 9), Residual: g.exprs(1), Memo: g.bool(), PerRange: g.bool(), RightOnly: g.bool(), IsLimited: g.bool(), Out: g.fields()}
 	case kindProjectSet:
 		return &ProjectSet{Input: in(), Outer: g.bool(), Ordinality: g.bool(), Out: g.fields(), Calls: drawList(g, func() SetCall {
 			return SetCall{Func: g.id(), Args: g.exprs(1), Out: drawList(g, g.typ)}
@@ -277,8 +291,9 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 	bounds := partition.Bounds{
 		Strategy: schema.ByHash, Types: []types.Type{expr.Bool}, Default: 4, Entries: []partition.Entry{{Low: "a", High: "b", Modulus: 3, Remainder: 2, Child: 1}},
 	}
-	tree := PartitionTree{testTables()[0], 1, []expr.Expr{one}, []KeyCond{{1, KeyIn, []expr.Expr{one}, 2}}, bounds, []PartitionTree{{Table: testTables()[1]}}}
-	fill := func(v reflect.Value, zero bool) {
+	tree := PartitionTree{testTables()[0], 1, []expr.Expr{one}, []KeyCond{{1, KeyIn, []expr.Expr{one}, 2, true, true}}, bounds, []PartitionTree{{Table: testTables()[1]}}}
+	var fill func(v reflect.Value, zero bool)
+	fill = func(v reflect.Value, zero bool) {
 		for i := range v.NumField() {
 			f := v.Field(i)
 			switch x := f.Addr().Interface().(type) {
@@ -336,9 +351,13 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 			case **Sample:
 				*x = &Sample{true, one, one}
 			case **KeyCond:
-				*x = &KeyCond{1, KeyIn, []expr.Expr{one}, 2}
+				*x = &KeyCond{1, KeyIn, []expr.Expr{one}, 2, true, true}
 			case **Feed:
-				*x = &Feed{Key: 1, Param: 2, FirstRows: true, ByKey: true}
+				*x = &Feed{[]FedValue{{1, one}}, 2}
+			case *Path:
+				fill(f, zero)
+			case *[]Span:
+				*x = []Span{{{1, KeyIn, []expr.Expr{one}, 2, true, true}}}
 			case *ScanOrder:
 				*x = ScanOrder{IndexOrder, true, true, 1, 2, 3}
 			case *[]RowLock:
@@ -346,7 +365,7 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 			case *[]SetCall:
 				*x = []SetCall{{"f(int4)", []expr.Expr{one}, []types.Type{types.Of(types.Int8)}}}
 			case *[]KeyCond:
-				*x = []KeyCond{{1, KeyIn, []expr.Expr{one}, 2}}
+				*x = []KeyCond{{1, KeyIn, []expr.Expr{one}, 2, true, true}}
 			case *[]Fill:
 				*x = []Fill{{true, one, one, nil, nil, nil, true, types.Of(types.Int8)}}
 			case *[]Inequality:

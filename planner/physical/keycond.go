@@ -1,6 +1,8 @@
 package physical
 
 import (
+	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/dejaq/fasti/sql/expr"
@@ -12,7 +14,8 @@ type KeyOp uint8
 
 // The conditions on a key. KeyIn takes any number of values, NULLs among them are no
 // matches; KeyAny one array; KeyLike one pattern of LIKE, whose literal beginning
-// counts. KeyContains and the following are for inverted indexes, and take their operator's
+// counts; KeyPrefix a text with which the key begins; KeyRegex a regular expression, which counts if it
+// is anchored at the start. KeyContains and the following are for inverted indexes, and take their operator's
 // right operand.
 const (
 	KeyLess KeyOp = iota
@@ -25,6 +28,8 @@ const (
 	KeyNull
 	KeyNotNull
 	KeyLike
+	KeyPrefix
+	KeyRegex
 	KeyContains
 	KeyOverlaps
 	KeyHasKey
@@ -34,7 +39,7 @@ const (
 )
 
 func (o KeyOp) String() string {
-	return [...]string{"<", "<=", "=", ">=", ">", "IN", "ANY", "IS NULL", "IS NOT NULL", "LIKE", "@>", "&&", "?", "?|", "?&"}[o]
+	return [...]string{"<", "<=", "=", ">=", ">", "IN", "ANY", "IS NULL", "IS NOT NULL", "LIKE", "^@", "~", "@>", "&&", "?", "?|", "?&"}[o]
 }
 
 // Fixes reports whether the condition leaves single values of the key, so that the
@@ -43,13 +48,65 @@ func (o KeyOp) Fixes() bool {
 	return o == KeyEqual || o == KeyIn || o == KeyAny || o == KeyNull
 }
 
-// KeyCond is what the conditions of a scan say about one key of its index.
+// KeyCond is what the conditions of a scan say about one column of a key.
 type KeyCond struct {
-	Key    int // place among the index's keys
-	Op     KeyOp
-	Values []expr.Expr // without columns, of the key's type (KeyAny: its array)
+	Key int // position among the key's columns
+	Op  KeyOp
+	// Values have no columns. Package keytype can compare their type with the column's, or for KeyAny the
+	// type of their elements.
+	Values []expr.Expr
 	// Cond is the conjunct of Filter that says just this, -1 if none does.
 	Cond int
+	// IsFed says that Values are parameters of a Feed. The condition then holds for some right row of that
+	// join, or else the join drops the row.
+	IsFed bool
+	// IsInexact says that the values have another type than the column, and may lie between two keys.
+	IsInexact bool
+}
+
+// Prefix returns what every text begins with that matches the value of a KeyLike, KeyPrefix or KeyRegex.
+func (o KeyOp) Prefix(value string) string {
+	switch o {
+	case KeyLike:
+		return LikePrefix(value)
+	case KeyRegex:
+		return regexPrefix(value)
+	default:
+		return value
+	}
+}
+
+// IsPattern reports whether the condition compares the start of a text.
+func (o KeyOp) IsPattern() bool { return o >= KeyLike && o <= KeyRegex }
+
+// regexPrefix returns what every match of a regular expression begins with. It gives up at the first
+// character that it does not know to be literal.
+func regexPrefix(pattern string) string {
+	rest, isAnchored := strings.CutPrefix(pattern, "^")
+	if !isAnchored || strings.Contains(rest, "|") {
+		return ""
+	}
+	// SIMILAR TO becomes ^(?:…)$. Without further parentheses, no quantifier can apply to that group.
+	if inner, ok := strings.CutPrefix(rest, "(?:"); ok && strings.HasSuffix(inner, ")$") && strings.Count(inner, ")") == 1 {
+		rest = inner
+	}
+	var prefix []rune
+	for text := []rune(rest); len(text) > 0; text = text[1:] {
+		switch c := text[0]; {
+		case strings.ContainsRune("*?{", c): // the character before it is optional
+			return string(prefix[:max(len(prefix)-1, 0)])
+		case c == '\\' && len(text) > 1 && text[1] < utf8.RuneSelf && unicode.IsPunct(text[1]):
+			text = text[1:]
+		case strings.ContainsRune(`\^$.+()[]}`, c):
+			// A comment, (?#…), is skipped, so a quantifier after it applies to the character before it.
+			if c == '(' {
+				prefix = prefix[:max(len(prefix)-1, 0)]
+			}
+			return string(prefix)
+		}
+		prefix = append(prefix, text[0])
+	}
+	return string(prefix)
 }
 
 // LikePrefix returns what every match of a pattern of LIKE begins with.
@@ -85,6 +142,3 @@ func AfterPrefix(s string) (next string, ok bool) {
 	}
 	return "", false
 }
-
-// ByKey reports whether the scan looks up one row by its key, which then needs no Filter.
-func (s *Scan) ByKey() bool { return s.Exact && len(s.Key) > 0 }

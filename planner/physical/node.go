@@ -87,3 +87,15 @@ func InputOf(n Node) *Input {
 	}
 	return nil
 }
+
+// Fields implements Node.
+func (n *Chunked) Fields() []Field { return n.Body.Fields() }
+
+// Inputs implements Node.
+func (n *Chunked) Inputs() []Node { return []Node{n.Input, n.Body} }
+
+// Fields implements Node.
+func (n *Chunk) Fields() []Field { return n.Out }
+
+// Inputs implements Node.
+func (n *Chunk) Inputs() []Node { return nil }

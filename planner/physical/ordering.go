@@ -33,7 +33,7 @@ const (
 	// SliceOrder gives stretches of slices in the order of the time column;
 	// vector.Batch.Seq tells them apart. Within one there is no order.
 	SliceOrder
-	// KeyOrder gives a table without a time column by its primary key.
+	// KeyOrder returns the rows in the order of the primary key.
 	KeyOrder
 	// IndexOrder gives the rows as the entries of the scan's index stand: by its keys,
 	// then by the primary key.
@@ -58,6 +58,8 @@ func Ordering(n Node) []SortKey {
 		return n.ordering()
 	case *Sort:
 		return columnsOnly(n.Keys)
+	case *Append:
+		return columnsOnly(n.Order)
 	case *Filter:
 		return Ordering(n.Input)
 	case *Limit:

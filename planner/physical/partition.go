@@ -1,11 +1,8 @@
 package physical
 
 import (
-	"slices"
-
-	"github.com/dejaq/fasti/kv/nested"
-	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/partition"
 	"github.com/dejaq/fasti/sql/expr"
 )
@@ -45,18 +42,16 @@ type LeafWrite struct {
 	Arbiters []schema.TableID
 }
 
-// Evaluator computes an expression without columns. ok is false if its value is not known.
-type Evaluator func(expr.Expr) (d vector.Datum, ok bool)
-
 // EachMatch visits the leaves whose rows may fulfil the Conds, in the order of their bounds.
-func (t *PartitionTree) EachMatch(eval Evaluator, visit func(leaf *PartitionTree)) {
+func (t *PartitionTree) EachMatch(eval *Evaluator, visit func(leaf *PartitionTree)) {
 	if t.Table.Partitioning == nil {
 		visit(t)
 		return
 	}
 	restrictions := make([]partition.Restriction, len(t.Keys))
 	for i := range t.Conds {
-		t.Conds[i].restrict(&restrictions[t.Conds[i].Key], eval)
+		key := t.Conds[i].Key
+		t.Conds[i].restrict(&restrictions[key], t.Keys[key].Type(), eval)
 	}
 	matches := make([]bool, len(t.Children))
 	t.Bounds.Prune(restrictions, func(position int) { matches[position] = true })
@@ -76,46 +71,23 @@ func (t *PartitionTree) Walk(visit func(*PartitionTree)) {
 }
 
 // restrict adds the condition to r, if its values are known.
-func (c *KeyCond) restrict(r *partition.Restriction, eval Evaluator) {
-	values, known := c.Evaluate(eval)
+func (c *KeyCond) restrict(r *partition.Restriction, key types.Type, eval *Evaluator) {
 	switch {
-	case !known || c.Op > KeyNull:
-	case c.Op == KeyNull:
-		r.IsFixed, r.Values = true, []vector.Datum{vector.NullDatum}
-	case c.Op.Fixes() || len(values) == 0: // nothing is less or greater than NULL
-		r.IsFixed, r.Values = true, values
-	case c.Op > KeyEqual:
-		r.Lower = append(r.Lower, partition.Limit{Value: values[0], IsExclusive: c.Op == KeyGreater})
-	default:
-		// A derived upper bound may be infinity, which does not exclude itself.
-		r.Upper = append(r.Upper, partition.Limit{Value: values[0], IsExclusive: c.Op == KeyLess && c.Cond >= 0})
-	}
-}
-
-// Evaluate returns the values of the condition that are not NULL, with an array as its elements.
-func (c *KeyCond) Evaluate(eval Evaluator) (values []vector.Datum, known bool) {
-	values = make([]vector.Datum, 0, len(c.Values))
-	for _, e := range c.Values {
-		switch d, ok := eval(e); {
-		case !ok:
-			return nil, false
-		case d.Null:
-		case c.Op == KeyAny:
-			a, err := nested.OpenArray([]byte(d.S))
-			if err != nil {
-				return nil, false
-			}
-			values = slices.Grow(values, a.Len())
-			for i := range a.Len() {
-				if v := a.Datum(i); !v.Null {
-					values = append(values, v)
-				}
-			}
+	case c.Op.Fixes():
+		if values, isKnown := eval.Values(nil, c, key); isKnown {
+			r.IsFixed, r.Values = true, values
+		}
+	case c.Op <= KeyGreater:
+		switch b, isKnown := eval.Bound(c, key); {
+		case !isKnown:
+		case b == nil: // nothing is less or greater than NULL
+			r.IsFixed, r.Values = true, nil
+		case c.Op > KeyEqual:
+			r.Lower = append(r.Lower, partition.Limit{Value: b.Value, IsExclusive: b.Strict})
 		default:
-			values = append(values, d)
+			r.Upper = append(r.Upper, partition.Limit{Value: b.Value, IsExclusive: b.Strict})
 		}
 	}
-	return values, true
 }
 
 func (c *coder) partitionTree(t *PartitionTree) {

@@ -50,54 +50,13 @@ type (
 		// Filter holds conjuncts over the output columns, cheap and total ones
 		// first, else in the order written.
 		Filter []expr.Expr
-		// Bounds restrict the time column by expressions without columns
-		// (constants, parameters, now()): shards outside are not read. They
-		// follow from what Filter says and are evaluated when the scan opens. NULL
-		// means that no row matches; an error, which the filter would not raise
-		// for any row, means that there is no such bound.
-		Bounds []Bound
-		// Implied lists positions in Filter of conditions that say nothing but what Bounds
-		// do: times that lie within these pass them.
-		Implied []int
+		Path
 		// Coarse, if not nil, has functions of the time column that do not decrease, and
 		// through which alone the columns above are read: where they are the same for all
 		// rows of a batch, these may come with one time.
 		Coarse []expr.Expr
-		// Key fixes a leading part of the primary key by expressions without
-		// columns, of the columns' types: a point lookup when it is whole. It
-		// repeats what Filter says.
-		Key []expr.Expr
-		// Lead, if not nil, restricts the first column of the table's order to some integers or
-		// texts, which the scan seeks. It repeats what Filter or a Join above says, and the scan
-		// may give other rows too.
-		Lead *KeyCond
-		// Series estimates the number of distinct values in the first column of the table's order, or
-		// is 0. It says what share of the rows a value of Lead has.
-		Series int
 		// BucketLimit, if not nil, ends a scan in SliceOrder early.
 		BucketLimit *BucketLimit
-		// Exact: unless an index has taken its place, Key is whole and says all that
-		// Filter does.
-		Exact bool
-		// KeyIn, if not nil, restricts the key column behind those that Key fixes to some
-		// values, which are looked up one by one; it repeats what Filter or a Join above
-		// says. The scan has neither an index nor an order then.
-		KeyIn *KeyCond
-		// Index, if not 0, is the index through which rows are looked for: those that
-		// IndexConds let through, in the order of their keys; all but the last key are
-		// fixed. They repeat what Filter says.
-		Index      schema.TableID
-		IndexConds []KeyCond
-		// EntryConds are comparisons of later keys of the index, in their order, which are tested on
-		// the encoded entries. The position after the last key stands for the first column of the
-		// primary key. They repeat what Filter says.
-		EntryConds []KeyCond
-		// SkipLocked lets a scan through an index leave out the rows that a Lock above it, of this
-		// LockStrength, would skip.
-		SkipLocked   bool
-		LockStrength LockStrength
-		// Order is the order in which the rows come.
-		Order ScanOrder
 		// FirstOf, positions of columns, says that in SliceOrder a row is not wanted when
 		// an earlier stretch has given one that is equal in them.
 		FirstOf []int
@@ -108,10 +67,7 @@ type (
 		// Sample, if not nil, keeps a part of the rows before Filter; the locator is a
 		// column then.
 		Sample *Sample
-		// KeyBounds restrict the key column behind those that Key fixes, as Bounds do
-		// the time column: used in KeyOrder, and where rows are to be changed.
-		KeyBounds []Bound
-		Out       []Field
+		Out    []Field
 	}
 	// BucketLimit says that no further stretch is needed once the rows that a scan has given have
 	// Count distinct values of Bucket, which is a function of the time column.
@@ -219,20 +175,37 @@ type (
 		Op    BoundOp
 		Left  expr.Expr
 	}
-	// Feed gives the different values of RightKeys[Key] as parameter Param, an array, to
-	// Left when it is opened, after Right was read; if there are more than Most, the
-	// parameter is missing and evaluating it fails. FirstRows says that the scan wants one row of
-	// each value, and ends when it has them all.
-	//
-	// If Key is NoKey, Right has a single row and the parameter is Value for that row. It is the zero
-	// Datum if Value fails or the row is not in memory.
+	// Feed passes values of the right rows to the scans below the left side, which is opened after the
+	// right side has been read. Each value becomes a parameter that holds an array, with an element for
+	// each right row. If there are more than Most rows, or a value fails, the parameters are the zero Datum.
 	Feed struct {
-		Key, Param int
-		FirstRows  bool
-		// ByKey says that the scan looks the values up in the primary key.
-		ByKey bool
-		Value expr.Expr
+		Values []FedValue
+		Most   int
 	}
+
+	// FedValue is one parameter of a Feed. If all values of a Feed are among the join's RightKeys, rows
+	// with equal keys count once.
+	FedValue struct {
+		Param int
+		Value expr.Expr // over the right columns
+	}
+
+	// Chunked cuts the rows of Input into chunks, and returns the rows of Body for one chunk after the
+	// other. In Body, a Chunk node stands for the rows of the current chunk. The first chunk has Rows rows
+	// and each is several times as large as the one before, so a LIMIT ends the reading early, and a large
+	// input needs few runs of Body.
+	Chunked struct {
+		Input, Body Node
+		Rows        int
+		// Groups are over the columns of Input, which is ordered by them. Rows that are equal in them stay
+		// in one chunk.
+		Groups []expr.Expr
+	}
+
+	// Chunk returns the current chunk of the nearest Chunked in whose Body it is. Output: the columns of
+	// that node's Input, and then the number of each row in the chunk (int8).
+	Chunk struct{ Out []Field }
+
 	// Apply evaluates Right for each row of Left, whose columns Params[i] it sees as
 	// parameter First+i, and combines the two on Residual. It is Inner, Left, Semi
 	// or Anti; the latter give left columns only. Memo says that equal parameters
@@ -250,6 +223,8 @@ type (
 		// RightOnly, with PerRange, leaves the left columns out of the output. Right then gives the
 		// states of Partial aggregations.
 		RightOnly bool
+		// IsLimited says that only the first rows are likely to be read, so they are returned early.
+		IsLimited bool
 		Out       []Field
 	}
 	// Sort orders by Keys, of which the first Presorted, columns, order the input
@@ -285,6 +260,8 @@ type (
 		Out []Field
 		// Pruning, if not nil, chooses the inputs when the Append is opened. They read partitions.
 		Pruning *PartitionTree
+		// Order, if not nil, is the order of each input's rows. The Append then merges the inputs.
+		Order []SortKey
 	}
 	// Recursive gives the rows of Seed, then those of Step over and over, in which
 	// WorkTable ID stands for the rows that the Step before, or Seed, gave, until
@@ -531,26 +508,8 @@ type (
 	}
 )
 
-// FeedMost bounds the values of a Feed.
-const FeedMost = 1000
-
-// firstRowsFeedMost is higher, because without the values the scan has to visit every slice.
-const firstRowsFeedMost = 1 << 17
-
-// byKeyFeedMost is higher too. Job queues change thousands of rows of a large table by their keys, and
-// the scan can tell cheaply whether it had better read all rows.
-const byKeyFeedMost = 1 << 14
-
-// Most returns how many values the Feed can carry.
-func (f *Feed) Most() int {
-	switch {
-	case f.FirstRows:
-		return firstRowsFeedMost
-	case f.ByKey:
-		return byKeyFeedMost
-	}
-	return FeedMost
-}
+// MinFedRows is the least value of Feed.Most.
+const MinFedRows = 1000
 
 // MaxInequalities is the number of inequalities by which a join can search.
 const MaxInequalities = 2
@@ -626,6 +585,3 @@ const (
 
 // String returns the operator between left and right time.
 func (a Asof) String() string { return [...]string{"", ">=", ">", "<=", "<"}[a] }
-
-// NoKey is the Key of a Feed that gives a Value.
-const NoKey = -1

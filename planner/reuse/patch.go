@@ -6,7 +6,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/planner/lower"
+	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/expr"
@@ -112,7 +112,7 @@ func (t *template) findPatch(v reflect.Value) (p patch, found bool) {
 	return p, p.below != nil
 }
 
-// holeOf returns the number of the hole for a placeholder, or for a cast of one that package lower
+// holeOf returns the number of the hole for a placeholder, or for a cast of one that the planner
 // would have folded into a constant.
 func (t *template) holeOf(e expr.Expr) (int, bool) {
 	var h hole
@@ -126,7 +126,7 @@ func (t *template) holeOf(e expr.Expr) (int, bool) {
 			h.source, h.isCast = e.N-resolve.FirstConverted, true
 		}
 	case expr.Call:
-		if !lower.WidensInteger(e) {
+		if !logical.WidensInteger(e) {
 			return 0, false
 		}
 		operand, ok := t.holeOf(e.Args[0])

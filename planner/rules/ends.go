@@ -3,78 +3,23 @@ package rules
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 )
 
-// Ends makes queries about the ends of time read slices in its order. min and max of
-// the time column, alone, become those of its first and its last row:
-//
-//	max(ts) of t                  max(ts) of the first row of t by ts DESC NULLS LAST
-//
-// or of another column where an index has its ends, and the first row of each key by time
-// is found without sorting all rows:
+// FirstRows finds the first row of each key by time, or by the next column of an index, without sorting
+// all rows:
 //
 //	DISTINCT ON (host) of t       the rows by host, ts DESC of those that
 //	by host, ts DESC              DISTINCT ON (host) gives of t by ts DESC
-func Ends(n logical.Node) logical.Node {
-	switch x := n.(type) {
-	case *logical.Aggregate:
-		n = extremes(x)
-	case *logical.DistinctOn:
-		n = firstRows(x)
+func FirstRows(n logical.Node) logical.Node {
+	if d, ok := n.(*logical.DistinctOn); ok {
+		n = firstRows(d)
 	}
-	return logical.MapInputs(n, Ends)
-}
-
-func extremes(n *logical.Aggregate) logical.Node {
-	if len(n.Keys) > 0 || len(n.Aggs) == 0 {
-		return n
-	}
-	var time logical.Col
-	var ends [2]bool
-	for _, a := range n.Aggs {
-		sig := function.ByID(a.Func)
-		if sig == nil || sig.Name != "min" && sig.Name != "max" || len(a.Args) != 1 || a.Filter != nil {
-			return n
-		}
-		c, ok := a.Args[0].(expr.Column)
-		if !ok || time.ID != 0 && time.ID != c.Index {
-			return n
-		}
-		time = logical.Col{ID: c.Index, Name: sig.Name, T: c.T}
-		if sig.Name == "min" {
-			ends[0] = true
-		} else {
-			ends[1] = true
-		}
-	}
-	input := n.Input
-	if !inSlices(input, time.ID) {
-		if _, ok := indexed(input, nil, time.ID); !ok {
-			return n
-		}
-		some := expr.IsNull{X: time.Ref(), Not: true}
-		input = PushDown(&logical.Filter{Input: input, Conds: []expr.Expr{some}})
-	}
-	var all []logical.Node
-	for i, wanted := range ends {
-		if wanted {
-			keys := []physical.SortKey{{Expr: time.Ref(), Desc: i == 1}}
-			one := expr.Const{Value: vector.IntDatum(1), T: types.Of(types.Int8)}
-			all = append(all, &logical.Limit{Input: &logical.Sort{Input: input, Keys: keys, Limit: 1}, Count: one})
-		}
-	}
-	c := *n
-	if c.Input = all[0]; len(all) == 2 {
-		c.Input = &logical.Append{All: all, In: [][]int{{time.ID}, {time.ID}}, Out: []logical.Col{time}}
-	}
-	return &c
+	return logical.MapInputs(n, FirstRows)
 }
 
 func firstRows(n *logical.DistinctOn) logical.Node {

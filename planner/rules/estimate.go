@@ -7,10 +7,7 @@ import (
 	"github.com/dejaq/fasti/sql/function"
 )
 
-const (
-	unknownRows = estimate.UnknownRows
-	equalShare  = estimate.EqualShare
-)
+const unknownRows = estimate.UnknownRows
 
 // estimator gives the rules that depend on sizes their estimates.
 type estimator struct{ *estimate.Estimator }
@@ -30,17 +27,11 @@ func (s estimator) table(n *logical.Scan) float64 {
 	return s.TableRows(n.Table)
 }
 
-// share guesses the fraction of rows that conditions keep, from their form alone.
-func share(conds []expr.Expr) float64 {
-	s := 1.0
-	for _, c := range conds {
-		switch call, _ := c.(expr.Call); {
-		case call.Func == function.Unexpired: // expired rows are soon removed, so nearly all rows pass
-		case equality(c):
-			s *= equalShare
-		default:
-			s *= estimate.OtherShare
-		}
+func equality(e expr.Expr) bool {
+	call, ok := e.(expr.Call)
+	if !ok || len(call.Args) != 2 {
+		return false
 	}
-	return s
+	sig := function.ByID(call.Func)
+	return sig != nil && sig.Name == "="
 }

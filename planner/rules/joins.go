@@ -60,7 +60,8 @@ func (o *joinOrder) shouldBuildLeft(j *logical.Join) bool {
 	}
 	// Without other conditions, the usual join keeps only the subquery's distinct keys.
 	on := estimate.SplitCondition(j.On, logical.Columns(j.Left), logical.Columns(j.Right))
-	if len(on.LeftKeys) == 0 || on.Others == 0 && o.est.Of(j.Right).Groups(on.RightKeys) <= o.est.of(j.Left) {
+	// The usual join also searches by inequalities and stops at a row's first partner, which saves more.
+	if len(on.LeftKeys) == 0 || on.Inequalities > 0 || on.Others == 0 && o.est.Of(j.Right).Groups(on.RightKeys) <= o.est.of(j.Left) {
 		return false
 	}
 	// All left rows are read before the first result, which a LIMIT must not be able to notice.
@@ -143,7 +144,7 @@ func (o *joinOrder) order(leaves []logical.Node, conds []expr.Expr) logical.Node
 	for len(inputs) > 1 {
 		step := o.nextStep(inputs, conds, keepFirst)
 		left, right := inputs[step.a], inputs[step.b]
-		if !keepFirst && !o.isListLookup(left, right, conds) && o.shouldStream(right, left) {
+		if !keepFirst && !o.isListLookup(left, right, conds) && (o.isListLookup(right, left, conds) || o.shouldStream(right, left)) {
 			left, right = right, left
 		}
 		maps.Copy(left.columns, right.columns)
@@ -162,13 +163,13 @@ func (o *joinOrder) order(leaves []logical.Node, conds []expr.Expr) logical.Node
 	return filter(inputs[0].node, conds)
 }
 
-// isListLookup reports whether a list of unknown length, such as unnest($1), is joined to a key of a
+// isListLookup reports whether a short list, such as unnest($1), is joined to a key of a
 // table. The list is then built, and its values are looked up, however small the table seems. The
 // table's count lacks the transaction's own rows, so each check of a foreign key would otherwise
 // read all rows that the transaction has loaded.
 func (o *joinOrder) isListLookup(table, list joinInput, conds []expr.Expr) bool {
 	scan, ok := table.node.(*logical.Scan)
-	return ok && !scan.Virtual && !readsTable(list.node) && o.est.of(list.node) == estimate.SetRows &&
+	return ok && !scan.Virtual && !readsTable(list.node) && o.est.of(list.node) <= cheapBuildRows &&
 		slices.ContainsFunc(conds, func(c expr.Expr) bool {
 			return looksUp(scan, c) && slices.ContainsFunc(expr.Columns(c), list.columns.Has)
 		})

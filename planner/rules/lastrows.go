@@ -90,7 +90,7 @@ func aggregateLastRows(n *logical.Aggregate) logical.Node {
 		}
 		return n.With([]logical.Node{firstOfEach(n.Input, n.Keys[0], keys)})
 	}
-	// Ends handles min and max alone.
+	// Package path handles min and max alone.
 	if time, ok := order.Expr.(expr.Column); !ok || !values || !inSlices(n.Input, time.Index) {
 		return n
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 )
 
@@ -41,7 +42,7 @@ func (s estimator) LookUpFirstRows(root logical.Node, next *int) logical.Node {
 		}
 		// Conditions that the index does not decide may reject every row of a key.
 		rowCost, rows := lookupRowCost(one.scan, all.scan), s.table(all.scan)*share
-		if s.stopsEarly(one) {
+		if one.stopsEarly() {
 			rows = 1
 		}
 		if rowCost == 0 || s.of(j.Left)*(lookupStartCost(one.scan)+rows*rowCost) >= s.of(all.scan)*(1+sortRowCost) {
@@ -83,17 +84,21 @@ func (q firstRowsQuery) seeks() bool {
 	if q.sort == nil || len(q.distinct.Keys) != 1 {
 		return false
 	}
-	within := q.sort.Keys[groups(q.distinct, q.sort):]
+	within := q.sort.Keys[q.distinct.LeadingKeys(q.sort):]
 	return len(within) > 0 && seeksSeries(q.sort.Input, q.distinct.Keys[0], within[0].Expr)
 }
 
 // stopsEarly reports whether the first entry that the scan finds in an index, or in the primary key,
 // is the wanted row.
-func (s estimator) stopsEarly(q firstRowsQuery) bool {
+func (q firstRowsQuery) stopsEarly() bool {
 	scan := q.scan
+	var order []physical.SortKey
 	if q.sort != nil {
-		scan, _ = belowProjects(s.want(q.sort.Input, q.sort.Keys, 1, 0)).(*logical.Scan)
-		if len(scan.Order) == 0 {
+		order = q.sort.Keys
+		for n := q.sort.Input; n != logical.Node(scan); n = n.Inputs()[0] {
+			order = n.(*logical.Project).KeysBelow(order) //nolint:errcheck // only projections are above the scan
+		}
+		if len(order) == 0 {
 			return false
 		}
 	}
@@ -101,15 +106,15 @@ func (s estimator) stopsEarly(q firstRowsQuery) bool {
 	for i, o := range scan.Table.Key {
 		primary[i].Column = o
 	}
-	return decidesScan(primary, scan) || slices.ContainsFunc(scan.Table.Indexes, func(x schema.Index) bool {
-		return x.State == schema.IndexReady && !x.Inverted && x.Predicate == "" && decidesScan(x.Keys, scan)
+	return decidesScan(primary, scan, order) || slices.ContainsFunc(scan.Table.Indexes, func(x schema.Index) bool {
+		return x.State == schema.IndexReady && !x.Inverted && x.Predicate == "" && decidesScan(x.Keys, scan, order)
 	})
 }
 
 // decidesScan reports whether an index with these keys decides all conditions of a scan, and returns
-// the rows in the order of its first sort key.
-func decidesScan(keys []schema.IndexKey, scan *logical.Scan) bool {
-	decided, ordered := logical.Set{}, len(scan.Order) == 0
+// the rows in the order of the first sort key.
+func decidesScan(keys []schema.IndexKey, scan *logical.Scan, order []physical.SortKey) bool {
+	decided, ordered := logical.Set{}, len(order) == 0
 	for _, k := range keys {
 		i := slices.Index(scan.Ordinals, k.Column)
 		if i < 0 || k.Column < 0 {
@@ -119,8 +124,8 @@ func decidesScan(keys []schema.IndexKey, scan *logical.Scan) bool {
 		if decided.Add(c.ID); fixes(scan.Filter, c.ID) {
 			continue
 		}
-		if !ordered && expr.Equal(scan.Order[0].Expr, c.Ref()) {
-			want := scan.Order[0]
+		if !ordered && expr.Equal(order[0].Expr, c.Ref()) {
+			want := order[0]
 			noNulls := scan.Table.Columns[k.Column].NotNull || slices.Contains(expr.Columns(scan.Filter...), c.ID)
 			ordered = noNulls || (want.Desc == k.Desc) == (want.NullsFirst == k.NullsFirst)
 		}

@@ -108,7 +108,7 @@ func positive(e expr.Expr) expr.Expr {
 		if comparisons, ok := rangeAsComparisons(e); ok {
 			return comparisons
 		}
-		return columnLeft(e)
+		return logical.ColumnLeft(e)
 	}
 	return e
 }
@@ -179,7 +179,7 @@ func negative(e expr.Expr) expr.Expr {
 		if sig := function.ByID(e.Func); sig != nil {
 			if neg := function.ByID(function.MakeID(negator(sig.Name), sig.Args, false)); neg != nil {
 				e.Func = neg.ID
-				return columnLeft(e)
+				return logical.ColumnLeft(e)
 			}
 		}
 	}
@@ -219,38 +219,4 @@ func negator(op string) string {
 		return "~~*"
 	}
 	return ""
-}
-
-// commutator is the operator with its operands exchanged; "" for none.
-func commutator(op string) string {
-	switch op {
-	case "=", "<>":
-		return op
-	case "<":
-		return ">"
-	case "<=":
-		return ">="
-	case ">":
-		return "<"
-	case ">=":
-		return "<="
-	}
-	return ""
-}
-
-// columnLeft turns 5 < x into x > 5.
-func columnLeft(e expr.Call) expr.Expr {
-	if len(e.Args) != 2 || !logical.Constant(e.Args[0]) || logical.Constant(e.Args[1]) {
-		return e
-	}
-	sig := function.ByID(e.Func)
-	if sig == nil || len(sig.Args) != 2 { // a variadic or user-defined function declares fewer
-		return e
-	}
-	com := function.ByID(function.MakeID(commutator(sig.Name), []types.ID{sig.Args[1], sig.Args[0]}, false))
-	if com == nil {
-		return e
-	}
-	e.Func, e.Args = com.ID, []expr.Expr{e.Args[1], e.Args[0]}
-	return e
 }

@@ -154,38 +154,6 @@ const (
 	indexRowCost     = 20    // fetching one row that an index names
 )
 
-// LookUpGroups makes a left join with a grouped table compute only the groups that its few left
-// rows ask for, one at a time. That requires a key, an index or a sort order by which the table finds
-// the rows of a group. Otherwise each lookup would read the table, and one pass is cheaper. next is
-// the next free parameter number.
-func (s estimator) LookUpGroups(root logical.Node, next *int) logical.Node {
-	return rewriteUp(root, func(n logical.Node) logical.Node {
-		j, ok := n.(*logical.Join)
-		if !ok {
-			return n
-		}
-		whole := groupedScan(j.Right)
-		if whole == nil {
-			return n
-		}
-		unused := *next
-		lateral, share := s.asLookups(j, &unused)
-		if lateral == nil {
-			return n
-		}
-		scan := groupedScan(lateral.Right)
-		if scan == nil {
-			return n
-		}
-		rowCost := lookupRowCost(scan, whole)
-		if rowCost == 0 || s.of(j.Left)*(lookupStartCost(scan)+s.of(whole)*share*rowCost) >= s.of(whole) {
-			return n
-		}
-		*next = unused
-		return lateral
-	})
-}
-
 // asLookups returns a left join as a lateral join whose right side has the conditions, or nil if that
 // is unsafe. share is the estimated fraction of the right rows that one left row asks for.
 func (s estimator) asLookups(j *logical.Join, next *int) (lateral *logical.Join, share float64) {
@@ -208,25 +176,6 @@ func lookupStartCost(scan *logical.Scan) float64 {
 		return slicedLookupCost
 	}
 	return lookupCost
-}
-
-// groupedScan returns the scan of a tree that only groups and projects one table, or nil.
-func groupedScan(n logical.Node) *logical.Scan {
-	for grouped := false; ; {
-		switch x := n.(type) {
-		case *logical.Project:
-			n = x.Input
-		case *logical.Aggregate:
-			n, grouped = x.Input, true
-		case *logical.Scan:
-			if !grouped || x.Virtual || x.Sample != nil {
-				return nil
-			}
-			return x
-		default:
-			return nil
-		}
-	}
 }
 
 // lookupRowCost returns the cost of finding one row by a column that scan fixes and whole does not.

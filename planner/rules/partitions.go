@@ -1,14 +1,13 @@
 package rules
 
 import (
-	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
-	"github.com/dejaq/fasti/planner/lower"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/span"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 )
@@ -45,7 +44,7 @@ func (x *expander) expand(n logical.Node) logical.Node {
 	columns := columnsByOrdinal(s)
 	tree.Walk(func(t *physical.PartitionTree) {
 		for i, key := range t.Keys {
-			t.Conds = append(t.Conds, lower.KeyConds(i, logical.Substitute(key, columns), s.Filter)...)
+			t.Conds = append(t.Conds, span.Pruning(i, logical.Substitute(key, columns), s.Filter)...)
 		}
 	})
 	all := &logical.Append{Out: s.Out, OfPartitions: true}
@@ -53,13 +52,18 @@ func (x *expander) expand(n logical.Node) logical.Node {
 	for i, c := range s.Out {
 		ids[i] = c.ID
 	}
-	tree.EachMatch(func(e expr.Expr) (vector.Datum, bool) {
+	// A parameter, now() or the time zone is not known yet, so the plan prunes again when it runs.
+	eval := physical.Evaluator{Compute: func(e expr.Expr) (vector.Datum, bool) {
 		d, known := x.constant(e)
-		if !known { // a parameter or now(): prune again when the statement runs
+		if !known {
 			all.Pruning = &tree
 		}
 		return d, known
-	}, func(leaf *physical.PartitionTree) {
+	}, Zone: func() *time.Location {
+		all.Pruning = &tree
+		return nil
+	}}
+	tree.EachMatch(&eval, func(leaf *physical.PartitionTree) {
 		leaf.Leaf = len(all.All)
 		all.All, all.In = append(all.All, scanPartition(s, leaf.Table, partitions)), append(all.In, ids)
 	})
@@ -72,7 +76,7 @@ func (x *expander) expand(n logical.Node) logical.Node {
 	return all
 }
 
-// constant is a physical.Evaluator for the values that are the same in every run of the plan.
+// constant computes the values that are the same in every run of the plan.
 func (x *expander) constant(e expr.Expr) (vector.Datum, bool) {
 	if c, ok := e.(expr.Const); ok {
 		return c.Value, true
@@ -125,48 +129,4 @@ func scanPartition(parent *logical.Scan, leaf *schema.Table, partitions Partitio
 		}
 	}
 	return p
-}
-
-// LimitPartitions repeats a top-n in each partition below it, where an index or the order of the
-// slices can end the scan early.
-func LimitPartitions(n logical.Node) logical.Node {
-	n = logical.MapInputs(n, LimitPartitions)
-	s, ok := n.(*logical.Sort)
-	if !ok || s.Limit < 0 && (s.Count == nil || s.Offset != nil) {
-		return n
-	}
-	if in, ok := limitBranches(s.Input, *s); ok {
-		return s.With([]logical.Node{in})
-	}
-	return n
-}
-
-func limitBranches(n logical.Node, s logical.Sort) (_ logical.Node, ok bool) {
-	switch n := n.(type) {
-	case *logical.Project:
-		s.Keys = slices.Clone(s.Keys)
-		for i, k := range s.Keys {
-			at := slices.IndexFunc(n.Out, func(c logical.Col) bool { return expr.Equal(c.Ref(), k.Expr) })
-			if at < 0 {
-				return nil, false
-			}
-			s.Keys[i].Expr = n.Exprs[at]
-		}
-		if in, ok := limitBranches(n.Input, s); ok {
-			return n.With([]logical.Node{in}), true
-		}
-	case *logical.Append:
-		isComputed := func(k physical.SortKey) bool { return len(expr.Children(k.Expr)) > 0 || logical.Constant(k.Expr) }
-		if !n.OfPartitions || slices.ContainsFunc(s.Keys, isComputed) {
-			return nil, false
-		}
-		count := s.Count
-		if s.Limit >= 0 {
-			count = expr.Const{Value: vector.IntDatum(s.Limit), T: types.Of(types.Int8)}
-		}
-		return logical.MapInputs(n, func(branch logical.Node) logical.Node {
-			return &logical.Limit{Input: s.With([]logical.Node{branch}), Count: count}
-		}), true
-	}
-	return nil, false
 }

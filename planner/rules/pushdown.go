@@ -128,16 +128,10 @@ func inlineConds(conds []expr.Expr, cols []logical.Col, defs []expr.Expr) (below
 		return nil, nil
 	}
 	inliner := logical.NewInliner(cols, defs)
-	undefined := func(x expr.Expr) bool {
-		c, ok := x.(expr.Column)
-		return ok && inliner.Definition(c.Index) == nil
-	}
 	for _, c := range conds {
-		if !expr.Any(c, undefined) {
-			if x, ok := inliner.Inline(c); ok && expr.VolatilityOf(x) != function.Volatile {
-				below = append(below, x)
-				continue
-			}
+		if x, ok := inliner.InlineAll(c); ok {
+			below = append(below, x)
+			continue
 		}
 		above = append(above, c)
 	}
@@ -292,5 +286,5 @@ func simpleComparison(e expr.Expr) bool {
 	}
 	sig := function.ByID(c.Func)
 	_, col := c.Args[0].(expr.Column)
-	return col && logical.Constant(c.Args[1]) && sig != nil && commutator(sig.Name) != ""
+	return col && logical.Constant(c.Args[1]) && sig != nil && logical.Commutator(sig.Name) != ""
 }

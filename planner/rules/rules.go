@@ -1,6 +1,8 @@
 package rules
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/estimate"
@@ -24,6 +26,9 @@ type Options struct {
 	Partitions func() Partitions
 	// Evaluate computes an immutable expression without columns. It may be nil.
 	Evaluate func(expr.Expr) (vector.Datum, error)
+
+	// queries are the WITH queries that the statement can read.
+	queries []*logical.With
 }
 
 // Apply runs all rules on root. need are the columns of the result.
@@ -41,6 +46,7 @@ func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error)
 		if err != nil {
 			return nil, err
 		}
+		o.queries = append(slices.Clip(o.queries), &logical.With{ID: w.ID, Query: query, Out: w.Out})
 		input, err := Apply(w.Input, need, o)
 		if err != nil {
 			return nil, err
@@ -48,7 +54,7 @@ func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error)
 		return w.With([]logical.Node{query, input}), nil
 	}
 	next := o.Params + 1
-	tables := estimate.Source{Rows: o.Rows, Statistics: o.Statistics, Evaluate: o.Evaluate}
+	tables := estimate.Source{Rows: o.Rows, Statistics: o.Statistics, Evaluate: o.Evaluate, Queries: o.queries}
 	est, partitions := newEstimator(tables), expander{Options: o}
 	for _, rule := range []func(logical.Node) logical.Node{
 		HideExpired,
@@ -60,16 +66,12 @@ func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error)
 		MergeProjects,
 		ReadTargetOnce,
 		LimitEarly,
-		func(n logical.Node) logical.Node { return est.LookUpGroups(n, &next) },
 		func(n logical.Node) logical.Node { return est.LookUpFirstRows(n, &next) },
 		func(n logical.Node) logical.Node { return OrderJoins(n, tables) },
 		LastRows,
 		LastRowsOfJoins,
-		func(n logical.Node) logical.Node { return Feeds(n, next) },
-		Ends,
+		FirstRows,
 		TopN,
-		LimitPartitions,
-		est.Orders,
 		func(n logical.Node) logical.Node { return Prune(n, need) },
 	} {
 		if root = rule(root); o.Check == nil {

@@ -75,7 +75,7 @@ func looksUp(n *logical.Scan, c expr.Expr) bool {
 
 func (k *tableKeeper) keep(n *logical.Scan) logical.Node {
 	whole := *n
-	whole.Filter, whole.Order, whole.Groups = nil, nil, 0
+	whole.Filter = nil
 	w := &logical.With{ID: k.nextID, Name: n.Table.Name, Query: &whole, Out: n.Out}
 	k.nextID++
 	k.kept = append(k.kept, w)

@@ -46,7 +46,7 @@ func TestBatchReadsIndex(t *testing.T) {
 		scan, ok := n.(*physical.Scan)
 		require.True(t, ok)
 		require.EqualValues(t, 2, scan.Index, sql)
-		require.NotEmpty(t, scan.IndexConds, sql)
+		require.NotEmpty(t, scan.IndexSpans, sql)
 		require.Equal(t, physical.IndexOrder, scan.Order.By, sql)
 	}
 }

@@ -83,7 +83,7 @@ func (f *Enforcer) eachChunk(set *keySet, t *schema.Table, visit func(keys []int
 	for i := range all {
 		all[i] = i
 	}
-	step := physical.FeedMost
+	step := physical.MinFedRows
 	if rows, ok := f.session.EstimateRows(t); !ok || int64(len(all)) > rows/100 || set.to != nil {
 		step = max(1, len(all))
 	}

@@ -65,7 +65,7 @@ func (c *Source) extents(u *read.Unit, dst []extent) ([]extent, error) {
 	if c.parts != nil {
 		c.parts.Ahead(u.To)
 	}
-	if len(c.scan.Spec.Key) > 0 {
+	if c.scan.Spec.HasKeys() {
 		dst = append(dst, extent{kind: fromParts, from: u.From, to: u.To})
 	} else {
 		dst, err = c.blocks(u, dst)

@@ -50,17 +50,11 @@ func (c *Source) takeParts(src *extent) (rows int, err error) {
 			continue
 		}
 		before := len(c.gone)
-		if c.gone, err = c.parts.Changed(c.gone, next); err != nil {
+		if c.gone, err = c.parts.ChangedWithin(c.gone, next, from, to); err != nil {
 			return 0, err
 		}
-		if to-from < next.Rows() {
-			all := c.gone[before:]
-			c.gone = c.gone[:before]
-			for _, r := range all {
-				if from <= int(r) && int(r) < to {
-					c.gone = append(c.gone, r-uint16(from))
-				}
-			}
+		for i := before; i < len(c.gone); i++ {
+			c.gone[i] -= uint16(from)
 		}
 		left := to - from - (len(c.gone) - before)
 		if left == 0 {

@@ -59,11 +59,11 @@ type Versions interface {
 // Serves reports whether a scan without an index should use a Source. That is not worth it for a
 // few rows that are found by their key.
 func Serves(spec *read.Spec, codec *mvcc.Codec) bool {
-	if spec.Order.By == read.KeyOrder || spec.KeyLo != nil || spec.KeyHi != nil {
+	if spec.Order.By == read.KeyOrder {
 		return false
 	}
-	if fixed := len(spec.Key); fixed > 0 {
-		return codec.Packs() && fixed < len(spec.Table.Key)
+	if spec.HasKeys() {
+		return codec.Packs() && !spec.HasWholeKeys()
 	}
 	return codec.Packs() || readsSegments(spec, codec)
 }

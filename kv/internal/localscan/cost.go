@@ -32,52 +32,78 @@ const shortKeyList = 256
 // as long as reading the packed rows that Env.LookupRows counts.
 const versionedShare = 5
 
-// LookupCost returns how many rows a scan could read in the time that it takes to look up all of KeyIn.
+// LookupCost returns how many rows a scan could read in the time that it takes to look up all KeyRanges.
 func (e *Env) LookupCost(s *read.Spec) int64 {
-	cost := int64(len(s.KeyIn)) * e.LookupRows
-	if !s.Table.Sliced() && len(s.Key)+1 == len(s.Table.Key) {
+	cost := int64(len(s.KeyRanges)) * e.LookupRows
+	if !s.Table.Sliced() {
 		return cost / versionedShare
 	}
 	return cost
 }
 
-// worthLookup reports whether looking up each of KeyIn costs less than reading all rows.
-func (sn *Snapshot) worthLookup(sc *Scan) bool {
-	s := &sc.spec
-	if len(s.Key)+1 == len(s.Table.Key) && len(s.KeyIn) <= shortKeyList {
-		return true
-	}
-	if s.Table.Sliced() && len(s.Key)+1 < len(s.Table.Key) {
-		// Each value is looked up in each shard. The alternative reads rows one by one, for their locators.
-		all := sn.rowShards(s)
-		return len(s.KeyIn)*len(all) <= MaxUnits && sn.Env.LookupCost(s)*int64(len(all))/versionedShare <= sn.rowsIn(all)
-	}
-	shards := 1
-	if sn.View.ShardCount(s.Table.Storage()) <= countedShards {
-		if sn.Env.LookupCost(s) > sn.rowsIn(sn.View.Shards(s.Table.Storage(), math.MinInt64, math.MaxInt64, true)) {
-			return false
-		}
-	}
-	if len(s.Key)+1 < len(s.Table.Key) {
-		shards = max(1, sn.View.ShardCount(s.Table.Storage()))
-	}
-	return len(s.KeyIn)*shards <= MaxUnits && !sn.segmentsBeatPrefixes(sc)
+// worthWholeKeys reports whether looking up a list of whole keys costs less than reading all rows.
+func (sn *Snapshot) worthWholeKeys(s *read.Spec) bool {
+	return len(s.KeyRanges) <= shortKeyList || sn.View.ShardCount(s.Table.Storage()) > countedShards ||
+		sn.Env.LookupCost(s) <= sn.rowsIn(sn.View.Shards(s.Table.Storage(), math.MinInt64, math.MaxInt64, true))
 }
 
-// prefixLookups is how many lookups of a whole key take as long as reading the rows of one key prefix
-// in one shard, which needs a unit and a seek in every level of the store. Obtained empirically.
-const prefixLookups = 8
+const (
+	// prefixLookups is how many lookups of a whole key take as long as reading the rows of one key prefix
+	// in one shard, which needs a seek in every level of the store. Obtained empirically.
+	prefixLookups = 8
+	// fewShards is the number of shards in which a wide range of keys is read from parts. For more, the
+	// segments are faster.
+	fewShards = 4
+	// shortRangeRows is how many rows a range of keys can have in one shard and still be read row by row.
+	// The bounds of a segment's row groups find a longer range as quickly.
+	shortRangeRows = 2048
+)
 
-// segmentsBeatPrefixes reports whether KeyIn lists so many prefixes of a regular table's key that its
-// segments are read faster. Such a table usually hashes its whole key, so each prefix is sought in
-// every partition.
-func (sn *Snapshot) segmentsBeatPrefixes(sc *Scan) bool {
-	s, t := &sc.spec, sc.spec.Table
-	if t.Sliced() || len(t.Key) < 2 || len(s.Key) > 0 || len(s.KeyIn) <= shortKeyList {
-		return false
+// worthRanges reports whether the seeks for the KeyRanges of a scan cost less than reading the shards in
+// which they may lie. isShort says that the ranges are known to have few rows.
+func (sn *Snapshot) worthRanges(sc *Scan, found *seeks) (worth, isShort bool, err error) {
+	s, count := &sc.spec, int64(len(found.all))
+	// This is the scan that would take the place of the seeks.
+	plain := &Scan{spec: *s, codec: sc.codec, own: sc.own}
+	plain.spec.KeyRanges = nil
+	hasSegments := len(s.Key) == 0 && !slices.Contains(s.Columns, read.Locator)
+	switch isWide := len(s.KeyRanges[0].Equal) == 0; {
+	case found.areTooMany:
+		return false, false, nil
+	case s.Table.Sliced() && hasSegments && (isWide && len(found.shards) > fewShards || len(s.Leads) > 0 && count > shortKeyList):
+		return false, false, nil
+	case count > shortKeyList:
+		cost, rows := count*sn.Env.LookupRows, sn.rowsIn(found.shards)
+		if !s.Table.Sliced() {
+			cost /= versionedShare
+		}
+		worth = cost <= rows || len(sc.own) > 0 // the counts lack the transaction's own rows
+		return worth && (cost*prefixLookups <= rows || !sn.readsSegments(plain, found.shards)), true, nil
+	case s.Table.Sliced() || !hasSegments || count == 0 || !slices.ContainsFunc(s.KeyRanges, func(r read.IndexRange) bool { return r.IsBounded() }):
+		return true, false, nil
 	}
-	all, sought := sn.rowShards(s), sn.PrefixShards(&read.Spec{Table: t, Key: s.KeyIn[:1]})
-	return sn.Env.LookupCost(s)*prefixLookups*int64(len(sought)) > sn.rowsIn(all) && sn.readsSegments(sc, all)
+	// A regular table hashes its rows to its shards, so one shard shows how long the ranges are.
+	rows := 0
+	for _, at := range found.all {
+		if at.shard != found.all[0].shard {
+			break
+		}
+		u := found.unit(at)
+		if err := sn.countEntries(sc, &u, func() bool { rows++; return rows < shortRangeRows }); err != nil || rows >= shortRangeRows {
+			return sn.segmentOf(s.Table, found.shards[at.shard]) == nil, false, err
+		}
+	}
+	return true, true, nil
+}
+
+// segmentOf returns the header of a shard's segment, or nil. The lookups need no segment, so a damaged
+// one is no error.
+func (sn *Snapshot) segmentOf(t *schema.Table, sh schema.Shard) *segment.Header {
+	h, err := segment.Find(sn.Env.Data.Reader(), segment.ID{Group: sh.Group, Table: t.Storage(), Block: segment.Block(t, sh.ID.Start)})
+	if err != nil {
+		return nil
+	}
+	return h
 }
 
 // readsSegments reports whether a scan of all rows would find those of a regular table's shards in segments.
@@ -90,8 +116,8 @@ func (sn *Snapshot) readsSegments(sc *Scan, shards []schema.Shard) bool {
 // isInSegment reports whether a segment has the rows of a shard that a scan sees, with all wanted columns.
 func (sn *Snapshot) isInSegment(s *read.Spec, sh schema.Shard) bool {
 	t, g := s.Table, sn.Env.Host.Group(sh.Group)
-	h, err := segment.Find(sn.Env.Data.Reader(), segment.ID{Group: sh.Group, Table: t.Storage(), Block: segment.Block(t, sh.ID.Start)})
-	if g == nil || h == nil || err != nil { // the lookups need no segment, so a damaged one is no error
+	h := sn.segmentOf(t, sh)
+	if g == nil || h == nil {
 		return false
 	}
 	st, _ := g.Shard(sh.ID)
@@ -124,6 +150,14 @@ const (
 	segmentShare = 12
 )
 
+// worthSeeks reports whether a scan through an index can afford to begin. Each seek takes time even if
+// it finds no entry, which dominates where shards have a row or two.
+func (sn *Snapshot) worthSeeks(sc *Scan, found *seeks, shards []schema.Shard) bool {
+	count := int64(len(found.all))
+	// The counts lack the transaction's own rows, of which there may be many.
+	return !found.areTooMany && (count <= sampledEntries || len(sc.own) > 0 || count*sn.Env.LookupRows <= sn.rowsIn(shards))
+}
+
 // worthEntries reports whether reading the entries in the units of a scan, and the rows that they
 // name, costs less than reading all rows of its shards: a join or a list may ask for nearly all.
 func (sn *Snapshot) worthEntries(sc *Scan, shards []schema.Shard) (worth bool, err error) {
@@ -135,14 +169,14 @@ func (sn *Snapshot) worthEntries(sc *Scan, shards []schema.Shard) (worth bool, e
 		cost /= coveredShare
 	}
 	if n := len(sc.spec.Ranges); n < sampledEntries && x.Unique && len(sc.spec.Ranges[0].Equal) == len(x.Fields) {
-		return true, nil // as many rows at most
-	}
-	// Each unit costs a seek, even if it has no entry. That dominates where shards have a row or two.
-	// The counts lack the transaction's own rows, of which there may be many.
-	if units > sampledEntries && len(sc.own) == 0 && units*sn.Env.LookupRows > sn.rowsIn(shards) {
-		return false, nil
+		sc.index.work = int64(n) * cost // as many rows at most
+		return true, nil
 	}
 	samples := min(units, sampledUnits)
+	if t := sc.spec.Table; !t.Sliced() && len(t.PartitionBy) == 0 {
+		// A hash of the primary key spreads the entries of a range evenly, so one shard speaks for all.
+		samples = min(samples, int64(len(sc.spec.Ranges)))
+	}
 	entries, rows := int64(0), int64(-1)
 	worth = true
 	// Segments gain nothing over entries that have all columns. Nor do they speed up the expressions
@@ -174,6 +208,7 @@ func (sn *Snapshot) worthEntries(sc *Scan, shards []schema.Shard) (worth bool, e
 	}
 	if worth && samples > 0 {
 		look()
+		sc.index.work = entries*units/samples*cost + units*sn.Env.LookupRows
 	}
 	return worth, err
 }

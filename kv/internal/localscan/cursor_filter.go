@@ -27,6 +27,8 @@ type entryFilter struct {
 	locator     []byte
 	// prefix is the start of the entry that ended the last stride, up to the value that failed.
 	prefix []byte
+	// skipped counts the entries that have not passed, since it was last added to the scan's count.
+	skipped int64
 }
 
 type encodedComparison struct {
@@ -89,6 +91,15 @@ func (f *entryFilter) tailFilter() (tails *directory.TailFilter) {
 
 // next returns the next entry of a scanner that passes the filter. A nil filter passes all.
 func (f *entryFilter) next(s *mvcc.Scanner, backward bool) (key, value []byte, ok bool, err error) {
+	key, value, ok, err = f.search(s, backward)
+	if f != nil && f.skipped > 0 {
+		f.scan.skipped.Add(f.skipped)
+		f.skipped = 0
+	}
+	return key, value, ok, err
+}
+
+func (f *entryFilter) search(s *mvcc.Scanner, backward bool) (key, value []byte, ok bool, err error) {
 	for stride, left := firstStride, firstStride; ; {
 		if backward {
 			key, value, ok, err = s.PrevEntry()
@@ -104,6 +115,7 @@ func (f *entryFilter) next(s *mvcc.Scanner, backward bool) (key, value []byte, o
 				return key, value, err == nil, err
 			}
 		}
+		f.skipped++
 		if left--; left == 0 {
 			if ctx := f.scan.index.ctx; ctx.Err() != nil {
 				return nil, nil, false, context.Cause(ctx)
@@ -114,7 +126,8 @@ func (f *entryFilter) next(s *mvcc.Scanner, backward bool) (key, value []byte, o
 			left = stride
 		}
 		if failed != nil && !backward {
-			left -= s.SkipEntries(left-1, f.rejects)
+			n := s.SkipEntries(left-1, f.rejects)
+			left, f.skipped = left-n, f.skipped+int64(n)
 		}
 	}
 }

@@ -30,7 +30,7 @@ type merge struct {
 	desc    bool
 	entries bool     // the keys are entries of an index; else rows, and stubs do not count
 	batch   int      // the next result of batchSize
-	most    int      // keys that a stream reads at a time
+	begun   int      // streams that hold keys
 	streams []stream // a heap, the one with the next key on top
 	given   bool     // the key on top has been given
 	// group, if not nil, returns where in a key its group ends: of the keys that agree up
@@ -51,6 +51,9 @@ type stream struct {
 	at       int   // in ends, of the next key
 	want     int   // keys to read the next time
 	leaps    int   // groups passed within the keys read last
+	// isWaiting means that the stream has not been read yet. It stands in the heap by the end of its range.
+	isWaiting bool
+	isPacked  bool // some of its rows may be in parts
 }
 
 func newMerge(s *Scan, rows *mvcc.Scanner, filter *entryFilter) merge {
@@ -66,32 +69,51 @@ func (m *merge) seek(units []read.Unit) error {
 	if m.entries {
 		own = sc.index.own
 	}
-	m.batch, m.most = sc.spec.Order.FirstRows(), max(mergeKeys/n, streamKeys)
+	m.batch, m.begun = sc.spec.Order.FirstRows(), 0
 	m.streams, m.given = slices.Grow(m.streams[:0], n), false
-	first := (m.batch + n - 1) / n
+	for i := range units {
+		if units[i].IsTight {
+			n--
+		}
+	}
+	first := m.batch
 	if n > 1 {
+		first = (m.batch + n - 1) / n
 		first += first / 2 // the keys are spread unevenly, and a second read takes four times as many
 	}
-	// Read the first keys of each range, and make a heap of the ranges that have any.
+	// Read the first keys of each range, and make a heap of the ranges that have any. A range that begins
+	// near its first key can wait until the merge reaches that key.
 	for i := range units {
 		u := &units[i]
 		newer, err := own[u.Group].Newer(&sc.cache, sc.snap, u)
 		if err != nil {
 			return err
 		}
-		s := stream{from: u.From, to: u.To, own: newer, older: own[u.Group], skip: u.Skip, want: first}
-		if err := m.read(&s); err != nil {
+		s := stream{from: u.From, to: u.To, own: newer, older: own[u.Group], skip: u.Skip, want: first, isWaiting: u.IsTight}
+		s.isPacked = !m.entries && sc.codec.Packs() && sc.codec.PacksIn(u.First)
+		if s.isWaiting {
+			sc.begun.Add(-1)
+		} else if err := m.read(&s); err != nil {
 			return err
 		}
 		if s.at < len(s.ends) {
+			m.begun++
+		}
+		if s.isWaiting || s.at < len(s.ends) {
 			m.streams = append(m.streams, s)
 		}
 	}
 	for i := len(m.streams)/2 - 1; i >= 0; i-- {
 		m.down(i)
 	}
-	return nil
+	if len(m.streams) == 0 || !m.streams[0].isWaiting {
+		return nil
+	}
+	return m.settle()
 }
+
+// most returns how many keys a stream may read at a time.
+func (m *merge) most() int { return max(mergeKeys/max(m.begun, 1), streamKeys) }
 
 func (m *merge) batchSize() int {
 	n := m.batch
@@ -123,6 +145,9 @@ func (m *merge) readBatch(s *stream) error {
 	} else if stop != nil {
 		to = stop
 	}
+	if s.isPacked {
+		return m.readPacked(s, from, to, s.own.Within(from, to).Over(older))
+	}
 	if own := s.own.Within(from, to).Over(older); m.desc {
 		m.rows.SeekLast(from, to, own)
 	} else {
@@ -134,7 +159,7 @@ func (m *merge) readBatch(s *stream) error {
 			return err
 		}
 		if !ok {
-			if s.want = min(4*s.want, m.most); m.desc && stop != nil {
+			if s.want = min(4*s.want, m.most()); m.desc && stop != nil {
 				s.to = stop
 			} else {
 				s.from = stop // nil ends the stream
@@ -147,12 +172,9 @@ func (m *merge) readBatch(s *stream) error {
 		if s.ends == nil { // the other keys probably have a similar length
 			s.arena, s.ends = make([]byte, 0, min(s.want*(len(key)+len(value)), streamBytes)), make([]int, 0, 2*s.want)
 		}
-		s.arena = append(s.arena, key...)
-		s.ends = append(s.ends, len(s.arena))
-		s.arena = append(s.arena, value...)
-		s.ends = append(s.ends, len(s.arena))
+		s.add(key, value)
 	}
-	s.want = min(4*s.want, m.most)
+	s.want = min(4*s.want, m.most())
 	last, _ := s.entry(len(s.ends) - 2)
 	if m.desc {
 		s.edge = keys.AppendEnd(append(s.edge[:0], last...))
@@ -162,6 +184,13 @@ func (m *merge) readBatch(s *stream) error {
 		s.from = s.edge
 	}
 	return nil
+}
+
+func (s *stream) add(key, value []byte) {
+	s.arena = append(s.arena, key...)
+	s.ends = append(s.ends, len(s.arena))
+	s.arena = append(s.arena, value...)
+	s.ends = append(s.ends, len(s.arena))
 }
 
 // entry returns the key that ends at ends[at], and its value.
@@ -226,7 +255,7 @@ func (m *merge) leap(s *stream, prefix []byte) error {
 	if s.from != nil {
 		// As many as held few groups were too many, or too few.
 		if s.want = max(len(s.ends)/8, 2); 4*s.leaps > len(s.ends)/2 {
-			s.want = min(2*len(s.ends), m.most)
+			s.want = min(2*len(s.ends), m.most())
 		}
 		if m.desc {
 			s.edge = keys.AppendEnd(bytes.Clone(prefix))
@@ -239,21 +268,43 @@ func (m *merge) leap(s *stream, prefix []byte) error {
 	return m.settle()
 }
 
-// settle puts the stream on top, which has moved on, where it belongs.
+// settle puts the stream on top, which has moved on, where it belongs. If that brings a waiting stream to
+// the top, it begins that stream.
 func (m *merge) settle() error {
-	s := &m.streams[0]
-	if s.at == len(s.ends) {
-		if err := m.read(s); err != nil {
-			return err
+	for {
+		s := &m.streams[0]
+		if s.isWaiting {
+			s.isWaiting, s.want = false, max(s.want/(m.begun+1), 1)
+			m.begun++
+			m.scan.begun.Add(1)
+		}
+		if s.at == len(s.ends) {
+			if err := m.read(s); err != nil {
+				return err
+			}
+		}
+		if s.at == len(s.ends) {
+			last := len(m.streams) - 1
+			m.streams[0] = m.streams[last]
+			m.streams = slices.Delete(m.streams, last, last+1)
+			m.begun--
+		}
+		if m.down(0); len(m.streams) == 0 || !m.streams[0].isWaiting {
+			return nil
 		}
 	}
-	if s.at == len(s.ends) {
-		last := len(m.streams) - 1
-		m.streams[0] = m.streams[last]
-		m.streams = slices.Delete(m.streams, last, last+1)
+}
+
+// position returns the bytes by which a stream is ordered in the heap.
+func (m *merge) position(s *stream) []byte {
+	switch {
+	case !s.isWaiting:
+		key, _ := s.entry(s.at)
+		return key[s.skip:]
+	case m.desc:
+		return s.to[s.skip : len(s.to)-1]
 	}
-	m.down(0)
-	return nil
+	return s.from[s.skip : len(s.from)-1]
 }
 
 // down restores the heap from position i downwards.
@@ -274,10 +325,7 @@ func (m *merge) down(i int) {
 }
 
 func (m *merge) before(i, j int) bool {
-	a, b := &m.streams[i], &m.streams[j]
-	x, _ := a.entry(a.at)
-	y, _ := b.entry(b.at)
-	c := bytes.Compare(x[a.skip:], y[b.skip:])
+	c := bytes.Compare(m.position(&m.streams[i]), m.position(&m.streams[j]))
 	return c < 0 != m.desc && c != 0
 }
 

@@ -3,8 +3,8 @@
 //
 // # Opening a scan
 //
-// Snapshot.Open selects the shards (prune.go), decides whether an index or a list of keys is worth
-// using (cost.go), and divides the work into units (units.go, units_*.go). It always keeps this
+// Snapshot.Open selects the shards (prune.go), and those that may have each range of a key (ranges.go,
+// summary.go). It decides whether the ranges are worth seeking (cost.go), and divides the work into units (units.go, units_*.go). It always keeps this
 // order, on which invariants X2 and X6 of package txn and I13 of the commit protocol depend:
 //
 //  1. Mark the store.
@@ -28,8 +28,8 @@
 //
 // # Ordered scans
 //
-// A scan in KeyOrder merges the shards of a table without a time column by row key, forward or
-// backward, and reads only versions. A scan in IndexOrder merges index entries in the same way and
+// A scan in KeyOrder merges the shards by row key, forward or backward. A shard with a summary joins the
+// merge only when its first key is due. A scan in IndexOrder merges index entries in the same way and
 // looks up their rows one by one. A merge reads each key range in growing batches, so that a caller
 // that stops early has read little. If time is the first key column in which the rows differ, the
 // merge proceeds by scan windows.

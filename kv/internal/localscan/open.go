@@ -14,7 +14,7 @@ import (
 
 // Open opens a scan of groups that this node leads.
 func (sn *Snapshot) Open(ctx context.Context, spec *read.Spec) (read.Scan, error) {
-	if n := len(spec.Key); n > 0 && n == len(spec.Table.Key) && spec.Index == 0 && sn.Scope == nil {
+	if n := len(spec.Key); n > 0 && n == len(spec.Table.Key) && spec.Index == 0 && spec.Locators == nil && sn.Scope == nil {
 		return sn.openKey(ctx, spec)
 	}
 	sc, err := sn.OpenUnits(ctx, spec)
@@ -46,6 +46,7 @@ func (sn *Snapshot) OpenUnits(ctx context.Context, spec *read.Spec) (*Scan, erro
 		return nil, err
 	}
 	if sn.Env.Host.MovesBegun() != movesBegun { // the snapshot may have copies that the units do not avoid
+		sc.unsummarized = nil
 		if err := sc.Close(); err != nil {
 			return nil, err
 		}
@@ -108,11 +109,15 @@ func (sn *Snapshot) useRows(ctx context.Context, sc *Scan) (err error) {
 	if sc.own, err = sn.Owner.OwnWrites(ctx, sc.spec.Table.Storage()); err != nil {
 		return err
 	}
-	if sc.spec.KeyIn != nil {
-		if sn.worthLookup(sc) {
-			return sn.lookUp(ctx, sc)
+	s := &sc.spec
+	if s.Locators != nil {
+		return sn.lookUpLocators(ctx, sc, sn.CurrentLocators(s))
+	}
+	if s.KeyRanges != nil && s.HasWholeKeys() && s.Order.By == read.NoOrder && sn.Scope == nil {
+		if sn.worthWholeKeys(s) {
+			return sn.lookUpWholeKeys(ctx, sc)
 		}
-		sc.spec.KeyIn = nil
+		s.KeyRanges = nil
 	}
 	shards, err := sn.keep(ctx, sc)
 	if err != nil {
@@ -121,7 +126,11 @@ func (sn *Snapshot) useRows(ctx context.Context, sc *Scan) (err error) {
 	if err := sn.readFrom(ctx, sc, shards); err != nil {
 		return err
 	}
-	sc.cutRows(sc.pruneOverflow(shards))
+	shards = sc.pruneOverflow(shards)
+	if s.Order.By == read.KeyOrder || s.HasKeys() {
+		return sn.cutKeys(sc, shards)
+	}
+	sc.cutRows(shards)
 	return nil
 }
 
@@ -138,6 +147,7 @@ func (sn *Snapshot) takeSnapshot(ctx context.Context, sc *Scan, mark store.Mark)
 		index = sc.spec.Index
 	}
 	if err := sn.Owner.Verify(ctx, sc.spec.Table, index, mark, sc.groups); err != nil {
+		sc.unsummarized = nil // the snapshot may lack their rows
 		return errors.Join(err, sc.Close())
 	}
 	return nil

@@ -2,6 +2,7 @@ package localscan
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"math"
 	"slices"
@@ -137,6 +138,9 @@ func boundsOfKey(s *read.Spec, sp *layout.Layout, key []vector.Datum) keyBounds 
 // PrefixShards returns the shards that may hold rows of a scan that fixes a part of the primary
 // key.
 func (sn *Snapshot) PrefixShards(s *read.Spec) []schema.Shard {
+	if len(s.Key) == 0 {
+		return sn.rowShards(s)
+	}
 	tbl, sp := s.Table, layout.Of(s.Table)
 	b := boundsOfKey(s, &sp, s.Key)
 	shards := sn.shards(tbl.Storage(), b.lo, b.hi, s.Nulls && !sp.KeyHasTime)
@@ -222,8 +226,11 @@ func (sn *Snapshot) IndexShards(s *read.Spec) (x *indexkey.Index, rows, homes []
 	if sn.Scope != nil && sn.Scope.Index != x.ID && x.Placement != indexkey.WithRow {
 		return nil, nil, nil, nil
 	}
-	rows = sn.rowShards(s)
-	if len(s.Ranges)*len(rows) > MaxUnits && !ordered && !sn.sendsLocators() {
+	rows = sn.PrefixShards(s)
+	if x.Placement != indexkey.Hashed {
+		rows = keepPartitions(rows, x, s.Ranges, &sp)
+	}
+	if len(s.Ranges)*len(rows) > maxSeekTests && !ordered && !sn.sendsLocators() {
 		return nil, nil, nil, nil
 	}
 	switch x.Placement {
@@ -233,6 +240,51 @@ func (sn *Snapshot) IndexShards(s *read.Spec) (x *indexkey.Index, rows, homes []
 		homes = slices.DeleteFunc(slices.Clone(rows), func(s schema.Shard) bool { return s.ID.Sequence > 0 })
 	case indexkey.Hashed:
 		homes = slices.DeleteFunc(sn.only(sn.View.AllShards(tbl.Storage())), func(s schema.Shard) bool { return !s.ID.Index() || !s.State.Live() })
+		homes = keepPartitions(homes, x, s.Ranges, &sp)
 	}
 	return x, rows, homes, nil
+}
+
+// keepPartitions removes the shards to which none of the ranges of an index hash. It reuses the slice.
+func keepPartitions(shards []schema.Shard, x *indexkey.Index, ranges []read.IndexRange, sp *layout.Layout) []schema.Shard {
+	var wanted []uint16
+	for i := range ranges {
+		partition, isKnown := partitionOfRange(x, &ranges[i], sp)
+		if !isKnown {
+			return shards
+		}
+		if at, found := slices.BinarySearch(wanted, partition); !found {
+			wanted = slices.Insert(wanted, at, partition)
+		}
+	}
+	return slices.DeleteFunc(shards, func(sh schema.Shard) bool {
+		_, found := slices.BinarySearch(wanted, sh.ID.Partition)
+		return !found && sh.ID.Partition != schema.NullPartition // rows without a time are not partitioned
+	})
+}
+
+// partitionOfRange returns the partition that has all entries in a range of an index, if there is one.
+func partitionOfRange(x *indexkey.Index, r *read.IndexRange, sp *layout.Layout) (partition uint16, isKnown bool) {
+	if x.Inverted || x.Placement == indexkey.Hashed && len(r.Equal) < len(x.Fields) {
+		return 0, false
+	}
+	var encoded []byte
+	if x.Placement == indexkey.Hashed {
+		encoded = binary.BigEndian.AppendUint32(encoded, uint32(x.ID))
+		for i, d := range r.Equal {
+			encoded = keys.AppendIndexedDatum(encoded, x.Fields[i].Type, x.Fields[i].Order, d)
+		}
+		return x.Place(sp, layout.Place{}, encoded).Partition, true
+	}
+	for _, ordinal := range sp.Hashed {
+		i := slices.IndexFunc(x.Fields[:len(r.Equal)], func(f indexkey.Field) bool { return f.Column == ordinal })
+		if i < 0 {
+			return 0, false
+		}
+		encoded = keys.AppendNullable(encoded, sp.Table.Columns[ordinal].Type, r.Equal[i])
+	}
+	if len(sp.Hashed) == 0 {
+		return 0, false
+	}
+	return sp.PartitionOf(encoded), true
 }

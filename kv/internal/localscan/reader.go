@@ -88,7 +88,9 @@ func (r *Reader) Next() (read.Morsel, error) {
 				r.origin.Number = uint64(r.task)
 			}
 			if m, err := r.source.Next(); m != nil || err != nil {
-				r.morsels++
+				if r.morsels++; r.morsels == 1 {
+					r.scan.fruitful.Add(1)
+				}
 				return m, r.origin.Explain(err)
 			}
 			r.reading = false

@@ -69,6 +69,7 @@ type rowReader struct {
 
 func (s *Scan) newRowScanner() (*mvcc.Scanner, error) {
 	withKeys := slices.ContainsFunc(s.spec.Columns, func(o int) bool { return o == read.Locator || s.codec.NeedsKey(o) })
+	withKeys = withKeys || s.spec.Order.By == read.KeyOrder && s.codec.Packs() // see merge.readPacked
 	rows, err := mvcc.NewScanner(s.snap, s.codec, s.at, withKeys)
 	if err != nil {
 		return nil, err

@@ -43,8 +43,13 @@ type Scan struct {
 	cutNext  func() bool
 	nextTask atomic.Int64
 
+	// unsummarized has the shards whose keys Close is to summarize. It is guarded like the units.
+	unsummarized []summaryRequest
+
 	kept, known int
+	skipped     atomic.Int64 // index entries that an entryFilter has passed over
 	begun       atomic.Int64
+	fruitful    atomic.Int64 // how many of the begun shards have had rows, where that is known
 	segments    colscan.Progress
 
 	// first is the first Reader, and opened says that it is taken. Most scans have only one, which
@@ -54,7 +59,7 @@ type Scan struct {
 	closed atomic.Bool
 	// singleSlices keeps each window to one slice.
 	singleSlices bool
-	// lookedUp means that only rows with one of Spec.KeyIn are read.
+	// lookedUp means that only rows in Spec.KeyRanges are read.
 	lookedUp bool
 	// wholeKeys means that the units are lists of locators.
 	wholeKeys bool
@@ -123,10 +128,13 @@ func (s *Scan) Small(rows int64) bool {
 	if len(s.units) == 1 && s.units[0].Count > 1 && !s.spec.Table.Sliced() {
 		return true // a second reader would find no work
 	}
+	if s.index != nil && s.index.work > 0 {
+		return s.index.work <= rows
+	}
 	series := max(s.spec.Series, narrowed)
 	values := min(len(s.spec.Leads), series)
-	if len(s.spec.Key) > 0 || s.index != nil && len(s.spec.Ranges[0].Equal) > 0 {
-		values = 1
+	if s.spec.HasKeys() || s.index != nil && len(s.spec.Ranges[0].Equal) > 0 {
+		values = min(max(1, len(s.spec.KeyRanges)), series)
 	}
 	for i := range s.units {
 		u := &s.units[i]
@@ -154,10 +162,13 @@ func (s *Scan) Small(rows int64) bool {
 // Begun implements read.Scan.
 func (s *Scan) Begun() int { return int(s.begun.Load()) }
 
+// SkippedEntries returns how many index entries the Readers have examined without returning their rows.
+func (s *Scan) SkippedEntries() int64 { return s.skipped.Load() }
+
 // Segments returns how many shards were read from segments so far.
 func (s *Scan) Segments() int { return s.segments.Shards() }
 
-// LookedUp reports whether the scan returns only rows that have one of Spec.KeyIn, so that the
+// LookedUp reports whether the scan returns only rows in Spec.KeyRanges, so that the
 // caller need not test that again.
 func (s *Scan) LookedUp() bool { return s.lookedUp }
 
@@ -166,6 +177,7 @@ func (s *Scan) Close() error {
 	if s.closed.Swap(true) {
 		return nil
 	}
+	s.summarizeShards()
 	s.cache.Close()
 	return s.snap.Close()
 }

@@ -14,7 +14,7 @@ type rowScan struct {
 	columns        []int
 	locator, value []byte
 	known          int
-	listed         bool // the key came from Spec.KeyIn
+	listed         bool // the key came from Spec.KeyRanges
 	// taken means that a reader has returned the row.
 	taken atomic.Bool
 }
@@ -24,7 +24,7 @@ type rowScan struct {
 func (sn *Snapshot) NewRowScan(spec *read.Spec, codec *mvcc.Codec, locator, value []byte) read.Scan {
 	s := &rowScan{
 		origin: read.Origin{Host: sn.Env.Host, Table: spec.Table}, codec: codec, columns: spec.Columns,
-		locator: locator, value: value, known: sn.View.ShardCount(spec.Table.Storage()), listed: spec.KeyIn != nil,
+		locator: locator, value: value, known: sn.View.ShardCount(spec.Table.Storage()), listed: spec.KeyRanges != nil,
 	}
 	if locator != nil {
 		s.origin.First = ShardOfKey(locator)

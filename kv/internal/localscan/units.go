@@ -1,10 +1,7 @@
 package localscan
 
 import (
-	"bytes"
-
 	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/vector"
@@ -16,24 +13,16 @@ import (
 // cutRows makes the units and windows of a scan without an index. The shards are in order.
 func (s *Scan) cutRows(shards []schema.Shard) {
 	s.kept = len(shards)
-	switch o, most := s.spec.Order, s.env.UnitShards; o.By {
-	case read.SliceOrder:
+	if o, most := s.spec.Order, s.env.UnitShards; o.By == read.SliceOrder {
 		s.windows = []int{}
 		s.cutSlices(shards, o.Desc, o.NullsFirst, func(shards []schema.Shard) { s.addUnits(shards, most, most) })
-	case read.KeyOrder:
-		s.windows = []int{}
-		s.addWindow(func() { s.addUnits(shards, 1, 1) })
-	default:
+	} else {
 		s.cut(shards, most)
 	}
 }
 
 // cut makes units of the shards, which are in order.
 func (s *Scan) cut(shards []schema.Shard, most int) {
-	if s.spec.KeyLo != nil || s.spec.KeyHi != nil {
-		s.addUnits(shards, 1, 1) // the range is one of each shard
-		return
-	}
 	if !s.spec.Table.Sliced() && s.readsColumns() && s.fitsMorsel(shards) {
 		s.addUnits(shards, most, most) // a unit for each partition would cost more than its rows
 		return
@@ -112,12 +101,6 @@ func (s *Scan) addUnits(shards []schema.Shard, most, mostSparse int) {
 	}
 }
 
-// KeyRange returns the range of row keys that a Spec asks for, as a unit of an arbitrary shard.
-func KeyRange(spec *read.Spec, codec *mvcc.Codec) (u read.Unit) {
-	setKeyRange(&u, spec, codec.AppendKeyPrefix(nil, spec.Key))
-	return u
-}
-
 // setKeyRange sets the range of store keys of a unit whose shards are set. prefix encodes spec.Key.
 func setKeyRange(u *read.Unit, spec *read.Spec, prefix []byte) {
 	u.Skip = keys.RowOffset
@@ -128,29 +111,6 @@ func setKeyRange(u *read.Unit, spec *read.Spec, prefix []byte) {
 		u.From, _ = keys.ShardBounds(u.Group, u.First)
 		_, u.To = keys.ShardBounds(u.Group, u.Last)
 	}
-	if spec.KeyLo != nil || spec.KeyHi != nil {
-		u.From, u.To = restrict(spec, append(keys.AppendRowPrefix(nil, u.Group, u.First), prefix...), u.From, u.To)
-	}
-}
-
-// restrict narrows the range of keys that begin with prefix by the scan's bounds of
-// the next key column.
-func restrict(spec *read.Spec, prefix, from, to []byte) ([]byte, []byte) {
-	bound := func(b *read.IndexBound, upper bool) []byte {
-		col := spec.Table.Key[len(spec.Key)]
-		at := keys.Append(bytes.Clone(prefix), spec.Table.Columns[col].Type, b.Value)
-		if b.Strict != upper {
-			return keys.AppendAfter(nil, at) // behind all keys with the value
-		}
-		return keys.AppendEnd(at)
-	}
-	if spec.KeyLo != nil {
-		from = bound(spec.KeyLo, false)
-	}
-	if spec.KeyHi != nil {
-		to = bound(spec.KeyHi, true)
-	}
-	return from, to
 }
 
 // joins reports whether all rows between two shards of one group belong together:

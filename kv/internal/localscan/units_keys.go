@@ -3,6 +3,7 @@ package localscan
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/keys"
@@ -16,98 +17,146 @@ import (
 // keysPerUnit is how many whole keys a Reader looks up at a time.
 const keysPerUnit = 1024
 
-// lookUp makes units of the rows that have one of KeyIn.
-func (sn *Snapshot) lookUp(ctx context.Context, sc *Scan) error {
-	sc.spec.KeyLo, sc.spec.KeyHi = nil, nil // they are of the column that KeyIn fixes
-	if len(sc.spec.Key)+1 == len(sc.spec.Table.Key) {
-		return sn.lookUpWholeKeys(ctx, sc)
+// cutKeys makes the units of a scan that restricts the primary key or is in its order. The shards are in
+// order, and the scan has passed their barriers.
+func (sn *Snapshot) cutKeys(sc *Scan, shards []schema.Shard) (err error) {
+	s := &sc.spec
+	ranges := primaryRanges(s)
+	if s.Order.By == read.KeyOrder {
+		sc.kept = len(shards)
+		sc.cutRangeByRange(ranges, shards)
+		return nil
 	}
-	kept := make(map[schema.ShardID]struct{})
-	key := sc.spec.Key
-	sc.units = slices.Grow(sc.units, len(sc.spec.KeyIn))
-	for _, v := range sc.spec.KeyIn {
-		sc.spec.Key = append(key[:len(key):len(key)], v)
-		shards, err := sn.keep(ctx, sc)
-		if err != nil {
+	if s.Order.By == read.SliceOrder {
+		// The ranges only choose the shards here, because a window has to keep its rows together.
+		s.KeyRanges, sc.kept, sc.windows = nil, len(shards), []int{}
+		sc.cutSlices(shards, s.Order.Desc, s.Order.NullsFirst, func(shards []schema.Shard) {
+			found := sc.findSeeks(ranges, shards, true)
+			sc.addUnits(sc.shardsOf(&found, shards), sc.env.UnitShards, sc.env.UnitShards)
+		})
+		return nil
+	}
+	found := sc.findSeeks(ranges, shards, s.KeyRanges != nil)
+	worth, isShort := true, false
+	if s.KeyRanges != nil {
+		if worth, isShort, err = sn.worthRanges(sc, &found); err != nil {
 			return err
 		}
-		if err := sn.readFrom(ctx, sc, shards); err != nil {
-			return err
-		}
-		for _, sh := range shards {
-			kept[sh.ID] = struct{}{}
-		}
-		sc.addUnits(shards, 1, 1)
 	}
-	sc.kept = len(kept)
-	// Neighbours share blocks of the store.
-	slices.SortFunc(sc.units, func(a, b read.Unit) int { return bytes.Compare(a.From, b.From) })
-	sc.lookedUp = sc.joinBusyRanges() && sn.Scope == nil
+	if !worth {
+		s.KeyRanges = nil
+		sc.cutRows(sc.shardsOf(&found, shards))
+		return nil
+	}
+	sc.kept, sc.lookedUp = len(found.shards), s.KeyRanges != nil
+	sc.units = found.appendUnits(sc.units)
+	if s.KeyRanges != nil {
+		s.Leads = nil // a source may return all rows of the wanted series, and would do so for each range
+		sc.joinRanges(isShort && !s.Table.Sliced())
+	}
 	return nil
 }
 
-// joinBusyRanges joins the units whose shards are in the directory, and reports whether that were all.
-// In a queue with the key (id, created), each of those ranges has one row, which is not worth a morsel.
-func (s *Scan) joinBusyRanges() bool {
-	var busy []read.Unit
+// shardsOf returns those of all shards in which there are seeks, and notes the gaps between them.
+func (s *Scan) shardsOf(found *seeks, all []schema.Shard) []schema.Shard {
+	kept := found.shards
+	if found.areTooMany || len(kept) == len(all) {
+		return all
+	}
+	inGap := map[schema.GroupID]bool{}
+	for i := range all {
+		switch sh := &all[i]; {
+		case len(kept) == 0:
+			return found.shards
+		case sh.ID != kept[0].ID:
+			inGap[sh.Group] = true
+			continue
+		case inGap[sh.Group]:
+			if s.afterGap == nil {
+				s.afterGap = map[schema.ShardID]bool{}
+			}
+			s.afterGap[sh.ID], inGap[sh.Group] = true, false
+		}
+		kept = kept[1:]
+	}
+	return found.shards
+}
+
+// joinRanges joins units, so that their rows share morsels: all of them, or else those whose shards are in
+// the directory. In a queue with the key (id, created) each range has one row, which is not worth a morsel.
+func (s *Scan) joinRanges(all bool) {
+	var joined []read.Unit
 	var shard schema.ShardID
 	inDirectory, unwritten := false, false
 	s.units = slices.DeleteFunc(s.units, func(u read.Unit) bool {
-		if g := s.env.Host.Group(u.Group); u.First != shard {
-			if shard, inDirectory, unwritten = u.First, false, false; g != nil {
+		if !all && u.First != shard {
+			shard, inDirectory, unwritten = u.First, false, false
+			if g := s.env.Host.Group(u.Group); g != nil {
 				st, ok := g.Shard(shard)
 				inDirectory, unwritten = g.InDirectory(shard), ok && st.LastTS == 0 && s.own[u.Group] == nil
 			}
 		}
-		if inDirectory {
-			busy = append(slices.Grow(busy, len(s.units)-len(busy)), u)
+		if all || inDirectory {
+			joined = append(slices.Grow(joined, len(s.units)-len(joined)), u)
 		}
-		return inDirectory || unwritten
+		return all || inDirectory || unwritten
 	})
-	all := len(s.units) == 0
-	for part := range slices.Chunk(busy, keysPerUnit) {
+	for part := range slices.Chunk(joined, keysPerUnit) {
 		s.units = append(s.units, read.Unit{First: part[0].First, Last: part[len(part)-1].Last, Count: len(part), Ranges: part})
 	}
-	return all
 }
 
-// lookUpWholeKeys is lookUp where KeyIn completes the primary key. Each key then has one locator,
-// and the rows of many keys share a morsel.
+// lookUpWholeKeys makes the units of a scan whose KeyRanges are whole primary keys.
 func (sn *Snapshot) lookUpWholeKeys(ctx context.Context, sc *Scan) error {
-	s := &sc.spec
-	if sn.Scope != nil {
-		return errKeysInScope
-	}
-	sp := layout.Of(s.Table)
-	s.Key = append(slices.Clip(s.Key), vector.Datum{})
-	locators := make([][]byte, 0, len(s.KeyIn))
-	arena := make([]byte, 0, len(s.KeyIn)*(keys.RowOffset+24))
-	var shards []schema.Shard
-	seen := make(map[schema.ShardID]struct{})
+	one, sp := sc.spec, layout.Of(sc.spec.Table)
+	locators := make([][]byte, 0, len(one.KeyRanges))
+	arena := make([]byte, 0, len(one.KeyRanges)*(keys.RowOffset+24))
 	homes := keyHomes{layout: &sp, view: sn.View}
-	for _, v := range s.KeyIn {
-		s.Key[len(s.Key)-1] = v
-		found, known := homes.only(s.Key)
+	for i := range one.KeyRanges {
+		one.Key = one.KeyRanges[i].Equal
+		found := homes.only(one.Key)
 		if found == nil {
 			var err error
-			if found, err = sn.shardOfRow(ctx, s, sc.codec, &sp, sc.own); err != nil {
+			if found, err = sn.shardOfRow(ctx, &one, sc.codec, &sp, sc.own); err != nil {
 				return err
 			}
 		}
-		for i := range found {
-			sh, from := &found[i], len(arena)
-			arena = sc.codec.AppendKeyPrefix(keys.AppendRowPrefix(arena, sh.Group, sh.ID), s.Key)
+		for j := range found {
+			sh, from := &found[j], len(arena)
+			arena = sc.codec.AppendKeyPrefix(keys.AppendRowPrefix(arena, sh.Group, sh.ID), one.Key)
 			locators = append(locators, slices.Clip(arena[from:]))
-			if known {
-				continue
-			}
-			if _, ok := seen[sh.ID]; !ok {
-				seen[sh.ID], shards = struct{}{}, append(shards, *sh)
-			}
 		}
 	}
-	sc.kept, sc.lookedUp, sc.wholeKeys = len(shards), true, true
+	sc.lookedUp = true
 	slices.SortFunc(locators, bytes.Compare) // neighbours share blocks of the store
+	return sn.lookUpLocators(ctx, sc, locators)
+}
+
+// CurrentLocators returns those of Spec.Locators that may name rows of the table, with their present
+// groups. They are sorted and distinct.
+func (sn *Snapshot) CurrentLocators(s *read.Spec) (locators [][]byte) {
+	for _, l := range s.Locators {
+		if len(l) <= keys.RowOffset || !IsRowKey(l) {
+			continue
+		}
+		id := ShardOfKey(l)
+		if sh, ok := sn.View.Shard(id); ok && id.Table == s.Table.Storage() && sh.State.Live() && !id.Index() {
+			locators = append(locators, append(keys.AppendRowPrefix(nil, sh.Group, id), l[keys.RowOffset:]...))
+		}
+	}
+	slices.SortFunc(locators, bytes.Compare)
+	return slices.CompactFunc(locators, bytes.Equal)
+}
+
+// lookUpLocators makes units of sorted locators. The rows of many share a morsel.
+func (sn *Snapshot) lookUpLocators(ctx context.Context, sc *Scan, locators [][]byte) error {
+	var shards []schema.Shard
+	for i, l := range locators {
+		if i == 0 || !bytes.HasPrefix(l, locators[i-1][:keys.RowOffset]) {
+			shards = append(shards, schema.Shard{ID: ShardOfKey(l), Group: schema.GroupID(binary.BigEndian.Uint32(l))})
+		}
+	}
+	sc.kept, sc.wholeKeys = len(shards), true
 	for part := range slices.Chunk(locators, keysPerUnit) {
 		sc.units = append(sc.units, read.Unit{First: ShardOfKey(part[0]), Last: ShardOfKey(part[len(part)-1]), Count: len(part), Keys: part})
 	}
@@ -122,12 +171,11 @@ type keyHomes struct {
 	hashed []byte
 }
 
-// only returns the one shard that can have the row of a key, and whether it has returned that shard
-// before. It returns nil if the key has to be looked up to tell.
-func (h *keyHomes) only(key []vector.Datum) (shard []schema.Shard, known bool) {
+// only returns the one shard that can have the row of a key, or nil if the key has to be looked up to tell.
+func (h *keyHomes) only(key []vector.Datum) (shard []schema.Shard) {
 	tbl := h.layout.Table
 	if tbl.Sliced() || h.layout.KeyCheck != layout.InRowPlace {
-		return nil, false
+		return nil
 	}
 	partition := uint16(0)
 	if tbl.Partitions > 1 {
@@ -141,10 +189,10 @@ func (h *keyHomes) only(key []vector.Datum) (shard []schema.Shard, known bool) {
 		h.shards = make([][]schema.Shard, max(tbl.Partitions, 1))
 	}
 	if shard = h.shards[partition]; shard != nil {
-		return shard, true
+		return shard
 	}
 	if all := h.view.Slice(tbl.Storage(), 0, partition); len(all) == 1 && all[0].State.Live() {
 		h.shards[partition] = all
 	}
-	return h.shards[partition], false
+	return h.shards[partition]
 }

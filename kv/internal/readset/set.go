@@ -14,7 +14,6 @@ import (
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
-	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -187,50 +186,46 @@ func (r *Set) AddRow(storage schema.TableID, locator []byte) { r.add(storage, sp
 // AddScan records the rows that a Spec asks for. A scan may return more rows than that, for
 // example if reading them all is cheaper than using the index, but its caller discards them.
 // since is the transaction's snapshot.
-func (r *Set) AddScan(spec *read.Spec, codec *mvcc.Codec, since schema.Timestamp) {
+func (r *Set) AddScan(spec *read.Spec, since schema.Timestamp) {
 	tbl := spec.Table
 	lo, hi, nulls := spec.Times()
 	base := readSpan{times: read.TimeRangeOf(tbl, lo, hi), nulls: nulls}
-	// The scan's own code computes the key ranges, as units of an arbitrary shard.
-	sp, narrowed := layout.Of(tbl), *spec
-	if x := readableIndex(&sp, spec.Index, since); x != nil && len(spec.Ranges) > 0 {
-		base.index, base.apart = x.ID, x.Placement != indexkey.WithRow
-		x.Placement = indexkey.WithRow // otherwise the shard would be skipped unless the key hashes to it
-		var units []read.Unit
-		for i := range spec.Ranges {
-			units = localscan.AppendIndexUnits(units[:0], x, &spec.Ranges[i], 0, []schema.Shard{{}}, &sp)
-			for _, u := range units {
-				r.add(tbl.Storage(), base.withBounds(u.From, u.To))
+	if spec.Locators != nil {
+		for _, l := range spec.Locators {
+			if len(l) > keys.RowOffset {
+				r.AddRow(tbl.Storage(), l)
 			}
 		}
 		return
 	}
-	recordKey := func(key []vector.Datum) {
-		narrowed.Key = key
-		u := localscan.KeyRange(&narrowed, codec)
+	sp := layout.Of(tbl)
+	if x := readableIndex(&sp, spec.Index, since); x != nil && len(spec.Ranges) > 0 {
+		base.index, base.apart = x.ID, x.Placement != indexkey.WithRow
+		for i := range spec.Ranges {
+			if from, to, ok := localscan.RangeBounds(tbl, x.Index, &spec.Ranges[i]); ok {
+				r.add(tbl.Storage(), base.withBounds(from, to))
+			}
+		}
+		return
+	}
+	if !spec.HasKeys() {
+		r.add(tbl.Storage(), base)
+		return
+	}
+	for _, wanted := range spec.RangesOfKey() {
 		s := base
-		if len(key) == len(tbl.Key) {
+		if len(wanted.Equal) == len(tbl.Key) {
 			// A lookup ignores the time bounds. The time in the key still tells which groups to ask.
 			s = wholeTable
 			if i := slices.Index(tbl.Key, tbl.Time); tbl.Sliced() && i >= 0 {
-				at := sp.Micros(key[i].I)
+				at := sp.Micros(wanted.Equal[i].I)
 				s = readSpan{times: allTimes.Clip(mvcc.TimeSpan{First: at, Last: at})}
 			}
+			s.point = true
 		}
-		s.point = u.Point
-		r.add(tbl.Storage(), s.withBounds(u.From, u.To))
-	}
-	narrowed.KeyLo, narrowed.KeyHi = cmp.Or(spec.KeyLo, spec.FilterLo), cmp.Or(spec.KeyHi, spec.FilterHi)
-	switch {
-	case spec.KeyIn != nil:
-		narrowed.KeyLo, narrowed.KeyHi = nil, nil // they bound the column that KeyIn fixes
-		for _, v := range spec.KeyIn {
-			recordKey(append(slices.Clip(spec.Key), v))
+		if from, to, ok := localscan.RangeBounds(tbl, nil, &wanted); ok {
+			r.add(tbl.Storage(), s.withBounds(from, to))
 		}
-	case len(spec.Key) > 0 || narrowed.KeyLo != nil || narrowed.KeyHi != nil:
-		recordKey(spec.Key)
-	default:
-		r.add(tbl.Storage(), base)
 	}
 }
 

@@ -24,18 +24,15 @@ func (st *Statement) scanKeys(ctx context.Context, p *scanPlan) (read.Scan, erro
 	if err != nil {
 		return nil, err
 	}
-	wanted := [][]vector.Datum{s.Key}
-	if s.KeyIn != nil {
-		wanted = wanted[:0]
-		for _, v := range s.KeyIn {
-			wanted = append(wanted, append(slices.Clip(s.Key), v))
-		}
+	if s.Locators != nil {
+		return st.scanLocators(ctx, p, fetcher, st.Local.CurrentLocators(s)), nil
 	}
 	// A key is looked up at its home. That has the row, or else a stub that names the row's shard.
 	sp := layout.Of(s.Table)
 	var locators [][]byte
 	stubs, packed := false, false
-	for _, key := range wanted {
+	for _, wanted := range s.RangesOfKey() {
+		key := wanted.Equal
 		if home := st.Local.HomeShards(s, codec, &sp, key); len(home) > 0 {
 			locators = append(locators, localscan.LocatorOf(codec, &home[0], key))
 			stubs = stubs || sp.KeyCheck != layout.InRowPlace || len(home) > 1
@@ -57,15 +54,20 @@ func (st *Statement) scanKeys(ctx context.Context, p *scanPlan) (read.Scan, erro
 		}
 	}
 	slices.SortFunc(locators, bytes.Compare) // neighbours share calls and blocks of the store
+	return st.scanLocators(ctx, p, fetcher, locators), nil
+}
+
+// scanLocators opens a scan of the rows with sorted locators.
+func (st *Statement) scanLocators(ctx context.Context, p *scanPlan, fetcher *rowFetcher, locators [][]byte) read.Scan {
 	p.kept = len(slices.CompactFunc(slices.Clone(locators), func(a, b []byte) bool { return localscan.ShardOfKey(a) == localscan.ShardOfKey(b) }))
 	sc, pending := st.newScan(ctx, p), locators
-	sc.lookedUp = s.KeyIn != nil
+	sc.lookedUp = p.spec.KeyRanges != nil
 	sc.sources = []batchSource{sc.fetchFrom(fetcher, func() ([][]byte, error) {
 		next := pending[:min(len(pending), vector.MaxRows)]
 		pending = pending[len(next):]
 		return next, nil
 	})}
-	return sc, nil
+	return sc
 }
 
 // values returns what the statement sees under each locator: a row, a stub, or nothing. A row is

@@ -7,7 +7,6 @@ import (
 	"github.com/dejaq/fasti/kv/internal/indexkey"
 	"github.com/dejaq/fasti/kv/internal/localscan"
 	"github.com/dejaq/fasti/kv/internal/writebuf"
-	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/vector"
@@ -76,14 +75,10 @@ func (st *Statement) planScan(s *read.Spec) (p scanPlan, err error) {
 		}
 		p.spec.Index = 0
 	}
-	if s.KeyIn != nil && !st.worthRemoteLookup(s) {
-		p.spec.KeyIn = nil
+	if s.KeyRanges != nil && !st.worthRemoteLookup(s) {
+		p.spec.KeyRanges = nil
 	}
-	fixed := len(s.Key)
-	if p.spec.KeyIn != nil {
-		fixed++
-	}
-	if fixed > 0 && fixed == len(s.Table.Key) {
+	if s.Locators != nil || p.spec.HasWholeKeys() && (s.KeyRanges == nil || s.Order.By == read.NoOrder) {
 		p.byKey, p.divisible = true, false
 		return p, nil
 	}
@@ -109,30 +104,18 @@ func (st *Statement) planIndexScan(p *scanPlan, x *indexkey.Index, rows, homes [
 		return
 	}
 	p.rowGroups = st.Env.GroupsWith(st.Env.GroupsWith(nil, rows), homes)
-	if ranges := p.spec.Ranges; x.Placement == indexkey.Hashed && len(ranges) < layout.KeyPartitions {
-		// A lookup of a few unique keys needs only the shards to which they hash.
-		sp := layout.Of(p.spec.Table)
-		var units []read.Unit
-		for i := range ranges {
-			units = localscan.AppendIndexUnits(units, x, &ranges[i], 0, homes, &sp)
-		}
-		homes = homes[:0:0]
-		for _, u := range units {
-			homes = append(homes, schema.Shard{ID: u.First, Group: u.Group})
-		}
-	}
 	p.groups, p.divisible = st.Env.GroupsWith(nil, homes), false
 }
 
-// worthRemoteLookup reports whether looking up each of KeyIn costs less than reading all rows. The
+// worthRemoteLookup reports whether looking up all KeyRanges costs less than reading all rows. The
 // row counts that leaders have reported may be half a minute old, so a short list is always looked
 // up.
 func (st *Statement) worthRemoteLookup(s *read.Spec) bool {
-	if len(s.KeyIn) <= vector.MaxRows {
+	if len(s.KeyRanges) <= vector.MaxRows {
 		return true
 	}
 	rows, _, known := st.Local.View.TableRows(s.Table.Storage())
-	return len(s.KeyIn) <= localscan.MaxUnits && (!known || st.Env.Local.LookupCost(s) <= rows)
+	return len(s.KeyRanges) <= localscan.MaxUnits && (!known || st.Env.Local.LookupCost(s) <= rows)
 }
 
 // Open opens a scan, wherever its groups are led.

@@ -56,7 +56,7 @@ func (s *scan) Small(int64) bool { return len(s.sources) <= 1 }
 
 func (s *scan) Begun() int { return int(s.begun.Load()) }
 
-// LookedUp reports whether the scan returns only rows that have one of Spec.KeyIn.
+// LookedUp reports whether the scan returns only rows in Spec.KeyRanges.
 func (s *scan) LookedUp() bool { return s.lookedUp }
 
 func (s *scan) Open() (read.Reader, error) { return &reader{scan: s}, nil }
@@ -134,6 +134,9 @@ func (st *Statement) openStreams(s *scan, p *scanPlan, mode scanMode, together b
 	spec, kinds, network := p.spec, entryColumns(), st.Env.Router.Network()
 	if len(spec.Leads) > 1 && st.Local.View.Level() < cluster.LevelSeveralLeads {
 		spec.Leads = nil // the sites then send all rows, which the caller filters anyway
+	}
+	if st.Local.View.Level() < cluster.LevelKeyRanges {
+		spec.KeyRanges = nil // likewise
 	}
 	if mode != sendLocators {
 		kinds = read.KindsOf(spec.Table, spec.Columns)

@@ -21,29 +21,42 @@ func writeSpec(w *wire.Writer, s *read.Spec) {
 	w.Int(s.Hi)
 	w.Bool(s.Nulls)
 	writeDatums(w, s.Key)
-	w.Bool(s.KeyIn != nil)
-	writeDatums(w, s.KeyIn)
+	w.Bool(false) // the list of key values that earlier releases send
+	writeDatums(w, nil)
 	if w.Bool(len(s.Leads) == 1); len(s.Leads) == 1 {
 		w.Datum(s.Leads[0])
 	}
-	writeBound(w, s.KeyLo)
-	writeBound(w, s.KeyHi)
+	writeBound(w, nil) // their bounds of the key
+	writeBound(w, nil)
 	w.Uint(uint64(s.Index))
-	wire.WriteList(w, s.Ranges, func(r read.IndexRange) {
-		writeDatums(w, r.Equal)
-		writeBound(w, r.Lo)
-		writeBound(w, r.Hi)
-		w.Bool(r.NotNull)
-	})
+	writeRanges(w, s.Ranges)
 	w.Uint(uint64(s.Order.By))
 	w.Bool(s.Order.Desc)
 	w.Bool(s.Order.NullsFirst)
 	w.Len(s.Order.Skip)
 	w.Len(s.Order.Groups)
 	w.Len(min(s.Order.Wanted, math.MaxInt32))
-	if len(s.Leads) > 1 { // only from cluster.LevelSeveralLeads on
+	if len(s.Leads) > 1 || s.KeyRanges != nil { // only from cluster.LevelSeveralLeads on
 		writeDatums(w, s.Leads)
 	}
+	if s.KeyRanges != nil { // only from cluster.LevelKeyRanges on
+		writeRanges(w, s.KeyRanges)
+	}
+}
+
+func writeRanges(w *wire.Writer, ranges []read.IndexRange) {
+	wire.WriteList(w, ranges, func(r read.IndexRange) {
+		writeDatums(w, r.Equal)
+		writeBound(w, r.Lo)
+		writeBound(w, r.Hi)
+		w.Bool(r.NotNull)
+	})
+}
+
+func readRanges(r *wire.Reader) []read.IndexRange {
+	return wire.ReadList(r, func() read.IndexRange {
+		return read.IndexRange{Equal: readDatums(r), Lo: readBound(r), Hi: readBound(r), NotNull: r.Bool()}
+	})
 }
 
 // readSpec reads what writeSpec wrote, and checks what a scan would use as an index into a slice.
@@ -53,15 +66,17 @@ func readSpec(r *wire.Reader) (s read.Spec) {
 	}
 	s.Columns, s.Lo, s.Hi, s.Nulls, s.Key = readColumns(r, s.Table), r.Int(), r.Int(), r.Bool(), readDatums(r)
 	if has, values := r.Bool(), readDatums(r); has {
-		s.KeyIn = append([]vector.Datum{}, values...)
+		for _, v := range values {
+			s.KeyRanges = append(s.KeyRanges, read.IndexRange{Equal: append(slices.Clip(s.Key), v)})
+		}
 	}
 	if r.Bool() {
 		s.Leads = []vector.Datum{r.Datum()}
 	}
-	s.KeyLo, s.KeyHi, s.Index = readBound(r), readBound(r), route.ReadTableID(r)
-	s.Ranges = wire.ReadList(r, func() read.IndexRange {
-		return read.IndexRange{Equal: readDatums(r), Lo: readBound(r), Hi: readBound(r), NotNull: r.Bool()}
-	})
+	if lo, hi := readBound(r), readBound(r); (lo != nil || hi != nil) && s.KeyRanges == nil {
+		s.KeyRanges = []read.IndexRange{{Equal: s.Key, Lo: lo, Hi: hi}}
+	}
+	s.Index, s.Ranges = route.ReadTableID(r), readRanges(r)
 	count := func() int { return int(r.UintMax(math.MaxInt32)) }
 	s.Order = read.Order{
 		By: read.OrderBy(r.UintMax(uint64(read.IndexOrder))), Desc: r.Bool(), NullsFirst: r.Bool(),
@@ -69,14 +84,20 @@ func readSpec(r *wire.Reader) (s read.Spec) {
 	}
 	if rest := r.Rest(); len(rest) > 0 {
 		tail := wire.NewReader(rest)
-		if s.Leads = readDatums(tail); tail.Done() != nil || !slices.IsSortedFunc(s.Leads, read.CompareLeads) {
-			r.Fail("invalid lead values")
+		s.Leads = readDatums(tail)
+		if rest = tail.Rest(); len(rest) > 0 && tail.Err() == nil {
+			tail = wire.NewReader(rest)
+			s.KeyRanges = readRanges(tail)
+		}
+		if tail.Done() != nil || !slices.IsSortedFunc(s.Leads, read.CompareLeads) {
+			r.Fail("invalid lead values or ranges")
 		}
 	}
-
 	used, ordered := len(s.Key), len(s.Table.Key)
-	if s.KeyIn != nil || s.KeyLo != nil || s.KeyHi != nil {
-		used++
+	for _, span := range s.KeyRanges {
+		if used = max(used, len(span.Equal)); span.IsBounded() {
+			used = max(used, len(span.Equal)+1)
+		}
 	}
 	if x := s.Table.Index(s.Index); x != nil && x.Inverted {
 		malformed := func(span read.IndexRange) bool {

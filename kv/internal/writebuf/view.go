@@ -350,3 +350,22 @@ func (v *View) Backlog() (runs, unsorted int) {
 	}
 	return v.older.Runs(), unsorted
 }
+
+// MayHaveWritten reports whether the transaction may have written a key of one kind in a shard. prefix
+// is what those keys begin with. v may be nil.
+func (v *View) MayHaveWritten(shard schema.ShardID, prefix []byte) bool {
+	if v == nil {
+		return false
+	}
+	for i := range v.extents {
+		if slices.ContainsFunc(v.extents[i].blocks, func(b block) bool { return b.shard == shard }) {
+			return true
+		}
+	}
+	found, end := false, keys.AppendAfter(nil, prefix)
+	err := v.older.Scan(prefix, end[:len(end)-1], false, func(_, _ []byte) bool {
+		found = true
+		return false
+	})
+	return found || err != nil // the scan of that shard reports the error
+}

@@ -1,4 +1,4 @@
-package lower
+package span
 
 import (
 	"github.com/dejaq/fasti/kv/vector"
@@ -9,15 +9,15 @@ import (
 	"github.com/dejaq/fasti/sql/function"
 )
 
-// bounds derives from a scan's conditions what its time column must satisfy.
+// TimeBounds derives from a scan's conditions what its time column must satisfy.
 // Every bound follows from a condition, so it never drops a row that the filter
 // keeps; where a time zone stands between the two it is wider by a day.
-func bounds(n *logical.Scan) []physical.Bound {
+func TimeBounds(n *logical.Scan) []physical.Bound {
 	t := n.Table
 	if t.Time < 0 {
 		return nil
 	}
-	id := columnID(n, t.Time)
+	id := n.ColumnID(t.Time)
 	if id == 0 {
 		return nil
 	}
@@ -25,14 +25,14 @@ func bounds(n *logical.Scan) []physical.Bound {
 	return b.all(n.Filter)
 }
 
-// implied returns the positions of conditions that bounds repeats as they are.
-func implied(n *logical.Scan, conds []expr.Expr) (at []int) {
+// Implied returns the positions of the conditions that TimeBounds repeats as they are.
+func Implied(n *logical.Scan) (at []int) {
 	t := n.Table
-	if t.Time < 0 || !instants(t.Columns[t.Time].Type.ID) {
+	if t.Time < 0 || !Instants(t.Columns[t.Time].Type.ID) {
 		return nil
 	}
-	b := bounder{id: columnID(n, t.Time), t: t.Columns[t.Time].Type.ID}
-	for i, c := range conds {
+	b := bounder{id: n.ColumnID(t.Time), t: t.Columns[t.Time].Type.ID}
+	for i, c := range n.Filter {
 		call, ok := c.(expr.Call)
 		if !ok {
 			continue
@@ -44,23 +44,8 @@ func implied(n *logical.Scan, conds []expr.Expr) (at []int) {
 	return at
 }
 
-// instants reports whether the values of a type are µs, as bounds of shards are.
-func instants(t types.ID) bool { return t == types.Timestamp || t == types.Timestamptz }
-
-// keyBounds finds what the conditions say of the column of the primary key behind the
-// first so many, in a table without a time column.
-func keyBounds(n *logical.Scan, fixed int) []physical.Bound {
-	t := n.Table
-	if t.Sliced() || fixed >= len(t.Key) {
-		return nil
-	}
-	id := columnID(n, t.Key[fixed])
-	if id == 0 {
-		return nil
-	}
-	b := bounder{id: id, t: t.Columns[t.Key[fixed]].Type.ID}
-	return b.all(n.Filter)
-}
+// Instants reports whether the values of a type are µs, as bounds of shards are.
+func Instants(t types.ID) bool { return t == types.Timestamp || t == types.Timestamptz }
 
 // all finds the bounds of conditions.
 func (b *bounder) all(conds []expr.Expr) (out []physical.Bound) {
@@ -68,17 +53,6 @@ func (b *bounder) all(conds []expr.Expr) (out []physical.Bound) {
 		out = append(out, b.of(c)...)
 	}
 	return out
-}
-
-// columnID returns the id of table column ord in the scan, 0 when it is not
-// read.
-func columnID(n *logical.Scan, ord int) int {
-	for i, o := range n.Ordinals {
-		if o == ord {
-			return n.Out[i].ID
-		}
-	}
-	return 0
 }
 
 // bounder derives bounds of one time column.
@@ -163,12 +137,11 @@ func (b *bounder) is(e expr.Expr) bool {
 func (b *bounder) column(op physical.BoundOp, v expr.Expr) []physical.Bound {
 	vt := v.Type().ID
 	switch {
-	case vt == b.t, isText(vt) && isText(b.t):
+	case vt == b.t, logical.IsText(vt) && logical.IsText(b.t), logical.IsInteger(b.t) && logical.IsInteger(vt):
 		return []physical.Bound{{Op: op, Value: v}}
 	case b.t == types.Timestamptz && (vt == types.Date || vt == types.Timestamp), // how the comparison itself converts
-		b.t == types.Timestamp && vt == types.Date,
-		isInt(b.t) && isInt(vt) && vt < b.t:
-		if c, ok := castTo(v, b.t); ok {
+		b.t == types.Timestamp && vt == types.Date:
+		if c, ok := logical.CastTo(v, b.t); ok {
 			return []physical.Bound{{Op: op, Value: c}}
 		}
 	case b.t == types.Timestamp && vt == types.Timestamptz, b.t == types.Date && (vt == types.Timestamp || vt == types.Timestamptz):
@@ -176,8 +149,6 @@ func (b *bounder) column(op physical.BoundOp, v expr.Expr) []physical.Bound {
 	}
 	return nil
 }
-
-func isInt(t types.ID) bool { return t == types.Int2 || t == types.Int4 || t == types.Int8 }
 
 // weak handles column op v where v is of a finer type or the session's zone
 // stands between them: v is rounded to the column's type with a day to spare.
@@ -218,7 +189,7 @@ func oneDay() expr.Expr { return intervalConst(vector.Interval{Days: 1}) }
 func plusInterval(op string, v, iv expr.Expr) (expr.Expr, bool) {
 	if v.Type().ID == types.Date {
 		var ok bool
-		if v, ok = castTo(v, types.Timestamp); !ok {
+		if v, ok = logical.CastTo(v, types.Timestamp); !ok {
 			return nil, false
 		}
 	}
@@ -266,7 +237,7 @@ func (b *bounder) bucket(op physical.BoundOp, sig *function.Signature, call expr
 		return nil
 	}
 	for _, a := range call.Args[2:] {
-		if !logical.Constant(a) || !movesAlike(a) {
+		if !logical.Constant(a) || !MovesAlike(a) {
 			return nil
 		}
 	}
@@ -293,17 +264,17 @@ func (b *bounder) bucket(op physical.BoundOp, sig *function.Signature, call expr
 		// Where midnight comes twice, a day begins with the second.
 		return b.span(op, v, intervalConst(iv), spare > 0 && (iv.Days > 0 || iv.Months > 0), spare)
 	case types.Int2, types.Int4, types.Int8:
-		if v, ok := castTo(v, b.t); ok && known && isInt(v.Type().ID) {
+		if v, ok := logical.CastTo(v, b.t); ok && known && logical.IsInteger(v.Type().ID) {
 			return b.intSpan(op, v, c)
 		}
 	}
 	return nil
 }
 
-// movesAlike reports whether a further argument of a function of buckets, an origin, an offset
+// MovesAlike reports whether a further argument of a function of buckets, an origin, an offset
 // or a time zone, moves all times by as much. A zone does not, nor do months and days: back by
 // a month, the morning of March 30 comes before the evening of March 29.
-func movesAlike(e expr.Expr) bool {
+func MovesAlike(e expr.Expr) bool {
 	switch e.Type().ID {
 	case types.Text:
 		return false
@@ -377,7 +348,7 @@ func (b *bounder) span(op physical.BoundOp, v expr.Expr, width expr.Expr, early 
 		if early {
 			lo, ok = plusInterval("-", v, oneDay())
 		}
-		if lo, ok2 := castTo(lo, b.t); ok && ok2 {
+		if lo, ok2 := logical.CastTo(lo, b.t); ok && ok2 {
 			out = append(out, physical.Bound{Op: physical.AtLeast, Value: lo})
 		}
 	}
@@ -387,7 +358,7 @@ func (b *bounder) span(op physical.BoundOp, v expr.Expr, width expr.Expr, early 
 			hi, ok = plusInterval("+", hi, intervalConst(vector.Interval{Days: int32(spare)}))
 		}
 		if ok {
-			if hi, ok = castTo(hi, b.t); ok {
+			if hi, ok = logical.CastTo(hi, b.t); ok {
 				out = append(out, physical.Bound{Op: physical.Less, Value: hi})
 			}
 		}
@@ -475,4 +446,16 @@ func limits(op, side physical.BoundOp) bool {
 		return true
 	}
 	return (op == physical.AtLeast || op == physical.Greater) == (side == physical.AtLeast)
+}
+
+// PlainTimeBounds returns the bounds that follow from a conjunct which compares the time column of a scan
+// itself with a value, and none for any other conjunct.
+func PlainTimeBounds(n *logical.Scan, cond expr.Expr) []physical.Bound {
+	t := n.Table
+	b := bounder{id: n.ColumnID(t.Time), t: t.Columns[t.Time].Type.ID}
+	call, _ := cond.(expr.Call)
+	if op, l, r, ok := comparison(call); ok && b.is(l) {
+		return b.column(op, r)
+	}
+	return nil
 }

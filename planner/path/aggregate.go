@@ -1,0 +1,155 @@
+package path
+
+import (
+	"math"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+)
+
+// aggregate plans an aggregation. It usually reads all rows into a hash table, but an order of its input
+// can give it the least and the greatest value at once, or its first groups early.
+func (c *chooser) aggregate(n *logical.Aggregate, g goal) plan {
+	isExtreme := len(n.Keys) == 0 && len(n.Aggs) > 0 && !slices.ContainsFunc(n.Aggs, func(a logical.Agg) bool { return extremeOrder(&a) == nil })
+	if !isExtreme && (len(n.Keys) == 0 || !g.isLimited()) {
+		return c.plan(n.Input, allRows()).below(n)
+	}
+	usual := c.whole(n.Input).below(n)
+	if !isRepeatable(n.Input) || !c.mayTry() {
+		return usual
+	}
+	usual.cost += c.rows(n.Input) * probeRowCost
+	if isExtreme {
+		if p, ok := c.extremes(n); ok && p.cost <= usual.cost+2*openCost {
+			return p
+		}
+		return usual
+	}
+	if p, ok := c.firstGroups(n, g); ok && margin*p.cost < c.total(usual, n, g) {
+		return p
+	}
+	return usual
+}
+
+// extremeOrder returns the order in which the first row decides a call of min or max, or nil for any other
+// call. NULLs come last in it.
+func extremeOrder(a *logical.Agg) []physical.SortKey {
+	sig := function.ByID(a.Func)
+	if sig == nil || sig.Routine != 0 || sig.Name != "min" && sig.Name != "max" || len(a.Args) != 1 || a.Filter != nil || len(a.Order) > 0 ||
+		logical.Constant(a.Args[0]) || expr.VolatilityOf(a.Args[0]) == function.Volatile {
+		return nil
+	}
+	return []physical.SortKey{{Expr: logical.Uncast(a.Args[0]), Desc: sig.Name == "max"}}
+}
+
+// extremes gives an aggregation of min and max only the rows that decide its calls. ok is false unless
+// each of those rows is the first in an order in which the input can be read.
+func (c *chooser) extremes(n *logical.Aggregate) (_ plan, ok bool) {
+	var orders [][]physical.SortKey
+	var firsts []plan
+	one := expr.Const{Value: vector.IntDatum(1), T: types.Of(types.Int8)}
+	for i := range n.Aggs {
+		g := goal{keys: extremeOrder(&n.Aggs[i]), rows: 1}
+		if slices.ContainsFunc(orders, func(o []physical.SortKey) bool { return sharedKeys(o, g.keys) == 1 }) {
+			continue
+		}
+		p := c.plan(n.Input, g)
+		if key := g.keys[0].Expr; !p.isOrdered() {
+			// An index may have its NULLs at the wrong end, or a partial index may leave them out.
+			if notNull := []expr.Expr{expr.IsNull{X: key, Not: true}}; expr.EffectOf(key) == expr.Pure {
+				p = c.plan(withFilter(n.Input, notNull), g)
+			}
+		}
+		if !p.isOrdered() {
+			return p, false
+		}
+		if p.keys == 0 {
+			p.node = &logical.Sort{Input: p.node, Keys: g.keys, Limit: 1, Slices: true}
+		}
+		p.node = &logical.Limit{Input: p.node, Count: one}
+		orders, firsts = append(orders, g.keys), append(firsts, p.unordered())
+	}
+	if len(firsts) == 1 {
+		return firsts[0].below(n), true
+	}
+	used := logical.Set{}
+	logical.Exprs(n, used.AddExpr)
+	cols := slices.DeleteFunc(slices.Clone(n.Input.Cols()), func(c logical.Col) bool { return !used.Has(c.ID) })
+	return withBranches(unionOf(cols, len(firsts)), firsts, nil).unordered().below(n), true
+}
+
+// unionOf returns an Append without inputs, for so many branches that have its own column IDs.
+func unionOf(cols []logical.Col, branches int) *logical.Append {
+	ids := make([]int, len(cols))
+	for i, c := range cols {
+		ids[i] = c.ID
+	}
+	return &logical.Append{Out: cols, In: slices.Repeat([][]int{ids}, branches)}
+}
+
+// firstGroups aggregates an input that comes in the order of some group keys, one chunk of whole groups at
+// a time. ok is false if it cannot come in such an order.
+func (c *chooser) firstGroups(n *logical.Aggregate, above goal) (_ plan, ok bool) {
+	refs := make([]expr.Expr, len(n.KeyCols))
+	for i, col := range n.KeyCols {
+		refs[i] = col.Ref()
+	}
+	order := orderOfGroups(refs, above.keys)
+	if len(above.keys) > 0 {
+		order = order[:sharedKeys(above.keys, order)]
+	}
+	in := c.est.Of(n.Input)
+	g := goal{keys: logical.InlineKeys(order, n.KeyCols, n.Keys), rows: (above.rows + 1) * in.Rows / c.rows(n), isPrefix: true}
+	if len(g.keys) == 0 {
+		return plan{}, false
+	}
+	if len(n.Aggs) == 0 && len(g.keys) == len(n.Keys) { // DISTINCT needs one row of each group
+		g.groups = len(g.keys)
+	}
+	p := c.plan(n.Input, g)
+	if p.slices {
+		g.keys = g.keys[:1]
+		p = c.sorted(p, n.Input, g)
+	}
+	chunked := &logical.Chunked{Input: p.node, Rows: few(g.rows), Groups: exprsOf(g.keys[:p.keys])}
+	chunked.Body = n.With([]logical.Node{c.chunkOf(n.Input)})
+	if p.keys = 0; len(above.keys) > 0 {
+		// All further keys can be sorted here if the chunks hold the groups that are equal in those before.
+		chunked.Body, p.keys = &logical.Sort{Input: chunked.Body, Keys: above.keys, Limit: -1}, len(above.keys)
+	}
+	p.node, p.cost = chunked, p.cost+chunkCost+g.rows*hashRowCost
+	return p, len(chunked.Groups) > 0 && len(keysOver(above.keys, logical.Columns(n))) == len(above.keys)
+}
+
+// chunkOf returns the node that stands for a chunk of the rows of n.
+func (c *chooser) chunkOf(n logical.Node) *logical.Chunk {
+	c.NextID++
+	return &logical.Chunk{Out: n.Cols(), Number: logical.Col{ID: c.NextID - 1, Name: "number", T: types.Of(types.Int8)}}
+}
+
+// few returns the size of a first batch for an expected number of rows.
+func few(rows float64) int { return int(min(math.Ceil(max(rows, 1)), vector.MaxRows)) }
+
+// isRepeatable reports whether n can be read several times, with the same rows and no side effects.
+func isRepeatable(n logical.Node) bool {
+	return logical.EffectOf(n) < expr.Raises && !logical.Volatile(n) && !reads(n, func(leaf logical.Node) bool {
+		switch leaf := leaf.(type) {
+		case *logical.Scan:
+			return leaf.Sample != nil || leaf.Virtual
+		case *logical.Input:
+			return true
+		}
+		return false
+	})
+}
+
+// reads reports whether a leaf of n satisfies a test.
+func reads(n logical.Node, test func(leaf logical.Node) bool) bool {
+	in := n.Inputs()
+	return len(in) == 0 && test(n) || slices.ContainsFunc(in, func(in logical.Node) bool { return reads(in, test) })
+}

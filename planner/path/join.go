@@ -1,0 +1,288 @@
+package path
+
+import (
+	"math"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/planner/estimate"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+)
+
+const (
+	// manyMatches is the number of partners of a row from which a semi or anti join should stop at the first.
+	manyMatches = 32
+	// maxLeasedRows bounds the rows of a lease whose order is worth keeping.
+	maxLeasedRows = 10_000
+)
+
+// sides is a join as one side that drives it and one that is looked up. kind is Inner, Left, Semi or Anti.
+type sides struct {
+	kind         physical.JoinKind
+	outer, inner logical.Node
+	on           []expr.Expr
+}
+
+// sidesOf returns the ways in which a join can be driven by one of its sides.
+func sidesOf(n *logical.Join) []sides {
+	switch n.Kind {
+	case physical.Inner:
+		return []sides{{n.Kind, n.Left, n.Right, n.On}, {n.Kind, n.Right, n.Left, n.On}}
+	case physical.Right:
+		return []sides{{physical.Left, n.Right, n.Left, n.On}}
+	case physical.Left, physical.Semi, physical.Anti:
+		return []sides{{n.Kind, n.Left, n.Right, n.On}}
+	default:
+		return nil
+	}
+}
+
+// join chooses the method of a join.
+func (c *chooser) join(n *logical.Join, g goal) plan {
+	g.groups = 0
+	if n.Lateral {
+		return c.lateral(n, g)
+	}
+	if n.Kind == physical.Inner && !n.Asof && logical.IsOneRow(n.Right) {
+		return c.withValue(n, g)
+	}
+	best := c.hashJoin(n)
+	if n.Asof {
+		return best
+	}
+	for _, s := range sidesOf(n) {
+		if !g.isLimited() && c.isLease(s.outer) && n.Kind != physical.Semi && n.Kind != physical.Anti {
+			if p, ok := c.lookup(s, allRows(), c.rows(s.outer)); ok {
+				return p
+			}
+		}
+	}
+	cost := c.total(best, n, g)
+	if p, ok := c.mergeJoin(n, g); ok {
+		best, cost = p, p.cost
+	}
+	for _, s := range sidesOf(n) {
+		if p, ok := c.driven(n, s, g, cost/margin); ok && margin*c.total(p, n, g) < cost {
+			best, cost = p, c.total(p, n, g)*margin
+		}
+	}
+	return best
+}
+
+// hashJoin plans a hash join with the sides that the rules have chosen. The side that is built probes the
+// other, unless rows of that side matter without a partner.
+func (c *chooser) hashJoin(n *logical.Join) plan {
+	j := *n
+	streamed, built := &j.Left, &j.Right
+	if j.BuildLeft {
+		streamed, built = built, streamed
+	}
+	var f *feed
+	if !j.Asof && (j.BuildLeft || j.Kind == physical.Inner || j.Kind == physical.Right || j.Kind == physical.Semi) {
+		*streamed, f = c.probe(j.On, *built, *streamed, c.rows(*built))
+	}
+	rowCost := c.rows(*built)*hashRowCost + c.rows(*streamed)*probeRowCost
+	if on := split(n); len(on.LeftKeys)+on.Inequalities == 0 {
+		rowCost += c.rows(*built) * c.rows(*streamed) * probeRowCost
+	}
+	a, b := c.whole(*streamed), c.whole(*built)
+	if *streamed, *built = a.node, b.node; f != nil {
+		j.Feed = f.take(&a)
+	}
+	return combined(&j, rowCost, a, b)
+}
+
+func split(n *logical.Join) estimate.Condition {
+	return estimate.SplitCondition(n.On, logical.Columns(n.Left), logical.Columns(n.Right))
+}
+
+// withValue plans an inner join with the single row of a scalar subquery. It keeps the order of its left
+// side, whose scans can use the subquery's value like a parameter.
+func (c *chooser) withValue(n *logical.Join, g goal) plan {
+	left, f := c.probe(n.On, n.Right, n.Left, 1)
+	g = g.withKeys(keysOver(g.keys, logical.Columns(n.Left)))
+	if g.isLimited() && left == n.Left {
+		g = g.scaled(c.rows(n.Left) / c.rows(n))
+	}
+	a, b := c.plan(left, g), c.whole(n.Right)
+	if a.slices { // a join does not keep the windows of a scan apart
+		a = c.sorted(a, left, g)
+	}
+	j := *n
+	j.Left, j.Right, j.Feed = a.node, b.node, f.take(&a)
+	p := combined(&j, 0, a, b)
+	p.keys = a.keys
+	return p
+}
+
+// isLease reports whether n returns a few rows that it has locked or changed. Programs expect a join of
+// those to keep their order, as PostgreSQL's nested loop does.
+func (c *chooser) isLease(n logical.Node) bool {
+	return logical.EffectOf(n) == expr.Acts && c.rows(n) <= maxLeasedRows && locks(n)
+}
+
+// locks reports whether n has a Lock, or reads a WITH query with side effects.
+func locks(n logical.Node) bool {
+	switch n := n.(type) {
+	case *logical.Lock:
+		return true
+	case *logical.CTEScan:
+		return n.Effect == expr.Acts
+	}
+	return slices.ContainsFunc(n.Inputs(), locks)
+}
+
+// driven plans a join as a lookup join or a nested loop. ok is false if neither can cost less than a limit.
+func (c *chooser) driven(n *logical.Join, s sides, above goal, limit float64) (best plan, ok bool) {
+	outerRows, g := c.rows(s.outer), allRows()
+	if above.isLimited() {
+		g = above.withKeys(keysOver(above.keys, logical.Columns(s.outer)))
+	}
+	if g.isLimited() {
+		kept := c.rows(n) / outerRows
+		if g.isLocking {
+			kept = max(kept, leastKept)
+		}
+		if g.isPrefix {
+			g.rows += outerRows / c.est.Of(s.outer).Groups(exprsOf(g.keys))
+		}
+		g.rows = max(g.rows/kept, 1)
+	}
+	needed := min(outerRows, g.rows)
+	// A hash join that builds the outer side does as well as a lookup join that needs all its rows.
+	isBuilt := (s.outer == n.Left) == n.BuildLeft
+	isTest := s.kind == physical.Semi || s.kind == physical.Anti
+	if chunkCost+needed*probeRowCost >= limit || !isRepeatable(s.inner) || !c.mayTry() {
+		return best, false
+	}
+	if !isBuilt || needed < outerRows {
+		best, ok = c.lookup(s, g, needed)
+	}
+	isFed := ok && best.cost < limit || isBuilt && needed == outerRows && len(split(n).LeftKeys) > 0
+	if needed*loopCost < limit && (!isFed || isTest && c.matches(s) > manyMatches) {
+		if p, isPossible := c.nestedLoop(s, g); isPossible && (!ok || p.cost < best.cost) {
+			return p, true
+		}
+	}
+	return best, ok
+}
+
+// matches returns the estimated number of inner rows for each outer row.
+func (c *chooser) matches(s sides) float64 {
+	inner := c.est.Of(s.inner)
+	return inner.Rows * estimate.PairShare(c.est.Of(s.outer), inner, estimate.SplitCondition(s.on, logical.Columns(s.outer), logical.Columns(s.inner)))
+}
+
+func exprsOf(keys []physical.SortKey) []expr.Expr {
+	exprs := make([]expr.Expr, len(keys))
+	for i, k := range keys {
+		exprs[i] = k.Expr
+	}
+	return exprs
+}
+
+// lookup plans a lookup join whose outer side has the goal g, and of which so many outer rows are needed.
+func (c *chooser) lookup(s sides, g goal, needed float64) (_ plan, ok bool) {
+	isTest := s.kind == physical.Semi || s.kind == physical.Anti
+	on := estimate.SplitCondition(s.on, logical.Columns(s.outer), logical.Columns(s.inner))
+	// The rows of an Input arrive one at a time, and the next may not exist until this one has been answered.
+	isInput := func(leaf logical.Node) bool { _, is := leaf.(*logical.Input); return is }
+	if !isRepeatable(s.inner) || reads(s.outer, isInput) || slices.ContainsFunc(s.on, isUnrepeatable) ||
+		len(on.LeftKeys) == 0 && (isTest || on.Inequalities == 0) {
+		return plan{}, false
+	}
+	probed, f := c.probe(s.on, s.outer, s.inner, needed)
+	outer, inner := c.outer(s.outer, g), c.whole(probed)
+	chunk := c.chunkOf(s.outer)
+	j := &logical.Join{Kind: s.kind, Left: inner.node, Right: chunk, On: s.on, Feed: f.take(&inner)}
+	switch {
+	case isTest:
+		j.Left, j.Right, j.BuildLeft = chunk, inner.node, true
+	case s.kind == physical.Left:
+		j.Kind = physical.Right
+	}
+	// Without a Feed each chunk reads the whole inner side, so it should have all the rows that are needed.
+	chunked := &logical.Chunked{Input: outer.node, Rows: few(needed)}
+	if j.Feed == nil {
+		chunked.Rows, inner.cost = few(4*needed), 2*inner.cost
+	}
+	if !g.isLimited() {
+		chunked.Rows = vector.MaxRows
+	}
+	chunked.Body = &logical.Sort{Input: j, Keys: []physical.SortKey{{Expr: chunk.Number.Ref()}}, Limit: -1}
+	p := combined(chunked, chunkCost+needed*(hashRowCost+sortRowCost)+c.rows(probed)*probeRowCost, outer, inner)
+	p.keys = outer.keys
+	return p, true
+}
+
+func isUnrepeatable(e expr.Expr) bool {
+	return expr.VolatilityOf(e) == function.Volatile || expr.EffectOf(e) >= expr.Raises
+}
+
+// outer plans the side that drives a join, in the whole order of a goal.
+func (c *chooser) outer(n logical.Node, g goal) plan {
+	if g.isAllRows() {
+		return c.whole(n)
+	}
+	return c.sorted(c.plan(n, g), n, g)
+}
+
+// nestedLoop plans a join that runs its inner side for each outer row, with the join's conditions in the
+// filters of its scans. Unlike a lookup join, it can use several indexes for an OR or search an inverted
+// index, and it stops at the first partner of a semi or anti join.
+func (c *chooser) nestedLoop(s sides, g goal) (_ plan, ok bool) {
+	j := &logical.Join{Kind: s.kind, Lateral: true, Left: s.outer, On: s.on}
+	used, params := logical.Set{}, map[int]expr.Expr{}
+	for _, cond := range s.on {
+		used.AddExpr(cond)
+	}
+	for _, col := range s.outer.Cols() {
+		if _, isBound := params[col.ID]; used.Has(col.ID) && !isBound {
+			j.Binds = append(j.Binds, logical.Bind{Col: col, N: c.Params + 1 + len(j.Binds)})
+			params[col.ID] = expr.Param{N: c.Params + len(j.Binds), T: col.T}
+		}
+	}
+	var conds []expr.Expr
+	for _, cond := range s.on {
+		if isUnrepeatable(cond) {
+			return plan{}, false
+		}
+		// The join would compute a failing value only for an outer row that has a candidate.
+		if expr.EffectOf(cond) == expr.Pure {
+			conds = append(conds, logical.ColumnLeft(logical.Substitute(cond, params)))
+		}
+	}
+	if j.Right = withFilter(s.inner, conds); j.Right == s.inner {
+		return plan{}, false
+	}
+	c.Params += len(j.Binds)
+	return c.loop(j, c.outer(s.outer, g), g.rows), true
+}
+
+// lateral plans a join whose right side runs for each left row. It keeps the order of the left side. Under
+// a LIMIT that side is sorted first if need be, because each of its rows is costly and may take locks.
+func (c *chooser) lateral(n *logical.Join, above goal) plan {
+	g := allRows()
+	if keys := keysOver(above.keys, logical.Columns(n.Left)); above.isLimited() && !n.PerRange {
+		g = above.withKeys(keys)
+	}
+	return c.loop(n, c.outer(n.Left, g), g.rows)
+}
+
+// loop completes the plan of a lateral join, of whose left side so many rows are needed at most.
+func (c *chooser) loop(n *logical.Join, left plan, needed float64) plan {
+	g := allRows()
+	if n.Filters() {
+		g.rows = 1
+	}
+	right := c.plan(n.Right, g)
+	right.cost = (right.cost + loopCost) * min(needed, c.rows(n.Left))
+	j := *n
+	j.Left, j.Right, j.IsLimited = left.node, right.node, !math.IsInf(needed, 1)
+	p := combined(&j, 0, left, right)
+	p.keys = left.keys
+	return p
+}

@@ -1,0 +1,125 @@
+package path_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/estimate"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/path"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+)
+
+// The columns of the table, and the IDs of the indexes on the last two.
+const (
+	id, owner, state = 0, 1, 2
+	byOwner, byState = 11, 12
+	rows             = 1_000_000
+)
+
+var (
+	int8  = types.Of(types.Int8)
+	table = &schema.Table{
+		ID: 10, Time: -1, Partitions: 8, Key: []int{id},
+		Columns: []schema.Column{{ID: id, Type: int8, NotNull: true}, {ID: owner, Type: int8}, {ID: state, Type: int8}},
+		Indexes: []schema.Index{
+			{ID: byOwner, State: schema.IndexReady, Keys: []schema.IndexKey{{Column: owner}}},
+			{ID: byState, State: schema.IndexReady, Keys: []schema.IndexKey{{Column: state}}},
+		},
+	}
+)
+
+// choose plans n for a table in which nearly all rows have the state 1.
+func choose(n logical.Node) logical.Node {
+	one := estimate.Value{Datum: vector.IntDatum(1), Key: string(keys.Append(nil, int8, vector.IntDatum(1)))}
+	stats := &estimate.Statistics{Rows: rows, Columns: map[schema.ColumnID]estimate.Values{
+		id: {Distinct: rows}, owner: {Distinct: rows / 10}, state: {Distinct: 3, Common: []estimate.Frequency{{Value: one, Share: 0.9999}}},
+	}}
+	return path.Choose(n, path.Options{NextID: 100, Tables: estimate.Source{Statistics: func(*schema.Table) *estimate.Statistics { return stats }}})
+}
+
+// scan returns a scan of all columns, whose IDs begin at first.
+func scan(first int, filter ...expr.Expr) *logical.Scan {
+	s := &logical.Scan{Table: table, Ordinals: []int{id, owner, state}, Filter: filter}
+	for _, ordinal := range s.Ordinals {
+		s.Out = append(s.Out, logical.Col{ID: first + ordinal, T: int8})
+	}
+	return s
+}
+
+func column(id int) expr.Expr { return expr.Column{Index: id, T: int8} }
+
+func number(v int64) expr.Expr { return expr.Const{Value: vector.IntDatum(v), T: int8} }
+
+func equal(a, b expr.Expr) expr.Expr {
+	return expr.Call{Func: "=(int8,int8)", Args: []expr.Expr{a, b}, T: expr.Bool}
+}
+
+func firstTen(n logical.Node, by expr.Expr) logical.Node {
+	return &logical.Limit{Input: &logical.Sort{Input: n, Keys: []physical.SortKey{{Expr: by}}, Limit: 10}, Count: number(10)}
+}
+
+// all returns the nodes of one type in a tree.
+func all[N logical.Node](n logical.Node) (found []N) {
+	if own, ok := n.(N); ok {
+		found = append(found, own)
+	}
+	for _, in := range n.Inputs() {
+		found = slices.Concat(found, all[N](in))
+	}
+	return found
+}
+
+func pathOf(n logical.Node) physical.Path { return all[*logical.Scan](choose(n))[0].Path }
+
+func TestIndexDependsOnTheValue(t *testing.T) {
+	require.Zero(t, pathOf(scan(1, equal(column(1+state), number(1)))).Index)
+	require.EqualValues(t, byState, pathOf(scan(1, equal(column(1+state), number(2)))).Index)
+	require.EqualValues(t, byState, pathOf(scan(1, equal(column(1+state), expr.Param{N: 1, T: int8}))).Index, "the scan counts the entries")
+}
+
+func TestOrderAgainstSelectiveIndex(t *testing.T) {
+	common := choose(firstTen(scan(1, equal(column(1+state), number(1))), column(1+owner)))
+	require.Empty(t, all[*logical.Sort](common))
+	require.EqualValues(t, byOwner, all[*logical.Scan](common)[0].Path.Index)
+
+	rare := choose(firstTen(scan(1, equal(column(1+state), number(2))), column(1+owner)))
+	require.Len(t, all[*logical.Sort](rare), 1)
+	require.EqualValues(t, byState, all[*logical.Scan](rare)[0].Path.Index)
+}
+
+func TestOrOfTwoKeys(t *testing.T) {
+	byKey := equal(column(1+id), number(5))
+	scans := all[*logical.Scan](choose(scan(1, expr.Or{Args: []expr.Expr{byKey, equal(column(1+owner), number(6))}})))
+	require.Len(t, scans, 2)
+	require.Len(t, scans[0].Path.KeySpans, 1)
+	require.EqualValues(t, byOwner, scans[1].Path.Index)
+	require.Contains(t, scans[1].Filter, expr.IsTruth{X: byKey, Want: true, Not: true}, "a row must not come twice")
+}
+
+func TestJoinMethods(t *testing.T) {
+	join := &logical.Join{Kind: physical.Left, Left: scan(1), Right: scan(11), On: []expr.Expr{equal(column(1+owner), column(11+id))}}
+	require.Empty(t, all[*logical.Chunked](choose(join)), "a hash join is better for all rows")
+
+	page := choose(firstTen(join, column(1+id)))
+	require.Len(t, all[*logical.Chunked](page), 1)
+	scans := all[*logical.Scan](page)
+	require.Equal(t, physical.KeyOrder, scans[0].Path.Order.By)
+	require.True(t, scans[1].Path.KeySpans[0].IsFed())
+}
+
+// The rows of a left join matter without a partner, so the other side must not restrict them.
+func TestOuterSideIsNotProbed(t *testing.T) {
+	join := &logical.Join{Left: scan(1), Right: scan(11, equal(column(11+id), number(5))), On: []expr.Expr{equal(column(1+id), column(11+owner))}}
+	join.Kind = physical.Inner
+	require.NotEmpty(t, pathOf(join).KeySpans)
+	join.Kind = physical.Left
+	require.Empty(t, pathOf(join).KeySpans)
+}

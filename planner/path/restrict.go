@@ -1,0 +1,224 @@
+package path
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/span"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+)
+
+// This file takes the conditions of a join down to the scans of one of its sides.
+
+// atScan returns a scan with conditions that speak of its columns alone.
+type atScan func(n *logical.Scan, conds []expr.Expr) logical.Node
+
+// restrict passes conditions on the columns of n to the scans from which those columns come. If a scan
+// leaves out rows that fail them, n lacks only rows that fail them, and has no new rows that pass. It
+// returns n itself if no scan has changed.
+func restrict(n logical.Node, conds []expr.Expr, apply atScan) logical.Node {
+	if len(conds) == 0 {
+		return n
+	}
+	input := func(conds []expr.Expr) logical.Node {
+		return logical.MapInputs(n, func(in logical.Node) logical.Node { return restrict(in, conds, apply) })
+	}
+	switch x := n.(type) {
+	case *logical.Scan:
+		if conds = covered(conds, logical.Columns(n)); len(conds) > 0 && !x.Virtual && x.Sample == nil {
+			return apply(x, conds)
+		}
+	case *logical.Filter:
+		return input(conds)
+	case *logical.ProjectSet:
+		return input(covered(conds, logical.Columns(x.Input)))
+	case *logical.Sort:
+		if x.Limit < 0 && x.Count == nil {
+			return input(conds)
+		}
+	case *logical.Limit:
+		if x.Barrier {
+			return input(conds)
+		}
+	case *logical.Project:
+		return input(inline(conds, x.Out, x.Exprs))
+	case *logical.Aggregate:
+		return input(inline(conds, x.KeyCols, x.Keys))
+	case *logical.DistinctOn:
+		return input(covered(conds, plainColumns(x.Keys)))
+	case *logical.Window:
+		return input(covered(conds, plainColumns(x.Partition)))
+	case *logical.Append:
+		branch := -1
+		return logical.MapInputs(n, func(in logical.Node) logical.Node {
+			branch++
+			return restrict(in, inline(conds, x.Out, branchColumns(x, branch)), apply)
+		})
+	case *logical.Join:
+		// A side that an outer join pads with NULLs must stay complete.
+		left, right := x.Left, x.Right
+		if x.Kind != physical.Right && x.Kind != physical.Full {
+			left = restrict(left, covered(conds, logical.Columns(left)), apply)
+		}
+		if (x.Kind == physical.Inner || x.Kind == physical.Right) && !x.Lateral && !x.Asof {
+			right = restrict(right, covered(conds, logical.Columns(right)), apply)
+		}
+		if left != x.Left || right != x.Right {
+			return x.With([]logical.Node{left, right})
+		}
+	}
+	return n
+}
+
+// covered returns the conditions that read some of the columns and no others.
+func covered(conds []expr.Expr, columns logical.Set) (some []expr.Expr) {
+	for _, c := range conds {
+		if columns.Covers(c) && !logical.Constant(c) {
+			some = append(some, c)
+		}
+	}
+	return some
+}
+
+// inline returns those conditions that can be written over the definitions of some columns.
+func inline(conds []expr.Expr, cols []logical.Col, defs []expr.Expr) (below []expr.Expr) {
+	inliner := logical.NewInliner(cols, defs)
+	for _, c := range conds {
+		if e, ok := inliner.InlineAll(c); ok {
+			below = append(below, logical.Uncast(e))
+		}
+	}
+	return below
+}
+
+func plainColumns(exprs []expr.Expr) logical.Set {
+	columns := logical.Set{}
+	for _, e := range exprs {
+		if c, ok := e.(expr.Column); ok {
+			columns.Add(c.Index)
+		}
+	}
+	return columns
+}
+
+// withFilter adds conditions to the filters of the scans below n, as far as that cannot raise an error or
+// reveal a row that a policy hides. The caller must still apply them, or be indifferent to rows that fail.
+func withFilter(n logical.Node, conds []expr.Expr) logical.Node {
+	return restrict(n, conds, func(s *logical.Scan, conds []expr.Expr) logical.Node {
+		c := *s
+		c.Filter = slices.Clip(c.Filter)
+		for _, cond := range conds {
+			if logical.Leakproof(cond) || isIndexed(s, cond) {
+				c.Filter = append(c.Filter, cond)
+			}
+		}
+		if len(c.Filter) == len(s.Filter) {
+			return s
+		}
+		return &c
+	})
+}
+
+// isIndexed reports whether a condition only compares the expression of a complete index with a value.
+// That expression has been computed for every row already, so it cannot fail.
+func isIndexed(s *logical.Scan, cond expr.Expr) bool {
+	conds := span.Conditions{Filter: []expr.Expr{cond}}
+	for i := range s.Table.Indexes {
+		x := &s.Table.Indexes[i]
+		if x.State != schema.IndexReady || x.Predicate != "" {
+			continue
+		}
+		for _, column := range indexColumns(s, x) {
+			if x.Inverted && len(conds.Terms(column, 0)) > 0 || slices.ContainsFunc(conds.On(column, 0), func(c physical.KeyCond) bool { return c.Cond == 0 }) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// feed is what one side of a join can tell the scans of the other.
+type feed struct {
+	probe  logical.Probe
+	values []expr.Expr // of the probe's parameters, over the columns of the feeding side
+}
+
+// feedUse says that a scan uses a parameter of a feed, if that has at most so many rows.
+type feedUse struct{ param, most int }
+
+// probe returns the side inner of a join with the probes that its conditions give, for so many rows of
+// the side outer. It returns inner itself if no scan has a use for them.
+func (c *chooser) probe(on []expr.Expr, outer, inner logical.Node, rows float64) (logical.Node, *feed) {
+	f := &feed{probe: logical.Probe{First: c.Params + 1, Rows: rows, IsSingle: logical.IsOneRow(outer)}}
+	outerColumns, innerColumns := logical.Columns(outer), logical.Columns(inner)
+	var conds []expr.Expr
+	for _, cond := range on {
+		if expr.VolatilityOf(cond) != function.Volatile && !expr.HasRowEffect(cond) && !innerColumns.Covers(cond) && !outerColumns.Covers(cond) {
+			conds = append(conds, f.withParams(cond, outerColumns))
+		}
+	}
+	f.probe.Params = len(f.values)
+	probed := restrict(inner, conds, func(s *logical.Scan, conds []expr.Expr) logical.Node {
+		p := f.probe
+		if p.Conds = conds; !namesKey(s, conds) {
+			return s
+		}
+		with := *s
+		with.Probes = append(slices.Clip(s.Probes), p)
+		return &with
+	})
+	if probed != inner {
+		c.Params += f.probe.Params
+	}
+	return probed, f
+}
+
+// withParams replaces the largest parts of a condition that read only outer columns by parameters.
+func (f *feed) withParams(cond expr.Expr, outer logical.Set) expr.Expr {
+	isOuter := func(e expr.Expr) bool { return outer.Covers(e) && !logical.Constant(e) }
+	// An equality is a key of the hash table. Its value is fed in the key's type, so the join need not keep
+	// the rows for it.
+	if call, ok := cond.(expr.Call); ok && len(call.Args) == 2 && function.ByID(call.Func).Name == "=" {
+		if a, b, ok := logical.SameType(call.Args[0], call.Args[1]); ok {
+			if call.Args = slices.Clone(call.Args); isOuter(a) {
+				call.Args[0] = a
+			} else if isOuter(b) {
+				call.Args[1] = b
+			}
+			cond = call
+		}
+	}
+	return logical.Rewrite(cond, func(e expr.Expr) (expr.Expr, bool) {
+		if !isOuter(e) {
+			return nil, false
+		}
+		i := slices.IndexFunc(f.values, func(v expr.Expr) bool { return expr.Equal(v, e) })
+		if i < 0 {
+			i, f.values = len(f.values), append(f.values, e)
+		}
+		return expr.Param{N: f.probe.First + i, T: e.Type()}, true
+	})
+}
+
+// take returns the Feed for those parameters of f that a plan uses, or nil, and removes them from the plan.
+func (f *feed) take(p *plan) *physical.Feed {
+	var taken physical.Feed
+	var others []feedUse
+	for _, use := range p.feeds {
+		i := use.param - f.probe.First
+		if i < 0 || i >= len(f.values) {
+			others = append(others, use)
+			continue
+		}
+		if taken.Most = max(taken.Most, use.most); !slices.ContainsFunc(taken.Values, func(v physical.FedValue) bool { return v.Param == use.param }) {
+			taken.Values = append(taken.Values, physical.FedValue{Param: use.param, Value: f.values[i]})
+		}
+	}
+	if p.feeds = others; taken.Values == nil {
+		return nil
+	}
+	return &taken
+}

@@ -1,0 +1,582 @@
+package path
+
+import (
+	"math/bits"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/estimate"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/span"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+)
+
+const (
+	// triedShare is the estimated fraction of a table up to which a scan tries an index although reading
+	// all rows seems cheaper, and guessedShare that fraction if the estimate is a guess. The scan counts
+	// the entries when it opens, which costs little.
+	triedShare, guessedShare = 0.05, 0.5
+	// termShare is the fraction of the rows that the conditions on an inverted index are guessed to keep. It
+	// is above that of an equality, because a search may turn out to have no terms, as with @> '{}'.
+	termShare = 0.008
+	// leastKept is the least fraction of the rows in an order that a scan expects to pass its other
+	// conditions, unless it knows better.
+	leastKept = 0.05
+	// maxFedSeries is how many rows of a Feed a scan for the first row of each series takes. They are many,
+	// because without them it has to visit every slice.
+	maxFedSeries = 1 << 17
+)
+
+// scanner chooses the path of one scan.
+type scanner struct {
+	*chooser
+	n *logical.Scan
+	// table has all rows of the table, which is taken to have at least assumedRows.
+	table estimate.Relation
+	// path has what does not depend on the choice of a key.
+	path physical.Path
+	// rows is the number of rows within the time bounds, and wholeCost that of reading them without a key.
+	rows, wholeCost float64
+	// isLimitedChange says that the scan serves an UPDATE or DELETE with a LIMIT.
+	isLimitedChange bool
+}
+
+// option is one way to the rows of a scan: through spans of an index, or of the primary key.
+type option struct {
+	index *schema.Index // nil for the primary key
+	spans []physical.Span
+	probe *logical.Probe // nil unless the spans use it
+	// entries is the estimated number of keys in the spans, and seeks the number of seeks for them.
+	entries, seeks float64
+	// isKnown says that entries rests on statistics and on values that are known now.
+	isKnown bool
+	// rowCost is the cost of each entry.
+	rowCost float64
+}
+
+func (o *option) cost() float64 { return openCost + o.seeks*seekCost + o.entries*o.rowCost }
+
+// scan plans a scan.
+func (c *chooser) scan(n *logical.Scan, g goal) plan {
+	s := *n
+	early, late := splitEffects(n)
+	if s.Filter = logical.CheapFirst(early); len(late) > 0 {
+		p := c.scan(&s, g.scaled(1))
+		p.node = &logical.Filter{Input: p.node, Conds: late}
+		return p
+	}
+	if n.Virtual {
+		return plan{node: &s, cost: openCost}
+	}
+	if p, ok := oneRow(&s, g); ok {
+		return p
+	}
+	p := c.assumingLarge(&s, g)
+	// A join should not go out of its way to avoid reading a small table. Rows that are to be changed are
+	// different, because a queue is small at one moment and large at the next.
+	if s.ColumnID(physical.LocatorColumn) == 0 {
+		p.cost = min(p.cost, openCost+max(c.Tables.TableRows(n.Table), smallRows)*versionRowCost)
+	}
+	return p
+}
+
+// oneRow plans the lookup of one whole primary key. Small transactions consist of these, so it estimates nothing.
+func oneRow(n *logical.Scan, g goal) (_ plan, ok bool) {
+	if len(n.Filter) < len(n.Table.Key) {
+		return plan{}, false
+	}
+	spans := span.Conditions{Filter: n.Filter}.Build(primaryKey(n))
+	if len(spans) != 1 || spans[0].Single() < len(n.Table.Key) {
+		return plan{}, false
+	}
+	n.Path = physical.Path{KeySpans: spans, Guards: guards(n), Bounds: span.TimeBounds(n), Implied: span.Implied(n)}
+	n.Path.Exact = len(n.Filter) == len(n.Table.Key) && !slices.ContainsFunc(spans[0], func(c physical.KeyCond) bool {
+		return c.Cond < 0 || !isPlainInteger(c.Values[0])
+	})
+	return plan{node: n, cost: openCost, keys: len(g.keys)}, true
+}
+
+// isPlainInteger reports whether e is an integer whose evaluation cannot fail.
+func isPlainInteger(e expr.Expr) bool {
+	switch e := e.(type) {
+	case expr.Const, expr.Param:
+		return logical.IsInteger(e.Type().ID)
+	case expr.Call:
+		return logical.WidensInteger(e) && isPlainInteger(e.Args[0])
+	}
+	return false
+}
+
+// guards returns the conditions of a scan that can be tested before it reads anything.
+func guards(n *logical.Scan) (conds []expr.Expr) {
+	for _, c := range n.Filter {
+		if expr.IsConstant(c) && expr.EffectOf(c) < expr.Raises {
+			conds = append(conds, c)
+		}
+	}
+	return conds
+}
+
+// assumingLarge plans a scan that it owns, for a table of at least assumedRows rows.
+func (c *chooser) assumingLarge(n *logical.Scan, g goal) plan {
+	original := *n
+	s := c.newScanner(n)
+	p := s.choose(g)
+	if union, ok := c.union(&original, g, p); ok {
+		return union
+	}
+	return p
+}
+
+func (c *chooser) newScanner(n *logical.Scan) scanner {
+	s := scanner{chooser: c, n: n, table: c.Tables.Table(n, assumedRows), path: n.Path}
+	s.path.Guards, s.path.Bounds, s.path.Implied = guards(n), span.TimeBounds(n), span.Implied(n)
+	s.rows = s.table.Rows * s.restrictTimes()
+	rowCost := float64(packedRowCost)
+	if n.ColumnID(physical.LocatorColumn) != 0 {
+		rowCost = versionRowCost
+	}
+	s.wholeCost = openCost + s.rows*rowCost*s.restrictLead()
+	if n.Table.Sliced() {
+		s.wholeCost += slicedShards * seekCost
+	}
+	return s
+}
+
+// eachConditions calls f with the scan's own conditions, and with those together with each probe's.
+func (s *scanner) eachConditions(f func(span.Conditions)) {
+	f(span.Conditions{Filter: s.n.Filter})
+	for i := range s.n.Probes {
+		f(span.Conditions{Filter: s.n.Filter, Probe: &s.n.Probes[i]})
+	}
+}
+
+// restrictTimes sets the Times of the path, and returns the fraction of the rows within all time bounds.
+func (s *scanner) restrictTimes() (share float64) {
+	if !s.n.Table.Sliced() {
+		return 1
+	}
+	time, ok := tableColumn(s.n, s.n.Table.Time)
+	if !ok {
+		return 1
+	}
+	var conds []physical.KeyCond
+	for _, b := range s.path.Bounds {
+		conds = append(conds, physical.KeyCond{Op: physical.KeyOp(b.Op), Values: []expr.Expr{b.Value}})
+	}
+	for i := range s.n.Probes {
+		p := &s.n.Probes[i]
+		for _, c := range (span.Conditions{Probe: p}).On(time, 0) {
+			if c.IsFed && c.Op <= physical.KeyAny {
+				// The scan reads from the earliest to the latest of all fed times, which may be far apart.
+				if s.path.Times = append(s.path.Times, c); p.Rows <= 1 {
+					conds = append(conds, c)
+				}
+			}
+		}
+	}
+	if i := slices.IndexFunc(conds, func(c physical.KeyCond) bool { return c.Op.Fixes() }); i >= 0 {
+		conds = conds[i : i+1]
+	}
+	if len(conds) == 0 {
+		return 1
+	}
+	share, _ = s.table.KeyShare(time.Expr, conds)
+	return share
+}
+
+// restrictLead sets the Lead of the path, and returns the fraction of the rows that have one of its values.
+func (s *scanner) restrictLead() (share float64) {
+	share = 1
+	lead, ok := leadColumn(s.n)
+	if !ok {
+		return share
+	}
+	s.path.Series = s.Tables.Series(s.n.Table)
+	s.eachConditions(func(conds span.Conditions) {
+		for _, c := range conds.On(lead, 0) {
+			if !c.Op.Fixes() || c.Op == physical.KeyNull || c.IsFed != (conds.Probe != nil) {
+				continue
+			}
+			own, _ := s.table.KeyShare(lead.Expr, []physical.KeyCond{c})
+			if c.IsFed {
+				own *= conds.Probe.Rows
+			}
+			if c.Cond = -1; s.path.Lead == nil || own < share {
+				s.path.Lead, share = &c, min(own, 1)
+			}
+		}
+	})
+	return share
+}
+
+// choose returns the best plan that reads through one key.
+func (s *scanner) choose(g goal) plan {
+	if p, ok := s.byLocators(); ok {
+		return p
+	}
+	primary, indexes := s.options()
+	best := s.unordered(primary, indexes)
+	if g.isAllRows() {
+		return s.finish(best)
+	}
+	if len(g.keys) > 0 && !slices.ContainsFunc(g.keys, func(k physical.SortKey) bool { return !expr.IsConstant(k.Expr) }) {
+		best.keys = len(g.keys) // any order will do
+		return s.finish(best)
+	}
+	best = s.ordered(best, g, append(primary, indexes...))
+	p := s.finish(best)
+	if len(g.keys) == 0 && best.index != nil { // workers would look up rows beyond the limit
+		s.n.IsParallel = false
+	}
+	return p
+}
+
+// byLocators plans a scan whose conditions fix the ctid.
+func (s *scanner) byLocators() (_ plan, ok bool) {
+	ctid, ok := ctidColumn(s.n)
+	if !ok {
+		return plan{}, false
+	}
+	s.eachConditions(func(conds span.Conditions) {
+		if all := conds.On(ctid, 0); s.path.Locators == nil && len(all) > 0 && all[0].Op.Fixes() && all[0].Op != physical.KeyNull {
+			s.path.Locators = &all[0]
+		}
+	})
+	if s.path.Locators == nil {
+		return plan{}, false
+	}
+	return s.finish(choice{cost: openCost + limitGuess*fetchCost, most: span.MaxRanges}), true
+}
+
+// options returns the ways through the primary key and through the indexes. Each key has one without a
+// probe, which may have no spans, and one for each probe that narrows it.
+func (s *scanner) options() (primary, indexes []option) {
+	add := func(all []option, x *schema.Index, key span.Key, predicate []expr.Expr) []option {
+		s.eachConditions(func(conds span.Conditions) {
+			o := option{index: x, spans: conds.Build(key), probe: conds.Probe}
+			if o.probe == nil || slices.ContainsFunc(o.spans, physical.Span.IsFed) {
+				s.estimate(&o, key, predicate)
+				all = append(all, o)
+			}
+		})
+		return all
+	}
+	t := s.n.Table
+	if len(t.Key) > 0 {
+		primary = add(nil, nil, primaryKey(s.n), nil)
+	}
+	if t.Sliced() && len(t.Key) > 0 && t.Key[0] == t.Time { // the slices already serve a range of times
+		primary = slices.DeleteFunc(primary, func(o option) bool {
+			return o.spans == nil || slices.ContainsFunc(o.spans, func(s physical.Span) bool { return s.Fixed() == 0 })
+		})
+	}
+	for i := range t.Indexes {
+		x := &t.Indexes[i]
+		predicate, ok := predicateOf(s.n, x)
+		if x.State != schema.IndexReady || !ok || predicate != nil && !logical.Implies(s.n.Filter, logical.Conjunction(predicate)) {
+			continue
+		}
+		if columns := indexColumns(s.n, x); !x.Inverted {
+			indexes = add(indexes, x, span.Key{Columns: columns}, predicate)
+		} else if o, ok := s.byTerms(x, columns); ok {
+			indexes = append(indexes, o)
+		}
+	}
+	return primary, indexes
+}
+
+// byTerms returns the way through an inverted index, if it can look up some of the conditions.
+func (s *scanner) byTerms(x *schema.Index, columns []span.Column) (_ option, ok bool) {
+	var terms physical.Span
+	for i, column := range columns {
+		for _, c := range (span.Conditions{Filter: s.n.Filter}).Terms(column, i) {
+			if c.Op == physical.KeyContains || x.Keys[i].Class != schema.PathClass {
+				terms = append(terms, c)
+			}
+		}
+	}
+	return option{index: x, spans: []physical.Span{terms}, entries: s.rows * termShare, seeks: s.shards(nil, 0), rowCost: entryCost + fetchCost}, terms != nil
+}
+
+// estimate fills in the figures of an option whose key and spans are set.
+func (s *scanner) estimate(o *option, key span.Key, predicate []expr.Expr) {
+	t, x := s.n.Table, o.index
+	format := keys.FormatOf(t, x)
+	switch o.rowCost = entryCost + fetchCost; {
+	case x == nil:
+		o.rowCost = versionRowCost
+	case covers(s.n, x):
+		o.rowCost = entryCost
+	}
+	spans := o.spans
+	if o.isKnown = true; spans == nil {
+		spans = []physical.Span{nil}
+	}
+	// A long list of spans is uniform, so its first spans stand for all.
+	const sampledSpans = 8
+	weight := float64(len(spans)) / float64(min(len(spans), sampledSpans))
+	for _, conds := range spans[:min(len(spans), sampledSpans)] {
+		rows, ranges, fixed := s.rows, 1.0, conds.Fixed()
+		for from, to := 0, 0; from < len(conds); from = to {
+			for to = from; to < len(conds) && conds[to].Key == conds[from].Key; {
+				to++
+			}
+			c := &conds[from]
+			share, isKnown := s.table.KeyShare(key.Columns[c.Key].Expr, conds[from:to])
+			if format.Ordinal(c.Key) != t.Time || !t.Sliced() || c.IsFed && o.probe.Rows > 1 { // else rows has been reduced by it
+				rows *= share
+			}
+			o.isKnown = o.isKnown && isKnown
+			if c.Op == physical.KeyAny {
+				ranges *= estimate.Elements(c.Values[0])
+			} else if c.Op == physical.KeyIn {
+				ranges *= float64(len(c.Values))
+			}
+		}
+		if fixed == format.Len() && (x == nil || x.Unique) && !slices.ContainsFunc(conds, func(c physical.KeyCond) bool { return c.Op == physical.KeyNull }) {
+			rows, o.isKnown = ranges, true
+		}
+		if conds.IsFed() {
+			rows, ranges = max(rows, 1)*o.probe.Rows, ranges*o.probe.Rows
+		}
+		o.entries, o.seeks = o.entries+weight*rows, o.seeks+weight*ranges*s.shards(&format, fixed)
+	}
+	for _, cond := range predicate {
+		// The spans have already counted a condition on one of their columns.
+		if !slices.ContainsFunc(spans[0], func(c physical.KeyCond) bool {
+			return slices.Equal(expr.Columns(key.Columns[c.Key].Expr), expr.Columns(cond))
+		}) {
+			o.entries *= s.table.Share([]expr.Expr{cond})
+		}
+	}
+	o.entries = min(max(o.entries, 1), s.rows)
+	if x != nil && len(o.spans) == 1 && !o.isKnown && o.spans[0].Fixed() == 0 {
+		s.guessBacklog(o)
+	}
+}
+
+// guessBacklog adjusts the guess for a range of an index's first column, which may be the due time of a
+// queue. Each lease moves its rows out of that range, and the rows that wait for the future are outside it,
+// so the range is short however long the queue is.
+func (s *scanner) guessBacklog(o *option) {
+	const backlogShare = 0.01
+	isDue := o.index.Purpose == schema.DueIndex || slices.Contains(s.n.Assigned, o.index.Keys[0].Column)
+	switch {
+	case isDue && s.isLimitedChange:
+		o.entries = s.rows * backlogShare
+	case s.isLimitedChange:
+		o.entries = max(o.entries, 2*s.rows*backlogShare)
+	case isDue:
+		o.entries *= 0.9
+	}
+}
+
+// shards returns the estimated number of shards in which a range with so many fixed columns is sought.
+func (s *scanner) shards(format *keys.Format, fixed int) float64 {
+	t := s.n.Table
+	isFixed := func(ordinal int) bool {
+		for i := range fixed {
+			if format.Ordinal(i) == ordinal {
+				return true
+			}
+		}
+		return false
+	}
+	if format != nil && fixed == format.Len() && format.IsUnique() {
+		return 1
+	}
+	hashed, shards := t.PartitionBy, 1.0
+	if len(hashed) == 0 {
+		hashed = t.Key
+	}
+	if len(hashed) == 0 || slices.ContainsFunc(hashed, func(ordinal int) bool { return !isFixed(ordinal) }) {
+		shards = float64(t.Partitions)
+	}
+	if t.Sliced() && !isFixed(t.Time) {
+		shards *= slicedShards
+	}
+	return shards
+}
+
+// choice is a decision about a scan.
+type choice struct {
+	// primary and index are the options that the path has. Either may be nil.
+	primary, index *option
+	// isNarrow says that one of them is expected to be cheaper than reading all rows.
+	isNarrow bool
+	cost     float64
+	order    physical.ScanOrder
+	keys     int
+	// most bounds the rows of a Feed.
+	most int
+}
+
+// unordered chooses the cheapest way to all rows.
+func (s *scanner) unordered(primary, indexes []option) choice {
+	best, unfed := choice{cost: s.wholeCost}, s.wholeCost
+	for i := range primary {
+		// The spans of a probe begin like those without it, and fall back on them if its Feed gives up.
+		if o := &primary[i]; o.spans != nil && (best.primary == nil || best.primary.probe == nil || o.cost() < best.primary.cost()) {
+			if o.probe == nil {
+				unfed = min(unfed, o.cost())
+			}
+			if !s.isLimitedChange || o.spans[0].Fixed() > 0 {
+				best.primary = o
+			}
+		}
+	}
+	if best.cost = unfed; best.primary != nil {
+		best.cost = min(best.cost, best.primary.cost())
+	}
+	for i := range indexes {
+		o := &indexes[i]
+		if o.spans == nil && o.index.Predicate == "" || !s.findsSingleRows(o) {
+			continue
+		}
+		if o.probe == nil {
+			unfed = min(unfed, o.cost())
+		}
+		if (o.cost() < best.cost || s.isWorthTrying(o, best.primary)) && (best.index == nil || o.cost() < best.index.cost()) {
+			best.index = o
+		}
+	}
+	if best.index != nil {
+		best.cost = min(best.cost, best.index.cost())
+	}
+	best.isNarrow, best.most = best.cost < s.wholeCost, physical.MinFedRows
+	for _, o := range [...]*option{best.primary, best.index} {
+		if o != nil && o.probe != nil {
+			each := (o.cost() - openCost) / o.probe.Rows
+			best.most = max(best.most, int(min(unfed/each, span.MaxRanges)))
+		}
+	}
+	best.most = 1 << bits.Len(uint(best.most-1)) // so that slightly different estimates give equal plans
+	return best
+}
+
+// isWorthTrying reports whether a scan should count the entries of an index that seems to cost more than
+// its other way, because the estimate may be wrong. That count is compared with all rows of the table. So
+// the index must use every condition that the primary key does.
+func (s *scanner) isWorthTrying(o, primary *option) bool {
+	if primary != nil && primary.cost() < s.wholeCost && !o.uses(primary) {
+		return false
+	}
+	share := o.entries / s.rows
+	return o.probe != nil || share <= triedShare || !o.isKnown && share <= guessedShare
+}
+
+// uses reports whether o has all conditions of another option.
+func (o *option) uses(other *option) bool {
+	return len(other.spans) == 1 && len(o.spans) > 0 && !slices.ContainsFunc(other.spans[0], func(c physical.KeyCond) bool {
+		return c.Cond < 0 || !slices.ContainsFunc(o.spans[0], func(own physical.KeyCond) bool { return own.Cond == c.Cond })
+	})
+}
+
+// findsSingleRows reports false for a unique index that repeats the table's order, unless it is worth
+// trying. A time range asks for the rows of a series, which the table stores together. Other conditions may
+// name a few rows by an ID. If they name many, the scan reads the sorted rows after all.
+func (s *scanner) findsSingleRows(o *option) bool {
+	if !s.n.Table.RepeatsOrder(o.index) {
+		return true
+	}
+	return o.spans != nil && !slices.ContainsFunc(o.spans[0], func(c physical.KeyCond) bool {
+		return c.Key == len(o.index.Keys)-1 && o.spans[0].Fixed() < len(o.index.Keys)
+	})
+}
+
+// finish gives the scan the path of a choice.
+func (s *scanner) finish(c choice) plan {
+	n, path := s.n, &s.n.Path
+	*path = s.path
+	if path.Order = c.order; c.primary != nil {
+		path.KeySpans = c.primary.spans
+	}
+	if c.index != nil {
+		path.Index, path.IndexSpans = c.index.index.ID, c.index.spans
+		path.EntryConds = entryConds(n, c.index.index, c.index.spans)
+	} else {
+		path.SkipLocked, path.LockStrength = false, 0
+	}
+	if len(path.KeySpans) == 1 && path.KeySpans[0].Single() > 1 { // a longer prefix of the primary key is more selective
+		path.Lead = nil
+	}
+	p := plan{node: n, cost: c.cost, keys: c.keys, slices: c.order.By == physical.SliceOrder}
+	if len(n.Probes) > 0 {
+		path.Conds(func(cond *physical.KeyCond) {
+			most := max(c.most, physical.MinFedRows)
+			if cond == path.Lead && p.slices {
+				most = maxFedSeries
+			}
+			for _, v := range cond.Values {
+				if param, ok := v.(expr.Param); ok && cond.IsFed {
+					p.feeds = append(p.feeds, feedUse{param.N, most})
+				}
+			}
+		})
+	}
+	// Workers are not worth starting for an index that has been chosen because it leaves few rows.
+	isFew := c.index != nil && c.index.probe == nil && c.index.cost() <= c.cost
+	n.IsParallel = c.order.By == physical.NoOrder && !isFew && path.Locators == nil
+	return p
+}
+
+// limitedChange plans the LIMIT of an UPDATE or DELETE whose conditions an index can decide alone. The scan
+// reads a few entries at a time, and rows are fetched only for the entries within the limit. ok is false
+// for any other LIMIT.
+func (c *chooser) limitedChange(l *logical.Limit, n *logical.Scan, g goal) (_ plan, ok bool) {
+	if n.Table.Sliced() || slices.ContainsFunc(n.Filter, expr.HasRowEffect) {
+		return plan{}, false
+	}
+	tested := logical.Set{}
+	logical.Exprs(n, tested.AddExpr)
+	entries, rows := *n, &logical.Fetch{Table: n.Table, Alias: n.Alias}
+	entries.Filter, entries.Ordinals, entries.Out = logical.CheapFirst(n.Filter), nil, nil
+	for i, col := range n.Out {
+		if n.Ordinals[i] == physical.LocatorColumn {
+			rows.Locator = col
+		} else if !tested.Has(col.ID) {
+			rows.Ordinals, rows.Out = append(rows.Ordinals, n.Ordinals[i]), append(rows.Out, col)
+			continue
+		}
+		entries.Ordinals, entries.Out = append(entries.Ordinals, n.Ordinals[i]), append(entries.Out, col)
+	}
+	s := c.newScanner(&entries)
+	s.isLimitedChange = true
+	best := s.unordered(s.options())
+	if best.index == nil || !covers(&entries, best.index.index) {
+		return plan{}, false
+	}
+	best.primary, best.order = nil, physical.ScanOrder{By: physical.IndexOrder, Wanted: few(g.rows)}
+	p := s.finish(best).below(l)
+	rows.Input, p.node = p.node, rows
+	return p, true
+}
+
+// splitEffects separates the conditions with side effects from those that a scan may test on whole
+// batches. They belong in a Filter, which the executor can run on demand.
+func splitEffects(n *logical.Scan) (early, late []expr.Expr) {
+	if !slices.ContainsFunc(n.Filter, expr.HasRowEffect) {
+		return n.Filter, nil
+	}
+	// An index over a user-defined function can only serve conditions that stay in the scan.
+	indexed := expr.EffectOf(n.Derived...) == expr.Raises
+	for _, c := range n.Filter {
+		// The cast in is_number(t) AND t::int > 0 has to stay after the function.
+		guarded := len(late) > 0 && expr.Any(c, func(e expr.Expr) bool {
+			call, ok := e.(expr.Call)
+			sig := function.ByID(call.Func)
+			return ok && sig != nil && !sig.Total && call.T.ID != types.Bool && !expr.IsConstant(call)
+		})
+		if guarded || expr.HasRowEffect(c) && (!indexed || expr.EffectOf(c) == expr.Acts) {
+			late = append(late, c)
+		} else {
+			early = append(early, c)
+		}
+	}
+	return early, late
+}

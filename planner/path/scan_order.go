@@ -1,0 +1,152 @@
+package path
+
+import (
+	"math"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+)
+
+// This file chooses whether a scan returns its rows in the order of a key.
+
+// ordered returns the best choice for a goal. usual is the best way to all rows, which would then be sorted.
+func (s *scanner) ordered(usual choice, g goal, options []option) choice {
+	t := s.n.Table
+	if len(g.keys) == 0 {
+		return s.firstRows(usual, g)
+	}
+	// matching is the estimated number of rows that pass all conditions.
+	matching := s.table.Rows * s.table.Share(s.n.Filter)
+	for _, o := range [...]*option{usual.primary, usual.index} {
+		if o != nil && usual.isNarrow {
+			matching = min(matching, o.entries)
+		}
+	}
+	best, limit := usual, usual.cost+sortCost(matching, g)
+	if c, ok := g.keys[0].Expr.(expr.Column); ok && t.Sliced() && c.Index == s.n.ColumnID(t.Time) {
+		// This order costs no more than reading all rows, so only a narrow index can be better.
+		share := min(1, max(g.rows/matching, 1.0/slicedShards/slicedShards))
+		if cost := openCost + (s.wholeCost-openCost)*share; usual.index == nil || !usual.isNarrow || t.RepeatsOrder(usual.index.index) || cost < limit {
+			best = choice{primary: usual.primary, cost: min(cost, usual.cost), most: usual.most}
+			best.order = physical.ScanOrder{By: physical.SliceOrder, Desc: g.keys[0].Desc, NullsFirst: g.keys[0].NullsFirst}
+			// An index in the same order finds its first row without sorting a slice.
+			limit = best.cost + min(matching, smallRows)*sortRowCost
+		}
+	}
+	for i := range options {
+		if c, cost, ok := s.inOrderOf(&options[i], g, matching, usual); ok && cost <= limit {
+			best, limit = c, cost
+		}
+	}
+	return best
+}
+
+// firstRows returns the choice for a few rows in any order. A scan in the order of a key reads in growing
+// batches, where the usual scan would first count entries and then read thousands of rows.
+func (s *scanner) firstRows(usual choice, g goal) choice {
+	o, by := usual.index, physical.IndexOrder
+	if o == nil && !s.n.Table.Sliced() && usual.isNarrow {
+		o, by = usual.primary, physical.KeyOrder
+	}
+	switch {
+	case o == nil && len(s.n.Filter) == 0:
+		usual.cost = min(usual.cost, openCost+(s.wholeCost-openCost)*max(g.rows, vector.MaxRows)/s.rows)
+		return usual
+	case o == nil, !o.keepsOrder(), g.rows > vector.MaxRows, o.index != nil && (o.index.Inverted || s.n.Table.RepeatsOrder(o.index)):
+		return usual
+	case o.index == nil && o.spans[0].Fixed() == len(s.n.Table.Key):
+		return usual
+	case !usual.isNarrow && o.rowCost > entryCost && !decides(o.spans, s.n.Filter): // it could look up every row in vain
+		return usual
+	}
+	c := o.choice(physical.ScanOrder{By: by, Wanted: few(g.rows)})
+	c.cost = min(usual.cost, openCost+o.seeks*seekCost+min(o.entries, g.rows/leastKept)*o.rowCost)
+	return c
+}
+
+// keepsOrder reports whether the spans of o are the same for all rows of a scan in an order.
+func (o *option) keepsOrder() bool { return o.probe == nil || o.probe.IsSingle }
+
+func (o *option) choice(order physical.ScanOrder) choice {
+	if o.index == nil {
+		return choice{primary: o, order: order}
+	}
+	return choice{index: o, order: order}
+}
+
+// inOrderOf returns the choice that reads in the order of an option's key, and its cost together with the
+// sort that remains. ok is false if that order is of no use for the goal.
+func (s *scanner) inOrderOf(o *option, g goal, matching float64, usual choice) (c choice, cost float64, ok bool) {
+	t, x := s.n.Table, o.index
+	if !o.keepsOrder() || x != nil && (x.Inverted || t.RepeatsOrder(x) && o.spans == nil) {
+		return c, 0, false
+	}
+	order := orderOf(s.n, x, o.spans).serve(g.keys, g.groups)
+	switch {
+	case order.keys == 0, x == nil && order.skip > 0:
+		return c, 0, false
+	case t.Sliced() && x == nil && (!s.MergesSlices || order.timed || !g.isLimited()):
+		return c, 0, false // the scan reads slice by slice, or in no order, much faster
+	case t.Sliced() && x != nil && t.RepeatsOrder(x) && (order.timed || !s.findsSingleRows(o)):
+		return c, 0, false
+	}
+	wanted := g.rows
+	if g.isPrefix || order.keys < len(g.keys) { // all rows that are equal in these keys must be sorted
+		wanted += matching / s.table.Groups(exprsOf(g.keys[:order.keys]))
+	}
+	kept := min(1, matching/o.entries)
+	if decides(o.spans, s.n.Filter) {
+		kept = 1
+	}
+	// If no other way is known to be short, the order bounds the worst case better than a sort of all rows.
+	if !usual.isNarrow && (g.isLocking || !s.isSampled()) {
+		kept = max(kept, leastKept)
+	}
+	read := min(o.entries, wanted/kept)
+	if order.groups > 0 {
+		canLeap := order.keys == len(g.keys) && order.skip == 0 && order.groups <= keys.FormatOf(t, x).Len() &&
+			decides(o.spans, s.n.Filter) && o.probe == nil && s.n.Sample == nil && (!t.Sliced() || order.timed && x != nil)
+		if canLeap {
+			read = min(read, 2*math.Sqrt(o.entries)) // cheap for few groups, and a few times a scan for many
+		} else {
+			order.groups = 0
+		}
+	}
+	c = o.choice(physical.ScanOrder{By: physical.IndexOrder, Desc: order.desc, Skip: order.skip, Groups: order.groups, Wanted: few(read)})
+	seeks := o.seeks
+	if x == nil {
+		c.order.By = physical.KeyOrder
+	} else if order.timed && g.isLimited() { // it proceeds by scan windows
+		seeks = max(1, seeks/slicedShards)
+	}
+	c.keys, c.cost = order.keys, openCost+seeks*seekCost+read*o.rowCost
+	if cost = c.cost; order.keys < len(g.keys) {
+		cost += read * kept * sortRowCost
+	}
+	return c, cost, true
+}
+
+// isSampled reports whether all conditions of the scan are on columns with statistics.
+func (s *scanner) isSampled() bool {
+	return !slices.ContainsFunc(expr.Columns(s.n.Filter...), func(id int) bool { return !s.table.IsSampled(expr.Column{Index: id}) })
+}
+
+// decides reports whether spans let exactly the rows through that the conjuncts do, whatever the values are.
+func decides(spans []physical.Span, filter []expr.Expr) bool {
+	for i := range filter {
+		if len(spans) != 1 || !slices.ContainsFunc(spans[0], func(c physical.KeyCond) bool { return c.Cond == i && isExact(spans[0], &c) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// isExact reports whether a condition of a span is certain to restrict the key just as its conjunct does.
+func isExact(s physical.Span, c *physical.KeyCond) bool {
+	// A column that is fixed ignores its other conditions.
+	sharesColumn := slices.ContainsFunc(s, func(o physical.KeyCond) bool { return o.Key == c.Key && o.Cond != c.Cond && o.Op.Fixes() })
+	return c.Op != physical.KeyIn && c.Op != physical.KeyAny && !c.IsInexact && !sharesColumn && certain(c.Values)
+}
