@@ -15,6 +15,9 @@ const (
 	committedFolder = "recover.ready"
 )
 
+// StatisticsFolder has the statistics of the planner.
+const StatisticsFolder = "statistics"
+
 // Stage creates an empty data directory for the new content, and returns it locked. It discards
 // what an interrupted recovery has staged.
 func (d *Dir) Stage() (*Dir, error) {
@@ -69,6 +72,10 @@ func (d *Dir) FinishReplacement() error {
 		if err := errors.Join(syncPath(d.path), syncPath(d.Sub(committedFolder))); err != nil {
 			return err
 		}
+	}
+	// The statistics describe the old content, whose table IDs may be given out again.
+	if err := os.RemoveAll(d.Sub(StatisticsFolder)); err != nil {
+		return err
 	}
 	return errors.Join(os.RemoveAll(d.Sub(committedFolder)), syncPath(d.path))
 }

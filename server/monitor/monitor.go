@@ -43,6 +43,8 @@ type Options struct {
 	Cancel func(pid, secret uint32)
 	// Report publishes the row counts of the groups that this node leads.
 	Report func(context.Context) error
+	// KeepStatistics receives what another node has passed to ShareStatistics.
+	KeepStatistics func(encoded []byte) error
 	// Warnings describes the faults and repairs of this node's replicas.
 	Warnings func() []string
 }
@@ -60,6 +62,7 @@ type Monitor struct {
 	health   *question[struct{}, nodeHealth]
 	history  *question[struct{}, NodeHistory]
 	report   *question[struct{}, int64]
+	samples  *question[[]byte, struct{}]
 
 	counters   *question[struct{}, Counters]
 	statements *question[struct{}, stats.Statements]
@@ -75,6 +78,9 @@ func New(o Options) *Monitor {
 	m.locks = serve(m, "monitor.locks", m.localLocks)
 	m.builds = serve(m, "monitor.builds", m.localBuilds)
 	m.report = serve(m, "monitor.report", m.localReport)
+	m.samples = serve(m, "monitor.samples", func(_ context.Context, encoded []byte) (struct{}, error) {
+		return struct{}{}, o.KeepStatistics(encoded)
+	})
 	m.health = serve(m, "monitor.health", m.localHealth)
 	m.history = serve(m, "monitor.history", m.localHistory)
 	m.counters = serve(m, "monitor.counters", m.localCounters)
@@ -91,6 +97,14 @@ func New(o Options) *Monitor {
 func (m *Monitor) Close() {
 	for _, remove := range m.remove {
 		remove()
+	}
+}
+
+// ShareStatistics sends the planner's statistics of a table to the other coordinators. One that does not
+// answer takes its own sample later.
+func (m *Monitor) ShareStatistics(ctx context.Context, encoded []byte) {
+	if len(m.nodes()) > 1 {
+		m.samples.askAll(ctx, viewTimeout, encoded)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/datadir"
 	"github.com/dejaq/fasti/server/expiry"
 	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/jobs"
@@ -233,18 +234,27 @@ func (n *Node) openTransactions(c *coordinator) (err error) {
 	return nil
 }
 
+// statisticsDir returns where the planner's statistics are stored, or "" if the node leaves no files for them.
+func (n *Node) statisticsDir() string {
+	if n.opts.Config.Memory || n.opts.inspect != nil {
+		return ""
+	}
+	return n.dir.Sub(datadir.StatisticsFolder)
+}
+
 func (n *Node) openEngine(c *coordinator) {
 	activity := monitor.NewActivity()
+	samples := statistics.New(c.db, c.catalog, n.cluster, n.statisticsDir(), n.log.With(slog.String("component", "statistics")))
 	watcher := monitor.New(monitor.Options{
 		Router: n.routing.router, Cluster: n.cluster, DB: c.db, Data: n.data, Activity: activity, Report: n.reporter.ReportAll, Cancel: n.cancelStatement,
-		Coordinators: func() []live.Coordinator { return n.registry.View().Coordinators() },
-		Stats:        n.stats,
-		Vitals:       &n.vitals,
-		Warnings:     n.healer.Warnings,
-		NodeOf:       func(pid uint32) schema.NodeID { return schema.NodeID(pgwire.NodeOfPID(pid)) },
+		Coordinators:   func() []live.Coordinator { return n.registry.View().Coordinators() },
+		Stats:          n.stats,
+		Vitals:         &n.vitals,
+		Warnings:       n.healer.Warnings,
+		KeepStatistics: samples.Receive,
+		NodeOf:         func(pid uint32) schema.NodeID { return schema.NodeID(pgwire.NodeOfPID(pid)) },
 	})
 	c.onClose(func(context.Context) error { watcher.Close(); return nil })
-	samples := statistics.New(c.db, c.catalog, n.cluster, n.log.With(slog.String("component", "statistics")))
 	c.engine = &session.Engine{Engine: statement.Engine{
 		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, System: syscat.New(c.catalog, n.cluster, n.routing.oracle, watcher, samples, n.meta, n.began),
 		Activity: activity, Monitor: watcher, Statistics: samples, Sequences: n.routing.sequences,

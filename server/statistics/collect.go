@@ -59,9 +59,10 @@ func collect(ctx context.Context, db *txn.DB, x *txn.Txn, t *schema.Table, repor
 		switch {
 		case len(starts) == 0:
 			// Only the first rows were visited, which says little about columns that grow with the key.
-			v.Min, v.Max = 0, 0
+			v.Min, v.Max, v.Histogram = 0, 0, nil
 		case i == t.Time && (c.Type.ID == types.Timestamp || c.Type.ID == types.Timestamptz):
-			v.Max = float64(t.SliceEnd(starts[len(starts)-1])) // the newest rows may not have been visited
+			// The visited rows lie at the starts of the windows, and the newest may not be among them.
+			v.Max, v.Common, v.Histogram = float64(t.SliceEnd(starts[len(starts)-1])), nil, nil
 		}
 		stats.Columns[c.ID] = v
 	}

@@ -1,10 +1,10 @@
 // Package statistics samples tables, and keeps the results for the planner (planner/estimate).
 //
-// Each coordinator has its own Store in memory. Nothing is written to disk or sent to other nodes,
-// because a sample is cheap to take again: a background job samples the tables that have no
-// statistics or have changed, and ANALYZE does so at once.
+// Each coordinator has its own Store, in memory and in one file for each table, so that its plans are the
+// same after a restart. A background job samples the tables that have no statistics or have changed.
+// ANALYZE does so at once, and sends the results to the other coordinators.
 //
-// A sample has a bounded cost. It visits a limited number of rows, keeps a random subset of them,
-// and stores a hash instead of each value. The only values that remain are the minimum and maximum
-// of numbers and times, and no view shows them.
+// A sample has a bounded cost. It visits a limited number of rows and keeps a random subset of them, of
+// which it stores a hash for each value. It keeps the values themselves for a smaller subset. Those that
+// become common values or bounds of a histogram are visible in pg_stats.
 package statistics

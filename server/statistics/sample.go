@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -38,19 +39,24 @@ type sample struct {
 	kept     int
 	share    float64 // the probability of keeping a row
 	random   *rand.Rand
+	// detailedShare is the probability of keeping the values of a row, and detailedRows their capacity.
+	detailedShare float64
+	detailedRows  int
 
 	sel    []uint16
+	draws  []float64 // the random numbers of the rows in sel
 	values vector.Vector
 }
 
 type sampledColumn struct {
 	hashes   []uint64
+	details  []detail
 	min, max float64
 }
 
 func newSample(t *schema.Table) *sample {
 	// The seed is fixed, so that the same rows lead to the same plans.
-	s := &sample{table: t, share: 1, random: rand.New(rand.NewPCG(1, 1))}
+	s := &sample{table: t, share: 1, detailedShare: 1, random: rand.New(rand.NewPCG(1, 1))}
 	for i, c := range t.Columns {
 		// Documents and arrays are expensive to read, and are seldom compared as a whole.
 		if id := c.Type.ID; id != types.JSON && id != types.JSONB && !id.IsSummary() && !id.IsArray() {
@@ -59,16 +65,17 @@ func newSample(t *schema.Table) *sample {
 		}
 	}
 	s.capacity = min(maxSampleRows, maxSampleValues/max(1, len(s.columns)))
+	s.detailedRows = min(maxDetailedRows, maxDetailedValues/max(1, len(s.columns)))
 	return s
 }
 
 // offer adds some of the rows, whose columns are s.ordinals.
 func (s *sample) offer(rows decoder) error {
 	s.offered += int64(rows.Rows())
-	s.sel = s.sel[:0]
+	s.sel, s.draws = s.sel[:0], s.draws[:0]
 	for r := range rows.Rows() {
-		if s.random.Float64() < s.share {
-			s.sel = append(s.sel, uint16(r))
+		if draw := s.random.Float64(); draw < s.share {
+			s.sel, s.draws = append(s.sel, uint16(r)), append(s.draws, draw)
 		}
 	}
 	if len(s.sel) == 0 {
@@ -78,22 +85,33 @@ func (s *sample) offer(rows decoder) error {
 		if err := rows.DecodeSel(i, s.sel, &s.values); err != nil {
 			return err
 		}
-		for r := range s.sel {
-			s.columns[i].add(s.table.Columns[s.ordinals[i]].Type.ID, &s.values, r)
+		c := &s.columns[i]
+		for r, draw := range s.draws {
+			hash := c.add(s.table.Columns[s.ordinals[i]].Type.ID, &s.values, r)
+			if draw < s.detailedShare && hash != nullHash && (s.values.Kind != vector.Bytes || len(s.values.Bytes(r)) <= maxValueBytes) {
+				c.details = append(c.details, detail{vector.At(&s.values, r), hash, draw})
+			}
 		}
 	}
 	for s.kept += len(s.sel); s.kept > s.capacity; {
 		s.halve()
 	}
+	for s.detailedShare > s.share || float64(s.offered)*s.detailedShare > float64(s.detailedRows) {
+		s.detailedShare /= 2
+		for i := range s.columns {
+			c := &s.columns[i]
+			c.details = slices.DeleteFunc(c.details, func(d detail) bool { return d.draw >= s.detailedShare })
+		}
+	}
 	return nil
 }
 
-func (c *sampledColumn) add(t types.ID, v *vector.Vector, row int) {
-	var hash uint64
+// add adds the value of a row, and returns its hash.
+func (c *sampledColumn) add(t types.ID, v *vector.Vector, row int) (hash uint64) {
 	switch {
 	case v.IsNull(row):
 		c.hashes = append(c.hashes, nullHash)
-		return
+		return nullHash
 	case v.Kind == vector.Bytes:
 		hash = xxhash.Sum64(v.Bytes(row))
 	default:
@@ -104,7 +122,9 @@ func (c *sampledColumn) add(t types.ID, v *vector.Vector, row int) {
 			c.min, c.max = min(c.min, at), max(c.max, at)
 		}
 	}
-	c.hashes = append(c.hashes, max(hash, nullHash+1))
+	hash = min(max(hash, nullHash+1), math.MaxUint64-1) // describeValues searches for hash+1
+	c.hashes = append(c.hashes, hash)
+	return hash
 }
 
 func (s *sample) halve() {
@@ -136,7 +156,11 @@ func (s *sample) summarize(rows float64) *estimate.Statistics {
 		if c.min < c.max {
 			v.Min, v.Max = c.min, c.max
 		}
-		stats.Columns[s.table.Columns[s.ordinals[i]].ID] = v
+		column := &s.table.Columns[s.ordinals[i]]
+		if !keys.IsNested(column.Type) {
+			describeValues(&v, column.Type.ID, c.details, hashes)
+		}
+		stats.Columns[column.ID] = v
 	}
 	return stats
 }

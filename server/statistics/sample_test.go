@@ -57,6 +57,11 @@ func TestSampleOfManyRows(t *testing.T) {
 	require.InEpsilon(t, rows/10, got[1].Distinct, 0.2)
 	require.InDelta(t, 7, got[2].Distinct, 0)
 	require.InDelta(t, 0.25, got[2].NullShare, 0.02)
+	require.Empty(t, got[0].Common)
+	require.Len(t, got[0].Histogram, maxBuckets+1)
+	require.InEpsilon(t, rows/2, got[0].Histogram[maxBuckets/2].Datum.I, 0.1)
+	require.Len(t, got[2].Common, 7)
+	require.InEpsilon(t, 0.75/7, got[2].Common[3].Share, 0.1)
 	require.Equal(t, estimate.Values{NullShare: 1}, got[3])
 }
 

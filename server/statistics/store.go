@@ -36,9 +36,14 @@ type Store struct {
 	catalog *catalog.Catalog
 	cluster *cluster.Cluster
 	log     *slog.Logger
+	// dir is the directory of the files, or "" for none. saving is held while one is written.
+	dir    string
+	saving sync.Mutex
 
 	entries sync.Map // *entry by storage ID, so that TRUNCATE and a rewrite discard the statistics
 	version atomic.Uint64
+	// asked has the storage IDs of the tables whose statistics were missing when a query needed them.
+	asked sync.Map
 
 	// fresh has the revisions of the catalog and of the reported sizes at freshAt, when Refresh last
 	// found nothing to sample.
@@ -57,9 +62,25 @@ type entry struct {
 // size is what the leaders report about a table.
 type size struct{ rows, bytes int64 }
 
-// New returns an empty Store.
-func New(db *txn.DB, tables *catalog.Catalog, cl *cluster.Cluster, log *slog.Logger) *Store {
-	return &Store{db: db, catalog: tables, cluster: cl, log: log}
+// New returns a Store with the statistics in a directory. If dir is "", they are kept in memory only.
+func New(db *txn.DB, tables *catalog.Catalog, cl *cluster.Cluster, dir string, log *slog.Logger) *Store {
+	s := &Store{db: db, catalog: tables, cluster: cl, dir: dir, log: log}
+	s.load()
+	return s
+}
+
+// ForPlan is Of for the planner. A table that has no statistics is the next to be sampled.
+func (s *Store) ForPlan(t *schema.Table) *estimate.Statistics {
+	stats := s.Of(t)
+	if stats == nil && !s.wasAsked(t) {
+		s.asked.Store(t.Storage(), true)
+	}
+	return stats
+}
+
+func (s *Store) wasAsked(t *schema.Table) bool {
+	_, ok := s.asked.Load(t.Storage())
+	return ok
 }
 
 // Of returns the statistics of t, or nil if it has not been sampled. It does no I/O.
@@ -82,15 +103,22 @@ func (s *Store) reportedSize(t *schema.Table) size {
 	return size{rows, bytes}
 }
 
-// Analyze samples the rows of t that the current statement of x sees.
-func (s *Store) Analyze(ctx context.Context, x *txn.Txn, t *schema.Table) error {
+// Analyze samples the rows of t that the current statement of x sees. It returns the statistics as other
+// nodes Receive them, or nil for a temporary table.
+func (s *Store) Analyze(ctx context.Context, x *txn.Txn, t *schema.Table) (encoded []byte, _ error) {
 	now := s.reportedSize(t)
 	stats, err := collect(ctx, s.db, x, t, now.rows)
-	if err == nil {
-		s.entries.Store(t.Storage(), &entry{stats: stats, size: now, at: time.Now()})
-		s.version.Add(1)
+	if err != nil {
+		return nil, err
 	}
-	return err
+	r := &record{Storage: t.Storage(), Statistics: *stats, Rows: now.rows, Bytes: now.bytes, At: time.Now()}
+	if s.keep(r); schema.TemporaryNamespace(t.Namespace) {
+		return nil, nil
+	}
+	if encoded, err = r.encode(); err == nil {
+		s.save(r.Storage, encoded)
+	}
+	return encoded, err
 }
 
 // isStale reports whether a table that has the given size now should be sampled again.
@@ -103,8 +131,8 @@ func (e *entry) isStale(now size, at time.Time) bool {
 	return change > changedRows+e.size.rows/10 || e.stats != nil && now != e.size && old
 }
 
-// Refresh samples the tables whose statistics are stale, the longest waiting first, for a limited
-// time. It also forgets the tables that no longer exist. Only one goroutine at a time may call it.
+// Refresh samples the tables whose statistics are stale, for a limited time. It begins with those that
+// queries have missed, and then takes the longest waiting. It also forgets the tables that no longer exist. Only one goroutine at a time may call it.
 func (s *Store) Refresh(ctx context.Context) {
 	began := time.Now()
 	// Without a change, statistics become stale only by their age.
@@ -122,8 +150,8 @@ func (s *Store) Refresh(ctx context.Context) {
 	}
 	s.entries.Range(func(id, e any) bool {
 		// A recent entry may belong to a table whose transaction has not committed yet.
-		if !exists[id.(schema.TableID)] && began.Sub(e.(*entry).at) > maxAge { //nolint:errcheck // the map holds only these types
-			s.entries.Delete(id)
+		if id := id.(schema.TableID); !exists[id] && began.Sub(e.(*entry).at) > maxAge { //nolint:errcheck // the map holds only these types
+			s.forget(id)
 		}
 		return true
 	})
@@ -131,6 +159,9 @@ func (s *Store) Refresh(ctx context.Context) {
 		s.fresh, s.freshAt = revisions, began
 	}
 	slices.SortStableFunc(stale, func(a, b *schema.Table) int { return s.entry(a).at.Compare(s.entry(b).at) })
+	asked := slices.DeleteFunc(slices.Clone(stale), func(t *schema.Table) bool { return !s.wasAsked(t) })
+	stale = append(asked, slices.DeleteFunc(stale, func(t *schema.Table) bool { return slices.Contains(asked, t) })...)
+	s.asked.Clear()
 	for _, t := range stale {
 		if ctx.Err() != nil || time.Since(began) > refreshBudget {
 			return
@@ -149,7 +180,7 @@ func (s *Store) analyzeCommitted(ctx context.Context, t *schema.Table) error {
 	x := s.db.Begin(txn.ReadCommitted)
 	err := x.Statement(timed)
 	if err == nil {
-		err = s.Analyze(timed, x, t)
+		_, err = s.Analyze(timed, x, t)
 	}
 	return errors.Join(err, x.Rollback(ctx))
 }

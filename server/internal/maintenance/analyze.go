@@ -34,7 +34,10 @@ func analyzeTables(ctx context.Context, r *statement.Runner, tables []*schema.Ta
 			schema.TemporaryNamespace(t.Namespace) && t.Namespace != r.TemporaryNamespace() {
 			continue
 		}
-		err := r.Engine.Statistics.Analyze(ctx, x, t)
+		encoded, err := r.Engine.Statistics.Analyze(ctx, x, t)
+		if encoded != nil {
+			r.Engine.Monitor.ShareStatistics(ctx, encoded)
+		}
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}

@@ -77,7 +77,7 @@ func (e *Engine) rows(t *schema.Table) (int64, bool) {
 
 // Estimates returns what the planner knows about the contents of tables.
 func (e *Engine) Estimates() estimate.Source {
-	return estimate.Source{Rows: e.rows, Statistics: e.Statistics.Of, Evaluate: e.evaluateConstant}
+	return estimate.Source{Rows: e.rows, Statistics: e.Statistics.ForPlan, Evaluate: e.evaluateConstant}
 }
 
 // constantTimeout bounds the work on one constant, which a cancel request does not reach.

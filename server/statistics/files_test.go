@@ -1,0 +1,38 @@
+package statistics
+
+import (
+	"log/slog"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/estimate"
+)
+
+func TestFiles(t *testing.T) {
+	dir, table := t.TempDir(), &schema.Table{ID: 7}
+	open := func() *Store { return New(nil, nil, nil, dir, slog.New(slog.DiscardHandler)) }
+	value := estimate.Value{Datum: vector.StringDatum("\xff"), Key: "\xff\x00"}
+	r := record{Storage: table.Storage(), At: time.Now(), Statistics: estimate.Statistics{
+		Rows: 9, Columns: map[schema.ColumnID]estimate.Values{1: {Distinct: 2, Common: []estimate.Frequency{{Value: value, Share: 0.5}}}},
+	}}
+	encoded, err := r.encode()
+	require.NoError(t, err)
+	require.NoError(t, open().Receive(encoded))
+	s := open()
+	require.Equal(t, &r.Statistics, s.Of(table))
+
+	for i := range encoded {
+		encoded[i]++
+		require.Error(t, s.Receive(encoded))
+		require.Error(t, s.Receive(encoded[:i]))
+		encoded[i]--
+	}
+	require.NoError(t, os.WriteFile(s.path(r.Storage), encoded[1:], 0o600))
+	require.Nil(t, open().Of(table))
+	require.NoFileExists(t, s.path(r.Storage))
+}
