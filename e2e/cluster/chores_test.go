@@ -25,7 +25,7 @@ const (
 
 // moveAnyUnit moves a random slice group or partition of a table to a random group.
 func moveAnyUnit(ctx context.Context, conn *pgx.Conn, _ *member) error {
-	tables := []string{"account", "journal", "event", "copied", "job", "finished"}
+	tables := []string{"account", "journal", "event", "copied", "job", "finished", "messages"}
 	table := tables[rand.IntN(len(tables))]
 	var args string
 	err := conn.QueryRow(ctx, `SELECT concat_ws(', ', (SELECT group_id FROM fasti.groups WHERE group_id > 0 ORDER BY random() LIMIT 1),
@@ -84,7 +84,7 @@ func (w *workload) startChores() (stop, check func()) {
 
 	return stop, func() {
 		chores.Wait()
-		w.stop()
+		w.finish()
 		fastitest.AwaitValue(t, w.members[0].dsn, "SELECT count(*) FROM fasti.moves", "0")
 		// The last backup is incremental, so it has pieces from before and after many moves.
 		require.NoError(t, w.onAnyMember(t.Context(), backUp))

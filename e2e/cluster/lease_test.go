@@ -26,7 +26,8 @@ var leasesFlag = flag.Bool("leases", false, "run TestLeasesUnderKill with 500 wo
 const (
 	createMessages = `CREATE TABLE messages (id text PRIMARY KEY, bucket int NOT NULL, at timestamptz NOT NULL, version int NOT NULL DEFAULT 0, body text);
 		CREATE INDEX ON messages (bucket, at)`
-	leaseMessages = `UPDATE messages SET at = now() + interval '1 second', version = version + 1
+	notifyOfMessages = "ALTER TABLE messages SET (due_column = 'at', due_by = 'bucket')"
+	leaseMessages    = `UPDATE messages SET at = now() + interval '1 second', version = version + 1
 		WHERE id IN (SELECT id FROM messages WHERE bucket = $1 AND at <= now() ORDER BY at LIMIT $2 FOR UPDATE SKIP LOCKED)
 		RETURNING id, version, now(), at, body`
 	messageBuckets = 4
@@ -55,11 +56,41 @@ type broker struct {
 	stopping atomic.Bool
 	// quota is how many messages may be produced so far, and numbered how many have been tried.
 	quota, numbered atomic.Int64
+	// mayBeCorrupt is set while a statement may fail with XX001 (data_corrupted).
+	mayBeCorrupt *atomic.Bool
 
 	mu       sync.Mutex // guards what follows
 	produced []string
 	leases   map[string][]lease
 	deleted  map[string]time.Time // when the first DELETE of a message returned
+}
+
+// newBroker creates the queue. The caller starts clients, and must stop them before their nodes end.
+func newBroker(t *testing.T, c *fastitest.Cluster) *broker {
+	_, err := c.Connect(t).Exec(t.Context(), createMessages+";"+notifyOfMessages)
+	require.NoError(t, err)
+	return &broker{t: t, leases: map[string][]lease{}, deleted: map[string]time.Time{}, mayBeCorrupt: new(atomic.Bool)}
+}
+
+func (b *broker) stop() {
+	b.stopping.Store(true)
+	b.clients.Wait()
+}
+
+// awaitDelivery stops the producers, and waits until each acknowledged message has been leased.
+// After a failure it logs what the queue holds, as conn sees it.
+func (b *broker) awaitDelivery(conn *pgx.Conn) {
+	b.quota.Store(0)
+	defer func() {
+		if b.t.Failed() {
+			var left string
+			err := conn.QueryRow(b.t.Context(), "SELECT format('%s at %s', array_agg(m), now()) FROM (TABLE messages LIMIT 20) m").Scan(&left)
+			b.t.Logf("left in the queue: %s (error: %v)", left, err)
+		}
+	}()
+	b.await("every acknowledged message is delivered", func() bool {
+		return !slices.ContainsFunc(b.produced, func(id string) bool { return len(b.leases[id]) == 0 })
+	})
 }
 
 // run repeats step on a node until the broker stops, and connects again when the node was killed.
@@ -73,7 +104,9 @@ func (b *broker) run(dsn string, step func(context.Context, *pgx.Conn) (idle boo
 			}
 			for !b.stopping.Load() && !conn.IsClosed() {
 				idle, err := step(ctx, conn)
-				if err != nil && !conn.IsClosed() && !slices.Contains([]string{"40001", "57P03", "08007"}, sqlstate(err)) {
+				code := sqlstate(err)
+				mayRetry := slices.Contains([]string{"40001", "57P03", "08007"}, code) || code == "XX001" && b.mayBeCorrupt.Load()
+				if err != nil && !conn.IsClosed() && !mayRetry {
 					b.t.Errorf("an error that no retry cures: %v", err)
 					b.stopping.Store(true)
 				}
@@ -87,10 +120,15 @@ func (b *broker) run(dsn string, step func(context.Context, *pgx.Conn) (idle boo
 }
 
 func (b *broker) produce(ctx context.Context, conn *pgx.Conn) (idle bool, err error) {
+	return b.send(ctx, conn, 50)
+}
+
+// send inserts some messages into one bucket, unless the quota is used up.
+func (b *broker) send(ctx context.Context, conn *pgx.Conn, count int) (idle bool, err error) {
 	if b.numbered.Load() >= b.quota.Load() {
 		return true, nil
 	}
-	ids := make([]string, 50)
+	ids := make([]string, count)
 	for i := range ids {
 		ids[i] = fmt.Sprint("m", b.numbered.Add(1))
 	}
@@ -221,15 +259,8 @@ func TestLeasesUnderKill(t *testing.T) {
 	if *leasesFlag {
 		fastitest.AwaitLeaders(t, c.DSN(), len(c.Nodes))
 	}
-	_, err := c.Connect(t).Exec(t.Context(), createMessages+"; ALTER TABLE messages SET (due_column = 'at', due_by = 'bucket')")
-	require.NoError(t, err)
-
-	b := &broker{t: t, leases: map[string][]lease{}, deleted: map[string]time.Time{}}
-	stop := func() {
-		b.stopping.Store(true)
-		b.clients.Wait()
-	}
-	t.Cleanup(stop)
+	b := newBroker(t, c)
+	t.Cleanup(b.stop)
 	for _, n := range c.Nodes {
 		b.run(n.DSN(), b.produce)
 	}
@@ -244,12 +275,9 @@ func TestLeasesUnderKill(t *testing.T) {
 		victim.Restart(t)
 		c.Await(t)
 	}
-	b.quota.Store(0)
-	b.await("every acknowledged message is delivered", func() bool {
-		return !slices.ContainsFunc(b.produced, func(id string) bool { return len(b.leases[id]) == 0 })
-	})
+	b.awaitDelivery(c.Connect(t))
 	fastitest.AwaitValue(t, c.DSN(), "SELECT count(*)::text FROM messages", "0")
-	stop()
+	b.stop()
 
 	repeated := 0
 	for id, all := range b.leases {

@@ -176,8 +176,8 @@ func (w *workload) followLogs() func() string {
 // TestStorm grows a cluster from three nodes to five and seven, and shrinks it to four. Meanwhile
 // one fault follows another, and clients on every node run transfers, inserts, COPY and queue claims.
 // Shards move all the time, a continuous aggregate is refreshed, and backups are taken.
-// No acknowledged write may be lost or doubled, no read may be stale, and connections to untouched
-// nodes must stay open.
+// Consumers that never poll must get every message of a queue. No acknowledged write may be lost or
+// doubled, no read may be stale, and connections to untouched nodes must stay open.
 func TestStorm(t *testing.T) {
 	skipUnlessStorm(t)
 	wanted := regexp.MustCompile(*onlyFaults)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -151,6 +152,8 @@ type workload struct {
 	lastID, reads atomic.Int64
 	// corrupt is set while a node has corrupt files. A transaction may then fail with XX001 (data_corrupted).
 	corrupt atomic.Bool
+	// queue has consumers on every node, which lease only when they are notified.
+	queue *broker
 
 	mu sync.Mutex
 	// members are the nodes that have not been told to leave. Only the test's goroutine changes it.
@@ -165,6 +168,9 @@ func startWorkload(t *testing.T, c *fastitest.Cluster, pause time.Duration) *wor
 	_, err := c.Connect(t).Exec(t.Context(),
 		fmt.Sprintf("%s; INSERT INTO account SELECT generate_series(0, %d), %d", workloadSchema, accounts-1, openingBalance))
 	require.NoError(t, err)
+	w.queue = newBroker(t, c)
+	w.queue.mayBeCorrupt = &w.corrupt
+	w.queue.quota.Store(math.MaxInt64)
 	for _, n := range c.Nodes {
 		w.startClients(n)
 	}
@@ -176,6 +182,11 @@ func (w *workload) startClients(n *fastitest.ClusterNode) {
 	w.mu.Lock()
 	w.members = append(w.members, m)
 	w.mu.Unlock()
+	w.queue.run(m.dsn, w.queue.consumer())
+	w.queue.run(m.dsn, func(ctx context.Context, conn *pgx.Conn) (idle bool, err error) {
+		_, err = w.queue.send(ctx, conn, 1)
+		return true, err // so that it pauses after each message
+	})
 	// The inserts have a client of their own, which never waits for a row lock.
 	others := writeKinds[1:]
 	for _, step := range []func(context.Context, *pgx.Conn) error{
@@ -200,6 +211,15 @@ func (w *workload) stop() {
 		m.stopping.Store(true)
 	}
 	w.clients.Wait()
+	w.queue.stop()
+}
+
+// finish is stop, after the queue has delivered every message. It does nothing the second time.
+func (w *workload) finish() {
+	if !w.queue.stopping.Load() {
+		w.queue.awaitDelivery(w.members[0].Connect(w.t))
+	}
+	w.stop()
 }
 
 func (w *workload) errorf(m *member, format string, args ...any) {
@@ -376,11 +396,11 @@ func (w *workload) awaitSettled() {
 	fastitest.AwaitValue(w.t, w.members[0].dsn, "SELECT count(*) FROM fasti.jobs WHERE state <> 'done'", "0")
 }
 
-// audit stops the clients. Through every node, it then compares the tables with what the clients
+// audit finishes the clients. Through every node, it then compares the tables with what the clients
 // were told, and the balances with the journal.
 func (w *workload) audit() {
 	t := w.t
-	w.stop()
+	w.finish()
 	for _, m := range w.members {
 		conn := m.Connect(t)
 		stored := map[int64]int{}
@@ -417,6 +437,7 @@ func (w *workload) audit() {
 		case refused: // counted by SQLSTATE
 		}
 	}
+	acknowledged["message"] = len(w.queue.produced)
 	t.Logf("acknowledged: %v; outcome unknown: %d; reads of another node's write: %d; errors by SQLSTATE: %v",
 		acknowledged, unknowns, w.reads.Load(), w.failures)
 }
