@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -32,4 +33,26 @@ func TestLargeParametersTakeTurns(t *testing.T) {
 		}
 	}
 	require.Less(t, server.MaxRSS(t), int64(2*limit))
+}
+
+// What a connection makes of a large message counts too: an unnamed statement that stays, and the
+// work of reading an array.
+func TestLargeMessagesAreCounted(t *testing.T) {
+	server := fastitest.Start(t, "--in-memory", "--max-memory", "256MiB")
+	first := server.Connect(t).PgConn()
+	array := [][]byte{[]byte("{" + strings.Repeat("1,", 8<<20) + "1}")}
+	_, err := first.ExecParams(t.Context(), "SELECT cardinality($1::int8[])", array, nil, nil, nil).Close()
+	require.ErrorContains(t, err, "53200")
+
+	prepare := func(conn *pgconn.PgConn, padding int) error {
+		_, err := conn.Prepare(t.Context(), "", "SELECT 1 --"+strings.Repeat("x", padding), nil)
+		return err
+	}
+	const padding = 15 << 20 // the sessions have 64 MiB together
+	require.NoError(t, prepare(first, padding))
+	require.NoError(t, prepare(server.Connect(t).PgConn(), padding))
+	third := server.Connect(t).PgConn()
+	require.ErrorContains(t, prepare(third, padding), "53200")
+	require.NoError(t, prepare(first, 0))
+	require.NoError(t, prepare(third, padding))
 }

@@ -2,6 +2,8 @@ package pgwire
 
 import (
 	"context"
+	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 
@@ -26,9 +28,21 @@ const (
 type pool struct {
 	free *semaphore.Weighted
 	size int64
+	// takenAt is when a connection last got some of the bytes.
+	takenAt atomic.Pointer[time.Time]
 }
 
-func newPool(size int64) pool { return pool{semaphore.NewWeighted(size), size} }
+func newPool(size int64) *pool {
+	p := &pool{free: semaphore.NewWeighted(size), size: size}
+	p.takenAt.Store(new(time.Now()))
+	return p
+}
+
+// patience returns how long a message that arrives now may wait. The limit counts from when the pool
+// last served anyone, so that clients are told soon if long statements keep its memory.
+func (p *pool) patience(limit time.Duration) time.Duration {
+	return max(limit-time.Since(*p.takenAt.Load()), limit/20)
+}
 
 // charge is what a connection has taken from a pool. The zero value is nothing.
 type charge struct {
@@ -55,9 +69,9 @@ func (c *conn) reserve(typ byte, size int, first byte) error {
 		c.handler.ClosePortal("")
 		c.portal.shrinkTo(0)
 	}
-	c.message.pool = &c.server.mediumMessages
+	c.message.pool = c.server.mediumMessages
 	if size > mediumMessage {
-		c.message.pool = &c.server.largeMessages
+		c.message.pool = c.server.largeMessages
 	}
 	copies := textCopies
 	if typ == 'B' {
@@ -67,7 +81,7 @@ func (c *conn) reserve(typ byte, size int, first byte) error {
 }
 
 // grow raises a charge to some copies of size bytes. If the pool is empty it waits, which makes the
-// client wait too. It gives up after Options.MemoryWait, because the connections that hold the memory
+// client wait too. It gives up within Options.MemoryWait, because the connections that hold the memory
 // may be waiting for this one.
 func (c *conn) grow(ctx context.Context, of *charge, size, copies int) error {
 	p := of.pool
@@ -85,13 +99,14 @@ func (c *conn) grow(ctx context.Context, of *charge, size, copies int) error {
 		if err := c.out.flush(); err != nil { // the client may be waiting for earlier replies
 			return err
 		}
-		ctx, cancel := context.WithTimeoutCause(ctx, c.server.opts.MemoryWait, errNoMemory(size))
+		ctx, cancel := context.WithTimeoutCause(ctx, p.patience(c.server.opts.MemoryWait), errNoMemory(size))
 		defer cancel()
 		if p.free.Acquire(ctx, more) != nil {
 			return context.Cause(ctx)
 		}
 	}
 	of.bytes += more
+	p.takenAt.Store(new(time.Now()))
 	return nil
 }
 
@@ -103,7 +118,7 @@ func (in *CopyIn) Hold(bytes int) error {
 		return nil
 	}
 	c := in.w.c
-	c.line.pool = &c.server.largeMessages
+	c.line.pool = c.server.largeMessages
 	return c.grow(in.ctx, &c.line, bytes, bindCopies)
 }
 

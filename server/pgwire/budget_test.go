@@ -5,6 +5,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -50,6 +51,31 @@ func TestMessageMemory(t *testing.T) {
 			require.Equal(t, "2 Z", kinds(read(t, other)))
 		})
 	}
+}
+
+// A pool that has served nobody for a while lets messages wait only briefly.
+func TestPoolPatience(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPool(1)
+		time.Sleep(5 * time.Second)
+		require.Equal(t, 15*time.Second, p.patience(20*time.Second))
+		time.Sleep(time.Hour)
+		require.Equal(t, time.Second, p.patience(20*time.Second))
+	})
+}
+
+// A long line of COPY takes from the same pool until the statement ends.
+func TestCopyLineMemory(t *testing.T) {
+	s := NewServer(nil, Options{MessageMemory: 8 << 20, MemoryWait: time.Millisecond})
+	defer s.Close(t.Context())
+	first, second := newConn(s, nil), newConn(s, nil)
+	hold := func(c *conn, bytes int) error { return (&CopyIn{w: &c.writer, ctx: t.Context()}).Hold(bytes) }
+	require.NoError(t, hold(first, 2<<20))
+	require.NoError(t, hold(first, 64<<20), "a line that is alone always fits")
+	require.NoError(t, hold(second, mediumMessage))
+	require.ErrorContains(t, hold(second, 2<<20), "out of memory")
+	first.settle('Q', nil, true)
+	require.NoError(t, hold(second, 2<<20))
 }
 
 // A message that finds no room waits until another connection is done.

@@ -36,7 +36,7 @@ type Options struct {
 	// MessageMemory bounds the bytes of all messages above 1 MiB that are being received or handled,
 	// including the parameters of unnamed portals. Those above 64 KiB share half as much again. Default 1 GiB.
 	MessageMemory int64
-	// MemoryWait is how long a message waits for that memory before it is refused. Default 30 s.
+	// MemoryWait is the longest that a message waits for that memory before it is refused. Default 20 s.
 	MemoryWait time.Duration
 	// Account looks up the role that a client asks for. Default: every name is a superuser
 	// without a password.
@@ -76,7 +76,7 @@ func (o *Options) ensureDefaults() {
 	if o.Drain == 0 {
 		o.Drain = 10 * time.Second
 	}
-	o.MessageMemory, o.MemoryWait = cmp.Or(o.MessageMemory, 1<<30), cmp.Or(o.MemoryWait, 30*time.Second)
+	o.MessageMemory, o.MemoryWait = cmp.Or(o.MessageMemory, 1<<30), cmp.Or(o.MemoryWait, 20*time.Second)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -94,7 +94,7 @@ type Server struct {
 	// passwords serves Authenticate.
 	passwords auth.Cache
 
-	mediumMessages, largeMessages pool
+	mediumMessages, largeMessages *pool
 
 	ctx      context.Context
 	stop     context.CancelCauseFunc

@@ -1,11 +1,13 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
+	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/internal/statement"
@@ -15,6 +17,7 @@ import (
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // portal is a statement bound to values.
@@ -218,7 +221,7 @@ func (s *Session) bind(p *portal, b pgwire.Bind) error {
 				return badParam(err, b, i)
 			}
 		}
-		if p.params[i], err = rowenc.DecodeParam(params[i], format(b.Formats, i), raw, values); err != nil {
+		if p.params[i], err = decodeParam(s.Engine.Memory, params[i], format(b.Formats, i), raw, values); err != nil {
 			return badParam(err, b, i)
 		}
 	}
@@ -237,6 +240,21 @@ func (s *Session) bind(p *portal, b pgwire.Bind) error {
 		}
 	}
 	return nil
+}
+
+// smallParam is the size up to which the work of decoding a parameter is not counted.
+const smallParam = 64 << 10
+
+// decodeParam is rowenc.DecodeParam within the statements' memory. Reading the text of an array or of
+// JSON can take twenty times its size.
+func decodeParam(memory *op.Account, t types.Type, format int16, raw []byte, values *value.Settings) (vector.Datum, error) {
+	if len(raw) <= smallParam {
+		return rowenc.DecodeParam(t, format, raw, values)
+	}
+	account, counted := memory.Child("parameter"), *values
+	defer account.Close()
+	counted.Progress = func(held int) error { return cmp.Or(values.Progress(held), account.Set(int64(held))) }
+	return rowenc.DecodeParam(t, format, raw, &counted)
 }
 
 // badParam adds to an error which parameter was wrong, in PostgreSQL's words: the

@@ -13,8 +13,11 @@ import (
 // statementsMax bounds the prepared statements of one session.
 const statementsMax = 10000
 
+// freeUnnamedText is the longest text of an unnamed statement that is not charged.
+const freeUnnamedText = 64 << 10
+
 // PreparedStatements are the prepared statements of a session. The named ones are charged to its
-// memory. The unnamed one is free, because the next statement replaces it.
+// memory. Of the unnamed one, which the next statement replaces, only a large text is charged.
 type PreparedStatements struct {
 	runner *Runner
 	byName map[string]*Statement
@@ -39,6 +42,12 @@ func (ps *PreparedStatements) Add(name string, st *Statement) error {
 		return sqlerr.New(sqlerr.ConfigurationLimitExceeded, "a session holds at most %d prepared statements", statementsMax)
 	}
 	st.at = r.Engine.Clock()
+	if name == "" && len(st.Text) > freeUnnamedText {
+		// An idle connection keeps the text, and a copy of its literals.
+		if err := r.memory.resize(&st.charged, 2*int64(len(st.Text)), "prepared statements"); err != nil {
+			return err
+		}
+	}
 	if ps.byName[name] = st; name == "" {
 		return nil
 	}
@@ -75,12 +84,17 @@ func (ps *PreparedStatements) charge(name string, st *Statement) error {
 func (ps *PreparedStatements) Remove(name string) {
 	r, st := ps.runner, ps.byName[name]
 	delete(ps.byName, name)
-	if st == nil || name == "" {
+	if st == nil {
+		return
+	}
+	if st.charged > 0 {
+		r.memory.revert(&st.charged, 0)
+	}
+	if name == "" {
 		return
 	}
 	r.plans.Remove(st.Kind, st)
 	st.Kind = quota.NotCached // a portal may still plan it
-	r.memory.revert(&st.charged, 0)
 	address := reflect.ValueOf(st.Text).Pointer()
 	text := ps.texts[address]
 	if text.statements--; text.statements == 0 {
