@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
@@ -81,6 +82,9 @@ var cleaning = []string{
 
 // reuse removes the schemas and roles of earlier files, and fails unless the database is then like a new one.
 func (s *sharedServers) reuse(ctx context.Context, c *pgconn.PgConn) error {
+	if err := awaitAlone(ctx, c); err != nil {
+		return err
+	}
 	for _, query := range cleaning {
 		statements, err := column(ctx, c, query)
 		if err != nil {
@@ -98,6 +102,19 @@ func (s *sharedServers) reuse(ctx context.Context, c *pgconn.PgConn) error {
 		err = fmt.Errorf("an earlier file has removed something, or left %q", added)
 	}
 	return err
+}
+
+// awaitAlone waits until the sessions of earlier files have ended. The server releases their locks and
+// temporary tables only after their clients have gone.
+func awaitAlone(ctx context.Context, c *pgconn.PgConn) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for ; ; time.Sleep(time.Millisecond) {
+		others, err := column(ctx, c, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()")
+		if err != nil || len(others) == 0 {
+			return err
+		}
+	}
 }
 
 // column returns the first column of a query's result.
