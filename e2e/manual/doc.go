@@ -9,6 +9,6 @@
 //
 //	go test ./e2e/manual -run TestExamples -record
 //
-// Other tests check that links resolve, that README.md lists every page, and that
-// docs/configuration.md lists every flag.
+// Other tests check that links resolve, that README.md lists every page, and that the manual
+// lists every flag, table option and administrative function.
 package manual

@@ -13,7 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/server/config"
+	"github.com/dejaq/fasti/sql/function"
 )
 
 const root = "../.."
@@ -126,6 +128,19 @@ func TestFlags(t *testing.T) {
 		}
 	}
 	require.Empty(t, missing, "docs/configuration.md lacks these flags")
+}
+
+// TestLists checks that the manual lists every table option and every function that manages nodes.
+func TestLists(t *testing.T) {
+	tables, operations := read(t, "docs/tables.md"), read(t, "docs/operations.md")
+	for _, option := range ddl.OptionColumns() {
+		require.True(t, strings.Contains(tables, "`"+option.Name+"`"), "docs/tables.md lacks %s", option.Name)
+	}
+	for _, f := range function.All() {
+		if function.ManagesNodes(f.Name) {
+			require.True(t, strings.Contains(operations, "`fasti."+f.Name+"("), "docs/operations.md lacks %s", f.Name)
+		}
+	}
 }
 
 // pages returns the Markdown files in the root and in docs/, relative to the root.
