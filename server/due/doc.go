@@ -20,7 +20,8 @@
 //
 // The timer does not track the entries that are removed. Instead it reads the clock first, then takes a timestamp,
 // passes the read barrier, and notifies only for entries that exist at that timestamp. A
-// notification is thus never early, and never for a row that was moved or deleted before its time.
+// notification thus comes only when some node has reached the due time, and never for a row that was
+// moved or deleted before that.
 //
 // # Reminders
 //
