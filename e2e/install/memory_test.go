@@ -1,7 +1,6 @@
 package install
 
 import (
-	"context"
 	"io"
 	"net/http"
 	"testing"
@@ -33,7 +32,7 @@ func TestMemoryWithoutSize(t *testing.T) {
 	options.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices += n.Severity + ": " + n.Message }
 	conn, err := pgconn.ConnectConfig(t.Context(), options)
 	require.NoError(t, err)
-	require.NoError(t, conn.Close(context.Background()))
+	require.NoError(t, conn.Close(t.Context()))
 	require.Regexp(t, "^WARNING: .*"+warning, notices)
 
 	server = fastitest.Start(t, "--data", dir, "--max-memory", "512MiB")
