@@ -133,14 +133,19 @@ func TestFlags(t *testing.T) {
 // TestLists checks that the manual lists every table option and every function that manages nodes.
 func TestLists(t *testing.T) {
 	tables, operations := read(t, "docs/tables.md"), read(t, "docs/operations.md")
+	var options, functions []string
 	for _, option := range ddl.OptionColumns() {
-		require.True(t, strings.Contains(tables, "`"+option.Name+"`"), "docs/tables.md lacks %s", option.Name)
-	}
-	for _, f := range function.All() {
-		if function.ManagesNodes(f.Name) {
-			require.True(t, strings.Contains(operations, "`fasti."+f.Name+"("), "docs/operations.md lacks %s", f.Name)
+		if !strings.Contains(tables, "`"+option.Name+"`") {
+			options = append(options, option.Name)
 		}
 	}
+	for _, f := range function.All() {
+		if function.ManagesNodes(f.Name) && !strings.Contains(operations, "`fasti."+f.Name+"(") {
+			functions = append(functions, f.Name)
+		}
+	}
+	require.Empty(t, options, "docs/tables.md lacks these options")
+	require.Empty(t, functions, "docs/operations.md lacks these functions")
 }
 
 // pages returns the Markdown files in the root and in docs/, relative to the root.
