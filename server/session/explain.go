@@ -24,10 +24,7 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 	if err != nil {
 		return err
 	}
-	inner := &statement.Statement{Text: p.statement.Text, AST: st.Stmt, ParamTypes: p.statement.ParamTypes}
-	if p.statement.HasVariables {
-		inner.Use(p.statement.Variables)
-	}
+	inner := p.statement.Subject()
 	if e, ok := st.Stmt.(*ast.Execute); ok {
 		if inner, err = s.statement(e.Name); err != nil {
 			return err

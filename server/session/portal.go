@@ -132,14 +132,16 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 		}
 		s.BeginImplicit() // literals may be now, the start of the transaction
 		// The client is told the result columns, which must not be those of an outdated table.
-		if statement.IsPlanned(st.AST) {
+		if statement.IsPlanned(st.Subject().AST) {
 			if err := s.SyncCatalog(ctx); err != nil {
 				return s.Fail(err, text)
 			}
 		}
-		if _, err := s.Plan(st); err != nil {
+		if err := s.ResolveParameters(st); err != nil {
 			return s.Fail(err, text)
 		}
+	} else {
+		st.ParamTypes = nil
 	}
 	if err := s.Prepared.Add(name, st); err != nil {
 		return s.Fail(err, text)
@@ -193,14 +195,11 @@ func (s *Session) Bind(ctx context.Context, b pgwire.Bind) error {
 
 func (s *Session) bind(p *portal, b pgwire.Bind) error {
 	st := p.statement
-	plan, err := s.Plan(st)
+	_, err := s.Plan(st)
 	if err != nil {
 		return err
 	}
-	var params []types.Type
-	if plan != nil {
-		params = plan.Params
-	}
+	params := st.ParamTypes
 	if n := len(b.Formats); n > 1 && n != len(b.Values) {
 		return sqlerr.New(sqlerr.ProtocolViolation, "bind message has %d parameter formats but %d parameters", n, len(b.Values))
 	}
@@ -301,15 +300,12 @@ func (s *Session) DescribeStatement(ctx context.Context, name string) ([]uint32,
 	}
 	_, scope := s.WithStatementTimeout(ctx)
 	defer scope.End()
-	plan, err := s.Plan(st)
-	if err != nil {
+	if _, err := s.Plan(st); err != nil {
 		return nil, nil, s.Fail(err, st.Text)
 	}
 	var params []uint32
-	if plan != nil {
-		for _, t := range plan.Params {
-			params = append(params, t.OID())
-		}
+	for _, t := range st.ParamTypes {
+		params = append(params, t.OID())
 	}
 	columns, err := s.described(st)
 	return params, columns, err
