@@ -51,7 +51,7 @@ func TestExplainAnalyze(t *testing.T) {
 	text = plan(`EXPLAIN ANALYZE SELECT * FROM t ORDER BY host, v`)
 	require.Regexp(t, `Sort  \(cost=[\d.]+ rows=\d+ width=44\) \(actual time=[\d.]+\.\.[\d.]+ rows=20000 loops=1\)`, text)
 	require.Regexp(t, `Disk Usage: [1-9]\d*kB`, text)
-	require.Regexp(t, regexp.MustCompile(`Planning Time: [\d.]+ ms\nExecution Time: [\d.]+ ms\nPeak Memory: \d+kB\nTemporary Files: \d+kB`), strings.ReplaceAll(text, "\n ", "\n"))
+	require.Regexp(t, regexp.MustCompile(`Planning Time: [\d.]+ ms\nExecution Time: [\d.]+ ms\nRows Examined: 20000\nPeak Memory: \d+kB\nTemporary Files: \d+kB`), strings.ReplaceAll(text, "\n ", "\n"))
 
 	var doc []struct {
 		Plan struct {
@@ -62,11 +62,13 @@ func TestExplainAnalyze(t *testing.T) {
 			}
 		}
 		ExecutionTime *float64 `json:"Execution Time"`
+		RowsExamined  int      `json:"Rows Examined"`
 	}
 	require.NoError(t, json.Unmarshal([]byte(plan(`EXPLAIN (ANALYZE, FORMAT json) SELECT * FROM t WHERE v < 4 ORDER BY v`)), &doc))
 	require.Equal(t, "Sort", doc[0].Plan.NodeType)
 	require.Equal(t, 3, doc[0].Plan.ActualRows)
 	require.NotNil(t, doc[0].ExecutionTime)
+	require.Positive(t, doc[0].RowsExamined)
 	require.NoError(t, json.Unmarshal([]byte(plan(`EXPLAIN (FORMAT json) UPDATE t SET v = 0`)), &doc))
 	require.Equal(t, "t", doc[0].Plan.Plans[0].Relation)
 

@@ -24,6 +24,13 @@ func TestStatisticsOfAllNodes(t *testing.T) {
 	// The first node scans the rows for the gateway.
 	require.Equal(t, "19", nodes[1].run("SELECT sum(id) FROM t"))
 	nodes[1].await("t", "SELECT tup_returned >= 4 FROM pg_stat_database WHERE datname = 'fasti'")
+	// Those rows count for the statement on the gateway, but only once in the totals.
+	const read = "SELECT tup_returned FROM pg_stat_database WHERE datname = 'fasti'"
+	before := nodes[1].run(read)
+	require.Equal(t, "19", nodes[0].run("SELECT sum(id) FROM t"))
+	require.Regexp(t, `Rows Examined: 4,\s*Peak Memory`, nodes[1].run("EXPLAIN ANALYZE SELECT sum(id) FROM t"))
+	nodes[1].await("2|2|8", "SELECT calls, rows, rows_examined FROM pg_stat_statements WHERE query ^@ 'SELECT sum'")
+	nodes[1].await("8", "SELECT ("+read+") - "+before)
 
 	nodes[1].run("SELECT pg_stat_statements_reset()")
 	require.Empty(t, nodes[0].run(inserts))

@@ -44,6 +44,7 @@ type Running struct {
 	fragment *Fragment
 	cancel   context.CancelFunc
 	readers  []*reader
+	counts   *op.RowCounts // of the statement
 	profiled bool
 	union    *union // nil unless the sites' rows are read by one
 }
@@ -64,7 +65,7 @@ func (c *Coordinator) Start(q *op.Context, f *Fragment, spec read.Spec, sides []
 	}
 	common, kinds := m.encode(c.Version), values.Kinds(resultTypes(f.plan))
 	ctx, cancel := context.WithCancel(q.Go)
-	r := &Running{fragment: f, cancel: cancel, profiled: profiled}
+	r := &Running{fragment: f, cancel: cancel, counts: q.Rows, profiled: profiled}
 	var mu sync.Mutex
 	err := c.Router.AtSites(ctx, spec, func(ctx context.Context, node schema.NodeID, read []byte) (err error) {
 		message := slices.Concat(common, read)
@@ -132,6 +133,7 @@ func (r *Running) Close() {
 			reader.stream.stop()
 		}
 		reader.stream.close()
+		r.counts.AddRemote(reader.stream.examined)
 	}
 	r.cancel()
 }

@@ -23,10 +23,14 @@ const protocol = 4
 // messageBytes is the size at which a message of rows is full. Its last block may exceed it.
 const messageBytes = 64 << 10
 
+// examinedBytes is the size of the count in a message of rows. The count is in each such message,
+// because a coordinator that has enough rows does not wait for the end message.
+const examinedBytes = 8
+
 // The first byte of a site's message.
 const (
 	kindOpened byte = iota + 1
-	kindRows        // then blocks of the column stream
+	kindRows        // then the rows examined so far, and blocks of the column stream
 	kindNotice      // then an error
 	kindEnd         // then a summary
 )
@@ -165,6 +169,7 @@ func readSettings(r *wire.Reader, zones *value.Zones) *value.Settings {
 // summary is the content of the end message.
 type summary struct {
 	messages int           // how many messages of rows came before
+	examined int64         // the rows that the site's scans examined
 	time     time.Duration // that the site's operators took
 	stats    []*op.Stats   // of each node of the spine, if the request asked for them
 }
@@ -172,6 +177,7 @@ type summary struct {
 func (s *summary) encode() []byte {
 	w := wire.Writer{B: []byte{kindEnd}}
 	w.Len(s.messages)
+	w.Int(s.examined)
 	w.Int(int64(s.time))
 	wire.WriteList(&w, s.stats, func(s *op.Stats) {
 		w.Int(s.Loops)
@@ -188,7 +194,7 @@ func (s *summary) encode() []byte {
 }
 
 func readSummary(r *wire.Reader) *summary {
-	s := &summary{messages: int(r.UintMax(math.MaxInt)), time: time.Duration(r.Int())}
+	s := &summary{messages: int(r.UintMax(math.MaxInt)), examined: r.Int(), time: time.Duration(r.Int())}
 	s.stats = wire.ReadList(r, func() *op.Stats {
 		s := &op.Stats{Loops: r.Int(), Rows: r.Int(), Startup: time.Duration(r.Int()), Total: time.Duration(r.Int())}
 		s.Figures = wire.ReadList(r, func() op.Figure { return op.Figure{Name: r.String(), Value: r.Int(), Bytes: r.Bool()} })

@@ -83,7 +83,7 @@ func reencodeAnswer(_ *testing.T, b []byte) []byte {
 }
 
 func sampleAnswers() [][]byte {
-	end := summary{time: time.Second, stats: []*op.Stats{{Loops: 1, Rows: 2, Startup: 3, Total: 4, Figures: []op.Figure{{Name: "read", Value: 5, Bytes: true}}}}}
+	end := summary{examined: 6, time: time.Second, stats: []*op.Stats{{Loops: 1, Rows: 2, Startup: 3, Total: 4, Figures: []op.Figure{{Name: "read", Value: 5, Bytes: true}}}}}
 	return [][]byte{end.encode(), noticeMessage(&sqlerr.Error{Code: sqlerr.Warning, Message: "message", Hint: "hint", Pos: 7})}
 }
 

@@ -2,6 +2,7 @@ package fragment
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -84,11 +85,11 @@ func (s *Site) Serve(ctx context.Context, message []byte, pipe wire.Pipe) (err e
 	if err != nil {
 		return err
 	}
-	out := &sender{pipe: pipe, paced: m.paced}
+	out := &sender{pipe: pipe, paced: m.paced, counts: &op.RowCounts{Node: s.Rows}}
 	o := m.options
 	o.Memory, o.Spool, o.Workers, o.Notice = s.Memory, s.Spool.Space(m.fileLimit), s.Workers, out.notice
 	q := op.NewContext(s.Admission.Ensure(ctx), o)
-	q.Rows = s.Rows
+	q.Rows = out.counts
 	defer q.Close()
 
 	task := Task{Read: read, Plan: m.plan, Inputs: map[*physical.Input]op.Operator{}}
@@ -125,7 +126,7 @@ func (s *Site) Serve(ctx context.Context, message []byte, pipe wire.Pipe) (err e
 	if err := out.sendNotices(); err != nil {
 		return err
 	}
-	return pipe.Send((&summary{messages: out.messages, time: busy, stats: stats}).encode())
+	return pipe.Send((&summary{messages: out.messages, examined: out.counts.Read(), time: busy, stats: stats}).encode())
 }
 
 // receive reads the chunks of a right side.
@@ -209,6 +210,7 @@ type sender struct {
 	rows     []byte // the message that is being filled
 	sent     time.Time
 	messages int
+	counts   *op.RowCounts // of this fragment alone
 
 	mu      sync.Mutex // guards what follows, which workers write
 	notices []*sqlerr.Error
@@ -217,7 +219,7 @@ type sender struct {
 
 func (s *sender) add(b *vector.Batch) error {
 	if len(s.rows) == 0 {
-		s.rows = append(s.rows, kindRows)
+		s.rows = binary.BigEndian.AppendUint64(append(s.rows, kindRows), 0) // flush fills in the count
 	}
 	s.rows = s.encoder.Append(s.rows, b)
 	if len(s.rows) < messageBytes && time.Since(s.sent) < flushAfter {
@@ -231,6 +233,7 @@ func (s *sender) flush() error {
 	if err := s.sendNotices(); err != nil || len(s.rows) == 0 {
 		return err
 	}
+	binary.BigEndian.PutUint64(s.rows[1:], uint64(s.counts.Read()))
 	if err := s.pipe.Send(s.rows); err != nil {
 		return err
 	}

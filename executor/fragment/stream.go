@@ -1,6 +1,7 @@
 package fragment
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -26,7 +27,7 @@ type stream struct {
 	stopping bool
 
 	messages, notices int
-	bytes             int64
+	bytes, examined   int64
 	end               *summary // nil until the end message has come
 	elapsed           time.Duration
 }
@@ -121,9 +122,12 @@ func (s *stream) read() (d delivery, err error) {
 	r := wire.NewReader(message[1:])
 	switch message[0] {
 	case kindRows:
-		if d.rows, s.owed = r.Rest(), s.paced; len(d.rows) == 0 {
+		if body := r.Rest(); len(body) > examinedBytes {
+			s.examined, d.rows = int64(binary.BigEndian.Uint64(body)), body[examinedBytes:]
+		} else {
 			r.Fail("no rows")
 		}
+		s.owed = s.paced
 		s.messages++
 	case kindNotice:
 		d.notice = readError(r)
@@ -136,7 +140,7 @@ func (s *stream) read() (d delivery, err error) {
 			r.Fail("rows are missing")
 		}
 		if r.Done() == nil {
-			s.end = end
+			s.end, s.examined = end, end.examined
 			// The result is whole, whatever this returns. The transport can use a stream again
 			// only if it was read to its end.
 			_, _ = s.pipe.Recv()

@@ -10,7 +10,12 @@ import (
 // RowCounts collects how many rows operators have read and changed, for the server's statistics.
 // It is safe for concurrent use. Adding to a nil *RowCounts does nothing.
 type RowCounts struct {
-	read atomic.Int64
+	// Node, if not nil, also counts the rows that are read.
+	Node *RowCounts
+
+	// read has the rows that this node has examined. examined adds those of other nodes, which have
+	// them in their own totals.
+	read, examined atomic.Int64
 
 	mu      sync.Mutex
 	changes []TableChanges // one for each table that was written since the last Take
@@ -26,8 +31,23 @@ type TableChanges struct {
 func (c *RowCounts) AddRead(rows int) {
 	if c != nil {
 		c.read.Add(int64(rows))
+		c.examined.Add(int64(rows))
+		c.Node.AddRead(rows)
 	}
 }
+
+// AddRemote counts rows that a fragment has examined for this statement.
+func (c *RowCounts) AddRemote(rows int64) {
+	if c != nil {
+		c.examined.Add(rows)
+	}
+}
+
+// Examined returns the rows that scans have examined on all nodes since the last TakeExamined.
+func (c *RowCounts) Examined() int64 { return c.examined.Load() }
+
+// TakeExamined is like Examined, and starts that count again from zero.
+func (c *RowCounts) TakeExamined() int64 { return c.examined.Swap(0) }
 
 // Read returns the rows that scans have examined since the last Take.
 func (c *RowCounts) Read() int64 { return c.read.Load() }
@@ -50,7 +70,7 @@ func (c *RowCounts) AddChanges(add TableChanges) {
 	c.changes = append(c.changes, add)
 }
 
-// Take returns the counts and starts again from zero. The slice is valid until the next AddChanges.
+// Take returns this node's counts and starts them again from zero. The slice is valid until the next AddChanges.
 func (c *RowCounts) Take() (read int64, changes []TableChanges) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

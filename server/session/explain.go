@@ -101,6 +101,7 @@ type explaining struct {
 	costs                    bool
 	planning, execution      time.Duration
 	memory, files            int64 // bytes
+	examined                 int64 // rows
 }
 
 func explainOptions(st *ast.Explain) (o explaining, err error) {
@@ -130,6 +131,7 @@ func explainOptions(st *ast.Explain) (o explaining, err error) {
 // analyze runs a statement to its end, in the current transaction, and drops its rows.
 func (s *Session) analyze(ctx context.Context, st *statement.Statement, p *portal, o *explaining) (*statement.Plan, *executor.Profile, error) {
 	profile, began := executor.NewProfile(), time.Now()
+	examinedBefore := s.Recorder.Rows.Examined() // by an earlier attempt, or by the calling function
 	var q *op.Context
 	accept := func(plan *statement.Plan) (statement.Opening, error) {
 		if plan.Copy != nil {
@@ -151,6 +153,7 @@ func (s *Session) analyze(ctx context.Context, st *statement.Statement, p *porta
 		return nil, nil, err
 	}
 	o.execution, o.memory, o.files = time.Since(began), q.Memory.Peak(), q.Spool.Written()
+	o.examined = s.Recorder.Rows.Examined() - examinedBefore
 	return plan, profile, nil
 }
 
@@ -176,7 +179,8 @@ func (s *Session) printPlan(ctx context.Context, root physical.Node, p *portal, 
 	if profile != nil {
 		options.Actual = func(n physical.Node) *planner.Actual { return actual(profile.Of(n)) }
 		if o.summary {
-			options.Summary = append(options.Summary, inMilliseconds("Execution Time", o.execution), inKilobytes("Peak Memory", o.memory))
+			options.Summary = append(options.Summary, inMilliseconds("Execution Time", o.execution),
+				planner.Figure{Name: "Rows Examined", Value: float64(o.examined)}, inKilobytes("Peak Memory", o.memory))
 			if o.files > 0 {
 				options.Summary = append(options.Summary, inKilobytes("Temporary Files", o.files))
 			}

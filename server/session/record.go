@@ -64,6 +64,7 @@ func (s *Session) endExecution(p *portal, x stats.Execution, began time.Time, er
 		x.ReturnsRows = !st.Move
 	}
 	if isSuspended {
+		x.Examined += s.Recorder.Rows.TakeExamined() // or they would count for the next statement
 		p.measured, p.isUnrecorded = x, true
 		return
 	}

@@ -24,6 +24,8 @@ type Entry struct {
 	// Deviations is the sum of the squared differences from the mean, in ns². Unlike a sum of
 	// squares, it stays accurate when the durations are close to each other.
 	Deviations float64
+	// Examined counts the rows that scans have examined. Nodes of older releases do not report it.
+	Examined int64
 }
 
 // Merge adds the executions of other, which has the same key, to e.
@@ -41,6 +43,7 @@ func (e *Entry) Merge(other *Entry) {
 	e.Deviations += other.Deviations
 	e.Calls += other.Calls
 	e.Rows += other.Rows
+	e.Examined += other.Examined
 	e.Total += other.Total
 	e.Min, e.Max = min(e.Min, other.Min), max(e.Max, other.Max)
 }

@@ -75,12 +75,15 @@ type Execution struct {
 	Rows        int64
 	ReturnsRows bool
 	Failed      bool
+	// Examined has the rows that a portal examined before it was suspended. Record adds the rest.
+	Examined int64
 }
 
 // Record counts an execution, together with the rows that operators have counted since the last
 // one. It allocates only for a statement or table that the recorder does not hold yet.
 func (r *Recorder) Record(s *Statement, x Execution) {
 	read, changes := r.Rows.Take()
+	x.Examined += r.Rows.TakeExamined()
 	r.mu.Lock()
 	r.totals.Kinds[s.Kind].observe(x.Duration)
 	r.totals.RowsRead += uint64(read)
@@ -120,7 +123,7 @@ func (r *Recorder) addToEntry(s *Statement, x Execution) {
 		e = &Entry{Key: key, Text: s.Normalized()}
 		r.entries[key] = e
 	}
-	e.Merge(&Entry{Calls: 1, Rows: x.Rows, Total: x.Duration, Min: x.Duration, Max: x.Duration})
+	e.Merge(&Entry{Calls: 1, Rows: x.Rows, Examined: x.Examined, Total: x.Duration, Min: x.Duration, Max: x.Duration})
 }
 
 // CountError counts an error that the client is sent.

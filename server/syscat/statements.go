@@ -14,8 +14,8 @@ import (
 // StatementsExtension is the name of the extension pg_stat_statements, which is always installed.
 const StatementsExtension = "pg_stat_statements"
 
-// statementColumns are those of PostgreSQL 15. The ones after rows describe shared buffers, the WAL
-// and JIT compilation. They are 0, like the planning times, so that existing queries work.
+// statementColumns are those of PostgreSQL 15, and rows_examined. The ones between rows and that describe
+// shared buffers, the WAL and JIT compilation. They are 0, like the planning times, so that existing queries work.
 const statementColumns = "userid oid, dbid oid, toplevel bool, queryid int8, query text, " +
 	"plans int8, total_plan_time float8, min_plan_time float8, max_plan_time float8, mean_plan_time float8, stddev_plan_time float8, " +
 	"calls int8, total_exec_time float8, min_exec_time float8, max_exec_time float8, mean_exec_time float8, stddev_exec_time float8, rows int8, " +
@@ -24,7 +24,7 @@ const statementColumns = "userid oid, dbid oid, toplevel bool, queryid int8, que
 	"blk_read_time float8, blk_write_time float8, temp_blk_read_time float8, temp_blk_write_time float8, " +
 	"wal_records int8, wal_fpi int8, wal_bytes numeric, jit_functions int8, jit_generation_time float8, " +
 	"jit_inlining_count int8, jit_inlining_time float8, jit_optimization_count int8, jit_optimization_time float8, " +
-	"jit_emission_count int8, jit_emission_time float8"
+	"jit_emission_count int8, jit_emission_time float8, rows_examined int8"
 
 func (t *Tables) addStatementViews() {
 	t.addOwn(define(pgCatalog, "pg_stat_statements", statementColumns), source{rows: (*Reader).statementStatisticRows, live: true})
@@ -64,7 +64,8 @@ func (r *Reader) statementStatisticRows(e *emitter) error {
 			s.Calls, milliseconds(float64(s.Total)), milliseconds(float64(s.Min)), milliseconds(float64(s.Max)),
 			milliseconds(s.Mean()), milliseconds(s.StandardDeviation()), s.Rows,
 		}
-		e.add(append(row, slices.Repeat([]any{0}, len(e.ordinals)-len(row))...)...)
+		zeros := slices.Repeat([]any{0}, len(e.ordinals)-len(row)-1)
+		e.add(slices.Concat(row, zeros, []any{s.Examined})...)
 	}
 	return nil
 }

@@ -16,17 +16,26 @@ interface Statistics {
   query: string | null;
   calls: string;
   rows: string;
+  /** Rows examined for each row returned or changed. For each call, if there was no such row. */
+  examined_per_row: string;
   total_exec_time: string;
   mean_exec_time: string;
   max_exec_time: string;
 }
 
-const rankings = { Mean: "mean_exec_time", Max: "max_exec_time", Total: "total_exec_time", Calls: "calls" } as const;
+const rankings = {
+  Mean: "mean_exec_time",
+  Max: "max_exec_time",
+  Total: "total_exec_time",
+  Calls: "calls",
+  Examined: "examined_per_row",
+} as const;
 type Ranking = keyof typeof rankings;
 const rankingNames = Object.keys(rankings) as Ranking[];
 
 const slowestSql = (ranking: Ranking) => `
 SELECT queryid, pg_get_userbyid(userid) AS role, query, calls, rows, total_exec_time, mean_exec_time, max_exec_time,
+       round(rows_examined::numeric / coalesce(nullif(rows, 0), calls), 1) AS examined_per_row,
        dbid, datname AS database
 FROM pg_stat_statements LEFT JOIN pg_database d ON d.oid = dbid WHERE $1 OR strpos(query, $2) = 0
 ORDER BY ${rankings[ranking]} DESC LIMIT 100`;
@@ -35,10 +44,11 @@ function fields(rows: Statistics[], ranking: Ranking): Field<Statistics>[] {
   const max = largest(rows, (row) => row[rankings[ranking]]);
   // Only the column that ranks the list has bars, and only that column is shown on a narrow screen.
   const measure = (name: Ranking): Field<Statistics> => {
-    const format = name === "Calls" ? formatCount : formatDuration;
+    const title = name === "Examined" ? "Examined per row" : name;
+    const format = name === "Calls" || name === "Examined" ? formatCount : formatDuration;
     const value = (row: Statistics) => row[rankings[name]];
-    if (name !== ranking) return { ...numberField(name, value, format), class: "number wide-only" };
-    return numberField(name, value, (n) => <Meter share={Number(n) / max}>{format(n)}</Meter>);
+    if (name !== ranking) return { ...numberField(title, value, format), class: "number wide-only" };
+    return numberField(title, value, (n) => <Meter share={Number(n) / max}>{format(n)}</Meter>);
   };
   return [
     { title: "Statement", class: "fill", cell: (row) => <StatementText sql={row.query} database={row.database} /> },
