@@ -29,6 +29,8 @@ type Values struct {
 	// Histogram has values in ascending order. Between any two neighbours lie equally many of the rows
 	// whose values are neither NULL nor in Common.
 	Histogram []Value
+	// TypeOID is the type that the column had when it was sampled.
+	TypeOID uint32
 }
 
 // Value is a value of a column that is not NULL.

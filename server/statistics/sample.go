@@ -157,6 +157,7 @@ func (s *sample) summarize(rows float64) *estimate.Statistics {
 			v.Min, v.Max = c.min, c.max
 		}
 		column := &s.table.Columns[s.ordinals[i]]
+		v.TypeOID = column.Type.OID()
 		if !keys.IsNested(column.Type) {
 			describeValues(&v, column.Type.ID, c.details, hashes)
 		}

@@ -62,7 +62,7 @@ func TestSampleOfManyRows(t *testing.T) {
 	require.InEpsilon(t, rows/2, got[0].Histogram[maxBuckets/2].Datum.I, 0.1)
 	require.Len(t, got[2].Common, 7)
 	require.InEpsilon(t, 0.75/7, got[2].Common[3].Share, 0.1)
-	require.Equal(t, estimate.Values{NullShare: 1}, got[3])
+	require.Equal(t, estimate.Values{NullShare: 1, TypeOID: types.Of(types.Int8).OID()}, got[3])
 }
 
 func TestWindowsCoverAllTimes(t *testing.T) {

@@ -20,6 +20,7 @@ func statisticSources() map[string]source {
 		"pg_stat_progress_create_index": {
 			columns: "pid datid datname relid index_relid command phase tuples_total tuples_done", rows: (*Reader).buildRows, live: true,
 		},
+		"pg_stats":       {columns: sampleColumns, rows: (*Reader).sampleRows, live: true},
 		"pg_locks":       {columns: lockColumns, rows: (*Reader).lockRows, live: true},
 		"pg_stat_ssl":    {columns: "pid ssl", rows: (*Reader).sslRows, live: true},
 		"pg_stat_gssapi": {columns: "pid gss_authenticated encrypted", rows: (*Reader).gssRows, live: true},
