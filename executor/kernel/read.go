@@ -20,6 +20,18 @@ func ArrayAt(v *vector.Vector, i int) (nested.Array, error) {
 	return a, nil
 }
 
+// LentArrayAt is ArrayAt for a function whose argument may stand for an array in Context.Loans.
+func (e *Env) LentArrayAt(v *vector.Vector, i int) (nested.Array, error) {
+	if e.Q == nil { // constants are folded without a statement
+		return ArrayAt(v, i)
+	}
+	a, err := e.Q.Loans.Open(v.Bytes(i))
+	if err != nil {
+		return a, sqlerr.New(sqlerr.DataCorrupted, "corrupt array value")
+	}
+	return a, nil
+}
+
 // Peek returns row i of v; its S aliases the vector.
 func Peek(v *vector.Vector, i int) vector.Datum {
 	if v.Kind != vector.Bytes || v.IsNull(i) {

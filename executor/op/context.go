@@ -11,6 +11,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/spool"
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/function"
@@ -56,6 +57,8 @@ type Context struct {
 	Notice func(*sqlerr.Error)
 	// Rows counts the rows that are read and changed; nil if nobody asks.
 	Rows *RowCounts
+	// Loans has the arrays that some of the Params stand for, while a function evaluates an expression.
+	Loans nested.Loans
 	// CallsRoutines says that the statement may call user-defined functions, which can read and
 	// write tables between any two rows. Workers is 1 then.
 	CallsRoutines bool

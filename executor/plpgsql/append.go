@@ -8,17 +8,14 @@ import (
 	"github.com/dejaq/fasti/sql/routine"
 )
 
-// This file appends to array variables in place. Computing a new array for each element would make
+// This file changes array variables in place. Computing a new array for each element would make
 // a loop that collects values take quadratic time.
-
-// minGrowingBytes is the size below which an array is simply copied.
-const minGrowingBytes = 128
 
 // mayGrow reports whether a variable holds a long array. Domains are left out, because their
 // constraints have to see the whole value.
 func (c *call) mayGrow(v *plsyntax.Var) bool {
 	x := &c.vars[v.Index]
-	return x.Growing != nil || len(x.Datum.S) >= minGrowingBytes && x.Type.ID.IsArray() && x.Type.Domain == nil
+	return x.IsLongArray() && x.Type.Domain == nil
 }
 
 // growing turns the value of a variable for which mayGrow holds into a growing array. It returns nil
@@ -89,9 +86,13 @@ func (c *call) setElement(v *plsyntax.Var, subscript *plsyntax.SQL, x routine.Va
 	if element.Datum, err = c.rt.Cast(x, element.Type); err != nil {
 		return err
 	}
-	if !at.Datum.Null && c.vars[v.Index].EndsBefore(at.Datum.I) && c.growing(v).Fits(1, len(element.Datum.S)) {
-		c.appendElement(v, element.Datum)
-		return nil
+	if !at.Datum.Null && c.vars[v.Index].Reaches(at.Datum.I) {
+		array := c.growing(v)
+		before := c.vars[v.Index].Size()
+		if array.Set(at.Datum.I, element.Datum) {
+			c.uncharged += c.vars[v.Index].Size() - before
+			return c.charge(0)
+		}
 	}
 	write := c.elementWrites[subscript]
 	if write == nil {

@@ -37,7 +37,15 @@ type Array struct {
 }
 
 // OpenArray reads the array that b holds, all of it.
-func OpenArray(b []byte) (a Array, err error) {
+func OpenArray(b []byte) (Array, error) { return openArray(b, true) }
+
+// PeekArray is OpenArray for a value that is opened again and again. It takes constant time, because
+// it trusts the offsets of the elements, so it must not be used for bytes from outside.
+func PeekArray(s string) (Array, error) {
+	return openArray(unsafe.Slice(unsafe.StringData(s), len(s)), false)
+}
+
+func openArray(b []byte, checksOffsets bool) (a Array, err error) {
 	if len(b) == 0 || b[0]>>4 > byte(vector.Bytes) || b[0]&15 > MaxDims {
 		return a, ErrCorrupt
 	}
@@ -87,6 +95,9 @@ func OpenArray(b []byte) (a Array, err error) {
 		return a, ErrCorrupt
 	}
 	a.body, a.text = b[:4*n], b[4*n:]
+	if !checksOffsets {
+		return a, nil
+	}
 	last := uint32(0)
 	for i := range n {
 		end := binary.LittleEndian.Uint32(a.body[4*i:])

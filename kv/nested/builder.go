@@ -2,6 +2,7 @@ package nested
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
 )
@@ -14,18 +15,18 @@ type Builder struct {
 	// nobody. Nil for nobody; Reset keeps it.
 	Progress func(held int) error
 
-	ended bool // by Progress
-	kind  vector.Kind
-	n     int
-	nulls []byte
-	some  bool // a NULL
-	body  []byte
-	text  []byte
+	ended     bool // by Progress
+	kind      vector.Kind
+	n         int
+	nulls     []byte
+	nullCount int
+	body      []byte
+	text      []byte
 }
 
 // Reset starts an array of elements of a kind.
 func (b *Builder) Reset(k vector.Kind) {
-	b.kind, b.n, b.some, b.ended = k, 0, false, false
+	b.kind, b.n, b.nullCount, b.ended = k, 0, 0, false
 	b.nulls, b.body, b.text = b.nulls[:0], b.body[:0], b.text[:0]
 }
 
@@ -51,7 +52,7 @@ func (b *Builder) next(null bool) bool {
 	}
 	if null {
 		b.nulls[b.n>>3] |= 1 << (b.n & 7)
-		b.some = true
+		b.nullCount++
 	}
 	b.n++
 	return true
@@ -91,6 +92,46 @@ func (b *Builder) AppendRow(v *vector.Vector, i int) {
 // AppendElement adds element i of an array of the kind.
 func (b *Builder) AppendElement(a *Array, i int) { b.Append(a.Peek(i)) }
 
+// Set replaces element i. That takes constant time, unless an element of Bytes changes its length.
+func (b *Builder) Set(i int, d vector.Datum) {
+	bit := byte(1) << (i & 7)
+	if b.nulls[i>>3]&bit != 0 {
+		b.nulls[i>>3] &^= bit
+		b.nullCount--
+	}
+	if d.Null {
+		b.nulls[i>>3] |= bit
+		b.nullCount++
+		d = vector.Datum{}
+	}
+	if b.kind != vector.Bytes {
+		appendFixed(b.body[:i*widths[b.kind]], b.kind, d) // this writes over the old element
+		return
+	}
+	var from uint32
+	if i > 0 {
+		from = binary.LittleEndian.Uint32(b.body[4*i-4:])
+	}
+	to := binary.LittleEndian.Uint32(b.body[4*i:])
+	b.text = slices.Replace(b.text, int(from), int(to), []byte(d.S)...)
+	if shift := from + uint32(len(d.S)) - to; shift != 0 { // it wraps around for a shorter element
+		for ends := b.body[4*i:]; len(ends) > 0; ends = ends[4:] {
+			binary.LittleEndian.PutUint32(ends, binary.LittleEndian.Uint32(ends)+shift)
+		}
+	}
+}
+
+// View returns the elements as an array of one dimension, without copying them. There must be at least
+// one. The result is valid until the Builder changes.
+func (b *Builder) View(lower int32) Array {
+	a := Array{Kind: b.kind, ndim: 1, n: b.n, body: b.body, text: b.text}
+	a.dims[0] = Dim{int32(b.n), lower}
+	if b.nullCount > 0 {
+		a.nulls = b.nulls
+	}
+	return a
+}
+
 // AppendTo appends the array to dst. dims are its dimensions, whose lengths
 // multiply to Len; nil is one dimension from 1 on.
 func (b *Builder) AppendTo(dst []byte, dims ...Dim) []byte {
@@ -105,7 +146,7 @@ func (b *Builder) AppendTo(dst []byte, dims ...Dim) []byte {
 		dst = binary.AppendUvarint(dst, uint64(d.Len))
 		dst = binary.AppendVarint(dst, int64(d.Lower))
 	}
-	if b.some {
+	if b.nullCount > 0 {
 		dst = append(append(dst, 1), b.nulls...)
 	} else {
 		dst = append(dst, 0)

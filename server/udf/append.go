@@ -10,9 +10,7 @@ import (
 // and not in the text, so a user's own array_append is never mistaken for the built-in one.
 type appending struct {
 	array expr.Param
-	tail  expressions
-	// readsArray says that the tail uses the array too.
-	readsArray bool
+	tail  *expressions
 }
 
 // asAppending returns nil unless e appends to a parameter.
@@ -28,11 +26,7 @@ func asAppending(e expr.Expr) *appending {
 	if !ok {
 		return nil
 	}
-	isArray := func(e expr.Expr) bool {
-		param, ok := e.(expr.Param)
-		return ok && param.N == array.N
-	}
-	return &appending{array: array, tail: expressions{list: call.Args[1:]}, readsArray: expr.Any(call.Args[1], isArray)}
+	return &appending{array: array, tail: newExpressions(call.Args[1:])}
 }
 
 // EvalTail implements routine.Runtime.
@@ -41,13 +35,8 @@ func (f *Frame) EvalTail(st *routine.Statement, vars []routine.Value, slot int) 
 	if err != nil || p.appending == nil || !p.binding.IsVariable(p.appending.array.N, slot) {
 		return tail, false, err
 	}
-	if !p.appending.readsArray {
-		// Passing the array as a parameter would encode all of it.
-		defer func(array routine.Value) { vars[slot] = array }(vars[slot])
-		vars[slot] = routine.Null(vars[slot].Type)
-	}
 	var one [1]vector.Datum
-	row, err := f.evaluate(&p.appending.tail, p, vars, one[:0])
+	row, err := f.evaluate(p.appending.tail, p, vars, one[:0])
 	if err != nil {
 		return tail, false, f.r.session.DetachError(f.ctx, err)
 	}

@@ -18,10 +18,47 @@ const maxIdleText = 64 << 10
 // expressions is a list of expressions without columns.
 type expressions struct {
 	list []expr.Expr
+	// whole has the numbers of the parameters whose values are needed. A long array in any other
+	// parameter is only lent, so that a loop over its elements does not copy it each time.
+	whole []int
 	// idle is their program. It is nil while it runs, so a recursive call compiles another one.
 	idle []*compute.Program
 	// key is set for a cast, which has no plan to hold it.
 	key castKey
+}
+
+func newExpressions(list []expr.Expr) *expressions {
+	x := &expressions{list: list}
+	for _, e := range list {
+		x.noteWhole(e)
+	}
+	return x
+}
+
+// noteWhole adds the parameters whose values e needs to x.whole.
+func (x *expressions) noteWhole(e expr.Expr) {
+	if param, ok := e.(expr.Param); ok {
+		x.whole = append(x.whole, param.N)
+	}
+	for i, operand := range expr.Children(e) {
+		if _, isParam := operand.(expr.Param); !isParam || i > 0 || !acceptsLoan(e) {
+			x.noteWhole(operand)
+		}
+	}
+}
+
+// acceptsLoan reports whether the first operand of e may stand for an array in nested.Loans.
+func acceptsLoan(e expr.Expr) bool {
+	if _, ok := e.(expr.IsNull); ok {
+		return true
+	}
+	call, _ := e.(expr.Call)
+	switch call.Func {
+	case "fasti_element(any,int4...)", "cardinality(anyarray)", "array_ndims(anyarray)",
+		"array_length(anyarray,int4)", "array_lower(anyarray,int4)", "array_upper(anyarray,int4)":
+		return true
+	}
+	return false
 }
 
 // maxIdlePrograms bounds the programs that a recursion leaves behind for one expression.
@@ -39,7 +76,8 @@ func (f *Frame) evaluate(x *expressions, p *Plan, vars []routine.Value, dst []ve
 			return nil, err
 		}
 	}
-	if f.args, err = p.binding.AppendArgs(f.args[:0], vars); err != nil {
+	f.loans = f.loans[:0]
+	if f.args, err = p.binding.LendArgs(f.args[:0], vars, &f.loans, x.whole); err != nil {
 		return nil, err
 	}
 	return f.compute(x, dst)
@@ -64,10 +102,10 @@ func (f *Frame) compute(x *expressions, dst []vector.Datum) (_ []vector.Datum, e
 	} else if program, err = compute.Compile(x.list, nil); err != nil {
 		return nil, err
 	}
-	q, params := f.q, f.q.Params
-	q.Params, f.evaluating = f.args, true
+	q, params, loans := f.q, f.q.Params, f.q.Loans
+	q.Params, q.Loans, f.evaluating = f.args, f.loans, true
 	cols, err := program.Run(q, &vector.Batch{Len: 1})
-	q.Params, f.evaluating = params, false
+	q.Params, q.Loans, f.evaluating = params, loans, false
 	if err == nil {
 		for _, v := range cols {
 			dst = append(dst, vector.At(v, 0))

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/server/quota"
@@ -45,7 +46,9 @@ type Frame struct {
 	// evaluating is set while the frame evaluates a simple expression, whose parameters are in args.
 	evaluating bool
 	args       []vector.Datum
-	memory     *op.Account // nil before Grow
+	// loans has the arrays that some of args stand for.
+	loans  nested.Loans
+	memory *op.Account // nil before Grow
 }
 
 var _ routine.Runtime = (*Frame)(nil)

@@ -23,7 +23,7 @@ type Plan struct {
 func NewPlan(prepared *planner.Prepared, binding *routine.Binding) *Plan {
 	p := &Plan{prepared: prepared, binding: binding}
 	if list, ok := simpleExpressions(prepared); ok {
-		p.simple = &expressions{list: list}
+		p.simple = newExpressions(list)
 		if len(list) == 1 {
 			p.appending = asAppending(list[0])
 		}

@@ -69,7 +69,7 @@ func (s *fakeSession) EndTransaction(context.Context, bool, bool) error {
 
 func (s *fakeSession) NewStatement(_ string, tree ast.Stmt, _ quota.Kind) Statement {
 	s.statements++
-	return fakeStatement{session: s, tree: tree}
+	return &fakeStatement{session: s, tree: tree}
 }
 
 // fakeStatement can be planned, but not run.
@@ -77,11 +77,15 @@ type fakeStatement struct {
 	Statement
 	session *fakeSession
 	tree    ast.Stmt
+	plan    *Plan
 }
 
-func (fakeStatement) TreeSize() int64 { return 0 }
+func (*fakeStatement) TreeSize() int64 { return 0 }
 
-func (st fakeStatement) Plan(vars Variables) (*Plan, error) {
+func (st *fakeStatement) Plan(vars Variables) (*Plan, error) {
+	if st.plan != nil && st.plan.binding.Fits(vars.Values) {
+		return st.plan, nil
+	}
 	o := st.session.PlanOptions(st.session.Values())
 	o.Variables = routine.NewBinding(st.tree, vars.Scope, vars.Values, nil)
 	defer o.Variables.Done()
@@ -89,7 +93,8 @@ func (st fakeStatement) Plan(vars Variables) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return NewPlan(p, o.Variables), nil
+	st.plan = NewPlan(p, o.Variables)
+	return st.plan, nil
 }
 
 // runBlock runs a DO block in a new session, and checks that its call has ended, even after an error.

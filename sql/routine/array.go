@@ -8,18 +8,18 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 )
 
-// GrowingArray is an array of one dimension to which elements can be appended without copying the
-// others. It belongs to one variable.
+// GrowingArray is an array of one dimension whose elements can be appended and replaced without copying
+// the others. It belongs to one variable.
 type GrowingArray struct {
 	elements nested.Builder
 	lower    int32
-	// encoded is the array as a value, or "" if nothing has read it since the last Append.
+	// encoded is the array as a value, or "" if nothing has read it since the last change.
 	encoded string
 }
 
 // NewGrowingArray copies an array. It returns nil unless the array has exactly one dimension.
 func NewGrowingArray(d vector.Datum) *GrowingArray {
-	from, err := nested.OpenArray([]byte(d.S))
+	from, err := nested.PeekArray(d.S)
 	if err != nil || len(from.Dims()) != 1 {
 		return nil
 	}
@@ -46,7 +46,22 @@ func (a *GrowingArray) Append(element vector.Datum) {
 	a.encoded = ""
 }
 
-// Encoded returns the value of a variable with its Datum filled in. Later appends do not change it.
+// Set replaces or appends the element with a subscript that the array Reaches. It returns false if
+// the array might become too large.
+func (a *GrowingArray) Set(subscript int64, element vector.Datum) bool {
+	switch {
+	case !a.Fits(1, len(element.S)):
+		return false
+	case subscript == a.nextSubscript():
+		a.elements.Append(element)
+	default:
+		a.elements.Set(int(subscript-int64(a.lower)), element)
+	}
+	a.encoded = ""
+	return true
+}
+
+// Encoded returns the value of a variable with its Datum filled in. Later changes do not affect it.
 func (v *Value) Encoded() Value {
 	a := v.Growing
 	if a == nil {
@@ -68,11 +83,36 @@ func (v *Value) Size() int64 {
 	return int64(len(v.Datum.S))
 }
 
-// EndsBefore reports whether the value is an array of one dimension whose last subscript is next-1.
-func (v *Value) EndsBefore(next int64) bool {
-	if v.Growing != nil {
-		return v.Growing.nextSubscript() == next
+// IsLongArray reports whether the value is an array that is worth reading and changing in place.
+func (v *Value) IsLongArray() bool {
+	const minBytes = 128
+	return v.Growing != nil || len(v.Datum.S) >= minBytes && v.Type.ID.IsArray()
+}
+
+// view returns the value of an array variable without copying it. It is valid until the variable changes.
+func (v *Value) view() (nested.Array, error) {
+	if g := v.Growing; g != nil {
+		return g.elements.View(g.lower), nil
 	}
-	a, err := nested.OpenArray([]byte(v.Datum.S))
-	return err == nil && len(a.Dims()) == 1 && int64(a.Dims()[0].Lower)+int64(a.Len()) == next
+	return nested.PeekArray(v.Datum.S)
+}
+
+// Reaches reports whether the value is an array of one dimension that has the subscript, or ends
+// directly before it.
+func (v *Value) Reaches(subscript int64) bool {
+	a, err := v.view()
+	if err != nil || len(a.Dims()) != 1 {
+		return false
+	}
+	i := subscript - int64(a.Dims()[0].Lower)
+	return i >= 0 && i <= int64(a.Len())
+}
+
+// lend returns a value that stands for the array in a variable.
+func (v *Value) lend(loans *nested.Loans) vector.Datum {
+	a, err := v.view()
+	if err != nil {
+		return v.Datum // whoever reads it reports the error
+	}
+	return loans.Lend(&a)
 }

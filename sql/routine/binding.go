@@ -3,6 +3,7 @@ package routine
 import (
 	"slices"
 
+	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/ast"
@@ -158,11 +159,21 @@ func (b *Binding) Fits(vars []Value) bool {
 
 // AppendArgs appends the values of the plan's parameters to dst.
 func (b *Binding) AppendArgs(dst []vector.Datum, vars []Value) ([]vector.Datum, error) {
+	return b.LendArgs(dst, vars, nil, nil)
+}
+
+// LendArgs is like AppendArgs, but it adds long arrays to loans instead of passing their values. It does
+// not lend the parameters whose numbers are in whole, and lends nothing if loans is nil.
+func (b *Binding) LendArgs(dst []vector.Datum, vars []Value, loans *nested.Loans, whole []int) ([]vector.Datum, error) {
 	decoded := -1 // the slot whose fields are in fields
 	var fields []vector.Datum
-	for _, ref := range b.params {
+	for i, ref := range b.params {
 		if ref.Field < 0 {
-			dst = append(dst, vars[ref.Slot].Encoded().Datum)
+			if v := &vars[ref.Slot]; loans != nil && v.IsLongArray() && !slices.Contains(whole, i+1) {
+				dst = append(dst, v.lend(loans))
+			} else {
+				dst = append(dst, v.Encoded().Datum)
+			}
 			continue
 		}
 		if decoded != ref.Slot {

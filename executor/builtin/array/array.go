@@ -143,10 +143,10 @@ func bindCompareArrays(op compare.Op) func(kernel.Site) kernel.Func {
 
 // arrayInt is a kernel of an array and integers that gives an integer, or NULL.
 func arrayInt(f func(a *nested.Array, arg int64) (n int64, ok bool)) kernel.Entry {
-	return kernel.Row(func(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+	return kernel.Row(func(e *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
 		for _, r := range rows.Selection() {
 			i := int(r)
-			a, err := kernel.ArrayAt(args[0], i)
+			a, err := e.LentArrayAt(args[0], i)
 			if err != nil {
 				return err
 			}

@@ -12,10 +12,10 @@ import (
 
 // arraySubscript is a[i][j]…: NULL when the number of subscripts is not that of
 // the dimensions, or one is out of bounds.
-func arraySubscript(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+func arraySubscript(e *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
 	for _, r := range rows.Selection() {
 		i := int(r)
-		a, err := kernel.ArrayAt(args[0], i)
+		a, err := e.LentArrayAt(args[0], i)
 		if err != nil {
 			return err
 		}
