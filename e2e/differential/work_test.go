@@ -1,0 +1,157 @@
+package differential
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+var (
+	workStatements = flag.Int("work-statements", 600, "how many statements TestWork runs")
+	workPerTable   = flag.Int("work-per-table", 100, "how many of them use one table")
+	workRows       = flag.Int("work-rows", 30_000, "the size of its tables")
+)
+
+// The bound on work. It applies if PostgreSQL examines at most fewRows. It does not depend on the size of
+// the table, so a run with larger tables shows that the work does not grow with them.
+const (
+	fewRows    = 60
+	workFactor = 20
+	// workSlack is a little more than one batch, which a scan decodes at once.
+	workSlack = 4500
+)
+
+// TestWork generates short statements over large tables. Their rows must be PostgreSQL's, and where
+// PostgreSQL examines few rows, so must Fasti.
+func TestWork(t *testing.T) {
+	servers := fastitest.StartSuite(t, "--memory")
+	theirs, nodes := connect(t, fastitest.StartPostgres(t)), make([]*pgconn.PgConn, servers.Nodes())
+	for i := range nodes {
+		nodes[i] = connect(t, servers.DSN())
+	}
+	mustRun(t, "CREATE ROLE work_reader", nodes[0], theirs)
+	failures, bounded := map[string]int{}, 0
+	for n := 0; n < *workStatements; n += *workPerTable {
+		g := newWorkGenerator(rand.New(rand.NewPCG(*seed, 2<<32+uint64(n))), int(*seed) + n / *workPerTable, *workRows)
+		g.load(t, nodes[0], theirs)
+		for _, c := range []*pgconn.PgConn{nodes[0], theirs} {
+			_, work := workStatement{sql: "SELECT FROM work.work_t WHERE v + due < 0"}.run(t, c, true)
+			require.Greater(t, work, *workRows/3, "the count of examined rows misses a full scan")
+		}
+		for i := range min(*workPerTable, *workStatements-n) {
+			s, ours := g.statement(), nodes[i%len(nodes)]
+			want, _ := s.run(t, theirs, false)
+			require.Empty(t, want.code, "%s: %s", s, want.message)
+			problem := ""
+			if got, _ := s.run(t, ours, false); got.code != "" || !slices.EqualFunc(want.rows, got.rows, slices.Equal) {
+				problem = fmt.Sprintf("PostgreSQL: %s\nFasti: %s", want, got)
+			} else if _, few := s.run(t, theirs, true); few <= fewRows && !g.isKnownGap() {
+				bounded++
+				if plan, work := s.run(t, ours, true); work > workFactor*few+workSlack {
+					problem = fmt.Sprintf("%d rows examined, against %d:\n%s", work, few, strings.Join(slices.Concat(plan.rows...), "\n"))
+				}
+			}
+			if problem == "" {
+				continue
+			}
+			if failures[s.kind]++; failures[s.kind] == 1 {
+				t.Errorf("%s\n%s\n%s", g, s, problem)
+			}
+		}
+		mustRun(t, "DROP SCHEMA work CASCADE", nodes[0], theirs)
+	}
+	require.Empty(t, failures)
+	require.Greater(t, bounded, *workStatements/5, "too few statements test the bound on work")
+	t.Logf("%d statements, of which %d had a bound on their work", *workStatements, bounded)
+}
+
+func mustRun(t *testing.T, sql string, servers ...*pgconn.PgConn) {
+	t.Helper()
+	for _, c := range servers {
+		_, err := c.Exec(t.Context(), sql).ReadAll()
+		require.NoError(t, err, sql)
+	}
+}
+
+// workStatement is a statement with parameters, which runs in a transaction that is rolled back.
+type workStatement struct {
+	// kind names the forms that the statement consists of.
+	kind, sql        string
+	types, arguments []string
+	isOrdered        bool
+	// before runs in the same transaction.
+	before string
+}
+
+func (s workStatement) String() string {
+	return fmt.Sprintf("-- %s\n%s; %s; -- %s = %s", s.kind, s.before, s.sql, s.types, s.arguments)
+}
+
+// run returns the statement's rows, or with explain its plan and the number of rows that it has examined.
+func (s workStatement) run(t *testing.T, c *pgconn.PgConn, explain bool) (_ result, work int) {
+	mustRun(t, "BEGIN; "+s.before, c)
+	defer mustRun(t, "ROLLBACK; DEALLOCATE ALL", c)
+	sql := s.sql
+	if s.types != nil {
+		if r := run(t, c, fmt.Sprintf("PREPARE s(%s) AS %s", strings.Join(s.types, ", "), sql)); r.code != "" {
+			return r, 0
+		}
+		sql = fmt.Sprintf("EXECUTE s(%s)", strings.Join(s.arguments, ", "))
+	}
+	if explain {
+		plan := run(t, c, "EXPLAIN (ANALYZE, BUFFERS, COSTS OFF, TIMING OFF) "+sql)
+		require.Empty(t, plan.code, "%s: %s", s, plan.message)
+		return plan, examinedRows(slices.Concat(plan.rows...))
+	}
+	r := run(t, c, sql)
+	if !s.isOrdered {
+		slices.SortFunc(r.rows, slices.Compare)
+	}
+	return r, 0
+}
+
+var (
+	planStep      = regexp.MustCompile(`actual rows=(\d+) loops=(\d+)`)
+	tableScan     = regexp.MustCompile(`Scan( Backward)?( using \w+)? on (work\.)?work_`)
+	discardedRows = regexp.MustCompile(`^\s*(Rows Removed by (Filter|Join Keys|Index Recheck)|Rows of Known Keys|Index Entries Skipped|(Rows Skipped in Segments)): (\d+)`)
+	sharedPages   = regexp.MustCompile(`^\s*Buffers: shared hit=(\d+)`)
+	// Fasti's plans end with this line. Its figures are totals, where PostgreSQL's are averages for a loop.
+	fastiFooter = regexp.MustCompile(`^Peak Memory`)
+)
+
+// examinedRows adds up the rows that the scans of an analyzed plan have returned or dropped. PostgreSQL does
+// not show the index entries that a scan passes over, so its count is at least the pages of any scan.
+func examinedRows(plan []string) (rows int) {
+	number := func(s string) int { n, _ := strconv.Atoi(s); return n } //nolint:errcheck // the patterns match digits
+	isScan, loops, hasTotals := false, 0, slices.ContainsFunc(plan, fastiFooter.MatchString)
+	for _, line := range plan {
+		if m := planStep.FindStringSubmatch(line); m != nil {
+			if isScan, loops = tableScan.MatchString(line), number(m[2]); isScan {
+				rows += max(number(m[1]), 1) * loops
+			}
+		}
+		if m := sharedPages.FindStringSubmatch(line); m != nil && isScan {
+			rows = max(rows, number(m[1]))
+		}
+		switch m := discardedRows.FindStringSubmatch(line); {
+		case m == nil || !isScan:
+		case m[3] != "": // they count as removed too, but were not read
+			rows -= number(m[4])
+		case hasTotals:
+			rows += number(m[4])
+		default:
+			rows += number(m[4]) * loops
+		}
+	}
+	return rows
+}
