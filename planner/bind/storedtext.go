@@ -29,12 +29,12 @@ func enterText(b *Binder, text stored.Text) (leave func()) {
 
 // readExpr parses a stored expression, and calls bindTree in its scope.
 func readExpr(b *Binder, text stored.Text, bindTree func(ast.Expr) (expr.Expr, error)) (expr.Expr, error) {
-	tree, err := text.Parse()
+	tree, err := text.SharedExpr()
 	if err != nil {
 		return nil, err
 	}
 	defer enterText(b, text)()
-	e, err := bindTree(tree.Expr)
+	e, err := bindTree(tree)
 	return e, resolve.WithoutPosition(err)
 }
 
