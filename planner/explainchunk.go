@@ -2,8 +2,8 @@ package planner
 
 import "github.com/dejaq/fasti/planner/physical"
 
-// chunked prints a Chunked as the one operator that users know it as: a lookup join, or an aggregation of
-// ordered rows. The sort and the Chunk in its body are left out.
+// chunked prints a Chunked as the one operator that users know it as: a lookup join, or an aggregation or a
+// window over ordered rows. The sort and the Chunk in its body are left out.
 func (x *explainer) chunked(n *physical.Chunked) *block {
 	core := n.Body
 	for {
@@ -14,6 +14,9 @@ func (x *explainer) chunked(n *physical.Chunked) *block {
 			b := x.aggregate(a)
 			b.label, b.kind = "GroupAggregate", "GroupAggregate"
 			return x.chunkedAs(n, b, n.Input)
+		}
+		if _, ok := core.(*physical.Window); ok {
+			return x.chunkedAs(n, x.describe(core), n.Input)
 		}
 		core = core.Inputs()[0]
 	}

@@ -85,14 +85,15 @@ func (c *Chunked) openBody() (err error) {
 	}
 	c.source.begin(c.rows)
 	c.chunks++
-	// A join reads its other side in full for a large chunk, so there should be few of those.
-	const growth, largeGrowth, maxRows = 4, 16, 1 << 50
+	// Short chunks double, so that few rows are looked up in vain. A join reads its other side in full for a
+	// long chunk, so there should be few of those.
+	const shortRows, longGrowth, maxRows = 256, 16, 1 << 50
 	switch {
 	case c.isSteady:
-	case c.rows < vector.MaxRows:
-		c.rows *= growth
+	case c.rows < shortRows:
+		c.rows *= 2
 	default:
-		c.rows = min(c.rows*largeGrowth, maxRows)
+		c.rows = min(c.rows*longGrowth, maxRows)
 	}
 	c.isOpen = true
 	return c.body.Open(c.source.q)

@@ -48,8 +48,8 @@ func TestChunks(t *testing.T) {
 			groups []expr.Expr
 			want   []int64
 		}{
-			{nil, []int64{2, 8, 32, 58}},
-			{[]expr.Expr{expr.Column{T: columns[0]}}, []int64{7, 14, 35, 44}},
+			{nil, []int64{2, 4, 8, 16, 32, 38}},
+			{[]expr.Expr{expr.Column{T: columns[0]}}, []int64{7, 7, 14, 21, 35, 16}},
 		} {
 			o, err := chunk.New(groupsOfSeven(r), columns, &physical.Chunked{Rows: 2, Groups: c.groups}, plainBody)
 			require.NoError(t, err)
@@ -69,8 +69,8 @@ func TestBodyEndsEarly(t *testing.T) {
 		require.NoError(t, err)
 		rows, err := optest.Drain(q, o)
 		require.NoError(t, err)
-		require.Len(t, rows, 3)
-		require.EqualValues(t, (14+56)/7, rows[2][0].I)
+		require.Len(t, rows, 4)
+		require.EqualValues(t, (14+28)/7, rows[2][0].I)
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/span"
@@ -41,6 +42,7 @@ func (r *request) restrictKey() bool {
 	if r.hasExactKeys = !r.eval.IsInexact; len(ranges) == 0 {
 		return false
 	}
+	ranges = joinRuns(ranges, n.Table, nil)
 	// The ranges are sorted, so what the first and the last have in common is common to all.
 	first, last := ranges[0].Equal, ranges[len(ranges)-1].Equal
 	common := 0
@@ -72,10 +74,45 @@ func (r *request) restrictIndex() bool {
 		if isAll := len(ranges[0].Equal) == 0 && !ranges[0].IsBounded(); isAll && x.Predicate == "" && n.Order.By != physical.IndexOrder {
 			return true
 		}
-		r.Ranges = ranges
+		if r.Ranges = ranges; n.Order.Skip == 0 {
+			r.Ranges = joinRuns(ranges, n.Table, x)
+		}
 	}
 	r.Index, r.Hints = n.Index, r.hints()
 	return true
+}
+
+// joinRuns replaces ranges that fix a column to consecutive integers by one range. A regular table has to
+// seek each range in all its shards, unless the range is a whole unique key. Such runs are common, because
+// a page or a lease takes rows in the order of their IDs. x is nil for the primary key.
+func joinRuns(ranges []keys.Range, t *schema.Table, x *schema.Index) []keys.Range {
+	if len(ranges) < 2 || t.Sliced() || len(t.PartitionBy) > 0 {
+		return ranges
+	}
+	format, joined := keys.FormatOf(t, x), ranges[:0]
+	for from, to := 0, 0; from < len(ranges); from = to {
+		for to = from + 1; to < len(ranges) && areAdjacent(&ranges[to-1], &ranges[to], format); {
+			to++
+		}
+		r := ranges[from]
+		if last := len(r.Equal) - 1; to-from > 1 {
+			a, b := r.Equal[last].I, ranges[to-1].Equal[last].I
+			r = keys.Range{Equal: r.Equal[:last], Lo: &keys.Bound{Value: vector.IntDatum(min(a, b))}, Hi: &keys.Bound{Value: vector.IntDatum(max(a, b))}}
+		}
+		joined = append(joined, r)
+	}
+	return joined
+}
+
+// areAdjacent reports whether two ranges differ only in their last values, which are consecutive integers.
+func areAdjacent(a, b *keys.Range, format keys.Format) bool {
+	last := len(a.Equal) - 1
+	if last < 0 || len(b.Equal) != last+1 || a.IsBounded() || b.IsBounded() || format.IsUnique() && last+1 == format.Len() {
+		return false
+	}
+	x, y := a.Equal[last], b.Equal[last]
+	isInteger := slices.Contains([]types.ID{types.Int2, types.Int4, types.Int8}, format.Type(last).ID)
+	return isInteger && !x.Null && !y.Null && max(x.I, y.I)-min(x.I, y.I) == 1 && slices.Equal(a.Equal[:last], b.Equal[:last])
 }
 
 // hints evaluates what a scan can test on the entries of its index.

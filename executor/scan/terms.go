@@ -14,9 +14,10 @@ import (
 // none if all rows must be read, or if ok is false because no row can match.
 func (r *request) termRanges(x *schema.Index) (ranges []read.IndexRange, ok bool) {
 	n := r.node
+	r.eval.Row = 0 // a Feed of terms has a single row
 	search := inverted.All()
 	for _, c := range slices.Concat(n.IndexSpans...) {
-		d, isKnown := r.eval.Compute(c.Values[0])
+		d, isKnown := r.eval.Operand(&c, 0)
 		if !isKnown {
 			continue // the filter reports the error if a row gets that far
 		}

@@ -217,7 +217,7 @@ func (r Relation) KeyShare(key expr.Expr, conds []physical.KeyCond) (share float
 		return r.listShare(key, first.Values), isKnown || len(c.Common) == 0
 	}
 	switch {
-	case c.isSampled || c.Distinct >= c.sourceRows/2:
+	case c.isSampled || c.Distinct > c.sourceRows/2:
 		return min(1, values*r.equalShare(key)), len(c.Common) == 0
 	case key.Type().ID == types.Bool:
 		return 0.5, false

@@ -2,6 +2,7 @@ package logical
 
 import (
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 )
@@ -192,13 +193,17 @@ func (l *Limit) Foreseen() bool {
 	return !volatile(l.Count) && !volatile(l.Offset)
 }
 
-// IsOneRow reports whether n is a scalar subquery, which returns exactly one row.
+// IsOneRow reports whether n returns exactly one row, as a scalar subquery does.
 func IsOneRow(n Node) bool {
 	switch n := n.(type) {
 	case *Project:
 		return IsOneRow(n.Input)
 	case *Aggregate:
 		return len(n.Keys) == 0
+	case *Values:
+		return len(n.Rows) == 1
+	case *Join:
+		return n.Kind == physical.Inner && len(n.On) == 0 && !n.Lateral && IsOneRow(n.Left) && IsOneRow(n.Right)
 	}
 	_, ok := n.(*SingleRow)
 	return ok

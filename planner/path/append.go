@@ -1,6 +1,8 @@
 package path
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
@@ -56,7 +58,11 @@ func withBranches(n *logical.Append, branches []plan, order []physical.SortKey) 
 		a.All[i] = branches[i].node
 	}
 	p := combined(&a, 0, branches...)
-	p.keys = len(order)
+	if p.keys = len(order); !slices.ContainsFunc(branches, func(b plan) bool { return b.likelyRows == 0 }) {
+		for _, b := range branches {
+			p.likelyRows += b.likelyRows
+		}
+	}
 	return p
 }
 

@@ -1,6 +1,7 @@
 package path
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -85,6 +86,9 @@ type plan struct {
 	// windows, in the order of the first key.
 	keys   int
 	slices bool
+	// likelyRows, if not 0, is the number of rows that the keys of its scans probably leave. Where there are
+	// no statistics, it trusts a key more than the estimate of the node does.
+	likelyRows float64
 	// feeds has the parameters of probes that its scans use.
 	feeds []feedUse
 }
@@ -129,6 +133,24 @@ func (c *chooser) reserveParams(n logical.Node) {
 }
 
 func (c *chooser) rows(n logical.Node) float64 { return c.est.Of(n).Rows }
+
+// likelyRows returns the number of rows of n for a choice whose worst case is bounded.
+func (c *chooser) likelyRows(n logical.Node) float64 {
+	return min(c.rows(n), cmp.Or(c.whole(n).likelyRows, math.Inf(1)))
+}
+
+// isCheapToPlan reports whether whole(n) can be called without mayTry. Planning the joins below each join once
+// more would take exponential time.
+func (c *chooser) isCheapToPlan(n logical.Node) bool {
+	_, isKnown := c.known[n]
+	return isKnown || isLinear(n)
+}
+
+// isLinear reports whether n has no join.
+func isLinear(n logical.Node) bool {
+	_, isJoin := n.(*logical.Join)
+	return !isJoin && !slices.ContainsFunc(n.Inputs(), func(in logical.Node) bool { return !isLinear(in) })
+}
 
 // mayTry reports whether the statement can afford to explore another alternative.
 func (c *chooser) mayTry() bool {
@@ -358,10 +380,11 @@ func (c *chooser) window(n *logical.Window, above goal) plan {
 	if !p.isOrdered() || p.cost > usual.cost+in.Rows*sortRowCost {
 		return usual.below(n)
 	}
+	// The operator would collect a whole batch of partitions before it returns a row.
 	w := *n
 	p = c.sorted(p, n.Input, g)
-	w.Input, w.IsSorted = p.node, true
-	p.node, p.keys = &w, shared
+	w.Input, w.IsSorted = c.chunkOf(n.Input), true
+	p.node, p.keys = &logical.Chunked{Input: p.node, Body: &w, Rows: few(above.rows), Groups: n.Partition}, shared
 	return p
 }
 

@@ -32,6 +32,9 @@ const (
 	// margin is how many times cheaper a plan must be in order to replace the usual one, which works on
 	// whole columns and in parallel.
 	margin = 3
+	// smallCost is a cost up to which no margin is needed. Little is lost if such a plan is the wrong one,
+	// and much is gained if a table is larger than its last count.
+	smallCost = 200_000
 	// maxTries bounds the alternatives that one statement explores, because each can double the planning.
 	maxTries = 200
 )

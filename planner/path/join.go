@@ -17,6 +17,8 @@ const (
 	manyMatches = 32
 	// maxLeasedRows bounds the rows of a lease whose order is worth keeping.
 	maxLeasedRows = 10_000
+	// maxSortedRows bounds the rows that are sorted in order to drive a join with them.
+	maxSortedRows = 10_000
 )
 
 // sides is a join as one side that drives it and one that is looked up. kind is Inner, Left, Semi or Anti.
@@ -65,8 +67,14 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 		best, cost = p, p.cost
 	}
 	for _, s := range sidesOf(n) {
-		if p, ok := c.driven(n, s, g, cost/margin); ok && margin*c.total(p, n, g) < cost {
-			best, cost = p, c.total(p, n, g)*margin
+		// Without a LIMIT all methods read the outer side alike, so the margin is not about that.
+		shared := 0.0
+		if !g.isLimited() && c.isCheapToPlan(s.outer) {
+			shared = min(c.whole(s.outer).cost, cost)
+		}
+		limit := shared + max((cost-shared)/margin, min(cost-shared, smallCost))
+		if p, ok := c.driven(n, s, g, limit); ok && c.total(p, n, g) < limit {
+			best, cost = p, c.total(p, n, g)
 		}
 	}
 	return best
@@ -82,7 +90,7 @@ func (c *chooser) hashJoin(n *logical.Join) plan {
 	}
 	var f *feed
 	if !j.Asof && (j.BuildLeft || j.Kind == physical.Inner || j.Kind == physical.Right || j.Kind == physical.Semi) {
-		*streamed, f = c.probe(j.On, *built, *streamed, c.rows(*built))
+		*streamed, f = c.probe(j.On, *built, *streamed, c.likelyRows(*built))
 	}
 	rowCost := c.rows(*built)*hashRowCost + c.rows(*streamed)*probeRowCost
 	if on := split(n); len(on.LeftKeys)+on.Inequalities == 0 {
@@ -92,7 +100,11 @@ func (c *chooser) hashJoin(n *logical.Join) plan {
 	if *streamed, *built = a.node, b.node; f != nil {
 		j.Feed = f.take(&a)
 	}
-	return combined(&j, rowCost, a, b)
+	p := combined(&j, rowCost, a, b)
+	if j.Feed != nil && a.likelyRows > 0 || j.Kind >= physical.Semi && !j.BuildLeft {
+		p.likelyRows = a.likelyRows
+	}
+	return p
 }
 
 func split(n *logical.Join) estimate.Condition {
@@ -114,7 +126,7 @@ func (c *chooser) withValue(n *logical.Join, g goal) plan {
 	j := *n
 	j.Left, j.Right, j.Feed = a.node, b.node, f.take(&a)
 	p := combined(&j, 0, a, b)
-	p.keys = a.keys
+	p.keys, p.likelyRows = a.keys, a.likelyRows
 	return p
 }
 
@@ -139,7 +151,7 @@ func locks(n logical.Node) bool {
 func (c *chooser) driven(n *logical.Join, s sides, above goal, limit float64) (best plan, ok bool) {
 	outerRows, g := c.rows(s.outer), allRows()
 	if above.isLimited() {
-		g = above.withKeys(keysOver(above.keys, logical.Columns(s.outer)))
+		g = above.withKeys(keysOver(s.outerKeys(above.keys), logical.Columns(s.outer)))
 	}
 	if g.isLimited() {
 		kept := c.rows(n) / outerRows
@@ -152,22 +164,65 @@ func (c *chooser) driven(n *logical.Join, s sides, above goal, limit float64) (b
 		g.rows = max(g.rows/kept, 1)
 	}
 	needed := min(outerRows, g.rows)
+	if !g.isLimited() && c.isCheapToPlan(s.outer) { // if the rows are more, a lookup join stops probing, which a nested loop cannot
+		outerRows = c.likelyRows(s.outer)
+	}
 	// A hash join that builds the outer side does as well as a lookup join that needs all its rows.
 	isBuilt := (s.outer == n.Left) == n.BuildLeft
 	isTest := s.kind == physical.Semi || s.kind == physical.Anti
-	if chunkCost+needed*probeRowCost >= limit || !isRepeatable(s.inner) || !c.mayTry() {
+	lookedUp := min(needed, outerRows)
+	// For many rows, a hash join is the safer choice. It runs in parallel, and key filters pass through it.
+	mayBeMany := lookedUp > physical.MinFedRows || reads(s.outer, hasLargeProbe)
+	if !g.isLimited() && (mayBeMany || !reads(s.inner, c.mayBeLarge)) && len(split(n).LeftKeys) > 0 {
+		return best, false
+	}
+	if chunkCost+lookedUp*probeRowCost >= limit || !isRepeatable(s.inner) || !c.mayTry() {
+		return best, false
+	}
+	if len(g.keys) > 0 && outerRows > maxSortedRows && !g.isLocking && !c.plan(s.outer, g).isOrdered() {
+		// Sorting the whole outer side leaves little to gain, and much to lose if few of its rows have partners.
 		return best, false
 	}
 	if !isBuilt || needed < outerRows {
-		best, ok = c.lookup(s, g, needed)
+		best, ok = c.lookup(s, g, lookedUp)
 	}
-	isFed := ok && best.cost < limit || isBuilt && needed == outerRows && len(split(n).LeftKeys) > 0
+	isFed := ok && best.cost < limit || isBuilt && needed >= outerRows && len(split(n).LeftKeys) > 0
 	if needed*loopCost < limit && (!isFed || isTest && c.matches(s) > manyMatches) {
 		if p, isPossible := c.nestedLoop(s, g); isPossible && (!ok || p.cost < best.cost) {
 			return p, true
 		}
 	}
 	return best, ok
+}
+
+// hasLargeProbe reports whether the estimate of a leaf relies on a Feed that may well give up.
+func hasLargeProbe(leaf logical.Node) bool {
+	s, ok := leaf.(*logical.Scan)
+	return ok && slices.ContainsFunc(s.Probes, func(p logical.Probe) bool { return p.Rows > fewFedRows })
+}
+
+// mayBeLarge reports false for a leaf that only reads a table which a sample has shown to be small.
+func (c *chooser) mayBeLarge(leaf logical.Node) bool {
+	s, ok := leaf.(*logical.Scan)
+	return !ok || s.ColumnID(physical.LocatorColumn) != 0 || c.Tables.Statistics == nil || c.Tables.Statistics(s.Table) == nil ||
+		c.Tables.TableRows(s.Table) > smallRows
+}
+
+// outerKeys replaces the inner columns among sort keys by the outer columns that are equal to them.
+func (s sides) outerKeys(keys []physical.SortKey) []physical.SortKey {
+	if s.kind != physical.Inner {
+		return keys
+	}
+	keys = slices.Clone(keys)
+	for _, cond := range s.on {
+		outer, inner, ok := equalColumns(cond, logical.Columns(s.outer), logical.Columns(s.inner))
+		for i := range keys {
+			if ok && expr.Equal(keys[i].Expr, inner) {
+				keys[i].Expr = outer
+			}
+		}
+	}
+	return keys
 }
 
 // matches returns the estimated number of inner rows for each outer row.
@@ -208,13 +263,18 @@ func (c *chooser) lookup(s sides, g goal, needed float64) (_ plan, ok bool) {
 	chunked := &logical.Chunked{Input: outer.node, Rows: few(needed)}
 	if j.Feed == nil {
 		chunked.Rows, inner.cost = few(4*needed), 2*inner.cost
+	} else if inner.likelyRows > 0 && !g.isLimited() {
+		// If the search finds many more rows, it reads the side once, just as a hash join would.
+		inner.cost = min(inner.cost, openCost+inner.likelyRows*(seekCost+fetchCost))
 	}
 	if !g.isLimited() {
 		chunked.Rows = vector.MaxRows
 	}
 	chunked.Body = &logical.Sort{Input: j, Keys: []physical.SortKey{{Expr: chunk.Number.Ref()}}, Limit: -1}
 	p := combined(chunked, chunkCost+needed*(hashRowCost+sortRowCost)+c.rows(probed)*probeRowCost, outer, inner)
-	p.keys = outer.keys
+	if p.keys = outer.keys; j.Feed != nil {
+		p.likelyRows = max(inner.likelyRows, outer.likelyRows)
+	}
 	return p, true
 }
 

@@ -3,6 +3,7 @@ package path
 import (
 	"slices"
 
+	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
@@ -24,6 +25,11 @@ func restrict(n logical.Node, conds []expr.Expr, apply atScan) logical.Node {
 		return n
 	}
 	input := func(conds []expr.Expr) logical.Node {
+		acts := false
+		logical.Exprs(n, func(e expr.Expr) { acts = acts || expr.EffectOf(e) == expr.Acts })
+		if acts { // a call such as nextval must see all its rows
+			return n
+		}
 		return logical.MapInputs(n, func(in logical.Node) logical.Node { return restrict(in, conds, apply) })
 	}
 	switch x := n.(type) {
@@ -46,11 +52,11 @@ func restrict(n logical.Node, conds []expr.Expr, apply atScan) logical.Node {
 	case *logical.Project:
 		return input(inline(conds, x.Out, x.Exprs))
 	case *logical.Aggregate:
-		return input(inline(conds, x.KeyCols, x.Keys))
+		return input(inline(forWholeGroups(conds), x.KeyCols, x.Keys))
 	case *logical.DistinctOn:
-		return input(covered(conds, plainColumns(x.Keys)))
+		return input(covered(forWholeGroups(conds), plainColumns(x.Keys)))
 	case *logical.Window:
-		return input(covered(conds, plainColumns(x.Partition)))
+		return input(covered(forWholeGroups(conds), plainColumns(x.Partition)))
 	case *logical.Append:
 		branch := -1
 		return logical.MapInputs(n, func(in logical.Node) logical.Node {
@@ -71,6 +77,21 @@ func restrict(n logical.Node, conds []expr.Expr, apply atScan) logical.Node {
 		}
 	}
 	return n
+}
+
+// forWholeGroups returns the conditions that cannot tell equal values apart, as n::text can with 1 and 1.0.
+func forWholeGroups(conds []expr.Expr) []expr.Expr {
+	isLossy := func(e expr.Expr) bool {
+		c, ok := e.(expr.Column)
+		return ok && !keys.Lossless(c.T)
+	}
+	return slices.DeleteFunc(slices.Clone(conds), func(cond expr.Expr) bool {
+		call, _ := cond.(expr.Call)
+		if sig := function.ByID(call.Func); sig == nil || sig.Routine != 0 || !slices.Contains([]string{"<", "<=", "=", ">=", ">"}, sig.Name) {
+			return expr.Any(cond, isLossy)
+		}
+		return slices.ContainsFunc(call.Args, func(arg expr.Expr) bool { return !isLossy(arg) && expr.Any(arg, isLossy) })
+	})
 }
 
 // covered returns the conditions that read some of the columns and no others.
@@ -167,7 +188,14 @@ func (c *chooser) probe(on []expr.Expr, outer, inner logical.Node, rows float64)
 			return s
 		}
 		with := *s
-		with.Probes = append(slices.Clip(s.Probes), p)
+		with.Probes = slices.Clip(s.Probes)
+		// The values of several scalar subqueries are all known at once, so they can bound a range together.
+		if last := len(s.Probes) - 1; last >= 0 && p.IsSingle && s.Probes[last].IsSingle && s.Probes[last].First+s.Probes[last].Params == p.First {
+			other := s.Probes[last]
+			p.First, p.Params, p.Conds = other.First, other.Params+p.Params, slices.Concat(other.Conds, conds)
+			with.Probes = s.Probes[:last:last]
+		}
+		with.Probes = append(with.Probes, p)
 		return &with
 	})
 	if probed != inner {

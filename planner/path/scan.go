@@ -23,6 +23,13 @@ const (
 	// termShare is the fraction of the rows that the conditions on an inverted index are guessed to keep. It
 	// is above that of an equality, because a search may turn out to have no terms, as with @> '{}'.
 	termShare = 0.008
+	// prefixFactor raises the guess for the first columns of a longer key, which would not have the further
+	// columns if the first ones told the rows apart.
+	prefixFactor = 1.5
+	// guessedRows is the number of rows that a value of a key is hoped to have, if nothing is known.
+	guessedRows = 4
+	// fewFedRows is the most rows of a Feed that leave room for a far too low estimate.
+	fewFedRows = 16
 	// leastKept is the least fraction of the rows in an order that a scan expects to pass its other
 	// conditions, unless it knows better.
 	leastKept = 0.05
@@ -54,11 +61,30 @@ type option struct {
 	entries, seeks float64
 	// isKnown says that entries rests on statistics and on values that are known now.
 	isKnown bool
+	// isSampled says that the spans fix columns with statistics, so that entries is at least their average.
+	isSampled bool
 	// rowCost is the cost of each entry.
 	rowCost float64
 }
 
 func (o *option) cost() float64 { return openCost + o.seeks*seekCost + o.entries*o.rowCost }
+
+// likelyRows returns plan.likelyRows for an option, which may be nil, in a table of so many rows.
+func (o *option) likelyRows(all float64) float64 {
+	switch {
+	case o == nil || o.spans == nil:
+		return 0
+	case o.probe != nil && o.probe.Rows > fewFedRows: // the Feed may well give up, and leave all rows
+		return 0
+	case o.isKnown || o.isSampled:
+		return o.entries
+	case o.probe != nil:
+		return o.probe.Rows * guessedRows
+	case o.entries <= all*guessedShare/2: // not a range with only one end
+		return guessedRows
+	}
+	return 0
+}
 
 // scan plans a scan.
 func (c *chooser) scan(n *logical.Scan, g goal) plan {
@@ -97,7 +123,7 @@ func oneRow(n *logical.Scan, g goal) (_ plan, ok bool) {
 	n.Path.Exact = len(n.Filter) == len(n.Table.Key) && !slices.ContainsFunc(spans[0], func(c physical.KeyCond) bool {
 		return c.Cond < 0 || !isPlainInteger(c.Values[0])
 	})
-	return plan{node: n, cost: openCost, keys: len(g.keys)}, true
+	return plan{node: n, cost: openCost, keys: len(g.keys), likelyRows: 1}, true
 }
 
 // isPlainInteger reports whether e is an integer whose evaluation cannot fail.
@@ -283,24 +309,30 @@ func (s *scanner) options() (primary, indexes []option) {
 		}
 		if columns := indexColumns(s.n, x); !x.Inverted {
 			indexes = add(indexes, x, span.Key{Columns: columns}, predicate)
-		} else if o, ok := s.byTerms(x, columns); ok {
-			indexes = append(indexes, o)
+		} else {
+			s.eachConditions(func(conds span.Conditions) {
+				if o, ok := s.byTerms(x, columns, conds); ok && (conds.Probe == nil || o.spans[0].IsFed()) {
+					indexes = append(indexes, o)
+				}
+			})
 		}
 	}
 	return primary, indexes
 }
 
 // byTerms returns the way through an inverted index, if it can look up some of the conditions.
-func (s *scanner) byTerms(x *schema.Index, columns []span.Column) (_ option, ok bool) {
+func (s *scanner) byTerms(x *schema.Index, columns []span.Column, conds span.Conditions) (_ option, ok bool) {
 	var terms physical.Span
 	for i, column := range columns {
-		for _, c := range (span.Conditions{Filter: s.n.Filter}).Terms(column, i) {
+		for _, c := range conds.Terms(column, i) {
 			if c.Op == physical.KeyContains || x.Keys[i].Class != schema.PathClass {
 				terms = append(terms, c)
 			}
 		}
 	}
-	return option{index: x, spans: []physical.Span{terms}, entries: s.rows * termShare, seeks: s.shards(nil, 0), rowCost: entryCost + fetchCost}, terms != nil
+	return option{
+		index: x, spans: []physical.Span{terms}, probe: conds.Probe, entries: s.rows * termShare, seeks: s.shards(nil, 0), rowCost: entryCost + fetchCost,
+	}, terms != nil
 }
 
 // estimate fills in the figures of an option whose key and spans are set.
@@ -314,7 +346,7 @@ func (s *scanner) estimate(o *option, key span.Key, predicate []expr.Expr) {
 		o.rowCost = entryCost
 	}
 	spans := o.spans
-	if o.isKnown = true; spans == nil {
+	if o.isKnown, o.isSampled = true, true; spans == nil {
 		spans = []physical.Span{nil}
 	}
 	// A long list of spans is uniform, so its first spans stand for all.
@@ -331,7 +363,7 @@ func (s *scanner) estimate(o *option, key span.Key, predicate []expr.Expr) {
 			if format.Ordinal(c.Key) != t.Time || !t.Sliced() || c.IsFed && o.probe.Rows > 1 { // else rows has been reduced by it
 				rows *= share
 			}
-			o.isKnown = o.isKnown && isKnown
+			o.isKnown, o.isSampled = o.isKnown && isKnown, o.isSampled && c.Op.Fixes() && s.table.IsSampled(key.Columns[c.Key].Expr)
 			if c.Op == physical.KeyAny {
 				ranges *= estimate.Elements(c.Values[0])
 			} else if c.Op == physical.KeyIn {
@@ -340,6 +372,9 @@ func (s *scanner) estimate(o *option, key span.Key, predicate []expr.Expr) {
 		}
 		if fixed == format.Len() && (x == nil || x.Unique) && !slices.ContainsFunc(conds, func(c physical.KeyCond) bool { return c.Op == physical.KeyNull }) {
 			rows, o.isKnown = ranges, true
+		}
+		if !o.isKnown && fixed > 0 && conds[len(conds)-1].Key < format.Len()-1 {
+			rows *= prefixFactor
 		}
 		if conds.IsFed() {
 			rows, ranges = max(rows, 1)*o.probe.Rows, ranges*o.probe.Rows
@@ -506,6 +541,11 @@ func (s *scanner) finish(c choice) plan {
 		path.Lead = nil
 	}
 	p := plan{node: n, cost: c.cost, keys: c.keys, slices: c.order.By == physical.SliceOrder}
+	for _, o := range [...]*option{c.primary, c.index} {
+		if rows := o.likelyRows(s.rows); rows > 0 && (p.likelyRows == 0 || rows < p.likelyRows) {
+			p.likelyRows = rows
+		}
+	}
 	if len(n.Probes) > 0 {
 		path.Conds(func(cond *physical.KeyCond) {
 			most := max(c.most, physical.MinFedRows)

@@ -6,7 +6,9 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/span"
 	"github.com/dejaq/fasti/sql/expr"
 )
 
@@ -36,8 +38,19 @@ func (s *scanner) ordered(usual choice, g goal, options []option) choice {
 			limit = best.cost + min(matching, smallRows)*sortRowCost
 		}
 	}
-	for i := range options {
-		if c, cost, ok := s.inOrderOf(&options[i], g, matching, usual); ok && cost <= limit {
+	// The options of a key follow each other, and those with a probe come last. One of those is better than
+	// the option without, which would read the rows that the join is going to drop.
+	var probed *option
+	for i := range slices.Backward(options) {
+		o := &options[i]
+		if probed != nil && probed.index == o.index && o.probe == nil {
+			continue
+		}
+		c, cost, ok := s.inOrderOf(o, g, matching, usual)
+		if ok && o.probe != nil {
+			probed = o
+		}
+		if ok && (cost < limit || cost == limit && best.keys == 0) {
 			best, limit = c, cost
 		}
 	}
@@ -86,7 +99,7 @@ func (s *scanner) inOrderOf(o *option, g goal, matching float64, usual choice) (
 	}
 	order := orderOf(s.n, x, o.spans).serve(g.keys, g.groups)
 	switch {
-	case order.keys == 0, x == nil && order.skip > 0:
+	case order.keys == 0, x == nil && order.skip > 0, multipliesLists(o.spans, order.skip):
 		return c, 0, false
 	case t.Sliced() && x == nil && (!s.MergesSlices || order.timed || !g.isLimited()):
 		return c, 0, false // the scan reads slice by slice, or in no order, much faster
@@ -115,7 +128,8 @@ func (s *scanner) inOrderOf(o *option, g goal, matching float64, usual choice) (
 			order.groups = 0
 		}
 	}
-	c = o.choice(physical.ScanOrder{By: physical.IndexOrder, Desc: order.desc, Skip: order.skip, Groups: order.groups, Wanted: few(read)})
+	// The first batch has just the wanted rows. The batches grow, and other conditions may well keep all.
+	c = o.choice(physical.ScanOrder{By: physical.IndexOrder, Desc: order.desc, Skip: order.skip, Groups: order.groups, Wanted: few(wanted)})
 	seeks := o.seeks
 	if x == nil {
 		c.order.By = physical.KeyOrder
@@ -127,6 +141,35 @@ func (s *scanner) inOrderOf(o *option, g goal, matching float64, usual choice) (
 		cost += read * kept * sortRowCost
 	}
 	return c, cost, true
+}
+
+// multipliesLists reports whether the lists for the first columns of a span may have too many combinations.
+// A scan in an order merges a range for each combination of the columns that the order skips.
+func multipliesLists(spans []physical.Span, columns int) bool {
+	return slices.ContainsFunc(spans, func(conds physical.Span) bool {
+		lists, product := 0, 1.0
+		for _, c := range conds {
+			switch {
+			case c.Key >= columns:
+			case c.Op == physical.KeyIn:
+				lists, product = lists+1, product*float64(len(c.Values))
+			case c.Op != physical.KeyAny:
+			case isConst(c.Values[0]):
+				lists, product = lists+1, product*estimate.Elements(c.Values[0])
+			default:
+				lists, product = lists+1, product*span.MaxRanges/maxShortList
+			}
+		}
+		return lists > 1 && product > span.MaxRanges
+	})
+}
+
+// maxShortList is the length of a list that may stand beside an array of unknown length.
+const maxShortList = 16
+
+func isConst(e expr.Expr) bool {
+	_, is := e.(expr.Const)
+	return is
 }
 
 // isSampled reports whether all conditions of the scan are on columns with statistics.

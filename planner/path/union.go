@@ -36,8 +36,14 @@ func (c *chooser) union(n *logical.Scan, g goal, usual plan) (best plan, ok bool
 		if limit < 2*openCost || !c.mayTry() {
 			return
 		}
-		if p := c.unionOf(n, branches, g); c.total(p, n, g) < limit {
-			best, ok, limit = p, true, c.total(p, n, g)
+		p := c.unionOf(n, branches, g)
+		cost := c.total(p, n, g)
+		// Each branch counts its entries, so a guess that is too hopeful costs one scan for each at worst.
+		if p.likelyRows > 0 && usual.likelyRows == 0 && !usual.isOrdered() {
+			cost = min(cost, float64(len(branches))*openCost+p.likelyRows*(entryCost+fetchCost))
+		}
+		if cost < limit {
+			best, ok, limit = p, true, cost
 		}
 	}
 	for i, cond := range n.Filter {
@@ -66,7 +72,7 @@ func isNotTrue(cond expr.Expr) expr.Expr { return expr.IsTruth{X: cond, Want: tr
 // byArms returns a branch for each arm of the conjunct at a position, or nil if some arm can use no key.
 // An arm without columns, as in $1 IS NULL OR id = $1, switches between the branches when the scan opens.
 func byArms(n *logical.Scan, position int, or expr.Or) (branches []branch) {
-	if len(or.Args) > maxArms || !isSplittable(or) || expr.VolatilityOf(or) == function.Volatile || expr.IsConstant(or) {
+	if len(or.Args) > maxArms || !isSplittable(n, or) || expr.VolatilityOf(or) == function.Volatile || expr.IsConstant(or) {
 		return nil
 	}
 	var switches, others []expr.Expr
@@ -93,8 +99,13 @@ func byArms(n *logical.Scan, position int, or expr.Or) (branches []branch) {
 
 // isSplittable reports whether the arms of a disjunction may be tested in any order. In x = 0 OR 1 / x > 2
 // they may not. A part without columns can fail too, but then it does so for all rows alike.
-func isSplittable(or expr.Or) bool {
-	return expr.EffectOf(or) == expr.Pure || expr.EffectOf(or) == expr.Fails && logical.Leakproof(or)
+func isSplittable(n *logical.Scan, or expr.Or) bool {
+	mayFail := func(cond expr.Expr) bool {
+		return expr.EffectOf(cond) != expr.Pure && !logical.Leakproof(cond) && !isIndexed(n, cond)
+	}
+	return expr.EffectOf(or) < expr.Raises && !slices.ContainsFunc(or.Args, func(arm expr.Expr) bool {
+		return slices.ContainsFunc(logical.Conjuncts(nil, arm), mayFail)
+	})
 }
 
 // byPredicate returns two branches if it depends on parameters whether a partial index has all wanted
@@ -159,7 +170,9 @@ func (c *chooser) unionOf(n *logical.Scan, branches []branch, g goal) plan {
 		if isOrdered {
 			order, plans[i] = g.keys, c.sorted(plans[i], &scans[i], g)
 		}
-		plans[i].cost *= branches[i].weight
+		if plans[i].cost *= branches[i].weight; branches[i].weight == unlikely {
+			plans[i].likelyRows = 1
+		}
 	}
 	return withBranches(unionOf(n.Out, len(plans)), plans, order)
 }

@@ -192,7 +192,7 @@ type (
 
 	// Chunked cuts the rows of Input into chunks, and returns the rows of Body for one chunk after the
 	// other. In Body, a Chunk node stands for the rows of the current chunk. The first chunk has Rows rows
-	// and each is several times as large as the one before, so a LIMIT ends the reading early, and a large
+	// and each is at least twice as large as the one before, so a LIMIT ends the reading early, and a large
 	// input needs few runs of Body.
 	Chunked struct {
 		Input, Body Node

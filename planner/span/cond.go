@@ -113,6 +113,18 @@ func (k Column) is(e expr.Expr) bool {
 	return isWidening && k.is(call.Args[0])
 }
 
+// isFor is like is, for an operand that is compared with a value. A local time that is cast to an instant
+// compares with another instant just as it does without the cast.
+func (k Column) isFor(e, value expr.Expr) bool {
+	if call, ok := e.(expr.Call); ok && len(call.Args) == 1 && call.T.ID == types.Timestamptz && call.T.Mod < 0 && value.Type().ID == types.Timestamptz {
+		sig, from := function.ByID(call.Func), call.Args[0].Type().ID
+		if sig != nil && sig.Kind == function.Cast && (from == types.Date || from == types.Timestamp) && expr.Equal(call.Args[0], k.Expr) {
+			return true
+		}
+	}
+	return k.is(e)
+}
+
 // accepts reports whether the column can be searched for the value of e.
 func (k Column) accepts(e expr.Expr) bool {
 	return expr.IsConstant(e) && keytype.Comparable(k.Type.ID, e.Type().ID)
@@ -126,7 +138,7 @@ func (k Column) cond(e expr.Expr) (c physical.KeyCond, ok bool) {
 			return c, true
 		}
 	case expr.In:
-		if !e.Not && k.is(e.X) && !slices.ContainsFunc(e.List, func(v expr.Expr) bool { return !k.accepts(v) }) {
+		if !e.Not && len(e.List) > 0 && k.isFor(e.X, e.List[0]) && !slices.ContainsFunc(e.List, func(v expr.Expr) bool { return !k.accepts(v) }) {
 			return physical.KeyCond{Op: physical.KeyIn, Values: e.List}, true
 		}
 	case expr.Or:
@@ -175,10 +187,10 @@ func (k Column) call(e expr.Call) (c physical.KeyCond, ok bool) {
 		return c, false
 	}
 	if op := slices.Index(comparisons, sig.Name); op >= 0 && len(e.Args) == 2 {
-		if k.is(e.Args[0]) {
+		if k.isFor(e.Args[0], e.Args[1]) {
 			return k.compare(physical.KeyOp(op), e.Args[1])
 		}
-		if k.is(e.Args[1]) {
+		if k.isFor(e.Args[1], e.Args[0]) {
 			return k.compare(physical.KeyGreater-physical.KeyOp(op), e.Args[0])
 		}
 		return c, false
@@ -214,12 +226,14 @@ func (k Column) compare(op physical.KeyOp, value expr.Expr) (c physical.KeyCond,
 
 // Terms returns the conditions that an inverted index can look up for one of its keys.
 func (c Conditions) Terms(column Column, position int) (all []physical.KeyCond) {
-	for conjunct, cond := range c.Filter {
+	c.each(func(cond expr.Expr, conjunct int) {
 		if k, ok := column.termCond(cond); ok {
-			k.Key, k.Cond = position, conjunct
-			all = append(all, k)
+			// The terms of a search must all be in a row, so a Feed can give them only if it has one row.
+			if k.Key, k.Cond, k.IsFed = position, conjunct, c.isFed(k.Values[0]); conjunct >= 0 || k.IsFed && c.Probe.IsSingle {
+				all = append(all, k)
+			}
 		}
-	}
+	})
 	return all
 }
 

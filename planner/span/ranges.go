@@ -13,6 +13,10 @@ import (
 // MaxRanges bounds the ranges of one scan. Beyond it, the last columns of the spans are left to the filter.
 const MaxRanges = 1 << 14
 
+// maxValues bounds the values that one attempt to build ranges looks at. Lists multiply, and the ranges
+// alone do not show that if their values repeat.
+const maxValues = 16 * MaxRanges
+
 // Ranges evaluates spans. The ranges do not overlap, and are in the order of the key. There are none if no
 // row can match, and one without values or bounds if any row can. The first keep columns stay fixed,
 // however many ranges that takes.
@@ -34,6 +38,7 @@ type rangeBuilder struct {
 	columns   int
 	isLimited bool
 	ranges    []keys.Range
+	values    int
 	// arena has the values of the ranges. If it grows, the earlier ones stay valid in its old memory.
 	arena []vector.Datum
 }
@@ -73,6 +78,12 @@ func (b *rangeBuilder) add(conds physical.Span, prefix []vector.Datum) bool {
 		if !isKnown {
 			continue
 		}
+		if b.values += max(len(values), len(conds[i].Values)); b.isLimited && b.values > maxValues {
+			return false
+		}
+		if end < len(conds) && len(values) > 1 {
+			values = distinct(values)
+		}
 		for _, d := range values {
 			if !b.add(conds[end:], append(prefix, d)) {
 				return false
@@ -82,6 +93,16 @@ func (b *rangeBuilder) add(conds physical.Span, prefix []vector.Datum) bool {
 	}
 	r, isPossible := Between(conds[:end], b.format.Type(column), b.eval)
 	return !isPossible || b.emit(prefix, r)
+}
+
+// distinct removes the repetitions from values.
+func distinct(values []vector.Datum) []vector.Datum {
+	seen := make(map[vector.Datum]bool, len(values))
+	return slices.DeleteFunc(values, func(d vector.Datum) bool {
+		isRepeated := seen[d]
+		seen[d] = true
+		return isRepeated
+	})
 }
 
 func (b *rangeBuilder) emit(prefix []vector.Datum, r keys.Range) bool {

@@ -194,3 +194,14 @@ func TestTooManyRanges(t *testing.T) {
 	require.Len(t, span.Ranges(spans, keys.FormatOf(table, nil), e, 0), len(list))
 	require.True(t, e.IsInexact)
 }
+
+// Repeated values do not multiply.
+func TestRepeatedValues(t *testing.T) {
+	ones := slices.Repeat([]expr.Expr{bigint(1)}, 5000)
+	spans := span.Conditions{Filter: []expr.Expr{expr.In{X: columns[0], List: ones}, expr.In{X: columns[1], List: ones}}}.Build(key)
+	e, computed := evaluator(), 0
+	compute := e.Compute
+	e.Compute = func(value expr.Expr) (vector.Datum, bool) { computed++; return compute(value) }
+	require.Equal(t, "1/1/;", describe(span.Ranges(spans, keys.FormatOf(table, nil), e, 0)))
+	require.Equal(t, 2*len(ones), computed)
+}

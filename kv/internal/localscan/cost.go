@@ -147,7 +147,7 @@ const (
 	coveredShare = 4
 	// segmentShare is how many times faster a regular table is scanned if its segments are current. The
 	// lookups through an index still read row versions. Obtained from TPC-H's queries 17 and 19.
-	segmentShare = 12
+	segmentShare = 24
 )
 
 // worthSeeks reports whether a scan through an index can afford to begin. Each seek takes time even if

@@ -117,7 +117,7 @@ func (m *merge) most() int { return max(mergeKeys/max(m.begun, 1), streamKeys) }
 
 func (m *merge) batchSize() int {
 	n := m.batch
-	m.batch = min(4*n, vector.MaxRows)
+	m.batch = min(2*n, vector.MaxRows) // each row may cost a lookup, so little is read in vain
 	return n
 }
 

@@ -144,6 +144,9 @@ func (s *Scan) findSeeks(ranges []keyRange, shards []schema.Shard, mayGiveUp boo
 		return found
 	}
 	summaries := s.summariesOf(shards, len(ranges))
+	if n := len(shards); summaries == nil || s.spec.Order.By != read.NoOrder { // most shards will have a seek
+		found.shards, found.summaries, found.all = make([]schema.Shard, 0, n), make([]*summary, 0, n), make([]seek, 0, n)
+	}
 	for i := range shards {
 		sh, first, end := &shards[i], 0, len(ranges)
 		var known *summary

@@ -21,6 +21,9 @@ const (
 	// seekCredit is how many keys of a shard may be summarized for each seek in it. A shard must earn
 	// credit for all its rows without changing, so busy shards cause no wasted work.
 	seekCredit = 512
+	// quietTime is how long ago the newest commit of a shard must be. A queue that is being drained has few
+	// rows and so would soon have the credit, but a summary would have to pass all its deleted keys.
+	quietTime schema.Timestamp = 250 << schema.LogicalBits
 	// maxSummarizedRows ends the summaries that one scan makes, which bounds its delay.
 	maxSummarizedRows = 1 << 19
 	// unusedSummaries is the time after which the summaries of a key make room for others.
@@ -166,7 +169,7 @@ func (s *Scan) summariesOf(shards []schema.Shard, ranges int) []*summary {
 	defer k.mu.Unlock()
 	next := 0
 	for i, commit := range commits {
-		if commit == 0 || commit > s.at { // the shard is elsewhere, or the scan reads an older state of it
+		if commit == 0 || commit+quietTime > s.at { // the shard is elsewhere, or is still changing
 			continue
 		}
 		at, found := k.find(shards[i].ID, next)
