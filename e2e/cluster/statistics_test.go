@@ -30,7 +30,7 @@ func TestStatisticsOfAllNodes(t *testing.T) {
 	require.Equal(t, "19", nodes[0].run("SELECT sum(id) FROM t"))
 	require.Regexp(t, `Rows Examined: 4,\s*Peak Memory`, nodes[1].run("EXPLAIN ANALYZE SELECT sum(id) FROM t"))
 	nodes[1].await("2|2|8", "SELECT calls, rows, rows_examined FROM pg_stat_statements WHERE query ^@ 'SELECT sum'")
-	nodes[1].await("8", "SELECT ("+read+") - "+before)
+	nodes[1].await("8", "SELECT (%s) - %s", read, before)
 
 	nodes[1].run("SELECT pg_stat_statements_reset()")
 	require.Empty(t, nodes[0].run(inserts))
