@@ -19,6 +19,8 @@
 //     their rows.
 //   - TestPlans generates joins and subqueries over keys and indexes, on tables whose sizes the
 //     planner knows.
+//   - TestWork generates short statements over large tables. It also bounds the rows that Fasti
+//     examines, wherever PostgreSQL examines few. The flags -work-statements and -work-rows enlarge it.
 //
 // For a longer run, use the following command. It prints each difference with the schema and the
 // query that show it.

@@ -29,6 +29,9 @@ type Values struct {
 	// Histogram has values in ascending order. Between any two neighbours lie equally many of the rows
 	// whose values are neither NULL nor in Common.
 	Histogram []Value
+	// IsEven says that the histogram shows no more than chance against an even spread from Min to Max.
+	// Those two then give better estimates, because they come from many more rows.
+	IsEven bool
 	// TypeOID is the type that the column had when it was sampled.
 	TypeOID uint32
 }

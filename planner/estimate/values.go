@@ -125,7 +125,7 @@ func (r Relation) shareBelow(c column, bound expr.Expr, orEqual bool) (share flo
 	if !ok {
 		return 0, false
 	}
-	if c.Histogram == nil && c.Min < c.Max && c.Distinct > float64(len(c.Common)) {
+	if (c.Histogram == nil || c.IsEven) && c.Min < c.Max && c.Distinct > float64(len(c.Common)) {
 		at, ok := Position(c.typ, v.Datum)
 		return min(max((at-c.Min)/(c.Max-c.Min), 0), 1), ok
 	}

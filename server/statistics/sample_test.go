@@ -40,6 +40,7 @@ func TestSampleOfManyRows(t *testing.T) {
 		func(row int) vector.Datum { return vector.IntDatum(int64(row / 10)) },
 		func(row int) vector.Datum { return vector.Datum{I: int64(row % 7), Null: row%4 == 0} },
 		func(int) vector.Datum { return vector.NullDatum },
+		func(row int) vector.Datum { return vector.IntDatum(int64(row) * int64(row)) },
 	}
 	table := &schema.Table{}
 	for i := range columns {
@@ -60,6 +61,8 @@ func TestSampleOfManyRows(t *testing.T) {
 	require.Empty(t, got[0].Common)
 	require.Len(t, got[0].Histogram, maxBuckets+1)
 	require.InEpsilon(t, rows/2, got[0].Histogram[maxBuckets/2].Datum.I, 0.1)
+	require.True(t, got[0].IsEven)
+	require.False(t, got[4].IsEven)
 	require.Len(t, got[2].Common, 7)
 	require.InEpsilon(t, 0.75/7, got[2].Common[3].Share, 0.1)
 	require.Equal(t, estimate.Values{NullShare: 1, TypeOID: types.Of(types.Int8).OID()}, got[3])

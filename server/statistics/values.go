@@ -74,5 +74,19 @@ func describeValues(v *estimate.Values, t types.ID, details []detail, hashes []u
 		for i := range buckets + 1 {
 			v.Histogram = append(v.Histogram, rest[i*(len(rest)-1)/buckets])
 		}
+		v.IsEven = v.Common == nil && v.Min < v.Max && isEven(v, t, len(rest))
 	}
+}
+
+// isEven is the Kolmogorov-Smirnov test of a histogram of so many values against an even spread.
+func isEven(v *estimate.Values, t types.ID, values int) bool {
+	const criticalValue = 1.95 // one even column in a thousand exceeds it
+	for i, bound := range v.Histogram {
+		at, ok := estimate.Position(t, bound.Datum)
+		distance := math.Abs((at-v.Min)/(v.Max-v.Min) - float64(i)/float64(len(v.Histogram)-1))
+		if !ok || distance*math.Sqrt(float64(values)) > criticalValue {
+			return false
+		}
+	}
+	return true
 }
