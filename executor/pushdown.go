@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 
 	"github.com/dejaq/fasti/executor/demand"
 	"github.com/dejaq/fasti/executor/exchange"
@@ -101,11 +102,11 @@ type pushdown struct {
 	column int // the arguments of Choose
 	keep   op.Keep
 
-	q       *op.Context
 	root    op.Operator // nil before Open
 	open    bool        // root must be closed
 	plain   bool        // root depends on nothing that Open has read or started, so it may be used again
 	sides   []*fragment.Side
+	fed     []*op.Context // in which the sides are read
 	running *fragment.Running
 }
 
@@ -114,7 +115,6 @@ func (p *pushdown) Choose(column int, keep op.Keep) { p.column, p.keep = column,
 
 // Open starts the fragment on its sites, or opens the plan here.
 func (p *pushdown) Open(q *op.Context) error {
-	p.q = q
 	placed := &placement{stays: map[physical.Node]bool{}, sides: map[*physical.Join]*fragment.Side{}}
 	if outer := p.builder.placed; outer != nil {
 		maps.Copy(placed.stays, outer.stays)
@@ -150,13 +150,8 @@ func (p *pushdown) Open(q *op.Context) error {
 func (p *pushdown) start(q *op.Context, b *builder) (stays physical.Node, err error) {
 	s, c := p.split, b.env.Pushdown
 	// A join that tells the scan which keys to look up decides which shards are read.
-	var fed []*op.Context
-	defer func() {
-		for _, q := range fed {
-			q.Close()
-		}
-	}()
-	for _, j := range s.Joins {
+	// The highest join comes first, because its values may also restrict the right side of a lower one.
+	for _, j := range slices.Backward(s.Joins) {
 		if j.Feed == nil {
 			continue
 		}
@@ -166,7 +161,7 @@ func (p *pushdown) start(q *op.Context, b *builder) (stays physical.Node, err er
 		if q, err = feed(q, j, b.placed.sides[j]); err != nil {
 			return nil, err
 		}
-		fed = append(fed, q)
+		p.fed = append(p.fed, q)
 	}
 	spec, some := scan.SpecOf(q, s.Scan)
 	if !some {
@@ -217,7 +212,7 @@ func (p *pushdown) readSide(q *op.Context, b *builder, j *physical.Join) (comple
 	if err != nil {
 		return false, err
 	}
-	side, err := fragment.ReadSide(p.q, input, j.Right.Fields(), budget)
+	side, err := fragment.ReadSide(q, input, j.Right.Fields(), budget)
 	p.sides, b.placed.sides[j] = append(p.sides, side), side
 	return side.Complete(), err
 }
@@ -273,7 +268,10 @@ func (p *pushdown) Close() error {
 	for _, side := range p.sides {
 		errs = append(errs, side.Close())
 	}
-	p.open, p.running, p.sides = false, nil, nil
+	for _, q := range p.fed {
+		q.Close()
+	}
+	p.open, p.running, p.sides, p.fed = false, nil, nil, nil
 	return errors.Join(errs...)
 }
 

@@ -286,6 +286,9 @@ func (g *workGenerator) statement() workStatement {
 			return "(" + rowNumber.ReplaceAllString(c.value, strings.Trim(name, "{}")[len("of "):]) + ")::" + oneOf(g.r, c.types...)
 		}
 	})
+	if g.isKnownGap() && form.name == "LATERAL" { // a cluster would need a round trip for each row of the table
+		return g.statement()
+	}
 	return g.s
 }
 
@@ -299,14 +302,15 @@ func (g *workGenerator) isKnownGap() bool {
 	case g.layout.key == "" && severalTimes.MatchString(s.sql):
 		return true
 	default: // without statistics, the planner has to guess which of two keys leaves fewer rows
-		return g.state == "fresh" && (g.isPage && twoKeys.MatchString(s.sql) || s.kind == "page of DISTINCT" || s.kind == "page of groups" || strings.HasPrefix(s.kind, "group"))
+		return g.state == "fresh" && (g.isPage && twoKeys.MatchString(s.sql) || s.kind == "page of DISTINCT" || s.kind == "page of groups" || twoConditions.MatchString(s.kind))
 	}
 }
 
 var (
-	twoKeys      = regexp.MustCompile(`t\.(state|grp) = `)
-	severalArms  = regexp.MustCompile(`^(OR|IN|ranges|pairs) of`)
-	severalTimes = regexp.MustCompile(`t\.at(\)? IN| = ANY| = .* OR | BETWEEN .* OR | = \(timestamptz.* u\.ref)|OR t\.at = `)
+	twoKeys       = regexp.MustCompile(`t\.(state|grp) = `)
+	twoConditions = regexp.MustCompile(`^(group|OR of columns) of`)
+	severalArms   = regexp.MustCompile(`^(OR|IN|ranges|pairs|optional) of`)
+	severalTimes  = regexp.MustCompile(`t\.at(\)? IN| = ANY| = .* OR | BETWEEN .* OR | = \(timestamptz.* u\.ref)|OR t\.at = `)
 )
 
 // manyRows returns a condition that suits a read in the order of a column.

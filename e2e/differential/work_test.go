@@ -3,6 +3,7 @@ package differential
 import (
 	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 var (
@@ -27,7 +29,7 @@ var (
 const (
 	fewRows    = 60
 	workFactor = 20
-	// workSlack is a little more than one batch, which a scan decodes at once.
+	// workSlack is a little more than one batch, which a scan decodes at once on each node.
 	workSlack = 4500
 )
 
@@ -40,7 +42,7 @@ func TestWork(t *testing.T) {
 		nodes[i] = connect(t, servers.DSN())
 	}
 	mustRun(t, "CREATE ROLE work_reader", nodes[0], theirs)
-	failures, bounded := map[string]int{}, 0
+	failures, bounded, skipped := map[string]int{}, 0, 0
 	for n := 0; n < *workStatements; n += *workPerTable {
 		g := newWorkGenerator(rand.New(rand.NewPCG(*seed, 2<<32+uint64(n))), int(*seed) + n / *workPerTable, *workRows)
 		g.load(t, nodes[0], theirs)
@@ -51,13 +53,17 @@ func TestWork(t *testing.T) {
 		for i := range min(*workPerTable, *workStatements-n) {
 			s, ours := g.statement(), nodes[i%len(nodes)]
 			want, _ := s.run(t, theirs, false)
+			if want.code == sqlerr.QueryCanceled { // PostgreSQL has slow plans of its own
+				skipped++
+				continue
+			}
 			require.Empty(t, want.code, "%s: %s", s, want.message)
 			problem := ""
 			if got, _ := s.run(t, ours, false); got.code != "" || !slices.EqualFunc(want.rows, got.rows, slices.Equal) {
 				problem = fmt.Sprintf("PostgreSQL: %s\nFasti: %s", want, got)
 			} else if _, few := s.run(t, theirs, true); few <= fewRows && !g.isKnownGap() {
 				bounded++
-				if plan, work := s.run(t, ours, true); work > workFactor*few+workSlack {
+				if plan, work := s.run(t, ours, true); work > workFactor*few+workSlack*len(nodes) {
 					problem = fmt.Sprintf("%d rows examined, against %d:\n%s", work, few, strings.Join(slices.Concat(plan.rows...), "\n"))
 				}
 			}
@@ -71,6 +77,7 @@ func TestWork(t *testing.T) {
 		mustRun(t, "DROP SCHEMA work CASCADE", nodes[0], theirs)
 	}
 	require.Empty(t, failures)
+	require.LessOrEqual(t, skipped, *workStatements/200, "PostgreSQL has timed out too often")
 	require.Greater(t, bounded, *workStatements/5, "too few statements test the bound on work")
 	t.Logf("%d statements, of which %d had a bound on their work", *workStatements, bounded)
 }
@@ -110,6 +117,9 @@ func (s workStatement) run(t *testing.T, c *pgconn.PgConn, explain bool) (_ resu
 	}
 	if explain {
 		plan := run(t, c, "EXPLAIN (ANALYZE, BUFFERS, COSTS OFF, TIMING OFF) "+sql)
+		if plan.code == sqlerr.QueryCanceled {
+			return plan, math.MaxInt32
+		}
 		require.Empty(t, plan.code, "%s: %s", s, plan.message)
 		return plan, examinedRows(slices.Concat(plan.rows...))
 	}
