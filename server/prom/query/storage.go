@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/util/annotations"
@@ -77,12 +78,12 @@ func lookups(matchers []*labels.Matcher) []map[string]string {
 		}
 		if values := m.SetMatches(); len(values) == 1 {
 			common[m.Name] = values[0]
-		} else if len(values) > 1 && len(values) <= maxAlternatives && (name == "" || m.Name == labels.MetricName) {
+		} else if len(values) > 1 && len(values) <= maxAlternatives && (name == "" || m.Name == model.MetricNameLabel) {
 			name, alternatives = m.Name, values
 		}
 	}
 	// Filtering the series of one metric is usually cheaper than several lookups.
-	if name == "" || common[labels.MetricName] != "" {
+	if name == "" || common[model.MetricNameLabel] != "" {
 		return []map[string]string{common}
 	}
 	sets := make([]map[string]string, len(alternatives))
