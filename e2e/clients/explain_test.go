@@ -2,7 +2,6 @@ package clients
 
 import (
 	"encoding/json"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -51,7 +50,7 @@ func TestExplainAnalyze(t *testing.T) {
 	text = plan(`EXPLAIN ANALYZE SELECT * FROM t ORDER BY host, v`)
 	require.Regexp(t, `Sort  \(cost=[\d.]+ rows=\d+ width=44\) \(actual time=[\d.]+\.\.[\d.]+ rows=20000 loops=1\)`, text)
 	require.Regexp(t, `Disk Usage: [1-9]\d*kB`, text)
-	require.Regexp(t, regexp.MustCompile(`Planning Time: [\d.]+ ms\nExecution Time: [\d.]+ ms\nRows Examined: 20000\nPeak Memory: \d+kB\nTemporary Files: \d+kB`), strings.ReplaceAll(text, "\n ", "\n"))
+	require.Regexp(t, `Planning Time: [\d.]+ ms\nExecution Time: [\d.]+ ms\nRows Examined: 20000\nPeak Memory: \d+kB\nTemporary Files: \d+kB`, strings.ReplaceAll(text, "\n ", "\n"))
 
 	var doc []struct {
 		Plan struct {

@@ -142,7 +142,7 @@ var (
 // examinedRows adds up the rows that the scans of an analyzed plan have returned or dropped. PostgreSQL does
 // not show the index entries that a scan passes over, so its count is at least the pages of any scan.
 func examinedRows(plan []string) (rows int) {
-	number := func(s string) int { n, _ := strconv.Atoi(s); return n } //nolint:errcheck // the patterns match digits
+	number := func(s string) int { n, _ := strconv.Atoi(s); return n } // the patterns match digits
 	isScan, loops, hasTotals := false, 0, slices.ContainsFunc(plan, fastiFooter.MatchString)
 	for _, line := range plan {
 		if m := planStep.FindStringSubmatch(line); m != nil {

@@ -25,10 +25,10 @@ const (
 )
 
 var (
-	int8  = types.Of(types.Int8)
-	table = &schema.Table{
+	int8Type = types.Of(types.Int8)
+	table    = &schema.Table{
 		ID: 10, Time: -1, Partitions: 8, Key: []int{id},
-		Columns: []schema.Column{{ID: id, Type: int8, NotNull: true}, {ID: owner, Type: int8}, {ID: state, Type: int8}},
+		Columns: []schema.Column{{ID: id, Type: int8Type, NotNull: true}, {ID: owner, Type: int8Type}, {ID: state, Type: int8Type}},
 		Indexes: []schema.Index{
 			{ID: byOwner, State: schema.IndexReady, Keys: []schema.IndexKey{{Column: owner}}},
 			{ID: byState, State: schema.IndexReady, Keys: []schema.IndexKey{{Column: state}}},
@@ -38,7 +38,7 @@ var (
 
 // choose plans n for a table in which nearly all rows have the state 1.
 func choose(n logical.Node) logical.Node {
-	one := estimate.Value{Datum: vector.IntDatum(1), Key: string(keys.Append(nil, int8, vector.IntDatum(1)))}
+	one := estimate.Value{Datum: vector.IntDatum(1), Key: string(keys.Append(nil, int8Type, vector.IntDatum(1)))}
 	stats := &estimate.Statistics{Rows: rows, Columns: map[schema.ColumnID]estimate.Values{
 		id: {Distinct: rows}, owner: {Distinct: rows / 10}, state: {Distinct: 3, Common: []estimate.Frequency{{Value: one, Share: 0.9999}}},
 	}}
@@ -49,14 +49,14 @@ func choose(n logical.Node) logical.Node {
 func scan(first int, filter ...expr.Expr) *logical.Scan {
 	s := &logical.Scan{Table: table, Ordinals: []int{id, owner, state}, Filter: filter}
 	for _, ordinal := range s.Ordinals {
-		s.Out = append(s.Out, logical.Col{ID: first + ordinal, T: int8})
+		s.Out = append(s.Out, logical.Col{ID: first + ordinal, T: int8Type})
 	}
 	return s
 }
 
-func column(id int) expr.Expr { return expr.Column{Index: id, T: int8} }
+func column(id int) expr.Expr { return expr.Column{Index: id, T: int8Type} }
 
-func number(v int64) expr.Expr { return expr.Const{Value: vector.IntDatum(v), T: int8} }
+func number(v int64) expr.Expr { return expr.Const{Value: vector.IntDatum(v), T: int8Type} }
 
 func equal(a, b expr.Expr) expr.Expr {
 	return expr.Call{Func: "=(int8,int8)", Args: []expr.Expr{a, b}, T: expr.Bool}
@@ -82,7 +82,7 @@ func pathOf(n logical.Node) physical.Path { return all[*logical.Scan](choose(n))
 func TestIndexDependsOnTheValue(t *testing.T) {
 	require.Zero(t, pathOf(scan(1, equal(column(1+state), number(1)))).Index)
 	require.EqualValues(t, byState, pathOf(scan(1, equal(column(1+state), number(2)))).Index)
-	require.EqualValues(t, byState, pathOf(scan(1, equal(column(1+state), expr.Param{N: 1, T: int8}))).Index, "the scan counts the entries")
+	require.EqualValues(t, byState, pathOf(scan(1, equal(column(1+state), expr.Param{N: 1, T: int8Type}))).Index, "the scan counts the entries")
 }
 
 func TestOrderAgainstSelectiveIndex(t *testing.T) {

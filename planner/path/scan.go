@@ -364,10 +364,12 @@ func (s *scanner) estimate(o *option, key span.Key, predicate []expr.Expr) {
 				rows *= share
 			}
 			o.isKnown, o.isSampled = o.isKnown && isKnown, o.isSampled && c.Op.Fixes() && s.table.IsSampled(key.Columns[c.Key].Expr)
-			if c.Op == physical.KeyAny {
+			switch c.Op {
+			case physical.KeyAny:
 				ranges *= estimate.Elements(c.Values[0])
-			} else if c.Op == physical.KeyIn {
+			case physical.KeyIn:
 				ranges *= float64(len(c.Values))
+			default:
 			}
 		}
 		if fixed == format.Len() && (x == nil || x.Unique) && !slices.ContainsFunc(conds, func(c physical.KeyCond) bool { return c.Op == physical.KeyNull }) {

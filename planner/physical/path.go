@@ -74,8 +74,8 @@ func (s Span) Single() (columns int) {
 func (s Span) IsFed() bool { return slices.ContainsFunc(s, func(c KeyCond) bool { return c.IsFed }) }
 
 // ReadsOneKey reports whether the scan looks up a single whole primary key.
-func (s *Scan) ReadsOneKey() bool {
-	return len(s.KeySpans) == 1 && s.KeySpans[0].Single() == len(s.Table.Key)
+func (n *Scan) ReadsOneKey() bool {
+	return len(n.KeySpans) == 1 && n.KeySpans[0].Single() == len(n.Table.Key)
 }
 
 // Conds calls f for each condition of the path.

@@ -25,13 +25,13 @@ import (
 )
 
 var (
-	int4, int8 = types.Of(types.Int4), types.Of(types.Int8)
-	table      = &schema.Table{Columns: []schema.Column{{Type: int4}, {Type: int4}}, Key: []int{0, 1}}
-	columns    = [2]expr.Expr{expr.Column{Index: 1, T: int4}, expr.Column{Index: 2, T: int4}}
-	key        = span.Key{Columns: []span.Column{{columns[0], int4}, {columns[1], int4}}}
+	int4, int8Type = types.Of(types.Int4), types.Of(types.Int8)
+	table          = &schema.Table{Columns: []schema.Column{{Type: int4}, {Type: int4}}, Key: []int{0, 1}}
+	columns        = [2]expr.Expr{expr.Column{Index: 1, T: int4}, expr.Column{Index: 2, T: int4}}
+	key            = span.Key{Columns: []span.Column{{columns[0], int4}, {columns[1], int4}}}
 )
 
-func bigint(v int64) expr.Expr { return expr.Const{Value: vector.IntDatum(v), T: int8} }
+func bigint(v int64) expr.Expr { return expr.Const{Value: vector.IntDatum(v), T: int8Type} }
 
 func compare(column int, op string, value expr.Expr) expr.Expr {
 	return expr.Call{Func: function.ID(op + "(int4,int8)"), Args: []expr.Expr{columns[column], value}, T: expr.Bool}
@@ -54,7 +54,8 @@ func holds(cond expr.Expr, row [2]vector.Datum) bool {
 		if c, ok := e.(expr.Column); ok {
 			return row[c.Index-1]
 		}
-		return e.(expr.Const).Value
+		c, _ := e.(expr.Const)
+		return c.Value
 	}
 	switch c := cond.(type) {
 	case expr.And:
@@ -66,7 +67,7 @@ func holds(cond expr.Expr, row [2]vector.Datum) bool {
 	case expr.In:
 		return !value(c.X).Null && slices.ContainsFunc(c.List, func(e expr.Expr) bool { return value(e) == value(c.X) })
 	}
-	call := cond.(expr.Call)
+	call, _ := cond.(expr.Call)
 	a, b := value(call.Args[0]), value(call.Args[1])
 	return !a.Null && !b.Null && strings.Contains(function.ByID(call.Func).Name, string("<=>"[1+cmp.Compare(a.I, b.I)]))
 }
@@ -76,7 +77,7 @@ func drawCondition(t *rapid.T, depth int) expr.Expr {
 		if v := rapid.SampledFrom([]int64{-1, 0, 1, 2, 3, math.MaxInt32, 1 << 40, -1 << 40}).Draw(t, "value"); v != -1 {
 			return bigint(v)
 		}
-		return expr.Const{Value: vector.NullDatum, T: int8}
+		return expr.Const{Value: vector.NullDatum, T: int8Type}
 	}
 	column := rapid.IntRange(0, 1).Draw(t, "column")
 	switch kind := rapid.IntRange(0, 3+3*min(depth, 1)).Draw(t, "kind"); kind {
@@ -177,7 +178,7 @@ func TestFedRanges(t *testing.T) {
 		}
 		return vector.StringDatum(string(b.AppendTo(nil)))
 	}
-	probe := &logical.Probe{First: 1, Params: 2, Conds: []expr.Expr{compare(0, "=", expr.Param{N: 1, T: int8}), compare(1, "=", expr.Param{N: 2, T: int8})}}
+	probe := &logical.Probe{First: 1, Params: 2, Conds: []expr.Expr{compare(0, "=", expr.Param{N: 1, T: int8Type}), compare(1, "=", expr.Param{N: 2, T: int8Type})}}
 	spans, format := span.Conditions{Filter: []expr.Expr{compare(0, ">=", bigint(2))}, Probe: probe}.Build(key), keys.FormatOf(table, nil)
 	require.Equal(t, "3/4/;8/1/;", describe(span.Ranges(spans, format, evaluator(array(8, 3, 8), array(1, 4, 1)), 0)))
 	require.Equal(t, "2..;", describe(span.Ranges(spans, format, evaluator(vector.Datum{}, vector.Datum{}), 0)))

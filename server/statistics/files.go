@@ -86,13 +86,13 @@ func (s *Store) save(id schema.TableID, data []byte) {
 func (s *Store) forget(id schema.TableID) {
 	s.entries.Delete(id)
 	if s.dir != "" {
-		_ = os.Remove(s.path(id)) //nolint:errcheck // the next start finds the file again
+		_ = os.Remove(s.path(id)) // the next start finds the file again
 	}
 }
 
 // load reads the files of an earlier run.
 func (s *Store) load() {
-	files, _ := os.ReadDir(s.dir) //nolint:errcheck // the directory is made with its first file
+	files, _ := os.ReadDir(s.dir) // the directory is made with its first file
 	for _, f := range files {
 		var r record
 		path := filepath.Join(s.dir, f.Name())

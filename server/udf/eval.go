@@ -57,8 +57,9 @@ func acceptsLoan(e expr.Expr) bool {
 	case "fasti_element(any,int4...)", "cardinality(anyarray)", "array_ndims(anyarray)",
 		"array_length(anyarray,int4)", "array_lower(anyarray,int4)", "array_upper(anyarray,int4)":
 		return true
+	default:
+		return false
 	}
-	return false
 }
 
 // maxIdlePrograms bounds the programs that a recursion leaves behind for one expression.

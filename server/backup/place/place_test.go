@@ -62,9 +62,9 @@ func TestArchivedAndMissingFiles(t *testing.T) {
 		case r.Method == http.MethodDelete:
 			http.Error(w, "<Error><Code>NoSuchKey</Code></Error>", http.StatusNotFound)
 		case r.URL.Query().Has("list-type"):
-			listing := ""
+			var listing []byte
 			for _, class := range []string{"STANDARD", "GLACIER_IR", "GLACIER", "DEEP_ARCHIVE"} {
-				listing += fmt.Sprintf("<Contents><Key>data/%s</Key><StorageClass>%[1]s</StorageClass></Contents>", class)
+				listing = fmt.Appendf(listing, "<Contents><Key>data/%s</Key><StorageClass>%[1]s</StorageClass></Contents>", class)
 			}
 			_, _ = fmt.Fprintf(w, "<ListBucketResult>%s</ListBucketResult>", listing)
 		default:
