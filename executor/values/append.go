@@ -14,6 +14,8 @@ type Append struct {
 	inputs []op.Operator
 	q      *op.Context
 	opened int // inputs opened; the last of them is being read
+	// wasClosed says that an earlier run has closed all inputs.
+	wasClosed bool
 }
 
 // NewAppend returns an Append over inputs of equal columns.
@@ -21,7 +23,7 @@ func NewAppend(inputs []op.Operator) *Append { return &Append{inputs: inputs} }
 
 // Open remembers the context.
 func (a *Append) Open(q *op.Context) error {
-	a.q, a.opened = q, 0
+	a.q = q
 	return nil
 }
 
@@ -49,11 +51,14 @@ func (a *Append) Reusable() bool {
 	return !slices.ContainsFunc(a.inputs, func(in op.Operator) bool { return !op.CanReuse(in) })
 }
 
-// Close closes the inputs, those that were never opened too.
+// Close closes the inputs, those that were never opened too. It closes none twice in a row.
 func (a *Append) Close() error {
 	var errs []error
-	for _, in := range a.inputs {
-		errs = append(errs, in.Close())
+	for i, in := range a.inputs {
+		if i < a.opened || !a.wasClosed {
+			errs = append(errs, in.Close())
+		}
 	}
+	a.opened, a.wasClosed = 0, true
 	return errors.Join(errs...)
 }
