@@ -60,6 +60,7 @@ func TestWork(t *testing.T) {
 			require.Empty(t, want.code, "%s: %s", s, want.message)
 			problem := ""
 			if got, _ := s.run(t, ours, false); got.code != "" || !slices.EqualFunc(want.rows, got.rows, slices.Equal) {
+				s.kind += ", other rows" // so that an excess of work does not hide it
 				problem = fmt.Sprintf("PostgreSQL: %s\nFasti: %s", want, got)
 			} else if _, few := s.run(t, theirs, true); few <= fewRows && !g.isKnownGap() {
 				bounded++
