@@ -74,7 +74,7 @@ func (r *Runner) ready(ctx context.Context, st *Statement) (*Plan, error) {
 			change = t.ChangeTableYielding
 		}
 		for _, id := range ChangedStorages(plan.Plan, view) {
-			// Who has changed the table meanwhile has changed the catalog too.
+			// A transaction that has changed the table in the meantime has also changed the catalog.
 			if err := change(ctx, id); err != nil && !errors.Is(err, txn.ErrTableGone) {
 				return nil, r.Translate(err)
 			}

@@ -115,7 +115,8 @@ func (r *Runner) planStatement(st *Statement) (*Plan, error) {
 	return p, nil
 }
 
-// sameField reports whether a client is told the same of two fields. Definitions of types are made anew.
+// sameField reports whether two fields look the same to a client. It compares types by OID, because
+// their definitions are created again for each plan.
 func sameField(a, b physical.Field) bool {
 	return a.Name == b.Name && a.Type.OID() == b.Type.OID() && a.Type.Mod == b.Type.Mod
 }

@@ -57,7 +57,7 @@ type transaction struct {
 	wrote bool
 	// alone: it has one statement, which may lock what it changes when it commits.
 	alone bool
-	// again: it is run anew after a conflict.
+	// again means that the transaction is retried after a conflict.
 	again bool
 	// behind: a plan wanted an index that is newer than the snapshot; statements are
 	// planned without such from then on.
