@@ -34,6 +34,8 @@ const (
 	// claimSilence is how long a living coordinator may fail to answer before the lock fails. It is
 	// longer than a lease, so a node that has died is waited out.
 	claimSilence = live.LeaseTTL + 5*time.Second
+	// claimPatience bounds how long one call waits for a node that does not answer.
+	claimPatience = 5 * time.Second
 	// claimDeletions bounds the claims that a transaction deletes concurrently.
 	claimDeletions = 16
 	// claimYield is how long a claim is withdrawn to let a transaction pass that it would deadlock with.
@@ -218,7 +220,9 @@ func (db *DB) awaitClaim(ctx context.Context, l live.Lock, wait lockWait) error 
 		}
 		var blocked bool
 		var silent schema.NodeID
-		pending, blocked, silent = db.pollClaim(ctx, pending, l.LockID, rev, poll)
+		// An overloaded node may need longer than a second for every answer.
+		patience := min(time.Second+time.Since(answered)/2, claimPatience)
+		pending, blocked, silent = db.pollClaim(ctx, pending, l.LockID, rev, poll, patience)
 		if silent == 0 {
 			answered = time.Now()
 		}
@@ -251,8 +255,8 @@ func (db *DB) awaitClaim(ctx context.Context, l live.Lock, wait lockWait) error 
 }
 
 // pollClaim asks coordinators about a claim, and returns those that live and have not granted it.
-func (db *DB) pollClaim(ctx context.Context, asked []live.Coordinator, id live.LockID, rev int64, poll time.Duration) (pending []live.Coordinator, blocked bool, silent schema.NodeID) {
-	ctx, cancel := context.WithTimeout(ctx, poll+time.Second)
+func (db *DB) pollClaim(ctx context.Context, asked []live.Coordinator, id live.LockID, rev int64, poll, patience time.Duration) (pending []live.Coordinator, blocked bool, silent schema.NodeID) {
+	ctx, cancel := context.WithTimeout(ctx, poll+patience)
 	defer cancel()
 	var request wire.Writer
 	request.Uint(uint64(id.Node))

@@ -38,7 +38,7 @@ type With struct {
 // publish makes: both happen, or neither, and nobody sees one without the other. Publish
 // is called when all groups have promised to commit, and is the commit point. Its error
 // means that the change was not made, but for etcd.ErrClosed and etcd.ErrUnavailable, which
-// become ErrUnknown.
+// become ErrUnknown unless etcd.ErrNotWritten accompanies them.
 func (t *Txn) CommitWith(ctx context.Context, publish func(ctx context.Context, with With) error) error {
 	err := t.protectLockedRows(ctx)
 	if err == nil {
@@ -50,7 +50,7 @@ func (t *Txn) CommitWith(ctx context.Context, publish func(ctx context.Context, 
 	}
 	return t.commit(ctx, func(ctx context.Context, with With) error {
 		err := publish(ctx, with)
-		if errors.Is(err, etcd.ErrClosed) || errors.Is(err, etcd.ErrUnavailable) {
+		if (errors.Is(err, etcd.ErrClosed) || errors.Is(err, etcd.ErrUnavailable)) && !errors.Is(err, etcd.ErrNotWritten) {
 			return t.doubt(err)
 		}
 		if err != nil {

@@ -78,8 +78,9 @@ type Catalog struct {
 	mirror *etcd.Mirror[*View]
 	// owner is the coordinator on whose behalf the catalog writes; zero for the manager.
 	owner live.Coordinator
-	// turn is held by the one who commits.
-	turn chan struct{}
+	// commits and idRequests are the queues of Tx.Commit and nextIDs.
+	commits    *queue[commitRequest]
+	idRequests *queue[*idRequest]
 	// halted ends by Halt, with etcd.ErrClosed.
 	halted context.Context
 	halt   context.CancelCauseFunc
@@ -101,9 +102,15 @@ func Open(ctx context.Context, store *etcd.Store, o Options) (*Catalog, error) {
 	if err != nil {
 		return nil, fmt.Errorf("catalog: open: %w", err)
 	}
-	c := &Catalog{store: store, now: o.Now, mirror: m, turn: make(chan struct{}, 1), txn: store.Txn}
-	c.halted, c.halt = context.WithCancelCause(context.Background())
+	c := &Catalog{store: store, now: o.Now, mirror: m, txn: store.Txn}
+	c.start(context.Background())
 	return c, nil
+}
+
+// start gives a new Catalog its queues. It is halted when parent ends.
+func (c *Catalog) start(parent context.Context) {
+	c.commits, c.idRequests = newQueue[commitRequest]("ddl"), newQueue[*idRequest]("id")
+	c.halted, c.halt = context.WithCancelCause(parent)
 }
 
 // Halt says that the store cannot be waited for any longer: a Commit whose outcome is unknown

@@ -251,7 +251,7 @@ func TestViewMatchesModel(t *testing.T) {
 				require.Equal(t, want, view.Tables()[i])
 				require.Equal(t, want, view.TableByID(want.ID))
 				require.Equal(t, want, view.Table(want.Namespace, want.Name))
-				require.Equal(t, stored[want.ID].ModRev, view.modRev(want.ID))
+				require.Equal(t, stored[want.ID].ModRev, view.byID.find(seekID(want.ID)).modRev)
 			}
 			require.Nil(t, view.TableByID(99))
 			require.Nil(t, view.Table(Public, "none"))

@@ -11,7 +11,6 @@ import (
 
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/meta/types"
 )
 
 // The names of the databases that a new cluster has.
@@ -115,26 +114,34 @@ func (v *View) DatabaseNamed(name string) *schema.Object {
 func (v *View) restrict(database schema.ObjectID) *View {
 	s := new(*v)
 	s.all, s.database = v, database
-	exists := v.hasDatabase(database)
-	shows := func(o *schema.Object) bool { return IsShared(o) || exists && o.Database == database }
-	s.byName = tablesIn(v.listed, database)
-	s.listed = s.byName
-	if len(s.byName) < len(v.byID) {
-		s.byID = filter(v.byID, func(e entry) bool { return exists && e.table.Database == database })
-	}
+	s.isDropped = !v.hasDatabase(database)
+	shows := func(o *schema.Object) bool { return IsShared(o) || !s.isDropped && o.Database == database }
+	// The tables and the definitions stay shared, and the lookups skip those of other databases.
+	s.listed = listTables(v.byName, func(id schema.ObjectID) bool { return !s.isDropped && id == database })
 	s.objectsByID = filter(v.objectsByID, func(e objectEntry) bool { return shows(e.object) })
 	s.objectsByName = filter(v.objects(), shows)
-	if len(s.byID) < len(v.byID) || len(s.objectsByID) < len(v.objectsByID) {
-		s.defs = filter(v.defs, func(d *types.Def) bool { return s.has(schema.Dependency{ID: schema.ObjectID(d.OID)}) })
-	}
 	return s
 }
 
-// tablesIn returns the tables of one database from a list in the order of compareTables.
-func tablesIn(list []*schema.Table, database schema.ObjectID) []*schema.Table {
-	from := sort.Search(len(list), func(i int) bool { return list[i].Database >= database })
-	to := sort.Search(len(list), func(i int) bool { return list[i].Database > database })
-	return list[from:to:to]
+// listTables returns a function that lists the tables of the wanted databases. Few views are ever asked
+// for that list, and so it is made at the first call.
+func listTables(byName sortedList[*schema.Table], isWanted func(database schema.ObjectID) bool) func() []*schema.Table {
+	return sync.OnceValue(func() []*schema.Table {
+		all := slices.Concat(byName.chunks...)
+		var list []*schema.Table
+		for rest := all; len(rest) > 0; {
+			database := rest[0].Database
+			n := sort.Search(len(rest), func(i int) bool { return rest[i].Database > database })
+			if isWanted(database) {
+				if n == len(all) {
+					return slices.Clip(all)
+				}
+				list = append(list, rest[:n]...)
+			}
+			rest = rest[n:]
+		}
+		return slices.Clip(list)
+	})
 }
 
 // filter returns the elements that keep accepts. It returns list itself if that is all of them.
@@ -171,28 +178,22 @@ func (v *View) showsFixed(o *schema.Object) bool {
 
 // isUnused reports whether the catalog has never been changed.
 func (v *View) isUnused() bool {
-	return v.definitionsKeyRev == 0 && len(v.byID)+len(v.objectsByID) == 0
+	return v.definitionsKeyRev == 0 && v.byID.length+len(v.objectsByID) == 0
 }
 
 // list completes a view of all databases whose descriptors have changed. The lists leave out the
 // contents of dropped databases, so that no background work starts on them.
-func (v *View) list() {
+func (v *View) list(old *View) {
 	v.scopes, v.identity = &scopeCache{}, new(byte)
+	isListed := func(o *schema.Object) bool { return IsShared(o) || v.hasDatabase(o.Database) }
+	if !v.patchObjects(old, isListed) {
+		v.objectsByName = filter(v.orderObjects(), isListed)
+	}
 	exists := map[schema.ObjectID]bool{}
-	objects := v.orderObjects()
-	for _, o := range objects {
-		if o.Kind == schema.DatabaseObject {
-			exists[schema.StoredDatabase(o.ID)] = true
-		}
+	for _, o := range v.Objects(schema.DatabaseObject) {
+		exists[schema.StoredDatabase(o.ID)] = true
 	}
-	listed := 0
-	for database := range exists {
-		listed += len(tablesIn(v.byName, database))
-	}
-	if v.listed = v.byName; listed < len(v.byName) {
-		v.listed = filter(v.byName, func(t *schema.Table) bool { return exists[t.Database] })
-	}
-	v.objectsByName = filter(objects, func(o *schema.Object) bool { return IsShared(o) || exists[o.Database] })
+	v.listed = listTables(v.byName, func(database schema.ObjectID) bool { return exists[database] })
 }
 
 func compareTables(a, b *schema.Table) int {
@@ -266,7 +267,7 @@ func (v *View) orphans() (drop []schema.ObjectID, storages []schema.TableID) {
 			drop, ops = append(drop, o.ID), ops+3 // the descriptor, the name and a sequence's counters
 		}
 	}
-	for _, t := range v.byName {
+	for t := range v.byName.all {
 		if ops < maxOps && !v.hasDatabase(t.Database) {
 			drop, storages, ops = append(drop, schema.ObjectID(t.ID)), append(storages, t.Storage()), ops+2+len(t.Indexes)
 		}

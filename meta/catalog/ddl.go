@@ -68,7 +68,10 @@ func (c *Catalog) Apply(ctx context.Context, change *schema.Change) (*schema.Cha
 	if _, err := c.mirror.WaitNewest(ctx); err != nil {
 		return nil, fmt.Errorf("catalog: apply: %w", err)
 	}
-	t := c.Begin()
+	return c.Begin().applyAndCommit(ctx, change)
+}
+
+func (t *Tx) applyAndCommit(ctx context.Context, change *schema.Change) (*schema.Change, error) {
 	made, err := t.Apply(ctx, change)
 	if err == nil {
 		_, err = t.Commit(ctx, Rows{})
@@ -76,12 +79,11 @@ func (c *Catalog) Apply(ctx context.Context, change *schema.Change) (*schema.Cha
 	return made, err
 }
 
-// aloneTries bounds how often a change is made anew because the catalog has changed
-// meanwhile.
+// aloneTries bounds how often a change is made anew because others have changed the same objects.
 const aloneTries = 100
 
 // alone makes the change that plan derives from the newest view, nil for none, again
-// when the catalog has changed meanwhile.
+// when another change has got in its way.
 func (c *Catalog) alone(ctx context.Context, plan func(v *View) (*schema.Change, error)) (*schema.Change, error) {
 	for try := 1; ; try++ {
 		v, err := c.mirror.WaitNewest(ctx)
@@ -93,18 +95,45 @@ func (c *Catalog) alone(ctx context.Context, plan func(v *View) (*schema.Change,
 			return nil, err
 		}
 		change.At = v.DefinitionsRev()
-		made, err := c.Apply(ctx, change)
+		made, err := c.beginAt(v).applyAndCommit(ctx, change)
 		if !errors.Is(err, ErrChanged) || try == aloneTries {
 			return made, err
 		}
 	}
 }
 
+// idRequest asks for count consecutive IDs, and gets the first of them.
+type idRequest struct {
+	count int
+	first schema.ObjectID
+}
+
 // nextIDs hands out n consecutive ids and returns the first. Those whose outcome
 // is unknown are lost.
 func (c *Catalog) nextIDs(ctx context.Context, n int) (schema.ObjectID, error) {
+	request := &idRequest{count: n}
+	err := c.idRequests.await(ctx, request, func(jobs []*job[*idRequest]) {
+		total := 0
+		for _, j := range jobs {
+			total += j.request.count
+		}
+		next, err := c.advanceLastID(ctx, total)
+		if err != nil && ctx.Err() != nil {
+			return // only this caller was cancelled, and another one serves the rest
+		}
+		for _, j := range jobs {
+			j.request.first = next
+			next += schema.ObjectID(j.request.count)
+			j.finish(err)
+		}
+	})
+	return request.first, err
+}
+
+// advanceLastID takes n IDs from the stored counter, and returns the first.
+func (c *Catalog) advanceLastID(ctx context.Context, n int) (schema.ObjectID, error) {
 	var first schema.ObjectID
-	err := c.store.Retry(ctx, func(ctx context.Context) error {
+	err := c.idRequests.retryInTurn(ctx, c, func(ctx context.Context, _ *View) error {
 		kv, ok, _, err := c.store.Get(ctx, lastIDKey)
 		if err != nil {
 			return err

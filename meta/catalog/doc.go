@@ -15,6 +15,7 @@
 //	/tdo/<id>                      the draft's owner: the revision that registered its coordinator
 //	/ddl                           rewritten by every change; its revision is the catalog's
 //	/done/<node>                   identifies the node's last change, in case the answer is lost
+//	/turn/<kind>/<name>            a ticket: a node waits to change /ddl or /id/table (queue.go)
 //	/decision/<transaction>        an unfinished commit of both DDL and rows; see package live
 //	/seq/<id>/<epoch>              a sequence's counter since its last RESTART: "last used"
 //
@@ -64,6 +65,9 @@
 //
 // A Catalog is safe for concurrent use. A Tx is used by one goroutine at a time. A View and the
 // values that it returns never change.
+//
+// The commits of one node wait in a queue, and are stored in batches (commit.go). Contention between
+// nodes only delays a commit. It fails only if another change has touched what it is about.
 //
 // # Why databases share one catalog
 //

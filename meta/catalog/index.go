@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"hash/crc32"
-	"slices"
 
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -18,7 +17,7 @@ func indexNames(t *schema.Table) []string {
 }
 
 // indexRef leads from the name of an index or a primary key to its table. Its upper half is a hash of
-// the name, and its lower half the table's ID. Each change of the catalog copies all, so it is small.
+// the name, and its lower half the table's ID.
 type indexRef uint64
 
 func newIndexRef(name string, table schema.TableID) indexRef {
@@ -40,8 +39,11 @@ func indexRefs(t *schema.Table) (refs []indexRef) {
 func (v *View) findByIndexName(namespace, name string, has func(*schema.Table) bool) (first *schema.Table) {
 	v = v.named()
 	lowest := newIndexRef(name, 0)
-	for i, _ := slices.BinarySearch(v.indexes, lowest); i < len(v.indexes) && v.indexes[i]>>32 == lowest>>32; i++ {
-		t := v.TableByID(schema.TableID(v.indexes[i] - lowest)) // nil in another database
+	for ref := range v.indexes.from(seekValue(lowest)) {
+		if ref>>32 != lowest>>32 {
+			break
+		}
+		t := v.TableByID(schema.TableID(ref - lowest)) // nil in another database
 		if t != nil && t.Namespace == namespace && has(t) && (first == nil || t.Name < first.Name) {
 			first = t
 		}

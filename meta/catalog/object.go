@@ -160,10 +160,55 @@ func (v *View) orderObjects() []*schema.Object {
 			list = append(list, o)
 		}
 	}
-	slices.SortStableFunc(list, func(a, b *schema.Object) int {
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
-	})
+	slices.SortStableFunc(list, compareObjects)
 	return list
+}
+
+func compareObjects(a, b *schema.Object) int {
+	return cmp.Or(cmp.Compare(a.Kind, b.Kind), strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
+}
+
+// maxPatchedObjects is the number of differences from which on sorting all objects is cheaper than a patch.
+const maxPatchedObjects = 256
+
+// patchObjects derives objectsByName from that of an earlier view, which spares a sort for each table
+// that comes with a sequence. It returns false if it cannot, because other objects than the changed ones
+// may have appeared or vanished.
+func (v *View) patchObjects(old *View, isListed func(*schema.Object) bool) bool {
+	if old.objectsByName == nil || old.isUnused() || v.isUnused() || old.hasPostgres != v.hasPostgres {
+		return false
+	}
+	var removed, added []*schema.Object
+	for was, now := old.objectsByID, v.objectsByID; len(was)+len(now) > 0; {
+		switch {
+		case len(was) > 0 && len(now) > 0 && was[0].object == now[0].object:
+			was, now = was[1:], now[1:]
+		case len(now) == 0 || len(was) > 0 && was[0].object.ID <= now[0].object.ID:
+			removed, was = append(removed, was[0].object), was[1:]
+		default:
+			added, now = append(added, now[0].object), now[1:]
+		}
+	}
+	changed := slices.Concat(removed, added)
+	if len(changed) > maxPatchedObjects || slices.ContainsFunc(changed, func(o *schema.Object) bool { return fixedID(o.ID) || o.Kind == schema.DatabaseObject }) {
+		return false
+	}
+	list := old.objectsByName
+	if len(changed) > 0 {
+		list = slices.Clone(list)
+	}
+	for _, o := range removed {
+		if i, ok := slices.BinarySearchFunc(list, o, compareObjects); ok {
+			list = slices.Delete(list, i, i+1)
+		}
+	}
+	for _, o := range added {
+		if i, _ := slices.BinarySearchFunc(list, o, compareObjects); !o.Dropped && isListed(o) {
+			list = slices.Insert(list, i, o)
+		}
+	}
+	v.objectsByName = list
+	return true
 }
 
 // applyObject takes one event of an object into v, whose slices are its own.

@@ -13,8 +13,8 @@ import (
 // lives, and its drafts are swept after the coordinator has died. It shares the view with c, so
 // the caller ends it with Halt and not with Close.
 func (c *Catalog) As(owner live.Coordinator) *Catalog {
-	owned := &Catalog{store: c.store, now: c.now, mirror: c.mirror, turn: make(chan struct{}, 1), txn: c.txn, owner: owner}
-	owned.halted, owned.halt = context.WithCancelCause(c.halted)
+	owned := &Catalog{store: c.store, now: c.now, mirror: c.mirror, txn: c.txn, owner: owner}
+	owned.start(c.halted)
 	return owned
 }
 

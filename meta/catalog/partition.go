@@ -30,7 +30,7 @@ func (v *View) PartitionsOf(t *schema.Table) (list []*schema.Table) {
 	if t.Partitioning == nil {
 		return nil
 	}
-	for _, e := range v.byID {
+	for e := range v.byID.all {
 		if p := e.table.PartitionOf; p != nil && p.Parent == t.ID {
 			list = append(list, e.table)
 		}
@@ -41,7 +41,7 @@ func (v *View) PartitionsOf(t *schema.Table) (list []*schema.Table) {
 // WithPartitions returns t and all partitions below it, level by level.
 func (v *View) WithPartitions(t *schema.Table) []*schema.Table {
 	list := []*schema.Table{t}
-	for i := 0; i < len(list) && i < len(v.byID); i++ {
+	for i := 0; i < len(list) && i < v.byID.length; i++ {
 		list = append(list, v.PartitionsOf(list[i])...)
 	}
 	return list

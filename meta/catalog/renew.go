@@ -28,21 +28,18 @@ func (v *View) concerns(change *schema.Change, on *View) bool {
 		note(id, nil)
 	}
 	needsOurs := func(id schema.ObjectID) bool { return ours[id] }
-	for _, e := range v.byID {
-		id := schema.ObjectID(e.table.ID)
-		if e.modRev > on.definitionsKeyRev && (same[id] || slices.ContainsFunc(tableNeeds(e.table), needsOurs)) {
+	for t := range v.tablesChangedSince(on) {
+		if same[schema.ObjectID(t.ID)] || slices.ContainsFunc(tableNeeds(t), needsOurs) {
 			return true
 		}
-		delete(same, id)
 	}
-	for _, e := range v.objectsByID {
-		if e.modRev > on.definitionsKeyRev && (same[e.object.ID] || slices.ContainsFunc(objectNeeds(e.object), needsOurs)) {
+	for o := range v.objectsChangedSince(on) {
+		if same[o.ID] || slices.ContainsFunc(objectNeeds(o), needsOurs) {
 			return true
 		}
-		delete(same, e.object.ID)
 	}
 	for id, is := range same {
-		if is && v.ObjectByID(id) == nil {
+		if is && !v.has(schema.Dependency{ID: id}) {
 			return true // dropped
 		}
 	}

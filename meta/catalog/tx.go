@@ -1,16 +1,13 @@
 package catalog
 
 import (
-	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/dejaq/fasti/meta/etcd"
-	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -41,8 +38,9 @@ type Point struct {
 }
 
 // Begin starts a change of the catalog as it is now. It costs nothing.
-func (c *Catalog) Begin() *Tx {
-	v := c.View()
+func (c *Catalog) Begin() *Tx { return c.beginAt(c.View()) }
+
+func (c *Catalog) beginAt(v *View) *Tx {
 	return &Tx{catalog: c, Point: Point{on: v, view: v, change: &schema.Change{}}, drafts: map[schema.ObjectID]*schema.Table{}}
 }
 
@@ -69,30 +67,36 @@ func (t *Tx) Idle() bool { return !t.Changes() && len(t.drafts) == 0 }
 
 // Refresh puts the change upon what others have committed meanwhile. It returns
 // ErrChanged when they have changed the same, or what the change needs.
-func (t *Tx) Refresh(ctx context.Context) error { return t.onto(ctx, t.catalog.View()) }
+func (t *Tx) Refresh(ctx context.Context) error {
+	p, err := t.upon(ctx, t.catalog.View())
+	if err == nil {
+		t.Point = p
+	}
+	return err
+}
 
-func (t *Tx) onto(ctx context.Context, v *View) error {
-	if v.definitionsKeyRev == t.on.definitionsKeyRev {
-		return nil
+// upon returns the change upon a later view, which may show other uncommitted changes.
+func (t *Tx) upon(ctx context.Context, v *View) (next Point, err error) {
+	if v.identity == t.on.identity {
+		return t.Point, nil
 	}
-	next := Point{on: v, view: v, change: t.change}
-	if t.Changes() {
-		if v.concerns(t.change, t.on) {
-			return ErrChanged
-		}
-		if _, err := t.catalog.transaction(ctx, v, t.change); err != nil {
-			return errors.Join(ErrChanged, err)
-		}
-		var err error
-		if next.view, err = v.with(t.change); err != nil {
-			return err
-		}
-		if !next.view.keeps(t.view) || !next.view.keeps(v) {
-			return ErrChanged
-		}
+	next = Point{on: v, view: v, change: t.change}
+	if !t.Changes() {
+		return next, nil
 	}
-	t.Point = next
-	return nil
+	if v.concerns(t.change, t.on) {
+		return next, ErrChanged
+	}
+	if _, err := t.catalog.transaction(ctx, v, t.change); err != nil {
+		return next, errors.Join(ErrChanged, err)
+	}
+	if next.view, err = v.with(t.change); err != nil {
+		return next, err
+	}
+	if !next.view.keeps(t.on, t.view, v) {
+		return next, ErrChanged
+	}
+	return next, nil
 }
 
 // Apply adds a change, made from the view, to those before it. It gives ids to what is
@@ -225,28 +229,11 @@ type Rows struct {
 // storages whose rows are to be removed now: those that no table has any more, and
 // drafts that came to nothing. After ErrChanged, and what Apply returns, nothing was
 // made, and Rollback has to follow; after etcd.ErrClosed it is unknown, and after
-// etcd.ErrUnavailable when the coordinator has been declared dead since. Until it is known Commit
-// waits, whatever becomes of ctx, but for Halt.
+// etcd.ErrUnavailable when the coordinator has been declared dead since. etcd.ErrNotWritten accompanies
+// those two if it is certain that nothing was made. Until the outcome is known Commit waits, whatever
+// becomes of ctx, but for Halt.
 func (t *Tx) Commit(ctx context.Context, rows Rows) (gone []schema.TableID, err error) {
-	c := t.catalog
-	// One at a time: an unknown outcome is found out by what is stored next.
-	select {
-	case c.turn <- struct{}{}:
-		defer func() { <-c.turn }()
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-	ctx = c.halted
-	mark := []byte(rand.Text()) // tells this change from any other after an unknown outcome
-	var a attempt
-	for {
-		err = c.store.Retry(ctx, func(ctx context.Context) error { return t.commit(ctx, rows, mark, &a) })
-		if !a.uncertain || a.lost || !errors.Is(err, etcd.ErrUnavailable) {
-			break
-		}
-	}
-	if err != nil {
-		t.inDoubt = a.uncertain
+	if err := t.catalog.commits.await(ctx, commitRequest{t, rows}, t.catalog.commitBatch); err != nil {
 		return nil, fmt.Errorf("catalog: commit: %w", err)
 	}
 	for _, id := range t.change.Drop {
@@ -272,11 +259,11 @@ func (t *Tx) Commit(ctx context.Context, rows Rows) (gone []schema.TableID, err 
 
 // complete returns the change with the timestamp from which on others may use what it adds
 // to tables that they know.
-func (t *Tx) complete(since schema.Timestamp) *schema.Change {
-	done := *t.change
+func (p Point) complete(since schema.Timestamp) *schema.Change {
+	done := *p.change
 	done.Tables = slices.Clone(done.Tables)
 	for i, x := range done.Tables {
-		old := t.on.TableByID(x.ID)
+		old := p.on.TableByID(x.ID)
 		x = x.Clone()
 		done.Tables[i] = x
 		if old == nil || !x.SameFace(old) {
@@ -288,7 +275,7 @@ func (t *Tx) complete(since schema.Timestamp) *schema.Change {
 		if old.Storage() != x.Storage() {
 			x.Since = since
 		}
-		if repartitions(t.on, t.view, old) {
+		if repartitions(p.on, p.view, old) {
 			x.Since, x.Changed = since, since
 		}
 		for k := range x.Indexes {
@@ -298,81 +285,6 @@ func (t *Tx) complete(since schema.Timestamp) *schema.Change {
 		}
 	}
 	return &done
-}
-
-// attempt is what Commit remembers of what it has tried.
-type attempt struct {
-	uncertain bool  // a transaction may have taken place
-	delayed   bool  // a transaction was not answered, so it may still take place later
-	on        int64 // the revision of revisionKey that it needed
-	lost      bool  // nobody can tell any more
-}
-
-func (t *Tx) commit(ctx context.Context, rows Rows, mark []byte, a *attempt) error {
-	c := t.catalog
-	v, err := c.mirror.WaitNewest(ctx)
-	if err != nil {
-		return err
-	}
-	if a.uncertain {
-		// The view was taken first. If it shows another change of the catalog, the earlier attempts
-		// can no longer succeed, so a missing mark is final.
-		kv, _, _, err := c.store.Get(ctx, c.doneKey())
-		if err != nil {
-			return err
-		}
-		if bytes.Equal(kv.Value, mark) {
-			_, err = c.mirror.Wait(ctx, kv.ModRev)
-			return err
-		}
-		a.delayed = a.delayed && v.definitionsKeyRev == a.on
-		a.uncertain = a.delayed // otherwise it is now certain that nothing was stored
-	}
-	if err := t.onto(ctx, v); err != nil {
-		return err
-	}
-	for id, version := range rows.Tables {
-		if x := v.TableByID(id); x == nil || x.Version != version {
-			return ErrChanged
-		}
-	}
-	txn, err := c.transaction(ctx, v, t.complete(rows.Since))
-	if err != nil {
-		return err
-	}
-	for id, draft := range t.drafts {
-		txn.Then = append(txn.Then, etcd.Delete(DraftKey(schema.TableID(id))))
-		if draft == nil && t.view.ObjectByID(id) == nil {
-			txn.Then = append(txn.Then, etcd.DeletePrefix(countersPrefix(id)))
-		}
-	}
-	if v.isUnused() {
-		txn.Then = append(txn.Then, etcd.Put(postgresKey, nil))
-	}
-	if rows.Decision != "" {
-		txn.Then = append(txn.Then, etcd.Put(live.DecisionKey(rows.Decision), []byte(rows.Decision)))
-	}
-	txn.If = append(txn.If, etcd.Cond{Key: revisionKey, ModRev: v.definitionsKeyRev})
-	txn.Then = append(txn.Then, etcd.Put(revisionKey, mark), etcd.Put(c.doneKey(), mark))
-	res, err := c.send(ctx, c.txn, txn)
-	switch {
-	case errors.Is(err, etcd.ErrUncertain):
-		a.uncertain, a.on = true, v.definitionsKeyRev
-		a.delayed = a.delayed || !errors.Is(err, etcd.ErrNoSpace)
-		return err
-	case err != nil && a.uncertain:
-		a.lost = true // the refusal does not speak for the attempts before
-		return fmt.Errorf("%w: %v", etcd.ErrUnavailable, err)
-	case err != nil:
-		return err
-	}
-	if !res.OK {
-		return etcd.ErrConflict
-	}
-	// The change is stored. If the wait fails, nobody may take that for a refusal.
-	a.uncertain, a.on = true, v.definitionsKeyRev
-	_, err = c.mirror.Wait(ctx, res.Rev)
-	return err
 }
 
 // Open lets rows be written to the storages that the change makes, and values be taken

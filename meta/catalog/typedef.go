@@ -30,15 +30,15 @@ func (v *View) TypeDef(namespace, name string) *types.Def {
 // TypeDefByID returns the definition of the type with the id, or of the row type of the table or
 // view with the id. It returns nil if there is none.
 func (v *View) TypeDefByID(id schema.ObjectID) *types.Def {
-	i, ok := v.findDef(id)
-	if !ok {
+	d := v.defs.find(seekOID(id))
+	if d == nil || v.all != nil && !v.has(schema.Dependency{ID: id}) { // it belongs to another database
 		return nil
 	}
-	return v.defs[i]
+	return d
 }
 
-func (v *View) findDef(id schema.ObjectID) (int, bool) {
-	return slices.BinarySearchFunc(v.defs, uint32(id), func(d *types.Def, oid uint32) int { return cmp.Compare(d.OID, oid) })
+func seekOID(id schema.ObjectID) func(*types.Def) int {
+	return func(d *types.Def) int { return cmp.Compare(d.OID, uint32(id)) }
 }
 
 // TypeByOID returns the user-defined type or row type, or the array type over one, that has this
@@ -47,9 +47,9 @@ func (v *View) TypeByOID(oid uint32) (t types.Type, ok bool) {
 	if d := v.TypeDefByID(schema.ObjectID(oid)); d != nil {
 		return d.Type(), true
 	}
-	for _, d := range v.defs {
-		if t := d.Type(); oid == d.ArrayOID && !t.ID.IsArray() {
-			return t.Array(), true
+	for d := range v.defs.all {
+		if oid == d.ArrayOID && !d.Type().ID.IsArray() && v.TypeDefByID(schema.ObjectID(d.OID)) != nil {
+			return d.Type().Array(), true
 		}
 	}
 	return types.Type{}, false
@@ -81,6 +81,9 @@ type definer struct {
 func (b *definer) require(id schema.ObjectID) *types.Def {
 	d := b.define(id)
 	b.view.dangling = b.view.dangling || d == nil
+	if b.view.required.find(seekValue(id)) != id {
+		b.view.required = b.view.required.with(id, seekValue(id))
+	}
 	return d
 }
 
@@ -125,30 +128,32 @@ func (b *definer) defineRow(id schema.ObjectID, namespace, name string, cols []s
 
 // define gives the view its definitions, reusing those of old for types that have not changed.
 func (v *View) define(old *View) {
-	v.dangling = false
-	b := definer{view: v, old: old, defs: make(map[schema.ObjectID]*types.Def, len(old.defs))}
-	for _, e := range v.byID {
+	v.dangling, v.required = false, sortedList[schema.ObjectID]{}
+	b := definer{view: v, old: old, defs: make(map[schema.ObjectID]*types.Def, old.defs.length)}
+	for e := range v.byID.all {
 		b.define(schema.ObjectID(e.table.ID))
 	}
 	for _, e := range v.objectsByID {
 		b.define(e.object.ID)
 	}
 	maps.DeleteFunc(b.defs, func(_ schema.ObjectID, d *types.Def) bool { return d == nil })
-	v.defs = slices.SortedFunc(maps.Values(b.defs), func(a, b *types.Def) int { return cmp.Compare(a.OID, b.OID) })
+	v.defs = newSortedList(slices.SortedFunc(maps.Values(b.defs), func(a, b *types.Def) int { return cmp.Compare(a.OID, b.OID) }))
 }
 
 // link gives the view its definitions and puts them into the descriptors, which store only their
-// OIDs. Both orders of the tables must be the view's own.
+// OIDs. The slice objectsByID must be the view's own.
 func (v *View) link(old *View) {
 	v.define(old)
-	for i := range v.byID {
-		v.linkTable(i)
+	unlinked := v.byID // linkTable replaces the list
+	for e := range unlinked.all {
+		v.linkTable(e)
 	}
 	v.linkObjects()
 }
 
-// linkChanged is link for the usual events, which add definitions but alter none. It looks at no table
-// that the events leave alone. For other events it returns false, and the caller has to call link.
+// linkChanged is link for the usual events, which alter no definition that another one refers to. It
+// looks at no table that the events leave alone. For other events it returns false, and the caller has to
+// call link.
 func (v *View) linkChanged(old *View, events []etcd.Event) bool {
 	if old.dangling {
 		return false // a new type may be the one that was missing
@@ -161,35 +166,34 @@ func (v *View) linkChanged(old *View, events []etcd.Event) bool {
 		}
 	}
 	ids := slices.Sorted(maps.Keys(b.changed))
-	v.defs = slices.Clip(old.defs) // so that the first insertion makes a copy
 	for _, id := range ids {
 		switch d, was := b.define(id), old.TypeDefByID(id); {
 		case d == was:
-		case was != nil:
+		case old.required.find(seekValue(id)) == id:
 			return false
+		case d == nil:
+			v.defs = v.defs.without(seekOID(id))
 		default:
-			i, _ := v.findDef(id)
-			v.defs = slices.Insert(v.defs, i, d)
+			v.defs = v.defs.with(d, seekOID(id))
 		}
 	}
 	for _, id := range ids {
-		if i, ok := v.findID(schema.TableID(id)); ok {
-			v.linkTable(i)
+		if e := v.byID.find(seekID(schema.TableID(id))); e.table != nil {
+			v.linkTable(e)
 		}
 	}
 	v.linkObjects()
 	return true
 }
 
-// linkTable puts the view's definitions into the table byID[i].
-func (v *View) linkTable(i int) {
-	if !v.unlinked(v.byID[i].table.Columns) {
+// linkTable puts the view's definitions into one of its tables.
+func (v *View) linkTable(e entry) {
+	if !v.unlinked(e.table.Columns) {
 		return
 	}
-	t := v.byID[i].table.Clone()
-	v.linkColumns(t.Columns)
-	n, _ := v.findTable(t)
-	v.byID[i].table, v.byName[n] = t, t
+	e.table = e.table.Clone()
+	v.linkColumns(e.table.Columns)
+	v.byID, v.byName = v.byID.with(e, seekID(e.table.ID)), v.byName.with(e.table, seekName(e.table))
 }
 
 func (v *View) linkObjects() {

@@ -3,6 +3,8 @@ package catalog
 import (
 	"cmp"
 	"fmt"
+	"iter"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,30 +26,36 @@ const (
 // see All and In.
 type View struct {
 	rev, tablesRev int64
-	// Two orders of the same tables; both are replaced, never changed.
-	byName []*schema.Table // by database, namespace and name
-	byID   []entry
+	// byName and byID are two orders of the tables of all databases.
+	byName sortedList[*schema.Table] // by database, namespace and name
+	byID   sortedList[entry]
+	// rewritten has the tables whose storage ID is not their own ID, in the order of their storage IDs.
+	rewritten sortedList[storageRef]
 	// The same for objects: objectsByName holds what exists, fixed ones too;
-	// objectsByID what is stored.
+	// objectsByID what is stored. Both are replaced, never changed.
 	objectsByName []*schema.Object // by kind, namespace, name
 	objectsByID   []objectEntry
-	// indexes is sorted, and covers all databases.
-	indexes []indexRef
-	// defs are the user-defined types and the row types, ordered by OID.
-	defs []*types.Def
+	// indexes covers all databases.
+	indexes sortedList[indexRef]
+	// defs are the user-defined types and the row types of all databases, ordered by OID.
+	defs sortedList[*types.Def]
+	// required has at least the IDs of the definitions that other definitions refer to.
+	required sortedList[schema.ObjectID]
 	// dangling says that a definition refers to a type that the view does not have.
 	dangling bool
 	// definitionsKeyRev is the revision of revisionKey's last change, 0 for none.
 	definitionsKeyRev int64
 
-	// listed is byName without the tables of dropped databases.
-	listed []*schema.Table
+	// listed returns the result of Tables, which it computes at its first call. It is nil in the zero view.
+	listed func() []*schema.Table
 	// hasPostgres says that postgresKey exists.
 	hasPostgres bool
 	// A view of one database has its stored ID in database, and the view of all databases in all.
 	database schema.ObjectID
 	all      *View
-	scopes   *scopeCache
+	// isDropped is set in the view of a database that does not exist.
+	isDropped bool
+	scopes    *scopeCache
 	// identity is an address that only views with the same descriptors share.
 	identity *byte
 }
@@ -69,6 +77,30 @@ func (s Stamp) OfDescriptors() Stamp { return Stamp{identity: s.identity} }
 type entry struct {
 	table  *schema.Table
 	modRev int64
+}
+
+// uncommittedRev is the modRev of a descriptor that a view shows although it is not stored.
+const uncommittedRev = math.MaxInt64
+
+// storageRef leads from a storage ID to its table.
+type storageRef struct{ storage, table schema.TableID }
+
+// These functions return the comparisons with which a sortedList seeks an element.
+
+func seekID(id schema.TableID) func(entry) int {
+	return func(e entry) int { return cmp.Compare(e.table.ID, id) }
+}
+
+func seekName(t *schema.Table) func(*schema.Table) int {
+	return func(x *schema.Table) int { return compareTables(x, t) }
+}
+
+func seekStorage(id schema.TableID) func(storageRef) int {
+	return func(r storageRef) int { return cmp.Compare(r.storage, id) }
+}
+
+func seekValue[T cmp.Ordered](sought T) func(T) int {
+	return func(x T) int { return cmp.Compare(x, sought) }
 }
 
 // Rev returns the revision of the metadata store that the view shows.
@@ -108,30 +140,23 @@ func (v *View) HoldsTables(name string) bool {
 	return ok && !virtual
 }
 
-// modRev returns what a condition on the table's descriptor compares with: 0
-// when there is no such table.
-func (v *View) modRev(id schema.TableID) int64 {
-	if i, ok := v.findID(id); ok {
-		return v.byID[i].modRev
-	}
-	return 0
-}
-
 // Table returns the named table, nil if there is none.
 func (v *View) Table(namespace, name string) *schema.Table {
-	v = v.named()
-	if i, ok := v.findName(namespace, name); ok {
-		return v.byName[i]
+	if v = v.named(); v.isDropped {
+		return nil
 	}
-	return nil
+	return v.byName.find(func(t *schema.Table) int {
+		return cmp.Or(cmp.Compare(t.Database, v.database), strings.Compare(t.Namespace, namespace), strings.Compare(t.Name, name))
+	})
 }
 
 // TableByID returns the table with the id, nil if there is none.
 func (v *View) TableByID(id schema.TableID) *schema.Table {
-	if i, ok := v.findID(id); ok {
-		return v.byID[i].table
+	t := v.byID.find(seekID(id)).table
+	if t == nil || v.all != nil && (v.isDropped || t.Database != v.database) {
+		return nil
 	}
-	return nil
+	return t
 }
 
 // Stored returns the table whose rows are stored under the id, nil if there is none.
@@ -139,10 +164,15 @@ func (v *View) Stored(id schema.TableID) *schema.Table {
 	if t := v.TableByID(id); t != nil && t.Storage() == id {
 		return t
 	}
-	if i := slices.IndexFunc(v.byName, func(t *schema.Table) bool { return t.Storage() == id }); i >= 0 {
-		return v.byName[i]
-	}
-	return nil
+	return v.TableByID(v.rewritten.find(seekStorage(id)).table)
+}
+
+// HasChangedSince reports whether a committed change after a revision has created or altered a table or
+// another object.
+func (v *View) HasChangedSince(id schema.ObjectID, rev int64) bool {
+	o, _ := v.findObject(id)
+	changed := max(o.modRev, v.byID.find(seekID(schema.TableID(id))).modRev)
+	return changed > rev && changed != uncommittedRev
 }
 
 // Stores reports whether the rows of a table are stored under the id.
@@ -150,28 +180,20 @@ func (v *View) Stores(id schema.TableID) bool { return v.Stored(id) != nil }
 
 // Tables returns all tables in order of database, namespace and name. The slice belongs
 // to the view and must not be changed.
-func (v *View) Tables() []*schema.Table { return v.listed }
-
-func (v *View) findTable(t *schema.Table) (int, bool) {
-	return slices.BinarySearchFunc(v.byName, t, compareTables)
-}
-
-// findName searches the view of one database.
-func (v *View) findName(namespace, name string) (int, bool) {
-	return slices.BinarySearchFunc(v.byName, name, func(t *schema.Table, name string) int {
-		return cmp.Or(strings.Compare(t.Namespace, namespace), strings.Compare(t.Name, name))
-	})
-}
-
-func (v *View) findID(id schema.TableID) (int, bool) {
-	return slices.BinarySearchFunc(v.byID, id, func(e entry, id schema.TableID) int {
-		return cmp.Compare(e.table.ID, id)
-	})
+func (v *View) Tables() []*schema.Table {
+	if v.listed == nil {
+		return nil
+	}
+	return v.listed()
 }
 
 // reset makes the view of all descriptors; see etcd.Feed.
 func reset(kvs []etcd.KV, rev int64) (*View, error) {
 	v := &View{rev: rev, tablesRev: rev}
+	var byID []entry
+	var byName []*schema.Table
+	var indexes []indexRef
+	var rewritten []storageRef
 	for _, kv := range kvs {
 		switch {
 		case kv.Key == postgresKey:
@@ -192,22 +214,25 @@ func reset(kvs []etcd.KV, rev int64) (*View, error) {
 		if err != nil {
 			return nil, err
 		}
-		v.byID = append(v.byID, entry{t, kv.ModRev})
-		v.byName = append(v.byName, t)
-		v.indexes = append(v.indexes, indexRefs(t)...)
+		byID, byName, indexes = append(byID, entry{t, kv.ModRev}), append(byName, t), append(indexes, indexRefs(t)...)
+		if t.Storage() != t.ID {
+			rewritten = append(rewritten, storageRef{t.Storage(), t.ID})
+		}
 	}
-	slices.Sort(v.indexes)
+	slices.Sort(indexes)
 	// The keys are in order of their digits, not of their numbers.
-	slices.SortFunc(v.byID, func(a, b entry) int { return cmp.Compare(a.table.ID, b.table.ID) })
-	slices.SortFunc(v.byName, compareTables)
+	slices.SortFunc(byID, func(a, b entry) int { return cmp.Compare(a.table.ID, b.table.ID) })
+	slices.SortFunc(byName, compareTables)
+	slices.SortFunc(rewritten, func(a, b storageRef) int { return cmp.Compare(a.storage, b.storage) })
+	v.byID, v.byName, v.rewritten = newSortedList(byID), newSortedList(byName), newSortedList(rewritten)
+	v.indexes = newSortedList(slices.Compact(indexes))
 	slices.SortFunc(v.objectsByID, func(a, b objectEntry) int { return cmp.Compare(a.object.ID, b.object.ID) })
 	v.link(&View{})
-	v.list()
+	v.list(&View{})
 	return v, nil
 }
 
-// apply makes the view after the events; see etcd.Feed. It copies slices of
-// pointers however many tables there are.
+// apply makes the view after the events; see etcd.Feed.
 func apply(old *View, events []etcd.Event, rev int64) (*View, error) {
 	v := new(View)
 	*v = *old
@@ -238,10 +263,7 @@ func apply(old *View, events []etcd.Event, rev int64) (*View, error) {
 			}
 			continue
 		}
-		if !tables {
-			v.byName, v.byID, tables = slices.Clone(old.byName), slices.Clone(old.byID), true
-			v.indexes = slices.Clone(old.indexes)
-		}
+		tables = true
 		id, err := parseKey(e.Key)
 		if err != nil {
 			return nil, err
@@ -263,9 +285,6 @@ func apply(old *View, events []etcd.Event, rev int64) (*View, error) {
 		v.insert(entry{t, e.ModRev})
 	}
 	if tables || objects {
-		if !tables {
-			v.byName, v.byID = slices.Clone(old.byName), slices.Clone(old.byID)
-		}
 		if !objects {
 			v.objectsByID = slices.Clone(old.objectsByID)
 		}
@@ -273,35 +292,30 @@ func apply(old *View, events []etcd.Event, rev int64) (*View, error) {
 			v.link(old)
 		}
 	}
-	v.list()
+	v.list(old)
 	return v, nil
 }
 
 func (v *View) remove(id schema.TableID) {
-	i, ok := v.findID(id)
-	if !ok {
+	old := v.TableByID(id)
+	if old == nil {
 		return
 	}
-	// No other table can have taken the name yet.
-	old := v.byID[i].table
-	n, _ := v.findTable(old)
-	v.byName = slices.Delete(v.byName, n, n+1)
-	v.byID = slices.Delete(v.byID, i, i+1)
+	// No other table can have taken the name or the storage yet.
+	v.byID, v.byName, v.rewritten = v.byID.without(seekID(id)), v.byName.without(seekName(old)), v.rewritten.without(seekStorage(old.Storage()))
 	for _, ref := range indexRefs(old) {
-		if i, ok := slices.BinarySearch(v.indexes, ref); ok {
-			v.indexes = slices.Delete(v.indexes, i, i+1)
-		}
+		v.indexes = v.indexes.without(seekValue(ref))
 	}
 }
 
 func (v *View) insert(e entry) {
-	i, _ := v.findID(e.table.ID)
-	v.byID = slices.Insert(v.byID, i, e)
-	i, _ = v.findTable(e.table)
-	v.byName = slices.Insert(v.byName, i, e.table)
-	for _, ref := range indexRefs(e.table) {
-		i, _ = slices.BinarySearch(v.indexes, ref)
-		v.indexes = slices.Insert(v.indexes, i, ref)
+	t := e.table
+	v.byID, v.byName = v.byID.with(e, seekID(t.ID)), v.byName.with(t, seekName(t))
+	if t.Storage() != t.ID {
+		v.rewritten = v.rewritten.with(storageRef{t.Storage(), t.ID}, seekStorage(t.Storage()))
+	}
+	for _, ref := range indexRefs(t) {
+		v.indexes = v.indexes.with(ref, seekValue(ref))
 	}
 }
 
@@ -360,27 +374,63 @@ func (v *View) with(change *schema.Change) (*View, error) {
 	for _, o := range change.Objects {
 		events = append(events, etcd.Event{Key: objectKey(o.ID), Value: schema.AppendObject(nil, o)})
 	}
+	for i := range events {
+		events[i].ModRev = uncommittedRev
+	}
 	return apply(v, events, v.rev)
 }
 
-// keeps reports whether v has all that its descriptors need, as far as old has it.
-func (v *View) keeps(old *View) bool {
+// keeps reports whether v has all that its descriptors need, as far as one of the others has it. It
+// looks only at the descriptors that have changed since the view base.
+func (v *View) keeps(base *View, others ...*View) bool {
 	kept := true
-	need := func(d schema.Dependency) { kept = kept && (v.has(d) || !old.has(d)) }
+	need := func(d schema.Dependency) {
+		kept = kept && (v.has(d) || !slices.ContainsFunc(others, func(o *View) bool { return o.has(d) }))
+	}
 	in := func(database schema.ObjectID, namespace string) {
-		kept = kept && (v.In(database).HoldsTables(namespace) || !old.In(database).HoldsTables(namespace))
+		holds := func(v *View) bool { return v.In(database).HoldsTables(namespace) }
+		kept = kept && (holds(v) || !slices.ContainsFunc(others, holds))
 	}
-	for _, t := range v.listed {
-		in(t.Database, t.Namespace)
-		t.Needs(need)
+	for t := range v.tablesChangedSince(base) {
+		if v.hasDatabase(t.Database) {
+			in(t.Database, t.Namespace)
+			t.Needs(need)
+		}
 	}
-	for _, o := range v.objectsByName {
+	for o := range v.objectsChangedSince(base) {
+		if o.Dropped || !IsShared(o) && !v.hasDatabase(o.Database) {
+			continue
+		}
 		if !o.Kind.Global() {
 			in(o.Database, o.Namespace)
 		}
 		o.Needs(need)
 	}
 	return kept
+}
+
+// tablesChangedSince yields the tables that were created or changed after the committed view base.
+func (v *View) tablesChangedSince(base *View) iter.Seq[*schema.Table] {
+	return func(yield func(*schema.Table) bool) {
+		for _, chunk := range v.byID.chunks {
+			for _, e := range chunk {
+				if e.modRev > base.definitionsKeyRev && !yield(e.table) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// objectsChangedSince is tablesChangedSince for the stored objects.
+func (v *View) objectsChangedSince(base *View) iter.Seq[*schema.Object] {
+	return func(yield func(*schema.Object) bool) {
+		for _, e := range v.objectsByID {
+			if e.modRev > base.definitionsKeyRev && !yield(e.object) {
+				return
+			}
+		}
+	}
 }
 
 func (v *View) has(d schema.Dependency) bool {

@@ -38,6 +38,7 @@
 //	/o/<id>, /on/…            other objects and their names       (meta/catalog)
 //	/td/<id>                  uncommitted descriptors             (meta/catalog)
 //	/ddl, /decision           the last DDL commit                 (meta/catalog)
+//	/turn/…                   nodes that wait to change the catalog (meta/catalog)
 //	/seq/<id>                 a sequence's counter                (meta/catalog)
 //
 // All keys begin with "/". Names inside keys are path-escaped, so they contain no "/". The values of

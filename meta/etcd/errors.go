@@ -28,6 +28,9 @@ var (
 	// ErrUnavailable is returned when the store has not answered for
 	// Options.RetryFor; it wraps the last failure.
 	ErrUnavailable = errors.New("etcd: metadata store is not responding")
+	// ErrNotWritten accompanies another error, such as ErrUnavailable, if the caller knows that none of
+	// its attempts has taken place or ever will.
+	ErrNotWritten = errors.New("nothing was changed")
 	// ErrClosed is returned by everything once the Store or Mirror is closed.
 	ErrClosed = errors.New("etcd: closed")
 )

@@ -68,6 +68,9 @@ func Delete(key string) Op { return Op{kind: opDelete, key: key} }
 // DeletePrefix removes all keys that begin with prefix.
 func DeletePrefix(prefix string) Op { return Op{kind: opDeletePrefix, key: prefix} }
 
+// Key returns the key, or the prefix, that the operation changes.
+func (o Op) Key() string { return o.key }
+
 // Size returns the bytes that the operation counts against MaxTxnBytes.
 func (o Op) Size() int { return len(o.key) + len(o.value) + 16 }
 

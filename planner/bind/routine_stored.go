@@ -60,6 +60,13 @@ func CheckStoredCalls(before, after resolve.Options) error {
 		}
 	}
 	for _, t := range before.View.Tables() {
+		isCaller := slices.ContainsFunc(t.Indexes, func(x schema.Index) bool { return len(x.Depends) > 0 })
+		for i := range t.Columns {
+			isCaller = isCaller || t.Columns[i].Generated
+		}
+		if !isCaller {
+			continue
+		}
 		// A rewrite of the table has computed its stored values again.
 		changed := after.View.TableByID(t.ID)
 		if changed == nil || changed.Storage() != t.Storage() {
