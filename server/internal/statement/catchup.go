@@ -2,7 +2,9 @@ package statement
 
 import (
 	"context"
+	"slices"
 
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/ast"
 )
 
@@ -49,4 +51,18 @@ func ReadsCatalogEarly(stmt ast.Stmt) bool {
 		return true
 	}
 	return false
+}
+
+// adoptSnapshot lets a new plan read the snapshot that was taken for its predecessor, if the catalog has
+// changed only elsewhere since the revision planned. Beside a steady stream of DDL, the statement would
+// otherwise wait for a snapshot without any change, perhaps for ever. A plan that is newer than its
+// snapshot is what REPEATABLE READ always has, so the reads check for the tables that this overlooks.
+func (r *Runner) adoptSnapshot(p *Plan, planned int64) bool {
+	view := r.View()
+	hasChanged := func(a *privilege.Access) bool { return view.HasChangedSince(a.Relation, planned) }
+	if p.DDL || len(r.tx.drops) > 0 || view.DefinitionsRev() != p.definitions || slices.ContainsFunc(p.Access, hasChanged) {
+		return false
+	}
+	r.tx.frame.hasSnapshot, r.tx.frame.shown = true, view
+	return true
 }

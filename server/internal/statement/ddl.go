@@ -42,6 +42,7 @@ func (r *Runner) ready(ctx context.Context, st *Statement) (*Plan, error) {
 	if err := r.RefreshCatalog(ctx); err != nil {
 		return nil, err
 	}
+	var held ddlLocks
 	for {
 		planned := r.View().DefinitionsRev()
 		plan, err := r.Plan(st)
@@ -60,34 +61,65 @@ func (r *Runner) ready(ctx context.Context, st *Statement) (*Plan, error) {
 		if err != nil || plan == nil || !plan.DDL {
 			return plan, err
 		}
-		view := r.View()
-		if err := r.Engine.DB.Sync(ctx); err != nil {
-			return nil, r.Translate(err)
-		}
-		r.CatalogTx()
-		t, err := r.Txn()
+		hasWaited, err := r.lockForDDL(ctx, st, plan, &held)
 		if err != nil {
 			return nil, err
 		}
-		change := t.ChangeTable
-		if ConcurrentIndex(plan.Plan) != nil {
-			change = t.ChangeTableYielding
-		}
-		for _, id := range ChangedStorages(plan.Plan, view) {
-			// A transaction that has changed the table in the meantime has also changed the catalog.
-			if err := change(ctx, id); err != nil && !errors.Is(err, txn.ErrTableGone) {
-				return nil, r.Translate(err)
-			}
-		}
-		if err := r.RefreshCatalog(ctx); err != nil {
-			return nil, err
-		}
-		if r.View().DefinitionsRev() == planned {
+		// A plan that was made under all its locks stands, whatever others have committed since. Planning
+		// again for each of their changes would never end while many sessions run DDL.
+		if !hasWaited || r.View().DefinitionsRev() == planned {
 			// A plan of DDL runs only once, because it may contain the time of its transaction.
 			plan.key = planKey{}
 			return plan, nil
 		}
 	}
+}
+
+// ddlLocks is what a statement has locked for its earlier plans.
+type ddlLocks struct {
+	isSynced bool
+	name     txn.AdvisoryKey
+	storages map[schema.TableID]bool
+}
+
+// lockForDDL takes the locks of a plan, and then brings the transaction's catalog up to date. It does
+// nothing, and returns false, if it has done all that before the plan was made.
+func (r *Runner) lockForDDL(ctx context.Context, st *Statement, plan *Plan, held *ddlLocks) (hasWaited bool, err error) {
+	name, hasName := r.nameToLock(st.AST, plan.Plan)
+	hasName = hasName && name != held.name
+	storages := slices.DeleteFunc(ChangedStorages(plan.Plan, r.View()), func(id schema.TableID) bool { return held.storages[id] })
+	if held.isSynced && !hasName && len(storages) == 0 {
+		return false, nil
+	}
+	t, err := r.Txn()
+	if err != nil {
+		return false, err
+	}
+	if hasName {
+		if err := r.lockName(ctx, t, name); err != nil {
+			return false, r.Translate(err)
+		}
+		held.name = name
+	}
+	if err := r.Engine.DB.Sync(ctx); err != nil {
+		return false, r.Translate(err)
+	}
+	r.CatalogTx()
+	change := t.ChangeTable
+	if ConcurrentIndex(plan.Plan) != nil {
+		change = t.ChangeTableYielding
+	}
+	if !held.isSynced {
+		held.isSynced, held.storages = true, map[schema.TableID]bool{}
+	}
+	for _, id := range storages {
+		// A transaction that has changed the table in the meantime has also changed the catalog.
+		if err := change(ctx, id); err != nil && !errors.Is(err, txn.ErrTableGone) {
+			return false, r.Translate(err)
+		}
+		held.storages[id] = true
+	}
+	return true, r.RefreshCatalog(ctx)
 }
 
 // definitions is the catalog of the session's transaction, as DDL operators change it.

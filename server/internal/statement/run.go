@@ -181,8 +181,11 @@ func (r *Runner) FirstRow(ctx context.Context, p *Plan) (row []vector.Datum, err
 func (r *Runner) PlanAtSnapshot(ctx context.Context, st *Statement) (*Plan, error) {
 	plan, err := r.ready(ctx, st)
 	for holds := false; err == nil && !plan.DDL && !holds; {
+		// Only the first snapshot of a transaction can be one of the shortcuts for autocommit.
+		planned, isOrdinary := plan.definitions, r.tx.txn != nil && r.tx.txn.ReadTS() != 0
 		if holds, err = r.take(ctx, plan); err == nil && !holds {
 			plan, err = r.ready(ctx, st)
+			holds = err == nil && isOrdinary && r.adoptSnapshot(plan, planned)
 		}
 	}
 	return plan, err

@@ -44,6 +44,8 @@ type transaction struct {
 	frame frame
 	// catalog is what the transaction changes there, nil before the first DDL.
 	catalog *catalog.Tx
+	// names has the locks of CREATE … IF NOT EXISTS, or is nil.
+	names *txn.Advisory
 	// definedBytes adds up the sizes of all descriptors that it has made, also of replaced ones.
 	definedBytes int64
 	start        time.Time
@@ -337,6 +339,7 @@ func (r *Runner) release() {
 		}
 	}
 	r.giveUp(c)
+	r.unlockNames()
 }
 
 // newSavepoint returns the present state of the transaction, except for the mark in its rows. It
@@ -386,6 +389,7 @@ func (r *Runner) commitAndNotify(ctx context.Context, t *txn.Txn, c *catalog.Tx)
 	commit := func() error {
 		r.tx.txn, r.tx.catalog = nil, nil
 		r.handOverXID(t)
+		defer r.unlockNames()
 		return r.commitRows(ctx, t, c)
 	}
 	if !r.Notifications.Pending() {
