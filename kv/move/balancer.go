@@ -42,11 +42,18 @@ type Balancer struct {
 	rests map[schema.ShardID]rest
 	// failures is keyed by storage. A table that cannot be locked would hold its writers up with each attempt.
 	failures map[schema.TableID]rest
-	joint    map[replica.TablePair]time.Time
+	joint    map[replica.TablePair]jointUse
 	// jointCounts has the counts of the last survey.
 	jointCounts map[replica.TablePair]int64
 	// stragglers are the families of small tables that have moved in part.
 	stragglers []batch
+}
+
+// jointUse is what the manager remembers of two tables that commit together.
+type jointUse struct {
+	at      time.Time
+	group   schema.GroupID
+	isLoose bool
 }
 
 // rest is a pause that grows each time.
@@ -69,7 +76,7 @@ type batch struct {
 
 // NewBalancer returns a Balancer that uses a Mover.
 func NewBalancer(m *Mover) *Balancer {
-	return &Balancer{mover: m, rests: map[schema.ShardID]rest{}, failures: map[schema.TableID]rest{}, joint: map[replica.TablePair]time.Time{}}
+	return &Balancer{mover: m, rests: map[schema.ShardID]rest{}, failures: map[schema.TableID]rest{}, joint: map[replica.TablePair]jointUse{}}
 }
 
 // Round surveys the cluster, and moves shards if it has been uneven for some rounds with the same leaders.
@@ -123,21 +130,37 @@ func isCalm(view *cluster.View) bool {
 
 // remember notes which tables commit together, and forgets what is too old.
 func (b *Balancer) remember(s *survey) {
-	maps.DeleteFunc(b.joint, func(_ replica.TablePair, at time.Time) bool { return s.at.Sub(at) > jointLife })
+	maps.DeleteFunc(b.joint, func(_ replica.TablePair, use jointUse) bool { return s.at.Sub(use.at) > jointLife })
 	maps.DeleteFunc(b.rests, func(_ schema.ShardID, r rest) bool { return s.at.Sub(r.until) > maxRest })
 	maps.DeleteFunc(b.failures, func(_ schema.TableID, r rest) bool { return s.at.Sub(r.until) > maxRest })
 	counts := map[replica.TablePair]int64{}
-	for _, g := range s.groups {
+	counted := map[replica.TablePair]schema.GroupID{}
+	for id, g := range s.groups {
 		for pair, count := range g.joint {
-			counts[pair] = max(counts[pair], count)
+			if count > counts[pair] && pair[0] != pair[1] {
+				counts[pair], counted[pair] = count, id
+			}
 		}
 	}
 	for pair, count := range counts {
-		if count >= minJointCommits && count != b.jointCounts[pair] && len(b.joint) < maxJoint {
-			b.joint[pair] = s.at
+		_, isKnown := b.joint[pair]
+		if count >= minJointCommits && count != b.jointCounts[pair] && (isKnown || len(b.joint) < maxJoint) {
+			b.joint[pair] = jointUse{s.at, counted[pair], isLoose(pair, s.groups[counted[pair]].joint)}
 		}
 	}
 	b.jointCounts = counts
+}
+
+// ties returns the remembered pairs with their present rates.
+func (b *Balancer) ties() (ties []tie) {
+	for pair, use := range b.joint {
+		t := tie{pair: pair, isLoose: use.isLoose, group: use.group}
+		if b.surveys[0].groups[use.group] != nil {
+			t.rate = b.surveys.weigh(use.group, func(g *groupReport) usage { return usage{writes: g.joint[pair]} })[placement.Writes]
+		}
+		ties = append(ties, t)
+	}
+	return ties
 }
 
 // mustWait reports whether a part of a bundle is moving or resting.
@@ -181,7 +204,18 @@ func (b *Balancer) plan(view *cluster.View, groups []placement.WeighedGroup) (ba
 		}
 		tables = append(tables, weighed)
 	}
-	bundles := slices.DeleteFunc(bundlesOf(tables, maps.Keys(b.joint)), func(x bundle) bool { return b.mustWait(view, x) })
+	// Moving whole families costs no transaction a second phase, so that is tried first.
+	ties := b.ties()
+	batches = b.planBundles(view, groups, bundlesOf(tables, ties, false))
+	if len(batches) == 0 && slices.ContainsFunc(ties, func(t tie) bool { return t.isLoose }) {
+		batches = b.planBundles(view, groups, bundlesOf(tables, ties, true))
+	}
+	return batches
+}
+
+// planBundles returns the moves of bundles that even out the nodes.
+func (b *Balancer) planBundles(view *cluster.View, groups []placement.WeighedGroup, bundles []bundle) (batches []batch) {
+	bundles = slices.DeleteFunc(bundles, func(x bundle) bool { return b.mustWait(view, x) })
 	weights := make([]placement.Bundle, len(bundles))
 	for i := range bundles {
 		weights[i] = bundles[i].Bundle
@@ -210,7 +244,7 @@ func (b *Balancer) carryOut(ctx context.Context, batches []batch) (errs error) {
 	b.surveys = nil
 	began := time.Now()
 	for _, x := range batches {
-		view := b.mover.opts.Cluster.View()
+		view := b.awaitRoom(ctx, began.Add(planLife))
 		isStraggler := x.reason == cluster.MoveForAffinity
 		if !isStraggler && (time.Since(began) > planLife || !view.BalancesShards() || !isCalm(view) || len(view.Moves()) > cluster.MaxMoves/2) {
 			break
@@ -241,4 +275,20 @@ func (b *Balancer) carryOut(ctx context.Context, batches []batch) (errs error) {
 		}
 	}
 	return errs
+}
+
+// awaitRoom returns the newest view once it has room for another move, or at the deadline. Small tables
+// move faster than their old copies are removed, and a new plan would take several surveys.
+func (b *Balancer) awaitRoom(ctx context.Context, deadline time.Time) *cluster.View {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	view := b.mover.opts.Cluster.View()
+	for len(view.Moves()) > cluster.MaxMoves/2 {
+		next, err := b.mover.opts.Cluster.WaitRev(ctx, view.Rev()+1)
+		if err != nil {
+			break
+		}
+		view = next
+	}
+	return view
 }

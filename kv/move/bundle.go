@@ -1,7 +1,6 @@
 package move
 
 import (
-	"iter"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/replica"
@@ -13,6 +12,25 @@ import (
 // maxSmallBytes is the size up to which a table stays in one group with its relatives. The partitions
 // or slice groups of a larger one move separately.
 const maxSmallBytes = 1 << 30
+
+// maxLooseShare tells a table that many others share, such as one that deduplicates for all queues, from
+// tables that belong together. A tie is loose if it has at most this share of either table's joint commits.
+const maxLooseShare = 0.4
+
+// tie says that transactions write two tables together.
+type tie struct {
+	pair    replica.TablePair
+	isLoose bool
+	// rate is in commits per second, and group is where they are counted.
+	rate  float64
+	group schema.GroupID
+}
+
+// isLoose judges a pair by the counts of replica.Group.JointCommits.
+func isLoose(pair replica.TablePair, counts map[replica.TablePair]int64) bool {
+	busier := max(counts[replica.TablePair{pair[0], pair[0]}], counts[replica.TablePair{pair[1], pair[1]}])
+	return float64(counts[pair]) <= maxLooseShare*float64(busier)
+}
 
 // bundle is a placement.Bundle with its shards.
 type bundle struct {
@@ -57,8 +75,9 @@ func (f families) join(a, b schema.TableID) {
 
 // bundlesOf says which units must move together, so that transactions of one phase do not need two
 // afterwards. Those are the units of a small table that is kept together, and of the small tables in
-// the same group that foreign keys or common transactions tie to it.
-func bundlesOf(tables []weighedTable, joint iter.Seq[replica.TablePair]) (bundles []bundle) {
+// the same group that foreign keys or common transactions tie to it. With cutsLoose, loose ties do not
+// count, and the bundles have the price of that in their JointWrites.
+func bundlesOf(tables []weighedTable, ties []tie, cutsLoose bool) (bundles []bundle) {
 	small := families{}
 	for _, t := range tables {
 		bytes := 0.0
@@ -74,8 +93,10 @@ func bundlesOf(tables []weighedTable, joint iter.Seq[replica.TablePair]) (bundle
 			small.join(t.ID, key.Table)
 		}
 	}
-	for pair := range joint {
-		small.join(pair[0], pair[1])
+	for _, t := range ties {
+		if !cutsLoose || !t.isLoose {
+			small.join(t.pair[0], t.pair[1])
+		}
 	}
 	type tableIn struct {
 		table schema.TableID
@@ -97,6 +118,14 @@ func bundlesOf(tables []weighedTable, joint iter.Seq[replica.TablePair]) (bundle
 			} else {
 				positions[family], bundles = len(bundles), append(bundles, u)
 			}
+		}
+	}
+	for _, t := range ties {
+		first, hasFirst := positions[tableIn{small.root(t.pair[0]), t.group}]
+		second, hasSecond := positions[tableIn{small.root(t.pair[1]), t.group}]
+		if hasFirst && hasSecond && first != second {
+			bundles[first].JointWrites += t.rate
+			bundles[second].JointWrites += t.rate
 		}
 	}
 	return bundles

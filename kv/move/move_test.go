@@ -1,7 +1,6 @@
 package move
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -29,7 +28,11 @@ func TestBundles(t *testing.T) {
 	tables := []weighedTable{table(1, 1, 1), table(2, 1, 1), table(3, 1, 1), table(4, 2, 1), table(5, 1, maxSmallBytes), table(6, 1, 1)}
 	tables[1].ForeignKeys = []schema.ForeignKey{{Table: 1}}
 	var got [][]schema.TableID
-	for _, b := range bundlesOf(tables, slices.Values([]replica.TablePair{{2, 3}, {3, 4}, {3, 5}, {5, 6}})) {
+	var ties []tie
+	for _, pair := range []replica.TablePair{{2, 3}, {3, 4}, {3, 5}, {5, 6}} {
+		ties = append(ties, tie{pair: pair})
+	}
+	for _, b := range bundlesOf(tables, ties, true) {
 		var ids []schema.TableID
 		for _, u := range b.units {
 			ids = append(ids, u.Shards[0].Table)
@@ -37,6 +40,32 @@ func TestBundles(t *testing.T) {
 		got = append(got, ids)
 	}
 	require.Equal(t, [][]schema.TableID{{1, 1, 2, 2, 3, 3}, {4, 4}, {5}, {5}, {6, 6}}, got)
+}
+
+// Queues that share one table can be parted from it, at the price of their joint commits. The tables
+// that all take part in the same transactions cannot.
+func TestLooseTies(t *testing.T) {
+	counts := map[replica.TablePair]int64{
+		{1, 1}: 30, {2, 2}: 10, {3, 3}: 10, {4, 4}: 10, {1, 2}: 10, {1, 3}: 10, {1, 4}: 10,
+		{5, 5}: 10, {6, 6}: 10, {7, 7}: 10, {8, 8}: 10, {5, 6}: 10, {5, 7}: 10, {5, 8}: 10,
+	}
+	var ties []tie
+	for pair := range counts {
+		if pair[0] != pair[1] {
+			ties = append(ties, tie{pair: pair, isLoose: isLoose(pair, counts), rate: 2, group: 1})
+		}
+	}
+	var tables []weighedTable
+	for id := schema.TableID(1); id <= 8; id++ {
+		unit := cluster.Unit{Group: 1, Shards: []schema.ShardID{{Table: id}}}
+		tables = append(tables, weighedTable{&schema.Table{ID: id}, true, []bundle{{placement.Bundle{Group: 1}, []cluster.Unit{unit}}}})
+	}
+	require.Len(t, bundlesOf(tables, ties, false), 2)
+	var prices []float64
+	for _, b := range bundlesOf(tables, ties, true) {
+		prices = append(prices, b.JointWrites)
+	}
+	require.Equal(t, []float64{6, 2, 2, 2, 0}, prices)
 }
 
 // A rate of writes counts only once it has lasted for two intervals under one leader.

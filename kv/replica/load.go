@@ -13,10 +13,11 @@ const (
 	rowsPerWrite = 16
 	// A transaction with more than maxJointTables is rather a load or a migration, and is not counted.
 	// A leader counts up to maxTablePairs, and then starts again.
-	maxJointTables, maxTablePairs = 8, 4096
+	maxJointTables, maxTablePairs = 8, 8192
 )
 
-// TablePair is two table IDs, the lower one first.
+// TablePair is two table IDs, the lower one first. A table paired with itself stands for all transactions
+// that write it together with any other.
 type TablePair [2]schema.TableID
 
 // countJointCommit notes that a transaction writes these tables. The caller holds mu.
@@ -29,7 +30,7 @@ func (l *leader) countJointCommit(tables []TableVersion) {
 	}
 	lowest := slices.MinFunc(tables, func(a, b TableVersion) int { return cmp.Compare(a.Table, b.Table) }).Table
 	for _, t := range tables {
-		if t.Table != lowest {
+		if l.jointCommits[TablePair{t.Table, t.Table}]++; t.Table != lowest {
 			l.jointCommits[TablePair{lowest, t.Table}]++
 		}
 	}

@@ -51,6 +51,18 @@ type WeighedGroup struct {
 type Bundle struct {
 	Group  schema.GroupID
 	Weight Weight
+	// JointWrites is the rate of transactions that also write other tables of the group. After a move
+	// they commit in two phases, which costs each of the two leaders about one more write.
+	JointWrites float64
+}
+
+// shifted returns the weight that the bundle's move takes from its source, and adds to its target.
+func (b *Bundle) shifted() (taken, added Weight) {
+	taken, added = b.Weight, b.Weight
+	price := min(b.JointWrites, b.Weight[Writes])
+	taken[Writes] -= price
+	added[Writes] += price
+	return taken, added
 }
 
 // ShardMove moves a bundle, which is given by its position, mainly to even out one measure.
@@ -64,10 +76,12 @@ type ShardMove struct {
 type shares struct {
 	led  map[schema.NodeID]Weight
 	mean Weight
+	// crumbs adds up, for each node and measure, the bundles that are crumbs in that measure.
+	crumbs map[schema.NodeID]Weight
 }
 
 func newShares(groups []WeighedGroup) *shares {
-	s := &shares{led: map[schema.NodeID]Weight{}}
+	s := &shares{led: map[schema.NodeID]Weight{}, crumbs: map[schema.NodeID]Weight{}}
 	for _, g := range groups {
 		s.led[g.Leader], s.mean = s.led[g.Leader].Plus(g.Weight), s.mean.Plus(g.Weight)
 	}
@@ -82,9 +96,27 @@ func (s *shares) relative(m Measure, value float64) float64 {
 	return value / max(s.mean[m], negligible()[m])
 }
 
+// tolerance is by how much a node may exceed the mean without a penalty.
+func (s *shares) tolerance(m Measure) float64 { return max(s.mean[m]/10, negligible()[m]/4) }
+
+// isCrumb reports whether a value is too small to matter by itself.
+func (s *shares) isCrumb(m Measure, value float64) bool {
+	return value < min(s.mean[m]/500, negligible()[m])
+}
+
+// addCrumbs counts a bundle of a node in the measures in which it is a crumb.
+func (s *shares) addCrumbs(node schema.NodeID, w Weight) {
+	for m := range measures {
+		if !s.isCrumb(m, w[m]) {
+			w[m] = 0
+		}
+	}
+	s.crumbs[node] = s.crumbs[node].Plus(w)
+}
+
 // penalty grows with the square of what a node leads beyond 110 % of the mean.
 func (s *shares) penalty(m Measure, led float64) float64 {
-	excess := s.relative(m, max(0, led-s.mean[m]-max(s.mean[m]/10, negligible()[m]/4)))
+	excess := s.relative(m, max(0, led-s.mean[m]-s.tolerance(m)))
 	return excess * excess
 }
 
@@ -100,8 +132,9 @@ func (s *shares) overlap(a, b Weight) (sum float64) {
 func (s *shares) relief(node schema.NodeID, w Weight) (sum float64, main Measure) {
 	var most float64
 	for m := range measures {
-		if w[m] < min(s.mean[m]/500, negligible()[m]) {
-			continue // moving crumbs does not help a node with one large table
+		// Moving a few crumbs does not help a node with one large table. Thousands of queues are all crumbs.
+		if s.isCrumb(m, w[m]) && s.crumbs[node][m] < s.tolerance(m) {
+			continue
 		}
 		led := s.led[node][m]
 		gain := s.penalty(m, led) - s.penalty(m, led-w[m])
@@ -147,11 +180,13 @@ func NextShardMoves(groups []WeighedGroup, bundles []Bundle) (moves []ShardMove)
 	order, sizes := make([]int, len(bundles)), make([]float64, len(bundles))
 	for i, b := range bundles {
 		order[i], sizes[i] = i, s.overlap(b.Weight, b.Weight)
+		s.addCrumbs(leaders[b.Group], b.Weight)
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(sizes[b], sizes[a]) })
 	for _, i := range order {
-		from, w := leaders[bundles[i].Group], bundles[i].Weight
-		relief, main := s.relief(from, w)
+		from := leaders[bundles[i].Group]
+		taken, w := bundles[i].shifted()
+		relief, main := s.relief(from, taken)
 		if relief == 0 {
 			continue
 		}
@@ -161,7 +196,7 @@ func NextShardMoves(groups []WeighedGroup, bundles []Bundle) (moves []ShardMove)
 		}
 		left := s.led[from]
 		for m := range left {
-			left[m] -= w[m]
+			left[m] -= taken[m]
 		}
 		s.led[from], s.led[to.Leader], to.Weight = left, s.led[to.Leader].Plus(w), to.Weight.Plus(w)
 		moves = append(moves, ShardMove{Bundle: i, To: to.ID, For: main})

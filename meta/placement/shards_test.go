@@ -50,7 +50,9 @@ func TestShardsSpread(t *testing.T) {
 
 // A single large or busy table is no better off elsewhere, and the crumbs beside it stay too.
 func TestShardsStay(t *testing.T) {
-	require.Zero(t, evenOut(t, []Bundle{{1, Weight{Bytes: 1 << 30}}, {1, Weight{Bytes: 100}}, {2, Weight{Writes: 1e5}}}))
+	require.Zero(t, evenOut(t, []Bundle{
+		{Group: 1, Weight: Weight{Bytes: 1 << 30}}, {Group: 1, Weight: Weight{Bytes: 100}}, {Group: 2, Weight: Weight{Writes: 1e5}},
+	}))
 }
 
 // Random clusters come to rest, although the measures pull in different directions.
@@ -65,4 +67,22 @@ func TestShardsComeToRest(t *testing.T) {
 		}
 		require.LessOrEqual(t, evenOut(t, bundles), 2*len(bundles))
 	})
+}
+
+// Thousands of bundles spread, although each is far too small to matter by itself.
+func TestCrumbsSpread(t *testing.T) {
+	for _, w := range []Weight{{Bytes: 100_000}, {Rows: 100}, {Tables: 1}, {Writes: 1}} {
+		bundles := slices.Repeat([]Bundle{{Group: 1, Weight: w}}, 10_000)
+		require.LessOrEqual(t, evenOut(t, bundles), 8000)
+		require.False(t, Uneven(weigh(bundles)))
+	}
+}
+
+// Busy bundles move if that saves their leader more writes than the two-phase commits add.
+func TestPriceOfTwoPhases(t *testing.T) {
+	queues := func(joint float64) []Bundle {
+		return slices.Repeat([]Bundle{{Group: 1, Weight: Weight{Writes: 300}, JointWrites: joint}}, 12)
+	}
+	require.Greater(t, evenOut(t, queues(100)), 5)
+	require.Zero(t, evenOut(t, queues(300)))
 }
