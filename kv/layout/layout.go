@@ -145,10 +145,13 @@ func (l *Layout) Micros(v int64) int64 {
 
 // PartitionOf returns the partition of a row, given the key encoding of its Hashed columns.
 func (l *Layout) PartitionOf(encoded []byte) uint16 {
-	// A bigint is encoded as a marker and eight bytes that sort like it. NULL is only a marker.
-	if stripe := l.Table.Stripe(); stripe > 0 && len(encoded) > 8 {
-		const signBit = 1 << 63
-		return uint16((binary.BigEndian.Uint64(encoded[1:]) ^ signBit) / uint64(stripe) % uint64(l.Table.Partitions))
+	// An integer is encoded as a marker and four or eight bytes that sort like it. NULL is only a marker.
+	if stripe := l.Table.Stripe(); stripe > 0 && len(encoded) > 4 {
+		value := uint64(int32(binary.BigEndian.Uint32(encoded[1:]) ^ 1<<31))
+		if len(encoded) > 8 {
+			value = binary.BigEndian.Uint64(encoded[1:]) ^ 1<<63
+		}
+		return uint16(value / uint64(stripe) % uint64(l.Table.Partitions))
 	}
 	return uint16(xxhash.Sum64(encoded) % uint64(l.Table.Partitions))
 }

@@ -47,7 +47,7 @@ func (c *Cluster) RemoveShards(ctx context.Context, ids []schema.ShardID) (rev i
 // which the view shows none.
 func (c *Cluster) DropTable(ctx context.Context, table schema.TableID) (rev int64, err error) {
 	rev, err = c.update(ctx, func(_ context.Context, v *View) ([]etcd.Txn, error) {
-		if v.tables[table] == nil {
+		if v.tables.get(table) == nil {
 			return nil, nil
 		}
 		return []etcd.Txn{{Then: []etcd.Op{etcd.DeletePrefix(catalog.ShardsPrefix(table)), etcd.Delete(creationTimesKey(table))}}}, nil

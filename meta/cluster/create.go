@@ -121,7 +121,7 @@ const (
 // planShards returns a transaction that creates the first of the wanted shards that v lacks, and the
 // wanted shards that it leaves to the next transaction. want is sorted.
 func planShards(v *View, t *schema.Table, want []schema.ShardID, beside schema.GroupID) (txn etcd.Txn, rest []schema.ShardID, err error) {
-	ts := cmp.Or(v.tables[t.Storage()], &tableShards{})
+	ts := cmp.Or(v.tables.get(t.Storage()), &tableShards{})
 	// The shards that belong under one key are neighbours, except where those of rows without a
 	// time, whose start is 0, come between. Hence a map, and a list in the order of creation.
 	missing := make(map[runID][]schema.ShardID)

@@ -42,7 +42,7 @@ func (c *Cluster) RemoveGroup(ctx context.Context, id schema.GroupID) error {
 		if slices.ContainsFunc(v.moves, func(m *Move) bool { return m.From == id || m.To == id }) {
 			return nil, nil
 		}
-		for table := range v.tables {
+		for table := range v.tables.ids {
 			if slices.Contains(v.AllGroups(table), id) {
 				return nil, nil
 			}

@@ -37,11 +37,18 @@ type Applicant struct {
 	Replace schema.NodeID
 	// Unattended says that no operator has chosen Replace. No group may then lose its majority by it.
 	Unattended bool
+	// Ephemeral is Node.Ephemeral. The caller has checked that no other process runs at the address.
+	Ephemeral bool
+	// IsBanned, which an Ephemeral applicant needs, reports whether an ID must never be used again.
+	IsBanned func(schema.NodeID) bool
 }
 
 // AddNode registers a node that is about to join, unless the cluster would then have more than
 // maxNodes nodes. It returns an ID that no other node has ever had. If the applicant repeats its
 // request before it has booted, it gets the same ID. Any node may call AddNode.
+//
+// An ephemeral applicant gets the ID of an earlier ephemeral node if it can, because its restarts would
+// otherwise use up the IDs. Such a node has stored nothing, so this is no different from its restart.
 func (c *Cluster) AddNode(ctx context.Context, a Applicant, maxNodes int) (id schema.NodeID, err error) {
 	if err := a.Levels.check(c.View().Level()); err != nil {
 		return 0, err
@@ -60,6 +67,10 @@ func (c *Cluster) AddNode(ctx context.Context, a Applicant, maxNodes int) (id sc
 			changed = append(changed, lost)
 		}
 		live := slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool { return n.State == NodeDead })
+		if heir := inherit(nodes, a); heir != nil && len(live) < maxNodes {
+			id = heir.ID
+			return append(slices.DeleteFunc(changed, func(n *Node) bool { return n.ID == id }), heir), nil
+		}
 		if i := slices.IndexFunc(live, func(n *Node) bool { return n.RPC == a.RPC }); i >= 0 {
 			if id = live[i].ID; live[i].Epoch > 0 {
 				return nil, refuse("node %d has the address %s; if its data directory is lost, add --replace %d", id, a.RPC, id)
@@ -74,9 +85,38 @@ func (c *Cluster) AddNode(ctx context.Context, a Applicant, maxNodes int) (id sc
 			return nil, refuse("all %d node IDs have been used", maxNode)
 		}
 		id = last + 1
-		return append(changed, &Node{ID: id, RPC: a.RPC, Data: a.Data, Meta: a.Meta, Level: a.Levels.Max}), nil
+		return append(changed, &Node{ID: id, RPC: a.RPC, Data: a.Data, Meta: a.Meta, Ephemeral: a.Ephemeral, Level: a.Levels.Max}), nil
 	})
 	return id, err
+}
+
+// inherit returns the descriptor with which an ephemeral applicant takes over the ID of an earlier one,
+// or nil. That is the node which had its address, or else one that has left.
+func inherit(nodes []*Node, a Applicant) *Node {
+	if !a.Ephemeral {
+		return nil
+	}
+	i := slices.IndexFunc(nodes, func(n *Node) bool { return n.RPC == a.RPC && n.State != NodeDead })
+	if i < 0 {
+		i = slices.IndexFunc(nodes, func(n *Node) bool { return n.Ephemeral && n.State == NodeDead && !a.IsBanned(n.ID) })
+	}
+	if i < 0 || !nodes[i].Ephemeral {
+		return nil
+	}
+	return &Node{ID: nodes[i].ID, Name: nodes[i].Name, Epoch: nodes[i].Epoch, RPC: a.RPC, Ephemeral: true, Level: a.Levels.Max}
+}
+
+// Retire marks an ephemeral node dead, because its process has ended. It does nothing if the descriptor
+// has passed to another process since the caller read it. Any node may call it.
+func (c *Cluster) Retire(ctx context.Context, seen *Node) error {
+	return c.editNodes(ctx, func(nodes []*Node) ([]*Node, error) {
+		n := findNode(nodes, seen.ID)
+		if n == nil || !n.Ephemeral || n.State == NodeDead || n.Epoch != seen.Epoch || n.RPC != seen.RPC || n.Down != seen.Down {
+			return nil, nil
+		}
+		n.markLost()
+		return []*Node{n}, nil
+	})
 }
 
 // markReplaced marks the node dead whose place the applicant takes, and returns it.

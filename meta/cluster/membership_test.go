@@ -189,3 +189,35 @@ func FuzzDecodeCluster(f *testing.F) {
 		require.Equal(t, []any{id, level}, []any{gotID, gotLevel})
 	})
 }
+
+// A gateway without a directory takes the ID of the one that had its address, or of one that has left.
+// It never takes that of a node with a directory, of a running gateway elsewhere, or a banned one.
+func TestEphemeralIDs(t *testing.T) {
+	f := newFleet(t)
+	var banned schema.NodeID
+	start := func(address string) *Node {
+		a := Applicant{RPC: address, Levels: thisRelease, Ephemeral: true, IsBanned: func(id schema.NodeID) bool { return id == banned }}
+		id, err := f.first.AddNode(t.Context(), a, 100)
+		require.NoError(t, err)
+		_, err = f.boot(id, thisRelease, Node{RPC: address, Ephemeral: true})
+		require.NoError(t, err)
+		return f.view().Node(id)
+	}
+	crashed, other := start("a:1"), start("b:1")
+	require.NotEqual(t, crashed.ID, other.ID)
+	restarted := start("a:1")
+	require.Equal(t, crashed.ID, restarted.ID)
+	require.Greater(t, restarted.Epoch, crashed.Epoch)
+
+	require.NoError(t, f.first.Retire(t.Context(), crashed))
+	require.NoError(t, f.first.Retire(t.Context(), f.view().Node(1)))
+	require.True(t, f.view().Up(restarted.ID) && f.view().Up(1))
+	require.NoError(t, f.first.Retire(t.Context(), restarted))
+	require.NoError(t, f.first.Retire(t.Context(), other))
+	banned = restarted.ID
+	require.Equal(t, other.ID, start("c:1").ID)
+	require.Greater(t, start("d:1").ID, other.ID)
+
+	_, err := f.first.AddNode(t.Context(), Applicant{RPC: "host:1", Levels: thisRelease, Ephemeral: true}, 100)
+	requireRefusal(t, err, "has the address")
+}

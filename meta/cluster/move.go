@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"encoding/binary"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -130,15 +129,14 @@ func (v *View) PlacedAt(storage schema.TableID, rev int64) *View {
 	if len(edits) == 0 {
 		return v
 	}
-	table := tableEdit{old: v.tables[storage], changed: map[runID]*run{}}
+	table := tableEdit{old: v.tables.get(storage), changed: map[runID]*run{}}
 	for _, e := range edits {
 		for _, c := range e.chunks {
 			table.set(e.id, storedChunk{c.n, c.modRev, newShardList(c.shards)})
 		}
 	}
 	earlier := *v
-	earlier.tables = maps.Clone(v.tables)
-	earlier.tables[storage] = table.finish()
+	earlier.tables = v.tables.with(map[schema.TableID]*tableShards{storage: table.finish()})
 	return &earlier
 }
 

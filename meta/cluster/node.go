@@ -60,6 +60,9 @@ type Node struct {
 	// Data and Meta are its roles. A data node holds replicas of the data groups. A meta node may
 	// be chosen as a MetaMember. A node with neither role is a gateway.
 	Data, Meta bool
+	// Ephemeral marks a gateway that has no data directory, and so joins anew at each start. It is the only
+	// kind of node whose ID can pass to another process; see Cluster.AddNode.
+	Ephemeral bool
 
 	// The following fields are written by others, and survive a restart of the node.
 
@@ -97,12 +100,16 @@ func (v *View) MetaMembers() []*Node {
 }
 
 // nodeVersion 2 appends Level, StateSinceUs, StateWork, Down, Full, MetaMember and MetaVoter to
-// version 1.
-const nodeVersion = 2
+// version 1. Version 3 has the same fields, and is used only for an Ephemeral node.
+const nodeVersion, ephemeralNodeVersion = 2, 3
 
 // appendNode appends the record of n. Numbers are uvarints; a string is its length and its bytes.
 func appendNode(dst []byte, n *Node) []byte {
-	return schema.AppendRecord(dst, nodeVersion, func(b []byte) []byte {
+	version := byte(nodeVersion)
+	if n.Ephemeral {
+		version = ephemeralNodeVersion
+	}
+	return schema.AppendRecord(dst, version, func(b []byte) []byte {
 		b = appendUvarints(b, uint64(n.State), n.Epoch, uint64(n.StartedUs), bit(n.Data), bit(n.Meta))
 		for _, s := range []string{n.Name, n.Zone, n.Version, n.SQL, n.RPC} {
 			b = append(appendUvarints(b, uint64(len(s))), s...)
@@ -113,7 +120,7 @@ func appendNode(dst []byte, n *Node) []byte {
 }
 
 func decodeNode(id schema.NodeID, src []byte) (*Node, error) {
-	version, b, err := schema.OpenRecord(src, nodeVersion)
+	version, b, err := schema.OpenRecord(src, ephemeralNodeVersion)
 	if err != nil {
 		return nil, err
 	}
@@ -129,6 +136,7 @@ func decodeNode(id schema.NodeID, src []byte) (*Node, error) {
 		n.Level, n.MetaMember = 1, n.State != NodeDead
 		return n, r.close()
 	}
+	n.Ephemeral = version == ephemeralNodeVersion
 	n.Level = uint32(r.uvarint(math.MaxUint32))
 	n.StateSinceUs, n.StateWork = int64(r.uvarint(maxUint)), uint32(r.uvarint(math.MaxUint32))
 	for _, flag := range []*bool{&n.Down, &n.Full, &n.MetaMember, &n.MetaVoter} {

@@ -53,7 +53,7 @@ func (c *Cluster) AdoptShard(ctx context.Context, t *schema.Table, id schema.Sha
 		if _, known := v.Shard(id); known {
 			return nil, nil
 		}
-		shards := cmp.Or(v.tables[t.Storage()], &tableShards{})
+		shards := cmp.Or(v.tables.get(t.Storage()), &tableShards{})
 		txn := etcd.Txn{
 			If:   []etcd.Cond{{Key: creationKey, ModRev: v.Rev(), AtMost: true}},
 			Then: []etcd.Op{etcd.Put(creationKey, nil)},

@@ -40,7 +40,7 @@ func TestSparseRunsShareKeys(t *testing.T) {
 	create := func(tbl *schema.Table, ids []schema.ShardID) (keys int) {
 		_, err := w.CreateShards(t.Context(), tbl, ids, 0)
 		require.NoError(t, err)
-		return len(w.View().tables[tbl.ID].sliced)
+		return len(w.View().tables.get(tbl.ID).sliced)
 	}
 	const runs = 80 * maxSharedShards
 	bulk := w.sliced(t, "bulk", 1)
@@ -130,7 +130,7 @@ func TestKeysMatchModel(t *testing.T) {
 		}
 		require.Len(rt, all, len(model))
 		require.True(rt, maps.Equal(model, groups))
-		if ts := reloaded.tables[tbl.ID]; ts != nil {
+		if ts := reloaded.tables.get(tbl.ID); ts != nil {
 			require.True(rt, ts.ordered)
 			for _, r := range ts.sliced {
 				shards := r.shards.expand()

@@ -136,10 +136,7 @@ func (t *tableShards) keyGroup(table *schema.Table) schema.GroupID {
 // home returns the group of an unpartitioned table, which its first shard has fixed. It returns 0
 // if the table has no shards yet.
 func (v *View) home(storage schema.TableID) schema.GroupID {
-	if t := v.tables[storage]; t != nil && len(t.keyed) > 0 {
-		return t.keyed[0].firstGroup()
-	}
-	return 0
+	return v.tables.get(storage).home()
 }
 
 // relativesHome returns the home of a table that should share its group with t, or 0 if there is
@@ -234,12 +231,11 @@ func newSpreader(v *View, t *schema.Table) *spreader {
 func (s *spreader) measure(around runID) *load {
 	l := newLoad(s.view)
 	if unpartitioned(s.table) {
-		for id := range s.view.tables {
-			if home := s.view.home(id); home != 0 {
-				l.add(home)
-			}
+		for home, count := range s.view.tables.homeCounts() {
+			l.byGroup[home] = count
+			l.byNode[s.view.Leader(home)] += count
 		}
-	} else if t := s.view.tables[s.table.Storage()]; t != nil {
+	} else if t := s.view.tables.get(s.table.Storage()); t != nil {
 		i, _ := findRun(t.sliced, around)
 		for _, r := range t.sliced[max(i-loadWindow, 0):min(i+loadWindow, len(t.sliced))] {
 			l.addRun(r.shards.patterns, false)

@@ -16,7 +16,7 @@ type Unit struct {
 
 // Units returns the units of a table's live shards.
 func (v *View) Units(storage schema.TableID) (units []Unit) {
-	t := v.tables[storage]
+	t := v.tables.get(storage)
 	if t == nil {
 		return nil
 	}

@@ -23,7 +23,7 @@ type View struct {
 	groups []*Group // by id
 	nodes  []*Node  // by id
 	status map[schema.GroupID]*status
-	tables map[schema.TableID]*tableShards
+	tables *tableMap
 
 	shardsRev, statusRev int64
 
@@ -95,7 +95,7 @@ func (v *View) Node(id schema.NodeID) *Node {
 // Tables returns the ids of the tables that have shards, in order. One that the
 // catalog does not know has been dropped halfway: finish it with DropTable.
 func (v *View) Tables() []schema.TableID {
-	return slices.Sorted(maps.Keys(v.tables))
+	return slices.Sorted(v.tables.ids)
 }
 
 // Shards returns the shards of a table whose range intersects [lo, hi), in µs
@@ -110,7 +110,7 @@ func (v *View) Shards(table schema.TableID, lo, hi int64, nulls bool) []schema.S
 
 // AppendShards appends what Shards returns.
 func (v *View) AppendShards(dst []schema.Shard, table schema.TableID, lo, hi int64, nulls bool) []schema.Shard {
-	if t := v.tables[table]; t != nil {
+	if t := v.tables.get(table); t != nil {
 		return t.appendRange(dst, lo, hi, nulls, nil)
 	}
 	return dst
@@ -119,7 +119,7 @@ func (v *View) AppendShards(dst []schema.Shard, table schema.TableID, lo, hi int
 // ShardsIn returns those of the Shards that are in the wanted groups. It does not copy the others,
 // so its cost follows a node's share of a table and not the size of the table.
 func (v *View) ShardsIn(table schema.TableID, lo, hi int64, nulls bool, wanted func(schema.GroupID) bool) []schema.Shard {
-	t := v.tables[table]
+	t := v.tables.get(table)
 	if t == nil {
 		return nil
 	}
@@ -136,7 +136,7 @@ func (v *View) ShardsIn(table schema.TableID, lo, hi int64, nulls bool, wanted f
 // ShardGroups returns the groups of the Shards in order, and the number of those shards. It looks at
 // single shards only where a run is in several groups or partly outside the range.
 func (v *View) ShardGroups(table schema.TableID, lo, hi int64, nulls bool) (groups []schema.GroupID, shards int) {
-	t := v.tables[table]
+	t := v.tables.get(table)
 	if t == nil {
 		return nil, 0
 	}
@@ -167,7 +167,7 @@ func (v *View) ShardGroups(table schema.TableID, lo, hi int64, nulls bool) (grou
 // If they may hold the keys of rows whose time is NULL, the whole slice is left out, because its
 // rows must not be dropped without their keys.
 func (v *View) Slices(t *schema.Table, from, before int64) (ids []schema.ShardID) {
-	stored := v.tables[t.Storage()]
+	stored := v.tables.get(t.Storage())
 	if !t.Sliced() || stored == nil {
 		return nil
 	}
@@ -196,7 +196,7 @@ func (v *View) Slices(t *schema.Table, from, before int64) (ids []schema.ShardID
 // AllShards returns every shard of a table, those of key homes and those that are
 // being dropped too, in order.
 func (v *View) AllShards(table schema.TableID) []schema.Shard {
-	t := v.tables[table]
+	t := v.tables.get(table)
 	if t == nil {
 		return nil
 	}
@@ -210,7 +210,7 @@ func (v *View) AllShards(table schema.TableID) []schema.Shard {
 
 // AllGroups returns the groups of AllShards in order, without listing the shards.
 func (v *View) AllGroups(table schema.TableID) (groups []schema.GroupID) {
-	for r := range cmp.Or(v.tables[table], &tableShards{}).runs {
+	for r := range cmp.Or(v.tables.get(table), &tableShards{}).runs {
 		for s := range r.shards.patterns {
 			if i, found := slices.BinarySearch(groups, s.Group); !found {
 				groups = slices.Insert(groups, i, s.Group)
@@ -222,14 +222,14 @@ func (v *View) AllGroups(table schema.TableID) (groups []schema.GroupID) {
 
 // IsRemovingShards reports whether a table has shards that are being dropped or have expired.
 func (v *View) IsRemovingShards(table schema.TableID) bool {
-	t := v.tables[table]
+	t := v.tables.get(table)
 	return t != nil && t.leaving > 0
 }
 
 // ShardCount returns how many shards a table has for its rows, without those that
 // are being dropped: what Shards returns at most.
 func (v *View) ShardCount(table schema.TableID) int {
-	if t := v.tables[table]; t != nil {
+	if t := v.tables.get(table); t != nil {
 		return t.live
 	}
 	return 0
@@ -240,7 +240,7 @@ func (v *View) ShardCount(table schema.TableID) int {
 // a time start is 0 and partition schema.NullPartition. The slice belongs to the
 // view.
 func (v *View) Slice(table schema.TableID, start int64, partition uint16) []schema.Shard {
-	t := v.tables[table]
+	t := v.tables.get(table)
 	if t == nil {
 		return nil
 	}
@@ -265,7 +265,7 @@ func (v *View) Shard(id schema.ShardID) (schema.Shard, bool) {
 
 // locate returns a shard and its run.
 func (v *View) locate(id schema.ShardID) (s schema.Shard, in *run, ok bool) {
-	t := v.tables[id.Table]
+	t := v.tables.get(id.Table)
 	if t == nil {
 		return schema.Shard{}, nil, false
 	}
@@ -396,7 +396,7 @@ func (e *edit) shardEvent(ev *etcd.Event) error {
 		if e.tableEdits == nil {
 			e.tableEdits = make(map[schema.TableID]*tableEdit)
 		}
-		t = &tableEdit{old: cmp.Or(e.tables[table], &tableShards{}), changed: make(map[runID]*run)}
+		t = &tableEdit{old: cmp.Or(e.tables.get(table), &tableShards{}), changed: make(map[runID]*run)}
 		e.tableEdits[table] = t
 	}
 	t.set(id, c)
@@ -408,14 +408,11 @@ func (e *edit) finishTables() {
 	if len(e.tableEdits) == 0 {
 		return
 	}
-	tables := make(map[schema.TableID]*tableShards, len(e.tables)+len(e.tableEdits))
-	maps.Copy(tables, e.tables)
+	changed := make(map[schema.TableID]*tableShards, len(e.tableEdits))
 	for id, change := range e.tableEdits {
-		if tables[id] = change.finish(); tables[id].empty() {
-			delete(tables, id)
-		}
+		changed[id] = change.finish()
 	}
-	e.tables = tables
+	e.tables = e.tables.with(changed)
 }
 
 func (e *edit) statusEvent(ev *etcd.Event) error {

@@ -51,12 +51,13 @@ const (
 	tableReferrers   = 55 // packed varints
 	// The first release stored an unknown unit as microseconds. So microseconds count as named
 	// only with this field.
-	tableMicrosNamed = 56  // varint, 1
-	tableOrderSource = 60  // varint
-	tableOrderWithin = 61  // varint
-	tableFixedOrigin = 75  // varint, 1
-	tableTimeChoice  = 76  // varint
-	tableStripe      = 130 // zigzag
+	tableMicrosNamed   = 56  // varint, 1
+	tableOrderSource   = 60  // varint
+	tableOrderWithin   = 61  // varint
+	tableFixedOrigin   = 75  // varint, 1
+	tableTimeChoice    = 76  // varint
+	tableStripe        = 130 // zigzag
+	tableStripesNarrow = 156 // varint, 1
 
 	tableRetentionMonths = 80 // zigzag
 	tablePolicy          = 81 // message, repeated; job.go says of what
@@ -140,6 +141,9 @@ func AppendTable(dst []byte, t *Table) []byte {
 		b = appendUint(b, tableChanged, uint64(t.Changed))
 		b = appendInt(b, tableHistory, t.History)
 		b = appendInt(b, tableStripe, t.PartitionStripe)
+		if t.StripesNarrow {
+			b = appendUint(b, tableStripesNarrow, 1)
+		}
 		if !t.OrderedKeys {
 			b = appendOrdinals(b, tableSortBy, t.OrderBy)
 		}
@@ -242,6 +246,8 @@ func DecodeTable(src []byte) (*Table, error) {
 			return setInt(&t.Width, f)
 		case tableStripe:
 			return setInt(&t.PartitionStripe, f)
+		case tableStripesNarrow:
+			t.StripesNarrow = f.num != 0
 		case tableMaxRows:
 			return setInt(&t.MaxRows, f)
 		case tablePartitions:

@@ -28,12 +28,15 @@ func (t *Table) SameLayout(o *Table) bool {
 }
 
 // Stripe returns how many consecutive values of the partition column share a partition, or 0 if the
-// values are hashed. Stripes need a single partition column of type bigint, which ALTER TABLE can change.
+// values are hashed. Stripes need a single partition column of an integer type, which ALTER TABLE can change.
 func (t *Table) Stripe() int64 {
-	if t.PartitionStripe <= 0 || len(t.PartitionBy) != 1 || t.Columns[t.PartitionBy[0]].Type.ID != types.Int8 {
+	if t.PartitionStripe <= 0 || len(t.PartitionBy) != 1 {
 		return 0
 	}
-	return t.PartitionStripe
+	if id := t.Columns[t.PartitionBy[0]].Type.ID; id == types.Int8 || t.StripesNarrow && (id == types.Int4 || id == types.Int2) {
+		return t.PartitionStripe
+	}
+	return 0
 }
 
 // SameFace reports whether statements see the same table: its name, and the names, types

@@ -154,6 +154,9 @@ type Table struct {
 	PartitionBy []int
 	// PartitionStripe is the option partition_stripe, or 0. Stripe says whether it applies.
 	PartitionStripe int64
+	// StripesNarrow lets the option apply to an int or a smallint. Earlier releases kept PartitionStripe when
+	// ALTER TABLE gave the column such a type, and hashed its values from then on.
+	StripesNarrow bool
 	// OrderBy lists the ordinals by which the rows of a table without a primary key are sorted
 	// where many lie together. In tables of earlier versions, OrderedKeys, they lead the row
 	// key too.

@@ -319,6 +319,11 @@ func (b *binder) applyOptions(t *schema.Table, o *options) error {
 	if err := partitioning(t, o); err != nil {
 		return err
 	}
+	if t.StripesNarrow {
+		if err := b.RequireLevel(cluster.LevelNarrowStripes, "option \"partition_stripe\" on an int or a smallint"); err != nil {
+			return err
+		}
+	}
 	return canExpire(t)
 }
 
@@ -659,8 +664,9 @@ func partitioning(t *schema.Table, o *options) error {
 	if t.Time >= 0 && t.Partitions > 1 && len(t.PartitionBy) == 0 {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "option \"partitions\" requires option \"partition_by\" for this table")
 	}
+	t.StripesNarrow = o.stripe > 0 && len(t.PartitionBy) == 1 && t.Columns[t.PartitionBy[0]].Type.ID != types.Int8
 	if t.PartitionStripe = o.stripe; t.Stripe() != o.stripe {
-		return sqlerr.New(sqlerr.InvalidParameterValue, "option \"partition_stripe\" requires one partition column of type bigint")
+		return sqlerr.New(sqlerr.InvalidParameterValue, "option \"partition_stripe\" requires one partition column of an integer type")
 	}
 	if len(o.orderBy) > 0 && len(t.Key) > 0 {
 		return sqlerr.NotSupported("option \"order_by\" of a table with a primary key")

@@ -51,7 +51,8 @@ type Config struct {
 	// Data is the data directory; it is made when it does not exist. Default
 	// "fasti-data". Not used with Memory.
 	Data string
-	// Memory keeps everything in memory: nothing survives the process.
+	// Memory keeps everything in memory: nothing survives the process. Only a gateway can join a cluster
+	// like that.
 	Memory bool
 	// SQL, HTTP and RPC are the addresses to listen on, as HOST:PORT; port 0
 	// picks a free one. An empty SQL or HTTP address does not listen.
@@ -142,8 +143,8 @@ func (c *Config) Validate() error {
 		switch {
 		case c.Token == "":
 			complain("--join needs --token-file or --token: what fasti token prints on a node of the cluster")
-		case c.Memory:
-			complain("--join with --in-memory or a bare --memory: an in-memory node cannot be part of a cluster")
+		case c.Memory && (c.HasRole(RoleData) || c.HasRole(RoleMeta)):
+			complain("--join with --in-memory or a bare --memory: a node of a cluster needs a data directory, unless it has --roles=gateway")
 		case c.RPC == "":
 			complain("--join needs --rpc: an address for other nodes")
 		}

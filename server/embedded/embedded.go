@@ -26,6 +26,9 @@ const failedShutdownWait = 5 * time.Second
 type DB struct {
 	node       *node.Node
 	connConfig *pgx.ConnConfig
+	// These stay valid after the node has closed.
+	nodeID         int
+	clusterID, rpc string
 
 	// running ends when the database stops for any reason, and its cause is that reason.
 	running context.Context
@@ -65,9 +68,9 @@ func Open(ctx context.Context, dir string, o Options) (*DB, error) {
 	defer cancel()
 	started := make(chan struct{})
 	go db.run(ctx, started, node.Options{
-		Config: c, Logger: o.Logger, Registerer: o.Registerer,
-		OnFatal: func(err error) { db.fail(fmt.Errorf("fasti: %w", err)) },
-		OnStop:  func(err error) { db.stop(fmt.Errorf("fasti: %w", err)) },
+		Config: c, Logger: o.Logger, Registerer: o.Registerer, RewordHint: nameOptions,
+		OnFatal: func(err error) { db.fail(reword(err)) },
+		OnStop:  func(err error) { db.stop(reword(err)) },
 	})
 	select {
 	case <-started:
@@ -89,10 +92,10 @@ func (db *DB) run(ctx context.Context, started chan<- struct{}, o node.Options) 
 	}()
 	n, err := node.Start(ctx, o)
 	if err != nil {
-		db.stop(fmt.Errorf("fasti: %w", err))
+		db.stop(reword(err))
 		return
 	}
-	db.node = n
+	db.node, db.nodeID, db.clusterID, db.rpc = n, n.ID(), n.ClusterID(), n.RPC()
 	close(started)
 
 	<-db.Done()

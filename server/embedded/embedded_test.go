@@ -3,19 +3,23 @@ package embedded_test
 import (
 	"context"
 	"database/sql"
+	"fmt"
 	"net"
 	"net/http"
 	"path/filepath"
 	"reflect"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/embedded"
@@ -115,7 +119,20 @@ func TestBadOptions(t *testing.T) {
 	_, err = embedded.Open(t.Context(), "", embedded.Options{RPC: "127.0.0.1:0", Join: []string{freeAddress(t)}, Token: node.NewToken()})
 	require.ErrorContains(t, err, "needs a data directory")
 	_, err = embedded.Open(t.Context(), t.TempDir(), embedded.Options{Gateway: true})
-	require.ErrorContains(t, err, "join")
+	require.ErrorContains(t, err, "Options.Gateway needs Options.Join")
+	for option, o := range map[string]embedded.Options{
+		"Options.Cache": {Cache: 1}, "Options.Memory": {Memory: 1}, "Options.Zone": {Zone: "\n"}, "Options.Advertise": {Advertise: "x"},
+		"Options.Token": {RPC: "127.0.0.1:0", Join: []string{freeAddress(t)}, Token: "x"}, "Options.Replace": {Replace: 1 << 20},
+	} {
+		_, err = embedded.Open(t.Context(), t.TempDir(), o)
+		require.ErrorContains(t, err, option)
+		require.NotContains(t, err.Error(), "--")
+	}
+	small := embedded.Options{Configure: func(c *config.Config) { c.MaxTxnBytes = 1 << 20 }}
+	_, err = connect(t, open(t, "", small)).Exec(t.Context(), "CREATE TABLE t (v text); INSERT INTO t SELECT md5(g::text) FROM generate_series(1, 99999) g")
+	var refused *pgconn.PgError
+	require.ErrorAs(t, err, &refused)
+	require.Contains(t, refused.Hint, "Config.MaxTxnBytes")
 }
 
 func TestRegisterer(t *testing.T) {
@@ -160,8 +177,9 @@ func freeAddress(t *testing.T) string {
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	conn := connect(t, open(t, dir, embedded.Options{RPC: "127.0.0.1:0"}))
-	address := value(t, conn, "SELECT rpc FROM fasti.nodes")
+	first := open(t, dir, embedded.Options{RPC: "127.0.0.1:0", Zone: "a"})
+	conn, address := connect(t, first), first.RPC()
+	require.Equal(t, address+" a", value(t, conn, "SELECT rpc || ' ' || zone FROM fasti.nodes"))
 	run(t, conn, "CREATE TABLE shared AS SELECT 42 AS answer")
 	token, err := node.Token(dir)
 	require.NoError(t, err)
@@ -174,6 +192,41 @@ func TestCluster(t *testing.T) {
 		require.Equal(t, "42", value(t, connect(t, db), "SELECT answer FROM shared"))
 	}
 	require.Equal(t, "data,meta data,meta gateway", value(t, conn, "SELECT string_agg(roles::text, ' ' ORDER BY node_id) FROM fasti.nodes"))
+
+	// Every node runs the same script at its start. The transactions overlap, and the later ones wait.
+	const script = "CREATE SCHEMA IF NOT EXISTS s; CREATE TABLE IF NOT EXISTS s.t (id serial PRIMARY KEY); CREATE TABLE IF NOT EXISTS u AS SELECT 1 AS one"
+	run(t, conn, "BEGIN; "+script)
+	var scripts errgroup.Group
+	for _, db := range []*embedded.DB{member, gateway} {
+		other := connect(t, db)
+		pid := other.PgConn().PID()
+		scripts.Go(func() error { _, err := other.Exec(t.Context(), script); return err })
+		require.Eventually(t, func() bool { return value(t, conn, fmt.Sprintf("pg_blocking_pids(%d)", pid)) != "{}" }, patience, 10*time.Millisecond)
+	}
+	run(t, conn, "COMMIT")
+	require.NoError(t, scripts.Wait())
+
+	require.Eventually(t, func() bool {
+		leader, err := embedded.Leader(t.Context(), conn, "u", nil)
+		return err == nil && strconv.Itoa(leader) == value(t, conn, "SELECT min(leader) FROM fasti.shards WHERE table_name = 'u'")
+	}, patience, 10*time.Millisecond)
+
+	// A drained program is not ready, but still gets into its database.
+	require.True(t, member.Ready())
+	run(t, connect(t, member), "SELECT fasti.drain_node($1)", member.NodeID())
+	require.False(t, member.Ready())
+	run(t, connect(t, member), "SELECT fasti.undrain_node($1)", member.NodeID())
+	require.Eventually(t, member.Ready, patience, 10*time.Millisecond)
+
+	// A gateway without a directory leaves when it closes, and the next one gets its ID.
+	for range 2 {
+		visitor := open(t, "", joining)
+		require.Equal(t, 4, visitor.NodeID())
+		require.Equal(t, "42", value(t, connect(t, visitor), "SELECT answer FROM shared"))
+		require.NoError(t, visitor.Close())
+		require.False(t, visitor.Ready())
+		require.Eventually(t, func() bool { return value(t, conn, "SELECT state FROM fasti.nodes WHERE node_id = 4") == "dead" }, patience, 10*time.Millisecond)
+	}
 
 	// This takes the same path as a full disk: the node asks to be stopped.
 	run(t, conn, "SELECT fasti.decommission_node(3)")

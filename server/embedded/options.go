@@ -36,8 +36,17 @@ type Options struct {
 	Join  []string
 	Token string
 	// Gateway joins without the data and meta roles: the node runs the program's SQL, but other
-	// nodes store all rows and metadata.
+	// nodes store all rows and metadata. A gateway needs no directory. Without one it needs Join and
+	// Token at every start, and leaves the cluster when it is closed.
 	Gateway bool
+	// Advertise is the HOST:PORT at which other nodes reach this one, if that is not RPC.
+	Advertise string
+	// Zone names the node's failure domain, such as a rack. The replicas of a group avoid sharing one.
+	Zone string
+	// Replace is the ID of a node that is lost for good, whose place a new data directory takes.
+	// ReplaceSelf instead replaces whichever node had this one's address, and can stay set.
+	Replace     int
+	ReplaceSelf bool
 
 	// Configure may change any other setting of the fasti start command, for example to listen for
 	// SQL clients. It is called once, after the fields above have been applied.
@@ -53,16 +62,16 @@ func (o *Options) nodeConfig(dir string) (config.Config, error) {
 	if c.MaxMemory = o.Memory; o.Memory > 0 && o.Cache == 0 {
 		c.Cache = config.CacheFor(o.Memory)
 	}
-	c.Join, c.Token = o.Join, o.Token
+	if o.Replace < 0 {
+		return c, errors.New("fasti: Options.Replace must not be negative")
+	}
+	c.Join, c.Token, c.Advertise, c.Zone = o.Join, o.Token, o.Advertise, o.Zone
+	c.Replace, c.ReplaceSelf = uint(o.Replace), o.ReplaceSelf
 	if o.Gateway {
 		c.Roles = []string{config.RoleGateway}
 	}
 	if o.Configure != nil {
 		o.Configure(&c)
-	}
-	// The node checks these too, but its messages name command-line flags.
-	if len(c.Join) > 0 && (c.Memory || c.RPC == "" || c.Token == "") {
-		return c, errors.New("fasti: Options.Join needs a data directory, Options.RPC and Options.Token")
 	}
 	return c, nil
 }

@@ -60,7 +60,7 @@ func hostOf(address string) string {
 // client of the metadata store; the manager decides later whether it becomes a member.
 func (n *Node) admit(ctx context.Context, a application) (*joinGrant, error) {
 	switch _, _, err := net.SplitHostPort(a.Address); {
-	case n.opts.Config.Memory:
+	case n.opts.Config.Memory && !n.isEphemeral():
 		return nil, refuse("this one is in memory, and stays alone")
 	case a.Levels.Max == 0:
 		return nil, refuse("it runs a release that is too old for this cluster")
@@ -74,7 +74,12 @@ func (n *Node) admit(ctx context.Context, a application) (*joinGrant, error) {
 		return nil, errors.New("the cluster's secret is being rotated; if that was interrupted, repeat fasti node rotate-secret")
 	}
 	applicant := cluster.Applicant{RPC: a.Address, Data: a.Data, Meta: a.Meta, Levels: a.Levels, Replace: a.Replace}
-	if a.ReplaceSelf && a.Replace == 0 {
+	if a.Ephemeral {
+		applicant.Ephemeral, applicant.IsBanned = true, n.registry.Banned
+		if err := n.checkVacated(ctx, a.Address); err != nil {
+			return nil, err
+		}
+	} else if a.ReplaceSelf && a.Replace == 0 {
 		var err error
 		if applicant.Replace, err = n.formerSelf(ctx, a.Address); err != nil {
 			return nil, err

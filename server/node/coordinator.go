@@ -149,6 +149,9 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 
 // register enters the coordinator in the metadata, and keeps it alive there until it ends.
 func (n *Node) register(ctx context.Context, c *coordinator) (err error) {
+	if n.hasLostID() { // a registration would end the coordinator of the ID's new owner
+		return leftError(n.self.Node)
+	}
 	alone := n.isAlone()
 	if c.registration, err = n.registry.Register(ctx, n.self.Node, alone); err != nil {
 		return err
@@ -168,6 +171,9 @@ func (n *Node) register(ctx context.Context, c *coordinator) (err error) {
 	// A node that joined just before the registration has not seen it, and may be serving already.
 	if _, err := n.cluster.WaitRev(ctx, c.registration.CreateRev()); err != nil {
 		return err
+	}
+	if n.hasLostID() { // the view was out of date before
+		return leftError(n.self.Node)
 	}
 	if alone && !n.isAlone() {
 		return c.registration.Share(ctx)

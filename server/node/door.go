@@ -27,6 +27,12 @@ type door struct {
 	wg     sync.WaitGroup // of clients that wait, and of accept
 }
 
+// client is a new connection. isProgram marks one of the program that embeds the node.
+type client struct {
+	net.Conn
+	isProgram bool
+}
+
 func (n *Node) openDoor() {
 	d := &n.door
 	d.n, d.room = n, make(chan struct{}, doorMax)
@@ -39,12 +45,12 @@ func (n *Node) openDoor() {
 	}, pgwire.Options{TLS: n.tls, Logger: n.log.With("component", "pgwire")})
 	n.onClose(d.close)
 	for _, l := range n.doors() {
-		d.wg.Go(func() { peer.Accept(l, d.serve) })
+		d.wg.Go(func() { peer.Accept(l, func(c net.Conn) { d.serve(client{Conn: c}) }) })
 	}
 }
 
 // serve takes a client over, and does not block.
-func (d *door) serve(c net.Conn) {
+func (d *door) serve(c client) {
 	if d.here(c) {
 		return
 	}
@@ -60,20 +66,25 @@ func (d *door) serve(c net.Conn) {
 }
 
 // here gives a client to the coordinator, if there is one.
-func (d *door) here(c net.Conn) bool {
+func (d *door) here(c client) bool {
 	co := d.n.coordinator.Load()
-	if co != nil {
-		co.wire.ServeConn(c)
+	switch {
+	case co == nil:
+		return false
+	case c.isProgram:
+		co.wire.ServeProgram(c.Conn, d.n.opts.RewordHint)
+	default:
+		co.wire.ServeConn(c.Conn)
 	}
-	return co != nil
+	return true
 }
 
 // wait gives a client to the next coordinator.
-func (d *door) wait(c net.Conn) {
+func (d *door) wait(c client) {
 	for deadline := time.Now().Add(waitForCoordinator); !d.here(c); {
 		switch {
 		case time.Now().After(deadline):
-			d.refuse.ServeConn(c)
+			d.refuse.ServeConn(c.Conn)
 			return
 		case !sleep(d.n.closing, pollEvery/5):
 			_ = c.Close()

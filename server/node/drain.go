@@ -25,11 +25,12 @@ func (n *Node) takesClients() bool {
 type openSession = func(context.Context, pgwire.Startup, func(name, value string)) (pgwire.Handler, error)
 
 // unlessDraining wraps open so that it refuses new sessions while the node is not active. Drivers
-// that were given several hosts try the next one after 57P03 (cannot_connect_now).
+// that were given several hosts try the next one after 57P03 (cannot_connect_now). A program that embeds
+// the node has no other host, and needs its database to finish its work and to undrain the node.
 func (n *Node) unlessDraining(open openSession) openSession {
 	return func(ctx context.Context, st pgwire.Startup, status func(name, value string)) (pgwire.Handler, error) {
 		application := st.Parameters["application_name"]
-		isExempt := application == AdminApplication || st.IsBackground && application == backupApplication
+		isExempt := st.IsInProcess || application == AdminApplication || st.IsBackground && application == backupApplication
 		if state := n.state(); state != cluster.NodeActive && !isExempt {
 			return nil, sqlerr.New(sqlerr.CannotConnectNow, "node %d is %s and takes no new clients", n.self.Node, state).
 				WithHint("Connect to another node of the cluster.")

@@ -60,7 +60,7 @@ const founder schema.NodeID = 1
 func Token(dir string) (string, error) {
 	i, err := datadir.ReadIdentity(dir)
 	if errors.Is(err, os.ErrNotExist) {
-		return "", fmt.Errorf("no node has run in %s yet; name a node's data directory with --data", dir)
+		return "", fmt.Errorf("no node has run in %s yet; name the data directory of a node", dir)
 	} else if err != nil {
 		return "", err
 	}

@@ -48,8 +48,12 @@ func (j *joining) set(id schema.NodeID, founding bool) {
 // old one that has lost its disk.
 func (n *Node) join(ctx context.Context) error {
 	var failure repeatedFailure
+	var reason error
 	for {
 		err := n.tryJoin(ctx)
+		if ctx.Err() == nil { // an attempt that was cut short says less
+			reason = err
+		}
 		if err == nil || isRefusal(err) {
 			return err
 		}
@@ -64,7 +68,7 @@ func (n *Node) join(ctx context.Context) error {
 				return nil
 			}
 		case <-ctx.Done():
-			return ctx.Err()
+			return errors.Join(ctx.Err(), reason)
 		}
 	}
 }
@@ -104,6 +108,9 @@ func (n *Node) tryJoin(ctx context.Context) error {
 	request := application{
 		Levels: cluster.Levels{Min: cluster.MinLevel, Max: cluster.MaxLevel}, Address: n.advertised(),
 		Data: c.HasRole(config.RoleData), Meta: c.HasRole(config.RoleMeta), Replace: schema.NodeID(c.Replace), ReplaceSelf: c.ReplaceSelf,
+	}
+	if n.isEphemeral() {
+		request.Ephemeral, request.Levels.Min = true, cluster.LevelEphemeralNodes
 	}
 	others, _ := n.survey(ctx)
 	failures := []error{errors.New("no node has admitted this one yet")}

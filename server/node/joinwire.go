@@ -51,6 +51,8 @@ type application struct {
 	Replace schema.NodeID  `json:"replace,omitempty"` // the lost node whose place it takes
 	// ReplaceSelf asks to replace the node that has the same address, if there is one.
 	ReplaceSelf bool `json:"replace_self,omitempty"`
+	// Ephemeral marks a gateway without a data directory.
+	Ephemeral bool `json:"ephemeral,omitempty"`
 }
 
 // joinGrant is the answer to an application.

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"time"
@@ -47,7 +48,7 @@ type membershipManager struct {
 func (m *membershipManager) run(ctx context.Context) {
 	err := m.n.cluster.RaiseLevel(ctx)
 	if err == nil {
-		err = m.reconcile(ctx)
+		err = errors.Join(m.reconcile(ctx), m.retireLostGateways(ctx))
 	}
 	if m.failure.isNew(ctx, err) {
 		m.n.log.Warn("failed to update the cluster's membership; trying again", slog.Any("error", err))
@@ -131,7 +132,7 @@ func (f *membershipFollower) run(ctx context.Context) {
 	n := f.n
 	switch self := n.cluster.View().Node(n.self.Node); {
 	case f.stopped:
-	case self.State == cluster.NodeDead && !self.MetaMember: // a voter stays until its successor votes
+	case self.State == cluster.NodeDead && !self.MetaMember, n.hasLostID(): // a voter stays until its successor votes
 		f.stopped = true
 		err := n.leaveCluster()
 		select {

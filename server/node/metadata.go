@@ -39,7 +39,7 @@ func (n *Node) openMetadata(ctx context.Context, raft *raftlog.Store) (err error
 		Node: n.self.Node, Groups: c.Groups,
 		Info: cluster.Node{
 			Name: name, Version: Version, SQL: address(n.sql), RPC: n.advertised(),
-			Zone: c.Zone, Data: c.HasRole(config.RoleData), Meta: c.HasRole(config.RoleMeta),
+			Zone: c.Zone, Data: c.HasRole(config.RoleData), Meta: c.HasRole(config.RoleMeta), Ephemeral: n.isEphemeral(),
 		},
 	}
 	err = n.awaitMetadata(ctx, func(ctx context.Context) (err error) {
@@ -52,6 +52,9 @@ func (n *Node) openMetadata(ctx context.Context, raft *raftlog.Store) (err error
 		return fmt.Errorf("open cluster metadata: %w", err)
 	}
 	n.onClose(func(context.Context) error { return n.cluster.Close() })
+	if n.isEphemeral() {
+		n.onClose(n.retireSelf)
+	}
 	return nil
 }
 

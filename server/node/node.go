@@ -72,6 +72,9 @@ type Options struct {
 	// PromQL, unless nil, serves the read routes under /prometheus. Set it to New() of the package
 	// server/prom/query. It is optional, because that package depends on Prometheus.
 	PromQL ingest.QueryAPI
+	// RewordHint, unless nil, changes the hints of SQL errors that advise raising a flag of fasti start.
+	// It applies to the connections of DialFunc.
+	RewordHint func(hint string) string
 	// Testing is left zero, except by Fasti's own tests.
 	Testing Testing
 	// inspect, unless nil, is called instead of serving.
@@ -328,7 +331,7 @@ func (n *Node) start(ctx context.Context) error {
 	if err := n.startRoles(ctx); err != nil {
 		return err
 	}
-	if n.port != nil && !c.Memory {
+	if n.port != nil && (!c.Memory || n.isEphemeral()) {
 		n.onClose(every(followEvery, (&membershipFollower{n: n}).run))
 	}
 	n.registerMetrics(exported, raft)
@@ -473,6 +476,15 @@ func (n *Node) HTTP() string { return address(n.http) }
 // RPC returns the address for other nodes.
 func (n *Node) RPC() string { return address(n.rpc) }
 
+// ID returns the node's ID in its cluster, as the view fasti.nodes shows it.
+func (n *Node) ID() int { return int(n.self.Node) }
+
+// ClusterID returns the ID that all nodes of the cluster share.
+func (n *Node) ClusterID() string { return n.cluster.ID() }
+
+// Ready reports whether the node takes new SQL clients, as /readyz does.
+func (n *Node) Ready() bool { return n.closing.Err() == nil && n.takesClients() }
+
 // doors returns the listeners for SQL clients.
 func (n *Node) doors() (all []net.Listener) {
 	for _, l := range []net.Listener{n.sql, n.socket} {
@@ -494,17 +506,17 @@ func (n *Node) ReadyLine() string {
 }
 
 // DialFunc opens an in-process connection whatever the address; drivers take it
-// for dialling.
+// for dialling. Such connections work also while the node is drained.
 func (n *Node) DialFunc(ctx context.Context, _, _ string) (net.Conn, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	client, server, err := socketPair()
+	near, far, err := socketPair()
 	if err != nil {
 		return nil, err
 	}
-	n.door.serve(server)
-	return client, nil
+	n.door.serve(client{Conn: far, isProgram: true})
+	return near, nil
 }
 
 // Close lets running statements finish (until ctx ends, at most 10 s), then stops

@@ -39,6 +39,7 @@ type conn struct {
 	authenticated string
 	// isBackground becomes Startup.IsBackground if that role logs in.
 	isBackground bool
+	isInProcess  bool
 
 	running  running
 	draining atomic.Bool

@@ -40,6 +40,14 @@ func (s *Server) Authenticate(ctx context.Context, c Credentials) (provedPasswor
 	return verifier != nil, nil
 }
 
+// ServeProgram is ServeConn for a connection of the program that embeds the node, which logs in like
+// any local client. reword, unless nil, changes the hints that advise raising one of the node's limits.
+func (s *Server) ServeProgram(c net.Conn, reword func(string) string) {
+	conn := newConn(s, c)
+	conn.isInProcess, conn.out.reword = true, reword
+	s.conns.Go(conn.serve)
+}
+
 // ServeAuthenticated is ServeConn for an in-process connection on which user, whom Authenticate has
 // accepted, logs in without a password.
 func (s *Server) ServeAuthenticated(c net.Conn, user string) { s.serveInProcess(c, user, false) }

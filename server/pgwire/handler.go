@@ -83,6 +83,8 @@ type Startup struct {
 	Parameters map[string]string
 	// IsBackground marks the server's own work on behalf of User, who need not be able to log in.
 	IsBackground bool
+	// IsInProcess marks a connection of the program that embeds the node.
+	IsInProcess bool
 	// PID is the backend process id of this connection, > 0.
 	PID uint32
 	// Client and Server are the ends of the connection, zero for a Unix socket.

@@ -88,6 +88,7 @@ func (c *conn) admit(startup Startup) (refusal string, err error) {
 		return "", err
 	}
 	c.out.message(&pgproto3.AuthenticationOk{})
+	startup.IsInProcess = c.isInProcess
 	startup.IsBackground = c.isBackground && startup.User == c.authenticated
 	if c.handler, err = s.open(s.ctx, startup, c.out.status); err != nil {
 		s.sessions.Add(-1)

@@ -3,6 +3,7 @@ package pgwire
 import (
 	"encoding/binary"
 	"io"
+	"strings"
 
 	"github.com/jackc/pgproto3/v2"
 
@@ -16,8 +17,10 @@ const flushAt = 64 << 10
 
 // out collects the replies to the client and writes them in large pieces.
 type out struct {
-	w   io.Writer
-	buf []byte
+	// reword is the argument of ServeProgram, or nil.
+	reword func(string) string
+	w      io.Writer
+	buf    []byte
 	// small is the connection's own buffer while buf is a borrowed one.
 	small []byte
 	// written counts the bytes that have left the buffer.
@@ -106,9 +109,13 @@ func (o *out) response(e *sqlerr.Error, severity string) *pgproto3.ErrorResponse
 	if e.Severity != "" {
 		severity = e.Severity
 	}
+	hint := e.Hint
+	if o.reword != nil && (strings.HasPrefix(e.Code, "53") || strings.HasPrefix(e.Code, "54")) { // a lack of resources, or a limit
+		hint = o.reword(hint)
+	}
 	return &pgproto3.ErrorResponse{
 		Severity: severity, SeverityUnlocalized: severity, Code: e.Code, Message: o.text(e.Message),
-		Detail: o.text(e.Detail), Hint: o.text(e.Hint), Where: o.text(e.Context), Position: int32(e.Pos),
+		Detail: o.text(e.Detail), Hint: o.text(hint), Where: o.text(e.Context), Position: int32(e.Pos),
 		SchemaName: o.text(e.Schema), TableName: o.text(e.Table), ColumnName: o.text(e.Column),
 		DataTypeName: o.text(e.DataType), ConstraintName: o.text(e.Constraint),
 	}

@@ -63,6 +63,8 @@ func functionNamed(name string) code {
 		return (*call).terminateBackend
 	case "drain_node":
 		return requestNodeState(cluster.NodeDraining)
+	case "leader_node":
+		return (*call).leaderNode
 	case "move_shards":
 		return (*call).moveShards
 	case "balance_shards":

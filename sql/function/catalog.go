@@ -141,6 +141,9 @@ recover_groups(_int4) text v
 schedule_backups(text,interval,interval,timestamptz,text) void v n
 unschedule_backups() void v
 request_backup() void v
+leader_node(regclass) int4 v
+leader_node(regclass,text) int4 v
+leader_node(regclass,int8) int4 v
 pg_relation_is_publishable(oid) bool s
 pg_relation_is_updatable(oid,bool) int4 s
 pg_column_is_updatable(oid,int2,bool) bool s

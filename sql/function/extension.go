@@ -12,11 +12,11 @@ func (s *Signature) OfExtension() bool {
 	return s.ManagesTables || s.ByTime() || s.UsesSummaries() || ManagesNodes(s.Name)
 }
 
-// ManagesNodes reports whether name is that of a function that changes the state of nodes, or what they store.
+// ManagesNodes reports whether name is that of a function that changes the state of nodes, or changes or tells what they store.
 func ManagesNodes(name string) bool {
 	switch name {
 	case "drain_node", "undrain_node", "decommission_node", "repair_node", "abandon_node", "rotate_secret",
-		"move_shards", "balance_shards", "group_replicas", "recovery_report", "recover_groups",
+		"leader_node", "move_shards", "balance_shards", "group_replicas", "recovery_report", "recover_groups",
 		"schedule_backups", "unschedule_backups", "request_backup":
 		return true
 	}
