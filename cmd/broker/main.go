@@ -4,7 +4,10 @@
 //	POST   /topics/{topic}?delay=5s                   produces the request's body, and returns its ID
 //	POST   /topics/{topic}/leases?wait=20s&lease=30s  returns due messages, waiting for some if need be
 //	DELETE /messages/{id}?version=1                   acknowledges a leased message
+//	GET    /topics/{topic}                            returns the broker that the topic's clients should use
+//	GET    /status                                    says whether the broker is ready, and its data replicated
 //
+// With --cluster 3, the command runs three brokers that replicate their messages among themselves.
 // docs/queues.md explains the SQL statements.
 package main
 
@@ -17,37 +20,67 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/dejaq/fasti/server/embedded"
 )
 
+// settings are the flags.
+type settings struct {
+	dir, http, rpc, join, tokenFile string
+	brokers                         int
+}
+
 func main() {
-	dir := flag.String("data", "", "data `directory` (default: keep messages in memory)")
-	address := flag.String("http", "127.0.0.1:8080", "`address` to listen on")
+	var s settings
+	flag.StringVar(&s.dir, "data", "", "data `directory` (default: keep messages in memory)")
+	flag.StringVar(&s.http, "http", "127.0.0.1:8080", "`address` to listen on")
+	flag.IntVar(&s.brokers, "cluster", 0, "run a `number` of brokers as processes, on consecutive ports")
+	flag.StringVar(&s.rpc, "rpc", "127.0.0.1:7480", "with --join or --cluster: `address` to listen on for other brokers")
+	flag.StringVar(&s.join, "join", "", "comma-separated --rpc `addresses` of all brokers of a cluster")
+	flag.StringVar(&s.tokenFile, "token-file", "", "with --join: `file` with the secret that the brokers share")
 	flag.Parse()
-	if err := run(*dir, *address); err != nil {
+	if err := run(s); err != nil {
 		slog.Error("the broker has stopped", slog.Any("error", err))
 		os.Exit(1)
 	}
 }
 
-func run(dir, address string) error {
+func run(s settings) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
+	if s.brokers > 0 {
+		return runCluster(ctx, s, os.Stdout)
+	}
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", s.http)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = listener.Close() }()
 	slog.Info("listening", slog.String("address", listener.Addr().String()))
-	return serve(ctx, dir, listener)
+	if s.join == "" {
+		return serve(ctx, s.dir, listener)
+	}
+	token, err := readToken(s.tokenFile)
+	if err != nil {
+		return err
+	}
+	// Every broker has Join, also the first. One whose directory is lost then replaces its former self.
+	// Without Join it would found a second cluster.
+	return serveWith(ctx, s.dir, listener, embedded.Options{RPC: s.rpc, Join: strings.Split(s.join, ","), Token: token, ReplaceSelf: true})
 }
 
-// serve answers requests until ctx ends or the database stops.
-func serve(ctx context.Context, dir string, listener net.Listener) (err error) {
-	db, err := embedded.Open(ctx, dir, embedded.Options{Logger: slog.Default()})
+// serve runs a broker that has no others.
+func serve(ctx context.Context, dir string, listener net.Listener) error {
+	return serveWith(ctx, dir, listener, embedded.Options{})
+}
+
+// serveWith answers requests until ctx ends or the database stops.
+func serveWith(ctx context.Context, dir string, listener net.Listener, options embedded.Options) (err error) {
+	options.Logger = slog.With(slog.String("broker", listener.Addr().String()))
+	db, err := embedded.Open(ctx, dir, options)
 	if err != nil {
 		return err
 	}
@@ -57,8 +90,30 @@ func serve(ctx context.Context, dir string, listener net.Listener) (err error) {
 		return err
 	}
 	defer q.close()
+	self := &member{db: db, q: q, url: "http://" + listener.Addr().String()}
+	// Statements fail while most other brokers are still starting.
+	for {
+		err := q.createTables(ctx)
+		if err == nil {
+			err = self.register(ctx)
+		}
+		if err == nil {
+			break
+		}
+		slog.Warn("failed to prepare the tables; trying again", slog.Any("error", err))
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-db.Done():
+			return db.Err()
+		case <-time.After(time.Second):
+		}
+	}
+	q.startListening(ctx, db.ConnConfig())
 
-	server := &http.Server{Handler: routes(q), ReadHeaderTimeout: 10 * time.Second}
+	mux := routes(q)
+	self.addRoutes(mux)
+	server := &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second}
 	defer func() { _ = server.Close() }()
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(listener) }()

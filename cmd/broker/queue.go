@@ -20,7 +20,8 @@ CREATE TABLE IF NOT EXISTS messages (
 	version int NOT NULL DEFAULT 0,
 	body    text NOT NULL
 ) WITH (due_column = 'at', due_by = 'topic');
-CREATE INDEX IF NOT EXISTS messages_by_topic ON messages (topic, at)`
+CREATE INDEX IF NOT EXISTS messages_by_topic ON messages (topic, at);
+CREATE TABLE IF NOT EXISTS brokers (node_id int PRIMARY KEY, url text NOT NULL)`
 
 // message is a leased message. Its Version is the fencing token that acknowledges it.
 type message struct {
@@ -46,17 +47,22 @@ func openQueue(ctx context.Context, connConfig *pgx.ConnConfig) (*queue, error) 
 		return nil, err
 	}
 	poolConfig.ConnConfig = connConfig
-	q := &queue{sleepers: map[chan struct{}]string{}}
+	q := &queue{stopListening: func() {}, sleepers: map[chan struct{}]string{}}
 	if q.pool, err = pgxpool.NewWithConfig(ctx, poolConfig); err != nil {
 		return nil, err
 	}
-	if _, err := q.pool.Exec(ctx, schema); err != nil {
-		q.pool.Close()
-		return nil, err
-	}
+	return q, nil
+}
+
+// createTables may run on all brokers at once.
+func (q *queue) createTables(ctx context.Context) error {
+	_, err := q.pool.Exec(ctx, schema)
+	return err
+}
+
+func (q *queue) startListening(ctx context.Context, connConfig *pgx.ConnConfig) {
 	ctx, q.stopListening = context.WithCancel(ctx)
 	q.listener.Go(func() { q.keepListening(ctx, connConfig) })
-	return q, nil
 }
 
 func (q *queue) close() {

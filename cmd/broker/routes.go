@@ -21,7 +21,7 @@ const (
 
 // routes returns the broker's own mux. http.DefaultServeMux would also serve the debugging pages
 // that Fasti's dependencies register.
-func routes(q *queue) http.Handler {
+func routes(q *queue) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /topics/{topic}", func(w http.ResponseWriter, r *http.Request) {
 		topic, topicErr := name(r, "topic")
