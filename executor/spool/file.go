@@ -12,6 +12,8 @@ import (
 // memory; a batch may add as much as it is long.
 const PieceSize = 64 << 10
 
+const smallPiece = PieceSize / 32
+
 // File is a sequence of batches outside memory.
 type File struct {
 	space   *Space
@@ -30,8 +32,10 @@ func (f *File) Append(b *vector.Batch) error {
 	if n == 0 {
 		return nil
 	}
-	if f.piece == nil {
-		f.piece = make([]byte, 0, PieceSize+PieceSize/4)
+	// Most files of a partitioned join or aggregate stay small, so the full piece is allocated only
+	// once a file has outgrown smallPiece.
+	if len(f.piece) > smallPiece && cap(f.piece) < PieceSize {
+		f.piece = append(make([]byte, 0, PieceSize+PieceSize/4), f.piece...)
 	}
 	f.piece = f.encoder.Append(f.piece, b)
 	f.rows += int64(n)
