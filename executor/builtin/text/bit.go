@@ -169,8 +169,10 @@ func appendIntegerBits(e *kernel.Env, out *vector.Vector, i int, v int64, n, wid
 		return err
 	}
 	at := len(out.Arena)
-	for k := n - 1; k >= 0; k-- {
-		out.Arena = append(out.Arena, '0'+byte(v>>min(k, width-1)&1))
+	// The bits beyond the integer's width repeat its sign.
+	out.Arena = appendFill(out.Arena, []byte{'0' + byte(v>>(width-1)&1)}, n-width)
+	for k := min(n, width) - 1; k >= 0; k-- {
+		out.Arena = append(out.Arena, '0'+byte(v>>k&1))
 	}
 	kernel.EndValue(out, i, at)
 	return nil

@@ -226,26 +226,14 @@ func isASCII(s []byte) bool {
 
 func appendLower(dst, s []byte) []byte {
 	if isASCII(s) {
-		for _, c := range s {
-			if c-'A' < 26 {
-				c += 'a' - 'A'
-			}
-			dst = append(dst, c)
-		}
-		return dst
+		return appendOtherCase(dst, s, 'A')
 	}
 	return appendMapped(dst, s, unicode.ToLower)
 }
 
 func appendUpper(dst, s []byte) []byte {
 	if isASCII(s) {
-		for _, c := range s {
-			if c-'a' < 26 {
-				c -= 'a' - 'A'
-			}
-			dst = append(dst, c)
-		}
-		return dst
+		return appendOtherCase(dst, s, 'a')
 	}
 	return appendMapped(dst, s, unicode.ToUpper)
 }
@@ -522,13 +510,19 @@ func fillSize(fill []byte, n int) int {
 
 // appendFill appends n characters of fill, over and over.
 func appendFill(dst, fill []byte, n int) []byte {
-	rest := fill
-	for ; n > 0; n-- {
-		k := kernel.RuneLen(rest)
-		dst = append(dst, rest[:k]...)
-		if rest = rest[k:]; len(rest) == 0 {
-			rest = fill
+	if n <= 0 {
+		return dst
+	}
+	// Whole repetitions are appended by doubling what is there already.
+	runes, start := runeCount(fill), len(dst)
+	if end := start + n/runes*len(fill); end > start {
+		for dst = append(dst, fill...); len(dst) < end; {
+			dst = append(dst, dst[start:start+min(len(dst)-start, end-len(dst))]...)
 		}
+	}
+	for range n % runes {
+		k := kernel.RuneLen(fill)
+		dst, fill = append(dst, fill[:k]...), fill[k:]
 	}
 	return dst
 }
@@ -750,4 +744,23 @@ func chr(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.R
 		kernel.EndValue(out, int(i), at)
 	}
 	return nil
+}
+
+// appendOtherCase appends the ASCII string s, with the other case for the 26 letters from first on.
+func appendOtherCase(dst, s []byte, first byte) []byte {
+	const ones, caseBit = 0x0101010101010101, 'a' - 'A'
+	for ; len(s) >= 8; s = s[8:] {
+		// No byte has its top bit set, so the sums do not carry. They set the top bit of the bytes
+		// that are at least first, and of those that are beyond the last letter.
+		w := binary.LittleEndian.Uint64(s)
+		letters := (w + ones*uint64(0x80-first)) &^ (w + ones*uint64(0x80-first-26)) & (ones * 0x80)
+		dst = binary.LittleEndian.AppendUint64(dst, w^letters/(0x80/caseBit))
+	}
+	for _, c := range s {
+		if c-first < 26 {
+			c ^= caseBit
+		}
+		dst = append(dst, c)
+	}
+	return dst
 }
