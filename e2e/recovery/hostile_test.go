@@ -3,6 +3,7 @@ package recovery
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -35,8 +36,6 @@ func TestHostileQueries(t *testing.T) {
 	require.Empty(t, exec(`CREATE TABLE big (id int, t text)`))
 	require.Empty(t, exec(`INSERT INTO big SELECT i, 'text ' || i FROM generate_series(1, 20000) i`))
 
-	require.Empty(t, exec(`SET statement_timeout = '5s'`))
-
 	list := func(n int, item func(i int) string) string {
 		items := make([]string, n)
 		for i := range items {
@@ -45,6 +44,8 @@ func TestHostileQueries(t *testing.T) {
 		return strings.Join(items, ", ")
 	}
 	number := func(i int) string { return fmt.Sprint(i) }
+	// The queries that count long values read enough rows for those to exceed the server's 1 GiB if
+	// it held them all at once, and few enough to end before the timeout.
 	for name, q := range map[string]struct {
 		sql   string
 		codes []string // "" for success
@@ -73,12 +74,12 @@ func TestHostileQueries(t *testing.T) {
 		"long texts":          {"SELECT sum(length(repeat(t, 20000))) FROM big", []string{""}},
 		"long texts sent":     {"SELECT repeat(t, 20000) FROM big LIMIT 2000", []string{""}},
 		"long constant sent":  {"SELECT repeat('x', 1000000), id FROM big LIMIT 1000", []string{""}},
-		"long texts of texts": {"SELECT count(repeat(repeat(t, 1000), 100)) FROM big", []string{""}},
-		"long texts joined":   {"SELECT count(upper(a.t)) FROM (SELECT repeat(t, 50000) t FROM big LIMIT 5) a, big b", []string{""}},
+		"long texts of texts": {"SELECT count(repeat(repeat(t, 1000), 100)) FROM big WHERE id <= 2000", []string{""}},
+		"long texts joined":   {"SELECT count(upper(a.t)) FROM (SELECT repeat(t, 50000) t FROM big LIMIT 5) a, big b WHERE b.id <= 1000", []string{""}},
 		"long texts sorted":   {"SELECT repeat(t, 10000) t FROM big ORDER BY t DESC, id", []string{"53400"}},
 		"long texts crossed":  {"SELECT a.t FROM (SELECT repeat('x', 1000000) t FROM big LIMIT 5) a, big b ORDER BY b.id", []string{"53400"}},
 		"distinct long texts": {"SELECT count(DISTINCT repeat(t, 10000)) FROM big", []string{"53400"}},
-		"padding":             {"SELECT count(lpad(t, 1000000)) FROM big", []string{""}},
+		"padding":             {"SELECT count(lpad(t, 1000000)) FROM big WHERE id <= 2000", []string{""}},
 		"long padding":        {"SELECT lpad('x', 200000000)", []string{"53200"}},
 		"too long padding":    {"SELECT rpad('x', 2000000000, 'yz')", []string{"54000"}},
 		"filled with blanks":  {"SELECT count(t::char(10000000)) FROM (SELECT t FROM big LIMIT 50) b", []string{""}},
@@ -90,8 +91,8 @@ func TestHostileQueries(t *testing.T) {
 		"indented json":       {"SELECT jsonb_pretty((repeat('[', 900) || repeat(']', 900))::jsonb) FROM big WHERE id < 200", []string{""}},
 		"much indented json":  {"SELECT jsonb_pretty((repeat('[', 5000) || repeat(']', 5000))::jsonb)", []string{"53200"}},
 		"wide format":         {"SELECT format('%1000000000s', 'x')", []string{"53200"}},
-		"wide formats":        {"SELECT count(format('%1000000s', t)) FROM big LIMIT 1", []string{""}},
-		"replacement":         {"SELECT count(replace(repeat('a', 10000 + id % 2), 'a', repeat('b', 100))) FROM big", []string{""}},
+		"wide formats":        {"SELECT count(format('%1000000s', t)) FROM big WHERE id <= 2000 LIMIT 1", []string{""}},
+		"replacement":         {"SELECT count(replace(repeat('a', 10000 + id % 2), 'a', repeat('b', 100))) FROM big WHERE id <= 2000", []string{""}},
 		"long replacement":    {"SELECT replace(repeat('a', 1000000), 'a', repeat('b', 1000))", []string{"53200"}},
 		"regexp replacement":  {"SELECT regexp_replace(repeat('a', 1000000), 'a', repeat('b', 1000), 'g')", []string{"53200", "54000"}},
 		"array of texts":      {"SELECT array_agg(repeat(t, 10000)) FROM big", []string{"53200"}},
@@ -105,13 +106,18 @@ func TestHostileQueries(t *testing.T) {
 		"growing text":        {"WITH RECURSIVE r(a) AS (SELECT 'a text of some length' UNION ALL SELECT a || a FROM r) SELECT count(*) FROM r", []string{"53200", "54000"}},
 		"growing json":        {"WITH RECURSIVE r(a) AS (SELECT '[1]'::jsonb UNION ALL SELECT jsonb_build_array(a, a) FROM r) SELECT count(*) FROM r", []string{"53200", "54000", "54001"}},
 		"filled array":        {"SELECT array_fill(repeat('x', 1000), ARRAY[1000000])", []string{"53200"}},
-		"filled arrays":       {"SELECT count(array_fill(id, ARRAY[100000])) FROM big", []string{""}},
+		"filled arrays":       {"SELECT count(array_fill(id, ARRAY[100000])) FROM big WHERE id <= 3000", []string{""}},
 		"joined array":        {"SELECT array_to_string(array_fill('x'::text, ARRAY[1000000]), repeat('y', 1000))", []string{"53200"}},
-		"arrays of a text":    {"SELECT count(array_append(string_to_array(repeat('x,', 100000), ','), t)) FROM big", []string{""}},
+		"arrays of a text":    {"SELECT count(array_append(string_to_array(repeat('x,', 100000), ','), t)) FROM big WHERE id <= 3000", []string{""}},
 		"rows of a text":      {"SELECT count(*) FROM regexp_split_to_table(repeat('x,', 5000000), ',')", []string{"", "53200"}},
 		"rows of an array":    {"SELECT count(*) FROM big, unnest(string_to_array(repeat('x,', 1000), ','))", []string{""}},
 		"catastrophic regexp": {"SELECT repeat('a', 5000) ~ '(a*)*(a*)*(a*)*b'", []string{"", "2201B", "57014", "0A000"}},
 	} {
+		timeout := "5s"
+		if slices.Equal(q.codes, []string{"57014"}) {
+			timeout = "500ms" // nothing else can end this query, so a longer wait would show nothing more
+		}
+		require.Empty(t, exec("SET statement_timeout = '"+timeout+"'"))
 		began := time.Now()
 		require.Contains(t, append(q.codes, "57014"), exec(q.sql), name) // the timeout, on a busy machine
 		require.Less(t, time.Since(began), 60*time.Second, name)

@@ -20,7 +20,16 @@ import (
 )
 
 // stormFlag is how long the tests with a storm let clients work.
-var stormFlag = flag.Duration("storm", 5*time.Second, "how long clients work while servers are killed")
+var stormFlag = flag.Duration("storm", shortStorm, "how long clients work while servers are killed")
+
+const (
+	// shortStorm is the length of a storm in make test, which shares the machine with other tests.
+	// Its clients work at full speed only for rushTime before and after the start of a strike, so that
+	// the strike meets as many statements as possible. At other times they pause between steps.
+	shortStorm = 5 * time.Second
+	rushTime   = 150 * time.Millisecond
+	meanPause  = 15 * time.Millisecond
+)
 
 // work is one step of a client. Its error ends the connection; when it is the server's own, and not that of
 // a server which is going, it fails the test.
@@ -105,12 +114,22 @@ func storm(t *testing.T, s place, length, interval time.Duration, clients ...wor
 	defer wait.Wait()
 	defer cancel()
 	var succeeded atomic.Int64 // clients that have completed a step
+	var nextStrike atomic.Pointer[time.Time]
+	plan := func() time.Time {
+		at := time.Now().Add(interval/2 + rand.N(interval))
+		nextStrike.Store(&at)
+		return at
+	}
+	plan()
 	for _, step := range clients {
 		noteSuccess := sync.OnceFunc(func() { succeeded.Add(1) })
 		f := func(ctx context.Context, c *pgx.Conn) error {
 			err := step(ctx, c)
 			if err == nil {
 				noteSuccess()
+			}
+			if length <= shortStorm && time.Until(*nextStrike.Load()).Abs() > rushTime {
+				time.Sleep(rand.N(2 * meanPause))
 			}
 			return err
 		}
@@ -125,7 +144,7 @@ func storm(t *testing.T, s place, length, interval time.Duration, clients ...wor
 		})
 	}
 	for end := time.Now().Add(length); time.Now().Before(end) && !t.Failed(); {
-		time.Sleep(interval/2 + rand.N(interval))
+		time.Sleep(time.Until(plan()))
 		s.strike(t)
 	}
 	require.Eventually(t, func() bool { return succeeded.Load() == int64(len(clients)) || t.Failed() },
