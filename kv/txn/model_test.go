@@ -271,7 +271,7 @@ func checkOrder(t *rapid.T, tx *Txn, tbl *schema.Table, want []row, index string
 		require.True(t, slices.IsSortedFunc(got, compare), "index %s, %+v: %v", index, s.Order, got)
 		sorted := slices.Clone(got)
 		slices.SortFunc(got, compareRows)
-		require.Equal(t, fmt.Sprint(want), fmt.Sprint(got), "index %s, %+v", index, s.Order)
+		requireRows(t, want, got, "index %s, %+v", index, s.Order)
 		if skip > 0 {
 			continue
 		}
@@ -324,7 +324,7 @@ func checkIndexes(t *rapid.T, tx *Txn, tbl *schema.Table, want []row) {
 		rows, err := tryScan(tx, read.Spec{Table: tbl, Index: x.ID, Ranges: c.rng})
 		require.NoError(t, err)
 		some := slices.DeleteFunc(slices.Clone(want), func(r row) bool { return !c.keep(r) })
-		require.Equal(t, fmt.Sprint(some), fmt.Sprint(rowsOf(rows)), "%d: index %s", i, c.index)
+		requireRows(t, some, rowsOf(rows), "%d: index %s", i, c.index)
 		checkOrder(t, tx, tbl, some, c.index, c.rng, 0)
 	}
 	if x := tbl.IndexNamed(tbl.Name + "_cover"); x != nil {
@@ -410,7 +410,7 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 		rows, err := tryScan(x.tx, spec)
 		require.NoError(t, err)
 		want := slices.SortedFunc(maps.Values(view), compareRows)
-		require.Equal(t, fmt.Sprint(want), fmt.Sprint(rowsOf(rows)))
+		requireRows(t, want, rowsOf(rows))
 		checkIndexes(t, x.tx, tbl, want)
 		m.checkChanges(t, x.tx, view)
 		if len(tbl.Key) > 0 {
@@ -427,7 +427,7 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 			found, err := tryScan(x.tx, spec)
 			require.NoError(t, err)
 			one := slices.DeleteFunc(slices.Clone(want), func(w row) bool { return !has(w, n) })
-			require.Equal(t, fmt.Sprint(one), fmt.Sprint(rowsOf(found)), "key %v", spec.Key)
+			requireRows(t, one, rowsOf(found), "key %v", spec.Key)
 
 			// The same with several values of its last column.
 			column := func(w row) int64 { return []int64{w.ts, w.id}[tbl.Key[last]] }
@@ -451,7 +451,7 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 			if filled > 0 { // so many shards may be read in whole
 				got = slices.DeleteFunc(got, other)
 			}
-			require.Equal(t, fmt.Sprint(want), fmt.Sprint(got), "key %v, one of %v", spec.Key, values)
+			requireRows(t, want, got, "key %v, one of %v", spec.Key, values)
 		}
 		return rows, view
 	}
@@ -715,5 +715,13 @@ func TestInsertOfKeyDeletedAfterSnapshot(t *testing.T) {
 		byHost := read.Spec{Table: tbl, Index: tbl.IndexNamed(tbl.Name + "_host").ID, Ranges: []read.IndexRange{{}}}
 		require.Equal(t, []row{old}, rowsOf(scan(t, reader, byHost)), shape.name)
 		require.NoError(t, reader.Commit(bg))
+	}
+}
+
+// requireRows is require.Equal for rows. It formats them only if they differ, because the models
+// compare millions of them.
+func requireRows(t require.TestingT, want, got []row, message ...any) {
+	if !slices.Equal(want, got) {
+		require.Equal(t, fmt.Sprint(want), fmt.Sprint(got), message...)
 	}
 }
