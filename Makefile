@@ -40,7 +40,7 @@ dist: ## archives for PLATFORMS, Debian packages and their checksums, into dist/
 
 # Lint and the tests compile everything only twice: with the race detector, and without cgo as the binary is shipped.
 # Debug information is left out because it slows the compiler and the linker; stack traces do not need it.
-# GOGC lets the Go tools trade memory for time. GOTEST removes it again for the tests, some of which measure memory.
+# GOGC lets the Go tools and the tests trade memory for time. fastitest.Main removes it for the servers, whose memory is measured.
 CHECKS = lint test test-console test-binary test-race test-rest test-deferred test-oracle test-short sql-histories
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -ldflags=-w -gcflags=all=-dwarf=false
 $(CHECKS): export GOFLAGS := $(CHECK_FLAGS)
@@ -50,10 +50,10 @@ $(CHECKS): export GOGC = 400
 $(CHECKS): export RAPID_SEED ?= 1
 $(CHECKS): export FASTI_BINARY ?= $(CURDIR)/bin/test/fasti
 # -count 1 turns off Go's cache of test results, which would not notice a change to the server's binary.
-GOTEST = $(GO) test -vet=off -count 1 -timeout 20m -exec 'env -u GOGC'
+GOTEST = $(GO) test -vet=off -count 1 -timeout 20m
 # The race detector needs cgo. The tag gives Pebble the zstd library that it ships with, instead of compiling one in C.
 # Property tests have tried all their cases in make test, and repeat the first 15 under the race detector.
-GOTEST_RACE = RAPID_CHECKS=15 CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) -race -tags pebblegozstd
+GOTEST_RACE = GOGC=100 RAPID_CHECKS=15 CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) -race -tags pebblegozstd
 
 # The packages that take longest start first, so that none of them is left to run alone at the end. Those that
 # mostly wait alternate with those that mostly compute.
@@ -81,10 +81,14 @@ SLOW = ^$(TIMED)|^TestMutants$$|^TestInterruptedMoves$$|^TestPickSeriesFromParts
 # These property tests also run with the race detector, on fewer cases.
 MODELS = ^TestModel(OfHotShards)?$$|^TestReadAt$$
 
+# A Go process that is not quite idle polls its scheduler every 20 µs, which took a tenth of a test cluster's processor time.
+# This lets Linux delay the timers of the tests and their servers by up to a millisecond, so that they wake less often.
+COARSE_TIMERS = { echo 1000000 >/proc/self/timerslack_ns; } 2>/dev/null;
+
 # Four packages run at once, because many tests wait more than they compute. fastitest.Parallel overlaps further ones.
 test: test-binary ## every test that needs only Go; installs nothing
 	@: >$(DEFERRED)
-	@TEST_DEFERRED='$(CURDIR)/$(DEFERRED)' $(GOTEST) -p 4 -skip '^$(TIMED)' $(PACKAGES)
+	@$(COARSE_TIMERS) TEST_DEFERRED='$(CURDIR)/$(DEFERRED)' $(GOTEST) -p 4 -skip '^$(TIMED)' $(PACKAGES)
 	@set -- $(filter $(call packages_with,^func.$(TIMED)),$(PACKAGES)); [ $$# = 0 ] || $(GOTEST) -run '^$(TIMED)' "$$@"
 
 test-all: ## make test, then the race detector, PostgreSQL 15, real clients, the browser, S3 and the packages; installs them

@@ -80,6 +80,8 @@ func Main(m *testing.M) {
 	if err := flag.Set("test.parallel", strconv.Itoa(max(maxOverlap, runtime.GOMAXPROCS(0)))); err != nil {
 		panic(err)
 	}
+	// make test sets GOGC for this process. The servers must collect garbage as they do in production.
+	_ = os.Unsetenv("GOGC")
 	code := m.Run()
 	if buildDir != "" {
 		_ = os.RemoveAll(buildDir)
