@@ -457,33 +457,35 @@ func (c *Chunk) applyNulls(out *vector.Vector) {
 		return
 	}
 	out.Nulls = c.words
-	for n, w := range c.words {
-		for ; w != 0; w &= w - 1 {
-			if i := 64*n + bits.TrailingZeros64(w); i < out.Len {
-				zeroValue(out, i)
-			}
+	switch n := out.Len; {
+	case out.Form == vector.Dict:
+		zeroUnder(out.Codes[:n], c.words)
+	case out.Form == vector.Scaled, out.Kind == vector.Int64:
+		zeroUnder(out.I64[:n], c.words)
+	case out.Kind == vector.Bool:
+		for i, w := range c.words {
+			out.Bits[i] &^= w
 		}
+	case out.Kind == vector.Int32:
+		zeroUnder(out.I32[:n], c.words)
+	case out.Kind == vector.Float64:
+		zeroUnder(out.F64[:n], c.words)
+	case out.Kind == vector.Word128:
+		zeroUnder(out.W128[:n], c.words)
+	default:
+		zeroUnder(out.Spans[:n], c.words)
 	}
 }
 
-func zeroValue(out *vector.Vector, i int) {
-	switch {
-	case out.Form == vector.Dict:
-		out.Codes[i] = 0
-	case out.Form == vector.Scaled:
-		out.I64[i] = 0
-	case out.Kind == vector.Bool:
-		out.Bits[i>>6] &^= 1 << (uint(i) & 63)
-	case out.Kind == vector.Int32:
-		out.I32[i] = 0
-	case out.Kind == vector.Int64:
-		out.I64[i] = 0
-	case out.Kind == vector.Float64:
-		out.F64[i] = 0
-	case out.Kind == vector.Word128:
-		out.W128[i] = [2]uint64{}
-	default:
-		out.Spans[i] = vector.Span{}
+// zeroUnder zeroes the values whose bits are set in nulls.
+func zeroUnder[T any](values []T, nulls []uint64) {
+	var zero T
+	for n, w := range nulls {
+		for ; w != 0; w &= w - 1 {
+			if i := 64*n + bits.TrailingZeros64(w); i < len(values) {
+				values[i] = zero
+			}
+		}
 	}
 }
 

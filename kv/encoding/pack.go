@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math/bits"
 	"slices"
+	"unsafe"
 
 	"github.com/dejaq/fasti/kv/vector"
 )
@@ -196,6 +197,9 @@ func (p *packed) base(b int) uint64 {
 // simdWidth is the most bits of the blocks that kernels in assembly take.
 const simdWidth = 16
 
+// unpackWidth is simdWidth for simdUnpack32 and simdUnpack64. A value and its shift must fit into 32 bits.
+const unpackWidth = 25
+
 //go:generate go run gen.go
 
 // unpack sets dst to least + step · value + rise · its number, of values [from, from+len(dst)).
@@ -207,6 +211,12 @@ func unpack[T int32 | int64 | uint32](p *packed, dst []T, from int, least, step,
 	var whole [blockLen]T
 	for len(dst) > 0 {
 		b, skip := from/blockLen, from%blockLen
+		if simd && skip == 0 && rise == 0 && step == 1 && len(dst) >= blockLen {
+			if n := (unpackWhole(p, dst, b, least) - b) * blockLen; n > 0 {
+				dst, from = dst[n:], from+n
+				continue
+			}
+		}
 		n := min(blockLen-skip, len(dst))
 		out := &whole
 		if n == blockLen {
@@ -238,6 +248,16 @@ func unpack[T int32 | int64 | uint32](p *packed, dst []T, from int, least, step,
 		dst = dst[n:]
 		from += n
 	}
+}
+
+// unpackWhole sets dst to least + value with a kernel in assembly, for as many whole blocks from block from on
+// as dst has room for. It stops early at a block that is too wide, and returns the block at which it has stopped.
+func unpackWhole[T int32 | int64 | uint32](p *packed, dst []T, from int, least T) int {
+	to := from + len(dst)/blockLen
+	if unsafe.Sizeof(least) == 4 {
+		return simdUnpack32(unsafe.Pointer(&dst[0]), p, from, to, int64(least))
+	}
+	return simdUnpack64(unsafe.Pointer(&dst[0]), p, from, to, int64(least))
 }
 
 // pick sets dst[i] to what unpack gives for value from+rows[i].

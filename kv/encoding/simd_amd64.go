@@ -1,6 +1,10 @@
 package encoding
 
-import "golang.org/x/sys/cpu"
+import (
+	"unsafe"
+
+	"golang.org/x/sys/cpu"
+)
 
 // simd says whether the processor has what the kernels in assembly need. Each does what the Go
 // beside its call does; those that unpack, for blocks of up to simdWidth bits.
@@ -55,3 +59,32 @@ func simdDecimals(ints *[blockLen]int64, vals *[blockLen]float64, unit float64) 
 //
 //go:noescape
 func simdSumAt(p *packed, rows []uint16) uint64
+
+// halvesOf is lanesOf for wider values. The last four of eight values come from 16 bytes of their own,
+// which begin width/2 bytes after the first.
+//
+//lint:ignore U1000 the assembly reads it
+var halvesOf = func() (all [unpackWidth + 1]lanes) {
+	for width := range all {
+		l := &all[width]
+		for i := range l.shifts {
+			bit := i*width - i/4*(width/2)*8
+			l.shifts[i], l.masks[i] = uint32(bit%8), 1<<width-1
+			for k := range 4 {
+				l.bytes[4*i+k] = byte(bit/8 + k)
+			}
+		}
+	}
+	return all
+}()
+
+// simdUnpack32 sets the 64 words of each block from dst on to least + value, over the blocks [from, to) or
+// up to one that is wider than unpackWidth. It returns the block at which it has stopped.
+//
+//go:noescape
+func simdUnpack32(dst unsafe.Pointer, p *packed, from, to int, least int64) int
+
+// simdUnpack64 is simdUnpack32 for words of 64 bits.
+//
+//go:noescape
+func simdUnpack64(dst unsafe.Pointer, p *packed, from, to int, least int64) int

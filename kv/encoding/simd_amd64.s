@@ -5,15 +5,16 @@
 
 // BLOCK goes to done at the end or at a block that is too wide. Else it leaves the block's width in BX, its
 // bytes at SI, its base in AX, and the lanes of its width in Y12, Y13 and Y14.
-#define BLOCK \
+#define BLOCK BLOCK_OF(const_simdWidth, ·lanesOf)
+#define BLOCK_OF(widest, table) \
 	CMPQ    CX, DX                      \
 	JGE     done                        \
 	MOVQ    packed_widths(R8), AX       \
 	MOVBQZX (AX)(CX*1), BX              \
-	CMPQ    BX, $const_simdWidth        \
+	CMPQ    BX, $widest                 \
 	JGT     done                        \
 	IMUL3Q  $lanes__size, BX, AX        \
-	LEAQ    ·lanesOf(SB), SI            \
+	LEAQ    table(SB), SI               \
 	VMOVDQU lanes_bytes(SI)(AX*1), Y12  \
 	VMOVDQU lanes_shifts(SI)(AX*1), Y13 \
 	VMOVDQU lanes_masks(SI)(AX*1), Y14  \
@@ -252,4 +253,93 @@ row: // AX becomes its bit among those of all blocks, BX its block, CX its width
 	CMPQ    SI, DX
 	JNE     row
 	MOVQ    DI, ret+32(FP)
+	RET
+
+// HALVES is EIGHT into Y0 for the lanes of halvesOf. R10 is half of the width.
+#define HALVES \
+	VMOVDQU     (SI), X0                \
+	VINSERTI128 $1, (SI)(R10*1), Y0, Y0 \
+	VPSHUFB     Y12, Y0, Y0             \
+	VPSRLVD     Y13, Y0, Y0             \
+	VPAND       Y14, Y0, Y0             \
+	ADDQ        BX, SI
+
+// PUT32 and PUT64 unpack the i-th eight values, add Y11 and store them.
+#define PUT32(i) \
+	HALVES              \
+	VPADDD  Y11, Y0, Y0 \
+	VMOVDQU Y0, (32*i)(DI)
+
+#define PUT64(i) \
+	HALVES                      \
+	VEXTRACTI128 $1, Y0, X1     \
+	VPMOVZXDQ    X0, Y0         \
+	VPMOVZXDQ    X1, Y1         \
+	VPADDQ       Y11, Y0, Y0    \
+	VPADDQ       Y11, Y1, Y1    \
+	VMOVDQU      Y0, (64*i)(DI) \
+	VMOVDQU      Y1, (64*i+32)(DI)
+
+// func simdUnpack32(dst unsafe.Pointer, p *packed, from, to int, least int64) int
+TEXT ·simdUnpack32(SB), NOSPLIT, $0-48
+	MOVQ dst+0(FP), DI
+	MOVQ p+8(FP), R8
+	MOVQ from+16(FP), CX
+	MOVQ to+24(FP), DX
+	MOVQ least+32(FP), R9
+
+next:
+	BLOCK_OF(const_unpackWidth, ·halvesOf)
+	ADDQ         R9, AX
+	VMOVQ        AX, X11
+	VPBROADCASTD X11, Y11
+	MOVQ         BX, R10
+	SHRQ         $1, R10
+	PUT32(0)
+	PUT32(1)
+	PUT32(2)
+	PUT32(3)
+	PUT32(4)
+	PUT32(5)
+	PUT32(6)
+	PUT32(7)
+	ADDQ         $256, DI
+	INCQ         CX
+	JMP          next
+
+done:
+	VZEROUPPER
+	MOVQ CX, ret+40(FP)
+	RET
+
+// func simdUnpack64(dst unsafe.Pointer, p *packed, from, to int, least int64) int
+TEXT ·simdUnpack64(SB), NOSPLIT, $0-48
+	MOVQ dst+0(FP), DI
+	MOVQ p+8(FP), R8
+	MOVQ from+16(FP), CX
+	MOVQ to+24(FP), DX
+	MOVQ least+32(FP), R9
+
+next:
+	BLOCK_OF(const_unpackWidth, ·halvesOf)
+	ADDQ         R9, AX
+	VMOVQ        AX, X11
+	VPBROADCASTQ X11, Y11
+	MOVQ         BX, R10
+	SHRQ         $1, R10
+	PUT64(0)
+	PUT64(1)
+	PUT64(2)
+	PUT64(3)
+	PUT64(4)
+	PUT64(5)
+	PUT64(6)
+	PUT64(7)
+	ADDQ         $512, DI
+	INCQ         CX
+	JMP          next
+
+done:
+	VZEROUPPER
+	MOVQ CX, ret+40(FP)
 	RET

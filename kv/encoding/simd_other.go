@@ -2,6 +2,8 @@
 
 package encoding
 
+import "unsafe"
+
 // There are no kernels in assembly: see simd_amd64.go.
 var simd = false
 
@@ -14,3 +16,7 @@ func simdBounds(*[blockLen]int64) (lo, hi int64) { return 0, 0 }
 func simdDecimals(*[blockLen]int64, *[blockLen]float64, float64) bool { return false }
 
 func simdSumAt(*packed, []uint16) uint64 { return 0 }
+
+func simdUnpack32(_ unsafe.Pointer, _ *packed, from, _ int, _ int64) int { return from }
+
+func simdUnpack64(_ unsafe.Pointer, _ *packed, from, _ int, _ int64) int { return from }

@@ -293,12 +293,19 @@ func (w *window) decodeSel(col int, rows []uint16, out *vector.Vector) error {
 	}
 	first, h := w.place(int(rows[0]))
 	last, _ := w.place(int(rows[len(rows)-1]))
-	c.near = c.near[:0]
-	for _, r := range rows {
-		for h < len(w.hidden) && int(w.hidden[h])-h <= w.from+int(r) {
-			h++
+	c.near = append(c.near[:0], rows...)
+	if h == len(w.hidden) { // no hidden row follows, so all rows move by the same distance
+		near, shift := c.near, uint16(h-first)
+		for i := range near {
+			near[i] += shift
 		}
-		c.near = append(c.near, r+uint16(h-first))
+	} else {
+		for i, r := range rows {
+			for h < len(w.hidden) && int(w.hidden[h])-h <= w.from+int(r) {
+				h++
+			}
+			c.near[i] = r + uint16(h-first)
+		}
 	}
 	s, locators := &c.slots[col], c.scan.Spec.Columns[col] == read.Locator
 	own := out
