@@ -124,6 +124,9 @@ func (s *numericSum) add(a *numericAcc, enc []byte) error {
 	if err != nil {
 		return err
 	}
+	if coef, ok := d.Coefficient(); ok { // quotients usually need more than 64 bits
+		return s.add128(a, coef, int32(d.Scale()))
+	}
 	return s.addBig(a, d)
 }
 

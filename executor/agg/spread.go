@@ -60,6 +60,9 @@ func squareRoot(d decimal.Decimal) (decimal.Decimal, error) {
 	x, ok := d.Coefficient()
 	var c *big.Int
 	if ok {
+		if n, fits := x.MulPow10(scale); fits && n.Hi < 1<<60 {
+			return decimal.New(roundedRoot(uint64(n.Hi), n.Lo), scale), nil
+		}
 		c = x.Big()
 	} else {
 		c, _ = new(big.Int).SetString(digits(d.String()), 10)
@@ -72,6 +75,23 @@ func squareRoot(d decimal.Decimal) (decimal.Decimal, error) {
 		r.Add(r, big.NewInt(1))
 	}
 	return decimal.FromBig(r, scale)
+}
+
+// roundedRoot returns the square root of hi·2^64 + lo, which is below 2^124, rounded to the nearest integer.
+func roundedRoot(hi, lo uint64) int64 {
+	r := uint64(math.Sqrt(float64(hi)*(1<<64) + float64(lo)))
+	if r == 0 {
+		return 0
+	}
+	// The float has about 52 correct bits. One step of Newton's method gives the floor of the root, or one more.
+	q, _ := bits.Div64(hi, lo, r)
+	r = (r + q) / 2
+	// The nearest integer is the least r for which r² + r is at least the number.
+	for r = max(r, 1) - 1; ; r++ {
+		if h, l := bits.Mul64(r, r+1); h > hi || h == hi && l >= lo {
+			return int64(r)
+		}
+	}
 }
 
 func digits(s string) string {

@@ -46,6 +46,9 @@ type column struct {
 	spans []vector.Span // normalized numerics and jsonb of a batch, by row
 	arena []byte
 	remap remap
+	// large is the last dictionary that seemed too large to remap, and largeRows how many rows have used it.
+	large     *vector.Dictionary
+	largeRows int
 }
 
 // remap holds the numbers of a dictionary's values: none for those that Find has
@@ -289,13 +292,16 @@ func (c *column) numberConst(ids []uint32, v *vector.Vector, sel []uint16, inser
 }
 
 // remaps reports whether the numbers of v's dictionary are worth keeping: it has
-// been seen before, or is not much larger than the batch.
+// been remapped before, or is not much larger than the batches that have used it.
 func (c *column) remaps(v *vector.Vector, n int) bool {
 	if c.remap.dict == v.Dict {
 		return true
 	}
 	size := v.Dict.Values.Len
-	if size > 16*n {
+	if c.large != v.Dict {
+		c.large, c.largeRows = v.Dict, 0
+	}
+	if c.largeRows += n; size > 16*c.largeRows {
 		return false
 	}
 	if cap(c.remap.ids) < size {
@@ -384,6 +390,16 @@ func (c *column) textOf(v *vector.Vector, sel []uint16) ([]byte, []vector.Span) 
 		return v.Arena, v.Spans
 	}
 	c.arena, c.spans = c.arena[:0], resize(c.spans, v.Len)
+	if c.t == types.Bpchar { // the padding can be left out without a copy
+		for _, r := range sel {
+			s := v.Spans[r]
+			for s.Len > 0 && v.Arena[s.Off+s.Len-1] == ' ' {
+				s.Len--
+			}
+			c.spans[r] = s
+		}
+		return v.Arena, c.spans
+	}
 	for _, r := range sel {
 		if v.IsNull(int(r)) {
 			c.spans[r] = vector.Span{}

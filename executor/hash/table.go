@@ -66,10 +66,25 @@ func (t *Table) keeping(keys []types.Type) *Table {
 }
 
 // NewNumbers is New for who will not ask for Keys, which it does not keep.
-func NewNumbers(keys []types.Type) *Table {
+func NewNumbers(keys []types.Type) *Table { return newTable(keys, true) }
+
+// NewWithoutNulls is New, or NewNumbers unless keepsKeys is set, for keys that have no NULL in the rows that
+// count. They need fewer bits, so that two columns of int4 fit into the faster table for single words.
+func NewWithoutNulls(keys []types.Type, keepsKeys bool) *Table {
+	t := newTable(keys, false)
+	if keepsKeys {
+		return t.keeping(keys)
+	}
+	return t
+}
+
+func newTable(keys []types.Type, mayBeNull bool) *Table {
 	t := &Table{columns: make([]column, len(keys))}
 	for i, k := range keys {
 		t.columns[i] = newColumn(k, len(keys) > 1)
+		if !mayBeNull {
+			t.columns[i].bits = t.columns[i].width
+		}
 	}
 	if len(keys) == 1 {
 		return t

@@ -44,6 +44,7 @@ type Build struct {
 	// What follows is constant once done.
 	table   *hash.Table
 	rows    *vector.Builder
+	coded   codedColumns
 	numbers []uint32 // key of each row, hash.None for a NULL; nil while row k alone has key k
 	starts  []uint32 // rows of key k are list[starts[k]:starts[k+1]]; nil: row k alone
 	list    []uint32
@@ -93,10 +94,7 @@ func NewBuild(input op.Operator, n *physical.Join) (*Build, error) {
 // newTable returns an empty table of keys; it keeps them only for Feed, or where no rows
 // are kept.
 func (b *Build) newTable() *hash.Table {
-	if b.keep && b.feeder.keys == nil && (b.targets == nil || b.late) {
-		return hash.NewNumbers(b.types)
-	}
-	return hash.New(b.types)
+	return hash.NewWithoutNulls(b.types, !b.keep || b.feeder.keys != nil || b.targets != nil && !b.late)
 }
 
 // Open opens the input, the first time.
@@ -397,7 +395,7 @@ func (b *Build) Close() error {
 	for _, s := range b.sets {
 		s.Close()
 	}
-	b.sets = nil
+	b.sets, b.coded = nil, codedColumns{}
 	if b.fed != nil {
 		b.fed.Close()
 		b.fed = nil

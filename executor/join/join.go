@@ -45,6 +45,8 @@ type Join struct {
 	tail  int      // next right row to look at when the left side is done
 	ended bool
 
+	paired int // how many rows of the result have a right side
+
 	parted *parted // nil when the right side is in memory
 }
 
@@ -253,7 +255,7 @@ func (j *Join) step() (*vector.Batch, error) {
 	case n == 0:
 		return j.finish(), nil
 	}
-	return j.emit(j.build.rows.Columns())
+	return j.emit(j.rightColumns(n))
 }
 
 // exists returns the left rows that have a partner, or those that have none: keys
@@ -309,9 +311,9 @@ func (j *Join) beside() *vector.Batch {
 			j.lefts = append(j.lefts, uint32(r))
 			j.rights = append(j.rights, rights[r])
 		}
-		return j.pairs.gather(b.Cols, j.lefts, j.build.rows.Columns(), j.rights)
+		return j.pairs.gather(b.Cols, j.lefts, j.rightColumns(len(sel)), j.rights)
 	}
-	out := j.pairs.beside(b.Cols, j.build.rows.Columns(), rights, j.equal, all || j.kind == physical.Inner)
+	out := j.pairs.beside(b.Cols, j.rightColumns(len(sel)), rights, j.equal, all || j.kind == physical.Inner)
 	if len(sel) < b.Len {
 		out.Sel = sel
 	}

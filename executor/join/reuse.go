@@ -19,7 +19,7 @@ func keepsLittleText(p *compute.Program) bool { return p == nil || p.Text() <= o
 // rewind forgets the last run. It also drops the references to the text of the inputs.
 func (j *Join) rewind() {
 	j.table, j.batch, j.sel, j.equal, j.seenRight = nil, nil, nil, nil, nil
-	j.ended, j.tail, j.ends = false, 0, nil
+	j.ended, j.tail, j.ends, j.paired = false, 0, nil, 0
 	j.dense, j.narrow = vector.Window{}, vector.Batch{}
 	clear(j.pairs.parts)
 	clear(j.pairs.cols)

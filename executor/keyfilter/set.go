@@ -67,7 +67,7 @@ func (s *Set) build() {
 		log := bits.Len64(budget) - 1
 		s.factor, s.shift, size = 0x9E3779B97F4A7C15, uint(64-log), 1<<log
 	}
-	words := (size + 63) / 64
+	words := (size+63)/64 + 1 // the last word stays empty, and stands for all values beyond the bitmap
 	if !s.account.Grow(int64(8 * words)) {
 		return
 	}
@@ -129,7 +129,8 @@ func (p *Probe) Keep(s *Set, v *vector.Vector) ([]uint16, error) {
 	} else {
 		p.kept = keepIntegers(s, v.I64[:v.Len], p.kept)
 	}
-	if v.Nulls != nil {
+	// A NULL is stored as 0, so it can have passed only if 0 does.
+	if v.Nulls != nil && s.lo <= 0 && s.hi >= 0 {
 		p.kept = slices.DeleteFunc(p.kept, func(r uint16) bool { return v.IsNull(int(r)) })
 	}
 	return p.kept, nil
@@ -154,15 +155,13 @@ func (p *Probe) keepFound(table *hash.Table, v *vector.Vector) ([]uint16, error)
 func keepIntegers[T int32 | int64](s *Set, values []T, kept []uint16) []uint16 {
 	bitmap, lo, n := s.bitmap, s.lo, 0
 	if s.factor == 1 {
+		last := int64(len(bitmap) - 1)
 		for r, x := range values {
-			if bit := uint64(int64(x) - lo); bit>>6 < uint64(len(bitmap)) {
-				var found int
-				if bitmap[bit>>6]&(1<<(bit&63)) != 0 {
-					found = 1
-				}
-				kept[n] = uint16(r)
-				n += found
-			}
+			// This is min(bit>>6, last). The compiler would make a branch of that, because it is used as an index.
+			bit := uint64(int64(x) - lo)
+			excess := int64(bit>>6) - last
+			kept[n] = uint16(r)
+			n += int(bitmap[last+excess&(excess>>63)] >> (bit & 63) & 1)
 		}
 		return kept[:n]
 	}

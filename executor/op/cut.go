@@ -20,6 +20,31 @@ type cut struct {
 	rest  []uint16 // rows of batch that are still to give
 	from  *vector.Batch
 	out   vector.Batch
+	// longest has, by column, the length of the longest value in the last large dictionary.
+	longest []longestValue
+}
+
+type longestValue struct {
+	dict   *vector.Dictionary
+	length int
+}
+
+// longestIn returns an upper bound for the length of the values in the dictionary of column i.
+func (c *cut) longestIn(i int, d *vector.Dictionary) int {
+	if d.Values.Len <= vector.MaxRows {
+		return len(d.Values.Arena) // a scan changes such dictionaries too often to measure them
+	}
+	for len(c.longest) <= i {
+		c.longest = append(c.longest, longestValue{})
+	}
+	l := &c.longest[i]
+	if l.dict != d {
+		*l = longestValue{dict: d}
+		for _, s := range d.Values.Spans[:d.Values.Len] {
+			l.length = max(l.length, int(s.Len))
+		}
+	}
+	return l.length
 }
 
 func (c *cut) Open(q *Context) error {
@@ -45,7 +70,7 @@ func (c *cut) Next() (*vector.Batch, error) {
 }
 
 func (c *cut) Close() error {
-	c.rest, c.from = nil, nil
+	c.rest, c.from, c.longest = nil, nil, nil
 	return c.in.Close()
 }
 
@@ -59,18 +84,21 @@ func (c *cut) Reusable() bool { return CanReuse(c.in) }
 func (c *cut) fits(b *vector.Batch) bool {
 	total, budget, rows := 0, c.q.TextBudget, b.Rows()
 	apart := c.apart != nil && c.apart()
-	for _, v := range b.Cols {
+	for i, v := range b.Cols {
 		switch {
 		case v.Kind != vector.Bytes || v.Form == vector.Scaled:
 			continue
 		case v.Form == vector.Const:
 			total += int(v.Spans[0].Len) * rows.Count()
 		case v.Form == vector.Dict:
-			// No value is longer than all together.
-			if values := v.Dict.Values; len(values.Arena)*rows.Count() > budget {
+			values := v.Dict.Values
+			switch most := c.longestIn(i, v.Dict) * rows.Count(); {
+			case most > budget:
 				for _, r := range rows.Selection() {
 					total += int(values.Spans[v.Codes[r]].Len)
 				}
+			case values.Len > vector.MaxRows:
+				total += most
 			}
 		case apart && len(v.Arena) <= budget/len(b.Cols):
 		case rows.Sel == nil:

@@ -702,7 +702,13 @@ func copyRow(out, a *vector.Vector, i int) {
 
 // TrimPadding removes trailing spaces, which char(n) ignores in comparisons and in its cast to
 // text.
-func TrimPadding(s []byte) []byte { return bytes.TrimRight(s, " ") }
+func TrimPadding(s []byte) []byte {
+	n := len(s)
+	for n > 0 && s[n-1] == ' ' {
+		n--
+	}
+	return s[:n]
+}
 
 // compareBpchars is a row kernel.
 func compareBpchars(op Op) kernel.Func {
