@@ -78,7 +78,7 @@ func (sn *Snapshot) worthRanges(sc *Scan, found *seeks) (worth, isShort bool, er
 			cost /= versionedShare
 		}
 		worth = cost <= rows || len(sc.own) > 0 // the counts lack the transaction's own rows
-		return worth && (cost*prefixLookups <= rows || !sn.readsSegments(plain, found.shards)), true, nil
+		return worth && (cost*prefixLookups*segmentShare <= rows || !sn.readsSegments(plain, found.shards)), true, nil
 	case s.Table.Sliced() || !hasSegments || count == 0 || !slices.ContainsFunc(s.KeyRanges, func(r read.IndexRange) bool { return r.IsBounded() }):
 		return true, false, nil
 	}
@@ -155,7 +155,31 @@ const (
 func (sn *Snapshot) worthSeeks(sc *Scan, found *seeks, shards []schema.Shard) bool {
 	count := int64(len(found.all))
 	// The counts lack the transaction's own rows, of which there may be many.
-	return !found.areTooMany && (count <= sampledEntries || len(sc.own) > 0 || count*sn.Env.LookupRows <= sn.rowsIn(shards))
+	if found.areTooMany || count <= sampledEntries || len(sc.own) > 0 {
+		return !found.areTooMany
+	}
+	cost, rows := count*sn.Env.LookupRows, sn.rowsIn(shards)
+	return cost <= rows && (cost*segmentShare <= rows || !isOnColumns(sc.index.index.Index) || !sn.readsSlicesFromSegments(sc, shards))
+}
+
+// isOnColumns reports whether a scan can test the conditions of an index without computing its expressions.
+func isOnColumns(x *schema.Index) bool {
+	return !x.Inverted && x.Predicate == "" && !slices.ContainsFunc(x.Keys, func(k schema.IndexKey) bool { return k.Column < 0 })
+}
+
+// readsSlicesFromSegments reports whether a scan of all rows would find most of those of a time-partitioned
+// table's shards in segments. It looks at a few shards, because each answer costs a seek.
+func (sn *Snapshot) readsSlicesFromSegments(sc *Scan, shards []schema.Shard) bool {
+	if !sc.spec.Table.Sliced() || slices.Contains(sc.spec.Columns, read.Locator) {
+		return false
+	}
+	const samples = 3
+	for i := range samples {
+		if !sn.isInSegment(&sc.spec, shards[(2*i+1)*len(shards)/(2*samples)]) {
+			return false
+		}
+	}
+	return true
 }
 
 // worthEntries reports whether reading the entries in the units of a scan, and the rows that they
@@ -181,8 +205,7 @@ func (sn *Snapshot) worthEntries(sc *Scan, shards []schema.Shard) (worth bool, e
 	worth = true
 	// Segments gain nothing over entries that have all columns. Nor do they speed up the expressions
 	// of an index, which a scan would have to compute for every row.
-	maySpeedUp := sc.index.cover == nil && x.Predicate == "" &&
-		!slices.ContainsFunc(x.Keys, func(k schema.IndexKey) bool { return k.Column < 0 })
+	maySpeedUp := sc.index.cover == nil && isOnColumns(x.Index)
 	look := func() {
 		if all := entries * units / samples; all >= sampledEntries {
 			if rows < 0 {

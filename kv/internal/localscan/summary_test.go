@@ -1,6 +1,8 @@
 package localscan
 
 import (
+	"bytes"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -46,5 +48,43 @@ func TestSummary(t *testing.T) {
 
 		m = b.finish()
 		require.False(t, mayHave(read.IndexRange{}), "an empty shard has no key")
+	}
+}
+
+// Each key lies in exactly one part of a divided range, and the first part lies in few shards.
+func TestDivideRange(t *testing.T) {
+	const shards, perShard = 100, 15
+	table := &schema.Table{Columns: []schema.Column{{Type: types.Of(types.Int8)}, {Type: types.Of(types.Int8)}}, Key: []int{0, 1}}
+	encode := func(x *schema.Index, v int64) []byte {
+		format := keys.FormatOf(table, x)
+		return format.AppendValue(format.AppendValue(nil, 0, vector.IntDatum(7)), 1, vector.IntDatum(v))
+	}
+	for _, x := range []*schema.Index{nil, {Keys: []schema.IndexKey{{Column: 0}, {Column: 1, Desc: true}}}} {
+		for _, desc := range []bool{false, true} {
+			whole, _ := encodeRange(table, x, &read.IndexRange{Equal: []vector.Datum{vector.IntDatum(7)}})
+			first := seeks{ranges: []keyRange{whole}, shards: make([]schema.Shard, shards), summaries: make([]*summary, shards)}
+			for i := range int64(shards) {
+				b := newSummaryBuilder(table, x)
+				for v := range int64(perShard) { // neighbouring shards overlap
+					require.NoError(t, b.add(encode(x, 10*i+v)))
+				}
+				if first.all = append(first.all, seek{shard: int32(i)}); i != 50 {
+					first.summaries[i] = b.finish()
+				}
+			}
+			rest := first.divide(desc)
+			require.NotNil(t, rest)
+			require.LessOrEqual(t, len(first.all), nearShards)
+			found := func(f *seeks, shard int32, v int64) bool {
+				key := keys.AppendEnd(slices.Concat(whole.from[:whole.ends[0]], encode(x, v)))
+				k := &f.ranges[0]
+				return slices.Contains(f.all, seek{shard: shard}) && bytes.Compare(k.from, key) <= 0 && bytes.Compare(key, k.to) < 0
+			}
+			for i := range int32(shards) {
+				for v := int64(10 * i); v < int64(10*i+perShard); v++ {
+					require.NotEqual(t, found(&first, i, v), found(rest, i, v), "value %d of shard %d", v, i)
+				}
+			}
+		}
 	}
 }

@@ -2,6 +2,7 @@ package localscan
 
 import (
 	"context"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/internal/indexkey"
 	"github.com/dejaq/fasti/kv/internal/writebuf"
@@ -99,7 +100,17 @@ func (s *Scan) cutOrderedIndex(ranges []keyRange, homes []schema.Shard) {
 // cutRangeByRange gives each range a window, when a Reader comes to it.
 func (s *Scan) cutRangeByRange(ranges []keyRange, shards []schema.Shard) {
 	s.windows = []int{}
+	var later *seeks // the rest of a range that has been divided
 	s.cutNext = func() bool {
+		if later != nil {
+			later.all = slices.DeleteFunc(later.all, func(at seek) bool {
+				known := later.summaries[at.shard]
+				return known != nil && !known.mayHave(&later.ranges[0])
+			})
+			s.addWindow(func() { s.units = later.appendUnits(s.units) })
+			later = nil
+			return true
+		}
 		if len(ranges) == 0 {
 			return false
 		}
@@ -110,6 +121,9 @@ func (s *Scan) cutRangeByRange(ranges []keyRange, shards []schema.Shard) {
 			ranges = ranges[1:]
 		}
 		found := s.findSeeks(next, shards, false)
+		if s.spec.Order.Groups == 0 {
+			later = found.divide(s.spec.Order.Desc)
+		}
 		s.addWindow(func() { s.units = found.appendUnits(s.units) })
 		return true
 	}
