@@ -114,6 +114,8 @@ const (
 	TimeUnrecorded TimeChoice = iota
 	TimeGuessed
 	TimeDeclared
+	// TimeAndWidthGuessed is TimeGuessed for a table whose width Fasti has taken from its range as a partition.
+	TimeAndWidthGuessed
 )
 
 // Table is the descriptor of a table: immutable, shared by all who hold a

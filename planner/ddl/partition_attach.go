@@ -77,6 +77,7 @@ func (b *binder) createPartition(c *bound.Change, st *bound.Statement, t, parent
 	if err := b.addPartition(c, t, parent, s.PartitionOf.Bound); err != nil {
 		return err
 	}
+	b.widenSlices(t, parent)
 	// The table has no rows, so the work that this would plan for them is dropped.
 	b.altered = &alterRows{old: t, table: t}
 	return b.inherit(c, st, t, &schema.Table{}, parent)

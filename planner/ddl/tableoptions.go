@@ -452,6 +452,9 @@ func (b *binder) setLayout(r *alterRows, list []ast.Option, reset bool) error {
 		}
 	}
 	sliceGiven := slices.ContainsFunc(list, func(w ast.Option) bool { return w.Name == "slice" })
+	if sliceGiven && t.TimeChoice == schema.TimeAndWidthGuessed {
+		t.TimeChoice = schema.TimeGuessed
+	}
 	if was.UnitUnknown && !sliceGiven && was.Width != defaultWidth && o.timeUnit != unknownUnit && o.timeUnit != "us" {
 		// The width was given as a count of the column's units, and a slice keeps that count.
 		o.slice = &option{text: strconv.FormatInt(was.Width, 10), num: true}

@@ -1,14 +1,18 @@
 package ddl
 
 import (
+	"math"
 	"slices"
+	"strings"
 
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // guessedOption says that the other options of CREATE TABLE only repeat what Fasti has chosen. With
@@ -21,10 +25,10 @@ func IsTimeSeries(t *schema.Table) bool {
 	switch {
 	case !t.Sliced():
 		return false
-	case t.TimeChoice == schema.TimeDeclared, t.FixedOrigin, t.Retention != 0, t.Width != defaultWidth, t.TimeUnit != 0,
-		t.OrderSource == schema.OrderFromSegmentBy:
+	case t.TimeChoice == schema.TimeDeclared, t.FixedOrigin, t.Retention != 0, t.TimeUnit != 0, t.OrderSource == schema.OrderFromSegmentBy,
+		t.Width != defaultWidth && t.TimeChoice != schema.TimeAndWidthGuessed:
 		return true
-	case t.TimeChoice == schema.TimeGuessed:
+	case t.TimeChoice == schema.TimeGuessed, t.TimeChoice == schema.TimeAndWidthGuessed:
 		return false
 	// Earlier releases did not record the choice, but timeColumn never guesses the following.
 	case len(t.Key) > 0:
@@ -40,8 +44,38 @@ func (b *binder) recordTimeChoice(t *schema.Table, declared bool) {
 		t.TimeChoice = schema.TimeUnrecorded
 	case declared:
 		t.TimeChoice = schema.TimeDeclared
+	case t.Width != defaultWidth: // a dump of a partition
+		t.TimeChoice = schema.TimeAndWidthGuessed
 	default:
 		t.TimeChoice = schema.TimeGuessed
+	}
+}
+
+// maxPartitionWidth bounds the slices of a partition, so that its older rows can be packed while it is being written.
+const maxPartitionWidth = 7 * day
+
+// widenSlices makes the slices of a new partition as wide as its range of times, unless its user has said
+// anything about them. Every search without the time would otherwise visit 96 slices for each day.
+func (b *binder) widenSlices(t, parent *schema.Table) {
+	by, bound := parent.Partitioning, t.PartitionOf
+	if t.TimeChoice != schema.TimeGuessed || IsTimeSeries(t) || by.Strategy != schema.ByRange || bound.IsDefault || by.Keys[0].Column == 0 ||
+		parent.Columns[parent.ColumnByID(by.Keys[0].Column)].Name != t.Columns[t.Time].Name ||
+		b.Options.Level != 0 && b.Options.Level < cluster.LevelKeyRanges {
+		return
+	}
+	var ends [2]float64
+	for i := range ends {
+		// MINVALUE, MAXVALUE and the infinities leave the width at its greatest.
+		ends[i] = math.Inf(2*i - 1)
+		typ := t.Columns[t.Time].Type.Base()
+		if d, err := value.Parse(typ, strings.Trim(bound.Values[i*len(by.Keys)], "'"), value.Default()); err == nil {
+			if at, ok := estimate.Position(typ.ID, d); ok {
+				ends[i] = at
+			}
+		}
+	}
+	if width := int64(min(ends[1]-ends[0], float64(maxPartitionWidth))); width > t.Width {
+		t.Width, t.TimeChoice = width, schema.TimeAndWidthGuessed
 	}
 }
 
