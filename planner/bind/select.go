@@ -163,7 +163,7 @@ func (b *Binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 		agg := &logical.Aggregate{Input: below, Aggs: g.aggs, AggCols: g.cols}
 		node = agg
 		var groupings *logical.Project
-		if len(g.groupings) > 0 {
+		if len(g.groupings) > 0 || len(groupSets) > 1 {
 			groupings = &logical.Project{Input: agg}
 			node = groupings
 		}
@@ -198,7 +198,11 @@ func (b *Binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 		}
 		agg.Keys, agg.KeyCols = ck.exprs(), ck.cols()
 		agg.Aggs, agg.AggCols = g.aggs, g.cols // HAVING's subqueries may have added some
-		b.groupBySets(agg, groupSets, g.groupings, groupings)
+		regroup := len(groupSets) > 1 && len(agg.Keys) > 0 && gaps.passed == nil && gaps.bucket == nil &&
+			!slices.ContainsFunc(agg.Aggs, func(a logical.Agg) bool { return !canRegroup(a) })
+		if err := b.groupBySets(agg, groupSets, g.groupings, groupings, regroup); err != nil {
+			return result{}, err
+		}
 		gaps.passInput()
 	} else {
 		bare := func(e expr.Expr) (expr.Expr, error) { return clean(e, sc.level), nil }

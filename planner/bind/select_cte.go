@@ -38,6 +38,7 @@ func (b *Binder) share(c *cteScope, r result) {
 		fixed:  volatile || m != nil && *m,
 		writes: !query,
 	}
+	c.shared.with.IsOpen = query && !c.shared.fixed && !c.recursive
 	b.ctes = append(b.ctes, c.shared)
 }
 

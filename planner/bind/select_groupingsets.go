@@ -150,8 +150,16 @@ func distinctSets(sets [][]int) [][]int {
 // groupBySets makes agg, whose keys and calls are complete, group by several sets:
 // each input row comes once for every set, with its number, and keys that are not
 // in the set are NULL. An empty set has a row even without input: a row that no
-// aggregate looks at. The columns of GROUPING are computed by p above.
-func (b *Binder) groupBySets(agg *logical.Aggregate, sets [][]int, calls []groupingCall, p *logical.Project) {
+// aggregate looks at. The columns of GROUPING are computed by p above. With regroup, the
+// input rows are grouped by all keys first, and p also computes the results of the calls.
+func (b *Binder) groupBySets(agg *logical.Aggregate, sets [][]int, calls []groupingCall, p *logical.Project, regroup bool) error {
+	if regroup {
+		p.Out = slices.Clone(agg.AggCols)
+		var err error
+		if p.Exprs, err = b.groupFirst(agg); err != nil {
+			return err
+		}
+	}
 	int8 := types.Of(types.Int8)
 	number := b.col("set", int8)
 	if len(sets) > 1 {
@@ -183,7 +191,7 @@ func (b *Binder) groupBySets(agg *logical.Aggregate, sets [][]int, calls []group
 		agg.Keys, agg.KeyCols = append(agg.Keys, number.Ref()), append(agg.KeyCols, number)
 	}
 	if p == nil {
-		return
+		return nil
 	}
 	for _, c := range agg.Cols() {
 		p.Exprs, p.Out = append(p.Exprs, c.Ref()), append(p.Out, c)
@@ -200,6 +208,7 @@ func (b *Binder) groupBySets(agg *logical.Aggregate, sets [][]int, calls []group
 			return expr.Const{Value: vector.IntDatum(bits), T: c.col.T}
 		}))
 	}
+	return nil
 }
 
 // bySet is a value that depends on the grouping set: that of most sets is the ELSE

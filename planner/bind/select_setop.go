@@ -132,6 +132,10 @@ func (b *Binder) setOpTree(s *ast.SetOp, sc *scope, leaves *[]*item) (result, er
 		}
 	}
 	if s.Op == "UNION" {
+		// In a chain of UNIONs only the last one needs to remove duplicates.
+		if inner, ok := l.node.(*logical.Aggregate); ok && !s.All && isUnion(s.Left) {
+			l.node = inner.Input
+		}
 		a := &logical.Append{Out: out}
 		a.All = append(a.All, l.node, r.node)
 		a.In = append(a.In, ids(l.cols), ids(r.cols))
@@ -142,6 +146,11 @@ func (b *Binder) setOpTree(s *ast.SetOp, sc *scope, leaves *[]*item) (result, er
 	}
 	n, err := b.countSides(l, r, out, s.Op == "EXCEPT", s.All)
 	return result{n, out}, err
+}
+
+func isUnion(q ast.Query) bool {
+	op, ok := q.(*ast.SetOp)
+	return ok && op.Op == "UNION"
 }
 
 // countSides is INTERSECT and EXCEPT: it groups the rows of both sides, counts

@@ -111,9 +111,12 @@ func (e *Estimator) join(n *logical.Join) Relation {
 			return c
 		}
 		if c := left.describe(expr.Column{Index: id}); c.sourceRows > 0 || n.Filters() {
+			c.isPadded = c.isPadded || n.Kind == physical.Right || n.Kind == physical.Full
 			return c
 		}
-		return right.describe(expr.Column{Index: id})
+		c := right.describe(expr.Column{Index: id})
+		c.isPadded = c.isPadded || c.sourceRows > 0 && (n.Kind == physical.Left || n.Kind == physical.Full)
+		return c
 	}}
 	if n.PerRange {
 		return both.withRows(right.Rows)

@@ -23,6 +23,9 @@ const (
 	// SetRows is the number of rows from one call of a set-returning function.
 	SetRows = 100
 
+	// unmatchedShare is the least fraction of rows without a partner, for a query that asks for such rows.
+	unmatchedShare = 0.5
+
 	groupShare    = 0.1   // groups per row
 	minRangeShare = 0.001 // rows may have arrived beyond the sampled range
 	cteRows       = 1000  // of a WITH query that is computed once
@@ -47,6 +50,7 @@ type column struct {
 	sourceRows float64
 	isSampled  bool // Values come from a sample that is large enough to rely on
 	fixed      bool // a filter has left only one of the values
+	isPadded   bool // an outer join makes it NULL in the rows without a partner
 }
 
 // describe returns what is known about the values of e. A cast is assumed to keep them distinct.
@@ -115,8 +119,19 @@ func (r Relation) share(conds []expr.Expr) float64 {
 		bounds
 	}
 	var intervals []interval
+	// Nor are two lists of values for one column. One of them usually contains the other.
+	var listed map[int]float64
 	share := 1.0
 	for _, c := range conds {
+		if id, ok := listedColumn(c); ok && len(conds) > 1 {
+			if listed == nil {
+				listed = map[int]float64{}
+			}
+			before, own := cmp.Or(listed[id], 1), r.shareOf(c)
+			listed[id] = min(before, own)
+			share *= listed[id] / before
+			continue
+		}
 		op, x, y := comparison(c)
 		at, ok := 0.0, false
 		if mirrored[op] != "" {
@@ -138,10 +153,34 @@ func (r Relation) share(conds []expr.Expr) float64 {
 	return share
 }
 
+// listedColumn returns the column that a condition compares with a list of values, by IN or by OR.
+func listedColumn(cond expr.Expr) (id int, ok bool) {
+	switch c := cond.(type) {
+	case expr.In:
+		ok = !c.Not
+	case expr.Or:
+		ok = !slices.ContainsFunc(c.Args, func(arm expr.Expr) bool { op, _, _ := comparison(arm); return op != "=" })
+	}
+	if !ok {
+		return 0, false
+	}
+	if columns := expr.Columns(cond); len(columns) > 0 && slices.Min(columns) == slices.Max(columns) {
+		return columns[0], true
+	}
+	return 0, false
+}
+
 // shareOf returns the fraction of the rows on which one condition holds.
 func (r Relation) shareOf(cond expr.Expr) float64 {
 	switch c := cond.(type) {
 	case expr.Call:
+		if len(c.Args) == 2 && isLiteral(c.Args[0]) && isLiteral(c.Args[1]) {
+			// A branch of a UNION ALL gets such a condition, and then returns all of its rows or none.
+			if d, ok := r.known(c); ok && d.I == 0 {
+				return 0
+			}
+			return 1
+		}
 		if c.Func == function.Unexpired {
 			return 1 // expired rows are soon removed, so nearly all rows pass
 		}
@@ -165,6 +204,9 @@ func (r Relation) shareOf(cond expr.Expr) float64 {
 	case expr.In:
 		return negateIf(c.Not, r.listShare(c.X, c.List))
 	case expr.IsNull:
+		if r.describe(c.X).isPadded {
+			return unmatchedShare
+		}
 		if v := r.describe(c.X); v.Distinct > 0 || v.NullShare > 0 {
 			return negateIf(c.Not, v.NullShare)
 		}
@@ -180,6 +222,11 @@ func (r Relation) shareOf(cond expr.Expr) float64 {
 		return negateIf(op[0] == '!', max(EqualShare, r.equalShare(x)))
 	}
 	return OtherShare
+}
+
+func isLiteral(e expr.Expr) bool {
+	_, ok := e.(expr.Const)
+	return ok
 }
 
 func negateIf(not bool, share float64) float64 {
@@ -244,7 +291,7 @@ func PairShare(left, right Relation, on Condition) float64 {
 		l, r := left.describe(on.LeftKeys[i]), right.describe(on.RightKeys[i])
 		// Most joins follow a foreign key to the smaller table, which has each key once.
 		parent := min(cmp.Or(l.sourceRows, left.Rows), cmp.Or(r.sourceRows, right.Rows))
-		distinct := max(cmp.Or(l.Distinct, parent), cmp.Or(r.Distinct, parent), 1)
+		distinct := max(cmp.Or(l.distinctFor(r, left.Rows), parent), cmp.Or(r.distinctFor(l, right.Rows), parent), 1)
 		combinations, largest, parentRows = combinations*distinct, max(largest, distinct), max(parentRows, parent)
 	}
 	// The columns of a composite key depend on each other, so their product would be far too large.
@@ -253,6 +300,22 @@ func PairShare(left, right Relation, on Condition) float64 {
 		share *= OtherShare
 	}
 	return share
+}
+
+// distinctFor returns the number of values among which a row with column c has its value, for a join with
+// the column other. The relation of c has so many rows.
+//
+// A calendar of 200 years is joined with the sales of five. If a condition leaves few of its rows, they are
+// surely meant to lie in those five years, and so each of them matches far more sales than its share.
+func (c *column) distinctFor(other column, rows float64) float64 {
+	if c.Min >= c.Max || other.Min >= other.Max || c.Distinct < c.sourceRows/2 {
+		return c.Distinct
+	}
+	overlap := (min(c.Max, other.Max) - max(c.Min, other.Min)) / (c.Max - c.Min)
+	if overlap <= 0 || overlap > 0.5 {
+		return c.Distinct
+	}
+	return min(c.Distinct, max(rows, c.Distinct*overlap))
 }
 
 // joinRows returns the number of rows of a join.
@@ -271,7 +334,7 @@ func joinRows(kind physical.JoinKind, left, right Relation, on Condition) float6
 		return min(pairs, left.Rows)
 	default:
 		// Even if every row is likely to have a match, the query expects some that have none.
-		return max(left.Rows-pairs, left.Rows/2)
+		return max(left.Rows-pairs, left.Rows*unmatchedShare)
 	}
 }
 

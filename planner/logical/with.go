@@ -13,6 +13,8 @@ type (
 		Query Node
 		Out   []Col // of Query, in the order written
 		Input Node
+		// IsOpen says that Query may leave out the rows which no scan wants. MATERIALIZED forbids that.
+		IsOpen bool
 	}
 	// CTEScan reads the rows of the With with its ID. Out are the columns of its
 	// Query in order; those of one scan may have the same ids.

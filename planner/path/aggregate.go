@@ -15,7 +15,7 @@ import (
 // aggregate plans an aggregation. It usually reads all rows into a hash table, but an order of its input
 // can give it the least and the greatest value at once, or its first groups early.
 func (c *chooser) aggregate(n *logical.Aggregate, g goal) plan {
-	isExtreme := len(n.Keys) == 0 && len(n.Aggs) > 0 && !slices.ContainsFunc(n.Aggs, func(a logical.Agg) bool { return extremeOrder(&a) == nil })
+	isExtreme := hasOnlyExtremes(n) && !slices.ContainsFunc(n.Keys, func(k expr.Expr) bool { return !isFixed(n.Input, k) })
 	if !isExtreme && (len(n.Keys) == 0 || !g.isLimited()) {
 		return c.plan(n.Input, allRows()).below(n)
 	}
@@ -36,6 +36,29 @@ func (c *chooser) aggregate(n *logical.Aggregate, g goal) plan {
 	return usual
 }
 
+// hasOnlyExtremes reports whether n has calls, and all are of min and max.
+func hasOnlyExtremes(n *logical.Aggregate) bool {
+	return len(n.Aggs) > 0 && !slices.ContainsFunc(n.Aggs, func(a logical.Agg) bool { return extremeOrder(&a) == nil })
+}
+
+// isFixed reports whether n is a scan whose conditions leave one value of a column.
+func isFixed(n logical.Node, column expr.Expr) bool {
+	if p, ok := n.(*logical.Project); ok {
+		below, ok := logical.NewInliner(p.Out, p.Exprs).InlineAll(column)
+		return ok && isFixed(p.Input, below)
+	}
+	s, ok := n.(*logical.Scan)
+	return ok && slices.ContainsFunc(s.Filter, func(cond expr.Expr) bool {
+		call, _ := cond.(expr.Call)
+		if !isEquality(cond) || !expr.Equal(call.Args[0], column) || !expr.IsConstant(call.Args[1]) {
+			return false
+		}
+		// Across other types, several values of the column may equal the same constant.
+		a, b := column.Type().ID, call.Args[1].Type().ID
+		return a == b || logical.IsInteger(a) && logical.IsInteger(b) || logical.IsText(a) && logical.IsText(b)
+	})
+}
+
 // extremeOrder returns the order in which the first row decides a call of min or max, or nil for any other
 // call. NULLs come last in it.
 func extremeOrder(a *logical.Agg) []physical.SortKey {
@@ -52,6 +75,7 @@ func extremeOrder(a *logical.Agg) []physical.SortKey {
 func (c *chooser) extremes(n *logical.Aggregate) (_ plan, ok bool) {
 	var orders [][]physical.SortKey
 	var firsts []plan
+	mayLoseGroup := false
 	one := expr.Const{Value: vector.IntDatum(1), T: types.Of(types.Int8)}
 	for i := range n.Aggs {
 		g := goal{keys: extremeOrder(&n.Aggs[i]), rows: 1}
@@ -63,6 +87,7 @@ func (c *chooser) extremes(n *logical.Aggregate) (_ plan, ok bool) {
 			// An index may have its NULLs at the wrong end, or a partial index may leave them out.
 			if notNull := []expr.Expr{expr.IsNull{X: key, Not: true}}; expr.EffectOf(key) == expr.Pure {
 				p = c.plan(withFilter(n.Input, notNull), g)
+				mayLoseGroup = len(n.Keys) > 0
 			}
 		}
 		if !p.isOrdered() {
@@ -73,6 +98,11 @@ func (c *chooser) extremes(n *logical.Aggregate) (_ plan, ok bool) {
 		}
 		p.node = &logical.Limit{Input: p.node, Count: one}
 		orders, firsts = append(orders, g.keys), append(firsts, p.unordered())
+	}
+	if mayLoseGroup { // a group whose values are all NULL still has a row in the result
+		p := c.plan(n.Input, goal{rows: 1}).unordered()
+		p.node = &logical.Limit{Input: p.node, Count: one}
+		firsts = append(firsts, p)
 	}
 	if len(firsts) == 1 {
 		return firsts[0].below(n), true

@@ -73,6 +73,9 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 			shared = min(c.whole(s.outer).cost, cost)
 		}
 		limit := shared + max((cost-shared)/margin, min(cost-shared, smallCost))
+		if c.hasLargeGroups(s.inner) { // the hash join's cost grows with the groups, and that of a loop does not
+			limit = cost
+		}
 		if p, ok := c.driven(n, s, g, limit); ok && c.total(p, n, g) < limit {
 			best, cost = p, c.total(p, n, g)
 		}
@@ -187,7 +190,7 @@ func (c *chooser) driven(n *logical.Join, s sides, above goal, limit float64) (b
 		best, ok = c.lookup(s, g, lookedUp)
 	}
 	isFed := ok && best.cost < limit || isBuilt && needed >= outerRows && len(split(n).LeftKeys) > 0
-	if needed*loopCost < limit && (!isFed || isTest && c.matches(s) > manyMatches) {
+	if needed*loopCost < limit && (!isFed || isTest && c.matches(s) > manyMatches || c.hasLargeGroups(s.inner)) {
 		if p, isPossible := c.nestedLoop(s, g); isPossible && (!ok || p.cost < best.cost) {
 			return p, true
 		}
@@ -229,6 +232,18 @@ func (s sides) outerKeys(keys []physical.SortKey) []physical.SortKey {
 func (c *chooser) matches(s sides) float64 {
 	inner := c.est.Of(s.inner)
 	return inner.Rows * estimate.PairShare(c.est.Of(s.outer), inner, estimate.SplitCondition(s.on, logical.Columns(s.outer), logical.Columns(s.inner)))
+}
+
+// hasLargeGroups reports whether n computes only min and max, of groups with many rows. A nested loop may find
+// each of them with one seek.
+func (c *chooser) hasLargeGroups(n logical.Node) bool {
+	switch n := n.(type) {
+	case *logical.Project:
+		return c.hasLargeGroups(n.Input)
+	case *logical.Aggregate:
+		return hasOnlyExtremes(n) && c.rows(n.Input) > manyMatches*c.rows(n)
+	}
+	return false
 }
 
 func exprsOf(keys []physical.SortKey) []expr.Expr {

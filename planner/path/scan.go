@@ -284,6 +284,12 @@ func (s *scanner) byLocators() (_ plan, ok bool) {
 func (s *scanner) options() (primary, indexes []option) {
 	add := func(all []option, x *schema.Index, key span.Key, predicate []expr.Expr) []option {
 		s.eachConditions(func(conds span.Conditions) {
+			// A join has no use for the rows that fail a probe, so that may imply the predicate too. The usual
+			// case is an index of the values that are not NULL.
+			if predicate != nil && len(s.n.Probes) > 0 && !logical.Implies(s.n.Filter, logical.Conjunction(predicate)) &&
+				(conds.Probe == nil || !logical.Implies(slices.Concat(s.n.Filter, conds.Probe.Conds), logical.Conjunction(predicate))) {
+				return
+			}
 			o := option{index: x, spans: conds.Build(key), probe: conds.Probe}
 			if o.probe == nil || slices.ContainsFunc(o.spans, physical.Span.IsFed) {
 				s.estimate(&o, key, predicate)
@@ -304,7 +310,10 @@ func (s *scanner) options() (primary, indexes []option) {
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
 		predicate, ok := predicateOf(s.n, x)
-		if x.State != schema.IndexReady || !ok || predicate != nil && !logical.Implies(s.n.Filter, logical.Conjunction(predicate)) {
+		if x.State != schema.IndexReady || !ok {
+			continue
+		}
+		if (x.Inverted || len(s.n.Probes) == 0) && predicate != nil && !logical.Implies(s.n.Filter, logical.Conjunction(predicate)) {
 			continue
 		}
 		if columns := indexColumns(s.n, x); !x.Inverted {

@@ -46,6 +46,11 @@ func (s *scanner) ordered(usual choice, g goal, options []option) choice {
 		if probed != nil && probed.index == o.index && o.probe == nil {
 			continue
 		}
+		// There are no statistics of terms. An inverted index is made for rare ones, and a scan in the order of
+		// another key could read nearly all of that key to find them.
+		if x := usual.index; x != nil && x.index.Inverted && o.entries > x.entries {
+			continue
+		}
 		c, cost, ok := s.inOrderOf(o, g, matching, usual)
 		if ok && o.probe != nil {
 			probed = o
@@ -67,6 +72,11 @@ func (s *scanner) firstRows(usual choice, g goal) choice {
 	switch {
 	case o == nil && len(s.n.Filter) == 0:
 		usual.cost = min(usual.cost, openCost+(s.wholeCost-openCost)*max(g.rows, vector.MaxRows)/s.rows)
+		return usual
+	case o == nil && s.n.Table.Sliced() && s.isSampled():
+		// The matching rows are assumed to be spread over time, so the scan can stop within its first slices.
+		share := max(g.rows/(s.table.Rows*s.table.Share(s.n.Filter)), leastKept)
+		usual.cost = min(usual.cost, openCost+(s.wholeCost-openCost)*share)
 		return usual
 	case o == nil, !o.keepsOrder(), g.rows > vector.MaxRows, o.index != nil && (o.index.Inverted || s.n.Table.RepeatsOrder(o.index)):
 		return usual

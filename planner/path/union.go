@@ -47,7 +47,7 @@ func (c *chooser) union(n *logical.Scan, g goal, usual plan) (best plan, ok bool
 		}
 	}
 	for i, cond := range n.Filter {
-		if or, isOr := cond.(expr.Or); isOr {
+		if or, isOr := timesAsArms(n, cond).(expr.Or); isOr {
 			if branches := byArms(n, i, or); branches != nil {
 				try(branches)
 			}
@@ -59,6 +59,23 @@ func (c *chooser) union(n *logical.Scan, g goal, usual plan) (best plan, ok bool
 		}
 	}
 	return best, ok
+}
+
+// timesAsArms turns a short list of values for the time column into an OR, and returns other conditions as
+// they are. One scan would read all slices between the earliest and the latest of those times.
+func timesAsArms(n *logical.Scan, cond expr.Expr) expr.Expr {
+	list, ok := cond.(expr.In)
+	if !ok || list.Not || len(list.List) < 2 || len(list.List) > maxArms || !n.Table.Sliced() {
+		return cond
+	}
+	if column, ok := list.X.(expr.Column); !ok || column.Index != n.ColumnID(n.Table.Time) {
+		return cond
+	}
+	var or expr.Or
+	for _, value := range list.List {
+		or.Args = append(or.Args, expr.Call{Func: list.Eq, Args: []expr.Expr{list.X, value}, T: expr.Bool})
+	}
+	return or
 }
 
 // branch is one scan of a union.

@@ -15,14 +15,23 @@ import (
 //
 //	DISTINCT ON (host) of t       the rows by host, ts DESC of those that
 //	by host, ts DESC              DISTINCT ON (host) gives of t by ts DESC
-func FirstRows(n logical.Node) logical.Node {
-	if d, ok := n.(*logical.DistinctOn); ok {
-		n = firstRows(d)
+func FirstRows(n logical.Node) logical.Node { return firstRowsBelow(n, false) }
+
+// firstRowsBelow is FirstRows for a node of whose rows a LIMIT may take only the first.
+func firstRowsBelow(n logical.Node, isLimited bool) logical.Node {
+	switch x := n.(type) {
+	case *logical.DistinctOn:
+		n, isLimited = firstRows(x, isLimited), false
+	case *logical.Limit:
+		isLimited = x.Count != nil
+	case *logical.Project:
+	default:
+		isLimited = false
 	}
-	return logical.MapInputs(n, FirstRows)
+	return logical.MapInputs(n, func(in logical.Node) logical.Node { return firstRowsBelow(in, isLimited) })
 }
 
-func firstRows(n *logical.DistinctOn) logical.Node {
+func firstRows(n *logical.DistinctOn, isLimited bool) logical.Node {
 	s, ok := n.Input.(*logical.Sort)
 	if !ok || s.Limit >= 0 || s.Count != nil {
 		return n
@@ -58,6 +67,10 @@ func firstRows(n *logical.DistinctOn) logical.Node {
 			return n
 		}
 		if within[0].Desc != order[len(order)-1].Desc {
+			// Turned around, the index would give the keys that the LIMIT wants last.
+			if isLimited && led > 0 && expr.Equal(order[0].Expr, s.Keys[0].Expr) && order[0].Desc == s.Keys[0].Desc {
+				return n
+			}
 			for i := range order {
 				order[i].Desc, order[i].NullsFirst = !order[i].Desc, !order[i].NullsFirst
 			}

@@ -195,9 +195,11 @@ func pushJoin(n *logical.Join, conds []expr.Expr) logical.Node {
 	case physical.Left:
 		toLeft, stay = split(conds, left.Covers)
 		toRight, on = split(on, func(e expr.Expr) bool { return right.Covers(e) && !logical.Constant(e) })
+		toRight = append(toRight, transferTo(right, on, toLeft)...)
 	case physical.Right:
 		toRight, stay = split(conds, right.Covers)
 		toLeft, on = split(on, func(e expr.Expr) bool { return left.Covers(e) && !logical.Constant(e) })
+		toLeft = append(toLeft, transferTo(left, on, toRight)...)
 	case physical.Full:
 		stay = conds
 	case physical.Semi:
@@ -207,15 +209,72 @@ func pushJoin(n *logical.Join, conds []expr.Expr) logical.Node {
 		more, on = split(on, left.Covers)
 		toLeft = mergeConds(toLeft, more)
 		toRight, on = split(on, right.Covers)
+		toRight = append(toRight, transferTo(right, on, condsOfFilters(n.Left))...)
 	case physical.Anti:
 		toLeft, stay = split(conds, left.Covers)
 		toRight, on = split(on, func(e expr.Expr) bool { return right.Covers(e) && !logical.Constant(e) })
+		toRight = append(toRight, transferTo(right, on, slices.Concat(toLeft, condsOfFilters(n.Left)))...)
 	case physical.AntiNull:
 		toLeft, stay = split(conds, left.Covers)
 	}
 	c.On = on
-	c.Left, c.Right = push(n.Left, toLeft), push(n.Right, toRight)
+	// A row that cannot satisfy the join's condition is of no use, unless the join returns unmatched rows of its side.
+	if c.Kind == physical.Inner || c.Kind == physical.Semi || c.Kind == physical.Right {
+		c.Left = simplifyBelow(c.Left, on)
+	}
+	if c.Kind != physical.Right && c.Kind != physical.Full && c.Kind != physical.AntiNull {
+		c.Right = simplifyBelow(c.Right, on)
+	}
+	c.Left, c.Right = push(c.Left, toLeft), push(c.Right, toRight)
 	return filter(&c, stay)
+}
+
+// transferTo returns what the equalities among on make of conditions for the other side of an outer or anti
+// join. The rows of side that fail them cannot be partners.
+func transferTo(side logical.Set, on, other []expr.Expr) []expr.Expr {
+	if len(other) == 0 {
+		return nil
+	}
+	implied, _ := split(transfer(mergeConds(on, other)), func(e expr.Expr) bool { return side.Covers(e) && !logical.Constant(e) })
+	return implied
+}
+
+// condsOfFilters returns the conditions with which n filters its rows at the top. The binder puts the rest of a
+// WHERE clause there, below the joins of EXISTS and IN.
+func condsOfFilters(n logical.Node) []expr.Expr {
+	switch n := n.(type) {
+	case *logical.Filter:
+		return slices.Concat(n.Conds, condsOfFilters(n.Input))
+	case *logical.Join:
+		if n.Filters() {
+			return condsOfFilters(n.Left)
+		}
+	}
+	return nil
+}
+
+// simplifyBelow applies simplify to the joins that make up n, of whose rows only those that satisfy conds are used.
+func simplifyBelow(n logical.Node, conds []expr.Expr) logical.Node {
+	j, ok := n.(*logical.Join)
+	if !ok || j.Asof || j.Lateral || len(conds) == 0 {
+		return n
+	}
+	c := *j
+	if j.Kind == physical.Left || j.Kind == physical.Right || j.Kind == physical.Full {
+		c.Kind = simplify(j.Kind, conds, logical.Columns(j.Left), logical.Columns(j.Right))
+	}
+	// Dropping a row of the padded side would pad its partner. A condition that rejects NULL on that side has
+	// changed the kind, so only the other sides are left to look at.
+	if c.Kind != physical.Right && c.Kind != physical.Full {
+		c.Left = simplifyBelow(j.Left, conds)
+	}
+	if c.Kind == physical.Inner || c.Kind == physical.Right {
+		c.Right = simplifyBelow(j.Right, conds)
+	}
+	if c.Kind == j.Kind && c.Left == j.Left && c.Right == j.Right {
+		return n
+	}
+	return &c
 }
 
 // simplify turns an outer join into a narrower one when a condition above drops

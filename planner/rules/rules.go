@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
@@ -26,60 +27,105 @@ type Options struct {
 	Partitions func() Partitions
 	// Evaluate computes an immutable expression without columns. It may be nil.
 	Evaluate func(expr.Expr) (vector.Datum, error)
+}
 
-	// queries are the WITH queries that the statement can read.
-	queries []*logical.With
+// query is a WITH query or the main query of a statement. Each has its own parameters, and shares no column
+// with the others.
+type query struct {
+	with *logical.With // nil for the main query
+	root logical.Node
+	need logical.Set
+	// nextParam is the first number of a parameter that is free.
+	nextParam int
 }
 
 // Apply runs all rules on root. need are the columns of the result.
 func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error) {
-	if w, ok := root.(*logical.With); ok {
-		if inlined := inlineLease(w); inlined != nil {
-			return Apply(inlined, need, o)
+	var queries []query
+	for w, ok := root.(*logical.With); ok; w, ok = root.(*logical.With) {
+		if root = inlineLease(w); root != nil {
+			continue
 		}
-		// Each query has its own parameters, and shares no column with others.
 		all := logical.Set{}
 		for _, c := range w.Out {
 			all.Add(c.ID)
 		}
-		query, err := Apply(w.Query, all, o)
-		if err != nil {
-			return nil, err
-		}
-		o.queries = append(slices.Clip(o.queries), &logical.With{ID: w.ID, Query: query, Out: w.Out})
-		input, err := Apply(w.Input, need, o)
-		if err != nil {
-			return nil, err
-		}
-		return w.With([]logical.Node{query, input}), nil
+		queries, root = append(queries, query{w, w.Query, all, o.Params + 1}), w.Input
 	}
-	next := o.Params + 1
-	tables := estimate.Source{Rows: o.Rows, Statistics: o.Statistics, Evaluate: o.Evaluate, Queries: o.queries}
-	est, partitions := newEstimator(tables), expander{Options: o}
-	for _, rule := range []func(logical.Node) logical.Node{
+	queries = append(queries, query{nil, root, need, o.Params + 1})
+
+	// Conditions pass from each query to the earlier ones that it reads.
+	scans := scanFilters{}
+	for i := len(queries) - 1; i >= 0; i-- {
+		q := &queries[i]
+		if q.with != nil {
+			q.root = filter(q.root, scans.wanted(q.with, o.Params))
+		}
+		if err := q.simplify(o); err != nil {
+			return nil, err
+		}
+		if i > 0 {
+			scans.collect(q.root)
+		}
+	}
+
+	// Estimates pass the other way.
+	tables := estimate.Source{Rows: o.Rows, Statistics: o.Statistics, Evaluate: o.Evaluate}
+	for i := range queries {
+		q := &queries[i]
+		if err := q.optimize(o, tables); err != nil {
+			return nil, err
+		}
+		if q.with != nil {
+			tables.Queries = append(tables.Queries, &logical.With{ID: q.with.ID, Query: q.root, Out: q.with.Out})
+		}
+	}
+	root = queries[len(queries)-1].root
+	for _, q := range slices.Backward(queries[:len(queries)-1]) {
+		root = q.with.With([]logical.Node{q.root, root})
+	}
+	return root, nil
+}
+
+// simplify applies the rules that need no estimates.
+func (q *query) simplify(o Options) error {
+	partitions := expander{Options: o}
+	err := q.apply(o,
 		HideExpired,
 		Decorrelate,
-		func(n logical.Node) logical.Node { return Parametrize(n, &next) },
+		func(n logical.Node) logical.Node { return Parametrize(n, &q.nextParam) },
 		Normalize,
 		PushDown,
 		partitions.expand,
 		MergeProjects,
 		ReadTargetOnce,
 		LimitEarly,
-		func(n logical.Node) logical.Node { return est.LookUpFirstRows(n, &next) },
+		LimitWindows,
+	)
+	return cmp.Or(err, partitions.err)
+}
+
+// optimize applies the remaining rules.
+func (q *query) optimize(o Options, tables estimate.Source) error {
+	return q.apply(o,
+		func(n logical.Node) logical.Node { return newEstimator(tables).LookUpFirstRows(n, &q.nextParam) },
 		func(n logical.Node) logical.Node { return OrderJoins(n, tables) },
 		LastRows,
 		LastRowsOfJoins,
 		FirstRows,
 		TopN,
-		func(n logical.Node) logical.Node { return Prune(n, need) },
-	} {
-		if root = rule(root); o.Check == nil {
+		func(n logical.Node) logical.Node { return Prune(n, q.need) },
+	)
+}
+
+func (q *query) apply(o Options, rules ...func(logical.Node) logical.Node) error {
+	for _, rule := range rules {
+		if q.root = rule(q.root); o.Check == nil {
 			continue
 		}
 		if err := o.Check(); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return root, partitions.err
+	return nil
 }

@@ -1,0 +1,112 @@
+package rules
+
+import (
+	"math"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+)
+
+// LimitWindows gives a window without partitions only its first rows, if a LIMIT wants no others and its calls
+// do not look far ahead. An index in the window's order then serves the query:
+//
+//	SELECT id, row_number() OVER (ORDER BY id) FROM t ORDER BY id LIMIT 20
+func LimitWindows(n logical.Node) logical.Node {
+	n = logical.MapInputs(n, LimitWindows)
+	if l, ok := n.(*logical.Limit); ok && l.Count != nil && len(l.Ties) == 0 && l.Foreseen() {
+		n = logical.MapInputs(n, func(in logical.Node) logical.Node { return limitWindow(in, l, nil) })
+	}
+	return n
+}
+
+// limitWindow limits the input of a window at or below n, of whose rows l takes the first in an order.
+func limitWindow(n logical.Node, l *logical.Limit, order []physical.SortKey) logical.Node {
+	below := func(order []physical.SortKey) logical.Node {
+		return logical.MapInputs(n, func(in logical.Node) logical.Node { return limitWindow(in, l, order) })
+	}
+	switch n := n.(type) {
+	case *logical.Project:
+		if keys := n.KeysBelow(order); len(keys) == len(order) && expr.EffectOf(n.Exprs...) < expr.Raises {
+			return below(keys)
+		}
+	case *logical.Sort:
+		if order == nil {
+			return below(n.Keys)
+		}
+	case *logical.Window:
+		return firstOfWindow(n, l, order)
+	}
+	return n
+}
+
+// firstOfWindow returns w over only those input rows on which its first rows in an order depend.
+func firstOfWindow(w *logical.Window, l *logical.Limit, order []physical.SortKey) logical.Node {
+	shared := min(len(order), len(w.Order))
+	isSame := func(a, b physical.SortKey) bool {
+		return a.Desc == b.Desc && a.NullsFirst == b.NullsFirst && expr.Equal(a.Expr, b.Expr)
+	}
+	if len(w.Partition) > 0 || len(w.Order) == 0 || !slices.EqualFunc(order[:shared], w.Order[:shared], isSame) || logical.Volatile(w) {
+		return w
+	}
+	ahead := int64(0)
+	for i := range w.Calls {
+		rows, ok := rowsAhead(&w.Calls[i])
+		if !ok {
+			return w
+		}
+		ahead = max(ahead, rows)
+	}
+	// The peers of the last row are kept too, because they belong to its frame.
+	first := &logical.Limit{Input: &logical.Sort{Input: w.Input, Keys: w.Order, Limit: -1}, Count: l.Count}
+	for _, k := range w.Order {
+		first.Ties = append(first.Ties, k.Expr)
+	}
+	// A longer order may prefer any of those peers, and the rows that follow that one would be missing.
+	if ahead > 0 && len(order) > len(w.Order) {
+		return w
+	}
+	if l.Offset == nil && ahead == 0 {
+		return w.With([]logical.Node{first})
+	}
+	rows, ok := wanted(l)
+	if !ok || rows > math.MaxInt32 {
+		return w
+	}
+	count := func(n int64) expr.Expr { return expr.Const{Value: vector.IntDatum(n), T: types.Of(types.Int8)} }
+	if first.Count = count(rows + ahead); ahead == 0 {
+		return w.With([]logical.Node{first})
+	}
+	// The last rows lack those that follow them, so a sort above must not get to choose them.
+	return &logical.Limit{Input: w.With([]logical.Node{first}), Count: count(rows)}
+}
+
+// rowsAhead returns how many rows after the current one and its peers a call may read.
+func rowsAhead(c *logical.WindowCall) (rows int64, ok bool) {
+	known := func(e expr.Expr) (int64, bool) {
+		v, ok := e.(expr.Const)
+		return v.Value.I, ok && !v.Value.Null && v.Value.I >= 0 && v.Value.I <= math.MaxInt32
+	}
+	switch name := function.ByID(c.Func).Name; name {
+	case "row_number", "rank", "dense_rank":
+		return 0, true
+	case "percent_rank", "cume_dist", "ntile":
+		return 0, false
+	case "lag", "lead":
+		if rows, ok = 1, true; len(c.Args) > 1 {
+			rows, ok = known(c.Args[1])
+		}
+		if name == "lag" {
+			rows = 0
+		}
+		return rows, ok
+	}
+	if c.Frame.Mode == physical.RowsFrame && c.Frame.End.Kind == physical.Following {
+		return known(c.Frame.End.Offset)
+	}
+	return 0, c.Frame.End.Kind <= physical.CurrentRow
+}
