@@ -3,7 +3,6 @@ package path
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
@@ -47,7 +46,7 @@ func (c *chooser) union(n *logical.Scan, g goal, usual plan) (best plan, ok bool
 		}
 	}
 	for i, cond := range n.Filter {
-		if or, isOr := timesAsArms(n, cond).(expr.Or); isOr {
+		if or, isOr := cond.(expr.Or); isOr {
 			if branches := byArms(n, i, or); branches != nil {
 				try(branches)
 			}
@@ -59,23 +58,6 @@ func (c *chooser) union(n *logical.Scan, g goal, usual plan) (best plan, ok bool
 		}
 	}
 	return best, ok
-}
-
-// timesAsArms turns a short list of values for the time column into an OR, and returns other conditions as
-// they are. One scan would read all slices between the earliest and the latest of those times.
-func timesAsArms(n *logical.Scan, cond expr.Expr) expr.Expr {
-	list, ok := cond.(expr.In)
-	if !ok || list.Not || len(list.List) < 2 || len(list.List) > maxArms || !n.Table.Sliced() {
-		return cond
-	}
-	if column, ok := list.X.(expr.Column); !ok || column.Index != n.ColumnID(n.Table.Time) {
-		return cond
-	}
-	var or expr.Or
-	for _, value := range list.List {
-		or.Args = append(or.Args, expr.Call{Func: list.Eq, Args: []expr.Expr{list.X, value}, T: expr.Bool})
-	}
-	return or
 }
 
 // branch is one scan of a union.
@@ -132,26 +114,13 @@ func byPredicate(n *logical.Scan, x *schema.Index) []branch {
 	if !ok || predicate == nil || x.State != schema.IndexReady {
 		return nil
 	}
-	values := map[int]expr.Expr{}
-	for _, cond := range n.Filter {
-		if call, _ := cond.(expr.Call); isEquality(cond) {
-			column, isPlain := call.Args[0].(expr.Column)
-			value := call.Args[1]
-			if _, isKnown := value.(expr.Const); isPlain && !isKnown && expr.IsConstant(value) && expr.EffectOf(value) == expr.Pure {
-				// Equal values of other types can differ for the predicate, as 1.0 and 1.00 do as text.
-				if t := value.Type(); keys.Lossless(t) && (t.ID == column.T.ID || logical.IsText(t.ID) && logical.IsText(column.T.ID)) {
-					values[column.Index] = value
-				}
-			}
-		}
-	}
 	var missing, tests []expr.Expr
 	for _, cond := range predicate {
 		if logical.Implies(n.Filter, cond) {
 			continue
 		}
-		test := logical.Substitute(cond, values)
-		if !expr.IsConstant(test) || expr.EffectOf(test) != expr.Pure {
+		test := logical.ImpliesIf(n.Filter, cond)
+		if test == nil {
 			return nil
 		}
 		missing, tests = append(missing, cond), append(tests, test)
