@@ -310,7 +310,7 @@ var (
 	twoKeys       = regexp.MustCompile(`t\.(state|grp) = `)
 	twoConditions = regexp.MustCompile(`^(group|OR of columns) of`)
 	severalArms   = regexp.MustCompile(`^(OR|IN|ranges|pairs|optional) of`)
-	severalTimes  = regexp.MustCompile(`t\.at(\)? IN| = ANY| = .* OR | BETWEEN .* OR | = \(timestamptz.* u\.ref)|OR t\.at = `)
+	severalTimes  = regexp.MustCompile(`t\.at(\) IN| BETWEEN .* OR )|OR t\.at = `)
 )
 
 // manyRows returns a condition that suits a read in the order of a column.

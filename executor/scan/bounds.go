@@ -53,7 +53,7 @@ func (r *request) evaluate(q *op.Context, n *physical.Scan) (isPossible bool) {
 			return false
 		}
 	}
-	if !r.restrictTimes() || !r.restrictFedTimes() || !r.restrictLocators() {
+	if !r.restrictTimes() || !r.restrictToTimes() || !r.restrictLocators() {
 		return false
 	}
 	if r.Locators != nil {
@@ -95,12 +95,12 @@ func (r *request) restrictTimes() bool {
 	return true
 }
 
-// restrictFedTimes narrows the scan to the times from the earliest to the latest that some row of a Feed allows.
-func (r *request) restrictFedTimes() bool {
+// restrictToTimes narrows the scan to the times that the Times of its path allow.
+func (r *request) restrictToTimes() bool {
 	t := r.node.Table
 	for i := range r.node.Times {
 		c := &r.node.Times[i]
-		values, isKnown := r.fedTimes(c, t.Columns[t.Time].Type)
+		values, isKnown := r.timesOf(c, t.Columns[t.Time].Type)
 		if !isKnown {
 			continue
 		}
@@ -114,12 +114,19 @@ func (r *request) restrictFedTimes() bool {
 		if c.Op <= physical.KeyEqual || c.Op.Fixes() {
 			r.narrowTimes(physical.AtMost, micros(t, slices.MaxFunc(values, byTime).I))
 		}
+		if c.Op.Fixes() && len(values) > 1 && (r.Instants == nil || len(values) < len(r.Instants)) {
+			r.Instants = make([]int64, len(values))
+			for k, d := range values {
+				r.Instants[k] = micros(t, d.I)
+			}
+			slices.Sort(r.Instants)
+		}
 	}
 	return true
 }
 
-// fedTimes returns the values other than NULL that a fed condition compares the time column with.
-func (r *request) fedTimes(c *physical.KeyCond, t types.Type) (values []vector.Datum, isKnown bool) {
+// timesOf returns the values other than NULL that a condition compares the time column with.
+func (r *request) timesOf(c *physical.KeyCond, t types.Type) (values []vector.Datum, isKnown bool) {
 	if c.Op.Fixes() {
 		return span.Values(c, t, &r.eval)
 	}

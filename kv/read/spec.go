@@ -31,6 +31,9 @@ type Spec struct {
 	// [Lo, Hi), µs since 2000-01-01 UTC; math.MaxInt64 as Hi takes +infinity in. Rows
 	// of those shards with other times may be left out, but need not be.
 	Lo, Hi int64
+	// Instants, if not nil, are the only wanted times, in ascending order. Rows with other times may be left
+	// out. They are not sent to sites.
+	Instants []int64
 	// Nulls takes in the rows whose time is NULL.
 	Nulls bool
 	// Key fixes the leading columns of the primary key; only rows that have them

@@ -30,7 +30,7 @@ func (c *chooser) aggregate(n *logical.Aggregate, g goal) plan {
 		}
 		return usual
 	}
-	if p, ok := c.firstGroups(n, g); ok && margin*p.cost < c.total(usual, n, g) {
+	if p, ok := c.firstGroups(n, g); ok && p.cost < max(c.total(usual, n, g)/margin, min(c.total(usual, n, g), margin*smallCost)) {
 		return p
 	}
 	return usual

@@ -146,9 +146,10 @@ func (c *chooser) isCheapToPlan(n logical.Node) bool {
 	return isKnown || isLinear(n)
 }
 
-// isLinear reports whether n has no join.
+// isLinear reports whether n has no join, apart from those with the value of a subquery, which have one method.
 func isLinear(n logical.Node) bool {
-	_, isJoin := n.(*logical.Join)
+	j, isJoin := n.(*logical.Join)
+	isJoin = isJoin && !joinsValue(j)
 	return !isJoin && !slices.ContainsFunc(n.Inputs(), func(in logical.Node) bool { return !isLinear(in) })
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
@@ -48,7 +49,7 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 	if n.Lateral {
 		return c.lateral(n, g)
 	}
-	if n.Kind == physical.Inner && !n.Asof && logical.IsOneRow(n.Right) {
+	if joinsValue(n) {
 		return c.withValue(n, g)
 	}
 	best := c.hashJoin(n)
@@ -83,6 +84,10 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 	return best
 }
 
+func joinsValue(n *logical.Join) bool {
+	return n.Kind == physical.Inner && !n.Lateral && !n.Asof && logical.IsOneRow(n.Right)
+}
+
 // hashJoin plans a hash join with the sides that the rules have chosen. The side that is built probes the
 // other, unless rows of that side matter without a partner.
 func (c *chooser) hashJoin(n *logical.Join) plan {
@@ -100,6 +105,11 @@ func (c *chooser) hashJoin(n *logical.Join) plan {
 		rowCost += c.rows(*built) * c.rows(*streamed) * probeRowCost
 	}
 	a, b := c.whole(*streamed), c.whole(*built)
+	if len(j.On) == 0 && (j.Kind == physical.Semi || j.Kind == physical.Anti) && isLinear(*built) {
+		// An EXISTS that is not correlated needs one row.
+		b = c.plan(*built, goal{rows: 1})
+		b.node = &logical.Limit{Input: b.node, Count: expr.Const{Value: vector.IntDatum(1), T: types.Of(types.Int8)}}
+	}
 	if *streamed, *built = a.node, b.node; f != nil {
 		j.Feed = f.take(&a)
 	}

@@ -27,6 +27,11 @@ func (c *chooser) mergeJoin(n *logical.Join, g goal) (_ plan, ok bool) {
 	if ordered == 0 {
 		return plan{}, false
 	}
+	// A side that begins in the middle of its key would have to wait until the other has been read up to there.
+	isCut := func(side logical.Node, order []physical.SortKey) bool { return filtersBy(side, order[0].Expr) }
+	if left, right := isCut(j.Left, j.LeftOrder), isCut(j.Right, j.RightOrder); g.isLimited() && left != right && (left || j.Kind != physical.Left) {
+		return plan{}, false
+	}
 	// The reading may go on for long if conditions keep few rows, or one side has few.
 	l, r := c.rows(j.Left), c.rows(j.Right)
 	if few, many := min(l, r), max(l, r); c.passing(&j) <= estimate.EqualShare || many > estimate.UnknownRows && g.rows*many/few > few/mergeGain || !c.mayTry() {
@@ -80,6 +85,16 @@ func setMergeOrder(j *logical.Join, keys []physical.SortKey) (ordered int) {
 		return 0 // rows that find no partner for such a reason come late
 	}
 	return ordered
+}
+
+// filtersBy reports whether a scan below n has a condition on a column of n.
+func filtersBy(n logical.Node, column expr.Expr) (found bool) {
+	restrict(n, []expr.Expr{expr.IsNull{X: column}}, func(s *logical.Scan, conds []expr.Expr) logical.Node {
+		filtered := expr.Columns(s.Filter...)
+		found = found || slices.ContainsFunc(expr.Columns(conds...), func(id int) bool { return slices.Contains(filtered, id) })
+		return s
+	})
+	return found
 }
 
 // passing returns which fraction of the rows that n reads its conditions keep. Where it is small, the rows

@@ -3,6 +3,7 @@ package path
 import (
 	"math/bits"
 	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/meta/schema"
@@ -186,7 +187,7 @@ func (s *scanner) restrictTimes() (share float64) {
 	if !s.n.Table.Sliced() {
 		return 1
 	}
-	time, ok := tableColumn(s.n, s.n.Table.Time)
+	column, ok := tableColumn(s.n, s.n.Table.Time)
 	if !ok {
 		return 1
 	}
@@ -194,11 +195,14 @@ func (s *scanner) restrictTimes() (share float64) {
 	for _, b := range s.path.Bounds {
 		conds = append(conds, physical.KeyCond{Op: physical.KeyOp(b.Op), Values: []expr.Expr{b.Value}})
 	}
+	if list, ok := listOfTimes(s.n, column); ok {
+		s.path.Times, conds = append(s.path.Times, list), append(conds, list)
+	}
 	for i := range s.n.Probes {
 		p := &s.n.Probes[i]
-		for _, c := range (span.Conditions{Probe: p}).On(time, 0) {
+		for _, c := range (span.Conditions{Probe: p}).On(column, 0) {
 			if c.IsFed && c.Op <= physical.KeyAny {
-				// The scan reads from the earliest to the latest of all fed times, which may be far apart.
+				// Many fed times may lie in as many slices, or bound ranges that are far apart.
 				if s.path.Times = append(s.path.Times, c); p.Rows <= 1 {
 					conds = append(conds, c)
 				}
@@ -211,8 +215,25 @@ func (s *scanner) restrictTimes() (share float64) {
 	if len(conds) == 0 {
 		return 1
 	}
-	share, _ = s.table.KeyShare(time.Expr, conds)
+	share, _ = s.table.KeyShare(column.Expr, conds)
 	return share
+}
+
+// listOfTimes returns a condition with the several values that a scan's filter allows in the time column.
+func listOfTimes(n *logical.Scan, column span.Column) (list physical.KeyCond, ok bool) {
+	spans := span.Conditions{Filter: n.Filter}.Build(span.Key{Columns: []span.Column{column}})
+	list = physical.KeyCond{Op: physical.KeyIn, Cond: -1}
+	for _, conds := range spans {
+		at := slices.IndexFunc(conds, func(c physical.KeyCond) bool { return c.Op.Fixes() && c.Op != physical.KeyNull })
+		switch {
+		case at < 0, conds[at].Op == physical.KeyAny && len(spans) > 1:
+			return list, false
+		case conds[at].Op == physical.KeyAny:
+			list.Op = physical.KeyAny
+		}
+		list.Values = append(list.Values, conds[at].Values...)
+	}
+	return list, list.Op == physical.KeyAny || len(list.Values) > 1
 }
 
 // restrictLead sets the Lead of the path, and returns the fraction of the rows that have one of its values.
@@ -513,7 +534,17 @@ func (s *scanner) isWorthTrying(o, primary *option) bool {
 		return false
 	}
 	share := o.entries / s.rows
-	return o.probe != nil || share <= triedShare || !o.isKnown && share <= guessedShare
+	return o.probe != nil || s.searchesWideSlice(o) || share <= triedShare || !o.isKnown && share <= guessedShare
+}
+
+// searchesWideSlice reports whether an option finds times within slices that a scan would have to read whole.
+// The estimates assume that time bounds leave no other rows, which is true enough only of short slices, and of
+// rows that are stored in the order of time.
+func (s *scanner) searchesWideSlice(o *option) bool {
+	const wideSlice = int64(time.Hour / time.Microsecond)
+	t := s.n.Table
+	return t.Sliced() && t.Width >= wideSlice && len(t.Key) > 0 && t.Key[0] != t.Time && !t.RepeatsOrder(o.index) &&
+		o.index.Keys[0].Column == t.Time && o.spans != nil
 }
 
 // uses reports whether o has all conditions of another option.

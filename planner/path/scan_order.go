@@ -127,6 +127,9 @@ func (s *scanner) inOrderOf(o *option, g goal, matching float64, usual choice) (
 	// If no other way is known to be short, the order bounds the worst case better than a sort of all rows.
 	if !usual.isNarrow && (g.isLocking || !s.isSampled()) {
 		kept = max(kept, leastKept)
+	} else if x := usual.index; g.isLocking && x != nil && x.entries > smallRows {
+		// Most rows of a backlog are due, although a comparison with now() is guessed to keep few.
+		kept = max(kept, min(leastKept, x.entries/o.entries))
 	}
 	read := min(o.entries, wanted/kept)
 	if order.groups > 0 {

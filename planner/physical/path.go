@@ -23,7 +23,7 @@ type Path struct {
 	Bounds []Bound
 	// Implied lists the positions in Filter of the conditions that say nothing but what Bounds do.
 	Implied []int
-	// Times are the conditions on the time column that come from a Feed.
+	// Times are the conditions on the time column that come from a Feed, or that list several times.
 	Times []KeyCond
 	// Lead, if not nil, fixes the first column of the table's order to some values, which the scan seeks.
 	Lead *KeyCond

@@ -23,3 +23,6 @@ create table vd (id int primary key, day date)
 create index on vd (day)
 create table states (id int primary key, entity int, at float8, state text, attributes jsonb)
 create index on states (entity, at)
+create table tasks (id int primary key, tag varchar(5), level smallint, due int)
+create index on tasks (due) where tag in ('a', 'b')
+create index on tasks (id, due) where level < 2

@@ -213,7 +213,7 @@ func (sn *Snapshot) worthEntries(sc *Scan, shards []schema.Shard) (worth bool, e
 			}
 			// Reading the segments' headers takes time, so it waits until they can change the decision.
 			if maySpeedUp && all*cost <= rows && all*cost*segmentShare > rows {
-				if maySpeedUp = false; sn.readsSegments(sc, shards) {
+				if maySpeedUp = false; sn.readsSegments(sc, shards) || x.Keys[0].Column == sc.spec.Table.Time && sn.readsSlicesFromSegments(sc, shards) {
 					cost *= segmentShare
 				}
 			}

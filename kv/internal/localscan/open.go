@@ -126,7 +126,7 @@ func (sn *Snapshot) useRows(ctx context.Context, sc *Scan) (err error) {
 	if err := sn.readFrom(ctx, sc, shards); err != nil {
 		return err
 	}
-	shards = sc.pruneOverflow(shards)
+	shards = sc.keepInstants(sc.pruneOverflow(shards))
 	if s.Order.By == read.KeyOrder || s.HasKeys() {
 		return sn.cutKeys(sc, shards)
 	}

@@ -50,16 +50,39 @@ func (s *Scan) keepPartitionsOfLeads(shards []schema.Shard) []schema.Shard {
 		encoded = keys.AppendNullable(encoded[:0], t.Columns[t.PartitionBy[0]].Type, d)
 		isWanted[places.PartitionOf(encoded)] = true
 	}
+	return s.keepOnly(shards, func(sh *schema.Shard) bool {
+		return int(sh.ID.Partition) >= t.Partitions || isWanted[sh.ID.Partition] // rows without a time are not partitioned
+	})
+}
+
+// keepInstants removes the shards whose slices have none of Spec.Instants.
+func (s *Scan) keepInstants(shards []schema.Shard) []schema.Shard {
+	instants, t := s.spec.Instants, s.spec.Table
+	if instants == nil || len(shards) < 2 {
+		return shards
+	}
+	return s.keepOnly(slices.Clone(shards), func(sh *schema.Shard) bool {
+		at, _ := slices.BinarySearch(instants, sh.ID.Start)
+		return at < len(instants) && t.SliceStart(instants[at]) == sh.ID.Start
+	})
+}
+
+// keepOnly removes the unwanted shards, and notes the gaps that they leave. It reuses the slice.
+func (s *Scan) keepOnly(shards []schema.Shard, isWanted func(*schema.Shard) bool) []schema.Shard {
 	kept, inGap := shards[:0], map[schema.GroupID]bool{}
-	s.afterGap = map[schema.ShardID]bool{}
-	for _, sh := range shards {
-		if p := int(sh.ID.Partition); p < t.Partitions && !isWanted[p] { // rows without a time are not partitioned
+	if s.afterGap == nil {
+		s.afterGap = map[schema.ShardID]bool{}
+	}
+	for i := range shards {
+		sh := &shards[i]
+		if !isWanted(sh) {
 			inGap[sh.Group] = true
 			continue
 		}
-		if kept = append(kept, sh); inGap[sh.Group] {
+		if inGap[sh.Group] {
 			s.afterGap[sh.ID], inGap[sh.Group] = true, false
 		}
+		kept = append(kept, *sh)
 	}
 	return kept
 }
