@@ -39,7 +39,7 @@ var order = []string{
 	"executor/builtin", "executor/compute", "executor/hash", "executor/keyfilter", "executor/demand", "executor/filter",
 	"executor/project", "executor/scan", "executor/scan/scantest", "executor/sort", "executor/agg", "executor/join", "executor/chunk",
 	"executor/window", "executor/gapfill", "executor/limit", "executor/lock", "executor/values", "executor/trigger", "executor/write", "executor/ddl",
-	"executor/sqlfunc", "executor/plpgsql", "executor/exchange", "executor/fragment", "executor",
+	"executor/sqlfunc", "executor/plpgsql", "executor/exchange", "executor/fragment", "executor", "executor/delegate",
 
 	"server/config", "server/clock", "server/notify", "server/due", "server/auth", "server/rowenc", "server/copyio", "server/pgwire", "server/stats", "server/vitals", "server/monitor", "server/statistics", "server/jobs", "server/backup/schedule", "server/syscat",
 	"server/settings", "server/expiry", "server/rollup", "server/backup", "server/backup/place", "server/backup/archive", "server/foreignkey", "server/sequence", "server/quota", "server/udf",

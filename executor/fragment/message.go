@@ -94,15 +94,7 @@ func (m *request) encode(version string) []byte {
 	w.String(version)
 	w.Bytes(physical.Encode(m.plan))
 	wire.WriteList(&w, m.chunks, w.Len)
-	o := &m.options
-	wire.WriteList(&w, o.Params, func(d vector.Datum) { w.Datum(d) })
-	writeTime(&w, o.Now)
-	writeTime(&w, o.Clock)
-	writeTime(&w, o.Expiry)
-	writeSettings(&w, o.Values)
-	w.Len(o.BatchRows)
-	w.Int(o.MemoryLimit)
-	w.Int(o.WorkMem)
+	WriteOptions(&w, &m.options)
 	w.Int(m.fileLimit)
 	w.Bool(m.paced)
 	w.Bool(m.profiled)
@@ -118,10 +110,7 @@ func decodeRequest(b []byte, version string, zones *value.Zones) (m *request, re
 	m = new(request)
 	plan := r.Bytes()
 	m.chunks = wire.ReadList(r, func() int { return int(r.UintMax(MaxSideBytes/messageBytes + 1)) })
-	o := &m.options
-	o.Params = wire.ReadList(r, r.Datum)
-	o.Now, o.Clock, o.Expiry, o.Values = readTime(r), readTime(r), readTime(r), readSettings(r, zones)
-	o.BatchRows, o.MemoryLimit, o.WorkMem = int(r.UintMax(vector.MaxRows)), r.Int(), r.Int()
+	m.options = ReadOptions(r, zones)
 	m.fileLimit, m.paced, m.profiled = r.Int(), r.Bool(), r.Bool()
 	if read = r.Rest(); r.Err() != nil {
 		return nil, nil, r.Err()
@@ -130,6 +119,26 @@ func decodeRequest(b []byte, version string, zones *value.Zones) (m *request, re
 		return nil, nil, err
 	}
 	return m, read, checkPlan(m.plan, len(m.chunks))
+}
+
+// WriteOptions appends the parameters, times, settings and limits of a statement.
+func WriteOptions(w *wire.Writer, o *op.Options) {
+	wire.WriteList(w, o.Params, func(d vector.Datum) { w.Datum(d) })
+	writeTime(w, o.Now)
+	writeTime(w, o.Clock)
+	writeTime(w, o.Expiry)
+	writeSettings(w, o.Values)
+	w.Len(o.BatchRows)
+	w.Int(o.MemoryLimit)
+	w.Int(o.WorkMem)
+}
+
+// ReadOptions reads what WriteOptions has written. zones may be nil.
+func ReadOptions(r *wire.Reader, zones *value.Zones) (o op.Options) {
+	o.Params = wire.ReadList(r, r.Datum)
+	o.Now, o.Clock, o.Expiry, o.Values = readTime(r), readTime(r), readTime(r), readSettings(r, zones)
+	o.BatchRows, o.MemoryLimit, o.WorkMem = int(r.UintMax(vector.MaxRows)), r.Int(), r.Int()
+	return o
 }
 
 func writeTime(w *wire.Writer, t time.Time) {

@@ -110,3 +110,11 @@ func fold(q *op.Context, e expr.Expr) (expr.Expr, error) {
 	}
 	return expr.WithChildren(e, operands), nil
 }
+
+// IsPortable reports whether another node can compute e if it can compute its operands.
+func IsPortable(e expr.Expr) bool { return portableNode(e) }
+
+// IsPortableCall is IsPortable for an aggregate or a set-returning function.
+func IsPortableCall(id function.ID, args []expr.Expr, result types.Type) bool {
+	return portableCall(id, args, result)
+}

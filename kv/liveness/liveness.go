@@ -26,7 +26,9 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/live"
+	"github.com/dejaq/fasti/meta/schema"
 )
 
 const (
@@ -52,6 +54,9 @@ type Options struct {
 	// CheckTables returns replica.ErrSchemaChanged if, at the revision or a later one, a table is
 	// gone or has another version.
 	CheckTables func(ctx context.Context, rev int64, tables []replica.TableVersion) error
+	// Metadata returns the revision of the catalog's last change, and the shards, as of a revision or a
+	// later one.
+	Metadata func(ctx context.Context, rev int64) (definitions int64, shards *cluster.View, err error)
 }
 
 // Judge decides for the groups of one node which transactions can no longer commit. It is safe for
@@ -135,6 +140,22 @@ func (j *Judge) Check(ctx context.Context, rev int64, txn replica.TxnID, tables 
 		return nil
 	}
 	return Confirm(ctx, j.opts.Router, held)
+}
+
+// CheckBasis implements replica.Guard.
+func (j *Judge) CheckBasis(ctx context.Context, rev int64, b *replica.Basis) error {
+	definitions, shards, err := j.opts.Metadata(ctx, rev)
+	if err == nil && !IsCurrent(b, definitions, shards) {
+		err = replica.ErrSchemaChanged
+	}
+	return err
+}
+
+// IsCurrent reports whether a statement's basis agrees with the given metadata. It may return false
+// for a change that the statement has seen.
+func IsCurrent(b *replica.Basis, definitions int64, shards *cluster.View) bool {
+	changed := func(id schema.TableID) bool { return shards.TableShardsRev(id) > b.ShardsAt }
+	return definitions == b.Definitions && !slices.ContainsFunc(b.Storages, changed)
 }
 
 var errBehind = fmt.Errorf("%w: the leader's metadata is out of date", replica.ErrAborted)

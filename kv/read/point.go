@@ -23,6 +23,8 @@ type Point struct {
 	Past bool
 	// Placement is the cluster.View.PlacementRev by which the coordinator has chosen the groups.
 	Placement int64
+	// Vouched has the leaders on the coordinator's node that need no confirmation, or is nil. It is not encoded.
+	Vouched *replica.Vouched
 }
 
 // These flags end an encoded Point. Placement follows only if it is set, which it never is in a

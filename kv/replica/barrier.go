@@ -71,8 +71,10 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, scope *barrier
 	if uint64(ts) < g.m.collector.horizon.Load() {
 		return ErrTooOld
 	}
-	if err := l.confirm(ctx); err != nil {
-		return err
+	if !l.isVouchedFor(ctx, ts) {
+		if err := l.confirm(ctx); err != nil {
+			return err
+		}
 	}
 	matters := func(txn TxnID, o *rowlock.Owner) bool {
 		selected := scope.reads.Table == 0 || l.mayWrite(txn, o, &scope.reads)
@@ -132,7 +134,7 @@ func (l *leader) awaitDecided(ctx context.Context, wait []*deciding, ts schema.T
 		l.g.m.mu.Lock()
 		left := wait[:0]
 		for _, d := range wait {
-			if _, ok := l.deciding[d]; ok && (d.ts == 0 || d.ts <= ts) {
+			if _, ok := l.deciding[d]; ok && (d.ts == 0 && d.above < ts || d.ts != 0 && d.ts <= ts) {
 				left = append(left, d)
 			}
 		}

@@ -43,7 +43,7 @@ func BenchmarkCommit(b *testing.B) {
 						var w mvcc.WriteSet
 						w.Begin(sh(1, 0), 1)
 						w.Add(mvcc.Insert, mvcc.Absent, binary.BigEndian.AppendUint64(nil, uint64(i)), value)
-						if _, err := n.g(int(i%8)+1).Commit(ctx, CommitRequest{Write{Txn: n.ids.Next(), ReadTS: 1, WriteSet: w.Bytes()}}); err != nil {
+						if _, err := n.g(int(i%8)+1).Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), ReadTS: 1, WriteSet: w.Bytes()}}); err != nil {
 							b.Error(err)
 							return
 						}

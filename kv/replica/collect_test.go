@@ -210,7 +210,7 @@ func TestNewEntries(t *testing.T) {
 		var w mvcc.WriteSet
 		w.Begin(sh(1, 0), n.oracle.now())
 		w.AddEntry(kind, mvcc.None, []byte("k\x00"), []byte("v"))
-		_, err := n.g(1).Commit(ctx, CommitRequest{Write{Txn: n.ids.Next(), WriteSet: w.Bytes()}})
+		_, err := n.g(1).Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: w.Bytes()}})
 		require.NoError(t, err)
 		require.Len(t, n.g(1).m.collector.list.items, i)
 		st, _ := n.g(1).Shard(sh(1, 0))
@@ -272,7 +272,7 @@ func TestRepackDeciding(t *testing.T) {
 	g.committing <- struct{}{} // as if the disk stood still
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
-	_, err := g.Commit(ctx, CommitRequest{n.write(n.ids.Next(), blind("a", "1"))})
+	_, err := g.Commit(ctx, CommitRequest{Write: n.write(n.ids.Next(), blind("a", "1"))})
 	require.ErrorIs(t, err, ErrUnknown)
 	require.False(t, repack(0, last))
 	require.True(t, repack(1, 0))

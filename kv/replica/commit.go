@@ -24,6 +24,7 @@ const (
 type commitRequest struct {
 	l     *leader
 	w     *Write
+	basis *Basis
 	a     *admitted
 	d     *deciding
 	leave func()
@@ -64,7 +65,7 @@ func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, 
 	if r.Staged == 0 && len(r.WriteSet) <= bulkBytes {
 		defer func(began time.Time) { g.h.opts.Admission.NoteCommitTime(time.Since(began)) }(time.Now())
 	}
-	c := &commitRequest{l: l, w: &r.Write, a: a, d: &deciding{txn: r.Txn, locks: a.o, queued: true}, leave: leave, done: make(chan commitResult, 1)}
+	c := &commitRequest{l: l, w: &r.Write, basis: r.Basis, a: a, d: &deciding{txn: r.Txn, locks: a.o, queued: true}, leave: leave, done: make(chan commitResult, 1)}
 	g.m.mu.Lock()
 	if !l.alive() {
 		leave()
@@ -73,7 +74,7 @@ func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, 
 	}
 	l.deciding[c.d] = struct{}{}
 	g.commits = append(g.commits, c)
-	due, alone := g.commitsDue(), len(l.deciding) == 1 && r.Staged == 0 && len(r.WriteSet) <= bulkBytes
+	due, alone := g.commitsDue(), g.sole.Load() && len(l.deciding) == 1 && r.Staged == 0 && len(r.WriteSet) <= bulkBytes
 	g.m.mu.Unlock()
 	if due {
 		g.driveCommits(ctx, alone)
@@ -107,15 +108,15 @@ func (g *Group) leave(leave func()) {
 	leave()
 }
 
-// commitsDue reports whether commits wait that may have an entry now; mu is held. Without other voters many small ones wait
-// for the entry before them, which takes one sync: they would wait for that anyway, and one entry for all costs less than one for each.
+// commitsDue reports whether commits wait that may have an entry now; mu is held. Many small ones wait for the
+// entry before them. They would wait for its sync anyway, and one entry for all costs less than one for each.
 func (g *Group) commitsDue() bool {
 	n := len(g.commits)
 	if n == 0 || g.inflight == commitEntries {
 		return false
 	}
 	last := g.commits[n-1]
-	gather := g.sole.Load() && len(last.l.deciding) >= commitEntries && len(last.w.WriteSet) <= gatherSet
+	gather := len(last.l.deciding) >= commitEntries && len(last.w.WriteSet) <= gatherSet
 	return g.inflight == 0 || !gather || n >= commitsPerEntry || n*len(last.w.WriteSet) >= MaxInline
 }
 
@@ -133,13 +134,13 @@ func (g *Group) wakeCommitter() {
 	}
 }
 
-// driveCommits does the committer's work if that rests and nothing keeps the caller waiting: other
-// replicas might, and a disk that is behind. Else it wakes the committer.
+// driveCommits does the committer's work if that is idle and the log has room for an entry. Otherwise
+// it wakes the committer.
 //
-// The caller of a small commit that is alone also syncs the log and applies the entry, so that no
+// On a sole voter, the caller of a small commit that is alone also syncs the log and applies the entry, so that no
 // other goroutine has to wake up. It cannot be cancelled during that one sync.
 func (g *Group) driveCommits(ctx context.Context, alone bool) {
-	if !g.sole.Load() || !g.budget.TryAcquire(cost(MaxInline)) {
+	if !g.budget.TryAcquire(cost(MaxInline)) {
 		g.wakeCommitter()
 		return
 	}
@@ -217,7 +218,7 @@ func (g *Group) takeCommits() (batch []*commitRequest) {
 	}
 	batch = append([]*commitRequest(nil), g.commits[:n]...)
 	for _, c := range batch {
-		c.d.queued = false
+		c.d.queued, c.d.above = false, schema.Timestamp(g.h.commits.stamped.Load())
 	}
 	rest := copy(g.commits, g.commits[n:])
 	clear(g.commits[rest:])
@@ -290,7 +291,11 @@ func (l *leader) checkGuard(ctx context.Context, rev int64, batch []*commitReque
 	}
 	ok := batch[:0]
 	for _, c := range batch {
-		if err := (*guard).Check(ctx, rev, c.w.Txn, c.w.Tables, nil); err != nil {
+		err := (*guard).Check(ctx, rev, c.w.Txn, c.w.Tables, nil)
+		if err == nil && c.basis != nil {
+			err = (*guard).CheckBasis(ctx, rev, c.basis)
+		}
+		if err != nil {
 			l.endCommits([]*commitRequest{c}, func(int) commitResult { return commitResult{err: err} })
 			continue
 		}

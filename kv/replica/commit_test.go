@@ -26,7 +26,7 @@ func TestCommitOnePhase(t *testing.T) {
 	n := openNode(t, fs, nodeOptions{groups: 1})
 	n.openShards(0, 1)
 	before := n.oracle.now()
-	r := CommitRequest{n.write(n.ids.Next(), insert("a", "1"), insert("b", "1"))}
+	r := CommitRequest{Write: n.write(n.ids.Next(), insert("a", "1"), insert("b", "1"))}
 	c, err := n.g(1).Commit(ctx, r)
 	require.NoError(t, err)
 	require.Greater(t, c, before)
@@ -82,13 +82,13 @@ func TestCommitRefused(t *testing.T) {
 		}
 		require.Equal(t, "", n.get(1, n.oracle.now(), "z"), c.name)
 	}
-	_, err := n.g(1).Commit(ctx, CommitRequest{Write{Txn: n.ids.Next(), WriteSet: set(sh(2, 0), old, blind("a", "1"))}})
+	_, err := n.g(1).Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(2, 0), old, blind("a", "1"))}})
 	require.ErrorIs(t, err, ErrShardNotOpen)
-	_, err = n.g(1).Commit(ctx, CommitRequest{Write{Txn: n.ids.Next(), WriteSet: make([]byte, MaxInline+1)}})
+	_, err = n.g(1).Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: make([]byte, MaxInline+1)}})
 	require.ErrorIs(t, err, ErrTooLarge)
-	_, err = n.g(1).Commit(ctx, CommitRequest{Write{Txn: n.ids.Next(), WriteSet: []byte{9, 9}}})
+	_, err = n.g(1).Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: []byte{9, 9}}})
 	require.ErrorIs(t, err, mvcc.ErrCorrupt)
-	_, err = n.g(1).Commit(ctx, CommitRequest{Write{Txn: n.ids.Next(), Staged: 3}})
+	_, err = n.g(1).Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), Staged: 3}})
 	require.ErrorIs(t, err, ErrTxnUnknown)
 	require.Zero(t, n.g(1).leader.locks.Held())
 	n.mustCommit(1, insert("z", "1"), update("a", "3"))
@@ -175,10 +175,10 @@ func TestCommitStaged(t *testing.T) {
 	}
 	w := n.write(txn, insert("own", "1"), write{mvcc.Replace, mvcc.None, "k1", "2"})
 	w.Staged = 2
-	_, err := n.g(1).Commit(ctx, CommitRequest{w})
+	_, err := n.g(1).Commit(ctx, CommitRequest{Write: w})
 	require.ErrorIs(t, err, ErrTxnUnknown)
 	w.Staged = 3
-	c, err := n.g(1).Commit(ctx, CommitRequest{w})
+	c, err := n.g(1).Commit(ctx, CommitRequest{Write: w})
 	require.NoError(t, err)
 	require.Equal(t, []string{"1", "2", "1", "2", "1"}, []string{n.get(1, c, "k0"), n.get(1, c, "k1"), n.get(1, c, "k2"), n.get(1, c, "all"), n.get(1, c, "own")})
 	require.Empty(t, n.g(1).m.staged)
@@ -189,7 +189,7 @@ func TestCommitStaged(t *testing.T) {
 	require.Empty(t, n.g(1).m.staged)
 	w = n.write(txn)
 	w.Staged = 1
-	_, err = n.g(1).Commit(ctx, CommitRequest{w})
+	_, err = n.g(1).Commit(ctx, CommitRequest{Write: w})
 	require.ErrorIs(t, err, ErrTxnUnknown)
 }
 
@@ -247,7 +247,7 @@ func TestCommitCancelled(t *testing.T) {
 	defer cancel()
 	first := make(chan error, 1)
 	go func() {
-		_, err := n.g(1).Commit(short, CommitRequest{Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), ts, insert("a", "1"))}})
+		_, err := n.g(1).Commit(short, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), ts, insert("a", "1"))}})
 		first <- err
 	}()
 	eventually(t, "the first has the lock", func() bool {
@@ -255,7 +255,7 @@ func TestCommitCancelled(t *testing.T) {
 		defer n.g(1).m.mu.Unlock()
 		return n.g(1).leader.locks.Held() == 1
 	})
-	_, err := n.g(1).Commit(short, CommitRequest{Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), ts, insert("a", "2"))}})
+	_, err := n.g(1).Commit(short, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), ts, insert("a", "2"))}})
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	require.NotErrorIs(t, err, ErrUnknown)
 	err = <-first
@@ -278,7 +278,7 @@ func TestCommitLeft(t *testing.T) {
 	commit := func(ctx context.Context, key string) chan error {
 		done := make(chan error, 1)
 		go func() {
-			_, err := n.g(1).Commit(ctx, CommitRequest{Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), 0, insert(key, "1"))}})
+			_, err := n.g(1).Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), 0, insert(key, "1"))}})
 			done <- err
 		}()
 		return done
@@ -331,7 +331,7 @@ func TestCommitStalled(t *testing.T) {
 	defer cancel()
 	done := make(chan error, 1)
 	go func() {
-		_, err := n.g(1).Commit(short, CommitRequest{Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), 0, insert("a", "1"))}})
+		_, err := n.g(1).Commit(short, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), 0, insert("a", "1"))}})
 		done <- err
 	}()
 	select {
@@ -357,7 +357,7 @@ func TestSchemaCheck(t *testing.T) {
 		tables := []TableVersion{{1, v}}
 		w := n.write(n.ids.Next(), insert("a", "1"))
 		w.Tables = tables
-		_, err := n.g(1).Commit(ctx, CommitRequest{w})
+		_, err := n.g(1).Commit(ctx, CommitRequest{Write: w})
 		w = n.write(n.ids.Next(), insert("b", "1"))
 		w.Tables = tables
 		require.NoError(t, n.g(1).Prepare(ctx, PrepareRequest{Write: w, Anchor: 1, Participants: []schema.GroupID{1, 2}}))
@@ -380,6 +380,8 @@ type schemaFunc func(rev int64, tables []TableVersion) error
 func (f schemaFunc) Check(_ context.Context, rev int64, _ TxnID, tables []TableVersion, _ []HeldLocks) error {
 	return f(rev, tables)
 }
+
+func (schemaFunc) CheckBasis(context.Context, int64, *Basis) error { return nil }
 
 // New keys are free and others are taken, also where many series of keys grow at once: at their ends or not,
 // and more of them in one commit than the machine notes.

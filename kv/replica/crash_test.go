@@ -100,7 +100,7 @@ func (h *history) try(n *node, a *attempt, rng *rand.Rand) error {
 	if len(groups) == 1 {
 		w, err := part(groups[0])
 		if err == nil {
-			a.ts, err = n.g(groups[0]).Commit(ctx, CommitRequest{w})
+			a.ts, err = n.g(groups[0]).Commit(ctx, CommitRequest{Write: w})
 		}
 		h.ack(a, err)
 		return err

@@ -109,6 +109,8 @@
 //
 // A Transport carries Raft messages to other nodes. Package rpc has the real one, and package sim
 // has a simulated one that injects faults. Change adds and removes replicas by joint consensus.
+// A leader sends no append just to pass on the commit index (notices.go), so a follower of an idle
+// group applies an entry up to one heartbeat later.
 //
 // A replica that is new, or too far behind for the log, receives a snapshot. A snapshot is the
 // group's key range in the data store, and it replaces the replica's range atomically:

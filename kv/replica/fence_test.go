@@ -121,12 +121,12 @@ func TestLatePartIsRefused(t *testing.T) {
 	first, l := n.leader(t)
 	l.openShards(0, 1)
 	commit := func(w Write) error {
-		_, err := l.g(1).Commit(ctx, CommitRequest{w})
+		_, err := l.g(1).Commit(ctx, CommitRequest{Write: w})
 		return err
 	}
 	before, late, after := oracle.now(), l.partWrite(oracle.now()), oracle.now()
 	require.NoError(t, commit(l.partWrite(before)))
-	asOf, err := l.g(1).Commit(ctx, CommitRequest{l.partWrite(after)})
+	asOf, err := l.g(1).Commit(ctx, CommitRequest{Write: l.partWrite(after)})
 	require.NoError(t, err)
 	live := l.partWrite(oracle.now())
 
@@ -167,6 +167,6 @@ func TestLatePartRacesWithRepack(t *testing.T) {
 	var pending rewrite
 	pending.add(local, reshaped{id: sh(1, 0), last: last})
 	require.Len(t, pending.shards, 1)
-	_, err = n.g(1).Commit(ctx, CommitRequest{late})
+	_, err = n.g(1).Commit(ctx, CommitRequest{Write: late})
 	require.ErrorIs(t, err, ErrTooOld)
 }

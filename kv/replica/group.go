@@ -53,6 +53,7 @@ type Group struct {
 	// lastHeard says in which tick another replica has sent something.
 	ticks     int
 	lastHeard map[uint64]int
+	notices   commitNotices
 
 	// What others read of the worker's.
 	term, commit, leaderID atomic.Uint64

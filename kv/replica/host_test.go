@@ -150,7 +150,7 @@ func set(s schema.ShardID, checkTS schema.Timestamp, ws ...write) []byte {
 
 // commit commits writes to the default shard in a group, read at ts.
 func (n *node) commit(group int, ts schema.Timestamp, ws ...write) (schema.Timestamp, error) {
-	return n.g(group).Commit(ctx, CommitRequest{Write{Txn: n.ids.Next(), ReadTS: ts, WriteSet: set(sh(1, 0), ts, ws...)}})
+	return n.g(group).Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), ReadTS: ts, WriteSet: set(sh(1, 0), ts, ws...)}})
 }
 
 func (n *node) mustCommit(group int, ws ...write) schema.Timestamp {

@@ -71,6 +71,8 @@ type deciding struct {
 	locks *rowlock.Owner // nil if they are not known
 	// queued means that nobody has asked the oracle yet, so ts will be above every present reader's.
 	queued bool
+	// above is a timestamp that had been handed out before the oracle was asked, or 0. ts will be higher.
+	above schema.Timestamp
 }
 
 // proposal is an entry on its way through the log.

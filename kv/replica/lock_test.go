@@ -117,7 +117,7 @@ func TestLock(t *testing.T) {
 	w := Write{Txn: b, ReadTS: old, WriteSet: set(sh(1, 0), old, update("a", "b's"))}
 	own := make(chan error, 1)
 	go func() {
-		_, err := g.Commit(ctx, CommitRequest{w})
+		_, err := g.Commit(ctx, CommitRequest{Write: w})
 		own <- err
 	}()
 	eventually(t, "b's commit has its locks", func() bool {
@@ -160,10 +160,10 @@ func TestLocksLost(t *testing.T) {
 	require.False(t, g.Holds(term))
 	w := n.write(txn, update("b", "2"))
 	w.LockTerm = term
-	_, err = g.Commit(ctx, CommitRequest{w})
+	_, err = g.Commit(ctx, CommitRequest{Write: w})
 	require.ErrorIs(t, err, ErrLocksLost)
 	w.LockTerm = 0
-	_, err = g.Commit(ctx, CommitRequest{w})
+	_, err = g.Commit(ctx, CommitRequest{Write: w})
 	require.NoError(t, err)
 }
 

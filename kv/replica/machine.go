@@ -55,6 +55,8 @@ type machine struct {
 	dir     *directory.Directory // the host's
 	journal *directory.Journal   // locked while an entry is applied; nil before openJournal
 	clock   *commitClock         // the host's
+	// highest is raised to a commit's timestamp before its versions are applied. It starts at 0 in each process.
+	highest atomic.Uint64
 	watches indexWatches
 	// moves is replicated state that scans read without mu. tap is that of the running Export, or nil.
 	moves      atomic.Pointer[Moves]

@@ -81,6 +81,7 @@ func (m *machine) takeVersions(ws []byte, ts schema.Timestamp) error {
 	var s *shard
 	var journal *directory.Shard // of s
 	var err error
+	raise(&m.highest, ts)
 	it, export := mvcc.ReadWrites(ws), m.tap.Load()
 	for err == nil && it.Next() {
 		w := &it.Write

@@ -67,7 +67,7 @@ func TestNewest(t *testing.T) {
 			for c, ws := range pieces {
 				require.NoError(t, g.Stage(ctx, txn, uint32(c), set(shard, at, ws...)))
 			}
-			_, err := g.Commit(ctx, CommitRequest{Write{Txn: txn, ReadTS: at, Staged: 2}})
+			_, err := g.Commit(ctx, CommitRequest{Write: Write{Txn: txn, ReadTS: at, Staged: 2}})
 			require.NoError(t, err)
 		case 4: // a new row, if there is none
 			_, err := n.commit(1, 0, insert(k, "new"))
@@ -128,7 +128,7 @@ func TestNewestOfPieces(t *testing.T) {
 	for i, ws := range [][]write{{update("a", "1"), remove("b")}, {update("a", "2"), update("b", "2"), load}} {
 		require.NoError(t, n.g(1).Stage(ctx, txn, uint32(i), set(sh(1, 0), at, ws...)))
 	}
-	_, err := n.g(1).Commit(ctx, CommitRequest{Write{Txn: txn, ReadTS: at, Staged: 2}})
+	_, err := n.g(1).Commit(ctx, CommitRequest{Write: Write{Txn: txn, ReadTS: at, Staged: 2}})
 	require.NoError(t, err)
 	locator := append(keys.AppendRowPrefix(nil, 1, sh(1, 0)), "a\x00"...)
 	if v, ok := n.g(1).Newest(sh(1, 0), locator, n.oracle.now(), nil); ok {

@@ -29,6 +29,9 @@ type Guard interface {
 	// or a later one. It returns ErrSchemaChanged if a table is gone or has another version,
 	// ErrAborted if the coordinator has died, and ErrLocksLost if a term in held has ended.
 	Check(ctx context.Context, rev int64, txn TxnID, tables []TableVersion, held []HeldLocks) error
+	// CheckBasis returns ErrSchemaChanged if the metadata at that revision, or a later one, differs
+	// from what the statement has used.
+	CheckBasis(ctx context.Context, rev int64, b *Basis) error
 }
 
 // HeldLocks names a group in which a transaction holds locks, and the term in which they are valid.
@@ -54,7 +57,7 @@ type Write struct {
 	// ever be in this group, so that no record of an earlier one can be missed.
 	AttemptTS schema.Timestamp
 	// LockTerm is the term of the locks that Group.Lock gave the transaction here, 0 if
-	// it has none.
+	// it has none. A provisional statement names the term in which it has read.
 	LockTerm uint64
 	// Session waits for locks, LockTimeout bounds the wait for each; 0 is for ever.
 	Session     SessionID
@@ -74,6 +77,8 @@ type Write struct {
 // CommitRequest asks a group to commit a transaction that wrote nowhere else.
 type CommitRequest struct {
 	Write
+	// Basis, unless it is nil, is checked by the Guard. It needs cluster.LevelProvisional.
+	Basis *Basis
 }
 
 // PrepareRequest asks a group to promise the commit of its part of a transaction.

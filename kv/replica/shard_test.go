@@ -51,7 +51,7 @@ func TestReserve(t *testing.T) {
 				for r := range k {
 					ws = append(ws, insert(fmt.Sprint(i, j, r), "1"))
 				}
-				if _, err := g.Commit(ctx, CommitRequest{n.write(txn, ws...)}); err != nil {
+				if _, err := g.Commit(ctx, CommitRequest{Write: n.write(txn, ws...)}); err != nil {
 					t.Error(err)
 				}
 				mu.Lock()
@@ -71,7 +71,7 @@ func TestReserve(t *testing.T) {
 	for r := range 30 {
 		ws = append(ws, insert(fmt.Sprint("second", r), "1"))
 	}
-	_, err = g.Commit(ctx, CommitRequest{n.write(second, ws...)})
+	_, err = g.Commit(ctx, CommitRequest{Write: n.write(second, ws...)})
 	require.NoError(t, err)
 	n.mustCommit(1, remove("x"))
 	st, _ = g.Shard(id)
@@ -137,7 +137,7 @@ func TestOpenAndDrop(t *testing.T) {
 	require.NoError(t, g.OpenShards(ctx, open[7:9], 6))
 	require.Equal(t, applied, g.Info().Applied)
 	put := func(table, start int) {
-		_, err := g.Commit(ctx, CommitRequest{Write{Txn: n.ids.Next(), WriteSet: set(sh(table, start), 1, blind("a", "1"))}})
+		_, err := g.Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(table, start), 1, blind("a", "1"))}})
 		require.NoError(t, err)
 	}
 	put(1, 0)
@@ -152,7 +152,7 @@ func TestOpenAndDrop(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, g.Resolve(ctx, txn, o))
 	require.Len(t, n.versions(1), 1)
-	_, err = g.Commit(ctx, CommitRequest{Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), 1, blind("a", "1"))}})
+	_, err = g.Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), 1, blind("a", "1"))}})
 	require.ErrorIs(t, err, ErrShardNotOpen)
 	n.close()
 	n = openNode(t, fs, nodeOptions{groups: 2, epoch: 2, oracle: n.oracle})
@@ -176,7 +176,7 @@ func TestSpans(t *testing.T) {
 	for i := range 12 {
 		ids = append(ids, sh(1, i))
 		require.NoError(t, g.OpenShards(ctx, []ShardOpen{{ids[i], 0}}, 5))
-		ts, err := g.Commit(ctx, CommitRequest{Write{Txn: n.ids.Next(), WriteSet: set(ids[i], 1, rows...)}})
+		ts, err := g.Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(ids[i], 1, rows...)}})
 		require.NoError(t, err)
 		last = append(last, ts)
 	}
@@ -214,7 +214,7 @@ func TestDropRecords(t *testing.T) {
 	}
 	n := openNode(t, fs, nodeOptions{groups: 2, edit: edit})
 	n.openShards(0, 1, 2)
-	first := CommitRequest{n.write(n.ids.Next(), insert("first", "1"))}
+	first := CommitRequest{Write: n.write(n.ids.Next(), insert("first", "1"))}
 	first.AttemptTS = n.oracle.now()
 	_, err := n.g(1).Commit(ctx, first)
 	require.NoError(t, err)

@@ -47,7 +47,7 @@ func TestCallerSyncs(t *testing.T) {
 		synctest.Wait()
 		limited, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, err := n.g(1).Commit(limited, CommitRequest{Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), 0, insert("a", "1"))}})
+		_, err := n.g(1).Commit(limited, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), 0, insert("a", "1"))}})
 		require.NoError(t, err)
 		require.EqualValues(t, 1, byCaller.Load())
 

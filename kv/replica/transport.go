@@ -68,7 +68,14 @@ const inboxMax = 4096
 
 // Receive takes a message that the Transport of another node has sent. One for a replica
 // that is not here, or not any more, is dropped.
-func (h *Host) Receive(gid schema.GroupID, m *Message) {
+func (h *Host) Receive(gid schema.GroupID, m *Message) { h.receive(gid, m, false) }
+
+// ReceiveAndRun is Receive, but takes the worker's turn if the worker is idle, and applies what that
+// commits if it is small. That saves waking other goroutines, but may wait for the disk, so it must not
+// be used where Urgent messages would queue behind it.
+func (h *Host) ReceiveAndRun(gid schema.GroupID, m *Message) { h.receive(gid, m, true) }
+
+func (h *Host) receive(gid schema.GroupID, m *Message, mayRun bool) {
 	if h.opts.Banned(schema.ReplicaNode(m.GetFrom())) {
 		return
 	}
@@ -76,11 +83,16 @@ func (h *Host) Receive(gid schema.GroupID, m *Message) {
 	if g == nil || g.silent.Load() || m.GetTo() != g.log.Replica || m.GetType() == pb.MsgProp || m.GetType() == pb.MsgSnap || raft.IsLocalMsg(m.GetType()) {
 		return
 	}
-	g.post(func(in *letters) {
+	add := func(in *letters) {
 		if len(in.msgs) < inboxMax {
 			in.msgs = append(in.msgs, m)
 		}
-	})
+	}
+	if mayRun {
+		g.drive(add)
+	} else {
+		g.post(add)
+	}
 }
 
 // SetSilent makes the replica drop all messages from and to the others, or ends that. Its log then

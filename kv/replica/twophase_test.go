@@ -77,7 +77,7 @@ func TestTwoPhaseAbort(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, Outcome{}, o)
 	require.ErrorIs(t, n.prepare(txn, 1, parts, 1, insert("a", "1")), ErrAborted)
-	_, err = n.g(1).Commit(ctx, CommitRequest{n.write(txn, insert("a", "1"))})
+	_, err = n.g(1).Commit(ctx, CommitRequest{Write: n.write(txn, insert("a", "1"))})
 	require.ErrorIs(t, err, ErrAborted)
 	require.NoError(t, n.g(2).Resolve(ctx, txn, o))
 	for g := 1; g <= 2; g++ {
@@ -225,7 +225,7 @@ func TestOrphans(t *testing.T) {
 	short, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
 	defer cancel()
 	ts := n.oracle.now()
-	_, err = n.g(2).Commit(short, CommitRequest{Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), ts, insert("undecided", "2"))}})
+	_, err = n.g(2).Commit(short, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: set(sh(1, 0), ts, insert("undecided", "2"))}})
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 	s, _ := n.g(2).Shard(sh(1, 0))
 	require.Equal(t, int64(3), s.Reserved)
@@ -304,7 +304,7 @@ func TestBank(t *testing.T) {
 					if a1 == a2 {
 						continue
 					}
-					_, err := n.g(g1).Commit(ctx, CommitRequest{Write{Txn: txn, ReadTS: ts, WriteSet: set(sh(1, 0), ts,
+					_, err := n.g(g1).Commit(ctx, CommitRequest{Write: Write{Txn: txn, ReadTS: ts, WriteSet: set(sh(1, 0), ts,
 						update(fmt.Sprint(a1), fmt.Sprint(v1-1)), update(fmt.Sprint(a2), fmt.Sprint(v2+1)))}})
 					if err == nil {
 						committed.Add(1)

@@ -238,9 +238,11 @@ func (g *Group) step(t *turn) error {
 		g.raft.Tick()
 		g.ticks++
 	}
+	g.notices.beginTurn(g.commit.Load())
 	for _, m := range in.msgs {
 		if m.GetFrom() != g.log.Replica {
 			g.lastHeard[m.GetFrom()] = g.ticks
+			g.notices.received(m)
 		}
 		// Step refuses messages of replicas it does not know; that is no failure.
 		_ = g.raft.Step(m)
@@ -337,7 +339,9 @@ func (g *Group) takeReady(t *turn, rd raft.Ready) {
 				g.applyq.push(m)
 			}
 		default:
-			g.send(m)
+			if !g.notices.canWait(m) {
+				g.send(m)
+			}
 		}
 	}
 }
@@ -353,6 +357,7 @@ func (g *Group) write(t *turn, m *pb.Message) {
 		g.hard, hard = hard, nil
 	}
 	g.log.Append(&t.batch, m.Entries, hard)
+	g.notices.appended(m.Entries)
 	if len(m.Responses) > 0 {
 		t.answers = append(t.answers, answer{g: g, msgs: m.Responses})
 	}

@@ -151,6 +151,16 @@ func readWrite(r *wire.Reader) replica.Write {
 	}
 }
 
+func writeBasis(w *wire.Writer, b *replica.Basis) {
+	w.Int(b.Definitions)
+	w.Int(b.ShardsAt)
+	wire.WriteList(w, b.Storages, func(id schema.TableID) { w.Uint(uint64(id)) })
+}
+
+func readBasis(r *wire.Reader) *replica.Basis {
+	return &replica.Basis{Definitions: r.Int(), ShardsAt: r.Int(), Storages: wire.ReadList(r, func() schema.TableID { return ReadTableID(r) })}
+}
+
 // skipLockedWithLimit stands for replica.SkipLocked in a request whose Limit follows. Other requests
 // keep the encoding that nodes below cluster.LevelLockLimit know.
 const skipLockedWithLimit = replica.NoWait + 1

@@ -15,6 +15,7 @@ import (
 const (
 	methodLeader       = "group.leader"
 	methodCommit       = "group.commit"
+	methodCommitOn     = "group.commit-on-basis"
 	methodPrepare      = "group.prepare"
 	methodDecide       = "group.decide"
 	methodResolve      = "group.resolve"
@@ -49,9 +50,16 @@ func (g *Group) Commit(ctx context.Context, r replica.CommitRequest) (ts schema.
 			return ts, err
 		}
 	}
-	err = g.Call(ctx, once(methodCommit),
-		func(w *wire.Writer) { writeWrite(w, &r.Write) },
-		func(r *wire.Reader) { ts = ReadTimestamp(r) })
+	method := methodCommit
+	if r.Basis != nil {
+		method = methodCommitOn
+	}
+	err = g.Call(ctx, once(method), func(w *wire.Writer) {
+		if r.Basis != nil {
+			writeBasis(w, r.Basis)
+		}
+		writeWrite(w, &r.Write)
+	}, func(r *wire.Reader) { ts = ReadTimestamp(r) })
 	return ts, err
 }
 

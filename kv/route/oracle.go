@@ -36,7 +36,7 @@ type OracleOptions struct {
 type Oracle struct {
 	opts   OracleOptions
 	group  *Group
-	remove func()
+	remove []func()
 
 	local atomic.Pointer[localOracle]
 	// wanted is the highest revision that a caller of Announce has asked for, and announced the
@@ -44,6 +44,7 @@ type Oracle struct {
 	wanted, announced atomic.Int64
 
 	inFlight chan struct{} // holds a token during a call
+	follower int           // selects the voter that askFollower asks; guarded by inFlight
 	mu       sync.Mutex    // guards next, and changes of local
 	next     *stampBatch   // takes callers until its call starts; nil if there are none
 }
@@ -57,6 +58,10 @@ type localOracle struct {
 // stampBatch is one call. Its results may be read when done is closed.
 type stampBatch struct {
 	count int
+	// wantsVouched is set if a caller of NowVouched has joined, and vouched is the result for those.
+	wantsVouched bool
+	vouched      *replica.Vouched
+
 	done  chan struct{}
 	first schema.Timestamp
 	rev   int64
@@ -68,13 +73,19 @@ type stampBatch struct {
 // NewOracle returns the oracle of a node. The caller closes it before the Host.
 func (r *Router) NewOracle(o OracleOptions) *Oracle {
 	oracle := &Oracle{opts: o, group: r.Group(schema.SystemGroup), inFlight: make(chan struct{}, 1)}
-	oracle.remove = r.Handle(Reading(methodStamp), oracle.serve)
+	oracle.remove = []func(){
+		r.Handle(Reading(methodStamp), oracle.serve),
+		r.Handle(Reading(methodStampWitnessed), oracle.serveWitnessed),
+		r.opts.Mux.Handle(methodWitnesses, oracle.serveWitnesses),
+	}
 	return oracle
 }
 
 // Close stops serving timestamps.
 func (o *Oracle) Close() {
-	o.remove()
+	for _, remove := range o.remove {
+		remove()
+	}
 	if l := o.local.Load(); l != nil {
 		l.Close()
 	}
@@ -125,37 +136,48 @@ func (o *Oracle) seen() int64 { return max(o.opts.Seen(), o.wanted.Load()) }
 
 // Now implements replica.Oracle.
 func (o *Oracle) Now(ctx context.Context, n int) (schema.Timestamp, int64, error) {
+	first, rev, _, err := o.now(ctx, n, false)
+	return first, rev, err
+}
+
+// NowVouched is Now for a reader. It also returns the leaders on this node that the same round trip has
+// confirmed, or nil. It needs cluster.LevelProvisional.
+func (o *Oracle) NowVouched(ctx context.Context, n int) (schema.Timestamp, int64, *replica.Vouched, error) {
+	return o.now(ctx, n, true)
+}
+
+func (o *Oracle) now(ctx context.Context, n int, wantsVouched bool) (schema.Timestamp, int64, *replica.Vouched, error) {
 	if g := o.group.Local(); g != nil && g.Sole() {
 		// Nobody has to be asked, so sharing a call would only add waiting.
 		if first, rev, err := o.stamp(ctx, g, n, o.seen()); !o.group.Moved(err) {
-			return first, rev, err
+			return first, rev, nil, err
 		}
 	}
 	for {
-		b, offset := o.join(n)
+		b, offset := o.join(n, wantsVouched)
 		select {
 		case <-b.done:
 		case o.inFlight <- struct{}{}:
 			o.run(ctx, b)
 			<-o.inFlight
 		case <-ctx.Done():
-			return 0, 0, context.Cause(ctx)
+			return 0, 0, nil, context.Cause(ctx)
 		}
 		if !b.abandoned || ctx.Err() != nil {
-			return b.first + schema.Timestamp(offset), b.rev, b.err
+			return b.first + schema.Timestamp(offset), b.rev, b.vouched, b.err
 		}
 	}
 }
 
 // join adds n timestamps to the next call, and returns their position in it.
-func (o *Oracle) join(n int) (b *stampBatch, offset int) {
+func (o *Oracle) join(n int, wantsVouched bool) (b *stampBatch, offset int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.next == nil || o.next.count+n > tso.MaxBatch {
 		o.next = &stampBatch{done: make(chan struct{})}
 	}
 	b, offset = o.next, o.next.count
-	b.count += n
+	b.count, b.wantsVouched = b.count+n, b.wantsVouched || wantsVouched
 	return b, offset
 }
 
@@ -175,6 +197,12 @@ func (o *Oracle) run(ctx context.Context, b *stampBatch) {
 	o.mu.Unlock()
 	defer func() { b.abandoned = b.err != nil && ctx.Err() != nil }()
 	seen := o.seen()
+	if b.wantsVouched {
+		if led := o.ledGroups(); len(led) > 0 {
+			o.runVouched(ctx, b, seen, led)
+			return
+		}
+	}
 	if g := o.group.Local(); g != nil {
 		if b.first, b.rev, b.err = o.stamp(ctx, g, b.count, seen); !o.group.Moved(b.err) {
 			return

@@ -13,6 +13,7 @@ func (r *Router) serve() {
 	r.remove = []func(){
 		r.opts.Mux.Handle(methodLeader, r.serveLeader),
 		r.Handle(once(methodCommit), serveCommit),
+		r.Handle(once(methodCommitOn), serveCommitOnBasis),
 		r.Handle(repeatable(methodPrepare), servePrepare),
 		r.Handle(once(methodDecide), serveDecide),
 		r.Handle(once(methodDecideValidated), r.serveDecideValidated),
@@ -48,7 +49,15 @@ func (r *Router) serveLeader(_ context.Context, request []byte) ([]byte, error) 
 }
 
 func serveCommit(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
-	r := replica.CommitRequest{Write: readWrite(in)}
+	return answerCommit(ctx, g, nil, in, out)
+}
+
+func serveCommitOnBasis(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
+	return answerCommit(ctx, g, readBasis(in), in, out)
+}
+
+func answerCommit(ctx context.Context, g *replica.Group, basis *replica.Basis, in *wire.Reader, out *wire.Writer) error {
+	r := replica.CommitRequest{Write: readWrite(in), Basis: basis}
 	if err := in.Done(); err != nil {
 		return err
 	}

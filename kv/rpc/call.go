@@ -82,10 +82,15 @@ func (p *Peers) Stream(ctx context.Context, node schema.NodeID, method string, r
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", wire.ErrUnreachable, err)
 	}
-	c, err := r.streams.start(ctx, method, request)
+	pool := &r.streams
+	if wire.IsBrief(ctx) {
+		pool = &r.calls
+	}
+	c, err := pool.start(ctx, method, request)
 	if err != nil {
 		return nil, err
 	}
+	c.isStream = true
 	return c, nil
 }
 
@@ -182,6 +187,8 @@ type call struct {
 	// end is what Recv returns once the handler has returned, and response what it returned.
 	end      error
 	response []byte
+	// isStream makes Recv return a response as the last message.
+	isStream bool
 }
 
 func (c *call) send(kind byte, head, body []byte) error {
@@ -215,7 +222,9 @@ func (c *call) Recv() ([]byte, error) {
 	case kindMessage:
 		return body, nil
 	case kindResponse:
-		c.end, c.response = io.EOF, body
+		if c.end, c.response = io.EOF, body; c.isStream && len(body) > 0 {
+			return body, nil
+		}
 	case kindRefusal:
 		c.end = fmt.Errorf("%w: node %d: %s", wire.ErrUnreachable, c.pool.remote.id, body)
 	case kindFailure:

@@ -22,7 +22,7 @@ import (
 const (
 	// directPerNode and directInAll bound the direct connections that a node opens. Calls that
 	// find none idle use gRPC, which is efficient under load because it batches its writes.
-	directPerNode, directInAll = 4, 64
+	directPerNode, directInAll = 16, 64
 	// directRedial is the pause after a direct connection was opened. Cancelling a call closes
 	// its connection, and frequent cancellations must not cause a flood of TLS handshakes.
 	directRedial = 50 * time.Millisecond
@@ -176,21 +176,28 @@ func (d *directPool) dial(ctx context.Context) (*channel, error) {
 	defer context.AfterFunc(timeout, end)()
 
 	stream := newDirectStream(conn)
-	var greeting wire.Writer
-	greeting.String(r.p.opts.Cluster)
-	greeting.String(node(r.id))
-	kind, body := byte(0), []byte(nil)
-	if err = sendMessage(stream, kindRequest, nil, greeting.B); err == nil {
-		kind, body, err = receiveMessage(stream)
-	}
-	if err == nil && kind != kindResponse {
-		err = fmt.Errorf("rpc: node %d refused a direct connection: %s", r.id, body)
-	}
-	if err != nil {
+	if _, err := r.greet(stream, ""); err != nil {
 		end()
 		return nil, err
 	}
 	return &channel{stream: stream, path: on, cancel: end, direct: life}, nil
+}
+
+// greet begins a direct connection, and returns the purpose that the node has agreed to. That of a
+// connection for calls is empty.
+func (r *remote) greet(stream *directStream, purpose string) (string, error) {
+	var greeting wire.Writer
+	greeting.String(r.p.opts.Cluster)
+	greeting.String(node(r.id))
+	greeting.Raw([]byte(purpose))
+	if err := sendMessage(stream, kindRequest, nil, greeting.B); err != nil {
+		return "", err
+	}
+	kind, body, err := receiveMessage(stream)
+	if err == nil && kind != kindResponse {
+		err = fmt.Errorf("rpc: node %d refused a direct connection: %s", r.id, body)
+	}
+	return string(body), err
 }
 
 // acceptDirect serves the direct connections of l until ctx ends.
@@ -210,21 +217,29 @@ func (s *Server) acceptDirect(ctx context.Context, l net.Listener) {
 func (s *Server) serveDirect(ctx context.Context, conn net.Conn) {
 	ctx, hangUp := context.WithCancel(ctx)
 	context.AfterFunc(ctx, func() { closeNow(conn) })
-	stream := &watchedStream{directStream: newDirectStream(conn), hangUp: hangUp}
-	stream.timer = time.AfterFunc(hangUpCheck, stream.watch)
-	defer stream.timer.Stop()
 	defer hangUp()
 
-	kind, body, err := receiveMessage(stream)
+	direct := newDirectStream(conn)
+	kind, body, err := receiveMessage(direct)
 	r := wire.NewReader(body)
 	cluster, to := r.String(), r.String()
 	if err != nil || kind != kindRequest || r.Err() != nil {
 		return
 	}
-	if _, err := s.addressee(cluster, to); err != nil {
-		_ = refuse(stream, err)
+	a, err := s.addressee(cluster, to)
+	if err != nil {
+		_ = refuse(direct, err)
 		return
 	}
+	if string(r.Rest()) == purposeLog {
+		if sendMessage(direct, kindResponse, nil, []byte(purposeLog)) == nil {
+			receiveLog(a, &logStream{in: direct.in, conn: conn})
+		}
+		return
+	}
+	stream := &watchedStream{directStream: direct, hangUp: hangUp}
+	stream.timer = time.AfterFunc(hangUpCheck, stream.watch)
+	defer stream.timer.Stop()
 	for err = sendMessage(stream, kindResponse, nil, nil); err == nil && ctx.Err() == nil; {
 		err = s.serveCall(ctx, stream, hangUp)
 	}

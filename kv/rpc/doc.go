@@ -24,6 +24,9 @@
 // All messages queued for a stream are sent as one frame. Messages are dropped when the queue is
 // full or the node is unreachable. Raft is notified and sends them again.
 //
+// The frames of Log prefer a direct connection of their own (direct_log.go). The gRPC stream remains
+// for nodes of earlier releases. Either is open only while Urgent is.
+//
 // # Calls
 //
 // The calls and streams of package wire use /fasti.Raft/Call. Each of the two kinds has its own
@@ -33,7 +36,7 @@
 //
 // To save latency, a call prefers an idle direct connection, which carries the same packets
 // without gRPC (direct.go). Its first packet names the cluster and the destination node. A node
-// opens a few of them on demand, and uses gRPC when they are busy.
+// opens a few of them on demand, and uses gRPC when they are busy. A brief stream (wire.Brief) counts as a call.
 //
 // # Relays
 //
@@ -53,8 +56,8 @@
 //
 // # Why there are direct connections
 //
-// A read by key makes two calls in sequence, one for its timestamp and one for the row. Through
-// gRPC each call wakes four more goroutines, which takes longer than the read itself. The calls
-// cannot be saved: leader leases would make safety depend on clocks, and a read without a timestamp
-// could miss another node's REVOKE. gRPC's pings detect a lost node for both kinds of connection.
+// A read by key makes two calls, one to the oracle and one for the row. Through gRPC each call wakes
+// four more goroutines, which takes longer than the read itself. The calls cannot be saved: leader
+// leases would make safety depend on clocks, and a read that does not ask the oracle could miss
+// another node's REVOKE. gRPC's pings detect a lost node for both kinds of connection.
 package rpc

@@ -92,9 +92,9 @@ func (l *lane) setOpen(open bool) {
 	l.open, l.letters, l.bytes = open, nil, 0
 }
 
-// run keeps a stream open until Peers is closed.
-func (l *lane) run() {
-	ctx, last, wait := l.r.p.ctx, "", time.Duration(0)
+// run keeps a stream open until ctx ends.
+func (l *lane) run(ctx context.Context) {
+	last, wait := "", time.Duration(0)
 	for {
 		opened, err := l.stream(ctx)
 		if ctx.Err() != nil {
@@ -117,22 +117,20 @@ func (l *lane) run() {
 // stream sends what comes until the stream ends; opened says that there was one.
 func (l *lane) stream(ctx context.Context) (opened bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	st, err := l.r.open(ctx, l.method, grpc.WaitForReady(true))
+	var helpers sync.WaitGroup
+	defer func() { cancel(nil); helpers.Wait() }()
+	st, err := l.connect(ctx)
 	if err != nil {
 		return false, err
 	}
-	over := make(chan struct{})
-	go func() {
-		defer close(over)
-		cancel(st.RecvMsg(&frame{})) // nothing comes but the end
-	}()
-	defer func() { cancel(nil); <-over }()
+	helpers.Go(func() { cancel(st.RecvMsg(&frame{})) }) // nothing comes but the end
 	l.setOpen(true)
 	defer l.setOpen(false)
-	if l.method == methodUrgent {
-		l.r.p.opts.Logger.Info("node is reachable", slog.Int("node", int(l.r.id)))
-		l.r.p.wg.Go(func() { l.r.direct.run(ctx) })
+	if r := l.r; l.method == methodUrgent {
+		r.p.opts.Logger.Info("node is reachable", slog.Int("node", int(r.id)))
+		// Direct connections have no pings. They end with this stream, whose pings detect a dead or frozen node.
+		r.p.wg.Go(func() { r.direct.run(ctx) })
+		helpers.Go(func() { r.log.run(ctx) })
 	}
 	var f frame
 	for {
@@ -143,10 +141,21 @@ func (l *lane) stream(ctx context.Context) (opened bool, err error) {
 		}
 		for f = l.take(f); len(f) > 0; f = l.take(f) {
 			if err := st.SendMsg(&f); err != nil {
-				<-over // it knows why
+				<-ctx.Done() // the receiving side knows why
 				return true, context.Cause(ctx)
 			}
 			clear(f)
 		}
 	}
+}
+
+// connect opens the lane's stream, which ends with ctx.
+func (l *lane) connect(ctx context.Context) (packetStream, error) {
+	if l.method == methodLog && l.r.p.opts.DialDirect != nil {
+		// This fails for a node of an earlier release.
+		if st, err := l.r.dialLog(ctx); err == nil {
+			return st, nil
+		}
+	}
+	return l.r.open(ctx, l.method, grpc.WaitForReady(true))
 }

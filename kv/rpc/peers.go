@@ -145,8 +145,7 @@ func (p *Peers) remote(id schema.NodeID) (*remote, error) {
 	if p.opts.Relays != nil {
 		p.wg.Go(r.watchPath)
 	}
-	p.wg.Go(r.urgent.run)
-	p.wg.Go(r.log.run)
+	p.wg.Go(func() { r.urgent.run(p.ctx) })
 	p.nodes[id] = r
 	return r, nil
 }
@@ -205,7 +204,7 @@ func (p *Peers) Alive(id schema.NodeID) bool {
 	p.mu.Lock()
 	r := p.nodes[id]
 	p.mu.Unlock()
-	return r != nil && r.urgent.isOpen()
+	return r != nil && r.urgent.isOpen() && r.log.isOpen()
 }
 
 // Send is that of replica.Transport.

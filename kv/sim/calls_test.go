@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -26,7 +27,7 @@ var errReset = fmt.Errorf("%w: simulated", wire.ErrBroken)
 // Some rules matter only if one kind of request is late at just the right moment.
 var unluckyMethods = []string{
 	"group.stage", "group.stage", "group.unlock", "group.unlock", "group.lock", "group.commit",
-	"group.prepare", "group.decide", "group.resolve", "group.confirm", "manager.beat", "",
+	"group.prepare", "group.decide", "group.resolve", "group.confirm", "manager.beat", delegateMethod, "",
 }
 
 // trip is what happens to one call.
@@ -177,8 +178,16 @@ func (p peers) Call(ctx context.Context, node schema.NodeID, method string, requ
 }
 
 func (p peers) Stream(ctx context.Context, node schema.NodeID, method string, request []byte) (wire.Stream, error) {
-	// Streams only read, so a request that arrives after its caller has gone has no effect.
-	if err := p.exchange(ctx, node, method, func(context.Context) bool { return true }); err != nil {
+	// Other streams only read, so a request that arrives after its caller has gone has no effect.
+	request = bytes.Clone(request)
+	var hasFailed atomic.Bool
+	if err := p.exchange(ctx, node, method, func(ctx context.Context) bool {
+		if b := p.w.node(node).up(); b != nil && method == delegateMethod && hasFailed.Load() {
+			_, _ = b.mux.Serve(ctx, method, request, deafPipe{}, func() {})
+		}
+		return true
+	}); err != nil {
+		hasFailed.Store(true)
 		return nil, err
 	}
 	b := p.w.node(node).up()
@@ -188,6 +197,15 @@ func (p peers) Stream(ctx context.Context, node schema.NodeID, method string, re
 	}
 	return &stream{Stream: s, link: p.link, site: b}, nil
 }
+
+// delegateMethod is the one stream that writes.
+const delegateMethod = "site.statement"
+
+// deafPipe belongs to a handler that does not know yet that its caller has gone.
+type deafPipe struct{}
+
+func (deafPipe) Send([]byte) error     { return nil }
+func (deafPipe) Recv() ([]byte, error) { return nil, errReset }
 
 // stream is a stream that may break before any of its messages, or before its end.
 type stream struct {

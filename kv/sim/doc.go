@@ -17,7 +17,8 @@
 // a real etcd cannot run in simulated time.
 //
 // The clients of such a cluster use any node. They cover statements with and without locks, all
-// isolation levels, savepoints, staged writes and segments. Three in five of these worlds collect old
+// isolation levels, savepoints, staged writes, segments, and provisional and delegated statements
+// (provisional_test.go), for which some worlds keep the table in one group. Three in five of these worlds collect old
 // versions, so the final check knows fewer commit timestamps. In two of five, the rows also move into
 // segments whenever the clients pause.
 //
@@ -63,6 +64,7 @@
 //   - S3: an acknowledged transaction is present at its timestamp in all its groups, a refused one
 //     in none, and one without an answer in all or none (I3, I14).
 //   - S4: a timestamp is above those of all transactions acknowledged before it was requested (T2).
+//     That of a provisional statement may equal the highest of them.
 //   - S5: all replicas of a group hold the same data, including segments (I9), and no transaction is
 //     left prepared. In a cluster, each group ends with three voters, and no other node keeps a replica.
 //   - S6: a row that a transaction has locked without writing it does not change before that
@@ -82,8 +84,8 @@
 // # Scenarios and mutants
 //
 // Some rules matter only when several faults meet at the right moment, which takes a random world
-// many seeds. TestScenarios arranges those moments in a cluster without other faults, and ends with
-// the same checks. make mutants breaks one rule at a time, and shows that random worlds, the
+// many seeds. TestScenarios and TestProvisionalScenarios arrange those moments in a cluster without
+// other faults, and end with the same checks. make mutants breaks one rule at a time, and shows that random worlds, the
 // scenarios or a unit test notice it (mutants_test.go). The ordinary test run checks that each mutant compiles.
 //
 // # Limits

@@ -52,8 +52,10 @@ type transaction struct {
 	locks map[key]schema.Timestamp
 	// serializable means that its reads must still hold at its commit.
 	serializable bool
-	fate         fate
-	ts           schema.Timestamp // of the commit, if the client was told
+	// provisional means that it may have read at the very timestamp of the last commit.
+	provisional bool
+	fate        fate
+	ts          schema.Timestamp // of the commit, if the client was told
 }
 
 // read is what a transaction found in a key at a timestamp: numbers, four bytes each.
@@ -377,7 +379,7 @@ func (w *world) check() {
 		}
 	}
 	for _, x := range w.txns {
-		require.True(t, x.at == 0 || x.at > newest[x.after], "transaction %d read at %d after a commit at %d (S4)", x.n, x.at, newest[x.after])
+		require.True(t, x.at == 0 || x.at > newest[x.after] || x.provisional && x.at == newest[x.after], "transaction %d read at %d after a commit at %d (S4)", x.n, x.at, newest[x.after])
 		for k, got := range x.reads {
 			want := w.visible(versions[k], x, k, got)
 			require.True(t, want == got.value, "transaction %d read %v at %d: %x, not %x (S1)", x.n, k, got.at, got.value, want)

@@ -99,7 +99,7 @@ func (w *world) declareDead(n *node) {
 
 // createTable creates the table, in which k is the primary key. Where rows are packed there is no
 // key, or the key is k and the time.
-func (m *metadata) createTable(t *testing.T, packs, keyed bool) {
+func (m *metadata) createTable(t *testing.T, packs, keyed, inOneGroup bool) {
 	tbl := schema.Table{
 		Namespace: "public", Name: "list", Time: -1, Partitions: 8, PartitionBy: []int{0}, Replicas: 1,
 		Key: []int{0}, KeyName: "list_pkey",
@@ -111,6 +111,8 @@ func (m *metadata) createTable(t *testing.T, packs, keyed bool) {
 		tbl.Key, tbl.Time, tbl.Origin, tbl.Partitions, tbl.PartitionBy = []int{0, 2}, 2, 1, 1, nil
 	case packs:
 		tbl.Key, tbl.KeyName, tbl.Partitions, tbl.PartitionBy = nil, "", 1, nil
+	case inOneGroup:
+		tbl.Partitions, tbl.PartitionBy = 1, nil
 	}
 	_, err := m.store.Claim(t.Context(), etcd.Manager{Node: 1, Epoch: 1}) // below the epoch of every manager
 	require.NoError(t, err)

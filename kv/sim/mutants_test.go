@@ -14,6 +14,8 @@ var mutants = flag.Uint64("mutants", 0, "seeds in which TestMutants must catch e
 
 var directoryModel = [2]string{"kv/directory", "TestModel"}
 
+var provisionalScenarios = [2]string{"kv/sim", "TestProvisionalScenarios"}
+
 var moveScenarios = [2]string{"kv/sim", "TestMoveScenarios"}
 
 // A mutant breaks one rule of the protocol. The simulation is as good as what it catches; what simulated
@@ -354,6 +356,62 @@ var allMutants = []struct {
 	}},
 	{"one witness confirms the leader of five voters", [2]string{"kv/replica", "TestAskWitness"}, []edit{
 		{"kv/replica/witness.go", "len(witnesses) >= len(voters)/2 &&", "len(witnesses) >= 1 &&"},
+	}},
+
+	// The rules of provisional statements.
+	{"a statement that commits nothing is not confirmed", provisionalScenarios, []edit{
+		{"kv/txn/provisional.go", "case onePhase && (p.group", "case len(parts) == 0, onePhase && (p.group"},
+	}},
+	{"an error is reported unconfirmed", provisionalScenarios, []edit{
+		{"kv/txn/provisional.go", "case p.isConfirmed:", "case p.isConfirmed, p.term != 0:"},
+	}},
+	{"a duplicate key is reported unconfirmed", provisionalScenarios, []edit{
+		{"kv/txn/provisional.go", "case p.isVisiting():\n\t\treturn err //", "case p.isVisiting(), p.isBlind:\n\t\treturn err //"},
+	}},
+	{"a confirmation ignores the leader's term", provisionalScenarios, []edit{
+		{"kv/txn/provisional.go", "!s.vouched.Has(p.group.ID(), p.term)", "!s.vouched.Has(p.group.ID(), p.term) && false"},
+	}},
+	{"a commit in a later term confirms a statement", provisionalScenarios, []edit{
+		{"kv/txn/provisional.go", "r.LockTerm = p.term", "_ = p.term"},
+	}},
+	{"a statement reads below its group's highest commit", provisionalScenarios, []edit{
+		{"kv/txn/provisional.go", "at = max(at, highest)", "_ = highest"},
+	}},
+	{"a statement ignores a prepare record", provisionalScenarios, []edit{
+		{"kv/replica/provisional.go", "return slices.Contains(storages, u.id.Table)", "return slices.Contains(storages[:0], u.id.Table)"},
+	}},
+	{"a leader takes no timestamp in its term", provisionalScenarios, []edit{
+		{"kv/txn/provisional.go", " || stamp.term != in.Term", ""},
+	}},
+	{"no timestamp is taken after a change of the catalog", provisionalScenarios, []edit{
+		{"kv/txn/provisional.go", "b.definitions != definitions || b.placement != placement || stamp", "b.placement != placement || stamp"},
+	}},
+	{"a confirmation ignores the catalog's revision", provisionalScenarios, []edit{
+		{"kv/liveness/liveness.go", "definitions == b.Definitions && ", ""},
+	}},
+	{"a confirmation ignores new shards", provisionalScenarios, []edit{
+		{"kv/liveness/liveness.go", "> b.ShardsAt", "> b.ShardsAt && false"},
+	}},
+	{"a commit does not check the statement's metadata", provisionalScenarios, []edit{
+		{"kv/replica/commit.go", "c.basis != nil {", "c.basis != nil && false {"},
+	}},
+	{"a timestamp confirms a leader whatever its witness says", provisionalScenarios, []edit{
+		{"kv/replica/provisional.go", "!l.majorityWith(w)", "!l.majorityWith(w) && false"},
+	}},
+	{"a barrier skips every commit that waits for the oracle", [2]string{"kv/replica", "TestReadBarrierWaitsForDeciding"}, []edit{
+		{"kv/replica/barrier.go", "d.ts == 0 && d.above < ts || ", ""},
+	}},
+	{"a site answers a query without confirming its term", provisionalScenarios, []edit{
+		{"kv/txn/delegate.go", "p.confirmTerm(replica.WithWitness(ctx, id, witness))", "replica.WithWitness(ctx, id, witness).Err()"},
+	}},
+	{"a coordinator does not confirm the metadata of a delegated query", provisionalScenarios, []edit{
+		{"kv/txn/delegate.go", "db.confirmBasis(ctx, &d.p.basis)", "db.Now(ctx)"},
+	}},
+	{"a lost answer counts as a refusal", provisionalScenarios, []edit{
+		{"kv/txn/delegate.go", "case errors.Is(err, wire.ErrUnreachable):", "default:"},
+	}},
+	{"a failure is reported although the site has committed", provisionalScenarios, []edit{
+		{"kv/txn/delegate.go", "(!wantsCommit || !d.hasResult)", "!d.hasResult"},
 	}},
 
 	// The rules of a cluster.

@@ -163,8 +163,12 @@ func (w transport) Send(g schema.GroupID, m *replica.Message) bool {
 			continue
 		}
 		time.AfterFunc(d, func() {
-			if b := w.w.node(to).up(); b != nil {
+			switch b := w.w.node(to).up(); {
+			case b == nil:
+			case replica.Urgent(m) || b.id%2 == 0:
 				b.host.Receive(g, m)
+			default:
+				b.host.ReceiveAndRun(g, m)
 			}
 		})
 	}

@@ -132,6 +132,7 @@ func (r *roles) start(clock func() time.Time) {
 	r.judge = liveness.New(liveness.Options{
 		Registry: r.registry, Router: r.router, Announce: r.oracle.Announce,
 		CheckTables: func(context.Context, int64, []replica.TableVersion) error { return nil }, // the table never changes
+		Metadata:    r.metadataAt,
 	})
 	r.manager = manager.NewClient(r.router, r.registry)
 	b.host.SetGuard(r.judge)
@@ -165,6 +166,18 @@ func (r *roles) start(clock func() time.Time) {
 			}
 		})
 	})
+}
+
+// metadataAt implements liveness.Options.Metadata.
+func (r *roles) metadataAt(ctx context.Context, rev int64) (int64, *cluster.View, error) {
+	ctx, cancel := context.WithTimeout(ctx, route.RetryFor)
+	defer cancel()
+	tables, err := r.catalog.WaitRev(ctx, rev)
+	if err != nil {
+		return 0, nil, err
+	}
+	shards, err := r.cluster.WaitRev(ctx, rev)
+	return tables.DefinitionsRev(), shards, err
 }
 
 // moveCounter reads the log of an agent for counts.Moves.
@@ -283,6 +296,7 @@ func (r *roles) coordinate(ctx context.Context) {
 			})
 		})
 	}
+	stopDelegated := db.ServeDelegated(r.openJob)
 	if db.Sync(ctx) == nil {
 		r.setCoordinator(c)
 		r.w.count(&r.w.Coordinators)
@@ -298,6 +312,7 @@ func (r *roles) coordinate(ctx context.Context) {
 	}
 	cancel()
 	db.Halt()
+	stopDelegated()
 	c.users.Wait()
 	c.mover.Close()
 	require.NoError(r.w.t, db.Close())

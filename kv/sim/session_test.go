@@ -32,6 +32,10 @@ func (w *world) session(rng *rand.Rand, stop <-chan struct{}) {
 		if at := time.Now().Nanosecond(); w.packs && at < 4e8 {
 			time.Sleep(4e8 - time.Duration(at))
 		}
+		if rng.IntN(5) == 0 || w.inOneGroup && rng.IntN(2) == 0 {
+			w.autocommit(w.nodes[rng.IntN(len(w.nodes))], []action{readOne, readAll, write, write}[rng.IntN(4)], byte(rng.IntN(2*hotRows)))
+			continue
+		}
 		w.transact(rng, func(r *runner) (fate, error) { return r.try(rng) })
 	}
 }
@@ -181,6 +185,8 @@ const (
 	write          // appends the transaction's number
 	// scribble writes a number that no transaction has. The client always rolls it back.
 	scribble
+	// insert reads nothing, and inserts the row with the transaction's number. Only a job can do it.
+	insert
 )
 
 // runner runs the statements of one transaction, and notes their results in t.

@@ -49,7 +49,7 @@ func takeover(t *testing.T, keyed bool) {
 
 // startCluster starts a world with metadata, and leaves its network fair.
 func (w *world) startCluster(keyed bool) {
-	w.meta.createTable(w.t, w.packs, keyed)
+	w.meta.createTable(w.t, w.packs, keyed, w.inOneGroup)
 	w.net.setFair(true)
 	w.start()
 }
@@ -61,6 +61,7 @@ func (w *world) run() {
 	if w.meta == nil {
 		w.start()
 	} else {
+		w.inOneGroup = w.seed%8 == 1 || w.seed%16 == 7
 		w.startCluster(w.rng.IntN(2) == 0)
 		// In the other worlds, the faults begin while the groups grow from one replica to three.
 		if w.rng.IntN(4) > 0 {

@@ -40,6 +40,8 @@ type counts struct {
 	Moves int
 	// ShardMoves counts the moves of shards that have switched, and FailedMoves the other attempts.
 	ShardMoves, FailedMoves int
+	// Provisional counts the provisional statements that succeeded, and Delegated those of them that ran on another node.
+	Provisional, Delegated int
 	// Locks counts the row locks that were checked against a commit timestamp (S6).
 	Locks  int
 	Sealed int // faults that met a node with rows that a segment alone has
@@ -75,6 +77,8 @@ type world struct {
 	packs     bool      // rows lie in parts and segments alone whenever clients pause, which they do together
 	noSealer  bool      // no coordinator packs rows
 	zombies   bool      // every coordinator serves on after its death
+	// inOneGroup gives the table a single shard, so that statements which read it can be provisional.
+	inOneGroup bool
 
 	// stageHook, if set, is called between the steps of each move.
 	stageHook atomic.Pointer[func(move.Stage)]

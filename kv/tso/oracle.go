@@ -105,34 +105,49 @@ func (o *Oracle) MetaRev() int64 { return o.metaRev.Load() }
 // of them and the metadata revision. It returns replica.ErrNotLeader when this node
 // does not lead the system group, and replica.ErrClosed after the Host's end.
 func (o *Oracle) Now(ctx context.Context, n int) (first schema.Timestamp, metaRev int64, err error) {
+	return o.NowWith(ctx, n, nil)
+}
+
+// NowWith is Now for a caller that has its own way to ask a follower of the system group. ask, unless
+// it is nil, is called when the timestamps are reserved. It returns the zero Witness if it fails.
+func (o *Oracle) NowWith(ctx context.Context, n int, ask func() replica.Witness) (schema.Timestamp, int64, error) {
 	if n < 1 || n > MaxBatch {
 		panic("tso: number of timestamps out of range")
 	}
+	l, first, err := o.reserve(ctx, uint64(n))
+	if err != nil {
+		return 0, 0, err
+	}
+	if ask != nil {
+		ctx = replica.WithWitness(ctx, schema.SystemGroup, ask())
+	}
+	// Reserve first, then confirm: if nobody else led by now, nobody else had
+	// begun to hand out timestamps when these were reserved.
+	if err := o.group.Confirm(ctx, l.term); err != nil {
+		return 0, 0, err
+	}
+	if l.bound.Load()-first-uint64(n) < uint64(low.Milliseconds())<<schema.LogicalBits {
+		o.raiseAhead(l)
+	}
+	// The revision is read after the reservation: a change announced before a
+	// timestamp below ours was reserved is in it (I11).
+	return schema.Timestamp(first), o.metaRev.Load(), nil
+}
+
+// reserve takes n timestamps from the lease of the present term, and raises its bound if it has to.
+func (o *Oracle) reserve(ctx context.Context, n uint64) (l *lease, first uint64, err error) {
 	for {
-		l := o.lease.Load()
-		if l == nil || l.term != o.group.Serving() {
+		if l = o.lease.Load(); l == nil || l.term != o.group.Serving() {
 			if l, err = o.begin(ctx); err != nil {
-				return 0, 0, err
+				return nil, 0, err
 			}
 		}
-		first, ok := l.reserve(uint64(n), o.wall())
-		if !ok {
-			if err := o.raise(ctx, l, uint64(n)); err != nil {
-				return 0, 0, err
-			}
-			continue
+		if first, ok := l.reserve(n, o.wall()); ok {
+			return l, first, nil
 		}
-		// Reserve first, then confirm: if nobody else led by now, nobody else had
-		// begun to hand out timestamps when these were reserved.
-		if err := o.group.Confirm(ctx, l.term); err != nil {
-			return 0, 0, err
+		if err := o.raise(ctx, l, n); err != nil {
+			return nil, 0, err
 		}
-		if l.bound.Load()-first-uint64(n) < uint64(low.Milliseconds())<<schema.LogicalBits {
-			o.raiseAhead(l)
-		}
-		// The revision is read after the reservation: a change announced before a
-		// timestamp below ours was reserved is in it (I11).
-		return schema.Timestamp(first), o.metaRev.Load(), nil
 	}
 }
 

@@ -27,8 +27,9 @@ import (
 
 const (
 	methodAwaitClaim = "table.await-claim"
-	// claimsEvery is how often a node applies changed claims when no statement has done so.
-	claimsEvery = 20 * time.Millisecond
+	// claimsEvery is how often, at most, a node applies changed claims when no statement has done so.
+	// Without any change it looks after its claims every claimsRetry.
+	claimsEvery, claimsRetry = 20 * time.Millisecond, 500 * time.Millisecond
 	// claimPoll is the longest that one call waits for a claim to be granted.
 	claimPoll = 250 * time.Millisecond
 	// claimSilence is how long a living coordinator may fail to answer before the lock fails. It is

@@ -181,3 +181,12 @@ func (db *DB) collectHere(ctx context.Context, collect func(*replica.Group, cont
 func (db *DB) ledGroups() []*replica.Group {
 	return slices.DeleteFunc(db.opts.Host.Groups(), func(g *replica.Group) bool { return g.Serving() == 0 })
 }
+
+// holdFrom makes t hold the lowest timestamp that is at or above ts and has not been released, and returns it.
+func (r *readers) holdFrom(t *Txn, ts schema.Timestamp) schema.Timestamp {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	t.hold = max(ts, r.released)
+	r.newest, r.open[t] = max(r.newest, t.hold), struct{}{}
+	return t.hold
+}

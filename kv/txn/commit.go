@@ -56,6 +56,9 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 	if t.done {
 		return ErrDone
 	}
+	if d := t.provisional.delegated(); d != nil {
+		return d.end(ctx, true)
+	}
 	if err := cmp.Or(t.broken, t.doomed); err != nil {
 		_ = t.abandon(ctx) // the groups will learn it; the cause counts
 		return err
@@ -92,6 +95,10 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 	// The only participant checks its own locks when it commits.
 	onePhase := len(parts) == 1 && publish == nil && reads == nil &&
 		!slices.ContainsFunc(held, func(h replica.HeldLocks) bool { return h.Group != parts[0].list.Group.ID() })
+	if err := t.provisional.beforeCommit(ctx, parts, onePhase); err != nil {
+		_ = t.abandon(ctx)
+		return err
+	}
 	switch {
 	case len(parts) == 0 && publish != nil:
 		var with With
@@ -112,7 +119,7 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 	default:
 		err = t.commitTwo(ctx, parts, held, reads, publish)
 	}
-	err = t.explainDuplicate(ctx, err)
+	err = t.provisional.afterCommit(ctx, t.explainDuplicate(ctx, err))
 	if errors.Is(err, ErrUnknown) {
 		t.endUnknown(publish != nil)
 	} else {
@@ -219,6 +226,9 @@ func (t *Txn) versions() (list []replica.TableVersion) {
 // attempt returns the timestamp by which groups tell whether they may have forgotten
 // the transaction.
 func (t *Txn) attempt(ctx context.Context) (schema.Timestamp, error) {
+	if t.provisional.isVisiting() {
+		return t.provisional.attempt, nil
+	}
 	if t.lastStamp != 0 && time.Since(t.stamped) < recentStamp {
 		return t.lastStamp, nil
 	}
@@ -230,7 +240,12 @@ func (t *Txn) commitOne(ctx context.Context, p participant) error {
 	attempt, err := t.attempt(ctx)
 	if err == nil {
 		r := replica.CommitRequest{Write: t.write(p, attempt)}
+		t.provisional.amend(&r)
 		t.committedAt, err = p.list.Group.Commit(ctx, r)
+		if t.provisional != nil && errors.Is(err, replica.ErrExpired) {
+			// The attempt's timestamp was not fresh. No earlier copy of this request exists, so it has not committed.
+			err = errStale
+		}
 		if errors.Is(err, replica.ErrUnknown) {
 			var o replica.Outcome
 			o, err = t.learn(p.list.Group, attempt, func(limited context.Context) (replica.Outcome, error) {

@@ -44,6 +44,9 @@ func (t *Txn) KeyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 // keyHolders looks up the keys. With latest, it considers all of the transaction's own writes.
 func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.TableID, b *vector.Batch, dst *vector.Builder, latest bool) error {
 	w, err := t.writes(ctx, tbl)
+	if err == nil {
+		err = t.provisional.beforeRead(ctx)
+	}
 	if err != nil {
 		return err
 	}

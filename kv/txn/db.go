@@ -246,6 +246,7 @@ type DB struct {
 	exports   exports
 	xids      xids
 	readers   readers
+	baseline  baseline
 	collector collector
 }
 
@@ -339,19 +340,37 @@ func sameShape(a, b *schema.Table) bool {
 // stamp reserves n timestamps. It returns the first, and a view of the cluster that is new enough
 // for it.
 func (db *DB) stamp(ctx context.Context, n int) (schema.Timestamp, *cluster.View, error) {
-	ts, _, v, err := db.stampWithRev(ctx, n)
-	return ts, v, err
-}
-
-// stampWithRev is stamp, and also returns the metadata revision that came with the timestamp.
-func (db *DB) stampWithRev(ctx context.Context, n int) (schema.Timestamp, int64, *cluster.View, error) {
 	ts, rev, err := db.opts.Oracle.Now(ctx, n)
 	if err != nil {
-		return 0, 0, nil, txnerr.FromGroup(err)
+		return 0, nil, txnerr.FromGroup(err)
 	}
 	db.noteRev(rev)
 	v, err := db.awaitViews(ctx, rev)
-	return ts, rev, v, err
+	return ts, v, err
+}
+
+// readerStamp is the result of stamp, the metadata revision that came with it, and the leaders on this
+// node that the same round trip has confirmed.
+type readerStamp struct {
+	first   schema.Timestamp
+	view    *cluster.View
+	rev     int64
+	vouched *replica.Vouched
+}
+
+// stampForReader is stamp for a statement.
+func (db *DB) stampForReader(ctx context.Context, n int) (s readerStamp, err error) {
+	if oracle, isRouted := db.opts.Oracle.(*route.Oracle); !isRouted || !db.AllowsProvisional() {
+		s.first, s.rev, err = db.opts.Oracle.Now(ctx, n)
+	} else if s.first, s.rev, s.vouched, err = oracle.NowVouched(ctx, n); err == nil {
+		db.noteFresh(s.first)
+	}
+	if err != nil {
+		return s, txnerr.FromGroup(err)
+	}
+	db.noteRev(s.rev)
+	s.view, err = db.awaitViews(ctx, s.rev)
+	return s, err
 }
 
 // Admission returns the controller of the node's long work, which may be nil.

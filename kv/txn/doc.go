@@ -21,6 +21,9 @@
 // of the shards, the catalog and the table locks have reached that revision. It therefore sees all
 // DDL that any node has acknowledged.
 //
+// A provisional statement begins without a timestamp, and checks afterwards that its metadata and its
+// leader were current (provisional.go). It may be delegated to that leader as a whole (delegate.go).
+//
 // # Routing a row
 //
 //	row ──▶ (slice, partition) ──▶ shard with the highest ──▶ group

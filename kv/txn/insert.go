@@ -51,7 +51,12 @@ func (t *Txn) insertBatch(ctx context.Context, tbl *schema.Table, b *vector.Batc
 	}
 	w.load(b, rows)
 	w.inserting, w.unseen = true, !t.Early && (t.OnlyInserts || t.Again && t.buffered.Bytes() == 0) || w.leaveKeysToCommit(rows)
-	err = w.insert(ctx, b.Cols, rows, ids)
+	if !w.unseen {
+		err = t.provisional.beforeRead(ctx)
+	}
+	if err == nil {
+		err = w.insert(ctx, b.Cols, rows, ids)
+	}
 	w.inserting, w.unseen = false, false
 	if err == nil {
 		err = t.checkRoom() // only now are the groups of the rows and their index entries known

@@ -455,6 +455,7 @@ func (t *Txn) Restart() error {
 		return ErrDone
 	}
 	t.broken, t.outdated = nil, false
+	t.provisional = nil // nothing is left that it would have to confirm
 	for _, l := range t.buffered.Buffers {
 		if err := l.Cut(l.Seen); err != nil && t.broken == nil {
 			t.broken = err

@@ -106,7 +106,16 @@ func (db *DB) startPeers() {
 			return changed
 		}))
 	p.loops.Go(func() { db.whileShared(ctx, manager.BeatEvery, func() { _ = db.beat(ctx, p.heartbeat.Tick) }) })
-	p.loops.Go(func() { db.whileShared(ctx, claimsEvery, func() { db.tendClaims(ctx) }) })
+	p.loops.Go(func() {
+		db.whileShared(ctx, claimsEvery, func() {
+			seen := o.Registry.View().Rev()
+			db.tendClaims(ctx)
+			// Only a change of the metadata brings new work. The timeout repeats what has failed.
+			idle, cancel := context.WithTimeout(ctx, claimsRetry)
+			defer cancel()
+			_, _ = o.Registry.WaitRev(idle, seen+1)
+		})
+	})
 	p.loops.Go(func() {
 		db.whileShared(ctx, time.Second, func() { db.buffers.EvictSiteIndexes(writebuf.SiteIndexIdle) })
 		db.buffers.EvictSiteIndexes(0)

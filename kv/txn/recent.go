@@ -18,7 +18,7 @@ func (t *Txn) AutocommitStatement(ctx context.Context, definitions int64) error 
 	if err := t.Statement(ctx); err != nil {
 		return err
 	}
-	// In a cluster, other nodes acknowledge commits that this one does not hear of.
+	// In a cluster, other nodes acknowledge commits that this one does not hear of; see BeginProvisional.
 	if !first || t.isolation != ReadCommitted || t.db.shared() {
 		return nil
 	}

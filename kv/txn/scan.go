@@ -96,8 +96,11 @@ func (t *Txn) fetch(ctx context.Context, tbl *schema.Table, columns []int, locat
 
 // beginRead makes sure that the transaction is usable and has a read timestamp.
 func (t *Txn) beginRead(ctx context.Context) error {
-	if err := t.usable(); err != nil || t.readTS != 0 {
+	if err := t.usable(); err != nil {
 		return err
+	}
+	if t.readTS != 0 {
+		return t.provisional.beforeRead(ctx)
 	}
 	return t.Statement(ctx)
 }

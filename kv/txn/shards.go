@@ -6,6 +6,7 @@ import (
 	"iter"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -64,6 +65,15 @@ func (w *table) resolve(ctx context.Context, targets []*target) error {
 		}
 		ids = append(ids, id)
 	}
+	// Creating a shard is an effect of its own, and a change that the commit would take for another's.
+	if w.t.provisional != nil && slices.ContainsFunc(ids, func(id schema.ShardID) bool {
+		s, ok := view.Shard(id)
+		return !ok || s.State == schema.ShardPre
+	}) {
+		if err := Confirm(ctx, w.t); err != nil {
+			return err
+		}
+	}
 	// A transaction in one group commits in one phase, so a new run starts in that group. In a cluster
 	// this holds only for the table's first rows: a load in time order would otherwise stay on one node.
 	beside := schema.GroupID(0)
@@ -100,6 +110,9 @@ func (w *table) next(ctx context.Context, tg *target) error {
 		return errors.New("txn: slice has too many shards")
 	}
 	id.Sequence++
+	if err := Confirm(ctx, w.t); err != nil { // as in resolve
+		return err
+	}
 	shards, err := w.t.db.openShards(ctx, w.tbl, []schema.ShardID{id}, 0)
 	if err != nil {
 		return err

@@ -27,7 +27,17 @@ func (s statement) local() *localscan.Snapshot {
 	t := s.t
 	return &localscan.Snapshot{
 		Env: &t.db.local, Owner: s, Txn: t.id, At: t.readTS, Present: t.present, View: t.view, Barriers: &t.barriers,
+		Vouched: s.vouched(),
 	}
+}
+
+// vouched returns the leaders that the statement need not confirm. A move of shards voids the list: a
+// leader may have been deposed since, and then lacks the shards that have come to its group.
+func (s statement) vouched() *replica.Vouched {
+	if t := s.t; t.vouched != nil && t.view.PlacementRev() == t.vouchedFor {
+		return t.vouched
+	}
+	return nil
 }
 
 // remote returns the snapshot for reads in a cluster.
@@ -63,7 +73,7 @@ func (s statement) Point(storage schema.TableID) read.Point {
 	}
 	return read.Point{
 		Txn: t.id, At: t.readTS, Present: t.present, Rev: max(rev, placement), Placement: placement, Storage: storage,
-		Locked: t.guarded || t.locks.Has(storage, tablelock.AccessShare), Past: t.past,
+		Locked: t.guarded || t.locks.Has(storage, tablelock.AccessShare), Past: t.past, Vouched: s.vouched(),
 	}
 }
 

@@ -76,6 +76,12 @@ type Txn struct {
 	// present is readTS or, when that is in the past, a timestamp taken since: groups refuse to
 	// wait for one below their horizon.
 	present schema.Timestamp
+	// vouched has the leaders that the statement's barriers need not confirm, or is nil. It counts only
+	// while view has the PlacementRev vouchedFor.
+	vouched    *replica.Vouched
+	vouchedFor int64
+	// provisional is set if the statement has begun without a timestamp of its own.
+	provisional *provisional
 	// past is set by ReadAt.
 	past bool
 	// stamped is when the newest timestamp, lastStamp, was taken; spareIDs more follow it, which
@@ -163,6 +169,9 @@ func (t *Txn) Statement(ctx context.Context) error {
 	if t.outdated {
 		return ErrConflict // nobody has begun the last one again
 	}
+	if err := Confirm(ctx, t); err != nil {
+		return err
+	}
 	for _, l := range t.buffered.Buffers {
 		l.Seen = l.End()
 	}
@@ -213,10 +222,13 @@ func (t *Txn) takeSnapshot(ctx context.Context) (schema.Timestamp, *cluster.View
 	}
 	db.readers.enter(t)
 	coordinators := db.peers.coordinators.Load()
-	ts, rev, view, err := db.stampWithRev(ctx, 1+spare)
+	placement := db.opts.Cluster.View().PlacementRev()
+	s, err := db.stampForReader(ctx, 1+spare)
 	if err != nil {
 		return 0, nil, err
 	}
+	ts, rev, view := s.first, s.rev, s.view
+	t.vouched, t.vouchedFor = s.vouched, placement
 	db.readers.read(t, ts)
 	if spare > 0 {
 		t.stamped, t.lastStamp, t.spareIDs = time.Now(), ts, spare
@@ -390,6 +402,11 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 	if t.isBarred(tbl.Storage()) {
 		return nil, errUndecided
 	}
+	if t.provisional != nil && t.buffered.Bytes() > MaxProvisionalBytes {
+		if err := Confirm(ctx, t); err != nil {
+			return nil, err
+		}
+	}
 	t.nesting.noteWriter(tbl.Storage())
 	w := t.tables[tbl.Storage()]
 	switch {
@@ -403,7 +420,7 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 		// Somebody else has changed the table: rows of two descriptors do not commit together.
 		return nil, ErrTableGone
 	}
-	if !t.guarded {
+	if !t.guarded && !t.provisional.isVisiting() {
 		if t.db.opts.Cluster.View().IsUnverified(tbl.Storage()) {
 			return nil, &UnverifiedError{tbl}
 		}
@@ -608,6 +625,9 @@ func (t *Txn) Rollback(ctx context.Context) error {
 
 // abandon ends the transaction without a commit.
 func (t *Txn) abandon(ctx context.Context) error {
+	if d := t.provisional.delegated(); d != nil {
+		return d.end(ctx, false)
+	}
 	groups := t.buffered.Abandon(releaseTimeout)
 	t.end()
 	return t.db.release(ctx, t.id, groups)
@@ -615,7 +635,9 @@ func (t *Txn) abandon(ctx context.Context) error {
 
 // end gives up what the transaction holds on this node.
 func (t *Txn) end() {
-	t.done = true
+	if !t.done { // after endUnknown this is another goroutine, and the session may still read the field
+		t.done = true
+	}
 	if t.xid != nil {
 		t.xid.end(t.committedAt)
 	}

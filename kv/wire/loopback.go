@@ -49,7 +49,7 @@ func (l Loopback) Stream(ctx context.Context, node schema.NodeID, method string,
 	request = bytes.Clone(request)
 	go func() {
 		defer close(s.done)
-		_, s.err = mux.Serve(ctx, method, request, &loopPipe{ctx, down, up}, func() { cancel(errHungUp) })
+		s.last, s.err = mux.Serve(ctx, method, request, &loopPipe{ctx, down, up}, func() { cancel(errHungUp) })
 	}()
 	return s, nil
 }
@@ -81,7 +81,8 @@ func (p *loopPipe) Recv() ([]byte, error) {
 type loopStream struct {
 	loopPipe
 	cancel context.CancelCauseFunc
-	done   chan struct{} // closed when the handler has returned err
+	done   chan struct{} // closed when the handler has returned last and err
+	last   []byte
 	err    error
 }
 
@@ -103,6 +104,10 @@ func (s *loopStream) Recv() ([]byte, error) {
 	switch {
 	case len(s.in) > 0:
 		return <-s.in, nil
+	case len(s.last) > 0:
+		message := s.last
+		s.last = nil
+		return message, nil
 	case s.err == nil:
 		return nil, io.EOF
 	case s.ctx.Err() != nil:

@@ -68,6 +68,21 @@ func (m *Mux) HandleStream(name string, h StreamHandler) (remove func()) {
 	})
 }
 
+// HandleExchange is HandleStream for a handler that returns the last message of its stream, or nil. That
+// message travels together with the end of the stream, which saves a packet.
+func (m *Mux) HandleExchange(name string, h func(ctx context.Context, request []byte, pipe Pipe) ([]byte, error)) (remove func()) {
+	return m.add(name, h)
+}
+
+type briefKey struct{}
+
+// Brief returns a context for a stream that is as short as a call. The transport may then give it a
+// connection that is faster, but that it cannot spare for long.
+func Brief(ctx context.Context) context.Context { return context.WithValue(ctx, briefKey{}, true) }
+
+// IsBrief reports whether a context comes from Brief.
+func IsBrief(ctx context.Context) bool { return ctx.Value(briefKey{}) != nil }
+
 func (m *Mux) add(name string, serve func(context.Context, []byte, Pipe) ([]byte, error)) (remove func()) {
 	removed, cancel := context.WithCancel(context.Background())
 	entry := &method{serve: serve, removed: removed}

@@ -118,6 +118,9 @@ const (
 	LevelNarrowStripes = 11
 	// LevelEphemeralNodes allows gateways without a data directory, whose records an earlier release cannot read.
 	LevelEphemeralNodes = 11
+	// LevelProvisional lets a statement do without a timestamp of its own, and run on its group's leader.
+	// An earlier release lacks the calls for that, and the one that brings witnesses with a timestamp.
+	LevelProvisional = 11
 
 	firstRollingLevel = 2
 )

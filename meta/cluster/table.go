@@ -22,6 +22,8 @@ type tableShards struct {
 	// ordered says that the runs of slices follow one another in time without
 	// overlap, as they do unless the table's slice width has changed.
 	ordered bool
+	// rev is the revision of the first view that had these shards.
+	rev int64
 }
 
 // tableEdit collects the changes of a table's runs, so that any number of them cost one copy of the

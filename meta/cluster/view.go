@@ -54,6 +54,14 @@ func (v *View) Rev() int64 { return v.rev }
 // ShardsRev returns a number that changes whenever a shard is created, changed or removed.
 func (v *View) ShardsRev() int64 { return v.shardsRev }
 
+// TableShardsRev returns a revision at or after the last change of a table's shards.
+func (v *View) TableShardsRev(table schema.TableID) int64 {
+	if t := v.tables.get(table); t != nil {
+		return t.rev
+	}
+	return v.shardsRev
+}
+
 // StatusRev returns a number that changes with each report about a group.
 func (v *View) StatusRev() int64 { return v.statusRev }
 
@@ -411,6 +419,7 @@ func (e *edit) finishTables() {
 	changed := make(map[schema.TableID]*tableShards, len(e.tableEdits))
 	for id, change := range e.tableEdits {
 		changed[id] = change.finish()
+		changed[id].rev = e.rev
 	}
 	e.tables = e.tables.with(changed)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 )
 
@@ -69,6 +70,15 @@ type coder struct {
 
 	defs       []*types.Def
 	defNumbers map[*types.Def]int
+
+	// visit, unless it is nil, makes the coder pass on each expression and skip the descriptors.
+	visit func(expr.Expr)
+}
+
+// EachExpr calls f with every expression of a plan, and with each of their parts.
+func EachExpr(n Node, f func(expr.Expr)) {
+	c := &coder{defNumbers: map[*types.Def]int{}, visit: f}
+	c.node(&n)
 }
 
 func (c *coder) fail(format string, args ...any) {
@@ -255,6 +265,9 @@ func (c *coder) id(v *function.ID) {
 
 // table codes a descriptor once and then its number.
 func (c *coder) table(v **schema.Table) {
+	if c.visit != nil {
+		return
+	}
 	if !c.reading {
 		n, ok := c.numbers[*v]
 		if !ok {

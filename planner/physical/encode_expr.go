@@ -84,6 +84,9 @@ func (c *coder) optional(v *expr.Expr) {
 	if !c.reading {
 		kind = exprKind(*v)
 	}
+	if c.visit != nil && kind != 0 {
+		c.visit(*v)
+	}
 	enum(c, &kind, exprEnd)
 	if c.err != nil {
 		return

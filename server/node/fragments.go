@@ -6,13 +6,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dejaq/fasti/executor"
+	"github.com/dejaq/fasti/executor/delegate"
 	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/kv/rpc"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/sql/value"
 )
 
-// serveFragments lets all coordinators run parts of their plans on this node, with the resources of
+// serveFragments lets all coordinators run plans and parts of them on this node, with the resources of
 // its own statements. The returned function ends the running ones and takes no more.
 func (n *Node) serveFragments(e *session.Engine) (stop func()) {
 	site := &fragment.Site{
@@ -20,7 +21,12 @@ func (n *Node) serveFragments(e *session.Engine) (stop func()) {
 		Zones: value.NewZones(), Version: e.Version, Counters: &n.fragments, Rows: &n.stats.Fragments,
 		Logger: n.log.With(slog.String("component", "fragment")),
 	}
-	return n.mux.HandleStream(fragment.Method, site.Serve)
+	stopFragments := n.mux.HandleStream(fragment.Method, site.Serve)
+	stopStatements := e.DB.ServeDelegated((&delegate.Site{Resources: site}).Open)
+	return func() {
+		stopStatements()
+		stopFragments()
+	}
 }
 
 // registerTrafficMetrics registers the metrics of the work that nodes do for each other.

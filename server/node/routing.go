@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/sequence"
@@ -92,6 +93,13 @@ func (n *Node) openRouting() {
 	})
 	r.judge = liveness.New(liveness.Options{
 		Registry: n.registry, Router: r.router, Announce: r.oracle.Announce, CheckTables: n.checkTables,
+		Metadata: func(ctx context.Context, rev int64) (int64, *cluster.View, error) {
+			view, shards, err := n.viewsAt(ctx, rev)
+			if err != nil {
+				return 0, nil, err
+			}
+			return view.DefinitionsRev(), shards, nil
+		},
 	})
 	r.manager = manager.NewClient(r.router, n.registry)
 	r.sequences = sequence.NewService(r.router)
@@ -118,9 +126,9 @@ func (n *Node) nodesOf(id schema.GroupID) (nodes []schema.NodeID) {
 
 var errCatalogBehind = fmt.Errorf("%w: the leader's catalog is out of date", replica.ErrAborted)
 
-// checkTables implements liveness.Options.CheckTables.
-func (n *Node) checkTables(ctx context.Context, rev int64, tables []replica.TableVersion) (err error) {
-	view, shards := n.catalog.View(), n.cluster.View()
+// viewsAt returns the catalog and the shards as of the revision that came with a commit's timestamp.
+func (n *Node) viewsAt(ctx context.Context, rev int64) (view *catalog.View, shards *cluster.View, err error) {
+	view, shards = n.catalog.View(), n.cluster.View()
 	if min(view.Rev(), shards.Rev()) < rev {
 		// Readers wait for this commit, so it must not wait for the metadata for ever.
 		ctx, cancel := context.WithTimeoutCause(ctx, route.RetryFor, errCatalogBehind)
@@ -129,8 +137,17 @@ func (n *Node) checkTables(ctx context.Context, rev int64, tables []replica.Tabl
 			shards, err = n.cluster.WaitRev(ctx, rev)
 		}
 		if err != nil {
-			return errors.Join(err, context.Cause(ctx))
+			return nil, nil, errors.Join(err, context.Cause(ctx))
 		}
+	}
+	return view, shards, nil
+}
+
+// checkTables implements liveness.Options.CheckTables.
+func (n *Node) checkTables(ctx context.Context, rev int64, tables []replica.TableVersion) error {
+	view, shards, err := n.viewsAt(ctx, rev)
+	if err != nil {
+		return err
 	}
 	for _, t := range tables {
 		if d := view.TableByID(t.Table); d == nil || d.Version != t.Version || shards.IsUnverified(d.Storage()) {

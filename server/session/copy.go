@@ -55,6 +55,12 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 
 // copyRows runs a COPY, commits it if last is set, and returns the number of its rows.
 func (s *Session) copyRows(ctx context.Context, st *statement.Statement, tree *ast.Copy, last bool, w *pgwire.Writer) (rows int64, err error) {
+	isProvisional := tree.From && !dump.Handles(tree) && s.Vars.Values().CopyFromAtomic && s.MayCopyProvisionally(st)
+	if !isProvisional {
+		if err := s.SyncCatalog(ctx); err != nil {
+			return 0, err
+		}
+	}
 	if dump.Handles(tree) {
 		if s.dump == nil {
 			s.dump = dump.NewSession(s.Runner, s.indexes, s.copyPlanTo)
@@ -65,8 +71,11 @@ func (s *Session) copyRows(ctx context.Context, st *statement.Statement, tree *a
 		if options, err = s.CopyOptions(tree); err != nil {
 			return 0, err
 		}
+		if isProvisional {
+			return s.copyProvisionally(ctx, st, options, w)
+		}
 		if tree.From {
-			return s.copyFrom(ctx, st, options, last, w)
+			return s.copyFrom(ctx, st, options, new(copyInput), last, w)
 		}
 		rows, err = s.copyTo(ctx, statement.Request{Statement: st}, nil, options, w)
 	}
@@ -79,8 +88,11 @@ func (s *Session) copyRows(ctx context.Context, st *statement.Statement, tree *a
 // copyFrom feeds the client's rows into the plan of st, an insert over physical.Input, and commits them
 // if last is set. What is wrong with the options or the table is said before the client is asked for
 // data. With copy_from_atomic = off, the rows are committed in pieces.
-func (s *Session) copyFrom(ctx context.Context, st *statement.Statement, options copyio.Options, last bool, w *pgwire.Writer) (rows int64, err error) {
+func (s *Session) copyFrom(ctx context.Context, st *statement.Statement, options copyio.Options, in *copyInput, last bool, w *pgwire.Writer) (rows int64, err error) {
 	plan, err := s.PlanCopyFrom(ctx, st)
+	if err == nil && in.isKeeping() {
+		err = s.BeginCopy(ctx, plan)
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -88,7 +100,7 @@ func (s *Session) copyFrom(ctx context.Context, st *statement.Statement, options
 	if err := s.Authorize(plan.Prepared); err != nil {
 		return 0, err
 	}
-	source := &copySource{inPieces: !s.Vars.Values().CopyFromAtomic}
+	source := &copySource{in: in, inPieces: !s.Vars.Values().CopyFromAtomic}
 	if source.inPieces && s.HasOtherStatements() {
 		return 0, sqlerr.New(sqlerr.ActiveSQLTransaction, "COPY with copy_from_atomic = off cannot run inside a transaction block")
 	}
@@ -141,8 +153,8 @@ func (s *Session) copyPiece(ctx context.Context, p *statement.Plan, source *copy
 		return how, nil
 	}
 	drain := func(e *statement.Execution) (err error) {
-		if source.in == nil {
-			if source.in, err = w.CopyIn(ctx, len(p.Fields), options.Binary()); err != nil {
+		if source.in.client == nil {
+			if source.in.client, err = w.CopyIn(ctx, len(p.Fields), options.Binary()); err != nil {
 				return err
 			}
 		}
@@ -210,7 +222,7 @@ const pieceBytes = 8 << 20
 
 // copySource gives the batches of a COPY to the plan: all, or inPieces some after each Open.
 type copySource struct {
-	in       *pgwire.CopyIn
+	in       *copyInput
 	reader   *copyio.Reader
 	inPieces bool
 	bytes    int  // that have come for this piece
@@ -238,10 +250,10 @@ func (s *copySource) fitPieces(t *schema.Table, maxTxnBytes int64) {
 }
 
 func (s *copySource) read() ([]byte, error) {
-	if err := s.in.Hold(s.reader.BufferBytes()); err != nil {
+	if err := s.in.client.Hold(s.reader.BufferBytes()); err != nil {
 		return nil, err
 	}
-	data, err := s.in.Next()
+	data, err := s.in.next()
 	s.bytes += len(data)
 	return data, err
 }

@@ -202,7 +202,11 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		p.finish()
 		return nil
 	}
-	plan, err := s.Run(ctx, statement.Request{Origin: statement.FromClient, Statement: p.statement}, statement.Sink{Accept: accept, Drain: drain})
+	sink := statement.Sink{Accept: accept, Drain: drain, Delivery: statement.WholeDelivery}
+	if limit > 0 {
+		sink.Delivery = statement.PartialDelivery
+	}
+	plan, err := s.Run(ctx, statement.Request{Origin: statement.FromClient, Statement: p.statement}, sink)
 	switch {
 	case err != nil:
 		return err

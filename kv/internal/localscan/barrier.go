@@ -43,7 +43,7 @@ func (sn *Snapshot) Barrier(ctx context.Context, id schema.GroupID, storage sche
 	if err != nil {
 		return err
 	}
-	whole, err := g.TableBarrier(ctx, sn.Present, storage)
+	whole, err := g.TableBarrier(replica.WithVouched(ctx, sn.Vouched), sn.Present, storage)
 	if err != nil {
 		return txnerr.FromGroup(err)
 	}
@@ -72,7 +72,7 @@ func (sn *Snapshot) KeyBarrier(ctx context.Context, group schema.GroupID, shard 
 	if err != nil {
 		return err
 	}
-	return txnerr.FromGroup(g.KeyBarrier(ctx, sn.Present, &mvcc.Write{Shard: shard, Key: key}))
+	return txnerr.FromGroup(g.KeyBarrier(replica.WithVouched(ctx, sn.Vouched), sn.Present, &mvcc.Write{Shard: shard, Key: key}))
 }
 
 // catchUp is Barrier for the groups of some shards of one storage, at once.
@@ -102,7 +102,7 @@ func (sn *Snapshot) catchUp(ctx context.Context, shards []schema.Shard) error {
 	case 1:
 		return sn.Barrier(ctx, missing[0].ID(), shards[0].ID.Table)
 	}
-	all, waiting := errgroup.WithContext(ctx)
+	all, waiting := errgroup.WithContext(replica.WithVouched(ctx, sn.Vouched))
 	present := sn.Present // capturing sn would move it to the heap
 	storage, whole := shards[0].ID.Table, make([]bool, len(missing))
 	for i, g := range missing {

@@ -74,6 +74,8 @@ type Snapshot struct {
 	View *cluster.View
 	// Barriers remembers the barriers that the statement has passed.
 	Barriers *Barriers
+	// Vouched has the leaders that those barriers need not confirm, or is nil.
+	Vouched *replica.Vouched
 	// Scope is nil, unless this node reads its share of another node's scan.
 	Scope *Scope
 }

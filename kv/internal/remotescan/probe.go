@@ -152,6 +152,7 @@ func (e *Env) barrierFor(ctx context.Context, g *replica.Group, p *read.Point, l
 	if _, err := e.Node.AwaitViews(ctx, p.Rev); err != nil {
 		return err
 	}
+	ctx = replica.WithVouched(ctx, p.Vouched)
 	if len(list) == 1 && localscan.IsRowKey(list[0]) {
 		return g.KeyBarrier(ctx, p.Present, &mvcc.Write{Shard: localscan.ShardOfKey(list[0]), Key: list[0][keys.RowOffset:]})
 	}

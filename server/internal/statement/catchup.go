@@ -42,12 +42,12 @@ func (r *Runner) Plan(st *Statement) (p *Plan, err error) {
 }
 
 // ReadsCatalogEarly reports whether a utility statement uses the catalog before, or without, taking
-// a snapshot.
+// a snapshot. COPY does too, but sees to that itself.
 func ReadsCatalogEarly(stmt ast.Stmt) bool {
 	switch stmt := stmt.(type) {
 	case *ast.SetVar:
 		return stmt.Name == "role" || stmt.Name == "session_authorization"
-	case *ast.LockTable, *ast.Prepare, *ast.Explain, *ast.Copy, *ast.Vacuum, *ast.SetConstraints, *ast.Extension:
+	case *ast.LockTable, *ast.Prepare, *ast.Explain, *ast.Vacuum, *ast.SetConstraints, *ast.Extension:
 		return true
 	}
 	return false

@@ -19,6 +19,9 @@
 // A new check is a row in the first table, and a new kind of state that a restart must undo is a row in
 // the second.
 //
+// In a cluster, an autocommit statement may skip the snapshot of step 1, and may run on the leader of
+// its group. Retry then has it confirmed before the client hears of an error (provisional.go).
+//
 // Some statements cannot be repeated: COPY FROM, because the client sends its rows once; a statement
 // whose rows have reached the client or the body of a loop; and a procedure that has committed.
 //

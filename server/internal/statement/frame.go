@@ -24,6 +24,10 @@ type frame struct {
 	// whose rows the snapshot does not show.
 	shown *catalog.View
 
+	// delivery is that of the sink, and isDelegated says that the plan has to run on its group's leader.
+	delivery    Delivery
+	isDelegated bool
+
 	// caller is the running plan if it may call functions that change tables. During such a call it
 	// is nil, and callerWrites has its Access.
 	caller       *planner.Prepared

@@ -33,6 +33,9 @@ type operators struct {
 // other statements use the transaction while they are open.
 func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (operators, error) {
 	p := e.Plan.Prepared
+	if r.tx.frame.isDelegated {
+		return operators{root: e.Plan.provisional.Operator(t, r.Engine.Version)}, nil
+	}
 	// Side effects must not happen for rows that the sink may never read.
 	isPartial := p.Effect != expr.Pure && !p.Writes && (how.Lifetime != WithinRun || how.Limit > 0 || how.IsStreamed)
 	if o, ok := r.resting[p]; ok && e.statement != nil && e.onDemand == nil && isPartial == (o.demand != nil) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/executor/delegate"
 	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
@@ -59,6 +60,9 @@ type Plan struct {
 	ran         bool  // once at least, to its end
 	bytes       int64 // see size
 	isCharged   bool  // it is in the session's quota.Cache
+	// provisional is nil unless the plan may run provisionally. isAnalyzed says whether that is known yet.
+	provisional *delegate.Plan
+	isAnalyzed  bool
 	// The rest serves statements inside functions.
 	binding  *routine.Binding // supplies the parameters
 	examined *udf.Plan        // see Examine

@@ -81,6 +81,9 @@ func (r *Runner) Retry(ctx context.Context, at Level, result interface{ Close() 
 	for transactions := 0; ; {
 		r.tx.frame.beginAttempt(at)
 		err := attempt()
+		if at == ClientLevel {
+			err = r.ConfirmFailure(ctx, err)
+		}
 		if r.wantsRestart(at, err) && r.takeBackOutput(at, point) {
 			if err = r.undoAttempt(ctx, at, point); err == nil {
 				continue

@@ -43,6 +43,8 @@ type Sink struct {
 	Accept func(*Plan) (Opening, error)
 	// Drain reads the rows that it wants.
 	Drain func(*Execution) error
+	// Delivery says what Drain and the caller do with them.
+	Delivery Delivery
 }
 
 // phase says when a check is made.
@@ -94,6 +96,7 @@ func (r *Runner) Run(ctx context.Context, req Request, to Sink) (p *Plan, err er
 	if hasOwnEnd {
 		r.beginStatement()
 	}
+	r.tx.frame.delivery, r.tx.frame.isDelegated = to.Delivery, false
 	if p, err = r.planRequest(ctx, req); err != nil {
 		return nil, err
 	}

@@ -213,11 +213,12 @@ func (r *Runner) TxnAtSnapshot(ctx context.Context) (*txn.Txn, error) {
 // without it.
 func (r *Runner) take(ctx context.Context, p *Plan) (bool, error) {
 	t, err := r.Txn()
+	r.tx.frame.isDelegated = false
 	switch {
 	case err != nil:
 	case r.tx.alone && (!p.Writes || !p.Routines) && p.AsOf == nil && t.ReadTS() == 0:
 		// No cursor reads in a transaction that has had no statement, so nextStatement has nothing to do.
-		err = t.AutocommitStatement(ctx, p.definitions)
+		err = r.beginAutocommit(ctx, t, p)
 		r.advanceExpiry()
 	default:
 		err = r.nextStatement(ctx, t)

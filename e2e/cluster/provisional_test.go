@@ -1,0 +1,89 @@
+package cluster
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+// testProvisional repeats autocommit statements on every node, so that they begin without a timestamp and
+// run on their leader. They must answer like ordinary ones, also right after another node's DDL.
+func testProvisional(t *testing.T, c *fastitest.Cluster) {
+	s := connectAll(t, c)
+	s[0].run(`CREATE TYPE mood AS ENUM ('calm'); CREATE TABLE tasks (id int PRIMARY KEY, n int, mood mood, note text);
+		INSERT INTO tasks VALUES (0, 0); CREATE ROLE worker; GRANT USAGE ON SCHEMA public TO worker;
+		CREATE ROLE staff; GRANT ALL ON tasks TO staff`)
+	total := func(metric string) (sum float64) {
+		for _, n := range c.Nodes {
+			sum += n.Metric(t, metric)
+		}
+		return sum
+	}
+	const copyTasks = "COPY tasks (id, mood) FROM STDIN"
+	copyIn := func(to client, rows io.Reader) error {
+		_, err := to.PgConn().CopyFrom(t.Context(), rows, copyTasks)
+		return err
+	}
+
+	// Each statement sees the one before it, whichever node has run that.
+	before, n := total("fasti_fragments_total"), 0
+	for range 10 {
+		for i, x := range s {
+			n++
+			require.Equal(t, fmt.Sprint(n, "|calm"), x.run("UPDATE tasks SET n = n + 1, mood = 'calm' WHERE id = 0 RETURNING n, mood"))
+			require.Equal(t, fmt.Sprint(n), s[(i+1)%len(s)].run("SELECT n FROM tasks WHERE id = 0"))
+		}
+	}
+	require.Greater(t, total("fasti_fragments_total"), before, "no statement has run on its leader")
+
+	for i, x := range s {
+		other := s[(i+1)%len(s)]
+		// Errors and large results are left to the coordinator.
+		_, err := x.try("UPDATE tasks SET n = 1 / (n - n) WHERE id = 0")
+		requireState(t, "22012", err)
+		_, err = x.try("INSERT INTO tasks VALUES (0)")
+		requireState(t, "23505", err)
+		n++
+		require.Len(t, x.run("UPDATE tasks SET n = n + 1 WHERE id = 0 RETURNING repeat('x', 2000000 + n - n)"), 2_000_000)
+		require.Equal(t, fmt.Sprint(n), x.run("SELECT n FROM tasks WHERE id = 0"), "the declined statement has run once")
+
+		// A COPY keeps its data, and begins again if the catalog changes before its commit.
+		require.NoError(t, copyIn(x, strings.NewReader(fmt.Sprintf("%d\tcalm\n", 100+i))))
+		rows, feed := io.Pipe()
+		done := make(chan error, 1)
+		go func() { done <- copyIn(x, rows) }()
+		other.await("1", "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query = '%s'", copyTasks)
+		other.run("CREATE ROLE bystander%d", i)
+		_, err = fmt.Fprintf(feed, "%d\tcalm\n", 200+i)
+		require.NoError(t, err)
+		require.NoError(t, feed.Close())
+		require.NoError(t, <-done)
+		require.Equal(t, "1", other.run("SELECT count(*) FROM tasks WHERE id = %d", 200+i))
+
+		other.run("ALTER TYPE mood ADD VALUE 'new%d'", i)
+		require.NoError(t, copyIn(x, strings.NewReader(fmt.Sprintf("%d\tnew%d\n", 300+i, i))))
+
+		// A membership is revoked without a lock on the table.
+		x.run("SET ROLE worker")
+		for j, statement := range []func(id int) error{
+			func(int) error { _, err := x.try("SELECT n FROM tasks WHERE id = 0"); return err },
+			func(int) error { _, err := x.try("DELETE FROM tasks WHERE id = -1"); return err },
+			func(id int) error { _, err := x.try("INSERT INTO tasks VALUES (%d)", id); return err },
+			func(id int) error { return copyIn(x, strings.NewReader(fmt.Sprintf("%d\tcalm\n", id))) },
+		} {
+			id := 1000 + 100*i + 10*j
+			other.run("GRANT staff TO worker")
+			require.NoError(t, statement(id))
+			require.NoError(t, statement(id+1))
+			other.run("REVOKE staff FROM worker")
+			requireState(t, "42501", statement(id+2))
+		}
+		x.run("RESET ROLE")
+	}
+	s[0].run("DROP TABLE tasks")
+}

@@ -1,0 +1,136 @@
+package delegate
+
+import (
+	"crypto/sha256"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/executor/fragment"
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+var bigint = types.Of(types.Int8)
+
+func keyedTable(id schema.TableID) *schema.Table {
+	return &schema.Table{
+		ID: id, Version: 1, Namespace: "public", Name: "t", Time: -1, Partitions: 1, Replicas: 1, Key: []int{0}, KeyName: "t_pkey",
+		Columns: []schema.Column{{ID: 1, Name: "k", Type: bigint, NotNull: true}},
+	}
+}
+
+func lookup(t *schema.Table) *physical.Scan {
+	key := physical.KeyCond{Values: []expr.Expr{expr.Param{N: 1, T: bigint}}}
+	return &physical.Scan{Table: t, Columns: []int{0}, Path: physical.Path{KeySpans: []physical.Span{{key}}}, Out: []physical.Field{{Type: bigint}}}
+}
+
+// A plan qualifies only if it is short, and nothing in it needs the session.
+func TestAnalyze(t *testing.T) {
+	t1, t2 := keyedTable(1), keyedTable(2)
+	calling := func(f function.ID) physical.Node {
+		return &physical.Insert{Table: t1, Input: &physical.Values{Rows: [][]expr.Expr{{expr.IsNull{X: expr.Call{Func: f, T: bigint}}}}}}
+	}
+	insert := Analyze(calling("gen_random_uuid()"))
+	require.False(t, insert.Footprint.Reads)
+	require.Equal(t, []*schema.Table{t1}, insert.Footprint.Written)
+
+	copied := Analyze(&physical.Insert{Table: t2, Input: lookup(t1)})
+	require.True(t, copied.Footprint.Reads && copied.MayDelegate())
+	require.ElementsMatch(t, []schema.TableID{1, 2}, copied.Footprint.Storages)
+	require.False(t, Analyze(&physical.Insert{Table: t1, Input: &physical.Input{}}).MayDelegate())
+
+	referenced, temporary := keyedTable(3), keyedTable(4)
+	referenced.PartitionOf, temporary.Temporary = &schema.PartitionBound{}, 1
+	for name, n := range map[string]physical.Node{
+		"no table":          &physical.Values{},
+		"a whole table":     &physical.Scan{Table: t1},
+		"a system table":    &physical.Insert{Table: t1, Input: &physical.VirtualScan{}},
+		"a temporary table": lookup(temporary),
+		"a foreign key":     &physical.Delete{Table: referenced, Input: lookup(referenced)},
+		"a trigger":         &physical.Delete{Table: t1, Input: lookup(t1), Triggers: &physical.Triggers{}},
+		"the session":       calling("current_database()"),
+		"a side effect":     calling("pg_sleep(float8)"),
+	} {
+		require.Nil(t, Analyze(n), name)
+	}
+}
+
+func encodeJob(version string, plan []byte, withPlan bool) []byte {
+	var w wire.Writer
+	hash := sha256.Sum256(plan)
+	w.Uint(protocol)
+	w.String(version)
+	w.Raw(hash[:])
+	if !withPlan {
+		plan = nil
+	}
+	w.Bytes(plan)
+	fragment.WriteOptions(&w, &op.Options{Values: value.Default()})
+	w.Int(0)
+	return w.B
+}
+
+func newSite() *Site { return &Site{Resources: &fragment.Site{Version: "v", Zones: value.NewZones()}} }
+
+// A site asks for a plan that it does not know, and keeps a bounded number of them.
+func TestSiteKeepsPlans(t *testing.T) {
+	s, plan := newSite(), physical.Encode(lookup(keyedTable(1)))
+	_, err := s.Open(encodeJob("v", plan, false))
+	require.EqualValues(t, reasonUnknownPlan, reasonOf(err))
+	_, err = s.Open(encodeJob("another", plan, true))
+	require.EqualValues(t, reasonNever, reasonOf(err))
+	for _, withPlan := range []bool{true, false} {
+		j, err := s.Open(encodeJob("v", plan, withPlan))
+		require.NoError(t, err)
+		require.Equal(t, []schema.TableID{1}, j.Footprint().Storages)
+	}
+	for id := range schema.TableID(2 * maxPlans) {
+		_, err := s.Open(encodeJob("v", physical.Encode(lookup(keyedTable(id+1))), true))
+		require.NoError(t, err)
+	}
+	require.Len(t, s.plans, maxPlans)
+}
+
+func encodedResult() []byte {
+	rows := vector.NewBuilder(vector.Int64)
+	_ = rows.AppendDatums([]vector.Datum{vector.IntDatum(7)})
+	var w wire.Writer
+	w.Bool(true)
+	w.B = new(vector.BlockEncoder).Append(w.B, rows.Batch())
+	counts := new(op.RowCounts)
+	counts.AddRead(3)
+	counts.AddChanges(op.TableChanges{Table: 5, Updated: 1})
+	writeCounts(&w, 1, counts)
+	return w.B
+}
+
+// A result survives its encoding, and no part of it passes for a whole one.
+func TestResult(t *testing.T) {
+	encoded := encodedResult()
+	got, err := decodeResult(encoded)
+	require.NoError(t, err)
+	require.Len(t, got.blocks, 1)
+	require.Equal(t, result{got.blocks, 1, 3, []op.TableChanges{{Table: 5, Updated: 1}}}, got)
+	for n := range encoded {
+		_, err := decodeResult(encoded[:n])
+		require.Error(t, err, "%d bytes", n)
+	}
+}
+
+// FuzzMessages checks that neither side panics at a damaged message.
+func FuzzMessages(f *testing.F) {
+	f.Add(encodedResult())
+	f.Add(encodeJob("v", physical.Encode(lookup(keyedTable(1))), true))
+	f.Fuzz(func(_ *testing.T, message []byte) {
+		_, _ = decodeResult(message)
+		_, _ = newSite().Open(message)
+	})
+}

@@ -1,0 +1,28 @@
+// Package delegate runs a whole autocommit statement on the node that leads its group.
+//
+// A statement that is run from another node needs a round trip for each scan, lock and fetch. A
+// delegated one needs a single request. Package txn has the protocol that makes it safe (txn.Delegate).
+// This package decides which plans qualify, and has what the two sides do with a plan.
+//
+// A plan qualifies if it finds its rows by a key or an index, and needs nothing of its session but
+// what a fragment gets too: no triggers, foreign keys, sequences, system tables or user-defined functions.
+// The same plans may run provisionally on their own node, because running one twice leaves no trace.
+//
+// # Messages
+//
+//	job      protocol, version, SHA-256 of the encoded plan, that plan or nothing, the options of
+//	         fragment.WriteOptions, the limit of temporary files
+//	result   for each batch: true, and a block of the column stream; then false, the rows affected,
+//	         the rows examined, and the changed rows of each table
+//
+// A site keeps plans and their operators by that hash, so a prepared statement sends its plan only once.
+//
+// A site reports no SQL errors and no notices. It declines the statement instead, and the coordinator
+// runs it again as an ordinary one.
+//
+// # Limits
+//
+//   - An encoded plan has at most maxPlanBytes, and a result at most maxResultBytes. A plan whose result
+//     was longer is not delegated again.
+//   - A site keeps at most maxPlans plans, and maxIdle sets of operators for all of them together.
+package delegate

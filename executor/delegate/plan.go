@@ -1,0 +1,116 @@
+package delegate
+
+import (
+	"crypto/sha256"
+	"slices"
+
+	"github.com/dejaq/fasti/executor/fragment"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+)
+
+const (
+	protocol       = 1
+	maxPlanBytes   = 64 << 10
+	maxResultBytes = 1 << 20
+)
+
+// The reasons of a *txn.DeclinedError.
+const (
+	// reasonUnknownPlan asks for the job again, with its plan.
+	reasonUnknownPlan = iota + 1
+	// reasonNever says that the next run of the plan would be declined too.
+	reasonNever
+)
+
+type planHash = [sha256.Size]byte
+
+// Plan is a plan that may run provisionally, with what its coordinator has learned from earlier runs.
+// It belongs to one session at a time.
+type Plan struct {
+	Footprint txn.Footprint
+	node      physical.Node
+	// staysHere is set if the plan must not be delegated.
+	staysHere bool
+	// hash is zero until the plan has been sent.
+	hash planHash
+	// wroteNothing is true if its last run did.
+	wroteNothing bool
+}
+
+// Analyze returns nil if a plan does not qualify.
+func Analyze(n physical.Node) *Plan {
+	p := &Plan{node: n}
+	if !p.add(n) || len(p.Footprint.Storages) == 0 {
+		return nil
+	}
+	isPortable := true
+	physical.EachExpr(n, func(e expr.Expr) {
+		// A random UUID is volatile, but needs nothing of the session.
+		if call, ok := e.(expr.Call); !ok || call.Func != "gen_random_uuid()" {
+			isPortable = isPortable && fragment.IsPortable(e)
+		}
+	})
+	if !isPortable {
+		return nil
+	}
+	return p
+}
+
+// MayDelegate reports whether the plan can be sent to another node.
+func (p *Plan) MayDelegate() bool { return !p.staysHere }
+
+// add adds a node and its inputs to the footprint, and reports whether they qualify.
+func (p *Plan) add(n physical.Node) bool {
+	ok := true
+	switch n := n.(type) {
+	case *physical.Values, *physical.Filter, *physical.Project, *physical.Sort, *physical.Limit, *physical.Join, *physical.Apply,
+		*physical.Chunked, *physical.Chunk, *physical.With, *physical.CTEScan, *physical.SingleRow, *physical.DistinctOn, *physical.Gather:
+	case *physical.Input:
+		p.staysHere = true // the rows of a COPY
+	case *physical.Append:
+		ok = n.Pruning == nil
+	case *physical.Aggregate:
+		ok = !slices.ContainsFunc(n.Aggs, func(a physical.Agg) bool { return !fragment.IsPortableCall(a.Func, a.Args, a.T) })
+	case *physical.ProjectSet:
+		ok = !slices.ContainsFunc(n.Calls, func(c physical.SetCall) bool {
+			return len(c.Out) == 0 || !fragment.IsPortableCall(c.Func, c.Args, c.Out[0])
+		})
+	case *physical.Scan:
+		// A scan of the whole table takes long enough to pay for its round trips, and too long to be repeated.
+		ok = (len(n.KeySpans) > 0 || n.Index != 0) && n.Sample == nil && p.reads(n.Table, n.Columns)
+	case *physical.Fetch:
+		ok = p.reads(n.Table, n.Columns) && p.writes(n.Table, nil)
+	case *physical.Lock:
+		ok = !slices.ContainsFunc(n.Rows, func(l physical.RowLock) bool { return !p.writes(l.Table, nil) })
+	case *physical.Insert:
+		// An insert looks for an expired row with its key, and takes row IDs together with its timestamp.
+		_, expires := n.Table.TTL()
+		p.Footprint.Reads = p.Footprint.Reads || expires
+		ok = len(n.Table.Key) > 0 && p.writes(n.Table, n.Triggers)
+	case *physical.Conflict:
+		ok = p.reads(n.Table, nil) && p.writes(n.Table, n.Triggers)
+	case *physical.Upsert:
+		ok = p.writes(n.Table, n.Triggers)
+	case *physical.Update:
+		ok = p.writes(n.Table, n.Triggers)
+	case *physical.Delete:
+		ok = p.writes(n.Table, n.Triggers)
+	default:
+		return false
+	}
+	return ok && !slices.ContainsFunc(n.Inputs(), func(in physical.Node) bool { return !p.add(in) })
+}
+
+func (p *Plan) reads(t *schema.Table, columns []int) bool {
+	p.Footprint.Reads = true
+	p.Footprint.Add(t, false)
+	return t.Temporary == 0 && !slices.ContainsFunc(columns, func(c int) bool { return c < physical.LocatorColumn })
+}
+
+func (p *Plan) writes(t *schema.Table, triggers *physical.Triggers) bool {
+	p.Footprint.Add(t, true)
+	return t.Temporary == 0 && triggers == nil && len(t.Triggers)+len(t.ForeignKeys) == 0 && !t.MayBeReferenced() && t.Partitioning == nil
+}

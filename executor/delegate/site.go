@@ -1,0 +1,204 @@
+package delegate
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/dejaq/fasti/executor"
+	"github.com/dejaq/fasti/executor/compute"
+	"github.com/dejaq/fasti/executor/fragment"
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+const (
+	maxPlans = 256
+	maxIdle  = 256
+	// maxIdleText is how many bytes of text a job may have had whose operators are kept. They hold on to some.
+	maxIdleText = 64 << 10
+)
+
+var errNotice = errors.New("the statement has a notice for its client")
+
+// Site runs the statements that other nodes delegate. It is safe for concurrent use.
+type Site struct {
+	// Resources are shared with the node's fragments. Its Build is not used.
+	Resources *fragment.Site
+
+	mu    sync.Mutex
+	plans map[planHash]*sitePlan
+	idle  int // sets of operators in all plans
+}
+
+// sitePlan is a plan that a site has received.
+type sitePlan struct {
+	*Plan
+	// idle has closed operators for the next runs. Site.mu guards it.
+	idle []*operators
+}
+
+type operators struct {
+	root    op.Operator
+	txn     *executor.Bound
+	scalars compute.ScalarCache
+	encoder vector.BlockEncoder
+}
+
+// job implements txn.Job.
+type job struct {
+	site      *Site
+	plan      *sitePlan
+	options   op.Options
+	fileLimit int64
+	bytes     int
+}
+
+// Open decodes a job, for txn.DB.ServeDelegated.
+func (s *Site) Open(encoded []byte) (_ txn.Job, err error) {
+	r := wire.NewReader(encoded)
+	if r.Uint() != protocol || r.String() != s.Resources.Version {
+		return nil, &txn.DeclinedError{Reason: reasonNever, Text: fragment.ErrVersion.Error()}
+	}
+	var hash planHash
+	copy(hash[:], r.Raw(len(hash)))
+	plan := r.Bytes()
+	j := &job{site: s, options: fragment.ReadOptions(r, s.Resources.Zones), fileLimit: r.Int(), bytes: len(encoded)}
+	if err := r.Done(); err != nil {
+		return nil, err
+	}
+	if j.plan, err = s.find(hash, plan); err != nil {
+		return nil, err
+	}
+	return j, nil
+}
+
+// find returns the plan with a hash, and decodes it if it is new.
+func (s *Site) find(hash planHash, encoded []byte) (*sitePlan, error) {
+	s.mu.Lock()
+	known := s.plans[hash]
+	s.mu.Unlock()
+	switch {
+	case known != nil:
+		return known, nil
+	case len(encoded) == 0:
+		return nil, &txn.DeclinedError{Reason: reasonUnknownPlan, Text: "the plan is unknown"}
+	case len(encoded) > maxPlanBytes || sha256.Sum256(encoded) != hash:
+		return nil, wire.ErrCorrupt
+	}
+	node, err := physical.Decode(encoded)
+	if err != nil {
+		return nil, err
+	}
+	p := &sitePlan{Plan: Analyze(node)}
+	if p.Plan == nil || p.staysHere {
+		return nil, &txn.DeclinedError{Reason: reasonNever, Text: "the plan needs its session"}
+	}
+	p.hash = hash
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if known := s.plans[hash]; known != nil {
+		return known, nil
+	}
+	if s.plans == nil {
+		s.plans = map[planHash]*sitePlan{}
+	}
+	for random, old := range s.plans {
+		if len(s.plans) < maxPlans {
+			break
+		}
+		s.idle, old.idle = s.idle-len(old.idle), nil
+		delete(s.plans, random)
+	}
+	s.plans[hash] = p
+	return p, nil
+}
+
+// take returns operators for a plan that run in t.
+func (s *Site) take(p *sitePlan, t *txn.Txn) (o *operators, err error) {
+	s.mu.Lock()
+	if last := len(p.idle) - 1; last >= 0 {
+		o, p.idle[last] = p.idle[last], nil
+		p.idle, s.idle = p.idle[:last], s.idle-1
+	}
+	s.mu.Unlock()
+	if o != nil {
+		o.txn.Rebind(t)
+		return o, nil
+	}
+	o = &operators{txn: executor.Over(t)}
+	o.root, err = executor.Build(p.node, &executor.Env{Txn: o.txn})
+	return o, err
+}
+
+// keep keeps closed operators for the next run of their plan, in place of another plan's if need be.
+func (s *Site) keep(p *sitePlan, o *operators) {
+	o.txn.Rebind(nil)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.plans[p.hash] != p {
+		return
+	}
+	if s.idle == maxIdle {
+		for _, random := range s.plans {
+			if s.idle, random.idle = s.idle-len(random.idle), nil; s.idle < maxIdle {
+				break
+			}
+		}
+	}
+	p.idle, s.idle = append(p.idle, o), s.idle+1
+}
+
+func (j *job) Footprint() *txn.Footprint { return &j.plan.Footprint }
+
+func (j *job) Run(ctx context.Context, t *txn.Txn, dst []byte) ([]byte, error) {
+	resources := j.site.Resources
+	if c := resources.Counters; c != nil {
+		c.Total.Add(1)
+		c.Running.Add(1)
+		defer c.Running.Add(-1)
+	}
+	o, err := j.site.take(j.plan, t)
+	if err != nil {
+		return nil, err
+	}
+	var hasNotice atomic.Bool
+	options := j.options
+	options.Memory, options.Spool, options.Workers = resources.Memory, resources.Spool.Space(j.fileLimit), resources.Workers
+	options.Notice = func(*sqlerr.Error) { hasNotice.Store(true) }
+	q := op.NewContext(resources.Admission.Ensure(ctx), options)
+	defer q.Close()
+	q.Rows, q.Scalars = &op.RowCounts{Node: resources.Rows}, &o.scalars
+
+	w := wire.Writer{B: dst}
+	err = executor.Run(q, o.root, func(b *vector.Batch) error {
+		if b.Count() == 0 {
+			return nil
+		}
+		w.Bool(true)
+		if w.B = o.encoder.Append(w.B, b); len(w.B) > maxResultBytes {
+			return &txn.DeclinedError{Reason: reasonNever, Text: "the result is too large"}
+		}
+		return nil
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case hasNotice.Load():
+		return nil, errNotice
+	}
+	writeCounts(&w, executor.RowsAffected(o.root), q.Rows)
+	if op.CanReuse(o.root) && !t.Outdated() && int64(j.bytes)+q.Text.Used() <= maxIdleText {
+		if len(w.B) > maxIdleText {
+			o.encoder = vector.BlockEncoder{} // it refers to the last batch
+		}
+		j.site.keep(j.plan, o)
+	}
+	return w.B, nil
+}

@@ -1,0 +1,372 @@
+package sim
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"maps"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// This file has the autocommit statements of the simulated clients, which are provisional where they
+// can be, and the scenarios for their rules.
+
+// job is such a statement. It implements txn.Job.
+type job struct {
+	roles  *roles
+	action action
+	row    byte
+	number uint32 // of the transaction
+	// footprint says that the statement writes unless it is a readAll. So a readOne stands for an UPDATE
+	// that finds nothing to change.
+	footprint txn.Footprint
+}
+
+func (r *roles) newJob(a action, row byte, number uint32) *job {
+	j := &job{roles: r, action: a, row: row, number: number}
+	j.footprint.Reads = a != insert
+	j.footprint.Add(r.w.meta.table, a != readAll)
+	return j
+}
+
+func (j *job) encode() []byte {
+	return binary.BigEndian.AppendUint32([]byte{byte(j.action), j.row}, j.number)
+}
+
+func (r *roles) openJob(b []byte) (txn.Job, error) {
+	return r.newJob(action(b[0]), b[1], binary.BigEndian.Uint32(b[2:])), nil
+}
+
+func (j *job) Footprint() *txn.Footprint { return &j.footprint }
+
+// Run returns the timestamp of the statement and the rows that it has read.
+func (j *job) Run(ctx context.Context, x *txn.Txn, dst []byte) ([]byte, error) {
+	tbl, w := j.roles.w.meta.table, wire.Writer{B: dst}
+	if j.action == insert {
+		w.Uint(0)
+		w.Len(0)
+		return w.B, x.Insert(ctx, tbl, batch(tbl, int64(j.row), 0, vector.StringDatum(string(binary.BigEndian.AppendUint32(nil, j.number)))))
+	}
+	r := &runner{ctx: ctx, x: x, table: tbl, t: &transaction{n: j.number, reads: map[key]read{}}}
+	if err := r.execute(j.row, j.action); err != nil {
+		return nil, err
+	}
+	// A leader that is deposed during the statement may read at a timestamp above its successor's first
+	// commits. That equals a read at its own last commit, which is the timestamp to check.
+	last := schema.Timestamp(0)
+	for _, g := range j.roles.b.host.Groups() {
+		for _, s := range g.Shards(tbl.Storage()) {
+			last = max(last, s.LastTS)
+		}
+	}
+	at := x.ReadTS()
+	if x.ID().Node() != j.roles.b.id && j.action != write && last != 0 {
+		at = min(at, last)
+	}
+	w.Uint(uint64(at))
+	wire.WriteList(&w, slices.SortedFunc(maps.Keys(r.t.reads), func(a, b key) int { return int(a.row) - int(b.row) }), func(k key) {
+		w.Uint(uint64(k.row))
+		w.String(r.t.reads[k].value)
+	})
+	return w.B, nil
+}
+
+// outcomeOf is what the client of an autocommit statement hears, and how the statement has run.
+type outcomeOf struct {
+	err                        error
+	isProvisional, isDelegated bool
+}
+
+// autocommit runs one statement through a node, as package statement does.
+func (w *world) autocommit(n *node, a action, row byte) outcomeOf {
+	return w.autocommitFailing(n, a, row, func() error { return nil })
+}
+
+// autocommitFailing is autocommit, and calls fail between the statement and its commit.
+func (w *world) autocommitFailing(n *node, a action, row byte, fail func() error) (o outcomeOf) {
+	o.err = txn.ErrClosed
+	w.transactAt(n, txn.ReadCommitted, false, func(r *runner) (fate, error) {
+		b := n.up()
+		if b == nil {
+			return r.rollBack(txn.ErrClosed)
+		}
+		ctx, x, j := r.ctx, r.x, b.roles.newJob(a, row, r.t.n)
+		x.Again, r.t.provisional = true, true
+		if a == write || a == insert {
+			r.t.writes = []key{{row: row}}
+		}
+		var result []byte
+		o.isDelegated, o.err = txn.BeginProvisional(ctx, x, b.roles.catalog.View().DefinitionsRev(), &j.footprint, true)
+		switch o.isProvisional = txn.IsProvisional(x); {
+		case o.err != nil:
+		case o.isDelegated:
+			result, _, o.err = txn.Delegate(ctx, x, j.encode(), a != write && row%2 == 0)
+		default:
+			result, o.err = j.Run(ctx, x, nil)
+		}
+		if o.err == nil {
+			o.err = fail()
+		}
+		if o.err != nil {
+			o.err = txn.ConfirmFailure(ctx, x, o.err)
+			_ = x.Rollback(ctx)
+		} else if o.err = x.Commit(ctx); o.err == nil {
+			w.noteResult(r.t, result, o)
+		}
+		return end(o.err)
+	})
+	return o
+}
+
+// noteResult records the reads of a statement that has succeeded. Only those have to be right.
+func (w *world) noteResult(t *transaction, result []byte, o outcomeOf) {
+	r := wire.NewReader(result)
+	t.at = schema.Timestamp(r.Uint())
+	for range r.Len() {
+		k := key{row: byte(r.Uint())}
+		t.reads[k] = read{t.at, r.String()}
+	}
+	if o.isProvisional {
+		w.count(&w.Provisional)
+	}
+	if o.isDelegated {
+		w.count(&w.Delegated)
+	}
+}
+
+// TestProvisionalScenarios arranges the coincidences in which a provisional statement has used a deposed
+// leader or outdated metadata, or has lost its answer. The history is then checked like that of any world.
+func TestProvisionalScenarios(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		defer w.stop()
+		w.inOneGroup, w.recordAge = true, time.Minute
+		w.startWithRows()
+		for _, scenario := range []func(troupe){
+			troupe.seesLastCommit, troupe.preparedCommit, troupe.lateRequest, troupe.failureAfterCommit, troupe.newTerm,
+			troupe.deposedLeader, troupe.deposedSite, troupe.changedCatalog, troupe.changedShards,
+		} {
+			scenario(w.newTroupe())
+		}
+		w.settle()
+		w.check()
+	})
+}
+
+// troupe is the nodes of a scenario: the leader of the table's group, and two of its followers.
+type troupe struct {
+	*world
+	group                  *replica.Group
+	term                   uint64
+	leader, follower, heir *node
+	heirID                 uint64
+}
+
+// newTroupe returns when the next statement of each of its nodes will be provisional.
+func (w *world) newTroupe() troupe {
+	for range 100 {
+		w.settle()
+		replicas, info := w.members(w.nodes[0].up().roles.cluster.View().AllGroups(w.meta.table.Storage())[0])
+		c := troupe{w, replicas[0].Group, info.Term, w.node(replicas[0].id), w.node(replicas[1].id), w.node(replicas[2].id), replicas[2].Replica()}
+		isReady := func(n *node) bool { o := w.autocommit(n, readOne, 0); return o.err == nil && o.isProvisional }
+		if isReady(c.leader) && isReady(c.follower) && isReady(c.heir) && c.isUndisturbed() {
+			return c
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	w.t.Fatal("statements are never provisional")
+	return troupe{}
+}
+
+// isUndisturbed reports whether the leader still leads. The balancer may move it at any time, and a
+// scenario then expects nothing but a correct history.
+func (c troupe) isUndisturbed() bool {
+	isNewer := func(n *node) bool { return n.up().host.Group(c.group.ID()).Witness().Term > c.term }
+	return c.group.Serving() == c.term && !isNewer(c.follower) && !isNewer(c.heir)
+}
+
+// expect checks the error of a statement.
+func (c troupe) expect(want error, got outcomeOf) {
+	if c.isUndisturbed() {
+		require.ErrorIs(c.t, got.err, want)
+	}
+}
+
+// A statement sees the commit that was acknowledged just before it, through any node (S1).
+func (c troupe) seesLastCommit() {
+	for _, n := range []*node{c.leader, c.follower, c.leader, c.heir} {
+		c.autocommit(n, write, 1)
+		c.autocommit(n, readOne, 1)
+	}
+	if c.autocommit(c.follower, insert, 20).err == nil {
+		c.expect(txn.ErrDuplicateKey, c.autocommit(c.follower, insert, 20))
+	}
+}
+
+// It also sees a two-phase commit that its group has not resolved yet (S1).
+func (c troupe) preparedCommit() {
+	for range 3 { // a heartbeat may raise the statement's timestamp above the commit by chance
+		c.net.delayNext("group.resolve")
+		c.transactAt(c.follower, txn.Serializable, false, func(r *runner) (fate, error) {
+			if err := r.statement(2, readOne); err != nil { // it has to be validated, so the commit takes two phases
+				return r.rollBack(err)
+			}
+			return writeRow(1)(r)
+		})
+		c.autocommit(c.leader, readOne, 1)
+	}
+	c.net.delayNext("")
+}
+
+// A delegated statement that was reported as failed does not commit when its request arrives late (S3).
+func (c troupe) lateRequest() {
+	c.net.delayNext(delegateMethod)
+	c.expect(txn.ErrConflict, c.autocommit(c.follower, write, 1))
+	time.Sleep(2 * lateBy)
+}
+
+// A statement that fails at its coordinator after the site has committed is not reported as failed (S3).
+func (c troupe) failureAfterCommit() {
+	c.expect(txn.ErrUnknown, c.autocommitFailing(c.follower, write, 1, func() error {
+		time.Sleep(100 * time.Millisecond)
+		return errors.New("out of memory")
+	}))
+}
+
+// The first statement in a term takes a timestamp. A restart may have made the leader forget its highest commit.
+func (c troupe) newTerm() {
+	require.NoError(c.t, c.group.Transfer(c.t.Context(), c.heirID))
+	time.Sleep(20 * time.Millisecond)
+	o := c.autocommit(c.heir, readOne, 1)
+	require.False(c.t, o.isProvisional && !o.isDelegated)
+}
+
+// whileDeposed makes the heir the leader and lets it change a row. It then runs a statement while the old
+// leader has heard nothing of that.
+func (w *world) whileDeposed(statement func(troupe)) {
+	for range 20 {
+		c := w.newTroupe()
+		silence := func(g schema.GroupID, m *replica.Message) bool {
+			if g == c.group.ID() && m.GetType().String() == "MsgTimeoutNow" {
+				c.group.SetSilent(true)
+			}
+			return false
+		}
+		w.net.drops.Store(&silence)
+		ctx, cancel := context.WithTimeout(w.t.Context(), 10*time.Millisecond)
+		_ = c.group.Transfer(ctx, c.heirID) // it never hears that it has succeeded
+		cancel()
+		time.Sleep(10 * time.Millisecond)
+		isArranged := c.heir.up().leads(c.group.ID()) != nil &&
+			w.transactAt(c.heir, txn.ReadCommitted, true, writeRow(1)) == committed && c.group.Serving() == c.term
+		w.net.drops.Store(nil)
+		if isArranged {
+			statement(c)
+		}
+		if c.group.SetSilent(false); isArranged {
+			return
+		}
+	}
+	w.t.Fatal("the old leader always notices too soon")
+}
+
+// A deposed leader answers nothing: no rows, no error, and no ordinary query either (S1).
+func (c troupe) deposedLeader() {
+	c.whileDeposed(func(c troupe) { c.autocommit(c.leader, readOne, 1) })
+	c.whileDeposed(func(c troupe) { c.autocommit(c.leader, readAll, 1) })
+	c.whileDeposed(func(c troupe) {
+		stale := errors.New("an error that stale rows have caused")
+		require.NotErrorIs(c.t, c.autocommitFailing(c.leader, readOne, 1, func() error { return stale }).err, stale)
+	})
+	// This row has not changed, so only the term tells that the statement's other reads may be stale.
+	c.whileDeposed(func(c troupe) {
+		require.Error(c.t, c.autocommitFailing(c.leader, write, 2, func() error {
+			c.group.SetSilent(false)
+			time.Sleep(200 * time.Millisecond) // until the commit would go to the new leader
+			return nil
+		}).err)
+	})
+}
+
+// A site confirms its term too. A node without a replica of the group keeps sending to the old leader.
+func (c troupe) deposedSite() {
+	outsider := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n != c.leader && n != c.follower && n != c.heir })]
+	for range 3 { // its last statement tells it who leads
+		c.newTroupe()
+		c.autocommit(outsider, readAll, 1)
+		c.autocommit(outsider, readAll, 1)
+		c.whileDeposed(func(c troupe) { c.autocommit(outsider, readAll, 1) })
+	}
+}
+
+// refusedAfter makes a change of the metadata through the heir, which a node does not hear of. A provisional
+// statement through that node must then fail with an error that asks for another attempt.
+func (c troupe) refusedAfter(change func(*roles, *coordinator), n *node, a action, row byte) {
+	other, b := c.heir.enterCoordinator()
+	defer other.users.Done()
+	c.net.stall(n.id, 300*time.Millisecond)
+	change(b.roles, other)
+	require.NoError(c.t, b.roles.oracle.Announce(other.ctx, max(b.roles.catalog.View().Rev(), b.roles.cluster.View().Rev())))
+	if !c.net.isStalled(n.id) { // the change has had to wait for that node
+		return
+	}
+	if o := c.autocommit(n, a, row); o.isProvisional && c.isUndisturbed() {
+		require.True(c.t, errors.Is(o.err, txn.ErrConflict) || errors.Is(o.err, txn.ErrTableGone), "action %d: %v", a, o.err)
+	}
+}
+
+// A change of the catalog, such as a REVOKE, applies to every statement that begins after it.
+func (c troupe) changedCatalog() {
+	name := "t"
+	change := func(r *roles, by *coordinator) {
+		name += "t"
+		tbl := schema.Table{Namespace: "public", Name: name, Time: -1, Partitions: 1, Replicas: 1, Columns: c.meta.table.Columns}
+		_, err := r.catalog.As(by.Coordinator).CreateTable(by.ctx, tbl)
+		require.NoError(c.t, err)
+	}
+	for _, a := range []action{write, readOne, insert} {
+		c = c.newTroupe()
+		c.refusedAfter(change, c.leader, a, 21)
+	}
+	for _, row := range []byte{21, 1} { // the second is a duplicate
+		c = c.newTroupe()
+		c.refusedAfter(change, c.follower, insert, row)
+	}
+	// The site has not heard of the change either, so it cannot notice it for the coordinator.
+	for _, row := range []byte{1, 2} {
+		c = c.newTroupe()
+		c.net.stall(c.leader.id, 300*time.Millisecond)
+		c.refusedAfter(change, c.follower, readAll, row)
+	}
+
+	// The first statement after a change takes a timestamp, because a new index is usable only above its own.
+	c = c.newTroupe()
+	by, b := c.leader.enterCoordinator()
+	defer by.users.Done()
+	change(b.roles, by)
+	require.False(c.t, c.autocommit(c.leader, readOne, 1).isProvisional)
+}
+
+// A statement knows every shard that may have rows.
+func (c troupe) changedShards() {
+	n := c.leader
+	if n.up().leads(schema.SystemGroup) != nil { // the manager hears of the shards that it creates
+		n = c.follower
+	}
+	c.refusedAfter(func(r *roles, by *coordinator) {
+		overflow := []schema.ShardID{{Table: c.meta.table.Storage(), Sequence: 1}}
+		_, err := r.manager.Shards(r.cluster, by.Coordinator).CreateShards(by.ctx, c.meta.table, overflow, 0)
+		require.NoError(c.t, err)
+	}, n, insert, 22)
+}

@@ -1,0 +1,298 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// A provisional statement whose group is led by another node is delegated to that node, the site. The
+// site runs and commits it under the coordinator's transaction ID. The coordinator keeps the table locks
+// and answers for the transaction, so fencing and sweeping work as for any other.
+//
+// It is one stream. The site's first message begins with one of the reply bytes:
+//
+//	replyDeclined     the site has committed nothing and never will; the rest says why
+//	replyRead         the statement had nothing to commit; the rest is its result
+//	replyCommitting   the rest is its result, and replyCommitted or replyDeclined follows
+//
+// The result precedes the commit so that it survives a site which dies while committing.
+
+const methodDelegate = "site.statement"
+
+const (
+	replyDeclined = iota + 1
+	replyRead
+	replyCommitting
+	replyCommitted
+)
+
+// siteLockWait is how long a site waits for a row lock. The coordinator does any longer waiting, so
+// that lock_timeout and deadlocks concern ordinary statements only.
+const siteLockWait = 100 * time.Millisecond
+
+// DeclinedError says that a statement's site has not run it. It unwraps to ErrConflict, because the
+// coordinator can run the statement itself, in a new transaction.
+type DeclinedError struct {
+	// Reason is 0, unless the site's Job has returned a *DeclinedError with another.
+	Reason byte
+	Text   string
+}
+
+func (e *DeclinedError) Error() string { return "txn: the leader has not run the statement: " + e.Text }
+
+// Unwrap lets errors.Is(err, ErrConflict) hold.
+func (e *DeclinedError) Unwrap() error { return ErrConflict }
+
+// delegation is the coordinator's side of a statement that has been sent.
+type delegation struct {
+	p       *provisional
+	node    schema.NodeID
+	attempt schema.Timestamp
+	// stream is nil once it is closed, which closeStream does.
+	stream  wire.Stream
+	cancel  context.CancelCauseFunc
+	unwatch func()
+	// mayCommit is set until the site has said that it commits nothing.
+	mayCommit bool
+	// hasResult says that the result has arrived.
+	hasResult bool
+}
+
+// Delegate sends a job to the leader of the statement's group, and returns its result. BeginProvisional
+// has asked for that. The result of a query is final. That of a statement which writes counts only when
+// Commit has succeeded, and ctx must last until then.
+//
+// After a *DeclinedError with a Reason, Delegate may be called again. expectsNoWrite saves a round trip
+// if the statement then writes nothing, and wastes a call if it does.
+func Delegate(ctx context.Context, t *Txn, job []byte, expectsNoWrite bool) (result []byte, wrote bool, err error) {
+	p, db := t.provisional, t.db
+	for _, tbl := range p.footprint.Written {
+		if _, err := t.writes(ctx, tbl); err != nil { // which locks the table
+			return nil, false, err
+		}
+	}
+	node, err := p.group.Leader(ctx)
+	if err != nil {
+		return nil, false, &DeclinedError{Text: err.Error()}
+	}
+	d := &delegation{p: p, node: node, attempt: t.lastStamp, mayCommit: len(p.footprint.Written) > 0}
+	if d.mayCommit {
+		t.register()
+	}
+	w := wire.Writer{B: make([]byte, 0, 64+len(job))}
+	p.group.WriteTarget(&w)
+	w.Raw(t.id[:])
+	w.Uint(uint64(t.Session))
+	w.Uint(uint64(d.attempt))
+	w.Int(p.basis.Definitions)
+	w.Int(p.footprint.shardsRev(t.view))
+	w.Raw(job)
+	watched, cancel := context.WithCancelCause(wire.Brief(ctx))
+	d.cancel, d.unwatch = cancel, p.group.Watch(watched, node, cancel)
+	p.delegation = d
+
+	var confirmation error
+	isConfirmed := false
+	if d.stream, err = db.Network().Stream(watched, node, methodDelegate, w.B); err == nil {
+		if expectsNoWrite { // the oracle answers while the site works
+			confirmation, isConfirmed = d.confirm(ctx), true
+		}
+		result, err = d.stream.Recv()
+	}
+	if err == nil && len(result) > 0 && result[0] == replyCommitting {
+		d.hasResult = true
+		return result[1:], true, nil
+	}
+	d.closeStream()
+	if err != nil || len(result) == 0 || result[0] != replyRead {
+		return nil, false, d.decline(ctx, result, err)
+	}
+	if d.mayCommit = false; !isConfirmed {
+		confirmation = d.confirm(ctx)
+	}
+	return result[1:], false, confirmation
+}
+
+// confirm checks the metadata of a statement that commits nothing. The site has confirmed its own term.
+func (d *delegation) confirm(ctx context.Context) error {
+	db := d.p.t.db
+	_, err := db.confirmBasis(ctx, &d.p.basis)
+	if err == nil && db.opts.Peers.Registry.View().Banned(d.node) {
+		err = errStale
+	}
+	return err
+}
+
+// decline returns the error for a reply that is no success, and notes whether it is final.
+func (d *delegation) decline(ctx context.Context, reply []byte, err error) error {
+	switch {
+	case err == nil && len(reply) >= 2 && reply[0] == replyDeclined:
+		d.mayCommit = false
+		return &DeclinedError{Reason: reply[1], Text: string(reply[2:])}
+	case err == nil:
+		err = wire.ErrCorrupt
+	case errors.Is(err, wire.ErrUnreachable):
+		d.mayCommit = false
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return &DeclinedError{Text: err.Error()}
+}
+
+func (d *delegation) closeStream() {
+	if d.unwatch == nil {
+		return
+	}
+	if d.stream != nil {
+		d.stream.Close()
+	}
+	d.unwatch()
+	d.cancel(nil)
+	d.stream, d.unwatch = nil, nil
+}
+
+// end ends the transaction. With wantsCommit it is Commit. Otherwise the statement has failed here, and
+// it returns nil if the site has not committed, or ErrUnknown.
+func (d *delegation) end(ctx context.Context, wantsCommit bool) error {
+	t := d.p.t
+	isCommitted, err := d.outcome(ctx, wantsCommit)
+	switch {
+	case errors.Is(err, ErrUnknown):
+		t.endUnknown(false)
+		return err
+	case isCommitted && (!wantsCommit || !d.hasResult):
+		// The caller would report a failure, and its client would run the statement a second time.
+		err = fmt.Errorf("%w: transaction %s has committed, but its result is lost", ErrUnknown, t.id)
+	case isCommitted:
+		t.db.noteFresh(t.committedAt)
+	case !wantsCommit:
+		err = nil
+	}
+	t.end()
+	return err
+}
+
+// outcome returns whether the site has committed. The error is ErrUnknown, or says why it has not.
+func (d *delegation) outcome(ctx context.Context, wantsCommit bool) (isCommitted bool, err error) {
+	t := d.p.t
+	if d.stream != nil && wantsCommit {
+		var reply []byte
+		reply, err = d.stream.Recv()
+		if r := wire.NewReader(reply); err == nil && r.Uint() == replyCommitted {
+			t.committedAt = route.ReadTimestamp(r)
+			d.closeStream()
+			return true, nil
+		}
+		err = d.decline(ctx, reply, err)
+	}
+	if d.closeStream(); !d.mayCommit {
+		return false, err
+	}
+	// The site may commit yet, or its request may still be on its way. The first decision in the log stands.
+	o, failure := t.learn(d.p.group, d.attempt, func(context.Context) (replica.Outcome, error) { return replica.Outcome{}, errStale })
+	if t.committedAt = o.TS; o.Committed {
+		return true, nil
+	}
+	if errors.Is(failure, ErrUnknown) || err == nil {
+		err = failure
+	}
+	return false, err
+}
+
+// Job is a delegated statement at its site.
+type Job interface {
+	// Footprint must agree with the coordinator's.
+	Footprint() *Footprint
+	// Run runs the statement in t, and appends its result to dst. It does not end t.
+	Run(ctx context.Context, t *Txn, dst []byte) ([]byte, error)
+}
+
+// ServeDelegated runs the statements that other nodes delegate to this one, until remove is called. open
+// decodes the argument of Delegate.
+func (db *DB) ServeDelegated(open func(job []byte) (Job, error)) (remove func()) {
+	return db.router.Mux().HandleExchange(methodDelegate, func(ctx context.Context, request []byte, pipe wire.Pipe) (last []byte, err error) {
+		defer db.sites.SurvivePanic(&err)
+		last, err = db.runDelegated(ctx, request, pipe, open)
+		if err == nil || errors.Is(err, ErrUnknown) {
+			return last, err
+		}
+		reply := []byte{replyDeclined, 0}
+		if declined, ok := errors.AsType[*DeclinedError](err); ok {
+			reply[1] = declined.Reason
+		}
+		return append(reply, err.Error()...), nil
+	})
+}
+
+// runDelegated returns the last message of the stream. After any error but ErrUnknown nothing is committed.
+func (db *DB) runDelegated(ctx context.Context, request []byte, pipe wire.Pipe, open func([]byte) (Job, error)) ([]byte, error) {
+	r := wire.NewReader(request)
+	id, witness := route.ReadTarget(r)
+	t := &Txn{db: db, id: route.ReadTxnID(r)}
+	t.Locking = Locking{Session: replica.SessionID(r.Uint()), Again: true, Timeout: siteLockWait}
+	p := &provisional{t: t, group: db.leader(id), attempt: route.ReadTimestamp(r)}
+	definitions, shardsRev, encoded := r.Int(), r.Int(), r.Rest()
+	if r.Err() != nil || p.attempt == 0 {
+		return nil, wire.ErrCorrupt
+	}
+	job, err := open(encoded)
+	if err != nil {
+		return nil, err
+	}
+	t.locks.Txn, t.buffered, p.footprint = t.id, db.buffers.NewSet(t.id), job.Footprint()
+	defer func() { _ = t.Rollback(db.halted) }() // it does nothing after Commit, and the sweeper makes up for a failure
+	if err := p.beginVisit(ctx, definitions, shardsRev); err != nil {
+		return nil, err
+	}
+	result, err := job.Run(ctx, t, []byte{replyRead})
+	switch {
+	case err != nil:
+		return nil, err
+	case t.outdated:
+		return nil, errStale
+	case t.buffered.Bytes() == 0:
+		// The witness is from after the statement began, like the coordinator's check of the metadata.
+		return result, p.confirmTerm(replica.WithWitness(ctx, id, witness))
+	}
+	result[0] = replyCommitting
+	if err := pipe.Send(result); err != nil {
+		return nil, err
+	}
+	if err := t.Commit(ctx); err != nil {
+		return nil, err
+	}
+	w := wire.Writer{B: []byte{replyCommitted}}
+	w.Uint(uint64(t.committedAt))
+	return w.B, nil
+}
+
+// beginVisit begins a delegated statement at its site, with metadata at least as new as the coordinator's.
+func (p *provisional) beginVisit(ctx context.Context, definitions, shardsRev int64) error {
+	t, db := p.t, p.t.db
+	if !(site{db}).Serving() {
+		return ErrClosed
+	}
+	view, err := db.awaitViews(ctx, max(definitions, shardsRev))
+	if err != nil {
+		return err
+	}
+	local := p.group.Local()
+	if _, own := db.opts.Peers.Catalog(); own != definitions || local == nil || p.footprint.group(view) != p.group.ID() {
+		return errStale
+	}
+	// Even if the statement takes a timestamp here, it is confirmed like a provisional one.
+	err = p.begin(ctx, definitions, view, local)
+	t.provisional = p
+	if err == nil && p.term == 0 {
+		err = errStale
+	}
+	return err
+}

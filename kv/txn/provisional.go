@@ -1,0 +1,379 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dejaq/fasti/kv/liveness"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// A provisional statement is an autocommit statement that begins without asking the oracle. It uses this
+// node's metadata, and reads what its group's leader has applied. Both may be out of date, so its
+// client must learn nothing of it before a confirmation. Usually the commit is that confirmation.
+// docs/commit-protocol.md has the proof.
+
+const (
+	// MaxProvisionalBytes is how much a statement writes before it is confirmed. It bounds the work that
+	// is lost if the confirmation fails.
+	MaxProvisionalBytes = 1 << 20
+	// A node begins provisional statements only while it has had a timestamp within freshFor, and an
+	// answer to its heartbeat within heardWithin. Safety needs neither. Without the first, groups would
+	// refuse the commits as too old. Without the second, a node that is cut off would send commits whose
+	// outcome it cannot learn, where an ordinary statement fails for certain.
+	freshFor, heardWithin = 10 * time.Second, time.Second
+)
+
+// errStale ends a provisional statement that cannot be confirmed. An ordinary one may succeed.
+var errStale = fmt.Errorf("%w: the statement has to run again with a timestamp of its own", ErrConflict)
+
+// Footprint says what a plan does with tables. It is safe for concurrent use.
+type Footprint struct {
+	// Storages has all tables that the plan uses, and Written those in which it writes or locks rows.
+	Storages []schema.TableID
+	Written  []*schema.Table
+	// Reads is false for a plan that only inserts rows, and may leave their keys to its commit.
+	Reads bool
+
+	home atomic.Pointer[home]
+}
+
+// Add notes that the plan uses a table.
+func (f *Footprint) Add(t *schema.Table, isWritten bool) {
+	if !slices.Contains(f.Storages, t.Storage()) {
+		f.Storages = append(f.Storages, t.Storage())
+	}
+	if isWritten && !slices.ContainsFunc(f.Written, func(w *schema.Table) bool { return w.Storage() == t.Storage() }) {
+		f.Written = append(f.Written, t)
+	}
+}
+
+// home caches the result of Footprint.group for one state of the shards.
+type home struct {
+	shardsRev int64
+	group     schema.GroupID
+}
+
+// shardsRev returns a revision at or after the last change of the tables' shards.
+func (f *Footprint) shardsRev(v *cluster.View) (rev int64) {
+	for _, id := range f.Storages {
+		rev = max(rev, v.TableShardsRev(id))
+	}
+	return rev
+}
+
+// group returns the group that has all shards of the tables, or the system group if there is none.
+func (f *Footprint) group(v *cluster.View) schema.GroupID {
+	rev := f.shardsRev(v)
+	if h := f.home.Load(); h != nil && h.shardsRev == rev {
+		return h.group
+	}
+	h := &home{shardsRev: rev}
+	for i, id := range f.Storages {
+		groups := v.AllGroups(id)
+		if len(groups) != 1 || i > 0 && groups[0] != h.group {
+			h.group = schema.SystemGroup
+			break
+		}
+		h.group = groups[0]
+	}
+	f.home.Store(h)
+	return h.group
+}
+
+// baseline has the timestamps below which a provisional statement must not read, because a group's
+// highest commit says nothing about them. Each is that of an ordinary statement.
+type baseline struct {
+	mu sync.Mutex
+	// at was taken after this node had seen these revisions of the catalog and of the placement, and
+	// with no unfinished decision. Tables and indexes are usable from timestamps that are not those of
+	// commits, and a shard that has moved brings commits that its new group has not made.
+	at                     schema.Timestamp
+	definitions, placement int64
+	// terms has, for each group, a timestamp that was taken in a term of its leader on this node. That is
+	// above the commits of all earlier terms.
+	terms map[schema.GroupID]termStamp
+	// freshAt is when the oracle last gave this node a timestamp.
+	freshAt time.Time
+}
+
+type termStamp struct {
+	term uint64
+	at   schema.Timestamp
+}
+
+// floor returns the lowest timestamp at which a statement may read a group in a term, or 0 if it needs a
+// new one. The zero GroupTerm is for a statement that reads nothing.
+func (b *baseline) floor(definitions, placement int64, in replica.GroupTerm) schema.Timestamp {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	stamp := b.terms[in.Group]
+	if b.at == 0 || b.definitions != definitions || b.placement != placement || stamp.term != in.Term || time.Since(b.freshAt) > freshFor {
+		return 0
+	}
+	return max(b.at, stamp.at)
+}
+
+// note records a timestamp that was requested after the other arguments had been read.
+func (b *baseline) note(at schema.Timestamp, definitions, placement int64, in replica.GroupTerm) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.at == 0 || b.definitions != definitions || b.placement != placement {
+		b.at, b.definitions, b.placement = max(b.at, at), definitions, placement
+	}
+	if in.Term > b.terms[in.Group].term {
+		if b.terms == nil {
+			b.terms = map[schema.GroupID]termStamp{}
+		}
+		b.terms[in.Group] = termStamp{in.Term, at}
+	}
+}
+
+// noteFresh records a timestamp that the oracle has just given.
+func (db *DB) noteFresh(ts schema.Timestamp) {
+	db.readers.lift(ts)
+	db.baseline.mu.Lock()
+	defer db.baseline.mu.Unlock()
+	db.baseline.freshAt = time.Now()
+}
+
+// AllowsProvisional reports whether BeginProvisional can be of use: this node is in a cluster whose
+// nodes all know such statements.
+func (db *DB) AllowsProvisional() bool {
+	return db.shared() && db.opts.Cluster.View().Level() >= cluster.LevelProvisional
+}
+
+// provisional is the state of a provisional statement. Its methods do nothing on nil.
+type provisional struct {
+	t         *Txn
+	footprint *Footprint
+	basis     replica.Basis
+	// group has the rows that the statement reads. It is nil if the statement reads none.
+	group *route.Group
+	// term is that of the leader on this node from which the statement reads. It is 0 for a blind
+	// statement, whose read timestamp is not high enough for any read.
+	term        uint64
+	isBlind     bool
+	isConfirmed bool
+	// delegation is set when the statement has been sent to its leader.
+	delegation *delegation
+	// attempt is set at that leader. It is the coordinator's AttemptTS.
+	attempt schema.Timestamp
+}
+
+// BeginProvisional is Statement for the only statement of a transaction, if the DB AllowsProvisional.
+// definitions is the catalog revision that it was planned with. The statement begins without a round
+// trip if it can, and like any other if not.
+//
+// The caller must pass on neither rows nor success before Commit has returned, and must put any other
+// error through ConfirmFailure. An error that wraps ErrConflict asks for another attempt with Statement.
+//
+// With mayDelegate, the result says whether the caller has to run the statement by Delegate, because
+// another node leads its group.
+func BeginProvisional(ctx context.Context, t *Txn, definitions int64, f *Footprint, mayDelegate bool) (delegate bool, err error) {
+	db, view := t.db, t.db.opts.Cluster.View()
+	if t.usable() != nil || t.readTS != 0 || t.isolation != ReadCommitted {
+		return false, t.Statement(ctx)
+	}
+	p := &provisional{t: t, footprint: f, isBlind: true}
+	var local *replica.Group
+	if f.Reads {
+		id := f.group(view)
+		if id == schema.SystemGroup {
+			return false, t.Statement(ctx)
+		}
+		p.group = db.leader(id)
+		local = p.group.Local()
+		// A query on its leader needs one round trip either way. A commit that relies on advisory locks
+		// has to confirm them, which only their coordinator can do.
+		hasAdvisory := t.Advisory != nil && t.Advisory.term.Load() != 0
+		if delegate = local == nil; delegate && (!mayDelegate || hasAdvisory) || !delegate && len(f.Written) == 0 {
+			return false, t.Statement(ctx)
+		}
+	}
+	err = p.begin(ctx, definitions, view, local)
+	return delegate && t.provisional != nil, err
+}
+
+// begin begins the statement, provisionally if the baseline allows it. local is the leader that it
+// reads, or nil.
+func (p *provisional) begin(ctx context.Context, definitions int64, view *cluster.View, local *replica.Group) error {
+	t, db := p.t, p.t.db
+	p.basis = replica.Basis{Definitions: definitions, ShardsAt: view.Rev(), Storages: p.footprint.Storages}
+	var in replica.GroupTerm
+	if local != nil {
+		in = replica.GroupTerm{Group: local.ID(), Term: local.Serving()}
+		p.term, p.isBlind = in.Term, false
+	}
+	at, heard := db.baseline.floor(definitions, view.PlacementRev(), in), db.peers.answered.Load()
+	ok := at != 0 && heard != nil && time.Since(*heard) < heardWithin
+	if ok && local != nil {
+		var highest schema.Timestamp
+		highest, ok = local.HighestCommit(in.Term, p.footprint.Storages)
+		at = max(at, highest)
+	}
+	if !ok {
+		err := t.Statement(ctx)
+		if err == nil && len(t.barred) == 0 {
+			db.baseline.note(t.readTS, definitions, view.PlacementRev(), in)
+		}
+		return err
+	}
+	t.nesting.beginStatement()
+	t.changes, t.moment, t.view = db.tables.Changed.Now(), db.emptied.Now(), view
+	t.readTS = db.readers.holdFrom(t, at)
+	t.present, t.readsSince = t.readTS, t.readTS
+	t.lastStamp, t.stamped = db.readers.last(), time.Now() // for the commit's attempt
+	if local != nil {
+		t.vouched, t.vouchedFor = &replica.Vouched{UpTo: t.readTS, Terms: []replica.GroupTerm{in}}, view.PlacementRev()
+	}
+	t.provisional = p
+	return nil
+}
+
+// IsProvisional reports whether the statement of t still awaits its confirmation.
+func IsProvisional(t *Txn) bool { return t.provisional != nil && !t.provisional.isConfirmed }
+
+// Confirm makes a provisional statement an ordinary one, at the cost of a round trip. It fails with an
+// error that wraps ErrConflict if the statement has used a deposed leader or outdated metadata.
+func Confirm(ctx context.Context, t *Txn) error {
+	if !IsProvisional(t) {
+		return nil
+	}
+	p := t.provisional
+	s, err := t.db.confirmBasis(ctx, &p.basis)
+	if err != nil {
+		return err
+	}
+	if p.isBlind {
+		// It has read nothing, so it can simply go on at the new timestamp.
+		t.readTS, t.present, t.view, p.isBlind = s.first, s.first, s.view, false
+	} else if !s.vouched.Has(p.group.ID(), p.term) {
+		if err := p.confirmTerm(ctx); err != nil {
+			return err
+		}
+	}
+	t.lastStamp, t.spareIDs, t.stamped, p.isConfirmed = s.first, 0, time.Now(), true
+	return nil
+}
+
+// confirmBasis takes a timestamp, and checks a statement's metadata against the revision that comes with it.
+func (db *DB) confirmBasis(ctx context.Context, b *replica.Basis) (readerStamp, error) {
+	s, err := db.stampForReader(ctx, 1)
+	if err != nil {
+		return s, err
+	}
+	_, definitions := db.opts.Peers.Catalog()
+	if !liveness.IsCurrent(b, definitions, s.view) || db.opts.Peers.Registry.View().Dead(db.self()) {
+		return s, errStale
+	}
+	return s, nil
+}
+
+// confirmTerm returns nil if the leader from which the statement reads has not been deposed.
+func (p *provisional) confirmTerm(ctx context.Context) error {
+	local := p.group.Local()
+	if local == nil {
+		return errStale
+	}
+	err := local.Confirm(ctx, p.term)
+	if errors.Is(err, replica.ErrNotLeader) {
+		return errStale
+	}
+	return err
+}
+
+// ConfirmFailure returns what to report of a statement that has failed with err before its commit. That
+// is err if the statement was not provisional or can be confirmed, because outdated rows or privileges
+// could have caused it. The transaction must be rolled back afterwards.
+func ConfirmFailure(ctx context.Context, t *Txn, err error) error {
+	if t.provisional == nil || t.done {
+		return err
+	}
+	if d := t.provisional.delegation; d != nil {
+		if unknown := d.end(ctx, false); unknown != nil {
+			return unknown
+		}
+		return err
+	}
+	return t.provisional.confirmError(ctx, err)
+}
+
+func (p *provisional) confirmError(ctx context.Context, err error) error {
+	switch {
+	case p.isConfirmed:
+		return err
+	case errors.Is(err, ErrConflict), errors.Is(err, ErrTableGone), errors.Is(err, ErrLost), errors.Is(err, ErrNoGroup):
+		return err // these say nothing about rows
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	}
+	if failure := Confirm(ctx, p.t); failure != nil {
+		return failure
+	}
+	return err
+}
+
+// beforeRead gives a blind statement a timestamp, because it has to read after all.
+func (p *provisional) beforeRead(ctx context.Context) error {
+	if p == nil || !p.isBlind {
+		return nil
+	}
+	return Confirm(ctx, p.t)
+}
+
+// beforeCommit confirms the statement, unless its commit will: that takes an entry in the log of the
+// group that it has read.
+func (p *provisional) beforeCommit(ctx context.Context, parts []participant, onePhase bool) error {
+	switch {
+	case p == nil:
+		return nil
+	case onePhase && (p.group == nil || parts[0].list.Group == p.group):
+		return nil
+	case p.isVisiting():
+		return errStale // only this group can tell its coordinator the outcome
+	}
+	return Confirm(ctx, p.t)
+}
+
+// amend adds to a commit what makes it the statement's confirmation.
+func (p *provisional) amend(r *replica.CommitRequest) {
+	if p == nil || p.isConfirmed {
+		return
+	}
+	r.Basis = &p.basis
+	if p.term != 0 {
+		r.LockTerm = p.term
+	}
+}
+
+// afterCommit returns what to report of a commit that has returned err.
+func (p *provisional) afterCommit(ctx context.Context, err error) error {
+	switch {
+	case p == nil || errors.Is(err, ErrUnknown):
+		return err
+	case err == nil:
+		p.t.db.noteFresh(p.t.committedAt)
+		return nil
+	case p.isVisiting():
+		return err // its coordinator runs the statement again
+	}
+	return p.confirmError(ctx, err)
+}
+
+func (p *provisional) isVisiting() bool { return p != nil && p.attempt != 0 }
+
+func (p *provisional) delegated() *delegation {
+	if p == nil {
+		return nil
+	}
+	return p.delegation
+}

@@ -1,0 +1,94 @@
+package statement
+
+import (
+	"context"
+	"errors"
+
+	"github.com/dejaq/fasti/executor/delegate"
+	"github.com/dejaq/fasti/kv/txn"
+)
+
+// In a cluster, an autocommit statement may begin without a timestamp, and may run on the leader of its
+// group; see txn.BeginProvisional. Its client must learn nothing before the statement is confirmed, so
+// the sink has to allow that. If the confirmation fails, Retry runs the statement again like any other.
+
+// Delivery says what a sink does with the rows of an autocommit statement.
+type Delivery uint8
+
+const (
+	// AnyDelivery promises nothing.
+	AnyDelivery Delivery = iota
+	// PartialDelivery may stop before the last row. A statement without rows is run to its end, and is
+	// reported only after its commit.
+	PartialDelivery
+	// WholeDelivery takes all rows. If the statement writes, it holds them until the commit.
+	WholeDelivery
+)
+
+// provisionalPlan returns nil unless the plan can run provisionally in the current statement.
+func (r *Runner) provisionalPlan(p *Plan) *delegate.Plan {
+	if !r.tx.alone || !r.Engine.DB.AllowsProvisional() {
+		return nil
+	}
+	if !p.isAnalyzed {
+		p.isAnalyzed = true
+		// A query that only locks rows sends them before its commit.
+		needsSession := p.DDL || p.Calls || p.Routines || p.Procedure != nil || p.Explain != nil || p.AsOf != nil || p.RunAs != 0
+		if p.Plan != nil && !needsSession && (p.Writes || p.Locks == "") {
+			p.provisional = delegate.Analyze(p.Plan)
+		}
+	}
+	return p.provisional
+}
+
+// beginAutocommit takes the snapshot of a statement that is alone in its transaction, or does without one.
+func (r *Runner) beginAutocommit(ctx context.Context, t *txn.Txn, p *Plan) (err error) {
+	f := &r.tx.frame
+	if f.delivery == WholeDelivery || f.delivery == PartialDelivery && p.Fields == nil {
+		if x := r.provisionalPlan(p); x != nil {
+			// The site commits before this node has encoded the rows, so a conversion must not be able to fail.
+			mayDelegate := x.MayDelegate() && r.Vars.Values().Pushdown && (!p.Writes || p.Fields == nil || r.Vars.Values().ClientEncoding == nil)
+			f.isDelegated, err = txn.BeginProvisional(ctx, t, p.definitions, &x.Footprint, mayDelegate)
+			return err
+		}
+	}
+	return t.AutocommitStatement(ctx, p.definitions)
+}
+
+// ConfirmFailure returns the error to report for an attempt that has failed with err.
+func (r *Runner) ConfirmFailure(ctx context.Context, err error) error {
+	if err == nil || r.tx.txn == nil || r.MustRestart() {
+		return err
+	}
+	return txn.ConfirmFailure(ctx, r.tx.txn, err)
+}
+
+// MayCopyProvisionally reports whether a COPY FROM can do without SyncCatalog, judging by its last plan.
+// The caller must then be able to repeat it: see BeginCopy and RepeatCopy.
+func (r *Runner) MayCopyProvisionally(st *Statement) bool {
+	return st.LastPlan != nil && r.provisionalPlan(st.LastPlan) != nil
+}
+
+// BeginCopy begins a COPY FROM whose plan was made without SyncCatalog.
+func (r *Runner) BeginCopy(ctx context.Context, p *Plan) error {
+	r.tx.frame.delivery = WholeDelivery
+	holds, err := r.take(ctx, p)
+	if err == nil && !holds {
+		err = txn.ErrTableGone
+	}
+	return err
+}
+
+// RepeatCopy reports whether a COPY FROM that has failed after BeginCopy can succeed with a new plan and
+// snapshot. If so, it replaces the transaction.
+func (r *Runner) RepeatCopy(err error) bool {
+	if r.isCommitted || !errors.Is(err, txn.ErrConflict) && !errors.Is(err, txn.ErrTableGone) && !errors.Is(err, txn.ErrLost) {
+		return false
+	}
+	r.Recorder.CountRetry()
+	r.notices = r.notices[:0]
+	r.discardTransaction()
+	r.BeginImplicit()
+	r.tx.statements, r.tx.alone = 1, true
+	return true
+}
