@@ -17,8 +17,9 @@ import (
 // outgrown memory. So readers remember what they have found, and the new version takes over the timestamp.
 
 const (
-	// foundVersions takes 1/foundShare of Options.Limit, but has at most maxFound slots.
-	foundShare, maxFound = 64, 1 << 15
+	// foundVersions takes 1/foundShare of Options.Limit, but has at most maxFound slots. One lease notes
+	// about a thousand keys, and they must stay until it commits. So a small directory needs a large share.
+	foundShare, maxFound = 8, 1 << 15
 	// maxFoundKey is the length of the longest store key that is remembered.
 	maxFoundKey = 87
 )
