@@ -282,7 +282,7 @@ bench.beside = $(report) -run TestCommitsBesideLongWork
 bench.prometheus = ./e2e/bench -run TestPrometheusRates -fleet-series $(SERIES) -fleet-scrapes $(SCRAPES) -fleet-cache $(CACHE) \
 	-prometheus '$(PROMETHEUS)' -victoria-metrics '$(VICTORIA_METRICS)'
 ### queue: a broker's statements on BACKLOG messages, each workload for SPAN
-bench.queue = $(report) -run 'TestBroker|TestQueueCliffs' -queue-cliffs -queue-rows $(BACKLOG) -queue-span $(SPAN)
+bench.queue = $(report) -run 'TestBroker|TestQueueCliffs|TestReplicatedQueue' -queue-cliffs -queue-rows $(BACKLOG) -queue-span $(SPAN)
 ### cycle: Fasti alone produces, leases and deletes messages for LENGTH; prints each minute's rate, memory and disk
 bench.cycle = ./e2e/bench -run TestLongCycle -queue-rows $(BACKLOG) -queue-cycle $(LENGTH)
 ### due: how late listeners are woken while 10,000,000 rows wait for their due time

@@ -286,10 +286,12 @@ func (q *queue) produce(c *pgx.Conn, count int64) error {
 }
 
 // lease takes the earliest due messages of the next bucket and returns their IDs.
-func (q *queue) lease(c *pgx.Conn) ([]any, error) {
+func (q *queue) lease(c *pgx.Conn) ([]any, error) { return q.leaseSome(c, queueBatch) }
+
+func (q *queue) leaseSome(c *pgx.Conn, count int) ([]any, error) {
 	now := time.Now().UnixMilli()
 	return q.firstColumn(c, `UPDATE messages SET ts = $1, consumer = $2, version = version + 1
-		WHERE id IN (SELECT id FROM messages WHERE bucket = $3 AND ts <= $4 ORDER BY ts LIMIT 100 FOR UPDATE SKIP LOCKED)
+		WHERE id IN (SELECT id FROM messages WHERE bucket = $3 AND ts <= $4 ORDER BY ts LIMIT `+strconv.Itoa(count)+` FOR UPDATE SKIP LOCKED)
 		RETURNING id, bucket, ts, version, body`, now+leaseMillis, "consumer", q.turn.Add(1)%queueBuckets, now)
 }
 

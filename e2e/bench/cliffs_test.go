@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -76,22 +77,6 @@ func TestQueueCliffs(t *testing.T) {
 			compare(t, c.name, cache, rate, cpu, newQueueOf(t, systems[1], c.layout, c.backlog))
 		})
 	}
-	t.Run("Three nodes", func(t *testing.T) {
-		// Test clusters have a tiny cache. This is the largest that a node gets by default.
-		const cache = "4GiB"
-		spec := fastitest.NodeSpec{Args: []string{"--cache", cache}}
-		cluster := fastitest.StartNodes(t, spec, spec, spec)
-		fastitest.AwaitLeaders(t, cluster.DSN(), len(cluster.Nodes))
-		var pids []int
-		for _, node := range cluster.Nodes {
-			pids = append(pids, node.PID())
-		}
-		rate, cpu := measureCycle(newQueue(t, newSystem(t, "Fasti", cluster.Nodes[0].DSN()), rows), pids...)
-		for _, node := range cluster.Nodes {
-			node.Kill()
-		}
-		compare(t, "Three nodes", cache, rate, cpu, newQueue(t, newSystem(t, "PostgreSQL", fastitest.StartPostgres(t)), rows))
-	})
 	printf(t, "\n| Cycle | Waiting | `--cache` | Fasti, messages/s | PostgreSQL 15 | Ratio | Fasti, CPU for a message | PostgreSQL 15 |\n"+
 		"| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: |\n%s\n", &report)
 }
@@ -146,4 +131,70 @@ func processStat(pid int) (parent int, cpu time.Duration, err error) {
 	}
 	parent, err = strconv.Atoi(fields[1])
 	return parent, cpu, err
+}
+
+// TestReplicatedQueue compares a queue on three nodes with one on PostgreSQL with two standbys, of which
+// one must confirm each commit. Fasti's rate is the mean over the node that the clients use.
+func TestReplicatedQueue(t *testing.T) {
+	if !*reportFlag {
+		t.Skip("needs -bench-report")
+	}
+	const connections = 8
+	backlog := *backlogFlag * 3 / 10
+	// The reads come first, because they expect that no message has been deleted.
+	workloads := []struct {
+		name    string
+		workers int
+		run     func(*queue, []*pgx.Conn, time.Duration) float64
+	}{
+		{"Read by key, 8 connections", connections, (*queue).readByKey},
+		{"Cycle: COPY 100, lease 100, delete 100", cycleWorkers, (*queue).cycle},
+		{"One message for each statement, 8 connections", connections, (*queue).cycleOfOne},
+	}
+	// measure returns the mean rate of each workload over some addresses.
+	measure := func(name string, dsns ...string) (rates []float64) {
+		q := newQueue(t, newSystem(t, name, dsns[0]), backlog)
+		for _, w := range workloads {
+			sum := 0.0
+			for _, dsn := range dsns {
+				conns := workload{t: t, s: &system{dsn: dsn}}.connect(w.workers)
+				w.run(q, conns, *spanFlag/4) // the work that the last run has left behind must not count
+				sum += w.run(q, conns, *spanFlag)
+			}
+			rates = append(rates, sum/float64(len(dsns)))
+		}
+		q.checkCount()
+		return rates
+	}
+	// Test clusters have a tiny cache. This is the largest that a node gets by default.
+	spec := fastitest.NodeSpec{Args: []string{"--cache", "4GiB"}, NoProxy: true}
+	cluster := fastitest.StartNodes(t, spec, spec, spec)
+	fastitest.AwaitLeaders(t, cluster.DSN(), len(cluster.Nodes))
+	fasti := measure("Fasti", cluster.Nodes[0].DSN(), cluster.Nodes[1].DSN(), cluster.Nodes[2].DSN())
+	for _, node := range cluster.Nodes {
+		node.Kill()
+	}
+	postgres := measure("PostgreSQL", fastitest.StartReplicatedPostgres(t))
+	printf(t, "\n| Three copies, %d messages waiting; per second | Fasti | PostgreSQL 15 | Ratio |\n| --- | ---: | ---: | ---: |\n", backlog)
+	for i, w := range workloads {
+		printf(t, "| %s | %.0f | %.0f | %.2f |\n", w.name, fasti[i], postgres[i], fasti[i]/postgres[i])
+	}
+	printf(t, "\n")
+}
+
+// cycleOfOne is cycle with a single message in each statement.
+func (q *queue) cycleOfOne(conns []*pgx.Conn, span time.Duration) float64 {
+	return perSecond(q.run(conns, span, func(c *pgx.Conn, _ int64) (int64, error) {
+		n, now := q.produced.Add(1)-1, time.Now().UnixMilli()
+		_, err := c.Exec(q.t.Context(), "INSERT INTO messages (id, bucket, ts, consumer, body, version) VALUES ($1, $2, $3, '', $4, 0)",
+			messageID(n), n%queueBuckets, now-1000, q.body())
+		if err != nil {
+			return 0, err
+		}
+		ids, err := q.leaseSome(c, 1)
+		if err != nil {
+			return 0, err
+		}
+		return q.remove(c, ids)
+	}))
 }

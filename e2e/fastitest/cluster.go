@@ -37,6 +37,8 @@ type NodeSpec struct {
 	Roles, Zone string
 	// Args are further flags.
 	Args []string
+	// NoProxy lets the other nodes connect to this one directly, for benchmarks. It has no Link then.
+	NoProxy bool
 }
 
 // ClusterNode is one process of a Cluster, and after Restart the next one with its data.
@@ -49,6 +51,8 @@ type ClusterNode struct {
 	program string
 	args    []string
 	rpc     atomic.Pointer[string]
+	// advertised is the address of Link, or of the node itself if it has none.
+	advertised string
 }
 
 // StartCluster starts three nodes, and returns when any of them may be lost. It also waits until the
@@ -79,20 +83,24 @@ func StartNodes(t testing.TB, specs ...NodeSpec) *Cluster {
 func (c *Cluster) Add(t testing.TB, spec NodeSpec) *ClusterNode {
 	t.Helper()
 	n := &ClusterNode{Dir: t.TempDir(), program: c.Program}
-	n.Link = rpctest.NewProxyAt(t, FreeAddress(t), func() string {
-		if a := n.rpc.Load(); a != nil {
-			return *a
-		}
-		return ""
-	})
-	n.args = []string{"--data", n.Dir, "--advertise", n.Link.Addr(), "--cache", "64MiB", "--zone", spec.Zone}
+	n.advertised = FreeAddress(t)
+	if !spec.NoProxy {
+		n.Link = rpctest.NewProxyAt(t, n.advertised, func() string {
+			if a := n.rpc.Load(); a != nil {
+				return *a
+			}
+			return ""
+		})
+		n.advertised = n.Link.Addr()
+	}
+	n.args = []string{"--data", n.Dir, "--advertise", n.advertised, "--cache", "64MiB", "--zone", spec.Zone}
 	if spec.Roles != "" {
 		n.args = append(n.args, "--roles", spec.Roles)
 	}
 	if len(c.Nodes) > 0 {
 		var join []string
 		for _, other := range c.Nodes {
-			join = append(join, other.Link.Addr())
+			join = append(join, other.advertised)
 		}
 		n.args = append(n.args, "--join", strings.Join(join, ","), "--token", c.Token)
 	}
@@ -112,7 +120,10 @@ func (c *Cluster) Add(t testing.TB, spec NodeSpec) *ClusterNode {
 func (n *ClusterNode) Launch(t testing.TB, args ...string) {
 	t.Helper()
 	// The RPC port is chosen here, because the proxy must find it before the node is ready.
-	rpc := FreeAddress(t)
+	rpc := n.advertised
+	if n.Link != nil {
+		rpc = FreeAddress(t)
+	}
 	n.args = append(n.args, args...)
 	if n.Server != nil && n.SQL != "" {
 		n.args = append(n.args, "--sql", n.SQL, "--http", n.HTTP)

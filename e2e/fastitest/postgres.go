@@ -2,6 +2,7 @@ package fastitest
 
 import (
 	"context"
+	"net"
 	"os"
 	"os/exec"
 	"os/user"
@@ -29,6 +30,35 @@ func PostgresProgram(name string) string { return postgresBin + name }
 // postgres then.
 func StartPostgres(t testing.TB) (dsn string) {
 	t.Helper()
+	return startPostgres(t, initdb(), defaultPort)
+}
+
+// StartReplicatedPostgres is StartPostgres with two standbys, one of which must confirm each commit.
+// All connections use loopback TCP, like those of a cluster.
+func StartReplicatedPostgres(t testing.TB) (dsn string) {
+	t.Helper()
+	host, port, err := net.SplitHostPort(FreeAddress(t))
+	require.NoError(t, err)
+	startPostgres(t, initdb(), port, "-c", "listen_addresses="+host, "-c", "synchronous_standby_names=ANY 1 (first, second)")
+	dsn = "host=" + host + " port=" + port + " user=postgres dbname=postgres sslmode=disable"
+	for _, name := range []string{"first", "second"} {
+		backup := []string{"pg_basebackup", "-d", dsn + " application_name=" + name, "--write-recovery-conf", "--checkpoint=fast", "--no-sync"}
+		startPostgres(t, backup, defaultPort)
+	}
+	AwaitValue(t, dsn, "SELECT count(*)::text FROM pg_stat_replication WHERE sync_state = 'quorum'", "2")
+	return dsn
+}
+
+// defaultPort only names the socket of a server that has no TCP port.
+const defaultPort = "5432"
+
+func initdb() []string {
+	return []string{"initdb", "-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale=C.UTF-8", "--lc-collate=C", "--no-sync"}
+}
+
+// startPostgres starts a server whose data directory the given program creates. The flags override the defaults.
+func startPostgres(t testing.TB, create []string, port string, flags ...string) (dsn string) {
+	t.Helper()
 	Need(t, postgresBin+"postgres")
 	dir, err := os.MkdirTemp("", "fasti-pg-")
 	require.NoError(t, err)
@@ -50,11 +80,11 @@ func StartPostgres(t testing.TB) (dsn string) {
 		return cmd
 	}
 	data := filepath.Join(dir, "data")
-	out, err := command("initdb", "-D", data, "-U", "postgres", "-A", "trust", "-E", "UTF8",
-		"--locale=C.UTF-8", "--lc-collate=C", "--no-sync").CombinedOutput()
+	out, err := command(create[0], append(create[1:], "-D", data)...).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 
-	server, log := command("postgres", "-D", data, "-k", dir, "-c", "listen_addresses=", "-c", "max_connections=200"), &lockedBuffer{}
+	flags = append([]string{"-D", data, "-k", dir, "-p", port, "-c", "listen_addresses=", "-c", "max_connections=200"}, flags...)
+	server, log := command("postgres", flags...), &lockedBuffer{}
 	server.Stdout, server.Stderr = log, log
 	require.NoError(t, server.Start())
 	exit := make(chan error, 1)
@@ -67,7 +97,7 @@ func StartPostgres(t testing.TB) (dsn string) {
 		}
 	})
 	dsn = "host=" + dir + " user=postgres dbname=postgres"
-	require.Eventually(t, func() bool { return ping(dsn) == nil }, 30*time.Second, 50*time.Millisecond, "PostgreSQL does not answer: %s", log)
+	require.Eventually(t, func() bool { return ping(dsn+" port="+port) == nil }, 30*time.Second, 50*time.Millisecond, "PostgreSQL does not answer: %s", log)
 	return dsn
 }
 
