@@ -39,9 +39,9 @@ func StartReplicatedPostgres(t testing.TB) (dsn string) {
 	t.Helper()
 	host, port, err := net.SplitHostPort(FreeAddress(t))
 	require.NoError(t, err)
-	startPostgres(t, initdb(), port, "-c", "listen_addresses="+host, "-c", "synchronous_standby_names=ANY 1 (first, second)")
+	startPostgres(t, initdb(), port, "-c", "listen_addresses="+host, "-c", "synchronous_standby_names=ANY 1 (one, two)")
 	dsn = "host=" + host + " port=" + port + " user=postgres dbname=postgres sslmode=disable"
-	for _, name := range []string{"first", "second"} {
+	for _, name := range []string{"one", "two"} {
 		backup := []string{"pg_basebackup", "-d", dsn + " application_name=" + name, "--write-recovery-conf", "--checkpoint=fast", "--no-sync"}
 		startPostgres(t, backup, defaultPort)
 	}
