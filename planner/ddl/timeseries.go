@@ -8,7 +8,6 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -63,15 +62,16 @@ func (b *binder) widenSlices(t, parent *schema.Table) {
 		b.Options.Level != 0 && b.Options.Level < cluster.LevelKeyRanges {
 		return
 	}
-	var ends [2]float64
+	// The ends are in microseconds. MINVALUE and MAXVALUE do not parse, and leave the width at its greatest.
+	ends := [2]float64{math.Inf(-1), math.Inf(1)}
+	typ := t.Columns[t.Time].Type.Base()
 	for i := range ends {
-		// MINVALUE, MAXVALUE and the infinities leave the width at its greatest.
-		ends[i] = math.Inf(2*i - 1)
-		typ := t.Columns[t.Time].Type.Base()
-		if d, err := value.Parse(typ, strings.Trim(bound.Values[i*len(by.Keys)], "'"), value.Default()); err == nil {
-			if at, ok := estimate.Position(typ.ID, d); ok {
-				ends[i] = at
-			}
+		d, err := value.Parse(typ, strings.Trim(bound.Values[i*len(by.Keys)], "'"), value.Default())
+		if err != nil {
+			continue
+		}
+		if ends[i] = float64(d.I); typ.ID == types.Date {
+			ends[i] *= float64(day)
 		}
 	}
 	if width := int64(min(ends[1]-ends[0], float64(maxPartitionWidth))); width > t.Width {
