@@ -36,8 +36,9 @@ func familyOf(t types.ID) types.ID {
 		return types.Text
 	case types.Bool, types.Float4, types.Float8, types.Numeric, types.Bpchar, types.Date, types.Timestamp, types.Timestamptz, types.UUID, types.Enum:
 		return t
+	default:
+		return 0
 	}
-	return 0
 }
 
 // withoutCasts removes the casts around e that change no value: those to a wider integer, and those

@@ -9,7 +9,7 @@ const (
 	// version, as a range of keys does and any scan of rows that are to be changed or locked.
 	packedRowCost, versionRowCost = 15, 150
 	// entryCost is the cost of reading an index entry, and fetchCost that of then looking up its row.
-	entryCost, fetchCost = 250, 1250
+	entryCost, fetchCost = 100, 1400
 	// sortRowCost is the cost of sorting a row, and topRowCost that of testing whether it is among the first.
 	sortRowCost, topRowCost = 60, 15
 	// hashRowCost is the cost of a row in a hash table, and probeRowCost that of searching the table.

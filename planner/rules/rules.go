@@ -56,7 +56,7 @@ func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error)
 
 	// Conditions pass from each query to the earlier ones that it reads.
 	scans := scanFilters{}
-	for i := len(queries) - 1; i >= 0; i-- {
+	for i := range slices.Backward(queries) {
 		q := &queries[i]
 		if q.with != nil {
 			q.root = filter(q.root, scans.wanted(q.with, o.Params))
