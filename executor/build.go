@@ -308,7 +308,7 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 			return nil, err
 		}
 		if n.Merge {
-			w, err := write.NewMerge(in, inputTypes(n), b.env.Txn, n.Table, n.Derived, n.Checks)
+			w, err := write.NewMerge(in, inputTypes(n), b.env.Txn, n.Table, n.Derived, n.Checks, n.Returning)
 			return b.writer(n.Table, n.Triggers, w, err)
 		}
 		w, err := write.NewUpsert(in, inputTypes(n), b.env.Txn, n.Table, n.Derived, n.Checks, n.Returning)

@@ -19,6 +19,10 @@ func TestTimeSeriesFeaturesWaitForUpgrade(t *testing.T) {
 
 		"CREATE TABLE p (a int8) WITH (partition_by = a, partition_stripe = 8)": cluster.LevelStripes,
 		"CREATE TABLE kept (j jsonb UNIQUE)":                                    cluster.LevelMoreIndexes,
+		"CREATE TABLE kept (name citext)":                                       cluster.LevelRecentSQL,
+		"SELECT to_tsvector('simple', 'a')":                                     cluster.LevelRecentSQL,
+		"SELECT any_value(1)":                                                   cluster.LevelRecentSQL,
+		"SELECT JSON_VALUE('1', '$')":                                           cluster.LevelRecentSQL,
 		"SELECT stats_agg(1)":                                                   cluster.LevelSummaries,
 		"SELECT counter_agg(now(), 1) OVER ()":                                  cluster.LevelSummaries,
 		"CREATE TABLE kept (s statssummary1d[])":                                cluster.LevelSummaries,

@@ -32,6 +32,7 @@ func TestApplications(t *testing.T) {
 		success   string
 	}{
 		{"graphile-worker", "node", []string{"node", "graphile-worker.js"}, "^ok\n$"},
+		{"bullmq", "node", []string{"node", "bullmq.js"}, "^ok\n$"},
 		{"pg-boss", "node", []string{"node", "pg-boss.js"}, "^ok\n$"},
 		{"sequelize", "node", []string{"node", "sequelize.js"}, "^ok\n$"},
 		{"postgres.js", "node", []string{"node", "postgres.js"}, "^ok\n$"},

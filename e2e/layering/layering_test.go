@@ -27,7 +27,7 @@ var order = []string{
 	"kv/read", "kv/internal/txnerr", "kv/internal/indexkey", "kv/internal/writebuf", "kv/internal/colscan", "kv/internal/localscan", "kv/internal/remotescan", "kv/internal/readset",
 	"kv/txn", "kv/move", "kv/balancer", "kv/heal", "kv/rescue", "kv/sim",
 
-	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/ranges", "sql/json", "sql/json/path", "sql/inverted", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
+	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/ranges", "sql/json", "sql/json/path", "sql/textsearch", "sql/trigram", "sql/inverted", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
 	"sql/utility", "sql/parse", "sql/plsyntax", "sql/format", "sql/summary", "sql/value", "sql/pghash", "sql/tochar", "sql/function", "sql/expr", "sql/routine",
 
 	"planner/privilege", "planner/policy", "planner/partition", "planner/keytype", "planner/physical", "planner/logical", "planner/span", "planner/resolve", "planner/stored", "planner/bound", "planner/acl", "planner/bind",
@@ -35,7 +35,7 @@ var order = []string{
 
 	"executor/spool", "executor/op", "executor/op/optest", "executor/sketch", "executor/kernel",
 	"executor/builtin/compare", "executor/builtin/numeric", "executor/builtin/datetime", "executor/builtin/text", "executor/builtin/array",
-	"executor/builtin/json", "executor/builtin/inet", "executor/builtin/ranges", "executor/builtin/series", "executor/builtin/system", "executor/builtin/cast", "executor/builtin/toolkit",
+	"executor/builtin/json", "executor/builtin/inet", "executor/builtin/ranges", "executor/builtin/series", "executor/builtin/system", "executor/builtin/cast", "executor/builtin/toolkit", "executor/builtin/search",
 	"executor/builtin", "executor/compute", "executor/hash", "executor/keyfilter", "executor/demand", "executor/filter",
 	"executor/project", "executor/scan", "executor/scan/scantest", "executor/sort", "executor/agg", "executor/join", "executor/chunk",
 	"executor/window", "executor/gapfill", "executor/limit", "executor/lock", "executor/values", "executor/trigger", "executor/write", "executor/ddl",
@@ -57,15 +57,16 @@ var order = []string{
 // doors names, for each large dependency, the one package that imports it. Raft has a second one,
 // which implements its storage.
 var doors = map[string]string{
-	"go.etcd.io/etcd":                    "meta/etcd",
-	"go.etcd.io/raft":                    "kv/replica kv/raftlog",
-	"github.com/cockroachdb/pebble":      "kv/store",
-	"github.com/pingcap/tidb/pkg/parser": "sql/skel",
-	"github.com/jackc/pgproto3":          "server/pgwire",
-	"github.com/parquet-go/parquet-go":   "cmd/internal/parquetfile",
-	"github.com/minio/minio-go":          "server/backup/place",
-	"github.com/prometheus/prometheus":   "server/prom/query e2e/promql",
-	"github.com/xdg-go/scram":            "server/auth",
+	"go.etcd.io/etcd":                     "meta/etcd",
+	"go.etcd.io/raft":                     "kv/replica kv/raftlog",
+	"github.com/cockroachdb/pebble":       "kv/store",
+	"github.com/pingcap/tidb/pkg/parser":  "sql/skel",
+	"github.com/jackc/pgproto3":           "server/pgwire",
+	"github.com/parquet-go/parquet-go":    "cmd/internal/parquetfile",
+	"github.com/blevesearch/snowballstem": "sql/textsearch",
+	"github.com/minio/minio-go":           "server/backup/place",
+	"github.com/prometheus/prometheus":    "server/prom/query e2e/promql",
+	"github.com/xdg-go/scram":             "server/auth",
 }
 
 // never lists imports that order would allow and the architecture does not.

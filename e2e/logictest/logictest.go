@@ -244,6 +244,9 @@ func cell(v []byte) string {
 // firstUserOID is the smallest OID of what users make: each server has its own.
 const firstUserOID = 16384
 
+// Fasti gives citext and its array fixed OIDs. In PostgreSQL an extension makes them, so they count as a user's there.
+const citextOID, citextArrayOID = 16310, 16311
+
 // typeName names the types that results have by their OIDs; those of users are
 // all "user".
 func typeName(oid uint32) string {
@@ -255,7 +258,7 @@ func typeName(oid uint32) string {
 	if n, ok := names[oid]; ok {
 		return n
 	}
-	if oid >= firstUserOID {
+	if oid >= firstUserOID || oid == citextOID || oid == citextArrayOID {
 		return "user"
 	}
 	return fmt.Sprint("oid:", oid)

@@ -188,6 +188,11 @@ func comparerOf(t types.Type) comparer {
 			return bytes.Compare(a, b)
 		}
 	}
+	if t.ID == types.Citext {
+		return func(v *vector.Vector, r uint16, c *cells, g uint32) int {
+			return bytes.Compare(bytes.ToLower(v.Bytes(int(r))), bytes.ToLower(c.text(g)))
+		}
+	}
 	if t.ID == types.Bpchar {
 		return func(v *vector.Vector, r uint16, c *cells, g uint32) int {
 			return bytes.Compare(bytes.TrimRight(v.Bytes(int(r)), " "), bytes.TrimRight(c.text(g), " "))

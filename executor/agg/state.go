@@ -81,7 +81,7 @@ func stateOf(name string, arg types.Type, args []types.Type, result types.Type) 
 		case types.Interval:
 			return &intervalSum{avg: avg}
 		}
-	case "min", "max":
+	case "min", "max", "any_value": // the least value does not depend on the order of the rows
 		return newExtreme(arg, name == "max")
 	case "first", "last":
 		return &edge{last: name == "last", value: newCells(vector.KindOf(arg)), time: newCells(vector.KindOf(args[1])), cmp: comparerOf(args[1])}

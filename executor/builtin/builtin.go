@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/executor/builtin/json"
 	"github.com/dejaq/fasti/executor/builtin/numeric"
 	"github.com/dejaq/fasti/executor/builtin/ranges"
+	"github.com/dejaq/fasti/executor/builtin/search"
 	"github.com/dejaq/fasti/executor/builtin/series"
 	"github.com/dejaq/fasti/executor/builtin/system"
 	"github.com/dejaq/fasti/executor/builtin/text"
@@ -23,7 +24,8 @@ import (
 var entries = sync.OnceValue(func() kernel.Table {
 	all := kernel.Merge(
 		compare.Entries(), numeric.Entries(), datetime.Entries(), text.Entries(), array.Entries(), json.Entries(),
-		inet.Entries(), system.Entries(), cast.Entries(), toolkit.Entries(), ranges.Entries(),
+		inet.Entries(), system.Entries(), cast.Entries(), toolkit.Entries(), ranges.Entries(), search.Entries(),
+		numeric.SpecialEntries(), datetime.ZonedEntries(), text.RecentEntries(), array.OrderEntries(), cast.IOEntries(),
 	)
 	// These casts are derived from the others, and those of arrays from those of their elements.
 	cast.AddDefaults(all)

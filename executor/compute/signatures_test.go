@@ -104,6 +104,9 @@ func skipped(s *function.Signature) bool {
 	}
 	for _, a := range append(slices.Clone(s.Args), s.Result) {
 		a = map[bool]types.ID{true: types.Int4, false: a}[a == function.Any || a.IsPolymorphic() && a != types.Anyenum && a != types.Anyrange]
+		if id := a.Elem(); id == types.TSVector || id == types.TSQuery || id == types.Citext {
+			return true // their casts are in e2e/logictest/testdata/textsearch.slt
+		}
 		if edgeValues[a] == nil && (kernel.IsNested(a) || a.IsPolymorphic()) {
 			return true // enumerations, ranges, records, arrays over all else
 		}

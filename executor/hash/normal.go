@@ -11,9 +11,9 @@ import (
 
 // Normalizes reports whether values of t, of kind Bytes, may be equal without being
 // the same bytes: numerics of another scale, jsonb and ranges with such, char(n) with other
-// blanks at the end, arrays and records.
+// blanks at the end, citext in another case, arrays and records.
 func Normalizes(t types.Type) bool {
-	return t.ID == types.Numeric || t.ID == types.JSONB || t.ID == types.NumRange || t.ID == types.Bpchar || keys.IsNested(t)
+	return t.ID == types.Numeric || t.ID == types.JSONB || t.ID == types.NumRange || t.ID == types.Bpchar || t.ID == types.Citext || keys.IsNested(t)
 }
 
 // AppendNormal appends bytes that are equal, and ordered, as values of t are; t is a
@@ -24,6 +24,8 @@ func AppendNormal(dst []byte, t types.Type, value []byte, p json.Progress) []byt
 		return json.AppendKey(dst, t, value, p)
 	case t.ID == types.Bpchar:
 		return append(dst, bytes.TrimRight(value, " ")...)
+	case t.ID == types.Citext:
+		return append(dst, bytes.ToLower(value)...)
 	}
 	d, err := decimal.Decode(value)
 	if err != nil {

@@ -50,6 +50,8 @@ func searchOf(key inverted.Key, operator physical.KeyOp, value []byte) inverted.
 		return key.HasAnyKey(value)
 	case physical.KeyHasAllKeys:
 		return key.HasAllKeys(value)
+	case physical.KeyMatches:
+		return key.Matches(value)
 	default:
 		return inverted.All()
 	}

@@ -1,6 +1,8 @@
 package write
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -19,8 +21,8 @@ type Merge struct {
 
 // NewMerge returns a Merge into t. Behind the columns of NewUpsert's input comes one that
 // is TRUE where a row is to be removed.
-func NewMerge(input op.Operator, in []types.Type, store Store, t *schema.Table, derived []expr.Expr, checks []physical.Check) (*Merge, error) {
-	u, err := NewUpsert(input, in, store, t, derived, checks, nil)
+func NewMerge(input op.Operator, in []types.Type, store Store, t *schema.Table, derived []expr.Expr, checks []physical.Check, returning []expr.Expr) (*Merge, error) {
+	u, err := NewUpsert(input, in, store, t, derived, checks, returning)
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +72,12 @@ func (m *Merge) merge(b *vector.Batch) (*vector.Batch, error) {
 	if len(m.gone) == 0 {
 		return stored, err // a trigger may have skipped the row
 	}
-	return b, err
+	if err != nil || m.returning == nil || !slices.ContainsFunc(m.table.Columns, func(c schema.Column) bool { return c.Generated }) {
+		return b, err
+	}
+	// Only stored is sure to have the generated columns of the rows that remain.
+	m.affected += int64(len(m.gone))
+	return stored, m.keepResults(&vector.Batch{Len: b.Len, Sel: m.gone, Cols: b.Cols})
 }
 
 func mergedTwice() error {

@@ -177,6 +177,11 @@ func (w *writer) write(b *vector.Batch) error {
 	if w.returning == nil || b.Count() == 0 {
 		return nil
 	}
+	return w.keepResults(b)
+}
+
+// keepResults computes RETURNING for changed rows.
+func (w *writer) keepResults(b *vector.Batch) error {
 	cols, err := w.returning.Run(w.q, b)
 	if err != nil {
 		return err

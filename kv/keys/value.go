@@ -40,13 +40,13 @@ func Width(t types.Type) int {
 
 // Lossless reports whether Decode returns exactly the value that was encoded.
 // Values of the other types are equal to what was encoded but may print otherwise:
-// -0, 1.50, an interval of 30 days, a char(n) without its padding. Who needs them exactly keeps them elsewhere.
+// -0, 1.50, an interval of 30 days, a char(n) without its padding, a citext in lower case. Who needs them exactly keeps them elsewhere.
 func Lossless(t types.Type) bool {
 	if IsNested(t) {
 		return false
 	}
 	switch t.ID {
-	case types.Float4, types.Float8, types.Interval, types.Numeric, types.Bpchar:
+	case types.Float4, types.Float8, types.Interval, types.Numeric, types.Bpchar, types.Citext:
 		return false
 	}
 	return true
@@ -74,6 +74,9 @@ func Append(dst []byte, t types.Type, d vector.Datum) []byte {
 	}
 	if t.ID == types.Bpchar {
 		return AppendBytes(dst, strings.TrimRight(d.S, " "))
+	}
+	if t.ID == types.Citext {
+		return AppendBytes(dst, strings.ToLower(d.S))
 	}
 	return AppendBytes(dst, d.S)
 }
@@ -117,6 +120,9 @@ func AppendRow(dst []byte, t types.Type, nullable bool, v *vector.Vector, i int)
 	}
 	if t.ID == types.Bpchar {
 		return AppendBytes(dst, bytes.TrimRight(v.Bytes(i), " "))
+	}
+	if t.ID == types.Citext {
+		return AppendBytes(dst, bytes.ToLower(v.Bytes(i)))
 	}
 	return AppendBytes(dst, v.Bytes(i))
 }

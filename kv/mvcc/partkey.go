@@ -20,7 +20,7 @@ func (c *Codec) Packs() bool {
 		return len(c.key) == 0
 	}
 	for _, k := range c.key {
-		if keys.IsNested(k.typ) || k.typ.ID == types.Numeric || k.typ.ID == types.Bpchar || k.typ.ID == types.Interval {
+		if keys.IsNested(k.typ) || k.typ.ID == types.Numeric || k.typ.ID == types.Bpchar || k.typ.ID == types.Citext || k.typ.ID == types.Interval {
 			return false
 		}
 	}

@@ -114,6 +114,9 @@ const (
 	// LevelKeyRanges lets a scan send ranges of the primary key, and read a time-partitioned table in the
 	// order of that key. An earlier release would refuse the ranges, and leave out the packed rows.
 	LevelKeyRanges = 11
+	// LevelRecentSQL allows text search, citext, pg_trgm and the SQL of PostgreSQL 16 to 18. An earlier
+	// release lacks their types and functions.
+	LevelRecentSQL = 11
 	// LevelNarrowStripes allows partition_stripe on an int or a smallint, which an earlier release would hash.
 	LevelNarrowStripes = 11
 	// LevelEphemeralNodes allows gateways without a data directory, whose records an earlier release cannot read.

@@ -88,6 +88,9 @@ const (
 	TsRange //nolint:staticcheck // spelled like its neighbour TstzRange
 	TstzRange
 	DateRange
+	TSVector
+	TSQuery
+	Citext // text that compares by its lower case
 	idEnd
 )
 
@@ -330,6 +333,8 @@ var infos = [idEnd]info{
 	TsRange:    {3908, 3909, -1, "tsrange", "tsrange"},
 	TstzRange:  {3910, 3911, -1, "tstzrange", "tstzrange"},
 	DateRange:  {3912, 3913, -1, "daterange", "daterange"},
+	TSVector:   {3614, 3643, -1, "tsvector", "tsvector"},
+	TSQuery:    {3615, 3645, -1, "tsquery", "tsquery"},
 
 	// PostgreSQL 15 leaves these OIDs unused, and users' objects start at 16384.
 	CounterSummary:    {16300, 16301, -1, "countersummary", "countersummary"},
@@ -337,6 +342,7 @@ var infos = [idEnd]info{
 	TimeWeightSummary: {16304, 16305, -1, "timeweightsummary", "timeweightsummary"},
 	StatsSummary1D:    {16306, 16307, -1, "statssummary1d", "statssummary1d"},
 	StatsSummary2D:    {16308, 16309, -1, "statssummary2d", "statssummary2d"},
+	Citext:            {16310, 16311, -1, "citext", "citext"},
 }
 
 // vectors are the OIDs and names of int2vector and oidvector.
@@ -477,6 +483,9 @@ func Summaries() []Type {
 	return []Type{Of(CounterSummary), Of(GaugeSummary), Of(TimeWeightSummary), Of(StatsSummary1D), Of(StatsSummary2D)}
 }
 
+// OfExtensions returns the built-in types that PostgreSQL gets from extensions.
+func OfExtensions() []Type { return append(Summaries(), Of(Citext)) }
+
 // IsSummary reports whether id is one of Summaries.
 func (id ID) IsSummary() bool { return id >= CounterSummary && id <= StatsSummary2D }
 
@@ -485,7 +494,7 @@ func (id ID) IsSummary() bool { return id >= CounterSummary && id <= StatsSummar
 func All() []Type {
 	var all, arrays []Type
 	for id := Bool; id < idEnd; id++ {
-		if id == Enum || id.IsSummary() {
+		if id == Enum || id == Citext || id.IsSummary() {
 			continue
 		}
 		all = append(all, Of(id))
@@ -498,7 +507,7 @@ func All() []Type {
 
 // IsString reports whether values of t are character strings.
 func (t Type) IsString() bool {
-	return t.ID == Text || t.ID == Varchar || t.ID == Bpchar || t.ID == Name || t.ID == Unknown
+	return t.ID == Text || t.ID == Varchar || t.ID == Bpchar || t.ID == Name || t.ID == Unknown || t.ID == Citext
 }
 
 // IsNumber reports whether t is one of the arithmetic types.

@@ -112,6 +112,8 @@ func (g *grants) split() error {
 	for _, x := range g.Privileges {
 		p, ok := privilegeNamed(x.Name)
 		switch {
+		case x.Name == "maintain" && x.Cols == nil && of.Kind == "table":
+			g.st.Notice("privilege MAINTAIN has no effect: only its owner can maintain a table")
 		case !ok:
 			return sqlerr.New(sqlerr.SyntaxError, "unrecognized privilege type \"%s\"", x.Name)
 		case x.Cols != nil && g.Kind != "TABLE":

@@ -352,10 +352,16 @@ func (b *binder) grantRole(s *ast.Grant) (*bound.Statement, error) {
 			return nil, err
 		}
 		for _, m := range members {
-			if s.Revoke {
+			switch {
+			case s.Revoke:
 				err = g.remove(role, m, s.Option)
-			} else {
-				err = g.add(role, m, s.Option)
+			case s.Inherit != nil && *s.Inherit != m.Role.Inherit:
+				err = sqlerr.NotSupported("a membership whose INHERIT differs from that of role \"%s\"", m.Name).
+					WithHint("Use ALTER ROLE with INHERIT or NOINHERIT, which applies to all memberships of the role.")
+			default:
+				if err = g.add(role, m, s.Option); err == nil && s.DropsAdmin {
+					err = g.remove(role, m, true)
+				}
 			}
 			if err != nil {
 				return nil, err

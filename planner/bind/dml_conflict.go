@@ -196,7 +196,7 @@ func (b *Binder) onConflictNothing(n logical.Node, t *schema.Table, ids []int, a
 // are stored, with the columns of row: a new row as it is, and of one that collides
 // the row in its way with what SET says. Rows for which WHERE is not TRUE are dropped. removed
 // becomes their xmax.
-func (b *Binder) onConflictUpdate(n logical.Node, t *schema.Table, v *through, access *privilege.Access, c *ast.OnConflict, arbiters []schema.TableID, checks []physical.Check, excluded, row *item, removed itemCol, ctes *scope) (*logical.Upsert, error) {
+func (b *Binder) onConflictUpdate(n logical.Node, t *schema.Table, v *through, access *privilege.Access, c *ast.OnConflict, arbiters []schema.TableID, checks []physical.Check, excluded, row, replaced *item, removed itemCol, ctes *scope) (*logical.Upsert, error) {
 	derived, err := b.IndexExprs(t)
 	if err != nil {
 		return nil, err
@@ -284,6 +284,12 @@ func (b *Binder) onConflictUpdate(n logical.Node, t *schema.Table, v *through, a
 	// PostgreSQL locks the rows that it changes here before it does, which their xmax tells.
 	p.Exprs = append(p.Exprs, expr.Case{Whens: []expr.When{{Cond: isNew, Then: notRemoved()}}, Else: ownXID(), T: removed.t})
 	p.Out = append(p.Out, removed.col())
+	if replaced != nil {
+		p.Exprs, p.Out = append(p.Exprs, conflict.Locator.Ref()), append(p.Out, replaced.present.col())
+		for i, c := range replaced.cols {
+			p.Exprs, p.Out = append(p.Exprs, conflict.Old[i].Ref()), append(p.Out, c.col())
+		}
+	}
 	for i, col := range t.Columns {
 		proposed := expr.Column{Index: excluded.cols[i].id, T: col.Type}
 		var kept expr.Expr = expr.Column{Index: old.cols[i].id, T: col.Type}

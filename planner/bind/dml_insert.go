@@ -105,6 +105,20 @@ func (b *Binder) insert(s *ast.Insert) (*bound.Statement, error) {
 	if onConflict != nil && !onConflict.Nothing {
 		removed = itemCol{name: removed.name, id: b.id(), t: removed.t}
 	}
+	// For RETURNING old, replaced gets the columns of the row that ON CONFLICT updates.
+	var replaced, before *item
+	var hidden []itemCol
+	if onConflict != nil && !onConflict.Nothing && s.Versions != (ast.RowVersions{}) {
+		replaced = b.rowItem(t, "").readable(access, t)
+		replaced.present, hidden = &itemCol{id: b.id(), t: types.Of(types.Tid)}, replaced.cols
+		if before, err = b.seen(v, replaced); err != nil {
+			return nil, err
+		}
+		before = whenPresent(before, *replaced.present)
+	}
+	if rsc, err = withVersions(b, rsc, s.Versions, before, seen, hidden...); err != nil {
+		return nil, err
+	}
 	r, err := b.returning(&s.Returning, t, rsc, removed)
 	if err != nil {
 		return nil, err
@@ -145,7 +159,7 @@ func (b *Binder) insert(s *ast.Insert) (*bound.Statement, error) {
 			conflict.Triggers, triggers.AfterConflict = triggers, true
 		}
 	default:
-		u, err := b.onConflictUpdate(node, t, v, access, onConflict, arbiters, checks, proposed, row, removed, sc)
+		u, err := b.onConflictUpdate(node, t, v, access, onConflict, arbiters, checks, proposed, row, replaced, removed, sc)
 		if err != nil {
 			return nil, err
 		}

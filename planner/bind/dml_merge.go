@@ -1,6 +1,8 @@
 package bind
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -23,7 +25,12 @@ type merging struct {
 	subs               []attachment // of the values
 	// rows are by the number of the WHEN the new rows that it stores, nil for none.
 	rows [][]expr.Expr
-	gone []int // the numbers of those that delete
+	// row has the columns that are stored, and passed the further ones that RETURNING needs.
+	row    *item
+	passed logical.Project
+	// hasSource is NULL for a row of the target that no row of the source matches. It is nil unless a WHEN asks for those.
+	hasSource expr.Expr
+	gone      []int // the numbers of those that delete
 }
 
 // merge binds MERGE. The source is joined with the target; for each row of that the first
@@ -50,6 +57,7 @@ func (b *Binder) merge(s *ast.Merge) (*bound.Statement, error) {
 	if m.target, err = b.rowsToChange(0, s.Table, nil, sc); err != nil {
 		return nil, err
 	}
+	m.row = b.rowItem(m.target.table, "")
 	if err := m.target.reveal(schema.Select); err != nil {
 		return nil, err
 	}
@@ -72,6 +80,10 @@ func (b *Binder) merge(s *ast.Merge) (*bound.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
+	r, err := m.bindReturning(s, when)
+	if err != nil {
+		return nil, err
+	}
 	u, err := m.write(when)
 	if err == nil {
 		u.Input, err = m.target.security.checkNewRows(u.Input, u.Row, &u.Checks, newRows...)
@@ -79,7 +91,8 @@ func (b *Binder) merge(s *ast.Merge) (*bound.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.written("MERGE", u, returned{}), nil
+	u.Returning, u.Out = r.exprs, r.out
+	return b.written("MERGE", u, r), nil
 }
 
 // join makes the node that gives each source row with its target rows.
@@ -103,6 +116,18 @@ func (m *merging) join(s *ast.Merge) error {
 			kind = physical.Right
 		}
 	}
+	if slices.ContainsFunc(s.Whens, func(w ast.MergeWhen) bool { return w.BySource }) {
+		if err := requireRecentSQL(m.Binder, "WHEN NOT MATCHED BY SOURCE"); err != nil {
+			return err
+		}
+		marker := m.col("source", expr.Bool)
+		marked := &logical.Project{Input: source, Exprs: []expr.Expr{boolConst(true)}, Out: []logical.Col{marker}}
+		for _, c := range source.Cols() {
+			marked.Exprs, marked.Out = append(marked.Exprs, c.Ref()), append(marked.Out, c)
+		}
+		source, m.hasSource = marked, marker.Ref()
+		kind = map[physical.JoinKind]physical.JoinKind{physical.Inner: physical.Left, physical.Right: physical.Full}[kind]
+	}
 	on, subs := m.matched.in(inOn), []attachment(nil)
 	on.scalars = &subs
 	cond, err := m.condition(s.On, on, "JOIN/ON")
@@ -115,6 +140,11 @@ func (m *merging) join(s *ast.Merge) error {
 
 // sees returns the scope of a WHEN.
 func (m *merging) sees(w *ast.MergeWhen) *scope {
+	if w.BySource {
+		sc := *m.matched
+		sc.items = sc.items[:1]
+		return &sc
+	}
 	if w.Matched {
 		return m.matched
 	}
@@ -128,14 +158,17 @@ func (m *merging) choose(whens []ast.MergeWhen) (logical.Col, error) {
 	when := m.col("when", types.Of(types.Int4))
 	nothing := expr.Const{Value: vector.NullDatum, T: when.T}
 	number := expr.Case{Else: nothing, T: when.T}
-	fails := false          // a condition may fail for rows that it is not meant for
-	last := map[bool]bool{} // whether a WHEN without a condition was there
+	fails := false             // a condition may fail for rows that it is not meant for
+	last := map[[2]bool]bool{} // whether a WHEN without a condition was there
 	for i := range whens {
 		w := &whens[i]
-		if last[w.Matched] {
+		if last[[2]bool{w.Matched, w.BySource}] {
 			return when, sqlerr.New(sqlerr.SyntaxError, "unreachable WHEN clause specified after unconditional WHEN clause")
 		}
 		cond := expr.Expr(expr.IsNull{X: m.target.locator.Ref(), Not: w.Matched})
+		if w.Matched && m.hasSource != nil {
+			cond = expr.And{Args: []expr.Expr{cond, expr.IsNull{X: m.hasSource, Not: !w.BySource}}}
+		}
 		if w.Cond != nil {
 			sc := m.sees(w).in(inWhen)
 			sc.scalars = &subs
@@ -149,7 +182,7 @@ func (m *merging) choose(whens []ast.MergeWhen) (logical.Col, error) {
 			fails = fails || expr.EffectOf(more) != expr.Pure
 			cond = expr.And{Args: []expr.Expr{cond, clean(more, sc.level)}}
 		}
-		last[w.Matched] = w.Cond == nil
+		last[[2]bool{w.Matched, w.BySource}] = w.Cond == nil
 		then := nothing
 		if w.Action != "NOTHING" {
 			then = numbered(i)
@@ -289,7 +322,8 @@ func (m *merging) write(when logical.Col) (*logical.Upsert, error) {
 	if m.target.security != nil { // the policies for a new row depend on its WHEN
 		p.Exprs, p.Out = append(p.Exprs, when.Ref()), append(p.Out, when)
 	}
-	row := m.rowItem(m.target.table, "")
+	p.Exprs, p.Out = append(p.Exprs, m.passed.Exprs...), append(p.Out, m.passed.Out...)
+	row := m.row
 	for c, col := range m.target.table.Columns {
 		v := expr.Case{Else: expr.Column{Index: m.target.item.cols[c].id, T: col.Type}, T: col.Type}
 		for i, values := range m.rows {

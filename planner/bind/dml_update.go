@@ -185,6 +185,9 @@ func (b *Binder) update(s *ast.Update) (*bound.Statement, error) {
 	rsc.items = append(rsc.items, sc.items[1:]...)
 	rsc.entries = append(rsc.entries, sc.entries[1:]...)
 	u := &logical.Update{Table: c.table, Old: c.old, Locator: c.locator.ID, OldTime: b.needsOldTime(c.table)}
+	if rsc, err = withVersions(b, rsc, s.Versions, sc.items[0], seen, c.item.cols...); err != nil {
+		return nil, err
+	}
 	r, err := b.returning(&s.Returning, c.table, rsc, xmax(notRemoved()))
 	if err != nil {
 		return nil, err
@@ -365,6 +368,9 @@ func (b *Binder) delete(s *ast.Delete) (*bound.Statement, error) {
 	}
 	d := &logical.Delete{Input: c.node, Old: c.old, Table: c.table, Locator: c.locator.ID, OldTime: b.needsOldTime(c.table)}
 	if d.Derived, err = b.IndexExprs(c.table); err != nil {
+		return nil, err
+	}
+	if sc, err = withVersions(b, sc, s.Versions, sc.items[0], nil); err != nil {
 		return nil, err
 	}
 	r, err := b.returning(&s.Returning, c.table, sc, xmax(ownXID()))

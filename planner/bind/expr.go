@@ -208,7 +208,7 @@ func (b *Binder) constant(e *ast.Const) (expr.Expr, error) {
 
 // call resolves a function or operator over bound arguments and casts them.
 func (b *Binder) call(name string, args []expr.Expr, pos int) (expr.Expr, error) {
-	sig, err := function.Resolve(name, typesOf(args))
+	sig, err := function.Resolve(citextOperator(name, args), typesOf(args))
 	if err != nil {
 		return nil, resolve.WithPosition(err, pos)
 	}
@@ -265,6 +265,11 @@ func (b *Binder) arguments(sig *function.Signature, args []expr.Expr, pos int) (
 			return nil, result, err
 		}
 	}
+	if sig.Recent {
+		if err := requireRecentSQL(b, "function "+sig.Name); err != nil {
+			return nil, result, err
+		}
+	}
 	if sig.UsesSummaries() {
 		if err := b.RequireLevel(cluster.LevelSummaries, "function "+sig.Name); err != nil {
 			return nil, result, err
@@ -312,6 +317,9 @@ func isComparison(op string) bool {
 
 func (b *Binder) binary(e *ast.Binary, sc *scope) (expr.Expr, error) {
 	if e.Schema != "" && e.Schema != "pg_catalog" {
+		if x, err := extensionOperator(b, e, sc); x != nil || err != nil {
+			return x, err
+		}
 		return nil, b.missingOperator(e.Schema, e.Op, []ast.Expr{e.L, e.R}, e.Pos, sc)
 	}
 	if x, ok, err := b.arrowAccessor(e, sc); ok {
@@ -449,6 +457,9 @@ func (b *Binder) isTest(e *ast.IsTest, sc *scope) (expr.Expr, error) {
 			return expr.IsNull{X: x, Not: e.Not}, nil
 		}
 		return expr.IsTruth{X: x, Want: e.What == "TRUE", Not: e.Not}, nil
+	}
+	if options, ok := strings.CutPrefix(e.What, "JSON"); ok {
+		return isJSON(b, e, options, sc)
 	}
 	if form, ok := strings.CutSuffix(e.What, "NORMALIZED"); ok {
 		return b.isNormalized(e, strings.TrimSpace(form), sc)
@@ -776,6 +787,10 @@ func CollationName(n ast.Name, pos int) (string, error) {
 	switch name := n.Parts[len(n.Parts)-1]; name {
 	case "C", "POSIX", "default", "ucs_basic":
 		return name, nil
+	case "pg_c_utf8", "C.utf8", "C.UTF-8": // these sort by bytes and know the cases of Unicode, like the default
+		return "default", nil
+	case "pg_unicode_fast", "unicode":
+		return "", sqlerr.NotSupported("collation \"%s\"", name).At(pos)
 	}
 	return "", sqlerr.New(sqlerr.UndefinedObject, "collation \"%s\" for encoding \"UTF8\" does not exist", resolve.JoinName(n.Parts)).At(pos)
 }

@@ -94,6 +94,9 @@ func (b *Binder) function(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 			return b.collationFor(e.Args[0].Expr, sc)
 		}
 	}
+	if x, err := recentCall(b, name, e, sc); x != nil || err != nil {
+		return x, err
+	}
 	if _, _, ok := sequenceArgs(name); ok {
 		return b.sequenceCall(name, e, sc)
 	}
@@ -186,6 +189,10 @@ func (b *Binder) resolve(name string, e *ast.FuncCall, sc *scope) (*function.Sig
 
 // resolveBound is resolve for what callArgs has given.
 func (b *Binder) resolveBound(name string, e *ast.FuncCall, args []expr.Expr, names []string) (*function.Signature, []expr.Expr, error) {
+	args, names, err := citextFlags(b, name, args, names)
+	if err != nil {
+		return nil, nil, err
+	}
 	sig, order, err := signature(name, e, args, names)
 	if err != nil {
 		return nil, nil, err

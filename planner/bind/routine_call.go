@@ -109,6 +109,8 @@ func (b *Binder) builtinRank(e *ast.FuncCall, spaces []string) int {
 	switch {
 	case b.viewing != nil && !b.viewing.record, len(e.Name.Parts) > 1:
 		return -1
+	case function.IsRecentName(e.Name.Parts[0]): // a user's own version keeps being called
+		return 2 * len(spaces)
 	case slices.Contains(spaces, "pg_catalog"):
 		return 2*slices.Index(spaces, "pg_catalog") + 1
 	}
@@ -128,7 +130,7 @@ func (c clause) isDerived() bool { return c == inGenerated || c == inIndex || c 
 // if the call does not mean a user-defined one. The caller must then bind it as a built-in.
 func (b *Binder) resolveRoutine(e *ast.FuncCall, sc *scope, inCall bool) (*routineCall, error) {
 	list := b.routinesNamed(e)
-	if len(list) == 0 {
+	if len(list) == 0 || e.JSON != nil {
 		return nil, nil
 	}
 	undo, entered := sc.checkpoint(), b.entered

@@ -249,11 +249,7 @@ func (b *Binder) subqueryRef(t *ast.SubqueryRef, sc *scope) (logical.Node, []*it
 		return nil, nil, err
 	}
 	it := resultItem("", r.cols)
-	if t.Alias.Name == "" {
-		return nil, nil, sqlerr.New(sqlerr.SyntaxError, "subquery in FROM must have an alias").
-			WithHint("For example, FROM (SELECT ...) [AS] foo.").At(t.Pos)
-	}
-	it.relSeen = true
+	it.relSeen = t.Alias.Name != ""
 	if err := it.rename(t.Alias, "subquery", t.Pos); err != nil {
 		return nil, nil, err
 	}

@@ -49,6 +49,8 @@ func (r *referenceWalk) visit(node any) bool {
 		return r.within(*x)
 	case *ast.Update:
 		return r.within(*x)
+	case *ast.Merge:
+		return r.within(*x)
 	case *ast.Delete:
 		return r.within(*x)
 	}

@@ -444,7 +444,7 @@ func (b *binder) constraintUsing(c *bound.Change, st *bound.Statement, t *schema
 		return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "index \"%s\" is not valid", k.Using).At(k.Pos)
 	case !x.Unique:
 		return unfit(sqlerr.WrongObjectType, "\"%s\" is not a unique index")
-	case slices.ContainsFunc(x.Keys, func(k schema.IndexKey) bool { return k.Column < 0 }):
+	case slices.ContainsFunc(x.Keys, func(k schema.IndexKey) bool { return k.Column < 0 && jsonbColumnOf(t, k) < 0 }):
 		return unfit(sqlerr.WrongObjectType, "index \"%s\" contains expressions")
 	case x.Predicate != "":
 		return unfit(sqlerr.WrongObjectType, "\"%s\" is a partial index")
@@ -467,7 +467,8 @@ func (b *binder) constraintUsing(c *bound.Change, st *bound.Statement, t *schema
 		x.Name, x.Constraint = k.Name, true
 		return nil
 	}
-	for _, i := range x.Columns() {
+	for _, key := range x.Keys {
+		i := max(key.Column, jsonbColumnOf(t, key))
 		k.Cols = append(k.Cols, t.Columns[i].Name)
 	}
 	t.Indexes = slices.DeleteFunc(t.Indexes, func(x schema.Index) bool { return x.Name == k.Using })

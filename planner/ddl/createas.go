@@ -20,11 +20,8 @@ func (b *binder) createTableAs(s *ast.CreateTable) (*bound.Statement, error) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "SELECT ... INTO is not allowed here").At(into.Name.Pos)
 	}
 	st, err := b.SelectStatement(s.As)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case b.HasWritingCTEs():
-		return nil, sqlerr.NotSupported("CREATE TABLE AS of a query with a data-modifying statement in WITH").At(s.Pos)
 	}
 	t, exists, err := b.newTable(s)
 	if err != nil || exists != nil {

@@ -304,7 +304,7 @@ func operatorClass(class *ast.Name, method string, t types.Type) error {
 	if class == nil {
 		return nil
 	}
-	const all = "array bit bool bpchar bpchar_pattern bytea char cidr date enum float4 float8 inet int2 int4 int8 interval jsonb " +
+	const all = "array bit bool bpchar bpchar_pattern bytea char cidr citext citext_pattern date enum float4 float8 inet int2 int4 int8 interval jsonb " +
 		"macaddr macaddr8 money multirange name numeric oid oidvector pg_lsn range record record_image text text_pattern tid time " +
 		"timestamp timestamptz timetz tsquery tsvector uuid varbit varchar varchar_pattern xid8"
 	var own string
@@ -317,6 +317,8 @@ func operatorClass(class *ast.Name, method string, t types.Type) error {
 		own = "range"
 	case id == types.Text, id == types.Varchar:
 		own = "text text_pattern varchar varchar_pattern"
+	case id == types.Citext:
+		own = "citext citext_pattern text text_pattern varchar varchar_pattern"
 	case id == types.Bpchar:
 		own = "bpchar bpchar_pattern"
 	case id == types.Inet, id == types.Cidr:
@@ -328,6 +330,9 @@ func operatorClass(class *ast.Name, method string, t types.Type) error {
 	}
 	written := resolve.JoinName(class.Parts)
 	name, ok := strings.CutSuffix(strings.TrimPrefix(written, "pg_catalog."), "_ops")
+	if last := class.Parts[len(class.Parts)-1]; strings.HasPrefix(last, "citext_") { // in the schema of its extension
+		name, ok = strings.CutSuffix(last, "_ops")
+	}
 	switch {
 	case !ok || !slices.Contains(strings.Fields(all), name):
 		return sqlerr.New(sqlerr.UndefinedObject, "operator class \"%s\" does not exist for access method \"%s\"", written, cmp.Or(method, "btree"))
@@ -352,6 +357,11 @@ func isJSONBColumn(t *schema.Table, name string) bool {
 	return i >= 0 && t.Columns[i].Type.ID == types.JSONB
 }
 
+// jsonbColumnOf returns the ordinal of the jsonb column that a key stands for, or -1.
+func jsonbColumnOf(t *schema.Table, key schema.IndexKey) int {
+	return slices.IndexFunc(t.Columns, func(c schema.Column) bool { return c.Type.ID == types.JSONB && key.Expr == format.Ident(c.Name) })
+}
+
 // checkOrderedKey is indexable for a key that can be an expression.
 func (b *binder) checkOrderedKey(t types.Type) error {
 	if t.ID == types.JSONB {
@@ -366,7 +376,7 @@ func indexable(t types.Type) error {
 	case types.Bool, types.Int2, types.Int4, types.Int8, types.Float4, types.Float8, types.Numeric, types.Date, types.Time, types.Timetz,
 		types.Timestamp, types.Timestamptz, types.Interval, types.UUID, types.Text, types.Varchar, types.Bpchar, types.Char, types.Name,
 		types.Bytea, types.Inet, types.Cidr, types.Bit, types.Varbit, types.Int4Range, types.Int8Range, types.TsRange, types.TstzRange, types.DateRange,
-		types.OID, types.Xid8, types.Enum:
+		types.OID, types.Xid8, types.Enum, types.Citext, types.TSVector, types.TSQuery:
 		return nil
 	}
 	if err := bind.CheckKeyType(t); err != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 // Fasti reads an integer time column as a count of its time_unit since 1970. So set_integer_now_func
-// stores no function. It calls the function once, and takes the unit from the result.
+// stores no function. It calls the function, and takes the unit from the result.
 
 // PresentOf returns the query that calls the function which a call of set_integer_now_func names.
 func PresentOf(c *Call, v *value.Settings) (ast.Stmt, error) {
@@ -55,7 +55,7 @@ func (b *binder) setIntegerNowFunc(c *Call) (*bound.Statement, error) {
 			WithHint("A custom time function can only be set for hypertables that have integer time dimensions.")
 	case c.TimeUnit == "":
 		return nil, sqlerr.NotSupported("set_integer_now_func with this function").
-			WithDetail("The function must be one SQL expression that returns the current time in s, ms, us or ns since 1970.").
+			WithDetail("The function must return now() in s, ms, us or ns since 1970.").
 			WithHint("Name the unit instead, for example: ALTER TABLE %s.%s SET (time_unit = 's').", format.Ident(t.Namespace), format.Ident(t.Name))
 	case t.RetentionSuspended():
 		return nil, checkRetentionUnit(t)

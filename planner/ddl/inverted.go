@@ -45,7 +45,7 @@ func checkKeyOfIndex(x *schema.Index, i int, t types.Type) error {
 	var fits bool
 	switch class {
 	case "":
-		if fits = t.ID == types.JSONB || t.ID.IsArray(); !fits {
+		if fits = t.ID == types.JSONB || t.ID == types.TSVector || t.ID.IsArray(); !fits {
 			return sqlerr.New(sqlerr.UndefinedObject, "data type %s has no default operator class for access method \"gin\"", t.Plain()).
 				WithHint("You must specify an operator class for the index or define a default operator class for the data type.")
 		}
@@ -54,6 +54,7 @@ func checkKeyOfIndex(x *schema.Index, i int, t types.Type) error {
 	case "array_ops":
 		fits = t.ID.IsArray()
 	case "tsvector_ops":
+		fits = t.ID == types.TSVector
 	default:
 		return sqlerr.New(sqlerr.UndefinedObject, "operator class \"%s\" does not exist for access method \"gin\"", class)
 	}

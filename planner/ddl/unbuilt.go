@@ -32,7 +32,7 @@ func className(k ast.IndexKey) string {
 // needsExtension reports whether the gin index x has a key that PostgreSQL needs btree_gin or pg_trgm for.
 func needsExtension(t *schema.Table, x *schema.Index, s *ast.CreateIndex) bool {
 	for i, k := range s.Keys {
-		if typ := t.KeyType(x, i); !typ.ID.IsArray() && typ.ID != types.JSONB && checkUnbuiltKey("gin", className(k), typ) == nil {
+		if typ := t.KeyType(x, i); !typ.ID.IsArray() && typ.ID != types.JSONB && typ.ID != types.TSVector && checkUnbuiltKey("gin", className(k), typ) == nil {
 			return true
 		}
 	}
@@ -73,6 +73,8 @@ func unbuiltClasses(method string, t types.Type) (classes []string) {
 		return []string{"jsonb_ops", schema.PathClass}
 	case t.ID.IsArray() && method == "gin":
 		return []string{"array_ops"}
+	case t.ID == types.TSVector && method != "brin":
+		return []string{"tsvector_ops"}
 	case t.ID.IsRange() && method != "gin":
 		names = []string{"range"}
 	case t.ID.IsArray() || t.ID.IsRange() || indexable(t) != nil:
@@ -81,7 +83,7 @@ func unbuiltClasses(method string, t types.Type) (classes []string) {
 		names = []string{"enum"}
 	case t.ID == types.Cidr:
 		names = append(names, "inet")
-	case t.ID == types.Text || t.ID == types.Varchar:
+	case t.ID == types.Text || t.ID == types.Varchar || t.ID == types.Citext:
 		names, classes = []string{"text", "varchar"}, map[string][]string{"gin": {"gin_trgm_ops"}, "gist": {"gist_trgm_ops"}}[method]
 	}
 	for _, name := range names {

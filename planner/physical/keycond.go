@@ -35,11 +35,12 @@ const (
 	KeyHasKey
 	KeyHasAnyKey
 	KeyHasAllKeys
+	KeyMatches
 	keyOpEnd
 )
 
 func (o KeyOp) String() string {
-	return [...]string{"<", "<=", "=", ">=", ">", "IN", "ANY", "IS NULL", "IS NOT NULL", "LIKE", "^@", "~", "@>", "&&", "?", "?|", "?&"}[o]
+	return [...]string{"<", "<=", "=", ">=", ">", "IN", "ANY", "IS NULL", "IS NOT NULL", "LIKE", "^@", "~", "@>", "&&", "?", "?|", "?&", "@@"}[o]
 }
 
 // Fixes reports whether the condition leaves single values of the key, so that the

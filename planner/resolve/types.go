@@ -89,6 +89,10 @@ func BuiltinTypeID(name string) (types.ID, bool) {
 		return types.Refcursor, true
 	case "xid8":
 		return types.Xid8, true
+	case "tsvector":
+		return types.TSVector, true
+	case "tsquery":
+		return types.TSQuery, true
 	case "pg_snapshot":
 		return types.PgSnapshot, true
 	case "tid":
@@ -109,7 +113,7 @@ func BuiltinTypeID(name string) (types.ID, bool) {
 			return id, true
 		}
 	}
-	for _, t := range types.Summaries() {
+	for _, t := range types.OfExtensions() {
 		if name == t.Udt() {
 			return t.ID, true
 		}
@@ -121,9 +125,9 @@ func BuiltinTypeID(name string) (types.ID, bool) {
 // has not; serial counts.
 func unsupportedType(name string) bool {
 	const list = " serial serial4 bigserial serial8 smallserial serial2 xml" +
-		" money macaddr macaddr8 point line lseg box path polygon circle tsvector tsquery" +
+		" money macaddr macaddr8 point line lseg box path polygon circle" +
 		" int4multirange int8multirange nummultirange tsmultirange tstzmultirange datemultirange " +
-		" cid pg_lsn record hstore citext geometry geography "
+		" cid pg_lsn record hstore geometry geography "
 	return name != "" && !strings.Contains(name, " ") && strings.Contains(list, " "+name+" ")
 }
 

@@ -25,6 +25,9 @@ func (r *Resolver) LookupType(n ast.TypeName, stored *types.Def) (types.Type, er
 	if err == nil && t.ID.Elem().IsSummary() {
 		err = r.RequireLevel(cluster.LevelSummaries, "type "+t.String())
 	}
+	if id := t.ID.Elem(); err == nil && (id == types.TSVector || id == types.TSQuery || id == types.Citext) {
+		err = r.RequireLevel(cluster.LevelRecentSQL, "type "+t.String())
+	}
 	return t, err
 }
 
@@ -37,7 +40,8 @@ func (r *Resolver) lookupType(n ast.TypeName, stored *types.Def) (types.Type, er
 	parts := n.Name.Parts
 	name := parts[len(parts)-1]
 	if len(parts) == 1 || parts[len(parts)-2] == "pg_catalog" {
-		if _, ok := BuiltinTypeID(name); ok || len(parts) > 1 {
+		// Users may have defined their own citext, which PostgreSQL has in an extension.
+		if id, ok := BuiltinTypeID(name); ok && id != types.Citext || len(parts) > 1 {
 			return BuiltinType(n)
 		}
 	}
@@ -61,6 +65,9 @@ func (r *Resolver) lookupType(n ast.TypeName, stored *types.Def) (types.Type, er
 	switch {
 	case d == nil && err != nil:
 		return types.Type{}, err
+	case d == nil && name == "citext": // in whichever schema its extension is said to be
+		n.Name.Parts = []string{name}
+		return BuiltinType(n)
 	case d == nil && r.isRowType(n.Name):
 		return types.Type{}, sqlerr.NotSupported("row type of system relation \"%s\"", name).At(n.Pos)
 	case d == nil && len(parts) > 1 && parts[len(parts)-2] != "public":

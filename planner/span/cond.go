@@ -257,6 +257,12 @@ func (k Column) termCond(f expr.Expr) (c physical.KeyCond, ok bool) {
 		if c.Op = physical.KeyOverlaps; !k.is(key) {
 			key, value = value, key
 		}
+	case "@@":
+		if key.Type().ID == types.TSQuery {
+			key, value = value, key
+		}
+		c.Op, c.Values = physical.KeyMatches, []expr.Expr{value}
+		return c, k.Type.ID == types.TSVector && k.is(key) && expr.IsConstant(value)
 	case "?":
 		c.Op = physical.KeyHasKey
 	case "?|":

@@ -75,6 +75,8 @@ func outputNames(tree *Tree) map[*ast.Target]string {
 			list = s.Returning
 		case *ast.Update:
 			list = s.Returning
+		case *ast.Merge:
+			list = s.Returning
 		case *ast.Delete:
 			list = s.Returning
 		}

@@ -262,7 +262,6 @@ select a from t where a = (select max(x) from u)
 select a from t where a = (select y from u)
 select a from t where a > all (select a from u where zz = 1)
 select a from t where a = any (select b from u)
-select a from (select a from t)
 select a from t where a in (select u.a from u where u.b = t.b)
 select q.* from (select 'x' as s, null as n) q
 select q.s + 1 from (select '1' as s) q

@@ -50,7 +50,7 @@ func TestOptionErrors(t *testing.T) {
 		{"to", "format csv, force_quote (zz)", `42P10 FORCE_QUOTE column "zz" not referenced by COPY`},
 		{"to", "format csv, force_not_null (n)", "0A000 COPY force not null only available using COPY FROM"},
 		{"from", "force_not_null (n)", "0A000 COPY force not null available only in CSV mode"},
-		{"from", "format csv, force_not_null *", `22023 argument to option "force_not_null" must be a list of column names`},
+		{"from", "format csv, force_not_null 1", `22023 argument to option "force_not_null" must be a list of column names`},
 		{"from", "format csv, force_not_null (zz)", `42P10 FORCE_NOT_NULL column "zz" not referenced by COPY`},
 		{"to", "format csv, force_null (n)", "0A000 COPY force null only available using COPY FROM"},
 		{"from", "force_null (n)", "0A000 COPY force null available only in CSV mode"},

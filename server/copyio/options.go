@@ -47,6 +47,11 @@ type Options struct {
 	ForceQuote, ForceNotNull, ForceNull Names
 	// Freeze asks PostgreSQL to spare a later vacuum; it changes nothing here.
 	Freeze bool
+	// SkipsBadRows is ON_ERROR ignore. RejectLimit, unless it is 0, is the most rows that may be skipped.
+	SkipsBadRows bool
+	RejectLimit  int64
+	// Verbosity is LOG_VERBOSITY: "silent", "verbose" or the default.
+	Verbosity string
 	// Compact allows a short form for values with a huge text (compact.go). Only backups may set it,
 	// because the reader trusts that form.
 	Compact bool
@@ -116,17 +121,19 @@ func (p *parser) option(o ast.Option) (err error) {
 	case "header":
 		return p.header(o)
 	case "force_quote":
-		p.o.ForceQuote, err = names(o, true)
+		p.o.ForceQuote, err = names(o)
 	case "force_not_null":
-		p.o.ForceNotNull, err = names(o, false)
+		p.o.ForceNotNull, err = names(o)
 	case "force_null":
-		p.o.ForceNull, err = names(o, false)
+		p.o.ForceNull, err = names(o)
 	case "encoding":
 		p.o.Encoding, err = encoding(o)
 	case "freeze":
 		p.o.Freeze, err = boolean(o)
-	case "convert_selectively":
-		return sqlerr.NotSupported("COPY option convert_selectively").At(o.Pos)
+	case "on_error", "reject_limit", "log_verbosity":
+		return p.skipOption(o)
+	case "convert_selectively", "default":
+		return sqlerr.NotSupported("COPY option %s", o.Name).At(o.Pos)
 	default:
 		return sqlerr.New(sqlerr.SyntaxError, `option "%s" not recognized`, o.Name).At(o.Pos)
 	}
@@ -156,8 +163,13 @@ func (p *parser) header(o ast.Option) error {
 func (p *parser) check() error {
 	o := &p.o
 	csv := o.Format == CSV
+	if o.RejectLimit > 0 && !o.SkipsBadRows {
+		return sqlerr.New(sqlerr.InvalidParameterValue, "COPY REJECT_LIMIT requires ON_ERROR to be set to IGNORE")
+	}
 	if o.Binary() {
 		switch {
+		case o.SkipsBadRows:
+			return sqlerr.New(sqlerr.SyntaxError, "only ON_ERROR STOP is allowed in BINARY mode")
 		case p.delimiter != nil:
 			return sqlerr.New(sqlerr.SyntaxError, "cannot specify DELIMITER in BINARY mode")
 		case p.null != nil:
@@ -274,12 +286,10 @@ func boolean(o ast.Option) (bool, error) {
 }
 
 // names returns an option's list of columns, or * where that may stand.
-func names(o ast.Option, star bool) (Names, error) {
+func names(o ast.Option) (Names, error) {
 	switch v := o.Value.(type) {
 	case *ast.Star:
-		if star {
-			return Names{All: true}, nil
-		}
+		return Names{All: true}, nil
 	case *ast.Row:
 		var n Names
 		for _, e := range v.Elems {

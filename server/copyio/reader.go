@@ -71,6 +71,10 @@ type Reader struct {
 	sources  []rowSource
 	excerpts []byte
 	layout   layoutClues
+
+	// skipped counts the rows that ON_ERROR has left out.
+	skipped     int64
+	skipNotices []*sqlerr.Error
 }
 
 // ending is how lines end; the first one decides.
@@ -116,6 +120,9 @@ func NewReader(next func() ([]byte, error), o Options, table string, columns []C
 		{"FORCE_NOT_NULL", o.ForceNotNull, func(c *column) *bool { return &c.forceNotNull }},
 		{"FORCE_NULL", o.ForceNull, func(c *column) *bool { return &c.forceNull }},
 	} {
+		for _, c := range r.columns {
+			*list.flag(c) = list.names.All
+		}
 		for _, name := range list.names.List {
 			i := slices.IndexFunc(r.columns, func(c *column) bool { return c.name == name })
 			if i < 0 {
@@ -438,14 +445,18 @@ func (r *Reader) takeBack(row, columns int) bool {
 }
 
 // slowRow reads one line, whatever it is, into a row; ok is false when it was the
-// end of the data.
+// end of the data, or has been skipped.
 func (r *Reader) slowRow(row int) (ok bool, err error) {
 	line, end, err := r.readLine()
 	if err != nil || end {
 		return false, err
 	}
+	skipped := r.skipped
 	if err := r.putLine(row, line); err != nil {
 		return false, withHint(err, cmp.Or(r.lineHint(line), r.fieldsHint(line)))
+	}
+	if r.skipped > skipped {
+		return false, nil
 	}
 	r.noteRow(line)
 	return true, nil
@@ -481,6 +492,10 @@ func (r *Reader) putLine(row int, line []byte) error {
 		if null {
 			c.putNull(row)
 		} else if err := c.putText(row, text); err != nil {
+			if r.options.SkipsBadRows && sqlerr.IsInputError(err) {
+				r.takeBack(row, j+1)
+				return r.skipRow(c, text)
+			}
 			r.layout.badValue, r.layout.badColumn = text, c
 			return r.inColumn(err, c, text, false)
 		}

@@ -72,7 +72,7 @@ func codeOf(t types.Type, format int16) (code, error) {
 			return binaryDatum, nil
 		}
 		return textDatum, nil
-	case (t.ID == types.Xid8 || t.ID == types.PgSnapshot) && format == Binary:
+	case (t.ID == types.Xid8 || t.ID == types.PgSnapshot || t.ID == types.TSVector || t.ID == types.TSQuery) && format == Binary:
 		return binaryDatum, nil
 	case t.ID == types.Xid8, t.ID.IsSummary() && format == Text:
 		return textDatum, nil

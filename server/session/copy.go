@@ -133,6 +133,9 @@ func (s *Session) copyFrom(ctx context.Context, st *statement.Statement, options
 			return 0, err
 		}
 	}
+	for _, notice := range source.reader.SkipNotices() {
+		s.Notice(notice)
+	}
 	if warning := source.reader.Warning(); warning != nil {
 		s.Notice(warning)
 	}

@@ -108,12 +108,15 @@ func (s *Session) TxStatus() byte {
 	}
 }
 
-// Patience is idle_in_transaction_session_timeout or idle_session_timeout.
+// Patience is idle_in_transaction_session_timeout, the rest of transaction_timeout, or idle_session_timeout.
 func (s *Session) Patience() (time.Duration, error) {
 	limits := s.Vars.Values()
 	timeout, code, text := limits.IdleSessionTimeout, sqlerr.IdleSessionTimeout, "idle-session"
 	if s.Status() == statement.Block || s.Status() == statement.Failed {
 		timeout, code, text = limits.IdleInTransactionTimeout, sqlerr.IdleInTransactionTimeout, "idle-in-transaction"
+		if left, ok := s.TransactionTimeLeft(); ok && (timeout == 0 || left < timeout) {
+			return left, statement.ErrTransactionTimeout()
+		}
 	}
 	if timeout == 0 {
 		return 0, nil

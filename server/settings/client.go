@@ -26,7 +26,6 @@ func clientSettings() []Definition {
 		shown("block_size", "8192", "Shows the size of a disk block."),
 		either("check_function_bodies", "on", "Check routine bodies during CREATE FUNCTION and CREATE PROCEDURE."),
 		one("default_table_access_method", "heap", "Sets the default table access method for new tables."),
-		one("default_tablespace", "", "Sets the default tablespace to create tables and indexes in."),
 		either("default_transaction_deferrable", "off", "Sets the default deferrable status of new transactions."),
 		either("escape_string_warning", "on", "Warn about backslash escapes in ordinary string literals."),
 		shown("hot_standby", "on", "Allows connections and queries during recovery."),

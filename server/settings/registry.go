@@ -42,6 +42,7 @@ func settingList(version string, maxConnections int, zones *value.Zones) []Defin
 		{"client_min_messages", "notice", false, false, enum("client_min_messages", "debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error"), "Sets the message levels that are sent to the client."},
 		{"copy_from_atomic", "on", false, false, boolean("copy_from_atomic"), "Runs COPY FROM as one transaction; when off, it commits in batches."},
 		{"DateStyle", "ISO, MDY", true, false, dateStyle, "Sets the display format for date and time values."},
+		{"default_text_search_config", "pg_catalog.english", false, false, searchConfig, "Sets default text search configuration."},
 		{"default_transaction_isolation", "read committed", false, false, Isolation, "Sets the transaction isolation level of each new transaction."},
 		{"default_transaction_read_only", "off", true, false, boolean("default_transaction_read_only"), "Sets the default read-only status of new transactions."},
 		{"fasti.batch_rows", "4096", false, false, integer("fasti.batch_rows", 1, vector.MaxRows), "Sets the most rows that operators pass on at once; for tests."},
@@ -62,6 +63,9 @@ func settingList(version string, maxConnections int, zones *value.Zones) []Defin
 		{"max_connections", strconv.Itoa(maxConnections), false, true, nil, "Sets the maximum number of concurrent connections."},
 		{"max_identifier_length", "63", false, true, nil, "Shows the maximum identifier length."},
 		{"max_query_memory", "1GB", false, false, size("max_query_memory"), "Sets the memory one statement may use for sorting, joining and grouping."},
+		{"pg_trgm.similarity_threshold", "0.3", false, false, number("pg_trgm.similarity_threshold", 0, 1), "Sets the threshold used by the % operator."},
+		{"pg_trgm.strict_word_similarity_threshold", "0.5", false, false, number("pg_trgm.strict_word_similarity_threshold", 0, 1), "Sets the threshold used by the <<% operator."},
+		{"pg_trgm.word_similarity_threshold", "0.6", false, false, number("pg_trgm.word_similarity_threshold", 0, 1), "Sets the threshold used by the <% operator."},
 		{"role", "none", false, false, nil, "Sets the current role."},
 		{"search_path", `"$user", public`, false, false, identifiers, "Sets the schema search order for names that are not schema-qualified."},
 		{"server_encoding", "UTF8", true, true, nil, "Shows the server (database) character set encoding."},
@@ -75,6 +79,7 @@ func settingList(version string, maxConnections int, zones *value.Zones) []Defin
 		{"TimeZone", "UTC", true, false, timeZone(zones), "Sets the time zone for displaying and interpreting time stamps."},
 		{"transaction_isolation", "read committed", false, true, nil, "Shows the current transaction's isolation level."},
 		{"transaction_read_only", "off", false, true, nil, "Shows the current transaction's read-only status."},
+		{"transaction_timeout", "0", false, false, milliseconds("transaction_timeout"), "Sets the maximum allowed duration of any transaction."},
 		{"work_mem", "256MB", false, false, size("work_mem"), "Sets the memory that each operation of a statement may use before it goes to temporary files."},
 	}
 }
@@ -90,7 +95,7 @@ type Registry struct {
 // NewRegistry returns the parameters of a server with this version and connection limit.
 func NewRegistry(version string, maxConnections int, more ...Definition) *Registry {
 	r := &Registry{byName: map[string]*Definition{}, tuning: map[string]bool{}, zones: value.NewZones()}
-	tuning := tuningSettings()
+	tuning := append(tuningSettings(), ignoredSettings()...)
 	for _, d := range tuning {
 		r.tuning[d.Name] = true
 	}

@@ -2,10 +2,7 @@ package settings
 
 import (
 	"math"
-	"strconv"
 	"strings"
-
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // tuningSettings are parameters by which people tune PostgreSQL's planner and its
@@ -34,7 +31,7 @@ func tuningSettings() []Definition {
 		{"parallel_setup_cost", "1000", "starting up worker processes for parallel query"},
 		{"parallel_tuple_cost", "0.1", "passing each tuple (row) from worker to leader backend"},
 	} {
-		add(c[0], c[1], cost(c[0]), "Sets the planner's estimate of the cost of "+c[2]+".")
+		add(c[0], c[1], number(c[0], 0, math.MaxFloat64), "Sets the planner's estimate of the cost of "+c[2]+".")
 	}
 	add("default_statistics_target", "100", integer("default_statistics_target", 1, 10000), "Sets the default statistics target.")
 	add("effective_io_concurrency", "1", integer("effective_io_concurrency", 0, 1000), "Number of simultaneous requests that can be handled efficiently by the disk subsystem.")
@@ -59,19 +56,4 @@ func commitLevel(text string) (string, error) {
 		return OnOff(b), nil
 	}
 	return enum("synchronous_commit", "local", "remote_write", "remote_apply", "on", "off")(text)
-}
-
-// cost checks the estimate of a cost.
-func cost(name string) func(string) (string, error) {
-	return func(text string) (string, error) {
-		number, unit, err := split(text)
-		if err != nil || unit != "" {
-			return "", Invalid(name, text)
-		}
-		shown := strconv.FormatFloat(number, 'g', 6, 64)
-		if number < 0 {
-			return "", sqlerr.New(sqlerr.InvalidParameterValue, "%s is outside the valid range for parameter %q (0 .. 1.79769e+308)", shown, name)
-		}
-		return shown, nil
-	}
 }

@@ -37,7 +37,7 @@ type Values struct {
 	ReusePlans bool
 
 	// The timeouts are 0 if there is none.
-	StatementTimeout, LockTimeout, IdleSessionTimeout, IdleInTransactionTimeout time.Duration
+	StatementTimeout, LockTimeout, IdleSessionTimeout, IdleInTransactionTimeout, TransactionTimeout time.Duration
 
 	// LogMinDuration is the duration from which statements are logged. It is negative for none.
 	LogMinDuration time.Duration
@@ -109,6 +109,7 @@ func (v *Variables) rebuild() {
 		ReusePlans:               v.text("fasti.reuse_plans") == "on",
 		Pushdown:                 v.text("fasti.pushdown") == "on",
 		StatementTimeout:         v.duration("statement_timeout"),
+		TransactionTimeout:       v.duration("transaction_timeout"),
 		LockTimeout:              v.duration("lock_timeout"),
 		IdleSessionTimeout:       v.duration("idle_session_timeout"),
 		IdleInTransactionTimeout: v.duration("idle_in_transaction_session_timeout"),

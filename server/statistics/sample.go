@@ -59,7 +59,7 @@ func newSample(t *schema.Table) *sample {
 	s := &sample{table: t, share: 1, detailedShare: 1, random: rand.New(rand.NewPCG(1, 1))}
 	for i, c := range t.Columns {
 		// Documents and arrays are expensive to read, and are seldom compared as a whole.
-		if id := c.Type.ID; id != types.JSON && id != types.JSONB && !id.IsSummary() && !id.IsArray() {
+		if id := c.Type.ID; id != types.JSON && id != types.JSONB && id != types.TSVector && !id.IsSummary() && !id.IsArray() {
 			s.ordinals = append(s.ordinals, i)
 			s.columns = append(s.columns, sampledColumn{min: math.Inf(1), max: math.Inf(-1)})
 		}

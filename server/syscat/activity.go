@@ -1,6 +1,8 @@
 package syscat
 
 import (
+	"sync"
+
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/monitor"
@@ -34,7 +36,20 @@ func (r *Reader) watches(user string) bool {
 	return privilege.Inherits(r.view, id, schema.ReadAllStats) || watched.ok() && privilege.Inherits(r.view, id, schema.ObjectID(watched.oid("oid")))
 }
 
+// awaitedLocks returns the kind of lock that each waiting session waits for, by its process ID.
+func (r *Reader) awaitedLocks() map[uint32]monitor.LockKind {
+	locks, _ := r.monitor.Locks(r.q.Go) // sessions has warned of the nodes that do not answer
+	awaited := map[uint32]monitor.LockKind{}
+	for _, l := range locks {
+		if !l.Granted {
+			awaited[l.PID] = l.Kind
+		}
+	}
+	return awaited
+}
+
 func (r *Reader) activityRows(e *emitter) error {
+	awaitedLocks := sync.OnceValue(r.awaitedLocks) // asked for only if another session can be waiting
 	for _, s := range r.sessions() {
 		var user any
 		if w := r.roleNamed(s.User); w.ok() {
@@ -47,6 +62,8 @@ func (r *Reader) activityRows(e *emitter) error {
 		var waitType, waitEvent any
 		if s.AwaitsAdmission {
 			waitType, waitEvent = "IPC", "Admission"
+		} else if s.Executing && int32(s.PID) != r.q.Session.BackendPID && awaitedLocks()[s.PID] != "" {
+			waitType, waitEvent = "Lock", string(awaitedLocks()[s.PID])
 		}
 		var from, port any = nil, int32(-1)
 		kind := "client backend"

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
@@ -137,6 +138,10 @@ func functionNamed(name string) code {
 		return (*call).hasRole
 	case "pg_sequence_last_value":
 		return (*call).sequenceLastValue
+	case "oidvectortypes":
+		return (*call).typeNames
+	case "pg_indexam_has_property":
+		return (*call).methodProperty
 	case "pg_index_has_property", "pg_index_column_has_property":
 		return (*call).indexProperty
 	case "pg_get_replica_identity_index":
@@ -449,6 +454,32 @@ func (c *call) indexProperty() (vector.Datum, error) {
 		return vector.NullDatum, nil
 	}
 	return vector.BoolDatum(has && ordered), nil
+}
+
+// methodProperty is pg_indexam_has_property. It answers as PostgreSQL does for the access method.
+func (c *call) methodProperty() (vector.Datum, error) {
+	method := c.byOID("pg_am", c.oid(0))
+	having, known := map[string][]string{
+		"can_order": {"btree"}, "can_unique": {"btree"}, "can_multi_col": {"btree", "gist", "gin", "brin"},
+		"can_exclude": {"btree", "hash", "gist", "spgist"}, "can_include": {"btree", "gist", "spgist"},
+	}[strings.ToLower(c.text(1))]
+	if !known || !method.ok() || method.char("amtype") != 'i' {
+		return vector.NullDatum, nil
+	}
+	return vector.BoolDatum(slices.Contains(having, method.text("amname"))), nil
+}
+
+// typeNames is oidvectortypes.
+func (c *call) typeNames() (vector.Datum, error) {
+	oids, err := nested.PeekArray(c.text(0))
+	if err != nil {
+		return vector.NullDatum, err
+	}
+	names := make([]string, oids.Len())
+	for i := range names {
+		names[i] = c.typeName(uint32(oids.Int(i)), nil)
+	}
+	return vector.StringDatum(strings.Join(names, ", ")), nil
 }
 
 // replicaIdentity is pg_get_replica_identity_index: the index of the primary key.

@@ -575,12 +575,16 @@ const (
 )
 
 func (r *Reader) typeRows(e *emitter) error {
-	// The toolkit's summaries are read and written like bytea.
+	// The toolkit's summaries are read and written like bytea, and citext like text.
 	const byteaIn, byteaOut, byteaRecv, byteaSend = 1244, 31, 2412, 2413
-	for _, t := range types.Summaries() {
-		array := t.Array().OID()
-		e.add(t.OID(), t.Udt(), oidPgCatalog, owner(0), -1, false, "b", "U", true, ",", 0, 0, 0, array,
-			byteaIn, byteaOut, byteaRecv, byteaSend, 0, "i", "x", -1, nil, false, 0, 0, 0, nil, nil)
+	const textIn, textOut, textRecv, textSend = 46, 47, 2414, 2415
+	for _, t := range types.OfExtensions() {
+		array, category, io := t.Array().OID(), "U", [...]int{byteaIn, byteaOut, byteaRecv, byteaSend}
+		if t.ID == types.Citext {
+			category, io = "S", [...]int{textIn, textOut, textRecv, textSend}
+		}
+		e.add(t.OID(), t.Udt(), oidPgCatalog, owner(0), -1, false, "b", category, true, ",", 0, 0, 0, array,
+			io[0], io[1], io[2], io[3], 0, "i", "x", -1, nil, false, 0, 0, 0, nil, nil)
 		r.arrayType(e, array, t.OID(), t.Array().Udt(), oidPgCatalog, owner(0), "i", 0)
 	}
 	for _, t := range slices.Concat(r.ownRelations(), r.userTables()) {

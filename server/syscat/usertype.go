@@ -68,6 +68,8 @@ func (r *Reader) baseFacts(t types.Type) domainFacts {
 		return domainFacts{typeFacts{length: -1, align: "d", storage: "x"}, "C", oidRecordOut, oidRecordSend}
 	case t.ID.IsSummary():
 		t = types.Of(types.Bytea)
+	case t.ID == types.Citext:
+		t = types.Of(types.Text)
 	}
 	w := r.builtinType(t.OID())
 	return domainFacts{factsOf(w), w.text("typcategory"), w.oid("typoutput"), w.oid("typsend")}

@@ -84,7 +84,7 @@ type (
 		X Expr
 	}
 	// IsTest is x IS [NOT] what: "NULL", "TRUE", "FALSE", "UNKNOWN",
-	// "DOCUMENT", "NORMALIZED", "NFKC NORMALIZED".
+	// "DOCUMENT", "NORMALIZED", "NFKC NORMALIZED", "JSON", "JSON OBJECT WITH UNIQUE KEYS".
 	IsTest struct {
 		Node
 		X    Expr
@@ -161,6 +161,8 @@ type (
 		// Words are those that stand between the arguments instead of commas, as in substring(x FROM 2 FOR 3);
 		// of trim the one that says where, of others without commas their name.
 		Words []string
+		// JSON is nil unless the call has clauses of SQL/JSON.
+		JSON *JSONSyntax
 	}
 	// Subscript is x[i] or, with Slice, x[lo:hi]. Chained: X is the Subscript just
 	// before in the same row of brackets, a[1][2] and not (a[1])[2]; a row in which

@@ -191,11 +191,14 @@ type Grant struct {
 	// Functions has an entry for each of Names, which is its source text, if those are functions.
 	Functions []FunctionRef
 	// Grantees are roles: "public" is everybody.
-	Grantees  []string
-	Option    bool   // WITH GRANT OPTION, WITH ADMIN OPTION; of REVOKE: … OPTION FOR
-	GrantedBy string // "" when not said
-	Cascade   bool
-	Source    string
+	Grantees []string
+	Option   bool // WITH GRANT OPTION, WITH ADMIN OPTION; of REVOKE: … OPTION FOR
+	// DropsAdmin is WITH ADMIN FALSE. Inherit is nil without WITH INHERIT.
+	DropsAdmin bool
+	Inherit    *bool
+	GrantedBy  string // "" when not said
+	Cascade    bool
+	Source     string
 }
 
 // PrivilegeItem is one privilege with the columns it is for.

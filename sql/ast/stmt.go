@@ -22,7 +22,7 @@ type CTE struct {
 	Name         string
 	Cols         []string
 	Materialized *bool // nil when not said
-	Stmt         Stmt  // Query, *Insert, *Update or *Delete
+	Stmt         Stmt  // Query, *Insert, *Update, *Delete or *Merge
 	Search       *Search
 	Cycle        *Cycle
 }
@@ -243,6 +243,16 @@ type Insert struct {
 	Returning  []Target
 	// ReturningNothing is Cockroach's RETURNING NOTHING.
 	ReturningNothing bool
+	Versions         RowVersions
+}
+
+// RowVersions names the rows before and after a change, for RETURNING. It is zero if the list cannot
+// refer to them.
+type RowVersions struct {
+	// Old and New are the names from WITH (OLD AS …, NEW AS …), or "".
+	Old, New string
+	// IsMentioned says that the list has the word old or new.
+	IsMentioned bool
 }
 
 // OnConflict is ON CONFLICT … DO ….
@@ -278,6 +288,7 @@ type Update struct {
 	Tail             Tail
 	Returning        []Target
 	ReturningNothing bool
+	Versions         RowVersions
 }
 
 // Delete is DELETE, with Cockroach's ORDER BY and LIMIT.
@@ -290,25 +301,29 @@ type Delete struct {
 	Tail             Tail
 	Returning        []Target
 	ReturningNothing bool
+	Versions         RowVersions
 }
 
 // Merge is MERGE.
 type Merge struct {
-	Pos    int
-	With   *With
-	Table  *TableRef
-	Source TableExpr
-	On     Expr
-	Whens  []MergeWhen
+	Pos       int
+	With      *With
+	Table     *TableRef
+	Source    TableExpr
+	On        Expr
+	Whens     []MergeWhen
+	Returning []Target
+	Versions  RowVersions
 }
 
 // MergeWhen is WHEN [NOT] MATCHED [AND cond] THEN action.
 type MergeWhen struct {
-	Pos     int
-	Matched bool
-	Cond    Expr   // nil when not said
-	Action  string // "UPDATE", "DELETE", "INSERT", "NOTHING"
-	Set     []Assignment
+	Pos int
+	// Matched says that there is a row of the target. With BySource, no row of the source matches it.
+	Matched, BySource bool
+	Cond              Expr   // nil when not said
+	Action            string // "UPDATE", "DELETE", "INSERT", "NOTHING"
+	Set               []Assignment
 	// Of an INSERT: Cols as in Insert, Values nil for DEFAULT VALUES.
 	Cols       []Name
 	Overriding string

@@ -304,6 +304,9 @@ func (p printer) appendCall(dst []byte, f *ast.FuncCall) []byte {
 	if len(f.Words) > 0 && len(f.Args) <= len(f.Words)+1 {
 		return p.appendWords(dst, f)
 	}
+	if f.JSON != nil {
+		return p.appendCallClauses(jsonPrinter{p, f}.appendCall(dst), f)
+	}
 	dst = appendFunctionName(dst, f.Name.Parts)
 	dst = append(dst, '(')
 	switch {
@@ -336,7 +339,11 @@ func (p printer) appendCall(dst []byte, f *ast.FuncCall) []byte {
 	if len(f.OrderBy) > 0 && !f.WithinGroup {
 		dst = p.appendOrderBy(append(dst, ' '), f.OrderBy, nil)
 	}
-	dst = append(dst, ')')
+	return p.appendCallClauses(append(dst, ')'), f)
+}
+
+// appendCallClauses appends what follows the parentheses of a call.
+func (p printer) appendCallClauses(dst []byte, f *ast.FuncCall) []byte {
 	if f.WithinGroup {
 		dst = p.appendOrderBy(append(dst, " WITHIN GROUP ("...), f.OrderBy, nil)
 		dst = append(dst, ')')

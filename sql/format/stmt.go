@@ -1,6 +1,10 @@
 package format
 
-import "github.com/dejaq/fasti/sql/ast"
+import (
+	"strings"
+
+	"github.com/dejaq/fasti/sql/ast"
+)
 
 // Stmt returns the statement's text. That of an Unsupported is its command tag:
 // the tree does not know more.
@@ -20,16 +24,16 @@ func (p printer) appendStmt(dst []byte, s ast.Stmt) []byte {
 		dst = p.appendFrom(dst, " FROM ", s.From)
 		dst = p.appendClause(dst, " WHERE ", s.Where)
 		dst = p.appendTail(dst, &s.Tail, nil)
-		return p.appendReturning(dst, s.Returning, s.ReturningNothing)
+		return p.appendReturning(dst, s.Returning, s.Versions, s.ReturningNothing)
 	case *ast.Delete:
 		dst = p.appendWith(dst, s.With)
 		dst = p.appendTable(append(dst, "DELETE FROM "...), s.Table)
 		dst = p.appendFrom(dst, " USING ", s.Using)
 		dst = p.appendClause(dst, " WHERE ", s.Where)
 		dst = p.appendTail(dst, &s.Tail, nil)
-		return p.appendReturning(dst, s.Returning, s.ReturningNothing)
+		return p.appendReturning(dst, s.Returning, s.Versions, s.ReturningNothing)
 	case *ast.Merge:
-		return p.appendMerge(dst, s)
+		return p.appendReturning(p.appendMerge(dst, s), s.Returning, s.Versions, false)
 	}
 	return appendUtility(dst, s)
 }
@@ -42,8 +46,8 @@ func (p printer) appendMerge(dst []byte, s *ast.Merge) []byte {
 	for i := range s.Whens {
 		w := &s.Whens[i]
 		dst = append(dst, " WHEN "...)
-		dst = appendIf(dst, !w.Matched, "NOT ")
-		dst = p.appendClause(append(dst, "MATCHED"...), " AND ", w.Cond)
+		dst = appendIf(dst, !w.Matched || w.BySource, "NOT ")
+		dst = p.appendClause(appendIf(append(dst, "MATCHED"...), w.BySource, " BY SOURCE"), " AND ", w.Cond)
 		dst = append(dst, " THEN "...)
 		switch w.Action {
 		case "NOTHING":
@@ -109,7 +113,7 @@ func (p printer) appendInsert(dst []byte, s *ast.Insert) []byte {
 	if c := s.OnConflict; c != nil {
 		dst = p.appendConflict(dst, c)
 	}
-	return p.appendReturning(dst, s.Returning, s.ReturningNothing)
+	return p.appendReturning(dst, s.Returning, s.Versions, s.ReturningNothing)
 }
 
 func appendColumns(dst []byte, cols []ast.Name) []byte {
@@ -177,12 +181,20 @@ func (p printer) appendSet(dst []byte, set []ast.Assignment) []byte {
 	return dst
 }
 
-func (p printer) appendReturning(dst []byte, targets []ast.Target, nothing bool) []byte {
+func (p printer) appendReturning(dst []byte, targets []ast.Target, v ast.RowVersions, nothing bool) []byte {
 	switch {
 	case nothing:
 		return append(dst, " RETURNING NOTHING"...)
 	case targets != nil:
-		return p.appendTargets(append(dst, " RETURNING"...), targets)
+		var names []string
+		if v.Old != "" {
+			names = append(names, "OLD AS "+Ident(v.Old))
+		}
+		if v.New != "" {
+			names = append(names, "NEW AS "+Ident(v.New))
+		}
+		dst = appendIf(append(dst, " RETURNING"...), names != nil, " WITH ("+strings.Join(names, ", ")+")")
+		return p.appendTargets(dst, targets)
 	}
 	return dst
 }

@@ -170,7 +170,7 @@ var orderless = map[string]bool{
 	"var_samp": true, "var_pop": true, "corr": true, "covar_pop": true, "covar_samp": true, "regr_avgx": true, "regr_avgy": true,
 	"regr_count": true, "regr_intercept": true, "regr_r2": true, "regr_slope": true, "regr_sxx": true, "regr_sxy": true, "regr_syy": true,
 	"first": true, "last": true, "percentile_agg": true, "rollup": true, "histogram": true,
-	"stats_agg": true, "rolling": true,
+	"stats_agg": true, "rolling": true, "any_value": true,
 }
 
 // ByTime reports whether an aggregate gets its rows in the order of its second

@@ -108,6 +108,8 @@ oid
 json
 jsonb
 jsonpath
+tsvector
+tsquery
 enum s
 int4range s
 int8range s
@@ -118,7 +120,7 @@ daterange s
 `
 
 func (t *table) addCasts() {
-	for line := range strings.Lines(pgCast + scalarCasts + regCasts()) {
+	for line := range strings.Lines(pgCast + scalarCasts + citextCasts + regCasts()) {
 		f := strings.Fields(line)
 		if len(f) == 0 {
 			continue
@@ -137,7 +139,7 @@ func (t *table) addCasts() {
 			continue
 		}
 		flags := strings.Join(f[1:], " ")
-		for _, str := range []string{"text", "varchar", "bpchar", "name"} {
+		for _, str := range []string{"text", "varchar", "bpchar", "name", "citext"} {
 			from, to := t.typeNamed(f[0], line), t.typeNamed(str, line)
 			if t.casts[[2]types.ID{from, to}] == nil {
 				s := t.parseLine("cast(" + f[0] + ") " + str + " t " + flags)
@@ -146,13 +148,16 @@ func (t *table) addCasts() {
 			}
 			if t.casts[[2]types.ID{to, from}] == nil {
 				s := t.parseLine("cast(" + str + ") " + f[0] + " " + flags)
+				if from == types.Float4 || from == types.Float8 || from == types.Bytea {
+					s.Volatility = Immutable // their settings change only their output
+				}
 				s.Context = Explicit
 				t.addCast(s)
 			}
 		}
 	}
 	// A type's own cast stands for date(x) where x is a date already.
-	for _, ty := range slices.Concat(types.All(), []types.Type{types.Of(types.Enum)}, types.Summaries()) {
+	for _, ty := range slices.Concat(types.All(), []types.Type{types.Of(types.Enum)}, types.OfExtensions()) {
 		if !ty.ID.IsPseudo() && !ty.ID.IsArray() && t.casts[[2]types.ID{ty.ID, ty.ID}] == nil {
 			s := t.parseLine("cast(" + ty.Udt() + ") " + ty.Udt() + " t")
 			s.Context = Implicit
@@ -196,7 +201,7 @@ func (t *table) addArrayCasts() {
 			elems = append(elems, ty.ID.Elem())
 		}
 	}
-	for _, ty := range types.Summaries() {
+	for _, ty := range types.OfExtensions() {
 		elems = append(elems, ty.ID)
 	}
 	for _, c := range slices.Clone(t.all) {

@@ -95,6 +95,7 @@ has_type_privilege(text,text) bool s
 has_type_privilege(oid,text) bool s
 mxid_age(xid) int4 s
 obj_description(oid,name) text s
+oidvectortypes(_oid) text s
 obj_description(oid) text s
 pg_char_to_encoding(name) int4 s
 pg_collation_actual_version(oid) text v

@@ -34,7 +34,7 @@ func categoryOf(t types.ID) (c category, preferred bool) {
 		return 'N', true
 	case types.Text:
 		return stringy, true
-	case types.Varchar, types.Name, types.Bpchar:
+	case types.Varchar, types.Name, types.Bpchar, types.Citext:
 		return stringy, false
 	case types.Date, types.Timestamp, types.Time, types.Timetz:
 		return 'D', false
@@ -42,7 +42,8 @@ func categoryOf(t types.ID) (c category, preferred bool) {
 		return 'D', true
 	case types.Interval:
 		return 'T', true
-	case types.Bytea, types.Refcursor, types.UUID, types.JSON, types.JSONB, types.JSONPath, types.Xid, types.Xid8, types.PgSnapshot, types.Tid:
+	case types.Bytea, types.Refcursor, types.UUID, types.JSON, types.JSONB, types.JSONPath, types.Xid, types.Xid8, types.PgSnapshot, types.Tid,
+		types.TSVector, types.TSQuery:
 		return 'U', false
 	case types.Unknown:
 		return 'X', false

@@ -1,7 +1,7 @@
 package function
 
-// Timescale reports whether a function is TimescaleDB's, or ours after its
-// model, and not PostgreSQL's.
+// OfExtension reports whether a function is outside the recorded library of PostgreSQL 15: an
+// extension's, our own, or a Recent one. The logic tests compare those.
 func (s *Signature) OfExtension() bool {
 	switch s.Name {
 	case "time_bucket", "first", "last", "approx_percentile", "approx_percentile_rank", "mean", "error", "num_vals", "percentile_agg", "rollup", "histogram",
@@ -9,7 +9,7 @@ func (s *Signature) OfExtension() bool {
 		"uuid_generate_v1", "uuid_generate_v1mc", "uuid_generate_v3", "uuid_generate_v4", "uuid_generate_v5":
 		return true
 	}
-	return s.ManagesTables || s.ByTime() || s.UsesSummaries() || ManagesNodes(s.Name)
+	return s.Recent || s.ManagesTables || s.ByTime() || s.UsesSummaries() || ManagesNodes(s.Name)
 }
 
 // ManagesNodes reports whether name is that of a function that changes the state of nodes, or changes or tells what they store.

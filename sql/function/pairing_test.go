@@ -67,7 +67,6 @@ var reasons = []struct{ why, pattern string }{
 		"Numbers, snapshots and commit times of transactions: a commit has a timestamp, and AS OF SYSTEM TIME reads as of one.",
 		`^(currtid|pg_(export_snapshot|get_multixact|last_committed|safe_snapshot|xact_commit))`,
 	},
-	{"Text search.", `^@@`},
 	{
 		"The inside of PostgreSQL, for its own tools and tests: addresses of objects, extensions, collations of the system, memory.",
 		`^pg_(extension_update_paths|get_catalog_foreign|get_object_address|identify_object_as|import_system|indexam_progress|log_backend)`,

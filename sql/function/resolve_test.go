@@ -31,7 +31,7 @@ var foreignOperators = map[string]bool{"<@": true, "@>": true, "@@": true}
 func TestOperatorsResolveAsRecorded(t *testing.T) {
 	names := make(map[string]bool)
 	for _, s := range All() {
-		if s.Kind == Scalar && isOperator(s.Name) {
+		if s.Kind == Scalar && isOperator(s.Name) && !s.Recent {
 			names[s.Name] = true
 		}
 	}
@@ -127,6 +127,9 @@ func compare(t *testing.T, calls []string, answers map[string]string) {
 		want, ok := answers[c]
 		if !ok {
 			want = sqlerr.UndefinedFunction
+		}
+		if s, err := Resolve(parseCall(c)); err == nil && s.Recent {
+			continue // a later version or an extension has it
 		}
 		op, _, _ := strings.Cut(c, " ")
 		// PostgreSQL has resolved such a call, but it fails on its NULL arguments before the type is known.

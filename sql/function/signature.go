@@ -78,6 +78,8 @@ type Signature struct {
 	// ManagesTables marks timescaleFunctions. A statement that calls a function with ChangesTables
 	// counts as a write. Procedure says that CALL takes the function.
 	ManagesTables, ChangesTables, Procedure bool
+	// Recent marks the functions that need cluster.LevelRecentSQL.
+	Recent bool
 	// Routine is the OID of a user-defined function, and 0 for a built-in one.
 	Routine uint32
 

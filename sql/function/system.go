@@ -41,15 +41,16 @@ num_nulls(any...) int4 n t
 num_nonnulls(any...) int4 n t
 `
 
-// unsupported names functions that PostgreSQL 15 or TimescaleDB has and that
+// unsupported names functions that PostgreSQL or TimescaleDB has and that
 // people do call; calling one says that it is not there rather than that it
 // does not exist.
 func unsupported() map[string]bool {
 	out := make(map[string]bool)
 	for name := range strings.FieldsSeq(`
 grouping range_agg xmlagg
-to_tsvector to_tsquery plainto_tsquery phraseto_tsquery websearch_to_tsquery
-ts_headline ts_rank setweight pg_stat_reset
+ts_headline ts_debug ts_lexize ts_parse ts_rewrite ts_stat querytree set_limit pg_stat_reset
+pg_input_error_info jsonb_populate_record_valid pg_basetype to_regtypemod pg_get_acl xmltext icu_unicode_version
+pg_restore_relation_stats pg_restore_attribute_stats pg_clear_relation_stats pg_clear_attribute_stats pg_get_sequence_data
 multirange int4multirange int8multirange nummultirange datemultirange tsmultirange tstzmultirange range_intersect_agg
 point box circle line lseg path polygon macaddr money xpath
 nextval currval setval lastval

@@ -72,7 +72,7 @@ func newTable() *table {
 	for _, ty := range types.All() {
 		t.types[ty.Udt()] = ty.ID
 	}
-	for _, ty := range types.Summaries() {
+	for _, ty := range types.OfExtensions() {
 		t.types[ty.Udt()] = ty.ID
 	}
 	t.types["enum"], t.types["_enum"] = types.Enum, types.Enum.Array()
@@ -105,6 +105,7 @@ func newTable() *table {
 	t.addTimescale()
 	t.addSummaries()
 	t.addRanges()
+	t.addRecent()
 	t.addNames(namedArguments)
 	t.addNames(jsonNames)
 	t.addNames(arrayNames)

@@ -9,6 +9,7 @@
 //
 //	key              terms
 //	array            each element that is not NULL
+//	tsvector         each lexeme, and its first three bytes for searches by prefix
 //	jsonb_path_ops   each scalar, together with the object keys that lead to it
 //	jsonb_ops        the same, and each key of the outermost object
 //

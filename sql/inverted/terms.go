@@ -22,11 +22,13 @@ const (
 	stepFalse
 	stepTrue
 	stepElement
+	stepLexeme
+	stepPrefix
 )
 
 // Key is one key of an inverted index.
 type Key struct {
-	// Position is the key's place in the index, and Type is jsonb or an array type.
+	// Position is the key's place in the index, and Type is jsonb, tsvector or an array type.
 	Position int
 	Type     types.Type
 	// PathsOnly stands for the operator class jsonb_path_ops.
@@ -46,6 +48,9 @@ func AppendTerms(dst []int64, t *schema.Table, x *schema.Index, i int, value []b
 
 // appendTerms appends the terms of scalars before those of keys, because the former are rarer.
 func (k Key) appendTerms(dst []int64, value []byte) []int64 {
+	if k.Type.ID == types.TSVector {
+		return k.appendLexemes(dst, value)
+	}
 	if k.Type.ID != types.JSONB {
 		return k.appendElements(dst, value)
 	}

@@ -188,6 +188,9 @@ type argumentList struct {
 
 // arguments reads ( … ) behind a function's name, up to and with ORDER BY.
 func (p *parser) arguments(node *ast.FuncCall) argumentList {
+	if list, ok := p.jsonArguments(node); ok {
+		return list
+	}
 	list := argumentList{named: -1, ordered: -1}
 	p.enter()
 	outer, outerSubstring := p.bExpr, p.inSubstring
@@ -248,7 +251,7 @@ func (p *parser) argument(node *ast.FuncCall) int32 {
 
 // typeOfCall reads f(1, 2) as the type in front of a string.
 func (p *parser) typeOfCall(node *ast.FuncCall, first int32, args argumentList) (t ast.TypeName, ok bool) {
-	if node.Distinct || node.Variadic {
+	if node.Distinct || node.Variadic || node.JSON != nil {
 		return t, false
 	}
 	if args.named >= 0 {

@@ -1,6 +1,9 @@
 package shape
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/lex"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -38,7 +41,7 @@ func (p *parser) insert(with int) {
 	if p.IsWord(lex.KwOn) {
 		p.onConflict(&node)
 	}
-	node.Returning, node.ReturningNothing = p.returning()
+	node.Returning, node.ReturningNothing = p.returning(&node.Versions)
 	p.nodes[head] = node
 }
 
@@ -272,7 +275,7 @@ func (p *parser) update(with int) {
 	}
 	p.whereOrCurrent()
 	p.dmlTail()
-	node.Returning, node.ReturningNothing = p.returning()
+	node.Returning, node.ReturningNothing = p.returning(&node.Versions)
 	p.nodes[head] = node
 }
 
@@ -291,7 +294,7 @@ func (p *parser) delete(with int) {
 	}
 	p.whereOrCurrent()
 	p.dmlTail()
-	node.Returning, node.ReturningNothing = p.returning()
+	node.Returning, node.ReturningNothing = p.returning(&node.Versions)
 	p.nodes[head] = node
 }
 
@@ -336,7 +339,7 @@ func (p *parser) dmlTail() {
 }
 
 // returning reads RETURNING into a fragment.
-func (p *parser) returning() (fragment int, nothing bool) {
+func (p *parser) returning(versions *ast.RowVersions) (fragment int, nothing bool) {
 	if !p.AcceptWord(lex.KwReturning) {
 		return 0, false
 	}
@@ -346,7 +349,31 @@ func (p *parser) returning() (fragment int, nothing bool) {
 	}
 	fragment, outer := p.begin()
 	p.emit("SELECT ")
+	p.versionNames(versions)
+	first := p.I
 	p.targetList()
+	versions.IsMentioned = slices.ContainsFunc(p.Toks[first:p.I], func(t lex.Token) bool { return t.Text == "old" || t.Text == "new" })
 	p.end(outer)
 	return fragment, false
+}
+
+// versionNames reads WITH (OLD AS name, NEW AS name).
+func (p *parser) versionNames(versions *ast.RowVersions) {
+	if !p.AcceptWord(lex.KwWith) {
+		return
+	}
+	p.Expect(lex.LParen)
+	for more := true; more; more = p.Accept(lex.Comma) {
+		word, name := p.Tok(), &versions.Old
+		if !p.AcceptWord(lex.KwOld) {
+			p.ExpectWord(lex.KwNew)
+			name = &versions.New
+		}
+		if *name != "" {
+			p.Raisef(sqlerr.SyntaxError, int(word.Pos), "%s cannot be specified multiple times", strings.ToUpper(word.Text))
+		}
+		p.ExpectWord(lex.KwAs)
+		*name = p.ColID()
+	}
+	p.Expect(lex.RParen)
 }

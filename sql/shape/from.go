@@ -185,11 +185,10 @@ func (p *parser) bracketedTable(at int32, pos int, lateral bool) item {
 	if lateral && !p.queryAhead() {
 		p.FailAt(p.firstInside())
 	}
-	bracket := p.Pos()
 	it, q, isQuery := p.tableBrackets(at)
 	p.leave()
 	if isQuery {
-		return p.derived(at, pos, bracket, lateral, q)
+		return p.derived(at, pos, lateral, q)
 	}
 	if lateral {
 		p.FailAt(p.I - 1)
@@ -220,7 +219,7 @@ func (p *parser) tableBrackets(at int32) (it item, q operand, isQuery bool) {
 			case p.Accept(lex.RParen):
 				return it, q, true
 			}
-			it = p.derived(inner, pos, pos, false, q)
+			it = p.derived(inner, pos, false, q)
 		} else if alias, ok := p.alias(); ok {
 			it.join.Alias = alias
 		}
@@ -241,20 +240,10 @@ func (p *parser) tableBrackets(at int32) (it item, q operand, isQuery bool) {
 	return it, q, false
 }
 
-// derived reads the alias behind a query in FROM that begins at pos, or at its
-// bracket if LATERAL comes first.
-func (p *parser) derived(at int32, pos, bracket int, lateral bool, q operand) item {
+// derived reads the optional alias after a query in FROM that begins at pos.
+func (p *parser) derived(at int32, pos int, lateral bool, q operand) item {
 	node := &ast.SubqueryRef{Pos: pos, Lateral: lateral}
-	alias, ok := p.alias()
-	if !ok {
-		what, example := "subquery", "SELECT ..."
-		if q.info.values {
-			what, example = "VALUES", "VALUES ..."
-		}
-		p.Raise(sqlerr.New(sqlerr.SyntaxError, "%s in FROM must have an alias", what).
-			WithHint("For example, FROM (%s) [AS] foo.", example).At(bracket))
-	}
-	node.Alias = alias
+	node.Alias, _ = p.alias()
 	p.emit(" AS ")
 	p.leaf(node)
 	return item{at: at, height: p.grow(q.height, 0)}

@@ -29,6 +29,10 @@ func (p *parser) merge(with int) {
 		p.ExpectWord(lex.KwWhen)
 		w.Matched = !p.AcceptWord(lex.KwNot)
 		p.ExpectWord(lex.KwMatched)
+		if !w.Matched && p.AcceptWord(lex.KwBy) && !p.acceptNames("target") {
+			p.expectNames("source")
+			w.Matched, w.BySource = true, true
+		}
 		if p.AcceptWord(lex.KwAnd) {
 			cond = p.alone()
 		}
@@ -36,6 +40,7 @@ func (p *parser) merge(with int) {
 		node.Conds, node.Values = append(node.Conds, cond), append(node.Values, p.mergeAction(&w))
 		node.Whens = append(node.Whens, w)
 	}
+	node.Returning, _ = p.returning(&node.Versions)
 	p.nodes[head] = node
 }
 

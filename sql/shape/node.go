@@ -64,8 +64,8 @@ type (
 	// each WHEN its condition and what it sets or inserts, 0 for none.
 	Merge struct {
 		*ast.Merge
-		With, Source, On int
-		Conds, Values    []int
+		With, Source, On, Returning int
+		Conds, Values               []int
 	}
 	// Case says whether the first argument is that of CASE.
 	Case struct {

@@ -38,11 +38,9 @@ func (p *parser) withClause() (height int32) {
 		p.emit(" AS (")
 		p.Expect(lex.LParen)
 		switch w := p.Tok().Word; {
-		case w == lex.KwInsert, w == lex.KwUpdate, w == lex.KwDelete, w == lex.KwWith, p.upsertAhead():
+		case w == lex.KwInsert, w == lex.KwUpdate, w == lex.KwDelete, w == lex.KwMerge, w == lex.KwWith, p.upsertAhead():
 			c.Body = p.statement()
 			p.emit("SELECT 1")
-		case w == lex.KwMerge:
-			p.Raise(sqlerr.New(sqlerr.FeatureNotSupported, "MERGE not supported in WITH query").At(c.Pos))
 		default:
 			height = max(height, p.query().height)
 		}

@@ -40,7 +40,7 @@ func (p *parser) wordOperator(l operand, t *lex.Token, min int) (o operand, more
 	case lex.KwOperator:
 		level = levelOther
 	case lex.KwAt:
-		if !p.WordAhead(1, lex.KwTime) {
+		if !p.WordAhead(1, lex.KwTime) && !p.WordAhead(1, lex.KwLocal) {
 			return l, false
 		}
 		level = levelAt
@@ -74,6 +74,10 @@ func (p *parser) wordOperator(l operand, t *lex.Token, min int) (o operand, more
 		schema, op := p.qualifiedOperator()
 		return p.binary(l, op, schema, levelOther, n.Pos), true
 	case lex.KwAt:
+		if p.AcceptWord(lex.KwLocal) {
+			name := ast.Name{Pos: n.Pos, Parts: []string{"pg_catalog", "timezone"}}
+			return p.postfix(l, &ast.FuncCall{Node: n, Name: name, Args: make([]ast.Arg, 1)}), true
+		}
 		p.ExpectWord(lex.KwTime, lex.KwZone)
 		return p.apply(l, &ast.AtTimeZone{Node: n}, levelAt+1), true
 	case lex.KwCollate:
@@ -157,6 +161,9 @@ func (p *parser) is(l operand, n ast.Node) operand {
 		p.Next()
 		p.ExpectWord(lex.KwNormalized)
 		return test(normalForm(w) + " NORMALIZED")
+	}
+	if p.acceptNames("json") {
+		return test(p.jsonPredicate())
 	}
 	p.ExpectWord(lex.KwDistinct, lex.KwFrom)
 	l = p.apply(l, &ast.IsDistinct{Node: n, Not: not}, levelIs+1)

@@ -5,6 +5,7 @@ package sqlerr
 import (
 	"errors"
 	"fmt"
+	"strings"
 )
 
 // The SQLSTATEs we raise, by their names in PostgreSQL's errcodes.txt.
@@ -59,6 +60,7 @@ const (
 	InvalidSQLStatementName      = "26000"
 	InvalidAuthorization         = "28000"
 	InvalidCursorName            = "34000"
+	TransactionTimeout           = "25P04"
 	IdleInTransactionTimeout     = "25P03"
 	InvalidSavepoint             = "3B001"
 	InvalidCatalogName           = "3D000"
@@ -199,4 +201,13 @@ func Code(err error) string {
 		return e.Code
 	}
 	return InternalError
+}
+
+// IsDataError reports whether err is of the class data_exception, which a value causes.
+func IsDataError(err error) bool { return err != nil && strings.HasPrefix(Code(err), "22") }
+
+// IsInputError reports whether an error of an input function blames the text. Some types report a
+// syntax error, and the reg types a missing object.
+func IsInputError(err error) bool {
+	return IsDataError(err) || err != nil && (strings.HasPrefix(Code(err), "42") || Code(err) == InvalidSchemaName)
 }

@@ -94,6 +94,7 @@ func (l *lowering) merge(n shape.Merge) ast.Stmt {
 			w.Values = l.fields(n.Values[i])
 		}
 	}
+	m.Returning = l.returning(n.Returning)
 	return m
 }
 

@@ -38,6 +38,9 @@ func (p *parser) alterRelation(pos int, kind string) ast.Stmt {
 				p.form = keywords(p.Toks[at:])
 				return nil
 			}
+			if a.Constraint != nil && a.Constraint.Kind == "NOT NULL" {
+				a = addNotNull(a, s.Name.Parts[len(s.Name.Parts)-1])
+			}
 			s.Actions = append(s.Actions, a)
 			if !p.Accept(lex.Comma) {
 				break
@@ -125,10 +128,11 @@ func (p *parser) alterAction() (a ast.AlterAction, ok bool) {
 		return a, true
 	case p.AcceptWord(lex.KwSet, lex.KwTablespace):
 		a.Kind = "SET TABLESPACE"
-		return a, p.ColID() == "pg_default"
+		p.tablespace()
+		return a, true
 	case p.AcceptWord(lex.KwSet, lex.KwAccess, lex.KwMethod):
 		a.Kind = "SET ACCESS METHOD"
-		return a, p.ColID() == "heap"
+		return a, p.AcceptWord(lex.KwDefault) || p.ColID() == "heap"
 	case p.AcceptWord(lex.KwCluster, lex.KwOn):
 		a.Kind, a.Name = "CLUSTER ON", p.ColID()
 		return a, true
@@ -175,7 +179,7 @@ func (p *parser) renameAction(a ast.AlterAction) (ast.AlterAction, bool) {
 func (p *parser) addAction(a ast.AlterAction) (ast.AlterAction, bool) {
 	t := &table{CreateTable: &ast.CreateTable{Name: ast.Name{Parts: []string{""}}}, alter: true}
 	switch p.Tok().Word {
-	case lex.KwConstraint, lex.KwCheck, lex.KwUnique, lex.KwPrimary, lex.KwForeign, lex.KwExclude:
+	case lex.KwConstraint, lex.KwCheck, lex.KwUnique, lex.KwPrimary, lex.KwForeign, lex.KwExclude, lex.KwNot:
 		k := p.tableConstraint(t)
 		a.Kind, a.Constraint = "ADD CONSTRAINT", &k
 		return a, t.refused == "" && k.Kind != "EXCLUDE"
@@ -223,12 +227,16 @@ func (p *parser) alterColumn(a ast.AlterAction) (ast.AlterAction, bool) {
 			return a, true
 		}
 		if p.AcceptWord(lex.KwStatistics) {
-			p.number()
+			if !p.AcceptWord(lex.KwDefault) {
+				p.number()
+			}
 			a.Kind, a.To = "TUNE COLUMN", "STATISTICS"
 			return a, true
 		}
 		if p.AcceptWord(lex.KwStorage) {
-			p.ColID()
+			if !p.AcceptWord(lex.KwDefault) {
+				p.ColID()
+			}
 			a.Kind, a.To = "TUNE COLUMN", "STORAGE"
 			return a, true
 		}

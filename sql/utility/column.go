@@ -1,6 +1,9 @@
 package utility
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/lex"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -16,6 +19,9 @@ func (p *parser) column(t *table) ast.ColumnDef {
 	}
 	if name := c.Type.Name.Parts; len(name) == 1 && (name[0] == "string" || name[0] == "bytes") {
 		t.cockroach = true
+	}
+	if p.AcceptWord(lex.KwStorage) && !p.AcceptWord(lex.KwDefault) {
+		p.ColID()
 	}
 	if p.AcceptWord(lex.KwCompression) {
 		p.compressionMethod()
@@ -59,6 +65,9 @@ func (p *parser) columnConstraint(t *table, c *ast.ColumnDef, name string, pos i
 		c.Constraints = append(c.Constraints, ast.Constraint{Pos: pos, Name: name, Kind: kind, Expr: e, Text: p.Src[pos:p.PrevEnd()]})
 		return &c.Constraints[len(c.Constraints)-1]
 	}
+	if name == "" && p.enforcement() {
+		return true
+	}
 	switch p.Tok().Word {
 	case lex.KwCollate:
 		if name != "" {
@@ -78,6 +87,7 @@ func (p *parser) columnConstraint(t *table, c *ast.ColumnDef, name string, pos i
 			p.conflictingNull(t, c.Name, pos)
 		}
 		c.NotNull = true
+		p.noInherit()
 	case lex.KwNull:
 		p.Next()
 		if c.NotNull {
@@ -87,13 +97,13 @@ func (p *parser) columnConstraint(t *table, c *ast.ColumnDef, name string, pos i
 	case lex.KwUnique:
 		p.Next()
 		notDistinct := p.nullTreatment()
-		options := p.indexParameters(t)
+		options := p.indexParameters()
 		k := add("UNIQUE", nil)
 		k.NullsNotDistinct, k.Options = notDistinct, options
 	case lex.KwPrimary:
 		p.Next()
 		p.ExpectWord(lex.KwKey)
-		options := p.indexParameters(t)
+		options := p.indexParameters()
 		p.hashSharding()
 		add("PRIMARY KEY", nil).Options = options
 	case lex.KwCheck:
@@ -130,7 +140,7 @@ func (p *parser) columnConstraint(t *table, c *ast.ColumnDef, name string, pos i
 	return true
 }
 
-// generated reads GENERATED … AS IDENTITY or AS (expression) STORED.
+// generated reads GENERATED … AS IDENTITY or AS (expression) [STORED | VIRTUAL].
 func (p *parser) generated() (kind string, e ast.Expr, always bool, options []ast.SequenceOption) {
 	p.Next()
 	always = p.AcceptWord(lex.KwAlways)
@@ -149,7 +159,11 @@ func (p *parser) generated() (kind string, e ast.Expr, always bool, options []as
 	p.Expect(lex.LParen)
 	e = p.expr()
 	p.Expect(lex.RParen)
-	p.ExpectWord(lex.KwStored)
+	if p.IsName("virtual") { // the expression is immutable, so storing its value changes no result
+		p.Next()
+	} else {
+		p.AcceptWord(lex.KwStored)
+	}
 	if !always {
 		p.Raisef(sqlerr.SyntaxError, int(p.Toks[alwaysAt].Pos), "for a generated column, GENERATED ALWAYS must be specified")
 	}
@@ -234,15 +248,12 @@ func (p *parser) nullTreatment() (notDistinct bool) {
 }
 
 // indexParameters reads WITH (…) and USING INDEX TABLESPACE of a key.
-func (p *parser) indexParameters(t *table) (options []ast.Option) {
+func (p *parser) indexParameters() (options []ast.Option) {
 	if p.AcceptWord(lex.KwWith) {
 		options = p.relOptions()
 	}
-	pos := p.Pos()
 	if p.AcceptWord(lex.KwUsing, lex.KwIndex, lex.KwTablespace) {
-		if p.ColID() != "pg_default" {
-			t.refuse(pos, "TABLESPACE")
-		}
+		p.tablespace()
 	}
 	return options
 }
@@ -316,6 +327,10 @@ func (p *parser) tableConstraint(t *table) ast.Constraint {
 		p.ExpectWord(lex.KwKey)
 		c.Cols = plain(p.columns())
 		c.References = p.references()
+	case lex.KwNot:
+		p.ExpectWord(lex.KwNot, lex.KwNull)
+		c.Kind, c.Cols = "NOT NULL", []string{p.ColID()}
+		p.noInherit()
 	case lex.KwExclude:
 		c.Kind = "EXCLUDE"
 		p.Next()
@@ -330,7 +345,7 @@ func (p *parser) tableConstraint(t *table) ast.Constraint {
 		if p.AcceptWord(lex.KwInclude) {
 			p.columns()
 		}
-		p.indexParameters(t)
+		p.indexParameters()
 		if p.AcceptWord(lex.KwWhere) {
 			p.Expect(lex.LParen)
 			c.Expr = p.expr()
@@ -340,11 +355,11 @@ func (p *parser) tableConstraint(t *table) ast.Constraint {
 		p.Fail()
 	}
 	for {
-		if (c.Kind == "CHECK" || c.Kind == "FOREIGN KEY") && p.IsWord(lex.KwNot) && p.WordAhead(1, lex.KwValid) {
+		if (c.Kind == "CHECK" || c.Kind == "FOREIGN KEY" || c.Kind == "NOT NULL") && p.IsWord(lex.KwNot) && p.WordAhead(1, lex.KwValid) {
 			p.Next()
 			p.Next()
 			c.NotValid = true
-		} else if !p.deferral(t, c.References) {
+		} else if !p.enforcement() && !p.deferral(t, c.References) {
 			break
 		}
 	}
@@ -374,6 +389,9 @@ func (p *parser) keyColumns(t *table, c *ast.Constraint) {
 				p.Next()
 			}
 		}
+		if pos := p.Pos(); p.AcceptWord(lex.KwWithout, lex.KwOverlaps) {
+			p.later(sqlerr.NotSupported("WITHOUT OVERLAPS").At(pos))
+		}
 		if !p.Accept(lex.Comma) {
 			break
 		}
@@ -387,7 +405,7 @@ func (p *parser) keyColumns(t *table, c *ast.Constraint) {
 	if p.r.Shape.Cockroach {
 		p.hashSharding()
 	}
-	c.Options = p.indexParameters(t)
+	c.Options = p.indexParameters()
 }
 
 // exclusion reads an element of EXCLUDE: a key WITH an operator.
@@ -404,4 +422,46 @@ func (p *parser) exclusion() {
 		p.Expect(lex.Dot)
 	}
 	p.Expect(lex.Op)
+}
+
+// enforcement reads [NOT] ENFORCED after a constraint.
+func (p *parser) enforcement() bool {
+	if p.IsWord(lex.KwNot) && p.Ahead(1).Text == "enforced" {
+		p.later(sqlerr.NotSupported("NOT ENFORCED").At(p.Pos()))
+		p.Next()
+	} else if !p.IsName("enforced") {
+		return false
+	}
+	p.Next()
+	return true
+}
+
+// applyNotNulls moves the table constraints NOT NULL to their columns.
+func (p *parser) applyNotNulls(t *table) {
+	t.Constraints = slices.DeleteFunc(t.Constraints, func(k ast.Constraint) bool {
+		if k.Kind != "NOT NULL" {
+			return false
+		}
+		if i := slices.IndexFunc(t.Columns, func(c ast.ColumnDef) bool { return c.Name == k.Cols[0] }); i >= 0 {
+			t.Columns[i].NotNull = true
+		} else if len(t.Likes) > 0 || t.PartitionOf != nil {
+			t.refuse(k.Pos, "NOT NULL as a table constraint on a column of another table")
+		} else {
+			p.later(sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", k.Cols[0], t.Name.Parts[len(t.Name.Parts)-1]))
+		}
+		return true
+	})
+}
+
+// addNotNull completes ALTER TABLE ADD [CONSTRAINT name] NOT NULL column. A column's NOT NULL has no
+// name and is always valid, so a constraint that is NOT VALID becomes a CHECK, which can be validated later.
+func addNotNull(a ast.AlterAction, table string) ast.AlterAction {
+	k := a.Constraint
+	if !k.NotValid {
+		return ast.AlterAction{Pos: a.Pos, Kind: "SET NOT NULL", Name: k.Cols[0]}
+	}
+	at := ast.Node{Pos: k.Pos}
+	k.Kind, k.Name = "CHECK", cmp.Or(k.Name, table+"_"+k.Cols[0]+"_not_null")
+	k.Expr, k.Cols = &ast.IsTest{Node: at, X: &ast.ColumnRef{Node: at, Parts: k.Cols}, What: "NULL", Not: true}, nil
+	return a
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/lex"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // grantable are the objects behind ON; a plain name is a table.
@@ -28,6 +29,9 @@ func (p *parser) grant() ast.Stmt {
 		case p.IsWord(lex.KwAdmin) && p.WordAhead(1, lex.KwOption):
 			p.ExpectWord(lex.KwAdmin, lex.KwOption, lex.KwFor)
 			s.Option, admin = true, true
+		case (p.IsWord(lex.KwInherit) || p.IsWord(lex.KwSet)) && p.WordAhead(1, lex.KwOption):
+			p.later(sqlerr.NotSupported("REVOKE %s OPTION", strings.ToUpper(p.Next().Text)).At(pos))
+			p.ExpectWord(lex.KwOption, lex.KwFor)
 		}
 	}
 	all := p.privileges(s)
@@ -117,12 +121,11 @@ func (p *parser) grantees(s *ast.Grant) {
 	}
 	if !s.Revoke && p.AcceptWord(lex.KwWith) {
 		if s.Kind == "" {
-			p.ExpectWord(lex.KwAdmin)
+			p.membershipOptions(s)
 		} else {
-			p.ExpectWord(lex.KwGrant)
+			p.ExpectWord(lex.KwGrant, lex.KwOption)
+			s.Option = true
 		}
-		p.ExpectWord(lex.KwOption)
-		s.Option = true
 	}
 	if p.AcceptWord(lex.KwGranted) {
 		p.ExpectWord(lex.KwBy)
@@ -130,6 +133,29 @@ func (p *parser) grantees(s *ast.Grant) {
 	}
 	if s.Revoke {
 		s.Cascade = p.dropBehavior()
+	}
+}
+
+// membershipOptions reads what follows WITH in the GRANT of a role.
+func (p *parser) membershipOptions(s *ast.Grant) {
+	for more := true; more; more = p.Accept(lex.Comma) {
+		pos, name := p.Pos(), p.Label()
+		on := p.AcceptWord(lex.KwOption) || p.AcceptWord(lex.KwTrue)
+		if !on {
+			p.ExpectWord(lex.KwFalse)
+		}
+		switch name {
+		case "admin":
+			s.Option, s.DropsAdmin = on, !on
+		case "inherit":
+			s.Inherit = &on
+		case "set":
+			if !on {
+				p.later(sqlerr.NotSupported("GRANT ... WITH SET FALSE").At(pos))
+			}
+		default:
+			p.later(sqlerr.New(sqlerr.SyntaxError, "unrecognized role option \"%s\"", name).At(pos))
+		}
 	}
 }
 

@@ -62,9 +62,7 @@ func (p *parser) createIndex(c *ast.CreateIndex) ast.Stmt {
 		c.Options = p.relOptions()
 	}
 	if p.AcceptWord(lex.KwTablespace) {
-		if at := p.Pos(); p.ColID() != "pg_default" {
-			p.later(sqlerr.NotSupported("TABLESPACE").At(at))
-		}
+		p.tablespace()
 	}
 	if p.AcceptWord(lex.KwWhere) {
 		from := p.Pos()

@@ -19,8 +19,8 @@ func (p *parser) createMaterializedView(pos int, unlogged bool) ast.Stmt {
 	if p.AcceptWord(lex.KwWith) {
 		s.Options = p.relOptions()
 	}
-	if at := p.Pos(); p.AcceptWord(lex.KwTablespace) && p.ColID() != "pg_default" {
-		refused = &ast.Unsupported{Pos: at, What: "TABLESPACE"}
+	if p.AcceptWord(lex.KwTablespace) {
+		p.tablespace()
 	}
 	p.ExpectWord(lex.KwAs)
 	s.Query = p.query()

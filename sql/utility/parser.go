@@ -206,6 +206,10 @@ func (p *parser) columns() []ast.Name {
 	var cols []ast.Name
 	p.Expect(lex.LParen)
 	for {
+		if p.IsName("period") && p.Ahead(1).IsColID() {
+			p.later(sqlerr.NotSupported("PERIOD in a foreign key").At(p.Pos()))
+			p.Next()
+		}
 		cols = append(cols, ast.Name{Pos: p.Pos(), Parts: []string{p.ColID()}})
 		if !p.Accept(lex.Comma) {
 			break
@@ -275,3 +279,17 @@ func (p *parser) str() string { return p.Expect(lex.String).Text }
 
 // atEnd tells whether the statement ends here.
 func (p *parser) atEnd() bool { return p.Is(lex.EOF) || p.Is(lex.Semicolon) }
+
+// notice sends a notice together with the lexer's.
+func (p *parser) notice(format string, args ...any) {
+	e := sqlerr.New(sqlerr.SuccessfulCompletion, format, args...)
+	e.Severity = "NOTICE"
+	p.Notices = append(p.Notices, e)
+}
+
+// tablespace reads the name of a tablespace. Fasti has only one place for data.
+func (p *parser) tablespace() {
+	if name := p.ColID(); name != "pg_default" {
+		p.notice("tablespace \"%s\" has no effect", name)
+	}
+}

@@ -77,6 +77,7 @@ func (p *parser) createTable() ast.Stmt {
 		p.Next()
 		p.tableQuery(t)
 	}
+	p.applyNotNulls(t)
 	if t.refused != "" {
 		return &ast.Unsupported{Pos: t.refusedPos, What: t.refused}
 	}
@@ -147,12 +148,8 @@ func (p *parser) tableOptions(t *table, columns bool) {
 			t.OnCommit = ast.PreserveOnCommit
 		}
 	}
-	if p.IsWord(lex.KwTablespace) {
-		pos := p.Pos()
-		p.Next()
-		if p.ColID() != "pg_default" {
-			t.refuse(pos, "TABLESPACE")
-		}
+	if p.AcceptWord(lex.KwTablespace) {
+		p.tablespace()
 	}
 }
 
@@ -242,6 +239,8 @@ func (p *parser) startsTableConstraint() bool {
 	switch p.Tok().Word {
 	case lex.KwConstraint, lex.KwCheck, lex.KwUnique, lex.KwPrimary, lex.KwForeign:
 		return true
+	case lex.KwNot:
+		return p.WordAhead(1, lex.KwNull)
 	case lex.KwExclude:
 		return p.WordAhead(1, lex.KwUsing) || p.Ahead(1).Kind == lex.LParen
 	default:

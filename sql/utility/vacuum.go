@@ -12,6 +12,7 @@ import (
 // skip_locked.
 var vacuumOptions = []string{
 	"analyze", "disable_page_skipping", "freeze", "full", "index_cleanup", "parallel", "process_toast", "skip_locked", "truncate", "verbose",
+	"buffer_usage_limit", "skip_database_stats",
 }
 
 // vacuum reads VACUUM and ANALYZE.
@@ -62,12 +63,14 @@ func (p *parser) vacuumOption(s *ast.Vacuum) {
 	}
 	command, known := "VACUUM", slices.Contains(vacuumOptions, o.Name)
 	if s.AnalyzeOnly {
-		command, known = "ANALYZE", o.Name == "verbose" || o.Name == "skip_locked"
+		command, known = "ANALYZE", o.Name == "verbose" || o.Name == "skip_locked" || o.Name == "buffer_usage_limit"
 	}
 	switch {
+	case !s.AnalyzeOnly && (o.Name == "process_main" || o.Name == "only_database_stats"):
+		p.later(sqlerr.NotSupported("VACUUM option %s", o.Name).At(o.Pos))
 	case !known:
 		p.later(sqlerr.New(sqlerr.SyntaxError, "unrecognized %s option \"%s\"", command, o.Name).At(o.Pos))
-	case o.Name == "index_cleanup" || o.Name == "parallel":
+	case o.Name == "index_cleanup" || o.Name == "parallel" || o.Name == "buffer_usage_limit" || o.Name == "skip_database_stats":
 	case p.boolean(o):
 		s.Options = append(s.Options, o.Name)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/textsearch"
 )
 
 // errShort and errLong are PostgreSQL's words for a binary value of a wrong
@@ -31,7 +32,7 @@ func ParseBinary(t types.Type, b []byte) (vector.Datum, error) {
 		return parseSummaryBinary(t, b)
 	case t.ID == types.Record:
 		return parseRecordBinary(t, b)
-	case t.ID == types.Refcursor:
+	case t.ID == types.Refcursor, t.ID == types.Citext:
 		return ParseBinary(types.Of(types.Text), b)
 	case t.ID == types.Enum:
 		if err := CheckText(b); err != nil {
@@ -108,6 +109,10 @@ func ParseBinary(t types.Type, b []byte) (vector.Datum, error) {
 		return parseInetBinary(t.ID, b)
 	case types.Xid8:
 		return Xid8Datum(binary.BigEndian.Uint64(b)), nil
+	case types.TSVector:
+		return tsvectorDatum(textsearch.DecodeVector(b))
+	case types.TSQuery:
+		return tsqueryDatum(textsearch.DecodeQuery(b))
 	case types.PgSnapshot:
 		return parseSnapshotBinary(b)
 	case types.Tid:
@@ -195,6 +200,8 @@ func AppendBinary(dst []byte, t types.Type, d vector.Datum) []byte {
 		return binary.BigEndian.AppendUint64(dst, d.W[1])
 	case types.Xid8:
 		return binary.BigEndian.AppendUint64(dst, Xid8Of(d))
+	case types.TSVector, types.TSQuery:
+		return appendSearchBinary(dst, t.ID, d.S)
 	case types.PgSnapshot:
 		return appendSnapshotBinary(dst, d.S)
 	case types.Timetz:

@@ -6,6 +6,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/textsearch"
 )
 
 // Parse reads text as t's input function does, its modifier included: varchar(n)
@@ -83,7 +84,11 @@ func Parse(t types.Type, text string, s *Settings) (vector.Datum, error) {
 		return parseJSONB(text, s)
 	case types.JSONPath:
 		return parseJSONPath(text, s)
-	case types.Text, types.Unknown, types.Void, types.Refcursor:
+	case types.TSVector:
+		return tsvectorDatum(textsearch.ParseVector(text))
+	case types.TSQuery:
+		return tsqueryDatum(textsearch.ParseQuery(text))
+	case types.Text, types.Unknown, types.Void, types.Refcursor, types.Citext:
 		return vector.StringDatum(text), nil
 	case types.Bpchar:
 		text, err := BpcharTypmod(t, text, false)

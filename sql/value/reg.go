@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/textsearch"
 )
 
 // Names finds the objects that values of the reg types name. The session's
@@ -36,6 +37,10 @@ func parseReg(t types.ID, text string, s *Settings) (vector.Datum, error) {
 		if oid := builtinType(text); oid != 0 {
 			return vector.IntDatum(int64(int32(oid))), nil
 		}
+	}
+	// Indexes and continuous aggregates name configurations, and are bound without a session too.
+	if c, ok := textsearch.ConfigNamed(text); ok && t == types.Regconfig {
+		return vector.IntDatum(int64(c)), nil
 	}
 	if s == nil || s.Names == nil {
 		return vector.NullDatum, UndefinedName(t, text)
@@ -78,7 +83,7 @@ func UndefinedName(t types.ID, name string) error {
 func builtinType(text string) uint32 {
 	name := strings.ToLower(strings.Trim(text, blanks))
 	name = strings.TrimPrefix(name, "pg_catalog.")
-	for _, t := range append(types.All(), types.Summaries()...) {
+	for _, t := range append(types.All(), types.OfExtensions()...) {
 		if name == t.String() || name == t.Udt() && t.ID != types.Char {
 			return t.OID()
 		}
@@ -113,6 +118,9 @@ func appendReg(dst []byte, t types.ID, oid uint32, s *Settings) []byte {
 		if ty, ok := types.ByOID(oid); ok {
 			return append(dst, ty.String()...)
 		}
+	}
+	if t == types.Regconfig && textsearch.Config(oid).Name() != "" {
+		return append(dst, textsearch.Config(oid).Name()...)
 	}
 	if s != nil && s.Names != nil {
 		if name, ok := s.Names.OIDName(t, oid); ok {

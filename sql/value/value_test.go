@@ -183,6 +183,10 @@ func drawValue(t *rapid.T, id types.ID) vector.Datum {
 		return a.Datum()
 	case types.Bit, types.Varbit:
 		return vector.StringDatum(rapid.StringMatching(`[01]{0,20}`).Draw(t, "bits"))
+	case types.TSVector:
+		return vector.StringDatum(rapid.StringMatching(`'a[ ,é]?'(:1[ABC]?(,[2-9])?)?( 'b''c')?`).Draw(t, "lexemes"))
+	case types.TSQuery:
+		return vector.StringDatum(rapid.StringMatching(`!?'a'(:\*B?)?( (&|\||<->|<3>) 'b''c')?`).Draw(t, "query"))
 	}
 	return vector.StringDatum(rapid.StringMatching(`[^\x00]{0,20}`).Draw(t, "text"))
 }

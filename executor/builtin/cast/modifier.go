@@ -38,7 +38,7 @@ func coerce(e *kernel.Env, out *vector.Vector, i int, t types.Type, d vector.Dat
 	if err != nil {
 		return err
 	}
-	put(out, i, d)
+	kernel.SetDatum(out, i, 0, d)
 	return nil
 }
 

@@ -61,7 +61,7 @@ func fromText(t types.ID) kernel.Func {
 			if err != nil {
 				return err
 			}
-			put(out, int(i), d)
+			kernel.SetDatum(out, int(i), rows.N, d)
 			if t == types.Numeric {
 				if err := e.Work(numericWork(len(b))); err != nil {
 					return err
@@ -69,26 +69,6 @@ func fromText(t types.ID) kernel.Func {
 			}
 		}
 		return nil
-	}
-}
-
-// put sets row i to d, which is not NULL.
-func put(out *vector.Vector, i int, d vector.Datum) {
-	switch out.Kind {
-	case vector.Bool:
-		kernel.SetBit(out, i, d.I != 0)
-	case vector.Int32:
-		out.I32[i] = int32(d.I)
-	case vector.Int64:
-		out.I64[i] = d.I
-	case vector.Float64:
-		out.F64[i] = d.F
-	case vector.Word128:
-		out.W128[i] = d.W
-	case vector.Bytes:
-		at := len(out.Arena)
-		out.Arena = append(out.Arena, d.S...)
-		kernel.EndValue(out, i, at)
 	}
 }
 
@@ -104,9 +84,12 @@ func AddDefaults(t kernel.Table) {
 			continue
 		}
 		fromString, toString := types.Of(from).IsString(), types.Of(to).IsString()
+		likeText, isLikeText := t[kernel.BinaryID("cast", citextAsText(from), citextAsText(to))]
 		switch {
 		case from == to:
 			t[s.ID] = kernel.Identity
+		case isLikeText && (from == types.Citext || to == types.Citext):
+			t[s.ID] = likeText
 		case from == types.Bool && to != types.Name && toString:
 			t[s.ID] = kernel.Bulk(boolToText)
 		case toString:
@@ -122,4 +105,11 @@ func AddDefaults(t kernel.Table) {
 			t[s.ID] = t[kernel.BinaryID("cast", s.Args[0], types.Varchar)]
 		}
 	}
+}
+
+func citextAsText(id types.ID) types.ID {
+	if id == types.Citext {
+		return types.Text
+	}
+	return id
 }

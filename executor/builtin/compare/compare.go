@@ -3,6 +3,8 @@ package compare
 import (
 	"bytes"
 	"cmp"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/dejaq/fasti/executor/kernel"
 	"github.com/dejaq/fasti/kv/decimal"
@@ -633,6 +635,9 @@ func orderOf(t types.Type) func(a *vector.Vector, i int, b *vector.Vector, j int
 			return c
 		}
 	}
+	if t.ID == types.Citext {
+		return func(a *vector.Vector, i int, b *vector.Vector, j int) int { return citextOrder(a.Bytes(i), b.Bytes(j)) }
+	}
 	if t.ID == types.Bpchar {
 		return func(a *vector.Vector, i int, b *vector.Vector, j int) int {
 			return bytes.Compare(TrimPadding(a.Bytes(i)), TrimPadding(b.Bytes(j)))
@@ -716,6 +721,29 @@ func compareBpchars(op Op) kernel.Func {
 		x, y := kernel.SpansOf(args[0]), kernel.SpansOf(args[1])
 		for _, i := range rows.Selection() {
 			kernel.SetBit(out, int(i), op.Holds(bytes.Compare(TrimPadding(x.Get(int(i))), TrimPadding(y.Get(int(i))))))
+		}
+		return nil
+	}
+}
+
+// citextOrder compares the lower cases of two strings without making them.
+func citextOrder(a, b []byte) int {
+	for len(a) > 0 && len(b) > 0 {
+		x, n := utf8.DecodeRune(a)
+		y, m := utf8.DecodeRune(b)
+		if order := int(unicode.ToLower(x) - unicode.ToLower(y)); order != 0 {
+			return cmp.Compare(order, 0)
+		}
+		a, b = a[n:], b[m:]
+	}
+	return cmp.Compare(len(a), len(b))
+}
+
+func compareCitexts(op Op) kernel.Func {
+	return func(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
+		x, y := kernel.SpansOf(args[0]), kernel.SpansOf(args[1])
+		for _, i := range rows.Selection() {
+			kernel.SetBit(out, int(i), op.Holds(citextOrder(x.Get(int(i)), y.Get(int(i)))))
 		}
 		return nil
 	}

@@ -22,6 +22,9 @@ func Entries() kernel.Table {
 				t[kernel.BinaryID(name, l, r)] = kernel.PerValue(compareBytes(op))
 			}
 		}
+		both(types.TSVector, kernel.Row(compareBytes(op)))
+		both(types.TSQuery, kernel.Row(compareBytes(op)))
+		both(types.Citext, kernel.PerValue(compareCitexts(op)))
 		both(types.UUID, kernel.Bulk(compareWords(op, WordOrder)))
 		both(types.Interval, kernel.Bulk(compareWords(op, compareInterval)))
 		both(types.Date, kernel.Bulk(Ints[int32](op)))

@@ -3,6 +3,7 @@ package json
 import (
 	"github.com/dejaq/fasti/executor/kernel"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/json"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
@@ -10,6 +11,10 @@ import (
 
 // SetEntries returns the set-returning functions over JSON.
 func SetEntries() kernel.SetTable {
+	return kernel.Merge(elementSets(), kernel.SetTable{function.JSONTable: kernel.PerRow(bindTable)})
+}
+
+func elementSets() kernel.SetTable {
 	return kernel.SetTable{
 		"json_array_elements(json)":        kernel.PerRow(jsonElements(false)),
 		"json_array_elements_text(json)":   kernel.PerRow(jsonElements(true)),

@@ -114,5 +114,5 @@ func jsonEntries() kernel.Table {
 
 // Entries returns the functions, operators and casts over json, jsonb and jsonpath.
 func Entries() kernel.Table {
-	return kernel.Merge(jsonEntries(), jsonArrayEntries(), kernel.Table{function.JSONBKey: kernel.Row(indexKey)})
+	return kernel.Merge(jsonEntries(), jsonArrayEntries(), standardEntries(), kernel.Table{function.JSONBKey: kernel.Row(indexKey)})
 }

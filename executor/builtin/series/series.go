@@ -28,6 +28,7 @@ func SetEntries() kernel.SetTable {
 	for _, id := range []types.ID{types.Timestamp, types.Timestamptz} {
 		add([]types.ID{id, id, types.Interval}, newSteps)
 	}
+	add([]types.ID{types.Timestamptz, types.Timestamptz, types.Interval, types.Text}, newSteps)
 	return t
 }
 
@@ -147,8 +148,11 @@ func newSteps(s kernel.SetSite) (kernel.SetFunc, error) {
 		Func: function.MakeID("+", []types.ID{k.t, types.Interval}, false), T: t,
 		Args: []expr.Expr{expr.Column{Index: 0, T: t}, expr.Column{Index: 1, T: interval}},
 	}
+	if len(s.Args) == 4 { // the last argument is the time zone
+		sum.Func, sum.Args = "date_add(timestamptz,interval,text)", append(sum.Args, expr.Column{Index: 2, T: types.Of(types.Text)})
+	}
 	var err error
-	k.add, err = s.Compile(sum, []types.Type{t, interval})
+	k.add, err = s.Compile(sum, []types.Type{t, interval, types.Of(types.Text)}[:len(sum.Args)])
 	return k, err
 }
 
@@ -196,7 +200,7 @@ func (k *steps) end() { k.on, k.rows = false, k.rows[1:] }
 // begin starts the series of an argument row.
 func (k *steps) begin(row int) error {
 	k.at, k.last = vector.At(k.args[0], row), vector.At(k.args[1], row)
-	if len(k.args) == 3 {
+	if len(k.args) >= 3 {
 		k.by = vector.At(k.args[2], row)
 	} else {
 		k.by.S = string(decimal.FromInt64(1).Encode(nil))
@@ -254,6 +258,9 @@ func (k *steps) advance(e *kernel.Env) error {
 		return nil
 	}
 	cols := []*vector.Vector{vector.ConstOf(vector.Int64, k.at, 1), vector.ConstOf(vector.Word128, k.by, 1)}
+	if len(k.args) == 4 {
+		cols = append(cols, vector.ConstOf(vector.Bytes, vector.At(k.args[3], int(k.rows[0])), 1))
+	}
 	out, err := k.add.Eval(e, &vector.Batch{Len: 1, Cols: cols})
 	if err != nil {
 		return err

@@ -36,7 +36,7 @@ func catalogCall(s kernel.Site) kernel.Func {
 			if err != nil {
 				return err
 			}
-			setDatum(out, int(i), rows.N, d)
+			kernel.SetDatum(out, int(i), rows.N, d)
 		}
 		return nil
 	}
@@ -66,29 +66,5 @@ func catalogSet(s kernel.SetSite) func(e *kernel.Env, out *vector.Builder, args 
 			values[i] = vector.At(a, row)
 		}
 		return f(e.Q, values, out.AppendDatums)
-	}
-}
-
-// setDatum gives row i of out, a result of n rows, the value d of its kind.
-func setDatum(out *vector.Vector, i, n int, d vector.Datum) {
-	if d.Null {
-		kernel.SetNull(out, i, n)
-		d = vector.Datum{}
-	}
-	switch out.Kind {
-	case vector.Bool:
-		kernel.SetBit(out, i, d.I != 0)
-	case vector.Int32:
-		out.I32[i] = int32(d.I)
-	case vector.Int64:
-		out.I64[i] = d.I
-	case vector.Float64:
-		out.F64[i] = d.F
-	case vector.Word128:
-		out.W128[i] = d.W
-	case vector.Bytes:
-		at := len(out.Arena)
-		out.Arena = append(out.Arena, d.S...)
-		kernel.EndValue(out, i, at)
 	}
 }

@@ -42,7 +42,7 @@ func RoutineEntry() kernel.Entry {
 						return err
 					}
 				}
-				setDatum(out, int(i), rows.N, result)
+				kernel.SetDatum(out, int(i), rows.N, result)
 			}
 			return nil
 		}

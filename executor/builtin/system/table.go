@@ -6,7 +6,9 @@ import (
 )
 
 // Entries returns the functions that ask the session, its sequences or the catalog.
-func Entries() kernel.Table { return kernel.Merge(systemEntries(), catalogEntries(), managerEntries()) }
+func Entries() kernel.Table {
+	return kernel.Merge(systemEntries(), catalogEntries(), managerEntries(), randomEntries(), uuidEntries())
+}
 
 func systemEntries() kernel.Table {
 	return kernel.Table{

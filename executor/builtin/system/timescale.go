@@ -46,7 +46,7 @@ func managerCall(s kernel.Site) kernel.Func {
 			if err != nil {
 				return err
 			}
-			setDatum(out, int(i), rows.N, result[0][0])
+			kernel.SetDatum(out, int(i), rows.N, result[0][0])
 		}
 		return nil
 	}

@@ -1,6 +1,8 @@
 package statement
 
 import (
+	"time"
+
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
@@ -75,4 +77,11 @@ func (r *Runner) CheckNotWrittenByCaller(c *ddl.Call, storages ...schema.TableID
 
 func writesRows(a *privilege.Access) bool {
 	return a.Need&(schema.Insert|schema.Update|schema.Delete) != 0
+}
+
+// PretendStart makes now() return another time, until the caller calls restore.
+func (r *Runner) PretendStart(at time.Time) (restore func()) {
+	start := r.tx.start
+	r.tx.start = at
+	return func() { r.tx.start = start }
 }

@@ -101,7 +101,7 @@ func (r *Runner) open(ctx context.Context, req Request, p *Plan, how *Opening) (
 
 func (r *Runner) openOperators(ctx context.Context, from Origin, e *Execution, how *Opening) error {
 	p := e.Plan.Prepared
-	if !p.DDL {
+	if _, runsQuery := p.Plan.(*physical.CreateTableAs); runsQuery || !p.DDL {
 		if err := r.OpenDrafts(ctx); err != nil {
 			return err
 		}

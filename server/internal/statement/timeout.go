@@ -8,7 +8,7 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// WithStatementTimeout returns ctx with the deadline that statement_timeout sets. A statement may
+// WithStatementTimeout returns ctx with the deadline that the timeouts of statements and transactions set. A statement may
 // come in several messages, and its time starts with the first. Until the scope ends, parsing and
 // planning also end with the returned context.
 func (r *Runner) WithStatementTimeout(ctx context.Context) (context.Context, TimeoutScope) {
@@ -21,9 +21,33 @@ func (r *Runner) WithStatementTimeout(ctx context.Context) (context.Context, Tim
 		}
 		ctx, cancel = context.WithDeadlineCause(ctx, r.due, sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to statement timeout"))
 	}
+	if left, ok := r.TransactionTimeLeft(); ok {
+		cancelStatement := cancel
+		limited, cancelTransaction := context.WithTimeoutCause(ctx, left, ErrTransactionTimeout())
+		ctx, cancel = limited, func() { cancelTransaction(); cancelStatement() }
+	}
 	before := r.running
 	r.running = ctx
 	return ctx, TimeoutScope{r, before, cancel}
+}
+
+// TransactionTimeLeft returns how long transaction_timeout still lets the open transaction run, or
+// the next one if none is open. ok is false if there is no such timeout.
+func (r *Runner) TransactionTimeLeft() (left time.Duration, ok bool) {
+	if left = r.Vars.Values().TransactionTimeout; left == 0 {
+		return 0, false
+	}
+	if r.tx.status != NoTransaction {
+		left -= r.Engine.Clock().Sub(r.tx.start)
+	}
+	return max(left, time.Nanosecond), true
+}
+
+// ErrTransactionTimeout returns the error with which transaction_timeout ends a session.
+func ErrTransactionTimeout() error {
+	e := sqlerr.New(sqlerr.TransactionTimeout, "terminating connection due to transaction timeout")
+	e.Severity = "FATAL"
+	return e
 }
 
 // TimeoutScope undoes WithStatementTimeout. A closure would cost an allocation for each message.

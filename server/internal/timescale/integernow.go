@@ -21,13 +21,23 @@ func setIntegerNow(r *statement.Runner, q *op.Context, c *ddl.Call) ([][]vector.
 	if err := r.Authorize(p.Prepared); err != nil {
 		return nil, err
 	}
-	// A function that is not inlined may read the newest row of a table, and only agree with the clock for now.
-	if !p.Routines {
-		row, err := r.FirstRow(q.Go, p)
-		if err != nil {
+	row, err := r.FirstRow(q.Go, p)
+	if err != nil {
+		return nil, err
+	}
+	c.TimeUnit = ddl.UnitOfPresent(row[0].I, q.Now)
+	// A function that is not inlined may read the newest row of a table, and only agree with the clock
+	// for now. So it is called once more, in a transaction that seems to have begun a week earlier.
+	if p.Routines {
+		earlier := q.Now.AddDate(0, 0, -7)
+		restore := r.PretendStart(earlier)
+		row, err = r.FirstRow(q.Go, p)
+		if restore(); err != nil {
 			return nil, err
 		}
-		c.TimeUnit = ddl.UnitOfPresent(row[0].I, q.Now)
+		if ddl.UnitOfPresent(row[0].I, earlier) != c.TimeUnit {
+			c.TimeUnit = ""
+		}
 	}
 	return r.RunCall(q, c)
 }

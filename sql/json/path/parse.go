@@ -2,7 +2,9 @@ package path
 
 import (
 	"errors"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/dejaq/fasti/kv/decimal"
 	"github.com/dejaq/fasti/sql/json"
@@ -459,6 +461,9 @@ func (p *parser) accessor() (*Item, error) {
 	return nil, p.unexpected()
 }
 
+// laterMethods are those that PostgreSQL 17 has added.
+const laterMethods = "bigint boolean date decimal integer number string time time_tz timestamp timestamp_tz"
+
 // member reads a key or the call of a method.
 func (p *parser) member() (*Item, error) {
 	name := p.tok
@@ -470,6 +475,9 @@ func (p *parser) member() (*Item, error) {
 		key = name.name
 	}
 	method, ok := methods[name.text]
+	if p.tok.kind == '(' && slices.Contains(strings.Fields(laterMethods), key) {
+		return nil, sqlerr.NotSupported("jsonpath method .%s()", key)
+	}
 	if !ok || name.kind != tKeyword || p.tok.kind != '(' {
 		return &Item{Kind: Key, Text: key}, nil
 	}

@@ -1,0 +1,47 @@
+package clients
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+// These features need COPY or a second session, which the logic tests lack.
+func TestSessionFeatures(t *testing.T) {
+	s := fastitest.Start(t, "--memory")
+	exec := func(c *pgx.Conn, sql string) error {
+		_, err := c.Exec(t.Context(), sql)
+		return err
+	}
+	c := s.Connect(t)
+	require.NoError(t, exec(c, "CREATE TABLE seats (name text, id int PRIMARY KEY)"))
+
+	// ON_ERROR skips the rows with a bad value, up to REJECT_LIMIT, and nothing of them remains.
+	const rows = "a,1\nb,x\n,2\nc,\"3.5\"\n"
+	_, err := c.PgConn().CopyFrom(t.Context(), strings.NewReader(rows), "COPY seats FROM STDIN (FORMAT csv, ON_ERROR ignore, REJECT_LIMIT 1)")
+	require.ErrorContains(t, err, "skipped more than REJECT_LIMIT (1) rows")
+	tag, err := c.PgConn().CopyFrom(t.Context(), strings.NewReader(rows), "COPY seats FROM STDIN (FORMAT csv, ON_ERROR ignore)")
+	require.NoError(t, err)
+	require.EqualValues(t, 2, tag.RowsAffected())
+	fastitest.AwaitValue(t, s.DSN(), "SELECT string_agg(seats::text, '' ORDER BY id) FROM seats", "(a,1)(,2)")
+
+	// A session that waits for a row shows that, until transaction_timeout ends the idle holder.
+	require.NoError(t, exec(c, "BEGIN; UPDATE seats SET name = 'held'"))
+	waiter, done := s.Connect(t), make(chan error, 1)
+	go func() { done <- exec(waiter, "DELETE FROM seats") }()
+	fastitest.AwaitValue(t, s.DSN(), "SELECT concat(max(wait_event_type)) FROM pg_stat_activity WHERE query = 'DELETE FROM seats'", "Lock")
+	_ = exec(c, "SET transaction_timeout = 1") // the session may end before it answers
+	require.NoError(t, <-done)
+
+	// transaction_timeout also ends a running statement, together with its session.
+	var failure *pgconn.PgError
+	require.NoError(t, exec(waiter, "SET transaction_timeout = '50ms'"))
+	require.ErrorAs(t, exec(waiter, "SELECT pg_sleep(600)"), &failure)
+	require.Equal(t, "25P04", failure.Code)
+	require.Equal(t, "FATAL", failure.Severity)
+}

@@ -1,0 +1,118 @@
+package bind
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+func requireRecentSQL(b *Binder, what string) error {
+	return b.RequireLevel(cluster.LevelRecentSQL, what)
+}
+
+// recentCall binds the functions of PostgreSQL 16 and later that no signature can describe. It returns
+// nil for other calls.
+func recentCall(b *Binder, name string, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
+	if bind := sqlJSON(b, name, e, sc); bind != nil {
+		if err := requireRecentSQL(b, "function "+name); err != nil {
+			return nil, err
+		}
+		return bind()
+	}
+	switch {
+	case e.JSON != nil:
+		return nil, sqlerr.New(sqlerr.SyntaxError, "invalid use of SQL/JSON syntax in %s", name).At(e.Pos)
+	case name == "merge_action" && len(e.Args) == 0:
+		x, err := b.column(&ast.ColumnRef{Node: e.Node, Parts: []string{mergeActionColumn}}, sc)
+		if err != nil {
+			return nil, sqlerr.New(sqlerr.SyntaxError, "MERGE_ACTION() can only be used in the RETURNING list of a MERGE command").At(e.Pos)
+		}
+		return x, nil
+	case name == "pg_input_is_valid" && len(e.Args) == 2:
+		return inputIsValid(b, e, sc)
+	}
+	return nil, nil
+}
+
+// inputIsValid binds pg_input_is_valid. The executor looks up no types, so the name must be a constant.
+func inputIsValid(b *Binder, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
+	args, _, err := b.callArgs(e, sc)
+	if err = cmp.Or(err, refuseAggregateSyntax("pg_input_is_valid", e), requireRecentSQL(b, "function pg_input_is_valid")); err != nil {
+		return nil, err
+	}
+	text, ok, err := b.Coerce(args[0], types.Of(types.Text), function.Implicit, e.Pos)
+	if err != nil {
+		return nil, err
+	}
+	if !ok || !args[1].Type().IsString() {
+		return nil, function.NotFound("pg_input_is_valid", typesOf(args)).At(e.Pos)
+	}
+	name, isConstant := args[1].(expr.Const)
+	switch {
+	case !isConstant:
+		return nil, sqlerr.NotSupported("pg_input_is_valid with a type name that is not a constant").At(e.Pos)
+	case name.Value.Null:
+		return expr.Const{Value: vector.NullDatum, T: expr.Bool}, nil
+	}
+	written, err := parse.Type(name.Value.S)
+	if err != nil {
+		return nil, resolve.WithoutPosition(err)
+	}
+	t, err := b.LookupType(written, nil)
+	if err != nil {
+		return nil, resolve.WithoutPosition(err)
+	}
+	if t.Domain != nil || t.IsPseudo() {
+		return nil, sqlerr.NotSupported("pg_input_is_valid for a domain or a pseudo-type").At(e.Pos)
+	}
+	return callOf(function.InputIsValid, types.Bool, text, expr.Const{Value: vector.NullDatum, T: t}), nil
+}
+
+// citextOperator returns the operator that matches a pattern against a citext, which ignores case.
+func citextOperator(name string, args []expr.Expr) string {
+	if len(args) == 2 && args[0].Type().ID == types.Citext && slices.Contains([]string{"~~", "!~~", "~", "!~"}, name) {
+		return name + "*"
+	}
+	return name
+}
+
+// citextFlags makes the regexp_ functions of the extension citext ignore case, unless their flags say otherwise.
+func citextFlags(b *Binder, name string, args []expr.Expr, names []string) (_ []expr.Expr, _ []string, err error) {
+	if len(args) < 2 || args[0].Type().ID != types.Citext {
+		return args, names, nil
+	}
+	flags := map[string]int{"regexp_match": 2, "regexp_matches": 2, "regexp_split_to_array": 2, "regexp_split_to_table": 2, "regexp_replace": 3}[name]
+	switch {
+	case flags == 0:
+	case flags == len(args):
+		return append(args, textConst("i")), append(names, ""), nil
+	case flags == len(args)-1 && args[flags].Type().IsString():
+		args[flags], err = b.call("||", []expr.Expr{textConst("i"), args[flags]}, -1)
+	}
+	return args, names, err
+}
+
+// extensionOperator binds an operator of citext or pg_trgm, which dumps qualify with the schema of the
+// extension. It returns nil for other operators.
+func extensionOperator(b *Binder, e *ast.Binary, sc *scope) (expr.Expr, error) {
+	if !b.NamespaceExists(e.Schema) {
+		return nil, nil
+	}
+	args, err := b.bindAll([]ast.Expr{e.L, e.R}, sc)
+	if err != nil {
+		return nil, err
+	}
+	if sig, _ := function.Resolve(e.Op, typesOf(args)); args[0].Type().ID != types.Citext && (sig == nil || !sig.Recent) {
+		return nil, nil
+	}
+	return b.call(e.Op, args, e.Pos)
+}

@@ -1,0 +1,115 @@
+package textsearch
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/blevesearch/snowballstem"
+	"github.com/blevesearch/snowballstem/english"
+
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// Config is a text search configuration. Its value is its OID in pg_ts_config.
+type Config uint32
+
+const (
+	// Simple only turns words into lower case.
+	Simple Config = 3748
+	// English also drops stop words, and reduces the other words to their stems.
+	English Config = 13164
+)
+
+// ConfigNamed returns the configuration with a name, which may be qualified.
+func ConfigNamed(name string) (c Config, ok bool) {
+	switch strings.TrimPrefix(strings.ToLower(name), "pg_catalog.") {
+	case "simple":
+		return Simple, true
+	case "english":
+		return English, true
+	}
+	return 0, false
+}
+
+// Name returns the name of c, or "" if it is one of PostgreSQL's other configurations.
+func (c Config) Name() string { return map[Config]string{Simple: "simple", English: "english"}[c] }
+
+// UnsupportedConfig is the error for PostgreSQL's other configurations.
+func UnsupportedConfig(name string) error {
+	return sqlerr.NotSupported("text search configuration \"%s\"", name).WithHint("Use \"simple\" or \"english\".")
+}
+
+// englishStopWords is Snowball's list of English stop words, as PostgreSQL uses it. It is sorted.
+var englishStopWords = strings.Fields(`a about above after again against all am an and any are as at be because been
+	before being below between both but by can did do does doing don down during each few for from further had has
+	have having he her here hers herself him himself his how i if in into is it its itself just me more most my
+	myself no nor not now of off on once only or other our ours ourselves out over own s same she should so some
+	such t than that the their theirs them themselves then there these they this those through to too under until
+	up very was we were what when where which while who whom why will with you your yours yourself yourselves`)
+
+// maxStemmedBytes is the length above which PostgreSQL no longer takes a token for a word of a language.
+const maxStemmedBytes = 1000
+
+// eachLexeme calls f with the lexemes of a text and their places, which count from 1. It returns
+// the number of places, including those of stop words.
+func (c Config) eachLexeme(text string, work Work, f func(lexeme string, place int) error) (places int, err error) {
+	var stemmer *snowballstem.Env
+	for token, isWord := range tokens(text) {
+		if err := work(len(token) + tokenCost); err != nil {
+			return 0, err
+		}
+		if token == "" || len(token) > maxLexemeBytes {
+			continue
+		}
+		places++
+		token = strings.ToLower(token)
+		if c == English && isWord && len(token) <= maxStemmedBytes {
+			if _, isStopWord := slices.BinarySearch(englishStopWords, token); isStopWord {
+				continue
+			}
+			if stemmer == nil {
+				stemmer = snowballstem.NewEnv("")
+			}
+			stemmer.SetCurrent(token)
+			english.Stem(stemmer)
+			token = stemmer.Current()
+		}
+		if err := f(token, places); err != nil {
+			return 0, err
+		}
+	}
+	return places, nil
+}
+
+// ToVector is to_tsvector. Several texts are the values of a JSON document; an unused place between
+// them keeps a phrase from matching across two.
+func (c Config) ToVector(work Work, texts ...string) (Vector, error) {
+	// Repeated words are merged at once, so that the memory is bounded by the size of a vector.
+	var lexemes []Lexeme
+	numbers, size, offset := map[string]int{}, 0, 0
+	for _, text := range texts {
+		found := false
+		places, err := c.eachLexeme(text, work, func(lexeme string, place int) error {
+			n, seen := numbers[lexeme]
+			if !seen {
+				if size += len(lexeme); size > maxVectorBytes {
+					return sqlerr.New(sqlerr.ProgramLimitExceeded, "string is too long for tsvector (%d bytes, max %d bytes)", size, maxVectorBytes)
+				}
+				n, numbers[lexeme] = len(lexemes), len(lexemes)
+				lexemes = append(lexemes, Lexeme{Text: lexeme})
+			}
+			// PostgreSQL keeps one position fewer here than the type allows.
+			if found = true; len(lexemes[n].Positions) < maxPositions-1 {
+				lexemes[n].Positions = append(lexemes[n].Positions, positionAt(offset+place, 0))
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+		if offset += places; found {
+			offset++
+		}
+	}
+	return NewVector(lexemes)
+}
