@@ -14,6 +14,7 @@ import (
 
 	"github.com/cenkalti/backoff/v7"
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
 // patience says how long a transfer is pursued.
@@ -55,6 +56,9 @@ func isTransient(err error) bool {
 		return refusal.StatusCode >= http.StatusInternalServerError ||
 			slices.Contains([]int{http.StatusRequestTimeout, http.StatusTooManyRequests}, refusal.StatusCode) ||
 			slices.Contains([]string{"RequestTimeout", "IncompleteBody", "BadDigest"}, refusal.Code)
+	}
+	if refusal, ok := errors.AsType[credentials.ErrorResponse](err); ok {
+		return slices.Contains([]string{"IDPCommunicationError", "InternalFailure", "ServiceUnavailable", "Throttling"}, refusal.STSError.Code)
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return false

@@ -45,11 +45,10 @@ func openS3(path string, o S3Options, p patience) (Place, error) {
 	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.User != nil || strings.Trim(endpoint.Path, "/") != "" {
 		return nil, errors.New("the S3 endpoint must be http://HOST[:PORT] or https://HOST[:PORT]")
 	}
-	// The chain has no provider that asks a machine's metadata service, so that the only host that a
-	// backup contacts is the endpoint.
-	keys := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}})
-	if v, err := keys.GetWithContext(nil); err != nil || v.AccessKeyID == "" {
-		return nil, errors.New("no S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use ~/.aws/credentials")
+	region := cmp.Or(o.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
+	keys, err := findCredentials(region, p)
+	if err != nil {
+		return nil, err
 	}
 	b := &bucket{name: name, prefix: prefix, patience: p, keys: keys}
 	isSecure := endpoint.Scheme == "https"
@@ -61,7 +60,7 @@ func openS3(path string, o S3Options, p patience) (Place, error) {
 		Creds: keys, Secure: isSecure, Transport: b.transport,
 		// The second try lets minio-go follow a bucket to its region. All others are left to retry.
 		MaxRetries: 2,
-		Region:     cmp.Or(o.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+		Region:     region,
 	})
 	return b, err
 }
