@@ -29,6 +29,8 @@ type Time struct {
 	// IsDotted means that points separate the numbers, as in 31.01.2024.
 	IsDotted     bool
 	HasShortYear bool
+	// Abbreviation is a name such as CST that several zones have. Offset is not known until ReadAbbreviation.
+	Abbreviation string
 	// IsISO means that the text is exactly of the form 2024-01-31 23:59:59.
 	IsISO bool
 }
@@ -56,8 +58,73 @@ func ParseTime(s []byte) (Time, bool) {
 	if p.name(weekdays) > 0 {
 		p.skipAll(", ")
 	}
-	ok := p.date() && (len(p.rest) == 0 || p.clock() && p.zone()) && len(p.rest) == 0
+	start := p
+	if p.date() && (len(p.rest) == 0 || p.clock() && p.zone()) && len(p.rest) == 0 {
+		return p.Time, true
+	}
+	p = start
+	ok := p.yearLast() && len(p.rest) == 0
 	return p.Time, ok
+}
+
+// zoneHours has the offsets of the common abbreviations that only one offset has in the time zone database.
+var zoneHours = map[string]int{
+	"WET": 0, "WEST": 1, "BST": 1, "CET": 1, "CEST": 2, "EET": 2, "EEST": 3, "JST": 9, "KST": 9, "AEST": 10, "AEDT": 11, "NZST": 12, "NZDT": 13,
+	"EST": -5, "EDT": -4, "MST": -7, "MDT": -6, "PDT": -7, "AKST": -9, "AKDT": -8, "HST": -10,
+}
+
+// yearLast reads what ctime and the command date print: Dec 4 04:47:44 2005, also with the day first, and
+// with a zone before or after the year.
+func (p *timeParser) yearLast() bool {
+	p.Month = p.name(months)
+	p.skipAll(" ")
+	var dayDigits, yearDigits int
+	if p.Day, dayDigits = p.number(2); p.Month == 0 && p.skipAll(" ") {
+		p.Month = p.name(months)
+	}
+	if p.Month == 0 || dayDigits == 0 || !p.clock() {
+		return false
+	}
+	p.skipAll(" ")
+	// An offset may have only hours, and the year that follows must not be taken for its minutes.
+	zoneEnd := bytes.IndexByte(p.rest, ' ')
+	if zoneEnd > 0 && !isDigit(p.rest[0]) {
+		rest := bytes.TrimLeft(p.rest[zoneEnd:], " ")
+		if p.rest = p.rest[:zoneEnd]; !p.namedZone() {
+			return false
+		}
+		p.rest = rest
+	}
+	p.Year, yearDigits = p.number(4)
+	return yearDigits == 4 && (len(p.rest) == 0 || !p.HasOffset && p.skipAll(" ") && p.namedZone())
+}
+
+// namedZone is zone for all of the rest, which may also be an abbreviation.
+func (p *timeParser) namedZone() bool {
+	name := p.rest
+	if p.zone() && len(p.rest) == 0 {
+		return true
+	}
+	if len(name) < 3 || len(name) > 5 || bytes.ContainsFunc(name, func(r rune) bool { return r < 'A' || r > 'Z' }) {
+		return false
+	}
+	hours, isKnown := zoneHours[string(name)]
+	if p.rest, p.HasOffset, p.Offset = nil, true, hours*3600; !isKnown {
+		p.Abbreviation = string(name)
+	}
+	return true
+}
+
+// ReadAbbreviation sets the offset that the abbreviation has in a zone. It returns false if the zone has
+// another name on the day before and on the day after.
+func (t *Time) ReadAbbreviation(zone *time.Location) bool {
+	for _, day := range [...]int{t.Day - 1, t.Day + 1} {
+		if name, offset := time.Date(t.Year, time.Month(t.Month), day, t.Hour, t.Minute, 0, 0, zone).Zone(); name == t.Abbreviation {
+			t.Offset = offset
+			return true
+		}
+	}
+	return false
 }
 
 // parseISO is the fast path for the most common form.

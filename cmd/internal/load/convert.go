@@ -70,6 +70,9 @@ func (o *Options) appendTime(dst []byte, v *value, r *rule) ([]byte, error) {
 	if v.time.IsISO && r.kind != asDate {
 		return append(dst, v.text...), nil
 	}
+	if v.time.Abbreviation != "" && (o.Zone == nil || !v.time.ReadAbbreviation(o.Zone)) {
+		return nil, errors.New("has an abbreviation that the zone of --timezone does not use at that time")
+	}
 	t, ok := v.time.Resolve(r.order, o.FirstYear)
 	if !ok {
 		return nil, errors.New("is not a valid date in the order " + string(r.order))

@@ -6,6 +6,7 @@
 //	traits.go  classifies each cell, and collects the traits of each column
 //	plan.go    derives the table's types and each column's rule from those traits
 //	unit.go    decides whether numbers are times, and in which unit
+//	derived.go adds a column for a time that is split over two columns, or inside a JSON object
 //	times.go   chooses the time column, and tells the user how times were read
 //	convert.go writes a cell for COPY according to its rule, and copydata.go a file
 //	table.go   reads and creates the table, and matches column names

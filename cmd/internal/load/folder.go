@@ -107,6 +107,9 @@ func (p *partitionReader) Notes() []string { return slices.Concat(p.Reader.Notes
 
 // isFromPath reports whether a column of r comes from the name of a folder.
 func isFromPath(r record.Reader, column int) bool {
+	if d, ok := r.(*derivingReader); ok {
+		return isFromPath(d.Reader, column-1)
+	}
 	p, ok := r.(*partitionReader)
 	return ok && column >= len(p.Reader.Columns())
 }

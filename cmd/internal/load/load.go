@@ -136,6 +136,9 @@ func Run(ctx context.Context, conn *pgconn.PgConn, o Options) (Result, error) {
 		result.Notes = append(result.Notes, im.plan.describeTimeColumn())
 	}
 	for _, s := range im.sources {
+		if s.doubt != "" && im.existing == nil {
+			s.notes = append(s.notes, s.doubt)
+		}
 		for _, note := range s.notes {
 			result.Notes = append(result.Notes, s.name+": "+note)
 		}
@@ -271,6 +274,9 @@ func (im *importer) scan(ctx context.Context, maxRows int64, onRead func(int)) e
 	for _, s := range im.sources {
 		if s.isScanned {
 			continue
+		}
+		if !s.isProbed {
+			im.findTime(ctx, s)
 		}
 		if err := s.read(ctx, im.Text, onRead, func(r record.Reader) error { return s.scan(r, maxRows) }); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)

@@ -41,6 +41,8 @@ func convert(ctx context.Context, file string, o Options, existing []Column) (ty
 func TestColumns(t *testing.T) {
 	berlin, err := time.LoadLocation("Europe/Berlin")
 	require.NoError(t, err)
+	shanghai, err := time.LoadLocation("Asia/Shanghai")
+	require.NoError(t, err)
 	for _, c := range []struct {
 		// cells are the header and the cells of one column, separated by "|".
 		cells    string
@@ -96,6 +98,16 @@ func TestColumns(t *testing.T) {
 		{cells: "d|20240131T235959.5Z|20240131T1200+0100", want: "timestamptz: 2024-01-31 23:59:59.5Z|2024-01-31 11:00:00Z"},
 		{cells: "d|Oct 9 11:05:00|9 Oct 11:05:00 +01:00", options: Options{FirstYear: 1970}, want: "text: Oct 9 11:05:00|9 Oct 11:05:00 +01:00"},
 		{cells: "n|2024-02", existing: "date", want: "date: 2024-02-01"},
+		{cells: "timeStamp|1704067200500", want: "timestamptz: 2024-01-01 00:00:00.5Z"},
+		{cells: "timeMillis|1704067200500", want: "timestamptz: 2024-01-01 00:00:00.5Z"},
+		{cells: "d|Sun Dec 04 04:47:44 2005|Mon Dec  5 19:15:57.25 2005", want: "timestamp: 2005-12-04 04:47:44|2005-12-05 19:15:57.25"},
+		{
+			cells: "d|Sun Dec  4 04:47:44 PM UTC 2005|Sun 4 Dec 04:47:44 CET 2005|Sun Dec 4 04:47:44 +03 2005|Sun Dec 4 04:47:44 2005 -0100",
+			want:  "timestamptz: 2005-12-04 16:47:44Z|2005-12-04 03:47:44Z|2005-12-04 01:47:44Z|2005-12-04 05:47:44Z",
+		},
+		{cells: "d|Sun Dec  4 04:47:44 CST 2005", want: "name the zone with --timezone"},
+		{cells: "d|Sun Dec  4 04:47:44 CST 2005", options: Options{Zone: berlin}, want: "does not use at that time"},
+		{cells: "d|Sun Dec  4 04:47:44 CST 2005", options: Options{Zone: shanghai}, want: "timestamptz: 2005-12-03 20:47:44Z"},
 		{cells: "bytes|1704067200", want: "bigint: 1704067200"},
 		{cells: "response_time|1704067200", want: "bigint: 1704067200"},
 		{cells: "date|20240131", want: "date: 2024-01-31"},
@@ -205,5 +217,35 @@ func BenchmarkFlights(b *testing.B) {
 			_, err := io.Copy(io.Discard, im.newCopyData(s, r))
 			return err
 		}))
+	}
+}
+
+// A file gets a column for a time that is split or nested, unless it has timestamps or leaves a doubt.
+func TestAddedTimeColumn(t *testing.T) {
+	for _, c := range []struct{ file, types, firstCells string }{
+		{"Date,Time,v\n16/12/2006,17:24:00,1\n17/12/2006,,2\n", "timestamp,date,text,bigint", `2006-12-16 17:24:00|\N`},
+		{"v;Datum;Uhrzeit\n1;20240131;18.00.00\n", "timestamp,bigint,bigint,text", "2024-01-31 18:00:00"},
+		{"end_time,start_date,end_date,start_time\n09:00,2024-01-31,2024-02-01,5:30 PM\n", "timestamp,text,date,date,text", "2024-01-31 17:30:00"},
+		{"date,lap_time\n2024-01-31,1:24:00\n", "date,text", "2024-01-31"},
+		{"date,time,seen\n2024-01-31,17:24,2024-02-01 00:00\n", "date,text,timestamp", "2024-01-31"},
+		{`{"t":{"$date":"2024-01-31T12:00:00+01:00"},"n":1}`, "timestamptz,jsonb,bigint", "2024-01-31 11:00:00Z"},
+		{`{"meta":{"sent":"2020-01-01 00:00:00","source":{"ts":1704067200000}}}`, "timestamptz,jsonb", "2024-01-01 00:00:00Z"},
+		{`{"n":1,"m":{"sent":"2020-01-01 00:00:00","read":"2020-01-01 00:00:00"}}`, "bigint,jsonb", "1"},
+		{`{"__REALTIME_TIMESTAMP":"1704067200000000","__MONOTONIC_TIMESTAMP":"1704067200"}`, "timestamptz,text", "2024-01-01 00:00:00Z"},
+	} {
+		types, rows, err := convert(t.Context(), c.file, Options{}, nil)
+		require.NoError(t, err, c.file)
+		var firstCells []string
+		for row := range strings.SplitSeq(rows, "\n") {
+			firstCells = append(firstCells, strings.Split(row, "\t")[0])
+		}
+		require.Equal(t, c.types+" "+c.firstCells, types+" "+strings.Join(firstCells, "|"), c.file)
+	}
+	// A later import fills the added column, and a table that lacks it takes the file as it is.
+	plain := []Column{{Name: "date", Type: "date"}, {Name: "time", Type: "time"}}
+	for want, existing := range map[string][]Column{"": plain, "2024-01-31 17:24:00\t": append(plain[:2:2], Column{Name: "ts", Type: "timestamp"})} {
+		_, rows, err := convert(t.Context(), "date,time\n2024-01-31,17:24\n", Options{}, existing)
+		require.NoError(t, err)
+		require.Equal(t, want+"2024-01-31\t17:24", rows)
 	}
 }

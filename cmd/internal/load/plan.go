@@ -311,7 +311,7 @@ func (p *planner) chooseType(name string, inputs []input) (string, error) {
 			p.note("column %q is text, because %s is not a complete date in a known form; --type names another type", name, in.describe(isText))
 		}
 		return "text", nil
-	case !classes.has(isText|isBool|isTime) && seen.has(isCode):
+	case !classes.has(isText|isBool|isTime) && seen.has(isCode) && !p.quotedAreTimes(seen, inputs):
 		p.note("column %q is text, because %s would change as a number", name, example(isCode))
 		return "text", nil
 	case !classes.has(isText | isBool | isTime):
@@ -433,6 +433,8 @@ func (p *planner) planTimes(in input) (err error) {
 		return in.errorAt(hasShortNumericDate, "is ambiguous: any field could be the year; use --date-order dmy, mdy or ymd, together with --first-year")
 	case in.seen.has(hasShortYear) && p.FirstYear == 0:
 		return in.errorAt(hasShortYear, "is ambiguous: its year has two digits; use --first-year, as in --first-year 1970 for the years 1970 to 2069")
+	case in.seen.has(hasAbbreviation) && p.Zone == nil:
+		return in.errorAt(hasAbbreviation, "is ambiguous: several time zones have that abbreviation; name the zone with --timezone")
 	case in.seen.has(hasNonzeroOffset) && in.rule.kind == asTimestamp && p.Zone == nil:
 		return in.errorAt(hasNonzeroOffset, "has an offset, but the column is a timestamp without time zone; name the zone to convert to with --timezone")
 	}

@@ -42,6 +42,10 @@ type source struct {
 	isScanned bool
 	hasRows   bool
 	notes     []string
+	// derived, unless nil, adds a column with the time. doubt says why there is none, or is empty.
+	derived  *derivation
+	doubt    string
+	isProbed bool
 }
 
 // newSource checks that a file can be read. The path "-" is standard input.
@@ -193,6 +197,9 @@ func (s *source) read(ctx context.Context, o textfile.Options, onRead func(int),
 		s.mayGroupWithPoints = csv.MayGroupWithPoints()
 	}
 	r = withPartitions(r, s.name)
+	if s.derived != nil {
+		r = &derivingReader{Reader: r, derivation: s.derived}
+	}
 	err = use(r)
 	s.notes = r.Notes()
 	return err

@@ -20,13 +20,17 @@ func chooseTimeColumn(columns []Column) (name string) {
 	for _, c := range columns {
 		switch {
 		case !isTimestamp(c):
-		case slices.Contains([]string{"time", "ts", "timestamp", "@timestamp", "datetime"}, nameKey(c.Name)):
+		case isCalledTime(c.Name):
 			return c.Name
 		case name == "":
 			name = c.Name
 		}
 	}
 	return name
+}
+
+func isCalledTime(name string) bool {
+	return slices.Contains([]string{"time", "ts", "timestamp", "@timestamp", "datetime"}, nameKey(name))
 }
 
 func (p *plan) describeTimeColumn() string {

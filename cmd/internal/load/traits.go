@@ -57,6 +57,7 @@ const (
 	isDotted     // 03.04.2024, which no country writes with the month first
 	hasShortYear
 	hasShortNumericDate // 03/04/24
+	hasAbbreviation     // CST, whose offset only the zone can tell
 )
 
 const (
@@ -268,6 +269,8 @@ func (v *value) classifyTime() bool {
 		v.traits |= hasClock
 	}
 	switch {
+	case t.Abbreviation != "":
+		v.traits |= hasOffset | hasNonzeroOffset | hasAbbreviation
 	case t.Offset != 0:
 		v.traits |= hasOffset | hasNonzeroOffset
 	case t.HasOffset:

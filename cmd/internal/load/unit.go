@@ -1,6 +1,7 @@
 package load
 
 import (
+	"math/bits"
 	"regexp"
 	"strings"
 	"time"
@@ -13,8 +14,9 @@ import (
 // day of 2054 in seconds, and a day of 1970 in milliseconds.
 
 var (
-	timeName     = regexp.MustCompile(`(^|_)(t|ts|time|date|datetime|created|updated|modified)(_(s|ms|us|ns|utc))?$|_at$|timestamp|epoch|unix`)
-	durationName = regexp.MustCompile(`(^|_)(cpu|duration|elapsed|exec|execution|gc|idle|latency|query|real|response|run|sys|system|total|up|user|wait|wall)_`)
+	timeName = regexp.MustCompile(`(^|[_.@])(t|ts|time|date|datetime|stamp|tstamp|created|updated|modified|(event|log|start|end|sample|record)time)` +
+		`(_[(\[]?(s|ms|us|ns|secs?|seconds|millis|milliseconds|micros|microseconds|nanos?|nanoseconds|utc|gmt)[)\]]?)?$|_at$|ed_on$|time_?stamp|epoch|unix`)
+	durationName = regexp.MustCompile(`(^|_)(boot|cpu|duration|elapsed|exec|execution|gc|idle|latency|monotonic|query|real|response|run|sys|system|total|up|user|wait|wall)_`)
 	camelHump    = regexp.MustCompile(`([a-z])([A-Z])`)
 )
 
@@ -93,6 +95,12 @@ func (p *planner) numbersAreTimes(inputs []input) bool {
 		}
 	}
 	return true
+}
+
+// quotedAreTimes reports whether numbers in JSON strings are Unix times, as systemd's journal and OTLP write
+// them. They would load as text, so any doubt leaves them that.
+func (p *planner) quotedAreTimes(seen traits, inputs []input) bool {
+	return bits.OnesCount64(uint64(seen&isEpoch)) == 1 && !seen.has(isDigitDate|isSerialDate|isOtherNumber) && p.numbersAreTimes(inputs)
 }
 
 // chooseUnit returns the unit of the numbers in a column of times, or 0 if there are no numbers.
