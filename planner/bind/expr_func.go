@@ -18,7 +18,8 @@ import (
 )
 
 // functionName returns the unqualified name of a called function. The built-in functions are in
-// pg_catalog and public, except the _pg_ helpers of information_schema and fasti.compact.
+// pg_catalog and public, except the _pg_ helpers of information_schema and fasti.compact. Those of
+// extensions are in every schema, because CREATE EXTENSION does not record which one it has named.
 func (b *Binder) functionName(e *ast.FuncCall, sc *scope) (string, error) {
 	n := e.Name
 	name := n.Parts[len(n.Parts)-1]
@@ -32,6 +33,8 @@ func (b *Binder) functionName(e *ast.FuncCall, sc *scope) (string, error) {
 		return name, nil
 	case !b.NamespaceExists(ns):
 		return "", sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", ns).At(n.Pos)
+	case function.IsRelocatable(name) && b.View().HoldsTables(ns):
+		return name, resolve.WithPosition(b.CheckSchemaUsage(n), n.Pos)
 	}
 	args, _, err := b.callArgs(e, sc) // the message names their types
 	if err = cmp.Or(err, resolve.WithPosition(b.CheckSchemaUsage(n), n.Pos)); err != nil {

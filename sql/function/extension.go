@@ -1,5 +1,7 @@
 package function
 
+import "slices"
+
 // OfExtension reports whether a function is outside the recorded library of PostgreSQL 15: an
 // extension's, our own, or a Recent one. The logic tests compare those.
 func (s *Signature) OfExtension() bool {
@@ -10,6 +12,14 @@ func (s *Signature) OfExtension() bool {
 		return true
 	}
 	return s.Recent || s.ManagesTables || s.ByTime() || s.UsesSummaries() || ManagesNodes(s.Name)
+}
+
+// IsRelocatable reports whether name is that of a function which an extension has in PostgreSQL, and
+// which may therefore be in any schema there.
+func IsRelocatable(name string) bool {
+	isOfExtension := func(s *Signature) bool { return s.Name == name && s.OfExtension() }
+	// pgcrypto has its own gen_random_uuid, and the binder computes the functions of gap filling.
+	return !ManagesNodes(name) && (name == "gen_random_uuid" || name == "time_bucket_gapfill" || slices.ContainsFunc(All(), isOfExtension))
 }
 
 // ManagesNodes reports whether name is that of a function that changes the state of nodes, or changes or tells what they store.

@@ -57,9 +57,6 @@ func Extension(r *statement.Runner, st *ast.Extension) (tag string, err error) {
 		case name != ownExtension && st.Schema != "" && !there:
 			return "", sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", st.Schema)
 		case ok:
-			if st.Schema != "" && st.Schema != "pg_catalog" && st.Schema != "public" {
-				detail += " Do not qualify the functions with the schema \"" + st.Schema + "\"."
-			}
 			note(sqlerr.SuccessfulCompletion, "extension \""+name+"\" has no effect", detail)
 		case !st.Lenient:
 			return "", sqlerr.New(sqlerr.DuplicateObject, "extension \"%s\" already exists", name)
