@@ -125,6 +125,7 @@ func TestFromPostgres(t *testing.T) {
 	}{
 		{"objects", testObjects},
 		{"unsupported", testUnsupported},
+		{"hosted", testHosted},
 		{"resume", testResume},
 		{"difference", testDifference},
 		{"stale", testMaterialized},
@@ -134,6 +135,30 @@ func TestFromPostgres(t *testing.T) {
 	}
 	require.NotContains(t, fasti.Log(), "SCRAM-SHA-256$")
 	require.NotContains(t, open(t, fasti.DSN()).run(t, "SELECT query FROM pg_stat_statements"), "SCRAM-SHA-256$")
+}
+
+// testHosted has what hosted services set up: extensions in their own schema, grants on built-in objects
+// and a search_path. A default that cannot move costs only itself, and --check finds a function that would fail.
+func testHosted(t *testing.T, p pair) {
+	p.source.run(t, `CREATE SCHEMA addons; CREATE EXTENSION "uuid-ossp" SCHEMA addons; CREATE SCHEMA shop; ALTER DATABASE hosted SET search_path = shop, addons;
+		CREATE ROLE operator_of_host; GRANT pg_checkpoint TO operator_of_host;
+		GRANT EXECUTE ON FUNCTION pg_reload_conf(), addons.uuid_generate_v4() TO operator_of_host;
+		CREATE FUNCTION shop.twice(n int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT 2 * n';
+		CREATE FUNCTION shop.is_small(n int) RETURNS bool LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN twice(n) < 10; END';
+		SET search_path = shop;
+		CREATE TABLE carts (id uuid DEFAULT addons.uuid_generate_v4() NOT NULL, n int CHECK (is_small(n))); INSERT INTO carts (n) VALUES (1)`)
+	require.NotContains(t, p.migrate(t, 0, "--check"), "unsupported")
+
+	p.source.run(t, `CREATE FUNCTION size(n int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN area(box(point(0, 0), point(n, n))); END';
+		CREATE FUNCTION native() RETURNS int LANGUAGE internal AS 'pg_backend_pid';
+		CREATE TABLE plots (n int CHECK (size(n) > 0)); INSERT INTO plots VALUES (1);
+		CREATE TABLE fields (n int, m int DEFAULT native()); INSERT INTO fields VALUES (1, 2)`)
+	checked := p.migrate(t, 1, "--check")
+	for _, refused := range []string{"table shop.plots: a function", "default of shop.fields.m"} {
+		require.Contains(t, checked, "unsupported: "+refused)
+	}
+	p.migrate(t, 0, "--skip-unsupported")
+	p.requireSame(t, "TABLE shop.carts", "TABLE shop.fields", "SET search_path = shop; INSERT INTO carts (n) VALUES (2) RETURNING id IS NOT NULL")
 }
 
 // testObjects moves every kind of type and object, and asks both servers the same questions.

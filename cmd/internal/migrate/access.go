@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -20,6 +21,7 @@ func (p *planner) addAccess(ctx context.Context, target connection) error {
 	}
 	p.addRoles(ctx, isSuperuser)
 	p.addMemberships(ctx)
+	p.findSearchPath(ctx)
 	database := identifier(rows[0][1])
 	p.addDatabase(ctx, database)
 	p.addSettings(ctx, database)
@@ -57,14 +59,59 @@ func (p *planner) addRoles(ctx context.Context, isSuperuser map[string]bool) {
 }
 
 // addMemberships names the options of PostgreSQL 16 where they matter, so that the target refuses
-// such a membership instead of widening it.
+// such a membership instead of widening it. Several grants of one role to one member count together.
 func (p *planner) addMemberships(ctx context.Context) {
-	for _, row := range p.query(ctx, `SELECT DISTINCT format('%I TO %I', r.rolname, u.rolname) || coalesce(' WITH ' || nullif(concat_ws(', ',
-			CASE WHEN admin_option THEN 'ADMIN OPTION' END, CASE WHEN to_jsonb(m)->>'set_option' = 'false' THEN 'SET FALSE' END,
-			'INHERIT ' || nullif(to_jsonb(m)->>'inherit_option', u.rolinherit::text)), ''), '')
-		FROM pg_auth_members m JOIN pg_roles r ON r.oid = roleid JOIN pg_roles u ON u.oid = member WHERE u.rolname !~ '^pg_' ORDER BY 1`) {
-		p.add(&step{label: "grant of " + row[0], sql: "GRANT " + row[0]})
+	for _, row := range p.query(ctx, `SELECT role, format('%I TO %I', role, member), can_set OR inherits, concat_ws(', ',
+			CASE WHEN is_admin THEN 'ADMIN OPTION' END, CASE WHEN NOT can_set THEN 'SET FALSE' END, 'INHERIT ' || nullif(inherits, rolinherit))
+		FROM (SELECT r.rolname AS role, u.rolname AS member, u.rolinherit, bool_or(admin_option) AS is_admin,
+				bool_or(coalesce((to_jsonb(m)->>'set_option')::bool, true)) AS can_set,
+				bool_or(coalesce((to_jsonb(m)->>'inherit_option')::bool, u.rolinherit)) AS inherits
+			FROM pg_auth_members m JOIN pg_roles r ON r.oid = roleid JOIN pg_roles u ON u.oid = m.member
+			WHERE u.rolname !~ '^pg_' GROUP BY 1, 2, 3) g ORDER BY 2`) {
+		role, grant, givesPrivileges, options := row[0], row[1], row[2] == "t", row[3]
+		if options != "" {
+			grant += " WITH " + options
+		}
+		switch {
+		case !givesPrivileges: // since PostgreSQL 16, CREATE ROLE gives its creator such a grant
+			p.notes = append(p.notes, fmt.Sprintf("the grant of %s is left out, because it gives no privileges; "+
+				"in Fasti, a role with CREATEROLE administers all roles but superusers", row[1]))
+		case strings.HasPrefix(role, "pg_"): // Fasti cannot grant all of the predefined roles
+			p.add(&step{label: "privileges from the grant of " + grant, sql: "GRANT " + grant, isOptional: true})
+		default:
+			p.add(&step{label: "grant of " + grant, sql: "GRANT " + grant})
+		}
 	}
+}
+
+// findSearchPath collects the schemas in which the source's sessions look for names: first those of the
+// database's setting, then those of its roles. pg_catalog stays implicit, and so comes before all of them.
+func (p *planner) findSearchPath(ctx context.Context) {
+	var schemas []string
+	for _, row := range p.query(ctx, `SELECT substr(setting, length('search_path=') + 1)
+		FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) setting
+		WHERE (setdatabase = 0 OR datname = current_database()) AND setting ^@ 'search_path=' ORDER BY setrole, setdatabase DESC`) {
+		schemas = append(schemas, pathLiterals(row[0])...)
+	}
+	// The server's own configuration may have a path too.
+	for _, row := range p.query(ctx, "SELECT reset_val FROM pg_settings WHERE name = 'search_path'") {
+		schemas = append(schemas, pathLiterals(row[0])...)
+	}
+	var path []string
+	for _, schema := range append(schemas, "'public'") {
+		if !slices.Contains(path, schema) && !slices.Contains([]string{"''", "'$user'", "'pg_catalog'", "'pg_temp'"}, schema) {
+			path = append(path, schema)
+		}
+	}
+	p.searchPath = strings.Join(path, ", ")
+}
+
+// pathLiterals returns the elements of a search_path as literals.
+func pathLiterals(path string) (literals []string) {
+	for _, element := range pathElement.FindAllStringSubmatch(path, -1) {
+		literals = append(literals, literal(strings.ReplaceAll(element[1], `""`, `"`)+strings.ToLower(element[2])))
+	}
+	return literals
 }
 
 func (p *planner) addDatabase(ctx context.Context, database string) {
@@ -93,10 +140,7 @@ func (p *planner) addSettings(ctx context.Context, database string) {
 		name, value, _ := strings.Cut(row[1], "=")
 		values := []string{literal(value)}
 		if name == "search_path" && value != "" {
-			values = nil
-			for _, element := range pathElement.FindAllStringSubmatch(value, -1) {
-				values = append(values, literal(strings.ReplaceAll(element[1], `""`, `"`)+element[2]))
-			}
+			values = pathLiterals(value)
 		}
 		holder, object := "the database", "DATABASE "+database
 		if row[0] != "" {

@@ -26,7 +26,8 @@ SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_t
 SELECT set_config(name, 'on', false) FROM pg_settings
 WHERE name ~ '^timescaledb\.enable_(optimizations|transparent_decompression|columnarscan|tiered_reads)$' AND setting = 'off'`
 
-// targetSettings keep public in the path for the bodies of the functions that constraints call.
+// targetSettings keep public in the path for the bodies of the functions that constraints call, and
+// plan.searchPath adds the source's schemas.
 // Our own statements therefore name pg_catalog, or they could call a function that came from the source.
 const targetSettings = commonSettings + `SET check_function_bodies = off; SET idle_session_timeout = 0; SET lock_timeout = 0;
 SET default_transaction_read_only = off; SET default_transaction_isolation = 'read committed'; SET search_path = public`

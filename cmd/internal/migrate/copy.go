@@ -94,13 +94,9 @@ const ignoreForeignKeys = "SET LOCAL session_replication_role = replica;"
 
 // commitBatch stores the worker's batch and its record in one transaction.
 func (w *worker) commitBatch(ctx context.Context, p *piece, batch checksum) error {
-	into := p.table.name
-	if p.table.columns != "" {
-		into += " (" + p.table.columns + ")"
-	}
 	err := w.target.exec(ctx, "BEGIN;"+ignoreForeignKeys)
 	if err == nil {
-		_, err = w.target.CopyFrom(ctx, bytes.NewReader(w.batch), "COPY "+into+" FROM STDIN")
+		_, err = w.target.CopyFrom(ctx, bytes.NewReader(w.batch), p.table.copyStatement())
 	}
 	if err == nil {
 		err = w.target.exec(ctx, fmt.Sprintf("INSERT INTO fasti_migration.batches VALUES (%s, '%d', '%d', %d, %d, '%d'); COMMIT",

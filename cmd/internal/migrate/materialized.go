@@ -57,7 +57,7 @@ func (m *migration) chooseRefreshSettings(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.refreshSettings = "SET LOCAL search_path = public; SET LOCAL row_security = on;"
+	m.refreshSettings = "SET LOCAL search_path = " + m.plan.searchPath + "; SET LOCAL row_security = on;"
 	withZone := m.refreshSettings + "SET LOCAL TimeZone = " + literal(zone) + ";"
 	if err = w.target.exec(ctx, withZone); err == nil {
 		m.refreshSettings = withZone

@@ -123,8 +123,15 @@ func (m *migration) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.plan, err = readPlan(ctx, first, entries, m.PieceBytes)
-	return err
+	if m.plan, err = readPlan(ctx, first, entries, m.PieceBytes); err != nil {
+		return err
+	}
+	for _, w := range m.workers {
+		if err := w.target.exec(ctx, "SET search_path = "+m.plan.searchPath); err != nil {
+			return fmt.Errorf("target: %w", err)
+		}
+	}
+	return nil
 }
 
 // check lists the objects that will not move. It changes nothing.
@@ -132,7 +139,7 @@ func (m *migration) check(ctx context.Context) (err error) {
 	if m.journal.isResumed {
 		err = m.journal.resume(m.plan)
 	} else {
-		err = try(ctx, m.journal.target, m.plan.steps)
+		err = m.try(ctx)
 	}
 	if err == nil && !m.journal.has(verification()) {
 		err = m.checkDerivedRows(ctx)
@@ -214,6 +221,10 @@ func (m *migration) copyAndVerify(ctx context.Context) error {
 func (m *migration) printf(format string, args ...any) { fmt.Fprintf(m.Report, format+"\n", args...) }
 
 func (m *migration) printRefusal(s *step) {
+	if s.isOptional {
+		m.printf("note: the %s are left out: %s", s.label, s.refusal)
+		return
+	}
 	m.refused++
 	m.printf("unsupported: %s: %s", s.label, s.refusal)
 }

@@ -29,6 +29,8 @@ type plan struct {
 	// sequences and materialized name the relations that get their contents after the tables.
 	sequences, materialized map[*step]string
 	notes                   []string
+	// searchPath is the list for SET search_path in which the bodies of functions find their names.
+	searchPath string
 }
 
 // refuse adds something that cannot move, and that no other step needs.
@@ -79,6 +81,7 @@ func readPlan(ctx context.Context, w *worker, entries []entry, pieceBytes int64)
 		entries = p.withoutTimescaleInternals(ctx, entries)
 	}
 	p.addEntries(entries)
+	p.separateDefaults(ctx)
 	p.addRelations(ctx, pieceBytes)
 	p.addTablesOfExtensions(ctx)
 	if hasTimescale {
@@ -99,8 +102,11 @@ func readPlan(ctx context.Context, w *worker, entries []entry, pieceBytes int64)
 
 const notCopied = "fasti migrate does not copy this kind of object"
 
-// maintainPrivilege finds a privilege of PostgreSQL 17 in a list. The rest of the list can move.
-var maintainPrivilege = regexp.MustCompile(`(GRANT [A-Z,]+),MAINTAIN\b`)
+// These find a privilege of PostgreSQL 17 in a list, and a statement that has no other. The rest can move.
+var (
+	maintainPrivilege = regexp.MustCompile(`(GRANT [A-Z,]+),MAINTAIN\b|(GRANT )MAINTAIN,`)
+	onlyMaintain      = regexp.MustCompile(`(?m)^(ALTER DEFAULT PRIVILEGES .* )?GRANT MAINTAIN ON .*;$`)
+)
 
 func (p *planner) addEntries(entries []entry) {
 	byID := map[string]*step{}
@@ -115,6 +121,11 @@ func (p *planner) addEntries(entries []entry) {
 				s.needs = append(s.needs, byID[id])
 			}
 		}
+		// A hosted service grants its own roles the use of built-in objects and of those of extensions.
+		if s := byID[e.id]; s != nil && e.kind == "ACL" && !strings.Contains(e.create, " FROM PUBLIC;") {
+			isOwn := func(x *step) bool { return !x.isExtension && !strings.HasPrefix(x.label, "schema ") }
+			s.isOptional = e.namespace != "" && !slices.ContainsFunc(s.needs, isOwn)
+		}
 	}
 }
 
@@ -124,6 +135,8 @@ func stepOf(e entry) *step {
 	if e.isBeforeData {
 		s.phase = beforeRows
 	}
+	s.isFunction, s.isDomain, s.isExtension = e.kind == "FUNCTION", e.kind == "DOMAIN", e.kind == "EXTENSION"
+	s.name, _, _ = strings.Cut(e.name, "(")
 	if rest, ok := strings.CutPrefix(s.sql, "CREATE UNLOGGED SEQUENCE "); ok { // Fasti logs everything
 		s.sql = "CREATE SEQUENCE " + rest
 	}
@@ -136,13 +149,15 @@ func stepOf(e entry) *step {
 		}
 		s.label = "comment on " + e.name
 		if e.kind == "ACL" {
-			s.label, s.sql = "privileges on "+e.name, maintainPrivilege.ReplaceAllString(s.sql, "$1")
+			s.label, s.sql = "privileges on "+e.name, maintainPrivilege.ReplaceAllString(onlyMaintain.ReplaceAllString(s.sql, ""), "$1$2")
 		}
 		if e.namespace != "" {
 			s.label += " in " + e.namespace
 		}
 	case "USER MAPPING", "SERVER", "FOREIGN DATA WRAPPER", "FOREIGN TABLE": // options may hold a password, which must not reach the target's log
 		s.sql, s.refusal = "", notCopied
+	case "DEFAULT ACL":
+		s.sql = maintainPrivilege.ReplaceAllString(onlyMaintain.ReplaceAllString(s.sql, ""), "$1$2")
 	case "TRIGGER":
 		s.phase = afterVerification
 	case "FK CONSTRAINT":

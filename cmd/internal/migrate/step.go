@@ -32,6 +32,11 @@ type step struct {
 	followers []*step
 	// isDefinition means that a migration cannot resume if the source has changed the object.
 	isDefinition bool
+	// These tell some kinds of objects apart, and name is that of a function without its arguments.
+	isFunction, isDomain, isExtension bool
+	name                              string
+	// isOptional means that leaving the step out loses no data and allows nobody more, so it needs no consent.
+	isOptional bool
 	// refusal says why the object does not move, or is empty.
 	refusal string
 }
@@ -64,30 +69,6 @@ func refusalOf(err error) string {
 	return ""
 }
 
-// try runs the steps in a transaction that it rolls back, and notes which ones the target refuses.
-func try(ctx context.Context, target connection, steps []*step) error {
-	if err := target.exec(ctx, "BEGIN"); err != nil {
-		return err
-	}
-	for _, s := range steps {
-		if s.inheritRefusal(); s.refusal != "" {
-			continue
-		}
-		// The savepoint is sent alone, because a syntax error would reject it together with the step.
-		if err := target.exec(ctx, "SAVEPOINT step"); err != nil {
-			return err
-		}
-		err := target.exec(ctx, s.sql+"\n;RELEASE step")
-		if s.refusal = refusalOf(err); s.refusal != "" {
-			err = target.exec(ctx, "ROLLBACK TO step; RELEASE step")
-		}
-		if err != nil {
-			return fmt.Errorf("failed to try %s: %w", s.label, err)
-		}
-	}
-	return target.exec(ctx, "ROLLBACK")
-}
-
 // apply runs the steps of a phase that no earlier run has completed.
 func (m *migration) apply(ctx context.Context, p phase) error {
 	for _, s := range m.plan.steps {
@@ -100,7 +81,7 @@ func (m *migration) apply(ctx context.Context, p phase) error {
 				continue
 			}
 			// The trial had no rows, and has not seen the objects that the source has gained since.
-			if s.refusal = refusalOf(err); s.refusal == "" || !m.SkipUnsupported {
+			if s.refusal = refusalOf(err); s.refusal == "" || !m.SkipUnsupported && !s.isOptional {
 				return fmt.Errorf("failed to create %s: %w", s.label, err)
 			}
 		}

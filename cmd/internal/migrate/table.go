@@ -70,6 +70,13 @@ func (t *table) rowsIn(s span) string {
 	return sql
 }
 
+func (t *table) copyStatement() string {
+	if t.columns == "" {
+		return "COPY " + t.name + " FROM STDIN"
+	}
+	return "COPY " + t.name + " (" + t.columns + ") FROM STDIN"
+}
+
 func (p *piece) query() string { return "SELECT " + p.table.columns + p.table.rowsIn(p.span) }
 
 // sourceQuery leaves out the chunks that were created after the snapshot. TimescaleDB reads those

@@ -29,7 +29,7 @@ func (m *migration) verifyTables(ctx context.Context) error {
 		if err := w.target.exec(ctx, "SET search_path = pg_catalog"); err != nil {
 			return err
 		}
-		return cmp.Or(p.copied.addQuery(ctx, w.target, p.query()), w.target.exec(ctx, "SET search_path = public"))
+		return cmp.Or(p.copied.addQuery(ctx, w.target, p.query()), w.target.exec(ctx, "SET search_path = "+m.plan.searchPath))
 	})
 	if err != nil {
 		return err
