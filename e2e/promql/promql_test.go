@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/prompb"
 	"github.com/prometheus/prometheus/promql/promqltest"
 	"github.com/prometheus/prometheus/storage"
 	"github.com/stretchr/testify/require"
@@ -27,8 +28,7 @@ import (
 	"github.com/dejaq/fasti/server/prom/sample/sampletest"
 )
 
-// TestSuite writes the float samples of the suite to a node and reads them from there. Native
-// histograms, which Fasti rejects, go to Prometheus's own storage.
+// TestSuite writes the samples of the suite to a node, by remote write, and reads them from there.
 func TestSuite(t *testing.T) {
 	c, api := config.Default(), make(lender)
 	c.Memory, c.SQL, c.HTTP, c.RPC = true, "127.0.0.1:0", "127.0.0.1:0", ""
@@ -49,7 +49,7 @@ func TestSuite(t *testing.T) {
 		if strings.HasSuffix(file.Name(), "/start_timestamps.test") {
 			return own // Fasti stores no start timestamps, which are an experimental feature
 		}
-		return splitStorage{own, url, api}
+		return nodeStorage{own, url, api}
 	})
 }
 
@@ -87,28 +87,27 @@ func (l *loan) Close() error {
 	return nil
 }
 
-type splitStorage struct {
+// nodeStorage uses Prometheus's own storage only for what the suite asks besides samples.
+type nodeStorage struct {
 	storage.Storage
 	url string
 	api lender
 }
 
-func (s splitStorage) Querier(from, to int64) (storage.Querier, error) {
+func (s nodeStorage) Querier(from, to int64) (storage.Querier, error) {
 	failed := make(chan error, 1)
 	go func() { failed <- post(s.url+"query", nil) }()
 	select {
 	case err := <-failed:
 		return nil, err
-	case floats := <-s.api:
-		histograms, err := s.Storage.Querier(from, to)
-		if err == nil {
-			floats.Querier, err = floats.source.Querier(from, to)
-		}
-		return storage.NewMergeQuerier([]storage.Querier{floats, histograms}, nil, storage.ChainedSeriesMerge), err
+	case lent := <-s.api:
+		var err error
+		lent.Querier, err = lent.source.Querier(from, to)
+		return lent, err
 	}
 }
 
-func (s splitStorage) AppenderV2(ctx context.Context) storage.AppenderV2 {
+func (s nodeStorage) AppenderV2(ctx context.Context) storage.AppenderV2 {
 	return &appender{AppenderV2: s.Storage.AppenderV2(ctx), url: s.url}
 }
 
@@ -118,16 +117,24 @@ type appender struct {
 	body []byte
 }
 
-func (a *appender) Append(ref storage.SeriesRef, series labels.Labels, start, millis int64, value float64,
-	h *histogram.Histogram, fh *histogram.FloatHistogram, options storage.AppendV2Options,
+func (a *appender) Append(_ storage.SeriesRef, series labels.Labels, _, millis int64, value float64,
+	h *histogram.Histogram, fh *histogram.FloatHistogram, _ storage.AppendV2Options,
 ) (storage.SeriesRef, error) {
-	if h != nil || fh != nil {
-		return a.AppenderV2.Append(ref, series, start, millis, value, h, fh, options)
-	}
 	var pairs []string
 	series.Range(func(l labels.Label) { pairs = append(pairs, l.Name, l.Value) })
-	a.body = append(a.body, sampletest.Series(millis, value, pairs...)...)
-	return 0, nil
+	var native prompb.Histogram
+	switch {
+	case h != nil:
+		native = prompb.FromIntHistogram(millis, h)
+	case fh != nil:
+		native = prompb.FromFloatHistogram(millis, fh)
+	default:
+		a.body = append(a.body, sampletest.Series(millis, value, pairs...)...)
+		return 0, nil
+	}
+	message, err := native.Marshal()
+	a.body = append(a.body, sampletest.HistogramSeries(string(message), pairs...)...)
+	return 0, err
 }
 
 func (a *appender) Commit() error {

@@ -63,7 +63,7 @@ func Serve(l net.Listener, metrics prometheus.Gatherer, ready func() bool, troub
 	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
 	mux.Handle("GET /debug/pprof/", login.protect(profiles()))
 	s := &Server{
-		http: http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10},
+		http: http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: maxHeaderBytes},
 		done: make(chan error, 1),
 	}
 	s.http.ConnContext = func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) }
@@ -85,3 +85,7 @@ func (s *Server) Close(ctx context.Context) error {
 	}
 	return err
 }
+
+// maxHeaderBytes has room for a URL with the thousands of values of a dashboard's variable, because Grafana
+// asks for the values of labels with GET.
+const maxHeaderBytes = 512 << 10

@@ -23,11 +23,14 @@ const protobufType, jsonType = "application/x-protobuf", "application/json"
 
 // outcome says what became of the samples of a request.
 type outcome struct {
-	stored, rejected int
-	reasons          string
+	store.Written
+	rejected int
+	reasons  string
 	// discarded describes the other parts of the request that were not stored.
 	discarded string
 }
+
+func (o *outcome) stored() int { return o.Numbers + o.Histograms }
 
 func loginOf(user string, r *http.Request) store.Login {
 	client, _ := netip.ParseAddrPort(r.RemoteAddr)
@@ -55,7 +58,7 @@ func (h *Handler) writeSamples(ctx context.Context, w http.ResponseWriter, r *ht
 			return a.refusePermanent(ctx, err)
 		}
 		o = outcome{stored, batch.Rejected, strings.Join(batch.Reasons, "; "), h.reportDiscarded(w, r, &batch.Discarded)}
-		h.points.WithLabelValues("stored").Add(float64(o.stored))
+		h.points.WithLabelValues("stored").Add(float64(o.stored()))
 		h.points.WithLabelValues("rejected").Add(float64(o.rejected))
 		return nil
 	})
@@ -72,10 +75,10 @@ func (h *Handler) serveRemoteWrite(ctx context.Context, w http.ResponseWriter, r
 	}
 	o, err := h.writeSamples(ctx, w, r, "snappy", decode)
 	if o.rejected > 0 {
-		err = refuse(http.StatusBadRequest, "partial write: %s stored=%d dropped=%d", o.reasons, o.stored, o.rejected)
+		err = refuse(http.StatusBadRequest, "partial write: %s stored=%d dropped=%d", o.reasons, o.stored(), o.rejected)
 	}
-	w.Header().Set("X-Prometheus-Remote-Write-Samples-Written", strconv.Itoa(o.stored))
-	w.Header().Set("X-Prometheus-Remote-Write-Histograms-Written", "0")
+	w.Header().Set("X-Prometheus-Remote-Write-Samples-Written", strconv.Itoa(o.Numbers))
+	w.Header().Set("X-Prometheus-Remote-Write-Histograms-Written", strconv.Itoa(o.Histograms))
 	w.Header().Set("X-Prometheus-Remote-Write-Exemplars-Written", "0")
 	return respond(w, err), err
 }

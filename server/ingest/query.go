@@ -20,7 +20,7 @@ const (
 	// maxQueries bounds the read requests that run concurrently. Further requests wait.
 	maxQueries = 8
 	// maxFormBytes bounds the body of a read request.
-	maxFormBytes = 256 << 10
+	maxFormBytes = 2 << 20
 )
 
 // QueryAPI answers the read routes under /prometheus/api/v1. server/prom/query implements it.

@@ -121,19 +121,42 @@ func (o *output) matrix(m promql.Matrix) {
 		}
 		o.text(`{"metric":`)
 		o.value(s.Metric)
-		o.text(`,"values":[`)
-		for k, p := range s.Floats {
-			b := o.w.AvailableBuffer()
-			if k > 0 {
-				b = append(b, ',')
-			}
-			b = appendNumber(append(b, '['), float64(p.T)/1000)
-			b = appendNumber(append(b, `,"`...), p.F)
-			o.bytes(append(b, `"]`...))
-		}
-		o.text("]}")
+		o.floats(s.Floats)
+		o.histograms(s.Histograms)
+		o.text("}")
 	}
 	o.text("]}")
+}
+
+func (o *output) floats(points []promql.FPoint) {
+	if len(points) == 0 {
+		return
+	}
+	o.text(`,"values":[`)
+	for k, p := range points {
+		b := o.w.AvailableBuffer()
+		if k > 0 {
+			b = append(b, ',')
+		}
+		b = appendNumber(append(b, '['), float64(p.T)/1000)
+		b = appendNumber(append(b, `,"`...), p.F)
+		o.bytes(append(b, `"]`...))
+	}
+	o.text("]")
+}
+
+func (o *output) histograms(points []promql.HPoint) {
+	if len(points) == 0 {
+		return
+	}
+	o.text(`,"histograms":[`)
+	for k, p := range points {
+		if k > 0 {
+			o.text(",")
+		}
+		o.value(p)
+	}
+	o.text("]")
 }
 
 // appendNumber formats a number as Prometheus does.

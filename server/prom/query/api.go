@@ -79,6 +79,11 @@ func (a *API) Answer(ctx context.Context, q ingest.Query) (ingest.Answer, error)
 }
 
 func (r *request) route(ctx context.Context, route string) error {
+	for _, text := range slices.Concat(r.Values["query"], r.Values["match[]"]) {
+		if err := r.reserve(min(len(text), maxQueryBytes) * regexpFactor); err != nil {
+			return err
+		}
+	}
 	switch route {
 	case "query", "query_range":
 		return r.evaluate(ctx, route == "query_range")

@@ -19,6 +19,8 @@ const (
 	// numberBytes is the usual length of a number that count_values turns into a label. It
 	// writes no exponent, so -5e-324 takes maxNumberBytes.
 	numberBytes, maxNumberBytes = 24, 327
+	// bucketBytes is the length of one bucket in the label that count_values makes of a histogram.
+	bucketBytes = 3 * numberBytes
 	// hugeBytes exceeds every budget. Sizes are capped at it, so that they cannot overflow.
 	hugeBytes = 1 << 40
 )
@@ -84,6 +86,8 @@ type resultBound struct {
 	// labels is the number of labels of a series, and lengths has the length of each label's value.
 	labels  float64
 	lengths map[string]float64
+	// buckets is the size of a native histogram, or 0 if there are only numbers.
+	buckets float64
 }
 
 // measure returns the bounds for a node that is evaluated over so many seconds with a step, and adds
@@ -105,6 +109,7 @@ func (m *labelMeter) measure(node parser.Node, seconds, step float64) resultBoun
 	case *parser.VectorSelector:
 		for _, s := range m.selected[n.LabelMatchers[0]] {
 			b.series, b.labels = b.series+1, max(b.labels, float64(s.labels.Len()))
+			b.buckets = max(b.buckets, float64(s.mostBuckets))
 			s.labels.Range(func(l labels.Label) { b.allow(l.Name, float64(len(l.Value))) })
 		}
 		for _, matcher := range n.LabelMatchers { // absent turns these into labels
@@ -130,7 +135,7 @@ func (m *labelMeter) measure(node parser.Node, seconds, step float64) resultBoun
 			if !n.Without {
 				b.labels = float64(len(n.Grouping))
 			}
-			m.setLabel(&b, literal(n.Param), numberBytes)
+			m.setLabel(&b, literal(n.Param), numberBytes+b.buckets*bucketBytes)
 			b.allow(literal(n.Param), maxNumberBytes) // copies would multiply an underestimate
 		}
 	}
@@ -160,7 +165,7 @@ func (m *labelMeter) countValues(e parser.Expr) float64 {
 	changes := 0.0
 	for _, s := range m.selected[selector.LabelMatchers[0]] {
 		for i, p := range s.points {
-			if i == 0 || p.value != s.points[i-1].value {
+			if i == 0 || s.histograms != nil || p.value != s.points[i-1].value {
 				changes++
 			}
 		}
@@ -191,7 +196,7 @@ func (b *resultBound) add(other resultBound) {
 	if len(other.lengths) > len(b.lengths) {
 		*b, other = other, *b
 	}
-	b.series, b.labels = b.series+other.series, max(b.labels, other.labels)
+	b.series, b.labels, b.buckets = b.series+other.series, max(b.labels, other.labels), max(b.buckets, other.buckets)
 	for name, length := range other.lengths {
 		b.allow(name, length)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"time"
@@ -15,8 +16,18 @@ import (
 	"github.com/dejaq/fasti/server/prom/sample"
 )
 
-// maxQueryBytes bounds the text of a query or a selector, and with it the depth of its nesting.
-const maxQueryBytes = 16 << 10
+const (
+	// maxQueryBytes bounds the text of a query or a selector. A dashboard's variable that is set to all its
+	// values becomes one long string.
+	maxQueryBytes = 1 << 20
+	// maxSyntaxBytes bounds the text outside strings, and with it the depth of the nesting.
+	maxSyntaxBytes = 16 << 10
+	// regexpFactor estimates the memory for compiling one byte of a regular expression.
+	regexpFactor = 128
+)
+
+// farYear matches a time in a year that RFC 3339 cannot have. Prometheus writes two of them for "no bound".
+var farYear = regexp.MustCompile(`^(-\d{4,}|\+?\d{5,})-\d\d-\d\dT[\d:.]+Z$`)
 
 // params reads the parameters of a request, and keeps the first error.
 type params struct {
@@ -52,6 +63,10 @@ func (p *params) time(name string, otherwise time.Time) time.Time {
 	seconds, err := strconv.ParseFloat(text, 64)
 	if t, dateErr := time.Parse(time.RFC3339Nano, text); dateErr == nil {
 		seconds = float64(t.UnixMilli()) / 1000
+	} else if err != nil && farYear.MatchString(text) {
+		if seconds = math.Inf(1); text[0] == '-' {
+			seconds = math.Inf(-1)
+		}
 	} else if err != nil || math.IsNaN(seconds) {
 		p.fail(name, "cannot parse %.100q to a valid timestamp", text)
 		return otherwise
@@ -98,8 +113,21 @@ func (p *params) limit() int {
 func (p *params) checkLength(name, text string) bool {
 	if len(text) > maxQueryBytes {
 		p.fail(name, "it exceeds the limit of %d bytes", maxQueryBytes)
+	} else if len(text) > maxSyntaxBytes && len(text)-stringBytes(text) > maxSyntaxBytes {
+		p.fail(name, "outside its strings, it exceeds the limit of %d bytes", maxSyntaxBytes)
 	}
 	return p.err == nil
+}
+
+// stringBytes returns the length of the strings in a query, up to its first error.
+func stringBytes(text string) (length int) {
+	var item parser.Item
+	for lexer := parser.Lex(text); item.Typ != parser.EOF && item.Typ != parser.ERROR; {
+		if lexer.NextItem(&item); item.Typ == parser.STRING {
+			length += len(item.Val)
+		}
+	}
+	return length
 }
 
 func (p *params) selectors() (selectors [][]*labels.Matcher) {

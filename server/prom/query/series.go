@@ -30,13 +30,27 @@ func (p *point) Copy() chunks.Sample           { return &point{p.time, p.value} 
 type series struct {
 	labels labels.Labels
 	points []point
+	// histograms has the points that are native histograms, by their times. mostBuckets is the size of the largest.
+	histograms  map[int64]*histogramPoint
+	mostBuckets int
 }
 
-func (s *series) Labels() labels.Labels   { return s.labels }
-func (s *series) Get(i int) chunks.Sample { return &s.points[i] }
-func (s *series) Len() int                { return len(s.points) }
+func (s *series) Labels() labels.Labels { return s.labels }
+func (s *series) Len() int              { return len(s.points) }
+
+func (s *series) Get(i int) chunks.Sample {
+	if s.histograms != nil {
+		if h := s.histograms[s.points[i].time]; h != nil {
+			return h
+		}
+	}
+	return &s.points[i]
+}
 
 func (s *series) Iterator(chunkenc.Iterator) chunkenc.Iterator {
+	if s.histograms != nil { // the engine passes histograms that it expects to be filled
+		return storage.NewListSeriesIteratorWithCopy(s)
+	}
 	return storage.NewListSeriesIterator(s)
 }
 

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/util/annotations"
 
+	"github.com/dejaq/fasti/server/prom/sample"
 	"github.com/dejaq/fasti/server/prom/store"
 )
 
@@ -141,9 +143,14 @@ func (q *querier) keepActive(ctx context.Context, found map[int64]*series, hints
 func (q *querier) loadSamples(ctx context.Context, found map[int64]*series, hints *storage.SelectHints) error {
 	var s *series
 	var current int64
-	err := q.reader.Samples(ctx, slices.Sorted(maps.Keys(found)), hints.Start, hints.End, func(id, time int64, value float64) error {
+	err := q.reader.Samples(ctx, slices.Sorted(maps.Keys(found)), hints.Start, hints.End, func(id, time int64, value float64, histogram []byte) error {
 		if s == nil || id != current {
 			s, current = found[id], id
+		}
+		if histogram != nil {
+			if err := cmp.Or(q.reserve(histogramBytes+len(histogram)), s.addHistogram(time, histogram)); err != nil {
+				return err
+			}
 		}
 		before := cap(s.points)
 		if before == 0 && len(found) <= fewSeries {
@@ -160,6 +167,8 @@ func (q *querier) loadSamples(ctx context.Context, found map[int64]*series, hint
 	for id, s := range found {
 		if s.sort(); len(s.points) == 0 {
 			delete(found, id)
+		} else if s.histograms != nil {
+			s.findResets()
 		}
 	}
 	return nil
@@ -181,7 +190,6 @@ func (q *querier) LabelValues(ctx context.Context, label string, _ *storage.Labe
 }
 
 // distinct returns the sorted texts that pick returns for the labels of the matching series.
-// Without matchers it ignores the time range, which would need a search for every series.
 func (q *querier) distinct(ctx context.Context, matchers []*labels.Matcher, pick func(name, value []byte) []byte) ([]string, error) {
 	texts := map[string]bool{}
 	if len(matchers) > 0 {
@@ -191,6 +199,9 @@ func (q *querier) distinct(ctx context.Context, matchers []*labels.Matcher, pick
 		}
 		delete(texts, "")
 		return slices.Sorted(maps.Keys(texts)), set.Err()
+	}
+	if q.from > -sample.MaxTime || q.to < sample.MaxTime {
+		return q.activeTexts(ctx, pick)
 	}
 	err := q.reader.Series(ctx, nil, func(_ int64, stored store.Labels) error {
 		for name, value := range stored.All() {

@@ -47,7 +47,7 @@ func (m *labelMeter) pinnedSamples(e parser.Expr) (most float64) {
 	case *parser.MatrixSelector:
 		if selector, ok := e.VectorSelector.(*parser.VectorSelector); ok && selector.Timestamp != nil {
 			for _, s := range m.selected[selector.LabelMatchers[0]] {
-				most = max(most, float64(len(s.points)))
+				most = max(most, float64(len(s.points))*float64(max(1, s.mostBuckets)))
 			}
 		}
 	}

@@ -67,9 +67,15 @@ type Sample struct {
 	// Series is an argument for Batch.Key.
 	Series int
 	// Time is in milliseconds since the Unix epoch.
-	Time  int64
+	Time int64
+	// Value is the count of observations if the sample is a native histogram.
 	Value float64
+	// histogram is a position in Batch.histograms, counted from 1, or 0.
+	histogram int32
 }
+
+// IsHistogram reports whether the sample is a native histogram.
+func (s Sample) IsHistogram() bool { return s.histogram != 0 }
 
 // Metadata describes a family of metrics.
 type Metadata struct{ Type, Help, Unit string }
@@ -89,6 +95,9 @@ type Batch struct {
 
 	keys    []byte
 	keyEnds []int
+	// histograms are in their stored form, and scratch is the one that is being decoded.
+	histograms [][]byte
+	scratch    Histogram
 	// labels and first describe the series that is being decoded. first indexes Samples.
 	labels []label
 	first  int
@@ -112,6 +121,14 @@ func (b *Batch) Key(series int) Key {
 		return b.keys[:b.keyEnds[0]]
 	}
 	return b.keys[b.keyEnds[series-1]:b.keyEnds[series]]
+}
+
+// Histogram returns the stored form of a sample's native histogram, or nil; see DecodeHistogram.
+func (b *Batch) Histogram(s Sample) []byte {
+	if !s.IsHistogram() {
+		return nil
+	}
+	return b.histograms[s.histogram-1]
 }
 
 // Reject counts samples that are not stored.
@@ -143,7 +160,7 @@ func (b *Batch) addSample(millis int64, value float64) error {
 		b.Reject(1, "timestamp %d is not between the years 1678 and 2262", millis)
 		return nil
 	}
-	b.Samples = append(b.Samples, Sample{len(b.keyEnds), millis, value})
+	b.Samples = append(b.Samples, Sample{Series: len(b.keyEnds), Time: millis, Value: value})
 	return b.grow(sampleBytes)
 }
 

@@ -63,3 +63,24 @@ func eachNested(message []byte, number uint64, visit func([]byte) error) error {
 	}
 	return f.err
 }
+
+// eachNumber calls visit with the values of the current field, if it has the number. A repeated field may
+// have one value of its wire type, or many of them packed into a string.
+func (f *fields) eachNumber(number, wireType uint64, visit func(uint64)) {
+	if f.tag == number<<3|wireType {
+		visit(f.number)
+	}
+	for rest := f.bytes; f.tag == number<<3|delimited && len(rest) > 0; {
+		consume := protowire.ConsumeVarint
+		if wireType == fixed64 {
+			consume = protowire.ConsumeFixed64
+		}
+		value, n := consume(rest)
+		if n < 0 {
+			f.err = ErrMalformed
+			return
+		}
+		visit(value)
+		rest = rest[n:]
+	}
+}

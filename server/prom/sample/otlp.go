@@ -135,13 +135,12 @@ func (t *target) addMetric(m *otlp.Metric) error {
 	const delta = otlp.AggregationTemporality_AGGREGATION_TEMPORALITY_DELTA
 	numbers := slices.Concat(m.GetGauge().GetDataPoints(), m.GetSum().GetDataPoints())
 	histograms, summaries := m.GetHistogram().GetDataPoints(), m.GetSummary().GetDataPoints()
-	points := len(numbers) + len(histograms) + len(summaries)
+	exponentials := m.GetExponentialHistogram().GetDataPoints()
+	points := len(numbers) + len(histograms) + len(summaries) + len(exponentials)
 	named, typ := otlptranslator.Metric{Name: m.GetName(), Unit: m.GetUnit(), Type: otlptranslator.MetricTypeGauge}, "gauge"
 	switch {
-	case m.GetExponentialHistogram() != nil:
-		t.batch.Reject(len(m.GetExponentialHistogram().GetDataPoints()), "metric %.100q: native histograms are not supported", m.GetName())
-		return nil
-	case m.GetSum().GetAggregationTemporality() == delta, m.GetHistogram().GetAggregationTemporality() == delta:
+	case m.GetSum().GetAggregationTemporality() == delta, m.GetHistogram().GetAggregationTemporality() == delta,
+		m.GetExponentialHistogram().GetAggregationTemporality() == delta:
 		t.batch.Reject(points, "metric %.100q: delta temporality is not supported", m.GetName())
 		return nil
 	case len(m.GetName())+len(m.GetUnit()) > MaxKeyBytes:
@@ -153,6 +152,8 @@ func (t *target) addMetric(m *otlp.Metric) error {
 		named.Type = otlptranslator.MetricTypeNonMonotonicCounter
 	case m.GetHistogram() != nil:
 		named.Type, typ = otlptranslator.MetricTypeHistogram, "histogram"
+	case m.GetExponentialHistogram() != nil:
+		named.Type, typ = otlptranslator.MetricTypeExponentialHistogram, "histogram"
 	case m.GetSummary() != nil:
 		named.Type, typ = otlptranslator.MetricTypeSummary, "summary"
 	}
@@ -166,6 +167,9 @@ func (t *target) addMetric(m *otlp.Metric) error {
 	}
 	for _, p := range histograms {
 		t.addHistogram(name, p)
+	}
+	for _, p := range exponentials {
+		t.addExponential(name, p)
 	}
 	for _, p := range summaries {
 		t.beginPoint(p)
@@ -218,6 +222,36 @@ func (t *target) addHistogram(name string, p *otlp.HistogramDataPoint) {
 	t.add(name+"_bucket", float64(p.GetCount()))
 }
 
+// defaultZeroThreshold is the width that Prometheus gives the zero bucket of an exponential histogram.
+const defaultZeroThreshold = 1e-128
+
+// addExponential adds an exponential histogram as a native one. OTLP's scale is the schema, and its
+// buckets are numbered from their lower bound instead of the upper one.
+func (t *target) addExponential(name string, p *otlp.ExponentialHistogramDataPoint) {
+	t.batch.Discarded[point.Exemplars] += len(p.GetExemplars())
+	t.beginPoint(p)
+	if t.err != nil || hasNoValue(p) {
+		t.add(name, 0) // a staleness marker
+		return
+	}
+	schema := min(p.GetScale(), maxSchema)
+	convert := func(side *otlp.ExponentialHistogramDataPoint_Buckets) Buckets {
+		return mergeBuckets(func(yield func(int64, float64) bool) {
+			for i, count := range side.GetBucketCounts() {
+				if !yield(int64(side.GetOffset())+int64(i)+1, float64(count)) {
+					return
+				}
+			}
+		}, p.GetScale()-schema)
+	}
+	h := &Histogram{
+		Count: float64(p.GetCount()), Sum: p.GetSum(), Schema: schema, Negative: convert(p.GetNegative()), Positive: convert(p.GetPositive()),
+		ZeroThreshold: cmp.Or(p.GetZeroThreshold(), defaultZeroThreshold), ZeroCount: float64(p.GetZeroCount()),
+	}
+	t.beginSeries(name)
+	t.err = cmp.Or(t.batch.addHistogram(t.millis(), h, true), t.batch.endSeries())
+}
+
 func (t *target) beginPoint(p dataPoint) {
 	t.point, t.labels, t.newest = p, map[string][]byte{}, max(t.newest, p.GetTimeUnixNano())
 	// Attributes such as a.b and a_b get one label, which lists their values in the order of the keys.
@@ -257,6 +291,14 @@ func (t *target) add(metric string, value float64) {
 	if hasNoValue(t.point) {
 		value = math.Float64frombits(StaleBits)
 	}
+	t.beginSeries(metric)
+	t.err = cmp.Or(t.batch.addSample(t.millis(), value), t.batch.endSeries())
+}
+
+func (t *target) millis() int64 { return int64(t.point.GetTimeUnixNano() / 1e6) }
+
+// beginSeries begins a series with the labels of the current point.
+func (t *target) beginSeries(metric string) {
 	b := t.batch
 	b.beginSeries()
 	b.addLabel([]byte(NameLabel), []byte(metric))
@@ -264,7 +306,6 @@ func (t *target) add(metric string, value float64) {
 		// A name that is cut here still exceeds the limit.
 		b.addLabel([]byte(name[:min(len(name), MaxKeyBytes)]), text)
 	}
-	t.err = cmp.Or(b.addSample(int64(t.point.GetTimeUnixNano()/1e6), value), b.endSeries())
 }
 
 func formatFloat(f float64) []byte { return strconv.AppendFloat(nil, f, 'f', -1, 64) }

@@ -66,7 +66,7 @@ func (b *Batch) DecodeWrite1(body []byte) error {
 
 func (b *Batch) decodeSeries1(message []byte) error {
 	b.beginSeries()
-	f, histograms := fields{rest: message}, 0
+	f := fields{rest: message}
 	for f.next() {
 		switch f.tag {
 		case v1Label:
@@ -76,20 +76,13 @@ func (b *Batch) decodeSeries1(message []byte) error {
 		case v1Exemplar:
 			b.Discarded[point.Exemplars]++
 		case v1Histogram:
-			histograms++
+			f.err = b.decodeHistogram(f.bytes)
 		}
 	}
 	if f.err != nil {
 		return f.err
 	}
-	b.rejectHistograms(histograms)
 	return b.endSeries()
-}
-
-func (b *Batch) rejectHistograms(n int) {
-	if n > 0 {
-		b.Reject(n, "metric %.100q: native histograms are not supported", b.metric())
-	}
 }
 
 func (b *Batch) decodeLabel1(message []byte) error {
@@ -191,7 +184,7 @@ func (d *decoder2) addRef(ref uint64) error {
 func (d *decoder2) decodeSeries(message []byte) error {
 	d.beginSeries()
 	var metadata []byte
-	f, histograms := fields{rest: message}, 0
+	f := fields{rest: message}
 	for f.next() {
 		switch f.tag {
 		case v2PackedRefs:
@@ -209,7 +202,7 @@ func (d *decoder2) decodeSeries(message []byte) error {
 		case v2Exemplar:
 			d.Discarded[point.Exemplars]++
 		case v2Histogram:
-			histograms++
+			f.err = d.decodeHistogram(f.bytes)
 		case v2Metadata:
 			metadata = f.bytes
 		}
@@ -223,7 +216,6 @@ func (d *decoder2) decodeSeries(message []byte) error {
 	if err := d.decodeMetadata(metadata); err != nil {
 		return err
 	}
-	d.rejectHistograms(histograms)
 	return d.endSeries()
 }
 

@@ -36,7 +36,7 @@ func TestRejections(t *testing.T) {
 		"zero byte":            series(1, 1, NameLabel, "m\x00a\x001"),
 		"UTF-8":                series(1, 1, NameLabel, "\xff"),
 		"years":                series(MaxTime+1, 1, NameLabel, "m"),
-		"native histograms":    sampletest.Field(1, sampletest.Field(4)),
+		"its count is 1":       sampletest.HistogramSeries(sampletest.Number(1, 1), NameLabel, "m"),
 	} {
 		var b Batch
 		require.NoError(t, b.DecodeWrite1([]byte(series(-1, 2, "z", "1", NameLabel, "m", "e", "")+bad+series(3, 4, NameLabel, "n"))))
@@ -74,7 +74,8 @@ const otlpRequest = `{"resourceMetrics":[{"resource":{"attributes":[
 	{"name":"g","gauge":{"dataPoints":[{"timeUnixNano":2000000,"flags":1,"attributes":[{"key":"job","value":{"boolValue":true}}]}]}},
 	{"name":"h.t","unit":"s","histogram":{"aggregationTemporality":2,"dataPoints":[{"count":6,"sum":9,"explicitBounds":[0.5,1],"bucketCounts":[1,2,3]}]}},
 	{"name":"q","summary":{"dataPoints":[{"count":1,"sum":2,"quantileValues":[{"quantile":0.9,"value":3}]}]}},
-	{"name":"e","exponentialHistogram":{"dataPoints":[{}]}}]}]}]}`
+	{"name":"e","exponentialHistogram":{"dataPoints":[{"scale":-5},
+		{"count":7,"zeroCount":1,"scale":9,"positive":{"offset":-1,"bucketCounts":[1,2,3]}}]}}]}]}]}`
 
 // TestOTLP translates each type of metric. The JSON decoder calls the one for protobuf.
 func TestOTLP(t *testing.T) {
@@ -83,9 +84,12 @@ func TestOTLP(t *testing.T) {
 	require.Equal(t, []string{
 		"g exported_job true job s @2 NaN", "h_t_seconds_sum job s @0 9", "h_t_seconds_count job s @0 6",
 		"h_t_seconds_bucket job s le 0.5 @0 1", "h_t_seconds_bucket job s le 1 @0 3", "h_t_seconds_bucket job s le +Inf @0 6",
-		"q_sum job s @0 2", "q_count job s @0 1", "q job s quantile 0.9 @0 3", "target_info host_ids [1] job s @2 1",
+		"q_sum job s @0 2", "q_count job s @0 1", "q job s quantile 0.9 @0 3", "e job s @0 7", "target_info host_ids [1] job s @2 1",
 	}, lines(&b))
 	require.Equal(t, 1, b.Rejected)
+	h, err := DecodeHistogram(b.histograms[0])
+	require.NoError(t, err)
+	require.Equal(t, &Histogram{Count: 7, ZeroCount: 1, ZeroThreshold: 1e-128, Schema: 8, Positive: Buckets{[]Span{{0, 2}}, []float64{1, 5}}}, h)
 }
 
 // FuzzDecode checks that whatever a decoder accepts has keys in the canonical form.

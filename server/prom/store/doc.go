@@ -11,6 +11,7 @@
 // A series gets the next free ID, which is never reused. A writer finds the ID by the index on the
 // hash and then compares all labels, so equal hashes do no harm. A staleness marker is a NULL value,
 // because aggregates skip NULL, and because a text dump would lose the bits of Prometheus's NaN.
+// histograms.go describes the rows of native histograms.
 //
 // # Why no sample is stored twice
 //

@@ -22,6 +22,8 @@ type Reader struct {
 	conn *session.Direct
 	// isEmpty says that nothing was ever written to the database.
 	isEmpty bool
+	// hasHistograms says that the samples have the column for native histograms.
+	hasHistograms bool
 }
 
 // Read calls use with a Reader, which is valid until use returns.
@@ -38,7 +40,8 @@ func (s *Store) Read(ctx context.Context, login Login, use func(context.Context,
 			_, err = readState(ctx, conn, "")
 		}
 		if err == nil {
-			err = use(ctx, &Reader{conn, l == nil})
+			now, _ := findLayout(conn.View()) // the snapshot may show the first histogram
+			err = use(ctx, &Reader{conn, l == nil, now.hasHistograms()})
 		}
 		if err != nil {
 			return err
@@ -81,19 +84,28 @@ func (r *Reader) Series(ctx context.Context, having map[string]string, visit fun
 	return r.scan(ctx, query, params, func(c []*vector.Vector, row int) error { return visit(c[0].I64[row], c[1].Bytes(row)) })
 }
 
+// SeriesPage visits the series with the greatest IDs up to last, at most limit of them, in descending order.
+func (r *Reader) SeriesPage(ctx context.Context, last int64, limit int, visit func(id int64, labels Labels) error) error {
+	const query = "SELECT id, labels FROM prometheus.series WHERE id <= $1::int8 ORDER BY id DESC LIMIT $2::int8"
+	return r.scan(ctx, query, []vector.Datum{vector.IntDatum(last), vector.IntDatum(int64(limit))}, func(c []*vector.Vector, row int) error {
+		return visit(c[0].I64[row], c[1].Bytes(row))
+	})
+}
+
 // Samples visits the samples of some series in no particular order, including staleness markers.
-func (r *Reader) Samples(ctx context.Context, ids []int64, from, to int64, visit func(id, time int64, value float64) error) error {
+// histogram is nil for a number, and otherwise valid during the visit; see sample.DecodeHistogram.
+func (r *Reader) Samples(ctx context.Context, ids []int64, from, to int64, visit func(id, time int64, value float64, histogram []byte) error) error {
 	// The executor goes by the size of the shards, and would start workers for a few rows of each.
 	if float64(len(ids))*(float64(to)-float64(from)) <= float64(serialSpan.Milliseconds()) {
 		r.conn.SetWorkers(1)
 		defer r.conn.SetWorkers(0)
 	}
-	query, params := `SELECT series_id, "time", value`+inRange, rangeParams(ids, from, to)
+	query, params := sampleColumns(r.hasHistograms)+inRange, rangeParams(ids, from, to)
 	if len(ids) == 1 { // an equality is cheaper to test
-		query, params[0] = `SELECT series_id, "time", value FROM prometheus.samples WHERE series_id = $1::int8`+inTimes, vector.IntDatum(ids[0])
+		query, params[0] = sampleColumns(r.hasHistograms)+` FROM prometheus.samples WHERE series_id = $1::int8`+inTimes, vector.IntDatum(ids[0])
 	}
 	return r.scan(ctx, query, params, func(c []*vector.Vector, row int) error {
-		return visit(c[0].I64[row], toMillis(c[1].I64[row]), valueAt(c[2], row))
+		return visit(c[0].I64[row], toMillis(c[1].I64[row]), valueAt(c[2], row), histogramAt(c, row))
 	})
 }
 

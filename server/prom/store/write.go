@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"hash/maphash"
@@ -35,6 +36,8 @@ type writer struct {
 	created, firstID int64
 	createdHashes    []int32
 	maxSeries        int64
+	// written counts the samples of the batch that have not been rejected.
+	written Written
 }
 
 // writeBuffers is the memory that one request passes on to another.
@@ -63,20 +66,33 @@ func compareRows(a, b row) int {
 	return cmp.Compare(a.time, b.time)
 }
 
+// Written counts the durable samples of a batch.
+type Written struct{ Numbers, Histograms int }
+
+func (w *Written) count(s sample.Sample, n int) {
+	if s.IsHistogram() {
+		w.Histograms += n
+	} else {
+		w.Numbers += n
+	}
+}
+
 // Write stores a batch atomically, and returns how many of its samples are durable. The repetition of a
 // stored sample counts as durable and changes nothing. Samples that conflict with an earlier one, and
 // those of series beyond the limit, are added to the batch's rejections.
 // After an error, the batch may or may not be stored.
-func (s *Store) Write(ctx context.Context, login Login, batch *sample.Batch) (stored int, err error) {
+func (s *Store) Write(ctx context.Context, login Login, batch *sample.Batch) (Written, error) {
 	w := writer{store: s, batch: batch}
 	w.writeBuffers = spareBuffers.Get().(*writeBuffers) //nolint:errcheck // the pool holds only this type
 	defer spareBuffers.Put(w.writeBuffers)
-	rejected := batch.Rejected
-	err = s.run(ctx, login.startup(true), func(ctx context.Context, conn *session.Direct) error {
+	err := s.run(ctx, login.startup(true), func(ctx context.Context, conn *session.Direct) error {
 		if err := s.ensureLayout(ctx, conn); err != nil {
 			return err
 		}
 		w.conn, w.db = conn, s.database(conn.View().DatabaseID())
+		if err := w.ensureHistograms(ctx); err != nil {
+			return err
+		}
 		if err := s.cache.acquire(ctx, w.db.id, batch, &w.claim); err != nil {
 			return err
 		}
@@ -84,12 +100,12 @@ func (s *Store) Write(ctx context.Context, login Login, batch *sample.Batch) (st
 		return w.write(ctx)
 	})
 	if err != nil {
-		return 0, err
+		return Written{}, err
 	}
 	if w.created > 0 {
 		s.announceSeries(ctx, w.db, w.firstID, w.created)
 	}
-	return len(batch.Samples) - (batch.Rejected - rejected), nil
+	return w.written, nil
 }
 
 func (w *writer) write(ctx context.Context) error {
@@ -150,12 +166,19 @@ func (w *writer) lock(ctx context.Context) error {
 // chooseRows sets w.rows to the samples that the table lacks, sorted by series and time.
 func (w *writer) chooseRows(ctx context.Context) error {
 	w.rows = w.rows[:0]
+	takesHistograms, beyondLimit := w.layout.hasHistograms(), 0
 	for i, s := range w.batch.Samples {
-		if slot := w.slots[s.Series]; w.facts[slot].id != 0 {
+		switch slot := w.slots[s.Series]; {
+		case w.facts[slot].id == 0:
+			beyondLimit++
+		case s.IsHistogram() && !takesHistograms:
+			w.batch.Reject(1, "native histograms need all nodes to be upgraded, and a column prometheus.samples.histogram of type bytea")
+		default:
 			w.rows = append(w.rows, row{w.facts[slot].id, s.Time, int32(i), slot})
+			w.written.count(s, 1)
 		}
 	}
-	w.batch.Reject(len(w.batch.Samples)-len(w.rows), "the database has reached its limit of %d series (max_series in prometheus.totals)", w.maxSeries)
+	w.batch.Reject(beyondLimit, "the database has reached its limit of %d series (max_series in prometheus.totals)", w.maxSeries)
 	slices.SortFunc(w.rows, func(a, b row) int { return cmp.Or(compareRows(a, b), int(a.sample-b.sample)) })
 
 	// Rows that are far apart in time are looked for separately. Otherwise one old sample would
@@ -182,7 +205,8 @@ func (w *writer) chooseRows(ctx context.Context) error {
 		switch {
 		case isStored != nil && isStored[r.sample]:
 		case len(kept) > 0 && compareRows(kept[len(kept)-1], r) == 0:
-			w.rejectIfDifferent(r, w.batch.Samples[kept[len(kept)-1].sample].Value)
+			first := w.batch.Samples[kept[len(kept)-1].sample]
+			w.rejectIfDifferent(r, first.Value, w.batch.Histogram(first))
 		default:
 			kept = append(kept, r)
 		}
@@ -192,13 +216,15 @@ func (w *writer) chooseRows(ctx context.Context) error {
 }
 
 // rejectIfDifferent rejects a sample whose series has another value at that time.
-func (w *writer) rejectIfDifferent(r row, existing float64) {
+func (w *writer) rejectIfDifferent(r row, existing float64, histogram []byte) {
 	s := w.batch.Samples[r.sample]
 	isStale := func(value float64) bool { return math.Float64bits(value) == sample.StaleBits }
 	// A dump does not keep the bits of a NaN, so all but the staleness marker count as equal.
-	if s.Value == existing || math.IsNaN(s.Value) && math.IsNaN(existing) && isStale(s.Value) == isStale(existing) {
+	isEqual := s.Value == existing || math.IsNaN(s.Value) && math.IsNaN(existing) && isStale(s.Value) == isStale(existing)
+	if isEqual && bytes.Equal(w.batch.Histogram(s), histogram) {
 		return
 	}
+	w.written.count(s, -1)
 	w.batch.Reject(1, "duplicate sample for timestamp %d with another value: series %.300s", s.Time, w.batch.Key(s.Series))
 }
 
@@ -217,13 +243,13 @@ func (w *writer) findStored(ctx context.Context, rows []row, isStored []bool) er
 			w.facts[r.slot].newest, w.facts[r.slot].token = from-1, w.token
 		}
 	}
-	return w.conn.Scan(ctx, `SELECT series_id, "time", value`+inRange, rangeParams(slices.Compact(ids), from, to), func(columns []*vector.Vector) error {
+	return w.conn.Scan(ctx, sampleColumns(w.layout.hasHistograms())+inRange, rangeParams(slices.Compact(ids), from, to), func(columns []*vector.Vector) error {
 		for i := range columns[0].Len {
 			stored := row{id: columns[0].I64[i], time: toMillis(columns[1].I64[i])}
 			at, _ := slices.BinarySearchFunc(rows, stored, compareRows)
 			for k := at; k < len(rows) && compareRows(rows[k], stored) == 0 && !isStored[rows[k].sample]; k++ {
 				isStored[rows[k].sample] = true
-				w.rejectIfDifferent(rows[k], valueAt(columns[2], i))
+				w.rejectIfDifferent(rows[k], valueAt(columns[2], i), histogramAt(columns, i))
 			}
 			if at == len(rows) || rows[at].id != stored.id {
 				at-- // the last row of the series
@@ -254,10 +280,13 @@ func (w *writer) insertRows(ctx context.Context) error {
 		w.ids, w.times, w.values = append(w.ids, r.id), append(w.times, toTimestamp(r.time)), append(w.values, value)
 		w.facts[r.slot].newest = max(w.facts[r.slot].newest, r.time)
 	}
-	return w.conn.Copy(ctx, `COPY prometheus.samples (series_id, "time", value) FROM STDIN`,
-		[]types.ID{types.Int8, types.Timestamptz, types.Float8}, []*vector.Vector{
-			{Kind: vector.Int64, Len: n, I64: w.ids},
-			{Kind: vector.Int64, Len: n, I64: w.times},
-			{Kind: vector.Float64, Len: n, F64: w.values, Nulls: nulls},
-		})
+	names, columnTypes, columns := `series_id, "time", value`, []types.ID{types.Int8, types.Timestamptz, types.Float8}, []*vector.Vector{
+		{Kind: vector.Int64, Len: n, I64: w.ids},
+		{Kind: vector.Int64, Len: n, I64: w.times},
+		{Kind: vector.Float64, Len: n, F64: w.values, Nulls: nulls},
+	}
+	if histograms := w.histogramVector(); histograms != nil {
+		names, columnTypes, columns = names+", histogram", append(columnTypes, types.Bytea), append(columns, histograms)
+	}
+	return w.conn.Copy(ctx, "COPY prometheus.samples ("+names+") FROM STDIN", columnTypes, columns)
 }

@@ -26,9 +26,18 @@ func Sample(millis int64, value float64) string {
 
 // Series returns a request of version 1.0 with one sample. labels alternates names and values.
 func Series(millis int64, value float64, labels ...string) string {
-	var fields []string
+	return Field(1, labelFields(labels), Sample(millis, value))
+}
+
+// HistogramSeries is Series with a message Histogram instead of the sample.
+func HistogramSeries(histogram string, labels ...string) string {
+	return Field(1, labelFields(labels), Field(4, histogram))
+}
+
+func labelFields(labels []string) string {
+	var fields strings.Builder
 	for i := 0; i < len(labels); i += 2 {
-		fields = append(fields, Field(1, Field(1, labels[i]), Field(2, labels[i+1])))
+		fields.WriteString(Field(1, Field(1, labels[i]), Field(2, labels[i+1])))
 	}
-	return Field(1, append(fields, Sample(millis, value))...)
+	return fields.String()
 }

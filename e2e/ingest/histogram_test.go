@@ -1,0 +1,63 @@
+package ingest
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/server/prom/sample"
+	"github.com/dejaq/fasti/server/prom/sample/sampletest"
+)
+
+// nativeAt returns a message Histogram with some observations between 1 and 2.
+func nativeAt(second, count int64) string {
+	field, number := sampletest.Field, sampletest.Number
+	return number(1, count) + field(11, number(1, 2), number(2, 1)) + number(12, 2*count) + number(15, second*1000)
+}
+
+// TestCurrentPrometheus writes native histograms in all three protocols into tables that had only numbers.
+// It also asks for labels by time range, and with the longest parameters that dashboards send.
+func TestCurrentPrometheus(t *testing.T) {
+	s := fastitest.Start(t, "--memory")
+	c := connect(t, s)
+	c.push(at(10, 1, "up", "pod", "pod-of-a-deployment-7d9f8c6b5d-04999"), at(5000, 1, "up", "pod", "late", "zone", "a"))
+
+	field := sampletest.Field
+	first := sampletest.HistogramSeries(nativeAt(10, 2), sample.NameLabel, "wait")
+	c.push(first, first, at(11, 7, "other"))
+	c.push(first)
+	require.Contains(t, c.post(400, api+"write", compress(at(10, 2, "wait"))), "duplicate sample")
+	c.post(204, api+"write", compress(field(4), field(4, "__name__"), field(4, "wait"), field(5, field(1, "\x01\x02"), field(3, nativeAt(20, 4)))),
+		"Content-Type", "application/x-protobuf;proto=io.prometheus.write.v2.Request")
+	c.post(200, api+"otlp/v1/metrics", `{"resourceMetrics":[{"scopeMetrics":[{"metrics":[{"name":"wait","exponentialHistogram":{"aggregationTemporality":2,
+		"dataPoints":[{"timeUnixNano":"30000000000","count":6,"positive":{"bucketCounts":[6]}},{"timeUnixNano":"40000000000","flags":1}]}}]}]}]}`,
+		"Content-Type", "application/json")
+
+	c.expectData("query_range?query=wait&start=10&end=40&step=20", `{"resultType":"matrix","result":[{"metric":{"__name__":"wait"},"histograms":[
+		[10,{"count":"2","sum":"0","buckets":[[0,"1","2","2"]]}],[30,{"count":"6","sum":"0","buckets":[[0,"1","2","6"]]}]]}]}`)
+	c.expectScalar("histogram_quantile(1, rate(wait[1m]))", 30, "2")
+	c.expectScalar("histogram_count(wait)", 20, "4")
+	c.expectScalar("count(wait)", 40, "NaN")
+	c.expectScalar("other", 11, "7")
+	fastitest.AwaitValue(t, s.DSN(), "SELECT string_agg(value::text, ' ' ORDER BY time) FROM metrics.wait", "2 4 6")
+
+	c.expectData("labels?start=0&end=100", `["__name__","pod"]`)
+	c.expectData("label/__name__/values?start=15", `["up","wait"]`)
+	c.expectData("label/pod/values?start=100&end=292277025-08-18T07:12:54.999999999Z", `["late"]`)
+	c.expectData("series?match[]=other&start=-292273086-05-16T16:47:06Z", `[{"__name__":"other"}]`)
+	pods := make([]string, 5000)
+	for i := range pods {
+		pods[i] = fmt.Sprintf("pod-of-a-deployment-7d9f8c6b5d-%05d", i)
+	}
+	selector := `up{pod=~"(` + strings.Join(pods, "|") + `)"}`
+	c.expectData("label/__name__/values?match[]="+url.QueryEscape(selector), `["up"]`)
+	form := "time=10&query=" + url.QueryEscape("sum("+selector+") + sum("+selector+")")
+	require.Contains(t, c.post(200, api+"query", form, "Content-Type", "application/x-www-form-urlencoded"), `[10,"2"]`)
+
+	c.exec(`UPDATE prometheus.samples SET histogram = '\x2077' WHERE histogram IS NOT NULL`)
+	require.Contains(t, c.get(422, instant("wait", 10)), "invalid histogram")
+}
