@@ -49,6 +49,9 @@ func (n *network) plan(from, to schema.NodeID, method string) (t trip) {
 	if method == n.delayed {
 		n.delayed, t.reset, t.there = "", true, lateBy
 	}
+	if from == n.slowAsker && strings.HasPrefix(method, "oracle.") {
+		n.slowAsker, t.there = 0, lateBy/2
+	}
 	if n.fair {
 		return t
 	}
@@ -83,6 +86,13 @@ func (n *network) delayNext(method string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.delayed = method
+}
+
+// delayTimestamp slows a node's next call of the oracle, without breaking it.
+func (n *network) delayTimestamp(from schema.NodeID) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.slowAsker = from
 }
 
 // passes reports whether a message gets from one node to another now. Node 0 is etcd.

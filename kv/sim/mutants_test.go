@@ -407,6 +407,9 @@ var allMutants = []struct {
 	{"a coordinator does not confirm the metadata of a delegated query", provisionalScenarios, []edit{
 		{"kv/txn/delegate.go", "db.confirmBasis(ctx, &d.p.basis)", "db.Now(ctx)"},
 	}},
+	{"a site reads at a timestamp that is newer than its metadata", provisionalScenarios, []edit{
+		{"kv/txn/delegate.go", "own, db.opts.Cluster.View()))", "own, db.opts.Cluster.View()) && false)"},
+	}},
 	{"a lost answer counts as a refusal", provisionalScenarios, []edit{
 		{"kv/txn/delegate.go", "case errors.Is(err, wire.ErrUnreachable):", "default:"},
 	}},

@@ -30,6 +30,8 @@ type network struct {
 	stalled map[schema.NodeID]time.Time
 	// delayed is a method whose next call breaks, and arrives after lateBy.
 	delayed string
+	// slowAsker is a node whose next call of the oracle takes half of lateBy, or 0.
+	slowAsker schema.NodeID
 	// drops, if set, sees a copy of each Raft message, which it may change, and says whether it is lost.
 	drops atomic.Pointer[func(schema.GroupID, *replica.Message) bool]
 	// lostGroups has the groups whose Raft messages are all lost, as keys.

@@ -356,6 +356,21 @@ func (c troupe) changedCatalog() {
 	defer by.users.Done()
 	change(b.roles, by)
 	require.False(c.t, c.autocommit(c.leader, readOne, 1).isProvisional)
+
+	// So does a site. The catalog changes again while it waits for that timestamp, and after the coordinator
+	// has confirmed its metadata. Only the site can notice that its timestamp is too new for the plan.
+	c = c.newTroupe()
+	change(b.roles, by)
+	time.Sleep(lateBy)
+	c.autocommit(c.follower, readAll, 1)
+	c.net.delayTimestamp(c.leader.id)
+	answer := make(chan outcomeOf, 1)
+	go func() { answer <- c.autocommit(c.follower, readAll, 2) }() // an even row is confirmed while the site works
+	time.Sleep(10 * time.Millisecond)
+	change(b.roles, by)
+	if o := <-answer; o.isDelegated {
+		c.expect(txn.ErrConflict, o)
+	}
 }
 
 // A statement knows every shard that may have rows.

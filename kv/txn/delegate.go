@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dejaq/fasti/kv/liveness"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/wire"
@@ -291,7 +292,9 @@ func (p *provisional) beginVisit(ctx context.Context, definitions, shardsRev int
 	// Even if the statement takes a timestamp here, it is confirmed like a provisional one.
 	err = p.begin(ctx, definitions, view, local)
 	t.provisional = p
-	if err == nil && p.term == 0 {
+	// The coordinator of a query may have confirmed its metadata already. The read timestamp can be later than
+	// that, so it may show rows that came with a change of the catalog, or that lie in new shards.
+	if _, own := db.opts.Peers.Catalog(); err == nil && (p.term == 0 || !liveness.IsCurrent(&p.basis, own, db.opts.Cluster.View())) {
 		err = errStale
 	}
 	return err
