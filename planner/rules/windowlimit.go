@@ -108,5 +108,9 @@ func rowsAhead(c *logical.WindowCall) (rows int64, ok bool) {
 	if c.Frame.Mode == physical.RowsFrame && c.Frame.End.Kind == physical.Following {
 		return known(c.Frame.End.Offset)
 	}
+	// An interval such as '1 month -29 days' counts as positive, yet from some dates it leads forward.
+	if end := c.Frame.End; end.Kind == physical.Preceding && end.Offset.Type().ID == types.Interval {
+		return 0, false
+	}
 	return 0, c.Frame.End.Kind <= physical.CurrentRow
 }
