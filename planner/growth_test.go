@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -92,4 +94,27 @@ func TestNestingIsLimited(t *testing.T) {
 			require.Equal(t, sqlerr.StatementTooComplex, sqlerr.Code(err), "%v", err)
 		})
 	}
+}
+
+// Planning a DROP TABLE does not examine the other tables, as its allocations show.
+func TestDropLeavesOtherTablesAlone(t *testing.T) {
+	const tables = 1000
+	o := Options{Catalog: &testCatalog{tables: map[string]*schema.Table{}}}
+	p, err := planText("create table t0 (id int primary key, at timestamptz default now(), check (id > 0))", o)
+	require.NoError(t, err)
+	create, ok := p.Plan.(*physical.CreateTable)
+	require.True(t, ok)
+	var change schema.Change
+	for i := range tables {
+		x := create.Table.Clone()
+		x.ID, x.Name, x.Version = catalog.FirstTableID+schema.TableID(i), "t"+strconv.Itoa(i), 1
+		change.Tables = append(change.Tables, x)
+	}
+	o.View, err = new(catalog.View).With(&change)
+	require.NoError(t, err)
+	o.Catalog = &testCatalog{tables: map[string]*schema.Table{"public.t0": o.View.Table("public", "t0")}}
+	require.Less(t, testing.AllocsPerRun(3, func() {
+		_, err := planText("drop table t0", o)
+		require.NoError(t, err)
+	}), float64(tables))
 }

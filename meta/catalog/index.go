@@ -1,10 +1,6 @@
 package catalog
 
-import (
-	"hash/crc32"
-
-	"github.com/dejaq/fasti/meta/schema"
-)
+import "github.com/dejaq/fasti/meta/schema"
 
 // indexNames returns the keys of the names of a table's indexes, which share theirs with
 // tables, as relations do in PostgreSQL.
@@ -16,35 +12,11 @@ func indexNames(t *schema.Table) []string {
 	return names
 }
 
-// indexRef leads from the name of an index or a primary key to its table. Its upper half is a hash of
-// the name, and its lower half the table's ID.
-type indexRef uint64
-
-func newIndexRef(name string, table schema.TableID) indexRef {
-	return indexRef(crc32.ChecksumIEEE([]byte(name)))<<32 | indexRef(table)
-}
-
-func indexRefs(t *schema.Table) (refs []indexRef) {
-	if len(t.Key) > 0 {
-		refs = append(refs, newIndexRef(t.KeyName, t.ID))
-	}
-	for i := range t.Indexes {
-		refs = append(refs, newIndexRef(t.Indexes[i].Name, t.ID))
-	}
-	return refs
-}
-
 // findByIndexName returns the first table by name of those in a namespace that may have an index or a
 // primary key of that name, and for which has confirms it.
 func (v *View) findByIndexName(namespace, name string, has func(*schema.Table) bool) (first *schema.Table) {
-	v = v.named()
-	lowest := newIndexRef(name, 0)
-	for ref := range v.indexes.from(seekValue(lowest)) {
-		if ref>>32 != lowest>>32 {
-			break
-		}
-		t := v.TableByID(schema.TableID(ref - lowest)) // nil in another database
-		if t != nil && t.Namespace == namespace && has(t) && (first == nil || t.Name < first.Name) {
+	for t := range v.named().tablesUnder(hashOf(name)) {
+		if t.Namespace == namespace && has(t) && (first == nil || t.Name < first.Name) {
 			first = t
 		}
 	}

@@ -35,8 +35,8 @@ type View struct {
 	// objectsByID what is stored. Both are replaced, never changed.
 	objectsByName []*schema.Object // by kind, namespace, name
 	objectsByID   []objectEntry
-	// indexes covers all databases.
-	indexes sortedList[indexRef]
+	// refs covers all databases.
+	refs sortedList[tableRef]
 	// defs are the user-defined types and the row types of all databases, ordered by OID.
 	defs sortedList[*types.Def]
 	// required has at least the IDs of the definitions that other definitions refer to.
@@ -192,7 +192,7 @@ func reset(kvs []etcd.KV, rev int64) (*View, error) {
 	v := &View{rev: rev, tablesRev: rev}
 	var byID []entry
 	var byName []*schema.Table
-	var indexes []indexRef
+	var refs []tableRef
 	var rewritten []storageRef
 	for _, kv := range kvs {
 		switch {
@@ -214,18 +214,18 @@ func reset(kvs []etcd.KV, rev int64) (*View, error) {
 		if err != nil {
 			return nil, err
 		}
-		byID, byName, indexes = append(byID, entry{t, kv.ModRev}), append(byName, t), append(indexes, indexRefs(t)...)
+		byID, byName, refs = append(byID, entry{t, kv.ModRev}), append(byName, t), append(refs, tableRefs(t)...)
 		if t.Storage() != t.ID {
 			rewritten = append(rewritten, storageRef{t.Storage(), t.ID})
 		}
 	}
-	slices.Sort(indexes)
+	slices.Sort(refs)
 	// The keys are in order of their digits, not of their numbers.
 	slices.SortFunc(byID, func(a, b entry) int { return cmp.Compare(a.table.ID, b.table.ID) })
 	slices.SortFunc(byName, compareTables)
 	slices.SortFunc(rewritten, func(a, b storageRef) int { return cmp.Compare(a.storage, b.storage) })
 	v.byID, v.byName, v.rewritten = newSortedList(byID), newSortedList(byName), newSortedList(rewritten)
-	v.indexes = newSortedList(slices.Compact(indexes))
+	v.refs = newSortedList(refs)
 	slices.SortFunc(v.objectsByID, func(a, b objectEntry) int { return cmp.Compare(a.object.ID, b.object.ID) })
 	v.link(&View{})
 	v.list(&View{})
@@ -303,8 +303,8 @@ func (v *View) remove(id schema.TableID) {
 	}
 	// No other table can have taken the name or the storage yet.
 	v.byID, v.byName, v.rewritten = v.byID.without(seekID(id)), v.byName.without(seekName(old)), v.rewritten.without(seekStorage(old.Storage()))
-	for _, ref := range indexRefs(old) {
-		v.indexes = v.indexes.without(seekValue(ref))
+	for _, ref := range tableRefs(old) {
+		v.refs = v.refs.without(seekValue(ref))
 	}
 }
 
@@ -314,8 +314,8 @@ func (v *View) insert(e entry) {
 	if t.Storage() != t.ID {
 		v.rewritten = v.rewritten.with(storageRef{t.Storage(), t.ID}, seekStorage(t.Storage()))
 	}
-	for _, ref := range indexRefs(t) {
-		v.indexes = v.indexes.with(ref, seekValue(ref))
+	for _, ref := range tableRefs(t) {
+		v.refs = v.refs.with(ref, seekValue(ref))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/acl"
 	"github.com/dejaq/fasti/planner/bind"
@@ -144,6 +145,18 @@ func (d *dropper) blockedBy(id schema.ObjectID, what, on string) {
 	d.add(id, what)
 }
 
+// tablesNeeding returns at least the tables that need one of some objects, before the change or as it leaves
+// them. The descriptors are those of the view.
+func (d *dropper) tablesNeeding(ids ...schema.ObjectID) []*schema.Table {
+	list := d.View.TablesNeeding(ids...)
+	for id := range d.Tables {
+		if t := d.View.TableByID(id); t != nil {
+			list = append(list, t)
+		}
+	}
+	return catalog.InOrder(list)
+}
+
 // dependents takes along what depends on one object.
 func (d *dropper) dependents(id schema.ObjectID) {
 	on := d.gone[id]
@@ -169,12 +182,12 @@ func (d *dropper) dependents(id schema.ObjectID) {
 		})
 	}
 	d.dependentFunctions(id)
-	for _, o := range bind.StoredQueries(d.View) {
+	for _, o := range bind.StoredQueriesAmong(d.View, d.View.TablesNeeding(id)) {
 		if needs(o.Depends) {
 			d.blockedBy(o.ID, d.b.DescribeObject(o), on)
 		}
 	}
-	for _, t := range d.View.Tables() {
+	for _, t := range d.tablesNeeding(id) {
 		if _, ok := d.gone[schema.ObjectID(t.ID)]; ok {
 			continue
 		}

@@ -231,7 +231,7 @@ func (b *binder) dropType(kind string, n ast.Name) (*schema.Object, error) {
 
 // typedColumns notes the columns of the type that goes.
 func (d *dropper) typedColumns(id schema.ObjectID) {
-	for _, t := range d.View.Tables() {
+	for _, t := range d.View.TablesNeeding(id) {
 		if _, ok := d.gone[schema.ObjectID(t.ID)]; ok || t.Materialized != nil {
 			continue // a materialized view depends on the type as a whole
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
@@ -157,7 +158,12 @@ func policyNeeds(p *schema.RowPolicy, on schema.Dependency) (needs bool) {
 // dropRowPolicies takes along the policies that depend on a dropped object or column. The policies of
 // dropped tables go without a notice, so it must run when all those tables are known.
 func (d *dropper) dropRowPolicies(on schema.Dependency, description string) {
-	for _, t := range d.View.Tables() {
+	// A table's needs leave out what its policies need of the table itself.
+	tables := d.tablesNeeding(on.ID)
+	if own := d.View.TableByID(schema.TableID(on.ID)); own != nil {
+		tables = catalog.InOrder(append(tables, own))
+	}
+	for _, t := range tables {
 		if _, gone := d.gone[schema.ObjectID(t.ID)]; gone {
 			continue
 		}

@@ -360,7 +360,7 @@ func (d *dropper) dropTriggers(r resolve.Relation, on string, needs func(*schema
 // runs when all dropped relations are known, because their own triggers go without a notice.
 func (d *dropper) dependentTriggers() {
 	var relations []resolve.Relation
-	for _, t := range d.View.Tables() {
+	for _, t := range d.tablesNeeding(d.order...) {
 		if _, gone := d.gone[schema.ObjectID(t.ID)]; !gone && len(t.Triggers) > 0 {
 			relations = append(relations, resolve.Relation{Table: t})
 		}

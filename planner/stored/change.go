@@ -3,7 +3,6 @@ package stored
 import (
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
@@ -111,12 +110,10 @@ func columnByID(columns []schema.Column, id schema.ColumnID) *schema.Column {
 	return nil
 }
 
-func isSeparator(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_' }
-
 // touch notes the first word of a name, which no quoting changes. It is "" if the name begins with
 // another character.
 func (c *Change) touch(name string) {
-	if end := strings.IndexFunc(name, isSeparator); end >= 0 {
+	if end := strings.IndexFunc(name, schema.SeparatesWords); end >= 0 {
 		name = name[:end]
 	}
 	c.words[strings.ToLower(name)] = true
@@ -124,7 +121,7 @@ func (c *Change) touch(name string) {
 
 // mentions reports whether a text may contain a name that the change touches.
 func (c *Change) mentions(sql string) bool {
-	for word := range strings.FieldsFuncSeq(strings.ToLower(sql), isSeparator) {
+	for word := range schema.Words(sql) {
 		if c.words[word] || c.words[strings.TrimPrefix(word, "_")] { // _t is the array type of t
 			return true
 		}
@@ -154,7 +151,7 @@ func (c *Change) Affected() (list []Text) {
 			}
 		}
 	}
-	for _, t := range c.view.Tables() {
+	for _, t := range c.candidates() {
 		add(OfTable(t))
 	}
 	for _, kind := range []schema.ObjectKind{schema.ViewObject, schema.FunctionObject, schema.TypeObject} {
@@ -163,6 +160,18 @@ func (c *Change) Affected() (list []Text) {
 		}
 	}
 	return list
+}
+
+// candidates returns at least the tables that have an affected text.
+func (c *Change) candidates() []*schema.Table {
+	if len(c.altered) > 0 || c.words[""] {
+		return c.view.Tables() // a text may be affected without having any of the words
+	}
+	var words []string
+	for word := range c.words {
+		words = append(words, word, "_"+word)
+	}
+	return c.view.TablesMentioning(words...)
 }
 
 // Reshapes reports whether a relation or a composite type gains, loses or retypes a column.

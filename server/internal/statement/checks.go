@@ -55,9 +55,8 @@ func (r *Runner) checkNotPending(p *Plan) error {
 		return nil
 	}
 	if slices.Contains([]string{"ALTER TABLE", "DROP TABLE", "TRUNCATE TABLE"}, p.Tag) {
-		storages := ChangedStorages(p.Plan, r.View())
-		for _, t := range r.View().Tables() {
-			if len(t.Triggers) > 0 && slices.Contains(storages, t.Storage()) && (r.triggers.HasDeferred(t.ID) || r.triggers.IsInUse(t.ID)) {
+		for _, storage := range ChangedStorages(p.Plan, r.View()) {
+			if t := r.View().Stored(storage); len(t.Triggers) > 0 && (r.triggers.HasDeferred(t.ID) || r.triggers.IsInUse(t.ID)) {
 				command := strings.Replace(p.Tag, "TRUNCATE TABLE", "TRUNCATE", 1)
 				return sqlerr.New(sqlerr.ObjectInUse, "cannot %s \"%s\" because it has pending trigger events", command, t.Name)
 			}

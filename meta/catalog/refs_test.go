@@ -1,0 +1,30 @@
+package catalog
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+)
+
+// A view finds a table by what it needs and by the words of its SQL, for as long as the table has them.
+func TestTableRefs(t *testing.T) {
+	v := withTable(t, withTable(t, &View{}, 0, types.Of(types.Int4)), 1, types.Of(types.Int4))
+	needed, plain := schema.ObjectID(FirstTableID), v.Table(Public, "t1")
+	user := plain.Clone()
+	user.Columns[0].Default, user.Columns[0].Depends = `length('public."T0"'::regclass::text)`, []schema.Dependency{{ID: needed}}
+	with, err := v.With(&schema.Change{Tables: []*schema.Table{user}})
+	require.NoError(t, err)
+	want := []*schema.Table{with.Table(Public, "t1")}
+	require.Equal(t, want, with.TablesNeeding(needed, needed))
+	require.Equal(t, want, with.TablesMentioning("t0", "regclass"))
+	require.Empty(t, with.TablesMentioning("t1"))
+	require.Empty(t, with.In(schema.Template1Database).TablesNeeding(needed))
+
+	without, err := with.With(&schema.Change{Tables: []*schema.Table{plain}})
+	require.NoError(t, err)
+	require.Equal(t, v.refs.length, without.refs.length)
+	require.Empty(t, without.TablesNeeding(needed))
+}
