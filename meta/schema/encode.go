@@ -71,14 +71,15 @@ const (
 	columnDefault = 6 // string
 	columnTypeOID = 7 // varint: Def.OID of a user's type
 
-	columnGenerated = 20 // varint, 1
-	columnIdentity  = 21 // varint
-	columnSequence  = 22 // varint
-	columnDepends   = 23 // message, repeated
-	columnMissing   = 24 // bytes; absent for NULL
-	columnComment   = 25 // string
-	columnGrant     = 26 // message, repeated
-	columnCollation = 27 // string
+	columnGenerated   = 20 // varint, 1
+	columnIdentity    = 21 // varint
+	columnSequence    = 22 // varint
+	columnDepends     = 23 // message, repeated
+	columnMissing     = 24 // bytes; absent for NULL
+	columnComment     = 25 // string
+	columnGrant       = 26 // message, repeated
+	columnCollation   = 27 // string
+	columnNotNullName = 28 // string
 
 	columnDomain = 105 // varint: Domain.OID of the type
 
@@ -187,6 +188,7 @@ func appendColumn(b []byte, c *Column) []byte {
 	}
 	b = appendString(b, columnComment, c.Comment)
 	b = appendGrants(b, columnGrant, c.ACL)
+	b = appendString(b, columnNotNullName, c.NotNullName)
 	return appendString(b, columnCollation, c.Collation)
 }
 
@@ -387,6 +389,8 @@ func decodeColumn(f field) (Column, error) {
 			return setString(&c.Comment, f)
 		case columnGrant:
 			return addGrant(&c.ACL, f)
+		case columnNotNullName:
+			return setString(&c.NotNullName, f)
 		case columnCollation:
 			return setString(&c.Collation, f)
 		}

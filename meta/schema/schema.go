@@ -64,6 +64,8 @@ type Column struct {
 	Name    string
 	Type    types.Type
 	NotNull bool
+	// NotNullName is the name that the NOT NULL constraint was given, or "".
+	NotNullName string
 	// Collation is the name of an explicit collation, "" for the type's default. It only shows in
 	// the system catalogs, because every supported collation sorts by bytes.
 	Collation string

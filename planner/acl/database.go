@@ -25,6 +25,7 @@ var (
 	alterableOptions = [...]string{"allow_connections", "connection_limit", "is_template", "tablespace"}
 	creationOptions  = [...]string{
 		"owner", "template", "encoding", "locale", "lc_collate", "lc_ctype", "icu_locale", "locale_provider", "collation_version", "strategy", "oid",
+		"builtin_locale", "icu_rules",
 	}
 )
 
@@ -103,11 +104,11 @@ func (o databaseOptions) checkFixed(st *bound.Statement) error {
 		return sqlerr.NotSupported("a database with the encoding %s", o["encoding"]).WithHint("Use UTF8. Clients can choose another encoding with client_encoding.")
 	case !isOneOf("strategy", "wal_log", "file_copy"):
 		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid create database strategy \"%s\"", o["strategy"])
-	case !isOneOf("locale_provider", "libc", "icu"):
+	case !isOneOf("locale_provider", "libc", "icu", "builtin"):
 		return sqlerr.New(sqlerr.InvalidObjectDefinition, "unrecognized locale provider: %s", o["locale_provider"])
 	}
 	// Dumps from PostgreSQL always name a locale. Refusing it would make them impossible to restore.
-	for _, name := range []string{"lc_collate", "locale", "icu_locale"} {
+	for _, name := range []string{"lc_collate", "locale", "icu_locale", "builtin_locale", "icu_rules"} {
 		if !isOneOf(name, "", "c", "posix", "c.utf-8", "c.utf8") {
 			warning := sqlerr.New(sqlerr.Warning, "locale \"%s\" is ignored; text is sorted by code point, as in the locale \"C\"", o[name])
 			warning.Severity = "WARNING"

@@ -208,7 +208,13 @@ func (b *Binder) constant(e *ast.Const) (expr.Expr, error) {
 
 // call resolves a function or operator over bound arguments and casts them.
 func (b *Binder) call(name string, args []expr.Expr, pos int) (expr.Expr, error) {
-	sig, err := function.Resolve(citextOperator(name, args), typesOf(args))
+	in := typesOf(args)
+	operator := citextOperator(name, in)
+	sig, err := function.Resolve(operator, in)
+	if err == nil && operator != name && in[0].ID == types.Unknown {
+		// Stored SQL records the type of a literal, which as a text would choose the other operator.
+		args[0], err = b.known(args[0], in[1], pos)
+	}
 	if err != nil {
 		return nil, resolve.WithPosition(err, pos)
 	}

@@ -243,7 +243,7 @@ func (b *Binder) overArray(e *ast.Quantified, sc *scope) (expr.Expr, error) {
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "op ANY/ALL (array) requires array on right side").At(e.Pos)
 	}
 	in := []types.Type{x.Type(), elem}
-	sig, err := function.Resolve(e.Op, in)
+	sig, err := function.Resolve(citextOperator(e.Op, in), in)
 	if err != nil {
 		return nil, resolve.WithPosition(err, e.Pos)
 	}

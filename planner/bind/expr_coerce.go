@@ -199,6 +199,9 @@ func (b *Binder) showCasts(op string, args []expr.Expr, operands ...*ast.Expr) {
 
 // showCast is showCasts for one operand.
 func (b *Binder) showCast(e *ast.Expr, from, to types.Type) {
+	if from.ID == types.Citext {
+		return // with the cast, a stored LIKE or regexp_match would begin to respect case
+	}
 	if b.literals != nil && !b.castless && from.ID != to.ID && from.ID != types.Unknown && to.ID != types.Unknown && to.Def == nil && !to.ID.IsArray() && !to.ID.IsPolymorphic() {
 		*e = &ast.Cast{X: *e, Type: ast.TypeName{Name: ast.Name{Parts: []string{to.Udt()}}}}
 	}
@@ -297,6 +300,9 @@ func reparse(c expr.Const, t types.Type, values *value.Settings) (expr.Const, bo
 func (b *Binder) cast(e expr.Expr, to types.Type, pos int) (expr.Expr, error) {
 	r, ok, err := b.Coerce(e, to, function.Explicit, pos)
 	if err == nil && !ok {
+		if x, err := byteaCast(b, e, to, pos); x != nil || err != nil {
+			return x, err
+		}
 		err = sqlerr.New(sqlerr.CannotCoerce, "cannot cast type %s to %s", e.Type().Plain(), to.Plain()).At(pos)
 	}
 	if err != nil {

@@ -43,7 +43,7 @@ func recentCall(b *Binder, name string, e *ast.FuncCall, sc *scope) (expr.Expr, 
 	return nil, nil
 }
 
-// inputIsValid binds pg_input_is_valid. The executor looks up no types, so the name must be a constant.
+// inputIsValid binds pg_input_is_valid. A constant type name is looked up once, and any other for each row.
 func inputIsValid(b *Binder, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 	args, _, err := b.callArgs(e, sc)
 	if err = cmp.Or(err, refuseAggregateSyntax("pg_input_is_valid", e), requireRecentSQL(b, "function pg_input_is_valid")); err != nil {
@@ -59,7 +59,8 @@ func inputIsValid(b *Binder, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 	name, isConstant := args[1].(expr.Const)
 	switch {
 	case !isConstant:
-		return nil, sqlerr.NotSupported("pg_input_is_valid with a type name that is not a constant").At(e.Pos)
+		typeName, _, err := b.Coerce(args[1], types.Of(types.Text), function.Implicit, e.Pos)
+		return callOf("fasti_is_input_of(text,text)", types.Bool, text, typeName), err
 	case name.Value.Null:
 		return expr.Const{Value: vector.NullDatum, T: expr.Bool}, nil
 	}
@@ -78,8 +79,12 @@ func inputIsValid(b *Binder, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 }
 
 // citextOperator returns the operator that matches a pattern against a citext, which ignores case.
-func citextOperator(name string, args []expr.Expr) string {
-	if len(args) == 2 && args[0].Type().ID == types.Citext && slices.Contains([]string{"~~", "!~~", "~", "!~"}, name) {
+func citextOperator(name string, args []types.Type) string {
+	if len(args) != 2 || !slices.Contains([]string{"~~", "!~~", "~", "!~"}, name) {
+		return name
+	}
+	// An untyped literal takes the type of the pattern.
+	if text := args[0].ID; text == types.Citext || text == types.Unknown && args[1].ID == types.Citext {
 		return name + "*"
 	}
 	return name
@@ -111,8 +116,25 @@ func extensionOperator(b *Binder, e *ast.Binary, sc *scope) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if sig, _ := function.Resolve(e.Op, typesOf(args)); args[0].Type().ID != types.Citext && (sig == nil || !sig.Recent) {
+	if sig, _ := function.Resolve(e.Op, typesOf(args)); !isOfType(args, types.Citext) && (sig == nil || !sig.Recent || sig.Args[0] != types.Text || e.Op == "@@") {
 		return nil, nil
 	}
 	return b.call(e.Op, args, e.Pos)
+}
+
+func isOfType(args []expr.Expr, id types.ID) bool {
+	return slices.ContainsFunc(args, func(a expr.Expr) bool { return a.Type().ID == id })
+}
+
+// byteaCast binds the casts between bytea and the integers, which PostgreSQL 18 has added. It returns
+// nil for other types.
+func byteaCast(b *Binder, e expr.Expr, to types.Type, pos int) (expr.Expr, error) {
+	isInteger := func(t types.Type) bool { return t.ID == types.Int2 || t.ID == types.Int4 || t.ID == types.Int8 }
+	switch from := e.Type(); {
+	case isInteger(from) && to.ID == types.Bytea && !to.IsDomain():
+		return b.call(from.Udt()+"send", []expr.Expr{e}, pos)
+	case from.ID == types.Bytea && isInteger(to) && !to.IsDomain():
+		return callOf(function.ID("fasti_bytea_to_"+to.Udt()+"(bytea)"), to.ID, e), requireRecentSQL(b, "a cast of bytea to an integer")
+	}
+	return nil, nil
 }

@@ -109,8 +109,6 @@ func (b *Binder) builtinRank(e *ast.FuncCall, spaces []string) int {
 	switch {
 	case b.viewing != nil && !b.viewing.record, len(e.Name.Parts) > 1:
 		return -1
-	case function.IsRecentName(e.Name.Parts[0]): // a user's own version keeps being called
-		return 2 * len(spaces)
 	case slices.Contains(spaces, "pg_catalog"):
 		return 2*slices.Index(spaces, "pg_catalog") + 1
 	}
@@ -150,7 +148,7 @@ func (b *Binder) resolveRoutine(e *ast.FuncCall, sc *scope, inCall bool) (*routi
 	if sc.clause.isStored() && len(e.Name.Parts) == 1 {
 		// The quoted body of a function in an index must keep calling built-in functions, whatever
 		// has been created since. New expressions of tables follow the same rule.
-		if _, _, notBuiltin := signature(name, e, args, names); notBuiltin == nil {
+		if sig, _, notBuiltin := signature(name, e, args, names); notBuiltin == nil && !sig.YieldsToUsers(call.Args) {
 			m, err = nil, nil
 		}
 	}

@@ -57,8 +57,10 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 	}
 	t := c.Table(r.Table)
 	b.altered = &alterRows{old: r.Table, table: t, values: map[schema.ColumnID]expr.Expr{}}
-	for i := range s.Actions {
-		if err := b.alterTable(c, st, t, &s.Actions[i]); err != nil {
+	actions := slices.Clone(s.Actions)
+	for i := range actions {
+		actions[i] = onNotNull(t, actions[i])
+		if err := b.alterTable(c, st, t, &actions[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -83,7 +85,7 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 	if err := b.alterRows(c, b.altered); err != nil || s.Only {
 		return st, err
 	}
-	return st, b.passOn(c, st, b.altered, s.Actions)
+	return st, b.passOn(c, st, b.altered, actions)
 }
 
 // alterOther applies actions to a view or a sequence.
@@ -255,8 +257,14 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 		return b.retyped(c, st, t, t.Columns[i].ID)
 	case "SET NOT NULL":
 		i, err := column()
-		if err != nil || t.Columns[i].NotNull {
+		if err != nil {
 			return err
+		}
+		if a.To != "" && (HasConstraint(t, a.To) || slices.ContainsFunc(t.Columns, func(c schema.Column) bool { return c.NotNullName == a.To && c.Name != a.Name })) {
+			return constraintTaken(t, a.To)
+		}
+		if b.nameNotNull(&t.Columns[i], a.To); t.Columns[i].NotNull {
+			return nil
 		}
 		t.Columns[i].NotNull = true
 		b.altered.noNulls(i)
@@ -270,7 +278,7 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 		case t.Columns[i].Identity != schema.NoIdentity:
 			return sqlerr.New(sqlerr.SyntaxError, "column \"%s\" of relation \"%s\" is an identity column", a.Name, t.Name)
 		}
-		t.Columns[i].NotNull = false
+		t.Columns[i].NotNull, t.Columns[i].NotNullName = false, ""
 	case "ADD IDENTITY", "SET IDENTITY", "DROP IDENTITY", "DROP EXPRESSION":
 		i, err := column()
 		if err != nil {
@@ -596,6 +604,11 @@ func (b *binder) renameConstraint(t *schema.Table, a *ast.AlterAction) error {
 		if t.ForeignKeys[i].Name == a.Name {
 			name = &t.ForeignKeys[i].Name
 		}
+	}
+	if i := notNullNamed(t, a.Name, true); name == nil && i >= 0 {
+		t.Columns[i].NotNullName = ""
+		b.nameNotNull(&t.Columns[i], a.To)
+		return nil
 	}
 	if name == nil {
 		return sqlerr.New(sqlerr.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist", a.Name, t.Name)

@@ -304,6 +304,7 @@ func (b *binder) columnDef(t *schema.Table, d ast.ColumnDef) (_ schema.Column, e
 		}
 	}
 	c.NotNull = d.NotNull
+	b.nameNotNull(&c, d.NotNullName)
 	for _, k := range d.Constraints {
 		switch k.Kind {
 		case "PRIMARY KEY", "UNIQUE", "CHECK", "FOREIGN KEY", "GENERATED", "IDENTITY":

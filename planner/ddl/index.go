@@ -568,6 +568,8 @@ func (b *binder) renameIndex(s *ast.RenameIndex) (*bound.Statement, error) {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation \"%s\" does not exist", resolve.JoinName(s.Name.Parts))
 	case b.CheckOwner("index", s.Name.Parts[len(s.Name.Parts)-1], t.Owner) != nil:
 		return nil, b.CheckOwner("index", s.Name.Parts[len(s.Name.Parts)-1], t.Owner)
+	case s.To == "": // SET TABLESPACE, which has no effect
+		return st, nil
 	case b.CheckSchemaPrivilege(t.Namespace, schema.Create) != nil:
 		return nil, b.CheckSchemaPrivilege(t.Namespace, schema.Create)
 	case b.relationExists(t.Namespace, s.To):

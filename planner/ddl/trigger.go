@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/format"
+	"github.com/dejaq/fasti/sql/routine"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -231,6 +232,9 @@ func (b *binder) triggerFunction(n ast.Name) (schema.ObjectID, error) {
 	}
 	name := resolve.JoinName(n.Parts)
 	o := b.FindFunction(n, nil)
+	if id := routine.BuiltinTriggerID(n.Parts); o == nil && id != 0 {
+		return id, b.RequireLevel(cluster.LevelRecentSQL, "function "+name)
+	}
 	if o == nil {
 		return 0, sqlerr.New(sqlerr.UndefinedFunction, "function %s() does not exist", name)
 	}

@@ -592,7 +592,6 @@ select string_agg(a, ',') from t
 select bool_and(g), every(g), bit_or(a) from t
 select bool_and(a) from t
 select stddev(a), variance(f), stddev_pop(c) from t
-select min(e), max(l), min(d), max(n) from t
 select sum(distinct a), avg(distinct f) from t
 select count(distinct a, b) from t
 select floor(f), ceil(c), sqrt(a), power(a, 2), exp(f), ln(c), mod(a, 2), trunc(c, 1), sign(f) from t

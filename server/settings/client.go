@@ -19,6 +19,7 @@ func clientSettings() []Definition {
 	}
 	return []Definition{
 		shown("archive_mode", "off", "Allows archiving of WAL files using archive_command."),
+		shown("archive_timeout", "0", "Sets the amount of time to wait before forcing a switch to the next WAL file."),
 		shown("autovacuum", "on", "Starts the autovacuum subprocess."),
 		shown("autovacuum_naptime", "1min", "Time to sleep between autovacuum runs."),
 		shown("autovacuum_vacuum_scale_factor", "0.2", "Number of tuple updates or deletes prior to vacuum as a fraction of reltuples."),
@@ -47,6 +48,11 @@ func clientSettings() []Definition {
 		either("synchronize_seqscans", "on", "Enable synchronized sequential scans."),
 		// Programs use compression and policies only under this value. It says nothing about the license of Fasti.
 		one("timescaledb.license", "timescale", "Names the edition of TimescaleDB whose functions are available."),
+		// Monitoring tools such as pgwatch stop at a parameter that they cannot read.
+		shown("checkpoint_completion_target", "0.9", "Time spent flushing dirty buffers during checkpoint, as fraction of checkpoint interval."),
+		shown("checkpoint_timeout", "5min", "Sets the maximum time between automatic WAL checkpoints."),
+		shown("fsync", "on", "Forces synchronization of updates to disk."),
+		shown("full_page_writes", "on", "Writes full pages to WAL when first modified after a checkpoint."),
 		shown("track_counts", "on", "Collects statistics on database activity."),
 		either("transaction_deferrable", "off", "Whether to defer a read-only serializable transaction until it can be executed with no possible serialization failures."),
 		shown("wal_level", "replica", "Sets the level of information written to the WAL."),

@@ -1,6 +1,7 @@
 package syscat
 
 import (
+	"fmt"
 	"math/big"
 	"strconv"
 	"strings"
@@ -91,6 +92,12 @@ func (c *call) lsn(i int) (uint64, error) {
 func (c *call) castToLSN() (vector.Datum, error) {
 	n, err := c.lsn(0)
 	return vector.StringDatum(strings.ToUpper(strconv.FormatUint(n>>32, 16) + "/" + strconv.FormatUint(uint64(uint32(n)), 16))), err
+}
+
+// walFileName is pg_walfile_name, for the first timeline and files of 16 MiB.
+func (c *call) walFileName() (vector.Datum, error) {
+	n, err := c.lsn(0)
+	return vector.StringDatum(fmt.Sprintf("%08X%08X%08X", 1, n>>32, n>>24&0xff)), err
 }
 
 // subtractLSNs is pg_wal_lsn_diff.

@@ -161,6 +161,10 @@ func functionNamed(name string) code {
 		return func(c *call) (vector.Datum, error) { return vector.IntDatum(int64(c.session.TriggerDepth())), nil }
 	case "pg_stat_statements_reset":
 		return (*call).resetStatements
+	case "fasti_is_input_of":
+		return (*call).isInputOf
+	case "pg_walfile_name":
+		return (*call).walFileName
 	case "pg_lsn":
 		return (*call).castToLSN
 	case "pg_wal_lsn_diff":

@@ -185,7 +185,7 @@ func (c *call) hasRole() (vector.Datum, error) {
 	if err != nil {
 		return vector.NullDatum, err
 	}
-	wanted, err := parsePrivileges(c.args[len(c.args)-1].S, "USAGE,MEMBER")
+	wanted, err := parsePrivileges(c.args[len(c.args)-1].S, "USAGE,MEMBER,SET")
 	if err != nil {
 		return vector.NullDatum, err
 	}

@@ -26,6 +26,15 @@ func (r *Reader) Set(id function.ID) func(*op.Context, []vector.Datum, func([]ve
 		return r.viewSet("pg_settings")
 	case "pg_control_system":
 		return r.controlSystem
+	case "pg_control_recovery": // as on a PostgreSQL that is no standby
+		return func(_ *op.Context, _ []vector.Datum, add func([]vector.Datum) error) error {
+			start := vector.StringDatum("0/0")
+			return add([]vector.Datum{start, vector.IntDatum(0), start, start, vector.BoolDatum(false)})
+		}
+	case "pg_ls_waldir", "pg_ls_archive_statusdir": // Fasti has no files of PostgreSQL's WAL
+		return func(*op.Context, []vector.Datum, func([]vector.Datum) error) error { return nil }
+	case "pg_input_error_info":
+		return r.inputErrorInfo
 	case "aclexplode":
 		return r.explodeACL
 	case "pg_get_keywords":

@@ -1,6 +1,7 @@
 package syscat
 
 import (
+	"cmp"
 	"encoding/hex"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/partition"
 	"github.com/dejaq/fasti/sql/format"
+	"github.com/dejaq/fasti/sql/routine"
 )
 
 // triggerOID shares its part with the rule of a view, which has the number 0.
@@ -149,7 +151,7 @@ func (r *Reader) triggerAction(g *schema.Trigger) string {
 	for i, arg := range g.Args {
 		args[i] = format.String(arg)
 	}
-	function := r.view.ObjectByID(g.Function)
+	function := cmp.Or(r.view.ObjectByID(g.Function), routine.BuiltinTrigger(g.Function))
 	name := format.Ident(function.Name)
 	if visible, _ := r.visible(classProc, uint32(g.Function)); !visible {
 		name = format.Ident(function.Namespace) + "." + name

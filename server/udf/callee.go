@@ -1,6 +1,7 @@
 package udf
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -71,7 +72,7 @@ func (r *Runtime) findCallee(id schema.ObjectID, args, results []types.Type, rel
 			return c, nil
 		}
 	}
-	o := cache.view.ObjectByID(id)
+	o := cmp.Or(cache.view.ObjectByID(id), routine.BuiltinTrigger(id))
 	if o == nil || o.Function == nil {
 		return nil, sqlerr.New(sqlerr.UndefinedFunction, "function with OID %d does not exist", id)
 	}

@@ -204,7 +204,8 @@ type ColumnDef struct {
 	Type        TypeName
 	Collation   *Name
 	NotNull     bool
-	Null        bool // NULL was written
+	NotNullName string // of that constraint, or ""
+	Null        bool   // NULL was written
 	Default     Expr
 	DefaultText string // source text of Default
 	Constraints []Constraint

@@ -226,6 +226,7 @@ pg_last_wal_replay_lsn() text v
 pg_current_wal_lsn() text v
 pg_lsn(text) text s
 pg_wal_lsn_diff(text,text) numeric s
+pg_walfile_name(text) text s
 pg_my_temp_schema() oid s
 pg_notification_queue_usage() float8 v
 pg_notify(text,text) void v n
@@ -286,6 +287,7 @@ to_regrole(text) regrole s
 to_regtype(text) regtype s
 txid_current() int8 s
 fasti_xid() xid s
+fasti_is_input_of(text,text) bool s
 txid_current_if_assigned() int8 s
 txid_status(int8) text v
 txid_current_snapshot() pg_snapshot s
@@ -320,6 +322,10 @@ pg_snapshot_xip(pg_snapshot) xid8
 pg_config() name:text,setting:text s
 pg_show_all_settings() name:text,setting:text,unit:text,category:text,short_desc:text,extra_desc:text,context:text,vartype:text,source:text,min_val:text,max_val:text,enumvals:_text,boot_val:text,reset_val:text,sourcefile:text,sourceline:int4,pending_restart:bool s
 pg_control_system() pg_control_version:int4,catalog_version_no:int4,system_identifier:int8,pg_control_last_modified:timestamptz v
+pg_control_recovery() min_recovery_end_lsn:text,min_recovery_end_timeline:int4,backup_start_lsn:text,backup_end_lsn:text,end_of_backup_record_required:bool v
+pg_ls_waldir() name:text,size:int8,modification:timestamptz v
+pg_ls_archive_statusdir() name:text,size:int8,modification:timestamptz v
+pg_input_error_info(text,text) message:text,detail:text,hint:text,sql_error_code:text s
 aclexplode(_text) grantor:oid,grantee:oid,privilege_type:text,is_grantable:bool s
 fasti_sequence(oid) last_value:int8,log_cnt:int8,is_called:bool v
 fasti_rollup_ranges(oid,int8,int8) stored_from:int8,stored_to:int8,stale_from:int8,stale_to:int8 s

@@ -17,9 +17,14 @@ func (s *Signature) OfExtension() bool {
 // IsRelocatable reports whether name is that of a function which an extension has in PostgreSQL, and
 // which may therefore be in any schema there.
 func IsRelocatable(name string) bool {
-	isOfExtension := func(s *Signature) bool { return s.Name == name && s.OfExtension() }
-	// pgcrypto has its own gen_random_uuid, and the binder computes the functions of gap filling.
-	return !ManagesNodes(name) && (name == "gen_random_uuid" || name == "time_bucket_gapfill" || slices.ContainsFunc(All(), isOfExtension))
+	switch name {
+	case "gen_random_uuid", "time_bucket_gapfill", // pgcrypto has its own of the first, and the binder computes the second
+		"similarity", "word_similarity", "strict_word_similarity", "show_trgm", "show_limit",
+		"strpos", "replace", "split_part", "translate", "min", "max", // the rest have versions for citext
+		"regexp_match", "regexp_matches", "regexp_replace", "regexp_split_to_array", "regexp_split_to_table":
+		return true
+	}
+	return !ManagesNodes(name) && slices.ContainsFunc(All(), func(s *Signature) bool { return s.Name == name && !s.Recent && s.OfExtension() })
 }
 
 // ManagesNodes reports whether name is that of a function that changes the state of nodes, or changes or tells what they store.

@@ -93,7 +93,8 @@ func builtinCandidates(call Call) []candidate {
 	if call.BuiltinRank < 0 || slices.ContainsFunc(call.Names, func(name string) bool { return name != "" }) {
 		return nil
 	}
-	return candidates(signatures().named(call.Name, call.Variadic), len(call.Args))
+	all := candidates(signatures().named(call.Name, call.Variadic), len(call.Args))
+	return slices.DeleteFunc(all, func(c candidate) bool { return c.sig.YieldsToUsers(call.Args) })
 }
 
 // hides reports whether m takes the same argument types as other, and has precedence over it.

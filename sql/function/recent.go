@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/dejaq/fasti/meta/types"
 )
 
 // recentFunctions are the small functions of PostgreSQL 16 to 18.
@@ -45,6 +47,13 @@ array_sort(anyarray,bool,bool) anyarray
 array_shuffle(anyarray) anyarray v
 array_sample(anyarray,int4) anyarray v
 fasti_input_is_valid(text,any) bool s n
+fasti_bytea_to_int2(bytea) int2
+fasti_bytea_to_int4(bytea) int4
+fasti_bytea_to_int8(bytea) int8
+json_strip_nulls(json,bool) json
+jsonb_strip_nulls(jsonb,bool) jsonb
+array_send(anyarray) bytea
+record_send(record) bytea
 `
 
 const recentNames = `
@@ -53,6 +62,8 @@ random(int8,int8) min max
 random(numeric,numeric) min max
 random_normal(float8,float8) mean=0 stddev=1
 uuidv7(interval) shift
+json_strip_nulls(json,bool) target strip_in_arrays
+jsonb_strip_nulls(jsonb,bool) target strip_in_arrays
 array_sort(anyarray,bool) array descending
 array_sort(anyarray,bool,bool) array descending nulls_first
 `
@@ -72,20 +83,39 @@ func (s *Signature) IsSend() bool { return s.Recent && strings.HasSuffix(s.Name,
 func (t *table) addRecent() {
 	first := len(t.all)
 	t.addLines(Scalar, recentFunctions+sqlJSONFunctions)
-	t.addLines(Aggregate, "any_value(anyelement) anyelement")
+	t.addLines(Aggregate, "any_value(anyelement) anyelement\nmin(bytea) bytea\nmax(bytea) bytea")
 	t.addLines(SetReturning, "generate_series(timestamptz,timestamptz,interval,text) timestamptz\nfasti_json_table(jsonb,jsonb,text,any...) record s n")
 	for name := range strings.FieldsSeq(sendFunctions) {
 		t.addLines(Scalar, fmt.Sprintf("%ssend(%s) bytea", name, strings.TrimSuffix(name, "_")))
 	}
 	t.addSearch()
 	t.addNames(recentNames)
+	t.nameRegexpParameters()
 	for _, s := range t.all[first:] {
 		s.Recent = true
 	}
+	// These two are listed with the other functions over the catalogs.
+	t.byID["fasti_is_input_of(text,text)"].Recent, t.byID["pg_input_error_info(text,text)"].Recent = true, true
 }
 
-// IsRecentName reports whether all built-in functions with a name are Recent. Users may have written
-// their own function of that name while Fasti lacked it.
-func IsRecentName(name string) bool {
-	return !slices.ContainsFunc(signatures().byName[name], func(s *Signature) bool { return !s.Recent }) && len(signatures().byName[name]) > 0
+// nameRegexpParameters gives the regexp_ functions the names that their parameters have since PostgreSQL 18.
+func (t *table) nameRegexpParameters() {
+	for name, further := range map[string]string{
+		"like": "flags", "match": "flags", "matches": "flags", "split_to_array": "flags", "split_to_table": "flags",
+		"count": "start flags", "instr": "start N endoption flags subexpr", "substr": "start N flags subexpr", "replace": "replacement start N flags",
+	} {
+		for _, s := range t.byName["regexp_"+name] {
+			s.Names = strings.Fields("string pattern " + further)[:len(s.Args)]
+		}
+	}
+	t.byID["regexp_replace(text,text,text,text)"].Names[3] = "flags"
+}
+
+// YieldsToUsers reports whether a user-defined function that fits a call with these arguments is
+// preferred to s. Users may have written their own version of a Recent function while Fasti lacked it,
+// and their programs must keep calling that. They cannot have passed it a type that Fasti lacked too.
+func (s *Signature) YieldsToUsers(args []types.Type) bool {
+	return s.Recent && !slices.ContainsFunc(args, func(t types.Type) bool {
+		return t.ID == types.TSVector || t.ID == types.TSQuery || t.ID == types.Citext
+	})
 }

@@ -6,6 +6,8 @@ import "fmt"
 const searchFunctions = `
 @@(tsvector,tsquery) bool
 @@(tsquery,tsvector) bool
+@@@(tsvector,tsquery) bool
+@@@(tsquery,tsvector) bool
 @@(text,tsquery) bool s
 @@(text,text) bool s
 ||(tsvector,tsvector) tsvector
@@ -68,6 +70,7 @@ bool citext a t
 func (t *table) addSearch() {
 	add := func(format string, args ...any) { t.addLines(Scalar, fmt.Sprintf(format, args...)) }
 	t.addLines(Scalar, searchFunctions)
+	t.addLines(SetReturning, "unnest(tsvector) lexeme:text,positions:_int2,weights:_text")
 	t.addLines(Aggregate, "min(citext) citext\nmax(citext) citext")
 	for _, op := range []string{"=", "<>", "<", "<=", ">", ">="} {
 		for _, name := range []string{"tsvector", "tsquery", "citext"} {
@@ -81,6 +84,12 @@ func (t *table) addSearch() {
 		{"to_tsvector", "jsonb", "tsvector"},
 		{"json_to_tsvector", "json,jsonb", "tsvector"},
 		{"jsonb_to_tsvector", "jsonb,jsonb", "tsvector"},
+		{"ts_headline", "text,tsquery", "text"},
+		{"ts_headline", "text,tsquery,text", "text"},
+		{"ts_headline", "json,tsquery", "json"},
+		{"ts_headline", "json,tsquery,text", "json"},
+		{"ts_headline", "jsonb,tsquery", "jsonb"},
+		{"ts_headline", "jsonb,tsquery,text", "jsonb"},
 		{"to_tsquery", "text", "tsquery"},
 		{"plainto_tsquery", "text", "tsquery"},
 		{"phraseto_tsquery", "text", "tsquery"},

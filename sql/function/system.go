@@ -48,8 +48,9 @@ func unsupported() map[string]bool {
 	out := make(map[string]bool)
 	for name := range strings.FieldsSeq(`
 grouping range_agg xmlagg
-ts_headline ts_debug ts_lexize ts_parse ts_rewrite ts_stat querytree set_limit pg_stat_reset
-pg_input_error_info jsonb_populate_record_valid pg_basetype to_regtypemod pg_get_acl xmltext icu_unicode_version
+ts_debug ts_lexize ts_parse ts_rewrite ts_stat querytree set_limit pg_stat_reset
+pg_read_file pg_stat_file pg_stat_reset_single_table_counters pg_column_toast_chunk_id has_largeobject_privilege
+jsonb_populate_record_valid pg_basetype to_regtypemod pg_get_acl xmltext icu_unicode_version
 pg_restore_relation_stats pg_restore_attribute_stats pg_clear_relation_stats pg_clear_attribute_stats pg_get_sequence_data
 multirange int4multirange int8multirange nummultirange datemultirange tsmultirange tstzmultirange range_intersect_agg
 point box circle line lseg path polygon macaddr money xpath

@@ -102,22 +102,25 @@ func DeleteIndex(b *Builder, v Value, i int) error {
 	return nil
 }
 
-// StripNulls adds v without the members of objects that are null, at any depth.
-func StripNulls(b *Builder, v Value) {
+// StripNulls adds v without the members of objects that are null, at any depth. With
+// inArrays, it leaves out the null elements of arrays too.
+func StripNulls(b *Builder, v Value, inArrays bool) {
 	switch v.Kind() {
 	case Object:
 		b.BeginObject()
 		for i := range b.upTo(v.Len()) {
 			if e := v.Elem(i); e.Kind() != Null {
 				b.Key(v.KeyAt(i))
-				StripNulls(b, e)
+				StripNulls(b, e, inArrays)
 			}
 		}
 		b.End()
 	case Array:
 		b.BeginArray()
 		for i := range b.upTo(v.Len()) {
-			StripNulls(b, v.Elem(i))
+			if e := v.Elem(i); !inArrays || e.Kind() != Null {
+				StripNulls(b, e, inArrays)
+			}
 		}
 		b.End()
 	default:

@@ -217,13 +217,15 @@ func ArrayLen(text []byte, p Progress) (k Kind, n int, err error) {
 }
 
 // AppendStripped writes a json text without the members of objects that are
-// null and without blanks, as json_strip_nulls does.
-func AppendStripped(dst, text []byte, p Progress) ([]byte, error) {
+// null and without blanks, as json_strip_nulls does. With inArrays, it leaves out the null
+// elements of arrays too.
+func AppendStripped(dst, text []byte, inArrays bool, p Progress) ([]byte, error) {
 	r := Reader{Progress: p}
 	r.Reset(text, true)
 	var key []byte // of the member that comes next, quoted
 	comma := false // something stands before in the container
 	named := false // key is set
+	base := len(dst)
 	write := func() {
 		if comma {
 			dst = append(dst, ',')
@@ -251,7 +253,7 @@ func AppendStripped(dst, text []byte, p Progress) ([]byte, error) {
 			dst, comma = append(dst, text[start]), false
 			continue
 		case NullValue:
-			if named {
+			if named || inArrays && len(dst) > base { // a null that is the whole document stays
 				named = false
 				continue
 			}

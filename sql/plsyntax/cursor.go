@@ -31,7 +31,7 @@ func (p *parser) cursorArguments(v *Var) []*SQL {
 	args := make([]*SQL, len(declared))
 	for i := range declared {
 		at, pos := i, p.Pos()
-		if p.Ahead(1).Kind == lex.ColonEquals {
+		if next := p.Ahead(1).Kind; next == lex.ColonEquals || next == lex.Arrow {
 			name := p.identifier()
 			p.Next()
 			if at = slices.IndexFunc(declared, func(a *Var) bool { return a.Name == name }); at < 0 {

@@ -82,7 +82,11 @@ func (p *parser) typeRef() TypeRef {
 	ref := TypeRef{Pos: p.Pos()}
 	if names, end := p.peekName(p.I); names != nil && p.spelling(&p.Toks[end]) == "%" {
 		p.I = end + 1
-		if p.expect("type", "rowtype") == "rowtype" {
+		word := p.expect("type", "rowtype")
+		if p.Is(lex.LBracket) || p.IsWord(lex.KwArray) {
+			p.Raisef(sqlerr.FeatureNotSupported, p.Pos(), "an array of %%TYPE or %%ROWTYPE is not supported")
+		}
+		if word == "rowtype" {
 			ref.Table = names
 			return ref
 		}

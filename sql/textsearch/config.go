@@ -50,10 +50,33 @@ var englishStopWords = strings.Fields(`a about above after again against all am 
 // maxStemmedBytes is the length above which PostgreSQL no longer takes a token for a word of a language.
 const maxStemmedBytes = 1000
 
+// normalizer turns tokens into lexemes.
+type normalizer struct {
+	config  Config
+	stemmer *snowballstem.Env // made when it is first needed
+}
+
+// lexeme returns the lexeme of a token, or "" for a stop word.
+func (n *normalizer) lexeme(token string, isWord bool) string {
+	token = strings.ToLower(token)
+	if n.config != English || !isWord || len(token) > maxStemmedBytes {
+		return token
+	}
+	if _, isStopWord := slices.BinarySearch(englishStopWords, token); isStopWord {
+		return ""
+	}
+	if n.stemmer == nil {
+		n.stemmer = snowballstem.NewEnv("")
+	}
+	n.stemmer.SetCurrent(token)
+	english.Stem(n.stemmer)
+	return n.stemmer.Current()
+}
+
 // eachLexeme calls f with the lexemes of a text and their places, which count from 1. It returns
 // the number of places, including those of stop words.
 func (c Config) eachLexeme(text string, work Work, f func(lexeme string, place int) error) (places int, err error) {
-	var stemmer *snowballstem.Env
+	n := normalizer{config: c}
 	for token, isWord := range tokens(text) {
 		if err := work(len(token) + tokenCost); err != nil {
 			return 0, err
@@ -62,17 +85,8 @@ func (c Config) eachLexeme(text string, work Work, f func(lexeme string, place i
 			continue
 		}
 		places++
-		token = strings.ToLower(token)
-		if c == English && isWord && len(token) <= maxStemmedBytes {
-			if _, isStopWord := slices.BinarySearch(englishStopWords, token); isStopWord {
-				continue
-			}
-			if stemmer == nil {
-				stemmer = snowballstem.NewEnv("")
-			}
-			stemmer.SetCurrent(token)
-			english.Stem(stemmer)
-			token = stemmer.Current()
+		if token = n.lexeme(token, isWord); token == "" {
+			continue
 		}
 		if err := f(token, places); err != nil {
 			return 0, err

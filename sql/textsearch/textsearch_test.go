@@ -50,9 +50,27 @@ func checkAll(t require.TestingT, text string) {
 		again, err = DecodeQuery(again.AppendBinary(nil))
 		require.NoError(t, err)
 		require.Equal(t, q.String(), again.String())
+		checkHeadlines(t, text, q)
 		for _, v := range vectors {
 			_, err = DefaultRanking().CoverDensity(v, q, unlimited)
 			require.NoError(t, err)
+		}
+	}
+}
+
+// checkHeadlines also reads the text as options. Without marks, a headline of everything is the text itself.
+func checkHeadlines(t require.TestingT, text string, q *Query) {
+	const whole = `HighlightAll=on, StartSel="", StopSel=""`
+	for _, written := range []string{whole, "MinWords=1 MaxWords=2", "MinWords=1 MaxWords=3 MaxFragments=2", whole + " MaxWords=-1 MaxFragments=1", text} {
+		options, err := ParseHeadlineOptions(written)
+		if err != nil && written == text {
+			continue
+		}
+		require.NoError(t, err)
+		headline, err := English.Headline(text, q, options, unlimited)
+		require.NoError(t, err)
+		if written == whole {
+			require.Equal(t, text, headline)
 		}
 	}
 }
@@ -71,7 +89,7 @@ func FuzzParsers(f *testing.F) {
 
 // The same as FuzzParsers, on random sequences of the pieces that the grammars know.
 func TestRandomTexts(t *testing.T) {
-	pieces := strings.Split(`a,the,cats,é,1,e,com, ,:,*,A,',\,&,|,!,(,),<->,<2>,<,>,-,.,..,/,~,@,_,",or,;`, ",")
+	pieces := strings.Split(`a,the,cats,é,1,e,com, ,:,*,A,',\,&,|,!,(,),<->,<2>,<,>,-,.,..,/,~,@,_,",or,;,=,StartSel=,://,a-b`, ",")
 	rapid.Check(t, func(t *rapid.T) {
 		for _, words := range rapid.SliceOfN(rapid.SliceOfN(rapid.SampledFrom(pieces), 0, 10), 20, 20).Draw(t, "texts") {
 			checkAll(t, strings.Join(words, ""))

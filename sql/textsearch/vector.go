@@ -42,6 +42,11 @@ func positionAt(place int, w Weight) Position {
 func (p Position) place() int     { return int(p & maxPlace) }
 func (p Position) weight() Weight { return Weight(p >> 14) }
 
+// Split returns the number of the word and the letter of the weight.
+func (p Position) Split() (place int, weight string) {
+	return p.place(), weightLetters[p.weight():][:1]
+}
+
 // Lexeme is a normalized word with its positions in ascending order. It has none in a stripped vector.
 type Lexeme struct {
 	Text      string

@@ -86,7 +86,7 @@ func (p *parser) columnConstraint(t *table, c *ast.ColumnDef, name string, pos i
 		if c.Null {
 			p.conflictingNull(t, c.Name, pos)
 		}
-		c.NotNull = true
+		c.NotNull, c.NotNullName = true, cmp.Or(c.NotNullName, name)
 		p.noInherit()
 	case lex.KwNull:
 		p.Next()
@@ -443,7 +443,7 @@ func (p *parser) applyNotNulls(t *table) {
 			return false
 		}
 		if i := slices.IndexFunc(t.Columns, func(c ast.ColumnDef) bool { return c.Name == k.Cols[0] }); i >= 0 {
-			t.Columns[i].NotNull = true
+			t.Columns[i].NotNull, t.Columns[i].NotNullName = true, cmp.Or(t.Columns[i].NotNullName, k.Name)
 		} else if len(t.Likes) > 0 || t.PartitionOf != nil {
 			t.refuse(k.Pos, "NOT NULL as a table constraint on a column of another table")
 		} else {
@@ -453,12 +453,12 @@ func (p *parser) applyNotNulls(t *table) {
 	})
 }
 
-// addNotNull completes ALTER TABLE ADD [CONSTRAINT name] NOT NULL column. A column's NOT NULL has no
-// name and is always valid, so a constraint that is NOT VALID becomes a CHECK, which can be validated later.
+// addNotNull completes ALTER TABLE ADD [CONSTRAINT name] NOT NULL column. A column's NOT NULL is always
+// valid, so a constraint that is NOT VALID becomes a CHECK, which can be validated later.
 func addNotNull(a ast.AlterAction, table string) ast.AlterAction {
 	k := a.Constraint
 	if !k.NotValid {
-		return ast.AlterAction{Pos: a.Pos, Kind: "SET NOT NULL", Name: k.Cols[0]}
+		return ast.AlterAction{Pos: a.Pos, Kind: "SET NOT NULL", Name: k.Cols[0], To: k.Name}
 	}
 	at := ast.Node{Pos: k.Pos}
 	k.Kind, k.Name = "CHECK", cmp.Or(k.Name, table+"_"+k.Cols[0]+"_not_null")

@@ -107,7 +107,10 @@ func (p *parser) unorderedKey() ast.IndexKey {
 		class := p.name()
 		k.Class = &class
 		if p.Is(lex.LParen) {
-			p.later(sqlerr.NotSupported("parameters of an operator class").At(p.Pos()))
+			// The length of a signature only tunes a GiST index, and those are not built.
+			if p.Ahead(1).Text != "siglen" {
+				p.later(sqlerr.NotSupported("parameters of an operator class").At(p.Pos()))
+			}
 			p.brackets()
 		}
 	}
@@ -161,7 +164,7 @@ func (p *parser) dropIndex(pos int) ast.Stmt {
 	return d
 }
 
-// renameIndex reads ALTER INDEX … RENAME TO and ATTACH PARTITION; nil for its other forms.
+// renameIndex reads ALTER INDEX … RENAME TO, SET TABLESPACE and ATTACH PARTITION; nil for its other forms.
 func (p *parser) renameIndex(pos int) ast.Stmt {
 	r := &ast.RenameIndex{Pos: pos}
 	if p.IsWord(lex.KwAll) {
@@ -171,6 +174,11 @@ func (p *parser) renameIndex(pos int) ast.Stmt {
 	r.Name = p.name()
 	if !r.IfExists && p.AcceptWord(lex.KwAttach, lex.KwPartition) {
 		return &ast.AttachIndex{Pos: pos, Parent: r.Name, Child: p.name(), Source: p.source(pos)}
+	}
+	if p.AcceptWord(lex.KwSet, lex.KwTablespace) {
+		p.tablespace()
+		r.Source = p.source(pos)
+		return r
 	}
 	if !p.AcceptWord(lex.KwRename) {
 		return nil
@@ -193,7 +201,9 @@ func (p *parser) reindex(pos int) ast.Stmt {
 		p.Fail()
 	}
 	r.Concurrently = p.AcceptWord(lex.KwConcurrently)
-	r.Name = p.name()
+	if !p.atEnd() || r.Kind != "DATABASE" && r.Kind != "SYSTEM" {
+		r.Name = p.name()
+	}
 	r.Source = p.source(pos)
 	return r
 }

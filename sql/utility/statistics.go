@@ -14,7 +14,9 @@ func (p *parser) statistics() ast.Stmt {
 	case lex.KwCreate:
 		s.Tag = "CREATE STATISTICS"
 		p.ifNotExists()
-		p.name()
+		if !p.IsWord(lex.KwOn) && !p.Is(lex.LParen) {
+			p.name()
+		}
 		if p.Is(lex.LParen) { // the kinds of statistics
 			p.columns()
 		}

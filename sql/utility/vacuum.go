@@ -40,6 +40,9 @@ func (p *parser) vacuum() ast.Stmt {
 		}
 	}
 	for more := !p.atEnd(); more; more = p.Accept(lex.Comma) {
+		if pos := p.Pos(); p.AcceptWord(lex.KwOnly) {
+			p.later(sqlerr.NotSupported("ONLY in VACUUM or ANALYZE").At(pos))
+		}
 		s.Tables = append(s.Tables, p.name())
 		if p.Is(lex.LParen) {
 			p.columns()

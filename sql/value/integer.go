@@ -22,7 +22,7 @@ func ParseInt(t types.Type, text string) (int64, error) {
 	v, ok := ParseInt64Fast([]byte(text))
 	if !ok {
 		var err error
-		if v, err = parseInt64(t, text); err != nil {
+		if v, err = parseInt64(t, plainNumber(text), text); err != nil {
 			return 0, err
 		}
 	}
@@ -64,9 +64,9 @@ func ParseInt64Fast(b []byte) (v int64, ok bool) {
 }
 
 // parseInt64 is the whole of PostgreSQL's pg_strtoint64: a digit too many is a
-// range error even before a stray character.
-func parseInt64(t types.Type, text string) (int64, error) {
-	s := strings.TrimLeft(text, blanks)
+// range error even before a stray character. Errors show text.
+func parseInt64(t types.Type, digits, text string) (int64, error) {
+	s := strings.TrimLeft(digits, blanks)
 	neg := false
 	if s != "" && (s[0] == '-' || s[0] == '+') {
 		neg, s = s[0] == '-', s[1:]

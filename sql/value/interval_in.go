@@ -53,6 +53,9 @@ func ParseInterval(t types.Type, text string, s *Settings) (vector.Interval, err
 	case fieldRange:
 		return vector.Interval{}, sqlerr.New(sqlerr.IntervalFieldOverflow, `interval field value out of range: "%s"`, text)
 	default:
+		if strings.EqualFold(strings.Trim(text, blanks+"+-"), "infinity") {
+			return vector.Interval{}, sqlerr.NotSupported("an infinite interval")
+		}
 		return vector.Interval{}, datetimeSyntax("interval", text)
 	}
 	iv, ok := sum.interval()

@@ -96,6 +96,9 @@ func TestPostgres(t *testing.T) {
 		var input, want string
 		require.NoError(t, json.Unmarshal([]byte(`"`+c[2]+`"`), &input))
 		require.NoError(t, json.Unmarshal([]byte(`"`+c[3]+`"`), &want))
+		if later, ok := sincePostgres16[c[0]+" "+input]; ok {
+			want = later
+		}
 		s := Default()
 		s.Zones = zones
 		var zone, bytea string
@@ -111,6 +114,13 @@ func TestPostgres(t *testing.T) {
 	}
 	require.NoError(t, lines.Err())
 	require.Zero(t, bad)
+}
+
+// sincePostgres16 has our answers to input that PostgreSQL 15 refuses and later versions accept.
+var sincePostgres16 = map[string]string{
+	"int2 0x10": "16", "int4 0x10": "16", "int8 0x10": "16", "numeric 0x10": "16",
+	"interval infinity":  "!0A000 an infinite interval is not supported",
+	"interval -infinity": "!0A000 an infinite interval is not supported",
 }
 
 // throughPostgresText reads text and prints it again, or prints the error.

@@ -421,7 +421,7 @@ func FuzzFastParsers(f *testing.F) {
 			}
 		}
 		if v, ok := ParseInt64Fast(b); ok {
-			want, err := parseInt64(types.Of(types.Int8), string(b))
+			want, err := parseInt64(types.Of(types.Int8), string(b), string(b))
 			if err != nil || v != want {
 				t.Fatalf("%q: %d, %d %v", b, v, want, err)
 			}

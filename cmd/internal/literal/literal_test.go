@@ -62,6 +62,7 @@ func TestTimeSpellings(t *testing.T) {
 		time.RFC3339: "", time.RFC1123Z: "", "2006-01-02 15:04:05-0700": "", "2006/1/2 15:04:05 -07:00": "", "02/Jan/2006:15:04:05 -0700": "",
 		"January 2, 2006 3:04:05 PM -07:00": "", "02.01.2006 15:04:05 -0700": DMY, "1/2/2006 3:04:05pm -0700": MDY,
 		"02-01-06 15:04:05 -0700": DMY, "06/01/02 15:04:05 -0700": YMD, "2-Jan-06 15:04:05 -0700": "", "2006年1月2日 15:04:05 -0700": "",
+		time.RubyDate: "", "Mon Jan _2 15:04:05 2006 -0700": "", "Mon _2 Jan 03:04:05 PM -07:00 2006": "",
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		zone := time.FixedZone("", rapid.IntRange(-48, 56).Draw(t, "quarters")*900)
@@ -121,6 +122,7 @@ func FuzzTime(f *testing.F) {
 	f.Add("Wed, 31 Jan 2024 11:59:59.5 PM +05:30")
 	f.Add("2024-01-31 23:59:59")
 	f.Add("31/01/24")
+	f.Add("Sun Dec  4 04:47:44 CST 2005")
 	f.Fuzz(func(t *testing.T, text string) {
 		parsed, ok := ParseTime([]byte(text))
 		if !ok {

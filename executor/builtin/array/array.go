@@ -23,30 +23,6 @@ func putBytes(out *vector.Vector, i int, b []byte) {
 	kernel.EndValue(out, i, at)
 }
 
-// putDatum stores a value in row i of out, NULL included.
-func putDatum(out *vector.Vector, i, n int, d vector.Datum) {
-	if d.Null {
-		kernel.SetNull(out, i, n)
-		return
-	}
-	switch out.Kind {
-	case vector.Bool:
-		kernel.SetBit(out, i, d.I != 0)
-	case vector.Int32:
-		out.I32[i] = int32(d.I)
-	case vector.Int64:
-		out.I64[i] = d.I
-	case vector.Float64:
-		out.F64[i] = d.F
-	case vector.Word128:
-		out.W128[i] = d.W
-	default:
-		at := len(out.Arena)
-		out.Arena = append(out.Arena, d.S...)
-		kernel.EndValue(out, i, at)
-	}
-}
-
 // datumOrder returns how two values of a type compare, none of them NULL, as
 // ORDER BY does.
 func datumOrder(t types.Type) func(a, b vector.Datum) int {

@@ -43,7 +43,7 @@ func recordField(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows 
 				return kernel.CorruptRecord()
 			}
 		}
-		putDatum(out, i, rows.N, d)
+		kernel.SetDatum(out, i, rows.N, d)
 	}
 	return nil
 }

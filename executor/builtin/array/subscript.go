@@ -24,7 +24,7 @@ func arraySubscript(e *kernel.Env, out *vector.Vector, args []*vector.Vector, ro
 			kernel.SetNull(out, i, rows.N)
 			continue
 		}
-		putDatum(out, i, rows.N, a.Peek(at))
+		kernel.SetDatum(out, i, rows.N, a.Peek(at))
 	}
 	return nil
 }

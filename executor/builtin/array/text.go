@@ -33,7 +33,7 @@ func bindInput(s kernel.Site) kernel.Func {
 			if err != nil {
 				return err
 			}
-			putDatum(out, int(i), rows.N, d)
+			kernel.SetDatum(out, int(i), rows.N, d)
 		}
 		return nil
 	}

@@ -241,7 +241,7 @@ func jsonbDeleteIndex(_ *kernel.Env, b *json.Builder, _ kernel.Site, args []*vec
 }
 
 func jsonbStripNulls(_ *kernel.Env, b *json.Builder, _ kernel.Site, args []*vector.Vector, i int) error {
-	json.StripNulls(b, args[0].Bytes(i))
+	json.StripNulls(b, args[0].Bytes(i), stripsInArrays(args, i))
 	return nil
 }
 
@@ -249,12 +249,16 @@ func jsonStripNulls(e *kernel.Env, out *vector.Vector, args []*vector.Vector, ro
 	x := kernel.SpansOf(args[0])
 	for _, i := range rows.Selection() {
 		at := len(out.Arena)
-		if out.Arena, err = json.AppendStripped(out.Arena, x.Get(int(i)), e.Values.Progress); err != nil {
+		if out.Arena, err = json.AppendStripped(out.Arena, x.Get(int(i)), stripsInArrays(args, int(i)), e.Values.Progress); err != nil {
 			return err
 		}
 		kernel.EndValue(out, int(i), at)
 	}
 	return nil
+}
+
+func stripsInArrays(args []*vector.Vector, row int) bool {
+	return len(args) > 1 && kernel.Peek(args[1], row).I != 0
 }
 
 func jsonbPretty(e *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) (err error) {

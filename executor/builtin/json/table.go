@@ -60,6 +60,8 @@ func jsonEntries() kernel.Table {
 		"json_typeof(json)":                          kernel.PerValue(jsonTypeOf),
 		"jsonb_typeof(jsonb)":                        kernel.PerValue(jsonbTypeOf),
 		"json_strip_nulls(json)":                     kernel.PerValue(jsonStripNulls),
+		"json_strip_nulls(json,bool)":                kernel.PerValue(jsonStripNulls),
+		"jsonb_strip_nulls(jsonb,bool)":              perValue(jsonbBuilt(jsonbStripNulls)),
 		"jsonb_strip_nulls(jsonb)":                   perValue(jsonbBuilt(jsonbStripNulls)),
 		"jsonb_pretty(jsonb)":                        kernel.PerValue(jsonbPretty),
 		"jsonb_cmp(jsonb,jsonb)":                     kernel.Bound(compareJSONBToInt),

@@ -55,6 +55,10 @@ func documentEntries() kernel.Table {
 		add("to_tsvector", name, jsonToVector(id))
 		add(name+"_to_tsvector", name+",jsonb", jsonToVector(id))
 	}
+	for _, id := range []types.ID{types.Text, types.JSON, types.JSONB} {
+		add("ts_headline", types.Of(id).Udt()+",tsquery", headline(id))
+		add("ts_headline", types.Of(id).Udt()+",tsquery,text", headline(id))
+	}
 	for name, parse := range map[string]func(textsearch.Config, string, textsearch.Work) (*textsearch.Query, error){
 		"to_tsquery": textsearch.Config.ToQuery, "plainto_tsquery": textsearch.Config.PlainQuery,
 		"phraseto_tsquery": textsearch.Config.PhraseQuery, "websearch_to_tsquery": textsearch.Config.WebQuery,

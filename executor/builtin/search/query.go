@@ -16,6 +16,8 @@ func queryEntries() kernel.Table {
 	t := kernel.Table{
 		"@@(tsvector,tsquery)":                 match(0, 1),
 		"@@(tsquery,tsvector)":                 match(1, 0),
+		"@@@(tsvector,tsquery)":                match(0, 1),
+		"@@@(tsquery,tsvector)":                match(1, 0),
 		"&&(tsquery,tsquery)":                  combine(textsearch.And),
 		"||(tsquery,tsquery)":                  combine(textsearch.Or),
 		"<->(tsquery,tsquery)":                 combine(textsearch.Phrase),

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/executor/kernel"
+	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/textsearch"
@@ -139,4 +140,37 @@ func arrayToVector(_ *kernel.Env, args []vector.Datum) (vector.Datum, error) {
 		lexemes[i].Text = text
 	}
 	return vectorDatum(textsearch.NewVector(lexemes))
+}
+
+// SetEntries returns the set-returning functions of this package.
+func SetEntries() kernel.SetTable {
+	return kernel.SetTable{"unnest(tsvector)": kernel.PerRow(func(kernel.SetSite) func(*kernel.Env, *vector.Builder, []*vector.Vector, int) error {
+		return unnest
+	})}
+}
+
+// unnest returns a row for each lexeme, with its positions and their weights.
+func unnest(e *kernel.Env, out *vector.Builder, args []*vector.Vector, row int) error {
+	v, err := textsearch.ParseVector(string(args[0].Bytes(row)))
+	if err != nil {
+		return err
+	}
+	for _, l := range v {
+		columns := []vector.Datum{vector.StringDatum(l.Text), vector.NullDatum, vector.NullDatum}
+		if len(l.Positions) > 0 {
+			var places nested.Builder
+			var weights []string
+			e.StartArray(&places, vector.Int32)
+			for _, p := range l.Positions {
+				place, weight := p.Split()
+				places.Append(vector.IntDatum(int64(place)))
+				weights = append(weights, weight)
+			}
+			columns[1], columns[2] = vector.StringDatum(string(places.AppendTo(nil))), arrayOf(e, weights)
+		}
+		if err := e.AppendRow(out, columns); err != nil {
+			return err
+		}
+	}
+	return nil
 }

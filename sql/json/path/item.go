@@ -54,6 +54,11 @@ const (
 	Double
 	Datetime
 	KeyValue
+	ToBigint
+	ToBoolean
+	ToInteger
+	ToNumber
+	ToString
 )
 
 // operators are the signs of the operators between two operands.
@@ -66,6 +71,7 @@ var operators = [...]string{
 var methods = map[string]Kind{
 	"type": TypeOf, "size": Size, "abs": Abs, "floor": Floor, "ceiling": Ceiling, "double": Double,
 	"datetime": Datetime, "keyvalue": KeyValue,
+	"bigint": ToBigint, "boolean": ToBoolean, "integer": ToInteger, "number": ToNumber, "string": ToString,
 }
 
 // name returns the name of a method.
@@ -73,6 +79,7 @@ func (k Kind) name() string {
 	return [...]string{
 		TypeOf: "type", Size: "size", Abs: "abs", Floor: "floor", Ceiling: "ceiling", Double: "double",
 		Datetime: "datetime", KeyValue: "keyvalue",
+		ToBigint: "bigint", ToBoolean: "boolean", ToInteger: "integer", ToNumber: "number", ToString: "string",
 	}[k]
 }
 

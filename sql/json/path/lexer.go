@@ -40,6 +40,7 @@ var keywords = map[string]bool{
 	"is": true, "to": true, "abs": true, "lax": true, "flag": true, "last": true, "null": true, "size": true, "true": true,
 	"type": true, "with": true, "false": true, "floor": true, "double": true, "exists": true, "starts": true, "strict": true,
 	"ceiling": true, "unknown": true, "datetime": true, "keyvalue": true, "like_regex": true,
+	"bigint": true, "boolean": true, "integer": true, "number": true, "string": true,
 }
 
 type lexer struct {

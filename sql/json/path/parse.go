@@ -461,8 +461,8 @@ func (p *parser) accessor() (*Item, error) {
 	return nil, p.unexpected()
 }
 
-// laterMethods are those that PostgreSQL 17 has added.
-const laterMethods = "bigint boolean date decimal integer number string time time_tz timestamp timestamp_tz"
+// laterMethods are those of PostgreSQL 17 that Fasti lacks.
+const laterMethods = "date decimal time time_tz timestamp timestamp_tz"
 
 // member reads a key or the call of a method.
 func (p *parser) member() (*Item, error) {

@@ -262,7 +262,7 @@ func (r *run) target(x *Item, it item, found *list, unwrap bool) outcome {
 	switch x.Kind {
 	case And, Or, Not, IsUnknown, Equal, NotEqual, Less, Greater, LessOrEqual, GreaterOrEqual, StartsWith, LikeRegex, Exists:
 		return r.truthItem(x, it, found)
-	case Key, AnyKey, Filter, Abs, Floor, Ceiling, Double, Datetime, KeyValue:
+	case Key, AnyKey, Filter, Abs, Floor, Ceiling, Double, Datetime, KeyValue, ToBigint, ToBoolean, ToInteger, ToNumber, ToString:
 		if unwrap && it.is(json.Array) {
 			return r.each(x, it.Value, found, false)
 		}
@@ -833,6 +833,8 @@ func (r *run) method(x *Item, it item, found *list) outcome {
 		return r.double(x, it, found)
 	case Datetime:
 		return r.datetime(x, it, found)
+	case ToBigint, ToBoolean, ToInteger, ToNumber, ToString:
+		return r.convert(x, it, found)
 	}
 	return r.keyValue(x, it, found)
 }

@@ -87,7 +87,7 @@ func (w *writer) item(it *Item, accessor, brackets bool) {
 			break
 		}
 		w.wrapped(".datetime(", it.Left, ")")
-	case TypeOf, Size, Abs, Floor, Ceiling, Double, KeyValue:
+	case TypeOf, Size, Abs, Floor, Ceiling, Double, KeyValue, ToBigint, ToBoolean, ToInteger, ToNumber, ToString:
 		w.string("." + it.Kind.name() + "()")
 	default:
 		w.operator(it, brackets)
