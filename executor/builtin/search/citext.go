@@ -1,6 +1,7 @@
 package search
 
 import (
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -43,9 +44,9 @@ func citextEntries() kernel.Table {
 		}),
 		"translate(citext,citext,text)": kernel.OfDatums(func(_ *kernel.Env, args []vector.Datum) (vector.Datum, error) {
 			from, to, replacements := []rune(strings.ToLower(args[1].S)), []rune(args[2].S), map[rune]rune{}
-			for i := len(from) - 1; i >= 0; i-- { // the first mention of a character counts
-				if replacements[from[i]] = -1; i < len(to) {
-					replacements[from[i]] = to[i]
+			for i, r := range slices.Backward(from) { // the first mention of a character counts
+				if replacements[r] = -1; i < len(to) {
+					replacements[r] = to[i]
 				}
 			}
 			return vector.StringDatum(strings.Map(func(r rune) rune {

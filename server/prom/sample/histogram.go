@@ -235,9 +235,9 @@ func mergeBuckets(buckets iter.Seq2[int64, float64], steps int32) (merged Bucket
 	return merged
 }
 
-// appendTo appends h as a message of remote write without a time. That is the stored form, so equal
+// encode returns h as a message of remote write without a time. That is the stored form, so equal
 // histograms must give equal bytes. Whole counts are written as differences, which mostly take one byte.
-func (h *Histogram) appendTo(dst []byte) []byte {
+func (h *Histogram) encode() (dst []byte) {
 	isFraction := func(count float64) bool { return count != math.Trunc(count) || count > maxExactCount }
 	isFloat := isFraction(h.Count) || isFraction(h.ZeroCount) ||
 		slices.ContainsFunc(h.Negative.Counts, isFraction) || slices.ContainsFunc(h.Positive.Counts, isFraction)
@@ -318,7 +318,7 @@ func (b *Batch) addHistogram(millis int64, h *Histogram, hasIntegers bool) error
 	if err := b.addSample(millis, h.Count); err != nil || len(b.Samples) == before {
 		return err
 	}
-	encoded := h.appendTo(nil)
+	encoded := h.encode()
 	b.histograms = append(b.histograms, encoded)
 	b.Samples[before].histogram = int32(len(b.histograms))
 	return b.grow(3 * cap(encoded)) // it is copied into a vector and into its row

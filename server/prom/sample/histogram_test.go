@@ -13,7 +13,7 @@ import (
 // send passes a histogram through remote write, and returns what would be stored or why it is not.
 func send(t require.TestingT, h *Histogram) (*Histogram, string) {
 	var b Batch
-	require.NoError(t, b.DecodeWrite1([]byte(sampletest.HistogramSeries(string(h.appendTo(nil)), NameLabel, "h"))))
+	require.NoError(t, b.DecodeWrite1([]byte(sampletest.HistogramSeries(string(h.encode()), NameLabel, "h"))))
 	if b.Rejected > 0 {
 		return nil, b.Reasons[0]
 	}
@@ -68,8 +68,8 @@ func TestInvalidHistograms(t *testing.T) {
 
 // FuzzHistogram checks that whatever is accepted can be read again, and has one stored form.
 func FuzzHistogram(f *testing.F) {
-	f.Add((&Histogram{Count: 1, Schema: 9, Positive: Buckets{[]Span{{-3, 1}}, []float64{1}}}).appendTo(nil))
-	f.Add((&Histogram{Count: 0.5, Schema: customSchema, CustomBounds: []float64{1}}).appendTo(nil))
+	f.Add((&Histogram{Count: 1, Schema: 9, Positive: Buckets{[]Span{{-3, 1}}, []float64{1}}}).encode())
+	f.Add((&Histogram{Count: 0.5, Schema: customSchema, CustomBounds: []float64{1}}).encode())
 	f.Fuzz(func(t *testing.T, message []byte) {
 		var b Batch
 		if b.DecodeWrite1([]byte(sampletest.HistogramSeries(string(message), NameLabel, "h"))) != nil || len(b.histograms) == 0 {
@@ -77,6 +77,6 @@ func FuzzHistogram(f *testing.F) {
 		}
 		stored, err := DecodeHistogram(b.histograms[0])
 		require.NoError(t, err)
-		require.Equal(t, b.histograms[0], stored.appendTo(nil))
+		require.Equal(t, b.histograms[0], stored.encode())
 	})
 }
