@@ -259,6 +259,9 @@ func optimize(st *bound.Statement, o Options) (logical.Node, error) {
 		return nil, err
 	}
 	root = rules.KeepSmallTables(root, options)
+	if o.Placeholders != nil {
+		findDecisive(root, o.Placeholders)
+	}
 	return path.Choose(root, path.Options{
 		Tables: estimate.Source{Rows: o.Rows, Statistics: o.Statistics, Evaluate: o.Evaluate},
 		NextID: st.NextID, Params: len(st.Params), MergesSlices: o.Level == 0 || o.Level >= cluster.LevelKeyRanges,

@@ -41,6 +41,10 @@ var reuseQueries = []string{
 	"SELECT sum(scaled(v)) FROM recent WHERE ts < #t AND v > 100 / (#i - 7)",
 	"SELECT b, sum FROM hourly WHERE b > #t AND id = #i ORDER BY 1",
 	"SELECT sum(v) FROM p WHERE id = #i",
+	"SELECT count(*) FROM p WHERE v > #i * 10",
+	// These leave the rows as they are, because both sessions run them.
+	"DELETE FROM m WHERE ts > #t AND v < 100 / (#i - 7) - 200 RETURNING v",
+	"UPDATE tags SET host = host WHERE id = #i OR host = lower(#h) AND id < 0 RETURNING *",
 }
 
 // Each pair is a change and its reversal. Both sessions run those of sessionChanges.

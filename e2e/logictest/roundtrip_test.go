@@ -113,6 +113,8 @@ var expectedProblems = map[string]string{
 	// These files leave rows or privileges with which PostgreSQL's dumps do not restore either.
 	"foreignkeyrole.slt": `^pg_dump: .*(child|late)_parent_fkey`,
 	"matview.slt":        `(?s)^pg_dump: .*REFRESH MATERIALIZED VIEW public\.(twice|who);`,
+	// The restore refreshes two materialized views that move a sequence, as it does in PostgreSQL.
+	"crossings.slt": `^pg_dump: second: row of public\.stamp: `,
 	// The copy prints an implicit cast that the original only applies.
 	"impliedcast.slt": `^pg_dump: second: (column|constraint|index|view): .* >= (t\.)?f\)`,
 	"rewrite.slt":     `^pg_dump: second: index: .*INDEX e_low `,

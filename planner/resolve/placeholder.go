@@ -18,4 +18,14 @@ type Placeholders struct {
 	Slots map[*ast.Const]int
 	// Uses is filled by the binder, with one entry for each type that it gives to a placeholder.
 	Uses []expr.Param
+	// Decisive is filled by the planner, with the slots whose values could have led to a better plan.
+	Decisive []int
+}
+
+// SlotOf returns the slot of a parameter. ok is false if it is no placeholder.
+func (p *Placeholders) SlotOf(e expr.Param) (slot int, ok bool) {
+	for e.N >= FirstConverted {
+		e = p.Uses[e.N-FirstConverted]
+	}
+	return e.N - FirstPlaceholder, e.N >= FirstPlaceholder
 }

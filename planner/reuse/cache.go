@@ -2,7 +2,7 @@ package reuse
 
 import (
 	"encoding/binary"
-	"reflect"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -22,11 +22,23 @@ const (
 	minRepeats = 3
 )
 
-// Query is a parsed query. Its source is Text[Start:End], and the positions in Tree refer to Text.
+// Query is a parsed statement for which Accepts holds. Its source is Text[Start:End], and the positions in Tree refer to Text.
 type Query struct {
-	Tree       ast.Query
+	Tree       ast.Stmt
 	Text       string
 	Start, End int
+}
+
+// Accepts reports whether a statement is of a kind whose plans are reused.
+func Accepts(stmt ast.Stmt) bool {
+	switch s := stmt.(type) {
+	case ast.Query, *ast.Update, *ast.Delete, *ast.Merge:
+		return true
+	case *ast.Insert: // a list of rows is quickly planned, and never comes twice
+		_, isList := s.Source.(*ast.Values)
+		return s.Source != nil && !isList
+	}
+	return false
 }
 
 // Cache holds templates. The zero value is empty. It belongs to one goroutine.
@@ -55,48 +67,77 @@ type Sizes struct{ Tree, Plan int64 }
 // Until the next Clear, the options may differ only in Params, the time and the sizes of tables.
 func (c *Cache) Plan(q Query, o planner.Options) (p *planner.Prepared, reused *Sizes, err error) {
 	defer c.shape.release()
-	var filled *planner.Prepared
-	t := c.templateOf(q, o)
-	if t != nil && !t.isUnfit {
-		filled = t.fill(c.shape.literals, o.Values)
-	}
-	if filled == nil {
+	s := &c.shape
+	if !c.readShape(q, o) {
 		p, err = planner.Plan(q.Tree, o)
 		return p, nil, err
 	}
-	estimates := hashEstimates(filled.Plan, estimate.Source{Rows: o.Rows, Statistics: o.Statistics, Evaluate: o.Evaluate})
-	isSame, isKnown := t.verdicts[estimates]
-	if isSame {
-		return filled, &t.sizes, nil
-	}
-	if p, err = planner.Plan(q.Tree, o); err == nil && !isKnown {
-		if len(t.verdicts) == maxVerdicts {
-			clear(t.verdicts)
+	// Each round pins more literals, until a template fits or the shape is too rare.
+	for isNew := false; ; {
+		var t *template
+		if t, isNew = c.templateOf(o, isNew); t == nil || t.isUnfit && len(t.pinned) == 0 {
+			break
 		}
-		t.verdicts[estimates] = reflect.DeepEqual(filled, p) //nolint:govet // the only errors are notices, and a template has none
+		if t.isUnfit {
+			s.pin(t.pinned)
+			continue
+		}
+		filled := t.fill(s.literals, o.Values)
+		if filled == nil {
+			break
+		}
+		estimates := hashEstimates(filled.Plan, estimate.Source{Rows: o.Rows, Statistics: o.Statistics, Evaluate: o.Evaluate})
+		isSame, isKnown := t.verdicts[estimates]
+		if isSame {
+			return filled, &t.sizes, nil
+		}
+		if !isKnown && p == nil {
+			if p, err = planner.Plan(q.Tree, o); err != nil {
+				return nil, nil, err
+			}
+		}
+		if !isKnown && t.compare(filled, p, estimates) || len(s.literals) == 0 {
+			break
+		}
+		// The planner has made use of some value, most likely an argument such as the unit of date_trunc.
+		if arguments := s.argumentSlots(); len(arguments) > 0 {
+			s.pin(arguments)
+		} else {
+			s.pin(slices.Clone(s.slots))
+		}
+	}
+	if p == nil {
+		p, err = planner.Plan(q.Tree, o)
 	}
 	return p, nil, err
 }
 
-// templateOf reads the shape of q, and returns its template. That is nil while the shape is rare.
-func (c *Cache) templateOf(q Query, o planner.Options) *template {
+// readShape makes c.shape that of q. It reports false if q is too large.
+func (c *Cache) readShape(q Query, o planner.Options) bool {
 	s := &c.shape
 	if len(q.Text) > maxText || len(o.Params) > maxLiterals || !s.read(q) {
-		return nil
+		return false
 	}
 	for _, t := range o.Params {
 		s.key = binary.BigEndian.AppendUint32(s.key, t.OID())
 	}
 	s.key = append(s.key, byte(len(o.Params)))
-	if t := c.templates[string(s.key)]; t != nil || !c.isFrequent(xxhash.Sum64(s.key)) {
-		return t
+	return true
+}
+
+// templateOf returns the template of c.shape. That is nil while the shape is rare, unless isUrgent is set:
+// if a shape has just proved frequent, its pinned values are probably frequent too.
+func (c *Cache) templateOf(o planner.Options, isUrgent bool) (_ *template, isNew bool) {
+	s := &c.shape
+	if t := c.templates[string(s.key)]; t != nil || !isUrgent && !c.isFrequent(xxhash.Sum64(s.key)) {
+		return t, false
 	}
 	t := newTemplate(s, o)
 	if o.Check != nil && o.Check() != nil {
-		return nil // the failure says nothing about the shape
+		return nil, false // the failure says nothing about the shape
 	}
 	c.add(string(s.key), t)
-	return t
+	return t, true
 }
 
 // isFrequent counts a shape, and reports whether it deserves a template.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/meta/schema"
@@ -15,7 +16,6 @@ import (
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -70,8 +70,7 @@ func parseQuery(text string) (q Query, ok bool) {
 		return q, false
 	}
 	last := statements[len(statements)-1]
-	tree, ok := last.AST.(ast.Query)
-	return Query{Tree: tree, Text: text, Start: last.Pos, End: last.Pos + len(last.Source)}, ok
+	return Query{Tree: last.AST, Text: text, Start: last.Pos, End: last.Pos + len(last.Source)}, Accepts(last.AST)
 }
 
 // check requires that the cache gives the planner's plan or error, and reports whether it has reused one.
@@ -126,12 +125,26 @@ func TestSameAsPlanner(t *testing.T) {
 
 		"SELECT * FROM (SELECT *, row_number() OVER (PARTITION BY id ORDER BY ts DESC) n FROM cpu) s WHERE n <= #i": true,
 
+		"SELECT * FROM jobs WHERE n = #i AND state = 'b'":                                    true,
+		"SELECT * FROM jobs WHERE n = 1 AND state = #s":                                      true,
+		"SELECT * FROM tags WHERE host = md5(#s) || #s OR id = #i % 10":                      true,
+		"SELECT * FROM tags WHERE (id, host) > (#i, #s)":                                     true,
+		"SELECT * FROM tags WHERE id = ANY (ARRAY[76, 77]) AND host = #s":                    true,
+		"SELECT * FROM cpu WHERE ts > date_trunc('day', now()) AND id = #i":                  true,
+		"SELECT * FROM tags t, generate_series(3, #i) g WHERE t.id = g":                      true,
+		"UPDATE tags SET host = #s WHERE id = #i RETURNING rack":                             true,
+		"UPDATE jobs SET state = #s WHERE id IN (SELECT id FROM jobs WHERE state = 'b')":     true,
+		"DELETE FROM tags USING (VALUES (#i), (77)) v(n) WHERE id = n":                       true,
+		"INSERT INTO events SELECT id, rack FROM tags WHERE host = #s":                       true,
+		"MERGE INTO tags USING cpu ON tags.id = cpu.id AND ts > #t WHEN MATCHED THEN DELETE": true,
+
+		"UPDATE tags SET code = #s, rack = #i, id = #f WHERE host = #s": false,
+
 		"SELECT id > #i FROM cpu GROUP BY id > #i HAVING id > #i ORDER BY 1": false,
 		"SELECT id, usage FROM cpu ORDER BY #i LIMIT #i":                     false,
 		"SELECT * FROM tags WHERE rack = #i":                                 false,
 		"SELECT * FROM tags WHERE host LIKE #s OR code = #s::varchar(3)":     false,
 		"SELECT * FROM tags WHERE id = #i::int2":                             false,
-		"SELECT * FROM jobs WHERE n = 1 AND state = #s":                      false,
 		"SELECT * FROM events WHERE time_bucket(10, at) = #i":                false,
 		"SELECT * FROM cpu WHERE ts > now() - interval #d day":               false,
 		"SELECT * FROM cpu WHERE id = #i AND day = ANY ('{today}')":          false,
@@ -153,7 +166,7 @@ func TestSameAsPlanner(t *testing.T) {
 				}
 			}
 		}
-		require.True(t, reused > 10 || !mustReuse, "%d times: %s", reused, query)
+		assert.True(t, reused > 10 || !mustReuse, "%d times: %s", reused, query)
 	}
 }
 
@@ -170,7 +183,8 @@ func TestFollowsEstimates(t *testing.T) {
 	require.True(t, f.check(query+"20001"))
 	require.False(t, f.check(query+"5"))
 	rows["tags"] = 1e8
-	require.False(t, f.warm(query+"20000"), "the sides of the join have changed places")
+	f.warm(query + "20000")
+	require.False(t, f.check(query+"20001"), "the sides of the join have changed places")
 }
 
 // A literal keeps its value where that decides whether an expression matches a key.

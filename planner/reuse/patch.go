@@ -84,7 +84,6 @@ func (t *template) findPatch(v reflect.Value) (p patch, found bool) {
 		}
 		switch x := v.Interface().(type) {
 		case *schema.Table:
-			t.isUnfit = t.isUnfit || len(t.holes) > 0 && dependsOnValues(x)
 			return p, false
 		case expr.Expr:
 			if hole, ok := t.holeOf(x); ok && v.Kind() == reflect.Interface {
@@ -92,7 +91,7 @@ func (t *template) findPatch(v reflect.Value) (p patch, found bool) {
 			}
 			// The position for errors would be wrong after a literal of another length.
 			call, _ := x.(expr.Call)
-			t.isUnfit = t.isUnfit || call.Pos != 0
+			t.isUnfit = t.isUnfit || call.Pos != 0 || t.appliesModifier(call)
 		}
 		t.bytes += int(v.Elem().Type().Size())
 		return t.findPatch(v.Elem())
@@ -143,10 +142,12 @@ func (t *template) holeOf(e expr.Expr) (int, bool) {
 	return slices.Index(t.holes, h), true
 }
 
-// dependsOnValues reports whether the best way to read a table can depend on the values with which
-// its columns are compared. Shards do not count, because a scan prunes them when it opens.
-func dependsOnValues(t *schema.Table) bool {
-	isCondition := func(k schema.IndexKey) bool { return k.Column < 0 && k.Type.ID == types.Bool }
-	return t.PartitionOf != nil || t.Partitioning != nil ||
-		slices.ContainsFunc(t.Indexes, func(x schema.Index) bool { return x.Predicate != "" || slices.ContainsFunc(x.Keys, isCondition) })
+// appliesModifier reports whether a call fits a placeholder to the length or the scale of a column. The
+// binder drops that call for some values.
+func (t *template) appliesModifier(call expr.Call) bool {
+	if len(call.Args) != 1 || call.T.Mod < 0 {
+		return false
+	}
+	_, isHole := t.holeOf(call.Args[0])
+	return isHole
 }

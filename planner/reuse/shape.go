@@ -19,6 +19,8 @@ type shape struct {
 	// literals are in the order of the text. slots has the position of the first equal one for each.
 	literals []*ast.Const
 	slots    []int
+	// arguments has those of the literals that are arguments of functions, or elements of arrays or rows.
+	arguments []*ast.Const
 	// key is equal for queries that can share a template.
 	key []byte
 }
@@ -26,6 +28,7 @@ type shape struct {
 // read finds the shape of q. It reports false if q has too many literals.
 func (s *shape) read(q Query) bool {
 	s.query, s.literals, s.slots, s.key = q, s.literals[:0], s.slots[:0], s.key[:0]
+	s.arguments = s.arguments[:0]
 	if s.visitQuery(q.Tree); len(s.literals) > maxLiterals {
 		return false
 	}
@@ -35,7 +38,7 @@ func (s *shape) read(q Query) bool {
 		if c.Pos < at { // the parser has repeated a part of the text
 			return false
 		}
-		slot := slices.IndexFunc(s.literals, func(other *ast.Const) bool { return other.Kind == c.Kind && other.Raw == c.Raw })
+		slot := s.slotOf(c)
 		s.slots = append(s.slots, slot)
 		s.appendText(q.Text[at:c.Pos])
 		s.key = append(s.key, byte(c.Kind), byte(slot), magnitude(c))
@@ -43,6 +46,48 @@ func (s *shape) read(q Query) bool {
 	}
 	s.appendText(q.Text[at:q.End])
 	return true
+}
+
+// slotOf returns the position of the first literal that equals c.
+func (s *shape) slotOf(c *ast.Const) int {
+	return slices.IndexFunc(s.literals, func(other *ast.Const) bool { return other.Kind == c.Kind && other.Raw == c.Raw })
+}
+
+// pin adds the values of the literals in some slots to the key, so that only the others may vary.
+func (s *shape) pin(slots []int) {
+	var kept []*ast.Const
+	for i, c := range s.literals {
+		if slices.Contains(slots, s.slots[i]) {
+			s.appendText(c.Raw)
+		} else {
+			kept = append(kept, c)
+		}
+		s.key = strconv.AppendBool(s.key, slices.Contains(slots, s.slots[i]))
+	}
+	clear(s.literals)
+	s.literals, s.slots = append(s.literals[:0], kept...), s.slots[:0]
+	for _, c := range s.literals {
+		s.slots = append(s.slots, s.slotOf(c))
+	}
+}
+
+// argumentSlots returns the slots of the arguments to pin next. Strings come first, because they
+// are often names, as in jsonb_build_object('id', 5).
+func (s *shape) argumentSlots() []int {
+	var texts, numbers []int
+	for i, c := range s.literals {
+		switch {
+		case !slices.Contains(s.arguments, c):
+		case c.Kind == ast.String:
+			texts = append(texts, s.slots[i])
+		default:
+			numbers = append(numbers, s.slots[i])
+		}
+	}
+	if len(texts) > 0 {
+		return texts
+	}
+	return numbers
 }
 
 func (s *shape) appendText(text string) {
@@ -53,9 +98,10 @@ func (s *shape) appendText(text string) {
 func (s *shape) release() {
 	s.query = Query{}
 	clear(s.literals)
+	clear(s.arguments)
 }
 
-// magnitude tells apart the integers that have different types, that fit different types of keys,
+// magnitude tells apart the integers that have different types,
 // or to which the width of a bucket can or cannot be added.
 func magnitude(c *ast.Const) byte {
 	if c.Kind != ast.Integer {
@@ -65,7 +111,7 @@ func magnitude(c *ast.Const) byte {
 	if err != nil {
 		return math.MaxUint8
 	}
-	class, _ := slices.BinarySearch([]int64{math.MaxInt16, 1<<30 - 1, math.MaxInt32, 1<<62 - 1}, max(n, ^n))
+	class, _ := slices.BinarySearch([]int64{1<<30 - 1, math.MaxInt32, 1<<62 - 1}, max(n, ^n))
 	return byte(class)
 }
 
@@ -87,125 +133,4 @@ func (s *shape) lengthOf(c *ast.Const) int {
 	default:
 	}
 	return 0
-}
-
-// visitQuery collects the literals in WHERE, ON and HAVING. Those elsewhere can name a column, as in
-// ORDER BY 1, or must match another expression, as in GROUP BY.
-func (s *shape) visitQuery(stmt ast.Stmt) {
-	switch q := stmt.(type) {
-	case *ast.Select:
-		s.visitWith(q.With)
-		for _, t := range q.Targets {
-			if sub, ok := t.Expr.(*ast.Subquery); ok && !mayRepeatSubquery(q) {
-				s.visitQuery(sub.Query)
-			}
-		}
-		for _, t := range q.From {
-			s.visitTable(t)
-		}
-		s.visitConditions(q.Where)
-		// A condition that equals a key of a grouping set is NULL in the other sets.
-		if !slices.ContainsFunc(q.GroupBy, func(e ast.Expr) bool { _, is := e.(*ast.Grouping); return is }) {
-			s.visitConditions(q.Having)
-		}
-	case *ast.SetOp:
-		s.visitWith(q.With)
-		s.visitQuery(q.Left)
-		s.visitQuery(q.Right)
-	}
-}
-
-// mayRepeatSubquery reports whether a key of q might repeat a subquery of its select list. The binder
-// matches the two by their text, including the literals.
-func mayRepeatSubquery(q *ast.Select) bool {
-	mayMatch := func(key ast.Expr) bool {
-		switch key.(type) {
-		case *ast.ColumnRef, *ast.Const:
-			return false
-		}
-		return true
-	}
-	return slices.ContainsFunc(q.GroupBy, mayMatch) || slices.ContainsFunc(q.DistinctOn, mayMatch) ||
-		slices.ContainsFunc(q.Tail.OrderBy, func(item ast.OrderItem) bool { return mayMatch(item.Expr) })
-}
-
-func (s *shape) visitWith(with *ast.With) {
-	if with != nil {
-		for i := range with.CTEs {
-			s.visitQuery(with.CTEs[i].Stmt)
-		}
-	}
-}
-
-func (s *shape) visitTable(table ast.TableExpr) {
-	switch t := table.(type) {
-	case *ast.SubqueryRef:
-		s.visitQuery(t.Query)
-	case *ast.JoinExpr:
-		s.visitTable(t.Left)
-		s.visitTable(t.Right)
-		s.visitConditions(t.On)
-	}
-}
-
-func (s *shape) visitConditions(conditions ...ast.Expr) {
-	for _, condition := range conditions {
-		switch e := condition.(type) {
-		case *ast.And:
-			s.visitConditions(e.Args...)
-		case *ast.Or:
-			s.visitConditions(e.Args...)
-		case *ast.Not:
-			s.visitConditions(e.X)
-		case *ast.Exists:
-			s.visitQuery(e.Query)
-		case *ast.Between:
-			s.visitCompared(e.X, e.Lo, e.Hi)
-		case *ast.In:
-			s.visitCompared(e.X, e.List...)
-			s.visitQuery(e.Query)
-		case *ast.Binary:
-			switch e.Op {
-			case "=", "<>", "<", "<=", ">", ">=":
-				s.visitCompared(e.L, e.R)
-				s.visitCompared(e.R, e.L)
-			}
-		}
-	}
-}
-
-// visitCompared collects the literals of the values with which x is compared.
-func (s *shape) visitCompared(x ast.Expr, values ...ast.Expr) {
-	_, isConstant := x.(*ast.Const)
-	for _, v := range values {
-		if sub, ok := v.(*ast.Subquery); ok {
-			s.visitQuery(sub.Query)
-		} else if before := len(s.literals); !isConstant && !s.visitValue(v) {
-			clear(s.literals[before:])
-			s.literals = s.literals[:before]
-		}
-	}
-}
-
-// visitValue collects the literals of a value such as now() - interval '1h'. It reports false for
-// other expressions. Those may have columns, and their literals may have to match an index.
-func (s *shape) visitValue(value ast.Expr) bool {
-	switch e := value.(type) {
-	case *ast.Const:
-		digits := strings.TrimLeft(e.Raw, "0")
-		isSpecial := digits == "" || digits == "1" || digits == "2"
-		if !isSpecial && s.lengthOf(e) > 0 && len(s.literals) <= maxLiterals {
-			s.literals = append(s.literals, e)
-		}
-		return true
-	case *ast.SQLValue, *ast.Param:
-		return true
-	case *ast.Cast:
-		return len(e.Type.Mods) == 0 && s.visitValue(e.X) // the binder drops a modifier if the value fits
-	case *ast.Binary:
-		return (e.Op == "+" || e.Op == "-" || e.Op == "*" || e.Op == "/") && s.visitValue(e.L) && s.visitValue(e.R)
-	case *ast.FuncCall:
-		return len(e.Args) == 0 || len(e.Args) == 1 && slices.Equal(e.Name.Parts, []string{"to_timestamp"}) && s.visitValue(e.Args[0].Expr)
-	}
-	return false
 }

@@ -27,11 +27,13 @@ const (
 
 // A template is the plan of a shape, with placeholders.
 type template struct {
-	// isUnfit marks a query whose plan cannot be reused. All other fields except bytes are then unset.
+	// isUnfit marks a query whose plan cannot be reused. All other fields except pinned and bytes are then unset.
 	isUnfit bool
-	plan    *planner.Prepared
-	patch   patch
-	holes   []hole
+	// pinned lists slots of literals. If it is not empty, the shapes that include their values may have templates.
+	pinned []int
+	plan   *planner.Prepared
+	patch  patch
+	holes  []hole
 	// verdicts says whether the template has given the planner's own plan, by the hash of the estimates.
 	verdicts map[uint64]bool
 	bytes    int
@@ -58,11 +60,16 @@ func newTemplate(s *shape, o planner.Options) *template {
 	values.Now = values.Now.Add(-clockShift)
 	o.Values = &values
 
-	unfit := &template{isUnfit: true, bytes: len(s.key) + int(reflect.TypeFor[template]().Size())}
 	p, err := planner.Plan(s.query.Tree, o)
-	if err != nil || p.Writes || p.DDL || p.Calls || p.AsOf != nil || len(p.Notices) > 0 {
-		return unfit
+	switch {
+	case err != nil:
+		return unfitTemplate(s, s.argumentSlots())
+	case p.DDL || p.Calls || p.AsOf != nil || len(p.Notices) > 0:
+		return unfitTemplate(s, nil)
+	case len(o.Placeholders.Decisive) > 0:
+		return unfitTemplate(s, o.Placeholders.Decisive)
 	}
+	unfit := unfitTemplate(s, s.argumentSlots())
 	// The names in the plan keep the whole text in memory.
 	t := &template{plan: p, verdicts: map[uint64]bool{}, bytes: unfit.bytes + len(s.query.Text) + maxVerdicts*verdictBytes}
 	// A literal must be valid even if the rules have removed its condition from the plan. The holes
@@ -74,6 +81,12 @@ func newTemplate(s *shape, o planner.Options) *template {
 		return unfit
 	}
 	return t
+}
+
+// unfitTemplate returns the template of a shape that needs the planner unless some literals keep their values.
+func unfitTemplate(s *shape, pinned []int) *template {
+	const slotBytes = 8
+	return &template{isUnfit: true, pinned: pinned, bytes: len(s.key) + int(reflect.TypeFor[template]().Size()) + slotBytes*cap(pinned)}
 }
 
 // fill returns the plan for the literals of a query, or nil if they need the planner.
@@ -98,6 +111,15 @@ func (t *template) fill(literals []*ast.Const, values *value.Settings) *planner.
 		t.patch.apply(reflect.ValueOf(&p).Elem(), constants)
 	}
 	return &p
+}
+
+// compare notes and reports whether the template has given the planner's plan for some estimates.
+func (t *template) compare(filled, planned *planner.Prepared, estimates uint64) bool {
+	if len(t.verdicts) == maxVerdicts {
+		clear(t.verdicts)
+	}
+	t.verdicts[estimates] = reflect.DeepEqual(filled, planned) //nolint:govet // the only errors are notices, and a template has none
+	return t.verdicts[estimates]
 }
 
 // hashEstimates hashes the sizes of a plan's tables and results, rounded to powers of two.

@@ -127,7 +127,9 @@ type seeks struct {
 	all       []seek // by shard, and then by range
 	// areTooMany means that the list is incomplete, because it has reached a limit.
 	areTooMany bool
-	arena      []byte
+	// near is in how many shards divide is to leave the first part of the range. It is 0 for a whole range.
+	near  int
+	arena []byte
 }
 
 // seek has positions in seeks.shards and seeks.ranges.

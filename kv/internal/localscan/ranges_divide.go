@@ -10,8 +10,9 @@ import (
 const (
 	// minDividedShards is the number of shards from which an ordered scan divides a range.
 	minDividedShards = 64
-	// nearShards is in about how many shards with summaries the first part of a divided range lies.
-	nearShards = 8
+	// firstNearShards is in about how many shards with summaries the first part of a divided range lies. The
+	// rest is divided again, and each part lies in nearGrowth times as many shards as the one before.
+	firstNearShards, nearGrowth = 8, 3
 )
 
 // divide cuts the only range of f in two, so that its first keys in an order lie in few shards. It keeps the
@@ -19,7 +20,8 @@ const (
 //
 // Most ordered scans stop after a few rows. They then need no units and no streams for the other shards.
 func (f *seeks) divide(desc bool) (rest *seeks) {
-	if len(f.ranges) != 1 || len(f.all) < minDividedShards || f.ranges[0].isPoint {
+	nearShards := max(f.near, firstNearShards)
+	if len(f.ranges) != 1 || len(f.all) < max(minDividedShards, 2*nearShards) || f.ranges[0].isPoint {
 		return nil
 	}
 	whole := f.ranges[0]
@@ -74,7 +76,7 @@ func (f *seeks) divide(desc bool) (rest *seeks) {
 	} else {
 		first.to, second.from = cut, cut
 	}
-	rest = &seeks{ranges: []keyRange{second}, shards: f.shards, summaries: f.summaries, all: f.all}
+	rest = &seeks{ranges: []keyRange{second}, shards: f.shards, summaries: f.summaries, all: f.all, near: nearShards * nearGrowth}
 	f.ranges, f.all = []keyRange{first}, nil
 	for _, at := range rest.all {
 		if value := start(at); value == nil || isBefore(value, edge) {

@@ -107,8 +107,9 @@ func (s *Scan) cutRangeByRange(ranges []keyRange, shards []schema.Shard) {
 				known := later.summaries[at.shard]
 				return known != nil && !known.mayHave(&later.ranges[0])
 			})
-			s.addWindow(func() { s.units = later.appendUnits(s.units) })
-			later = nil
+			part := later
+			later = part.divide(s.spec.Order.Desc)
+			s.addWindow(func() { s.units = part.appendUnits(s.units) })
 			return true
 		}
 		if len(ranges) == 0 {

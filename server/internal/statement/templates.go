@@ -24,8 +24,7 @@ type planTemplates struct {
 // plan is planner.Plan for tree, which is that of st. bytes is plan.size, or 0 if that is not known yet.
 func (t *planTemplates) plan(r *Runner, st *Statement, tree ast.Stmt, key planKey, o planner.Options) (_ *planner.Prepared, bytes int64, _ error) {
 	// A statement that is planned again reads its literals by the settings of its first plan.
-	query, isQuery := st.AST.(ast.Query)
-	if !isQuery || st.End == 0 || st.LastPlan != nil || !key.settings.ReusePlans {
+	if !reuse.Accepts(st.AST) || st.End == 0 || st.LastPlan != nil || !key.settings.ReusePlans {
 		p, err := planner.Plan(tree, o)
 		return p, 0, err
 	}
@@ -36,7 +35,7 @@ func (t *planTemplates) plan(r *Runner, st *Statement, tree ast.Stmt, key planKe
 		t.cache.Clear()
 		t.key, t.level = key, o.Level
 	}
-	p, reused, err := t.cache.Plan(reuse.Query{Tree: query, Text: st.Text, Start: st.Start, End: st.End}, o)
+	p, reused, err := t.cache.Plan(reuse.Query{Tree: st.AST, Text: st.Text, Start: st.Start, End: st.End}, o)
 	if reused != nil {
 		r.Recorder.CountReusedPlan()
 		if reused.Plan == 0 {
