@@ -52,6 +52,10 @@ func searchOf(key inverted.Key, operator physical.KeyOp, value []byte) inverted.
 		return key.HasAllKeys(value)
 	case physical.KeyMatches:
 		return key.Matches(value)
+	case physical.KeyHasPath:
+		return key.HasPath(value)
+	case physical.KeyMatchesPath:
+		return key.MatchesPath(value)
 	default:
 		return inverted.All()
 	}

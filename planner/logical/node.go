@@ -48,6 +48,8 @@ type (
 		// Derived is what schema.Table.Derived lists, over ids of Out: also of such as
 		// are not read any more.
 		Derived []expr.Expr
+		// Within has bounds of the time that hold for all rows, because the table is a partition.
+		Within []physical.Bound
 		// Sample as in physical.Scan.
 		Sample *physical.Sample
 		// Probes say which rows the joins above have a use for, and Path is how the scan finds its rows.

@@ -78,6 +78,15 @@ func Load(parent *schema.Table, children []*schema.Table) (Bounds, error) {
 	return b, b.checkOverlap(children)
 }
 
+// FirstValue returns the value of the first key in the Low or High of a range. ok is false for MINVALUE and MAXVALUE.
+func (b *Bounds) FirstValue(bound string) (d vector.Datum, ok bool) {
+	if !strings.HasPrefix(bound, firstValue) {
+		return d, false
+	}
+	d, _, err := keys.DecodeValue([]byte(bound), b.Types[0], true)
+	return d, err == nil
+}
+
 func invalid(format string, args ...any) error {
 	return sqlerr.New(sqlerr.InvalidObjectDefinition, format, args...)
 }

@@ -209,6 +209,10 @@ func (s *scanner) restrictTimes() (share float64) {
 			}
 		}
 	}
+	// Partitions are pruned before a Feed has its times. With these bounds, the scan of any other one ends at once.
+	if slices.ContainsFunc(s.path.Times, func(c physical.KeyCond) bool { return c.IsFed }) {
+		s.path.Bounds = slices.Concat(s.path.Bounds, s.n.Within)
+	}
 	if i := slices.IndexFunc(conds, func(c physical.KeyCond) bool { return c.Op.Fixes() }); i >= 0 {
 		conds = conds[i : i+1]
 	}
@@ -355,7 +359,7 @@ func (s *scanner) byTerms(x *schema.Index, columns []span.Column, conds span.Con
 	var terms physical.Span
 	for i, column := range columns {
 		for _, c := range conds.Terms(column, i) {
-			if c.Op == physical.KeyContains || x.Keys[i].Class != schema.PathClass {
+			if c.Op == physical.KeyContains || c.Op == physical.KeyHasPath || c.Op == physical.KeyMatchesPath || x.Keys[i].Class != schema.PathClass {
 				terms = append(terms, c)
 			}
 		}

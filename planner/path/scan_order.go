@@ -27,7 +27,11 @@ func (s *scanner) ordered(usual choice, g goal, options []option) choice {
 			matching = min(matching, o.entries)
 		}
 	}
-	best, limit := usual, usual.cost+sortCost(matching, g)
+	sorted := matching
+	if x := usual.index; g.isLocking && usual.isNarrow && x != nil && x.entries > smallRows {
+		sorted = x.entries // most rows of a backlog are due
+	}
+	best, limit := usual, usual.cost+sortCost(sorted, g)
 	if c, ok := g.keys[0].Expr.(expr.Column); ok && t.Sliced() && c.Index == s.n.ColumnID(t.Time) {
 		// This order costs no more than reading all rows, so only a narrow index can be better.
 		share := min(1, max(g.rows/matching, 1.0/slicedShards/slicedShards))

@@ -36,11 +36,13 @@ const (
 	KeyHasAnyKey
 	KeyHasAllKeys
 	KeyMatches
+	KeyHasPath
+	KeyMatchesPath
 	keyOpEnd
 )
 
 func (o KeyOp) String() string {
-	return [...]string{"<", "<=", "=", ">=", ">", "IN", "ANY", "IS NULL", "IS NOT NULL", "LIKE", "^@", "~", "@>", "&&", "?", "?|", "?&", "@@"}[o]
+	return [...]string{"<", "<=", "=", ">=", ">", "IN", "ANY", "IS NULL", "IS NOT NULL", "LIKE", "^@", "~", "@>", "&&", "?", "?|", "?&", "@@", "@?", "@@"}[o]
 }
 
 // Fixes reports whether the condition leaves single values of the key, so that the

@@ -63,9 +63,10 @@ func (x *expander) expand(n logical.Node) logical.Node {
 		all.Pruning = &tree
 		return nil
 	}}
+	within := timesOfLeaves(&tree)
 	tree.EachMatch(&eval, func(leaf *physical.PartitionTree) {
 		leaf.Leaf = len(all.All)
-		all.All, all.In = append(all.All, scanPartition(s, leaf.Table, partitions)), append(all.In, ids)
+		all.All, all.In = append(all.All, scanPartition(s, leaf.Table, within[leaf.Table], partitions)), append(all.In, ids)
 	})
 	switch len(all.All) {
 	case 0:
@@ -93,6 +94,29 @@ func (x *expander) constant(e expr.Expr) (vector.Datum, bool) {
 	return d, err == nil
 }
 
+// timesOfLeaves returns the bounds of the partitions that hold a range of their own time column.
+func timesOfLeaves(tree *physical.PartitionTree) map[*schema.Table][]physical.Bound {
+	within := map[*schema.Table][]physical.Bound{}
+	tree.Walk(func(parent *physical.PartitionTree) {
+		if len(parent.Keys) != 1 || parent.Bounds.Strategy != schema.ByRange || !span.Instants(parent.Keys[0].Type().ID) {
+			return
+		}
+		key, isColumn := parent.Keys[0].(expr.Column)
+		for _, e := range parent.Bounds.Entries {
+			leaf := parent.Children[e.Child].Table
+			if !isColumn || leaf.Time < 0 || leaf.Columns[leaf.Time].Name != tree.Table.Columns[key.Index].Name {
+				continue
+			}
+			for i, op := range [...]physical.BoundOp{physical.AtLeast, physical.Less} {
+				if d, ok := parent.Bounds.FirstValue([...]string{e.Low, e.High}[i]); ok {
+					within[leaf] = append(within[leaf], physical.Bound{Op: op, Value: expr.Const{Value: d, T: key.T}})
+				}
+			}
+		}
+	})
+	return within
+}
+
 func columnsByOrdinal(s *logical.Scan) map[int]expr.Expr {
 	columns := make(map[int]expr.Expr, len(s.Out))
 	for i, c := range s.Out {
@@ -102,8 +126,8 @@ func columnsByOrdinal(s *logical.Scan) map[int]expr.Expr {
 }
 
 // scanPartition returns the rows that the scan of a partitioned table has in one partition.
-func scanPartition(parent *logical.Scan, leaf *schema.Table, partitions Partitions) logical.Node {
-	s := &logical.Scan{Table: leaf, Alias: parent.Alias, Sample: parent.Sample}
+func scanPartition(parent *logical.Scan, leaf *schema.Table, within []physical.Bound, partitions Partitions) logical.Node {
+	s := &logical.Scan{Table: leaf, Within: within, Alias: parent.Alias, Sample: parent.Sample}
 	p := &logical.Project{Input: s, Out: parent.Out}
 	ordinals, tableOID := parent.Table.OrdinalsIn(leaf), map[int]expr.Expr{}
 	for i, c := range parent.Out {

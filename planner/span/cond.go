@@ -257,7 +257,12 @@ func (k Column) termCond(f expr.Expr) (c physical.KeyCond, ok bool) {
 		if c.Op = physical.KeyOverlaps; !k.is(key) {
 			key, value = value, key
 		}
+	case "@?":
+		c.Op = physical.KeyHasPath
 	case "@@":
+		if c.Op = physical.KeyMatchesPath; k.Type.ID == types.JSONB {
+			break
+		}
 		if key.Type().ID == types.TSQuery {
 			key, value = value, key
 		}

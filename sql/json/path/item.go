@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/dejaq/fasti/kv/decimal"
+	"github.com/dejaq/fasti/sql/json"
 )
 
 // Kind is what an item is.
@@ -129,3 +130,6 @@ type Path struct {
 
 // isPredicate reports whether an item gives a truth value.
 func (it *Item) isPredicate() bool { return it.Next == nil && it.Kind >= And && it.Kind <= Exists }
+
+// Number returns the value of an item of the kind Number.
+func (it *Item) Number() json.Value { return numberOf(it.Num) }
