@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -301,6 +302,10 @@ func (g *workGenerator) isKnownGap() bool {
 		return true
 	case g.layout.key == "" && severalTimes.MatchString(s.sql):
 		return true
+	case g.layout.name == "range partitions" && byTime.MatchString(s.sql) && locksRows.MatchString(s.sql) &&
+		!slices.Contains(g.setup, "CREATE INDEX ON work.work_t (at)"):
+		// PostgreSQL reads all entries of the partition too, but from an index with so few pages that they count as few rows.
+		return true
 	default: // without statistics, the planner has to guess which of two keys leaves fewer rows
 		return g.state == "fresh" && (g.isPage && twoKeys.MatchString(s.sql) || s.kind == "page of DISTINCT" || s.kind == "page of groups" || twoConditions.MatchString(s.kind))
 	}
@@ -308,6 +313,8 @@ func (g *workGenerator) isKnownGap() bool {
 
 var (
 	twoKeys       = regexp.MustCompile(`t\.(state|grp) = `)
+	byTime        = regexp.MustCompile(`\bt\.at (=|IN|>|BETWEEN)`)
+	locksRows     = regexp.MustCompile(`\b(UPDATE|DELETE|FOR SHARE)\b`)
 	twoConditions = regexp.MustCompile(`^(group|OR of columns) of`)
 	severalArms   = regexp.MustCompile(`^(OR|IN|ranges|pairs|optional) of`)
 	severalTimes  = regexp.MustCompile(`t\.at(\) IN| BETWEEN .* OR )|OR t\.at = `)

@@ -74,7 +74,11 @@ func TestDivideRange(t *testing.T) {
 			}
 			rest := first.divide(desc)
 			require.NotNil(t, rest)
-			require.LessOrEqual(t, len(first.all), nearShards)
+			require.LessOrEqual(t, len(first.all), firstNearShards)
+			second := rest
+			rest = second.divide(desc)
+			require.NotNil(t, rest)
+			require.LessOrEqual(t, len(second.all), firstNearShards*nearGrowth)
 			found := func(f *seeks, shard int32, v int64) bool {
 				key := keys.AppendEnd(slices.Concat(whole.from[:whole.ends[0]], encode(x, v)))
 				k := &f.ranges[0]
@@ -82,7 +86,8 @@ func TestDivideRange(t *testing.T) {
 			}
 			for i := range int32(shards) {
 				for v := int64(10 * i); v < int64(10*i+perShard); v++ {
-					require.NotEqual(t, found(&first, i, v), found(rest, i, v), "value %d of shard %d", v, i)
+					parts := slices.DeleteFunc([]*seeks{&first, second, rest}, func(f *seeks) bool { return !found(f, i, v) })
+					require.Len(t, parts, 1, "value %d of shard %d", v, i)
 				}
 			}
 		}
