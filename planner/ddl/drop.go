@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -292,7 +293,8 @@ func (b *binder) drop(s *ast.Drop) (*bound.Statement, error) {
 			}
 			d.target(o.ID, d.b.DescribeObject(o))
 		case s.IfExists && isMissing(err):
-			skipped = append(skipped, err.(*sqlerr.Error).Message+", skipping")
+			missing, _ := errors.AsType[*sqlerr.Error](err) // isMissing has found its SQLSTATE
+			skipped = append(skipped, missing.Message+", skipping")
 		default:
 			return nil, resolve.WithoutPosition(err)
 		}
