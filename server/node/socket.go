@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/socket"
 )
 
 // listenSocket listens in a directory on the Unix socket where libpq, told the directory as its
@@ -96,7 +97,7 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 		<-l.slots
 		return nil, err
 	}
-	return &limitedConn{Conn: c, release: sync.OnceFunc(func() { <-l.slots })}, nil
+	return &limitedConn{Conn: socket.Wrap(c), release: sync.OnceFunc(func() { <-l.slots })}, nil
 }
 
 func (l *limitedListener) Close() error {

@@ -12,6 +12,8 @@ import (
 	"net"
 	"slices"
 	"sync"
+
+	"github.com/dejaq/fasti/server/socket"
 )
 
 // Keyring has the TLS configurations for a node's Secrets, and knows the connections that were made
@@ -146,7 +148,7 @@ func AuthenticatedBy(state *tls.ConnectionState) string {
 // handshake secures c and tracks it until it is closed. side is tls.Client or tls.Server. After an
 // error c is closed.
 func (k *Keyring) handshake(ctx context.Context, c net.Conn, side func(net.Conn, *tls.Config) *tls.Conn, config *tls.Config) (*tls.Conn, error) {
-	tracked := &trackedConn{Conn: c, keyring: k}
+	tracked := &trackedConn{Conn: socket.Wrap(c), keyring: k}
 	secured := side(tracked, config)
 	if err := secured.HandshakeContext(ctx); err != nil {
 		_ = c.Close()

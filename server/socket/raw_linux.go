@@ -1,0 +1,104 @@
+//go:build !race
+
+package socket
+
+import (
+	"io"
+	"net"
+	"os"
+	"sync"
+	"syscall"
+	"unsafe"
+)
+
+// maxTransfer bounds the bytes of one system call, because the garbage collector cannot stop a
+// goroutine during a raw one.
+const maxTransfer = 256 << 10
+
+// Wrap returns a connection with cheaper reads and writes, or c itself if that is not a socket.
+func Wrap(c net.Conn) net.Conn {
+	socket, ok := c.(syscall.Conn)
+	if !ok {
+		return c
+	}
+	raw, err := socket.SyscallConn()
+	if err != nil {
+		return c
+	}
+	wrapped := &conn{Conn: c}
+	wrapped.in.init(syscall.SYS_READ, "read", raw.Read)
+	wrapped.out.init(syscall.SYS_WRITE, "write", raw.Write)
+	return wrapped
+}
+
+type conn struct {
+	net.Conn
+	in, out direction
+}
+
+// direction has the arguments and results of the current read or write, so that none allocates a closure.
+type direction struct {
+	trap uintptr
+	name string
+	// poll calls attempt, and again whenever the socket has become ready, until it returns true.
+	poll    func(attempt func(fd uintptr) bool) error
+	attempt func(fd uintptr) bool
+
+	mu     sync.Mutex // held during a Read or Write
+	buffer []byte
+	count  int
+	errno  syscall.Errno
+}
+
+func (d *direction) init(trap uintptr, name string, poll func(func(uintptr) bool) error) {
+	d.trap, d.name, d.poll, d.attempt = trap, name, poll, d.call
+}
+
+func (d *direction) call(fd uintptr) (isDone bool) {
+	for {
+		n, _, errno := syscall.RawSyscall(d.trap, fd, uintptr(unsafe.Pointer(&d.buffer[0])), uintptr(len(d.buffer)))
+		if errno != syscall.EINTR {
+			d.count, d.errno = int(n), errno
+			return errno != syscall.EAGAIN
+		}
+	}
+}
+
+// transfer reads or writes the beginning of b, which is not empty. The caller holds d.mu.
+func (c *conn) transfer(d *direction, b []byte) (int, error) {
+	d.buffer = b[:min(len(b), maxTransfer)]
+	err := d.poll(d.attempt)
+	d.buffer = nil
+	switch {
+	case err != nil:
+		return 0, err
+	case d.errno != 0:
+		local := c.LocalAddr()
+		return 0, &net.OpError{Op: d.name, Net: local.Network(), Source: local, Addr: c.RemoteAddr(), Err: os.NewSyscallError(d.name, d.errno)}
+	}
+	return d.count, nil
+}
+
+// Read implements net.Conn.
+func (c *conn) Read(b []byte) (int, error) {
+	if len(b) == 0 {
+		return c.Conn.Read(b)
+	}
+	c.in.mu.Lock()
+	defer c.in.mu.Unlock()
+	n, err := c.transfer(&c.in, b)
+	if n == 0 && err == nil {
+		err = io.EOF
+	}
+	return n, err
+}
+
+// Write implements net.Conn.
+func (c *conn) Write(b []byte) (written int, err error) {
+	c.out.mu.Lock()
+	defer c.out.mu.Unlock()
+	for n := 0; written < len(b) && err == nil; written += n {
+		n, err = c.transfer(&c.out, b[written:])
+	}
+	return written, err
+}
