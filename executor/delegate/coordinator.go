@@ -23,6 +23,8 @@ type remote struct {
 	// decoder is nil until the result has arrived.
 	decoder *vector.BlockDecoder
 	result  result
+	// isSmall says that the decoder holds on to little memory, so the plan may keep it for its next run.
+	isSmall bool
 }
 
 // Operator returns an operator that delegates the plan, as txn.BeginProvisional has asked for. version is
@@ -51,7 +53,12 @@ func (r *remote) Next() (*vector.Batch, error) {
 	return r.decoder.Decode(block)
 }
 
-func (r *remote) Close() error { return nil }
+func (r *remote) Close() error {
+	if r.isSmall {
+		r.plan.decoder, r.isSmall = r.decoder, false
+	}
+	return nil
+}
 
 // RowsAffected implements op.Affected.
 func (r *remote) RowsAffected() int64 { return r.result.affected }
@@ -63,16 +70,20 @@ func (r *remote) run() error {
 		encoded, wrote, err = r.send(true)
 	}
 	if err != nil {
-		p.staysHere = reasonOf(err) == reasonNever
+		p.staysHere, p.wasQuick = reasonOf(err) == reasonNever, false
 		return err
 	}
-	p.wroteNothing = !wrote
 	if r.result, err = decodeResult(encoded); err != nil {
 		return err
 	}
+	p.wroteNothing, p.wasQuick = !wrote, r.result.wasQuick
 	r.q.Rows.AddRemote(r.result.examined)
 	for _, c := range r.result.changes {
 		r.q.Rows.AddChanges(c)
+	}
+	r.isSmall = len(encoded) <= maxKeptResult
+	if r.decoder, p.decoder = p.decoder, nil; r.decoder != nil {
+		return nil
 	}
 	fields := p.node.Fields()
 	kinds := make([]vector.Kind, len(fields))
@@ -102,8 +113,13 @@ func (r *remote) send(withPlan bool) (result []byte, wrote bool, err error) {
 		BatchRows: q.BatchRows, MemoryLimit: q.Memory.Limit(), WorkMem: q.WorkMem,
 	})
 	w.Int(q.Spool.Limit())
+	isQuery := len(p.Footprint.Written) == 0
+	if isQuery && p.wasQuick {
+		result, err = txn.DelegateQuery(q.Go, r.txn, w.B)
+		return result, false, err
+	}
 	// A consumer that has found its queue empty will probably do so again.
-	return txn.Delegate(q.Go, r.txn, w.B, p.wroteNothing || len(p.Footprint.Written) == 0)
+	return txn.Delegate(q.Go, r.txn, w.B, p.wroteNothing || isQuery)
 }
 
 func reasonOf(err error) byte {
@@ -118,10 +134,12 @@ type result struct {
 	blocks             [][]byte
 	affected, examined int64
 	changes            []op.TableChanges
+	// wasQuick says that the job has taken less than maxQuickRun at its site.
+	wasQuick bool
 }
 
 // writeCounts appends what follows the blocks of a result.
-func writeCounts(w *wire.Writer, affected int64, counts *op.RowCounts) {
+func writeCounts(w *wire.Writer, affected int64, counts *op.RowCounts, wasQuick bool) {
 	examined, changes := counts.Take()
 	w.Bool(false)
 	w.Int(affected)
@@ -132,6 +150,7 @@ func writeCounts(w *wire.Writer, affected int64, counts *op.RowCounts) {
 		w.Len(c.Updated)
 		w.Len(c.Deleted)
 	})
+	w.Bool(wasQuick)
 }
 
 func decodeResult(encoded []byte) (x result, err error) {
@@ -149,5 +168,6 @@ func decodeResult(encoded []byte) (x result, err error) {
 	x.changes = wire.ReadList(r, func() op.TableChanges {
 		return op.TableChanges{Table: route.ReadTableID(r), Inserted: count(), Updated: count(), Deleted: count()}
 	})
+	x.wasQuick = r.Bool()
 	return x, r.Done()
 }

@@ -108,7 +108,7 @@ func encodedResult() []byte {
 	counts := new(op.RowCounts)
 	counts.AddRead(3)
 	counts.AddChanges(op.TableChanges{Table: 5, Updated: 1})
-	writeCounts(&w, 1, counts)
+	writeCounts(&w, 1, counts, true)
 	return w.B
 }
 
@@ -118,7 +118,7 @@ func TestResult(t *testing.T) {
 	got, err := decodeResult(encoded)
 	require.NoError(t, err)
 	require.Len(t, got.blocks, 1)
-	require.Equal(t, result{got.blocks, 1, 3, []op.TableChanges{{Table: 5, Updated: 1}}}, got)
+	require.Equal(t, result{got.blocks, 1, 3, []op.TableChanges{{Table: 5, Updated: 1}}, true}, got)
 	for n := range encoded {
 		_, err := decodeResult(encoded[:n])
 		require.Error(t, err, "%d bytes", n)

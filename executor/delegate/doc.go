@@ -13,9 +13,10 @@
 //	job      protocol, version, SHA-256 of the encoded plan, that plan or nothing, the options of
 //	         fragment.WriteOptions, the limit of temporary files
 //	result   for each batch: true, and a block of the column stream; then false, the rows affected,
-//	         the rows examined, and the changed rows of each table
+//	         the rows examined, the changed rows of each table, and whether the run was quick
 //
 // A site keeps plans and their operators by that hash, so a prepared statement sends its plan only once.
+// A query whose last run was quick travels in a batch with other such queries (txn.DelegateQuery).
 //
 // A site reports no SQL errors and no notices. It declines the statement instead, and the coordinator
 // runs it again as an ordinary one.

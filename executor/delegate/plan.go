@@ -6,6 +6,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
@@ -15,6 +16,7 @@ const (
 	protocol       = 1
 	maxPlanBytes   = 64 << 10
 	maxResultBytes = 1 << 20
+	maxKeptResult  = 1 << 10
 )
 
 // The reasons of a *txn.DeclinedError.
@@ -38,6 +40,10 @@ type Plan struct {
 	hash planHash
 	// wroteNothing is true if its last run did.
 	wroteNothing bool
+	// wasQuick is true if its last run was. A query then shares its messages with others.
+	wasQuick bool
+	// decoder is that of the last run, or nil. A new one would be the largest allocation of a read by key.
+	decoder *vector.BlockDecoder
 }
 
 // Analyze returns nil if a plan does not qualify.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/dejaq/fasti/executor"
 	"github.com/dejaq/fasti/executor/compute"
@@ -23,6 +24,9 @@ const (
 	maxIdle  = 256
 	// maxIdleText is how many bytes of text a job may have had whose operators are kept. They hold on to some.
 	maxIdleText = 64 << 10
+	// The queries of a batch run one after the other. That is faster than sending each by itself only if
+	// they take less than maxQuickRun, which excludes most that wait for the disk.
+	maxQuickRun = 250 * time.Microsecond
 )
 
 var errNotice = errors.New("the statement has a notice for its client")
@@ -158,7 +162,7 @@ func (s *Site) keep(p *sitePlan, o *operators) {
 func (j *job) Footprint() *txn.Footprint { return &j.plan.Footprint }
 
 func (j *job) Run(ctx context.Context, t *txn.Txn, dst []byte) ([]byte, error) {
-	resources := j.site.Resources
+	resources, began := j.site.Resources, time.Now()
 	if c := resources.Counters; c != nil {
 		c.Total.Add(1)
 		c.Running.Add(1)
@@ -193,7 +197,7 @@ func (j *job) Run(ctx context.Context, t *txn.Txn, dst []byte) ([]byte, error) {
 	case hasNotice.Load():
 		return nil, errNotice
 	}
-	writeCounts(&w, executor.RowsAffected(o.root), q.Rows)
+	writeCounts(&w, executor.RowsAffected(o.root), q.Rows, time.Since(began) < maxQuickRun)
 	if op.CanReuse(o.root) && !t.Outdated() && int64(j.bytes)+q.Text.Used() <= maxIdleText {
 		if len(w.B) > maxIdleText {
 			o.encoder = vector.BlockEncoder{} // it refers to the last batch

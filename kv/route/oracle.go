@@ -77,6 +77,8 @@ func (r *Router) NewOracle(o OracleOptions) *Oracle {
 		r.Handle(Reading(methodStamp), oracle.serve),
 		r.Handle(Reading(methodStampWitnessed), oracle.serveWitnessed),
 		r.opts.Mux.Handle(methodWitnesses, oracle.serveWitnesses),
+		r.opts.Mux.Handle(methodCallWithStamp, oracle.serveCallWithStamp),
+		r.opts.Mux.Handle(methodCallWithWitness, oracle.serveCallWithWitness),
 	}
 	return oracle
 }

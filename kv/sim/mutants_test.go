@@ -410,6 +410,12 @@ var allMutants = []struct {
 	{"a site reads at a timestamp that is newer than its metadata", provisionalScenarios, []edit{
 		{"kv/txn/delegate.go", "own, db.opts.Cluster.View()))", "own, db.opts.Cluster.View()) && false)"},
 	}},
+	{"a query in a batch does not confirm its metadata", provisionalScenarios, []edit{
+		{"kv/txn/delegate_batch.go", "!db.isCurrent(&d.p.basis, view) || ", "view == nil || "},
+	}},
+	{"a manager takes any answer of a site for a witness", provisionalScenarios, []edit{
+		{"kv/route/with_call.go", "return witnesses[0]", "return replica.Witness{Replica: witnesses[0].Replica, Term: system.Serving()}"},
+	}},
 	{"a lost answer counts as a refusal", provisionalScenarios, []edit{
 		{"kv/txn/delegate.go", "case errors.Is(err, wire.ErrUnreachable):", "default:"},
 	}},

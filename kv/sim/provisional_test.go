@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -82,6 +83,9 @@ func (j *job) Run(ctx context.Context, x *txn.Txn, dst []byte) ([]byte, error) {
 	return w.B, nil
 }
 
+// A readAll travels in a batch if its row, which it ignores otherwise, is a multiple of batchedRow.
+const batchedRow = 3
+
 // outcomeOf is what the client of an autocommit statement hears, and how the statement has run.
 type outcomeOf struct {
 	err                        error
@@ -110,6 +114,8 @@ func (w *world) autocommitFailing(n *node, a action, row byte, fail func() error
 		o.isDelegated, o.err = txn.BeginProvisional(ctx, x, b.roles.catalog.View().DefinitionsRev(), &j.footprint, true)
 		switch o.isProvisional = txn.IsProvisional(x); {
 		case o.err != nil:
+		case o.isDelegated && a == readAll && row%batchedRow == 0:
+			result, o.err = txn.DelegateQuery(ctx, x, j.encode())
 		case o.isDelegated:
 			result, _, o.err = txn.Delegate(ctx, x, j.encode(), a != write && row%2 == 0)
 		default:
@@ -155,7 +161,7 @@ func TestProvisionalScenarios(t *testing.T) {
 		w.startWithRows()
 		for _, scenario := range []func(troupe){
 			troupe.seesLastCommit, troupe.preparedCommit, troupe.lateRequest, troupe.failureAfterCommit, troupe.newTerm,
-			troupe.deposedLeader, troupe.deposedSite, troupe.changedCatalog, troupe.changedShards,
+			troupe.sharedBatches, troupe.deposedLeader, troupe.deposedSite, troupe.deposedManager, troupe.changedCatalog, troupe.changedShards,
 		} {
 			scenario(w.newTroupe())
 		}
@@ -252,25 +258,30 @@ func (c troupe) newTerm() {
 	require.False(c.t, o.isProvisional && !o.isDelegated)
 }
 
+// Concurrent queries share batches, of which some are full. Each sees the commit that preceded it (S1).
+func (c troupe) sharedBatches() {
+	for _, n := range []*node{c.follower, c.heir} {
+		var clients sync.WaitGroup
+		for i := range 20 {
+			clients.Go(func() {
+				if i%4 == 0 {
+					c.autocommit(c.leader, write, byte(i/4))
+				}
+				c.autocommit(n, readAll, batchedRow)
+			})
+		}
+		clients.Wait()
+	}
+}
+
 // whileDeposed makes the heir the leader and lets it change a row. It then runs a statement while the old
 // leader has heard nothing of that.
 func (w *world) whileDeposed(statement func(troupe)) {
 	for range 20 {
 		c := w.newTroupe()
-		silence := func(g schema.GroupID, m *replica.Message) bool {
-			if g == c.group.ID() && m.GetType().String() == "MsgTimeoutNow" {
-				c.group.SetSilent(true)
-			}
-			return false
-		}
-		w.net.drops.Store(&silence)
-		ctx, cancel := context.WithTimeout(w.t.Context(), 10*time.Millisecond)
-		_ = c.group.Transfer(ctx, c.heirID) // it never hears that it has succeeded
-		cancel()
-		time.Sleep(10 * time.Millisecond)
+		w.deposeSilently(c.group, c.heirID)
 		isArranged := c.heir.up().leads(c.group.ID()) != nil &&
 			w.transactAt(c.heir, txn.ReadCommitted, true, writeRow(1)) == committed && c.group.Serving() == c.term
-		w.net.drops.Store(nil)
 		if isArranged {
 			statement(c)
 		}
@@ -279,6 +290,52 @@ func (w *world) whileDeposed(statement func(troupe)) {
 		}
 	}
 	w.t.Fatal("the old leader always notices too soon")
+}
+
+// deposeSilently hands a group over, and silences its old leader before that hears of the new term.
+func (w *world) deposeSilently(g *replica.Group, heir uint64) {
+	silence := func(id schema.GroupID, m *replica.Message) bool {
+		if id == g.ID() && m.GetType().String() == "MsgTimeoutNow" {
+			g.SetSilent(true)
+		}
+		return false
+	}
+	w.net.drops.Store(&silence)
+	defer w.net.drops.Store(nil)
+	ctx, cancel := context.WithTimeout(w.t.Context(), 10*time.Millisecond)
+	defer cancel()
+	_ = g.Transfer(ctx, heir) // it never hears that it has succeeded
+	time.Sleep(10 * time.Millisecond)
+}
+
+// A deposed manager gives no timestamp with a call, whether it makes the call or answers it (S4).
+func (c troupe) deposedManager() {
+	const method = "test.echo"
+	for _, n := range c.nodes {
+		defer n.up().roles.router.Mux().Handle(method, func(_ context.Context, request []byte) ([]byte, error) { return request, nil })()
+	}
+	for _, managerCalls := range []bool{true, false} {
+		c.settle()
+		replicas, _ := c.members(schema.SystemGroup)
+		old, heir := replicas[0], replicas[1]
+		caller, callee := old.id, heir.id
+		if !managerCalls { // a node without a replica still takes the old manager for the leader
+			outsider := slices.IndexFunc(c.nodes, func(n *node) bool { return n.up().host.Group(schema.SystemGroup) == nil })
+			caller, callee = c.nodes[outsider].id, old.id
+		}
+		ctx, cancel := context.WithTimeout(c.t.Context(), time.Second)
+		oracle := c.node(caller).up().roles.oracle
+		_, _, err := oracle.Now(ctx, 1)
+		require.NoError(c.t, err)
+		c.deposeSilently(old.Group, heir.Replica())
+		newer, _, err := c.node(heir.id).up().roles.oracle.Now(ctx, 1)
+		require.NoError(c.t, err)
+		if ts, _, _, err := oracle.NowWithCall(ctx, ctx, callee, method, []byte("request")); err == nil {
+			require.Greater(c.t, ts, newer)
+		}
+		cancel()
+		old.SetSilent(false)
+	}
 }
 
 // A deposed leader answers nothing: no rows, no error, and no ordinary query either (S1).
@@ -302,11 +359,11 @@ func (c troupe) deposedLeader() {
 // A site confirms its term too. A node without a replica of the group keeps sending to the old leader.
 func (c troupe) deposedSite() {
 	outsider := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n != c.leader && n != c.follower && n != c.heir })]
-	for range 3 { // its last statement tells it who leads
+	for _, row := range []byte{1, batchedRow, 1, batchedRow} { // its last statement tells it who leads
 		c.newTroupe()
 		c.autocommit(outsider, readAll, 1)
 		c.autocommit(outsider, readAll, 1)
-		c.whileDeposed(func(c troupe) { c.autocommit(outsider, readAll, 1) })
+		c.whileDeposed(func(c troupe) { c.autocommit(outsider, readAll, row) })
 	}
 }
 
@@ -344,7 +401,7 @@ func (c troupe) changedCatalog() {
 		c.refusedAfter(change, c.follower, insert, row)
 	}
 	// The site has not heard of the change either, so it cannot notice it for the coordinator.
-	for _, row := range []byte{1, 2} {
+	for _, row := range []byte{1, 2, batchedRow} {
 		c = c.newTroupe()
 		c.net.stall(c.leader.id, 300*time.Millisecond)
 		c.refusedAfter(change, c.follower, readAll, row)

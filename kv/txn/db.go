@@ -239,6 +239,7 @@ type DB struct {
 	validation readset.Env
 
 	spareTables sync.Pool // of *table
+	queryQueues sync.Map  // schema.NodeID → *queryQueue
 	resolver    resolver
 	states      stateKeeper
 	sealer      *seal.Sealer

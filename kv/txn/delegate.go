@@ -87,21 +87,13 @@ func Delegate(ctx context.Context, t *Txn, job []byte, expectsNoWrite bool) (res
 	if d.mayCommit {
 		t.register()
 	}
-	w := wire.Writer{B: make([]byte, 0, 64+len(job))}
-	p.group.WriteTarget(&w)
-	w.Raw(t.id[:])
-	w.Uint(uint64(t.Session))
-	w.Uint(uint64(d.attempt))
-	w.Int(p.basis.Definitions)
-	w.Int(p.footprint.shardsRev(t.view))
-	w.Raw(job)
 	watched, cancel := context.WithCancelCause(wire.Brief(ctx))
 	d.cancel, d.unwatch = cancel, p.group.Watch(watched, node, cancel)
 	p.delegation = d
 
 	var confirmation error
 	isConfirmed := false
-	if d.stream, err = db.Network().Stream(watched, node, methodDelegate, w.B); err == nil {
+	if d.stream, err = db.Network().Stream(watched, node, methodDelegate, d.request(job)); err == nil {
 		if expectsNoWrite { // the oracle answers while the site works
 			confirmation, isConfirmed = d.confirm(ctx), true
 		}
@@ -119,6 +111,20 @@ func Delegate(ctx context.Context, t *Txn, job []byte, expectsNoWrite bool) (res
 		confirmation = d.confirm(ctx)
 	}
 	return result[1:], false, confirmation
+}
+
+// request encodes the statement for runDelegated.
+func (d *delegation) request(job []byte) []byte {
+	p, t := d.p, d.p.t
+	w := wire.Writer{B: make([]byte, 0, 64+len(job))}
+	p.group.WriteTarget(&w)
+	w.Raw(t.id[:])
+	w.Uint(uint64(t.Session))
+	w.Uint(uint64(d.attempt))
+	w.Int(p.basis.Definitions)
+	w.Int(p.footprint.shardsRev(t.view))
+	w.Raw(job)
+	return w.B
 }
 
 // confirm checks the metadata of a statement that commits nothing. The site has confirmed its own term.
@@ -219,18 +225,31 @@ type Job interface {
 // ServeDelegated runs the statements that other nodes delegate to this one, until remove is called. open
 // decodes the argument of Delegate.
 func (db *DB) ServeDelegated(open func(job []byte) (Job, error)) (remove func()) {
-	return db.router.Mux().HandleExchange(methodDelegate, func(ctx context.Context, request []byte, pipe wire.Pipe) (last []byte, err error) {
-		defer db.sites.SurvivePanic(&err)
-		last, err = db.runDelegated(ctx, request, pipe, open)
-		if err == nil || errors.Is(err, ErrUnknown) {
-			return last, err
-		}
-		reply := []byte{replyDeclined, 0}
-		if declined, ok := errors.AsType[*DeclinedError](err); ok {
-			reply[1] = declined.Reason
-		}
-		return append(reply, err.Error()...), nil
+	mux := db.router.Mux()
+	removeSingle := mux.HandleExchange(methodDelegate, func(ctx context.Context, request []byte, pipe wire.Pipe) ([]byte, error) {
+		return db.serveDelegated(ctx, request, pipe, open)
 	})
+	removeBatch := mux.HandleExchange(methodDelegateBatch, func(ctx context.Context, request []byte, _ wire.Pipe) ([]byte, error) {
+		return db.serveBatch(ctx, request, open)
+	})
+	return func() {
+		removeSingle()
+		removeBatch()
+	}
+}
+
+// serveDelegated runs a statement, and returns its last reply. pipe is nil for a query of a batch.
+func (db *DB) serveDelegated(ctx context.Context, request []byte, pipe wire.Pipe, open func([]byte) (Job, error)) (last []byte, err error) {
+	defer db.sites.SurvivePanic(&err)
+	last, err = db.runDelegated(ctx, request, pipe, open)
+	if err == nil || errors.Is(err, ErrUnknown) {
+		return last, err
+	}
+	reply := []byte{replyDeclined, 0}
+	if declined, ok := errors.AsType[*DeclinedError](err); ok {
+		reply[1] = declined.Reason
+	}
+	return append(reply, err.Error()...), nil
 }
 
 // runDelegated returns the last message of the stream. After any error but ErrUnknown nothing is committed.
@@ -253,7 +272,7 @@ func (db *DB) runDelegated(ctx context.Context, request []byte, pipe wire.Pipe, 
 	if err := p.beginVisit(ctx, definitions, shardsRev); err != nil {
 		return nil, err
 	}
-	result, err := job.Run(ctx, t, []byte{replyRead})
+	result, err := job.Run(ctx, t, append(make([]byte, 0, 512), replyRead))
 	switch {
 	case err != nil:
 		return nil, err
@@ -262,6 +281,8 @@ func (db *DB) runDelegated(ctx context.Context, request []byte, pipe wire.Pipe, 
 	case t.buffered.Bytes() == 0:
 		// The witness is from after the statement began, like the coordinator's check of the metadata.
 		return result, p.confirmTerm(replica.WithWitness(ctx, id, witness))
+	case pipe == nil:
+		return nil, errors.New("a statement of a batch must not write")
 	}
 	result[0] = replyCommitting
 	if err := pipe.Send(result); err != nil {

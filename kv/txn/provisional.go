@@ -268,14 +268,16 @@ func Confirm(ctx context.Context, t *Txn) error {
 // confirmBasis takes a timestamp, and checks a statement's metadata against the revision that comes with it.
 func (db *DB) confirmBasis(ctx context.Context, b *replica.Basis) (readerStamp, error) {
 	s, err := db.stampForReader(ctx, 1)
-	if err != nil {
-		return s, err
+	if err == nil && !db.isCurrent(b, s.view) {
+		err = errStale
 	}
+	return s, err
+}
+
+// isCurrent reports whether a statement's metadata is that of a view from awaitViews, and its coordinator lives.
+func (db *DB) isCurrent(b *replica.Basis, view *cluster.View) bool {
 	_, definitions := db.opts.Peers.Catalog()
-	if !liveness.IsCurrent(b, definitions, s.view) || db.opts.Peers.Registry.View().Dead(db.self()) {
-		return s, errStale
-	}
-	return s, nil
+	return liveness.IsCurrent(b, definitions, view) && !db.opts.Peers.Registry.View().Dead(db.self())
 }
 
 // confirmTerm returns nil if the leader from which the statement reads has not been deposed.

@@ -1,0 +1,191 @@
+package txn
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/dejaq/fasti/kv/internal/txnerr"
+	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// The messages of a delegated read by key cost several times as much as the read. So a coordinator has one
+// batch of such queries on its way to each site, and the queries that arrive meanwhile form the next one.
+// A batch takes one timestamp when it leaves. All its queries have begun by then, so the revision that comes
+// with that timestamp confirms the metadata of each.
+//
+// The request lists the requests of the queries, as for methodDelegate, and the response has the replies. An
+// empty reply tells a query to come again by itself.
+
+const methodDelegateBatch = "site.queries"
+
+const (
+	// A batch with maxBatchQueries queries or maxBatchBytes of requests leaves at once. A busy site thus
+	// gets several batches at a time, and can use several cores.
+	maxBatchQueries, maxBatchBytes = 16, 64 << 10
+	// batchTimeout is how long a query that has to wait, for a prepared transaction say, can delay the others.
+	batchTimeout = 100 * time.Millisecond
+)
+
+// queryQueue forms the batches for one site.
+type queryQueue struct {
+	inFlight chan struct{} // holds a token while a batch that was not full is on its way
+	mu       sync.Mutex
+	next     *queryBatch // takes queries until it leaves; nil if there are none
+}
+
+// queryBatch is one call. Its results may be read when done is closed.
+type queryBatch struct {
+	requests     [maxBatchQueries][]byte
+	count, bytes int
+
+	done    chan struct{}
+	replies [maxBatchQueries][]byte
+	rev     int64
+	err     error // of the oracle
+}
+
+// DelegateQuery is Delegate for a statement that writes and locks nothing, and is expected to take only
+// microseconds. It shares its messages and its confirmation with other such statements.
+func DelegateQuery(ctx context.Context, t *Txn, job []byte) ([]byte, error) {
+	p, db := t.provisional, t.db
+	oracle, isRouted := db.opts.Oracle.(*route.Oracle)
+	if node, err := p.group.Leader(ctx); err == nil && isRouted {
+		d := &delegation{p: p, node: node, attempt: t.lastStamp}
+		p.delegation = d
+		reply, rev, err := db.queriesFor(node).exchange(ctx, d.request(job), func(b *queryBatch) { d.sendBatch(ctx, oracle, b) })
+		switch {
+		case err != nil:
+			return nil, err
+		case len(reply) > 0 && reply[0] == replyRead:
+			return reply[1:], d.confirmAt(ctx, rev)
+		case len(reply) > 0:
+			return nil, d.decline(ctx, reply, nil)
+		}
+	}
+	result, _, err := Delegate(ctx, t, job, true)
+	return result, err
+}
+
+func (db *DB) queriesFor(site schema.NodeID) *queryQueue {
+	q, ok := db.queryQueues.Load(site)
+	if !ok {
+		q, _ = db.queryQueues.LoadOrStore(site, &queryQueue{inFlight: make(chan struct{}, 1)})
+	}
+	return q.(*queryQueue) //nolint:errcheck // the map holds only this type
+}
+
+// exchange adds a request to the next batch, and returns its reply and the batch's metadata revision.
+// It calls send if this caller is the one to send the batch.
+func (q *queryQueue) exchange(ctx context.Context, request []byte, send func(*queryBatch)) (reply []byte, rev int64, err error) {
+	b, position, isFull := q.join(request)
+	run := func() {
+		defer close(b.done)
+		send(b)
+	}
+	if isFull {
+		run()
+	}
+	for turn := q.inFlight; ; {
+		select {
+		case <-b.done:
+			return b.replies[position], b.rev, b.err
+		case <-ctx.Done():
+			return nil, 0, context.Cause(ctx)
+		case turn <- struct{}{}:
+			turn = nil
+			q.useTurn(b, run)
+		}
+	}
+}
+
+// join adds a request to the next batch. If that fills the batch, the caller has to send it.
+func (q *queryQueue) join(request []byte) (b *queryBatch, position int, isFull bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.next == nil {
+		q.next = &queryBatch{done: make(chan struct{})}
+	}
+	b, position = q.next, q.next.count
+	b.requests[position], b.count, b.bytes = request, b.count+1, b.bytes+len(request)
+	if isFull = b.count == maxBatchQueries || b.bytes >= maxBatchBytes; isFull {
+		q.next = nil
+	}
+	return b, position, isFull
+}
+
+// useTurn closes b to further queries and calls run, unless b has left already. It returns the token.
+func (q *queryQueue) useTurn(b *queryBatch, run func()) {
+	defer func() { <-q.inFlight }()
+	q.mu.Lock()
+	isWaiting := q.next == b
+	if isWaiting {
+		q.next = nil
+	}
+	q.mu.Unlock()
+	if isWaiting {
+		run()
+	}
+}
+
+// sendBatch makes the call of a batch that has the query of d. If the call fails or that query is
+// cancelled, the replies stay empty.
+func (d *delegation) sendBatch(ctx context.Context, oracle *route.Oracle, b *queryBatch) {
+	db := d.p.t.db
+	watched, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer d.p.group.Watch(watched, d.node, cancel)()
+	w := wire.Writer{B: make([]byte, 0, 4*maxBatchQueries+b.bytes)}
+	wire.WriteList(&w, b.requests[:b.count], w.Bytes)
+	ts, rev, response, err := oracle.NowWithCall(ctx, watched, d.node, methodDelegateBatch, w.B)
+	if err != nil {
+		if ctx.Err() == nil {
+			b.err = txnerr.FromGroup(err)
+		}
+		return
+	}
+	db.noteFresh(ts)
+	db.noteRev(rev)
+	b.rev = rev
+	r := wire.NewReader(response)
+	for i := range b.count {
+		b.replies[i] = r.Bytes()
+	}
+	if r.Done() != nil {
+		clear(b.replies[:])
+	}
+}
+
+// confirmAt is confirm with the revision of a timestamp that was requested after the statement had begun.
+func (d *delegation) confirmAt(ctx context.Context, rev int64) error {
+	db := d.p.t.db
+	view, err := db.awaitViews(ctx, rev)
+	if err == nil && (!db.isCurrent(&d.p.basis, view) || db.opts.Peers.Registry.View().Banned(d.node)) {
+		err = errStale
+	}
+	return err
+}
+
+// serveBatch runs the queries of a batch one after the other.
+func (db *DB) serveBatch(ctx context.Context, request []byte, open func([]byte) (Job, error)) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, batchTimeout)
+	defer cancel()
+	in, out := wire.NewReader(request), wire.Writer{B: make([]byte, 0, 2<<10)}
+	queries := wire.ReadList(in, in.Bytes)
+	if in.Done() != nil || len(queries) > maxBatchQueries {
+		return nil, wire.ErrCorrupt
+	}
+	for _, query := range queries {
+		var reply []byte
+		if ctx.Err() == nil {
+			reply, _ = db.serveDelegated(ctx, query, nil, open) // after an error there is no reply
+		}
+		if ctx.Err() != nil {
+			reply = nil
+		}
+		out.Bytes(reply)
+	}
+	return out.B, nil
+}
