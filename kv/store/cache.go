@@ -34,10 +34,11 @@ func (c *Cache) Close() {
 	c.blocks.Unref()
 }
 
-// memTable returns the most bytes of one memtable: when flushes lag, those of two stores may
-// take half of the cache.
+// memTable returns the most bytes of one memtable. When flushes lag, all memtables together take a
+// quarter of the cache, or up to half of a small one.
 func (c *Cache) memTable() uint64 {
-	return uint64(min(max(c.bytes/(4*memTables), memTableLeast), memTableMost))
+	usual, small := c.bytes/(4*memTables), min(c.bytes/(2*memTables), memTableSmall)
+	return uint64(min(max(usual, small, memTableLeast), memTableMost))
 }
 
 // shareStep is by how much a Share has to change before blocks make way or come back.

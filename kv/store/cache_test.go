@@ -16,7 +16,7 @@ func TestCacheBudget(t *testing.T) {
 	s, err := Open(Options{Dir: "s", FS: MemFS(), Cache: cache})
 	require.NoError(t, err)
 	defer s.Close()
-	require.EqualValues(t, size/16, s.opts.MemTableSize)
+	require.EqualValues(t, size/8, s.opts.MemTableSize)
 	value := make([]byte, 16<<10) // that nothing compresses
 	_, err = rand.Read(value)
 	require.NoError(t, err)

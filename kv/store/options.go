@@ -22,8 +22,8 @@ type Options struct {
 	// Cache is shared by the stores of a node; the caller closes it after them.
 	// Default: one of 256 MiB of the store's own.
 	Cache *Cache
-	// MemTableSize is the most bytes of one memtable. Default a sixteenth of the cache, 64 MiB
-	// at most. Tests make it small so that a few writes are flushed and compacted.
+	// MemTableSize is the most bytes of one memtable. Default a sixteenth of the cache, or up to an
+	// eighth of a small one, and 64 MiB at most. Tests make it small so that a few writes are flushed and compacted.
 	MemTableSize uint64
 	// Logger receives what Pebble says. Default: nothing.
 	Logger *slog.Logger
@@ -50,6 +50,12 @@ const (
 	ownCache      = 256 << 20
 	memTableLeast = 1 << 20
 	memTableMost  = 64 << 20
+	// A flush writes about ten files however small it is. So a memtable below memTableSmall gets twice its
+	// usual share of the cache.
+	memTableSmall = 4 << 20
+	// baseLevelLeast is the lowest limit for the level below level 0. Each compaction of level 0 rewrites
+	// that whole level if the keys are scattered, so it must not be much larger than what arrives.
+	baseLevelLeast = 16 << 20
 	// memTables bounds the memory that writers may run ahead of flushes.
 	memTables = 4
 	// A lookup that misses the cache reads and decompresses a whole block, and an index block before it.
@@ -114,7 +120,7 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 	p.DisableWAL = true
 	p.L0CompactionThreshold = l0Compact
 	// The level below L0 can take one compaction of L0 without passing it on at once.
-	p.LBaseMaxBytes = int64(max(o.MemTableSize*l0Compact/2, memTableMost))
+	p.LBaseMaxBytes = int64(max(o.MemTableSize*l0Compact/2, baseLevelLeast))
 	p.Experimental.NumDeletionsThreshold = denseDeletions
 	p.Experimental.TombstoneDenseCompactionThreshold = denseShare
 	p.Experimental.SpanPolicyFunc = s.busy.fileEnd
