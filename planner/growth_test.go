@@ -96,7 +96,7 @@ func TestNestingIsLimited(t *testing.T) {
 	}
 }
 
-// Planning a DROP TABLE does not examine the other tables, as its allocations show.
+// Planning a DROP TABLE does not examine the other tables or their objects, as its allocations show.
 func TestDropLeavesOtherTablesAlone(t *testing.T) {
 	const tables = 1000
 	o := Options{Catalog: &testCatalog{tables: map[string]*schema.Table{}}}
@@ -109,6 +109,10 @@ func TestDropLeavesOtherTablesAlone(t *testing.T) {
 		x := create.Table.Clone()
 		x.ID, x.Name, x.Version = catalog.FirstTableID+schema.TableID(i), "t"+strconv.Itoa(i), 1
 		change.Tables = append(change.Tables, x)
+		id := schema.ObjectID(x.ID)
+		change.Objects = append(change.Objects,
+			&schema.Object{ID: id + tables, Kind: schema.SequenceObject, Namespace: "public", Name: x.Name + "_seq", Sequence: &schema.Sequence{OwnerTable: id}},
+			&schema.Object{ID: id + 2*tables, Kind: schema.ViewObject, Namespace: "public", Name: x.Name + "_view", View: &schema.View{Text: "SELECT 1"}})
 	}
 	o.View, err = new(catalog.View).With(&change)
 	require.NoError(t, err)

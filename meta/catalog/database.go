@@ -56,8 +56,18 @@ func PublicSchema(id, database schema.ObjectID) *schema.Object {
 }
 
 // IsShared reports whether every database shows the object: a role, a database or a virtual schema.
-func IsShared(o *schema.Object) bool {
-	return o.Kind.Shared() || o.Kind == schema.NamespaceObject && isVirtual(o.Name)
+func IsShared(o *schema.Object) bool { return isSharedName(o.Kind, o.Name) }
+
+func isSharedName(kind schema.ObjectKind, name string) bool {
+	return kind.Shared() || kind == schema.NamespaceObject && isVirtual(name)
+}
+
+// homeDatabase returns the database under which a name is listed, which is 0 for a shared object.
+func homeDatabase(kind schema.ObjectKind, database schema.ObjectID, name string) schema.ObjectID {
+	if database == 0 || isSharedName(kind, name) {
+		return 0
+	}
+	return database
 }
 
 // scopeCache holds the views that View.In has computed. Views with the same descriptors share it.
@@ -115,19 +125,27 @@ func (v *View) restrict(database schema.ObjectID) *View {
 	s := new(*v)
 	s.all, s.database = v, database
 	s.isDropped = !v.hasDatabase(database)
-	shows := func(o *schema.Object) bool { return IsShared(o) || !s.isDropped && o.Database == database }
-	// The tables and the definitions stay shared, and the lookups skip those of other databases.
+	// The descriptors and the definitions stay shared, and the lookups skip those of other databases.
 	s.listed = listTables(v.byName, func(id schema.ObjectID) bool { return !s.isDropped && id == database })
-	s.objectsByID = filter(v.objectsByID, func(e objectEntry) bool { return shows(e.object) })
-	s.objectsByName = filter(v.objects(), shows)
+	s.listedObjects = new(sync.Map)
 	return s
+}
+
+// shows reports whether a stored object can be found by its ID in this view.
+func (v *View) shows(o *schema.Object) bool {
+	return v.all == nil || !v.isDropped && o.Database == v.database || IsShared(o)
+}
+
+// lists is shows without the contents of dropped databases.
+func (v *View) lists(o *schema.Object) bool {
+	return v.shows(o) && (v.all != nil || IsShared(o) || v.hasDatabase(o.Database))
 }
 
 // listTables returns a function that lists the tables of the wanted databases. Few views are ever asked
 // for that list, and so it is made at the first call.
 func listTables(byName sortedList[*schema.Table], isWanted func(database schema.ObjectID) bool) func() []*schema.Table {
 	return sync.OnceValue(func() []*schema.Table {
-		all := slices.Concat(byName.chunks...)
+		all := slices.AppendSeq(make([]*schema.Table, 0, byName.length), byName.all)
 		var list []*schema.Table
 		for rest := all; len(rest) > 0; {
 			database := rest[0].Database
@@ -178,17 +196,13 @@ func (v *View) showsFixed(o *schema.Object) bool {
 
 // isUnused reports whether the catalog has never been changed.
 func (v *View) isUnused() bool {
-	return v.definitionsKeyRev == 0 && v.byID.length+len(v.objectsByID) == 0
+	return v.definitionsKeyRev == 0 && v.byID.length+v.objectsByID.length == 0
 }
 
 // list completes a view of all databases whose descriptors have changed. The lists leave out the
 // contents of dropped databases, so that no background work starts on them.
-func (v *View) list(old *View) {
-	v.scopes, v.identity = &scopeCache{}, new(byte)
-	isListed := func(o *schema.Object) bool { return IsShared(o) || v.hasDatabase(o.Database) }
-	if !v.patchObjects(old, isListed) {
-		v.objectsByName = filter(v.orderObjects(), isListed)
-	}
+func (v *View) list() {
+	v.scopes, v.identity, v.listedObjects = &scopeCache{}, new(byte), new(sync.Map)
 	exists := map[schema.ObjectID]bool{}
 	for _, o := range v.Objects(schema.DatabaseObject) {
 		exists[schema.StoredDatabase(o.ID)] = true
@@ -262,7 +276,7 @@ func (c *Catalog) PurgeDatabases(ctx context.Context) (storages []schema.TableID
 func (v *View) orphans() (drop []schema.ObjectID, storages []schema.TableID) {
 	const maxOps = etcd.MaxTxnOps / 2
 	ops := 0
-	for _, e := range v.objectsByID {
+	for e := range v.objectsByID.all {
 		if o := e.object; ops < maxOps && !o.Dropped && !IsShared(o) && !v.hasDatabase(o.Database) {
 			drop, ops = append(drop, o.ID), ops+3 // the descriptor, the name and a sequence's counters
 		}

@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"net/url"
 	"slices"
 	"strconv"
@@ -68,25 +69,57 @@ var fixed = func() []*schema.Object {
 // Object returns the object of a kind with a name, nil if there is none. namespace
 // is "" for kinds that are in none.
 func (v *View) Object(kind schema.ObjectKind, namespace, name string) *schema.Object {
-	list := v.named().objects()
-	i, ok := slices.BinarySearchFunc(list, name, func(o *schema.Object, name string) int {
-		return cmp.Or(cmp.Compare(o.Kind, kind), strings.Compare(o.Namespace, namespace), strings.Compare(o.Name, name))
-	})
-	if ok {
-		return list[i]
+	v = v.named()
+	if o := v.objectsByName.find(seekObjectName(kind, v.database, namespace, name)); o != nil && v.shows(o) {
+		return o
+	}
+	for _, o := range fixed {
+		if o.Kind == kind && o.Name == name && o.Namespace == namespace && v.ObjectByID(o.ID) == o {
+			return o
+		}
 	}
 	return nil
 }
 
 // Objects returns all objects of a kind in order of namespace and name. The slice
-// belongs to the view and must not be changed.
+// belongs to the view and must not be changed. The first call after a change of the catalog makes the
+// list, so DDL that concerns a few objects should find them with ObjectsNeeding.
 func (v *View) Objects(kind schema.ObjectKind) []*schema.Object {
-	list := v.objects()
-	find := func(k schema.ObjectKind) int {
-		i, _ := slices.BinarySearchFunc(list, k, func(o *schema.Object, k schema.ObjectKind) int { return cmp.Compare(o.Kind, k) })
-		return i
+	if v.listedObjects != nil {
+		cached, _ := v.listedObjects.Load(kind)
+		if list, ok := cached.([]*schema.Object); ok {
+			return list
+		}
 	}
-	return list[find(kind):find(kind+1)]
+	list := slices.Clip(objectsInOrder(slices.Collect(v.objectsOfKind(kind))))
+	if v.listedObjects != nil {
+		v.listedObjects.Store(kind, list)
+	}
+	return list
+}
+
+// HasObjects reports whether Objects would return any, without making the list.
+func (v *View) HasObjects(kind schema.ObjectKind) bool {
+	for range v.objectsOfKind(kind) {
+		return true
+	}
+	return false
+}
+
+// objectsOfKind yields the elements of Objects in any order.
+func (v *View) objectsOfKind(kind schema.ObjectKind) iter.Seq[*schema.Object] {
+	return func(yield func(*schema.Object) bool) {
+		for _, o := range fixed {
+			if o.Kind == kind && v.ObjectByID(o.ID) == o && !yield(o) {
+				return
+			}
+		}
+		for o := range v.objectsByName.from(func(o *schema.Object) int { return cmp.Compare(o.Kind, kind) }) {
+			if o.Kind != kind || v.lists(o) && !yield(o) {
+				return
+			}
+		}
+	}
 }
 
 // ObjectByID returns the object with the id, nil if there is none.
@@ -122,118 +155,94 @@ func (v *View) Relation(namespace, name string) schema.ObjectID {
 	return 0
 }
 
-// objects returns the objects by kind, namespace and name.
-func (v *View) objects() []*schema.Object {
-	if v.objectsByName == nil {
-		return v.orderObjects() // the zero view
-	}
-	return v.objectsByName
-}
-
+// findObject returns the record of an object that the view shows.
 func (v *View) findObject(id schema.ObjectID) (objectEntry, bool) {
-	if i, ok := v.placeOfObject(id); ok {
-		return v.objectsByID[i], true
+	if e, ok := v.objectsByID.lookup(seekObjectID(id)); ok && v.shows(e.object) {
+		return e, true
 	}
 	return objectEntry{}, false
 }
 
-func (v *View) placeOfObject(id schema.ObjectID) (int, bool) {
-	return slices.BinarySearchFunc(v.objectsByID, id, func(e objectEntry, id schema.ObjectID) int {
-		return cmp.Compare(e.object.ID, id)
+func seekObjectID(id schema.ObjectID) func(objectEntry) int {
+	return func(e objectEntry) int { return cmp.Compare(e.object.ID, id) }
+}
+
+// seekObjectName seeks the objects of a name. Only functions can have several in one database.
+func seekObjectName(kind schema.ObjectKind, database schema.ObjectID, namespace, name string) func(*schema.Object) int {
+	return func(o *schema.Object) int {
+		if o.Kind != kind {
+			return cmp.Compare(o.Kind, kind)
+		}
+		return cmp.Or(
+			cmp.Compare(homeDatabase(kind, o.Database, o.Name), homeDatabase(kind, database, name)),
+			strings.Compare(o.Namespace, namespace), strings.Compare(o.Name, name))
+	}
+}
+
+// seekObject defines the order of objectsByName: by kind, database, namespace, name and ID.
+func seekObject(sought *schema.Object) func(*schema.Object) int {
+	byName := seekObjectName(sought.Kind, sought.Database, sought.Namespace, sought.Name)
+	return func(o *schema.Object) int { return cmp.Or(byName(o), cmp.Compare(o.ID, sought.ID)) }
+}
+
+// objectsInOrder sorts some objects of one view by kind, namespace and name, and removes the duplicates.
+// It reuses the slice.
+func objectsInOrder(list []*schema.Object) []*schema.Object {
+	slices.SortFunc(list, func(a, b *schema.Object) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
 	})
+	return slices.Compact(list)
 }
 
-// orderObjects returns the stored objects, and the fixed objects that they do not
-// hide, by kind, namespace and name.
-func (v *View) orderObjects() []*schema.Object {
-	entries := v.objectsByID
-	list := make([]*schema.Object, 0, len(entries)+6)
-	stored := make(map[schema.ObjectID]bool, len(entries))
+// setObjects gives a new view all its stored objects. It takes over the slice.
+func (v *View) setObjects(entries []objectEntry) {
+	var byName []*schema.Object
+	var refs []reference
 	for _, e := range entries {
-		stored[e.object.ID] = true
 		if !e.object.Dropped {
-			list = append(list, e.object)
+			byName, refs = append(byName, e.object), append(refs, objectRefs(e.object)...)
 		}
 	}
-	for _, o := range fixed {
-		if !stored[o.ID] && v.showsFixed(o) {
-			list = append(list, o)
-		}
-	}
-	slices.SortStableFunc(list, compareObjects)
-	return list
+	slices.SortFunc(entries, func(a, b objectEntry) int { return cmp.Compare(a.object.ID, b.object.ID) })
+	slices.SortFunc(byName, func(a, b *schema.Object) int { return seekObject(b)(a) })
+	slices.Sort(refs)
+	v.objectsByID, v.objectsByName, v.objectRefs = newSortedList(entries), newSortedList(byName), newSortedList(refs)
 }
 
-func compareObjects(a, b *schema.Object) int {
-	return cmp.Or(cmp.Compare(a.Kind, b.Kind), strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
-}
-
-// maxPatchedObjects is the number of differences from which on sorting all objects is cheaper than a patch.
-const maxPatchedObjects = 256
-
-// patchObjects derives objectsByName from that of an earlier view, which spares a sort for each table
-// that comes with a sequence. It returns false if it cannot, because other objects than the changed ones
-// may have appeared or vanished.
-func (v *View) patchObjects(old *View, isListed func(*schema.Object) bool) bool {
-	if old.objectsByName == nil || old.isUnused() || v.isUnused() || old.hasPostgres != v.hasPostgres {
-		return false
-	}
-	var removed, added []*schema.Object
-	for was, now := old.objectsByID, v.objectsByID; len(was)+len(now) > 0; {
-		switch {
-		case len(was) > 0 && len(now) > 0 && was[0].object == now[0].object:
-			was, now = was[1:], now[1:]
-		case len(now) == 0 || len(was) > 0 && was[0].object.ID <= now[0].object.ID:
-			removed, was = append(removed, was[0].object), was[1:]
-		default:
-			added, now = append(added, now[0].object), now[1:]
-		}
-	}
-	changed := slices.Concat(removed, added)
-	if len(changed) > maxPatchedObjects || slices.ContainsFunc(changed, func(o *schema.Object) bool { return fixedID(o.ID) || o.Kind == schema.DatabaseObject }) {
-		return false
-	}
-	list := old.objectsByName
-	if len(changed) > 0 {
-		list = slices.Clone(list)
-	}
-	for _, o := range removed {
-		if i, ok := slices.BinarySearchFunc(list, o, compareObjects); ok {
-			list = slices.Delete(list, i, i+1)
-		}
-	}
-	for _, o := range added {
-		if i, _ := slices.BinarySearchFunc(list, o, compareObjects); !o.Dropped && isListed(o) {
-			list = slices.Insert(list, i, o)
-		}
-	}
-	v.objectsByName = list
-	return true
-}
-
-// applyObject takes one event of an object into v, whose slices are its own.
+// applyObject takes one event of an object into v.
 func (v *View) applyObject(e etcd.Event) error {
 	id, err := parseID(e.Key, objectPrefix)
 	if err != nil {
 		return err
 	}
-	i, have := v.placeOfObject(schema.ObjectID(id))
-	if e.Deleted {
-		if have {
-			v.objectsByID = slices.Delete(v.objectsByID, i, i+1)
+	if old, ok := v.findObject(schema.ObjectID(id)); ok {
+		v.objectsByID, v.objectsByName = v.objectsByID.without(seekObjectID(old.object.ID)), v.objectsByName.without(seekObject(old.object))
+		for _, ref := range objectRefs(old.object) {
+			v.objectRefs = v.objectRefs.without(seekValue(ref))
 		}
+	}
+	if e.Deleted {
 		return nil
 	}
 	o, err := decodeObject(e.Key, e.Value)
 	if err != nil {
 		return err
 	}
-	if have {
-		v.objectsByID[i] = objectEntry{o, e.ModRev}
-		return nil
+	v.putObject(objectEntry{o, e.ModRev})
+	if !o.Dropped {
+		for _, ref := range objectRefs(o) {
+			v.objectRefs = v.objectRefs.with(ref, seekValue(ref))
+		}
 	}
-	v.objectsByID = slices.Insert(v.objectsByID, i, objectEntry{o, e.ModRev})
 	return nil
+}
+
+// putObject adds an object to both lists, or replaces the object that has its ID and its name.
+func (v *View) putObject(e objectEntry) {
+	v.objectsByID = v.objectsByID.with(e, seekObjectID(e.object.ID))
+	if !e.object.Dropped {
+		v.objectsByName = v.objectsByName.with(e.object, seekObject(e.object))
+	}
 }
 
 // decodeObject reads a descriptor and checks that it lies under its own key.

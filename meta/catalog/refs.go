@@ -8,53 +8,140 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// This file finds the tables that have to do with a name or an object, so that DDL need not look at all
-// tables.
+// This file finds the tables and objects that have to do with a name or an object, so that DDL need not
+// look at all of them.
 
-// tableRef leads from a key in its upper half to the table whose ID is its lower half. A key is the ID of an
-// object that the table needs, or the hash of an index name or of a word in the table's stored SQL. Keys may
-// collide, so a search returns some tables in vain.
-type tableRef uint64
+// reference leads from a key in its upper half to the descriptor whose ID is its lower half. A key is the ID
+// of an object that the descriptor needs, the hash of an index name or of a word in its stored SQL, or
+// derivedKey. Keys may collide, so a search returns some descriptors in vain.
+type reference uint64
+
+// derivedKey leads to the descriptors whose stored values a user's function may have computed. No object
+// has this ID.
+const derivedKey = 0
 
 func hashOf(name string) uint32 { return crc32.ChecksumIEEE([]byte(name)) }
 
-// tableRefs returns the references to a table, each once.
-func tableRefs(t *schema.Table) (refs []tableRef) {
-	add := func(key uint32) { refs = append(refs, tableRef(key)<<32|tableRef(t.ID)) }
-	if len(t.Key) > 0 {
-		add(hashOf(t.KeyName))
-	}
-	for i := range t.Indexes {
-		add(hashOf(t.Indexes[i].Name))
-	}
-	t.Needs(func(d schema.Dependency) {
+// references returns the references to a descriptor, each once: from some keys, from what it needs and from
+// the words of its SQL.
+func references(id schema.ObjectID, keys []uint32, needs func(func(schema.Dependency)), texts []string) []reference {
+	needs(func(d schema.Dependency) {
 		if d.ID != 0 {
-			add(uint32(d.ID))
+			keys = append(keys, uint32(d.ID))
 		}
 	})
-	for _, text := range t.StoredSQL() {
+	for _, text := range texts {
 		for word := range schema.Words(text) {
-			add(hashOf(word))
+			keys = append(keys, hashOf(word))
 		}
+	}
+	refs := make([]reference, len(keys))
+	for i, key := range keys {
+		refs[i] = reference(key)<<32 | reference(id)
 	}
 	slices.Sort(refs)
 	return slices.Compact(refs)
 }
 
-// tablesUnder yields the tables of the view that a key leads to.
-func (v *View) tablesUnder(key uint32) iter.Seq[*schema.Table] {
-	return func(yield func(*schema.Table) bool) {
-		lowest := tableRef(key) << 32
-		for ref := range v.refs.from(seekValue(lowest)) {
-			if ref>>32 != tableRef(key) {
+func tableRefs(t *schema.Table) []reference {
+	var keys []uint32
+	if len(t.Key) > 0 {
+		keys = append(keys, hashOf(t.KeyName))
+	}
+	for i := range t.Indexes {
+		if keys = append(keys, hashOf(t.Indexes[i].Name)); len(t.Indexes[i].Depends) > 0 {
+			keys = append(keys, derivedKey)
+		}
+	}
+	for i := range t.Columns {
+		if c := &t.Columns[i]; c.Generated && len(c.Depends) > 0 {
+			keys = append(keys, derivedKey)
+		}
+	}
+	return references(schema.ObjectID(t.ID), keys, t.Needs, t.StoredSQL())
+}
+
+func objectRefs(o *schema.Object) []reference {
+	var keys []uint32
+	if o.Rollup() != nil {
+		keys = append(keys, derivedKey)
+	}
+	return references(o.ID, keys, o.Needs, o.StoredSQL())
+}
+
+// follow yields the descriptors that a key leads to. find returns nil for those of other databases.
+func follow[T any](refs sortedList[reference], key uint32, find func(id uint32) *T) iter.Seq[*T] {
+	return func(yield func(*T) bool) {
+		lowest := reference(key) << 32
+		for ref := range refs.from(seekValue(lowest)) {
+			if ref>>32 != reference(key) {
 				return
 			}
-			// The table is nil if it belongs to another database.
-			if t := v.TableByID(schema.TableID(ref - lowest)); t != nil && !yield(t) {
+			if x := find(uint32(ref)); x != nil && !yield(x) {
 				return
 			}
 		}
 	}
+}
+
+// tablesUnder yields the tables of the view that a key leads to.
+func (v *View) tablesUnder(key uint32) iter.Seq[*schema.Table] {
+	return follow(v.refs, key, func(id uint32) *schema.Table { return v.TableByID(schema.TableID(id)) })
+}
+
+// objectsUnder yields the objects of the view that a key leads to.
+func (v *View) objectsUnder(key uint32) iter.Seq[*schema.Object] {
+	return follow(v.objectRefs, key, func(id uint32) *schema.Object { return v.ObjectByID(schema.ObjectID(id)) })
+}
+
+// listObjectsUnder returns the objects that some keys lead to, by kind and then in the order of Objects.
+func (v *View) listObjectsUnder(keys ...uint32) (list []*schema.Object) {
+	for _, key := range keys {
+		list = slices.AppendSeq(list, v.objectsUnder(key))
+	}
+	return objectsInOrder(slices.DeleteFunc(list, func(o *schema.Object) bool { return !v.lists(o) }))
+}
+
+// isNeeded reports whether a descriptor may need an object.
+func (v *View) isNeeded(id schema.ObjectID) bool {
+	for range v.tablesUnder(uint32(id)) {
+		return true
+	}
+	for range v.objectsUnder(uint32(id)) {
+		return true
+	}
+	return false
+}
+
+// ObjectsNeeding returns the stored objects of a kind that need one of some objects (schema.Object.Needs),
+// and perhaps a few others of that kind, in the order of Objects.
+func (v *View) ObjectsNeeding(kind schema.ObjectKind, ids ...schema.ObjectID) []*schema.Object {
+	keys := make([]uint32, len(ids))
+	for i, id := range ids {
+		keys[i] = uint32(id)
+	}
+	return slices.DeleteFunc(v.listObjectsUnder(keys...), func(o *schema.Object) bool { return o.Kind != kind })
+}
+
+// ObjectsMentioning returns the objects of a kind whose stored SQL has one of some words (schema.Words), and
+// perhaps a few others of that kind, in the order of Objects.
+func (v *View) ObjectsMentioning(kind schema.ObjectKind, words ...string) []*schema.Object {
+	keys := make([]uint32, len(words))
+	for i, word := range words {
+		keys[i] = hashOf(word)
+	}
+	return slices.DeleteFunc(v.listObjectsUnder(keys...), func(o *schema.Object) bool { return o.Kind != kind })
+}
+
+// OwnedSequences returns the sequences that belong to the columns of a table, in the order of Objects.
+func (v *View) OwnedSequences(table schema.ObjectID) []*schema.Object {
+	return slices.DeleteFunc(v.ObjectsNeeding(schema.SequenceObject, table), func(o *schema.Object) bool { return o.Sequence.OwnerTable != table })
+}
+
+// TablesWithDerivedValues returns the tables with an index or a generated column that depends on another
+// object, such as a function, and perhaps a few others, in the order of Tables.
+func (v *View) TablesWithDerivedValues() []*schema.Table {
+	return InOrder(slices.Collect(v.tablesUnder(derivedKey)))
 }
 
 // TablesNeeding returns the tables that need one of some objects (schema.Table.Needs), and perhaps a few

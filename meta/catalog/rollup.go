@@ -17,11 +17,14 @@ func (v *View) RollupSource(o *schema.Object) *schema.Table {
 	return v.TableByID(schema.TableID(id))
 }
 
+// Rollups returns the continuous aggregates in the order of Objects.
+func (v *View) Rollups() []*schema.Object {
+	return slices.DeleteFunc(v.listObjectsUnder(derivedKey), func(o *schema.Object) bool { return o.Rollup() == nil })
+}
+
 // RollupsOn returns the continuous aggregates whose source is the given table or continuous aggregate.
 func (v *View) RollupsOn(source schema.ObjectID) []*schema.Object {
-	return slices.DeleteFunc(slices.Clone(v.Objects(schema.ViewObject)), func(o *schema.Object) bool {
-		return o.Rollup() == nil || o.Rollup().Source != source
-	})
+	return slices.DeleteFunc(v.Rollups(), func(o *schema.Object) bool { return o.Rollup().Source != source })
 }
 
 // JoinedBy returns the tables that the query of a continuous aggregate reads beside its source.
@@ -48,11 +51,9 @@ func (c *Catalog) JoinedStorages() func() map[schema.TableID]bool {
 			return r.storages
 		}
 		storages := map[schema.TableID]bool{}
-		for _, o := range v.Objects(schema.ViewObject) {
-			if o.Rollup() != nil {
-				for _, t := range v.JoinedBy(o) {
-					storages[t.Storage()] = true
-				}
+		for _, o := range v.Rollups() {
+			for _, t := range v.JoinedBy(o) {
+				storages[t.Storage()] = true
 			}
 		}
 		last.Store(&result{v.identity, storages})

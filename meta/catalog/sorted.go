@@ -5,107 +5,180 @@ import (
 	"slices"
 )
 
-// maxChunk bounds the elements in one chunk of a sortedList.
-const maxChunk = 128
+// maxNodeSize bounds the elements of a leaf of a sortedList, and the children of any other node.
+const maxNodeSize = 32
 
-// sortedList is an immutable ordered set. A changed copy shares all chunks but one with the original,
-// so creating a table costs about the same beside 10 tables and beside 10,000. The zero value is empty.
+// sortedList is an immutable ordered set, stored as a B+ tree. A changed copy shares all nodes with the
+// original but those on the path to one leaf, so creating a table costs about the same beside 10 tables and
+// beside 10,000. The zero value is empty.
 //
 // The methods take a function that compares an element with the one that is sought, and returns a
 // negative number if the element sorts before it.
 type sortedList[T any] struct {
-	chunks [][]T // none is empty
+	root   *listNode[T]
 	length int
+}
+
+// listNode is never empty. Small nodes are not merged, so the height of a tree follows its greatest size.
+type listNode[T any] struct {
+	// items has the elements of a leaf, or the last element below each child.
+	items    []T
+	children []*listNode[T]
 }
 
 // newSortedList takes over a slice that is in order.
 func newSortedList[T any](all []T) sortedList[T] {
-	return sortedList[T]{slices.Collect(slices.Chunk(all, maxChunk)), len(all)}
+	var leaves []*listNode[T]
+	for items := range slices.Chunk(all, maxNodeSize) {
+		leaves = append(leaves, &listNode[T]{items: items})
+	}
+	return sortedList[T]{rootOf(leaves), len(all)}
 }
 
-// search returns the position of the first element that does not sort before the sought one. If there
-// is none, that is the position after the last element.
-func (l *sortedList[T]) search(compare func(T) int) (chunk, i int, found bool) {
-	if l.length == 0 {
-		return 0, 0, false
+// rootOf returns the root of a tree that has the given nodes on one level, or nil if there are none.
+func rootOf[T any](level []*listNode[T]) *listNode[T] {
+	if len(level) == 0 {
+		return nil
 	}
-	for last := len(l.chunks) - 1; chunk < last; {
-		middle := (chunk + last) / 2
-		if c := l.chunks[middle]; compare(c[len(c)-1]) < 0 {
-			chunk = middle + 1
-		} else {
-			last = middle
+	for len(level) > 1 {
+		var parents []*listNode[T]
+		for children := range slices.Chunk(level, maxNodeSize) {
+			parents = append(parents, &listNode[T]{lastItems(children), children})
 		}
+		level = parents
 	}
-	c := l.chunks[chunk]
-	for end := len(c); i < end; {
-		switch middle := (i + end) / 2; {
-		case compare(c[middle]) < 0:
+	root := level[0]
+	for len(root.children) == 1 {
+		root = root.children[0]
+	}
+	return root
+}
+
+func lastItems[T any](nodes []*listNode[T]) []T {
+	items := make([]T, len(nodes))
+	for i, n := range nodes {
+		items[i] = n.items[len(n.items)-1]
+	}
+	return items
+}
+
+// search returns the position of the first item that does not sort before the sought one.
+func (n *listNode[T]) search(compare func(T) int) (i int) {
+	for end := len(n.items); i < end; {
+		if middle := (i + end) / 2; compare(n.items[middle]) < 0 {
 			i = middle + 1
-		default:
+		} else {
 			end = middle
 		}
 	}
-	return chunk, i, i < len(c) && compare(c[i]) == 0
+	return i
+}
+
+// lookup returns the first element that compare accepts as the sought one.
+func (l *sortedList[T]) lookup(compare func(T) int) (x T, found bool) {
+	for n := l.root; n != nil; {
+		switch i := n.search(compare); {
+		case i == len(n.items):
+			return x, false
+		case n.children != nil:
+			n = n.children[i]
+		case compare(n.items[i]) == 0:
+			return n.items[i], true
+		default:
+			return x, false
+		}
+	}
+	return x, false
 }
 
 // find returns the sought element, or the zero value.
-func (l *sortedList[T]) find(compare func(T) int) (x T) {
-	if chunk, i, found := l.search(compare); found {
-		return l.chunks[chunk][i]
-	}
+func (l *sortedList[T]) find(compare func(T) int) T {
+	x, _ := l.lookup(compare)
 	return x
 }
 
 // all yields the elements in order.
-func (l *sortedList[T]) all(yield func(T) bool) { l.walk(0, 0, yield) }
+func (l *sortedList[T]) all(yield func(T) bool) { l.root.walk(nil, yield) }
 
 // from yields the elements that do not sort before the sought one.
 func (l *sortedList[T]) from(compare func(T) int) iter.Seq[T] {
-	chunk, i, _ := l.search(compare)
-	return func(yield func(T) bool) { l.walk(chunk, i, yield) }
+	root := l.root
+	return func(yield func(T) bool) { root.walk(compare, yield) }
 }
 
-func (l *sortedList[T]) walk(chunk, i int, yield func(T) bool) {
-	for _, c := range l.chunks[chunk:] {
-		for _, x := range c[i:] {
+// walk yields the elements below n from the sought one on, or all if compare is nil. It returns false if
+// yield has stopped it.
+func (n *listNode[T]) walk(compare func(T) int, yield func(T) bool) bool {
+	if n == nil {
+		return true
+	}
+	first := 0
+	if compare != nil {
+		first = n.search(compare)
+	}
+	if n.children == nil {
+		for _, x := range n.items[first:] {
 			if !yield(x) {
-				return
+				return false
 			}
 		}
-		i = 0
+		return true
 	}
+	for _, child := range n.children[first:] {
+		if !child.walk(compare, yield) {
+			return false
+		}
+		compare = nil
+	}
+	return true
 }
 
 // with returns the list with x, which compare seeks. x replaces an equal element.
 func (l *sortedList[T]) with(x T, compare func(T) int) sortedList[T] {
-	if l.length == 0 {
+	if l.root == nil {
 		return newSortedList([]T{x})
 	}
-	chunk, i, found := l.search(compare)
-	c, end := l.chunks[chunk], i
-	if found {
-		end++
+	length := l.length
+	if _, found := l.lookup(compare); !found {
+		length++
 	}
-	return l.replaceChunk(chunk, slices.Concat(c[:i], []T{x}, c[end:]))
+	return sortedList[T]{rootOf(l.root.replace(compare, []T{x})), length}
 }
 
 // without returns the list without the sought element.
 func (l *sortedList[T]) without(compare func(T) int) sortedList[T] {
-	chunk, i, found := l.search(compare)
-	if !found {
+	if _, found := l.lookup(compare); !found {
 		return *l
 	}
-	return l.replaceChunk(chunk, slices.Concat(l.chunks[chunk][:i], l.chunks[chunk][i+1:]))
+	return sortedList[T]{rootOf(l.root.replace(compare, nil)), l.length - 1}
 }
 
-func (l *sortedList[T]) replaceChunk(chunk int, c []T) sortedList[T] {
-	var parts [][]T
-	switch half := len(c) / 2; {
-	case len(c) > maxChunk:
-		parts = [][]T{c[:half], c[half:]}
-	case len(c) > 0:
-		parts = [][]T{c}
+// replace returns a copy of n that has at most one new element in the place of the sought one. The result
+// is two nodes if the copy is too large, and none if it is empty.
+func (n *listNode[T]) replace(compare func(T) int, by []T) []*listNode[T] {
+	var c listNode[T]
+	if i := n.search(compare); n.children == nil {
+		end := i
+		if i < len(n.items) && compare(n.items[i]) == 0 {
+			end++
+		}
+		c.items = slices.Concat(n.items[:i], by, n.items[end:])
+	} else {
+		i = min(i, len(n.items)-1) // a new last element goes to the last child
+		parts := n.children[i].replace(compare, by)
+		c.items = slices.Concat(n.items[:i], lastItems(parts), n.items[i+1:])
+		c.children = slices.Concat(n.children[:i], parts, n.children[i+1:])
 	}
-	return sortedList[T]{slices.Concat(l.chunks[:chunk], parts, l.chunks[chunk+1:]), l.length + len(c) - len(l.chunks[chunk])}
+	switch {
+	case len(c.items) == 0:
+		return nil
+	case len(c.items) <= maxNodeSize:
+		return []*listNode[T]{&c}
+	}
+	half := len(c.items) / 2
+	left, right := &listNode[T]{items: c.items[:half]}, &listNode[T]{items: c.items[half:]}
+	if c.children != nil {
+		left.children, right.children = c.children[:half], c.children[half:]
+	}
+	return []*listNode[T]{left, right}
 }

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"runtime"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 )
 
@@ -18,7 +20,7 @@ func TestSortedList(t *testing.T) {
 	var list sortedList[int]
 	for step := range 6000 {
 		before, had := list, slices.Sorted(maps.Keys(model))
-		x := 1 + random.IntN(5*maxChunk)
+		x := 1 + random.IntN(2*maxNodeSize*maxNodeSize)
 		if step < 3000 && random.IntN(4) > 0 {
 			list, model[x] = list.with(x, seekValue(x)), true
 		} else {
@@ -33,21 +35,37 @@ func TestSortedList(t *testing.T) {
 	}
 }
 
-// A view with one more table takes about as much memory beside 500 tables as beside 5,000.
+// withTopic returns a view that also has the nth table, with a sequence and a function of its row type. It
+// looks them up as a session would.
+func withTopic(t *testing.T, v *View, n int) *View {
+	v = withTable(t, v, n, types.Of(types.Int4))
+	name, id := fmt.Sprint("t", n), schema.ObjectID(1<<20+2*n)
+	row := v.TypeDef(Public, name)
+	v, err := v.With(&schema.Change{Objects: []*schema.Object{
+		{ID: id, Kind: schema.SequenceObject, Namespace: Public, Name: name + "_seq", Sequence: &schema.Sequence{OwnerTable: schema.ObjectID(row.OID)}},
+		{ID: id + 1, Kind: schema.FunctionObject, Namespace: Public, Name: name, Function: &schema.Function{Language: "sql", Volatility: 'v', Result: row.Type()}},
+	}})
+	require.NoError(t, err)
+	require.Equal(t, id, v.Relation(Public, name+"_seq"))
+	require.Same(t, row, v.Functions(Public, name)[0].Function.Result.Def)
+	return v
+}
+
+// A view with one more table and its objects takes about as much memory beside 200 tables as beside 2,000.
 func TestNewTableCopiesLittle(t *testing.T) {
 	v := &View{}
 	allocated := func(tables int) uint64 {
 		for n := v.byID.length; n < tables; n++ {
-			v = withTable(t, v, n, types.Of(types.Int4))
+			v = withTopic(t, v, n)
 		}
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		for n := range maxChunk {
-			v = withTable(t, v, tables+n, types.Of(types.Int4))
+		for n := range 4 * maxNodeSize {
+			v = withTopic(t, v, tables+n)
 		}
 		runtime.ReadMemStats(&after)
 		return after.TotalAlloc - before.TotalAlloc
 	}
-	few := allocated(500)
-	require.Less(t, allocated(5000), 3*few)
+	few := allocated(200)
+	require.Less(t, allocated(2000), 2*few)
 }

@@ -52,8 +52,8 @@ func (v *View) temporaries(namespace string, which func(schema.ObjectID) bool) (
 		}
 	}
 	var rest []*schema.Object
-	for _, o := range v.objectsByName {
-		if o.Namespace != namespace || o.Kind.Global() {
+	for o := range v.objectsByName.all {
+		if o.Namespace != namespace || o.Kind.Global() || !v.lists(o) {
 			continue
 		}
 		if which == nil || which(o.ID) || o.Sequence != nil && slices.Contains(drop, o.Sequence.OwnerTable) {

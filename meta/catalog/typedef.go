@@ -133,7 +133,7 @@ func (v *View) define(old *View) {
 	for e := range v.byID.all {
 		b.define(schema.ObjectID(e.table.ID))
 	}
-	for _, e := range v.objectsByID {
+	for e := range v.objectsByID.all {
 		b.define(e.object.ID)
 	}
 	maps.DeleteFunc(b.defs, func(_ schema.ObjectID, d *types.Def) bool { return d == nil })
@@ -141,19 +141,22 @@ func (v *View) define(old *View) {
 }
 
 // link gives the view its definitions and puts them into the descriptors, which store only their
-// OIDs. The slice objectsByID must be the view's own.
+// OIDs.
 func (v *View) link(old *View) {
 	v.define(old)
 	unlinked := v.byID // linkTable replaces the list
 	for e := range unlinked.all {
 		v.linkTable(e)
 	}
-	v.linkObjects()
+	objects := v.objectsByID
+	for e := range objects.all {
+		v.linkObject(e)
+	}
 }
 
 // linkChanged is link for the usual events, which alter no definition that another one refers to. It
-// looks at no table that the events leave alone. For other events it returns false, and the caller has to
-// call link.
+// looks only at the changed descriptors and the functions that use their types. For other events it returns
+// false, and the caller has to call link.
 func (v *View) linkChanged(old *View, events []etcd.Event) bool {
 	if old.dangling {
 		return false // a new type may be the one that was missing
@@ -166,23 +169,32 @@ func (v *View) linkChanged(old *View, events []etcd.Event) bool {
 		}
 	}
 	ids := slices.Sorted(maps.Keys(b.changed))
+	var users []*schema.Object
 	for _, id := range ids {
 		switch d, was := b.define(id), old.TypeDefByID(id); {
 		case d == was:
+		case d == nil && !v.isNeeded(id):
+			v.defs, v.required = v.defs.without(seekOID(id)), v.required.without(seekValue(id))
 		case old.required.find(seekValue(id)) == id:
 			return false
 		case d == nil:
 			v.defs = v.defs.without(seekOID(id))
 		default:
 			v.defs = v.defs.with(d, seekOID(id))
+			// A function has no definition of its own, so required does not have the types that it uses.
+			users = slices.AppendSeq(users, v.objectsUnder(uint32(id)))
 		}
+	}
+	for _, o := range users {
+		ids = append(ids, o.ID)
 	}
 	for _, id := range ids {
 		if e := v.byID.find(seekID(schema.TableID(id))); e.table != nil {
 			v.linkTable(e)
+		} else if e, ok := v.findObject(id); ok {
+			v.linkObject(e)
 		}
 	}
-	v.linkObjects()
 	return true
 }
 
@@ -196,18 +208,20 @@ func (v *View) linkTable(e entry) {
 	v.byID, v.byName = v.byID.with(e, seekID(e.table.ID)), v.byName.with(e.table, seekName(e.table))
 }
 
-func (v *View) linkObjects() {
-	v.linkFunctions()
-	for i, e := range v.objectsByID {
-		if !v.unlinked(e.object.TypedColumns()) {
-			continue
-		}
-		o := e.object.Clone()
-		if v.linkColumns(o.TypedColumns()); o.Domain != nil {
-			o.Domain.Value.Type = v.LinkType(o.Domain.Value.Type)
-		}
-		v.objectsByID[i].object = o
+// linkObject is linkTable for another object.
+func (v *View) linkObject(e objectEntry) {
+	if e.object.Function != nil {
+		v.linkFunction(e)
+		return
 	}
+	if !v.unlinked(e.object.TypedColumns()) {
+		return
+	}
+	o := e.object.Clone()
+	if v.linkColumns(o.TypedColumns()); o.Domain != nil {
+		o.Domain.Value.Type = v.LinkType(o.Domain.Value.Type)
+	}
+	v.putObject(objectEntry{o, e.modRev})
 }
 
 // unlinked reports whether a column has another definition than the view's.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
@@ -31,12 +32,12 @@ type View struct {
 	byID   sortedList[entry]
 	// rewritten has the tables whose storage ID is not their own ID, in the order of their storage IDs.
 	rewritten sortedList[storageRef]
-	// The same for objects: objectsByName holds what exists, fixed ones too;
-	// objectsByID what is stored. Both are replaced, never changed.
-	objectsByName []*schema.Object // by kind, namespace, name
-	objectsByID   []objectEntry
-	// refs covers all databases.
-	refs sortedList[tableRef]
+	// objectsByID has the stored objects of all databases, and objectsByName those of them that are not
+	// Dropped. Neither has the fixed objects that lack a record.
+	objectsByID   sortedList[objectEntry]
+	objectsByName sortedList[*schema.Object] // see seekObject
+	// refs leads to the tables of all databases, and objectRefs to the other objects.
+	refs, objectRefs sortedList[reference]
 	// defs are the user-defined types and the row types of all databases, ordered by OID.
 	defs sortedList[*types.Def]
 	// required has at least the IDs of the definitions that other definitions refer to.
@@ -48,6 +49,8 @@ type View struct {
 
 	// listed returns the result of Tables, which it computes at its first call. It is nil in the zero view.
 	listed func() []*schema.Table
+	// listedObjects caches the results of Objects by kind. It is nil in the zero view.
+	listedObjects *sync.Map
 	// hasPostgres says that postgresKey exists.
 	hasPostgres bool
 	// A view of one database has its stored ID in database, and the view of all databases in all.
@@ -192,8 +195,9 @@ func reset(kvs []etcd.KV, rev int64) (*View, error) {
 	v := &View{rev: rev, tablesRev: rev}
 	var byID []entry
 	var byName []*schema.Table
-	var refs []tableRef
+	var refs []reference
 	var rewritten []storageRef
+	var objects []objectEntry
 	for _, kv := range kvs {
 		switch {
 		case kv.Key == postgresKey:
@@ -207,7 +211,7 @@ func reset(kvs []etcd.KV, rev int64) (*View, error) {
 			if err != nil {
 				return nil, err
 			}
-			v.objectsByID = append(v.objectsByID, objectEntry{o, kv.ModRev})
+			objects = append(objects, objectEntry{o, kv.ModRev})
 			continue
 		}
 		t, err := decode(kv.Key, kv.Value)
@@ -226,9 +230,9 @@ func reset(kvs []etcd.KV, rev int64) (*View, error) {
 	slices.SortFunc(rewritten, func(a, b storageRef) int { return cmp.Compare(a.storage, b.storage) })
 	v.byID, v.byName, v.rewritten = newSortedList(byID), newSortedList(byName), newSortedList(rewritten)
 	v.refs = newSortedList(refs)
-	slices.SortFunc(v.objectsByID, func(a, b objectEntry) int { return cmp.Compare(a.object.ID, b.object.ID) })
+	v.setObjects(objects)
 	v.link(&View{})
-	v.list(&View{})
+	v.list()
 	return v, nil
 }
 
@@ -241,7 +245,7 @@ func apply(old *View, events []etcd.Event, rev int64) (*View, error) {
 		return v, nil
 	}
 	v.tablesRev = rev
-	tables, objects := false, false
+	hasDescriptors := false
 	// The old tables go first: in one step a name may pass from one to another.
 	for _, e := range events {
 		switch {
@@ -255,15 +259,13 @@ func apply(old *View, events []etcd.Event, rev int64) (*View, error) {
 			}
 			continue
 		case strings.HasPrefix(e.Key, objectPrefix):
-			if !objects {
-				v.objectsByID, objects = slices.Clone(old.objectsByID), true
-			}
+			hasDescriptors = true
 			if err := v.applyObject(e); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		tables = true
+		hasDescriptors = true
 		id, err := parseKey(e.Key)
 		if err != nil {
 			return nil, err
@@ -284,15 +286,10 @@ func apply(old *View, events []etcd.Event, rev int64) (*View, error) {
 		}
 		v.insert(entry{t, e.ModRev})
 	}
-	if tables || objects {
-		if !objects {
-			v.objectsByID = slices.Clone(old.objectsByID)
-		}
-		if !v.linkChanged(old, events) {
-			v.link(old)
-		}
+	if hasDescriptors && !v.linkChanged(old, events) {
+		v.link(old)
 	}
-	v.list(old)
+	v.list()
 	return v, nil
 }
 
@@ -412,11 +409,9 @@ func (v *View) keeps(base *View, others ...*View) bool {
 // tablesChangedSince yields the tables that were created or changed after the committed view base.
 func (v *View) tablesChangedSince(base *View) iter.Seq[*schema.Table] {
 	return func(yield func(*schema.Table) bool) {
-		for _, chunk := range v.byID.chunks {
-			for _, e := range chunk {
-				if e.modRev > base.definitionsKeyRev && !yield(e.table) {
-					return
-				}
+		for e := range v.byID.all {
+			if e.modRev > base.definitionsKeyRev && !yield(e.table) {
+				return
 			}
 		}
 	}
@@ -425,7 +420,7 @@ func (v *View) tablesChangedSince(base *View) iter.Seq[*schema.Table] {
 // objectsChangedSince is tablesChangedSince for the stored objects.
 func (v *View) objectsChangedSince(base *View) iter.Seq[*schema.Object] {
 	return func(yield func(*schema.Object) bool) {
-		for _, e := range v.objectsByID {
+		for e := range v.objectsByID.all {
 			if e.modRev > base.definitionsKeyRev && !yield(e.object) {
 				return
 			}

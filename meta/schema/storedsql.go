@@ -45,6 +45,31 @@ func (t *Table) StoredSQL() (list []string) {
 	return slices.DeleteFunc(list, func(text string) bool { return text == "" })
 }
 
+// StoredSQL is Table.StoredSQL for another object. It leaves out a function's quoted body, whose names are
+// resolved at each call.
+func (o *Object) StoredSQL() (list []string) {
+	switch {
+	case o.View != nil:
+		list = append(list, o.View.Text)
+		for i := range o.Triggers {
+			list = append(list, o.Triggers[i].When)
+		}
+	case o.Function != nil:
+		for i := range o.Function.Params {
+			list = append(list, o.Function.Params[i].Default)
+		}
+		if o.Function.Standard {
+			list = append(list, o.Function.Body)
+		}
+	case o.Domain != nil:
+		list = append(list, o.Domain.Value.Default)
+		for i := range o.Domain.Checks {
+			list = append(list, o.Domain.Checks[i].Text)
+		}
+	}
+	return slices.DeleteFunc(list, func(text string) bool { return text == "" })
+}
+
 // Words yields the runs of letters, digits and underscores in a text, in lower case.
 func Words(text string) iter.Seq[string] {
 	return strings.FieldsFuncSeq(strings.ToLower(text), SeparatesWords)

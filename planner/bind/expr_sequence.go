@@ -120,8 +120,8 @@ func (b *Binder) serialSequence(e ast.Expr) (o *schema.Object, ok bool, err erro
 		return nil, true, sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", texts[1], r.Name())
 	}
 	id := r.Table.Columns[r.Table.Column(texts[1])].ID
-	for _, o := range b.View().Objects(schema.SequenceObject) {
-		if o.Sequence.OwnerTable == schema.ObjectID(r.Table.ID) && o.Sequence.OwnerColumn == id {
+	for _, o := range b.View().OwnedSequences(schema.ObjectID(r.Table.ID)) {
+		if o.Sequence.OwnerColumn == id {
 			return o, true, nil
 		}
 	}

@@ -25,11 +25,13 @@ func AsView(t *schema.Table) *schema.Object {
 
 // StoredQueries returns the views, and the materialized views through AsView, in the order of their
 // creation. They are the objects that keep the tables and columns in their queries from changing.
-func StoredQueries(v *catalog.View) []*schema.Object { return StoredQueriesAmong(v, v.Tables()) }
+func StoredQueries(v *catalog.View) []*schema.Object {
+	return StoredQueriesAmong(v.Objects(schema.ViewObject), v.Tables())
+}
 
-// StoredQueriesAmong is StoredQueries with only those materialized views that are among some tables.
-func StoredQueriesAmong(v *catalog.View, tables []*schema.Table) []*schema.Object {
-	list := slices.Clone(v.Objects(schema.ViewObject))
+// StoredQueriesAmong is StoredQueries for some views and some tables.
+func StoredQueriesAmong(views []*schema.Object, tables []*schema.Table) []*schema.Object {
+	list := slices.Clone(views)
 	for _, t := range tables {
 		if t.Materialized != nil {
 			list = append(list, AsView(t))

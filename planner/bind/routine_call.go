@@ -53,7 +53,7 @@ func declaredVolatility(f *schema.Function) function.Volatility {
 
 // routinesNamed returns the user-defined functions that a call may mean.
 func (b *Binder) routinesNamed(e *ast.FuncCall) (list []*schema.Object) {
-	if b.defining == nil && len(b.View().Objects(schema.FunctionObject)) == 0 || len(e.Words) > 0 {
+	if b.defining == nil && !b.View().HasObjects(schema.FunctionObject) || len(e.Words) > 0 {
 		return nil
 	}
 	if b.viewing != nil && !b.viewing.record {

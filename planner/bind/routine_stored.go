@@ -21,7 +21,7 @@ import (
 // CheckStoredCalls refuses a change of the catalog after which a function would compute other values
 // for an index, a generated column or a continuous aggregate. The options differ in their catalogs.
 func CheckStoredCalls(before, after resolve.Options) error {
-	if len(before.View.Objects(schema.FunctionObject)) == 0 {
+	if !before.View.HasObjects(schema.FunctionObject) {
 		return nil
 	}
 	compare := func(user string, bindUser func(b *Binder) error) error {
@@ -47,8 +47,8 @@ func CheckStoredCalls(before, after resolve.Options) error {
 			return o != nil && o.Function != nil
 		})
 	}
-	for _, o := range before.View.Objects(schema.ViewObject) {
-		if o.Rollup() == nil || !callsFunction(o.Depends) || after.View.ObjectByID(o.ID) == nil {
+	for _, o := range before.View.Rollups() {
+		if !callsFunction(o.Depends) || after.View.ObjectByID(o.ID) == nil {
 			continue
 		}
 		if err := compare("continuous aggregate "+format.Ident(o.Name), func(b *Binder) error {
@@ -59,14 +59,7 @@ func CheckStoredCalls(before, after resolve.Options) error {
 			return err
 		}
 	}
-	for _, t := range before.View.Tables() {
-		isCaller := slices.ContainsFunc(t.Indexes, func(x schema.Index) bool { return len(x.Depends) > 0 })
-		for i := range t.Columns {
-			isCaller = isCaller || t.Columns[i].Generated
-		}
-		if !isCaller {
-			continue
-		}
+	for _, t := range before.View.TablesWithDerivedValues() {
 		// A rewrite of the table has computed its stored values again.
 		changed := after.View.TableByID(t.ID)
 		if changed == nil || changed.Storage() != t.Storage() {

@@ -201,11 +201,9 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 		if err := b.ChangeOwner(from, a.To, t.Namespace, &t.Owner, &t.ACL, t.Columns); err != nil {
 			return err
 		}
-		for _, o := range c.View.Objects(schema.SequenceObject) {
-			if o.Sequence.OwnerTable == schema.ObjectID(t.ID) {
-				n := c.Object(o)
-				n.Owner, n.ACL = t.Owner, privilege.Reowned(n.ACL, from, t.Owner)
-			}
+		for _, o := range c.View.OwnedSequences(schema.ObjectID(t.ID)) {
+			n := c.Object(o)
+			n.Owner, n.ACL = t.Owner, privilege.Reowned(n.ACL, from, t.Owner)
 		}
 	case "SET SCHEMA":
 		if err := b.moveTo(a.To, t.Namespace, t.Name); err != nil {
@@ -221,13 +219,11 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 				return err
 			}
 		}
-		for _, o := range c.View.Objects(schema.SequenceObject) {
-			if o.Sequence.OwnerTable == schema.ObjectID(t.ID) {
-				if err := b.moveTo(a.To, o.Namespace, o.Name); err != nil {
-					return err
-				}
-				c.Object(o).Namespace = a.To
+		for _, o := range c.View.OwnedSequences(schema.ObjectID(t.ID)) {
+			if err := b.moveTo(a.To, o.Namespace, o.Name); err != nil {
+				return err
 			}
+			c.Object(o).Namespace = a.To
 		}
 		t.Namespace = a.To
 	case "ADD COLUMN":

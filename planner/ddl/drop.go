@@ -168,10 +168,8 @@ func (d *dropper) dependents(id schema.ObjectID) {
 	needs := func(list []schema.Dependency) bool {
 		return slices.ContainsFunc(list, func(x schema.Dependency) bool { return x.ID == id })
 	}
-	for _, o := range d.View.Objects(schema.SequenceObject) {
-		if o.Sequence.OwnerTable == id {
-			d.add(o.ID, d.b.DescribeObject(o)) // without a word: it is a part of the table
-		}
+	for _, o := range d.View.OwnedSequences(id) {
+		d.add(o.ID, d.b.DescribeObject(o)) // without a word: it is a part of the table
 	}
 	for _, t := range d.View.Lineage(d.View.TableByID(schema.TableID(id))) { // a foreign key needs every partition
 		eachReferrer(d.Change, t, func(from *schema.Table, k *schema.ForeignKey) bool {
@@ -183,7 +181,7 @@ func (d *dropper) dependents(id schema.ObjectID) {
 		})
 	}
 	d.dependentFunctions(id)
-	for _, o := range bind.StoredQueriesAmong(d.View, d.View.TablesNeeding(id)) {
+	for _, o := range bind.StoredQueriesAmong(d.View.ObjectsNeeding(schema.ViewObject, id), d.View.TablesNeeding(id)) {
 		if needs(o.Depends) {
 			d.blockedBy(o.ID, d.b.DescribeObject(o), on)
 		}

@@ -37,8 +37,8 @@ func (b *binder) dropColumn(c *bound.Change, st *bound.Statement, t *schema.Tabl
 	for _, g := range gone {
 		d.blocked = append(d.blocked, dependent{"column " + format.Ident(t.Columns[g].Name) + " of " + d.b.DescribeTable(t), what})
 	}
-	for _, o := range c.View.Objects(schema.SequenceObject) {
-		if o.Sequence.OwnerTable == schema.ObjectID(t.ID) && o.Sequence.OwnerColumn == col.ID {
+	for _, o := range c.View.OwnedSequences(schema.ObjectID(t.ID)) {
+		if o.Sequence.OwnerColumn == col.ID {
 			d.add(o.ID, d.b.DescribeObject(o)) // without a word: it is a part of the column
 		}
 	}

@@ -105,7 +105,7 @@ func mutableIndex(what string) error {
 // eachDerivedDependency calls visit with each function that an index, a generated column or a
 // continuous aggregate calls. withUnbuilt includes the indexes that store nothing.
 func (b *binder) eachDerivedDependency(withUnbuilt bool, visit func(d schema.Dependency, user string) error) error {
-	for _, t := range b.View().Tables() {
+	for _, t := range b.View().TablesWithDerivedValues() {
 		for i := range t.Indexes {
 			if t.Indexes[i].Unbuilt != "" && !withUnbuilt {
 				continue
@@ -127,10 +127,7 @@ func (b *binder) eachDerivedDependency(withUnbuilt bool, visit func(d schema.Dep
 			}
 		}
 	}
-	for _, o := range b.View().Objects(schema.ViewObject) {
-		if o.Rollup() == nil {
-			continue
-		}
+	for _, o := range b.View().Rollups() {
 		for _, d := range o.Depends {
 			if called := b.View().ObjectByID(d.ID); called == nil || called.Function == nil {
 				continue
@@ -228,7 +225,7 @@ func skippedFunction(kind string, ref ast.FunctionRef, err error) string {
 // dependentFunctions takes along the functions that need the object id: for a type of their
 // parameters or result, in a default, or in a body of the standard's form. It also takes the jobs of a function.
 func (d *dropper) dependentFunctions(id schema.ObjectID) {
-	for _, o := range slices.Concat(d.View.Objects(schema.FunctionObject), d.View.Objects(schema.JobObject)) {
+	for _, o := range slices.Concat(d.View.ObjectsNeeding(schema.FunctionObject, id), d.View.ObjectsNeeding(schema.JobObject, id)) {
 		needed := false
 		o.Needs(func(x schema.Dependency) { needed = needed || x.ID == id })
 		if needed {

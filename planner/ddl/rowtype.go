@@ -132,7 +132,7 @@ func (d *dropper) typeDependents(id schema.ObjectID) {
 	if def := d.View.TypeDefByID(id); def != nil {
 		on = "type " + d.b.DisplayName(def.Namespace, def.Name)
 	}
-	for _, o := range d.View.Objects(schema.TypeObject) {
+	for _, o := range d.View.ObjectsNeeding(schema.TypeObject, id) {
 		if _, gone := d.gone[o.ID]; gone {
 			continue
 		}

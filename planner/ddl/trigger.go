@@ -369,7 +369,7 @@ func (d *dropper) dependentTriggers() {
 			relations = append(relations, resolve.Relation{Table: t})
 		}
 	}
-	for _, o := range d.View.Objects(schema.ViewObject) {
+	for _, o := range d.View.ObjectsNeeding(schema.ViewObject, d.order...) {
 		if _, gone := d.gone[o.ID]; !gone && len(o.Triggers) > 0 {
 			relations = append(relations, resolve.Relation{Object: o})
 		}

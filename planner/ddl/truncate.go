@@ -99,10 +99,7 @@ func (b *binder) truncateRestart(tr *physical.Truncate) (*bound.Statement, error
 		}
 		w.Table, w.Input = i, &physical.Values{Out: w.Input.Fields()}
 		c.Plan.Rewrites = append(c.Plan.Rewrites, w)
-		for _, o := range c.View.Objects(schema.SequenceObject) {
-			if o.Sequence.OwnerTable != schema.ObjectID(t.ID) {
-				continue
-			}
+		for _, o := range c.View.OwnedSequences(schema.ObjectID(t.ID)) {
 			if err := b.CheckOwner("sequence", o.Name, o.Owner); err != nil {
 				return nil, err
 			}

@@ -151,27 +151,33 @@ func (c *Change) Affected() (list []Text) {
 			}
 		}
 	}
-	for _, t := range c.candidates() {
+	tables, objects := c.candidates()
+	for _, t := range tables {
 		add(OfTable(t))
 	}
-	for _, kind := range []schema.ObjectKind{schema.ViewObject, schema.FunctionObject, schema.TypeObject} {
-		for _, o := range c.view.Objects(kind) {
-			add(OfObject(o))
-		}
+	for _, o := range objects {
+		add(OfObject(o))
 	}
 	return list
 }
 
-// candidates returns at least the tables that have an affected text.
-func (c *Change) candidates() []*schema.Table {
-	if len(c.altered) > 0 || c.words[""] {
-		return c.view.Tables() // a text may be affected without having any of the words
+// candidates returns at least the tables and the other objects that have an affected text.
+func (c *Change) candidates() (tables []*schema.Table, objects []*schema.Object) {
+	kinds := []schema.ObjectKind{schema.ViewObject, schema.FunctionObject, schema.TypeObject}
+	if len(c.altered) > 0 || c.words[""] { // a text may be affected without having any of the words
+		for _, kind := range kinds {
+			objects = append(objects, c.view.Objects(kind)...)
+		}
+		return c.view.Tables(), objects
 	}
 	var words []string
 	for word := range c.words {
 		words = append(words, word, "_"+word)
 	}
-	return c.view.TablesMentioning(words...)
+	for _, kind := range kinds {
+		objects = append(objects, c.view.ObjectsMentioning(kind, words...)...)
+	}
+	return c.view.TablesMentioning(words...), objects
 }
 
 // Reshapes reports whether a relation or a composite type gains, loses or retypes a column.

@@ -1,7 +1,7 @@
 // Package stored keeps the meaning of the SQL that the catalog stores: views, continuous aggregates,
 // policies, RETURN and BEGIN ATOMIC bodies, trigger conditions, defaults, checks, index expressions
 // and generated columns. [OfTable] and [OfObject] list those texts. A new kind of text must be added
-// there, and for a table also to schema.Table.StoredSQL. It then gets everything below.
+// there, and also to StoredSQL of schema.Table or schema.Object. It then gets everything below.
 //
 // # The stored form
 //
