@@ -334,7 +334,7 @@ func (w *world) check() {
 	for id := schema.GroupID(1); id <= w.groups; id++ {
 		all, _ := w.members(id)
 		first := contents(w, all[0], id, func(k keys.Key, v []byte) {
-			if w.packs {
+			if w.packs || w.meta != nil && k.Shard.Table != w.meta.table.Storage() { // a scenario may write other tables too
 				return
 			}
 			x, value := w.row(id, k, v)

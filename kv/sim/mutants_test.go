@@ -405,10 +405,10 @@ var allMutants = []struct {
 		{"kv/txn/delegate.go", "p.confirmTerm(replica.WithWitness(ctx, id, witness))", "replica.WithWitness(ctx, id, witness).Err()"},
 	}},
 	{"a coordinator does not confirm the metadata of a delegated query", provisionalScenarios, []edit{
-		{"kv/txn/delegate.go", "db.confirmBasis(ctx, &d.p.basis)", "db.Now(ctx)"},
+		{"kv/txn/delegate.go", "db.confirmBasis(ctx, &d.p.basis)", "db.stampForReader(ctx, 1)"},
 	}},
-	{"a site reads at a timestamp that is newer than its metadata", provisionalScenarios, []edit{
-		{"kv/txn/delegate.go", "own, db.opts.Cluster.View()))", "own, db.opts.Cluster.View()) && false)"},
+	{"a site reads above the timestamp that has confirmed the metadata", provisionalScenarios, []edit{
+		{"kv/txn/delegate.go", "readTS > d.confirmedAt", "readTS == 0"},
 	}},
 	{"a query in a batch does not confirm its metadata", provisionalScenarios, []edit{
 		{"kv/txn/delegate_batch.go", "!db.isCurrent(&d.p.basis, view) || ", "view == nil || "},

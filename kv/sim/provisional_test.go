@@ -46,6 +46,9 @@ func (j *job) encode() []byte {
 }
 
 func (r *roles) openJob(b []byte) (txn.Job, error) {
+	if hook := r.w.jobHook.Load(); hook != nil {
+		(*hook)()
+	}
 	return r.newJob(action(b[0]), b[1], binary.BigEndian.Uint32(b[2:])), nil
 }
 
@@ -161,7 +164,8 @@ func TestProvisionalScenarios(t *testing.T) {
 		w.startWithRows()
 		for _, scenario := range []func(troupe){
 			troupe.seesLastCommit, troupe.preparedCommit, troupe.lateRequest, troupe.failureAfterCommit, troupe.newTerm,
-			troupe.sharedBatches, troupe.deposedLeader, troupe.deposedSite, troupe.deposedManager, troupe.changedCatalog, troupe.changedShards,
+			troupe.sharedBatches, troupe.deposedLeader, troupe.deposedSite, troupe.deposedManager, troupe.changedCatalog,
+			troupe.lateQuery, troupe.changedShards,
 		} {
 			scenario(w.newTroupe())
 		}
@@ -415,7 +419,7 @@ func (c troupe) changedCatalog() {
 	require.False(c.t, c.autocommit(c.leader, readOne, 1).isProvisional)
 
 	// So does a site. The catalog changes again while it waits for that timestamp, and after the coordinator
-	// has confirmed its metadata. Only the site can notice that its timestamp is too new for the plan.
+	// has confirmed its metadata. The site's timestamp is then too new for the plan.
 	c = c.newTroupe()
 	change(b.roles, by)
 	time.Sleep(lateBy)

@@ -82,6 +82,8 @@ type world struct {
 
 	// stageHook, if set, is called between the steps of each move.
 	stageHook atomic.Pointer[func(move.Stage)]
+	// jobHook, if set, is called when a delegated statement has reached its site.
+	jobHook atomic.Pointer[func()]
 	history
 	counts
 }

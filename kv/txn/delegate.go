@@ -2,11 +2,11 @@ package txn
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
 
-	"github.com/dejaq/fasti/kv/liveness"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/wire"
@@ -20,7 +20,7 @@ import (
 // It is one stream. The site's first message begins with one of the reply bytes:
 //
 //	replyDeclined     the site has committed nothing and never will; the rest says why
-//	replyRead         the statement had nothing to commit; the rest is its result
+//	replyRead         the statement had nothing to commit; the rest is its result and its read timestamp
 //	replyCommitting   the rest is its result, and replyCommitted or replyDeclined follows
 //
 // The result precedes the commit so that it survives a site which dies while committing.
@@ -64,6 +64,8 @@ type delegation struct {
 	mayCommit bool
 	// hasResult says that the result has arrived.
 	hasResult bool
+	// confirmedAt is the timestamp whose metadata revision has confirmed the statement, or 0.
+	confirmedAt schema.Timestamp
 }
 
 // Delegate sends a job to the leader of the statement's group, and returns its result. BeginProvisional
@@ -92,10 +94,9 @@ func Delegate(ctx context.Context, t *Txn, job []byte, expectsNoWrite bool) (res
 	p.delegation = d
 
 	var confirmation error
-	isConfirmed := false
 	if d.stream, err = db.Network().Stream(watched, node, methodDelegate, d.request(job)); err == nil {
 		if expectsNoWrite { // the oracle answers while the site works
-			confirmation, isConfirmed = d.confirm(ctx), true
+			confirmation = d.confirm(ctx)
 		}
 		result, err = d.stream.Recv()
 	}
@@ -107,10 +108,25 @@ func Delegate(ctx context.Context, t *Txn, job []byte, expectsNoWrite bool) (res
 	if err != nil || len(result) == 0 || result[0] != replyRead {
 		return nil, false, d.decline(ctx, result, err)
 	}
-	if d.mayCommit = false; !isConfirmed {
-		confirmation = d.confirm(ctx)
+	if d.mayCommit = false; confirmation != nil {
+		return nil, false, confirmation
 	}
-	return result[1:], false, confirmation
+	result, err = d.acceptRead(ctx, result)
+	return result, false, err
+}
+
+// acceptRead returns the result in a replyRead. It confirms the metadata, unless that was done with a
+// timestamp at or above the site's read timestamp. A lower one does not suffice: the site may have read rows
+// that came with a later change of the catalog, or missed rows in later shards, and its own metadata may lag.
+func (d *delegation) acceptRead(ctx context.Context, reply []byte) ([]byte, error) {
+	end := len(reply) - 8
+	if end < 1 {
+		return nil, wire.ErrCorrupt
+	}
+	if readTS := schema.Timestamp(binary.BigEndian.Uint64(reply[end:])); d.confirmedAt == 0 || readTS > d.confirmedAt {
+		return reply[1:end], d.confirm(ctx)
+	}
+	return reply[1:end], nil
 }
 
 // request encodes the statement for runDelegated.
@@ -130,7 +146,8 @@ func (d *delegation) request(job []byte) []byte {
 // confirm checks the metadata of a statement that commits nothing. The site has confirmed its own term.
 func (d *delegation) confirm(ctx context.Context) error {
 	db := d.p.t.db
-	_, err := db.confirmBasis(ctx, &d.p.basis)
+	s, err := db.confirmBasis(ctx, &d.p.basis)
+	d.confirmedAt = s.first
 	if err == nil && db.opts.Peers.Registry.View().Banned(d.node) {
 		err = errStale
 	}
@@ -280,7 +297,7 @@ func (db *DB) runDelegated(ctx context.Context, request []byte, pipe wire.Pipe, 
 		return nil, errStale
 	case t.buffered.Bytes() == 0:
 		// The witness is from after the statement began, like the coordinator's check of the metadata.
-		return result, p.confirmTerm(replica.WithWitness(ctx, id, witness))
+		return binary.BigEndian.AppendUint64(result, uint64(t.readTS)), p.confirmTerm(replica.WithWitness(ctx, id, witness))
 	case pipe == nil:
 		return nil, errors.New("a statement of a batch must not write")
 	}
@@ -313,9 +330,7 @@ func (p *provisional) beginVisit(ctx context.Context, definitions, shardsRev int
 	// Even if the statement takes a timestamp here, it is confirmed like a provisional one.
 	err = p.begin(ctx, definitions, view, local)
 	t.provisional = p
-	// The coordinator of a query may have confirmed its metadata already. The read timestamp can be later than
-	// that, so it may show rows that came with a change of the catalog, or that lie in new shards.
-	if _, own := db.opts.Peers.Catalog(); err == nil && (p.term == 0 || !liveness.IsCurrent(&p.basis, own, db.opts.Cluster.View())) {
+	if err == nil && p.term == 0 {
 		err = errStale
 	}
 	return err

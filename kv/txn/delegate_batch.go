@@ -43,8 +43,14 @@ type queryBatch struct {
 
 	done    chan struct{}
 	replies [maxBatchQueries][]byte
-	rev     int64
+	stamp   batchStamp
 	err     error // of the oracle
+}
+
+// batchStamp is the timestamp of a batch, and the metadata revision that came with it.
+type batchStamp struct {
+	at  schema.Timestamp
+	rev int64
 }
 
 // DelegateQuery is Delegate for a statement that writes and locks nothing, and is expected to take only
@@ -55,12 +61,15 @@ func DelegateQuery(ctx context.Context, t *Txn, job []byte) ([]byte, error) {
 	if node, err := p.group.Leader(ctx); err == nil && isRouted {
 		d := &delegation{p: p, node: node, attempt: t.lastStamp}
 		p.delegation = d
-		reply, rev, err := db.queriesFor(node).exchange(ctx, d.request(job), func(b *queryBatch) { d.sendBatch(ctx, oracle, b) })
+		reply, stamp, err := db.queriesFor(node).exchange(ctx, d.request(job), func(b *queryBatch) { d.sendBatch(ctx, oracle, b) })
 		switch {
 		case err != nil:
 			return nil, err
 		case len(reply) > 0 && reply[0] == replyRead:
-			return reply[1:], d.confirmAt(ctx, rev)
+			if err := d.confirmAt(ctx, stamp); err != nil {
+				return nil, err
+			}
+			return d.acceptRead(ctx, reply)
 		case len(reply) > 0:
 			return nil, d.decline(ctx, reply, nil)
 		}
@@ -77,9 +86,9 @@ func (db *DB) queriesFor(site schema.NodeID) *queryQueue {
 	return q.(*queryQueue) //nolint:errcheck // the map holds only this type
 }
 
-// exchange adds a request to the next batch, and returns its reply and the batch's metadata revision.
+// exchange adds a request to the next batch, and returns its reply and the batch's timestamp.
 // It calls send if this caller is the one to send the batch.
-func (q *queryQueue) exchange(ctx context.Context, request []byte, send func(*queryBatch)) (reply []byte, rev int64, err error) {
+func (q *queryQueue) exchange(ctx context.Context, request []byte, send func(*queryBatch)) (reply []byte, stamp batchStamp, err error) {
 	b, position, isFull := q.join(request)
 	run := func() {
 		defer close(b.done)
@@ -91,9 +100,9 @@ func (q *queryQueue) exchange(ctx context.Context, request []byte, send func(*qu
 	for turn := q.inFlight; ; {
 		select {
 		case <-b.done:
-			return b.replies[position], b.rev, b.err
+			return b.replies[position], b.stamp, b.err
 		case <-ctx.Done():
-			return nil, 0, context.Cause(ctx)
+			return nil, batchStamp{}, context.Cause(ctx)
 		case turn <- struct{}{}:
 			turn = nil
 			q.useTurn(b, run)
@@ -148,7 +157,7 @@ func (d *delegation) sendBatch(ctx context.Context, oracle *route.Oracle, b *que
 	}
 	db.noteFresh(ts)
 	db.noteRev(rev)
-	b.rev = rev
+	b.stamp = batchStamp{ts, rev}
 	r := wire.NewReader(response)
 	for i := range b.count {
 		b.replies[i] = r.Bytes()
@@ -159,9 +168,10 @@ func (d *delegation) sendBatch(ctx context.Context, oracle *route.Oracle, b *que
 }
 
 // confirmAt is confirm with the revision of a timestamp that was requested after the statement had begun.
-func (d *delegation) confirmAt(ctx context.Context, rev int64) error {
+func (d *delegation) confirmAt(ctx context.Context, stamp batchStamp) error {
 	db := d.p.t.db
-	view, err := db.awaitViews(ctx, rev)
+	d.confirmedAt = stamp.at
+	view, err := db.awaitViews(ctx, stamp.rev)
 	if err == nil && (!db.isCurrent(&d.p.basis, view) || db.opts.Peers.Registry.View().Banned(d.node)) {
 		err = errStale
 	}
