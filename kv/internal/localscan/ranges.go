@@ -3,6 +3,7 @@ package localscan
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 	"sort"
 
 	"github.com/dejaq/fasti/kv/internal/indexkey"
@@ -138,6 +139,11 @@ type seek struct{ shard, keyRange int32 }
 // findSeeks returns the seeks for ranges in shards, both of which are in order. The scan must have passed
 // the barriers of the shards. With mayGiveUp it stops at MaxUnits.
 func (s *Scan) findSeeks(ranges []keyRange, shards []schema.Shard, mayGiveUp bool) seeks {
+	return s.findSeeksBy((*summary).mayHave, ranges, shards, mayGiveUp)
+}
+
+// findSeeksBy is findSeeks with another test of the summaries.
+func (s *Scan) findSeeksBy(mayHave func(*summary, *keyRange) bool, ranges []keyRange, shards []schema.Shard, mayGiveUp bool) seeks {
 	found := seeks{ranges: ranges}
 	if len(ranges) == 0 {
 		return found
@@ -145,7 +151,7 @@ func (s *Scan) findSeeks(ranges []keyRange, shards []schema.Shard, mayGiveUp boo
 	if found.areTooMany = mayGiveUp && len(ranges)*len(shards) > maxSeekTests; found.areTooMany {
 		return found
 	}
-	summaries := s.summariesOf(shards, len(ranges))
+	summaries := s.summariesOf(shards, ranges)
 	if n := len(shards); summaries == nil || s.spec.Order.By != read.NoOrder { // most shards will have a seek
 		found.shards, found.summaries, found.all = make([]schema.Shard, 0, n), make([]*summary, 0, n), make([]seek, 0, n)
 	}
@@ -158,7 +164,7 @@ func (s *Scan) findSeeks(ranges []keyRange, shards []schema.Shard, mayGiveUp boo
 		}
 		before := len(found.all)
 		for r := first; r < end; r++ {
-			if k := &ranges[r]; k.isPlacedIn(sh.ID) && (known == nil || known.mayHave(k)) {
+			if k := &ranges[r]; k.isPlacedIn(sh.ID) && (known == nil || mayHave(known, k)) {
 				found.all = append(found.all, seek{int32(len(found.shards)), int32(r)})
 			}
 		}
@@ -170,6 +176,14 @@ func (s *Scan) findSeeks(ranges []keyRange, shards []schema.Shard, mayGiveUp boo
 		}
 	}
 	return found
+}
+
+// keep removes the seeks that a test of the summaries rules out.
+func (f *seeks) keep(mayHave func(*summary, *keyRange) bool) {
+	f.all = slices.DeleteFunc(f.all, func(at seek) bool {
+		known := f.summaries[at.shard]
+		return known != nil && !mayHave(known, &f.ranges[at.keyRange])
+	})
 }
 
 // hasWritten reports whether the scan's transaction may have written keys in a shard that the scan reads.

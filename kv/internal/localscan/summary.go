@@ -2,7 +2,9 @@ package localscan
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -33,6 +35,39 @@ type summary struct {
 // columnBounds has the least and the greatest encoded value of a column. Both are nil if one is too long.
 type columnBounds struct{ min, max []byte }
 
+// outline bounds the first eight bytes of some keys. It can be tested without following a pointer, which is
+// most of the cost of testing thousands of summaries.
+type outline struct{ min, max uint64 }
+
+// outlineOf returns the outline of the keys from those that begin with first to those that begin with last.
+// Either may be empty, for no bound.
+func outlineOf(first, last []byte) outline {
+	var lo, hi [8]byte
+	binary.BigEndian.PutUint64(hi[:], math.MaxUint64)
+	copy(lo[:], first)
+	copy(hi[:], last)
+	return outline{binary.BigEndian.Uint64(lo[:]), binary.BigEndian.Uint64(hi[:])}
+}
+
+// outlineOfRanges returns the outline of the keys in some ranges, which are in order.
+func outlineOfRanges(ranges []keyRange) outline {
+	first, last := &ranges[0], &ranges[len(ranges)-1]
+	to, isBounded := bytes.CutPrefix(last.to[:len(last.to)-1], last.from[:last.ends[0]])
+	if !isBounded {
+		to = nil
+	}
+	return outlineOf(first.from[first.ends[0]:len(first.from)-1], to)
+}
+
+func (o outline) meets(other outline) bool { return o.min <= other.max && other.min <= o.max }
+
+func (m *summary) outline() outline {
+	if m.isEmpty() {
+		return outlineOf(nil, nil)
+	}
+	return outlineOf(m.columns[0].min, m.columns[0].max)
+}
+
 func (m *summary) isEmpty() bool { return m.columns == nil }
 
 // bytes returns the memory of the summary, which may be nil, without its filter.
@@ -49,14 +84,22 @@ func (m *summary) bytes() int64 {
 }
 
 // mayHave reports whether the shard may have a key in the range.
-func (m *summary) mayHave(k *keyRange) bool {
+func (m *summary) mayHave(k *keyRange) bool { return m.meets(k) && m.passesFilter(k) }
+
+// meets is mayHave by the bounds alone, which is several times faster.
+func (m *summary) meets(k *keyRange) bool {
 	for i := range min(len(k.ends), len(m.columns)) {
 		if c := &m.columns[i]; c.min != nil && (k.endsBefore(i, c.min) || k.beginsAfter(i, c.max)) {
 			return false
 		}
 	}
+	return !m.isEmpty()
+}
+
+// passesFilter is mayHave by the Bloom filter alone.
+func (m *summary) passesFilter(k *keyRange) bool {
 	if len(k.ends) < 2 || m.filter == nil {
-		return !m.isEmpty()
+		return true
 	}
 	found := true
 	eachFilterBit(m.filter, xxhash.Sum64(k.from[k.ends[0]:k.ends[1]]), func(word *uint64, bit uint64) { found = found && *word&bit != 0 })

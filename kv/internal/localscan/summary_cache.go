@@ -29,7 +29,7 @@ const (
 	// unusedSummaries is the time after which the summaries of a key make room for others.
 	unusedSummaries = time.Minute
 	// slotBytes is the size of a summarySlot.
-	slotBytes = 48
+	slotBytes = 64
 )
 
 // Summaries has the summaries of a node's shards. It is safe for concurrent use.
@@ -66,6 +66,7 @@ type summarySlot struct {
 	commit  schema.Timestamp
 	credit  int64
 	summary *summary // nil until the shard has earned one
+	outline outline  // of summary
 }
 
 // summaryRequest asks for the summary of a shard at its newest commit.
@@ -149,12 +150,13 @@ func (c *Summaries) store(key summaryKey, id schema.ShardID, commit schema.Times
 	if !c.resize(k, 8*int64(len(m.filter)), c.maxBytes/4*3) {
 		m.filter = nil
 	}
-	k.slots[at].summary = m
+	k.slots[at].summary, k.slots[at].outline = m, m.outline()
 }
 
 // summariesOf returns the valid summary of each shard, or nil for it. The result is nil if the scan uses
-// no summaries. The scan is about to seek so many ranges in the shards, and has passed their barriers.
-func (s *Scan) summariesOf(shards []schema.Shard, ranges int) []*summary {
+// no summaries. The scan is about to seek the ranges in the shards, and has passed their barriers. A shard that
+// lies outside all ranges may get an empty summary.
+func (s *Scan) summariesOf(shards []schema.Shard, ranges []keyRange) []*summary {
 	var x *schema.Index
 	if s.index != nil {
 		x = s.index.index.Index
@@ -167,7 +169,7 @@ func (s *Scan) summariesOf(shards []schema.Shard, ranges int) []*summary {
 	k := c.of(summaryKeyOf(s.spec.Table, x))
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	next := 0
+	next, wanted, empty := 0, outlineOfRanges(ranges), new(summary)
 	for i, commit := range commits {
 		if commit == 0 || commit+quietTime > s.at { // the shard is elsewhere, or is still changing
 			continue
@@ -185,10 +187,12 @@ func (s *Scan) summariesOf(shards []schema.Shard, ranges int) []*summary {
 		case slot.commit != commit:
 			c.clear(k, slot)
 			slot.commit, slot.credit = commit, seekCredit
+		case slot.summary != nil && !slot.outline.meets(wanted):
+			all[i] = empty
 		case slot.summary != nil:
 			all[i] = slot.summary
 		case c.bytes.Load() < c.maxBytes-c.maxBytes/16:
-			slot.credit += seekCredit * int64(ranges)
+			slot.credit += seekCredit * int64(len(ranges))
 			s.requestSummary(&shards[i], x, slot)
 		}
 	}

@@ -27,7 +27,11 @@ func TestSummary(t *testing.T) {
 		m := b.finish()
 		mayHave := func(r read.IndexRange) bool {
 			k, ok := encodeRange(table, x, &r)
-			return ok && m.mayHave(&k)
+			return ok && m.mayHave(&k) && m.outline().meets(outlineOfRanges([]keyRange{k}))
+		}
+		for _, far := range []int64{-5, 5000} {
+			k, _ := encodeRange(table, x, &read.IndexRange{Equal: []vector.Datum{vector.IntDatum(far)}})
+			require.False(t, m.outline().meets(outlineOfRanges([]keyRange{k})), far)
 		}
 		inVain := 0
 		for v := range int64(4000) {

@@ -2,7 +2,6 @@ package localscan
 
 import (
 	"context"
-	"slices"
 
 	"github.com/dejaq/fasti/kv/internal/indexkey"
 	"github.com/dejaq/fasti/kv/internal/writebuf"
@@ -101,15 +100,17 @@ func (s *Scan) cutOrderedIndex(ranges []keyRange, homes []schema.Shard) {
 func (s *Scan) cutRangeByRange(ranges []keyRange, shards []schema.Shard) {
 	s.windows = []int{}
 	var later *seeks // the rest of a range that has been divided
+	// The Bloom filters are tested only for the part whose turn has come, because most scans need no other.
+	add := func(part *seeks) {
+		if s.spec.Order.Groups == 0 {
+			later = part.divide(s.spec.Order.Desc)
+		}
+		part.keep((*summary).mayHave)
+		s.addWindow(func() { s.units = part.appendUnits(s.units) })
+	}
 	s.cutNext = func() bool {
 		if later != nil {
-			later.all = slices.DeleteFunc(later.all, func(at seek) bool {
-				known := later.summaries[at.shard]
-				return known != nil && !known.mayHave(&later.ranges[0])
-			})
-			part := later
-			later = part.divide(s.spec.Order.Desc)
-			s.addWindow(func() { s.units = part.appendUnits(s.units) })
+			add(later)
 			return true
 		}
 		if len(ranges) == 0 {
@@ -121,11 +122,7 @@ func (s *Scan) cutRangeByRange(ranges []keyRange, shards []schema.Shard) {
 		} else {
 			ranges = ranges[1:]
 		}
-		found := s.findSeeks(next, shards, false)
-		if s.spec.Order.Groups == 0 {
-			later = found.divide(s.spec.Order.Desc)
-		}
-		s.addWindow(func() { s.units = found.appendUnits(s.units) })
+		add(new(s.findSeeksBy((*summary).meets, next, shards, false)))
 		return true
 	}
 }
