@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/meta/schema"
@@ -166,7 +165,7 @@ func TestSameAsPlanner(t *testing.T) {
 				}
 			}
 		}
-		assert.True(t, reused > 10 || !mustReuse, "%d times: %s", reused, query)
+		require.True(t, reused > 10 || !mustReuse, "%d times: %s", reused, query)
 	}
 }
 
