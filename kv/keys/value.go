@@ -39,8 +39,9 @@ func Width(t types.Type) int {
 }
 
 // Lossless reports whether Decode returns exactly the value that was encoded.
-// Values of the other types are equal to what was encoded but may print otherwise:
-// -0, 1.50, an interval of 30 days, a char(n) without its padding, a citext in lower case. Who needs them exactly keeps them elsewhere.
+// Values of the other types come back equal, but may print differently. Examples are -0, 1.50, an
+// interval of 30 days, a char(n) with padding and a citext with capitals. A caller that needs the exact
+// value must store it outside the key.
 func Lossless(t types.Type) bool {
 	if IsNested(t) {
 		return false
