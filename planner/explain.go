@@ -610,6 +610,9 @@ var joinTypes = [...]string{
 }
 
 func (x *explainer) join(n *physical.Join) *block {
+	if n.Kind == physical.Semi && n.Feed != nil && len(n.LeftKeys)+len(n.Residual) == 0 {
+		return x.leaf("Preview", "")
+	}
 	joinType := joinTypes[n.Kind] + [...]string{physical.Matched: " Semi", physical.Unmatched: " Anti"}[n.Only]
 	kind := "Join"
 	if n.Kind != physical.Inner {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -99,8 +98,6 @@ type workGenerator struct {
 	s      workStatement
 	// passing is how the statement passes its values.
 	passing string
-	// isPage says that the statement wants the first of many rows.
-	isPage bool
 }
 
 func newWorkGenerator(r *rand.Rand, layout, rows int) *workGenerator {
@@ -257,7 +254,6 @@ var placeholder = regexp.MustCompile(`\{[a-z. ]+\}`)
 func (g *workGenerator) statement() workStatement {
 	form, c, row := oneOf(g.r, workForms...), oneOf(g.r, workColumns...), 1+g.r.IntN(g.rows)
 	g.s = workStatement{kind: form.name, isOrdered: strings.Contains(form.name, "page")}
-	g.isPage = strings.Contains(form.sql, "{many}") && strings.Contains(form.sql, "LIMIT")
 	g.passing = oneOf(g.r, "literal", "literal", "parameter", "parameter", "subquery")
 	if g.r.IntN(8) == 0 { // rows that only this transaction sees
 		g.s.before = fmt.Sprintf("DELETE FROM work.work_u WHERE id = %[1]d + 1; INSERT INTO work.work_t (id, grp, seq, at, due, name, state, v) "+
@@ -296,28 +292,14 @@ func (g *workGenerator) statement() workStatement {
 // isKnownGap reports whether the last statement is of a kind that may read the whole table, as
 // docs/query-plans.md says. Its rows are still compared.
 func (g *workGenerator) isKnownGap() bool {
-	s := g.s
-	switch {
-	case g.passing == "subquery" && severalArms.MatchString(s.kind):
-		return true
-	case g.layout.key == "" && severalTimes.MatchString(s.sql):
-		return true
-	case g.layout.name == "range partitions" && byTime.MatchString(s.sql) && locksRows.MatchString(s.sql) &&
-		!slices.Contains(g.setup, "CREATE INDEX ON work.work_t (at)"):
-		// PostgreSQL reads all entries of the partition too, but from an index with so few pages that they count as few rows.
-		return true
-	default: // without statistics, the planner has to guess which of two keys leaves fewer rows
-		return g.state == "fresh" && (g.isPage && twoKeys.MatchString(s.sql) || s.kind == "page of DISTINCT" || s.kind == "page of groups" || twoConditions.MatchString(s.kind))
-	}
+	return g.passing == "subquery" && severalArms.MatchString(g.s.kind) ||
+		// Without statistics, a lease has to guess which of two keys leaves fewer rows.
+		g.state == "fresh" && strings.HasPrefix(g.s.kind, "lease") && twoKeys.MatchString(g.s.sql)
 }
 
 var (
-	twoKeys       = regexp.MustCompile(`t\.(state|grp) = `)
-	byTime        = regexp.MustCompile(`\bt\.at (=|IN|>|BETWEEN)`)
-	locksRows     = regexp.MustCompile(`\b(UPDATE|DELETE|FOR SHARE)\b`)
-	twoConditions = regexp.MustCompile(`^(group|OR of columns) of`)
-	severalArms   = regexp.MustCompile(`^(OR|IN|ranges|pairs|optional) of`)
-	severalTimes  = regexp.MustCompile(`t\.at(\) IN| BETWEEN .* OR )|OR t\.at = `)
+	twoKeys     = regexp.MustCompile(`t\.(state|grp) = `)
+	severalArms = regexp.MustCompile(`^(OR|IN|ranges|pairs|optional) of`)
 )
 
 // manyRows returns a condition that suits a read in the order of a column.

@@ -77,10 +77,10 @@ func TestWork(t *testing.T) {
 		}
 		mustRun(t, "DROP SCHEMA work CASCADE", nodes[0], theirs)
 	}
+	t.Logf("%d statements, of which %d had a bound on their work", *workStatements, bounded)
 	require.Empty(t, failures)
 	require.LessOrEqual(t, skipped, *workStatements/200, "PostgreSQL has timed out too often")
 	require.Greater(t, bounded, *workStatements/5, "too few statements test the bound on work")
-	t.Logf("%d statements, of which %d had a bound on their work", *workStatements, bounded)
 }
 
 func mustRun(t *testing.T, sql string, servers ...*pgconn.PgConn) {
@@ -141,18 +141,22 @@ var (
 )
 
 // examinedRows adds up the rows that the scans of an analyzed plan have returned or dropped. PostgreSQL does
-// not show the index entries that a scan passes over, so its count is at least the pages of any scan.
+// not show the index entries that a scan passes over, so they are estimated from the pages that the scan has read.
 func examinedRows(plan []string) (rows int) {
+	// Each search reads a page of each level of the index and the visibility map, and each row may have a page of its own.
+	// A further page is full of entries, and holds at least entriesPerPage of them.
+	const pagesPerSearch, searchesPerLoop, entriesPerPage = 4, 4, 100
 	number := func(s string) int { n, _ := strconv.Atoi(s); return n } // the patterns match digits
-	isScan, loops, hasTotals := false, 0, slices.ContainsFunc(plan, fastiFooter.MatchString)
+	isScan, loops, before, hasTotals := false, 0, 0, slices.ContainsFunc(plan, fastiFooter.MatchString)
 	for _, line := range plan {
 		if m := planStep.FindStringSubmatch(line); m != nil {
-			if isScan, loops = tableScan.MatchString(line), number(m[2]); isScan {
+			if isScan, loops, before = tableScan.MatchString(line), number(m[2]), rows; isScan {
 				rows += max(number(m[1]), 1) * loops
 			}
 		}
 		if m := sharedPages.FindStringSubmatch(line); m != nil && isScan {
-			rows = max(rows, number(m[1]))
+			passed := number(m[1]) - (rows - before) - pagesPerSearch*searchesPerLoop*loops
+			rows = max(rows, number(m[1]), passed*entriesPerPage)
 		}
 		switch m := discardedRows.FindStringSubmatch(line); {
 		case m == nil || !isScan:

@@ -245,6 +245,10 @@ func (j *Join) step() (*vector.Batch, error) {
 	switch {
 	case j.kind >= physical.Semi && j.residual == nil && j.keys != nil && j.wild == nil:
 		return j.exists(), nil
+	case j.kind == physical.Semi && j.residual == nil && j.keys == nil: // start has found a right row, which suits all
+		b := j.batch
+		j.batch = nil
+		return b, nil
 	case j.finder != nil, j.kind <= physical.Left && j.residual == nil && j.build.unique():
 		return j.beside(), nil
 	}

@@ -60,25 +60,40 @@ func (r *request) restrictIndex() bool {
 	if n.Index == 0 {
 		return true
 	}
-	x := n.Table.Index(n.Index)
+	if !r.addSearch(physical.IndexSearch{Index: n.Index, Spans: n.IndexSpans}) {
+		return false
+	}
+	if r.Index != 0 {
+		r.Hints = r.hints()
+	}
+	return !slices.ContainsFunc(n.Alternatives, func(a physical.IndexSearch) bool { return !r.addSearch(a) })
+}
+
+// addSearch evaluates the spans of an index. Unless they leave all rows, as they do if a Feed has given up, they
+// become the index of the Spec or else one of its alternatives.
+func (r *request) addSearch(search physical.IndexSearch) (isPossible bool) {
+	n, x := r.node, r.node.Table.Index(search.Index)
+	var ranges []read.IndexRange
 	if x.Inverted {
-		ranges, isPossible := r.termRanges(x)
-		if r.Ranges = ranges; len(ranges) == 0 {
+		if ranges, isPossible = r.termRanges(x, search.Spans); len(ranges) == 0 {
 			return isPossible
 		}
 	} else {
-		ranges := span.Ranges(n.IndexSpans, keys.FormatOf(n.Table, x), &r.eval, n.Order.Skip)
-		if len(ranges) == 0 {
+		if ranges = span.Ranges(search.Spans, keys.FormatOf(n.Table, x), &r.eval, n.Order.Skip); len(ranges) == 0 {
 			return false
 		}
 		if isAll := len(ranges[0].Equal) == 0 && !ranges[0].IsBounded(); isAll && x.Predicate == "" && n.Order.By != physical.IndexOrder {
 			return true
 		}
-		if r.Ranges = ranges; n.Order.Skip == 0 {
-			r.Ranges = joinRuns(ranges, n.Table, x)
+		if n.Order.Skip == 0 {
+			ranges = joinRuns(ranges, n.Table, x)
 		}
 	}
-	r.Index, r.Hints = n.Index, r.hints()
+	if r.Index == 0 {
+		r.Index, r.Ranges = x.ID, ranges
+	} else {
+		r.Alternatives = append(r.Alternatives, read.IndexSearch{Index: x.ID, Ranges: ranges})
+	}
 	return true
 }
 

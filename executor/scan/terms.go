@@ -12,11 +12,11 @@ import (
 
 // termRanges returns the ranges of an inverted index, each with terms that a row must all have. There are
 // none if all rows must be read, or if ok is false because no row can match.
-func (r *request) termRanges(x *schema.Index) (ranges []read.IndexRange, ok bool) {
+func (r *request) termRanges(x *schema.Index, spans []physical.Span) (ranges []read.IndexRange, ok bool) {
 	n := r.node
 	r.eval.Row = 0 // a Feed of terms has a single row
 	search := inverted.All()
-	for _, c := range slices.Concat(n.IndexSpans...) {
+	for _, c := range slices.Concat(spans...) {
 		d, isKnown := r.eval.Operand(&c, 0)
 		if !isKnown {
 			continue // the filter reports the error if a row gets that far

@@ -79,6 +79,9 @@ func (e *Estimator) compute(n logical.Node) Relation {
 		for _, in := range n.All {
 			rows += e.Of(in).Rows
 		}
+		if n.OfPartitions {
+			return e.partitions(n).withRows(rows)
+		}
 		return Relation{}.withRows(rows)
 	case *logical.Join:
 		return e.join(n)
@@ -87,6 +90,27 @@ func (e *Estimator) compute(n logical.Node) Relation {
 		return e.Of(in[0])
 	}
 	return Relation{Rows: UnknownRows}
+}
+
+// partitions describes the columns of a partitioned table by those of its partitions. It keeps only the
+// numbers of distinct values, because the histogram of one partition says little about the others.
+func (e *Estimator) partitions(n *logical.Append) Relation {
+	return Relation{column: func(id int) (all column) {
+		at := position(n.Out, id)
+		if at < 0 {
+			return all
+		}
+		for i, in := range n.All {
+			c := e.Of(in).describe(expr.Column{Index: n.In[i][at]})
+			if c.Distinct > c.sourceRows/10 { // values that seldom repeat are taken to differ between partitions
+				all.Distinct += c.Distinct
+			} else {
+				all.Distinct = max(all.Distinct, c.Distinct)
+			}
+			all.typ, all.fixed, all.sourceRows = c.typ, c.fixed, all.sourceRows+c.sourceRows
+		}
+		return all
+	}}
 }
 
 // query returns the rows of a WITH query under the column IDs of one of its scans.

@@ -123,6 +123,9 @@ func (r Relation) share(conds []expr.Expr) float64 {
 	var listed map[int]float64
 	share := 1.0
 	for _, c := range conds {
+		if !hasColumns(c) && hasParams(c) { // it keeps all rows or none, and the plan matters only if it keeps all
+			continue
+		}
 		if id, ok := listedColumn(c); ok && len(conds) > 1 {
 			if listed == nil {
 				listed = map[int]float64{}
@@ -153,9 +156,17 @@ func (r Relation) share(conds []expr.Expr) float64 {
 	return share
 }
 
-// listedColumn returns the column that a condition compares with a list of values, by IN or by OR.
+func hasParams(e expr.Expr) bool {
+	return expr.Any(e, func(x expr.Expr) bool { _, is := x.(expr.Param); return is })
+}
+
+// listedColumn returns the column that a condition compares with one value or a list of them.
 func listedColumn(cond expr.Expr) (id int, ok bool) {
 	switch c := cond.(type) {
+	case expr.Call:
+		op, x, y := comparison(c)
+		column, isPlain := x.(expr.Column)
+		return column.Index, op == "=" && isPlain && !hasColumns(y)
 	case expr.In:
 		ok = !c.Not
 	case expr.Or:

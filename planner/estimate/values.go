@@ -59,11 +59,7 @@ func (r Relation) known(e expr.Expr) (d vector.Datum, ok bool) {
 	if c, ok := e.(expr.Const); ok {
 		return c.Value, !c.Value.Null
 	}
-	isUnknown := func(e expr.Expr) bool {
-		_, isParam := e.(expr.Param)
-		return isParam
-	}
-	if r.evaluate == nil || hasColumns(e) || expr.Any(e, isUnknown) || expr.VolatilityOf(e) != function.Immutable || expr.EffectOf(e) >= expr.Raises {
+	if r.evaluate == nil || hasColumns(e) || hasParams(e) || expr.VolatilityOf(e) != function.Immutable || expr.EffectOf(e) >= expr.Raises {
 		return d, false
 	}
 	d, err := r.evaluate(e) // the statement reports an error, if it comes to the condition

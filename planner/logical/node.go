@@ -429,3 +429,6 @@ func (n *Scan) ColumnID(ordinal int) int {
 	}
 	return 0
 }
+
+// IsPreview reports whether n reads its right side only in order to feed the scans of its left side.
+func (n *Join) IsPreview() bool { return n.Kind == physical.Semi && n.Feed != nil && len(n.On) == 0 }

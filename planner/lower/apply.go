@@ -14,6 +14,9 @@ func applyOver(n *logical.Join, need logical.Set) (*physical.Apply, rel) {
 	}
 	left := narrow(gather(lower(withWantedBuckets(n), bound), bound), bound)
 	a := &physical.Apply{Kind: n.Kind, Left: left.node, Memo: !logical.Volatile(n.Right), IsLimited: n.IsLimited}
+	if total, ok := n.Left.(*logical.Aggregate); ok && len(total.Keys) == 0 {
+		a.Memo = false // no second row could use the results
+	}
 	// An uncorrelated subquery has one value for all rows, even if it is volatile.
 	a.Memo = a.Memo || n.Guard.ID != 0 && len(n.Binds) == 0 && !n.PerRow
 	a.PerRange = n.PerRange && len(n.On) == 0

@@ -28,6 +28,12 @@ func lowerJoin(n *logical.Join, need logical.Set) rel {
 		left = gather(left, in)
 	}
 	left = narrow(left, in)
+	if n.IsPreview() { // its right side repeats columns that are needed elsewhere
+		in = logical.Set{}
+		for _, v := range n.Feed.Values {
+			in.AddExpr(v.Value)
+		}
+	}
 	right := narrow(gather(lower(n.Right, in), in), in)
 	j := &physical.Join{Kind: n.Kind, Left: left.node, Right: right.node}
 	lcols, rcols := logical.Columns(n.Left), logical.Columns(n.Right)

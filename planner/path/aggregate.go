@@ -76,7 +76,6 @@ func (c *chooser) extremes(n *logical.Aggregate) (_ plan, ok bool) {
 	var orders [][]physical.SortKey
 	var firsts []plan
 	mayLoseGroup := false
-	one := expr.Const{Value: vector.IntDatum(1), T: types.Of(types.Int8)}
 	for i := range n.Aggs {
 		g := goal{keys: extremeOrder(&n.Aggs[i]), rows: 1}
 		if slices.ContainsFunc(orders, func(o []physical.SortKey) bool { return sharedKeys(o, g.keys) == 1 }) {
@@ -96,12 +95,12 @@ func (c *chooser) extremes(n *logical.Aggregate) (_ plan, ok bool) {
 		if p.keys == 0 {
 			p.node = &logical.Sort{Input: p.node, Keys: g.keys, Limit: 1, Slices: true}
 		}
-		p.node = &logical.Limit{Input: p.node, Count: one}
+		p.node = &logical.Limit{Input: p.node, Count: integer(1)}
 		orders, firsts = append(orders, g.keys), append(firsts, p.unordered())
 	}
 	if mayLoseGroup { // a group whose values are all NULL still has a row in the result
 		p := c.plan(n.Input, goal{rows: 1}).unordered()
-		p.node = &logical.Limit{Input: p.node, Count: one}
+		p.node = &logical.Limit{Input: p.node, Count: integer(1)}
 		firsts = append(firsts, p)
 	}
 	if len(firsts) == 1 {

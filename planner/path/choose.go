@@ -35,6 +35,8 @@ type chooser struct {
 	// known has the plans for allRows of the nodes that have alternatives above them.
 	known map[logical.Node]plan
 	tries int
+	// unions is the number of unions whose branches are being planned.
+	unions int
 }
 
 // goal is what the consumer of a node wants.
@@ -89,6 +91,8 @@ type plan struct {
 	// likelyRows, if not 0, is the number of rows that the keys of its scans probably leave. Where there are
 	// no statistics, it trusts a key more than the estimate of the node does.
 	likelyRows float64
+	// mayBeFew says that a scan is restricted by a key or by times, and that its number of rows is a guess.
+	mayBeFew bool
 	// feeds has the parameters of probes that its scans use.
 	feeds []feedUse
 }
@@ -115,7 +119,7 @@ func (p plan) unordered() plan {
 func combined(n logical.Node, cost float64, inputs ...plan) plan {
 	p := plan{node: n, cost: cost}
 	for _, in := range inputs {
-		p.cost, p.feeds = p.cost+in.cost, append(p.feeds, in.feeds...)
+		p.cost, p.feeds, p.mayBeFew = p.cost+in.cost, append(p.feeds, in.feeds...), p.mayBeFew || in.mayBeFew
 	}
 	return p
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
@@ -52,7 +51,8 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 	if joinsValue(n) {
 		return c.withValue(n, g)
 	}
-	best := c.hashJoin(n)
+	hashed := c.hashJoin(n)
+	best := hashed
 	if n.Asof {
 		return best
 	}
@@ -81,6 +81,9 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 			best, cost = p, c.total(p, n, g)
 		}
 	}
+	if best.node == hashed.node {
+		return c.withPreview(n, hashed)
+	}
 	return best
 }
 
@@ -108,7 +111,7 @@ func (c *chooser) hashJoin(n *logical.Join) plan {
 	if len(j.On) == 0 && (j.Kind == physical.Semi || j.Kind == physical.Anti) && isLinear(*built) {
 		// An EXISTS that is not correlated needs one row.
 		b = c.plan(*built, goal{rows: 1})
-		b.node = &logical.Limit{Input: b.node, Count: expr.Const{Value: vector.IntDatum(1), T: types.Of(types.Int8)}}
+		b.node = &logical.Limit{Input: b.node, Count: integer(1)}
 	}
 	if *streamed, *built = a.node, b.node; f != nil {
 		j.Feed = f.take(&a)

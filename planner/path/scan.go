@@ -1,6 +1,7 @@
 package path
 
 import (
+	"cmp"
 	"math/bits"
 	"slices"
 	"time"
@@ -49,6 +50,8 @@ type scanner struct {
 	path physical.Path
 	// rows is the number of rows within the time bounds, and wholeCost that of reading them without a key.
 	rows, wholeCost float64
+	// hasGuessedTimes says that the share of the rows within the time bounds is a guess.
+	hasGuessedTimes bool
 	// isLimitedChange says that the scan serves an UPDATE or DELETE with a LIMIT.
 	isLimitedChange bool
 }
@@ -209,8 +212,9 @@ func (s *scanner) restrictTimes() (share float64) {
 			}
 		}
 	}
-	// Partitions are pruned before a Feed has its times. With these bounds, the scan of any other one ends at once.
-	if slices.ContainsFunc(s.path.Times, func(c physical.KeyCond) bool { return c.IsFed }) {
+	// Partitions are pruned before a Feed has its times, and not by the arms of an OR. With these bounds, the scan
+	// of a partition that cannot have the times ends at once.
+	if s.unions > 0 && len(conds) > 0 || slices.ContainsFunc(s.path.Times, func(c physical.KeyCond) bool { return c.IsFed }) {
 		s.path.Bounds = slices.Concat(s.path.Bounds, s.n.Within)
 	}
 	if i := slices.IndexFunc(conds, func(c physical.KeyCond) bool { return c.Op.Fixes() }); i >= 0 {
@@ -219,7 +223,8 @@ func (s *scanner) restrictTimes() (share float64) {
 	if len(conds) == 0 {
 		return 1
 	}
-	share, _ = s.table.KeyShare(column.Expr, conds)
+	share, isKnown := s.table.KeyShare(column.Expr, conds)
+	s.hasGuessedTimes = !isKnown
 	return share
 }
 
@@ -279,7 +284,11 @@ func (s *scanner) choose(g goal) plan {
 		best.keys = len(g.keys) // any order will do
 		return s.finish(best)
 	}
-	best = s.ordered(best, g, append(primary, indexes...))
+	usual, options := best, slices.Concat(primary, indexes)
+	best = s.ordered(usual, g, options)
+	if p, ok := s.hedge(usual, best, g, options); ok {
+		return p
+	}
 	p := s.finish(best)
 	if len(g.keys) == 0 && best.index != nil { // workers would look up rows beyond the limit
 		s.n.IsParallel = false
@@ -478,6 +487,8 @@ func (s *scanner) shards(format *keys.Format, fixed int) float64 {
 type choice struct {
 	// primary and index are the options that the path has. Either may be nil.
 	primary, index *option
+	// alternatives are other indexes, which may turn out to have fewer entries than index.
+	alternatives []physical.IndexSearch
 	// isNarrow says that one of them is expected to be cheaper than reading all rows.
 	isNarrow bool
 	cost     float64
@@ -517,7 +528,7 @@ func (s *scanner) unordered(primary, indexes []option) choice {
 		}
 	}
 	if best.index != nil {
-		best.cost = min(best.cost, best.index.cost())
+		best.cost, best.alternatives = min(best.cost, best.index.cost()), s.alternatives(best.index, indexes)
 	}
 	best.isNarrow, best.most = best.cost < s.wholeCost, physical.MinFedRows
 	for _, o := range [...]*option{best.primary, best.index} {
@@ -528,6 +539,31 @@ func (s *scanner) unordered(primary, indexes []option) choice {
 	}
 	best.most = 1 << bits.Len(uint(best.most-1)) // so that slightly different estimates give equal plans
 	return best
+}
+
+// alternatives returns the indexes that the scan should compare with the chosen one when it opens. They use
+// other conditions, and the estimates cannot tell which conditions leave fewer rows.
+func (s *scanner) alternatives(chosen *option, indexes []option) (searches []physical.IndexSearch) {
+	const maxAlternatives, fewEntries = 2, 256
+	if chosen.isKnown && chosen.probe == nil && chosen.entries <= fewEntries {
+		return nil
+	}
+	var others []*option
+	for i := range indexes {
+		o := &indexes[i]
+		isUsable := o.probe == nil && (o.spans != nil || o.index.Predicate != "") && !s.n.Table.RepeatsOrder(o.index)
+		if isUsable && o.index != chosen.index && (!o.isKnown || !chosen.isKnown && o.entries <= s.rows*triedShare) {
+			others = append(others, o)
+		}
+	}
+	slices.SortStableFunc(others, func(a, b *option) int { return cmp.Compare(a.cost(), b.cost()) })
+	taken := []*option{chosen}
+	for _, o := range others {
+		if len(searches) < maxAlternatives && !slices.ContainsFunc(taken, func(t *option) bool { return t.uses(o) }) {
+			taken, searches = append(taken, o), append(searches, physical.IndexSearch{Index: o.index.ID, Spans: o.spans})
+		}
+	}
+	return searches
 }
 
 // isWorthTrying reports whether a scan should count the entries of an index that seems to cost more than
@@ -580,17 +616,21 @@ func (s *scanner) finish(c choice) plan {
 	if c.index != nil {
 		path.Index, path.IndexSpans = c.index.index.ID, c.index.spans
 		path.EntryConds = entryConds(n, c.index.index, c.index.spans)
+		if c.order.By == physical.NoOrder {
+			path.Alternatives = c.alternatives
+		}
 	} else {
 		path.SkipLocked, path.LockStrength = false, 0
 	}
 	if len(path.KeySpans) == 1 && path.KeySpans[0].Single() > 1 { // a longer prefix of the primary key is more selective
 		path.Lead = nil
 	}
-	p := plan{node: n, cost: c.cost, keys: c.keys, slices: c.order.By == physical.SliceOrder}
+	p := plan{node: n, cost: c.cost, keys: c.keys, slices: c.order.By == physical.SliceOrder, mayBeFew: s.hasGuessedTimes}
 	for _, o := range [...]*option{c.primary, c.index} {
 		if rows := o.likelyRows(s.rows); rows > 0 && (p.likelyRows == 0 || rows < p.likelyRows) {
 			p.likelyRows = rows
 		}
+		p.mayBeFew = p.mayBeFew || o != nil && o.spans != nil && !o.isKnown && o.keepsOrder()
 	}
 	if len(n.Probes) > 0 {
 		path.Conds(func(cond *physical.KeyCond) {

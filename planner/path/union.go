@@ -140,6 +140,8 @@ func (c *chooser) unionOf(n *logical.Scan, branches []branch, g goal) plan {
 	if g = g.scaled(1); !g.isLimited() || len(keysOver(g.keys, logical.Columns(n))) < len(g.keys) {
 		g = allRows()
 	}
+	c.unions++
+	defer func() { c.unions-- }()
 	scans, plans, isOrdered := make([]logical.Scan, len(branches)), make([]plan, len(branches)), false
 	for i, b := range branches {
 		scans[i] = *n

@@ -358,6 +358,8 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 				fill(f, zero)
 			case *[]Span:
 				*x = []Span{{{1, KeyIn, []expr.Expr{one}, 2, true, true}}}
+			case *[]IndexSearch:
+				*x = []IndexSearch{{7, []Span{{{1, KeyIn, []expr.Expr{one}, 2, true, true}}}}}
 			case *ScanOrder:
 				*x = ScanOrder{IndexOrder, true, true, 1, 2, 3}
 			case *[]RowLock:

@@ -39,6 +39,9 @@ type Path struct {
 	// Index, if not 0, is the index whose IndexSpans have the rows. Without spans, all its entries are read.
 	Index      schema.TableID
 	IndexSpans []Span
+	// Alternatives are other indexes that have the rows, for a scan in no order. The scan counts the entries of
+	// each when it opens, because the estimates cannot tell which has the fewest.
+	Alternatives []IndexSearch
 	// EntryConds are comparisons of later keys of the index, in their order, which are tested on the encoded
 	// entries. The position after the last key stands for the first column of the primary key.
 	EntryConds []KeyCond
@@ -48,6 +51,12 @@ type Path struct {
 	LockStrength LockStrength
 	// Order is the order in which the rows come.
 	Order ScanOrder
+}
+
+// IndexSearch is some spans of an index. Without spans, it stands for all entries.
+type IndexSearch struct {
+	Index schema.TableID
+	Spans []Span
 }
 
 // Fixed returns how many leading columns the span fixes.
@@ -80,7 +89,11 @@ func (n *Scan) ReadsOneKey() bool {
 
 // Conds calls f for each condition of the path.
 func (p *Path) Conds(f func(*KeyCond)) {
-	for _, list := range slices.Concat(p.KeySpans, p.IndexSpans, []Span{p.Times, p.EntryConds}) {
+	lists := slices.Concat(p.KeySpans, p.IndexSpans, []Span{p.Times, p.EntryConds})
+	for _, a := range p.Alternatives {
+		lists = append(lists, a.Spans...)
+	}
+	for _, list := range lists {
 		for i := range list {
 			f(&list[i])
 		}
@@ -96,11 +109,9 @@ func (p *Path) Conds(f func(*KeyCond)) {
 func (p *Path) Clone() Path {
 	c := *p
 	c.Bounds, c.Times, c.EntryConds = slices.Clone(p.Bounds), slices.Clone(p.Times), slices.Clone(p.EntryConds)
-	for _, spans := range [...]*[]Span{&c.KeySpans, &c.IndexSpans} {
-		*spans = slices.Clone(*spans)
-		for i, s := range *spans {
-			(*spans)[i] = slices.Clone(s)
-		}
+	c.KeySpans, c.IndexSpans, c.Alternatives = cloneSpans(p.KeySpans), cloneSpans(p.IndexSpans), slices.Clone(p.Alternatives)
+	for i, a := range p.Alternatives {
+		c.Alternatives[i].Spans = cloneSpans(a.Spans)
 	}
 	for _, cond := range [...]**KeyCond{&c.Lead, &c.Locators} {
 		if *cond != nil {
@@ -108,6 +119,14 @@ func (p *Path) Clone() Path {
 		}
 	}
 	return c
+}
+
+func cloneSpans(spans []Span) []Span {
+	spans = slices.Clone(spans)
+	for i, s := range spans {
+		spans[i] = slices.Clone(s)
+	}
+	return spans
 }
 
 func (c *coder) path(p *Path) {
@@ -123,6 +142,10 @@ func (c *coder) path(p *Path) {
 	c.bool(&p.Exact)
 	c.tableID(&p.Index)
 	list(c, &p.IndexSpans, span)
+	list(c, &p.Alternatives, func(a *IndexSearch) {
+		c.tableID(&a.Index)
+		list(c, &a.Spans, span)
+	})
 	list(c, &p.EntryConds, c.keyCond)
 	c.bool(&p.SkipLocked)
 	enum(c, &p.LockStrength, ForUpdate+1)

@@ -3,6 +3,7 @@ package localscan
 import (
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/internal/colscan"
@@ -70,8 +71,15 @@ func (sn *Snapshot) worthRanges(sc *Scan, found *seeks) (worth, isShort bool, er
 	switch isWide := len(s.KeyRanges[0].Equal) == 0; {
 	case found.areTooMany:
 		return false, false, nil
-	case s.Table.Sliced() && hasSegments && (isWide && len(found.shards) > fewShards || len(s.Leads) > 0 && count > shortKeyList):
+	case s.Table.Sliced() && hasSegments && len(s.Leads) > 0 && count > shortKeyList:
 		return false, false, nil
+	case s.Table.Sliced() && hasSegments && isWide && len(found.shards) > fewShards:
+		if count > shortKeyList || sn.readsSlicesFromSegments(plain, found.shards) {
+			return false, false, nil
+		}
+		// Without segments nothing else would skip the rows outside a short range.
+		isLong, err := sn.hasLongRanges(sc, found, found.all)
+		return !isLong, false, err
 	case count > shortKeyList:
 		cost, rows := count*sn.Env.LookupRows, sn.rowsIn(found.shards)
 		if !s.Table.Sliced() {
@@ -83,17 +91,24 @@ func (sn *Snapshot) worthRanges(sc *Scan, found *seeks) (worth, isShort bool, er
 		return true, false, nil
 	}
 	// A regular table hashes its rows to its shards, so one shard shows how long the ranges are.
-	rows := 0
-	for _, at := range found.all {
-		if at.shard != found.all[0].shard {
-			break
-		}
-		u := found.unit(at)
-		if err := sn.countEntries(sc, &u, func() bool { rows++; return rows < shortRangeRows }); err != nil || rows >= shortRangeRows {
-			return sn.segmentOf(s.Table, found.shards[at.shard]) == nil, false, err
-		}
+	first := found.all[0].shard
+	end := sort.Search(len(found.all), func(i int) bool { return found.all[i].shard > first })
+	if isLong, err := sn.hasLongRanges(sc, found, found.all[:end]); isLong || err != nil {
+		return sn.segmentOf(s.Table, found.shards[first]) == nil, false, err
 	}
 	return true, true, nil
+}
+
+// hasLongRanges reports whether some of the seeks of a scan find at least shortRangeRows keys together.
+func (sn *Snapshot) hasLongRanges(sc *Scan, found *seeks, some []seek) (bool, error) {
+	rows := 0
+	for _, at := range some {
+		u := found.unit(at)
+		if err := sn.countEntries(sc, &u, func() bool { rows++; return rows < shortRangeRows }); err != nil || rows >= shortRangeRows {
+			return true, err
+		}
+	}
+	return false, nil
 }
 
 // segmentOf returns the header of a shard's segment, or nil. The lookups need no segment, so a damaged
@@ -142,6 +157,8 @@ const (
 	// sampledUnits is in how many units of a scan through an index entries are counted, and
 	// sampledEntries how many of them are too few for a look at the rows of the table.
 	sampledUnits, sampledEntries = 8, 256
+	// fewSeeks take about half a millisecond. So little is not worth the risk of reading a whole table.
+	fewSeeks = 512
 	// coveredShare: an entry that has all columns is read in this part of the time in which a
 	// row is looked up. Obtained empirically.
 	coveredShare = 4
@@ -155,7 +172,7 @@ const (
 func (sn *Snapshot) worthSeeks(sc *Scan, found *seeks, shards []schema.Shard) bool {
 	count := int64(len(found.all))
 	// The counts lack the transaction's own rows, of which there may be many.
-	if found.areTooMany || count <= sampledEntries || len(sc.own) > 0 {
+	if found.areTooMany || count <= fewSeeks || len(sc.own) > 0 {
 		return !found.areTooMany
 	}
 	cost, rows := count*sn.Env.LookupRows, sn.rowsIn(shards)
@@ -182,11 +199,21 @@ func (sn *Snapshot) readsSlicesFromSegments(sc *Scan, shards []schema.Shard) boo
 	return true
 }
 
-// worthEntries reports whether reading the entries in the units of a scan, and the rows that they
-// name, costs less than reading all rows of its shards: a join or a list may ask for nearly all.
-func (sn *Snapshot) worthEntries(sc *Scan, shards []schema.Shard) (worth bool, err error) {
+// verdict is what counting the entries of an index has shown.
+type verdict uint8
+
+const (
+	isNotWorth verdict = iota // reading all rows costs less
+	isWorth
+	hasMore // the count has stopped at its limit
+)
+
+// worthEntries tells whether reading the entries in the units of a scan, and the rows that they name, costs
+// less than reading all rows of its shards: a join or a list may ask for nearly all. It stops counting when the
+// entries are estimated to be more than most.
+func (sn *Snapshot) worthEntries(sc *Scan, shards []schema.Shard, most int64) (outcome verdict, err error) {
 	if sc.index.index.Inverted {
-		return sn.worthTerms(sc, shards)
+		return sn.worthTerms(sc, shards, most)
 	}
 	x, units, cost := sc.index.index, int64(len(sc.units)), 2*sn.Env.LookupRows // of an entry and its row
 	if sc.index.cover != nil {
@@ -194,7 +221,7 @@ func (sn *Snapshot) worthEntries(sc *Scan, shards []schema.Shard) (worth bool, e
 	}
 	if n := len(sc.spec.Ranges); n < sampledEntries && x.Unique && len(sc.spec.Ranges[0].Equal) == len(x.Fields) {
 		sc.index.work = int64(n) * cost // as many rows at most
-		return true, nil
+		return isWorth, nil
 	}
 	samples := min(units, sampledUnits)
 	if t := sc.spec.Table; !t.Sliced() && len(t.PartitionBy) == 0 {
@@ -202,7 +229,7 @@ func (sn *Snapshot) worthEntries(sc *Scan, shards []schema.Shard) (worth bool, e
 		samples = min(samples, int64(len(sc.spec.Ranges)))
 	}
 	entries, rows := int64(0), int64(-1)
-	worth = true
+	outcome = isWorth
 	// Segments gain nothing over entries that have all columns. Nor do they speed up the expressions
 	// of an index, which a scan would have to compute for every row.
 	maySpeedUp := sc.index.cover == nil && isOnColumns(x.Index)
@@ -218,22 +245,26 @@ func (sn *Snapshot) worthEntries(sc *Scan, shards []schema.Shard) (worth bool, e
 				}
 			}
 			// A search in the sorted rows finds so many rows of a series faster than their entries do.
-			worth = all*cost <= rows && (len(sc.spec.Leads) == 0 || !sc.spec.Table.RepeatsOrder(x.Index))
+			if all*cost > rows || len(sc.spec.Leads) > 0 && sc.spec.Table.RepeatsOrder(x.Index) {
+				outcome = isNotWorth
+			} else if all > most {
+				outcome = hasMore
+			}
 		}
 	}
-	for i := int64(0); i < samples && worth && err == nil; i++ {
+	for i := int64(0); i < samples && outcome == isWorth && err == nil; i++ {
 		err = sn.countEntries(sc, &sc.units[(2*i+1)*units/(2*samples)], func() bool {
 			if entries++; entries%sampledEntries == 0 {
 				look()
 			}
-			return worth
+			return outcome == isWorth
 		})
 	}
-	if worth && samples > 0 {
+	if outcome == isWorth && samples > 0 {
 		look()
 		sc.index.work = entries*units/samples*cost + units*sn.Env.LookupRows
 	}
-	return worth, err
+	return outcome, err
 }
 
 // countEntries calls count for each entry of a unit, until it returns false.
@@ -263,29 +294,30 @@ func (sn *Snapshot) countEntries(sc *Scan, u *read.Unit, count func() bool) erro
 
 // worthTerms is worthEntries for an inverted index. It takes a rare term of each range for an
 // estimate of the range's rows, and counts that in a sample of the shards.
-func (sn *Snapshot) worthTerms(sc *Scan, shards []schema.Shard) (bool, error) {
+func (sn *Snapshot) worthTerms(sc *Scan, shards []schema.Shard, most int64) (verdict, error) {
 	units, rows, cost := int64(len(sc.units)), sn.rowsIn(shards), sn.Env.LookupRows
 	if seeks := units * int64(len(sc.spec.Ranges)); seeks > sampledEntries && len(sc.own) == 0 && seeks*cost > rows {
-		return false, nil
+		return isNotWorth, nil
 	}
 	samples := min(units, sampledUnits)
 	if samples == 0 || cost <= 0 {
-		return true, nil
+		return isWorth, nil
 	}
-	budget := max(rows/(2*cost), sampledEntries) * samples / units
+	affordable := max(rows/(2*cost), sampledEntries)
+	budget := min(affordable, most) * samples / units
 	for i := range samples {
 		u := sc.units[(2*i+1)*units/(2*samples)]
 		for _, r := range sc.spec.Ranges {
 			rarest, err := sn.countRareTerm(sc, u, r.Equal, budget+1)
-			if err != nil {
-				return false, err
-			}
-			if budget -= rarest; budget < 0 {
-				return false, nil
+			switch budget -= rarest; {
+			case err != nil, budget < 0 && affordable <= most:
+				return isNotWorth, err
+			case budget < 0:
+				return hasMore, nil
 			}
 		}
 	}
-	return true, nil
+	return isWorth, nil
 }
 
 // countRareTerm returns the number of entries of one of the rarest terms in a unit, or else most. It

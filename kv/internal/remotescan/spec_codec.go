@@ -36,11 +36,16 @@ func writeSpec(w *wire.Writer, s *read.Spec) {
 	w.Len(s.Order.Skip)
 	w.Len(s.Order.Groups)
 	w.Len(min(s.Order.Wanted, math.MaxInt32))
-	if len(s.Leads) > 1 || s.KeyRanges != nil { // only from cluster.LevelSeveralLeads on
+	hasKeyRanges := s.KeyRanges != nil || s.Alternatives != nil // only from cluster.LevelKeyRanges on
+	if len(s.Leads) > 1 || hasKeyRanges {                       // only from cluster.LevelSeveralLeads on
 		writeDatums(w, s.Leads)
 	}
-	if s.KeyRanges != nil { // only from cluster.LevelKeyRanges on
+	if hasKeyRanges {
 		writeRanges(w, s.KeyRanges)
+		wire.WriteList(w, s.Alternatives, func(a read.IndexSearch) {
+			w.Uint(uint64(a.Index))
+			writeRanges(w, a.Ranges)
+		})
 	}
 }
 
@@ -88,6 +93,9 @@ func readSpec(r *wire.Reader) (s read.Spec) {
 		if rest = tail.Rest(); len(rest) > 0 && tail.Err() == nil {
 			tail = wire.NewReader(rest)
 			s.KeyRanges = readRanges(tail)
+			s.Alternatives = wire.ReadList(tail, func() read.IndexSearch {
+				return read.IndexSearch{Index: route.ReadTableID(tail), Ranges: readRanges(tail)}
+			})
 		}
 		if tail.Done() != nil || !slices.IsSortedFunc(s.Leads, read.CompareLeads) {
 			r.Fail("invalid lead values or ranges")
@@ -99,27 +107,33 @@ func readSpec(r *wire.Reader) (s read.Spec) {
 			used = max(used, len(span.Equal)+1)
 		}
 	}
-	if x := s.Table.Index(s.Index); x != nil && x.Inverted {
-		malformed := func(span read.IndexRange) bool {
-			return len(span.Equal) == 0 || len(span.Equal) > localscan.MaxRangeTerms
-		}
-		if s.Order.By != read.NoOrder || len(s.Ranges) == 0 || slices.ContainsFunc(s.Ranges, malformed) {
-			r.Fail("invalid search of an inverted index")
-		}
-	} else if x != nil {
-		if s.Order.By == read.IndexOrder {
-			ordered = len(x.Keys)
-		}
-		for _, span := range s.Ranges {
-			if len(span.Equal) > len(x.Keys) {
-				r.Fail("too many keys of the index")
-			}
-		}
+	if x := s.Table.Index(s.Index); x != nil && s.Order.By == read.IndexOrder {
+		ordered = len(x.Keys)
+	}
+	checkSearch(r, &s, read.IndexSearch{Index: s.Index, Ranges: s.Ranges})
+	for _, search := range s.Alternatives {
+		checkSearch(r, &s, search)
 	}
 	if used > len(s.Table.Key) || s.Order.Groups > ordered {
 		r.Fail("too many keys")
 	}
 	return s
+}
+
+// checkSearch fails r unless the ranges of a search fit its index.
+func checkSearch(r *wire.Reader, s *read.Spec, search read.IndexSearch) {
+	switch x := s.Table.Index(search.Index); {
+	case x == nil:
+	case x.Inverted:
+		malformed := func(span read.IndexRange) bool {
+			return len(span.Equal) == 0 || len(span.Equal) > localscan.MaxRangeTerms
+		}
+		if s.Order.By != read.NoOrder || len(search.Ranges) == 0 || slices.ContainsFunc(search.Ranges, malformed) {
+			r.Fail("invalid search of an inverted index")
+		}
+	case slices.ContainsFunc(search.Ranges, func(span read.IndexRange) bool { return len(span.Equal) > len(x.Keys) }):
+		r.Fail("too many keys of the index")
+	}
 }
 
 func writeColumns(w *wire.Writer, columns []int) {

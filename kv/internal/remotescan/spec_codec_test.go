@@ -66,7 +66,27 @@ func TestSpecCodecLeads(t *testing.T) {
 	}
 }
 
+func alternativesSpec(values int) read.Spec {
+	t := testTable()
+	t.Indexes = []schema.Index{{ID: 7, Name: "i", State: schema.IndexReady, Keys: []schema.IndexKey{{Column: 1}}}}
+	wanted := read.IndexRange{Equal: slices.Repeat([]vector.Datum{vector.IntDatum(3)}, values)}
+	return read.Spec{Table: t, Alternatives: []read.IndexSearch{{Index: 7, Ranges: []read.IndexRange{wanted}}}}
+}
+
+func TestSpecCodecAlternatives(t *testing.T) {
+	var fitting, tooLong wire.Writer
+	s := alternativesSpec(1)
+	writeSpec(&fitting, &s)
+	require.Equal(t, s.Alternatives, readSpec(wire.NewReader(fitting.B)).Alternatives)
+	require.Equal(t, fitting.B, reencodeSpec(t, fitting.B))
+	writeSpec(&tooLong, new(alternativesSpec(2)))
+	require.Nil(t, reencodeSpec(t, tooLong.B))
+}
+
 func FuzzSpec(f *testing.F) {
+	var w wire.Writer
+	writeSpec(&w, new(alternativesSpec(1)))
+	f.Add(w.B)
 	f.Add(encodedSpec())
 	f.Fuzz(func(t *testing.T, b []byte) { reencodeSpec(t, b) })
 }

@@ -1,0 +1,111 @@
+package path
+
+import (
+	"cmp"
+	"math"
+	"math/bits"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+)
+
+// This file plans the first rows of an order when the estimates cannot choose between two keys. In
+//
+//	SELECT * FROM jobs WHERE state = $1 ORDER BY id LIMIT 10
+//
+// the primary key is best for a common state, and the index on the state for a rare one. Either reads the whole
+// table if it is the wrong one. So the plan has both, and counts some entries of the index before it starts.
+
+// These bound the number of entries that are counted.
+const minCounted, maxCounted = 256, vector.MaxRows
+
+// hedge returns a plan that chooses between the index of usual and the order of another key when it runs. best
+// is the choice by the estimates. ok is false if those are good enough, or if there is only one way.
+func (s *scanner) hedge(usual, best choice, g goal, options []option) (_ plan, ok bool) {
+	index := usual.index
+	// Rows that are locked or changed stay with one scan, which a lease may have to resume.
+	if index == nil || index.isKnown || len(g.keys) == 0 || g.rows > maxCounted || s.n.ColumnID(physical.LocatorColumn) != 0 ||
+		index.index.Inverted || !index.keepsOrder() || s.n.Table.RepeatsOrder(index.index) || !s.isLarge() {
+		return plan{}, false
+	}
+	if best.order.By == physical.NoOrder && index.isSampled && index.entries <= maxCounted {
+		return plan{}, false // sorting the rows of an average value is quick
+	}
+	inOrder := best
+	if best.order.By == physical.NoOrder {
+		inOrder = s.ordered(choice{primary: usual.primary, cost: s.wholeCost, most: usual.most}, g, options)
+	}
+	if key := cmp.Or(inOrder.index, inOrder.primary); inOrder.keys == 0 || key.index == index.index || key.uses(index) || !s.mayTry() {
+		return plan{}, false
+	}
+	// With so many matching rows, fetching all of them costs about as much as finding the first in the other order.
+	most := int(min(max(math.Sqrt(g.rows*s.rows)/2, minCounted), maxCounted))
+	most = 1 << (bits.Len(uint(most)) - 1) // so that slightly different estimates give equal plans
+	counted := s.countEntries(index, most)
+	s.Params++
+	count := expr.Param{N: s.Params, T: counted.node.Cols()[0].T}
+	isFew := expr.Call{Func: "<(int8,int8)", Args: []expr.Expr{count, integer(most)}, T: expr.Bool}
+
+	g.keys = g.keys[:inOrder.keys]
+	few, many := s.guarded(usual, isFew), s.guarded(inOrder, isNotTrue(isFew))
+	// Only one branch returns rows, so they need no merge.
+	both := withBranches(unionOf(s.n.Out, 2), []plan{s.sorted(few, few.node, g), many}, nil)
+	join := &logical.Join{
+		Kind: physical.Inner, Lateral: true, IsLimited: true, Left: counted.node, Right: both.node,
+		Binds: []logical.Bind{{Col: counted.node.Cols()[0], N: count.N}},
+	}
+	project := &logical.Project{Input: join, Out: s.n.Out}
+	for _, col := range s.n.Out {
+		project.Exprs = append(project.Exprs, col.Ref())
+	}
+	p := combined(project, 0, counted, both)
+	p.cost, p.keys = counted.cost+min(best.cost, inOrder.cost), inOrder.keys
+	return p, true
+}
+
+// isLarge reports false if a sample has shown that reading the whole table takes little time.
+func (s *scanner) isLarge() bool {
+	return s.Tables.Statistics == nil || s.Tables.Statistics(s.n.Table) == nil || s.Tables.TableRows(s.n.Table) > maxCounted
+}
+
+// guarded returns the plan of a copy of the scan, which follows a choice if a condition without columns holds.
+func (s *scanner) guarded(c choice, guard expr.Expr) plan {
+	own, n := *s, *s.n
+	own.n, own.path.Guards = &n, append(slices.Clip(s.path.Guards), guard)
+	n.Filter = append(slices.Clip(n.Filter), guard)
+	p := own.finish(c)
+	n.IsParallel = false
+	return p
+}
+
+// countEntries returns the plan of one row with the number of entries that an option has, up to a limit.
+func (s *scanner) countEntries(o *option, most int) plan {
+	entries := *o
+	entries.spans = nil
+	for _, span := range o.spans {
+		span = slices.Clone(span)
+		for i := range span {
+			span[i].Cond = -1 // this scan has no filter
+		}
+		entries.spans = append(entries.spans, span)
+	}
+	own := *s
+	own.n, own.path.Implied = &logical.Scan{Table: s.n.Table, Alias: s.n.Alias, Probes: s.n.Probes}, nil
+	p := own.finish(entries.choice(physical.ScanOrder{By: physical.IndexOrder, Wanted: most}))
+	s.NextID++
+	count := logical.Col{ID: s.NextID - 1, Name: "count", T: types.Of(types.Int8)}
+	p.node = &logical.Aggregate{
+		Input: &logical.Limit{Input: p.node, Count: integer(most)},
+		Aggs:  []logical.Agg{{Func: "count()", T: count.T}}, AggCols: []logical.Col{count},
+	}
+	p.cost = openCost + loopCost + o.seeks*seekCost + min(o.entries, float64(most))*entryCost
+	return p
+}
+
+func integer(n int) expr.Const {
+	return expr.Const{Value: vector.IntDatum(int64(n)), T: types.Of(types.Int8)}
+}

@@ -1,0 +1,98 @@
+package path
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+)
+
+// This file protects a hash join against an estimate that is far too high for its streamed side. A condition
+// such as "created > $1" is guessed to keep a third of a table, and often keeps a few rows. The join would then
+// build a whole table in order to look a few keys up in it.
+
+// previewedCost is the least cost of a built side that is worth a preview.
+const previewedCost = 5 * smallCost
+
+// withPreview lets the hash join p of n read the first rows of its streamed side before it builds the other.
+// If those are all rows, the built side searches for their values only. If not, little time is lost.
+//
+// The preview is a semi join without a condition. It keeps all rows, and is there only for its Feed.
+func (c *chooser) withPreview(n *logical.Join, p plan) plan {
+	if n.BuildLeft || n.Kind == physical.Right || n.Kind == physical.Full || n.Kind == physical.AntiNull || !isLinear(n.Right) {
+		return p
+	}
+	built := c.whole(n.Right)
+	if built.cost < previewedCost || built.likelyRows > 0 || !isRepeatable(n.Right) {
+		return p
+	}
+	if built.mayBeFew && (n.Kind == physical.Inner || n.Kind == physical.Semi) {
+		return p // the join's own Feed may spare it nearly all of the streamed side
+	}
+	source := c.previewSource(n.Left, n.On, built.cost)
+	if source == nil {
+		return p
+	}
+	probed, f := c.probe(covered(n.On, logical.Columns(&logical.Join{Left: source, Right: n.Right})), source, n.Right, physical.MinFedRows)
+	if probed == n.Right {
+		return p
+	}
+	built = c.whole(probed)
+	feed := f.take(&built)
+	if feed == nil {
+		return p
+	}
+	// One row more than the Feed takes makes it give up, so it never has only a part of the values.
+	first := c.plan(source, goal{rows: float64(feed.Most + 1)})
+	limit := &logical.Limit{Input: first.node, Count: integer(feed.Most + 1)}
+	p.node = p.node.With([]logical.Node{p.node.Inputs()[0], &logical.Join{Kind: physical.Semi, Left: built.node, Right: limit, Feed: feed}})
+	p.feeds = slices.Concat(p.feeds, built.feeds, first.feeds)
+	return p
+}
+
+// previewSource returns the part of a join's streamed side n that has all values of the columns in the join's
+// conditions. It returns nil unless that part may have far fewer rows than estimated, and can be read twice for
+// little more than the cost of the built side.
+func (c *chooser) previewSource(n logical.Node, on []expr.Expr, builtCost float64) logical.Node {
+	if j, isJoin := n.(*logical.Join); isJoin && !isLinear(n) {
+		usesRight := slices.ContainsFunc(expr.Columns(on...), logical.Columns(j.Right).Has)
+		switch {
+		case j.Kind == physical.Right || j.Kind == physical.Full: // it adds rows of NULLs
+			return nil
+		case !usesRight:
+			return c.previewSource(j.Left, on, builtCost)
+		case j.Kind == physical.Inner && !j.Lateral && !slices.ContainsFunc(expr.Columns(on...), logical.Columns(j.Left).Has):
+			return c.previewSource(j.Right, on, builtCost)
+		}
+		return nil
+	}
+	if !isLinear(n) || !streams(n) || logical.EffectOf(n) != expr.Pure || !isRepeatable(n) {
+		return nil
+	}
+	// Conditions that no key serves can make the preview read all rows before it has enough of them.
+	const maxRepeated = 4
+	if whole := c.whole(n); !whole.mayBeFew || whole.cost > maxRepeated*builtCost && reads(n, hasOtherConditions) {
+		return nil
+	}
+	return n
+}
+
+// streams reports whether n returns its first rows without reading all, and the same rows each time.
+func streams(n logical.Node) bool {
+	switch n := n.(type) {
+	case *logical.Limit:
+		return n.Barrier && streams(n.Input)
+	case *logical.Scan:
+		return !n.Path.SkipLocked
+	case *logical.Values, *logical.Filter, *logical.Project, *logical.Append, *logical.Join, *logical.SingleRow:
+		return !slices.ContainsFunc(n.Inputs(), func(in logical.Node) bool { return !streams(in) })
+	}
+	return false
+}
+
+// hasOtherConditions reports whether a leaf is a scan with a condition that no key can serve.
+func hasOtherConditions(leaf logical.Node) bool {
+	s, isScan := leaf.(*logical.Scan)
+	return isScan && slices.ContainsFunc(s.Filter, func(cond expr.Expr) bool { return !expr.IsConstant(cond) && !namesKey(s, []expr.Expr{cond}) })
+}
