@@ -518,7 +518,7 @@ func (x *explainer) scan(n *physical.Scan) *block {
 		}
 		b.add("Sampling", "%s", text)
 	}
-	if n.KeySpans != nil && (n.Index == 0 || n.Order.By == physical.NoOrder && x.o.Verbose) {
+	if n.KeySpans != nil && (n.Index == 0 || n.MostEntries > 0 || n.Order.By == physical.NoOrder && x.o.Verbose) {
 		b.add("Key Cond", "%s", x.spans(n, n.KeySpans, func(key int) string { return x.d.name(n.Alias, n.Table.Columns[n.Table.Key[key]].Name) }))
 	}
 	if n.Locators != nil {

@@ -21,7 +21,10 @@ func TestPlansForUnknownValues(t *testing.T) {
 		CREATE INDEX ON events (who); CREATE INDEX ON events (created); CREATE INDEX ON events USING gin (tags);
 		INSERT INTO users SELECT g, g FROM generate_series(%[1]d, %[1]d - %[2]d, -2) g;
 		INSERT INTO events SELECT g, g, g, ARRAY[g %% 2] FROM generate_series(1, %[1]d) g;
-		ANALYZE users, events`, rows, newest))
+		CREATE TABLE owned (tenant int, id int, created int, PRIMARY KEY (tenant, id));
+		CREATE INDEX ON owned (created);
+		INSERT INTO owned SELECT id %% 2, id, created FROM events;
+		ANALYZE users, events, owned`, rows, newest))
 	require.NoError(t, err)
 	isEven, always := func(id int) bool { return id%2 == 0 }, func(int) bool { return true }
 	// Each query adds up the IDs that pass a test, of the events after $1. With a limit, it takes only the first.
@@ -34,6 +37,7 @@ func TestPlansForUnknownValues(t *testing.T) {
 		{"SELECT sum(id) FROM events e WHERE created > $1 AND NOT EXISTS (SELECT FROM users u WHERE u.id = e.who + 1)", isEven, 0},
 		{"SELECT sum(id) FROM events WHERE who < 2 * $1::int AND created > $1", always, 0},
 		{"SELECT sum(id) FROM events WHERE tags @> '{0}' AND created > $1", isEven, 0},
+		{"SELECT sum(id) FROM owned WHERE tenant = 0 AND created > $1", isEven, 0},
 		{"SELECT sum(id) FROM (SELECT id FROM events WHERE created > $1 ORDER BY id LIMIT 3) s", always, 3},
 	} {
 		// The sizes lie around those at which a plan changes its way.

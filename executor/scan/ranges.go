@@ -64,7 +64,7 @@ func (r *request) restrictIndex() bool {
 		return false
 	}
 	if r.Index != 0 {
-		r.Hints = r.hints()
+		r.Hints, r.MostEntries = r.hints(), n.MostEntries
 	}
 	return !slices.ContainsFunc(n.Alternatives, func(a physical.IndexSearch) bool { return !r.addSearch(a) })
 }

@@ -60,6 +60,9 @@ type Spec struct {
 	// Alternatives are searches of other indexes, each of which finds all wanted rows too. A scan without an
 	// Order uses one of them if it has far fewer entries than the Ranges of Index.
 	Alternatives []IndexSearch
+	// MostEntries, if not 0, makes a scan without Alternatives read the wanted primary keys instead, if Index
+	// has many more entries than that.
+	MostEntries int
 	// Order asks for the rows in an order; txn.ErrIndexNewer when that is an index's that
 	// cannot be used yet.
 	Order Order

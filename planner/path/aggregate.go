@@ -25,7 +25,7 @@ func (c *chooser) aggregate(n *logical.Aggregate, g goal) plan {
 	}
 	usual.cost += c.rows(n.Input) * probeRowCost
 	if isExtreme {
-		if p, ok := c.extremes(n); ok && p.cost <= usual.cost+2*openCost {
+		if p, ok := c.extremes(n); ok && p.cost <= max(usual.cost+2*openCost, smallCost) {
 			return p
 		}
 		return usual

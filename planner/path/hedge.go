@@ -23,29 +23,25 @@ import (
 // These bound the number of entries that are counted.
 const minCounted, maxCounted = 256, vector.MaxRows
 
-// hedge returns a plan that chooses between the index of usual and the order of another key when it runs. best
+// hedge returns a plan that chooses between the key of usual and the order of another key when it runs. best
 // is the choice by the estimates. ok is false if those are good enough, or if there is only one way.
 func (s *scanner) hedge(usual, best choice, g goal, options []option) (_ plan, ok bool) {
-	index := usual.index
+	narrow := cmp.Or(usual.index, usual.primary)
 	// Rows that are locked or changed stay with one scan, which a lease may have to resume.
-	if index == nil || index.isKnown || len(g.keys) == 0 || g.rows > maxCounted || s.n.ColumnID(physical.LocatorColumn) != 0 ||
-		index.index.Inverted || !index.keepsOrder() || s.n.Table.RepeatsOrder(index.index) || !s.isLarge() {
+	if narrow == nil || len(g.keys) == 0 || g.rows > maxCounted || s.n.ColumnID(physical.LocatorColumn) != 0 || !s.isDoubtful(narrow, best) {
 		return plan{}, false
-	}
-	if best.order.By == physical.NoOrder && index.isSampled && index.entries <= maxCounted {
-		return plan{}, false // sorting the rows of an average value is quick
 	}
 	inOrder := best
 	if best.order.By == physical.NoOrder {
-		inOrder = s.ordered(choice{primary: usual.primary, cost: s.wholeCost, most: usual.most}, g, options)
+		inOrder = s.ordered(choice{cost: math.Inf(1), most: usual.most}, g, options)
 	}
-	if key := cmp.Or(inOrder.index, inOrder.primary); inOrder.keys == 0 || key.index == index.index || key.uses(index) || !s.mayTry() {
+	if key := cmp.Or(inOrder.index, inOrder.primary); inOrder.keys == 0 || key.index == narrow.index || key.uses(narrow) || !s.mayTry() {
 		return plan{}, false
 	}
 	// With so many matching rows, fetching all of them costs about as much as finding the first in the other order.
 	most := int(min(max(math.Sqrt(g.rows*s.rows)/2, minCounted), maxCounted))
 	most = 1 << (bits.Len(uint(most)) - 1) // so that slightly different estimates give equal plans
-	counted := s.countEntries(index, most)
+	counted := s.countEntries(narrow, most)
 	s.Params++
 	count := expr.Param{N: s.Params, T: counted.node.Cols()[0].T}
 	isFew := expr.Call{Func: "<(int8,int8)", Args: []expr.Expr{count, integer(most)}, T: expr.Bool}
@@ -63,8 +59,22 @@ func (s *scanner) hedge(usual, best choice, g goal, options []option) (_ plan, o
 		project.Exprs = append(project.Exprs, col.Ref())
 	}
 	p := combined(project, 0, counted, both)
-	p.cost, p.keys = counted.cost+min(best.cost, inOrder.cost), inOrder.keys
+	// The costs of both ways rest on the guess, as do those of the plans that would read all rows. This plan
+	// is not much worse than any of them whatever the data is, so it should win.
+	p.cost, p.keys = min(best.cost, inOrder.cost, smallCost/margin), inOrder.keys
 	return p, true
+}
+
+// isDoubtful reports whether it is worth counting the entries of an option before following a choice.
+func (s *scanner) isDoubtful(o *option, best choice) bool {
+	if x := o.index; x != nil && (x.Inverted || s.n.Table.RepeatsOrder(x)) || !o.keepsOrder() || !s.isLarge() {
+		return false
+	}
+	if o.spans == nil { // all entries of a partial index
+		return !s.isSampled()
+	}
+	// The rows of an average value may be so few that sorting them is quick anyway.
+	return !o.isKnown && (best.order.By != physical.NoOrder || !o.isSampled || o.entries > maxCounted)
 }
 
 // isLarge reports false if a sample has shown that reading the whole table takes little time.
@@ -95,14 +105,21 @@ func (s *scanner) countEntries(o *option, most int) plan {
 	}
 	own := *s
 	own.n, own.path.Implied = &logical.Scan{Table: s.n.Table, Alias: s.n.Alias, Probes: s.n.Probes}, nil
-	p := own.finish(entries.choice(physical.ScanOrder{By: physical.IndexOrder, Wanted: most}))
+	// A scan in an order reads in short batches, and so no further than the limit.
+	order := physical.ScanOrder{By: physical.IndexOrder, Wanted: most}
+	if o.index == nil {
+		if order.By = physical.KeyOrder; s.n.Table.Sliced() {
+			order = physical.ScanOrder{}
+		}
+	}
+	p := own.finish(entries.choice(order))
+	own.n.IsParallel = false
 	s.NextID++
 	count := logical.Col{ID: s.NextID - 1, Name: "count", T: types.Of(types.Int8)}
 	p.node = &logical.Aggregate{
 		Input: &logical.Limit{Input: p.node, Count: integer(most)},
 		Aggs:  []logical.Agg{{Func: "count()", T: count.T}}, AggCols: []logical.Col{count},
 	}
-	p.cost = openCost + loopCost + o.seeks*seekCost + min(o.entries, float64(most))*entryCost
 	return p
 }
 

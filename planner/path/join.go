@@ -77,6 +77,9 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 		if c.hasLargeGroups(s.inner) { // the hash join's cost grows with the groups, and that of a loop does not
 			limit = cost
 		}
+		if g.isLimited() && len(g.keys) > 0 && hashed.mayBeFew { // its cost rests on a guess, and a page in order has a bound
+			limit = max(limit, cost)
+		}
 		if p, ok := c.driven(n, s, g, limit); ok && c.total(p, n, g) < limit {
 			best, cost = p, c.total(p, n, g)
 		}

@@ -42,7 +42,7 @@ func choose(n logical.Node) logical.Node {
 	stats := &estimate.Statistics{Rows: rows, Columns: map[schema.ColumnID]estimate.Values{
 		id: {Distinct: rows}, owner: {Distinct: rows / 10}, state: {Distinct: 3, Common: []estimate.Frequency{{Value: one, Share: 0.9999}}},
 	}}
-	return path.Choose(n, path.Options{NextID: 100, Tables: estimate.Source{Statistics: func(*schema.Table) *estimate.Statistics { return stats }}})
+	return path.Choose(n, path.Options{NextID: 100, Params: 2, Tables: estimate.Source{Statistics: func(*schema.Table) *estimate.Statistics { return stats }}})
 }
 
 // scan returns a scan of all columns, whose IDs begin at first.
@@ -122,4 +122,35 @@ func TestOuterSideIsNotProbed(t *testing.T) {
 	require.NotEmpty(t, pathOf(join).KeySpans)
 	join.Kind = physical.Left
 	require.Empty(t, pathOf(join).KeySpans)
+}
+
+func above(a expr.Expr, param int) expr.Expr {
+	return expr.Call{Func: ">(int8,int8)", Args: []expr.Expr{a, expr.Param{N: param, T: int8Type}}, T: expr.Bool}
+}
+
+func TestAlternativeIndex(t *testing.T) {
+	guessed := pathOf(scan(1, above(column(1+owner), 1), above(column(1+state), 2)))
+	require.Len(t, guessed.Alternatives, 1)
+	require.ElementsMatch(t, []schema.TableID{byOwner, byState}, []schema.TableID{guessed.Index, guessed.Alternatives[0].Index})
+	require.Empty(t, pathOf(scan(1, equal(column(1+owner), number(5)), above(column(1+state), 2))).Alternatives, "an owner has few rows")
+}
+
+func TestOrderAgainstUnknownValue(t *testing.T) {
+	scans := all[*logical.Scan](choose(firstTen(scan(1, equal(column(1+state), expr.Param{N: 1, T: int8Type})), column(1+owner))))
+	require.Len(t, scans, 3)
+	counted, few, many := scans[0].Path, scans[1].Path, scans[2].Path
+	require.Equal(t, []schema.TableID{byState, byState, byOwner}, []schema.TableID{counted.Index, few.Index, many.Index})
+	require.Equal(t, []expr.Expr{expr.IsTruth{X: few.Guards[0], Want: true, Not: true}}, many.Guards, "exactly one scan must run")
+}
+
+func TestPreview(t *testing.T) {
+	outer := scan(1, above(column(1+state), 1))
+	join := &logical.Join{Kind: physical.Left, Left: outer, Right: scan(11), On: []expr.Expr{equal(column(1+owner), column(11+id))}}
+	joins := all[*logical.Join](choose(join))
+	require.Len(t, joins, 2)
+	require.True(t, joins[1].IsPreview())
+	require.Equal(t, number(int64(joins[1].Feed.Most+1)), all[*logical.Limit](joins[1])[0].Count, "the Feed must notice that rows are missing")
+
+	outer.Path.SkipLocked = true
+	require.Len(t, all[*logical.Join](choose(join)), 1, "a second scan could return a row that the first has skipped")
 }

@@ -1,7 +1,6 @@
 package path
 
 import (
-	"cmp"
 	"math/bits"
 	"slices"
 	"time"
@@ -52,6 +51,8 @@ type scanner struct {
 	rows, wholeCost float64
 	// hasGuessedTimes says that the share of the rows within the time bounds is a guess.
 	hasGuessedTimes bool
+	// likelyRows is plan.likelyRows if the conditions fix the time, and otherwise 0.
+	likelyRows float64
 	// isLimitedChange says that the scan serves an UPDATE or DELETE with a LIMIT.
 	isLimitedChange bool
 }
@@ -224,7 +225,11 @@ func (s *scanner) restrictTimes() (share float64) {
 		return 1
 	}
 	share, isKnown := s.table.KeyShare(column.Expr, conds)
-	s.hasGuessedTimes = !isKnown
+	if s.hasGuessedTimes = !isKnown; conds[0].Op.Fixes() {
+		if s.likelyRows = guessedRows; s.table.IsSampled(column.Expr) {
+			s.likelyRows = s.table.Rows * share
+		}
+	}
 	return share
 }
 
@@ -489,6 +494,8 @@ type choice struct {
 	primary, index *option
 	// alternatives are other indexes, which may turn out to have fewer entries than index.
 	alternatives []physical.IndexSearch
+	// longShot is an index that serves instead of primary if it turns out to have very few entries.
+	longShot *option
 	// isNarrow says that one of them is expected to be cheaper than reading all rows.
 	isNarrow bool
 	cost     float64
@@ -529,6 +536,8 @@ func (s *scanner) unordered(primary, indexes []option) choice {
 	}
 	if best.index != nil {
 		best.cost, best.alternatives = min(best.cost, best.index.cost()), s.alternatives(best.index, indexes)
+	} else if best.primary != nil {
+		best.longShot = s.longShot(best.primary, indexes)
 	}
 	best.isNarrow, best.most = best.cost < s.wholeCost, physical.MinFedRows
 	for _, o := range [...]*option{best.primary, best.index} {
@@ -539,31 +548,6 @@ func (s *scanner) unordered(primary, indexes []option) choice {
 	}
 	best.most = 1 << bits.Len(uint(best.most-1)) // so that slightly different estimates give equal plans
 	return best
-}
-
-// alternatives returns the indexes that the scan should compare with the chosen one when it opens. They use
-// other conditions, and the estimates cannot tell which conditions leave fewer rows.
-func (s *scanner) alternatives(chosen *option, indexes []option) (searches []physical.IndexSearch) {
-	const maxAlternatives, fewEntries = 2, 256
-	if chosen.isKnown && chosen.probe == nil && chosen.entries <= fewEntries {
-		return nil
-	}
-	var others []*option
-	for i := range indexes {
-		o := &indexes[i]
-		isUsable := o.probe == nil && (o.spans != nil || o.index.Predicate != "") && !s.n.Table.RepeatsOrder(o.index)
-		if isUsable && o.index != chosen.index && (!o.isKnown || !chosen.isKnown && o.entries <= s.rows*triedShare) {
-			others = append(others, o)
-		}
-	}
-	slices.SortStableFunc(others, func(a, b *option) int { return cmp.Compare(a.cost(), b.cost()) })
-	taken := []*option{chosen}
-	for _, o := range others {
-		if len(searches) < maxAlternatives && !slices.ContainsFunc(taken, func(t *option) bool { return t.uses(o) }) {
-			taken, searches = append(taken, o), append(searches, physical.IndexSearch{Index: o.index.ID, Spans: o.spans})
-		}
-	}
-	return searches
 }
 
 // isWorthTrying reports whether a scan should count the entries of an index that seems to cost more than
@@ -622,10 +606,14 @@ func (s *scanner) finish(c choice) plan {
 	} else {
 		path.SkipLocked, path.LockStrength = false, 0
 	}
+	if o := c.longShot; o != nil && c.order.By == physical.NoOrder {
+		// A power of two gives equal plans for slightly different estimates.
+		path.Index, path.IndexSpans, path.MostEntries = o.index.ID, o.spans, 1<<bits.Len(uint(c.primary.cost()/o.rowCost/2))
+	}
 	if len(path.KeySpans) == 1 && path.KeySpans[0].Single() > 1 { // a longer prefix of the primary key is more selective
 		path.Lead = nil
 	}
-	p := plan{node: n, cost: c.cost, keys: c.keys, slices: c.order.By == physical.SliceOrder, mayBeFew: s.hasGuessedTimes}
+	p := plan{node: n, cost: c.cost, keys: c.keys, slices: c.order.By == physical.SliceOrder, mayBeFew: s.hasGuessedTimes, likelyRows: s.likelyRows}
 	for _, o := range [...]*option{c.primary, c.index} {
 		if rows := o.likelyRows(s.rows); rows > 0 && (p.likelyRows == 0 || rows < p.likelyRows) {
 			p.likelyRows = rows

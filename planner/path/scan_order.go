@@ -14,6 +14,10 @@ import (
 
 // This file chooses whether a scan returns its rows in the order of a key.
 
+// unsortedRows is a guess of how many rows of a table are too new to be in its order. A scan that seeks a series
+// has to read them all.
+const unsortedRows = 10_000
+
 // ordered returns the best choice for a goal. usual is the best way to all rows, which would then be sorted.
 func (s *scanner) ordered(usual choice, g goal, options []option) choice {
 	t := s.n.Table
@@ -32,6 +36,9 @@ func (s *scanner) ordered(usual choice, g goal, options []option) choice {
 		sorted = x.entries // most rows of a backlog are due
 	}
 	best, limit := usual, usual.cost+sortCost(sorted, g)
+	if s.path.Lead != nil && !usual.isNarrow && g.isLimited() {
+		limit += unsortedRows * packedRowCost
+	}
 	if c, ok := g.keys[0].Expr.(expr.Column); ok && t.Sliced() && c.Index == s.n.ColumnID(t.Time) {
 		// This order costs no more than reading all rows, so only a narrow index can be better.
 		share := min(1, max(g.rows/matching, 1.0/slicedShards/slicedShards))

@@ -42,6 +42,8 @@ type Path struct {
 	// Alternatives are other indexes that have the rows, for a scan in no order. The scan counts the entries of
 	// each when it opens, because the estimates cannot tell which has the fewest.
 	Alternatives []IndexSearch
+	// MostEntries, if not 0, is the number of entries from which the KeySpans are better than Index.
+	MostEntries int
 	// EntryConds are comparisons of later keys of the index, in their order, which are tested on the encoded
 	// entries. The position after the last key stands for the first column of the primary key.
 	EntryConds []KeyCond
@@ -146,6 +148,7 @@ func (c *coder) path(p *Path) {
 		c.tableID(&a.Index)
 		list(c, &a.Spans, span)
 	})
+	small(c, &p.MostEntries)
 	list(c, &p.EntryConds, c.keyCond)
 	c.bool(&p.SkipLocked)
 	enum(c, &p.LockStrength, ForUpdate+1)

@@ -1,6 +1,7 @@
 package localscan
 
 import (
+	"cmp"
 	"context"
 	"math"
 
@@ -29,7 +30,7 @@ type indexScan struct {
 func (sn *Snapshot) useShortestIndex(ctx context.Context, sc *Scan) (bool, error) {
 	s := &sc.spec
 	if s.Alternatives == nil || s.Order.By != read.NoOrder || sn.sendsLocators() {
-		outcome, err := sn.useIndex(ctx, sc, math.MaxInt64)
+		outcome, err := sn.useIndex(ctx, sc, cmp.Or(int64(s.MostEntries), math.MaxInt64))
 		return outcome == isWorth, err
 	}
 	const growth = 8

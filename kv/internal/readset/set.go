@@ -199,7 +199,8 @@ func (r *Set) AddScan(spec *read.Spec, since schema.Timestamp) {
 		return
 	}
 	sp := layout.Of(tbl)
-	if x := readableIndex(&sp, spec.Index, since); x != nil && len(spec.Ranges) > 0 {
+	// An index that is only tried is expected to have far more rows than the keys, and so would conflict more often.
+	if x := readableIndex(&sp, spec.Index, since); x != nil && len(spec.Ranges) > 0 && spec.MostEntries == 0 {
 		base.index, base.apart = x.ID, x.Placement != indexkey.WithRow
 		for i := range spec.Ranges {
 			if from, to, ok := localscan.RangeBounds(tbl, x.Index, &spec.Ranges[i]); ok {

@@ -136,7 +136,7 @@ func (st *Statement) openStreams(s *scan, p *scanPlan, mode scanMode, together b
 		spec.Leads = nil // the sites then send all rows, which the caller filters anyway
 	}
 	if st.Local.View.Level() < cluster.LevelKeyRanges {
-		spec.KeyRanges, spec.Alternatives = nil, nil // likewise
+		spec.KeyRanges, spec.Alternatives, spec.MostEntries = nil, nil, 0 // likewise
 	}
 	if mode != sendLocators {
 		kinds = read.KindsOf(spec.Table, spec.Columns)

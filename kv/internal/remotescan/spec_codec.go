@@ -36,8 +36,8 @@ func writeSpec(w *wire.Writer, s *read.Spec) {
 	w.Len(s.Order.Skip)
 	w.Len(s.Order.Groups)
 	w.Len(min(s.Order.Wanted, math.MaxInt32))
-	hasKeyRanges := s.KeyRanges != nil || s.Alternatives != nil // only from cluster.LevelKeyRanges on
-	if len(s.Leads) > 1 || hasKeyRanges {                       // only from cluster.LevelSeveralLeads on
+	hasKeyRanges := s.KeyRanges != nil || s.Alternatives != nil || s.MostEntries > 0 // only from cluster.LevelKeyRanges on
+	if len(s.Leads) > 1 || hasKeyRanges {                                            // only from cluster.LevelSeveralLeads on
 		writeDatums(w, s.Leads)
 	}
 	if hasKeyRanges {
@@ -46,6 +46,7 @@ func writeSpec(w *wire.Writer, s *read.Spec) {
 			w.Uint(uint64(a.Index))
 			writeRanges(w, a.Ranges)
 		})
+		w.Len(min(s.MostEntries, math.MaxInt32))
 	}
 }
 
@@ -96,6 +97,7 @@ func readSpec(r *wire.Reader) (s read.Spec) {
 			s.Alternatives = wire.ReadList(tail, func() read.IndexSearch {
 				return read.IndexSearch{Index: route.ReadTableID(tail), Ranges: readRanges(tail)}
 			})
+			s.MostEntries = int(tail.UintMax(math.MaxInt32))
 		}
 		if tail.Done() != nil || !slices.IsSortedFunc(s.Leads, read.CompareLeads) {
 			r.Fail("invalid lead values or ranges")
