@@ -562,13 +562,17 @@ func (s *scanner) isWorthTrying(o, primary *option) bool {
 }
 
 // searchesWideSlice reports whether an option finds times within slices that a scan would have to read whole.
-// The estimates assume that time bounds leave no other rows, which is true enough only of short slices, and of
-// rows that are stored in the order of time.
 func (s *scanner) searchesWideSlice(o *option) bool {
-	const wideSlice = int64(time.Hour / time.Microsecond)
 	t := s.n.Table
-	return t.Sliced() && t.Width >= wideSlice && len(t.Key) > 0 && t.Key[0] != t.Time && !t.RepeatsOrder(o.index) &&
-		o.index.Keys[0].Column == t.Time && o.spans != nil
+	return hasWideSlices(t) && !t.RepeatsOrder(o.index) && o.index.Keys[0].Column == t.Time && o.spans != nil
+}
+
+// hasWideSlices reports whether a few times of a table cost far more than their rows. The estimates assume that
+// time bounds leave no other rows, which is true enough only of short slices, and of rows that are stored in the
+// order of time.
+func hasWideSlices(t *schema.Table) bool {
+	const wideSlice = int64(time.Hour / time.Microsecond)
+	return t.Sliced() && t.Width >= wideSlice && len(t.Key) > 0 && t.Key[0] != t.Time
 }
 
 // uses reports whether o has all conditions of another option.

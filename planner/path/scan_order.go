@@ -39,6 +39,7 @@ func (s *scanner) ordered(usual choice, g goal, options []option) choice {
 	if s.path.Lead != nil && !usual.isNarrow && g.isLimited() {
 		limit += unsortedRows * packedRowCost
 	}
+	highest := math.Inf(1) // bounds the cost that the choice reports
 	if c, ok := g.keys[0].Expr.(expr.Column); ok && t.Sliced() && c.Index == s.n.ColumnID(t.Time) {
 		// This order costs no more than reading all rows, so only a narrow index can be better.
 		share := min(1, max(g.rows/matching, 1.0/slicedShards/slicedShards))
@@ -46,7 +47,14 @@ func (s *scanner) ordered(usual choice, g goal, options []option) choice {
 			best = choice{primary: usual.primary, cost: min(cost, usual.cost), most: usual.most}
 			best.order = physical.ScanOrder{By: physical.SliceOrder, Desc: g.keys[0].Desc, NullsFirst: g.keys[0].NullsFirst}
 			// An index in the same order finds its first row without sorting a slice.
-			limit = best.cost + min(matching, smallRows)*sortRowCost
+			switch {
+			case !hasWideSlices(t) || !g.isLimited():
+				limit = best.cost + min(matching, smallRows)*sortRowCost
+			case s.isSampled():
+				limit = best.cost + (s.wholeCost+matching*sortRowCost)/slicedShards
+			default: // one slice may be the whole table, which is no better than the index at its worst
+				limit, highest = math.Inf(1), best.cost
+			}
 		}
 	}
 	// The options of a key follow each other, and those with a probe come last. One of those is better than
@@ -70,6 +78,7 @@ func (s *scanner) ordered(usual choice, g goal, options []option) choice {
 			best, limit = c, cost
 		}
 	}
+	best.cost = min(best.cost, highest)
 	return best
 }
 
