@@ -49,8 +49,11 @@ $(CHECKS): export GOGC = 400
 # Property tests get a fixed seed, so that make test cannot fail by chance. make histories draws fresh ones.
 $(CHECKS): export RAPID_SEED ?= 1
 $(CHECKS): export FASTI_BINARY ?= $(CURDIR)/bin/test/fasti
+# Linking the test binaries takes a fifth of make test, so they are kept in Go's build cache. LINKED= turns that off.
+LINKED ?= $(shell $(GO) env GOCACHE)/fasti-test-binaries
+LINK_ONCE = $(if $(LINKED),-toolexec 'bash "$(CURDIR)/e2e/link-once.sh" "$(LINKED)"')
 # -count 1 turns off Go's cache of test results, which would not notice a change to the server's binary.
-GOTEST = $(GO) test -vet=off -count 1 -timeout 20m
+GOTEST = $(GO) test -vet=off -count 1 -timeout 20m $(LINK_ONCE)
 # The race detector needs cgo. The tag gives Pebble the zstd library that it ships with, instead of compiling one in C.
 # Property tests have tried all their cases in make test, and repeat the first 15 under the race detector.
 GOTEST_RACE = GOGC=100 RAPID_CHECKS=15 CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) -race -tags pebblegozstd
