@@ -125,14 +125,21 @@ func define(namespace, name, columns string) *schema.Table {
 	def := &schema.Table{Namespace: namespace, Name: name, Time: -1, Partitions: 1}
 	for i, c := range strings.Split(columns, ", ") {
 		column, udt, _ := strings.Cut(c, " ")
-		for _, t := range types.All() {
-			if t.Udt() == udt {
-				def.Columns = append(def.Columns, schema.Column{ID: schema.ColumnID(i + 1), Name: column, Type: t})
-			}
+		for _, t := range typesByUdt()[udt] {
+			def.Columns = append(def.Columns, schema.Column{ID: schema.ColumnID(i + 1), Name: column, Type: t})
 		}
 	}
 	return def
 }
+
+// typesByUdt has the built-in types by their names in pg_type.
+var typesByUdt = sync.OnceValue(func() map[string][]types.Type {
+	byUdt := map[string][]types.Type{}
+	for _, t := range types.All() {
+		byUdt[t.Udt()] = append(byUdt[t.Udt()], t)
+	}
+	return byUdt
+})
 
 // Table returns the descriptor of a system table, nil if there is none of this
 // name.

@@ -4,13 +4,15 @@ import (
 	"fmt"
 	"regexp/syntax"
 	"strings"
+	"sync"
 	"unicode"
 )
 
 // charClasses has what stands between the brackets of a Go regular expression for each
 // class of PostgreSQL's, whose letters are those of Unicode where Go's are ASCII: as in the
 // locale C.UTF-8 of glibc. Digits, \d too, are 0 to 9. Capitals are the complements.
-var charClasses = func() map[string]string {
+// They are computed at the first use, because that would delay the start of every process.
+var charClasses = sync.OnceValue(func() map[string]string {
 	const spaces = ` \x{1680}\x{2000}-\x{2006}\x{2008}-\x{200a}\x{205f}\x{3000}`
 	alpha := `\p{L}\p{Nl}` + rangesOf(unicode.Other_Alphabetic) + strings.TrimPrefix(rangesOf(unicode.Nd), `\x{30}-\x{39}`)
 	alnum := `0-9` + alpha
@@ -22,7 +24,7 @@ var charClasses = func() map[string]string {
 		"space": space, "graph": graph, "print": graph + spaces, "punct": allBut(alnum + allBut(graph)),
 		"Word": allBut(alnum + "_"), "Space": allBut(space),
 	}
-}()
+})
 
 // rangesOf writes a table as ranges.
 func rangesOf(t *unicode.RangeTable) string {

@@ -400,7 +400,7 @@ func (t *translator) bracket() error {
 				if end < 0 {
 					return invalidRegex("brackets [] not balanced")
 				}
-				if class := charClasses[rest[2:end]]; class != "" && rest[2] >= 'a' {
+				if class := charClasses()[rest[2:end]]; class != "" && rest[2] >= 'a' {
 					t.out.WriteString(class)
 				} else {
 					t.out.WriteString(rest[:end+2])
@@ -457,7 +457,7 @@ func (t *translator) escape(inBracket bool) error {
 	case 'a', 'f', 'n', 'r', 't', 'v', 'd', 'D':
 		t.out.WriteString(`\` + string(c))
 	case 's', 'S', 'w', 'W':
-		class := charClasses[map[byte]string{'s': "space", 'S': "Space", 'w': "word", 'W': "Word"}[c]]
+		class := charClasses()[map[byte]string{'s': "space", 'S': "Space", 'w': "word", 'W': "Word"}[c]]
 		if !inBracket {
 			class = "[" + class + "]"
 		}
