@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
@@ -73,6 +74,9 @@ func homeDatabase(kind schema.ObjectKind, database schema.ObjectID, name string)
 // scopeCache holds the views that View.In has computed. Views with the same descriptors share it.
 type scopeCache struct {
 	views sync.Map // of *View, by the stored form of the database's ID
+	// newest is the view that was stored last. A statement asks for its view several times, and most
+	// servers use one database.
+	newest atomic.Pointer[View]
 }
 
 // In returns the view of one database: its tables and objects, and the objects that all databases
@@ -87,6 +91,9 @@ func (v *View) In(database schema.ObjectID) *View {
 	if v.scopes == nil { // the zero view
 		return v.restrict(database)
 	}
+	if newest := v.scopes.newest.Load(); newest != nil && newest.all == v && newest.database == database {
+		return newest
+	}
 	cached, _ := v.scopes.views.Load(database)
 	scoped, ok := cached.(*View)
 	switch {
@@ -99,6 +106,7 @@ func (v *View) In(database schema.ObjectID) *View {
 		scoped.rev, scoped.all = v.rev, v
 	}
 	v.scopes.views.Store(database, scoped)
+	v.scopes.newest.Store(scoped)
 	return scoped
 }
 

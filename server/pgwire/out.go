@@ -124,15 +124,19 @@ func (o *out) response(e *sqlerr.Error, severity string) *pgproto3.ErrorResponse
 // rowDescription appends a RowDescription; formats has one entry for each
 // column.
 func (o *out) rowDescription(columns []Column, formats []int16) {
-	fields := make([]pgproto3.FieldDescription, len(columns))
-	for i, c := range columns {
-		fields[i] = pgproto3.FieldDescription{
-			Name: []byte(o.text(c.Name)), DataTypeOID: c.Type.OID(), DataTypeSize: c.Type.Size(),
-			TypeModifier: c.Type.Mod, TableOID: c.Table, TableAttributeNumber: uint16(c.Number),
-		}
+	// Many drivers ask for this message in every run of a statement, and pgproto3 would allocate for each column.
+	start, order := len(o.buf), binary.BigEndian
+	b := order.AppendUint16(append(o.buf, 'T', 0, 0, 0, 0), uint16(len(columns)))
+	for i := range columns {
+		c, format := &columns[i], int16(0)
 		if formats != nil {
-			fields[i].Format = formats[i]
+			format = formats[i]
 		}
+		b = append(append(b, o.text(c.Name)...), 0)
+		b = order.AppendUint16(order.AppendUint32(b, c.Table), uint16(c.Number))
+		b = order.AppendUint16(order.AppendUint32(b, c.Type.OID()), uint16(c.Type.Size()))
+		b = order.AppendUint16(order.AppendUint32(b, uint32(c.Type.Mod)), uint16(format))
 	}
-	o.message(&pgproto3.RowDescription{Fields: fields})
+	order.PutUint32(b[start+1:], uint32(len(b)-start-1))
+	o.buf = b
 }

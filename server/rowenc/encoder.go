@@ -2,6 +2,7 @@ package rowenc
 
 import (
 	"encoding/binary"
+	"sync"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
@@ -25,11 +26,28 @@ type Encoder struct {
 // column, one for all, or none for text. The settings are copied. Errors: 08P01,
 // 22023, 0A000.
 func New(ts []types.Type, formats []int16, s *value.Settings) (*Encoder, error) {
-	f, err := NewFields(ts, formats, s)
-	if err != nil {
+	e := spareEncoders.Get().(*Encoder) //nolint:errcheck // the pool holds only this type
+	if err := e.fields.init(ts, formats, s); err != nil {
 		return nil, err
 	}
-	return &Encoder{fields: f}, nil
+	return e, nil
+}
+
+// spareEncoders are released encoders. A new one would be the largest allocation of a short query.
+var spareEncoders = sync.Pool{New: func() any { return &Encoder{fields: new(Fields)} }}
+
+// maxSpareColumns is the most columns of an encoder that is kept.
+const maxSpareColumns = 64
+
+// Release lets New use the encoder's memory again. Calling it is optional, and ends the use of e.
+func (e *Encoder) Release() {
+	f := e.fields
+	if cap(f.cols) > maxSpareColumns {
+		return
+	}
+	clear(f.cols) // they refer to the last batch
+	*f, *e = Fields{cols: f.cols[:0]}, Encoder{fields: f}
+	spareEncoders.Put(e)
 }
 
 // SetEncoding makes the encoder write text in the client's encoding. nil stands for UTF-8.

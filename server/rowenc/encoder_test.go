@@ -334,3 +334,18 @@ func BenchmarkAppendRows(b *testing.B) {
 		})
 	}
 }
+
+// An encoder that is made from a released one keeps nothing of its columns, zone or rows.
+func TestRelease(t *testing.T) {
+	b := &vector.Batch{Len: 1, Cols: []*vector.Vector{vector.ConstOf(vector.Int64, vector.IntDatum(0), 1)}}
+	for range 10 { // the pool may drop an encoder
+		for id, want := range map[types.ID]string{types.Timestamptz: "1999-12-31 19:00:00-05", types.Timestamp: "2000-01-01 00:00:00"} {
+			e, err := New([]types.Type{types.Of(id)}, nil, settings())
+			require.NoError(t, err)
+			rows, err := e.AppendRows(nil, b, 0, 1)
+			require.NoError(t, err)
+			require.Equal(t, [][][]byte{{[]byte(want)}}, parseRows(t, rows))
+			e.Release()
+		}
+	}
+}

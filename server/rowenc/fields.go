@@ -3,6 +3,7 @@ package rowenc
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 	"strconv"
 	"unsafe"
 
@@ -179,12 +180,21 @@ type Fields struct {
 // NewFields returns the fields of these columns. formats has a code per column,
 // one for all, or none for text; it is checked. The settings are copied.
 func NewFields(ts []types.Type, formats []int16, s *value.Settings) (*Fields, error) {
+	f := new(Fields)
+	if err := f.init(ts, formats, s); err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+// init is NewFields in place. f.cols must be empty, and zero up to its capacity.
+func (f *Fields) init(ts []types.Type, formats []int16, s *value.Settings) error {
 	if len(formats) > 1 && len(formats) != len(ts) {
-		return nil, sqlerr.New(sqlerr.ProtocolViolation,
+		return sqlerr.New(sqlerr.ProtocolViolation,
 			"bind message has %d result formats but query has %d columns", len(formats), len(ts))
 	}
-	f := &Fields{
-		cols:        make([]column, len(ts)),
+	*f = Fields{
+		cols:        slices.Grow(f.cols, len(ts))[:len(ts)],
 		floatDigits: s.ExtraFloatDigits, interval: s.IntervalStyle, byteaEscape: s.ByteaEscape,
 		settings: *s,
 	}
@@ -210,12 +220,12 @@ func NewFields(ts []types.Type, formats []int16, s *value.Settings) (*Fields, er
 			format = formats[i]
 		}
 		if format != Text && format != Binary {
-			return nil, sqlerr.New(sqlerr.InvalidParameterValue, "unsupported format code: %d", format)
+			return sqlerr.New(sqlerr.InvalidParameterValue, "unsupported format code: %d", format)
 		}
 		var err error
 		f.cols[i].typ, f.cols[i].format = t, format
 		if f.cols[i].code, err = codeOf(t, format); err != nil {
-			return nil, err
+			return err
 		}
 		if c := f.cols[i].code; s.DateStyle != value.ISO && (c == textTimestamp || c == textDate) {
 			f.cols[i].code = textDatum
@@ -224,7 +234,7 @@ func NewFields(ts []types.Type, formats []int16, s *value.Settings) (*Fields, er
 			f.cols[i].timestamps = *value.NewTimestampWriter(s.Zone)
 		}
 	}
-	return f, nil
+	return nil
 }
 
 // Err returns the error of the settings' Progress that has ended the writing of a value.

@@ -57,7 +57,7 @@ func (s *Session) declare(ctx context.Context, p *portal, st *ast.Declare, keeps
 	}
 	drain := func(e *statement.Execution) error {
 		c := opened.attach(e)
-		if c.columns = columnsOf(e.Plan); st.Scroll || st.Hold {
+		if c.columns = e.Plan.Columns(); st.Scroll || st.Hold {
 			c.past = &past{memory: c.ResultMemory("cursor")}
 		}
 		if !c.IsOnDemand() && (e.Plan.Locks != "" || e.Plan.Routines || s.Routines.InCall()) {

@@ -78,21 +78,7 @@ func (s *Session) columns(st *statement.Statement) ([]pgwire.Column, error) {
 	if p == nil || err != nil {
 		return nil, err
 	}
-	return columnsOf(p), nil
-}
-
-func columnsOf(p *statement.Plan) []pgwire.Column {
-	if p.Fields == nil || p.Copy != nil {
-		return nil
-	}
-	columns := make([]pgwire.Column, len(p.Fields))
-	for i, f := range p.Fields {
-		columns[i] = pgwire.Column{Name: f.Name, Type: f.Type}
-	}
-	for i, source := range p.Sources {
-		columns[i].Table, columns[i].Number = source.Relation, source.Column
-	}
-	return columns
+	return p.Columns(), nil
 }
 
 // Parse makes a prepared statement.

@@ -39,7 +39,7 @@ func (s *Session) callStatement(ctx context.Context, p *portal, plan *statement.
 	if err != nil {
 		return err
 	}
-	if columns := columnsOf(plan); columns != nil {
+	if columns := plan.Columns(); columns != nil {
 		enc, err := s.encoder(columns, p.results)
 		if err != nil {
 			return err

@@ -171,7 +171,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		rows int64
 	)
 	accept := func(plan *statement.Plan) (how statement.Opening, err error) {
-		how.Params, columns = p.params, columnsOf(plan)
+		how.Params, columns = p.params, plan.Columns()
 		if isSuspendable = limit > 0 && columns != nil && plan.Procedure == nil; isSuspendable {
 			how.Lifetime = s.lifetimeOfPortal(plan, p.params, int64(limit))
 		}
@@ -282,9 +282,9 @@ func (s *Session) commitPlanned(ctx context.Context, plan *statement.Plan, last 
 // encoder returns the encoder of rows with these columns.
 func (s *Session) encoder(columns []pgwire.Column, formats []int16) (*rowenc.Encoder, error) {
 	values := s.ValuesNow()
-	ts := make([]types.Type, len(columns))
+	ts := make([]types.Type, 0, 16) // on the stack, unless there are more columns
 	for i := range columns {
-		ts[i] = columns[i].Type
+		ts = append(ts, columns[i].Type)
 	}
 	enc, err := rowenc.New(ts, formats, values)
 	if err == nil {
@@ -317,6 +317,7 @@ func (s *Session) fetch(ctx context.Context, p *portal, limit uint32, w *pgwire.
 func (p *portal) finish() {
 	if p.cursor.enc != nil {
 		p.tag = p.cursor.tag
+		p.cursor.enc.Release()
 	}
 	p.cursor, p.storage, p.done = nil, cursor{}, true
 }

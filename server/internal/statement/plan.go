@@ -17,6 +17,7 @@ import (
 	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/copyio"
+	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/quota"
 	"github.com/dejaq/fasti/server/stats"
 	"github.com/dejaq/fasti/server/udf"
@@ -63,10 +64,27 @@ type Plan struct {
 	// provisional is nil unless the plan may run provisionally. isAnalyzed says whether that is known yet.
 	provisional *delegate.Plan
 	isAnalyzed  bool
+	described   []pgwire.Column // see Columns
 	// The rest serves statements inside functions.
 	binding  *routine.Binding // supplies the parameters
 	examined *udf.Plan        // see Examine
 	columns  []types.Field    // see ResultFields
+}
+
+// Columns describes the plan's rows to a client, or is nil if it gives none. The caller must not change
+// the result, because Bind, Describe and Execute of every run share it.
+func (p *Plan) Columns() []pgwire.Column {
+	if p.described != nil || p.Fields == nil || p.Copy != nil {
+		return p.described
+	}
+	p.described = make([]pgwire.Column, len(p.Fields))
+	for i, f := range p.Fields {
+		p.described[i] = pgwire.Column{Name: f.Name, Type: f.Type}
+	}
+	for i, source := range p.Sources {
+		p.described[i].Table, p.described[i].Number = source.Relation, source.Column
+	}
+	return p.described
 }
 
 // planStatement plans st unless the plan it has still holds. Statements that are not
