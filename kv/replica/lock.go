@@ -9,6 +9,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/rowlock"
+	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -319,6 +320,9 @@ func (l *leader) lock(ctx context.Context, o *rowlock.Owner, r *Write) error {
 // await waits for w's turn. After each Options.DeadlockTimeout it asks for the fate of
 // a prepared transaction that stands in the way, and looks for a circle.
 func (l *leader) await(ctx context.Context, w *rowlock.Waiter, timeout time.Duration) error {
+	// A cancelled request that went on waiting could be granted the lock, and would block others until
+	// the sweeper finds that its transaction has ended.
+	wire.WatchCaller(ctx)
 	var late <-chan time.Time
 	if timeout > 0 {
 		t := time.NewTimer(timeout)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -51,6 +52,25 @@ func (n *node) waiting(group int) (c int) {
 		c++
 	}
 	return c
+}
+
+// A request that has to wait for a lock has the transport watch its caller, and no other request does.
+func TestLockWaitWatchesCaller(t *testing.T) {
+	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
+	defer n.close()
+	n.openShards(0, 1)
+	n.mustCommit(1, insert("a", "1"))
+	watched, hangUp := context.WithCancel(t.Context())
+	defer hangUp()
+	watched = wire.WithCallerWatch(watched, hangUp)
+	lock := func() error {
+		r := &LockRequest{Txn: n.ids.Next(), Strength: Update, Wait: WaitForLock, Timeout: 10 * time.Second, Keys: keysOf(n.oracle.now(), "a")}
+		_, _, err := n.g(1).Lock(watched, r, nil)
+		return err
+	}
+	require.NoError(t, lock())
+	require.NoError(t, watched.Err())
+	require.ErrorIs(t, lock(), context.Canceled)
 }
 
 // A transaction learns what happened to the rows it locks, keeps the locks over its

@@ -47,13 +47,13 @@ func (n *network) setApart(id uint64, apart bool) {
 	n.apart[id] = apart
 }
 
-// wire is the Transport of one node.
-type wire struct {
+// nodeTransport is the Transport of one node.
+type nodeTransport struct {
 	*network
 	from uint64
 }
 
-func (w wire) Send(g schema.GroupID, m *pb.Message) bool {
+func (w nodeTransport) Send(g schema.GroupID, m *pb.Message) bool {
 	to := w.reach(w.from, m.GetTo())
 	if to != nil {
 		to.Receive(g, m)
@@ -61,7 +61,7 @@ func (w wire) Send(g schema.GroupID, m *pb.Message) bool {
 	return to != nil
 }
 
-func (w wire) SendSnapshot(ctx context.Context, g schema.GroupID, m *pb.Message, write func(io.Writer) error) error {
+func (w nodeTransport) SendSnapshot(ctx context.Context, g schema.GroupID, m *pb.Message, write func(io.Writer) error) error {
 	to := w.reach(w.from, m.GetTo())
 	if to == nil {
 		return errors.New("out of reach")
@@ -79,7 +79,7 @@ func (w wire) SendSnapshot(ctx context.Context, g schema.GroupID, m *pb.Message,
 // given; none: it waits to be brought in.
 func (n *network) start(t testing.TB, fs store.FS, oracle *testOracle, id uint64, first ...uint64) *node {
 	x := openNode(t, fs, nodeOptions{groups: 1, oracle: oracle, edit: func(o *Options) {
-		o.Node, o.Transport = schema.NodeID(id), wire{n, id}
+		o.Node, o.Transport = schema.NodeID(id), nodeTransport{n, id}
 		o.Members = func(schema.GroupID) (uint64, []uint64) { return id, first }
 		o.TruncateMin, o.LogKeep = 5, max(5, n.keep)
 		o.FlushIdle = 20 * time.Millisecond

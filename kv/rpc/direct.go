@@ -28,10 +28,11 @@ const (
 	directRedial = 50 * time.Millisecond
 	// directBuffer is the size of the buffers that a direct connection keeps.
 	directBuffer = 16 << 10
-	// hangUpCheck is how long a handler runs before the server watches for its caller to hang up.
-	// It is short because a cancelled request that still waits for a lock could be granted that
-	// lock, and would block others until the leader finds that its transaction has ended.
-	hangUpCheck = 2 * time.Millisecond
+	// hangUpCheck is how long a handler runs before the server watches for its caller to hang up. The
+	// timer fires that often on a busy connection, and each time wakes a thread.
+	hangUpCheck = 100 * time.Millisecond
+	// urgentHangUpCheck replaces it once a handler has called wire.WatchCaller.
+	urgentHangUpCheck = 2 * time.Millisecond
 )
 
 // directStream is a packetStream over a direct connection. Each packet follows its length, which
@@ -240,8 +241,9 @@ func (s *Server) serveDirect(ctx context.Context, conn net.Conn) {
 	stream := &watchedStream{directStream: direct, hangUp: hangUp}
 	stream.timer = time.AfterFunc(hangUpCheck, stream.watch)
 	defer stream.timer.Stop()
+	calls := wire.WithCallerWatch(ctx, func() { stream.timer.Reset(urgentHangUpCheck) })
 	for err = sendMessage(stream, kindResponse, nil, nil); err == nil && ctx.Err() == nil; {
-		err = s.serveCall(ctx, stream, hangUp)
+		err = s.serveCall(calls, stream, hangUp)
 	}
 }
 

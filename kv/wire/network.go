@@ -83,6 +83,22 @@ func Brief(ctx context.Context) context.Context { return context.WithValue(ctx, 
 // IsBrief reports whether a context comes from Brief.
 func IsBrief(ctx context.Context) bool { return ctx.Value(briefKey{}) != nil }
 
+type callerWatchKey struct{}
+
+// WithCallerWatch returns a context for handlers in which WatchCaller calls watch. It is for a transport
+// that is otherwise slow to notice that a caller has hung up.
+func WithCallerWatch(ctx context.Context, watch func()) context.Context {
+	return context.WithValue(ctx, callerWatchKey{}, watch)
+}
+
+// WatchCaller asks the transport to end the context of a handler promptly if its caller hangs up. A
+// handler calls it before a wait that must not outlast its caller. It does nothing in other contexts.
+func WatchCaller(ctx context.Context) {
+	if watch, ok := ctx.Value(callerWatchKey{}).(func()); ok {
+		watch()
+	}
+}
+
 func (m *Mux) add(name string, serve func(context.Context, []byte, Pipe) ([]byte, error)) (remove func()) {
 	removed, cancel := context.WithCancel(context.Background())
 	entry := &method{serve: serve, removed: removed}
