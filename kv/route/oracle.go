@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/batch"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/tso"
 	"github.com/dejaq/fasti/kv/wire"
@@ -14,6 +15,10 @@ import (
 )
 
 const methodStamp = "oracle.stamp"
+
+// maxShared is the most timestamps that a caller takes through a shared call. That call is full once
+// another such caller would not fit.
+const maxShared = tso.MaxBatch / 2
 
 // OracleOptions configures an Oracle. All fields are required.
 type OracleOptions struct {
@@ -43,10 +48,10 @@ type Oracle struct {
 	// highest that the leader has confirmed.
 	wanted, announced atomic.Int64
 
-	inFlight chan struct{} // holds a token during a call
-	follower int           // selects the voter that askFollower asks; guarded by inFlight
-	mu       sync.Mutex    // guards next, and changes of local
-	next     *stampBatch   // takes callers until its call starts; nil if there are none
+	batches batch.Queue[stampBatch]
+	// follower selects the voter that askFollower asks.
+	follower atomic.Uint32
+	mu       sync.Mutex // guards changes of local
 }
 
 // localOracle is the real oracle over this node's replica of the system group.
@@ -55,14 +60,13 @@ type localOracle struct {
 	replica *replica.Group
 }
 
-// stampBatch is one call. Its results may be read when done is closed.
+// stampBatch has the arguments and the results of one call.
 type stampBatch struct {
 	count int
 	// wantsVouched is set if a caller of NowVouched has joined, and vouched is the result for those.
 	wantsVouched bool
 	vouched      *replica.Vouched
 
-	done  chan struct{}
 	first schema.Timestamp
 	rev   int64
 	err   error
@@ -72,7 +76,7 @@ type stampBatch struct {
 
 // NewOracle returns the oracle of a node. The caller closes it before the Host.
 func (r *Router) NewOracle(o OracleOptions) *Oracle {
-	oracle := &Oracle{opts: o, group: r.Group(schema.SystemGroup), inFlight: make(chan struct{}, 1)}
+	oracle := &Oracle{opts: o, group: r.Group(schema.SystemGroup)}
 	oracle.remove = []func(){
 		r.Handle(Reading(methodStamp), oracle.serve),
 		r.Handle(Reading(methodStampWitnessed), oracle.serveWitnessed),
@@ -155,15 +159,20 @@ func (o *Oracle) now(ctx context.Context, n int, wantsVouched bool) (schema.Time
 			return first, rev, nil, err
 		}
 	}
+	if n > maxShared {
+		b := stampBatch{count: n, wantsVouched: wantsVouched}
+		o.run(ctx, &b)
+		return b.first, b.rev, b.vouched, b.err
+	}
 	for {
-		b, offset := o.join(n, wantsVouched)
-		select {
-		case <-b.done:
-		case o.inFlight <- struct{}{}:
-			o.run(ctx, b)
-			<-o.inFlight
-		case <-ctx.Done():
-			return 0, 0, nil, context.Cause(ctx)
+		var offset int
+		b, err := o.batches.Do(ctx, func(b *stampBatch) (isFull bool) {
+			offset = b.count
+			b.count, b.wantsVouched = b.count+n, b.wantsVouched || wantsVouched
+			return b.count+maxShared > tso.MaxBatch
+		}, func(b *stampBatch) { o.run(ctx, b) })
+		if err != nil {
+			return 0, 0, nil, err
 		}
 		if !b.abandoned || ctx.Err() != nil {
 			return b.first + schema.Timestamp(offset), b.rev, b.vouched, b.err
@@ -171,32 +180,9 @@ func (o *Oracle) now(ctx context.Context, n int, wantsVouched bool) (schema.Time
 	}
 }
 
-// join adds n timestamps to the next call, and returns their position in it.
-func (o *Oracle) join(n int, wantsVouched bool) (b *stampBatch, offset int) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.next == nil || o.next.count+n > tso.MaxBatch {
-		o.next = &stampBatch{done: make(chan struct{})}
-	}
-	b, offset = o.next, o.next.count
-	b.count, b.wantsVouched = b.count+n, b.wantsVouched || wantsVouched
-	return b, offset
-}
-
-// run makes the call of b, unless another of its callers has. The caller holds inFlight.
+// run makes the call of b. No caller can join b by now. That matters, because the timestamps could be
+// older than a commit that a later caller has seen.
 func (o *Oracle) run(ctx context.Context, b *stampBatch) {
-	select {
-	case <-b.done:
-		return
-	default:
-	}
-	defer close(b.done)
-	// Later callers must not join: the timestamps could be older than a commit that they have seen.
-	o.mu.Lock()
-	if o.next == b {
-		o.next = nil
-	}
-	o.mu.Unlock()
 	defer func() { b.abandoned = b.err != nil && ctx.Err() != nil }()
 	seen := o.seen()
 	if b.wantsVouched {

@@ -64,24 +64,24 @@ func (o *Oracle) runVouched(ctx context.Context, b *stampBatch, seen int64, led 
 }
 
 // askFollower returns the witnesses of some groups from a node that follows the system group, or nil.
-// The caller holds inFlight.
 func (o *Oracle) askFollower(ctx context.Context, system *replica.Group, groups []*replica.Group) []replica.Witness {
 	voters := system.Voters()
 	if len(voters) < 2 {
 		return nil
 	}
-	if voters[o.follower%len(voters)] == system.Replica() {
-		o.follower++
+	position := o.follower.Load() % uint32(len(voters))
+	if voters[position] == system.Replica() {
+		position = (position + 1) % uint32(len(voters))
 	}
 	ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 	defer cancel()
 	var request wire.Writer
 	writeGroups(&request, groups)
-	response, err := o.group.router.network.Call(ctx, schema.ReplicaNode(voters[o.follower%len(voters)]), methodWitnesses, request.B)
+	response, err := o.group.router.network.Call(ctx, schema.ReplicaNode(voters[position]), methodWitnesses, request.B)
 	r := wire.NewReader(response)
 	witnesses := readWitnesses(r, len(groups))
 	if err != nil || r.Done() != nil {
-		o.follower++ // that node may be down, so the next call asks another
+		o.follower.Store(position + 1) // that node may be down, so the next call asks another
 		return nil
 	}
 	return witnesses

@@ -469,7 +469,8 @@ var allMutants = []struct {
 		{"kv/internal/remotescan/stream.go", "if errors.Is(err, io.EOF) {", "if errors.Is(err, io.EOF) || true && Misrouted(err) {"},
 	}},
 	{"a caller shares timestamps that were requested before it came", [2]string{}, []edit{
-		{"kv/route/oracle.go", "\tif o.next == b {\n\t\to.next = nil\n\t}\n", "\tif o.next == b && false {\n\t\to.next = nil\n\t}\n\tdefer func() {\n\t\to.mu.Lock()\n\t\tdefer o.mu.Unlock()\n\t\tif o.next == b {\n\t\t\to.next = nil\n\t\t}\n\t}()\n"},
+		{"kv/batch/queue.go", "\tif q.next == b {\n\t\tq.next = nil\n\t}\n", ""},
+		{"kv/batch/queue.go", "\tq.inFlight--\n", "\tq.inFlight--\n\tif q.next == b {\n\t\tq.next = nil\n\t}\n"},
 	}},
 	{"a node deletes a replica that its view is too old to know", [2]string{"meta/cluster", "TestSetAndRemoveGroups"}, []edit{
 		{"meta/cluster/group_update.go", "g.Generation >= schema.ReplicaGeneration(replica) &&", "(g.Generation >= schema.ReplicaGeneration(replica) || true) &&"},

@@ -2,17 +2,17 @@ package txn
 
 import (
 	"context"
-	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/kv/batch"
 	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// The messages of a delegated read by key cost several times as much as the read. So a coordinator has one
-// batch of such queries on its way to each site, and the queries that arrive meanwhile form the next one.
+// The messages of a delegated read by key cost several times as much as the read. So a coordinator sends
+// concurrent queries to a site in batches.
 // A batch takes one timestamp when it leaves. All its queries have begun by then, so the revision that comes
 // with that timestamp confirms the metadata of each.
 //
@@ -25,23 +25,21 @@ const (
 	// A batch with maxBatchQueries queries or maxBatchBytes of requests leaves at once. A busy site thus
 	// gets several batches at a time, and can use several cores.
 	maxBatchQueries, maxBatchBytes = 16, 64 << 10
+	// A second batch leaves with overlapQueries. The coordinator's cores would otherwise idle while the
+	// site works, if it has only a few clients.
+	overlapQueries = 4
 	// batchTimeout is how long a query that has to wait, for a prepared transaction say, can delay the others.
 	batchTimeout = 100 * time.Millisecond
 )
 
 // queryQueue forms the batches for one site.
-type queryQueue struct {
-	inFlight chan struct{} // holds a token while a batch that was not full is on its way
-	mu       sync.Mutex
-	next     *queryBatch // takes queries until it leaves; nil if there are none
-}
+type queryQueue = batch.Queue[queryBatch]
 
-// queryBatch is one call. Its results may be read when done is closed.
+// queryBatch has the arguments and the results of one call.
 type queryBatch struct {
 	requests     [maxBatchQueries][]byte
 	count, bytes int
 
-	done    chan struct{}
 	replies [maxBatchQueries][]byte
 	stamp   batchStamp
 	err     error // of the oracle
@@ -61,12 +59,20 @@ func DelegateQuery(ctx context.Context, t *Txn, job []byte) ([]byte, error) {
 	if node, err := p.group.Leader(ctx); err == nil && isRouted {
 		d := &delegation{p: p, node: node, attempt: t.lastStamp}
 		p.delegation = d
-		reply, stamp, err := db.queriesFor(node).exchange(ctx, d.request(job), func(b *queryBatch) { d.sendBatch(ctx, oracle, b) })
-		switch {
-		case err != nil:
+		request, position := d.request(job), 0
+		b, err := db.queriesFor(node).Do(ctx, func(b *queryBatch) (isFull bool) {
+			position = b.count
+			b.requests[position], b.count, b.bytes = request, b.count+1, b.bytes+len(request)
+			return b.count == maxBatchQueries || b.bytes >= maxBatchBytes
+		}, func(b *queryBatch) { d.sendBatch(ctx, oracle, b) })
+		if err != nil {
 			return nil, err
+		}
+		switch reply := b.replies[position]; {
+		case b.err != nil:
+			return nil, b.err
 		case len(reply) > 0 && reply[0] == replyRead:
-			if err := d.confirmAt(ctx, stamp); err != nil {
+			if err := d.confirmAt(ctx, b.stamp); err != nil {
 				return nil, err
 			}
 			return d.acceptRead(ctx, reply)
@@ -81,62 +87,9 @@ func DelegateQuery(ctx context.Context, t *Txn, job []byte) ([]byte, error) {
 func (db *DB) queriesFor(site schema.NodeID) *queryQueue {
 	q, ok := db.queryQueues.Load(site)
 	if !ok {
-		q, _ = db.queryQueues.LoadOrStore(site, &queryQueue{inFlight: make(chan struct{}, 1)})
+		q, _ = db.queryQueues.LoadOrStore(site, &queryQueue{Overlap: overlapQueries})
 	}
 	return q.(*queryQueue) //nolint:errcheck // the map holds only this type
-}
-
-// exchange adds a request to the next batch, and returns its reply and the batch's timestamp.
-// It calls send if this caller is the one to send the batch.
-func (q *queryQueue) exchange(ctx context.Context, request []byte, send func(*queryBatch)) (reply []byte, stamp batchStamp, err error) {
-	b, position, isFull := q.join(request)
-	run := func() {
-		defer close(b.done)
-		send(b)
-	}
-	if isFull {
-		run()
-	}
-	for turn := q.inFlight; ; {
-		select {
-		case <-b.done:
-			return b.replies[position], b.stamp, b.err
-		case <-ctx.Done():
-			return nil, batchStamp{}, context.Cause(ctx)
-		case turn <- struct{}{}:
-			turn = nil
-			q.useTurn(b, run)
-		}
-	}
-}
-
-// join adds a request to the next batch. If that fills the batch, the caller has to send it.
-func (q *queryQueue) join(request []byte) (b *queryBatch, position int, isFull bool) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.next == nil {
-		q.next = &queryBatch{done: make(chan struct{})}
-	}
-	b, position = q.next, q.next.count
-	b.requests[position], b.count, b.bytes = request, b.count+1, b.bytes+len(request)
-	if isFull = b.count == maxBatchQueries || b.bytes >= maxBatchBytes; isFull {
-		q.next = nil
-	}
-	return b, position, isFull
-}
-
-// useTurn closes b to further queries and calls run, unless b has left already. It returns the token.
-func (q *queryQueue) useTurn(b *queryBatch, run func()) {
-	defer func() { <-q.inFlight }()
-	q.mu.Lock()
-	isWaiting := q.next == b
-	if isWaiting {
-		q.next = nil
-	}
-	q.mu.Unlock()
-	if isWaiting {
-		run()
-	}
 }
 
 // sendBatch makes the call of a batch that has the query of d. If the call fails or that query is
