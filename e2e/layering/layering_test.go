@@ -19,7 +19,7 @@ const module = "github.com/dejaq/fasti/"
 // in. A package may import those before it. This is a statement of policy: do not
 // edit it to make a build pass.
 var order = []string{
-	"meta/types", "meta/schema", "meta/etcd", "meta/live", "meta/catalog", "meta/cluster", "meta/placement",
+	"meta/tick", "meta/types", "meta/schema", "meta/etcd", "meta/live", "meta/catalog", "meta/cluster", "meta/placement",
 
 	"kv/invariants", "kv/admission", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/store", "kv/directory", "kv/segment",
 	"kv/mvcc", "kv/wire", "kv/batch", "kv/hashtable", "kv/keysort", "kv/txnid", "kv/rowlock", "kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",

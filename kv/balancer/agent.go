@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/placement"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 const (
@@ -20,8 +21,8 @@ const (
 	methodReport   = "balancer.report"
 	methodHandOver = "balancer.handover"
 
-	// tick is how often the loops of this package look for work. A look costs no I/O.
-	tick = 100 * time.Millisecond
+	// lookEvery is how often the loops of this package look for work. A look costs no I/O.
+	lookEvery = 100 * time.Millisecond
 	// retryPause is the time between a failed step and its next attempt.
 	retryPause = time.Second
 )
@@ -71,11 +72,11 @@ func (a *Agent) Close() {
 	a.wg.Wait()
 }
 
-// repeat calls step every tick until ctx ends. It logs a failure and pauses after it.
+// repeat calls step every lookEvery until ctx ends. It logs a failure and pauses after it.
 func repeat(ctx context.Context, log *slog.Logger, job string, step func(context.Context) error) {
 	for pause := time.Duration(0); sleep(ctx, pause); {
-		pause = tick
-		if err := step(ctx); err != nil && ctx.Err() == nil {
+		err := step(ctx)
+		if pause = tick.Until(lookEvery); err != nil && ctx.Err() == nil {
 			log.Warn("failed to run a background job; trying again", slog.String("job", job), slog.Any("error", err))
 			pause = retryPause
 		}

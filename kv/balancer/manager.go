@@ -19,7 +19,7 @@ import (
 
 const (
 	// pollEvery is the time between rounds in a cluster at rest. For hurryFor after a step or a
-	// change of the nodes there is a round every tick, because a move takes several rounds.
+	// change of the nodes there is a round every lookEvery, because a move takes several rounds.
 	pollEvery, hurryFor = time.Second, 3 * time.Second
 	// callTimeout is how long a node has to answer.
 	callTimeout = 3 * time.Second

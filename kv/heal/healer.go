@@ -15,6 +15,7 @@ import (
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 const (
@@ -77,13 +78,13 @@ func (h *Healer) Run(ctx context.Context) {
 	defer h.opts.Mux.Handle(methodVerify, h.serveVerify)()
 	// A single node has nobody to turn to, and should leave its disk alone when it is idle.
 	for len(h.opts.Cluster.View().Nodes()) == 1 {
-		if !sleep(ctx, time.Second) {
+		if !sleep(ctx, tick.Until(time.Second)) {
 			return
 		}
 	}
 	repeat := func(pause time.Duration, step func(context.Context)) {
 		h.workers.Go(func() {
-			for step(ctx); sleep(ctx, pause); {
+			for step(ctx); sleep(ctx, tick.Until(pause)); {
 				step(ctx)
 			}
 		})

@@ -19,14 +19,14 @@ func (h *Host) runClock() {
 	f := flushes{h: h, seen: -1}
 	folder := newFolder(h)
 	defer folder.close()
-	for {
+	for count := 0; ; count++ {
 		select {
 		case <-h.ctx.Done():
 			return
 		case <-t.C:
 		}
 		for _, g := range h.list() {
-			g.post(func(in *letters) { in.ticks++ })
+			g.tick(count%heartbeatTicks == 0)
 		}
 		folder.tick()
 		if err := f.check(); err != nil {
@@ -34,6 +34,19 @@ func (h *Host) runClock() {
 			return
 		}
 	}
+}
+
+// tick advances the group's Raft by one tick. A leader with followers saves its ticks up until the host's
+// next heartbeat. All leaders of a node then send their heartbeats at once, and those to one node travel
+// together. Otherwise each leader would keep the rhythm that began with its election.
+func (g *Group) tick(isHeartbeat bool) {
+	g.savedTicks++
+	if !isHeartbeat && g.Serving() != 0 && g.followed.Load() {
+		return
+	}
+	ticks := g.savedTicks
+	g.savedTicks = 0
+	g.post(func(in *letters) { in.ticks += ticks })
 }
 
 // flushes watches the flushes of the data store and asks for more.

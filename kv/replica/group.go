@@ -37,6 +37,9 @@ type Group struct {
 	running sync.WaitGroup
 	done    chan struct{}
 
+	// savedTicks belongs to the Host's clock; see tick.
+	savedTicks int
+
 	// The worker's own.
 	stopped    bool // raft must not run any more
 	raft       *raft.RawNode

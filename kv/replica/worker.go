@@ -129,7 +129,7 @@ func (in *inbox) close() {
 	in.closed, in.letters = true, letters{}
 }
 
-// leave adds a message that can wait until somebody comes for another reason: for a tick at most.
+// leave adds a message that can wait until somebody comes for another reason: for a heartbeat at most.
 func (in *inbox) leave(m *pb.Message) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -391,6 +391,8 @@ const (
 	truncateBytes = 4 << 20
 	// electionTicks is how long a follower waits for its leader.
 	electionTicks = 10
+	// heartbeatTicks is the time between two heartbeats of a leader.
+	heartbeatTicks = 2
 )
 
 // truncateLog drops what the last flush of the data store made superfluous, if
@@ -446,7 +448,7 @@ func (g *Group) raftConfig() *raft.Config {
 	return &raft.Config{
 		ID:                        g.log.Replica,
 		ElectionTick:              electionTicks,
-		HeartbeatTick:             2,
+		HeartbeatTick:             heartbeatTicks,
 		Storage:                   g.log,
 		Applied:                   g.m.applied,
 		AsyncStorageWrites:        true,

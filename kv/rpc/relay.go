@@ -15,6 +15,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // This file sends calls through a third node while the link to their destination is cut.
@@ -73,7 +74,7 @@ func (r *remote) watchPath() {
 	paths := map[schema.NodeID]*path{0: r.path.Load()}
 	for {
 		waited, answers := r.waiting.Load(), r.answers.Load()
-		if !pause(r.p.ctx, watchEvery) {
+		if !pause(r.p.ctx, tick.Until(watchEvery)) {
 			return
 		}
 		current := r.path.Load()

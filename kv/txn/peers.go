@@ -20,6 +20,7 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // Registry is the part of *live.Registry that a DB uses.
@@ -111,7 +112,7 @@ func (db *DB) startPeers() {
 			seen := o.Registry.View().Rev()
 			db.tendClaims(ctx)
 			// Only a change of the metadata brings new work. The timeout repeats what has failed.
-			idle, cancel := context.WithTimeout(ctx, claimsRetry)
+			idle, cancel := context.WithTimeout(ctx, tick.Until(claimsRetry))
 			defer cancel()
 			_, _ = o.Registry.WaitRev(idle, seen+1)
 		})
@@ -133,7 +134,7 @@ func (db *DB) whileShared(ctx context.Context, interval time.Duration, f func())
 			pause = interval
 		}
 		select {
-		case <-time.After(pause):
+		case <-tick.After(pause):
 		case <-ctx.Done():
 			return
 		}

@@ -52,7 +52,7 @@ func (c *slogCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 			attrs = append(attrs, slog.Any(f.Key, v))
 		}
 	}
-	if expected(e.Message, enc.Fields["error"]) {
+	if expected(e.Message, enc.Fields["error"]) || isProberWarning(e.Message) {
 		return nil
 	}
 	level := slog.LevelWarn

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 const (
@@ -52,13 +54,11 @@ func (s *Store) useEndpoint(e endpoint, drain time.Duration) {
 
 // maintainRoute keeps the route on a member that works, until the store closes.
 func (s *Store) maintainRoute() {
-	tick := time.NewTicker(probeInterval)
-	defer tick.Stop()
 	for {
 		select {
 		case <-s.closing.Done():
 			return
-		case <-tick.C:
+		case <-tick.After(probeInterval):
 		case <-s.suspect:
 		}
 		s.reachable.Store(s.chooseRoute(s.closing))

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 const (
@@ -76,7 +78,7 @@ func (s *Store) nearlyFull() int64 { return s.opts.quota / 10 * 9 }
 // pages in it. Each member checks the quota against its own file, so a single member with a large
 // file stops the writes of all.
 func (s *Store) watchFileSize() {
-	for s.sleep(s.closing, fileCheckInterval) == nil {
+	for s.sleep(s.closing, tick.Until(fileCheckInterval)) == nil {
 		if err := s.defragmentIfFull(); err != nil {
 			s.opts.Logger.Warn("failed to defragment the metadata store", slog.Any("error", err))
 			_ = s.sleep(s.closing, reclaimTimeout) // the loop notices the end of the store

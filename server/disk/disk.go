@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -111,12 +112,10 @@ func Watch(o Options) (*Watcher, error) {
 		return nil, err
 	}
 	w.wg.Go(func() {
-		tick := time.NewTicker(interval)
-		defer tick.Stop()
 		var reclaimUntil time.Time
 		for i := 0; ; i++ {
 			select {
-			case <-tick.C:
+			case <-tick.After(interval):
 			case <-w.quit:
 				return
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 const (
@@ -117,8 +118,6 @@ func (s *Service) Announces(channel string) bool { return (*s.byChannel.Load())[
 
 func (s *Service) supervise(ctx context.Context) {
 	defer s.followLeaders(ctx) // stops all timers, because ctx has ended
-	tick := time.NewTicker(superviseEvery)
-	defer tick.Stop()
 	var clocks clockWatch
 	var notBefore time.Time
 	for rev := int64(-1); ; {
@@ -126,7 +125,7 @@ func (s *Service) supervise(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-s.wake:
-		case <-tick.C:
+		case <-tick.After(superviseEvery):
 		}
 		s.followLeaders(ctx)
 		s.followListeners()

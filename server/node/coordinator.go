@@ -15,6 +15,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/server/datadir"
 	"github.com/dejaq/fasti/server/expiry"
 	"github.com/dejaq/fasti/server/internal/statement"
@@ -55,7 +56,7 @@ func (n *Node) isAlone() bool { return len(n.cluster.View().Nodes()) == 1 }
 func (n *Node) keepCoordinator(ctx context.Context) {
 	var failure repeatedFailure
 	for pause := time.Duration(0); sleep(ctx, pause); {
-		pause = pollEvery
+		pause = tick.Until(pollEvery)
 		if c := n.coordinator.Load(); c != nil && n.hasEnded(c) {
 			n.log.Warn("this node lost contact with the cluster for too long; closing its sessions")
 			if err := n.stopCoordinator(ctx); err != nil {
@@ -128,7 +129,7 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 		return n.opts.inspect(ctx, n, c)
 	}
 	if c.alone.Load() && n.port != nil {
-		c.onClose(every(pollEvery, func(ctx context.Context) { n.stopBeingAlone(ctx, c) }))
+		c.onClose(n.onMetadataChange(func(ctx context.Context) { n.stopBeingAlone(ctx, c) }))
 	}
 	c.onClose(every(janitorEvery, n.asManager(cleaner.run)))
 	c.onClose(every(expireEvery, (&expirer{catalog: c.catalog, db: c.db, log: n.log, inCharge: n.expires, state: n.tableState}).dropUnwrittenShards))

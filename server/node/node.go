@@ -368,7 +368,7 @@ func (n *Node) startRoles(ctx context.Context) error {
 		}
 	}
 	n.onClose(every(pollEvery, role.run))
-	n.onClose(every(pollEvery, n.noticeDeaths))
+	n.onClose(n.onMetadataChange(n.noticeDeaths))
 	n.onClose(n.stopCoordinator)
 	if alone {
 		if err := n.awaitMetadata(ctx, n.startCoordinator); err != nil {

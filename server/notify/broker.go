@@ -6,10 +6,10 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 // maxLinkBytes bounds the events that wait at the manager for one node.
@@ -60,11 +60,9 @@ func (h *Hub) Manage(term uint64) (stop func()) {
 	done := make(chan struct{})
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
-		tick := time.NewTicker(checkEvery)
-		defer tick.Stop()
 		for {
 			select {
-			case <-tick.C:
+			case <-tick.After(checkEvery):
 				b.noticeDeaths(h.opts.Dead)
 			case <-done:
 				return

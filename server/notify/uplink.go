@@ -11,6 +11,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 )
 
 const (
@@ -40,14 +41,12 @@ type uplink struct {
 
 // keepAttached opens one link after another until the hub closes.
 func (h *Hub) keepAttached() {
-	tick := time.NewTicker(checkEvery)
-	defer tick.Stop()
 	for {
 		if h.opts.Enabled() {
-			h.runUplink(tick.C)
+			h.runUplink()
 		}
 		select {
-		case <-tick.C:
+		case <-tick.After(checkEvery):
 		case <-h.work:
 		case <-h.ctx.Done():
 			return
@@ -56,7 +55,7 @@ func (h *Hub) keepAttached() {
 }
 
 // runUplink opens a link and maintains it until it ends.
-func (h *Hub) runUplink(tick <-chan time.Time) {
+func (h *Hub) runUplink() {
 	u := &uplink{id: rand.Uint64(), manager: h.opts.Self, local: h.broker.Load()}
 	u.ctx, u.cancel = context.WithCancel(h.ctx)
 	var receiver sync.WaitGroup
@@ -83,12 +82,13 @@ func (h *Hub) runUplink(tick <-chan time.Time) {
 		receiver.Go(func() { h.receiveStream(u, epoch) })
 	}
 
-	for {
+	for check := tick.After(checkEvery); ; {
 		select {
 		case <-u.ctx.Done():
 			return
 		case <-h.work:
-		case <-tick:
+		case <-check:
+			check = tick.After(checkEvery)
 			// The stream from a manager that is frozen or cut off does not end by itself.
 			if u.local == nil {
 				if manager, err := h.opts.Manager(u.ctx, false); err == nil && manager != u.manager {
