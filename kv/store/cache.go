@@ -34,11 +34,14 @@ func (c *Cache) Close() {
 	c.blocks.Unref()
 }
 
-// memTable returns the most bytes of one memtable. When flushes lag, all memtables together take a
-// quarter of the cache, or up to half of a small one.
-func (c *Cache) memTable() uint64 {
-	usual, small := c.bytes/(4*memTables), min(c.bytes/(2*memTables), memTableSmall)
-	return uint64(min(max(usual, small, memTableLeast), memTableMost))
+// memTables returns the most bytes of one memtable, and how many memtables there may be. Together they
+// take a quarter of the cache, or up to half of a small one.
+func (c *Cache) memTables() (size uint64, count int) {
+	total := min(max(c.bytes/4, min(c.bytes/2, memTableSmall), memTables*memTableLeast), memTables*memTableMost)
+	// Each flush writes about ten files however small it is, and adds a run that searches must visit and
+	// compactions must merge. So a small total is divided among fewer memtables.
+	count = int(min(max(total/memTableSmall, 2), memTables))
+	return uint64(total) / uint64(count), count
 }
 
 // shareStep is by how much a Share has to change before blocks make way or come back.
@@ -60,6 +63,9 @@ func (s *Store) Share() (share *Share, most int64) {
 
 // CacheBytes returns the size of the store's cache.
 func (s *Store) CacheBytes() int64 { return s.opts.Cache.bytes }
+
+// MemTableLimit returns how much of the cache the store's memtables may take.
+func (s *Store) MemTableLimit() int64 { return int64(s.opts.MemTableSize) * int64(s.opts.memTables) }
 
 // Hold says how many bytes the share has now, to within a MiB.
 func (s *Share) Hold(bytes int64) {

@@ -10,7 +10,7 @@ import (
 
 // Memtables, shares and blocks are in one budget: blocks make way for the others.
 func TestCacheBudget(t *testing.T) {
-	const size = 32 << 20
+	const size = 64 << 20
 	cache := NewCache(size)
 	defer cache.Close()
 	s, err := Open(Options{Dir: "s", FS: MemFS(), Cache: cache})

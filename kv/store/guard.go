@@ -6,7 +6,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// guardedFS is the file system of a store on a disk. Its directories are guardedDirs.
+// guardedFS is the file system of a store on a disk. Its directories are guardedDirs. It reads tables
+// as checkedTables, and writes them as bufferedTables.
 type guardedFS struct {
 	FS
 	s *Store

@@ -22,8 +22,8 @@ type Options struct {
 	// Cache is shared by the stores of a node; the caller closes it after them.
 	// Default: one of 256 MiB of the store's own.
 	Cache *Cache
-	// MemTableSize is the most bytes of one memtable. Default a sixteenth of the cache, or up to an
-	// eighth of a small one, and 64 MiB at most. Tests make it small so that a few writes are flushed and compacted.
+	// MemTableSize is the most bytes of one memtable. Default a sixteenth of the cache, or up to a
+	// quarter of a small one, and 64 MiB at most. Tests make it small so that a few writes are flushed and compacted.
 	MemTableSize uint64
 	// Logger receives what Pebble says. Default: nothing.
 	Logger *slog.Logger
@@ -40,6 +40,9 @@ type Options struct {
 	// CheckCompactionSpace is called while a compaction writes. If it returns an error, the store
 	// abandons the compaction and tries again later (space.go). Default: no limit.
 	CheckCompactionSpace func() error
+
+	// memTables is how many memtables there may be.
+	memTables int
 }
 
 // formatVersion is pinned by name: the zero value would be Pebble's oldest, and
@@ -50,9 +53,8 @@ const (
 	ownCache      = 256 << 20
 	memTableLeast = 1 << 20
 	memTableMost  = 64 << 20
-	// A flush writes about ten files however small it is. So a memtable below memTableSmall gets twice its
-	// usual share of the cache.
-	memTableSmall = 4 << 20
+	// memTableSmall is the size below which a memtable gets more than its usual share of the cache.
+	memTableSmall = 16 << 20
 	// baseLevelLeast is the lowest limit for the level below level 0. Each compaction of level 0 rewrites
 	// that whole level if the keys are scattered, so it must not be much larger than what arrives.
 	baseLevelLeast = 16 << 20
@@ -75,6 +77,10 @@ const (
 	// of a queue would cause the whole table to be rewritten. In a busy queue's index, half of what
 	// is flushed are deletions, so the share must be well above that.
 	denseDeletions, denseShare = 100 * blockSize / (4 << 10), 0.9
+	// A block also counts as full of deletions if their keys have denseRatio times its size. Pebble
+	// compares whole keys with a block that stores their common prefix once. At its default of 0.5, a
+	// block of index entries counts as full if only a quarter of them are deletions.
+	denseRatio = 1.5
 	// l0StopWrites is out of reach; a load is slowed by memTables instead. Level 0 keeps growing
 	// while its compaction does not fit on the disk, and the writes that free space must not stall.
 	l0StopWrites = 1 << 20
@@ -89,14 +95,14 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 	if o.Dir == "" {
 		return nil, fmt.Errorf("store: no directory")
 	}
-	if o.MemTableSize == 0 {
-		o.MemTableSize = o.Cache.memTable()
+	if o.memTables = memTables; o.MemTableSize == 0 {
+		o.MemTableSize, o.memTables = o.Cache.memTables()
 	}
 	p := &pebble.Options{
 		FS:                          o.FS,
 		FormatMajorVersion:          formatVersion,
 		MemTableSize:                o.MemTableSize,
-		MemTableStopWritesThreshold: memTables,
+		MemTableStopWritesThreshold: o.memTables,
 		L0StopWritesThreshold:       l0StopWrites,
 		BytesPerSync:                writeAhead,
 		Logger:                      logger{s},
@@ -122,6 +128,7 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 	// The level below L0 can take one compaction of L0 without passing it on at once.
 	p.LBaseMaxBytes = int64(max(o.MemTableSize*l0Compact/2, baseLevelLeast))
 	p.Experimental.NumDeletionsThreshold = denseDeletions
+	p.Experimental.DeletionSizeRatioThreshold = denseRatio
 	p.Experimental.TombstoneDenseCompactionThreshold = denseShare
 	p.Experimental.SpanPolicyFunc = s.busy.fileEnd
 	p.Comparer = &cockroachkvs.Comparer
