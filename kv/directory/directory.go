@@ -37,8 +37,8 @@ func (id ID) bounds(kind keys.Kind) (from, to []byte) { return keys.Bounds(id.ap
 
 // Options configure a Directory. All are optional.
 type Options struct {
-	// Limit bounds the memory of all shards. The default is a quarter of the store's cache. Go's
-	// garbage collector needs as much again, so twice their size is taken from the block cache.
+	// Limit bounds the memory of all shards, which is taken from the block cache while it is in use.
+	// The default is half of the store's cache, or down to a quarter of a small one.
 	Limit int64
 	// Wanted is called for a shard that has become busy. It must not block, and arranges for a call
 	// of Journal.Admit.
@@ -53,7 +53,9 @@ type Directory struct {
 	data  *store.Store
 	share *store.Share
 	bytes atomic.Int64 // of all shards
-	view  atomic.Pointer[view]
+	// filterBytes is the part of bytes that filters take. Eviction cannot free it, so Shard.bytes lacks it.
+	filterBytes atomic.Int64
+	view        atomic.Pointer[view]
 	// clock orders the changes of the store and the creation of iterators (J3).
 	clock atomic.Uint64
 	wake  chan struct{} // asks Run to look for work
@@ -71,13 +73,29 @@ type Directory struct {
 
 // New returns an empty Directory. Readers find it through the store, until New is called again for that store.
 func New(data *store.Store, o Options) *Directory {
-	o.Limit = cmp.Or(o.Limit, data.CacheBytes()/4)
+	o.Limit = cmp.Or(o.Limit, defaultLimit(data))
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	d := &Directory{opts: o, data: data, wake: make(chan struct{}, 1), pins: map[*pin]struct{}{}, longChain: defaultLongChain}
 	d.share, _ = data.Share()
 	d.view.Store(noShards)
 	data.SetDirectory(d)
 	return d
+}
+
+// defaultLimit leaves a quarter of the cache to blocks, beside the memtables. Without cached index blocks
+// and Bloom filters, each search in the store would read several blocks from every level.
+func defaultLimit(data *store.Store) int64 {
+	cache := data.CacheBytes()
+	return min(max(cache*3/4-data.MemTableLimit(), cache/4), cache/2)
+}
+
+// grow adds to the size of all shards, and adjusts the Directory's share of the cache.
+func (d *Directory) grow(bytes int64) {
+	size := d.bytes.Add(bytes)
+	if size > 0 {
+		size += d.found.bytes.Load()
+	}
+	d.share.Hold(size)
 }
 
 // Close returns the Directory's share of the cache.
@@ -158,7 +176,8 @@ func (v *view) overlap(from, to []byte, last bool) *span {
 func (d *Directory) add(s *Shard) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s.versionsStored()
+	s.storeChanged()
+	s.addedAt = s.changedAt
 	d.view.Store(newView(append(slices.Clone(d.view.Load().shards), s)))
 }
 
@@ -177,8 +196,9 @@ func (d *Directory) remove(s *Shard, b *store.Batch) error {
 			return err
 		}
 	}
+	s.dropFilterLocked()
 	s.removed, s.changedAt = true, d.clock.Add(1)
 	d.view.Store(newView(slices.DeleteFunc(slices.Clone(d.view.Load().shards), func(x *Shard) bool { return x == s })))
-	d.share.Hold(2 * d.bytes.Add(-s.bytes.Swap(0)))
+	d.grow(-s.bytes.Swap(0))
 	return nil
 }

@@ -23,6 +23,7 @@
 //     copies the live versions of those pages forward. Settling stores them, and eviction also
 //     removes them from memory.
 //   - Loading copies the stored rows into memory, which makes the shard complete (load.go).
+//     A shard that does not fit gets a Bloom filter of its stored keys instead (filter.go).
 //
 // policy.go decides which shards enter the directory, and when each of these runs.
 //
@@ -59,6 +60,7 @@
 //   - J5: a snapshot reads the shards of the directory from the live store. It therefore holds back
 //     their garbage collection, and gets a snapshot of the store when one of them leaves.
 //   - J6: a shard in the directory has no parts.
+//   - J7: a shard's filter has each key with a stored version. A key enters it before it leaves memory.
 //
 // # Concurrency
 //

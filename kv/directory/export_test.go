@@ -14,7 +14,7 @@ func (s *Shard) Begin(mode int, share float64) {
 // Step does one step of maintenance, and reports whether there is more to do.
 func (s *Shard) Step() (bool, error) {
 	err := s.step()
-	return s.sweep != nil || s.loading != nil, err
+	return s.sweep != nil || s.loading != nil || s.building != nil, err
 }
 
 // Tick lets ten seconds pass.
@@ -25,3 +25,18 @@ func (s *Shard) Hurry() {
 	s.noteSkipped(1 << 30)
 	s.j.d.longChain = 3
 }
+
+// BeginFilter starts to build a filter that is large enough for any test.
+func (s *Shard) BeginFilter() {
+	s.dropFilter()
+	s.beginFilter(256)
+}
+
+// Searches returns how often the store has been searched for a key since the last call or eviction.
+func (s *Shard) Searches() int { return int(s.missed.Swap(0) / SeekWork) }
+
+// Limit returns the most bytes of all shards.
+func (d *Directory) Limit() int64 { return d.opts.Limit }
+
+// Evict starts the eviction that the policy would start.
+func (s *Shard) Evict() { s.beginEviction() }

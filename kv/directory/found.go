@@ -1,12 +1,10 @@
 package directory
 
 import (
-	"bytes"
 	"math"
 	"sync"
+	"sync/atomic"
 	"unsafe"
-
-	"github.com/cespare/xxhash/v2"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/meta/schema"
@@ -17,42 +15,85 @@ import (
 // outgrown memory. So readers remember what they have found, and the new version takes over the timestamp.
 
 const (
-	// foundVersions takes 1/foundShare of Options.Limit, but has at most maxFound slots. One lease notes
+	// foundVersions takes 1/foundShare of Options.Limit, but has at most maxFoundSets sets. One lease notes
 	// about a thousand keys, and they must stay until it commits. So a small directory needs a large share.
-	foundShare, maxFound = 8, 1 << 15
-	// maxFoundKey is the length of the longest store key that is remembered.
-	maxFoundKey = 87
+	foundShare, maxFoundSets = 16, 1 << 13
+	// foundWays is the number of versions in a set. With only one, a sixth of a lease's notes would be
+	// overwritten too early.
+	foundWays = 4
 )
 
-// foundVersions is a hash table of stored versions, in which a new one replaces any other in its slot.
+// foundVersions is a hash table of stored versions.
 type foundVersions struct {
-	mu    sync.Mutex
-	slots []foundVersion // nil until it is needed
+	mu   sync.Mutex
+	sets []foundSet // nil until it is needed
+	// createdAt stands for the storedAt of the time without sets.
+	createdAt uint64
+	bytes     atomic.Int64 // of sets
 }
 
-// foundVersion was the newest stored version of its key when the Directory's clock read seenAt.
+// foundSet has the last versions that were found for the keys with one hash.
+type foundSet struct {
+	// storedAt is the Directory's clock after one of those keys was last stored. An iterator from
+	// before that may lack the key's newest version.
+	storedAt uint64
+	oldest   int // the position that the next new key takes
+	versions [foundWays]foundVersion
+}
+
+// foundVersion is the newest stored version of a key.
 type foundVersion struct {
-	seenAt   uint64
-	length   uint8
-	storeKey [maxFoundKey]byte
+	key    fingerprint
+	ts     schema.Timestamp
+	seenAt uint64 // the Directory's clock when the iterator that found the version was opened
 }
 
-func (f *foundVersions) slot(key []byte) *foundVersion {
-	return &f.slots[xxhash.Sum64(key)%uint64(len(f.slots))]
+// find returns the set of a key, and the key's version in it or nil. mu is held.
+func (f *foundVersions) find(key fingerprint) (*foundSet, *foundVersion) {
+	set := &f.sets[key[0]%uint64(len(f.sets))]
+	for i := range set.versions {
+		if set.versions[i].key == key {
+			return set, &set.versions[i]
+		}
+	}
+	return set, nil
 }
 
 func (d *Directory) noteFound(storeKey []byte, seenAt uint64) {
-	if len(storeKey) > maxFoundKey {
-		return
-	}
-	f := &d.found
+	f, key := &d.found, fingerprintOf(storeKey[:len(storeKey)-keys.VersionLen])
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.slots == nil {
-		f.slots = make([]foundVersion, min(1+d.opts.Limit/foundShare/int64(unsafe.Sizeof(foundVersion{})), maxFound))
+	if f.sets == nil {
+		const setBytes = int64(unsafe.Sizeof(foundSet{}))
+		count := min(1+d.opts.Limit/foundShare/setBytes, maxFoundSets)
+		f.sets, f.createdAt = make([]foundSet, count), d.clock.Load()
+		f.bytes.Store(count * setBytes)
 	}
-	slot := f.slot(storeKey[:len(storeKey)-keys.VersionLen])
-	slot.seenAt, slot.length = seenAt, uint8(copy(slot.storeKey[:], storeKey))
+	set, v := f.find(key)
+	if seenAt < max(set.storedAt, f.createdAt) {
+		return
+	}
+	if v == nil {
+		v, set.oldest = &set.versions[set.oldest], (set.oldest+1)%foundWays
+	}
+	*v = foundVersion{key, timestampOf(storeKey), seenAt}
+}
+
+// forgetFound is called after the keys of some records have gained stored versions. Other keys keep
+// their notes, because a queue that has outgrown memory stores rows all the time. The shard's lock is held.
+func (s *Shard) forgetFound(records []ref) {
+	f := &s.j.d.found
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.sets == nil {
+		return
+	}
+	for _, x := range records {
+		set, v := f.find(fingerprintOf(s.arena.record(x).key()))
+		if set.storedAt = max(set.storedAt, s.changedAt); v != nil {
+			*v = foundVersion{}
+		}
+	}
 }
 
 // newestStoredVersion returns the timestamp of a key's newest stored version, if that is known. The Journal is locked.
@@ -60,15 +101,13 @@ func (s *Shard) newestStoredVersion(key []byte) (ts schema.Timestamp, ok bool) {
 	f := &s.j.d.found
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.slots == nil {
+	if f.sets == nil {
 		return 0, false
 	}
-	slot := f.slot(key)
-	storeKey := slot.storeKey[:slot.length]
-	if len(storeKey) != len(key)+keys.VersionLen || !bytes.HasPrefix(storeKey, key) {
-		return 0, false
+	if _, v := f.find(fingerprintOf(key)); v != nil && v.seenAt >= s.addedAt {
+		return v.ts, true
 	}
-	return timestampOf(storeKey), slot.seenAt >= s.storedAt // otherwise a newer one may have been stored since
+	return 0, false
 }
 
 // NoteScanned reports the visible version of a key in the iterator of the last Read.
@@ -84,6 +123,7 @@ func (r *Reader) SeekStored(key []byte, at schema.Timestamp) bool {
 	t := &r.versions
 	r.seekKey = keys.AppendVersion(append(r.seekKey[:0], key...), math.MaxUint64)
 	if !t.it.SeekPrefixGE(r.seekKey) {
+		r.lookedIn.searchedInVain()
 		return false
 	}
 	if timestampOf(t.it.Key()) > at {

@@ -16,13 +16,10 @@ func (s *Shard) loadSome() (err error) {
 		defer s.mu.Unlock()
 		// Older versions and tombstones were left out, also below the keys that memory had already.
 		s.loading, s.complete, s.floor = nil, true, s.newest
+		s.dropFilterLocked()
 		return nil
 	}
-	bounds := store.IterOptions{LowerBound: s.spans[c.span].from, UpperBound: s.spans[c.span].to}
-	if c.from != nil {
-		bounds.LowerBound = keys.AppendEnd(c.from)
-	}
-	it, err := s.j.d.data.NewIter(&bounds)
+	it, err := s.iterAt(c)
 	if err != nil {
 		return err
 	}
@@ -81,4 +78,13 @@ func (d *Directory) findKey(id ID, kind keys.Kind) (found bool, err error) {
 	}
 	found = it.First()
 	return found, it.Close()
+}
+
+// iterAt returns an iterator over the stored versions from a cursor to the end of its span.
+func (s *Shard) iterAt(c *cursor) (*store.Iterator, error) {
+	bounds := store.IterOptions{LowerBound: s.spans[c.span].from, UpperBound: s.spans[c.span].to}
+	if c.from != nil {
+		bounds.LowerBound = keys.AppendEnd(c.from)
+	}
+	return s.j.d.data.NewIter(&bounds)
 }

@@ -35,6 +35,7 @@ type model struct {
 	versions            map[string]map[schema.Timestamp]string // by store key
 	now, horizon, clean schema.Timestamp
 	garbage             map[string]schema.Timestamp // keys to collect in the store, with their newest commit
+	size                directory.Size              // what the replica says of each shard
 }
 
 func newModel(t *testing.T, limit int64) *model {
@@ -50,7 +51,9 @@ func newModel(t *testing.T, limit int64) *model {
 	return m
 }
 
-func (m *model) Size(schema.ShardID) directory.Size { return directory.Size{Newest: m.now} }
+func (m *model) Size(schema.ShardID) directory.Size {
+	return directory.Size{Rows: m.size.Rows, Bytes: m.size.Bytes, Newest: m.now}
+}
 
 func (m *model) Storing(storeKey []byte, supersedes bool) {
 	if supersedes {
@@ -263,6 +266,9 @@ func runHistory(t *testing.T, seed int) {
 			require.NoError(t, m.journal.Flush())
 		case op < 22:
 			m.admit(id).Begin(max(r.IntN(7)-3, 0), min(1.3*r.Float64(), 1))
+			if step%3 == 0 {
+				m.journal.Shard(id).BeginFilter()
+			}
 			fallthrough
 		case op < 26:
 			m.steps(m.journal.Shard(id), 1+r.IntN(6))
@@ -294,4 +300,6 @@ func runHistory(t *testing.T, seed int) {
 	for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPage, keys.KindBody, 'r'} {
 		require.Len(t, m.live(kind, m.now), m.count(kind), "kind %d", kind)
 	}
+	_, left := m.dir.Usage()
+	require.Zero(t, left)
 }

@@ -52,8 +52,9 @@ type candidate struct {
 // policy is what the decisions remember of a shard.
 type policy struct {
 	unusedTicks, unwrittenTicks int
-	loadWork                    int64 // at which Shard.missed justifies a load, after one has failed
-	loadedBytes                 int64 // since the last eviction
+	loadWork                    int64   // at which Shard.missed justifies a load, after one has failed
+	loadedBytes                 int64   // since the last eviction
+	keysPerRow                  float64 // stored rows and index entries for each live row, as of the last filter
 }
 
 // Missed reports work that was done in the store for the shard of a key. written says that a write
@@ -149,7 +150,10 @@ func (s *Shard) plan() {
 	if s.sweep == nil && s.loading == nil && s.worthLoading() {
 		s.loading = new(cursor)
 	}
-	if d := s.j.d; s.sweep != nil || s.loading != nil || d.bytes.Load() > d.evictLimit() {
+	if s.loading == nil {
+		s.planFilter()
+	}
+	if d := s.j.d; s.sweep != nil || s.loading != nil || s.building != nil || d.bytes.Load() > d.evictLimit() {
 		s.wake()
 	}
 }
@@ -165,13 +169,24 @@ func (s *Shard) wake() {
 
 func (s *Shard) beginEviction() {
 	if s.damage == nil && (s.sweep == nil || s.sweep.mode != evicting) {
-		cut := s.next
+		cut := s.evictionCut()
 		if s.policy.loadedBytes > s.bytes.Load()/4 {
 			cut = s.first // the copies of stored rows go first, because that needs no writes
 		}
 		s.policy.loadedBytes = 0
 		s.beginSweep(evicting, cut)
 	}
+}
+
+// evictionCut returns the position below which an eviction empties the journal. It spares the newest
+// pages if their versions wait for trimming. In a queue those are the leases and tombstones of the last
+// moments, which would otherwise be stored, and then searched for and deleted again. At least half of the
+// journal goes, so that evictions make progress although an old snapshot holds trimming back.
+func (s *Shard) evictionCut() uint64 {
+	if d := s.j.d; len(s.untrimmed) == 0 || d.bytes.Load() > d.opts.Limit {
+		return s.next
+	}
+	return max(s.arena.record(s.untrimmed[0].ref).position(), s.next-(s.next-s.first)/2)
 }
 
 // afterWrite bounds the shard's memory and its journal after an entry has added some versions.
@@ -225,6 +240,8 @@ func (s *Shard) step() (err error) {
 		if loadErr != nil || d.bytes.Load() > d.loadLimit() && !s.complete {
 			s.loading, s.policy.loadWork = nil, 4*s.missed.Load()
 		}
+	case s.building != nil:
+		s.buildSome()
 	}
 	s.plan()
 	return err

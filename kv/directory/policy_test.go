@@ -1,6 +1,7 @@
 package directory_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -245,4 +246,148 @@ func TestTrimAfterOldScan(t *testing.T) {
 	m.commit(0, 1, "")
 	m.trim(m.now)
 	require.Zero(t, m.count(keys.KindRow))
+}
+
+// lookUpRows looks for the rows [from, to) of the first shard, and returns how many have a version.
+func (m *model) lookUpRows(from, to int) (count int) {
+	s := mvcc.NewLiveSeeker(m.data, m.now)
+	defer s.Close()
+	for n := from; n < to; n++ {
+		_, _, found, err := s.Newest(group, shards[0], fmt.Appendf(nil, "%05d", n), m.now)
+		if require.NoError(m.t, err); found {
+			count++
+		}
+	}
+	return count
+}
+
+// A shard that is too large to be loaded stops searching the store for missing keys, in lookups and in
+// trimming. It still finds the rows that are stored later, and replaces a filter that they have filled.
+func TestFilter(t *testing.T) {
+	const limit = 256 << 10
+	m := newModel(t, limit)
+	m.commit(0, 1000, "v")
+	m.size = directory.Size{Rows: 1000, Bytes: limit}
+	s := m.admit(shards[0])
+	searchesForMissingRows := func() int {
+		s.Searches()
+		require.Zero(t, m.lookUpRows(50000, 54000))
+		return s.Searches()
+	}
+	require.Equal(t, 4000, searchesForMissingRows())
+	m.steps(s, all)
+	require.Less(t, searchesForMissingRows(), 100)
+
+	m.commit(60000, 60500, "v")
+	m.commit(60000, 60500, "")
+	m.trim(m.now)
+	require.Less(t, s.Searches(), 25)
+
+	for n := 1000; n < 12000; n += 500 {
+		m.commit(n, n+500, "v")
+	}
+	require.Equal(t, 12000, m.lookUpRows(0, 12000))
+	m.size.Rows = 12000
+	require.Greater(t, searchesForMissingRows(), 500)
+	for range 3 {
+		searchesForMissingRows()
+		m.steps(s, all)
+	}
+	require.Less(t, searchesForMissingRows(), 400)
+	require.Equal(t, 12000, m.lookUpRows(0, 12000))
+}
+
+// A shard gets no filter if that would take too much of the directory.
+func TestFilterLimit(t *testing.T) {
+	m := newModel(t, 8<<10)
+	m.size = directory.Size{Rows: 4000}
+	s := m.admit(shards[0])
+	m.lookUpRows(0, 2000)
+	m.steps(s, all)
+	_, size := m.dir.Usage()
+	require.Zero(t, size)
+}
+
+// Trimming deletes the stored versions that a lookup has found without another search, although other
+// rows have been stored in between.
+func TestTrimAfterLookupAndEviction(t *testing.T) {
+	m := newModel(t, all)
+	m.commit(0, 10, "v")
+	m.collect(m.now)
+	s := m.admit(shards[0])
+	m.lookUpRows(0, 10)
+	m.commit(10, 15, "v")
+	s.Evict()
+	m.steps(s, all)
+	m.commit(0, 10, "")
+	m.trim(m.now)
+	require.Zero(t, s.Searches())
+	require.Equal(t, 5, m.count(keys.KindRow))
+}
+
+// An eviction stores the waiting rows, but not the recent garbage. Repeated evictions store that too.
+func TestEvictionSparesRecentGarbage(t *testing.T) {
+	m := newModel(t, all)
+	s := m.admit(shards[0])
+	m.commit(0, 100, "waiting")
+	m.commit(100, 110, "leased")
+	m.commit(100, 110, "")
+	m.commit(110, 120, "")
+	s.Evict()
+	m.steps(s, all)
+	require.Equal(t, 120, m.count(keys.KindRow), "all versions of the rows with an old page")
+	for range 10 {
+		s.Evict()
+		m.steps(s, all)
+	}
+	require.Zero(t, m.count(keys.KindPage))
+	m.lookUp(m.now)
+}
+
+// The directory and the memtables leave a quarter of any cache to blocks.
+func TestDefaultLimit(t *testing.T) {
+	for mebibytes, want := range map[int64]int64{16: 4, 32: 8, 48: 20, 64: 32, 4096: 2048} {
+		cache := store.NewCache(mebibytes << 20)
+		data, err := store.Open(store.Options{Dir: "data", FS: store.MemFS(), Cache: cache})
+		require.NoError(t, err)
+		limit := directory.New(data, directory.Options{}).Limit()
+		require.Equal(t, want<<20, limit)
+		require.LessOrEqual(t, limit+data.MemTableLimit(), mebibytes<<20/4*3)
+		require.NoError(t, data.Close())
+		cache.Close()
+	}
+}
+
+// A scan reports a stored version after an eviction has stored a newer one. Trimming must not take the
+// report for the newest version.
+func TestTrimAfterOvertakenScan(t *testing.T) {
+	for _, lookUpFirst := range []bool{false, true} {
+		m := newModel(t, all)
+		m.commit(0, 1, "older")
+		m.collect(m.now)
+		s := m.admit(shards[0])
+		if lookUpFirst {
+			m.lookUp(m.now)
+		}
+		scan := m.scan(keys.KindRow, m.now, false)
+		m.commit(0, 1, "newer")
+		s.Begin(2, 1)
+		m.steps(s, all)
+		scan(all)
+		m.commit(0, 1, "")
+		m.trim(m.now)
+		require.Zero(t, m.count(keys.KindRow))
+	}
+}
+
+// A filter has the rows that were stored behind its cursor while it was being built.
+func TestEvictionDuringFilterBuild(t *testing.T) {
+	m := newModel(t, all)
+	s := m.admit(shards[0])
+	m.commit(0, 10, "v")
+	s.BeginFilter()
+	m.steps(s, 1) // it has passed the rows, but not the index entries
+	s.Begin(2, 1)
+	m.steps(s, all)
+	require.Equal(t, 10, m.lookUpRows(0, 10))
 }

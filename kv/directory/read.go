@@ -202,7 +202,7 @@ func (r *Reader) Get(key []byte, q *Query) (a Answer, err error) {
 	switch {
 	case a.Version.hasBody && !q.HeadsOnly:
 		err = r.refresh(&r.bodies, s)
-	case a.Version.ts == 0 && s.needsStore(q):
+	case a.Version.ts == 0 && s.needsStore(q) && s.filter.mayHave(key):
 		s.miss(SeekWork)
 		err = r.refresh(&r.versions, s)
 		a.Stored = r.versions.it

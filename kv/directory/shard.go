@@ -28,6 +28,8 @@ type Shard struct {
 	used atomic.Bool
 	// missed is the work that readers have done in the store since the shard was last complete.
 	missed atomic.Int64
+	// fruitless counts the searches in the store that have found nothing, since the filter was last built.
+	fruitless atomic.Int64
 	// skipped counts the versions that readers have stepped over, less those that storeHistory has made up for.
 	skipped atomic.Int64
 	// busy says that step has something to do.
@@ -38,20 +40,23 @@ type Shard struct {
 	reserved    uint64 // the value of the journal's record, or 0 if there is none
 	page        pageWriter
 	newest      schema.Timestamp // of all versions
-	// storedAt is the Directory's clock after versions were last stored. clean is Collected.Clean as of the last Trim.
-	storedAt uint64
-	clean    schema.Timestamp
+	// addedAt is the Directory's clock when readers got the shard. Until then, the store could gain
+	// versions without notice. clean is Collected.Clean as of the last Trim.
+	addedAt uint64
+	clean   schema.Timestamp
 	// untrimmed lists the versions that make others garbage, or are tombstones. They are pinned.
 	untrimmed []untrimmed
 	unsorted  bool // untrimmed is not in the order of its timestamps
 	sweep     *sweep
 	loading   *cursor
+	building  *filterBuild
 	policy    policy
 
 	mu sync.RWMutex
 	// rows and entries have the newest version of each key, which begins a chain of the older ones.
 	rows, entries *tree
 	arena         *arena
+	filter        keyFilter // of the stored keys (J7)
 	complete      bool
 	floor         schema.Timestamp
 	newestStored  schema.Timestamp // at or above all stored versions
@@ -75,6 +80,7 @@ func newShard(j *Journal, id schema.ShardID, newest schema.Timestamp) *Shard {
 		s.spans[i].from, s.spans[i].to = s.id.bounds(kind)
 		s.spans[i].shard = s
 	}
+	s.policy.keysPerRow = 2 // a row and one index entry
 	s.used.Store(true)
 	s.clear()
 	return s
@@ -82,6 +88,7 @@ func newShard(j *Journal, id schema.ShardID, newest schema.Timestamp) *Shard {
 
 // clear empties the shard's memory. mu is held.
 func (s *Shard) clear() {
+	s.dropFilterLocked()
 	s.arena = newArena()
 	s.rows, s.entries, s.untrimmed = newTree(s.arena), newTree(s.arena), nil
 }
@@ -111,18 +118,24 @@ func (s *Shard) visible(x ref, ts schema.Timestamp) (v Version) {
 func (s *Shard) account() {
 	size := int64(s.arena.bytes + untrimmedBytes*len(s.untrimmed) + s.rows.size() + s.entries.size())
 	if old := s.bytes.Swap(size); old != size {
-		d := s.j.d
-		d.share.Hold(2 * d.bytes.Add(size-old))
+		s.j.d.grow(size - old)
 	}
 }
 
 // storeChanged makes readers replace their iterators (J3). mu is held.
 func (s *Shard) storeChanged() { s.changedAt = s.j.d.clock.Add(1) }
 
-// versionsStored is storeChanged after the store has gained versions. The Journal is locked too.
-func (s *Shard) versionsStored() {
+// versionsStored is storeChanged after the keys of some records have gained stored versions. The
+// Journal is locked too.
+func (s *Shard) versionsStored(records []ref) {
 	s.storeChanged()
-	s.storedAt = s.changedAt
+	s.forgetFound(records)
+	for _, x := range records {
+		key := s.arena.record(x).key()
+		if s.filter.add(key); s.building != nil {
+			s.building.filter.add(key)
+		}
+	}
 }
 
 // index adds the versions of a page to memory.

@@ -139,7 +139,7 @@ func (s *Shard) markStored(w *sweep, tops []ref) {
 	defer s.account()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.versionsStored()
+	s.versionsStored(tops)
 	for _, top := range tops {
 		r := s.arena.record(top)
 		s.newestStored = max(s.newestStored, r.ts())

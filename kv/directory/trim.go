@@ -106,12 +106,12 @@ func (s *Shard) trimSome(horizon schema.Timestamp, how trimming) (removed int, m
 			n = i
 		case a.record(x).state() == dead:
 		case how == storingHistory:
-			err = s.storeChain(x, true)
+			j.refs, err = append(j.refs, x), s.storeChain(x, true)
 		case s.chainHas(x, stored|coversStored):
 			j.refs = append(j.refs, x)
 		}
 	}
-	if err == nil {
+	if err == nil && how == collecting {
 		removed, err = s.deleteAllStored(j.refs)
 	}
 	if err != nil {
@@ -127,7 +127,7 @@ func (s *Shard) trimSome(horizon schema.Timestamp, how trimming) (removed int, m
 	}
 	s.mu.Lock()
 	if changed && how == storingHistory {
-		s.versionsStored()
+		s.versionsStored(j.refs)
 	} else if changed {
 		s.storeChanged()
 	}
@@ -222,12 +222,19 @@ func (s *Shard) deleteStored(top ref) (deleted int, err error) {
 		j.key = keys.AppendVersion(append(j.key[:0], newest.key()...), ts)
 		return 1, j.pending().Delete(j.key, nil)
 	}
+	if !s.filter.mayHave(newest.key()) {
+		return 0, nil
+	}
 	s.miss(SeekWork) // a follower has no readers, so only this makes it load the shard
 	it, err := j.iter()
 	if err != nil {
 		return 0, err
 	}
-	for ok := it.SeekPrefixGE(newest.storeKey()); ok; ok = it.Next() {
+	ok := it.SeekPrefixGE(newest.storeKey())
+	if !ok {
+		s.searchedInVain()
+	}
+	for ; ok; ok = it.Next() {
 		ts := timestampOf(it.Key())
 		if stays && ts == newest.ts() {
 			continue

@@ -70,7 +70,7 @@ type Options struct {
 	// Room returns an error when the disk takes no more of a snapshot, which lies beside the state that it
 	// replaces. Default: it does.
 	Room func() error
-	// DirectoryBytes bounds the memory of the directory. Default: a quarter of Data's cache.
+	// DirectoryBytes bounds the memory of the directory. Default: up to half of Data's cache.
 	DirectoryBytes int64
 	// Tick is raft's unit of time: an election takes 10. Default 100 ms.
 	Tick time.Duration

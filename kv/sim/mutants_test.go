@@ -42,7 +42,16 @@ var allMutants = []struct {
 		{"kv/directory/trim.go", "covers = covers || oldest.is(coversStored)", "covers = false"},
 	}},
 	{"trimming trusts a lookup from before an eviction", [2]string{"kv/directory", "TestTrimAfterLookup"}, []edit{
-		{"kv/directory/found.go", "slot.seenAt >= s.storedAt", "true"},
+		{"kv/directory/found.go", "*v = foundVersion{}", "_ = v"},
+	}},
+	{"trimming trusts a scan that an eviction has overtaken", [2]string{"kv/directory", "TestTrimAfterOvertakenScan"}, []edit{
+		{"kv/directory/found.go", "seenAt < max(set.storedAt, f.createdAt)", "false"},
+	}},
+	{"the filter misses a stored key", directoryModel, []edit{
+		{"kv/directory/shard.go", "if s.filter.add(key); s.building", "if s.building"},
+	}},
+	{"an unfinished filter misses a stored key", [2]string{"kv/directory", "TestEvictionDuringFilterBuild"}, []edit{
+		{"kv/directory/shard.go", "s.building.filter.add(key)", "_ = key"},
 	}},
 	{"trimming trusts a scan of the past", [2]string{"kv/directory", "TestTrimAfterOldScan"}, []edit{
 		{"kv/directory/read.go", "s.newestStored <= q.At && ", ""},
