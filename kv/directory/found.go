@@ -49,10 +49,11 @@ type foundVersion struct {
 }
 
 // find returns the set of a key, and the key's version in it or nil. mu is held.
-func (f *foundVersions) find(key fingerprint) (*foundSet, *foundVersion) {
-	set := &f.sets[key[0]%uint64(len(f.sets))]
+func (f *foundVersions) find(key []byte) (*foundSet, *foundVersion) {
+	// Fingerprints differ between processes. If they chose the set, a simulation would not repeat itself.
+	set, sum := &f.sets[hashKey(key)%uint64(len(f.sets))], fingerprintOf(key)
 	for i := range set.versions {
-		if set.versions[i].key == key {
+		if set.versions[i].key == sum {
 			return set, &set.versions[i]
 		}
 	}
@@ -60,7 +61,7 @@ func (f *foundVersions) find(key fingerprint) (*foundSet, *foundVersion) {
 }
 
 func (d *Directory) noteFound(storeKey []byte, seenAt uint64) {
-	f, key := &d.found, fingerprintOf(storeKey[:len(storeKey)-keys.VersionLen])
+	f, key := &d.found, storeKey[:len(storeKey)-keys.VersionLen]
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.sets == nil {
@@ -76,7 +77,7 @@ func (d *Directory) noteFound(storeKey []byte, seenAt uint64) {
 	if v == nil {
 		v, set.oldest = &set.versions[set.oldest], (set.oldest+1)%foundWays
 	}
-	*v = foundVersion{key, timestampOf(storeKey), seenAt}
+	*v = foundVersion{fingerprintOf(key), timestampOf(storeKey), seenAt}
 }
 
 // forgetFound is called after the keys of some records have gained stored versions. Other keys keep
@@ -89,7 +90,7 @@ func (s *Shard) forgetFound(records []ref) {
 		return
 	}
 	for _, x := range records {
-		set, v := f.find(fingerprintOf(s.arena.record(x).key()))
+		set, v := f.find(s.arena.record(x).key())
 		if set.storedAt = max(set.storedAt, s.changedAt); v != nil {
 			*v = foundVersion{}
 		}
@@ -104,7 +105,7 @@ func (s *Shard) newestStoredVersion(key []byte) (ts schema.Timestamp, ok bool) {
 	if f.sets == nil {
 		return 0, false
 	}
-	if _, v := f.find(fingerprintOf(key)); v != nil && v.seenAt >= s.addedAt {
+	if _, v := f.find(key); v != nil && v.seenAt >= s.addedAt {
 		return v.ts, true
 	}
 	return 0, false
