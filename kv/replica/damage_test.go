@@ -53,7 +53,8 @@ func damagedRows(t *testing.T) (n *network, oracle *testOracle, last schema.Time
 		}
 		b, _ := io.ReadAll(f)
 		if at := bytes.Index(b, values[1][1000:1100]); at >= 0 {
-			_, err := f.WriteAt([]byte{^b[at]}, int64(at))
+			// Only one bit changes. Pebble searches a corrupt block for a flipped bit, and takes a second to find none.
+			_, err := f.WriteAt([]byte{b[at] ^ 1}, int64(at))
 			found = err == nil
 		}
 		require.NoError(t, f.Close())
