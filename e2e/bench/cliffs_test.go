@@ -167,7 +167,7 @@ func TestReplicatedQueue(t *testing.T) {
 		return rates
 	}
 	// Test clusters have a tiny cache. This is the largest that a node gets by default.
-	spec := fastitest.NodeSpec{Args: []string{"--cache", "4GiB"}, NoProxy: true}
+	spec := fastitest.NodeSpec{Args: []string{"--cache", "4GiB"}}
 	cluster := fastitest.StartNodes(t, spec, spec, spec)
 	fastitest.AwaitLeaders(t, cluster.DSN(), len(cluster.Nodes))
 	fasti := measure("Fasti", cluster.Nodes[0].DSN(), cluster.Nodes[1].DSN(), cluster.Nodes[2].DSN())

@@ -24,7 +24,8 @@ func TestFaultCutLink(t *testing.T) {
 	skipUnlessStorm(t)
 	for _, link := range [][2]int{{0, 1}, {0, 2}, {1, 2}} {
 		t.Run(fmt.Sprintf("nodes %d and %d", link[0]+1, link[1]+1), func(t *testing.T) {
-			c := fastitest.StartCluster(t)
+			c := &fastitest.Cluster{Breakable: true}
+			c.Start(t)
 			// The first node leads etcd, because it was its only member. A drain makes another node
 			// the manager, so one of the three links is that between the manager and etcd's leader.
 			nodeCommand(t, c.Nodes[0], "drain", "1")

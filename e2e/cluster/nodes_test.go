@@ -39,7 +39,7 @@ func TestDrain(t *testing.T) {
 	first := c.Nodes[0]
 	list := strings.Split(nodeCommand(t, c.Nodes[1], "list"), "\n")
 	require.Len(t, list, 4)
-	require.Regexp(t, `^1 +active +data,meta +rack a +`+first.SQL+` +`+first.Link.Addr()+` +\d+ +\d+ +voter `, list[1])
+	require.Regexp(t, `^1 +active +data,meta +rack a +`+first.SQL+` +`+first.Advertised+` +\d+ +\d+ +voter `, list[1])
 
 	out, err := fastitest.Run(t, "node", "decommission", "1", "--url", first.DSN())
 	require.Error(t, err)
@@ -86,7 +86,7 @@ func TestDecommission(t *testing.T) {
 	c.Await(t)
 	gateway.Stop(t)
 	c.Nodes[1].Kill()
-	gateway.Restart(t, "--join", first.Link.Addr())
+	gateway.Restart(t, "--join", first.Advertised)
 	fastitest.AwaitValue(t, gateway.DSN(), "SELECT sum(k) FROM k", "500500")
 
 	// A node that is decommissioned while it is down learns of it when it starts.

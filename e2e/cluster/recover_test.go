@@ -141,7 +141,7 @@ func TestRecoverOneOfThree(t *testing.T) {
 	before := fingerprint(t, survivor.Dir)
 	report := runRecover(t, survivor.Dir, "--dry-run")
 	require.Contains(t, report, "table public.accounts\n  all rows: may lack writes")
-	require.Contains(t, report, "node 1 ("+c.Nodes[0].Link.Addr()+") is missing")
+	require.Contains(t, report, "node 1 ("+c.Nodes[0].Advertised+") is missing")
 	for answer, message := range map[string]string{"no\n": "was not confirmed", "": "pass --yes"} {
 		cmd := recoverCommand(t, "--data", survivor.Dir)
 		cmd.Stdin = strings.NewReader(answer)
@@ -173,9 +173,9 @@ func TestRecoverOneOfThree(t *testing.T) {
 	}
 	for _, old := range c.Nodes[:2] {
 		require.ErrorAs(t, old.Wait(time.Minute), new(*exec.ExitError))
-		require.Contains(t, old.Log(), "fasti recover has turned the node at "+survivor.Link.Addr()+" into a new cluster")
+		require.Contains(t, old.Log(), "fasti recover has turned the node at "+survivor.Advertised+" into a new cluster")
 	}
-	_, err = fastitest.TryStart(t, "--data", t.TempDir(), "--join", survivor.Link.Addr(), "--token", c.Token)
+	_, err = fastitest.TryStart(t, "--data", t.TempDir(), "--join", survivor.Advertised, "--token", c.Token)
 	require.ErrorContains(t, err, "the token (--token or --token-file) is not the one")
 
 	// New nodes get replicas of everything, so the recovered node may be lost in turn.

@@ -22,18 +22,13 @@ const embeddedNode = 4
 
 // startSickCluster is fastitest.StartCluster with the program of e2e/sicknode.
 func startSickCluster(t *testing.T) *fastitest.Cluster {
-	c := &fastitest.Cluster{Program: filepath.Join(t.TempDir(), "sicknode")}
+	c := &fastitest.Cluster{Program: filepath.Join(t.TempDir(), "sicknode"), Breakable: true}
 	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", c.Program, "../sicknode").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	// As in the fasti binary, etcd must not send the traffic between nodes to a proxy.
 	t.Setenv("HTTPS_PROXY", "")
 	t.Setenv("https_proxy", "")
-	for range 3 {
-		c.Add(t, fastitest.NodeSpec{})
-	}
-	c.Await(t)
-	fastitest.AwaitLeaders(t, c.DSN(), len(c.Nodes))
-	return c
+	return c.Start(t)
 }
 
 // sicken returns a fault of e2e/sicknode. It lasts at least until the node has noticed it, and shows

@@ -18,8 +18,7 @@ import (
 	"github.com/dejaq/fasti/kv/rpc/rpctest"
 )
 
-// Cluster is several processes that form one cluster. Other nodes reach each of them through a
-// proxy that a test can break.
+// Cluster is several processes that form one cluster.
 type Cluster struct {
 	// Nodes are in the order in which they joined, so Nodes[i] has the ID i+1. Nodes that have left
 	// the cluster stay in the list.
@@ -28,6 +27,9 @@ type Cluster struct {
 	Token string
 	// Program, unless empty, is what Add and later restarts run instead of the fasti binary.
 	Program string
+	// Breakable makes Add put a proxy before each node, which Link and SetCuts need. It is not the
+	// default, because the proxies double the system calls of all traffic between the nodes.
+	Breakable bool
 }
 
 // NodeSpec says how a node of a Cluster is started. The zero value is a node with the roles data
@@ -37,29 +39,36 @@ type NodeSpec struct {
 	Roles, Zone string
 	// Args are further flags.
 	Args []string
-	// NoProxy lets the other nodes connect to this one directly, for benchmarks. It has no Link then.
-	NoProxy bool
 }
 
 // ClusterNode is one process of a Cluster, and after Restart the next one with its data.
 type ClusterNode struct {
 	*Server
-	// Link is what the others reach the node through.
+	// Link is what the others reach the node through. It is nil unless the cluster is Breakable.
 	Link *rpctest.Proxy
+	// Advertised is the address of Link, or of the node itself if it has none.
+	Advertised string
 	// Dir is its data directory.
 	Dir     string
 	program string
 	args    []string
 	rpc     atomic.Pointer[string]
-	// advertised is the address of Link, or of the node itself if it has none.
-	advertised string
 }
 
 // StartCluster starts three nodes, and returns when any of them may be lost. It also waits until the
 // leaders are spread, because a leader that moves fails the transactions that hold locks in its group.
 func StartCluster(t testing.TB) *Cluster {
 	t.Helper()
-	c := StartNodes(t, make([]NodeSpec, 3)...)
+	return new(Cluster).Start(t)
+}
+
+// Start is StartCluster for an empty Cluster on which the caller has set Program or Breakable.
+func (c *Cluster) Start(t testing.TB) *Cluster {
+	t.Helper()
+	for range 3 {
+		c.Add(t, NodeSpec{})
+	}
+	c.Await(t)
 	AwaitLeaders(t, c.DSN(), len(c.Nodes))
 	return c
 }
@@ -83,24 +92,23 @@ func StartNodes(t testing.TB, specs ...NodeSpec) *Cluster {
 func (c *Cluster) Add(t testing.TB, spec NodeSpec) *ClusterNode {
 	t.Helper()
 	n := &ClusterNode{Dir: t.TempDir(), program: c.Program}
-	n.advertised = FreeAddress(t)
-	if !spec.NoProxy {
-		n.Link = rpctest.NewProxyAt(t, n.advertised, func() string {
+	n.Advertised = FreeAddress(t)
+	if c.Breakable {
+		n.Link = rpctest.NewProxyAt(t, n.Advertised, func() string {
 			if a := n.rpc.Load(); a != nil {
 				return *a
 			}
 			return ""
 		})
-		n.advertised = n.Link.Addr()
 	}
-	n.args = []string{"--data", n.Dir, "--advertise", n.advertised, "--cache", "64MiB", "--zone", spec.Zone}
+	n.args = []string{"--data", n.Dir, "--advertise", n.Advertised, "--cache", "64MiB", "--zone", spec.Zone}
 	if spec.Roles != "" {
 		n.args = append(n.args, "--roles", spec.Roles)
 	}
 	if len(c.Nodes) > 0 {
 		var join []string
 		for _, other := range c.Nodes {
-			join = append(join, other.advertised)
+			join = append(join, other.Advertised)
 		}
 		n.args = append(n.args, "--join", strings.Join(join, ","), "--token", c.Token)
 	}
@@ -120,7 +128,7 @@ func (c *Cluster) Add(t testing.TB, spec NodeSpec) *ClusterNode {
 func (n *ClusterNode) Launch(t testing.TB, args ...string) {
 	t.Helper()
 	// The RPC port is chosen here, because the proxy must find it before the node is ready.
-	rpc := n.advertised
+	rpc := n.Advertised
 	if n.Link != nil {
 		rpc = FreeAddress(t)
 	}

@@ -19,8 +19,8 @@ type Cut struct {
 	Firewall bool
 }
 
-// SetCuts replaces the cluster's broken links, so a call without any heals the network. The nodes
-// at the ends of a cut must not be restarted while it lasts.
+// SetCuts replaces the broken links of a Breakable cluster, so a call without any heals the network.
+// The nodes at the ends of a cut must not be restarted while it lasts.
 func (c *Cluster) SetCuts(cuts ...Cut) {
 	// All nodes reach a node through its one proxy, which tells them apart by their process IDs.
 	var dialers dialers

@@ -53,7 +53,8 @@ func inAllPlaces(t *testing.T, f func(t *testing.T, s place)) {
 	})
 	t.Run("cluster", func(t *testing.T) {
 		fastitest.Parallel(t)
-		f(t, trio{fastitest.StartCluster(t)})
+		c := fastitest.Cluster{Breakable: true}
+		f(t, trio{c.Start(t)})
 	})
 }
 
