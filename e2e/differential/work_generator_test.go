@@ -292,15 +292,12 @@ func (g *workGenerator) statement() workStatement {
 // isKnownGap reports whether the last statement is of a kind that may read the whole table, as
 // docs/query-plans.md says. Its rows are still compared.
 func (g *workGenerator) isKnownGap() bool {
-	return g.passing == "subquery" && severalArms.MatchString(g.s.kind) ||
+	return g.passing == "subquery" && strings.HasPrefix(g.s.kind, "optional") ||
 		// Without statistics, a lease has to guess which of two keys leaves fewer rows.
 		g.state == "fresh" && strings.HasPrefix(g.s.kind, "lease") && twoKeys.MatchString(g.s.sql)
 }
 
-var (
-	twoKeys     = regexp.MustCompile(`t\.(state|grp) = `)
-	severalArms = regexp.MustCompile(`^(OR|IN|ranges|pairs|optional) of`)
-)
+var twoKeys = regexp.MustCompile(`t\.(state|grp) = `)
 
 // manyRows returns a condition that suits a read in the order of a column.
 func (g *workGenerator) manyRows(c workColumn, row int) string {

@@ -71,7 +71,7 @@ func TestWork(t *testing.T) {
 			if problem == "" {
 				continue
 			}
-			if failures[s.kind]++; failures[s.kind] == 1 {
+			if failures[s.kind]++; failures[s.kind] <= 3 {
 				t.Errorf("%s\n%s\n%s", g, s, problem)
 			}
 		}

@@ -61,8 +61,14 @@ func (r Relation) describe(e expr.Expr) column {
 			return r.column(e.Index)
 		}
 	case expr.Call:
-		if sig := function.ByID(e.Func); sig != nil && sig.Kind == function.Cast {
+		switch sig := function.ByID(e.Func); {
+		case sig == nil:
+		case sig.Kind == function.Cast:
 			return r.describe(e.Args[0])
+		case sig.Routine == 0 && (sig.Name == "lower" || sig.Name == "upper") && logical.IsText(e.T.ID) && logical.IsText(e.Args[0].Type().ID):
+			// Few values differ only in their case. The common values and the histogram do not apply.
+			c := r.describe(e.Args[0])
+			return column{Values: Values{Distinct: c.Distinct, NullShare: c.NullShare}, typ: e.T.ID, sourceRows: c.sourceRows}
 		}
 	}
 	return column{}

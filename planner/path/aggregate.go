@@ -25,7 +25,7 @@ func (c *chooser) aggregate(n *logical.Aggregate, g goal) plan {
 	}
 	usual.cost += c.rows(n.Input) * probeRowCost
 	if isExtreme {
-		if p, ok := c.extremes(n); ok && p.cost <= max(usual.cost+2*openCost, smallCost) {
+		if p, ok := c.extremes(n); ok && p.cost <= max(usual.cost+2*openCost, 2*smallCost) {
 			return p
 		}
 		return usual

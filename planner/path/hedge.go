@@ -35,7 +35,14 @@ func (s *scanner) hedge(usual, best choice, g goal, options []option) (_ plan, o
 	if best.order.By == physical.NoOrder {
 		inOrder = s.ordered(choice{cost: math.Inf(1), most: usual.most}, g, options)
 	}
-	if key := cmp.Or(inOrder.index, inOrder.primary); inOrder.keys == 0 || key.index == narrow.index || key.uses(narrow) || !s.mayTry() {
+	switch key := cmp.Or(inOrder.index, inOrder.primary); {
+	case inOrder.order.By == physical.SliceOrder && best.order.By == physical.NoOrder:
+		// Where the estimates choose the slices, they stay, because operators above make use of their windows.
+		inOrder.primary = usual.primary
+	case inOrder.keys == 0, key.index == narrow.index, key.uses(narrow):
+		return plan{}, false
+	}
+	if !s.mayTry() {
 		return plan{}, false
 	}
 	// With so many matching rows, fetching all of them costs about as much as finding the first in the other order.
@@ -46,10 +53,10 @@ func (s *scanner) hedge(usual, best choice, g goal, options []option) (_ plan, o
 	count := expr.Param{N: s.Params, T: counted.node.Cols()[0].T}
 	isFew := expr.Call{Func: "<(int8,int8)", Args: []expr.Expr{count, integer(most)}, T: expr.Bool}
 
-	g.keys = g.keys[:inOrder.keys]
+	g.keys = g.keys[:max(inOrder.keys, 1)]
 	few, many := s.guarded(usual, isFew), s.guarded(inOrder, isNotTrue(isFew))
 	// Only one branch returns rows, so they need no merge.
-	both := withBranches(unionOf(s.n.Out, 2), []plan{s.sorted(few, few.node, g), many}, nil)
+	both := withBranches(unionOf(s.n.Out, 2), []plan{s.sorted(few, few.node, g), s.sorted(many, many.node, g)}, nil)
 	join := &logical.Join{
 		Kind: physical.Inner, Lateral: true, IsLimited: true, Left: counted.node, Right: both.node,
 		Binds: []logical.Bind{{Col: counted.node.Cols()[0], N: count.N}},
@@ -61,7 +68,7 @@ func (s *scanner) hedge(usual, best choice, g goal, options []option) (_ plan, o
 	p := combined(project, 0, counted, both)
 	// The costs of both ways rest on the guess, as do those of the plans that would read all rows. This plan
 	// is not much worse than any of them whatever the data is, so it should win.
-	p.cost, p.keys = min(best.cost, inOrder.cost, smallCost/margin), inOrder.keys
+	p.cost, p.keys = min(best.cost, inOrder.cost, smallCost/margin), len(g.keys)
 	return p, true
 }
 

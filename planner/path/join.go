@@ -133,6 +133,7 @@ func split(n *logical.Join) estimate.Condition {
 // withValue plans an inner join with the single row of a scalar subquery. It keeps the order of its left
 // side, whose scans can use the subquery's value like a parameter.
 func (c *chooser) withValue(n *logical.Join, g goal) plan {
+	n = joinValuesFirst(n)
 	left, f := c.probe(n.On, n.Right, n.Left, 1)
 	g = g.withKeys(keysOver(g.keys, logical.Columns(n.Left)))
 	if g.isLimited() && left == n.Left {
@@ -147,6 +148,24 @@ func (c *chooser) withValue(n *logical.Join, g goal) plan {
 	p := combined(&j, 0, a, b)
 	p.keys, p.likelyRows = a.keys, a.likelyRows
 	return p
+}
+
+// joinValuesFirst combines the rows of several scalar subqueries into one, if a condition needs them together, as
+// in "id IN ((SELECT …), (SELECT …))". One Feed can then give the scan all values of that condition.
+func joinValuesFirst(n *logical.Join) *logical.Join {
+	for {
+		below, isJoin := n.Left.(*logical.Join)
+		if !isJoin || !joinsValue(below) || !isRepeatable(below.Right) || !isRepeatable(n.Right) ||
+			!slices.ContainsFunc(expr.Columns(n.On...), logical.Columns(below.Right).Has) {
+			return n
+		}
+		if expr.EffectOf(n.On...) != expr.Pure { // a condition of the lower join may keep it from failing
+			return n
+		}
+		// The lower join may have a weaker copy of the condition. The spans are narrowest if the original comes first.
+		values := &logical.Join{Kind: physical.Inner, Left: below.Right, Right: n.Right}
+		n = &logical.Join{Kind: physical.Inner, Left: below.Left, Right: values, On: slices.Concat(n.On, below.On)}
+	}
 }
 
 // isLease reports whether n returns a few rows that it has locked or changed. Programs expect a join of

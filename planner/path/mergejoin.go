@@ -91,6 +91,9 @@ func setMergeOrder(j *logical.Join, keys []physical.SortKey) (ordered int) {
 func filtersBy(n logical.Node, column expr.Expr) (found bool) {
 	restrict(n, []expr.Expr{expr.IsNull{X: column}}, func(s *logical.Scan, conds []expr.Expr) logical.Node {
 		filtered := expr.Columns(s.Filter...)
+		for i := range s.Probes {
+			filtered = append(filtered, expr.Columns(s.Probes[i].Conds...)...)
+		}
 		found = found || slices.ContainsFunc(expr.Columns(conds...), func(id int) bool { return slices.Contains(filtered, id) })
 		return s
 	})

@@ -52,7 +52,7 @@ func (c *chooser) withPreview(n *logical.Join, p plan) plan {
 }
 
 // previewSource returns the part of a join's streamed side n that has all values of the columns in the join's
-// conditions. It returns nil unless that part may have far fewer rows than estimated, and can be read twice for
+// conditions. It returns nil unless that part may have few rows, and can be read twice for
 // little more than the cost of the built side.
 func (c *chooser) previewSource(n logical.Node, on []expr.Expr, builtCost float64) logical.Node {
 	if j, isJoin := n.(*logical.Join); isJoin && !isLinear(n) {
@@ -72,7 +72,8 @@ func (c *chooser) previewSource(n logical.Node, on []expr.Expr, builtCost float6
 	}
 	// Conditions that no key serves can make the preview read all rows before it has enough of them.
 	const maxRepeated = 4
-	if whole := c.whole(n); !whole.mayBeFew || whole.cost > maxRepeated*builtCost && reads(n, hasOtherConditions) {
+	whole := c.whole(n)
+	if isFew := whole.likelyRows > 0 && whole.likelyRows <= physical.MinFedRows; !whole.mayBeFew && !isFew || whole.cost > maxRepeated*builtCost && reads(n, hasOtherConditions) {
 		return nil
 	}
 	return n
