@@ -45,8 +45,9 @@ func (s *scanner) hedge(usual, best choice, g goal, options []option) (_ plan, o
 	if !s.mayTry() {
 		return plan{}, false
 	}
-	// With so many matching rows, fetching all of them costs about as much as finding the first in the other order.
-	most := int(min(max(math.Sqrt(g.rows*s.rows)/2, minCounted), maxCounted))
+	// With so many matching rows, fetching all of them costs about as much as finding the first in the other order,
+	// where a row costs less.
+	most := int(min(max(math.Sqrt(g.rows*s.rows)/4, minCounted), maxCounted))
 	most = 1 << (bits.Len(uint(most)) - 1) // so that slightly different estimates give equal plans
 	counted := s.countEntries(narrow, most)
 	s.Params++

@@ -61,7 +61,12 @@ func refusesOrdinaryValues(sig *function.Signature, c Call) bool {
 	case "cast":
 		return len(c.Args) > 0 && c.Args[0].Type().IsString() && !c.T.IsString() || sig.Args[0] == types.JSONB
 	case "/", "%", "div", "mod":
-		return len(c.Args) == 2 && (!IsConstant(c.Args[1]) || IsConstant(c.Args[0]))
+		if len(c.Args) != 2 {
+			return false
+		}
+		divisor, isLiteral := c.Args[1].(Const)
+		isNonzero := isLiteral && divisor.T.ID == types.Int4 && divisor.Value.I != 0
+		return !isNonzero && (!IsConstant(c.Args[1]) || IsConstant(c.Args[0]))
 	case "sqrt", "ln", "log", "log10", "asin", "acos", "to_date", "to_number", "json_array_length", "jsonb_array_length":
 		return true
 	}
