@@ -283,21 +283,20 @@ func (g *workGenerator) statement() workStatement {
 			return "(" + rowNumber.ReplaceAllString(c.value, strings.Trim(name, "{}")[len("of "):]) + ")::" + oneOf(g.r, c.types...)
 		}
 	})
-	if g.isKnownGap() && form.name == "LATERAL" { // a cluster would need a round trip for each row of the table
-		return g.statement()
-	}
 	return g.s
 }
 
 // isKnownGap reports whether the last statement is of a kind that may read the whole table, as
 // docs/query-plans.md says. Its rows are still compared.
 func (g *workGenerator) isKnownGap() bool {
-	return g.passing == "subquery" && strings.HasPrefix(g.s.kind, "optional") ||
-		// Without statistics, a lease has to guess which of two keys leaves fewer rows.
-		g.state == "fresh" && strings.HasPrefix(g.s.kind, "lease") && twoKeys.MatchString(g.s.sql)
+	// Without statistics, the planner has to guess how many rows a condition keeps and how many a group has.
+	return g.state == "fresh" && needsStatistics.MatchString(g.s.kind) && twoKeys.MatchString(g.s.sql)
 }
 
-var twoKeys = regexp.MustCompile(`t\.(state|grp) = `)
+var (
+	needsStatistics = regexp.MustCompile(`^(lease|page of (DISTINCT|groups))`)
+	twoKeys         = regexp.MustCompile(`t\.(state|grp) = `)
+)
 
 // manyRows returns a condition that suits a read in the order of a column.
 func (g *workGenerator) manyRows(c workColumn, row int) string {

@@ -107,6 +107,7 @@ func (e *Estimator) partitions(n *logical.Append) Relation {
 			} else {
 				all.Distinct = max(all.Distinct, c.Distinct)
 			}
+			all.outside += c.outside / float64(len(n.All))
 			all.typ, all.fixed, all.sourceRows = c.typ, c.fixed, all.sourceRows+c.sourceRows
 		}
 		return all

@@ -48,9 +48,10 @@ type column struct {
 	Values
 	typ        types.ID
 	sourceRows float64
-	isSampled  bool // Values come from a sample that is large enough to rely on
-	fixed      bool // a filter has left only one of the values
-	isPadded   bool // an outer join makes it NULL in the rows without a partner
+	isSampled  bool    // Values come from a sample that is large enough to rely on
+	fixed      bool    // a filter has left only one of the values
+	outside    float64 // the fraction of the values that a filter's bounds have excluded
+	isPadded   bool    // an outer join makes it NULL in the rows without a partner
 }
 
 // describe returns what is known about the values of e. A cast is assumed to keep them distinct.
@@ -112,6 +113,12 @@ func (r Relation) filter(conds []expr.Expr) Relation {
 			col, ok := x.(expr.Column)
 			return op == "=" && ok && col.Index == i && !hasColumns(y)
 		})
+		bounds := slices.DeleteFunc(slices.Clone(conds), func(cond expr.Expr) bool {
+			op, x, y := comparison(cond)
+			col, ok := x.(expr.Column)
+			return mirrored[op] == "" || !ok || col.Index != i || hasColumns(y)
+		})
+		c.outside = max(c.outside, 1-r.share(bounds))
 		return c
 	}}
 	return kept.withRows(r.Rows * r.share(conds))
@@ -309,6 +316,8 @@ func PairShare(left, right Relation, on Condition) float64 {
 		// Most joins follow a foreign key to the smaller table, which has each key once.
 		parent := min(cmp.Or(l.sourceRows, left.Rows), cmp.Or(r.sourceRows, right.Rows))
 		distinct := max(cmp.Or(l.distinctFor(r, left.Rows), parent), cmp.Or(r.distinctFor(l, right.Rows), parent), 1)
+		// The rules copy the bounds of a join key to the other side. The rows that remain still find each other.
+		distinct = max(1, distinct*(1-min(l.outside, r.outside)))
 		combinations, largest, parentRows = combinations*distinct, max(largest, distinct), max(parentRows, parent)
 	}
 	// The columns of a composite key depend on each other, so their product would be far too large.

@@ -14,7 +14,7 @@ func applyOver(n *logical.Join, need logical.Set) (*physical.Apply, rel) {
 	}
 	left := narrow(gather(lower(withWantedBuckets(n), bound), bound), bound)
 	a := &physical.Apply{Kind: n.Kind, Left: left.node, Memo: !logical.Volatile(n.Right), IsLimited: n.IsLimited}
-	if total, ok := n.Left.(*logical.Aggregate); ok && len(total.Keys) == 0 {
+	if total, ok := n.Left.(*logical.Aggregate); ok && len(total.Keys) == 0 || logical.IsOneRow(n.Left) {
 		a.Memo = false // no second row could use the results
 	}
 	// An uncorrelated subquery has one value for all rows, even if it is volatile.

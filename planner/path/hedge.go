@@ -116,7 +116,7 @@ func (s *scanner) countEntries(o *option, most int) plan {
 	// A scan in an order reads in short batches, and so no further than the limit.
 	order := physical.ScanOrder{By: physical.IndexOrder, Wanted: most}
 	if o.index == nil {
-		if order.By = physical.KeyOrder; s.n.Table.Sliced() {
+		if order.By = physical.KeyOrder; s.n.Table.Sliced() && !s.MergesSlices {
 			order = physical.ScanOrder{}
 		}
 	}

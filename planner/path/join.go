@@ -90,10 +90,6 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 	return best
 }
 
-func joinsValue(n *logical.Join) bool {
-	return n.Kind == physical.Inner && !n.Lateral && !n.Asof && logical.IsOneRow(n.Right)
-}
-
 // hashJoin plans a hash join with the sides that the rules have chosen. The side that is built probes the
 // other, unless rows of that side matter without a partner.
 func (c *chooser) hashJoin(n *logical.Join) plan {
@@ -128,44 +124,6 @@ func (c *chooser) hashJoin(n *logical.Join) plan {
 
 func split(n *logical.Join) estimate.Condition {
 	return estimate.SplitCondition(n.On, logical.Columns(n.Left), logical.Columns(n.Right))
-}
-
-// withValue plans an inner join with the single row of a scalar subquery. It keeps the order of its left
-// side, whose scans can use the subquery's value like a parameter.
-func (c *chooser) withValue(n *logical.Join, g goal) plan {
-	n = joinValuesFirst(n)
-	left, f := c.probe(n.On, n.Right, n.Left, 1)
-	g = g.withKeys(keysOver(g.keys, logical.Columns(n.Left)))
-	if g.isLimited() && left == n.Left {
-		g = g.scaled(c.rows(n.Left) / c.rows(n))
-	}
-	a, b := c.plan(left, g), c.whole(n.Right)
-	if a.slices { // a join does not keep the windows of a scan apart
-		a = c.sorted(a, left, g)
-	}
-	j := *n
-	j.Left, j.Right, j.Feed = a.node, b.node, f.take(&a)
-	p := combined(&j, 0, a, b)
-	p.keys, p.likelyRows = a.keys, a.likelyRows
-	return p
-}
-
-// joinValuesFirst combines the rows of several scalar subqueries into one, if a condition needs them together, as
-// in "id IN ((SELECT …), (SELECT …))". One Feed can then give the scan all values of that condition.
-func joinValuesFirst(n *logical.Join) *logical.Join {
-	for {
-		below, isJoin := n.Left.(*logical.Join)
-		if !isJoin || !joinsValue(below) || !isRepeatable(below.Right) || !isRepeatable(n.Right) ||
-			!slices.ContainsFunc(expr.Columns(n.On...), logical.Columns(below.Right).Has) {
-			return n
-		}
-		if expr.EffectOf(n.On...) != expr.Pure { // a condition of the lower join may keep it from failing
-			return n
-		}
-		// The lower join may have a weaker copy of the condition. The spans are narrowest if the original comes first.
-		values := &logical.Join{Kind: physical.Inner, Left: below.Right, Right: n.Right}
-		n = &logical.Join{Kind: physical.Inner, Left: below.Left, Right: values, On: slices.Concat(n.On, below.On)}
-	}
 }
 
 // isLease reports whether n returns a few rows that it has locked or changed. Programs expect a join of
@@ -344,6 +302,16 @@ func (c *chooser) outer(n logical.Node, g goal) plan {
 // filters of its scans. Unlike a lookup join, it can use several indexes for an OR or search an inverted
 // index, and it stops at the first partner of a semi or anti join.
 func (c *chooser) nestedLoop(s sides, g goal) (_ plan, ok bool) {
+	j, ok := c.parametrized(s)
+	if !ok {
+		return plan{}, false
+	}
+	return c.loop(j, c.outer(s.outer, g), g.rows), true
+}
+
+// parametrized returns a lateral join whose inner scans have the join's conditions, with parameters in place of
+// the outer columns. ok is false if no scan can take one.
+func (c *chooser) parametrized(s sides) (_ *logical.Join, ok bool) {
 	j := &logical.Join{Kind: s.kind, Lateral: true, Left: s.outer, On: s.on}
 	used, params := logical.Set{}, map[int]expr.Expr{}
 	for _, cond := range s.on {
@@ -358,7 +326,7 @@ func (c *chooser) nestedLoop(s sides, g goal) (_ plan, ok bool) {
 	var conds []expr.Expr
 	for _, cond := range s.on {
 		if isUnrepeatable(cond) {
-			return plan{}, false
+			return nil, false
 		}
 		// The join would compute a failing value only for an outer row that has a candidate.
 		if expr.EffectOf(cond) == expr.Pure {
@@ -366,10 +334,10 @@ func (c *chooser) nestedLoop(s sides, g goal) (_ plan, ok bool) {
 		}
 	}
 	if j.Right = withFilter(s.inner, conds); j.Right == s.inner {
-		return plan{}, false
+		return nil, false
 	}
 	c.Params += len(j.Binds)
-	return c.loop(j, c.outer(s.outer, g), g.rows), true
+	return j, true
 }
 
 // lateral plans a join whose right side runs for each left row. It keeps the order of the left side. Under

@@ -65,7 +65,7 @@ func refusesOrdinaryValues(sig *function.Signature, c Call) bool {
 			return false
 		}
 		divisor, isLiteral := c.Args[1].(Const)
-		isNonzero := isLiteral && divisor.T.ID == types.Int4 && divisor.Value.I != 0
+		isNonzero := isLiteral && (divisor.T.ID == types.Int4 || divisor.T.ID == types.Int8) && divisor.Value.I != 0
 		return !isNonzero && (!IsConstant(c.Args[1]) || IsConstant(c.Args[0]))
 	case "sqrt", "ln", "log", "log10", "asin", "acos", "to_date", "to_number", "json_array_length", "jsonb_array_length":
 		return true

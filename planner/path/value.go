@@ -1,0 +1,86 @@
+package path
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+)
+
+// This file plans the joins that give a statement the value of a scalar subquery.
+
+func joinsValue(n *logical.Join) bool {
+	return n.Kind == physical.Inner && !n.Lateral && !n.Asof && logical.IsOneRow(n.Right)
+}
+
+// withValue plans an inner join with the single row of a scalar subquery. It keeps the order of its left
+// side, whose scans can use the subquery's value like a parameter.
+func (c *chooser) withValue(n *logical.Join, g goal) plan {
+	n = joinValuesFirst(n)
+	g = g.withKeys(keysOver(g.keys, logical.Columns(n.Left)))
+	fed := c.feedingValue(n, g)
+	// Only a scan that has a disjunction in its filter can use a key or a time bound for each arm.
+	if slices.ContainsFunc(n.On, func(cond expr.Expr) bool { _, is := cond.(expr.Or); return is }) && c.mayTry() {
+		p, ok := c.bindingValue(n, g)
+		isNarrower := p.likelyRows > 0 && fed.likelyRows == 0 || p.mayBeFew && !fed.mayBeFew && fed.likelyRows == 0
+		if ok && (c.total(p, n, g) < c.total(fed, n, g)/2 || isNarrower && p.keys >= fed.keys) {
+			return p
+		}
+	}
+	return fed
+}
+
+// feedingValue is withValue by a hash join with a Feed, whose left side can run in parallel with the operators above.
+func (c *chooser) feedingValue(n *logical.Join, g goal) plan {
+	left, f := c.probe(n.On, n.Right, n.Left, 1)
+	if g.isLimited() && left == n.Left {
+		g = g.scaled(c.rows(n.Left) / c.rows(n))
+	}
+	a, b := c.plan(left, g), c.whole(n.Right)
+	if a.slices { // a join does not keep the windows of a scan apart
+		a = c.sorted(a, left, g)
+	}
+	j := *n
+	j.Left, j.Right, j.Feed = a.node, b.node, f.take(&a)
+	p := combined(&j, 0, a, b)
+	p.keys, p.likelyRows = a.keys, a.likelyRows
+	return p
+}
+
+// bindingValue is withValue by a nested loop of one round, which makes the values ordinary parameters.
+func (c *chooser) bindingValue(n *logical.Join, g goal) (_ plan, ok bool) {
+	if !isRepeatable(n.Right) {
+		return plan{}, false
+	}
+	j, ok := c.parametrized(sides{physical.Inner, n.Right, n.Left, n.On})
+	if !ok {
+		return plan{}, false
+	}
+	value, rows := c.whole(j.Left), c.plan(j.Right, g)
+	if rows.slices { // a join does not keep the windows of a scan apart
+		rows = c.sorted(rows, j.Right, g)
+	}
+	j.Left, j.Right, j.IsLimited = value.node, rows.node, g.isLimited()
+	p := combined(j, loopCost, value, rows)
+	p.keys, p.likelyRows = rows.keys, rows.likelyRows
+	return p, true
+}
+
+// joinValuesFirst combines the rows of several scalar subqueries into one, if a condition needs them together, as
+// in "id IN ((SELECT …), (SELECT …))". One Feed can then give the scan all values of that condition.
+func joinValuesFirst(n *logical.Join) *logical.Join {
+	for {
+		below, isJoin := n.Left.(*logical.Join)
+		if !isJoin || !joinsValue(below) || !isRepeatable(below.Right) || !isRepeatable(n.Right) ||
+			!slices.ContainsFunc(expr.Columns(n.On...), logical.Columns(below.Right).Has) {
+			return n
+		}
+		if expr.EffectOf(n.On...) != expr.Pure { // a condition of the lower join may keep it from failing
+			return n
+		}
+		// The lower join may have a weaker copy of the condition. The spans are narrowest if the original comes first.
+		values := &logical.Join{Kind: physical.Inner, Left: below.Right, Right: n.Right}
+		n = &logical.Join{Kind: physical.Inner, Left: below.Left, Right: values, On: slices.Concat(n.On, below.On)}
+	}
+}
