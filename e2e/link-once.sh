@@ -22,7 +22,7 @@ done
 [[ $inputs && $output ]] || exec "$@" # Go only asks for the linker's version
 
 kept=$dir/$name@$inputs
-cp "$kept" "$output" 2>/dev/null && exit
+[[ -s $kept ]] && cp "$kept" "$output" 2>/dev/null && exit
 "$@" || exit
 
 # A binary that cannot be kept is only linked again, so errors do not matter from here on.

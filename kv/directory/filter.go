@@ -117,7 +117,9 @@ func (s *Shard) buildSome() {
 	if b.span < len(s.spans) {
 		return
 	}
-	s.policy.keysPerRow = max(float64(b.keys)/float64(s.j.replica.Size(s.id.Shard).Rows+1), 1)
+	// A queue that has just been drained has few rows and much garbage. Its ratio would prevent all further filters.
+	const maxKeysPerRow = 16
+	s.policy.keysPerRow = min(max(float64(b.keys)/float64(s.j.replica.Size(s.id.Shard).Rows+1), 1), maxKeysPerRow)
 	s.fruitless.Store(0)
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -151,6 +151,7 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 		}
 		if x := t.Find(h, o.Outlasts); x != nil && r.Wait != WaitForLock {
 			mu.Unlock()
+			wire.WatchCaller(ctx) // for the same reason as in await
 			err := l.waitFor(ctx, x.Brief)
 			mu.Lock()
 			if err != nil {
@@ -164,6 +165,7 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 			if p := l.g.m.preps[x.Txn]; p != nil {
 				*pushed = append(*pushed, x.Txn)
 				mu.Unlock()
+				wire.WatchCaller(ctx)
 				err := l.push(ctx, p, mvcc.MaxTimestamp, false)
 				mu.Lock()
 				if err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -105,6 +106,7 @@ func (l *leader) awaitWritable(ctx context.Context, id schema.ShardID) error {
 		if waited >= time.Second {
 			return ErrMoving
 		}
+		wire.WatchCaller(ctx) // a cancelled request must not go on to take locks
 		select {
 		case <-time.After(pause):
 		case <-l.lost:

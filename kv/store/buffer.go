@@ -29,7 +29,7 @@ type bufferedTable struct {
 	vfs.File
 	buffer *[tableBufferBytes]byte
 	length int // of the bytes in buffer
-	// err is that of a failed write. Bytes are missing from then on, so no sync may succeed.
+	// err is that of a failed write. Bytes are missing from then on, so no sync may succeed, and File is closed.
 	err error
 }
 
@@ -39,9 +39,8 @@ func (t *bufferedTable) Write(p []byte) (written int, err error) {
 		rest := p[written:]
 		if t.length == 0 && len(rest) >= tableBufferBytes {
 			// Parts and segments have large blocks, which need no copy.
-			var n int
-			n, t.err = t.File.Write(rest)
-			return written + n, t.err
+			n, err := t.writeThrough(rest)
+			return written + n, err
 		}
 		n := copy(t.buffer[t.length:], rest)
 		if written, t.length = written+n, t.length+n; t.length == tableBufferBytes {
@@ -53,10 +52,20 @@ func (t *bufferedTable) Write(p []byte) (written int, err error) {
 
 func (t *bufferedTable) flush() error {
 	if t.length > 0 && t.err == nil {
-		_, t.err = t.File.Write(t.buffer[:t.length])
+		_, t.err = t.writeThrough(t.buffer[:t.length])
 		t.length = 0
 	}
 	return t.err
+}
+
+// writeThrough writes to the file, and closes it if that fails. Pebble syncs a file before it closes it, and
+// would leave this one open because the sync fails too.
+func (t *bufferedTable) writeThrough(p []byte) (int, error) {
+	n, err := t.File.Write(p)
+	if err != nil {
+		t.err = errors.Join(err, t.File.Close())
+	}
+	return n, t.err
 }
 
 // Sync implements vfs.File.
@@ -90,5 +99,8 @@ func (t *bufferedTable) Close() error {
 		tableBuffers.Put(t.buffer)
 		t.buffer, t.length = nil, 0
 	}
-	return errors.Join(err, t.File.Close())
+	if err != nil {
+		return err
+	}
+	return t.File.Close()
 }
