@@ -65,6 +65,7 @@ func TestNestingGrowsSlowly(t *testing.T) {
 		"with":                 {"select * from (@) s where a > 0", "with w as (@) select a + a as a from w", seed},
 		"with, read twice":     {"select * from (@) s", "with w as (@) select w.a from w, w v", seed},
 		"semi joins":           {"select 1 from (@) a where " + manyConds, "select * from (@) a where exists (select from cpu c where c.usage = a.usage)", "select usage from cpu"},
+		"bounds of a join key": {"select 1 from (@) s join cpu c on c.usage = s.a", "select a from (@ offset 0) s where a > 1 and a < 99", seed},
 		"equal columns":        {"select 1 from (@) a where usage = b and " + manyConds, "select a.* from (@) a, u", "select usage, random() b from cpu"},
 	}
 	o := Options{Catalog: newCatalog(t), Rows: rowCounts}

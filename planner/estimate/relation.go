@@ -118,7 +118,9 @@ func (r Relation) filter(conds []expr.Expr) Relation {
 			col, ok := x.(expr.Column)
 			return mirrored[op] == "" || !ok || col.Index != i || hasColumns(y)
 		})
-		c.outside = max(c.outside, 1-r.share(bounds))
+		// Asking r for the column again would take exponential time in nested filters.
+		alone := Relation{Rows: r.Rows, evaluate: r.evaluate, column: func(int) column { return c }}
+		c.outside = max(c.outside, 1-alone.share(bounds))
 		return c
 	}}
 	return kept.withRows(r.Rows * r.share(conds))

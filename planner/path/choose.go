@@ -37,6 +37,9 @@ type chooser struct {
 	tries int
 	// unions is the number of unions whose branches are being planned.
 	unions int
+	// isComparingValues says that withValue is planning its left side twice. Doing so again inside would take
+	// exponential time.
+	isComparingValues bool
 }
 
 // goal is what the consumer of a node wants.
@@ -150,7 +153,7 @@ func (c *chooser) isCheapToPlan(n logical.Node) bool {
 	return isKnown || isLinear(n)
 }
 
-// isLinear reports whether n has no join, apart from those with the value of a subquery, which have one method.
+// isLinear reports whether n has no join, apart from those with the value of a subquery, which are quick to plan.
 func isLinear(n logical.Node) bool {
 	j, isJoin := n.(*logical.Join)
 	isJoin = isJoin && !joinsValue(j)

@@ -42,13 +42,7 @@ func (s *scanner) hedge(usual, best choice, g goal, options []option) (_ plan, o
 	case inOrder.keys == 0, key.index == narrow.index, key.uses(narrow):
 		return plan{}, false
 	}
-	if !s.mayTry() {
-		return plan{}, false
-	}
-	// With so many matching rows, fetching all of them costs about as much as finding the first in the other order,
-	// where a row costs less.
-	most := int(min(max(math.Sqrt(g.rows*s.rows)/4, minCounted), maxCounted))
-	most = 1 << (bits.Len(uint(most)) - 1) // so that slightly different estimates give equal plans
+	most := s.fewMatches(narrow, g)
 	counted := s.countEntries(narrow, most)
 	s.Params++
 	count := expr.Param{N: s.Params, T: counted.node.Cols()[0].T}
@@ -68,9 +62,33 @@ func (s *scanner) hedge(usual, best choice, g goal, options []option) (_ plan, o
 	}
 	p := combined(project, 0, counted, both)
 	// The costs of both ways rest on the guess, as do those of the plans that would read all rows. This plan
-	// is not much worse than any of them whatever the data is, so it should win.
+	// relies on it less than any of them, so it should win.
 	p.cost, p.keys = min(best.cost, inOrder.cost, smallCost/margin), len(g.keys)
 	return p, true
+}
+
+// fewMatches returns the number of entries up to which reading all of an option is better than looking for the
+// first rows of a goal in another order.
+func (s *scanner) fewMatches(o *option, g goal) int {
+	// If the rows that pass all conditions are spread evenly over that order, both cost the same at about this number.
+	kept := 1.0
+	if len(o.spans) == 1 {
+		var others []expr.Expr
+		for i, cond := range s.n.Filter {
+			if !slices.ContainsFunc(o.spans[0], func(c physical.KeyCond) bool { return c.Cond == i }) {
+				others = append(others, cond)
+			}
+		}
+		kept = max(s.table.Share(others), leastKept)
+	}
+	most := math.Sqrt(g.rows / kept * s.Tables.TableRows(s.n.Table))
+	// Rows that have to be looked up cost more than those that the order passes over. But a range is often one of
+	// times, whose rows stand together in the order of an ID, perhaps at its far end.
+	const lookupFactor = 4
+	if isRange := len(o.spans) > 0 && !o.spans[0][len(o.spans[0])-1].Op.Fixes(); !isRange && o.rowCost > versionRowCost {
+		most /= lookupFactor
+	}
+	return 1 << (bits.Len(uint(min(max(most, minCounted), maxCounted))) - 1) // so that slightly different estimates give equal plans
 }
 
 // isDoubtful reports whether it is worth counting the entries of an option before following a choice.

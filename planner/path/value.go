@@ -19,14 +19,17 @@ func joinsValue(n *logical.Join) bool {
 func (c *chooser) withValue(n *logical.Join, g goal) plan {
 	n = joinValuesFirst(n)
 	g = g.withKeys(keysOver(g.keys, logical.Columns(n.Left)))
-	fed := c.feedingValue(n, g)
 	// Only a scan that has a disjunction in its filter can use a key or a time bound for each arm.
-	if slices.ContainsFunc(n.On, func(cond expr.Expr) bool { _, is := cond.(expr.Or); return is }) && c.mayTry() {
-		p, ok := c.bindingValue(n, g)
-		isNarrower := p.likelyRows > 0 && fed.likelyRows == 0 || p.mayBeFew && !fed.mayBeFew && fed.likelyRows == 0
-		if ok && (c.total(p, n, g) < c.total(fed, n, g)/2 || isNarrower && p.keys >= fed.keys) {
-			return p
-		}
+	if c.isComparingValues || !slices.ContainsFunc(n.On, func(cond expr.Expr) bool { _, is := cond.(expr.Or); return is }) || !c.mayTry() {
+		return c.feedingValue(n, g)
+	}
+	c.isComparingValues = true
+	fed := c.feedingValue(n, g)
+	p, ok := c.bindingValue(n, g)
+	c.isComparingValues = false
+	isNarrower := fed.likelyRows == 0 && (p.likelyRows > 0 || p.mayBeFew && !fed.mayBeFew)
+	if ok && (c.total(p, n, g) < c.total(fed, n, g)/2 || isNarrower && p.keys >= fed.keys) {
+		return p
 	}
 	return fed
 }
