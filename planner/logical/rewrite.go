@@ -227,7 +227,7 @@ func Pull(n Node, outer Set, m Matter) (Node, []expr.Expr) {
 	case *Filter:
 		in, on := Pull(n.Input, outer, looked)
 		var keep []expr.Expr
-		for _, c := range n.Conds {
+		for _, c := range factored(n.Conds) {
 			used := Set{}
 			used.AddExpr(c)
 			if used.Meets(outer) {

@@ -101,7 +101,7 @@ func positive(e expr.Expr) expr.Expr {
 	case expr.And:
 		return expr.And{Args: each(e.Args, positive)}
 	case expr.Or:
-		return either(each(e.Args, positive))
+		return logical.Either(each(e.Args, positive))
 	case expr.Not:
 		return negative(e.X)
 	case expr.Call:
@@ -113,45 +113,11 @@ func positive(e expr.Expr) expr.Expr {
 	return e
 }
 
-// either joins conditions with OR. What all of them demand stands before it: a AND b OR a AND c
-// becomes a AND (b OR c), so that joins and scans find a.
-func either(args []expr.Expr) expr.Expr {
-	arms := make([][]expr.Expr, len(args))
-	for i, a := range args {
-		arms[i] = logical.Conjuncts(nil, a)
-	}
-	in := func(arm []expr.Expr, c expr.Expr) int {
-		return slices.IndexFunc(arm, func(x expr.Expr) bool { return expr.Equal(x, c) })
-	}
-	var all []expr.Expr
-	for _, c := range slices.Clone(arms[0]) {
-		if expr.VolatilityOf(c) == function.Volatile || slices.ContainsFunc(arms, func(arm []expr.Expr) bool { return in(arm, c) < 0 }) {
-			continue
-		}
-		all = append(all, c)
-		for i, arm := range arms {
-			at := in(arm, c)
-			arms[i] = slices.Delete(slices.Clone(arm), at, at+1)
-		}
-	}
-	if all == nil {
-		return expr.Or{Args: args}
-	}
-	rest := make([]expr.Expr, 0, len(arms))
-	for _, arm := range arms {
-		if len(arm) == 0 {
-			return expr.And{Args: all}
-		}
-		rest = append(rest, logical.Conjunction(arm))
-	}
-	return expr.And{Args: append(all, expr.Or{Args: rest})}
-}
-
 // negative returns NOT e with the NOT pushed down.
 func negative(e expr.Expr) expr.Expr {
 	switch e := e.(type) {
 	case expr.And:
-		return either(each(e.Args, negative))
+		return logical.Either(each(e.Args, negative))
 	case expr.Or:
 		return expr.And{Args: each(e.Args, negative)}
 	case expr.Not:
