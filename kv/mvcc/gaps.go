@@ -8,6 +8,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/invariants"
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/meta/schema"
 )
 
 const (
@@ -43,10 +44,15 @@ type Gaps struct {
 	evict   int
 	// look asks a group's writer to Watch a range and to have it looked at.
 	look func(from, to []byte)
+	// deleted has the ranges of index entries that have only tombstones, or is nil; see deleted.go.
+	deleted *Gaps
 }
 
 // gap is the half-open range [from, to), which ends as bounds do.
-type gap struct{ from, to []byte }
+type gap struct {
+	from, to []byte
+	since    schema.Timestamp // of its newest tombstone, or 0
+}
 
 // NewGaps returns no gaps. look is called by readers with ranges that may be one; it must
 // return soon, and may keep the slices.
@@ -99,12 +105,15 @@ func holds(list []gap, at []byte) (i int, ok bool) {
 func (g *Gaps) Watch(from, to []byte) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.watched = append(g.watched, gap{from, to})
+	g.watched = append(g.watched, gap{from: from, to: to})
 	g.watch.Store(int32(len(g.watched)))
 }
 
 // Seen ends the watch over [from, to): an iterator made since has found nothing before end.
-func (g *Gaps) Seen(from, to, end []byte) {
+func (g *Gaps) Seen(from, to, end []byte) { g.SeenDeleted(from, to, end, 0) }
+
+// SeenDeleted is Seen for an iterator that has found only keys which were deleted at or below a timestamp.
+func (g *Gaps) SeenDeleted(from, to, end []byte, since schema.Timestamp) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.watched = slices.DeleteFunc(g.watched, func(x gap) bool {
@@ -114,7 +123,7 @@ func (g *Gaps) Seen(from, to, end []byte) {
 		if bytes.Compare(x.to, end) > 0 {
 			x.to = end
 		}
-		if bytes.Compare(x.from, x.to) < 0 {
+		if x.since = since; bytes.Compare(x.from, x.to) < 0 {
 			g.add(x)
 		}
 		return true
@@ -136,6 +145,7 @@ func (g *Gaps) add(n gap) {
 		if bytes.Compare(x.to, n.to) > 0 {
 			n.to = x.to
 		}
+		n.since = max(n.since, x.since)
 	}
 	if len(list) >= gapsMax {
 		g.evict = (g.evict + 1) % len(list)
@@ -152,6 +162,7 @@ func (g *Gaps) Cut(key []byte) {
 	if g == nil {
 		return
 	}
+	g.deleted.Cut(key)
 	at := key[:len(key)-keys.VersionLen+1] // a version begins as a bound ends
 	// In this order: what is no longer watched is known already.
 	if g.watch.Load() == 0 {
@@ -178,10 +189,10 @@ func cut(list []gap, at []byte) []gap {
 		}
 		var parts []gap
 		if bytes.Compare(x.from, at) < 0 {
-			parts = append(parts, gap{x.from, bytes.Clone(at)})
+			parts = append(parts, gap{x.from, bytes.Clone(at), x.since})
 		}
 		if next := keys.AppendAfter(nil, at[:len(at)-1]); bytes.Compare(next, x.to) < 0 && len(list) < gapsMax {
-			parts = append(parts, gap{next, x.to})
+			parts = append(parts, gap{next, x.to, x.since})
 		}
 		list = slices.Replace(list, i, i+1, parts...)
 		i += len(parts) - 1
@@ -191,6 +202,9 @@ func cut(list []gap, at []byte) []gap {
 
 // Forget drops what is known of a range whose keys were replaced.
 func (g *Gaps) Forget(from, to []byte) {
+	if g.deleted != nil {
+		g.deleted.Forget(from, to)
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	meets := func(x gap) bool { return bytes.Compare(x.from, to) < 0 && bytes.Compare(x.to, from) > 0 }

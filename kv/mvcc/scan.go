@@ -46,6 +46,7 @@ type Scanner struct {
 	gaps *Gaps  // nil: none are looked for
 	to   []byte // the end of the range
 	edge []byte
+	run  tombstoneRun
 
 	packed *packed // nil unless rows of the range may lie in parts
 	parts  *packed // its memory
@@ -132,7 +133,7 @@ func (s *Scanner) SeekVersions(from, to []byte) {
 }
 
 func (s *Scanner) seek(from, to []byte, o *Overlay) {
-	s.to, s.last = to, s.last[:0]
+	s.to, s.last, s.run.count = to, s.last[:0], 0
 	s.overlay, s.next = o, 0
 	if s.seekMerged(from, to, false) || !s.useStore() {
 		return
@@ -342,8 +343,12 @@ func (s *Scanner) NextEntry() (key, value []byte, ok bool, err error) {
 			s.last = append(s.last[:0], key...)
 			key = s.last
 			s.found = append(s.found[:0], value...)
-			value = s.found
-			s.pass()
+			if value = s.found; cmp > 0 && len(value) == 0 {
+				s.passTombstone()
+			} else {
+				s.endRun()
+				s.pass()
+			}
 		}
 		if len(value) > 0 {
 			return key, value, true, nil

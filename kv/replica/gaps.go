@@ -15,20 +15,31 @@ import (
 // Gaps are those of the data store.
 func (h *Host) Gaps() *mvcc.Gaps { return h.gaps }
 
-// look is mvcc.Gaps': the group's applier begins the watch between two entries, and another
-// goroutine looks, one range at a time.
-func (h *Host) look(from, to []byte) {
+func (h *Host) newGaps() {
+	var deleted *mvcc.Gaps
+	h.gaps = mvcc.NewGaps(func(from, to []byte) { h.look(h.gaps, from, to, h.findGap) })
+	findDeleted := func(from, to []byte) error {
+		end, since, err := mvcc.FindDeleted(h.opts.Data.Reader(), from, to)
+		deleted.SeenDeleted(from, to, end, since)
+		return err
+	}
+	deleted = h.gaps.TrackDeleted(func(from, to []byte) { h.look(deleted, from, to, findDeleted) })
+}
+
+// look serves a reader that suspects one of some gaps. The group's applier begins the watch between two
+// entries, and another goroutine calls find, for one range at a time.
+func (h *Host) look(gaps *mvcc.Gaps, from, to []byte, find func(from, to []byte) error) {
 	g := h.Group(schema.GroupID(binary.BigEndian.Uint32(from)))
 	if g == nil || !g.looking.CompareAndSwap(false, true) {
 		return
 	}
 	g.applyq.ask(func() {
 		g.m.journal.Lock() // the directory stores versions too
-		h.gaps.Watch(from, to)
+		gaps.Watch(from, to)
 		g.m.journal.Unlock()
 		h.wg.Go(func() {
 			defer g.looking.Store(false)
-			if err := h.findGap(from, to); err != nil {
+			if err := find(from, to); err != nil {
 				h.logger.Warn("failed to scan for deleted key ranges", slog.Uint64("group", uint64(g.id)), slog.Any("error", err))
 			}
 		})

@@ -236,7 +236,7 @@ func Open(o Options) (*Host, error) {
 	h.set.Store(&groupSet{byID: map[schema.GroupID]*Group{}})
 	h.collectable, h.trimmed, h.sweepNow = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
 	h.sending, h.receiving = make(chan struct{}, 1), make(chan struct{}, 1)
-	h.gaps = mvcc.NewGaps(h.look)
+	h.newGaps()
 	h.dir = directory.New(o.Data, directory.Options{Limit: o.DirectoryBytes, Wanted: h.admitShard, Logger: o.Logger})
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	if err := h.openGroups(); err != nil {

@@ -1,0 +1,74 @@
+package mvcc
+
+import (
+	"encoding/binary"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// A queue is drained from its head, and some entries come back. Reads of the present must step over the deleted
+// entries, and reads at any timestamp must find exactly the entries that were live then.
+func TestDeletedEntries(t *testing.T) {
+	const entries, batch = 2000, 100
+	data := openData(t)
+	defer func() { require.NoError(t, data.Close()) }()
+	gaps := NewGaps(func(_, _ []byte) {})
+	var deleted *Gaps
+	deleted = gaps.TrackDeleted(func(from, to []byte) {
+		deleted.Watch(from, to)
+		end, since, err := FindDeleted(data.Reader(), from, to)
+		require.NoError(t, err)
+		deleted.SeenDeleted(from, to, end, since)
+	})
+	prefix := slices.Clip(keys.AppendIndexPrefix(nil, 1, schema.ShardID{Table: 7}))
+	history := []map[int]bool{{}} // the live entries at each timestamp
+	commit := func(from, to int, value []byte) {
+		live, b := maps.Clone(history[len(history)-1]), data.NewBatch()
+		for i := from; i < to; i++ {
+			key := keys.AppendVersion(binary.BigEndian.AppendUint32(prefix, uint32(i)), schema.Timestamp(len(history)))
+			gaps.Cut(key)
+			require.NoError(t, b.Set(key, value, nil))
+			if live[i] = true; value == nil {
+				delete(live, i)
+			}
+		}
+		require.NoError(t, data.Apply(b))
+		require.NoError(t, b.Close())
+		history = append(history, live)
+	}
+	check := func(at int) (extraSteps int) {
+		s, err := NewScanner(data.Reader(), nil, schema.Timestamp(at), true)
+		require.NoError(t, err)
+		defer func() { require.NoError(t, s.Close()) }()
+		s.StepOver(gaps)
+		s.SeekVersions(keys.Bounds(prefix))
+		var found []int
+		for {
+			key, _, ok, err := s.NextEntry()
+			if require.NoError(t, err); !ok {
+				require.Equal(t, slices.Sorted(maps.Keys(history[at])), found, "at %d", at)
+				return s.stored.Stats().ForwardStepCount[store.InternalIterCall] - len(found)
+			}
+			found = append(found, int(binary.BigEndian.Uint32(key[len(prefix):])))
+		}
+	}
+	commit(0, entries, []byte{1})
+	random := rand.New(rand.NewPCG(1, 2))
+	for head := 0; head+batch < entries; head += batch {
+		commit(head, head+batch, nil)
+		require.LessOrEqual(t, check(len(history)-1), 4*batch)
+		if back := random.IntN(head + batch); random.IntN(2) == 0 {
+			commit(back, back+1, []byte{1})
+		}
+		check(len(history) - 1)
+		check(1 + random.IntN(len(history)-1))
+	}
+}
