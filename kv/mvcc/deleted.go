@@ -12,11 +12,11 @@ import (
 
 // A range becomes a gap only after its tombstones have been collected, which takes about a tenth of a second. In
 // that time a busy queue deletes thousands of index entries at its head, and each lease would pass them all. So
-// a second set of Gaps has the ranges in which the newest version of every entry is a tombstone. They are
+// a second set of Gaps has the ranges in which the newest version of every key is a tombstone. They are
 // watched and cut like the others. They hide nothing from a read at or above their newest tombstone, and older
 // reads ignore them.
 
-// TrackDeleted makes g also know ranges of deleted index entries, and returns those. look is as for NewGaps.
+// TrackDeleted makes g also know ranges of deleted keys, and returns those. look is as for NewGaps.
 // It must be called before g is used.
 func (g *Gaps) TrackDeleted(look func(from, to []byte)) *Gaps {
 	g.deleted = NewGaps(look)
@@ -53,18 +53,17 @@ type tombstoneRun struct {
 	count int
 }
 
-// passTombstone is pass for a deleted index entry. It steps over a range that is known to be deleted.
+// passTombstone is pass for a deleted entry or row. It steps over a range that is known to be deleted.
 func (s *Scanner) passTombstone() {
 	if s.gaps == nil || s.gaps.deleted == nil || s.it != s.stored {
 		s.pass()
 		return
 	}
 	s.edge = keys.AppendEnd(append(s.edge[:0], s.last...))
-	known := s.gaps.deleted.list()
-	if i, ok := holds(known, s.edge); ok && known[i].since <= s.at {
+	if to := s.gaps.deleted.afterAt(s.edge, s.at); !bytes.Equal(to, s.edge) {
 		// The next run begins where this range ends, so that the two are joined.
-		s.run.from, s.run.count = append(s.run.from[:0], known[i].to...), 1
-		s.valid = s.stored.SeekGE(known[i].to)
+		s.run.from, s.run.count = append(s.run.from[:0], to...), 1
+		s.valid = s.stored.SeekGE(to)
 		return
 	}
 	if s.run.count++; s.run.count == 1 {

@@ -48,7 +48,7 @@ func TestDeletedEntries(t *testing.T) {
 		s, err := NewScanner(data.Reader(), nil, schema.Timestamp(at), true)
 		require.NoError(t, err)
 		defer func() { require.NoError(t, s.Close()) }()
-		s.StepOver(gaps)
+		s.StepOver(gaps.SoFar())
 		s.SeekVersions(keys.Bounds(prefix))
 		var found []int
 		for {

@@ -44,8 +44,10 @@ type Gaps struct {
 	evict   int
 	// look asks a group's writer to Watch a range and to have it looked at.
 	look func(from, to []byte)
-	// deleted has the ranges of index entries that have only tombstones, or is nil; see deleted.go.
+	// deleted has the ranges of keys whose newest versions are tombstones, or is nil; see deleted.go.
 	deleted *Gaps
+	// current is nil unless the Gaps are the result of SoFar, and then has the original.
+	current *Gaps
 }
 
 // gap is the half-open range [from, to), which ends as bounds do.
@@ -58,6 +60,18 @@ type gap struct {
 // return soon, and may keep the slices.
 func NewGaps(look func(from, to []byte)) *Gaps { return &Gaps{look: look} }
 
+// SoFar returns the gaps for the readers of a snapshot of the store that is taken afterwards. They only shrink. A
+// gap that is found later may be empty only because versions have been removed, which the snapshot still has and
+// its readers need: rows that have been packed since, or those of a dropped table or of the past.
+func (g *Gaps) SoFar() *Gaps {
+	if g == nil {
+		return nil
+	}
+	fixed := &Gaps{look: g.look, deleted: g.deleted.SoFar(), current: g}
+	fixed.known.Store(g.known.Load())
+	return fixed
+}
+
 func (g *Gaps) list() []gap {
 	if g == nil {
 		return nil
@@ -69,13 +83,21 @@ func (g *Gaps) list() []gap {
 }
 
 // after returns where to go on from a bound.
-func (g *Gaps) after(from []byte) []byte {
-	if list := g.list(); len(list) > 0 {
-		if i, ok := holds(list, from); ok {
-			return list[i].to
+func (g *Gaps) after(from []byte) []byte { return g.afterAt(from, MaxTimestamp) }
+
+// afterAt is after for a read at a timestamp.
+func (g *Gaps) afterAt(from []byte, at schema.Timestamp) []byte {
+	list := g.list()
+	i, ok := holds(list, from)
+	switch {
+	case !ok || list[i].since > at:
+		return from
+	case g.current != nil: // a shard that leaves the directory stores versions which the reader must see
+		if to := g.current.afterAt(from, at); bytes.Compare(to, list[i].to) < 0 {
+			return to
 		}
 	}
-	return from
+	return list[i].to
 }
 
 // before is after for who goes backward from the end of a range.
@@ -83,6 +105,11 @@ func (g *Gaps) before(to []byte) []byte {
 	if list := g.list(); len(list) > 0 {
 		i, _ := slices.BinarySearchFunc(list, to, func(x gap, at []byte) int { return bytes.Compare(x.to, at) })
 		if i < len(list) && bytes.Compare(list[i].from, to) < 0 {
+			if g.current != nil {
+				if from := g.current.before(to); bytes.Compare(from, list[i].from) > 0 {
+					return from
+				}
+			}
 			return list[i].from
 		}
 	}

@@ -59,3 +59,19 @@ func TestGaps(t *testing.T) {
 		}
 	})
 }
+
+// A reader's gaps shrink with later writes, but do not grow with what later vanishes from the store.
+func TestGapsSoFar(t *testing.T) {
+	at := func(i byte) []byte { return keys.AppendEnd([]byte{1, i}) }
+	g := NewGaps(nil)
+	find := func(from, to byte) {
+		g.Watch(at(from), at(to))
+		g.Seen(at(from), at(to), at(to))
+	}
+	find(10, 20)
+	reader := g.SoFar()
+	find(5, 30)
+	require.Equal(t, [][]byte{at(5), at(20), at(10)}, [][]byte{reader.after(at(5)), reader.after(at(10)), reader.before(at(20))})
+	g.Cut(keys.AppendVersion([]byte{1, 15}, 1))
+	require.Equal(t, [][]byte{at(15), at(16)}, [][]byte{reader.after(at(10)), reader.before(at(20))})
+}

@@ -211,7 +211,7 @@
 // all of them. To avoid that, the replica remembers empty key ranges in mvcc.Gaps, and scans skip
 // them. When a scan meets many deleted keys, it reports the range. The applier registers the range
 // between two log entries, and another goroutine then finds out how much of it is empty. Before the
-// applier writes a key inside a gap, it shrinks the gap. Ranges of index entries whose tombstones
+// applier writes a key inside a gap, it shrinks the gap. Ranges of keys whose tombstones
 // have not been collected yet are remembered in the same way.
 //
 // # Invariants

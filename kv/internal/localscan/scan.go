@@ -23,6 +23,7 @@ type Scan struct {
 	codec *mvcc.Codec
 	at    schema.Timestamp
 	snap  *store.Snapshot
+	gaps  *mvcc.Gaps // those that were known before snap was taken
 	own   writebuf.Views
 	cache writebuf.ChunkCache
 	index *indexScan // nil if the scan uses no index
