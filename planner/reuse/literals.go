@@ -177,6 +177,9 @@ func (s *shape) visitValue(value ast.Expr) bool {
 	case *ast.Cast:
 		return len(e.Type.Mods) == 0 && s.visitValue(e.X) // the binder drops a modifier if the value fits
 	case *ast.Binary:
+		if _, isLiteral := e.R.(*ast.Const); isLiteral && (e.Op == "/" || e.Op == "%") {
+			return s.visitValue(e.L) // the plan relies on knowing that the divisor is not 0
+		}
 		return slices.Contains([]string{"+", "-", "*", "/", "%", "||"}, e.Op) && s.visitValue(e.L) && s.visitValue(e.R)
 	case *ast.Array:
 		return s.visitArguments(e.Elems...)
