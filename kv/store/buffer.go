@@ -21,7 +21,7 @@ func (g guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File
 	if err != nil || !strings.HasSuffix(name, ".sst") {
 		return f, err
 	}
-	return &bufferedTable{File: f, buffer: tableBuffers.Get().(*[tableBufferBytes]byte)}, nil
+	return &bufferedTable{File: f, buffer: tableBuffers.Get().(*[tableBufferBytes]byte)}, nil //nolint:errcheck // the pool holds only these
 }
 
 // bufferedTable is a new table's file. Pebble only appends to it, syncs it and closes it.
