@@ -23,7 +23,7 @@ func TestPlansForUnknownValues(t *testing.T) {
 		INSERT INTO events SELECT g, g, g, ARRAY[g %% 2] FROM generate_series(1, %[1]d) g;
 		CREATE TABLE owned (tenant int, id int, created int, PRIMARY KEY (tenant, id));
 		CREATE INDEX ON owned (created);
-		INSERT INTO owned SELECT id %% 2, id, created FROM events;
+		INSERT INTO owned SELECT id %% 20, id, created FROM events;
 		ANALYZE users, events, owned`, rows, newest))
 	require.NoError(t, err)
 	isEven, always := func(id int) bool { return id%2 == 0 }, func(int) bool { return true }
@@ -37,7 +37,7 @@ func TestPlansForUnknownValues(t *testing.T) {
 		{"SELECT sum(id) FROM events e WHERE created > $1 AND NOT EXISTS (SELECT FROM users u WHERE u.id = e.who + 1)", isEven, 0},
 		{"SELECT sum(id) FROM events WHERE who < 2 * $1::int AND created > $1", always, 0},
 		{"SELECT sum(id) FROM events WHERE tags @> '{0}' AND created > $1", isEven, 0},
-		{"SELECT sum(id) FROM owned WHERE tenant = 0 AND created > $1", isEven, 0},
+		{"SELECT sum(id) FROM owned WHERE tenant = 0 AND created > $1", func(id int) bool { return id%20 == 0 }, 0},
 		{"SELECT sum(id) FROM (SELECT id FROM events WHERE created > $1 ORDER BY id LIMIT 3) s", always, 3},
 	} {
 		// The sizes lie around those at which a plan changes its way.
