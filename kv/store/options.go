@@ -67,6 +67,9 @@ const (
 	filterBits     = 10
 	tableSizeL0    = 16 << 20
 	tableSizeMax   = 64 << 20
+	// A table's Bloom filter is one block, with up to a twentieth of the table's size. Each search reads
+	// all of it again if it does not fit into one of the cache's partitions. So a small cache gets small tables.
+	tablesPerCache, tableSizeMin = 12, 8 << 20
 	// l0Compact is twice the number of overlapping runs in level 0 at which Pebble merges them into the next
 	// level. Most rows are sealed and removed soon, and until then each merge writes all of their
 	// shard again. With 16 in place of Pebble's 4 a quarter is written; scans take as long, and to find
@@ -119,9 +122,9 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 		// that shrink by less than 12 % are stored raw anyway.
 		l.Compression = func() *sstable.CompressionProfile { return sstable.FastestCompression }
 	}
-	for i, size := 0, int64(tableSizeL0); i < len(p.TargetFileSizes); i++ {
-		p.TargetFileSizes[i] = size
-		size = min(2*size, tableSizeMax)
+	largest := min(max(o.Cache.bytes/tablesPerCache, tableSizeMin), tableSizeMax)
+	for i := range p.TargetFileSizes {
+		p.TargetFileSizes[i] = min(tableSizeL0<<i, largest)
 	}
 	p.DisableWAL = true
 	p.L0CompactionThreshold = l0Compact
