@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/dejaq/fasti/kv/internal/rowfile"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -43,6 +44,8 @@ type Options struct {
 	// Wanted is called for a shard that has become busy. It must not block, and arranges for a call
 	// of Journal.Admit.
 	Wanted func(ID)
+	// HasSpareSpace reports whether the disk has space for row files. The default asks the store.
+	HasSpareSpace func() bool
 	// Logger is told about corrupt shards.
 	Logger *slog.Logger
 }
@@ -66,6 +69,8 @@ type Directory struct {
 	demand     demand
 	found      foundVersions
 	readBodies readBodies
+	// rowFileBudget has memory of its own, beside Options.Limit.
+	rowFileBudget *rowfile.Budget
 	// The cleaner stores a key with more than longChain versions instead of copying it. Each copy has to
 	// find its place among the others, which takes quadratic time.
 	longChain int
@@ -75,7 +80,11 @@ type Directory struct {
 func New(data *store.Store, o Options) *Directory {
 	o.Limit = cmp.Or(o.Limit, defaultLimit(data))
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	if o.HasSpareSpace == nil {
+		o.HasSpareSpace = data.HasSpareSpace
+	}
 	d := &Directory{opts: o, data: data, wake: make(chan struct{}, 1), pins: map[*pin]struct{}{}, longChain: defaultLongChain}
+	d.rowFileBudget = newRowFileBudget(data, &o)
 	d.share, _ = data.Share()
 	d.view.Store(noShards)
 	data.SetDirectory(d)
@@ -95,7 +104,7 @@ func (d *Directory) grow(bytes int64) {
 	if size > 0 {
 		size += d.found.bytes.Load()
 	}
-	d.share.Hold(size)
+	d.share.Hold(size + d.rowFileBudget.Memory())
 }
 
 // Close returns the Directory's share of the cache.
@@ -197,6 +206,7 @@ func (d *Directory) remove(s *Shard, b *store.Batch) error {
 		}
 	}
 	s.dropFilterLocked()
+	s.dropRowFilesLocked()
 	s.removed, s.changedAt = true, d.clock.Add(1)
 	d.view.Store(newView(slices.DeleteFunc(slices.Clone(d.view.Load().shards), func(x *Shard) bool { return x == s })))
 	d.grow(-s.bytes.Swap(0))

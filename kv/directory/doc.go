@@ -23,7 +23,8 @@
 //     copies the live versions of those pages forward. Settling stores them, and eviction also
 //     removes them from memory.
 //   - Loading copies the stored rows into memory, which makes the shard complete (load.go).
-//     A shard that does not fit gets a Bloom filter of its stored keys instead (filter.go).
+//     A shard that does not fit gets a Bloom filter of its stored keys instead (filter.go), and copies
+//     of its rows in temporary files (rowfiles.go).
 //
 // policy.go decides which shards enter the directory, and when each of these runs.
 //
@@ -61,6 +62,8 @@
 //     their garbage collection, and gets a snapshot of the store when one of them leaves.
 //   - J6: a shard in the directory has no parts.
 //   - J7: a shard's filter has each key with a stored version. A key enters it before it leaves memory.
+//   - J8: a row in the row files is the newest version of its key, and is stored. A key leaves them when it
+//     gets another version, and enters them only while it is being evicted or is not in memory.
 //
 // # Concurrency
 //

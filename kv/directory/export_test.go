@@ -14,7 +14,7 @@ func (s *Shard) Begin(mode int, share float64) {
 // Step does one step of maintenance, and reports whether there is more to do.
 func (s *Shard) Step() (bool, error) {
 	err := s.step()
-	return s.sweep != nil || s.loading != nil || s.building != nil, err
+	return s.sweep != nil || s.loading != nil || s.building != nil || s.filling != nil, err
 }
 
 // Tick lets ten seconds pass.
@@ -40,3 +40,12 @@ func (d *Directory) Limit() int64 { return d.opts.Limit }
 
 // Evict starts the eviction that the policy would start.
 func (s *Shard) Evict() { s.beginEviction() }
+
+// BeginRowFiles starts to fill the row files.
+func (s *Shard) BeginRowFiles() { s.beginFilling() }
+
+// RowFileHits returns how many rows have been read from the row files since the last call or tick.
+func (s *Shard) RowFileHits() int { return int(s.rowFileHits.Swap(0)) }
+
+// RowFileBytes returns the memory and the disk space of all row files.
+func (d *Directory) RowFileBytes() int64 { return d.rowFileBudget.Memory() + d.rowFileBudget.Disk() }

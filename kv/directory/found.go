@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
+	"github.com/dejaq/fasti/kv/internal/rowfile"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -132,6 +133,9 @@ func (r *Reader) SeekStored(key []byte, at schema.Timestamp) bool {
 	}
 	if t.of == nil { // otherwise the iterator may read an old snapshot
 		r.d.noteFound(t.it.Key(), t.openedAt)
+	}
+	if value := t.it.LazyValue(); keys.Kind(key[kindOffset]) == keys.KindRow && value.Len() > 0 && len(r.seekKey)+value.Len() <= rowfile.MaxRowBytes {
+		r.lookedIn.fetchedRow()
 	}
 	return true
 }

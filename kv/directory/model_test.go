@@ -36,6 +36,7 @@ type model struct {
 	now, horizon, clean schema.Timestamp
 	garbage             map[string]schema.Timestamp // keys to collect in the store, with their newest commit
 	size                directory.Size              // what the replica says of each shard
+	isDiskFull          bool
 }
 
 func newModel(t *testing.T, limit int64) *model {
@@ -70,7 +71,7 @@ func (m *model) restart(limit int64) {
 	for key := range m.versions {
 		m.garbage[key] = m.now // a replica scans its shards after a restart
 	}
-	m.dir = directory.New(m.data, directory.Options{Limit: limit})
+	m.dir = directory.New(m.data, directory.Options{Limit: limit, HasSpareSpace: func() bool { return !m.isDiskFull }})
 	m.journal = m.dir.NewJournal(group, m)
 	require.NoError(m.t, m.journal.Open(directory.Collected{Clean: m.clean, Unreadable: map[schema.TableID]schema.Timestamp{table: m.horizon}}))
 }
@@ -269,6 +270,9 @@ func runHistory(t *testing.T, seed int) {
 			if step%3 == 0 {
 				m.journal.Shard(id).BeginFilter()
 			}
+			if seed%2 == 1 {
+				m.journal.Shard(id).BeginRowFiles()
+			}
 			fallthrough
 		case op < 26:
 			m.steps(m.journal.Shard(id), 1+r.IntN(6))
@@ -302,4 +306,5 @@ func runHistory(t *testing.T, seed int) {
 	}
 	_, left := m.dir.Usage()
 	require.Zero(t, left)
+	require.Zero(t, m.dir.RowFileBytes())
 }

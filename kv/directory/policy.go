@@ -55,6 +55,10 @@ type policy struct {
 	loadWork                    int64   // at which Shard.missed justifies a load, after one has failed
 	loadedBytes                 int64   // since the last eviction
 	keysPerRow                  float64 // stored rows and index entries for each live row, as of the last filter
+	// rowsCopied counts the evicted rows that the row files have got since the last tick, and uselessTicks
+	// the ticks since enough rows were read from them.
+	rowsCopied   int64
+	uselessTicks int
 }
 
 // Missed reports work that was done in the store for the shard of a key. written says that a write
@@ -152,8 +156,9 @@ func (s *Shard) plan() {
 	}
 	if s.loading == nil {
 		s.planFilter()
+		s.planRowFiles()
 	}
-	if d := s.j.d; s.sweep != nil || s.loading != nil || s.building != nil || d.bytes.Load() > d.evictLimit() {
+	if d := s.j.d; s.sweep != nil || s.loading != nil || s.building != nil || s.filling != nil || d.bytes.Load() > d.evictLimit() {
 		s.wake()
 	}
 }
@@ -242,6 +247,8 @@ func (s *Shard) step() (err error) {
 		}
 	case s.building != nil:
 		s.buildSome()
+	case s.filling != nil:
+		s.fillSome()
 	}
 	s.plan()
 	return err
@@ -253,6 +260,7 @@ func (s *Shard) tick() error {
 	if p.unusedTicks, p.unwrittenTicks = p.unusedTicks+1, p.unwrittenTicks+1; s.used.Swap(false) {
 		p.unusedTicks = 0
 	}
+	s.tickRowFiles()
 	switch {
 	case s.sweep != nil:
 	case s.first < s.next && (p.unusedTicks >= leaveTicks || p.unwrittenTicks >= settleTicks && s.arena.bodies == 0):

@@ -174,7 +174,7 @@ func (s *Shard) markUsed() {
 type Answer struct {
 	// InDirectory says that the key's shard is in the directory. Otherwise the other fields are zero.
 	InDirectory bool
-	// Version is the visible version if memory has it.
+	// Version is the visible version if memory or a row file has it.
 	Version Version
 	// Stored is the iterator in which the caller has to look, or nil. It is valid until the next Get or Read.
 	Stored *store.Iterator
@@ -182,6 +182,20 @@ type Answer struct {
 
 // Get looks up a store key without a suffix.
 func (r *Reader) Get(key []byte, q *Query) (a Answer, err error) {
+	var c rowCopy
+	if a, err = r.lookUp(key, q, &c); !c.Found() {
+		return a, err
+	}
+	// The row file is read without the shard's lock, because the disk may be slow.
+	if a.Version = r.lookedIn.readCopy(c, key, q); a.Version.ts != 0 {
+		return a, nil
+	}
+	return r.lookUp(key, q, nil)
+}
+
+// lookUp is the part of Get that holds the shard's lock. If c is not nil and the row files have the key, it
+// sets c instead of Answer.Stored.
+func (r *Reader) lookUp(key []byte, q *Query, c *rowCopy) (a Answer, err error) {
 	s := r.shards().shard(key)
 	if r.lookedIn, r.scansNewest = s, false; s == nil {
 		return a, nil
@@ -190,7 +204,7 @@ func (r *Reader) Get(key []byte, q *Query) (a Answer, err error) {
 	s.mu.RLock()
 	if s.removed && r.pin == nil {
 		s.mu.RUnlock()
-		return r.Get(key, q)
+		return r.lookUp(key, q, c)
 	}
 	defer s.mu.RUnlock()
 	if a.InDirectory = true; s.damage != nil {
@@ -203,7 +217,11 @@ func (r *Reader) Get(key []byte, q *Query) (a Answer, err error) {
 	case a.Version.hasBody && !q.HeadsOnly:
 		err = r.refresh(&r.bodies, s)
 	case a.Version.ts == 0 && s.needsStore(q) && s.filter.mayHave(key):
-		s.miss(SeekWork)
+		if s.miss(SeekWork); c != nil {
+			if *c = s.findCopy(key); c.Found() {
+				return a, nil
+			}
+		}
 		err = r.refresh(&r.versions, s)
 		a.Stored = r.versions.it
 	}

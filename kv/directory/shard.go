@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/dejaq/fasti/kv/internal/rowfile"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -30,6 +31,9 @@ type Shard struct {
 	missed atomic.Int64
 	// fruitless counts the searches in the store that have found nothing, since the filter was last built.
 	fruitless atomic.Int64
+	// fetched counts the searches in the store that have found a short row, since the row files were last
+	// filled. rowFileHits counts the rows that have been read from those files since the last tick.
+	fetched, rowFileHits atomic.Int64
 	// skipped counts the versions that readers have stepped over, less those that storeHistory has made up for.
 	skipped atomic.Int64
 	// busy says that step has something to do.
@@ -50,13 +54,15 @@ type Shard struct {
 	sweep     *sweep
 	loading   *cursor
 	building  *filterBuild
+	filling   *cursor // of the rows that have yet to be copied to the row files
 	policy    policy
 
 	mu sync.RWMutex
 	// rows and entries have the newest version of each key, which begins a chain of the older ones.
 	rows, entries *tree
 	arena         *arena
-	filter        keyFilter // of the stored keys (J7)
+	filter        keyFilter      // of the stored keys (J7)
+	rowFiles      *rowfile.Cache // or nil (J8)
 	complete      bool
 	floor         schema.Timestamp
 	newestStored  schema.Timestamp // at or above all stored versions
@@ -89,6 +95,7 @@ func newShard(j *Journal, id schema.ShardID, newest schema.Timestamp) *Shard {
 // clear empties the shard's memory. mu is held.
 func (s *Shard) clear() {
 	s.dropFilterLocked()
+	s.dropRowFilesLocked()
 	s.arena = newArena()
 	s.rows, s.entries, s.untrimmed = newTree(s.arena), newTree(s.arena), nil
 }
@@ -190,6 +197,9 @@ func (s *Shard) appendKey(dst []byte, w *Write) []byte {
 func (s *Shard) put(storeKey []byte, w *Write, position uint64, hint *node) {
 	key, t, a := storeKey[:len(storeKey)-keys.VersionLen], s.treeOf(storeKey), s.arena
 	s.newest = max(s.newest, w.TS)
+	if s.rowFiles != nil && t == s.rows {
+		s.rowFiles.Remove(key)
+	}
 	h := header{position: position}
 	if w.hasBody {
 		_, body := splitValue(w.Value)

@@ -81,6 +81,9 @@ func (s *Shard) sweepSome() (err error) {
 	if err := j.apply(); err != nil {
 		return err
 	}
+	if s.rowFiles != nil && w.mode == evicting && t == s.rows {
+		s.copyEvicted(j.refs)
+	}
 	s.markStored(w, j.refs)
 	return nil
 }

@@ -148,3 +148,11 @@ func (s *Store) Ingest(imports []*Import) error {
 
 // MemTableBytes returns the size of a full memtable.
 func (s *Store) MemTableBytes() int { return int(s.opts.MemTableSize) }
+
+// HasSpareSpace reports whether the store's disk can take files that are only a cache. It leaves at least twice
+// the free space at which a node refuses writes. A store in memory has no such space.
+func (s *Store) HasSpareSpace() bool {
+	const least, most = 1 << 30, 8 << 30
+	u, err := s.fs.GetDiskUsage(s.opts.Dir)
+	return err == nil && u.AvailBytes >= min(max(u.TotalBytes/10, least), most)
+}
