@@ -17,10 +17,10 @@
 // a real etcd cannot run in simulated time.
 //
 // The clients of such a cluster use any node. They cover statements with and without locks, all
-// isolation levels, savepoints, staged writes, segments, and provisional and delegated statements
-// (provisional_test.go), for which some worlds keep the table in one group. Three in five of these worlds collect old
-// versions, so the final check knows fewer commit timestamps. In two of five, the rows also move into
-// segments whenever the clients pause.
+// isolation levels, savepoints, staged writes, segments, locks by key (keylock_test.go), and provisional and
+// delegated statements (provisional_test.go), for which some worlds keep the table in one group.
+// Three in five of these worlds collect old versions, so the final check knows fewer commit timestamps.
+// In two of five, the rows also move into segments whenever the clients pause.
 //
 // # Faults
 //

@@ -432,6 +432,17 @@ var allMutants = []struct {
 		{"kv/txn/delegate.go", "(!wantsCommit || !d.hasResult)", "!d.hasResult"},
 	}},
 
+	// The rules of statements that lock a row by its key.
+	{"a scan keeps its snapshot although the locked row has changed", provisionalScenarios, []edit{
+		{"kv/txn/keylock.go", "t.outdated = false\n\tif err := t.Statement(ctx);", "t.outdated = false\n\tif err := ctx.Err();"},
+	}},
+	{"a scan takes a new snapshot under an outdated plan", provisionalScenarios, []edit{
+		{"kv/txn/keylock.go", "if !lock.IsPlanCurrent() {\n\t\tt.outdated", "if lock == nil {\n\t\tt.outdated"},
+	}},
+	{"a scan locks a key that has no row", provisionalScenarios, []edit{
+		{"kv/internal/localscan/scan_row.go", "if len(s.value) == 0 {", "if s.locator == nil {"},
+	}},
+
 	// The rules of a cluster.
 	{"the commit of a dead coordinator is not refused", [2]string{"kv/sim", "TestScenarios"}, []edit{
 		{"kv/liveness/liveness.go", "case v.Dead(coordinatorOf(txn)):", "case v.Dead(coordinatorOf(txn)) && false:"},

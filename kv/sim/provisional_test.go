@@ -165,7 +165,7 @@ func TestProvisionalScenarios(t *testing.T) {
 		for _, scenario := range []func(troupe){
 			troupe.seesLastCommit, troupe.preparedCommit, troupe.lateRequest, troupe.failureAfterCommit, troupe.newTerm,
 			troupe.sharedBatches, troupe.deposedLeader, troupe.deposedSite, troupe.deposedManager, troupe.changedCatalog,
-			troupe.lateQuery, troupe.changedShards,
+			troupe.lateQuery, troupe.busyRow, troupe.busyRowAndCatalog, troupe.missingRow, troupe.changedShards,
 		} {
 			scenario(w.newTroupe())
 		}

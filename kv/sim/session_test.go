@@ -196,11 +196,15 @@ type runner struct {
 	node  *node // of the coordinator
 	table *schema.Table
 	t     *transaction
+	// byKey makes the statements that write lock their row as they read it. restarts counts all restarts.
+	byKey    bool
+	restarts int
 }
 
 // try runs a random transaction. It uses each row in one step at most.
 func (r *runner) try(rng *rand.Rand) (fate, error) {
 	ctx := r.ctx
+	r.byKey = r.t.n%3 > 0
 	for i, k := range rng.Perm([]int{rows, rows, hotRows}[rng.IntN(3)])[:1+rng.IntN(4)] {
 		a := []action{readOne, lock, write, write, write}[rng.IntN(5)]
 		if i == 0 {
@@ -303,13 +307,14 @@ func end(err error) (fate, error) {
 // statement runs an action, and restarts it a few times if it meets a concurrent change.
 func (r *runner) statement(k byte, a action) error {
 	for restarts := 0; ; restarts++ {
-		err := r.x.Statement(r.ctx)
+		err := r.begin(a)
 		if err == nil {
 			err = r.execute(k, a)
 		}
 		if !r.x.Outdated() || restarts == 5 {
 			return err
 		}
+		r.restarts++
 		if err := r.x.Restart(); err != nil {
 			return err
 		}

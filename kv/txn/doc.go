@@ -108,6 +108,9 @@
 // began, the statement has hit a write conflict (it is "outdated"). From then on it only locks what
 // it would have written. The caller then calls Restart and runs the statement again.
 //
+// A statement that reads only one row, by its key, avoids that restart. Its scan locks the row, and
+// takes a new snapshot if the row has changed (keylock.go).
+//
 // Commit validates every write again. A lock that was skipped (ErrTooManyLocks, large loads) can
 // therefore cause a conflict at commit, but not a lost update. A caller that depends on the locks
 // themselves checks Unlocked.

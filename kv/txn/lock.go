@@ -228,6 +228,9 @@ func (k *locker) fits(l *writebuf.Buffer, key []byte) bool {
 // add locks a key, now or with the next flush. kind is mvcc.Lock for a row that must not
 // have changed, mvcc.Retract for a key that is only locked.
 func (k *locker) add(ctx context.Context, l *writebuf.Buffer, shard schema.ShardID, kind mvcc.WriteKind, index bool, key []byte) error {
+	if kind == mvcc.Lock && !index && k.w.t.byKey.covers(k, located{l, shard, key}) {
+		return nil
+	}
 	if !k.fits(l, key) {
 		if err := k.flush(ctx); err != nil {
 			return err

@@ -21,10 +21,10 @@ import (
 func (t *Txn) Scan(ctx context.Context, s read.Spec) (sc read.Scan, err error) {
 	switch err = t.beginRead(ctx); {
 	case err != nil:
-	case t.db.shared():
-		sc, err = t.statement().remote().Open(ctx, &s)
+	case t.byKey.wanted != nil:
+		sc, err = t.byKey.scan(ctx, t.statement(), &s)
 	default:
-		sc, err = t.statement().local().Open(ctx, &s)
+		sc, err = t.statement().open(ctx, &s)
 	}
 	if err != nil {
 		return nil, t.scanError(s.Table, err)

@@ -45,6 +45,14 @@ func (s statement) remote() *remotescan.Statement {
 	return &remotescan.Statement{Env: &s.t.db.sites, Local: *s.local(), Coordinator: s}
 }
 
+// open opens a scan, wherever its groups are led.
+func (s statement) open(ctx context.Context, spec *read.Spec) (read.Scan, error) {
+	if s.t.db.shared() {
+		return s.remote().Open(ctx, spec)
+	}
+	return s.local().Open(ctx, spec)
+}
+
 func (s statement) CheckTable(tbl *schema.Table) error { return s.t.checkTable(tbl) }
 
 func (s statement) Verify(ctx context.Context, tbl *schema.Table, index schema.TableID, mark store.Mark, groups []*replica.Group) (err error) {

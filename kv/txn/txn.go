@@ -112,6 +112,8 @@ type Txn struct {
 	locked   []lockedGroup
 	level    uint32
 	inserted int
+	// byKey is the state of a statement that locks its only row as it reads it.
+	byKey keyLocker
 	// advisory has the advisory locks that end with the transaction; nil for none.
 	advisory *Advisory
 	// outdated: the statement has to begin again; unlocked: something written has no lock.
@@ -176,6 +178,7 @@ func (t *Txn) Statement(ctx context.Context) error {
 		l.Seen = l.End()
 	}
 	t.nesting.beginStatement()
+	t.byKey = keyLocker{}
 	for _, w := range t.tables {
 		clear(w.arbiters)
 	}
@@ -579,7 +582,7 @@ func (t *Txn) RollbackTo(m Mark) error {
 	if t.done {
 		return ErrDone
 	}
-	t.broken, t.outdated = nil, false
+	t.broken, t.outdated, t.byKey = nil, false, keyLocker{}
 	for i, l := range t.buffered.Buffers {
 		var at writebuf.Position
 		if i < len(m.ends) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/executor"
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -86,7 +87,7 @@ func (r *Runner) open(ctx context.Context, req Request, p *Plan, how *Opening) (
 		ctx, e.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 		defer e.Link(caller)()
 	}
-	if err := r.openOperators(ctx, req.Origin, e, how); err != nil {
+	if err := r.openOperators(ctx, req, e, how); err != nil {
 		e.Close()
 		return nil, err
 	}
@@ -99,8 +100,8 @@ func (r *Runner) open(ctx context.Context, req Request, p *Plan, how *Opening) (
 	return e, nil
 }
 
-func (r *Runner) openOperators(ctx context.Context, from Origin, e *Execution, how *Opening) error {
-	p := e.Plan.Prepared
+func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, how *Opening) error {
+	p, from := e.Plan.Prepared, req.Origin
 	if _, runsQuery := p.Plan.(*physical.CreateTableAs); runsQuery || !p.DDL {
 		if err := r.OpenDrafts(ctx); err != nil {
 			return err
@@ -150,6 +151,12 @@ func (r *Runner) openOperators(ctx context.Context, from Origin, e *Execution, h
 		return err
 	}
 	q.Scalars = e.scalars
+	if t.Early && mayLockAsRead(req, how) {
+		if k := r.keyLockOf(e.Plan); k != nil {
+			txn.LockAsRead(t, &k.KeyLock)
+			defer txn.LockAsRead(t, nil) // a key that is NULL opens no scan
+		}
+	}
 	return e.root.Open(q)
 }
 

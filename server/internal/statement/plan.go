@@ -64,7 +64,10 @@ type Plan struct {
 	// provisional is nil unless the plan may run provisionally. isAnalyzed says whether that is known yet.
 	provisional *delegate.Plan
 	isAnalyzed  bool
-	described   []pgwire.Column // see Columns
+	// keyLock is nil unless the plan locks one row by its key. knowsKeyLock says whether that is known yet.
+	keyLock      *keyLock
+	knowsKeyLock bool
+	described    []pgwire.Column // see Columns
 	// The rest serves statements inside functions.
 	binding  *routine.Binding // supplies the parameters
 	examined *udf.Plan        // see Examine

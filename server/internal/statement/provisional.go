@@ -33,12 +33,16 @@ func (r *Runner) provisionalPlan(p *Plan) *delegate.Plan {
 	if !p.isAnalyzed {
 		p.isAnalyzed = true
 		// A query that only locks rows sends them before its commit.
-		needsSession := p.DDL || p.Calls || p.Routines || p.Procedure != nil || p.Explain != nil || p.AsOf != nil || p.RunAs != 0
-		if p.Plan != nil && !needsSession && (p.Writes || p.Locks == "") {
+		if p.Plan != nil && !p.needsSession() && (p.Writes || p.Locks == "") {
 			p.provisional = delegate.Analyze(p.Plan)
 		}
 	}
 	return p.provisional
+}
+
+// needsSession reports whether running a plan takes more than opening its operators at a new snapshot.
+func (p *Plan) needsSession() bool {
+	return p.DDL || p.Calls || p.Routines || p.Procedure != nil || p.Explain != nil || p.AsOf != nil || p.RunAs != 0
 }
 
 // beginAutocommit takes the snapshot of a statement that is alone in its transaction, or does without one.
