@@ -41,6 +41,20 @@ func testProvisional(t *testing.T, c *fastitest.Cluster) {
 	}
 	require.Greater(t, total("fasti_fragments_total"), before, "no statement has run on its leader")
 
+	// In a block, a statement that has waited for its row goes on without a restart, through any node.
+	before = total("fasti_statement_retries_total")
+	for i, x := range s {
+		holder := s[(i+1)%len(s)]
+		pid := x.run("SELECT pg_backend_pid()")
+		holder.run("BEGIN; UPDATE tasks SET n = n + 1 WHERE id = 0")
+		done := x.start("BEGIN; UPDATE tasks SET n = n + 1 WHERE id = 0; COMMIT")
+		holder.await("1", "SELECT cardinality(pg_blocking_pids(%s))", pid)
+		holder.run("COMMIT")
+		require.NoError(t, <-done)
+		n += 2
+	}
+	require.InDelta(t, before, total("fasti_statement_retries_total"), 0)
+
 	for i, x := range s {
 		other := s[(i+1)%len(s)]
 		// Errors and large results are left to the coordinator.
@@ -74,6 +88,12 @@ func testProvisional(t *testing.T, c *fastitest.Cluster) {
 			func(int) error { _, err := x.try("SELECT n FROM tasks WHERE id = 0"); return err },
 			func(int) error { _, err := x.try("DELETE FROM tasks WHERE id = -1"); return err },
 			func(id int) error { _, err := x.try("INSERT INTO tasks VALUES (%d)", id); return err },
+			func(int) error { // in a block, the row is locked before the statement has its timestamp
+				x.run("BEGIN")
+				defer x.run("COMMIT")
+				_, err := x.try("UPDATE tasks SET note = 'seen' WHERE id = 0")
+				return err
+			},
 			func(id int) error { return copyIn(x, strings.NewReader(fmt.Sprintf("%d\tcalm\n", id))) },
 		} {
 			id := 1000 + 100*i + 10*j

@@ -26,7 +26,7 @@ var errReset = fmt.Errorf("%w: simulated", wire.ErrBroken)
 // unluckyMethods are the methods of which a world picks one to fail far more often than the others.
 // Some rules matter only if one kind of request is late at just the right moment.
 var unluckyMethods = []string{
-	"group.stage", "group.stage", "group.unlock", "group.unlock", "group.lock", "group.commit",
+	"group.stage", "group.stage", "group.unlock", "group.unlock", "group.lock", "site.lock-row", "group.commit",
 	"group.prepare", "group.decide", "group.resolve", "group.confirm", "manager.beat", delegateMethod, "",
 }
 

@@ -50,6 +50,8 @@ type transaction struct {
 	writes []key
 	// locks has the rows that it locked without writing them, and the timestamps at which it read them.
 	locks map[key]schema.Timestamp
+	// lockedAhead has the rows that it may have locked and read before it had the timestamp of that read.
+	lockedAhead []key
 	// serializable means that its reads must still hold at its commit.
 	serializable bool
 	// provisional means that it may have read at the very timestamp of the last commit.
@@ -382,6 +384,11 @@ func (w *world) check() {
 		require.True(t, x.at == 0 || x.at > newest[x.after] || x.provisional && x.at == newest[x.after], "transaction %d read at %d after a commit at %d (S4)", x.n, x.at, newest[x.after])
 		for k, got := range x.reads {
 			want := w.visible(versions[k], x, k, got)
+			// If such a lock was lost in between, the read may be earlier than its timestamp. The commit then fails.
+			mayHaveLostLock := slices.Contains(x.lockedAhead, k) && x.fate != committed && len(landed[x.n]) == 0
+			if mayHaveLostLock && strings.HasPrefix(want, got.value) && w.hasAcknowledged(x, k, got) {
+				continue
+			}
 			require.True(t, want == got.value, "transaction %d read %v at %d: %x, not %x (S1)", x.n, k, got.at, got.value, want)
 		}
 		there := landed[x.n]
@@ -443,16 +450,18 @@ func (w *world) visible(left []version, x *transaction, k key, got read) string 
 		return ""
 	}
 	before := left[0].value[:len(left[0].value)-4]
-	has := numbers(got.value)
-	for _, y := range w.acked[:x.after] {
-		if slices.Contains(y.writes, k) && !slices.Contains(has, y.n) {
-			return before
-		}
-	}
-	if !strings.HasPrefix(before, got.value) {
+	if !w.hasAcknowledged(x, k, got) || !strings.HasPrefix(before, got.value) {
 		return before
 	}
 	return got.value
+}
+
+// hasAcknowledged reports whether a read has all writes that were acknowledged before its transaction began.
+func (w *world) hasAcknowledged(x *transaction, k key, got read) bool {
+	has := numbers(got.value)
+	return !slices.ContainsFunc(w.acked[:x.after], func(y *transaction) bool {
+		return slices.Contains(y.writes, k) && !slices.Contains(has, y.n)
+	})
 }
 
 // numbers returns those of the transactions that have written a value.

@@ -1,27 +1,30 @@
 package sim
 
 import (
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
 // This file has the statements that lock a row by its key, and the scenarios for their rules.
 
 // begin begins a statement as package statement does.
-func (r *runner) begin(a action) error {
+func (r *runner) begin(k byte, a action) error {
 	if !r.byKey || a != write && a != scribble {
 		return r.x.Statement(r.ctx)
 	}
-	return r.beginByKey()
+	return r.beginByKey(k)
 }
 
-func (r *runner) beginByKey() error {
+func (r *runner) beginByKey(k byte) error {
 	b := r.node.up()
 	if b == nil {
 		return txn.ErrClosed
@@ -31,9 +34,12 @@ func (r *runner) beginByKey() error {
 		Table: r.table, Strength: replica.NoKeyUpdate, IsWritten: true,
 		IsPlanCurrent: func() bool { return b.roles.catalog.View().DefinitionsRev() == definitions },
 	}
-	err := r.x.Statement(r.ctx)
-	txn.LockAsRead(r.x, lock)
-	return err
+	defer txn.LockAsRead(r.x, lock)
+	if len(r.table.Key) != 1 {
+		return r.x.Statement(r.ctx)
+	}
+	r.t.lockedAhead = append(r.t.lockedAhead, key{row: k})
+	return txn.StatementByKey(r.ctx, r.x, lock, []vector.Datum{vector.IntDatum(int64(k))})
 }
 
 // writeByKey appends to a row in a transaction block of its own.
@@ -95,7 +101,7 @@ func (c troupe) missingRow() {
 	for i, n := range []*node{c.leader, c.follower} {
 		row, rival := byte(30+i), committed
 		c.transactAt(n, txn.ReadCommitted, true, func(r *runner) (fate, error) {
-			err := r.beginByKey()
+			err := r.beginByKey(row)
 			if err == nil {
 				err = r.execute(row, readOne)
 			}
@@ -105,5 +111,74 @@ func (c troupe) missingRow() {
 		if c.isUndisturbed() {
 			require.Equal(c.t, committed, rival)
 		}
+	}
+}
+
+// outsider returns the node that has no replica of the group.
+func (c troupe) outsider() *node {
+	return c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n != c.leader && n != c.follower && n != c.heir })]
+}
+
+// The row's lock is lost, and the row changes, before the statement has its timestamp. Validation has to
+// notice that change although it lies below the timestamp (S2).
+func (c troupe) lockLostBeforeTimestamp() {
+	for range 3 { // another call of the node may take the delay
+		c = c.newTroupe()
+		n := c.follower
+		if n.up().leads(schema.SystemGroup) != nil { // the manager's own timestamps cannot be delayed
+			n = c.outsider()
+		}
+		var rival sync.WaitGroup
+		c.net.delayTimestamp(n.id)
+		c.transactAt(n, txn.ReadCommitted, true, func(r *runner) (fate, error) {
+			id := r.x.ID()
+			rival.Go(func() {
+				time.Sleep(10 * time.Millisecond)
+				c.group.Unlock(id, 0)
+				c.writeByKey(c.leader, 1)
+			})
+			r.byKey = true
+			return writeRow(1)(r)
+		})
+		rival.Wait()
+	}
+}
+
+// A transaction that has only locked a row by its key does not commit after the lock's term (S6).
+func (c troupe) lockedInEarlierTerm() {
+	c.transactAt(c.follower, txn.ReadCommitted, true, func(r *runner) (fate, error) {
+		forUpdate := &txn.KeyLock{Table: r.table, Strength: replica.Update, IsPlanCurrent: func() bool { return true }}
+		require.NoError(c.t, txn.StatementByKey(r.ctx, r.x, forUpdate, []vector.Datum{vector.IntDatum(1)}))
+		txn.LockAsRead(r.x, forUpdate)
+		require.NoError(c.t, r.execute(1, lock))
+		require.NoError(c.t, c.group.Transfer(r.ctx, c.heirID))
+		c.writeByKey(c.heir, 1)
+		return writeRow(2)(r)
+	})
+}
+
+// A deposed leader returns no row to a node that still sends its requests there (S1).
+func (c troupe) deposedLocker() {
+	outsider := c.outsider()
+	c.newTroupe()
+	c.writeByKey(outsider, 1) // it learns who leads
+	c.whileDeposed(func(c troupe) { c.writeByKey(outsider, 1) })
+}
+
+// A statement that waits for the lock of its table does not hold its row meanwhile.
+func (c troupe) lockedTable() {
+	var client sync.WaitGroup
+	defer client.Wait()
+	f := c.transactAt(c.heir, txn.ReadCommitted, true, func(r *runner) (fate, error) {
+		if err := r.x.LockTable(r.ctx, r.table.Storage(), tablelock.Exclusive, true); err != nil {
+			return r.rollBack(err)
+		}
+		client.Go(func() { c.writeByKey(c.follower, 1) })
+		time.Sleep(50 * time.Millisecond)
+		r.x.Timeout = 50 * time.Millisecond
+		return writeRow(1)(r)
+	})
+	if c.isUndisturbed() {
+		require.Equal(c.t, committed, f)
 	}
 }

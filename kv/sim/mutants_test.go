@@ -442,6 +442,28 @@ var allMutants = []struct {
 	{"a scan locks a key that has no row", provisionalScenarios, []edit{
 		{"kv/internal/localscan/scan_row.go", "if len(s.value) == 0 {", "if s.locator == nil {"},
 	}},
+	{"a site locks a key that has no row", provisionalScenarios, []edit{
+		{"kv/internal/remotescan/lock.go", "len(before.Value) == 0 || err != nil", "len(before.Value) < 0 || err != nil"},
+	}},
+	{"a site returns the version from before its lock", provisionalScenarios, []edit{
+		{"kv/internal/remotescan/lock.go", "_, term, err := g.Lock(", "v, _ := e.newestRow(g, l.Locator, true)\n_, term, err := g.Lock("},
+		{"kv/internal/remotescan/lock.go", "v, err := e.newestRow(g, l.Locator, true)", ""},
+	}},
+	{"a site locks and reads a row without confirming its term", provisionalScenarios, []edit{
+		{"kv/internal/remotescan/lock.go", "e.barrierFor(replica.WithWitness(ctx, id, witness), g, &point, list)", "replica.WithWitness(ctx, id, witness).Err()"},
+	}},
+	{"a statement uses a locked row that is above its timestamp", provisionalScenarios, []edit{
+		{"kv/txn/keylock_ahead.go", "row.TS > t.readTS {", "row.TS > t.readTS && false {"},
+	}},
+	{"a commit does not name the term of a lock that was taken ahead", provisionalScenarios, []edit{
+		{"kv/txn/keylock.go", "lockAnswer{term: k.ahead.Term}", "lockAnswer{}"},
+	}},
+	{"a row that was read ahead is validated against the statement's timestamp", provisionalScenarios, []edit{
+		{"kv/txn/keylock_ahead.go", "max(before.hold, row.TS)", "t.readTS"},
+	}},
+	{"a row is locked before its table", provisionalScenarios, []edit{
+		{"kv/txn/keylock_ahead.go", "t.lockWait(false)) != nil {", "t.lockWait(false)) != nil && false {"},
+	}},
 
 	// The rules of a cluster.
 	{"the commit of a dead coordinator is not refused", [2]string{"kv/sim", "TestScenarios"}, []edit{

@@ -165,7 +165,8 @@ func TestProvisionalScenarios(t *testing.T) {
 		for _, scenario := range []func(troupe){
 			troupe.seesLastCommit, troupe.preparedCommit, troupe.lateRequest, troupe.failureAfterCommit, troupe.newTerm,
 			troupe.sharedBatches, troupe.deposedLeader, troupe.deposedSite, troupe.deposedManager, troupe.changedCatalog,
-			troupe.lateQuery, troupe.busyRow, troupe.busyRowAndCatalog, troupe.missingRow, troupe.changedShards,
+			troupe.lateQuery, troupe.busyRow, troupe.busyRowAndCatalog, troupe.missingRow, troupe.lockLostBeforeTimestamp,
+			troupe.lockedInEarlierTerm, troupe.deposedLocker, troupe.lockedTable, troupe.changedShards,
 		} {
 			scenario(w.newTroupe())
 		}
@@ -362,7 +363,7 @@ func (c troupe) deposedLeader() {
 
 // A site confirms its term too. A node without a replica of the group keeps sending to the old leader.
 func (c troupe) deposedSite() {
-	outsider := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n != c.leader && n != c.follower && n != c.heir })]
+	outsider := c.outsider()
 	for _, row := range []byte{1, batchedRow, 1, batchedRow} { // its last statement tells it who leads
 		c.newTroupe()
 		c.autocommit(outsider, readAll, 1)

@@ -307,7 +307,7 @@ func end(err error) (fate, error) {
 // statement runs an action, and restarts it a few times if it meets a concurrent change.
 func (r *runner) statement(k byte, a action) error {
 	for restarts := 0; ; restarts++ {
-		err := r.begin(a)
+		err := r.begin(k, a)
 		if err == nil {
 			err = r.execute(k, a)
 		}

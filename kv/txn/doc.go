@@ -109,7 +109,8 @@
 // it would have written. The caller then calls Restart and runs the statement again.
 //
 // A statement that reads only one row, by its key, avoids that restart. Its scan locks the row, and
-// takes a new snapshot if the row has changed (keylock.go).
+// takes a new snapshot if the row has changed (keylock.go). If another node leads the row, the statement
+// locks and reads it while it waits for its timestamp (keylock_ahead.go).
 //
 // Commit validates every write again. A lock that was skipped (ErrTooManyLocks, large loads) can
 // therefore cause a conflict at commit, but not a lost update. A caller that depends on the locks

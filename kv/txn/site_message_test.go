@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/read"
@@ -28,6 +29,7 @@ import (
 // These are part of the protocol between releases.
 const (
 	methodProbe, methodFetch, methodScan = "site.probe", "site.fetch", "site.scan"
+	methodLockRow                        = "site.lock-row"
 	// These are the first byte of a request for a scan's rows by slice, and for its locators.
 	sendSlices, sendLocators = 1, 2
 )
@@ -70,7 +72,7 @@ func (n *tap) Stream(ctx context.Context, _ schema.NodeID, method string, reques
 }
 
 func (n *tap) Call(ctx context.Context, node schema.NodeID, method string, request []byte) ([]byte, error) {
-	if method != methodProbe && method != methodFetch {
+	if method != methodProbe && method != methodFetch && method != methodLockRow {
 		return n.Network.Call(ctx, node, method, request)
 	}
 	if n.forged != nil {
@@ -306,11 +308,20 @@ type decoder struct {
 	receive func(message []byte) error
 }
 
+// lockRow asks for a key without a row. Damaged copies of that request then do not wait for each other's locks.
+func (s *testSite) lockRow() error {
+	shard := s.db.opts.Cluster.View().Slice(s.tbl.Storage(), 0, 0)[0]
+	locator := append(keys.AppendRowPrefix(nil, shard.Group, shard.ID), "missing"...)
+	_, err := s.caller.LockRow(bg, s.caller.Router.Group(shard.Group), &remotescan.RowLock{Txn: s.point.Txn, Locator: locator, Strength: replica.Update})
+	return err
+}
+
 func (s *testSite) decoders() []decoder {
 	_, err := s.probe()
 	s.must(err)
 	_, err = s.fetch()
 	s.must(err)
+	s.must(s.lockRow())
 	// A damaged request may name a revision of the metadata that will never come. The context ends
 	// that wait, and leaves a valid request alone.
 	serve := func(name string, valid []byte, handle func(context.Context, []byte) error) decoder {
@@ -342,6 +353,7 @@ func (s *testSite) decoders() []decoder {
 	rows := s.network.requests[methodScan]
 	return []decoder{
 		call(methodProbe), call(methodFetch), serve("scan of rows", rows, scan), serve("scan of locators", locators, scan),
+		call(methodLockRow), answer(methodLockRow, s.lockRow),
 		answer(methodProbe, func() error { _, err := s.probe(); return err }),
 		answer(methodFetch, func() error { _, err := s.fetch(); return err }),
 		answer(methodScan, func() error { _, err := s.scanRemotely(read.NoOrder); return err }),

@@ -124,6 +124,8 @@ const (
 	// LevelProvisional lets a statement do without a timestamp of its own, and run on its group's leader.
 	// An earlier release lacks the calls for that, and the one that brings witnesses with a timestamp.
 	LevelProvisional = 11
+	// LevelLockRow lets a statement lock and read a row with one call, which an earlier release lacks.
+	LevelLockRow = 11
 
 	firstRollingLevel = 2
 )

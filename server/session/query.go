@@ -206,7 +206,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 	if limit > 0 {
 		sink.Delivery = statement.PartialDelivery
 	}
-	plan, err := s.Run(ctx, statement.Request{Origin: statement.FromClient, Statement: p.statement}, sink)
+	plan, err := s.Run(ctx, statement.Request{Origin: statement.FromClient, Statement: p.statement, Params: p.params}, sink)
 	switch {
 	case err != nil:
 		return err

@@ -50,6 +50,7 @@ func (e *Env) Serve() []func() {
 	return []func(){
 		e.Router.Handle(Method(methodProbe), e.serveProbe),
 		e.Router.Handle(Method(methodFetch), e.serveFetch),
+		e.Router.Handle(lockRowMethod, e.serveLockRow),
 		e.Router.Mux().HandleStream(methodScan, e.ServeScan),
 	}
 }

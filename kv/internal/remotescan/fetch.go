@@ -49,11 +49,13 @@ type rowFetcher struct {
 	table   *schema.Table
 	columns []int
 	own     writebuf.Views
+	// known is the result of storedValue, or nil if that has to ask for it.
+	known []byte
 }
 
 func (st *Statement) newRowFetcher(ctx context.Context, tbl *schema.Table, columns []int) (*rowFetcher, error) {
 	own, err := st.Local.Owner.OwnWrites(ctx, tbl.Storage())
-	return &rowFetcher{st.Env, st.Coordinator.Point(tbl.Storage()), tbl, columns, own}, err
+	return &rowFetcher{env: st.Env, point: st.Coordinator.Point(tbl.Storage()), table: tbl, columns: columns, own: own}, err
 }
 
 // fetch is a list of locators whose rows are being read. Rows can be wide, so it holds only one

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/privilege"
@@ -27,6 +28,9 @@ type frame struct {
 	// delivery is that of the sink, and isDelegated says that the plan has to run on its group's leader.
 	delivery    Delivery
 	isDelegated bool
+	// mayLockAhead is set while Run takes the snapshot of a client's statement, which has these params.
+	mayLockAhead bool
+	params       []vector.Datum
 
 	// caller is the running plan if it may call functions that change tables. During such a call it
 	// is nil, and callerWrites has its Access.

@@ -25,6 +25,11 @@ const (
 	WholeDelivery
 )
 
+// runsToEnd reports whether the sink promises to read all rows of a plan.
+func (f *frame) runsToEnd(p *Plan) bool {
+	return f.delivery == WholeDelivery || f.delivery == PartialDelivery && p.Fields == nil
+}
+
 // provisionalPlan returns nil unless the plan can run provisionally in the current statement.
 func (r *Runner) provisionalPlan(p *Plan) *delegate.Plan {
 	if !r.tx.alone || !r.Engine.DB.AllowsProvisional() {
@@ -48,7 +53,7 @@ func (p *Plan) needsSession() bool {
 // beginAutocommit takes the snapshot of a statement that is alone in its transaction, or does without one.
 func (r *Runner) beginAutocommit(ctx context.Context, t *txn.Txn, p *Plan) (err error) {
 	f := &r.tx.frame
-	if f.delivery == WholeDelivery || f.delivery == PartialDelivery && p.Fields == nil {
+	if f.runsToEnd(p) {
 		if x := r.provisionalPlan(p); x != nil {
 			// The site commits before this node has encoded the rows, so a conversion must not be able to fail.
 			mayDelegate := x.MayDelegate() && r.Vars.Values().Pushdown && (!p.Writes || p.Fields == nil || r.Vars.Values().ClientEncoding == nil)

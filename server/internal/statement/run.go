@@ -34,6 +34,8 @@ type Request struct {
 	Plan *Plan
 	// KeepsSnapshot makes the statement read at the snapshot of its caller, as in a STABLE function.
 	KeepsSnapshot bool
+	// Params are those that the sink will open the plan with. A sink that makes a promise in Delivery sets them.
+	Params []vector.Datum
 }
 
 // Sink is the part of a run that differs between callers.
@@ -139,6 +141,9 @@ func (r *Runner) planRequest(ctx context.Context, req Request) (*Plan, error) {
 		return nil, err
 	}
 	if !req.KeepsSnapshot {
+		f := &r.tx.frame
+		f.mayLockAhead, f.params = req.Origin == FromClient, req.Params
+		defer func() { f.mayLockAhead, f.params = false, nil }()
 		return r.beginWithoutExpired(ctx, req.Statement)
 	}
 	p, err := r.ready(ctx, req.Statement)

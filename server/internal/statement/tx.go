@@ -221,7 +221,7 @@ func (r *Runner) take(ctx context.Context, p *Plan) (bool, error) {
 		err = r.beginAutocommit(ctx, t, p)
 		r.advanceExpiry()
 	default:
-		err = r.nextStatement(ctx, t)
+		err = r.nextPlanned(ctx, t, p)
 	}
 	view := r.Engine.Catalog.View()
 	r.tx.frame.hasSnapshot = err == nil && view.DefinitionsRev() == p.definitions
