@@ -4,7 +4,7 @@
 # Go caches compiled packages, but links every test binary again in each run. This script runs Go's
 # tools unchanged, except that it keeps the linker's output in DIR and reuses it while the inputs are
 # the same. DIR has at most one binary for each package, and a second one with the race detector.
-# It is safe to delete DIR at any time.
+# It is safe to delete DIR at any time. Do not use the script with -c or -o, because its output runs only in place.
 dir=$1
 shift
 [[ $1 == */link ]] || exec "$@"
@@ -22,7 +22,11 @@ done
 [[ $inputs && $output ]] || exec "$@" # Go only asks for the linker's version
 
 kept=$dir/$name@$inputs
-[[ -s $kept ]] && cp "$kept" "$output" 2>/dev/null && exit
+# Go reads and hashes the linker's output, so a script of two lines stands in for the large binary.
+# The hard link keeps the binary alive if a concurrent run replaces it.
+if [[ -s $kept ]] && { ln "$kept" "$output.bin" || cp "$kept" "$output.bin"; } 2>/dev/null; then
+	printf '#!/bin/sh\nexec "$0.bin" "$@"\n' >"$output" && chmod +x "$output" && exit
+fi
 "$@" || exit
 
 # A binary that cannot be kept is only linked again, so errors do not matter from here on.
