@@ -14,20 +14,25 @@ import (
 	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
-// TestKillDuringRewrite kills the server while ALTER TABLE writes 300,000 rows anew, and
+// TestKillDuringRewrite kills the server while ALTER TABLE writes 100,000 rows anew, and
 // when it was acknowledged: the table is the old one or the new one with all its rows and
 // its index, and no shard of the other is left.
 func TestKillDuringRewrite(t *testing.T) {
 	fastitest.Parallel(t)
 	dir := t.TempDir()
 	s := fastitest.Start(t, "--data", dir)
-	const rows = 300000
+	const rows = 100000 // enough for the rewrite to be staged in chunks and ingested as files
 	_, err := s.Connect(t).Exec(t.Context(), `CREATE TABLE big (id int PRIMARY KEY, v int);
 		CREATE INDEX ON big (v);
-		INSERT INTO big SELECT g, g FROM generate_series(1, 300000) g`)
+		INSERT INTO big SELECT g, g FROM generate_series(1, 100000) g`)
 	require.NoError(t, err)
-	is := "integer"
-	for i, wait := range []time.Duration{50 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second, time.Minute} {
+	// The kills come after shares of this first rewrite's time, so they hit all phases on any machine.
+	first, began := s.Connect(t), time.Now()
+	_, err = first.Exec(t.Context(), "ALTER TABLE big ALTER v TYPE bigint")
+	require.NoError(t, err)
+	whole := time.Since(began)
+	is := "bigint"
+	for i, wait := range []time.Duration{whole / 10, whole * 4 / 10, whole * 7 / 10, whole * 9 / 10, time.Minute} {
 		becomes := []string{"bigint", "text"}[i%2]
 		if becomes == is {
 			becomes = "integer"

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"flag"
@@ -156,8 +157,9 @@ func TestSoak(t *testing.T) {
 	} {
 		r, w := io.Pipe()
 		go func() {
-			_, err := old.PgConn().CopyTo(t.Context(), w, "COPY "+table+" TO STDOUT")
-			_ = w.CloseWithError(err)
+			buffer := bufio.NewWriterSize(w, 64<<10) // otherwise each row is sent in a packet of its own
+			_, err := old.PgConn().CopyTo(t.Context(), buffer, "COPY "+table+" TO STDOUT")
+			_ = w.CloseWithError(errors.Join(err, buffer.Flush()))
 		}()
 		_, err := now.PgConn().CopyFrom(t.Context(), r, "COPY "+table+" FROM STDIN")
 		require.NoError(t, err)
