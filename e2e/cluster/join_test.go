@@ -46,7 +46,7 @@ func (d *deployment) init(args ...string) (string, error) {
 
 func awaitLog(t *testing.T, s *fastitest.Server, text string) {
 	t.Helper()
-	require.Eventually(t, func() bool { return strings.Contains(s.Log(), text) }, time.Minute, 20*time.Millisecond, "never logged: %s", text)
+	require.Eventually(t, func() bool { return strings.Contains(s.Log(), text) }, fastitest.AwaitLimit, 20*time.Millisecond, "never logged: %s", text)
 }
 
 // Nodes with the same --join list wait for fasti init and then join at the same time. The first

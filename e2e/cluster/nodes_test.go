@@ -2,11 +2,9 @@ package cluster
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
@@ -61,11 +59,21 @@ func TestDrain(t *testing.T) {
 	fastitest.AwaitValue(t, first.DSN(), "SELECT groups_led > 0 FROM fasti.nodes WHERE node_id = 1", "t")
 }
 
+// startWithSpare starts three voters of the metadata store, and then a spare node. If all four joined at
+// once, the fourth would take the seat of a node that is slow to answer before it votes.
+func startWithSpare(t *testing.T, spec fastitest.NodeSpec) *fastitest.Cluster {
+	t.Helper()
+	c := fastitest.StartNodes(t, spec, spec, spec)
+	c.Add(t, spec)
+	c.Await(t)
+	return c
+}
+
 // A decommissioned node hands its replicas and its vote to a spare node, stops, and stays out.
 func TestDecommission(t *testing.T) {
 	fastitest.Parallel(t)
-	c := fastitest.StartNodes(t, append(make([]fastitest.NodeSpec, 4), fastitest.NodeSpec{Roles: "gateway"})...)
-	first, gateway := c.Nodes[0], c.Nodes[4]
+	c := startWithSpare(t, fastitest.NodeSpec{})
+	first, gateway := c.Nodes[0], c.Add(t, fastitest.NodeSpec{Roles: "gateway"})
 	const parts = "SELECT string_agg(metadata, ' ' ORDER BY node_id) FROM fasti.nodes"
 	fastitest.AwaitValue(t, gateway.DSN(), parts, "voter voter voter client client")
 	// Leaders may still be moving, and the server retries only statements that are sent one by one.
@@ -75,7 +83,7 @@ func TestDecommission(t *testing.T) {
 
 	out := nodeCommand(t, first, "decommission", "1")
 	require.Regexp(t, `(?s)^node 1: \d+ of \d+ replicas moved\n.*node 1 is decommissioned$`, out)
-	require.NoError(t, first.Wait(time.Minute), "it stops by itself, with status 0")
+	require.NoError(t, first.Wait(fastitest.AwaitLimit), "it stops by itself, with status 0")
 	fastitest.AwaitValue(t, gateway.DSN(), parts, "client voter voter voter client")
 	fastitest.AwaitValue(t, gateway.DSN(), "SELECT state || ' ' || replicas FROM fasti.nodes WHERE node_id = 1", "dead 0")
 	first.Launch(t)
@@ -99,7 +107,7 @@ func TestDecommission(t *testing.T) {
 // A spare takes the vote of a node that stays frozen. That node goes on as a client when it wakes up.
 func TestLostVoter(t *testing.T) {
 	fastitest.Parallel(t)
-	c := fastitest.StartNodes(t, slices.Repeat([]fastitest.NodeSpec{{Args: []string{"--repair-after", "3s"}}}, 4)...)
+	c := startWithSpare(t, fastitest.NodeSpec{Args: []string{"--repair-after", "3s"}})
 	frozen, spare := c.Nodes[0], c.Nodes[3]
 	const parts = "SELECT string_agg(metadata, ' ' ORDER BY node_id) FROM fasti.nodes"
 	require.NoError(t, frozen.Signal(syscall.SIGSTOP))

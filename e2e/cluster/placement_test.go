@@ -169,13 +169,13 @@ func (a *attempt) FailNow()                          { runtime.Goexit() }
 // retry calls check until its requirements hold, and fails the test if they never do.
 func retry(t *testing.T, check func(c require.TestingT)) {
 	t.Helper()
-	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
+	for began := time.Now(); ; fastitest.PollPause(began) {
 		var a attempt
 		var wg sync.WaitGroup
 		wg.Go(func() { check(&a) })
 		if wg.Wait(); a.failure == "" {
 			return
 		}
-		require.True(t, time.Now().Before(end), a.failure)
+		require.Less(t, time.Since(began), fastitest.AwaitLimit, a.failure)
 	}
 }

@@ -251,23 +251,31 @@ func (c *Cluster) Manager(t testing.TB) (i int) {
 	return i
 }
 
+// AwaitLimit is how long a test waits for a cluster to reach a state. Next to a large compilation, its
+// nodes may get almost no processor time for a minute.
+const AwaitLimit = 3 * time.Minute
+
+// PollPause sleeps between two checks of a wait. The pauses grow with the wait, because every check of
+// a cluster's state makes work for all nodes, and a long wait often means that the machine is busy.
+func PollPause(began time.Time) {
+	time.Sleep(min(max(time.Since(began)/8, 50*time.Millisecond), 500*time.Millisecond))
+}
+
 func eventually(t testing.TB, what string, f func(context.Context) error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
-	defer cancel()
-	for last := error(nil); ; {
-		err := f(ctx)
+	// An attempt has a limit of its own, so that one that waits for a frozen node is not the last.
+	attempt := func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), AwaitLimit/3)
+		defer cancel()
+		return f(ctx)
+	}
+	for began := time.Now(); ; PollPause(began) {
+		err := attempt()
 		if err == nil {
 			return
 		}
-		// An attempt that the deadline cut short says nothing.
-		if deadline, _ := ctx.Deadline(); time.Now().Before(deadline) || last == nil {
-			last = err
-		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-			require.NoError(t, last, "never: %s", what)
+		if time.Since(began) > AwaitLimit {
+			require.NoError(t, err, "never: %s", what)
 		}
 	}
 }
