@@ -59,9 +59,9 @@ GOTEST = $(GO) test -vet=off -count 1 -timeout 20m $(LINK_ONCE)
 GOTEST_RACE = GOGC=100 RAPID_CHECKS=15 CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) -race -tags pebblegozstd
 
 # The packages that take longest start first, so that none of them is left to run alone at the end. Those that
-# mostly wait alternate with those that mostly compute.
-LONGEST = %/e2e/recovery %/e2e/cluster %/kv/txn %/e2e/logictest %/kv/replica %/e2e/isolation %/kv/sim %/meta/etcd \
-	%/e2e/backup %/e2e/rollup %/e2e/clients %/server/node %/server/embedded %/e2e/databases %/e2e/ingest
+# mostly wait come next, while the first ones keep the processors busy. Those that mostly compute come last.
+LONGEST = %/e2e/recovery %/e2e/cluster %/kv/txn %/e2e/logictest %/e2e/clients %/meta/etcd %/e2e/ingest %/e2e/isolation \
+	%/kv/replica %/server/node %/kv/store %/cmd/broker %/server/embedded %/kv/rpc %/e2e/backup %/e2e/rollup %/kv/sim %/e2e/databases
 longest_first = $(foreach p,$(LONGEST),$(filter $p,$1)) $(filter-out $(LONGEST),$1)
 PACKAGES = $(call longest_first,$(shell $(GO) list $(PKG)))
 # The end-to-end suites are clients of separate server processes, so the race detector would see only the tests' own code.
@@ -88,10 +88,10 @@ MODELS = ^TestModel(OfHotShards)?$$|^TestReadAt$$
 # This lets Linux delay the timers of the tests and their servers by up to a millisecond, so that they wake less often.
 COARSE_TIMERS = { echo 1000000 >/proc/self/timerslack_ns; } 2>/dev/null;
 
-# Four packages run at once, because many tests wait more than they compute. fastitest.Parallel overlaps further ones.
+# Five packages run at once, because many tests wait more than they compute. fastitest.Parallel overlaps further ones.
 test: test-binary ## every test that needs only Go; installs nothing
 	@: >$(DEFERRED)
-	@$(COARSE_TIMERS) TEST_DEFERRED='$(CURDIR)/$(DEFERRED)' $(GOTEST) -p 4 -skip '^$(TIMED)' $(PACKAGES)
+	@$(COARSE_TIMERS) TEST_DEFERRED='$(CURDIR)/$(DEFERRED)' $(GOTEST) -p 5 -skip '^$(TIMED)' $(PACKAGES)
 	@set -- $(filter $(call packages_with,^func.$(TIMED)),$(PACKAGES)); [ $$# = 0 ] || $(GOTEST) -run '^$(TIMED)' "$$@"
 
 test-all: ## make test, then the race detector, PostgreSQL 15, real clients, the browser, S3 and the packages; installs them
