@@ -116,9 +116,24 @@ func (d *Directory) Usage() (shards int, size int64) {
 }
 
 // Has reports whether a shard is in the directory.
-func (d *Directory) Has(id ID) bool {
+func (d *Directory) Has(id ID) bool { return d.shard(id) != nil }
+
+func (d *Directory) shard(id ID) *Shard {
 	var prefix [keys.RowOffset]byte
-	return d.view.Load().shard(id.appendPrefix(prefix[:0], keys.KindRow)) != nil
+	return d.view.Load().shard(id.appendPrefix(prefix[:0], keys.KindRow))
+}
+
+// manyLookups is the number of lookups by key that IsOnlyLookedUp asks for.
+const manyLookups = 100
+
+// IsOnlyLookedUp reports whether a shard has had many lookups by key since the last call, and no scan of its rows.
+func (d *Directory) IsOnlyLookedUp(id ID) bool {
+	s := d.shard(id)
+	if s == nil {
+		return false
+	}
+	lookups, scanned := s.lookups.Swap(0), s.rowsScanned.Swap(false)
+	return lookups >= manyLookups && !scanned
 }
 
 // Shards lists the shards of a group that are in the directory.

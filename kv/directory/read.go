@@ -200,7 +200,9 @@ func (r *Reader) lookUp(key []byte, q *Query, c *rowCopy) (a Answer, err error) 
 	if r.lookedIn, r.scansNewest = s, false; s == nil {
 		return a, nil
 	}
-	s.markUsed()
+	if s.markUsed(); s.lookups.Load() < manyLookups {
+		s.lookups.Add(1)
+	}
 	s.mu.RLock()
 	if s.removed && r.pin == nil {
 		s.mu.RUnlock()
@@ -287,6 +289,9 @@ func (r *Reader) Read(dst []Version, x *Range, q *Query, n int) (_ []Version, st
 		to = x.To[:len(x.To)-1]
 	}
 	t := s.treeOf(x.From)
+	if t == s.rows && !s.rowsScanned.Load() {
+		s.rowsScanned.Store(true)
+	}
 	if x.Filter != nil && !x.Backward && t == s.entries && stored == nil {
 		return s.readByTails(dst, t, x, to, q.At, n), nil, nil
 	}

@@ -27,6 +27,10 @@ type Shard struct {
 	enteredAt uint64
 	// used says that the shard has been read or written since the last tick.
 	used atomic.Bool
+	// lookups counts up to manyLookups, and rowsScanned says that a range of rows has been read. Both are
+	// since the last call of Directory.IsOnlyLookedUp.
+	lookups     atomic.Int32
+	rowsScanned atomic.Bool
 	// missed is the work that readers have done in the store since the shard was last complete.
 	missed atomic.Int64
 	// fruitless counts the searches in the store that have found nothing, since the filter was last built.

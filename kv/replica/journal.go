@@ -21,6 +21,11 @@ func (h *Host) Directory() *directory.Directory { return h.dir }
 // Until then, only the shards that have pages already are in the directory.
 func (h *Host) AllowJournals(allowed func(schema.TableID) bool) { h.journalAllowed.Store(&allowed) }
 
+// IsOnlyLookedUp is directory.Directory.IsOnlyLookedUp for a shard of the group.
+func (g *Group) IsOnlyLookedUp(id schema.ShardID) bool {
+	return g.h.dir.IsOnlyLookedUp(directory.ID{Group: g.id, Shard: id})
+}
+
 // InDirectory reports whether a shard is in the directory.
 func (g *Group) InDirectory(id schema.ShardID) bool {
 	return g.h.dir.Has(directory.ID{Group: g.id, Shard: id})

@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -149,4 +151,40 @@ func TestOldSnapshotOfCachedShard(t *testing.T) {
 	require.Equal(t, rows, rowsOf(seen))
 	e.deleteAll(old, tbl, seen)
 	require.ErrorIs(t, old.Commit(bg), ErrConflict)
+}
+
+// A regular table gets no segment while it is busy with lookups alone.
+func TestLookupsPostponeTheSegment(t *testing.T) {
+	for name, isScanned := range map[string]bool{"until a scan": true, "until they end": false} {
+		t.Run(name, func(t *testing.T) {
+			e, tbl, _ := cachedTable(t, 4096)
+			tx := e.begin(ReadCommitted)
+			rows := scan(t, tx, read.Spec{Table: tbl})
+			e.must(tx.Rollback(bg))
+			lookUp := func() {
+				s := mvcc.NewLiveSeeker(e.data, mvcc.MaxTimestamp)
+				defer s.Close()
+				for i := range 200 {
+					_, _, ok, err := s.NewestAt([]byte(rows[i].locator), mvcc.MaxTimestamp)
+					require.NoError(t, err)
+					require.True(t, ok)
+				}
+			}
+			hasSegmentAfterPass := func(quiet time.Duration) bool {
+				time.Sleep(2 * time.Millisecond) // timestamps count milliseconds
+				for _, g := range e.host.Groups() {
+					e.must(e.db.sealer.Pass(bg, g, quiet, 0))
+				}
+				return e.count(keys.KindSegment) > 0
+			}
+			require.False(t, hasSegmentAfterPass(time.Hour))
+			lookUp()
+			require.False(t, hasSegmentAfterPass(time.Nanosecond))
+			if isScanned {
+				lookUp()
+				e.all(tbl)
+			}
+			require.True(t, hasSegmentAfterPass(time.Nanosecond))
+		})
+	}
 }
