@@ -69,8 +69,9 @@ type Directory struct {
 	demand     demand
 	found      foundVersions
 	readBodies readBodies
-	// rowFileBudget has memory of its own, beside Options.Limit.
+
 	rowFileBudget *rowfile.Budget
+	rowFileMemory rowFileMemory
 	// The cleaner stores a key with more than longChain versions instead of copying it. Each copy has to
 	// find its place among the others, which takes quadratic time.
 	longChain int
@@ -91,8 +92,8 @@ func New(data *store.Store, o Options) *Directory {
 	return d
 }
 
-// defaultLimit leaves a quarter of the cache to blocks, beside the memtables. Without cached index blocks
-// and Bloom filters, each search in the store would read several blocks from every level.
+// defaultLimit leaves a quarter of the cache to blocks and row files, beside the memtables. Without cached
+// index blocks and Bloom filters, each search in the store would read several blocks from every level.
 func defaultLimit(data *store.Store) int64 {
 	cache := data.CacheBytes()
 	return min(max(cache*3/4-data.MemTableLimit(), cache/4), cache/2)
@@ -104,7 +105,7 @@ func (d *Directory) grow(bytes int64) {
 	if size > 0 {
 		size += d.found.bytes.Load()
 	}
-	d.share.Hold(size + d.rowFileBudget.Memory())
+	d.share.Hold(size + d.rowFileMemory.fromBlocks.Load())
 }
 
 // Close returns the Directory's share of the cache.

@@ -47,5 +47,5 @@ func (s *Shard) BeginRowFiles() { s.beginFilling() }
 // RowFileHits returns how many rows have been read from the row files since the last call or tick.
 func (s *Shard) RowFileHits() int { return int(s.rowFileHits.Swap(0)) }
 
-// RowFileBytes returns the memory and the disk space of all row files.
-func (d *Directory) RowFileBytes() int64 { return d.rowFileBudget.Memory() + d.rowFileBudget.Disk() }
+// RowFileMemory returns the memory of all row files.
+func (d *Directory) RowFileMemory() int64 { return d.rowFileBudget.Memory() }

@@ -297,6 +297,7 @@ func (j *Journal) Remove(id schema.ShardID) error {
 	if err := j.Flush(); err != nil || s.damage != nil {
 		return err
 	}
+	s.dropRowFiles() // the eviction would fill them for nothing
 	if s.first < s.next || len(s.untrimmed) > 0 {
 		if err := s.sweepAll(evicting); err != nil || s.damage != nil {
 			return err

@@ -306,5 +306,5 @@ func runHistory(t *testing.T, seed int) {
 	}
 	_, left := m.dir.Usage()
 	require.Zero(t, left)
-	require.Zero(t, m.dir.RowFileBytes())
+	require.Zero(t, m.dir.RowFileBytes()+m.dir.RowFileMemory())
 }

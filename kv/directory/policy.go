@@ -59,6 +59,8 @@ type policy struct {
 	// the ticks since enough rows were read from them.
 	rowsCopied   int64
 	uselessTicks int
+	// rowFileSetbacks is how often the price of filling the row files has doubled.
+	rowFileSetbacks int
 }
 
 // Missed reports work that was done in the store for the shard of a key. written says that a write

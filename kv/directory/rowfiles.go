@@ -3,6 +3,8 @@ package directory
 import (
 	"errors"
 	"log/slog"
+	"sync"
+	"sync/atomic"
 
 	"github.com/dejaq/fasti/kv/internal/rowfile"
 	"github.com/dejaq/fasti/kv/keys"
@@ -19,6 +21,9 @@ const (
 	rowFileMemoryShare, rowFileDiskFactor = 5, 16
 	// minFetched is the number of successful searches below which row files are not filled.
 	minFetched = 256
+	// maxSetbacks bounds how often the price of a filling doubles. It does so twice when row files fail, because
+	// a disk that was too full for them will probably be so again.
+	maxSetbacks = 8
 	// The first filling comes firstFillAdvance times as early as it has been paid for, because a consumer
 	// that has fetched so many rows is likely to go on.
 	firstFillAdvance = 4
@@ -32,6 +37,29 @@ func newRowFileBudget(data *store.Store, o *Options) *rowfile.Budget {
 		MaxMemory: data.CacheBytes() / rowFileMemoryShare, MaxDisk: data.CacheBytes() * rowFileDiskFactor,
 		NewFile: data.NewTempFile, HasSpace: o.HasSpareSpace,
 	}
+}
+
+// RowFileBytes returns the disk space of all row files.
+func (d *Directory) RowFileBytes() int64 { return d.rowFileBudget.Disk() }
+
+// rowFileMemory says where the memory of the hash tables comes from. The block cache gives what it can spare,
+// but keeps an eighth of the store's cache. The rest counts against Options.Limit.
+type rowFileMemory struct {
+	mu         sync.Mutex
+	fromLimit  int64
+	fromBlocks atomic.Int64
+}
+
+// accountRowFiles is called after a hash table may have changed its size.
+func (d *Directory) accountRowFiles() {
+	m := &d.rowFileMemory
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	spare := max(d.data.CacheBytes()*7/8-d.data.MemTableLimit()-d.opts.Limit, 0)
+	size, before := d.rowFileBudget.Memory(), m.fromLimit
+	m.fromLimit = max(size-spare, 0)
+	m.fromBlocks.Store(size - m.fromLimit)
+	d.grow(m.fromLimit - before)
 }
 
 // fetchedRow counts a search in the store that row files would have saved.
@@ -49,7 +77,7 @@ func (s *Shard) planRowFiles() {
 		return
 	}
 	size := s.j.replica.Size(s.id.Shard)
-	cost := size.Rows/keysPerSearch + size.Bytes/bytesPerSearch
+	cost := (size.Rows/keysPerSearch + size.Bytes/bytesPerSearch) << s.policy.rowFileSetbacks
 	if s.rowFiles == nil {
 		cost /= firstFillAdvance
 	}
@@ -128,9 +156,10 @@ func (s *Shard) flushRowFiles(err error) {
 	}
 	if err != nil {
 		s.j.d.opts.Logger.Warn("giving up the row files of a shard", slog.Any("shard", s.id.Shard), slog.Any("error", err))
+		s.policy.rowFileSetbacks = min(s.policy.rowFileSetbacks+2, maxSetbacks)
 		s.dropRowFiles()
 	}
-	s.j.d.grow(0) // the hash table may have another size
+	s.j.d.accountRowFiles()
 }
 
 // tickRowFiles gives up row files that are of little use, or whose disk space may soon be needed.
@@ -142,7 +171,7 @@ func (s *Shard) tickRowFiles() {
 	if p.uselessTicks++; s.rowFileHits.Swap(0)*copiesPerHit > p.rowsCopied {
 		p.uselessTicks = 0
 	}
-	if p.rowsCopied = 0; p.uselessTicks >= settleTicks || !s.j.d.opts.HasSpareSpace() {
+	if p.rowsCopied = 0; p.uselessTicks >= settleTicks || s.rowFiles.IsMostlyGarbage() || !s.j.d.opts.HasSpareSpace() {
 		s.dropRowFiles()
 	}
 }
@@ -157,7 +186,7 @@ func (s *Shard) dropRowFilesLocked() {
 	if s.rowFiles != nil {
 		s.rowFiles.Close()
 		s.rowFiles, s.filling, s.policy.uselessTicks = nil, nil, 0
-		s.j.d.grow(0)
+		s.j.d.accountRowFiles()
 	}
 }
 

@@ -63,6 +63,15 @@ func TestRowFilesAreGivenUp(t *testing.T) {
 		require.Zero(t, m.dir.RowFileBytes())
 		m.lookUp(m.now)
 	})
+	t.Run("the queue drains", func(t *testing.T) {
+		m, s := overflowingQueue(t, 4000)
+		m.lookUp(m.now)
+		require.NoError(t, s.Tick())
+		require.Positive(t, m.dir.RowFileBytes())
+		m.commit(0, 3900, "")
+		require.NoError(t, s.Tick())
+		require.Zero(t, m.dir.RowFileBytes())
+	})
 	t.Run("the disk fills", func(t *testing.T) {
 		m, s := overflowingQueue(t, 600)
 		require.Positive(t, m.dir.RowFileBytes())

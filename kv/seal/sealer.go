@@ -497,7 +497,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		}
 		// The first segment of a regular table is a copy that only scans need. Writing it on every replica
 		// would slow the lookups down.
-		if h == nil && quiet > 0 && !t.Sliced() && g.IsOnlyLookedUp(sh.ID) {
+		if h == nil && quiet > 0 && !t.Sliced() && sh.Rows >= s.opts.SegmentRows && g.IsOnlyLookedUp(sh.ID) {
 			rests = false
 		}
 		if rests && quiet > 0 && t.Stripe() > 0 && isCurrent(t, sh.ID) {

@@ -49,7 +49,7 @@ func (i *Import) isFileFull(adding int) bool {
 		return false
 	}
 	i.unmeasured = 0
-	return i.w.Raw().EstimatedSize() >= tableSizeMax
+	return i.w.Raw().EstimatedSize() >= uint64(i.s.opts.largestTable())
 }
 
 // createScratchFile creates a file that the next Open removes.

@@ -122,9 +122,8 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 		// that shrink by less than 12 % are stored raw anyway.
 		l.Compression = func() *sstable.CompressionProfile { return sstable.FastestCompression }
 	}
-	largest := min(max(o.Cache.bytes/tablesPerCache, tableSizeMin), tableSizeMax)
 	for i := range p.TargetFileSizes {
-		p.TargetFileSizes[i] = min(tableSizeL0<<i, largest)
+		p.TargetFileSizes[i] = min(tableSizeL0<<i, o.largestTable())
 	}
 	p.DisableWAL = true
 	p.L0CompactionThreshold = l0Compact
@@ -143,6 +142,11 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 		p.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
 	}
 	return p, nil
+}
+
+// largestTable returns the size at which a table ends.
+func (o *Options) largestTable() int64 {
+	return min(max(o.Cache.bytes/tablesPerCache, tableSizeMin), tableSizeMax)
 }
 
 // compareKeys is the order of the store.

@@ -110,6 +110,7 @@ func (c *Collector) addReplicas(host *replica.Host) {
 	led := c.gauge("fasti_replica_groups_led", "Groups that this node leads.")
 	leaderless := c.gauge("fasti_replica_groups_leaderless", "Replicas on this node that know no leader of their group.")
 	cache := c.gauge("fasti_shard_cache_bytes", "Memory of the rows and index entries of busy shards.")
+	rowFiles := c.gauge("fasti_row_file_bytes", "Disk space of the temporary copies of rows that do not fit in memory.")
 	c.addReader(func(s *samples) {
 		groups := host.Groups()
 		var numLed, numLeaderless float64
@@ -147,6 +148,7 @@ func (c *Collector) addReplicas(host *replica.Host) {
 		for node, entries := range lagOf {
 			s.add(lag, float64(entries), nodeLabel(node))
 		}
+		s.add(rowFiles, float64(host.Directory().RowFileBytes()))
 		_, cached := host.Directory().Usage()
 		s.add(cache, float64(cached))
 		return nil

@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	// minSlots is the length of the smallest table.
-	minSlots = 512
+	// minSlots and maxSlots bound the length of a table. The owner's commits wait while it is copied, which
+	// must not take longer than some tens of milliseconds.
+	minSlots, maxSlots = 512, 8 << 20
 	// The free space of the disk is checked whenever a file has grown by spaceCheckBytes.
 	spaceCheckBytes = 4 << 20
 )
@@ -50,9 +51,6 @@ func New(b *Budget) *Cache {
 }
 
 func hashOf(key []byte) uint32 { return uint32(xxhash.Sum64(key) >> 32) }
-
-// Len returns the number of rows. Only the owner may call it.
-func (c *Cache) Len() int { return c.table.count }
 
 // Find returns where the row with a key is. The key has no timestamp. Find does not wait for the disk.
 func (c *Cache) Find(key []byte) Location {
@@ -99,7 +97,7 @@ func (c *Cache) Add(storeKey, value []byte) (hasRoom bool) {
 // grow enlarges the table if the budget allows. The steps are small, because memory is what limits the Cache.
 func (c *Cache) grow() bool {
 	more := max(len(c.table.slots)/6, minSlots)
-	if !take(&c.budget.memory, int64(more)*slotBytes, c.budget.MaxMemory) {
+	if len(c.table.slots)+more > maxSlots || !take(&c.budget.memory, int64(more)*slotBytes, c.budget.MaxMemory) {
 		return false
 	}
 	larger := c.table.copyTo(len(c.table.slots)+more, func(slot) bool { return true })
@@ -174,6 +172,18 @@ func (c *Cache) replace(t table, unused int) {
 		f.close()
 	}
 	c.table, c.files[unused] = t, nil
+}
+
+// IsMostlyGarbage reports whether over three quarters of the records are no longer needed. That happens when
+// rows are removed and none are added, so that the files are not replaced.
+func (c *Cache) IsMostlyGarbage() bool {
+	records := 0
+	for _, f := range c.files {
+		if f != nil {
+			records += f.records
+		}
+	}
+	return records > 4*(c.table.count+minSlots)
 }
 
 // Remove forgets the row with a key, which has no timestamp.

@@ -12,7 +12,8 @@
 //
 // A Cache has an old file and a young one, to which it appends. When the young one has more records than the
 // Cache has rows, the old one is deleted with the rows that are still in it, and a new young one begins. In a
-// queue, those rows have been consumed by then. The files thus take up to two and a half times the size of the rows.
+// queue, those rows have been consumed by then. The files of a steady queue thus take up to two and a half times
+// the size of its rows.
 //
 // A file is a sequence of records, each of which begins at a multiple of 8 bytes:
 //
