@@ -52,7 +52,7 @@ type Locked uint8
 
 // The outcomes. Held keys are locked, and the newest version is at or below the check
 // timestamp of their block, or above it: Changed, or Gone if that is a tombstone. With
-// SkipLocked only Held ones are locked.
+// SkipLocked only Held ones are locked, and those that the transaction had locked before.
 const (
 	Held Locked = iota
 	Changed
@@ -132,7 +132,7 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 	mu.Lock()
 	defer mu.Unlock()
 	t := l.locks
-	if t.Has(o, h, r.Apart) {
+	if t.Reuse(o, h, r.Apart) {
 		return true, nil
 	}
 	if t.Kept() >= l.g.h.opts.LocksMax {
@@ -227,17 +227,17 @@ func (l *leader) look(r *LockRequest, o *rowlock.Owner, got []Locked) (err error
 			got[i] = Gone
 		}
 		if r.Wait == SkipLocked {
-			l.unlockKey(o, l.locks.Hash(w))
+			l.giveBackKey(o, l.locks.Hash(w))
 		}
 	}
 	return it.Err()
 }
 
-// unlockKey gives back a key that Lock has just taken.
-func (l *leader) unlockKey(o *rowlock.Owner, h uint64) {
+// giveBackKey releases a key if the request of o has just taken it.
+func (l *leader) giveBackKey(o *rowlock.Owner, h uint64) {
 	l.g.m.mu.Lock()
 	defer l.g.m.mu.Unlock()
-	l.locks.UnlockKey(o, h)
+	l.locks.GiveBack(o, h)
 }
 
 // Unlock releases what a transaction has locked at a level of at least from. It does
@@ -254,15 +254,15 @@ func (g *Group) Unlock(txn TxnID, from uint32) {
 // transaction has at that level.
 func (g *Group) UnlockKeys(r *LockRequest) error {
 	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
 	l := g.leader
-	g.m.mu.Unlock()
 	if l == nil {
 		return nil // the locks are lost with the term
 	}
 	o := &rowlock.Owner{Txn: r.Txn, Strength: r.Strength, Level: r.Level}
 	it := mvcc.ReadWrites(r.Keys)
 	for it.Next() {
-		l.unlockKey(o, l.locks.Hash(&it.Write))
+		l.locks.UnlockKey(o, l.locks.Hash(&it.Write))
 	}
 	return it.Err()
 }

@@ -115,6 +115,10 @@ func TestLock(t *testing.T) {
 	must(Changed, Gone, Held)(lock(b, Update, SkipLocked, 0, "b", "c", "a"))
 	must(Changed, Gone)(lock(a, Update, WaitForLock, 0, "b", "c"))
 
+	// A request at an old snapshot, such as that of a cursor, skips a changed row but leaves its earlier lock.
+	must(Changed)(lock(a, Update, SkipLocked, 0, "b"))
+	must(Skipped)(lock(b, Update, SkipLocked, 0, "b"))
+
 	// What was taken at level 2 goes, and the strength that a key had before stays.
 	must(Held)(lock(b, Update, WaitForLock, 2, "d"))
 	_, err = lock(a, KeyShare, NoWait, 0, "d")

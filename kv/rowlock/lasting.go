@@ -25,15 +25,19 @@ func (t *Table) KeptBy(txn txnid.ID) (n int) {
 // Transactions iterates over the transactions that have taken lasting locks.
 func (t *Table) Transactions() iter.Seq[txnid.ID] { return maps.Keys(t.lasting) }
 
-// Has reports whether o's transaction has locked a key at least as strongly and as long
-// as o wants it, or, apart, exactly so.
-func (t *Table) Has(o *Owner, h uint64, apart bool) bool {
-	return t.Any(h, func(x *Owner) bool {
+// Reuse reports whether o's transaction has locked a key at least as strongly and as long
+// as o wants it, or, apart, exactly so. No other request can give that lock back afterwards.
+func (t *Table) Reuse(o *Owner, h uint64, apart bool) bool {
+	x := t.Find(h, func(x *Owner) bool {
 		if apart {
 			return o.passes(x) && x.Strength == o.Strength && x.Level == o.Level
 		}
 		return o.passes(x) && x.Strength >= o.Strength && x.Level <= o.Level
 	})
+	if x != nil && x.taker != o {
+		x.taker = nil
+	}
+	return x != nil
 }
 
 // firstAtLevel returns the position of the first of a transaction's owners whose level is at least
@@ -53,6 +57,9 @@ func (t *Table) Keep(o *Owner, h uint64) {
 	if i == len(all) || all[i].Level != o.Level {
 		all = slices.Insert(all, i, &Owner{Txn: o.Txn, Session: o.Session, Strength: o.Strength, Hashes: o.Hashes, Lasting: o.Lasting, Level: o.Level, Brief: o.Brief})
 		t.lasting[o.Txn] = all
+	}
+	if all[i].taker != o {
+		all[i].taker, all[i].takenFrom = o, len(all[i].Hashes)
 	}
 	all[i].Hashes = append(all[i].Hashes, h)
 	t.taken++
@@ -80,15 +87,37 @@ func (t *Table) Unlock(txn txnid.ID, from uint32) {
 
 // UnlockKey releases one lasting lock with the transaction, strength and level of o.
 func (t *Table) UnlockKey(o *Owner, h uint64) {
+	if x := t.keeperOf(o); x != nil {
+		x.taker = nil
+		t.unlockFrom(x, 0, h)
+	}
+}
+
+// GiveBack releases a lock that Keep has given to the same o. It does nothing if the transaction had the lock
+// before, or if another of its requests may rely on it. That happens when a repeated request arrives late.
+func (t *Table) GiveBack(o *Owner, h uint64) {
+	if x := t.keeperOf(o); x != nil && x.taker == o {
+		t.unlockFrom(x, x.takenFrom, h)
+	}
+}
+
+// keeperOf returns the owner of the lasting locks with the transaction, strength and level of o, or nil.
+func (t *Table) keeperOf(o *Owner) *Owner {
 	all := t.lasting[o.Txn]
 	for _, x := range all[firstAtLevel(all, o.Level):] {
-		if n := len(x.Hashes); n > 0 && x.Strength == o.Strength && x.Level == o.Level {
-			if i := slices.Index(x.Hashes, h); i >= 0 {
-				x.Hashes = slices.Delete(x.Hashes, i, i+1)
-				t.taken--
-				t.drop(x, h)
-				t.wake(h)
-			}
+		if x.Strength == o.Strength && x.Level == o.Level {
+			return x
 		}
+	}
+	return nil
+}
+
+// unlockFrom releases a lock if x has it at or after a position.
+func (t *Table) unlockFrom(x *Owner, from int, h uint64) {
+	if i := slices.Index(x.Hashes[from:], h); i >= 0 {
+		x.Hashes = slices.Delete(x.Hashes, from+i, from+i+1)
+		t.taken--
+		t.drop(x, h)
+		t.wake(h)
 	}
 }

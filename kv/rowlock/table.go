@@ -62,6 +62,11 @@ type Owner struct {
 	Level   uint32
 	// Brief is closed when the locks of LockRequest.Brief are given back; nil for others.
 	Brief chan struct{}
+
+	// taker is the request that has added the lasting locks from Hashes[takenFrom] on. It is nil once another
+	// request relies on one of them.
+	taker     *Owner
+	takenFrom int
 }
 
 // Outlasts reports whether o can wait for x, who is brief, whatever it does about others.

@@ -73,3 +73,23 @@ func TestReleaseMany(t *testing.T) {
 	require.False(t, shared.Woken)
 	require.True(t, alone.Woken)
 }
+
+// A request gives back only a lock that it has taken itself, and on which no other request relies.
+func TestGiveBack(t *testing.T) {
+	lt := NewTable()
+	request := func() *Owner { return &Owner{Strength: Update, Lasting: true} }
+	earlier, late, next := request(), request(), request()
+	lt.Keep(earlier, 1)
+	require.True(t, lt.Reuse(late, 1, false))
+	lt.Keep(late, 2)
+	lt.Keep(late, 3)
+	lt.GiveBack(late, 1)
+	lt.GiveBack(late, 2)
+	require.Equal(t, 2, lt.Kept())
+	require.False(t, lt.Reuse(late, 2, false))
+
+	require.True(t, lt.Reuse(next, 3, false))
+	lt.Keep(late, 4)
+	lt.GiveBack(late, 3)
+	require.Equal(t, 3, lt.Kept())
+}

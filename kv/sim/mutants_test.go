@@ -464,6 +464,9 @@ var allMutants = []struct {
 	{"a row is locked before its table", provisionalScenarios, []edit{
 		{"kv/txn/keylock_ahead.go", "t.lockWait(false)) != nil {", "t.lockWait(false)) != nil && false {"},
 	}},
+	{"SKIP LOCKED gives back a lock that it has not taken", [2]string{"kv/replica", "TestLock"}, []edit{
+		{"kv/replica/lock.go", "l.locks.GiveBack(o, h)", "l.locks.UnlockKey(o, h)"},
+	}},
 
 	// The rules of a cluster.
 	{"the commit of a dead coordinator is not refused", [2]string{"kv/sim", "TestScenarios"}, []edit{
