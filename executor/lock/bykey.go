@@ -23,9 +23,9 @@ type Keyed struct {
 	IsWritten bool
 }
 
-// ByKey reports whether a whole plan is Keyed. It is not if anything could keep PostgreSQL from waiting
-// for the row, or would have an effect before that wait: another condition, a CHECK constraint, a trigger,
-// or a function with side effects.
+// ByKey reports whether a whole plan is Keyed. It is not if it has another condition, a CHECK constraint, a
+// trigger or a function with side effects. Those could keep PostgreSQL from waiting for the row, or have an
+// effect before that wait. Errors in computing the new values are allowed to come after it.
 func ByKey(plan physical.Node) (k Keyed, ok bool) {
 	var table *schema.Table
 	var input physical.Node

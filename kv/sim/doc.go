@@ -59,7 +59,8 @@
 // defined in docs/commit-protocol.md and in package tso.
 //
 //   - S1: every read returned the newest version at or below its timestamp (I13). A read that came with
-//     its lock, in a transaction that did not commit, may be older but has all acknowledged writes.
+//     its lock, in a transaction that did not commit, may be older but has all writes that were
+//     acknowledged before its statement.
 //   - S2: each version is its predecessor plus one number, so no value that was acknowledged or read
 //     has been lost or overwritten (I6).
 //   - S3: an acknowledged transaction is present at its timestamp in all its groups, a refused one

@@ -51,7 +51,8 @@ type transaction struct {
 	// locks has the rows that it locked without writing them, and the timestamps at which it read them.
 	locks map[key]schema.Timestamp
 	// lockedAhead has the rows that it may have locked and read before it had the timestamp of that read.
-	lockedAhead []key
+	// With each goes the number of transactions that had been acknowledged when the statement began.
+	lockedAhead map[key]int
 	// serializable means that its reads must still hold at its commit.
 	serializable bool
 	// provisional means that it may have read at the very timestamp of the last commit.
@@ -93,10 +94,16 @@ func (h *history) coordinator(last uint64) (ids *replica.TxnIDs, epoch uint64) {
 	return replica.NewTxnIDs(100, h.epochs), h.epochs
 }
 
+func (h *history) acknowledged() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.acked)
+}
+
 func (h *history) begin() *transaction {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	t := &transaction{n: uint32(len(h.txns) + 1), after: len(h.acked), reads: map[key]read{}, locks: map[key]schema.Timestamp{}}
+	t := &transaction{n: uint32(len(h.txns) + 1), after: len(h.acked), reads: map[key]read{}, locks: map[key]schema.Timestamp{}, lockedAhead: map[key]int{}}
 	h.txns = append(h.txns, t)
 	return t
 }
@@ -385,8 +392,9 @@ func (w *world) check() {
 		for k, got := range x.reads {
 			want := w.visible(versions[k], x, k, got)
 			// If such a lock was lost in between, the read may be earlier than its timestamp. The commit then fails.
-			mayHaveLostLock := slices.Contains(x.lockedAhead, k) && x.fate != committed && len(landed[x.n]) == 0
-			if mayHaveLostLock && strings.HasPrefix(want, got.value) && w.hasAcknowledged(x, k, got) {
+			acknowledged, isAhead := x.lockedAhead[k]
+			mayHaveLostLock := isAhead && x.fate != committed && len(landed[x.n]) == 0
+			if mayHaveLostLock && strings.HasPrefix(want, got.value) && w.hasAcknowledged(acknowledged, k, got) {
 				continue
 			}
 			require.True(t, want == got.value, "transaction %d read %v at %d: %x, not %x (S1)", x.n, k, got.at, got.value, want)
@@ -450,16 +458,16 @@ func (w *world) visible(left []version, x *transaction, k key, got read) string 
 		return ""
 	}
 	before := left[0].value[:len(left[0].value)-4]
-	if !w.hasAcknowledged(x, k, got) || !strings.HasPrefix(before, got.value) {
+	if !w.hasAcknowledged(x.after, k, got) || !strings.HasPrefix(before, got.value) {
 		return before
 	}
 	return got.value
 }
 
-// hasAcknowledged reports whether a read has all writes that were acknowledged before its transaction began.
-func (w *world) hasAcknowledged(x *transaction, k key, got read) bool {
+// hasAcknowledged reports whether a read has the writes of the first count acknowledged transactions.
+func (w *world) hasAcknowledged(count int, k key, got read) bool {
 	has := numbers(got.value)
-	return !slices.ContainsFunc(w.acked[:x.after], func(y *transaction) bool {
+	return !slices.ContainsFunc(w.acked[:count], func(y *transaction) bool {
 		return slices.Contains(y.writes, k) && !slices.Contains(has, y.n)
 	})
 }

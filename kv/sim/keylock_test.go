@@ -38,27 +38,27 @@ func (r *runner) beginByKey(k byte) error {
 	if len(r.table.Key) != 1 {
 		return r.x.Statement(r.ctx)
 	}
-	r.t.lockedAhead = append(r.t.lockedAhead, key{row: k})
+	r.t.lockedAhead[key{row: k}] = r.node.w.acknowledged()
 	return txn.StatementByKey(r.ctx, r.x, lock, []vector.Datum{vector.IntDatum(int64(k))})
 }
 
-// writeByKey appends to a row in a transaction block of its own.
-func (w *world) writeByKey(n *node, row byte) (f fate, restarts int) {
+// writeByKey appends to row 1 in a transaction block of its own.
+func (w *world) writeByKey(n *node) (f fate, restarts int) {
 	f = w.transactAt(n, txn.ReadCommitted, true, func(r *runner) (fate, error) {
 		defer func() { restarts = r.restarts }()
 		r.byKey = true
-		return writeRow(row)(r)
+		return writeRow(1)(r)
 	})
 	return f, restarts
 }
 
-// whileWritten starts wait while a transaction of the heir has written a row. That transaction then calls
+// whileWritten starts wait while a transaction of the heir has written row 1. That transaction then calls
 // beforeCommit, and commits.
-func (c troupe) whileWritten(row byte, wait, beforeCommit func()) {
+func (c troupe) whileWritten(wait, beforeCommit func()) {
 	var waiter sync.WaitGroup
 	defer waiter.Wait()
 	c.transactAt(c.heir, txn.ReadCommitted, true, func(r *runner) (fate, error) {
-		if err := r.statement(row, write); err != nil {
+		if err := r.statement(1, write); err != nil {
 			return r.rollBack(err)
 		}
 		waiter.Go(wait)
@@ -72,7 +72,7 @@ func (c troupe) whileWritten(row byte, wait, beforeCommit func()) {
 func (c troupe) busyRow() {
 	for _, n := range []*node{c.leader, c.follower} {
 		f, restarts := committed, 0
-		c.whileWritten(1, func() { f, restarts = c.writeByKey(n, 1) }, func() {})
+		c.whileWritten(func() { f, restarts = c.writeByKey(n) }, func() {})
 		if c.isUndisturbed() {
 			require.Equal(c.t, committed, f)
 			require.Zero(c.t, restarts)
@@ -83,7 +83,7 @@ func (c troupe) busyRow() {
 // It does restart if the catalog has changed during the wait.
 func (c troupe) busyRowAndCatalog() {
 	restarts := 1
-	c.whileWritten(1, func() { _, restarts = c.writeByKey(c.leader, 1) }, func() {
+	c.whileWritten(func() { _, restarts = c.writeByKey(c.leader) }, func() {
 		by, b := c.heir.enterCoordinator()
 		defer by.users.Done()
 		tbl := schema.Table{Namespace: "public", Name: "other", Time: -1, Partitions: 1, Replicas: 1, Columns: c.meta.table.Columns}
@@ -135,7 +135,7 @@ func (c troupe) lockLostBeforeTimestamp() {
 			rival.Go(func() {
 				time.Sleep(10 * time.Millisecond)
 				c.group.Unlock(id, 0)
-				c.writeByKey(c.leader, 1)
+				c.writeByKey(c.leader)
 			})
 			r.byKey = true
 			return writeRow(1)(r)
@@ -152,7 +152,7 @@ func (c troupe) lockedInEarlierTerm() {
 		txn.LockAsRead(r.x, forUpdate)
 		require.NoError(c.t, r.execute(1, lock))
 		require.NoError(c.t, c.group.Transfer(r.ctx, c.heirID))
-		c.writeByKey(c.heir, 1)
+		c.writeByKey(c.heir)
 		return writeRow(2)(r)
 	})
 }
@@ -161,8 +161,8 @@ func (c troupe) lockedInEarlierTerm() {
 func (c troupe) deposedLocker() {
 	outsider := c.outsider()
 	c.newTroupe()
-	c.writeByKey(outsider, 1) // it learns who leads
-	c.whileDeposed(func(c troupe) { c.writeByKey(outsider, 1) })
+	c.writeByKey(outsider) // it learns who leads
+	c.whileDeposed(func(c troupe) { c.writeByKey(outsider) })
 }
 
 // A statement that waits for the lock of its table does not hold its row meanwhile.
@@ -173,7 +173,7 @@ func (c troupe) lockedTable() {
 		if err := r.x.LockTable(r.ctx, r.table.Storage(), tablelock.Exclusive, true); err != nil {
 			return r.rollBack(err)
 		}
-		client.Go(func() { c.writeByKey(c.follower, 1) })
+		client.Go(func() { c.writeByKey(c.follower) })
 		time.Sleep(50 * time.Millisecond)
 		r.x.Timeout = 50 * time.Millisecond
 		return writeRow(1)(r)

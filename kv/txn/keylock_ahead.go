@@ -120,7 +120,9 @@ func (s statement) beginWhileLocking(ctx context.Context, group *route.Group, re
 	switch {
 	case errors.Is(failure, replica.ErrTooManyLocks):
 		return remotescan.LockedRow{}, err // the scan decides whether the statement needs the lock
-	case failure == nil && row.Term == 0:
+	case errors.Is(failure, replica.ErrLocksLost):
+		failure = errors.Join(ErrLost, failure) // the shard is moving
+	case failure == nil && row.Term == 0 && !row.IsRepeated:
 		t.locked = slices.Delete(t.locked, groups, len(t.locked)) // the end of the transaction need not call this group
 	}
 	return row, cmp.Or(err, failure)
