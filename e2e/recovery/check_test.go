@@ -94,7 +94,7 @@ func TestCheck(t *testing.T) {
 		require.NoError(t, err, sql)
 	}
 	s.Stop(t) // brings all into tables
-	name := damage(t, filepath.Join(dir, "data"), bodies[:64])
+	name := damage(t, filepath.Join(dir, "data"), bodies[:64], 1)
 	out, err = runCheck(t, dir)
 	require.Error(t, err)
 	require.Regexp(t, "DAMAGED: "+name+` is damaged in the block of \d+ bytes at \d+: .*checksum`, out)
@@ -120,23 +120,25 @@ func TestCheck(t *testing.T) {
 	}
 
 	s.Stop(t)
-	name = damage(t, filepath.Join(dir, "data"), bodies[64:])
+	// If the row's part has not been released yet, the file has the row twice.
+	name = damage(t, filepath.Join(dir, "data"), bodies[64:], -1)
 	c = fastitest.Start(t, "--data", dir).Connect(t)
 	fails(`SELECT sum(length(body)) FROM sealed`, "sealed", name)
 }
 
-// damage changes a bit of each table file in dir where content stands, and returns the last
-// one's name.
-func damage(t *testing.T, dir string, content []byte) (name string) {
+// damage changes a bit in the first n places where a table file in dir has content, or in all of them if n is -1.
+// It returns the name of the last such file.
+func damage(t *testing.T, dir string, content []byte, n int) (name string) {
+	damaged := bytes.Clone(content)
+	damaged[0] ^= 1
 	tables, err := filepath.Glob(filepath.Join(dir, "*.sst"))
 	require.NoError(t, err)
 	for _, path := range tables {
 		b, err := os.ReadFile(path)
 		require.NoError(t, err)
-		if at := bytes.Index(b, content); at >= 0 {
+		if bytes.Contains(b, content) {
 			name = path
-			b[at] ^= 1
-			require.NoError(t, os.WriteFile(path, b, 0o600))
+			require.NoError(t, os.WriteFile(path, bytes.Replace(b, content, damaged, n), 0o600))
 		}
 	}
 	require.NotEmpty(t, name)
