@@ -108,6 +108,9 @@ func (r *Runner) Translate(err error) error {
 		// An internal deadline. Where it is statement_timeout, WithCause puts that in its place.
 		e = sqlerr.New(sqlerr.CannotConnectNow, "an internal operation timed out").WithDetail("%v", err).
 			WithHint("The server may be overloaded. Try again.")
+	case errors.Is(err, context.Canceled) && r.isHalted():
+		// The halt cancels commits and unlocks shortly before it ends the sessions. No user has asked for that.
+		e = sqlerr.New(sqlerr.CannotConnectNow, "this node is closing its sessions").WithHint("Connect again, and run the transaction again.")
 	case errors.Is(err, context.Canceled):
 		e = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request")
 	case errors.Is(err, replica.ErrUnknown), errors.Is(err, replica.ErrClosed):
@@ -122,6 +125,15 @@ func (r *Runner) Translate(err error) error {
 	return e
 }
 
+func (r *Runner) isHalted() bool {
+	select {
+	case <-r.halted:
+		return true
+	default:
+		return false
+	}
+}
+
 // WithCause returns the reason why ctx has ended in the place of an error that says no more than
 // that it has.
 func (r *Runner) WithCause(ctx context.Context, err error) error {
@@ -133,7 +145,8 @@ func (r *Runner) WithCause(ctx context.Context, err error) error {
 		return err
 	}
 	code := sqlerr.Code(r.Translate(err))
-	if code == sqlerr.QueryCanceled || code == sqlerr.CannotConnectNow && errors.Is(err, context.DeadlineExceeded) {
+	hasEnded := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) && r.isHalted()
+	if code == sqlerr.QueryCanceled || code == sqlerr.CannotConnectNow && hasEnded {
 		return cause
 	}
 	return err

@@ -43,6 +43,20 @@ func TestTranslate(t *testing.T) {
 	}
 }
 
+// A node that has lost its cluster cancels its own work. The client must try again, as for any lost node.
+func TestTranslateAfterHalt(t *testing.T) {
+	halted := make(chan struct{})
+	close(halted)
+	r := &Runner{values: &value.Settings{}, halted: halted}
+	require.Equal(t, sqlerr.CannotConnectNow, sqlerr.Code(r.Translate(context.Canceled)))
+	require.Equal(t, sqlerr.TransactionResolutionUnknown, sqlerr.Code(r.Translate(fmt.Errorf("%w: %w", txn.ErrUnknown, context.Canceled))))
+
+	shutdown := sqlerr.New(sqlerr.AdminShutdown, "terminating connection due to administrator command")
+	ctx, cancel := context.WithCancelCause(t.Context())
+	cancel(shutdown)
+	require.Equal(t, error(shutdown), r.WithCause(ctx, context.Canceled))
+}
+
 // What only says that a context has ended becomes the reason for that; other errors stay.
 func TestBecause(t *testing.T) {
 	timeout := sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to statement timeout")

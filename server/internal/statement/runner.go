@@ -81,6 +81,8 @@ type Runner struct {
 	several bool
 	// running is the context of the message or statement at work: reading and planning end with it.
 	running context.Context
+	// halted is closed when the coordinator gives up its work; see txn.DB.Halt.
+	halted <-chan struct{}
 	// due is when statement_timeout ends the statement whose messages come; zero before the first.
 	due time.Time
 
@@ -133,6 +135,7 @@ type Replies interface {
 // role, the database and the client, and shows the session in pg_stat_activity.
 func NewRunner(e *Engine, h Host, st pgwire.Startup, database, role *schema.Object) (*Runner, error) {
 	r := &Runner{
+		halted: e.DB.Halted().Done(),
 		Engine: e, host: h, user: st.User, pid: st.PID, server: st.Server, database: database.Name, databaseID: database.ID,
 		assumed: map[string]schema.ObjectID{role.Name: role.ID},
 		Vars:    e.Settings.NewVariables(),
