@@ -14,7 +14,7 @@ import (
 	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
-// TestKillDuringRewrite kills the server while ALTER TABLE writes 100,000 rows anew, and
+// TestKillDuringRewrite kills the server while ALTER TABLE rewrites 100,000 rows, and
 // when it was acknowledged: the table is the old one or the new one with all its rows and
 // its index, and no shard of the other is left.
 func TestKillDuringRewrite(t *testing.T) {
