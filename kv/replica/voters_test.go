@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -119,14 +120,13 @@ func (n *network) leader(t testing.TB) (id uint64, x *node) {
 func (n *network) equal(t testing.TB) {
 	_, l := n.leader(t)
 	want := l.g(1).Info().Applied
-	var first []string
 	for id, x := range n.nodes {
 		eventually(t, fmt.Sprintf("node %d at %d", id, want), func() bool { return x.g(1).Info().Applied >= want })
-		if got := dump(t, x.data, 1); first == nil {
-			first = got
-		} else {
-			require.Equal(t, first, got, "node %d", id)
+		// Each replica collects garbage in the background, and records for itself how far it has come.
+		for tries := 0; tries < 6000 && !slices.Equal(dump(t, l.data, 1), dump(t, x.data, 1)); tries++ {
+			time.Sleep(5 * time.Millisecond)
 		}
+		require.Equal(t, dump(t, l.data, 1), dump(t, x.data, 1), "node %d", id)
 	}
 }
 
@@ -372,6 +372,7 @@ func TestLearner(t *testing.T) {
 	_, err := l.g(1).Collect(ctx, Horizons{All: oracle.now()})
 	require.NoError(t, err)
 	eventually(t, "one version at the learner", func() bool { return len(x.versions(1)) == 1 })
+	n.equal(t) // a learner that stopped in the middle of its collection would never record the end of it
 
 	n.stop(2)
 	for i := range 50 {
