@@ -272,6 +272,8 @@ func (c *fragmentCluster) testFails(t *testing.T) {
 	awaitFragments(t, victim, 2)
 
 	victim.Kill()
+	// A statement waits only five seconds for a leader, and elections can take longer on a busy machine.
+	fastitest.AwaitValue(t, c.gateway.DSN(), "SELECT count(*)::text FROM reading", fmt.Sprint(readingRows))
 	c.lines(t, "SELECT pg_advisory_unlock(1)")
 	got := 1
 	for rows.Next() {
