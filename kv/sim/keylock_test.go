@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -181,4 +182,49 @@ func (c troupe) lockedTable() {
 	if c.isUndisturbed() {
 		require.Equal(c.t, committed, f)
 	}
+}
+
+// The first copy of a request arrives after the second has found no row, and locks a row that has been
+// inserted meanwhile. The end of the transaction releases that lock.
+func (c troupe) lateLockRequest() {
+	const row = 32
+	c.net.delayNext("site.lock-row")
+	c.transactAt(c.follower, txn.ReadCommitted, true, func(r *runner) (fate, error) {
+		err := r.beginByKey(row)
+		c.transactAt(c.heir, txn.ReadCommitted, true, writeRow(row))
+		time.Sleep(lateBy)
+		return r.rollBack(err)
+	})
+	f := c.transactAt(c.heir, txn.ReadCommitted, true, func(r *runner) (fate, error) {
+		r.x.Timeout = 50 * time.Millisecond // the sweeper would take longer to find the lock
+		return writeRow(row)(r)
+	})
+	if c.isUndisturbed() {
+		require.Equal(c.t, committed, f)
+	}
+}
+
+// A row whose shard a move has closed cannot be locked. The client gets the error that asks it to try again.
+func (c troupe) movingRow() {
+	c.transactAt(c.follower, txn.ReadCommitted, true, func(r *runner) (fate, error) {
+		roles := c.leader.up().roles
+		id, _, err := roles.oracle.Now(r.ctx, 1)
+		require.NoError(c.t, err)
+		move := &replica.Move{ID: id, Phase: replica.MoveSending}
+		for _, shard := range roles.cluster.View().AllShards(r.table.Storage()) {
+			move.Shards = append(move.Shards, shard.ID)
+		}
+		require.NoError(c.t, c.group.BeginMove(r.ctx, move))
+		export, err := c.group.Export(r.ctx, id)
+		require.NoError(c.t, err)
+		_, err = export.CloseShards(r.ctx)
+		require.NoError(c.t, errors.Join(err, export.Close()))
+
+		failure := r.beginByKey(1)
+		if c.isUndisturbed() {
+			require.ErrorIs(c.t, failure, txn.ErrLost)
+			require.NoError(c.t, c.group.EndMove(r.ctx, id, true, 0))
+		}
+		return r.rollBack(failure)
+	})
 }

@@ -464,6 +464,12 @@ var allMutants = []struct {
 	{"a row is locked before its table", provisionalScenarios, []edit{
 		{"kv/txn/keylock_ahead.go", "t.lockWait(false)) != nil {", "t.lockWait(false)) != nil && false {"},
 	}},
+	{"a transaction forgets that an earlier copy of its request may hold a lock", provisionalScenarios, []edit{
+		{"kv/txn/keylock_ahead.go", " && !row.IsRepeated:", ":"},
+	}},
+	{"a lock in a moving shard fails with an internal error", provisionalScenarios, []edit{
+		{"kv/txn/keylock_ahead.go", "failure = errors.Join(ErrLost, failure)", "_ = failure"},
+	}},
 	{"SKIP LOCKED gives back a lock that it has not taken", [2]string{"kv/replica", "TestLock"}, []edit{
 		{"kv/replica/lock.go", "l.locks.GiveBack(o, h)", "l.locks.UnlockKey(o, h)"},
 	}},

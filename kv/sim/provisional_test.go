@@ -166,7 +166,8 @@ func TestProvisionalScenarios(t *testing.T) {
 			troupe.seesLastCommit, troupe.preparedCommit, troupe.lateRequest, troupe.failureAfterCommit, troupe.newTerm,
 			troupe.sharedBatches, troupe.deposedLeader, troupe.deposedSite, troupe.deposedManager, troupe.changedCatalog,
 			troupe.lateQuery, troupe.busyRow, troupe.busyRowAndCatalog, troupe.missingRow, troupe.lockLostBeforeTimestamp,
-			troupe.lockedInEarlierTerm, troupe.deposedLocker, troupe.lockedTable, troupe.changedShards,
+			troupe.lockedInEarlierTerm, troupe.deposedLocker, troupe.lockedTable, troupe.lateLockRequest, troupe.movingRow,
+			troupe.changedShards,
 		} {
 			scenario(w.newTroupe())
 		}
