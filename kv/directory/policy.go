@@ -67,13 +67,14 @@ type policy struct {
 // has caused it.
 func (d *Directory) Missed(key []byte, work int, written bool) {
 	if s := d.view.Load().shard(key); s != nil {
-		s.miss(work)
+		s.Missed(work)
 	} else if id := idOf(key); d.demand.add(id, int64(work), written) && d.opts.Wanted != nil {
 		d.opts.Wanted(id)
 	}
 }
 
-func (s *Shard) miss(work int) {
+// Missed counts work in the store towards loading the shard.
+func (s *Shard) Missed(work int) {
 	// Looking at the shard again each time the work has doubled is often enough.
 	if now := s.missed.Add(int64(work)); now >= minWork && now^(now-int64(work)) > now-int64(work) {
 		s.wake()

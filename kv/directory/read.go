@@ -219,7 +219,7 @@ func (r *Reader) lookUp(key []byte, q *Query, c *rowCopy) (a Answer, err error) 
 	case a.Version.hasBody && !q.HeadsOnly:
 		err = r.refresh(&r.bodies, s)
 	case a.Version.ts == 0 && s.needsStore(q) && s.filter.mayHave(key):
-		if s.miss(SeekWork); c != nil {
+		if s.Missed(SeekWork); c != nil {
 			if *c = s.findCopy(key); c.Found() {
 				return a, nil
 			}

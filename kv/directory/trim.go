@@ -225,7 +225,7 @@ func (s *Shard) deleteStored(top ref) (deleted int, err error) {
 	if !s.filter.mayHave(newest.key()) {
 		return 0, nil
 	}
-	s.miss(SeekWork) // a follower has no readers, so only this makes it load the shard
+	s.Missed(SeekWork) // a follower has no readers that would make it load the shard
 	it, err := j.iter()
 	if err != nil {
 		return 0, err

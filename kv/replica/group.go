@@ -111,7 +111,7 @@ func openGroup(h *Host, id schema.GroupID, boot *raftlog.Batch, replica uint64, 
 	if err := g.m.openJournal(h.dir); err != nil {
 		return nil, errors.Join(err, g.m.close())
 	}
-	g.m.clock, g.m.movesBegun = &h.commits, &h.movesBegun
+	g.m.clock, g.m.movesBegun, g.m.serving = &h.commits, &h.movesBegun, &g.serving
 	g.m.told = func() { signal(h.collectable) }
 	g.log.FinishInstall(boot, g.m.applied, g.m.appliedTerm)
 	if g.m.members != nil {

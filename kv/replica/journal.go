@@ -137,5 +137,11 @@ func (m *machine) addToJournal(j *directory.Shard, s *shard, w *mvcc.Write, ts s
 		// The directory does the work of the row cache and the suffix tracker.
 		s.addUntold, s.addUnnoted = max(s.addUntold, ts), true
 	}
+	// The leader has searched for this key to check it, and such searches make it load the shard. A follower
+	// counts them too. If it loaded the shard later, it would have to search the store for each row that
+	// has arrived until then, when that row is deleted.
+	if ok && w.Check == mvcc.Absent && !w.Index && s.id.Start == 0 && m.serving != nil && m.serving.Load() == 0 {
+		j.Missed(directory.SeekWork)
+	}
 	return ok, err
 }

@@ -2,10 +2,13 @@ package replica
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
@@ -27,6 +30,36 @@ func (n *node) removeShard(g int) {
 	j.Lock()
 	defer j.Unlock()
 	require.NoError(n.t, j.Remove(sh(1, 0)))
+}
+
+// A follower loads a shard that only gets new rows, although it checks none of their keys.
+func TestFollowerLoadsForInserts(t *testing.T) {
+	const storedRows, rowBytes = 2000, 500
+	n, oracle := &network{nodes: map[uint64]*node{}, apart: map[uint64]bool{}}, newTestOracle()
+	leader, follower := n.start(t, store.MemFS(), oracle, 1, 1), n.start(t, store.MemFS(), oracle, 2)
+	defer n.stop(1)
+	defer n.stop(2)
+	require.NoError(t, leader.g(1).Change(ctx, Members{Voters: []uint64{1}, Learners: []uint64{2}}))
+	leader.openShards(0, 1)
+	add := func(prefix string, count int) {
+		var rows []write
+		for i := range count {
+			rows = append(rows, insert(fmt.Sprintf("%s%04d", prefix, i), strings.Repeat("x", rowBytes)))
+		}
+		applied := func() bool { return follower.g(1).Info().Applied >= leader.g(1).Info().Applied }
+		leader.mustCommit(1, rows...)
+		eventually(t, "the follower has the rows", applied)
+	}
+	isLoaded := func() bool { _, size := follower.Directory().Usage(); return size >= storedRows*rowBytes }
+
+	add("stored", storedRows)
+	// This work is enough to admit the shard, but not to load it.
+	follower.AllowJournals(func(schema.TableID) bool { return true })
+	follower.Directory().Missed(keys.AppendRowPrefix(nil, 1, sh(1, 0)), 16*directory.SeekWork, true)
+	eventually(t, "the shard is in the directory", func() bool { return follower.g(1).InDirectory(sh(1, 0)) })
+	require.False(t, isLoaded())
+	add("new", storedRows/10)
+	eventually(t, "the follower has loaded the shard", isLoaded)
 }
 
 // Index entries are written without locks, so an entry's deletion can be applied before the

@@ -49,6 +49,8 @@ type machine struct {
 	prepGone func(TxnID)
 	// told is called after a cmdCollect; it must not block.
 	told func()
+	// serving is the Group's term as the leader, or 0. It is nil in a machine without a Host.
+	serving *atomic.Uint64
 	// closing ends an apply that takes seconds.
 	closing atomic.Bool
 	gaps    *mvcc.Gaps           // the host's; nil for none
