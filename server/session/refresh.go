@@ -6,7 +6,6 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/internal/statement"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/function"
 )
 
@@ -39,17 +38,4 @@ func (f refreshFunctions) Manage(q *op.Context, sig *function.Signature, argType
 
 func errRestricted(sig *function.Signature) error {
 	return statement.ErrRestrictedOperation("call " + sig.Name)
-}
-
-// checkRestrictedUtility refuses the utility statements whose effects would outlast a refresh.
-func checkRestrictedUtility(st *statement.Statement) error {
-	switch tree := st.AST.(type) {
-	case *ast.Prepare, *ast.Deallocate, *ast.Discard, *ast.Listen:
-		return statement.ErrRestrictedOperation("execute " + commandOf(st))
-	case *ast.Declare:
-		if tree.Hold {
-			return statement.ErrRestrictedOperation("create a cursor WITH HOLD")
-		}
-	}
-	return nil
 }

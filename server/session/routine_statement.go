@@ -152,11 +152,6 @@ func errNotVolatile(command string) error {
 // another way than a plan does.
 func (f frameRunner) runUtility(st *statement.Statement, vars udf.Variables, each routine.RowFunc) (result routine.Result, err error) {
 	s := f.s
-	if f.Rules().Restricted {
-		if err := checkRestrictedUtility(st); err != nil {
-			return result, err
-		}
-	}
 	switch tree := st.AST.(type) {
 	case *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release:
 		if f.Rules().IsSQL {
@@ -180,6 +175,9 @@ func (f frameRunner) runUtility(st *statement.Statement, vars udf.Variables, eac
 	case *ast.SetTransaction: // must not begin the transaction, which it may follow COMMIT to set up
 		return routine.Result{Tag: "SET"}, s.SetTransaction(f.Context(), tree)
 	case *ast.Declare:
+		if tree.Hold && f.Rules().Restricted {
+			return result, statement.ErrRestrictedOperation("create a cursor WITH HOLD")
+		}
 		return routine.Result{Tag: "DECLARE CURSOR"}, f.declare(st, tree, vars)
 	case *ast.Execute:
 		return f.executePrepared(tree, each)

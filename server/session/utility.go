@@ -18,32 +18,40 @@ import (
 
 // utility runs a statement that is not planned. ok is false for one that is. A
 // tag of "" has been sent already.
+//
+// Each case has all that is special about its statement. One that looks up names without a snapshot
+// calls SyncCatalog first, and one that leaves something in the session calls checkUnrestricted.
 func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.Writer) (tag string, ok bool, err error) {
-	if statement.ReadsCatalogEarly(p.statement.AST) {
-		if err := s.SyncCatalog(ctx); err != nil {
-			return "", true, err
-		}
-	}
 	switch st := p.statement.AST.(type) {
 	case *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.SetTransaction:
 		tag, err = s.Control(ctx, st)
 	case *ast.Do:
 		tag, err = "DO", s.doStatement(ctx, p, st, last)
 	case *ast.SetVar:
-		tag, err = s.set(p, st)
+		tag, err = s.set(ctx, p, st)
 	case *ast.Show:
 		tag, err = "", s.show(st, p, w)
 	case *ast.Discard:
-		tag, err = s.discard(ctx, st)
+		if err = s.checkUnrestricted(p); err == nil {
+			tag, err = s.discard(ctx, st)
+		}
 	case *ast.Extension:
-		tag, err = maintenance.Extension(s.Runner, st)
+		if err = s.SyncCatalog(ctx); err == nil {
+			tag, err = maintenance.Extension(s.Runner, st)
+		}
 	case *ast.SetConstraints:
-		s.WarnOutsideBlock("SET CONSTRAINTS")
-		tag, err = "SET CONSTRAINTS", s.SetConstraints(ctx, st)
+		if err = s.SyncCatalog(ctx); err == nil {
+			s.WarnOutsideBlock("SET CONSTRAINTS")
+			tag, err = "SET CONSTRAINTS", s.SetConstraints(ctx, st)
+		}
 	case *ast.LockTable:
-		tag, err = "LOCK TABLE", maintenance.LockTable(ctx, s.Runner, st)
+		if err = s.SyncCatalog(ctx); err == nil {
+			tag, err = "LOCK TABLE", maintenance.LockTable(ctx, s.Runner, st)
+		}
 	case *ast.Prepare:
-		tag, err = "PREPARE", s.prepareStatement(p, st)
+		if err = s.checkUnrestricted(p); err == nil {
+			tag, err = "PREPARE", s.prepareStatement(ctx, p, st)
+		}
 	case *ast.CreateTable:
 		if st.Execute == nil {
 			return "", false, nil
@@ -52,9 +60,13 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 	case *ast.Execute:
 		tag, err = "", s.executeStatement(ctx, p, st, last, w)
 	case *ast.Deallocate:
-		tag, err = s.deallocate(st)
+		if err = s.checkUnrestricted(p); err == nil {
+			tag, err = s.deallocate(st)
+		}
 	case *ast.Explain:
-		tag, err = "", s.explain(ctx, p, st, last, w)
+		if err = s.SyncCatalog(ctx); err == nil {
+			tag, err = "", s.explain(ctx, p, st, last, w)
+		}
 	case *ast.Copy:
 		if run := func() error { return s.copy(ctx, p, st, last, w) }; st.From {
 			err = run() // the client sends its rows once
@@ -70,9 +82,13 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 	case *ast.Close:
 		tag, err = s.closeStatement(p, st)
 	case *ast.Vacuum:
-		tag, err = maintenance.Vacuum(ctx, s.Runner, st)
+		if err = s.SyncCatalog(ctx); err == nil {
+			tag, err = maintenance.Vacuum(ctx, s.Runner, st)
+		}
 	case *ast.Listen:
-		tag, err = "LISTEN", s.Notifications.Listen(st.Channel)
+		if err = s.checkUnrestricted(p); err == nil {
+			tag, err = "LISTEN", s.Notifications.Listen(st.Channel)
+		}
 	case *ast.Unlisten:
 		tag, err = "UNLISTEN", s.Notifications.Unlisten(st.Channel)
 	case *ast.Notify:
@@ -87,7 +103,21 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 	return tag, true, err
 }
 
-func (s *Session) set(p *portal, st *ast.SetVar) (string, error) {
+// checkUnrestricted refuses a statement inside a function that REFRESH MATERIALIZED VIEW has called. The
+// view's owner wrote that function, so its effects must not outlast the refresh.
+func (s *Session) checkUnrestricted(p *portal) error {
+	if s.Routines.IsRestricted() {
+		return statement.ErrRestrictedOperation("execute " + commandOf(p.statement))
+	}
+	return nil
+}
+
+func (s *Session) set(ctx context.Context, p *portal, st *ast.SetVar) (string, error) {
+	if st.Name == "role" || st.Name == "session_authorization" {
+		if err := s.SyncCatalog(ctx); err != nil {
+			return "", err
+		}
+	}
 	scope := settings.Session
 	if st.Local {
 		s.WarnOutsideBlock("SET LOCAL")
@@ -189,7 +219,10 @@ func (s *Session) discard(ctx context.Context, st *ast.Discard) (string, error) 
 }
 
 // prepareStatement is PREPARE.
-func (s *Session) prepareStatement(p *portal, st *ast.Prepare) error {
+func (s *Session) prepareStatement(ctx context.Context, p *portal, st *ast.Prepare) error {
+	if err := s.SyncCatalog(ctx); err != nil {
+		return err
+	}
 	if s.Prepared.Lookup(st.Name) != nil {
 		return sqlerr.New(sqlerr.DuplicatePreparedStatement, "prepared statement %q already exists", st.Name)
 	}

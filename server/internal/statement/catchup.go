@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/planner/privilege"
-	"github.com/dejaq/fasti/sql/ast"
 )
 
 // A node's copy of the catalog may lag behind a change that another node has acknowledged. Taking a
@@ -39,18 +38,6 @@ func (r *Runner) Plan(st *Statement) (p *Plan, err error) {
 		return nil, err
 	}
 	return r.planStatement(st)
-}
-
-// ReadsCatalogEarly reports whether a utility statement uses the catalog before, or without, taking
-// a snapshot. COPY does too, but sees to that itself.
-func ReadsCatalogEarly(stmt ast.Stmt) bool {
-	switch stmt := stmt.(type) {
-	case *ast.SetVar:
-		return stmt.Name == "role" || stmt.Name == "session_authorization"
-	case *ast.LockTable, *ast.Prepare, *ast.Explain, *ast.Vacuum, *ast.SetConstraints, *ast.Extension:
-		return true
-	}
-	return false
 }
 
 // adoptSnapshot lets a new plan read the snapshot that was taken for its predecessor, if the catalog has
