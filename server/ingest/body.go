@@ -10,7 +10,7 @@ import (
 
 	"github.com/golang/snappy"
 
-	"github.com/dejaq/fasti/server/ingest/point"
+	"github.com/dejaq/fasti/server/point"
 	"github.com/dejaq/fasti/server/prom/sample"
 )
 

@@ -51,7 +51,7 @@ func TestBodyRefusals(t *testing.T) {
 		memory := reservation{total: &total, limit: maxMemory}
 		_, err := readBody(httptest.NewRequest(http.MethodPost, "/write", c.body), c.encoding, nil, &memory)
 		require.Error(t, err, name)
-		require.Equal(t, c.status, asRefusal(err).status, name)
+		require.Equal(t, c.status, asRefusal(err).Status, name)
 		memory.release()
 		require.Equal(t, c.inUse, total.Load(), name)
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dejaq/fasti/server/ingest/point"
+	"github.com/dejaq/fasti/server/point"
 )
 
 // discardedHeader lists the parts of a request that were not stored, although it may have succeeded.

@@ -15,8 +15,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dejaq/fasti/server/ingest/load"
-	"github.com/dejaq/fasti/server/ingest/point"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/point"
 	"github.com/dejaq/fasti/server/prom/store"
 )
 

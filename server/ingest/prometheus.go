@@ -101,8 +101,8 @@ func (h *Handler) serveOTLP(ctx context.Context, w http.ResponseWriter, r *http.
 	status, object, message := http.StatusOK, map[string]any{}, []byte(nil)
 	if err != nil {
 		refused := asRefusal(err)
-		refused.setHeaders(w.Header())
-		status, object["message"], message = refused.status, refused.message, field(nil, 2, refused.message)
+		setRefusalHeaders(w.Header(), refused)
+		status, object["message"], message = refused.Status, refused.Message, field(nil, 2, refused.Message)
 	} else if o.rejected > 0 || o.discarded != "" {
 		// Without rejected points, OTLP's clients take the message as a warning.
 		text := o.reasons

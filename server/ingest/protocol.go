@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dejaq/fasti/server/ingest/point"
+	"github.com/dejaq/fasti/server/point"
 )
 
 // format says how to read the body of one request.

@@ -5,60 +5,37 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"net/url"
 	"time"
 
+	"github.com/dejaq/fasti/server/prom/readapi"
 	"github.com/dejaq/fasti/server/prom/store"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 const (
-	// QueryTimeout bounds a read request under /prometheus, including its wait for other queries.
-	QueryTimeout = 2 * time.Minute
 	// maxQueries bounds the read requests that run concurrently. Further requests wait.
 	maxQueries = 8
 	// maxFormBytes bounds the body of a read request.
 	maxFormBytes = 2 << 20
 )
 
-// QueryAPI answers the read routes under /prometheus/api/v1. server/prom/query implements it.
-type QueryAPI interface {
-	Answer(context.Context, Query) (Answer, error)
-}
-
-// Query is a read request of a client that has logged in.
-type Query struct {
-	// Route is the rest of the path, such as "query_range".
-	Route  string
-	Params url.Values
-	Reader *store.Reader
-	// Reserve charges memory to the request until its answer is sent.
-	Reserve func(bytes int) error
-}
-
-// Answer writes the JSON of a successful Query. It is called after the Reader is closed, so that a
-// slow client does not hold a snapshot.
-type Answer func(io.Writer) error
-
-// Refuse gives an error of a QueryAPI an HTTP status. An error that comes from the Query's Reader or
-// Reserve keeps its own.
-func Refuse(status int, err error) error {
-	_, hasStatus := errors.AsType[*refusal](err)
-	if _, isSQL := errors.AsType[*sqlerr.Error](err); isSQL || hasStatus {
-		return err
-	}
-	return &refusal{status, err.Error()}
-}
+// These names let a program implement node.Options.PromQL.
+type (
+	// QueryAPI answers the read routes under /prometheus/api/v1. server/prom/query implements it.
+	QueryAPI = readapi.API
+	// Query is a read request of a client that has logged in.
+	Query = readapi.Query
+	// Answer writes the JSON of a successful Query.
+	Answer = readapi.Answer
+)
 
 func (h *Handler) serveQuery(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), QueryTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), readapi.Timeout)
 	defer cancel()
 	// Setting a deadline fails only for a test's recorder.
 	controller := http.NewResponseController(w)
-	_ = controller.SetReadDeadline(time.Now().Add(2 * QueryTimeout))
-	_ = controller.SetWriteDeadline(time.Now().Add(2 * QueryTimeout))
+	_ = controller.SetReadDeadline(time.Now().Add(2 * readapi.Timeout))
+	_ = controller.SetWriteDeadline(time.Now().Add(2 * readapi.Timeout))
 	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
 	memory := reservation{total: &h.queryMemory, limit: h.opts.MaxMemory, advice: "select fewer samples, or build shorter labels"}
 	defer memory.release()
@@ -70,9 +47,9 @@ func (h *Handler) serveQuery(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	refused, kind := asRefusal(err), "bad_data"
-	switch refused.status {
+	switch refused.Status {
 	case http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
-		refused.status, kind = http.StatusUnprocessableEntity, "execution"
+		refused.Status, kind = http.StatusUnprocessableEntity, "execution"
 	case http.StatusNotFound:
 		kind = "not_found"
 	case http.StatusServiceUnavailable:
@@ -80,8 +57,8 @@ func (h *Handler) serveQuery(w http.ResponseWriter, r *http.Request) {
 			kind = "timeout"
 		}
 	}
-	refused.setHeaders(w.Header())
-	respondJSON(w, refused.status, map[string]any{"status": "error", "errorType": kind, "error": refused.message})
+	setRefusalHeaders(w.Header(), refused)
+	respondJSON(w, refused.Status, map[string]any{"status": "error", "errorType": kind, "error": refused.Message})
 }
 
 func (h *Handler) query(ctx context.Context, r *http.Request, memory *reservation) (answer Answer, err error) {

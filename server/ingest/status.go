@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/dejaq/fasti/server/prom/readapi"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -13,15 +14,10 @@ import (
 const versionHeader, influxVersion = "X-Influxdb-Version", "1.8-fasti"
 
 // refusal is an error that has its HTTP status.
-type refusal struct {
-	status  int
-	message string
-}
+type refusal = readapi.Refusal
 
-func (r *refusal) Error() string { return r.message }
-
-func (r *refusal) setHeaders(header http.Header) {
-	switch r.status {
+func setRefusalHeaders(header http.Header, r *refusal) {
+	switch r.Status {
 	case http.StatusUnauthorized:
 		header.Set("WWW-Authenticate", `Basic realm="fasti", charset="UTF-8"`)
 	case http.StatusServiceUnavailable:
@@ -30,7 +26,7 @@ func (r *refusal) setHeaders(header http.Header) {
 }
 
 func refuse(status int, format string, args ...any) error {
-	return &refusal{status, fmt.Sprintf(format, args...)}
+	return &refusal{Status: status, Message: fmt.Sprintf(format, args...)}
 }
 
 func errNotReady() error {
@@ -45,13 +41,13 @@ func asRefusal(err error) *refusal {
 	e, ok := errors.AsType[*sqlerr.Error](err)
 	switch {
 	case !ok:
-		return &refusal{http.StatusServiceUnavailable, err.Error()}
+		return &refusal{Status: http.StatusServiceUnavailable, Message: err.Error()}
 	case e.Code == sqlerr.InvalidPassword || e.Code == sqlerr.InvalidAuthorization:
-		return &refusal{http.StatusUnauthorized, e.Message}
+		return &refusal{Status: http.StatusUnauthorized, Message: e.Message}
 	case e.Code == sqlerr.InsufficientPrivilege:
-		return &refusal{http.StatusForbidden, e.Message}
+		return &refusal{Status: http.StatusForbidden, Message: e.Message}
 	}
-	return &refusal{http.StatusServiceUnavailable, fmt.Sprintf("%s (SQLSTATE %s)", e.Message, e.Code)}
+	return &refusal{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf("%s (SQLSTATE %s)", e.Message, e.Code)}
 }
 
 // respond answers a request and returns the status.
@@ -63,9 +59,9 @@ func respond(w http.ResponseWriter, err error) int {
 		return http.StatusNoContent
 	}
 	r := asRefusal(err)
-	r.setHeaders(header)
+	setRefusalHeaders(header, r)
 	code := "invalid"
-	switch r.status {
+	switch r.Status {
 	case http.StatusUnauthorized:
 		code = "unauthorized"
 	case http.StatusForbidden:
@@ -82,8 +78,8 @@ func respond(w http.ResponseWriter, err error) int {
 		code = "unavailable"
 	}
 	// Clients of InfluxDB 1 read "error", and those of InfluxDB 2 read "code" and "message".
-	respondJSON(w, r.status, map[string]any{"error": r.message, "code": code, "message": r.message})
-	return r.status
+	respondJSON(w, r.Status, map[string]any{"error": r.Message, "code": code, "message": r.Message})
+	return r.Status
 }
 
 func respondJSON(w http.ResponseWriter, status int, body map[string]any) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/server/ingest/point"
+	"github.com/dejaq/fasti/server/point"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/ingest/point"
+	"github.com/dejaq/fasti/server/point"
 )
 
 // This file handles the primary keys and defaults of tables that users have created.

@@ -8,7 +8,7 @@ import (
 	"github.com/dejaq/fasti/kv/decimal"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/server/ingest/point"
+	"github.com/dejaq/fasti/server/point"
 )
 
 // splitTime splits nanoseconds into microseconds and a remainder that is never negative.

@@ -16,7 +16,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/privilege"
-	"github.com/dejaq/fasti/server/ingest/point"
+	"github.com/dejaq/fasti/server/point"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )

@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/prometheus/prometheus/storage"
 
-	"github.com/dejaq/fasti/server/ingest"
+	"github.com/dejaq/fasti/server/prom/readapi"
 	"github.com/dejaq/fasti/server/prom/sample"
 	"github.com/dejaq/fasti/server/prom/store"
 )
@@ -34,13 +34,13 @@ const (
 	maxAnnotations = 10
 )
 
-// API is an ingest.QueryAPI. It is safe for concurrent use.
+// API is a readapi.API. It is safe for concurrent use.
 type API struct{ engine *promql.Engine }
 
 // New returns an API.
 func New() *API {
 	return &API{promql.NewEngine(promql.EngineOpts{
-		MaxSamples: maxSamples, Timeout: ingest.QueryTimeout, EnableAtModifier: true, EnableNegativeOffset: true,
+		MaxSamples: maxSamples, Timeout: readapi.Timeout, EnableAtModifier: true, EnableNegativeOffset: true,
 		// No cost limit is set, but only this mode makes the engine notice a cancellation within a series.
 		EnableQueryCost:          true,
 		NoStepSubqueryIntervalFn: func(int64) int64 { return subqueryStep.Milliseconds() },
@@ -56,10 +56,10 @@ type request struct {
 	reserve func(bytes int) error
 }
 
-// Answer implements ingest.QueryAPI.
-func (a *API) Answer(ctx context.Context, q ingest.Query) (ingest.Answer, error) {
+// Answer implements readapi.API.
+func (a *API) Answer(ctx context.Context, q readapi.Query) (readapi.Answer, error) {
 	r := &request{params: params{Values: q.Params}, engine: a.engine, reader: q.Reader, reserve: q.Reserve}
-	timeout := min(r.duration("timeout", ingest.QueryTimeout), ingest.QueryTimeout)
+	timeout := min(r.duration("timeout", readapi.Timeout), readapi.Timeout)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := r.route(ctx, q.Route)
@@ -70,10 +70,10 @@ func (a *API) Answer(ctx context.Context, q ingest.Query) (ingest.Answer, error)
 		return nil, fmt.Errorf("the query exceeds its time limit of %v: %w", timeout, context.DeadlineExceeded)
 	}
 	if _, ok := errors.AsType[badData](err); ok {
-		return nil, ingest.Refuse(http.StatusBadRequest, err)
+		return nil, readapi.Refuse(http.StatusBadRequest, err)
 	}
 	if _, ok := errors.AsType[limitError](err); ok {
-		return nil, ingest.Refuse(http.StatusUnprocessableEntity, err)
+		return nil, readapi.Refuse(http.StatusUnprocessableEntity, err)
 	}
 	return nil, err
 }
@@ -101,7 +101,7 @@ func (r *request) route(ctx context.Context, route string) error {
 	if name, hasSuffix := strings.CutSuffix(name, "/values"); hasPrefix && hasSuffix && name != "" {
 		return r.listLabels(ctx, model.UnescapeName(name, model.ValueEncodingEscaping))
 	}
-	return ingest.Refuse(http.StatusNotFound, fmt.Errorf("the route %.100q is not supported", route))
+	return readapi.Refuse(http.StatusNotFound, fmt.Errorf("the route %.100q is not supported", route))
 }
 
 // prepare returns nil after it has set r.err.
@@ -150,7 +150,7 @@ func (r *request) evaluate(ctx context.Context, isRange bool) error {
 		return limitError(fmt.Sprintf("the query exceeds the limit of %d samples in its results", maxSamples))
 	}
 	if err := cmp.Or(context.Cause(ctx), result.Err); err != nil {
-		return ingest.Refuse(http.StatusUnprocessableEntity, err)
+		return readapi.Refuse(http.StatusUnprocessableEntity, err)
 	}
 	r.warnings, r.infos = result.Warnings.AsStrings(r.Get("query"), maxAnnotations, maxAnnotations)
 	switch v := result.Value.(type) {

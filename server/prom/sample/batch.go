@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/dejaq/fasti/server/ingest/point"
+	"github.com/dejaq/fasti/server/point"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/dejaq/fasti/server/ingest/point"
+	"github.com/dejaq/fasti/server/point"
 )
 
 const (
