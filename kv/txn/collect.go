@@ -28,6 +28,8 @@ type readers struct {
 	// released, nor below floor, which was taken after the catalog had these definitions.
 	released, floor schema.Timestamp
 	definitions     int64
+	// recent has the values of newest at the last two calls of horizon, the older one first.
+	recent [2]schema.Timestamp
 }
 
 // enter holds for t what it may read from now on. A transaction that has written keeps
@@ -92,7 +94,7 @@ func (r *readers) horizon() schema.Timestamp {
 	for t := range r.open {
 		at = min(at, t.hold)
 	}
-	r.released = max(r.released, at)
+	r.released, r.recent = max(r.released, at), [2]schema.Timestamp{r.recent[1], r.newest}
 	return at
 }
 
@@ -182,11 +184,15 @@ func (db *DB) ledGroups() []*replica.Group {
 	return slices.DeleteFunc(db.opts.Host.Groups(), func(g *replica.Group) bool { return g.Serving() == 0 })
 }
 
-// holdFrom makes t hold the lowest timestamp that is at or above ts and has not been released, and returns it.
+// holdFrom makes t hold a timestamp that is at or above ts and has not been released, and returns it.
+//
+// A low one is best, because a read then need not wait for the commits in flight. But if each statement took
+// the lowest, overlapping statements would pass the same timestamp on, and no garbage would ever be collected.
+// So it is at least what was the newest a moment ago.
 func (r *readers) holdFrom(t *Txn, ts schema.Timestamp) schema.Timestamp {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	t.hold = max(ts, r.released)
+	t.hold = max(ts, r.released, r.recent[0])
 	r.newest, r.open[t] = max(r.newest, t.hold), struct{}{}
 	return t.hold
 }

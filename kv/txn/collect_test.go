@@ -161,3 +161,21 @@ func TestCollectParts(t *testing.T) {
 	collect(0, 9)
 	require.ElementsMatch(t, rows[20:29], e.all(tbl))
 }
+
+// Provisional statements that overlap without a pause do not hold the horizon back, although each would
+// be content with an old timestamp.
+func TestOverlappingStatementsReleaseHorizon(t *testing.T) {
+	r := readers{open: map[*Txn]struct{}{}}
+	running := new(Txn)
+	r.holdFrom(running, 1)
+	for now := schema.Timestamp(10); now < 30; now++ {
+		r.lift(now)
+		next := new(Txn)
+		at := r.holdFrom(next, 1)
+		require.Less(t, at, now, "it would wait for the commits in flight")
+		r.leave(running)
+		running = next
+		require.Equal(t, at, r.horizon())
+	}
+	require.GreaterOrEqual(t, r.horizon(), schema.Timestamp(27))
+}
