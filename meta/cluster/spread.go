@@ -194,6 +194,22 @@ type load struct {
 
 func newLoad(v *View) *load { return &load{v, map[schema.GroupID]int{}, map[schema.NodeID]int{}} }
 
+// onReplicas returns how many replicas of the counted things are on the nodes that have a replica of g.
+func (l *load) onReplicas(g *Group) (sum int) {
+	for id, count := range l.byGroup {
+		other := l.view.Group(id)
+		if other == nil {
+			continue
+		}
+		for _, r := range g.Replicas {
+			if _, ok := other.ReplicaOn(r.Node); ok {
+				sum += count
+			}
+		}
+	}
+	return sum
+}
+
 func (l *load) add(g schema.GroupID) {
 	l.byGroup[g]++
 	l.byNode[l.view.Leader(g)]++
@@ -261,14 +277,15 @@ func (s *spreader) choose(e *runEdit, p placement, full *Group) (schema.GroupID,
 		node := v.Leader(g.ID)
 		leader := v.Node(node)
 		// Earlier entries take precedence. The partitions of a run are written at the same time,
-		// so they are kept apart before the table as a whole is evened out.
+		// so they are kept apart before the table as a whole is evened out. That goes for their
+		// followers too, because a follower has about half as much work with a write as its leader.
 		cost := []float64{
 			float64(bit(!g.HasMajority(v.Up))), // its last reported leader may well be up
 			float64(bit(v.FullNode(g.ID) != 0)),
 			float64(bit(leader == nil || leader.Down || leader.State != NodeActive)),
 			float64(overlap(v, g, full)),
 			float64(run.byNode[node]), float64(s.load.byNode[node]),
-			float64(run.byGroup[g.ID]), float64(s.load.byGroup[g.ID]),
+			float64(run.byGroup[g.ID]), float64(run.onReplicas(g)), float64(s.load.byGroup[g.ID]),
 			score(g.ID, p, 1),
 		}
 		if best == noGroup || slices.Compare(cost, bestCost) < 0 {

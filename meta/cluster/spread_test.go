@@ -88,6 +88,36 @@ func TestSpreadRuns(t *testing.T) {
 	}
 }
 
+// Groups 1 to 5 have their followers on the next two nodes, and the others on nodes 1 and 2.
+func TestSpreadFollowersOfPartitions(t *testing.T) {
+	w := newWorld(t)
+	w.grow(t)
+	for id := schema.GroupID(1); id <= 8; id++ {
+		leader := schema.NodeID(id)
+		nodes := []schema.NodeID{leader, leader%5 + 1, (leader+1)%5 + 1}
+		if id > 5 {
+			leader -= 3
+			nodes = []schema.NodeID{leader, 1, 2}
+		}
+		g := &Group{ID: id, Generation: 3}
+		for _, node := range nodes {
+			g.Replicas = append(g.Replicas, Replica{ID: schema.ReplicaID(3, node), Node: node})
+		}
+		require.NoError(t, w.SetGroups(t.Context(), []*Group{g}))
+		require.NoError(t, w.ReportGroup(t.Context(), &GroupStatus{Group: id, Leader: leader, Term: 3}))
+	}
+	for i := range 20 {
+		table, replicas := w.sliced(t, fmt.Sprint("t", i), 5), map[schema.NodeID]int{}
+		for partition := range uint16(5) {
+			for _, r := range w.View().Group(w.create(t, table, schema.ShardID{Partition: partition})).Replicas {
+				replicas[r.Node]++
+			}
+		}
+		require.Equal(t, []int{1, 1, 1, 1, 1}, w.shardsByLeader(table))
+		require.Less(t, slices.Max(slices.Collect(maps.Values(replicas))), 5, "%v", replicas)
+	}
+}
+
 func TestSpreadOverflow(t *testing.T) {
 	w := newWorld(t)
 	w.grow(t)
