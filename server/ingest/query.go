@@ -29,6 +29,12 @@ type (
 	Answer = readapi.Answer
 )
 
+// QueryTimeout is readapi.Timeout.
+const QueryTimeout = readapi.Timeout
+
+// Refuse is readapi.Refuse.
+func Refuse(status int, err error) error { return readapi.Refuse(status, err) }
+
 func (h *Handler) serveQuery(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), readapi.Timeout)
 	defer cancel()
