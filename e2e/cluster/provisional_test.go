@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"io"
+	"math"
 	"strings"
 	"testing"
 
@@ -106,4 +107,55 @@ func testProvisional(t *testing.T, c *fastitest.Cluster) {
 		x.run("RESET ROLE")
 	}
 	s[0].run("DROP TABLE tasks")
+}
+
+// A statement that stays in one partition runs on that partition's leader. One that does not must still see
+// the last commit of every partition.
+func testOnePartition(t *testing.T, c *fastitest.Cluster) {
+	s := connectAll(t, c)
+	s[0].run(`CREATE TABLE hot (bucket int, id int, due int, n int, PRIMARY KEY (bucket, id))
+			WITH (partitions = 3, partition_by = 'bucket', partition_stripe = 1);
+		CREATE INDEX ON hot (bucket, due); INSERT INTO hot SELECT mod(i, 3), i / 3, i, 0 FROM generate_series(0, 2999) i; ANALYZE hot`)
+	gateway, node := s[len(s)-1], c.Nodes[len(s)-1]
+	requests := func() float64 {
+		return node.Metric(t, fastitest.Streams) + node.Metric(t, `fasti_rpc_requests_total{kind="call"}`)
+	}
+	for _, sql := range []string{
+		"INSERT INTO hot VALUES (1, 5000, -1, 0), (4, 5000, 0, 0) ON CONFLICT DO NOTHING",
+		"INSERT INTO hot VALUES (1, 5000, -1, 0) ON CONFLICT (bucket, id) DO UPDATE SET n = hot.n + 1",
+		"UPDATE hot SET n = n + 1 WHERE (bucket, id) IN (SELECT bucket, id FROM hot WHERE bucket = 1 AND due < 0 ORDER BY due LIMIT 5 FOR UPDATE SKIP LOCKED)",
+		"DELETE FROM hot USING unnest(ARRAY[5000, 5001], ARRAY[1, 1]) AS done (id, n) WHERE bucket = 1 AND hot.id = done.id AND hot.n = done.n",
+	} {
+		// A statement that the gateway runs itself needs at least a read and a commit. The first runs may be
+		// such statements, and the gateway's heartbeats count too.
+		fewest := math.Inf(1)
+		for try := 0; try < 200 && fewest > 1; try++ {
+			s[0].run("DELETE FROM hot WHERE id = 5000 AND bucket = 4; INSERT INTO hot VALUES (1, 5000, -1, 1) ON CONFLICT (bucket, id) DO UPDATE SET n = 1")
+			before := requests()
+			gateway.run("%s", sql)
+			fewest = min(fewest, requests()-before)
+		}
+		require.InDelta(t, 1, fewest, 0, sql)
+	}
+	s[0].run("DELETE FROM hot WHERE id >= 1000")
+
+	n := 0
+	for round := range 6 {
+		for i, x := range s {
+			bucket, other := (round+i)%3, s[(i+1)%len(s)]
+			x.run("UPDATE hot SET n = n + 1 WHERE bucket = %d AND id = 0", bucket)
+			n++
+			require.Equal(t, fmt.Sprint(n), other.run("SELECT sum(n) FROM hot WHERE bucket IN (0, 1, 2) AND id = 0"))
+			// These buckets share a partition, but the scan asks all groups.
+			require.Equal(t, x.run("SELECT n FROM hot WHERE bucket = %d AND id = 0", bucket),
+				other.run("SELECT sum(n) FROM hot WHERE bucket IN (%d, %d) AND id < 1", bucket, bucket+3))
+
+			// A row moves to a key that another node has just freed in another partition.
+			id, target := 1+n, (bucket+1)%3
+			x.run("DELETE FROM hot WHERE bucket = %d AND id = %d", target, id)
+			require.Equal(t, fmt.Sprint(target), other.run("UPDATE hot SET bucket = %d WHERE bucket = %d AND id = %d RETURNING bucket", target, bucket, id))
+			require.Equal(t, "0", x.run("SELECT count(*) FROM hot WHERE bucket = %d AND id = %d", bucket, id))
+		}
+	}
+	s[0].run("DROP TABLE hot")
 }

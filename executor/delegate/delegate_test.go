@@ -129,7 +129,14 @@ func TestResult(t *testing.T) {
 func FuzzMessages(f *testing.F) {
 	f.Add(encodedResult())
 	f.Add(encodeJob("v", physical.Encode(lookup(keyedTable(1))), true))
+	f.Add(physical.Encode(&physical.Delete{Table: partitionedTable(1), Input: lookup(partitionedTable(1))}))
 	f.Fuzz(func(_ *testing.T, message []byte) {
+		// A damaged plan within a job would not get past its hash.
+		if n, err := physical.Decode(message); err == nil {
+			if p := Analyze(n); p != nil {
+				p.FootprintOf([]vector.Datum{vector.IntDatum(1)})
+			}
+		}
 		_, _ = decodeResult(message)
 		_, _ = newSite().Open(message)
 	})

@@ -8,6 +8,9 @@
 // what a fragment gets too: no triggers, foreign keys, sequences, system tables or user-defined functions.
 // The same plans may run provisionally on their own node, because running one twice leaves no trace.
 //
+// Package txn also asks that all rows which the statement may read are in one group. For a table with
+// partitions, that depends on the parameters of each run (partition.go).
+//
 // # Messages
 //
 //	job      protocol, version, SHA-256 of the encoded plan, that plan or nothing, the options of

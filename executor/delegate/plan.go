@@ -32,8 +32,12 @@ type planHash = [sha256.Size]byte
 // Plan is a plan that may run provisionally, with what its coordinator has learned from earlier runs.
 // It belongs to one session at a time.
 type Plan struct {
+	// Footprint holds for every run. FootprintOf may know more.
 	Footprint txn.Footprint
 	node      physical.Node
+	// tables has the table of each node, and partitionValues is nil unless a run may stay in one partition.
+	tables          []*schema.Table
+	partitionValues *partitionValues
 	// staysHere is set if the plan must not be delegated.
 	staysHere bool
 	// hash is zero until the plan has been sent.
@@ -61,6 +65,9 @@ func Analyze(n physical.Node) *Plan {
 	})
 	if !isPortable {
 		return nil
+	}
+	if p.Footprint.Reads {
+		p.partitionValues = findPartitionValues(n, p.tables, p.Footprint.Written)
 	}
 	return p
 }
@@ -113,10 +120,12 @@ func (p *Plan) add(n physical.Node) bool {
 func (p *Plan) reads(t *schema.Table, columns []int) bool {
 	p.Footprint.Reads = true
 	p.Footprint.Add(t, false)
+	p.tables = append(p.tables, t)
 	return t.Temporary == 0 && !slices.ContainsFunc(columns, func(c int) bool { return c < physical.LocatorColumn })
 }
 
 func (p *Plan) writes(t *schema.Table, triggers *physical.Triggers) bool {
 	p.Footprint.Add(t, true)
+	p.tables = append(p.tables, t)
 	return t.Temporary == 0 && triggers == nil && len(t.Triggers)+len(t.ForeignKeys) == 0 && !t.MayBeReferenced() && t.Partitioning == nil
 }

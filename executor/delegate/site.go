@@ -159,7 +159,7 @@ func (s *Site) keep(p *sitePlan, o *operators) {
 	p.idle, s.idle = append(p.idle, o), s.idle+1
 }
 
-func (j *job) Footprint() *txn.Footprint { return &j.plan.Footprint }
+func (j *job) Footprint() *txn.Footprint { return j.plan.FootprintOf(j.options.Params) }
 
 func (j *job) Run(ctx context.Context, t *txn.Txn, dst []byte) ([]byte, error) {
 	resources, began := j.site.Resources, time.Now()

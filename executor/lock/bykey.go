@@ -55,7 +55,7 @@ func ByKey(plan physical.Node) (k Keyed, ok bool) {
 // key, or if it takes more than constants and parameters to compute it.
 func (k *Keyed) Key(params []vector.Datum, zone *time.Location) []vector.Datum {
 	eval := physical.Evaluator{
-		Compute: func(e expr.Expr) (vector.Datum, bool) { return plainValue(e, params) },
+		Compute: func(e expr.Expr) (vector.Datum, bool) { return logical.PlainValue(e, params) },
 		Zone:    func() *time.Location { return zone },
 	}
 	ranges := span.Ranges(k.Scan.KeySpans, keys.FormatOf(k.Scan.Table, nil), &eval, 0)
@@ -63,22 +63,6 @@ func (k *Keyed) Key(params []vector.Datum, zone *time.Location) []vector.Datum {
 		return nil
 	}
 	return ranges[0].Equal
-}
-
-func plainValue(e expr.Expr, params []vector.Datum) (_ vector.Datum, ok bool) {
-	switch e := e.(type) {
-	case expr.Const:
-		return e.Value, true
-	case expr.Param:
-		if e.N <= len(params) {
-			return params[e.N-1], true
-		}
-	case expr.Call:
-		if logical.WidensInteger(e) {
-			return plainValue(e.Args[0], params)
-		}
-	}
-	return vector.Datum{}, false
 }
 
 func belowProjects(n physical.Node) physical.Node {

@@ -43,7 +43,18 @@ type Footprint struct {
 	// Reads is false for a plan that only inserts rows, and may leave their keys to its commit.
 	Reads bool
 
+	// narrowed, unless it is 0, is a regular table of which the statement uses only the rows of one partition.
+	narrowed  schema.TableID
+	partition uint16
+
 	home atomic.Pointer[home]
+}
+
+// InPartition returns the footprint of a run that depends on, locks and writes only those rows of a regular table
+// which belong to one partition. The caller must be sure of that, because the statement's timestamp may be too
+// low for any other. Its scans may still visit other partitions, if they drop all rows from there.
+func (f *Footprint) InPartition(storage schema.TableID, partition uint16) *Footprint {
+	return &Footprint{Storages: f.Storages, Written: f.Written, Reads: f.Reads, narrowed: storage, partition: partition}
 }
 
 // Add notes that the plan uses a table.
@@ -70,7 +81,7 @@ func (f *Footprint) shardsRev(v *cluster.View) (rev int64) {
 	return rev
 }
 
-// group returns the group that has all shards of the tables, or the system group if there is none.
+// group returns the group that has all shards which the statement may use, or the system group if there is none.
 func (f *Footprint) group(v *cluster.View) schema.GroupID {
 	rev := f.shardsRev(v)
 	if h := f.home.Load(); h != nil && h.shardsRev == rev {
@@ -78,7 +89,7 @@ func (f *Footprint) group(v *cluster.View) schema.GroupID {
 	}
 	h := &home{shardsRev: rev}
 	for i, id := range f.Storages {
-		groups := v.AllGroups(id)
+		groups := v.GroupsOf(id, func(shard schema.ShardID) bool { return id != f.narrowed || shard.Partition == f.partition })
 		if len(groups) != 1 || i > 0 && groups[0] != h.group {
 			h.group = schema.SystemGroup
 			break

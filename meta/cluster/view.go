@@ -217,10 +217,16 @@ func (v *View) AllShards(table schema.TableID) []schema.Shard {
 }
 
 // AllGroups returns the groups of AllShards in order, without listing the shards.
-func (v *View) AllGroups(table schema.TableID) (groups []schema.GroupID) {
+func (v *View) AllGroups(table schema.TableID) []schema.GroupID {
+	return v.GroupsOf(table, func(schema.ShardID) bool { return true })
+}
+
+// GroupsOf is AllGroups for some partitions. isWanted must not depend on the start of a shard, because
+// it is not called for every slice.
+func (v *View) GroupsOf(table schema.TableID, isWanted func(schema.ShardID) bool) (groups []schema.GroupID) {
 	for r := range cmp.Or(v.tables.get(table), &tableShards{}).runs {
 		for s := range r.shards.patterns {
-			if i, found := slices.BinarySearch(groups, s.Group); !found {
+			if i, found := slices.BinarySearch(groups, s.Group); !found && isWanted(s.ID) {
 				groups = slices.Insert(groups, i, s.Group)
 			}
 		}

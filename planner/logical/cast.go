@@ -1,6 +1,7 @@
 package logical
 
 import (
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
@@ -73,4 +74,21 @@ func IsInteger(t types.ID) bool { return t == types.Int2 || t == types.Int4 || t
 func WidensInteger(c expr.Call) bool {
 	sig := function.ByID(c.Func)
 	return sig != nil && sig.Kind == function.Cast && IsInteger(sig.Args[0]) && IsInteger(c.T.ID) && sig.Args[0] < c.T.ID
+}
+
+// PlainValue returns the value of a constant or of a parameter, also if it is widened to a larger integer.
+func PlainValue(e expr.Expr, params []vector.Datum) (_ vector.Datum, ok bool) {
+	switch e := e.(type) {
+	case expr.Const:
+		return e.Value, true
+	case expr.Param:
+		if e.N >= 1 && e.N <= len(params) {
+			return params[e.N-1], true
+		}
+	case expr.Call:
+		if WidensInteger(e) {
+			return PlainValue(e.Args[0], params)
+		}
+	}
+	return vector.Datum{}, false
 }

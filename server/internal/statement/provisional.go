@@ -57,7 +57,7 @@ func (r *Runner) beginAutocommit(ctx context.Context, t *txn.Txn, p *Plan) (err 
 		if x := r.provisionalPlan(p); x != nil {
 			// The site commits before this node has encoded the rows, so a conversion must not be able to fail.
 			mayDelegate := x.MayDelegate() && r.Vars.Values().Pushdown && (!p.Writes || p.Fields == nil || r.Vars.Values().ClientEncoding == nil)
-			f.isDelegated, err = txn.BeginProvisional(ctx, t, p.definitions, &x.Footprint, mayDelegate)
+			f.isDelegated, err = txn.BeginProvisional(ctx, t, p.definitions, x.FootprintOf(f.params), mayDelegate)
 			return err
 		}
 	}
