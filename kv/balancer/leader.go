@@ -156,6 +156,7 @@ func (a *Agent) changeMembers(ctx context.Context, l *leadership, desc *cluster.
 
 // handOver gives the group to another replica, preferably at a moment when no transaction holds locks.
 func (a *Agent) handOver(ctx context.Context, l *leadership, to uint64) error {
+	l.group.PrepareTransfer(ctx)
 	for end := time.Now().Add(lockWait); l.group.HasLocks() && time.Now().Before(end); {
 		if !sleep(ctx, 2*time.Millisecond) {
 			return ctx.Err()

@@ -59,6 +59,7 @@ type Directory struct {
 	// filterBytes is the part of bytes that filters take. Eviction cannot free it, so Shard.bytes lacks it.
 	filterBytes atomic.Int64
 	view        atomic.Pointer[view]
+	appended    atomic.Int64 // the bytes in the journals of append-only shards
 	// clock orders the changes of the store and the creation of iterators (J3).
 	clock atomic.Uint64
 	wake  chan struct{} // asks Run to look for work
@@ -75,6 +76,7 @@ type Directory struct {
 	// The cleaner stores a key with more than longChain versions instead of copying it. Each copy has to
 	// find its place among the others, which takes quadratic time.
 	longChain int
+	maxSlack  int64 // tests lower it
 }
 
 // New returns an empty Directory. Readers find it through the store, until New is called again for that store.
@@ -84,7 +86,7 @@ func New(data *store.Store, o Options) *Directory {
 	if o.HasSpareSpace == nil {
 		o.HasSpareSpace = data.HasSpareSpace
 	}
-	d := &Directory{opts: o, data: data, wake: make(chan struct{}, 1), pins: map[*pin]struct{}{}, longChain: defaultLongChain}
+	d := &Directory{opts: o, data: data, wake: make(chan struct{}, 1), pins: map[*pin]struct{}{}, longChain: defaultLongChain, maxSlack: defaultMaxSlack}
 	d.rowFileBudget = newRowFileBudget(data, &o)
 	d.share, _ = data.Share()
 	d.view.Store(noShards)

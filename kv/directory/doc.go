@@ -3,7 +3,7 @@
 // A queue writes seven versions of each message and its index entry, and all of them are soon
 // garbage. Under their own keys, Pebble would sort, flush, compact and delete each one. So a busy
 // shard has a journal instead: each log entry appends one page with all its versions. Pages are
-// read only when a replica opens. Readers use the directory, which is a pair of B+trees for each shard.
+// read only to rebuild the directory, which is a pair of B+trees for each shard. Readers use those trees.
 //
 // # Where a version is
 //
@@ -27,6 +27,16 @@
 //     of its rows in temporary files (rowfiles.go).
 //
 // policy.go decides which shards enter the directory, and when each of these runs.
+//
+// # Followers
+//
+// Keeping the trees takes half of a follower's time, and nobody reads them. So the leader of a queue sends
+// checkpoints through the log. A checkpoint names a timestamp, the cut, and lists the versions at or
+// below it that are still live (checkpoint.go). A follower stores those, and deletes the pages that have
+// no version above the cut (follow.go). Its shard is append-only: it has no trees, and gets no maintenance.
+//
+// The follower rebuilds the trees when it is elected or read, and whenever it cannot go on without
+// them (appendonly.go). An append-only shard looks like any other in the store.
 //
 // # Format 1
 //
@@ -64,10 +74,12 @@
 //   - J7: a shard's filter has each key with a stored version. A key enters it before it leaves memory.
 //   - J8: a row in the row files is the newest version of its key, and is stored. A key leaves them when it
 //     gets another version, and enters them only while it is being evicted or is not in memory.
+//   - J9: an append-only shard gets its commits in the order of their timestamps, so J2 holds without a
+//     look at memory. It deletes pages only after it has applied all pieces of one checkpoint.
 //
 // # Concurrency
 //
 // Whoever changes a shard holds the lock of its group's Journal, and may read the shard without
-// another lock. The order of locks is Journal, Directory, Shard. Keys and values that are returned
+// another lock. A reader takes that lock only to rebuild an append-only shard. The order of locks is Journal, Directory, Shard. Keys and values that are returned
 // from memory never change.
 package directory

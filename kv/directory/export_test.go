@@ -14,7 +14,7 @@ func (s *Shard) Begin(mode int, share float64) {
 // Step does one step of maintenance, and reports whether there is more to do.
 func (s *Shard) Step() (bool, error) {
 	err := s.step()
-	return s.sweep != nil || s.loading != nil || s.building != nil || s.filling != nil, err
+	return s.sweep != nil || s.loading != nil || s.building != nil || s.filling != nil || s.appendOnly != nil && s.appendOnly.isRebuilding, err
 }
 
 // Tick lets ten seconds pass.
@@ -49,3 +49,12 @@ func (s *Shard) RowFileHits() int { return int(s.rowFileHits.Swap(0)) }
 
 // RowFileMemory returns the memory of all row files.
 func (d *Directory) RowFileMemory() int64 { return d.rowFileBudget.Memory() }
+
+// SetSlack makes journals short, and checkpoints frequent.
+func (d *Directory) SetSlack(bytes int64) { d.maxSlack = bytes }
+
+// IsAppendOnly reports whether the shard has to be rebuilt before it can be read.
+func (s *Shard) IsAppendOnly() bool { return s.appendOnly != nil }
+
+// EndPauses lets the shard take part in checkpoints although it has just been rebuilt, or has had a late commit.
+func (s *Shard) EndPauses() { s.policy.inMemoryUntil, s.policy.lateUntil = 0, 0 }

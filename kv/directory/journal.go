@@ -55,7 +55,8 @@ type Journal struct {
 	written []*Shard // those with an unfinished page
 	added   int      // versions since the last Flush
 	closed  bool
-	corrupt atomic.Int32 // the number of such shards
+	// corrupt and appendOnly are the numbers of such shards.
+	corrupt, appendOnly atomic.Int32
 
 	batch  *store.Batch    // nil while nothing waits
 	it     *store.Iterator // nil until it is needed; apply closes it
@@ -117,6 +118,15 @@ func (j *Journal) discard() {
 // If ok is false, the shard has left the directory, and the caller stores the version itself.
 func (s *Shard) Add(w *Write) (ok bool, err error) {
 	j := s.j
+	if w.TS < s.newest {
+		// The newer versions of the key have to follow a late commit, and only memory can tell them (J2).
+		s.policy.lateUntil = s.next + uint64(s.appendLimit())
+		if s.appendOnly != nil {
+			if err := s.rebuildAll(); err != nil {
+				return false, err
+			}
+		}
+	}
 	if w.TS < s.newestStored && s.damage == nil && s.hasNewerStored(w) {
 		// Index entries are written without locks, so an entry's deletion can be applied before the
 		// two-phase commit that has created it. In memory, the entry would hide that tombstone (J1).
@@ -130,7 +140,9 @@ func (s *Shard) Add(w *Write) (ok bool, err error) {
 	j.added++
 	long := !w.Index && len(w.Value) >= longRow
 	var top ref
-	if w.TS < s.newest || long && !w.Insert {
+	if s.appendOnly != nil {
+		s.newest, s.newestJournaled = w.TS, w.TS
+	} else if w.TS < s.newest || long && !w.Insert {
 		j.key = s.appendKey(j.key[:0], w)
 		if x := s.treeOf(j.key).get(j.key); x != nil {
 			top = *x
@@ -274,12 +286,13 @@ func (j *Journal) writePages(shards ...*Shard) error {
 			s.storeChanged()
 			s.mu.Unlock()
 		}
-		if s.damage == nil {
+		if s.damage == nil && s.appendOnly == nil {
 			if err := s.index(p.data, s.next); err != nil {
 				return err
 			}
 		}
 		s.next += uint64(len(p.data) + p.bodyBytes)
+		s.addMark(s.next)
 		if s.page = (pageWriter{}); cap(p.data) <= keptBuffer {
 			s.page.data = p.data[:0]
 		}
@@ -294,7 +307,7 @@ func (j *Journal) Remove(id schema.ShardID) error {
 	if s == nil {
 		return nil
 	}
-	if err := j.Flush(); err != nil || s.damage != nil {
+	if err := s.rebuildAll(); err != nil || s.damage != nil {
 		return err
 	}
 	s.dropRowFiles() // the eviction would fill them for nothing
@@ -308,6 +321,9 @@ func (j *Journal) Remove(id schema.ShardID) error {
 }
 
 func (j *Journal) remove(s *Shard, b *store.Batch) error {
+	if s.appendOnly != nil {
+		s.makeUnreadable(store.ErrReplaced) // an open snapshot cannot have the shard rebuilt any more
+	}
 	if err := j.d.remove(s, b); err != nil {
 		return err
 	}
@@ -389,6 +405,7 @@ func (s *Shard) makeUnreadable(err error) {
 	s.page, s.sweep, s.loading = pageWriter{}, nil, nil
 	s.mu.Lock()
 	s.damage = err
+	s.endAppendOnly()
 	s.clear()
 	s.mu.Unlock()
 	s.account()

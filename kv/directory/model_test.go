@@ -37,6 +37,7 @@ type model struct {
 	garbage             map[string]schema.Timestamp // keys to collect in the store, with their newest commit
 	size                directory.Size              // what the replica says of each shard
 	isDiskFull          bool
+	slack               int64 // of the directory, unless 0
 }
 
 func newModel(t *testing.T, limit int64) *model {
@@ -72,6 +73,9 @@ func (m *model) restart(limit int64) {
 		m.garbage[key] = m.now // a replica scans its shards after a restart
 	}
 	m.dir = directory.New(m.data, directory.Options{Limit: limit, HasSpareSpace: func() bool { return !m.isDiskFull }})
+	if m.slack != 0 {
+		m.dir.SetSlack(m.slack)
+	}
 	m.journal = m.dir.NewJournal(group, m)
 	require.NoError(m.t, m.journal.Open(directory.Collected{Clean: m.clean, Unreadable: map[schema.TableID]schema.Timestamp{table: m.horizon}}))
 }
@@ -145,7 +149,11 @@ func (m *model) collect(at schema.Timestamp) {
 		}
 	}
 	require.NoError(m.t, m.data.Apply(b))
-	m.clean = m.horizon
+	clean := m.horizon
+	for _, left := range m.journal.Garbage() {
+		clean = min(clean, left.Oldest-1)
+	}
+	m.clean = max(m.clean, clean)
 }
 
 // count returns the number of keys of a kind in the store.
@@ -296,15 +304,20 @@ func runHistory(t *testing.T, seed int) {
 		}
 	}
 	advance(all)
+	m.checkNothingIsLeft()
+}
+
+// checkNothingIsLeft empties the directory. The store must then have the live keys, and nothing else.
+func (m *model) checkNothingIsLeft() {
 	m.collect(m.now)
 	for _, id := range shards {
-		require.NoError(t, m.journal.Remove(id))
+		require.NoError(m.t, m.journal.Remove(id))
 	}
 	m.lookUp(m.now)
 	for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPage, keys.KindBody, 'r'} {
-		require.Len(t, m.live(kind, m.now), m.count(kind), "kind %d", kind)
+		require.Len(m.t, m.live(kind, m.now), m.count(kind), "kind %d", kind)
 	}
 	_, left := m.dir.Usage()
-	require.Zero(t, left)
-	require.Zero(t, m.dir.RowFileBytes()+m.dir.RowFileMemory())
+	require.Zero(m.t, left)
+	require.Zero(m.t, m.dir.RowFileBytes()+m.dir.RowFileMemory()+m.dir.AppendedBytes())
 }

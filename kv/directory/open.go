@@ -41,7 +41,7 @@ func (j *Journal) Open(c Collected) (err error) {
 		// New pages follow the existing ones even if those cannot be read.
 		s.reserved = binary.BigEndian.Uint64(value)
 		s.first, s.next = s.reserved-1, s.reserved
-		if err := s.survive(s.replay(c)); err != nil {
+		if err := s.survive(s.replayAll(c)); err != nil {
 			return err
 		}
 		j.shards[id] = s
@@ -51,60 +51,98 @@ func (j *Journal) Open(c Collected) (err error) {
 	return nil
 }
 
-// replay adds all pages of the shard to memory.
-func (s *Shard) replay(c Collected) (err error) {
-	j := s.j
-	if s.complete = !j.d.hasKeys(s.id, keys.KindRow, keys.KindIndex); s.complete {
-		s.newestStored = 0
-	}
-	from, to := s.id.bounds(keys.KindPage)
-	it, err := j.d.data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, it.Close()) }()
-	if found, _ := j.d.findKey(s.id, keys.KindPart); found {
-		// Parts were written while corruption kept the shard from leaving. Readers would not find their rows (J6).
-		return corrupt("the shard has both pages and parts")
-	}
-	marked := false
-	for ok, first := it.First(), true; ok; ok = it.Next() {
-		page, err := it.ValueAndErr()
-		if err != nil {
-			return err
-		}
-		if len(it.Key()) != pageKeyLen {
-			return corrupt("key %x is not that of a page", it.Key())
-		}
-		position := positionOf(it.Key())
-		if position == 0 {
-			marked = true
-			continue
-		}
-		if first {
-			s.first, first = position, false
-		}
-		if err := s.index(page, position); err != nil {
-			return err
-		}
-		if marked, err = s.shrinkReplayed(c, marked); err != nil {
-			return err
-		}
-	}
-	if err := it.Error(); err != nil {
-		return err
-	}
-	s.sortUntrimmed()
-	if marked, err = s.shrinkReplayed(c, marked); err != nil {
-		return err
+// replay is the progress of adding a shard's pages to memory.
+type replay struct {
+	// clean and unreadable are as in Collected.
+	clean, unreadable schema.Timestamp
+	// position is that of the next page, or lower.
+	position uint64
+	// hasBegun says that a page has been read, and marked that the journal has the marker of shrinkReplayed.
+	hasBegun, marked bool
+}
+
+// replayAll adds all pages of the shard to memory.
+func (s *Shard) replayAll(c Collected) error {
+	r, err := s.beginReplay(c.Clean)
+	for done := false; err == nil && !done; {
+		r.unreadable = c.Unreadable[s.id.Shard.Table]
+		done, err = s.replaySome(r)
 	}
 	if !s.complete {
 		s.newestStored = s.newest // a sweep may have stored any of these versions before the restart
 	}
-	if marked {
-		err = j.pending().Delete(s.id.appendPosition(nil, keys.KindPage, 0), nil)
+	return err
+}
+
+func (s *Shard) beginReplay(clean schema.Timestamp) (*replay, error) {
+	d := s.j.d
+	if s.complete = !d.hasKeys(s.id, keys.KindRow, keys.KindIndex); s.complete {
+		s.newestStored = 0
 	}
-	return errors.Join(err, j.apply())
+	if found, _ := d.findKey(s.id, keys.KindPart); found {
+		// Parts were written while corruption kept the shard from leaving. Readers would not find their rows (J6).
+		return nil, corrupt("the shard has both pages and parts")
+	}
+	return &replay{clean: clean}, nil
+}
+
+// replaySome adds the next pages to memory, and reports whether they were the last ones.
+func (s *Shard) replaySome(r *replay) (done bool, err error) {
+	if done, err = s.replayPages(r); err != nil {
+		return false, err
+	}
+	if done {
+		s.sortUntrimmed()
+		if err = s.shrinkReplayed(r); err == nil && r.marked {
+			err = s.j.pending().Delete(s.id.appendPosition(nil, keys.KindPage, 0), nil)
+		}
+	}
+	if err = errors.Join(err, s.j.apply()); err != nil {
+		return false, err
+	}
+	// The garbage above r.clean needs a search in the store for each key, which a filter mostly saves.
+	for s.planFilter(); s.building != nil; {
+		s.buildSome()
+	}
+	return done, nil
+}
+
+func (s *Shard) replayPages(r *replay) (done bool, err error) {
+	_, to := s.id.bounds(keys.KindPage)
+	it, err := s.j.d.data.NewIter(&store.IterOptions{LowerBound: s.id.appendPosition(nil, keys.KindPage, r.position), UpperBound: to})
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = errors.Join(err, it.Close()) }()
+	for size, ok := 0, it.First(); ok; ok = it.Next() {
+		if size >= stepBytes {
+			return false, nil
+		}
+		page, err := it.ValueAndErr()
+		if err != nil {
+			return false, err
+		}
+		if len(it.Key()) != pageKeyLen {
+			return false, corrupt("key %x is not that of a page", it.Key())
+		}
+		position := positionOf(it.Key())
+		if position == 0 {
+			r.marked = true
+			continue
+		}
+		if !r.hasBegun {
+			s.first, r.hasBegun = position, true
+		}
+		s.addMark(position)
+		if err := s.index(page, position); err != nil {
+			return false, err
+		}
+		r.position, size = position+1, size+len(page)
+		if err := s.shrinkReplayed(r); err != nil {
+			return false, err
+		}
+	}
+	return true, it.Error()
 }
 
 func positionOf(pageKey []byte) uint64 { return binary.BigEndian.Uint64(pageKey[keys.RowOffset:]) }
@@ -114,24 +152,25 @@ func positionOf(pageKey []byte) uint64 { return binary.BigEndian.Uint64(pageKey[
 // Most versions in the pages are garbage that was deleted from the store long ago, so trimming them
 // needs no seek. That is no longer true once a replay has had to evict versions, some of which later
 // pages make garbage. It first marks the journal, so that the next replay knows it too after a crash.
-func (s *Shard) shrinkReplayed(c Collected, marked bool) (_ bool, err error) {
+func (s *Shard) shrinkReplayed(r *replay) (err error) {
 	d := s.j.d
 	full := d.bytes.Load() > d.opts.Limit && s.bytes.Load() > d.opts.Limit/64
 	if full {
 		s.sortUntrimmed()
 	}
-	if !marked {
-		err = s.trimAll(c.Clean, replaying)
+	if !r.marked {
+		err = s.trimAll(r.clean, replaying)
 	}
-	if err = errors.Join(err, s.trimAll(max(c.Clean, c.Unreadable[s.id.Shard.Table]), collecting)); err != nil {
-		return false, err
+	if err = errors.Join(err, s.trimAll(max(r.clean, r.unreadable), collecting)); err != nil {
+		return err
 	}
 	for more := true; more; {
 		more = s.compactSome()
 	}
 	if !full {
-		return marked, nil
+		return nil
 	}
+	r.marked = true
 	err = errors.Join(s.j.pending().Set(s.id.appendPosition(nil, keys.KindPage, 0), nil, nil), s.j.apply())
 	// The sweep is not finished, because the pages are still needed.
 	for s.beginSweep(evicting, s.next); err == nil && s.sweep.span < len(s.spans); {
@@ -139,5 +178,5 @@ func (s *Shard) shrinkReplayed(c Collected, marked bool) (_ bool, err error) {
 	}
 	s.sweep = nil
 	s.releaseEvicted()
-	return true, err
+	return err
 }

@@ -33,9 +33,9 @@ const (
 	maxShards, maxCandidates = 1024, 4096
 	// rowOverhead is a guess at the memory that a row takes beyond its size in the store.
 	rowOverhead = 2 * itemBytes
-	// maxSlack is how many bytes of garbage any journal may have. Each cleaning deletes a range of keys,
-	// which slows the store's readers if it happens often.
-	maxSlack = 4 << 20
+	// defaultMaxSlack is how many bytes of garbage any journal may have. Each cleaning deletes a range of
+	// keys, which slows the store's readers if it happens often.
+	defaultMaxSlack = 4 << 20
 )
 
 // demand counts the work that is done in the store for shards outside the directory.
@@ -61,6 +61,14 @@ type policy struct {
 	uselessTicks int
 	// rowFileSetbacks is how often the price of filling the row files has doubled.
 	rowFileSetbacks int
+	// markedSize is the bytes of the shard's rows as of its last mark.
+	markedSize int64
+	// The remaining fields are positions in the journal. The last checkpoint was considered at attemptedAt,
+	// and the last one that was sent has cut at checkpointedAt.
+	attemptedAt, checkpointedAt uint64
+	// The shard does not become append-only before inMemoryUntil, because it has been rebuilt, or before
+	// lateUntil, because a commit has come late.
+	inMemoryUntil, lateUntil uint64
 }
 
 // Missed reports work that was done in the store for the shard of a key. written says that a write
@@ -143,12 +151,18 @@ func (s *Shard) worthLoading() bool {
 // so a queue that is consumed in order copies almost nothing.
 func (s *Shard) journalLimits() (limit, kept uint64) {
 	kept = uint64(s.arena.live)*7/4 + uint64(s.arena.bodies)*5/4
-	return kept + kept/2 + uint64(min(maxSlack, s.j.d.opts.Limit/8)), kept
+	return kept + kept/2 + uint64(s.j.d.slack()), kept
 }
+
+// slack returns how many bytes of garbage any journal may have.
+func (d *Directory) slack() int64 { return min(d.maxSlack, d.opts.Limit/8) }
 
 // plan starts the maintenance that a shard needs.
 func (s *Shard) plan() {
-	if s.damage != nil {
+	if a := s.appendOnly; a != nil && a.isRebuilding {
+		s.wake()
+	}
+	if s.damage != nil || s.appendOnly != nil {
 		return
 	}
 	if limit, kept := s.journalLimits(); s.sweep == nil && s.next-s.first > limit {
@@ -176,7 +190,7 @@ func (s *Shard) wake() {
 }
 
 func (s *Shard) beginEviction() {
-	if s.damage == nil && (s.sweep == nil || s.sweep.mode != evicting) {
+	if s.damage == nil && s.appendOnly == nil && (s.sweep == nil || s.sweep.mode != evicting) {
 		cut := s.evictionCut()
 		if s.policy.loadedBytes > s.bytes.Load()/4 {
 			cut = s.first // the copies of stored rows go first, because that needs no writes
@@ -200,6 +214,9 @@ func (s *Shard) evictionCut() uint64 {
 // afterWrite bounds the shard's memory and its journal after an entry has added some versions.
 func (s *Shard) afterWrite(versions int) error {
 	s.policy.unusedTicks, s.policy.unwrittenTicks = 0, 0
+	if s.appendOnly != nil {
+		return s.afterAppend(versions)
+	}
 	if err := s.survive(s.storeHistory(versions)); err != nil {
 		return err
 	}
@@ -236,6 +253,10 @@ func (s *Shard) maintain(f func() error) error {
 func (s *Shard) step() (err error) {
 	d := s.j.d
 	switch {
+	case s.appendOnly != nil:
+		if s.appendOnly.isRebuilding {
+			err = s.rebuildSome()
+		}
 	case s.sweep != nil:
 		err = s.sweepSome()
 	case s.loading != nil:
@@ -265,6 +286,10 @@ func (s *Shard) tick() error {
 	}
 	s.tickRowFiles()
 	switch {
+	case s.appendOnly != nil:
+		if p.unwrittenTicks >= settleTicks {
+			s.beginRebuild() // an idle leader sends no checkpoints, so the shard has to settle by itself
+		}
 	case s.sweep != nil:
 	case s.first < s.next && (p.unusedTicks >= leaveTicks || p.unwrittenTicks >= settleTicks && s.arena.bodies == 0):
 		s.beginSweep(settling, s.next)
@@ -351,6 +376,9 @@ func (j *Journal) Settle(ctx context.Context, id schema.ShardID) error {
 		err := s.maintain(func() error {
 			if more = s.first < end; !more {
 				return nil
+			}
+			if s.appendOnly != nil {
+				return s.rebuildSome()
 			}
 			if s.sweep == nil || s.sweep.mode == cleaning {
 				s.beginSweep(settling, s.next)

@@ -203,7 +203,9 @@ func (r *Reader) lookUp(key []byte, q *Query, c *rowCopy) (a Answer, err error) 
 	if s.markUsed(); s.lookups.Load() < manyLookups {
 		s.lookups.Add(1)
 	}
-	s.mu.RLock()
+	if err := s.lockForReading(); err != nil {
+		return a, err
+	}
 	if s.removed && r.pin == nil {
 		s.mu.RUnlock()
 		return r.lookUp(key, q, c)
@@ -272,7 +274,9 @@ type Range struct {
 func (r *Reader) Read(dst []Version, x *Range, q *Query, n int) (_ []Version, stored *store.Iterator, err error) {
 	s := x.Shard
 	s.markUsed()
-	s.mu.RLock()
+	if err := s.lockForReading(); err != nil {
+		return dst, nil, err
+	}
 	defer s.mu.RUnlock()
 	if s.damage != nil {
 		return dst, nil, s.damage

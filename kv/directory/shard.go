@@ -48,6 +48,12 @@ type Shard struct {
 	reserved    uint64 // the value of the journal's record, or 0 if there is none
 	page        pageWriter
 	newest      schema.Timestamp // of all versions
+	// newestJournaled is the highest timestamp in the pages so far, and markedAt the position of the last mark.
+	newestJournaled schema.Timestamp
+	marks           []mark
+	markedAt        uint64
+	// sharedBodyAt is the position of the last page that refers to the body of an earlier one.
+	sharedBodyAt uint64
 	// addedAt is the Directory's clock when readers got the shard. Until then, the store could gain
 	// versions without notice. clean is Collected.Clean as of the last Trim.
 	addedAt uint64
@@ -72,6 +78,7 @@ type Shard struct {
 	newestStored  schema.Timestamp // at or above all stored versions
 	changedAt     uint64           // the Directory's clock after the last change of the shard in the store
 	removed       bool             // it has left the directory
+	appendOnly    *appendOnly      // nil if the versions are in memory; its fields need only the Journal's lock
 	damage        error            // why the shard cannot be read, or nil
 }
 
@@ -200,14 +207,17 @@ func (s *Shard) appendKey(dst []byte, w *Write) []byte {
 // put adds a journaled version to memory. hint is as for tree.insert. mu is held.
 func (s *Shard) put(storeKey []byte, w *Write, position uint64, hint *node) {
 	key, t, a := storeKey[:len(storeKey)-keys.VersionLen], s.treeOf(storeKey), s.arena
-	s.newest = max(s.newest, w.TS)
+	s.newest, s.newestJournaled = max(s.newest, w.TS), max(s.newestJournaled, w.TS)
 	if s.rowFiles != nil && t == s.rows {
 		s.rowFiles.Remove(key)
 	}
 	h := header{position: position}
 	if w.hasBody {
 		_, body := splitValue(w.Value)
-		if h.position, h.flags = body.position(), hasBody; h.position < s.first {
+		if h.position, h.flags = body.position(), hasBody; h.position < position {
+			s.sharedBodyAt = max(s.sharedBodyAt, position)
+		}
+		if h.position < s.first {
 			// Only a replay meets this. A sweep has deleted the body, so the version was garbage,
 			// or is stored, or has a copy in a later page. The same holds for the older versions.
 			s.evict(key)

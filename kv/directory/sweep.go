@@ -22,6 +22,22 @@ type cursor struct {
 	from []byte // the lowest key that has not been visited, without a suffix; nil at the start of a span
 }
 
+// walkFrom calls visit with the newest version of each key from a cursor on, until visit returns false or the
+// span ends. It moves the cursor behind the last visited key.
+func (s *Shard) walkFrom(c *cursor, visit func(top ref) bool) {
+	t := s.treeOf(s.spans[c.span].from)
+	var last ref
+	done := t.walk(t.root, c.from, nil, false, func(top ref) bool {
+		last = top
+		return visit(top)
+	})
+	if done {
+		*c = cursor{span: c.span + 1}
+	} else {
+		c.from = append(append(c.from[:0], s.arena.record(last).key()...), 0) // the key's successor
+	}
+}
+
 // sweep visits the keys of a shard in order, in short steps, so that no version depends on the pages
 // before cut any more. It then deletes those pages. A sweep can be abandoned at any step.
 type sweep struct {
@@ -51,10 +67,9 @@ func (s *Shard) sweepSome() (err error) {
 		return s.finishSweep()
 	}
 	t, visited, copied := s.treeOf(s.spans[w.span].from), 0, 0
-	var last ref
 	j.refs = j.refs[:0]
-	done := t.walk(t.root, w.from, nil, false, func(top ref) bool {
-		last, visited = top, visited+1
+	s.walkFrom(&w.cursor, func(top ref) bool {
+		visited++
 		switch {
 		case !s.affects(w, top):
 		case w.mode == cleaning && len(s.oldestFirst(top)) <= j.d.longChain:
@@ -66,11 +81,6 @@ func (s *Shard) sweepSome() (err error) {
 	})
 	if err != nil {
 		return err
-	}
-	if done {
-		w.cursor = cursor{span: w.span + 1}
-	} else {
-		w.from = append(append(w.from[:0], s.arena.record(last).key()...), 0) // the key's successor
 	}
 	if copied > 0 {
 		err = j.writePages(s) // the copies replace the versions in memory
@@ -162,19 +172,25 @@ func (s *Shard) markStored(w *sweep, tops []ref) {
 
 // finishSweep deletes the pages and bodies that nothing depends on any more.
 func (s *Shard) finishSweep() error {
-	w, j := s.sweep, s.j
+	w := s.sweep
 	if s.sweep = nil; w.mode == evicting {
 		s.releaseEvicted()
 	}
-	if w.cut <= s.first {
+	return s.deletePages(w.cut)
+}
+
+// deletePages deletes the pages and bodies before a position.
+func (s *Shard) deletePages(cut uint64) error {
+	j := s.j
+	if cut <= s.first {
 		return nil
 	}
 	for _, kind := range []keys.Kind{keys.KindPage, keys.KindBody} {
-		if err := j.pending().DeleteRange(s.id.appendPosition(nil, kind, s.first), s.id.appendPosition(nil, kind, w.cut), nil); err != nil {
+		if err := j.pending().DeleteRange(s.id.appendPosition(nil, kind, s.first), s.id.appendPosition(nil, kind, cut), nil); err != nil {
 			return err
 		}
 	}
-	if s.first = w.cut; s.first == s.next {
+	if s.first = cut; s.first == s.next {
 		s.reserved = 0
 		if err := j.batch.Delete(s.id.recordKey(), nil); err != nil {
 			return err

@@ -42,7 +42,9 @@ func (j *Journal) Garbage() (all []Garbage) {
 	j.Lock()
 	defer j.Unlock()
 	for id, s := range j.shards {
-		if s.sortUntrimmed(); len(s.untrimmed) > 0 {
+		if s.appendOnly != nil {
+			all = append(all, Garbage{id, s.appendOnly.uncollected})
+		} else if s.sortUntrimmed(); len(s.untrimmed) > 0 {
 			all = append(all, Garbage{id, s.untrimmed[0].ts})
 		}
 	}
@@ -67,7 +69,9 @@ func (j *Journal) Trim(id schema.ShardID, horizon, clean schema.Timestamp) (remo
 	for more := true; more && err == nil; {
 		j.Lock()
 		s, n := j.shards[id], 0
-		if more = s != nil && !j.closed; more {
+		if more = s != nil && !j.closed; more && s.appendOnly != nil {
+			more, s.appendOnly.horizon = false, max(s.appendOnly.horizon, horizon)
+		} else if more {
 			s.clean = clean
 			s.sortUntrimmed()
 			n, more, err = s.trimSome(horizon, collecting)
@@ -257,21 +261,27 @@ func (s *Shard) storeChain(x ref, leaving bool) error {
 		if j.replica.Storing(r.storeKey(), leaving && r.is(listed)); r.is(stored) {
 			continue
 		}
-		value := r.value()
-		if r.is(hasBody) {
-			it, err := j.iter()
-			if err == nil {
-				value, err = j.bodies.wholeValue(it, s.id, value)
-			}
-			if err != nil {
-				return err
-			}
+		value, err := s.wholeValue(r)
+		if err != nil {
+			return err
 		}
 		if err := j.pending().Set(r.storeKey(), value, nil); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// wholeValue returns the value of a record with its body. It is valid until the next call.
+func (s *Shard) wholeValue(r record) ([]byte, error) {
+	if !r.is(hasBody) {
+		return r.value(), nil
+	}
+	it, err := s.j.iter()
+	if err != nil {
+		return nil, err
+	}
+	return s.j.bodies.wholeValue(it, s.id, r.value())
 }
 
 // trimBelow removes the versions that a record has superseded, and the record too if it is the

@@ -193,6 +193,10 @@ func (g *Group) apply(e *pb.Entry) error {
 		if err := l.recover(); err != nil {
 			return fmt.Errorf("recover locks: %w", err)
 		}
+		// The group serves meanwhile. Only the readers of those shards wait.
+		g.m.journal.Lock()
+		g.m.journal.BeginRebuild()
+		g.m.journal.Unlock()
 	}
 	return g.m.apply(index, term, nil, func(*result) {
 		if l != nil {

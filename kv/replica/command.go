@@ -31,14 +31,16 @@ const (
 	// cmdFencedRewrite is a cmdRewrite of a range that the leader has kept writers out of (Fence).
 	cmdFencedRewrite command = 15
 	cmdMove          command = 16 // a step in moving shards to another group
+	cmdCheckpoint    command = 17 // lets followers delete old pages of a journal
+	cmdRebuild       command = 18 // makes followers rebuild their append-only shards
 )
 
 func (c command) String() string {
-	if c >= cmdCommit && c <= cmdMove {
+	if c >= cmdCommit && c <= cmdRebuild {
 		return [...]string{
 			"commit", "stage", "prepare", "decide", "resolve", "open shards",
 			"drop table", "drop records", "bound", "drop shards", "collect", "piece", "rewrite", "drop index",
-			"fenced rewrite", "move",
+			"fenced rewrite", "move", "checkpoint", "rebuild",
 		}[c-1]
 	}
 	return fmt.Sprintf("command %d", byte(c))

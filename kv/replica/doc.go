@@ -94,6 +94,9 @@
 //	                 3 install: pages, a new timestamp, and the source's horizons of the group and the
 //	                 storage, 4 × u64, then each shard's state (length before it; empty: not open);
 //	                 4 activate; 5 keep and 6 discard: horizon u64
+//	17 checkpoint    shard 16, cut and horizon 2 × u64, From and To (lengths before them), and Versions of
+//	                 a directory.Checkpoint (from cluster level 11)
+//	18 rebuild       nothing (from cluster level 11)
 //
 // # Recovery
 //
@@ -174,6 +177,9 @@
 // journal.go). Each replica decides that by itself, so replicas store the same rows in different
 // ways. The applier takes a shard out of the directory before it changes the shard's keys in any
 // other way. The row cache and the suffix tracker serve only the shards outside the directory.
+//
+// The leader of a queue sends checkpoints, with which its followers need not keep that shard in
+// memory (checkpoint.go). They change how a follower stores the rows, but not the replicated state.
 //
 // # Change logs
 //

@@ -57,6 +57,8 @@ type Group struct {
 	ticks     int
 	lastHeard map[uint64]int
 	notices   commitNotices
+	// appendOnly says which followers had append-only shards when they last answered a heartbeat.
+	appendOnly map[uint64]bool
 
 	// What others read of the worker's.
 	term, commit, leaderID atomic.Uint64
@@ -92,7 +94,8 @@ type Group struct {
 // openGroup recovers a group: its state from the data store, its log behind it.
 func openGroup(h *Host, id schema.GroupID, boot *raftlog.Batch, replica uint64, voters []uint64) (*Group, error) {
 	g := &Group{
-		h: h, id: id, lastHeard: map[uint64]int{}, budget: semaphore.NewWeighted(budgetBytes), bulkBudget: semaphore.NewWeighted(bulkBudgetBytes),
+		h: h, id: id, lastHeard: map[uint64]int{}, appendOnly: map[uint64]bool{},
+		budget: semaphore.NewWeighted(budgetBytes), bulkBudget: semaphore.NewWeighted(bulkBudgetBytes),
 		commitWake: make(chan struct{}, 1), committing: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	g.applyq.init()
@@ -112,6 +115,7 @@ func openGroup(h *Host, id schema.GroupID, boot *raftlog.Batch, replica uint64, 
 		return nil, errors.Join(err, g.m.close())
 	}
 	g.m.clock, g.m.movesBegun, g.m.serving = &h.commits, &h.movesBegun, &g.serving
+	g.m.takesCheckpoints = func() bool { return g.leader == nil && !h.opts.FastFailover }
 	g.m.told = func() { signal(h.collectable) }
 	g.log.FinishInstall(boot, g.m.applied, g.m.appliedTerm)
 	if g.m.members != nil {
@@ -361,7 +365,7 @@ func (g *Group) Info() GroupInfo {
 // replicas describes the members; the worker calls it.
 func (g *Group) replicas() (out []ReplicaInfo) {
 	for id, p := range g.raft.Status().Progress {
-		out = append(out, ReplicaInfo{id, p.IsLearner, p.Match, g.heard(id) || id == g.log.Replica})
+		out = append(out, ReplicaInfo{id, p.IsLearner, p.Match, g.heard(id) || id == g.log.Replica, g.appendOnly[id]})
 	}
 	slices.SortFunc(out, func(a, b ReplicaInfo) int { return cmp.Compare(a.ID, b.ID) })
 	return out

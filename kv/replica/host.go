@@ -72,6 +72,8 @@ type Options struct {
 	Room func() error
 	// DirectoryBytes bounds the memory of the directory. Default: up to half of Data's cache.
 	DirectoryBytes int64
+	// FastFailover makes the Host neither send nor apply checkpoints, so that no shard is append-only.
+	FastFailover bool
 	// Tick is raft's unit of time: an election takes 10. Default 100 ms.
 	Tick time.Duration
 	// LogBytesMax forces a flush of Data when the logs of all groups together hold more
@@ -194,6 +196,8 @@ type Host struct {
 	dir       *directory.Directory
 	// journalAllowed is the argument of AllowJournals.
 	journalAllowed atomic.Pointer[func(schema.TableID) bool]
+	// checkpointsAllowed is the argument of AllowCheckpoints.
+	checkpointsAllowed atomic.Pointer[func() bool]
 	// rowsTracked is the function that TrackRows has set, or nil.
 	rowsTracked atomic.Pointer[func(schema.TableID) bool]
 	oracle      atomic.Pointer[Oracle]

@@ -51,6 +51,8 @@ type machine struct {
 	told func()
 	// serving is the Group's term as the leader, or 0. It is nil in a machine without a Host.
 	serving *atomic.Uint64
+	// takesCheckpoints reports whether shards may become append-only. mu is held. It is nil in a machine without a Host.
+	takesCheckpoints func() bool
 	// closing ends an apply that takes seconds.
 	closing atomic.Bool
 	gaps    *mvcc.Gaps           // the host's; nil for none
@@ -385,6 +387,11 @@ func (m *machine) command(index uint64, cmd command, body []byte, res *result) (
 		return m.move(body, res)
 	case cmdDropIndex:
 		return nil, m.dropIndex(body)
+	case cmdCheckpoint:
+		return nil, m.applyCheckpoint(body)
+	case cmdRebuild:
+		m.journal.BeginRebuild()
+		return nil, nil
 	}
 	return nil, fmt.Errorf("unknown %s", cmd)
 }

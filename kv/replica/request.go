@@ -142,6 +142,8 @@ type ReplicaInfo struct {
 	Learner bool
 	Match   uint64 // raft index up to which its log equals the leader's
 	Active  bool   // heard of lately
+	// IsAppendOnly says that it would have to rebuild shards before it could answer reads (checkpoint.go).
+	IsAppendOnly bool
 }
 
 // GroupInfo describes a group as this node's replica sees it.

@@ -104,6 +104,7 @@ func (g *Group) Silent() bool { return g.silent.Load() }
 
 // send passes a message on to where it belongs.
 func (g *Group) send(m *Message) {
+	g.reportAppendOnly(m)
 	switch {
 	case m.GetTo() == g.log.Replica:
 		g.postMessage(m)

@@ -83,13 +83,14 @@ func (g *Group) trim(ctx context.Context, h Horizons, ready func() error) (remov
 		}
 		c.raise(h.All)
 		r.Horizons = h
-		if err := r.trimJournals(); err != nil {
+		shards, err := r.trimJournals()
+		if err != nil {
 			return err
 		}
 		g.m.mu.Lock()
-		defer g.m.mu.Unlock()
 		c.trimmed = h
-		return nil
+		g.m.mu.Unlock()
+		return g.sendCheckpoints(ctx, shards, &h)
 	})
 }
 
@@ -113,11 +114,11 @@ func (g *Group) runPhase(ctx context.Context, turn chan struct{}, phase func(*co
 	return r.removed, errors.Join(err, r.batch.Close())
 }
 
-// trimJournals collects the garbage in the directory.
-func (r *collection) trimJournals() error {
+// trimJournals collects the garbage in the directory, and returns the shards that had some.
+func (r *collection) trimJournals() ([]directory.Garbage, error) {
 	due := slices.DeleteFunc(r.m.journal.Garbage(), func(g directory.Garbage) bool { return g.Oldest > r.Of(g.Shard.Table) })
 	if len(due) == 0 {
-		return nil
+		return nil, nil
 	}
 	// Reads below the horizon are refused before any version goes (I10).
 	err := r.step(func() (_ int, err error) {
@@ -132,5 +133,5 @@ func (r *collection) trimJournals() error {
 		n, err = r.m.journal.Trim(due[i].Shard, r.Of(due[i].Shard.Table), clean)
 		r.removed += n
 	}
-	return err
+	return due, err
 }

@@ -30,6 +30,8 @@ type network struct {
 	keep int64
 	// tick is Options.Tick of the nodes, unless 0.
 	tick time.Duration
+	// edit, if set, changes the options of the nodes.
+	edit func(*Options)
 }
 
 func (n *network) reach(from, to uint64) *node {
@@ -85,6 +87,9 @@ func (n *network) start(t testing.TB, fs store.FS, oracle *testOracle, id uint64
 		o.TruncateMin, o.LogKeep = 5, max(5, n.keep)
 		o.FlushIdle = 20 * time.Millisecond
 		o.Tick = cmp.Or(n.tick, o.Tick)
+		if n.edit != nil {
+			n.edit(o)
+		}
 	}})
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -243,6 +243,7 @@ func (g *Group) step(t *turn) error {
 		if m.GetFrom() != g.log.Replica {
 			g.lastHeard[m.GetFrom()] = g.ticks
 			g.notices.received(m)
+			g.noteAppendOnly(m)
 		}
 		// Step refuses messages of replicas it does not know; that is no failure.
 		_ = g.raft.Step(m)

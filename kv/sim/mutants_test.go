@@ -14,6 +14,10 @@ var mutants = flag.Uint64("mutants", 0, "seeds in which TestMutants must catch e
 
 var directoryModel = [2]string{"kv/directory", "TestModel"}
 
+var checkpointModel = [2]string{"kv/directory", "TestCheckpointModel"}
+
+var queueWorld = [2]string{"kv/sim", "TestQueues"}
+
 var provisionalScenarios = [2]string{"kv/sim", "TestProvisionalScenarios"}
 
 var moveScenarios = [2]string{"kv/sim", "TestMoveScenarios"}
@@ -67,6 +71,66 @@ var allMutants = []struct {
 	}},
 	{"validation skips the store after an eviction", directoryModel, []edit{
 		{"kv/directory/read.go", "(!q.ChangesOnly || s.newestStored > q.Since)", "!q.ChangesOnly"},
+	}},
+	{"an append-only shard is read without a rebuild", queueWorld, []edit{
+		{"kv/directory/appendonly.go", "s.mu.RLock(); s.appendOnly == nil {", "s.mu.RLock(); s.appendOnly == nil || true {"},
+	}},
+	{"a checkpoint lists no old version", queueWorld, []edit{
+		{"kv/directory/checkpoint.go", "listed > 0, send)", "listed < 0, send)"},
+	}},
+	{"a checkpoint leaves the stored version of a deleted row", queueWorld, []edit{
+		{"kv/directory/follow.go", "ts <= m.cut && ts != kept {", "ts <= m.cut && ts < kept {"},
+	}},
+	{"a checkpoint deletes pages above its cut", queueWorld, []edit{
+		{"kv/directory/follow.go", "old := s.marksUpTo(c.Cut);", "old := s.marks;"},
+	}},
+	{"a checkpoint comes from a shard that is not complete", checkpointModel, []edit{
+		{"kv/directory/checkpoint.go", "return s.complete && s.floor", "return s.floor"},
+	}},
+	{"a checkpoint comes from a shard that was loaded above the horizon", checkpointModel, []edit{
+		{"kv/directory/checkpoint.go", " && s.floor <= at", ""},
+	}},
+	{"a follower finishes a checkpoint of which it lacks a piece", checkpointModel, []edit{
+		{"kv/directory/follow.go", " && bytes.Equal(a.expected.From, c.From)", ""},
+	}},
+	{"a follower takes a checkpoint below its stored versions", checkpointModel, []edit{
+		{"kv/directory/follow.go", "case s.newestStored > c.Cut:", "case s.newestStored > c.Cut && false:"},
+	}},
+	{"a follower takes a checkpoint during a rebuild", checkpointModel, []edit{
+		{"kv/directory/follow.go", " || a != nil && a.isRebuilding:", ":"},
+	}},
+	{"an append-only shard takes a late commit", checkpointModel, []edit{
+		{"kv/directory/journal.go", "\t\tif s.appendOnly != nil {\n\t\t\tif err", "\t\tif s.appendOnly != nil && false {\n\t\t\tif err"},
+	}},
+	{"an append-only shard is evicted", checkpointModel, []edit{
+		{"kv/directory/policy.go", "s.damage == nil && s.appendOnly == nil && (", "s.damage == nil && ("},
+	}},
+	{"an append-only shard leaves the directory without a rebuild", checkpointModel, []edit{
+		{"kv/directory/journal.go", "if err := s.rebuildAll(); err != nil || s.damage", "if err := j.Flush(); err != nil || s.damage"},
+	}},
+	{"the garbage of an append-only shard counts as collected", checkpointModel, []edit{
+		{"kv/directory/trim.go", "all = append(all, Garbage{id, s.appendOnly.uncollected})", "continue"},
+	}},
+	{"a shard becomes append-only with garbage whose pages are gone", checkpointModel, []edit{
+		{"kv/directory/appendonly.go", "s.trimAll(horizon, collecting)", "s.trimAll(0, collecting)"},
+	}},
+	{"a checkpoint deletes a body that a later page shares", [2]string{"kv/directory", "TestCheckpointKeepsSharedBody"}, []edit{
+		{"kv/directory/follow.go", " && old[len(old)-1].position > s.sharedBodyAt", ""},
+	}},
+	{"a checkpoint outlives a DROP", [2]string{"kv/directory", "TestCheckpointAfterDrop"}, []edit{
+		{"kv/directory/follow.go", "case len(s.marksUpTo(c.Cut)) == 0:", "case len(s.marksUpTo(c.Cut)) < 0:"},
+	}},
+	{"a follower takes a checkpoint below its horizon", [2]string{"kv/replica", "TestCheckpointBelowFollowersHorizon"}, []edit{
+		{"kv/replica/checkpoint.go", " && m.collector.forgot[c.Shard.Table] <= c.Horizon", ""},
+	}},
+	{"a leader sends a checkpoint below its horizon", [2]string{"kv/replica", "TestCheckpointBelowLeadersHorizon"}, []edit{
+		{"kv/replica/checkpoint.go", "if horizon < g.Forgot(s.Shard.Table) {", "if horizon == 0 {"},
+	}},
+	{"a checkpoint ignores a snapshot", [2]string{"kv/replica", "TestCheckpointBesideSnapshot"}, []edit{
+		{"kv/replica/checkpoint.go", "return 0, r.forgetShard(c.Shard)", "return 0, nil"},
+	}},
+	{"a checkpoint is sent to an earlier release", [2]string{"kv/replica", "TestCheckpointsNeedTheirLevel"}, []edit{
+		{"kv/replica/checkpoint.go", " || !(*allowed)()", ""},
 	}},
 	{"a collection ignores a snapshot of the directory", [2]string{"kv/replica", "TestSnapshotDuringCollection"}, []edit{
 		{"kv/replica/collect.go", "; pinned {", "; pinned && below == 0 {"},

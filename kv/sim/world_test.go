@@ -77,6 +77,8 @@ type world struct {
 	packs     bool      // rows lie in parts and segments alone whenever clients pause, which they do together
 	noSealer  bool      // no coordinator packs rows
 	zombies   bool      // every coordinator serves on after its death
+	// queues says that the clients use each group as a queue (queue_test.go).
+	queues bool
 	// inOneGroup gives the table a single shard, so that statements which read it can be provisional.
 	inOneGroup bool
 
@@ -232,9 +234,13 @@ func (w *world) openBoot(n *node) *boot {
 	if n.id%2 == 1 {
 		o.DirectoryBytes = 4 << 10 // a few rows, so that it cleans and evicts constantly
 	}
+	if w.queues {
+		o.DirectoryBytes = queueDirectoryBytes
+	}
 	b.host, err = replica.Open(o)
 	require.NoError(w.t, err)
 	b.host.AllowJournals(func(schema.TableID) bool { return !w.packs })
+	b.host.AllowCheckpoints(func() bool { return true })
 	clock := func() time.Time { return time.Now().Add(-time.Duration(n.id) * time.Second) } // no clock is right
 	if w.meta != nil {
 		b.roles.start(clock)

@@ -266,6 +266,7 @@ func New(o Options) (*DB, error) {
 		RowWaits: o.Host.Waits, InCluster: db.shared, ClusterDeadlock: db.clusterDeadlock, Waits: db.opts.TableWaits,
 	})
 	o.Host.AllowJournals(db.mayJournal)
+	o.Host.AllowCheckpoints(func() bool { return db.opts.Cluster.View().Level() >= cluster.LevelCheckpoints })
 	o.Host.TrackRows(db.isTracked)
 	if o.Peers != nil {
 		db.router = o.Peers.Router

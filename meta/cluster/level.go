@@ -126,6 +126,9 @@ const (
 	LevelProvisional = 11
 	// LevelLockRow lets a statement lock and read a row with one call, which an earlier release lacks.
 	LevelLockRow = 11
+	// LevelCheckpoints allows the log entries with which followers only append to a journal. An earlier
+	// release would stop at them.
+	LevelCheckpoints = 11
 
 	firstRollingLevel = 2
 )

@@ -99,6 +99,9 @@ type Config struct {
 	// IngestStrict refuses line protocol and remote write for an unknown database or retention
 	// policy. By default such points are stored as if the request had not named it.
 	IngestStrict bool
+	// FastFailover makes followers keep busy queues in memory. That costs CPU time, but a new leader need
+	// not replay their journals first.
+	FastFailover bool
 	// Groups is how many replication groups a new node creates. Default 8.
 	Groups int
 	// MaxTxnBytes bounds what one transaction writes. Default 1 GiB.

@@ -110,6 +110,7 @@ func (c *Collector) addReplicas(host *replica.Host) {
 	led := c.gauge("fasti_replica_groups_led", "Groups that this node leads.")
 	leaderless := c.gauge("fasti_replica_groups_leaderless", "Replicas on this node that know no leader of their group.")
 	cache := c.gauge("fasti_shard_cache_bytes", "Memory of the rows and index entries of busy shards.")
+	appended := c.gauge("fasti_append_only_bytes", "Journals that this node would have to replay to lead their groups.")
 	rowFiles := c.gauge("fasti_row_file_bytes", "Disk space of the temporary copies of rows that do not fit in memory.")
 	c.addReader(func(s *samples) {
 		groups := host.Groups()
@@ -148,6 +149,7 @@ func (c *Collector) addReplicas(host *replica.Host) {
 		for node, entries := range lagOf {
 			s.add(lag, float64(entries), nodeLabel(node))
 		}
+		s.add(appended, float64(host.Directory().AppendedBytes()))
 		s.add(rowFiles, float64(host.Directory().RowFileBytes()))
 		_, cached := host.Directory().Usage()
 		s.add(cache, float64(cached))

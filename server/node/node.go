@@ -294,7 +294,7 @@ func (n *Node) start(ctx context.Context) error {
 	host := replica.Options{
 		Log: raft, Data: n.data, Node: n.cluster.Node(), Epoch: n.cluster.Epoch(), DirectoryBytes: n.opts.Testing.DirectoryBytes,
 		Room: n.health.disk.Load().Reserve, Admission: admission.New(n.opts.Workers), HasOtherVoters: n.hasOtherVoters,
-		Logger: n.log.With(slog.String("component", "replica")), OnFatal: n.opts.OnFatal, Banned: n.registry.Banned,
+		Logger: n.log.With(slog.String("component", "replica")), OnFatal: n.opts.OnFatal, Banned: n.registry.Banned, FastFailover: n.opts.Config.FastFailover,
 	}
 	n.routing.setHooks(&host)
 	balancer.Configure(&host, n.cluster.View())
@@ -312,6 +312,7 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	n.openRouting()
 	n.onClose(func(ctx context.Context) error {
+		n.host.PrepareToLeave(ctx)
 		ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 		defer cancel()
 		_ = n.host.Leave(ctx) // else the others find out by themselves

@@ -1,0 +1,165 @@
+package replica
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/directory"
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// queuePair is a leader and a learner, whose first shard is in the directory of both.
+type queuePair struct {
+	t                *testing.T
+	leader, follower *node
+}
+
+func newQueuePair(t *testing.T, edit func(*Options)) queuePair {
+	t.Helper()
+	n := &network{nodes: map[uint64]*node{}, apart: map[uint64]bool{}, keep: 1 << 20, edit: func(o *Options) {
+		if o.DirectoryBytes = 64 << 10; edit != nil {
+			edit(o)
+		}
+	}}
+	oracle := newTestOracle()
+	p := queuePair{t, n.start(t, store.MemFS(), oracle, 1, 1), n.start(t, store.MemFS(), oracle, 2)}
+	t.Cleanup(func() { n.stop(1); n.stop(2) })
+	require.NoError(t, p.leader.g(1).Change(ctx, Members{Voters: []uint64{1}, Learners: []uint64{2}}))
+	p.leader.openShards(0, 1)
+	p.awaitFollower()
+	p.leader.journalShard(1)
+	p.follower.journalShard(1)
+	p.leader.mustCommit(1, insert("busy", "0"), insert("waits", "for long"))
+	p.leader.AllowCheckpoints(func() bool { return true })
+	return p
+}
+
+func (p queuePair) awaitFollower() {
+	applied := p.leader.g(1).Applied()
+	eventually(p.t, "the follower has caught up", func() bool { return p.follower.g(1).Applied() >= applied })
+}
+
+// makeGarbage writes enough for a checkpoint.
+func (p queuePair) makeGarbage() {
+	for range 24 {
+		p.leader.mustCommit(1, update("busy", strings.Repeat("x", 500)))
+	}
+}
+
+func (p queuePair) trim(h Horizons) {
+	_, err := p.leader.g(1).Trim(ctx, h)
+	require.NoError(p.t, err)
+	p.awaitFollower()
+}
+
+// tryCheckpoint gives the leader reason for a checkpoint, and reports whether the follower is append-only afterwards.
+func (p queuePair) tryCheckpoint() bool {
+	p.makeGarbage()
+	p.trim(Horizons{All: p.leader.oracle.now()})
+	return p.follower.g(1).m.journal.HasAppendOnly()
+}
+
+func TestCheckpointsNeedTheirLevel(t *testing.T) {
+	p := newQueuePair(t, nil)
+	p.leader.AllowCheckpoints(func() bool { return false })
+	require.False(t, p.tryCheckpoint())
+	p.leader.AllowCheckpoints(func() bool { return true })
+	require.True(t, p.tryCheckpoint())
+	require.False(t, p.leader.g(1).m.journal.HasAppendOnly())
+}
+
+func TestFastFailover(t *testing.T) {
+	require.False(t, newQueuePair(t, func(o *Options) { o.FastFailover = o.Node == 2 }).tryCheckpoint())
+}
+
+// A follower rebuilds its shards before a planned transfer, and otherwise when it is elected.
+func TestRebuildForLeading(t *testing.T) {
+	for _, isPlanned := range []bool{true, false} {
+		p := newQueuePair(t, func(o *Options) { o.Tick = 100 * time.Millisecond })
+		require.True(t, p.tryCheckpoint())
+		require.NoError(t, p.leader.g(1).Change(ctx, Members{Voters: []uint64{1, 2}}))
+		g, journal := p.leader.g(1), p.follower.g(1).m.journal
+		eventually(t, "the leader knows that", func() bool { return g.Info().Replicas[1].IsAppendOnly })
+		if isPlanned {
+			g.PrepareTransfer(ctx)
+			require.False(t, journal.HasAppendOnly())
+		}
+		require.NoError(t, g.Transfer(ctx, 2))
+		eventually(t, "the new leader has rebuilt the shard", func() bool { return !journal.HasAppendOnly() })
+		require.Equal(t, "for long", p.follower.peek(1, p.leader.oracle.now(), "waits"))
+	}
+}
+
+// A follower skips a checkpoint that would take versions from an open snapshot.
+func TestCheckpointBesideSnapshot(t *testing.T) {
+	p := newQueuePair(t, nil)
+	p.awaitFollower()
+	past := p.leader.oracle.now()
+	snapshot := p.follower.Directory().NewSnapshot(p.follower.data.Mark(), nil, 1, past)
+	defer func() { require.NoError(t, snapshot.Close()) }()
+	p.tryCheckpoint()
+	seeker, err := mvcc.NewSeeker(snapshot)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, seeker.Close()) }()
+	_, value, _, err := seeker.Newest(1, sh(1, 0), []byte("busy\x00"), past)
+	require.NoError(t, err)
+	require.Equal(t, "0", string(value))
+}
+
+// A follower that has collected a tombstone does not store the row below it, although a later leader
+// with a lower horizon lists that row.
+func TestCheckpointBelowFollowersHorizon(t *testing.T) {
+	p := newQueuePair(t, nil)
+	p.makeGarbage()
+	low := p.leader.oracle.now()
+	p.leader.mustCommit(1, remove("waits"))
+	p.leader.mustCommit(1, update("busy", "1"))
+	p.awaitFollower()
+	g := p.follower.g(1)
+	_, err := g.trim(ctx, Horizons{All: p.leader.oracle.now()}, func() error { return nil })
+	require.NoError(t, err)
+	p.trim(Horizons{All: low})
+	require.Empty(t, p.follower.peek(1, p.leader.oracle.now(), "waits"))
+}
+
+// A leader whose horizon for a table goes back sends no checkpoint, because it lacks the versions there.
+func TestCheckpointBelowLeadersHorizon(t *testing.T) {
+	p := newQueuePair(t, nil)
+	g := p.leader.g(1)
+	p.makeGarbage()
+	low := p.leader.oracle.now()
+	p.leader.mustCommit(1, remove("waits"))
+	// The follower has yet to trim at the higher horizon.
+	p.leader.AllowCheckpoints(func() bool { return false })
+	_, err := g.trim(ctx, Horizons{All: p.leader.oracle.now()}, func() error { return nil })
+	require.NoError(t, err)
+	p.leader.AllowCheckpoints(func() bool { return true })
+	require.NoError(t, g.sendCheckpoints(ctx, []directory.Garbage{{Shard: sh(1, 0)}}, &Horizons{All: low}))
+	p.awaitFollower()
+	require.Equal(t, "for long", p.follower.peek(1, low, "waits"))
+}
+
+func FuzzCheckpoint(f *testing.F) {
+	page := []byte("\x01\x08\x05\x00\x00\x00\x00\x00\x00\x00\x01\x01kv")
+	whole := appendCheckpoint(nil, &directory.Checkpoint{
+		Shard: sh(1, 2), Cut: schema.Timestamp(5), Horizon: 6, From: []byte{byte(keys.KindRow)}, To: []byte{byte(keys.KindIndex)}, Versions: page,
+	})
+	_, err := decodeCheckpoint(whole)
+	require.NoError(f, err)
+	for n := range len(whole) + 1 {
+		f.Add(whole[:n])
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if c, err := decodeCheckpoint(b); err == nil {
+			again, err := decodeCheckpoint(appendCheckpoint(nil, c))
+			require.NoError(t, err)
+			require.Equal(t, c, again)
+		}
+	})
+}
