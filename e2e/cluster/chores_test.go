@@ -13,7 +13,7 @@ import (
 	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
-// This file has the work that TestStorm runs beside its clients: moves, a continuous aggregate and backups.
+// This file has the work that TestStorm runs beside its clients: moves, a continuous aggregate, a busy queue and backups.
 
 // These queries count what is wrong in one snapshot.
 const (
@@ -43,6 +43,9 @@ func (w *workload) startChores() (stop, check func()) {
 	t, place := w.t, w.t.TempDir()
 	client{t, w.cluster.Connect(t)}.run(`CREATE MATERIALIZED VIEW hourly WITH (timescaledb.continuous) AS
 		SELECT time_bucket('1 hour', at) AS hour, count(*) AS n FROM event GROUP BY 1 WITH NO DATA`)
+	for _, sql := range []string{createChurn, indexChurn} {
+		client{t, w.cluster.Connect(t)}.run("%s", sql)
+	}
 	running, stop := context.WithCancel(t.Context())
 	var chores sync.WaitGroup
 	t.Cleanup(chores.Wait)
@@ -63,6 +66,8 @@ func (w *workload) startChores() (stop, check func()) {
 		})
 	}
 	repeat("moves", 100*time.Millisecond, moveAnyUnit)
+	churn := &churner{w: w}
+	repeat("turns of the busy queue", 500*time.Millisecond, churn.turn)
 	repeat("refreshes", 3*time.Second, func(ctx context.Context, conn *pgx.Conn, m *member) error {
 		var wrong int
 		if err := conn.QueryRow(ctx, wrongBuckets).Scan(&wrong); err != nil {
@@ -85,6 +90,9 @@ func (w *workload) startChores() (stop, check func()) {
 	return stop, func() {
 		chores.Wait()
 		w.finish()
+		if t.Logf("append-only followers were seen %d times", churn.appendOnly); churn.appendOnly == 0 && *stormFlag >= 10*time.Minute {
+			t.Error("no fault has met an append-only follower")
+		}
 		fastitest.AwaitValue(t, w.members[0].dsn, "SELECT count(*) FROM fasti.moves", "0")
 		// The last backup is incremental, so it has pieces from before and after many moves.
 		require.NoError(t, w.onAnyMember(t.Context(), backUp))

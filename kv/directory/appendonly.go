@@ -31,6 +31,8 @@ type appendOnly struct {
 	horizon schema.Timestamp
 	// expected has the bounds of the checkpoint's next piece. Its From is nil between checkpoints.
 	expected Checkpoint
+	// ticks counts those since the last checkpoint.
+	ticks int
 	// counted is the shard's part of Directory.appended.
 	counted int64
 	// isRebuilding says that a rebuild has been asked for. replay is nil until its first step.

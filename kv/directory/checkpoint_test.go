@@ -87,6 +87,13 @@ func (p *pair) put(n int, value string) {
 // update makes garbage.
 func (p *pair) update() { p.put(999, strings.Repeat("x", 100)) }
 
+// makeGarbage writes enough for a checkpoint.
+func (p *pair) makeGarbage() {
+	for range 100 {
+		p.update()
+	}
+}
+
 // awaitPieces makes garbage until the leader sends a checkpoint.
 func (p *pair) awaitPieces() {
 	for i := 0; len(p.pieces) == 0; i++ {
@@ -127,7 +134,11 @@ func runPair(t *testing.T, seed int) (freed int64) {
 	var read schema.Timestamp // no commit arrives below a read
 	for step := range 1000 {
 		s := follower.admit(id)
-		switch op := r.IntN(200); {
+		op := r.IntN(200)
+		if seed%2 == 1 && op >= 174 && r.IntN(4) > 0 {
+			continue // in these histories, the follower stays append-only for longer
+		}
+		switch {
 		case op < 100:
 			var late schema.Timestamp
 			if op < 2 {
@@ -241,9 +252,7 @@ func TestIdleAppendOnly(t *testing.T) {
 func TestCheckpointKeepsSharedBody(t *testing.T) {
 	p, body := newPair(t, 2<<10), strings.Repeat("b", 1100)
 	p.put(1, "old"+body)
-	for range 100 {
-		p.update()
-	}
+	p.makeGarbage()
 	horizon := p.leader.now
 	p.put(1, "new"+body)
 	for n := range 40 { // the leader sends checkpoints only if most of its bytes are in short rows
@@ -253,6 +262,112 @@ func TestCheckpointKeepsSharedBody(t *testing.T) {
 	p.deliver(all)
 	require.True(t, p.follower.journal.Shard(shards[0]).IsAppendOnly())
 	p.follower.lookUp(p.follower.now)
+}
+
+// A leader that has loaded its shard lacks the versions that were deleted until then.
+func TestCheckpointAfterLoad(t *testing.T) {
+	p := newPair(t, 2<<10)
+	p.put(1, "old")
+	p.makeGarbage()
+	horizon := p.leader.now
+	p.put(1, "")
+	s := p.leader.journal.Shard(shards[0])
+	s.Begin(2, 1)
+	p.leader.steps(s, all)
+	p.loadLeader()
+	p.checkpoint(horizon)
+	p.deliver(all)
+	p.follower.lookUp(horizon)
+}
+
+// A follower that has stored a version above the cut does not forget that it has.
+func TestCheckpointBelowStoredVersion(t *testing.T) {
+	p := newPair(t, 2<<10)
+	p.put(1, "waits")
+	p.makeGarbage()
+	horizon := p.leader.now
+	p.put(2, "stored")
+	require.NoError(t, p.follower.journal.Settle(t.Context(), shards[0]))
+	p.checkpoint(horizon)
+	require.NotEmpty(t, p.pieces)
+	p.deliver(all)
+	p.follower.lookUp(horizon)
+}
+
+// A follower keeps its pages if it lacks a piece, and still collects the garbage that it had stored.
+func TestCheckpointWithLostPiece(t *testing.T) {
+	p := newPair(t, 2<<10)
+	p.put(500, "deleted")
+	p.put(500, "")
+	s := p.follower.journal.Shard(shards[0])
+	s.Begin(1, 1)
+	p.follower.steps(s, all)
+	for n := range 30 {
+		p.put(n, "waits")
+	}
+	p.makeGarbage()
+	p.awaitPieces()
+	require.Greater(t, len(p.pieces), 2)
+	p.pieces = slices.Delete(p.pieces, 1, 2)
+	p.deliver(all)
+	require.True(t, s.IsAppendOnly())
+	p.follower.lookUp(p.follower.now)
+	p.follower.checkNothingIsLeft()
+}
+
+// A checkpoint takes no pages from a rebuild that has begun.
+func TestCheckpointDuringRebuild(t *testing.T) {
+	p := newPair(t, 256<<10)
+	for n := range 1000 { // more than one step of a rebuild replays
+		if p.put(999, strings.Repeat("x", 900)); n == 300 {
+			p.put(999, "")
+			p.checkpoint(p.leader.now)
+			p.deliver(all)
+		} else if n == 950 {
+			p.put(1, "waits")
+		}
+	}
+	s := p.follower.journal.Shard(shards[0])
+	p.checkpoint(p.leader.now)
+	require.NotEmpty(t, p.pieces)
+	p.follower.journal.BeginRebuild()
+	p.follower.steps(s, 1)
+	require.True(t, s.IsAppendOnly())
+	p.deliver(all)
+	p.follower.lookUp(p.follower.now)
+}
+
+// An append-only shard keeps its rows, and no deleted one returns, whatever happens to it next.
+func TestEventsWhileAppendOnly(t *testing.T) {
+	for name, event := range map[string]func(*pair, *directory.Shard){
+		"a late commit": func(p *pair, _ *directory.Shard) {
+			late := p.leader.now + 1
+			p.put(2, "")
+			p.commit(late, func(m *model, ts schema.Timestamp) { m.write(shards[0], false, 2, "late", ts) })
+			p.follower.collect(p.follower.now)
+		},
+		"an eviction": func(p *pair, s *directory.Shard) {
+			s.Evict()
+			p.follower.journal.BeginRebuild()
+			p.follower.steps(s, 1)
+			require.False(t, s.IsSweeping())
+		},
+		"it leaves the directory": func(p *pair, _ *directory.Shard) { require.NoError(t, p.follower.journal.Remove(shards[0])) },
+		"a collection and a restart": func(p *pair, _ *directory.Shard) {
+			p.put(1, "")
+			p.follower.collect(p.follower.now)
+			p.follower.restart(all)
+		},
+	} {
+		t.Log(name)
+		p := newPair(t, 2<<10)
+		p.put(1, "stored by a checkpoint")
+		p.churn()
+		p.put(2, "in a page")
+		event(p, p.follower.journal.Shard(shards[0]))
+		p.follower.lookUp(p.follower.now)
+		p.follower.checkNothingIsLeft()
+	}
 }
 
 // A checkpoint that a DROP has overtaken does not bring the dropped rows back.

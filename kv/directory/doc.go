@@ -80,6 +80,6 @@
 // # Concurrency
 //
 // Whoever changes a shard holds the lock of its group's Journal, and may read the shard without
-// another lock. A reader takes that lock only to rebuild an append-only shard. The order of locks is Journal, Directory, Shard. Keys and values that are returned
-// from memory never change.
+// another lock. A reader takes that lock only to rebuild an append-only shard. The order of locks is
+// Journal, Directory, Shard. Keys and values that are returned from memory never change.
 package directory

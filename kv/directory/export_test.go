@@ -14,7 +14,10 @@ func (s *Shard) Begin(mode int, share float64) {
 // Step does one step of maintenance, and reports whether there is more to do.
 func (s *Shard) Step() (bool, error) {
 	err := s.step()
-	return s.sweep != nil || s.loading != nil || s.building != nil || s.filling != nil || s.appendOnly != nil && s.appendOnly.isRebuilding, err
+	if s.appendOnly != nil {
+		return s.appendOnly.isRebuilding, err
+	}
+	return s.sweep != nil || s.loading != nil || s.building != nil || s.filling != nil, err
 }
 
 // Tick lets ten seconds pass.
@@ -58,3 +61,6 @@ func (s *Shard) IsAppendOnly() bool { return s.appendOnly != nil }
 
 // EndPauses lets the shard take part in checkpoints although it has just been rebuilt, or has had a late commit.
 func (s *Shard) EndPauses() { s.policy.inMemoryUntil, s.policy.lateUntil = 0, 0 }
+
+// IsSweeping reports whether pages are about to be deleted.
+func (s *Shard) IsSweeping() bool { return s.sweep != nil }

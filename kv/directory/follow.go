@@ -26,6 +26,10 @@ func (j *Journal) ApplyCheckpoint(c *Checkpoint) error {
 			return s.survive(err)
 		}
 	}
+	if s.newestStored > c.Cut {
+		s.beginRebuild() // trimming has met a corrupt block, and has stored versions instead of deleting them
+		return nil
+	}
 	a := s.appendOnly
 	a.horizon, a.expected = max(a.horizon, c.Horizon), Checkpoint{}
 	if err := s.storeListed(c); err != nil {
@@ -40,7 +44,7 @@ func (j *Journal) ApplyCheckpoint(c *Checkpoint) error {
 		a.expected = Checkpoint{Cut: c.Cut, Horizon: c.Horizon, From: bytes.Clone(c.To)}
 		return nil
 	}
-	a.uncollected = max(a.uncollected, c.Horizon+1)
+	a.uncollected, a.ticks = max(a.uncollected, c.Horizon+1), 0
 	defer s.countAppended()
 	// Later pages must not lose the bodies that they share with earlier ones.
 	if old := s.marksUpTo(c.Cut); len(old) > 0 && old[len(old)-1].position > s.sharedBodyAt {

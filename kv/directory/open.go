@@ -51,6 +51,9 @@ func (j *Journal) Open(c Collected) (err error) {
 	return nil
 }
 
+// filterStepsPerReplayStep lets a filter be finished early in a replay, while each step stays short.
+const filterStepsPerReplayStep = 8
+
 // replay is the progress of adding a shard's pages to memory.
 type replay struct {
 	// clean and unreadable are as in Collected.
@@ -101,7 +104,8 @@ func (s *Shard) replaySome(r *replay) (done bool, err error) {
 		return false, err
 	}
 	// The garbage above r.clean needs a search in the store for each key, which a filter mostly saves.
-	for s.planFilter(); s.building != nil; {
+	s.planFilter()
+	for i := 0; i < filterStepsPerReplayStep && s.building != nil; i++ {
 		s.buildSome()
 	}
 	return done, nil

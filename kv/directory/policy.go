@@ -287,8 +287,9 @@ func (s *Shard) tick() error {
 	s.tickRowFiles()
 	switch {
 	case s.appendOnly != nil:
-		if p.unwrittenTicks >= settleTicks {
-			s.beginRebuild() // an idle leader sends no checkpoints, so the shard has to settle by itself
+		// A shard with so few writes saves little time, and its garbage would stay for long.
+		if s.appendOnly.ticks++; s.appendOnly.ticks >= settleTicks {
+			s.beginRebuild()
 		}
 	case s.sweep != nil:
 	case s.first < s.next && (p.unusedTicks >= leaveTicks || p.unwrittenTicks >= settleTicks && s.arena.bodies == 0):

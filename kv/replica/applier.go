@@ -193,7 +193,8 @@ func (g *Group) apply(e *pb.Entry) error {
 		if err := l.recover(); err != nil {
 			return fmt.Errorf("recover locks: %w", err)
 		}
-		// The group serves meanwhile. Only the readers of those shards wait.
+		// The group serves meanwhile. The readers of those shards wait, and so does the applier if an
+		// entry needs such a shard in memory.
 		g.m.journal.Lock()
 		g.m.journal.BeginRebuild()
 		g.m.journal.Unlock()

@@ -16,8 +16,12 @@ import (
 // This file carries the checkpoints of package directory through the log. With them, a follower only
 // appends to the journal of a queue. The price is that it has to rebuild the shard before it answers reads.
 
-// rebuildTicks bounds how long PrepareTransfer waits.
-const rebuildTicks = 50
+const (
+	// rebuildTicks bounds how long PrepareTransfer waits.
+	rebuildTicks = 50
+	// checkpointTicks bounds the checkpoints of one trimming, because the node's other groups wait for it.
+	checkpointTicks = 10
+)
 
 // AllowCheckpoints sets the function that says whether all nodes can apply checkpoints. Until then none is sent.
 func (h *Host) AllowCheckpoints(allowed func() bool) { h.checkpointsAllowed.Store(&allowed) }
@@ -45,6 +49,8 @@ func (g *Group) sendCheckpoints(ctx context.Context, shards []directory.Garbage,
 	if l == nil || !g.followed.Load() || g.h.opts.FastFailover || allowed == nil || !(*allowed)() {
 		return nil
 	}
+	sending, cancel := context.WithTimeout(ctx, checkpointTicks*g.h.opts.Tick)
+	defer cancel()
 	for _, s := range shards {
 		// A table's horizon can go back, for example when it gets a gc_ttl. The versions that were
 		// visible there are then gone.
@@ -54,11 +60,13 @@ func (g *Group) sendCheckpoints(ctx context.Context, shards []directory.Garbage,
 		}
 		err := g.m.journal.Checkpoint(s.Shard, horizon, func(c *directory.Checkpoint) error {
 			size := keys.ShardLen + 32 + len(c.From) + len(c.To) + len(c.Versions)
-			_, err := l.submit(ctx, cmdCheckpoint, size, func(b []byte) []byte { return appendCheckpoint(b, c) })
+			_, err := l.submit(sending, cmdCheckpoint, size, func(b []byte) []byte { return appendCheckpoint(b, c) })
 			return err
 		})
-		// A row can be too long for an entry. Its followers then do without checkpoints.
-		if err != nil && !errors.Is(err, ErrTooLarge) {
+		switch {
+		case sending.Err() != nil:
+			return ctx.Err() // an unfinished checkpoint does no harm
+		case err != nil && !errors.Is(err, ErrTooLarge): // followers do without if a row is too long for an entry
 			return err
 		}
 	}

@@ -23,7 +23,8 @@ type queuePair struct {
 func newQueuePair(t *testing.T, edit func(*Options)) queuePair {
 	t.Helper()
 	n := &network{nodes: map[uint64]*node{}, apart: map[uint64]bool{}, keep: 1 << 20, edit: func(o *Options) {
-		if o.DirectoryBytes = 64 << 10; edit != nil {
+		// A checkpoint has to be sent within a few ticks, also on a busy machine.
+		if o.DirectoryBytes, o.Tick = 64<<10, 100*time.Millisecond; edit != nil {
 			edit(o)
 		}
 	}}
@@ -66,6 +67,7 @@ func (p queuePair) tryCheckpoint() bool {
 }
 
 func TestCheckpointsNeedTheirLevel(t *testing.T) {
+	t.Parallel()
 	p := newQueuePair(t, nil)
 	p.leader.AllowCheckpoints(func() bool { return false })
 	require.False(t, p.tryCheckpoint())
@@ -75,13 +77,15 @@ func TestCheckpointsNeedTheirLevel(t *testing.T) {
 }
 
 func TestFastFailover(t *testing.T) {
+	t.Parallel()
 	require.False(t, newQueuePair(t, func(o *Options) { o.FastFailover = o.Node == 2 }).tryCheckpoint())
 }
 
 // A follower rebuilds its shards before a planned transfer, and otherwise when it is elected.
 func TestRebuildForLeading(t *testing.T) {
+	t.Parallel()
 	for _, isPlanned := range []bool{true, false} {
-		p := newQueuePair(t, func(o *Options) { o.Tick = 100 * time.Millisecond })
+		p := newQueuePair(t, nil)
 		require.True(t, p.tryCheckpoint())
 		require.NoError(t, p.leader.g(1).Change(ctx, Members{Voters: []uint64{1, 2}}))
 		g, journal := p.leader.g(1), p.follower.g(1).m.journal
@@ -98,6 +102,7 @@ func TestRebuildForLeading(t *testing.T) {
 
 // A follower skips a checkpoint that would take versions from an open snapshot.
 func TestCheckpointBesideSnapshot(t *testing.T) {
+	t.Parallel()
 	p := newQueuePair(t, nil)
 	p.awaitFollower()
 	past := p.leader.oracle.now()
@@ -115,6 +120,7 @@ func TestCheckpointBesideSnapshot(t *testing.T) {
 // A follower that has collected a tombstone does not store the row below it, although a later leader
 // with a lower horizon lists that row.
 func TestCheckpointBelowFollowersHorizon(t *testing.T) {
+	t.Parallel()
 	p := newQueuePair(t, nil)
 	p.makeGarbage()
 	low := p.leader.oracle.now()
@@ -130,6 +136,7 @@ func TestCheckpointBelowFollowersHorizon(t *testing.T) {
 
 // A leader whose horizon for a table goes back sends no checkpoint, because it lacks the versions there.
 func TestCheckpointBelowLeadersHorizon(t *testing.T) {
+	t.Parallel()
 	p := newQueuePair(t, nil)
 	g := p.leader.g(1)
 	p.makeGarbage()

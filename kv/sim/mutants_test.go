@@ -16,6 +16,8 @@ var directoryModel = [2]string{"kv/directory", "TestModel"}
 
 var checkpointModel = [2]string{"kv/directory", "TestCheckpointModel"}
 
+var appendOnlyEvents = [2]string{"kv/directory", "TestEventsWhileAppendOnly"}
+
 var queueWorld = [2]string{"kv/sim", "TestQueues"}
 
 var provisionalScenarios = [2]string{"kv/sim", "TestProvisionalScenarios"}
@@ -87,31 +89,32 @@ var allMutants = []struct {
 	{"a checkpoint comes from a shard that is not complete", checkpointModel, []edit{
 		{"kv/directory/checkpoint.go", "return s.complete && s.floor", "return s.floor"},
 	}},
-	{"a checkpoint comes from a shard that was loaded above the horizon", checkpointModel, []edit{
+	{"a checkpoint comes from a shard that was loaded above the horizon", [2]string{"kv/directory", "TestCheckpointAfterLoad"}, []edit{
 		{"kv/directory/checkpoint.go", " && s.floor <= at", ""},
 	}},
-	{"a follower finishes a checkpoint of which it lacks a piece", checkpointModel, []edit{
+	{"a follower finishes a checkpoint of which it lacks a piece", [2]string{"kv/directory", "TestCheckpointWithLostPiece"}, []edit{
 		{"kv/directory/follow.go", " && bytes.Equal(a.expected.From, c.From)", ""},
 	}},
-	{"a follower takes a checkpoint below its stored versions", checkpointModel, []edit{
+	{"a follower takes a checkpoint below its stored versions", [2]string{"kv/directory", "TestCheckpointBelowStoredVersion"}, []edit{
 		{"kv/directory/follow.go", "case s.newestStored > c.Cut:", "case s.newestStored > c.Cut && false:"},
+		{"kv/directory/follow.go", "if s.newestStored > c.Cut {", "if s.newestStored > c.Cut && false {"},
 	}},
-	{"a follower takes a checkpoint during a rebuild", checkpointModel, []edit{
+	{"a follower takes a checkpoint during a rebuild", [2]string{"kv/directory", "TestCheckpointDuringRebuild"}, []edit{
 		{"kv/directory/follow.go", " || a != nil && a.isRebuilding:", ":"},
 	}},
-	{"an append-only shard takes a late commit", checkpointModel, []edit{
+	{"an append-only shard takes a late commit", appendOnlyEvents, []edit{
 		{"kv/directory/journal.go", "\t\tif s.appendOnly != nil {\n\t\t\tif err", "\t\tif s.appendOnly != nil && false {\n\t\t\tif err"},
 	}},
-	{"an append-only shard is evicted", checkpointModel, []edit{
+	{"an append-only shard is evicted", appendOnlyEvents, []edit{
 		{"kv/directory/policy.go", "s.damage == nil && s.appendOnly == nil && (", "s.damage == nil && ("},
 	}},
-	{"an append-only shard leaves the directory without a rebuild", checkpointModel, []edit{
+	{"an append-only shard leaves the directory without a rebuild", appendOnlyEvents, []edit{
 		{"kv/directory/journal.go", "if err := s.rebuildAll(); err != nil || s.damage", "if err := j.Flush(); err != nil || s.damage"},
 	}},
-	{"the garbage of an append-only shard counts as collected", checkpointModel, []edit{
+	{"the garbage of an append-only shard counts as collected", appendOnlyEvents, []edit{
 		{"kv/directory/trim.go", "all = append(all, Garbage{id, s.appendOnly.uncollected})", "continue"},
 	}},
-	{"a shard becomes append-only with garbage whose pages are gone", checkpointModel, []edit{
+	{"a shard becomes append-only with garbage whose pages are gone", [2]string{"kv/directory", "TestCheckpointWithLostPiece"}, []edit{
 		{"kv/directory/appendonly.go", "s.trimAll(horizon, collecting)", "s.trimAll(0, collecting)"},
 	}},
 	{"a checkpoint deletes a body that a later page shares", [2]string{"kv/directory", "TestCheckpointKeepsSharedBody"}, []edit{
