@@ -152,8 +152,8 @@ func TestReplicatedQueue(t *testing.T) {
 		{"One message for each statement, 8 connections", connections, (*queue).cycleOfOne},
 	}
 	// measure returns the mean rate of each workload over some addresses.
-	measure := func(name string, dsns ...string) (rates []float64) {
-		q := newQueue(t, newSystem(t, name, dsns[0]), backlog)
+	measure := func(name string, dsns ...string) (q *queue, rates []float64) {
+		q = newQueue(t, newSystem(t, name, dsns[0]), backlog)
 		for _, w := range workloads {
 			sum := 0.0
 			for _, dsn := range dsns {
@@ -164,22 +164,37 @@ func TestReplicatedQueue(t *testing.T) {
 			rates = append(rates, sum/float64(len(dsns)))
 		}
 		q.checkCount()
-		return rates
+		return q, rates
 	}
 	// Test clusters have a tiny cache. This is the largest that a node gets by default.
 	spec := fastitest.NodeSpec{Args: []string{"--cache", "4GiB"}}
 	cluster := fastitest.StartNodes(t, spec, spec, spec)
 	fastitest.AwaitLeaders(t, cluster.DSN(), len(cluster.Nodes))
-	fasti := measure("Fasti", cluster.Nodes[0].DSN(), cluster.Nodes[1].DSN(), cluster.Nodes[2].DSN())
+	q, fasti := measure("Fasti", cluster.Nodes[0].DSN(), cluster.Nodes[1].DSN(), cluster.Nodes[2].DSN())
+	failover := q.timeFailover(cluster)
 	for _, node := range cluster.Nodes {
 		node.Kill()
 	}
-	postgres := measure("PostgreSQL", fastitest.StartReplicatedPostgres(t))
+	_, postgres := measure("PostgreSQL", fastitest.StartReplicatedPostgres(t))
 	printf(t, "\n| Three copies, %d messages waiting; per second | Fasti | PostgreSQL 15 | Ratio |\n| --- | ---: | ---: | ---: |\n", backlog)
 	for i, w := range workloads {
 		printf(t, "| %s | %.0f | %.0f | %.2f |\n", w.name, fasti[i], postgres[i], fasti[i]/postgres[i])
 	}
-	printf(t, "\n")
+	printf(t, "\nAfter kill -9 of its leader, the queue answers again within %.1f s.\n\n", failover.Seconds())
+}
+
+// timeFailover kills the leader of a busy queue, and returns how long a read through another node then takes.
+func (q *queue) timeFailover(cluster *fastitest.Cluster) time.Duration {
+	t := q.t
+	var leader int
+	require.NoError(t, cluster.Connect(t).QueryRow(t.Context(), "SELECT fasti.leader_node('messages')").Scan(&leader))
+	conns := workload{t: t, s: &system{dsn: cluster.Nodes[leader%len(cluster.Nodes)].DSN()}}.connect(cycleWorkers)
+	q.cycle(conns, *spanFlag)
+	began := time.Now()
+	cluster.Nodes[leader-1].Kill()
+	_, err := conns[0].Exec(t.Context(), "SELECT id FROM messages LIMIT 1")
+	require.NoError(t, err)
+	return time.Since(began)
 }
 
 // cycleOfOne is cycle with a single message in each statement.
