@@ -256,6 +256,30 @@ func TestDropRecords(t *testing.T) {
 	require.ErrorIs(t, n.g(1).Prepare(ctx, late), ErrExpired)
 }
 
+// The record of a commit stays while a participant cannot be reached, however old it gets.
+func TestUnresolvedCommitKeepsRecord(t *testing.T) {
+	n := openNode(t, store.MemFS(), nodeOptions{groups: 2, edit: func(o *Options) {
+		o.RecordAgeTwo, o.Participant = time.Nanosecond, func(schema.GroupID) Participant { return nil }
+	}})
+	defer n.close()
+	n.openShards(0, 1, 2)
+	txn, aborted, parts := n.ids.Next(), n.ids.Next(), []int{1, 2}
+	for _, g := range parts {
+		require.NoError(t, n.prepare(txn, 1, parts, g, insert("two", "1")))
+	}
+	_, err := n.g(1).Decide(ctx, txn, 0, true)
+	require.NoError(t, err)
+	_, err = n.g(1).Decide(ctx, aborted, 0, false)
+	require.NoError(t, err)
+	hasRecord := func(txn TxnID) bool {
+		n.g(1).m.mu.Lock()
+		defer n.g(1).m.mu.Unlock()
+		return n.g(1).m.two[txn] != nil
+	}
+	eventually(t, "the later record of an abort is dropped", func() bool { return !hasRecord(aborted) })
+	require.True(t, hasRecord(txn))
+}
+
 // A group that has told another that an old transaction is aborted, for want of a record, does not let
 // it be prepared any more, though the request was there before: it waited for a lock.
 func TestPrepareBehindFloor(t *testing.T) {

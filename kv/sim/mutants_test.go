@@ -204,7 +204,7 @@ var allMutants = []struct {
 	{"an entry takes effect in another term", [2]string{"kv/replica", "TestMachine"}, []edit{
 		{"kv/replica/machine.go", "if eval != term {", "if eval > term {"},
 	}},
-	{"a commit is forgotten before all groups have carried it out", [2]string{"kv/replica", "TestDropRecords"}, []edit{
+	{"a commit is forgotten before all groups have carried it out", [2]string{"kv/replica", "TestUnresolvedCommitKeepsRecord"}, []edit{
 		{"kv/replica/sweep.go", "if _, ok := l.resolved[txn]; ok && len(d.resolved)", "if len(d.resolved)"},
 	}},
 	{"a scan does not ask whether another leader has collected what it has to see", [2]string{"kv/txn", "TestCollectedByTheNext"}, []edit{
