@@ -141,9 +141,14 @@ func (s *Shard) worthLoading() bool {
 	if s.complete || work < max(minWork, s.policy.loadWork) {
 		return false
 	}
-	d, size := s.j.d, s.j.replica.Size(s.id.Shard)
-	rows := max(size.Rows-int64(s.rows.count), 0)
-	return work >= rowWork*size.Rows && d.bytes.Load()+rows*(size.Bytes/max(size.Rows, 1)+rowOverhead) <= d.loadLimit()
+	size := s.j.replica.Size(s.id.Shard)
+	return work >= rowWork*size.Rows && s.seemsToFit(size)
+}
+
+// seemsToFit estimates whether the shard can be loaded.
+func (s *Shard) seemsToFit(size Size) bool {
+	d, rows := s.j.d, max(size.Rows-int64(s.rows.count), 0)
+	return d.bytes.Load()+rows*(size.Bytes/max(size.Rows, 1)+rowOverhead) <= d.loadLimit()
 }
 
 // journalLimits returns how long a journal may be before it is cleaned, and how much of it stays then.

@@ -77,6 +77,10 @@ func (s *Shard) planRowFiles() {
 		return
 	}
 	size := s.j.replica.Size(s.id.Shard)
+	// The same searches will soon have the shard loaded, which would throw the files away.
+	if s.policy.loadWork == 0 && s.seemsToFit(size) {
+		return
+	}
 	cost := (size.Rows/keysPerSearch + size.Bytes/bytesPerSearch) << s.policy.rowFileSetbacks
 	if s.rowFiles == nil {
 		cost /= firstFillAdvance

@@ -50,6 +50,18 @@ func TestRowFiles(t *testing.T) {
 	m.lookUp(m.now)
 }
 
+// A shard that fits in memory gets no row files while it waits to be loaded.
+func TestNoRowFilesBeforeLoad(t *testing.T) {
+	m := newModel(t, all)
+	m.size = directory.Size{Rows: 20_000, Bytes: 4 << 20}
+	m.commit(0, 600, "waiting")
+	s := m.admit(shards[0])
+	m.commit(0, 1, "leased")
+	m.lookUp(m.now)
+	m.steps(s, all)
+	require.Zero(t, m.dir.RowFileBytes())
+}
+
 func TestRowFilesAreGivenUp(t *testing.T) {
 	t.Run("nobody reads them", func(t *testing.T) {
 		m, s := overflowingQueue(t, 600)
