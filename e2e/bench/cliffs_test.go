@@ -171,7 +171,7 @@ func TestReplicatedQueue(t *testing.T) {
 	cluster := fastitest.StartNodes(t, spec, spec, spec)
 	fastitest.AwaitLeaders(t, cluster.DSN(), len(cluster.Nodes))
 	q, fasti := measure("Fasti", cluster.Nodes[0].DSN(), cluster.Nodes[1].DSN(), cluster.Nodes[2].DSN())
-	failover := q.timeFailover(cluster)
+	failover, replayed := q.timeFailover(cluster)
 	for _, node := range cluster.Nodes {
 		node.Kill()
 	}
@@ -180,21 +180,24 @@ func TestReplicatedQueue(t *testing.T) {
 	for i, w := range workloads {
 		printf(t, "| %s | %.0f | %.0f | %.2f |\n", w.name, fasti[i], postgres[i], fasti[i]/postgres[i])
 	}
-	printf(t, "\nAfter kill -9 of its leader, the queue answers again within %.1f s.\n\n", failover.Seconds())
+	printf(t, "\nAfter kill -9 of its leader, the queue answers again within %.1f s, after a replay of %.0f MiB.\n\n", failover.Seconds(), mib(replayed))
 }
 
 // timeFailover kills the leader of a busy queue, and returns how long a read through another node then takes.
-func (q *queue) timeFailover(cluster *fastitest.Cluster) time.Duration {
+// replayed is the size of that node's append-only journals.
+func (q *queue) timeFailover(cluster *fastitest.Cluster) (took time.Duration, replayed int64) {
 	t := q.t
 	var leader int
 	require.NoError(t, cluster.Connect(t).QueryRow(t.Context(), "SELECT fasti.leader_node('messages')").Scan(&leader))
-	conns := workload{t: t, s: &system{dsn: cluster.Nodes[leader%len(cluster.Nodes)].DSN()}}.connect(cycleWorkers)
-	q.cycle(conns, *spanFlag)
+	follower := cluster.Nodes[leader%len(cluster.Nodes)]
+	conns := workload{t: t, s: &system{dsn: follower.DSN()}}.connect(cycleWorkers)
+	q.cycle(conns, 2**spanFlag)
+	replayed = int64(follower.Metric(t, "fasti_append_only_bytes"))
 	began := time.Now()
 	cluster.Nodes[leader-1].Kill()
 	_, err := conns[0].Exec(t.Context(), "SELECT id FROM messages LIMIT 1")
 	require.NoError(t, err)
-	return time.Since(began)
+	return time.Since(began), replayed
 }
 
 // cycleOfOne is cycle with a single message in each statement.
