@@ -20,7 +20,7 @@ const (
 	// MinLevel is the lowest level that this program supports.
 	MinLevel = 2
 	// MaxLevel is the highest.
-	MaxLevel = 11
+	MaxLevel = 12
 
 	// LevelNotifications allows LISTEN and NOTIFY, which need a manager that distributes them.
 	LevelNotifications = 3
