@@ -118,9 +118,9 @@ test-deferred: test-binary
 test-oracle: ## compare the grammar, values and COPY with a temporary PostgreSQL 15
 	@set -- $(ORACLES); [ $$# = 0 ] || bash e2e/with-postgres.sh $(GOTEST) -p 1 -run '^TestOracle' "$$@"
 
-# The server of the end-to-end suites, built once for all of them.
+# The server of the end-to-end suites, built once for all of them. It checks its plans; see planner/barriers.go.
 test-binary:
-	$(GO) build -o bin/test/fasti ./cmd/fasti
+	$(GO) build -ldflags '-w -X github.com/dejaq/fasti/planner.checksPlans=on' -o bin/test/fasti ./cmd/fasti
 
 # Leaves out the simulation, the crash and model tests, and the end-to-end suites that kill servers or start PostgreSQL.
 # With -short, property tests try a fifth of their cases.

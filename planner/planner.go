@@ -254,6 +254,9 @@ func optimize(st *bound.Statement, o Options) (logical.Node, error) {
 	}
 	options := rules.Options{Rows: o.Rows, Statistics: o.Statistics, NextID: st.NextID, Params: len(st.Params), Check: o.Check, Evaluate: o.Evaluate}
 	options.Partitions = func() rules.Partitions { return bind.NewPartitions(bind.New(surroundings(o))) }
+	if isChecking() {
+		noteOwnCalls(st.Root)
+	}
 	root, err := rules.Apply(st.Root, need, options)
 	if err != nil {
 		return nil, err
@@ -262,10 +265,14 @@ func optimize(st *bound.Statement, o Options) (logical.Node, error) {
 	if o.Placeholders != nil {
 		findDecisive(root, o.Placeholders)
 	}
-	return path.Choose(root, path.Options{
+	root = path.Choose(root, path.Options{
 		Tables: estimate.Source{Rows: o.Rows, Statistics: o.Statistics, Evaluate: o.Evaluate},
 		NextID: st.NextID, Params: len(st.Params), MergesSlices: o.Level == 0 || o.Level >= cluster.LevelKeyRanges,
-	}), nil
+	})
+	if isChecking() {
+		err = checkBarriers(root, nil)
+	}
+	return withoutBarriers(root), err
 }
 
 func planExplain(e *ast.Explain, o Options) (*Prepared, error) {

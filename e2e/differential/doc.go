@@ -19,6 +19,8 @@
 //     their rows.
 //   - TestPlans generates joins and subqueries over keys and indexes, on tables whose sizes the
 //     planner knows.
+//   - TestTraps generates statements over policies, barrier views, citext and sequences that an unsafe
+//     optimization would break. The flag -traps enlarges it.
 //   - TestWork generates short statements over large tables. It also bounds the rows that Fasti
 //     examines, wherever PostgreSQL examines few. The flags -work-statements and -work-rows enlarge it.
 //

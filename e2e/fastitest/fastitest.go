@@ -55,6 +55,8 @@ var (
 			// uses memory differently. The default build is quicker, as it shares the tests' cache.
 			cmd.Args = slices.Insert(cmd.Args, 2, "-trimpath")
 			cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+		} else {
+			cmd.Args = slices.Insert(cmd.Args, 2, "-ldflags=-X github.com/dejaq/fasti/planner.checksPlans=on")
 		}
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return "", fmt.Errorf("build fasti: %w\n%s", err, out)

@@ -12,13 +12,20 @@ import (
 
 // literalOrPlaceholder binds a literal, as a parameter if Options.Placeholders names it.
 func literalOrPlaceholder(b *Binder, e *ast.Const) (expr.Expr, error) {
-	x, err := b.constant(e)
-	if p := b.Options.Placeholders; p != nil && err == nil {
-		if slot, ok := p.Slots[e]; ok {
-			return usePlaceholder(p, resolve.FirstPlaceholder+slot, x.Type()), nil
-		}
+	p := b.Options.Placeholders
+	if p == nil {
+		return b.constant(e)
 	}
-	return x, err
+	slot, ok := p.Slots[e]
+	if !ok {
+		return b.constant(e)
+	}
+	x, err := b.constant(&p.Literals[slot])
+	if err != nil {
+		return nil, err
+	}
+	p.Bound = append(p.Bound, e)
+	return usePlaceholder(p, resolve.FirstPlaceholder+slot, x.Type()), nil
 }
 
 // usePlaceholder returns placeholder n with a type. Unlike a parameter, it may have another type elsewhere.

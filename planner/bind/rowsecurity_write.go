@@ -60,7 +60,7 @@ func (s *rowSecurity) checkStoredRows(n logical.Node, row *item, subject string,
 		return n, nil
 	}
 	n, err := s.enforce(n, row, subject, "(USING expression) ", classes...)
-	return &logical.Limit{Input: n, Barrier: true}, err
+	return &logical.Limit{Input: n, Barrier: new(logical.Barrier)}, err
 }
 
 // checkNewRows tests the new rows of n, which have the column IDs ids. The tests are normally a part

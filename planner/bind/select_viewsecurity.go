@@ -43,7 +43,7 @@ func enterView(b *Binder, o *schema.Object) (leave func()) {
 // withViewBarrier keeps a reader's conditions from seeing the rows that a security_barrier view hides.
 func withViewBarrier(o *schema.Object, rows logical.Node) logical.Node {
 	if hasOption(o, "security_barrier") {
-		return &logical.Limit{Input: rows, Barrier: true}
+		return &logical.Limit{Input: rows, Barrier: new(logical.Barrier)}
 	}
 	return rows
 }

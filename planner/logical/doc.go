@@ -18,6 +18,7 @@
 //     under their own IDs. An Aggregate may give a grouping key the ID of its source column, and so
 //     may the Append of grouping sets.
 //   - L3: no expression contains a value of unknown type.
+//   - L4: an expression moves below a node only if MayMoveBelow allows it.
 //
 // Only the package that is building or rewriting a tree may modify it. Rules return new nodes.
 package logical

@@ -45,6 +45,8 @@ type (
 		Out      []Col
 		// Filter holds conjuncts that the scan applies; the rules fill it.
 		Filter []expr.Expr
+		// Barrier is set if Filter includes the conditions that hide rows.
+		Barrier *Barrier
 		// Derived is what schema.Table.Derived lists, over ids of Out: also of such as
 		// are not read any more.
 		Derived []expr.Expr
@@ -154,9 +156,8 @@ type (
 		Input         Node
 		Count, Offset expr.Expr
 		Ties          []expr.Expr
-		// Barrier marks a Limit without Count and Offset above the policies of row level security.
-		// Only conditions that cannot reveal a hidden row may be pushed through it.
-		Barrier bool
+		// Barrier is set in a Limit without Count and Offset that stands above hidden rows.
+		Barrier *Barrier
 	}
 	// Lock gives the rows of Input that it could lock, in their order.
 	Lock struct {

@@ -61,3 +61,13 @@ func (n *DistinctOn) LeadingKeys(sort *Sort) int {
 	}
 	return 0
 }
+
+// MovableKeys returns the leading sort keys that may be computed below n.
+func MovableKeys(n Node, keys []physical.SortKey) []physical.SortKey {
+	for i, k := range keys {
+		if _, isColumn := k.Expr.(expr.Column); !isColumn && !MayMoveBelow(n, k.Expr, AsValue) {
+			return keys[:i]
+		}
+	}
+	return keys
+}

@@ -103,6 +103,10 @@ func Exprs(n Node, f func(expr.Expr)) {
 		for _, k := range n.Keys {
 			f(k.Expr)
 		}
+	case *Append:
+		for _, k := range n.Order {
+			f(k.Expr)
+		}
 	case *Limit:
 		opt(n.Count)
 		opt(n.Offset)

@@ -180,9 +180,12 @@ func (c *chooser) whole(n logical.Node) plan {
 
 // plan chooses the paths in n for a goal.
 func (c *chooser) plan(n logical.Node, g goal) plan {
+	if s, ok := n.(*logical.Scan); ok {
+		return c.scan(s, g)
+	}
+	// Any plan may sort an input by the keys of its goal, and so compute them for rows that n drops.
+	g = g.withKeys(logical.MovableKeys(n, g.keys))
 	switch n := n.(type) {
-	case *logical.Scan:
-		return c.scan(n, g)
 	case *logical.Project:
 		return c.plan(n.Input, g.withKeys(n.KeysBelow(g.keys))).below(n)
 	case *logical.Filter:
@@ -279,9 +282,8 @@ func (c *chooser) sort(n *logical.Sort, above goal) plan {
 }
 
 func (c *chooser) limit(n *logical.Limit, above goal) plan {
-	// A barrier limits nothing. It has kept the rules from moving conditions below it, and none moves later.
-	if n.Barrier {
-		return c.plan(n.Input, above.scaled(1))
+	if n.Barrier != nil { // it limits nothing
+		return c.plan(n.Input, above.scaled(1)).below(n)
 	}
 	g := allRows()
 	if count, isKnown := n.Count.(expr.Const); isKnown && !count.Value.Null {

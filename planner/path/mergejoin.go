@@ -89,7 +89,7 @@ func setMergeOrder(j *logical.Join, keys []physical.SortKey) (ordered int) {
 
 // filtersBy reports whether a scan below n has a condition on a column of n.
 func filtersBy(n logical.Node, column expr.Expr) (found bool) {
-	restrict(n, []expr.Expr{expr.IsNull{X: column}}, func(s *logical.Scan, conds []expr.Expr) logical.Node {
+	restrict(n, []expr.Expr{expr.IsNull{X: column}}, logical.AsSearch, func(s *logical.Scan, conds []expr.Expr) logical.Node {
 		filtered := expr.Columns(s.Filter...)
 		for i := range s.Probes {
 			filtered = append(filtered, expr.Columns(s.Probes[i].Conds...)...)

@@ -60,6 +60,8 @@ func (c *chooser) previewSource(n logical.Node, on []expr.Expr, builtCost float6
 		switch {
 		case j.Kind == physical.Right || j.Kind == physical.Full: // it adds rows of NULLs
 			return nil
+		case slices.ContainsFunc(on, func(cond expr.Expr) bool { return !logical.MayMoveBelow(j, cond, logical.AsValue) }):
+			return nil
 		case !usesRight:
 			return c.previewSource(j.Left, on, builtCost)
 		case j.Kind == physical.Inner && !j.Lateral && !slices.ContainsFunc(expr.Columns(on...), logical.Columns(j.Left).Has):
@@ -83,7 +85,7 @@ func (c *chooser) previewSource(n logical.Node, on []expr.Expr, builtCost float6
 func streams(n logical.Node) bool {
 	switch n := n.(type) {
 	case *logical.Limit:
-		return n.Barrier && streams(n.Input)
+		return n.Barrier != nil && streams(n.Input)
 	case *logical.Scan:
 		return !n.Path.SkipLocked
 	case *logical.Values, *logical.Filter, *logical.Project, *logical.Append, *logical.Join, *logical.SingleRow:

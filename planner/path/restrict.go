@@ -3,7 +3,6 @@ package path
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
@@ -20,7 +19,8 @@ type atScan func(n *logical.Scan, conds []expr.Expr) logical.Node
 // restrict passes conditions on the columns of n to the scans from which those columns come. If a scan
 // leaves out rows that fail them, n lacks only rows that fail them, and has no new rows that pass. It
 // returns n itself if no scan has changed.
-func restrict(n logical.Node, conds []expr.Expr, apply atScan) logical.Node {
+func restrict(n logical.Node, conds []expr.Expr, role logical.Role, apply atScan) logical.Node {
+	conds = slices.DeleteFunc(slices.Clone(conds), func(c expr.Expr) bool { return !logical.MayMoveBelow(n, c, role) })
 	if len(conds) == 0 {
 		return n
 	}
@@ -30,68 +30,35 @@ func restrict(n logical.Node, conds []expr.Expr, apply atScan) logical.Node {
 		if acts { // a call such as nextval must see all its rows
 			return n
 		}
-		return logical.MapInputs(n, func(in logical.Node) logical.Node { return restrict(in, conds, apply) })
+		return logical.MapInputs(n, func(in logical.Node) logical.Node { return restrict(in, conds, role, apply) })
 	}
 	switch x := n.(type) {
 	case *logical.Scan:
 		if conds = covered(conds, logical.Columns(n)); len(conds) > 0 && !x.Virtual && x.Sample == nil {
 			return apply(x, conds)
 		}
-	case *logical.Filter:
+	case *logical.Filter, *logical.ProjectSet, *logical.Sort, *logical.Limit, *logical.DistinctOn, *logical.Window:
 		return input(conds)
-	case *logical.ProjectSet:
-		return input(covered(conds, logical.Columns(x.Input)))
-	case *logical.Sort:
-		if x.Limit < 0 && x.Count == nil {
-			return input(conds)
-		}
-	case *logical.Limit:
-		if x.Barrier {
-			return input(conds)
-		}
 	case *logical.Project:
 		return input(inline(conds, x.Out, x.Exprs))
 	case *logical.Aggregate:
-		return input(inline(forWholeGroups(conds), x.KeyCols, x.Keys))
-	case *logical.DistinctOn:
-		return input(covered(forWholeGroups(conds), plainColumns(x.Keys)))
-	case *logical.Window:
-		return input(covered(forWholeGroups(conds), plainColumns(x.Partition)))
+		return input(inline(conds, x.KeyCols, x.Keys))
 	case *logical.Append:
 		branch := -1
 		return logical.MapInputs(n, func(in logical.Node) logical.Node {
 			branch++
-			return restrict(in, inline(conds, x.Out, branchColumns(x, branch)), apply)
+			return restrict(in, inline(conds, x.Out, branchColumns(x, branch)), role, apply)
 		})
 	case *logical.Join:
-		// A side that an outer join pads with NULLs must stay complete.
-		left, right := x.Left, x.Right
-		if x.Kind != physical.Right && x.Kind != physical.Full {
-			left = restrict(left, covered(conds, logical.Columns(left)), apply)
-		}
-		if (x.Kind == physical.Inner || x.Kind == physical.Right) && !x.Lateral && !x.Asof {
-			right = restrict(right, covered(conds, logical.Columns(right)), apply)
+		left, right := restrict(x.Left, covered(conds, logical.Columns(x.Left)), role, apply), x.Right
+		if !x.Lateral && !x.Filters() {
+			right = restrict(right, covered(conds, logical.Columns(right)), role, apply)
 		}
 		if left != x.Left || right != x.Right {
 			return x.With([]logical.Node{left, right})
 		}
 	}
 	return n
-}
-
-// forWholeGroups returns the conditions that cannot tell equal values apart, as n::text can with 1 and 1.0.
-func forWholeGroups(conds []expr.Expr) []expr.Expr {
-	isLossy := func(e expr.Expr) bool {
-		c, ok := e.(expr.Column)
-		return ok && !keys.Lossless(c.T)
-	}
-	return slices.DeleteFunc(slices.Clone(conds), func(cond expr.Expr) bool {
-		call, _ := cond.(expr.Call)
-		if sig := function.ByID(call.Func); sig == nil || sig.Routine != 0 || !slices.Contains([]string{"<", "<=", "=", ">=", ">"}, sig.Name) {
-			return expr.Any(cond, isLossy)
-		}
-		return slices.ContainsFunc(call.Args, func(arg expr.Expr) bool { return !isLossy(arg) && expr.Any(arg, isLossy) })
-	})
 }
 
 // covered returns the conditions that read some of the columns and no others.
@@ -115,24 +82,14 @@ func inline(conds []expr.Expr, cols []logical.Col, defs []expr.Expr) (below []ex
 	return below
 }
 
-func plainColumns(exprs []expr.Expr) logical.Set {
-	columns := logical.Set{}
-	for _, e := range exprs {
-		if c, ok := e.(expr.Column); ok {
-			columns.Add(c.Index)
-		}
-	}
-	return columns
-}
-
 // withFilter adds conditions to the filters of the scans below n, as far as that cannot raise an error or
 // reveal a row that a policy hides. The caller must still apply them, or be indifferent to rows that fail.
 func withFilter(n logical.Node, conds []expr.Expr) logical.Node {
-	return restrict(n, conds, func(s *logical.Scan, conds []expr.Expr) logical.Node {
+	return restrict(n, conds, logical.AsCondition, func(s *logical.Scan, conds []expr.Expr) logical.Node {
 		c := *s
 		c.Filter = slices.Clip(c.Filter)
 		for _, cond := range conds {
-			if logical.Leakproof(cond) || isIndexed(s, cond) {
+			if logical.IsHarmless(s, cond) || isIndexed(s, cond) {
 				c.Filter = append(c.Filter, cond)
 			}
 		}
@@ -182,7 +139,7 @@ func (c *chooser) probe(on []expr.Expr, outer, inner logical.Node, rows float64)
 		}
 	}
 	f.probe.Params = len(f.values)
-	probed := restrict(inner, conds, func(s *logical.Scan, conds []expr.Expr) logical.Node {
+	probed := restrict(inner, conds, logical.AsSearch, func(s *logical.Scan, conds []expr.Expr) logical.Node {
 		p := f.probe
 		if p.Conds = conds; !namesKey(s, conds) {
 			return s

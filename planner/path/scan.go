@@ -96,8 +96,11 @@ func (c *chooser) scan(n *logical.Scan, g goal) plan {
 	s := *n
 	early, late := splitEffects(n)
 	if s.Filter = logical.CheapFirst(early); len(late) > 0 {
-		p := c.scan(&s, g.scaled(1))
-		p.node = &logical.Filter{Input: p.node, Conds: late}
+		rest := &logical.Filter{Input: &s, Conds: late}
+		p := c.scan(&s, g.withKeys(logical.MovableKeys(rest, g.keys)).scaled(1)).below(rest)
+		if n.Barrier != nil { // the policies may be among the late conditions
+			p.node = &logical.Limit{Input: p.node, Barrier: n.Barrier}
+		}
 		return p
 	}
 	if n.Virtual {

@@ -16,6 +16,11 @@ const FirstConverted = 2 << 24
 type Placeholders struct {
 	// Slots numbers the literals. Equal literals may share a slot.
 	Slots map[*ast.Const]int
+	// Literals has the literal of each slot, from which a placeholder takes its type. The literals in
+	// the syntax tree have no values meanwhile.
+	Literals []ast.Const
+	// Bound is filled by the binder, with the literals that it has turned into placeholders.
+	Bound []*ast.Const
 	// Uses is filled by the binder, with one entry for each type that it gives to a placeholder.
 	Uses []expr.Param
 	// Decisive is filled by the planner, with the slots whose values could have led to a better plan.

@@ -23,6 +23,7 @@ const (
 )
 
 // Query is a parsed statement for which Accepts holds. Its source is Text[Start:End], and the positions in Tree refer to Text.
+// Cache.Plan changes Tree for a while, so no other goroutine may read it.
 type Query struct {
 	Tree       ast.Stmt
 	Text       string

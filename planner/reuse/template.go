@@ -4,6 +4,7 @@ import (
 	"math"
 	"reflect"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/dejaq/fasti/meta/types"
@@ -51,16 +52,13 @@ type hole struct {
 // newTemplate plans a shape with placeholders.
 func newTemplate(s *shape, o planner.Options) *template {
 	o.Placeholders = &resolve.Placeholders{Slots: make(map[*ast.Const]int, len(s.literals))}
-	for i, c := range s.literals {
-		o.Placeholders.Slots[c] = s.slots[i]
-	}
 	// A plan can contain the time, as for '{today}'::date[]. Under another clock, such a template
 	// differs from the planner's plan and is therefore never used.
 	values := *o.Values
 	values.Now = values.Now.Add(-clockShift)
 	o.Values = &values
 
-	p, err := planner.Plan(s.query.Tree, o)
+	p, err := planWithoutValues(s, o)
 	switch {
 	case err != nil:
 		return unfitTemplate(s, s.argumentSlots())
@@ -68,6 +66,9 @@ func newTemplate(s *shape, o planner.Options) *template {
 		return unfitTemplate(s, nil)
 	case len(o.Placeholders.Decisive) > 0:
 		return unfitTemplate(s, o.Placeholders.Decisive)
+	}
+	if unbound := unboundSlots(s, o.Placeholders); len(unbound) > 0 {
+		return unfitTemplate(s, unbound)
 	}
 	unfit := unfitTemplate(s, s.argumentSlots())
 	// The names in the plan keep the whole text in memory.
@@ -81,6 +82,33 @@ func newTemplate(s *shape, o planner.Options) *template {
 		return unfit
 	}
 	return t
+}
+
+// planWithoutValues plans a shape while its literals hold a text that no statement can contain. Code
+// that reads a literal from the syntax tree, as the binder does for nextval('name'), therefore cannot
+// put its value into the template.
+func planWithoutValues(s *shape, o planner.Options) (*planner.Prepared, error) {
+	p := o.Placeholders
+	for i, c := range s.literals {
+		p.Slots[c], p.Literals = s.slots[i], append(p.Literals, *c)
+		c.Raw = "\x00" + strconv.Itoa(s.slots[i])
+	}
+	defer func() {
+		for i, c := range s.literals {
+			c.Raw = p.Literals[i].Raw
+		}
+	}()
+	return planner.Plan(s.query.Tree, o)
+}
+
+// unboundSlots returns the slots of the literals that the binder has not turned into placeholders.
+func unboundSlots(s *shape, p *resolve.Placeholders) (slots []int) {
+	for i, c := range s.literals {
+		if !slices.Contains(p.Bound, c) {
+			slots = append(slots, s.slots[i])
+		}
+	}
+	return slots
 }
 
 // unfitTemplate returns the template of a shape that needs the planner unless some literals keep their values.

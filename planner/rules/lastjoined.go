@@ -64,7 +64,7 @@ func chosenOrder(n *logical.Aggregate) (order physical.SortKey, values, ok bool)
 // of a group. deciding are the expressions above n that choose rows or form groups, and joined says
 // that a join is above n.
 func thinSeries(n logical.Node, deciding []expr.Expr, order []physical.SortKey, joined bool) logical.Node {
-	if len(order) == 0 {
+	if len(order) == 0 || !mayComputeBelow(n, order) {
 		return nil
 	}
 	time, ok := order[0].Expr.(expr.Column)
@@ -78,10 +78,13 @@ func thinSeries(n logical.Node, deciding []expr.Expr, order []physical.SortKey, 
 			return nil
 		}
 		own := logical.Columns(x)
-		if slices.ContainsFunc(order, func(k physical.SortKey) bool {
-			return !own.Covers(k.Expr) || !expr.IsTotal(k.Expr) || volatileExpr(k.Expr)
-		}) {
+		if slices.ContainsFunc(order, func(k physical.SortKey) bool { return !own.Covers(k.Expr) }) {
 			return nil
+		}
+		if slices.ContainsFunc(deciding, func(e expr.Expr) bool {
+			return slices.Contains(expr.Columns(e), series.ID) && logical.TellsEqualsApart(e)
+		}) {
+			return nil // the rows of one series could have different partners
 		}
 		delete(own, series.ID)
 		if slices.ContainsFunc(expr.Columns(deciding...), own.Has) || slices.ContainsFunc(deciding, volatileExpr) || logical.Volatile(x) {

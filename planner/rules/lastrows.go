@@ -170,7 +170,7 @@ func (u *unbinder) rewrite(n logical.Node) logical.Node {
 		return u.scan(scan)
 	}
 	safe := true
-	logical.Exprs(n, func(e expr.Expr) { safe = safe && u.safe(e) })
+	logical.Exprs(n, func(e expr.Expr) { safe = safe && u.safe(n, e) })
 	if !safe {
 		return nil
 	}
@@ -225,7 +225,7 @@ func (u *unbinder) scan(n *logical.Scan) logical.Node {
 			u.series, u.on = series, call
 			continue
 		}
-		if !u.safe(cond) {
+		if !u.safe(n, cond) {
 			return nil
 		}
 		c.Filter = append(c.Filter, cond)
@@ -243,12 +243,6 @@ func (u *unbinder) isParam(e expr.Expr) bool {
 
 // safe reports whether e can be evaluated for the rows of series that no left row asks for. It must
 // not use the parameter, and no row may make it fail.
-func (u *unbinder) safe(e expr.Expr) bool {
-	return !expr.Any(e, func(x expr.Expr) bool {
-		if call, ok := x.(expr.Call); ok {
-			sig := function.ByID(call.Func)
-			return sig == nil || !sig.Total && !logical.Constant(call)
-		}
-		return u.isParam(x)
-	})
+func (u *unbinder) safe(n logical.Node, e expr.Expr) bool {
+	return logical.IsHarmless(n, e) && !expr.Any(e, u.isParam)
 }

@@ -59,7 +59,7 @@ func limitBelowJoin(n logical.Node, limit *logical.Limit, order []physical.SortK
 		input = limitBelowJoin(n.Input, limit, order)
 	case *logical.Join:
 		left := logical.Columns(n.Left)
-		if !keepsLeftRows(n) || slices.ContainsFunc(order, func(k physical.SortKey) bool { return !left.Covers(k.Expr) }) {
+		if !keepsLeftRows(n) || slices.ContainsFunc(order, func(k physical.SortKey) bool { return !left.Covers(k.Expr) }) || !mayComputeBelow(n, order) {
 			return nil
 		}
 		if logical.Volatile(n.Right) || isVolatile(n) {
@@ -195,4 +195,9 @@ func lookupRowCost(scan, whole *logical.Scan) float64 {
 		}
 	}
 	return 0
+}
+
+// mayComputeBelow reports whether all keys of an order may be computed below n.
+func mayComputeBelow(n logical.Node, order []physical.SortKey) bool {
+	return len(logical.MovableKeys(n, order)) == len(order)
 }

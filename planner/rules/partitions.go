@@ -127,7 +127,7 @@ func columnsByOrdinal(s *logical.Scan) map[int]expr.Expr {
 
 // scanPartition returns the rows that the scan of a partitioned table has in one partition.
 func scanPartition(parent *logical.Scan, leaf *schema.Table, within []physical.Bound, partitions Partitions) logical.Node {
-	s := &logical.Scan{Table: leaf, Within: within, Alias: parent.Alias, Sample: parent.Sample}
+	s := &logical.Scan{Table: leaf, Within: within, Alias: parent.Alias, Sample: parent.Sample, Barrier: parent.Barrier}
 	p := &logical.Project{Input: s, Out: parent.Out}
 	ordinals, tableOID := parent.Table.OrdinalsIn(leaf), map[int]expr.Expr{}
 	for i, c := range parent.Out {

@@ -24,46 +24,33 @@ func push(n logical.Node, conds []expr.Expr) logical.Node {
 	case *logical.Scan:
 		return pushScan(n, conds)
 	case *logical.Project:
-		return pushProject(n, conds)
+		return pushInlined(n, conds, n.Out, n.Exprs)
 	case *logical.Aggregate:
-		return pushAggregate(n, conds)
+		return pushInlined(n, conds, n.KeyCols, n.Keys)
 	case *logical.Join:
 		return pushJoin(n, conds)
-	case *logical.Sort:
-		if n.Limit < 0 {
-			c := *n
-			c.Input = push(n.Input, conds)
-			return &c
-		}
 	case *logical.Limit:
-		if n.Barrier {
+		if n.Barrier != nil {
 			return pushBarrier(n, conds)
 		}
-	case *logical.Lock:
-		// What is not wanted above need not be locked.
-		below, above := split(conds, func(expr.Expr) bool { return true })
-		return filter(n.With([]logical.Node{push(n.Input, below)}), above)
-	case *logical.ProjectSet:
-		below, above := split(conds, logical.Columns(n.Input).Covers)
-		return filter(n.With([]logical.Node{push(n.Input, below)}), above)
 	case *logical.Append:
 		return pushAppend(n, conds)
-	case *logical.Window:
-		return pushWindow(n, conds)
-	case *logical.DistinctOn:
-		keys := logical.Set{}
-		for _, k := range n.Keys {
-			if c, ok := k.(expr.Column); ok {
-				keys.Add(c.Index)
-			}
-		}
-		below, above := split(conds, keys.Covers)
-		c := *n
-		c.Input = push(n.Input, below)
-		return filter(&c, above)
 	}
-	n = logical.MapInputs(n, PushDown)
-	return filter(n, conds)
+	// The other nodes that let conditions pass have one input, whose columns keep their IDs.
+	below, above := passing(n, conds)
+	return filter(logical.MapInputs(n, func(in logical.Node) logical.Node { return push(in, below) }), above)
+}
+
+// passing separates the conditions that may move below n from those that must stay above it.
+func passing(n logical.Node, conds []expr.Expr) (below, above []expr.Expr) {
+	for _, c := range conds {
+		if logical.MayMoveBelow(n, c, logical.AsCondition) {
+			below = append(below, c)
+		} else {
+			above = append(above, c)
+		}
+	}
+	return below, above
 }
 
 // filter puts conds on n.
@@ -109,51 +96,34 @@ func pushScan(n *logical.Scan, conds []expr.Expr) logical.Node {
 		}
 	}
 	c := *n
-	c.Filter = mergeConds(n.Filter, conds)
-	return &c
-}
-
-// pushProject replaces the projection's columns by what they stand for.
-func pushProject(n *logical.Project, conds []expr.Expr) logical.Node {
-	below, above := inlineConds(conds, n.Out, n.Exprs)
-	c := *n
-	c.Input = push(n.Input, below)
+	below, above := passing(n, conds)
+	c.Filter = mergeConds(n.Filter, below)
 	return filter(&c, above)
 }
 
-// inlineConds rewrites conditions over cols in terms of their definitions. A condition stays above
-// if it reads another column, is or would become volatile, or would grow too large.
-func inlineConds(conds []expr.Expr, cols []logical.Col, defs []expr.Expr) (below, above []expr.Expr) {
+// pushInlined pushes conditions below a node that computes cols, by replacing those with their
+// definitions. A condition stays above if it would become volatile or grow too large.
+func pushInlined(n logical.Node, conds []expr.Expr, cols []logical.Col, defs []expr.Expr) logical.Node {
 	if len(conds) == 0 {
-		return nil, nil
+		return logical.MapInputs(n, PushDown)
 	}
+	var below, above []expr.Expr
 	inliner := logical.NewInliner(cols, defs)
 	for _, c := range conds {
-		if x, ok := inliner.InlineAll(c); ok {
-			below = append(below, x)
-			continue
+		if logical.MayMoveBelow(n, c, logical.AsCondition) {
+			if x, ok := inliner.InlineAll(c); ok {
+				below = append(below, x)
+				continue
+			}
 		}
 		above = append(above, c)
 	}
-	return normalizeAll(below), above
-}
-
-// pushAggregate pushes what speaks of grouping keys only. Without keys there is
-// one row whatever the input, so nothing may move.
-func pushAggregate(n *logical.Aggregate, conds []expr.Expr) logical.Node {
-	var below []expr.Expr
-	above := conds
-	if len(n.Keys) > 0 {
-		below, above = inlineConds(conds, n.KeyCols, n.Keys)
-	}
-	c := *n
-	c.Input = push(n.Input, below)
-	return filter(&c, above)
+	return filter(logical.MapInputs(n, func(in logical.Node) logical.Node { return push(in, normalizeAll(below)) }), above)
 }
 
 // pushAppend pushes into every input under the input's own ids.
 func pushAppend(n *logical.Append, conds []expr.Expr) logical.Node {
-	below, above := split(conds, func(expr.Expr) bool { return true })
+	below, above := passing(n, conds)
 	c := *n
 	c.All = make([]logical.Node, len(n.All))
 	for i, in := range n.All {
@@ -179,7 +149,7 @@ func pushJoin(n *logical.Join, conds []expr.Expr) logical.Node {
 	var toLeft, toRight, stay []expr.Expr
 	on := n.On
 	if n.Asof { // a right row less, and another one is the nearest
-		toLeft, stay = split(conds, left.Covers)
+		toLeft, stay = passing(&c, conds)
 		c.Left, c.Right = push(n.Left, toLeft), push(n.Right, nil)
 		return filter(&c, stay)
 	}
@@ -187,23 +157,21 @@ func pushJoin(n *logical.Join, conds []expr.Expr) logical.Node {
 	case physical.Inner:
 		all := mergeConds(on, conds)
 		all, stay = split(all, func(expr.Expr) bool { return true })
-		all = transfer(all)
-		toLeft, all = split(all, left.Covers)
-		toRight, all = split(all, right.Covers)
-		on = all
+		all, on = passing(&c, transfer(all))
+		toLeft, toRight = split(all, left.Covers)
 		toLeft, toRight = append(toLeft, impliedForSide(on, left)...), append(toRight, impliedForSide(on, right)...)
 	case physical.Left:
-		toLeft, stay = split(conds, left.Covers)
+		toLeft, stay = passing(&c, conds)
 		toRight, on = split(on, func(e expr.Expr) bool { return right.Covers(e) && !logical.Constant(e) })
 		toRight = append(toRight, transferTo(right, on, toLeft)...)
 	case physical.Right:
-		toRight, stay = split(conds, right.Covers)
+		toRight, stay = passing(&c, conds)
 		toLeft, on = split(on, func(e expr.Expr) bool { return left.Covers(e) && !logical.Constant(e) })
 		toLeft = append(toLeft, transferTo(left, on, toRight)...)
 	case physical.Full:
 		stay = conds
 	case physical.Semi:
-		toLeft, stay = split(mergeConds(conds, nil), left.Covers)
+		toLeft, stay = passing(&c, conds)
 		var more []expr.Expr
 		on = transfer(mergeConds(on, toLeft))
 		more, on = split(on, left.Covers)
@@ -211,11 +179,11 @@ func pushJoin(n *logical.Join, conds []expr.Expr) logical.Node {
 		toRight, on = split(on, right.Covers)
 		toRight = append(toRight, transferTo(right, on, condsOfFilters(n.Left))...)
 	case physical.Anti:
-		toLeft, stay = split(conds, left.Covers)
+		toLeft, stay = passing(&c, conds)
 		toRight, on = split(on, func(e expr.Expr) bool { return right.Covers(e) && !logical.Constant(e) })
 		toRight = append(toRight, transferTo(right, on, slices.Concat(toLeft, condsOfFilters(n.Left)))...)
 	case physical.AntiNull:
-		toLeft, stay = split(conds, left.Covers)
+		toLeft, stay = passing(&c, conds)
 	}
 	c.On = on
 	// A row that cannot satisfy the join's condition is of no use, unless the join returns unmatched rows of its side.

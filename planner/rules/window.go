@@ -2,7 +2,6 @@ package rules
 
 import (
 	"github.com/dejaq/fasti/planner/logical"
-	"github.com/dejaq/fasti/sql/expr"
 )
 
 // pruneWindow drops the calls that nobody reads.
@@ -25,19 +24,4 @@ func pruneWindow(n *logical.Window, need logical.Set) logical.Node {
 	logical.Exprs(&c, below.AddExpr)
 	c.Input = Prune(n.Input, below)
 	return &c
-}
-
-// pushWindow pushes what speaks of columns that the window is partitioned by:
-// whole partitions go.
-func pushWindow(n *logical.Window, conds []expr.Expr) logical.Node {
-	keys := logical.Set{}
-	for _, k := range n.Partition {
-		if c, ok := k.(expr.Column); ok {
-			keys.Add(c.Index)
-		}
-	}
-	below, above := split(conds, func(c expr.Expr) bool { return !logical.Constant(c) && keys.Covers(c) })
-	c := *n
-	c.Input = push(n.Input, below)
-	return filter(&c, above)
 }
