@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"math/bits"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/dejaq/fasti/kv/keys"
 )
 
@@ -29,6 +31,8 @@ const (
 
 // keyFilter is a Bloom filter that keeps all bits of a key in one word. An empty one may have any key.
 type keyFilter []uint64
+
+func hashKey(key []byte) uint64 { return xxhash.Sum64(key[keys.RowOffset:]) }
 
 func (f keyFilter) locate(key []byte) (word *uint64, mask uint64) {
 	hash := hashKey(key)

@@ -8,6 +8,9 @@ import "slices"
 // PrefetchKeys is the number of keys that Prefetch searches for at a time.
 const PrefetchKeys = fetchAhead
 
+// isLarge reports whether prefetching pays. A tree with fewer levels fits the processor's cache.
+func (t *tree) isLarge() bool { return t.height >= 2 }
+
 // Prefetch makes lookups of some keys faster, if they follow soon. The keys have no suffix.
 func (d *Directory) Prefetch(wanted [][]byte) {
 	v := d.view.Load()
@@ -25,8 +28,8 @@ func (d *Directory) Prefetch(wanted [][]byte) {
 				}
 				locked = append(locked, s)
 			}
-			if t := s.treeOf(key); t.recent != nil {
-				probes = append(probes, probe{tree: t, key: key, recent: t.recent})
+			if t := s.treeOf(key); t.isLarge() {
+				probes = append(probes, probe{tree: t, key: key})
 			}
 		}
 		fetchAll(probes)
@@ -40,15 +43,11 @@ func (d *Directory) Prefetch(wanted [][]byte) {
 type probe struct {
 	tree *tree
 	key  []byte
-	// recent is the tree's table of leaves, or nil if the key is not worth remembering.
-	recent *recentLeaves
 	// node is how far the search has come. In the end it is the leaf that probably has the key.
 	node *node
 
-	hash      uint64
-	position  int
-	record    ref
-	descended bool
+	position int
+	record   ref
 }
 
 // fetchAll finds the leaves of some keys, and brings them and the keys' records into the processor's cache.
@@ -57,19 +56,7 @@ type probe struct {
 //go:noinline
 func fetchAll(probes []probe) (sum uint64) { //nolint:unparam // See tree.fetch.
 	for i := range probes {
-		if p := &probes[i]; p.recent != nil {
-			p.hash = hashKey(p.key)
-			sum += p.recent.fetch(p.hash)
-		}
-	}
-	for i := range probes {
-		p := &probes[i]
-		if p.recent != nil {
-			p.node = p.recent.get(p.hash)
-		}
-		if p.descended = p.node == nil; p.descended {
-			p.node = p.tree.root
-		}
+		probes[i].node = probes[i].tree.root
 	}
 	for more := true; more; more = descendAll(probes) {
 		for i := range probes {
@@ -83,18 +70,13 @@ func fetchAll(probes []probe) (sum uint64) { //nolint:unparam // See tree.fetch.
 		}
 	}
 	for i := range probes {
-		if p := &probes[i]; p.node.count > 0 { // a remembered leaf may have left the tree
+		if p := &probes[i]; p.node.count > 0 { // the tree may be empty
 			p.record = p.node.refs[p.position]
 		}
 	}
 	for i := range probes {
 		if p := &probes[i]; p.record != 0 {
 			sum += uint64(p.tree.arena.record(p.record).fetch())
-		}
-	}
-	for i := range probes {
-		if p := &probes[i]; p.descended && p.recent != nil {
-			p.recent.put(p.hash, p.node)
 		}
 	}
 	return sum

@@ -173,9 +173,9 @@ func (s *Shard) index(page []byte, position uint64) error {
 			j.keys = keys.AppendVersion(s.appendKey(j.keys, w), w.TS)
 			storeKeys[n] = j.keys[from:]
 			switch key := j.keys[from : len(j.keys)-keys.VersionLen]; {
-			case !w.Index && s.rows.recent != nil:
-				probes = append(probes, probe{tree: s.rows, key: key, recent: s.rows.recent})
-			case w.Index && w.Insert && s.entries.recent != nil:
+			case !w.Index && s.rows.isLarge():
+				probes = append(probes, probe{tree: s.rows, key: key})
+			case w.Index && w.Insert && s.entries.isLarge():
 				probes = append(probes, probe{tree: s.entries, key: key})
 			default: // a small tree is in the processor's cache, and deleted entries mostly lie next to each other
 				continue

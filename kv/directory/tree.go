@@ -33,7 +33,6 @@ type tree struct {
 	height        int // 0 if the root is a leaf
 	// hasTails says that leaves may have tails, whose memory counts from then on.
 	hasTails atomic.Bool
-	recent   *recentLeaves // nil in a small tree
 	// written is the leaf of the last insert or remove. Index entries are mostly written in order.
 	written *node
 }
@@ -64,9 +63,6 @@ func (t *tree) size() int {
 	size := nodeBytes * (t.leaves - 1)
 	if t.hasTails.Load() {
 		size += tailsBytes * (t.leaves - 1)
-	}
-	if t.recent != nil {
-		size += recentBytes
 	}
 	return size
 }
@@ -293,23 +289,21 @@ func (t *tree) leaf(key []byte) *node {
 
 // get returns the place of a key's ref, or nil. It is valid until the next insert or remove.
 func (t *tree) get(key []byte) *ref {
-	var n *node
-	var hash uint64
-	if t.recent != nil {
-		hash = hashKey(key)
-		n = t.recent.get(hash)
-	}
-	i, found, right := t.searchLeaf(n, key)
-	if !right {
-		n = t.leaf(key)
-		if i, found = t.search(n, key); t.recent != nil {
-			t.recent.put(hash, n)
-		}
-	}
-	if found {
+	n := t.leaf(key)
+	if i, found := t.search(n, key); found {
 		return &n.refs[i]
 	}
 	return nil
+}
+
+// searchLeaf is search in a leaf that may be nil, or the wrong one. It is the right one if it has the
+// key, or keys on both sides of it. A leaf that has left the tree has no keys.
+func (t *tree) searchLeaf(leaf *node, key []byte) (i int, found, right bool) {
+	if leaf == nil {
+		return 0, false, false
+	}
+	i, found = t.search(leaf, key)
+	return i, found, found || i > 0 && i < leaf.count
 }
 
 // insert adds a key with the record that create returns, unless the tree has it. It returns the key's place.
@@ -336,9 +330,7 @@ func (t *tree) insert(key []byte, hint *node, create func() ref) (n *node, i int
 func (t *tree) leafWithRoom(key []byte) *node {
 	if old := t.root; old.count == fanout {
 		t.root = &node{branches: new(branches), count: 1}
-		if t.height++; t.height == recentHeight {
-			t.recent = new(recentLeaves)
-		}
+		t.height++
 		t.setBranch(t.root, 0, t.key(old, 0), old)
 	}
 	n := t.root
@@ -373,9 +365,7 @@ func (t *tree) remove(key []byte, hint *node) {
 	t.removeBelow(t.root, key)
 	for t.root.branches != nil && t.root.count == 1 {
 		t.root = t.root.branches.children[0]
-		if t.height--; t.height < recentHeight {
-			t.recent = nil
-		}
+		t.height--
 	}
 }
 

@@ -47,7 +47,7 @@ func TestTree(t *testing.T) {
 			}
 			set := func(i int, present bool) {
 				k := key(i)
-				probes := []probe{{tree: tr, key: k, recent: tr.recent}, {tree: tr, key: key(i + 1)}}
+				probes := []probe{{tree: tr, key: k}, {tree: tr, key: key(i + 1)}}
 				fetchAll(probes)
 				require.Equal(t, want[string(k)], tr.get(k) != nil)
 				if present {

@@ -29,8 +29,7 @@ const (
 //
 // A row that nobody asks for while the young generation fills goes with the old one.
 //
-// Package directory has only busy shards, so it does not replace this cache. Without it, pgbench's
-// reads of 2,000 rows by key, in a table of 500,000 that is not being written, are a fifth slower.
+// Package directory has only busy shards, so it does not replace this cache.
 type newestRows struct {
 	young, old  map[string]*newestRow // by locator
 	bytes, aged int                   // of young and of old, about
