@@ -128,7 +128,9 @@ func onePerRun(sel []uint16, key *vector.Vector, last bool) []uint16 {
 		return onePerValue(sel, key.Codes, last)
 	case key.Form == vector.Flat && key.Kind == vector.Int32:
 		return onePerValue(sel, key.I32, last)
-	case key.Form == vector.Flat && key.Kind == vector.Int64:
+	case key.Form == vector.Flat && key.Kind == vector.Word128:
+		return onePerValue(sel, key.W128, last)
+	case key.Form == vector.Flat && key.Kind == vector.Int64, key.Form == vector.Scaled:
 		return onePerValue(sel, key.I64, last)
 	case key.Form == vector.Const && last:
 		return append(sel[:0], sel[len(sel)-1])

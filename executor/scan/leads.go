@@ -55,7 +55,7 @@ type leadTracker struct {
 
 // note records the rows of a batch that had new series.
 func (t *leadTracker) note(key *vector.Vector, fresh []uint32) {
-	if t.pending != nil || t.kind == vector.Bytes {
+	if t.pending != nil || t.kind != vector.Int32 && t.kind != vector.Int64 {
 		return
 	}
 	for _, r := range fresh {

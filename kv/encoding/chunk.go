@@ -42,6 +42,7 @@ const (
 	scaled
 	ramp
 	repeat
+	wordDict
 )
 
 // dictMax bounds the values of a dictionary; above, or when values hardly repeat,
@@ -56,6 +57,9 @@ func Append(dst []byte, v *vector.Vector) []byte { return new(Encoder).Append(ds
 
 // Encoder appends chunks, and uses its memory again for each. The zero value is ready.
 type Encoder struct {
+	// WordRuns allows a dictionary for Word128 values that come in runs. Earlier releases cannot read it.
+	WordRuns bool
+
 	v           *vector.Vector
 	nulls       bool
 	encoding    byte
@@ -97,6 +101,8 @@ func (e *Encoder) Append(dst []byte, v *vector.Vector) []byte {
 	h[2], h[3], h[4], h[6] = 1, byte(v.Kind), e.encoding, e.exponent
 	if len(e.exceptions) > 0 {
 		h[2] = 2
+	} else if e.encoding == wordDict {
+		h[2] = wordsVersion
 	}
 	if e.nulls {
 		h[5] = 1
@@ -177,6 +183,9 @@ func (e *Encoder) payload(dst []byte) []byte {
 	case vector.Float64:
 		return e.floats(dst)
 	case vector.Word128:
+		if e.WordRuns && e.numberRuns() {
+			return e.appendWords(dst)
+		}
 		e.encoding = raw
 		for _, w := range v.W128[:v.Len] {
 			dst = binary.LittleEndian.AppendUint64(dst, w[0])

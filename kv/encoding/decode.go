@@ -43,7 +43,15 @@ type Chunk struct {
 // while c is used. verify recomputes the checksum. It returns ErrCorrupt for bytes
 // that Append did not write.
 func (c *Chunk) Open(b []byte, verify bool) error {
-	if len(b) < headerLen+Padding || binary.LittleEndian.Uint16(b) != magic || b[2] < 1 || b[2] > repeatVersion {
+	if err := c.openHeader(b, verify); err != nil || !c.open() {
+		return ErrCorrupt
+	}
+	return nil
+}
+
+// openHeader is Open without looking at the payload.
+func (c *Chunk) openHeader(b []byte, verify bool) error {
+	if len(b) < headerLen+Padding || binary.LittleEndian.Uint16(b) != magic || b[2] < 1 || b[2] > wordsVersion {
 		return ErrCorrupt
 	}
 	*c = Chunk{kind: vector.Kind(b[3]), encoding: b[4], exponent: b[6], starts: c.starts, ends: c.ends[:0], temp: c.temp, words: c.words, dict: c.dict, dictBytes: c.dictBytes, sums: c.sums}
@@ -76,7 +84,7 @@ func (c *Chunk) Open(b []byte, verify bool) error {
 		return ErrCorrupt
 	}
 	c.exceptions, c.payload = b[at:at+int(size)], b[at+int(size):end:len(b)]
-	if !c.exceptions.valid(c.rows) || !c.open() {
+	if !c.exceptions.valid(c.rows) {
 		return ErrCorrupt
 	}
 	return nil
@@ -131,6 +139,8 @@ func (c *Chunk) open() (ok bool) {
 		return ok && c.kind == vector.Bytes && c.openText(c.rows, &c.ints, c.payload[size:])
 	case dict:
 		return c.kind == vector.Bytes && c.openDict()
+	case wordDict:
+		return c.kind == vector.Word128 && c.openWords()
 	}
 	return false
 }
@@ -177,7 +187,7 @@ func (c *Chunk) openDict() bool {
 	var ok bool
 	c.ints, n, ok = openPacked(b, c.rows, c.starts)
 	c.starts = c.ints.starts
-	return ok && n == len(b) && c.codesFit()
+	return ok && n == len(b) && c.codesFit(values)
 }
 
 // newDict makes dict of so many values, whose lengths take size bytes at the front of b, and
@@ -204,10 +214,9 @@ func (c *Chunk) newDict(b []byte, values, size int) int {
 	return size + int(at)
 }
 
-// codesFit reports whether every code is in the dictionary.
-func (c *Chunk) codesFit() bool {
+// codesFit reports whether every code is in a dictionary of so many values.
+func (c *Chunk) codesFit(most uint32) bool {
 	var codes [blockLen]uint32
-	most := uint32(c.dict.Values.Len)
 	p := &c.ints
 	for b, w := range p.widths {
 		if w > 16 {
@@ -280,6 +289,10 @@ func (c *Chunk) Decode(from, to int, out *vector.Vector) {
 		out.Form, out.Dict = vector.Dict, c.dict
 		out.Codes = grown(out.Codes, n)
 		unpack(&c.ints, out.Codes, from, 0, 1, 0)
+	case wordDict:
+		c.temp = grown(c.temp, n)
+		unpack(&c.ints, c.temp, from, 0, 1, 0)
+		c.lookUpWords(c.temp, out)
 	}
 	if c.nulls != nil {
 		c.decodeNulls(from, n, out)
@@ -335,6 +348,10 @@ func (c *Chunk) DecodeRows(from int, rows []uint16, out *vector.Vector) (ok bool
 		v.Form, v.Dict = vector.Dict, c.dict
 		v.Codes = grown(v.Codes, n)
 		pick(&c.ints, v.Codes, from, rows, 0, 1, 0)
+	case wordDict:
+		c.temp = grown(c.temp, n)
+		pick(&c.ints, c.temp, from, rows, 0, 1, 0)
+		c.lookUpWords(c.temp, &v)
 	default:
 		return false
 	}

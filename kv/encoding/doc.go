@@ -8,7 +8,7 @@
 //
 //	offset  bytes  field
 //	0       2      magic "TC"
-//	2       1      version: 1; 2 if there are exceptions; 3 for the repeat encoding
+//	2       1      version: 1; 2 if there are exceptions; 3 for the repeat encoding; 4 for words
 //	3       1      vector.Kind
 //	4       1      encoding, see below
 //	5       1      flags: bit 0 is set if there are NULLs
@@ -39,6 +39,8 @@
 //	7 scaled    Bytes           packed integers: numerics whose common scale is the exponent
 //	8 ramp      Int32, Int64    packed integers, each minus its row number
 //	9 repeat    Int64           literals and matches, see below; no NULLs
+//	10 words    Word128         u32 number of runs of equal values, the value of each run, then
+//	                            the number of each row's run as packed integers
 //
 // Packed integers use frame-of-reference encoding in blocks of 64 values. Each block has its own
 // base and bit width, and the last block is padded with its own values. For nb blocks:

@@ -54,6 +54,10 @@ func (c *Chunk) Gather(rows []uint16, out *vector.Vector) {
 	case dict:
 		out.Form, out.Dict, out.Codes = vector.Dict, c.dict, grown(out.Codes, n)
 		gather(&c.ints, out.Codes, rows, 0, 1, 0)
+	case wordDict:
+		c.temp = grown(c.temp, n)
+		gather(&c.ints, c.temp, rows, 0, 1, 0)
+		c.lookUpWords(c.temp, out)
 	}
 	if c.nulls != nil {
 		c.words = gatherBits(c.words, c.nulls, rows)

@@ -142,9 +142,12 @@ func expandRepeats(vals []int64, b []byte) bool {
 		if length > uint64(len(vals)-at) || distance == 0 || distance > uint64(at) {
 			return false
 		}
-		for end := at + int(length); at < end; at++ {
-			vals[at] = vals[at-int(distance)] + addend
+		dst := vals[at : at+int(length)]
+		src := vals[at-int(distance):][:len(dst)] // it may overlap dst
+		for i := range dst {
+			dst[i] = src[i] + addend
 		}
+		at += len(dst)
 	}
 	return ok && len(b) == 0
 }
@@ -163,4 +166,21 @@ func (c *Chunk) openRepeats() bool {
 	err := c.Open(packed, false)
 	c.expanded = cap(packed)
 	return err == nil
+}
+
+// DecodeIDs returns all values of a chunk of identifiers, in the memory of dst. For the repeat
+// encoding it is several times faster than Open and Decode. It does not verify the checksum.
+func DecodeIDs(dst []int64, b []byte) ([]int64, error) {
+	var c Chunk
+	if err := c.openHeader(b, false); err != nil || c.kind != vector.Int64 || c.nulls != nil {
+		return nil, ErrCorrupt
+	}
+	switch dst = grown(dst, c.rows); {
+	case c.encoding == repeat && expandRepeats(dst, c.payload):
+	case c.encoding != repeat && c.open():
+		decodeIntegers(&c, dst, 0)
+	default:
+		return nil, ErrCorrupt
+	}
+	return dst, nil
 }

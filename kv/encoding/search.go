@@ -67,12 +67,27 @@ func (c *Chunk) Searcher(from, to int) (s Searcher, ok bool) {
 	default:
 		return s, false
 	}
+	return s, !c.HasNulls(from, to)
+}
+
+// RunSearcher returns a Searcher for sorted rows of uuids or numerics, if their encoding allows one.
+// Its keys only tell identical values from different ones, so its method Key must not be used.
+func (c *Chunk) RunSearcher() (s Searcher, ok bool) {
+	s.ints = searched{&c.ints, 0, 1, 0}
+	if c.encoding == scaled {
+		s.ints.least, s.ints.step = c.least, c.step
+	}
+	return s, c.encoding == scaled || c.encoding == wordDict
+}
+
+// HasNulls reports whether one of rows [from, to) is NULL.
+func (c *Chunk) HasNulls(from, to int) bool {
 	if c.nulls == nil {
-		return s, true
+		return false
 	}
 	c.words = grown(c.words, (to-from+63)/64)
 	copyBits(c.words, c.nulls, from, to-from)
-	return s, !slices.ContainsFunc(c.words, func(w uint64) bool { return w != 0 })
+	return slices.ContainsFunc(c.words, func(w uint64) bool { return w != 0 })
 }
 
 // Key returns the key of a value. Text in the dictionary has twice its code as its key, so that other
@@ -83,9 +98,6 @@ func (s *Searcher) Key(d vector.Datum) int64 {
 	}
 	return textKey(s.dict.Values, d.S)
 }
-
-// IsText reports whether the keys stand for text. Such keys cannot be compared between chunks.
-func (s *Searcher) IsText() bool { return s.dict != nil }
 
 func textKey(values *vector.Vector, text string) int64 {
 	code := sort.Search(values.Len, func(i int) bool { return string(values.Bytes(i)) >= text })

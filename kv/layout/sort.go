@@ -2,15 +2,23 @@ package layout
 
 import (
 	"bytes"
-	"math"
+	"encoding/binary"
 	"slices"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/dejaq/fasti/kv/encoding"
+	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
 )
 
 // Sorter holds the memory that SortRows reuses between calls. The zero Sorter is ready for use.
 type Sorter struct {
+	// Lead is the type of the first column. If it is set, equal values such as 1.5 and 1.50 become
+	// neighbours, and all values are in the order of package keys. A search relies on that.
+	Lead types.Type
+
 	all         []uint64 // the keys of a column, by row
 	keys, spare []sortKey
 	texts       encoding.Encoder
@@ -28,23 +36,81 @@ type sortKey struct {
 func SortRows[I uint16 | uint32](s *Sorter, cols []*vector.Vector, by []int, rows []I) {
 	if len(by) == 2 && cols[by[1]].Kind == vector.Int64 && cols[by[1]].Form == vector.Flat {
 		// Each series usually comes in the order of time, also where all of them together do not.
-		if sortBy(s, cols[by[0]], rows) && s.riseBetween(cols[by[1]].I64) {
+		if sortBy(s, cols[by[0]], s.Lead, rows); s.riseBetween(cols[by[1]].I64) {
 			return
 		}
 	}
-	for _, o := range slices.Backward(by) { // each pass keeps the order of equal rows
-		if v := cols[o]; !sortBy(s, v, rows) {
-			slices.SortStableFunc(rows, func(a, b I) int { return bytes.Compare(v.Bytes(int(a)), v.Bytes(int(b))) })
+	for i, o := range slices.Backward(by) { // each pass keeps the order of equal rows
+		var t types.Type
+		if i == 0 {
+			t = s.Lead
 		}
+		sortBy(s, cols[o], t, rows)
 	}
 }
 
-// sortBy sorts rows by one column, and leaves their keys in that order; false says that it has too many
-// different texts.
-func sortBy[I uint16 | uint32](s *Sorter, v *vector.Vector, rows []I) bool {
-	if !s.load(v) {
-		return false
+// sortBy sorts rows by one column, and leaves their keys in that order. t may be the zero Type.
+func sortBy[I uint16 | uint32](s *Sorter, v *vector.Vector, t types.Type, rows []I) {
+	if s.load(v, t) {
+		sortByKeys(s, rows)
+		if v.Kind != vector.Word128 || !s.hasTiedHalves(v.W128) {
+			return
+		}
 	}
+	s.loadRanks(v, t)
+	sortByKeys(s, rows)
+}
+
+// hasTiedHalves reports whether different words have got the same key, which is only their first half.
+func (s *Sorter) hasTiedHalves(words [][2]uint64) bool {
+	for i := 1; i < len(s.keys); i++ {
+		if a, b := s.keys[i-1], s.keys[i]; a.key == b.key && words[a.row] != words[b.row] {
+			return true
+		}
+	}
+	return false
+}
+
+// loadRanks is load for any column. The key of a row is the rank of its value among the distinct values.
+func (s *Sorter) loadRanks(v *vector.Vector, t types.Type) {
+	value := v.Bytes
+	if v.Kind != vector.Bytes || !keys.Lossless(t) {
+		var arena []byte
+		ends := make([]int, v.Len+1)
+		for row := range v.Len {
+			arena = keys.AppendRow(arena, t, true, v, row)
+			ends[row+1] = len(arena)
+		}
+		value = func(row int) []byte { return arena[ends[row]:ends[row+1]] }
+	}
+	// Each row first gets the number of an earlier row with its value, so that few rows have to be compared.
+	// A collision in seen only leaves more of them.
+	var firsts []uint32
+	seen := make([]uint32, v.Len)
+	for row := range v.Len {
+		b := value(row)
+		first := &seen[xxhash.Sum64(b)%uint64(len(seen))]
+		if row == 0 || !bytes.Equal(b, value(int(*first))) {
+			*first, firsts = uint32(row), append(firsts, uint32(row))
+		}
+		s.all[row] = uint64(*first)
+	}
+	compare := func(a, b uint32) int { return bytes.Compare(value(int(a)), value(int(b))) }
+	slices.SortFunc(firsts, compare)
+	ranks, rank := seen, uint32(0)
+	for i, row := range firsts {
+		if i > 0 && compare(firsts[i-1], row) != 0 {
+			rank++
+		}
+		ranks[row] = rank
+	}
+	for row, first := range s.all {
+		s.all[row] = uint64(ranks[first])
+	}
+}
+
+// sortByKeys sorts rows by the keys that were loaded.
+func sortByKeys[I uint16 | uint32](s *Sorter, rows []I) {
 	least, most, sorted := ^uint64(0), uint64(0), true
 	s.keys = slices.Grow(s.keys[:0], len(rows))[:len(rows)]
 	for i, r := range rows {
@@ -59,7 +125,6 @@ func sortBy[I uint16 | uint32](s *Sorter, v *vector.Vector, rows []I) bool {
 			rows[at] = I(k.row)
 		}
 	}
-	return true
 }
 
 // riseBetween reports whether rows with equal keys are in the order of their values.
@@ -72,12 +137,14 @@ func (s *Sorter) riseBetween(vals []int64) bool {
 	return true
 }
 
-// load makes the keys of all rows of a column; false says that it has too many different texts.
-func (s *Sorter) load(v *vector.Vector) bool {
+// load makes the keys of all rows of a column, and reports false if it needs loadRanks.
+func (s *Sorter) load(v *vector.Vector, t types.Type) bool {
 	all := slices.Grow(s.all[:0], v.Len)
 	s.all = all[:v.Len]
 	add := func(key uint64) { all = append(all, key) }
 	switch {
+	case !keys.Lossless(t) && v.Form != vector.Scaled && v.Kind != vector.Float64:
+		return false
 	case v.Form == vector.Dict && v.Dict.Sorted:
 		for _, c := range v.Codes[:v.Len] {
 			add(uint64(c))
@@ -90,8 +157,8 @@ func (s *Sorter) load(v *vector.Vector) bool {
 		return codes != nil
 	case v.Kind == vector.Float64 && v.Form != vector.Scaled:
 		for _, f := range v.F64[:v.Len] {
-			b := math.Float64bits(f)
-			add(b ^ (uint64(int64(b)>>63) | 1<<63)) // as floats compare
+			var key [8]byte
+			add(binary.BigEndian.Uint64(keys.AppendFloat64(key[:0], f)))
 		}
 	case v.Kind == vector.Int32:
 		for _, x := range v.I32[:v.Len] {

@@ -94,7 +94,12 @@ func (c *Collector) partOf(locator []byte) (*Part, error) {
 	if locator[kindOffset] != byte(keys.KindRow) {
 		return nil, nil
 	}
-	part, _, err := c.parts.Find(locator)
+	// No new row gets an ID within the range of a part (M4), so the segment need not be searched.
+	part, err := c.parts.around(locator)
+	if part == nil || part.Sealed() && len(part.keyed.Columns) == 0 {
+		return part, err
+	}
+	part, _, err = c.parts.Find(locator)
 	return part, err
 }
 

@@ -86,8 +86,11 @@
 //	                all ones if the rows are scattered and must be found by their IDs
 //	25      2       the last column that the rows have, u16 LE; later ones were added since
 //
-// If the rows at that position have other IDs, the segment has been sorted again, and the rows
-// count as scattered.
+// Format 5 is for scattered rows that index entries point to. It continues with the length of a chunk,
+// u32 LE, that chunk with the row IDs, and a chunk with their positions among the shard's rows.
+//
+// If the rows at a stored position have other IDs, the segment has been sorted again, and the rows
+// are found by their IDs.
 //
 // With a primary key, the segment is sorted by that key, and the sealed part is:
 //

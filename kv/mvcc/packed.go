@@ -58,7 +58,7 @@ func (s *Scanner) closeParts() error {
 	}
 	err := p.parts.Close()
 	s.parts, s.packed = nil, nil
-	if q := p.parts; cap(p.u.ws.buf)+cap(q.part.own)+cap(q.part.keyed.arena)+numberedBytes*cap(q.segments.sorted)+metBytes*cap(q.met.parts) <= keptBytes {
+	if q := p.parts; cap(p.u.ws.buf)+cap(q.part.own)+cap(q.part.keyed.arena)+numberedBytes*cap(q.segments.byID.rows)+8*cap(q.segments.ids.I64)+metBytes*cap(q.met.parts) <= keptBytes {
 		*p = packed{parts: q, u: p.u}
 		s.codec.packed.Put(p)
 	}

@@ -633,11 +633,7 @@ func (p *Parts) Seek(from, to []byte) {
 	}
 	p.after = from[:len(from)-1]
 	p.it.SetBounds(keys.AppendEnd(lower[:keys.RowOffset:keys.RowOffset]), PartBound(to))
-	if p.valid = p.it.SeekLT(lower); p.valid {
-		p.skipSealedBefore()
-	} else {
-		p.valid = p.it.First()
-	}
+	p.valid = p.it.SeekLT(lower) || p.it.First()
 }
 
 // Next returns the next part, valid until the next call; nil at the end. With again it is the
@@ -655,6 +651,9 @@ func (p *Parts) Next(again bool) (*Part, error) {
 			ok, p.after = bytes.Compare(p.part.last(), p.after) >= 0, nil
 		}
 		if ok {
+			if err := p.part.locate(); err != nil {
+				return nil, err
+			}
 			p.valid = p.it.Next()
 			return &p.part, nil
 		}
@@ -695,10 +694,26 @@ func (p *Parts) load(keep bool) (ok bool, err error) {
 // Find returns the part that has the row with a locator, and the row's number in it; nil if
 // there is none. Both are valid until the next call.
 func (p *Parts) Find(locator []byte) (*Part, int, error) {
+	q, err := p.around(locator)
+	if q == nil || err != nil {
+		return nil, 0, err
+	}
+	if err := q.locate(); err != nil {
+		return nil, 0, err
+	}
+	row, ok, err := q.lower(locator[keys.RowOffset:])
+	if !ok || err != nil {
+		return nil, 0, err
+	}
+	return q, row, nil
+}
+
+// around returns the part whose range of keys includes a locator, or nil. It does not locate the rows.
+func (p *Parts) around(locator []byte) (*Part, error) {
 	q := &p.part
 	if slices.ContainsFunc(p.bare, func(b bare) bool { return b.has(locator) }) ||
 		bytes.Compare(locator, p.gapTo) < 0 && bytes.Compare(locator, p.gapFrom) >= 0 {
-		return nil, 0, nil
+		return nil, nil
 	}
 	if !bytes.Equal(p.group, locator[:kindOffset+1]) {
 		q.rows, p.group = 0, append(p.group[:0], locator[:kindOffset+1]...)
@@ -707,17 +722,16 @@ func (p *Parts) Find(locator []byte) (*Part, int, error) {
 	if q.rows == 0 || bytes.Compare(locator, q.Locator) < 0 || bytes.Compare(locator, q.last()) > 0 {
 		if ok, err := p.moveTo(locator); !ok || err != nil {
 			q.rows = 0
-			return nil, 0, err
+			return nil, err
+		}
+		if bytes.Compare(locator, q.last()) > 0 {
+			return nil, nil
 		}
 	}
 	if q.TS > p.at { // it was found for another timestamp
-		return nil, 0, nil
+		return nil, nil
 	}
-	row, ok, err := q.lower(locator[keys.RowOffset:])
-	if !ok || err != nil {
-		return nil, 0, err
-	}
-	return q, row, nil
+	return q, nil
 }
 
 // moveTo loads the only part that may have the row with a locator, and reports whether there is one.

@@ -174,10 +174,13 @@ func (p *Part) LastKey() []byte { return p.last()[keys.RowOffset:] }
 func (p *Part) last() []byte {
 	k := &p.keyed
 	k.key = append(k.key[:0], p.Locator[:keys.RowOffset]...)
-	if len(k.Columns) == 0 {
-		k.key = binary.BigEndian.AppendUint64(k.key, uint64(p.ids.I64[p.rows-1]))
-	} else {
+	switch {
+	case len(k.Columns) > 0:
 		k.key = append(k.key, k.Last...)
+	case p.Sealed():
+		k.key = binary.BigEndian.AppendUint64(k.key, p.sealed.ref.Last)
+	default:
+		k.key = binary.BigEndian.AppendUint64(k.key, uint64(p.ids.I64[p.rows-1]))
 	}
 	return k.key
 }

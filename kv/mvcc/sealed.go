@@ -1,7 +1,6 @@
 package mvcc
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"math"
@@ -27,11 +26,14 @@ type Sealed struct {
 	Scattered bool
 	// Column is the last column that the rows have; others were added later.
 	Column schema.ColumnID
+	// Positions is nil, or the result of Parts.PositionsOf for scattered rows.
+	Positions []byte
 }
 
 const (
 	sealedFormat      = 2
 	sealedKeyedFormat = 4 // of a table with a primary key
+	positionsFormat   = 5 // sealedFormat followed by Positions
 	sealedLen         = 1 + 4 + 8 + 8 + 4 + 2
 	sealedKeyedLen    = 1 + 4 + 8 + 4 + 2 // without the key
 	scattered         = math.MaxUint32    // in the place of First
@@ -45,7 +47,11 @@ func (s *Sealed) Append(dst []byte) []byte {
 		dst = binary.LittleEndian.AppendUint32(dst, s.First)
 		return s.Key.append(binary.LittleEndian.AppendUint16(dst, uint16(s.Column)))
 	}
-	dst = binary.LittleEndian.AppendUint32(append(dst, sealedFormat), uint32(s.Rows))
+	format := byte(sealedFormat)
+	if s.Positions != nil {
+		format = positionsFormat
+	}
+	dst = binary.LittleEndian.AppendUint32(append(dst, format), uint32(s.Rows))
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(s.Block))
 	dst = binary.LittleEndian.AppendUint64(dst, s.Last)
 	first := s.First
@@ -53,18 +59,20 @@ func (s *Sealed) Append(dst []byte) []byte {
 		first = scattered
 	}
 	dst = binary.LittleEndian.AppendUint32(dst, first)
-	return binary.LittleEndian.AppendUint16(dst, uint16(s.Column))
+	return append(binary.LittleEndian.AppendUint16(dst, uint16(s.Column)), s.Positions...)
 }
 
 // isSealed reports whether an encoded part is a Sealed.
 func isSealed(b []byte) bool {
-	return len(b) > 0 && (b[0] == sealedFormat || b[0] == sealedKeyedFormat)
+	return len(b) > 0 && (b[0] == sealedFormat || b[0] == sealedKeyedFormat || b[0] == positionsFormat)
 }
 
-// decodeSealed decodes what Append appended; the key of the last row aliases it.
+// decodeSealed decodes what Append appended; the key of the last row and the positions alias it.
 func decodeSealed(b []byte) (s Sealed, err error) {
 	keyed := len(b) > sealedKeyedLen && b[0] == sealedKeyedFormat
-	if !keyed && len(b) != sealedLen {
+	if len(b) > sealedLen && b[0] == positionsFormat {
+		s.Positions = b[sealedLen:]
+	} else if !keyed && (len(b) != sealedLen || b[0] == positionsFormat) {
 		return s, &CorruptError{0, "sealed part of another length"}
 	}
 	s.Rows, s.Block = int(binary.LittleEndian.Uint32(b[1:])), int64(binary.LittleEndian.Uint64(b[5:]))
@@ -101,15 +109,20 @@ func HasSealed(r store.Reader, g schema.GroupID, shard schema.ShardID) (found bo
 	return found, it.Error()
 }
 
-// Unsealed reports whether the first part with rows in the half-open range [from, to) of row keys,
-// which end as bounds do, has them itself.
-func (p *Parts) Unsealed(from, to []byte) (bool, error) {
-	p.it.SetBounds(PartBound(from), PartBound(to))
-	if !p.it.First() {
-		return true, p.it.Error()
+// FirstSealed returns the first part of a shard if that is sealed, and otherwise nil. It does not read
+// the segment. The result is valid until the next call.
+func (p *Parts) FirstSealed(g schema.GroupID, shard schema.ShardID) (*Sealed, error) {
+	from, to := keys.ShardBounds(g, shard)
+	p.group = p.group[:0]
+	if p.it.SetBounds(PartBound(from), PartBound(to)); !p.it.First() {
+		return nil, p.it.Error()
 	}
 	v, err := p.it.ValueAndErr()
-	return err == nil && !(len(v) > partValueLen && isSealed(v[partValueLen:])), err
+	if err != nil || len(v) <= partValueLen || !isSealed(v[partValueLen:]) {
+		return nil, err
+	}
+	ref, err := decodeSealed(v[partValueLen:])
+	return &ref, err
 }
 
 // Appended reports whether rows have only been appended to a shard since a segment became its only
@@ -141,21 +154,11 @@ func (p *Parts) Appended(id segment.ID, sh *segment.Shard) (bound []byte, err er
 // key. Unlike load, it does not read the segment.
 func (p *Parts) sealedByID() (ref Sealed, ts schema.Timestamp, ok bool, err error) {
 	v, err := p.it.ValueAndErr()
-	if err != nil || len(v) <= partValueLen || v[partValueLen] != sealedFormat {
+	if err != nil || len(v) <= partValueLen || v[partValueLen] != sealedFormat && v[partValueLen] != positionsFormat {
 		return ref, 0, false, err
 	}
 	ref, err = decodeSealed(v[partValueLen:])
 	return ref, schema.Timestamp(binary.LittleEndian.Uint64(v)), err == nil, err
-}
-
-// skipSealedBefore moves past the part under the iterator if it is sealed and ends before p.after.
-// Next would skip that part too, but only after loading it, which sorts all row IDs of its shard.
-func (p *Parts) skipSealedBefore() {
-	// An error is left to Next, which reads the same value.
-	ref, _, sealed, _ := p.sealedByID()
-	if sealed && len(p.after) == keys.RowOffset+RowIDLen && ref.Last < binary.BigEndian.Uint64(p.after[keys.RowOffset:]) {
-		p.valid, p.after = p.it.Next(), nil
-	}
 }
 
 // sealedRows are the rows of a part in a segment.
@@ -168,6 +171,12 @@ type sealedRows struct {
 	// Of scattered rows: where each is in the segment; and once several were decoded, the same
 	// rising, and which of these each row has.
 	rows, places, order []uint32
+
+	// The rest is for tables without a primary key.
+	ref                 Sealed // its Positions are valid until the iterator moves
+	shardRow, shardRows int    // where the segment has the part's shard
+	isLocated           bool   // Part.ids and the fields above are set
+	isUnverified        bool   // rows comes from stored positions, which may be out of date
 }
 
 // segments reads sealed parts. It belongs to a Parts.
@@ -180,14 +189,12 @@ type segments struct {
 	// headers are those that were found last: what the reader sees does not change.
 	headers map[segment.ID]*segment.Header
 
-	// The shard that was found last, and of scattered rows all its ids, sorted.
-	shard  int
-	row    int
-	ids    vector.Vector
-	sorted []numbered
-	spare  []numbered // of sort
-	part   vector.Vector
-	near   segment.Cursor
+	// shard is the number of the shard that was found last, and row its first row.
+	shard, row int
+	byID       idIndex
+	ids        vector.Vector
+	part       vector.Vector
+	near       segment.Cursor
 }
 
 // headersMost bounds the headers that one reader of sealed parts keeps.
@@ -200,15 +207,10 @@ type chunkOf struct {
 	encoding.Chunk
 }
 
-// numbered is a row of a shard with its row id.
-type numbered struct {
-	id  uint64
-	row uint32
-}
-
 func (p *Part) firstID() uint64 { return binary.BigEndian.Uint64(p.Locator[keys.RowOffset:]) }
 
-// loadSealed makes p the rows that b names, of the shard in p's locator.
+// loadSealed makes p the rows that b names, of the shard in p's locator. It reads no column of the
+// segment, so rows with IDs cannot be used before locate.
 func (p *Part) loadSealed(s *segments, b []byte) error {
 	ref, err := decodeSealed(b)
 	if err != nil {
@@ -221,76 +223,18 @@ func (p *Part) loadSealed(s *segments, b []byte) error {
 	p.rows, p.n = ref.Rows, 0
 	p.keyed.take(&ref.Key)
 	p.sealed = sealedRows{segments: s, header: s.header, id: s.id, column: ref.Column, rows: p.sealed.rows[:0], places: p.sealed.places[:0], order: p.sealed.order[:0]}
-	if ref.Scattered {
-		return p.gather(s, ref.Last)
+	r := &p.sealed
+	r.shardRow, r.shardRows, r.isLocated = s.row, int(s.header.Shards[s.shard].Rows), len(ref.Key.Columns) > 0
+	if r.first = s.row; !ref.Scattered {
+		r.first += int(ref.First)
 	}
-	p.sealed.first = s.row + int(ref.First)
-	if int(ref.First)+ref.Rows > int(s.header.Shards[s.shard].Rows) {
+	if !r.isLocated {
+		r.ref = ref
+	}
+	if r.first+ref.Rows > r.shardRow+r.shardRows {
 		return &CorruptError{0, "sealed part behind the rows of its shard"}
 	}
-	if len(ref.Key.Columns) > 0 {
-		return nil
-	}
-	if err := s.decode(&p.sealed, 0, vector.Int64, p.sealed.first, p.sealed.first+p.rows, &p.ids); err != nil {
-		return err
-	}
-	if p.checkIDs() != nil || uint64(p.ids.I64[0]) != p.firstID() || uint64(p.ids.I64[p.rows-1]) != ref.Last {
-		// The segment was sorted again after the part was written, because the table's order changed.
-		// gather finds the rows by their IDs, and reports corruption if they are missing.
-		return p.gather(s, ref.Last)
-	}
 	return nil
-}
-
-// gather finds the rows of p, whose ids go up to last, among all of the shard.
-func (p *Part) gather(s *segments, last uint64) error {
-	if len(s.sorted) == 0 {
-		n := int(s.header.Shards[s.shard].Rows)
-		if n < p.rows {
-			return &CorruptError{0, "sealed part behind the rows of its shard"}
-		}
-		if err := s.decode(&p.sealed, 0, vector.Int64, s.row, s.row+n, &s.ids); err != nil {
-			return err
-		}
-		s.sort(s.ids.I64[:n])
-	}
-	from, _ := slices.BinarySearchFunc(s.sorted, p.firstID(), func(n numbered, id uint64) int { return cmp.Compare(n.id, id) })
-	if len(s.sorted) < from+p.rows || s.sorted[from].id != p.firstID() || s.sorted[from+p.rows-1].id != last {
-		return &CorruptError{0, "sealed part of other rows"}
-	}
-	p.ids = vector.Vector{Kind: vector.Int64, Len: p.rows, I64: p.ids.I64}
-	ids := growTo(&p.ids.I64, p.rows)
-	for i, r := range s.sorted[from : from+p.rows] {
-		ids[i] = int64(r.id)
-		p.sealed.rows = append(p.sealed.rows, uint32(s.row)+r.row)
-	}
-	return p.checkIDs()
-}
-
-// sort fills sorted with the rows that have ids: 11 bits of them at a time, from the lowest on.
-func (s *segments) sort(ids []int64) {
-	first := uint64(slices.Min(ids))
-	span := uint64(slices.Max(ids)) - first
-	s.sorted, s.spare = slices.Grow(s.sorted[:0], len(ids)), slices.Grow(s.spare[:0], len(ids))[:len(ids)]
-	for i, id := range ids {
-		s.sorted = append(s.sorted, numbered{uint64(id), uint32(i)})
-	}
-	const digits = 1 << 11
-	for shift := 0; span>>shift > 0; shift += 11 {
-		var from [digits + 1]int
-		for _, n := range s.sorted {
-			from[(n.id-first)>>shift%digits+1]++
-		}
-		for i := range digits {
-			from[i+1] += from[i]
-		}
-		for _, n := range s.sorted {
-			digit := (n.id - first) >> shift % digits
-			s.spare[from[digit]] = n
-			from[digit]++
-		}
-		s.sorted, s.spare = s.spare, s.sorted
-	}
 }
 
 // rise fills places and order.
@@ -312,6 +256,9 @@ func (p *Part) decodeSealed(col schema.ColumnID, kind vector.Kind, from, to int,
 	if len(r.rows) == 0 {
 		return r.segments.decode(r, col, kind, r.first+from, r.first+to, out)
 	}
+	if err := p.verifyPositions(from, to); err != nil {
+		return err
+	}
 	if to-from == 1 {
 		at := int(r.rows[from])
 		return r.segments.decode(r, col, kind, at, at+1, out)
@@ -320,19 +267,22 @@ func (p *Part) decodeSealed(col schema.ColumnID, kind vector.Kind, from, to int,
 		r.rise()
 	}
 	all := vector.NewBuilder(kind)
-	var rows []uint32
-	for i := 0; i < len(r.places); {
-		group, first := r.header.Group(int(r.places[i]))
+	var rows []uint16
+	for s, i := r.segments, 0; i < len(r.places); {
+		group, first := s.near.Group(r.header, int(r.places[i]))
 		end := uint32(first) + r.header.Groups[group].Rows
-		lo := r.places[i]
-		rows = rows[:0]
-		for ; i < len(r.places) && r.places[i] < end; i++ {
-			rows = append(rows, r.places[i]-lo)
+		for rows = rows[:0]; i < len(r.places) && r.places[i] < end; i++ {
+			rows = append(rows, uint16(int(r.places[i])-first))
 		}
-		if err := r.segments.decode(r, col, kind, int(lo), int(r.places[i-1])+1, &r.segments.part); err != nil {
+		c, err := s.chunk(r, col, group)
+		if err != nil {
 			return err
 		}
-		if err := all.AppendRows([]*vector.Vector{&r.segments.part}, rows); err != nil {
+		if c.Kind() != kind {
+			return &CorruptError{0, "column of another kind in a segment"}
+		}
+		c.Gather(rows, &s.part)
+		if err := all.Append(&vector.Batch{Len: len(rows), Cols: []*vector.Vector{&s.part}}); err != nil {
 			return err
 		}
 	}
@@ -368,7 +318,7 @@ func (s *segments) close() error {
 	if r == nil {
 		return nil
 	}
-	s.reader, s.header = nil, nil
+	s.reader, s.header, s.byID.header = nil, nil, nil
 	clear(s.headers)
 	for _, c := range s.chunks {
 		*c = chunkOf{Chunk: c.Spare()}
@@ -406,14 +356,14 @@ func (s *segments) find(id segment.ID, shard schema.ShardID) error {
 			}
 			s.headers[id] = h
 		}
-		s.id, s.header, s.shard, s.row, s.sorted = id, h, 0, 0, s.sorted[:0]
+		s.id, s.header, s.shard, s.row = id, h, 0, 0
 	}
 	all := s.header.Shards
 	if s.shard == len(all) || all[s.shard].ID.Compare(shard) > 0 {
-		s.shard, s.row, s.sorted = 0, 0, s.sorted[:0]
+		s.shard, s.row = 0, 0
 	}
 	for ; s.shard < len(all) && all[s.shard].ID != shard; s.shard++ {
-		s.row, s.sorted = s.row+int(all[s.shard].Rows), s.sorted[:0]
+		s.row += int(all[s.shard].Rows)
 	}
 	if s.shard == len(all) {
 		return &CorruptError{0, "the segment does not have the shard of a sealed part"}

@@ -46,8 +46,8 @@ type Spec struct {
 	// Locators, if not nil, name the only rows to read. Their groups are ignored, and a locator that
 	// names no row of the table is no error. The scan then has no keys, no index and no order.
 	Locators [][]byte
-	// Leads, unless empty, are the wanted values of the first column of Table.SortedBy, which has
-	// integers or text. Rows with other values may be left out. The values are distinct, not NULL,
+	// Leads, unless empty, are the wanted values of the first column of Table.SortedBy.
+	// Rows with other values may be left out. The values are distinct, not NULL,
 	// and sorted by CompareLeads.
 	Leads []vector.Datum
 	// Series estimates how many values that column has, or is 0. It is not sent to sites.
@@ -92,7 +92,7 @@ func CompareLeads(a, b vector.Datum) int {
 	if a.I != b.I {
 		return cmp.Compare(a.I, b.I)
 	}
-	return cmp.Compare(a.S, b.S)
+	return cmp.Or(cmp.Compare(a.S, b.S), slices.Compare(a.W[:], b.W[:]), cmp.Compare(a.F, b.F))
 }
 
 // KindsOf returns the kinds of the columns of a scan.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -42,7 +44,10 @@ func (s *Sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 		return false, false, err
 	}
 	defer func() { err = errors.Join(err, p.close()) }()
-	r := releaser{packer: p, id: id}
+	r := releaser{packer: p, id: id, positionRows: math.MaxUint32, resorted: s.resorted}
+	if hasEntries(p.codec.Table()) && p.codec.RowID() && s.node.View().Level() >= cluster.LevelRowPositions {
+		r.positionRows = uint32(s.opts.GroupRows / positionsShare)
+	}
 	if err := r.open(); err != nil {
 		return false, false, err
 	}
@@ -51,10 +56,30 @@ func (s *Sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 	g.LastTS(due, last)
 	if len(s.released) > packedMax {
 		clear(s.released)
+		clear(s.resorted)
 	}
 	done = true
 	var out []replica.Exchange
 	var rows []uint32 // of each
+	size := 0
+	flush := func() error {
+		if len(out) == 0 {
+			return nil
+		}
+		if err := p.local.Exchange(ctx, out); err != nil {
+			return err
+		}
+		for i := range out {
+			if key := (shardIn{g.ID(), out[i].ID}); out[i].Done {
+				s.released[key] = out[i].Last
+				s.freed[id.Table] = freedRows{s.freed[id.Table].rows + int64(rows[i]), time.Now()}
+				delete(s.resorted, key)
+			}
+			done = done && out[i].Done
+		}
+		out, rows, size, worked = nil, nil, 0, true
+		return nil
+	}
 	for i, sh := range due {
 		sealed := r.find(sh)
 		if sealed == nil || sealed.LastTS != last[i] {
@@ -82,26 +107,33 @@ func (s *Sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 		if err != nil {
 			return worked, false, err
 		}
-		if x != nil {
-			out, rows = append(out, *x), append(rows, sealed.Rows)
-		} else {
+		if x == nil {
 			s.released[shardIn{g.ID(), sh}] = last[i]
+			continue
+		}
+		out, rows = append(out, *x), append(rows, sealed.Rows)
+		for _, part := range x.In {
+			size += len(part.Part)
+		}
+		if size >= PackBytes { // the positions of a whole segment would not fit in memory
+			if err := flush(); err != nil {
+				return true, false, err
+			}
 		}
 	}
-	if len(out) == 0 {
-		return worked, done, nil
-	}
-	if err := p.local.Exchange(ctx, out); err != nil {
+	if err := flush(); err != nil {
 		return true, false, err
 	}
-	for i := range out {
-		if out[i].Done {
-			s.released[shardIn{g.ID(), out[i].ID}] = out[i].Last
-			s.freed[id.Table] = freedRows{s.freed[id.Table].rows + int64(rows[i]), time.Now()}
-		}
-		done = done && out[i].Done
-	}
-	return true, done, nil
+	return worked, done, nil
+}
+
+// positionsShare says which shards store no positions: those below this fraction of a row group.
+// Searching so few row IDs is as fast as decoding their positions.
+const positionsShare = 16
+
+// hasEntries reports whether rows of a table are fetched through the entries of an index.
+func hasEntries(t *schema.Table) bool {
+	return slices.ContainsFunc(t.Indexes, func(x schema.Index) bool { return x.State != schema.IndexImplied })
 }
 
 // releaser releases shards of a segment.
@@ -111,10 +143,12 @@ type releaser struct {
 	header *segment.Header
 	reader *segment.Reader
 	parts  *mvcc.Parts
+	// positionRows is the size from which the sealed parts of a sorted shard store their rows' positions.
+	positionRows uint32
+	resorted     map[shardIn]bool // see Sealer
 
 	at, row int // the shard found last, and its first row
-	chunk   segment.Chunk
-	ids     vector.Vector
+	ids     []int64
 
 	// The columns of the primary key in the row group that was read last.
 	keyed []segment.Chunk
@@ -154,21 +188,33 @@ func (r *releaser) find(id schema.ShardID) *segment.Shard {
 // exchange returns what releases the shard found last, whose rows all lie in parts; nil when that
 // is done, or has to wait for the next segment.
 func (r *releaser) exchange(sh *segment.Shard) (*replica.Exchange, error) {
-	keyed := !r.codec.RowID()
+	keyed, withPositions := !r.codec.RowID(), sh.Rows >= r.positionRows && len(r.header.Order) > 0
+	// A released shard is released again if it has got an index or another order. That is decided
+	// without reading the segment, because every shard comes here after a restart.
+	old, err := r.parts.FirstSealed(r.id.Group, sh.ID)
+	if err != nil {
+		return nil, err
+	}
+	if old != nil {
+		isOutdated := r.resorted[shardIn{r.id.Group, sh.ID}] || old.Scattered && old.Positions == nil
+		if !withPositions || !isOutdated {
+			return nil, nil
+		}
+	}
 	var sum uint64
 	var scattered bool
 	if !keyed {
-		var err error
 		if sum, scattered, err = r.look(int(sh.Rows)); err != nil {
 			return nil, err
 		}
 	}
 	x := &replica.Exchange{ID: sh.ID, Last: sh.LastTS}
 	var next mvcc.Sealed
-	var first []byte // row key
+	var refs []mvcc.Sealed // of x.In
+	var first []byte       // row key
 	add := func() {
 		if next.Rows > 0 {
-			x.In = append(x.In, replica.Repacked{RowKey: first, Part: next.Append(nil)})
+			x.In, refs = append(x.In, replica.Repacked{RowKey: first}), append(refs, next)
 		}
 	}
 	rows, weight := uint32(0), 0
@@ -182,7 +228,7 @@ func (r *releaser) exchange(sh *segment.Shard) (*replica.Exchange, error) {
 			break
 		}
 		column := p.LastColumn()
-		if p.Sealed() || !r.has(column) {
+		if p.Sealed() != (old != nil) || !r.has(column) {
 			return nil, nil
 		}
 		n, last := p.Rows(), bytes.Clone(p.LastKey())
@@ -208,6 +254,15 @@ func (r *releaser) exchange(sh *segment.Shard) (*replica.Exchange, error) {
 	add()
 	if rows != sh.Rows || sum != 0 {
 		return nil, errReleased
+	}
+	for i := range refs {
+		if scattered && withPositions {
+			locator := append(keys.AppendRowPrefix(nil, r.id.Group, sh.ID), x.In[i].RowKey...)
+			if refs[i].Positions, err = r.parts.PositionsOf(locator, &refs[i]); err != nil {
+				return nil, err
+			}
+		}
+		x.In[i].Part = refs[i].Append(nil)
 	}
 	return x, nil
 }
@@ -260,12 +315,11 @@ func (r *releaser) look(rows int) (sum uint64, scattered bool, err error) {
 	last := uint64(0)
 	for at, end := r.row, r.row+rows; at < end; {
 		group, start := r.header.Group(at)
-		if err := r.reader.View(r.id, r.header, segment.RowIDs.ID, group, &r.chunk); err != nil {
+		if r.ids, err = r.reader.RowIDs(r.ids, r.id, r.header, group); err != nil {
 			return 0, false, err
 		}
 		to := min(end, start+int(r.header.Groups[group].Rows))
-		r.chunk.Decode(at-start, to-start, &r.ids)
-		for _, id := range r.ids.I64[:to-at] {
+		for _, id := range r.ids[at-start : to-start] {
 			sum += mix(uint64(id))
 			scattered, last = scattered || uint64(id) <= last, uint64(id)
 		}

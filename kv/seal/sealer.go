@@ -67,9 +67,11 @@ type Sealer struct {
 	storages map[schema.TableID]uint32
 	// Of shards, as of a commit: their rows lie in parts, or a segment alone has them.
 	packed, released map[shardIn]schema.Timestamp
-	freed            map[schema.TableID]freedRows
-	hot              map[shardIn]hotShard
-	unflushed        int // keys that packHotShard has replaced since it last flushed the store
+	// resorted has the shards whose rows have moved in their segment since they were released.
+	resorted  map[shardIn]bool
+	freed     map[schema.TableID]freedRows
+	hot       map[shardIn]hotShard
+	unflushed int // keys that packHotShard has replaced since it last flushed the store
 }
 
 // shardIn names a group's copy of a shard. During a move there are two, which are packed separately.
@@ -86,8 +88,9 @@ type tableIn struct {
 
 // tableProgress holds the states in which a table, and each of its blocks, needed no more work.
 type tableProgress struct {
-	finished tableState
-	blocks   map[int64]finishedBlock
+	finished   tableState
+	hasEntries bool
+	blocks     map[int64]finishedBlock
 }
 
 // tableState has the versions of a table's descriptor and of its shards (replica.TableLoad).
@@ -137,7 +140,7 @@ func Start(node Coordinator, o Options) *Sealer {
 	s.packed, s.released = map[shardIn]schema.Timestamp{}, map[shardIn]schema.Timestamp{}
 	s.freed, s.progress = map[schema.TableID]freedRows{}, map[tableIn]*tableProgress{}
 	s.storages, s.hot = map[schema.TableID]uint32{}, map[shardIn]hotShard{}
-	s.reordered = map[segment.ID]bool{}
+	s.reordered, s.resorted = map[segment.ID]bool{}, map[shardIn]bool{}
 	if o.Quiet >= 0 {
 		s.wg.Go(func() { s.run(o.Admission.Ensure(ctx), o.Quiet) })
 	}
@@ -191,6 +194,7 @@ func (s *Sealer) noticeTableChanges() {
 		s.level = level
 		clear(s.settled)
 		clear(s.progress)
+		clear(s.released)
 	}
 	for id, version := range s.storages {
 		if t := s.node.Table(id); t != nil && t.Version != version && len(t.OrderBy) > 0 {
@@ -284,6 +288,10 @@ func (p *sealPass) changedTable(ctx context.Context, t *schema.Table, state tabl
 	if progress == nil {
 		progress = &tableProgress{blocks: map[int64]finishedBlock{}}
 		p.progress[key] = progress
+	}
+	if had := progress.hasEntries; had != hasEntries(t) { // released shards may need positions now
+		progress.hasEntries = !had
+		maps.DeleteFunc(p.released, func(k shardIn, _ schema.Timestamp) bool { return k.group == key.group && k.id.Table == key.storage })
 	}
 	if p.quiet >= 0 && progress.finished == state {
 		return

@@ -52,7 +52,8 @@ func newShardSorter(w *segment.Writer, t *schema.Table, data *store.Store) *shar
 	}
 	return &shardSorter{
 		w: w, order: t.OrderBy, share: share, maxBytes: min(most, sortedBytes),
-		rows: vector.RecycledBuilder(append(kinds, vector.Int64)...),
+		rows:   vector.RecycledBuilder(append(kinds, vector.Int64)...),
+		sorter: layout.Sorter{Lead: t.Columns[t.OrderBy[0]].Type},
 	}
 }
 
@@ -139,7 +140,7 @@ func (s *shardSorter) rank(read rowSource, maxRows int) ([]uint32, error) {
 	}
 	s.share.Hold(s.rows.Bytes() + keys.Bytes() + int64(keys.Len())*rankBytes)
 	sorted := rowNumbers(nil, keys.Len())
-	layout.SortRows(new(layout.Sorter), keys.Columns(), by, sorted)
+	layout.SortRows(&layout.Sorter{Lead: s.sorter.Lead}, keys.Columns(), by, sorted)
 	ranks := make([]uint32, len(sorted))
 	for rank, row := range sorted {
 		ranks[row] = uint32(rank)

@@ -47,6 +47,9 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 	w.GroupRows = s.opts.GroupRows
 	// The IDs of unsorted rows ascend, and pack well enough to be searched without expanding them.
 	w.CompactIDs = len(tbl.OrderBy) > 0 && s.node.View().Level() >= cluster.LevelCompactRowIDs
+	if s.node.View().Level() >= cluster.LevelWordDictionaries {
+		w.AllowWordRuns()
+	}
 	defer func() {
 		if err != nil && len(g.Tables(id.Table)) == 0 { // what came behind the end of the table
 			err = errors.Join(err, segment.Delete(s.opts.Data, p.local.Apply, id))
@@ -93,6 +96,8 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 				return nil, err
 			}
 			w.Shard(moved)
+			s.resorted[shardIn{g.ID(), sh}] = true
+			delete(s.released, shardIn{g.ID(), sh})
 		case keep:
 			if err := old.keep(); err != nil {
 				return nil, err

@@ -4,8 +4,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 )
@@ -135,11 +137,29 @@ const (
 	// versionPlain has neither an order nor sorted shards.
 	versionPlain = 2
 	sortedFlag   = 1 << 31 // in the rows of a shard
+	// byValueFlag says that the sorted shards are in the order of package keys; see needsValueSort.
+	byValueFlag = 1
 )
+
+// needsValueSort reports whether earlier releases sorted the segment's first order column in a way
+// that cannot be searched: by half of a uuid, or by the stored bytes of a value like 1.50.
+func (h *Header) needsValueSort() bool {
+	if len(h.Order) == 0 || !slices.Contains(h.Columns, RowIDs) { // a primary key has its own order
+		return false
+	}
+	return slices.ContainsFunc(h.Columns, func(c Column) bool {
+		kind, _ := vector.LookupKind(c.Type)
+		return c.ID == h.Order[0] && (kind == vector.Word128 || !keys.Lossless(types.Type{ID: c.Type}))
+	})
+}
 
 func (h *Header) encode() []byte {
 	b := binary.LittleEndian.AppendUint16(nil, magic)
-	b = append(b, version, 0)
+	flags := byte(0)
+	if h.needsValueSort() {
+		flags |= byValueFlag
+	}
+	b = append(b, version, flags)
 	b = binary.LittleEndian.AppendUint32(b, h.Generation)
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(h.Shards)))
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(h.Columns)))
@@ -184,7 +204,7 @@ func decodeHeader(b []byte) (*Header, error) {
 	if end+4 != int64(len(b)) || crc32.Checksum(b[:end], castagnoli) != binary.LittleEndian.Uint32(b[end:]) {
 		return nil, ErrCorrupt
 	}
-	b = b[headerLen:]
+	flags, b := b[3], b[headerLen:]
 	var rows, grouped uint64
 	h.Shards = make([]Shard, shards)
 	for i := range h.Shards {
@@ -212,6 +232,11 @@ func decodeHeader(b []byte) (*Header, error) {
 	for ; order > 0; order -= 2 {
 		b = b[2:]
 		h.Order = append(h.Order, schema.ColumnID(binary.LittleEndian.Uint16(b)))
+	}
+	if flags&byValueFlag == 0 && h.needsValueSort() { // the sealer then sorts the shards again
+		for i := range h.Shards {
+			h.Shards[i].Sorted = false
+		}
 	}
 	return h, nil
 }

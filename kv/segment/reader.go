@@ -135,6 +135,18 @@ func (r *Reader) View(id ID, h *Header, col schema.ColumnID, g int, c *Chunk) er
 	return c.open(v, h, g, false)
 }
 
+// RowIDs returns the row IDs of row group g, in the memory of dst.
+func (r *Reader) RowIDs(dst []int64, id ID, h *Header, g int) ([]int64, error) {
+	v, err := r.seek(id, h, RowIDs.ID, g)
+	if err != nil {
+		return nil, err
+	}
+	if dst, err = encoding.DecodeIDs(dst, v); err != nil || len(dst) != int(h.Groups[g].Rows) {
+		return nil, errors.Join(ErrCorrupt, err)
+	}
+	return dst, nil
+}
+
 func (r *Reader) seek(id ID, h *Header, col schema.ColumnID, g int) ([]byte, error) {
 	r.key = id.appendChunk(r.key[:0], h.Groups[g], col)
 	// A column's chunks follow each other in the store, and a step costs less than a search.

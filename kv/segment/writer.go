@@ -133,6 +133,9 @@ func (w *Writer) Close() error {
 	return w.reader.Close()
 }
 
+// AllowWordRuns sets encoding.Encoder.WordRuns for the segment's chunks.
+func (w *Writer) AllowWordRuns() { w.encoder.WordRuns = true }
+
 // Old returns the header of the segment as it is, nil when there is none.
 func (w *Writer) Old() *Header { return w.old }
 

@@ -70,6 +70,10 @@ const (
 	LevelFencedRewrite = 3
 	// LevelMaterializedViews allows materialized views, which earlier releases would take for tables.
 	LevelMaterializedViews = 4
+	// LevelRowPositions lets a sealed part list the positions of its rows in the segment.
+	LevelRowPositions = 12
+	// LevelWordDictionaries lets a segment store a column of uuids as a dictionary.
+	LevelWordDictionaries = 12
 	// LevelCompactRowIDs lets the sealer store the row IDs of sorted segments in the repeat encoding.
 	LevelCompactRowIDs = 4
 	// LevelSummaries allows the types and functions of the toolkit's summaries, in descriptors and fragments.

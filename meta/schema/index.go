@@ -130,9 +130,11 @@ func (t *Table) Searched() bool {
 		return false
 	}
 	switch t.Columns[by[0]].Type.ID {
-	case types.Int2, types.Int4, types.Int8, types.Timestamp, types.Timestamptz, types.Date, types.Text, types.Varchar:
+	case types.Int2, types.Int4, types.Int8, types.Timestamp, types.Timestamptz, types.Date, types.Text, types.Varchar,
+		types.UUID, types.Inet, types.Cidr, types.Numeric, types.Enum, types.Bytea, types.Name, types.Char, types.Bpchar, types.Citext,
+		types.Bit, types.Varbit, types.Time, types.Timetz, types.Interval, types.Float4, types.Float8, types.Bool, types.OID:
 		return true
-	default:
+	default: // arrays, records, ranges and documents are searched by operators other than equality
 		return false
 	}
 }

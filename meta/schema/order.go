@@ -1,6 +1,10 @@
 package schema
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/meta/types"
+)
 
 // OrderSource says where a table's OrderBy comes from.
 type OrderSource uint8
@@ -74,6 +78,10 @@ func (t *Table) suggestsOrder(x *Index) bool {
 		return false
 	}
 	if distinct := slices.Compact(slices.Sorted(slices.Values(cols))); len(distinct) < len(cols) {
+		return false
+	}
+	// A float or a boolean is usually a measurement, and must not take the order away from the series.
+	if id := t.Columns[cols[0]].Type.ID; id == types.Float4 || id == types.Float8 || id == types.Bool {
 		return false
 	}
 	sorted, plain := *t, *x

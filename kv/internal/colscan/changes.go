@@ -222,7 +222,9 @@ func (c *Source) changes(id segment.ID, h *segment.Header, numbers []int, last [
 			from, to := keys.ShardBounds(id.Group, sh.ID)
 			packed, err := c.parts.Alone(from, to)
 			if packed && err == nil { // not when late rows lie beside those that only a segment has
-				packed, err = c.parts.Unsealed(from, to)
+				var first *mvcc.Sealed
+				first, err = c.parts.FirstSealed(id.Group, sh.ID)
+				packed = first == nil
 			}
 			if err != nil {
 				return nil, err

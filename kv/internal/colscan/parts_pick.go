@@ -31,7 +31,8 @@ type partPicker struct {
 	rows   []uint16 // the wanted rows of part
 	sel    []uint16
 	values vector.Vector
-	// filter has the bit x % FilterBits set for each wanted integer x. It is faster to test than the ranges.
+	// filter has the bit x % FilterBits set for each wanted integer x, or second half of a uuid.
+	// It is faster to test than the ranges.
 	filter [FilterBits / 64]uint64
 	codes  []bool // says which values of a dictionary are wanted
 }
@@ -87,7 +88,7 @@ func (k *partPicker) setFilter(ranges []leadRange) {
 			return
 		}
 		for i := range width + 1 {
-			bit := (uint64(r.lo.I) + i) % FilterBits
+			bit := (uint64(r.lo.I) + i + r.lo.W[1]) % FilterBits
 			k.filter[bit/64] |= 1 << (bit % 64)
 		}
 	}
@@ -140,7 +141,13 @@ func (k *partPicker) appendWanted(s *seeker, first int) {
 		appendWantedInts(k, s, v.I32[:v.Len], first)
 	case plain && v.Form == vector.Flat && v.Kind == vector.Int64:
 		appendWantedInts(k, s, v.I64[:v.Len], first)
-	case plain && v.Form == vector.Dict && len(s.ranges) < v.Len:
+	case plain && v.Form == vector.Flat && s.class == wordLeads:
+		for i, w := range v.W128[:v.Len] {
+			if bit := w[1] % FilterBits; k.filter[bit/64]&(1<<(bit%64)) != 0 && s.wants(v, i) {
+				k.rows = append(k.rows, uint16(first+i))
+			}
+		}
+	case plain && v.Form == vector.Dict && s.class == byteLeads && len(s.ranges) < v.Len:
 		k.markCodes(s, v.Dict.Values)
 		for i, code := range v.Codes[:v.Len] {
 			if k.codes[code] {

@@ -32,11 +32,12 @@ const (
 	seekChunks, seekChunkBytes = 2048, 32 << 10
 )
 
-// leadRange is a range of lead values that includes both ends. A range of text has a single value.
+// leadRange is a range of lead values that includes both ends. Only a range of integers has several values.
 type leadRange struct{ lo, hi vector.Datum }
 
 // seeker holds the lead values that a Source looks for.
 type seeker struct {
+	leadOrder
 	column int         // position of the lead column in Spec.Columns
 	ranges []leadRange // disjoint and in order; nil if all rows are wanted
 	nulls  bool        // rows whose lead value is NULL are wanted too
@@ -70,7 +71,7 @@ func leadRanges(values []vector.Datum) (ranges []leadRange) {
 
 // KeepLeads implements read.Narrower.
 func (c *Source) KeepLeads(values []vector.Datum) {
-	c.seeker.want(leadRanges(values), false)
+	c.seeker.want(leadRanges(c.seeker.normalize(values)), false)
 }
 
 // SkipLeads implements read.Narrower.
@@ -167,18 +168,19 @@ func (c *Source) skipGroups(src *extent, w *window, n int) (bool, error) {
 		probe.group, probe.start = c.groups.Group(h, row)
 		groupEnd := min(end, probe.start+int(h.Groups[probe.group].Rows))
 		last := groupEnd - 1 - probe.start
-		leads, ok, err := probe.searcher(s.column, last, last+1)
+		ch, err := probe.chunk(s.column)
 		if err != nil {
 			return false, err
 		}
-		if ok && leads.At(last) < leads.Key(wanted) {
+		leads, ok := s.searcher(&ch.Chunk, last, last+1)
+		if ok && leads.compare(last, &wanted) < 0 {
 			src.at, row = groupEnd, groupEnd
 		} else {
 			end, row = probe.start, probe.start-1
 		}
-		isInteger := ok && !leads.IsText()
+		isInteger := ok && s.class == integerLeads
 		if isInteger {
-			s.noteProbe(leadProbe{&h.Shards[src.shard.number], groupEnd - 1, leads.At(last)})
+			s.noteProbe(leadProbe{&h.Shards[src.shard.number], groupEnd - 1, leads.packed.At(last)})
 		}
 		switch {
 		case steps > 0:
@@ -206,18 +208,17 @@ func (s *seeker) enter(src *extent) (exhausted bool) {
 }
 
 // search returns the next wanted rows among the sorted rows [from, to) of a chunk. If there are none,
-// first and end are to. ok is false if the chunk's encoding cannot be searched.
+// first and end are to. ok is false if one of the rows is NULL.
 func (s *seeker) search(ch *segment.Chunk, from, to int) (first, end int, ok bool) {
+	leads, ok := s.searcher(&ch.Chunk, from, to)
+	if !ok {
+		return 0, 0, false
+	}
 	first, end = to, to
 	for i := s.next; i < len(s.ranges); i++ {
 		r := &s.ranges[i]
-		lo, hi, ok := ch.Search(from, to, r.lo)
-		if !ok {
-			return 0, 0, false
-		}
-		if r.hi.I != r.lo.I && lo < to {
-			_, hi, _ = ch.Search(lo, to, r.hi)
-		}
+		lo := leads.atLeast(from, to, &r.lo)
+		hi := leads.above(lo, to, &r.hi)
 		switch found := first < to; {
 		case lo == to, found && (lo-end > gapRows || end-first >= vector.MaxRows):
 			return first, end, true
@@ -239,7 +240,7 @@ func (s *seeker) search(ch *segment.Chunk, from, to int) (first, end int, ok boo
 // trimChunk returns rows [from, to) of a chunk without the unwanted ones at both ends. If all are
 // unwanted, first and end are to.
 func (s *seeker) trimChunk(ch *segment.Chunk, from, to int) (first, end int) {
-	if !s.nulls { // bounds say nothing about NULLs
+	if !s.nulls && s.class == integerLeads { // bounds say nothing about NULLs
 		if lo, hi, ok := ch.Bounds(from, to); ok && !s.overlaps(lo.I, hi.I) {
 			return to, to
 		}
@@ -298,11 +299,15 @@ func (s *seeker) wants(v *vector.Vector, i int) bool {
 	switch {
 	case v.IsNull(i):
 		return s.nulls
-	case v.Kind != vector.Bytes:
+	case s.class == integerLeads:
 		x := v.Int(i)
 		return s.overlaps(x, x)
+	case s.class == wordLeads:
+		w := v.Word(i)
+		at := sort.Search(len(s.ranges), func(k int) bool { return compareWords(s.ranges[k].lo.W, w) >= 0 })
+		return at < len(s.ranges) && s.ranges[at].lo.W == w
 	}
-	text := v.Bytes(i)
+	text := s.bytesOf(v, i)
 	at := sort.Search(len(s.ranges), func(k int) bool { return s.ranges[k].lo.S >= string(text) })
 	return at < len(s.ranges) && s.ranges[at].lo.S == string(text)
 }

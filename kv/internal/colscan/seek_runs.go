@@ -106,9 +106,13 @@ func (c *Source) seekRuns(src *extent, w *window, n int) (ok bool, err error) {
 		src.at = src.shard.end(src.header)
 		return true, nil
 	}
-	leads, ok, err := w.searcher(r.column, from, to)
-	if !ok {
+	ch, err := w.chunk(r.column)
+	if err != nil {
 		return false, err
+	}
+	leads, ok := c.seeker.searcher(&ch.Chunk, from, to)
+	if !ok {
+		return false, nil
 	}
 	var times *encoding.Searcher
 	if cuts {
@@ -145,7 +149,7 @@ func (w *window) searcher(col, from, to int) (s encoding.Searcher, ok bool, err 
 // findSpans sets runs.spans to the wanted rows from row at on, until they fill a morsel or row to is
 // reached. It returns the first row that it has not dealt with, and whether it has stopped because the
 // runs are short. times is nil if all times are wanted.
-func (c *Source) findSpans(leads, times *encoding.Searcher, at, to int) (next int, short bool) {
+func (c *Source) findSpans(leads *leadSearcher, times *encoding.Searcher, at, to int) (next int, short bool) {
 	r := &c.runs
 	r.spans = r.spans[:0]
 	rows, runs, runRows := 0, 0, 0
@@ -156,7 +160,7 @@ func (c *Source) findSpans(leads, times *encoding.Searcher, at, to int) (next in
 		if runs == sampledRuns && runRows < MinRunRows*sampledRuns {
 			return at, true
 		}
-		end := leads.Above(at, to, leads.At(at), at+r.length)
+		end := leads.runEnd(at, to, at+r.length)
 		if end < to { // otherwise the run may continue in the next row group
 			r.length = end - at
 		}
@@ -228,16 +232,16 @@ func (r *runSeeker) fill(w *window, next int) int {
 }
 
 // nextWanted returns the first of the sorted rows [at, to) that has a wanted lead value, or to.
-func (s *seeker) nextWanted(leads *encoding.Searcher, at, to int) int {
+func (s *seeker) nextWanted(leads *leadSearcher, at, to int) int {
 	if s.ranges == nil {
 		return at
 	}
 	for at < to && s.next < len(s.ranges) {
 		r := &s.ranges[s.next]
-		switch value, lo := leads.At(at), leads.Key(r.lo); {
-		case value < lo:
-			at = leads.AtLeast(at, to, lo, to)
-		case value == lo || value <= leads.Key(r.hi):
+		switch order := leads.compare(at, &r.lo); {
+		case order < 0:
+			at = leads.atLeast(at, to, &r.lo)
+		case order == 0 || r.hi.I != r.lo.I && leads.compare(at, &r.hi) <= 0:
 			return at
 		default:
 			s.next++

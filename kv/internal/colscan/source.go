@@ -173,7 +173,10 @@ func New(s Scan, versions Versions, origin *read.Origin) (read.Source, error) {
 	}
 	c.times = timeRangeOf(spec)
 	c.seeker.column = leadColumn(spec)
-	c.seeker.want(leadRanges(spec.Leads), false)
+	if t := spec.Table; t.Searched() {
+		c.seeker.leadOrder = leadOrderOf(t.Columns[t.SortedBy()[0]].Type)
+	}
+	c.KeepLeads(spec.Leads)
 	for _, i := range spec.Decimals {
 		c.slots[i].decimals = true
 	}
