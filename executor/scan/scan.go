@@ -371,6 +371,9 @@ func (s *Scan) Open(q *op.Context) (err error) {
 	if seeker, ok := s.reader.(endSeeker); ok && err == nil && s.wantsEnds() {
 		seeker.KeepEnds(s.source.node.Order.Desc)
 	}
+	if seeker, ok := s.reader.(read.Narrower); ok && err == nil && s.keep != nil && s.sortedByTime() {
+		seeker.BestFirst()
+	}
 	return q.Explain(err)
 }
 

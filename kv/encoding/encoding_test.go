@@ -344,7 +344,11 @@ func FuzzOpen(f *testing.F) {
 		f.Add(Append(nil, v))
 	}
 	f.Add(new(Encoder).AppendIDs(nil, sortedIDs(r, 20, 10, 0)))
+	f.Add((&Encoder{WordRuns: true}).Append(nil, wordRuns(r, 70)))
 	f.Fuzz(func(t *testing.T, b []byte) {
+		if _, err := DecodeIDs(nil, b); err != nil {
+			require.ErrorIs(t, err, ErrCorrupt)
+		}
 		var c Chunk
 		if c.Open(b, false) != nil {
 			return

@@ -38,6 +38,14 @@ func EncodeMissing(t types.Type, d vector.Datum) []byte {
 	return append(b, d.S...)
 }
 
+// Missing returns the value that a column has in the rows that were stored before it was added.
+func (c *Codec) Missing(ordinal int) vector.Datum {
+	if c.table.Columns[ordinal].Missing == nil || c.cols[ordinal].inKey {
+		return vector.NullDatum
+	}
+	return c.stored[c.cols[ordinal].place].missing
+}
+
 // missingValue decodes the Missing of a column.
 func missingValue(c *schema.Column) (vector.Datum, error) {
 	if c.Missing == nil {

@@ -127,9 +127,12 @@ func (s *Scanner) Seek(from, to []byte, o *Overlay) {
 func (s *Scanner) Stubs() bool { return s.stubs }
 
 // SeekVersions is Seek for rows that have versions; those that lie in parts alone are left out.
-func (s *Scanner) SeekVersions(from, to []byte) {
+func (s *Scanner) SeekVersions(from, to []byte) { s.SeekVersionsUnder(from, to, nil) }
+
+// SeekVersionsUnder is SeekVersions with an overlay, as for Seek.
+func (s *Scanner) SeekVersionsUnder(from, to []byte, o *Overlay) {
 	s.packed, s.failed = nil, nil
-	s.seek(from, to, nil)
+	s.seek(from, to, o)
 }
 
 func (s *Scanner) seek(from, to []byte, o *Overlay) {

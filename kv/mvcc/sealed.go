@@ -39,6 +39,9 @@ const (
 	scattered         = math.MaxUint32    // in the place of First
 )
 
+// LacksPositions reports whether finding the part's rows takes a pass over all row IDs of its shard.
+func (s *Sealed) LacksPositions() bool { return s.Scattered && s.Positions == nil }
+
 // Append appends the encoded form.
 func (s *Sealed) Append(dst []byte) []byte {
 	if len(s.Key.Columns) > 0 {
@@ -123,42 +126,6 @@ func (p *Parts) FirstSealed(g schema.GroupID, shard schema.ShardID) (*Sealed, er
 	}
 	ref, err := decodeSealed(v[partValueLen:])
 	return &ref, err
-}
-
-// Appended reports whether rows have only been appended to a shard since a segment became its only
-// copy. It then returns the bound of row keys at which the new rows begin, and the rows before that
-// bound are exactly those of the segment. Otherwise, and for a table with a primary key, it returns nil.
-func (p *Parts) Appended(id segment.ID, sh *segment.Shard) (bound []byte, err error) {
-	from, to := keys.ShardBounds(id.Group, sh.ID)
-	p.it.SetBounds(PartBound(from), PartBound(to))
-	rows := 0
-	for ok := p.it.First(); ok; ok = p.it.Next() {
-		ref, ts, sealed, err := p.sealedByID()
-		// A part that is newer than the header refers to a later generation of the segment.
-		if err != nil || !sealed || ref.Block != id.Block || ts > min(p.at, sh.LastTS) {
-			return nil, err
-		}
-		// Sealed parts refer to distinct rows of the segment, so equal counts mean equal rows.
-		if rows += ref.Rows; rows == int(sh.Rows) {
-			bound = keys.AppendEnd(binary.BigEndian.AppendUint64(keys.AppendRowPrefix(nil, id.Group, sh.ID), ref.Last+1))
-			if unchanged, err := p.Alone(from, bound); !unchanged || err != nil {
-				return nil, err
-			}
-			return bound, nil
-		}
-	}
-	return nil, p.it.Error()
-}
-
-// sealedByID decodes the part under the iterator if it is a sealed part of a table without a primary
-// key. Unlike load, it does not read the segment.
-func (p *Parts) sealedByID() (ref Sealed, ts schema.Timestamp, ok bool, err error) {
-	v, err := p.it.ValueAndErr()
-	if err != nil || len(v) <= partValueLen || v[partValueLen] != sealedFormat && v[partValueLen] != positionsFormat {
-		return ref, 0, false, err
-	}
-	ref, err = decodeSealed(v[partValueLen:])
-	return ref, schema.Timestamp(binary.LittleEndian.Uint64(v)), err == nil, err
 }
 
 // sealedRows are the rows of a part in a segment.

@@ -39,6 +39,9 @@ type Narrower interface {
 	// the bounds of Spec and is not later. If last is set, that row is not earlier instead. A series
 	// is the rows with one value in the first column of Table.SortedBy.
 	KeepEnds(last bool)
+	// BestFirst says that only the first rows in SliceOrder are wanted. A long series then begins with a
+	// few of its first rows in that order, so that KeepTimes can exclude the others.
+	BestFirst()
 	// KeepTimes allows leaving out rows whose time is before lo or after hi.
 	KeepTimes(lo, hi int64)
 }

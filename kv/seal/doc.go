@@ -38,7 +38,8 @@
 // with sealed parts, which only point into the segment (release.go). From then on the segment is
 // the only copy of the rows. Code that reads parts follows the pointers, and versions override
 // sealed parts like any others. Before such a shard is copied again, its rows get ordinary parts
-// back (unseal). Shards that keep their versions store them in addition to the segment.
+// back (unseal), which waits until enough rows have changed (repay.go).
+// Shards that keep their versions store them in addition to the segment.
 //
 // When the sealer has released a quarter of a table and has no more work, it asks the store to
 // compact the freed key range.

@@ -123,11 +123,12 @@ var morsels = sync.Pool{New: func() any { return new(mvcc.Morsel) }}
 
 // packer gives the rows of shards at rest another form: parts.
 type packer struct {
-	node  Coordinator
-	read  *Read
-	group *replica.Group
-	local replica.Local
-	snap  *store.Snapshot
+	node    Coordinator
+	read    *Read
+	group   *replica.Group
+	local   replica.Local
+	snap    *store.Snapshot
+	changed map[shardIn]changeCount // the Sealer's
 	// horizon: nobody reads older states, and rows of commits up to it are followed by no lower
 	// ids (M4 of package mvcc).
 	horizon schema.Timestamp
@@ -150,7 +151,7 @@ func (s *Sealer) newPacker(ctx context.Context, g *replica.Group, table schema.T
 	if err != nil {
 		return nil, err
 	}
-	p = &packer{node: s.node, read: read, group: g, local: s.state[g.ID()], snap: read.Snapshot, horizon: read.Horizon}
+	p = &packer{node: s.node, read: read, group: g, local: s.state[g.ID()], snap: read.Snapshot, horizon: read.Horizon, changed: s.changed}
 	p.m, _ = morsels.Get().(*mvcc.Morsel) // the pool has nothing else
 	ok := false
 	defer func() {
@@ -226,6 +227,7 @@ func (p *packer) pack(ctx context.Context, x *replica.Exchange) (small *replica.
 			return nil, err
 		}
 	}
+	delete(p.changed, shardIn{p.group.ID(), x.ID}) // packing may stop halfway, and must then go on
 	from, end := keys.ShardBounds(p.group.ID(), x.ID)
 	x.Done, err = p.packRange(from, end, func(from, to []byte, parts []replica.Repacked, whole bool) (bool, error) {
 		admission.TaskOf(ctx).Pace(ctx)

@@ -44,10 +44,7 @@ func (s *Sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 		return false, false, err
 	}
 	defer func() { err = errors.Join(err, p.close()) }()
-	r := releaser{packer: p, id: id, positionRows: math.MaxUint32, resorted: s.resorted}
-	if hasEntries(p.codec.Table()) && p.codec.RowID() && s.node.View().Level() >= cluster.LevelRowPositions {
-		r.positionRows = uint32(s.opts.GroupRows / positionsShare)
-	}
+	r := releaser{packer: p, id: id, positionRows: s.positionRows(p.codec.Table()), resorted: s.resorted}
 	if err := r.open(); err != nil {
 		return false, false, err
 	}
@@ -131,6 +128,14 @@ func (s *Sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 // Searching so few row IDs is as fast as decoding their positions.
 const positionsShare = 16
 
+// positionRows returns the size from which the sealed parts of a sorted shard store their rows' positions.
+func (s *Sealer) positionRows(t *schema.Table) uint32 {
+	if !hasEntries(t) || len(t.Key) > 0 || s.node.View().Level() < cluster.LevelRowPositions {
+		return math.MaxUint32
+	}
+	return uint32(s.opts.GroupRows / positionsShare)
+}
+
 // hasEntries reports whether rows of a table are fetched through the entries of an index.
 func hasEntries(t *schema.Table) bool {
 	return slices.ContainsFunc(t.Indexes, func(x schema.Index) bool { return x.State != schema.IndexImplied })
@@ -139,11 +144,10 @@ func hasEntries(t *schema.Table) bool {
 // releaser releases shards of a segment.
 type releaser struct {
 	*packer
-	id     segment.ID
-	header *segment.Header
-	reader *segment.Reader
-	parts  *mvcc.Parts
-	// positionRows is the size from which the sealed parts of a sorted shard store their rows' positions.
+	id           segment.ID
+	header       *segment.Header
+	reader       *segment.Reader
+	parts        *mvcc.Parts
 	positionRows uint32
 	resorted     map[shardIn]bool // see Sealer
 
@@ -196,7 +200,7 @@ func (r *releaser) exchange(sh *segment.Shard) (*replica.Exchange, error) {
 		return nil, err
 	}
 	if old != nil {
-		isOutdated := r.resorted[shardIn{r.id.Group, sh.ID}] || old.Scattered && old.Positions == nil
+		isOutdated := r.resorted[shardIn{r.id.Group, sh.ID}] || old.LacksPositions()
 		if !withPositions || !isOutdated {
 			return nil, nil
 		}

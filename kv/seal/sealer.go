@@ -67,6 +67,7 @@ type Sealer struct {
 	storages map[schema.TableID]uint32
 	// Of shards, as of a commit: their rows lie in parts, or a segment alone has them.
 	packed, released map[shardIn]schema.Timestamp
+	changed          map[shardIn]changeCount
 	// resorted has the shards whose rows have moved in their segment since they were released.
 	resorted  map[shardIn]bool
 	freed     map[schema.TableID]freedRows
@@ -141,6 +142,7 @@ func Start(node Coordinator, o Options) *Sealer {
 	s.freed, s.progress = map[schema.TableID]freedRows{}, map[tableIn]*tableProgress{}
 	s.storages, s.hot = map[schema.TableID]uint32{}, map[shardIn]hotShard{}
 	s.reordered, s.resorted = map[segment.ID]bool{}, map[shardIn]bool{}
+	s.changed = map[shardIn]changeCount{}
 	if o.Quiet >= 0 {
 		s.wg.Go(func() { s.run(o.Admission.Ensure(ctx), o.Quiet) })
 	}
@@ -195,6 +197,7 @@ func (s *Sealer) noticeTableChanges() {
 		clear(s.settled)
 		clear(s.progress)
 		clear(s.released)
+		clear(s.changed)
 	}
 	for id, version := range s.storages {
 		if t := s.node.Table(id); t != nil && t.Version != version && len(t.OrderBy) > 0 {
@@ -291,6 +294,7 @@ func (p *sealPass) changedTable(ctx context.Context, t *schema.Table, state tabl
 	}
 	if had := progress.hasEntries; had != hasEntries(t) { // released shards may need positions now
 		progress.hasEntries = !had
+		clear(p.changed)
 		maps.DeleteFunc(p.released, func(k shardIn, _ schema.Timestamp) bool { return k.group == key.group && k.id.Table == key.storage })
 	}
 	if p.quiet >= 0 && progress.finished == state {
@@ -418,6 +422,7 @@ func (s *Sealer) renew(g *replica.Group) {
 		maps.DeleteFunc(s.progress, func(k tableIn, _ *tableProgress) bool { return k.group == g.ID() })
 		clear(s.packed)
 		clear(s.hot)
+		clear(s.changed)
 		clear(s.released)
 	}
 }
@@ -442,6 +447,7 @@ func (s *Sealer) RemoveOrphans(ctx context.Context, g *replica.Group, table sche
 	}
 	maps.DeleteFunc(s.packed, func(k shardIn, _ schema.Timestamp) bool { return isGone(k) })
 	maps.DeleteFunc(s.released, func(k shardIn, _ schema.Timestamp) bool { return isGone(k) })
+	maps.DeleteFunc(s.changed, func(k shardIn, _ changeCount) bool { return isGone(k) })
 	maps.DeleteFunc(s.hot, func(k shardIn, _ hotShard) bool { return isGone(k) })
 	local := g.Local()
 	var empty []segment.ID
@@ -494,6 +500,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 	homes, view := layout.Of(t), s.node.View()
 	var rest []schema.ShardID // to pack
 	var rows, changed, added int64
+	stale := int64(0) // rows of the changed shards of past slices that are worth packing again
 	done = true
 	for _, sh := range shards {
 		if sh.ID.Index() {
@@ -513,7 +520,18 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		}
 		done = done && rests
 		full := packs && homes.MayForward(view, sh.ID)
-		if has := sealed[sh.ID]; full && rests && has != nil && has.LastTS != sh.LastTS {
+		has := sealed[sh.ID]
+		isStale := has != nil && has.LastTS != sh.LastTS
+		if packs && !full && rests && isStale && quiet > 0 {
+			count, err := s.changedRows(t, id, has, &sh)
+			if err != nil {
+				return true, false, err
+			}
+			delay, repays := repackDelay(quiet, int64(has.Rows), count)
+			rests = repays && sh.LastTS <= ago(delay)
+			done = done && (rests || !repays)
+		}
+		if full && rests && isStale {
 			// Rows that the segment alone has stay there, below what has changed.
 			only, err := mvcc.HasSealed(s.opts.Data.Reader(), g.ID(), sh.ID)
 			if err != nil {
@@ -529,12 +547,15 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 				done = false
 			} else {
 				rest = append(rest, sh.ID)
+				if isStale && !isCurrent(t, sh.ID) {
+					stale += sh.Rows
+				}
 			}
 		}
 		if sh.Rows > 0 || sealed[sh.ID] != nil { // else it has no place in a segment
 			all = append(all, sealShard{sh.ID, sh.LastTS, rests})
 		}
-		switch has := sealed[sh.ID]; {
+		switch {
 		case has != nil:
 			dropped -= int64(has.Rows)
 			n := max(sh.Rows, int64(has.Rows))
@@ -556,7 +577,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		return worked, false, nil
 	}
 	rows, changed = rows+dropped, changed+dropped
-	whole := quiet < 0 || changed*sealGrowth >= rows
+	whole := quiet < 0 || changed*sealGrowth >= rows || stale > 0 && stale >= s.opts.AddRows
 	grown := changed > 0 && (span || quiet == Everything || rows >= s.opts.SegmentRows) && (whole || added >= s.opts.AddRows)
 	if reorder := s.needsReorder(c, id, h); grown || reorder {
 		if packs && whole {

@@ -62,9 +62,11 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 		}
 		defer func() { err = errors.Join(err, out.parts.Close()) }()
 	}
+	var defaults []vector.Datum
 	for o := range tbl.Columns {
-		out.columns = append(out.columns, o)
+		out.columns, defaults = append(out.columns, o), append(defaults, p.codec.Missing(o))
 	}
+	w.SetDefaults(defaults)
 	if p.codec.RowID() {
 		out.columns = append(out.columns, mvcc.RowID)
 	}

@@ -20,7 +20,7 @@
 //	0       2      magic "TS"
 //	2       1      version 3; version 2 has no sorted shards and no sort order
 //	3       1      flags, which earlier releases ignore and clear. Bit 0: a first order column of a
-//	               type like uuid or numeric is sorted by value
+//	               type like uuid or numeric is sorted by value. Bit 1: Header.HasDefaults
 //	4       4      generation
 //	8       4      number of shards
 //	12      2      number of columns

@@ -86,6 +86,19 @@ type Header struct {
 	Columns    []Column
 	Groups     []RowGroup
 	Order      []schema.ColumnID // by which shards may be sorted
+	// HasDefaults says that rows which are older than a column have its schema.Column.Missing. Earlier
+	// releases stored NULL there.
+	HasDefaults bool
+}
+
+// Column returns the column with an ID, if the segment has it.
+func (h *Header) Column(id schema.ColumnID) (_ Column, ok bool) {
+	for _, c := range h.Columns {
+		if c.ID == id {
+			return c, true
+		}
+	}
+	return Column{}, false
 }
 
 // RowGroup is a row group of a segment: Number is its own among those of the generation that
@@ -138,7 +151,8 @@ const (
 	versionPlain = 2
 	sortedFlag   = 1 << 31 // in the rows of a shard
 	// byValueFlag says that the sorted shards are in the order of package keys; see needsValueSort.
-	byValueFlag = 1
+	byValueFlag  = 1
+	defaultsFlag = 2 // Header.HasDefaults
 )
 
 // needsValueSort reports whether earlier releases sorted the segment's first order column in a way
@@ -158,6 +172,9 @@ func (h *Header) encode() []byte {
 	flags := byte(0)
 	if h.needsValueSort() {
 		flags |= byValueFlag
+	}
+	if h.HasDefaults {
+		flags |= defaultsFlag
 	}
 	b = append(b, version, flags)
 	b = binary.LittleEndian.AppendUint32(b, h.Generation)
@@ -193,7 +210,7 @@ func decodeHeader(b []byte) (*Header, error) {
 	if len(b) < headerLen+4 || binary.LittleEndian.Uint16(b) != magic || b[2] != version && b[2] != versionPlain {
 		return nil, ErrCorrupt
 	}
-	h := &Header{Generation: binary.LittleEndian.Uint32(b[4:])}
+	h := &Header{Generation: binary.LittleEndian.Uint32(b[4:]), HasDefaults: b[3]&defaultsFlag != 0}
 	shards, columns, groups := int64(binary.LittleEndian.Uint32(b[8:])), int64(binary.LittleEndian.Uint16(b[12:])), int64(binary.LittleEndian.Uint16(b[14:]))
 	end := headerLen + shards*shardLen + columns*4 + groups*groupLen
 	order := int64(0) // its bytes

@@ -39,16 +39,17 @@ type Writer struct {
 	number uint16 // of the next row group that it writes
 	old    *Header
 	// Of old: where it has the columns of the header, -1 for nowhere, and whether both have the same.
-	places []int
-	same   bool
-	reader *Reader // of Copy
-	chunks []Chunk // of the row group read last, by column
-	read   int     // its number in old, -1 for none
-	parts  []vector.Vector
-	rows   *vector.Builder
-	spare  *vector.Builder // takes their place when a row group is written
-	window vector.Window
-	scaled *vector.Builder // numerics of one row group
+	places   []int
+	same     bool
+	defaults []vector.Datum
+	reader   *Reader // of Copy
+	chunks   []Chunk // of the row group read last, by column
+	read     int     // its number in old, -1 for none
+	parts    []vector.Vector
+	rows     *vector.Builder
+	spare    *vector.Builder // takes their place when a row group is written
+	window   vector.Window
+	scaled   *vector.Builder // numerics of one row group
 	// domains has those of the columns of text; nil for others, and where values are too many or NULL.
 	domains []*domain
 	taken   bool // row groups of old have been taken over
@@ -133,16 +134,32 @@ func (w *Writer) Close() error {
 	return w.reader.Close()
 }
 
+// SetDefaults gives the value that each column of the table has in rows that are older than the
+// column. Without it, that value is NULL.
+func (w *Writer) SetDefaults(values []vector.Datum) {
+	w.defaults, w.header.HasDefaults = values, true
+}
+
+// noteOldRows clears HasDefaults if rows that are taken from Old may have NULL in place of a default.
+func (w *Writer) noteOldRows() {
+	for i, d := range w.defaults {
+		if !d.Null && w.places[i] >= 0 && !w.old.HasDefaults {
+			w.header.HasDefaults = false
+		}
+	}
+}
+
 // AllowWordRuns sets encoding.Encoder.WordRuns for the segment's chunks.
 func (w *Writer) AllowWordRuns() { w.encoder.WordRuns = true }
 
 // Old returns the header of the segment as it is, nil when there is none.
 func (w *Writer) Old() *Header { return w.old }
 
-// Copy adds rows [from, to) of Old, with NULL in columns that it does not have. Row groups that
-// lie in them are not written again, unless small ones would be left beside them or the columns
+// Copy adds rows [from, to) of Old, with the defaults of columns that it does not have. Row groups
+// that lie in them are not written again, unless small ones would be left beside them or the columns
 // are others.
 func (w *Writer) Copy(from, to int) error {
+	w.noteOldRows()
 	for from < to {
 		g, first := w.old.Group(from)
 		group := w.old.Groups[g]
@@ -173,8 +190,9 @@ func (w *Writer) Copy(from, to int) error {
 }
 
 // ReadOld passes rows [from, to) of Old to visit, with the columns of the new segment. Columns that
-// Old does not have are NULL. A batch is valid until visit returns.
+// Old does not have get their defaults. A batch is valid until visit returns.
 func (w *Writer) ReadOld(from, to int, visit func(*vector.Batch) error) error {
+	w.noteOldRows()
 	for from < to {
 		g, first := w.old.Group(from)
 		if w.read != g {
@@ -196,7 +214,11 @@ func (w *Writer) ReadOld(from, to int, visit func(*vector.Batch) error) error {
 		}
 		for i, at := range w.places {
 			if at < 0 {
-				b.Cols = append(b.Cols, vector.ConstOf(w.rows.Columns()[i].Kind, vector.NullDatum, b.Len))
+				value := vector.NullDatum
+				if i < len(w.defaults) {
+					value = w.defaults[i]
+				}
+				b.Cols = append(b.Cols, vector.ConstOf(w.rows.Columns()[i].Kind, value, b.Len))
 			} else {
 				b.Cols = append(b.Cols, &w.parts[at])
 			}

@@ -196,6 +196,7 @@ var configurations = []struct {
 	{"writes in memory", func(*Options) {}},
 	{"every piece staged, tiny row groups", func(o *Options) { o.StageBytes, o.groupRows, o.hotWrites = 1, 2, 1 }},
 	{"many changes over segments, small row groups", func(o *Options) { o.SealQuiet, o.groupRows = -1, 5 }},
+	{"shards too small for patches", func(o *Options) { o.SealQuiet, o.groupRows, o.searchRows = -1, 5, 7 }},
 	{"span segments", func(o *Options) { o.SealRows, o.spanBlocks = 8, 1 }},
 	{"versions alone", func(o *Options) { o.SealQuiet, o.packRows, o.SealRows = -1, -1, math.MaxInt64 }},
 }
@@ -361,6 +362,18 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 	}
 	for rows := range slices.Chunk(slices.SortedFunc(maps.Values(m.rows), compareRows), vector.MaxRows) {
 		e.insert(tbl, rows...)
+	}
+	// Open transactions keep shards from being released, so some histories begin with released shards.
+	if filled == 0 && tbl.MaxRows == 0 && rapid.Bool().Draw(t, "released") {
+		for i := range int64(18) {
+			nextV++
+			r := row{(i/6 - 1) * 1e6, 1 + i%6, []string{"b", "", "a"}[i*i%5%3], nextV}
+			m.rows[m.id(r)] = r
+		}
+		e.insert(tbl, slices.SortedFunc(maps.Values(m.rows), compareRows)...)
+		for range 2 {
+			require.NoError(t, e.db.Seal(bg, tbl.ID))
+		}
 	}
 	// chosen draws a few of many rows, and half of few.
 	chosen := func(of int, what string) bool { return rapid.IntRange(0, 1+of/20).Draw(t, what) == 1 }

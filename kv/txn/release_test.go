@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/internal/colscan"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
@@ -138,6 +137,7 @@ func TestRelease(t *testing.T) {
 // A large shard that has only grown since it was released is read from its segment, followed by its
 // new rows. That holds for the first scan and for older snapshots, which no cache of changes serves.
 func TestAppendToReleasedShard(t *testing.T) {
+	const sealedRows = 4 * vector.MaxRows
 	for name, change := range map[string]func(*schema.Table){
 		"no order": nil,
 		"order":    func(s *schema.Table) { s.OrderBy = []int{2, 0} },
@@ -161,7 +161,7 @@ func TestAppendToReleasedShard(t *testing.T) {
 				slices.SortFunc(got, compareRows)
 				require.Equal(t, slices.SortedFunc(slices.Values(want), compareRows), got)
 			}
-			for len(rows) < colscan.AppendedMinRows {
+			for len(rows) < sealedRows {
 				add(vector.MaxRows)
 			}
 			for range 3 {
@@ -178,7 +178,7 @@ func TestAppendToReleasedShard(t *testing.T) {
 			require.NoError(t, older.Rollback(bg))
 
 			// Deleting a new row keeps the segment's rows valid. Deleting its last row does not.
-			for _, id := range []int{colscan.AppendedMinRows, colscan.AppendedMinRows - 1} {
+			for _, id := range []int{sealedRows, sealedRows - 1} {
 				tx := e.begin(ReadCommitted)
 				gone := slices.DeleteFunc(scan(t, tx, read.Spec{Table: tbl}), func(f found) bool { return f.row != rows[id] })
 				require.Len(t, gone, 1)

@@ -33,7 +33,7 @@ func (e *env) segments(tx *Txn, tbl *schema.Table) int64 {
 // the changes laid over them; an older snapshot reads versions of what is newer than it; a
 // transaction reads what it wrote itself. The rows are always the same (scan compares).
 func TestSegments(t *testing.T) {
-	e := newEnv(t, func(o *Options) { o.SealQuiet = -1 })
+	e := newEnv(t, func(o *Options) { o.SealQuiet, o.searchRows = -1, 1000 }) // TestPatchedShard has large shards
 	for name, change := range map[string]func(*schema.Table){
 		"no key":     nil,
 		"key":        func(s *schema.Table) { s.Key = []int{0, 1} },
@@ -188,9 +188,9 @@ func TestSealSorts(t *testing.T) {
 	}
 }
 
-// What has changed in a large shard is looked for when a second scan wants it.
+// What has changed in a large shard whose segment is only a copy is looked for when a second scan wants it.
 func TestChangesOfLargeShard(t *testing.T) {
-	e := newEnv(t, func(o *Options) { o.SealQuiet = -1 })
+	e := newEnv(t, func(o *Options) { o.SealQuiet, o.packRows = -1, -1 })
 	tbl := e.table(nil)
 	tx := e.begin(ReadCommitted)
 	for at := range colscan.ChangesTwice/4000 + 1 {
@@ -203,7 +203,6 @@ func TestChangesOfLargeShard(t *testing.T) {
 	require.NoError(t, tx.Commit(bg))
 	require.NoError(t, e.db.Seal(bg, tbl.ID))
 	e.insert(tbl, row{1, 1, "b", 1})
-	// A shard that has only grown needs no search for changes, so a sealed row is deleted too.
 	tx = e.begin(ReadCommitted)
 	gone := scan(t, tx, read.Spec{Table: tbl})[:1]
 	require.NoError(t, tx.Delete(bg, tbl, locatorsOf(gone), vector.Rows{N: 1}, batchOf(rowsOf(gone))))
@@ -214,8 +213,7 @@ func TestChangesOfLargeShard(t *testing.T) {
 	require.NoError(t, tx.Rollback(bg))
 }
 
-// A scan of columns that a segment does not have, or not with their type, reads
-// versions.
+// A scan of a column that is newer than a segment stays on the segment.
 func TestSegmentOfOlderColumns(t *testing.T) {
 	e := newEnv(t, func(o *Options) { o.SealQuiet = -1 })
 	tbl := e.table(nil)
@@ -244,7 +242,7 @@ func TestSegmentOfOlderColumns(t *testing.T) {
 	wider.Version++
 	wider.Columns = append(append([]schema.Column(nil), tbl.Columns...), schema.Column{ID: 9, Name: "new", Type: tbl.Columns[1].Type})
 	n, values := read(&wider, 4)
-	require.Zero(t, n)
+	require.Positive(t, n)
 	require.Equal(t, []vector.Datum{vector.NullDatum, vector.NullDatum}, values)
 	n, values = read(&wider, 1)
 	require.Positive(t, n)

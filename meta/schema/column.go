@@ -7,7 +7,8 @@ import "slices"
 func (t *Table) DropColumn(i int) {
 	c := t.Columns[i]
 	t.LastColumn = t.NextColumn() - 1
-	t.Dropped = append(t.Dropped, Column{ID: c.ID, Type: c.Type})
+	// A statement that began earlier may still read the column from a segment that is written later.
+	t.Dropped = append(t.Dropped, Column{ID: c.ID, Type: c.Type, Missing: c.Missing})
 	t.Columns = slices.Delete(t.Columns, i, i+1)
 	t.Checks = slices.DeleteFunc(t.Checks, func(k Check) bool { return slices.Contains(k.Columns, c.ID) })
 	t.ForeignKeys = slices.DeleteFunc(t.ForeignKeys, func(k ForeignKey) bool { return slices.Contains(k.Columns, c.ID) })

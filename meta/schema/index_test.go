@@ -22,9 +22,9 @@ func TestImplies(t *testing.T) {
 	const ts, host, value = 0, 1, 2
 	for _, c := range []struct {
 		index                         Index
-		plain, ordered, keyed, byUUID bool
+		plain, ordered, keyed, byJSON bool
 	}{
-		{index: on(ts), plain: true, ordered: true, byUUID: true},
+		{index: on(ts), plain: true, ordered: true, byJSON: true},
 		{index: on(host), ordered: true},
 		{index: on(host, ts), ordered: true},
 		{index: on(ts, host)},
@@ -42,7 +42,8 @@ func TestImplies(t *testing.T) {
 		require.Equal(t, c.plain, tbl(func(*Table) {}).Implies(&c.index), "%v", c.index)
 		require.Equal(t, c.ordered, tbl(func(t *Table) { t.OrderBy = []int{host, ts} }).Implies(&c.index), "%v", c.index)
 		require.Equal(t, c.keyed, tbl(func(t *Table) { t.Key = []int{host, ts} }).Implies(&c.index), "%v", c.index)
-		require.Equal(t, c.byUUID, tbl(func(t *Table) { t.OrderBy, t.Columns[host].Type = []int{host, ts}, types.Of(types.UUID) }).Implies(&c.index), "%v", c.index)
+		require.Equal(t, c.byJSON, tbl(func(t *Table) { t.OrderBy, t.Columns[host].Type = []int{host, ts}, types.Of(types.JSONB) }).Implies(&c.index), "%v", c.index)
+		require.Equal(t, c.ordered, tbl(func(t *Table) { t.OrderBy, t.Columns[host].Type = []int{host, ts}, types.Of(types.UUID) }).Implies(&c.index), "%v", c.index)
 		require.False(t, tbl(func(t *Table) { t.Time = -1 }).Implies(&c.index), "%v", c.index)
 	}
 }

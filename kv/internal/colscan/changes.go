@@ -17,6 +17,9 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
+// This file finds the changes of a segment by comparing its row keys with those of its shards. That is
+// for segments that are only a copy, and for small shards. Other shards get a patch (patch.go).
+
 const (
 	// changesBytes bounds the changes that are kept of all segments, and so does their share
 	// of the cache; changesMost those of one: of a segment with more its changed shards are
@@ -89,7 +92,11 @@ func (x *changes) hiddenIn(group, from, to int) []uint16 {
 	if x == nil || x.inGroups == nil {
 		return nil
 	}
-	rows := x.inGroups[group]
+	return between(x.inGroups[group], from, to)
+}
+
+// between returns those of the ascending rows that are in [from, to).
+func between(rows []uint16, from, to int) []uint16 {
 	rows = rows[below(rows, from):]
 	return rows[:below(rows, to)]
 }
@@ -126,12 +133,14 @@ func (x *changes) size() int64 {
 
 // ChangeCache keeps the changes of segments that were read last.
 type ChangeCache struct {
-	mu     sync.Mutex
-	blocks map[segment.ID]*changedBlock
-	size   int64
-	clock  uint64
-	share  *store.Share
-	most   int64 // bytes
+	mu        sync.Mutex
+	blocks    map[segment.ID]*changedBlock
+	patches   map[schema.ShardID]*patch
+	size      int64 // of blocks
+	patchSize int64
+	clock     uint64
+	share     *store.Share
+	most      int64 // bytes
 }
 
 // Close returns the cache's share of memory to the store.
@@ -140,7 +149,7 @@ func (c *ChangeCache) Close() { c.share.Hold(0) }
 // NewChangeCache returns an empty cache, which takes its memory from the store's cache.
 func NewChangeCache(s *store.Store) *ChangeCache {
 	share, most := s.Share()
-	return &ChangeCache{blocks: map[segment.ID]*changedBlock{}, share: share, most: min(most, changesBytes)}
+	return &ChangeCache{blocks: map[segment.ID]*changedBlock{}, patches: map[schema.ShardID]*patch{}, share: share, most: min(most, changesBytes)}
 }
 
 // changedBlock has the changes of one segment.
@@ -180,7 +189,20 @@ func (c *ChangeCache) grew(id segment.ID, b *changedBlock, size int64) {
 	size += 256
 	c.size += size - b.size
 	b.size = size
-	for c.size > c.most && len(c.blocks) > 1 {
+	c.shrink(b)
+}
+
+// shrink evicts patches and blocks other than b until the cache is within its bound. Each of the two
+// can claim half of it. mu is held.
+func (c *ChangeCache) shrink(b *changedBlock) {
+	for id, p := range c.patches {
+		if c.size+c.patchSize <= c.most || c.patchSize <= c.most/2 {
+			break
+		}
+		c.patchSize -= p.size()
+		delete(c.patches, id)
+	}
+	for c.size+c.patchSize > c.most && len(c.blocks) > 1 {
 		var oldest segment.ID
 		least := uint64(1<<64 - 1)
 		for id, o := range c.blocks {
@@ -191,7 +213,7 @@ func (c *ChangeCache) grew(id segment.ID, b *changedBlock, size int64) {
 		c.size -= c.blocks[oldest].size
 		delete(c.blocks, oldest)
 	}
-	c.share.Hold(c.size)
+	c.share.Hold(c.size + c.patchSize)
 }
 
 // changes returns the changes of a segment in which the shards with these numbers are as of
@@ -247,7 +269,7 @@ func (c *Source) changes(id segment.ID, h *segment.Header, numbers []int, last [
 		return nil, err
 	}
 	x, err := f.find(numbers, last, renew)
-	if err = f.close(err); err != nil && !errors.Is(err, errTooMany) {
+	if err = errors.Join(err, f.close()); err != nil && !errors.Is(err, errTooMany) {
 		return nil, err
 	}
 	size := int64(0)
@@ -272,10 +294,7 @@ type changeFinder struct {
 	id   segment.ID
 	old  *changes
 	out  *changes
-	rows *mvcc.Scanner
-	m    mvcc.Morsel
-	cols []vector.Vector
-	add  *vector.Builder
+	*addedRows
 
 	reader *segment.Reader
 	// The keys of rows [first, first+len(ends)) of the segment, one after the other.
@@ -299,11 +318,6 @@ type numbered struct {
 func newChangeFinder(c *Source, id segment.ID, old *changes) (*changeFinder, error) {
 	s := &c.scan
 	f := &changeFinder{scan: s, id: id, old: old, out: unchanged(s.Codec, old.header), reader: c.reader, group: -1}
-	kinds := make([]vector.Kind, len(s.Spec.Table.Columns))
-	for i := range kinds {
-		kinds[i] = vector.KindOf(s.Codec.Table().Columns[i].Type)
-	}
-	f.add, f.cols = vector.NewBuilder(kinds...), make([]vector.Vector, len(kinds))
 	for _, o := range s.Codec.KeyColumns() {
 		f.keyed = append(f.keyed, s.Codec.Table().Columns[o].ID)
 	}
@@ -312,15 +326,8 @@ func newChangeFinder(c *Source, id segment.ID, old *changes) (*changeFinder, err
 	}
 	f.chunks, f.parts = make([]segment.Chunk, len(f.keyed)), make([]vector.Vector, len(f.keyed))
 	var err error
-	f.rows, err = mvcc.NewScanner(s.Snap, s.Codec, s.At, true)
+	f.addedRows, err = newAddedRows(s)
 	return f, err
-}
-
-func (f *changeFinder) close(err error) error {
-	if e := f.rows.Close(); err == nil {
-		err = e
-	}
-	return err
 }
 
 // find returns the changes with the shards numbers[i], i in renew, as of last[i], and all
@@ -340,11 +347,11 @@ func (f *changeFinder) find(numbers []int, last []schema.Timestamp, renew []int)
 		} else if err := f.keep(n); err != nil {
 			return nil, err
 		}
-		f.out.shards[n].hidden, f.out.shards[n].added = len(f.out.hidden), f.add.Len()+f.m.Rows()
+		f.out.shards[n].hidden, f.out.shards[n].added = len(f.out.hidden), f.builder.Len()+f.m.Rows()
 		row += int(sh.Rows)
 	}
 	err := f.flush()
-	f.out.added = f.add.Columns()
+	f.out.added = f.builder.Columns()
 	f.out.regroup()
 	return f.out, err
 }
@@ -369,7 +376,7 @@ func (f *changeFinder) keep(n int) error {
 	for i := range rows {
 		rows[i] = uint32(from + i)
 	}
-	return f.add.AppendRows(f.old.added, rows)
+	return f.builder.AppendRows(f.old.added, rows)
 }
 
 // shard compares a shard, whose rows begin at row of the segment, with its versions.
@@ -417,13 +424,8 @@ func (f *changeFinder) shard(sh *segment.Shard, row int) error {
 		if cmp == 0 && ts <= sh.LastTS {
 			continue
 		}
-		if err := f.rows.Add(&f.m, key, value); err != nil {
+		if err := f.append(key, value); err != nil {
 			return err
-		}
-		if f.m.Full() {
-			if err := f.flush(); err != nil {
-				return err
-			}
 		}
 	}
 }
@@ -444,28 +446,6 @@ func (f *changeFinder) sort(from, to int) error {
 	f.first, f.ends = 0, f.ends[:0] // their memory is used for single keys
 	slices.SortFunc(f.byID, func(a, b numbered) int { return cmp.Compare(a.id, b.id) })
 	return nil
-}
-
-// errTooMany ends a search that has found more than is kept.
-var errTooMany = errors.New("txn: too many changes over a segment")
-
-// flush moves the rows of the morsel to the builder.
-func (f *changeFinder) flush() error {
-	b := vector.Batch{Len: f.m.Rows()}
-	if b.Len == 0 {
-		return nil
-	}
-	for o := range f.cols {
-		if err := f.m.Decode(o, 0, b.Len, &f.cols[o]); err != nil {
-			return err
-		}
-		b.Cols = append(b.Cols, &f.cols[o])
-	}
-	f.m.Reset()
-	if f.add.Bytes() > changesMost {
-		return errTooMany
-	}
-	return f.add.Append(&b)
 }
 
 // key returns the row key of a row of the segment; rows are asked for in order.

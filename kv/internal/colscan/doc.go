@@ -2,14 +2,14 @@
 // segments. It divides each unit into extents, by where the rows are stored (extents.go), and hands
 // the extents that consist of row versions back to its caller's Versions.
 //
-// A scan reads a shard from its segment if the shard's newest commit is at or below the read
-// timestamp and the transaction has not written to the shard itself. There are two exceptions. A
-// scan that needs row locators uses the segment only if the locators are row IDs and the shard is
-// unchanged. A scan for a prefix of the primary key reads the parts.
+// A scan reads a shard from its segment, and lays later changes over it: it leaves out the replaced
+// rows and appends the new ones. There are two exceptions. A scan that needs row locators uses the
+// segment only if they are row IDs. A scan for a prefix of the primary key reads the parts.
 //
-// If the shard has changed since the segment was written, the scan finds the difference by
-// comparing the row keys of both (changes.go). It leaves out the replaced rows and appends the new
-// ones. The difference is cached until the shard changes again.
+// If the segment is a shard's only copy, the shard's versions and the transaction's own writes are the
+// changes (patch.go). Otherwise, and for small shards, the scan compares the row keys of the segment and
+// the shard (changes.go), provided that it sees the newest commit and has not written there. Either
+// result is cached until the shard changes again.
 //
 // If a shard was sorted as a whole, a scan with Spec.Leads searches for the rows with those values
 // instead of reading all rows (seek.go). In other shards and in parts it reads the lead column first,

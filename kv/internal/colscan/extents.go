@@ -6,9 +6,12 @@ import (
 	"sort"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/segment"
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
 )
 
 // This file finds out where the rows of a unit are stored.
@@ -19,10 +22,12 @@ type extent struct {
 	id       segment.ID
 	header   *segment.Header
 	changes  *changes
-	at, end  int    // rows, of a segment or of what was added to it
-	shard    sealed // of a segment: the one that has row at, or one before it
-	from, to []byte // keys, of versions and parts
-	begun    bool   // of parts
+	patch    *patch           // if not nil, the extent is one shard of a segment
+	added    []*vector.Vector // by column of the table
+	at, end  int              // rows, of a segment or of what was added to it
+	shard    sealed           // of a segment: the one that has row at, or one before it
+	from, to []byte           // keys, of versions and parts
+	begun    bool             // of parts
 }
 
 type extentKind uint8
@@ -32,6 +37,7 @@ const (
 	fromParts               // rows without versions
 	fromSegment
 	fromAdded
+	fromRows // all rows, one by one, because the transaction has written some
 )
 
 // foundSegment is a segment that a reader has looked up, and where the last unit has ended in it.
@@ -50,17 +56,15 @@ const maxFoundSpans = 256
 // cachedRows bounds what one scan adds to the cache: some 128 KiB a column.
 const cachedRows = 1 << 17
 
-// AppendedMinRows is the size from which a shard that has only grown is read as its segment followed
-// by its new rows. Smaller shards use the cache of changes, which saves some seeks in each scan but
-// compares the whole shard after every commit.
-const AppendedMinRows = 1 << 14
-
 // sealed is where a segment has a shard: its number, -1 for nowhere, and its first row.
 type sealed struct{ number, row int }
 
 // extents says where the rows of u are: in their order, but for those that were added to
 // segments, and those that have versions beside parts, which come last.
 func (c *Source) extents(u *read.Unit, dst []extent) ([]extent, error) {
+	if c.own != nil && (c.parts == nil || c.scan.Spec.HasKeys()) {
+		return append(dst, extent{kind: fromRows, from: u.From, to: u.To}), nil
+	}
 	var err error
 	if c.parts != nil {
 		c.parts.Ahead(u.To)
@@ -72,6 +76,10 @@ func (c *Source) extents(u *read.Unit, dst []extent) ([]extent, error) {
 	}
 	for i := range dst {
 		if err != nil || dst[i].kind != fromParts {
+			continue
+		}
+		if c.own.Within(dst[i].from, dst[i].to) != nil {
+			dst[i].kind = fromRows
 			continue
 		}
 		var alone bool
@@ -208,13 +216,9 @@ func (c *Source) fromSegment(found *foundSegment, shards []schema.ShardID, dst [
 	for i, sh := range shards {
 		p := c.places[i]
 		prev := len(dst) - 1
-		if bound := c.appended[p.number]; bound != nil {
-			n := int(h.Shards[p.number].Rows)
-			served, rows = served+1, rows+n
-			_, end := keys.ShardBounds(id.Group, sh)
-			dst = append(dst,
-				extent{kind: fromSegment, id: id, header: h, at: p.row, end: p.row + n, shard: p},
-				extent{kind: fromParts, from: bound, to: end})
+		if patch := c.patches[p.number]; patch != nil {
+			served, rows = served+1, rows+int(h.Shards[p.number].Rows)
+			dst = c.patched(dst, extent{kind: fromSegment, id: id, header: h, patch: patch, at: p.row, end: p.end(h), shard: p})
 			continue
 		}
 		if p.number < 0 || c.last[i] > c.scan.At || c.last[i] != x.last(h, p.number) {
@@ -225,7 +229,7 @@ func (c *Source) fromSegment(found *foundSegment, shards []schema.ShardID, dst [
 		n := int(h.Shards[p.number].Rows)
 		rows += n
 		// A unit may come to a span segment twice, and know more of its changes the second time.
-		if prev >= 0 && dst[prev].kind == fromSegment && dst[prev].header == h && dst[prev].changes == x && dst[prev].end == p.row {
+		if prev >= 0 && dst[prev].kind == fromSegment && dst[prev].header == h && dst[prev].changes == x && dst[prev].patch == nil && dst[prev].end == p.row {
 			dst[prev].end += n
 		} else if n > 0 {
 			dst = append(dst, extent{kind: fromSegment, id: id, header: h, changes: x, at: p.row, end: p.row + n, shard: p})
@@ -234,13 +238,28 @@ func (c *Source) fromSegment(found *foundSegment, shards []schema.ShardID, dst [
 			if prev := len(c.added) - 1; prev >= 0 && c.added[prev].end == from {
 				c.added[prev].end = to
 			} else {
-				c.added = append(c.added, extent{kind: fromAdded, changes: x, at: from, end: to})
+				c.added = append(c.added, extent{kind: fromAdded, added: x.added, at: from, end: to})
 			}
 		}
 	}
 	c.scan.Progress.shards.Add(int64(served))
 	c.first = c.scan.Progress.rows.Add(int64(rows)) <= cachedRows
 	return append(dst, c.added...), nil
+}
+
+// patched adds the extent of a shard that has a patch, followed by those of its new rows.
+func (c *Source) patched(dst []extent, e extent) []extent {
+	p := e.patch
+	from, to := keys.ShardBounds(e.id.Group, e.header.Shards[e.shard.number].ID)
+	if dst = append(dst, e); c.readsVersions(p) {
+		dst = append(dst, extent{kind: fromVersions, from: from, to: p.end})
+	} else if p.addedRows > 0 {
+		dst = append(dst, extent{kind: fromAdded, added: p.added, end: p.addedRows})
+	}
+	if p.hasTail {
+		dst = append(dst, extent{kind: fromParts, from: p.end, to: to})
+	}
+	return dst
 }
 
 // unsealed adds neighbouring shards that no segment serves to the extents.
@@ -269,7 +288,7 @@ func (c *Source) find(found *foundSegment, shards []schema.ShardID) (*changes, e
 	c.last = slices.Grow(c.last[:0], len(shards))[:len(shards)]
 	g.LastTS(shards, c.last)
 	c.places, c.changed, c.commits = c.places[:0], c.changed[:0], c.commits[:0]
-	clear(c.appended)
+	clear(c.patches)
 	at, row := found.passed.number, found.passed.row
 	if at > 0 && h.Shards[at-1].ID.Compare(shards[0]) >= 0 {
 		at, row = 0, 0
@@ -284,16 +303,24 @@ func (c *Source) find(found *foundSegment, shards []schema.ShardID) (*changes, e
 			continue
 		}
 		c.places = append(c.places, sealed{at, row})
-		if c.last[i] == h.Shards[at].LastTS {
+		var own *mvcc.Overlay
+		if c.own != nil {
+			own = c.own.Within(keys.ShardBounds(id.Group, sh))
+		}
+		if c.last[i] == h.Shards[at].LastTS && own == nil {
 			continue
 		}
-		appended, err := c.findAppended(id, h, at)
-		if err != nil {
+		switch p, err := c.patchOf(id, h, c.places[i], c.last[i], own); {
+		case err != nil:
 			return nil, err
-		}
-		// What is newer than the segment and at or below the read timestamp.
-		// A shard that has left the group since the snapshot has no commit by which to cache its changes.
-		if !appended && c.last[i] != 0 && c.last[i] <= c.scan.At {
+		case p != nil:
+			if c.patches == nil {
+				c.patches = map[int]*patch{}
+			}
+			c.patches[at] = p
+		case own != nil:
+			c.places[i].number = -1
+		case c.last[i] != 0 && c.last[i] <= c.scan.At: // the changes can be cached by that commit
 			c.changed, c.commits = append(c.changed, at), append(c.commits, c.last[i])
 		}
 	}
@@ -303,32 +330,14 @@ func (c *Source) find(found *foundSegment, shards []schema.ShardID) (*changes, e
 	return c.changes(id, h, c.changed, c.commits)
 }
 
-// findAppended reports whether a shard of a segment has only grown, and enters it in c.appended.
-func (c *Source) findAppended(id segment.ID, h *segment.Header, number int) (bool, error) {
-	if c.parts == nil || h.Shards[number].Rows < AppendedMinRows {
-		return false, nil
-	}
-	bound, err := c.parts.Appended(id, &h.Shards[number])
-	if bound == nil {
-		return false, err
-	}
-	if c.appended == nil {
-		c.appended = map[int][]byte{}
-	}
-	c.appended[number] = bound
-	return true, nil
-}
-
-// has reports whether a segment has columns of the table. One that was added with
-// a default is read from versions: a segment does not say which default it was
-// written with, and a change of the catalog may have failed since.
+// has is HasColumns for the scan's table.
 func (s *Scan) has(h *segment.Header, columns []int) bool {
-	return HasColumns(h, s.Spec.Table, columns)
+	return HasColumns(h, s.Codec, s.Spec.Table, columns)
 }
 
-// HasColumns reports whether some columns of a table can be read from a segment. That excludes a
-// column that was added with a default.
-func HasColumns(h *segment.Header, t *schema.Table, columns []int) bool {
+// HasColumns reports whether some columns of a table can be read from a segment. That includes a column
+// that was added after the segment was written, in which all its rows have the same value.
+func HasColumns(h *segment.Header, codec *mvcc.Codec, t *schema.Table, columns []int) bool {
 	for _, o := range columns {
 		if o == read.Locator {
 			if !slices.Contains(h.Columns, segment.RowIDs) {
@@ -337,9 +346,20 @@ func HasColumns(h *segment.Header, t *schema.Table, columns []int) bool {
 			continue
 		}
 		col := &t.Columns[o]
-		if col.Missing != nil || !slices.Contains(h.Columns, segment.Column{ID: col.ID, Type: col.Type.ID}) {
+		stored, ok := h.Column(col.ID)
+		switch {
+		case !ok:
+			// Only the segments of packed tables keep dropped columns. In others the column may be gone
+			// instead of new. Seeks read the columns of the order directly.
+			if !codec.Packs() || o == t.Time || slices.Index(t.SortedBy(), o) == 0 {
+				return false
+			}
+		case col.Missing != nil && !h.HasDefaults, stored.Type != col.Type.ID && (!isText(stored.Type) || !isText(col.Type.ID)):
 			return false
 		}
 	}
 	return true
 }
+
+// isText reports whether a type is one of those between which a column changes without a rewrite.
+func isText(id types.ID) bool { return id == types.Text || id == types.Varchar }

@@ -33,7 +33,7 @@ func (m *morsel) Times() (lo, hi int64, ok bool) {
 
 func (m *morsel) Bounds(col int) (lo, hi vector.Datum, ok bool, err error) {
 	w := &m.window
-	if !m.inSegment() {
+	if !m.inSegment() || m.isNewer(col) {
 		return lo, hi, false, nil
 	}
 	ch, err := w.chunk(col)
@@ -49,7 +49,7 @@ func (m *morsel) Bounds(col int) (lo, hi vector.Datum, ok bool, err error) {
 }
 
 func (m *morsel) Dictionary(col int) (*vector.Dictionary, error) {
-	if !m.inSegment() {
+	if !m.inSegment() || m.isNewer(col) {
 		return nil, nil
 	}
 	d, err := m.window.dictionary(col)
@@ -57,9 +57,38 @@ func (m *morsel) Dictionary(col int) (*vector.Dictionary, error) {
 }
 
 func (m *morsel) Decode(col, from, to int, out *vector.Vector) error {
+	if m.isNewer(col) {
+		m.fillMissing(col, to-from, out)
+		return nil
+	}
 	return m.Explain(m.window.decode(col, from, to, out))
 }
 
 func (m *morsel) DecodeSel(col int, rows []uint16, out *vector.Vector) error {
+	if m.isNewer(col) {
+		m.fillMissing(col, len(rows), out)
+		return nil
+	}
 	return m.Explain(m.window.decodeSel(col, rows, out))
+}
+
+// isNewer reports whether the rows are in a segment that was written before a column was added.
+func (m *morsel) isNewer(col int) bool {
+	if !m.inSegment() {
+		return false
+	}
+	c, h := m.window.source, m.window.extent.header
+	s := &c.slots[col]
+	if s.checked != h {
+		_, isStored := h.Column(c.scan.columnID(col))
+		s.checked, s.isNewer = h, !isStored
+	}
+	return s.isNewer
+}
+
+// fillMissing sets out to so many rows of a column for which isNewer holds.
+func (m *morsel) fillMissing(col, rows int, out *vector.Vector) {
+	s := &m.window.source.scan
+	o := s.Spec.Columns[col]
+	*out = *vector.ConstOf(vector.KindOf(s.Spec.Table.Columns[o].Type), s.Codec.Missing(o), rows)
 }

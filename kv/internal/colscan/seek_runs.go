@@ -23,6 +23,8 @@ const (
 	sampledRuns = 32
 	// OwnMorselRows is the number of consecutive wanted rows that are worth a morsel of their own.
 	OwnMorselRows = 512
+	// firstPieceRows is the first value of runSeeker.pieceRows.
+	firstPieceRows = 64
 	// narrowShare defines a narrow time range: one that is at most this fraction of a slice.
 	narrowShare = 8
 )
@@ -50,8 +52,15 @@ type runSeeker struct {
 		header *segment.Header
 		number int
 	}
-	spans []rowSpan
-	rows  []uint16 // window.picked
+	spans  []rowSpan
+	rows   []uint16 // window.picked
+	hidden []uint16 // among the rows that are being searched
+
+	// pieceRows is 0 unless BestFirst was called. long then has the unread rows of a long run, of which
+	// each morsel takes pieceRows. The search goes on at row afterLong.
+	pieceRows, afterLong int
+	long                 rowSpan
+	pieces               int // taken of long so far
 }
 
 // rowSpan is rows [from, to) of a row group.
@@ -79,6 +88,42 @@ func (c *Source) KeepEnds(last bool) {
 	}
 }
 
+// BestFirst implements read.Narrower.
+func (c *Source) BestFirst() {
+	if c.times.column >= 0 {
+		c.runs.pieceRows = firstPieceRows
+	}
+}
+
+// takeBest makes w those rows of runs.long that come first in the scan's order. The caller usually
+// answers with KeepTimes, which excludes the rest of the run.
+func (c *Source) takeBest(src *extent, w *window) error {
+	r, long := &c.runs, &c.runs.long
+	times, ok, err := w.searcher(c.times.column, long.from, long.to)
+	if err != nil {
+		return err
+	}
+	if ok {
+		long.from = times.AtLeast(long.from, long.to, c.times.lo, long.from)
+		long.to = times.Above(long.from, long.to, c.times.hi, long.to)
+	}
+	piece := *long
+	if c.scan.Spec.Order.Desc {
+		piece.from = max(piece.from, piece.to-r.pieceRows)
+		long.to = piece.from
+	} else {
+		piece.to = min(piece.to, piece.from+r.pieceRows)
+		long.from = piece.to
+	}
+	if long.from == long.to {
+		src.at = w.start + r.afterLong
+	} else if r.pieces++; r.pieces > 1 { // one piece was not enough for the caller
+		r.pieceRows = min(4*r.pieceRows, vector.MaxRows)
+	}
+	w.last, w.sorted = w.first, true
+	return w.setRange(piece.from, piece.to)
+}
+
 // seeksFew reports whether the Source is likely to need only a few rows of each chunk.
 func (c *Source) seeksFew() bool {
 	r := &c.times
@@ -95,13 +140,11 @@ func (c *Source) seekRuns(src *extent, w *window, n int) (ok bool, err error) {
 		return false, nil
 	}
 	cuts := c.cutsEntered()
-	if !cuts && r.end == wholeRuns || r.short.header == src.header && r.short.number == number || !c.ordered(src.header) {
+	isOrdered := r.pieceRows > 0 && c.seeker.ranges != nil
+	if !cuts && r.end == wholeRuns && !isOrdered || r.short.header == src.header && r.short.number == number || !c.ordered(src.header) {
 		return false, nil
 	}
 	from, to := src.at-w.start, min(src.at+n, src.shard.end(src.header))-w.start
-	if len(src.changes.hiddenIn(w.group, from, to)) > 0 {
-		return false, nil // the end of a run may have been deleted
-	}
 	if c.seeker.enter(src) {
 		src.at = src.shard.end(src.header)
 		return true, nil
@@ -115,7 +158,7 @@ func (c *Source) seekRuns(src *extent, w *window, n int) (ok bool, err error) {
 		return false, nil
 	}
 	var times *encoding.Searcher
-	if cuts {
+	if cuts || isOrdered {
 		s, ok, err := w.searcher(c.times.column, from, to)
 		if !ok {
 			return false, err
@@ -123,7 +166,22 @@ func (c *Source) seekRuns(src *extent, w *window, n int) (ok bool, err error) {
 		times = &s
 	}
 	firstRange := c.seeker.next
+	r.hidden = nil
 	next, short := c.findSpans(&leads, times, from, to)
+	// Finding the hidden rows can cost more than the search, so it waits until some rows are wanted.
+	if len(r.spans) > 0 {
+		if r.hidden, err = w.hiddenIn(from, to); err != nil {
+			return false, err
+		}
+		if len(r.hidden) > 0 && r.end != wholeRuns { // the end of a run may be hidden
+			c.seeker.next = firstRange
+			next, short = c.findSpans(&leads, times, from, to)
+		}
+	}
+	if r.long.from < r.long.to {
+		r.afterLong, r.pieces = next, 0
+		return true, nil
+	}
 	if short {
 		r.short.header, r.short.number = src.header, number
 	}
@@ -132,7 +190,7 @@ func (c *Source) seekRuns(src *extent, w *window, n int) (ok bool, err error) {
 		c.seeker.next = firstRange
 	}
 	src.at = w.start + resume
-	w.last, w.sorted, w.hidden = w.first, true, nil
+	w.last, w.sorted = w.first, true
 	return true, nil
 }
 
@@ -167,6 +225,13 @@ func (c *Source) findSpans(leads *leadSearcher, times *encoding.Searcher, at, to
 		runs, runRows = runs+1, runRows+end-at
 		span := c.wantedOfRun(times, at, end)
 		if n := span.to - span.from; n > 0 {
+			if r.pieceRows > 0 && n > 2*r.pieceRows && times != nil {
+				if len(r.spans) > 0 {
+					return at, false
+				}
+				r.long = span
+				return end, false
+			}
 			if rows+n > vector.MaxRows {
 				span.to = span.from + vector.MaxRows - rows
 				end = span.to
@@ -191,8 +256,14 @@ func (c *Source) wantedOfRun(times *encoding.Searcher, at, end int) rowSpan {
 	}
 	switch r.end {
 	case firstRows:
+		for i := below(r.hidden, span.from); i < len(r.hidden) && int(r.hidden[i]) == span.from && span.from < span.to; i++ {
+			span.from++
+		}
 		span.to = min(span.to, span.from+1)
 	case lastRows:
+		for i := below(r.hidden, span.to); i > 0 && int(r.hidden[i-1]) == span.to-1 && span.from < span.to; i-- {
+			span.to--
+		}
 		span.from = max(span.from, span.to-1)
 	case wholeRuns:
 	}
@@ -216,7 +287,8 @@ func (r *runSeeker) fill(w *window, next int) int {
 		wanted += spans[n].to - spans[n].from
 	}
 	if n == len(spans) || wanted >= OwnMorselRows {
-		if w.from, w.rows = first, spans[n-1].to-first; n < len(spans) {
+		w.hidden, w.picked = between(r.hidden, first, spans[n-1].to), nil
+		if w.from, w.rows = first, spans[n-1].to-first-len(w.hidden); n < len(spans) {
 			return spans[n].from
 		}
 		return next
@@ -227,7 +299,10 @@ func (r *runSeeker) fill(w *window, next int) int {
 			r.rows = append(r.rows, uint16(row))
 		}
 	}
-	w.from, w.rows, w.picked = first, len(r.rows), r.rows
+	if len(r.hidden) > 0 {
+		r.rows = slices.DeleteFunc(r.rows, func(row uint16) bool { _, isHidden := slices.BinarySearch(r.hidden, row); return isHidden })
+	}
+	w.from, w.rows, w.picked, w.hidden = first, len(r.rows), r.rows, nil
 	return next
 }
 

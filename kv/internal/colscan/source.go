@@ -49,11 +49,12 @@ func (p *Progress) Shards() int { return int(p.shards.Load()) }
 // Versions reads the rows that are not available column by column.
 type Versions interface {
 	read.Reader
-	// TakeOver starts on a unit and reports true if all of it has to be read row by row, for example
-	// because the transaction has written to it.
-	TakeOver(u *read.Unit) (bool, error)
-	// SeekVersions starts on the row versions in a range of store keys, without the rows of parts.
-	SeekVersions(from, to []byte)
+	// Begin starts on a unit, and returns what the transaction has written in it. If the unit is a list
+	// of Ranges, Next then returns all its rows.
+	Begin(u *read.Unit) (own *mvcc.Overlay, err error)
+	// SeekRange starts on the row versions and own writes in a range of store keys. The rows of parts
+	// are left out unless withParts is set.
+	SeekRange(from, to []byte, own *mvcc.Overlay, withParts bool)
 }
 
 // Serves reports whether a scan without an index should use a Source. That is not worth it for a
@@ -94,7 +95,7 @@ type Source struct {
 	times   timeRange // of the wanted rows
 	runs    runSeeker
 	entered enteredShard
-	// locators are asked for: then changed shards are not read from segments.
+	// locators are asked for: cached changes have none.
 	locators bool
 	order    []schema.ColumnID // by which the table says that rows are sorted
 	all      vector.Vector
@@ -107,9 +108,9 @@ type Source struct {
 	added   []extent
 	changed []int // numbers in the segment of those that have changed, and their commits
 	commits []schema.Timestamp
-	// appended has the bounds at which new rows begin in the shards that have only grown, by their
-	// numbers in the segment.
-	appended map[int][]byte
+	patches map[int]*patch // by the numbers of their shards in the segment
+	own     *mvcc.Overlay  // the transaction's writes in the unit
+	rowIDs  groupIDs
 
 	// recent has the segment of the block that was looked up last in each group, because overflow shards
 	// make a scan go back and forth between groups. spans holds span segments for the same reason.
@@ -139,6 +140,9 @@ type slot struct {
 	domain   segment.Domain
 	values   *vector.Dictionary
 	domainOf *segment.Header
+	// isNewer says that the column was added after the segment named by checked was written.
+	isNewer bool
+	checked *segment.Header
 	// decimals: floats may come as vector.Scaled; sums: as vector.Packed; runs: values as vector.Runs.
 	decimals, sums, runs bool
 	picked               vector.Scratch
@@ -212,9 +216,9 @@ func (c *Source) Close() error {
 			pickers.Put(c.picker)
 		}
 	}
-	runs, codes := runSeeker{spans: c.runs.spans, rows: c.runs.rows}, c.all.Codes[:0]
+	runs, codes, ids := runSeeker{spans: c.runs.spans, rows: c.runs.rows}, c.all.Codes[:0], c.rowIDs.ids
 	*c = Source{slots: c.slots[:0], order: c.order[:0], near: c.near, rows: c.rows, last: c.last, places: c.places}
-	c.runs, c.all.Codes = runs, codes
+	c.runs, c.all.Codes, c.rowIDs.ids = runs, codes, ids
 	closedSources.Put(c)
 	return err
 }
@@ -223,8 +227,8 @@ func (c *Source) String() string { return "columns" }
 
 // Seek implements read.Source.
 func (c *Source) Seek(units []read.Unit) (err error) {
-	c.pending = c.pending[:0]
-	if c.inVersions, err = c.versions.TakeOver(&units[0]); !c.inVersions && err == nil {
+	c.pending, c.inVersions, c.runs.long = c.pending[:0], units[0].Ranges != nil, rowSpan{}
+	if c.own, err = c.versions.Begin(&units[0]); !c.inVersions && err == nil {
 		c.pending, err = c.extents(&units[0], c.pending)
 	}
 	return err
@@ -242,8 +246,8 @@ func (c *Source) Next() (read.Morsel, error) {
 		if len(c.pending) == 0 {
 			return nil, nil
 		}
-		if e := &c.pending[0]; e.kind == fromVersions {
-			c.versions.SeekVersions(e.from, e.to)
+		if e := &c.pending[0]; e.kind == fromVersions || e.kind == fromRows {
+			c.versions.SeekRange(e.from, e.to, c.own.Within(e.from, e.to), e.kind == fromRows)
 			c.inVersions = true
 		} else if ok, err := c.nextWindow(e, &c.morsel.window); err != nil {
 			return nil, err

@@ -33,7 +33,7 @@ type window struct {
 func (c *Source) nextWindow(src *extent, w *window) (ok bool, err error) {
 	*w = window{source: c, extent: *src, from: src.at}
 	switch src.kind {
-	case fromVersions: // Source.Next passes these on
+	case fromVersions, fromRows: // Source.Next passes these on
 	case fromParts:
 		w.rows, err = c.takeParts(src)
 	case fromAdded:
@@ -45,6 +45,12 @@ func (c *Source) nextWindow(src *extent, w *window) (ok bool, err error) {
 			n := min(src.end, start+int(src.header.Groups[group].Rows)) - src.at
 			w.group, w.start, w.first = group, start, src.shardOf(src.at)
 			c.enterShard(src)
+			if long := c.runs.long; long.from < long.to {
+				if err := c.takeBest(src, w); err != nil {
+					return false, err
+				}
+				continue
+			}
 			sought, err := c.skipGroups(src, w, n)
 			if !sought && err == nil {
 				sought, err = c.seekRuns(src, w, n)
@@ -72,8 +78,9 @@ func (c *Source) nextWindow(src *extent, w *window) (ok bool, err error) {
 			}
 			n = min(n, vector.MaxRows)
 			w.last = src.shardOf(src.at + n - 1)
-			w.hidden = src.changes.hiddenIn(group, src.at-start, src.at-start+n)
-			w.from, w.rows = src.at-start, n-len(w.hidden)
+			if err := w.setRange(src.at-start, src.at-start+n); err != nil {
+				return false, err
+			}
 			// Those of several shards of one slice may lie anywhere in it.
 			w.sorted = number == src.shard.number && src.header.Shards[number].Sorted && c.ordered(src.header)
 			src.at += n
@@ -83,6 +90,13 @@ func (c *Source) nextWindow(src *extent, w *window) (ok bool, err error) {
 		*w = window{}
 	}
 	return w.rows > 0, err
+}
+
+// setRange makes the window rows [from, to) of its row group, without the hidden ones.
+func (w *window) setRange(from, to int) (err error) {
+	w.hidden, err = w.hiddenIn(from, to)
+	w.from, w.rows, w.picked = from, to-from-len(w.hidden), nil
+	return err
 }
 
 // ordered reports whether a segment sorts its shards as the table says.
@@ -205,7 +219,7 @@ func (w *window) chunk(col int) (*segment.Chunk, error) {
 
 func (w *window) decode(col, from, to int, out *vector.Vector) error {
 	switch w.extent.kind {
-	case fromSegment, fromVersions: // the former follows below, and the latter has no window
+	case fromSegment, fromVersions, fromRows: // the first follows below, and the others have no window
 	case fromParts:
 		if c := w.source; len(c.packs) == 1 && len(c.gone) == 0 {
 			p := &c.packs[0]
@@ -252,8 +266,8 @@ func (w *window) decode(col, from, to int, out *vector.Vector) error {
 	default:
 		ch.Decode(w.from+first, w.from+last+1, out)
 	}
-	if c.scan.Spec.Columns[col] == read.Locator { // nothing is hidden
-		w.toLocators(from, out)
+	if c.scan.Spec.Columns[col] == read.Locator {
+		w.toLocators(first, out)
 	}
 	out.Remove(w.from+first, without)
 	return nil
@@ -264,7 +278,7 @@ func (w *window) decode(col, from, to int, out *vector.Vector) error {
 func (w *window) decodeSel(col int, rows []uint16, out *vector.Vector) error {
 	c := w.source
 	switch w.extent.kind {
-	case fromSegment, fromVersions: // the former follows below, and the latter has no window
+	case fromSegment, fromVersions, fromRows: // the first follows below, and the others have no window
 	case fromParts:
 		v, err := w.join(col)
 		if err == nil {
@@ -331,5 +345,5 @@ func (w *window) lend(col int, out *vector.Vector) (_ *slot, added *vector.Vecto
 	if !s.lent {
 		s.spare, s.lent = *out, true
 	}
-	return s, w.extent.changes.added[c.scan.Spec.Columns[col]]
+	return s, w.extent.added[c.scan.Spec.Columns[col]]
 }

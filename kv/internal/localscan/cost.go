@@ -125,21 +125,22 @@ func (sn *Snapshot) segmentOf(t *schema.Table, sh schema.Shard) *segment.Header 
 func (sn *Snapshot) readsSegments(sc *Scan, shards []schema.Shard) bool {
 	t := sc.spec.Table
 	return !t.Sliced() && len(sc.own) == 0 && colscan.Serves(&sc.spec, sc.codec) &&
-		!slices.ContainsFunc(shards, func(sh schema.Shard) bool { return !sn.isInSegment(&sc.spec, sh) })
+		!slices.ContainsFunc(shards, func(sh schema.Shard) bool { return !sn.isInSegment(sc, sh) })
 }
 
 // isInSegment reports whether a segment has the rows of a shard that a scan sees, with all wanted columns.
-func (sn *Snapshot) isInSegment(s *read.Spec, sh schema.Shard) bool {
-	t, g := s.Table, sn.Env.Host.Group(sh.Group)
+func (sn *Snapshot) isInSegment(sc *Scan, sh schema.Shard) bool {
+	t, g := sc.spec.Table, sn.Env.Host.Group(sh.Group)
 	h := sn.segmentOf(t, sh)
 	if g == nil || h == nil {
 		return false
 	}
 	st, _ := g.Shard(sh.ID)
-	if st.LastTS > sn.At || !colscan.HasColumns(h, t, s.Columns) {
+	if st.LastTS > sn.At || !colscan.HasColumns(h, sc.codec, t, sc.spec.Columns) {
 		return false
 	}
-	return st.Rows == 0 || slices.ContainsFunc(h.Shards, func(in segment.Shard) bool { return in.ID == sh.ID && in.LastTS == st.LastTS })
+	// The changes of a packed shard are laid over its segment.
+	return st.Rows == 0 || slices.ContainsFunc(h.Shards, func(in segment.Shard) bool { return in.ID == sh.ID && (in.LastTS == st.LastTS || sc.codec.Packs()) })
 }
 
 // rowsIn returns how many rows shards have.
@@ -192,7 +193,7 @@ func (sn *Snapshot) readsSlicesFromSegments(sc *Scan, shards []schema.Shard) boo
 	}
 	const samples = 3
 	for i := range samples {
-		if !sn.isInSegment(&sc.spec, shards[(2*i+1)*len(shards)/(2*samples)]) {
+		if !sn.isInSegment(sc, shards[(2*i+1)*len(shards)/(2*samples)]) {
 			return false
 		}
 	}

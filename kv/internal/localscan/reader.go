@@ -151,3 +151,10 @@ func (r *Reader) KeepTimes(lo, hi int64) {
 		n.KeepTimes(lo, hi)
 	}
 }
+
+// BestFirst implements read.Narrower.
+func (r *Reader) BestFirst() {
+	if n, ok := r.source.(read.Narrower); ok {
+		n.BestFirst()
+	}
+}

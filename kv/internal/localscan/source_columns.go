@@ -2,6 +2,7 @@ package localscan
 
 import (
 	"github.com/dejaq/fasti/kv/internal/colscan"
+	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
 )
 
@@ -19,22 +20,20 @@ func newColumnSource(s *Scan, origin *read.Origin) (read.Source, error) {
 	}, versions, origin)
 }
 
-// TakeOver implements colscan.Versions.
-func (v *versionSource) TakeOver(u *read.Unit) (bool, error) {
+// Begin implements colscan.Versions.
+func (v *versionSource) Begin(u *read.Unit) (*mvcc.Overlay, error) {
 	v.pending, v.inRange, v.morsel.inOrigin = u.Ranges, false, u.Ranges == nil
 	if u.Ranges != nil {
-		return true, nil
+		return nil, nil
 	}
-	own, err := v.ownWrites(u)
-	if own == nil || err != nil {
-		return false, err
-	}
-	v.seekRange(u, own)
-	return true, nil
+	return v.ownWrites(u)
 }
 
-// SeekVersions implements colscan.Versions.
-func (v *versionSource) SeekVersions(from, to []byte) {
-	v.scanner.SeekVersions(from, to)
-	v.inRange = true
+// SeekRange implements colscan.Versions.
+func (v *versionSource) SeekRange(from, to []byte, own *mvcc.Overlay, withParts bool) {
+	if v.inRange = true; withParts {
+		v.scanner.Seek(from, to, own)
+	} else {
+		v.scanner.SeekVersionsUnder(from, to, own)
+	}
 }
