@@ -99,6 +99,11 @@ func (d *copyData) appendRow() error {
 		default:
 			start := len(row)
 			if row, err = d.im.appendCell(row, cell, &d.value, &c.rule); err != nil {
+				if deriving, ok := d.reader.(*derivingReader); ok && i == 0 {
+					deriving.countTimeless()
+					row = append(d.buffer, copyNull...)
+					break
+				}
 				return fmt.Errorf("%s, column %q: %.60q %w", d.reader.Position(), c.rule.target, cell.Text, err)
 			}
 			if c.rule.kind == asTimestampTZ && d.im.localZone != nil {

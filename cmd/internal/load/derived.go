@@ -2,35 +2,31 @@ package load
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/tidwall/gjson"
 
 	"github.com/dejaq/fasti/cmd/internal/literal"
 	"github.com/dejaq/fasti/cmd/internal/record"
-	"github.com/dejaq/fasti/cmd/internal/textfile"
 )
 
-// A file without a column of timestamps may have its time in two columns, or inside a JSON object. The
-// importer then adds a column with that time, and keeps those that it comes from.
+// A file without a column of timestamps may have its time in several columns, or inside a JSON object. The
+// importer then adds a column with that time, and keeps those that it comes from. Nobody has asked for that
+// column, so a row whose time is in doubt gets NULL there instead of a guess or an error.
+// derived_probe.go decides where the time is, and this file reads it.
 
-const (
-	// probeRows is how many rows decide whether a file gets such a column.
-	probeRows = 200
-	// maxTimeDepth is how deep in nested objects the time is sought.
-	maxTimeDepth = 3
-)
+// noColumn is the position of a column that a file lacks.
+const noColumn = -1
 
 var (
 	// clockOfDay matches 17:24, 17:24:00.5, 17.24.00 and 5:24 PM, also with a zone.
-	clockOfDay = regexp.MustCompile(`(?i)^([01]?\d|2[0-4])(:[0-5]\d(:[0-6]\d([.,]\d+)?)?|\.[0-5]\d\.[0-5]\d)(\s?[ap]m)?\s?(z|utc|gmt|[+-]\d\d(:?\d\d)?)?$`)
-	// clockWord and dateWord match the part of a name that says what a column holds, in a few languages.
-	clockWord = regexp.MustCompile(`time_?of_?day|time|clock|hour|uhrzeit|zeit|tijd|heure|hora|ora$`)
-	dateWord  = regexp.MustCompile(`date|day|datum|fecha|data|jour`)
+	clockOfDay = regexp.MustCompile(`(?i)^([01]?\d|2[0-4])(:[0-5]\d(:[0-6]\d([.,]\d+)?)?|\.[0-5]\d\.[0-5]\d)([\s\x{202f}]?[ap]m)?\s?(z|utc|gmt|[+-]\d\d(:?\d\d)?)?$`)
+	// clockRange matches 10:00-11:00, whose end would pass for the offset of a zone.
+	clockRange = regexp.MustCompile(`^\d\d?:\d\d ?-\d\d:\d\d$`)
 )
 
 // derivation says where the added column comes from.
@@ -38,17 +34,25 @@ type derivation struct {
 	name, origin string
 	// column has the date, or the object.
 	column int
-	// clock has the time of day that belongs to the date. path, unless it is empty, leads into the object instead.
-	clock int
-	path  string
+	// clock has the time of day that belongs to the date, and meridiem, unless it is noColumn, has AM or PM.
+	clock, meridiem int
+	// path, unless it is empty, leads into the object instead.
+	path string
 }
+
+// addedColumnError says that no rule reads the added column of a new table.
+type addedColumnError struct{ error }
 
 // derivingReader puts the added column before those of a file, whose number may grow.
 type derivingReader struct {
 	record.Reader
 	*derivation
-	row  []record.Cell
-	text []byte
+	row   []record.Cell
+	text  []byte
+	value value
+	// timeless counts the rows that got NULL, and firstTimeless is the first of them.
+	timeless      int64
+	firstTimeless record.Position
 }
 
 func (r *derivingReader) Columns() []record.Column {
@@ -56,7 +60,15 @@ func (r *derivingReader) Columns() []record.Column {
 }
 
 func (r *derivingReader) Notes() []string {
-	return append(slices.Clone(r.Reader.Notes()), fmt.Sprintf("the column %q was added, with %s", r.name, r.origin))
+	origin := r.origin
+	if r.path != "" {
+		origin = fmt.Sprintf("the time in %q", origin)
+	}
+	note := fmt.Sprintf("the column %q was added, with %s", r.name, origin)
+	if r.timeless > 0 {
+		note += fmt.Sprintf("; it is NULL in %d row(s) without a valid time, first in %s", r.timeless, r.firstTimeless)
+	}
+	return append(slices.Clone(r.Reader.Notes()), note)
 }
 
 func (r *derivingReader) Next() ([]record.Cell, error) {
@@ -64,28 +76,84 @@ func (r *derivingReader) Next() ([]record.Cell, error) {
 	if err != nil {
 		return nil, err
 	}
-	var derived record.Cell
-	switch first, second := cellAt(cells, r.column), cellAt(cells, r.clock); {
-	case r.path != "":
-		derived = cellOf(gjson.GetBytes(first.Text, r.path))
-	case hasValue(first) && hasValue(second):
-		r.text = appendDateAndClock(r.text[:0], bytes.TrimSpace(first.Text), bytes.TrimSpace(second.Text))
-		derived = record.Cell{Text: r.text, Kind: record.String}
+	derived, ok := r.derive(cells)
+	if !ok {
+		derived = record.Cell{}
+		r.countTimeless()
 	}
 	r.row = append(append(r.row[:0], derived), cells...)
 	return r.row, nil
 }
 
-func cellAt(cells []record.Cell, i int) record.Cell {
-	if i >= len(cells) {
-		return record.Cell{}
+func (r *derivingReader) countTimeless() {
+	if r.timeless++; r.timeless == 1 {
+		r.firstTimeless = r.Position()
 	}
-	return cells[i]
 }
 
-func hasValue(c record.Cell) bool {
-	text := bytes.TrimSpace(c.Text)
-	return c.Kind != record.Null && len(text) > 0 && !literal.IsMissing(text)
+// derive returns the time of a row, if it has a valid one.
+func (r *derivingReader) derive(cells []record.Cell) (derived record.Cell, ok bool) {
+	if r.path != "" {
+		derived = cellOf(gjson.GetBytes(textAt(cells, r.column), r.path))
+		r.value.classify(derived)
+		return derived, r.value.traits.has(isTime|isEpoch|isDigitDate) || namedZone.Match(r.value.text)
+	}
+	clock := textAt(cells, r.clock)
+	if ok = isClock(clock); ok && r.meridiem != noColumn {
+		clock, ok = withMeridiem(clock, meridiemOf(textAt(cells, r.meridiem)))
+	}
+	r.text = appendDateAndClock(r.text[:0], textAt(cells, r.column), clock)
+	derived = record.Cell{Text: r.text, Kind: record.String}
+	r.value.classify(derived)
+	return derived, ok && r.value.traits.has(isTime)
+}
+
+// textAt returns a cell without surrounding spaces, or nil if it is NULL.
+func textAt(cells []record.Cell, i int) []byte {
+	if i >= len(cells) || cells[i].Kind == record.Null {
+		return nil
+	}
+	return bytes.TrimSpace(cells[i].Text)
+}
+
+func isClock(text []byte) bool { return clockOfDay.Match(text) && !clockRange.Match(text) }
+
+// hourOf returns the hour of a text for which isClock holds.
+func hourOf(clock []byte) (hour int) {
+	for _, digit := range clock[:literal.CountDigits(clock)] {
+		hour = 10*hour + int(digit-'0')
+	}
+	return hour
+}
+
+// meridiemOf returns "am" or "pm" for the spellings of those, and otherwise "".
+func meridiemOf(text []byte) string {
+	if len(text) > maxTimeBytes {
+		return ""
+	}
+	words := strings.FieldsFunc(normalizeName(string(text)), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
+	switch strings.Join(words, "") {
+	case "a", "am", "vorm", "上午", "午前", "오전":
+		return "am"
+	case "p", "pm", "nachm", "下午", "午後", "오후":
+		return "pm"
+	}
+	return ""
+}
+
+// withMeridiem inserts "am" or "pm" into a time of day. It fails if the two contradict each other, or if
+// the meridiem is needed and empty.
+func withMeridiem(clock []byte, meridiem string) (_ []byte, ok bool) {
+	suffix := bytes.TrimLeft(clock, "0123456789:.,")
+	switch hour := hourOf(clock); {
+	case bytes.ContainsAny(suffix, "aApP"): // it has its own
+		return clock, true
+	case hour > 12:
+		return clock, meridiem != "am"
+	case hour == 0 && meridiem == "":
+		return clock, true
+	}
+	return slices.Concat(clock[:len(clock)-len(suffix)], []byte(meridiem), suffix), meridiem != ""
 }
 
 // cellOf returns a string or a number of JSON, and NULL for anything else.
@@ -111,163 +179,4 @@ func appendDateAndClock(dst, date, clock []byte) []byte {
 		clock = bytes.Replace(clock, []byte("."), []byte(":"), 2)
 	}
 	return append(dst, clock...)
-}
-
-// probe collects what the first rows of a file say about its time.
-type probe struct {
-	columns []record.Column
-	rows    int
-	// hasTimestamps means that the file needs no added column.
-	hasTimestamps bool
-	// values, dates and clocks count the cells of each column.
-	values, dates, clocks map[int]int
-	// nested are the times inside objects in the order in which they were found, and found counts their rows.
-	nested []derivation
-	found  map[derivation]int
-}
-
-// findTime decides whether a source gets an added column. It leaves errors to the scan that follows.
-func (im *importer) findTime(ctx context.Context, s *source) {
-	s.isProbed = true
-	isChosen := false
-	for _, sqlType := range im.Types {
-		isChosen = isChosen || isTimestamp(Column{Type: sqlType})
-	}
-	if im.Text.HeaderLine == textfile.NoHeader {
-		return
-	}
-	p := &probe{values: map[int]int{}, dates: map[int]int{}, clocks: map[int]int{}, found: map[derivation]int{}}
-	_ = s.read(ctx, im.Text, nil, func(r record.Reader) error {
-		for ; p.rows < probeRows && !p.hasTimestamps; p.rows++ {
-			cells, err := r.Next()
-			if err != nil {
-				return err
-			}
-			p.columns = r.Columns()
-			for i, cell := range cells {
-				p.observe(i, cell)
-			}
-		}
-		return nil
-	})
-	if p.hasTimestamps {
-		return
-	}
-	d := p.dateAndClock()
-	if d == nil {
-		d, s.doubt = p.timeInObject()
-	}
-	if d == nil {
-		return
-	}
-	isAdded := func(name string) bool { return nameKey(name) == nameKey(d.name) }
-	for name := range im.Types {
-		isChosen = isChosen && !isAdded(name)
-	}
-	isTaken := slices.ContainsFunc(p.columns, func(c record.Column) bool { return isAdded(c.Name) })
-	// An existing table has the column if an earlier import has added it.
-	isWanted := im.existing == nil || slices.ContainsFunc(im.existing, func(c Column) bool { return isAdded(c.Name) && isTimestamp(c) })
-	if !isChosen && !isTaken && isWanted {
-		s.derived = d
-	}
-}
-
-// isInstant reports whether a classified value under a name is a date with a time of day.
-func isInstant(v *value, name string) bool {
-	return v.traits&(isTime|hasClock) == isTime|hasClock || v.traits.has(isNumber) && v.traits.has(isEpoch|hasClock) && suggestsTime(name)
-}
-
-func (p *probe) observe(i int, cell record.Cell) {
-	if !hasValue(cell) {
-		return
-	}
-	var v value
-	v.classify(cell)
-	name := p.columns[i].Name
-	switch p.values[i]++; {
-	case isInstant(&v, name):
-		p.hasTimestamps = true
-	case v.traits.has(isTime), v.traits.has(isOnlyDigitDate) && !v.traits.has(hasClock) && dateWord.MatchString(snakeCase(name)):
-		p.dates[i]++
-	case clockOfDay.Match(v.text):
-		p.clocks[i]++
-	case v.text[0] == '{' && gjson.ValidBytes(v.text): // also in a cell of a CSV file
-		p.observeObject(gjson.ParseBytes(v.text), derivation{name: name, origin: name, column: i}, 1)
-	}
-}
-
-func (p *probe) observeObject(object gjson.Result, outer derivation, depth int) {
-	object.ForEach(func(key, member gjson.Result) bool {
-		d := outer
-		d.name, d.origin = d.name+"_"+strings.TrimLeft(key.Str, "$@_"), d.origin+"."+key.Str
-		d.path = strings.TrimPrefix(d.path+"."+gjson.Escape(key.Str), ".")
-		var v value
-		if cell := cellOf(member); cell.Kind != record.Null {
-			v.classify(cell)
-		}
-		switch {
-		case member.IsObject() && depth < maxTimeDepth:
-			p.observeObject(member, d, depth+1)
-		case !isInstant(&v, d.name):
-		case p.found[d] > 0:
-			p.found[d]++
-		case p.rows == 0 && len(p.nested) < record.MaxColumns: // the time must be in every row
-			p.nested, p.found[d] = append(p.nested, d), 1
-		}
-		return true
-	})
-}
-
-// dateAndClock returns the first column of dates that has a column of clocks. They belong together if
-// their names differ only in what they hold, as start_date and start_time do, or if there are no others.
-func (p *probe) dateAndClock() *derivation {
-	var dates, clocks []int
-	for i, c := range p.columns {
-		switch name := snakeCase(c.Name); {
-		case p.values[i] == 0:
-		case p.dates[i] == p.values[i]:
-			dates = append(dates, i)
-		case p.clocks[i] == p.values[i] && clockWord.MatchString(name) && !lengthName.MatchString(name) && !durationName.MatchString(name):
-			clocks = append(clocks, i)
-		}
-	}
-	stem := func(i int, word *regexp.Regexp) string {
-		return nameKey(word.ReplaceAllString(snakeCase(p.columns[i].Name), ""))
-	}
-	for _, date := range dates {
-		for _, clock := range clocks {
-			if stem(date, dateWord) == stem(clock, clockWord) || len(dates)+len(clocks) == 2 && clock == date+1 {
-				origin := fmt.Sprintf("the date of %q and the time of day of %q", p.columns[date].Name, p.columns[clock].Name)
-				name := "ts"
-				if slices.ContainsFunc(p.columns, func(c record.Column) bool { return nameKey(c.Name) == name }) {
-					name = "timestamp"
-				}
-				return &derivation{name: name, origin: origin, column: date, clock: clock}
-			}
-		}
-	}
-	return nil
-}
-
-// lengthName matches the names of columns whose 1:24:00 is how long something took.
-var lengthName = regexp.MustCompile(`duration|elapsed|lap|split|finish|moving|hours|spent|taken|length|(run|up|down|over|play|life)time`)
-
-// timeInObject returns the only time that every row has inside an object, or the only one of several that
-// is simply called the time. Otherwise it returns a note if there were candidates.
-func (p *probe) timeInObject() (_ *derivation, doubt string) {
-	all := slices.DeleteFunc(p.nested, func(d derivation) bool { return p.found[d] < p.rows })
-	plain := slices.DeleteFunc(slices.Clone(all), func(d derivation) bool {
-		return !isCalledTime(d.origin[strings.LastIndexByte(d.origin, '.')+1:]) && !isCalledTime(p.columns[d.column].Name)
-	})
-	switch {
-	case len(all) == 0:
-		return nil, ""
-	case len(plain) == 1:
-		all = plain
-	case len(all) > 1:
-		return nil, fmt.Sprintf("both %q and %q could be the time, so neither was taken; add a column with SQL", all[0].origin, all[1].origin)
-	}
-	d := &all[0]
-	d.origin = fmt.Sprintf("the time in %q", d.origin)
-	return d, ""
 }

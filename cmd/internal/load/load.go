@@ -88,6 +88,8 @@ type importer struct {
 	existing []Column
 	sources  []*source
 	plan     *plan
+	// isProbed means that findTimes has run.
+	isProbed bool
 	// localZone is the zone in which the server reads times without an offset. It is nil for UTC,
 	// and for a zone that Go does not know.
 	localZone *time.Location
@@ -254,6 +256,15 @@ func (im *importer) planFromAllRows(ctx context.Context) error {
 	if err := im.scan(ctx, math.MaxInt64, im.startPass("reading")); err != nil {
 		return err
 	}
+	err := im.replan()
+	if _, ok := errors.AsType[addedColumnError](err); !ok {
+		return err
+	}
+	for _, s := range im.sources {
+		if s.derived != nil {
+			s.derived, s.columns, s.doubt = nil, s.columns[1:], "no time column was added: "+err.Error()
+		}
+	}
 	return im.replan()
 }
 
@@ -271,12 +282,10 @@ func (im *importer) replan() (err error) {
 
 // scan collects the traits of the first maxRows rows of each file.
 func (im *importer) scan(ctx context.Context, maxRows int64, onRead func(int)) error {
+	im.findTimes(ctx)
 	for _, s := range im.sources {
 		if s.isScanned {
 			continue
-		}
-		if !s.isProbed {
-			im.findTime(ctx, s)
 		}
 		if err := s.read(ctx, im.Text, onRead, func(r record.Reader) error { return s.scan(r, maxRows) }); err != nil {
 			return fmt.Errorf("%s: %w", s.name, err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"math/big"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -226,6 +227,14 @@ func TestAddedTimeColumn(t *testing.T) {
 		{"Date,Time,v\n16/12/2006,17:24:00,1\n17/12/2006,,2\n", "timestamp,date,text,bigint", `2006-12-16 17:24:00|\N`},
 		{"v;Datum;Uhrzeit\n1;20240131;18.00.00\n", "timestamp,bigint,bigint,text", "2024-01-31 18:00:00"},
 		{"end_time,start_date,end_date,start_time\n09:00,2024-01-31,2024-02-01,5:30 PM\n", "timestamp,text,date,date,text", "2024-01-31 17:30:00"},
+		{"Date,Time,AM/PM\n2024-01-31,12:05,ＡＭ.\n2024-01-31,1:05,p.m.\n2024-01-31,2:05,\n", "timestamp,date,text,text", `2024-01-31 00:05:00|2024-01-31 13:05:00|\N`},
+		{"period,date,time\nPM,2024-01-31,1.05.00\n", "timestamp,text,date,text", "2024-01-31 13:05:00"},
+		{"in_date,out_time,in_time,out_ampm,in_ampm\n2024-01-31,1:00,9:00,PM,AM\n", "timestamp,date,text,text,text,text", "2024-01-31 09:00:00"},
+		{"date,time,shift\n2024-01-31,11:30,PM\n2024-01-31,17:00,PM\n", "timestamp,date,text,text", "2024-01-31 11:30:00|2024-01-31 17:00:00"},
+		{"date,time\n2024-01-31,23:55:00\n2024-01-31,24:05:00\n2024-01-31,-\n", "timestamp,date,text", `2024-01-31 23:55:00|\N|\N`},
+		{"date,time\n2024-01-31,23:50\n2024-02-01,25:10\n", "date,text", "2024-01-31|2024-02-01"},
+		{"date,time\n2024-01-31,10:00-11:00\n", "date,text", "2024-01-31"},
+		{"date,time\n2024-01-31,10:00Z\n2024-02-01,10:00\n", "date,text", "2024-01-31|2024-02-01"},
 		{"date,lap_time\n2024-01-31,1:24:00\n", "date,text", "2024-01-31"},
 		{"date,time,seen\n2024-01-31,17:24,2024-02-01 00:00\n", "date,text,timestamp", "2024-01-31"},
 		{`{"t":{"$date":"2024-01-31T12:00:00+01:00"},"n":1}`, "timestamptz,jsonb,bigint", "2024-01-31 11:00:00Z"},
@@ -247,5 +256,42 @@ func TestAddedTimeColumn(t *testing.T) {
 		_, rows, err := convert(t.Context(), "date,time\n2024-01-31,17:24\n", Options{}, existing)
 		require.NoError(t, err)
 		require.Equal(t, want+"2024-01-31\t17:24", rows)
+	}
+}
+
+// TestOddCellsCostOnlyTheirOwnTime loads a file with odd cells before a clean one, after it, and into its table.
+func TestOddCellsCostOnlyTheirOwnTime(t *testing.T) {
+	const header, want = "date,time,note\n", "2024-02-01 10:00:00"
+	for _, c := range []struct{ clean, odd, times string }{
+		{header + "2024-01-31,9:00,a\n", header + "2024-02-01,-,\n2024-02-01,99:99,\n2024-02-01,10:00,2020-01-01 00:00\n", `\N|\N|` + want},
+		{header + "2024-01-31,9:00,a\n", header + "2024-02-01,?,\n", `\N`},
+		{`{"m":{"ts":"2024-01-31 09:00"}}`, `{"m":{"ts":"soon"}}` + "\n" + `{"m":{"ts":"2024-02-01 10:00"}}`, `\N|` + want},
+	} {
+		var existing []Column
+		for _, files := range [][]string{{c.clean, c.odd}, {c.odd, c.clean}, {c.odd}} {
+			im := &importer{}
+			if len(files) == 1 {
+				im.existing = existing
+			}
+			for _, file := range files {
+				s, err := newSource(t.Context(), "-", strings.NewReader(file))
+				require.NoError(t, err)
+				t.Cleanup(s.close)
+				im.sources = append(im.sources, s)
+			}
+			require.NoError(t, im.planFromAllRows(t.Context()))
+			existing = im.plan.columns
+			odd := im.sources[slices.Index(files, c.odd)]
+			var times []string
+			require.NoError(t, odd.read(t.Context(), im.Text, nil, func(r record.Reader) error {
+				rows, err := io.ReadAll(im.newCopyData(odd, r))
+				for row := range strings.Lines(string(rows)) {
+					times = append(times, strings.Split(row, "\t")[0])
+				}
+				return err
+			}))
+			require.Equal(t, c.times, strings.Join(times, "|"), files)
+			require.Contains(t, strings.Join(odd.notes, "\n"), "without a valid time, first in line")
+		}
 	}
 }

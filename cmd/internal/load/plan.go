@@ -47,6 +47,8 @@ type input struct {
 	rule   *rule
 }
 
+func (in input) isAdded() bool { return in.source.derived != nil && in.column == in.source.columns[0] }
+
 // errorAt returns an error about the first cell that had one of some traits.
 func (in input) errorAt(some traits, format string, arguments ...any) error {
 	e := in.example(some)
@@ -91,7 +93,11 @@ func makePlan(o *Options, existing []Column, sources []*source) (*plan, error) {
 		return nil, errors.New("there are no rows to choose the types from; create the table first, or name each type with --type")
 	}
 	for i := range p.columns {
+		isOptional := p.columns[i].Type == "" && slices.ContainsFunc(p.inputs[i], input.isAdded)
 		if err := p.planColumn(&p.columns[i], p.inputs[i]); err != nil {
+			if isOptional {
+				err = addedColumnError{err}
+			}
 			return nil, err
 		}
 	}

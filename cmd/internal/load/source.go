@@ -43,9 +43,8 @@ type source struct {
 	hasRows   bool
 	notes     []string
 	// derived, unless nil, adds a column with the time. doubt says why there is none, or is empty.
-	derived  *derivation
-	doubt    string
-	isProbed bool
+	derived *derivation
+	doubt   string
 }
 
 // newSource checks that a file can be read. The path "-" is standard input.

@@ -207,7 +207,10 @@ func chooseHeader(shapes []shape, isFirst bool) layout {
 	}
 	var l layout
 	counts := map[int]int{}
-	for _, sh := range shapes {
+	// A legend may be longer than its table, so leading remarks do not decide the width. The last of
+	// them may be the header.
+	remarks := slices.IndexFunc(shapes, func(sh shape) bool { return !sh.isRemark || sh.hasData && sh.fields > 1 })
+	for _, sh := range shapes[max(remarks-1, 0):] {
 		if counts[sh.fields]++; counts[sh.fields] > counts[l.width] || counts[sh.fields] == counts[l.width] && sh.fields > l.width {
 			l.width = sh.fields
 		}
@@ -251,6 +254,11 @@ func chooseHeader(shapes []shape, isFirst bool) layout {
 func findTable(shapes []shape) int {
 	start := len(shapes) - 1
 	for start > 0 && shapes[start-1].fields == shapes[start].fields && !shapes[start-1].isRemark {
+		start--
+	}
+	// The header may be the last remark, unless rows that only look like remarks come before it.
+	if start > 0 && shapes[start].hasData && shapes[start-1].fields == shapes[start].fields &&
+		!slices.ContainsFunc(shapes[:start], func(sh shape) bool { return sh.hasData && sh.fields == shapes[start].fields }) {
 		start--
 	}
 	if start <= 0 || shapes[start].filled < 2 || shapes[start].hasData {

@@ -3,6 +3,7 @@ package textfile
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -234,4 +235,19 @@ func FuzzOpen(f *testing.F) {
 			require.Equal(t, strings.ToValidUTF8(strings.Join(row, ","), ""), strings.Join(row, ","))
 		}
 	})
+}
+
+// TestShortTableBelowLegend puts two rows below forty remarks of several forms.
+func TestShortTableBelowLegend(t *testing.T) {
+	for _, remark := range []string{"#%2d. Quantity q\n", "#%d) Power, in W\n", "#Column%d: a; b\n", "#%d\n", "#%d. Height, 2, m, mean\n"} {
+		for _, table := range []string{"# time;watts;cloud\n1;5;1\n2;5;1\n", "#time,watts,cloud\n1,5,1\n2,5,1\n", "time\twatts\tcloud\n1\t5\t1\n2\t5\t1\n"} {
+			var file strings.Builder
+			for i := range 40 {
+				fmt.Fprintf(&file, remark, i)
+			}
+			rows, err := readAll(strings.NewReader(file.String()+table), Options{})
+			require.NoError(t, err, remark+table)
+			require.Equal(t, [][]string{{"1", "5", "1"}, {"2", "5", "1"}}, rows[1:], remark+table)
+		}
+	}
 }
