@@ -53,7 +53,7 @@ func assumeRole(tokenFile, role, region string, p patience) (*credentials.Creden
 		STSEndpoint: stsEndpoint(region), RoleARN: role, GetWebIDTokenExpiry: identity.readToken,
 		Client: &http.Client{
 			Timeout:   p.stall,
-			Transport: namedSession{&http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}, os.Getenv("AWS_ROLE_SESSION_NAME")},
+			Transport: namedSession{outageDetector{&http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}}, os.Getenv("AWS_ROLE_SESSION_NAME")},
 			// A redirect would take the token to another host.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
@@ -97,6 +97,19 @@ func (w *webIdentity) RetrieveWithCredContext(cc *credentials.CredContext) (cred
 		message = strings.NewReplacer(w.token, "[redacted]", url.QueryEscape(w.token), "[redacted]").Replace(message)
 	}
 	return v, redactedError{err, message}
+}
+
+// outageDetector turns a status such as 502 into an error. minio-go's provider reports only the body
+// of an answer, and that of a proxy has no code that isTransient knows.
+type outageDetector struct{ http.RoundTripper }
+
+// RoundTrip implements http.RoundTripper.
+func (d outageDetector) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := d.RoundTripper.RoundTrip(r)
+	if err == nil && isTransientStatus(response.StatusCode) {
+		return nil, errors.Join(transientError{errors.New(response.Status)}, response.Body.Close())
+	}
+	return response, err
 }
 
 // namedSession puts AWS_ROLE_SESSION_NAME into the requests, for which minio-go's provider has no option.

@@ -1,12 +1,15 @@
 package place
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -83,4 +86,75 @@ func TestWebIdentity(t *testing.T) {
 	require.NoError(t, err)
 	defer own.Close()
 	requireSigned(own, "")
+}
+
+// TestKeysAreRenewed lets a local mock of STS fail in several passing ways. The mock of S3 then calls
+// the keys expired long before their time.
+func TestKeysAreRenewed(t *testing.T) {
+	var issued, expired atomic.Int64
+	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodPost {
+			if token := r.Header.Get("X-Amz-Security-Token"); token == fmt.Sprint("token-", expired.Load()) {
+				http.Error(w, "<Error><Code>ExpiredToken</Code><Message>too old: "+token+"</Message></Error>", http.StatusBadRequest)
+			} else {
+				fmt.Fprint(w, "<ListBucketResult/>")
+			}
+			return
+		}
+		switch n := issued.Add(1); n {
+		case 1, 5:
+			http.Error(w, "<Error><Code>InvalidIdentityToken</Code></Error>", http.StatusBadRequest)
+		case 2:
+			http.Error(w, "<html>Bad Gateway</html>", http.StatusBadGateway)
+		case 3:
+			http.Error(w, "<Error><Code>ExpiredTokenException</Code></Error>", http.StatusBadRequest)
+		default:
+			fmt.Fprintf(w, `<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleWithWebIdentityResult><Credentials>
+				<AccessKeyId>id</AccessKeyId><SecretAccessKey>secret</SecretAccessKey><SessionToken>token-%d</SessionToken><Expiration>2200-01-01T00:00:00Z</Expiration>
+				</Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`, n)
+		}
+	}))
+	defer mock.Close()
+	tokenFile := filepath.Join(t.TempDir(), "token")
+	require.NoError(t, os.WriteFile(tokenFile, []byte("identity"), 0o600))
+	for name, value := range map[string]string{
+		"AWS_ACCESS_KEY_ID": "", "AWS_ACCESS_KEY": "", "AWS_ROLE_ARN": "backups", "AWS_ENDPOINT_URL_STS": mock.URL, "AWS_WEB_IDENTITY_TOKEN_FILE": tokenFile,
+	} {
+		t.Setenv(name, value)
+	}
+	options := S3Options{Endpoint: mock.URL, Region: "here"}
+	p, err := openS3("bucket", options, patience{stall: time.Minute, pause: time.Millisecond, attempts: 4})
+	require.NoError(t, err)
+	defer p.Close()
+	expired.Store(issued.Load())
+	require.NoError(t, p.Put(t.Context(), "data/a", []byte("x")))
+	expired.Store(issued.Load())
+	_, err = p.List(t.Context(), "data")
+	require.NoError(t, err)
+	require.EqualValues(t, 7, issued.Load())
+
+	// Keys from the environment cannot be renewed, so there is no pause for another attempt.
+	t.Setenv("AWS_ACCESS_KEY_ID", "own")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "key")
+	t.Setenv("AWS_SESSION_TOKEN", fmt.Sprint("token-", expired.Load()))
+	fixed, err := openS3("bucket", options, patience{stall: time.Minute, pause: time.Hour, attempts: 4})
+	require.NoError(t, err)
+	defer fixed.Close()
+	require.ErrorContains(t, fixed.Put(t.Context(), "data/a", nil), "too old: [redacted]")
+}
+
+// TestAmazonEndpointIsKept reads the host from a presigned URL, which is computed without any request.
+func TestAmazonEndpointIsKept(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "test")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "test")
+	for _, host := range []string{"s3.eu-west-1.amazonaws.com", "s3.dualstack.eu-west-1.amazonaws.com"} {
+		p, err := openS3("bucket", S3Options{Endpoint: "https://" + host, Region: "eu-west-1"}, defaultPatience())
+		require.NoError(t, err)
+		b, ok := p.(*bucket)
+		require.True(t, ok)
+		b.transport.DialContext = func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }
+		address, err := b.client.PresignedGetObject(t.Context(), b.name, "a", time.Minute, nil)
+		require.NoError(t, err)
+		require.Equal(t, "bucket."+host, address.Host)
+	}
 }

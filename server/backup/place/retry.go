@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/cenkalti/backoff/v7"
@@ -51,14 +52,29 @@ func retry[T any](ctx context.Context, p patience, transfer func() (T, error)) (
 	return result, err
 }
 
+// transientError marks an error as worth another attempt.
+type transientError struct{ error }
+
+func (e transientError) Unwrap() error { return e.error }
+
+func isTransientStatus(status int) bool {
+	return status >= http.StatusInternalServerError || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
+}
+
 func isTransient(err error) bool {
+	if _, ok := errors.AsType[transientError](err); ok {
+		return true
+	}
 	if refusal, ok := errors.AsType[minio.ErrorResponse](err); ok {
-		return refusal.StatusCode >= http.StatusInternalServerError ||
-			slices.Contains([]int{http.StatusRequestTimeout, http.StatusTooManyRequests}, refusal.StatusCode) ||
-			slices.Contains([]string{"RequestTimeout", "IncompleteBody", "BadDigest"}, refusal.Code)
+		return isTransientStatus(refusal.StatusCode) || slices.Contains([]string{"RequestTimeout", "IncompleteBody", "BadDigest"}, refusal.Code)
 	}
 	if refusal, ok := errors.AsType[credentials.ErrorResponse](err); ok {
-		return slices.Contains([]string{"IDPCommunicationError", "InternalFailure", "ServiceUnavailable", "Throttling"}, refusal.STSError.Code)
+		// STS calls a token invalid when it cannot reach the identity provider, and an expired token
+		// is about to be replaced in its file.
+		return slices.Contains([]string{
+			"IDPCommunicationError", "InvalidIdentityToken", "ExpiredToken", "InternalFailure", "InternalError", "ServiceUnavailable",
+			"Throttling", "RequestLimitExceeded", "RequestThrottled", "RequestTimeout",
+		}, strings.TrimSuffix(refusal.STSError.Code, "Exception"))
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return false

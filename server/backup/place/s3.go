@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -62,7 +63,31 @@ func openS3(path string, o S3Options, p patience) (Place, error) {
 		MaxRetries: 2,
 		Region:     region,
 	})
-	return b, err
+	if err != nil {
+		return nil, err
+	}
+	// minio-go would replace any Amazon endpoint by its dual-stack name, which a firewall or a VPC
+	// endpoint may not let through.
+	b.client.SetS3EnableDualstack(strings.Contains(endpoint.Host, ".dualstack."))
+	return b, nil
+}
+
+// transfer is retry for a request to the bucket. It renews keys that the service calls expired, which
+// happens before their time if the local clock is wrong or another program rotates them.
+func transfer[T any](ctx context.Context, b *bucket, request func() (T, error)) (T, error) {
+	return retry(ctx, b.patience, func() (T, error) {
+		used, _ := b.keys.GetWithContext(nil) // the request reports a failure
+		result, err := request()
+		refusal, _ := errors.AsType[minio.ErrorResponse](err)
+		if !slices.Contains([]string{"ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired"}, refusal.Code) {
+			return result, err
+		}
+		b.keys.Expire()
+		if renewed, _ := b.keys.GetWithContext(nil); renewed == used && renewed.Expiration.IsZero() {
+			return result, err // fixed keys would be refused again
+		}
+		return result, transientError{redact(err, used)}
+	})
 }
 
 // describe adds the object's address to an error of the service.
@@ -76,7 +101,8 @@ func (b *bucket) describe(name string, err error) error {
 	case "InvalidObjectState":
 		err = ErrArchived
 	}
-	return fmt.Errorf("s3://%s/%s%s: %w", b.name, b.prefix, name, b.redact(err))
+	keys, _ := b.keys.GetWithContext(nil) // without keys there is nothing to remove
+	return fmt.Errorf("s3://%s/%s%s: %w", b.name, b.prefix, name, redact(err, keys))
 }
 
 // redactedError replaces the message of an error.
@@ -89,8 +115,7 @@ func (e redactedError) Error() string { return e.message }
 func (e redactedError) Unwrap() error { return e.cause }
 
 // redact removes the credentials from an error, because some services and proxies quote the request.
-func (b *bucket) redact(err error) error {
-	keys, _ := b.keys.GetWithContext(nil) // without keys there is nothing to remove
+func redact(err error, keys credentials.Value) error {
 	message := err.Error()
 	for _, secret := range []string{keys.SessionToken, keys.SecretAccessKey, keys.AccessKeyID} {
 		if secret != "" {
@@ -105,7 +130,7 @@ func (b *bucket) Put(ctx context.Context, name string, data []byte) error {
 		return err
 	}
 	// With the MD5 the service refuses data that was damaged on its way.
-	_, err := retry(ctx, b.patience, func() (minio.UploadInfo, error) {
+	_, err := transfer(ctx, b, func() (minio.UploadInfo, error) {
 		return b.client.PutObject(ctx, b.name, b.prefix+name, bytes.NewReader(data), int64(len(data)),
 			minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: true})
 	})
@@ -116,7 +141,7 @@ func (b *bucket) Get(ctx context.Context, name string, limit int64) ([]byte, err
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
-	return retry(ctx, b.patience, func() ([]byte, error) { return b.getOnce(ctx, name, limit) })
+	return transfer(ctx, b, func() ([]byte, error) { return b.getOnce(ctx, name, limit) })
 }
 
 func (b *bucket) getOnce(ctx context.Context, name string, limit int64) (data []byte, err error) {
@@ -129,7 +154,7 @@ func (b *bucket) getOnce(ctx context.Context, name string, limit int64) (data []
 }
 
 func (b *bucket) List(ctx context.Context, folder string) (map[string]Info, error) {
-	return retry(ctx, b.patience, func() (map[string]Info, error) { return b.listOnce(ctx, folder) })
+	return transfer(ctx, b, func() (map[string]Info, error) { return b.listOnce(ctx, folder) })
 }
 
 func (b *bucket) listOnce(ctx context.Context, folder string) (map[string]Info, error) {
@@ -149,7 +174,7 @@ func (b *bucket) Delete(ctx context.Context, name string) error {
 	if err := checkName(name); err != nil {
 		return err
 	}
-	_, err := retry(ctx, b.patience, func() (struct{}, error) {
+	_, err := transfer(ctx, b, func() (struct{}, error) {
 		return struct{}{}, b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
 	})
 	// Unlike Amazon's, some services refuse to delete a missing object, for example in a repeated request.
