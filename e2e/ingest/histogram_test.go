@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"fmt"
+	"net/http"
 	"net/url"
 	"strings"
 	"testing"
@@ -60,4 +61,44 @@ func TestCurrentPrometheus(t *testing.T) {
 
 	c.exec(`UPDATE prometheus.samples SET histogram = '\x2077' WHERE histogram IS NOT NULL`)
 	require.Contains(t, c.get(422, instant("wait", 10)), "invalid histogram")
+}
+
+// TestLongRanges joins a batch of OTLP points with target_info, asks for a percentile of 60 histograms over
+// six hours, and ends a histogram's series.
+func TestLongRanges(t *testing.T) {
+	s := fastitest.Start(t, "--memory")
+	c := connect(t, s)
+	send := func(instance int, metric string, points []string) {
+		c.post(200, api+"otlp/v1/metrics", fmt.Sprintf(`{"resourceMetrics":[{"resource":{"attributes":[{"key":"site","value":{"stringValue":"north"}},
+			{"key":"service.instance.id","value":{"intValue":%d}}]},"scopeMetrics":[{"metrics":[{%s"dataPoints":[%s]}}]}]}]}`,
+			instance, metric, strings.Join(points, ",")), "Content-Type", "application/json")
+	}
+	var points []string
+	for _, second := range []int{2000, 610, 740, 670, 1000, 1300, 1_700_000_000} {
+		points = append(points, fmt.Sprintf(`{"timeUnixNano":"%d000000000","asInt":1}`, second))
+	}
+	send(100, `"name":"flow","gauge":{`, points)
+	c.expectScalar("count_over_time(flow[1h:10s])", 3600, "129")
+	c.expectScalar("count_over_time((flow * on (instance) group_left (site) target_info)[1h:10s])", 3600, "129")
+	c.expectScalar("count_over_time(target_info[100y])", 1_700_000_000, "6")
+
+	points = nil
+	for hour := 1; hour <= 9; hour++ {
+		points = append(points, fmt.Sprintf(`{"timeUnixNano":"%d000000000","count":%d,"scale":3,"positive":{"bucketCounts":[%s%d]}}`,
+			3600*hour, 104*hour, strings.Repeat(fmt.Sprint(hour, ","), 103), hour))
+	}
+	for instance := range 60 {
+		send(instance, `"name":"latency","exponentialHistogram":{"aggregationTemporality":2,`, points)
+	}
+	panel := "query_range?start=10800&end=32400&step=15&query=" + url.QueryEscape("round(histogram_quantile(0.5, sum(rate(latency[2h]))))")
+	require.Equal(t, 1441, strings.Count(c.get(200, panel), `,"91"]`))
+
+	field := sampletest.Field
+	const staleSum = "\x19\x02\x00\x00\x00\x00\x00\xf0\x7f"
+	body := compress(field(4), field(4, "__name__"), field(4, "wait"), field(5, field(1, "\x01\x02"), field(3, staleSum+sampletest.Number(15, 1000))))
+	response, err := http.Post("http://"+s.HTTP+api+"write", "application/x-protobuf;proto=io.prometheus.write.v2.Request", strings.NewReader(body))
+	require.NoError(t, err)
+	require.NoError(t, response.Body.Close())
+	require.Equal(t, "1", response.Header.Get("X-Prometheus-Remote-Write-Histograms-Written"))
+	require.Equal(t, "0", response.Header.Get("X-Prometheus-Remote-Write-Samples-Written"))
 }

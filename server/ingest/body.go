@@ -36,14 +36,16 @@ type reservation struct {
 	advice string
 }
 
+// maxBytes is the limit for one request. It leaves room for small requests.
+func (r *reservation) maxBytes() int64 { return r.limit / 4 * 3 }
+
 // grow reserves more memory. It refuses instead of waiting, because requests that each hold a part
 // of the memory would wait for each other forever.
 func (r *reservation) grow(bytes int) error {
 	r.bytes += int64(bytes)
-	maxRequestMemory := r.limit / 4 * 3 // leaves room for small requests
 	switch total := r.total.Add(int64(bytes)); {
-	case r.bytes > maxRequestMemory:
-		return refuse(http.StatusRequestEntityTooLarge, "the request needs more than %d MiB of memory; %s", maxRequestMemory>>20, r.advice)
+	case r.bytes > r.maxBytes():
+		return refuse(http.StatusRequestEntityTooLarge, "the request needs more than %d MiB of memory; %s", r.maxBytes()>>20, r.advice)
 	case total > r.limit:
 		return refuse(http.StatusServiceUnavailable, "too many large requests are in progress")
 	}

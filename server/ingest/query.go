@@ -96,7 +96,7 @@ func (h *Handler) query(ctx context.Context, r *http.Request, memory *reservatio
 	login.Database = cmp.Or(r.Form.Get("db"), login.Database)
 	a := attempt{db, user, db.View()}
 	err = db.Samples().Read(ctx, login, func(ctx context.Context, reader *store.Reader) error {
-		answer, err = h.opts.PromQL.Answer(ctx, Query{Route: r.PathValue("route"), Params: r.Form, Reader: reader, Reserve: memory.grow})
+		answer, err = h.opts.PromQL.Answer(ctx, Query{Route: r.PathValue("route"), Params: r.Form, Reader: reader, Reserve: memory.grow, MaxMemory: memory.maxBytes()})
 		return err
 	})
 	return answer, a.refusePermanent(ctx, err)

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -25,8 +26,8 @@ import (
 const (
 	// engineVersion is the release of Prometheus in go.mod. Grafana chooses its requests by it.
 	engineVersion = "3.16.0"
-	// maxSamples bounds the samples that the engine holds for one query, including its result.
-	maxSamples = 5_000_000
+	// maxSubquerySteps bounds the steps of one subquery.
+	maxSubquerySteps = 5_000_000
 	// maxSteps is Prometheus's bound for the steps of a range query.
 	maxSteps = 11_000
 	// subqueryStep is the step of a subquery that names none.
@@ -35,30 +36,36 @@ const (
 )
 
 // API is a readapi.API. It is safe for concurrent use.
-type API struct{ engine *promql.Engine }
+type API struct {
+	// engines has an engine for each Query.MaxMemory, which is the same for all queries of a node.
+	engines map[int64]*engine
+	mu      sync.Mutex
+}
 
 // New returns an API.
-func New() *API {
-	return &API{promql.NewEngine(promql.EngineOpts{
-		MaxSamples: maxSamples, Timeout: readapi.Timeout, EnableAtModifier: true, EnableNegativeOffset: true,
-		// No cost limit is set, but only this mode makes the engine notice a cancellation within a series.
-		EnableQueryCost:          true,
-		NoStepSubqueryIntervalFn: func(int64) int64 { return subqueryStep.Milliseconds() },
-	})}
+func New() *API { return &API{engines: map[int64]*engine{}} }
+
+func (a *API) engineFor(maxMemory int64) *engine {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.engines[maxMemory] == nil {
+		a.engines[maxMemory] = newEngine(cmp.Or(maxMemory, defaultMaxMemory))
+	}
+	return a.engines[maxMemory]
 }
 
 // request is one call of the API.
 type request struct {
 	params
 	answer
-	engine  *promql.Engine
+	engine  *engine
 	reader  *store.Reader
 	reserve func(bytes int) error
 }
 
 // Answer implements readapi.API.
 func (a *API) Answer(ctx context.Context, q readapi.Query) (readapi.Answer, error) {
-	r := &request{params: params{Values: q.Params}, engine: a.engine, reader: q.Reader, reserve: q.Reserve}
+	r := &request{params: params{Values: q.Params}, engine: a.engineFor(q.MaxMemory), reader: q.Reader, reserve: q.Reserve}
 	timeout := min(r.duration("timeout", readapi.Timeout), readapi.Timeout)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -133,7 +140,8 @@ func (r *request) evaluate(ctx context.Context, isRange bool) error {
 	limit := r.limit()
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	meter := &labelMeter{source: NewQueryable(r.reader, r.reserve), reserve: r.reserve, abort: abort}
+	meter := &labelMeter{source: NewQueryable(r.reader, r.reserve), reserve: r.reserve, abort: abort, results: resultShare{engine: r.engine}}
+	defer meter.results.release()
 	// The query is not closed, because that would recycle its result before it is sent.
 	query := r.prepare(ctx, meter, isRange)
 	if query == nil {
@@ -143,11 +151,11 @@ func (r *request) evaluate(ctx context.Context, isRange bool) error {
 		if err := checkSubqueries(s.Expr, s.End.Sub(s.Start).Seconds()); err != nil {
 			return err
 		}
-		meter.begin(s)
+		meter.begin(ctx, s)
 	}
 	result := query.Exec(ctx)
 	if _, ok := errors.AsType[promql.ErrTooManySamples](result.Err); ok {
-		return limitError(fmt.Sprintf("the query exceeds the limit of %d samples in its results", maxSamples))
+		return limitError(fmt.Sprintf("the query exceeds the limit of %d samples in its results", r.engine.maxSamples))
 	}
 	if err := cmp.Or(context.Cause(ctx), result.Err); err != nil {
 		return readapi.Refuse(http.StatusUnprocessableEntity, err)
@@ -169,8 +177,8 @@ func (r *request) evaluate(ctx context.Context, isRange bool) error {
 // seconds. The engine counts only the steps that have a sample, but allocates memory for all.
 func checkSubqueries(node parser.Node, seconds float64) error {
 	if s, ok := node.(*parser.SubqueryExpr); ok {
-		if seconds += s.Range.Seconds(); seconds/cmp.Or(s.Step, subqueryStep).Seconds() > maxSamples {
-			return limitError(fmt.Sprintf("a subquery exceeds the limit of %d steps", maxSamples))
+		if seconds += s.Range.Seconds(); seconds/cmp.Or(s.Step, subqueryStep).Seconds() > maxSubquerySteps {
+			return limitError(fmt.Sprintf("a subquery exceeds the limit of %d steps", maxSubquerySteps))
 		}
 	}
 	for _, child := range parser.Children(node) {

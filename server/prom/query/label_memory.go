@@ -13,7 +13,8 @@ import (
 
 // The engine counts samples but not labels, and nested calls of label_join can double a label at
 // each level. The engine runs all selectors before it evaluates anything. At that moment, this file
-// computes an upper bound for the labels that the query will build, and reserves it.
+// computes an upper bound for the labels that the query will build, and reserves it. The same pass
+// estimates the samples of the results.
 
 const (
 	// numberBytes is the usual length of a number that count_values turns into a label. It
@@ -37,13 +38,14 @@ type labelMeter struct {
 	// pending counts the selectors that have not run.
 	pending int
 	bytes   float64
+	results resultShare
 }
 
 // begin must be called before the engine runs a statement.
-func (m *labelMeter) begin(s *parser.EvalStmt) {
+func (m *labelMeter) begin(ctx context.Context, s *parser.EvalStmt) {
 	m.statement, m.selected = s, map[*labels.Matcher][]*series{}
 	m.pending = len(parser.ExtractSelectors(s.Expr))
-	m.reserveIfComplete()
+	m.reserveIfComplete(ctx)
 }
 
 // Querier implements storage.Queryable.
@@ -62,20 +64,22 @@ func (q meteredQuerier) Select(ctx context.Context, sorted bool, hints *storage.
 	if loaded, ok := set.(*seriesSet); ok {
 		m.selected[matchers[0]] = loaded.rest // the parser refuses a selector without matchers
 		m.pending--
-		m.reserveIfComplete()
+		m.reserveIfComplete(ctx)
 	} else {
 		m.abort(set.Err())
 	}
 	return set
 }
 
-func (m *labelMeter) reserveIfComplete() {
+func (m *labelMeter) reserveIfComplete(ctx context.Context) {
 	if m.pending > 0 {
 		return
 	}
 	s := m.statement
 	m.measure(s.Expr, s.End.Sub(s.Start).Seconds(), cmp.Or(s.Interval, subqueryStep).Seconds())
 	if err := m.reserve(int(min(m.bytes, hugeBytes, math.MaxInt/2))); err != nil {
+		m.abort(err)
+	} else if err := m.results.acquire(ctx); err != nil {
 		m.abort(err)
 	}
 }
@@ -106,10 +110,13 @@ func (m *labelMeter) measure(node parser.Node, seconds, step float64) resultBoun
 		b.lengths = map[string]float64{}
 	}
 	switch n := node.(type) {
+	case *parser.ParenExpr, *parser.MatrixSelector:
+		return b // they have no result of their own
 	case *parser.VectorSelector:
 		for _, s := range m.selected[n.LabelMatchers[0]] {
 			b.series, b.labels = b.series+1, max(b.labels, float64(s.labels.Len()))
 			b.buckets = max(b.buckets, float64(s.mostBuckets))
+			m.results.expect(float64(len(s.points)), float64(s.mostBuckets))
 			s.labels.Range(func(l labels.Label) { b.allow(l.Name, float64(len(l.Value))) })
 		}
 		for _, matcher := range n.LabelMatchers { // absent turns these into labels
@@ -139,6 +146,7 @@ func (m *labelMeter) measure(node parser.Node, seconds, step float64) resultBoun
 			b.allow(literal(n.Param), maxNumberBytes) // copies would multiply an underestimate
 		}
 	}
+	m.results.expect(b.series*math.Floor(1+seconds/step), b.buckets)
 	return b
 }
 
@@ -160,7 +168,7 @@ func (m *labelMeter) measureCall(call *parser.Call, b *resultBound) {
 func (m *labelMeter) countValues(e parser.Expr) float64 {
 	selector, ok := unwrap(e).(*parser.VectorSelector)
 	if !ok {
-		return maxSamples
+		return float64(m.results.engine.maxSamples)
 	}
 	changes := 0.0
 	for _, s := range m.selected[selector.LabelMatchers[0]] {

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"context"
 	"fmt"
 	"net/url"
 	"testing"
@@ -34,4 +35,20 @@ func FuzzParams(f *testing.F) {
 		at := p.time("x", time.Unix(0, 0))
 		require.Equal(t, at.UnixMilli(), at.UnixNano()/1e6)
 	})
+}
+
+// TestLargeQueriesTakeTurns fills the budget with one query. A small one still runs, and a large one waits.
+func TestLargeQueriesTakeTurns(t *testing.T) {
+	e := newEngine(8000 * pointBytes)
+	huge, large, small := resultShare{engine: e}, resultShare{engine: e}, resultShare{engine: e}
+	huge.expect(1e12, 0)
+	large.expect(100, 100)
+	small.expect(100, 0)
+	require.NoError(t, huge.acquire(t.Context()))
+	require.NoError(t, small.acquire(t.Context()))
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	defer cancel()
+	require.ErrorIs(t, large.acquire(ctx), context.DeadlineExceeded)
+	huge.release()
+	require.NoError(t, large.acquire(t.Context()))
 }

@@ -30,6 +30,8 @@ type Query struct {
 	Reader *store.Reader
 	// Reserve charges memory to the request until its answer is sent.
 	Reserve func(bytes int) error
+	// MaxMemory is the most bytes that Reserve grants to one request, or 0 if that is not known.
+	MaxMemory int64
 }
 
 // Answer writes the JSON of a successful Query. It is called after the Reader is closed, so that a

@@ -70,12 +70,18 @@ type Sample struct {
 	Time int64
 	// Value is the count of observations if the sample is a native histogram.
 	Value float64
-	// histogram is a position in Batch.histograms, counted from 1, or 0.
+	// histogram is a position in Batch.histograms, counted from 1. It is 0 for a number.
 	histogram int32
 }
 
+// staleHistogram is Sample.histogram for a staleness marker that was sent as a histogram.
+const staleHistogram = -1
+
 // IsHistogram reports whether the sample is a native histogram.
-func (s Sample) IsHistogram() bool { return s.histogram != 0 }
+func (s Sample) IsHistogram() bool { return s.histogram > 0 }
+
+// WasSentAsHistogram also holds for the staleness marker of a histogram, which is stored like that of a number.
+func (s Sample) WasSentAsHistogram() bool { return s.histogram != 0 }
 
 // Metadata describes a family of metrics.
 type Metadata struct{ Type, Help, Unit string }

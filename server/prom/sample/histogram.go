@@ -301,7 +301,12 @@ func (b *Batch) decodeHistogram(message []byte) error {
 // addHistogram adds a sample to the current series, or rejects it. It may change h.
 func (b *Batch) addHistogram(millis int64, h *Histogram, hasIntegers bool) error {
 	if math.Float64bits(h.Sum) == StaleBits {
-		return b.addSample(millis, h.Sum)
+		position := len(b.Samples)
+		err := b.addSample(millis, h.Sum)
+		if position < len(b.Samples) {
+			b.Samples[position].histogram = staleHistogram
+		}
+		return err
 	}
 	err := h.validate(maxSentSchema)
 	if err == nil && hasIntegers {

@@ -25,6 +25,8 @@ const (
 	unmarshalFactor = 64
 	// maxNesting bounds the depth of messages, and so of the arrays and maps in an attribute.
 	maxNesting = 32
+	// infoPeriod is half of PromQL's default lookback, in milliseconds.
+	infoPeriod = 150_000
 	// The field numbers on the way from a request to its metrics.
 	otlpResources, otlpResource, otlpScopes, otlpMetrics = 1, 1, 2, 2
 )
@@ -84,14 +86,17 @@ type target struct {
 	// identity has the labels job and instance, and info has the resource's other attributes.
 	identity map[string][]byte
 	info     []*common.KeyValue
-	// newest is the greatest time of a point, in nanoseconds.
-	newest uint64
+	// periods has the times of the points in each infoPeriod that has any, by the number of the period.
+	periods map[int64]timeRange
 	// labels and point belong to the data point that is being added.
 	labels map[string][]byte
 	point  dataPoint
 	// err is the first error of Batch.Reserve.
 	err error
 }
+
+// timeRange includes both of its ends, which are Unix milliseconds.
+type timeRange struct{ first, last int64 }
 
 type dataPoint interface {
 	GetAttributes() []*common.KeyValue
@@ -100,7 +105,7 @@ type dataPoint interface {
 }
 
 func newTarget(b *Batch, r *resource.Resource) *target {
-	t := &target{batch: b, identity: map[string][]byte{}}
+	t := &target{batch: b, identity: map[string][]byte{}, periods: map[int64]timeRange{}}
 	var namespace string
 	for _, a := range r.GetAttributes() {
 		switch a.GetKey() {
@@ -121,14 +126,37 @@ func newTarget(b *Batch, r *resource.Resource) *target {
 }
 
 // addInfo adds the series target_info, through which queries find the attributes of the resource.
+// It gets a sample at the first and the last point of each infoPeriod, so a query that sees a point also
+// sees target_info. Unlike samples at fixed steps, those cannot outnumber the points.
 func (t *target) addInfo() error {
 	if len(t.identity) == 0 {
 		t.batch.Discarded[point.ResourceAttributes] += len(t.info)
-	} else if len(t.info) > 0 && t.newest > 0 {
-		t.beginPoint(&otlp.NumberDataPoint{Attributes: t.info, TimeUnixNano: t.newest})
-		t.add("target_info", 1)
+		return t.err
 	}
-	return t.err
+	if len(t.info) == 0 || t.err != nil {
+		return t.err
+	}
+	t.beginPoint(&otlp.NumberDataPoint{Attributes: t.info})
+	t.beginSeries("target_info")
+	for _, period := range slices.Sorted(maps.Keys(t.periods)) {
+		times := t.periods[period]
+		for _, millis := range slices.Compact([]int64{times.first, times.last}) {
+			if err := t.batch.addSample(millis, 1); err != nil {
+				return err
+			}
+		}
+	}
+	return t.batch.endSeries()
+}
+
+// noteTime makes target_info cover the current point.
+func (t *target) noteTime() {
+	millis := t.millis()
+	if millis == 0 || millis > MaxTime {
+		return
+	}
+	times := t.periods[millis/infoPeriod]
+	t.periods[millis/infoPeriod] = timeRange{min(cmp.Or(times.first, millis), millis), max(times.last, millis)}
 }
 
 func (t *target) addMetric(m *otlp.Metric) error {
@@ -253,7 +281,8 @@ func (t *target) addExponential(name string, p *otlp.ExponentialHistogramDataPoi
 }
 
 func (t *target) beginPoint(p dataPoint) {
-	t.point, t.labels, t.newest = p, map[string][]byte{}, max(t.newest, p.GetTimeUnixNano())
+	t.point, t.labels = p, map[string][]byte{}
+	t.noteTime()
 	// Attributes such as a.b and a_b get one label, which lists their values in the order of the keys.
 	attributes := p.GetAttributes()
 	slices.SortStableFunc(attributes, func(a, b *common.KeyValue) int { return cmp.Compare(a.GetKey(), b.GetKey()) })

@@ -70,7 +70,7 @@ func compareRows(a, b row) int {
 type Written struct{ Numbers, Histograms int }
 
 func (w *Written) count(s sample.Sample, n int) {
-	if s.IsHistogram() {
+	if s.WasSentAsHistogram() {
 		w.Histograms += n
 	} else {
 		w.Numbers += n
