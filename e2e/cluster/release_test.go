@@ -20,6 +20,27 @@ import (
 // node, a cluster of three, and backups of both. It must never be made again with a later binary.
 const release10 = "testdata/release10"
 
+// release11 is the same for commit 23a4e031. It adds the features of level 11, and tables with many old slices.
+const release11 = "testdata/release11"
+
+// A release is a fixture with the addresses of its cluster, and a check that may write.
+type release struct {
+	fixture, addressFormat string
+	requireWorks           func(*testing.T, *fastitest.Server)
+}
+
+var (
+	level10 = release{release10, "127.83.11.%d:24999", requireRelease10Works}
+	level11 = release{release11, "127.83.12.%d:22999", requireRelease11Works}
+)
+
+func TestRelease10Node(t *testing.T)    { level10.testNode(t) }
+func TestRelease10Cluster(t *testing.T) { level10.testCluster(t) }
+func TestRelease10Backups(t *testing.T) { level10.testBackups(t) }
+func TestRelease11Node(t *testing.T)    { level11.testNode(t) }
+func TestRelease11Cluster(t *testing.T) { level11.testCluster(t) }
+func TestRelease11Backups(t *testing.T) { level11.testBackups(t) }
+
 // addSecret gives the data directories below dir a new secret, if their fixture was stored without one.
 func addSecret(t *testing.T, dir string) {
 	t.Helper()
@@ -74,33 +95,58 @@ func requireRelease10Works(t *testing.T, s *fastitest.Server) {
 	require.Equal(t, "old", due.Payload)
 }
 
-// TestRelease10Node checks and recovers the killed node, and kills it again after the upgrade.
-func TestRelease10Node(t *testing.T) {
-	fastitest.Parallel(t)
-	dir := filepath.Join(unpack(t, release10, "single.tar.gz"), "single")
-	out, err := fastitest.Run(t, "check", "--data", dir)
-	require.NoError(t, err, out)
-	s := fastitest.Start(t, "--data", dir, "--cache", "16MiB")
+// requireRelease11Works also lets this release rewrite the old slices, and checks that their rows and keys survive.
+func requireRelease11Works(t *testing.T, s *fastitest.Server) {
+	t.Helper()
 	requireOldAnswers(t, release10, s)
-	s.Kill()
-	s = fastitest.Start(t, "--data", dir, "--cache", "16MiB")
-	requireOldAnswers(t, release10, s)
+	c := s.Connect(t)
+	_, err := c.Exec(t.Context(), "VACUUM FULL unkeyed, keyed, indexed, numbered, crowded")
+	require.NoError(t, err)
+	requireOldAnswers(t, release11, s)
+	for _, rows := range []string{
+		"keyed VALUES ('2024-02-01', 600, 0)", "numbered VALUES ('2030-01-01', 50, 0)", "crowded VALUES ('2024-02-02', 1024, 0)",
+		"articles VALUES ('NOTE3')", "striped VALUES (17)", "busy VALUES (1)",
+	} {
+		_, err := c.Exec(t.Context(), "INSERT INTO "+rows)
+		require.Equal(t, "23505", sqlstate(err), "%s: %v", rows, err)
+	}
+	for _, table := range []string{"unkeyed", "keyed", "indexed", "numbered", "crowded"} {
+		_, err := c.Exec(t.Context(), "INSERT INTO "+table+" SELECT * FROM series WHERE id BETWEEN 20 AND 29") // refills the emptied slices
+		require.NoError(t, err, table)
+		deleted, err := c.Exec(t.Context(), "DELETE FROM "+table+" WHERE id < 60")
+		require.NoError(t, err, table)
+		require.EqualValues(t, 60, deleted.RowsAffected(), table)
+	}
 	requireRelease10Works(t, s)
 }
 
-// TestRelease10Cluster reads the data through each node of the old cluster, and writes after a failover.
-func TestRelease10Cluster(t *testing.T) {
+// testNode checks and recovers the killed node, and kills it again after the upgrade.
+func (r release) testNode(t *testing.T) {
 	fastitest.Parallel(t)
-	nodes := startOldCluster(t, release10, "127.83.11.%d:24999")
-	nodes[0].Stop(t)
-	fastitest.AwaitValue(t, nodes[2].DSN(), "SELECT count(*) FROM readings", "1500")
-	requireRelease10Works(t, nodes[2])
+	dir := filepath.Join(unpack(t, r.fixture, "single.tar.gz"), "single")
+	out, err := fastitest.Run(t, "check", "--data", dir)
+	require.NoError(t, err, out)
+	s := fastitest.Start(t, "--data", dir, "--cache", "16MiB")
+	requireOldAnswers(t, r.fixture, s)
+	s.Kill()
+	s = fastitest.Start(t, "--data", dir, "--cache", "16MiB")
+	requireOldAnswers(t, r.fixture, s)
+	r.requireWorks(t, s)
 }
 
-// TestRelease10Backups restores the node's incremental backup and the cluster's full one.
-func TestRelease10Backups(t *testing.T) {
+// testCluster reads the data through each node of the old cluster, and writes after a failover.
+func (r release) testCluster(t *testing.T) {
 	fastitest.Parallel(t)
-	dir := unpack(t, release10, "backups.tar.gz")
+	nodes := startOldCluster(t, r.fixture, r.addressFormat)
+	nodes[0].Stop(t)
+	fastitest.AwaitValue(t, nodes[2].DSN(), "SELECT count(*) FROM readings", "1500")
+	r.requireWorks(t, nodes[2])
+}
+
+// testBackups restores the node's incremental backup and the cluster's full one.
+func (r release) testBackups(t *testing.T) {
+	fastitest.Parallel(t)
+	dir := unpack(t, r.fixture, "backups.tar.gz")
 	for _, source := range []string{"single", "cluster"} {
 		place := filepath.Join(dir, "backups", source)
 		out, err := fastitest.Run(t, "backup", "--verify", "--to", place)
@@ -108,7 +154,7 @@ func TestRelease10Backups(t *testing.T) {
 		s := fastitest.Start(t, "--in-memory")
 		out, err = fastitest.Run(t, "restore", "--dsn", s.DSN(), "--from", place)
 		require.NoError(t, err, out)
-		requireOldAnswers(t, release10, s)
-		requireRelease10Works(t, s)
+		requireOldAnswers(t, r.fixture, s)
+		r.requireWorks(t, s)
 	}
 }

@@ -3,21 +3,23 @@
 # Usage: make.sh BINARY, where BINARY is fasti as built from commit b78e1b5f. It needs psql and curl.
 set -euo pipefail
 fasti=$(realpath "$1")
-here=$(dirname "$(realpath "$0")")
+# The script of a later release sources this one. It sets these variables, and defines a last step for the node and the cluster.
+here=$(dirname "$(realpath "$0")") net=${net:-127.83.11} ports=${ports:-2499}
+declare -F finish >/dev/null || finish() { :; }
 work=$(mktemp -d)
 trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$work"' EXIT
 cd "$work"
-export PGPORT=24998 PGUSER=fasti PGDATABASE=fasti PGHOST
+export PGPORT=${ports}8 PGUSER=fasti PGDATABASE=fasti PGHOST
 
 # start N DIRECTORY [FLAGS]: the addresses are stored in the metadata, so the test uses the same ones.
 start() {
-	"$fasti" start --data "$2" --sql "127.83.11.$1:24998" --http "127.83.11.$1:24997" --rpc "127.83.11.$1:24999" --cache 16MiB "${@:3}" >out 2>"$2.log" &
+	"$fasti" start --data "$2" --sql "$net.$1:${ports}8" --http "$net.$1:${ports}7" --rpc "$net.$1:${ports}9" --cache 16MiB "${@:3}" >out 2>"$2.log" &
 	until grep -qs ready out; do sleep 0.1; done
 	rm out
 }
 sql() { psql -XAtq -v ON_ERROR_STOP=1 "$@"; }
 await() { until [ "$(sql -c "SELECT $1")" = t ]; do sleep 0.5; done; }
-post() { curl -fsS --noproxy '*' -o /dev/null "http://$PGHOST:24997/$1" "${@:2}"; }
+post() { curl -fsS --noproxy '*' -o /dev/null "http://$PGHOST:${ports}7/$1" "${@:2}"; }
 
 load() {
 	sql -f "$here/data.sql" >/dev/null
@@ -28,7 +30,7 @@ load() {
 }
 
 # The single node is stopped once, which flushes its store. Its later changes are only in the logs.
-PGHOST=127.83.11.9
+PGHOST=$net.9
 start 9 single
 load
 "$fasti" backup --to backups/single
@@ -36,19 +38,21 @@ kill $!
 wait
 start 9 single
 sql -f "$here/changes.sql"
+finish single
 "$fasti" backup --to backups/single # reuses files of the first backup
 sql -f "$here/queries.sql" >"$here/answers.txt"
 kill -9 $!
 wait
 
 # One node of the cluster is stopped in good order, and the others are killed.
-PGHOST=127.83.11.1
+PGHOST=$net.1
 start 1 node1
-for n in 2 3; do start "$n" "node$n" --join 127.83.11.1:24999 --token "$("$fasti" token --data node1)"; done
+for n in 2 3; do start "$n" "node$n" --join $net.1:${ports}9 --token "$("$fasti" token --data node1)"; done
 await "count(*) = 3 AND min(groups_led) > 0 FROM fasti.nodes WHERE metadata = 'voter'"
 await "NOT bool_or(under_replicated) FROM fasti.groups"
 load
 sql -f "$here/changes.sql"
+finish cluster
 "$fasti" backup --to backups/cluster
 sql -f "$here/queries.sql" | diff - "$here/answers.txt"
 kill $!
