@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/spf13/cobra"
 
+	"github.com/dejaq/fasti/cmd/internal/connstring"
 	"github.com/dejaq/fasti/server/node"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -189,7 +190,7 @@ func newSQLClient(dsn string) (*sqlClient, error) {
 			}
 		}
 	}
-	config, err := pgconn.ParseConfig(dsn)
+	config, err := connstring.Parse(dsn)
 	if err != nil {
 		return nil, err
 	}

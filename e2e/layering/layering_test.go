@@ -48,7 +48,7 @@ var order = []string{
 	"server/prom/query", // after the node, so that programs that embed one do not depend on Prometheus
 
 	"cmd/internal/record", "cmd/internal/literal", "cmd/internal/textfile", "cmd/internal/parquetfile", "cmd/internal/load", "cmd/internal/export",
-	"cmd/internal/demo", "cmd/internal/migrate", "cmd/internal/gcpace",
+	"cmd/internal/connstring", "cmd/internal/demo", "cmd/internal/migrate", "cmd/internal/gcpace",
 	"cmd/fasti", "cmd/broker",
 
 	"e2e/layering", "e2e/fastitest", "e2e/sicknode", "e2e/roundtrip", "e2e/logictest", "e2e/isolation", "e2e/differential", "e2e/clients", "e2e/manual", "e2e/ingest", "e2e/promql", "e2e/install", "e2e/recovery", "e2e/rollup", "e2e/histories", "e2e/backup", "e2e/databases", "e2e/migrate", "e2e/cluster", "e2e/bench",

@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"os"
 	"os/exec"
@@ -65,7 +66,8 @@ func (p pair) command(t *testing.T, flags ...string) *exec.Cmd {
 	t.Helper()
 	binary, err := fastitest.Binary()
 	require.NoError(t, err)
-	args := []string{"migrate", "--from", p.source.dsn, "--dsn", p.target.dsn, "--jobs=2", "--piece-size=1", "--pg-dump", fastitest.PostgresProgram("pg_dump")}
+	pgDump := cmp.Or(os.Getenv("TEST_PG_DUMP"), fastitest.PostgresProgram("pg_dump"))
+	args := []string{"migrate", "--from", p.source.dsn, "--dsn", p.target.dsn, "--jobs=2", "--piece-size=1", "--pg-dump", pgDump}
 	return exec.CommandContext(t.Context(), binary, append(args, flags...)...)
 }
 
@@ -129,6 +131,7 @@ func TestFromPostgres(t *testing.T) {
 		{"resume", testResume},
 		{"difference", testDifference},
 		{"stale", testMaterialized},
+		{"details", testDetails},
 		{"queued", testQueuedDDL},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.test(t, newPair(t, postgres, fasti, c.name)) })
@@ -261,4 +264,25 @@ func testQueuedDDL(t *testing.T, p pair) {
 	require.NoError(t, altering.Close())
 	wait()
 	p.requireSame(t, "TABLE first", "TABLE second")
+}
+
+// testDetails migrates with options that only libpq knows, with words that another stemmer has stored,
+// and with a sum of reals whose rows have changed their order.
+func testDetails(t *testing.T, p pair) {
+	p.source.run(t, `CREATE DOMAIN words AS tsvector;
+		CREATE TABLE notes (body text, stored words[], derived tsvector GENERATED ALWAYS AS (to_tsvector('english', body)) STORED);
+		CREATE TABLE rain AS SELECT i, (i * 37 % 100 / 10.0)::real AS mm FROM generate_series(1, 2000) i;
+		CREATE MATERIALIZED VIEW totals AS SELECT sum(mm), sum(mm) / count(*) AS mean FROM rain GROUP BY i / 70;
+		UPDATE rain SET mm = mm WHERE i % 3 = 0`)
+	const options = "keepalives=1 keepalives_idle=30 gssencmode=disable tcp_user_timeout=1000"
+	p.source.dsn += " " + options
+	p.target.dsn += "&" + strings.ReplaceAll(options, " ", "&")
+	require.NotContains(t, p.migrate(t, 0, "--check"), "stems")
+
+	p.source.run(t, "UPDATE rain SET mm = mm + 0.1 WHERE i = 1")
+	p.source.dsn += " options='-c default_text_search_config=pg_catalog.german'"
+	out := p.migrate(t, 1, "--check")
+	require.Contains(t, out, "unsupported: stored rows of materialized view public.totals")
+	require.Contains(t, out, "searches can miss words in public.notes.stored")
+	require.NotContains(t, out, "derived")
 }

@@ -156,6 +156,39 @@ func TestTimescaleBuckets(t *testing.T) {
 	}
 }
 
+// TestTimescaleChangeOfPrice changes a joined table and a function, for which the source refreshes nothing.
+// Only the bucket that also gets a late row may take the new price.
+func TestTimescaleChangeOfPrice(t *testing.T) {
+	const price = "CREATE OR REPLACE FUNCTION price() RETURNS int IMMUTABLE RETURN "
+	newDatabases := timescale(t)
+	for _, sum := range []string{"sum(kwh * cents) FROM usage JOIN tariffs USING (meter)", "sum((kwh * price())::real) FROM usage"} {
+		p := newDatabases()
+		p.source.run(t, meters+"CREATE TABLE tariffs AS SELECT 1 AS meter, 2000 AS cents;"+price+"2000")
+		p.source.run(t, "CREATE MATERIALIZED VIEW bills WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', at), "+sum+" GROUP BY 1")
+		p.source.run(t, `SELECT add_continuous_aggregate_policy('bills', NULL, NULL, '1 day', initial_start => '2100-01-01');
+			INSERT INTO usage VALUES ('2024-03-15', 1, 1); UPDATE tariffs SET cents = 2001;`+price+"2001")
+		require.Contains(t, p.migrate(t, 1), "unsupported: 9 stored buckets of public.bills")
+		p.migrate(t, 0, "--freeze-buckets")
+		p.source.run(t, "CALL refresh_continuous_aggregate('bills', NULL, NULL)")
+		p.requireSame(t, "SELECT sum FROM bills ORDER BY time_bucket")
+	}
+}
+
+// TestTimescaleSumsOfReals lets compression change the order of short, long and cancelling sums. That must
+// not stop a migration, but a deleted row must.
+func TestTimescaleSumsOfReals(t *testing.T) {
+	p := timescale(t)()
+	p.source.run(t, `CREATE TABLE rain (at timestamptz NOT NULL, gauge int, mm real); SELECT create_hypertable('rain', 'at');
+		INSERT INTO rain SELECT timestamptz '2025-05-01' + i * interval '2 s', i % 3, i % 3 * 3.3 + 0.1 FROM generate_series(0, 43199) i`)
+	for width, sums := range map[string]string{"minute": "sum(mm - 3.4::real)", "hour": "round(sum(mm)::numeric, 1), sum(mm) / count(*) AS mean", "day": "sum(mm)"} {
+		p.source.run(t, fmt.Sprintf("CREATE MATERIALIZED VIEW by_%s WITH (timescaledb.continuous) AS SELECT time_bucket('1 %[1]s', at), %s FROM rain GROUP BY 1", width, sums))
+	}
+	p.source.run(t, "ALTER TABLE rain SET (timescaledb.compress, timescaledb.compress_segmentby = 'gauge'); SELECT compress_chunk(c) FROM show_chunks('rain') c; ANALYZE")
+	require.Contains(t, p.migrate(t, 0, "--check"), "the rounding of sum(real)")
+	p.source.run(t, "DELETE FROM rain WHERE at = '2025-05-01 00:00:02'")
+	require.Contains(t, p.migrate(t, 1), "unsupported: 1 stored buckets of public.by_hour")
+}
+
 // TestTimescaleWhileJobsRun migrates ten times while late rows arrive, and the source compresses and
 // refreshes every second. The writer keeps a tally, so each snapshot says how many rows it has.
 func TestTimescaleWhileJobsRun(t *testing.T) {

@@ -20,10 +20,15 @@ type aggregate struct {
 	nameLiterals string
 	// stored is the source's table of buckets, and direct its view that computes them.
 	stored, direct string
-	// columns, texts and rounded are select lists. The last hides the noise in sums of floats.
-	columns, texts, rounded string
-	bucket                  *timeColumn
-	width, zone             string
+	// hasOtherInputs means that the query reads a joined table or calls a user's function. TimescaleDB
+	// refreshes no bucket when those change.
+	hasOtherInputs bool
+	// invalidations is a query for the ranges of time that the source has yet to refresh.
+	invalidations string
+	// columns and texts are select lists.
+	columns, texts string
+	bucket         *timeColumn
+	width, zone    string
 	// id and rawID are TimescaleDB's numbers for the tables of the buckets and of the raw rows.
 	id, rawID string
 	// integerNow is the function that returns the current time for integer buckets, or empty.
@@ -35,7 +40,7 @@ type aggregate struct {
 // addAggregates replaces the views that pg_dump has written, which read TimescaleDB's internal tables.
 func (p *planner) addAggregates(ctx context.Context) {
 	for _, row := range p.query(ctx, `SELECT v.oid, v.oid::regclass, format('%L, %L', user_view_schema, user_view_name),
-			format('%I.%I', h.schema_name, h.table_name), direct, columns, texts, rounded, column_name, column_type,
+			format('%I.%I', h.schema_name, h.table_name), direct, columns, texts, inputs > 1, column_name, column_type,
 			coalesce(f->>'bucket_width', (to_jsonb(a)->>'bucket_width') || CASE WHEN column_type::text !~ 'int' THEN ' microseconds' ELSE '' END),
 			coalesce(f->>'bucket_timezone', f->>'timezone'),
 			raw_hypertable_id,
@@ -53,20 +58,23 @@ func (p *planner) addAggregates(ctx context.Context) {
 			LEFT JOIN _timescaledb_catalog.continuous_aggs_bucket_function b ON b.mat_hypertable_id = h.id,
 			to_jsonb(b) f, to_regclass(format('%I.%I', direct_view_schema, direct_view_name)) direct,
 			LATERAL (SELECT string_agg(quote_ident(attname), ', ' ORDER BY attnum) AS columns, string_agg(format('%I::text', attname), ', ' ORDER BY attnum) AS texts,
-					`+roundedColumns+` AS rounded,
 					bool_or(attname = column_name) AS has_bucket,
 					bool_or(atttypid IN (SELECT objid FROM pg_depend JOIN pg_extension e ON e.oid = refobjid WHERE extname = 'timescaledb_toolkit')) AS has_summary
-				FROM pg_attribute WHERE attrelid = v.oid AND attnum > 0) c
+				FROM pg_attribute WHERE attrelid = v.oid AND attnum > 0) c,
+			LATERAL (SELECT count(DISTINCT refobjid) AS inputs FROM pg_depend used JOIN pg_rewrite r ON (classid, objid) = (r.tableoid, r.oid)
+				WHERE ev_class = direct AND refobjid <> direct AND refclassid IN ('pg_class'::regclass, 'pg_proc'::regclass)
+					AND NOT EXISTS (SELECT FROM pg_depend WHERE (classid, objid, deptype) = (used.refclassid, used.refobjid, 'e'))) i
 		ORDER BY h.id`) {
 		s := p.objects[relationClass+row[0]]
 		if s == nil {
 			continue
 		}
 		a := &aggregate{
-			name: row[1], nameLiterals: row[2], stored: row[3], direct: row[4], columns: row[5], texts: row[6], rounded: row[7],
+			name: row[1], nameLiterals: row[2], stored: row[3], direct: row[4], columns: row[5], texts: row[6], hasOtherInputs: row[7] == "t",
 			bucket: newTimeColumn(row[8], row[9]), width: row[10], zone: cmp.Or(row[11], "UTC"),
 			id: row[16], rawID: row[12], integerNow: row[17],
 		}
+		a.invalidations = p.invalidationsQuery(ctx, a)
 		s.label, s.sql = "continuous aggregate "+a.name, row[13]
 		for object := range strings.FieldsSeq(row[14]) {
 			if needed := p.objects[object]; needed != nil {
@@ -79,6 +87,18 @@ func (p *planner) addAggregates(ctx context.Context) {
 		}
 		p.aggregates = append(p.aggregates, a)
 	}
+}
+
+// invalidationsQuery reads all logs through which a change of raw rows passes on its way to a refresh.
+func (p *planner) invalidationsQuery(ctx context.Context, a *aggregate) string {
+	const from = "SELECT lowest_modified_value, greatest_modified_value FROM _timescaledb_catalog."
+	logs := []string{from + "continuous_aggs_hypertable_invalidation_log WHERE hypertable_id = " + a.rawID}
+	for _, log := range []string{"continuous_aggs_materialization_invalidation_log", "continuous_aggs_materialization_ranges"} {
+		if p.hasCatalogColumn(ctx, log, "materialization_id") {
+			logs = append(logs, from+log+" WHERE materialization_id = "+a.id)
+		}
+	}
+	return strings.Join(logs, " UNION ALL ")
 }
 
 // copyHistory copies the expired buckets, and compares them with what the target's view then shows.

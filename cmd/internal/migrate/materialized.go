@@ -5,22 +5,6 @@ import (
 	"fmt"
 )
 
-// roundedColumns is an aggregate over pg_attribute. It returns a select list that hides the noise
-// in sums of floats.
-const roundedColumns = `string_agg(format(CASE atttypid WHEN 'float8'::regtype THEN 'to_char(%I, ''9.999999999EEEE'')' ELSE '%I' END, attname), ', ' ORDER BY attnum)`
-
-// comparisonQuery returns a script that tells whether a materialized view equals its query. The
-// query runs as in a refresh: as the view's owner, if the current role may become that role.
-const comparisonQuery = `SELECT format('%s
-		SELECT count(DISTINCT h) = 1 FROM (
-			SELECT coalesce(sum(hashtextextended(ROW(%2$s)::text, 0)), 0) FROM %3$s UNION ALL
-			SELECT coalesce(sum(hashtextextended(ROW(%2$s)::text, 0)), 0) FROM (%4$s) q %5$s) hashes (h)',
-		CASE WHEN pg_has_role(relowner, 'MEMBER') THEN format('SET LOCAL ROLE %s;', relowner::regrole) END,
-		rounded, oid::regclass, rtrim(pg_get_viewdef(oid), ';'), '(' || columns || ')')
-	FROM pg_class c, LATERAL (SELECT ` + roundedColumns + ` AS rounded, string_agg(quote_ident(attname), ', ' ORDER BY attnum) AS columns
-		FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0) a
-	WHERE oid = `
-
 // checkMaterializedViews refuses the rows of the materialized views that a refresh would change.
 // The target can fill such a view only by refreshing it.
 func (m *migration) checkMaterializedViews(ctx context.Context) error {
@@ -69,10 +53,17 @@ func (m *migration) chooseRefreshSettings(ctx context.Context) error {
 
 func equalsItsQuery(ctx context.Context, w *worker, view, settings string) (isEqual bool, err error) {
 	err = w.inSavepoint(ctx, func() error {
-		script, err := w.source.value(ctx, comparisonQuery+literal(view)+"::regclass")
+		c, err := newComparison(ctx, w.source, view, view)
 		if err != nil {
 			return err
 		}
+		// The query runs as in a refresh: as the view's owner, if the current role may become that role.
+		rows, err := w.source.query(ctx, `SELECT CASE WHEN pg_has_role(relowner, 'MEMBER') THEN format('SET LOCAL ROLE %s;', relowner::regrole) END,
+			rtrim(pg_get_viewdef(oid), ';') FROM pg_class WHERE oid = `+literal(view)+"::regclass")
+		if err != nil || len(rows) == 0 {
+			return err
+		}
+		script := rows[0][0] + "SELECT bool_and(is_equal) IS NOT FALSE FROM (" + c.query("0", view, "("+rows[0][1]+")") + ") compared"
 		results, err := w.source.Exec(ctx, settings+script).ReadAll()
 		isEqual = err == nil && string(results[len(results)-1].Rows[0][0]) == "t"
 		return err

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/dejaq/fasti/cmd/internal/connstring"
 )
 
 // Options describes a migration.
@@ -91,7 +93,10 @@ func verification() *step { return &step{label: "verification"} }
 
 // open connects to both servers, and reads the journal and the plan.
 func (m *migration) open(ctx context.Context) error {
-	source, err := pgconn.ParseConfig(m.Source)
+	source, err := connstring.Parse(m.Source)
+	if errors.Is(err, connstring.ErrOption) {
+		return fmt.Errorf("source: %w", err)
+	}
 	if err != nil { // its text may quote a password
 		return errors.New("the source's connection string is invalid, or names a file that cannot be read")
 	}

@@ -84,6 +84,9 @@ func readPlan(ctx context.Context, w *worker, entries []entry, pieceBytes int64)
 	p.separateDefaults(ctx)
 	p.addRelations(ctx, pieceBytes)
 	p.addTablesOfExtensions(ctx)
+	if err := p.noteOtherStems(ctx, w.target); err != nil {
+		return nil, err
+	}
 	if hasTimescale {
 		p.addHypertables(ctx)
 		p.addAggregates(ctx)

@@ -14,6 +14,11 @@ import (
 const fromChunks = ` FROM pg_class c JOIN pg_inherits ON inhrelid = c.oid JOIN pg_class parent ON parent.oid = inhparent
 	JOIN pg_namespace n ON n.oid = parent.relnamespace JOIN _timescaledb_catalog.hypertable h ON (h.schema_name, h.table_name) = (n.nspname, parent.relname)`
 
+// hasCatalogColumn reports whether the source's version of TimescaleDB has a table with a column.
+func (p *planner) hasCatalogColumn(ctx context.Context, table, column string) bool {
+	return len(p.query(ctx, "SELECT 1 FROM pg_attribute WHERE attrelid = to_regclass("+literal("_timescaledb_catalog."+table)+") AND attname = "+literal(column))) > 0
+}
+
 // checkChunksAreReadable refuses a source on which TimescaleDB is switched off. Its compressed chunks
 // would read as empty, also for the verification.
 func (p *planner) checkChunksAreReadable(ctx context.Context) error {
@@ -118,11 +123,14 @@ func (p *planner) addHypertables(ctx context.Context) {
 // addChunkCounts counts the rows of hypertables where they are stored. With ONLY, a query of a chunk
 // returns just its uncompressed rows. The others are in a second table, in batches that know their sizes.
 func (p *planner) addChunkCounts(ctx context.Context, tables map[*step]*table) {
-	for _, row := range p.query(ctx, `SELECT parent.oid, c.oid::regclass, CASE WHEN c.relam = (SELECT oid FROM pg_am WHERE amname = 'heap') THEN
-			quote_ident(compressed.schema_name) || '.' || quote_ident(compressed.table_name) END`+fromChunks+`
-		JOIN pg_namespace own ON own.oid = c.relnamespace
-		JOIN _timescaledb_catalog.chunk k ON (k.schema_name, k.table_name) = (own.nspname, c.relname)
-		LEFT JOIN _timescaledb_catalog.chunk compressed ON compressed.id = k.compressed_chunk_id`) {
+	// Older versions list that table as another chunk, and newer ones name it in the chunk's settings.
+	batches := `SELECT to_regclass(format('%I.%I', k.schema_name, k.table_name)), format('%I.%I', b.schema_name, b.table_name)
+		FROM _timescaledb_catalog.chunk k JOIN _timescaledb_catalog.chunk b ON b.id = k.compressed_chunk_id`
+	if p.hasCatalogColumn(ctx, "compression_settings", "compress_relid") {
+		batches = "SELECT relid, compress_relid FROM _timescaledb_catalog.compression_settings"
+	}
+	for _, row := range p.query(ctx, "SELECT parent.oid, c.oid::regclass, batches.name"+fromChunks+`
+		LEFT JOIN (`+batches+`) batches (chunk, name) ON batches.chunk = c.oid AND c.relam = (SELECT oid FROM pg_am WHERE amname = 'heap')`) {
 		t := tables[p.objects[relationClass+row[0]]]
 		if t == nil {
 			continue
