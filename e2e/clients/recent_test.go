@@ -45,3 +45,24 @@ func TestSessionFeatures(t *testing.T) {
 	require.Equal(t, "25P04", failure.Code)
 	require.Equal(t, "FATAL", failure.Severity)
 }
+
+// Other sessions see the result of ANALYZE only after its transaction has committed.
+func TestUncommittedStatistics(t *testing.T) {
+	s := fastitest.Start(t, "--memory")
+	writer, other := s.Connect(t), s.Connect(t)
+	for _, step := range [][3]string{
+		{"CREATE TABLE offers (state text); INSERT INTO offers VALUES ('sent'), ('sent'); ANALYZE offers", "{sent}", "{sent}"},
+		{"BEGIN; UPDATE offers SET state = 'draft'; ANALYZE offers", "{draft}", "{sent}"},
+		{"SAVEPOINT s; UPDATE offers SET state = 'undone'; ANALYZE", "{undone}", "{sent}"},
+		{"ROLLBACK TO s; COMMIT", "{draft}", "{draft}"},
+		{"BEGIN; UPDATE offers SET state = 'undone'; ANALYZE offers; ROLLBACK", "{draft}", "{draft}"},
+	} {
+		_, err := writer.Exec(t.Context(), step[0])
+		require.NoError(t, err)
+		for i, c := range []*pgx.Conn{writer, other} {
+			var common string
+			require.NoError(t, c.QueryRow(t.Context(), "SELECT most_common_vals::text FROM pg_stats WHERE tablename = 'offers'").Scan(&common))
+			require.Equal(t, step[1+i], common, step[0])
+		}
+	}
+}

@@ -171,7 +171,7 @@ func (s *Session) printPlan(ctx context.Context, root physical.Node, p *portal, 
 	shards := s.shards(q, t)
 	options := planner.ExplainOptions{Format: o.format, Verbose: o.verbose, NoTiming: !o.timing, Shards: shards.count}
 	if o.costs {
-		options.Estimates = estimate.Plan(root, s.Engine.Estimates())
+		options.Estimates = estimate.Plan(root, s.Estimates())
 	}
 	if o.summary {
 		options.Summary = append(options.Summary, inMilliseconds("Planning Time", o.planning))

@@ -2,7 +2,7 @@
 //
 // Each coordinator has its own Store, in memory and in one file for each table, so that its plans are the
 // same after a restart. A background job samples the tables that have no statistics or have changed.
-// ANALYZE does so at once, and sends the results to the other coordinators.
+// ANALYZE does so at once. When its transaction commits, it sends the results to the other coordinators.
 //
 // A sample has a bounded cost. It visits a limited number of rows and keeps a random subset of them, of
 // which it stores a hash for each value. It keeps the values themselves for a smaller subset. Those that

@@ -49,7 +49,7 @@ func (r *record) decode(data []byte) error {
 	return gob.NewDecoder(bytes.NewReader(data[sumBytes:])).Decode(r)
 }
 
-// Receive keeps statistics that Analyze has returned on another node.
+// Receive keeps statistics that Publish has returned on another node.
 func (s *Store) Receive(data []byte) error {
 	var r record
 	if err := r.decode(data); err != nil {

@@ -103,24 +103,6 @@ func (s *Store) reportedSize(t *schema.Table) size {
 	return size{rows, bytes}
 }
 
-// Analyze samples the rows of t that the current statement of x sees. It returns the statistics as other
-// nodes Receive them, or nil for a temporary table.
-func (s *Store) Analyze(ctx context.Context, x *txn.Txn, t *schema.Table) (encoded []byte, _ error) {
-	now := s.reportedSize(t)
-	stats, err := collect(ctx, s.db, x, t, now.rows)
-	if err != nil {
-		return nil, err
-	}
-	r := &record{Storage: t.Storage(), Statistics: *stats, Rows: now.rows, Bytes: now.bytes, At: time.Now()}
-	if s.keep(r); schema.TemporaryNamespace(t.Namespace) {
-		return nil, nil
-	}
-	if encoded, err = r.encode(); err == nil {
-		s.save(r.Storage, encoded)
-	}
-	return encoded, err
-}
-
 // isStale reports whether a table that has the given size now should be sampled again.
 func (e *entry) isStale(now size, at time.Time) bool {
 	old := at.Sub(e.at) > maxAge
@@ -180,7 +162,9 @@ func (s *Store) analyzeCommitted(ctx context.Context, t *schema.Table) error {
 	x := s.db.Begin(txn.ReadCommitted)
 	err := x.Statement(timed)
 	if err == nil {
-		_, err = s.Analyze(timed, x, t)
+		var p Pending
+		err = s.Analyze(timed, x, t, &p)
+		s.Publish(&p)
 	}
 	return errors.Join(err, x.Rollback(ctx))
 }

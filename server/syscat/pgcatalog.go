@@ -203,7 +203,7 @@ func (r *Reader) classRows(e *emitter) error {
 			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: id, owner: owner(t.Owner), am: oidHeap,
 			file: uint32(t.Storage()), kind: "r", persistence: persistence(t.Namespace), columns: int(t.NextColumn()) - 1, checks: len(t.Checks), indexed: len(t.Key)+len(t.Indexes) > 0, acl: t.ACL,
 			triggers: len(t.Triggers)+len(t.ForeignKeys)+len(t.Referrers) > 0, // PostgreSQL's foreign keys are triggers
-			options:  earlyKeys.Options(t), stats: r.samples.Of(t), security: t.RowSecurity,
+			options:  earlyKeys.Options(t), stats: cmp.Or(r.pending.Of(t), r.samples.Of(t)), security: t.RowSecurity,
 		}
 		if m := t.Materialized; m != nil {
 			c.kind, c.rules, c.empty, c.options = "m", true, !m.Populated, nil

@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/server/statistics"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -33,6 +34,8 @@ type snapshot struct {
 	view *catalog.View
 	// sampled is the version of the statistics, which pg_class shows.
 	sampled uint64
+	// pending has the statistics that only the transaction of the reader sees. It may be nil.
+	pending *statistics.Pending
 
 	mu   sync.Mutex
 	rows map[*relation]*rowset
@@ -41,8 +44,12 @@ type snapshot struct {
 // Reader returns a reader over a catalog view.
 func (t *Tables) Reader(view *catalog.View, session Session) *Reader {
 	s := t.last.Load()
-	if sampled := t.samples.Version(); s == nil || s.view != view || s.sampled != sampled {
-		s = &snapshot{view: view, sampled: sampled, rows: map[*relation]*rowset{}}
+	var pending *statistics.Pending
+	if session != nil {
+		pending = session.PendingSamples()
+	}
+	if sampled := t.samples.Version(); s == nil || s.view != view || s.sampled != sampled || s.pending != pending {
+		s = &snapshot{view: view, sampled: sampled, pending: pending, rows: map[*relation]*rowset{}}
 		t.last.Store(s)
 	}
 	return &Reader{Tables: t, snapshot: s, session: session}

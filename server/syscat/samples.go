@@ -1,6 +1,8 @@
 package syscat
 
 import (
+	"cmp"
+
 	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -17,7 +19,7 @@ const sampleColumns = "schemaname tablename attname inherited null_frac n_distin
 // that it may read in every row.
 func (r *Reader) sampleRows(e *emitter) error {
 	for _, t := range r.userTables() {
-		stats := r.samples.Of(t)
+		stats := cmp.Or(r.pending.Of(t), r.samples.Of(t))
 		if stats == nil || r.rowSecurityApplies(t) {
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/server/statistics"
 )
 
 // Session is what the system tables show of the session that reads them.
@@ -34,6 +35,8 @@ type Session interface {
 	ExportSnapshot() (string, error)
 	// HasFrozenRows reports whether a continuous aggregate has buckets whose source has been dropped.
 	HasFrozenRows(ctx context.Context) (bool, error)
+	// PendingSamples returns the results of ANALYZE that only the current transaction sees, or nil.
+	PendingSamples() *statistics.Pending
 	// DropsSlice reports whether the current transaction has dropped the slice that begins at start.
 	DropsSlice(t *schema.Table, start int64) bool
 }

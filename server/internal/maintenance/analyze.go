@@ -6,6 +6,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/internal/statement"
+	"github.com/dejaq/fasti/server/statistics"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -29,15 +30,13 @@ func analyzeTables(ctx context.Context, r *statement.Runner, tables []*schema.Ta
 	if err != nil {
 		return r.Translate(err)
 	}
+	var samples statistics.Pending
 	for _, t := range tables {
 		if t == nil || !a.IsSuperuser && !privilege.Owns(a.View, a.Current.ID, t.Owner) ||
 			schema.TemporaryNamespace(t.Namespace) && t.Namespace != r.TemporaryNamespace() {
 			continue
 		}
-		encoded, err := r.Engine.Statistics.Analyze(ctx, x, t)
-		if encoded != nil {
-			r.Engine.Monitor.ShareStatistics(ctx, encoded)
-		}
+		err := r.Engine.Statistics.Analyze(ctx, x, t, &samples)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -47,5 +46,6 @@ func analyzeTables(ctx context.Context, r *statement.Runner, tables []*schema.Ta
 			r.Notice(w)
 		}
 	}
+	r.KeepSamples(&samples)
 	return nil
 }

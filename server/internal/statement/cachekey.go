@@ -4,6 +4,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/settings"
+	"github.com/dejaq/fasti/server/statistics"
 )
 
 // A session caches its roles, its search path and its plans. Each cached value is stored with a key
@@ -34,11 +35,13 @@ type planKey struct {
 	lookupKey
 	// statistics is the version of the samples of tables.
 	statistics uint64
+	// samples are those of the transaction itself.
+	samples *statistics.Pending
 	// indexesAt, unless it is 0, hides the indexes that are newer.
 	indexesAt schema.Timestamp
 }
 
 // planKeyOf returns the key of what s plans over view, which must be its current one.
 func planKeyOf(r *Runner, view *catalog.View) planKey {
-	return planKey{lookupKey: lookupKeyOf(r, view), statistics: r.Engine.Statistics.Version(), indexesAt: r.snapshot()}
+	return planKey{lookupKey: lookupKeyOf(r, view), statistics: r.Engine.Statistics.Version(), samples: r.tx.samples, indexesAt: r.snapshot()}
 }

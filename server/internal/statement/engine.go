@@ -13,7 +13,6 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/server/jobs"
 	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/server/notify"
@@ -73,11 +72,6 @@ func (e *Engine) upgrading() bool { return e.Cluster.View().Level() < cluster.Le
 func (e *Engine) rows(t *schema.Table) (int64, bool) {
 	n, _, ok := e.Cluster.View().TableRows(t.Storage())
 	return n, ok
-}
-
-// Estimates returns what the planner knows about the contents of tables.
-func (e *Engine) Estimates() estimate.Source {
-	return estimate.Source{Rows: e.rows, Statistics: e.Statistics.ForPlan, Evaluate: e.evaluateConstant}
 }
 
 // constantTimeout bounds the work on one constant, which a cancel request does not reach.

@@ -162,7 +162,7 @@ func (st *Statement) reading(now *value.Settings) *value.Settings {
 func (r *Runner) PlanOptions(view *catalog.View, given []types.Type, values *value.Settings) planner.Options {
 	return planner.Options{
 		Catalog: tables{r.Engine, view, r.snapshot()}, SearchPath: r.SearchPath(), Database: r.database,
-		Params: given, Values: values, Rows: r.Engine.rows, Statistics: r.Engine.Statistics.ForPlan, View: view,
+		Params: given, Values: values, Rows: r.Engine.rows, Statistics: r.statisticsOf, View: view,
 		User: r.UserName(), SessionUser: r.Vars.Values().SessionUser, Accounts: accounts{r},
 		Temporary:   r.TemporaryOptions(),
 		Check:       r.CheckCanceled,

@@ -35,10 +35,16 @@ func (r *Runner) WithStatementTimeout(ctx context.Context) (context.Context, Tim
 // the next one if none is open. ok is false if there is no such timeout.
 func (r *Runner) TransactionTimeLeft() (left time.Duration, ok bool) {
 	if left = r.Vars.Values().TransactionTimeout; left == 0 {
+		r.tx.deadline = time.Time{}
 		return 0, false
 	}
 	if r.tx.status != NoTransaction {
-		left -= r.Engine.Clock().Sub(r.tx.start)
+		// As in PostgreSQL, the time counts from when the timeout was turned on, and another value does not move it.
+		now := r.Engine.Clock()
+		if r.tx.deadline.IsZero() {
+			r.tx.deadline = now.Add(left)
+		}
+		left = r.tx.deadline.Sub(now)
 	}
 	return max(left, time.Nanosecond), true
 }

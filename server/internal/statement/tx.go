@@ -18,6 +18,7 @@ import (
 	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/server/quota"
 	"github.com/dejaq/fasti/server/settings"
+	"github.com/dejaq/fasti/server/statistics"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -49,6 +50,10 @@ type transaction struct {
 	// definedBytes adds up the sizes of all descriptors that it has made, also of replaced ones.
 	definedBytes int64
 	start        time.Time
+	// deadline is when transaction_timeout ends the session, or zero.
+	deadline time.Time
+	// samples has the results of ANALYZE that the commit will publish. It may be nil.
+	samples *statistics.Pending
 	// asOf is the time of AS OF SYSTEM TIME, zero for the present.
 	asOf time.Time
 	// expiry is when the current snapshot was taken; see expiryTime.
@@ -93,6 +98,7 @@ type savepoint struct {
 	events  trigger.Deferred
 	notify  notify.Mark
 	drops   []pendingDrop
+	samples *statistics.Pending
 	// statement is the number of the one that made it, in its transaction.
 	statement int
 	// cursors is how many cursors the session had declared.
@@ -162,6 +168,9 @@ func (r *Runner) BeginImplicit() {
 		r.tx = transaction{
 			status: Implicit, start: r.Engine.Clock(), saved: r.Vars.Save(),
 			isolation: r.tx.isolationName(r), readOnly: r.IsReadOnly(), deferrable: r.tx.isDeferrable(r),
+		}
+		if timeout := r.Vars.Values().TransactionTimeout; timeout > 0 {
+			r.tx.deadline = r.tx.start.Add(timeout)
 		}
 	}
 }
@@ -275,6 +284,7 @@ func (r *Runner) Commit(ctx context.Context) error {
 		return r.Translate(err)
 	}
 	r.isCommitted = true
+	r.publishSamples(ctx, t.samples)
 	r.Recorder.CountCommit()
 	r.memory.endTransaction()
 	r.Vars.EndTransaction()
@@ -349,6 +359,7 @@ func (r *Runner) newSavepoint() savepoint {
 	p := savepoint{
 		saved: r.Vars.Save(), keys: r.foreign.Save(), events: r.triggers.Save(), notify: r.Notifications.Mark(), statement: r.tx.statements,
 		readOnly: r.tx.readOnly, drops: slices.Clone(r.tx.drops), cursors: r.host.DeclaredCursors(), definitions: r.memory.definitions,
+		samples: r.tx.samples,
 	}
 	if r.tx.catalog != nil {
 		p.catalog = r.tx.catalog.Point
@@ -371,7 +382,7 @@ func (r *Runner) undoSince(p *savepoint) (catalogChanged bool) {
 	r.Vars.Restore(p.saved)
 	r.foreign.Restore(p.keys)
 	r.triggers.Restore(p.events)
-	r.tx.drops = slices.Clone(p.drops)
+	r.tx.drops, r.tx.samples = slices.Clone(p.drops), p.samples
 	r.Notifications.RollbackTo(p.notify)
 	return catalogChanged
 }
