@@ -1,6 +1,8 @@
 package join
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/executor/hash"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
@@ -57,12 +59,22 @@ func (w *pairWindow) done(n int) *vector.Batch {
 // gather returns pairs of rows; NoRow on the right is NULL.
 func (w *pairWindow) gather(left []*vector.Vector, l []uint32, right []*vector.Vector, r []uint32) *vector.Batch {
 	for i, v := range left {
-		w.cols[i] = w.part(i).Gather(v, l)
+		w.cols[i] = constantIfSingle(v, w.part(i).Gather(v, l))
 	}
 	for i, v := range right {
-		w.cols[w.left+i] = w.part(w.left+i).Gather(v, r)
+		w.cols[w.left+i] = constantIfSingle(v, w.part(w.left+i).Gather(v, r))
 	}
 	return w.done(len(l))
+}
+
+// constantIfSingle turns the gathered copies of a column's only value into a constant. Functions prepare
+// a constant once: x = ANY (ARRAY(SELECT …)) hashes the array instead of reading it for each row.
+func constantIfSingle(source, gathered *vector.Vector) *vector.Vector {
+	if source.Len == 1 && gathered.Len > 1 && gathered.Kind == vector.Bytes && gathered.Form == vector.Flat &&
+		!slices.ContainsFunc(gathered.Nulls, func(bits uint64) bool { return bits != 0 }) {
+		gathered.Form, gathered.Spans, gathered.Nulls = vector.Const, gathered.Spans[:1], nil
+	}
+	return gathered
 }
 
 // beside returns the left columns as they are and right rows beside them. With
@@ -75,7 +87,7 @@ func (w *pairWindow) beside(left, right []*vector.Vector, r []uint32, equal []*v
 		case all && w.twins[i] >= 0:
 			w.cols[w.left+i] = equal[w.twins[i]]
 		case all:
-			w.cols[w.left+i] = w.part(w.left+i).GatherAll(v, r)
+			w.cols[w.left+i] = constantIfSingle(v, w.part(w.left+i).GatherAll(v, r))
 		default:
 			w.cols[w.left+i] = w.part(w.left+i).Gather(v, r)
 		}

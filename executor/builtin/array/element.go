@@ -111,13 +111,19 @@ func (q quantified) bind() kernel.Func {
 	var op function.ID
 	var p *perElement
 	set := elementSet{t: elem}
+	// Numbers of different widths are equal if they are equal in the widest type.
+	widest := map[types.ID]types.ID{types.Int2: types.Int8, types.Int4: types.Int8, types.Int8: types.Int8, types.Float4: types.Float8, types.Float8: types.Float8}
+	areNumbers := widest[x.ID] != types.Invalid && widest[x.ID] == widest[elem.ID]
+	if areNumbers {
+		set.t = types.Of(widest[x.ID])
+	}
 	return func(e *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
 		if p == nil {
 			op = function.ID(args[0].Bytes(0))
 			p = newPerElement(q.site, expr.Call{Func: op, Args: []expr.Expr{expr.Column{T: x}, expr.Column{Index: 1, T: elem}}, T: expr.Bool}, x, elem)
 		}
 		sig := function.ByID(op)
-		fixed := args[2].Form == vector.Const && sig != nil && sig.Args[0] == sig.Args[1] && (x.ID == elem.ID || sig.Args[0] == types.Text) &&
+		fixed := args[2].Form == vector.Const && sig != nil && (areNumbers || sig.Args[0] == sig.Args[1] && (x.ID == elem.ID || sig.Args[0] == types.Text)) &&
 			(sig.Name == "=" && !q.all || sig.Name == "<>" && q.all)
 		selected := rows.Selection()
 		if fixed && len(selected) > 0 && !args[2].IsNull(0) {
