@@ -253,7 +253,7 @@ sql-cluster: deps ## the logic, isolation and differential tests on three data n
 	for pushdown in on off; do TEST_NODES=3 TEST_PUSHDOWN=$$pushdown $(GO) test ./e2e/logictest ./e2e/isolation ./e2e/differential -p 1 -count 1 -timeout 60m || exit 1; done
 
 differential: deps ## QUERIES random queries on Fasti and PostgreSQL 15, SEED chooses them
-	$(GO) test ./e2e/differential -count 1 -v -timeout 60m -queries $(QUERIES) -seed $(SEED)
+	$(GO) test ./e2e/differential -count 1 -v -timeout 60m -queries $(QUERIES) -traps $(QUERIES) -seed $(SEED)
 
 ##@ Benchmarks
 

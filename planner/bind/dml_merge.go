@@ -76,11 +76,11 @@ func (b *Binder) merge(s *ast.Merge) (*bound.Statement, error) {
 	if err := b.unusedCTEs(ctes); err != nil {
 		return nil, err
 	}
-	newRows, err := m.checkTargetRows(when, s.Whens)
+	r, err := m.bindReturning(s, when)
 	if err != nil {
 		return nil, err
 	}
-	r, err := m.bindReturning(s, when)
+	newRows, err := m.checkTargetRows(when, s)
 	if err != nil {
 		return nil, err
 	}

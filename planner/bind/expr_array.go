@@ -272,7 +272,7 @@ func (b *Binder) overArray(e *ast.Quantified, sc *scope) (expr.Expr, error) {
 			return expr.Const{Value: vector.NullDatum, T: expr.Bool}, nil
 		}
 		if list, ok := elements(c); ok && len(list) > 0 {
-			return b.inList(x, list, e.All, e.Pos, func(int) int { return loc(e.Array) })
+			return b.inList(x, list, sc, e.All, e.Pos, func(int) int { return loc(e.Array) })
 		}
 	}
 	id := function.ID("fasti_any(text,any,any)")

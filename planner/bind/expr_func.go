@@ -192,7 +192,7 @@ func (b *Binder) resolve(name string, e *ast.FuncCall, sc *scope) (*function.Sig
 
 // resolveBound is resolve for what callArgs has given.
 func (b *Binder) resolveBound(name string, e *ast.FuncCall, args []expr.Expr, names []string) (*function.Signature, []expr.Expr, error) {
-	args, names, err := citextFlags(b, name, args, names)
+	args, names, err := citextFlags(b, name, e, args, names)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -474,6 +474,13 @@ func (b *Binder) aggregateOrder(sig *function.Signature, e *ast.FuncCall, args [
 		k, err := b.windowKey(o, sc)
 		if err != nil {
 			return nil, err
+		}
+		// As in PostgreSQL, a key that names an argument takes the cast that the aggregate has given to it.
+		for i, a := range e.Args[:min(len(e.Args), len(args))] {
+			_, isWritten := a.Expr.(*ast.Cast)
+			if cast, ok := args[i].(expr.Call); ok && !isWritten && strings.HasPrefix(string(cast.Func), "cast(") && expr.Equal(cast.Args[0], k.Expr) {
+				k.Expr = cast
+			}
 		}
 		if e.Distinct && !slices.ContainsFunc(args, func(a expr.Expr) bool { return expr.Equal(a, k.Expr) }) {
 			return nil, sqlerr.New(sqlerr.InvalidColumnReference, "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list").At(loc(o.Expr))

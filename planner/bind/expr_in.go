@@ -3,8 +3,11 @@ package bind
 import (
 	"slices"
 
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -25,7 +28,7 @@ func (b *Binder) in(e *ast.In, sc *scope) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := b.inList(x, list, e.Not, e.Pos, func(i int) int { return loc(e.List[i]) })
+	r, err := b.inList(x, list, sc, e.Not, e.Pos, func(i int) int { return loc(e.List[i]) })
 	switch r := r.(type) {
 	case expr.In:
 		for i, v := range list {
@@ -86,30 +89,33 @@ func (b *Binder) rowIn(row *ast.Row, e *ast.In, sc *scope) (expr.Expr, error) {
 
 // inList is transformAExprIn: one type for all that has no columns, where there is one, and an equality for
 // each of the others.
-func (b *Binder) inList(x expr.Expr, list []expr.Expr, not bool, pos int, posOf func(i int) int) (expr.Expr, error) {
+func (b *Binder) inList(x expr.Expr, list []expr.Expr, sc *scope, not bool, pos int, posOf func(i int) int) (expr.Expr, error) {
 	op := "="
 	if not {
 		op = "<>"
 	}
-	fixed := slices.DeleteFunc(slices.Clone(list), hasColumn)
-	t, err := common(typesOf(append([]expr.Expr{x}, fixed...)), "IN", func(int) int { return pos })
-	if alike := len(fixed) == len(list) || sameTypes(append([]expr.Expr{x}, list...)); !alike && len(fixed) > 1 && err == nil {
-		return b.inParts(x, list, not, pos, posOf)
-	} else if err == nil && alike && len(list) > 1 {
-		if x, err = b.convert(x, t.Plain(), "IN", pos); err != nil {
-			return nil, err
-		}
-		items := make([]expr.Expr, len(list))
-		for i, v := range list {
-			if items[i], err = b.convert(v, t.Plain(), "IN", posOf(i)); err != nil {
-				return nil, err
-			}
-		}
-		eq, err := b.call("=", []expr.Expr{x, items[0]}, pos)
+	fixed := slices.DeleteFunc(slices.Clone(list), sc.readsRow)
+	t, hasType := listType(append([]expr.Expr{x}, fixed...))
+	alike := len(fixed) == len(list) || sameTypes(append([]expr.Expr{x}, list...))
+	if hasType && !alike && len(fixed) > 1 {
+		return b.inParts(x, list, sc, not, pos, posOf)
+	}
+	if hasType && alike && len(list) > 1 {
+		converted, err := b.convert(x, t, "IN", pos)
 		if err != nil {
 			return nil, err
 		}
-		return expr.In{X: x, List: items, Eq: eq.(expr.Call).Func, Not: not}, nil
+		list = slices.Clone(list)
+		for i, v := range list {
+			if list[i], err = b.convert(v, t, "IN", posOf(i)); err != nil {
+				return nil, err
+			}
+		}
+		if comparesAs(x.Type(), t) {
+			eq, err := b.call("=", []expr.Expr{converted, list[0]}, pos)
+			call, _ := eq.(expr.Call)
+			return expr.In{X: converted, List: list, Eq: call.Func, Not: not}, err
+		}
 	}
 	if len(list) == 1 {
 		return b.call(op, []expr.Expr{x, list[0]}, pos)
@@ -131,24 +137,24 @@ func (b *Binder) inList(x expr.Expr, list []expr.Expr, not bool, pos int, posOf 
 }
 
 // inParts is inList for a list with columns of other types: they do not decide how the others are compared.
-func (b *Binder) inParts(x expr.Expr, list []expr.Expr, not bool, pos int, posOf func(i int) int) (expr.Expr, error) {
+func (b *Binder) inParts(x expr.Expr, list []expr.Expr, sc *scope, not bool, pos int, posOf func(i int) int) (expr.Expr, error) {
 	var parts [2][]expr.Expr
 	for _, v := range list {
 		i := 0
-		if hasColumn(v) {
+		if sc.readsRow(v) {
 			i = 1
 		}
 		parts[i] = append(parts[i], v)
 	}
 	operand := []expr.Expr{x}
 	let := b.shareLarge(operand)
-	first, err := b.inList(operand[0], parts[0], not, pos, posOf)
+	first, err := b.inList(operand[0], parts[0], sc, not, pos, posOf)
 	if err != nil {
 		return nil, err
 	}
 	all := []expr.Expr{first}
 	for _, v := range parts[1] {
-		c, err := b.inList(operand[0], []expr.Expr{v}, not, pos, posOf)
+		c, err := b.inList(operand[0], []expr.Expr{v}, sc, not, pos, posOf)
 		if err != nil {
 			return nil, err
 		}
@@ -160,8 +166,41 @@ func (b *Binder) inParts(x expr.Expr, list []expr.Expr, not bool, pos int, posOf
 	return let(expr.Or{Args: all}), nil
 }
 
-func hasColumn(e expr.Expr) bool {
-	return expr.Any(e, func(e expr.Expr) bool { _, ok := e.(expr.Column); return ok })
+// listType returns the type to which all values of an IN list can be cast implicitly, if there is one.
+func listType(list []expr.Expr) (_ types.Type, ok bool) {
+	all := typesOf(list)
+	t, err := common(all, "IN", func(int) int { return -1 })
+	return t.Plain(), err == nil && !slices.ContainsFunc(all, func(from types.Type) bool {
+		return from.ID != types.Unknown && from.ID != t.ID && !function.CanCast(from.ID, t.ID, function.Implicit)
+	})
+}
+
+// comparesAs reports whether a value of type x may be cast to the type of a list before it is compared.
+// A numeric may not be cast to real, because the operator compares the two as double precision.
+func comparesAs(x, list types.Type) bool {
+	if x.ID == list.ID || x.ID == types.Unknown {
+		return true
+	}
+	sig, err := function.Resolve("=", []types.Type{x, list})
+	return err == nil && (sig.Args[0] == x.ID || sig.Args[0] == list.ID)
+}
+
+// readsRow reports whether e depends on the current row of this query. The columns of an enclosing query
+// and the values of uncorrelated subqueries do not.
+func (sc *scope) readsRow(e expr.Expr) bool {
+	return expr.Any(e, func(x expr.Expr) bool {
+		c, isColumn := x.(expr.Column)
+		if !isColumn {
+			return false
+		}
+		id, _, _ := untag(c.Index)
+		for outer := sc.parent; outer != nil; outer = outer.parent {
+			if outer.level < sc.level && outer.has(id) {
+				return false
+			}
+		}
+		return sc.scalars == nil || !slices.ContainsFunc(*sc.scalars, func(a attachment) bool { return logical.Columns(a.node).Has(id) && a.of(nil, sc) })
+	})
 }
 
 func sameTypes(list []expr.Expr) bool {

@@ -91,13 +91,32 @@ func citextOperator(name string, args []types.Type) string {
 }
 
 // citextFlags makes the regexp_ functions of the extension citext ignore case, unless their flags say otherwise.
-func citextFlags(b *Binder, name string, args []expr.Expr, names []string) (_ []expr.Expr, _ []string, err error) {
-	if len(args) < 2 || args[0].Type().ID != types.Citext {
+func citextFlags(b *Binder, name string, e *ast.FuncCall, args []expr.Expr, names []string) (_ []expr.Expr, _ []string, err error) {
+	if len(args) < 2 || !isOfType(args[:2], types.Citext) {
 		return args, names, nil
 	}
 	flags := map[string]int{"regexp_match": 2, "regexp_matches": 2, "regexp_split_to_array": 2, "regexp_split_to_table": 2, "regexp_replace": 3}[name]
+	isOther := func(x expr.Expr) bool { return x.Type().ID != types.Citext && x.Type().ID != types.Unknown }
+	if flags == 0 || isOther(args[0]) {
+		return args, names, nil
+	}
+	// With a pattern of type text, PostgreSQL chooses the function that respects case. Earlier releases
+	// stored every pattern as a text, so stored SQL respects case only with a cast of the first argument.
+	if isOther(args[1]) && b.Stored == nil {
+		if b.literals != nil {
+			e.Args[0].Expr = castTo(e.Args[0].Expr, "text")
+		}
+		return args, names, nil
+	}
+	for i, x := range args[:2] {
+		if x.Type().ID != types.Unknown {
+			continue
+		}
+		if args[i], err = b.known(x, types.Of(types.Citext), e.Pos); err != nil {
+			return nil, nil, err
+		}
+	}
 	switch {
-	case flags == 0:
 	case flags == len(args):
 		return append(args, textConst("i")), append(names, ""), nil
 	case flags == len(args)-1 && args[flags].Type().IsString():

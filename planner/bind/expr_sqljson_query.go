@@ -46,6 +46,7 @@ func (c jsonCall) queried() (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	query.TimeVariables = timeVariables(variables)
 	description, err := json.Marshal(query)
 	if err != nil {
 		return nil, err
@@ -82,6 +83,18 @@ func (c jsonCall) documentAndVariables() (document, variables expr.Expr, err err
 	}
 	variables, err = c.Binder.call("jsonb_build_object", members, pos)
 	return document, variables, err
+}
+
+// timeVariables returns the types of the dates and times among the variables that documentAndVariables has bound.
+func timeVariables(variables expr.Expr) map[string]types.ID {
+	times := map[string]types.ID{}
+	for pair := range slices.Chunk(expr.Children(variables), 2) {
+		name, _ := pair[0].(expr.Const)
+		if id := pair[1].Type().ID; slices.Contains([]types.ID{types.Date, types.Time, types.Timetz, types.Timestamp, types.Timestamptz}, id) {
+			times[name.Value.S] = id
+		}
+	}
+	return times
 }
 
 // describe checks the clauses of a result of type t. It also returns the values for ON EMPTY and ON ERROR.
@@ -162,6 +175,7 @@ func bindJSONTable(b *Binder, e *ast.FuncCall, sc *scope) (logical.SetCall, erro
 	if err != nil {
 		return t.set, err
 	}
+	rows.TimeVariables = timeVariables(variables)
 	description, err := json.Marshal(rows)
 	t.set.Func, t.set.Args = function.JSONTable, append([]expr.Expr{document, variables, textConst(string(description))}, t.set.Args...)
 	return t.set, err

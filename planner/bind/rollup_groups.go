@@ -123,7 +123,7 @@ func matching(b *Binder, r result, matches []Match) (result, error) {
 			}
 			conds = append(conds, bounds...)
 		}
-		in, err := b.inList(x, list, false, -1, func(int) int { return -1 })
+		in, err := b.inList(x, list, &scope{}, false, -1, func(int) int { return -1 })
 		if err != nil {
 			return r, err
 		}

@@ -140,10 +140,14 @@ func (c *changed) reveal(command schema.Privilege) error {
 
 // checkTargetRows applies the UPDATE and DELETE policies to the rows that MERGE has matched. It
 // returns the classes of the rows that MERGE stores.
-func (m *merging) checkTargetRows(when logical.Col, whens []ast.MergeWhen) (newRows []rowClass, err error) {
+func (m *merging) checkTargetRows(when logical.Col, merge *ast.Merge) (newRows []rowClass, err error) {
 	s := m.target.security
 	if s == nil {
 		return nil, nil
+	}
+	inserted := schema.Insert
+	if len(merge.Returning) > 0 { // the role must not see a new row that it could not select
+		inserted |= m.target.access.Need & schema.Select
 	}
 	var targets []rowClass
 	for i, values := range m.rows {
@@ -154,8 +158,8 @@ func (m *merging) checkTargetRows(when logical.Col, whens []ast.MergeWhen) (newR
 		case slices.Contains(m.gone, i):
 			targets = append(targets, rowClass{own, s.storedRowTests(schema.Delete), schema.OnDelete})
 		case values == nil: // DO NOTHING
-		case whens[i].Action == "INSERT":
-			newRows = append(newRows, rowClass{own, s.newRowTests(schema.Insert), schema.OnInsert})
+		case merge.Whens[i].Action == "INSERT":
+			newRows = append(newRows, rowClass{own, s.newRowTests(inserted), schema.OnInsert})
 		default:
 			targets = append(targets, rowClass{own, s.storedRowTests(schema.Update), schema.OnUpdate})
 			newRows = append(newRows, rowClass{own, s.newRowTests(schema.Update | schema.Select), schema.OnUpdate})

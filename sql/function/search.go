@@ -48,6 +48,10 @@ show_limit() float4 s
 <<<->(text,text) float4
 <->>>(text,text) float4
 
+~<~(citext,citext) bool t
+~<=~(citext,citext) bool t
+~>~(citext,citext) bool t
+~>=~(citext,citext) bool t
 strpos(citext,citext) int4
 replace(citext,citext,citext) text
 split_part(citext,citext,int4) text

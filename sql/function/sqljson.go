@@ -1,5 +1,9 @@
 package function
 
+import (
+	"github.com/dejaq/fasti/meta/types"
+)
+
 // The functions into which the binder turns the syntax of SQL/JSON.
 const (
 	// IsJSON takes a text, the word after IS JSON or "", and whether keys must be unique.
@@ -52,6 +56,8 @@ type JSONQuery struct {
 	WrapsFrom              int
 	OmitsQuotes            bool
 	EmptyFails, ErrorFails bool
+	// TimeVariables has the types of the dates and times in PASSING, by name. JSON has them as strings.
+	TimeVariables map[string]types.ID `json:",omitempty"`
 	// Columns belong to JSONRowsOp.
 	Columns []JSONQuery
 }

@@ -130,7 +130,10 @@ func (h *headliner) addUnindexed(text string) {
 	switch {
 	case text == "":
 	case tag(text) > 0:
-		h.pieces = append(h.pieces, piece{text: text, kind: tagPiece})
+		h.pieces = append(h.pieces, piece{text: text[:tag(text)], kind: tagPiece})
+		if code := text[tag(text):]; code != "" {
+			h.pieces = append(h.pieces, piece{text: code, kind: blankPiece})
+		}
 	case entity(text) > 0, strings.HasSuffix(text, "://"):
 		h.pieces = append(h.pieces, piece{text: text, kind: symbolPiece})
 	default:

@@ -171,9 +171,10 @@ func (c Config) WebQuery(text string, work Work) (*Query, error) {
 	negations, nodes := 0, 0
 	for rest := text; rest != ""; {
 		var words string
-		switch first := rest[0]; {
-		case isBlank(first), strings.IndexByte(operatorBytes, first) >= 0:
-			rest = rest[1:]
+		// A colon ends a word and begins the next, so the minus in code:-9 is a sign.
+		switch first, size := utf8.DecodeRuneInString(rest); {
+		case endsWebWord(first) && first != ':' && first != '"':
+			rest = rest[size:]
 			continue
 		case first == '-':
 			negations, rest = negations+1, rest[1:]
@@ -184,10 +185,7 @@ func (c Config) WebQuery(text string, work Work) (*Query, error) {
 		case first == '"':
 			words, rest, _ = strings.Cut(rest[1:], `"`)
 		default:
-			end := strings.IndexAny(rest, blanks+operatorBytes+`"`)
-			if end < 0 {
-				end = len(rest)
-			}
+			end := size + span(rest[size:], func(r rune) bool { return !endsWebWord(r) })
 			words, rest = rest[:end], rest[end:]
 		}
 		q, err := c.join(Phrase, Query{Op: Operand, Text: words}, work)
@@ -206,12 +204,17 @@ func (c Config) WebQuery(text string, work Work) (*Query, error) {
 	return q, nil
 }
 
+// endsWebWord reports whether r ends an unquoted word of WebQuery. Spaces that forbid a line break do not.
+func endsWebWord(r rune) bool {
+	return strings.ContainsRune(operatorBytes+`"`, r) || unicode.IsSpace(r) && !strings.ContainsRune("\u0085\u00a0\u2007\u202f", r)
+}
+
 // startsWithOr reports whether text begins with the word "or" and has something after it.
 func startsWithOr(text string) bool {
 	if len(text) < 3 || !strings.EqualFold(text[:2], "or") {
 		return false
 	}
 	next, size := utf8.DecodeRuneInString(text[2:])
-	inWord := next == '-' || next == '_' || unicode.IsLetter(next) || unicode.IsDigit(next)
+	inWord := next == '-' || next == '_' || isAlphanumeric(next)
 	return !inWord && strings.TrimLeft(text[2+size:], blanks) != ""
 }

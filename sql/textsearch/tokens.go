@@ -2,6 +2,7 @@ package textsearch
 
 import (
 	"iter"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -35,18 +36,18 @@ func tokens(text string) iter.Seq2[string, bool] {
 
 // nextTokens yields the token at the start of s and its parts, and returns how many bytes it has read.
 func nextTokens(s string, yield func(string, bool) bool) (n int, more bool) {
-	n = span(s, isAlphanumeric)
+	n = word(s)
 	if n == 0 {
 		if n = max(signedNumber(s), path(s)); n > 0 {
 			return n, yield(s[:n], false)
 		}
-		if n = max(tag(s), entity(s)); n == 0 {
+		if n = max(tagWithCode(s), entity(s)); n == 0 {
 			_, n = utf8.DecodeRuneInString(s)
 			n += span(s[n:], func(r rune) bool { return !isAlphanumeric(r) && !strings.ContainsRune("<-+&/", r) })
 		}
 		return n, yield("", false)
 	}
-	word := s[:n]
+	first := s[:n]
 	if host, isEmail := hostOrEmail(s); host > 0 {
 		rest := 0
 		if !isEmail && byteAt(s, host) == '/' {
@@ -61,7 +62,7 @@ func nextTokens(s string, yield func(string, bool) bool) (n int, more bool) {
 	if number := unsignedNumber(s); number > digits {
 		return number, yield(s[:number], false)
 	}
-	isPlain, hasDigit := span(word, isASCIILetter) == n, strings.ContainsAny(word, "0123456789")
+	isPlain, hasDigit := span(first, isASCIILetter) == n, strings.ContainsAny(first, "0123456789")
 	if isPlain && strings.HasPrefix(s[n:], "://") {
 		return n + len("://"), yield("", false)
 	}
@@ -76,7 +77,7 @@ func nextTokens(s string, yield func(string, bool) bool) (n int, more bool) {
 	if !yield(s[:n], !strings.ContainsAny(s[:n], "0123456789")) {
 		return n, false
 	}
-	if n == len(word) {
+	if n == len(first) {
 		return n, true
 	}
 	for part := range strings.SplitSeq(s[:n], "-") {
@@ -90,10 +91,19 @@ func nextTokens(s string, yield func(string, bool) bool) (n int, more bool) {
 	return n, true
 }
 
+// word reads letters and digits. A combining mark, such as the variation selector of an emoji, continues
+// a word but does not begin one.
+func word(s string) int {
+	if span(s, isAlphanumeric) == 0 {
+		return 0
+	}
+	return span(s, func(r rune) bool { return isAlphanumeric(r) || r >= utf8.RuneSelf && unicode.IsMark(r) })
+}
+
 // hyphenatedParts reads the further parts of a hyphenated word. Each must have a letter.
 func hyphenatedParts(s string) (n int) {
 	for byteAt(s, n) == '-' {
-		part := span(s[n+1:], isAlphanumeric)
+		part := word(s[n+1:])
 		if part == span(s[n+1:], isASCIIDigit) {
 			break
 		}
@@ -210,6 +220,24 @@ func pathAfterName(s string) (n int) {
 	}
 }
 
+// tagWithCode reads a tag. After <script> or <style> it also reads the code, up to the closing tag.
+func tagWithCode(s string) int {
+	isNamed := func(s, opening string) bool {
+		return slices.ContainsFunc([]string{opening + "script", opening + "style"}, func(name string) bool {
+			next := byteAt(s, len(name))
+			return (next == '>' || isBlank(next)) && strings.EqualFold(s[:len(name)], name)
+		})
+	}
+	n := tag(s)
+	if n == 0 || !isNamed(s, "<") {
+		return n
+	}
+	for n < len(s) && (s[n] != '<' || !isNamed(s[n:], "</")) {
+		n++
+	}
+	return n
+}
+
 // tag reads an XML tag or comment.
 func tag(s string) int {
 	s = s[:min(len(s), maxLookahead)]
@@ -283,5 +311,5 @@ func isAlphanumeric(r rune) bool {
 	if r < utf8.RuneSelf {
 		return isASCIILetter(r) || isASCIIDigit(r)
 	}
-	return unicode.In(r, unicode.Letter, unicode.Digit, unicode.Mark)
+	return unicode.In(r, unicode.Letter, unicode.Digit, unicode.Nl, unicode.Other_Alphabetic)
 }

@@ -47,6 +47,7 @@ func Entries() kernel.Table {
 	for name, op := range map[string]Op{"~<~": LT, "~<=~": LE, "~>~": GT, "~>=~": GE} {
 		t[kernel.BinaryID(name, types.Text, types.Text)] = kernel.PerValue(compareBytes(op))
 		t[kernel.BinaryID(name, types.Bpchar, types.Bpchar)] = kernel.PerValue(compareBpchars(op))
+		t[kernel.BinaryID(name, types.Citext, types.Citext)] = kernel.PerValue(compareCitexts(op))
 	}
 	return t
 }

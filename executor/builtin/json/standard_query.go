@@ -31,7 +31,9 @@ type query struct {
 
 func newQuery(description function.JSONQuery) *query {
 	q := &query{JSONQuery: description, paths: newJSONPaths(true)}
+	q.paths.env.TimeVars = description.TimeVariables
 	for _, c := range description.Columns {
+		c.TimeVariables = description.TimeVariables
 		q.columns = append(q.columns, newQuery(c))
 	}
 	return q
@@ -103,7 +105,7 @@ func (q *query) find(e *kernel.Env, document json.Value, t types.Type) (d vector
 		d, err = value.Parse(t, strconv.FormatBool(exists), e.Values)
 		return d, true, err
 	}
-	items, err := q.paths.path.Query(&q.paths.env, document)
+	items, timeType, err := q.paths.path.QueryTyped(&q.paths.env, document)
 	if err != nil || len(items) == 0 {
 		return d, false, err
 	}
@@ -113,6 +115,12 @@ func (q *query) find(e *kernel.Env, document json.Value, t types.Type) (d vector
 		err = sqlerr.New(moreThanOneSQLJSONItem, "%s must return single scalar item", q.subject("JSON_VALUE"))
 	case q.Op == function.JSONValueOp && !item.IsScalar():
 		err = sqlerr.New(sqlJSONScalarRequired, "%s must return single scalar item", q.subject("JSON_VALUE"))
+	case q.Op == function.JSONValueOp && timeType != types.Invalid && t.ID != types.JSON && t.ID != types.JSONB:
+		// The result is read from the time's SQL text, which is in the session's time zone.
+		if d, err = value.Parse(types.Of(timeType), string(item.Bytes()), e.Values); err == nil {
+			d, err = value.Parse(t, value.Text(types.Of(timeType), d, e.Values), e.Values)
+		}
+		return d, true, err
 	case q.WrapsFrom > 0 && len(items) >= q.WrapsFrom:
 		b := json.Builder{Progress: e.Values.Progress}
 		b.BeginArray()
@@ -143,7 +151,7 @@ func (q *query) convert(e *kernel.Env, item json.Value, t types.Type) (vector.Da
 		return value.Parse(t, string(item.Bytes()), e.Values)
 	case t.ID == types.JSONB:
 		return bytesDatum(item), nil
-	case !isValue && (t.ID.IsArray() || t.ID == types.Record || kind == json.Null && !isJSON):
+	case !isValue && (t.ID.IsArray() || t.ID == types.Record || kind == json.Null && !isJSON && !t.IsString()):
 		q.populator.reset(e)
 		return q.populator.value(t, jsonbNode(item), "")
 	}

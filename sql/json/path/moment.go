@@ -2,8 +2,11 @@ package path
 
 import (
 	"cmp"
+	"math"
+	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/json"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -18,6 +21,14 @@ const (
 	stamp
 	stampTZ
 )
+
+// momentTypes has the SQL type of each momentKind.
+var momentTypes = []types.ID{types.Date, types.Time, types.Timetz, types.Timestamp, types.Timestamptz}
+
+// infinities has the values of moment.local for the infinite times, which only a variable can have.
+var infinities = map[string]int64{"infinity": math.MaxInt64, "-infinity": math.MinInt64}
+
+func (m *moment) isInfinite() bool { return m.local == math.MaxInt64 || m.local == math.MinInt64 }
 
 // String returns what type() does.
 func (k momentKind) String() string {
@@ -45,6 +56,12 @@ func (m *moment) utc() int64 { return m.local - m.east*1e6 }
 
 // appendText writes m as JsonEncodeDateTime does.
 func (m *moment) appendText(dst []byte) []byte {
+	if m.isInfinite() {
+		if m.local < 0 {
+			dst = append(dst, '-')
+		}
+		return append(dst, "infinity"...)
+	}
 	t := epoch.Add(time.Duration(m.local%86400e6)*time.Microsecond).AddDate(0, 0, int(m.local/86400e6))
 	switch m.kind {
 	case date:
@@ -82,7 +99,7 @@ func (r *run) compareMoments(a, b *moment) (c int, comparable bool) {
 	switch {
 	case day(a.kind) != day(b.kind):
 		return 0, false
-	case !zoned(a.kind) && !zoned(b.kind):
+	case !zoned(a.kind) && !zoned(b.kind), a.isInfinite(), b.isInfinite():
 		return cmp.Compare(a.local, b.local), true
 	}
 	var at [2]int64
@@ -152,11 +169,36 @@ func (r *run) datetime(x *Item, it item, found *list) outcome {
 		}
 		return r.next(x, item{time: m}, found)
 	}
-	for _, f := range formats {
-		if m, err := parseMoment(string(it.Bytes()), f); err == nil {
-			return r.next(x, item{time: m}, found)
-		}
+	if m := isoMoment(string(it.Bytes())); m != nil {
+		return r.next(x, item{time: m}, found)
 	}
 	return r.failWith(sqlerr.New(badDatetime, `datetime format is not recognized: "%s"`, it.Bytes()).
 		WithHint("Use a datetime template argument to specify the input data format."))
+}
+
+// isoMoment reads a text in one of the formats, or returns nil.
+func isoMoment(text string) *moment {
+	for _, f := range formats {
+		if m, err := parseMoment(text, f); err == nil {
+			return m
+		}
+	}
+	return nil
+}
+
+// fromVariable continues the walk with the value of a variable.
+func (r *run) fromVariable(x *Item, v json.Value, found *list) outcome {
+	kind := slices.Index(momentTypes, r.TimeVars[x.Text])
+	// Earlier releases passed every time as a string, so their users had to write $t.datetime().
+	if kind < 0 || v.Kind() != json.String || x.Next != nil && x.Next.Kind == Datetime {
+		return r.literal(x, v, found)
+	}
+	m := isoMoment(string(v.Bytes()))
+	if local, isInfinite := infinities[string(v.Bytes())]; isInfinite {
+		m = &moment{kind: momentKind(kind), local: local}
+	}
+	if m == nil {
+		return r.raise(sqlerr.NotSupported("the time \"%s\" as a jsonpath variable", v.Bytes()))
+	}
+	return r.next(x, item{time: m}, found)
 }

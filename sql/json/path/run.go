@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/decimal"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/json"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -15,6 +16,8 @@ import (
 type Env struct {
 	// Vars is the object of the variables; nil for none, which are null then.
 	Vars json.Value
+	// TimeVars has the types of those variables whose strings stand for dates or times.
+	TimeVars map[string]types.ID
 	// Silent suppresses the errors that come of the data.
 	Silent bool
 	// Match reports whether like_regex finds pattern in s. Errors: 2201B, 0A000.
@@ -120,38 +123,45 @@ func (p *Path) Exists(env *Env, v json.Value) (found, known bool, err error) {
 	if err != nil {
 		return false, false, err
 	}
-	var out outcome
 	if p.Strict {
 		// All items are asked for, since one of them may be an error.
 		var all list
-		if out = r.item(p.Expr, r.current, &all); out == ok && len(all) == 0 {
-			out = empty
-		}
-	} else {
-		out = r.item(p.Expr, r.current, nil)
+		known = r.item(p.Expr, r.current, &all) != failed
+		return known && len(all) > 0, known, r.err
 	}
+	out := r.item(p.Expr, r.current, nil)
 	return out == ok, out != failed, r.err
 }
 
 // Query returns the items that p gives of v; with Silent those before an error.
 func (p *Path) Query(env *Env, v json.Value) ([]json.Value, error) {
+	values, _, err := p.QueryTyped(env, v)
+	return values, err
+}
+
+// QueryTyped is Query, but also returns the SQL type of the first item if that is a date or a time.
+// Otherwise the type is types.Invalid.
+func (p *Path) QueryTyped(env *Env, v json.Value) (_ []json.Value, timeType types.ID, _ error) {
 	r, err := p.start(env, v)
 	if err != nil {
-		return nil, err
+		return nil, timeType, err
 	}
 	var all list
 	r.item(p.Expr, r.current, &all)
 	if r.err != nil {
-		return nil, r.err
+		return nil, timeType, r.err
 	}
 	values := make([]json.Value, len(all))
 	for i, it := range all {
 		if err := r.step(); err != nil {
-			return nil, err
+			return nil, timeType, err
 		}
 		values[i] = it.plain()
 	}
-	return values, nil
+	if len(all) > 0 && all[0].time != nil {
+		timeType = momentTypes[all[0].time.kind]
+	}
+	return values, timeType, nil
 }
 
 // Match returns the truth value that p gives of v; null says that it is null, or
@@ -329,7 +339,7 @@ func (r *run) target(x *Item, it item, found *list, unwrap bool) outcome {
 		base, id := r.base, r.baseID
 		v, out := r.variable(x)
 		if out == ok {
-			out = r.literal(x, v, found)
+			out = r.fromVariable(x, v, found)
 		}
 		r.base, r.baseID = base, id
 		return out
