@@ -72,6 +72,9 @@ func (p *Parts) lastRows(from, to []byte, rows int) ([]byte, error) {
 		if !isVisible {
 			continue
 		}
+		if err := p.part.locate(); err != nil {
+			return from, err
+		}
 		first, end, err := p.part.Within(from, to)
 		if first >= end || err != nil {
 			return from, err

@@ -642,6 +642,14 @@ func (p *Parts) Next(again bool) (*Part, error) {
 	if again {
 		return &p.part, nil
 	}
+	return p.next(true)
+}
+
+// NextRange is Next for a caller that needs only the part's range of keys, its size and its timestamp.
+// It does not search a segment for the rows.
+func (p *Parts) NextRange() (*Part, error) { return p.next(false) }
+
+func (p *Parts) next(withRows bool) (*Part, error) {
 	for ; p.valid; p.valid = p.it.Next() {
 		ok, err := p.load(true)
 		if err != nil {
@@ -650,10 +658,12 @@ func (p *Parts) Next(again bool) (*Part, error) {
 		if ok && p.after != nil {
 			ok, p.after = bytes.Compare(p.part.last(), p.after) >= 0, nil
 		}
-		if ok {
+		if ok && withRows {
 			if err := p.part.locate(); err != nil {
 				return nil, err
 			}
+		}
+		if ok {
 			p.valid = p.it.Next()
 			return &p.part, nil
 		}

@@ -153,7 +153,7 @@ func (s *segments) rowsBetween(r *sealedRows, first, last uint64) ([]numbered, e
 	if !x.isComplete {
 		least, span := first, last-first
 		if x.passes++; x.passes > passesBeforeSort {
-			least, span = 0, 1<<64-1
+			least, span, x.rows = 0, 1<<64-1, slices.Grow(x.rows[:0], r.shardRows)
 		}
 		if err := s.collectIDs(r, least, span); err != nil {
 			return nil, err

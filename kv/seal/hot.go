@@ -148,7 +148,7 @@ func (r *hotRange) findParts(p *packer) (err error) {
 	defer func() { err = errors.Join(err, parts.Close()) }()
 	parts.Seek(r.fence.Bound(r.from), r.fence.Bound(r.to))
 	for anchored := r.anchor == 0; ; anchored = true {
-		part, err := parts.Next(false)
+		part, err := parts.NextRange()
 		if err != nil {
 			return err
 		}
@@ -158,8 +158,7 @@ func (r *hotRange) findParts(p *packer) (err error) {
 			}
 			return nil
 		}
-		ids := part.IDs()
-		span := partSpan{first: uint64(ids[0]), last: uint64(ids[len(ids)-1]), rows: len(ids)}
+		span := partSpan{first: binary.BigEndian.Uint64(part.Locator[keys.RowOffset:]), last: binary.BigEndian.Uint64(part.LastKey()), rows: part.Rows()}
 		switch {
 		case !anchored || part.Sealed():
 			r.anchor, r.from, r.parts = span.last, span.last+1, nil

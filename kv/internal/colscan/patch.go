@@ -3,7 +3,6 @@ package colscan
 import (
 	"encoding/binary"
 	"errors"
-	"math/bits"
 	"slices"
 	"sync/atomic"
 	"weak"
@@ -22,8 +21,8 @@ const (
 	// keyedPatchShare: a shard with a primary key is read from its parts if it has more versions than
 	// this fraction of its rows. Each version costs a search, and a full shard has millions of stubs.
 	keyedPatchShare = 4
-	// idFilterBits is the size of patch.filter for each ID, and maxIDFilterBits its greatest size.
-	idFilterBits, maxIDFilterBits = 64, 1 << 23
+	// idFilterBits is the length of the hashes in an idFilter.
+	idFilterBits = 16
 )
 
 // patch has the changes of one released shard, as a scan sees them. Scans may share it.
@@ -47,7 +46,6 @@ type patch struct {
 	hidden     []atomic.Pointer[[]uint16]
 	firstGroup int
 	ids        []uint64 // of the hidden rows, ascending
-	filter     []uint64 // has the bit filterBit of each ID
 	keys       int      // how many were given to hide
 }
 
@@ -177,23 +175,12 @@ func (p *patch) index() {
 		}
 	}
 	slices.Sort(p.ids)
-	p.filter = make([]uint64, min(len(p.ids)*idFilterBits, maxIDFilterBits)/64)
-	for _, id := range p.ids {
-		bit := filterBit(id, len(p.filter))
-		p.filter[bit/64] |= 1 << (bit % 64)
-	}
-}
-
-// filterBit hashes an ID to one of the bits of so many words.
-func filterBit(id uint64, words int) uint64 {
-	bit, _ := bits.Mul64(id*0x9e3779b97f4a7c15, uint64(words)*64)
-	return bit
 }
 
 // size returns about how many bytes the patch takes once all its hidden rows are known.
 func (p *patch) size() int64 {
 	const patchBytes, vectorBytes = 384, 320
-	n := int64(patchBytes + 8*(cap(p.ids)+len(p.filter)) + 4*p.keys + 32*len(p.hidden))
+	n := int64(patchBytes + 8*cap(p.ids) + 4*p.keys + 32*len(p.hidden))
 	for _, v := range p.added {
 		n += vectorBytes + v.Memory()
 	}
@@ -230,26 +217,59 @@ func (w *window) hiddenIn(from, to int) (_ []uint16, err error) {
 		read.header, read.group = e.header, w.group
 	}
 	first, end := max(e.shard.row-w.start, 0), min(e.shard.end(e.header)-w.start, len(read.ids))
-	rows := p.rowsWithIDs(read.ids[first:end], first)
+	if w.source.filter == nil {
+		w.source.filter = new(idFilter)
+	}
+	w.source.filter.set(p.ids)
+	rows := w.source.filter.find(read.ids[first:end], first)
 	slot.Store(&rows) // a concurrent scan can only store the same
 	return between(rows, from, to), nil
 }
 
-// rowsWithIDs returns the numbers of the hidden rows, given the IDs of the rows from first on.
-func (p *patch) rowsWithIDs(ids []int64, first int) (rows []uint16) {
-	filter, least, span := p.filter, p.ids[0], p.ids[len(p.ids)-1]-p.ids[0]
-	for i, id := range ids {
-		if uint64(id)-least > span {
-			continue
-		}
-		if bit := filterBit(uint64(id), len(filter)); filter[bit/64]&(1<<(bit%64)) == 0 {
-			continue
-		}
-		if _, found := slices.BinarySearch(p.ids, uint64(id)); found {
+// idFilter finds a few row IDs among many.
+type idFilter struct {
+	ids    []uint64 // ascending
+	hashes [1 << idFilterBits]bool
+}
+
+func hashID(id uint64) uint64 { return id * 0x9e3779b97f4a7c15 >> (64 - idFilterBits) }
+
+// set makes f look for some IDs, which must not change.
+func (f *idFilter) set(ids []uint64) {
+	if len(f.ids) > 0 && len(ids) > 0 && &f.ids[0] == &ids[0] {
+		return
+	}
+	for _, id := range f.ids {
+		f.hashes[hashID(id)] = false
+	}
+	for _, id := range ids {
+		f.hashes[hashID(id)] = true
+	}
+	f.ids = ids
+}
+
+// find returns the numbers of the rows that have one of the IDs, given the IDs of the rows from first on.
+func (f *idFilter) find(ids []int64, first int) (rows []uint16) {
+	for i := f.skip(ids); i < len(ids); i += 1 + f.skip(ids[i+1:]) {
+		if _, found := slices.BinarySearch(f.ids, uint64(ids[i])); found {
 			rows = append(rows, uint16(first+i))
 		}
 	}
 	return rows
+}
+
+// skip returns how many IDs precede the first that may be wanted. As a function of its own, the loop
+// keeps all its variables in registers.
+//
+//go:noinline
+func (f *idFilter) skip(ids []int64) int {
+	hashes := &f.hashes
+	for i, id := range ids {
+		if hashes[hashID(uint64(id))] {
+			return i
+		}
+	}
+	return len(ids)
 }
 
 // patch returns the cached patch of a shard, or nil.

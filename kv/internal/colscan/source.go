@@ -111,6 +111,7 @@ type Source struct {
 	patches map[int]*patch // by the numbers of their shards in the segment
 	own     *mvcc.Overlay  // the transaction's writes in the unit
 	rowIDs  groupIDs
+	filter  *idFilter // nil until it is used
 
 	// recent has the segment of the block that was looked up last in each group, because overflow shards
 	// make a scan go back and forth between groups. spans holds span segments for the same reason.
@@ -216,8 +217,11 @@ func (c *Source) Close() error {
 			pickers.Put(c.picker)
 		}
 	}
+	if c.filter != nil {
+		c.filter.set(nil)
+	}
 	runs, codes, ids := runSeeker{spans: c.runs.spans, rows: c.runs.rows}, c.all.Codes[:0], c.rowIDs.ids
-	*c = Source{slots: c.slots[:0], order: c.order[:0], near: c.near, rows: c.rows, last: c.last, places: c.places}
+	*c = Source{slots: c.slots[:0], order: c.order[:0], near: c.near, rows: c.rows, last: c.last, places: c.places, filter: c.filter}
 	c.runs, c.all.Codes, c.rowIDs.ids = runs, codes, ids
 	closedSources.Put(c)
 	return err
