@@ -170,12 +170,13 @@ const (
 
 // worthSeeks reports whether a scan through an index can afford to begin. Each seek takes time even if
 // it finds no entry, which dominates where shards have a row or two.
-func (sn *Snapshot) worthSeeks(sc *Scan, found *seeks, shards []schema.Shard) bool {
+func (sn *Snapshot) worthSeeks(sc *Scan, found *seeks, set *ShardSet) bool {
 	count := int64(len(found.all))
 	// The counts lack the transaction's own rows, of which there may be many.
 	if found.areTooMany || count <= fewSeeks || len(sc.own) > 0 {
 		return !found.areTooMany
 	}
+	shards := set.all()
 	cost, rows := count*sn.Env.LookupRows, sn.rowsIn(shards)
 	return cost <= rows && (cost*segmentShare <= rows || !isOnColumns(sc.index.index.Index) || !sn.readsSlicesFromSegments(sc, shards))
 }
@@ -212,9 +213,9 @@ const (
 // worthEntries tells whether reading the entries in the units of a scan, and the rows that they name, costs
 // less than reading all rows of its shards: a join or a list may ask for nearly all. It stops counting when the
 // entries are estimated to be more than most.
-func (sn *Snapshot) worthEntries(sc *Scan, shards []schema.Shard, most int64) (outcome verdict, err error) {
+func (sn *Snapshot) worthEntries(sc *Scan, set *ShardSet, most int64) (outcome verdict, err error) {
 	if sc.index.index.Inverted {
-		return sn.worthTerms(sc, shards, most)
+		return sn.worthTerms(sc, set.all(), most)
 	}
 	x, units, cost := sc.index.index, int64(len(sc.units)), 2*sn.Env.LookupRows // of an entry and its row
 	if sc.index.cover != nil {
@@ -236,6 +237,7 @@ func (sn *Snapshot) worthEntries(sc *Scan, shards []schema.Shard, most int64) (o
 	maySpeedUp := sc.index.cover == nil && isOnColumns(x.Index)
 	look := func() {
 		if all := entries * units / samples; all >= sampledEntries {
+			shards := set.all()
 			if rows < 0 {
 				rows = sn.rowsIn(shards)
 			}

@@ -117,7 +117,7 @@ func (f *entryFilter) search(s *mvcc.Scanner, backward bool) (key, value []byte,
 		}
 		f.skipped++
 		if left--; left == 0 {
-			if ctx := f.scan.index.ctx; ctx.Err() != nil {
+			if ctx := f.scan.ctx; ctx.Err() != nil {
 				return nil, nil, false, context.Cause(ctx)
 			}
 			if stride = min(2*stride, longestStride); failed != nil && !backward && f.seekPast(s, key, failed, at) {

@@ -2,6 +2,7 @@ package localscan
 
 import (
 	"bytes"
+	"context"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/internal/writebuf"
@@ -125,6 +126,9 @@ func (m *merge) batchSize() int {
 func (m *merge) read(s *stream) error {
 	s.arena, s.ends, s.at, s.leaps = s.arena[:0], s.ends[:0], 0, 0
 	for len(s.ends) == 0 && s.from != nil && bytes.Compare(s.from, s.to) < 0 {
+		if err := context.Cause(m.scan.ctx); err != nil {
+			return err
+		}
 		if err := m.readBatch(s); err != nil {
 			return err
 		}

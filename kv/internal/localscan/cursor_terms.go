@@ -134,7 +134,7 @@ func (t *termReader) intersect(terms []vector.Datum, after, limit []byte) error 
 	if err != nil {
 		return err
 	}
-	ctx, lead := t.scan.index.ctx, &cursors[0]
+	ctx, lead := t.scan.ctx, &cursors[0]
 	for found := 0; found < termWindow && lead.row != nil && (limit == nil || bytes.Compare(lead.row, limit) < 0); {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)

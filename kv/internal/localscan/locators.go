@@ -1,6 +1,7 @@
 package localscan
 
 import (
+	"context"
 	"errors"
 
 	"github.com/dejaq/fasti/kv/internal/indexkey"
@@ -30,6 +31,9 @@ func (s *Scan) OpenLocators() (*LocatorReader, error) {
 // identify the row's group, in the sense of Order.Groups. The slices are valid during the call.
 func (r *LocatorReader) Each(f func(locator, sortKey []byte, groupLen int) error) error {
 	for units := r.nextUnits(); units != nil; units = r.nextUnits() {
+		if err := context.Cause(r.scan.ctx); err != nil {
+			return err
+		}
 		if err := r.eachIn(units, f); err != nil {
 			return r.origin.Explain(err)
 		}

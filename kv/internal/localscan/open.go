@@ -30,7 +30,7 @@ func (sn *Snapshot) OpenUnits(ctx context.Context, spec *read.Spec) (*Scan, erro
 	if err != nil {
 		return nil, err
 	}
-	sc := sn.newScan(spec, codec)
+	sc := sn.newScan(ctx, spec, codec)
 	mark, indexed, movesBegun := sn.Env.Data.Mark(), false, sn.Env.Host.MovesBegun()
 	sc.moves = sn.Env.Host.Moves(spec.Table.Storage())
 	if spec.Index != 0 {
@@ -78,7 +78,7 @@ func (sn *Snapshot) openKey(ctx context.Context, spec *read.Spec) (read.Scan, er
 			return nil, err
 		}
 		if codec.Packs() && codec.PacksIn(sh.ID) { // only a scanner can take a row out of a part
-			sc := sn.newScan(spec, codec)
+			sc := sn.newScan(ctx, spec, codec)
 			sc.own = own
 			sc.cutRows(shards)
 			if err := sn.takeSnapshot(ctx, sc, mark); err != nil {
@@ -97,9 +97,9 @@ func (sn *Snapshot) openKey(ctx context.Context, spec *read.Spec) (read.Scan, er
 	return sn.NewRowScan(spec, codec, locator, value), nil
 }
 
-func (sn *Snapshot) newScan(spec *read.Spec, codec *mvcc.Codec) *Scan {
+func (sn *Snapshot) newScan(ctx context.Context, spec *read.Spec, codec *mvcc.Codec) *Scan {
 	return &Scan{
-		env: sn.Env, spec: *spec, codec: codec, at: sn.At, view: sn.View, known: sn.View.ShardCount(spec.Table.Storage()),
+		ctx: ctx, env: sn.Env, spec: *spec, codec: codec, at: sn.At, view: sn.View, known: sn.View.ShardCount(spec.Table.Storage()),
 		singleSlices: sn.Scope != nil && sn.Scope.SingleSlices,
 	}
 }
@@ -119,6 +119,12 @@ func (sn *Snapshot) useRows(ctx context.Context, sc *Scan) (err error) {
 		}
 		s.KeyRanges = nil
 	}
+	if s.Order.By == read.SliceOrder && (len(s.Key) == 0 || len(s.Key) < len(s.Table.Key)) {
+		if set, ok := sn.unlistedSet(s); ok {
+			sc.cutInSliceOrder(set)
+			return sn.readFrom(ctx, sc, set.Sample)
+		}
+	}
 	shards, err := sn.keep(ctx, sc)
 	if err != nil {
 		return err
@@ -127,6 +133,10 @@ func (sn *Snapshot) useRows(ctx context.Context, sc *Scan) (err error) {
 		return err
 	}
 	shards = sc.keepInstants(sc.pruneOverflow(shards))
+	if s.Order.By == read.SliceOrder {
+		sc.cutInSliceOrder(listedSet(shards))
+		return nil
+	}
 	if s.Order.By == read.KeyOrder || s.HasKeys() {
 		return sn.cutKeys(sc, shards)
 	}

@@ -228,7 +228,7 @@ func (sn *Snapshot) FollowStub(stub []byte) (sh schema.Shard, ok bool, err error
 // IndexShards returns the index that a scan's Spec names, the shards with its rows, and those with
 // its entries. The index is nil if it cannot be used at the statement's timestamp, or if there are
 // too many ranges to seek.
-func (sn *Snapshot) IndexShards(s *read.Spec) (x *indexkey.Index, rows, homes []schema.Shard, err error) {
+func (sn *Snapshot) IndexShards(s *read.Spec) (x *indexkey.Index, rows, homes ShardSet, err error) {
 	tbl := s.Table
 	sp := layout.Of(tbl)
 	all := indexkey.Of(&sp)
@@ -238,34 +238,51 @@ func (sn *Snapshot) IndexShards(s *read.Spec) (x *indexkey.Index, rows, homes []
 		if ordered {
 			err = txnerr.ErrIndexNewer
 		}
-		return nil, nil, nil, err
+		return nil, rows, homes, err
 	}
 	x = &all[i]
 	if sn.Env.Dropped(x.ID) { // the plan is older than the end of the index
-		return nil, nil, nil, txnerr.ErrTableGone
+		return nil, rows, homes, txnerr.ErrTableGone
 	}
 	// A fragment's plan still names an index that the coordinator has decided against. The site then
 	// has been given the groups of the rows, which need not have the entries of those rows.
 	if sn.Scope != nil && sn.Scope.Index != x.ID && x.Placement != indexkey.WithRow {
-		return nil, nil, nil, nil
+		return nil, rows, homes, nil
 	}
-	rows = sn.PrefixShards(s)
-	if x.Placement != indexkey.Hashed {
-		rows = keepPartitions(rows, x, s.Ranges, &sp)
+	isUnlisted := false
+	if x.Placement == indexkey.Hashed || x.Placement == indexkey.WithRow && ordered && tbl.Partitions == 1 {
+		rows, isUnlisted = sn.unlistedSet(s)
 	}
-	if len(s.Ranges)*len(rows) > maxSeekTests && !ordered && !sn.sendsLocators() {
-		return nil, nil, nil, nil
+	if !isUnlisted {
+		if rows = listedSet(sn.PrefixShards(s)); x.Placement != indexkey.Hashed {
+			rows = listedSet(keepPartitions(rows.all(), x, s.Ranges, &sp))
+		}
 	}
 	switch x.Placement {
 	case indexkey.WithRow:
 		homes = rows
 	case indexkey.InRowPlace:
-		homes = slices.DeleteFunc(slices.Clone(rows), func(s schema.Shard) bool { return s.ID.Sequence > 0 })
+		homes = listedSet(slices.DeleteFunc(slices.Clone(rows.all()), func(s schema.Shard) bool { return s.ID.Sequence > 0 }))
 	case indexkey.Hashed:
-		homes = slices.DeleteFunc(sn.only(sn.View.AllShards(tbl.Storage())), func(s schema.Shard) bool { return !s.ID.Index() || !s.State.Live() })
-		homes = keepPartitions(homes, x, s.Ranges, &sp)
+		homes = listedSet(keepPartitions(sn.hashedShards(x, &sp), x, s.Ranges, &sp))
+	}
+	if len(s.Ranges)*homes.Count > maxSeekTests && !ordered && !sn.sendsLocators() {
+		return nil, ShardSet{}, ShardSet{}, nil
 	}
 	return x, rows, homes, nil
+}
+
+// hashedShards returns the uniqueness shards that can have entries of a hashed index.
+func (sn *Snapshot) hashedShards(x *indexkey.Index, sp *layout.Layout) (shards []schema.Shard) {
+	if t := sp.Table; t.Sliced() && !slices.Contains(x.Columns(), t.Time) { // all are in one slice
+		start := x.Place(sp, layout.Place{}, nil).Start
+		for p := range uint16(layout.KeyPartitions) {
+			shards = append(shards, sn.View.Slice(t.Storage(), start, schema.IndexPartition+p)...)
+		}
+	} else {
+		shards = sn.View.AllShards(t.Storage())
+	}
+	return slices.DeleteFunc(sn.only(shards), func(s schema.Shard) bool { return !s.ID.Index() || !s.State.Live() })
 }
 
 // keepPartitions removes the shards to which none of the ranges of an index hash. It reuses the slice.

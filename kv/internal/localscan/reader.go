@@ -1,6 +1,7 @@
 package localscan
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/dejaq/fasti/kv/read"
@@ -98,6 +99,9 @@ func (r *Reader) Next() (read.Morsel, error) {
 		units := r.nextUnits()
 		if units == nil {
 			return nil, nil
+		}
+		if err := context.Cause(r.scan.ctx); err != nil {
+			return nil, err
 		}
 		if err := r.source.Seek(units); err != nil {
 			return nil, r.origin.Explain(err)

@@ -1,6 +1,7 @@
 package localscan
 
 import (
+	"context"
 	"slices"
 	"testing"
 
@@ -47,7 +48,7 @@ func numbers(t *testing.T, r *Reader, limit int) (all []uint64) {
 }
 
 func threeUnits(by read.OrderBy, windows ...int) *Scan {
-	return &Scan{env: &Env{}, spec: read.Spec{Order: read.Order{By: by}}, units: slices.Repeat([]read.Unit{{Count: 1}}, 3), windows: windows}
+	return &Scan{ctx: context.Background(), env: &Env{}, spec: read.Spec{Order: read.Order{By: by}}, units: slices.Repeat([]read.Unit{{Count: 1}}, 3), windows: windows}
 }
 
 func TestReadersShareUnits(t *testing.T) {

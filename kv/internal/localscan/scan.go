@@ -1,6 +1,7 @@
 package localscan
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,6 +19,8 @@ import (
 // Scan is a read.Scan that is divided into units. A Reader takes a task at a time: all units of a
 // scan window if the scan has an order, and otherwise one unit.
 type Scan struct {
+	// ctx is the statement's. A scan can pass thousands of shards without returning a row to its caller.
+	ctx   context.Context
 	env   *Env
 	spec  read.Spec
 	codec *mvcc.Codec

@@ -2,6 +2,7 @@ package localscan
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"math"
@@ -12,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -199,20 +201,33 @@ func (s *Scan) summarizeShards() {
 		return
 	}
 	builders := map[*schema.Index]*summaryBuilder{}
+	left := keysAfterCancel
+	spend := func(keys int) error {
+		if s.ctx.Err() != nil {
+			left -= keys
+		}
+		if left < 0 {
+			return s.ctx.Err()
+		}
+		return nil
+	}
 	for _, r := range s.unsummarized {
+		if spend(seekRows) != nil {
+			break
+		}
 		if builders[r.index] == nil {
 			builders[r.index] = newSummaryBuilder(s.spec.Table, r.index)
 		}
-		err := s.addKeys(rows, builders[r.index], &r)
+		err := s.addKeys(rows, builders[r.index], &r, spend)
 		if m := builders[r.index].finish(); err == nil {
-			s.env.Summaries.store(summaryKeyOf(s.spec.Table, r.index), r.shard.ID, r.commit, m)
+			s.env.Summaries.store(summaryKeyOf(s.spec.Table, r.index), segment.Block(s.spec.Table, r.shard.ID.Start), r.shard.ID, r.commit, m)
 		}
 	}
 	_ = rows.Close()
 }
 
-// addKeys gives b all keys of a shard.
-func (s *Scan) addKeys(rows *mvcc.Scanner, b *summaryBuilder, r *summaryRequest) error {
+// addKeys gives b all keys of a shard, unless spend fails.
+func (s *Scan) addKeys(rows *mvcc.Scanner, b *summaryBuilder, r *summaryRequest, spend func(keys int) error) error {
 	whole, _ := encodeRange(s.spec.Table, r.index, &read.IndexRange{})
 	all := seeks{ranges: []keyRange{whole}, shards: []schema.Shard{r.shard}, summaries: []*summary{nil}}
 	u := all.unit(seek{})
@@ -231,7 +246,7 @@ func (s *Scan) addKeys(rows *mvcc.Scanner, b *summaryBuilder, r *summaryRequest)
 		if len(key) < u.Skip {
 			return errors.New("txn: a key lacks its columns")
 		}
-		if err := b.add(key[u.Skip:]); err != nil {
+		if err := cmp.Or(b.add(key[u.Skip:]), spend(1)); err != nil {
 			return err
 		}
 	}

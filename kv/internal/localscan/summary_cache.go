@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -26,6 +27,11 @@ const (
 	quietTime schema.Timestamp = 250 << schema.LogicalBits
 	// maxSummarizedRows ends the summaries that one scan makes, which bounds its delay.
 	maxSummarizedRows = 1 << 19
+	// keysAfterCancel ends them sooner once the scan's context is cancelled, within a few milliseconds. It
+	// is not 0, because a statement also cancels the scans of which it has enough rows.
+	keysAfterCancel = 1 << 14
+	// seekRows is how many keys are read in the time of the seek to the first.
+	seekRows = 32
 	// unusedSummaries is the time after which the summaries of a key make room for others.
 	unusedSummaries = time.Minute
 	// slotBytes is the size of a summarySlot.
@@ -54,8 +60,10 @@ func summaryKeyOf(t *schema.Table, x *schema.Index) summaryKey {
 type keySummaries struct {
 	usedAt time.Time // guarded by Summaries.mu
 
-	mu        sync.Mutex
-	slots     []summarySlot // in the order of their shards
+	mu sync.Mutex
+	// slots has a list for each segment.Block, in the order of the shards. One list for all would make a
+	// backward scan move every slot for each that it adds.
+	slots     map[int64][]summarySlot
 	bytes     int64
 	isEvicted bool
 }
@@ -89,7 +97,7 @@ func (c *Summaries) of(key summaryKey) *keySummaries {
 	defer c.mu.Unlock()
 	k := c.keys[key]
 	if k == nil {
-		k = new(keySummaries)
+		k = &keySummaries{slots: map[int64][]summarySlot{}}
 		c.keys[key] = k
 	}
 	k.usedAt = now
@@ -129,28 +137,29 @@ func (c *Summaries) clear(k *keySummaries, slot *summarySlot) {
 	slot.summary, slot.credit = nil, 0
 }
 
-// find returns the position of a shard's slot, or where it belongs. The slot is usually at the hint.
-func (k *keySummaries) find(id schema.ShardID, hint int) (at int, found bool) {
-	if hint < len(k.slots) && k.slots[hint].shard == id {
+// findSlot returns the position of a shard's slot, or where it belongs. The slot is usually at the hint.
+func findSlot(slots []summarySlot, id schema.ShardID, hint int) (at int, found bool) {
+	if hint < len(slots) && slots[hint].shard == id {
 		return hint, true
 	}
-	return slices.BinarySearchFunc(k.slots, id, func(s summarySlot, id schema.ShardID) int { return s.shard.Compare(id) })
+	return slices.BinarySearchFunc(slots, id, func(s summarySlot, id schema.ShardID) int { return s.shard.Compare(id) })
 }
 
 // store keeps the summary of a shard at a commit, if that is still its newest and there is memory.
-func (c *Summaries) store(key summaryKey, id schema.ShardID, commit schema.Timestamp, m *summary) {
+func (c *Summaries) store(key summaryKey, block int64, id schema.ShardID, commit schema.Timestamp, m *summary) {
 	k := c.of(key)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	at, found := k.find(id, 0)
-	if !found || k.slots[at].commit != commit || k.slots[at].summary != nil || !c.resize(k, m.bytes(), c.maxBytes) {
+	slots := k.slots[block]
+	at, found := findSlot(slots, id, 0)
+	if !found || slots[at].commit != commit || slots[at].summary != nil || !c.resize(k, m.bytes(), c.maxBytes) {
 		return
 	}
 	// The bounds are small and do most of the work, so filters leave them a quarter of the memory.
 	if !c.resize(k, 8*int64(len(m.filter)), c.maxBytes/4*3) {
 		m.filter = nil
 	}
-	k.slots[at].summary, k.slots[at].outline = m, m.outline()
+	slots[at].summary, slots[at].outline = m, m.outline()
 }
 
 // summariesOf returns the valid summary of each shard, or nil for it. The result is nil if the scan uses
@@ -170,18 +179,24 @@ func (s *Scan) summariesOf(shards []schema.Shard, ranges []keyRange) []*summary 
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	next, wanted, empty := 0, outlineOfRanges(ranges), new(summary)
+	var block int64
+	var slots []summarySlot // of block
 	for i, commit := range commits {
 		if commit == 0 || commit+quietTime > s.at { // the shard is elsewhere, or is still changing
 			continue
 		}
-		at, found := k.find(shards[i].ID, next)
+		if b := segment.Block(s.spec.Table, shards[i].ID.Start); slots == nil || b != block {
+			block, slots, next = b, k.slots[b], 0
+		}
+		at, found := findSlot(slots, shards[i].ID, next)
 		if !found {
 			if !c.resize(k, slotBytes, c.maxBytes) {
 				continue
 			}
-			k.slots = slices.Insert(k.slots, at, summarySlot{shard: shards[i].ID})
+			slots = slices.Insert(slots, at, summarySlot{shard: shards[i].ID})
+			k.slots[block] = slots
 		}
-		slot := &k.slots[at]
+		slot := &slots[at]
 		next = at + 1
 		switch {
 		case slot.commit != commit:
@@ -210,7 +225,6 @@ func (s *Scan) requestSummary(sh *schema.Shard, x *schema.Index, slot *summarySl
 		return
 	}
 	if st, ok := g.Shard(sh.ID); ok && st.Rows <= slot.credit {
-		const seekRows = 32 // reading so many keys takes as long as the seek to the first
 		s.unsummarized = append(s.unsummarized, summaryRequest{*sh, x, slot.commit, before + seekRows + st.Rows})
 		slot.credit = -st.Rows - seekCredit // so that concurrent scans do not repeat the work
 	}

@@ -10,15 +10,10 @@ import (
 
 // This file divides the selected shards into the units of work that a scan's Readers take.
 
-// cutRows makes the units and windows of a scan without an index. The shards are in order.
+// cutRows makes the units of a scan without an index or an order. The shards are in order.
 func (s *Scan) cutRows(shards []schema.Shard) {
 	s.kept = len(shards)
-	if o, most := s.spec.Order, s.env.UnitShards; o.By == read.SliceOrder {
-		s.windows = []int{}
-		s.cutSlices(shards, o.Desc, o.NullsFirst, func(shards []schema.Shard) { s.addUnits(shards, most, most) })
-	} else {
-		s.cut(shards, most)
-	}
+	s.cut(shards, s.env.UnitShards)
 }
 
 // cut makes units of the shards, which are in order.

@@ -20,8 +20,7 @@ type indexScan struct {
 	cover []covered      // by column of the scan; nil when rows are needed
 	// work is the estimated cost of the scan, in rows of a plain scan. It is 0 if the entries were not counted.
 	work int64
-	// ctx and txn are those of the statement, for an entryFilter.
-	ctx context.Context
+	// txn is the statement's, for an entryFilter.
 	txn replica.TxnID
 }
 
@@ -64,15 +63,15 @@ func (sn *Snapshot) useIndex(ctx context.Context, sc *Scan, most int64) (verdict
 	}
 	tbl := sc.spec.Table
 	sp := layout.Of(tbl)
-	sc.kept = len(rows)
-	sc.index = &indexScan{index: x, ctx: ctx, txn: sn.Txn}
+	sc.kept = rows.Count
+	sc.index = &indexScan{index: x, txn: sn.Txn}
 	if !x.Inverted {
 		sc.index.cover = cover(tbl, x.Index, sc.spec.Columns)
 	}
-	if err := sn.readFrom(ctx, sc, rows); err != nil {
+	if err := sn.readFrom(ctx, sc, rows.Sample); err != nil {
 		return isNotWorth, err
 	}
-	if err := sn.readFrom(ctx, sc, homes); err != nil {
+	if err := sn.readFrom(ctx, sc, homes.Sample); err != nil {
 		return isNotWorth, err
 	}
 	if sc.own, err = sn.Owner.OwnWrites(ctx, tbl.Storage()); err != nil {
@@ -87,13 +86,13 @@ func (sn *Snapshot) useIndex(ctx context.Context, sc *Scan, most int64) (verdict
 		sc.cutOrderedIndex(ranges, homes)
 		return isWorth, nil
 	}
-	found := sc.findSeeks(ranges, homes, !sn.sendsLocators())
+	found := sc.findSeeks(ranges, homes.all(), !sn.sendsLocators())
 	outcome := isNotWorth
-	if sn.sendsLocators() || sn.worthSeeks(sc, &found, rows) {
+	if sn.sendsLocators() || sn.worthSeeks(sc, &found, &rows) {
 		sc.units, outcome = found.appendUnits(sc.units), isWorth
 	}
 	if outcome == isWorth && !sn.sendsLocators() {
-		outcome, err = sn.worthEntries(sc, rows, most)
+		outcome, err = sn.worthEntries(sc, &rows, most)
 	}
 	if outcome != isWorth || err != nil {
 		sc.index, sc.units = nil, nil
@@ -102,7 +101,7 @@ func (sn *Snapshot) useIndex(ctx context.Context, sc *Scan, most int64) (verdict
 }
 
 // cutOrderedIndex makes the windows of a scan in IndexOrder. The units of a window are merged.
-func (s *Scan) cutOrderedIndex(ranges []keyRange, homes []schema.Shard) {
+func (s *Scan) cutOrderedIndex(ranges []keyRange, homes ShardSet) {
 	x, o, t := s.index.index, s.spec.Order, s.spec.Table
 	lead := o.Skip // the first key in which rows differ
 	if all := s.spec.Ranges; len(all) > 0 {
@@ -121,9 +120,9 @@ func (s *Scan) cutOrderedIndex(ranges []keyRange, homes []schema.Shard) {
 		k := x.Fields[lead].Order
 		s.cutSlices(homes, k.Desc != o.Desc, k.NullsFirst != o.Desc, cut)
 	case o.Skip == 0:
-		s.cutRangeByRange(ranges, homes)
+		s.cutRangeByRange(ranges, homes.all())
 	default:
-		s.addWindow(func() { cut(homes) })
+		s.addWindow(func() { cut(homes.all()) })
 	}
 }
 

@@ -27,15 +27,6 @@ func (sn *Snapshot) cutKeys(sc *Scan, shards []schema.Shard) (err error) {
 		sc.cutRangeByRange(ranges, shards)
 		return nil
 	}
-	if s.Order.By == read.SliceOrder {
-		// The ranges only choose the shards here, because a window has to keep its rows together.
-		s.KeyRanges, sc.kept, sc.windows = nil, len(shards), []int{}
-		sc.cutSlices(shards, s.Order.Desc, s.Order.NullsFirst, func(shards []schema.Shard) {
-			found := sc.findSeeks(ranges, shards, true)
-			sc.addUnits(sc.shardsOf(&found, shards), sc.env.UnitShards, sc.env.UnitShards)
-		})
-		return nil
-	}
 	found := sc.findSeeks(ranges, shards, s.KeyRanges != nil)
 	worth, isShort := true, false
 	if s.KeyRanges != nil {

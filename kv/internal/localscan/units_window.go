@@ -26,54 +26,57 @@ func (s *Scan) maxWindow() int {
 	return int(min(max(windowRows*count/rows, windowSlices), windowRows))
 }
 
-// cutSlices has the shards, which are in order, cut into windows by their slices, as far as
+// cutSlices has a set of shards cut into windows by their slices, as far as
 // readers come: the first is one slice, since a reader may want no more than a few rows, and each is
 // twice as long as the one before. cut makes the units of one.
-func (s *Scan) cutSlices(shards []schema.Shard, desc, nullsFirst bool, cut func([]schema.Shard)) {
-	without := func(sh schema.Shard) bool { return sh.ID.Partition == schema.NullPartition }
-	var null []schema.Shard
-	if i := slices.IndexFunc(shards, without); i >= 0 { // they stand together
-		n := 1
-		for i+n < len(shards) && without(shards[i+n]) {
-			n++
-		}
-		null, shards = shards[i:i+n], slices.Concat(shards[:i], shards[i+n:])
-	}
+func (s *Scan) cutSlices(set ShardSet, desc, nullsFirst bool, cut func([]schema.Shard)) {
+	null, queue := set.bySlices(desc)
 	want, most := 1, s.maxWindow()
 	s.cutNext = func() bool {
-		from, to := 0, 0 // of shards
-		switch {
-		case nullsFirst && len(null) > 0 || len(shards) == 0:
+		var shards []schema.Shard
+		if !nullsFirst || len(null) == 0 {
+			shards = queue.take(want)
+		}
+		if len(shards) == 0 {
 			if len(null) == 0 {
 				return false
 			}
 			s.addWindow(func() { cut(null) })
 			null = nil
 			return true
-		case desc:
-			from, to = len(shards), len(shards)
-			for range want {
-				from = sliceFrom(shards[:from])
-			}
-		default:
-			for range want {
-				to += sliceTo(shards[to:])
-			}
 		}
 		before := len(s.units)
-		s.addWindow(func() { cut(shards[from:to]) })
+		s.addWindow(func() { cut(shards) })
 		if desc {
 			// A full shard usually has earlier times than the one that follows it. A reader that sees the
 			// latest rows first can skip more of the others.
 			slices.Reverse(s.units[before:])
 		}
-		if want = min(2*want, most); desc {
-			shards = shards[:from]
-		} else {
-			shards = shards[to:]
-		}
+		want = min(2*want, most)
 		return true
 	}
+}
+
+// cutInSliceOrder makes the windows of a scan in SliceOrder without an index.
+func (s *Scan) cutInSliceOrder(set ShardSet) {
+	var ranges []keyRange
+	hasKeys, o, most := s.spec.HasKeys(), s.spec.Order, s.env.UnitShards
+	if hasKeys {
+		// The ranges only choose the shards here, because a window has to keep its rows together.
+		ranges = primaryRanges(&s.spec)
+		s.spec.KeyRanges = nil
+	}
+	s.kept, s.windows = set.Count, []int{}
+	s.cutSlices(set, o.Desc, o.NullsFirst, func(shards []schema.Shard) {
+		if set.view != nil { // a list has been pruned already
+			shards = s.pruneOverflow(shards)
+		}
+		if hasKeys {
+			found := s.findSeeks(ranges, shards, true)
+			shards = s.shardsOf(&found, shards)
+		}
+		s.addUnits(shards, most, most)
+	})
 }
 
 // addWindow makes a window of the units that cut makes, if there are any.

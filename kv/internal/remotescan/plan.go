@@ -72,8 +72,8 @@ func (st *Statement) planScan(s *read.Spec) (p scanPlan, err error) {
 			return p, err
 		}
 		if x != nil {
-			p.point.Index, p.kept = x.ID, len(rows)
-			st.planIndexScan(&p, x, rows, homes)
+			p.point.Index, p.kept = x.ID, rows.Count
+			st.planIndexScan(&p, x, rows.Sample, homes.Sample)
 			return p, nil
 		}
 		p.spec.Index = 0
@@ -85,7 +85,7 @@ func (st *Statement) planScan(s *read.Spec) (p scanPlan, err error) {
 		p.byKey, p.divisible = true, false
 		return p, nil
 	}
-	if len(s.Key) == 0 {
+	if t := s.Table; len(s.Key) == 0 || t.Partitions == 1 && !slices.Contains(t.Key[:len(s.Key)], t.Time) {
 		// A large table has thousands of shards, and only the sites need to list them.
 		lo, hi, nulls := s.Times()
 		var groups []schema.GroupID
