@@ -60,12 +60,13 @@ type request struct {
 	answer
 	engine  *engine
 	reader  *store.Reader
+	now     time.Time
 	reserve func(bytes int) error
 }
 
 // Answer implements readapi.API.
 func (a *API) Answer(ctx context.Context, q readapi.Query) (readapi.Answer, error) {
-	r := &request{params: params{Values: q.Params}, engine: a.engineFor(q.MaxMemory), reader: q.Reader, reserve: q.Reserve}
+	r := &request{params: params{Values: q.Params}, engine: a.engineFor(q.MaxMemory), reader: q.Reader, now: time.Now(), reserve: q.Reserve}
 	timeout := min(r.duration("timeout", readapi.Timeout), readapi.Timeout)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -112,7 +113,7 @@ func (r *request) route(ctx context.Context, route string) error {
 }
 
 // prepare returns nil after it has set r.err.
-func (r *request) prepare(ctx context.Context, source storage.Queryable, isRange bool) (query promql.Query) {
+func (r *request) prepare(ctx context.Context, e *promql.Engine, source storage.Queryable, isRange bool) (query promql.Query) {
 	text := r.Get("query")
 	options := promql.NewPrometheusQueryOpts(false, r.duration("lookback_delta", 0), nil)
 	var err error
@@ -124,10 +125,10 @@ func (r *request) prepare(ctx context.Context, source storage.Queryable, isRange
 			r.fail("step", "the query exceeds the limit of %d points for each series; choose a longer step", maxSteps)
 		}
 		if r.checkLength("query", text) {
-			query, err = r.engine.NewRangeQuery(ctx, source, options, text, start, end, step)
+			query, err = e.NewRangeQuery(ctx, source, options, text, start, end, step)
 		}
-	} else if at := r.time("time", time.Now()); r.checkLength("query", text) {
-		query, err = r.engine.NewInstantQuery(ctx, source, options, text, at)
+	} else if at := r.time("time", r.now); r.checkLength("query", text) {
+		query, err = e.NewInstantQuery(ctx, source, options, text, at)
 	}
 	if err != nil {
 		r.fail("query", "%v", err)
@@ -136,14 +137,25 @@ func (r *request) prepare(ctx context.Context, source storage.Queryable, isRange
 	return query
 }
 
+// evaluate begins with the quick engine. Only the loaded series show whether a query needs the watchful
+// one, which then takes them over before anything has been computed.
 func (r *request) evaluate(ctx context.Context, isRange bool) error {
+	first := &labelMeter{}
+	err := r.evaluateWith(ctx, r.engine.quick, first, isRange)
+	if errors.Is(err, errLongSeries) {
+		return r.evaluateWith(ctx, r.engine.watchful, &labelMeter{isWatchful: true, loaded: first.loaded}, isRange)
+	}
+	return err
+}
+
+func (r *request) evaluateWith(ctx context.Context, e *promql.Engine, meter *labelMeter, isRange bool) error {
 	limit := r.limit()
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	meter := &labelMeter{source: NewQueryable(r.reader, r.reserve), reserve: r.reserve, abort: abort, results: resultShare{engine: r.engine}}
+	meter.source, meter.reserve, meter.abort, meter.results.engine = NewQueryable(r.reader, r.reserve), r.reserve, abort, r.engine
 	defer meter.results.release()
 	// The query is not closed, because that would recycle its result before it is sent.
-	query := r.prepare(ctx, meter, isRange)
+	query := r.prepare(ctx, e, meter, isRange)
 	if query == nil {
 		return r.err
 	}
@@ -154,6 +166,9 @@ func (r *request) evaluate(ctx context.Context, isRange bool) error {
 		meter.begin(ctx, s)
 	}
 	result := query.Exec(ctx)
+	if errors.Is(context.Cause(ctx), errLongSeries) {
+		return errLongSeries
+	}
 	if _, ok := errors.AsType[promql.ErrTooManySamples](result.Err); ok {
 		return limitError(fmt.Sprintf("the query exceeds the limit of %d samples in its results", r.engine.maxSamples))
 	}

@@ -21,7 +21,8 @@ const (
 // engine is Prometheus's engine with a memory budget for intermediate and final results. The budget is
 // counted in samples of pointBytes each, so a histogram counts as many.
 type engine struct {
-	*promql.Engine
+	// quick notices a cancellation between two series. watchful does so at each sample, and is slower.
+	quick, watchful *promql.Engine
 	// maxSamples bounds one query. Through free, it also bounds all large queries together.
 	maxSamples int64
 	free       *semaphore.Weighted
@@ -29,12 +30,15 @@ type engine struct {
 
 func newEngine(maxMemory int64) *engine {
 	samples := maxMemory / pointBytes
-	return &engine{maxSamples: samples, free: semaphore.NewWeighted(samples), Engine: promql.NewEngine(promql.EngineOpts{
+	options := promql.EngineOpts{
 		MaxSamples: int(samples), Timeout: readapi.Timeout, EnableAtModifier: true, EnableNegativeOffset: true,
-		// No cost limit is set, but only this mode makes the engine notice a cancellation within a series.
-		EnableQueryCost:          true,
 		NoStepSubqueryIntervalFn: func(int64) int64 { return subqueryStep.Milliseconds() },
-	})}
+	}
+	e := &engine{quick: promql.NewEngine(options), maxSamples: samples, free: semaphore.NewWeighted(samples)}
+	// No cost limit is set, but only this mode makes the engine look at its context within a series.
+	options.EnableQueryCost = true
+	e.watchful = promql.NewEngine(options)
+	return e
 }
 
 // resultShare is one query's part of an engine's budget.

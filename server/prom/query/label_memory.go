@@ -35,16 +35,20 @@ type labelMeter struct {
 	statement *parser.EvalStmt
 	// selected has the series of each selector that has run, by its first matcher.
 	selected map[*labels.Matcher][]*series
-	// pending counts the selectors that have not run.
-	pending int
-	bytes   float64
-	results resultShare
+	// loaded has the same in the order in which the selectors run. It may come from an earlier attempt.
+	loaded [][]*series
+	// runs counts the selectors that have run.
+	selectors, runs int
+	// isWatchful means that the engine can be canceled within a series.
+	isWatchful bool
+	bytes      float64
+	results    resultShare
 }
 
 // begin must be called before the engine runs a statement.
 func (m *labelMeter) begin(ctx context.Context, s *parser.EvalStmt) {
 	m.statement, m.selected = s, map[*labels.Matcher][]*series{}
-	m.pending = len(parser.ExtractSelectors(s.Expr))
+	m.selectors = len(parser.ExtractSelectors(s.Expr))
 	m.reserveIfComplete(ctx)
 }
 
@@ -60,22 +64,32 @@ type meteredQuerier struct {
 }
 
 func (q meteredQuerier) Select(ctx context.Context, sorted bool, hints *storage.SelectHints, matchers ...*labels.Matcher) storage.SeriesSet {
-	m, set := q.meter, q.Querier.Select(ctx, sorted, hints, matchers...)
-	if loaded, ok := set.(*seriesSet); ok {
-		m.selected[matchers[0]] = loaded.rest // the parser refuses a selector without matchers
-		m.pending--
-		m.reserveIfComplete(ctx)
-	} else {
-		m.abort(set.Err())
+	m := q.meter
+	if m.runs == len(m.loaded) {
+		set := q.Querier.Select(ctx, sorted, hints, matchers...)
+		found, ok := set.(*seriesSet)
+		if !ok {
+			m.abort(set.Err())
+			return set
+		}
+		m.loaded = append(m.loaded, found.rest)
 	}
-	return set
+	found := m.loaded[m.runs]
+	m.selected[matchers[0]] = found // the parser refuses a selector without matchers
+	m.runs++
+	m.reserveIfComplete(ctx)
+	return &seriesSet{rest: found}
 }
 
 func (m *labelMeter) reserveIfComplete(ctx context.Context) {
-	if m.pending > 0 {
+	if m.runs < m.selectors {
 		return
 	}
 	s := m.statement
+	if !m.isWatchful && m.hasLongSeries(s.Expr) {
+		m.abort(errLongSeries)
+		return
+	}
 	m.measure(s.Expr, s.End.Sub(s.Start).Seconds(), cmp.Or(s.Interval, subqueryStep).Seconds())
 	if err := m.reserve(int(min(m.bytes, hugeBytes, math.MaxInt/2))); err != nil {
 		m.abort(err)

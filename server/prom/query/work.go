@@ -2,21 +2,53 @@ package query
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"regexp/syntax"
+	"slices"
 
 	"github.com/prometheus/prometheus/promql/parser"
 )
 
-// The engine looks at its context for each step and each sample, except in the two loops that this
-// file describes. A query is refused if it could spend more than some seconds in one of them.
+// The watchful engine looks at its context for each step and each sample, except in the two loops that
+// checkWork knows. A query is refused if it could spend more than some seconds in one of them.
 
 const (
 	// maxPinnedWork bounds the steps of a function times the samples of one series in its pinned range.
 	maxPinnedWork = 100_000_000
 	// maxRegexpWork bounds the bytes that label_replace matches times the size of its compiled expression.
 	maxRegexpWork = 2_000_000_000
+	// maxQuickWork bounds the samples that a function of the quick engine reads for one series.
+	maxQuickWork = 1_000_000
 )
+
+var errLongSeries = errors.New("the query needs the watchful engine")
+
+// hasLongSeries reports whether one series below a node may take too long for the quick engine.
+func (m *labelMeter) hasLongSeries(node parser.Node) bool {
+	switch n := node.(type) {
+	case *parser.SubqueryExpr:
+		return true
+	case *parser.MatrixSelector:
+		selector, ok := n.VectorSelector.(*parser.VectorSelector)
+		if !ok || selector.Timestamp != nil {
+			return true
+		}
+		// A sample is read once for each step whose range includes it.
+		s := m.statement
+		reads := 1 + float64(min(n.Range, s.End.Sub(s.Start))/max(s.Interval, 1))
+		return reads*m.mostSamples(selector) > maxQuickWork
+	}
+	return slices.ContainsFunc(parser.Children(node), m.hasLongSeries)
+}
+
+// mostSamples returns the size of a selector's largest series, in which each bucket counts as a sample.
+func (m *labelMeter) mostSamples(selector *parser.VectorSelector) (most float64) {
+	for _, s := range m.selected[selector.LabelMatchers[0]] {
+		most = max(most, float64(len(s.points))*float64(max(1, s.mostBuckets)))
+	}
+	return most
+}
 
 // checkWork refuses a call that is evaluated for so many steps, if it could not be canceled in time.
 // input has the bounds for its arguments.
@@ -38,7 +70,7 @@ func (m *labelMeter) checkWork(call *parser.Call, steps float64, input *resultBo
 
 // pinnedSamples returns the most samples of one series in a range with an @ modifier. It returns 0
 // for any other expression.
-func (m *labelMeter) pinnedSamples(e parser.Expr) (most float64) {
+func (m *labelMeter) pinnedSamples(e parser.Expr) float64 {
 	switch e := unwrap(e).(type) {
 	case *parser.SubqueryExpr:
 		if e.Timestamp != nil {
@@ -46,12 +78,10 @@ func (m *labelMeter) pinnedSamples(e parser.Expr) (most float64) {
 		}
 	case *parser.MatrixSelector:
 		if selector, ok := e.VectorSelector.(*parser.VectorSelector); ok && selector.Timestamp != nil {
-			for _, s := range m.selected[selector.LabelMatchers[0]] {
-				most = max(most, float64(len(s.points))*float64(max(1, s.mostBuckets)))
-			}
+			return m.mostSamples(selector)
 		}
 	}
-	return most
+	return 0
 }
 
 // programSize returns the number of instructions of a regular expression. It returns 0 for an
