@@ -23,6 +23,7 @@ const (
 	floats
 	texts
 	times
+	addresses
 )
 
 func familyOf(t types.ID) family {
@@ -35,6 +36,8 @@ func familyOf(t types.ID) family {
 		return texts
 	case types.Date, types.Timestamp, types.Timestamptz:
 		return times
+	case types.Inet, types.Cidr:
+		return addresses
 	default:
 		return alone
 	}

@@ -136,6 +136,9 @@ func (c *chooser) probe(on []expr.Expr, outer, inner logical.Node, rows float64)
 	for _, cond := range on {
 		if expr.VolatilityOf(cond) != function.Volatile && !expr.HasRowEffect(cond) && !innerColumns.Covers(cond) && !outerColumns.Covers(cond) {
 			conds = append(conds, f.withParams(cond, outerColumns))
+			for _, bound := range span.NetworkBounds(cond) { // the scan cannot compute them from a fed network
+				conds = append(conds, f.withParams(bound, outerColumns))
+			}
 		}
 	}
 	f.probe.Params = len(f.values)

@@ -83,6 +83,9 @@ func (c Conditions) appendConds(dst []physical.KeyCond, column Column, position 
 		}
 		return dst
 	}
+	for _, bound := range NetworkBounds(cond) {
+		dst = c.appendConds(dst, column, position, bound, -1)
+	}
 	id, isPlain := column.Expr.(expr.Column)
 	if t := column.Type.ID; !isPlain || !Instants(t) && t != types.Date && !logical.IsInteger(t) || c.Probe != nil && expr.Any(cond, c.isFed) {
 		return dst
@@ -109,7 +112,8 @@ func (k Column) is(e expr.Expr) bool {
 	from := call.Args[0].Type().ID
 	sig := function.ByID(call.Func)
 	isWidening := logical.WidensInteger(call) || sig != nil && sig.Kind == function.Cast && call.T.Mod < 0 &&
-		(from == types.Float4 && call.T.ID == types.Float8 || from == types.Date && call.T.ID == types.Timestamp)
+		(from == types.Float4 && call.T.ID == types.Float8 || from == types.Date && call.T.ID == types.Timestamp ||
+			from == types.Cidr && call.T.ID == types.Inet)
 	return isWidening && k.is(call.Args[0])
 }
 
