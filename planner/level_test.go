@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -34,5 +35,16 @@ func TestTimeSeriesFeaturesWaitForUpgrade(t *testing.T) {
 		require.Equal(t, sqlerr.FeatureNotSupported, sqlerr.Code(err), sql)
 		_, err = planText(sql, Options{Catalog: c, Level: level})
 		require.NoError(t, err, sql)
+	}
+}
+
+// A unique constraint becomes the row key only when no node would take it for a primary key.
+func TestRowKeyWaitsForItsLevel(t *testing.T) {
+	for level, key := range map[uint32][]int{cluster.LevelRowKeys - 1: nil, cluster.LevelRowKeys: {1, 0}} {
+		p, err := planText("CREATE TABLE kept (ts timestamptz NOT NULL, id int NOT NULL, UNIQUE (id, ts))", Options{Catalog: newCatalog(t), Level: level})
+		require.NoError(t, err)
+		create, ok := p.Plan.(*physical.CreateTable)
+		require.True(t, ok)
+		require.Equal(t, key, create.Table.Key)
 	}
 }

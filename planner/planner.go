@@ -68,6 +68,8 @@ type Options struct {
 	Setting func(name string) (string, bool)
 	// Check is asked now and then; its error ends the planning. nil: nothing does.
 	Check func() error
+	// HasShards reports whether rows have ever been written to the storage of a table. It may be nil.
+	HasShards func(*schema.Table) bool
 	// Upgrading reports whether a node of the cluster runs a release that does not know the newest
 	// table options. nil: none does.
 	Upgrading func() bool
@@ -239,7 +241,7 @@ func bindStatement(stmt ast.Stmt, o Options) (*bound.Statement, error) {
 // surroundings are the options that the binder takes.
 func surroundings(o Options) resolve.Options {
 	return resolve.Options{
-		Upgrading: o.Upgrading, Level: o.Level, RawLocators: o.RawLocators, Placeholders: o.Placeholders,
+		Upgrading: o.Upgrading, HasShards: o.HasShards, Level: o.Level, RawLocators: o.RawLocators, Placeholders: o.Placeholders,
 		Catalog: o.Catalog, SearchPath: o.SearchPath, Database: o.Database, Params: o.Params, Values: o.Values,
 		View: o.View, User: o.User, SessionUser: o.SessionUser, Accounts: o.Accounts, Temporary: o.Temporary,
 		Check: o.Check, Setting: o.Setting, Evaluate: o.Evaluate, EvaluateNow: o.EvaluateNow, Variables: o.Variables,

@@ -72,7 +72,7 @@ func duplicate(err error, q *op.Context) error {
 	if !errors.As(err, &dup) {
 		return err
 	}
-	t, name := dup.Table, dup.Table.KeyName
+	t, name := dup.Table, dup.Table.UniqueName(0)
 	if dup.Index != nil {
 		name = dup.Index.Name
 	}

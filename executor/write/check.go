@@ -144,7 +144,7 @@ func Error(err error, s *value.Settings) error {
 		return err
 	}
 	t := dup.Table
-	constraint := t.KeyName
+	constraint, _ := t.KeyConstraint()
 	if dup.Index != nil {
 		constraint = dup.Index.Name
 	}
@@ -160,8 +160,9 @@ func Error(err error, s *value.Settings) error {
 // (a, b)=(1, x).
 func KeyText(dup *txn.DuplicateKeyError, s *value.Settings) string {
 	t := dup.Table
-	keys := make([]schema.IndexKey, len(t.Key))
-	for i, c := range t.Key {
+	_, declared := t.KeyConstraint()
+	keys := make([]schema.IndexKey, len(declared))
+	for i, c := range declared {
 		keys[i].Column = c
 	}
 	if dup.Index != nil {
@@ -174,6 +175,9 @@ func KeyText(dup *txn.DuplicateKeyError, s *value.Settings) string {
 			typ, name = t.Columns[k.Column].Type, lex.QuoteIdent(t.Columns[k.Column].Name)
 		}
 		names = append(names, name)
+		if dup.Index == nil { // the values are in the order of the row key
+			i = slices.Index(t.Key, k.Column)
+		}
 		text := "null"
 		if i < len(dup.Key) && !dup.Key[i].Null {
 			text = string(value.Append(nil, typ, dup.Key[i], s))

@@ -187,7 +187,7 @@ func (c *Catalog) fill(t *schema.Table) {
 		}
 	}
 	t.SettleIndexes()
-	if len(t.Key) > 0 && t.KeyName == "" {
+	if len(t.PrimaryKey()) > 0 && t.KeyName == "" {
 		t.KeyName = t.Name + "_pkey"
 	}
 }

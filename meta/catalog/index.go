@@ -34,5 +34,5 @@ func (v *View) Index(namespace, name string) (*schema.Table, *schema.Index) {
 // TableByKeyName returns the table whose primary key has the name, or nil. Earlier releases
 // allowed several such tables; it then returns the first.
 func (v *View) TableByKeyName(namespace, name string) *schema.Table {
-	return v.findByIndexName(namespace, name, func(t *schema.Table) bool { return len(t.Key) > 0 && t.KeyName == name })
+	return v.findByIndexName(namespace, name, func(t *schema.Table) bool { return len(t.PrimaryKey()) > 0 && t.KeyName == name })
 }

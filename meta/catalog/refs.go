@@ -45,7 +45,7 @@ func references(id schema.ObjectID, keys []uint32, needs func(func(schema.Depend
 
 func tableRefs(t *schema.Table) []reference {
 	var keys []uint32
-	if len(t.Key) > 0 {
+	if len(t.PrimaryKey()) > 0 {
 		keys = append(keys, hashOf(t.KeyName))
 	}
 	for i := range t.Indexes {

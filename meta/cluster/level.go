@@ -92,6 +92,8 @@ const (
 	LevelInvertedIndexes = 5
 	// LevelRowSecurity allows row level security, which an earlier release would ignore.
 	LevelRowSecurity = 5
+	// LevelRowKeys allows a row key that is not the declared primary key.
+	LevelRowKeys = 12
 	// LevelViewSecurity allows security_invoker and security_barrier, which an earlier release would ignore.
 	LevelViewSecurity = 6
 	// LevelDatabases allows more than one database. An earlier release would merge their tables.

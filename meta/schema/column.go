@@ -1,6 +1,9 @@
 package schema
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // DropColumn removes column i, which is neither of the layout nor of an index, and
 // with it the CHECK constraints and foreign keys that name it. Its place in stored rows stays.
@@ -18,7 +21,8 @@ func (t *Table) DropColumn(i int) {
 		}
 	}
 	move(&t.Time)
-	for _, list := range [][]int{t.Key, t.PartitionBy, t.OrderBy} {
+	declared := cmp.Or(t.Declared, &DeclaredLayout{})
+	for _, list := range [][]int{t.Key, t.PartitionBy, t.OrderBy, declared.Key, declared.OrderBy} {
 		for k := range list {
 			move(&list[k])
 		}

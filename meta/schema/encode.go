@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -62,6 +63,10 @@ const (
 	tableRetentionMonths = 80 // zigzag
 	tablePolicy          = 81 // message, repeated; job.go says of what
 	tableMaterialized    = 65 // message; materialized.go says of what
+
+	// A table has a DeclaredLayout if it has either of these.
+	tableDeclaredKey   = 200 // packed varints: ordinals
+	tableDeclaredOrder = 201 // packed varints: ordinals
 
 	columnID      = 1 // varint
 	columnName    = 2 // string
@@ -158,10 +163,27 @@ func AppendTable(dst []byte, t *Table) []byte {
 		for i := range t.Policies {
 			b = appendMessage(b, tablePolicy, appendPolicy(nil, &t.Policies[i]))
 		}
+		if d := t.Declared; d != nil {
+			b = appendOrdinals(appendOrdinals(b, tableDeclaredKey, d.Key), tableDeclaredOrder, d.OrderBy)
+		}
 		b = appendUint(b, tableOrderSource, uint64(t.OrderSource))
 		b = appendUint(b, tableOrderWithin, uint64(t.OrderWithin))
 		return appendBool(b, tableMicrosNamed, t.TimeUnit == 1 && !t.UnitUnknown)
 	})
+}
+
+// setDeclared decodes a field of t.Declared.
+func (t *Table) setDeclared(num protowire.Number, f field) error {
+	var ordinals []int
+	if err := setOrdinals(&ordinals, f); err != nil || len(ordinals) == 0 {
+		return err
+	}
+	if t.Declared = cmp.Or(t.Declared, &DeclaredLayout{}); num == tableDeclaredKey {
+		t.Declared.Key = ordinals
+	} else {
+		t.Declared.OrderBy = ordinals
+	}
+	return nil
 }
 
 func appendColumn(b []byte, c *Column) []byte {
@@ -261,6 +283,8 @@ func DecodeTable(src []byte) (*Table, error) {
 			return setOrdinals(&t.OrderBy, f)
 		case tableSortBy:
 			return setOrdinals(&t.OrderBy, f)
+		case tableDeclaredKey, tableDeclaredOrder:
+			return t.setDeclared(num, f)
 		case tableOrderSource:
 			return setUint(&t.OrderSource, f)
 		case tableOrderWithin:
@@ -577,6 +601,9 @@ func (t *Table) Clone() *Table {
 	c.Triggers, c.RowSecurity = cloneTriggers(t.Triggers), t.RowSecurity.clone()
 	c.clonePartitionFields()
 	c.Key = slices.Clone(t.Key)
+	if d := t.Declared; d != nil {
+		c.Declared = &DeclaredLayout{Key: slices.Clone(d.Key), OrderBy: slices.Clone(d.OrderBy)}
+	}
 	c.Policies = slices.Clone(t.Policies)
 	c.PartitionBy = slices.Clone(t.PartitionBy)
 	c.OrderBy = slices.Clone(t.OrderBy)

@@ -160,7 +160,7 @@ func (t *Table) Identifier(columns []ColumnID) (index TableID, ok bool) {
 	switch {
 	case slices.Contains(places, -1): // a column is gone
 		return 0, false
-	case len(t.Key) > 0 && same(t.Key):
+	case len(t.PrimaryKey()) > 0 && same(t.Key):
 		return 0, true
 	}
 	for i := range t.Indexes {

@@ -10,7 +10,7 @@ import (
 )
 
 // Index is the descriptor of a secondary index or of a UNIQUE constraint. The primary
-// key is none: it is Table.Key.
+// key is none; see Table.PrimaryKey.
 type Index struct {
 	// ID begins the key of every entry. It comes from the counter of table ids, is
 	// never used again, and is the index's OID.
@@ -109,14 +109,19 @@ func (t *Table) TimelessIndex() string {
 }
 
 // Implies reports whether an index repeats how the rows of t lie: cut by time, and sorted by
-// OrderBy, where they are searched for. Tables with a primary key are those of rows that come and
-// go one by one, of which an index finds the next sooner than a look at their slice.
+// OrderBy or the row key, where they are searched for.
 // An unbuilt index needs no entries under any order.
 func (t *Table) Implies(x *Index) bool {
 	if x.Unbuilt != "" {
 		return true
 	}
-	if !t.Sliced() || len(t.Key) > 0 || x.Unique || x.Predicate != "" || x.Purpose != UserIndex || x.Inverted {
+	if !t.Sliced() || x.Predicate != "" || x.Purpose != UserIndex || x.Inverted {
+		return false
+	}
+	if len(t.Key) > 0 {
+		return t.keyImplies(x)
+	}
+	if x.Unique {
 		return false
 	}
 	cols := x.Columns()
@@ -181,7 +186,7 @@ func (t *Table) IndexNamed(name string) *Index {
 
 // HasIndexName reports whether an index of t, or its primary key, has the name.
 func (t *Table) HasIndexName(name string) bool {
-	return len(t.Key) > 0 && t.KeyName == name || t.IndexNamed(name) != nil
+	return len(t.PrimaryKey()) > 0 && t.KeyName == name || t.IndexNamed(name) != nil
 }
 
 // Columns returns the ordinals of the keys, -1 for expressions.
@@ -193,10 +198,11 @@ func (x *Index) Columns() []int {
 	return cols
 }
 
-// UniqueName returns the name of an index of t, of its primary key for 0.
+// UniqueName returns the name of an index of t, or for 0 that of KeyConstraint.
 func (t *Table) UniqueName(id TableID) string {
 	if id == 0 {
-		return t.KeyName
+		name, _ := t.KeyConstraint()
+		return name
 	}
 	if x := t.Index(id); x != nil {
 		return x.Name

@@ -25,8 +25,8 @@ func TestImplies(t *testing.T) {
 		plain, ordered, keyed, byJSON bool
 	}{
 		{index: on(ts), plain: true, ordered: true, byJSON: true},
-		{index: on(host), ordered: true},
-		{index: on(host, ts), ordered: true},
+		{index: on(host), ordered: true, keyed: true},
+		{index: on(host, ts), ordered: true, keyed: true},
 		{index: on(ts, host)},
 		{index: on(host, ts, value)},
 		{index: on(value)},

@@ -16,7 +16,7 @@ const (
 	OrderFromIndex
 )
 
-// SortedBy returns the columns by which a scan may search the sealed rows of a shard: a primary key on
+// SortedBy returns the columns by which a scan may search the sealed rows of a shard: a row key on
 // (series, time), or else OrderBy.
 func (t *Table) SortedBy() []int {
 	if n := len(t.Key); n > 1 && t.Sliced() && t.Key[n-1] == t.Time {
@@ -28,6 +28,11 @@ func (t *Table) SortedBy() []int {
 // HasExplicitOrder reports whether the table's order was set with the option order_by.
 func (t *Table) HasExplicitOrder() bool {
 	return len(t.OrderBy) > 0 && t.OrderSource == OrderFromOption
+}
+
+// HasRequestedOrder reports whether the table's order comes from an option, and not from an index.
+func (t *Table) HasRequestedOrder() bool {
+	return len(t.OrderBy) > 0 && t.OrderSource != OrderFromIndex
 }
 
 // CompressionOrder returns the columns that TimescaleDB's segmentby and orderby have put before the
@@ -61,7 +66,7 @@ func (t *Table) AdoptOrder(x *Index) {
 func (t *Table) IndexesNeedOrder(other []int) bool {
 	reordered := *t
 	reordered.OrderBy = other
-	return slices.ContainsFunc(t.Indexes, func(x Index) bool { return x.State == IndexImplied && !reordered.Implies(&x) })
+	return len(t.Key) == 0 && slices.ContainsFunc(t.Indexes, func(x Index) bool { return !x.Unique && x.State == IndexImplied && !reordered.Implies(&x) })
 }
 
 // RepeatsOrder reports whether x has the columns by which t is sorted and searched. Such an index
@@ -74,7 +79,7 @@ func (t *Table) RepeatsOrder(x *Index) bool {
 // is sorted like it could find its rows without the entries of x.
 func (t *Table) suggestsOrder(x *Index) bool {
 	cols := x.Columns()
-	if x.Unbuilt != "" || len(cols) < 2 || cols[len(cols)-1] != t.Time || slices.Contains(cols, -1) {
+	if len(t.Key) > 0 || x.Unbuilt != "" || len(cols) < 2 || cols[len(cols)-1] != t.Time || slices.Contains(cols, -1) {
 		return false
 	}
 	if distinct := slices.Compact(slices.Sorted(slices.Values(cols))); len(distinct) < len(cols) {
@@ -93,7 +98,7 @@ func (t *Table) suggestsOrder(x *Index) bool {
 // keeps an order that was asked for, and one that an index still suggests. Unique indexes come last,
 // for the reason that AdoptOrder gives.
 func (t *Table) chooseOrder() {
-	if len(t.OrderBy) > 0 && t.OrderSource != OrderFromIndex {
+	if t.Declared != nil || t.HasRequestedOrder() {
 		return
 	}
 	old := t.OrderBy

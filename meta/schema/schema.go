@@ -130,9 +130,11 @@ type Table struct {
 	// Version grows with every change of the descriptor.
 	Version uint32
 	Columns []Column
-	// Key lists the ordinals of the primary key's columns, in key order; empty
-	// for a table without one. KeyName is the constraint's name.
-	Key     []int
+	// Key lists the ordinals of the row key's columns, in key order. It is empty if the rows have
+	// generated IDs. The row key is the primary key unless Declared is set; see rowkey.go.
+	Key      []int
+	Declared *DeclaredLayout
+	// KeyName is the name of the primary key.
 	KeyName string
 	// Time is the ordinal of the time column, -1 for a keyed table.
 	Time int

@@ -45,7 +45,7 @@ func (t *Table) Validate() error {
 	for _, list := range []struct {
 		what     string
 		ordinals []int
-	}{{"key", t.Key}, {"partition_by", t.PartitionBy}, {"order_by", t.OrderBy}} {
+	}{{"key", t.Key}, {"partition_by", t.PartitionBy}, {"order_by", t.OrderBy}, {"declared order", t.AsDeclared().OrderBy}} {
 		seen := make(map[int]bool)
 		for _, o := range list.ordinals {
 			if o < 0 || o >= len(t.Columns) || seen[o] {
@@ -70,6 +70,9 @@ func (t *Table) Validate() error {
 		return bad("retention of %d µs with %d months", t.Retention, t.RetentionMonths)
 	}
 	if err := t.validateIndexes(); err != nil {
+		return bad("%v", err)
+	}
+	if err := t.validateRowKey(); err != nil {
 		return bad("%v", err)
 	}
 	if err := t.validatePartitioning(); err != nil {

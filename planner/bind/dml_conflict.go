@@ -18,15 +18,15 @@ import (
 // upsertClause is the ON CONFLICT that Cockroach's UPSERT stands for: all columns
 // that the statement names get new values. nil when the table has no primary key.
 func upsertClause(t *schema.Table, cols []int) *ast.OnConflict {
-	if len(t.Key) == 0 {
+	if len(t.PrimaryKey()) == 0 {
 		return nil
 	}
 	c := &ast.OnConflict{}
-	for _, o := range t.Key {
+	for _, o := range t.PrimaryKey() {
 		c.Target = append(c.Target, &ast.ColumnRef{Parts: []string{t.Columns[o].Name}})
 	}
 	for _, o := range cols {
-		if slices.Contains(t.Key, o) {
+		if slices.Contains(t.PrimaryKey(), o) {
 			continue
 		}
 		name := t.Columns[o].Name
@@ -44,11 +44,11 @@ func upsertClause(t *schema.Table, cols []int) *ast.OnConflict {
 const AnyPrimaryKey = "fasti.primary_key"
 
 // arbiters finds the unique indexes that an ON CONFLICT clause names, 0 standing for
-// the primary key. What the clause names is read by access.
+// the row key. What the clause names is read by access.
 func (b *Binder) arbiters(t *schema.Table, access *privilege.Access, c *ast.OnConflict, alias string) ([]schema.TableID, error) {
 	if c.Constraint != "" {
-		if c.Constraint == t.KeyName && len(t.Key) > 0 {
-			for _, o := range t.Key {
+		if c.Constraint == t.KeyName && len(t.PrimaryKey()) > 0 {
+			for _, o := range t.PrimaryKey() {
 				access.Reads(t.Columns[o].ID)
 			}
 			return []schema.TableID{0}, nil
@@ -57,9 +57,9 @@ func (b *Binder) arbiters(t *schema.Table, access *privilege.Access, c *ast.OnCo
 			for _, o := range stored.KeyColumns(t, x) {
 				access.Reads(t.Columns[o].ID)
 			}
-			return []schema.TableID{x.ID}, nil
+			return []schema.TableID{t.Enforcer(x.ID)}, nil
 		}
-		if c.Constraint == AnyPrimaryKey && c.Nothing && len(t.Key) > 0 {
+		if c.Constraint == AnyPrimaryKey && c.Nothing && len(t.PrimaryKey()) > 0 {
 			return []schema.TableID{0}, nil
 		}
 		return nil, sqlerr.New(sqlerr.UndefinedObject, "constraint \"%s\" for table \"%s\" does not exist", c.Constraint, t.Name)
@@ -325,7 +325,7 @@ func (b *Binder) onConflictUpdate(n logical.Node, t *schema.Table, v *through, a
 // strengthOfSet returns how a row is locked whose columns may get the values that are not nil: as in PostgreSQL
 // FOR UPDATE if a foreign key could refer to one of them.
 func strengthOfSet(t *schema.Table, values []expr.Expr) physical.LockStrength {
-	keyed := slices.Clone(t.Key)
+	keyed := slices.Clone(t.PrimaryKey())
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.Referable() {
 			for _, k := range x.Keys {

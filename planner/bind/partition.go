@@ -189,8 +189,8 @@ func routeConflict(b *Binder, r *physical.Routing, n *logical.Conflict, c *ast.O
 			continue
 		}
 		for _, id := range n.Arbiters {
-			if own, ok := partition.Counterpart(n.Table, l.Table, id); ok {
-				l.Arbiters = append(l.Arbiters, own)
+			if own, ok := partition.Counterpart(n.Table, l.Table, id); ok && !slices.Contains(l.Arbiters, l.Table.Enforcer(own)) {
+				l.Arbiters = append(l.Arbiters, l.Table.Enforcer(own))
 			}
 		}
 		if len(l.Arbiters) == 0 && b.naming == nil {

@@ -202,10 +202,10 @@ func (g *groupCheck) depends(id int, t types.Type) bool {
 	here := slices.ContainsFunc(g.sc.entries, func(it *item) bool {
 		return it.stored && it.find(id) != nil
 	})
-	if !ok || !here || g.several || len(o.scan.Table.Key) == 0 {
+	if !ok || !here || g.several || len(o.scan.Table.PrimaryKey()) == 0 {
 		return false
 	}
-	for _, k := range o.scan.Table.Key {
+	for _, k := range o.scan.Table.PrimaryKey() {
 		has := false
 		for _, key := range g.keys {
 			if c, ok := key.e.(expr.Column); ok {

@@ -55,8 +55,8 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 	if err := b.checkColumnActions(r.Table, s); err != nil {
 		return nil, err
 	}
-	t := c.Table(r.Table)
-	b.altered = &alterRows{old: r.Table, table: t, values: map[schema.ColumnID]expr.Expr{}}
+	b.altered = newAlterRows(c, r.Table)
+	t := b.altered.table
 	actions := slices.Clone(s.Actions)
 	for i := range actions {
 		actions[i] = onNotNull(t, actions[i])
@@ -75,7 +75,8 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 	}
 	if n := newDeadlineIndexes(t); n > 0 {
 		// If the statement only adds one index, building it is enough. Otherwise a rewrite fills it.
-		if n == 1 && len(s.Actions) == 1 && !b.altered.anew && len(t.Indexes) == len(r.Table.Indexes)+1 {
+		if n == 1 && len(s.Actions) == 1 && !b.altered.anew && len(t.Indexes) == len(r.Table.Indexes)+1 && !b.needsNewRowKey(r.Table, t) {
+			b.settleRowKey(b.altered)
 			st.Plan = &physical.CreateIndex{Table: t}
 			return st, nil
 		}
@@ -417,7 +418,7 @@ func (b *binder) addTableConstraint(c *bound.Change, st *bound.Statement, t *sch
 		if err := b.primaryKey(st, keyed, &ast.CreateTable{Constraints: []ast.Constraint{k}}); err != nil {
 			return err
 		}
-		return b.layOut(b.altered, func() {
+		err := b.layOut(b.altered, func() {
 			t.Key, t.KeyName = keyed.Key, keyed.KeyName
 			t.OrderBy, t.OrderSource, t.OrderedKeys = nil, schema.OrderFromOption, false // its order is that of the key
 			for _, i := range t.Key {
@@ -425,6 +426,10 @@ func (b *binder) addTableConstraint(c *bound.Change, st *bound.Statement, t *sch
 				b.altered.noNulls(i)
 			}
 		}, func() error { return keyFits(t, keyed.Key) })
+		if b.canReorderKey(t, keyed.OrderBy) {
+			t.OrderBy, t.OrderSource = keyed.OrderBy, keyed.OrderSource
+		}
+		return err
 	}
 	return nil
 }

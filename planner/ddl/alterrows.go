@@ -26,6 +26,14 @@ type alterRows struct {
 	anew bool
 }
 
+// newAlterRows begins to alter a table. The change's copy has the declared key and order until
+// binder.alterRows ends the work.
+func newAlterRows(c *bound.Change, old *schema.Table) *alterRows {
+	t := c.Table(old)
+	*t = *t.AsDeclared()
+	return &alterRows{old: old, table: t, values: map[schema.ColumnID]expr.Expr{}}
+}
+
 // rowRule makes the change fail with err when a row fulfils cond, over the columns of
 // table.
 type rowRule struct {
@@ -118,7 +126,7 @@ func (b *binder) alterRows(c *bound.Change, r *alterRows) error {
 		return err
 	}
 	at := slices.Index(c.Plan.Change.Tables, r.table)
-	if r.anew {
+	if b.settleRowKey(r); r.anew {
 		r.table.OrderedKeys = false
 		w, err := b.rewrite(r)
 		w.Table = at

@@ -50,8 +50,6 @@ type Call struct {
 	Sig *function.Signature
 	// Args has a value for each parameter of Sig.
 	Args []expr.Const
-	// HasShards reports whether rows have ever been written to a table's storage.
-	HasShards func(*schema.Table) bool
 	// TimeUnit is the option time_unit that the session has found for set_integer_now_func, or "".
 	TimeUnit string
 }

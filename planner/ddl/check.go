@@ -49,7 +49,7 @@ func (b *binder) addCheck(t *schema.Table, k ast.Constraint) (expr.Expr, error) 
 
 // HasConstraint reports whether a constraint of t has that name.
 func HasConstraint(t *schema.Table, name string) bool {
-	return len(t.Key) > 0 && t.KeyName == name ||
+	return len(t.PrimaryKey()) > 0 && t.KeyName == name ||
 		slices.ContainsFunc(t.Checks, func(c schema.Check) bool { return c.Name == name }) ||
 		slices.ContainsFunc(t.Triggers, func(g schema.Trigger) bool { return g.Constraint && g.Name == name }) ||
 		slices.ContainsFunc(t.ForeignKeys, func(k schema.ForeignKey) bool { return k.Name == name }) ||

@@ -155,7 +155,7 @@ func (b *binder) commentConstraint(c *bound.Change, s *ast.Comment, text string)
 	}
 	if r.Table != nil {
 		t := c.Table(r.Table)
-		if len(t.Key) > 0 && t.KeyName == s.Constraint {
+		if len(t.PrimaryKey()) > 0 && t.KeyName == s.Constraint {
 			t.KeyComment = text
 			return nil
 		}

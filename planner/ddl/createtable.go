@@ -127,6 +127,7 @@ func (b *binder) createTable(s *ast.CreateTable) (*bound.Statement, error) {
 			return nil, err
 		}
 	}
+	b.chooseRowKey(t)
 	if len(c.Plan.Change.Objects)+len(t.ForeignKeys) == 0 && parent == nil {
 		t.ID = 0
 	} else {

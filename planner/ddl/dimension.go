@@ -228,7 +228,7 @@ func textOption(name, text string) ast.Option {
 
 // changeLayout adds ALTER TABLE t SET (list) to a change.
 func (b *binder) changeLayout(change *bound.Change, t *schema.Table, list ...ast.Option) error {
-	r := &alterRows{old: t, table: change.Table(t)}
+	r := newAlterRows(change, t)
 	if err := b.setLayout(r, list, false); err != nil {
 		return err
 	}

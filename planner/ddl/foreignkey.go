@@ -63,10 +63,10 @@ func (b *binder) addForeignKey(c *bound.Change, t *schema.Table, k ast.Constrain
 	}
 	_, identified := p.Identifier(n.Referenced)
 	switch {
-	case len(ref.Cols) == 0 && len(p.Key) == 0:
+	case len(ref.Cols) == 0 && len(p.PrimaryKey()) == 0:
 		return nil, sqlerr.New(sqlerr.UndefinedObject, "there is no primary key for referenced table \"%s\"", p.Name)
 	case len(ref.Cols) == 0:
-		n.Referenced = resolve.ColumnIDs(p, p.Key)
+		n.Referenced = resolve.ColumnIDs(p, p.PrimaryKey())
 	case !identified && slices.ContainsFunc(p.Ordinals(n.Referenced), func(o int) bool { return p.Columns[o].Type.ID == types.JSONB }):
 		return nil, sqlerr.NotSupported("a foreign key over a column of type jsonb")
 	case !identified:
@@ -305,7 +305,7 @@ func (b *binder) dropKeyed(c *bound.Change, st *bound.Statement, t *schema.Table
 	d := &dropper{Change: c, b: b, gone: map[schema.ObjectID]string{}}
 	d.targets = []string{what}
 	stored := c.View.TableByID(t.ID)
-	keyDropped := len(t.Key) == 0 && len(stored.Key) > 0
+	keyDropped := len(t.PrimaryKey()) == 0 && len(stored.PrimaryKey()) > 0
 	for _, o := range bind.StoredQueries(c.View) {
 		if keyDropped && !slices.Contains(c.Plan.Change.Drop, o.ID) && bind.GroupsByKey(b.Options, o, t.ID) {
 			d.blockedBy(o.ID, d.b.DescribeObject(o), what)

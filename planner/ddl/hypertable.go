@@ -55,7 +55,8 @@ func (b *binder) createHypertable(c *Call) (*bound.Statement, error) {
 		return nil, sqlerr.New(codeHypertableExists, "table \"%s\" is already a hypertable", t.Name)
 	}
 
-	r := &alterRows{old: t, table: change.Table(t), anew: d.Function == ""}
+	r := newAlterRows(change, t)
+	r.anew = d.Function == ""
 	if !c.Bool("migrate_data") {
 		r.none(expr.Const{Value: vector.BoolDatum(true), T: expr.Bool},
 			sqlerr.New(sqlerr.FeatureNotSupported, "table \"%s\" is not empty", t.Name).
@@ -99,7 +100,7 @@ func (b *binder) mayBeOlderHypertable(c *Call, t *schema.Table, d dimension) boo
 		return false
 	case t.Width != defaultWidth:
 		return true
-	case c.Bool("migrate_data") || !c.HasShards(t):
+	case c.Bool("migrate_data") || b.isUnwritten(t):
 		return false
 	case d.size() == nil:
 		return true

@@ -145,6 +145,9 @@ func (b *binder) createIndex(s *ast.CreateIndex) (*bound.Statement, error) {
 	if err := canExpire(nt); err != nil {
 		return nil, err
 	}
+	if b.needsNewRowKey(t, nt.AsDeclared()) {
+		return st, b.rewriteForIndex(st, t, &x)
+	}
 	plan := &physical.CreateIndex{Table: nt, Derived: derived}
 	if st.Plan = plan; s.Only {
 		return st, nil
@@ -550,7 +553,10 @@ func (b *binder) dropIndex(s *ast.DropIndex) (*bound.Statement, error) {
 			return nil, err
 		}
 	}
-	return st, b.passOnChanges(c, st)
+	if err := b.passOnChanges(c, st); err != nil {
+		return nil, err
+	}
+	return st, b.replaceLostRowKeys(c)
 }
 
 // renameIndex binds ALTER INDEX … RENAME TO.

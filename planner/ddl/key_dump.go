@@ -61,7 +61,7 @@ func (k EarlyKeys) Groups(id schema.TableID) bool { return k.grouped[id] }
 
 // Options returns TableOptions, together with earlyKeyOption if t needs it.
 func (k EarlyKeys) Options(t *schema.Table) []string {
-	if len(t.Key) == 0 || !k.grouped[t.ID] && !k.losesLayout(t) {
+	if t = asDumped(t); len(t.Key) == 0 || !k.grouped[t.ID] && !k.losesLayout(t) {
 		return TableOptions(t)
 	}
 	var names []string

@@ -39,9 +39,9 @@ func (b *binder) likes(s *ast.CreateTable) (out *ast.CreateTable, from []likeCol
 				n.Columns = append(n.Columns, ast.ColumnDef{Pos: l.Pos, Name: t.Columns[k].Name})
 				from = append(from, likeColumn{&t.Columns[k], l.Include})
 			}
-			if l.Include&ast.LikeIndexes != 0 && len(t.Key) > 0 {
+			if l.Include&ast.LikeIndexes != 0 && len(t.PrimaryKey()) > 0 {
 				k := ast.Constraint{Pos: -1, Kind: "PRIMARY KEY"}
-				for _, o := range t.Key {
+				for _, o := range t.PrimaryKey() {
 					k.Cols = append(k.Cols, t.Columns[o].Name)
 				}
 				n.Constraints = append(n.Constraints, k)

@@ -140,8 +140,8 @@ var allOptions = []tableOption{
 			o.orderBy = identifiers(v.text)
 			return nil
 		},
-		text: func(t *schema.Table) (string, bool) { return quotedNames(t, t.OrderBy), orderIsOption(t) },
-		show: func(t *schema.Table) vector.Datum { return ColumnNames(t, t.OrderBy) },
+		text: func(t *schema.Table) (string, bool) { return quotedNames(t, t.OrderBy), t.HasRequestedOrder() },
+		show: func(t *schema.Table) vector.Datum { return ColumnNames(t, asDumped(t).OrderBy) },
 	},
 	{
 		name: guessedOption, kind: fixedOption,
@@ -276,7 +276,7 @@ func optionsOfKinds(t *schema.Table, kinds ...optionKind) (list []string) {
 // those of t: none for a table that was made without.
 func TableOptions(t *schema.Table) []string {
 	var list []string
-	if !laidOutPlainly(t) || orderIsOption(t) || IsTimeSeries(t) {
+	if t = asDumped(t); !laidOutPlainly(t) || t.HasRequestedOrder() || IsTimeSeries(t) {
 		list = optionsOfKinds(t, layoutOption, fixedOption)
 	}
 	return append(list, optionsOfKinds(t, plainOption, pauseOption, deadlineOption)...)

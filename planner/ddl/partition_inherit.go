@@ -13,7 +13,6 @@ import (
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
-	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -82,8 +81,8 @@ func (b *binder) passOnChanges(c *bound.Change, st *bound.Statement) error {
 
 // followParent applies a change of a partitioned table to one partition, and to those below it.
 func (b *binder) followParent(c *bound.Change, st *bound.Statement, stored *schema.Table, parent *alterRows, actions []ast.AlterAction) (err error) {
-	t := c.Table(stored)
-	r := &alterRows{old: stored, table: t, values: map[schema.ColumnID]expr.Expr{}}
+	r := newAlterRows(c, stored)
+	t := r.table
 	b.altered = r
 	for _, a := range actions {
 		if a.Kind == "ADD COLUMN" {

@@ -34,8 +34,9 @@ func compressionOption(written string) string {
 // setCompression applies TimescaleDB's compression options to t. Fasti always compresses, so they
 // only choose the sort order: the segmentby columns, the orderby columns that precede the time
 // column, and then that column. An option that is not listed keeps its columns. rewrite is true if
-// an index that the old order served needs entries now.
-func setCompression(st *bound.Statement, t *schema.Table, list []ast.Option, reset bool) (rewrite bool, err error) {
+// an index that the old order served needs entries now. mayReorderKey lets them apply to a primary key that
+// begins with the time.
+func setCompression(st *bound.Statement, t *schema.Table, list []ast.Option, reset, mayReorderKey bool) (rewrite bool, err error) {
 	if len(list) > 0 && !t.Sliced() && !HasTimeFunction(t) {
 		return false, sqlerr.New(sqlerr.InvalidParameterValue, "option \"%s\" requires a time column", list[0].Name).At(list[0].Pos)
 	}
@@ -67,7 +68,7 @@ func setCompression(st *bound.Statement, t *schema.Table, list []ast.Option, res
 		}
 		cols = slices.DeleteFunc(cols, func(o int) bool { return o == t.Time })
 		switch {
-		case len(cols) > 0 && len(t.Key) > 0:
+		case len(cols) > 0 && len(t.Key) > 0 && (!mayReorderKey || !t.CanReorderKey(slices.Concat(cols, []int{t.Time}))):
 			st.Notice("storage parameter \"%s\" has no effect: the rows are sorted by the primary key", w.Name)
 		case !reset && t.HasExplicitOrder():
 			st.Notice("storage parameter \"%s\" has no effect: the rows are sorted by order_by", w.Name)

@@ -138,7 +138,7 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 		return err
 	}
 	b.recordTimeChoice(t, !o.guessed && (o.timeColumn != nil || o.slice != nil || o.hypertable))
-	if _, err := setCompression(st, t, compression, false); err != nil {
+	if _, err := setCompression(st, t, compression, false, b.choosesRowKeys()); err != nil {
 		return err
 	}
 	if err := b.pauseRetention(t, list, false); err != nil {
@@ -319,6 +319,9 @@ func (b *binder) applyOptions(t *schema.Table, o *options) error {
 	if err := partitioning(t, o); err != nil {
 		return err
 	}
+	if len(t.OrderBy) > 0 && len(t.Key) > 0 && !b.canReorderKey(t, t.OrderBy) {
+		return sqlerr.NotSupported("option \"order_by\" of a table with a primary key")
+	}
 	if t.StripesNarrow {
 		if err := b.RequireLevel(cluster.LevelNarrowStripes, "option \"partition_stripe\" on an int or a smallint"); err != nil {
 			return err
@@ -332,12 +335,6 @@ func laidOutPlainly(t *schema.Table) bool {
 	plain := t.Clone()
 	plain.MaxRows = 0
 	return !t.FixedOrigin && (&binder{}).applyOptions(plain, &options{replicas: t.Replicas}) == nil && plain.MaxRows == t.MaxRows && plain.SameLayout(t)
-}
-
-// orderIsOption reports whether t's order is listed among its options. An order that comes from an
-// index is not, because a dump restores the index.
-func orderIsOption(t *schema.Table) bool {
-	return len(t.OrderBy) > 0 && t.OrderSource != schema.OrderFromIndex
 }
 
 func intervalText(µs int64) string {
@@ -384,7 +381,8 @@ func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option
 			return err
 		}
 	}
-	rewrite, err := setCompression(st, t, compression, reset)
+	mayReorderKey := len(compression) > 0 && b.choosesRowKeys() && (r.anew || r.old.Declared != nil || b.isUnwritten(r.old))
+	rewrite, err := setCompression(st, t, compression, reset, mayReorderKey)
 	if err != nil {
 		return err
 	}
@@ -464,7 +462,7 @@ func (b *binder) setLayout(r *alterRows, list []ast.Option, reset bool) error {
 		return err
 	}
 	orderGiven := slices.ContainsFunc(list, func(w ast.Option) bool { return w.Name == "order_by" })
-	if !orderGiven || len(t.OrderBy) == 0 && !orderIsOption(was) {
+	if !orderGiven || len(t.OrderBy) == 0 && !was.HasRequestedOrder() {
 		t.OrderBy, t.OrderSource = was.OrderBy, was.OrderSource
 	}
 	r.anew = r.anew || !t.SameLayout(was) || t.MaxRows != was.MaxRows || !slices.Equal(t.OrderBy, was.OrderBy)
@@ -670,9 +668,6 @@ func partitioning(t *schema.Table, o *options) error {
 	t.StripesNarrow = o.stripe > 0 && len(t.PartitionBy) == 1 && t.Columns[t.PartitionBy[0]].Type.ID != types.Int8
 	if t.PartitionStripe = o.stripe; t.Stripe() != o.stripe {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "option \"partition_stripe\" requires one partition column of an integer type")
-	}
-	if len(o.orderBy) > 0 && len(t.Key) > 0 {
-		return sqlerr.NotSupported("option \"order_by\" of a table with a primary key")
 	}
 	t.OrderSource = schema.OrderFromOption
 	if t.OrderBy, err = cols("order_by", o.orderBy); err != nil {

@@ -19,7 +19,7 @@ func ColumnsIn(ids []schema.ColumnID, from, to *schema.Table) (list []schema.Col
 
 // SameKey reports whether a partition has the primary key of its parent.
 func SameKey(parent, child *schema.Table) bool {
-	return len(parent.Key) > 0 && slices.EqualFunc(parent.Key, child.Key, func(p, c int) bool { return parent.Columns[p].Name == child.Columns[c].Name })
+	return len(parent.PrimaryKey()) > 0 && slices.EqualFunc(parent.PrimaryKey(), child.PrimaryKey(), func(p, c int) bool { return parent.Columns[p].Name == child.Columns[c].Name })
 }
 
 // copyIndex returns the definition of an index of one table for another with the same column names.

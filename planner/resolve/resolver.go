@@ -54,6 +54,8 @@ type Options struct {
 	Setting func(name string) (string, bool)
 	// Check is asked now and then; its error ends the binding. nil: nothing does.
 	Check func() error
+	// HasShards reports whether rows have ever been written to the storage of a table. It may be nil.
+	HasShards func(*schema.Table) bool
 	// Upgrading reports whether a node of the cluster runs a release that does not know the newest
 	// table options. nil: none does.
 	Upgrading func() bool

@@ -43,8 +43,10 @@ func storedOrder(t *schema.Table) (segmentBy, orderBy []int) {
 	}
 	for i, o := range order {
 		if o == t.Time {
-			_, within := t.CompressionOrder()
-			return order[:i-len(within)], order[i-len(within):]
+			if asked, within := t.AsDeclared().CompressionOrder(); len(asked)+len(within) > 0 {
+				i = min(i, len(asked))
+			}
+			return order[:i], order[i:]
 		}
 	}
 	return order, nil

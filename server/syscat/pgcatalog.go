@@ -201,7 +201,7 @@ func (r *Reader) classRows(e *emitter) error {
 		id := tableOID(t)
 		c := classRow{
 			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: id, owner: owner(t.Owner), am: oidHeap,
-			file: uint32(t.Storage()), kind: "r", persistence: persistence(t.Namespace), columns: int(t.NextColumn()) - 1, checks: len(t.Checks), indexed: len(t.Key)+len(t.Indexes) > 0, acl: t.ACL,
+			file: uint32(t.Storage()), kind: "r", persistence: persistence(t.Namespace), columns: int(t.NextColumn()) - 1, checks: len(t.Checks), indexed: len(t.PrimaryKey())+len(t.Indexes) > 0, acl: t.ACL,
 			triggers: len(t.Triggers)+len(t.ForeignKeys)+len(t.Referrers) > 0, // PostgreSQL's foreign keys are triggers
 			options:  earlyKeys.Options(t), stats: cmp.Or(r.pending.Of(t), r.samples.Of(t)), security: t.RowSecurity,
 		}
@@ -215,8 +215,8 @@ func (r *Reader) classRows(e *emitter) error {
 			index.kind = "I"
 		}
 		parents := r.parentIndexes(t)
-		if len(t.Key) > 0 {
-			index.oid, index.name, index.columns = derived(id, partKeyIndex, 0), t.KeyName, len(t.Key)
+		if len(t.PrimaryKey()) > 0 {
+			index.oid, index.name, index.columns = derived(id, partKeyIndex, 0), t.KeyName, len(t.PrimaryKey())
 			index.isPartition = parents[index.oid] != 0
 			r.addClass(e, index)
 		}
@@ -273,7 +273,7 @@ func (r *Reader) attributeRows(e *emitter) error {
 		for _, c := range t.Dropped {
 			add(tableOID(t), column{number: int(c.ID), name: "........pg.dropped." + number10(int(c.ID)) + "........", typ: c.Type, dropped: true})
 		}
-		for i, o := range t.Key {
+		for i, o := range t.PrimaryKey() {
 			c := t.Columns[o]
 			add(derived(tableOID(t), partKeyIndex, 0), column{number: i + 1, name: c.Name, typ: c.Type, collation: c.Collation})
 		}
@@ -363,9 +363,9 @@ func ids(t *schema.Table, ordinals []int) []int {
 func (r *Reader) constraintRows(e *emitter) error {
 	for _, t := range r.userTables() {
 		ns := r.namespaceOID(t.Namespace)
-		if len(t.Key) > 0 {
+		if len(t.PrimaryKey()) > 0 {
 			e.add(derived(tableOID(t), partConstraint, 0), t.KeyName, ns, "p", true, tableOID(t), derived(tableOID(t), partKeyIndex, 0),
-				" ", " ", " ", true, true, ids(t, t.Key), nil, false, false, 0, nil, nil, nil, nil, nil, 0)
+				" ", " ", " ", true, true, ids(t, t.PrimaryKey()), nil, false, false, 0, nil, nil, nil, nil, nil, 0)
 		}
 		for i, c := range t.Checks {
 			var columns []int
@@ -437,14 +437,14 @@ func referencedIndex(t *schema.Table, columns []schema.ColumnID) uint32 {
 
 func (r *Reader) indexRows(e *emitter) error {
 	for _, t := range r.userTables() {
-		if len(t.Key) > 0 {
+		if len(t.PrimaryKey()) > 0 {
 			var collations, classes []int
-			for _, o := range t.Key {
+			for _, o := range t.PrimaryKey() {
 				collations = append(collations, int(r.collation(t.Columns[o].Collation, t.Columns[o].Type)))
 				classes = append(classes, int(r.opclass(oidBtree, "", t.Columns[o].Type)))
 			}
-			e.add(derived(tableOID(t), partKeyIndex, 0), tableOID(t), len(t.Key), len(t.Key), true, false, true, true, partition.IsComplete(r.view, t, 0), true, true,
-				ids(t, t.Key), collations, classes, make([]int, len(t.Key)), nil, nil)
+			e.add(derived(tableOID(t), partKeyIndex, 0), tableOID(t), len(t.PrimaryKey()), len(t.PrimaryKey()), true, false, true, true, partition.IsComplete(r.view, t, 0), true, true,
+				ids(t, t.PrimaryKey()), collations, classes, make([]int, len(t.PrimaryKey())), nil, nil)
 		}
 		for i := range t.Indexes {
 			x := &t.Indexes[i]

@@ -266,9 +266,9 @@ func (r *Reader) dependRows(e *emitter) error {
 			}
 			r.addTypeDependency(e, relations, id, int(c.ID), c.Type)
 		}
-		if len(t.Key) > 0 {
+		if len(t.PrimaryKey()) > 0 {
 			con := derived(id, partConstraint, 0)
-			for _, c := range ids(t, t.Key) {
+			for _, c := range ids(t, t.PrimaryKey()) {
 				e.add(constraints, con, 0, relations, id, c, "a")
 			}
 			e.add(relations, derived(id, partKeyIndex, 0), 0, constraints, con, 0, "i")

@@ -38,7 +38,7 @@ func tableColumns() []tableColumn {
 		{"table_schema", "text", func(t tableFacts) vector.Datum { return text(t.Namespace) }},
 		{"table_name", "text", func(t tableFacts) vector.Datum { return text(t.Name) }},
 		{"table_id", "int4", func(t tableFacts) vector.Datum { return number(t.ID) }},
-		{"primary_key", "text", func(t tableFacts) vector.Datum { return ddl.ColumnNames(t.Table, t.Key) }},
+		{"primary_key", "text", func(t tableFacts) vector.Datum { return ddl.ColumnNames(t.Table, t.PrimaryKey()) }},
 		{"shards", "int8", func(t tableFacts) vector.Datum { return number(t.shards) }},
 		{"rows", "int8", func(t tableFacts) vector.Datum { return t.rows }},
 		{"bytes", "int8", func(t tableFacts) vector.Datum { return t.bytes }},

@@ -116,7 +116,7 @@ func checkTarget(t *schema.Table, columns map[string]column) error {
 		return errors.New(`the table needs a column "time" of type timestamptz`)
 	}
 	// Without such a key, a request that is sent again would double its points.
-	if !slices.ContainsFunc(t.Key, func(i int) bool { return t.Columns[i].Name == point.TimeColumn }) {
+	if !slices.ContainsFunc(t.PrimaryKey(), func(i int) bool { return t.Columns[i].Name == point.TimeColumn }) {
 		return errors.New(`the table needs a primary key that includes "time", such as (series_id, time)`)
 	}
 	if c := columns[point.SeriesColumn]; c.exists && c.typ != types.Int8 {

@@ -85,3 +85,7 @@ func (e *Engine) evaluateConstant(x expr.Expr) (vector.Datum, error) {
 	defer q.Close()
 	return compute.Eval(q, x)
 }
+
+func (e *Engine) hasShards(t *schema.Table) bool {
+	return len(e.Cluster.View().AllShards(t.Storage())) > 0
+}

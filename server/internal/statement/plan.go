@@ -167,6 +167,7 @@ func (r *Runner) PlanOptions(view *catalog.View, given []types.Type, values *val
 		Temporary:   r.TemporaryOptions(),
 		Check:       r.CheckCanceled,
 		Setting:     r.Setting,
+		HasShards:   r.Engine.hasShards,
 		Upgrading:   r.Engine.upgrading,
 		Evaluate:    r.Engine.evaluateConstant,
 		EvaluateNow: func(x expr.Expr) (vector.Datum, error) { return evaluateStable(r, x) },

@@ -5,7 +5,6 @@ import (
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/ddl"
@@ -47,7 +46,6 @@ var committing = map[string]func(*statement.Runner, *op.Context, *ddl.Call, bool
 // Call computes a function that a query calls, and returns its rows.
 func Call(r *statement.Runner, q *op.Context, sig *function.Signature, argTypes []types.Type, args []vector.Datum) ([][]vector.Datum, error) {
 	c := newCall(sig, argTypes, args)
-	c.HasShards = func(t *schema.Table) bool { return len(r.Engine.Cluster.View().AllShards(t.Storage())) > 0 }
 	if sig.ChangesTables {
 		leave, err := r.EnterCall(q, sig.Name)
 		if err != nil {
