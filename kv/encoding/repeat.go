@@ -65,11 +65,13 @@ func matchAt(vals []int64, at, distance int) match {
 func (e *Encoder) appendRepeats(dst []byte, vals []int64, limit int) (_ []byte, ok bool) {
 	index := e.indexValues(vals)
 	previous, distance := int64(0), 1
+	var series seriesTracker
 	for at := 0; at < len(vals) && len(dst) <= limit; previous = vals[at-1] {
 		dst = binary.AppendVarint(dst, vals[at]-previous)
 		var best match
 		if at++; at < len(vals) {
-			// The candidates are the last distance, a constant stride, and the row of the preceding ID.
+			// The candidates are the last distance, a constant stride, the row of the preceding ID, and the
+			// same reading of the series before.
 			best = matchAt(vals, at, distance)
 			if m := matchAt(vals, at, 1); m.length > best.length {
 				best = m
@@ -77,6 +79,11 @@ func (e *Encoder) appendRepeats(dst []byte, vals []int64, limit int) (_ []byte, 
 			if best.length < goodMatch {
 				if row := index.find(vals[at] - 1); 0 <= row && row < at {
 					if m := matchAt(vals, at, at-row); m.length > best.length {
+						best = m
+					}
+				}
+				if length := series.lengthBefore(vals, at); length > 0 {
+					if m := matchAt(vals, at, length); m.length > best.length {
 						best = m
 					}
 				}
@@ -92,6 +99,20 @@ func (e *Encoder) appendRepeats(dst []byte, vals []int64, limit int) (_ []byte, 
 		at, distance = at+best.length, best.distance
 	}
 	return dst, len(dst) <= limit
+}
+
+// seriesTracker finds where series begin, which is where the IDs fall. If a batch had several readings
+// of each series, no ID is one more than that of the series before, and only this finds the match.
+type seriesTracker struct{ seen, start, previousStart int }
+
+// lengthBefore returns the length of the series before that of row at, or 0. at must not decrease.
+func (s *seriesTracker) lengthBefore(vals []int64, at int) int {
+	for ; s.seen < at; s.seen++ {
+		if vals[s.seen+1] < vals[s.seen] {
+			s.previousStart, s.start = s.start, s.seen+1
+		}
+	}
+	return s.start - s.previousStart
 }
 
 // valueIndex finds the rows of values. A later value replaces an earlier one with the same hash, which

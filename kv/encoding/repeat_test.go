@@ -51,6 +51,15 @@ func TestAppendIDs(t *testing.T) {
 		requireIDs(t, v, chunk)
 		require.LessOrEqual(t, float64(len(chunk))/float64(v.Len), c.maxBytes, "%v", c)
 	}
+	// Each batch had two readings of every series, and was sorted before it got its IDs.
+	pairs := &vector.Vector{Kind: vector.Int64, Len: 100 * 160}
+	for i := range int64(pairs.Len) {
+		batch := i % 160 / 2
+		pairs.I64 = append(pairs.I64, batch*batch<<18+i/160*2+i%2)
+	}
+	chunk := e.AppendIDs(nil, pairs)
+	requireIDs(t, pairs, chunk)
+	require.Less(t, len(chunk), pairs.Len/10)
 	// Other values come back too, and never grow.
 	for _, shape := range []string{"rising", "ids", "int64", "extremes", "two words"} {
 		for _, n := range []int{1, 2, 65, 3000} {
@@ -65,13 +74,17 @@ func TestAppendIDs(t *testing.T) {
 	}
 }
 
-// Stored chunks must stay readable, so the bytes of the encoding do not change.
+// Stored chunks must stay readable, also those in which an earlier release has found shorter matches.
 func TestRepeatGolden(t *testing.T) {
 	v := &vector.Vector{Kind: vector.Int64, Len: 9, I64: []int64{100, 5000, 90000, 101, 5001, 90001, 102, 5002, 90002}}
 	chunk := new(Encoder).AppendIDs(nil, v)
-	require.Equal(t, "5443030209000000090000000900000010000000000000000000000000000000000000000000000046e550f400000000"+
-		"c80100c84c0090b00a00d5fc0a050302", hex.EncodeToString(chunk[:len(chunk)-Padding]))
+	require.Equal(t, "544303020900000009000000090000000c00000000000000000000000000000000000000000000000f4b20d800000000"+
+		"c80100c84c0090b00a060302", hex.EncodeToString(chunk[:len(chunk)-Padding]))
 	requireIDs(t, v, chunk)
+	earlier, err := hex.DecodeString("5443030209000000090000000900000010000000000000000000000000000000000000000000000046e550f400000000" +
+		"c80100c84c0090b00a00d5fc0a050302")
+	require.NoError(t, err)
+	requireIDs(t, v, append(earlier, make([]byte, Padding)...))
 }
 
 // A damaged chunk fails its checksum. Without that check it is refused or decoded, and never panics.
