@@ -3,7 +3,6 @@ package scan
 import (
 	"math"
 	"slices"
-	"unsafe"
 
 	"github.com/dejaq/fasti/executor/hash"
 	"github.com/dejaq/fasti/executor/op"
@@ -97,7 +96,9 @@ func (f *firsts) choose(cols []*vector.Vector, rows vector.Rows, seq uint64) []u
 		f.keys[i] = cols[c]
 	}
 	_ = f.table.Find(f.ids, f.keys, rows)
-	f.sel = f.sel[:0]
+	if f.sel = f.sel[:0]; f.leads != nil {
+		f.leads.probed += rows.Count()
+	}
 	for _, r := range rows.Selection() {
 		if id := f.ids[r]; id == hash.None || int(id) >= f.known {
 			f.sel = append(f.sel, r)
@@ -161,8 +162,10 @@ func (f *firsts) give(rows vector.Rows) error {
 	}
 	bytes := f.table.Bytes() + 8*int64(cap(f.best))
 	if f.leads != nil {
-		f.leads.note(f.keys[0], f.table.Fresh())
-		bytes += int64(cap(f.leads.given)) * int64(unsafe.Sizeof(vector.Datum{}))
+		if err := f.leads.note(f.keys[0], f.table.Fresh()); err != nil {
+			return err
+		}
+		bytes += f.leads.bytes()
 	}
 	return f.account.Set(bytes)
 }

@@ -2,6 +2,7 @@ package scan
 
 import (
 	"slices"
+	"unsafe"
 
 	"github.com/dejaq/fasti/executor/hash"
 	"github.com/dejaq/fasti/kv/read"
@@ -48,35 +49,63 @@ const maxSkippedLeads = 1 << 17
 type leadTracker struct {
 	kind vector.Kind
 	// pending has the series that the scan was asked for and has not given yet. It is nil if all
-	// series are wanted. given then has those that need no more rows, if they are integers.
-	pending, given []vector.Datum
-	keys           int // how many keys the scan had given when the reader was last told
+	// series are wanted. given then has those that need no more rows.
+	pending []vector.Datum
+	given   *vector.Builder
+	keys    int // how many keys the scan had given when the reader was last told
+	// probed counts the rows whose series have been looked up since then.
+	probed int
 }
 
+// probesPerSkip is how many lookups of a series cost as much as passing one to SkipLeads, unless it is an integer.
+const probesPerSkip = 8
+
 // note records the rows of a batch that had new series.
-func (t *leadTracker) note(key *vector.Vector, fresh []uint32) {
-	if t.pending != nil || t.kind != vector.Int32 && t.kind != vector.Int64 {
-		return
+func (t *leadTracker) note(key *vector.Vector, fresh []uint32) error {
+	if t.pending != nil {
+		return nil
 	}
-	for _, r := range fresh {
-		if !key.IsNull(int(r)) && len(t.given) < maxSkippedLeads {
-			t.given = append(t.given, vector.IntDatum(key.Int(int(r))))
+	if t.given == nil {
+		t.given = vector.NewBuilder(t.kind)
+	}
+	if len(fresh) == 0 || t.given.Len() >= maxSkippedLeads {
+		return nil
+	}
+	return t.given.AppendRows([]*vector.Vector{key}, fresh)
+}
+
+// bytes returns the memory of given, and of the reader's copy.
+func (t *leadTracker) bytes() int64 {
+	if t.given == nil {
+		return 0
+	}
+	return t.given.Bytes() + t.given.Used() + int64(t.given.Len())*int64(unsafe.Sizeof(vector.Datum{}))
+}
+
+// skipped returns the given series for SkipLeads.
+func (t *leadTracker) skipped() []vector.Datum {
+	values := make([]vector.Datum, 0, t.given.Len())
+	for i := range t.given.Len() {
+		if d := vector.At(t.given.Columns()[0], i); !d.Null {
+			values = append(values, d)
 		}
 	}
+	slices.SortFunc(values, read.CompareLeads)
+	return values
 }
 
 // narrow is called before the rows of a new stretch are read. It reports whether every series that
 // was asked for has its row, so that the scan can end.
 func (t *leadTracker) narrow(f *firsts, reader read.Reader) (complete bool, err error) {
-	if t.keys == f.table.Len() {
+	isInteger := t.kind == vector.Int32 || t.kind == vector.Int64
+	if t.keys == f.table.Len() || t.pending == nil && !isInteger && t.probed < probesPerSkip*f.table.Len() {
 		return false, nil
 	}
-	t.keys = f.table.Len()
+	t.keys, t.probed = f.table.Len(), 0
 	seeker, seeks := reader.(leadSeeker)
 	if t.pending == nil {
 		if seeks {
-			slices.SortFunc(t.given, read.CompareLeads)
-			seeker.SkipLeads(t.given)
+			seeker.SkipLeads(t.skipped())
 		}
 		return false, nil
 	}

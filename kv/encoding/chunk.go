@@ -57,8 +57,8 @@ func Append(dst []byte, v *vector.Vector) []byte { return new(Encoder).Append(ds
 
 // Encoder appends chunks, and uses its memory again for each. The zero value is ready.
 type Encoder struct {
-	// WordRuns allows a dictionary for Word128 values that come in runs. Earlier releases cannot read it.
-	WordRuns bool
+	// WordDictionaries allows a dictionary for Word128 values that repeat. Earlier releases cannot read it.
+	WordDictionaries bool
 
 	v           *vector.Vector
 	nulls       bool
@@ -183,7 +183,7 @@ func (e *Encoder) payload(dst []byte) []byte {
 	case vector.Float64:
 		return e.floats(dst)
 	case vector.Word128:
-		if e.WordRuns && e.numberRuns() {
+		if e.WordDictionaries && e.numberWords() {
 			return e.appendWords(dst)
 		}
 		e.encoding = raw
@@ -383,8 +383,13 @@ func (e *Encoder) dictionary() bool {
 	if !number(most) || len(e.firsts) == 0 {
 		return false
 	}
-	// The codes are to be as the values: in order.
-	byValue := func(a, b int32) int { return bytes.Compare(v.Bytes(int(a)), v.Bytes(int(b))) }
+	e.sortCodes(func(a, b int32) int { return bytes.Compare(v.Bytes(int(a)), v.Bytes(int(b))) })
+	e.fill()
+	return true
+}
+
+// sortCodes sorts firsts by a comparison of rows, and renumbers vals so that codes compare like values.
+func (e *Encoder) sortCodes(byValue func(a, b int32) int) {
 	if !slices.IsSortedFunc(e.firsts, byValue) {
 		slices.SortFunc(e.firsts, byValue)
 		codes := e.index[:len(e.firsts)] // by number
@@ -395,8 +400,6 @@ func (e *Encoder) dictionary() bool {
 			e.vals[i] = int64(codes[n])
 		}
 	}
-	e.fill()
-	return true
 }
 
 // emptyIndex returns an index of so many places.

@@ -39,8 +39,8 @@
 //	7 scaled    Bytes           packed integers: numerics whose common scale is the exponent
 //	8 ramp      Int32, Int64    packed integers, each minus its row number
 //	9 repeat    Int64           literals and matches, see below; no NULLs
-//	10 words    Word128         u32 number of runs of equal values, the value of each run, then
-//	                            the number of each row's run as packed integers
+//	10 words    Word128         u32 number of dictionary values, the sorted values, then the
+//	                            codes as packed integers
 //
 // Packed integers use frame-of-reference encoding in blocks of 64 values. Each block has its own
 // base and bit width, and the last block is padded with its own values. For nb blocks:

@@ -344,7 +344,7 @@ func FuzzOpen(f *testing.F) {
 		f.Add(Append(nil, v))
 	}
 	f.Add(new(Encoder).AppendIDs(nil, sortedIDs(r, 20, 10, 0)))
-	f.Add((&Encoder{WordRuns: true}).Append(nil, wordRuns(r, 70)))
+	f.Add((&Encoder{WordDictionaries: true}).Append(nil, wordRuns(r, 70)))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if _, err := DecodeIDs(nil, b); err != nil {
 			require.ErrorIs(t, err, ErrCorrupt)
@@ -359,6 +359,7 @@ func FuzzOpen(f *testing.F) {
 		c.DecodeDecimals(0, c.Rows(), &out)
 		c.DecodeRows(0, []uint16{0, uint16(c.Rows() - 1)}, &out)
 		c.Bounds(0, c.Rows())
+		c.Values(&out)
 		c.DecodeRuns(0, min(c.Rows(), vector.MaxRows), nil, &out)
 		out.Unpack()
 		if c.DecodeSums(c.Rows()/2, c.Rows(), nil, &out); out.Form == vector.Packed {

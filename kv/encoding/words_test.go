@@ -21,11 +21,11 @@ func wordRuns(r *rand.Rand, n int) *vector.Vector {
 }
 
 // Runs of words take little space, and every way of reading them returns the same values.
-func TestWordRuns(t *testing.T) {
+func TestWordDictionaries(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 7))
 	for _, n := range []int{63, 64, 65, 1000, 20000} {
 		v := wordRuns(r, n)
-		b := (&Encoder{WordRuns: true}).Append(nil, v)
+		b := (&Encoder{WordDictionaries: true}).Append(nil, v)
 		require.Less(t, len(b), headerLen+Padding+4*n)
 		var c Chunk
 		require.NoError(t, c.Open(b, true))

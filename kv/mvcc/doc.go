@@ -70,7 +70,8 @@
 //	offset  bytes   field
 //	0       1       format 3
 //	1       4       rows, u32 LE, 1 … PartRows
-//	5       1+2·k   k, then the IDs of the k key columns, u16 LE
+//	5       1+2·k   k, then the IDs of the k key columns, u16 LE. If 128 is added to k, their
+//	                types follow, u16 LE (Codec.HasTypedKey).
 //	…       4+l     l, u32 LE, then the row key of the last row
 //	…       …       columns as above, without column 0
 //	…       64      zeros: the padding of the last chunk

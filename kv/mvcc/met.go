@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
 )
 
 const (
@@ -18,7 +19,7 @@ const (
 	metOften = 32
 )
 
-// met are the parts with a primary key that Find has met, in order. Rows that are checked or fetched
+// met are the parts with a primary key that Find or Seek has met, in order. Rows that are checked or fetched
 // by their keys go from part to part and back, and the store takes as long to find one as the part takes to find a row.
 type met struct {
 	parts []*metPart // those behind the length are used again
@@ -31,6 +32,7 @@ type metPart struct {
 	ts          schema.Timestamp
 	rows        int
 	columns     []schema.ColumnID // of the key
+	types       []types.ID
 	sealed      sealedRows
 	isSealed    bool // otherwise its rows have to be read from the store again
 	asked       int  // by unchanged
@@ -72,7 +74,7 @@ func (m *met) add(p *Part) {
 	}
 	*x = metPart{
 		first: append(x.first[:0], p.Locator...), last: append(x.last[:0], p.last()...), columns: append(x.columns[:0], p.keyed.Columns...),
-		ts: p.TS, rows: p.rows, sealed: p.sealed, isSealed: p.Sealed(),
+		types: append(x.types[:0], p.keyed.Types...), ts: p.TS, rows: p.rows, sealed: p.sealed, isSealed: p.Sealed(),
 	}
 	x.sealed.rows, x.sealed.places, x.sealed.order = nil, nil, nil // memory of p
 	m.parts, m.near = slices.Insert(m.parts, m.behind(p.Locator), x), x
@@ -89,7 +91,8 @@ func (m *met) reset() {
 // become makes p a part that was met.
 func (p *Part) become(m *metPart) {
 	p.Locator, p.TS, p.rows, p.n, p.sealed = append(p.Locator[:0], m.first...), m.ts, m.rows, 0, m.sealed
-	p.keyed.take(&PartKey{m.columns, m.last[keys.RowOffset:]})
+	p.isCopy = false
+	p.keyed.take(&PartKey{m.columns, m.last[keys.RowOffset:], m.types})
 }
 
 // unchanged reports whether an iterator without bounds, always the same one, is known to have no version of the

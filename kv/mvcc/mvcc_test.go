@@ -100,7 +100,7 @@ func TestGolden(t *testing.T) {
 // sealedParts are one without and one with a primary key.
 var sealedParts = []Sealed{
 	{Rows: 7, Block: -5, Last: 1 << 40, First: 9, Column: 3},
-	{Rows: 7, Block: -5, First: 9, Column: 3, Key: PartKey{[]schema.ColumnID{4, 1}, []byte("last")}},
+	{Rows: 7, Block: -5, First: 9, Column: 3, Key: PartKey{[]schema.ColumnID{4, 1}, []byte("last"), nil}},
 }
 
 // keyedFlights is the table of flights with a primary key.
@@ -207,6 +207,7 @@ func FuzzPart(f *testing.F) {
 func FuzzSealed(f *testing.F) {
 	f.Add(sealedParts[0].Append(nil))
 	f.Add(sealedParts[1].Append(nil))
+	f.Add((&Sealed{Rows: 1, Key: PartKey{[]schema.ColumnID{1}, []byte("k"), []types.ID{types.Numeric}}}).Append(nil))
 	f.Add((&Sealed{Rows: PartRows, Scattered: true}).Append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if s, err := decodeSealed(b); err != nil {

@@ -41,7 +41,7 @@ func (e *Encoder) AppendPart(dst []byte, rows []uint16, ids []uint64) []byte {
 		}
 		dst = e.appendPartColumn(dst, 0, &e.ids)
 	} else {
-		k := PartKey{e.codec.KeyIDs(), e.appendKey(nil, int(rows[len(rows)-1]))}
+		k := e.codec.PartKey(e.appendKey(nil, int(rows[len(rows)-1])))
 		dst = k.append(dst)
 	}
 	first, dense := int(rows[0]), true // rows follow each other
@@ -113,6 +113,8 @@ type Part struct {
 	ids    vector.Vector // rising; of a table without a primary key
 	keyed  keyedRows     // of others
 	sealed sealedRows
+	// isCopy says that buf is a copy of what the open Parts has under Locator.
+	isCopy bool
 }
 
 // partChunk is a column of a part: a chunk at [from, to) of buf.
@@ -517,7 +519,7 @@ func (p *Parts) open(r store.Reader, at schema.Timestamp) error {
 // Close releases the reader.
 func (p *Parts) Close() error {
 	p.met.reset()
-	p.gapTo = nil
+	p.gapTo, p.part.isCopy = nil, false
 	err := errors.Join(p.segments.close(), p.it.Close())
 	if p.versions != nil {
 		err = errors.Join(err, p.versions.Close())
@@ -610,7 +612,8 @@ func (p *Parts) changedUpTo(dst []uint16, of *Part, to []byte, leadingOnly bool)
 	return dst, p.versions.Error()
 }
 
-// Take gives the caller the part that Next has returned, for the memory of dst.
+// Take gives the caller the part that Next has returned, for the memory of dst. dst must be
+// new, or have been taken from p.
 func (p *Parts) Take(dst *Part) { *dst, p.part = p.part, *dst }
 
 // PartBound returns the bound of parts that stands for a bound, or a prefix, of row keys.
@@ -633,6 +636,12 @@ func (p *Parts) Seek(from, to []byte) {
 	}
 	p.after = from[:len(from)-1]
 	p.it.SetBounds(keys.AppendEnd(lower[:keys.RowOffset:keys.RowOffset]), PartBound(to))
+	// A list of keys comes to the same part many times. Pebble copies every value that it passes
+	// backward, even a deleted one, and a part can have a megabyte.
+	if m := p.met.around(p.after); m != nil {
+		p.valid = p.it.SeekGE(keys.AppendEnd(PartBound(m.first)))
+		return
+	}
 	p.valid = p.it.SeekLT(lower) || p.it.First()
 }
 
@@ -656,6 +665,7 @@ func (p *Parts) next(withRows bool) (*Part, error) {
 			return nil, err
 		}
 		if ok && p.after != nil {
+			p.met.add(&p.part)
 			ok, p.after = bytes.Compare(p.part.last(), p.after) >= 0, nil
 		}
 		if ok && withRows {
@@ -686,6 +696,10 @@ func (p *Parts) load(keep bool) (ok bool, err error) {
 		return false, nil
 	}
 	k := p.it.Key()
+	if q := &p.part; q.isCopy && q.rows > 0 && bytes.Equal(q.Locator[:kindOffset], k[:kindOffset]) && bytes.Equal(q.Locator[kindOffset+1:], k[kindOffset+1:len(k)-1]) {
+		return true, nil
+	}
+	p.part.isCopy = false
 	p.part.Locator = append(p.part.Locator[:0], k[:len(k)-1]...)
 	p.part.Locator[kindOffset] = byte(keys.KindRow)
 	p.part.TS = ts
@@ -693,7 +707,9 @@ func (p *Parts) load(keep bool) (ok bool, err error) {
 		if !keep && len(v) > 0 && v[0] == keyedFormat {
 			return true, p.part.view(v)
 		}
-		return true, p.part.Load(v)
+		err := p.part.Load(v)
+		p.part.isCopy = err == nil
+		return true, err
 	}
 	if err := p.segments.open(p.reader, p.it); err != nil {
 		return false, err

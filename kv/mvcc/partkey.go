@@ -14,13 +14,13 @@ import (
 )
 
 // Packs reports whether rows of the table may lie in parts: their keys are row ids alone, or
-// the table is sliced and the kinds of its key's columns alone say how row keys are made of them.
+// the table is sliced and its key has no array or record.
 func (c *Codec) Packs() bool {
 	if c.rowID {
 		return len(c.key) == 0
 	}
 	for _, k := range c.key {
-		if keys.IsNested(k.typ) || k.typ.ID == types.Numeric || k.typ.ID == types.Bpchar || k.typ.ID == types.Citext || k.typ.ID == types.Interval {
+		if keys.IsNested(k.typ) {
 			return false
 		}
 	}
@@ -41,15 +41,54 @@ func (c *Codec) KeyIDs() []schema.ColumnID {
 	return ids
 }
 
+// HasTypedKey reports whether row keys can be made of the key's columns only by knowing their types.
+// Parts of such a table need cluster.LevelTypedPartKeys.
+func (c *Codec) HasTypedKey() bool {
+	for _, k := range c.key {
+		if !keys.Lossless(k.typ) && vector.KindOf(k.typ) != vector.Float64 {
+			return true
+		}
+	}
+	return false
+}
+
+// PartKey returns the PartKey of a part whose last row has a row key.
+func (c *Codec) PartKey(last []byte) PartKey {
+	k := PartKey{Columns: c.KeyIDs(), Last: last}
+	if c.HasTypedKey() {
+		for _, column := range c.key {
+			k.Types = append(k.Types, column.typ.ID)
+		}
+	}
+	return k
+}
+
+// typedKeyFlag is added to the encoded number of key columns if their types follow their IDs.
+const typedKeyFlag = 0x80
+
 // PartKey is what a part of a table with a primary key says of it.
 type PartKey struct {
 	Columns []schema.ColumnID // in the order of the key
 	Last    []byte            // row key of the last row
+	Types   []types.ID        // of Columns; empty unless Codec.HasTypedKey
+}
+
+// typeOf returns the type by which column i is encoded. The zero Type encodes a value by its kind.
+func (k *PartKey) typeOf(i int) types.Type {
+	if len(k.Types) == 0 {
+		return types.Type{}
+	}
+	return types.Type{ID: k.Types[i]}
 }
 
 func (k *PartKey) append(dst []byte) []byte {
-	dst = append(dst, byte(len(k.Columns)))
+	if dst = append(dst, byte(len(k.Columns))); len(k.Types) > 0 {
+		dst[len(dst)-1] |= typedKeyFlag
+	}
 	for _, id := range k.Columns {
+		dst = binary.LittleEndian.AppendUint16(dst, uint16(id))
+	}
+	for _, id := range k.Types {
 		dst = binary.LittleEndian.AppendUint16(dst, uint16(id))
 	}
 	return append(binary.LittleEndian.AppendUint32(dst, uint32(len(k.Last))), k.Last...)
@@ -58,13 +97,27 @@ func (k *PartKey) append(dst []byte) []byte {
 // decode makes k what append appended at the front of b, which it aliases, and returns how many
 // bytes that takes; 0 when there is no such thing.
 func (k *PartKey) decode(b []byte) int {
-	k.Columns = k.Columns[:0]
-	if len(b) == 0 || b[0] == 0 || len(b) < 1+2*int(b[0])+4 {
+	k.Columns, k.Types = k.Columns[:0], k.Types[:0]
+	if len(b) == 0 {
+		return 0
+	}
+	columns := int(b[0] &^ typedKeyFlag)
+	typed := columns * int(b[0]/typedKeyFlag)
+	if columns == 0 || len(b) < 1+2*(columns+typed)+4 {
 		return 0
 	}
 	at := 1
-	for range b[0] {
+	for range columns {
 		k.Columns = append(k.Columns, schema.ColumnID(binary.LittleEndian.Uint16(b[at:])))
+		at += 2
+	}
+	for range typed {
+		stored := binary.LittleEndian.Uint16(b[at:])
+		id := types.ID(stored)
+		if _, ok := vector.LookupKind(id); !ok || uint16(id) != stored || keys.IsNested(types.Type{ID: id}) {
+			return 0
+		}
+		k.Types = append(k.Types, id)
 		at += 2
 	}
 	n := binary.LittleEndian.Uint32(b[at:])
@@ -102,7 +155,7 @@ func (k *keyedRows) load(b []byte) int {
 func (k *keyedRows) take(of *PartKey) {
 	k.ends, k.finds = k.ends[:0], 0
 	k.Columns, k.Last = append(k.Columns[:0], of.Columns...), append(k.memory[:0], of.Last...)
-	k.memory = k.Last
+	k.memory, k.Types = k.Last, append(k.Types[:0], of.Types...)
 }
 
 // rowKey returns the row key of a row, valid until the next call; where it differs from like, which may be
@@ -121,11 +174,11 @@ func (p *Part) rowKey(row int, like []byte) ([]byte, error) {
 		return k.arena[from:k.ends[row]], nil
 	}
 	k.key = k.key[:0]
-	for _, id := range k.Columns {
+	for i, id := range k.Columns {
 		if err := p.decodeKey(id, row, row+1, &k.value); err != nil {
 			return nil, err
 		}
-		k.key = keys.AppendRow(k.key, types.Type{}, false, &k.value, 0)
+		k.key = keys.AppendRow(k.key, k.typeOf(i), false, &k.value, 0)
 		if like != nil && !bytes.HasPrefix(like, k.key) {
 			break
 		}
@@ -160,7 +213,7 @@ func (p *Part) allKeys() error {
 	k.arena = slices.Grow(k.arena[:0], p.rows*len(k.Last))
 	for row := range p.rows {
 		for i := range cols {
-			k.arena = keys.AppendRow(k.arena, types.Type{}, false, &cols[i], row)
+			k.arena = keys.AppendRow(k.arena, k.typeOf(i), false, &cols[i], row)
 		}
 		k.ends = append(k.ends, uint32(len(k.arena)))
 	}
@@ -253,7 +306,7 @@ func (p *Part) narrow(key []byte) (from, to int, found bool, err error) {
 				d.I, rest, ok = int64(keys.Int32(key)), key[4:], true
 			case kind == vector.Int64 && len(key) >= 8:
 				d.I, rest, ok = keys.Int64(key), key[8:], true
-			case kind == vector.Bytes:
+			case kind == vector.Bytes && keys.Lossless(k.typeOf(i)):
 				k.text, rest, ok = keys.AppendDecodedBytes(k.text[:0], key)
 				d.S = string(k.text)
 			}

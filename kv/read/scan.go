@@ -33,7 +33,7 @@ type Narrower interface {
 	// KeepLeads replaces Spec.Leads. There must be at least one value.
 	KeepLeads(values []vector.Datum)
 	// SkipLeads allows leaving out the rows that have one of these lead values, which must be
-	// distinct integers in ascending order. It replaces Spec.Leads.
+	// like those of Spec.Leads and must not change afterwards. It is for scans without Spec.Leads.
 	SkipLeads(values []vector.Datum)
 	// KeepEnds allows leaving out a row if another row of the same series is returned that is within
 	// the bounds of Spec and is not later. If last is set, that row is not earlier instead. A series

@@ -92,7 +92,10 @@ func CompareLeads(a, b vector.Datum) int {
 	if a.I != b.I {
 		return cmp.Compare(a.I, b.I)
 	}
-	return cmp.Or(cmp.Compare(a.S, b.S), slices.Compare(a.W[:], b.W[:]), cmp.Compare(a.F, b.F))
+	if a.W != b.W {
+		return slices.Compare(a.W[:], b.W[:])
+	}
+	return cmp.Or(cmp.Compare(a.S, b.S), cmp.Compare(a.F, b.F))
 }
 
 // KindsOf returns the kinds of the columns of a scan.

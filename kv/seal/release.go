@@ -243,7 +243,7 @@ func (r *releaser) exchange(sh *segment.Shard) (*replica.Exchange, error) {
 			first = bytes.Clone(p.Locator[keys.RowOffset:])
 		}
 		if next.Rows += n; keyed {
-			next.Key = mvcc.PartKey{Columns: r.codec.KeyIDs(), Last: last}
+			next.Key = r.codec.PartKey(last)
 			if same, err := r.same(int(rows), int(sh.Rows), p.Locator[keys.RowOffset:], last, n); !same || err != nil {
 				return nil, errors.Join(errReleased, err)
 			}

@@ -496,7 +496,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 	}
 	limit := ago(quiet)
 	var all []sealShard
-	packs := c.Packs() && s.opts.PackRows > 0 && !span
+	packs := s.mayPack(c) && s.opts.PackRows > 0 && !span
 	homes, view := layout.Of(t), s.node.View()
 	var rest []schema.ShardID // to pack
 	var rows, changed, added int64

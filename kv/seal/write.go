@@ -48,7 +48,7 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 	// The IDs of unsorted rows ascend, and pack well enough to be searched without expanding them.
 	w.CompactIDs = len(tbl.OrderBy) > 0 && s.node.View().Level() >= cluster.LevelCompactRowIDs
 	if s.node.View().Level() >= cluster.LevelWordDictionaries {
-		w.AllowWordRuns()
+		w.AllowWordDictionaries()
 	}
 	defer func() {
 		if err != nil && len(g.Tables(id.Table)) == 0 { // what came behind the end of the table

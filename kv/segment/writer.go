@@ -149,8 +149,8 @@ func (w *Writer) noteOldRows() {
 	}
 }
 
-// AllowWordRuns sets encoding.Encoder.WordRuns for the segment's chunks.
-func (w *Writer) AllowWordRuns() { w.encoder.WordRuns = true }
+// AllowWordDictionaries sets encoding.Encoder.WordDictionaries for the segment's chunks.
+func (w *Writer) AllowWordDictionaries() { w.encoder.WordDictionaries = true }
 
 // Old returns the header of the segment as it is, nil when there is none.
 func (w *Writer) Old() *Header { return w.old }

@@ -72,6 +72,8 @@ const (
 	LevelMaterializedViews = 4
 	// LevelRowPositions lets a sealed part list the positions of its rows in the segment.
 	LevelRowPositions = 12
+	// LevelTypedPartKeys allows parts whose primary key has a numeric, char(n), citext or interval.
+	LevelTypedPartKeys = 12
 	// LevelWordDictionaries lets a segment store a column of uuids as a dictionary.
 	LevelWordDictionaries = 12
 	// LevelCompactRowIDs lets the sealer store the row IDs of sorted segments in the repeat encoding.

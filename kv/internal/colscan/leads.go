@@ -69,13 +69,6 @@ func (o *leadOrder) bytesOf(v *vector.Vector, i int) []byte {
 	return o.key
 }
 
-func compareWords(a, b [2]uint64) int {
-	if a[0] != b[0] {
-		return cmp.Compare(a[0], b[0])
-	}
-	return cmp.Compare(a[1], b[1])
-}
-
 // leadSearcher searches sorted rows of a chunk of the lead column, none of which is NULL.
 type leadSearcher struct {
 	order *leadOrder
@@ -92,7 +85,7 @@ func (o *leadOrder) searcher(ch *encoding.Chunk, from, to int) (s leadSearcher, 
 	if o.class == integerLeads || o.class == byteLeads {
 		s.packed, s.hasKeys = ch.Searcher(from, to)
 		s.hasRuns = s.hasKeys
-	} else {
+	} else if o.typ.ID != types.Interval { // its dictionary is not in the order of its values
 		s.packed, s.hasRuns = ch.RunSearcher()
 	}
 	return s, s.hasKeys || ch.Kind() == vector.KindOf(o.typ) && !ch.HasNulls(from, to)
@@ -109,7 +102,7 @@ func (s *leadSearcher) compare(row int, d *vector.Datum) int {
 	case s.hasKeys:
 		return cmp.Compare(s.packed.At(row), s.packed.Key(*d))
 	case s.order.class == wordLeads:
-		return compareWords(s.chunk.Word(row), d.W)
+		return encoding.CompareWords(s.chunk.Word(row), d.W)
 	}
 	return bytes.Compare(s.bytesAt(row), []byte(d.S))
 }

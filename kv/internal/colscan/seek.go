@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/dejaq/fasti/kv/encoding"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/segment"
@@ -19,8 +20,6 @@ const (
 	seekRows = 16
 	// gapRows is the longest run of unwanted rows that a morsel includes instead of ending before it.
 	gapRows = 64
-	// maxSkipRanges bounds the ranges that SkipLeads searches for in each shard.
-	maxSkipRanges = 64
 	// skippedGroups is how many row groups must be left for each wanted range, so that a binary search
 	// opens fewer chunks than reading them in order.
 	skippedGroups = 4
@@ -72,22 +71,7 @@ func leadRanges(values []vector.Datum) (ranges []leadRange) {
 // KeepLeads implements read.Narrower.
 func (c *Source) KeepLeads(values []vector.Datum) {
 	c.seeker.want(leadRanges(c.seeker.normalize(values)), false)
-}
-
-// SkipLeads implements read.Narrower.
-func (c *Source) SkipLeads(values []vector.Datum) {
-	skipped := leadRanges(values)
-	if len(skipped) == 0 || len(skipped) > maxSkipRanges ||
-		values[0].I == math.MinInt64 || values[len(values)-1].I == math.MaxInt64 {
-		return
-	}
-	var others []leadRange
-	lo := vector.IntDatum(math.MinInt64)
-	for _, s := range skipped {
-		others = append(others, leadRange{lo, vector.IntDatum(s.lo.I - 1)})
-		lo = vector.IntDatum(s.hi.I + 1)
-	}
-	c.seeker.want(append(others, leadRange{lo, vector.IntDatum(math.MaxInt64)}), true)
+	c.known = knownLeads{}
 }
 
 func (s *seeker) want(ranges []leadRange, nulls bool) {
@@ -304,7 +288,7 @@ func (s *seeker) wants(v *vector.Vector, i int) bool {
 		return s.overlaps(x, x)
 	case s.class == wordLeads:
 		w := v.Word(i)
-		at := sort.Search(len(s.ranges), func(k int) bool { return compareWords(s.ranges[k].lo.W, w) >= 0 })
+		at := sort.Search(len(s.ranges), func(k int) bool { return encoding.CompareWords(s.ranges[k].lo.W, w) >= 0 })
 		return at < len(s.ranges) && s.ranges[at].lo.W == w
 	}
 	text := s.bytesOf(v, i)

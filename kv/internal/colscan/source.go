@@ -92,6 +92,7 @@ type Source struct {
 	slots []slot // by column of the scan
 	// seeker finds the rows of the wanted series.
 	seeker  seeker
+	known   knownLeads
 	times   timeRange // of the wanted rows
 	runs    runSeeker
 	entered enteredShard

@@ -51,7 +51,10 @@ func (c *Source) nextWindow(src *extent, w *window) (ok bool, err error) {
 				}
 				continue
 			}
-			sought, err := c.skipGroups(src, w, n)
+			sought, err := c.skipKnown(src, w, n)
+			if !sought && err == nil {
+				sought, err = c.skipGroups(src, w, n)
+			}
 			if !sought && err == nil {
 				sought, err = c.seekRuns(src, w, n)
 			}
