@@ -10,9 +10,10 @@
 //
 // The planner never sees the values of the placeholders, so a template is correct for all values,
 // like the plan of a prepared statement. The values are removed from the syntax tree meanwhile, and a
-// literal that has not become a placeholder is pinned (see below).
-// If a literal is invalid, the query is planned as usual, and
-// the planner reports the error. The caller clears the Cache when the catalog or a setting changes.
+// literal that has not become a placeholder is pinned (see below). If a literal is invalid, the query
+// is planned as usual, and the planner reports the error.
+//
+// The caller clears the Cache when the catalog or a setting changes.
 //
 // # Why the plan is as good
 //
