@@ -39,6 +39,7 @@ var portableFunctions = sync.OnceValue(func() map[function.ID]*function.Signatur
 		delete(all, s.ID)
 	}
 	delete(all, function.CTID) // unknown to nodes below cluster level 8
+	delete(all, function.SliceCTID)
 	return all
 })
 

@@ -25,7 +25,7 @@
 //	offset  bytes   field of a shard ID
 //	0       4       table, u32 BE
 //	4       8       start of the slice: µs since 2000-01-01, i64 BE with the sign bit flipped
-//	12      2       partition, u16 BE
+//	12      2       partition, u16 BE; for rows with a time, bits 12 to 14 are the schema.Tier
 //	14      2       overflow number (sequence), u16 BE
 //
 // A block (slice group) is encoded like the start of a slice. A version with an empty value is a

@@ -45,17 +45,19 @@ func AppendPrefix(dst []byte, g schema.GroupID, k Kind) []byte {
 func AppendShard(dst []byte, s schema.ShardID) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(s.Table))
 	dst = binary.BigEndian.AppendUint64(dst, uint64(s.Start)^1<<63)
-	dst = binary.BigEndian.AppendUint16(dst, s.Partition)
+	dst = binary.BigEndian.AppendUint16(dst, s.PackedPartition())
 	return binary.BigEndian.AppendUint16(dst, s.Sequence)
 }
 
 // Shard decodes what AppendShard appended; src has at least ShardLen bytes.
 func Shard(src []byte) schema.ShardID {
 	_ = src[ShardLen-1]
+	partition, tier := schema.UnpackPartition(binary.BigEndian.Uint16(src[12:]))
 	return schema.ShardID{
 		Table:     schema.TableID(binary.BigEndian.Uint32(src)),
 		Start:     int64(binary.BigEndian.Uint64(src[4:]) ^ 1<<63),
-		Partition: binary.BigEndian.Uint16(src[12:]),
+		Partition: partition,
+		Tier:      tier,
 		Sequence:  binary.BigEndian.Uint16(src[14:]),
 	}
 }

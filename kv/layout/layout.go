@@ -24,6 +24,13 @@ type Place struct {
 	// Start is the first instant of the slice.
 	Start     int64
 	Partition uint16
+	// Tier is above 0 for a merged range, which takes the place of its slices.
+	Tier schema.Tier
+}
+
+// FirstShard returns the ID of the place's shard with the overflow number 0.
+func (p Place) FirstShard(storage schema.TableID) schema.ShardID {
+	return schema.ShardID{Table: storage, Start: p.Start, Partition: p.Partition, Tier: p.Tier}
 }
 
 // KeyCheck says in which shards the primary keys of a table are checked for uniqueness.

@@ -19,31 +19,43 @@ const (
 	reopenTimeout, finishTimeout = 2 * time.Second, 30 * time.Second
 )
 
-// Reopen lets the shards of interrupted moves take writes again, whichever manager has begun them. It
+// Reopen lets the shards of interrupted moves and merges take writes again, whichever manager has begun them. It
 // undoes the moves that have not switched.
 func (m *Mover) Reopen(ctx context.Context) error {
 	return m.eachStopped(ctx, reopenTimeout, func(ctx context.Context, record *cluster.Move) error {
 		_, err := m.reopen(ctx, record)
+		return err
+	}, func(ctx context.Context, record *cluster.Merge) error {
+		_, err := m.reopenMerge(ctx, record.ID)
 		return err
 	})
 }
 
 // Finish removes the spare copies and the records of reopened moves, once nobody reads them any more.
 // That may have to wait for the sealer, which Reopen never does.
-func (m *Mover) Finish(ctx context.Context) error { return m.eachStopped(ctx, finishTimeout, m.finish) }
+func (m *Mover) Finish(ctx context.Context) error {
+	return m.eachStopped(ctx, finishTimeout, m.finish, m.finishMerge)
+}
 
-// eachStopped calls f concurrently for the recorded moves that are not running.
-func (m *Mover) eachStopped(ctx context.Context, timeout time.Duration, f func(context.Context, *cluster.Move) error) error {
+// eachStopped calls move and merge concurrently for the recorded moves and merges that are not running.
+func (m *Mover) eachStopped(ctx context.Context, timeout time.Duration,
+	move func(context.Context, *cluster.Move) error, merge func(context.Context, *cluster.Merge) error,
+) error {
 	view := m.opts.Cluster.View()
 	m.mu.Lock()
-	maps.DeleteFunc(m.reopened, func(id, _ schema.Timestamp) bool { return view.Move(id) == nil })
+	maps.DeleteFunc(m.reopened, func(id, _ schema.Timestamp) bool { return view.Move(id) == nil && view.Merge(id) == nil })
 	m.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	var all errgroup.Group // of at most cluster.MaxMoves
+	var all errgroup.Group // of at most cluster.MaxMoves and cluster.MaxMerges
 	for _, record := range view.Moves() {
 		if uint64(record.ID) != m.running.Load() {
-			all.Go(func() error { return f(ctx, record) })
+			all.Go(func() error { return move(ctx, record) })
+		}
+	}
+	for _, record := range view.Merges() {
+		if uint64(record.ID) != m.running.Load() {
+			all.Go(func() error { return merge(ctx, record) })
 		}
 	}
 	return all.Wait()
@@ -99,19 +111,25 @@ func (m *Mover) reopen(ctx context.Context, record *cluster.Move) (_ *cluster.Mo
 	case record.State == cluster.MoveUndoing:
 		err = m.call(ctx, record.From, methodEnd, &step{id: record.ID, keep: true}, nil)
 	default:
-		err = m.activate(ctx, record)
+		if err = m.announce(ctx); err == nil {
+			err = m.call(ctx, record.To, methodActivate, &step{id: record.ID}, nil)
+		}
 	}
 	if err != nil {
 		return nil, err
 	}
+	return record, m.noteReopened(ctx, record.ID)
+}
+
+func (m *Mover) noteReopened(ctx context.Context, id schema.Timestamp) error {
 	now, err := m.opts.DB.Now(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.reopened[record.ID] = now
-	return record, nil
+	m.reopened[id] = now
+	return nil
 }
 
 func (m *Mover) reopenedAt(id schema.Timestamp) schema.Timestamp {
@@ -120,12 +138,12 @@ func (m *Mover) reopenedAt(id schema.Timestamp) schema.Timestamp {
 	return m.reopened[id]
 }
 
-// activate lets the target take writes, but only after the announcement. A reader whose timestamp is
+// announce has to come before a target takes writes. A reader whose timestamp is
 // above such a write then knows of the switch.
-func (m *Mover) activate(ctx context.Context, record *cluster.Move) error {
+func (m *Mover) announce(ctx context.Context) error {
 	if err := m.opts.Oracle.Announce(ctx, m.opts.Cluster.View().PlacementRev()); err != nil {
 		return err
 	}
 	m.opts.AtStage(Announced)
-	return m.call(ctx, record.To, methodActivate, &step{id: record.ID}, nil)
+	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/cluster"
@@ -22,10 +23,13 @@ type Options struct {
 	Router      *route.Router
 	Oracle      txn.Oracle
 	DB          *txn.DB
+	Data        *store.Store
 	Coordinator live.Coordinator
 	Logger      *slog.Logger
 	// Table is txn.Options.Table.
 	Table func(storage schema.TableID) *schema.Table
+	// IsAggregated reports whether a continuous aggregate follows the changes of a table. Default: none does.
+	IsAggregated func(*schema.Table) bool
 	// Counters outlives the coordinator. Default: nobody reads them.
 	Counters *Counters
 	// PageBytes is how much is copied with one log entry. Default 512 KiB.
@@ -35,7 +39,12 @@ type Options struct {
 }
 
 // Counters counts what a node has done as the manager.
-type Counters struct{ Switched, Undone, CopiedBytes atomic.Int64 }
+type Counters struct {
+	// These count moves.
+	Switched, Undone, CopiedBytes atomic.Int64
+	// MergedShards counts the sources of merges. WaitingShards is the backlog of the last Upkeep.Round.
+	MergedShards, WaitingShards atomic.Int64
+}
 
 // Stage names the step that a move has just taken.
 type Stage int
@@ -65,7 +74,7 @@ type Mover struct {
 	// open ends with Close.
 	open context.Context
 	stop context.CancelFunc
-	// turn holds a token during a Move, and running is that move's ID.
+	// turn holds a token during a move or a merge, and running is its ID.
 	turn    chan struct{}
 	running atomic.Uint64
 
@@ -80,11 +89,15 @@ func New(o Options) *Mover {
 	if o.AtStage == nil {
 		o.AtStage = func(Stage) {}
 	}
+	if o.IsAggregated == nil {
+		o.IsAggregated = func(*schema.Table) bool { return false }
+	}
 	m := &Mover{opts: o, turn: make(chan struct{}, 1), reopened: map[schema.Timestamp]schema.Timestamp{}}
 	m.server = server{opts: &m.opts, turn: make(chan struct{}, 1)}
 	m.open, m.stop = context.WithCancel(o.DB.Halted())
 	m.remove = append(m.server.serve(),
 		o.Router.Handle(requestMethod(methodRequest), m.serveRequest),
+		o.Router.Handle(requestMethod(methodTidy), m.serveTidy),
 		o.Router.Handle(requestMethod(methodBalancing), m.serveBalancing),
 		o.Router.Handle(route.Reading(methodSurvey), m.serveSurvey))
 	return m
@@ -103,12 +116,11 @@ func (m *Mover) Close() {
 // Move moves shards to a group, and returns when they take writes there. After an error they are in
 // one of the two groups. In either case, Reopen and Finish do the rest.
 func (m *Mover) Move(ctx context.Context, u cluster.Unit, to schema.GroupID, reason cluster.MoveReason) error {
-	select {
-	case m.turn <- struct{}{}:
-		defer func() { <-m.turn }()
-	case <-ctx.Done():
-		return context.Cause(ctx)
+	end, err := m.takeTurn(ctx)
+	if err != nil {
+		return err
 	}
+	defer end()
 	switch t := m.opts.Table(u.Shards[0].Table); {
 	case t == nil:
 		return errTableGone
@@ -122,9 +134,21 @@ func (m *Mover) Move(ctx context.Context, u cluster.Unit, to schema.GroupID, rea
 		return err
 	}
 	m.running.Store(uint64(id))
-	defer m.running.Store(0)
 	t := transfer{Mover: m, record: cluster.Move{ID: id, From: u.Group, To: to, Shards: u.Shards, Reason: reason}}
 	return t.run(ctx)
+}
+
+// takeTurn waits until no other move or merge runs. The caller calls end after its own.
+func (m *Mover) takeTurn(ctx context.Context) (end func(), err error) {
+	select {
+	case m.turn <- struct{}{}:
+		return func() {
+			m.running.Store(0)
+			<-m.turn
+		}, nil
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
 }
 
 // call runs a step at the leader of a group. read may be nil.

@@ -20,6 +20,7 @@ import (
 const (
 	methodRequest   = "move.request"
 	methodBalancing = "move.balancing"
+	methodTidy      = "move.tidy"
 	// earlierMoveWait is how long a request waits for the end of its shards' previous move.
 	earlierMoveWait = 10 * time.Second
 )
@@ -79,7 +80,39 @@ func (m *Mover) serveRequest(ctx context.Context, _ *replica.Group, in *wire.Rea
 }
 
 func isMoving(view *cluster.View, u cluster.Unit) bool {
-	return slices.ContainsFunc(u.Shards, func(id schema.ShardID) bool { return view.MoveOf(id) != nil })
+	return slices.ContainsFunc(u.Shards, view.IsCopied)
+}
+
+// Tidy has the manager do now what Upkeep would do to a table later. It leaves the work that open
+// transactions or a full disk prevent.
+func (m *Mover) Tidy(ctx context.Context, t *schema.Table) error {
+	if !needsUpkeep(m.opts.Cluster.View(), t) {
+		return nil
+	}
+	err := m.opts.Router.Group(schema.SystemGroup).Call(ctx, requestMethod(methodTidy), func(w *wire.Writer) { w.Uint(uint64(t.Storage())) }, nil)
+	if err != nil {
+		return err
+	}
+	return m.opts.DB.Sync(ctx)
+}
+
+func (m *Mover) serveTidy(ctx context.Context, _ *replica.Group, in *wire.Reader, _ *wire.Writer) error {
+	storage := route.ReadTableID(in)
+	if err := in.Done(); err != nil {
+		return err
+	}
+	wire.WatchCaller(ctx) // a cancelled VACUUM must not go on
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(m.open, cancel)()
+	err := m.opts.DB.Sync(ctx)
+	if err == nil {
+		err = m.tidy(ctx, storage)
+	}
+	if err != nil { // only the text, as in serveRequest
+		return fmt.Errorf("%w: %s", cluster.ErrCannotMove, err.Error())
+	}
+	return nil
 }
 
 // SetBalancing says whether the manager starts moves by itself. It needs cluster.LevelShardMoves.

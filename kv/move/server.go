@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -24,6 +25,11 @@ const (
 	methodInstall  = "move.install"
 	methodActivate = "move.activate"
 	methodEnd      = "move.end"
+
+	// Merges use these in place of an export.
+	methodReadRows     = "merge.rows"
+	methodReadEntries  = "merge.entries"
+	methodCloseSources = "merge.close"
 )
 
 // exportIdle is how long a node keeps an export that nobody reads. Its snapshot holds disk space.
@@ -83,7 +89,10 @@ func readStep(r *wire.Reader) *step {
 
 // serve registers the handlers, and returns the functions that remove them.
 func (s *server) serve() (remove []func()) {
-	for _, name := range []string{methodBegin, methodExport, methodRead, methodReceive, methodClose, methodInstall, methodActivate, methodEnd} {
+	for _, name := range []string{
+		methodBegin, methodExport, methodRead, methodReceive, methodClose, methodInstall, methodActivate, methodEnd,
+		methodReadRows, methodReadEntries, methodCloseSources,
+	} {
 		remove = append(remove, s.opts.Router.Handle(method(name), func(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
 			request := readStep(in)
 			if err := in.Done(); err != nil {
@@ -108,6 +117,16 @@ func (s *server) run(ctx context.Context, g *replica.Group, name string, r *step
 	case methodEnd:
 		defer s.expire(r.id)
 		return g.EndMove(ctx, r.id, r.keep, r.at)
+	case methodReadRows:
+		return s.readSources(ctx, g, keys.KindRow, r, out)
+	case methodReadEntries:
+		return s.readSources(ctx, g, keys.KindIndex, r, out)
+	case methodCloseSources:
+		commits, err := g.CloseMove(ctx, r.id)
+		for _, ts := range commits {
+			out.Uint(uint64(ts))
+		}
+		return err
 	}
 	select {
 	case s.turn <- struct{}{}:

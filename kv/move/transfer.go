@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
 )
 
 const (
@@ -50,11 +51,13 @@ func (t *transfer) run(ctx context.Context) error {
 	}
 	tx := t.opts.DB.Begin(txn.ReadCommitted)
 	defer func() { _ = tx.Rollback(ctx) }() // it has nothing but the lock
-	lockedAt, err := t.copyAndLock(ctx, tx)
+	lockedAt, err := t.lockWriters(ctx, tx, t.record.Storage(), func() (int64, error) {
+		err := t.catchUp(ctx)
+		return t.record.CopiedBytes, err
+	})
 	if err != nil {
 		return err
 	}
-	t.opts.AtStage(Locked)
 	switchErr := t.switchOver(ctx, tx)
 
 	// One of the groups should take writes before the lock is released, even if the caller has gone.
@@ -91,25 +94,27 @@ func (t *transfer) begin(ctx context.Context) error {
 	return t.call(ctx, m.From, methodExport, &step{id: m.ID}, func(r *wire.Reader) { t.token = [2]uint64{r.Uint(), r.Uint()} })
 }
 
-// copyAndLock copies until little is left, and locks the table against writers. It returns since
-// when they have been waiting.
-func (t *transfer) copyAndLock(ctx context.Context, tx *txn.Txn) (since time.Time, err error) {
+// lockWriters locks a table against writers, and returns since when they have been waiting. Before each
+// attempt it calls catchUp, which returns how many bytes have been copied in all.
+func (m *Mover) lockWriters(ctx context.Context, tx *txn.Txn, storage schema.TableID, catchUp func() (int64, error)) (since time.Time, err error) {
 	tx.Timeout = lockWait
 	for attempt := 1; ; attempt++ {
-		if err := t.catchUp(ctx); err != nil {
+		copied, err := catchUp()
+		if err != nil {
 			return since, err
 		}
-		t.opts.AtStage(Copied)
+		m.opts.AtStage(Copied)
 		since = time.Now()
 		limited, cancel := context.WithTimeout(ctx, lockTimeout)
-		err := tx.LockTable(limited, t.record.Storage(), tablelock.Exclusive, true)
+		err = tx.LockTable(limited, storage, tablelock.Exclusive, true)
 		cancel()
 		switch {
 		case err == nil:
+			m.opts.AtStage(Locked)
 			return since, nil
 		case errors.Is(err, txn.ErrTableGone):
 			return since, errTableGone
-		case attempt >= min(lockAttempts+int(t.record.CopiedBytes/bytesPerAttempt), maxLockAttempts):
+		case attempt >= min(lockAttempts+int(copied/bytesPerAttempt), maxLockAttempts):
 			return since, fmt.Errorf("%w: failed to lock the table against its writers: %s", cluster.ErrCannotMove, err.Error())
 		}
 		select {

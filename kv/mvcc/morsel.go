@@ -83,6 +83,12 @@ func (m *Morsel) Single(c *Codec, locator, value []byte) error {
 	return s.add(m, locator, value)
 }
 
+// Appender returns a function that adds a row to the morsel, which must not be full.
+func (m *Morsel) Appender(c *Codec) func(locator, value []byte) error {
+	s := &Scanner{codec: c, keys: true, header: noHeader}
+	return func(locator, value []byte) error { return s.Add(m, locator, value) }
+}
+
 // LocatorOf returns the locator of a row; it aliases the morsel.
 func (m *Morsel) LocatorOf(row int) []byte { return m.keys[m.keyEnd[row]:m.keyEnd[row+1]] }
 

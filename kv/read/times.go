@@ -43,6 +43,6 @@ func ShardTimes(t *schema.Table, first, last schema.ShardID) (lo, hi int64, ok b
 	firstNull := schema.ShardID{Table: t.Storage(), Partition: schema.NullPartition}
 	lastNull := firstNull
 	lastNull.Sequence = math.MaxUint16
-	lo, hi = first.Start, t.SliceEnd(last.Start)
+	lo, hi = first.Start, t.ShardEnd(last)
 	return lo, hi, lo != math.MinInt64 && hi != math.MaxInt64 && (lastNull.Compare(first) < 0 || last.Compare(firstNull) < 0)
 }

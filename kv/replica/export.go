@@ -63,10 +63,6 @@ type tap struct {
 	err   error
 }
 
-func appendPair(dst, key, value []byte) []byte {
-	return appendBlob(appendBlob(dst, key[groupLen:]), value)
-}
-
 func (t *tap) add(w *mvcc.Write, ts schema.Timestamp) {
 	if !t.move.has(w.Shard) {
 		return
@@ -79,10 +75,10 @@ func (t *tap) add(w *mvcc.Write, ts schema.Timestamp) {
 		t.pairs, t.err = nil, fmt.Errorf("%w: the shards are written faster than they are copied", ErrMoveStep)
 	case w.Kind == mvcc.Pack:
 		t.key = keys.AppendPart(t.key[:0], 0, w.Shard, w.Key)
-		t.pairs = appendPair(t.pairs, t.key, mvcc.AppendPartValue(nil, ts, w.Value))
+		t.pairs = AppendPair(t.pairs, t.key, mvcc.AppendPartValue(nil, ts, w.Value))
 	default:
 		t.key = w.AppendKey(t.key[:0], 0, ts)
-		t.pairs = appendPair(t.pairs, t.key, w.Value)
+		t.pairs = AppendPair(t.pairs, t.key, w.Value)
 	}
 }
 
@@ -202,7 +198,7 @@ func (x *Export) Next(codec *mvcc.Codec, size int) (p Page, err error) {
 		if err != nil {
 			return p, err
 		}
-		p.Pairs = appendPair(p.Pairs, x.it.Key(), value)
+		p.Pairs = AppendPair(p.Pairs, x.it.Key(), value)
 		x.valid = x.it.Next()
 	}
 	if p.Shards = len(shards); x.valid {
@@ -230,27 +226,11 @@ func (x *Export) seek() bool {
 // The next page that has caught up is then the last. The result is the summary for InstallMove.
 func (x *Export) CloseShards(ctx context.Context) (summary []byte, err error) {
 	l, m, v := x.l, x.l.g.m, x.tap.move
-	if err := l.moveStep(ctx, stepClose, v.ID, nil); err != nil {
+	if err := l.closeAndDrain(ctx, v); err != nil {
 		return nil, err
-	}
-	for x.isWritten() {
-		// This resolves the prepared transactions that have been decided.
-		if _, err := l.g.TableBarrier(ctx, mvcc.MaxTimestamp, v.table()); err != nil {
-			return nil, err
-		}
-		select {
-		case <-time.After(drainPause):
-		case <-l.lost:
-			return nil, ErrNotLeader
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !l.alive() { // the writes have only ended with the term, and the next leader may commit them
-		return nil, ErrNotLeader
-	}
 	summary = appendUint64s(nil, m.collector.horizon.Load(), uint64(m.collector.forgot[v.table()]))
 	for _, id := range v.Shards {
 		var state []byte
@@ -262,12 +242,38 @@ func (x *Export) CloseShards(ctx context.Context) (summary []byte, err error) {
 	return summary, nil
 }
 
+// closeAndDrain makes the group refuse writes to the shards of a move, and waits for those that it has admitted.
+func (l *leader) closeAndDrain(ctx context.Context, v *Move) error {
+	if err := l.moveStep(ctx, stepClose, v.ID, nil); err != nil {
+		return err
+	}
+	for l.isWritten(v) {
+		// This resolves the prepared transactions that have been decided.
+		if _, err := l.g.TableBarrier(ctx, mvcc.MaxTimestamp, v.table()); err != nil {
+			return err
+		}
+		select {
+		case <-time.After(drainPause):
+		case <-l.lost:
+			return ErrNotLeader
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	l.g.m.mu.Lock()
+	defer l.g.m.mu.Unlock()
+	if !l.alive() { // the writes have only ended with the term, and the next leader may commit them
+		return ErrNotLeader
+	}
+	return nil
+}
+
 // isWritten reports whether an admitted or prepared transaction writes the shards.
-func (x *Export) isWritten() bool {
-	x.l.g.m.mu.Lock()
-	defer x.l.g.m.mu.Unlock()
-	for _, shards := range x.l.writing {
-		if slices.ContainsFunc(shards, func(u shardUse) bool { return x.tap.move.has(u.id) }) {
+func (l *leader) isWritten(v *Move) bool {
+	l.g.m.mu.Lock()
+	defer l.g.m.mu.Unlock()
+	for _, shards := range l.writing {
+		if slices.ContainsFunc(shards, func(u shardUse) bool { return v.has(u.id) }) {
 			return true
 		}
 	}

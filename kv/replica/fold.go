@@ -39,7 +39,7 @@ func foldStates(r pageReader) string {
 	b, start := make([]byte, 0, 16*pageShards), r.id(0).Start
 	for n := range r.len() {
 		s, _ := r.at(n)
-		name := int64(s.id.Sequence)<<17 | int64(s.id.Partition)<<1
+		name := int64(s.id.Sequence)<<17 | int64(s.id.PackedPartition())<<1
 		if s.full {
 			name |= 1
 		}
@@ -70,7 +70,8 @@ func unfoldStates(dst []shardState, first schema.ShardID, folded string) []shard
 		start += f[0]
 		dst = append(dst, shardState{})
 		s := &dst[len(dst)-1]
-		s.id.Table, s.id.Start, s.id.Partition, s.id.Sequence = first.Table, start, uint16(f[1]>>1), uint16(f[1]>>17)
+		s.id.Table, s.id.Start, s.id.Sequence = first.Table, start, uint16(f[1]>>17)
+		s.id.Partition, s.id.Tier = schema.UnpackPartition(uint16(f[1] >> 1))
 		s.full, s.maxRows, s.rows, s.bytes = f[1]&1 != 0, f[2], f[3], f[4]
 		s.lastTS, s.supersededTS, s.openRev = schema.Timestamp(f[5]), schema.Timestamp(f[6]), f[7]
 	}

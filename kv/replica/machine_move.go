@@ -146,7 +146,7 @@ func (m *machine) beginMove(id schema.Timestamp, args []byte) (func(), error) {
 	for _, shard := range v.Shards {
 		s, exists := m.shardState(shard)
 		inTheWay := exists && v.Phase == MoveReceiving
-		if m.moveList().of(shard) != nil || inTheWay && s.lastTS != 0 {
+		if m.moveList().Of(shard) != nil || inTheWay && s.lastTS != 0 {
 			return nil, fmt.Errorf("%w: group %d has another copy of shard %v", ErrMoveStep, m.gid, shard)
 		}
 		if inTheWay { // a delayed request has opened it after it had left this group

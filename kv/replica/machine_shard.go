@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/keys"
@@ -176,7 +177,7 @@ func (m *machine) openShards(body []byte) (func(), error) {
 		if m.hasShard(o.ID) || seen[o.ID] {
 			continue
 		}
-		if v := m.moveList().of(o.ID); v != nil && v.Phase == MoveReceiving {
+		if v := m.moveList().Of(o.ID); v != nil && v.Phase == MoveReceiving {
 			continue // the request is from an earlier stay of the shard in this group
 		}
 		seen[o.ID] = true
@@ -231,7 +232,14 @@ func (m *machine) dropShards(body []byte) (func(), error) {
 	if err := r.done(); err != nil {
 		return nil, err
 	}
-	return func() { m.shards.remove(gone) }, m.deleteShards(gone)
+	// An emptied shard takes the old versions of its rows along, so reads of that past must be refused.
+	c := collection{m: m, batch: m.batch}
+	for _, id := range gone {
+		if s, _ := m.shardState(id); s.rows == 0 && s.lastTS != 0 && !id.Index() {
+			c.forget(id.Table, s.lastTS)
+		}
+	}
+	return func() { m.shards.remove(gone) }, errors.Join(m.deleteShards(gone), c.setHorizon())
 }
 
 // dropJournals deletes the journals of shards that are being dropped, and ends their export.

@@ -82,8 +82,8 @@ func (l Moves) find(id schema.Timestamp) *Move {
 	return nil
 }
 
-// of returns the move of a shard, or nil.
-func (l Moves) of(id schema.ShardID) *Move {
+// Of returns the move of a shard, or nil.
+func (l Moves) Of(id schema.ShardID) *Move {
 	if i := slices.IndexFunc(l, func(v *Move) bool { return v.has(id) }); i >= 0 {
 		return l[i]
 	}
@@ -92,7 +92,7 @@ func (l Moves) of(id schema.ShardID) *Move {
 
 // readOnly reports whether a move keeps writes from a shard.
 func (l Moves) readOnly(id schema.ShardID) bool {
-	v := l.of(id)
+	v := l.Of(id)
 	return v != nil && v.readOnly()
 }
 

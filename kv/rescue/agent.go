@@ -122,14 +122,14 @@ func (s *Service) Restart(ctx context.Context) (errs error) {
 func (s *Service) corrections(view *cluster.View, group schema.GroupID, survivor replica.Contents) replica.Corrections {
 	c, storages, moves := replica.Corrections{Rev: view.Rev()}, view.Tables(), survivor.Moves()
 	for _, m := range moves {
-		if view.Move(m.ID) == nil {
+		if view.Move(m.ID) == nil && view.Merge(m.ID) == nil {
 			c.EndMoves = append(c.EndMoves, m.ID)
 		}
 	}
 	// The mover deletes the spare copy of a recorded move, but only where the group knows that move.
 	isMoving := func(id schema.ShardID) bool {
-		recorded := view.MoveOf(id)
-		return recorded != nil && slices.ContainsFunc(moves, func(m *replica.Move) bool { return m.ID == recorded.ID })
+		m := moves.Of(id)
+		return m != nil && !slices.Contains(c.EndMoves, m.ID)
 	}
 	for _, t := range survivor.Tables(0) {
 		if _, exists := slices.BinarySearch(storages, t.ID.Table); !exists {

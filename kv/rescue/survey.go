@@ -152,7 +152,18 @@ func (s *Service) ask(ctx context.Context, node schema.NodeID, q question) (a an
 
 // checkMoves returns an error if a recorded move could go on from a step that the survivor lacks (G7).
 func checkMoves(view *cluster.View, group schema.GroupID, survivor *replica.Standing) error {
-	for _, m := range view.Moves() {
+	moves := slices.Clone(view.Moves())
+	// A group knows the sources and the targets of a merge as two moves.
+	isInGroup := func(s schema.Shard) bool { return s.Group == group }
+	for _, m := range view.Merges() {
+		if slices.ContainsFunc(m.Sources, isInGroup) {
+			moves = append(moves, &cluster.Move{ID: m.SourcesID(), From: group, State: m.State})
+		}
+		if slices.ContainsFunc(m.Targets, isInGroup) {
+			moves = append(moves, &cluster.Move{ID: m.ID, To: group, State: m.State})
+		}
+	}
+	for _, m := range moves {
 		phase, unfinished := survivor.Moves[m.ID]
 		switch {
 		case m.From != group && m.To != group, m.State == cluster.MoveUndoing:

@@ -63,16 +63,16 @@ func writeKey(w *wire.Writer, shard schema.ShardID, key []byte, index bool) {
 func WriteShardID(w *wire.Writer, id schema.ShardID) {
 	w.Uint(uint64(id.Table))
 	w.Int(id.Start)
-	w.Uint(uint64(id.Partition))
+	w.Uint(uint64(id.PackedPartition()))
 	w.Uint(uint64(id.Sequence))
 }
 
 // ReadShardID reads what WriteShardID wrote.
 func ReadShardID(r *wire.Reader) schema.ShardID {
-	return schema.ShardID{
-		Table: ReadTableID(r), Start: r.Int(),
-		Partition: uint16(r.UintMax(math.MaxUint16)), Sequence: uint16(r.UintMax(math.MaxUint16)),
-	}
+	id := schema.ShardID{Table: ReadTableID(r), Start: r.Int()}
+	id.Partition, id.Tier = schema.UnpackPartition(uint16(r.UintMax(math.MaxUint16)))
+	id.Sequence = uint16(r.UintMax(math.MaxUint16))
+	return id
 }
 
 // WriteShardIDs appends a list of shards.

@@ -314,7 +314,7 @@ func (w *world) unsettled(id schema.GroupID) string {
 		return fmt.Sprint(info.Prepared, " prepared")
 	}
 	if w.meta != nil {
-		if len(all[0].Moves())+len(all[0].roles.cluster.View().Moves()) > 0 {
+		if len(all[0].Moves())+len(all[0].roles.cluster.View().Moves())+len(all[0].roles.cluster.View().Merges()) > 0 {
 			return "a move is unfinished"
 		}
 		if why := w.misplaced(id, all[0], info); why != "" {

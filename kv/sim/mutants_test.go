@@ -341,7 +341,7 @@ var allMutants = []struct {
 		{"kv/move/transfer.go", "cluster.OnBehalfOf(ctx, t.opts.Coordinator.Alive())", "ctx"},
 	}},
 	{"a writer keeps the locator of a moved row", moveScenarios, []edit{
-		{"kv/txn/moved.go", "ok && now.Group != found", "ok && now.Group != found && false"},
+		{"kv/txn/moved.go", "now.Group != found ||", "now.Group != found && false ||"},
 	}},
 	{"a move is undone after its switch", [2]string{"meta/cluster", "TestMove"}, []edit{
 		{"meta/cluster/move_update.go", " || stored.State != MoveCopying", ""},
@@ -353,7 +353,7 @@ var allMutants = []struct {
 		{"kv/replica/export.go", "== keys.KindPart {", "== keys.KindPart && false {"},
 	}},
 	{"a move does not wait for prepared transactions", [2]string{"kv/replica", "TestMoveWaitsForPrepared"}, []edit{
-		{"kv/replica/export.go", "for x.isWritten() {", "for x.isWritten() && false {"},
+		{"kv/replica/export.go", "for l.isWritten(v) {", "for l.isWritten(v) && false {"},
 	}},
 	{"a move's target claims history that it lacks", [2]string{"kv/replica", "TestMoveKeepsHistory"}, []edit{
 		{"kv/replica/machine_move.go", "v.table(), forgot)", "v.table(), forgot&0)"},

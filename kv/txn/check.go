@@ -11,6 +11,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dejaq/fasti/kv/internal/indexkey"
+	"github.com/dejaq/fasti/kv/internal/localscan"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -18,6 +19,7 @@ import (
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -118,15 +120,19 @@ func (c *checker) scan(ctx context.Context, f func(i uint16, at *located) error)
 
 // read gives all rows to f: the columns of the table, and the locators if asked for, without
 // which rows come from columnar copies where there are any.
-func (c *checker) read(ctx context.Context, locators bool, f func(b *vector.Batch) error) (err error) {
-	spec := read.Spec{Table: c.w.tbl, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
-	for o := range c.w.tbl.Columns {
+func (c *checker) read(ctx context.Context, locators bool, f func(b *vector.Batch) error) error {
+	return eachBatch(ctx, c.t, read.Spec{Table: c.w.tbl, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}, locators, f)
+}
+
+// eachBatch passes the rows of a scan to f, with all columns of the table and optionally their locators.
+func eachBatch(ctx context.Context, t *Txn, spec read.Spec, locators bool, f func(b *vector.Batch) error) (err error) {
+	for o := range spec.Table.Columns {
 		spec.Columns = append(spec.Columns, o)
 	}
 	if locators {
 		spec.Columns = append(spec.Columns, read.Locator)
 	}
-	s, err := c.t.Scan(ctx, spec)
+	s, err := t.Scan(ctx, spec)
 	if err != nil {
 		return err
 	}
@@ -243,6 +249,9 @@ func (c *checker) checkShards() error {
 	id := c.w.tbl.Storage()
 	for _, g := range c.t.db.opts.Host.Groups() {
 		for _, s := range g.Shards(id) {
+			if c.isSpareCopy(g.ID(), s.ID) {
+				continue
+			}
 			if known, ok := c.t.view.Shard(s.ID); !ok || known.Group != g.ID() {
 				c.report(fmt.Errorf("group %d has %s, which does not belong there", g.ID(), read.ShardText(c.w.tbl, s.ID)))
 			} else if n := c.rows[s.ID]; n != s.Rows {
@@ -251,6 +260,25 @@ func (c *checker) checkShards() error {
 		}
 	}
 	return nil
+}
+
+// isSpareCopy reports whether a group has a shard only because a move or a merge is unfinished.
+func (c *checker) isSpareCopy(group schema.GroupID, id schema.ShardID) bool {
+	if !c.t.view.IsCopied(id) {
+		return false
+	}
+	known, _ := c.t.view.Shard(id)
+	return known.Group != group
+}
+
+// currentStub returns a stored forwarding entry as it would be written now, after merges.
+func currentStub(view *cluster.View, value []byte) []byte {
+	if id, err := mvcc.StubShard(value); err == nil {
+		if s, ok := view.CurrentShard(id); ok && s.ID != id {
+			return mvcc.AppendStub(nil, s.ID)
+		}
+	}
+	return value
 }
 
 // checkChunks verifies the checksums of the segments, which scans leave to the store.
@@ -304,7 +332,7 @@ func (c *checker) readStubs() error {
 		from, to := keys.ShardBounds(s.Group, s.ID)
 		err := eachVisible(c.t.db.opts.Data.Reader(), mvcc.MaxTimestamp, from, to, func(key, value []byte) error {
 			if mvcc.IsStub(value) {
-				count(c.have, 0, entryHash(key, value))
+				count(c.have, 0, entryHash(key, currentStub(c.t.view, value)))
 			}
 			return nil
 		})
@@ -334,6 +362,9 @@ func (c *checker) eachEntry(f func(id schema.TableID, key, value []byte) error) 
 			id := schema.TableID(binary.BigEndian.Uint32(key[keys.RowOffset:]))
 			if x := c.index(id); x == nil || x.State != schema.IndexReady {
 				return nil // of one whose making was given up
+			}
+			if c.isSpareCopy(g.ID(), localscan.ShardOfKey(key)) {
+				return nil
 			}
 			return f(id, key, indexkey.CurrentValue(c.t.view, value))
 		})
@@ -412,6 +443,9 @@ func (c *checker) compare(ctx context.Context) (err error) {
 				return
 			}
 			_, value, ok, err := seek.NewestAt(c.key, mvcc.MaxTimestamp)
+			if id == 0 {
+				value = currentStub(c.t.view, value)
+			}
 			if failed = err; err == nil && (!ok || string(indexkey.CurrentValue(c.t.view, value)) != string(c.value)) {
 				name(id, "the row at key %x of %s has no entry, or a wrong one", at.rowKey, read.ShardText(c.w.tbl, at.shard))
 			}

@@ -73,7 +73,7 @@ func (db *DB) serveHashKeys(ctx context.Context, g *replica.Group, in *wire.Read
 	var hash uint64
 	addStub := func(key, value []byte) error {
 		if mvcc.IsStub(value) {
-			hash += entryHash(key, value)
+			hash += entryHash(key, currentStub(view, value))
 		}
 		return ctx.Err()
 	}

@@ -145,7 +145,7 @@ func (db *DB) Collect(ctx context.Context) (removed int, err error) {
 	if !db.shared() {
 		return db.collectHere(ctx, (*replica.Group).Collect)
 	}
-	if err := db.advanceSafepoint(ctx); err != nil {
+	if err := db.AdvanceSafepoint(ctx); err != nil {
 		return 0, err
 	}
 	removed, err = db.maintain(ctx, db.allGroups(), task{kind: taskCollect})

@@ -170,8 +170,8 @@ func (w *table) conflicts(seek *remotescan.Prober, own *writebuf.Lookup, indexed
 				if err != nil {
 					return err
 				}
-				if s, ok := w.t.view.Shard(id); ok && s.State.Live() {
-					d = vector.StringDatum(string(append(keys.AppendRowPrefix(nil, s.Group, id), w.enc.Key(int(row))...)))
+				if s, ok := w.t.view.CurrentShard(id); ok && s.State.Live() {
+					d = vector.StringDatum(string(append(keys.AppendRowPrefix(nil, s.Group, s.ID), w.enc.Key(int(row))...)))
 				}
 			default:
 				d = vector.StringDatum(string(locators[i]))

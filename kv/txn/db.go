@@ -92,6 +92,9 @@ type Options struct {
 	// Terms appends the terms of a value that is not NULL in a key of an inverted index. It is
 	// needed only if a table has such an index. The formats of the values belong to the SQL layer.
 	Terms func(dst []int64, t *schema.Table, x *schema.Index, key int, value []byte) []int64
+	// Derive returns what computes the expressions of a table's indexes, or nil if it has none, and what
+	// releases that. Dropping slices of a merged shard needs it. Default: no table has such expressions.
+	Derive func(context.Context, *schema.Table) (derive Derive, end func(), err error)
 	// lookupRows is how many rows are read within a batch in the time that one takes to be
 	// looked up by its key. Default 50; tests look up all.
 	lookupRows int64
@@ -130,6 +133,9 @@ type Options struct {
 func (o *Options) setDefaults() error {
 	if o.Host == nil || o.Oracle == nil || o.Cluster == nil || o.Table == nil || o.Data == nil {
 		return errors.New("txn: Host, Oracle, Cluster, Table and Data are required")
+	}
+	if o.Derive == nil {
+		o.Derive = func(context.Context, *schema.Table) (Derive, func(), error) { return nil, func() {}, nil }
 	}
 	if o.MaxTxnBytes == 0 {
 		o.MaxTxnBytes = 256 << 20

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/kv/internal/txnerr"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/tablelock"
@@ -32,14 +33,14 @@ var ErrWritten = errors.New("txn: another transaction has written to the slices"
 // others would have to wait behind it, and gives up with ErrBusy then. Statements that read
 // meanwhile may miss the rows that go.
 func (db *DB) Expire(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, now time.Time) (removed int, err error) {
-	ids, err := db.remove(ctx, id, current, removal{which: func(t *schema.Table) []schema.ShardID { return db.expired(t, now) }})
+	ids, err := db.remove(ctx, id, current, removal{times: func(t *schema.Table) read.TimeRange { return expiredTimes(t, now) }, filter: db.expiryFilter.Load()})
 	return len(ids), err
 }
 
 // DropSlices removes the slices of a table that lie in [from, before), in µs as its time
 // column counts them, as Expire does, and returns their shards.
 func (db *DB) DropSlices(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, from, before int64) ([]schema.ShardID, error) {
-	return db.remove(ctx, id, current, removal{which: func(t *schema.Table) []schema.ShardID { return db.Slices(t, from, before) }})
+	return db.remove(ctx, id, current, removal{times: fixedTimes(from, before)})
 }
 
 // KeepTables makes the transaction's locks of some storages, which it has taken with ChangeTable,
@@ -61,7 +62,7 @@ func (t *Txn) ReleaseTables() {
 func (t *Txn) DropSlices(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, from, before int64, since schema.Timestamp) ([]schema.ShardID, error) {
 	return t.db.remove(ctx, id, current, removal{
 		locked: t.kept,
-		which:  func(tbl *schema.Table) []schema.ShardID { return t.db.Slices(tbl, from, before) },
+		times:  fixedTimes(from, before),
 		check: func(tbl *schema.Table) error {
 			if since == 0 || slices.Contains(t.kept, tbl.Storage()) {
 				return nil
@@ -108,11 +109,27 @@ func (db *DB) callDropHook(ctx context.Context, t *schema.Table, shards []schema
 
 // removal says which shards of a table are to be removed.
 type removal struct {
-	which func(*schema.Table) []schema.ShardID
+	// times returns the range in which the slices lie. filter, if not nil, holds some of them back.
+	times  func(*schema.Table) read.TimeRange
+	filter *DropFilter
 	// locked are the storages whose locks the caller holds.
 	locked []schema.TableID
 	// check, if not nil, runs under the table's lock. Its error keeps the shards.
 	check func(*schema.Table) error
+}
+
+func fixedTimes(from, before int64) func(*schema.Table) read.TimeRange {
+	return func(*schema.Table) read.TimeRange { return read.TimeRange{Lo: from, Hi: before} }
+}
+
+// selectSlices returns the slices of a removal. t may be nil.
+func (db *DB) selectSlices(t *schema.Table, r removal) []schema.ShardID {
+	times := r.times(t)
+	ids := db.Slices(t, times.Lo, times.Hi)
+	if r.filter != nil && len(ids) > 0 {
+		return (*r.filter)(t, times.Lo, times.Hi, ids)
+	}
+	return ids
 }
 
 // remove removes shards of a table. It locks the table unless the caller has.
@@ -121,14 +138,14 @@ func (db *DB) remove(ctx context.Context, id schema.TableID, current func(schema
 		return nil, ErrClosed
 	}
 	t := current(id)
-	if len(r.which(t)) == 0 {
+	if len(db.selectSlices(t, r)) == 0 {
 		return nil, nil
 	}
 	locked := slices.Contains(r.locked, t.Storage())
 	if !locked && slices.ContainsFunc(db.Builds(), func(b Build) bool { return b.Table.Storage() == t.Storage() }) {
 		return nil, ErrBusy // to wait would only hold writers up
 	}
-	if err := db.callDropHook(ctx, t, r.which(t), false); err != nil {
+	if err := db.callDropHook(ctx, t, db.selectSlices(t, r), false); err != nil {
 		return nil, err
 	}
 	locks, storage := db.newHolder(), t.Storage()
@@ -147,7 +164,7 @@ func (db *DB) remove(ctx context.Context, id schema.TableID, current func(schema
 			err = r.check(t)
 		}
 		if err == nil {
-			ids, err = db.expire(ctx, t, r.which(t))
+			ids, err = db.expire(ctx, t, db.selectSlices(t, r), r.times(t))
 		}
 	}
 	db.unlockTables(locks, tablelock.All)
@@ -164,7 +181,7 @@ func (db *DB) clearSegments(ctx context.Context, storage schema.TableID) error {
 }
 
 // expire removes shards of a table, with its lock.
-func (db *DB) expire(ctx context.Context, t *schema.Table, ids []schema.ShardID) ([]schema.ShardID, error) {
+func (db *DB) expire(ctx context.Context, t *schema.Table, ids []schema.ShardID, times read.TimeRange) ([]schema.ShardID, error) {
 	if len(ids) == 0 {
 		return nil, nil
 	}
@@ -178,7 +195,11 @@ func (db *DB) expire(ctx context.Context, t *schema.Table, ids []schema.ShardID)
 	if err := db.callDropHook(ctx, t, ids, true); err != nil {
 		return nil, err
 	}
-	return ids, db.removeShards(ctx, id, ids)
+	whole, err := db.trimMerged(ctx, t, ids, times)
+	if len(whole) == 0 || err != nil {
+		return ids, err
+	}
+	return ids, db.removeShards(ctx, id, whole)
 }
 
 // removeShards removes shards of a storage. The caller holds the storage's lock and has waited until
@@ -198,21 +219,17 @@ func (db *DB) removeShards(ctx context.Context, id schema.TableID, ids []schema.
 	return db.removeExpired(ctx, id)
 }
 
-// expired returns the shards of a table whose slices end before its retention. An integer
+// expiredTimes returns the times of a table that are beyond its retention. An integer
 // time column counts from 1970.
-func (db *DB) expired(t *schema.Table, now time.Time) []schema.ShardID {
+func expiredTimes(t *schema.Table, now time.Time) read.TimeRange {
 	if t == nil || t.Retention == 0 || t.RetentionSuspended() {
-		return nil
+		return read.TimeRange{Lo: math.MinInt64, Hi: math.MinInt64}
 	}
 	before := t.RetainedFrom(now)
 	if t.TimeUnit == 0 {
 		before -= vector.EpochUnixMicro
 	}
-	shards := db.Slices(t, math.MinInt64, before)
-	if filter := db.expiryFilter.Load(); filter != nil && len(shards) > 0 {
-		return (*filter)(t, math.MinInt64, before, shards)
-	}
-	return shards
+	return read.TimeRange{Lo: math.MinInt64, Hi: before}
 }
 
 // Slices is cluster.View's of now.

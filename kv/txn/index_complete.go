@@ -180,7 +180,7 @@ func (w *table) appendStoredEntry(dst []byte, i int, r uint16, at *located, ids 
 
 // firstAt returns the first shard of a place, and its group: the system's, which has no rows, if it is not there.
 func (w *table) firstAt(p layout.Place) (schema.GroupID, schema.ShardID) {
-	id := schema.ShardID{Table: w.tbl.Storage(), Start: p.Start, Partition: p.Partition}
+	id := p.FirstShard(w.tbl.Storage())
 	s, _ := w.t.view.Shard(id)
 	return s.Group, id
 }

@@ -105,6 +105,9 @@ func (w *table) insert(ctx context.Context, cols []*vector.Vector, rows []uint16
 			return err
 		}
 	}
+	if err := w.recordSlices(ctx); err != nil {
+		return err
+	}
 	if err := w.reserveAhead(ctx, runs); err != nil {
 		return err
 	}

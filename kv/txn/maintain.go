@@ -105,6 +105,8 @@ func (db *DB) serveMaintenance() []func() {
 			return err
 		}),
 		db.router.Handle(remotescan.Method(methodUnwritten), serveUnwritten),
+		db.router.Handle(remotescan.Method(methodCensus), serveCensus),
+		db.router.Handle(remotescan.Method(methodForgotten), serveForgotten),
 		db.router.Handle(remotescan.Method(methodHashKeys), db.serveHashKeys),
 		mux.Handle(methodCompact, func(ctx context.Context, request []byte) ([]byte, error) {
 			r := wire.NewReader(request)
@@ -173,10 +175,10 @@ func (db *DB) groupsOf(storage schema.TableID) []*route.Group {
 	return db.sites.GroupsWith(nil, db.opts.Cluster.View().AllShards(storage))
 }
 
-// advanceSafepoint does at once what the heartbeats would do within some tenths of a second: the
+// AdvanceSafepoint does at once what the heartbeats would do within some tenths of a second: the
 // first round lifts the horizons of idle nodes, the second reports them, and the third brings every
 // node the result.
-func (db *DB) advanceSafepoint(ctx context.Context) (err error) {
+func (db *DB) AdvanceSafepoint(ctx context.Context) (err error) {
 	for round := 0; round < 3 && db.shared() && err == nil; round++ {
 		ctx, cancel := context.WithTimeout(ctx, route.RetryFor)
 		if err = db.eachNode(ctx, methodBeatNow, nil); errors.Is(err, context.DeadlineExceeded) {
@@ -208,7 +210,7 @@ func (db *DB) orderSeal(ctx context.Context, kind taskKind, storage schema.Table
 	if err := db.CatchUp(ctx); err != nil { // a load that was just acknowledged
 		return err
 	}
-	if err := db.advanceSafepoint(ctx); err != nil {
+	if err := db.AdvanceSafepoint(ctx); err != nil {
 		return err
 	}
 	_, err := db.maintain(ctx, db.allGroups(), task{kind: kind, storage: storage})

@@ -51,7 +51,7 @@ func (w *table) locate(l []byte, last *located) (r located, err error) {
 }
 
 func (r *located) place() layout.Place {
-	return layout.Place{Start: r.shard.Start, Partition: r.shard.Partition}
+	return layout.Place{Start: r.shard.Start, Partition: r.shard.Partition, Tier: r.shard.Tier}
 }
 
 // Delete removes the rows that the locators of the given rows name: each once, and
@@ -306,7 +306,7 @@ func (w *table) update(ctx context.Context, locators *vector.Vector, b, old *vec
 		}
 	}
 	if len(move) == 0 {
-		return nil
+		return w.recordSlices(ctx) // a row may have changed its slice within a merged shard
 	}
 	return w.move(ctx, own, locators, b.Cols, move, ids)
 }

@@ -2,9 +2,11 @@ package txn
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/seal"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -27,12 +29,12 @@ func (s statement) followMoves(ctx context.Context) error {
 	return err
 }
 
-// checkGroup restarts a statement that has found a row before its shard has moved.
+// checkGroup restarts a statement that has found a row before its shard has moved or merged.
 func (s statement) checkGroup(id schema.ShardID, found schema.GroupID) error {
 	if s.t.view.PlacementRev() == 0 {
 		return nil
 	}
-	if now, ok := s.t.view.Shard(id); ok && now.Group != found {
+	if now, ok := s.t.view.CurrentShard(id); ok && (now.Group != found || now.ID != id) {
 		s.t.outdated = true
 		return errMoved
 	}
@@ -47,3 +49,19 @@ func (db *DB) ClearSegments(ctx context.Context, group schema.GroupID, storage s
 	_, err := db.maintain(ctx, []*route.Group{db.leader(group)}, task{kind: taskClearSegments, storage: storage})
 	return err
 }
+
+// Horizon returns a timestamp below which no transaction reads, on a single node too.
+func (db *DB) Horizon(ctx context.Context) (schema.Timestamp, error) {
+	// The horizon of an idle node rises only with a statement.
+	tx := db.Begin(ReadCommitted)
+	err := errors.Join(tx.Statement(ctx), tx.Rollback(ctx))
+	return db.horizon(), err
+}
+
+// ReadGroup begins a read of a group that this node leads, at a new timestamp. The caller calls its End.
+func (db *DB) ReadGroup(ctx context.Context, group schema.GroupID) (*seal.Read, error) {
+	return sealCoordinator{db}.BeginRead(ctx, group)
+}
+
+// CheckDiskSpace returns an error if the data of a group must not grow.
+func (db *DB) CheckDiskSpace(group schema.GroupID) error { return db.opts.Room(group) }

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 )
@@ -22,6 +23,10 @@ type router struct {
 	spare   []*target // unused, and zero
 	// any is the partition of rows that no column spreads.
 	any uint16
+	// merged has the table's merged ranges, which the writer's table lock keeps from changing. newSlices has
+	// the slices in them that rows were routed to, and that the metadata does not list yet.
+	merged    cluster.MergedRanges
+	newSlices map[schema.ShardID]struct{}
 
 	// Of the batch: the rows in the order of their targets, and the runs of it.
 	order []uint16
@@ -54,6 +59,13 @@ type target struct {
 
 func (r *router) init(t *Txn, tbl *schema.Table) {
 	r.Layout, r.t = layout.Of(tbl), t
+	// Slices may have been dropped until the writer got its lock. A reader without a lock, such as Check,
+	// must not follow a later merge.
+	view := t.db.opts.Cluster.View()
+	if t.view != nil && view.PlacementRev() != t.view.PlacementRev() {
+		view = t.view
+	}
+	r.merged, r.newSlices = view.Merged(tbl.Storage()), nil
 	if tbl.Partitions > 1 {
 		r.any = uint16(xxhash.Sum64(t.id[:]) % uint64(tbl.Partitions))
 	}
@@ -106,7 +118,7 @@ func (r *router) route(cols []*vector.Vector, rows []uint16) []run {
 		}
 		at, tg = p, r.target(p)
 		end = math.MinInt64
-		if r.Table.Sliced() && p.Partition != schema.NullPartition {
+		if r.Table.Sliced() && p.Partition != schema.NullPartition && p.Tier == 0 {
 			end = r.Table.SliceEnd(p.Start)
 		}
 	}
@@ -126,7 +138,7 @@ func (r *router) placeOf(cols []*vector.Vector, row int, at layout.Place, end in
 		case us >= at.Start && us < end:
 			p.Start = at.Start
 		default:
-			p.Start = r.Table.SliceStart(us)
+			p = r.rangeOf(us)
 		}
 	}
 	if r.Table.Partitions > 1 {
@@ -140,6 +152,21 @@ func (r *router) placeOf(cols []*vector.Vector, row int, at layout.Place, end in
 		}
 	}
 	return p
+}
+
+// rangeOf returns the slice or the merged range of an instant.
+func (r *router) rangeOf(us int64) layout.Place {
+	merged := r.merged.At(us)
+	if merged == nil {
+		return layout.Place{Start: r.Table.SliceStart(us)}
+	}
+	if !merged.HasSlice(us) {
+		if r.newSlices == nil {
+			r.newSlices = map[schema.ShardID]struct{}{}
+		}
+		r.newSlices[schema.ShardID{Table: r.Table.Storage(), Start: r.Table.SliceStart(us)}] = struct{}{}
+	}
+	return layout.Place{Start: merged.Start, Tier: merged.Tier}
 }
 
 func (r *router) add(tg *target, rows []uint16) {

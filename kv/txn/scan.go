@@ -19,7 +19,10 @@ import (
 // Scan opens a read at the statement's timestamp. The scan must be closed before the transaction's
 // commit or rollback.
 func (t *Txn) Scan(ctx context.Context, s read.Spec) (sc read.Scan, err error) {
-	switch err = t.beginRead(ctx); {
+	if err = t.beginRead(ctx); err == nil {
+		err = t.statement().checkPastOfAllGroups(ctx, s.Table)
+	}
+	switch {
 	case err != nil:
 	case t.byKey.wanted != nil:
 		sc, err = t.byKey.scan(ctx, t.statement(), &s)
@@ -56,6 +59,9 @@ func (t *Txn) Divisible(ctx context.Context, s read.Spec) (bool, error) {
 // opened.
 func (t *Txn) AtSites(ctx context.Context, s read.Spec, open func(ctx context.Context, node schema.NodeID, request []byte) error) error {
 	err := t.beginRead(ctx)
+	if err == nil {
+		err = t.statement().checkPastOfAllGroups(ctx, s.Table)
+	}
 	if err == nil {
 		t.noteScan(&s)
 		err = t.statement().remote().AtSites(ctx, &s, open)

@@ -59,7 +59,7 @@ func (w *table) resolve(ctx context.Context, targets []*target) error {
 	var ids []schema.ShardID
 	view := w.t.db.opts.Cluster.View()
 	for _, tg := range targets {
-		id := schema.ShardID{Table: w.tbl.Storage(), Start: tg.Start, Partition: tg.Partition}
+		id := tg.FirstShard(w.tbl.Storage())
 		if have := view.Slice(w.tbl.Storage(), tg.Start, tg.Partition); len(have) > 0 {
 			id = have[len(have)-1].ID
 		}
@@ -88,6 +88,23 @@ func (w *table) resolve(ctx context.Context, targets []*target) error {
 		w.direct(tg, shards[i])
 	}
 	return nil
+}
+
+// recordSlices tells the metadata of the slices in merged ranges that are getting their first rows.
+func (w *table) recordSlices(ctx context.Context) error {
+	if len(w.route.newSlices) == 0 {
+		return nil
+	}
+	if err := Confirm(ctx, w.t); err != nil { // as in resolve
+		return err
+	}
+	db := w.t.db
+	rev, err := db.opts.Cluster.CreateShards(ctx, w.tbl, slices.Collect(maps.Keys(w.route.newSlices)), 0)
+	if err != nil {
+		return createError(err)
+	}
+	w.route.merged, w.route.newSlices = db.opts.Cluster.View().Merged(w.tbl.Storage()), nil
+	return db.announce(ctx, rev)
 }
 
 // direct sends the rows of a target to a shard from now on.

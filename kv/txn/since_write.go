@@ -51,7 +51,7 @@ func (w *table) announce(ws *mvcc.WriteSet, shard schema.ShardID, n int, times m
 	case shard.Partition == schema.NullPartition:
 		w.times.nulls = true
 	case times == replica.AllTimes:
-		w.times.add(shard.Start, mvcc.TimeSpan{First: shard.Start, Last: w.tbl.SliceEnd(shard.Start) - 1})
+		w.times.add(shard.Start, mvcc.TimeSpan{First: shard.Start, Last: w.tbl.ShardEnd(shard) - 1})
 	default:
 		w.times.add(shard.Start, times)
 		if w.t.view.Level() >= cluster.LevelTimeHints {

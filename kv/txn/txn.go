@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/dejaq/fasti/kv/internal/localscan"
@@ -84,6 +85,8 @@ type Txn struct {
 	provisional *provisional
 	// past is set by ReadAt.
 	past bool
+	// pastChecked maps a storage ID to the TableShardsRev at which checkPastOfAllGroups has passed.
+	pastChecked *sync.Map
 	// stamped is when the newest timestamp, lastStamp, was taken; spareIDs more follow it, which
 	// serve as row ids. Both spare calls to the oracle, and are used in a cluster only.
 	stamped   time.Time
@@ -283,6 +286,7 @@ func (t *Txn) ReadAt(ctx context.Context, at schema.Timestamp) error {
 		return err
 	}
 	t.isolation, t.readTS, t.present, t.past = RepeatableRead, at, now, at != now
+	t.pastChecked = new(sync.Map)
 	t.view, t.moment = view, t.db.emptied.Now()
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -67,22 +68,26 @@ func (db *DB) unwrittenShards(ctx context.Context, storage schema.TableID) ([]sc
 			}
 		}
 	}
-	if len(unwritten) == 0 {
-		return nil, nil
+	return Removable(db.opts.Cluster.View(), storage, unwritten), nil
+}
+
+// Removable returns those of a table's empty shards that may be removed. The overflow numbers of a slice
+// must not have gaps, so a shard stays if the next one does. The shards of an unfinished merge stay too.
+func Removable(view *cluster.View, storage schema.TableID, isEmpty map[schema.ShardID]bool) (ids []schema.ShardID) {
+	if len(isEmpty) == 0 {
+		return nil
 	}
-	// The overflow numbers of a slice must not have gaps, so a shard stays if the next one does.
-	var ids []schema.ShardID
 	var kept schema.ShardID // the last shard that stays
-	for _, s := range slices.Backward(db.opts.Cluster.View().AllShards(storage)) {
+	for _, s := range slices.Backward(view.AllShards(storage)) {
 		next := s.ID
 		next.Sequence++
-		if unwritten[s.ID] && next != kept {
+		if isEmpty[s.ID] && next != kept && view.MergeOf(s.ID) == nil {
 			ids = append(ids, s.ID)
 		} else {
 			kept = s.ID
 		}
 	}
-	return ids, nil
+	return ids
 }
 
 const methodUnwritten = "site.unwritten"

@@ -26,7 +26,8 @@ func (c *Cluster) SetShardState(ctx context.Context, ids []schema.ShardID, state
 }
 
 // RemoveShards forgets shards: after their groups have dropped the rows. Those that
-// do not exist are passed over. It returns a revision at which the view shows it.
+// do not exist are passed over. An ID from View.Slices may also name a slice of a merged range,
+// whose rows the caller has deleted. It returns a revision at which the view shows it.
 func (c *Cluster) RemoveShards(ctx context.Context, ids []schema.ShardID) (rev int64, err error) {
 	rev, err = c.update(ctx, func(_ context.Context, v *View) ([]etcd.Txn, error) {
 		txns, err := planChange(v, ids, false, func(ch *chunk, i int) {
@@ -35,7 +36,7 @@ func (c *Cluster) RemoveShards(ctx context.Context, ids []schema.ShardID) (rev i
 		if last := len(txns) - 1; last >= 0 {
 			txns[last].Then = append(txns[last].Then, forgetCreation(v, ids)...)
 		}
-		return txns, err
+		return append(planSlices(v, ids, false), txns...), err
 	})
 	if err != nil {
 		return 0, fmt.Errorf("cluster: remove shards: %w", err)
@@ -83,7 +84,11 @@ func planChange(v *View, ids []schema.ShardID, strict bool, change func(ch *chun
 	}
 	var b batch
 	for _, e := range order {
-		e.finish(&b, v.level)
+		conds, ops := e.changes(v.level)
+		if t := v.tables.get(e.table); len(t.merged) > 0 {
+			ops = append(ops, e.emptiedRanges(t.get(e.id))...)
+		}
+		b.add(conds, ops)
 	}
 	return b.txns, nil
 }

@@ -15,7 +15,8 @@ import (
 // revision of the metadata store at which they all do; the view has reached it.
 // New ones are in state pre: their groups do not know them yet. A sequence above 0
 // needs the one before it, existing or wanted too. If it fails, some of the shards
-// may have been created, and the call may be repeated.
+// may have been created, and the call may be repeated. For the ID of a single slice in a merged
+// range, it only records that the slice exists.
 //
 // beside is the group whose rows are written with those of the new shards, 0 for none or
 // several: a new run of a table with a time column and one partition begins there, unless more than one is
@@ -39,6 +40,10 @@ func (c *Cluster) CreateShards(ctx context.Context, t *schema.Table, want []sche
 	for first := true; first || len(want) > 0; first = false {
 		var rest []schema.ShardID
 		rev, err = c.update(ctx, func(ctx context.Context, v *View) (_ []etcd.Txn, err error) {
+			if txns := planSlices(v, want, true); len(txns) > 0 {
+				rest = want // the next round creates the shards among them
+				return txns, c.recordCreation(ctx, &txns[0], v, t, want)
+			}
 			if unpartitioned(t) && v.home(t.Storage()) == 0 && v.Spread() {
 				if beside, err = c.relativesHome(ctx, v, t); err != nil {
 					return nil, err
@@ -105,10 +110,20 @@ func checkShard(t *schema.Table, id schema.ShardID) error {
 		why = "its start is not 0"
 	case !null && t.Sliced() && t.SliceStart(id.Start) != id.Start:
 		why = "no slice begins there"
+	case id.Tier > 0 && !isMergedRange(t, id):
+		why = "no merged range begins there"
 	default:
 		return nil
 	}
 	return fmt.Errorf("cluster: table %d: shard %+v: %w: %s", t.ID, id, ErrInvalidShard, why)
+}
+
+func isMergedRange(t *schema.Table, id schema.ShardID) bool {
+	if !t.Sliced() || !id.HasTimedRows() {
+		return false
+	}
+	start, _, ok := t.TierRange(id.Start, id.Tier)
+	return ok && start == id.Start
 }
 
 // One transaction creates at most maxCreatedShards shards, next to those of at most maxCreatedBeside
@@ -133,6 +148,13 @@ func planShards(v *View, t *schema.Table, want []schema.ShardID, beside schema.G
 				return txn, nil, fmt.Errorf("shard %+v: %w", id, ErrDropping)
 			}
 			continue
+		}
+		// Only a merge makes a merged range, and nothing narrower may be created inside one (I6).
+		if v.absorbing(id) != nil {
+			continue
+		}
+		if r := ts.merged.At(id.Start); id.Tier > 0 && (r == nil || r.Tier != id.Tier) {
+			return txn, nil, fmt.Errorf("shard %+v: %w", id, ErrDropping)
 		}
 		owner := ts.owner(runOf(t, id))
 		if count == maxCreatedShards || missing[owner] == nil && len(owners) == maxCreatedBeside {
@@ -185,8 +207,12 @@ const creationKey = "/shards-created"
 func (e *runEdit) add(t *schema.Table, id schema.ShardID, group schema.GroupID) {
 	s := schema.Shard{ID: id, Group: group, State: schema.ShardPre}
 	if t.Sliced() && id.Partition != schema.NullPartition {
-		s.End = t.SliceEnd(id.Start)
+		s.End = t.ShardEnd(id)
 	}
+	e.insert(s)
+}
+
+func (e *runEdit) insert(s schema.Shard) {
 	i := len(e.chunks) - 1
 	if i < 0 || len(e.chunks[i].shards) >= chunkShards {
 		n := 0
@@ -197,7 +223,7 @@ func (e *runEdit) add(t *schema.Table, id schema.ShardID, group schema.GroupID) 
 		i++
 	}
 	ch := e.own(i)
-	at, _ := findShard(ch.shards, id)
+	at, _ := findShard(ch.shards, s.ID)
 	ch.shards = slices.Insert(ch.shards, at, s)
 }
 

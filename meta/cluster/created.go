@@ -72,6 +72,10 @@ func (c *Cluster) recordCreation(ctx context.Context, txn *etcd.Txn, v *View, t 
 			existing = append(existing, s.ID.Start)
 		}
 	}
+	for _, r := range v.Merged(t.Storage()) {
+		existing = slices.AppendSeq(existing, r.Slices(r.Start, r.End))
+	}
+	slices.Sort(existing)
 	for _, id := range created {
 		if _, found := slices.BinarySearch(existing, id.Start); !found && id.Partition < schema.IndexPartition {
 			added = append(added, id.Start)

@@ -14,11 +14,13 @@
 //	/gs/<gid>/<page>      row and byte counts of up to 1024 tables (of shards, from earlier releases)
 //	/s/<table>/<run>      the shards of one slice group of a table
 //	/s/<table>/<run>.<n>  further shards of the same slice group, n = 1, 2, …
+//	/s/<table>/merged:<start>  a merged range, and which of its slices exist (MergedRange.encode)
 //	/shards-created       empty; its revision is that of the last creation of shards
 //	/created/<table>      when the slices of a hypertable were created; views do not hold it
 //	/moves/<id>           shards that are moving to another group (encodeMove)
-//	/moves-begun          empty; its revision is that of the last new move
-//	/moves-switched       empty; its revision is that of the last change of a shard's group
+//	/moves-merge/<id>     shards that are being merged (encodeMerge)
+//	/moves-begun          empty; its revision is that of the last new move or merge
+//	/moves-switched       empty; its revision is that of the last switch of a move or merge
 //	/moves-off            present while the manager starts no moves by itself
 //
 // Numbers in keys are decimal, and values are records in the encoding of meta/schema.
@@ -41,7 +43,7 @@
 //	for each shard, in the order of ShardID.Compare:
 //	  svarint  start minus the previous shard's start (0 for the first shard's predecessor), in µs
 //	  uvarint  end minus start, in µs
-//	  uvarint  partition
+//	  uvarint  partition and tier (ShardID.PackedPartition)
 //	  uvarint  overflow number (sequence)
 //	  uvarint  group
 //	  byte     state
@@ -89,6 +91,7 @@
 //     own start. And any node carries out an operator's requests.
 //   - I4: when a method that writes returns, the view shows the write.
 //   - I5: a node's boot epoch grows with each Open and is never reused.
+//   - I6: the time ranges of a table's row shards are equal or disjoint.
 //
 // # Concurrency
 //

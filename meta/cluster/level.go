@@ -26,6 +26,8 @@ const (
 	LevelNotifications = 3
 	// LevelShardMoves lets shards move between groups.
 	LevelShardMoves = 8
+	// LevelMerges allows shards that cover several slices, in which an earlier release would not find rows.
+	LevelMerges = 12
 	// LevelPartitions allows partitioned tables, which an earlier release would take for empty ones.
 	LevelPartitions = 9
 	// LevelStripes allows partition_stripe. An earlier release would put rows into other partitions.

@@ -102,34 +102,41 @@ func (v *View) MoveOf(id schema.ShardID) *Move {
 // BalancesShards reports whether the manager may start moves by itself.
 func (v *View) BalancesShards() bool { return v.level >= LevelShardMoves && !v.balancingOff }
 
-// PlacementRev returns the last revision at which a shard has changed its group, or 0 if none ever has.
+// PlacementRev returns the last revision at which a move or a merge has switched, or 0 if none ever has.
 func (v *View) PlacementRev() int64 { return v.placementRev }
 
-// PlacedAt returns a view in which a table's shards have the groups that they had at an earlier
-// PlacementRev. That works while the later moves are recorded, which is as long as any transaction
+// PlacedAt returns a view in which a table's rows have the shards and groups that they had at an earlier
+// PlacementRev. That works while the later moves and merges are recorded, which is as long as any transaction
 // can have the earlier view.
 func (v *View) PlacedAt(storage schema.TableID, rev int64) *View {
 	if v.placementRev <= rev {
 		return v
 	}
-	edits := map[*run]*runEdit{}
+	table, edits := editTable(v.tables.get(storage)), map[*run]*runEdit{}
+	edit := func(r *run) *runEdit {
+		if edits[r] == nil {
+			edits[r] = editRun(storage, r.id, r)
+		}
+		return edits[r]
+	}
 	for _, m := range v.moves {
 		if m.State != MoveSwitched || m.rev <= rev || m.Storage() != storage {
 			continue
 		}
 		for _, id := range m.Shards {
 			if _, r, ok := v.locate(id); ok {
-				if edits[r] == nil {
-					edits[r] = editRun(storage, r.id, r)
-				}
-				edits[r].change(id, func(c *chunk, i int) { c.shards[i].Group = m.From })
+				edit(r).change(id, func(c *chunk, i int) { c.shards[i].Group = m.From })
 			}
+		}
+	}
+	for _, m := range v.merges {
+		if m.State == MoveSwitched && m.rev > rev && m.Storage() == storage {
+			v.undoMerge(m, table, edit)
 		}
 	}
 	if len(edits) == 0 {
 		return v
 	}
-	table := tableEdit{old: v.tables.get(storage), changed: map[runID]*run{}}
 	for _, e := range edits {
 		for _, c := range e.chunks {
 			table.set(e.id, storedChunk{c.n, c.modRev, newShardList(c.shards)})
@@ -177,7 +184,7 @@ func encodeMove(m *Move) []byte {
 		b = appendUvarints(b, uint64(m.CopiedShards), uint64(m.CopiedBytes), uint64(m.Storage()), uint64(len(m.Shards)))
 		start := int64(0)
 		for _, id := range m.Shards {
-			b = appendUvarints(binary.AppendVarint(b, id.Start-start), uint64(id.Partition), uint64(id.Sequence))
+			b = appendUvarints(binary.AppendVarint(b, id.Start-start), uint64(id.PackedPartition()), uint64(id.Sequence))
 			start = id.Start
 		}
 		return b
@@ -198,7 +205,8 @@ func decodeMove(src []byte) (*Move, error) {
 	id := schema.ShardID{Table: schema.TableID(r.uvarint(math.MaxUint32))}
 	for n := r.uvarint(MaxMoveShards); n > 0 && r.err == nil; n-- {
 		id.Start += r.varint()
-		id.Partition, id.Sequence = uint16(r.uvarint(math.MaxUint16)), uint16(r.uvarint(math.MaxUint16))
+		id.Partition, id.Tier = schema.UnpackPartition(uint16(r.uvarint(math.MaxUint16)))
+		id.Sequence = uint16(r.uvarint(math.MaxUint16))
 		m.Shards = append(m.Shards, id)
 	}
 	if len(m.Shards) == 0 {

@@ -34,7 +34,7 @@ func (c *Cluster) BeginMove(ctx context.Context, m *Move) error {
 			return nil, fmt.Errorf("%w: %d moves are unfinished", ErrCannotMove, len(v.moves))
 		case m.From == m.To || !v.takesShards(v.Group(m.To)):
 			return nil, fmt.Errorf("%w: group %d does not take them", ErrCannotMove, m.To)
-		case slices.ContainsFunc(m.Shards, func(id schema.ShardID) bool { return v.MoveOf(id) != nil }):
+		case slices.ContainsFunc(m.Shards, v.IsCopied):
 			return nil, fmt.Errorf("%w: their last move is unfinished", ErrCannotMove)
 		}
 		if _, err := planSwitch(v, m); err != nil {

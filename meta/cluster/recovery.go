@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -31,7 +32,7 @@ func SalvagedView(s *etcd.Salvage) (*View, error) {
 func Refound(kvs []etcd.KV, v *View, node schema.NodeID, groups []*Group) []etcd.KV {
 	kvs = slices.DeleteFunc(slices.Clone(kvs), func(kv etcd.KV) bool {
 		return strings.HasPrefix(kv.Key, clusterKey) || strings.HasPrefix(kv.Key, nodePrefix) || strings.HasPrefix(kv.Key, groupPrefix) ||
-			strings.HasPrefix(kv.Key, statusPrefix) || strings.HasPrefix(kv.Key, movePrefix)
+			strings.HasPrefix(kv.Key, statusPrefix) || strings.HasPrefix(kv.Key, movePrefix) || strings.HasPrefix(kv.Key, mergePrefix)
 	})
 	kvs = append(kvs,
 		etcd.KV{Key: clusterKey, Value: encodeCluster(uuid.NewString(), max(v.level, firstRollingLevel))},
@@ -44,7 +45,8 @@ func Refound(kvs []etcd.KV, v *View, node schema.NodeID, groups []*Group) []etcd
 
 // AdoptShard records, as the manager, a shard of t that a group already has. A recovery needs that
 // if the surviving copy of the metadata is older than the group. It does nothing if the shard is
-// known, and returns ErrInvalidShard if t cannot have it.
+// known, and returns ErrInvalidShard if t cannot have it. Before it adopts a merged shard, the caller
+// removes the narrower shards of that range.
 func (c *Cluster) AdoptShard(ctx context.Context, t *schema.Table, id schema.ShardID, group schema.GroupID) error {
 	if err := checkShard(t, id); err != nil {
 		return err
@@ -52,6 +54,9 @@ func (c *Cluster) AdoptShard(ctx context.Context, t *schema.Table, id schema.Sha
 	_, err := c.update(ctx, func(ctx context.Context, v *View) ([]etcd.Txn, error) {
 		if _, known := v.Shard(id); known {
 			return nil, nil
+		}
+		if v.absorbing(id) != nil {
+			return nil, ErrInvalidShard
 		}
 		shards := cmp.Or(v.tables.get(t.Storage()), &tableShards{})
 		txn := etcd.Txn{
@@ -64,6 +69,13 @@ func (c *Cluster) AdoptShard(ctx context.Context, t *schema.Table, id schema.Sha
 			}
 			conds, ops := k.edit.changes(v.level)
 			txn.If, txn.Then = append(txn.If, conds...), append(txn.Then, ops...)
+		}
+		if id.Tier > 0 && shards.merged.At(id.Start) == nil {
+			// It is not known which slices have rows. The shard proves that the cluster had reached its level.
+			r := newMergedRange(id.Start, t.ShardEnd(id), id.Tier)
+			r.present = bytes.Repeat([]byte{0xff}, len(r.present))
+			txn.Then = append(txn.Then, etcd.Put(mergedRangeKey(id.Table, id.Start), r.encode()), etcd.Put(moveSwitchedKey, nil),
+				etcd.Put(clusterKey, encodeCluster(v.id, max(v.level, LevelMerges))))
 		}
 		err := c.recordCreation(ctx, &txn, v, t, []schema.ShardID{id})
 		return []etcd.Txn{txn}, err

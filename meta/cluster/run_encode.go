@@ -41,7 +41,7 @@ func appendShards(b []byte, shards []schema.Shard) []byte {
 		s := &shards[i]
 		// Differences wrap around, and so do the sums of the reader.
 		b = binary.AppendVarint(b, s.ID.Start-start)
-		b = appendUvarints(b, uint64(s.End)-uint64(s.ID.Start), uint64(s.ID.Partition), uint64(s.ID.Sequence), uint64(s.Group))
+		b = appendUvarints(b, uint64(s.End)-uint64(s.ID.Start), uint64(s.ID.PackedPartition()), uint64(s.ID.Sequence), uint64(s.Group))
 		b = append(b, byte(s.State))
 		start = s.ID.Start
 	}
@@ -90,7 +90,7 @@ func readShards(table schema.TableID, r *reader) ([]schema.Shard, error) {
 		start += r.varint()
 		s.ID.Table, s.ID.Start = table, start
 		s.End = int64(uint64(start) + r.uvarint(math.MaxUint64))
-		s.ID.Partition = uint16(r.uvarint(math.MaxUint16))
+		s.ID.Partition, s.ID.Tier = schema.UnpackPartition(uint16(r.uvarint(math.MaxUint16)))
 		s.ID.Sequence = uint16(r.uvarint(math.MaxUint16))
 		s.Group = schema.GroupID(r.uvarint(math.MaxUint32))
 		s.State = schema.ShardState(r.uvarint(uint64(schema.ShardExpired)))

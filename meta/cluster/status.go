@@ -107,7 +107,7 @@ func appendCounts(dst []byte, counts []ShardCount) []byte {
 			c := &counts[i]
 			b = appendUvarints(b, uint64(c.ID.Table))
 			b = binary.AppendVarint(b, c.ID.Start-start)
-			b = appendUvarints(b, uint64(c.ID.Partition), uint64(c.ID.Sequence), uint64(c.Rows), uint64(c.Bytes))
+			b = appendUvarints(b, uint64(c.ID.PackedPartition()), uint64(c.ID.Sequence), uint64(c.Rows), uint64(c.Bytes))
 			b = binary.AppendVarint(b, c.MinTime-c.ID.Start)
 			b = binary.AppendVarint(b, c.MaxTime-c.ID.Start)
 			start = c.ID.Start
@@ -129,7 +129,7 @@ func decodeCounts(src []byte) ([]ShardCount, error) {
 		c.ID.Table = schema.TableID(r.uvarint(math.MaxUint32))
 		start += r.varint()
 		c.ID.Start = start
-		c.ID.Partition = uint16(r.uvarint(math.MaxUint16))
+		c.ID.Partition, c.ID.Tier = schema.UnpackPartition(uint16(r.uvarint(math.MaxUint16)))
 		c.ID.Sequence = uint16(r.uvarint(math.MaxUint16))
 		// A count that has gone wrong is no reason to refuse the metadata, without which no node starts.
 		c.Rows = max(0, int64(r.uvarint(math.MaxUint64)))

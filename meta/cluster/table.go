@@ -17,6 +17,7 @@ type tableShards struct {
 	sliced []*run
 	// keyed and null hold the run of that name, if there is one.
 	keyed, null []*run
+	merged      MergedRanges
 	// live and leaving are the sums of the runs' counts.
 	live, leaving int
 	// ordered says that the runs of slices follow one another in time without
@@ -31,6 +32,13 @@ type tableShards struct {
 type tableEdit struct {
 	old     *tableShards
 	changed map[runID]*run // nil for a run that is gone
+	merged  MergedRanges
+}
+
+// editTable begins the change of a table. old is nil if it has no shards.
+func editTable(old *tableShards) *tableEdit {
+	old = cmp.Or(old, &tableShards{})
+	return &tableEdit{old: old, changed: map[runID]*run{}, merged: old.merged}
 }
 
 // set replaces chunk c of a run.
@@ -61,7 +69,7 @@ func (e *tableEdit) finish() *tableShards {
 		}
 	}
 	t.sliced, t.keyed, t.null = append(t.sliced, rest.sliced...), append(t.keyed, rest.keyed...), append(t.null, rest.null...)
-	t.ordered = isOrdered(t.sliced)
+	t.ordered, t.merged = isOrdered(t.sliced), e.merged
 	return t
 }
 

@@ -161,10 +161,11 @@ func (e *runEdit) own(i int) *chunk {
 	return c
 }
 
-// finish adds the change to b.
-func (e *runEdit) finish(b *batch, level uint32) {
-	if conds, ops := e.changes(level); len(ops) > 0 {
-		b.add(conds, ops)
+// removeIf removes the shards for which a condition holds.
+func (e *runEdit) removeIf(condition func(schema.Shard) bool) {
+	for i := range e.chunks {
+		c := e.own(i)
+		c.shards = slices.DeleteFunc(c.shards, condition)
 	}
 }
 

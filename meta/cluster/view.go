@@ -27,7 +27,8 @@ type View struct {
 
 	shardsRev, statusRev int64
 
-	moves        []*Move // by id
+	moves        []*Move  // by id
+	merges       []*Merge // by id
 	placementRev int64
 	balancingOff bool
 
@@ -168,7 +169,8 @@ func (v *View) ShardGroups(table schema.TableID, lo, hi int64, nulls bool) (grou
 }
 
 // Slices returns the shards of a table whose slices lie in [from, before), in µs as its time column
-// counts them. It leaves out the rows at -infinity and those without a time.
+// counts them. It leaves out the rows at -infinity and those without a time. Each slice of a merged
+// range is listed once, with the ID that its first shard would have had without merging.
 //
 // The uniqueness shards (ShardID.Index) of the slice of instant 0 also hold the keys that have no
 // time. They are left out if a unique index lacks the time column; such a table cannot drop slices.
@@ -193,12 +195,28 @@ func (v *View) Slices(t *schema.Table, from, before int64) (ids []schema.ShardID
 	for _, s := range all {
 		switch {
 		case s.ID.Partition == schema.NullPartition || s.ID.Start == math.MinInt64:
+		case stored.merged.At(s.ID.Start) != nil:
 		case timeless && shared(s), keepZero && s.ID.Start == zero:
 		case s.ID.Start >= from && s.End <= before:
 			ids = append(ids, s.ID)
 		}
 	}
+	for _, r := range stored.merged {
+		for start := range r.Slices(from, before) {
+			ids = append(ids, schema.ShardID{Table: t.Storage(), Start: start})
+		}
+	}
+	slices.SortFunc(ids, schema.ShardID.Compare)
 	return ids
+}
+
+// AllShardsIn is AllShards for the time ranges that start in [from, before).
+func (v *View) AllShardsIn(table schema.TableID, from, before int64) (all []schema.Shard) {
+	for _, r := range cmp.Or(v.tables.get(table), &tableShards{}).overlapping(from, before) {
+		all = slices.AppendSeq(all, r.shards.all)
+	}
+	slices.SortFunc(all, compareShards)
+	return ShardsStartingIn(all, from, before)
 }
 
 // AllShards returns every shard of a table, those of key homes and those that are
@@ -251,12 +269,15 @@ func (v *View) ShardCount(table schema.TableID) int {
 
 // Slice returns all shards of one slice and partition in order of their
 // sequence, whatever their state; of a keyed table start is 0, of the rows without
-// a time start is 0 and partition schema.NullPartition. The slice belongs to the
-// view.
+// a time start is 0 and partition schema.NullPartition. For a slice in a merged range it returns
+// the shards of that range. The result belongs to the view.
 func (v *View) Slice(table schema.TableID, start int64, partition uint16) []schema.Shard {
 	t := v.tables.get(table)
 	if t == nil {
 		return nil
+	}
+	if r := t.merged.At(start); r != nil {
+		start = r.Start
 	}
 	runs := t.holding(start, partition)
 	if len(runs) == 1 {
@@ -347,6 +368,8 @@ func (e *edit) event(ev *etcd.Event) error {
 	case strings.HasPrefix(ev.Key, shardPrefix):
 		e.shardsRev = e.rev
 		return e.shardEvent(ev)
+	case strings.HasPrefix(ev.Key, mergePrefix):
+		return e.mergeEvent(ev)
 	case strings.HasPrefix(ev.Key, movesPrefix):
 		return e.moveEvent(ev)
 	case strings.HasPrefix(ev.Key, statusPrefix):
@@ -395,6 +418,13 @@ func (e *edit) event(ev *etcd.Event) error {
 }
 
 func (e *edit) shardEvent(ev *etcd.Event) error {
+	if prefix, name, ok := strings.Cut(ev.Key, "/"+mergedRangeMark); ok {
+		table, err := parseNumber(prefix, shardPrefix, 32)
+		if err != nil {
+			return err
+		}
+		return e.table(schema.TableID(table)).mergedRangeEvent(name, ev)
+	}
 	table, id, n, err := parseRunKey(ev.Key)
 	if err != nil {
 		return err
@@ -405,16 +435,21 @@ func (e *edit) shardEvent(ev *etcd.Event) error {
 			return err
 		}
 	}
+	e.table(table).set(id, c)
+	return nil
+}
+
+// table returns the changes of a table so far.
+func (e *edit) table(table schema.TableID) *tableEdit {
 	t := e.tableEdits[table]
 	if t == nil {
 		if e.tableEdits == nil {
 			e.tableEdits = make(map[schema.TableID]*tableEdit)
 		}
-		t = &tableEdit{old: cmp.Or(e.tables.get(table), &tableShards{}), changed: make(map[runID]*run)}
+		t = editTable(e.tables.get(table))
 		e.tableEdits[table] = t
 	}
-	t.set(id, c)
-	return nil
+	return t
 }
 
 // finishTables puts the changed tables into a copy of the view's map.

@@ -60,6 +60,8 @@ const (
 	tableStripe        = 130 // zigzag
 	tableStripesNarrow = 156 // varint, 1
 
+	tableMergeAfter = 190 // zigzag
+
 	tableRetentionMonths = 80 // zigzag
 	tablePolicy          = 81 // message, repeated; job.go says of what
 	tableMaterialized    = 65 // message; materialized.go says of what
@@ -146,6 +148,7 @@ func AppendTable(dst []byte, t *Table) []byte {
 		b = appendUint(b, tableSince, uint64(t.Since))
 		b = appendUint(b, tableChanged, uint64(t.Changed))
 		b = appendInt(b, tableHistory, t.History)
+		b = appendInt(b, tableMergeAfter, t.MergeAfter)
 		b = appendInt(b, tableStripe, t.PartitionStripe)
 		if t.StripesNarrow {
 			b = appendUint(b, tableStripesNarrow, 1)
@@ -340,6 +343,8 @@ func DecodeTable(src []byte) (*Table, error) {
 			t.Since = Timestamp(f.num)
 		case tableChanged:
 			t.Changed = Timestamp(f.num)
+		case tableMergeAfter:
+			return setInt(&t.MergeAfter, f)
 		case tableHistory:
 			return setInt(&t.History, f)
 		case tableForeignKey:

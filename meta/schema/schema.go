@@ -39,6 +39,8 @@ type ShardID struct {
 	Start     int64
 	Partition uint16
 	Sequence  uint16
+	// Tier says how many slices the range has. Encodings store it in PackedPartition.
+	Tier Tier
 }
 
 // Compare orders shards as their keys are ordered: table, time, partition,
@@ -49,8 +51,8 @@ func (s ShardID) Compare(o ShardID) int {
 		return cmp.Compare(s.Table, o.Table)
 	case s.Start != o.Start:
 		return cmp.Compare(s.Start, o.Start)
-	case s.Partition != o.Partition:
-		return cmp.Compare(s.Partition, o.Partition)
+	case s.Partition != o.Partition || s.Tier != o.Tier:
+		return cmp.Compare(s.PackedPartition(), o.PackedPartition())
 	}
 	return cmp.Compare(s.Sequence, o.Sequence)
 }
@@ -223,6 +225,8 @@ type Table struct {
 	// History in µs is how long versions of rows are kept that others have superseded, for
 	// reads in the past; 0: until nobody reads them.
 	History int64
+	// MergeAfter is the option merge_after in µs, NeverMerge, or 0 for the default. MergeAge applies it.
+	MergeAfter int64
 }
 
 // KeyOrder returns the ordinals that lead the row key: none in a table whose rows have ids alone.

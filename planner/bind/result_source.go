@@ -83,7 +83,7 @@ func (t *sourceTracer) visit(n logical.Node) {
 
 func (t *sourceTracer) noteCopies(out []logical.Col, exprs []expr.Expr) {
 	for i, e := range exprs {
-		if call, ok := e.(expr.Call); ok && call.Func == function.CTID {
+		if call, ok := e.(expr.Call); ok && (call.Func == function.CTID || call.Func == function.SliceCTID) {
 			e = call.Args[0]
 		}
 		if c, ok := e.(expr.Column); ok {

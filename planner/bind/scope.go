@@ -113,8 +113,9 @@ type itemCol struct {
 	// needs nothing.
 	from   *privilege.Access
 	column schema.ColumnID
-	// locator is set for ctid, whose column is a locator.
-	locator bool
+	// locatorOf is set for ctid, whose column is a locator of that table. timeID is then that of its time column.
+	locatorOf *schema.Table
+	timeID    int
 	// unlisted: * does not show it.
 	unlisted bool
 	// value is what the name stands for where no column has it: the same in all rows, or
@@ -378,12 +379,12 @@ func (b *Binder) reference(s *scope, c itemCol, pos int) expr.Expr {
 		b.countCopies(c.value, 1)
 		return b.ifPresent(s, c.present, c.value, pos)
 	}
-	id := c.id
+	id, timeID := c.id, c.timeID
 	if s.group != nil && !s.inAggregate {
-		id = tag(id, pos, s.level)
+		id, timeID = tag(id, pos, s.level), tag(timeID, pos, s.level)
 	}
-	if c.locator && !b.Options.RawLocators {
-		return ctidOf(expr.Column{Index: id, T: c.t})
+	if c.locatorOf != nil && !b.Options.RawLocators {
+		return logical.CTID(c.locatorOf, id, timeID)
 	}
 	return expr.Column{Index: id, T: c.t}
 }

@@ -5,22 +5,17 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/function"
 )
 
 // Of the system columns of PostgreSQL (manual, 5.5) a stored table has
 //   - ctid, the place of the row, here its locator without the group. It changes only with the key
-//     or the time, and not when the shard moves;
+//     or the time, and not when the shard moves or merges;
 //   - tableoid;
 //   - xmax, here 0 in every row that is read, as nobody removes what a snapshot shows. RETURNING
 //     gives it as PostgreSQL does: (xmax = 0) tells rows that INSERT … ON CONFLICT has made from
 //     those that it has changed.
 //
 // xmin, cmin and cmax would need what is not kept for rows at rest.
-
-func ctidOf(locator expr.Column) expr.Expr {
-	return expr.Call{Func: function.CTID, Args: []expr.Expr{locator}, T: locator.T}
-}
 
 func tableOID(t *schema.Table) itemCol {
 	oid := types.Of(types.OID)

@@ -121,7 +121,7 @@ func itemOf(s *logical.Scan) *item {
 	for i, c := range s.Out {
 		switch s.Ordinals[i] {
 		case physical.LocatorColumn:
-			it.system = append(it.system, itemCol{name: "ctid", id: c.ID, t: c.T, locator: true})
+			it.system = append(it.system, itemCol{name: "ctid", id: c.ID, t: c.T, locatorOf: s.Table, timeID: s.ColumnID(s.Table.Time)})
 			if s.Table.Partitioning == nil {
 				it.system = append(it.system, tableOID(s.Table))
 			}

@@ -189,6 +189,19 @@ var allOptions = []tableOption{
 	deadlineColumnOption("ttl_column", schema.TTLIndex, func(d schema.Deadline) int { return d.Column }),
 	deadlineUnitOption("ttl_unit", schema.TTLIndex),
 	deadlineIndexOption("ttl_index", schema.TTLIndex),
+	{
+		name: "merge_after", kind: plainOption, column: "interval", apply: (*binder).mergeAfter,
+		clear: func(t *schema.Table, _ bool) { t.MergeAfter = 0 },
+		text: func(t *schema.Table) (string, bool) {
+			if t.MergeAfter == schema.NeverMerge {
+				return "off", t.Sliced()
+			}
+			return intervalText(t.MergeAfter), t.MergeAge() == t.MergeAfter
+		},
+		show: func(t *schema.Table) vector.Datum {
+			return onlyIf(t.MergeAge() != schema.NeverMerge, microsDatum(t.MergeAge()))
+		},
+	},
 }
 
 // deadlineColumnOption describes an option that names a column. ordinal is negative if it is not set.

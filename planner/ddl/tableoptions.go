@@ -481,6 +481,23 @@ func (b *binder) history(t *schema.Table, v *option) (err error) {
 	return err
 }
 
+// mergeAfter binds the option merge_after, which is an interval or off.
+func (b *binder) mergeAfter(t *schema.Table, v *option) (err error) {
+	switch err := b.RequireLevel(cluster.LevelMerges, "option \"merge_after\""); {
+	case err != nil:
+		return err
+	case !t.Sliced():
+		return sqlerr.New(sqlerr.InvalidParameterValue, "option \"merge_after\" requires a time column").At(v.pos)
+	case slices.Contains([]string{"off", "false", "never"}, strings.ToLower(v.text)):
+		t.MergeAfter = schema.NeverMerge
+		return nil
+	case t.UnitUnknown:
+		return sqlerr.New(sqlerr.InvalidParameterValue, "option \"merge_after\" requires the option \"time_unit\"").At(v.pos)
+	}
+	t.MergeAfter, err = b.duration(t, "merge_after", v)
+	return err
+}
+
 // canExpire checks that rows of t can expire, and old slices be dropped, if its options ask for that.
 func canExpire(t *schema.Table) error {
 	if err := checkPartitionRules(t); err != nil {

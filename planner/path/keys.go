@@ -9,7 +9,6 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/span"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/function"
 )
 
 // This file describes the keys of a scan's table as conditions name them.
@@ -83,7 +82,7 @@ func leadColumn(n *logical.Scan) (span.Column, bool) {
 // ctidColumn returns the ctid of a scan's rows, if it reads their locators.
 func ctidColumn(n *logical.Scan) (span.Column, bool) {
 	locator := expr.Column{Index: n.ColumnID(physical.LocatorColumn), T: types.Of(types.Tid)}
-	return span.Column{Expr: expr.Call{Func: function.CTID, Args: []expr.Expr{locator}, T: locator.T}, Type: locator.T}, locator.Index != 0
+	return span.Column{Expr: logical.CTID(n.Table, locator.Index, n.ColumnID(n.Table.Time)), Type: locator.T}, locator.Index != 0
 }
 
 // namesKey reports whether conditions read a column by which the scan's table may be able to find rows.

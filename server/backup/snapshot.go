@@ -210,7 +210,12 @@ func AllTimes() Range { return Range{Start: math.MinInt64, End: math.MaxInt64} }
 // aggregates, which were frozen only after the snapshot.
 func (s *Snapshot) CheckStored(now *cluster.View, t *schema.Table, r Range) error {
 	for _, shard := range s.shardsIn(t, r) {
-		if current, ok := now.Shard(shard.ID); !ok || !current.State.Live() {
+		current, ok := now.CurrentShard(shard.ID)
+		if !ok || !current.State.Live() {
+			return errTableChanged(t)
+		}
+		// The shard may have been dropped before its neighbours were merged around it.
+		if current.ID != shard.ID && !now.Merged(t.Storage()).At(shard.ID.Start).HasAnySlice(shard.ID.Start, shard.End) {
 			return errTableChanged(t)
 		}
 	}
@@ -219,6 +224,7 @@ func (s *Snapshot) CheckStored(now *cluster.View, t *schema.Table, r Range) erro
 
 // Slices returns Listing.Slices. changes are all changes of the table since timestamp 0, so they
 // contain the last commit of each slice. bytes estimates the size of the slice with a start.
+// A merged range counts as one slice.
 func (s *Snapshot) Slices(t *schema.Table, changes txn.ChangeSet, bytes func(start int64) int64) (list []Slice) {
 	add := func(r Range, lastCommit schema.Timestamp, size int64) {
 		frozen := s.frozenIn(t, r)
@@ -245,7 +251,13 @@ func (s *Snapshot) Slices(t *schema.Table, changes txn.ChangeSet, bytes func(sta
 		for i := 0; i < len(rest) && rest[i].Lo < r.End; i++ {
 			lastCommit = max(lastCommit, rest[i].Newest)
 		}
-		add(r, lastCommit, bytes(r.Start))
+		size := bytes(r.Start)
+		if merged := s.Cluster.Merged(t.Storage()).At(r.Start); merged != nil {
+			for start := range merged.Slices(r.Start+1, r.End) {
+				size += bytes(start)
+			}
+		}
+		add(r, lastCommit, size)
 	}
 	add(Range{Untimed: true}, changes.Nulls, 0)
 	return list
@@ -257,7 +269,7 @@ func (s *Snapshot) ranges(t *schema.Table) (ranges []Range) {
 	shards := s.shardsIn(t, AllTimes())
 	slices.SortFunc(shards, func(a, b schema.Shard) int { return cmp.Compare(a.ID.Start, b.ID.Start) })
 	for _, shard := range shards {
-		start, end := shard.ID.Start, t.SliceEnd(shard.ID.Start)
+		start, end := shard.ID.Start, t.ShardEnd(shard.ID)
 		if n := len(ranges); n > 0 && (start < ranges[n-1].End || ranges[n-1].End == math.MaxInt64 || start == math.MinInt64+1) {
 			ranges[n-1].End = end
 		} else {

@@ -75,6 +75,8 @@ func (c *Collector) addMoves(read func() ClusterState, counters *move.Counters) 
 	open := c.gauge("fasti_cluster_moves", "Unfinished moves of shards by state, as this node sees them.", "state")
 	ended := c.counter("fasti_moves_total", "Moves of shards that this node has switched or undone as the manager.", "outcome")
 	copied := c.counter("fasti_move_copied_bytes_total", "Bytes that this node has copied between groups as the manager.")
+	merged := c.counter("fasti_merged_shards_total", "Old shards that this node has merged into wider ones as the manager.")
+	waiting := c.gauge("fasti_waiting_shards", "Shards that wait to be merged, closed or removed, while this node is the manager.")
 	c.addReader(func(s *samples) {
 		var counts [cluster.MoveUndoing + 1]float64
 		for _, m := range read().Moves {
@@ -86,6 +88,10 @@ func (c *Collector) addMoves(read func() ClusterState, counters *move.Counters) 
 		s.add(ended, float64(counters.Switched.Load()), "switched")
 		s.add(ended, float64(counters.Undone.Load()), "undone")
 		s.add(copied, float64(counters.CopiedBytes.Load()))
+		s.add(merged, float64(counters.MergedShards.Load()))
+		if read().IsManager {
+			s.add(waiting, float64(counters.WaitingShards.Load()))
+		}
 	})
 }
 

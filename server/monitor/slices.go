@@ -3,6 +3,7 @@ package monitor
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -68,6 +69,15 @@ func (m *Monitor) Slices(ctx context.Context, storage schema.TableID, after sche
 	for _, part := range parts {
 		for start, s := range part {
 			all[start] = all[start].plus(s)
+		}
+	}
+	// The slices of a merged range get equal parts of its figures.
+	for _, r := range m.opts.Cluster.View().Merged(storage) {
+		s, starts := all[r.Start], slices.Collect(r.Slices(r.Start, r.End))
+		delete(all, r.Start)
+		for i, start := range starts {
+			part := func(bytes int64) int64 { return (bytes + int64(i)) / int64(len(starts)) } // the parts add up exactly
+			all[start] = Slice{part(s.Written), part(s.Packed), part(s.Loose), s.PackedShards, s.LooseShards}
 		}
 	}
 	return all, nil

@@ -218,6 +218,9 @@ func (n *Node) openTransactions(c *coordinator) (err error) {
 		StageBytes: n.memory.WriteChunks() * replica.MaxInline, StageCalls: n.memory.WriteChunks(),
 		Table: tables.Stored, Tables: tables.Select(func(t *schema.Table) bool { return t.History > 0 }), Settle: tables.Settle,
 		Tracked: tables.JoinedStorages(),
+		Derive: func(ctx context.Context, t *schema.Table) (txn.Derive, func(), error) {
+			return deriveOf(ctx, tables.View(), t)
+		},
 		Peers: &txn.Peers{
 			Router: n.routing.router, Registry: n.registry, Manager: n.routing.manager, Alone: c.alone.Load(),
 			Catalog: func() (reached, changed int64) {

@@ -152,6 +152,10 @@ func (r *repair) runSteps(ctx context.Context, steps ...func(context.Context) er
 // adoptOrDropShards deals with the shards that a group has and the metadata lacks. A shard that is
 // newer than the metadata is recorded there if its table is known. All others are dropped.
 func (r *repair) adoptOrDropShards(ctx context.Context) error {
+	verdicts, err := r.settleMerges(ctx)
+	if err != nil {
+		return err
+	}
 	var adopted []schema.ShardID
 	for _, g := range r.node.Host.Groups() {
 		var dropped []schema.ShardID
@@ -163,7 +167,7 @@ func (r *repair) adoptOrDropShards(ctx context.Context) error {
 			case t == nil:
 				unknownTables[s.ID.Table] = true
 			case ok && known.Group == g.ID():
-			case ok || !r.isNewerThanMetadata(&s):
+			case ok || verdicts.drops(s.ID) || !verdicts[s.ID] && !r.isNewerThanMetadata(&s):
 				dropped = append(dropped, s.ID)
 			default:
 				switch err := r.node.Cluster.AdoptShard(ctx, t, s.ID, g.ID()); {

@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -131,7 +132,7 @@ type timeRange struct {
 func rangeOf(t *schema.Table, id schema.ShardID, c condition, newest schema.Timestamp) timeRange {
 	r := timeRange{noTime: id.Partition == schema.NullPartition, best: c, worst: c}
 	if t.Sliced() && !r.noTime {
-		r.start, r.end = id.Start, t.SliceEnd(id.Start)
+		r.start, r.end = id.Start, t.ShardEnd(id)
 	}
 	if c == doubtful {
 		r.newest = newest
@@ -155,9 +156,16 @@ func (p *plan) assessShards() (tables map[schema.TableID]map[schema.ShardID]time
 	}
 	// A shard is lost unless a replica has it. Only a complete group proves that it never had rows.
 	view := p.metadata.cluster
+	var surviving []replica.ShardStat
+	for _, g := range p.groups {
+		surviving = append(surviving, g.state.Shards...)
+	}
+	verdicts := p.judgeMerges(surviving)
 	for _, table := range view.Tables() {
 		for _, s := range view.AllShards(table) {
-			if g := p.groups[s.Group]; s.State.Live() && (g == nil || g.condition != complete || s.State != schema.ShardPre) {
+			if verdicts.drops(s.ID) { // another form of its rows takes its place
+				set(s.ID, doubtful, 0)
+			} else if g := p.groups[s.Group]; s.State.Live() && (g == nil || g.condition != complete || s.State != schema.ShardPre) {
 				set(s.ID, lost, 0)
 			}
 		}
@@ -175,8 +183,8 @@ func (p *plan) assessShards() (tables map[schema.TableID]map[schema.ShardID]time
 			switch {
 			case isNew && !p.catalog.Stores(s.ID.Table):
 				unowned += s.Rows
-			case best[s.ID].group != g.id:
-			case ok && known.State.Live() && (known.Group != g.id || !p.metadataComplete && view.MoveOf(s.ID) != nil):
+			case best[s.ID].group != g.id || verdicts.drops(s.ID):
+			case ok && known.State.Live() && (known.Group != g.id || !p.metadataComplete && view.IsCopied(s.ID)):
 				// The other group of a move may have had later commits.
 				set(s.ID, doubtful, s.LastTS)
 			case ok && known.State.Live(), !ok && isNew:

@@ -22,6 +22,11 @@ func affectedBy(view *catalog.View, t *schema.Table) []*schema.Object {
 	return view.RollupsOn(schema.ObjectID(t.ID))
 }
 
+// Follows reports whether a continuous aggregate needs the record of a table's changes.
+func Follows(view *catalog.View, t *schema.Table) bool {
+	return len(affectedBy(view, t)) > 0 || len(Joiners(view, t)) > 0
+}
+
 // Droppable is a txn.DropFilter. It holds back each slice that shares a bucket with times outside
 // [from, before), because freezing that bucket would hide changes of rows that stay.
 func (s *Service) Droppable(t *schema.Table, from, before int64, shards []schema.ShardID) []schema.ShardID {

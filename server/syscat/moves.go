@@ -57,7 +57,7 @@ func (c *call) moveShards() (vector.Datum, error) {
 		return vector.NullDatum, sqlerr.New(sqlerr.InvalidParameterValue, "table \"%s\" has no time column", t.Name)
 	}
 	wanted := func(id schema.ShardID) bool {
-		return (len(c.args) <= 2 || int64(id.Partition) == c.number(2)) && (len(c.args) <= 3 || id.Start == t.SliceStart(c.number(3)))
+		return (len(c.args) <= 2 || int64(id.Partition) == c.number(2)) && (len(c.args) <= 3 || hasInstant(t, id, c.number(3)))
 	}
 	request := func() (int, error) {
 		units := c.cluster.View().Units(t.Storage())
@@ -73,6 +73,11 @@ func (c *call) moveShards() (vector.Datum, error) {
 		err = sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "%s", err.Error())
 	}
 	return number(moved), err
+}
+
+// hasInstant reports whether the time range of a shard contains an instant, which may be infinite.
+func hasInstant(t *schema.Table, id schema.ShardID, us int64) bool {
+	return id.Start == t.SliceStart(us) || id.Start < us && us < t.ShardEnd(id)
 }
 
 // balanceShards is balance_shards([on]). It returns whether the manager moves shards by itself.

@@ -14,11 +14,15 @@ var comparisonOperators = []string{"=", "<>", "<", "<=", ">", ">="}
 // CTID turns a row's locator into its ctid, by clearing the group.
 const CTID ID = "fasti_ctid(tid)"
 
+// SliceCTID is CTID for a table whose slices may be merged. It also takes the row's time, and the table's
+// Width and TimeUnit.
+const SliceCTID ID = "fasti_ctid(tid,anyelement,int8,int8)"
+
 // addScalars adds the operators and functions of char(n), "char", the times of
 // day, network addresses and bit strings.
 func (t *table) addScalars() {
 	var b strings.Builder
-	b.WriteString(string(CTID) + " tid t\n")
+	b.WriteString(string(CTID) + " tid t\n" + string(SliceCTID) + " tid n t\n")
 	for _, op := range comparisonOperators {
 		for _, ty := range []string{"bpchar", "char", "time", "timetz", "inet", "bit", "varbit", "tid", "xid8"} {
 			b.WriteString(op + "(" + ty + "," + ty + ") bool t\n")

@@ -348,12 +348,3 @@ func appendUnescaped(e *kernel.Env, dst, s []byte) ([]byte, error) {
 	}
 	return dst, nil
 }
-
-// appendCTID appends a locator with zeros in place of its group, which changes when a shard moves.
-func appendCTID(dst, locator []byte) []byte {
-	const groupLen = 4
-	at := len(dst)
-	dst = append(dst, locator...)
-	clear(dst[at:min(at+groupLen, len(dst))])
-	return dst
-}

@@ -333,7 +333,7 @@ func (r *timeRange) cuts(t *schema.Table, id schema.ShardID) bool {
 	if r.column < 0 {
 		return false
 	}
-	end := t.SliceEnd(id.Start)
+	end := t.ShardEnd(id)
 	if end != math.MaxInt64 { // the last slice includes infinity
 		end--
 	}

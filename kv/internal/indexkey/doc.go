@@ -16,5 +16,5 @@
 // The first byte of an entry's value says how to find the row:
 //
 //	1   the row is in this shard; a uvarint follows: the length of the row key that ends the entry
-//	2   the row's locator follows; its group is out of date if the row's shard has moved
+//	2   the row's locator follows; it is out of date if the row's shard has moved or merged
 package indexkey

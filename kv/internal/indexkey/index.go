@@ -178,13 +178,13 @@ func AppendLocator(dst []byte, view *cluster.View, key, value []byte) ([]byte, e
 	return nil, &keys.FormatError{Reason: "no value of an entry", Bytes: value}
 }
 
-// regroup corrects the group in a stored locator, because the row's shard may have moved since.
+// regroup corrects a stored locator, because the row's shard may have been moved or merged since.
 func regroup(view *cluster.View, locator []byte) {
 	if view.PlacementRev() == 0 || len(locator) < keys.RowOffset {
 		return
 	}
-	if s, ok := view.Shard(keys.Shard(locator[keys.RowOffset-keys.ShardLen:])); ok {
-		binary.BigEndian.PutUint32(locator, uint32(s.Group))
+	if s, ok := view.CurrentShard(keys.Shard(locator[keys.RowOffset-keys.ShardLen:])); ok {
+		keys.AppendRowPrefix(locator[:0], s.Group, s.ID)
 	}
 }
 

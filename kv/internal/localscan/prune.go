@@ -63,7 +63,7 @@ func (s *Scan) keepInstants(shards []schema.Shard) []schema.Shard {
 	}
 	return s.keepOnly(slices.Clone(shards), func(sh *schema.Shard) bool {
 		at, _ := slices.BinarySearch(instants, sh.ID.Start)
-		return at < len(instants) && t.SliceStart(instants[at]) == sh.ID.Start
+		return at < len(instants) && (instants[at] < sh.End || t.SliceStart(instants[at]) == sh.ID.Start)
 	})
 }
 
@@ -221,7 +221,7 @@ func (sn *Snapshot) FollowStub(stub []byte) (sh schema.Shard, ok bool, err error
 	if err != nil {
 		return sh, false, err
 	}
-	sh, ok = sn.View.Shard(id)
+	sh, ok = sn.View.CurrentShard(id)
 	return sh, ok && sh.State.Live(), nil
 }
 

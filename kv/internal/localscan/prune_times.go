@@ -38,7 +38,7 @@ func (s *Scan) pruneOverflow(shards []schema.Shard) []schema.Shard {
 // missesTimes reports whether a shard certainly has no row within the time bounds.
 func (s *Scan) missesTimes(sh *schema.Shard) bool {
 	lo, hi := s.spec.Lo, s.spec.Hi
-	if sh.ID.Partition == schema.NullPartition || lo <= sh.ID.Start && s.spec.Table.SliceEnd(sh.ID.Start) <= hi {
+	if sh.ID.Partition == schema.NullPartition || lo <= sh.ID.Start && sh.End <= hi {
 		return false
 	}
 	times := s.env.Columns.Times.Request(sh.ID)

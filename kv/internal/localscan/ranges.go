@@ -114,9 +114,11 @@ func indexRanges(x *indexkey.Index, s *read.Spec, sp *layout.Layout) []keyRange 
 }
 
 // isPlacedIn reports whether the table's layout allows a key of the range in a shard.
-func (k *keyRange) isPlacedIn(id schema.ShardID) bool {
+func (k *keyRange) isPlacedIn(sh *schema.Shard) bool {
+	id := sh.ID
+	hasSlice := id.Start == k.place.Start || id.Start < k.place.Start && k.place.Start < sh.End
 	return id.Partition == schema.NullPartition ||
-		(!k.isPartitioned || id.Partition == k.place.Partition) && (!k.isTimed || id.Start == k.place.Start)
+		(!k.isPartitioned || id.Partition == k.place.Partition) && (!k.isTimed || hasSlice)
 }
 
 // seeks lists which ranges have to be sought in which shards.
@@ -164,7 +166,7 @@ func (s *Scan) findSeeksBy(mayHave func(*summary, *keyRange) bool, ranges []keyR
 		}
 		before := len(found.all)
 		for r := first; r < end; r++ {
-			if k := &ranges[r]; k.isPlacedIn(sh.ID) && (known == nil || mayHave(known, k)) {
+			if k := &ranges[r]; k.isPlacedIn(sh) && (known == nil || mayHave(known, k)) {
 				found.all = append(found.all, seek{int32(len(found.shards)), int32(r)})
 			}
 		}

@@ -124,15 +124,15 @@ func (sn *Snapshot) lookUpWholeKeys(ctx context.Context, sc *Scan) error {
 }
 
 // CurrentLocators returns those of Spec.Locators that may name rows of the table, with their present
-// groups. They are sorted and distinct.
+// shards and groups. They are sorted and distinct.
 func (sn *Snapshot) CurrentLocators(s *read.Spec) (locators [][]byte) {
 	for _, l := range s.Locators {
 		if len(l) <= keys.RowOffset || !IsRowKey(l) {
 			continue
 		}
 		id := ShardOfKey(l)
-		if sh, ok := sn.View.Shard(id); ok && id.Table == s.Table.Storage() && sh.State.Live() && !id.Index() {
-			locators = append(locators, append(keys.AppendRowPrefix(nil, sh.Group, id), l[keys.RowOffset:]...))
+		if sh, ok := sn.View.CurrentShard(id); ok && id.Table == s.Table.Storage() && sh.State.Live() && !id.Index() {
+			locators = append(locators, append(keys.AppendRowPrefix(nil, sh.Group, sh.ID), l[keys.RowOffset:]...))
 		}
 	}
 	slices.SortFunc(locators, bytes.Compare)

@@ -72,7 +72,7 @@ func (e *Env) validateHere(ctx context.Context, g *replica.Group, q *readQuery) 
 		data: local.Data, group: g.ID(), since: q.point.Present, until: q.point.At,
 		seeker: mvcc.NewLiveSeeker(local.Data, q.point.Present), view: view.PlacedAt(q.point.Storage, q.point.Placement),
 	}
-	c.answer.changed, err = c.checkGroup(g, view, q)
+	c.answer.changed, err = c.checkGroup(g, c.view, q)
 	if err = errors.Join(err, c.close()); err != nil {
 		return readAnswer{}, err
 	}

@@ -57,10 +57,10 @@ func Vacuum(ctx context.Context, r *statement.Runner, st *ast.Vacuum) (tag strin
 	if len(st.Tables) == 0 {
 		expire = a.View.Tables()
 	}
+	expire = slices.DeleteFunc(slices.Clone(expire), func(t *schema.Table) bool {
+		return t == nil || !a.IsSuperuser && !privilege.Owns(a.View, a.Current.ID, t.Owner)
+	})
 	for _, t := range expire {
-		if t == nil || !a.IsSuperuser && !privilege.Owns(a.View, a.Current.ID, t.Owner) {
-			continue
-		}
 		if _, err := r.Engine.DB.DropUnwrittenShards(ctx, t); err != nil && !errors.Is(err, txn.ErrBusy) {
 			return "", r.Translate(err)
 		}
@@ -89,6 +89,9 @@ func Vacuum(ctx context.Context, r *statement.Runner, st *ast.Vacuum) (tag strin
 	if _, err := r.Engine.DB.Collect(ctx); err != nil {
 		return "", r.Translate(err)
 	}
+	if err := tidyShards(ctx, r, expire); err != nil {
+		return "", err
+	}
 	storages := []schema.TableID{0} // all
 	if len(st.Tables) > 0 {
 		storages = storages[:0]
@@ -111,6 +114,18 @@ func Vacuum(ctx context.Context, r *statement.Runner, st *ast.Vacuum) (tag strin
 		return tag, analyzeTables(ctx, r, tables, len(st.Tables) == 0)
 	}
 	return tag, nil
+}
+
+// tidyShards removes the emptied shards of some tables and merges their old ones. A failure is only a
+// warning, because the rest of VACUUM does not depend on it.
+func tidyShards(ctx context.Context, r *statement.Runner, tables []*schema.Table) error {
+	mover := r.Engine.System.Mover
+	for i := 0; i < len(tables) && mover != nil && ctx.Err() == nil; i++ {
+		if err := mover.Tidy(ctx, tables[i]); err != nil && ctx.Err() == nil {
+			r.Notice(statement.Warning(sqlerr.Warning, "shards of \""+tables[i].Name+"\" stay as they are for now").WithDetail("%v", err))
+		}
+	}
+	return r.Translate(context.Cause(ctx))
 }
 
 // renewCounts has the planner know of the rows that are committed. That they cannot be told is no reason to fail.
