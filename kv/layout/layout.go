@@ -39,7 +39,7 @@ type KeyCheck uint8
 const (
 	// NoKey means that the table has no primary key.
 	NoKey KeyCheck = iota
-	// InRowPlace means the first shard of the row's place. The key determines that place.
+	// InRowPlace means the first open shard of the row's place. The key determines that place.
 	InRowPlace
 	// InKeyShard means a shard that holds only keys, selected by the key's hash.
 	InKeyShard
@@ -81,10 +81,10 @@ func Of(tbl *schema.Table) Layout {
 }
 
 // ChecksKeys reports whether a shard is the uniqueness shard of the keys that are written to it.
-func (l *Layout) ChecksKeys(id schema.ShardID) bool {
+func (l *Layout) ChecksKeys(closed cluster.Closures, id schema.ShardID) bool {
 	switch l.KeyCheck {
 	case InRowPlace:
-		return id.Sequence == 0 && !id.Index()
+		return int(id.Sequence) == len(closed.Beside(id)) && !id.Index()
 	case InKeyShard:
 		return id.Index()
 	case NoKey:
@@ -93,12 +93,13 @@ func (l *Layout) ChecksKeys(id schema.ShardID) bool {
 }
 
 // MayForward reports whether a shard may have forwarding entries. A uniqueness shard has them if it
-// holds only keys, or if it is full and an overflow shard follows it.
+// holds only keys, or if it is full and an overflow shard follows it. Those that are left in a closed
+// shard do not count.
 func (l *Layout) MayForward(view *cluster.View, id schema.ShardID) bool {
 	next := id
 	next.Sequence++
 	_, full := view.Shard(next)
-	return l.ChecksKeys(id) && (full || id.Index())
+	return l.ChecksKeys(view.Closed(id.Table), id) && (full || id.Index())
 }
 
 // KeyPlace returns the place of the uniqueness shard of a key whose row belongs to at.

@@ -207,45 +207,30 @@ func (m *Mover) checkRoom(group schema.GroupID) error {
 // key r.data in the first. The page is followed by the number of shards that it has finished, and by the
 // last key of an unfinished one. Each page has a snapshot of its own, so any leader can serve the next.
 // That is safe because a merge fails if its sources change.
-func (s *server) readSources(ctx context.Context, g *replica.Group, kind keys.Kind, r *step, out *wire.Writer) (err error) {
-	if len(r.shards) == 0 {
-		return replica.ErrMoveStep
-	}
-	read, err := s.opts.DB.ReadGroup(ctx, g.ID())
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, read.End()) }()
-	codec, err := s.codecOf(ctx, r.shards[0].Table)
-	if err != nil {
-		return err
-	}
-	scanner, err := mvcc.NewScanner(read.Snapshot, codec, read.Timestamp, true)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, scanner.Close()) }()
-	var page wire.Writer
-	finished, after := 0, r.data
-	for finished < len(r.shards) && len(page.B) < s.opts.PageBytes {
-		prefix := keys.AppendShard(keys.AppendPrefix(nil, g.ID(), kind), r.shards[finished])
-		from, to := keys.Bounds(prefix)
-		if len(after) > 0 {
-			from = keys.AppendAfter(nil, append(prefix, after...))
+func (s *server) readSources(ctx context.Context, g *replica.Group, kind keys.Kind, r *step, out *wire.Writer) error {
+	return s.scan(ctx, g, r.shards, func(scanner *mvcc.Scanner, _ *mvcc.Codec, _ schema.Timestamp) (err error) {
+		var page wire.Writer
+		finished, after := 0, r.data
+		for finished < len(r.shards) && len(page.B) < s.opts.PageBytes {
+			prefix := keys.AppendShard(keys.AppendPrefix(nil, g.ID(), kind), r.shards[finished])
+			from, to := keys.Bounds(prefix)
+			if len(after) > 0 {
+				from = keys.AppendAfter(nil, append(prefix, after...))
+			}
+			scanner.Seek(from, to, nil)
+			if after, err = fillPage(&page, scanner, kind, s.opts.PageBytes); err != nil {
+				return err
+			}
+			if after == nil {
+				finished++
+			}
 		}
-		scanner.Seek(from, to, nil)
-		if after, err = fillPage(&page, scanner, kind, s.opts.PageBytes); err != nil {
-			return err
-		}
-		if after == nil {
-			finished++
-		}
-	}
-	page.Bool(false)
-	out.Bytes(page.B)
-	out.Uint(uint64(finished))
-	out.Bytes(after)
-	return nil
+		page.Bool(false)
+		out.Bytes(page.B)
+		out.Uint(uint64(finished))
+		out.Bytes(after)
+		return nil
+	})
 }
 
 // fillPage adds pairs until the page has a size, and returns the last key. That is nil at the end of the range.

@@ -2,6 +2,7 @@ package move
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -30,6 +31,8 @@ const (
 	methodReadRows     = "merge.rows"
 	methodReadEntries  = "merge.entries"
 	methodCloseSources = "merge.close"
+
+	methodMeasureKeys = "close.measure"
 )
 
 // exportIdle is how long a node keeps an export that nobody reads. Its snapshot holds disk space.
@@ -91,7 +94,7 @@ func readStep(r *wire.Reader) *step {
 func (s *server) serve() (remove []func()) {
 	for _, name := range []string{
 		methodBegin, methodExport, methodRead, methodReceive, methodClose, methodInstall, methodActivate, methodEnd,
-		methodReadRows, methodReadEntries, methodCloseSources,
+		methodReadRows, methodReadEntries, methodCloseSources, methodMeasureKeys,
 	} {
 		remove = append(remove, s.opts.Router.Handle(method(name), func(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
 			request := readStep(in)
@@ -121,6 +124,8 @@ func (s *server) run(ctx context.Context, g *replica.Group, name string, r *step
 		return s.readSources(ctx, g, keys.KindRow, r, out)
 	case methodReadEntries:
 		return s.readSources(ctx, g, keys.KindIndex, r, out)
+	case methodMeasureKeys:
+		return s.measureKeys(ctx, g, r, out)
 	case methodCloseSources:
 		commits, err := g.CloseMove(ctx, r.id)
 		for _, ts := range commits {
@@ -170,6 +175,28 @@ func (s *server) startExport(ctx context.Context, g *replica.Group, id schema.Ti
 	out.Uint(s.export.Token[0])
 	out.Uint(s.export.Token[1])
 	return nil
+}
+
+// scan calls f with a scanner for some shards of one table, which reads at a new timestamp.
+func (s *server) scan(ctx context.Context, g *replica.Group, shards []schema.ShardID, f func(*mvcc.Scanner, *mvcc.Codec, schema.Timestamp) error) (err error) {
+	if len(shards) == 0 {
+		return replica.ErrMoveStep
+	}
+	read, err := s.opts.DB.ReadGroup(ctx, g.ID())
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, read.End()) }()
+	codec, err := s.codecOf(ctx, shards[0].Table)
+	if err != nil {
+		return err
+	}
+	scanner, err := mvcc.NewScanner(read.Snapshot, codec, read.Timestamp, true)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, scanner.Close()) }()
+	return f(scanner, codec, read.Timestamp)
 }
 
 // codecOf returns a codec that has every column of the rows that were committed before the call.

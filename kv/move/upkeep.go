@@ -16,7 +16,7 @@ import (
 )
 
 // This file decides when the manager looks at a time-partitioned table, in order to remove its emptied
-// shards and to merge its old ones.
+// shards, close its full ones and merge its old ones.
 
 const (
 	// UpkeepEvery is how often the manager should call Upkeep.Round.
@@ -52,10 +52,12 @@ type tableUpkeep struct {
 	rest    rest
 	// batchRows shrinks when late writes spoil merges, and maxRows when rows do not fit into memory.
 	batchRows, maxRows int64
+	// staysOpen has the overflow shards whose predecessors are not worth closing.
+	staysOpen map[schema.ShardID]bool
 }
 
 func newTableUpkeep() *tableUpkeep {
-	return &tableUpkeep{visited: time.Now(), batchRows: maxBatchRows, maxRows: maxMergedRows}
+	return &tableUpkeep{visited: time.Now(), batchRows: maxBatchRows, maxRows: maxMergedRows, staysOpen: map[schema.ShardID]bool{}}
 }
 
 // NewUpkeep returns an Upkeep that uses a Mover.
@@ -140,6 +142,9 @@ func (v *visit) run(ctx context.Context) error {
 	}
 	// A reader's table lock holds up only the first step, so that must not keep the table from merging.
 	dropErr := v.dropEmptied(ctx)
+	if err := v.closeFull(ctx); err != nil {
+		return err
+	}
 	return cmp.Or(v.mergeOld(ctx), dropErr)
 }
 

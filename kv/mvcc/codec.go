@@ -385,6 +385,9 @@ func AppendStub(dst []byte, s schema.ShardID) []byte {
 	return keys.AppendShard(binary.LittleEndian.AppendUint16(dst, flagStub), s)
 }
 
+// IsRow reports whether a value is neither a tombstone nor a stub.
+func IsRow(value []byte) bool { return len(value) > 0 && !IsStub(value) }
+
 // StubShard returns the shard that a stub names.
 func StubShard(value []byte) (schema.ShardID, error) {
 	if !IsStub(value) || len(value) != headerLen+keys.ShardLen {

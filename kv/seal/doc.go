@@ -16,7 +16,7 @@
 //
 // Rows with a primary key are packed only in time-partitioned tables, because the rows of other
 // tables change too often. Shards that hold forwarding entries (uniqueness shards and full shards)
-// are not repacked once the first such entry has arrived.
+// are not repacked once the first such entry has arrived, until they are closed (package move).
 //
 // # Segments
 //

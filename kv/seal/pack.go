@@ -250,6 +250,10 @@ func (p *packer) pack(ctx context.Context, x *replica.Exchange) (small *replica.
 // replace about PackBytes at a time, with the range that they stand for; whole says that this is
 // the only call. It reports whether all rows were replaced.
 func (p *packer) packRange(from, end []byte, replace func(from, to []byte, parts []replica.Repacked, whole bool) (bool, error)) (done bool, err error) {
+	// Nobody needs the forwarding entries of a closed shard once every statement knows that it is closed.
+	id := keys.Shard(from[keys.RowOffset-keys.ShardLen:])
+	closed := p.node.View().Closed(id.Table).Bounds(id)
+	dropsStubs := closed != nil && closed.HoldAt(p.read.Horizon)
 	p.rows.Seek(from, end, nil)
 	var parts []replica.Repacked
 	size := 0
@@ -260,7 +264,7 @@ func (p *packer) packRange(from, end []byte, replace func(from, to []byte, parts
 		} else { // an old part goes as a whole
 			more, err = p.rows.FillPart(p.m)
 		}
-		if err != nil || p.rows.Stubs() {
+		if err != nil || p.rows.Stubs() && !dropsStubs {
 			return false, err
 		}
 		n := p.m.Rows()

@@ -62,6 +62,7 @@ type Sealer struct {
 	// wide for the sorter's memory, and must not make the sealer rewrite its segment for ever.
 	reordered map[segment.ID]bool
 	level     uint32 // of the cluster, as noticeTableChanges saw it last
+	placement int64  // likewise, its PlacementRev
 	// storages are those that have blocks in headers, failed or progress. Each has the version of its
 	// table's descriptor that noticeTableChanges saw last.
 	storages map[schema.TableID]uint32
@@ -98,6 +99,8 @@ type tableProgress struct {
 type tableState struct {
 	descriptor uint32
 	shards     uint64
+	// placement is cluster.View.PlacementRev if the table has closed shards. Closing one is no commit.
+	placement int64
 }
 
 type finishedBlock struct {
@@ -106,17 +109,20 @@ type finishedBlock struct {
 }
 
 // blockState changes with the table's descriptor and with every commit in a block, and when one of
-// its shards comes or goes.
+// its shards comes, goes or closes.
 type blockState struct {
-	version uint32
-	shards  int32
-	commits uint64 // the sum of the shards' newest commit timestamps
+	version        uint32
+	shards, closed int32
+	commits        uint64 // the sum of the shards' newest commit timestamps
 }
 
-func stateOfBlock(t *schema.Table, shards []replica.ShardStat) blockState {
+func stateOfBlock(t *schema.Table, closed cluster.Closures, shards []replica.ShardStat) blockState {
 	state := blockState{version: t.Version, shards: int32(len(shards))}
 	for i := range shards {
 		state.commits += uint64(shards[i].LastTS)
+		if closed.Bounds(shards[i].ID) != nil {
+			state.closed++
+		}
 	}
 	return state
 }
@@ -192,6 +198,10 @@ func (s *Sealer) run(ctx context.Context, quiet time.Duration) {
 func (s *Sealer) noticeTableChanges() {
 	s.turn <- struct{}{}
 	defer func() { <-s.turn }()
+	if placement := s.node.View().PlacementRev(); placement != s.placement { // shards may have closed
+		s.placement = placement
+		clear(s.settled)
+	}
 	if level := s.node.View().Level(); level != s.level {
 		s.level = level
 		clear(s.settled)
@@ -246,7 +256,11 @@ func (s *Sealer) Pass(ctx context.Context, g *replica.Group, quiet time.Duration
 	p := sealPass{Sealer: s, group: g, quiet: quiet, settled: true}
 	for _, load := range g.Tables(only) {
 		if t := s.node.Table(load.ID.Table); t != nil && ctx.Err() == nil {
-			p.changedTable(ctx, t, tableState{t.Version, load.Version})
+			state := tableState{descriptor: t.Version, shards: load.Version}
+			if view := s.node.View(); len(view.Closed(t.Storage())) > 0 {
+				state.placement = view.PlacementRev()
+			}
+			p.changedTable(ctx, t, state)
 		} else {
 			p.settled = false
 		}
@@ -362,7 +376,7 @@ func (p *sealPass) blocks(ctx context.Context, t *schema.Table, shards []replica
 
 // seal seals one block or span, unless it is finished or has failed lately.
 func (p *sealPass) seal(ctx context.Context, t *schema.Table, id segment.ID, shards []replica.ShardStat, span bool) {
-	state, background := stateOfBlock(t, shards), p.quiet >= 0
+	state, background := stateOfBlock(t, p.node.View().Closed(id.Table), shards), p.quiet >= 0
 	if background && p.finished[id.Block].state == state {
 		return
 	}
@@ -507,6 +521,9 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 			continue
 		}
 		rests := quiet < 0 || sh.LastTS <= limit
+		if b := view.Closed(id.Table).Bounds(sh.ID); b != nil && !b.HoldAt(s.node.Horizon()) {
+			rests = false // packing would stop at its first forwarding entry
+		}
 		if rests && quiet > 0 && (!t.Sliced() && sh.Changed || g.InDirectory(sh.ID)) {
 			rests = sh.LastTS <= ago(quiet+rewritePause(sh.Bytes))
 		}

@@ -195,9 +195,9 @@ func (c *checker) ids(i uint16, at *located) []uint64 {
 // value of each entry that loaded row i has in an index, and of its stub.
 func (c *checker) entriesOf(i uint16, at *located, f func(id schema.TableID)) {
 	w := c.w
-	if w.route.KeyCheck != layout.NoKey && !w.route.ChecksKeys(at.shard) {
-		group, home := w.firstAt(w.route.KeyPlace(at.place(), at.rowKey))
-		c.key = append(keys.AppendRowPrefix(c.key[:0], group, home), at.rowKey...)
+	if w.route.KeyCheck != layout.NoKey && !w.route.ChecksKeys(w.route.closed, at.shard) && w.route.closed.Bounds(at.shard) == nil {
+		home, _ := c.t.view.Shard(w.route.keyShard(w.route.KeyPlace(at.place(), at.rowKey)))
+		c.key = append(keys.AppendRowPrefix(c.key[:0], home.Group, home.ID), at.rowKey...)
 		c.value = mvcc.AppendStub(c.value[:0], at.shard)
 		f(0)
 	}

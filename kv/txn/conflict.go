@@ -76,6 +76,7 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 	var home layout.Place
 	var first []schema.Shard
 	var local *replica.Group
+	var closedKeys []closedKey
 	for i, row := range rows {
 		p := w.route.placeOf(w.enc.Columns(), int(row), layout.Place{}, 0)
 		var key []byte
@@ -83,6 +84,7 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 		if at < 0 {
 			key = w.enc.Key(int(row))
 			h = w.route.KeyPlace(p, key)
+			closedKeys = w.appendClosedKeys(closedKeys, p, rows[i:i+1])
 		} else {
 			if e := &w.entries.state[at]; !e.todo[row] || !e.judged[row] {
 				continue
@@ -93,6 +95,9 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 		moved := first == nil || h != home
 		if moved {
 			home, first = h, t.view.Slice(tbl.Storage(), h.Start, h.Partition)
+			if at < 0 {
+				first = first[min(len(first), int(w.route.keyShard(h).Sequence)):]
+			}
 		}
 		if len(first) == 0 || !first[0].State.Live() {
 			continue
@@ -125,10 +130,14 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 	if err := w.lookUpOwn(ctx, own, latest); err != nil {
 		return err
 	}
+	inClosed, err := w.seenInClosed(ctx, closedKeys, latest)
+	if err != nil {
+		return err
+	}
 	if err := seek.Run(ctx); err != nil {
 		return err
 	}
-	err = w.conflicts(&seek, own, at >= 0, rows, locators, dst)
+	err = w.conflicts(&seek, own, at >= 0, rows, locators, inClosed, dst)
 	return errors.Join(err, seek.Close())
 }
 
@@ -144,10 +153,12 @@ func (w *table) lookUpOwn(ctx context.Context, own *writebuf.Lookup, latest bool
 	return own.FillSeen(ctx, &w.t.buffered, tbl)
 }
 
-func (w *table) conflicts(seek *remotescan.Prober, own *writebuf.Lookup, indexed bool, rows []uint16, locators [][]byte, dst *vector.Builder) (err error) {
+func (w *table) conflicts(seek *remotescan.Prober, own *writebuf.Lookup, indexed bool, rows []uint16, locators [][]byte, inClosed map[uint16][]byte, dst *vector.Builder) (err error) {
 	for i, row := range rows {
 		d := vector.NullDatum
-		if locators[i] != nil {
+		if locator := inClosed[row]; locator != nil {
+			d = vector.StringDatum(string(locator))
+		} else if locators[i] != nil {
 			written := own.Get(i)
 			value := written.Value
 			if !written.Found {

@@ -215,7 +215,7 @@ func (w *table) judge(own *keySet, seek *remotescan.Prober, cols []*vector.Vecto
 	return nil
 }
 
-// first returns the shard of a place where keys are judged.
+// first returns the shard of a place that has the entries of unique indexes.
 func (tg *target) first() schema.ShardID {
 	id := tg.shard.ID
 	id.Sequence = 0

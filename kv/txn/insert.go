@@ -163,7 +163,7 @@ func (w *table) insertRun(ctx context.Context, tg *target, rows []uint16, check 
 			return err
 		}
 		c := check
-		if tg.shard.ID.Sequence > 0 || w.route.KeyCheck == layout.InKeyShard {
+		if tg.shard.ID != tg.keyShard || w.route.KeyCheck == layout.InKeyShard {
 			c = mvcc.None // judged at home
 		}
 		if least := w.t.db.opts.packRows; w.inserting && least > 0 && n >= least && w.codec.RowID() && w.codec.Packs() {
@@ -270,10 +270,14 @@ func (w *table) insertKeyed(ctx context.Context, cols []*vector.Vector, runs []r
 	if err != nil {
 		return err
 	}
+	inClosed, err := w.takenInClosed(ctx, runs)
+	if err != nil {
+		return err
+	}
 	if w.unseen {
 		err = w.judgeEntries(ctx, cols, runs)
 		for i := 0; i < len(runs) && err == nil; i++ {
-			err = w.insertKeyedRun(ctx, own, nil, runs[i])
+			err = w.insertKeyedRun(ctx, own, nil, runs[i], nil)
 		}
 		return err
 	}
@@ -300,7 +304,7 @@ func (w *table) insertKeyed(ctx context.Context, cols []*vector.Vector, runs []r
 		}
 	}
 	for _, u := range runs {
-		if err := w.insertKeyedRun(ctx, own, &seek, u); err != nil {
+		if err := w.insertKeyedRun(ctx, own, &seek, u, inClosed); err != nil {
 			return err
 		}
 	}
@@ -323,7 +327,7 @@ func (w *table) probeKeys(ctx context.Context, seek *remotescan.Prober, runs []r
 
 // locateHome returns the home of a key whose row belongs to tg, and sets w.locator to the key there.
 func (w *table) locateHome(ctx context.Context, tg *target, key []byte) (schema.ShardID, *writebuf.Buffer, error) {
-	shard, l := tg.first(), tg.home
+	shard, l := tg.keyShard, tg.keyList
 	if w.route.KeyCheck != layout.InRowPlace {
 		h, err := w.homeOf(ctx, tg.Place, key)
 		if err != nil {
@@ -341,7 +345,7 @@ func (w *table) catchUp(ctx context.Context, runs []run) error {
 	if len(runs) == 1 && len(runs[0].rows) == 1 && w.t.isolation == ReadCommitted {
 		to, key := runs[0].to, w.enc.Key(int(runs[0].rows[0]))
 		if w.route.KeyCheck == layout.InRowPlace {
-			return w.t.statement().local().KeyBarrier(ctx, to.home.Group.ID(), to.first(), key)
+			return w.t.statement().local().KeyBarrier(ctx, to.keyList.Group.ID(), to.keyShard, key)
 		}
 		h, err := w.homeOf(ctx, to.Place, key)
 		if err != nil {
@@ -352,7 +356,7 @@ func (w *table) catchUp(ctx context.Context, runs []run) error {
 	groups := make(map[schema.GroupID]struct{})
 	for _, u := range runs {
 		if w.route.KeyCheck == layout.InRowPlace {
-			groups[u.to.home.Group.ID()] = struct{}{}
+			groups[u.to.keyList.Group.ID()] = struct{}{}
 			continue
 		}
 		for _, row := range u.rows {
@@ -390,14 +394,12 @@ func (w *table) catchUpIn(ctx context.Context, groups map[schema.GroupID]struct{
 	return nil
 }
 
-func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *remotescan.Prober, u run) error {
+func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *remotescan.Prober, u run, inClosed map[uint16][]byte) error {
 	tg := u.to
 	empty := w.unseen // or the home is, which then needs no look at single keys
-	if g := tg.home.Group.Local(); !empty && g != nil && !seek.Remote() && w.route.KeyCheck == layout.InRowPlace && len(u.rows) > 1 {
-		home := tg.shard.ID
-		home.Sequence = 0
+	if g := tg.keyList.Group.Local(); !empty && g != nil && !seek.Remote() && w.route.KeyCheck == layout.InRowPlace && len(u.rows) > 1 {
 		var newest [1]schema.Timestamp
-		g.LastTS([]schema.ShardID{home}, newest[:])
+		g.LastTS([]schema.ShardID{tg.keyShard}, newest[:])
 		empty = newest[0] == 0
 	}
 	// Rows whose keys this transaction has removed need no check at home any more:
@@ -415,7 +417,7 @@ func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *remotesca
 	own.reserve(len(u.rows))
 	for i, row := range u.rows {
 		if i%localscan.PrefetchRows == 0 && !empty && !seek.Remote() && w.route.KeyCheck == layout.InRowPlace {
-			w.prefetchKeys(tg.home.Group.ID(), tg.first(), u.rows[i:min(i+localscan.PrefetchRows, len(u.rows))])
+			w.prefetchKeys(tg.keyList.Group.ID(), tg.keyShard, u.rows[i:min(i+localscan.PrefetchRows, len(u.rows))])
 		}
 		key := w.enc.Key(int(row))
 		c := mvcc.Absent
@@ -425,6 +427,9 @@ func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *remotesca
 		case keyRemoved:
 			c = mvcc.None
 		default:
+			if inClosed[row] != nil {
+				return w.taken(int(row))
+			}
 			if empty {
 				break
 			}
@@ -484,7 +489,7 @@ func (w *table) homeOf(ctx context.Context, at layout.Place, key []byte) (*targe
 // there.
 func (w *table) insertHomed(ctx context.Context, tg *target, rows []uint16, check mvcc.Check) error {
 	return w.insertRun(ctx, tg, rows, check, nil, func(rows []uint16) error {
-		if w.route.KeyCheck == layout.InRowPlace && tg.shard.ID.Sequence == 0 {
+		if w.route.KeyCheck == layout.InRowPlace && tg.shard.ID == tg.keyShard {
 			return nil
 		}
 		stub := mvcc.AppendStub(nil, tg.shard.ID)
@@ -500,8 +505,7 @@ func (w *table) insertHomed(ctx context.Context, tg *target, rows []uint16, chec
 
 // putStub writes a stub at the home of a key whose row belongs to tg.
 func (w *table) putStub(ctx context.Context, tg *target, check mvcc.Check, key, stub []byte) error {
-	shard, l := tg.shard.ID, tg.home
-	shard.Sequence = 0
+	shard, l := tg.keyShard, tg.keyList
 	if w.route.KeyCheck == layout.InKeyShard {
 		h, err := w.homeOf(ctx, tg.Place, key)
 		if err != nil {

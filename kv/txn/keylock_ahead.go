@@ -84,7 +84,7 @@ func (s statement) remoteRow(ctx context.Context, lock *KeyLock, key []vector.Da
 	if err != nil || placement.KeyCheck != layout.InRowPlace {
 		return nil, nil
 	}
-	home := sn.HomeShards(&read.Spec{Table: tbl, Key: key, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}, codec, &placement, key)
+	home, _ := sn.HomeShards(&read.Spec{Table: tbl, Key: key, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}, codec, &placement, key)
 	if len(home) == 0 {
 		return nil, nil
 	}

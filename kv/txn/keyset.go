@@ -213,7 +213,7 @@ func (w *table) ownKeys() (*keySet, error) {
 	w.keys = w.keys.emptied()
 	err := w.t.buffered.EachWrite(w.tbl.Storage(), func(k *mvcc.Write) {
 		// One home knows all about a key, in order.
-		if w.route.ChecksKeys(k.Shard) && k.Kind != mvcc.Lock && !k.Index {
+		if w.route.ChecksKeys(w.route.closed, k.Shard) && k.Kind != mvcc.Lock && !k.Index {
 			w.keys.set(k.Key, !k.Kind.Tombstone())
 		}
 	})

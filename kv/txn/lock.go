@@ -379,7 +379,7 @@ func (w *table) lockInserted(ctx context.Context, runs []run) error {
 		if !w.t.insertsLocked(len(u.rows)) {
 			break
 		}
-		shard, l := u.to.first(), u.to.home
+		shard, l := u.to.keyShard, u.to.keyList
 		for _, row := range u.rows {
 			key := w.enc.Key(int(row))
 			if w.route.KeyCheck == layout.InKeyShard {

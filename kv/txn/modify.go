@@ -116,10 +116,14 @@ func (w *table) delete(ctx context.Context, own *keySet, r *located, row uint16)
 	if w.route.KeyCheck == layout.NoKey {
 		return nil
 	}
+	// The uniqueness shard knows nothing of a closed shard's rows, so a new row with this key is checked there.
+	if err := w.announceClosing(ctx, r.shard); err != nil || w.route.closed.Bounds(r.shard) != nil {
+		return err
+	}
 	if own != nil {
 		own.set(r.rowKey, false)
 	}
-	if w.route.ChecksKeys(r.shard) {
+	if w.route.ChecksKeys(w.route.closed, r.shard) {
 		return nil
 	}
 	home, l, err := w.homeOfRow(ctx, r)
@@ -141,8 +145,7 @@ func (w *table) homeOfRow(ctx context.Context, r *located) (schema.ShardID, *wri
 		}
 		return h.shard.ID, h.list, nil
 	}
-	id := r.shard
-	id.Sequence = 0
+	id := w.route.keyShard(r.place())
 	s, ok := w.t.view.Shard(id)
 	if !ok {
 		return id, nil, ErrTableGone

@@ -27,6 +27,8 @@ type router struct {
 	// the slices in them that rows were routed to, and that the metadata does not list yet.
 	merged    cluster.MergedRanges
 	newSlices map[schema.ShardID]struct{}
+	// closed has the table's closed shards. The lock keeps others from closing.
+	closed cluster.Closures
 
 	// Of the batch: the rows in the order of their targets, and the runs of it.
 	order []uint16
@@ -47,8 +49,11 @@ type target struct {
 	// they are known.
 	shard    schema.Shard
 	list     *writebuf.Buffer
-	home     *writebuf.Buffer // of sequence 0
+	home     *writebuf.Buffer // of sequence 0, which has the entries of unique indexes
 	resolved bool
+	// keyShard checks the primary keys of the place, and keyList is the buffer of its group.
+	keyShard schema.ShardID
+	keyList  *writebuf.Buffer
 	// granted is how many more rows the group has promised; unused without a cap.
 	granted int64
 	// overflowed is set once the transaction has found a shard of the place full.
@@ -65,10 +70,17 @@ func (r *router) init(t *Txn, tbl *schema.Table) {
 	if t.view != nil && view.PlacementRev() != t.view.PlacementRev() {
 		view = t.view
 	}
-	r.merged, r.newSlices = view.Merged(tbl.Storage()), nil
+	r.merged, r.closed, r.newSlices = view.Merged(tbl.Storage()), view.Closed(tbl.Storage()), nil
 	if tbl.Partitions > 1 {
 		r.any = uint16(xxhash.Sum64(t.id[:]) % uint64(tbl.Partitions))
 	}
+}
+
+// keyShard returns the first open shard of a place, which checks its primary keys.
+func (r *router) keyShard(p layout.Place) schema.ShardID {
+	id := p.FirstShard(r.Table.Storage())
+	id.Sequence = uint16(len(r.closed.Beside(id)))
+	return id
 }
 
 // target returns the target of a place.

@@ -61,7 +61,9 @@ func (w *table) resolve(ctx context.Context, targets []*target) error {
 	for _, tg := range targets {
 		id := tg.FirstShard(w.tbl.Storage())
 		if have := view.Slice(w.tbl.Storage(), tg.Start, tg.Partition); len(have) > 0 {
-			id = have[len(have)-1].ID
+			if id = have[len(have)-1].ID; id.Tier != tg.Tier {
+				return errMoved // a merge that had given up has switched after all
+			}
 		}
 		ids = append(ids, id)
 	}
@@ -85,6 +87,9 @@ func (w *table) resolve(ctx context.Context, targets []*target) error {
 		return err
 	}
 	for i, tg := range targets {
+		if err := w.announceClosing(ctx, shards[i].ID); err != nil {
+			return err
+		}
 		w.direct(tg, shards[i])
 	}
 	return nil
@@ -110,11 +115,11 @@ func (w *table) recordSlices(ctx context.Context) error {
 // direct sends the rows of a target to a shard from now on.
 func (w *table) direct(tg *target, s schema.Shard) {
 	tg.list = w.t.buffer(s.Group)
-	if s.ID.Sequence == 0 {
-		tg.home = tg.list
+	if tg.keyShard = w.route.keyShard(tg.Place); s.ID.Sequence == 0 {
+		tg.home, tg.keyList = tg.list, tg.list
 	} else if tg.home == nil {
-		first := w.t.db.opts.Cluster.View().Slice(w.tbl.Storage(), tg.Start, tg.Partition)
-		tg.home = w.t.buffer(first[0].Group)
+		all := w.t.db.opts.Cluster.View().Slice(w.tbl.Storage(), tg.Start, tg.Partition)
+		tg.home, tg.keyList = w.t.buffer(all[0].Group), w.t.buffer(all[tg.keyShard.Sequence].Group)
 	}
 	tg.shard, tg.granted, tg.resolved = s, 0, true
 	w.directed = true

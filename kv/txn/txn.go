@@ -361,6 +361,8 @@ type table struct {
 	route    router
 	// directed is set once a target of route has got its shard.
 	directed bool
+	// hasAnnounced is set by announceClosing.
+	hasAnnounced bool
 	// keys tells which primary keys the transaction has made and removed; nil for a
 	// table without one, and when it has to be made anew (stale).
 	keys    *keySet

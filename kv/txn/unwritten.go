@@ -84,7 +84,11 @@ func Removable(view *cluster.View, storage schema.TableID, isEmpty map[schema.Sh
 		if isEmpty[s.ID] && next != kept && view.MergeOf(s.ID) == nil {
 			ids = append(ids, s.ID)
 		} else {
-			kept = s.ID
+			// Closed shards need the open one after them, which checks their slice's keys.
+			kept, next.Sequence = s.ID, uint16(len(view.Closed(storage).Beside(s.ID)))
+			for len(ids) > 0 && ids[len(ids)-1].Compare(next) <= 0 {
+				ids = ids[:len(ids)-1]
+			}
 		}
 	}
 	return ids

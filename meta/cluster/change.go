@@ -85,8 +85,8 @@ func planChange(v *View, ids []schema.ShardID, strict bool, change func(ch *chun
 	var b batch
 	for _, e := range order {
 		conds, ops := e.changes(v.level)
-		if t := v.tables.get(e.table); len(t.merged) > 0 {
-			ops = append(ops, e.emptiedRanges(t.get(e.id))...)
+		if t := v.tables.get(e.table); len(t.merged)+len(t.closed) > 0 {
+			ops = slices.Concat(ops, e.emptiedRanges(t.get(e.id)), e.emptiedClosures(t.get(e.id), t.closed))
 		}
 		b.add(conds, ops)
 	}

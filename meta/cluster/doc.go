@@ -15,12 +15,13 @@
 //	/s/<table>/<run>      the shards of one slice group of a table
 //	/s/<table>/<run>.<n>  further shards of the same slice group, n = 1, 2, …
 //	/s/<table>/merged:<start>  a merged range, and which of its slices exist (MergedRange.encode)
+//	/s/<table>/closed:<start>.<partition>  the closed shards of a slice (encodeKeyBounds)
 //	/shards-created       empty; its revision is that of the last creation of shards
 //	/created/<table>      when the slices of a hypertable were created; views do not hold it
 //	/moves/<id>           shards that are moving to another group (encodeMove)
 //	/moves-merge/<id>     shards that are being merged (encodeMerge)
 //	/moves-begun          empty; its revision is that of the last new move or merge
-//	/moves-switched       empty; its revision is that of the last switch of a move or merge
+//	/moves-switched       empty; its revision is that of the last switch of a move or merge, or closing
 //	/moves-off            present while the manager starts no moves by itself
 //
 // Numbers in keys are decimal, and values are records in the encoding of meta/schema.

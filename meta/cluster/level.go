@@ -26,7 +26,7 @@ const (
 	LevelNotifications = 3
 	// LevelShardMoves lets shards move between groups.
 	LevelShardMoves = 8
-	// LevelMerges allows shards that cover several slices, in which an earlier release would not find rows.
+	// LevelMerges allows merged and closed shards, in which an earlier release would not find rows.
 	LevelMerges = 12
 	// LevelPartitions allows partitioned tables, which an earlier release would take for empty ones.
 	LevelPartitions = 9

@@ -18,6 +18,7 @@ type tableShards struct {
 	// keyed and null hold the run of that name, if there is one.
 	keyed, null []*run
 	merged      MergedRanges
+	closed      Closures
 	// live and leaving are the sums of the runs' counts.
 	live, leaving int
 	// ordered says that the runs of slices follow one another in time without
@@ -33,12 +34,15 @@ type tableEdit struct {
 	old     *tableShards
 	changed map[runID]*run // nil for a run that is gone
 	merged  MergedRanges
+	closed  Closures
+	// ownsClosed says that closed is a copy already.
+	ownsClosed bool
 }
 
 // editTable begins the change of a table. old is nil if it has no shards.
 func editTable(old *tableShards) *tableEdit {
 	old = cmp.Or(old, &tableShards{})
-	return &tableEdit{old: old, changed: map[runID]*run{}, merged: old.merged}
+	return &tableEdit{old: old, changed: map[runID]*run{}, merged: old.merged, closed: old.closed}
 }
 
 // set replaces chunk c of a run.
@@ -69,7 +73,7 @@ func (e *tableEdit) finish() *tableShards {
 		}
 	}
 	t.sliced, t.keyed, t.null = append(t.sliced, rest.sliced...), append(t.keyed, rest.keyed...), append(t.null, rest.null...)
-	t.ordered, t.merged = isOrdered(t.sliced), e.merged
+	t.ordered, t.merged, t.closed = isOrdered(t.sliced), e.merged, e.closed
 	return t
 }
 

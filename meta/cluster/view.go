@@ -418,12 +418,14 @@ func (e *edit) event(ev *etcd.Event) error {
 }
 
 func (e *edit) shardEvent(ev *etcd.Event) error {
-	if prefix, name, ok := strings.Cut(ev.Key, "/"+mergedRangeMark); ok {
-		table, err := parseNumber(prefix, shardPrefix, 32)
-		if err != nil {
-			return err
+	storage, name, _ := strings.Cut(strings.TrimPrefix(ev.Key, shardPrefix), "/")
+	if table, err := strconv.ParseUint(storage, 10, 32); err == nil {
+		if start, ok := strings.CutPrefix(name, mergedRangeMark); ok {
+			return e.table(schema.TableID(table)).mergedRangeEvent(start, ev)
 		}
-		return e.table(schema.TableID(table)).mergedRangeEvent(name, ev)
+		if place, ok := strings.CutPrefix(name, closureMark); ok {
+			return e.table(schema.TableID(table)).closureEvent(place, ev)
+		}
 	}
 	table, id, n, err := parseRunKey(ev.Key)
 	if err != nil {

@@ -21,7 +21,7 @@ func appendCTID(dst, locator []byte) []byte {
 // merge does not change the ctid.
 func bindSliceCTID(s kernel.Site) kernel.DatumFunc {
 	const shardOffset = keys.RowOffset - keys.ShardLen
-	t := &schema.Table{Columns: []schema.Column{{Type: s.Args[1].Type()}}}
+	t := &schema.Table{Columns: []schema.Column{{Type: s.Args[1]}}}
 	times := layout.Layout{Table: t}
 	var ctid []byte
 	return func(_ *kernel.Env, args []vector.Datum) (vector.Datum, error) {

@@ -176,32 +176,52 @@ func (sn *Snapshot) PrefixShards(s *read.Spec) []schema.Shard {
 }
 
 // HomeShards returns the uniqueness shard of a whole key, followed by the overflow shards of that slice. It
-// returns none if the home does not exist. The slice belongs to the view.
-func (sn *Snapshot) HomeShards(s *read.Spec, codec *mvcc.Codec, sp *layout.Layout, key []vector.Datum) []schema.Shard {
+// returns none if the home does not exist. open belongs to the view. closed has the closed shards that may
+// have the row instead. Their forwarding entries are out of date.
+func (sn *Snapshot) HomeShards(s *read.Spec, codec *mvcc.Codec, sp *layout.Layout, key []vector.Datum) (open, closed []schema.Shard) {
 	home := boundsOfKey(s, sp, key).at
 	if sp.KeyCheck != layout.InRowPlace {
 		home = sp.KeyPlace(home, codec.AppendKeyPrefix(nil, key))
 	}
 	shards := sn.View.Slice(s.Table.Storage(), home.Start, home.Partition)
 	if len(shards) == 0 || !shards[0].State.Live() {
-		return nil
+		return nil, nil
 	}
-	return shards
+	if len(shards) == 1 {
+		return shards, nil
+	}
+	bounds := sn.View.Closed(s.Table.Storage()).Beside(shards[0].ID)
+	if len(bounds) > 0 {
+		rowKey, us := codec.AppendKeyPrefix(nil, key), sp.Micros(key[slices.Index(s.Table.Key, s.Table.Time)].I)
+		for i := range bounds {
+			if bounds[i].Admit(sn.At, rowKey, us) {
+				closed = append(closed, shards[i])
+			}
+		}
+	}
+	return shards[len(bounds):], closed
 }
 
 // shardOfRow returns the one shard that can have the row of the whole key s.Key, or none. If there
 // are several candidates, it looks the key up in its uniqueness shard.
 func (sn *Snapshot) shardOfRow(ctx context.Context, s *read.Spec, codec *mvcc.Codec, sp *layout.Layout, own writebuf.Views) ([]schema.Shard, error) {
-	shards := sn.HomeShards(s, codec, sp, s.Key)
+	valueIn := func(sh *schema.Shard) ([]byte, error) {
+		locator := LocatorOf(codec, sh, s.Key)
+		if err := sn.KeyBarrier(ctx, sh.Group, sh.ID, locator[keys.RowOffset:]); err != nil {
+			return nil, err
+		}
+		return sn.valueOf(locator, own, sh)
+	}
+	shards, closed := sn.HomeShards(s, codec, sp, s.Key)
+	for i := range closed {
+		if value, err := valueIn(&closed[i]); mvcc.IsRow(value) || err != nil {
+			return closed[i : i+1], err
+		}
+	}
 	if len(shards) == 0 || sp.KeyCheck == layout.InRowPlace && len(shards) == 1 {
 		return shards, nil
 	}
-	home := &shards[0]
-	locator := LocatorOf(codec, home, s.Key)
-	if err := sn.KeyBarrier(ctx, home.Group, home.ID, locator[keys.RowOffset:]); err != nil {
-		return nil, err
-	}
-	value, err := sn.valueOf(locator, own, home)
+	value, err := valueIn(&shards[0])
 	if len(value) == 0 || err != nil {
 		return nil, err
 	}

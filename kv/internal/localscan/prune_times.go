@@ -41,6 +41,9 @@ func (s *Scan) missesTimes(sh *schema.Shard) bool {
 	if sh.ID.Partition == schema.NullPartition || lo <= sh.ID.Start && sh.End <= hi {
 		return false
 	}
+	if b := s.view.Closed(sh.ID.Table).Bounds(sh.ID); b != nil && b.HoldAt(s.at) {
+		return b.LastTime < lo || hi <= b.FirstTime && hi != math.MaxInt64
+	}
 	times := s.env.Columns.Times.Request(sh.ID)
 	isOutside := times.Max < lo || hi <= times.Min && hi != math.MaxInt64 // the greatest bound includes infinity
 	if !times.IsComplete || !isOutside || times.Commit > s.at {

@@ -33,9 +33,12 @@ func (st *Statement) scanKeys(ctx context.Context, p *scanPlan) (read.Scan, erro
 	stubs, packed := false, false
 	for _, wanted := range s.RangesOfKey() {
 		key := wanted.Equal
-		if home := st.Local.HomeShards(s, codec, &sp, key); len(home) > 0 {
+		if home, closed := st.Local.HomeShards(s, codec, &sp, key); len(home) > 0 {
+			for i := range closed {
+				locators = append(locators, localscan.LocatorOf(codec, &closed[i], key))
+			}
 			locators = append(locators, localscan.LocatorOf(codec, &home[0], key))
-			stubs = stubs || sp.KeyCheck != layout.InRowPlace || len(home) > 1
+			stubs = stubs || sp.KeyCheck != layout.InRowPlace || len(home)+len(closed) > 1
 			packed = packed || codec.Packs() && codec.PacksIn(home[0].ID)
 		}
 	}
@@ -127,10 +130,11 @@ func (f *rowFetcher) storedValue(ctx context.Context, list [][]byte) ([][]byte, 
 // followStubs returns the locators of the rows that exist, given the values at their homes.
 func (st *Statement) followStubs(homes, values [][]byte) (locators [][]byte, err error) {
 	for i, value := range values {
-		switch {
+		switch id := localscan.ShardOfKey(homes[i]); {
 		case len(value) == 0:
 		case !mvcc.IsStub(value):
 			locators = append(locators, homes[i])
+		case st.Local.View.Closed(id.Table).Bounds(id) != nil: // the stub is out of date
 		default:
 			s, ok, err := st.Local.FollowStub(value)
 			if err != nil {
