@@ -1,6 +1,7 @@
 package move
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -68,7 +69,7 @@ func (x *merge) run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(x.opts.DB.Halted(), switchTimeout)
 	defer cancel()
 	if state, err := x.reopenMerge(ctx, x.record.ID); err != nil || state != cluster.MoveSwitched {
-		return errors.Join(switchErr, err, errUndone)
+		return cmp.Or(errors.Join(switchErr, err), errUndone)
 	}
 	x.opts.Counters.MergedShards.Add(int64(len(x.record.Sources)))
 	x.opts.Logger.Info("merged old shards", slog.String("table", x.table.Name), slog.Int("shards", len(x.record.Sources)),
