@@ -1,5 +1,6 @@
 // Package move moves shards from one replication group to another, with their index entries and old
 // versions, while clients use them. The manager drives each move, and decides which are needed.
+// It also merges old shards, closes full ones and removes emptied ones (upkeep.go).
 //
 // # The protocol
 //
@@ -51,4 +52,31 @@
 //
 // The snapshot and the later writes exist only in the memory of the source's leader. Another replica has
 // collected other garbage, and its keys would not fit those that were sent.
+//
+// # Merging
+//
+// A merge replaces the shards of an aligned range of slices by one for each partition (schema.Tier). It
+// takes the steps of a move, with several sources and new shard IDs. The manager reads the live rows and
+// index entries, sorts them, and sends them to the target's group, which may be that of a source. There is
+// no catching up: a merge gives up if a source has been written. V1 and V3 to V8 hold, and also:
+//
+//   - A1: in any view, the time ranges of a table's shards are equal or disjoint. No slice is created
+//     inside a merged range; the range only records that the slice exists.
+//   - A2: all commits of the sources are below the horizon and the table's gc_ttl, and the target carries
+//     the newest of them. So both copies are right for every reader, although the target has no history.
+//   - A3: the switch needs the same descriptor, the same shards in the range, and the same newest commits.
+//   - A4: the ID of a source, in a locator or a forwarding entry, means the shard that covers its start
+//     (cluster.View.CurrentShard). So entries in other shards need no rewriting.
+//
+// # Closing
+//
+// The first open shard of a slice checks its primary keys, and has a forwarding entry for each row of the
+// later ones. The manager therefore closes all shards but the newest, with one write to etcd. Afterwards it
+// reads the first and last key and time of each, and records them as its bounds. An insert or a lookup also
+// searches the closed shards whose bounds admit its key.
+//
+//   - A5: a closed shard gets no new key. Shards close only while their manager holds the table's lock, after
+//     all earlier commits have been applied. A key that a closed shard lacks therefore needs no lock.
+//   - A6: the bounds apply only to reads at or above the timestamp at which they were read, and such reads know
+//     of the closing. The sealer drops the forwarding entries once the horizon has passed that timestamp.
 package move

@@ -75,13 +75,15 @@
 //   - S8: a row that a serializable transaction has read, or found missing, does not change before
 //     that transaction commits its writes (I15).
 //
-// Four more rules have scenarios or worlds of their own (sickness_test.go, moves_test.go, queue_test.go):
+// Five more rules have scenarios or worlds of their own (sickness_test.go, moves_test.go, queue_test.go, merges_test.go):
 //
 //   - S9: no damaged replica is dropped before a sound copy has been read.
 //   - S10: a snapshot that was taken without an overdue decision is not used for that decision's tables.
 //   - S11: a move of shards ends by itself after a crash at any step, and only one group takes their writes.
 //   - S12: every replica of a queue has exactly its waiting messages, although followers only append
 //     to their journals. TestQueues runs more such worlds with -queues.
+//   - S13: while shards merge and close, each key has one row with all acknowledged writes, its entries
+//     match, and no spare copy stays. TestLedgers runs more such worlds with -ledgers.
 //
 // rescue_test.go checks G1 to G7 of package rescue, in worlds of five to seven nodes.
 //

@@ -42,7 +42,7 @@
 // therefore tells whether the key is free.
 //
 //	primary key                            uniqueness shard
-//	includes the time column and the       overflow number 0 of the row's slice and partition
+//	includes the time column and the       the first open shard of the row's slice and partition
 //	partition columns, or the table has
 //	no time column
 //	any other                              partition IndexPartition + hash(key) % 8, in the slice
@@ -50,7 +50,8 @@
 //
 // A row is stored outside its uniqueness shard when that shard is full or does not take rows.
 // The insert then makes two writes in one transaction: the forwarding entry, which must not exist
-// yet, and the row, which needs no check.
+// yet, and the row, which needs no check. The rows of closed shards have no forwarding entries, so
+// a key is also looked up in those whose bounds admit it (closed.go).
 //
 // # Index entries
 //
