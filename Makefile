@@ -80,7 +80,7 @@ SEQUENTIAL = $(shell for d in $$(find sql planner cmd/internal -type d); do grep
 TIMED = TestCancelWithin
 # Tests that the race detector makes ten times as long run in full only without it. So does TestMutants, which
 # would have to compile the server once more.
-SLOW = ^$(TIMED)|^TestMutants$$|^TestInterruptedMoves$$|^TestPickSeriesFromParts$$|^TestRelease$$/^(no_order|order|partitions)$$|$(MODELS)
+SLOW = ^$(TIMED)|^TestMutants$$|^TestInterrupted(Moves|Merges)$$|^TestLedgers$$|^TestPickSeriesFromParts$$|^TestRelease$$/^(no_order|order|partitions)$$|$(MODELS)
 # These property tests also run with the race detector, on fewer cases.
 MODELS = ^TestModel(OfHotShards)?$$|^TestReadAt$$
 
@@ -215,6 +215,10 @@ promql: ## Prometheus's own PromQL test suite on Fasti's storage
 sim: ## SEEDS simulated clusters from SEED on, with crashes and bad networks; a seed replays its world
 	$(GO) test ./kv/sim -run TestSeeds -count 1 -v -timeout 24h -seeds $(SEEDS) -seed $(SEED)
 
+.PHONY: merges
+merges: ## SEEDS simulated clusters merge and close shards under faults, and under late and duplicate writes
+	$(GO) test ./kv/sim -run TestLedgers -count 1 -v -timeout 24h -ledgers $(SEEDS)
+
 mutants: ## the simulation catches each broken rule within SEEDS clusters
 	$(GO) test ./kv/sim -run TestMutants -count 1 -v -timeout 24h -mutants $(SEEDS)
 
@@ -249,8 +253,8 @@ large-restore: deps ## restore and overwrite 10,000 connected tables
 slt-record: deps ## write the results of PostgreSQL 15 into the sqllogictest files
 	$(GO) test ./e2e/logictest -count 1 -run TestRecord -record
 
-sql-cluster: deps ## the logic, isolation and differential tests on three data nodes and a gateway, with pushdown on and off
-	for pushdown in on off; do TEST_NODES=3 TEST_PUSHDOWN=$$pushdown $(GO) test ./e2e/logictest ./e2e/isolation ./e2e/differential -p 1 -count 1 -timeout 60m || exit 1; done
+sql-cluster: deps ## the logic, isolation, differential and aging tests on three data nodes and a gateway, with pushdown on and off
+	for pushdown in on off; do TEST_NODES=3 TEST_PUSHDOWN=$$pushdown $(GO) test ./e2e/logictest ./e2e/isolation ./e2e/differential ./e2e/aging -p 1 -count 1 -timeout 60m || exit 1; done
 
 differential: deps ## QUERIES random queries on Fasti and PostgreSQL 15, SEED chooses them
 	$(GO) test ./e2e/differential -count 1 -v -timeout 60m -queries $(QUERIES) -traps $(QUERIES) -seed $(SEED)

@@ -3,7 +3,6 @@ package replica
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/keys"
@@ -233,13 +232,18 @@ func (m *machine) dropShards(body []byte) (func(), error) {
 		return nil, err
 	}
 	// An emptied shard takes the old versions of its rows along, so reads of that past must be refused.
-	c := collection{m: m, batch: m.batch}
+	c, hasEmptied := collection{m: m, batch: m.batch}, false
 	for _, id := range gone {
 		if s, _ := m.shardState(id); s.rows == 0 && s.lastTS != 0 && !id.Index() {
 			c.forget(id.Table, s.lastTS)
+			hasEmptied = true
 		}
 	}
-	return func() { m.shards.remove(gone) }, errors.Join(m.deleteShards(gone), c.setHorizon())
+	err := m.deleteShards(gone)
+	if hasEmptied && err == nil {
+		err = c.setHorizon()
+	}
+	return func() { m.shards.remove(gone) }, err
 }
 
 // dropJournals deletes the journals of shards that are being dropped, and ends their export.

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	kvread "github.com/dejaq/fasti/kv/read"
@@ -126,7 +125,9 @@ func (l *ledger) learn(k byte, value string) {
 	if strings.HasPrefix(value, l.known[k]) {
 		l.known[k] = value
 	}
-	assert.True(l.t, strings.HasPrefix(l.known[k], value), "key %d has had both %q and %q (S13)", k, value, l.known[k])
+	if !strings.HasPrefix(l.known[k], value) {
+		l.t.Errorf("key %d has had both %q and %q (S13)", k, value, l.known[k])
+	}
 }
 
 // ledgerTxn is a transaction whose first statement has begun.
@@ -175,7 +176,9 @@ func (l *ledger) transact(n *node, isolation txn.Isolation, early bool, f func(*
 
 func (t *ledgerTxn) saw(k byte, value string) {
 	if t.isHeard() && t.written[k] == "" {
-		assert.True(t.t, strings.HasPrefix(value, t.before[k]), "key %d was read as %q after %q (S13)", k, value, t.before[k])
+		if !strings.HasPrefix(value, t.before[k]) {
+			t.t.Errorf("key %d was read as %q after %q (S13)", k, value, t.before[k])
+		}
 		t.learn(k, value)
 	}
 }

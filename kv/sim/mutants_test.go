@@ -24,6 +24,10 @@ var provisionalScenarios = [2]string{"kv/sim", "TestProvisionalScenarios"}
 
 var moveScenarios = [2]string{"kv/sim", "TestMoveScenarios"}
 
+var mergeScenarios = [2]string{"kv/sim", "TestMergeScenarios"}
+
+var closeScenarios = [2]string{"kv/sim", "TestCloseScenarios"}
+
 // A mutant breaks one rule of the protocol. The simulation is as good as what it catches; what simulated
 // clients hardly meet has a test of its own.
 var allMutants = []struct {
@@ -379,6 +383,64 @@ var allMutants = []struct {
 	{"a restart forgets the garbage of a moved shard", [2]string{"kv/replica", "TestMoveBringsGarbage"}, []edit{
 		{"kv/replica/machine_move.go", "s.supersededTS, at+1)", "s.supersededTS, at&0)"},
 	}},
+	{"a merge overlooks a write to a source", mergeScenarios, []edit{
+		{"kv/move/merge.go", "if err == nil && isChanged {", "if err == nil && isChanged && false {"},
+	}},
+	{"a merge overlooks a new slice", [2]string{"meta/cluster", "TestMerge"}, []edit{
+		{"meta/cluster/merge_update.go", "sources, isSame) {", "sources, isSame) && false {"},
+	}},
+	{"a merge is undone after its switch", [2]string{"meta/cluster", "TestMerge"}, []edit{
+		{"meta/cluster/merge_update.go", "stored == nil || stored.State != MoveCopying", "stored == nil || stored.State == state"},
+	}},
+	{"a slice is created inside a merged range", [2]string{"meta/cluster", "TestMerge"}, []edit{
+		{"meta/cluster/create.go", "if v.absorbing(id) != nil {", "if false {"},
+	}},
+	{"an older statement reads the target of a merge", [2]string{"meta/cluster", "TestMerge"}, []edit{
+		{"meta/cluster/move.go", "v.undoMerge(m, table, edit)", "_ = m"},
+	}},
+	{"a merge drops versions that a snapshot needs", mergeScenarios, []edit{
+		{"kv/move/merge_plan.go", "p.sizes[s.ID].LastCommit > p.idleSince || ", ""},
+	}},
+	{"the sources of a merge go while they are read", mergeScenarios, []edit{
+		{"kv/move/merge.go", "horizon < reopened || err != nil", "horizon == 0 || err != nil"},
+	}},
+	{"a merge switches without its table lock", mergeScenarios, []edit{
+		{"kv/move/merge.go", "cluster.OnBehalfOf(ctx, x.opts.Coordinator.Alive())", "ctx"},
+	}},
+	{"a writer keeps a locator from before a merge", mergeScenarios, []edit{
+		{"kv/txn/moved.go", "(now.Group != found || now.ID != id)", "now.Group != found"},
+	}},
+	{"a merged range is dropped beside its sources", mergeScenarios, []edit{
+		{"kv/txn/expire_merged.go", " && view.MergeOf(ids[0]) == nil", ""},
+	}},
+	{"an index entry points to the source of a merge", [2]string{"kv/sim", "TestMergedLayouts"}, []edit{
+		{"kv/internal/indexkey/index.go", "view.CurrentShard(", "view.Shard("},
+	}},
+	{"a forwarding entry points to the source of a merge", [2]string{"kv/sim", "TestMergedLayouts"}, []edit{
+		{"kv/internal/localscan/prune.go", "sn.View.CurrentShard(id)", "sn.View.Shard(id)"},
+	}},
+	{"an insert ignores the keys of closed shards", closeScenarios, []edit{
+		{"kv/txn/insert.go", "if inClosed[row] != nil {", "if false {"},
+	}},
+	{"a stale forwarding entry of a closed shard counts", closeScenarios, []edit{
+		{"kv/txn/closed.go", "if mvcc.IsRow(value) {", "if len(value) > 0 {"},
+	}},
+	{"the bounds of a closed shard hide older keys", closeScenarios, []edit{
+		{"meta/cluster/closed.go", "b.Since != 0 && b.Since <= at", "b.Since != 0"},
+	}},
+	{"an insert does not wait for a delete in a closed shard", closeScenarios, []edit{
+		{"kv/txn/closed.go", "err == nil && w.t.Early {", "err == nil && false {"},
+	}},
+	{"the open shard after closed ones is removed", closeScenarios, []edit{
+		{"kv/txn/unwritten.go", "ids[len(ids)-1].Compare(next) <= 0", "false"},
+	}},
+	{"shards are closed without the table lock", closeScenarios, []edit{
+		{"kv/move/close.go", "cluster.OnBehalfOf(limited, m.opts.Coordinator.Alive())", "limited"},
+	}},
+	{"the forwarding entries of a closed shard go while they are read", closeScenarios, []edit{
+		{"kv/seal/pack.go", " && closed.HoldAt(p.read.Horizon)", ""},
+		{"kv/seal/sealer.go", "!b.HoldAt(s.node.Horizon())", "false"},
+	}},
 	{"half of a moving shard is collected", [2]string{"kv/replica", "TestMoveIsNotCollectedHalfway"}, []edit{
 		{"kv/replica/collect.go", "clean, m.shards.has(id)", "clean, true"},
 	}},
@@ -425,7 +487,7 @@ var allMutants = []struct {
 		{"kv/rescue/agent.go", "; !has {", "; !has && false {"},
 	}},
 	{"a rescued group keeps a finished move (G6)", [2]string{"kv/sim", "TestRescueOfStaleReplica"}, []edit{
-		{"kv/rescue/agent.go", "if view.Move(m.ID) == nil {", "if false {"},
+		{"kv/rescue/agent.go", "if view.Move(m.ID) == nil && view.Merge(m.ID) == nil {", "if false {"},
 	}},
 	{"a group is rescued from before a switch (G7)", [2]string{"kv/sim", "TestRescueDuringMove"}, []edit{
 		{"kv/rescue/survey.go", "m.State == cluster.MoveUndoing:", "m.State != cluster.MoveCopying:"},

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"math"
 	"testing"
 	"time"
 
@@ -78,7 +79,7 @@ func TestExpire(t *testing.T) {
 	require.NoError(t, tx.Commit(bg))
 	require.Len(t, e.all(tbl), left+2)
 
-	rev, err := e.cluster.SetShardState(bg, e.db.expired(tbl, at(100)), schema.ShardExpired)
+	rev, err := e.cluster.SetShardState(bg, e.db.Slices(tbl, math.MinInt64, expiredTimes(tbl, at(100)).Hi), schema.ShardExpired)
 	require.NoError(t, err)
 	e.oracle.AdvanceMeta(rev)
 	require.NoError(t, e.db.Recover(context.Background(), func(schema.TableID) bool { return true }))

@@ -44,9 +44,10 @@ func TestRoundTrip(t *testing.T) {
 		for i := range counts {
 			size := rapid.Int64Range(0, 1<<62)
 			counts[i] = ShardCount{
-				ID:   schema.ShardID{Table: schema.TableID(rapid.Uint32().Draw(t, "table")), Start: rapid.Int64().Draw(t, "start"), Partition: rapid.Uint16().Draw(t, "partition"), Sequence: rapid.Uint16().Draw(t, "sequence")},
+				ID:   schema.ShardID{Table: schema.TableID(rapid.Uint32().Draw(t, "table")), Start: rapid.Int64().Draw(t, "start"), Sequence: rapid.Uint16().Draw(t, "sequence")},
 				Rows: size.Draw(t, "rows"), Bytes: size.Draw(t, "bytes"), MinTime: rapid.Int64().Draw(t, "min"), MaxTime: rapid.Int64().Draw(t, "max"),
 			}
+			counts[i].ID.Partition, counts[i].ID.Tier = schema.UnpackPartition(rapid.Uint16().Draw(t, "partition"))
 		}
 		gotCounts, err := decodeCounts(appendCounts(nil, counts))
 		require.NoError(t, err)

@@ -1,0 +1,46 @@
+package move
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// A table grows for three years, and merges as it goes. Its shards stay few, small and disjoint, the
+// last day keeps its slices, and no row is copied often.
+func TestMergePolicy(t *testing.T) {
+	const day, days = 96, 3 * 365
+	for rowsInSlice, maxShards := range map[int64]int{1: 130, 30: 140, 300: 260} {
+		p := mergePolicy{
+			table: &schema.Table{ID: 1, Width: 1, Origin: 1}, sizes: map[schema.ShardID]txn.ShardSize{},
+			maxRows: maxMergedRows, isBusy: func(schema.ShardID) bool { return false },
+		}
+		var shards []schema.Shard
+		copied := int64(0)
+		for now := int64(1); now <= days*day; now++ {
+			id := schema.ShardID{Table: 1, Start: now}
+			shards, p.sizes[id] = append(shards, schema.Shard{ID: id, End: now + 1, State: schema.ShardOpen}), txn.ShardSize{Rows: rowsInSlice}
+			if p.before = now - day; now%40 != 0 {
+				continue
+			}
+			ranges, _ := p.plan(slices.Clone(shards))
+			for _, r := range ranges {
+				at := slices.Index(shards, r.sources[0])
+				shards = slices.Replace(shards, at, at+len(r.sources), r.targets...)
+				p.sizes[r.targets[0].ID], copied = txn.ShardSize{Rows: r.rows}, copied+r.rows
+				require.LessOrEqual(t, r.rows, int64(maxMergedRows))
+			}
+		}
+		require.LessOrEqual(t, len(shards), maxShards)
+		require.LessOrEqual(t, copied, int64(schema.MaxTier)*rowsInSlice*days*day)
+		require.Len(t, cluster.ShardsStartingIn(shards, p.before, p.before+day), day)
+		for i, s := range shards[1:] {
+			require.Equal(t, shards[i].End, s.ID.Start)
+		}
+	}
+}
