@@ -306,6 +306,8 @@ bench.backup = $(report) -run TestBackupRate
 bench.import = $(report) -run TestImportRate
 ### slices: cost against slices: one row a day, and ten times the FLIGHTS
 bench.slices = $(report) -run 'DailySeries|TenTimes'
+### year: short statements on one year and on three; the usual schemas; changes in DAYS of dense rows (365 are a billion rows)
+bench.year = $(report) -run TestYear $(if $(DAYS),-dense-days $(DAYS))
 ### footprint: the disk space of an empty node, and of idle nodes that hold the FLIGHTS
 bench.footprint = ./e2e/bench -run Footprint -footprint
 ### scale: five data nodes and a gateway query the FLIGHTS, with bytes and shares of CPU time; latency with three and five replicas
