@@ -25,7 +25,10 @@ const (
 
 // moveAnyUnit moves a random slice group or partition of a table to a random group.
 func moveAnyUnit(ctx context.Context, conn *pgx.Conn, _ *member) error {
-	tables := []string{"account", "journal", "event", "copied", "job", "finished", "messages"}
+	tables := []string{"account", "journal", "event", "copied", "job", "finished", "messages", "merging", "closing"}
+	if *onlyAging {
+		tables = agingTables
+	}
 	table := tables[rand.IntN(len(tables))]
 	var args string
 	err := conn.QueryRow(ctx, `SELECT concat_ws(', ', (SELECT group_id FROM fasti.groups WHERE group_id > 0 ORDER BY random() LIMIT 1),
@@ -65,9 +68,15 @@ func (w *workload) startChores() (stop, check func()) {
 			}
 		})
 	}
-	repeat("moves", 100*time.Millisecond, moveAnyUnit)
 	churn := &churner{w: w}
-	repeat("turns of the busy queue", 500*time.Millisecond, churn.turn)
+	if *onlyAging {
+		repeat("moves", 5*time.Second, moveAnyUnit)
+	} else {
+		repeat("moves", 100*time.Millisecond, moveAnyUnit)
+		repeat("turns of the busy queue", 500*time.Millisecond, churn.turn)
+	}
+	repeat("vacuums", 2*time.Second, vacuumAnyTable)
+	repeat("checks of the slots", 5*time.Second, w.checkSlots)
 	repeat("refreshes", 3*time.Second, func(ctx context.Context, conn *pgx.Conn, m *member) error {
 		var wrong int
 		if err := conn.QueryRow(ctx, wrongBuckets).Scan(&wrong); err != nil {
@@ -90,7 +99,7 @@ func (w *workload) startChores() (stop, check func()) {
 	return stop, func() {
 		chores.Wait()
 		w.finish()
-		if t.Logf("append-only followers were seen %d times", churn.appendOnly); churn.appendOnly == 0 && *stormFlag >= 10*time.Minute {
+		if t.Logf("append-only followers were seen %d times", churn.appendOnly); churn.appendOnly == 0 && *stormFlag >= 10*time.Minute && !*onlyAging {
 			t.Error("no fault has met an append-only follower")
 		}
 		fastitest.AwaitValue(t, w.members[0].dsn, "SELECT count(*) FROM fasti.moves", "0")
@@ -105,6 +114,7 @@ func (w *workload) startChores() (stop, check func()) {
 			require.Equal(t, original.run(sum, kind.relation), restored.run(sum, kind.relation), kind.name)
 		}
 		require.Equal(t, "0", restored.run(wrongBalances, openingBalance))
+		require.NoError(t, w.checkSlots(t.Context(), restored.Conn, w.members[0]))
 		require.Equal(t, "0", original.run(wrongBuckets))
 	}
 }

@@ -175,7 +175,7 @@ func (w *workload) followLogs() func() string {
 
 // TestStorm grows a cluster from three nodes to five and seven, and shrinks it to four. Meanwhile
 // one fault follows another, and clients on every node run transfers, inserts, COPY and queue claims.
-// Shards move all the time, a continuous aggregate is refreshed, and backups are taken.
+// Shards move, merge and close all the time, a continuous aggregate is refreshed, and backups are taken.
 // Consumers that never poll must get every message of a queue. No acknowledged write may be lost or
 // doubled, no read may be stale, and connections to untouched nodes must stay open.
 func TestStorm(t *testing.T) {
@@ -190,6 +190,7 @@ func TestStorm(t *testing.T) {
 	w.awaitProgress()
 
 	resumed, stalls := map[string][]time.Duration{}, map[string][]time.Duration{}
+	started := processes{}
 	next, began := rand.IntN(len(faults)), time.Now()
 	for _, stage := range []struct {
 		size  int
@@ -211,6 +212,7 @@ func TestStorm(t *testing.T) {
 			if victim.id == embeddedNode && (strings.Contains(f.name, "disk") || strings.Contains(f.name, "clock")) {
 				victim, peer = peer, victim // package embedded has no hooks for these
 			}
+			started.add(w.cluster)
 			after, stall := w.strike(f, victim, peer, length)
 			for _, name := range []string{f.name, "all"} {
 				resumed[name], stalls[name] = append(resumed[name], after), append(stalls[name], stall)
@@ -221,6 +223,8 @@ func TestStorm(t *testing.T) {
 	w.awaitSettled()
 	checkChores()
 	w.audit()
+	started.add(w.cluster)
+	w.auditAging(started)
 	checkCanaries()
 	w.checkDirectories()
 

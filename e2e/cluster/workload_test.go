@@ -54,6 +54,7 @@ var (
 		{"COPY", "copied", copyRows, copyEvents},
 		{"enqueue", "(SELECT id, at FROM job UNION ALL SELECT job, job_at FROM finished) j", 1, enqueue},
 		{"claim", "finished", 1, claimJob},
+		hits,
 	}
 )
 
@@ -166,7 +167,7 @@ type workload struct {
 func startWorkload(t *testing.T, c *fastitest.Cluster, pause time.Duration) *workload {
 	w := &workload{t: t, cluster: c, pause: pause, failures: map[string]int{}}
 	_, err := c.Connect(t).Exec(t.Context(),
-		fmt.Sprintf("%s; INSERT INTO account SELECT generate_series(0, %d), %d", workloadSchema, accounts-1, openingBalance))
+		fmt.Sprintf("%s; %s; INSERT INTO account SELECT generate_series(0, %d), %d", workloadSchema, agingSchema, accounts-1, openingBalance))
 	require.NoError(t, err)
 	w.queue = newBroker(t, c)
 	w.queue.mayBeCorrupt = &w.corrupt
@@ -182,13 +183,16 @@ func (w *workload) startClients(n *fastitest.ClusterNode) {
 	w.mu.Lock()
 	w.members = append(w.members, m)
 	w.mu.Unlock()
-	w.queue.run(m.dsn, w.queue.consumer())
-	w.queue.run(m.dsn, func(ctx context.Context, conn *pgx.Conn) (idle bool, err error) {
-		_, err = w.queue.send(ctx, conn, 1)
-		return true, err // so that it pauses after each message
-	})
+	others := []*writeKind{hits}
+	if !*onlyAging {
+		others = writeKinds[1:]
+		w.queue.run(m.dsn, w.queue.consumer())
+		w.queue.run(m.dsn, func(ctx context.Context, conn *pgx.Conn) (idle bool, err error) {
+			_, err = w.queue.send(ctx, conn, 1)
+			return true, err // so that it pauses after each message
+		})
+	}
 	// The inserts have a client of their own, which never waits for a row lock.
-	others := writeKinds[1:]
 	for _, step := range []func(context.Context, *pgx.Conn) error{
 		func(ctx context.Context, conn *pgx.Conn) error { return w.write(ctx, conn, m, inserts) },
 		func(ctx context.Context, conn *pgx.Conn) error {
@@ -287,7 +291,7 @@ func (w *workload) write(ctx context.Context, conn *pgx.Conn, m *member, kind *w
 		if kind == inserts {
 			m.inserted = append(m.inserted, [2]time.Time{began, time.Now()})
 		}
-	case errors.Is(err, pgx.ErrNoRows): // the queue is empty
+	case errors.Is(err, pgx.ErrNoRows): // the queue is empty, or a key is taken
 		result.outcome, err = refused, nil
 	case code == "40001", code == "57P03":
 		result.outcome = refused

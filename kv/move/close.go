@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -57,6 +58,7 @@ func (v *visit) closeFull(ctx context.Context) error {
 			return errors.Join(err, v.recordBounds(ctx, storage))
 		}
 		v.waiting -= len(batch)
+		v.opts.Logger.Info("closed full shards", slog.String("table", v.table.Name), slog.Int("slices", len(batch)))
 	}
 	return v.recordBounds(ctx, storage)
 }
