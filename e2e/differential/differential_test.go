@@ -60,11 +60,18 @@ func TestDifferential(t *testing.T) {
 	for n := 0; n < *queries; n += queriesPerSchema {
 		r := rand.New(rand.NewPCG(*seed, uint64(n)))
 		tables, statements := newSchema(r)
+		isAged, aging := *onlyAged || n/queriesPerSchema%5 == 4, []string(nil)
+		if isAged {
+			tables, statements = newTimedSchema(r)
+		}
 		for _, c := range []*pgconn.PgConn{ours, theirs} {
 			for _, s := range statements {
 				_, err := c.Exec(t.Context(), s).ReadAll()
 				require.NoError(t, err, s)
 			}
+		}
+		if isAged {
+			aging = ageTables(t, r, servers, ours, tables)
 		}
 		g := newGenerator(r, tables, known)
 		for i := range min(queriesPerSchema, *queries-n) {
@@ -84,7 +91,7 @@ func TestDifferential(t *testing.T) {
 				unsupported[got.message]++
 			case different:
 				if differences++; differences <= 20 {
-					t.Errorf("-- PostgreSQL: %s\n-- Fasti:      %s\n%s;\n%s;", want, got, strings.Join(used(statements, tables, q.sql), ";\n"), q.sql)
+					t.Errorf("-- PostgreSQL: %s\n-- Fasti:      %s\n%s;\n%s;", want, got, strings.Join(append(used(statements, tables, q.sql), aging...), ";\n"), q.sql)
 				}
 			}
 		}

@@ -147,3 +147,15 @@ func (c *Cluster) Metric(t testing.TB, name string) (sum float64) {
 	}
 	return sum
 }
+
+// Log returns what the running nodes have logged.
+func (s *Suite) Log() string {
+	if s.single != nil {
+		return s.single.Log()
+	}
+	var all []byte
+	for _, n := range s.cluster.Nodes {
+		all = append(all, n.Log()...)
+	}
+	return string(all)
+}
