@@ -114,7 +114,7 @@ func (t *sourceTracer) noteReturning(table *schema.Table, row []int, out []logic
 
 func tableSource(t *schema.Table, ordinal int) bound.Source {
 	switch {
-	case ordinal == physical.LocatorColumn:
+	case ordinal == physical.LocatorColumn, ordinal == physical.CTIDColumn:
 		return bound.Source{Relation: uint32(t.ID), Column: -1} // the number of ctid
 	case ordinal < 0 || ordinal >= len(t.Columns):
 		return bound.Source{}

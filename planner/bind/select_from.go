@@ -104,6 +104,10 @@ func (b *Binder) scan(t *schema.Table, virtual bool, alias string, locator bool)
 			s.Derived = derived
 		}
 	}
+	if t.Partitioning != nil {
+		s.Ordinals, s.Out = append(s.Ordinals, physical.CTIDColumn), append(s.Out, b.col("ctid", types.Of(types.Tid)))
+		b.origins = append(b.origins, scanColumns{s, b.nextID - 1, []int{physical.CTIDColumn}})
+	}
 	if virtual || t.Partitioning != nil {
 		s.Ordinals = append(s.Ordinals, physical.TableOIDColumn)
 		s.Out = append(s.Out, b.col("tableoid", types.Of(types.OID)))
@@ -121,12 +125,12 @@ func itemOf(s *logical.Scan) *item {
 	for i, c := range s.Out {
 		switch s.Ordinals[i] {
 		case physical.LocatorColumn:
-			it.system = append(it.system, itemCol{name: "ctid", id: c.ID, t: c.T, locatorOf: s.Table, timeID: s.ColumnID(s.Table.Time)})
 			if s.Table.Partitioning == nil {
+				it.system = append(it.system, itemCol{name: "ctid", id: c.ID, t: c.T, locatorOf: s.Table, timeID: s.ColumnID(s.Table.Time)})
 				it.system = append(it.system, tableOID(s.Table))
 			}
 			it.system = append(it.system, xmax(notRemoved()))
-		case physical.TableOIDColumn, physical.XminColumn:
+		case physical.TableOIDColumn, physical.XminColumn, physical.CTIDColumn:
 			it.system = append(it.system, itemCol{name: c.Name, id: c.ID, t: c.T})
 		default:
 			it.cols = append(it.cols, itemCol{name: c.Name, id: c.ID, t: c.T})

@@ -13,7 +13,7 @@ import (
 func CTID(t *schema.Table, locator, time int) expr.Expr {
 	tid, bigint := types.Of(types.Tid), types.Of(types.Int8)
 	args := []expr.Expr{expr.Column{Index: locator, T: tid}}
-	if !t.MayHaveMerged() || t.Partitioning != nil {
+	if !t.MayHaveMerged() {
 		return expr.Call{Func: function.CTID, Args: args, T: tid}
 	}
 	args = append(args, expr.Column{Index: time, T: t.Columns[t.Time].Type},

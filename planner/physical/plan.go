@@ -33,6 +33,9 @@ const TableOIDColumn = -2
 // XminColumn in VirtualScan.Columns asks for the system column xmin of a catalog.
 const XminColumn = -3
 
+// CTIDColumn asks the logical scan of a partitioned table for ctid, which each partition computes in its own way.
+const CTIDColumn = -4
+
 type (
 	// Scan reads a table. Output: Columns in order.
 	Scan struct {

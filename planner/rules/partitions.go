@@ -129,12 +129,17 @@ func columnsByOrdinal(s *logical.Scan) map[int]expr.Expr {
 func scanPartition(parent *logical.Scan, leaf *schema.Table, within []physical.Bound, partitions Partitions) logical.Node {
 	s := &logical.Scan{Table: leaf, Within: within, Alias: parent.Alias, Sample: parent.Sample, Barrier: parent.Barrier}
 	p := &logical.Project{Input: s, Out: parent.Out}
-	ordinals, tableOID := parent.Table.OrdinalsIn(leaf), map[int]expr.Expr{}
+	ordinals, computed := parent.Table.OrdinalsIn(leaf), map[int]expr.Expr{}
 	for i, c := range parent.Out {
 		o := parent.Ordinals[i]
-		if o == physical.TableOIDColumn {
-			tableOID[c.ID] = expr.Const{Value: vector.IntDatum(int64(int32(leaf.ID))), T: c.T}
-			p.Exprs = append(p.Exprs, tableOID[c.ID])
+		switch o {
+		case physical.TableOIDColumn:
+			computed[c.ID] = expr.Const{Value: vector.IntDatum(int64(int32(leaf.ID))), T: c.T}
+		case physical.CTIDColumn: // it comes after the columns that it needs
+			computed[c.ID] = logical.CTID(leaf, s.ColumnID(physical.LocatorColumn), s.ColumnID(leaf.Time))
+		}
+		if e := computed[c.ID]; e != nil {
+			p.Exprs = append(p.Exprs, e)
 			continue
 		}
 		if o >= 0 {
@@ -143,7 +148,7 @@ func scanPartition(parent *logical.Scan, leaf *schema.Table, within []physical.B
 		s.Ordinals, s.Out, p.Exprs = append(s.Ordinals, o), append(s.Out, c), append(p.Exprs, c.Ref())
 	}
 	for _, cond := range parent.Filter {
-		s.Filter = append(s.Filter, logical.Substitute(cond, tableOID))
+		s.Filter = append(s.Filter, logical.Substitute(cond, computed))
 	}
 	// An index whose text means nothing any more serves no query.
 	if derived, err := partitions.Derived(leaf); err == nil && len(derived) > 0 {
