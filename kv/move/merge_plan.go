@@ -85,7 +85,7 @@ func (p *mergePolicy) mustWait(s schema.Shard) bool {
 // isWorthMerging reports whether all shards of a range fit into one for each partition.
 func (p *mergePolicy) isWorthMerging(shards []schema.Shard, tier schema.Tier) bool {
 	first, last := shards[0], shards[len(shards)-1]
-	if _, end, _ := p.table.TierRange(first.ID.Start, tier-1); last.ID.Start < end || len(shards) > cluster.MaxMergeShards {
+	if _, end, _ := p.table.TierRange(first.ID.Start, tier-1); last.ID.Start < end || sizeInMetadata(shards) > cluster.MaxMergeShards {
 		return false // a narrower range takes the same shards, or has to reduce their number first
 	}
 	// If the slices fill only a part of the range, a backfill may have paused there. So there must be
@@ -105,6 +105,19 @@ func (p *mergePolicy) isWorthMerging(shards []schema.Shard, tier schema.Tier) bo
 		sums[s.ID.Partition] = sum
 	}
 	return true
+}
+
+// sizeInMetadata counts the sources of a merge. A range that has been merged before counts several times,
+// because the switch deletes its record, and a transaction of etcd takes only a few thousand operations.
+func sizeInMetadata(sources []schema.Shard) int {
+	const rangeWeight = 16
+	size := len(sources)
+	for i, s := range sources {
+		if s.ID.Tier > 0 && (i == 0 || s.ID.Start != sources[i-1].ID.Start) {
+			size += rangeWeight
+		}
+	}
+	return size
 }
 
 // describe places each target in the group that has the most of its bytes, which keeps the groups' sizes.
@@ -134,8 +147,10 @@ const maxBatchRanges = 64
 // nextBatch returns a merge of the first ranges, which have at most maxRows unless there is only one,
 // and the remaining ranges.
 func nextBatch(ranges []plannedRange, maxRows int64) (m cluster.Merge, rest []plannedRange) {
+	size := 0
 	for i, r := range ranges {
-		if maxRows -= r.rows; i > 0 && (maxRows < 0 || i == maxBatchRanges || len(m.Sources)+len(r.sources) > cluster.MaxMergeShards) {
+		size += sizeInMetadata(r.sources)
+		if maxRows -= r.rows; i > 0 && (maxRows < 0 || i == maxBatchRanges || size > cluster.MaxMergeShards) {
 			return m, ranges[i:]
 		}
 		m.Sources, m.Targets = append(m.Sources, r.sources...), append(m.Targets, r.targets...)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -43,4 +44,20 @@ func TestMergePolicy(t *testing.T) {
 			require.Equal(t, shards[i].End, s.ID.Start)
 		}
 	}
+}
+
+// After a dense table has lost most of its rows, its many narrow ranges merge in steps that etcd accepts.
+func TestMergeOfManyRanges(t *testing.T) {
+	p := mergePolicy{
+		table: &schema.Table{ID: 1, Width: 1, Origin: 1}, before: 1 << 20,
+		maxRows: maxMergedRows, isBusy: func(schema.ShardID) bool { return false },
+	}
+	var shards []schema.Shard
+	for start := int64(1); start < schema.MaxTier.Slices(); start += 8 {
+		shards = append(shards, schema.Shard{ID: schema.ShardID{Table: 1, Start: start, Tier: 1}, End: start + 8, State: schema.ShardOpen})
+	}
+	ranges, _ := p.plan(shards)
+	m, _ := nextBatch(ranges, maxBatchRows)
+	require.NotEmpty(t, m.Sources)
+	require.Less(t, len(m.Sources), etcd.MaxTxnOps/2)
 }
