@@ -79,7 +79,7 @@ func (t *Txn) ChangedSince(ctx context.Context, tbl *schema.Table, lo, hi int64,
 	return set, nil
 }
 
-// StoredRanges returns the sorted, disjoint ranges in [lo, hi) in which a table has shards. The
+// StoredRanges returns the sorted, disjoint ranges in [lo, hi) in which a table has slices. The
 // statement finds no rows at other times.
 func (t *Txn) StoredRanges(ctx context.Context, tbl *schema.Table, lo, hi int64) (ranges []read.TimeRange, err error) {
 	if err := t.beginRead(ctx); err != nil {
@@ -92,14 +92,25 @@ func (t *Txn) StoredRanges(ctx context.Context, tbl *schema.Table, lo, hi int64)
 	if t.recordsReads(tbl) {
 		t.reads.AddTimes(tbl.Storage(), bounds)
 	}
-	for _, s := range t.view.Shards(tbl.Storage(), bounds.Lo, bounds.Hi, !tbl.Sliced()) {
-		r, last := bounds.Clip(read.SliceTimes(&s)), len(ranges)-1
+	add := func(times mvcc.TimeSpan) {
+		r, last := bounds.Clip(times), len(ranges)-1
 		switch {
 		case r.Lo >= r.Hi:
 		case last >= 0 && r.Lo <= ranges[last].Hi:
 			ranges[last].Hi = max(ranges[last].Hi, r.Hi)
 		default:
 			ranges = append(ranges, r)
+		}
+	}
+	var listed *cluster.MergedRange
+	for _, s := range t.view.Shards(tbl.Storage(), bounds.Lo, bounds.Hi, !tbl.Sliced()) {
+		if merged := t.view.Merged(tbl.Storage()).At(s.ID.Start); merged == nil {
+			add(read.SliceTimes(&s))
+		} else if merged != listed {
+			for start := range merged.Slices(merged.Start, merged.End) {
+				add(mvcc.TimeSpan{First: start, Last: tbl.SliceEnd(start) - 1})
+			}
+			listed = merged
 		}
 	}
 	return ranges, nil
