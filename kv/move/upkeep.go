@@ -188,7 +188,7 @@ func (v *visit) dropEmptied(ctx context.Context) error {
 	// A queue empties the current slice all the time, and is about to fill it again.
 	current, isEmptied := v.table.SliceStart(v.now()), map[schema.ShardID]bool{}
 	// A running backup cannot tell this removal from a drop of rows, and would begin again.
-	mayBeBackedUp := v.isBackground && v.census.Horizon < v.ago(UpkeepEvery)
+	mayBeBackedUp := v.census.Horizon < v.ago(UpkeepEvery)
 	for id, size := range v.census.Sizes {
 		switch {
 		case size.Rows > 0 || size.LastCommit == 0 || !id.HasTimedRows() || id.Start == current:
@@ -198,7 +198,7 @@ func (v *visit) dropEmptied(ctx context.Context) error {
 			isEmptied[id] = true
 		}
 	}
-	ids := txn.Removable(v.census.View, v.table.Storage(), isEmptied)
+	ids := v.census.Removable(v.table.Storage(), isEmptied)
 	if len(ids) == 0 {
 		return nil
 	}

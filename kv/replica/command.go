@@ -33,14 +33,15 @@ const (
 	cmdMove          command = 16 // a step in moving shards to another group
 	cmdCheckpoint    command = 17 // lets followers delete old pages of a journal
 	cmdRebuild       command = 18 // makes followers rebuild their append-only shards
+	cmdForget        command = 19 // ends the history of a table whose emptied shards are about to go
 )
 
 func (c command) String() string {
-	if c >= cmdCommit && c <= cmdRebuild {
+	if c >= cmdCommit && c <= cmdForget {
 		return [...]string{
 			"commit", "stage", "prepare", "decide", "resolve", "open shards",
 			"drop table", "drop records", "bound", "drop shards", "collect", "piece", "rewrite", "drop index",
-			"fenced rewrite", "move", "checkpoint", "rebuild",
+			"fenced rewrite", "move", "checkpoint", "rebuild", "forget",
 		}[c-1]
 	}
 	return fmt.Sprintf("command %d", byte(c))

@@ -97,6 +97,7 @@
 //	17 checkpoint    shard 16, cut and horizon 2 × u64, From and To (lengths before them), and Versions of
 //	                 a directory.Checkpoint (from cluster level 11)
 //	18 rebuild       nothing (from cluster level 11)
+//	19 forget        storage u32, timestamp u64 (from cluster level 12)
 //
 // # Recovery
 //

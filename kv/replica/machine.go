@@ -338,7 +338,7 @@ func (m *machine) apply(index, term uint64, data []byte, done func(*result)) err
 			return err
 		}
 		res.cmd, res.term, res.number = cmd, eval, number
-		if cmd == cmdRewrite || cmd == cmdFencedRewrite || cmd == cmdMove {
+		if cmd == cmdRewrite || cmd == cmdFencedRewrite || cmd == cmdMove || cmd == cmdForget {
 			m.collector.forms.Lock()
 			defer m.collector.forms.Unlock()
 		}
@@ -387,6 +387,8 @@ func (m *machine) command(index uint64, cmd command, body []byte, res *result) (
 		return m.move(body, res)
 	case cmdDropIndex:
 		return nil, m.dropIndex(body)
+	case cmdForget:
+		return nil, m.forgetPast(body)
 	case cmdCheckpoint:
 		return nil, m.applyCheckpoint(body)
 	case cmdRebuild:

@@ -231,19 +231,7 @@ func (m *machine) dropShards(body []byte) (func(), error) {
 	if err := r.done(); err != nil {
 		return nil, err
 	}
-	// An emptied shard takes the old versions of its rows along, so reads of that past must be refused.
-	c, hasEmptied := collection{m: m, batch: m.batch}, false
-	for _, id := range gone {
-		if s, _ := m.shardState(id); s.rows == 0 && s.lastTS != 0 && !id.Index() {
-			c.forget(id.Table, s.lastTS)
-			hasEmptied = true
-		}
-	}
-	err := m.deleteShards(gone)
-	if hasEmptied && err == nil {
-		err = c.setHorizon()
-	}
-	return func() { m.shards.remove(gone) }, err
+	return func() { m.shards.remove(gone) }, m.deleteShards(gone)
 }
 
 // dropJournals deletes the journals of shards that are being dropped, and ends their export.

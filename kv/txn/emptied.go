@@ -2,6 +2,8 @@ package txn
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/dejaq/fasti/kv/internal/remotescan"
@@ -48,13 +50,60 @@ func (db *DB) removeIfEmptied(ctx context.Context, t *schema.Table, candidates [
 		size := c.Sizes[id]
 		isEmptied[id] = size.Rows == 0 && size.LastCommit != 0 && size.LastCommit <= settled && !c.View.IsCopied(id)
 	}
-	if ids := Removable(c.View, storage, isEmptied); len(ids) > 0 {
-		return db.removeShards(ctx, storage, ids)
+	ids := c.Removable(storage, isEmptied)
+	if len(ids) == 0 {
+		return nil
 	}
-	return nil
+	if err := db.forgetPast(ctx, c, ids); err != nil {
+		return err
+	}
+	return db.removeShards(ctx, storage, ids)
 }
 
-const methodForgotten = "site.forgotten"
+// Removable returns those of a table's emptied shards that may be removed. The written shards of a slice
+// go only together. Otherwise the slice's last commit could go back to that of an earlier backup, and the
+// next backup would keep the deleted rows.
+func (c *Census) Removable(storage schema.TableID, isEmptied map[schema.ShardID]bool) []schema.ShardID {
+	ids, staying := removable(c.View, storage, isEmptied), map[int64]int{}
+	if len(ids) == 0 {
+		return nil
+	}
+	for id, size := range c.Sizes {
+		if size.LastCommit != 0 && id.HasTimedRows() {
+			staying[id.Start]++
+		}
+	}
+	for _, id := range ids {
+		staying[id.Start]--
+	}
+	return slices.DeleteFunc(ids, func(id schema.ShardID) bool { return staying[id.Start] > 0 })
+}
+
+const methodForget, methodForgotten = "site.forget", "site.forgotten"
+
+// forgetPast makes the groups of emptied shards refuse the reads of the past that need those shards.
+func (db *DB) forgetPast(ctx context.Context, c *Census, ids []schema.ShardID) error {
+	newest := map[schema.GroupID]schema.Timestamp{}
+	for _, id := range ids {
+		s, _ := c.View.Shard(id)
+		newest[s.Group] = max(newest[s.Group], c.Sizes[id].LastCommit)
+	}
+	groups := slices.Collect(maps.Keys(newest))
+	return txnerr.FromGroup(remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
+		return db.leader(groups[i]).Call(ctx, remotescan.Method(methodForget), func(w *wire.Writer) {
+			w.Uint(uint64(ids[0].Table))
+			w.Uint(uint64(newest[groups[i]]))
+		}, nil)
+	}))
+}
+
+func serveForget(ctx context.Context, g *replica.Group, in *wire.Reader, _ *wire.Writer) error {
+	storage, below := route.ReadTableID(in), route.ReadTimestamp(in)
+	if err := in.Done(); err != nil {
+		return err
+	}
+	return g.ForgetPast(ctx, storage, below)
+}
 
 // checkPastOfAllGroups refuses a read of the past if any group has discarded versions that it may need.
 // In a cluster, a scan asks only the groups that have shards for it, and so would miss an emptied shard.

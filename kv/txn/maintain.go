@@ -107,6 +107,7 @@ func (db *DB) serveMaintenance() []func() {
 		db.router.Handle(remotescan.Method(methodUnwritten), serveUnwritten),
 		db.router.Handle(remotescan.Method(methodCensus), serveCensus),
 		db.router.Handle(remotescan.Method(methodForgotten), serveForgotten),
+		db.router.Handle(remotescan.Method(methodForget), serveForget),
 		db.router.Handle(remotescan.Method(methodHashKeys), db.serveHashKeys),
 		mux.Handle(methodCompact, func(ctx context.Context, request []byte) ([]byte, error) {
 			r := wire.NewReader(request)

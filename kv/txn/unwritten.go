@@ -68,12 +68,12 @@ func (db *DB) unwrittenShards(ctx context.Context, storage schema.TableID) ([]sc
 			}
 		}
 	}
-	return Removable(db.opts.Cluster.View(), storage, unwritten), nil
+	return removable(db.opts.Cluster.View(), storage, unwritten), nil
 }
 
-// Removable returns those of a table's empty shards that may be removed. The overflow numbers of a slice
+// removable returns those of a table's empty shards that may be removed. The overflow numbers of a slice
 // must not have gaps, so a shard stays if the next one does. The shards of an unfinished merge stay too.
-func Removable(view *cluster.View, storage schema.TableID, isEmpty map[schema.ShardID]bool) (ids []schema.ShardID) {
+func removable(view *cluster.View, storage schema.TableID, isEmpty map[schema.ShardID]bool) (ids []schema.ShardID) {
 	if len(isEmpty) == 0 {
 		return nil
 	}

@@ -1,0 +1,33 @@
+package replica
+
+import (
+	"context"
+	"encoding/binary"
+
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// ForgetPast makes the group refuse reads of a storage's past below a timestamp, as if it had collected
+// those versions. It needs cluster.LevelMerges.
+func (g *Group) ForgetPast(ctx context.Context, storage schema.TableID, below schema.Timestamp) error {
+	l, err := g.current(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = l.submit(ctx, cmdForget, 4+8, func(b []byte) []byte {
+		return appendTS(binary.LittleEndian.AppendUint32(b, uint32(storage)), below)
+	})
+	return err
+}
+
+// forgetPast applies a cmdForget.
+func (m *machine) forgetPast(body []byte) error {
+	r := reader{b: body}
+	storage, below := schema.TableID(r.uint32()), r.ts()
+	if err := r.done(); err != nil {
+		return err
+	}
+	c := collection{m: m, batch: m.batch}
+	c.forget(storage, below)
+	return c.setHorizon()
+}
