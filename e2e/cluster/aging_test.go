@@ -21,12 +21,15 @@ var onlyAging = flag.Bool("storm-aging", false, "TestStorm leaves out the queues
 
 // A slot is a number that stands for a primary key. The tables merging and closing count how often each slot
 // was written. The same transaction lists its slots in hit, which the audit compares with what the clients were
-// told. The cap of merging is so low that late rows make merged shards overflow and close too.
+// told. The cap of merging is so low that late rows can make merged shards overflow and close too.
+// The slots also pass through pending into drained, so that slices are emptied, removed and created again.
 const (
 	agingColumns = "(at timestamp, device int, slot int8, hits int, PRIMARY KEY (device, at))"
-	agingSchema  = `CREATE TABLE merging ` + agingColumns + ` WITH (partitions = 2, partition_by = 'device', max_rows = 300);
+	agingSchema  = `CREATE TABLE merging ` + agingColumns + ` WITH (partitions = 2, partition_by = 'device', max_rows = 400);
 		CREATE INDEX ON merging (slot);
 		CREATE TABLE closing ` + agingColumns + ` WITH (slice = '1 day', max_rows = 50);
+		CREATE TABLE pending (at timestamp NOT NULL, device int, slot int8) WITH (time_column = 'at');
+		CREATE TABLE drained (slot int8);
 		CREATE TABLE hit (at timestamp NOT NULL, id int8, slot int8) WITH (time_column = 'at')`
 	keyOfSlot   = "timestamp '2001-01-01' + s * interval '1 minute', s % 3"
 	slotsPerHit = 4
@@ -34,7 +37,7 @@ const (
 
 var (
 	hits        = &writeKind{"hit", "hit", slotsPerHit, hitSlots}
-	agingTables = []string{"merging", "closing", "hit"}
+	agingTables = []string{"merging", "closing", "pending", "hit"}
 )
 
 // hitSlots counts a hit for some neighbouring slots. Most are new, and the others are late or taken.
@@ -53,8 +56,8 @@ func hitSlots(ctx context.Context, conn *pgx.Conn, id int64) error {
 	default:
 		change += " ON CONFLICT (device, at) DO UPDATE SET hits = @.hits + 1"
 	}
-	_, err := conn.Exec(ctx, fmt.Sprintf("%s; %s; INSERT INTO hit SELECT '%s', %d, s FROM %s",
-		strings.ReplaceAll(change, "@", "closing"), strings.ReplaceAll(change, "@", "merging"), timeOf(id), id, slots))
+	_, err := conn.Exec(ctx, fmt.Sprintf("%s; %s; INSERT INTO hit SELECT '%s', %d, s FROM %s; INSERT INTO pending SELECT %s, s FROM %[5]s",
+		strings.ReplaceAll(change, "@", "closing"), strings.ReplaceAll(change, "@", "merging"), timeOf(id), id, slots, keyOfSlot))
 	if code := sqlstate(err); code == "40P01" || code == "23505" && !strings.Contains(change, "ON CONFLICT") {
 		return pgx.ErrNoRows
 	}
@@ -66,7 +69,8 @@ func (w *workload) checkSlots(ctx context.Context, conn *pgx.Conn, m *member) er
 	// A narrow range is read through the index.
 	from := rand.Int64N(w.lastID.Load()*slotsPerHit + 1)
 	narrow := fmt.Sprintf("slot BETWEEN %d AND %d", from, from+20)
-	for _, c := range [][2]string{{"merging", "true"}, {"merging", narrow}, {"closing", "true"}} {
+	const passed = "(SELECT slot, count(*) AS hits FROM (SELECT slot FROM pending UNION ALL TABLE drained) u GROUP BY 1) passed"
+	for _, c := range [][2]string{{"merging", "true"}, {"merging", narrow}, {"closing", "true"}, {passed, "true"}} {
 		var wrong string
 		if err := conn.QueryRow(ctx, fmt.Sprintf(`SELECT coalesce(string_agg((slot, copies, hits, wanted)::text, ' '), '')
 			FROM (SELECT slot, count(*) AS copies, sum(hits) AS hits FROM %s WHERE %s GROUP BY 1) a
@@ -81,8 +85,11 @@ func (w *workload) checkSlots(ctx context.Context, conn *pgx.Conn, m *member) er
 	return nil
 }
 
-// vacuumAnyTable merges and closes shards without waiting until they are idle.
+// vacuumAnyTable merges, closes and removes shards without waiting until they are idle.
 func vacuumAnyTable(ctx context.Context, conn *pgx.Conn, _ *member) error {
+	if _, err := conn.Exec(ctx, "WITH gone AS (DELETE FROM pending RETURNING slot) INSERT INTO drained SELECT * FROM gone"); err != nil {
+		return err
+	}
 	_, err := conn.Exec(ctx, "VACUUM "+agingTables[rand.IntN(len(agingTables))])
 	return err
 }
