@@ -234,14 +234,19 @@ func (t *top) best(k *key, v *vector.Vector, rows vector.Rows, limit int) vector
 	// A heap of the least words, the greatest of them first.
 	t.least = slices.Grow(t.least[:0], limit)
 	least := t.least[:limit]
+	// Times mostly ascend. Beginning at the worse end would send every word through the heap.
+	at, step := 0, 1
+	if last := len(words) - 1; words[last] < words[0] {
+		at, step = last, -1
+	}
 	for i := range least {
-		least[i] = words[i]
+		least[i], at = words[at], at+step
 	}
 	for i := limit/2 - 1; i >= 0; i-- {
 		sink(least, i)
 	}
-	for i := limit; i < len(words); i++ {
-		if w := words[i]; w < least[0] {
+	for ; uint(at) < uint(len(words)); at += step {
+		if w := words[at]; w < least[0] {
 			least[0] = w
 			sink(least, 0)
 		}
