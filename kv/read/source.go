@@ -30,8 +30,6 @@ type Unit struct {
 	Group schema.GroupID
 	// Point means that the range has a single key: From without its last byte.
 	Point bool
-	// Sparse means that the unit has few shards in its first Block, and continues in later blocks.
-	Sparse bool
 	// IsTight means that From and To are known to lie close to the first and the last key in between, and
 	// agree in their first Skip bytes.
 	IsTight     bool

@@ -29,8 +29,7 @@
 // each of its segments again (sort.go), one at a time. A segment's header records its order, so
 // scans are correct while segments of both orders exist.
 //
-// A slice group with few rows gets no segment. If a table has many such slice groups, the sealer
-// copies them into one span segment (segment.Span). Their shards are never released.
+// A slice group with few rows gets no segment.
 //
 // # Releasing
 //

@@ -71,8 +71,6 @@ type Options struct {
 	HotWrites int
 	// SegmentRows is the fewest rows of a slice group that get a segment.
 	SegmentRows int64
-	// SpanBlocks is the fewest slice groups, too small for segments of their own, that get a span segment.
-	SpanBlocks int
 	// AddRows is the fewest rows of new shards for which a segment is rewritten.
 	AddRows int64
 	// GroupRows is the number of rows in a row group of a segment.

@@ -33,9 +33,6 @@ const (
 	// failure doubles the delay, up to maxRetry.
 	FirstRetry = 10 * time.Second
 	maxRetry   = 10 * time.Minute
-	// maxSpanShards limits a span segment's header, which lists every shard, to a few megabytes. A span
-	// of a table without partitions has fewer shards than this.
-	maxSpanShards = 128 << 10
 )
 
 // Everything is the quiet time with which Pass also writes segments of slice groups with few rows.
@@ -92,7 +89,7 @@ type tableIn struct {
 type tableProgress struct {
 	finished   tableState
 	hasEntries bool
-	blocks     map[int64]finishedBlock
+	blocks     map[int64]blockState
 }
 
 // tableState has the versions of a table's descriptor and of its shards (replica.TableLoad).
@@ -101,11 +98,6 @@ type tableState struct {
 	shards     uint64
 	// placement is cluster.View.PlacementRev if the table has closed shards. Closing one is no commit.
 	placement int64
-}
-
-type finishedBlock struct {
-	state      blockState
-	hasSegment bool
 }
 
 // blockState changes with the table's descriptor and with every commit in a block, and when one of
@@ -292,7 +284,7 @@ type sealPass struct {
 	settled  bool // no block has to be looked at again unless it changes
 	failures error
 	// finished is tableProgress.blocks of the current table.
-	finished map[int64]finishedBlock
+	finished map[int64]blockState
 }
 
 // changedTable seals a table, unless it was finished in the same state.
@@ -303,7 +295,7 @@ func (p *sealPass) changedTable(ctx context.Context, t *schema.Table, state tabl
 	key := tableIn{p.group.ID(), t.Storage()}
 	progress := p.progress[key]
 	if progress == nil {
-		progress = &tableProgress{blocks: map[int64]finishedBlock{}}
+		progress = &tableProgress{blocks: map[int64]blockState{}}
 		p.progress[key] = progress
 	}
 	if had := progress.hasEntries; had != hasEntries(t) { // released shards may need positions now
@@ -323,61 +315,20 @@ func (p *sealPass) changedTable(ctx context.Context, t *schema.Table, state tabl
 	p.settled = p.settled && othersSettled
 }
 
-// lacksSegment reports whether a block of the current table is known to have no segment.
-func (p *sealPass) lacksSegment(id segment.ID) bool {
-	if h, known := p.headers[id]; known {
-		return h == nil
-	}
-	block, known := p.finished[id.Block]
-	return known && !block.hasSegment
-}
-
-// table seals the shards of a table, span by span.
+// table seals the shards of a table, block by block.
 func (p *sealPass) table(ctx context.Context, t *schema.Table, shards []replica.ShardStat) {
 	for len(shards) > 0 && ctx.Err() == nil {
-		span, inSpan := segment.Span(t, shards[0].ID.Start)
-		n := leading(shards, func(id schema.ShardID) bool {
-			other, ok := segment.Span(t, id.Start)
-			return other == span && ok == inSpan
-		})
-		small, blocks := p.blocks(ctx, t, shards[:n])
-		shards = shards[n:]
-		if !inSpan || ctx.Err() != nil {
-			continue
-		}
-		// The newest block of every table is small at first, and must not be copied twice for that. So
-		// a span segment is for many small blocks, and one that has lost them is written empty and goes.
-		if blocks < p.opts.SpanBlocks || len(small) > maxSpanShards {
-			small = nil
-		}
-		p.seal(ctx, t, segment.ID{Group: p.group.ID(), Table: t.Storage(), Block: span}, small, true)
-	}
-}
-
-// blocks seals shards block by block. It returns the shards of the blocks that have too few rows for a
-// segment, and the number of these blocks. The former take the memory of shards.
-func (p *sealPass) blocks(ctx context.Context, t *schema.Table, shards []replica.ShardStat) (small []replica.ShardStat, blocks int) {
-	small = shards[:0]
-	for len(shards) > 0 && ctx.Err() == nil {
 		id := segment.ID{Group: p.group.ID(), Table: t.Storage(), Block: segment.Block(t, shards[0].ID.Start)}
-		block := shards[:leading(shards, func(sh schema.ShardID) bool { return segment.Block(t, sh.Start) == id.Block })]
-		shards = shards[len(block):]
-		p.seal(ctx, t, id, block, false)
-		rows := int64(0)
-		for i := range block {
-			rows += block[i].Rows
-		}
-		if p.lacksSegment(id) && rows < p.opts.SegmentRows {
-			small, blocks = append(small, block...), blocks+1
-		}
+		n := leading(shards, func(sh schema.ShardID) bool { return segment.Block(t, sh.Start) == id.Block })
+		p.seal(ctx, t, id, shards[:n])
+		shards = shards[n:]
 	}
-	return small, blocks
 }
 
-// seal seals one block or span, unless it is finished or has failed lately.
-func (p *sealPass) seal(ctx context.Context, t *schema.Table, id segment.ID, shards []replica.ShardStat, span bool) {
+// seal seals one block, unless it is finished or has failed lately.
+func (p *sealPass) seal(ctx context.Context, t *schema.Table, id segment.ID, shards []replica.ShardStat) {
 	state, background := stateOfBlock(t, p.node.View().Closed(id.Table), shards), p.quiet >= 0
-	if background && p.finished[id.Block].state == state {
+	if background && p.finished[id.Block] == state {
 		return
 	}
 	if background && time.Now().Before(p.failed[id].at) {
@@ -385,7 +336,7 @@ func (p *sealPass) seal(ctx context.Context, t *schema.Table, id segment.ID, sha
 		return
 	}
 	started := time.Now()
-	worked, done, err := p.block(ctx, p.group, t, id, shards, p.quiet, span)
+	worked, done, err := p.block(ctx, p.group, t, id, shards, p.quiet)
 	if ctx.Err() != nil {
 		return
 	}
@@ -397,7 +348,7 @@ func (p *sealPass) seal(ctx context.Context, t *schema.Table, id segment.ID, sha
 		delete(p.failed, id)
 	}
 	if done && err == nil {
-		p.finished[id.Block] = finishedBlock{state, p.headers[id] != nil}
+		p.finished[id.Block] = state
 		delete(p.headers, id)
 	} else {
 		delete(p.finished, id.Block)
@@ -465,9 +416,15 @@ func (s *Sealer) RemoveOrphans(ctx context.Context, g *replica.Group, table sche
 	maps.DeleteFunc(s.hot, func(k shardIn, _ hotShard) bool { return isGone(k) })
 	local := g.Local()
 	var empty []segment.ID
+	t := s.node.Table(table)
 	err := segment.List(s.opts.Data.Reader(), g.ID(), table, func(id segment.ID, h *segment.Header) {
+		isRead := func(sh segment.Shard) bool {
+			_, exists := g.Shard(sh.ID)
+			// Releases up to level 11 kept extra copies of sparse shards under an ID that is no block.
+			return exists && (t == nil || segment.Block(t, id.Block) == id.Block)
+		}
 		// Whose rows a damaged one has nobody can say.
-		if h != nil && !slices.ContainsFunc(h.Shards, func(sh segment.Shard) bool { _, ok := g.Shard(sh.ID); return ok }) {
+		if h != nil && !slices.ContainsFunc(h.Shards, isRead) {
 			empty = append(empty, id)
 		}
 	})
@@ -485,10 +442,7 @@ func (s *Sealer) RemoveOrphans(ctx context.Context, g *replica.Group, table sche
 
 // block seals the shards of one block when that is worth it: worked says that it was.
 // done is false when it has to be looked at again although nothing changes.
-//
-// With span set it writes a span segment. That is only a copy: its shards keep their versions and
-// parts, so that their block can get a segment of its own at any time.
-func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, id segment.ID, shards []replica.ShardStat, quiet time.Duration, span bool) (worked, done bool, err error) {
+func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, id segment.ID, shards []replica.ShardStat, quiet time.Duration) (worked, done bool, err error) {
 	c, err := s.node.Codec(t)
 	if err != nil {
 		return true, false, err
@@ -510,7 +464,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 	}
 	limit := ago(quiet)
 	var all []sealShard
-	packs := s.mayPack(c) && s.opts.PackRows > 0 && !span
+	packs := s.mayPack(c) && s.opts.PackRows > 0
 	homes, view := layout.Of(t), s.node.View()
 	var rest []schema.ShardID // to pack
 	var rows, changed, added int64
@@ -595,7 +549,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 	}
 	rows, changed = rows+dropped, changed+dropped
 	whole := quiet < 0 || changed*sealGrowth >= rows || stale > 0 && stale >= s.opts.AddRows
-	grown := changed > 0 && (span || quiet == Everything || rows >= s.opts.SegmentRows) && (whole || added >= s.opts.AddRows)
+	grown := changed > 0 && (quiet == Everything || rows >= s.opts.SegmentRows) && (whole || added >= s.opts.AddRows)
 	if reorder := s.needsReorder(c, id, h); grown || reorder {
 		if packs && whole {
 			if due, err := s.unseal(ctx, g, sealed, all); !due && dropped == 0 && !reorder || err != nil {

@@ -8,10 +8,6 @@
 // parts are sealed (mvcc.Sealed), the segment is the only place that has its rows. All replicas
 // have identical segments.
 //
-// A sparse series has too few rows in a slice group for a segment. A span segment (Span) copies the
-// shards of such slice groups, out of 1024 consecutive ones. It has the same format and is always
-// only a copy. A reader uses it for the slice groups that have no segment of their own.
-//
 // # Format
 //
 // The header is stored under keys.Segment. Its integers are little-endian.

@@ -41,25 +41,6 @@ func Block(t *schema.Table, start int64) int64 {
 	return t.Origin + k*width
 }
 
-// spanBlocks is how many neighbouring blocks make a span.
-const spanBlocks = 1024
-
-// Span returns what stands in place of the block in the ID of a span segment, which copies the rows
-// of those blocks in a span that are too small for segments of their own. It is one more than the
-// span's first block, so it is no block itself. ok is false for a shard that lies in no span.
-func Span(t *schema.Table, start int64) (span int64, ok bool) {
-	const far = 1 << 60
-	if !t.Sliced() || t.Width > far/blockSlices/spanBlocks || start > far || start < -far || t.Origin > far || t.Origin < -far {
-		return 0, false
-	}
-	width := t.Width * blockSlices * spanBlocks
-	k := (start - t.Origin) / width
-	if start-t.Origin < k*width {
-		k--
-	}
-	return t.Origin + k*width + 1, true
-}
-
 // Shard is the part of a shard in a segment.
 type Shard struct {
 	ID     schema.ShardID

@@ -77,21 +77,6 @@ func (r *Reader) header(id ID) ([]byte, error) {
 	return r.it.ValueAndErr()
 }
 
-// NextBlock returns the first block at or after that of id in which its table has a segment in its
-// group; ok is false when there is none.
-func (r *Reader) NextBlock(id ID) (block int64, ok bool, err error) {
-	_, end := keys.TableBounds(id.Group, keys.KindSegment, id.Table)
-	// The limit keeps the iterator from walking over the removed keys of other tables.
-	r.it.SetBounds(nil, end)
-	defer r.it.SetBounds(nil, nil)
-	r.at = chunkKey{}
-	if !r.it.SeekGE(keys.Segment(id.Group, id.Table, id.Block)) {
-		return 0, false, r.it.Error()
-	}
-	k, err := keys.Decode(r.it.Key())
-	return k.Block, err == nil, err
-}
-
 // Close releases the Reader.
 func (r *Reader) Close() error { return r.it.Close() }
 

@@ -114,9 +114,6 @@ type Options struct {
 	// searchRows is from how many rows of a shard on those with Spec.Leads are searched for:
 	// below, several shards are read as one. Default 1024.
 	searchRows int
-	// spanBlocks is from how many small blocks of a span on a group copies them into a span segment,
-	// and spanShards from how many shards on a scan reads such segments. Defaults 16 and 256.
-	spanBlocks, spanShards int
 	// sealAdded is how many rows of shards that a segment does not have are added to it
 	// whatever else has changed. Default 65536, some row groups.
 	sealAdded int64
@@ -175,9 +172,6 @@ func (o *Options) setDefaults() error {
 	}
 	if o.freedRows == 0 {
 		o.freedRows = 512 << 10
-	}
-	if o.spanBlocks == 0 {
-		o.spanBlocks, o.spanShards = 16, 256
 	}
 	if o.sealAdded == 0 {
 		o.sealAdded = 64 << 10

@@ -197,7 +197,7 @@ var configurations = []struct {
 	{"every piece staged, tiny row groups", func(o *Options) { o.StageBytes, o.groupRows, o.hotWrites = 1, 2, 1 }},
 	{"many changes over segments, small row groups", func(o *Options) { o.SealQuiet, o.groupRows = -1, 5 }},
 	{"shards too small for patches", func(o *Options) { o.SealQuiet, o.groupRows, o.searchRows = -1, 5, 7 }},
-	{"span segments", func(o *Options) { o.SealRows, o.spanBlocks = 8, 1 }},
+	{"blocks too small for segments", func(o *Options) { o.SealRows = 8 }},
 	{"versions alone", func(o *Options) { o.SealQuiet, o.packRows, o.SealRows = -1, -1, math.MaxInt64 }},
 }
 

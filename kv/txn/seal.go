@@ -20,7 +20,7 @@ func (db *DB) startSealer() {
 	o := &db.opts
 	db.sealer = seal.Start(sealCoordinator{db}, seal.Options{
 		Data: o.Data, Logger: o.Logger, Quiet: o.SealQuiet, PackRows: o.packRows, SegmentRows: o.SealRows,
-		AddRows: o.sealAdded, GroupRows: o.groupRows, CompactRows: o.freedRows, SpanBlocks: o.spanBlocks,
+		AddRows: o.sealAdded, GroupRows: o.groupRows, CompactRows: o.freedRows,
 		HotWrites: o.hotWrites, Admission: db.Admission(), IsTracked: db.isTracked,
 	})
 }

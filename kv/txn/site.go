@@ -42,7 +42,7 @@ func (db *DB) initReadPath() {
 		Dropped: db.gone.has, Shared: db.shared, UnitShards: o.UnitShards, LookupRows: o.lookupRows,
 		Summaries: localscan.NewSummaries(o.Data.CacheBytes() / summariesPart),
 		Columns: colscan.Env{
-			Group: db.local.Group, Changes: colscan.NewChangeCache(o.Data), SearchRows: o.searchRows, SpanShards: o.spanShards,
+			Group: db.local.Group, Changes: colscan.NewChangeCache(o.Data), SearchRows: o.searchRows,
 			Times: new(colscan.TimeCache),
 		},
 	}

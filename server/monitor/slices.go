@@ -137,7 +137,7 @@ func (m *Monitor) localSlices(ctx context.Context, g *replica.Group, q Query) (m
 			rows += int64(sh.Rows)
 		}
 		for _, sh := range h.Shards {
-			if sh.LastTS >= packed[sh.ID].last { // a span segment may have an older copy
+			if sh.LastTS >= packed[sh.ID].last { // a segment from level 11 may have an older copy
 				packed[sh.ID] = packedShard{sh.LastTS, int64(float64(size) * float64(sh.Rows) / float64(max(rows, 1)))}
 			}
 		}

@@ -3,7 +3,6 @@ package colscan
 import (
 	"errors"
 	"slices"
-	"sort"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -50,9 +49,6 @@ type foundSegment struct {
 // recentBlocks is the size of Source.recent.
 const recentBlocks = 16
 
-// maxFoundSpans bounds Source.spans.
-const maxFoundSpans = 256
-
 // cachedRows bounds what one scan adds to the cache: some 128 KiB a column.
 const cachedRows = 1 << 17
 
@@ -72,7 +68,7 @@ func (c *Source) extents(u *read.Unit, dst []extent) ([]extent, error) {
 	if c.scan.Spec.HasKeys() {
 		dst = append(dst, extent{kind: fromParts, from: u.From, to: u.To})
 	} else {
-		dst, err = c.blocks(u, dst)
+		dst, err = c.stored(u, dst)
 	}
 	for i := range dst {
 		if err != nil || dst[i].kind != fromParts {
@@ -90,40 +86,7 @@ func (c *Source) extents(u *read.Unit, dst []extent) ([]extent, error) {
 	return dst, err
 }
 
-// blocks is extents without the rows that have versions beside parts. Most blocks of a sparse unit
-// have no segment, so it seeks from one segment to the next instead of asking for each block.
-func (c *Source) blocks(u *read.Unit, dst []extent) ([]extent, error) {
-	if !u.Sparse {
-		return c.stored(u, dst)
-	}
-	t := c.scan.Spec.Table
-	for rest := u.Shards; len(rest) > 0; {
-		id := segment.ID{Group: u.Group, Table: t.Storage(), Block: segment.Block(t, rest[0].Start)}
-		next, found, err := c.reader.NextBlock(id)
-		if err != nil {
-			return nil, err
-		}
-		n := len(rest)
-		if found && next == id.Block {
-			n = sort.Search(n, func(i int) bool { return segment.Block(t, rest[i].Start) > next })
-			block := read.Unit{Group: u.Group, First: rest[0], Last: rest[n-1], Block: next, Shards: rest[:n]}
-			if dst, err = c.stored(&block, dst); err != nil {
-				return nil, err
-			}
-		} else {
-			if found {
-				n = sort.Search(n, func(i int) bool { return segment.Block(t, rest[i].Start) >= next })
-			}
-			if dst, err = c.fromSpans(u.Group, rest[:n], dst); err != nil {
-				return nil, err
-			}
-		}
-		rest = rest[n:]
-	}
-	return dst, nil
-}
-
-// stored is blocks for a unit within one block.
+// stored is extents without the rows that have versions beside parts.
 func (c *Source) stored(u *read.Unit, dst []extent) ([]extent, error) {
 	id := segment.ID{Group: u.Group, Table: c.scan.Spec.Table.Storage(), Block: u.Block}
 	found, err := c.blockSegment(id)
@@ -131,7 +94,7 @@ func (c *Source) stored(u *read.Unit, dst []extent) ([]extent, error) {
 		return nil, err
 	}
 	if found.header == nil {
-		return c.fromSpans(u.Group, u.Shards, dst)
+		return c.unsealed(dst, u.Group, u.Shards[0], u.Shards[len(u.Shards)-1]), nil
 	}
 	return c.fromSegment(found, u.Shards, dst)
 }
@@ -161,49 +124,6 @@ func (c *Source) lookUp(id segment.ID, found *foundSegment) error {
 	return nil
 }
 
-// fromSpans adds the extents of neighbouring shards whose blocks have no segments.
-func (c *Source) fromSpans(g schema.GroupID, shards []schema.ShardID, dst []extent) (_ []extent, err error) {
-	// The header of a span segment lists thousands of shards, which is too much for a short scan.
-	if c.scan.Kept < c.scan.Env.SpanShards {
-		return c.unsealed(dst, g, shards[0], shards[len(shards)-1]), nil
-	}
-	t := c.scan.Spec.Table
-	for len(shards) > 0 {
-		span, ok := segment.Span(t, shards[0].Start)
-		n := 1
-		found := new(foundSegment)
-		if ok {
-			n = sort.Search(len(shards), func(i int) bool {
-				other, ok := segment.Span(t, shards[i].Start)
-				return !ok || other != span
-			})
-			if found, err = c.span(segment.ID{Group: g, Table: t.Storage(), Block: span}); err != nil {
-				return nil, err
-			}
-		}
-		if found.header == nil {
-			dst = c.unsealed(dst, g, shards[0], shards[n-1])
-		} else if dst, err = c.fromSegment(found, shards[:n], dst); err != nil {
-			return nil, err
-		}
-		shards = shards[n:]
-	}
-	return dst, nil
-}
-
-// span returns a span segment.
-func (c *Source) span(id segment.ID) (*foundSegment, error) {
-	if found := c.spans[id]; found != nil {
-		return found, nil
-	}
-	if c.spans == nil || len(c.spans) == maxFoundSpans {
-		c.spans = make(map[segment.ID]*foundSegment)
-	}
-	found := new(foundSegment)
-	c.spans[id] = found
-	return found, c.lookUp(id, found)
-}
-
 // fromSegment adds the extents of neighbouring shards that a segment may have.
 func (c *Source) fromSegment(found *foundSegment, shards []schema.ShardID, dst []extent) ([]extent, error) {
 	id, h := found.id, found.header
@@ -228,7 +148,6 @@ func (c *Source) fromSegment(found *foundSegment, shards []schema.ShardID, dst [
 		served++
 		n := int(h.Shards[p.number].Rows)
 		rows += n
-		// A unit may come to a span segment twice, and know more of its changes the second time.
 		if prev >= 0 && dst[prev].kind == fromSegment && dst[prev].header == h && dst[prev].changes == x && dst[prev].patch == nil && dst[prev].end == p.row {
 			dst[prev].end += n
 		} else if n > 0 {

@@ -24,19 +24,15 @@ type Env struct {
 	// SearchRows is the size of a shard from which its wanted series are found by searching. Smaller
 	// shards are read several at a time.
 	SearchRows int
-	// SpanShards is the number of shards from which a scan reads span segments.
-	SpanShards int
 }
 
 // Scan describes the scan for which a Source reads.
 type Scan struct {
-	Env   *Env
-	Spec  *read.Spec
-	Codec *mvcc.Codec
-	At    schema.Timestamp
-	Snap  *store.Snapshot
-	// Kept is the number of shards in the whole scan.
-	Kept     int
+	Env      *Env
+	Spec     *read.Spec
+	Codec    *mvcc.Codec
+	At       schema.Timestamp
+	Snap     *store.Snapshot
 	Progress *Progress
 }
 
@@ -115,9 +111,8 @@ type Source struct {
 	filter  *idFilter // nil until it is used
 
 	// recent has the segment of the block that was looked up last in each group, because overflow shards
-	// make a scan go back and forth between groups. spans holds span segments for the same reason.
+	// make a scan go back and forth between groups.
 	recent [recentBlocks]foundSegment
-	spans  map[segment.ID]*foundSegment
 	groups segment.Cursor
 
 	// Of a table whose rows may lie in parts: those of the window, and whether parts has one

@@ -16,7 +16,7 @@ func newColumnSource(s *Scan, origin *read.Origin) (read.Source, error) {
 		return nil, err
 	}
 	return colscan.New(colscan.Scan{
-		Env: &s.env.Columns, Spec: &s.spec, Codec: s.codec, At: s.at, Snap: s.snap, Kept: s.kept, Progress: &s.segments,
+		Env: &s.env.Columns, Spec: &s.spec, Codec: s.codec, At: s.at, Snap: s.snap, Progress: &s.segments,
 	}, versions, origin)
 }
 

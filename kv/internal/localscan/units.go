@@ -19,12 +19,12 @@ func (s *Scan) cutRows(shards []schema.Shard) {
 // cut makes units of the shards, which are in order.
 func (s *Scan) cut(shards []schema.Shard, most int) {
 	if !s.spec.Table.Sliced() && s.readsColumns() && s.fitsMorsel(shards) {
-		s.addUnits(shards, most, most) // a unit for each partition would cost more than its rows
+		s.addUnits(shards, most) // a unit for each partition would cost more than its rows
 		return
 	}
 	// Small enough that all workers find work until the end, large enough that
 	// seeking does not show.
-	s.addUnits(shards, max(1, min(most, len(shards)/64)), max(1, min(sparseUnitShards, len(shards)/16)))
+	s.addUnits(shards, max(1, min(most, len(shards)/64)))
 }
 
 // fitsMorsel reports whether the shards together have no more rows than one morsel.
@@ -43,17 +43,8 @@ func (s *Scan) fitsMorsel(shards []schema.Shard) bool {
 	return true
 }
 
-const (
-	// A unit that has fewer than sparseBlockShards shards at the end of its block goes on in the
-	// following blocks, up to sparseUnitShards. Otherwise a series with one row a day would cost
-	// several seeks and a morsel for each row.
-	sparseBlockShards = 48
-	sparseUnitShards  = 1024
-)
-
-// addUnits adds units of the shards, which are in order. A unit takes at most most shards, and a
-// sparse one at most mostSparse.
-func (s *Scan) addUnits(shards []schema.Shard, most, mostSparse int) {
+// addUnits adds units of the shards, which are in order. A unit takes at most most shards of one block.
+func (s *Scan) addUnits(shards []schema.Shard, most int) {
 	before := len(s.units)
 	prefix := s.codec.AppendKeyPrefix(nil, s.spec.Key)
 	byGroup := make(map[schema.GroupID]int) // open unit
@@ -70,12 +61,7 @@ func (s *Scan) addUnits(shards []schema.Shard, most, mostSparse int) {
 		}
 		if ok && len(s.spec.Key) == 0 && !s.afterGap[sh.ID] && s.joins(s.units[open].Last, sh.ID, null) {
 			u := &s.units[open]
-			if !u.Sparse && segment.Block(s.spec.Table, sh.ID.Start) == u.Block {
-				ok = u.Count < most
-			} else if ok = u.Count < mostSparse && (u.Sparse || u.Count < sparseBlockShards); ok {
-				u.Sparse = true
-			}
-			if ok {
+			if u.Count < most && segment.Block(s.spec.Table, sh.ID.Start) == u.Block {
 				u.Last = sh.ID
 				u.Count++
 				if columns {

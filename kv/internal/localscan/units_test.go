@@ -23,7 +23,7 @@ func TestUnitsAvoidMovingShards(t *testing.T) {
 	require.NoError(t, err)
 	unitSizes := func(moves replica.Moves) (sizes []int) {
 		s := &Scan{spec: spec, codec: codec, moves: moves}
-		s.addUnits(shards, len(shards), len(shards))
+		s.addUnits(shards, len(shards))
 		for _, u := range s.units {
 			sizes = append(sizes, u.Count)
 		}

@@ -75,7 +75,7 @@ func (s *Scan) cutInSliceOrder(set ShardSet) {
 			found := s.findSeeks(ranges, shards, true)
 			shards = s.shardsOf(&found, shards)
 		}
-		s.addUnits(shards, most, most)
+		s.addUnits(shards, most)
 	})
 }
 
