@@ -574,6 +574,9 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		}
 		worked, done = worked || released, done && all
 	}
+	if h != nil && s.recordsTimes(t) && h.LacksTimes() {
+		return true, done, s.recordTimes(ctx, g, t, id)
+	}
 	return worked, done, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"github.com/dejaq/fasti/meta/types"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/admission"
@@ -276,4 +277,24 @@ func (b *sealBuffer) readParts(from, to []byte, visit func(*vector.Batch) error)
 			return err
 		}
 	}
+}
+
+// recordsTimes reports whether the segments of a table get segment.Times.
+func (s *Sealer) recordsTimes(t *schema.Table) bool {
+	if !t.Sliced() || s.node.View().Level() < cluster.LevelShardTimes {
+		return false
+	}
+	kind := t.Columns[t.Time].Type.ID
+	return kind == types.Timestamp || kind == types.Timestamptz
+}
+
+// recordTimes is a step of its own, so that the segments of earlier releases get their times too.
+func (s *Sealer) recordTimes(ctx context.Context, g *replica.Group, t *schema.Table, id segment.ID) error {
+	delete(s.headers, id)
+	local := g.Local()
+	_, err := segment.RecordTimes(s.opts.Data, local.Apply, id, t.Columns[t.Time].ID, func() error { return admission.Pace(ctx) })
+	if len(g.Tables(id.Table)) == 0 { // the header may have been written after the table was dropped
+		return segment.Delete(s.opts.Data, local.Apply, id)
+	}
+	return err
 }

@@ -14,7 +14,7 @@
 //
 //	offset  bytes  field
 //	0       2      magic "TS"
-//	2       1      version 3; version 2 has no sorted shards and no sort order
+//	2       1      version 4; version 3 has no times, and version 2 no sorted shards or order either
 //	3       1      flags, which earlier releases ignore and clear. Bit 0: a first order column of a
 //	               type like uuid or numeric is sorted by value. Bit 1: Header.HasDefaults
 //	4       4      generation
@@ -28,6 +28,7 @@
 //	…       10·…   row groups: rows u32, the generation that wrote it u32, its number within
 //	               that generation u16
 //	…       2+2·…  sort order: the number of columns, then the ID of each
+//	…       17·…   times of the shards: whether they are known u8, the earliest i64, the latest i64
 //	…       4      crc32c of all preceding bytes
 //
 // Rows are stored shard after shard, and are divided into row groups that may span shards. Each

@@ -48,6 +48,7 @@ type Shard struct {
 	Rows   uint32
 	// Sorted says that the rows are sorted by the header's Order, NULLs anywhere.
 	Sorted bool
+	Times  Times
 }
 
 // RowIDs is the column of the row ids, which the segments of a table without a primary key
@@ -128,6 +129,9 @@ const (
 	groupLen  = 4 + 4 + 2
 	magic     = 0x5354 // "TS"
 	version   = 3
+	// versionTimed ends with the times of the shards, in timesLen bytes each.
+	versionTimed = 4
+	timesLen     = 1 + 8 + 8
 	// versionPlain has neither an order nor sorted shards.
 	versionPlain = 2
 	sortedFlag   = 1 << 31 // in the rows of a shard
@@ -184,31 +188,47 @@ func (h *Header) encode() []byte {
 	for _, c := range h.Order {
 		b = binary.LittleEndian.AppendUint16(b, uint16(c))
 	}
+	if slices.ContainsFunc(h.Shards, func(s Shard) bool { return s.Times.IsKnown }) {
+		b[2] = versionTimed
+		for _, s := range h.Shards {
+			if b = append(b, 0); s.Times.IsKnown {
+				b[len(b)-1] = 1
+			}
+			b = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, uint64(s.Times.Min)), uint64(s.Times.Max))
+		}
+	}
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
 func decodeHeader(b []byte) (*Header, error) {
-	if len(b) < headerLen+4 || binary.LittleEndian.Uint16(b) != magic || b[2] != version && b[2] != versionPlain {
+	if len(b) < headerLen+4 || binary.LittleEndian.Uint16(b) != magic || b[2] < versionPlain || b[2] > versionTimed {
 		return nil, ErrCorrupt
 	}
 	h := &Header{Generation: binary.LittleEndian.Uint32(b[4:]), HasDefaults: b[3]&defaultsFlag != 0}
 	shards, columns, groups := int64(binary.LittleEndian.Uint32(b[8:])), int64(binary.LittleEndian.Uint16(b[12:])), int64(binary.LittleEndian.Uint16(b[14:]))
 	end := headerLen + shards*shardLen + columns*4 + groups*groupLen
 	order := int64(0) // its bytes
-	if b[2] == version && end+2 <= int64(len(b)) {
+	if b[2] >= version && end+2 <= int64(len(b)) {
 		order = 2 * int64(binary.LittleEndian.Uint16(b[end:]))
 		end += 2 + order
+	}
+	timesAt := end
+	if b[2] == versionTimed {
+		end += shards * timesLen
 	}
 	if end+4 != int64(len(b)) || crc32.Checksum(b[:end], castagnoli) != binary.LittleEndian.Uint32(b[end:]) {
 		return nil, ErrCorrupt
 	}
-	flags, b := b[3], b[headerLen:]
+	flags, times, b := b[3], b[timesAt:end], b[headerLen:]
 	var rows, grouped uint64
 	h.Shards = make([]Shard, shards)
 	for i := range h.Shards {
 		h.Shards[i] = Shard{
 			ID: keys.Shard(b), LastTS: schema.Timestamp(binary.LittleEndian.Uint64(b[keys.ShardLen:])),
 			Rows: binary.LittleEndian.Uint32(b[keys.ShardLen+8:]) &^ sortedFlag, Sorted: b[keys.ShardLen+11]>>7 != 0,
+		}
+		if at := i * timesLen; at < len(times) && times[at] != 0 {
+			h.Shards[i].Times = Times{int64(binary.LittleEndian.Uint64(times[at+1:])), int64(binary.LittleEndian.Uint64(times[at+9:])), true}
 		}
 		rows += uint64(h.Shards[i].Rows)
 		b = b[shardLen:]

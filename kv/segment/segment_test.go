@@ -246,7 +246,7 @@ func TestNumerics(t *testing.T) {
 
 func someHeader() *Header {
 	return &Header{
-		Generation: 3, Shards: []Shard{{schema.ShardID{Table: 7, Start: -1, Partition: 2, Sequence: 1}, 99, 5, true}}, Order: []schema.ColumnID{2, 1},
+		Generation: 3, Shards: []Shard{{schema.ShardID{Table: 7, Start: -1, Partition: 2, Sequence: 1}, 99, 5, true, Times{}}}, Order: []schema.ColumnID{2, 1},
 		Columns: []Column{{1, types.Int4}, {2, types.Text}}, Groups: []RowGroup{{5, 2, 1}},
 	}
 }
@@ -265,6 +265,8 @@ func TestGolden(t *testing.T) {
 // Any bytes with a right checksum are refused, or a header that is read back from its own bytes and has a row group for each row.
 func FuzzHeader(f *testing.F) {
 	b := someHeader().encode()
+	f.Add(b[:len(b)-4])
+	b = timedHeader().encode()
 	f.Add(b[:len(b)-4])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		h, err := decodeHeader(binary.LittleEndian.AppendUint32(slices.Clip(b), crc32.Checksum(b, castagnoli)))
@@ -285,7 +287,17 @@ func FuzzHeader(f *testing.F) {
 
 // A header cut anywhere or with a byte changed is refused.
 func TestHeaderDamage(t *testing.T) {
+	testHeaderDamage(t, someHeader())
+	testHeaderDamage(t, timedHeader())
+}
+
+func timedHeader() *Header {
 	h := someHeader()
+	h.Shards[0].Times = Times{Min: -4, Max: 9, IsKnown: true}
+	return h
+}
+
+func testHeaderDamage(t *testing.T, h *Header) {
 	b := h.encode()
 	got, err := decodeHeader(b)
 	require.NoError(t, err)

@@ -43,7 +43,6 @@ func (db *DB) initReadPath() {
 		Summaries: localscan.NewSummaries(o.Data.CacheBytes() / summariesPart),
 		Columns: colscan.Env{
 			Group: db.local.Group, Changes: colscan.NewChangeCache(o.Data), SearchRows: o.searchRows,
-			Times: new(colscan.TimeCache),
 		},
 	}
 	db.sites = remotescan.Env{Node: site{db}, Local: &db.local, Writes: &db.buffers, Router: db.router, Logger: o.Logger}

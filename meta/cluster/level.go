@@ -28,6 +28,8 @@ const (
 	LevelShardMoves = 8
 	// LevelMerges allows merged and closed shards, in which an earlier release would not find rows.
 	LevelMerges = 12
+	// LevelShardTimes allows segment headers with the times of their shards, which an earlier release takes for damaged.
+	LevelShardTimes = 12
 	// LevelPartitions allows partitioned tables, which an earlier release would take for empty ones.
 	LevelPartitions = 9
 	// LevelStripes allows partition_stripe. An earlier release would put rows into other partitions.

@@ -18,9 +18,6 @@
 // is the second column of the order, it instead searches the run of each series for the time bounds,
 // or takes only the run's first or last row (Source.KeepEnds), and gathers those rows (seek_runs.go).
 //
-// Scans also measure the times of the shards in overflowing slices, by which later scans prune them
-// (shardtimes.go).
-//
 // A Morsel also reports what is known about its rows without decoding
 // them (Times, Dictionary, Sorted), which lets the executor skip most work.
 package colscan

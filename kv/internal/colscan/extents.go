@@ -170,6 +170,9 @@ func (c *Source) fromSegment(found *foundSegment, shards []schema.ShardID, dst [
 func (c *Source) patched(dst []extent, e extent) []extent {
 	p := e.patch
 	from, to := keys.ShardBounds(e.id.Group, e.header.Shards[e.shard.number].ID)
+	if e.header.Shards[e.shard.number].Times.Miss(c.times.lo, c.times.hi) {
+		e.end = e.at // only the changes can have wanted times
+	}
 	if dst = append(dst, e); c.readsVersions(p) {
 		dst = append(dst, extent{kind: fromVersions, from: from, to: p.end})
 	} else if p.addedRows > 0 {

@@ -23,7 +23,7 @@ func (m *morsel) Segment() (id segment.ID, ok bool) { return m.window.extent.id,
 func (m *morsel) Times() (lo, hi int64, ok bool) {
 	if w := &m.window; m.inSegment() {
 		lo, hi, ok = read.ShardTimes(m.Table, w.first, w.last)
-		if t := &w.source.entered.times; ok && t.IsComplete && w.first == w.last {
+		if t := &w.source.entered.Times; ok && t.IsKnown && w.first == w.last {
 			lo, hi = t.Min, t.Max+1
 		}
 		return lo, hi, ok

@@ -72,6 +72,14 @@ func (c *Source) seekTimes(src *extent, w *window, start, n int) (int, error) {
 	return at - first, nil
 }
 
+// cutsEntered reports whether the entered shard may have times that are not wanted and can be skipped.
+func (c *Source) cutsEntered() bool {
+	if t := &c.entered.Times; t.IsKnown && c.times.column >= 0 {
+		return t.Min < c.times.lo || c.times.hi < t.Max
+	}
+	return c.times.cuts(c.scan.Spec.Table, c.entered.ID)
+}
+
 // outsideTimes reports whether none of rows [from, to) of a part has a wanted time.
 func (c *Source) outsideTimes(p *mvcc.Part, from, to int) (bool, error) {
 	r := &c.times

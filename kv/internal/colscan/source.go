@@ -20,7 +20,6 @@ type Env struct {
 	// Group returns a group that has a replica on this node.
 	Group   func(schema.GroupID) (*replica.Group, error)
 	Changes *ChangeCache
-	Times   *TimeCache
 	// SearchRows is the size of a shard from which its wanted series are found by searching. Smaller
 	// shards are read several at a time.
 	SearchRows int
@@ -91,7 +90,7 @@ type Source struct {
 	known   knownLeads
 	times   timeRange // of the wanted rows
 	runs    runSeeker
-	entered enteredShard
+	entered *segment.Shard
 	// locators are asked for: cached changes have none.
 	locators bool
 	order    []schema.ColumnID // by which the table says that rows are sorted

@@ -44,7 +44,7 @@ func (c *Source) nextWindow(src *extent, w *window) (ok bool, err error) {
 			group, start := c.groups.Group(src.header, src.at)
 			n := min(src.end, start+int(src.header.Groups[group].Rows)) - src.at
 			w.group, w.start, w.first = group, start, src.shardOf(src.at)
-			c.enterShard(src)
+			c.entered = &src.header.Shards[src.shard.number]
 			if long := c.runs.long; long.from < long.to {
 				if err := c.takeBest(src, w); err != nil {
 					return false, err

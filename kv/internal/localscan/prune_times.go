@@ -1,13 +1,14 @@
 package localscan
 
 import (
+	"github.com/dejaq/fasti/kv/segment"
 	"math"
 
 	"github.com/dejaq/fasti/meta/schema"
 )
 
 // pruneOverflow removes the shards of overflowing slices whose rows are known to lie outside the time
-// bounds; see colscan.TimeCache. The scan must have passed the barriers of the shards, which are in order.
+// bounds; see segment.Times. The scan must have passed the barriers of the shards, which are in order.
 func (s *Scan) pruneOverflow(shards []schema.Shard) []schema.Shard {
 	if !s.spec.Table.Sliced() || len(s.own) > 0 || !s.readsColumns() {
 		return shards
@@ -44,14 +45,17 @@ func (s *Scan) missesTimes(sh *schema.Shard) bool {
 	if b := s.view.Closed(sh.ID.Table).Bounds(sh.ID); b != nil && b.HoldAt(s.at) {
 		return b.LastTime < lo || hi <= b.FirstTime && hi != math.MaxInt64
 	}
-	times := s.env.Columns.Times.Request(sh.ID)
-	isOutside := times.Max < lo || hi <= times.Min && hi != math.MaxInt64 // the greatest bound includes infinity
-	if !times.IsComplete || !isOutside || times.Commit > s.at {
+	if hi != math.MaxInt64 { // the greatest bound includes infinity
+		hi--
+	}
+	id := segment.ID{Group: sh.Group, Table: sh.ID.Table, Block: segment.Block(s.spec.Table, sh.ID.Start)}
+	packed := segment.CacheOf(s.env.Data.Reader()).LastSeen(id, sh.ID)
+	if packed == nil || !packed.Times.Miss(lo, hi) || packed.LastTS > s.at {
 		return false
 	}
 	var last [1]schema.Timestamp
 	if g := s.env.Host.Group(sh.Group); g != nil {
 		g.LastTS([]schema.ShardID{sh.ID}, last[:])
 	}
-	return last[0] == times.Commit
+	return last[0] == packed.LastTS
 }
