@@ -1,19 +1,23 @@
 package mvcc
 
+import "slices"
+
 // The directory keeps only the head of a long row in memory, and reading the rest costs a seek in the
 // store. A statement that counts or deletes messages needs nothing but the head.
 
 // headReader makes row values out of heads.
 type headReader struct {
-	enabled bool
+	enabled  bool
+	ordinals []int // of the needed columns
 	// vars is the number of variable-length columns up to the last one that is needed.
 	vars  int
 	value []byte
 }
 
-// ReadOnly promises that only some columns of the morsels will be decoded. The others may be cut short.
+// ReadOnly promises that only some columns of the morsels will be decoded. The others may be cut short,
+// and are not read from parts. It keeps the slice.
 func (s *Scanner) ReadOnly(ordinals []int) {
-	s.heads.enabled, s.heads.vars = true, 0
+	s.heads.enabled, s.heads.vars, s.heads.ordinals = true, 0, ordinals
 	for _, ordinal := range ordinals {
 		if ordinal < 0 || s.codec.cols[ordinal].inKey {
 			continue
@@ -22,6 +26,11 @@ func (s *Scanner) ReadOnly(ordinals []int) {
 			s.heads.vars = max(s.heads.vars, column.at+1)
 		}
 	}
+}
+
+// needs reports whether a column has to be read. h may be nil.
+func (h *headReader) needs(c *Codec, ordinal int) bool {
+	return h == nil || !h.enabled || slices.Contains(h.ordinals, ordinal) || slices.Contains(c.table.Key, ordinal)
 }
 
 // shortened returns a valid row value with the needed columns, or nil if the head lacks one. The value

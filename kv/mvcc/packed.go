@@ -47,7 +47,7 @@ func (s *Scanner) openParts() error {
 	if err := p.parts.open(s.reader, s.at); err != nil {
 		return err
 	}
-	s.parts = p
+	s.parts, p.u.only = p, &s.heads
 	return nil
 }
 
@@ -57,7 +57,7 @@ func (s *Scanner) closeParts() error {
 		return nil
 	}
 	err := p.parts.Close()
-	s.parts, s.packed = nil, nil
+	s.parts, s.packed, p.u.only = nil, nil, nil
 	if q := p.parts; cap(p.u.ws.buf)+cap(q.part.own)+cap(q.part.keyed.arena)+numberedBytes*cap(q.segments.byID.rows)+8*cap(q.segments.ids.I64)+metBytes*cap(q.met.parts) <= keptBytes {
 		*p = packed{parts: q, u: p.u}
 		s.codec.packed.Put(p)

@@ -357,15 +357,20 @@ type unpacker struct {
 	of       *Codec
 	stored   int // columns of a value
 	ordinals []int
-	enc      *Encoder
-	cols     []vector.Vector
-	batch    []*vector.Vector
-	ids      []uint64
-	rows     []uint16
-	ws       WriteSet
-	keys     []byte
-	locator  vector.Vector
-	one      [1]OverlayEntry // memory for a single row
+	// only says which columns are needed, and needed lists them. The others get blanks, because one value
+	// of a sealed part can cost reading a chunk of a megabyte.
+	only    *headReader
+	needed  []int
+	blanks  [vector.Bytes + 1]*vector.Vector // by kind
+	enc     *Encoder
+	cols    []vector.Vector
+	batch   []*vector.Vector
+	ids     []uint64
+	rows    []uint16
+	ws      WriteSet
+	keys    []byte
+	locator vector.Vector
+	one     [1]OverlayEntry // memory for a single row
 }
 
 // unpack returns rows [from, to) of a part. They are valid until the next call.
@@ -383,13 +388,20 @@ func (u *unpacker) unpack(c *Codec, p *Part, from, to int) ([]OverlayEntry, erro
 		u.enc, u.cols = NewEncoder(older), make([]vector.Vector, len(ordinals))
 	}
 	n := to - from
+	u.needed = slices.DeleteFunc(append(u.needed[:0], u.ordinals...), func(o int) bool { return !u.only.needs(c, o) })
 	if n == 1 {
-		if err := p.prefetch(c, u.ordinals, from); err != nil {
+		if err := p.prefetch(c, u.needed, from); err != nil {
 			return nil, err
 		}
 	}
 	b := vector.Batch{Len: n, Cols: u.batch[:0]}
+	needed := u.needed
 	for i, o := range u.ordinals {
+		if len(needed) == 0 || needed[0] != o {
+			b.Cols = append(b.Cols, u.blank(c.cols[o].kind, n))
+			continue
+		}
+		needed = needed[1:]
 		if err := p.Decode(c, o, from, to, &u.cols[i]); err != nil {
 			return nil, err
 		}
@@ -417,6 +429,15 @@ func (u *unpacker) unpack(c *Codec, p *Part, from, to int) ([]OverlayEntry, erro
 		entries = append(entries, OverlayEntry{Key: u.keys[at:len(u.keys):len(u.keys)], Value: it.Write.Value})
 	}
 	return entries, it.Err()
+}
+
+// blank returns n zero values of a kind.
+func (u *unpacker) blank(kind vector.Kind, n int) *vector.Vector {
+	if u.blanks[kind] == nil {
+		u.blanks[kind] = vector.ConstOf(kind, vector.Datum{}, n)
+	}
+	u.blanks[kind].Len = n
+	return u.blanks[kind]
 }
 
 // locators returns rows [from, to) of a part with a byte that is no value, valid until the next

@@ -330,6 +330,14 @@ func (m *machine) rests(id schema.ShardID, last schema.Timestamp) (bool, error) 
 // cost readers more.
 const singles = 16
 
+// isLargeValue reports whether the key under an iterator is better removed by a range. Until a compaction,
+// a backward seek reads and copies every value that was removed singly, and lookups in parts seek backward.
+func isLargeValue(it *store.Iterator) bool {
+	const largeBytes = 32 << 10
+	value := it.LazyValue()
+	return value.Len() >= largeBytes
+}
+
 // put puts rows in the place of those that this replica has, which may lie in more versions and parts
 // than the leader had: it has collected at another time.
 func (m *machine) put(b *store.Batch, shards []*reshaped) (err error) {
@@ -372,7 +380,7 @@ func removeRows(b *store.Batch, it *store.Iterator, from, to []byte) error {
 	for _, r := range [][2][]byte{{from, to}, {mvcc.PartBound(from), mvcc.PartBound(to)}} {
 		it.SetBounds(r[0], r[1])
 		ok := it.First()
-		for n := 0; ok && n < singles; n++ {
+		for n := 0; ok && n < singles && !isLargeValue(it); n++ {
 			if err := b.Delete(it.Key(), nil); err != nil {
 				return err
 			}

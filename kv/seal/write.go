@@ -45,7 +45,7 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, w.Close()) }()
-	w.GroupRows = s.opts.GroupRows
+	w.GroupRows, w.IsFetched = s.opts.GroupRows, p.codec.Packs() && hasEntries(tbl)
 	// The IDs of unsorted rows ascend, and pack well enough to be searched without expanding them.
 	w.CompactIDs = len(tbl.OrderBy) > 0 && s.node.View().Level() >= cluster.LevelCompactRowIDs
 	if s.node.View().Level() >= cluster.LevelWordDictionaries {

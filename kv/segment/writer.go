@@ -22,6 +22,14 @@ const GroupRows = 16 << 10
 // a chunk many times while it flushes and compacts.
 const groupBytes = 12 << 20
 
+const (
+	// A lookup of one row reads a whole chunk for each column. So once a chunk has had more than
+	// fetchedChunkBytes, a Writer with IsFetched makes its row groups smaller by fetchedShare.
+	fetchedChunkBytes, fetchedShare = 320 << 10, 4
+	// maxSmallGroups leaves most of the numbers of row groups to those of the usual size.
+	maxSmallGroups = 4096
+)
+
 // ErrTooLarge is returned for more rows than row groups can be numbered.
 var ErrTooLarge = errors.New("segment: too many rows")
 
@@ -31,6 +39,8 @@ type Writer struct {
 	GroupRows int
 	// CompactIDs allows encoding.Encoder.AppendIDs for RowIDs, which earlier releases cannot read.
 	CompactIDs bool
+	// IsFetched says that index entries point to the rows.
+	IsFetched bool
 
 	store  *store.Store
 	apply  Apply
@@ -53,6 +63,7 @@ type Writer struct {
 	// domains has those of the columns of text; nil for others, and where values are too many or NULL.
 	domains []*domain
 	taken   bool // row groups of old have been taken over
+	isWide  bool // a chunk has had more than fetchedChunkBytes
 	written int  // bytes of the last row group
 	chunk   []byte
 	key     []byte
@@ -164,7 +175,8 @@ func (w *Writer) Copy(from, to int) error {
 		g, first := w.old.Group(from)
 		group := w.old.Groups[g]
 		end := first + int(group.Rows)
-		if n := w.rows.Len(); w.same && from == first && end <= to && int(group.Rows) >= w.GroupRows/2 && (n == 0 || n >= w.GroupRows/2) {
+		least := w.groupRows(true) / 2
+		if n := w.rows.Len(); w.same && from == first && end <= to && int(group.Rows) >= least && (n == 0 || n >= least) {
 			if err := w.flush(n); err != nil {
 				return err
 			}
@@ -265,10 +277,18 @@ func (w *Writer) AppendRows(cols []*vector.Vector, rows []uint32) error {
 	return w.flushFull()
 }
 
+// groupRows returns the size of the next row group.
+func (w *Writer) groupRows(isWide bool) int {
+	if isWide && w.IsFetched && len(w.header.Groups) < maxSmallGroups {
+		return max(w.GroupRows/fetchedShare, 2)
+	}
+	return w.GroupRows
+}
+
 // flushFull writes the row groups that are complete.
 func (w *Writer) flushFull() error {
-	for w.rows.Len() >= w.GroupRows+w.GroupRows/4 {
-		if err := w.flush(w.GroupRows); err != nil {
+	for n := w.groupRows(w.isWide); w.rows.Len() >= n+n/4; n = w.groupRows(w.isWide) {
+		if err := w.flush(n); err != nil {
 			return err
 		}
 	}
@@ -303,6 +323,7 @@ func (w *Writer) flush(n int) error {
 		} else {
 			w.chunk = w.encoder.Append(w.chunk[:0], v)
 		}
+		w.isWide = w.isWide || len(w.chunk) > fetchedChunkBytes
 		w.key = w.id.appendChunk(w.key[:0], group, w.header.Columns[i].ID)
 		if err := batch.Set(w.key, w.chunk, nil); err != nil {
 			return err

@@ -39,12 +39,16 @@ func patchReadings(series, times int) (rows []row) {
 // transaction must see. The column v identifies a version of a row.
 func (e *env) checkSeeks(r *rand.Rand, tx *Txn, tbl *schema.Table, rows []row) {
 	rows = slices.SortedFunc(slices.Values(rows), compareRows)
-	requireRows(e.t, rows, rowsOf(scan(e.t, tx, read.Spec{Table: tbl})))
+	all := scan(e.t, tx, read.Spec{Table: tbl})
+	requireRows(e.t, rows, rowsOf(all))
 	for range 12 {
 		s := read.Spec{Table: tbl, Columns: []int{3, 0, 2, 1}, Lo: 1e6, Hi: 2e6, Order: read.Order{By: read.SliceOrder, Desc: r.IntN(2) == 0}}
 		if r.IntN(2) == 0 {
 			s.Lo += r.Int64N(400)
 			s.Hi = s.Lo + 1 + r.Int64N(600)>>r.IntN(6)
+		}
+		if len(tbl.Key) == 0 && r.IntN(2) == 0 {
+			s.Columns = append(s.Columns, read.Locator)
 		}
 		var ids []int
 		for id := r.IntN(12); id < 6; id += 1 + r.IntN(5) {
@@ -64,15 +68,15 @@ func (e *env) checkSeeks(r *rand.Rand, tx *Txn, tbl *schema.Table, rows []row) {
 		for m, err := reader.Next(); m != nil || err != nil; m, err = reader.Next() {
 			e.must(err)
 			e.must(tellsTruth(tbl, m))
-			got, err = decodeRows(got, m, 4, r.IntN(2) == 0)
+			got, err = decodeRows(got, m, len(s.Columns), r.IntN(2) == 0)
 			e.must(err)
 		}
 		require.Equal(e.t, 1, segmentShards(sc), "the scan has left the segment")
 		e.must(cmp.Or(reader.Close(), sc.Close()))
 		seen := map[row]bool{}
 		for _, f := range got {
-			if _, exists := slices.BinarySearchFunc(rows, f.row, compareRows); !exists || seen[f.row] {
-				e.t.Fatalf("%v is gone, or is returned twice", f.row)
+			if i, exists := slices.BinarySearchFunc(rows, f.row, compareRows); !exists || seen[f.row] || f.locator != "" && f != all[i] {
+				e.t.Fatalf("%v is gone, is returned twice, or has a wrong locator", f.row)
 			}
 			seen[f.row] = true
 		}
@@ -269,5 +273,23 @@ func TestSegmentKeepsDefaults(t *testing.T) {
 		require.Equal(t, slices.Repeat([]vector.Datum{nine}, 30), got)
 		e.insert(tbl, row{2e6, i, "a", 1}, row{2e6, i, "b", 2})
 		e.release(tbl)
+	}
+}
+
+// Rows with long texts get smaller row groups if index entries point to them.
+func TestFetchedRowGroups(t *testing.T) {
+	e := newEnv(t, func(o *Options) { o.SealQuiet, o.groupRows = -1, 400 })
+	rows := patchReadings(1, 1200)
+	for i := range rows {
+		rows[i].host = fmt.Sprintf("%01000d", i)
+	}
+	for groups, indexes := range map[int][]schema.Index{3: nil, 9: testIndexes()[1:2]} {
+		tbl := e.table(func(s *schema.Table) { s.Indexes = indexes })
+		e.insert(tbl, rows...)
+		e.release(tbl)
+		morsels := 0
+		e.scan(read.Spec{Table: tbl, Columns: []int{2}, Lo: 1e6, Hi: 2e6}, func(read.Morsel, []vector.Vector) { morsels++ })
+		require.Equal(t, groups, morsels)
+		requireRows(t, rows, e.all(tbl))
 	}
 }

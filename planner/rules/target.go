@@ -55,6 +55,14 @@ func readOnce(input logical.Node, locator int, derived []expr.Expr, assigned []i
 			}
 		}
 	}
+	// Foreign keys need old values too. Fetching a sorted row again can cost a pass over its shard.
+	if t := target.Table; len(t.OrderBy) > 0 {
+		for _, k := range t.ForeignKeys {
+			for _, id := range k.Columns {
+				indexed = append(indexed, t.ColumnByID(id))
+			}
+		}
+	}
 	var stored []logical.Col
 	old = make([]int, len(target.Table.Columns))
 	for i, ordinal := range target.Ordinals {

@@ -25,7 +25,7 @@ const (
 	OwnMorselRows = 512
 	// firstPieceRows is the first value of runSeeker.pieceRows.
 	firstPieceRows = 64
-	// narrowShare defines a narrow time range: one that is at most this fraction of a slice.
+	// narrowShare defines a narrow time range: one that is at most this fraction of a shard.
 	narrowShare = 8
 )
 
@@ -69,7 +69,7 @@ type rowSpan struct{ from, to int }
 // runColumn returns runSeeker.column.
 func runColumn(s *read.Spec) int {
 	t := s.Table
-	if !t.Sliced() || !t.Searched() || len(t.SortedBy()) < 2 || t.SortedBy()[1] != t.Time || slices.Contains(s.Columns, read.Locator) {
+	if !t.Sliced() || !t.Searched() || len(t.SortedBy()) < 2 || t.SortedBy()[1] != t.Time {
 		return -1
 	}
 	if i := leadColumn(s); i >= 0 {
@@ -126,9 +126,9 @@ func (c *Source) takeBest(src *extent, w *window) error {
 
 // seeksFew reports whether the Source is likely to need only a few rows of each chunk.
 func (c *Source) seeksFew() bool {
-	r := &c.times
+	r, id := &c.times, c.entered.shard.ID
 	return c.seeker.ranges != nil || c.runs.end != wholeRuns ||
-		c.runs.column >= 0 && uint64(r.hi-r.lo) <= uint64(c.scan.Spec.Table.Width/narrowShare)
+		c.runs.column >= 0 && uint64(r.hi-r.lo) <= uint64(c.scan.Spec.Table.ShardEnd(id)-id.Start)/narrowShare
 }
 
 // seekRuns makes w the next wanted rows among the next n rows of src, and moves src past them.
@@ -349,6 +349,8 @@ func (w *window) gather(col int, rows []uint16, out *vector.Vector) error {
 	if s := &w.source.slots[col]; s.lent {
 		*out, s.lent = s.spare, false
 	}
-	ch.Gather(rows, out)
+	if ch.Gather(rows, out); w.source.scan.Spec.Columns[col] == read.Locator {
+		w.toLocators(out, func(i int) int { return int(rows[i]) })
+	}
 	return nil
 }

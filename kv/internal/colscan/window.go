@@ -169,14 +169,15 @@ func (s *Scan) columnID(col int) schema.ColumnID {
 	return s.Spec.Table.Columns[s.Spec.Columns[col]].ID
 }
 
-// toLocators turns the row ids of rows from on of a window of a segment into locators.
-func (w *window) toLocators(from int, v *vector.Vector) {
+// toLocators turns row IDs of a window of a segment into locators. rowOf returns the row of each in
+// the row group, in ascending order.
+func (w *window) toLocators(v *vector.Vector, rowOf func(int) int) {
 	src := w.extent
 	ids := v.I64[:v.Len]
 	*v = vector.Vector{Kind: vector.Bytes, Len: len(ids), Spans: make([]vector.Span, len(ids)), Arena: make([]byte, 0, len(ids)*(keys.RowOffset+mvcc.RowIDLen))}
 	for i, id := range ids {
 		at := len(v.Arena)
-		v.Arena = keys.AppendRowPrefix(v.Arena, src.id.Group, src.shardOf(w.start+w.from+from+i))
+		v.Arena = keys.AppendRowPrefix(v.Arena, src.id.Group, src.shardOf(w.start+rowOf(i)))
 		v.Arena = binary.BigEndian.AppendUint64(v.Arena, uint64(id))
 		v.Spans[i] = vector.Span{Off: uint32(at), Len: uint32(len(v.Arena) - at)}
 	}
@@ -270,7 +271,7 @@ func (w *window) decode(col, from, to int, out *vector.Vector) error {
 		ch.Decode(w.from+first, w.from+last+1, out)
 	}
 	if c.scan.Spec.Columns[col] == read.Locator {
-		w.toLocators(first, out)
+		w.toLocators(out, func(i int) int { return w.from + first + i })
 	}
 	out.Remove(w.from+first, without)
 	return nil
@@ -324,19 +325,22 @@ func (w *window) decodeSel(col int, rows []uint16, out *vector.Vector) error {
 			c.near[i] = r + uint16(h-first)
 		}
 	}
-	s, locators := &c.slots[col], c.scan.Spec.Columns[col] == read.Locator
+	if c.scan.Spec.Columns[col] == read.Locator { // building a locator costs far more than finding its ID
+		for i := range c.near {
+			c.near[i] += uint16(w.from + first)
+		}
+		return w.gather(col, c.near, out)
+	}
+	s := &c.slots[col]
 	own := out
 	if s.lent {
 		own = &s.spare
 	}
-	if !locators && ch.DecodeRows(w.from+first, c.near, own) {
+	if ch.DecodeRows(w.from+first, c.near, own) {
 		*out, s.lent = *own, false
 		return nil
 	}
 	ch.Decode(w.from+first, w.from+last+1, &c.all)
-	if locators {
-		w.toLocators(first, &c.all)
-	}
 	*out = *s.picked.Select(&c.all, c.near)
 	return nil
 }
