@@ -27,4 +27,19 @@
 // raises GOMAXPROCS by two. That doubles the rate of small statements during one large scan, and
 // costs a tenth when only two connections are active. It does not help against several large
 // statements at once. Profile-guided builds gained at most 6 %, and need a build cache of their own.
+//
+// # Thresholds
+//
+// This package and its callers together apply these rules:
+//
+//   - Long statements, backups, index builds, packing, refreshes of continuous aggregates and
+//     outgoing Raft snapshots take turns.
+//   - While a node applies more than 100 small commits a second, long work leaves a quarter of the
+//     cores free, and at least one of two. Index builds then commit in small pieces. The same holds
+//     after the groups that the node leads have got ten small one-phase commits with pauses under
+//     10 ms, however long each of them took.
+//   - If those commits still take more than twice as long as the fastest recent ones, plus 1 ms,
+//     long work rests half of the time, and loads send only 1 MiB at a time.
+//   - Bulk writes may have 4 MiB in flight in each replication group, so a small commit never
+//     queues behind more than that.
 package admission

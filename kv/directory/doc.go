@@ -26,7 +26,37 @@
 //     A shard that does not fit gets a Bloom filter of its stored keys instead (filter.go), and copies
 //     of its rows in temporary files (rowfiles.go).
 //
-// policy.go decides which shards enter the directory, and when each of these runs.
+// policy.go decides which shards enter the directory, and when each of these runs:
+//
+//   - A shard is often written or searched by key: it enters the directory, if its table has a
+//     primary key and the shard has no parts. A node admits 1,024 shards.
+//   - Searching the store has cost about as much as reading the whole shard: its stored rows are
+//     loaded into memory, if they fit. From then on, current reads do not search the store.
+//   - The rows do not fit, and searches for missing keys have cost about as much as reading the
+//     shard: it gets a Bloom filter of its stored keys, with 6 to 16 bits for each row and index
+//     entry. Checking a new key then needs no search. The filter is built again when deleted keys
+//     have worn it out. All filters take at most a third of the directory.
+//   - The rows do not fit, the shard is being written, and many lookups have found their rows in
+//     the store: its rows of up to 1 KiB are copied to temporary row files (kv/internal/rowfile),
+//     and so is each row that leaves memory later. A lookup then takes one small read, and each row
+//     about 10 bytes of memory. The files are given up if they are hardly read for a minute, if
+//     three quarters of their rows are gone, or if the disk has less than a tenth free (at least 1
+//     GiB, at most 8).
+//   - A row of 1 KiB or more is written: only its first 128 bytes stay in memory. The rest gets a
+//     key of its own, which an update of the first bytes does not write again. A statement that
+//     needs only those bytes does not read it.
+//   - The journal has grown to about four times the size of its rows: the live versions of the
+//     oldest pages are copied forward, and those pages are deleted.
+//   - An old snapshot needs versions that have been replaced: they stay in memory for up to 30
+//     seconds, and then get their own keys. That happens sooner if memory is short or they slow
+//     readers down.
+//   - The shard has not been written for a minute, or VACUUM FULL runs: it settles: its versions
+//     get their own keys, and its pages are deleted. With long rows, it settles by itself only
+//     after ten minutes without any use.
+//   - The shard has not been used for ten minutes: it leaves the directory.
+//   - The directory has used seven eighths of its memory: a large shard, preferably an unused one,
+//     settles and frees its memory. Its newest versions stay if they are about to be collected. At
+//     the limit, writers have to help with that.
 //
 // # Followers
 //
@@ -37,6 +67,17 @@
 //
 // The follower rebuilds the trees when it is elected or read, and whenever it cannot go on without
 // them (appendonly.go). An append-only shard looks like any other in the store.
+//
+// A follower also keeps its trees, or rebuilds them, in these cases:
+//
+//   - The shard does not fit in the leader's memory, or most of its bytes are in rows of 1 KiB or
+//     more.
+//   - More than 8 MiB of rows outlive the rest of the queue, or an old snapshot holds garbage
+//     collection back.
+//   - Transactions across groups write the shard. Their commits can arrive out of order.
+//   - The node's append-only journals would exceed 384 MiB together. That bounds the delay of a
+//     failover. The limits are lower with a cache below 128 MiB.
+//   - The shard is written so little that no checkpoint has come for a minute.
 //
 // # Format 1
 //

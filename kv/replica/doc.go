@@ -223,25 +223,8 @@
 //
 // # Invariants
 //
-// docs/commit-protocol.md has the complete list, I1 to I14. The code of this package cites these:
-//
-//   - I1: the effects of a log entry, including its applied index, are one batch in the data store.
-//   - I2: as an exception to I1, pages and the versions of a large transaction are written in earlier
-//     batches, or ingested as files, which can survive a crash that earlier entries do not
-//     (bulk.go). They stay invisible until the entry is published, because readers wait for a
-//     transaction that is deciding or prepared. Applying the entry again writes the same data.
-//   - I3: a transaction has one outcome, the first decision in the log, and it never changes. The
-//     commit timestamp is taken after the transaction holds all its locks and is marked as deciding.
-//   - I4: an entry takes effect only in the term in which the leader evaluated it.
-//   - I5: the state is a function of the log. Applying an entry does not depend on a clock,
-//     randomness, map order or the leader's memory.
-//   - I6: of two concurrent transactions that write the same key, at most one commits.
-//   - I7: no two prepare records hold a lock on the same key.
-//   - I8: a lock is released by the request that took it, or with the prepare record that it
-//     protects, and never by transaction ID. A lock taken by Lock belongs to the transaction until
-//     a request takes it over.
-//   - I10: a read or a check below the horizon is refused, starting before any version is removed.
-//   - I12: while a leader serves, its lock table covers every prepare record.
+// The code cites the invariants I1 to I15 of docs/commit-protocol.md. bulk.go ingests the files of
+// I2. For I8, a lock taken by Lock belongs to the transaction until a request takes it over.
 //
 // # Concurrency
 //

@@ -7,12 +7,16 @@
 //
 // The sealer repacks the parts and row versions of an idle shard into new parts (pack.go). It waits
 // until no transaction reads below the shard's newest commit. It does not wait for the shard to
-// become idle if a load of rows with a primary key has moved on to the next slice (follow.go).
+// become idle if a load of rows with a primary key has moved on to the next slice (follow.go). It
+// then packs after 50 ms, usually before the versions leave Pebble's memtable. A shard in the current
+// slice of a table with partition_stripe must be idle for 90 seconds, because it pauses between the
+// readings of its series.
 //
 // In a sorted table without a primary key, the sealer also packs the older rows of a shard that is
 // still being written (hot.go). It takes the row IDs after the last packed part, up to the first row
 // that has a commit above the horizon. A replica.Fence ensures that no write to these rows is lost.
 // The parts keep the order of the row IDs, so they are clustered by arrival, not sorted by series.
+// This happens after every 2,048 small writes.
 //
 // Rows with a primary key are packed only in time-partitioned tables, because the rows of other
 // tables change too often. Shards that hold forwarding entries (uniqueness shards and full shards)
@@ -30,6 +34,11 @@
 // scans are correct while segments of both orders exist.
 //
 // A slice group with few rows gets no segment.
+//
+// Sorting a shard uses an eighth of the cache, at most 96 MiB. A larger shard is sorted in several
+// passes, which needs about 60 bytes for each of its rows. If that does not fit, or the shard would
+// need more than 16 passes, it is sorted in separate runs. Queries for one series then read the
+// whole shard.
 //
 // # Releasing
 //

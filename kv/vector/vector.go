@@ -20,7 +20,7 @@ const (
 	Int64               // int8, timestamp, timestamptz (µs since 2000-01-01 UTC), time (µs)
 	Float64             // float4 (rounded to float32 after every operation), float8
 	Word128             // uuid {high, low half, big endian}, interval {µs, months<<32|days}, timetz (see TimeTZ)
-	Bytes               // strings, bytea, numeric (kv/decimal's encoding), json, jsonb (sql/json's form), inet and cidr (sql/value), bits as 0 and 1, arrays and records (kv/array's)
+	Bytes               // strings, bytea, numeric (kv/decimal's encoding), json, jsonb (sql/json's form), inet and cidr (sql/value), bits as 0 and 1, arrays and records (kv/nested's)
 )
 
 // KindOf returns the Kind of a logical type, which must have values.

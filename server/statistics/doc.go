@@ -7,4 +7,11 @@
 // A sample has a bounded cost. It visits a limited number of rows and keeps a random subset of them, of
 // which it stores a hash for each value. It keeps the values themselves for a smaller subset. Those that
 // become common values or bounds of a histogram are visible in pg_stats.
+//
+// # Format 1
+//
+// A file is named after the storage ID of its table, in decimal. It has the line "fasti statistics
+// 1", the xxHash64 of the rest, u64 BE, and a gob of the type record. Nodes send each other the
+// same bytes. A file with another first line or a wrong checksum is deleted, and its table is
+// sampled again.
 package statistics

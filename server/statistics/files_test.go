@@ -1,11 +1,13 @@
 package statistics
 
 import (
+	"encoding/binary"
 	"log/slog"
 	"os"
 	"testing"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/vector"
@@ -35,4 +37,25 @@ func TestFiles(t *testing.T) {
 	require.NoError(t, os.WriteFile(s.path(r.Storage), encoded[1:], 0o600))
 	require.Nil(t, open().Of(table))
 	require.NoFileExists(t, s.path(r.Storage))
+}
+
+// FuzzRecord checks that a record either fails to decode or can be stored and read again. It adds the
+// checksum itself, because the fuzzer would otherwise never get past it.
+func FuzzRecord(f *testing.F) {
+	seed := record{Storage: 7, Rows: 9, Statistics: estimate.Statistics{Columns: map[schema.ColumnID]estimate.Values{1: {Distinct: 2}}}}
+	encoded, err := seed.encode()
+	require.NoError(f, err)
+	f.Add(encoded[len(header)+8:])
+	f.Fuzz(func(t *testing.T, body []byte) {
+		var first, second record
+		if first.decode(append(binary.BigEndian.AppendUint64([]byte(header), xxhash.Sum64(body)), body...)) != nil {
+			return
+		}
+		first.At = first.At.UTC() // package time reads some zone offsets that it cannot write
+		again, err := first.encode()
+		require.NoError(t, err)
+		require.NoError(t, second.decode(again))
+		require.Equal(t, first.Storage, second.Storage)
+		require.Len(t, second.Statistics.Columns, len(first.Statistics.Columns))
+	})
 }
