@@ -18,7 +18,9 @@ help:
 
 ##@ Run and build
 
-demo: build ## start a node in memory with sample data, and say how to connect
+# The demo is compiled with the flags of CHECKS, so that make test finds the dependencies in the build cache.
+demo: ## start a node in memory with sample data, and say how to connect
+	GOFLAGS='$(CHECK_FLAGS)' CGO_ENABLED=0 $(GO) build -o bin/ ./cmd/fasti
 	@bin/fasti demo
 
 run: ## start a node on disk with defaults
@@ -35,6 +37,14 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 dist: ## archives for PLATFORMS, Debian packages and their checksums, into dist/
 	rm -rf dist
 	GO=$(GO) FASTI_BINARY= bash cmd/fasti/deploy/dist.sh dist $(PLATFORMS)
+
+# A node that was started in bin/ or dist/ has its data there, which the file FASTI marks.
+# LINKED can name any folder, so only the files of e2e/link-once.sh are removed from it.
+.PHONY: clean
+clean: ## remove bin/, dist/ and the linked test binaries, but no data
+	@if find bin dist -name FASTI 2>/dev/null | grep .; then echo 'move this data directory away first' >&2; exit 1; fi
+	rm -rf bin dist
+	$(if $(LINKED),rm -f '$(LINKED)'/github.com_dejaq_fasti*@*)
 
 ##@ Test and lint (PKG=./kv/... selects packages)
 
