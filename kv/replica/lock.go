@@ -135,7 +135,7 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 	if t.Reuse(o, h, r.Apart) {
 		return true, nil
 	}
-	if t.Kept() >= l.g.h.opts.LocksMax {
+	if !t.HasRoom(o.Txn, l.g.h.opts.LocksMax) {
 		return false, ErrTooManyLocks
 	}
 	var w *rowlock.Waiter

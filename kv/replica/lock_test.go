@@ -328,3 +328,25 @@ func TestNoDeadlockWithEndedTransaction(t *testing.T) {
 	ended.Store(&first)
 	require.NoError(t, lock(n.ids.Next()))
 }
+
+// A transaction that has used up a group's locks leaves a bounded reserve to small ones.
+func TestLockReserve(t *testing.T) {
+	const limit = 128
+	n := openNode(t, store.MemFS(), nodeOptions{groups: 1, edit: func(o *Options) { o.LocksMax = limit }})
+	defer n.close()
+	n.openShards(0, 1)
+	lockUntilRefused := func() int {
+		txn, names := n.ids.Next(), make([]string, 2*limit)
+		for i := range names {
+			names[i] = fmt.Sprint(txn, i)
+		}
+		got, _, err := n.g(1).Lock(t.Context(), &LockRequest{Txn: txn, Strength: Update, Keys: keysOf(n.oracle.now(), names...)}, nil)
+		require.ErrorIs(t, err, ErrTooManyLocks)
+		return len(got)
+	}
+	require.Equal(t, limit, lockUntilRefused())
+	for range limit / 2 {
+		require.Equal(t, 2, lockUntilRefused())
+	}
+	require.Zero(t, lockUntilRefused())
+}

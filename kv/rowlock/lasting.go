@@ -22,6 +22,21 @@ func (t *Table) KeptBy(txn txnid.ID) (n int) {
 	return n
 }
 
+// smallShare is the fraction of the limit on locks up to which a transaction counts as small.
+const smallShare = 64
+
+// HasRoom reports whether a transaction may take another lasting lock. Once the table has limit
+// locks, as many again are reserved for small transactions. Otherwise one large UPDATE would make
+// every other statement that needs a lock fail.
+func (t *Table) HasRoom(txn txnid.ID, limit int) bool {
+	if t.taken < limit {
+		return true
+	}
+	// Counting the owners first spares a long loop with an exception handler the sum over all its rounds.
+	small := limit / smallShare
+	return t.taken < 2*limit && len(t.lasting[txn]) < small && t.KeptBy(txn) < small
+}
+
 // Transactions iterates over the transactions that have taken lasting locks.
 func (t *Table) Transactions() iter.Seq[txnid.ID] { return maps.Keys(t.lasting) }
 
