@@ -12,6 +12,9 @@ import (
 // fillBytes is how much Fill writes in one transaction, unless MaxTxnBytes is lower.
 const fillBytes = 64 << 20
 
+// Fullness returns the share of MaxTxnBytes that an open transaction has written.
+func Fullness(t *Txn) float64 { return float64(t.buffered.Bytes()) / float64(t.db.opts.MaxTxnBytes) }
+
 // AllowRestoredRows lets Fill write rows that are somewhat above the limit. The original of such a
 // row lacked the columns that were added later, whose defaults the descriptor supplied.
 func (t *Txn) AllowRestoredRows() {

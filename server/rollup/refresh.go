@@ -14,6 +14,7 @@ import (
 
 // One transaction of a refresh reads about pieceRows rows of the source, but at least one slice and
 // one bucket. It reads at most maxPieceShards shards, or defaultPieceShards if their size is unknown.
+// A large result makes it read less (width.go).
 const (
 	pieceRows          = 2 << 20
 	maxPieceShards     = 1024
@@ -221,11 +222,12 @@ func (c *change) nextPiece(times span, skip spans) (piece spans, rest span) {
 		return nil, noSpan()
 	}
 	end := min(stale[min(len(stale), maxCurrentSpans)-1].to, c.pieceEnd(stale[0].from))
-	if end >= stale[len(stale)-1].to {
-		return stale, noSpan()
+	c.piece, rest = stale, noSpan()
+	if end = c.limitWidth(span{stale[0].from, end}); end < stale[len(stale)-1].to {
+		rest = span{end + 1, times.to}
+		c.piece = stale.minus(spans{rest})
 	}
-	rest = span{end + 1, times.to}
-	return stale.minus(spans{rest}), rest
+	return c.piece, rest
 }
 
 // pieceEnd returns the last time of the bucket at which a piece that begins at from has read enough.

@@ -64,6 +64,8 @@ type Service struct {
 	patches  cache[patchKey, patch]
 	// nextTrace is when the background job may next follow the joined tables of a continuous aggregate.
 	nextTrace cache[schema.ObjectID, time.Time]
+	// pieceWidths limits the time range of one transaction, in the units of the time column (width.go).
+	pieceWidths cache[schema.ObjectID, int64]
 
 	mu sync.Mutex
 	// restUntil is when the background job may next work beside a load.
@@ -83,6 +85,9 @@ type change struct {
 	// isBehind says that joined tables have been written since the state was stored. It must be stored
 	// again while they still have their old versions.
 	isBehind bool
+	// piece is the result of nextPiece, and width is the limit that has shortened it, or 0.
+	piece spans
+	width int64
 }
 
 // update runs f in a transaction and commits it. It tries again after a conflict.
@@ -98,7 +103,7 @@ func (s *Service) update(ctx context.Context, id schema.ObjectID, workers int, f
 		if errors.Is(err, replica.ErrLockTimeout) {
 			return sqlerr.New(sqlerr.LockNotAvailable, "could not refresh a continuous aggregate: another refresh or a statement holds its locks")
 		}
-		if err == nil || attempt == maxAttempts || !isConflict(err) {
+		if err == nil || attempt == maxAttempts || !isConflict(err) && !errors.Is(err, errNarrowed) {
 			return err
 		}
 		select {
@@ -141,7 +146,7 @@ func (s *Service) attempt(ctx context.Context, id schema.ObjectID, workers int, 
 		return err
 	}
 	c.now, c.isBehind = now, changed.ofJoined
-	if err := f(c); err != nil {
+	if err := c.adjustWidth(f(c)); err != nil {
 		return err
 	}
 	return tx.Commit(ctx)

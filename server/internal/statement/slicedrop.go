@@ -200,6 +200,9 @@ func (r *Runner) removeDropped(ctx context.Context, t *transaction) error {
 		if err := r.removeSlices(ctx, t.txn, d); err != nil {
 			failure := sqlerr.New(sqlerr.LockNotAvailable, "could not drop chunks of \"%s\"", d.table.Name).
 				WithDetail("%v", r.Translate(err)).WithHint("The rest of the transaction is committed. Call drop_chunks again.")
+			if errors.Is(err, txn.ErrTooLarge) {
+				failure.Code, failure.Hint = sqlerr.ProgramLimitExceeded, "The rest of the transaction is committed. A continuous aggregate needs a higher --max-txn-bytes."
+			}
 			if t.status == Implicit && t.statements == 1 {
 				return failure
 			}
