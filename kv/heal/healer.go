@@ -33,11 +33,13 @@ const (
 	probation = time.Minute
 )
 
-// Options configures a Healer. All fields are required.
+// Options configures a Healer. All fields but ScrubFile are required.
 type Options struct {
 	Cluster *cluster.Cluster
 	Host    *replica.Host
 	Data    *store.Store
+	// ScrubFile is the path at which the check of the data files keeps its position.
+	ScrubFile string
 	// Network reaches the other nodes, and Mux receives their calls.
 	Network wire.Network
 	Mux     *wire.Mux
@@ -76,12 +78,6 @@ func New(o Options) *Healer { return &Healer{opts: o, soundCopies: map[schema.Gr
 func (h *Healer) Run(ctx context.Context) {
 	defer h.opts.Mux.Handle(methodCondition, func(context.Context, []byte) ([]byte, error) { return json.Marshal(h.condition()) })()
 	defer h.opts.Mux.Handle(methodVerify, h.serveVerify)()
-	// A single node has nobody to turn to, and should leave its disk alone when it is idle.
-	for len(h.opts.Cluster.View().Nodes()) == 1 {
-		if !sleep(ctx, tick.Until(time.Second)) {
-			return
-		}
-	}
 	repeat := func(pause time.Duration, step func(context.Context)) {
 		h.workers.Go(func() {
 			for step(ctx); sleep(ctx, tick.Until(pause)); {
@@ -89,11 +85,17 @@ func (h *Healer) Run(ctx context.Context) {
 			}
 		})
 	}
+	defer h.workers.Wait()
+	repeat(scrubEvery, h.scrub)
+	// A single node has nobody to turn to, and should otherwise leave its disk alone when it is idle.
+	for len(h.opts.Cluster.View().Nodes()) == 1 {
+		if !sleep(ctx, tick.Until(time.Second)) {
+			return
+		}
+	}
 	repeat(probeEvery, func(context.Context) { h.latency.measure(h.opts.SyncDisk) })
 	repeat(checkEvery, h.check)
 	repeat(findCopiesEvery, h.findSoundCopies)
-	repeat(scrubEvery, h.scrub)
-	h.workers.Wait()
 }
 
 // sleep waits, and returns false if ctx ends first.

@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"log/slog"
-	"math"
 	"slices"
 	"time"
 
@@ -21,23 +19,11 @@ const (
 	// findCopiesEvery is the pause between two searches for sound copies, and verifyTimeout limits the
 	// reading of one.
 	findCopiesEvery, verifyTimeout = time.Second, time.Hour
-	// scrubEvery is the pause between two passes over all files, which read scrubRate bytes a second.
-	scrubEvery, scrubRate = 24 * time.Hour, 8 << 20
 )
 
 type verifyRequest struct {
 	Group   schema.GroupID `json:"group"`
 	Replica uint64         `json:"replica"`
-}
-
-// scrub verifies the checksums of all files. Nothing else reads a follower's cold data.
-func (h *Healer) scrub(ctx context.Context) {
-	err := h.opts.Data.Verify(ctx, store.GroupRange{Last: math.MaxUint32}, func(size uint64) {
-		sleep(ctx, time.Duration(float64(size)/scrubRate*float64(time.Second)))
-	})
-	if err != nil && ctx.Err() == nil {
-		h.opts.Logger.Warn("failed to verify the data files", slog.Any("error", err))
-	}
 }
 
 // findSoundCopies has another voter verify its files for each damaged replica that lacks a sound copy.
@@ -82,7 +68,7 @@ func (h *Healer) serveVerify(ctx context.Context, request []byte) ([]byte, error
 	if err := json.Unmarshal(request, &r); err != nil {
 		return nil, err
 	}
-	if err := h.opts.Data.Verify(ctx, store.GroupRange{First: r.Group, Last: r.Group}, nil); err != nil {
+	if err := h.opts.Data.Verify(ctx, store.GroupRange{First: r.Group, Last: r.Group}); err != nil {
 		return nil, err
 	}
 	if g := h.opts.Host.Group(r.Group); g == nil || g.Replica() != r.Replica || h.opts.Host.Damaged()[r.Group] != 0 {

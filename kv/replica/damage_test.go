@@ -117,7 +117,7 @@ func TestSnapshotWithoutRoom(t *testing.T) {
 func TestDiscardDamaged(t *testing.T) {
 	n, _, _ := damagedRows(t)
 	x := n.nodes[1]
-	require.NoError(t, x.data.Verify(t.Context(), store.GroupRange{First: 1, Last: 1}, nil))
+	require.NoError(t, x.data.Verify(t.Context(), store.GroupRange{First: 1, Last: 1}))
 	require.Contains(t, x.Damaged(), schema.GroupID(1))
 	g := x.g(1)
 	g.stopDamaged(g.writeState(io.Discard, x.data.Reader()))

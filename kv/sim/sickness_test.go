@@ -51,7 +51,7 @@ func (n *node) corrupt() {
 
 // scrub has a node verify its files, and returns its damaged replicas.
 func (n *node) scrub() map[schema.GroupID]uint64 {
-	require.NoError(n.w.t, n.up().data.Verify(n.w.t.Context(), store.GroupRange{Last: math.MaxUint32}, nil))
+	require.NoError(n.w.t, n.up().data.Verify(n.w.t.Context(), store.GroupRange{Last: math.MaxUint32}))
 	return n.up().host.Damaged()
 }
 

@@ -42,7 +42,7 @@ func TestUnreadableFileIsDamaged(t *testing.T) {
 	key := []byte("some key\x00")
 	for name, meet := range map[string]func(*Store) error{
 		"read":   func(s *Store) error { _, _, err := s.Get(key); return err },
-		"verify": func(s *Store) error { return s.Verify(t.Context(), GroupRange{Last: math.MaxUint32}, nil) },
+		"verify": func(s *Store) error { return s.Verify(t.Context(), GroupRange{Last: math.MaxUint32}) },
 	} {
 		for errno, damaged := range map[syscall.Errno]int{syscall.EIO: 1, syscall.EMFILE: 0} {
 			var isFailing atomic.Bool
@@ -62,4 +62,22 @@ func TestUnreadableFileIsDamaged(t *testing.T) {
 			_ = s.Close() // a background read may have met the failure too
 		}
 	}
+}
+
+// A scrub that resumes after some file reads the later files first, and then the others.
+func TestScrubResumes(t *testing.T) {
+	s, err := Open(Options{Dir: "data", FS: MemFS()})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, s.Close()) }()
+	for _, key := range []string{"a\x00", "b\x00", "c\x00"} {
+		b := s.NewBatch()
+		require.NoError(t, errors.Join(b.Set([]byte(key), nil, nil), s.Apply(b), b.Close(), s.Flush()))
+	}
+	scrub := func(after uint64) (numbers []uint64) {
+		require.NoError(t, s.Scrub(t.Context(), after, func(number, _ uint64) { numbers = append(numbers, number) }))
+		return numbers
+	}
+	all := scrub(0)
+	require.Len(t, all, 3)
+	require.Equal(t, []uint64{all[2], all[0], all[1]}, scrub(all[1]))
 }

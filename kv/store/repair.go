@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"slices"
 
@@ -28,6 +29,7 @@ func (r GroupRange) Contains(id schema.GroupID) bool { return r.First <= id && i
 type tableFile struct {
 	groups GroupRange
 	bytes  uint64
+	number uint64
 }
 
 // tableFiles returns the store's files by their paths.
@@ -41,7 +43,7 @@ func (s *Store) tableFiles() (map[string]tableFile, error) {
 		if seen { // an excision has split the file into several tables
 			groups = GroupRange{min(groups.First, f.groups.First), max(groups.Last, f.groups.Last)}
 		}
-		files[path] = tableFile{groups, f.bytes + t.Size}
+		files[path] = tableFile{groups, f.bytes + t.Size, uint64(t.BackingSSTNum)}
 	}
 	return files, err
 }
@@ -80,24 +82,42 @@ func (s *Store) DamagedGroups() (ranges []GroupRange) {
 }
 
 // Verify reads the files of some groups from the disk, whatever is cached, while the store is in use.
-// Those with wrong checksums appear in Damaged. It calls pace, unless that is nil, after each file.
-func (s *Store) Verify(ctx context.Context, groups GroupRange, pace func(bytes uint64)) error {
+// Those with wrong checksums appear in Damaged.
+func (s *Store) Verify(ctx context.Context, groups GroupRange) error {
 	files, failed := s.tableFiles()
 	for path, f := range files {
 		if f.groups.Last < groups.First || f.groups.First > groups.Last || ctx.Err() != nil {
 			continue
 		}
-		switch err := s.readTable(ctx, path, (*sstable.Reader).ValidateBlockChecksums); {
-		case pebble.IsCorruptionError(err):
-			s.noteDamage(damageAt(path, err))
-		case !errors.Is(err, os.ErrNotExist): // else a compaction has read and replaced it
-			failed = cmp.Or(failed, err)
-		}
-		if pace != nil {
-			pace(f.bytes)
-		}
+		failed = cmp.Or(failed, s.verifyFile(ctx, path))
 	}
 	return cmp.Or(failed, ctx.Err())
+}
+
+// verifyFile records a file as damaged if its checksums are wrong. It returns only other failures.
+func (s *Store) verifyFile(ctx context.Context, path string) error {
+	switch err := s.readTable(ctx, path, (*sstable.Reader).ValidateBlockChecksums); {
+	case pebble.IsCorruptionError(err):
+		s.noteDamage(damageAt(path, err))
+	case !errors.Is(err, os.ErrNotExist): // else a compaction has read and replaced it
+		return err
+	}
+	return nil
+}
+
+// Scrub is Verify for all files. It begins after the file with the given number and wraps around, so
+// that an interrupted pass can be resumed. It calls done after each file.
+func (s *Store) Scrub(ctx context.Context, after uint64, done func(number, bytes uint64)) error {
+	files, failed := s.tableFiles()
+	// The unsigned difference wraps around too.
+	byTurn := func(a, b string) int { return cmp.Compare(files[a].number-after-1, files[b].number-after-1) }
+	for _, path := range slices.SortedFunc(maps.Keys(files), byTurn) {
+		if failed = cmp.Or(failed, s.verifyFile(ctx, path)); ctx.Err() != nil {
+			return ctx.Err()
+		}
+		done(files[path].number, files[path].bytes)
+	}
+	return failed
 }
 
 // ClearGroups is Clear for whole groups. It removes the files within the range without reading them,

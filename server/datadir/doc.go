@@ -5,6 +5,7 @@
 //	LOCK     held with flock while a process uses the directory
 //	BALLAST  space in reserve for a full disk (package disk)
 //	PROBE    synced by a node of a cluster to measure the disk (package disk)
+//	SCRUB    the number of a data file, after which the background check resumes (package heal)
 //	NODE     the Identity, as JSON
 //	tls.*    the cluster's certificate and its key, made from the secret at each start and rotation
 //	etcd/    metadata, on the nodes that store it

@@ -15,9 +15,13 @@ import (
 // newHealer returns the healer of this node's disk.
 func (n *Node) newHealer() *heal.Healer {
 	watcher := n.health.disk.Load()
+	var scrubFile string
+	if !n.opts.Config.Memory && n.opts.inspect == nil {
+		scrubFile = n.dir.Sub("SCRUB")
+	}
 	return heal.New(heal.Options{
 		Cluster: n.cluster, Host: n.host, Data: n.data, Network: n.routing.router.Network(), Mux: &n.mux,
-		Room: watcher.Spare, SyncDisk: watcher.Sync, Logger: n.log.With(slog.String("component", "heal")),
+		Room: watcher.Spare, SyncDisk: watcher.Sync, ScrubFile: scrubFile, Logger: n.log.With(slog.String("component", "heal")),
 		Resign: func(ctx context.Context, heirs []schema.NodeID) {
 			var names []string
 			for _, id := range heirs {
