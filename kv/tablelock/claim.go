@@ -2,6 +2,7 @@ package tablelock
 
 import (
 	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/live"
@@ -105,7 +106,7 @@ func (t *tableLock) grantClaims() {
 	for i, c := range t.claims {
 		if !c.isGranted && len(t.claimBlockers(i)) == 0 {
 			t.waiting[c.mode]--
-			t.holders = append(t.holders, tableHolder{&c.holder, c.mode})
+			t.holders = append(t.holders, tableHolder{&c.holder, c.mode, time.Now()})
 			c.isGranted = true
 			close(c.granted)
 		}

@@ -124,7 +124,8 @@ type tableLock struct {
 
 type tableHolder struct {
 	*Holder
-	mode Mode
+	mode  Mode
+	since time.Time
 }
 
 // lockOf returns the lock of a table, which the caller must enter before it releases mu.
@@ -239,8 +240,24 @@ func (l *Manager) LockIfFree(o *Holder, id schema.TableID, m Mode, level uint32)
 }
 
 func (t *tableLock) grant(o *Holder, h Held) {
-	t.holders = append(t.holders, tableHolder{o, h.mode})
+	t.holders = append(t.holders, tableHolder{o, h.mode, time.Now()})
 	o.held, o.strongest = append(o.held, h), max(o.strongest, h.mode)
+}
+
+// HeldFor returns the ages of a table's oldest lock in the mode RowExclusive, and of its oldest in any other mode.
+func (l *Manager) HeldFor(id schema.TableID) (byWriter, byOther time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if t := l.m[id]; t != nil {
+		for _, h := range t.holders {
+			if h.mode == RowExclusive {
+				byWriter = max(byWriter, time.Since(h.since))
+			} else {
+				byOther = max(byOther, time.Since(h.since))
+			}
+		}
+	}
+	return byWriter, byOther
 }
 
 // ReleaseIf releases the locks of o that wanted selects.
@@ -255,7 +272,8 @@ func (l *Manager) ReleaseIf(o *Holder, wanted func(h Held) bool) {
 		if h.mode == AccessExclusive {
 			l.Changed.Record(h.Storage)
 		}
-		i, last := slices.Index(t.holders, tableHolder{o, h.mode}), len(t.holders)-1
+		i := slices.IndexFunc(t.holders, func(x tableHolder) bool { return x.Holder == o && x.mode == h.mode })
+		last := len(t.holders) - 1
 		t.holders[i] = t.holders[last]
 		t.holders[last] = tableHolder{}
 		t.holders = t.holders[:last]

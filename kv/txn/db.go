@@ -249,6 +249,9 @@ type DB struct {
 	readers   readers
 	baseline  baseline
 	collector collector
+
+	// isInDoubt says that Options.Doubt was called, so the catalog may lack a committed change.
+	isInDoubt atomic.Bool
 }
 
 // New returns a DB. The caller closes it before what it stands on.

@@ -185,7 +185,7 @@ func (db *DB) Recover(ctx context.Context, exists func(schema.TableID) bool) err
 // is removing them holds the table's lock, so they are gone once this one has it.
 func (db *DB) finishRemoval(ctx context.Context, id schema.TableID) error {
 	locks := db.newHolder()
-	if err := db.lockEverywhere(ctx, locks, id, tablelock.AccessExclusive, 0, lockWait{tablelock.YieldTime, ErrBusy}); err != nil {
+	if err := db.lockForUpkeep(ctx, locks, id, tablelock.YieldTime); err != nil {
 		return err
 	}
 	defer db.unlockTables(locks, tablelock.All)

@@ -24,7 +24,7 @@ const emptiedLockWait = 100 * time.Millisecond
 // reports those deletions afterwards, so no continuous aggregate may depend on the table.
 func (db *DB) DropEmptied(ctx context.Context, t *schema.Table, candidates []schema.ShardID, settled schema.Timestamp) error {
 	locks := db.newHolder()
-	if db.lockEverywhere(ctx, locks, t.Storage(), tablelock.AccessExclusive, 0, lockWait{emptiedLockWait, ErrBusy}) != nil {
+	if db.lockForUpkeep(ctx, locks, t.Storage(), emptiedLockWait) != nil {
 		return ErrBusy
 	}
 	err := db.removeIfEmptied(ctx, t, candidates, settled)

@@ -150,7 +150,7 @@ func (db *DB) remove(ctx context.Context, id schema.TableID, current func(schema
 	}
 	locks, storage := db.newHolder(), t.Storage()
 	if !locked {
-		err = db.lockEverywhere(ctx, locks, storage, tablelock.AccessExclusive, 0, lockWait{tablelock.YieldTime, ErrBusy})
+		err = db.lockForUpkeep(ctx, locks, storage, tablelock.YieldTime)
 	}
 	if err != nil {
 		if _, deadlock := errors.AsType[*replica.DeadlockError](err); deadlock {

@@ -102,3 +102,37 @@ func TestDroppedIndex(t *testing.T) {
 	require.NoError(t, reader.Rollback(bg))
 	require.Zero(t, collect())
 }
+
+// After a restart, a search frees the entries of a dropped index. It spares a live index, even if
+// the caller's descriptor lacks it, and one whose transaction is open.
+func TestOrphanedIndex(t *testing.T) {
+	e := newEnv(t, func(o *Options) { o.CollectInterval, o.SealQuiet = -1, -1 })
+	tbl := e.table(func(t *schema.Table) { t.Time = -1 })
+	e.insert(tbl, row{id: 1}, row{id: 2})
+	index := func(id schema.TableID, name string) schema.Index {
+		return schema.Index{ID: id, Name: name, Keys: []schema.IndexKey{{Column: 1}}}
+	}
+	for _, x := range []schema.Index{index(1000, "live"), index(1001, "dropped"), index(1001, "dropped")} {
+		require.NoError(t, e.changeIndex(tbl.ID, x))
+	}
+	e.stop()
+	e.start()
+	collect := func() int {
+		e.all(tbl)
+		_, err := e.db.Collect(bg)
+		require.NoError(t, errors.Join(err, e.db.Compact(bg, tbl.ID)))
+		return e.count(keys.KindIndex)
+	}
+	require.Equal(t, 4, collect())
+	require.NoError(t, e.db.ReleaseOrphanedIndexes(bg, tbl))
+	require.Equal(t, 2, collect())
+
+	tbl = e.catalog.Table(tbl.ID)
+	tx := e.begin(ReadCommitted)
+	defer func() { require.NoError(t, tx.Rollback(bg)) }()
+	require.NoError(t, errors.Join(tx.ChangeTable(bg, tbl.ID), tx.Statement(bg)))
+	_, err := tx.BuildIndex(bg, tbl, index(1002, "open"), func(b *vector.Batch) (*vector.Batch, error) { return b, nil })
+	require.NoError(t, err)
+	require.Equal(t, 4, collect())
+	require.ErrorIs(t, e.db.ReleaseOrphanedIndexes(bg, tbl), ErrBusy)
+}

@@ -105,6 +105,7 @@ func (db *DB) serveMaintenance() []func() {
 			return err
 		}),
 		db.router.Handle(remotescan.Method(methodUnwritten), serveUnwritten),
+		db.router.Handle(remotescan.Method(methodStoredIndexes), db.serveStoredIndexes),
 		db.router.Handle(remotescan.Method(methodCensus), serveCensus),
 		db.router.Handle(remotescan.Method(methodForgotten), serveForgotten),
 		db.router.Handle(remotescan.Method(methodForget), serveForget),

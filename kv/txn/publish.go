@@ -66,6 +66,7 @@ func (t *Txn) CommitWith(ctx context.Context, publish func(ctx context.Context, 
 
 // doubt gives this coordinator up, because only its death can settle the transaction.
 func (t *Txn) doubt(err error) error {
+	t.db.isInDoubt.Store(true)
 	t.db.opts.Doubt()
 	return errors.Join(ErrUnknown, err)
 }

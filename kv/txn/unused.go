@@ -10,8 +10,8 @@ import (
 )
 
 // unused are the indexes that no table has any more: they were dropped, or the transaction that has
-// built them did not commit. The collector removes their entries when nobody can be reading them. What a
-// crash leaves nobody reads, and it goes with its table.
+// built them did not commit. The collector removes their entries when nobody can be reading them. The list
+// is lost with its coordinator, and ReleaseOrphanedIndexes then finds them again.
 type unused struct {
 	mu   sync.Mutex
 	list []unusedIndex

@@ -33,7 +33,7 @@ func (db *DB) DropUnwrittenShards(ctx context.Context, t *schema.Table) (removed
 		return 0, err
 	}
 	locks := db.newHolder()
-	if db.lockEverywhere(ctx, locks, storage, tablelock.AccessExclusive, 0, lockWait{-1, ErrBusy}) != nil {
+	if db.lockForUpkeep(ctx, locks, storage, -1) != nil {
 		return 0, ErrBusy
 	}
 	defer db.unlockTables(locks, tablelock.All)

@@ -30,6 +30,10 @@ const (
 	LevelMerges = 12
 	// LevelShardTimes allows segment headers with the times of their shards, which an earlier release takes for damaged.
 	LevelShardTimes = 12
+	// LevelUpkeepQueries lets a node ask others for long table locks and for the indexes that they store.
+	LevelUpkeepQueries = 12
+	// LevelReplicaLag means that every leader reports promptly which of its replicas are behind.
+	LevelReplicaLag = 12
 	// LevelPartitions allows partitioned tables, which an earlier release would take for empty ones.
 	LevelPartitions = 9
 	// LevelStripes allows partition_stripe. An earlier release would put rows into other partitions.

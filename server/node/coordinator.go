@@ -133,6 +133,7 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 	}
 	c.onClose(every(janitorEvery, n.asManager(cleaner.run)))
 	c.onClose(every(expireEvery, (&expirer{catalog: c.catalog, db: c.db, log: n.log, inCharge: n.expires, state: n.tableState}).dropUnwrittenShards))
+	c.onClose(every(expireEvery, (&indexSweeper{n: n, c: c}).run))
 	n.openJobs(c)
 	n.startMover(c)
 	remover := &expiry.Remover{
