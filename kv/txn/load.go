@@ -22,8 +22,13 @@ import (
 // there as DB.Fill does. The caller then makes that draft the table's storage, as after a rewrite, so
 // the rows still appear all at once or not at all.
 //
-// Nothing else in the transaction may read or write the table between the first Insert and Finish.
+// Nothing else in the transaction may read or write the table between the first Insert and Finish,
+// except as HasQuery allows.
 type Load struct {
+	// HasQuery says that the statement's own scans produce the rows. Copying the table's rows replaces
+	// their snapshot, so it is left to Finish, before which the caller closes them.
+	HasQuery bool
+
 	t        *Txn
 	newDraft NewDraft
 	// largest is the most that one batch has added to the transaction.
@@ -32,6 +37,8 @@ type Load struct {
 	nextTry int64
 	// filler is nil until the Load has switched.
 	filler *filler
+	// moveLater is the copying that is left to Finish, or nil.
+	moveLater func(context.Context) error
 }
 
 // NewDraft creates an empty draft of a table. The Derive computes the expressions of its indexes.
@@ -41,10 +48,16 @@ type NewDraft func(context.Context) (*schema.Table, Derive, error)
 func NewLoad(t *Txn, newDraft NewDraft) *Load {
 	l := &Load{t: t, newDraft: newDraft, nextTry: t.db.opts.MaxTxnBytes / 2}
 	if t.isolation != ReadCommitted {
-		l.nextTry = math.MaxInt64 // its snapshot would not show the rows of the draft
+		l.ForbidDraft() // its snapshot would not show the rows of the draft
 	}
 	return l
 }
+
+// ForbidDraft keeps all rows in the transaction. It must precede the first Insert.
+func (l *Load) ForbidDraft() { l.nextTry = math.MaxInt64 }
+
+// HasDraft reports whether the Load has switched to a draft.
+func (l *Load) HasDraft() bool { return l.filler != nil }
 
 // Expect is like Txn.Expect.
 func (l *Load) Expect(ctx context.Context, tbl *schema.Table, batches iter.Seq[*vector.Batch]) error {
@@ -102,7 +115,20 @@ func (l *Load) trySwitch(ctx context.Context, tbl *schema.Table) error {
 		return err
 	}
 	l.filler = &filler{db: l.t.db, table: draft}
-	return l.moveRows(ctx, tbl, derive)
+	if !l.HasQuery {
+		return l.moveRows(ctx, tbl, derive)
+	}
+	l.moveLater = func(ctx context.Context) error {
+		// moveRows restarts the statement, which forgets whether its reads were valid.
+		if l.t.outdated {
+			return ErrConflict
+		}
+		if err := Confirm(ctx, l.t); err != nil {
+			return err
+		}
+		return l.moveRows(ctx, tbl, derive)
+	}
+	return nil
 }
 
 // moveRows copies the table's rows to the draft. It undoes the statement's own writes, which would
@@ -178,6 +204,11 @@ func allColumns(tbl *schema.Table) []int {
 func (l *Load) Finish(ctx context.Context) (*schema.Table, error) {
 	if l.filler == nil {
 		return nil, nil
+	}
+	if l.moveLater != nil {
+		if err := l.moveLater(ctx); err != nil {
+			return nil, err
+		}
 	}
 	return l.filler.table, l.filler.commit(ctx)
 }

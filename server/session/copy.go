@@ -144,11 +144,11 @@ func (s *Session) copyFrom(ctx context.Context, st *statement.Statement, options
 
 // copyPiece inserts the rows that the source gives until it ends.
 func (s *Session) copyPiece(ctx context.Context, p *statement.Plan, source *copySource, options copyio.Options, w *pgwire.Writer) (rows int64, err error) {
-	var load *copyLoad
+	var load *statement.Load
 	accept := func(*statement.Plan) (statement.Opening, error) {
 		how := statement.Opening{Input: source}
 		if !source.inPieces {
-			load = newCopyLoad(s, p)
+			load = statement.NewLoad(s.Runner, p)
 		}
 		if load != nil {
 			how.ReplaceTxn = load
@@ -166,7 +166,7 @@ func (s *Session) copyPiece(ctx context.Context, p *statement.Plan, source *copy
 			source.autocommit = s.CurrentTxn()
 		}
 		if load != nil {
-			err = load.run(ctx, e)
+			err = load.Run(e)
 		} else {
 			err = e.Discard()
 		}

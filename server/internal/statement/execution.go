@@ -151,6 +151,9 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 		return err
 	}
 	q.Scalars = e.scalars
+	if e.load != nil {
+		e.load.begin(q, from == FromClient && how.Lifetime == WithinRun, true)
+	}
 	if t.Early && mayLockAsRead(req, how) {
 		if k := r.keyLockOf(e.Plan); k != nil {
 			txn.LockAsRead(t, &k.KeyLock)
@@ -182,6 +185,9 @@ func (e *Execution) Next() (b *vector.Batch, err error) {
 		b, err = e.root.Next()
 	}
 	e.isRunning = false
+	if b == nil && err == nil && e.load != nil {
+		err = e.load.finishQuery(e)
+	}
 	return b, err
 }
 
@@ -286,6 +292,7 @@ var errCursorClosed = errors.New("cursor closed")
 // Close releases everything. It may be called again.
 func (e *Execution) Close() {
 	_ = e.End() // a sink that cares about this error has called End
+	e.load.close()
 	e.result.Close()
 	if e.Context != nil {
 		e.Context.Close()

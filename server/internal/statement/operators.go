@@ -23,6 +23,8 @@ const (
 type operators struct {
 	root op.Operator
 	txn  *executor.Bound
+	// load stands between the operators of INSERT … SELECT and txn. It is nil for other plans.
+	load *Load
 	// demand is nil if the operators were built for a caller that reads all rows.
 	demand *op.Demand
 	// scalars is nil until the operators are kept for another run.
@@ -48,6 +50,8 @@ func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (o
 	env.Input, env.Profile = how.Input, how.Profile
 	if how.ReplaceTxn != nil {
 		env.Txn = how.ReplaceTxn.Replace(o.txn)
+	} else if o.load = newQueryLoad(r, e.Plan); o.load != nil {
+		env.Txn = o.load.Replace(o.txn)
 	}
 	if how.skipsTriggers {
 		env.Triggers = nil
