@@ -19,7 +19,7 @@ const (
 	// it is cheaper to read.
 	maxVisitedRows  = 1 << 20
 	segmentDiscount = 8
-	// maxWindows is the number of time ranges over which the visits to a large table are spread.
+	// maxWindows is the number of time or key ranges over which the visits to a large table are spread.
 	maxWindows = 16
 )
 
@@ -44,7 +44,7 @@ func collect(ctx context.Context, db *txn.DB, x *txn.Txn, t *schema.Table, repor
 	}
 	s, budget, complete := newSample(t), maxVisitedRows, true
 	for i, w := range windows {
-		used, ended, err := visit(ctx, x, s, w, budget/(len(windows)-i))
+		used, ended, err := visit(ctx, x, s, read.Spec{Lo: w.lo, Hi: w.hi, Nulls: w.lo == allTimes.lo}, budget/(len(windows)-i))
 		if err != nil {
 			return nil, err
 		}
@@ -53,7 +53,13 @@ func collect(ctx context.Context, db *txn.DB, x *txn.Txn, t *schema.Table, repor
 	if complete {
 		return s.summarize(float64(s.offered)), nil
 	}
-	stats := s.summarize(float64(max(s.offered, reported)))
+	rows := float64(max(s.offered, reported))
+	if !t.Sliced() && len(t.Key) > 0 {
+		if stats, err := collectByKey(ctx, x, t, rows); stats != nil || err != nil {
+			return stats, err
+		}
+	}
+	stats := s.summarize(rows)
 	for i, c := range t.Columns {
 		v := stats.Columns[c.ID]
 		switch {
@@ -82,9 +88,10 @@ func spreadWindows(starts []int64) []window {
 	return windows
 }
 
-// visit offers s the rows of a window until it has used the budget. ended reports that it saw all.
-func visit(ctx context.Context, x *txn.Txn, s *sample, w window, budget int) (used int, ended bool, err error) {
-	scan, err := x.Scan(ctx, read.Spec{Table: s.table, Columns: s.ordinals, Lo: w.lo, Hi: w.hi, Nulls: w.lo == allTimes.lo})
+// visit offers s the rows that spec selects until it has used the budget. ended reports that it saw all.
+func visit(ctx context.Context, x *txn.Txn, s *sample, spec read.Spec, budget int) (used int, ended bool, err error) {
+	spec.Table, spec.Columns = s.table, s.ordinals
+	scan, err := x.Scan(ctx, spec)
 	if err != nil {
 		return 0, false, err
 	}
