@@ -37,13 +37,15 @@ type bulkVersions struct {
 	key    []byte
 	size   int64 // an estimate of bytesWithoutBodies for the whole transaction
 	listed int   // the bytes of the keys that it has superseded
+	missed map[*shard]*keyHulls
 }
 
 // putStaged adds the versions of a transaction's chunks, and then those of its last write set.
 func (m *machine) putStaged(txn TxnID, last []byte, ts schema.Timestamp) error {
-	m.bulk = &bulkVersions{m: m, ts: ts}
+	m.bulk = &bulkVersions{m: m, ts: ts, missed: map[*shard]*keyHulls{}}
 	share, _ := m.data.Share()
 	defer func() {
+		m.bulk.reportMissed()
 		m.bulk = nil
 		share.Hold(0)
 	}()
@@ -83,18 +85,28 @@ func bytesWithoutBodies(ws []byte) int64 {
 }
 
 // lists reports whether a superseded key goes into the collector's list. A transaction may take a quarter
-// of that list. For its further keys the collector scans their shards, which costs less than so many seeks.
+// of that list. For its further keys the collector scans their range, which costs less than so many seeks.
 func (b *bulkVersions) lists(s *shard, key []byte) bool {
 	if b.listed += len(key); b.listed <= supersededMax/4 {
 		return true
 	}
-	if s.missedTS != b.ts {
-		s.missedTS = b.ts
-		b.m.mu.Lock()
-		b.m.collector.miss(b.ts, s.id, b.ts)
-		b.m.mu.Unlock()
+	if b.missed[s] == nil {
+		b.missed[s] = new(keyHulls)
 	}
+	b.missed[s].add(key)
 	return false
+}
+
+// reportMissed tells the collector where the keys are that lists has refused.
+func (b *bulkVersions) reportMissed() {
+	b.m.mu.Lock()
+	defer b.m.mu.Unlock()
+	for _, hulls := range b.missed {
+		for _, h := range *hulls {
+			b.m.collector.miss(b.ts, b.ts, h.least)
+			b.m.collector.miss(b.ts, b.ts, h.greatest)
+		}
+	}
 }
 
 // add copies a write. It returns the version's store key, which is valid until the next call.

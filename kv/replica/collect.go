@@ -103,6 +103,10 @@ type missed struct {
 	// imported is set if the shard may have come from another group, with garbage from below
 	// collector.clean. That lasts until a scan at this timestamp.
 	imported schema.Timestamp
+	// within contains the missed keys. It is nil if they may be anywhere in the shard.
+	within *keyHulls
+	// oldestNew is the oldest commit that was missed since the running scan took its ranges from within.
+	oldestNew schema.Timestamp
 }
 
 // cleanOf returns the timestamp at or below which a shard has no garbage. ok is false if the group
@@ -155,7 +159,7 @@ func (c *collector) take(part *superseded) {
 func (c *collector) superseded(k supersededKey, key []byte) {
 	id, by := shardOf(key), k.by
 	if c.list.size() >= supersededMax {
-		c.miss(by, id, 0)
+		c.miss(by, 0, key)
 		return
 	}
 	c.list.append(k, key)
@@ -171,14 +175,18 @@ func (c *collector) superseded(k supersededKey, key []byte) {
 // shardOf returns the shard that a store key is of.
 func shardOf(key []byte) schema.ShardID { return keys.Shard(key[keys.RowOffset-keys.ShardLen:]) }
 
-// miss notes that a commit has superseded keys of a shard, and when that is to be scanned unless
-// it is known already.
-func (c *collector) miss(by schema.Timestamp, id schema.ShardID, next schema.Timestamp) {
+// miss notes that a commit has superseded a key, and when its shard is to be scanned unless
+// that is known already.
+func (c *collector) miss(by, next schema.Timestamp, key []byte) {
+	id := shardOf(key)
 	m, known := c.missed[id]
 	if !known {
-		m.next, m.done = next, by-1
+		m.next, m.done, m.within = next, by-1, new(keyHulls)
 	}
-	m.by, m.done = max(m.by, by), min(m.done, by-1)
+	if m.within != nil {
+		m.within.add(key)
+	}
+	m.by, m.done, m.oldestNew = max(m.by, by), min(m.done, by-1), min(m.oldestNew, by)
 	c.missed[id] = m
 }
 
@@ -316,6 +324,8 @@ type collection struct {
 	removed int
 	// forgotten lists the storages whose new entry in collector.forgot is not in the batch yet.
 	forgotten []schema.TableID
+	// listedAt is the last horizon of listedMeanwhile.
+	listedAt schema.Timestamp
 }
 
 // errPinned ends a collection during which a read of the past has begun in the directory.
@@ -413,7 +423,7 @@ func (r *collection) listed() error {
 			due = append(due, i)
 		case at < r.All && c.list.size() >= supersededMax/2:
 			// The other half is for what goes soon.
-			c.miss(i.by, id, i.by+r.pause(at))
+			c.miss(i.by, i.by+r.pause(at), all.key(i))
 		default:
 			c.superseded(i, all.key(i))
 		}
@@ -429,7 +439,7 @@ func (r *collection) listed() error {
 		if err := r.step(func() (int, error) { return r.keys(&all, due[:n], at) }); damaged(err) {
 			mu.Lock()
 			for _, i := range due[:n] { // scan finds out in which shard
-				c.miss(i.by, shardOf(all.key(i)), 0)
+				c.miss(i.by, 0, all.key(i))
 			}
 			mu.Unlock()
 		} else if err != nil {
@@ -443,6 +453,20 @@ func (r *collection) listed() error {
 		due = due[n:]
 	}
 	return nil
+}
+
+// listedMeanwhile collects the list during a scan, if a trimming has brought newer horizons. Otherwise the
+// list would overflow during each long scan, and cause the next one.
+func (r *collection) listedMeanwhile() error {
+	r.m.mu.Lock()
+	newer := r.m.collector.trimmed
+	r.m.mu.Unlock()
+	if newer.All <= r.listedAt {
+		return nil
+	}
+	defer func(own Horizons) { r.Horizons = own }(r.Horizons)
+	r.Horizons, r.listedAt = newer, newer.All
+	return r.listed()
 }
 
 func damaged(err error) bool { return store.Damage(err) != nil || errors.Is(err, mvcc.ErrCorrupt) }
@@ -485,7 +509,7 @@ func (r *collection) pause(at schema.Timestamp) schema.Timestamp {
 	return max(rescanPause, (r.All-at)/rescanParts)
 }
 
-// scan collects what the missed shards have, in all of their keys. While a long transaction keeps
+// scan collects what the missed shards have, between their missed keys. While a long transaction keeps
 // the horizon, or the list runs over all the time, that is little: they get a pause then.
 func (r *collection) scan() error {
 	c, mu := &r.m.collector, &r.m.mu
@@ -497,9 +521,11 @@ func (r *collection) scan() error {
 		if !shards[id].due(at) {
 			continue
 		}
-		err := r.shard(id, keys.AppendRowPrefix(nil, r.m.gid, id), at)
-		if err == nil {
-			err = r.shard(id, keys.AppendIndexPrefix(nil, r.m.gid, id), at)
+		var err error
+		for _, bounds := range r.m.beginScan(id) {
+			if err = r.shard(id, bounds.from, bounds.to, at); err != nil {
+				break
+			}
 		}
 		if damaged(err) {
 			r.logger.Warn("failed to garbage-collect a corrupt shard; run fasti check", slog.Any("shard", id), slog.Any("error", err))
@@ -507,24 +533,28 @@ func (r *collection) scan() error {
 			return err
 		}
 		mu.Lock()
-		if m := c.missed[id]; err != nil {
-			c.missed[id] = missed{max(m.by, at+damagePause), at + damagePause, m.done, m.imported}
-		} else if m.by <= at {
+		switch m, ok := c.missed[id]; {
+		case !ok:
+		case err != nil:
+			m.by, m.next = max(m.by, at+damagePause), at+damagePause
+			c.missed[id] = m
+		case m.oldestNew <= at: // the scan may not have covered that key, so the shard stays due
+		case m.by <= at:
 			delete(c.missed, id)
-		} else {
+		default:
 			if m.imported <= at {
 				m.imported = 0
 			}
-			c.missed[id] = missed{m.by, at + r.pause(at), at, m.imported}
+			m.next, m.done = at+r.pause(at), at
+			c.missed[id] = m
 		}
 		mu.Unlock()
 	}
 	return nil
 }
 
-// shard collects in all keys of a shard with a prefix, for at most half of the time.
-func (r *collection) shard(id schema.ShardID, prefix []byte, at schema.Timestamp) error {
-	from, to := keys.Bounds(prefix)
+// shard collects in a range of a shard's keys, for at most half of the time.
+func (r *collection) shard(id schema.ShardID, from, to []byte, at schema.Timestamp) error {
 	for from != nil {
 		began := time.Now()
 		var next []byte
@@ -548,6 +578,9 @@ func (r *collection) shard(id schema.ShardID, prefix []byte, at schema.Timestamp
 			select {
 			case <-r.ctx.Done():
 			case <-time.After(time.Since(began)):
+			}
+			if err := r.listedMeanwhile(); err != nil {
+				return err
 			}
 		}
 	}

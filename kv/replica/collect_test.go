@@ -99,7 +99,7 @@ func TestCollect(t *testing.T) {
 				m := n.g(1).m
 				m.mu.Lock()
 				for _, i := range m.collector.list.items {
-					m.collector.miss(i.by, sh(1, 0), 0)
+					m.collector.miss(i.by, 0, m.collector.list.key(i))
 				}
 				m.collector.list = superseded{}
 				m.mu.Unlock()

@@ -42,9 +42,12 @@ type shard struct {
 	// writes is ShardLoad.Writes: the leader's, under mu.
 	writes int64
 
-	// countedTS is the last commit that was reported to the directory. missedTS is the last one that
-	// has made the collector scan the shard. Both are the applier's.
-	countedTS, missedTS schema.Timestamp
+	// churn counts the rows and index entries that were written after the commit churnSince (churn.go).
+	churn      int64
+	churnSince schema.Timestamp
+
+	// countedTS is the last commit that was reported to the directory.
+	countedTS schema.Timestamp
 	// changes says which times recent commits have affected, or is nil. It is not replicated.
 	changes *changeLog
 	// If logsRows is set, the group's rowLog has every row that commits above unloggedTS have written.
@@ -53,6 +56,7 @@ type shard struct {
 
 	// What the entry being applied adds: the applier's.
 	addRows, addBytes int64
+	addChurn          int64
 	deleted           int64 // rows
 	addTS, addOver    schema.Timestamp
 	addTop            []byte
@@ -330,6 +334,7 @@ func (m *machine) touch(s *shard, w *mvcc.Write, size int, ts schema.Timestamp) 
 		m.rowLog.note(s, w, ts)
 	}
 	s.addRows += w.Delta()
+	s.addChurn++
 	s.addTS = max(s.addTS, ts)
 	if !w.Index {
 		if bytes.Compare(w.Key, s.addTop) > 0 {
@@ -387,6 +392,7 @@ func (m *machine) publishShards() {
 	for _, s := range m.touched {
 		s.untoldTS = max(s.untoldTS, s.addUntold)
 		m.logged.publish(s)
+		s.publishChurn()
 		n := s.after()
 		m.ends.publishShard(s)
 		if s.topped = s.topped || s.lastTS == 0; s.topped && bytes.Compare(s.addTop, s.top) > 0 {

@@ -70,3 +70,13 @@ func (s *Sealer) changedRows(t *schema.Table, id segment.ID, sealed *segment.Sha
 	s.changed[key] = changeCount{now.LastTS, rows}
 	return rows, nil
 }
+
+// maxFewChanges keeps the changes that stay beside a copy within what scans can cache.
+const maxFewChanges = 4096
+
+// hasFewChanges reports whether a shard whose segment is only a copy has changed too little to count
+// towards a rewrite. Otherwise one row in each of two shards would rewrite a whole regular table.
+func hasFewChanges(g *replica.Group, sealed *segment.Shard) bool {
+	writes, ok := g.Churn(sealed.ID, sealed.LastTS)
+	return ok && writes <= maxFewChanges && writes*negligibleShare < int64(sealed.Rows)
+}

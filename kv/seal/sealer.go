@@ -462,6 +462,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 			dropped += int64(h.Shards[i].Rows)
 		}
 	}
+	room := segment.MaxRows(s.opts.GroupRows) - dropped // which still counts all of the segment's rows
 	limit := ago(quiet)
 	var all []sealShard
 	packs := s.mayPack(c) && s.opts.PackRows > 0
@@ -523,6 +524,16 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 				}
 			}
 		}
+		// A shard that does not fit stays in parts or versions. Writing the segment would fail at its end, every time.
+		growth := sh.Rows
+		if has != nil {
+			growth -= int64(has.Rows)
+		}
+		if rests && growth > 0 {
+			if rests = growth <= room; rests {
+				room -= growth
+			}
+		}
 		if sh.Rows > 0 || sealed[sh.ID] != nil { // else it has no place in a segment
 			all = append(all, sealShard{sh.ID, sh.LastTS, rests})
 		}
@@ -530,7 +541,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		case has != nil:
 			dropped -= int64(has.Rows)
 			n := max(sh.Rows, int64(has.Rows))
-			if rows += n; rests && has.LastTS != sh.LastTS {
+			if rows += n; rests && isStale && (quiet < 0 || c.Packs() || !hasFewChanges(g, has)) {
 				changed += n
 			}
 		case rests:
@@ -560,6 +571,11 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 			return true, false, err
 		}
 		s.headers[id], worked = h, true
+		for _, sh := range all {
+			if whole && sh.rests {
+				g.ResetChurn(sh.id, sh.last)
+			}
+		}
 		if reorder {
 			s.reordered[id] = true
 		}

@@ -30,6 +30,9 @@ const (
 	maxSmallGroups = 4096
 )
 
+// MaxRows returns how many rows fit into a segment even if rewrites leave its row groups half full.
+func MaxRows(groupRows int) int64 { return (math.MaxUint16 - maxSmallGroups) * int64(groupRows) / 2 }
+
 // ErrTooLarge is returned for more rows than row groups can be numbered.
 var ErrTooLarge = errors.New("segment: too many rows")
 

@@ -17,6 +17,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/seal"
+	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -385,4 +386,43 @@ type asked struct {
 func (a asked) Err() error {
 	a.f()
 	return a.Context.Err()
+}
+
+// A shard with more rows than a segment can hold is left out, and its neighbour is sealed all the same.
+func TestSegmentLimit(t *testing.T) {
+	e := newEnv(t, func(o *Options) { o.SealQuiet, o.groupRows = -1, 1 })
+	tbl := e.table(nil)
+	const batches = 17 // more rows than row groups can be numbered
+	for range batches {
+		e.insert(tbl, make([]row, vector.MaxRows)...)
+	}
+	e.insert(tbl, row{ts: tbl.Width})
+	require.NoError(t, e.db.Pack(bg, tbl.ID))
+	tx := e.begin(ReadCommitted)
+	defer func() { require.NoError(t, tx.Rollback(bg)) }()
+	require.EqualValues(t, 1, e.segments(tx, tbl))
+	require.Len(t, e.all(tbl), batches*vector.MaxRows+1)
+}
+
+// A regular table's segment is rewritten only when the changes have added up to a share of its rows.
+func TestFewChangesKeepSegment(t *testing.T) {
+	e := newEnv(t, func(o *Options) { o.SealQuiet = -1 })
+	tbl := e.table(func(s *schema.Table) { s.Time, s.Width, s.Key, s.Partitions = -1, 0, []int{1}, 1 })
+	rows := make([]row, 4010)
+	for i := range rows {
+		rows[i].id = int64(i)
+	}
+	sealedAfter := func(from, to int) (sealed int) {
+		e.insert(tbl, rows[from:to]...)
+		require.Len(t, e.all(tbl), to)
+		time.Sleep(2 * time.Millisecond) // timestamps count milliseconds
+		for _, g := range e.host.Groups() {
+			require.NoError(t, e.db.sealer.Pass(bg, g, 0, tbl.ID))
+			require.NoError(t, segment.List(e.data.Reader(), g.ID(), tbl.ID, func(_ segment.ID, h *segment.Header) { sealed += int(h.Shards[0].Rows) }))
+		}
+		return sealed
+	}
+	require.Equal(t, 4000, sealedAfter(0, 4000))
+	require.Equal(t, 4000, sealedAfter(4000, 4003))
+	require.Equal(t, 4006, sealedAfter(4003, 4006))
 }

@@ -1,0 +1,64 @@
+package replica
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// keyHulls has the least and the greatest of some store keys of one shard, without their versions. The
+// rows and each index have a hull of their own, because a single one would span nearly the whole shard.
+type keyHulls []keyHull
+
+type keyHull struct{ least, greatest []byte }
+
+// maxHullKey bounds the memory of a hull. A key is cut to this length, and stands for all that begin so.
+const maxHullKey = 128
+
+func (h *keyHulls) add(key []byte) {
+	const kindOffset, indexIDLen = 4, 4
+	key = key[:min(len(key), maxHullKey)]
+	section := key[:keys.RowOffset]
+	if keys.Kind(key[kindOffset]) == keys.KindIndex {
+		section = key[:min(len(key), keys.RowOffset+indexIDLen)]
+	}
+	for i := range *h {
+		switch x := &(*h)[i]; {
+		case !bytes.HasPrefix(x.least, section):
+			continue
+		case bytes.Compare(key, x.greatest) > 0:
+			x.greatest = append(x.greatest[:0], key...)
+		case bytes.Compare(key, x.least) < 0:
+			x.least = append(x.least[:0], key...)
+		}
+		return
+	}
+	*h = append(*h, keyHull{slices.Clone(key), slices.Clone(key)})
+}
+
+// scanBounds is the store keys in [from, to).
+type scanBounds struct{ from, to []byte }
+
+// beginScan returns the ranges that contain the missed keys of a shard.
+func (m *machine) beginScan(id schema.ShardID) (ranges []scanBounds) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s, ok := m.collector.missed[id]
+	if !ok {
+		return nil
+	}
+	s.oldestNew = mvcc.MaxTimestamp
+	m.collector.missed[id] = s
+	if s.within == nil {
+		rows, entries := keys.AppendRowPrefix(nil, m.gid, id), keys.AppendIndexPrefix(nil, m.gid, id)
+		s.within = &keyHulls{{rows, rows}, {entries, entries}}
+	}
+	for _, h := range *s.within {
+		_, to := keys.Bounds(slices.Clone(h.greatest))
+		ranges = append(ranges, scanBounds{keys.AppendEnd(slices.Clone(h.least)), to})
+	}
+	return ranges
+}
