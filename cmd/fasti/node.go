@@ -162,7 +162,11 @@ func followJob(ctx context.Context, client *sqlClient, kind string, id uint64) e
 			return fmt.Errorf("the %s was cancelled: node %d is %s", kind, id, rows[0][0])
 		default:
 			answered = time.Now()
-			if line := fmt.Sprintf("node %d: %s of %s %s moved", id, rows[0][3], rows[0][4], moved); line != printed {
+			line := fmt.Sprintf("node %d: %s of %s %s moved", id, rows[0][3], rows[0][4], moved)
+			if kind == "drain" && rows[0][3] == rows[0][4] {
+				line += "; waiting for other nodes that are down or catching up"
+			}
+			if line != printed {
 				printed = line
 				fmt.Println(line)
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/placement"
+	"github.com/dejaq/fasti/meta/schema"
 )
 
 // maxLag is by how many log entries a replica may trail its leader's last report without a warning.
@@ -60,8 +61,8 @@ func (h *Healer) Warnings() (lines []string) {
 	return lines
 }
 
-// isBehind reports whether a replica waits for its first snapshot, or lacks many entries.
+// isBehind reports whether a replica waits for its first snapshot, or lacks many or old entries.
 func isBehind(g *replica.Group, view *cluster.View) bool {
 	leader, applied := view.GroupStatus(g.ID()), g.Applied()
-	return leader != nil && (applied == 0 || applied+maxLag < leader.Applied)
+	return leader != nil && (applied == 0 || applied+maxLag < leader.Applied || view.IsCatchingUp(g.ID(), schema.ReplicaNode(g.Replica())))
 }

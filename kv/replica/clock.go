@@ -25,6 +25,7 @@ func (h *Host) runClock() {
 			return
 		case <-t.C:
 		}
+		h.measureLogRoom()
 		for _, g := range h.list() {
 			g.tick(count%heartbeatTicks == 0)
 		}
@@ -62,7 +63,9 @@ type flushes struct {
 
 func (f *flushes) check() error {
 	h := f.h
-	if n := h.opts.Data.Metrics().Flush.Count; n != f.seen {
+	metrics := h.opts.Data.Metrics()
+	h.bulk.pause.Store(int64(store.BulkPause(metrics.Levels[0].Sublevels)))
+	if n := metrics.Flush.Count; n != f.seen {
 		f.seen = n
 		if err := h.readDurable(); err != nil {
 			return err

@@ -57,6 +57,8 @@ type Group struct {
 	ticks     int
 	lastHeard map[uint64]int
 	notices   commitNotices
+	// pastCommits has the commit index at the last two multiples of electionTicks, the older one first.
+	pastCommits [2]uint64
 	// appendOnly says which followers had append-only shards when they last answered a heartbeat.
 	appendOnly map[uint64]bool
 
@@ -219,6 +221,9 @@ func (g *Group) Stage(ctx context.Context, txn TxnID, chunk uint32, ws []byte) e
 	if len(ws) > MaxChunk || chunk >= maxChunks {
 		return ErrTooLarge
 	}
+	if err := g.h.bulk.wait(ctx, len(ws)); err != nil {
+		return err
+	}
 	l, err := g.current(ctx)
 	if err != nil {
 		return err
@@ -365,7 +370,7 @@ func (g *Group) Info() GroupInfo {
 // replicas describes the members; the worker calls it.
 func (g *Group) replicas() (out []ReplicaInfo) {
 	for id, p := range g.raft.Status().Progress {
-		out = append(out, ReplicaInfo{id, p.IsLearner, p.Match, g.heard(id) || id == g.log.Replica, g.appendOnly[id]})
+		out = append(out, ReplicaInfo{id, p.IsLearner, p.Match, g.heard(id) || id == g.log.Replica, g.appendOnly[id], g.isBehind(id, p.Match)})
 	}
 	slices.SortFunc(out, func(a, b ReplicaInfo) int { return cmp.Compare(a.ID, b.ID) })
 	return out

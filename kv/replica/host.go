@@ -85,7 +85,7 @@ type Options struct {
 	// others wait for it. Default 1 s.
 	DeadlockTimeout time.Duration
 	// LocksMax bounds the keys of a group that transactions have locked by Lock, which
-	// take about 64 bytes each. Default 1 << 20.
+	// take about 64 bytes each. Small transactions may lock as many again. Default 1 << 20.
 	LocksMax int
 	// SweepInterval is how often the leader looks for what coordinators left behind.
 	// Default 2 s.
@@ -95,9 +95,14 @@ type Options struct {
 	// half goes sooner, of two phases not before RecordAge. Defaults 2 min, 1 h, 65536.
 	RecordAge, RecordAgeTwo time.Duration
 	RecordsMax              int
-	// LogKeep is how many bytes of a log stay for replicas that are away; then they need a
-	// snapshot. Default 32 MiB.
+	// LogKeep is how many bytes of a log stay in any case for replicas that are away. Default 32 MiB.
 	LogKeep int64
+	// SpareBytes returns the disk's spare space, of which longer logs may use a part (lag.go). It must
+	// not block. Default: none.
+	SpareBytes func() int64
+	// Laggards returns ReplicaInfo.Match of the replicas that a group's leader has reported as absent or
+	// behind. Default: only leaders keep entries for them.
+	Laggards func(schema.GroupID) []uint64
 	// TruncateMin is how many entries of a log are dropped at once at least, unless
 	// they have truncateBytes. Default 256.
 	TruncateMin uint64
@@ -187,6 +192,9 @@ type Host struct {
 	opened   int
 	// quarantined maps a schema.GroupID to the ID of its damaged replica that does not run.
 	quarantined sync.Map
+	// hasLogRoom says that the logs may grow beyond Options.LogKeep for absent replicas.
+	hasLogRoom atomic.Bool
+	bulk       bulkThrottle
 
 	workers []*worker
 	// proposals numbers what needs a number unique in this process.

@@ -32,7 +32,7 @@ func (h *Host) quarantine(id schema.GroupID, replica uint64, cause error) {
 	h.logger.Error("stopped a damaged replica until it is rebuilt", slog.Uint64("group", uint64(id)), slog.Any("error", store.Damage(cause)))
 	if len(h.opts.Data.Damaged()) == 0 {
 		// Not every failed read tells the store which file it was.
-		_ = h.opts.Data.Verify(h.ctx, store.GroupRange{First: id, Last: id}, nil)
+		_ = h.opts.Data.Verify(h.ctx, store.GroupRange{First: id, Last: id})
 	}
 	h.quarantined.Store(id, replica)
 }

@@ -144,6 +144,9 @@ type ReplicaInfo struct {
 	Active  bool   // heard of lately
 	// IsAppendOnly says that it would have to rebuild shards before it could answer reads (checkpoint.go).
 	IsAppendOnly bool
+	// IsBehind says that it lacks entries that were committed a second or two ago. Commits would stall
+	// if the majority depended on it.
+	IsBehind bool
 }
 
 // GroupInfo describes a group as this node's replica sees it.

@@ -236,7 +236,9 @@ func (g *Group) step(t *turn) error {
 	in := g.in.take()
 	for range in.ticks {
 		g.raft.Tick()
-		g.ticks++
+		if g.ticks++; g.ticks%electionTicks == 0 {
+			g.pastCommits = [2]uint64{g.pastCommits[1], g.commit.Load()}
+		}
 	}
 	g.notices.beginTurn(g.commit.Load())
 	for _, m := range in.msgs {
@@ -411,13 +413,13 @@ func (g *Group) truncateLog(b *raftlog.Batch) error {
 }
 
 // behindOthers returns up to which entry no other replica needs the log. One that is away
-// has Options.LogKeep to come back; for one that catches up, by a snapshot perhaps, the log
+// has Options.LogKeep to come back, or more (lag.go); for one that catches up, by a snapshot perhaps, the log
 // stays as long as it is shorter than another snapshot.
 func (g *Group) behindOthers() uint64 {
 	to, most := g.log.Behind(g.h.opts.LogKeep), g.log.Behind(max(g.h.opts.LogKeep, g.size.Load()))
 	forAbsent := to
 	if g.h.quiet.Load() {
-		// Only the leader knows whether a replica lacks entries, so only the leader keeps them.
+		// Entries stay only for replicas that are known to lack them.
 		to = max(to, g.log.Behind(quietLogKeep))
 	}
 	g.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
@@ -426,9 +428,14 @@ func (g *Group) behindOthers() uint64 {
 		case g.heard(id):
 			to = min(to, max(p.Match, most))
 		default:
-			to = min(to, max(p.Match, forAbsent))
+			to = min(to, max(p.Match, forAbsent), g.keepFor(p.Match))
 		}
 	})
+	if !g.leading && g.h.opts.Laggards != nil { // this replica may lead when they return
+		for _, match := range g.h.opts.Laggards(g.id) {
+			to = min(to, g.keepFor(match))
+		}
+	}
 	return to
 }
 

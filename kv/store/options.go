@@ -3,6 +3,7 @@ package store
 import (
 	"fmt"
 	"log/slog"
+	"runtime"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -110,7 +111,7 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 		BytesPerSync:                writeAhead,
 		Logger:                      logger{s},
 		EventListener:               s.listener(),
-		CompactionConcurrencyRange:  func() (int, int) { return 1, 2 },
+		CompactionConcurrencyRange:  func() (int, int) { return 1, maxCompactions(runtime.GOMAXPROCS(0)) },
 	}
 	// An excise that meets a corrupt block drops the keys beside it. Only our own are guarded (excise.go).
 	p.Experimental.EnableDeleteOnlyCompactionExcises = func() bool { return false }

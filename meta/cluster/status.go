@@ -3,6 +3,7 @@ package cluster
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -52,6 +53,24 @@ const (
 
 func (s ReplicaState) String() string {
 	return [...]string{"insync", "lagging", "snapshot", "dead"}[s&3]
+}
+
+// Laggards returns the replicas that a group's leader has reported as absent or behind. It returns none
+// below LevelReplicaLag, where such a report may be long outdated.
+func (v *View) Laggards(id schema.GroupID) (list []ReplicaStatus) {
+	if s := v.status[id]; s != nil && s.head != nil && v.Level() >= LevelReplicaLag {
+		for _, r := range s.head.Replicas {
+			if r.State != ReplicaInSync {
+				list = append(list, r)
+			}
+		}
+	}
+	return list
+}
+
+// IsCatchingUp reports whether a node has a replica of a group that answers its leader, but is behind.
+func (v *View) IsCatchingUp(id schema.GroupID, node schema.NodeID) bool {
+	return slices.ContainsFunc(v.Laggards(id), func(r ReplicaStatus) bool { return r.Node == node && r.State != ReplicaDead })
 }
 
 // ShardCount is the size of one shard.

@@ -92,6 +92,21 @@ func Warnings(nodes []*cluster.Node, groups []*cluster.Group, replicas int) (lin
 	return lines
 }
 
+// CatchingUp returns the groups that have a voter which runs, but is behind its leader.
+func CatchingUp(view *cluster.View) (ids []schema.GroupID) {
+	for _, g := range view.Groups() {
+		if slices.ContainsFunc(g.Replicas, func(r cluster.Replica) bool { return r.Voter() && view.IsCatchingUp(g.ID, r.Node) }) {
+			ids = append(ids, g.ID)
+		}
+	}
+	return ids
+}
+
+// CatchUpWarning returns the warning for a result of CatchingUp that is not empty.
+func CatchUpWarning(ids []schema.GroupID) string {
+	return "groups with a replica that is catching up: " + listGroups(ids)
+}
+
 // dominantZone returns the zone that has most of the metadata's voters, or "". A cluster in a single
 // zone, or with a single voter, is not meant to survive the loss of a zone, and has none.
 func dominantZone(nodes []*cluster.Node) string {

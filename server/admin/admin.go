@@ -53,13 +53,7 @@ func Serve(l net.Listener, metrics prometheus.Gatherer, ready func() bool, troub
 		}
 		_, _ = w.Write([]byte(strings.Join(lines, "\n") + "\n"))
 	})
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		if !ready() {
-			http.Error(w, "not ready", http.StatusServiceUnavailable)
-			return
-		}
-		_, _ = w.Write([]byte("ok\n"))
-	})
+	Probe("/readyz", ready)(mux)
 	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
 	mux.Handle("GET /debug/pprof/", login.protect(profiles()))
 	s := &Server{
@@ -72,6 +66,19 @@ func Serve(l net.Listener, metrics prometheus.Gatherer, ready func() bool, troub
 	}
 	go func() { s.done <- s.http.Serve(l) }()
 	return s
+}
+
+// Probe returns a route for Serve that answers 200 while ready returns true, and otherwise 503.
+func Probe(path string, ready func() bool) func(*http.ServeMux) {
+	return func(mux *http.ServeMux) {
+		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, _ *http.Request) {
+			if !ready() {
+				http.Error(w, "not ready", http.StatusServiceUnavailable)
+				return
+			}
+			_, _ = w.Write([]byte("ok\n"))
+		})
+	}
 }
 
 // Close stops the server, waiting at most until ctx ends for running requests.

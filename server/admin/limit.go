@@ -17,7 +17,9 @@ const (
 )
 
 // probePaths are the routes of supervisors and scrapers, which a full server still answers.
-func probePaths() []string { return []string{"/healthz", "/readyz", "/metrics", "/ping", "/health"} }
+func probePaths() []string {
+	return []string{"/healthz", "/readyz", "/caughtupz", "/metrics", "/ping", "/health"}
+}
 
 // WithConnectionLimit returns a listener for Serve that keeps at most limit connections open, and
 // one more while it makes room. It must be the outermost wrapper of the listener.

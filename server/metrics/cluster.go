@@ -20,6 +20,8 @@ type ClusterState struct {
 	Moves  []*cluster.Move
 	// Replicas is how many a data group should have.
 	Replicas int
+	// CatchingUp lists the groups that have a voter which is behind.
+	CatchingUp []schema.GroupID
 	// Unreachable lists the nodes to which this node cannot connect.
 	Unreachable []schema.NodeID
 	// IsManager is true on the node that is the cluster's manager.
@@ -64,6 +66,11 @@ func (c *Collector) addCluster(read func() ClusterState) {
 			s.add(nodes, float64(count), name)
 		}
 		short, lost := placement.DegradedGroups(state.Nodes, state.Groups, state.Replicas)
+		for _, id := range state.CatchingUp {
+			if !slices.Contains(short, id) && !slices.Contains(lost, id) {
+				short = append(short, id)
+			}
+		}
 		s.add(groups, float64(len(state.Groups)-len(short)-len(lost)), "healthy")
 		s.add(groups, float64(len(short)), "under_replicated")
 		s.add(groups, float64(len(lost)), "unavailable")

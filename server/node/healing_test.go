@@ -181,7 +181,7 @@ func (w *ward) awaitRepair(i int, path string) {
 		require.True(w.t, time.Now().Before(end), "%q", w.nodes[i].troubles())
 	}
 	w.awaitWhole()
-	require.NoError(w.t, w.nodes[i].data.Verify(w.t.Context(), store.GroupRange{Last: math.MaxUint32}, nil))
+	require.NoError(w.t, w.nodes[i].data.Verify(w.t.Context(), store.GroupRange{Last: math.MaxUint32}))
 	require.Empty(w.t, w.nodes[i].data.Damaged())
 }
 
@@ -247,7 +247,7 @@ func TestFaultCorruptFiles(t *testing.T) {
 		path = w.corrupt(0, func(size int64) int64 { return size * i / 60 })
 	}
 	w.work(1)
-	require.NoError(t, w.nodes[0].data.Verify(t.Context(), store.GroupRange{Last: math.MaxUint32}, nil))
+	require.NoError(t, w.nodes[0].data.Verify(t.Context(), store.GroupRange{Last: math.MaxUint32}))
 	w.awaitRepair(0, path)
 	for i := range w.nodes {
 		c := w.stop(i)

@@ -211,7 +211,8 @@ func (n *Node) start(ctx context.Context) error {
 	n.registerHealthMetrics(exported)
 	if n.http != nil {
 		l := admin.WithConnectionLimit(admin.WithOptionalTLS(n.http, n.tls), n.maxHTTPConnections())
-		a := admin.Serve(l, withProcessMetrics(exported), n.takesClients, n.troubles, n.isSuperuser, n.newIngest(exported).Register, n.newConsole().Register)
+		a := admin.Serve(l, withProcessMetrics(exported), n.takesClients, n.troubles, n.isSuperuser,
+			admin.Probe("/caughtupz", n.newCatchUpProbe()), n.newIngest(exported).Register, n.newConsole().Register)
 		n.onClose(a.Close)
 	}
 
@@ -295,6 +296,7 @@ func (n *Node) start(ctx context.Context) error {
 		Log: raft, Data: n.data, Node: n.cluster.Node(), Epoch: n.cluster.Epoch(), DirectoryBytes: n.opts.Testing.DirectoryBytes,
 		Room: n.health.disk.Load().Reserve, Admission: admission.New(n.opts.Workers), HasOtherVoters: n.hasOtherVoters,
 		Logger: n.log.With(slog.String("component", "replica")), OnFatal: n.opts.OnFatal, Banned: n.registry.Banned, FastFailover: n.opts.Config.FastFailover,
+		SpareBytes: n.health.disk.Load().Spare, Laggards: n.laggards,
 	}
 	n.routing.setHooks(&host)
 	balancer.Configure(&host, n.cluster.View())

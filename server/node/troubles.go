@@ -29,6 +29,9 @@ func (n *Node) troubles() []string {
 		lines = append(lines, fmt.Sprintf("the quorum is lost: this node reaches %d of the %d nodes that store the metadata", live, all))
 	}
 	lines = append(lines, placement.Warnings(state.Nodes, state.Groups, state.Replicas)...)
+	if len(state.CatchingUp) > 0 {
+		lines = append(lines, placement.CatchUpWarning(state.CatchingUp))
+	}
 	if len(n.cluster.View().Rescues()) > 0 {
 		lines = append(lines, "the tables of recovered groups are not repaired yet; if fasti node recover was interrupted, run it again")
 	}
@@ -61,7 +64,7 @@ func (n *Node) clusterState() metrics.ClusterState {
 	view := n.cluster.View()
 	state := metrics.ClusterState{
 		Nodes: view.Nodes(), Groups: view.Groups(), Moves: view.Moves(), Replicas: view.Replicas(),
-		Unreachable: n.unreachable(), IsManager: n.managerTerm.Load() != 0,
+		Unreachable: n.unreachable(), IsManager: n.managerTerm.Load() != 0, CatchingUp: placement.CatchingUp(view),
 	}
 	if n.reachesMajority(state.Nodes, state.Unreachable) {
 		return state

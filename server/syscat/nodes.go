@@ -13,7 +13,7 @@ import (
 )
 
 const nodeColumns = "node_id int4, name text, state text, version text, sql text, rpc text, roles text, boot_epoch int8, groups_led int4, " +
-	"zone text, replicas int4, metadata text, disk_full bool, level int4, health text, moves_in int4, moves_out int4"
+	"zone text, replicas int4, metadata text, disk_full bool, level int4, health text, moves_in int4, moves_out int4, safe_to_stop bool"
 
 func (r *Reader) nodeRows() [][]vector.Datum {
 	groups, health := r.monitor.Groups(r.q.Go), r.monitor.Health(r.q.Go)
@@ -58,6 +58,7 @@ func (r *Reader) nodeRows() [][]vector.Datum {
 			text(roleNames(n)), number(n.Epoch), number(led[n.ID]),
 			orNull(n.Zone == "", text(n.Zone)), number(replicas[n.ID]), text(metadataRole(n)), vector.BoolDatum(n.Full), number(n.Level),
 			orNull(health[n.ID] == "", text(health[n.ID])), number(movesIn[n.ID]), number(movesOut[n.ID]),
+			vector.BoolDatum(needFor(n, view, groups) == need{}),
 		})
 	}
 	return rows
@@ -93,8 +94,8 @@ const jobColumns = "kind text, node_id int4, state text, started timestamptz, gr
 
 // jobRows has a row for each node that is or was drained or decommissioned. The row of a drain
 // disappears when the drain is undone.
-func (t *Tables) jobRows() [][]vector.Datum {
-	view := t.cluster.View()
+func (r *Reader) jobRows() [][]vector.Datum {
+	view := r.cluster.View()
 	var rows [][]vector.Datum
 	for _, n := range view.Nodes() {
 		left := view.WorkLeft(n)
@@ -102,7 +103,8 @@ func (t *Tables) jobRows() [][]vector.Datum {
 		var done bool
 		switch {
 		case n.State == cluster.NodeDraining:
-			kind, done = "drain", left == 0
+			// The operator stops the node next, so the other replicas must be able to go on without it.
+			kind, done = "drain", left == 0 && !needFor(n, view, r.monitor.Groups(r.q.Go)).forNow
 		case n.State == cluster.NodeDecommissioning:
 			kind = "decommission"
 		case n.State == cluster.NodeDead && n.StateSinceUs != 0: // a replaced node has no job

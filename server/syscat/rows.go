@@ -177,6 +177,7 @@ func (r *Reader) groupRows() [][]vector.Datum {
 		state, live, short := cluster.GroupSystem, vector.NullDatum, vector.NullDatum
 		if g := view.Group(info.ID); g != nil {
 			have, want := placement.LiveVoters(view.Nodes(), g, view.Replicas())
+			have -= votersCatchingUp(view, &info)
 			state, live, short = g.State, number(have), vector.BoolDatum(have < want)
 		}
 		g := describeGroup(info, r.cluster.View())

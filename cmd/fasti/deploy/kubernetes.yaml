@@ -46,7 +46,7 @@ spec:
   replicas: 3
   # No node becomes ready alone, so the pods must not wait for each other.
   podManagementPolicy: Parallel
-  # During a rolling update, a restarted node gets time to catch up before the next one stops.
+  # During a rolling update, a restarted node gets time to take leaders back before the next one stops.
   minReadySeconds: 30
   selector:
     matchLabels: {app.kubernetes.io/name: fasti}
@@ -90,8 +90,9 @@ spec:
             - {name: sql, containerPort: 5433}
             - {name: http, containerPort: 8433}
             - {name: rpc, containerPort: 7433}
+          # Rolling updates and evictions wait for this probe, and so until the replicas have caught up.
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: /caughtupz, port: http}
             periodSeconds: 5
             timeoutSeconds: 5
           # /healthz answers 200 whenever the process runs, also while it waits for other nodes.

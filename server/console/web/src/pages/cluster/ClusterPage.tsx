@@ -63,6 +63,7 @@ function nodeFields(ownNode: number): Field<Node>[] {
         </>
       ),
     },
+    { title: "Safe to stop", cell: (n) => (n.safe_to_stop === "t" ? "yes" : "no") },
     { title: "SQL address", cell: (n) => <code>{n.sql}</code> },
     { title: "Zone", sortKey: (n) => n.zone, cell: (n) => n.zone || "–" },
     { title: "Roles", cell: (n) => n.roles.replaceAll(",", ", ") },

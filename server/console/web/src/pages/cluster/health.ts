@@ -15,6 +15,7 @@ export interface Node {
   disk_full: string | null;
   /** "ok", or the faults and repairs of the node. It is null if the node does not answer. */
   health: string | null;
+  safe_to_stop?: string;
 }
 
 /** A row of fasti.groups. Most values are null while the group has no leader. */
@@ -39,6 +40,7 @@ export function nodeHealth(node: Node): Health {
   if (node.disk_full === "t") return { label: "disk full", tone: "bad" };
   if (node.health?.startsWith("the disk")) return { label: "sick disk", tone: "bad" };
   if (node.health?.startsWith("repairing")) return { label: "repairing", tone: "bad" };
+  if (node.health?.startsWith("catching up")) return { label: "catching up", tone: "warn" };
   return { label: node.state, tone: node.state === "active" ? "good" : "warn" };
 }
 
