@@ -268,7 +268,7 @@ var allMutants = []struct {
 
 	// The rules for sick nodes and local failures.
 	{"a copy counts as sound without being read", [2]string{"kv/sim", "TestCorruptFiles"}, []edit{
-		{"kv/heal/verify.go", "h.opts.Data.Verify(ctx, store.GroupRange{First: r.Group, Last: r.Group})", "ctx.Err()"},
+		{"kv/heal/verify.go", "h.opts.Data.Verify(ctx, store.GroupRange{First: r.Group, Last: r.Group})", "h.opts.Data.Verify(ctx, store.GroupRange{First: 1 << 30, Last: 1 << 30})"},
 	}},
 	{"a copy counts as sound although its reading found damage", [2]string{"kv/sim", "TestCorruptFiles"}, []edit{
 		{"kv/heal/verify.go", " || h.opts.Host.Damaged()[r.Group] != 0", ""},
