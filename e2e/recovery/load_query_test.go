@@ -3,6 +3,7 @@ package recovery
 import (
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -11,7 +12,13 @@ import (
 // INSERT … SELECT fills an empty table beyond --max-txn-bytes, all at once or not at all.
 func TestQueryFillsEmptyTable(t *testing.T) {
 	fastitest.Parallel(t)
-	conn := fastitest.StartSuite(t, "--max-txn-bytes", "1MiB").Connect(t)
+	spec := fastitest.NodeSpec{Args: []string{"--max-txn-bytes", "1MiB"}}
+	var conn *pgx.Conn
+	if fastitest.SuiteNodes() > 0 {
+		conn = fastitest.StartNodes(t, spec, spec, spec).Connect(t)
+	} else {
+		conn = fastitest.Start(t, append(spec.Args, "--in-memory")...).Connect(t)
+	}
 	const fill = "INSERT INTO target SELECT * FROM source"
 	for _, step := range []struct {
 		sql, want string // the command tag, or a part of the error
