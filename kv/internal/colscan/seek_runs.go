@@ -126,7 +126,7 @@ func (c *Source) takeBest(src *extent, w *window) error {
 
 // seeksFew reports whether the Source is likely to need only a few rows of each chunk.
 func (c *Source) seeksFew() bool {
-	r, id := &c.times, c.entered.shard.ID
+	r, id := &c.times, c.entered.ID
 	return c.seeker.ranges != nil || c.runs.end != wholeRuns ||
 		c.runs.column >= 0 && uint64(r.hi-r.lo) <= uint64(c.scan.Spec.Table.ShardEnd(id)-id.Start)/narrowShare
 }
