@@ -161,15 +161,21 @@ func (d *dropper) typeDependents(id schema.ObjectID) {
 	}
 }
 
-// dropTypedColumns drops the columns that CASCADE takes along. It refuses a column whose
-// removal would take a rewrite of the table or affect other objects.
+// dropTypedColumns drops the columns that CASCADE takes along. It refuses a column that
+// decides where rows are stored, or whose removal would affect other objects.
 func (d *dropper) dropTypedColumns(tag string) error {
+	var rewrites []*alterRows
 	for _, x := range d.columns {
 		if _, gone := d.gone[x.ID]; gone {
 			continue
 		}
 		t := d.Table(d.View.TableByID(schema.TableID(x.ID)))
 		i := t.ColumnByID(x.Column)
+		if slices.Contains(t.Key, i) && len(t.PrimaryKey()) == 0 && !t.AsDeclared().HasRequestedOrder() {
+			// Nobody has asked for this row key, so it must not stand in the way.
+			rewrites = append(rewrites, newAlterRows(d.Change, d.View.TableByID(t.ID)))
+			t.OrderBy, t.OrderSource = nil, schema.OrderFromOption
+		}
 		generated, err := d.b.generatedFrom(t, i)
 		if err != nil {
 			return err
@@ -183,5 +189,14 @@ func (d *dropper) dropTypedColumns(tag string) error {
 			return err
 		}
 	}
-	return nil
+	for _, r := range rewrites {
+		if err := d.b.alterRows(d.Change, r); err != nil {
+			return err
+		}
+	}
+	if len(d.columns) == 0 {
+		return nil
+	}
+	// A unique index that only includes a column is dropped with it, and may have been the row key.
+	return d.b.replaceLostRowKeys(d.Change)
 }
