@@ -1,5 +1,9 @@
 // Package fastitest runs the real fasti binary for end-to-end tests: built once
 // per test process, on free loopback ports, and gone when the test ends.
+//
+// A test can cut links only in a Cluster that is Breakable. TEST_PORTS=20000-20099 keeps the nodes
+// of one test process within those ports. Up to six tests of a package that call Parallel overlap,
+// but only two while the machine is busy.
 package fastitest
 
 import (

@@ -15,4 +15,6 @@
 //
 // A failure prints the history as a script for psql, and the flags that run it alone. To cover a new
 // feature, add a line to the statements in grammar.go.
+//
+// make test-all runs fixed seeds, and make sql-histories HISTORIES=200 NODES=3 fresh ones.
 package histories

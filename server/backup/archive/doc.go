@@ -58,4 +58,18 @@
 //
 // A command holds a few files at a time. Beyond that it needs some hundred bytes for each file in
 // the place, and for each slice of one table.
+//
+// # Why backups and prunes do not lock
+//
+// A directory or a bucket cannot fence a process that has stalled. So a backup claims its files, a
+// prune lists those that it will delete, and each then reads the other's announcement. The schedule
+// is outside the catalog and S3 credentials are in each node's environment, so that neither can get
+// into a backup.
+//
+// Rejected: a lock with a lease, whose former holder can still delete; a grace period alone,
+// because a backup reuses old files; credentials in SQL, which every place that shows a statement
+// would have to hide.
+//
+// Consequences: The place must be strongly consistent. Programs that embed a node link the S3
+// client, because any node can become the manager.
 package archive

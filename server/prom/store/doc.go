@@ -47,4 +47,17 @@
 // owner of the tables. It creates the views metrics.<name> (views.go), and deletes the series
 // whose samples have expired (retention.go). Only the repair of existing views (view_repair.go)
 // covers all databases.
+//
+// # Why samples share one table without a key
+//
+// A primary key makes a sample many times as expensive. The writing node instead remembers the
+// newest time of each series, and a row lock tells it whether another node has written since. Each
+// metric has an ordinary view, so that tools, grants and dumps need nothing new.
+//
+// Rejected: a second storage engine; removing duplicates while reading, which SQL would not do;
+// hashes of requests, which miss regrouped samples; a hash as the ID of a series, which can
+// collide; virtual relations, whose columns the planner would have to read from a table.
+//
+// Consequences: Only one node writes to a database at a time. The view of a new metric can appear
+// some seconds after its samples.
 package store
