@@ -66,18 +66,24 @@ func (f *placeFlags) run(work func(place.Place) int) int {
 	return work(p)
 }
 
+// maxBackupJobs keeps the buffers of a backup within transferMemoryLimit.
+const maxBackupJobs = 8
+
 func newBackupCommand() *cobra.Command {
 	set := flag.NewFlagSet("fasti backup", flag.ContinueOnError)
 	dsn := dsnFlag(set)
 	var where placeFlags
 	where.define(set, "to")
 	full := set.Bool("full", false, "read and write all rows, even those that an earlier backup has")
+	jobs := set.Int("jobs", 1, "`number` of connections that read tables and time ranges concurrently")
 	var prune pruneFlags
 	prune.define(set)
 	cmd := newCommand("backup", "Back up a running node or cluster", set, func([]string) int {
 		switch {
 		case where.location == "":
 			return fail(exitUsage, errors.New("--to is required"))
+		case *jobs < 1 || *jobs > maxBackupJobs:
+			return fail(exitUsage, fmt.Errorf("--jobs must be between 1 and %d", maxBackupJobs))
 		case where.selection != archive.Selection{} && !where.verify:
 			return fail(exitUsage, errors.New("--backup or --cluster chooses the backup for --verify"))
 		case prune.enabled != (prune.keep != nil), prune.dryRun && !prune.enabled:
@@ -90,7 +96,7 @@ func newBackupCommand() *cobra.Command {
 		if warning := datadir.WarnAboutBackups(where.location); warning != "" && !where.list && !where.verify {
 			fmt.Fprintln(os.Stderr, "warning:", warning)
 		}
-		return where.run(func(p place.Place) int { return writeBackup(*dsn, p, *full, where.skipRows) })
+		return where.run(func(p place.Place) int { return writeBackup(*dsn, p, *full, where.skipRows, *jobs) })
 	})
 	cmd.Long = `Write a consistent backup of the rows, schema, roles and sequences of a running node or cluster.
 Only what has changed since the last backup in the same place is copied. Run the command again to
@@ -98,14 +104,20 @@ resume an interrupted backup. With --prune, the command takes no backup and remo
 	return cmd
 }
 
-func writeBackup(dsn string, p place.Place, full bool, skipRows []string) int {
+func writeBackup(dsn string, p place.Place, full bool, skipRows []string, jobs int) int {
 	var bar phases
 	o := archive.Options{Full: full, SkipRows: skipRows, Progress: bar.begin, Note: bar.note}
 	var r archive.Result
-	err := withConnection(dsn, "fasti backup", func(ctx context.Context, conn *pgconn.PgConn) (err error) {
+	var work func(context.Context, *pgconn.PgConn) error
+	work = func(ctx context.Context, conn *pgconn.PgConn) (err error) {
+		if len(o.Helpers) < jobs-1 { // each call keeps one connection open
+			o.Helpers = append(o.Helpers, conn)
+			return withConnection(dsn, "fasti backup", work)
+		}
 		r, err = archive.Write(ctx, conn, p, o)
 		return err
-	})
+	}
+	err := withConnection(dsn, "fasti backup", work)
 	bar.clear()
 	if err != nil {
 		printTransferError(err)

@@ -45,6 +45,9 @@ type Request struct {
 	Range Range          `json:"range,omitzero"`
 	// Lock asks StepSnapshot to keep DDL from removing the rows of each table until StepRelease.
 	Lock bool `json:"lock,omitzero"`
+	// Imported lets StepSnapshot follow SET TRANSACTION SNAPSHOT. The catalog may then be newer than the
+	// snapshot, so the client must compare it with the exporter's.
+	Imported bool `json:"imported,omitzero"`
 }
 
 // Range selects the slices in [Start, End), in the µs by which slices count. With Untimed it selects

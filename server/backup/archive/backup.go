@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -36,6 +36,8 @@ type Options struct {
 	Full bool
 	// SkipRows lists tables, as DATABASE.SCHEMA.TABLE, that are backed up without their rows.
 	SkipRows []string
+	// Helpers are further connections to the same cluster, which read chunks concurrently.
+	Helpers  []*pgconn.PgConn
 	Progress Progress
 	// Note tells the user something that is not an error.
 	Note func(string)
@@ -55,7 +57,10 @@ type writer struct {
 	Options
 	server
 	*uploader
-	stored storedChunks
+
+	// recording guards the following fields and the progress while chunks are copied.
+	recording sync.Mutex
+	stored    storedChunks
 	// previous is the time of the cluster's latest complete backup.
 	previous time.Time
 	// partials are the IDs of the progress records that the finished backup makes obsolete.
@@ -80,7 +85,7 @@ type pendingChunk struct {
 func Write(ctx context.Context, conn *pgconn.PgConn, p place.Place, o Options) (Result, error) {
 	w := &writer{Options: o, server: server{conn}}
 	var err error
-	if w.uploader, err = newUploader(ctx, p, o.Full); err != nil {
+	if w.uploader, err = newUploader(ctx, p, o.Full, 1+len(o.Helpers)); err != nil {
 		return Result{}, err
 	}
 	if w.archived > 0 {
@@ -124,10 +129,12 @@ func Write(ctx context.Context, conn *pgconn.PgConn, p place.Place, o Options) (
 	return Result{w.manifest, w.copiedRows, err}, nil
 }
 
+const beginBackup = "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY"
+
 // takeSnapshot begins the transaction of an attempt.
 func (w *writer) takeSnapshot(ctx context.Context, lock bool) (summary protocol.Summary, err error) {
 	for try := 1; ; try++ {
-		if err := w.exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY"); err != nil {
+		if err := w.exec(ctx, beginBackup); err != nil {
 			return summary, err
 		}
 		err = w.ask(ctx, protocol.Request{Step: protocol.StepSnapshot, Lock: lock}, &summary)
@@ -145,6 +152,9 @@ func (w *writer) attempt(ctx context.Context, lock bool) error {
 	if err != nil {
 		return err
 	}
+	// The helpers join before the listing, which fails if slices were dropped before they could see them.
+	readers := w.shareSnapshot(ctx, summary)
+	defer w.releaseHelpers(ctx)
 	if w.stored == nil {
 		if err := w.findStoredChunks(ctx, summary.Cluster); err != nil {
 			return err
@@ -186,20 +196,8 @@ func (w *writer) attempt(ctx context.Context, lock bool) error {
 	if err := w.checkpoint(ctx); err != nil {
 		return err
 	}
-	advance := w.Progress("backing up", total)
-	for i, plan := range plans {
-		for _, c := range plan {
-			if c.isStored {
-				m.Tables[i].Chunks = append(m.Tables[i].Chunks, c.Chunk)
-			} else if err := w.copyChunk(ctx, &m.Tables[i], c, advance); err != nil {
-				return m.Tables[i].describeFailure(err)
-			}
-		}
-		if summary.Locked {
-			if _, err := w.receive(ctx, protocol.Request{Step: protocol.StepRelease, Table: m.Tables[i].ID}, io.Discard); err != nil {
-				return err
-			}
-		}
+	if err := w.copyTables(ctx, readers, plans, summary.Locked, w.Progress("backing up", total)); err != nil {
+		return err
 	}
 	if err := errors.Join(w.awaitChunks(0), w.exec(ctx, "COMMIT")); err != nil {
 		return err
@@ -254,21 +252,25 @@ func (w *writer) findStoredChunks(ctx context.Context, cluster string) error {
 }
 
 // copyChunk reads the rows of a chunk. Their files are stored while the next chunks are read.
-func (w *writer) copyChunk(ctx context.Context, t *Table, c plannedChunk, advance func(int64)) error {
+func (w *writer) copyChunk(ctx context.Context, from server, t *Table, c plannedChunk, advance func(int64)) error {
 	// The estimate is not the size of the text, so the progress is corrected at the chunk's end.
 	left := c.bytes
 	upload := w.begin(ctx, func(n int64) {
 		n = min(n/2, left)
 		left -= n
+		w.recording.Lock()
+		defer w.recording.Unlock()
 		advance(n)
 	})
 	var err error
-	c.Rows, err = w.receive(ctx, protocol.Request{Step: protocol.StepRead, Table: t.ID, Range: c.Range}, upload)
+	c.Rows, err = from.receive(ctx, protocol.Request{Step: protocol.StepRead, Table: t.ID, Range: c.Range}, upload)
 	upload.flush()
 	if err != nil {
 		_, uploadErr := upload.wait()
 		return cmp.Or(uploadErr, err)
 	}
+	w.recording.Lock()
+	defer w.recording.Unlock()
 	advance(left)
 	w.pending = append(w.pending, pendingChunk{t, c.Chunk, upload})
 	if err := w.awaitChunks(transfers); err != nil || time.Now().Before(w.nextCheckpoint) {

@@ -36,7 +36,8 @@ type uploader struct {
 	encoder *zstd.Encoder
 	// rewrite stores a file even if the place has it, which repairs a damaged one.
 	rewrite bool
-	// buffers holds one buffer for each transfer and one for the writer, and so bounds the memory.
+	// buffers holds one buffer for each transfer and each writer, and so bounds the memory. Each further
+	// writer adds a transfer.
 	buffers chan []byte
 	// condemned has the names that a prune may delete, even after they have been written again.
 	condemned map[string]bool
@@ -48,15 +49,15 @@ type uploader struct {
 	added int64
 }
 
-func newUploader(ctx context.Context, p place.Place, rewrite bool) (u *uploader, err error) {
-	u = &uploader{place: p, rewrite: rewrite, buffers: make(chan []byte, transfers+1)}
+func newUploader(ctx context.Context, p place.Place, rewrite bool, writers int) (u *uploader, err error) {
+	u = &uploader{place: p, rewrite: rewrite, buffers: make(chan []byte, transfers+2*writers-1)}
 	for range cap(u.buffers) {
 		u.buffers <- nil
 	}
 	if err := u.survey(ctx); err != nil {
 		return nil, err
 	}
-	u.encoder, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(transfers), zstd.WithWindowSize(1<<20))
+	u.encoder, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(max(transfers, writers)), zstd.WithWindowSize(1<<20))
 	return u, err
 }
 

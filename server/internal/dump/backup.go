@@ -60,7 +60,7 @@ func (s *Session) backupStep(ctx context.Context, st *ast.Copy, w *pgwire.Writer
 	var answer any
 	switch r.Step {
 	case backup.StepSnapshot:
-		answer, err = s.takeBackupSnapshot(ctx, r.Lock)
+		answer, err = s.takeBackupSnapshot(ctx, r.Lock, r.Imported)
 	case backup.StepSlices:
 		answer, err = s.listBackupSlices(ctx, r.Table)
 	case backup.StepRead:
@@ -100,8 +100,12 @@ func sendJSON(w *pgwire.Writer, v any) error {
 	return nil
 }
 
-func (s *Session) takeBackupSnapshot(ctx context.Context, lock bool) (*backup.Summary, error) {
-	if !s.KeepsSnapshot() || s.QueryCount() > 1 {
+func (s *Session) takeBackupSnapshot(ctx context.Context, lock, isImported bool) (*backup.Summary, error) {
+	queries := 1
+	if isImported {
+		queries++ // SET TRANSACTION SNAPSHOT counts as one
+	}
+	if !s.KeepsSnapshot() || s.QueryCount() > queries {
 		return nil, errBackupProtocol("the snapshot must be the first statement of a REPEATABLE READ transaction")
 	}
 	if lock {
