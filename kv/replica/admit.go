@@ -46,7 +46,13 @@ func (l *leader) lockAndValidate(ctx context.Context, r *Write) (*admitted, erro
 		return nil, ErrLocksLost
 	}
 	var w writes
-	add := func(ws []byte) error { return w.add(l, ws) }
+	add := func(ws []byte) error {
+		err := w.add(l, ws)
+		if limit := l.g.h.opts.CommitLocksMax; err == nil && limit > 0 && len(w.hashes) > limit {
+			return ErrTooManyLocks
+		}
+		return err
+	}
 	if err := l.eachWrite(r, add); err != nil {
 		return nil, err
 	}

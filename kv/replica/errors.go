@@ -27,7 +27,8 @@ var (
 	// ErrLockTimeout is returned by Lock, Commit and Prepare after a wait for a lock
 	// that was longer than allowed.
 	ErrLockTimeout = errors.New("replica: lock timeout")
-	// ErrTooManyLocks is returned by Lock when a group holds Options.LocksMax.
+	// ErrTooManyLocks is returned by Lock when a group holds Options.LocksMax, and by Commit and
+	// Prepare beyond Options.CommitLocksMax.
 	ErrTooManyLocks = errors.New("replica: too many locks")
 	// ErrLocksLost is returned by Commit and Prepare when the term is over in which the
 	// transaction had locked keys.

@@ -87,6 +87,8 @@ type Options struct {
 	// LocksMax bounds the keys of a group that transactions have locked by Lock, which
 	// take about 64 bytes each. Small transactions may lock as many again. Default 1 << 20.
 	LocksMax int
+	// CommitLocksMax bounds the keys that one Commit or Prepare locks. Default: no limit.
+	CommitLocksMax int
 	// SweepInterval is how often the leader looks for what coordinators left behind.
 	// Default 2 s.
 	SweepInterval time.Duration

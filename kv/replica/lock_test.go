@@ -350,3 +350,13 @@ func TestLockReserve(t *testing.T) {
 	}
 	require.Zero(t, lockUntilRefused())
 }
+
+// A commit with too many keys is refused, and leaves neither rows nor locks.
+func TestCommitLockLimit(t *testing.T) {
+	n := openNode(t, store.MemFS(), nodeOptions{groups: 1, edit: func(o *Options) { o.CommitLocksMax = 2 }})
+	defer n.close()
+	n.openShards(0, 1)
+	_, err := n.commit(1, 0, insert("a", "1"), insert("b", "1"), insert("c", "1"))
+	require.ErrorIs(t, err, ErrTooManyLocks)
+	n.mustCommit(1, insert("a", "1"), insert("b", "1"))
+}

@@ -56,6 +56,8 @@ type Options struct {
 	Epoch uint64
 	// MaxTxnBytes bounds what one transaction writes. Default 256 MiB.
 	MaxTxnBytes int64
+	// MaxTxnKeys bounds the primary and unique keys that one transaction tracks in memory. Default: no limit.
+	MaxTxnKeys int
 	// StageBytes is how much of a transaction's writes in one group stays in memory
 	// before it is staged. Default 4 MiB.
 	StageBytes int

@@ -405,7 +405,7 @@ func (w *table) changeEntries(ctx context.Context, own *keySet, r *located, old 
 func (w *table) ownEntries() (*keySet, error) {
 	s := &w.entries
 	if !s.stale {
-		return s.own.atLevel(w.t.level), nil
+		return s.own.atLevel(w.t.level), w.checkKeyLimit()
 	}
 	s.own = s.own.emptied()
 	unique := make(map[schema.TableID]bool)

@@ -20,6 +20,8 @@ var (
 	ErrDuplicateKey = errors.New("txn: duplicate key")
 	// ErrTooLarge is what a TooLargeError unwraps to (54000).
 	ErrTooLarge = errors.New("txn: transaction too large")
+	// ErrTooManyKeys is returned by a write beyond Options.MaxTxnKeys (53200).
+	ErrTooManyKeys = errors.New("txn: transaction writes too many keys")
 	// ErrUnknown is returned by Commit when nobody could tell in time whether the
 	// transaction committed (08007). It may have.
 	ErrUnknown = errors.New("txn: outcome of the commit unknown")

@@ -97,7 +97,7 @@ func (f *filler) insert(ctx context.Context, b *vector.Batch) error {
 		if err := f.current().Insert(ctx, f.table, b); err != nil {
 			return err
 		}
-		if f.tx.buffered.Bytes() < min(fillBytes, f.db.opts.MaxTxnBytes/2) {
+		if f.tx.buffered.Bytes() < min(fillBytes, f.db.opts.MaxTxnBytes/2) && keyFullness(f.tx) < 0.25 {
 			return nil
 		}
 		return f.commit(ctx)

@@ -208,7 +208,7 @@ func (w *table) keysForDelete() (*keySet, error) {
 // is stale.
 func (w *table) ownKeys() (*keySet, error) {
 	if !w.stale {
-		return w.keys.atLevel(w.t.level), nil
+		return w.keys.atLevel(w.t.level), w.checkKeyLimit()
 	}
 	w.keys = w.keys.emptied()
 	err := w.t.buffered.EachWrite(w.tbl.Storage(), func(k *mvcc.Write) {
@@ -222,4 +222,36 @@ func (w *table) ownKeys() (*keySet, error) {
 	}
 	w.stale = false
 	return w.keys.atLevel(w.t.level), nil
+}
+
+// keyFullness returns the share of Options.MaxTxnKeys that a transaction uses.
+func keyFullness(t *Txn) float64 {
+	if t.db.opts.MaxTxnKeys == 0 {
+		return 0
+	}
+	count := 0
+	for _, w := range t.tables {
+		count += w.trackedKeys()
+	}
+	return float64(count) / float64(t.db.opts.MaxTxnKeys)
+}
+
+// trackedKeys leaves stale sets out, because their writes may have been undone.
+func (w *table) trackedKeys() (count int) {
+	if w.keys != nil && !w.stale {
+		count = w.keys.n
+	}
+	if w.entries.own != nil && !w.entries.stale {
+		count += w.entries.own.n
+	}
+	return count
+}
+
+// checkKeyLimit runs before each batch. Small writes do not pay for the sum over all tables.
+func (w *table) checkKeyLimit() error {
+	const fewKeys = 1024
+	if w.trackedKeys() > fewKeys && keyFullness(w.t) > 1 {
+		return ErrTooManyKeys
+	}
+	return nil
 }

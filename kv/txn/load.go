@@ -18,7 +18,7 @@ import (
 // Load inserts any number of rows into a table that has no committed rows.
 //
 // It begins as plain inserts of a transaction, because most loads are small. When the transaction nears
-// MaxTxnBytes, the Load locks other writers out, copies the table's rows to a draft, and writes the rest
+// MaxTxnBytes or MaxTxnKeys, the Load locks other writers out, copies the table's rows to a draft, and writes the rest
 // there as DB.Fill does. The caller then makes that draft the table's storage, as after a rewrite, so
 // the rows still appear all at once or not at all.
 //
@@ -46,7 +46,7 @@ type NewDraft func(context.Context) (*schema.Table, Derive, error)
 
 // NewLoad begins a Load within the current statement of t. The caller must close it.
 func NewLoad(t *Txn, newDraft NewDraft) *Load {
-	l := &Load{t: t, newDraft: newDraft, nextTry: t.db.opts.MaxTxnBytes / 2}
+	l := &Load{t: t, newDraft: newDraft}
 	if t.isolation != ReadCommitted {
 		l.ForbidDraft() // its snapshot would not show the rows of the draft
 	}
@@ -77,8 +77,9 @@ func (l *Load) Insert(ctx context.Context, tbl *schema.Table, b *vector.Batch) e
 
 func (l *Load) insertPiece(ctx context.Context, tbl *schema.Table, b *vector.Batch) error {
 	// The switch comes as late as it can, because a load that fits should not take stronger locks.
-	written := l.t.buffered.Bytes()
-	if l.filler == nil && written >= max(l.nextTry, l.t.db.opts.MaxTxnBytes-fillBytes-2*l.largest) {
+	written, limit := l.t.buffered.Bytes(), l.t.db.opts.MaxTxnBytes
+	// Keys count from half of their limit, because the draft's transactions need memory too.
+	if l.filler == nil && written >= l.nextTry && (written >= max(limit/2, limit-fillBytes-2*l.largest) || l.largest > 0 && keyFullness(l.t) > 0.5) {
 		if err := l.trySwitch(ctx, tbl); err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"math/bits"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,6 +23,17 @@ type MemoryBudget struct {
 // WriteChunks returns how many chunks of 1 MiB a transaction may buffer for each group, and how many
 // it may send at once. A large statement often writes to eight groups.
 func (b MemoryBudget) WriteChunks() int { return int(min(max(b.Statements/(96<<20), 1), 4)) }
+
+// TransactionKeys returns how many primary and unique keys a transaction may track, or 0 for any number.
+// Their hash table doubles, so this is what the largest table holds that takes under a third of the memory.
+func (b MemoryBudget) TransactionKeys() int {
+	if b.Runtime == 0 {
+		return 0
+	}
+	const slotBytes = 16
+	slots := 1 << (bits.Len64(uint64(max(b.Runtime, minMemoryLimit)/3/slotBytes)) - 1)
+	return slots / 10 * 7
+}
 
 // MemoryBudget divides MaxMemory, or else the available memory.
 func (c *Config) MemoryBudget() MemoryBudget { return c.memoryBudget(AvailableMemory()) }

@@ -233,7 +233,7 @@ func (n *Node) openTransactions(c *coordinator) (err error) {
 				return err
 			},
 		},
-		Node: n.self.Node, Epoch: c.registration.Epoch, MaxTxnBytes: n.opts.Config.MaxTxnBytes,
+		Node: n.self.Node, Epoch: c.registration.Epoch, MaxTxnBytes: n.opts.Config.MaxTxnBytes, MaxTxnKeys: n.memory.TransactionKeys(),
 		Doubt: func() { c.doubt.Store(true) }, Room: n.health.room, SealQuiet: seal, TableWaits: &n.counters.TableWaits,
 		CheckTempSpace: n.health.disk.Load().Room,
 		Logger:         n.log.With(slog.String("component", "txn")),

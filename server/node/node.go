@@ -297,6 +297,7 @@ func (n *Node) start(ctx context.Context) error {
 		Room: n.health.disk.Load().Reserve, Admission: admission.New(n.opts.Workers), HasOtherVoters: n.hasOtherVoters,
 		Logger: n.log.With(slog.String("component", "replica")), OnFatal: n.opts.OnFatal, Banned: n.registry.Banned, FastFailover: n.opts.Config.FastFailover,
 		SpareBytes: n.health.disk.Load().Spare, Laggards: n.laggards,
+		CommitLocksMax: 2 * n.memory.TransactionKeys(), // a lock takes half as much as a key
 	}
 	n.routing.setHooks(&host)
 	balancer.Configure(&host, n.cluster.View())

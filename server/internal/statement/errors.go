@@ -65,6 +65,9 @@ func (r *Runner) Translate(err error) error {
 		e = sqlerr.New(sqlerr.LockNotAvailable, "canceling statement due to lock timeout")
 	case errors.Is(err, replica.ErrTooManyLocks):
 		e = sqlerr.New(sqlerr.OutOfMemory, "out of shared memory").WithDetail("Transactions have locked too many rows.")
+	case errors.Is(err, txn.ErrTooManyKeys):
+		e = sqlerr.New(sqlerr.OutOfMemory, "out of memory").WithDetail("The transaction has written too many primary and unique keys.").
+			WithHint("Split the transaction, or raise the server's --max-memory. With copy_from_atomic = off, COPY commits in batches.")
 	case errors.As(err, &deadlock):
 		e = sqlerr.New(sqlerr.DeadlockDetected, "deadlock detected").WithDetail("%s", circle(deadlock))
 	case errors.Is(err, txn.ErrReadChanged):

@@ -1,0 +1,42 @@
+package txn
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// A transaction cannot track more than MaxTxnKeys keys. A Load goes on in a draft, in several transactions.
+func TestKeyLimit(t *testing.T) {
+	const limit, batchRows, batches = 1500, 250, 16
+	e := newEnv(t, func(o *Options) { o.MaxTxnKeys = limit })
+	regular := func(s *schema.Table) { s.Time, s.Width, s.Key = -1, 0, []int{1} }
+	tbl, draft := e.table(regular), e.table(regular)
+	insertAll := func(insert func(context.Context, *schema.Table, *vector.Batch) error) (err error) {
+		for n := 0; n < batches && err == nil; n++ {
+			rows := make([]row, batchRows)
+			for i := range rows {
+				rows[i].id = int64(n*batchRows + i)
+			}
+			err = insert(bg, tbl, batchOf(rows))
+		}
+		return err
+	}
+	tx := e.begin(ReadCommitted)
+	require.ErrorIs(t, insertAll(tx.Insert), ErrTooManyKeys)
+	require.NoError(t, tx.Rollback(bg))
+
+	tx = e.begin(ReadCommitted)
+	load := NewLoad(tx, func(context.Context) (*schema.Table, Derive, error) {
+		return draft, func(b *vector.Batch) (*vector.Batch, error) { return b, nil }, nil
+	})
+	require.NoError(t, insertAll(load.Insert))
+	_, err := load.Finish(bg)
+	require.NoError(t, err)
+	require.NoError(t, tx.Commit(bg))
+	require.Len(t, e.all(draft), batches*batchRows)
+}
