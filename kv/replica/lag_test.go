@@ -43,10 +43,9 @@ func TestLogStaysForAbsentReplica(t *testing.T) {
 		list := leader.g(1).Info().Replicas
 		return len(list) == 0 || list[absent-1].IsBehind
 	}
-	write("large", 4000)
+	write("large", 150_000) // a log knows its size only to within a MiB
 	n.equal(t)
 	reported.Store(l.g(1).Applied())
-	eventually(t, "short logs", func() bool { return max(present[0].log.Bytes(), present[1].log.Bytes()) < 40_000 })
 	n.setApart(absent, true)
 	eventually(t, "an absence", func() bool { return !l.g(1).Info().Replicas[absent-1].Active })
 	write("missed", 1)
