@@ -188,3 +188,26 @@ func TestMergeAfter(t *testing.T) {
 		require.Equal(t, "22023", code, bad)
 	}
 }
+
+// The first search after a restart leaves shards out. It still finds keys that are newer than their shard's
+// summary, and an older snapshot finds those that a newer summary lacks.
+func TestStoredSummaries(t *testing.T) {
+	data := t.TempDir()
+	server := fastitest.Start(t, "--data", data)
+	w := &twins{t, server.Connect(t)}
+	w.must(`CREATE TABLE t (at timestamp, id int, tag text, PRIMARY KEY (id, at)) WITH (slice = '1 day', origin = '2020-01-01'); CREATE INDEX ON t (tag);
+		INSERT INTO t SELECT timestamp '2020-01-01' + g * interval '1 min', g, md5(g::text) FROM generate_series(0, 8 * 1440 - 1) g`)
+	w.must("VACUUM ANALYZE t")
+	server.Stop(t)
+	server = fastitest.Start(t, "--data", data)
+	w.conn = server.Connect(t)
+	const byID, byTag = "SELECT id FROM t WHERE id = 5000", "SELECT id FROM t WHERE tag = md5('5000')"
+	old := &twins{t, server.Connect(t)}
+	old.must("BEGIN ISOLATION LEVEL REPEATABLE READ")
+	require.Contains(t, old.must("EXPLAIN ANALYZE "+byID), "Shards: 1 of 8")
+	for _, step := range []string{"BEGIN; UPDATE t SET at = '2020-01-01' WHERE id = 5000", "COMMIT", "VACUUM t"} {
+		w.must(step)
+		require.Equal(t, "5000\n5000", w.must(byID+";"+byTag), step)
+		require.Equal(t, "5000\n5000", old.must(byID+";"+byTag), step)
+	}
+}

@@ -18,6 +18,8 @@
 //	u32 BE  0x31    table u32 BE │ block 8                00            segment header
 //	u32 BE  0x32    table │ block │ generation u32 BE
 //	                │ column u16 BE │ row group u16 BE    00            column chunk
+//	u32 BE  0x33    table │ block │ index u32 BE │ shard  00            key summary
+//	u32 BE  0x34    table │ block │ index u32 BE │ shard  00            large filter of a summary
 //	u32 BE  'p'     transaction 16 │ chunk u32 BE         00            staged write set
 //	u32 BE  's'     shard 16                              00            shard state
 //	u32 BE  'x'     transaction 16                        00            transaction outcome

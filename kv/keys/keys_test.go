@@ -264,7 +264,7 @@ func FuzzDecode(f *testing.F) {
 				if k.TS == 0 {
 					return
 				}
-			case KindIndex, KindSegment, KindColumn:
+			case KindIndex, KindSegment, KindColumn, KindSummary, KindFilter:
 				return
 			case KindPart:
 				again = AppendPart(nil, k.Group, k.Shard, k.Row)

@@ -20,6 +20,8 @@ const (
 	KindPart    Kind = 0x20
 	KindSegment Kind = 0x31
 	KindColumn  Kind = 0x32
+	KindSummary Kind = 0x33
+	KindFilter  Kind = 0x34
 	KindChunk   Kind = 'p'
 	KindShard   Kind = 's'
 	KindTxn     Kind = 'x'
@@ -144,13 +146,13 @@ func AppendPart(dst []byte, g schema.GroupID, s schema.ShardID, rowKey []byte) [
 // Segment is the key of the header of a segment: the columnar copy of the shards of
 // a table whose ranges lie in one block, named by its start.
 func Segment(g schema.GroupID, t schema.TableID, block int64) []byte {
-	return AppendEnd(appendBlock(nil, g, KindSegment, t, block))
+	return AppendEnd(AppendBlock(nil, g, KindSegment, t, block))
 }
 
 // AppendColumn appends the key of one column of one row group of a segment in its
 // generation gen.
 func AppendColumn(dst []byte, g schema.GroupID, t schema.TableID, block int64, gen uint32, c schema.ColumnID, rows uint16) []byte {
-	dst = binary.BigEndian.AppendUint32(appendBlock(dst, g, KindColumn, t, block), gen)
+	dst = binary.BigEndian.AppendUint32(AppendBlock(dst, g, KindColumn, t, block), gen)
 	dst = binary.BigEndian.AppendUint16(dst, uint16(c))
 	return AppendEnd(binary.BigEndian.AppendUint16(dst, rows))
 }
@@ -159,12 +161,13 @@ func AppendColumn(dst []byte, g schema.GroupID, t schema.TableID, block int64, g
 // generations [from, to).
 func ColumnBounds(g schema.GroupID, t schema.TableID, block int64, from, to uint32) (lo, hi []byte) {
 	bound := func(gen uint32) []byte {
-		return AppendEnd(binary.BigEndian.AppendUint32(appendBlock(nil, g, KindColumn, t, block), gen))
+		return AppendEnd(binary.BigEndian.AppendUint32(AppendBlock(nil, g, KindColumn, t, block), gen))
 	}
 	return bound(from), bound(to)
 }
 
-func appendBlock(dst []byte, g schema.GroupID, k Kind, t schema.TableID, block int64) []byte {
+// AppendBlock appends the prefix of the keys of one kind that belong to a block.
+func AppendBlock(dst []byte, g schema.GroupID, k Kind, t schema.TableID, block int64) []byte {
 	dst = binary.BigEndian.AppendUint32(AppendPrefix(dst, g, k), uint32(t))
 	return binary.BigEndian.AppendUint64(dst, uint64(block)^1<<63)
 }
@@ -196,6 +199,7 @@ type Key struct {
 	Chunk uint32           // KindChunk
 	Table schema.TableID   // KindSegment
 	Block int64            // KindSegment
+	Index schema.TableID   // KindSummary and KindFilter, which also have Shard, Table and Block
 }
 
 // FormatError says why bytes are no key or no value of a key.
@@ -246,6 +250,8 @@ func Decode(key []byte) (Key, error) {
 		want = 4 + 8
 	case KindColumn:
 		want = 4 + 8 + 4 + 2 + 2
+	case KindSummary, KindFilter:
+		want = 4 + 8 + 4 + ShardLen
 	default:
 		return bad("unknown kind")
 	}
@@ -257,6 +263,9 @@ func Decode(key []byte) (Key, error) {
 		k.Shard = Shard(body)
 	case KindPart:
 		k.Shard, k.Row = Shard(body), body[ShardLen:]
+	case KindSummary, KindFilter:
+		k.Index, k.Shard = schema.TableID(binary.BigEndian.Uint32(body[12:])), Shard(body[16:])
+		fallthrough
 	case KindSegment:
 		k.Table, k.Block = schema.TableID(binary.BigEndian.Uint32(body)), int64(binary.BigEndian.Uint64(body[4:])^1<<63)
 	case KindTxn:

@@ -211,7 +211,7 @@ func (m *machine) dropTable(body []byte) (func(), error) {
 	if len(gone) == 0 && !collected && !moving {
 		return nil, nil
 	}
-	for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart, keys.KindShard, keys.KindSegment, keys.KindColumn, kindForgot} {
+	for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart, keys.KindShard, keys.KindSegment, keys.KindColumn, keys.KindSummary, keys.KindFilter, kindForgot} {
 		from, to := keys.TableBounds(m.gid, kind, table)
 		if err := m.batch.DeleteRange(from, to, nil); err != nil {
 			return nil, err

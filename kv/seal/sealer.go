@@ -97,12 +97,14 @@ type tableState struct {
 	descriptor uint32
 	shards     uint64
 	// placement is cluster.View.PlacementRev if the table has closed shards. Closing one is no commit.
-	placement int64
+	placement    int64
+	hasSummaries bool
 }
 
 // blockState changes with the table's descriptor and with every commit in a block, and when one of
 // its shards comes, goes or closes.
 type blockState struct {
+	hasSummaries   bool
 	version        uint32
 	shards, closed int32
 	commits        uint64 // the sum of the shards' newest commit timestamps
@@ -185,7 +187,7 @@ func (s *Sealer) run(ctx context.Context, quiet time.Duration) {
 	}
 }
 
-// noticeTableChanges makes the next passes look at all groups if a sorted table's descriptor or
+// noticeTableChanges makes the next passes look at all groups if a sliced table's descriptor or
 // the cluster's level has changed. Either can give the sealer work although nothing was written.
 func (s *Sealer) noticeTableChanges() {
 	s.turn <- struct{}{}
@@ -202,7 +204,7 @@ func (s *Sealer) noticeTableChanges() {
 		clear(s.changed)
 	}
 	for id, version := range s.storages {
-		if t := s.node.Table(id); t != nil && t.Version != version && len(t.OrderBy) > 0 {
+		if t := s.node.Table(id); t != nil && t.Version != version && t.Sliced() {
 			s.storages[id] = t.Version
 			clear(s.settled)
 		}
@@ -248,7 +250,7 @@ func (s *Sealer) Pass(ctx context.Context, g *replica.Group, quiet time.Duration
 	p := sealPass{Sealer: s, group: g, quiet: quiet, settled: true}
 	for _, load := range g.Tables(only) {
 		if t := s.node.Table(load.ID.Table); t != nil && ctx.Err() == nil {
-			state := tableState{descriptor: t.Version, shards: load.Version}
+			state := tableState{descriptor: t.Version, shards: load.Version, hasSummaries: hasSummaries(s.node.View(), t)}
 			if view := s.node.View(); len(view.Closed(t.Storage())) > 0 {
 				state.placement = view.PlacementRev()
 			}
@@ -328,6 +330,7 @@ func (p *sealPass) table(ctx context.Context, t *schema.Table, shards []replica.
 // seal seals one block, unless it is finished or has failed lately.
 func (p *sealPass) seal(ctx context.Context, t *schema.Table, id segment.ID, shards []replica.ShardStat) {
 	state, background := stateOfBlock(t, p.node.View().Closed(id.Table), shards), p.quiet >= 0
+	state.hasSummaries = hasSummaries(p.node.View(), t)
 	if background && p.finished[id.Block] == state {
 		return
 	}
@@ -336,7 +339,13 @@ func (p *sealPass) seal(ctx context.Context, t *schema.Table, id segment.ID, sha
 		return
 	}
 	started := time.Now()
+	// Summaries are quick to make and spare searches the most, so they do not wait for the packing.
+	isSummarized, summaryErr := true, error(nil)
+	if state.hasSummaries {
+		isSummarized, summaryErr = p.summarize(ctx, t, id, shards)
+	}
 	worked, done, err := p.block(ctx, p.group, t, id, shards, p.quiet)
+	done, err = done && isSummarized, errors.Join(err, summaryErr)
 	if ctx.Err() != nil {
 		return
 	}
@@ -392,7 +401,7 @@ func (s *Sealer) renew(g *replica.Group) {
 	}
 }
 
-// RemoveOrphans deletes the segments of a table in a group whose shards have all been dropped or moved.
+// RemoveOrphans deletes the segments and summaries of a table in a group whose shards have all been dropped or moved.
 func (s *Sealer) RemoveOrphans(ctx context.Context, g *replica.Group, table schema.TableID) error {
 	select {
 	case s.turn <- struct{}{}:
@@ -437,7 +446,7 @@ func (s *Sealer) RemoveOrphans(ctx context.Context, g *replica.Group, table sche
 			return err
 		}
 	}
-	return nil
+	return s.removeSummaries(g, table)
 }
 
 // block seals the shards of one block when that is worth it: worked says that it was.

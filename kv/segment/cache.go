@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"sync"
 	"sync/atomic"
+	"time"
 	"unsafe"
 
 	"github.com/dejaq/fasti/kv/encoding"
@@ -17,6 +18,7 @@ const cacheBytes = 512 << 20
 // Cache keeps headers and chunks that were read last, decoded: who looks for single rows would
 // open a chunk of thousands for each value. It may be used by any number of goroutines.
 type Cache struct {
+	store *store.Store
 	share *store.Share
 	most  int
 
@@ -24,6 +26,11 @@ type Cache struct {
 	headers map[ID]*cachedHeader
 	chunks  map[storedChunk]cachedChunk
 	size    int
+
+	// The summaries may take half as much again. fullSince is when one first found no room.
+	summaries   map[blockIndex]BlockSummaries
+	summarySize int
+	fullSince   time.Time
 }
 
 type cachedChunk struct {
@@ -60,7 +67,7 @@ type chunkKey struct {
 func CacheOf(r store.Reader) *Cache {
 	return store.Beside(r, func(s *store.Store) *Cache {
 		share, most := s.Share()
-		c := &Cache{share: share, most: min(int(most/2), cacheBytes)}
+		c := &Cache{store: s, summaries: map[blockIndex]BlockSummaries{}, share: share, most: min(int(most/2), cacheBytes)}
 		c.clear()
 		return c
 	})

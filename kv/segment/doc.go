@@ -38,6 +38,23 @@
 // distinct values, stored under row group number 65535. The domain may include values that no row
 // has any more.
 //
+// # Summaries
+//
+// A Summary has the bounds of the keys that a shard has in one index, and a Bloom filter. It is stored
+// under keys.KindSummary, whether or not the shard is in a segment, and counts only while the shard's
+// newest commit is the one that it names.
+//
+//	offset  bytes  field
+//	0       1      version 1
+//	1       8      commit
+//	9       4      length of the filter
+//	13      1      number of columns, at most 4
+//	14      …      for each column: the lengths of its least and its greatest value u8, then both values
+//	…       …      the filter, if it has at most 256 bytes
+//
+// A larger filter is stored under keys.KindFilter, after the same commit. Each value sets six bits, which
+// eachFilterBit derives from its xxHash64.
+//
 // # Writing
 //
 // A Writer keeps the row groups of unchanged shards and writes the others as a new generation, in

@@ -46,10 +46,8 @@
 //     has been written since.
 //   - Segment changes (kv/internal/colscan/changes.go): the difference between a segment and its
 //     shards. Bound: 1/8, at most 64 MiB. Invalidation: the shard has another commit.
-//   - Key summaries (kv/internal/localscan/summary_cache.go): for each shard and key, the bounds of
-//     its first four columns and a Bloom filter of the first, by which searches leave shards out.
-//     Searches that mostly find nothing make them. Bound: 1/32. Invalidation: the shard has another
-//     commit.
+//   - Key summaries (kv/segment/cache_summaries.go): decoded copies of the stored ones. Bound: 1/32.
+//     Invalidation: the shard has another commit.
 //   - Greatest keys (kv/replica/ends.go): the last eight keys of each series, so that an insert can
 //     skip the search for a duplicate. Bound: in each group, one series for each 16 KiB of the
 //     cache, and at least 16,384. Invalidation: commits update it. It starts again when it is full.

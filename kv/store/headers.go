@@ -42,7 +42,10 @@ func HeaderVersion(r Reader) uint64 {
 	return 0
 }
 
-// writesHeaders reports whether a batch may change a segment header. The store looks for itself, so that
+// HeaderWrites returns a number that rises after segment headers or key summaries have changed.
+func (s *Store) HeaderWrites() uint64 { return s.headers.ended.Load() }
+
+// writesHeaders reports whether a batch may change a segment header or a summary. The store looks for itself, so that
 // no writer can forget to say so.
 func writesHeaders(b *Batch) bool {
 	for r := b.Reader(); ; {
@@ -50,7 +53,7 @@ func writesHeaders(b *Batch) bool {
 		switch {
 		case !ok:
 			return err != nil
-		case len(key) <= kindOffset, keys.Kind(key[kindOffset]) == keys.KindSegment:
+		case len(key) <= kindOffset, keys.Kind(key[kindOffset]) == keys.KindSegment, keys.Kind(key[kindOffset]) == keys.KindSummary:
 			return true
 		case op == pebble.InternalKeyKindRangeDelete && !bytes.HasPrefix(end, key[:kindOffset+1]):
 			return true

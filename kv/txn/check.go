@@ -487,7 +487,7 @@ func (db *DB) CheckStorages(exists func(schema.TableID) bool, report func(error)
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
 	for _, g := range db.opts.Host.Groups() {
-		for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPage, keys.KindBody, keys.KindPart, keys.KindSegment, keys.KindColumn} {
+		for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPage, keys.KindBody, keys.KindPart, keys.KindSegment, keys.KindColumn, keys.KindSummary, keys.KindFilter} {
 			prefix := keys.AppendPrefix(nil, g.ID(), kind)
 			next, _ := keys.KindBounds(g.ID(), kind)
 			for it.SeekGE(next) && bytes.HasPrefix(it.Key(), prefix) {

@@ -236,5 +236,5 @@ func (db *DB) compactHere(ctx context.Context, storage schema.TableID) error {
 			return err
 		}
 	}
-	return db.compact(ctx, storage, keys.KindRow, keys.KindIndex, keys.KindPage, keys.KindBody, keys.KindPart, keys.KindSegment, keys.KindColumn)
+	return db.compact(ctx, storage, keys.KindRow, keys.KindIndex, keys.KindPage, keys.KindBody, keys.KindPart, keys.KindSegment, keys.KindColumn, keys.KindSummary, keys.KindFilter)
 }

@@ -25,9 +25,6 @@ import (
 // staged chunks that scans read back one part in cachePart.
 const sortedPart, cachePart = 16, 8
 
-// The summaries of shards take at most one part in summariesPart of the cache.
-const summariesPart = 32
-
 // initReadPath gives the packages of the read path what they need of the DB.
 func (db *DB) initReadPath() {
 	o := &db.opts
@@ -40,7 +37,6 @@ func (db *DB) initReadPath() {
 	db.local = localscan.Env{
 		Host: o.Host, Data: o.Data, View: o.Cluster.View, Table: o.Table, Codec: db.codec,
 		Dropped: db.gone.has, Shared: db.shared, UnitShards: o.UnitShards, LookupRows: o.lookupRows,
-		Summaries: localscan.NewSummaries(o.Data.CacheBytes() / summariesPart),
 		Columns: colscan.Env{
 			Group: db.local.Group, Changes: colscan.NewChangeCache(o.Data), SearchRows: o.searchRows,
 		},

@@ -46,7 +46,6 @@ func (sn *Snapshot) OpenUnits(ctx context.Context, spec *read.Spec) (*Scan, erro
 		return nil, err
 	}
 	if sn.Env.Host.MovesBegun() != movesBegun { // the snapshot may have copies that the units do not avoid
-		sc.unsummarized = nil
 		if err := sc.Close(); err != nil {
 			return nil, err
 		}
@@ -160,7 +159,6 @@ func (sn *Snapshot) takeSnapshot(ctx context.Context, sc *Scan, mark store.Mark)
 		index = sc.spec.Index
 	}
 	if err := sn.Owner.Verify(ctx, sc.spec.Table, index, mark, sc.groups); err != nil {
-		sc.unsummarized = nil // the snapshot may lack their rows
 		return errors.Join(err, sc.Close())
 	}
 	return nil

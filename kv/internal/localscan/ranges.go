@@ -153,7 +153,7 @@ func (s *Scan) findSeeksBy(mayHave func(*summary, *keyRange) bool, ranges []keyR
 	if found.areTooMany = mayGiveUp && len(ranges)*len(shards) > maxSeekTests; found.areTooMany {
 		return found
 	}
-	summaries := s.summariesOf(shards, ranges)
+	summaries := s.summariesOf(shards)
 	if n := len(shards); summaries == nil || s.spec.Order.By != read.NoOrder { // most shards will have a seek
 		found.shards, found.summaries, found.all = make([]schema.Shard, 0, n), make([]*summary, 0, n), make([]seek, 0, n)
 	}
@@ -204,12 +204,12 @@ func (m *summary) overlap(ranges []keyRange) (first, end int) {
 	switch {
 	case m.isEmpty():
 		return 0, 0
-	case len(ranges) == 1 || m.columns[0].min == nil:
+	case len(ranges) == 1 || m.Columns[0].Min == nil:
 		return 0, len(ranges)
 	}
-	c := &m.columns[0]
-	first = sort.Search(len(ranges), func(i int) bool { return !ranges[i].endsBefore(0, c.min) })
-	end = sort.Search(len(ranges), func(i int) bool { return ranges[i].beginsAfter(0, c.max) })
+	c := &m.Columns[0]
+	first = sort.Search(len(ranges), func(i int) bool { return !ranges[i].endsBefore(0, c.Min) })
+	end = sort.Search(len(ranges), func(i int) bool { return ranges[i].beginsAfter(0, c.Max) })
 	return first, end
 }
 
@@ -259,14 +259,14 @@ func (f *seeks) unit(at seek) read.Unit {
 		u.To = keys.AppendAfter(nil, shard)
 	}
 	next := len(k.ends) - 1 // the first column with several values
-	if known == nil || k.isPoint || next >= len(known.columns) || known.columns[next].min == nil {
+	if known == nil || k.isPoint || next >= len(known.Columns) || known.Columns[next].Min == nil {
 		return u
 	}
-	fixed, c := k.from[keys.RowOffset:k.ends[next]], &known.columns[next]
-	if from := keys.AppendEnd(join(fixed, c.min)); bytes.Compare(from, u.From) > 0 {
+	fixed, c := k.from[keys.RowOffset:k.ends[next]], &known.Columns[next]
+	if from := keys.AppendEnd(join(fixed, c.Min)); bytes.Compare(from, u.From) > 0 {
 		u.From = from
 	}
-	last := join(fixed, c.max)
+	last := join(fixed, c.Max)
 	if to := keys.AppendAfter(last[:0], last); bytes.Compare(to, u.To) < 0 {
 		u.To = to
 	}

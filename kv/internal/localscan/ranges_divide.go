@@ -34,12 +34,12 @@ func (f *seeks) divide(desc bool) (rest *seeks) {
 	start := func(at seek) []byte {
 		m := f.summaries[at.shard]
 		switch {
-		case m == nil || column >= len(m.columns):
+		case m == nil || column >= len(m.Columns):
 			return nil
 		case desc:
-			return m.columns[column].max
+			return m.Columns[column].Max
 		}
-		return m.columns[column].min
+		return m.Columns[column].Min
 	}
 	// nearest has the first starts, in order. Keys usually rise with time, so a scan forward through the shards
 	// finds the lowest early, and one backward the highest.

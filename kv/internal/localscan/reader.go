@@ -89,9 +89,7 @@ func (r *Reader) Next() (read.Morsel, error) {
 				r.origin.Number = uint64(r.task)
 			}
 			if m, err := r.source.Next(); m != nil || err != nil {
-				if r.morsels++; r.morsels == 1 {
-					r.scan.fruitful.Add(1)
-				}
+				r.morsels++
 				return m, r.origin.Explain(err)
 			}
 			r.reading = false

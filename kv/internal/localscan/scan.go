@@ -47,13 +47,9 @@ type Scan struct {
 	cutNext  func() bool
 	nextTask atomic.Int64
 
-	// unsummarized has the shards whose keys Close is to summarize. It is guarded like the units.
-	unsummarized []summaryRequest
-
 	kept, known int
 	skipped     atomic.Int64 // index entries that an entryFilter has passed over
 	begun       atomic.Int64
-	fruitful    atomic.Int64 // how many of the begun shards have had rows, where that is known
 	segments    colscan.Progress
 
 	// first is the first Reader, and opened says that it is taken. Most scans have only one, which
@@ -181,7 +177,6 @@ func (s *Scan) Close() error {
 	if s.closed.Swap(true) {
 		return nil
 	}
-	s.summarizeShards()
 	s.cache.Close()
 	return s.snap.Close()
 }

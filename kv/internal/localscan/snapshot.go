@@ -34,8 +34,6 @@ type Env struct {
 	UnitShards int
 	// LookupRows is how many packed rows can be scanned in the time of one lookup by key.
 	LookupRows int64
-	// Summaries has the key ranges of idle shards.
-	Summaries *Summaries
 
 	termCounts termCounts
 }

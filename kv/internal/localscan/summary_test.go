@@ -2,6 +2,7 @@ package localscan
 
 import (
 	"bytes"
+	"github.com/dejaq/fasti/kv/segment"
 	"slices"
 	"testing"
 
@@ -16,22 +17,18 @@ import (
 
 // A summary never excludes a key that the shard has, and excludes nearly all that it lacks.
 func TestSummary(t *testing.T) {
-	table := &schema.Table{Columns: []schema.Column{{Type: types.Of(types.Int8)}, {Type: types.Of(types.Int8)}}, Key: []int{0, 1}}
+	table := &schema.Table{Columns: []schema.Column{{Type: types.Of(types.Int8)}, {Type: types.Of(types.Int8)}}, Key: []int{0, 1}, Time: 1}
 	index := &schema.Index{Keys: []schema.IndexKey{{Column: 0, Desc: true}, {Column: 1}}}
 	bound := func(v int64) *read.IndexBound { return &read.IndexBound{Value: vector.IntDatum(v)} }
 	for _, x := range []*schema.Index{nil, index} {
-		format, b := keys.FormatOf(table, x), newSummaryBuilder(table, x)
+		format, b := keys.FormatOf(table, x), segment.NewSummaryBuilder(table, x)
 		for v := int64(1000); v <= 3000; v += 2 {
-			require.NoError(t, b.add(format.AppendValue(format.AppendValue(nil, 0, vector.IntDatum(v)), 1, vector.IntDatum(v%10))))
+			require.NoError(t, b.Add(format.AppendValue(format.AppendValue(nil, 0, vector.IntDatum(v)), 1, vector.IntDatum(v%10))))
 		}
-		m := b.finish()
+		m := (*summary)(b.Finish())
 		mayHave := func(r read.IndexRange) bool {
 			k, ok := encodeRange(table, x, &r)
-			return ok && m.mayHave(&k) && m.outline().meets(outlineOfRanges([]keyRange{k}))
-		}
-		for _, far := range []int64{-5, 5000} {
-			k, _ := encodeRange(table, x, &read.IndexRange{Equal: []vector.Datum{vector.IntDatum(far)}})
-			require.False(t, m.outline().meets(outlineOfRanges([]keyRange{k})), far)
+			return ok && m.mayHave(&k)
 		}
 		inVain := 0
 		for v := range int64(4000) {
@@ -50,7 +47,7 @@ func TestSummary(t *testing.T) {
 		require.True(t, mayHave(read.IndexRange{Equal: []vector.Datum{vector.IntDatum(1008)}, Lo: bound(8)}))
 		require.False(t, mayHave(read.IndexRange{Equal: []vector.Datum{vector.IntDatum(1008)}, Lo: bound(9)}))
 
-		m = b.finish()
+		m = (*summary)(b.Finish())
 		require.False(t, mayHave(read.IndexRange{}), "an empty shard has no key")
 	}
 }
@@ -58,7 +55,7 @@ func TestSummary(t *testing.T) {
 // Each key lies in exactly one part of a divided range, and the first part lies in few shards.
 func TestDivideRange(t *testing.T) {
 	const shards, perShard = 100, 15
-	table := &schema.Table{Columns: []schema.Column{{Type: types.Of(types.Int8)}, {Type: types.Of(types.Int8)}}, Key: []int{0, 1}}
+	table := &schema.Table{Columns: []schema.Column{{Type: types.Of(types.Int8)}, {Type: types.Of(types.Int8)}}, Key: []int{0, 1}, Time: 1}
 	encode := func(x *schema.Index, v int64) []byte {
 		format := keys.FormatOf(table, x)
 		return format.AppendValue(format.AppendValue(nil, 0, vector.IntDatum(7)), 1, vector.IntDatum(v))
@@ -68,12 +65,12 @@ func TestDivideRange(t *testing.T) {
 			whole, _ := encodeRange(table, x, &read.IndexRange{Equal: []vector.Datum{vector.IntDatum(7)}})
 			first := seeks{ranges: []keyRange{whole}, shards: make([]schema.Shard, shards), summaries: make([]*summary, shards)}
 			for i := range int64(shards) {
-				b := newSummaryBuilder(table, x)
+				b := segment.NewSummaryBuilder(table, x)
 				for v := range int64(perShard) { // neighbouring shards overlap
-					require.NoError(t, b.add(encode(x, 10*i+v)))
+					require.NoError(t, b.Add(encode(x, 10*i+v)))
 				}
 				if first.all = append(first.all, seek{shard: int32(i)}); i != 50 {
-					first.summaries[i] = b.finish()
+					first.summaries[i] = (*summary)(b.Finish())
 				}
 			}
 			rest := first.divide(desc)

@@ -1,0 +1,169 @@
+package seal
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"time"
+
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/segment"
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// This file stores the summaries by which searches leave shards out (segment.Summary).
+//
+// A summary is valid as long as the newest commit of its shard is the same. That holds although commits
+// are applied out of order. The sealer has passed the read barrier at a timestamp that is not below the
+// newest commit, so every commit that is applied later has a greater timestamp.
+
+// rowsPerQuiet says how long a changed shard must be idle before its keys are read again: one more quiet
+// time for so many rows. Small changes of a large shard then take a tiny share of the sealer's time.
+const rowsPerQuiet = 1 << 14
+
+// hasSummaries reports whether a table has enough shards for summaries.
+func hasSummaries(view *cluster.View, t *schema.Table) bool {
+	return t.Sliced() && view.Level() >= cluster.LevelKeySummaries && view.ShardCount(t.Storage()) >= segment.MinSummarizedShards
+}
+
+// summarizedKeys returns the IDs of the indexes that get summaries, and 0 for the primary key.
+func summarizedKeys(t *schema.Table) (ids []schema.TableID) {
+	if len(t.Key) > 0 {
+		ids = append(ids, 0)
+	}
+	for i := range t.Indexes {
+		if x := &t.Indexes[i]; x.State == schema.IndexReady && !x.Inverted {
+			ids = append(ids, x.ID)
+		}
+	}
+	return ids
+}
+
+// dueSummary is a summary that is missing or outdated.
+type dueSummary struct {
+	segment.SummaryID
+	commit schema.Timestamp
+	old    *segment.Summary
+}
+
+// summarize brings the summaries of a block up to date. done is false if a shard is not idle yet.
+func (p *sealPass) summarize(ctx context.Context, t *schema.Table, id segment.ID, shards []replica.ShardStat) (done bool, err error) {
+	stored, err := segment.ListSummaries(p.opts.Data.Reader(), id)
+	if err != nil {
+		return false, err
+	}
+	var due []dueSummary
+	done = true
+	for _, index := range summarizedKeys(t) {
+		for _, sh := range shards {
+			of := segment.SummaryID{Index: index, Shard: sh.ID}
+			old, pause := stored[of], p.quiet/4
+			if delete(stored, of); old != nil {
+				pause = p.quiet * time.Duration(1+sh.Rows/rowsPerQuiet)
+			}
+			switch {
+			case sh.ID.Index() || sh.LastTS == 0 || old != nil && old.Commit == sh.LastTS:
+			case len(shards) == 1 && sh.Rows < int64(p.opts.PackRows): // finding the summary would cost as much as the seek
+			// The end of a move may delete the keys at any moment, and they may come back with the same commit.
+			case p.group.Moves().Of(sh.ID) != nil, p.quiet >= 0 && sh.LastTS > ago(pause):
+				done = false
+			default:
+				due = append(due, dueSummary{of, sh.LastTS, old})
+			}
+		}
+	}
+	if len(due)+len(stored) == 0 {
+		return done, nil
+	}
+	if p.node.CheckDiskSpace(id.Group) != nil {
+		return false, nil
+	}
+	return done, p.writeSummaries(ctx, t, id, due, stored)
+}
+
+// writeSummaries stores the due summaries of a block, and deletes those of dropped indexes and shards.
+func (p *sealPass) writeSummaries(ctx context.Context, t *schema.Table, id segment.ID, due []dueSummary, unused map[segment.SummaryID]*segment.Summary) error {
+	local, b := p.state[id.Group], p.opts.Data.NewBatch()
+	defer func() { _ = b.Close() }()
+	var err error
+	for of, m := range unused {
+		err = errors.Join(err, segment.DeleteSummary(b, id, of.Index, m))
+	}
+	for more := true; more && err == nil; more = len(due) > 0 {
+		if due, err = p.fillWithSummaries(ctx, b, t, id, due); err == nil && !b.Empty() {
+			err = local.Apply(b)
+			b.Reset()
+		}
+	}
+	if len(p.group.Tables(id.Table)) == 0 { // they may have been written after the table was dropped
+		return p.removeSummaries(p.group, id.Table)
+	}
+	return err
+}
+
+// fillWithSummaries makes summaries from one snapshot until a batch is full, and returns the others.
+func (p *sealPass) fillWithSummaries(ctx context.Context, b *store.Batch, t *schema.Table, id segment.ID, due []dueSummary) (rest []dueSummary, err error) {
+	reader, err := p.newPacker(ctx, p.group, id.Table)
+	if reader == nil || err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, reader.close()) }()
+	for ; len(due) > 0 && b.Len() < segment.SummaryBatchBytes; due = due[1:] {
+		d, isMoving := due[0], p.group.Moves().Of(due[0].Shard) != nil
+		// If the newest commit is still the one from before the snapshot, the snapshot shows that commit.
+		if now, _ := p.group.Shard(d.Shard); now.LastTS != d.commit || d.commit > reader.read.Timestamp || isMoving {
+			continue
+		}
+		m, err := reader.summaryOf(ctx, t, d.SummaryID)
+		if err != nil {
+			return nil, err
+		}
+		m.Shard, m.Commit = d.Shard, d.commit
+		if err := segment.PutSummary(b, id, d.Index, m, d.old); err != nil {
+			return nil, err
+		}
+	}
+	return due, nil
+}
+
+// summaryOf reads all keys of a shard.
+func (p *packer) summaryOf(ctx context.Context, t *schema.Table, of segment.SummaryID) (_ *segment.Summary, err error) {
+	var x *schema.Index
+	prefix := keys.AppendRowPrefix(nil, p.group.ID(), of.Shard)
+	if of.Index != 0 {
+		x, prefix = t.Index(of.Index), binary.BigEndian.AppendUint32(keys.AppendIndexPrefix(nil, p.group.ID(), of.Shard), uint32(of.Index))
+	}
+	builder := segment.NewSummaryBuilder(t, x)
+	from, to := keys.Bounds(prefix)
+	p.rows.Seek(from, to, nil)
+	for count := 0; err == nil; count++ {
+		var key []byte
+		var ok bool
+		if x == nil {
+			key, _, _, ok, err = p.rows.NextVersion(mvcc.MaxTimestamp)
+		} else {
+			key, _, ok, err = p.rows.NextEntry()
+		}
+		if !ok || err != nil {
+			break
+		}
+		if err = builder.Add(key[len(prefix):]); count%mvcc.PartRows == 0 {
+			err = cmp.Or(err, admission.Pace(ctx))
+		}
+	}
+	return builder.Finish(), err
+}
+
+// removeSummaries deletes the summaries of the shards of a table that a group no longer has.
+func (s *Sealer) removeSummaries(g *replica.Group, table schema.TableID) error {
+	return segment.RemoveSummaries(s.opts.Data, g.Local().Apply, g.ID(), table, func(id schema.ShardID) bool {
+		_, exists := g.Shard(id)
+		return !exists
+	})
+}
