@@ -47,7 +47,11 @@ func (c sealCoordinator) Dropped(storage schema.TableID) bool        { return c.
 func (c sealCoordinator) CheckDiskSpace(g schema.GroupID) error      { return c.db.opts.Room(g) }
 
 func (c sealCoordinator) CompactRows(ctx context.Context, storage schema.TableID) error {
-	return c.db.compact(ctx, storage, keys.KindRow, keys.KindPart)
+	kinds := []keys.Kind{keys.KindRow, keys.KindPart}
+	if len(c.db.opts.Cluster.View().Merged(storage)) > 0 { // merges have replaced the index entries too
+		kinds = append(kinds, keys.KindIndex)
+	}
+	return c.db.compact(ctx, storage, kinds...)
 }
 
 func (c sealCoordinator) BeginRead(ctx context.Context, g schema.GroupID) (_ *seal.Read, err error) {
