@@ -156,6 +156,7 @@ func (r *request) hints() read.EntryHints {
 func (r *request) restrictLeads() bool {
 	n := r.node
 	if n.Lead == nil {
+		r.boundLeads()
 		return true
 	}
 	values, isKnown := span.Values(n.Lead, n.Table.Columns[n.Table.SortedBy()[0]].Type, &r.eval)
@@ -165,6 +166,32 @@ func (r *request) restrictLeads() bool {
 	slices.SortFunc(values, read.CompareLeads)
 	r.Leads, r.Series = slices.Compact(values), n.Series
 	return len(values) > 0
+}
+
+// boundLeads passes on a range of the first column of the table's order, such as the addresses of a network.
+// Only some types need that. The stored bounds and dictionaries of the others serve the filter as well.
+func (r *request) boundLeads() {
+	n := r.node
+	if len(n.Filter) == 0 || !n.Table.Searched() {
+		return
+	}
+	lead := n.Table.SortedBy()[0]
+	t, at := n.Table.Columns[lead].Type, slices.Index(n.Columns, lead)
+	if at < 0 || !slices.Contains([]types.ID{types.UUID, types.Inet, types.Cidr, types.Numeric, types.Interval}, t.ID) {
+		return
+	}
+	for _, c := range (span.Conditions{Filter: n.Filter}).On(span.Column{Expr: expr.Column{Index: at, T: n.Out[at].Type}, Type: t}, 0) {
+		if c.Op > physical.KeyGreater || c.Op == physical.KeyEqual {
+			continue
+		}
+		switch b, ok := r.eval.Bound(&c, t); {
+		case !ok || b == nil:
+		case c.Op < physical.KeyEqual:
+			r.MaxLead = &b.Value
+		default:
+			r.MinLead = &b.Value
+		}
+	}
 }
 
 func (r *request) restrictLocators() bool {

@@ -141,7 +141,7 @@ func (k *partPicker) appendWanted(s *seeker, first int) {
 		appendWantedInts(k, s, v.I32[:v.Len], first)
 	case plain && v.Form == vector.Flat && v.Kind == vector.Int64:
 		appendWantedInts(k, s, v.I64[:v.Len], first)
-	case plain && v.Form == vector.Flat && s.class == wordLeads:
+	case plain && v.Form == vector.Flat && s.class == wordLeads && s.ranges[0].lo == s.ranges[0].hi:
 		for i, w := range v.W128[:v.Len] {
 			if bit := w[1] % FilterBits; k.filter[bit/64]&(1<<(bit%64)) != 0 && s.wants(v, i) {
 				k.rows = append(k.rows, uint16(first+i))
@@ -178,7 +178,7 @@ func (k *partPicker) markCodes(s *seeker, values *vector.Vector) {
 	clear(k.codes)
 	for _, r := range s.ranges {
 		code := sort.Search(values.Len, func(i int) bool { return string(values.Bytes(i)) >= r.lo.S })
-		if code < values.Len && string(values.Bytes(code)) == r.lo.S {
+		for ; code < values.Len && string(values.Bytes(code)) <= r.hi.S; code++ {
 			k.codes[code] = true
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"sort"
+	"strings"
 
 	"github.com/dejaq/fasti/kv/encoding"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -31,7 +32,7 @@ const (
 	seekChunks, seekChunkBytes = 2048, 32 << 10
 )
 
-// leadRange is a range of lead values that includes both ends. Only a range of integers has several values.
+// leadRange is a range of lead values that includes both ends.
 type leadRange struct{ lo, hi vector.Datum }
 
 // seeker holds the lead values that a Source looks for.
@@ -78,6 +79,19 @@ func (s *seeker) want(ranges []leadRange, nulls bool) {
 	if s.column >= 0 {
 		s.ranges, s.nulls, s.header = ranges, nulls, nil
 	}
+}
+
+// wantBetween looks for one range of values that are no integers. Either end may be nil.
+func (s *seeker) wantBetween(lo, hi *vector.Datum) {
+	const longestRun = 32 // no value begins with so many bytes 0xff
+	r := leadRange{hi: vector.Datum{S: strings.Repeat("\xff", longestRun), W: [2]uint64{math.MaxUint64, math.MaxUint64}}}
+	if lo != nil {
+		r.lo = s.normalize([]vector.Datum{*lo})[0]
+	}
+	if hi != nil {
+		r.hi = s.normalize([]vector.Datum{*hi})[0]
+	}
+	s.want([]leadRange{r}, false)
 }
 
 // leadColumn returns the position of the lead column in Columns, or -1 if it cannot be searched.
@@ -288,12 +302,12 @@ func (s *seeker) wants(v *vector.Vector, i int) bool {
 		return s.overlaps(x, x)
 	case s.class == wordLeads:
 		w := v.Word(i)
-		at := sort.Search(len(s.ranges), func(k int) bool { return encoding.CompareWords(s.ranges[k].lo.W, w) >= 0 })
-		return at < len(s.ranges) && s.ranges[at].lo.W == w
+		at := sort.Search(len(s.ranges), func(k int) bool { return encoding.CompareWords(s.ranges[k].hi.W, w) >= 0 })
+		return at < len(s.ranges) && encoding.CompareWords(s.ranges[at].lo.W, w) <= 0
 	}
 	text := s.bytesOf(v, i)
-	at := sort.Search(len(s.ranges), func(k int) bool { return s.ranges[k].lo.S >= string(text) })
-	return at < len(s.ranges) && s.ranges[at].lo.S == string(text)
+	at := sort.Search(len(s.ranges), func(k int) bool { return s.ranges[k].hi.S >= string(text) })
+	return at < len(s.ranges) && s.ranges[at].lo.S <= string(text)
 }
 
 // overlaps reports whether a wanted integer lies between lo and hi.

@@ -316,7 +316,7 @@ func (s *seeker) nextWanted(leads *leadSearcher, at, to int) int {
 		switch order := leads.compare(at, &r.lo); {
 		case order < 0:
 			at = leads.atLeast(at, to, &r.lo)
-		case order == 0 || r.hi.I != r.lo.I && leads.compare(at, &r.hi) <= 0:
+		case order == 0 || r.hi != r.lo && leads.compare(at, &r.hi) <= 0:
 			return at
 		default:
 			s.next++

@@ -177,6 +177,9 @@ func New(s Scan, versions Versions, origin *read.Origin) (read.Source, error) {
 		c.seeker.leadOrder = leadOrderOf(t.Columns[t.SortedBy()[0]].Type)
 	}
 	c.KeepLeads(spec.Leads)
+	if spec.MinLead != nil || spec.MaxLead != nil {
+		c.seeker.wantBetween(spec.MinLead, spec.MaxLead)
+	}
 	for _, i := range spec.Decimals {
 		c.slots[i].decimals = true
 	}
