@@ -97,6 +97,7 @@ type replicated struct {
 	floorTwo    schema.Timestamp // of two-phase commits
 	shards      *shardSet        // even the applier needs mu for it, except in shardToWrite
 	preps       map[TxnID]*prep
+	resolved    resolvedSet
 	staged      map[TxnID]*chunkSet
 	one         map[TxnID]schema.Timestamp // records of one-phase commits
 	packs       []pack                     // where they are stored, by rising index

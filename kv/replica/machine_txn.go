@@ -227,6 +227,9 @@ func (m *machine) resolve(body []byte, res *result) (func(), error) {
 	return func() {
 		delete(m.staged, txn)
 		m.dropPrep(txn)
+		if o.Committed {
+			m.resolved.add(txn)
+		}
 	}, nil
 }
 

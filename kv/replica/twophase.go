@@ -27,7 +27,7 @@ func (g *Group) Prepare(ctx context.Context, r PrepareRequest) error {
 		return err
 	}
 	_, err, known := g.fate(r.Txn, r.AttemptTS, true)
-	if known || g.isPrepared(r.Txn) {
+	if known || g.isPrepared(r.Txn) || g.wasResolved(r.Txn) {
 		g.leave(leave)
 		return err
 	}

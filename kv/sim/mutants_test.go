@@ -441,6 +441,9 @@ var allMutants = []struct {
 		{"kv/seal/pack.go", " && closed.HoldAt(p.read.Horizon)", ""},
 		{"kv/seal/sealer.go", "!b.HoldAt(s.node.Horizon())", "false"},
 	}},
+	{"a participant prepares a resolved commit again", [2]string{"kv/replica", "TestLatePrepareOfUncheckedWrites"}, []edit{
+		{"kv/replica/twophase.go", " || g.wasResolved(r.Txn)", ""},
+	}},
 	{"half of a moving shard is collected", [2]string{"kv/replica", "TestMoveIsNotCollectedHalfway"}, []edit{
 		{"kv/replica/collect.go", "clean, m.shards.has(id)", "clean, true"},
 	}},
