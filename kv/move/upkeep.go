@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -228,6 +229,14 @@ func (v *visit) planMerges() []plannedRange {
 
 func (v *visit) mergeOld(ctx context.Context) (err error) {
 	ranges := v.planMerges()
+	if v.rest.length > 0 && len(ranges) > 1 {
+		// The last visit has failed. A range that always fails must not hold up those after it.
+		skipped := rand.IntN(len(ranges))
+		for _, r := range ranges[:skipped] {
+			v.waiting += len(r.sources)
+		}
+		ranges = ranges[skipped:]
+	}
 	for began := time.Now(); len(ranges) > 0 && (!v.isBackground || time.Since(began) < visitTime); {
 		record, rest := nextBatch(ranges, v.batchRows)
 		started := time.Now()

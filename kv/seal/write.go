@@ -4,8 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"github.com/dejaq/fasti/meta/types"
 	"slices"
+
+	"github.com/dejaq/fasti/meta/types"
 
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/keys"

@@ -223,7 +223,7 @@ func TestCloseScenarios(t *testing.T) {
 	withLedgerWorld(t, 1, func(w *world) {
 		for _, scenario := range []func(*ledger){
 			(*ledger).keysOfClosedShard, (*ledger).readerAcrossClosing, (*ledger).deletedBeforeBounds, (*ledger).insertWaitsForDelete,
-			(*ledger).emptiedOpenShard, (*ledger).closingWaitsForWriter, (*ledger).fencedClosing,
+			(*ledger).emptiedOpenShard, (*ledger).unwrittenOpenShard, (*ledger).closingWaitsForWriter, (*ledger).fencedClosing,
 		} {
 			l := w.newLedger(dense, 18, 20, ledgerLayouts[0])
 			scenario(l)
@@ -322,6 +322,23 @@ func (l *ledger) emptiedOpenShard() {
 	require.Empty(l.t, l.shards())
 	l.writeNow(0)
 	require.Zero(l.t, l.closed())
+}
+
+// The same holds if only a failed transaction has created that shard.
+func (l *ledger) unwrittenOpenShard() {
+	require.Error(l.t, l.try(false, func(t *ledgerTxn) error {
+		for k := byte(40); k < 60; k++ {
+			require.NoError(l.t, t.insert(k))
+		}
+		return t.insert(59)
+	}))
+	require.NoError(l.t, l.tidy())
+	require.Equal(l.t, 2, l.closed())
+	l.withCoordinator(func(c *coordinator) error {
+		_, err := c.db.DropUnwrittenShards(c.ctx, l.table)
+		return err
+	})
+	require.Len(l.t, l.shards(), 3)
 }
 
 func (l *ledger) closingWaitsForWriter() {

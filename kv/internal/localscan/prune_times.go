@@ -1,8 +1,9 @@
 package localscan
 
 import (
-	"github.com/dejaq/fasti/kv/segment"
 	"math"
+
+	"github.com/dejaq/fasti/kv/segment"
 
 	"github.com/dejaq/fasti/meta/schema"
 )

@@ -2,9 +2,10 @@ package localscan
 
 import (
 	"bytes"
-	"github.com/dejaq/fasti/kv/segment"
 	"slices"
 	"testing"
+
+	"github.com/dejaq/fasti/kv/segment"
 
 	"github.com/stretchr/testify/require"
 
