@@ -257,3 +257,10 @@ func TestUpgradeFromLevel10(t *testing.T) {
 	require.NoError(t, err)
 	requireOldAnswers(t, level10, s)
 }
+
+// TestUpgradeFromLevel12 opens merged and closed shards, with their summaries and times.
+func TestUpgradeFromLevel12(t *testing.T) {
+	fastitest.Parallel(t)
+	const level12 = "testdata/level12"
+	requireOldAnswers(t, level12, fastitest.Start(t, "--data", filepath.Join(unpack(t, level12, "single.tar.gz"), "single"), "--cache", "16MiB"))
+}
