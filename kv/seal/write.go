@@ -6,8 +6,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/dejaq/fasti/meta/types"
-
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -16,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
 )
 
 // write writes the segment of the shards of a block. Those at rest that it does not have yet,

@@ -85,7 +85,7 @@ func TestMergeRecords(t *testing.T) {
 func FuzzMergeRecords(f *testing.F) {
 	for _, record := range [][]byte{
 		newMergedRange(8, 16, 1).encode(),
-		encodeMerge(&Merge{Sources: daySlices(5, 0), Targets: daySlices(5, 0)[:1]}),
+		encodeMerge(&Merge{Sources: daySlices(6, 0), Targets: daySlices(6, 0)[:1]}),
 		encodeKeyBounds([]KeyBounds{{7, 1, 2, []byte("a"), []byte("b")}}),
 	} {
 		f.Add(record[1 : len(record)-4])

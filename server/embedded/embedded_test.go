@@ -129,7 +129,7 @@ func TestBadOptions(t *testing.T) {
 		require.NotContains(t, err.Error(), "--")
 	}
 	small := embedded.Options{Configure: func(c *config.Config) { c.MaxTxnBytes = 1 << 20 }}
-	_, err = connect(t, open(t, "", small)).Exec(t.Context(), "CREATE TABLE t (v text); INSERT INTO t SELECT md5(g::text) FROM generate_series(1, 99999) g")
+	_, err = connect(t, open(t, "", small)).Exec(t.Context(), "CREATE TABLE t (v text); INSERT INTO t SELECT md5(g::text) FROM generate_series(1, 99999) g RETURNING 1")
 	var refused *pgconn.PgError
 	require.ErrorAs(t, err, &refused)
 	require.Contains(t, refused.Hint, "Config.MaxTxnBytes")

@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/dejaq/fasti/kv/segment"
-
 	"github.com/dejaq/fasti/meta/schema"
 )
 

@@ -5,12 +5,11 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dejaq/fasti/kv/segment"
-
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
