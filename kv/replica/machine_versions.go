@@ -133,7 +133,9 @@ func (m *machine) takeVersion(s *shard, w *mvcc.Write, ts schema.Timestamp, smal
 	case !w.Index:
 		m.rows.note(s, w, ts, locator)
 	}
-	if w.Kind != mvcc.Insert && (m.bulk == nil || m.bulk.lists(s, locator)) {
+	// A new forwarding entry is no Insert, because it adds no row. But it leaves no garbage either.
+	isNew := w.Kind == mvcc.Insert || w.Check == mvcc.Absent && !w.Index && mvcc.IsStub(w.Value)
+	if !isNew && (m.bulk == nil || m.bulk.lists(s, locator)) {
 		m.supersede(supersededKey{by: ts}, locator)
 	}
 	// Each commit counts once, so that it takes a series of them to make a shard busy.
