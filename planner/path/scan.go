@@ -345,8 +345,14 @@ func (s *scanner) options() (primary, indexes []option) {
 		primary = add(nil, nil, primaryKey(s.n), nil)
 	}
 	if t.Sliced() && len(t.Key) > 0 && t.Key[0] == t.Time { // the slices already serve a range of times
+		// A scan for changing rows cannot skip by a segment's bounds, and so would read all of a merged shard.
+		needsRange := t.MayHaveMerged() && s.n.ColumnID(physical.LocatorColumn) != 0
+		isServed := func(s physical.Span) bool {
+			hasBothEnds := len(s) > 1 && s[1].Key == 0
+			return s.Fixed() == 0 && (!needsRange || !hasBothEnds)
+		}
 		primary = slices.DeleteFunc(primary, func(o option) bool {
-			return o.spans == nil || slices.ContainsFunc(o.spans, func(s physical.Span) bool { return s.Fixed() == 0 })
+			return o.spans == nil || slices.ContainsFunc(o.spans, isServed)
 		})
 	}
 	for i := range t.Indexes {
