@@ -145,16 +145,19 @@ func verify(t *testing.T, systems []*system, file string) {
 		require.Equal(t, postgres.rows(t, q.sql), fasti.rows(t, q.sql), q.name)
 	}
 
+	// The flights may have merged by now, so the slices are checked in a copy that keeps them.
+	fasti.load(t, "unmerged", flights+" WITH (merge_after = 'off')", file)
+	defer fasti.exec(t, "DROP TABLE unmerged")
 	var origin time.Time
 	var shards int
 	var width time.Duration
-	err := fasti.conn.QueryRow(t.Context(), `SELECT origin, slice, shards FROM fasti.tables WHERE table_name = 'flights'`).Scan(&origin, &width, &shards)
+	err := fasti.conn.QueryRow(t.Context(), `SELECT origin, slice, shards FROM fasti.tables WHERE table_name = 'unmerged'`).Scan(&origin, &width, &shards)
 	require.NoError(t, err)
 	require.Equal(t, 15*time.Minute, width)
 	want := sliceRows(t, file, origin, width)
 
 	got := map[time.Time]int64{}
-	rows, err := fasti.conn.Query(t.Context(), `SELECT range_start, range_end, rows FROM fasti.shards WHERE table_name = 'flights'`)
+	rows, err := fasti.conn.Query(t.Context(), `SELECT range_start, range_end, rows FROM fasti.shards WHERE table_name = 'unmerged'`)
 	require.NoError(t, err)
 	var from, to time.Time
 	var n, sum int64
@@ -170,7 +173,7 @@ func verify(t *testing.T, systems []*system, file string) {
 	require.Equal(t, fmt.Sprint(sum), fasti.rows(t, queries[0].sql)[1])
 
 	var kept, known int
-	plan := fasti.rows(t, "EXPLAIN SELECT count(*), max(delay) FROM flights WHERE "+oneHour)
+	plan := fasti.rows(t, "EXPLAIN SELECT count(*), max(delay) FROM unmerged WHERE "+oneHour)
 	for _, line := range plan {
 		_, _ = fmt.Sscanf(strings.TrimSpace(line), "Shards: %d of %d", &kept, &known)
 	}

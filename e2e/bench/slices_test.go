@@ -88,7 +88,7 @@ func TestDailySeries(t *testing.T) {
 			}
 		}
 	}
-	require.Equal(t, fmt.Sprint(rows), fasti.rows(t, `SELECT shards FROM fasti.tables WHERE table_name = 'daily'`)[1], "each row has its own slice")
+	require.Equal(t, fmt.Sprint(rows), fasti.rows(t, `SELECT count(*) FROM show_chunks('daily')`)[1], "each row has its own slice")
 	if *reportFlag {
 		t.Logf("\n%s", &b)
 	}

@@ -71,7 +71,7 @@ func TestGrowth(t *testing.T) {
 		admin.run(`CREATE TABLE queue%d (id int PRIMARY KEY, at timestamptz, attempts int) WITH (due_column = 'at');
 			INSERT INTO queue%[1]d SELECT generate_series(1, %d), now(), 0`, i, messages)
 	}
-	admin.run(`CREATE TABLE reading (at timestamp NOT NULL, n int) WITH (time_column = 'at');
+	admin.run(`CREATE TABLE reading (at timestamp NOT NULL, n int) WITH (time_column = 'at', merge_after = 'off');
 		INSERT INTO reading SELECT '2024-01-01'::timestamp + i * interval '1 minute', 0 FROM generate_series(1, %d) i`, days*1440)
 	admin.run("CREATE TABLE receipt (id int PRIMARY KEY, n int); INSERT INTO receipt VALUES (1, 0)")
 	stop := writeUntil(client{t, first.Connect(t)}, 20*time.Millisecond, func() string {

@@ -26,7 +26,7 @@ func TestManySlicesCost(t *testing.T) {
 	data := c.Add(t, fastitest.NodeSpec{Args: []string{"--cache", *sliceCache}})
 	admin := client{t, data.Connect(t)}
 	for i := range *sliceTables {
-		admin.run("CREATE TABLE t%d (ts timestamp NOT NULL, v float8)", i)
+		admin.run("CREATE TABLE t%d (ts timestamp NOT NULL, v float8) WITH (merge_after = 'off')", i)
 		admin.run("INSERT INTO t%d SELECT '2025-01-01'::timestamp + i * interval '15 minutes', 1 FROM generate_series(1, 96 * %d) i", i, *sliceDays)
 	}
 	time.Sleep(35 * time.Second) // until the rows are packed and their counts are published
