@@ -71,6 +71,8 @@ type machine struct {
 
 	mu sync.Mutex
 	replicated
+	// resolved is not stored, and must outlast the reload after a snapshot. It is guarded by mu.
+	resolved  resolvedSet
 	collector collector
 
 	// The applier's own.
@@ -97,7 +99,6 @@ type replicated struct {
 	floorTwo    schema.Timestamp // of two-phase commits
 	shards      *shardSet        // even the applier needs mu for it, except in shardToWrite
 	preps       map[TxnID]*prep
-	resolved    resolvedSet
 	staged      map[TxnID]*chunkSet
 	one         map[TxnID]schema.Timestamp // records of one-phase commits
 	packs       []pack                     // where they are stored, by rising index
