@@ -40,7 +40,7 @@
 // need more than 16 passes, it is sorted in separate runs. Queries for one series then read the
 // whole shard.
 //
-// Before all that, the sealer stores a summary of each key and index of an idle shard (summarize.go).
+// The sealer also stores a summary of each key and index of an idle shard (summarize.go).
 //
 // # Releasing
 //

@@ -339,12 +339,16 @@ func (p *sealPass) seal(ctx context.Context, t *schema.Table, id segment.ID, sha
 		return
 	}
 	started := time.Now()
-	// Summaries are quick to make and spare searches the most, so they do not wait for the packing.
+	// In the background, summaries come first, because searches gain the most from them. VACUUM makes them
+	// last, when the keys are cheaper to read.
 	isSummarized, summaryErr := true, error(nil)
-	if state.hasSummaries {
+	if state.hasSummaries && background {
 		isSummarized, summaryErr = p.summarize(ctx, t, id, shards)
 	}
 	worked, done, err := p.block(ctx, p.group, t, id, shards, p.quiet)
+	if state.hasSummaries && !background {
+		isSummarized, summaryErr = p.summarize(ctx, t, id, shards)
+	}
 	done, err = done && isSummarized, errors.Join(err, summaryErr)
 	if ctx.Err() != nil {
 		return
