@@ -10,11 +10,10 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// A node of an earlier release knows neither summaries nor tolerances, and would meet them in
+// A node of an earlier release does not know these features, and would meet them in
 // descriptors, views and fragments.
-func TestTimeSeriesFeaturesWaitForUpgrade(t *testing.T) {
+func TestFeaturesWaitForUpgrade(t *testing.T) {
 	c := newCatalog(t)
-	const join = "SELECT 1 FROM (VALUES (1)) l(n) ASOF JOIN (VALUES (1)) r(n) ON l.n >= r.n "
 	for sql, level := range map[string]uint32{
 		"CREATE TABLE p (a int) PARTITION BY LIST (a)": cluster.LevelPartitions,
 
@@ -24,11 +23,6 @@ func TestTimeSeriesFeaturesWaitForUpgrade(t *testing.T) {
 		"SELECT to_tsvector('simple', 'a')":                                     cluster.LevelRecentSQL,
 		"SELECT any_value(1)":                                                   cluster.LevelRecentSQL,
 		"SELECT JSON_VALUE('1', '$')":                                           cluster.LevelRecentSQL,
-		"SELECT stats_agg(1)":                                                   cluster.LevelSummaries,
-		"SELECT counter_agg(now(), 1) OVER ()":                                  cluster.LevelSummaries,
-		"CREATE TABLE kept (s statssummary1d[])":                                cluster.LevelSummaries,
-		join + "TOLERANCE 1":                                                    cluster.LevelAsofTolerance,
-		join + "AND l.n - r.n <= 1":                                             cluster.LevelAsofTolerance,
 	} {
 		_, err := planText(sql, Options{Catalog: c, Level: level - 1})
 		require.ErrorContains(t, err, "upgraded", sql)

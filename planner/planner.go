@@ -70,9 +70,6 @@ type Options struct {
 	Check func() error
 	// HasShards reports whether rows have ever been written to the storage of a table. It may be nil.
 	HasShards func(*schema.Table) bool
-	// Upgrading reports whether a node of the cluster runs a release that does not know the newest
-	// table options. nil: none does.
-	Upgrading func() bool
 	// Level is the cluster's level (see meta/cluster). 0 allows every feature.
 	Level uint32
 	// RawLocators makes ctid the whole locator, for a caller that feeds it into a write.
@@ -241,7 +238,7 @@ func bindStatement(stmt ast.Stmt, o Options) (*bound.Statement, error) {
 // surroundings are the options that the binder takes.
 func surroundings(o Options) resolve.Options {
 	return resolve.Options{
-		Upgrading: o.Upgrading, HasShards: o.HasShards, Level: o.Level, RawLocators: o.RawLocators, Placeholders: o.Placeholders,
+		HasShards: o.HasShards, Level: o.Level, RawLocators: o.RawLocators, Placeholders: o.Placeholders,
 		Catalog: o.Catalog, SearchPath: o.SearchPath, Database: o.Database, Params: o.Params, Values: o.Values,
 		View: o.View, User: o.User, SessionUser: o.SessionUser, Accounts: o.Accounts, Temporary: o.Temporary,
 		Check: o.Check, Setting: o.Setting, Evaluate: o.Evaluate, EvaluateNow: o.EvaluateNow, Variables: o.Variables,

@@ -65,7 +65,6 @@ func (f *Fence) Lift() {
 //
 // The range must begin at the start of the shard or directly after a part. Anywhere else it could cut
 // through a part that only this replica has garbage-collected, and remove the tombstones of its rows.
-// All replicas must understand cmdFencedRewrite (cluster.LevelFencedRewrite).
 func (f *Fence) Repack(ctx context.Context, asOf schema.Timestamp, from, to []byte, parts []Repacked) (ok bool, err error) {
 	mu := &f.l.g.m.mu
 	mu.Lock()

@@ -162,7 +162,7 @@ func readBasis(r *wire.Reader) *replica.Basis {
 }
 
 // skipLockedWithLimit stands for replica.SkipLocked in a request whose Limit follows. Other requests
-// keep the encoding that nodes below cluster.LevelLockLimit know.
+// are encoded without a Limit.
 const skipLockedWithLimit = replica.NoWait + 1
 
 func writeLock(w *wire.Writer, x *replica.LockRequest) {

@@ -11,8 +11,7 @@ import (
 )
 
 // A function cannot be sent to another node. When the anchor of a serializable transaction is led
-// elsewhere, it therefore calls the coordinator back to run DecideRequest.Validate. All methods in
-// this file need cluster.LevelSerializable.
+// elsewhere, it therefore calls the coordinator back to run DecideRequest.Validate.
 
 const (
 	methodDecideValidated = "group.decide-validated"

@@ -11,7 +11,6 @@ import (
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -35,7 +34,7 @@ type hotShard struct {
 // packHot packs those shards of one table that have received many small writes.
 func (s *Sealer) packHot(ctx context.Context, g *replica.Group, shards []replica.ShardStat) error {
 	t, view := s.node.Table(shards[0].ID.Table), s.node.View()
-	if t == nil || !t.Sliced() || len(t.OrderBy) == 0 || s.opts.PackRows <= 0 || view.Level() < cluster.LevelFencedRewrite {
+	if t == nil || !t.Sliced() || len(t.OrderBy) == 0 || s.opts.PackRows <= 0 {
 		return nil
 	}
 	c, err := s.node.Codec(t)

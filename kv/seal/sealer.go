@@ -628,8 +628,8 @@ func rewritePause(bytes int64) time.Duration {
 }
 
 // needsReorder reports whether a segment was written before its table got its present order, or has
-// a shard that was left unsorted. Below cluster.LevelReorder, a segment that grows takes the new
-// order although its old shards cannot be sorted again.
+// a shard that was left unsorted. Earlier releases gave a growing segment the new order
+// without sorting its old shards again.
 func (s *Sealer) needsReorder(c *mvcc.Codec, id segment.ID, h *segment.Header) bool {
 	t := c.Table()
 	if h == nil || len(t.OrderBy) == 0 || !c.RowID() || !c.Packs() || !slices.Contains(h.Columns, segment.RowIDs) {
@@ -640,7 +640,7 @@ func (s *Sealer) needsReorder(c *mvcc.Codec, id segment.ID, h *segment.Header) b
 		most := maxRankedRows(s.opts.Data)
 		same = !slices.ContainsFunc(h.Shards, func(sh segment.Shard) bool { return !sh.Sorted && sh.Rows > 0 && int64(sh.Rows) <= most })
 	}
-	return !same && s.node.View().Level() >= cluster.LevelReorder
+	return !same
 }
 
 // sealShard is a shard of a block that has rows, as of its newest commit: rests says that it has

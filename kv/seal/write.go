@@ -47,7 +47,7 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 	defer func() { err = errors.Join(err, w.Close()) }()
 	w.GroupRows, w.IsFetched = s.opts.GroupRows, p.codec.Packs() && hasEntries(tbl)
 	// The IDs of unsorted rows ascend, and pack well enough to be searched without expanding them.
-	w.CompactIDs = len(tbl.OrderBy) > 0 && s.node.View().Level() >= cluster.LevelCompactRowIDs
+	w.CompactIDs = len(tbl.OrderBy) > 0
 	if s.node.View().Level() >= cluster.LevelWordDictionaries {
 		w.AllowWordDictionaries()
 	}

@@ -94,8 +94,7 @@ func (t *Txn) ExportSnapshot() (string, error) {
 }
 
 // ImportSnapshot makes all statements of the transaction read an exported snapshot. The transaction
-// must keep its snapshot, and must not have written. Importing from another node needs
-// cluster.LevelSharedSnapshots.
+// must keep its snapshot, and must not have written.
 func (t *Txn) ImportSnapshot(ctx context.Context, text string) error {
 	if err := t.usable(); err != nil {
 		return err

@@ -16,7 +16,6 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -105,7 +104,7 @@ func (t *Txn) LockFirst(ctx context.Context, tbl *schema.Table, locators *vector
 	}
 	w.lockedRows = true
 	k := locker{w: w, wait: replica.SkipLocked, strength: s, only: true, limit: limit}
-	if len(rows) > limit && (!t.db.shared() || t.db.opts.Cluster.View().Level() >= cluster.LevelLockLimit) {
+	if len(rows) > limit {
 		var at located
 		for _, row := range rows {
 			if locators.IsNull(int(row)) {

@@ -14,7 +14,6 @@ import (
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/seal"
 	"github.com/dejaq/fasti/kv/wire"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -199,9 +198,6 @@ func (db *DB) Seal(ctx context.Context, storage schema.TableID) error {
 
 // Pack is Seal that also writes segments of slice groups with few rows.
 func (db *DB) Pack(ctx context.Context, storage schema.TableID) error {
-	if db.opts.Cluster.View().Level() < cluster.LevelPolicies {
-		return db.Seal(ctx, storage)
-	}
 	return db.orderSeal(ctx, taskPack, storage)
 }
 

@@ -92,7 +92,7 @@ func TestSortInSeveralPasses(t *testing.T) {
 	require.Equal(t, want, got)
 }
 
-// Below cluster.LevelReorder a growing segment takes the table's new order, and its old shards stay
+// Earlier releases gave a growing segment the table's new order, and left its old shards
 // unsorted. The sealer sorts them later.
 func TestReorderShardsLeftUnsorted(t *testing.T) {
 	e := newEnv(t, func(o *Options) { o.SealQuiet = -1 })

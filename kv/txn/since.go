@@ -164,9 +164,6 @@ type changeQuery struct {
 
 // committedChanges collects the changes of all groups that have shards within the query's bounds.
 func (t *Txn) committedChanges(ctx context.Context, q *changeQuery) (set ChangeSet, err error) {
-	if t.view.Level() < cluster.LevelTimeHints {
-		return ChangeSet{[]ChangedRange{{q.bounds.Lo, q.bounds.Hi, Uncommitted}}, Uncommitted}, nil
-	}
 	groups, _ := t.view.ShardGroups(q.point.Storage, q.bounds.Lo, q.bounds.Hi, true)
 	if !t.db.shared() {
 		for _, id := range groups {

@@ -6,7 +6,6 @@ import (
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -54,9 +53,7 @@ func (w *table) announce(ws *mvcc.WriteSet, shard schema.ShardID, n int, times m
 		w.times.add(shard.Start, mvcc.TimeSpan{First: shard.Start, Last: w.tbl.ShardEnd(shard) - 1})
 	default:
 		w.times.add(shard.Start, times)
-		if w.t.view.Level() >= cluster.LevelTimeHints {
-			ws.HintTimes(n, times)
-		}
+		ws.HintTimes(n, times)
 	}
 }
 

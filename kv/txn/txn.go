@@ -32,7 +32,7 @@ const (
 	// RepeatableRead: every statement sees what was committed when the first began.
 	RepeatableRead
 	// Serializable is RepeatableRead, and a transaction with writes commits only if nothing that it
-	// has read was changed in the meantime. It needs cluster.LevelSerializable.
+	// has read was changed in the meantime.
 	Serializable
 )
 

@@ -159,8 +159,7 @@ func (t *Txn) StatementSnapshot() StatementSnapshot {
 // A transaction that is just committing may be listed although the statement sees it.
 //
 // It returns ErrLost if a coordinator has died since the snapshot, because only that coordinator
-// knew when its transactions committed. In a cluster it needs
-// cluster.LevelSharedSnapshots.
+// knew when its transactions committed.
 func (s StatementSnapshot) RunningXIDs(ctx context.Context) (running []schema.Timestamp, next schema.Timestamp, err error) {
 	db, at := s.db, s.at
 	nodes := []live.Coordinator{db.self()}

@@ -123,7 +123,7 @@ func (c *Cluster) boot(ctx context.Context) error {
 }
 
 // bootTxn returns the transaction that records this boot. It also creates the cluster at its very
-// first boot, and upgrades a cluster of level 1.
+// first boot, and upgrades a cluster below MinLevel.
 func (c *Cluster) bootTxn(ctx context.Context) (etcd.Txn, error) {
 	record, founded, _, err := c.store.Get(ctx, clusterKey)
 	if err != nil {
@@ -160,8 +160,8 @@ func (c *Cluster) bootTxn(ctx context.Context) (etcd.Txn, error) {
 		if err != nil {
 			return etcd.Txn{}, err
 		}
-		if level < firstRollingLevel {
-			level = firstRollingLevel
+		if level < MinLevel {
+			level = MinLevel
 			txn.Then = append(txn.Then, etcd.Put(clusterKey, encodeCluster(id, level)))
 		}
 		return txn, c.opts.Levels.check(level)

@@ -14,16 +14,14 @@ import (
 // the programs of all nodes support a higher one, so nodes can be upgraded one at a time. Code that
 // introduces a new message or format raises MaxLevel, and uses it only once View.Level has got there.
 //
-// Level 1 stands for the releases before levels existed. They cannot run beside later ones, so the
-// first node that boots with a later release takes the cluster to level 2 at once.
+// Level 1 stands for the releases before levels existed, which cannot run beside later ones. Every
+// later release supports MinLevel, so the first node that boots takes a lower cluster there at once.
 const (
 	// MinLevel is the lowest level that this program supports.
-	MinLevel = 2
+	MinLevel = 5
 	// MaxLevel is the highest.
 	MaxLevel = 12
 
-	// LevelNotifications allows LISTEN and NOTIFY, which need a manager that distributes them.
-	LevelNotifications = 3
 	// LevelShardMoves lets shards move between groups.
 	LevelShardMoves = 8
 	// LevelMerges allows merged and closed shards, in which an earlier release would not find rows.
@@ -50,8 +48,6 @@ const (
 	// LevelFullFollowers lets a group grow although a follower's disk is nearly full. A follower of an
 	// earlier release would go on taking log entries until it had to stop.
 	LevelFullFollowers = 7
-	// LevelRollups allows continuous aggregates. An earlier release would read one as a plain view.
-	LevelRollups = 4
 	// LevelHiddenBuckets allows continuous aggregates that do not select their bucket.
 	LevelHiddenBuckets = 6
 	// LevelTimeChoice allows a table to record whether the user has declared its time column.
@@ -60,64 +56,18 @@ const (
 	LevelSiteIndexes = 7
 	// LevelLongRestoredRows lets a restore write rows that the defaults of added columns have made too long.
 	LevelLongRestoredRows = 7
-	// LevelLockLimit lets a request for row locks name more rows than it wants.
-	LevelLockLimit = 3
-	// LevelPartialFetch lets a group's leader answer only the first part of a fetch of rows.
-	LevelPartialFetch = 3
 	// LevelJournal lets replicas store commits as pages, which Raft snapshots carry to other nodes.
 	LevelJournal = 7
-	// LevelDeadlines allows the table options due_column and ttl_column.
-	LevelDeadlines = 3
-	// LevelReorder lets the sealer sort a segment again, which moves the rows that sealed parts point to.
-	LevelReorder = 3
-	// LevelSeveralLeads lets a scan on another node ask for more than one series.
-	LevelSeveralLeads = 3
-	// LevelFunctions allows user-defined functions and procedures.
-	LevelFunctions = 5
-	// LevelPolicies allows a table to store the settings of its jobs, and a retention in months.
-	LevelPolicies = 4
-	// LevelFencedRewrite lets the sealer pack rows of a shard that is being written, with a new log entry.
-	LevelFencedRewrite = 3
-	// LevelMaterializedViews allows materialized views, which earlier releases would take for tables.
-	LevelMaterializedViews = 4
 	// LevelRowPositions lets a sealed part list the positions of its rows in the segment.
 	LevelRowPositions = 12
 	// LevelTypedPartKeys allows parts whose primary key has a numeric, char(n), citext or interval.
 	LevelTypedPartKeys = 12
 	// LevelWordDictionaries lets a segment store a column of uuids as a dictionary.
 	LevelWordDictionaries = 12
-	// LevelCompactRowIDs lets the sealer store the row IDs of sorted segments in the repeat encoding.
-	LevelCompactRowIDs = 4
-	// LevelSummaries allows the types and functions of the toolkit's summaries, in descriptors and fragments.
-	LevelSummaries = 4
-	// LevelAsofTolerance allows an ASOF join with a tolerance, in views and fragments.
-	LevelAsofTolerance = 4
-	// LevelUserTypes allows composite types, domains and columns of a row type.
-	LevelUserTypes = 5
-	// LevelRanges allows the range types.
-	LevelRanges = 5
-	// LevelTimeHints allows time hints in write sets, and asking a leader which times have changed.
-	LevelTimeHints = 4
-	// LevelTriggers allows triggers and disabled foreign keys, which an earlier release would ignore.
-	LevelTriggers = 5
-	// LevelInvertedIndexes allows gin indexes, which an earlier release would take for ordered ones.
-	LevelInvertedIndexes = 5
-	// LevelRowSecurity allows row level security, which an earlier release would ignore.
-	LevelRowSecurity = 5
 	// LevelRowKeys allows a row key that is not the declared primary key.
 	LevelRowKeys = 12
 	// LevelViewSecurity allows security_invoker and security_barrier, which an earlier release would ignore.
 	LevelViewSecurity = 6
-	// LevelDatabases allows more than one database. An earlier release would merge their tables.
-	LevelDatabases = 5
-	// LevelStatistics allows asking nodes for their counters and their part of pg_stat_statements.
-	LevelStatistics = 5
-	// LevelSerializable allows SERIALIZABLE transactions, whose reads the leaders validate at commit.
-	LevelSerializable = 5
-	// LevelSharedSnapshots allows asking coordinators for their exported snapshots and transaction IDs.
-	LevelSharedSnapshots = 5
-	// LevelSecretRotation allows rotating the cluster's secret.
-	LevelSecretRotation = 5
 	// LevelProcedureJobs allows the jobs of add_job, whose records an earlier release cannot read.
 	LevelProcedureJobs = 9
 	// LevelMoreIndexes allows unbuilt indexes, jsonb keys and PL/pgSQL functions in stored expressions. An
@@ -147,8 +97,6 @@ const (
 	// LevelCheckpoints allows the log entries with which followers only append to a journal. An earlier
 	// release would stop at them.
 	LevelCheckpoints = 11
-
-	firstRollingLevel = 2
 )
 
 // Levels is the range of levels that a program supports.

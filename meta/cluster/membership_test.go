@@ -169,7 +169,7 @@ func TestUpgradeClusterRecord(t *testing.T) {
 	c, err := f.boot(1, thisRelease, Node{})
 	require.NoError(t, err)
 	require.Equal(t, "old-id", c.ID())
-	require.EqualValues(t, 2, c.View().Level())
+	require.EqualValues(t, 5, c.View().Level())
 	kv, _, _, err := f.store.Get(t.Context(), clusterKey)
 	require.NoError(t, err)
 	_, _, err = schema.OpenRecord(kv.Value, 1)

@@ -24,7 +24,7 @@ func SalvagedView(s *etcd.Salvage) (*View, error) {
 	case v.id == "" || len(v.nodes) == 0 || len(v.groups) == 0:
 		return nil, errors.New("cluster: the node has not received the metadata yet")
 	}
-	return v, Levels{MinLevel, MaxLevel}.check(max(v.level, firstRollingLevel))
+	return v, Levels{MinLevel, MaxLevel}.check(max(v.level, MinLevel))
 }
 
 // Refound turns the keys of a salvaged store, which v shows, into those of a cluster with a new ID,
@@ -35,7 +35,7 @@ func Refound(kvs []etcd.KV, v *View, node schema.NodeID, groups []*Group) []etcd
 			strings.HasPrefix(kv.Key, statusPrefix) || strings.HasPrefix(kv.Key, movePrefix) || strings.HasPrefix(kv.Key, mergePrefix)
 	})
 	kvs = append(kvs,
-		etcd.KV{Key: clusterKey, Value: encodeCluster(uuid.NewString(), max(v.level, firstRollingLevel))},
+		etcd.KV{Key: clusterKey, Value: encodeCluster(uuid.NewString(), max(v.level, MinLevel))},
 		etcd.KV{Key: nodeKey(node), Value: appendNode(nil, &Node{ID: node, MetaMember: true, MetaVoter: true})})
 	for _, g := range groups {
 		kvs = append(kvs, etcd.KV{Key: groupKey(g.ID), Value: appendGroup(nil, g)})

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/meta/catalog"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/privilege"
@@ -133,9 +132,6 @@ func (b *binder) createDatabase(s *ast.CreateDatabase) (*bound.Statement, error)
 	database := &schema.Object{Kind: schema.DatabaseObject, Name: s.Name, Owner: b.User()}
 	options, err := readDatabaseOptions(s.Options, true)
 	if err == nil {
-		err = b.RequireLevel(cluster.LevelDatabases, st.Tag)
-	}
-	if err == nil {
 		err = options.applyTo(&database.Options)
 	}
 	if err == nil {
@@ -231,7 +227,7 @@ func (b *binder) dropDatabase(s *ast.Drop) (*bound.Statement, error) {
 		return nil, sqlerr.New(sqlerr.ObjectInUse, "cannot drop the currently open database")
 	}
 	c.DropObject(o.ID)
-	return st, b.RequireLevel(cluster.LevelDatabases, st.Tag)
+	return st, nil
 }
 
 func (b *binder) alterDatabase(s *ast.Alter) (*bound.Statement, error) {
@@ -242,9 +238,6 @@ func (b *binder) alterDatabase(s *ast.Alter) (*bound.Statement, error) {
 	}
 	old, err := b.ownedDatabase(name)
 	if err != nil {
-		return nil, err
-	}
-	if err := b.RequireLevel(cluster.LevelDatabases, "this form of ALTER DATABASE"); err != nil {
 		return nil, err
 	}
 	o, isCurrent := c.Object(old), old.ID == b.View().DatabaseID()

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
@@ -261,23 +260,8 @@ func (b *Binder) arguments(sig *function.Signature, args []expr.Expr, pos int) (
 	if err != nil {
 		return nil, result, resolve.WithPosition(err, pos)
 	}
-	if sig.UsesRanges() {
-		if err := b.RequireLevel(cluster.LevelRanges, "a range"); err != nil {
-			return nil, result, err
-		}
-	}
-	if result.ID == types.Xid8 || result.ID == types.PgSnapshot {
-		if err := b.RequireLevel(cluster.LevelSharedSnapshots, "function "+sig.Name); err != nil {
-			return nil, result, err
-		}
-	}
 	if sig.Recent {
 		if err := requireRecentSQL(b, "function "+sig.Name); err != nil {
-			return nil, result, err
-		}
-	}
-	if sig.UsesSummaries() {
-		if err := b.RequireLevel(cluster.LevelSummaries, "function "+sig.Name); err != nil {
 			return nil, result, err
 		}
 	}

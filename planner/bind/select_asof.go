@@ -3,7 +3,6 @@ package bind
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
@@ -43,9 +42,6 @@ func (b *Binder) asof(j *logical.Join, conds []expr.Expr, pos int) error {
 	}
 	switch {
 	case limited():
-		if err := b.RequireLevel(cluster.LevelAsofTolerance, "ASOF JOIN with a tolerance"); err != nil {
-			return err
-		}
 	case slices.ContainsFunc(others, func(c expr.Expr) bool { return !isTime(c) }):
 		return sqlerr.NotSupported("condition of an ASOF JOIN over both sides that is not one of =, <, <=, >, >=").At(pos)
 	case len(others) != 1:
@@ -114,9 +110,6 @@ func reads(e expr.Expr, cols logical.Set) bool {
 // asofTolerance adds the condition of a TOLERANCE clause to j, which has its other conditions.
 func (b *Binder) asofTolerance(j *logical.Join, e ast.Expr, on *scope) error {
 	pos := loc(e)
-	if err := b.RequireLevel(cluster.LevelAsofTolerance, "ASOF JOIN with a tolerance"); err != nil {
-		return err
-	}
 	var subs []attachment
 	on.scalars = &subs
 	limit, err := b.bind(e, on)

@@ -41,7 +41,7 @@ func (b *binder) createTableAs(s *ast.CreateTable) (*bound.Statement, error) {
 		t.Columns = append(t.Columns, c)
 	}
 	for _, c := range t.Columns {
-		if err := cmp.Or(b.CheckTypeUsage(c.Type), b.checkColumnType(t, c.Type)); err != nil {
+		if err := cmp.Or(b.CheckTypeUsage(c.Type), b.checkLasts(t.Namespace, schema.Column{Type: c.Type})); err != nil {
 			return nil, err
 		}
 		switch {

@@ -286,7 +286,7 @@ func (b *binder) columnDef(t *schema.Table, d ast.ColumnDef) (_ schema.Column, e
 	if c.Type.IsPseudo() {
 		return c, sqlerr.New(sqlerr.InvalidTableDefinition, "column \"%s\" has pseudo-type %s", d.Name, c.Type)
 	}
-	if err := b.checkColumnType(t, c.Type); err != nil {
+	if err := b.checkLasts(t.Namespace, schema.Column{Type: c.Type}); err != nil {
 		return c, err
 	}
 	if resolve.IsSystemColumn(d.Name) {

@@ -94,8 +94,6 @@ func (b *binder) setDeadline(t *schema.Table, p schema.IndexPurpose, given map[s
 		return sqlerr.New(sqlerr.InvalidParameterValue, "options \"due_column\" and \"due_by\" must name different columns")
 	case p == schema.DueIndex && schema.TemporaryNamespace(t.Namespace):
 		return sqlerr.NotSupported("option \"due_column\" of a temporary table")
-	case b.Options.Upgrading != nil && b.Options.Upgrading():
-		return sqlerr.NotSupported("option \"%s_column\" while a node of the cluster runs an earlier release", prefix)
 	}
 	if v, ok := given["unit"]; v != nil {
 		if d.Unit = map[string]int64{"s": 1e9, "ms": 1e6, "us": 1e3, "ns": 1}[strings.ToLower(v.text)]; d.Unit == 0 {

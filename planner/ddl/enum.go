@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/acl"
@@ -43,9 +42,9 @@ func (b *binder) createType(s *ast.CreateType) (*bound.Statement, error) {
 	switch {
 	case s.Domain != nil:
 		tag = "CREATE DOMAIN"
-		err = cmp.Or(b.RequireLevel(cluster.LevelUserTypes, tag), b.defineDomain(o, s.Domain))
+		err = b.defineDomain(o, s.Domain)
 	case s.Attributes != nil:
-		err = cmp.Or(b.RequireLevel(cluster.LevelUserTypes, "a composite type"), b.defineComposite(o, s.Attributes))
+		err = b.defineComposite(o, s.Attributes)
 	default:
 		o.SetLabels(s.Labels)
 	}

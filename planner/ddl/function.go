@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/acl"
@@ -36,9 +35,6 @@ func functionWord(f *schema.Function) string {
 func (b *binder) createFunction(s *ast.CreateFunction) (*bound.Statement, error) {
 	f := &schema.Function{Procedure: s.Procedure, Volatility: 'v', Parallel: 'u', Cost: 100}
 	tag := "CREATE " + strings.ToUpper(functionWord(f))
-	if err := b.RequireLevel(cluster.LevelFunctions, tag); err != nil {
-		return nil, err
-	}
 	ns, name, err := b.TargetName(s.Name, false)
 	if err != nil {
 		return nil, resolve.WithoutPosition(err)

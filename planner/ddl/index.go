@@ -160,7 +160,7 @@ func (b *binder) createIndex(s *ast.CreateIndex) (*bound.Statement, error) {
 func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, derived []expr.Expr, names []string, err error) {
 	x = schema.Index{Name: s.Name, Unique: s.Unique, NullsNotDistinct: s.NullsNotDistinct, State: schema.IndexReady, Hash: s.Method == "hash"}
 	if x.Inverted = s.Method == "gin"; x.Inverted {
-		if err := cmp.Or(checkInvertedClauses(s), b.RequireLevel(cluster.LevelInvertedIndexes, "a gin index")); err != nil {
+		if err := checkInvertedClauses(s); err != nil {
 			return x, nil, nil, err
 		}
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/policy"
@@ -80,7 +79,7 @@ func (b *binder) alterJob(c *Call) (*bound.Statement, error) {
 		st.Notice("job %d not found, skipping", c.Int("job_id"))
 		return st, nil
 	}
-	if err = cmp.Or(err, c.Refuse("check_config"), b.RequireLevel(cluster.LevelPolicies, c.Sig.Name)); err != nil {
+	if err = cmp.Or(err, c.Refuse("check_config")); err != nil {
 		return nil, err
 	}
 	change := bound.NewChange(b.View())

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
@@ -21,9 +20,6 @@ func (b *binder) createMaterializedView(s *ast.CreateMaterializedView) (*bound.S
 	const tag = "CREATE " + materializedView
 	if isContinuous(s) {
 		return b.createRollup(s, false)
-	}
-	if err := b.RequireLevel(cluster.LevelMaterializedViews, tag); err != nil {
-		return nil, err
 	}
 	definition, err := b.materializedQuery(s.Query)
 	if err != nil {

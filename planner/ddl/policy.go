@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
@@ -67,9 +66,9 @@ func (c *Call) policyAnswer(change *bound.Change, result vector.Datum) *bound.St
 }
 
 // storePolicy adds p to n, the change's copy of a table, and answers with the job's ID.
-func (b *binder) storePolicy(c *Call, change *bound.Change, n *schema.Table, p *schema.Policy) (*bound.Statement, error) {
+func (c *Call) storePolicy(change *bound.Change, n *schema.Table, p *schema.Policy) *bound.Statement {
 	n.SetPolicy(*p)
-	return c.policyAnswer(change, vector.IntDatum(int64(n.JobID(p.Kind)))), b.RequireLevel(cluster.LevelPolicies, c.Sig.Name)
+	return c.policyAnswer(change, vector.IntDatum(int64(n.JobID(p.Kind))))
 }
 
 // policyExists answers a call that adds a policy which the relation has already.
@@ -125,14 +124,10 @@ func (b *binder) addRetentionPolicy(c *Call) (*bound.Statement, error) {
 	if err := cmp.Or(canExpire(n), checkRetentionUnit(n), b.setSchedule(c, &p)); err != nil {
 		return nil, err
 	}
-	// The default schedule needs no stored policy, so it also works during an upgrade.
-	if p == policy.Default(schema.JobRetention) && b.RequireLevel(cluster.LevelPolicies, c.Sig.Name) != nil {
-		return c.answer(change, vector.IntDatum(int64(n.JobID(p.Kind)))), nil
-	}
 	if p.Config, err = configText(map[string]any{"drop_after": after.config}); err != nil {
 		return nil, err
 	}
-	return b.storePolicy(c, change, n, &p)
+	return c.storePolicy(change, n, &p), nil
 }
 
 // addCompressionPolicy binds add_compression_policy and add_columnstore_policy. The age is only
@@ -199,7 +194,7 @@ func (b *binder) addPackingPolicy(c *Call, t *schema.Table, name string, kind sc
 		return b.policyExists(c, kind, name, old.Config == p.Config)
 	}
 	change := bound.NewChange(b.View())
-	return b.storePolicy(c, change, change.Table(t), &p)
+	return c.storePolicy(change, change.Table(t), &p), nil
 }
 
 // addRefreshPolicy binds add_continuous_aggregate_policy. The offsets are checked and recorded, but
@@ -243,7 +238,7 @@ func (b *binder) addRefreshPolicy(c *Call) (*bound.Statement, error) {
 	change := bound.NewChange(b.View())
 	old := t.Policy(p.Kind)
 	if old == nil {
-		return b.storePolicy(c, change, change.Table(t), &p)
+		return c.storePolicy(change, change.Table(t), &p), nil
 	}
 	if old.Config != p.Config {
 		return nil, sqlerr.NotSupported("a second refresh policy on \"%s\"", name).

@@ -3,7 +3,6 @@ package ddl
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/policy"
@@ -37,7 +36,7 @@ func (b *binder) retention(t *schema.Table, v *option) (err error) {
 		return bad("An interval with months cannot have a negative part.")
 	}
 	t.RetentionMonths = months
-	return b.RequireLevel(cluster.LevelPolicies, "a retention in months")
+	return nil
 }
 
 // retentionPausedOption is the table option that pauses the retention job, as alter_job does. It
@@ -60,7 +59,7 @@ func (b *binder) pauseRetention(t *schema.Table, list []ast.Option, reset bool) 
 	}
 	j.Paused, j.NextStart = paused, 0
 	t.SetPolicy(j.Policy)
-	return b.RequireLevel(cluster.LevelPolicies, "option "+retentionPausedOption)
+	return nil
 }
 
 // retentionText returns the value of t's option retention.

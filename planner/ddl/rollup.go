@@ -52,9 +52,6 @@ func isContinuous(s *ast.CreateMaterializedView) bool {
 // createRollup binds CREATE MATERIALIZED VIEW … WITH (timescaledb.continuous). It creates the view
 // and its two tables, which are empty: a read computes every bucket that is not stored.
 func (b *binder) createRollup(s *ast.CreateMaterializedView, isDumped bool) (*bound.Statement, error) {
-	if err := b.RequireLevel(cluster.LevelRollups, "a continuous aggregate"); err != nil {
-		return nil, err
-	}
 	if _, into := bind.WithoutInto(s.Query); into != nil {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "views must not contain SELECT INTO")
 	}

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/meta/catalog"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/resolve"
@@ -82,9 +81,6 @@ func policyTaken(name string, t *schema.Table) error {
 
 // createRowPolicy adds a policy to security, which belongs to the change's copy of t.
 func (b *binder) createRowPolicy(t *schema.Table, security *schema.RowSecurity, s *ast.RowPolicy) error {
-	if err := b.RequireLevel(cluster.LevelRowSecurity, "CREATE POLICY"); err != nil {
-		return err
-	}
 	commands := map[string]schema.Privilege{"SELECT": schema.Select, "INSERT": schema.Insert, "UPDATE": schema.Update, "DELETE": schema.Delete}
 	p := schema.RowPolicy{ID: 1, Name: s.Name, Restrictive: s.Restrictive, Command: commands[s.Command], Roles: []schema.ObjectID{0}}
 	if err := b.setPolicyClauses(t, &p, s); err != nil {

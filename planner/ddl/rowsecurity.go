@@ -3,7 +3,6 @@ package ddl
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -31,7 +30,7 @@ func (b *binder) setRowSecurity(t *schema.Table, action string) error {
 		}
 		t.RowSecurity.Enabled = true
 	}
-	return b.RequireLevel(cluster.LevelRowSecurity, "row level security")
+	return nil
 }
 
 // checkNoRowSecurity refuses a continuous aggregate over a table with row level security. Its stored

@@ -3,7 +3,6 @@ package ddl
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
@@ -74,15 +73,6 @@ func (b *binder) checkRowType(change *schema.Change, id schema.ObjectID, namespa
 		}
 	}
 	return nil
-}
-
-// checkColumnType refuses a domain or row type for a column of t if older nodes could not read it,
-// or if the type would disappear with its session while t stays.
-func (b *binder) checkColumnType(t *schema.Table, typ types.Type) error {
-	if err := b.checkLasts(t.Namespace, schema.Column{Type: typ}); err != nil || typ.Domain == nil && typ.ID.Elem() != types.Record {
-		return err
-	}
-	return b.RequireLevel(cluster.LevelUserTypes, "a column of type "+typ.String())
 }
 
 // containsType reports whether values of t are, or contain, values of the type with the id.

@@ -22,9 +22,6 @@ const maxTriggers = 1000
 
 // createTrigger binds CREATE TRIGGER.
 func (b *binder) createTrigger(s *ast.CreateTrigger) (*bound.Statement, error) {
-	if err := b.RequireLevel(cluster.LevelTriggers, "CREATE TRIGGER"); err != nil {
-		return nil, err
-	}
 	if s.From != nil {
 		return nil, sqlerr.NotSupported("FROM in CREATE CONSTRAINT TRIGGER").At(s.From.Pos)
 	}
@@ -312,11 +309,6 @@ func (b *binder) enableTriggers(c *bound.Change, t *schema.Table, a *ast.AlterAc
 		return resolve.PermissionError("permission denied: the foreign keys of table \"%s\" are system triggers", t.Name)
 	}
 	disabled := firing == schema.FiresNever
-	if disabled {
-		if err := b.RequireLevel(cluster.LevelTriggers, "DISABLE TRIGGER ALL of a table with foreign keys"); err != nil {
-			return err
-		}
-	}
 	for i := range t.ForeignKeys {
 		t.ForeignKeys[i].ChecksDisabled = disabled
 	}

@@ -56,9 +56,6 @@ type Options struct {
 	Check func() error
 	// HasShards reports whether rows have ever been written to the storage of a table. It may be nil.
 	HasShards func(*schema.Table) bool
-	// Upgrading reports whether a node of the cluster runs a release that does not know the newest
-	// table options. nil: none does.
-	Upgrading func() bool
 	// Level is the cluster's level (see meta/cluster). 0 allows every feature.
 	Level uint32
 	// RawLocators makes ctid the whole locator, for a caller that feeds it into a write.

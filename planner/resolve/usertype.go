@@ -16,15 +16,6 @@ import (
 // view, stored is the type that it meant when the view was created; otherwise stored is nil.
 func (r *Resolver) LookupType(n ast.TypeName, stored *types.Def) (types.Type, error) {
 	t, err := r.lookupType(n, stored)
-	if err == nil && t.ID.Elem().IsRange() {
-		err = r.RequireLevel(cluster.LevelRanges, "type "+t.String())
-	}
-	if id := t.ID.Elem(); err == nil && (id == types.Xid8 || id == types.PgSnapshot) {
-		err = r.RequireLevel(cluster.LevelSharedSnapshots, "type "+t.String())
-	}
-	if err == nil && t.ID.Elem().IsSummary() {
-		err = r.RequireLevel(cluster.LevelSummaries, "type "+t.String())
-	}
 	if id := t.ID.Elem(); err == nil && (id == types.TSVector || id == types.TSQuery || id == types.Citext) {
 		err = r.RequireLevel(cluster.LevelRecentSQL, "type "+t.String())
 	}

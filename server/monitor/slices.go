@@ -13,9 +13,7 @@ import (
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/wire"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 const (
@@ -47,9 +45,6 @@ func (s Slice) plus(o Slice) Slice {
 // Slices returns the figures of a storage's slices by their starts, with all commits up to after.
 // Packed is 0 unless sizes is set.
 func (m *Monitor) Slices(ctx context.Context, storage schema.TableID, after schema.Timestamp, sizes bool) (map[int64]Slice, error) {
-	if m.opts.Cluster.View().Level() < cluster.LevelPolicies {
-		return nil, sqlerr.NotSupported("reporting the compression of chunks before all nodes are upgraded")
-	}
 	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
 	groups := m.groupsOf(storage)

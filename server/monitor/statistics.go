@@ -3,16 +3,11 @@ package monitor
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/stats"
 )
-
-// ErrUpgrading means that some nodes may still run a release that keeps no statistics.
-var ErrUpgrading = errors.New("monitor: the cluster has not been upgraded yet")
 
 // Counters is what the nodes have counted since each of them started.
 type Counters struct {
@@ -20,15 +15,8 @@ type Counters struct {
 	Tables    map[schema.TableID]stats.TableTotals
 }
 
-func (m *Monitor) isUpgrading() bool { return m.opts.Cluster.View().Level() < cluster.LevelStatistics }
-
-// Counters adds up the counters of all nodes that answer. During an upgrade from a release without
-// counters it returns only those of this node.
+// Counters adds up the counters of all nodes that answer.
 func (m *Monitor) Counters(ctx context.Context) (sum Counters, silent []*NodeError) {
-	if m.isUpgrading() {
-		sum, _ = m.localCounters(ctx, struct{}{})
-		return sum, nil
-	}
 	all, silent := m.counters.askAll(ctx, viewTimeout, struct{}{})
 	sum.Databases = map[schema.ObjectID]stats.Totals{}
 	sum.Tables = map[schema.TableID]stats.TableTotals{}
@@ -48,11 +36,8 @@ func (m *Monitor) localCounters(context.Context, struct{}) (Counters, error) {
 }
 
 // Statements merges the statement statistics of all nodes that answer, ordered by key. ResetAt is
-// the earliest of the nodes. The only error is ErrUpgrading.
-func (m *Monitor) Statements(ctx context.Context) (merged stats.Statements, silent []*NodeError, err error) {
-	if m.isUpgrading() {
-		return merged, nil, ErrUpgrading
-	}
+// the earliest of the nodes.
+func (m *Monitor) Statements(ctx context.Context) (merged stats.Statements, silent []*NodeError) {
 	// An answer can have 20 MB, so it gets more time than those of other views.
 	all, silent := m.statements.askAll(ctx, commandTimeout, struct{}{})
 	position := map[stats.Key]int{}
@@ -73,7 +58,7 @@ func (m *Monitor) Statements(ctx context.Context) (merged stats.Statements, sile
 	slices.SortFunc(merged.Entries, func(a, b stats.Entry) int {
 		return cmp.Or(cmp.Compare(a.Role, b.Role), cmp.Compare(a.Database, b.Database), cmp.Compare(a.Fingerprint, b.Fingerprint))
 	})
-	return merged, silent, nil
+	return merged, silent
 }
 
 func (m *Monitor) localStatements(context.Context, struct{}) (stats.Statements, error) {
@@ -81,13 +66,10 @@ func (m *Monitor) localStatements(context.Context, struct{}) (stats.Statements, 
 }
 
 // ResetStatements calls stats.Node.ResetStatements on all nodes, and returns those that did not
-// answer. The only error is ErrUpgrading.
-func (m *Monitor) ResetStatements(ctx context.Context, match stats.Key) (silent []*NodeError, err error) {
-	if m.isUpgrading() {
-		return nil, ErrUpgrading
-	}
+// answer.
+func (m *Monitor) ResetStatements(ctx context.Context, match stats.Key) (silent []*NodeError) {
 	_, silent = m.reset.askAll(ctx, commandTimeout, match)
-	return silent, nil
+	return silent
 }
 
 func (m *Monitor) localReset(_ context.Context, match stats.Key) (struct{}, error) {

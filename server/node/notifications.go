@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/notify"
@@ -31,7 +30,6 @@ func (n *Node) openNotifications() {
 		Dead: func(node schema.NodeID, epoch uint64) bool {
 			return n.registry.View().Dead(live.Coordinator{Node: node, Epoch: epoch})
 		},
-		Enabled: func() bool { return n.cluster.View().Level() >= cluster.LevelNotifications || n.isAlone() },
 	})
 	n.onClose(func(context.Context) error { n.notifications.Close(); return nil })
 }

@@ -51,9 +51,6 @@ func (n *Node) rotateSecret(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if view.Level() < cluster.LevelSecretRotation {
-		return "", sqlerr.New(sqlerr.FeatureNotSupported, "the cluster's secret cannot be rotated until all nodes have been upgraded")
-	}
 	r := &rotation{n: n}
 	err = r.prepare(ctx, view)
 	for deadline := time.Now().Add(awaitSilentNode); errors.Is(err, errSilent) && time.Now().Before(deadline) && sleep(ctx, joinPause); {

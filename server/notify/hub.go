@@ -10,7 +10,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // ErrUnavailable means that the manager could not be reached in time.
@@ -29,8 +28,6 @@ type Options struct {
 	Confirm func(ctx context.Context, term uint64) error
 	// Dead reports whether a node's coordinator of an epoch has died.
 	Dead func(node schema.NodeID, epoch uint64) bool
-	// Enabled reports whether all nodes run a release that has notifications.
-	Enabled func() bool
 }
 
 // Hub is a node's access to the notifications of the cluster.
@@ -102,15 +99,6 @@ func (h *Hub) KeepListeners(catchesUp func(channel string) bool) {
 	h.catchesUp = catchesUp
 }
 
-// CheckEnabled returns 0A000 (feature_not_supported) during an upgrade from a release without
-// notifications.
-func (h *Hub) CheckEnabled() error {
-	if !h.opts.Enabled() {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "LISTEN and NOTIFY are not supported until all nodes have been upgraded")
-	}
-	return nil
-}
-
 // Publish sends notifications that belong to no transaction, and returns when the manager has
 // ordered them. After a failure of the network, a listener may get them twice. If Publish cannot
 // reach the manager within some seconds it returns ErrUnavailable, and all listeners are
@@ -118,9 +106,6 @@ func (h *Hub) CheckEnabled() error {
 //
 // The caller keeps to MaxChannel and MaxPayload, and to a few MiB in one call.
 func (h *Hub) Publish(notifications ...Notification) error {
-	if err := h.CheckEnabled(); err != nil {
-		return err
-	}
 	return h.publish(0, slices.Clone(notifications))
 }
 

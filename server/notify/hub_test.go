@@ -39,7 +39,7 @@ func withCluster(t *testing.T, f func(*testing.T, *testCluster)) {
 		})
 		for node := schema.NodeID(1); node <= 3; node++ {
 			c.hubs[node] = NewHub(Options{
-				Self: node, Network: network, Mux: &c.muxes[node], Enabled: func() bool { return true },
+				Self: node, Network: network, Mux: &c.muxes[node],
 				Manager: func(context.Context, bool) (schema.NodeID, error) { return schema.NodeID(c.manager.Load()), nil },
 				Confirm: func(context.Context, uint64) error {
 					if c.manager.Load() != uint32(node) {

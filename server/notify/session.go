@@ -86,9 +86,6 @@ func (s *Session) Deliver(send func(Notification) error) error {
 
 // Listen subscribes to a channel when the transaction commits.
 func (s *Session) Listen(channel string) error {
-	if err := s.hub.CheckEnabled(); err != nil {
-		return err
-	}
 	return s.addChange(change{channel, true})
 }
 
@@ -121,9 +118,6 @@ func (s *Session) Notify(channel, payload string) error {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "channel name too long")
 	case len(payload) > MaxPayload:
 		return sqlerr.New(sqlerr.InvalidParameterValue, "payload string too long")
-	}
-	if err := s.hub.CheckEnabled(); err != nil {
-		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

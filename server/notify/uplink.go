@@ -42,9 +42,7 @@ type uplink struct {
 // keepAttached opens one link after another until the hub closes.
 func (h *Hub) keepAttached() {
 	for {
-		if h.opts.Enabled() {
-			h.runUplink()
-		}
+		h.runUplink()
 		select {
 		case <-tick.After(checkEvery):
 		case <-h.work:

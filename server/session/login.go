@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/meta/catalog"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/privilege"
@@ -72,17 +71,12 @@ func (e *Engine) admit(ctx context.Context, user string) (*schema.Object, error)
 func (e *Engine) findDatabase(name, user string) (*schema.Object, error) {
 	view := e.Catalog.View()
 	o := view.DatabaseNamed(name)
-	// Nodes of an earlier release would mix the tables of all databases.
-	isTooEarly := o != nil && o.ID != schema.FirstDatabase && e.Cluster.View().Level() < cluster.LevelDatabases
 	// Clients send the user's name if they are given no database, and tools connect to postgres.
-	if (o == nil || isTooEarly) && (name == user || name == catalog.PostgresDatabase) {
-		o, isTooEarly = view.DatabaseNamed(DefaultDatabase), false
+	if o == nil && (name == user || name == catalog.PostgresDatabase) {
+		o = view.DatabaseNamed(DefaultDatabase)
 	}
-	switch {
-	case o == nil:
+	if o == nil {
 		return nil, statement.ErrNoDatabase(name)
-	case isTooEarly:
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "database \"%s\" is not supported until every node of the cluster has been upgraded", name)
 	}
 	return o, nil
 }

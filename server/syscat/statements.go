@@ -31,24 +31,14 @@ func (t *Tables) addStatementViews() {
 	t.addOwn(define(pgCatalog, "pg_stat_statements_info", "dealloc int8, stats_reset timestamptz"), source{rows: (*Reader).statementInfoRows, live: true})
 }
 
-func errStatementsUpgrading() error {
-	return sqlerr.NotSupported("pg_stat_statements before all nodes are upgraded")
-}
-
-func (r *Reader) statementStatistics() (stats.Statements, error) {
-	all, silent, err := r.monitor.Statements(r.q.Go)
-	if err != nil {
-		return all, errStatementsUpgrading()
-	}
+func (r *Reader) statementStatistics() stats.Statements {
+	all, silent := r.monitor.Statements(r.q.Go)
 	r.warnOfSilent(silent)
-	return all, nil
+	return all
 }
 
 func (r *Reader) statementStatisticRows(e *emitter) error {
-	all, err := r.statementStatistics()
-	if err != nil {
-		return err
-	}
+	all := r.statementStatistics()
 	var watcher schema.ObjectID
 	if w := r.roleNamed(r.q.Session.User); w.ok() {
 		watcher = schema.ObjectID(w.oid("oid"))
@@ -75,11 +65,9 @@ func milliseconds(nanoseconds float64) vector.Datum {
 }
 
 func (r *Reader) statementInfoRows(e *emitter) error {
-	all, err := r.statementStatistics()
-	if err == nil {
-		e.add(all.Evictions, timestamp(all.ResetAt))
-	}
-	return err
+	all := r.statementStatistics()
+	e.add(all.Evictions, timestamp(all.ResetAt))
+	return nil
 }
 
 // resetStatements is pg_stat_statements_reset(userid, dbid, queryid). An argument that is 0, the
@@ -89,10 +77,7 @@ func (c *call) resetStatements() (vector.Datum, error) {
 		return vector.NullDatum, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function pg_stat_statements_reset")
 	}
 	void := vector.StringDatum("")
-	silent, err := c.monitor.ResetStatements(c.q.Go, stats.Key{Role: schema.ObjectID(c.oid(0)), Database: schema.ObjectID(c.oid(1)), Fingerprint: uint64(c.number(2))})
-	if err != nil {
-		return vector.NullDatum, errStatementsUpgrading()
-	}
+	silent := c.monitor.ResetStatements(c.q.Go, stats.Key{Role: schema.ObjectID(c.oid(0)), Database: schema.ObjectID(c.oid(1)), Fingerprint: uint64(c.number(2))})
 	for _, n := range silent {
 		c.warn("node %d does not answer and may have kept its statistics", n.Node)
 	}

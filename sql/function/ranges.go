@@ -2,7 +2,6 @@ package function
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/dejaq/fasti/meta/types"
 )
@@ -47,9 +46,4 @@ func (t *table) addRanges() {
 		const constructors = "%[1]s(%[2]s,%[2]s) %[1]s n\n%[1]s(%[2]s,%[2]s,text) %[1]s n"
 		t.addLines(Scalar, fmt.Sprintf(constructors, types.Of(id).Udt(), types.Of(id.Subtype()).Udt()))
 	}
-}
-
-// UsesRanges reports whether a function takes or returns a range.
-func (s *Signature) UsesRanges() bool {
-	return s.Result.IsRange() || slices.Contains(s.Args, types.Anyrange)
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/kv/wire"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -205,10 +204,8 @@ func (e *Env) serveFetch(ctx context.Context, g *replica.Group, in *wire.Reader,
 	}
 	var encoder vector.BlockEncoder
 	var exists []bool
-	// A node of an earlier release expects an answer for every locator.
-	whole := e.Local.View().Level() < cluster.LevelPartialFetch
-	for n := 0; n < len(locators) && (n == 0 || whole); n = len(exists) {
-		more, err := f.fetchHere(ctx, g, locators[n:], own[n:], func(b *vector.Batch) error {
+	if len(locators) > 0 {
+		exists, err = f.fetchHere(ctx, g, locators, own, func(b *vector.Batch) error {
 			out.Bool(true)
 			out.Bytes(encoder.Append(nil, b))
 			return nil
@@ -216,7 +213,6 @@ func (e *Env) serveFetch(ctx context.Context, g *replica.Group, in *wire.Reader,
 		if err != nil {
 			return err
 		}
-		exists = append(exists, more...)
 	}
 	out.Bool(false)
 	for _, e := range exists {

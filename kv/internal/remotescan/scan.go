@@ -132,11 +132,8 @@ func (st *Statement) scanSites(ctx context.Context, s *scan, p *scanPlan) (err e
 
 func (st *Statement) openStreams(s *scan, p *scanPlan, mode scanMode, together bool) error {
 	spec, kinds, network := p.spec, entryColumns(), st.Env.Router.Network()
-	if len(spec.Leads) > 1 && st.Local.View.Level() < cluster.LevelSeveralLeads {
-		spec.Leads = nil // the sites then send all rows, which the caller filters anyway
-	}
 	if st.Local.View.Level() < cluster.LevelKeyRanges {
-		spec.KeyRanges, spec.Alternatives, spec.MostEntries = nil, nil, 0 // likewise
+		spec.KeyRanges, spec.Alternatives, spec.MostEntries = nil, nil, 0 // the caller filters the rows anyway
 	}
 	if mode != sendLocators {
 		kinds = read.KindsOf(spec.Table, spec.Columns)

@@ -37,7 +37,7 @@ func writeSpec(w *wire.Writer, s *read.Spec) {
 	w.Len(s.Order.Groups)
 	w.Len(min(s.Order.Wanted, math.MaxInt32))
 	hasKeyRanges := s.KeyRanges != nil || s.Alternatives != nil || s.MostEntries > 0 // only from cluster.LevelKeyRanges on
-	if len(s.Leads) > 1 || hasKeyRanges {                                            // only from cluster.LevelSeveralLeads on
+	if len(s.Leads) > 1 || hasKeyRanges {
 		writeDatums(w, s.Leads)
 	}
 	if hasKeyRanges {

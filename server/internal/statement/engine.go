@@ -66,8 +66,6 @@ type Engine struct {
 	Logger  *slog.Logger
 }
 
-func (e *Engine) upgrading() bool { return e.Cluster.View().Level() < cluster.LevelDeadlines }
-
 // rows estimates the rows of a table from the last report of the leaders.
 func (e *Engine) rows(t *schema.Table) (int64, bool) {
 	n, _, ok := e.Cluster.View().TableRows(t.Storage())

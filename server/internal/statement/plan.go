@@ -168,7 +168,6 @@ func (r *Runner) PlanOptions(view *catalog.View, given []types.Type, values *val
 		Check:       r.CheckCanceled,
 		Setting:     r.Setting,
 		HasShards:   r.Engine.hasShards,
-		Upgrading:   r.Engine.upgrading,
 		Evaluate:    r.Engine.evaluateConstant,
 		EvaluateNow: func(x expr.Expr) (vector.Datum, error) { return evaluateStable(r, x) },
 		Level:       r.Engine.Cluster.View().Level(),

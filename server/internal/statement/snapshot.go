@@ -8,7 +8,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -61,21 +60,10 @@ func (r *Runner) handOverXID(t *txn.Txn) {
 	r.xids.xid = nil
 }
 
-// requireSharedSnapshots refuses a feature that nodes of an earlier release cannot serve.
-func (r *Runner) requireSharedSnapshots(feature string) error {
-	if r.Engine.Cluster.View().Level() < cluster.LevelSharedSnapshots {
-		return sqlerr.NotSupported("%s before all nodes have been upgraded", feature)
-	}
-	return nil
-}
-
 // DescribeSnapshot is syscat.Session's. It asks the other nodes only once for each snapshot.
 func (r *Runner) DescribeSnapshot(ctx context.Context, snapshot txn.StatementSnapshot) (vector.Datum, error) {
 	if snapshot == (txn.StatementSnapshot{}) {
 		return vector.NullDatum, sqlerr.NotSupported("pg_current_snapshot() in this kind of statement")
-	}
-	if err := r.requireSharedSnapshots("pg_current_snapshot()"); err != nil {
-		return vector.NullDatum, err
 	}
 	own := r.AssignedTransactionID()
 	r.xids.mu.Lock()
@@ -106,9 +94,6 @@ func (r *Runner) ExportSnapshot() (string, error) {
 		return "", sqlerr.NotSupported("pg_export_snapshot() with AS OF SYSTEM TIME")
 	case len(r.tx.points) > 0:
 		return "", sqlerr.New(sqlerr.ActiveSQLTransaction, "cannot export a snapshot from a subtransaction")
-	}
-	if err := r.requireSharedSnapshots("pg_export_snapshot()"); err != nil {
-		return "", err
 	}
 	name, err := r.tx.txn.ExportSnapshot()
 	if errors.Is(err, txn.ErrTooManyExports) {

@@ -11,7 +11,6 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/server/backup"
 	"github.com/dejaq/fasti/server/foreignkey"
@@ -19,7 +18,6 @@ import (
 	"github.com/dejaq/fasti/server/quota"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/server/statistics"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // savepointsMax bounds the savepoints of a transaction.
@@ -181,9 +179,6 @@ func (r *Runner) isolation() (txn.Isolation, error) {
 	case "repeatable read":
 		return txn.RepeatableRead, nil
 	case "serializable":
-		if r.Engine.Cluster.View().Level() < cluster.LevelSerializable {
-			return 0, sqlerr.NotSupported("isolation level SERIALIZABLE before all nodes have been upgraded")
-		}
 		return txn.Serializable, nil
 	}
 	return txn.ReadCommitted, nil
