@@ -67,7 +67,6 @@ func (r *localMember) close() (err error) {
 // store that exists, members lists the store's members, including the new one.
 func startMember(o *Options, p *Peer, members []Member) (*localMember, error) {
 	shrinkLogFiles()
-	slowProber()
 	server, err := embed.StartEtcd(config(o, p, members))
 	if err != nil {
 		return nil, fmt.Errorf("etcd: start in %s: %w", o.Dir, err)

@@ -84,6 +84,12 @@ func (h parkHook) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
 	select {}
 }
 
+// isProberWarning reports whether a message comes from etcd's probes of the other members. It would
+// repeat every few seconds what the node, which watches connections and clocks itself, logs once.
+func isProberWarning(message string) bool {
+	return message == "prober detected unhealthy status" || message == "prober found high clock drift"
+}
+
 // isAboutPeerStream reports whether a message says that a connection to another member has ended.
 // etcd prints several of them whenever a member stops. The node logs once that it cannot reach it.
 func isAboutPeerStream(message string) bool {
