@@ -226,7 +226,7 @@ func bindStatement(stmt ast.Stmt, o Options) (*bound.Statement, error) {
 	}
 	if !ok {
 		if st, err = b.Statement(stmt); err == nil {
-			err = bind.CheckSQLResult(b, stmt, st)
+			err = b.CheckSQLResult(stmt, st)
 		}
 	}
 	if err != nil {

@@ -34,7 +34,7 @@ type RollupGroup struct {
 // AnalyzeRollupJoins examines the query of a continuous aggregate.
 func AnalyzeRollupJoins(rollup *schema.Object, o Options) (*RollupJoins, error) {
 	b := bind.New(surroundings(o))
-	st, bucket, groups, err := bind.RollupShape(b, rollup)
+	st, bucket, groups, err := b.RollupShape(rollup)
 	if err == nil {
 		err = b.Finish(st)
 	}
@@ -72,14 +72,14 @@ func AnalyzeRollupJoins(rollup *schema.Object, o Options) (*RollupJoins, error) 
 
 // PlanRollupLookup plans a step along a link of RollupJoins. It checks no privileges.
 func PlanRollupLookup(l bind.Lookup, o Options) (physical.Node, error) {
-	return planUnchecked(o, func(b *bind.Binder) (*bound.Statement, error) { return bind.RollupLookup(b, l) })
+	return planUnchecked(o, func(b *bind.Binder) (*bound.Statement, error) { return b.RollupLookup(l) })
 }
 
 // PlanRollupGroups plans the query for some groups of a continuous aggregate, and for the times from $1
 // to $2. It checks no privileges, because it serves a read that has passed that check.
 func PlanRollupGroups(rollup *schema.Object, groups bind.Match, o Options) (physical.Node, error) {
 	return planUnchecked(o, func(b *bind.Binder) (*bound.Statement, error) {
-		return bind.RollupGroups(b, rollup, []bind.Match{groups})
+		return b.RollupGroups(rollup, []bind.Match{groups})
 	})
 }
 

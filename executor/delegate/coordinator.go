@@ -27,7 +27,7 @@ type remote struct {
 	isSmall bool
 }
 
-// Operator returns an operator that delegates the plan, as txn.BeginProvisional has asked for. version is
+// Operator returns an operator that delegates the plan, as Txn.BeginProvisional has asked for. version is
 // the release of this node.
 func (p *Plan) Operator(t *txn.Txn, version string) op.Operator {
 	return &remote{plan: p, txn: t, version: version}
@@ -115,11 +115,11 @@ func (r *remote) send(withPlan bool) (result []byte, wrote bool, err error) {
 	w.Int(q.Spool.Limit())
 	isQuery := len(p.Footprint.Written) == 0
 	if isQuery && p.wasQuick {
-		result, err = txn.DelegateQuery(q.Go, r.txn, w.B)
+		result, err = r.txn.DelegateQuery(q.Go, w.B)
 		return result, false, err
 	}
 	// A consumer that has found its queue empty will probably do so again.
-	return txn.Delegate(q.Go, r.txn, w.B, p.wroteNothing || isQuery)
+	return r.txn.Delegate(q.Go, w.B, p.wroteNothing || isQuery)
 }
 
 func reasonOf(err error) byte {

@@ -1,7 +1,7 @@
 // Package delegate runs a whole autocommit statement on the node that leads its group.
 //
 // A statement that is run from another node needs a round trip for each scan, lock and fetch. A
-// delegated one needs a single request. Package txn has the protocol that makes it safe (txn.Delegate).
+// delegated one needs a single request. Package txn has the protocol that makes it safe (Txn.Delegate).
 // This package decides which plans qualify, and has what the two sides do with a plan.
 //
 // A plan qualifies if it finds its rows by a key or an index, and needs nothing of its session but
@@ -19,7 +19,7 @@
 //	         the rows examined, the changed rows of each table, and whether the run was quick
 //
 // A site keeps plans and their operators by that hash, so a prepared statement sends its plan only once.
-// A query whose last run was quick travels in a batch with other such queries (txn.DelegateQuery).
+// A query whose last run was quick travels in a batch with other such queries (Txn.DelegateQuery).
 //
 // A site reports no SQL errors and no notices. It declines the statement instead, and the coordinator
 // runs it again as an ordinary one.

@@ -35,12 +35,12 @@ func (r *runner) beginByKey(k byte) error {
 		Table: r.table, Strength: replica.NoKeyUpdate, IsWritten: true,
 		IsPlanCurrent: func() bool { return b.roles.catalog.View().DefinitionsRev() == definitions },
 	}
-	defer txn.LockAsRead(r.x, lock)
+	defer r.x.LockAsRead(lock)
 	if len(r.table.Key) != 1 {
 		return r.x.Statement(r.ctx)
 	}
 	r.t.lockedAhead[key{row: k}] = r.node.w.acknowledged()
-	return txn.StatementByKey(r.ctx, r.x, lock, []vector.Datum{vector.IntDatum(int64(k))})
+	return r.x.StatementByKey(r.ctx, lock, []vector.Datum{vector.IntDatum(int64(k))})
 }
 
 // writeByKey appends to row 1 in a transaction block of its own.
@@ -149,8 +149,8 @@ func (c troupe) lockLostBeforeTimestamp() {
 func (c troupe) lockedInEarlierTerm() {
 	c.transactAt(c.follower, txn.ReadCommitted, true, func(r *runner) (fate, error) {
 		forUpdate := &txn.KeyLock{Table: r.table, Strength: replica.Update, IsPlanCurrent: func() bool { return true }}
-		require.NoError(c.t, txn.StatementByKey(r.ctx, r.x, forUpdate, []vector.Datum{vector.IntDatum(1)}))
-		txn.LockAsRead(r.x, forUpdate)
+		require.NoError(c.t, r.x.StatementByKey(r.ctx, forUpdate, []vector.Datum{vector.IntDatum(1)}))
+		r.x.LockAsRead(forUpdate)
 		require.NoError(c.t, r.execute(1, lock))
 		require.NoError(c.t, c.group.Transfer(r.ctx, c.heirID))
 		c.writeByKey(c.heir)

@@ -114,13 +114,13 @@ func (w *world) autocommitFailing(n *node, a action, row byte, fail func() error
 			r.t.writes = []key{{row: row}}
 		}
 		var result []byte
-		o.isDelegated, o.err = txn.BeginProvisional(ctx, x, b.roles.catalog.View().DefinitionsRev(), &j.footprint, true)
-		switch o.isProvisional = txn.IsProvisional(x); {
+		o.isDelegated, o.err = x.BeginProvisional(ctx, b.roles.catalog.View().DefinitionsRev(), &j.footprint, true)
+		switch o.isProvisional = x.IsProvisional(); {
 		case o.err != nil:
 		case o.isDelegated && a == readAll && row%batchedRow == 0:
-			result, o.err = txn.DelegateQuery(ctx, x, j.encode())
+			result, o.err = x.DelegateQuery(ctx, j.encode())
 		case o.isDelegated:
-			result, _, o.err = txn.Delegate(ctx, x, j.encode(), a != write && row%2 == 0)
+			result, _, o.err = x.Delegate(ctx, j.encode(), a != write && row%2 == 0)
 		default:
 			result, o.err = j.Run(ctx, x, nil)
 		}
@@ -128,7 +128,7 @@ func (w *world) autocommitFailing(n *node, a action, row byte, fail func() error
 			o.err = fail()
 		}
 		if o.err != nil {
-			o.err = txn.ConfirmFailure(ctx, x, o.err)
+			o.err = x.ConfirmFailure(ctx, o.err)
 			_ = x.Rollback(ctx)
 		} else if o.err = x.Commit(ctx); o.err == nil {
 			w.noteResult(r.t, result, o)

@@ -121,11 +121,11 @@ func (c *checker) scan(ctx context.Context, f func(i uint16, at *located) error)
 // read gives all rows to f: the columns of the table, and the locators if asked for, without
 // which rows come from columnar copies where there are any.
 func (c *checker) read(ctx context.Context, locators bool, f func(b *vector.Batch) error) error {
-	return eachBatch(ctx, c.t, read.Spec{Table: c.w.tbl, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}, locators, f)
+	return c.t.eachBatch(ctx, read.Spec{Table: c.w.tbl, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}, locators, f)
 }
 
 // eachBatch passes the rows of a scan to f, with all columns of the table and optionally their locators.
-func eachBatch(ctx context.Context, t *Txn, spec read.Spec, locators bool, f func(b *vector.Batch) error) (err error) {
+func (t *Txn) eachBatch(ctx context.Context, spec read.Spec, locators bool, f func(b *vector.Batch) error) (err error) {
 	for o := range spec.Table.Columns {
 		spec.Columns = append(spec.Columns, o)
 	}

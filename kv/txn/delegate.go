@@ -74,7 +74,7 @@ type delegation struct {
 //
 // After a *DeclinedError with a Reason, Delegate may be called again. expectsNoWrite saves a round trip
 // if the statement then writes nothing, and wastes a call if it does.
-func Delegate(ctx context.Context, t *Txn, job []byte, expectsNoWrite bool) (result []byte, wrote bool, err error) {
+func (t *Txn) Delegate(ctx context.Context, job []byte, expectsNoWrite bool) (result []byte, wrote bool, err error) {
 	p, db := t.provisional, t.db
 	for _, tbl := range p.footprint.Written {
 		if _, err := t.writes(ctx, tbl); err != nil { // which locks the table

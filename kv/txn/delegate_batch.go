@@ -53,7 +53,7 @@ type batchStamp struct {
 
 // DelegateQuery is Delegate for a statement that writes and locks nothing, and is expected to take only
 // microseconds. It shares its messages and its confirmation with other such statements.
-func DelegateQuery(ctx context.Context, t *Txn, job []byte) ([]byte, error) {
+func (t *Txn) DelegateQuery(ctx context.Context, job []byte) ([]byte, error) {
 	p, db := t.provisional, t.db
 	oracle, isRouted := db.opts.Oracle.(*route.Oracle)
 	if node, err := p.group.Leader(ctx); err == nil && isRouted {
@@ -80,7 +80,7 @@ func DelegateQuery(ctx context.Context, t *Txn, job []byte) ([]byte, error) {
 			return nil, d.decline(ctx, reply, nil)
 		}
 	}
-	result, _, err := Delegate(ctx, t, job, true)
+	result, _, err := t.Delegate(ctx, job, true)
 	return result, err
 }
 

@@ -69,7 +69,7 @@ func (db *DB) deleteTimes(ctx context.Context, t *schema.Table, lo, hi int64) (e
 	defer end()
 	reader, writer, places := db.Begin(ReadCommitted), filler{db: db, table: t}, layout.Of(t)
 	defer func() { err = errors.Join(err, writer.rollback(ctx), reader.Rollback(ctx)) }()
-	err = eachBatch(ctx, reader, read.Spec{Table: t, Lo: lo, Hi: hi}, true, func(b *vector.Batch) (err error) {
+	err = reader.eachBatch(ctx, read.Spec{Table: t, Lo: lo, Hi: hi}, true, func(b *vector.Batch) (err error) {
 		n := len(t.Columns)
 		old := &vector.Batch{Len: b.Len, Cols: b.Cols[:n:n]}
 		for row := range b.Len { // a scan may return other times too

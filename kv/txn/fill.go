@@ -13,7 +13,7 @@ import (
 const fillBytes = 64 << 20
 
 // Fullness returns the share of MaxTxnBytes that an open transaction has written.
-func Fullness(t *Txn) float64 { return float64(t.buffered.Bytes()) / float64(t.db.opts.MaxTxnBytes) }
+func (t *Txn) Fullness() float64 { return float64(t.buffered.Bytes()) / float64(t.db.opts.MaxTxnBytes) }
 
 // AllowRestoredRows lets Fill write rows that are somewhat above the limit. The original of such a
 // row lacked the columns that were added later, whose defaults the descriptor supplied.
@@ -97,7 +97,7 @@ func (f *filler) insert(ctx context.Context, b *vector.Batch) error {
 		if err := f.current().Insert(ctx, f.table, b); err != nil {
 			return err
 		}
-		if f.tx.buffered.Bytes() < min(fillBytes, f.db.opts.MaxTxnBytes/2) && keyFullness(f.tx) < 0.25 {
+		if f.tx.buffered.Bytes() < min(fillBytes, f.db.opts.MaxTxnBytes/2) && f.tx.keyFullness() < 0.25 {
 			return nil
 		}
 		return f.commit(ctx)

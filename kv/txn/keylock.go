@@ -42,13 +42,13 @@ type keyLocker struct {
 // LockAsRead makes the next scan of the current statement lock its row. That scan may move the statement
 // to a later snapshot. The call does nothing unless the transaction locks early under ReadCommitted, and
 // a nil lock withdraws it.
-func LockAsRead(t *Txn, lock *KeyLock) {
-	if t.byKey.wanted = nil; locksByKey(t) {
+func (t *Txn) LockAsRead(lock *KeyLock) {
+	if t.byKey.wanted = nil; t.locksByKey() {
 		t.byKey.wanted = lock
 	}
 }
 
-func locksByKey(t *Txn) bool {
+func (t *Txn) locksByKey() bool {
 	return t.Early && t.isolation == ReadCommitted && t.reads == nil && t.provisional == nil
 }
 
@@ -72,7 +72,7 @@ func (k *keyLocker) scan(ctx context.Context, s statement, spec *read.Spec) (rea
 	case err != nil:
 		return nil, errors.Join(err, sc.Close())
 	case t.outdated:
-		if err := errors.Join(sc.Close(), renewSnapshot(ctx, t, lock)); err != nil {
+		if err := errors.Join(sc.Close(), t.renewSnapshot(ctx, lock)); err != nil {
 			return nil, err
 		}
 		if sc, err = s.open(ctx, spec); err != nil {
@@ -116,7 +116,7 @@ func (k *keyLocker) lock(ctx context.Context, t *Txn, lock *KeyLock, locator []b
 }
 
 // renewSnapshot takes the place of a restart for a statement that has only locked its row.
-func renewSnapshot(ctx context.Context, t *Txn, lock *KeyLock) error {
+func (t *Txn) renewSnapshot(ctx context.Context, lock *KeyLock) error {
 	t.outdated = false
 	if err := t.Statement(ctx); err != nil {
 		return err

@@ -44,7 +44,7 @@ func (db *DB) AllowsLockAhead() bool {
 // StatementByKey is Statement for a statement that will call LockAsRead with the same lock, and then scan
 // key. The table must be committed. The row may be locked afterwards, so the caller has already checked
 // that the statement is allowed to do that.
-func StatementByKey(ctx context.Context, t *Txn, lock *KeyLock, key []vector.Datum) error {
+func (t *Txn) StatementByKey(ctx context.Context, lock *KeyLock, key []vector.Datum) error {
 	group, locator := t.statement().remoteRow(ctx, lock, key)
 	if group == nil {
 		return t.Statement(ctx)
@@ -73,7 +73,7 @@ func StatementByKey(ctx context.Context, t *Txn, lock *KeyLock, key []vector.Dat
 func (s statement) remoteRow(ctx context.Context, lock *KeyLock, key []vector.Datum) (*route.Group, []byte) {
 	t, db, tbl := s.t, s.t.db, lock.Table
 	// The row of a time-series table may lie in a part, from which only a scan can take it.
-	if !db.AllowsLockAhead() || !locksByKey(t) || cmp.Or(t.usable(), t.broken) != nil || t.outdated || tbl.Sliced() {
+	if !db.AllowsLockAhead() || !t.locksByKey() || cmp.Or(t.usable(), t.broken) != nil || t.outdated || tbl.Sliced() {
 		return nil, nil
 	}
 	if db.readers.last() == 0 {

@@ -225,7 +225,7 @@ func (w *table) ownKeys() (*keySet, error) {
 }
 
 // keyFullness returns the share of Options.MaxTxnKeys that a transaction uses.
-func keyFullness(t *Txn) float64 {
+func (t *Txn) keyFullness() float64 {
 	if t.db.opts.MaxTxnKeys == 0 {
 		return 0
 	}
@@ -250,7 +250,7 @@ func (w *table) trackedKeys() (count int) {
 // checkKeyLimit runs before each batch. Small writes do not pay for the sum over all tables.
 func (w *table) checkKeyLimit() error {
 	const fewKeys = 1024
-	if w.trackedKeys() > fewKeys && keyFullness(w.t) > 1 {
+	if w.trackedKeys() > fewKeys && w.t.keyFullness() > 1 {
 		return ErrTooManyKeys
 	}
 	return nil

@@ -79,7 +79,7 @@ func (l *Load) insertPiece(ctx context.Context, tbl *schema.Table, b *vector.Bat
 	// The switch comes as late as it can, because a load that fits should not take stronger locks.
 	written, limit := l.t.buffered.Bytes(), l.t.db.opts.MaxTxnBytes
 	// Keys count from half of their limit, because the draft's transactions need memory too.
-	if l.filler == nil && written >= l.nextTry && (written >= max(limit/2, limit-fillBytes-2*l.largest) || l.largest > 0 && keyFullness(l.t) > 0.5) {
+	if l.filler == nil && written >= l.nextTry && (written >= max(limit/2, limit-fillBytes-2*l.largest) || l.largest > 0 && l.t.keyFullness() > 0.5) {
 		if err := l.trySwitch(ctx, tbl); err != nil {
 			return err
 		}
@@ -124,7 +124,7 @@ func (l *Load) trySwitch(ctx context.Context, tbl *schema.Table) error {
 		if l.t.outdated {
 			return ErrConflict
 		}
-		if err := Confirm(ctx, l.t); err != nil {
+		if err := l.t.Confirm(ctx); err != nil {
 			return err
 		}
 		return l.moveRows(ctx, tbl, derive)
@@ -154,7 +154,7 @@ func (l *Load) moveRows(ctx context.Context, tbl *schema.Table, derive Derive) e
 	if err := l.t.Statement(ctx); err != nil {
 		return err
 	}
-	return EachBatch(ctx, l.t, tbl, insert)
+	return l.t.EachBatch(ctx, tbl, insert)
 }
 
 // eachLoaded calls f with the rows that the statement has inserted. A scan would hold all those of a
@@ -232,7 +232,7 @@ func (db *DB) hasRows(ctx context.Context, tbl *schema.Table) (found bool, err e
 	if err := tx.Statement(ctx); err != nil {
 		return false, err
 	}
-	if err := EachBatch(ctx, tx, tbl, func(*vector.Batch) error { return errFoundRow }); !errors.Is(err, errFoundRow) {
+	if err := tx.EachBatch(ctx, tbl, func(*vector.Batch) error { return errFoundRow }); !errors.Is(err, errFoundRow) {
 		return false, err
 	}
 	return true, nil
@@ -240,7 +240,7 @@ func (db *DB) hasRows(ctx context.Context, tbl *schema.Table) (found bool, err e
 
 // EachBatch calls f with all rows of a table that the current statement of t sees. A batch has at
 // least one row, and is valid until f returns.
-func EachBatch(ctx context.Context, t *Txn, tbl *schema.Table, f func(*vector.Batch) error) (err error) {
+func (t *Txn) EachBatch(ctx context.Context, tbl *schema.Table, f func(*vector.Batch) error) (err error) {
 	scan, err := t.Scan(ctx, read.Spec{Table: tbl, Columns: allColumns(tbl), Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true})
 	if err != nil {
 		return err

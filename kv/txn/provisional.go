@@ -189,7 +189,7 @@ type provisional struct {
 //
 // With mayDelegate, the result says whether the caller has to run the statement by Delegate, because
 // another node leads its group.
-func BeginProvisional(ctx context.Context, t *Txn, definitions int64, f *Footprint, mayDelegate bool) (delegate bool, err error) {
+func (t *Txn) BeginProvisional(ctx context.Context, definitions int64, f *Footprint, mayDelegate bool) (delegate bool, err error) {
 	db, view := t.db, t.db.opts.Cluster.View()
 	if t.usable() != nil || t.readTS != 0 || t.isolation != ReadCommitted {
 		return false, t.Statement(ctx)
@@ -251,12 +251,12 @@ func (p *provisional) begin(ctx context.Context, definitions int64, view *cluste
 }
 
 // IsProvisional reports whether the statement of t still awaits its confirmation.
-func IsProvisional(t *Txn) bool { return t.provisional != nil && !t.provisional.isConfirmed }
+func (t *Txn) IsProvisional() bool { return t.provisional != nil && !t.provisional.isConfirmed }
 
 // Confirm makes a provisional statement an ordinary one, at the cost of a round trip. It fails with an
 // error that wraps ErrConflict if the statement has used a deposed leader or outdated metadata.
-func Confirm(ctx context.Context, t *Txn) error {
-	if !IsProvisional(t) {
+func (t *Txn) Confirm(ctx context.Context) error {
+	if !t.IsProvisional() {
 		return nil
 	}
 	p := t.provisional
@@ -307,7 +307,7 @@ func (p *provisional) confirmTerm(ctx context.Context) error {
 // ConfirmFailure returns what to report of a statement that has failed with err before its commit. That
 // is err if the statement was not provisional or can be confirmed, because outdated rows or privileges
 // could have caused it. The transaction must be rolled back afterwards.
-func ConfirmFailure(ctx context.Context, t *Txn, err error) error {
+func (t *Txn) ConfirmFailure(ctx context.Context, err error) error {
 	if t.provisional == nil || t.done {
 		return err
 	}
@@ -329,7 +329,7 @@ func (p *provisional) confirmError(ctx context.Context, err error) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	}
-	if failure := Confirm(ctx, p.t); failure != nil {
+	if failure := p.t.Confirm(ctx); failure != nil {
 		return failure
 	}
 	return err
@@ -340,7 +340,7 @@ func (p *provisional) beforeRead(ctx context.Context) error {
 	if p == nil || !p.isBlind {
 		return nil
 	}
-	return Confirm(ctx, p.t)
+	return p.t.Confirm(ctx)
 }
 
 // beforeCommit confirms the statement, unless its commit will: that takes an entry in the log of the
@@ -354,7 +354,7 @@ func (p *provisional) beforeCommit(ctx context.Context, parts []participant, one
 	case p.isVisiting():
 		return errStale // only this group can tell its coordinator the outcome
 	}
-	return Confirm(ctx, p.t)
+	return p.t.Confirm(ctx)
 }
 
 // amend adds to a commit what makes it the statement's confirmation.

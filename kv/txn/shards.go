@@ -72,7 +72,7 @@ func (w *table) resolve(ctx context.Context, targets []*target) error {
 		s, ok := view.Shard(id)
 		return !ok || s.State == schema.ShardPre
 	}) {
-		if err := Confirm(ctx, w.t); err != nil {
+		if err := w.t.Confirm(ctx); err != nil {
 			return err
 		}
 	}
@@ -100,7 +100,7 @@ func (w *table) recordSlices(ctx context.Context) error {
 	if len(w.route.newSlices) == 0 {
 		return nil
 	}
-	if err := Confirm(ctx, w.t); err != nil { // as in resolve
+	if err := w.t.Confirm(ctx); err != nil { // as in resolve
 		return err
 	}
 	db := w.t.db
@@ -132,7 +132,7 @@ func (w *table) next(ctx context.Context, tg *target) error {
 		return errors.New("txn: slice has too many shards")
 	}
 	id.Sequence++
-	if err := Confirm(ctx, w.t); err != nil { // as in resolve
+	if err := w.t.Confirm(ctx); err != nil { // as in resolve
 		return err
 	}
 	shards, err := w.t.db.openShards(ctx, w.tbl, []schema.ShardID{id}, 0)

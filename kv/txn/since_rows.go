@@ -21,7 +21,7 @@ import (
 //
 // The changes are unknown if there are too many, if t has written the table, or if the old versions
 // have been collected. The tables in Options.Tracked keep those for layout.TrackedHistory.
-func ChangedRows(ctx context.Context, t *Txn, tbl *schema.Table, columns []int, since schema.Timestamp) (all read.RowChanges, err error) {
+func (t *Txn) ChangedRows(ctx context.Context, tbl *schema.Table, columns []int, since schema.Timestamp) (all read.RowChanges, err error) {
 	if err := t.beginRead(ctx); err != nil {
 		return all, err
 	}

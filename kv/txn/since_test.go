@@ -70,7 +70,7 @@ func (m *model) checkChanges(t *rapid.T, tx *Txn, view map[string]row) {
 // checkChangedRows asserts that ChangedRows, if it knows them, returns the values in which a statement's
 // view differs from a snapshot, and none that neither of them has.
 func (m *model) checkChangedRows(t *rapid.T, tx *Txn, view map[string]row, s modelSnapshot) {
-	changes, err := ChangedRows(bg, tx, m.tbl, []int{0, 1, 2, 3}, s.at)
+	changes, err := tx.ChangedRows(bg, m.tbl, []int{0, 1, 2, 3}, s.at)
 	require.NoError(t, err)
 	if changes.IsUnknown {
 		return
@@ -233,7 +233,7 @@ func TestChangedRowsOutliveTheLog(t *testing.T) {
 		defer func() { e.must(tx.Rollback(bg)) }()
 		_, err := e.db.Collect(bg)
 		e.must(err)
-		c, err := ChangedRows(bg, tx, of, []int{1}, since)
+		c, err := tx.ChangedRows(bg, of, []int{1}, since)
 		e.must(err)
 		return c
 	}

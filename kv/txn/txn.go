@@ -174,7 +174,7 @@ func (t *Txn) Statement(ctx context.Context) error {
 	if t.outdated {
 		return ErrConflict // nobody has begun the last one again
 	}
-	if err := Confirm(ctx, t); err != nil {
+	if err := t.Confirm(ctx); err != nil {
 		return err
 	}
 	for _, l := range t.buffered.Buffers {
@@ -412,7 +412,7 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 		return nil, errUndecided
 	}
 	if t.provisional != nil && t.buffered.Bytes() > MaxProvisionalBytes {
-		if err := Confirm(ctx, t); err != nil {
+		if err := t.Confirm(ctx); err != nil {
 			return nil, err
 		}
 	}

@@ -116,7 +116,7 @@ func New(o resolve.Options) *Binder {
 	}
 	if id := o.Variables.SQLFunction(); id != 0 {
 		if f := b.View().ObjectByID(schema.ObjectID(id)); f != nil && f.Function.Standard {
-			enterText(b, stored.OfBody(f))
+			b.enterText(stored.OfBody(f))
 		}
 	}
 	return b

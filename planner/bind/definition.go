@@ -140,7 +140,7 @@ func GroupsByKey(options resolve.Options, o *schema.Object, table schema.TableID
 		return false
 	}
 	b := New(options)
-	enterView(b, o)
+	b.enterView(o)
 	_, err = b.query(q, nil)
 	return err == nil && slices.Contains(b.viewing.groupedKeys, table)
 }

@@ -46,7 +46,7 @@ func (b *Binder) TableChecks(t *schema.Table) (list []physical.Check, err error)
 	if t.PartitionOf == nil || err != nil {
 		return list, err
 	}
-	cond, err := PartitionConstraint(b, t, t)
+	cond, err := b.PartitionConstraint(t, t)
 	return append(list, physical.Check{IsPartition: true, Cond: cond}), err
 }
 
@@ -89,7 +89,7 @@ func (b *Binder) generate(p *logical.Project, t *schema.Table, row *item) (logic
 		if !c.Generated {
 			continue
 		}
-		e, err := readExpr(b, stored.OfColumn(t, i), func(tree ast.Expr) (expr.Expr, error) { return b.generatedExpr(tree, t, i, row) })
+		e, err := b.readExpr(stored.OfColumn(t, i), func(tree ast.Expr) (expr.Expr, error) { return b.generatedExpr(tree, t, i, row) })
 		if err != nil {
 			return nil, err
 		}

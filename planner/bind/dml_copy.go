@@ -110,7 +110,7 @@ func (b *Binder) copy(s *ast.Copy) (*bound.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	routing, err := routeWrite(b, t, schema.OnInsert, nil)
+	routing, err := b.routeWrite(t, schema.OnInsert, nil)
 	if err != nil {
 		return nil, err
 	}

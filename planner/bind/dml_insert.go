@@ -116,7 +116,7 @@ func (b *Binder) insert(s *ast.Insert) (*bound.Statement, error) {
 		}
 		before = whenPresent(before, *replaced.present)
 	}
-	if rsc, err = withVersions(b, rsc, s.Versions, before, seen, hidden...); err != nil {
+	if rsc, err = b.withVersions(rsc, s.Versions, before, seen, hidden...); err != nil {
 		return nil, err
 	}
 	r, err := b.returning(&s.Returning, t, rsc, removed)
@@ -164,7 +164,7 @@ func (b *Binder) insert(s *ast.Insert) (*bound.Statement, error) {
 			return nil, err
 		}
 		u.Returning, u.Out = r.exprs, r.out
-		u.Routing, err = routeInsert(b, t, u, s, onConflict, access.Updated)
+		u.Routing, err = b.routeInsert(t, u, s, onConflict, access.Updated)
 		return b.written("INSERT", u, r), err
 	}
 	ins := &logical.Insert{Input: node, Table: t, Row: ids, Triggers: triggers, Returning: r.exprs, Out: r.out}
@@ -175,7 +175,7 @@ func (b *Binder) insert(s *ast.Insert) (*bound.Statement, error) {
 		return nil, err
 	}
 	ins.Checks = slices.Concat(policyChecks, ins.Checks)
-	ins.Routing, err = routeInsert(b, t, ins, s, onConflict, nil)
+	ins.Routing, err = b.routeInsert(t, ins, s, onConflict, nil)
 	return b.written("INSERT", ins, r), err
 }
 
@@ -418,7 +418,7 @@ func (b *Binder) defaultOf(t *schema.Table, i int) (expr.Expr, error) {
 	if e, ok := b.defaults[defaultKey{t, i}]; ok {
 		return e, nil
 	}
-	e, err := StoredColumn(b, t, i)
+	e, err := b.StoredColumn(t, i)
 	if err != nil {
 		return nil, err
 	}

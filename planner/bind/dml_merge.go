@@ -117,7 +117,7 @@ func (m *merging) join(s *ast.Merge) error {
 		}
 	}
 	if slices.ContainsFunc(s.Whens, func(w ast.MergeWhen) bool { return w.BySource }) {
-		if err := requireRecentSQL(m.Binder, "WHEN NOT MATCHED BY SOURCE"); err != nil {
+		if err := m.requireRecentSQL("WHEN NOT MATCHED BY SOURCE"); err != nil {
 			return err
 		}
 		marker := m.col("source", expr.Bool)
@@ -349,7 +349,7 @@ func (m *merging) write(when logical.Col) (*logical.Upsert, error) {
 	if u.Triggers, err = m.Triggers(m.target.table, eventsOf(m.target.access.Need), m.target.access.Updated); err != nil {
 		return nil, err
 	}
-	if u.Routing, err = routeWrite(m.Binder, m.target.table, eventsOf(m.target.access.Need), m.target.access.Updated); err != nil {
+	if u.Routing, err = m.routeWrite(m.target.table, eventsOf(m.target.access.Need), m.target.access.Updated); err != nil {
 		return nil, err
 	}
 	u.Checks, err = m.TableChecks(m.target.table)

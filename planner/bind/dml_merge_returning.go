@@ -51,7 +51,7 @@ func (m *merging) bindReturning(s *ast.Merge, when logical.Col) (r returned, err
 	unlisted.relSeen, unlisted.colsSeen, unlisted.hides = false, false, true
 	sc := &scope{items: slices.Concat([]*item{&unlisted}, m.unmatched.items, []*item{row, hidden}), entries: m.unmatched.entries, ctes: m.matched.ctes}
 	locator := itemCol{id: m.target.locator.ID, t: m.target.locator.T}
-	sc, err = withVersions(m.Binder, sc, s.Versions, whenPresent(before, locator), whenPresent(row, computed("remains", remains)), before.cols...)
+	sc, err = m.withVersions(sc, s.Versions, whenPresent(before, locator), whenPresent(row, computed("remains", remains)), before.cols...)
 	if err != nil {
 		return r, err
 	}

@@ -30,7 +30,7 @@ func (b *Binder) returning(list *[]ast.Target, t *schema.Table, sc *scope, remov
 	sc = sc.in(inReturning)
 	sc.items = slices.Clone(sc.items)
 	if target := *sc.items[0]; !target.hides {
-		oid, err := returnedTableOID(b, t, &target, *list)
+		oid, err := b.returnedTableOID(t, &target, *list)
 		if err != nil {
 			return r, err
 		}

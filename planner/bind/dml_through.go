@@ -400,7 +400,7 @@ func (b *Binder) inside(v *through, below *item, f func(*scope) error) error {
 	if err := it.rename(it.show(v.shown, v.ref, v.reads()), "table", -1); err != nil {
 		return err
 	}
-	defer enterView(b, v.view)()
+	defer b.enterView(v.view)()
 	// What the view's own query reads needs no Select by itself; see privilege.Access.Below.
 	for a := v.access; a != nil; a = a.Below {
 		defer saved(&a.Need)()

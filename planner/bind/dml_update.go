@@ -185,7 +185,7 @@ func (b *Binder) update(s *ast.Update) (*bound.Statement, error) {
 	rsc.items = append(rsc.items, sc.items[1:]...)
 	rsc.entries = append(rsc.entries, sc.entries[1:]...)
 	u := &logical.Update{Table: c.table, Old: c.old, Locator: c.locator.ID, OldTime: b.needsOldTime(c.table)}
-	if rsc, err = withVersions(b, rsc, s.Versions, sc.items[0], seen, c.item.cols...); err != nil {
+	if rsc, err = b.withVersions(rsc, s.Versions, sc.items[0], seen, c.item.cols...); err != nil {
 		return nil, err
 	}
 	r, err := b.returning(&s.Returning, c.table, rsc, xmax(notRemoved()))
@@ -226,7 +226,7 @@ func (b *Binder) update(s *ast.Update) (*bound.Statement, error) {
 	if u.Triggers, err = b.Triggers(c.table, schema.OnUpdate, c.access.Updated); err != nil {
 		return nil, err
 	}
-	if u.Routing, err = routeWrite(b, c.table, schema.OnUpdate, c.access.Updated); err != nil {
+	if u.Routing, err = b.routeWrite(c.table, schema.OnUpdate, c.access.Updated); err != nil {
 		return nil, err
 	}
 	tests := c.security.newRowTests(schema.Update | c.access.Need&schema.Select)
@@ -370,7 +370,7 @@ func (b *Binder) delete(s *ast.Delete) (*bound.Statement, error) {
 	if d.Derived, err = b.IndexExprs(c.table); err != nil {
 		return nil, err
 	}
-	if sc, err = withVersions(b, sc, s.Versions, sc.items[0], nil); err != nil {
+	if sc, err = b.withVersions(sc, s.Versions, sc.items[0], nil); err != nil {
 		return nil, err
 	}
 	r, err := b.returning(&s.Returning, c.table, sc, xmax(ownXID()))
@@ -384,7 +384,7 @@ func (b *Binder) delete(s *ast.Delete) (*bound.Statement, error) {
 	if d.Triggers, err = b.Triggers(c.table, schema.OnDelete, nil); err != nil {
 		return nil, err
 	}
-	if d.Routing, err = routeWrite(b, c.table, schema.OnDelete, nil); err != nil {
+	if d.Routing, err = b.routeWrite(c.table, schema.OnDelete, nil); err != nil {
 		return nil, err
 	}
 	return b.written("DELETE", d, r), nil

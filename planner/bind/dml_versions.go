@@ -13,7 +13,7 @@ import (
 // withVersions returns the scope of a RETURNING list with the rows before and after the change,
 // under the names that the list may use for them. A nil item is a version that never exists. hidden
 // has the further columns from which the two are computed.
-func withVersions(b *Binder, sc *scope, names ast.RowVersions, before, after *item, hidden ...itemCol) (*scope, error) {
+func (b *Binder) withVersions(sc *scope, names ast.RowVersions, before, after *item, hidden ...itemCol) (*scope, error) {
 	if names == (ast.RowVersions{}) {
 		return sc, nil
 	}
@@ -38,7 +38,7 @@ func withVersions(b *Binder, sc *scope, names ast.RowVersions, before, after *it
 			return nil, sqlerr.New(sqlerr.DuplicateAlias, "table name \"%s\" specified more than once", name)
 		}
 		// A standard name yields to everything else, such as the variable NEW of a trigger function.
-		if v.name == "" && (isTaken || name == names.Old || name == names.New || isVariable(b, name)) {
+		if v.name == "" && (isTaken || name == names.Old || name == names.New || b.isVariable(name)) {
 			continue
 		}
 		row := *v.row
@@ -52,7 +52,7 @@ func withVersions(b *Binder, sc *scope, names ast.RowVersions, before, after *it
 }
 
 // isVariable reports whether the function whose statement is being bound has a variable or parameter of that name.
-func isVariable(b *Binder, name string) bool {
+func (b *Binder) isVariable(name string) bool {
 	if b.body != nil && b.body.object != nil {
 		return slices.ContainsFunc(b.body.object.Function.Inputs(), func(p schema.Param) bool { return p.Name == name })
 	}

@@ -32,7 +32,7 @@ func (b *Binder) bind(e ast.Expr, sc *scope) (expr.Expr, error) {
 func (b *Binder) bindNode(e ast.Expr, sc *scope) (expr.Expr, error) {
 	switch e := e.(type) {
 	case *ast.Const:
-		return literalOrPlaceholder(b, e)
+		return b.literalOrPlaceholder(e)
 	case *ast.ColumnRef:
 		if sc.clause == inDefault {
 			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot use column reference in DEFAULT expression").At(e.Pos)
@@ -167,7 +167,7 @@ func (b *Binder) booleans(list []ast.Expr, what string, sc *scope) ([]expr.Expr,
 			return nil, err
 		}
 		if what == "OR" || sc.clause != inOn { // the conjuncts of ON, as those of WHERE, have no order
-			out[i] = pinVolatile(b, out[i], sc, list[i+1:]...)
+			out[i] = b.pinVolatile(out[i], sc, list[i+1:]...)
 			sc = sc.unless(out[i], what == "OR")
 		}
 	}
@@ -261,7 +261,7 @@ func (b *Binder) arguments(sig *function.Signature, args []expr.Expr, pos int) (
 		return nil, result, resolve.WithPosition(err, pos)
 	}
 	if sig.Recent {
-		if err := requireRecentSQL(b, "function "+sig.Name); err != nil {
+		if err := b.requireRecentSQL("function " + sig.Name); err != nil {
 			return nil, result, err
 		}
 	}
@@ -307,7 +307,7 @@ func isComparison(op string) bool {
 
 func (b *Binder) binary(e *ast.Binary, sc *scope) (expr.Expr, error) {
 	if e.Schema != "" && e.Schema != "pg_catalog" {
-		if x, err := extensionOperator(b, e, sc); x != nil || err != nil {
+		if x, err := b.extensionOperator(e, sc); x != nil || err != nil {
 			return x, err
 		}
 		return nil, b.missingOperator(e.Schema, e.Op, []ast.Expr{e.L, e.R}, e.Pos, sc)
@@ -449,7 +449,7 @@ func (b *Binder) isTest(e *ast.IsTest, sc *scope) (expr.Expr, error) {
 		return expr.IsTruth{X: x, Want: e.What == "TRUE", Not: e.Not}, nil
 	}
 	if options, ok := strings.CutPrefix(e.What, "JSON"); ok {
-		return isJSON(b, e, options, sc)
+		return b.isJSON(e, options, sc)
 	}
 	if form, ok := strings.CutSuffix(e.What, "NORMALIZED"); ok {
 		return b.isNormalized(e, strings.TrimSpace(form), sc)
@@ -656,7 +656,7 @@ func (b *Binder) caseOf(e *ast.Case, sc *scope) (expr.Expr, error) {
 			}
 		}
 	}
-	arg, let := evaluateOnce(pinVolatile(b, arg, sc, e))
+	arg, let := evaluateOnce(b.pinVolatile(arg, sc, e))
 	whens := make([]expr.When, len(e.Whens))
 	branches := make([]expr.Expr, len(e.Whens)+1)
 	for i, w := range e.Whens {
@@ -674,7 +674,7 @@ func (b *Binder) caseOf(e *ast.Case, sc *scope) (expr.Expr, error) {
 			return nil, err
 		}
 		if arg == nil {
-			cond = pinVolatile(b, cond, sc, e)
+			cond = b.pinVolatile(cond, sc, e)
 		}
 		whens[i].Cond = cond
 		guard := let(cond) // a guard is evaluated outside the CASE, so it needs its own Let

@@ -300,7 +300,7 @@ func reparse(c expr.Const, t types.Type, values *value.Settings) (expr.Const, bo
 func (b *Binder) cast(e expr.Expr, to types.Type, pos int) (expr.Expr, error) {
 	r, ok, err := b.Coerce(e, to, function.Explicit, pos)
 	if err == nil && !ok {
-		if x, err := byteaCast(b, e, to, pos); x != nil || err != nil {
+		if x, err := b.byteaCast(e, to, pos); x != nil || err != nil {
 			return x, err
 		}
 		err = sqlerr.New(sqlerr.CannotCoerce, "cannot cast type %s to %s", e.Type().Plain(), to.Plain()).At(pos)

@@ -30,7 +30,7 @@ func (a attachment) needsGuard(sc *scope) bool {
 // pinVolatile returns a column with the value of x, if x is volatile and decides whether a subquery
 // in the later operands runs. Both the subquery's guard and the expression itself read that value,
 // and x must be evaluated only once. Otherwise it returns x.
-func pinVolatile(b *Binder, x expr.Expr, sc *scope, later ...ast.Expr) expr.Expr {
+func (b *Binder) pinVolatile(x expr.Expr, sc *scope, later ...ast.Expr) expr.Expr {
 	if x == nil || sc.scalars == nil || sc.clause == inOn || expr.VolatilityOf(x) != function.Volatile ||
 		!slices.ContainsFunc(later, hasQuery) || ReadsAny(clean(x, sc.level), sc.lateColumns()) {
 		return x
@@ -54,7 +54,7 @@ func pinVolatile(b *Binder, x expr.Expr, sc *scope, later ...ast.Expr) expr.Expr
 
 // runOnce turns an uncorrelated subquery that acts into a WITH query, for a caller that reads its rows
 // again for each outer row. It returns other subqueries unchanged.
-func runOnce(b *Binder, r result) result {
+func (b *Binder) runOnce(r result) result {
 	if logical.EffectOf(r.node) != expr.Acts || len(logical.Free(r.node)) > 0 || readsWork(r.node, nil) {
 		return r
 	}

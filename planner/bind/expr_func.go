@@ -97,7 +97,7 @@ func (b *Binder) function(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 			return b.collationFor(e.Args[0].Expr, sc)
 		}
 	}
-	if x, err := recentCall(b, name, e, sc); x != nil || err != nil {
+	if x, err := b.recentCall(name, e, sc); x != nil || err != nil {
 		return x, err
 	}
 	if _, _, ok := sequenceArgs(name); ok {
@@ -192,7 +192,7 @@ func (b *Binder) resolve(name string, e *ast.FuncCall, sc *scope) (*function.Sig
 
 // resolveBound is resolve for what callArgs has given.
 func (b *Binder) resolveBound(name string, e *ast.FuncCall, args []expr.Expr, names []string) (*function.Signature, []expr.Expr, error) {
-	args, names, err := citextFlags(b, name, e, args, names)
+	args, names, err := b.citextFlags(name, e, args, names)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -316,7 +316,7 @@ func (b *Binder) keywordCall(name string, e *ast.FuncCall, sc *scope) (expr.Expr
 			return nil, err
 		}
 		if name == "coalesce" && args[i].Type().ID != types.Unknown {
-			args[i] = pinVolatile(b, args[i], sc, list[i+1:]...)
+			args[i] = b.pinVolatile(args[i], sc, list[i+1:]...)
 			sc = sc.where(expr.IsNull{X: args[i]})
 		}
 	}

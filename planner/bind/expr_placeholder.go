@@ -11,7 +11,7 @@ import (
 )
 
 // literalOrPlaceholder binds a literal, as a parameter if Options.Placeholders names it.
-func literalOrPlaceholder(b *Binder, e *ast.Const) (expr.Expr, error) {
+func (b *Binder) literalOrPlaceholder(e *ast.Const) (expr.Expr, error) {
 	p := b.Options.Placeholders
 	if p == nil {
 		return b.constant(e)

@@ -15,15 +15,15 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-func requireRecentSQL(b *Binder, what string) error {
+func (b *Binder) requireRecentSQL(what string) error {
 	return b.RequireLevel(cluster.LevelRecentSQL, what)
 }
 
 // recentCall binds the functions of PostgreSQL 16 and later that no signature can describe. It returns
 // nil for other calls.
-func recentCall(b *Binder, name string, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
-	if bind := sqlJSON(b, name, e, sc); bind != nil {
-		if err := requireRecentSQL(b, "function "+name); err != nil {
+func (b *Binder) recentCall(name string, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
+	if bind := b.sqlJSON(name, e, sc); bind != nil {
+		if err := b.requireRecentSQL("function " + name); err != nil {
 			return nil, err
 		}
 		return bind()
@@ -38,15 +38,15 @@ func recentCall(b *Binder, name string, e *ast.FuncCall, sc *scope) (expr.Expr, 
 		}
 		return x, nil
 	case name == "pg_input_is_valid" && len(e.Args) == 2:
-		return inputIsValid(b, e, sc)
+		return b.inputIsValid(e, sc)
 	}
 	return nil, nil
 }
 
 // inputIsValid binds pg_input_is_valid. A constant type name is looked up once, and any other for each row.
-func inputIsValid(b *Binder, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
+func (b *Binder) inputIsValid(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 	args, _, err := b.callArgs(e, sc)
-	if err = cmp.Or(err, refuseAggregateSyntax("pg_input_is_valid", e), requireRecentSQL(b, "function pg_input_is_valid")); err != nil {
+	if err = cmp.Or(err, refuseAggregateSyntax("pg_input_is_valid", e), b.requireRecentSQL("function pg_input_is_valid")); err != nil {
 		return nil, err
 	}
 	text, ok, err := b.Coerce(args[0], types.Of(types.Text), function.Implicit, e.Pos)
@@ -91,7 +91,7 @@ func citextOperator(name string, args []types.Type) string {
 }
 
 // citextFlags makes the regexp_ functions of the extension citext ignore case, unless their flags say otherwise.
-func citextFlags(b *Binder, name string, e *ast.FuncCall, args []expr.Expr, names []string) (_ []expr.Expr, _ []string, err error) {
+func (b *Binder) citextFlags(name string, e *ast.FuncCall, args []expr.Expr, names []string) (_ []expr.Expr, _ []string, err error) {
 	if len(args) < 2 || !isOfType(args[:2], types.Citext) {
 		return args, names, nil
 	}
@@ -127,7 +127,7 @@ func citextFlags(b *Binder, name string, e *ast.FuncCall, args []expr.Expr, name
 
 // extensionOperator binds an operator of citext or pg_trgm, which dumps qualify with the schema of the
 // extension. It returns nil for other operators.
-func extensionOperator(b *Binder, e *ast.Binary, sc *scope) (expr.Expr, error) {
+func (b *Binder) extensionOperator(e *ast.Binary, sc *scope) (expr.Expr, error) {
 	if !b.NamespaceExists(e.Schema) {
 		return nil, nil
 	}
@@ -147,13 +147,13 @@ func isOfType(args []expr.Expr, id types.ID) bool {
 
 // byteaCast binds the casts between bytea and the integers, which PostgreSQL 18 has added. It returns
 // nil for other types.
-func byteaCast(b *Binder, e expr.Expr, to types.Type, pos int) (expr.Expr, error) {
+func (b *Binder) byteaCast(e expr.Expr, to types.Type, pos int) (expr.Expr, error) {
 	isInteger := func(t types.Type) bool { return t.ID == types.Int2 || t.ID == types.Int4 || t.ID == types.Int8 }
 	switch from := e.Type(); {
 	case isInteger(from) && to.ID == types.Bytea && !to.IsDomain():
 		return b.call(from.Udt()+"send", []expr.Expr{e}, pos)
 	case from.ID == types.Bytea && isInteger(to) && !to.IsDomain():
-		return callOf(function.ID("fasti_bytea_to_"+to.Udt()+"(bytea)"), to.ID, e), requireRecentSQL(b, "a cast of bytea to an integer")
+		return callOf(function.ID("fasti_bytea_to_"+to.Udt()+"(bytea)"), to.ID, e), b.requireRecentSQL("a cast of bytea to an integer")
 	}
 	return nil, nil
 }

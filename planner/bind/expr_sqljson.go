@@ -32,7 +32,7 @@ func castTo(x ast.Expr, name string) ast.Expr {
 }
 
 // sqlJSON returns the function that binds e, or nil if e calls no SQL/JSON function.
-func sqlJSON(b *Binder, name string, e *ast.FuncCall, sc *scope) func() (expr.Expr, error) {
+func (b *Binder) sqlJSON(name string, e *ast.FuncCall, sc *scope) func() (expr.Expr, error) {
 	if !strings.HasPrefix(name, "json") {
 		return nil
 	}
@@ -216,7 +216,7 @@ func (c jsonCall) aggregated() (expr.Expr, error) {
 }
 
 // isJSON binds x IS [NOT] JSON. options are the words after that.
-func isJSON(b *Binder, e *ast.IsTest, options string, sc *scope) (expr.Expr, error) {
+func (b *Binder) isJSON(e *ast.IsTest, options string, sc *scope) (expr.Expr, error) {
 	x, err := b.bind(e.X, sc)
 	if err != nil {
 		return nil, err
@@ -229,7 +229,7 @@ func isJSON(b *Binder, e *ast.IsTest, options string, sc *scope) (expr.Expr, err
 	default:
 		err = sqlerr.New(sqlerr.DatatypeMismatch, "cannot use type %s in IS JSON predicate", t.Plain())
 	}
-	if err = cmp.Or(err, requireRecentSQL(b, "IS JSON")); err != nil {
+	if err = cmp.Or(err, b.requireRecentSQL("IS JSON")); err != nil {
 		return nil, err
 	}
 	kind, unique := strings.CutSuffix(options, " WITH UNIQUE KEYS")

@@ -161,14 +161,14 @@ type jsonTable struct {
 }
 
 // bindJSONTable binds JSON_TABLE as one set-returning call that computes all columns.
-func bindJSONTable(b *Binder, e *ast.FuncCall, sc *scope) (logical.SetCall, error) {
+func (b *Binder) bindJSONTable(e *ast.FuncCall, sc *scope) (logical.SetCall, error) {
 	t := jsonTable{jsonCall: jsonCall{b, e, e.JSON, sc}, names: map[string]bool{}}
 	root := &e.JSON.Result
 	if kind := root.OnError.Kind; root.OnEmpty.Kind != "" || kind != "" && kind != "ERROR" && kind != "EMPTY ARRAY" {
 		return t.set, sqlerr.New(sqlerr.SyntaxError, "invalid ON ERROR behavior").At(e.Pos)
 	}
 	document, variables, err := t.documentAndVariables()
-	if err = cmp.Or(err, requireRecentSQL(b, "JSON_TABLE")); err != nil {
+	if err = cmp.Or(err, b.requireRecentSQL("JSON_TABLE")); err != nil {
 		return t.set, err
 	}
 	rows, err := t.column(root)

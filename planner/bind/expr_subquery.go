@@ -584,7 +584,7 @@ func (b *Binder) anyValue(x ast.Expr, op string, all, not bool, q ast.Query, sc 
 // anyOf is anyValue over what is bound: for each outer row the comparisons with
 // the rows of the subquery are counted.
 func (b *Binder) anyOf(xs []expr.Expr, op string, all, not bool, r result, sc *scope, pos int) (expr.Expr, error) {
-	r = runOnce(b, r)
+	r = b.runOnce(r)
 	test, err := b.compareRows(op, xs, r, pos)
 	if err != nil {
 		return nil, err

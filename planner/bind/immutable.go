@@ -41,15 +41,15 @@ func appliedCall(c expr.Call) expr.Call {
 
 // IsIndexable is IsImmutable for an expression of an index that b has bound. It also accepts what
 // vouchFor has.
-func IsIndexable(b *Binder, e expr.Expr) bool {
-	stable, ok := repeatableCalls(b, e)
+func (b *Binder) IsIndexable(e expr.Expr) bool {
+	stable, ok := b.repeatableCalls(e)
 	return IsImmutable(e) || ok && !slices.ContainsFunc(stable, func(id function.ID) bool { return !slices.Contains(b.vouched, id) })
 }
 
 // vouchFor reports whether the body of an IMMUTABLE function keeps that promise. People write such
 // functions in order to index a stable one, such as array_to_string of a text[].
-func vouchFor(b *Binder, body expr.Expr) bool {
-	stable, ok := repeatableCalls(b, body)
+func (b *Binder) vouchFor(body expr.Expr) bool {
+	stable, ok := b.repeatableCalls(body)
 	if ok {
 		b.vouched = append(b.vouched, stable...)
 	}
@@ -58,7 +58,7 @@ func vouchFor(b *Binder, body expr.Expr) bool {
 
 // repeatableCalls returns the stable functions that e calls. ok says that the result of e is the same
 // in every session nevertheless.
-func repeatableCalls(b *Binder, e expr.Expr) (stable []function.ID, ok bool) {
+func (b *Binder) repeatableCalls(e expr.Expr) (stable []function.ID, ok bool) {
 	// Each call is replaced by a constant, so that the operators in other nodes, such as NULLIF, remain.
 	ok = true
 	rest := logical.Rewrite(e, func(x expr.Expr) (expr.Expr, bool) {
@@ -70,7 +70,7 @@ func repeatableCalls(b *Binder, e expr.Expr) (stable []function.ID, ok bool) {
 			stable, ok = append(stable, c.Func), ok && rollupCalls{b.Options.Evaluate}.check(c.Func, c.Args) == nil
 		}
 		for _, arg := range c.Args {
-			more, repeats := repeatableCalls(b, arg)
+			more, repeats := b.repeatableCalls(arg)
 			stable, ok = append(stable, more...), ok && repeats
 		}
 		return expr.Const{Value: vector.NullDatum, T: c.T}, true

@@ -48,7 +48,7 @@ func (b *Binder) derivedOf(t *schema.Table, row *item) ([]expr.Expr, error) {
 			continue
 		}
 		for _, text := range stored.OfIndex(t, x) {
-			e, err := readExpr(b, text, func(tree ast.Expr) (expr.Expr, error) {
+			e, err := b.readExpr(text, func(tree ast.Expr) (expr.Expr, error) {
 				if text.SQL == &x.Predicate {
 					return b.indexPredicate(tree, row)
 				}

@@ -58,7 +58,7 @@ func (b *Binder) RefreshQuery(t *schema.Table, prefix, suffix string) (*bound.St
 		refs[i].Pos += len(prefix)
 	}
 	owner := cmp.Or(t.Owner, schema.BootstrapRole)
-	enterText(b, stored.OfView(AsView(t)))
+	b.enterText(stored.OfView(AsView(t)))
 	b.viewing, b.ViewOwner, b.Refreshing = &viewing{refs: refs}, owner, t.ID
 	// The body of an inlined function has no ViewOwner, so its policies follow the current role.
 	b.Options.SessionUser = cmp.Or(b.Options.SessionUser, b.Options.User)

@@ -46,7 +46,7 @@ func (p *Partitions) subtree(root, t *schema.Table, depth int) (tree physical.Pa
 		if k.Column != 0 {
 			o := root.Column(t.Columns[t.ColumnByID(k.Column)].Name)
 			key = expr.Column{Index: o, T: root.Columns[o].Type.Base()}
-		} else if key, err = readExpr(p.b, stored.OfPartitionKey(t, &k), func(e ast.Expr) (expr.Expr, error) { return p.b.NewIndexKey(e, root) }); err != nil {
+		} else if key, err = p.b.readExpr(stored.OfPartitionKey(t, &k), func(e ast.Expr) (expr.Expr, error) { return p.b.NewIndexKey(e, root) }); err != nil {
 			return tree, err
 		}
 		tree.Keys = append(tree.Keys, key)
@@ -99,7 +99,7 @@ func (p *Partitions) ownChecks(t *schema.Table) (list []physical.Check, err erro
 	for _, k := range t.Checks {
 		key := columnsKey(t) + k.Text
 		if p.checks[key] == nil {
-			if p.checks[key], err = StoredCheck(p.b, t, &k); err != nil {
+			if p.checks[key], err = p.b.StoredCheck(t, &k); err != nil {
 				return nil, err
 			}
 		}
@@ -111,13 +111,13 @@ func (p *Partitions) ownChecks(t *schema.Table) (list []physical.Check, err erro
 
 // PartitionConstraint binds the condition that the rows of the partition of must fulfil, over the
 // ordinals of t, which has the same columns.
-func PartitionConstraint(b *Binder, of, t *schema.Table) (expr.Expr, error) {
-	return StoredCheck(b, t, &schema.Check{Text: partition.Constraint(b.View(), of)})
+func (b *Binder) PartitionConstraint(of, t *schema.Table) (expr.Expr, error) {
+	return b.StoredCheck(t, &schema.Check{Text: partition.Constraint(b.View(), of)})
 }
 
 // routeWrite returns the Routing of a write to t, or nil if t is not partitioned. The arguments are
 // those of Triggers.
-func routeWrite(b *Binder, t *schema.Table, events schema.TriggerEvent, updated []schema.ColumnID) (r *physical.Routing, err error) {
+func (b *Binder) routeWrite(t *schema.Table, events schema.TriggerEvent, updated []schema.ColumnID) (r *physical.Routing, err error) {
 	if t.Partitioning == nil {
 		return nil, nil
 	}
@@ -158,24 +158,24 @@ func routeWrite(b *Binder, t *schema.Table, events schema.TriggerEvent, updated 
 }
 
 // routeInsert is routeWrite for an INSERT. With the clause c, the Conflict below write gets the Routing too.
-func routeInsert(b *Binder, t *schema.Table, write logical.Node, s *ast.Insert, c *ast.OnConflict, updated []schema.ColumnID) (*physical.Routing, error) {
+func (b *Binder) routeInsert(t *schema.Table, write logical.Node, s *ast.Insert, c *ast.OnConflict, updated []schema.ColumnID) (*physical.Routing, error) {
 	events := schema.OnInsert
 	if c != nil && !c.Nothing {
 		events |= schema.OnUpdate
 	}
-	r, err := routeWrite(b, t, events, updated)
+	r, err := b.routeWrite(t, events, updated)
 	if r == nil || c == nil {
 		return r, err
 	}
 	r.KeepsOrder, r.ChecksProposed = len(s.Returning) > 0, !s.Upsert
 	for n := write; ; n = n.Inputs()[0] {
 		if conflict, ok := n.(*logical.Conflict); ok {
-			return r, routeConflict(b, r, conflict, c)
+			return r, b.routeConflict(r, conflict, c)
 		}
 	}
 }
 
-func routeConflict(b *Binder, r *physical.Routing, n *logical.Conflict, c *ast.OnConflict) (err error) {
+func (b *Binder) routeConflict(r *physical.Routing, n *logical.Conflict, c *ast.OnConflict) (err error) {
 	n.Routing = r
 	for i := range r.Leaves {
 		l := &r.Leaves[i]
@@ -202,7 +202,7 @@ func routeConflict(b *Binder, r *physical.Routing, n *logical.Conflict, c *ast.O
 
 // returnedTableOID returns the column tableoid for a RETURNING list over the row of t. For a
 // partitioned table it tests the constraint of each partition, so it is bound only if the list names it.
-func returnedTableOID(b *Binder, t *schema.Table, row *item, list []ast.Target) (itemCol, error) {
+func (b *Binder) returnedTableOID(t *schema.Table, row *item, list []ast.Target) (itemCol, error) {
 	column, isNamed := tableOID(t), false
 	for i := 0; i < len(list) && t.Partitioning != nil; i++ {
 		ast.Walk(list[i].Expr, func(n any) bool {
@@ -223,7 +223,7 @@ func returnedTableOID(b *Binder, t *schema.Table, row *item, list []ast.Target) 
 		if leaf.Partitioning != nil {
 			continue
 		}
-		holds, err := PartitionConstraint(b, leaf, t)
+		holds, err := b.PartitionConstraint(leaf, t)
 		if err != nil {
 			return column, err
 		}

@@ -41,14 +41,14 @@ func namingColumns(query result) (ordinals []int) {
 }
 
 // hasJoins reports whether a continuous aggregate, or one below it, joins a table.
-func hasJoins(b *Binder, o *schema.Object) bool {
-	return o.Rollup() != nil && (len(b.View().JoinedBy(o)) > 0 || hasJoins(b, b.View().ObjectByID(o.Rollup().Source)))
+func (b *Binder) hasJoins(o *schema.Object) bool {
+	return o.Rollup() != nil && (len(b.View().JoinedBy(o)) > 0 || b.hasJoins(b.View().ObjectByID(o.Rollup().Source)))
 }
 
 // patchParts binds the two branches of a read for a range in which only some groups are stale: the
 // stored rows of the other groups, and the computed rows of those. It adds the columns that describe
 // such a range to the call of function.RollupRanges.
-func patchParts(b *Binder, o *schema.Object, ranges *logical.SetCall, groups []int) ([]result, error) {
+func (b *Binder) patchParts(o *schema.Object, ranges *logical.SetCall, groups []int) ([]result, error) {
 	addColumn := func(name string, t types.Type) expr.Expr {
 		ranges.Out = append(ranges.Out, b.col(name, t))
 		return ranges.Out[len(ranges.Out)-1].Ref()
@@ -85,9 +85,9 @@ func patchParts(b *Binder, o *schema.Object, ranges *logical.SetCall, groups []i
 
 // RollupShape binds the query of a continuous aggregate for an analysis of its joins, with a source that
 // is a plain scan. It also returns the call of time_bucket, and the columns that can name stale groups.
-func RollupShape(b *Binder, o *schema.Object) (st *bound.Statement, bucket expr.Call, groups []int, err error) {
+func (b *Binder) RollupShape(o *schema.Object) (st *bound.Statement, bucket expr.Call, groups []int, err error) {
 	b.analyzingRollup = true
-	r, err := rollupBetweenParams(b, o)
+	r, err := b.rollupBetweenParams(o)
 	if err != nil {
 		return nil, bucket, nil, err
 	}
@@ -103,7 +103,7 @@ type Match struct {
 }
 
 // matching returns the rows of r that satisfy all matches.
-func matching(b *Binder, r result, matches []Match) (result, error) {
+func (b *Binder) matching(r result, matches []Match) (result, error) {
 	var conds []expr.Expr
 	for _, m := range matches {
 		x := r.cols[m.Column].Ref()
@@ -137,10 +137,10 @@ func matching(b *Binder, r result, matches []Match) (result, error) {
 
 // RollupGroups binds the query for some groups of a continuous aggregate, and for the times from $1 to
 // $2. It returns the columns of the stored rows.
-func RollupGroups(b *Binder, o *schema.Object, groups []Match) (*bound.Statement, error) {
-	r, err := rollupBetweenParams(b, o)
+func (b *Binder) RollupGroups(o *schema.Object, groups []Match) (*bound.Statement, error) {
+	r, err := b.rollupBetweenParams(o)
 	if err == nil {
-		r, err = matching(b, r, groups)
+		r, err = b.matching(r, groups)
 	}
 	return &bound.Statement{Root: r.node, Out: r.cols}, err
 }
@@ -157,9 +157,9 @@ type Lookup struct {
 }
 
 // RollupLookup binds a Lookup.
-func RollupLookup(b *Binder, l Lookup) (_ *bound.Statement, err error) {
+func (b *Binder) RollupLookup(l Lookup) (_ *bound.Statement, err error) {
 	if l.Bucket != nil {
-		b.rollupBounds = timeParams(b, l.Table)
+		b.rollupBounds = b.timeParams(l.Table)
 	}
 	scan := b.scan(l.Table, false, l.Table.Name, false)
 	r := result{scan, scan.Out}
@@ -168,7 +168,7 @@ func RollupLookup(b *Binder, l Lookup) (_ *bound.Statement, err error) {
 			return nil, err
 		}
 	}
-	if r, err = matching(b, r, l.Matches); err != nil {
+	if r, err = b.matching(r, l.Matches); err != nil {
 		return nil, err
 	}
 	distinct := &logical.Aggregate{Input: r.node}

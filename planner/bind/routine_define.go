@@ -50,7 +50,7 @@ func (b *Binder) NewParameterDefault(o *schema.Object, p *schema.Param, tree ast
 		b.SettleLiteral(&literal, p.Type)
 		tree = &literal
 	}
-	_, err = Store(b, stored.OfParameter(o, p), tree)
+	_, err = b.Store(stored.OfParameter(o, p), tree)
 	return err
 }
 
@@ -90,7 +90,7 @@ func (b *Binder) CheckSQLBody(o *schema.Object, list []ast.Stmt) (err error) {
 
 // CheckSQLResult refuses the last statement of a running function if its columns do not fit the
 // declared result. The tables that a quoted body names may have changed since CheckSQLBody.
-func CheckSQLResult(b *Binder, stmt ast.Stmt, st *bound.Statement) error {
+func (b *Binder) CheckSQLResult(stmt ast.Stmt, st *bound.Statement) error {
 	result, isLast := b.Options.Variables.SQLResult(stmt)
 	if !isLast || !st.Rows || result.ID == types.Void {
 		return nil

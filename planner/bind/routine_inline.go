@@ -124,7 +124,7 @@ func (b *Binder) bodyParam(e *ast.Param) (expr.Expr, error) {
 }
 
 // mayInline reports whether the attributes of o and the functions around the call allow inlining it.
-func mayInline(b *Binder, o *schema.Object) bool {
+func (b *Binder) mayInline(o *schema.Object) bool {
 	f := o.Function
 	_, hasPath := resolve.DeclaredPath(f)
 	if f.SecurityDefiner || len(f.Settings) > 1 || len(f.Settings) == 1 && !hasPath || b.onlyAnalyzing() {
@@ -142,7 +142,7 @@ func mayInline(b *Binder, o *schema.Object) bool {
 // inlinableQuery returns the one query that is the body of o, or nil if o must be called.
 func (b *Binder) inlinableQuery(o *schema.Object) ast.Query {
 	f := o.Function
-	if f.Language != "sql" || !mayInline(b, o) {
+	if f.Language != "sql" || !b.mayInline(o) {
 		return nil
 	}
 	list, err := parse.FunctionBody(f.Body, f.Standard)
@@ -214,7 +214,7 @@ func (b *Binder) bindScalarBody(c *routineCall, sc *scope, derived bool) (in inl
 	f := c.object.Function
 	// Only sessions compute a generated column, so it can call the function instead.
 	trusted := derived && sc.clause != inGenerated && f.Volatility == 'i' && b.RequireLevel(cluster.LevelMoreIndexes, "") == nil
-	if folds := trusted && f.Language == "plpgsql" && mayInline(b, c.object); tree == nil && !folds {
+	if folds := trusted && f.Language == "plpgsql" && b.mayInline(c.object); tree == nil && !folds {
 		return in
 	}
 	body := &routineBody{object: c.object, derived: derived}
@@ -236,7 +236,7 @@ func (b *Binder) bindScalarBody(c *routineCall, sc *scope, derived bool) (in inl
 	var x expr.Expr
 	var err error
 	if tree == nil {
-		x = foldBody(b, inner, declared)
+		x = b.foldBody(inner, declared)
 	} else {
 		x, err = b.bind(tree, inner)
 	}
@@ -248,7 +248,7 @@ func (b *Binder) bindScalarBody(c *routineCall, sc *scope, derived bool) (in inl
 		return in
 	}
 	v := expr.VolatilityOf(x)
-	if trusted && vouchFor(b, x) {
+	if trusted && b.vouchFor(x) {
 		v = function.Immutable
 	}
 	// A SET clause is not in force when the inlined body runs, so only an immutable body may lose it.

@@ -37,7 +37,7 @@ type bodyFolder struct {
 }
 
 // foldBody returns the expression that the function in b.body computes, or nil.
-func foldBody(b *Binder, sc *scope, result types.Type) expr.Expr {
+func (b *Binder) foldBody(sc *scope, result types.Type) expr.Expr {
 	o := b.body.object
 	sig := plsyntax.Signature{Name: o.Name}
 	for _, p := range o.Function.Params {

@@ -55,7 +55,7 @@ func (b *Binder) outputArgument(e ast.Expr) int {
 
 // OnlyArguments turns st, the query for the CALL of a built-in procedure, into one that only
 // computes the arguments. No plan is open then while the procedure runs, so it can end the transaction.
-func OnlyArguments(b *Binder, st *bound.Statement) {
+func (b *Binder) OnlyArguments(st *bound.Statement) {
 	p, ok := st.Root.(*logical.Project)
 	if !ok || len(p.Exprs) != 1 {
 		return

@@ -96,7 +96,7 @@ func CheckStoredCalls(before, after resolve.Options) error {
 }
 
 func (b *Binder) bindGenerated(t *schema.Table, id schema.ColumnID) error {
-	_, err := StoredColumn(b, t, t.ColumnByID(id))
+	_, err := b.StoredColumn(t, t.ColumnByID(id))
 	return err
 }
 

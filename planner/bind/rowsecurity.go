@@ -133,7 +133,7 @@ func (s *rowSecurity) inside(c *schema.RowCondition, row *item, f func(ast.Expr,
 
 	// Like the text of a view, a condition sees nothing of the statement around it. Its subqueries
 	// have the privileges of the restricted role, but it needs none for the columns of row.
-	for _, restore := range []func(){enterText(b, stored.OfPolicy(s.table, c)), saved(&b.ViewOwner), saved(&b.locking), saved(&b.body), saved(&b.Options)} {
+	for _, restore := range []func(){b.enterText(stored.OfPolicy(s.table, c)), saved(&b.ViewOwner), saved(&b.locking), saved(&b.body), saved(&b.Options)} {
 		defer restore()
 	}
 	b.ViewOwner, b.locking, b.body, b.Options.Variables = s.role, nil, nil, nil

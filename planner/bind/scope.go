@@ -298,7 +298,7 @@ func (b *Binder) column(e *ast.ColumnRef, sc *scope) (expr.Expr, error) {
 			}
 		}
 	}
-	if name == "system_user" && !isVariable(b, name) { // a keyword since PostgreSQL 16, which stays free for columns here
+	if name == "system_user" && !b.isVariable(name) { // a keyword since PostgreSQL 16, which stays free for columns here
 		return nil, sqlerr.NotSupported("SYSTEM_USER").WithHint("Use SESSION_USER.").At(e.Pos)
 	}
 	return nil, sc.missingColumn("", name, e.Pos)

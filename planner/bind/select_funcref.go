@@ -44,7 +44,7 @@ func (b *Binder) funcRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, erro
 			call, err = b.rangeRoutine(c, f, t, fsc)
 			scalar = c.result.ID != types.Record
 		} else if f.JSON != nil && f.JSON.Result.Columns != nil {
-			call, err = bindJSONTable(b, f, fsc)
+			call, err = b.bindJSONTable(f, fsc)
 		} else if _, err = b.functionName(f, fsc); err == nil {
 			call, scalar, err = b.rangeFunction(fname, f, t, fsc)
 		}

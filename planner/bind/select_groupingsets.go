@@ -156,7 +156,7 @@ func (b *Binder) groupBySets(agg *logical.Aggregate, sets [][]int, calls []group
 	if regroup {
 		p.Out = slices.Clone(agg.AggCols)
 		var err error
-		if p.Exprs, err = groupFirst(b, agg); err != nil {
+		if p.Exprs, err = b.groupFirst(agg); err != nil {
 			return err
 		}
 	}

@@ -35,7 +35,7 @@ func canRegroup(a logical.Agg) bool {
 
 // groupFirst puts an aggregation by all keys below agg, and makes agg combine its groups. It returns the
 // expressions over the columns of agg that give the results of the original calls.
-func groupFirst(b *Binder, agg *logical.Aggregate) ([]expr.Expr, error) {
+func (b *Binder) groupFirst(agg *logical.Aggregate) ([]expr.Expr, error) {
 	first := &logical.Aggregate{Input: agg.Input, Keys: agg.Keys, KeyCols: b.renewed(agg.KeyCols)}
 	calls := agg.Aggs
 	*agg = logical.Aggregate{Input: first, KeyCols: agg.KeyCols}

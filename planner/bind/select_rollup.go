@@ -52,14 +52,14 @@ func (b *Binder) rollupQuery(o *schema.Object, sc *scope) (result, error) {
 		return result{}, err
 	}
 	parts := []result{{&logical.Filter{Input: stored, Conds: current}, storedCols}, stale}
-	if call := &ranges.Calls[0]; hasJoins(b, o) {
+	if call := &ranges.Calls[0]; b.hasJoins(o) {
 		groups := namingColumns(stale)
 		if len(b.View().JoinedBy(o)) == 0 {
 			groups = nil // a change below makes whole buckets stale
 		}
 		call.Args = append(call.Args, expr.Const{T: types.Of(types.Int4), Value: vector.IntDatum(int64(len(groups)))})
 		if len(groups) > 0 {
-			patched, err := patchParts(b, o, call, groups)
+			patched, err := b.patchParts(o, call, groups)
 			if err != nil {
 				return result{}, err
 			}
@@ -84,7 +84,7 @@ func (b *Binder) rollupQuery(o *schema.Object, sc *scope) (result, error) {
 // RollupRefresh binds the statement that computes the rows of a continuous aggregate for the times
 // from $1 to $2, both included, and inserts them into its table.
 func (b *Binder) RollupRefresh(o *schema.Object, groups ...Match) (*bound.Statement, error) {
-	query, err := RollupGroups(b, o, groups)
+	query, err := b.RollupGroups(o, groups)
 	if err != nil {
 		return nil, err
 	}
@@ -96,15 +96,15 @@ func (b *Binder) RollupRefresh(o *schema.Object, groups ...Match) (*bound.Statem
 }
 
 // timeParams declares $1 and $2 as times of a table, and returns them.
-func timeParams(b *Binder, table *schema.Table) []expr.Expr {
+func (b *Binder) timeParams(table *schema.Table) []expr.Expr {
 	t := table.Columns[table.Time].Type
 	b.params = []types.Type{t, t}
 	return []expr.Expr{expr.Param{N: 1, T: t}, expr.Param{N: 2, T: t}}
 }
 
 // rollupBetweenParams is rollupPart for the times from $1 to $2.
-func rollupBetweenParams(b *Binder, o *schema.Object) (result, error) {
-	return b.rollupPart(o, &scope{}, timeParams(b, b.View().TableByID(o.Rollup().Rows)))
+func (b *Binder) rollupBetweenParams(o *schema.Object) (result, error) {
+	return b.rollupPart(o, &scope{}, b.timeParams(b.View().TableByID(o.Rollup().Rows)))
 }
 
 // rollupPart binds the defining query of a continuous aggregate for the source rows whose time

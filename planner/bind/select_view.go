@@ -273,7 +273,7 @@ func (b *Binder) viewQuery(o *schema.Object, lock *ast.Lock, sc *scope) (r resul
 	if err != nil || len(list) != 1 {
 		return result{}, sqlerr.New(sqlerr.InternalError, "text of view \"%s\": %v", o.Name, err)
 	}
-	defer enterView(b, o)()
+	defer b.enterView(o)()
 	r, err = b.query(b.locking.locked(list[0].AST.(ast.Query), lock), &scope{level: sc.level})
 	if err == nil {
 		err = b.textUnknowns(&r)

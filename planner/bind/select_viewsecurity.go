@@ -31,8 +31,8 @@ func ViewRole(o *schema.Object) schema.ObjectID {
 }
 
 // enterView makes b bind the query of a view until leave is called.
-func enterView(b *Binder, o *schema.Object) (leave func()) {
-	role, leaveText := b.ViewOwner, enterText(b, stored.OfView(o))
+func (b *Binder) enterView(o *schema.Object) (leave func()) {
+	role, leaveText := b.ViewOwner, b.enterText(stored.OfView(o))
 	b.ViewOwner = ViewRole(o)
 	return func() {
 		b.ViewOwner = role

@@ -16,7 +16,7 @@ import (
 
 // enterText makes b bind a stored text until leave is called. The text sees nothing of the statement
 // or definition around it, and adds nothing to the analysis of that definition.
-func enterText(b *Binder, text stored.Text) (leave func()) {
+func (b *Binder) enterText(text stored.Text) (leave func()) {
 	outer, view, literals, names, inDefault := b.Stored, b.viewing, b.literals, b.naming, b.inDefault
 	b.Stored, b.viewing, b.literals, b.naming = text.Scope(), nil, nil, nil
 	if text.Refs != nil {
@@ -28,19 +28,19 @@ func enterText(b *Binder, text stored.Text) (leave func()) {
 }
 
 // readExpr parses a stored expression, and calls bindTree in its scope.
-func readExpr(b *Binder, text stored.Text, bindTree func(ast.Expr) (expr.Expr, error)) (expr.Expr, error) {
+func (b *Binder) readExpr(text stored.Text, bindTree func(ast.Expr) (expr.Expr, error)) (expr.Expr, error) {
 	tree, err := text.SharedExpr()
 	if err != nil {
 		return nil, err
 	}
-	defer enterText(b, text)()
+	defer b.enterText(text)()
 	e, err := bindTree(tree)
 	return e, resolve.WithoutPosition(err)
 }
 
 // StoredColumn binds the default of column i, or its generation expression over the ordinals of t.
-func StoredColumn(b *Binder, t *schema.Table, i int) (expr.Expr, error) {
-	return readExpr(b, stored.OfColumn(t, i), func(tree ast.Expr) (expr.Expr, error) {
+func (b *Binder) StoredColumn(t *schema.Table, i int) (expr.Expr, error) {
+	return b.readExpr(stored.OfColumn(t, i), func(tree ast.Expr) (expr.Expr, error) {
 		if t.Columns[i].Generated {
 			return b.GeneratedColumn(tree, t, i)
 		}
@@ -49,8 +49,8 @@ func StoredColumn(b *Binder, t *schema.Table, i int) (expr.Expr, error) {
 }
 
 // StoredCheck binds a CHECK constraint over the ordinals of t.
-func StoredCheck(b *Binder, t *schema.Table, k *schema.Check) (expr.Expr, error) {
-	return readExpr(b, stored.OfCheck(t, k), func(tree ast.Expr) (expr.Expr, error) { return b.CheckExpr(tree, t) })
+func (b *Binder) StoredCheck(t *schema.Table, k *schema.Check) (expr.Expr, error) {
+	return b.readExpr(stored.OfCheck(t, k), func(tree ast.Expr) (expr.Expr, error) { return b.CheckExpr(tree, t) })
 }
 
 // Analyzer finds out what the names in stored SQL stand for. It checks no privileges, so the caller
@@ -64,7 +64,7 @@ type Analyzer struct {
 }
 
 // Store writes the stored form of a new expression into text, and adds its dependencies.
-func Store(b *Binder, text stored.Text, tree ast.Expr) (*stored.Uses, error) {
+func (b *Binder) Store(text stored.Text, tree ast.Expr) (*stored.Uses, error) {
 	*text.SQL = format.Expr(tree)
 	return Analyzer{Options: b.Options, IsNew: true}.Fix(text)
 }
@@ -147,7 +147,7 @@ func (a Analyzer) bindText(text stored.Text, detail spelling) (*stored.Uses, err
 	}
 	for i := 0; i < len(tree.Statements) && err == nil; i++ {
 		b := a.newBinder(uses, detail)
-		if err = analyzeStatement(b, tree.Statements[i], i == len(tree.Statements)-1); err == nil {
+		if err = b.analyzeStatement(tree.Statements[i], i == len(tree.Statements)-1); err == nil {
 			err = b.naming.noteTargets(tree.Statements[i])
 		}
 	}
@@ -165,7 +165,7 @@ func (a Analyzer) newBinder(uses *stored.Uses, detail spelling) *Binder {
 		b.defining, b.body = text.Object, bodyWithNullArguments(text.Object)
 	}
 	if !a.IsNew {
-		enterText(b, text)
+		b.enterText(text)
 	}
 	b.naming, b.definesQuery, b.castless = &naming{uses, b}, true, detail < spellCasts
 	if detail >= spellLiterals {
@@ -178,7 +178,7 @@ func (a Analyzer) newBinder(uses *stored.Uses, detail spelling) *Binder {
 }
 
 // analyzeStatement binds a stored query, or one statement of a body.
-func analyzeStatement(b *Binder, s ast.Stmt, isLast bool) error {
+func (b *Binder) analyzeStatement(s ast.Stmt, isLast bool) error {
 	q, isQuery := s.(ast.Query)
 	if !isQuery {
 		_, err := b.Statement(s)

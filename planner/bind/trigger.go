@@ -66,7 +66,7 @@ func (b *Binder) SetTriggerCondition(t *schema.Table, g *schema.Trigger, tree as
 		}
 		return sqlerr.New(sqlerr.InvalidObjectDefinition, "%s", problem)
 	}
-	uses, err := Store(b, stored.OfTrigger(t, g), tree)
+	uses, err := b.Store(stored.OfTrigger(t, g), tree)
 	if err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func (b *Binder) Triggers(t *schema.Table, events schema.TriggerEvent, updated [
 		if !c.Generated || events&(schema.OnInsert|schema.OnUpdate) == 0 {
 			continue
 		}
-		e, err := StoredColumn(b, t, i)
+		e, err := b.StoredColumn(t, i)
 		if err != nil {
 			return nil, err
 		}
@@ -131,7 +131,7 @@ func (b *Binder) Triggers(t *schema.Table, events schema.TriggerEvent, updated [
 		}
 		if g.When != "" {
 			var err error
-			fired.When, err = readExpr(b, stored.OfTrigger(t, g), func(tree ast.Expr) (expr.Expr, error) { return b.triggerCondition(t, tree) })
+			fired.When, err = b.readExpr(stored.OfTrigger(t, g), func(tree ast.Expr) (expr.Expr, error) { return b.triggerCondition(t, tree) })
 			if err != nil {
 				return nil, err
 			}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
@@ -192,7 +191,7 @@ func (b *binder) rewrite(r *alterRows) (physical.Rewrite, error) {
 			e = expr.Column{Index: was, T: r.old.Columns[was].Type}
 		case col.Generated:
 			var err error
-			if g, err = bind.StoredColumn(b.Binder, t, i); err != nil {
+			if g, err = b.StoredColumn(t, i); err != nil {
 				return w, err
 			}
 			generates = true
@@ -242,7 +241,7 @@ func (b *binder) changedRules(r *alterRows) error {
 
 // checkRows demands that the rows there fulfil a constraint of the table.
 func (b *binder) checkRows(r *alterRows, k schema.Check) error {
-	cond, err := bind.StoredCheck(b.Binder, r.table, &k)
+	cond, err := b.StoredCheck(r.table, &k)
 	if err != nil {
 		return err
 	}

@@ -172,7 +172,7 @@ func (b *binder) callProcedure(s *ast.Call) (*bound.Statement, error) {
 	}
 	st.Tag, st.Rows = "CALL", false
 	if name == "run_job" || name == "refresh_continuous_aggregate" && b.Options.Variables != nil {
-		bind.OnlyArguments(b.Binder, st)
+		b.OnlyArguments(st)
 	}
 	return st, nil
 }

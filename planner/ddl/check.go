@@ -19,7 +19,7 @@ func (b *binder) addCheck(t *schema.Table, k ast.Constraint) (expr.Expr, error) 
 		return nil, err
 	}
 	c := schema.Check{Name: k.Name}
-	uses, err := bind.Store(b.Binder, stored.OfCheck(t, &c), k.Expr)
+	uses, err := b.Store(stored.OfCheck(t, &c), k.Expr)
 	if err != nil {
 		return nil, err
 	}
@@ -87,6 +87,6 @@ func (b *binder) setGenerated(t *schema.Table, i int, tree ast.Expr) error {
 		return mutable
 	}
 	t.Columns[i].Generated = true
-	_, err = bind.Store(b.Binder, stored.OfColumn(t, i), tree)
+	_, err = b.Store(stored.OfColumn(t, i), tree)
 	return err
 }

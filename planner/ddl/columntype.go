@@ -162,7 +162,7 @@ func (b *binder) retypeValue(c *bound.Change, t *schema.Table, i int, to types.T
 	if col.Generated || col.Default == "" {
 		return nil
 	}
-	e, err := bind.StoredColumn(b.Binder, t, i)
+	e, err := b.StoredColumn(t, i)
 	if err != nil {
 		return bind.AsDefaultError(err)
 	}
@@ -175,7 +175,7 @@ func (b *binder) retypeValue(c *bound.Change, t *schema.Table, i int, to types.T
 // rebind checks that what names column i can do with its new type.
 func (b *binder) rebind(t *schema.Table, i int) error {
 	if t.Columns[i].Generated {
-		e, err := bind.StoredColumn(b.Binder, t, i)
+		e, err := b.StoredColumn(t, i)
 		if err != nil {
 			return err
 		}

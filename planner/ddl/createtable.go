@@ -240,7 +240,7 @@ func (b *binder) setDefault(t *schema.Table, i int, tree ast.Expr) error {
 		b.SettleLiteral(&literal, t.Columns[i].Type)
 		tree = &literal
 	}
-	_, err = bind.Store(b.Binder, stored.OfColumn(t, i), tree)
+	_, err = b.Store(stored.OfColumn(t, i), tree)
 	return err
 }
 

@@ -25,7 +25,7 @@ import (
 // immutable refuses what an index cannot store: e, its "expression" or "predicate", may
 // change while the row does not.
 func (b *binder) immutable(e expr.Expr, what string) error {
-	if !bind.IsIndexable(b.Binder, e) {
+	if !b.IsIndexable(e) {
 		return mutableIndex(what)
 	}
 	return nil

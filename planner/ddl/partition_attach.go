@@ -7,7 +7,6 @@ import (
 
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/partition"
 	"github.com/dejaq/fasti/planner/physical"
@@ -114,7 +113,7 @@ func (b *binder) checkStoredRows(c *bound.Change, t, of *schema.Table, belong bo
 		if c.Table(leaf); leaf.Partitioning != nil {
 			continue
 		}
-		offends, err := bind.PartitionConstraint(b.Binder, of, leaf)
+		offends, err := b.PartitionConstraint(of, leaf)
 		if err != nil {
 			return err
 		}

@@ -70,7 +70,7 @@ func (b *binder) setPartitionKey(t *schema.Table, key *schema.PartitionKey, writ
 		return nil
 	}
 	key.Type = typ.ID
-	if _, err := bind.Store(b.Binder, stored.OfPartitionKey(t, key), written.Expr); err != nil {
+	if _, err := b.Store(stored.OfPartitionKey(t, key), written.Expr); err != nil {
 		return err
 	}
 	// Replacing a function would leave rows in the wrong partitions.

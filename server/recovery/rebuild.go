@@ -185,5 +185,5 @@ func (r *repair) scan(ctx context.Context, t *schema.Table, f func(*vector.Batch
 	if err := tx.Statement(ctx); err != nil {
 		return err
 	}
-	return txn.EachBatch(ctx, tx, t, f)
+	return tx.EachBatch(ctx, t, f)
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/read"
-	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
@@ -55,7 +54,7 @@ func (s *snapshot) traceJoins(ctx context.Context, l *level, written []*schema.T
 	t := trace{s, joins, l.buckets, map[*joingraph.Relation][][]vector.Datum{}}
 	for _, r := range joins.Joined {
 		if slices.ContainsFunc(written, func(w *schema.Table) bool { return w.ID == r.Table.ID }) {
-			changes, err := txn.ChangedRows(ctx, s.tx, r.Table, r.Columns, since)
+			changes, err := s.tx.ChangedRows(ctx, r.Table, r.Columns, since)
 			if err != nil || changes.IsUnknown {
 				return effect{stale: within}, err
 			}

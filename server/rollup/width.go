@@ -53,7 +53,7 @@ func (c *change) occupied(times span) span {
 // adjustWidth learns from the outcome of the change's statements. It returns errNarrowed in place of
 // an error that a narrower piece may avoid.
 func (c *change) adjustWidth(err error) error {
-	if err == nil && c.width > 0 && txn.Fullness(c.tx) < widenBelow {
+	if err == nil && c.width > 0 && c.tx.Fullness() < widenBelow {
 		c.service.pieceWidths.put(c.view.ID, new(multiplySaturating(c.width, 2)), 0)
 	}
 	if large, ok := errors.AsType[*txn.TooLargeError](err); !ok || large.What != "" || len(c.piece) == 0 {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync"
 
-	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/server/copyio"
 	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/pgwire"
@@ -57,7 +56,7 @@ func (in *copyInput) next() (data []byte, err error) {
 // copyProvisionally is copyFrom for an autocommit statement that has not brought its catalog up to date.
 func (s *Session) copyProvisionally(ctx context.Context, st *statement.Statement, options copyio.Options, w *pgwire.Writer) (int64, error) {
 	spare := spareInputs.Get().(*[]byte) //nolint:errcheck // the pool holds nothing else
-	in := &copyInput{kept: *spare, confirm: func() error { return txn.Confirm(ctx, s.CurrentTxn()) }}
+	in := &copyInput{kept: *spare, confirm: func() error { return s.CurrentTxn().Confirm(ctx) }}
 	defer func() {
 		if cap(in.kept) <= maxKeptInput {
 			*spare = in.kept[:0]

@@ -25,7 +25,7 @@ type lookupKey struct {
 }
 
 // lookupKeyOf returns the key of what s looks up in view, which must be its current one.
-func lookupKeyOf(r *Runner, view *catalog.View) lookupKey {
+func (r *Runner) lookupKeyOf(view *catalog.View) lookupKey {
 	return lookupKey{catalog: view.Stamp(), database: r.databaseID, settings: r.Vars.Values(), hasTemporary: r.temporary.made}
 }
 
@@ -42,6 +42,6 @@ type planKey struct {
 }
 
 // planKeyOf returns the key of what s plans over view, which must be its current one.
-func planKeyOf(r *Runner, view *catalog.View) planKey {
-	return planKey{lookupKey: lookupKeyOf(r, view), statistics: r.Engine.Statistics.Version(), samples: r.tx.samples, indexesAt: r.snapshot()}
+func (r *Runner) planKeyOf(view *catalog.View) planKey {
+	return planKey{lookupKey: r.lookupKeyOf(view), statistics: r.Engine.Statistics.Version(), samples: r.tx.samples, indexesAt: r.snapshot()}
 }

@@ -24,7 +24,7 @@ func TestPlanKeyFollowsItsInputs(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { require.NoError(t, c.Close()) }()
 	r := &Runner{Engine: &Engine{Catalog: c, Statistics: &statistics.Store{}}, Vars: settings.NewRegistry("test", 1).NewVariables()}
-	key := func() planKey { return planKeyOf(r, r.View()) }
+	key := func() planKey { return r.planKeyOf(r.View()) }
 	first := key()
 	require.Zero(t, testing.AllocsPerRun(10, func() { key() }))
 	// require.Equal would compare what the pointers in a key point to.

@@ -56,7 +56,7 @@ func (r *Runner) newContext(ctx context.Context, params []vector.Datum, batchRow
 
 // ValueFormat returns the settings that change the text of values.
 func (r *Runner) ValueFormat() *value.Settings {
-	if key := lookupKeyOf(r, r.View()); key != r.valuesKey {
+	if key := r.lookupKeyOf(r.View()); key != r.valuesKey {
 		v := r.Vars.Values().Format
 		v.Names = r.Engine.System.Names(r.View, r.SearchPath(), r.UserName())
 		r.values, r.dated, r.valuesKey = &v, nil, key
@@ -137,7 +137,7 @@ func columnsOfRelation(r *routine.Relation, ordinals []int) ([]*vector.Vector, i
 }
 
 // evaluateStable is planner.Options.EvaluateNow.
-func evaluateStable(r *Runner, x expr.Expr) (vector.Datum, error) {
+func (r *Runner) evaluateStable(x expr.Expr) (vector.Datum, error) {
 	ctx, cancel := r.DetachedContext(constantTimeout)
 	defer cancel()
 	q, err := r.NewContext(ctx, nil)

@@ -51,7 +51,7 @@ func (r *Runner) ready(ctx context.Context, st *Statement) (*Plan, error) {
 		}
 		if err == nil && plan != nil {
 			var hasLocked bool
-			if hasLocked, err = holdPartitions(ctx, r, plan); hasLocked && err == nil && r.View().DefinitionsRev() != planned {
+			if hasLocked, err = r.holdPartitions(ctx, plan); hasLocked && err == nil && r.View().DefinitionsRev() != planned {
 				continue
 			}
 		}

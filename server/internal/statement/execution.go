@@ -7,7 +7,6 @@ import (
 
 	"github.com/dejaq/fasti/executor"
 	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -156,8 +155,8 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 	}
 	if t.Early && mayLockAsRead(req, how) {
 		if k := r.keyLockOf(e.Plan); k != nil {
-			txn.LockAsRead(t, &k.KeyLock)
-			defer txn.LockAsRead(t, nil) // a key that is NULL opens no scan
+			t.LockAsRead(&k.KeyLock)
+			defer t.LockAsRead(nil) // a key that is NULL opens no scan
 		}
 	}
 	return e.root.Open(q)

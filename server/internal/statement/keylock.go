@@ -65,7 +65,7 @@ func (r *Runner) nextPlanned(ctx context.Context, t *txn.Txn, p *Plan) error {
 	if err := r.host.FinishScans(ctx); err != nil {
 		return err
 	}
-	err := txn.StatementByKey(ctx, t, &p.keyLock.KeyLock, key)
+	err := t.StatementByKey(ctx, &p.keyLock.KeyLock, key)
 	r.advanceExpiry()
 	return err
 }

@@ -63,7 +63,7 @@ func (r *Runner) checkPartitions(p *Plan) error {
 // holdPartitions makes new partitions of the tables in a plan wait until a serializable transaction
 // ends, as in PostgreSQL. Its commit validates only the partitions that it has read, and would miss
 // the rows of a later one. The catalog may have changed if hasLocked is true.
-func holdPartitions(ctx context.Context, r *Runner, p *Plan) (hasLocked bool, err error) {
+func (r *Runner) holdPartitions(ctx context.Context, p *Plan) (hasLocked bool, err error) {
 	if r.tx.isolationName(r) != "serializable" || p.DDL {
 		return false, nil
 	}

@@ -103,7 +103,7 @@ func (r *Runner) planStatement(st *Statement) (*Plan, error) {
 		return nil, err
 	}
 	view := r.View()
-	key := planKeyOf(r, view)
+	key := r.planKeyOf(view)
 	if p := st.LastPlan; p != nil && p.key == key {
 		return p, nil
 	}
@@ -169,7 +169,7 @@ func (r *Runner) PlanOptions(view *catalog.View, given []types.Type, values *val
 		Setting:     r.Setting,
 		HasShards:   r.Engine.hasShards,
 		Evaluate:    r.Engine.evaluateConstant,
-		EvaluateNow: func(x expr.Expr) (vector.Datum, error) { return evaluateStable(r, x) },
+		EvaluateNow: func(x expr.Expr) (vector.Datum, error) { return r.evaluateStable(x) },
 		Level:       r.Engine.Cluster.View().Level(),
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // In a cluster, an autocommit statement may begin without a timestamp, and may run on the leader of its
-// group; see txn.BeginProvisional. Its client must learn nothing before the statement is confirmed, so
+// group; see Txn.BeginProvisional. Its client must learn nothing before the statement is confirmed, so
 // the sink has to allow that. If the confirmation fails, Retry runs the statement again like any other.
 
 // Delivery says what a sink does with the rows of an autocommit statement.
@@ -57,7 +57,7 @@ func (r *Runner) beginAutocommit(ctx context.Context, t *txn.Txn, p *Plan) (err 
 		if x := r.provisionalPlan(p); x != nil {
 			// The site commits before this node has encoded the rows, so a conversion must not be able to fail.
 			mayDelegate := x.MayDelegate() && r.Vars.Values().Pushdown && (!p.Writes || p.Fields == nil || r.Vars.Values().ClientEncoding == nil)
-			f.isDelegated, err = txn.BeginProvisional(ctx, t, p.definitions, x.FootprintOf(f.params), mayDelegate)
+			f.isDelegated, err = t.BeginProvisional(ctx, p.definitions, x.FootprintOf(f.params), mayDelegate)
 			return err
 		}
 	}
@@ -69,7 +69,7 @@ func (r *Runner) ConfirmFailure(ctx context.Context, err error) error {
 	if err == nil || r.tx.txn == nil || r.MustRestart() {
 		return err
 	}
-	return txn.ConfirmFailure(ctx, r.tx.txn, err)
+	return r.tx.txn.ConfirmFailure(ctx, err)
 }
 
 // MayCopyProvisionally reports whether a COPY FROM can do without SyncCatalog, judging by its last plan.

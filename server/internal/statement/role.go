@@ -29,7 +29,7 @@ type Authority struct {
 // the role has been dropped meanwhile.
 func (r *Runner) Authority() (*Authority, error) {
 	view := r.View()
-	key := lookupKeyOf(r, view)
+	key := r.lookupKeyOf(view)
 	if r.rights.key == key {
 		return &r.rights, nil
 	}
