@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -85,6 +86,9 @@ func (l *leader) lockAndValidate(ctx context.Context, r *Write) (*admitted, erro
 	}
 	l.writing[r.Txn] = w.shards
 	l.countJointCommit(r.Tables)
+	if r.Staged == 0 && len(r.WriteSet) <= bulkBytes {
+		l.smallCommitAt = time.Now()
+	}
 	return a, nil
 }
 
@@ -107,7 +111,7 @@ func (l *leader) giveBack(a *admitted) {
 func (l *leader) eachWrite(r *Write, f func(ws []byte) error) error {
 	if r.Staged > 0 {
 		n := uint32(0)
-		err := l.g.m.eachChunk(r.Txn, func(_ uint32, ws []byte) error { n++; return f(ws) })
+		err := l.g.m.eachChunk(r.Txn, 0, maxChunks, func(ws []byte) error { n++; return f(ws) })
 		if err != nil {
 			return err
 		}

@@ -37,12 +37,17 @@ type bulkVersions struct {
 	key    []byte
 	size   int64 // an estimate of bytesWithoutBodies for the whole transaction
 	listed int   // the bytes of the keys that it has superseded
-	missed map[*shard]*keyHulls
+	// isShort is set for a single chunk. Hundreds of such steps would leave as many overlapping files.
+	isShort bool
+	missed  map[*shard]*keyHulls
 }
 
-// putStaged adds the versions of a transaction's chunks, and then those of its last write set.
-func (m *machine) putStaged(txn TxnID, last []byte, ts schema.Timestamp) error {
-	m.bulk = &bulkVersions{m: m, ts: ts, missed: map[*shard]*keyHulls{}}
+// putStaged adds the versions of a transaction's chunks in [first, end), and then those of its last write set.
+func (m *machine) putStaged(txn TxnID, first, end uint32, last []byte, ts schema.Timestamp) error {
+	m.bulk = &bulkVersions{m: m, ts: ts, missed: map[*shard]*keyHulls{}, isShort: end-first == 1}
+	if first > 0 {
+		m.bulk.listed = supersededMax // the first step has had the whole transaction's part of the list
+	}
 	share, _ := m.data.Share()
 	defer func() {
 		m.bulk.reportMissed()
@@ -50,7 +55,7 @@ func (m *machine) putStaged(txn TxnID, last []byte, ts schema.Timestamp) error {
 		share.Hold(0)
 	}()
 	measured := 0
-	err := m.eachChunk(txn, func(_ uint32, chunk []byte) error {
+	err := m.eachChunk(txn, first, end, func(chunk []byte) error {
 		if len(chunk) > 2*measured { // the chunks are alike, unless a savepoint has left a short one
 			measured = len(chunk)
 			m.bulk.size = max(m.bulk.size, int64(m.staged[txn].count)*bytesWithoutBodies(chunk))
@@ -120,7 +125,11 @@ func (b *bulkVersions) add(w *mvcc.Write) []byte {
 func (b *bulkVersions) flush() error {
 	m := b.m
 	// A small file is not worth its syncs.
-	files, rest := planFiles(b.sorter.Take(), min(1<<20, m.data.MemTableBytes()/8))
+	var files [][]*keysort.Bucket
+	rest := b.sorter.Take()
+	if !b.isShort {
+		files, rest = planFiles(rest, min(1<<20, m.data.MemTableBytes()/8))
+	}
 	if len(files) > 0 {
 		// The batch may have the transaction's earlier writes of the same keys, which must not win.
 		if err := m.applyBatch(); err != nil {

@@ -34,14 +34,15 @@ const (
 	cmdCheckpoint    command = 17 // lets followers delete old pages of a journal
 	cmdRebuild       command = 18 // makes followers rebuild their append-only shards
 	cmdForget        command = 19 // ends the history of a table whose emptied shards are about to go
+	cmdResolveStep   command = 20 // turns some chunks of a committed PREP into versions
 )
 
 func (c command) String() string {
-	if c >= cmdCommit && c <= cmdForget {
+	if c >= cmdCommit && c <= cmdResolveStep {
 		return [...]string{
 			"commit", "stage", "prepare", "decide", "resolve", "open shards",
 			"drop table", "drop records", "bound", "drop shards", "collect", "piece", "rewrite", "drop index",
-			"fenced rewrite", "move", "checkpoint", "rebuild", "forget",
+			"fenced rewrite", "move", "checkpoint", "rebuild", "forget", "resolve step",
 		}[c-1]
 	}
 	return fmt.Sprintf("command %d", byte(c))

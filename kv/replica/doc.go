@@ -48,6 +48,8 @@
 //	0x08   number u32 BE               a piece of a rewrite whose last piece has not arrived
 //	0x09   move ID u64 BE              a move: phase u8, received pages and count as uvarints, shards
 //	0x0a                               the highest ID of a move that has begun or ended, u64 LE
+//	0x0b   transaction                 a PREP that is partly resolved: commit timestamp u64 LE, next
+//	                                   chunk u32 LE
 //	0x10   shard │ row key │ version   row version (package mvcc)
 //	0x20   shard │ row ID              part: rows stored by column (package mvcc)
 //	'p'    transaction │ chunk         staged write set
@@ -98,6 +100,7 @@
 //	                 a directory.Checkpoint (from cluster level 11)
 //	18 rebuild       nothing (from cluster level 11)
 //	19 forget        storage u32, timestamp u64 (from cluster level 12)
+//	20 resolve step  transaction 16, and its new record of kind 0x0b (from cluster level 12)
 //
 // # Recovery
 //

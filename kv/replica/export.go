@@ -160,6 +160,9 @@ func (g *Group) betweenEntries(f func() error) error {
 // start takes the snapshot and sets the tap, at the same position in the log.
 func (x *Export) start() error {
 	m, v := x.l.g.m, x.tap.move
+	if len(m.progress) > 0 && x.l.isWritten(v) { // a later step may overwrite a version of the snapshot
+		return fmt.Errorf("%w: a large commit is being applied", ErrMoveStep)
+	}
 	m.journal.Lock()
 	defer m.journal.Unlock()
 	for _, id := range v.Shards {

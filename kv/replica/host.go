@@ -208,6 +208,8 @@ type Host struct {
 	journalAllowed atomic.Pointer[func(schema.TableID) bool]
 	// checkpointsAllowed is the argument of AllowCheckpoints.
 	checkpointsAllowed atomic.Pointer[func() bool]
+	// stepsAllowed is the argument of AllowSteps.
+	stepsAllowed atomic.Pointer[func() bool]
 	// rowsTracked is the function that TrackRows has set, or nil.
 	rowsTracked atomic.Pointer[func(schema.TableID) bool]
 	oracle      atomic.Pointer[Oracle]

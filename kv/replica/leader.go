@@ -44,6 +44,8 @@ type leader struct {
 	writing map[TxnID][]shardUse
 	// jointCommits is what Group.JointCommits returns.
 	jointCommits map[TablePair]int64
+	// smallCommitAt is when the last small transaction was admitted.
+	smallCommitAt time.Time
 	// fence guards the rows that are being repacked; nil if there are none.
 	fence *Fence
 	// repacked is the horizon that the rewrites of idle shards will have set once they are applied.
@@ -52,7 +54,7 @@ type leader struct {
 	reserved map[TxnID]map[*shard]int64
 	// proposals holds what is in raft's hands and not applied yet.
 	proposals map[uint64]*proposal
-	// resolving holds the transactions with a cmdResolve in the log.
+	// resolving holds the transactions that a caller is resolving.
 	resolving map[TxnID]chan struct{}
 	// resolved holds the committed transactions that need their record no more.
 	resolved map[TxnID]struct{}
@@ -166,7 +168,7 @@ func (l *leader) recover() error {
 // eachWriteSet calls f with all writes of a prepared transaction.
 func (g *Group) eachWriteSet(p *prep, f func(ws []byte) error) error {
 	if p.staged > 0 {
-		if err := g.m.eachChunk(p.txn, func(_ uint32, ws []byte) error { return f(ws) }); err != nil {
+		if err := g.m.eachChunk(p.txn, 0, p.staged, f); err != nil {
 			return err
 		}
 	}

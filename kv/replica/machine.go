@@ -28,6 +28,7 @@ const (
 	kindPiece    keys.Kind = 0x08
 	kindMove     keys.Kind = 0x09
 	kindLastMove keys.Kind = 0x0a
+	kindProgress keys.Kind = 0x0b
 	kindPrep     keys.Kind = 'q'
 	kindPack     keys.Kind = 'y'
 )
@@ -100,6 +101,7 @@ type replicated struct {
 	shards      *shardSet        // even the applier needs mu for it, except in shardToWrite
 	preps       map[TxnID]*prep
 	staged      map[TxnID]*chunkSet
+	progress    map[TxnID]progress         // of the PREPs that are partly resolved
 	one         map[TxnID]schema.Timestamp // records of one-phase commits
 	packs       []pack                     // where they are stored, by rising index
 	two         map[TxnID]*decision        // records of two-phase transactions
@@ -161,10 +163,10 @@ func (c *chunkSet) complete(n uint32) bool {
 func newMachine(gid schema.GroupID, data *store.Store, index, term uint64) (*machine, error) {
 	m := &machine{gid: gid, data: data, prepGone: func(TxnID) {}, told: func() {}, clock: new(commitClock), ends: newEnds(data.CacheBytes()), replicated: replicated{
 		applied: index, appliedTerm: term,
-		shards: newShardSet(), preps: map[TxnID]*prep{}, staged: map[TxnID]*chunkSet{},
+		shards: newShardSet(), preps: map[TxnID]*prep{}, staged: map[TxnID]*chunkSet{}, progress: map[TxnID]progress{},
 		one: map[TxnID]schema.Timestamp{}, two: map[TxnID]*decision{},
 	}}
-	for _, kind := range []keys.Kind{keys.KindApplied, kindMembers, kindBound, kindFloors, kindAlike, kindMove, kindLastMove, keys.KindChunk, keys.KindShard, kindPrep, keys.KindTxn, kindPack} {
+	for _, kind := range []keys.Kind{keys.KindApplied, kindMembers, kindBound, kindFloors, kindAlike, kindMove, kindLastMove, kindProgress, keys.KindChunk, keys.KindShard, kindPrep, keys.KindTxn, kindPack} {
 		if err := m.load(kind); err != nil {
 			return nil, fmt.Errorf("load group %d: %w", gid, err)
 		}
@@ -232,6 +234,8 @@ func (m *machine) loadKey(kind keys.Kind, key, v []byte) error {
 		return m.loadMove(key, v)
 	case kindLastMove:
 		m.lastMove = r.ts()
+	case kindProgress:
+		return m.loadProgress(key, &r)
 	case kindAlike:
 		m.alike = true
 	case kindHorizon:
@@ -369,6 +373,8 @@ func (m *machine) command(index uint64, cmd command, body []byte, res *result) (
 		return m.decide(body, res)
 	case cmdResolve:
 		return m.resolve(body, res)
+	case cmdResolveStep:
+		return m.resolveStep(body)
 	case cmdOpenShards:
 		return m.openShards(body)
 	case cmdDropTable:

@@ -197,6 +197,12 @@ func (m *machine) resolve(body []byte, res *result) (func(), error) {
 	if old, ok := m.record(txn); ok {
 		o = old // the record of the anchor is right by definition
 	}
+	if done, ok := m.progress[txn]; ok {
+		o = Outcome{Committed: true, TS: done.ts} // even if the anchor has been lost since
+		if err := m.batch.Delete(appendTxnKey(nil, m.gid, kindProgress, txn), nil); err != nil {
+			return nil, err
+		}
+	}
 	res.outcome = o
 	p := m.preps[txn]
 	if p == nil {
@@ -236,6 +242,7 @@ func (m *machine) resolve(body []byte, res *result) (func(), error) {
 func (m *machine) dropPrep(txn TxnID) {
 	if m.preps[txn] != nil {
 		delete(m.preps, txn)
+		delete(m.progress, txn)
 		m.prepGone(txn)
 	}
 }
@@ -243,7 +250,7 @@ func (m *machine) dropPrep(txn TxnID) {
 // putTxn adds all versions of a transaction: of its chunks, then of ws.
 func (m *machine) putTxn(txn TxnID, staged uint32, ws []byte, ts schema.Timestamp) error {
 	if staged > 0 {
-		return m.putStaged(txn, ws, ts)
+		return m.putStaged(txn, m.progress[txn].next, staged, ws, ts)
 	}
 	return m.putVersions(ws, ts)
 }
@@ -258,10 +265,10 @@ func appendTxnKey(dst []byte, gid schema.GroupID, kind keys.Kind, txn TxnID) []b
 	return keys.AppendEnd(append(keys.AppendPrefix(dst, gid, kind), txn[:]...))
 }
 
-// eachChunk calls f with the staged chunks of a transaction in order; ws is valid
+// eachChunk calls f with the staged chunks of a transaction in [first, end); ws is valid
 // until f returns. Leader and applier use it.
-func (m *machine) eachChunk(txn TxnID, f func(chunk uint32, ws []byte) error) (err error) {
-	from, to := keys.ChunkBounds(m.gid, txn)
+func (m *machine) eachChunk(txn TxnID, first, end uint32, f func(ws []byte) error) (err error) {
+	from, to := keys.Chunk(m.gid, txn, first), keys.Chunk(m.gid, txn, end)
 	it, err := m.data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
 		return err
@@ -276,7 +283,7 @@ func (m *machine) eachChunk(txn TxnID, f func(chunk uint32, ws []byte) error) (e
 		if err != nil {
 			return err
 		}
-		if err := f(binary.BigEndian.Uint32(it.Key()[5+keys.TxnLen:]), v); err != nil {
+		if err := f(v); err != nil {
 			return err
 		}
 	}

@@ -201,7 +201,8 @@ type SalvagedState struct {
 	Shards []ShardStat
 	// Prepared maps each transaction that is prepared and not resolved to its anchor.
 	Prepared map[TxnID]schema.GroupID
-	// Decided has the outcomes of the two-phase commits that have this group as their anchor.
+	// Decided has the outcomes of the two-phase commits that have this group as their anchor, or
+	// that it has begun to resolve.
 	Decided map[TxnID]Outcome
 	// Newest is the highest timestamp that the replica has seen.
 	Newest schema.Timestamp
@@ -227,6 +228,9 @@ func (s *Salvage) Replay(ctx context.Context) (*SalvagedState, error) {
 	}
 	for txn, d := range m.two {
 		state.Decided[txn] = d.Outcome
+	}
+	for txn, done := range m.progress {
+		state.Decided[txn] = Outcome{Committed: true, TS: done.ts}
 	}
 	return state, m.close()
 }

@@ -241,6 +241,12 @@ func (g *Group) Resolve(ctx context.Context, txn TxnID, o Outcome) error {
 		delete(l.resolving, txn)
 		close(busy)
 	}
+	if o.Committed {
+		if err := l.resolveInSteps(ctx, txn, o.TS); err != nil {
+			g.leave(end)
+			return err
+		}
+	}
 	ch := make(chan error, 1)
 	err = l.propose(ctx, cmdResolve, 32, func(b []byte) []byte { return appendOutcome(b, txn, o) },
 		func(r *result) {

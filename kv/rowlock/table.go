@@ -278,6 +278,10 @@ func (t *Table) releaseMost(o *Owner) {
 // Adopt gives a PREP that was there before the term its locks; they cannot be
 // taken, because no two PREPs share a key (I7).
 func (t *Table) Adopt(o *Owner) {
+	if len(o.Hashes) >= largeLocks && len(t.large) < maxLarge {
+		t.large = append(t.large, o)
+		return
+	}
 	for _, h := range o.Hashes {
 		t.holders.Put(h, o)
 	}

@@ -93,7 +93,7 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 		}
 	}
 	// The only participant checks its own locks when it commits.
-	onePhase := len(parts) == 1 && publish == nil && reads == nil &&
+	onePhase := len(parts) == 1 && publish == nil && reads == nil && !t.db.isLarge(parts[0]) &&
 		!slices.ContainsFunc(held, func(h replica.HeldLocks) bool { return h.Group != parts[0].list.Group.ID() })
 	if err := t.provisional.beforeCommit(ctx, parts, onePhase); err != nil {
 		_ = t.abandon(ctx)
@@ -340,7 +340,11 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 		return ErrConflict
 	}
 	t.committedAt = o.TS
-	t.db.resolver.add(resolution{t.id, o, anchor, groups, others})
+	if j := (resolution{t.id, o, anchor, groups, others}); len(parts) == 1 && t.db.isLarge(parts[0]) {
+		t.db.resolver.run(j) // as in one phase, the time counts for this statement and not for the next
+	} else {
+		t.db.resolver.add(j)
+	}
 	return nil
 }
 

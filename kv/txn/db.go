@@ -272,6 +272,7 @@ func New(o Options) (*DB, error) {
 	})
 	o.Host.AllowJournals(db.mayJournal)
 	o.Host.AllowCheckpoints(func() bool { return db.opts.Cluster.View().Level() >= cluster.LevelCheckpoints })
+	o.Host.AllowSteps(db.resolvesInSteps)
 	o.Host.TrackRows(db.isTracked)
 	if o.Peers != nil {
 		db.router = o.Peers.Router

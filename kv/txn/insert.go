@@ -374,7 +374,7 @@ func (w *table) catchUp(ctx context.Context, runs []run) error {
 func (w *table) catchUpIn(ctx context.Context, groups map[schema.GroupID]struct{}) error {
 	if w.t.isolation == ReadCommitted {
 		for g := range groups {
-			if err := w.t.statement().local().Barrier(ctx, g, 0); err != nil {
+			if err := w.t.statement().local().Barrier(ctx, g, w.tbl.Storage()); err != nil {
 				return err
 			}
 		}
@@ -387,7 +387,7 @@ func (w *table) catchUpIn(ctx context.Context, groups map[schema.GroupID]struct{
 		return txnerr.FromGroup(err)
 	}
 	for id := range groups {
-		if err := w.t.db.leader(id).ReadBarrier(ctx, ts); err != nil {
+		if err := w.t.db.leader(id).TableBarrier(ctx, ts, w.tbl.Storage()); err != nil {
 			return txnerr.FromGroup(err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/meta/cluster"
 )
 
 const (
@@ -145,4 +146,14 @@ func (db *DB) abort(txn replica.TxnID, anchor *route.Group, groups []*route.Grou
 		}
 		time.Sleep(resolvePause)
 	}
+}
+
+// resolvesInSteps reports whether groups apply a large prepared transaction without holding up other commits.
+func (db *DB) resolvesInSteps() bool {
+	return db.opts.Cluster.View().Level() >= cluster.LevelResolveSteps
+}
+
+// isLarge reports whether a participant's writes are resolved in steps.
+func (db *DB) isLarge(p participant) bool {
+	return p.staged > replica.LargeChunks && db.resolvesInSteps()
 }

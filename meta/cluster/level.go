@@ -26,6 +26,8 @@ const (
 	LevelShardMoves = 8
 	// LevelMerges allows merged and closed shards, in which an earlier release would not find rows.
 	LevelMerges = 12
+	// LevelResolveSteps lets a large commit be applied by many log entries.
+	LevelResolveSteps = 12
 	// LevelKeySummaries lets the sealer store key summaries, which an earlier release would never delete.
 	LevelKeySummaries = 12
 	// LevelShardTimes allows segment headers with the times of their shards, which an earlier release takes for damaged.
