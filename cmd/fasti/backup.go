@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dejaq/fasti/cmd/internal/load"
+	"github.com/dejaq/fasti/kv/txn"
 	protocol "github.com/dejaq/fasti/server/backup"
 	"github.com/dejaq/fasti/server/backup/archive"
 	"github.com/dejaq/fasti/server/backup/place"
@@ -110,7 +111,7 @@ func writeBackup(dsn string, p place.Place, full bool, skipRows []string, jobs i
 	var r archive.Result
 	var work func(context.Context, *pgconn.PgConn) error
 	work = func(ctx context.Context, conn *pgconn.PgConn) (err error) {
-		if len(o.Helpers) < jobs-1 { // each call keeps one connection open
+		if jobs > 1 && len(o.Helpers) < jobs { // each call keeps one connection open
 			o.Helpers = append(o.Helpers, conn)
 			return withConnection(dsn, "fasti backup", work)
 		}
@@ -142,10 +143,13 @@ func newRestoreCommand() *cobra.Command {
 	nameFlag(&o.Table, "table", "restore only this `table`, as SQL writes it")
 	nameFlag(&o.As, "as", "the new `name` of that table")
 	set.BoolVar(&o.Overwrite, "overwrite", false, "replace the tables, roles and other objects that exist")
+	set.IntVar(&o.Jobs, "jobs", 1, "`number` of transactions in which the server writes each table concurrently")
 	cmd := newCommand("restore", "Restore a backup, or one table of it", set, func([]string) int {
 		switch {
 		case where.location == "":
 			return fail(exitUsage, errors.New("--from is required"))
+		case o.Jobs < 1 || o.Jobs > txn.MaxFillJobs:
+			return fail(exitUsage, fmt.Errorf("--jobs must be between 1 and %d", txn.MaxFillJobs))
 		case o.As.Table != "" && o.Table.Table == "":
 			return fail(exitUsage, errors.New("--as needs --table"))
 		}

@@ -2,9 +2,11 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -34,7 +36,48 @@ func TestParallelBackup(t *testing.T) {
 	fastitest.AwaitValue(t, source.DSN(), "SELECT n > 0 FROM t0", "t")
 	require.NotContains(t, succeeds(t, "backup", "--dsn", source.DSN(), "--to", place, "--jobs", "4"), "continuing with")
 	stop()
-	succeeds(t, restoreArgs(target, place)...)
+	succeeds(t, restoreArgs(target, place, "--jobs", "3")...)
 	require.Equal(t, "1", psql(t, target, "SELECT count(*) FROM ("+all+") same"))
 	fails(t, "--jobs must be", "backup", "--to", place, "--jobs", "0")
+	fails(t, "--jobs must be", restoreArgs(target, place, "--jobs", "9")...)
+}
+
+// A stalled backup of a cluster lets the table that it has read be collected, and still gets the
+// snapshot of the other tables. Several jobs then restore them, and pack them meanwhile.
+func TestBackupReleasesTables(t *testing.T) {
+	fastitest.Parallel(t)
+	spec := fastitest.NodeSpec{Args: []string{"--max-txn-bytes", "1MiB"}}
+	c, place := fastitest.StartNodes(t, spec, spec, spec), t.TempDir()
+	fastitest.AwaitLeaders(t, c.DSN(), 3)
+	const rows = " SELECT timestamptz '2025-01-01' + i * interval '1 s', i, md5(i::text) FROM generate_series(1, 20000) i"
+	const sums = "SELECT count(*), sum(id), count(DISTINCT body) FROM keyed JOIN unkeyed USING (ts, id, body) JOIN regular USING (id, body)"
+	want := psql(t, c.DSN(), `CREATE TABLE keyed (ts timestamptz, id int, body text UNIQUE, PRIMARY KEY (id, ts)) WITH (partitions = 3);
+		CREATE TABLE unkeyed (LIKE keyed); CREATE INDEX ON unkeyed (body); CREATE TABLE regular (id int PRIMARY KEY, body text)`,
+		"INSERT INTO keyed"+rows, "INSERT INTO unkeyed"+rows, "INSERT INTO regular SELECT id, body FROM keyed",
+		"CREATE TABLE queue AS SELECT 1 AS n", sums)
+	before := psql(t, c.DSN(), "SELECT clock_timestamp()")
+
+	conn := c.Connect(t)
+	var writeErr, pastErr error
+	stalled := relay(t, c.Nodes[1].Server, false, 200<<10, func() bool {
+		for _, sql := range []string{"UPDATE queue SET n = 2", "DELETE FROM keyed WHERE id % 100 = 0", "DELETE FROM unkeyed WHERE id % 99 = 0"} {
+			_, err := conn.Exec(t.Context(), sql)
+			writeErr = errors.Join(writeErr, err)
+		}
+		for began := time.Now(); pastErr == nil && time.Since(began) < fastitest.AwaitLimit; fastitest.PollPause(began) {
+			_, pastErr = conn.Exec(t.Context(), "SELECT n FROM queue AS OF SYSTEM TIME '"+before+"'")
+		}
+		_, err := conn.Exec(t.Context(), "VACUUM")
+		writeErr = errors.Join(writeErr, err)
+		return true
+	})
+	require.NotContains(t, succeeds(t, "backup", "--dsn", stalled, "--to", place), "new snapshot")
+	require.NoError(t, writeErr)
+	require.ErrorContains(t, pastErr, "72000")
+
+	succeeds(t, restoreArgs(c.DSN(), place, "--overwrite", "--jobs", "4")...)
+	require.Equal(t, want+"\n1\n100", psql(t, c.DSN(), sums, "TABLE queue", "SELECT id FROM keyed WHERE body = md5('100')"))
+	for _, n := range c.Nodes {
+		require.NotContains(t, n.Log(), "failed to pack")
+	}
 }

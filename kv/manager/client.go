@@ -33,7 +33,7 @@ func NewClient(router *route.Router, registry Registry) *Client {
 // Beat is the manager's answer to a heartbeat.
 type Beat struct {
 	// Safepoint is 0 while the manager has not heard from every coordinator.
-	Safepoint schema.Timestamp
+	Safepoint Horizon
 	// Highest is below every timestamp that will be handed out from now on.
 	Highest schema.Timestamp
 	// Term is that of the system group, in which advisory locks live.
@@ -61,23 +61,27 @@ func (c *Client) Heartbeat(from live.Coordinator) *Heartbeat {
 }
 
 // Tick is Send, except that it repeats the last answer while the cluster is idle.
-func (h *Heartbeat) Tick(ctx context.Context, horizon schema.Timestamp) (Beat, error) {
+func (h *Heartbeat) Tick(ctx context.Context, horizon Horizon) (Beat, error) {
 	last := h.last.Load()
-	if horizon == last.horizon && last.answer.Safepoint == horizon && time.Since(last.at) < idleBeat {
+	if horizon.All == last.horizon && last.answer.Safepoint.Of(0) == horizon.All && time.Since(last.at) < idleBeat {
 		return last.answer, nil
 	}
 	return h.Send(ctx, horizon)
 }
 
 // Send reports that no transaction of the coordinator will ever use a timestamp below horizon.
-func (h *Heartbeat) Send(ctx context.Context, horizon schema.Timestamp) (b Beat, err error) {
+func (h *Heartbeat) Send(ctx context.Context, horizon Horizon) (b Beat, err error) {
 	err = h.client.system.Call(ctx, route.Reading(methodBeat), func(w *wire.Writer) {
 		w.Uint(uint64(h.from.Node))
 		w.Uint(h.from.Epoch)
-		w.Uint(uint64(horizon))
-	}, func(r *wire.Reader) { b = Beat{route.ReadTimestamp(r), route.ReadTimestamp(r), r.Uint()} })
+		w.Uint(uint64(horizon.All))
+		horizon.writeTables(w)
+	}, func(r *wire.Reader) {
+		b = Beat{Horizon{All: route.ReadTimestamp(r)}, route.ReadTimestamp(r), r.Uint()}
+		b.Safepoint.readTables(r)
+	})
 	if err == nil {
-		h.last.Store(&sentBeat{horizon, time.Now(), b})
+		h.last.Store(&sentBeat{horizon.All, time.Now(), b})
 	}
 	return b, err
 }

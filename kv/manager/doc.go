@@ -23,6 +23,9 @@
 // timestamp and the horizons of the listed coordinators. It does not advance until all of them have
 // reported.
 //
+// Backups and index builds read only some tables. A Horizon lists those tables separately, so that the
+// others are collected and packed meanwhile.
+//
 // A coordinator that is not in the list can be ignored. Either it is dead and can commit nothing,
 // or it is new and its first timestamp will be above the noted one.
 package manager

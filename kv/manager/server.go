@@ -55,7 +55,7 @@ type Server struct {
 
 // report is the last beat of a coordinator. A horizon of 0 means that none has come yet.
 type report struct {
-	horizon schema.Timestamp
+	horizon Horizon
 	at      time.Time
 }
 
@@ -80,7 +80,8 @@ func (s *Server) Close() {
 
 func (s *Server) serveBeat(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
 	from := live.Coordinator{Node: schema.NodeID(in.UintMax(math.MaxUint16)), Epoch: in.Uint()}
-	horizon := route.ReadTimestamp(in)
+	horizon := Horizon{All: route.ReadTimestamp(in)}
+	horizon.readTables(in)
 	if err := in.Done(); err != nil {
 		return err
 	}
@@ -97,14 +98,18 @@ func (s *Server) serveBeat(ctx context.Context, g *replica.Group, in *wire.Reade
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.reports[from] = report{max(horizon, s.reports[from].horizon), time.Now()}
-	safepoint := highest
-	for _, c := range v.Coordinators() {
-		safepoint = min(safepoint, s.reports[c].horizon)
+	if known := s.reports[from].horizon; known.All > horizon.All { // this report was delayed
+		horizon = known
 	}
-	out.Uint(uint64(safepoint))
+	s.reports[from] = report{horizon, time.Now()}
+	safepoint := Horizon{All: highest}
+	for _, c := range v.Coordinators() {
+		safepoint.include(s.reports[c].horizon)
+	}
+	out.Uint(uint64(safepoint.All))
 	out.Uint(uint64(highest))
 	out.Uint(g.Serving())
+	safepoint.writeTables(out)
 	return nil
 }
 

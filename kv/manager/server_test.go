@@ -114,10 +114,10 @@ func startNode(t testing.TB, voters ...uint64) *node {
 func TestSafepoint(t *testing.T) {
 	n := startNode(t, 1)
 	beat := func(from live.Coordinator, horizon schema.Timestamp) schema.Timestamp {
-		b, err := n.client.Heartbeat(from).Send(t.Context(), horizon)
+		b, err := n.client.Heartbeat(from).Send(t.Context(), Horizon{All: horizon})
 		require.NoError(t, err)
-		require.LessOrEqual(t, b.Safepoint, b.Highest)
-		return b.Safepoint
+		require.LessOrEqual(t, b.Safepoint.All, b.Highest)
+		return b.Safepoint.All
 	}
 	require.Zero(t, beat(n.self, 30))
 	require.EqualValues(t, 20, beat(n.other, 20))
@@ -232,7 +232,7 @@ func (n *node) requests(t testing.TB) (list []request) {
 			return make([]byte, 3), nil
 		})
 	}
-	_, err := n.client.Heartbeat(n.other).Send(t.Context(), 1000)
+	_, err := n.client.Heartbeat(n.other).Send(t.Context(), Horizon{All: 1000})
 	require.NoError(t, err)
 	_, err = n.client.Deadlock(t.Context(), 1000)
 	require.NoError(t, err)
@@ -308,4 +308,18 @@ func FuzzMessages(f *testing.F) {
 		_ = n.serve(t.Context(), requests[int(kind)%len(requests)].method, message)
 		n.readWaits(t.Context(), n.opts.Router.Mux(), message)
 	})
+}
+
+// A table that one coordinator holds lowers only its own safepoint, until a report leaves it out.
+func TestSafepointOfTables(t *testing.T) {
+	n := startNode(t, 1)
+	type tables = map[schema.TableID]schema.Timestamp
+	beat := func(from live.Coordinator, all schema.Timestamp, held tables) []schema.Timestamp {
+		b, err := n.client.Heartbeat(from).Send(t.Context(), Horizon{All: all, Tables: held})
+		require.NoError(t, err)
+		return []schema.Timestamp{b.Safepoint.Of(0), b.Safepoint.Of(1), b.Safepoint.Of(2), b.Safepoint.Of(3)}
+	}
+	require.Equal(t, []schema.Timestamp{0, 0, 0, 0}, beat(n.self, 30, tables{1: 10, 2: 25}))
+	require.Equal(t, []schema.Timestamp{10, 10, 20, 20}, beat(n.other, 20, tables{1: 15}))
+	require.Equal(t, []schema.Timestamp{15, 15, 20, 20}, beat(n.self, 30, nil))
 }

@@ -21,6 +21,9 @@ type Point struct {
 	Locked bool
 	// Past means that the transaction reads AS OF SYSTEM TIME.
 	Past bool
+	// HoldsTables means that the transaction holds the versions of only some tables, so the horizons
+	// of the groups may have passed Present.
+	HoldsTables bool
 	// Placement is the cluster.View.PlacementRev by which the coordinator has chosen the groups.
 	Placement int64
 	// Vouched has the leaders on the coordinator's node that need no confirmation, or is nil. It is not encoded.
@@ -29,7 +32,7 @@ type Point struct {
 
 // These flags end an encoded Point. Placement follows only if it is set, which it never is in a
 // cluster with nodes that would not expect it.
-const flagPast, flagPlacement = 1, 2
+const flagPast, flagPlacement, flagHoldsTables = 1, 2, 4
 
 // Write appends the point to a message.
 func (p *Point) Write(w *wire.Writer) {
@@ -43,6 +46,9 @@ func (p *Point) Write(w *wire.Writer) {
 	flags := uint64(0)
 	if p.Past {
 		flags = flagPast
+	}
+	if p.HoldsTables {
+		flags |= flagHoldsTables
 	}
 	if p.Placement == 0 {
 		w.Uint(flags)
@@ -58,7 +64,8 @@ func DecodePoint(r *wire.Reader) Point {
 		Txn: route.ReadTxnID(r), At: route.ReadTimestamp(r), Present: route.ReadTimestamp(r), Rev: r.Int(),
 		Storage: route.ReadTableID(r), Index: route.ReadTableID(r), Locked: r.Bool(),
 	}
-	flags := r.UintMax(flagPast | flagPlacement)
+	flags := r.UintMax(flagPast | flagPlacement | flagHoldsTables)
+	p.HoldsTables = flags&flagHoldsTables != 0
 	if p.Past = flags&flagPast != 0; flags&flagPlacement != 0 {
 		p.Placement = r.Int()
 	}

@@ -180,7 +180,7 @@ func (l *leader) validateSet(k *lookup, of *writes, ws []byte) error {
 			return &DuplicateKeyError{shard, append([]byte(nil), w.Key...), w.Index}
 		case w.Check == mvcc.Absent && w.CheckTS == 0:
 		case !ok:
-			if uint64(w.CheckTS) < l.g.m.collector.horizon.Load() {
+			if l.g.isCollected(shard.Table, w.CheckTS) {
 				// Its tombstone may have been collected.
 				return &ConflictError{shard, append([]byte(nil), w.Key...), w.Index}
 			}

@@ -68,7 +68,11 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, scope *barrier
 	if err != nil {
 		return err
 	}
-	if uint64(ts) < g.m.collector.horizon.Load() {
+	storage := scope.reads.Table
+	if scope.key != nil {
+		storage = scope.key.Shard.Table
+	}
+	if g.isCollected(storage, ts) {
 		return ErrTooOld
 	}
 	if !l.isVouchedFor(ctx, ts) {

@@ -80,7 +80,7 @@ func (f *Fence) Repack(ctx context.Context, asOf schema.Timestamp, from, to []by
 		close(f.applying)
 		f.applying = nil
 	}()
-	err = Local{f.l}.rewrite(ctx, &rewrite{
+	err = Local{leader: f.l}.rewrite(ctx, &rewrite{
 		fenced: true, openRev: f.openRev,
 		shards: []reshaped{{id: f.shard, last: asOf, from: from, to: to, parts: parts, done: &ok}},
 	})

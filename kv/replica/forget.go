@@ -31,3 +31,9 @@ func (m *machine) forgetPast(body []byte) error {
 	c.forget(storage, below)
 	return c.setHorizon()
 }
+
+// isCollected reports whether a storage may have lost versions that were visible at ts. The storage 0
+// stands for all. The group's horizon passes a reader that holds only some tables (Horizons.Kept).
+func (g *Group) isCollected(storage schema.TableID, ts schema.Timestamp) bool {
+	return ts < g.Horizon() && (storage == 0 || ts < g.Forgot(storage))
+}

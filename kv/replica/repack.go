@@ -16,7 +16,18 @@ import (
 // Local changes in which form a group stores the rows that it has: as versions, in parts, in
 // segments. All replicas do it at the same place of the log; only one without others does it at once,
 // and writes nothing twice. It is the leader's, for as long as its term is.
-type Local struct{ *leader }
+type Local struct {
+	*leader
+	isDraft bool
+}
+
+// OfDraft returns a Local for a table that no transaction reads or writes below its newest commit. Its
+// rewrites leave the group's horizon alone, so they need not wait for the readers of other tables.
+// It needs cluster.LevelTableHorizons.
+func (l Local) OfDraft() Local { return Local{leader: l.leader, isDraft: true} }
+
+// draftFlag is set in the piece count of a cmdRewrite that comes from Local.OfDraft.
+const draftFlag = 1 << 31
 
 // Local returns what changes forms in the present term; nothing can be changed where the group is not led.
 func (g *Group) Local() Local {
@@ -25,7 +36,7 @@ func (g *Group) Local() Local {
 	if g.leader == nil || !g.leader.ready {
 		return Local{}
 	}
-	return Local{g.leader}
+	return Local{leader: g.leader}
 }
 
 // Apply applies a batch that changes nothing of what the group's rows say.
@@ -76,6 +87,7 @@ type rewrite struct {
 	// The shard must then still be the one that was opened at openRev.
 	fenced  bool
 	openRev int64
+	isDraft bool // see Local.OfDraft
 }
 
 // reshaped are rows of a shard in another form, as Local.Repack has them; without from all of it.
@@ -100,7 +112,9 @@ func (w *rewrite) add(l Local, s reshaped) {
 			return
 		}
 	}
-	l.repacked = max(l.repacked, s.last)
+	if w.isDraft = l.isDraft; !w.isDraft {
+		l.repacked = max(l.repacked, s.last)
+	}
 	w.shards = append(w.shards, s)
 }
 
@@ -171,6 +185,9 @@ func (l Local) rewrite(ctx context.Context, w *rewrite) error {
 			return err
 		}
 		body = body[MaxInline:]
+	}
+	if w.isDraft {
+		pieces |= draftFlag
 	}
 	res, err := l.submit(context.Background(), cmd, 4+len(body), func(b []byte) []byte {
 		return append(binary.LittleEndian.AppendUint32(b, pieces), body...)
@@ -246,7 +263,8 @@ func (m *machine) dropPieces() error {
 func (m *machine) rewrite(body []byte, fenced bool, res *result) error {
 	r := reader{b: body}
 	pieces := r.uint32()
-	if pieces > 0 {
+	isDraft := pieces&draftFlag != 0
+	if pieces &^= draftFlag; pieces > 0 {
 		var all []byte
 		for n := range pieces {
 			v, err := getCopy(m.data.Reader(), m.pieceKey(n))
@@ -268,7 +286,7 @@ func (m *machine) rewrite(body []byte, fenced bool, res *result) error {
 	if err = errors.Join(r.err, err); err != nil {
 		return err
 	}
-	w.fenced, w.openRev = fenced, openRev
+	w.fenced, w.openRev, w.isDraft = fenced, openRev, isDraft
 	res.reshaped, err = m.reshape(m.batch, &w)
 	return err
 }
@@ -311,7 +329,9 @@ func (m *machine) reshape(b *store.Batch, w *rewrite) (done []bool, err error) {
 		return nil, err
 	}
 	// Nobody reads below it any more, and nobody can when another replica leads.
-	m.collector.raise(newest)
+	if !w.isDraft {
+		m.collector.raise(newest)
+	}
 	r := collection{m: m, batch: b}
 	r.forget(w.shards[0].id.Table, newest)
 	return done, r.setHorizon()

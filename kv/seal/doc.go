@@ -6,7 +6,7 @@
 // # Packing
 //
 // The sealer repacks the parts and row versions of an idle shard into new parts (pack.go). It waits
-// until no transaction reads below the shard's newest commit. It does not wait for the shard to
+// until no transaction reads the table below the shard's newest commit. It does not wait for the shard to
 // become idle if a load of rows with a primary key has moved on to the next slice (follow.go). It
 // then packs after 50 ms, usually before the versions leave Pebble's memtable. A shard in the current
 // slice of a table with partition_stripe must be idle for 90 seconds, because it pauses between the
@@ -21,6 +21,9 @@
 // Rows with a primary key are packed only in time-partitioned tables, because the rows of other
 // tables change too often. Shards that hold forwarding entries (uniqueness shards and full shards)
 // are not repacked once the first such entry has arrived, until they are closed (package move).
+//
+// A draft is packed at the request of the transaction that fills it (draft.go). Nobody else reads
+// it, so that does not wait for the horizon. It gets its segments after the commit.
 //
 // # Segments
 //

@@ -58,7 +58,7 @@ func (s *Sealer) passed(g *replica.Group, shards []replica.ShardStat) (passed []
 	front := slices.MaxFunc(shards, func(a, b replica.ShardStat) int {
 		return cmp.Or(cmp.Compare(a.LastTS, b.LastTS), cmp.Compare(a.ID.Start, b.ID.Start))
 	})
-	limit := min(ago(FollowInterval), s.node.Horizon())
+	limit := min(ago(FollowInterval), s.node.Horizon(t.Storage()))
 	for _, sh := range shards {
 		filled := sh.Rows >= s.opts.SegmentRows && !sh.Changed && s.packed[shardIn{g.ID(), sh.ID}] == 0
 		left := sh.LastTS <= limit && sh.ID.Start < front.ID.Start

@@ -67,7 +67,7 @@ func (s *Sealer) packHot(ctx context.Context, g *replica.Group, shards []replica
 func (s *Sealer) packHotShard(ctx context.Context, g *replica.Group, t *schema.Table, id schema.ShardID, anchor *uint64) (done bool, err error) {
 	// Row IDs are timestamps, so all future parts have IDs above the horizon (M4 of package mvcc).
 	// The fence must stand before the snapshot is taken.
-	fence := s.state[g.ID()].Fence(id, *anchor, uint64(layout.HistoryStart(t, s.node.Horizon())))
+	fence := s.state[g.ID()].Fence(id, *anchor, uint64(layout.HistoryStart(t, s.node.Horizon(id.Table))))
 	if fence == nil {
 		return false, nil
 	}

@@ -29,16 +29,16 @@ type Coordinator interface {
 	View() *cluster.View
 	// LedGroups returns the groups that this node leads.
 	LedGroups() []*replica.Group
-	// Horizon returns the timestamp below which no transaction reads.
-	Horizon() schema.Timestamp
+	// Horizon returns the timestamp below which no transaction reads a storage.
+	Horizon(storage schema.TableID) schema.Timestamp
 	// Dropped reports whether a storage was dropped recently.
 	Dropped(storage schema.TableID) bool
 	// CheckDiskSpace returns an error if the data of a group must not grow.
 	CheckDiskSpace(g schema.GroupID) error
 	// CompactRows makes this node's store drop the deleted versions and parts of a storage.
 	CompactRows(ctx context.Context, storage schema.TableID) error
-	// BeginRead begins a read of a group at a new timestamp. The caller calls its End.
-	BeginRead(ctx context.Context, g schema.GroupID) (*Read, error)
+	// BeginRead begins a read of a storage in a group at a new timestamp. The caller calls its End.
+	BeginRead(ctx context.Context, g schema.GroupID, storage schema.TableID) (*Read, error)
 }
 
 // Read is a read-only transaction on one group.
@@ -46,7 +46,7 @@ type Read struct {
 	// Snapshot has every commit of the group at or below Timestamp.
 	Snapshot  *store.Snapshot
 	Timestamp schema.Timestamp
-	// Horizon is a timestamp below which no transaction reads. Rows that are committed later have
+	// Horizon is a timestamp below which no transaction reads the storage. Rows that are committed later have
 	// higher row IDs than all rows committed up to it.
 	Horizon schema.Timestamp
 	// Emptied reports whether a storage may have been dropped or truncated since the read began.

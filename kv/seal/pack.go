@@ -152,12 +152,28 @@ type packer struct {
 
 // newPacker returns a packer of shards of a table, nil when there is no such table any more. It writes
 // beside the state that the pass has begun with: another has other shards in its segments.
-func (s *Sealer) newPacker(ctx context.Context, g *replica.Group, table schema.TableID) (p *packer, err error) {
-	read, err := s.node.BeginRead(ctx, g.ID())
+func (s *Sealer) newPacker(ctx context.Context, g *replica.Group, table schema.TableID) (*packer, error) {
+	p, err := s.openPacker(ctx, g, table, func() *schema.Table {
+		t := s.node.Table(table)
+		if _, isBusy := s.drafts.Load(tableIn{g.ID(), table}); isBusy { // see PackDraft
+			return nil
+		}
+		return t
+	})
+	if p != nil {
+		p.local, p.changed = s.state[g.ID()], s.changed
+	}
+	return p, err
+}
+
+// openPacker takes the snapshot of a packer, and then calls describe for the table. If that returns nil, so does
+// openPacker. The caller sets packer.local.
+func (s *Sealer) openPacker(ctx context.Context, g *replica.Group, table schema.TableID, describe func() *schema.Table) (p *packer, err error) {
+	read, err := s.node.BeginRead(ctx, g.ID(), table)
 	if err != nil {
 		return nil, err
 	}
-	p = &packer{node: s.node, read: read, group: g, local: s.state[g.ID()], snap: read.Snapshot, horizon: read.Horizon, changed: s.changed}
+	p = &packer{node: s.node, read: read, group: g, snap: read.Snapshot, horizon: read.Horizon}
 	p.m, _ = morsels.Get().(*mvcc.Morsel) // the pool has nothing else
 	ok := false
 	defer func() {
@@ -166,7 +182,7 @@ func (s *Sealer) newPacker(ctx context.Context, g *replica.Group, table schema.T
 		}
 	}()
 	// A descriptor that is newer than the snapshot has all columns that its rows can have.
-	tbl := s.node.Table(table)
+	tbl := describe()
 	if tbl == nil {
 		return p, nil
 	}

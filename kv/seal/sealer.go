@@ -46,6 +46,9 @@ type Sealer struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
+	// drafts has a tableIn for each running PackDraft, which does not take the turn.
+	drafts sync.Map
+
 	turn    chan struct{}                    // holds a token while sealing
 	state   map[schema.GroupID]replica.Local // that the others are known of
 	headers map[segment.ID]*segment.Header   // of the blocks that are not finished
@@ -489,7 +492,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 			continue
 		}
 		rests := quiet < 0 || sh.LastTS <= limit
-		if b := view.Closed(id.Table).Bounds(sh.ID); b != nil && !b.HoldAt(s.node.Horizon()) {
+		if b := view.Closed(id.Table).Bounds(sh.ID); b != nil && !b.HoldAt(s.node.Horizon(id.Table)) {
 			rests = false // packing would stop at its first forwarding entry
 		}
 		if rests && quiet > 0 && (!t.Sliced() && sh.Changed || g.InDirectory(sh.ID)) {

@@ -212,7 +212,7 @@ var allMutants = []struct {
 		{"kv/replica/sweep.go", "if _, ok := l.resolved[txn]; ok && len(d.resolved)", "if len(d.resolved)"},
 	}},
 	{"a scan does not ask whether another leader has collected what it has to see", [2]string{"kv/txn", "TestCollectedByTheNext"}, []edit{
-		{"kv/txn/txn.go", "	if t.present < t.db.opts.Host.Horizon() {\n", "	if t.db.closed.Load() {\n"},
+		{"kv/txn/txn.go", "if t.present < t.db.opts.Host.Horizon() ", "if t.db.closed.Load() "},
 	}},
 	{"rows are put into parts that somebody has changed since they were read", [2]string{"kv/replica", "TestRewrite"}, []edit{
 		{"kv/replica/repack.go", "!ok || s.lastTS != last {", "!ok || s.lastTS != last && false {"},
@@ -439,7 +439,7 @@ var allMutants = []struct {
 	}},
 	{"the forwarding entries of a closed shard go while they are read", closeScenarios, []edit{
 		{"kv/seal/pack.go", " && closed.HoldAt(p.read.Horizon)", ""},
-		{"kv/seal/sealer.go", "!b.HoldAt(s.node.Horizon())", "false"},
+		{"kv/seal/sealer.go", "!b.HoldAt(s.node.Horizon(id.Table))", "false"},
 	}},
 	{"a participant prepares a resolved commit again", [2]string{"kv/replica", "TestLatePrepareOfUncheckedWrites"}, []edit{
 		{"kv/replica/twophase.go", " || g.wasResolved(r.Txn)", ""},
@@ -643,7 +643,7 @@ var allMutants = []struct {
 		{"kv/txn/lock.go", "errors.Join(errs...); err != nil {", "errors.Join(errs...); err != nil && false {"},
 	}},
 	{"the safepoint ignores the transactions of other nodes", [2]string{"kv/sim", "TestScenarios"}, []edit{
-		{"kv/manager/server.go", "min(safepoint, s.reports[c].horizon)", "min(safepoint, max(s.reports[c].horizon, horizon))"},
+		{"kv/manager/server.go", "safepoint.include(s.reports[c].horizon)", "_ = c\nsafepoint.include(horizon)"},
 	}},
 	{"a coordinator says that an open transaction has ended", [2]string{"kv/sim", "TestScenarios"}, []edit{
 		{"kv/liveness/liveness.go", "|| isOpen(txn)", "|| isOpen(txn) && false"},

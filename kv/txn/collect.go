@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/layout"
+	"github.com/dejaq/fasti/kv/manager"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -35,12 +37,12 @@ type readers struct {
 // enter holds for t what it may read from now on. A transaction that has written keeps
 // the timestamp that it held before: its writes are checked at it.
 func (r *readers) enter(t *Txn) {
-	if t.hold != 0 && (len(t.buffered.Buffers) > 0 || t.nesting.needsOldSnapshot()) {
+	if t.hold != 0 && t.scope == nil && (len(t.buffered.Buffers) > 0 || t.nesting.needsOldSnapshot()) {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	t.hold = max(r.newest, 1)
+	t.hold, t.scope = max(r.newest, 1), nil
 	r.open[t] = struct{}{}
 }
 
@@ -60,7 +62,7 @@ func (r *readers) leave(t *Txn) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	t.hold = 0
+	t.hold, t.scope = 0, nil
 	delete(r.open, t)
 }
 
@@ -68,7 +70,7 @@ func (r *readers) leave(t *Txn) {
 func (r *readers) pin(p, t *Txn) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	p.hold = cmp.Or(t.hold, t.present)
+	p.hold, p.scope = cmp.Or(t.hold, t.present), t.scope
 	r.open[p] = struct{}{}
 }
 
@@ -86,16 +88,22 @@ func (r *readers) last() schema.Timestamp {
 	return r.newest
 }
 
-// horizon returns the timestamp below which no transaction of this node reads any more.
-func (r *readers) horizon() schema.Timestamp {
+// horizon returns the timestamps below which no transaction of this node reads any more.
+func (r *readers) horizon() manager.Horizon {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	at := r.newest
+	h := manager.Horizon{All: r.newest}
 	for t := range r.open {
-		at = min(at, t.hold)
+		if t.scope == nil || len(t.scope.storages) > maxHeldTables {
+			h.All = min(h.All, t.hold)
+			continue
+		}
+		for storage := range t.scope.storages {
+			h.Hold(storage, t.hold)
+		}
 	}
-	r.released, r.recent = max(r.released, at), [2]schema.Timestamp{r.recent[1], r.newest}
-	return at
+	r.released, r.recent = max(r.released, h.All), [2]schema.Timestamp{r.recent[1], r.newest}
+	return h
 }
 
 // collector removes, in the background, the versions of rows that nobody can read any
@@ -114,14 +122,15 @@ func (c *collector) start(db *DB) {
 	c.wg.Go(func() {
 		tick := time.NewTicker(db.opts.CollectInterval)
 		defer tick.Stop()
-		for done := schema.Timestamp(0); ; {
+		var done manager.Horizon
+		for {
 			select {
 			case <-ctx.Done():
 				return
 			case <-tick.C:
 			}
-			at := db.horizon()
-			if at == done {
+			at := db.tableHorizon()
+			if at.All == done.All && maps.Equal(at.Tables, done.Tables) {
 				continue // nobody has read anything since
 			}
 			if _, err := db.collectHere(ctx, (*replica.Group).Trim); err == nil {
@@ -149,15 +158,17 @@ func (db *DB) Collect(ctx context.Context) (removed int, err error) {
 		return 0, err
 	}
 	removed, err = db.maintain(ctx, db.allGroups(), task{kind: taskCollect})
-	return removed, errors.Join(err, db.removeUnused(ctx, db.horizon()))
+	return removed, errors.Join(err, db.removeUnused(ctx))
 }
 
 // horizons returns what may be collected now.
 func (db *DB) horizons() replica.Horizons {
-	h := replica.Horizons{All: db.horizon(), Kept: map[schema.TableID]schema.Timestamp{}}
+	held := db.tableHorizon()
+	h := replica.Horizons{All: held.All, Kept: map[schema.TableID]schema.Timestamp{}}
+	maps.Copy(h.Kept, held.Tables)
 	for _, t := range db.opts.Tables() {
 		if t.History > 0 {
-			h.Kept[t.Storage()] = layout.HistoryStart(t, h.All)
+			h.Kept[t.Storage()] = layout.HistoryStart(t, held.Of(t.Storage()))
 		}
 	}
 	for id := range db.opts.Tracked() {
@@ -176,7 +187,7 @@ func (db *DB) collectHere(ctx context.Context, collect func(*replica.Group, cont
 		n, e := collect(g, ctx, h)
 		removed, err = removed+n, errors.Join(err, txnerr.FromGroup(e))
 	}
-	return removed, errors.Join(err, db.removeUnused(ctx, h.All))
+	return removed, errors.Join(err, db.removeUnused(ctx))
 }
 
 // ledGroups returns the groups that this node leads.

@@ -175,7 +175,7 @@ func TestOverlappingStatementsReleaseHorizon(t *testing.T) {
 		require.Less(t, at, now, "it would wait for the commits in flight")
 		r.leave(running)
 		running = next
-		require.Equal(t, at, r.horizon())
+		require.Equal(t, at, r.horizon().All)
 	}
-	require.GreaterOrEqual(t, r.horizon(), schema.Timestamp(27))
+	require.GreaterOrEqual(t, r.horizon().All, schema.Timestamp(27))
 }

@@ -3,23 +3,23 @@ package txn
 import (
 	"context"
 	"errors"
+	"math"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// fillBytes is how much Fill writes in one transaction, unless MaxTxnBytes is lower.
-const fillBytes = 64 << 20
+const (
+	// fillBytes is the most that Fill writes in one transaction, unless MaxTxnBytes is lower.
+	fillBytes = 64 << 20
+	// A draft is filled in rounds, after each of which it is packed. A round adds 1/roundShare to what has
+	// been written, but at least minRoundBytes. Its versions then take less space than the packed rows.
+	roundShare, minRoundBytes = 16, 4 << 20
+)
 
 // Fullness returns the share of MaxTxnBytes that an open transaction has written.
 func (t *Txn) Fullness() float64 { return float64(t.buffered.Bytes()) / float64(t.db.opts.MaxTxnBytes) }
-
-// AllowRestoredRows lets Fill write rows that are somewhat above the limit. The original of such a
-// row lacked the columns that were added later, whose defaults the descriptor supplied.
-func (t *Txn) AllowRestoredRows() {
-	t.restores = t.db.opts.Cluster.View().Level() >= cluster.LevelLongRestoredRows
-}
 
 // Fill is DB.Fill of a table that the transaction makes. With an old snapshot, which would
 // not show the rows of others, it writes them itself.
@@ -28,7 +28,7 @@ func (t *Txn) Fill(ctx context.Context, tbl *schema.Table, next func() (*vector.
 		return 0, err
 	}
 	if t.isolation == ReadCommitted {
-		rows, err = t.db.fill(ctx, tbl, t.restores, next)
+		rows, err = t.db.newFiller(tbl).fill(ctx, next)
 		if err == nil && t.outdated { // Restart would not undo what the caller makes of the table
 			err = ErrConflict
 		}
@@ -50,29 +50,29 @@ func (t *Txn) Fill(ctx context.Context, tbl *schema.Table, next func() (*vector.
 // can see yet: a draft of the catalog. It takes as many transactions as it needs, so
 // that neither memory nor MaxTxnBytes bounds the rows. Batches are as for Txn.Insert.
 // After an error the table may hold some of the rows: the caller drops it.
-// The rows may be as long as with AllowRestoredRows, because a repair copies stored rows with it.
+// The rows may be as long as with Restore, because a repair copies stored rows with it.
 func (db *DB) Fill(ctx context.Context, t *schema.Table, next func() (*vector.Batch, error)) (rows int64, err error) {
-	return db.fill(ctx, t, db.opts.Cluster.View().Level() >= cluster.LevelLongRestoredRows, next)
+	f := db.newFiller(t)
+	f.restores = db.opts.Cluster.View().Level() >= cluster.LevelLongRestoredRows
+	return f.fill(ctx, next)
 }
 
-func (db *DB) fill(ctx context.Context, t *schema.Table, restores bool, next func() (*vector.Batch, error)) (rows int64, err error) {
-	if db.closed.Load() {
+func (f *filler) fill(ctx context.Context, next func() (*vector.Batch, error)) (rows int64, err error) {
+	if f.db.closed.Load() {
 		return 0, ErrClosed
 	}
-	f := filler{db: db, table: t, restores: restores}
 	defer func() { err = errors.Join(err, f.rollback(ctx)) }()
 	for {
 		b, err := next()
 		if err != nil {
-			return rows, err
+			return f.rows, err
 		}
 		if b == nil {
-			return rows, f.commit(ctx)
+			return f.rows, f.commit(ctx)
 		}
 		if err := f.insert(ctx, b); err != nil {
-			return rows, err
+			return f.rows, err
 		}
-		rows += int64(b.Count())
 	}
 }
 
@@ -82,6 +82,24 @@ type filler struct {
 	table    *schema.Table
 	restores bool
 	tx       *Txn // nil between two transactions
+	packs    bool
+	rows     int64 // inserted so far
+	// written counts the bytes of the committed transactions, and roundStart those before the current round.
+	written, roundStart int64
+	// packedUntil is the timestamp of the last round that has packed all of its shards.
+	packedUntil schema.Timestamp
+}
+
+func (db *DB) newFiller(t *schema.Table) *filler {
+	return &filler{db: db, table: t, packs: db.packsDraft(t)}
+}
+
+// leftInRound returns how many more bytes are to be committed before the draft is packed.
+func (f *filler) leftInRound() int64 {
+	if !f.packs {
+		return math.MaxInt64
+	}
+	return f.roundStart + max(f.roundStart/roundShare, min(minRoundBytes, f.db.opts.MaxTxnBytes)) - f.written
 }
 
 func (f *filler) current() *Txn {
@@ -97,7 +115,8 @@ func (f *filler) insert(ctx context.Context, b *vector.Batch) error {
 		if err := f.current().Insert(ctx, f.table, b); err != nil {
 			return err
 		}
-		if f.tx.buffered.Bytes() < min(fillBytes, f.db.opts.MaxTxnBytes/2) && f.tx.keyFullness() < 0.25 {
+		f.rows += int64(b.Count())
+		if f.tx.buffered.Bytes() < min(fillBytes, f.db.opts.MaxTxnBytes/2, f.leftInRound()) && f.tx.keyFullness() < 0.25 {
 			return nil
 		}
 		return f.commit(ctx)
@@ -105,7 +124,12 @@ func (f *filler) insert(ctx context.Context, b *vector.Batch) error {
 }
 
 func (f *filler) commit(ctx context.Context) error {
-	return errors.Join(f.current().Commit(ctx), f.rollback(ctx))
+	f.written += f.current().buffered.Bytes()
+	err := errors.Join(f.tx.Commit(ctx), f.rollback(ctx))
+	if err == nil && f.leftInRound() <= 0 {
+		f.endRound(ctx, 1)
+	}
+	return err
 }
 
 // rollback ends the current transaction, if there is one. The rows of earlier ones stay.

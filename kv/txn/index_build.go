@@ -35,7 +35,12 @@ func (t *Txn) BuildIndex(ctx context.Context, tbl *schema.Table, x schema.Index,
 	}
 	// Rows that an old snapshot shows may have been changed since by others.
 	if t.isolation == ReadCommitted {
-		if err := b.entries(ctx, false); err != nil {
+		isNarrowed := t.HoldOnly(tbl.Storage())
+		err := b.entries(ctx, false)
+		if err == nil && isNarrowed { // the rest of the statement may read other tables
+			err = t.Statement(ctx)
+		}
+		if err != nil {
 			return 0, err
 		}
 		if err := t.db.settleStorage(ctx, t.db.groupsOf(tbl.Storage()), tbl.Storage()); err != nil { // own entries are compared with them

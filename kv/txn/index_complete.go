@@ -50,6 +50,7 @@ func (b *builder) pass(ctx context.Context) error {
 	if err := b.t.Statement(ctx); err != nil {
 		return err
 	}
+	b.t.HoldOnly(b.tbl.Storage())
 	// Entries may be where no row is.
 	if err := b.t.db.readBarriers(ctx, b.t.db.groupsOf(b.tbl.Storage()), b.tbl.Storage(), b.t.present); err != nil {
 		return err

@@ -61,6 +61,7 @@ func (b *builder) sortedEntries(ctx context.Context, r read.Reader, cols []vecto
 	if err != nil {
 		return err
 	}
+	tx.HoldOnly(b.tbl.Storage())
 	share, limit := db.opts.Data.Share()
 	defer share.Hold(0)
 	s := &entrySorter{db: db, out: entryWriter{db: db, tbl: b.tbl}, share: share, maxRun: int(min(limit/2, 32*db.buildBytes(), db.opts.MaxTxnBytes/8))}

@@ -18,7 +18,7 @@ import (
 // Load inserts any number of rows into a table that has no committed rows.
 //
 // It begins as plain inserts of a transaction, because most loads are small. When the transaction nears
-// MaxTxnBytes or MaxTxnKeys, the Load locks other writers out, copies the table's rows to a draft, and writes the rest
+// MaxTxnBytes or MaxTxnKeys, or has packedLoadBytes of rows to pack, the Load locks other writers out, copies the table's rows to a draft, and writes the rest
 // there as DB.Fill does. The caller then makes that draft the table's storage, as after a rewrite, so
 // the rows still appear all at once or not at all.
 //
@@ -31,8 +31,8 @@ type Load struct {
 
 	t        *Txn
 	newDraft NewDraft
-	// largest is the most that one batch has added to the transaction.
-	largest int64
+	// loaded is what the Load has added to the transaction, and largest the most that one batch has added.
+	loaded, largest int64
 	// nextTry is the size of the transaction below which the Load does not try to switch to a draft.
 	nextTry int64
 	// filler is nil until the Load has switched.
@@ -76,10 +76,8 @@ func (l *Load) Insert(ctx context.Context, tbl *schema.Table, b *vector.Batch) e
 }
 
 func (l *Load) insertPiece(ctx context.Context, tbl *schema.Table, b *vector.Batch) error {
-	// The switch comes as late as it can, because a load that fits should not take stronger locks.
-	written, limit := l.t.buffered.Bytes(), l.t.db.opts.MaxTxnBytes
-	// Keys count from half of their limit, because the draft's transactions need memory too.
-	if l.filler == nil && written >= l.nextTry && (written >= max(limit/2, limit-fillBytes-2*l.largest) || l.largest > 0 && l.t.keyFullness() > 0.5) {
+	written := l.t.buffered.Bytes()
+	if l.filler == nil && written >= l.nextTry && l.needsDraft(tbl, written) {
 		if err := l.trySwitch(ctx, tbl); err != nil {
 			return err
 		}
@@ -88,8 +86,24 @@ func (l *Load) insertPiece(ctx context.Context, tbl *schema.Table, b *vector.Bat
 		return l.filler.insert(ctx, b)
 	}
 	err := l.t.Insert(ctx, tbl, b)
-	l.largest = max(l.largest, l.t.buffered.Bytes()-written)
+	added := l.t.buffered.Bytes() - written
+	l.loaded, l.largest = l.loaded+added, max(l.largest, added)
 	return err
+}
+
+// packedLoadBytes is the size from which a load of row versions continues in a draft, where they are packed.
+const packedLoadBytes = 16 << 20
+
+// needsDraft reports whether the Load should switch. It does so late, because a draft takes stronger locks.
+func (l *Load) needsDraft(tbl *schema.Table, written int64) bool {
+	if limit := l.t.db.opts.MaxTxnBytes; written >= max(limit/2, limit-fillBytes-2*l.largest) {
+		return true
+	}
+	if l.loaded >= packedLoadBytes && len(tbl.Key) > 0 && l.t.db.packsDraft(tbl) { // rows without a key arrive as parts
+		return true
+	}
+	// Keys count from half of their limit, because the draft's transactions need memory too.
+	return l.largest > 0 && l.t.keyFullness() > 0.5
 }
 
 // trySwitch switches to a draft, unless the table has committed rows or another writer.
@@ -115,7 +129,7 @@ func (l *Load) trySwitch(ctx context.Context, tbl *schema.Table) error {
 	if err := l.t.Own(ctx, draft.Storage()); err != nil {
 		return err
 	}
-	l.filler = &filler{db: l.t.db, table: draft}
+	l.filler = l.t.db.newFiller(draft)
 	if !l.HasQuery {
 		return l.moveRows(ctx, tbl, derive)
 	}

@@ -109,6 +109,8 @@ func (db *DB) serveMaintenance() []func() {
 		db.router.Handle(remotescan.Method(methodForgotten), serveForgotten),
 		db.router.Handle(remotescan.Method(methodForget), serveForget),
 		db.router.Handle(remotescan.Method(methodHashKeys), db.serveHashKeys),
+		db.router.Handle(remotescan.Method(methodPackDraft), db.servePackDraft),
+		mux.Handle(methodCompactDraft, db.serveCompactDraft),
 		mux.Handle(methodCompact, func(ctx context.Context, request []byte) ([]byte, error) {
 			r := wire.NewReader(request)
 			storage := route.ReadTableID(r)

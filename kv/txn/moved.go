@@ -60,7 +60,7 @@ func (db *DB) Horizon(ctx context.Context) (schema.Timestamp, error) {
 
 // ReadGroup begins a read of a group that this node leads, at a new timestamp. The caller calls its End.
 func (db *DB) ReadGroup(ctx context.Context, group schema.GroupID) (*seal.Read, error) {
-	return sealCoordinator{db}.BeginRead(ctx, group)
+	return sealCoordinator{db}.BeginRead(ctx, group, 0)
 }
 
 // CheckDiskSpace returns an error if the data of a group must not grow.

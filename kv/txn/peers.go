@@ -50,9 +50,11 @@ type peerState struct {
 	// shared is set once other coordinators may exist. Until then every group is led here.
 	shared atomic.Bool
 	// knownRev is the newest revision that this node knows to have been announced.
-	knownRev  atomic.Int64
-	safepoint atomic.Uint64
-	heartbeat *manager.Heartbeat
+	knownRev atomic.Int64
+	// safepoints is the manager's newest answer, or nil. safepoint is the lowest timestamp in it, and only rises.
+	safepoints atomic.Pointer[manager.Horizon]
+	safepoint  atomic.Uint64
+	heartbeat  *manager.Heartbeat
 	// answered is when the manager last answered a heartbeat.
 	answered atomic.Pointer[time.Time]
 	// freshTerms maps a group to the term in which this leader has taken a timestamp; see site.Verify.
@@ -188,7 +190,7 @@ func (db *DB) isOpen(id replica.TxnID) bool {
 }
 
 // beat reports this node's horizon to the manager and acts on the answer.
-func (db *DB) beat(ctx context.Context, send func(context.Context, schema.Timestamp) (manager.Beat, error)) error {
+func (db *DB) beat(ctx context.Context, send func(context.Context, manager.Horizon) (manager.Beat, error)) error {
 	b, err := send(ctx, db.readers.horizon())
 	if err != nil {
 		// The majority may have a new manager by now, which gives the same locks to others.
@@ -201,7 +203,12 @@ func (db *DB) beat(ctx context.Context, send func(context.Context, schema.Timest
 	now := time.Now()
 	p.answered.Store(&now)
 	db.readers.lift(b.Highest)
-	for old := p.safepoint.Load(); old < uint64(b.Safepoint) && !p.safepoint.CompareAndSwap(old, uint64(b.Safepoint)); {
+	// Every answer stays true, so it does no harm if a concurrent beat stores an older one.
+	if old := p.safepoints.Load(); old == nil || old.All <= b.Safepoint.All {
+		p.safepoints.Store(&b.Safepoint)
+	}
+	lowest := uint64(b.Safepoint.Of(0))
+	for old := p.safepoint.Load(); old < lowest && !p.safepoint.CompareAndSwap(old, lowest); {
 		old = p.safepoint.Load()
 	}
 	db.loseAdvisory(b.Term)
@@ -236,12 +243,18 @@ func (db *DB) Connected() bool {
 }
 
 // horizon returns the timestamp below which no transaction of any node reads or inserts.
-func (db *DB) horizon() schema.Timestamp {
+func (db *DB) horizon() schema.Timestamp { return max(db.tableHorizon().Of(0), db.Safepoint()) }
+
+// tableHorizon is horizon for each table. The caller does not change the result's map.
+func (db *DB) tableHorizon() manager.Horizon {
 	// Another coordinator begins only after shared is set, and so above the local horizon read here.
 	if local := db.readers.horizon(); !db.shared() {
 		return local
 	}
-	return schema.Timestamp(db.peers.safepoint.Load())
+	if h := db.peers.safepoints.Load(); h != nil {
+		return *h
+	}
+	return manager.Horizon{}
 }
 
 // announce returns when every later timestamp comes with a revision of at least rev.

@@ -71,7 +71,7 @@ func TestNoContactEndsAdvisoryLocks(t *testing.T) {
 	e.db.peers.shared.Store(true)
 	failAfter := func(silence time.Duration) {
 		e.db.peers.answered.Store(new(time.Now().Add(-silence)))
-		require.Error(t, e.db.beat(bg, func(context.Context, schema.Timestamp) (manager.Beat, error) {
+		require.Error(t, e.db.beat(bg, func(context.Context, manager.Horizon) (manager.Beat, error) {
 			return manager.Beat{}, errors.New("no answer")
 		}))
 	}

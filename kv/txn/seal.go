@@ -42,9 +42,12 @@ func (c sealCoordinator) Table(storage schema.TableID) *schema.Table { return c.
 func (c sealCoordinator) Codec(t *schema.Table) (*mvcc.Codec, error) { return c.db.codec(t) }
 func (c sealCoordinator) View() *cluster.View                        { return c.db.opts.Cluster.View() }
 func (c sealCoordinator) LedGroups() []*replica.Group                { return c.db.ledGroups() }
-func (c sealCoordinator) Horizon() schema.Timestamp                  { return c.db.horizon() }
 func (c sealCoordinator) Dropped(storage schema.TableID) bool        { return c.db.gone.has(storage) }
 func (c sealCoordinator) CheckDiskSpace(g schema.GroupID) error      { return c.db.opts.Room(g) }
+
+func (c sealCoordinator) Horizon(storage schema.TableID) schema.Timestamp {
+	return c.db.tableHorizon().Of(storage)
+}
 
 func (c sealCoordinator) CompactRows(ctx context.Context, storage schema.TableID) error {
 	kinds := []keys.Kind{keys.KindRow, keys.KindPart}
@@ -54,7 +57,7 @@ func (c sealCoordinator) CompactRows(ctx context.Context, storage schema.TableID
 	return c.db.compact(ctx, storage, kinds...)
 }
 
-func (c sealCoordinator) BeginRead(ctx context.Context, g schema.GroupID) (_ *seal.Read, err error) {
+func (c sealCoordinator) BeginRead(ctx context.Context, g schema.GroupID, storage schema.TableID) (_ *seal.Read, err error) {
 	db := c.db
 	t := db.Begin(ReadCommitted)
 	rollback := func() { _ = t.Rollback(context.WithoutCancel(ctx)) } // it has written nothing
@@ -68,7 +71,7 @@ func (c sealCoordinator) BeginRead(ctx context.Context, g schema.GroupID) (_ *se
 	}
 	// Transactions that are open now will insert rows with IDs above the horizon. Those that have
 	// ended have committed below the next timestamp, which is why a second one is taken.
-	horizon := db.horizon()
+	horizon := c.Horizon(storage)
 	if err := t.Statement(ctx); err != nil {
 		return nil, err
 	}

@@ -89,7 +89,7 @@ func (s site) Verify(ctx context.Context, p read.Point, mark store.Mark, groups 
 			db.peers.freshTerms.Store(g.ID(), term)
 		}
 		switch {
-		case p.Present < g.Horizon():
+		case p.Present < g.Horizon() && (!p.HoldsTables || p.Present < g.Forgot(p.Storage)):
 			return replica.ErrTooOld
 		case p.Past && g.Forgot(p.Storage) > p.At:
 			return txnerr.ErrForgotten
@@ -104,7 +104,7 @@ func (s site) Verify(ctx context.Context, p read.Point, mark store.Mark, groups 
 	case db.opts.Peers.Registry.View().Dead(live.Coordinator{Node: p.Txn.Node(), Epoch: p.Txn.Epoch()}):
 		// Its snapshots hold nothing back any more.
 		return fmt.Errorf("%w: node %d has been declared dead", ErrLost, p.Txn.Node())
-	case p.Present < schema.Timestamp(db.peers.safepoint.Load()):
+	case p.Present < db.Safepoint():
 		return replica.ErrTooOld
 	case p.Locked || len(groups) == 0:
 		return nil

@@ -98,6 +98,8 @@ type Txn struct {
 	registered bool
 	// hold is the timestamp from which on the transaction may need versions: of readers.
 	hold schema.Timestamp
+	// scope limits hold to some tables, or is nil.
+	scope *holdScope
 	// exported means that DB.exports has snapshots of the transaction. endLease gives up a snapshot
 	// that it has imported from another node.
 	exported bool
@@ -306,10 +308,13 @@ func (t *Txn) checkTable(tbl *schema.Table) error {
 
 // remembered is site.Verify on a single node, where all groups are led here.
 func (t *Txn) remembered(storage schema.TableID) error {
-	if t.present < t.db.opts.Host.Horizon() {
+	hasForgotten := func() bool {
+		return slices.ContainsFunc(t.db.opts.Host.Groups(), func(g *replica.Group) bool { return g.Forgot(storage) > t.readTS })
+	}
+	if t.present < t.db.opts.Host.Horizon() && (t.scope == nil || hasForgotten()) {
 		return replica.ErrTooOld
 	}
-	if t.past && slices.ContainsFunc(t.db.opts.Host.Groups(), func(g *replica.Group) bool { return g.Forgot(storage) > t.readTS }) {
+	if t.past && hasForgotten() {
 		return txnerr.ErrForgotten
 	}
 	return nil

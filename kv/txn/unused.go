@@ -48,8 +48,8 @@ func (db *DB) ReleaseDroppedIndexes(earlier *schema.Table) {
 	}
 }
 
-// removeUnused removes the entries of the indexes that nobody reads who reads at or above a timestamp.
-func (db *DB) removeUnused(ctx context.Context, horizon schema.Timestamp) error {
+// removeUnused removes the entries of the indexes that nobody reads any more.
+func (db *DB) removeUnused(ctx context.Context) error {
 	db.unused.mu.Lock()
 	list := db.unused.list
 	db.unused.list = nil
@@ -57,7 +57,7 @@ func (db *DB) removeUnused(ctx context.Context, horizon schema.Timestamp) error 
 	var err error
 	for _, x := range list {
 		// A move would carry the entries to a group that this removal does not know.
-		if before := db.opts.Cluster.View(); x.at < horizon && err == nil && !isCopied(before, x.storage) {
+		if before := db.opts.Cluster.View(); x.at < db.tableHorizon().Of(x.storage) && err == nil && !isCopied(before, x.storage) {
 			err = db.removeEntries(ctx, x.tableIndex)
 			if after := db.opts.Cluster.View(); err == nil && !isCopied(after, x.storage) && after.PlacementRev() == before.PlacementRev() {
 				continue

@@ -34,6 +34,8 @@ const (
 	LevelShardTimes = 12
 	// LevelUpkeepQueries lets a node ask others for long table locks and for the indexes that they store.
 	LevelUpkeepQueries = 12
+	// LevelTableHorizons lets a reader hold only some tables, and a draft be packed above the horizon.
+	LevelTableHorizons = 12
 	// LevelReplicaLag means that every leader reports promptly which of its replicas are behind.
 	LevelReplicaLag = 12
 	// LevelPartitions allows partitioned tables, which an earlier release would take for empty ones.

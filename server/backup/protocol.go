@@ -26,7 +26,7 @@ const (
 	StepSlices Step = "slices"
 	// StepRead returns the rows of a table in a Range.
 	StepRead Step = "read"
-	// StepRelease unlocks a table that the client has read, if Summary.Locked is set.
+	// StepRelease gives up a table that the client has read, if Summary.Locked or HoldsTables is set.
 	StepRelease Step = "release"
 
 	// StepPlan reads a Definition, and checks that it can be restored. It changes nothing.
@@ -48,6 +48,8 @@ type Request struct {
 	// Imported lets StepSnapshot follow SET TRANSACTION SNAPSHOT. The catalog may then be newer than the
 	// snapshot, so the client must compare it with the exporter's.
 	Imported bool `json:"imported,omitzero"`
+	// Jobs is how many transactions write the rows of StepLoad concurrently. Earlier releases use one.
+	Jobs int `json:"jobs,omitzero"`
 }
 
 // Range selects the slices in [Start, End), in the µs by which slices count. With Untimed it selects
@@ -68,6 +70,8 @@ type Summary struct {
 	Tables []TableName `json:"tables"`
 	// Locked confirms Request.Lock, which earlier releases ignore.
 	Locked bool `json:"locked,omitzero"`
+	// HoldsTables says that StepRelease lets garbage collection and packing go on in a table.
+	HoldsTables bool `json:"holds_tables,omitzero"`
 }
 
 // TableName identifies a table of a backup. The table with the rows of a continuous aggregate has

@@ -36,7 +36,8 @@ type Options struct {
 	Full bool
 	// SkipRows lists tables, as DATABASE.SCHEMA.TABLE, that are backed up without their rows.
 	SkipRows []string
-	// Helpers are further connections to the same cluster, which read chunks concurrently.
+	// Helpers are further connections to the same cluster, which read the chunks concurrently.
+	// The first connection then stays free to release each table that has been read.
 	Helpers  []*pgconn.PgConn
 	Progress Progress
 	// Note tells the user something that is not an error.
@@ -85,7 +86,7 @@ type pendingChunk struct {
 func Write(ctx context.Context, conn *pgconn.PgConn, p place.Place, o Options) (Result, error) {
 	w := &writer{Options: o, server: server{conn}}
 	var err error
-	if w.uploader, err = newUploader(ctx, p, o.Full, 1+len(o.Helpers)); err != nil {
+	if w.uploader, err = newUploader(ctx, p, o.Full, max(1, len(o.Helpers))); err != nil {
 		return Result{}, err
 	}
 	if w.archived > 0 {
@@ -196,7 +197,7 @@ func (w *writer) attempt(ctx context.Context, lock bool) error {
 	if err := w.checkpoint(ctx); err != nil {
 		return err
 	}
-	if err := w.copyTables(ctx, readers, plans, summary.Locked, w.Progress("backing up", total)); err != nil {
+	if err := w.copyTables(ctx, readers, plans, summary, w.Progress("backing up", total)); err != nil {
 		return err
 	}
 	if err := errors.Join(w.awaitChunks(0), w.exec(ctx, "COMMIT")); err != nil {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/dejaq/fasti/meta/schema"
 	protocol "github.com/dejaq/fasti/server/backup"
 	"github.com/dejaq/fasti/server/backup/place"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -28,6 +27,8 @@ type RestoreOptions struct {
 	Overwrite bool
 	// SkipRows lists tables, as DATABASE.SCHEMA.TABLE, that are restored without their rows.
 	SkipRows []string
+	// Jobs is how many transactions of the server write a table concurrently. 0 means 1.
+	Jobs     int
 	Progress Progress
 }
 
@@ -74,7 +75,7 @@ func Restore(ctx context.Context, conn *pgconn.PgConn, p place.Place, m *Manifes
 	}
 	advance := o.Progress("restoring", m.Size()-totalSize(m.Catalog))
 	for more := true; more && err == nil; {
-		more, err = restorePart(ctx, s, d, m, &done, advance)
+		more, err = restorePart(ctx, s, d, m, o.Jobs, &done, advance)
 	}
 	return done, err
 }
@@ -140,7 +141,7 @@ func planRestore(ctx context.Context, s server, d *downloader, m *Manifest, def 
 }
 
 // restorePart runs one transaction, and reports whether another must follow.
-func restorePart(ctx context.Context, s server, d *downloader, m *Manifest, done *Restored, advance func(int64)) (more bool, err error) {
+func restorePart(ctx context.Context, s server, d *downloader, m *Manifest, jobs int, done *Restored, advance func(int64)) (more bool, err error) {
 	if err := s.exec(ctx, beginRestore); err != nil {
 		return false, err
 	}
@@ -158,7 +159,7 @@ func restorePart(ctx context.Context, s server, d *downloader, m *Manifest, done
 		if t.RowsSkipped {
 			part.Notes = append(part.Notes, t.skippedNote())
 		}
-		loaded, err := loadTable(ctx, s, d, id, t.files(), advance)
+		loaded, err := loadTable(ctx, s, d, protocol.Request{Step: protocol.StepLoad, Table: id, Jobs: jobs}, t.files(), advance)
 		if err == nil {
 			err = t.checkRows(loaded)
 		}
@@ -176,7 +177,7 @@ func restorePart(ctx context.Context, s server, d *downloader, m *Manifest, done
 	return part.More, nil
 }
 
-func loadTable(ctx context.Context, s server, d *downloader, id schema.TableID, files []File, advance func(int64)) (int64, error) {
+func loadTable(ctx context.Context, s server, d *downloader, load protocol.Request, files []File, advance func(int64)) (int64, error) {
 	if len(files) == 0 {
 		return 0, nil
 	}
@@ -187,7 +188,7 @@ func loadTable(ctx context.Context, s server, d *downloader, id schema.TableID, 
 		_ = w.CloseWithError(err)
 		copied <- err
 	}()
-	rows, err := s.send(ctx, protocol.Request{Step: protocol.StepLoad, Table: id}, r)
+	rows, err := s.send(ctx, load, r)
 	_ = r.Close()
 	if copyErr := <-copied; copyErr != nil && !errors.Is(copyErr, io.ErrClosedPipe) {
 		return 0, copyErr

@@ -1,6 +1,7 @@
 package dump
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"math"
@@ -69,13 +70,14 @@ func (s *Session) backupStep(ctx context.Context, st *ast.Copy, w *pgwire.Writer
 		var t *schema.Table
 		if t, err = s.backupTable(r.Table); err == nil {
 			s.CurrentTxn().UnlockRead(t.Storage())
+			s.CurrentTxn().ReleaseHold(t.Storage())
 		}
 	case backup.StepPlan:
 		err = s.planRestore(ctx, a.Current.ID, w)
 	case backup.StepDefine:
 		answer, err = s.defineRestored(ctx)
 	case backup.StepLoad:
-		rows, err = s.loadRestored(ctx, r.Table, w)
+		rows, err = s.loadRestored(ctx, r.Table, cmp.Or(r.Jobs, 1), w)
 	default:
 		return 0, sqlerr.NotSupported("the backup step %q", r.Step)
 	}
@@ -134,7 +136,7 @@ func (s *Session) takeBackupSnapshot(ctx context.Context, lock, isImported bool)
 		return nil, err
 	}
 	s.BackupState().Snapshot = snapshot
-	return snapshot.Summarize(func(id schema.ObjectID) (int64, bool, error) {
+	summary, err := snapshot.Summarize(func(id schema.ObjectID) (int64, bool, error) {
 		defer s.VisitDatabase(view.ObjectByID(id).Database)()
 		last, called, err := s.Sequences.State(ctx, uint32(id))
 		if err != nil && s.View().ObjectByID(id) == nil {
@@ -142,6 +144,18 @@ func (s *Session) takeBackupSnapshot(ctx context.Context, lock, isImported bool)
 		}
 		return last, called, err
 	})
+	if err != nil {
+		return nil, err
+	}
+	// The exporter holds the tables for its importers, because the client releases them only there.
+	var held []schema.TableID
+	if !isImported {
+		for _, name := range summary.Tables {
+			held = append(held, view.TableByID(name.ID).Storage())
+		}
+	}
+	summary.HoldsTables = t.HoldOnly(held...)
+	return summary, nil
 }
 
 // backupTable returns a table as it was when the backup's snapshot was taken.

@@ -143,7 +143,10 @@ func restoreError(err error) error {
 
 // loadRestored fills a restored table with the client's rows. It computes only the entries of indexes:
 // the rows have passed their constraints already, and have the values of their generated columns.
-func (s *Session) loadRestored(ctx context.Context, id schema.TableID, w *pgwire.Writer) (int64, error) {
+func (s *Session) loadRestored(ctx context.Context, id schema.TableID, jobs int, w *pgwire.Writer) (int64, error) {
+	if jobs < 1 || jobs > txn.MaxFillJobs {
+		return 0, errBackupProtocol("the number of jobs is out of range")
+	}
 	part := s.BackupState().Restoring
 	if part == nil || part.Tables[id] == 0 {
 		return 0, errBackupProtocol("the table is not being restored")
@@ -190,8 +193,7 @@ func (s *Session) loadRestored(ctx context.Context, id schema.TableID, w *pgwire
 	reader.AllowLines(backup.MaxLineBytes)
 	reader.LimitBatches(vector.MaxRows, lookaheadBytes) // a batch must fit into one transaction
 	rows := newLookahead(table, reader)
-	t.AllowRestoredRows()
-	return t.Fill(ctx, backup.WithoutLateIndexes(table), func() (*vector.Batch, error) {
+	return t.Restore(ctx, backup.WithoutLateIndexes(table), jobs, func() (*vector.Batch, error) {
 		if err := q.Check(); err != nil {
 			return nil, err
 		}

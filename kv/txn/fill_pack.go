@@ -1,0 +1,112 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+
+	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/seal"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// This file packs a draft between the transactions that fill it. Row versions take about ten times the
+// space of packed rows, so a table might otherwise not fit on the disk that it came from.
+
+const methodPackDraft, methodCompactDraft = "site.pack-draft", "node.compact-draft"
+
+// packsDraft reports whether the rows of a table can be packed while it is a draft.
+func (db *DB) packsDraft(t *schema.Table) bool {
+	c, err := db.codec(t)
+	return err == nil && c.Packs() && db.opts.packRows > 0 && db.opts.Cluster.View().Level() >= cluster.LevelTableHorizons
+}
+
+// endRound packs the shards that have changed since the last round. No transaction may be writing the
+// draft. Packing only saves space, so a failure leaves the shards to the next round.
+func (f *filler) endRound(ctx context.Context, jobs int) {
+	f.roundStart = f.written
+	if err := f.pack(ctx, jobs); err != nil && ctx.Err() == nil {
+		f.db.opts.Logger.Warn("failed to pack a table that is being filled", slog.String("table", f.table.Name), slog.Any("error", err))
+	}
+}
+
+func (f *filler) pack(ctx context.Context, jobs int) error {
+	db, t := f.db, f.table
+	until, err := db.Now(ctx)
+	if err != nil {
+		return err
+	}
+	groups := db.groupsOf(t.Storage())
+	var packed, unfinished atomic.Int64
+	err = remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
+		return groups[i].Call(ctx, remotescan.Method(methodPackDraft), func(w *wire.Writer) {
+			w.Bytes(schema.AppendTable(nil, t))
+			w.Uint(uint64(f.packedUntil))
+			w.Uint(uint64(until))
+			w.Uint(uint64(jobs))
+		}, func(r *wire.Reader) {
+			if packed.Add(r.Int()); !r.Bool() {
+				unfinished.Add(1)
+			}
+		})
+	})
+	if err == nil && unfinished.Load() == 0 {
+		f.packedUntil = until
+	}
+	if packed.Load() == 0 {
+		return err
+	}
+	// Compacting the parts rewrites all of them. That pays only if rows out of order have replaced many.
+	return errors.Join(err, db.compactDraft(ctx, t.Storage(), packed.Load() > f.rows/4))
+}
+
+func (db *DB) servePackDraft(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
+	table, err := schema.DecodeTable(in.Bytes())
+	d := seal.Draft{Table: table, Since: route.ReadTimestamp(in), Until: route.ReadTimestamp(in), Jobs: max(1, int(in.UintMax(MaxFillJobs)))}
+	if err := errors.Join(err, in.Done()); err != nil {
+		return err
+	}
+	packed, done, err := db.sealer.PackDraft(db.Admission().Ensure(ctx), g, d)
+	out.Int(packed)
+	out.Bool(done)
+	return err
+}
+
+// compactDraft frees the space of a draft's replaced versions on every node. A store would do that
+// by itself only after many more have arrived.
+func (db *DB) compactDraft(ctx context.Context, storage schema.TableID, withParts bool) error {
+	if !db.shared() {
+		return db.compactDraftHere(ctx, storage, withParts)
+	}
+	ctx, cancel := context.WithTimeout(ctx, route.RetryFor)
+	defer cancel()
+	var w wire.Writer
+	w.Uint(uint64(storage))
+	w.Bool(withParts)
+	if err := db.eachNode(ctx, methodCompactDraft, w.B); ctx.Err() == nil {
+		return err
+	}
+	return nil // a slow or frozen node must not stop the filling
+}
+
+func (db *DB) serveCompactDraft(ctx context.Context, request []byte) ([]byte, error) {
+	r := wire.NewReader(request)
+	storage, withParts := route.ReadTableID(r), r.Bool()
+	if err := r.Done(); err != nil {
+		return nil, err
+	}
+	return nil, Errors().Encode(db.compactDraftHere(ctx, storage, withParts))
+}
+
+func (db *DB) compactDraftHere(ctx context.Context, storage schema.TableID, withParts bool) error {
+	if withParts {
+		return db.compact(ctx, storage, keys.KindRow, keys.KindPart)
+	}
+	return db.compact(ctx, storage, keys.KindRow)
+}
