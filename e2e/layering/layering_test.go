@@ -22,7 +22,7 @@ var order = []string{
 	"meta/tick", "meta/types", "meta/schema", "meta/etcd", "meta/live", "meta/catalog", "meta/cluster", "meta/placement",
 
 	"kv/invariants", "kv/admission", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/store", "kv/internal/rowfile", "kv/directory", "kv/segment",
-	"kv/mvcc", "kv/wire", "kv/batch", "kv/hashtable", "kv/keysort", "kv/txnid", "kv/rowlock", "kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
+	"kv/mvcc", "kv/wire", "kv/batch", "kv/hashtable", "kv/keysort", "kv/internal/rowstore", "kv/txnid", "kv/rowlock", "kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
 	"kv/layout", "kv/tablelock", "kv/seal", "kv/writeindex",
 	"kv/read", "kv/internal/txnerr", "kv/internal/indexkey", "kv/internal/writebuf", "kv/internal/colscan", "kv/internal/localscan", "kv/internal/remotescan", "kv/internal/readset",
 	"kv/txn", "kv/move", "kv/balancer", "kv/heal", "kv/rescue", "kv/sim",
@@ -67,6 +67,9 @@ var doors = map[string]string{
 	"github.com/minio/minio-go":           "server/backup/place",
 	"github.com/prometheus/prometheus":    "server/prom/query e2e/promql",
 	"github.com/xdg-go/scram":             "server/auth",
+
+	// Journals are the business of the row store alone.
+	module + "kv/directory": "kv/directory kv/mvcc kv/internal/rowstore",
 }
 
 // never lists imports that order would allow and the architecture does not.

@@ -41,14 +41,14 @@ type queue struct {
 	data    *store.Store
 	dir     *directory.Directory
 	journal *directory.Journal
-	gaps    *mvcc.Gaps
+	source  *mvcc.Source
 
 	random     *rand.Rand
 	text       []byte
 	sent       uint64
 	now, clean schema.Timestamp
-	suspected  [][2][]byte // ranges that may be gaps
-	superseded [][]byte    // under the journal's lock
+	suspected  []func() // searches for gaps
+	superseded [][]byte // under the journal's lock
 }
 
 func (q *queue) Size(schema.ShardID) directory.Size {
@@ -57,7 +57,7 @@ func (q *queue) Size(schema.ShardID) directory.Size {
 }
 
 func (q *queue) Storing(storeKey []byte, supersedes bool) {
-	if q.gaps.Cut(storeKey); supersedes {
+	if q.source.Storing(storeKey); supersedes {
 		q.superseded = append(q.superseded, slices.Clone(storeKey[:len(storeKey)-keys.VersionLen]))
 	}
 }
@@ -100,10 +100,10 @@ func (q *queue) commit(writes []mvcc.Write) {
 
 func (q *queue) produce() {
 	var writes []mvcc.Write
-	s := mvcc.NewLiveSeeker(q.data, q.now)
+	s := mvcc.NewSeeker(q.source.Live())
 	for range queueShards * queueBatch {
 		m := q.message()
-		_, _, _, err := s.Validate(group, &m[0])
+		_, err := s.Get(m[0].AppendLocator(nil, group), mvcc.Query{At: mvcc.MaxTimestamp, Since: mvcc.MaxTimestamp, Need: mvcc.NeedExistence})
 		q.check(err)
 		writes = append(writes, m...)
 	}
@@ -114,10 +114,12 @@ func (q *queue) produce() {
 // consume leases the oldest messages of a bucket, and deletes them.
 func (q *queue) consume(bucket byte) {
 	var leases, deletes []mvcc.Write
-	rows := mvcc.NewLiveSeeker(q.data, q.now)
-	entries, err := mvcc.NewKeyScanner(q.data.Reader(), q.now, q.now)
+	rows := mvcc.NewSeeker(q.source.Live())
+	view := q.source.Snapshot(q.data.Mark(), nil, table, q.now)
+	defer view.Close()
+	entries, err := mvcc.NewKeyScanner(view, q.now, q.now)
 	q.check(err)
-	entries.StepOver(q.gaps)
+	entries.ExpectDeletions()
 	for partition := range uint16(queueShards) {
 		shard := schema.ShardID{Table: table, Partition: partition}
 		entries.SeekVersions(keys.Bounds((&mvcc.Write{Shard: shard, Index: true, Key: []byte{bucket}}).AppendLocator(nil, group)))
@@ -128,7 +130,8 @@ func (q *queue) consume(bucket byte) {
 			}
 			entry = slices.Clone(entry[keys.RowOffset:])
 			row := mvcc.Write{Shard: shard, Kind: mvcc.Replace, Key: entry[entryPrefix:]}
-			_, value, _, err := rows.Newest(group, shard, row.Key, q.now)
+			version, err := rows.Get(append(keys.AppendRowPrefix(nil, group, shard), row.Key...), mvcc.Query{At: q.now, Since: q.now})
+			value := version.Value
 			q.check(err)
 			row.Value = slices.Clone(value)
 			leased := entryKey(bucket, q.sent+1<<40, row.Key)
@@ -151,7 +154,7 @@ func (q *queue) collect() {
 	}
 	q.journal.Lock()
 	defer q.journal.Unlock()
-	c, err := mvcc.NewCollector(q.data.Reader(), q.now, q.clean)
+	c, err := mvcc.NewCollector(q.source.Live(), q.now, q.clean)
 	q.check(err)
 	b := q.data.NewBatch()
 	slices.SortFunc(q.superseded, slices.Compare)
@@ -162,15 +165,8 @@ func (q *queue) collect() {
 	q.check(q.data.Apply(b))
 	q.check(b.Close())
 	q.check(c.Close())
-	for _, r := range q.suspected {
-		q.gaps.Watch(r[0], r[1])
-		it, err := q.data.NewIter(&store.IterOptions{LowerBound: r[0], UpperBound: r[1]})
-		if q.check(err); it.First() {
-			q.gaps.Seen(r[0], r[1], r[0])
-		} else {
-			q.gaps.Seen(r[0], r[1], r[1])
-		}
-		q.check(it.Close())
+	for _, search := range q.suspected {
+		search()
 	}
 	q.superseded, q.suspected, q.clean = nil, nil, q.now
 }
@@ -205,7 +201,9 @@ func BenchmarkBacklog(b *testing.B) {
 	noise := make([]byte, 1<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
 	q.text, q.journal = base64.StdEncoding.AppendEncode(nil, noise), q.dir.NewJournal(group, q)
-	q.gaps = mvcc.NewGaps(func(from, to []byte) { q.suspected = append(q.suspected, [2][]byte{from, to}) })
+	q.source = mvcc.NewSource(data, q.dir, func(_ schema.GroupID, begin func(), finish func() error) {
+		q.suspected = append(q.suspected, begin, func() { q.check(finish()) })
+	})
 	q.fill()
 	debug.FreeOSMemory()
 	for partition := range uint16(queueShards) {

@@ -2,6 +2,7 @@ package directory
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"runtime"
 	"slices"
@@ -38,6 +39,34 @@ type Checkpoint struct {
 	From, To []byte
 	// Versions lists the versions in key order, as a page without bodies. It is empty if there are none.
 	Versions []byte
+}
+
+// checkpointHeader is the length of the shard, the cut and the horizon in an encoded Checkpoint.
+const checkpointHeader = keys.ShardLen + 8 + 8
+
+// Encode returns the piece as a log entry has it. Package replica describes the format.
+func (c *Checkpoint) Encode() []byte {
+	le := binary.LittleEndian
+	dst := le.AppendUint64(le.AppendUint64(keys.AppendShard(nil, c.Shard), uint64(c.Cut)), uint64(c.Horizon))
+	for _, bound := range [][]byte{c.From, c.To} {
+		dst = append(binary.AppendUvarint(dst, uint64(len(bound))), bound...)
+	}
+	return append(dst, c.Versions...)
+}
+
+// DecodeCheckpoint returns a valid piece, which aliases b.
+func DecodeCheckpoint(b []byte) (*Checkpoint, error) {
+	c := &Checkpoint{Versions: b[min(len(b), checkpointHeader):]}
+	for _, bound := range []*[]byte{&c.From, &c.To} {
+		size, n := binary.Uvarint(c.Versions)
+		if n <= 0 || size > uint64(len(c.Versions)-n) {
+			return nil, errors.New("directory: truncated checkpoint")
+		}
+		*bound, c.Versions = c.Versions[n:][:size:size], c.Versions[n:][size:]
+	}
+	le := binary.LittleEndian
+	c.Shard, c.Cut, c.Horizon = keys.Shard(b), schema.Timestamp(le.Uint64(b[keys.ShardLen:])), schema.Timestamp(le.Uint64(b[keys.ShardLen+8:]))
+	return c, c.Validate()
 }
 
 // firstBound and lastBound enclose all keys of a shard.

@@ -405,3 +405,22 @@ func TestValidateCheckpoint(t *testing.T) {
 		require.Error(t, c.Validate(), name)
 	}
 }
+
+func FuzzCheckpoint(f *testing.F) {
+	page := []byte("\x01\x08\x05\x00\x00\x00\x00\x00\x00\x00\x01\x01kv")
+	whole := (&directory.Checkpoint{
+		Shard: shards[0], Cut: schema.Timestamp(5), Horizon: 6, From: []byte{byte(keys.KindRow)}, To: []byte{byte(keys.KindIndex)}, Versions: page,
+	}).Encode()
+	_, err := directory.DecodeCheckpoint(whole)
+	require.NoError(f, err)
+	for n := range len(whole) + 1 {
+		f.Add(whole[:n])
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if c, err := directory.DecodeCheckpoint(b); err == nil {
+			again, err := directory.DecodeCheckpoint(c.Encode())
+			require.NoError(t, err)
+			require.Equal(t, c, again)
+		}
+	})
+}

@@ -65,7 +65,7 @@ type Directory struct {
 	wake  chan struct{} // asks Run to look for work
 
 	mu   sync.Mutex // also held while view is replaced
-	pins map[*pin]struct{}
+	pins map[*Pin]struct{}
 
 	demand     demand
 	found      foundVersions
@@ -79,18 +79,17 @@ type Directory struct {
 	maxSlack  int64 // tests lower it
 }
 
-// New returns an empty Directory. Readers find it through the store, until New is called again for that store.
+// New returns an empty Directory.
 func New(data *store.Store, o Options) *Directory {
 	o.Limit = cmp.Or(o.Limit, defaultLimit(data))
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.HasSpareSpace == nil {
 		o.HasSpareSpace = data.HasSpareSpace
 	}
-	d := &Directory{opts: o, data: data, wake: make(chan struct{}, 1), pins: map[*pin]struct{}{}, longChain: defaultLongChain, maxSlack: defaultMaxSlack}
+	d := &Directory{opts: o, data: data, wake: make(chan struct{}, 1), pins: map[*Pin]struct{}{}, longChain: defaultLongChain, maxSlack: defaultMaxSlack}
 	d.rowFileBudget = newRowFileBudget(data, &o)
-	d.share, _ = data.Share()
+	d.share, d.rowFileMemory.fromBlocks = data.Cache().Share(store.BusyShards, nil, nil), data.Cache().Share(store.RowFiles, nil, nil)
 	d.view.Store(noShards)
-	data.SetDirectory(d)
 	return d
 }
 
@@ -98,7 +97,7 @@ func New(data *store.Store, o Options) *Directory {
 // index blocks and Bloom filters, each search in the store would read several blocks from every level.
 func defaultLimit(data *store.Store) int64 {
 	cache := data.CacheBytes()
-	return min(max(cache*3/4-data.MemTableLimit(), cache/4), cache/2)
+	return min(max(cache*3/4-data.MemTableLimit(), cache/4), data.Cache().Limit(store.BusyShards))
 }
 
 // grow adds to the size of all shards, and adjusts the Directory's share of the cache.
@@ -107,11 +106,14 @@ func (d *Directory) grow(bytes int64) {
 	if size > 0 {
 		size += d.found.bytes.Load()
 	}
-	d.share.Hold(size + d.rowFileMemory.fromBlocks.Load())
+	d.share.Hold(size)
 }
 
 // Close returns the Directory's share of the cache.
-func (d *Directory) Close() { d.share.Hold(0) }
+func (d *Directory) Close() {
+	d.share.Close()
+	d.rowFileMemory.fromBlocks.Close()
+}
 
 // Usage returns the number of shards in the directory, and their size in bytes.
 func (d *Directory) Usage() (shards int, size int64) {

@@ -30,6 +30,7 @@ type model struct {
 	t       *testing.T
 	data    *store.Store
 	dir     *directory.Directory
+	source  *mvcc.Source
 	journal *directory.Journal
 
 	versions            map[string]map[schema.Timestamp]string // by store key
@@ -73,6 +74,7 @@ func (m *model) restart(limit int64) {
 		m.garbage[key] = m.now // a replica scans its shards after a restart
 	}
 	m.dir = directory.New(m.data, directory.Options{Limit: limit, HasSpareSpace: func() bool { return !m.isDiskFull }})
+	m.source = mvcc.NewSource(m.data, m.dir, nil)
 	if m.slack != 0 {
 		m.dir.SetSlack(m.slack)
 	}
@@ -137,7 +139,7 @@ func (m *model) trim(at schema.Timestamp) {
 
 func (m *model) collect(at schema.Timestamp) {
 	m.trim(at)
-	c, err := mvcc.NewCollector(m.data.Reader(), m.horizon, m.clean)
+	c, err := mvcc.NewCollector(m.source.Live(), m.horizon, m.clean)
 	require.NoError(m.t, err)
 	defer c.Close()
 	b := m.data.NewBatch()
@@ -178,7 +180,7 @@ func (m *model) live(kind keys.Kind, at schema.Timestamp) []string {
 // scan begins to read all keys of a kind. It returns a function that checks up to n more, and
 // reports whether the scan has ended.
 func (m *model) scan(kind keys.Kind, at schema.Timestamp, backward bool) func(n int) bool {
-	snapshot := m.dir.NewSnapshot(m.data.Mark(), nil, table, at)
+	snapshot := m.source.Snapshot(m.data.Mark(), nil, table, at)
 	s, err := mvcc.NewKeyScanner(snapshot, at, at)
 	require.NoError(m.t, err)
 	want, next := m.live(kind, at), s.NextEntry
@@ -209,16 +211,18 @@ func (m *model) scan(kind keys.Kind, at schema.Timestamp, backward bool) func(n 
 
 // lookUp checks each key at a timestamp, and whether it has changed since.
 func (m *model) lookUp(at schema.Timestamp) {
-	s := mvcc.NewLiveSeeker(m.data, at)
+	s := mvcc.NewSeeker(m.source.Live())
 	defer s.Close()
 	for key := range m.versions {
 		_, want := m.visible(key, at)
-		_, got, _, err := s.NewestAt([]byte(key), at)
+		version, err := s.Get([]byte(key), mvcc.Query{At: at, Since: at})
+		got := version.Value
 		require.NoError(m.t, err)
 		require.Equal(m.t, want, string(got), "key %q", key)
 		newest, _ := m.visible(key, m.now)
 		w := mvcc.Write{Shard: keys.Shard([]byte(key[5:])), Index: keys.Kind(key[4]) == keys.KindIndex, Key: []byte(key[keys.RowOffset:]), CheckTS: at}
-		ts, _, _, err := s.Validate(group, &w)
+		version, err = s.Get(w.AppendLocator(nil, group), mvcc.Query{At: mvcc.MaxTimestamp, Since: w.CheckTS, Need: mvcc.NeedChange})
+		ts := version.TS
 		require.NoError(m.t, err)
 		require.Equal(m.t, max(newest, at), max(ts, at), "key %q", key)
 	}

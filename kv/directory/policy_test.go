@@ -101,7 +101,7 @@ func TestCorruptPage(t *testing.T) {
 	m.restart(all)
 	m.commit(1, 2, "later")
 	require.NoError(t, m.journal.Remove(shards[0]))
-	_, _, found, err := mvcc.Newest(m.data.Reader(), group, shards[0], []byte("00000"))
+	found, err := m.hasFirstRow()
 	require.False(t, found)
 	require.NotNil(t, store.Damage(err))
 	require.Equal(t, 2, m.count(keys.KindPage))
@@ -116,7 +116,7 @@ func TestClosedJournal(t *testing.T) {
 	m.journal.Close()
 	_, size := m.dir.Usage()
 	require.Zero(t, size)
-	_, _, found, err := mvcc.Newest(m.data.Reader(), group, shards[0], []byte("00000"))
+	found, err := m.hasFirstRow()
 	require.False(t, found)
 	require.ErrorIs(t, err, store.ErrReplaced)
 	require.NoError(t, m.dir.ForgetGroup(group))
@@ -250,10 +250,11 @@ func TestTrimAfterOldScan(t *testing.T) {
 
 // lookUpRows looks for the rows [from, to) of the first shard, and returns how many have a version.
 func (m *model) lookUpRows(from, to int) (count int) {
-	s := mvcc.NewLiveSeeker(m.data, m.now)
+	s := mvcc.NewSeeker(m.source.Live())
 	defer s.Close()
 	for n := from; n < to; n++ {
-		_, _, found, err := s.Newest(group, shards[0], fmt.Appendf(nil, "%05d", n), m.now)
+		version, err := s.Get(append(keys.AppendRowPrefix(nil, group, shards[0]), fmt.Appendf(nil, "%05d", n)...), mvcc.Query{At: m.now, Since: m.now})
+		found := version.Found
 		if require.NoError(m.t, err); found {
 			count++
 		}
@@ -390,4 +391,11 @@ func TestEvictionDuringFilterBuild(t *testing.T) {
 	s.Begin(2, 1)
 	m.steps(s, all)
 	require.Equal(t, 10, m.lookUpRows(0, 10))
+}
+
+func (m *model) hasFirstRow() (bool, error) {
+	s := mvcc.NewSeeker(m.source.Live())
+	defer s.Close()
+	v, err := s.Get(append(keys.AppendRowPrefix(nil, group, shards[0]), "00000"...), mvcc.Query{At: mvcc.MaxTimestamp})
+	return v.Found, err
 }

@@ -43,7 +43,7 @@ func (v *Version) Tombstone() bool { return cap(v.data) == len(v.data)+keys.Vers
 // one goroutine. The zero value finds no shards.
 type Reader struct {
 	d    *Directory
-	pin  *pin // nil if it reads the live store
+	pin  *Pin // nil if it reads the live store
 	view *view
 	// changed says that shards have entered or left since the last call of Changed.
 	changed bool
@@ -65,21 +65,15 @@ type timedIter struct {
 	of *Shard
 }
 
-// NewReader returns a Reader for the live store, or for a snapshot from Directory.NewSnapshot.
-func NewReader(source store.Reader) (Reader, error) {
-	d, ok := store.Of(source).Directory().(*Directory)
-	if !ok {
-		return Reader{}, nil
+// NewReader returns a Reader of a snapshot, or of the live store if p is nil. A nil Directory has no shards.
+func (d *Directory) NewReader(p *Pin) Reader {
+	switch {
+	case d == nil:
+		return Reader{}
+	case p == nil:
+		return Reader{d: d, view: d.view.Load()}
 	}
-	snapshot, ok := source.(*store.Snapshot)
-	if !ok {
-		return Reader{d: d, view: d.view.Load()}, nil
-	}
-	p, ok := snapshot.Directory.(*pin)
-	if !ok {
-		return Reader{}, errors.New("directory: this snapshot lacks the journaled rows")
-	}
-	return Reader{d: d, pin: p, view: p.view}, nil
+	return Reader{d: d, pin: p, view: p.view}
 }
 
 // Close releases the Reader's iterators.

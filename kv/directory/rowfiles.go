@@ -4,7 +4,6 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 
 	"github.com/dejaq/fasti/kv/internal/rowfile"
 	"github.com/dejaq/fasti/kv/keys"
@@ -16,9 +15,8 @@ import (
 // found a row have cost about as much as that. From then on they get each row that is evicted.
 
 const (
-	// The hash tables of all row files may take 1/rowFileMemoryShare of the store's cache, and the files
-	// themselves rowFileDiskFactor times the cache.
-	rowFileMemoryShare, rowFileDiskFactor = 5, 16
+	// All row files may take rowFileDiskFactor times the store's cache on disk.
+	rowFileDiskFactor = 16
 	// minFetched is the number of successful searches below which row files are not filled.
 	minFetched = 256
 	// maxSetbacks bounds how often the price of a filling doubles. It does so twice when row files fail, because
@@ -34,7 +32,7 @@ const (
 
 func newRowFileBudget(data *store.Store, o *Options) *rowfile.Budget {
 	return &rowfile.Budget{
-		MaxMemory: data.CacheBytes() / rowFileMemoryShare, MaxDisk: data.CacheBytes() * rowFileDiskFactor,
+		MaxMemory: data.Cache().Limit(store.RowFiles), MaxDisk: data.CacheBytes() * rowFileDiskFactor,
 		NewFile: data.NewTempFile, HasSpace: o.HasSpareSpace,
 	}
 }
@@ -47,7 +45,7 @@ func (d *Directory) RowFileBytes() int64 { return d.rowFileBudget.Disk() }
 type rowFileMemory struct {
 	mu         sync.Mutex
 	fromLimit  int64
-	fromBlocks atomic.Int64
+	fromBlocks *store.Share
 }
 
 // accountRowFiles is called after a hash table may have changed its size.
@@ -58,7 +56,7 @@ func (d *Directory) accountRowFiles() {
 	spare := max(d.data.CacheBytes()*7/8-d.data.MemTableLimit()-d.opts.Limit, 0)
 	size, before := d.rowFileBudget.Memory(), m.fromLimit
 	m.fromLimit = max(size-spare, 0)
-	m.fromBlocks.Store(size - m.fromLimit)
+	m.fromBlocks.Hold(size - m.fromLimit)
 	d.grow(m.fromLimit - before)
 }
 

@@ -11,8 +11,8 @@ import (
 // AllTables makes a snapshot cover every table.
 const AllTables schema.TableID = 0
 
-// pin is what the directory attaches to a snapshot of the store.
-type pin struct {
+// Pin is the directory's part of a snapshot.
+type Pin struct {
 	d        *Directory
 	view     *view
 	snapshot *store.Snapshot
@@ -24,27 +24,25 @@ type pin struct {
 	kept map[*Shard]*store.Snapshot
 }
 
-// unpinned is attached to a snapshot whose table has no shard in the directory.
-var unpinned = &pin{view: noShards}
+// unpinned is the Pin of a snapshot whose table has no shard in the directory.
+var unpinned = &Pin{view: noShards}
 
-// NewSnapshot is store.Mark.NewSnapshot for reading the versions of a table at a timestamp. The caller
-// has passed the read barriers. Afterwards it checks that those versions have not been collected yet.
-func (d *Directory) NewSnapshot(mark store.Mark, reads func(schema.GroupID) bool, table schema.TableID, at schema.Timestamp) *store.Snapshot {
-	if table != AllTables && !d.view.Load().tables[table] {
-		// A shard that enters from now on journals only commits that are newer than the barriers.
-		snapshot := mark.NewSnapshot(reads)
-		snapshot.Directory = unpinned
-		return snapshot
+// Pin calls take for a snapshot of the store, and returns what a reader needs beside it to find the versions
+// of a table at a timestamp. The caller closes the Pin before the snapshot.
+func (d *Directory) Pin(table schema.TableID, at schema.Timestamp, take func() *store.Snapshot) *Pin {
+	if d == nil || table != AllTables && !d.view.Load().tables[table] {
+		take() // a shard that enters from now on journals only commits that are newer than the read barriers
+		return unpinned
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	p := &pin{d: d, view: d.view.Load(), snapshot: mark.NewSnapshot(reads), table: table, at: at}
-	p.snapshot.Directory, d.pins[p] = p, struct{}{}
-	return p.snapshot
+	p := &Pin{d: d, view: d.view.Load(), snapshot: take(), table: table, at: at}
+	d.pins[p] = struct{}{}
+	return p
 }
 
 // keep is called just before a shard leaves the directory.
-func (p *pin) keep(s *Shard) {
+func (p *Pin) keep(s *Shard) {
 	if p.table != AllTables && p.table != s.id.Shard.Table || p.view.shard(s.spans[0].from) != s {
 		return
 	}
@@ -57,7 +55,7 @@ func (p *pin) keep(s *Shard) {
 }
 
 // newIter returns an iterator for the stored versions and the bodies of a shard. The caller holds the shard's lock.
-func (p *pin) newIter(s *Shard) (*store.Iterator, error) {
+func (p *Pin) newIter(s *Shard) (*store.Iterator, error) {
 	if !s.removed {
 		return p.snapshot.NewLiveIter(&filtered)
 	}
@@ -69,8 +67,8 @@ func (p *pin) newIter(s *Shard) (*store.Iterator, error) {
 	return p.kept[s].NewIter(&filtered)
 }
 
-// Close is called when the snapshot is closed.
-func (p *pin) Close() (err error) {
+// Close releases the Pin.
+func (p *Pin) Close() (err error) {
 	if p == unpinned {
 		return nil
 	}

@@ -45,10 +45,9 @@ type targetCopy struct {
 	stat    replica.ShardStat
 
 	sorter keysort.Sorter
-	// share takes the sorter's memory, which is at most maxSortBytes, out of the node's cache.
-	share        *store.Share
-	maxSortBytes int64
-	page, key    []byte
+	// share takes the sorter's memory out of the node's cache.
+	share     *store.Share
+	page, key []byte
 }
 
 func (x *merge) copyTarget(ctx context.Context, target schema.Shard) error {
@@ -59,7 +58,7 @@ func (x *merge) copyTarget(ctx context.Context, target schema.Shard) error {
 			c.stat.Rows, c.stat.Bytes, c.stat.LastTS = c.stat.Rows+size.Rows, c.stat.Bytes+size.Bytes, max(c.stat.LastTS, size.LastCommit)
 		}
 	}
-	c.share, c.maxSortBytes = x.opts.Data.Share()
+	c.share = x.opts.Data.Cache().Share(store.Sorting, nil, nil)
 	defer c.share.Hold(0)
 	if err := c.copyRows(ctx); err != nil {
 		return err
@@ -74,7 +73,7 @@ func (x *merge) copyTarget(ctx context.Context, target schema.Shard) error {
 func (c *targetCopy) copyRows(ctx context.Context) error {
 	prefix, rows := keys.AppendRowPrefix(nil, c.target.Group, c.target.ID), int64(0)
 	if err := c.read(ctx, methodReadRows, func(key, value []byte) error {
-		if int64(c.sorter.Bytes()) > c.maxSortBytes {
+		if int64(c.sorter.Bytes()) > c.opts.Data.Cache().Limit(store.Sorting) { // a passing shortage must not count
 			return &tooWideError{rows}
 		}
 		rows++
@@ -119,7 +118,7 @@ func (c *targetCopy) copyEntries(ctx context.Context) error {
 		if c.table.Index(schema.TableID(binary.BigEndian.Uint32(key))) == nil {
 			return nil // the index has been dropped
 		}
-		if c.sorter.Add(prefix, key, value); int64(c.sorter.Bytes()) > c.maxSortBytes {
+		if c.sorter.Add(prefix, key, value); int64(c.sorter.Bytes()) > c.share.Limit() {
 			return c.sendVersions(ctx)
 		}
 		return nil

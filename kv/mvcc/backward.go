@@ -20,15 +20,15 @@ func (s *Scanner) SeekLast(from, to []byte, o *Overlay) {
 	}
 	s.stored.SetBounds(from, to)
 	var before int
-	if s.gaps != nil {
+	if s.gaps.set != nil {
 		before = s.stored.Stats().ReverseStepCount[store.InternalIterCall]
 	}
-	if s.valid = s.stored.Last(); s.gaps != nil && worthGap(s.stored.Stats().ReverseStepCount[store.InternalIterCall]-before) {
+	if s.valid = s.stored.Last(); s.gaps.set != nil && worthGap(s.stored.Stats().ReverseStepCount[store.InternalIterCall]-before) {
 		if s.valid {
 			key := s.it.Key()
 			from = keys.AppendAfter(nil, key[:len(key)-keys.VersionLen])
 		}
-		s.gaps.look(bytes.Clone(from), bytes.Clone(to))
+		s.gaps.set.suspect(from, to)
 	}
 }
 

@@ -119,7 +119,7 @@ func BenchmarkScan(b *testing.B) {
 		var m Morsel
 		var out [6]vector.Vector
 		for b.Loop() {
-			sc, err := NewScanner(s.Reader(), c, 200, withKeys)
+			sc, err := NewScanner(NewSource(s, nil, nil).Live(), c, 200, withKeys)
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -181,10 +181,7 @@ func BenchmarkSeek(b *testing.B) {
 	}
 	for _, present := range []bool{true, false} {
 		b.Run(fmt.Sprintf("present=%v", present), func(b *testing.B) {
-			seek, err := NewSeeker(s.Reader())
-			if err != nil {
-				b.Fatal(err)
-			}
+			seek := NewSeeker(NewSource(s, nil, nil).Live())
 			defer seek.Close()
 			i, began := 0, cpu(b)
 			for b.Loop() {
@@ -194,7 +191,8 @@ func BenchmarkSeek(b *testing.B) {
 					id += 1 << 41
 				}
 				shard := schema.ShardID{Table: 1, Start: int64(i/190*190) * 5e6}
-				_, _, ok, err := seek.Newest(1, shard, keys.AppendInt64(nil, int64(id^1<<63)), 200)
+				version, err := seek.Get(append(keys.AppendRowPrefix(nil, 1, shard), keys.AppendInt64(nil, int64(id^1<<63))...), Query{At: 200})
+				ok := version.Found
 				if err != nil || ok != present {
 					b.Fatal(ok, err)
 				}

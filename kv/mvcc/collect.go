@@ -29,7 +29,7 @@ type Collector struct {
 
 // NewCollector returns a Collector over r for reads at or above at; what such reads at or above
 // done do not need has gone before. The caller closes it.
-func NewCollector(r store.Reader, at, done schema.Timestamp) (*Collector, error) {
+func NewCollector(r *View, at, done schema.Timestamp) (*Collector, error) {
 	it, err := r.NewIter(&filtered)
 	if err != nil {
 		return nil, err

@@ -20,13 +20,9 @@ func TestDeletedEntries(t *testing.T) {
 	const entries, batch = 2000, 100
 	data := openData(t)
 	defer func() { require.NoError(t, data.Close()) }()
-	gaps := NewGaps(func(_, _ []byte) {})
-	var deleted *Gaps
-	deleted = gaps.TrackDeleted(func(from, to []byte) {
-		deleted.Watch(from, to)
-		end, since, err := FindDeleted(data.Reader(), from, to)
-		require.NoError(t, err)
-		deleted.SeenDeleted(from, to, end, since)
+	source := NewSource(data, nil, func(_ schema.GroupID, begin func(), finish func() error) {
+		begin()
+		require.NoError(t, finish())
 	})
 	prefix := slices.Clip(keys.AppendIndexPrefix(nil, 1, schema.ShardID{Table: 7}))
 	history := []map[int]bool{{}} // the live entries at each timestamp
@@ -34,7 +30,7 @@ func TestDeletedEntries(t *testing.T) {
 		live, b := maps.Clone(history[len(history)-1]), data.NewBatch()
 		for i := from; i < to; i++ {
 			key := keys.AppendVersion(binary.BigEndian.AppendUint32(prefix, uint32(i)), schema.Timestamp(len(history)))
-			gaps.Cut(key)
+			source.Storing(key)
 			require.NoError(t, b.Set(key, value, nil))
 			if live[i] = true; value == nil {
 				delete(live, i)
@@ -45,10 +41,12 @@ func TestDeletedEntries(t *testing.T) {
 		history = append(history, live)
 	}
 	check := func(at int) (extraSteps int) {
-		s, err := NewScanner(data.Reader(), nil, schema.Timestamp(at), true)
+		view := source.Snapshot(data.Mark(), nil, 0, 0)
+		defer view.Close()
+		s, err := NewScanner(view, nil, schema.Timestamp(at), true)
 		require.NoError(t, err)
 		defer func() { require.NoError(t, s.Close()) }()
-		s.StepOver(gaps.SoFar())
+		s.ExpectDeletions()
 		s.SeekVersions(keys.Bounds(prefix))
 		var found []int
 		for {

@@ -128,7 +128,7 @@
 // # Invariants
 //
 //   - M1: the result of a scan at R depends only on the versions at or below R. A Collector removes
-//     no version that is visible at or above its timestamp, and Gaps hide only ranges without
+//     no version that is visible at or above its timestamp, and gaps hide only ranges without
 //     versions, or whose keys were all deleted at or below R.
 //   - M2: decoding invalid bytes from a disk or a peer returns a *CorruptError. It never panics or
 //     reads out of bounds.

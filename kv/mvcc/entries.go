@@ -29,9 +29,12 @@ func (s *Scanner) SkipEntries(limit int, reject func(key []byte) bool) (skipped 
 	return skipped
 }
 
+// TailFilter leaves out the index entries whose last eight bytes of key values are outside [Lo, Hi].
+type TailFilter directory.TailFilter
+
 // FilterTails lets all later ranges leave out the index entries that a filter excludes. They may also
 // return them.
-func (s *Scanner) FilterTails(f *directory.TailFilter) { s.merged.rest.Filter = f }
+func (s *Scanner) FilterTails(f *TailFilter) { s.merged.rest.Filter = (*directory.TailFilter)(f) }
 
 // SkipTo continues the range that Seek has begun at a later bound. The Scanner keeps from.
 func (s *Scanner) SkipTo(from []byte) { s.seek(from, s.to, s.overlay.Within(from, s.to)) }

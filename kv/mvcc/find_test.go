@@ -45,7 +45,7 @@ func TestFindInAnyOrder(t *testing.T) {
 			}
 		}
 		require.NoError(t, data.Apply(batch))
-		parts, err := NewParts(data.Reader(), 1)
+		parts, err := NewParts(NewSource(data, nil, nil).Live(), 1)
 		require.NoError(t, err)
 		defer parts.Close()
 		for _, locator := range rapid.Permutation(locators).Draw(t, "lookups") {

@@ -2,12 +2,15 @@ package mvcc
 
 import (
 	"bytes"
+	"encoding/binary"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/dejaq/fasti/kv/invariants"
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -23,31 +26,30 @@ const (
 // every gap.
 func worthGap(steps int) bool { return steps >= gapSteps || invariants.Enabled && steps > 1 }
 
-// Gaps are ranges of store keys in which nothing lies any more. A store keeps removed keys
+// gapSet has ranges of store keys in which nothing lies any more. A store keeps removed keys
 // until it is compacted, and readers pass them one by one: who reads a queue from its head
 // would pass all that was ever taken from it. Scanners report where they have passed many,
 // and step over what is known.
 //
 // What a gap hides nobody can see: a version goes only when no reader can see it, and a
-// new one is visible only after Cut. A range is first watched, from between two writes on,
+// new one is visible only after cut. A range is first watched, from between two writes on,
 // then looked at by an iterator made after that, and known as far as it is empty and was not
 // written meanwhile. Each group's writer alone watches its keys and cuts; readers are many.
 //
 // A queue that is too large for kv/directory depends on this. Take 300,000 jobs with --cache 64MiB,
 // and delete the first 50,000. Without gaps, pgbench then leases single jobs at a tenth of the rate.
-type Gaps struct {
+type gapSet struct {
 	known atomic.Pointer[[]gap] // in order, disjoint; never changed
 	watch atomic.Int32          // how many are in watched
 
 	mu      sync.Mutex // guards what follows, and is held while known is replaced
 	watched []gap
 	evict   int
-	// look asks a group's writer to Watch a range and to have it looked at.
-	look func(from, to []byte)
-	// deleted has the ranges of keys whose newest versions are tombstones, or is nil; see deleted.go.
-	deleted *Gaps
-	// current is nil unless the Gaps are the result of SoFar, and then has the original.
-	current *Gaps
+
+	data     *store.Store
+	schedule Scheduler
+	// hasTombstones makes it the set of deleted.go.
+	hasTombstones bool
 }
 
 // gap is the half-open range [from, to), which ends as bounds do.
@@ -56,64 +58,84 @@ type gap struct {
 	since    schema.Timestamp // of its newest tombstone, or 0
 }
 
-// NewGaps returns no gaps. look is called by readers with ranges that may be one; it must
-// return soon, and may keep the slices.
-func NewGaps(look func(from, to []byte)) *Gaps { return &Gaps{look: look} }
-
-// SoFar returns the gaps for the readers of a snapshot of the store that is taken afterwards. They only shrink. A
-// gap that is found later may be empty only because versions have been removed, which the snapshot still has and
-// its readers need: rows that have been packed since, or those of a dropped table or of the past.
-func (g *Gaps) SoFar() *Gaps {
-	if g == nil {
-		return nil
-	}
-	fixed := &Gaps{look: g.look, deleted: g.deleted.SoFar(), current: g}
-	fixed.known.Store(g.known.Load())
-	return fixed
-}
-
-func (g *Gaps) list() []gap {
-	if g == nil {
-		return nil
-	}
+func (g *gapSet) list() []gap {
 	if l := g.known.Load(); l != nil {
 		return *l
 	}
 	return nil
 }
 
-// after returns where to go on from a bound.
-func (g *Gaps) after(from []byte) []byte { return g.afterAt(from, MaxTimestamp) }
-
-// afterAt is after for a read at a timestamp.
-func (g *Gaps) afterAt(from []byte, at schema.Timestamp) []byte {
-	list := g.list()
-	i, ok := holds(list, from)
-	switch {
-	case !ok || list[i].since > at:
-		return from
-	case g.current != nil: // a shard that leaves the directory stores versions which the reader must see
-		if to := g.current.afterAt(from, at); bytes.Compare(to, list[i].to) < 0 {
-			return to
-		}
-	}
-	return list[i].to
+// knownGaps are the gaps for the readers of a snapshot of the store that is taken afterwards. The zero value
+// has none. A gap that is found later may be empty only because versions have been removed which those
+// readers need: rows that have been packed since, or those of a dropped table or of the past. Later cuts do
+// count, because a shard that leaves the directory stores versions which the readers must see.
+type knownGaps struct {
+	set  *gapSet
+	list []gap
 }
 
-// before is after for who goes backward from the end of a range.
-func (g *Gaps) before(to []byte) []byte {
-	if list := g.list(); len(list) > 0 {
-		i, _ := slices.BinarySearchFunc(list, to, func(x gap, at []byte) int { return bytes.Compare(x.to, at) })
-		if i < len(list) && bytes.Compare(list[i].from, to) < 0 {
-			if g.current != nil {
-				if from := g.current.before(to); bytes.Compare(from, list[i].from) > 0 {
-					return from
-				}
-			}
-			return list[i].from
+func (g *gapSet) soFar() knownGaps { return knownGaps{g, g.list()} }
+
+// after returns where a read at a timestamp goes on from a bound.
+func (k knownGaps) after(from []byte, at schema.Timestamp) []byte {
+	if i, ok := holds(k.list, from); ok && k.list[i].since <= at {
+		now := k.set.list()
+		if j, ok := holds(now, from); ok && now[j].since <= at {
+			return slices.MinFunc([][]byte{k.list[i].to, now[j].to}, bytes.Compare)
 		}
 	}
-	return to
+	return from
+}
+
+// before is after for a reader that goes backward from the end of a range.
+func (k knownGaps) before(to []byte) []byte {
+	start := func(list []gap) []byte {
+		i, _ := slices.BinarySearchFunc(list, to, func(x gap, at []byte) int { return bytes.Compare(x.to, at) })
+		if i < len(list) && bytes.Compare(list[i].from, to) < 0 {
+			return list[i].from
+		}
+		return to
+	}
+	if len(k.list) == 0 {
+		return to
+	}
+	return slices.MaxFunc([][]byte{start(k.list), start(k.set.list())}, bytes.Compare)
+}
+
+// suspect arranges a search for the gap at the start of a range.
+func (g *gapSet) suspect(start, end []byte) {
+	if g.schedule != nil && bytes.Compare(start, end) < 0 { // else the reader has passed older versions of one key
+		from, to := bytes.Clone(start), bytes.Clone(end)
+		g.schedule(schema.GroupID(binary.BigEndian.Uint32(from)), func() { g.beginWatch(from, to) }, func() error {
+			end, since, err := g.search(from, to)
+			g.endWatch(from, to, end, since)
+			return err
+		})
+	}
+}
+
+// search returns where the gap at the start of a range ends, and the timestamp of its newest tombstone.
+// After an error, end is from.
+func (g *gapSet) search(from, to []byte) (end []byte, since schema.Timestamp, _ error) {
+	it, err := g.data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
+	if err != nil {
+		return from, 0, err
+	}
+	end = to
+	for ok := it.First(); ok; ok = it.NextPrefix() {
+		key := it.Key()
+		n := len(key) - keys.VersionLen
+		var value []byte
+		if value, err = it.ValueAndErr(); err != nil || len(value) > 0 || !g.hasTombstones {
+			end = keys.AppendEnd(bytes.Clone(key[:n]))
+			break
+		}
+		since = max(since, schema.Timestamp(binary.BigEndian.Uint64(key[n+1:])))
+	}
+	if err = errors.Join(err, it.Close()); err != nil {
+		return from, 0, err
+	}
+	return end, since, nil
 }
 
 // holds returns the first gap that ends behind a bound, and whether the bound lies in it.
@@ -127,20 +149,18 @@ func holds(list []gap, at []byte) (i int, ok bool) {
 	return i, i < len(list) && bytes.Compare(list[i].from, at) <= 0
 }
 
-// Watch begins to note what is written in [from, to), which it keeps. The writer of the keys
-// calls it when the store has all that it wrote; Seen ends it.
-func (g *Gaps) Watch(from, to []byte) {
+// beginWatch begins to note what is written in [from, to), which it keeps. The writer of the keys
+// calls it when the store has all that it wrote; endWatch ends it.
+func (g *gapSet) beginWatch(from, to []byte) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.watched = append(g.watched, gap{from: from, to: to})
 	g.watch.Store(int32(len(g.watched)))
 }
 
-// Seen ends the watch over [from, to): an iterator made since has found nothing before end.
-func (g *Gaps) Seen(from, to, end []byte) { g.SeenDeleted(from, to, end, 0) }
-
-// SeenDeleted is Seen for an iterator that has found only keys which were deleted at or below a timestamp.
-func (g *Gaps) SeenDeleted(from, to, end []byte, since schema.Timestamp) {
+// endWatch ends the watch over [from, to). Before end, an iterator made since has found only keys that were
+// deleted at or below a timestamp.
+func (g *gapSet) endWatch(from, to, end []byte, since schema.Timestamp) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.watched = slices.DeleteFunc(g.watched, func(x gap) bool {
@@ -159,7 +179,7 @@ func (g *Gaps) SeenDeleted(from, to, end []byte, since schema.Timestamp) {
 }
 
 // add makes a gap known; mu is held. One that is forgotten for it will be found again.
-func (g *Gaps) add(n gap) {
+func (g *gapSet) add(n gap) {
 	list := make([]gap, 0, len(g.list())+1)
 	for _, x := range g.list() {
 		if bytes.Compare(x.to, n.from) < 0 || bytes.Compare(n.to, x.from) < 0 {
@@ -183,13 +203,9 @@ func (g *Gaps) add(n gap) {
 	g.known.Store(&list)
 }
 
-// Cut notes that something will lie at a store key, given with its version. The writer of
+// cut notes that something will lie at a store key, given with its version. The writer of
 // the key calls it before anybody may have to see what it writes.
-func (g *Gaps) Cut(key []byte) {
-	if g == nil {
-		return
-	}
-	g.deleted.Cut(key)
+func (g *gapSet) cut(key []byte) {
 	at := key[:len(key)-keys.VersionLen+1] // a version begins as a bound ends
 	// In this order: what is no longer watched is known already.
 	if g.watch.Load() == 0 {
@@ -227,11 +243,8 @@ func cut(list []gap, at []byte) []gap {
 	return list
 }
 
-// Forget drops what is known of a range whose keys were replaced.
-func (g *Gaps) Forget(from, to []byte) {
-	if g.deleted != nil {
-		g.deleted.Forget(from, to)
-	}
+// forget drops what is known of a range whose keys were replaced.
+func (g *gapSet) forget(from, to []byte) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	meets := func(x gap) bool { return bytes.Compare(x.from, to) < 0 && bytes.Compare(x.to, from) > 0 }

@@ -16,7 +16,7 @@ func TestGaps(t *testing.T) {
 	key := func(i int) []byte { return []byte{1, byte(i)} }
 	at := func(i int) []byte { return keys.AppendEnd(key(i)) }
 	rapid.Check(t, func(t *rapid.T) {
-		g := NewGaps(nil)
+		g := new(gapSet)
 		var empty [n + 1]bool // of each key
 		for range rapid.IntRange(1, 30).Draw(t, "steps") {
 			if rapid.Bool().Draw(t, "add") {
@@ -24,18 +24,18 @@ func TestGaps(t *testing.T) {
 				to := rapid.IntRange(from+1, n).Draw(t, "to")
 				end := rapid.IntRange(from, to).Draw(t, "end")
 				written := rapid.IntRange(from, to).Draw(t, "written meanwhile")
-				g.Watch(at(from), at(to))
+				g.beginWatch(at(from), at(to))
 				if written < to {
-					g.Cut(keys.AppendVersion(key(written), 1))
+					g.cut(keys.AppendVersion(key(written), 1))
 					empty[written] = false
 				}
-				g.Seen(at(from), at(to), at(end))
+				g.endWatch(at(from), at(to), at(end), 0)
 				for i := from; i < end; i++ {
 					empty[i] = empty[i] || i != written
 				}
 			} else {
 				i := rapid.IntRange(0, n-1).Draw(t, "key")
-				g.Cut(keys.AppendVersion(key(i), 1))
+				g.cut(keys.AppendVersion(key(i), 1))
 				empty[i] = false
 			}
 			for i := range n {
@@ -43,12 +43,12 @@ func TestGaps(t *testing.T) {
 				for empty[to] {
 					to++
 				}
-				require.Equal(t, at(to), g.after(at(i)), "after %d", i)
+				require.Equal(t, at(to), g.soFar().after(at(i), 1), "after %d", i)
 				from := i
 				for from > 0 && empty[from-1] {
 					from--
 				}
-				before := g.before(at(i))
+				before := g.soFar().before(at(i))
 				if from < i && from > 0 {
 					// It may begin right behind the key before it.
 					require.Contains(t, [][]byte{at(from), keys.AppendAfter(nil, key(from-1))}, before, "before %d", i)
@@ -63,15 +63,15 @@ func TestGaps(t *testing.T) {
 // A reader's gaps shrink with later writes, but do not grow with what later vanishes from the store.
 func TestGapsSoFar(t *testing.T) {
 	at := func(i byte) []byte { return keys.AppendEnd([]byte{1, i}) }
-	g := NewGaps(nil)
+	g := new(gapSet)
 	find := func(from, to byte) {
-		g.Watch(at(from), at(to))
-		g.Seen(at(from), at(to), at(to))
+		g.beginWatch(at(from), at(to))
+		g.endWatch(at(from), at(to), at(to), 0)
 	}
 	find(10, 20)
-	reader := g.SoFar()
+	reader := g.soFar()
 	find(5, 30)
-	require.Equal(t, [][]byte{at(5), at(20), at(10)}, [][]byte{reader.after(at(5)), reader.after(at(10)), reader.before(at(20))})
-	g.Cut(keys.AppendVersion([]byte{1, 15}, 1))
-	require.Equal(t, [][]byte{at(15), at(16)}, [][]byte{reader.after(at(10)), reader.before(at(20))})
+	require.Equal(t, [][]byte{at(5), at(20), at(10)}, [][]byte{reader.after(at(5), 1), reader.after(at(10), 1), reader.before(at(20))})
+	g.cut(keys.AppendVersion([]byte{1, 15}, 1))
+	require.Equal(t, [][]byte{at(15), at(16)}, [][]byte{reader.after(at(10), 1), reader.before(at(20))})
 }

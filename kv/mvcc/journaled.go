@@ -260,7 +260,7 @@ func (c *mergedCursor) mergeStored(it *store.Iterator, from, to []byte) {
 	if c.below == nil {
 		c.below = &Scanner{at: c.scanner.at}
 	}
-	c.below.stored, c.below.gaps, c.merging = it, c.scanner.gaps, true
+	c.below.stored, c.below.gaps, c.below.deleted, c.merging = it, c.scanner.gaps, c.scanner.deleted, true
 	if c.rest.Backward {
 		c.below.SeekLast(from, to, nil)
 	} else {

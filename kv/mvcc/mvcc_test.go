@@ -471,7 +471,7 @@ func TestScanMatchesModel(t *testing.T) {
 				want = append(want, row{l, state[l]})
 			}
 		}
-		sc, err := NewScanner(data.Reader(), c, schema.Timestamp(10*at+rapid.IntRange(0, 9).Draw(t, "late")), true)
+		sc, err := NewScanner(NewSource(data, nil, nil).Live(), c, schema.Timestamp(10*at+rapid.IntRange(0, 9).Draw(t, "late")), true)
 		require.NoError(t, err)
 		defer func() { require.NoError(t, sc.Close()) }()
 		m.Reset()
@@ -526,13 +526,13 @@ func TestScanMatchesModel(t *testing.T) {
 		if c.Packs() {
 			return
 		}
-		seek, err := NewSeeker(data.Reader())
-		require.NoError(t, err)
+		seek := NewSeeker(NewSource(data, nil, nil).Live())
 		defer func() { require.NoError(t, seek.Close()) }()
 		for _, r := range want {
 			g, s, key, err := SplitLocator([]byte(r.locator))
 			require.NoError(t, err)
-			_, v, ok, err := seek.Newest(g, s, key, schema.Timestamp(10*at+5))
+			version, err := seek.Get(append(keys.AppendRowPrefix(nil, g, s), key...), Query{At: schema.Timestamp(10*at + 5)})
+			v, ok := version.Value, version.Found
 			require.NoError(t, err)
 			require.True(t, ok)
 			ds, err := c.Row(key, v)
@@ -588,7 +588,7 @@ func TestAddedColumns(t *testing.T) {
 	scan := func(tbl *schema.Table) (rows [][]vector.Datum, err error) {
 		c, err := NewCodec(tbl)
 		require.NoError(t, err)
-		sc, err := NewScanner(data.Reader(), c, 5, false)
+		sc, err := NewScanner(NewSource(data, nil, nil).Live(), c, 5, false)
 		require.NoError(t, err)
 		defer func() { require.NoError(t, sc.Close()) }()
 		from, to := keys.GroupBounds(1)
@@ -669,7 +669,7 @@ func TestMissingAndDropped(t *testing.T) {
 	scan := func(tbl *schema.Table) (rows [][]vector.Datum) {
 		c, err := NewCodec(tbl)
 		require.NoError(t, err)
-		sc, err := NewScanner(data.Reader(), c, 5, true)
+		sc, err := NewScanner(NewSource(data, nil, nil).Live(), c, 5, true)
 		require.NoError(t, err)
 		defer func() { require.NoError(t, sc.Close()) }()
 		from, to := keys.GroupBounds(1)
@@ -751,7 +751,7 @@ func TestScanPassesVersions(t *testing.T) {
 		"one row":               func(s *Scanner) { s.SeekKey(locator, nil) },
 		"one row, in the store": func(s *Scanner) { require.NoError(t, data.Flush()); s.SeekKey(locator, nil) },
 	} {
-		s, err := NewScanner(data.Reader(), c, versions, false)
+		s, err := NewScanner(NewSource(data, nil, nil).Live(), c, versions, false)
 		require.NoError(t, err)
 		begin(s)
 		var m Morsel
@@ -780,7 +780,7 @@ func TestCollectorPassesRemoved(t *testing.T) {
 		}
 	}
 	collect := func(at, done schema.Timestamp) (removed, steps int) {
-		c, err := NewCollector(data.Reader(), at, done)
+		c, err := NewCollector(NewSource(data, nil, nil).Live(), at, done)
 		require.NoError(t, err)
 		b := data.NewBatch()
 		removed, err = c.Key(b, append(keys.AppendRowPrefix(nil, 1, shard), 'a'))

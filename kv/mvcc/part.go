@@ -462,7 +462,7 @@ func InPart(value []byte) bool { return len(value) == len(noValue) }
 // Parts reads the parts of shards at one timestamp, in the order of their rows' keys. It
 // belongs to one goroutine, and sees the store as it was when it was made.
 type Parts struct {
-	reader store.Reader
+	reader *View
 	it     *store.Iterator
 	at     schema.Timestamp
 	valid  bool
@@ -505,11 +505,8 @@ func (b *bare) has(locator []byte) bool {
 }
 
 // NewParts returns a reader of parts over r. The caller closes it before r.
-func NewParts(r store.Reader, at schema.Timestamp) (*Parts, error) {
-	dir, err := directory.NewReader(r)
-	if err != nil {
-		return nil, err
-	}
+func NewParts(r *View, at schema.Timestamp) (*Parts, error) {
+	dir := r.directory()
 	// In this order: what becomes a part meanwhile is in one of them at least.
 	versions, err := r.NewIter(nil)
 	if err != nil {
@@ -524,13 +521,13 @@ func NewParts(r store.Reader, at schema.Timestamp) (*Parts, error) {
 }
 
 // partsBeside returns a reader of parts for who reads versions by an iterator that is older.
-func partsBeside(r store.Reader, at schema.Timestamp) (*Parts, error) {
+func partsBeside(r *View, at schema.Timestamp) (*Parts, error) {
 	p := new(Parts)
 	return p, p.open(r, at)
 }
 
 // open is partsBeside in the memory of p, which is new or closed.
-func (p *Parts) open(r store.Reader, at schema.Timestamp) error {
+func (p *Parts) open(r *View, at schema.Timestamp) error {
 	it, err := r.NewIter(nil)
 	p.reader, p.it, p.at, p.valid, p.after = r, it, at, false, nil
 	p.group, p.bare = p.group[:0], p.bare[:0]

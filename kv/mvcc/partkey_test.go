@@ -112,11 +112,10 @@ func TestKeyedParts(t *testing.T) {
 		}
 		check := func(at schema.Timestamp) {
 			now := map[schema.Timestamp]map[string]int64{15: packed, 25: state}[at]
-			sc, err := NewScanner(data.Reader(), c, at, true)
+			sc, err := NewScanner(NewSource(data, nil, nil).Live(), c, at, true)
 			require.NoError(t, err)
 			defer func() { require.NoError(t, sc.Close()) }()
-			seek, err := NewSeeker(data.Reader())
-			require.NoError(t, err)
+			seek := NewSeeker(NewSource(data, nil, nil).Live())
 			defer func() { require.NoError(t, seek.Close()) }()
 			var m Morsel
 			read := func() (rows []string) {
@@ -154,14 +153,15 @@ func TestKeyedParts(t *testing.T) {
 				} else {
 					require.Equal(t, []string{fmt.Sprintf("%x=%d", l, v)}, read())
 				}
-				_, value, _, err := seek.NewestAt([]byte(l), at)
+				version, err := seek.Get([]byte(l), Query{At: at})
+				value := version.Value
 				require.NoError(t, err)
 				require.Equal(t, there, len(value) > 0)
 			}
 		}
 		check(15)
 		check(25)
-		parts, err := NewParts(data.Reader(), 25)
+		parts, err := NewParts(NewSource(data, nil, nil).Live(), 25)
 		require.NoError(t, err)
 		parts.Seek(from, to)
 		var lost []string
@@ -218,7 +218,7 @@ func TestCollectorUnderPart(t *testing.T) {
 	}
 	// collect returns how many versions are left.
 	collect := func(row int, at, done schema.Timestamp) (n int) {
-		col, err := NewCollector(data.Reader(), at, done)
+		col, err := NewCollector(NewSource(data, nil, nil).Live(), at, done)
 		require.NoError(t, err)
 		apply(func(b *store.Batch) {
 			_, err := col.Key(b, append(keys.AppendRowPrefix(nil, 4, shard), e.Key(row)...))

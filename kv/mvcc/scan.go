@@ -43,14 +43,14 @@ type Scanner struct {
 	found   []byte // the value that NextEntry or PrevEntry has returned
 	held    bool   // last and found are a row that PrevEntry has not returned
 
-	gaps *Gaps  // nil: none are looked for
-	to   []byte // the end of the range
-	edge []byte
-	run  tombstoneRun
+	gaps, deleted knownGaps
+	to            []byte // the end of the range
+	edge          []byte
+	run           tombstoneRun
 
 	packed *packed // nil unless rows of the range may lie in parts
 	parts  *packed // its memory
-	reader store.Reader
+	reader *View
 	failed error // of Seek or SeekKey, for the next call
 	stubs  bool  // Fill has passed some
 }
@@ -58,25 +58,21 @@ type Scanner struct {
 // NewScanner returns a Scanner over r at a timestamp; keys says whether morsels need
 // the row keys, for locators and for columns of which Codec.NeedsKey holds. The
 // caller closes it before r.
-func NewScanner(r store.Reader, c *Codec, at schema.Timestamp, keys bool) (*Scanner, error) {
+func NewScanner(r *View, c *Codec, at schema.Timestamp, keys bool) (*Scanner, error) {
 	s := &Scanner{codec: c, at: at, keys: keys, header: noHeader, reader: r, query: directory.Query{At: at, Since: at}}
 	s.merged.scanner, s.it = s, &s.merged
-	var err error
 	if c == nil || !c.RowID() { // tables without a primary key are never in the directory
-		s.dir, err = directory.NewReader(r)
+		s.dir = r.directory()
 	}
-	if err == nil && s.dir.Directory() == nil {
-		err = s.openStore()
-	}
-	if err != nil {
-		return nil, err
+	if s.dir.Directory() == nil {
+		return s, s.openStore()
 	}
 	return s, nil
 }
 
 // NewKeyScanner returns a Scanner for SeekVersions and NextKey, which works for any table. It may
 // leave out the keys that were deleted at or below since.
-func NewKeyScanner(r store.Reader, at, since schema.Timestamp) (*Scanner, error) {
+func NewKeyScanner(r *View, at, since schema.Timestamp) (*Scanner, error) {
 	s, err := NewScanner(r, nil, at, true)
 	if err == nil {
 		s.query.Since, s.merged.rest.Tombstones = since, true
@@ -96,8 +92,9 @@ func (s *Scanner) NextKey() (key, value []byte, ts schema.Timestamp, ok bool, er
 	return s.last, value, schema.Timestamp(binary.BigEndian.Uint64(key[len(s.last)+1:])), err == nil, err
 }
 
-// StepOver makes Seek, SeekLast and NextEntry use gaps, and look for them.
-func (s *Scanner) StepOver(gaps *Gaps) { s.gaps = gaps }
+// ExpectDeletions says that the ranges may begin with many deleted keys, as a queue's do. The scanner of a
+// snapshot then steps over them, at a small cost for each row.
+func (s *Scanner) ExpectDeletions() { s.gaps, s.deleted = s.reader.empty, s.reader.deleted }
 
 // Close releases the Scanner.
 func (s *Scanner) Close() error { return errors.Join(s.dir.Close(), s.closeStore()) }
@@ -141,7 +138,7 @@ func (s *Scanner) seek(from, to []byte, o *Overlay) {
 	if s.seekMerged(from, to, false) || !s.useStore() {
 		return
 	}
-	from = s.gaps.after(from)
+	from = s.gaps.after(from, s.at)
 	if bytes.Compare(from, to) > 0 {
 		from = to
 	}
@@ -152,7 +149,7 @@ func (s *Scanner) seek(from, to []byte, o *Overlay) {
 // forward moves the iterator on from a bound, and has a look taken where it passes many
 // removed keys.
 func (s *Scanner) forward(from []byte, move func() bool) {
-	if s.gaps == nil {
+	if s.gaps.set == nil {
 		s.valid = move()
 		return
 	}
@@ -165,19 +162,17 @@ func (s *Scanner) forward(from []byte, move func() bool) {
 		key := s.it.Key()
 		to = keys.AppendEnd(key[: len(key)-keys.VersionLen : len(key)-keys.VersionLen])
 	}
-	if bytes.Compare(from, to) < 0 { // else it passed older versions of one key
-		s.gaps.look(bytes.Clone(from), bytes.Clone(to))
-	}
+	s.gaps.set.suspect(from, to)
 }
 
 // pass moves the iterator on from the row in last, whose version was decided.
 func (s *Scanner) pass() {
-	if s.gaps == nil || s.it != s.stored {
+	if s.gaps.set == nil || s.it != s.stored {
 		s.valid = s.it.NextPrefix()
 		return
 	}
 	s.edge = keys.AppendAfter(s.edge[:0], s.last)
-	if to := s.gaps.after(s.edge); !bytes.Equal(to, s.edge) {
+	if to := s.gaps.after(s.edge, s.at); !bytes.Equal(to, s.edge) {
 		s.valid = s.stored.SeekGE(to)
 		return
 	}

@@ -294,7 +294,7 @@ func (s *segments) close() error {
 }
 
 // open makes s read segments as it sees the store, unless it does.
-func (s *segments) open(r store.Reader, it *store.Iterator) error {
+func (s *segments) open(r *View, it *store.Iterator) error {
 	if s.reader != nil {
 		return nil
 	}
@@ -302,7 +302,7 @@ func (s *segments) open(r store.Reader, it *store.Iterator) error {
 	if err != nil {
 		return err
 	}
-	s.reader, s.cache = segment.ReaderOf(c), segment.CacheOf(r)
+	s.reader, s.cache = segment.ReaderOf(c), r.Segments()
 	if s.headers == nil {
 		s.headers = map[segment.ID]*segment.Header{}
 	}

@@ -2,7 +2,6 @@ package mvcc
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"errors"
 
@@ -26,53 +25,27 @@ func AppendVersionKey(dst []byte, g schema.GroupID, s schema.ShardID, rowKey []b
 type Seeker struct {
 	it     *store.Iterator // nil until it is needed
 	key    []byte
-	reader store.Reader
+	reader *View
 	parts  *Parts // nil before one was looked for
 
 	dir         directory.Reader
-	since       schema.Timestamp // see NewLiveSeeker
-	inDirectory bool             // the last key's shard is
+	inDirectory bool // the last key's shard is
 }
 
 // filtered has the filters tell that a key is missing wherever it would be.
 var filtered = store.IterOptions{UseL6Filters: true}
 
 // NewSeeker returns a Seeker over r. The caller closes it.
-func NewSeeker(r store.Reader) (*Seeker, error) {
-	dir, err := directory.NewReader(r)
-	if err != nil {
-		return nil, err
-	}
-	it, err := r.NewIter(&filtered)
-	if err != nil {
-		return nil, err
-	}
-	return &Seeker{it: it, reader: r, dir: dir}, nil
-}
+func NewSeeker(r *View) *Seeker { return new(Seeker).Open(r) }
 
-// NewLiveSeeker is NewSeeker for the live store, which it opens only when it needs it. It may report
-// no version for a key that was deleted at or before since.
-func NewLiveSeeker(data *store.Store, since schema.Timestamp) *Seeker {
-	s := new(Seeker)
-	s.OpenLive(data, since)
+// Open is NewSeeker in the memory of a Seeker that is new or has been closed.
+func (s *Seeker) Open(r *View) *Seeker {
+	*s = Seeker{key: s.key[:0], reader: r, dir: r.directory()}
 	return s
-}
-
-// OpenLive is NewLiveSeeker in the memory of a Seeker that is new or has been closed.
-func (s *Seeker) OpenLive(data *store.Store, since schema.Timestamp) {
-	dir, _ := directory.NewReader(data.Reader()) // only a snapshot can be refused
-	*s = Seeker{key: s.key[:0], reader: data.Reader(), dir: dir, since: since}
 }
 
 // InDirectory reports whether the shard of the last lookup is in the directory.
 func (s *Seeker) InDirectory() bool { return s.inDirectory }
-
-// Missed counts the last lookup towards adding its shard to the directory. written says that it was for a write.
-func (s *Seeker) Missed(written bool) {
-	if d := s.dir.Directory(); d != nil && !s.inDirectory {
-		d.Missed(s.key, directory.SeekWork, written)
-	}
-}
 
 // Close releases the Seeker.
 func (s *Seeker) Close() error { return errors.Join(s.dir.Close(), s.closeStore()) }
@@ -88,71 +61,53 @@ func (s *Seeker) closeStore() (err error) {
 	return err
 }
 
-// Newest returns the newest version of a row at or below at: its timestamp and its
-// value, empty for a tombstone, valid until the next call. ok is false when there
-// is none. Of a row that lies in a part the value is a byte that is none.
-func (s *Seeker) Newest(g schema.GroupID, shard schema.ShardID, rowKey []byte, at schema.Timestamp) (ts schema.Timestamp, value []byte, ok bool, err error) {
-	s.key = AppendVersionKey(s.key[:0], g, shard, rowKey, at)
-	return s.seekRow(at)
+// Need says how much a lookup has to find out.
+type Need uint8
+
+const (
+	// NeedValue asks for the whole version.
+	NeedValue Need = iota
+	// NeedExistence allows a placeholder for a value.
+	NeedExistence
+	// NeedInsert also allows no version for a key that has not changed after Query.Since.
+	NeedInsert
+	// NeedChange is NeedInsert for a row that existed at Query.Since, so parts are not searched.
+	NeedChange
+)
+
+// Query asks for the newest version of a key at or below At. A key that was deleted at or below Since may be
+// reported as having none.
+type Query struct {
+	At, Since schema.Timestamp
+	Need      Need
 }
 
-// NewestAt is Newest for a locator, or the store key of an entry: without version.
-func (s *Seeker) NewestAt(locator []byte, at schema.Timestamp) (ts schema.Timestamp, value []byte, ok bool, err error) {
-	s.key = keys.AppendVersion(append(s.key[:0], locator...), at)
-	return s.seekRow(at)
+// Version is the answer to a Query. Value is empty for a tombstone, and a placeholder for a row in a part (InPart).
+type Version struct {
+	TS    schema.Timestamp
+	Value []byte
+	Found bool
 }
 
-// seekRow is seek, but finds rows that lie in parts too.
-func (s *Seeker) seekRow(at schema.Timestamp) (ts schema.Timestamp, value []byte, ok bool, err error) {
-	if ts, value, ok, err = s.seek(&directory.Query{At: at, Since: s.since}); ok || err != nil || s.inDirectory || s.key[kindOffset] != byte(keys.KindRow) {
-		return ts, value, ok, err
-	}
-	part, err := s.part(at)
-	if part == nil || err != nil {
-		return 0, nil, false, err
-	}
-	return part.TS, noValue, true, nil
-}
-
-// part returns the part that has the row of key, which is made of columns.
-func (s *Seeker) part(at schema.Timestamp) (*Part, error) {
-	if keys.Shard(s.key[keys.RowOffset-keys.ShardLen:]).Start == 0 { // see Codec.PacksIn
-		return nil, nil
+// Get looks up the store key of a row or an index entry, without its suffix. The value is valid until the next call.
+func (s *Seeker) Get(key []byte, q Query) (v Version, err error) {
+	s.key = keys.AppendVersion(append(s.key[:0], key...), q.At)
+	v.TS, v.Value, v.Found, err = s.seek(&directory.Query{At: q.At, Since: q.Since, HeadsOnly: q.Need != NeedValue, ChangesOnly: q.Need >= NeedInsert})
+	mayBePacked := !s.inDirectory && key[kindOffset] == byte(keys.KindRow) && keys.Shard(key[kindOffset+1:]).Start != 0 // see Codec.PacksIn
+	if v.Found || err != nil || !mayBePacked || q.Need == NeedChange {
+		return v, err
 	}
 	if s.parts == nil {
-		var err error
-		if s.parts, err = partsBeside(s.reader, at); err != nil {
-			return nil, err
+		if s.parts, err = partsBeside(s.reader, q.At); err != nil {
+			return v, err
 		}
 	}
-	s.parts.at = at
-	part, _, err := s.parts.Find(s.key[:len(s.key)-keys.VersionLen])
-	return part, err
-}
-
-// Packed reports whether the row that a write goes to, for which NewestOf has just found no
-// version, lies in a part.
-func (s *Seeker) Packed(w *Write) (bool, error) {
-	if w.Index || s.inDirectory {
-		return false, nil
+	s.parts.at = q.At
+	part, _, err := s.parts.Find(s.key[:len(key)])
+	if part == nil || err != nil {
+		return v, err
 	}
-	part, err := s.part(MaxTimestamp)
-	return part != nil, err
-}
-
-// NewestOf is Newest for the key that a write goes to, but finds no rows that lie in parts.
-func (s *Seeker) NewestOf(g schema.GroupID, w *Write, at schema.Timestamp) (ts schema.Timestamp, value []byte, ok bool, err error) {
-	s.key = w.AppendKey(s.key[:0], g, at)
-	return s.seek(&directory.Query{At: at})
-}
-
-// Validate is NewestOf for checking a write. If the write has a check timestamp, Validate may report
-// no version for a key that has not changed since. Otherwise it may do so for a deleted key.
-func (s *Seeker) Validate(g schema.GroupID, w *Write) (ts schema.Timestamp, tombstone, ok bool, err error) {
-	s.key = w.AppendKey(s.key[:0], g, MaxTimestamp)
-	q := directory.Query{At: MaxTimestamp, Since: cmp.Or(w.CheckTS, MaxTimestamp), ChangesOnly: w.CheckTS != 0, HeadsOnly: true}
-	ts, value, ok, err := s.seek(&q)
-	return ts, len(value) == 0, ok, err
+	return Version{part.TS, noValue, true}, nil
 }
 
 func (s *Seeker) seek(q *directory.Query) (ts schema.Timestamp, value []byte, ok bool, err error) {
@@ -196,17 +151,4 @@ func (s *Seeker) versionAt(it *store.Iterator, valid bool) (ts schema.Timestamp,
 	ts = schema.Timestamp(binary.BigEndian.Uint64(k[len(k)-keys.VersionLen+1:]))
 	value, err = it.ValueAndErr()
 	return ts, value, err == nil, err
-}
-
-// Newest returns the newest committed version of a row: its timestamp, and whether
-// it is a tombstone; ok is false when the row has none. Who asks for many rows
-// keeps a Seeker.
-func Newest(r store.Reader, g schema.GroupID, shard schema.ShardID, rowKey []byte) (ts schema.Timestamp, tombstone, ok bool, err error) {
-	s, err := NewSeeker(r)
-	if err != nil {
-		return 0, false, false, err
-	}
-	defer s.Close()
-	ts, value, ok, err := s.Newest(g, shard, rowKey, MaxTimestamp)
-	return ts, ok && len(value) == 0, ok, err
 }

@@ -1,14 +1,13 @@
 package replica
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/dejaq/fasti/kv/directory"
+	"github.com/dejaq/fasti/kv/internal/rowstore"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/rowlock"
 	"github.com/dejaq/fasti/meta/schema"
@@ -128,31 +127,32 @@ func (l *leader) validate(r *Write, w *writes) error {
 	if len(w.hashes) == 0 {
 		return nil
 	}
-	// A shard whose newest commit a transaction has seen needs no look at its keys, nor does any
-	// new key behind all others.
+	// A shard whose newest commit a transaction has seen needs no look at its keys.
 	l.g.m.mu.Lock()
 	for i := range w.shards {
 		if s := l.g.m.shards.use(w.shards[i].id); s != nil {
-			u := &w.shards[i]
-			u.lastTS, u.topped, u.top = s.lastTS, s.topped, bytes.Clone(s.top)
+			w.shards[i].lastTS = s.lastTS
 		}
 	}
 	l.g.m.mu.Unlock()
 	if !slices.ContainsFunc(w.shards, func(u shardUse) bool { return u.lastTS > w.oldestCheck }) {
 		return nil // this saves reading the staged chunks again
 	}
-	k := lookup{m: l.g.m, bulk: r.Staged > 0}
-	return k.close(l.eachWrite(r, func(ws []byte) error { return l.validateSet(&k, w, ws) }))
+	access := rowstore.Some
+	if r.Staged > 0 {
+		access = rowstore.Bulk
+	}
+	k := l.g.h.rows.NewLookup(access)
+	return cmp.Or(l.eachWrite(r, func(ws []byte) error { return l.validateSet(k, w, ws) }), k.Close())
 }
 
-func (l *leader) validateSet(k *lookup, of *writes, ws []byte) error {
+func (l *leader) validateSet(k *rowstore.Lookup, of *writes, ws []byte) error {
 	if len(ws) == 0 {
 		return nil
 	}
 	it := mvcc.ReadWrites(ws)
 	var shard schema.ShardID
 	var u *shardUse
-	prefetched := 0 // an offset in ws
 	for it.Next() {
 		w := &it.Write
 		if u == nil || w.Shard != shard {
@@ -162,48 +162,23 @@ func (l *leader) validateSet(k *lookup, of *writes, ws []byte) error {
 		if w.Check == mvcc.None || u.lastTS <= w.CheckTS {
 			continue
 		}
-		if w.Check == mvcc.Absent && !w.Index && u.topped && bytes.Compare(w.Key, u.top) > 0 {
-			continue // as those of rows in the order of time
-		}
-		if w.Check == mvcc.Absent && k.inDirectory && it.Offset() > prefetched {
-			prefetched = k.prefetchNewKeys(*it)
-		}
-		ts, tombstone, ok, err := k.newest(w)
-		packed := false
-		if err == nil && !ok && w.Check == mvcc.Absent {
-			packed, err = k.packed(w)
-		}
+		v, err := k.GetWritten(l.g.id, it)
 		switch {
 		case err != nil:
 			return err
-		case packed, w.Check == mvcc.Absent && !tombstone:
+		case w.Check == mvcc.Absent && len(v.Value) > 0:
 			return &DuplicateKeyError{shard, append([]byte(nil), w.Key...), w.Index}
 		case w.Check == mvcc.Absent && w.CheckTS == 0:
-		case !ok:
+		case !v.Found:
 			if l.g.isCollected(shard.Table, w.CheckTS) {
 				// Its tombstone may have been collected.
 				return &ConflictError{shard, append([]byte(nil), w.Key...), w.Index}
 			}
-		case ts > w.CheckTS:
+		case v.TS > w.CheckTS:
 			return &ConflictError{shard, append([]byte(nil), w.Key...), w.Index}
 		}
 	}
 	return it.Err()
-}
-
-// prefetchNewKeys prepares the directory for the lookups of the current write and the next few that
-// insert a key. Unlike the keys that are changed, nobody has just read those. It returns the offset of the last one.
-func (k *lookup) prefetchNewKeys(ahead mvcc.Writes) (offset int) {
-	locators := make([][]byte, 0, directory.PrefetchKeys)
-	k.key = k.key[:0]
-	for ok := true; ok && len(locators) < cap(locators); ok = ahead.Next() {
-		if from := len(k.key); ahead.Write.Check == mvcc.Absent {
-			k.key = ahead.Write.AppendLocator(k.key, k.m.gid)
-			locators, offset = append(locators, k.key[from:]), ahead.Offset()
-		}
-	}
-	k.m.dir.Prefetch(locators)
-	return offset
 }
 
 // room checks that the shards take writes and have been promised the inserts; mu is

@@ -195,9 +195,9 @@ func (g *Group) apply(e *pb.Entry) error {
 		}
 		// The group serves meanwhile. The readers of those shards wait, and so does the applier if an
 		// entry needs such a shard in memory.
-		g.m.journal.Lock()
-		g.m.journal.BeginRebuild()
-		g.m.journal.Unlock()
+		g.m.rows.Lock()
+		g.m.rows.BeginRebuild()
+		g.m.rows.Unlock()
 	}
 	return g.m.apply(index, term, nil, func(*result) {
 		if l != nil {

@@ -39,7 +39,7 @@ func (g *Group) Settled(ts schema.Timestamp) bool {
 	defer g.m.mu.Unlock()
 	l := g.leader
 	return l != nil && l.ready && g.h.ctx.Err() == nil && g.sole.Load() && g.serving.Load() == l.term &&
-		uint64(ts) >= g.m.collector.horizon.Load() && len(l.deciding) == 0 && len(g.m.preps) == 0
+		ts >= g.Horizon() && len(l.deciding) == 0 && len(g.m.preps) == 0
 }
 
 // KeyBarrier is ReadBarrier for the versions of one key, which key names as a write of it

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -75,7 +74,6 @@ func TestIngestedCommit(t *testing.T) {
 }
 
 // The garbage of a transaction is collected although it has too many keys for the collector's list.
-// The scan covers only the keys that are not listed.
 func TestCollectAfterBulkDelete(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
 	defer n.close()
@@ -93,10 +91,6 @@ func TestCollectAfterBulkDelete(t *testing.T) {
 	}
 	_, err := n.g(1).Commit(t.Context(), CommitRequest{Write: Write{Txn: txn, Staged: chunks}})
 	require.NoError(t, err)
-	require.Less(t, len(n.g(1).m.collector.list.items), chunks*keysPerChunk)
-	ranges := n.g(1).m.beginScan(sh(1, 0))
-	require.Len(t, ranges, 1)
-	require.Equal(t, fmt.Sprint(len(n.g(1).m.collector.list.items)), string(ranges[0].from[keys.RowOffset:][:3]))
 	_, err = n.g(1).Collect(t.Context(), Horizons{All: n.oracle.now()})
 	require.NoError(t, err)
 	require.Empty(t, n.versions(1))

@@ -1,20 +1,16 @@
 package replica
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
-
-	"github.com/dejaq/fasti/kv/directory"
-	"github.com/dejaq/fasti/kv/keys"
 )
 
-// This file carries the checkpoints of package directory through the log. With them, a follower only
-// appends to the journal of a queue. The price is that it has to rebuild the shard before it answers reads.
+// This file carries the checkpoints of package rowstore through the log.
 
 const (
 	// rebuildTicks bounds how long PrepareTransfer waits.
@@ -26,84 +22,38 @@ const (
 // AllowCheckpoints sets the function that says whether all nodes can apply checkpoints. Until then none is sent.
 func (h *Host) AllowCheckpoints(allowed func() bool) { h.checkpointsAllowed.Store(&allowed) }
 
-func appendCheckpoint(dst []byte, c *directory.Checkpoint) []byte {
-	dst = appendTS(appendTS(keys.AppendShard(dst, c.Shard), c.Cut), c.Horizon)
-	return append(appendBlob(appendBlob(dst, c.From), c.To), c.Versions...)
-}
-
-func decodeCheckpoint(b []byte) (*directory.Checkpoint, error) {
-	r := reader{b: b}
-	shard := r.bytes(keys.ShardLen)
-	c := &directory.Checkpoint{Cut: r.ts(), Horizon: r.ts(), From: r.blob(), To: r.blob()}
-	if r.err != nil {
-		return nil, r.err
-	}
-	c.Shard, c.Versions = keys.Shard(shard), r.b
-	return c, c.Validate()
-}
-
-// sendCheckpoints logs a checkpoint of each shard that is due for one, if this replica leads others. The
-// caller has just trimmed the shards, and still holds collector.trimTurn.
-func (g *Group) sendCheckpoints(ctx context.Context, shards []directory.Garbage, h *Horizons) error {
+// checkpointSender returns the function that logs the checkpoints of one trimming, or nil unless this replica
+// leads others. They do without a checkpoint that takes too long, or has a row that is too long for an entry.
+func (g *Group) checkpointSender(ctx context.Context) func([]byte) bool {
 	allowed, l := g.h.checkpointsAllowed.Load(), g.Local().leader
 	if l == nil || !g.followed.Load() || g.h.opts.FastFailover || allowed == nil || !(*allowed)() {
 		return nil
 	}
-	sending, cancel := context.WithTimeout(ctx, checkpointTicks*g.h.opts.Tick)
-	defer cancel()
-	for _, s := range shards {
-		// A table's horizon can go back, for example when it gets a gc_ttl. The versions that were
-		// visible there are then gone.
-		horizon := h.Of(s.Shard.Table)
-		if horizon < g.Forgot(s.Shard.Table) {
-			continue
-		}
-		err := g.m.journal.Checkpoint(s.Shard, horizon, func(c *directory.Checkpoint) error {
-			size := keys.ShardLen + 32 + len(c.From) + len(c.To) + len(c.Versions)
-			_, err := l.submit(sending, cmdCheckpoint, size, func(b []byte) []byte { return appendCheckpoint(b, c) })
-			return err
-		})
-		switch {
-		case sending.Err() != nil:
-			return ctx.Err() // an unfinished checkpoint does no harm
-		case err != nil && !errors.Is(err, ErrTooLarge): // followers do without if a row is too long for an entry
-			return err
-		}
+	var deadline time.Time
+	return func(piece []byte) bool {
+		deadline = cmp.Or(deadline, time.Now().Add(checkpointTicks*g.h.opts.Tick))
+		ctx, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
+		_, err := l.submit(ctx, cmdCheckpoint, len(piece), func(b []byte) []byte { return append(b, piece...) })
+		return err == nil
 	}
-	return nil
 }
 
-// applyCheckpoint applies a cmdCheckpoint if this replica is a follower and can use it.
-func (m *machine) applyCheckpoint(body []byte) (err error) {
-	c, err := decodeCheckpoint(body)
-	if err != nil {
-		return err
-	}
-	// If this replica has collected above the horizon, a listed version may be one whose tombstone is
-	// gone. Storing it would bring a deleted row back.
+// applyCheckpoint applies a cmdCheckpoint if this replica is a follower.
+func (m *machine) applyCheckpoint(body []byte) error {
 	m.mu.Lock()
-	isUsable := m.takesCheckpoints != nil && m.takesCheckpoints() && m.collector.forgot[c.Shard.Table] <= c.Horizon
+	isWanted := m.group != nil && m.group.leader == nil && !m.group.h.opts.FastFailover
 	m.mu.Unlock()
-	if !isUsable || m.journal.Shard(c.Shard) == nil {
+	if !isWanted {
 		return nil
 	}
-	// A checkpoint removes versions, so reads below its horizon are refused first (I10).
-	m.collector.raise(c.Horizon)
-	r := collection{Horizons: Horizons{All: c.Horizon}, ctx: context.Background(), m: m, batch: m.data.NewBatch()}
-	defer func() { err = errors.Join(err, r.batch.Close()) }()
-	switch err := r.step(func() (int, error) { return 0, r.forgetShard(c.Shard) }); {
-	case errors.Is(err, errPinned) || errors.Is(err, ErrClosed):
-		return nil
-	case err != nil:
-		return err
-	}
-	return m.journal.ApplyCheckpoint(c)
+	return m.rows.ApplyCheckpoint(body)
 }
 
 // reportAppendOnly makes the answer to a heartbeat say whether this replica has append-only shards. Raft does
 // not use RejectHint in such a message, so earlier releases ignore it.
 func (g *Group) reportAppendOnly(m *Message) {
-	if m.GetType() == pb.MsgHeartbeatResp && g.m.journal.HasAppendOnly() {
+	if m.GetType() == pb.MsgHeartbeatResp && g.m.rows.NeedsRebuild() {
 		m.RejectHint = new(uint64(1))
 	}
 }

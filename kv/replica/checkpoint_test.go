@@ -7,11 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
-	"github.com/dejaq/fasti/meta/schema"
 )
 
 // queuePair is a leader and a learner, whose first shard is in the directory of both.
@@ -63,7 +61,7 @@ func (p queuePair) trim(h Horizons) {
 func (p queuePair) tryCheckpoint() bool {
 	p.makeGarbage()
 	p.trim(Horizons{All: p.leader.oracle.now()})
-	return p.follower.g(1).m.journal.HasAppendOnly()
+	return p.follower.g(1).m.rows.NeedsRebuild()
 }
 
 func TestCheckpointsNeedTheirLevel(t *testing.T) {
@@ -73,7 +71,7 @@ func TestCheckpointsNeedTheirLevel(t *testing.T) {
 	require.False(t, p.tryCheckpoint())
 	p.leader.AllowCheckpoints(func() bool { return true })
 	require.True(t, p.tryCheckpoint())
-	require.False(t, p.leader.g(1).m.journal.HasAppendOnly())
+	require.False(t, p.leader.g(1).m.rows.NeedsRebuild())
 }
 
 func TestFastFailover(t *testing.T) {
@@ -88,14 +86,14 @@ func TestRebuildForLeading(t *testing.T) {
 		p := newQueuePair(t, nil)
 		require.True(t, p.tryCheckpoint())
 		require.NoError(t, p.leader.g(1).Change(ctx, Members{Voters: []uint64{1, 2}}))
-		g, journal := p.leader.g(1), p.follower.g(1).m.journal
+		g, journal := p.leader.g(1), p.follower.g(1).m.rows
 		eventually(t, "the leader knows that", func() bool { return g.Info().Replicas[1].IsAppendOnly })
 		if isPlanned {
 			g.PrepareTransfer(ctx)
-			require.False(t, journal.HasAppendOnly())
+			require.False(t, journal.NeedsRebuild())
 		}
 		require.NoError(t, g.Transfer(ctx, 2))
-		eventually(t, "the new leader has rebuilt the shard", func() bool { return !journal.HasAppendOnly() })
+		eventually(t, "the new leader has rebuilt the shard", func() bool { return !journal.NeedsRebuild() })
 		require.Equal(t, "for long", p.follower.peek(1, p.leader.oracle.now(), "waits"))
 	}
 }
@@ -106,13 +104,13 @@ func TestCheckpointBesideSnapshot(t *testing.T) {
 	p := newQueuePair(t, nil)
 	p.awaitFollower()
 	past := p.leader.oracle.now()
-	snapshot := p.follower.Directory().NewSnapshot(p.follower.data.Mark(), nil, 1, past)
+	snapshot := p.follower.Rows().Snapshot(p.follower.data.Mark(), nil, 1, past)
 	defer func() { require.NoError(t, snapshot.Close()) }()
 	p.tryCheckpoint()
-	seeker, err := mvcc.NewSeeker(snapshot)
-	require.NoError(t, err)
+	seeker := mvcc.NewSeeker(snapshot)
 	defer func() { require.NoError(t, seeker.Close()) }()
-	_, value, _, err := seeker.Newest(1, sh(1, 0), []byte("busy\x00"), past)
+	version, err := seeker.Get(append(keys.AppendRowPrefix(nil, 1, sh(1, 0)), []byte("busy\x00")...), mvcc.Query{At: past})
+	value := version.Value
 	require.NoError(t, err)
 	require.Equal(t, "0", string(value))
 }
@@ -128,45 +126,8 @@ func TestCheckpointBelowFollowersHorizon(t *testing.T) {
 	p.leader.mustCommit(1, update("busy", "1"))
 	p.awaitFollower()
 	g := p.follower.g(1)
-	_, err := g.trim(ctx, Horizons{All: p.leader.oracle.now()}, func() error { return nil })
+	_, err := g.m.rows.Trim(ctx, Horizons{All: p.leader.oracle.now()}, func() error { return nil }, nil)
 	require.NoError(t, err)
 	p.trim(Horizons{All: low})
 	require.Empty(t, p.follower.peek(1, p.leader.oracle.now(), "waits"))
-}
-
-// A leader whose horizon for a table goes back sends no checkpoint, because it lacks the versions there.
-func TestCheckpointBelowLeadersHorizon(t *testing.T) {
-	t.Parallel()
-	p := newQueuePair(t, nil)
-	g := p.leader.g(1)
-	p.makeGarbage()
-	low := p.leader.oracle.now()
-	p.leader.mustCommit(1, remove("waits"))
-	// The follower has yet to trim at the higher horizon.
-	p.leader.AllowCheckpoints(func() bool { return false })
-	_, err := g.trim(ctx, Horizons{All: p.leader.oracle.now()}, func() error { return nil })
-	require.NoError(t, err)
-	p.leader.AllowCheckpoints(func() bool { return true })
-	require.NoError(t, g.sendCheckpoints(ctx, []directory.Garbage{{Shard: sh(1, 0)}}, &Horizons{All: low}))
-	p.awaitFollower()
-	require.Equal(t, "for long", p.follower.peek(1, low, "waits"))
-}
-
-func FuzzCheckpoint(f *testing.F) {
-	page := []byte("\x01\x08\x05\x00\x00\x00\x00\x00\x00\x00\x01\x01kv")
-	whole := appendCheckpoint(nil, &directory.Checkpoint{
-		Shard: sh(1, 2), Cut: schema.Timestamp(5), Horizon: 6, From: []byte{byte(keys.KindRow)}, To: []byte{byte(keys.KindIndex)}, Versions: page,
-	})
-	_, err := decodeCheckpoint(whole)
-	require.NoError(f, err)
-	for n := range len(whole) + 1 {
-		f.Add(whole[:n])
-	}
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if c, err := decodeCheckpoint(b); err == nil {
-			again, err := decodeCheckpoint(appendCheckpoint(nil, c))
-			require.NoError(t, err)
-			require.Equal(t, c, again)
-		}
-	})
 }

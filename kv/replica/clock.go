@@ -26,6 +26,7 @@ func (h *Host) runClock() {
 		case <-t.C:
 		}
 		h.measureLogRoom()
+		h.opts.Data.Cache().Rebalance()
 		for _, g := range h.list() {
 			g.tick(count%heartbeatTicks == 0)
 		}

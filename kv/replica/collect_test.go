@@ -17,7 +17,7 @@ import (
 )
 
 // Random histories of a few keys, collected at random timestamps, with restarts that
-// forget the list of superseded keys and lists that run over, and with histories: reads at and
+// forget the list of superseded keys, and with histories: reads at and
 // above the horizon see what they saw before, those below are refused. So does who looks
 // below it down to where the replica forgot. After a collection with nothing in between only
 // live rows are left.
@@ -88,21 +88,12 @@ func TestCollect(t *testing.T) {
 				}
 				_, err := n.g(1).Collect(context.Background(), h)
 				require.NoError(rt, err)
-				horizon = schema.Timestamp(n.g(1).m.collector.horizon.Load())
+				horizon = n.g(1).Horizon()
 				check()
 			case 8:
 				n.close()
 				epoch++
 				n = openNode(t, fs, nodeOptions{groups: 1, oracle: oracle, epoch: epoch})
-			case 9:
-				// As if the list had been full.
-				m := n.g(1).m
-				m.mu.Lock()
-				for _, i := range m.collector.list.items {
-					m.collector.miss(i.by, 0, m.collector.list.key(i))
-				}
-				m.collector.list = superseded{}
-				m.mu.Unlock()
 			case 10:
 				n.journalShard(1)
 			case 11:
@@ -172,35 +163,6 @@ func TestHistory(t *testing.T) {
 	}
 }
 
-// The keys of a history wait in the list, not for scans of their shards, and nothing is done before
-// they are due. After a restart shards that had been clean before are not scanned.
-func TestHistoryWaits(t *testing.T) {
-	fs, oracle := store.MemFS(), newTestOracle()
-	n := openNode(t, fs, nodeOptions{groups: 1, oracle: oracle})
-	defer func() { n.close() }()
-	n.openShards(0, 1)
-	n.mustCommit(1, insert("k", "1"))
-	n.mustCommit(1, update("k", "2"))
-	before := oracle.now()
-	n.mustCommit(1, update("k", "3"))
-	h := Horizons{All: oracle.now(), Kept: map[schema.TableID]schema.Timestamp{1: before}}
-	_, err := n.g(1).Collect(t.Context(), h)
-	require.NoError(t, err)
-	c := &n.g(1).m.collector
-	require.Len(t, n.versions(1), 2)
-	require.Len(t, c.list.items, 1)
-	require.Empty(t, c.missed)
-	require.False(t, n.g(1).m.due(&h))
-	require.GreaterOrEqual(t, c.clean, before)
-	n.close()
-	n = openNode(t, fs, nodeOptions{groups: 1, oracle: oracle, epoch: 2})
-	require.GreaterOrEqual(t, n.g(1).m.collector.clean, before)
-	require.Len(t, n.g(1).m.collector.missed, 1)
-	_, err = n.g(1).Collect(t.Context(), Horizons{All: oracle.now()})
-	require.NoError(t, err)
-	require.Len(t, n.versions(1), 1)
-}
-
 // A new entry of an index is no row, and has nothing to collect; one in the place of another has.
 func TestNewEntries(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
@@ -212,7 +174,10 @@ func TestNewEntries(t *testing.T) {
 		w.AddEntry(kind, mvcc.None, []byte("k\x00"), []byte("v"))
 		_, err := n.g(1).Commit(ctx, CommitRequest{Write: Write{Txn: n.ids.Next(), WriteSet: w.Bytes()}})
 		require.NoError(t, err)
-		require.Len(t, n.g(1).m.collector.list.items, i)
+		removed, err := n.g(1).Collect(ctx, Horizons{All: n.oracle.now()})
+		require.NoError(t, err)
+		require.Equal(t, i, removed)
+		require.Equal(t, i > 0, n.g(1).Horizon() > 0)
 		st, _ := n.g(1).Shard(sh(1, 0))
 		require.Zero(t, st.Rows)
 	}
@@ -231,7 +196,7 @@ func TestForgotGoes(t *testing.T) {
 	require.NotZero(t, n.g(1).Forgot(1))
 	require.NoError(t, n.g(1).DropTable(t.Context(), 1))
 	require.Zero(t, n.g(1).Forgot(1))
-	require.NoError(t, n.g(1).m.load(kindForgot))
+	require.NoError(t, n.g(1).m.rows.Install(func() error { return nil }))
 	require.Zero(t, n.g(1).Forgot(1))
 }
 

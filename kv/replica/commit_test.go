@@ -12,7 +12,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -391,7 +390,7 @@ func TestCommitSeries(t *testing.T) {
 	n.openShards(0, 1)
 	random := rand.New(rand.NewPCG(1, 1))
 	there := map[string]bool{}
-	known := 0
+	const endsNoted = 1 << 13 // as in package rowstore
 	for i := range 1000 {
 		key := fmt.Sprintf("host %d at %08d", random.IntN(5), i/5+20-random.IntN(20))
 		if i == 900 {
@@ -407,9 +406,6 @@ func TestCommitSeries(t *testing.T) {
 			n.mustCommit(1, remove(key))
 			there[key] = false
 		}
-		if n.g(1).Free(sh(1, 0), fmt.Appendf(keys.AppendRowPrefix(nil, 1, sh(1, 0)), "a new host at %08d\x00", i/5+10)) {
-			known++
-		}
 		_, err := n.commit(1, 0, insert(key, "1"))
 		if there[key] {
 			require.ErrorIs(t, err, ErrDuplicateKey, key)
@@ -418,5 +414,4 @@ func TestCommitSeries(t *testing.T) {
 		}
 		there[key] = true
 	}
-	require.Equal(t, 949, known, "from the second commit to the load, and after the time of the load")
 }

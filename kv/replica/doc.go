@@ -40,10 +40,7 @@
 //	0x03                               the timestamp oracle's bound, u64 LE
 //	0x04                               floors of one-phase and two-phase outcome records,
 //	                                   2 × u64 LE
-//	0x05                               the horizon, and the timestamp below which all garbage is
-//	                                   collected, 2 × u64 LE; not replicated
-//	0x06   storage ID u32 BE           the timestamp below which reads of that storage may miss
-//	                                   versions, u64 LE; not replicated
+//	0x05, 0x06                         how far garbage is collected (package rowstore)
 //	0x07                               present if all replicas store their rows in the same format
 //	0x08   number u32 BE               a piece of a rewrite whose last piece has not arrived
 //	0x09   move ID u64 BE              a move: phase u8, received pages and count as uvarints, shards
@@ -162,29 +159,6 @@
 // The states could be loaded from the data store instead. But the store runs ahead of the published
 // state, and each lookup under the group's mutex could then block or fail.
 //
-// # Row cache
-//
-// Each group caches the newest version of rows that small transactions change or look up, using up
-// to 1/256 of the cache size. Point reads and the leader's validation consult the row cache before
-// the data store, under the same read barriers and locks. An entry's changes to the cache are
-// published together with the entry. Bulk loads are not cached; they invalidate the cached rows of
-// their shard.
-//
-// Most inserts can skip the lookup for a duplicate key. A key is certainly new if it is greater than
-// every key in the shard, or if the suffix tracker (ends.go) knows the largest keys with the same
-// prefix and this key is not among them. Both shortcuts apply only to shards that were empty when
-// the node started.
-//
-// # Journals
-//
-// The versions of a busy shard go to its journal instead of their own keys (package directory and
-// journal.go). Each replica decides that by itself, so replicas store the same rows in different
-// ways. The applier takes a shard out of the directory before it changes the shard's keys in any
-// other way. The row cache and the suffix tracker serve only the shards outside the directory.
-//
-// The leader of a queue sends checkpoints, with which its followers need not keep that shard in
-// memory (checkpoint.go). They change how a follower stores the rows, but not the replicated state.
-//
 // # Change logs
 //
 // Group.Changes tells which times of a table may have changed since a timestamp. Each shard's newest
@@ -195,38 +169,14 @@
 //
 // # Garbage collection
 //
-// It has two phases, which run beside each other: one for the directory, and one for the store (trim.go).
-//
-// The applier lists the keys that each entry overwrites. Collect takes a horizon, a timestamp that
-// the caller knows to be below all reads. For each listed key it removes the versions that a read at
-// the horizon cannot see, and the tombstone if the row is deleted. That costs one seek for each key
-// and never scans unchanged rows. If the list overflows or is lost in a restart, the affected shards
-// are marked in their state and scanned once. A shard with a corrupt block is retried after ten
-// minutes.
-//
-// Each replica removes old versions by itself, without a log entry. Replicas therefore differ below
-// their horizons, where no one reads. A removal survives a crash only if the entries applied before
-// it survive too, so replaying the log never brings back a version that was removed. Followers
-// learn their horizon from the leader's collect command: once they reach it in the log, they have
-// applied every commit below that horizon.
-//
-// Tables that retain history (gc_ttl) have their own horizons. The collect command carries those
-// too, so that the next leader still has the history. The overwritten keys of such tables must stay
-// on the applier's list until their history expires, so they may use only half of the list. If a
-// shard's keys do not fit, the shard is instead scanned for old versions a few times in each gc_ttl
-// period. Forgot returns the timestamp below which this replica lacks versions of a table, and a
-// read of the past uses it to check that it is complete.
-//
-// Pebble keeps deleted keys until a compaction, so a reader at the head of a queue would step over
-// all of them. To avoid that, the replica remembers empty key ranges in mvcc.Gaps, and scans skip
-// them. When a scan meets many deleted keys, it reports the range. The applier registers the range
-// between two log entries, and another goroutine then finds out how much of it is empty. Before the
-// applier writes a key inside a gap, it shrinks the gap. Ranges of keys whose tombstones
-// have not been collected yet are remembered in the same way.
+// Each replica removes old versions by itself, without a log entry (package rowstore). Replicas therefore
+// differ below their horizons, where no one reads. Followers learn their horizons from the leader's collect
+// command: once they reach it in the log, they have applied every commit below them. The command also has
+// the horizons of tables that retain history, so that the next leader still has that history.
 //
 // # Invariants
 //
-// The code cites the invariants I1 to I15 of docs/commit-protocol.md. bulk.go ingests the files of
+// The code cites the invariants I1 to I15 of docs/commit-protocol.md. rowstore ingests the files of
 // I2. For I8, a lock taken by Lock belongs to the transaction until a request takes it over.
 //
 // # Concurrency
@@ -261,9 +211,4 @@
 // wide, and a continuous aggregate would always find the current one stale. Replicas cannot read
 // the times from the rows, because they know neither a table's columns nor a deleted row's time.
 // Storing the hints would add a write to every commit.
-//
-// # Why each group has its own row cache
-//
-// A cache above the groups would have to be told of every commit and every change of leader. Within
-// a group, every code path that changes a row must still update or invalidate it (newest.go).
 package replica

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
@@ -35,7 +34,7 @@ type Export struct {
 
 	l        *leader
 	tap      *tap
-	snapshot *store.Snapshot
+	snapshot *mvcc.View
 	parts    *mvcc.Parts
 	it       *store.Iterator
 	// begun counts the key ranges that the iterator has entered. valid says that it is at a key.
@@ -101,9 +100,9 @@ func (t *tap) fail(why string) {
 	t.pairs, t.err = nil, fmt.Errorf("%w: %s", ErrMoveStep, why)
 }
 
-// failExport fails the export of a shard that loses keys other than by a write.
-func (m *machine) failExport(id schema.ShardID) {
-	if t := m.tap.Load(); t != nil && t.move.has(id) {
+// failExport fails the export of shards that lose keys other than by a write.
+func (m *machine) failExport(ids []schema.ShardID) {
+	if t := m.tap.Load(); t != nil && slices.ContainsFunc(ids, t.move.has) {
 		t.fail("a shard or an index has been dropped")
 	}
 }
@@ -119,10 +118,8 @@ func (g *Group) Export(ctx context.Context, id schema.Timestamp) (*Export, error
 		return nil, fmt.Errorf("%w: group %d is not sending it", ErrMoveStep, g.id)
 	}
 	// This does most of the work of start without holding up the applier.
-	for _, shard := range v.Shards {
-		if err := g.m.journal.Settle(ctx, shard); err != nil {
-			return nil, err
-		}
+	if err := g.m.rows.Settle(ctx, v.has); err != nil {
+		return nil, err
 	}
 	x := &Export{Token: [2]uint64{l.term, g.h.proposals.Add(1)}, l: l, tap: &tap{move: v}}
 	if err := g.betweenEntries(x.start); err != nil {
@@ -158,23 +155,14 @@ func (g *Group) betweenEntries(f func() error) error {
 }
 
 // start takes the snapshot and sets the tap, at the same position in the log.
-func (x *Export) start() error {
+func (x *Export) start() (err error) {
 	m, v := x.l.g.m, x.tap.move
 	if len(m.progress) > 0 && x.l.isWritten(v) { // a later step may overwrite a version of the snapshot
 		return fmt.Errorf("%w: a large commit is being applied", ErrMoveStep)
 	}
-	m.journal.Lock()
-	defer m.journal.Unlock()
-	for _, id := range v.Shards {
-		if err := m.journal.Remove(id); err != nil {
-			return err
-		}
-		if m.dir.Has(directory.ID{Group: m.gid, Shard: id}) {
-			return fmt.Errorf("%w: the journal of shard %v is corrupt", ErrMoveStep, id)
-		}
+	if x.snapshot, err = m.rows.Export(v.Shards); err != nil {
+		return errors.Join(ErrMoveStep, err)
 	}
-	// The snapshot reads nothing from the directory, so it need not hold back its garbage collection.
-	x.snapshot = m.dir.NewSnapshot(m.data.Mark(), func(id schema.GroupID) bool { return id == m.gid }, v.table(), mvcc.MaxTimestamp)
 	if old := m.tap.Swap(x.tap); old != nil {
 		old.fail("another one has begun")
 	}
@@ -219,7 +207,7 @@ func (x *Export) seek() bool {
 	shards, kinds := x.tap.move.Shards, len(exportedKinds)
 	for ; !x.valid && x.it.Error() == nil && x.begun < len(shards)*kinds; x.begun++ {
 		id := shards[x.begun/kinds]
-		x.it.SetBounds(span{id, id}.bounds(x.l.g.id, exportedKinds[x.begun%kinds]))
+		x.it.SetBounds(shardRange(x.l.g.id, exportedKinds[x.begun%kinds], id))
 		x.valid = x.it.First()
 	}
 	return x.valid
@@ -232,9 +220,9 @@ func (x *Export) CloseShards(ctx context.Context) (summary []byte, err error) {
 	if err := l.closeAndDrain(ctx, v); err != nil {
 		return nil, err
 	}
+	summary = appendTS(appendTS(nil, m.rows.Horizon()), m.rows.Forgot(v.table()))
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	summary = appendUint64s(nil, m.collector.horizon.Load(), uint64(m.collector.forgot[v.table()]))
 	for _, id := range v.Shards {
 		var state []byte
 		if s, _ := m.shards.find(id); s != nil {

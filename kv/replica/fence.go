@@ -128,7 +128,7 @@ func (l *leader) passFence(ctx context.Context, shards []shardUse) error {
 // transaction holds the horizon below the IDs that it takes, so this refuses only a request whose
 // coordinator has given up on it or was declared dead.
 func (l *leader) refuseLateParts(shards []shardUse) error {
-	packed := max(l.g.m.collector.horizon.Load(), uint64(l.repacked))
+	packed := uint64(max(l.g.Horizon(), l.repacked))
 	for i := range shards {
 		if id := shards[i].ids.firstPart; id != 0 && id < packed {
 			return ErrTooOld

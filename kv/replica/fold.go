@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/rowstore"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -19,8 +20,6 @@ const (
 	// outsideBytes is about what the cluster's view, etcd and the sealer keep for each shard. The cache makes
 	// way for that too, or else the node would outgrow its memory limit as slices accumulate.
 	outsideBytes = 8
-	// usedShare is the part of the cache above which idle shards are folded.
-	usedShare = 16
 	// foldIdle is how long a page must be unused to be folded. At twice the budget, two ticks are enough.
 	foldIdle = time.Minute
 	// loadedInUse is how many shards of a group are loaded without being folded.
@@ -97,7 +96,7 @@ func (set *shardSet) unfold(p *shardPage) {
 		return
 	}
 	for _, state := range set.read(p).states {
-		s := &shard{shardState: state, page: p}
+		s := &shard{shardState: state, page: p, stored: rowstore.NewShard(state.lastTS)}
 		p.shards, set.inUse[s.id] = append(p.shards, s), s
 	}
 	set.foldedBytes -= pageBytes + int64(len(p.folded))
@@ -157,8 +156,7 @@ type folder struct {
 }
 
 func newFolder(h *Host) *folder {
-	share, _ := h.opts.Data.Share()
-	return &folder{h: h, share: share}
+	return &folder{h: h, share: h.opts.Data.Cache().Share(store.ShardStates, nil, nil)}
 }
 
 func (f *folder) close() { f.share.Hold(0) }
@@ -180,11 +178,11 @@ func (f *folder) tick() {
 
 	// Regular tables alone may exceed the budget, so an unchanged node looks only now and then.
 	isUnchanged := used == f.used && f.skipped < foldIdle/10
-	if f.used, f.skipped = used, f.skipped+f.h.opts.Tick; used <= cache/usedShare || isUnchanged {
+	if f.used, f.skipped = used, f.skipped+f.h.opts.Tick; used <= f.share.Limit() || isUnchanged {
 		return
 	}
 	idle := int64(foldIdle / f.h.opts.Tick)
-	if f.skipped = 0; used > 2*cache/usedShare {
+	if f.skipped = 0; used > 2*f.share.Limit() {
 		idle = 2
 	}
 	for _, g := range groups {

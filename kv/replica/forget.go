@@ -27,9 +27,7 @@ func (m *machine) forgetPast(body []byte) error {
 	if err := r.done(); err != nil {
 		return err
 	}
-	c := collection{m: m, batch: m.batch}
-	c.forget(storage, below)
-	return c.setHorizon()
+	return m.rows.ForgetPast(0, storage, below)
 }
 
 // isCollected reports whether a storage may have lost versions that were visible at ts. The storage 0

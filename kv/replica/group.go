@@ -16,6 +16,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/raftlog"
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -72,7 +73,6 @@ type Group struct {
 	// serving is the term of leader once it is ready, 0 for none.
 	serving atomic.Uint64
 	applyq  applyQueue
-	looking atomic.Bool // the applier is asked for a gap
 	folding atomic.Bool // the applier is asked to fold shards
 	// resigned is set when the group was handed over because a snapshot met corruption here.
 	resigned atomic.Bool
@@ -102,7 +102,7 @@ func openGroup(h *Host, id schema.GroupID, boot *raftlog.Batch, replica uint64, 
 	}
 	g.applyq.init()
 	var err error
-	cache := cacheBytes / max(len(h.opts.Groups), len(h.list())+1)
+	cache := int(h.logEntries.Limit()) / max(len(h.opts.Groups), len(h.list())+1)
 	if g.log, err = raftlog.Open(h.opts.Log, id, cache, boot, replica, voters); err != nil {
 		return nil, fmt.Errorf("log of group %d: %w", id, err)
 	}
@@ -111,13 +111,12 @@ func openGroup(h *Host, id schema.GroupID, boot *raftlog.Batch, replica uint64, 
 	if g.m, err = newMachine(id, h.opts.Data, index, term); err != nil {
 		return nil, err
 	}
-	g.m.prepGone, g.m.gaps = g.prepGone, h.gaps
-	g.m.rowLog = rowLog{tracked: h.tracksRows, maxBytes: int(min(maxRowLogBytes, h.opts.Data.CacheBytes()/rowLogShare))}
-	if err := g.m.openJournal(h.dir); err != nil {
-		return nil, errors.Join(err, g.m.close())
+	g.m.prepGone, g.m.group = g.prepGone, g
+	g.m.rowLog = rowLog{tracked: h.tracksRows, share: h.opts.Data.Cache().Share(store.WrittenRows, &g.m.mu, g.m.rowLog.trim)}
+	if err := g.m.openRows(h.rows); err != nil {
+		return nil, err
 	}
-	g.m.clock, g.m.movesBegun, g.m.serving = &h.commits, &h.movesBegun, &g.serving
-	g.m.takesCheckpoints = func() bool { return g.leader == nil && !h.opts.FastFailover }
+	g.m.clock, g.m.movesBegun = &h.commits, &h.movesBegun
 	g.m.told = func() { signal(h.collectable) }
 	g.log.FinishInstall(boot, g.m.applied, g.m.appliedTerm)
 	if g.m.members != nil {
@@ -278,7 +277,7 @@ func (g *Group) DropIndex(ctx context.Context, table, index schema.TableID) erro
 	if err != nil {
 		return err
 	}
-	// The entry takes the shards out of the directory, which is quick once they have settled.
+	// The entry is quick once the shards have settled.
 	if err := g.Settle(ctx, table); err != nil {
 		return err
 	}

@@ -13,8 +13,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/admission"
-	"github.com/dejaq/fasti/kv/directory"
-	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/internal/rowstore"
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -180,9 +179,6 @@ func (o *Options) setDefaults() error {
 	return nil
 }
 
-// cacheBytes bounds the entries of all groups kept in memory.
-const cacheBytes = 16 << 20
-
 // Host runs the replicas of a node.
 type Host struct {
 	opts   Options
@@ -196,16 +192,15 @@ type Host struct {
 	quarantined sync.Map
 	// hasLogRoom says that the logs may grow beyond Options.LogKeep for absent replicas.
 	hasLogRoom atomic.Bool
-	bulk       bulkThrottle
+	// These shares have the memory of the logs.
+	logEntries, logPositions *store.Share
+	bulk                     bulkThrottle
 
 	workers []*worker
 	// proposals numbers what needs a number unique in this process.
 	proposals atomic.Uint64
 	commits   commitClock
-	gaps      *mvcc.Gaps
-	dir       *directory.Directory
-	// journalAllowed is the argument of AllowJournals.
-	journalAllowed atomic.Pointer[func(schema.TableID) bool]
+	rows      *rowstore.Store
 	// checkpointsAllowed is the argument of AllowCheckpoints.
 	checkpointsAllowed atomic.Pointer[func() bool]
 	// stepsAllowed is the argument of AllowSteps.
@@ -252,8 +247,8 @@ func Open(o Options) (*Host, error) {
 	h.set.Store(&groupSet{byID: map[schema.GroupID]*Group{}})
 	h.collectable, h.trimmed, h.sweepNow = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
 	h.sending, h.receiving = make(chan struct{}, 1), make(chan struct{}, 1)
-	h.newGaps()
-	h.dir = directory.New(o.Data, directory.Options{Limit: o.DirectoryBytes, Wanted: h.admitShard, Logger: o.Logger})
+	h.logEntries, h.logPositions = o.Data.Cache().Share(store.LogEntries, nil, nil), o.Data.Cache().Share(store.LogPositions, nil, nil)
+	h.rows = rowstore.New(o.Data, o.DirectoryBytes, o.Logger)
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	if err := h.openGroups(); err != nil {
 		h.cancel()
@@ -319,7 +314,11 @@ func (h *Host) run() {
 	h.wg.Go(h.runSweeper)
 	h.wg.Go(func() { h.runCollector(h.collectable, (*Group).trimAsFollower) })
 	h.wg.Go(func() { h.runCollector(h.trimmed, (*Group).collectStored) })
-	h.wg.Go(h.runDirectory)
+	h.wg.Go(func() {
+		if err := h.rows.Run(h.ctx); err != nil {
+			h.fatal(fmt.Errorf("maintain the journals: %w", err))
+		}
+	})
 }
 
 // awaitServing waits for the groups of which this node is the only voter.
@@ -432,7 +431,9 @@ func (h *Host) Close() error {
 }
 
 func (h *Host) closeMachines() (err error) {
-	defer h.dir.Close()
+	defer h.rows.Close()
+	h.logEntries.Close()
+	h.logPositions.Close()
 	for _, g := range h.list() {
 		err = errors.Join(err, g.m.close())
 	}

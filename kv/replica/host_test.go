@@ -184,10 +184,10 @@ func (n *node) get(group int, ts schema.Timestamp, key string) string {
 // peek is get without the barrier.
 func (n *node) peek(group int, ts schema.Timestamp, key string) string {
 	n.t.Helper()
-	s, err := mvcc.NewSeeker(n.data.Reader())
-	require.NoError(n.t, err)
+	s := mvcc.NewSeeker(n.Rows().Live())
 	defer s.Close()
-	_, v, _, err := s.Newest(schema.GroupID(group), sh(1, 0), []byte(key+"\x00"), ts)
+	version, err := s.Get(append(keys.AppendRowPrefix(nil, schema.GroupID(group), sh(1, 0)), []byte(key+"\x00")...), mvcc.Query{At: ts})
+	v := version.Value
 	require.NoError(n.t, err)
 	return string(v)
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
@@ -17,19 +16,18 @@ import (
 
 // journalShard brings the first shard of a group into the directory.
 func (n *node) journalShard(g int) {
-	n.AllowJournals(func(schema.TableID) bool { return true })
+	n.Rows().AllowJournals(func(schema.TableID) bool { return true })
 	eventually(n.t, "the shard is in the directory", func() bool {
-		n.Directory().Missed(keys.AppendRowPrefix(nil, schema.GroupID(g), sh(1, 0)), 1<<20, true)
-		return n.g(g).InDirectory(sh(1, 0))
+		n.Rows().CountSeeks(keys.AppendRowPrefix(nil, schema.GroupID(g), sh(1, 0)), 1<<14, true)
+		return n.g(g).IsBusy(sh(1, 0))
 	})
 }
 
 // removeShard takes it out again.
 func (n *node) removeShard(g int) {
-	j := n.g(g).m.journal
-	j.Lock()
-	defer j.Unlock()
-	require.NoError(n.t, j.Remove(sh(1, 0)))
+	snapshot, err := n.g(g).m.rows.Export([]schema.ShardID{sh(1, 0)})
+	require.NoError(n.t, err)
+	require.NoError(n.t, snapshot.Close())
 }
 
 // A follower loads a shard that only gets new rows, although it checks none of their keys.
@@ -50,13 +48,13 @@ func TestFollowerLoadsForInserts(t *testing.T) {
 		leader.mustCommit(1, rows...)
 		eventually(t, "the follower has the rows", applied)
 	}
-	isLoaded := func() bool { _, size := follower.Directory().Usage(); return size >= storedRows*rowBytes }
+	isLoaded := func() bool { size, _, _ := follower.Rows().Usage(); return size >= storedRows*rowBytes }
 
 	add("stored", storedRows)
 	// This work is enough to admit the shard, but not to load it.
-	follower.AllowJournals(func(schema.TableID) bool { return true })
-	follower.Directory().Missed(keys.AppendRowPrefix(nil, 1, sh(1, 0)), 16*directory.SeekWork, true)
-	eventually(t, "the shard is in the directory", func() bool { return follower.g(1).InDirectory(sh(1, 0)) })
+	follower.Rows().AllowJournals(func(schema.TableID) bool { return true })
+	follower.Rows().CountSeeks(keys.AppendRowPrefix(nil, 1, sh(1, 0)), 16, true)
+	eventually(t, "the shard is in the directory", func() bool { return follower.g(1).IsBusy(sh(1, 0)) })
 	require.False(t, isLoaded())
 	add("new", storedRows/10)
 	eventually(t, "the follower has loaded the shard", isLoaded)
@@ -95,8 +93,9 @@ func TestLateResolveInDirectory(t *testing.T) {
 			require.NoError(t, n.g(1).Resolve(ctx, txn, o))
 
 			at := n.oracle.now()
-			seeker := mvcc.NewLiveSeeker(n.data, at)
-			_, value, _, err := seeker.NewestAt(append(keys.AppendRowPrefix(nil, 1, sh(1, 0)), "entry\x00"...), at)
+			seeker := mvcc.NewSeeker(n.Rows().Live())
+			version, err := seeker.Get(append(keys.AppendRowPrefix(nil, 1, sh(1, 0)), "entry\x00"...), mvcc.Query{At: at, Since: at})
+			value := version.Value
 			cached := string(value)
 			require.NoError(t, errors.Join(err, seeker.Close()))
 			require.Empty(t, cached, "in memory")
@@ -111,58 +110,4 @@ func TestLateResolveInDirectory(t *testing.T) {
 			}
 		})
 	}
-}
-
-// A read of the past may begin below the horizon while a collection runs. If Forgot still allows
-// that read, its snapshot must keep the versions that the collection was about to remove.
-func TestSnapshotDuringCollection(t *testing.T) {
-	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
-	defer n.close()
-	n.openShards(0, 1)
-	n.journalShard(1)
-	g, key := n.g(1), append(keys.AppendRowPrefix(nil, 1, sh(1, 0)), "a\x00"...)
-	past := n.mustCommit(1, insert("a", "old"))
-	n.mustCommit(1, update("a", "new"))
-
-	g.m.collector.forms.Lock() // stops the collection before its first step
-	collected := make(chan error, 1)
-	go func() {
-		_, err := g.Collect(ctx, Horizons{All: n.oracle.now()})
-		collected <- err
-	}()
-	eventually(t, "the collection has begun", func() bool { return g.Horizon() > past })
-	snapshot := n.Directory().NewSnapshot(n.data.Mark(), nil, 1, past)
-	forgot := g.Forgot(1)
-	g.m.collector.forms.Unlock()
-	require.NoError(t, <-collected)
-
-	seeker, err := mvcc.NewSeeker(snapshot)
-	require.NoError(t, err)
-	_, value, _, err := seeker.NewestAt(key, past)
-	got := string(value)
-	require.NoError(t, errors.Join(err, seeker.Close(), snapshot.Close()))
-	require.LessOrEqual(t, forgot, past)
-	require.Equal(t, "old", got)
-}
-
-// A long collection in the store does not hold up the trimming of the directory.
-func TestTrimBesideCollection(t *testing.T) {
-	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
-	defer n.close()
-	n.openShards(0, 1)
-	n.mustCommit(1, insert("stored", "old"))
-	n.mustCommit(1, update("stored", "new"))
-	n.journalShard(1)
-	n.mustCommit(1, insert("journaled", "old"))
-	n.mustCommit(1, update("journaled", "new"))
-
-	g := n.g(1)
-	g.m.collector.turn <- struct{}{}
-	removed, err := g.Trim(t.Context(), Horizons{All: n.oracle.now()})
-	stored := len(n.versions(1))
-	<-g.m.collector.turn
-	require.NoError(t, err)
-	require.Equal(t, 1, removed)
-	require.Equal(t, 3, stored)
-	eventually(t, "the collection in the store", func() bool { return len(n.versions(1)) == 2 })
 }

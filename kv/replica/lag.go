@@ -11,21 +11,20 @@ const (
 	// For absent replicas, all logs together may take 1/logDiskShare of the spare disk space. They take
 	// at most maxKeptLogBytes, because a restart reads them.
 	logDiskShare, maxKeptLogBytes = 10, 4 << 30
-	// The position of an entry takes 24 bytes of memory. This limits them to an eighth of the cache's size.
-	cacheBytesPerEntry = 8 * 24
+	// positionBytes is the memory of the position of an entry.
+	positionBytes = 24
 )
 
-// measureLogRoom updates Host.hasLogRoom.
+// measureLogRoom updates Host.hasLogRoom and the logs' shares of the cache.
 func (h *Host) measureLogRoom() {
-	if h.opts.SpareBytes == nil {
-		return
-	}
-	bytes, entries := min(h.opts.SpareBytes()/logDiskShare, maxKeptLogBytes), h.opts.Data.CacheBytes()/cacheBytesPerEntry
+	var bytes, cached, positions int64
 	for _, g := range h.list() {
-		bytes -= g.log.Bytes()
-		entries -= int64(g.log.Last() + 1 - g.log.First())
+		bytes, cached = bytes+g.log.Bytes(), cached+min(g.log.Bytes(), h.logEntries.Limit()/int64(max(1, len(h.list()))))
+		positions += max(0, int64(g.log.Last()+1-g.log.First())) * positionBytes
 	}
-	h.hasLogRoom.Store(bytes > 0 && entries > 0)
+	h.logEntries.Hold(cached)
+	h.logPositions.Hold(positions)
+	h.hasLogRoom.Store(h.opts.SpareBytes != nil && bytes < min(h.opts.SpareBytes()/logDiskShare, maxKeptLogBytes) && positions < h.logPositions.Limit())
 }
 
 // keepFor returns the index after which the log stays for a replica that has the entries up to match.

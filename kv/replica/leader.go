@@ -322,10 +322,8 @@ type shardUse struct {
 	inserts int64
 	blind   bool // it writes keys there that need not be locked
 	ids     idSpan
-	// Of the shard when it was validated: its newest commit, and the greatest row key, if that is known.
+	// lastTS is the shard's newest commit when it was validated.
 	lastTS schema.Timestamp
-	top    []byte
-	topped bool
 }
 
 // add takes a write set in; an error means that it is damaged.

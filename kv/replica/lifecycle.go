@@ -176,12 +176,13 @@ func (g *Group) stop() error {
 	g.halt(ErrNotLeader)
 	g.running.Wait()
 	// Callers do the work of the committer and the collector themselves. Keep their tokens for ever.
-	for _, token := range []chan struct{}{g.committing, g.m.collector.trimTurn, g.m.collector.turn} {
-		select {
-		case token <- struct{}{}:
-		case <-closed:
-			return ErrClosed
-		}
+	select {
+	case g.committing <- struct{}{}:
+	case <-closed:
+		return ErrClosed
+	}
+	if !g.m.rows.Pause(closed) {
+		return ErrClosed
 	}
 	g.halt(ErrNotLeader) // for commits that a caller has put back meanwhile
 	close(g.done)
@@ -191,6 +192,7 @@ func (g *Group) stop() error {
 // halt makes all callers of a replica return. Commits that are not in the log yet get refusal.
 func (g *Group) halt(refusal error) {
 	g.m.closing.Store(true)
+	g.m.rows.Stop()
 	g.applyq.close()
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
@@ -224,12 +226,10 @@ func (h *Host) erase(id schema.GroupID, replica uint64) error {
 
 // eraseData durably deletes whatever the data store has of a group.
 func (h *Host) eraseData(id schema.GroupID) error {
-	from, to := keys.GroupBounds(id)
-	defer h.gaps.Forget(from, to)
-	if err := h.opts.Data.Clear(from, to); err != nil {
+	if err := h.opts.Data.Clear(keys.GroupBounds(id)); err != nil {
 		return err
 	}
-	return h.dir.ForgetGroup(id)
+	return h.rows.Forget(id)
 }
 
 // storedReplicas returns the ID of the replica of each group in the log store. It first removes

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/rowstore"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/rowlock"
 	"github.com/dejaq/fasti/kv/wire"
@@ -198,8 +199,8 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 // look finds out which of the locked rows have a version that is newer than what the
 // request knows.
 func (l *leader) look(r *LockRequest, o *rowlock.Owner, got []Locked) (err error) {
-	k := lookup{m: l.g.m, shared: !r.Strength.Excludes(NoKeyUpdate)}
-	defer func() { err = k.close(err) }()
+	k := l.g.h.rows.NewLookup(rowstore.Some)
+	defer func() { err = errors.Join(err, k.Close()) }()
 	var shard schema.ShardID
 	newest, first := schema.Timestamp(0), true
 	it := mvcc.ReadWrites(r.Keys)
@@ -216,14 +217,14 @@ func (l *leader) look(r *LockRequest, o *rowlock.Owner, got []Locked) (err error
 		if newest <= w.CheckTS {
 			continue
 		}
-		ts, tombstone, ok, err := k.newest(w)
+		v, err := k.GetWritten(l.g.id, it)
 		if err != nil {
 			return err
 		}
-		if !ok || ts <= w.CheckTS {
+		if v.TS <= w.CheckTS {
 			continue
 		}
-		if got[i] = Changed; tombstone {
+		if got[i] = Changed; len(v.Value) == 0 {
 			got[i] = Gone
 		}
 		if r.Wait == SkipLocked {

@@ -9,9 +9,8 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"github.com/dejaq/fasti/kv/directory"
+	"github.com/dejaq/fasti/kv/internal/rowstore"
 	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -22,8 +21,6 @@ const (
 	kindMembers  keys.Kind = 0x02
 	kindBound    keys.Kind = 0x03
 	kindFloors   keys.Kind = 0x04
-	kindHorizon  keys.Kind = 0x05
-	kindForgot   keys.Kind = 0x06
 	kindAlike    keys.Kind = 0x07
 	kindPiece    keys.Kind = 0x08
 	kindMove     keys.Kind = 0x09
@@ -32,10 +29,6 @@ const (
 	kindPrep     keys.Kind = 'q'
 	kindPack     keys.Kind = 'y'
 )
-
-// partBytes is when the versions of one entry are applied in parts: so that a batch
-// fits the megabyte of buffer which Pebble keeps for the next one.
-const partBytes = 1<<20 - 64<<10
 
 // machine is the replicated state of a group: what the entries of its log, applied
 // in order, have made of an empty one. Nothing in it depends on clock, chance, map
@@ -50,16 +43,13 @@ type machine struct {
 	prepGone func(TxnID)
 	// told is called after a cmdCollect; it must not block.
 	told func()
-	// serving is the Group's term as the leader, or 0. It is nil in a machine without a Host.
-	serving *atomic.Uint64
-	// takesCheckpoints reports whether shards may become append-only. mu is held. It is nil in a machine without a Host.
-	takesCheckpoints func() bool
+	// group is nil in a machine without a Host.
+	group *Group
+	// rows is locked while an entry is applied. It is nil before openRows.
+	rows *rowstore.Group
 	// closing ends an apply that takes seconds.
 	closing atomic.Bool
-	gaps    *mvcc.Gaps           // the host's; nil for none
-	dir     *directory.Directory // the host's
-	journal *directory.Journal   // locked while an entry is applied; nil before openJournal
-	clock   *commitClock         // the host's
+	clock   *commitClock // the host's
 	// highest is raised to a commit's timestamp before its versions are applied. It starts at 0 in each process.
 	highest atomic.Uint64
 	watches indexWatches
@@ -67,25 +57,21 @@ type machine struct {
 	moves      atomic.Pointer[Moves]
 	tap        atomic.Pointer[tap]
 	movesBegun *atomic.Uint64 // the host's
-	// ownsDirectory is set in a machine without a Host.
-	ownsDirectory bool
+	// ownRows is set in a machine without a Host.
+	ownRows *rowstore.Store
 
 	mu sync.Mutex
 	replicated
 	// resolved is not stored, and must outlast the reload after a snapshot. It is guarded by mu.
-	resolved  resolvedSet
-	collector collector
+	resolved resolvedSet
+	// toldHorizons are those of the last cmdCollect: what commits at or below them is applied.
+	toldHorizons Horizons
 
 	// The applier's own.
 	batch   *store.Batch
 	key     []byte
-	taken   versions
-	bulk    *bulkVersions // replaces taken while a staged transaction is applied
-	touched []*shard      // with a delta not yet published
-	over    superseded    // keys not yet in collector.list
+	touched []*shard // with a delta not yet published
 
-	rows   newestRows
-	ends   ends
 	logged loggedShards
 	rowLog rowLog
 }
@@ -161,7 +147,7 @@ func (c *chunkSet) complete(n uint32) bool {
 // newMachine loads the state of a group from the data store; index and term are those of
 // the empty state that it begins with.
 func newMachine(gid schema.GroupID, data *store.Store, index, term uint64) (*machine, error) {
-	m := &machine{gid: gid, data: data, prepGone: func(TxnID) {}, told: func() {}, clock: new(commitClock), ends: newEnds(data.CacheBytes()), replicated: replicated{
+	m := &machine{gid: gid, data: data, prepGone: func(TxnID) {}, told: func() {}, clock: new(commitClock), replicated: replicated{
 		applied: index, appliedTerm: term,
 		shards: newShardSet(), preps: map[TxnID]*prep{}, staged: map[TxnID]*chunkSet{}, progress: map[TxnID]progress{},
 		one: map[TxnID]schema.Timestamp{}, two: map[TxnID]*decision{},
@@ -172,17 +158,11 @@ func newMachine(gid schema.GroupID, data *store.Store, index, term uint64) (*mac
 		}
 	}
 	m.shards.endPage()
-	if err := m.loadCollector(); err != nil {
-		return nil, fmt.Errorf("load group %d: %w", gid, err)
-	}
 	m.batch, m.movesBegun = data.NewBatch(), new(atomic.Uint64)
-	m.rows.most = int(data.CacheBytes() / newestPart)
-	m.rows.share, _ = data.Share()
 	return m, nil
 }
 
-// reload takes the state from the data store after a snapshot was put into it. Nobody
-// collects meanwhile, and the journal is locked.
+// reload takes the state from the data store after a snapshot was put into it.
 func (m *machine) reload() error {
 	fresh, err := newMachine(m.gid, m.data, 0, 0)
 	if err != nil {
@@ -192,9 +172,8 @@ func (m *machine) reload() error {
 	m.replicated = fresh.replicated
 	m.moves.Store(fresh.moves.Load())
 	m.movesBegun.Add(1)
-	m.collector.renew(&fresh.collector)
 	m.mu.Unlock()
-	return errors.Join(fresh.close(), m.journal.Forget(), m.replayJournal())
+	return fresh.close()
 }
 
 func (m *machine) load(kind keys.Kind) (err error) {
@@ -238,14 +217,6 @@ func (m *machine) loadKey(kind keys.Kind, key, v []byte) error {
 		return m.loadProgress(key, &r)
 	case kindAlike:
 		m.alike = true
-	case kindHorizon:
-		m.collector.horizon.Store(r.uint64())
-		m.collector.clean = r.ts()
-	case kindForgot:
-		if len(key) != 4 {
-			return errors.New("length of a storage's key")
-		}
-		m.collector.forgot[schema.TableID(binary.BigEndian.Uint32(key))] = r.ts()
 	case keys.KindChunk:
 		if len(key) != keys.TxnLen+4 {
 			return errors.New("length of a chunk's key")
@@ -295,16 +266,15 @@ func (m *machine) stage(txn TxnID, chunk uint32) {
 
 // close releases what the applier and the rows in memory hold.
 func (m *machine) close() error {
-	if m.journal != nil {
-		m.journal.Close()
+	if m.rows != nil {
+		m.rows.Close()
 	}
-	if m.ownsDirectory {
-		m.dir.Close()
+	if m.rowLog.share != nil {
+		m.rowLog.share.Close()
 	}
-	m.mu.Lock()
-	m.rows.share.Hold(0)
-	m.rows.share = nil
-	m.mu.Unlock()
+	if m.ownRows != nil {
+		m.ownRows.Close()
+	}
 	return m.batch.Close()
 }
 
@@ -335,8 +305,8 @@ func (m *machine) apply(index, term uint64, data []byte, done func(*result)) err
 	if index != m.applied+1 {
 		return fmt.Errorf("replica: entry %d of group %d applied after %d", index, m.gid, m.applied)
 	}
-	m.journal.Lock()
-	defer m.journal.Unlock()
+	m.rows.Lock()
+	defer m.rows.Unlock()
 	res, publish := &result{}, func() {}
 	if len(data) > 0 {
 		cmd, eval, number, body, err := decodeHeader(data)
@@ -344,10 +314,6 @@ func (m *machine) apply(index, term uint64, data []byte, done func(*result)) err
 			return err
 		}
 		res.cmd, res.term, res.number = cmd, eval, number
-		if cmd == cmdRewrite || cmd == cmdFencedRewrite || cmd == cmdMove || cmd == cmdForget {
-			m.collector.forms.Lock()
-			defer m.collector.forms.Unlock()
-		}
 		if eval != term {
 			res.err = errStale
 		} else if p, err := m.command(index, cmd, body, res); err != nil {
@@ -400,7 +366,7 @@ func (m *machine) command(index uint64, cmd command, body []byte, res *result) (
 	case cmdCheckpoint:
 		return nil, m.applyCheckpoint(body)
 	case cmdRebuild:
-		m.journal.BeginRebuild()
+		m.rows.BeginRebuild()
 		return nil, nil
 	}
 	return nil, fmt.Errorf("unknown %s", cmd)
@@ -431,7 +397,6 @@ func (m *machine) setAlike() error {
 
 // finish adds the applied state to the batch, applies it and publishes (I1).
 func (m *machine) finish(index, term uint64, publish func()) error {
-	m.trimTaken()
 	if err := m.putShards(); err != nil {
 		return err
 	}

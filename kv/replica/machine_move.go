@@ -173,10 +173,7 @@ func (m *machine) receivePage(v Move, r *reader) (func(), error) {
 		if r.err != nil || !isRowData(m.key) || !v.has(shardOf(m.key)) {
 			return nil, fmt.Errorf("%w: its page has the key %x", ErrMoveStep, m.key)
 		}
-		if keys.Kind(m.key[groupLen]) != keys.KindPart {
-			m.gaps.Cut(m.key)
-		}
-		if err := m.batch.Set(m.key, value, nil); err != nil {
+		if err := m.rows.Import(m.key, value); err != nil {
 			return nil, err
 		}
 	}
@@ -219,20 +216,17 @@ func (m *machine) installMove(v *Move, r *reader) (func(), error) {
 		return nil, fmt.Errorf("%w: its copy is incomplete", ErrMoveStep)
 	}
 	// Reads that the source would refuse as too old must not succeed here.
-	c := collection{m: m, batch: m.batch}
-	m.collector.raise(horizon)
-	c.forget(v.table(), forgot)
-	m.collector.reshaped++
+	forgetErr := m.rows.ForgetPast(horizon, v.table(), forgot)
 	publish, err := m.setPhase(*v, MoveInstalled)
 	return func() {
 		for _, s := range shards {
 			if s.supersededTS != 0 {
-				m.collector.missed[s.id] = missed{by: s.supersededTS, imported: s.supersededTS}
+				m.rows.Imported(s.id, s.supersededTS)
 			}
 		}
 		m.shards.add(shards...)
 		publish()
-	}, errors.Join(err, c.setHorizon())
+	}, errors.Join(err, forgetErr)
 }
 
 // endMove ends a move. v is nil if the group has no record of it, and it then cannot begin any more.
@@ -240,8 +234,7 @@ func (m *machine) endMove(id schema.Timestamp, v *Move, keep bool, horizon schem
 	if err := m.noteMove(id); err != nil || v == nil {
 		return nil, err
 	}
-	m.collector.raise(horizon) // before any row goes (I10)
-	m.collector.reshaped++
+	err := m.rows.ForgetPast(horizon, 0, 0) // before any row goes (I10)
 	if t := m.tap.Load(); t != nil && t.move.ID == id {
 		t.fail("it has ended")
 	}
@@ -249,12 +242,11 @@ func (m *machine) endMove(id schema.Timestamp, v *Move, keep bool, horizon schem
 	if !keep || v.Phase == MoveReceiving {
 		gone = slices.Clone(v.Shards)
 	}
-	c := collection{m: m, batch: m.batch}
 	return func() {
 		m.shards.remove(gone)
 		m.publishMove(id, nil)
 		if keep && (v.Phase == MoveClosed || v.Phase == MoveInstalled) {
 			m.watches.reportMoved(v.table())
 		}
-	}, errors.Join(m.deleteShards(gone), c.setHorizon(), m.batch.Delete(m.moveKey(id), nil))
+	}, errors.Join(err, m.deleteShards(gone), m.batch.Delete(m.moveKey(id), nil))
 }

@@ -1,10 +1,9 @@
 package replica
 
 import (
-	"bytes"
-	"encoding/binary"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/internal/rowstore"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/meta/schema"
@@ -26,14 +25,8 @@ type shardState struct {
 // shard is a shard that is in use. All but its shardState is lost when it is folded or the node stops.
 type shard struct {
 	shardState
-	page *shardPage
-	// top is the greatest row key that was ever written: behind it all keys are free. It is known of
-	// shards that were empty when the machine opened.
-	top    []byte
-	topped bool
-	ends   shardEnds
-	// untoldTS is the newest commit whose rows newestRows was not told of.
-	untoldTS schema.Timestamp
+	page   *shardPage
+	stored rowstore.Shard
 
 	// reserved is what transactions may still insert: the leader's, under mu.
 	reserved int64
@@ -46,8 +39,6 @@ type shard struct {
 	churn      int64
 	churnSince schema.Timestamp
 
-	// countedTS is the last commit that was reported to the directory.
-	countedTS schema.Timestamp
 	// changes says which times recent commits have affected, or is nil. It is not replicated.
 	changes *changeLog
 	// If logsRows is set, the group's rowLog has every row that commits above unloggedTS have written.
@@ -59,10 +50,6 @@ type shard struct {
 	addChurn          int64
 	deleted           int64 // rows
 	addTS, addOver    schema.Timestamp
-	addTop            []byte
-	addInside         bool // a key is not behind top
-	addUnnoted        bool // there are keys that machine.ends was not told of
-	addUntold         schema.Timestamp
 	addChange         loggedChange
 	addUnknownTS      schema.Timestamp // for changeLog.unknownTS
 	addLogged         bool             // rowLog has all rows of the entry so far
@@ -201,26 +188,16 @@ func (m *machine) dropTable(body []byte) (func(), error) {
 		return nil, err
 	}
 	gone := m.shardIDs(table)
-	if err := m.dropJournals(gone); err != nil {
-		return nil, err
-	}
-	m.mu.Lock()
-	_, collected := m.collector.forgot[table] // it stays when all shards have expired
-	m.mu.Unlock()
+	m.failExport(gone)
 	moving := slices.ContainsFunc(m.moveList(), func(v *Move) bool { return v.table() == table })
-	if len(gone) == 0 && !collected && !moving {
+	if len(gone) == 0 && m.rows.Forgot(table) == 0 && !moving { // Forgot stays when all shards have expired
 		return nil, nil
 	}
-	for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart, keys.KindShard, keys.KindSegment, keys.KindColumn, keys.KindSummary, keys.KindFilter, kindForgot} {
-		from, to := keys.TableBounds(m.gid, kind, table)
-		if err := m.batch.DeleteRange(from, to, nil); err != nil {
-			return nil, err
-		}
-	}
+	publish, err := m.rows.DropTable(table, gone)
 	return func() {
 		m.shards.remove(gone)
-		delete(m.collector.forgot, table)
-	}, nil
+		publish()
+	}, err
 }
 
 // dropShards removes shards with their rows and entries: body is their ids.
@@ -238,59 +215,36 @@ func (m *machine) dropShards(body []byte) (func(), error) {
 	return func() { m.shards.remove(gone) }, m.deleteShards(gone)
 }
 
-// dropJournals deletes the journals of shards that are being dropped, and ends their export.
-func (m *machine) dropJournals(gone []schema.ShardID) error {
-	for _, id := range gone {
-		m.failExport(id)
-		if err := m.journal.Drop(id); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // deleteShards adds the deletion of all keys of some shards to the batch.
 func (m *machine) deleteShards(gone []schema.ShardID) error {
-	if err := m.dropJournals(gone); err != nil {
-		return err
-	}
-	for _, s := range m.spans(gone) {
-		for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart} {
-			from, to := s.bounds(m.gid, kind)
-			if err := m.batch.DeleteRange(from, to, nil); err != nil {
-				return err
-			}
-		}
-	}
+	m.failExport(gone)
 	for _, id := range gone {
 		if err := m.batch.Delete(keys.ShardState(m.gid, id), nil); err != nil {
 			return err
 		}
 	}
-	return nil
+	return m.rows.Drop(gone, m.spans(gone, exportedKinds[:]...))
 }
 
-// span is all shards of a group from the first to the last. Their keys are removed together: after each removed
-// range the store sorts all such ranges of its memtable anew, for its next reader.
-type span struct{ first, last schema.ShardID }
-
-func (s span) bounds(g schema.GroupID, kind keys.Kind) (from, to []byte) {
-	from, _ = keys.Bounds(keys.AppendShard(keys.AppendPrefix(nil, g, kind), s.first))
-	_, to = keys.Bounds(keys.AppendShard(keys.AppendPrefix(nil, g, kind), s.last))
-	return from, to
+func shardRange(g schema.GroupID, kind keys.Kind, id schema.ShardID) (from, to []byte) {
+	return keys.Bounds(keys.AppendShard(keys.AppendPrefix(nil, g, kind), id))
 }
 
-// spans returns the fewest that have these shards, which it sorts, and no others.
-func (m *machine) spans(ids []schema.ShardID) (all []span) {
+// spans returns the fewest ranges that have some kinds of keys of these shards, which it sorts, and of no
+// others. After each deleted range, the store sorts all such ranges of its memtable anew for its next reader.
+func (m *machine) spans(ids []schema.ShardID, kinds ...keys.Kind) (all []rowstore.Range) {
 	slices.SortFunc(ids, schema.ShardID.Compare)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for i, id := range ids {
-		// A shard that is being received has keys, but is not in the set yet.
-		if i == 0 || m.shards.mayHaveBetween(ids[i-1], id) || m.moveList().Between(ids[i-1], id) {
-			all = append(all, span{first: id})
+	for _, kind := range kinds {
+		for i, id := range ids {
+			from, to := shardRange(m.gid, kind, id)
+			// A shard that is being received has keys, but is not in the set yet.
+			if i == 0 || m.shards.mayHaveBetween(ids[i-1], id) || m.moveList().Between(ids[i-1], id) {
+				all = append(all, rowstore.Range{From: from})
+			}
+			all[len(all)-1].To = to
 		}
-		all[len(all)-1].last = id
 	}
 	return all
 }
@@ -302,17 +256,9 @@ func (m *machine) dropIndex(body []byte) error {
 	if err := r.done(); err != nil {
 		return err
 	}
-	for _, shard := range m.shardIDs(table) {
-		m.failExport(shard)
-		if err := m.journal.Remove(shard); err != nil {
-			return err
-		}
-		from, to := keys.Bounds(binary.BigEndian.AppendUint32(keys.AppendIndexPrefix(nil, m.gid, shard), index))
-		if err := m.batch.DeleteRange(from, to, nil); err != nil {
-			return err
-		}
-	}
-	return nil
+	shards := m.shardIDs(table)
+	m.failExport(shards)
+	return m.rows.DropIndex(shards, index)
 }
 
 func (m *machine) putShard(s *shardState) error {
@@ -324,7 +270,7 @@ func (m *machine) putShard(s *shardState) error {
 
 // touch notes what a write adds to its shard; putShards stores it and
 // publishShards makes it visible.
-func (m *machine) touch(s *shard, w *mvcc.Write, size int, ts schema.Timestamp) {
+func (m *machine) touch(s *shard, w *mvcc.Write, ts schema.Timestamp) {
 	if !s.touched {
 		s.touched = true
 		m.touched = append(m.touched, s)
@@ -336,11 +282,9 @@ func (m *machine) touch(s *shard, w *mvcc.Write, size int, ts schema.Timestamp) 
 	s.addRows += w.Delta()
 	s.addChurn++
 	s.addTS = max(s.addTS, ts)
-	if !w.Index {
-		if bytes.Compare(w.Key, s.addTop) > 0 {
-			s.addTop = append(s.addTop[:0], w.Key...)
-		}
-		s.addInside = s.addInside || bytes.Compare(w.Key, s.top) <= 0
+	size := keys.RowOffset + len(w.Key) + keys.VersionLen + len(w.Value)
+	if w.Kind == mvcc.Pack {
+		size -= keys.VersionLen - 1 // a part's key has no timestamp
 	}
 	switch {
 	case w.Kind == mvcc.Delete:
@@ -387,22 +331,14 @@ func (m *machine) putShards() error {
 }
 
 func (m *machine) publishShards() {
-	m.rows.publish()
+	m.rows.Publish()
 	m.rowLog.publish(m.touched)
 	for _, s := range m.touched {
-		s.untoldTS = max(s.untoldTS, s.addUntold)
 		m.logged.publish(s)
 		s.publishChurn()
 		n := s.after()
-		m.ends.publishShard(s)
-		if s.topped = s.topped || s.lastTS == 0; s.topped && bytes.Compare(s.addTop, s.top) > 0 {
-			s.top, s.addTop = s.addTop, s.top
-		}
-		s.addTop, s.addInside, s.addUnnoted = s.addTop[:0], false, false
 		m.shards.update(s, &n)
-		s.addRows, s.addBytes, s.deleted, s.addTS, s.addOver, s.addUntold, s.touched = 0, 0, 0, 0, 0, 0, false
+		s.addRows, s.addBytes, s.deleted, s.addTS, s.addOver, s.touched = 0, 0, 0, 0, 0, false
 	}
 	m.touched = m.touched[:0]
-	m.ends.publish()
-	m.collector.take(&m.over)
 }

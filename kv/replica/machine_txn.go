@@ -52,7 +52,7 @@ func (m *machine) commit(index uint64, body []byte, res *result) (func(), error)
 	if err := r.done(); err != nil || len(p.txns) == 0 {
 		return nil, err
 	}
-	if err := m.putTaken(); err != nil {
+	if err := m.rows.Flush(); err != nil {
 		return nil, err
 	}
 	if err := m.putPack(&p, tss); err != nil {

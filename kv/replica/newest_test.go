@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/internal/rowstore"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
@@ -14,29 +15,14 @@ import (
 )
 
 // What is in memory of a row is what the store has, whatever changed it: small and large
-// commits, those in pieces and of two phases, the end of its shard. Rows are there once they were
-// changed or looked up.
+// commits, those in pieces and of two phases, the end of its shard.
 func TestNewest(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 2})
 	defer n.close()
 	n.openShards(0, 1, 2)
 	g, shard := n.g(1), sh(1, 0)
-	locator := func(key string) []byte { return append(keys.AppendRowPrefix(nil, 1, shard), key+"\x00"...) }
 	rows := strings.Split("abcdefgh", "")
-	for i, k := range rows {
-		n.mustCommit(1, insert(k, "0"))
-		_, ok := g.Newest(shard, locator(k), n.oracle.now(), nil)
-		require.False(t, ok, "an inserted row is not asked for")
-		if i%2 == 0 {
-			n.mustCommit(1, update(k, "1"))
-			v, ok := g.Newest(shard, locator(k), n.oracle.now(), nil)
-			require.True(t, ok)
-			require.Equal(t, "1", string(v))
-		}
-	}
-
 	random := rand.New(rand.NewPCG(1, 2))
-	hits := 0
 	late := func() {} // what is left of a commit of two phases, when others have committed and read
 	for i := range 2000 {
 		if random.IntN(2) == 0 {
@@ -53,7 +39,7 @@ func TestNewest(t *testing.T) {
 		case random.IntN(4) == 0:
 			w = remove(k)
 		}
-		load := blind("load", strings.Repeat("x", smallSet))
+		load := blind("load", strings.Repeat("x", 4<<10))
 		switch random.IntN(10) {
 		case 0:
 			n.mustCommit(1, w, load)
@@ -98,23 +84,18 @@ func TestNewest(t *testing.T) {
 		at = n.oracle.now()
 		for _, k := range rows {
 			require.NoError(t, g.KeyBarrier(ctx, at, &mvcc.Write{Shard: shard, Key: []byte(k + "\x00")}))
-			want := n.peek(1, at, k)
-			if v, ok := g.Newest(shard, locator(k), at, nil); ok {
-				hits++
-				require.Equal(t, want, string(v), "step %d, row %s", i, k)
-				continue
-			}
-			s, err := mvcc.NewSeeker(g.m.data.Reader())
-			require.NoError(t, err)
-			ts, v, ok, err := s.NewestAt(locator(k), at)
-			require.NoError(t, err)
-			if require.Equal(t, ok, ts > 0); random.IntN(2) == 0 {
-				g.Found(shard, locator(k), ts, v, at)
-			}
-			require.NoError(t, s.Close())
+			require.Equal(t, n.peek(1, at, k), n.lookUp(at, k, rowstore.Access(random.IntN(2))), "step %d, row %s", i, k)
 		}
 	}
-	require.Greater(t, hits, 8000)
+}
+
+// lookUp is peek through the caches.
+func (n *node) lookUp(at schema.Timestamp, key string, access rowstore.Access) string {
+	l := n.Rows().NewLookup(access)
+	defer l.Close()
+	v, err := l.Get(append(keys.AppendRowPrefix(nil, 1, sh(1, 0)), key+"\x00"...), mvcc.Query{At: at})
+	require.NoError(n.t, err)
+	return string(v.Value)
 }
 
 // A transaction may change a row more than once, in small pieces and in large ones: the last change counts.
@@ -124,45 +105,13 @@ func TestNewestOfPieces(t *testing.T) {
 	n.openShards(0, 1)
 	n.mustCommit(1, insert("a", "0"), insert("b", "0"))
 	txn, at := n.ids.Next(), n.oracle.now()
-	load := blind("load", strings.Repeat("x", smallSet))
+	load := blind("load", strings.Repeat("x", 4<<10))
 	for i, ws := range [][]write{{update("a", "1"), remove("b")}, {update("a", "2"), update("b", "2"), load}} {
 		require.NoError(t, n.g(1).Stage(ctx, txn, uint32(i), set(sh(1, 0), at, ws...)))
 	}
 	_, err := n.g(1).Commit(ctx, CommitRequest{Write: Write{Txn: txn, ReadTS: at, Staged: 2}})
 	require.NoError(t, err)
-	locator := append(keys.AppendRowPrefix(nil, 1, sh(1, 0)), "a\x00"...)
-	if v, ok := n.g(1).Newest(sh(1, 0), locator, n.oracle.now(), nil); ok {
-		require.Equal(t, "2", string(v))
-	}
+	require.Equal(t, "2", n.lookUp(n.oracle.now(), "a", rowstore.One))
 	_, err = n.commit(1, 0, insert("b", "3"))
 	require.ErrorIs(t, err, ErrDuplicateKey)
-}
-
-// What was read of a shard before it was dropped says nothing of the one that has its place.
-func TestNewestOfDropped(t *testing.T) {
-	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
-	defer n.close()
-	n.openShards(0, 1)
-	ts := n.mustCommit(1, insert("a", "1"))
-	at := n.oracle.now()
-	require.NoError(t, n.g(1).DropShards(ctx, []schema.ShardID{sh(1, 0)}))
-	n.openShards(0, 1)
-	locator := append(keys.AppendRowPrefix(nil, 1, sh(1, 0)), "a\x00"...)
-	n.g(1).Found(sh(1, 0), locator, ts, []byte("1"), at)
-	v, _ := n.g(1).Newest(sh(1, 0), locator, n.oracle.now(), nil)
-	require.Empty(t, v)
-}
-
-// Rows that nobody asks for make way for others.
-func TestNewestBound(t *testing.T) {
-	n := newestRows{most: 4 << 20}
-	s := &shard{}
-	value := []byte(strings.Repeat("x", newestRowMost))
-	const all = 4 * 4 << 20 / newestRowMost
-	for i := range all {
-		n.put(nil, []byte{byte(i), byte(i >> 8)}, newestRow{shard: s, value: value})
-		require.NotNil(t, n.get([]byte{0, 0}))
-	}
-	require.Less(t, len(n.young)+len(n.old), all/2+2)
-	require.Nil(t, n.get([]byte{1, 0}))
 }

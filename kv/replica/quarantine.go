@@ -72,7 +72,7 @@ func (h *Host) retire(g *Group) error {
 func (h *Host) damagedRanges() (merged []store.GroupRange) {
 	ranges := h.opts.Data.DamagedGroups()
 	for _, g := range h.list() {
-		if g.m.journal.Corrupt() {
+		if g.m.rows.IsCorrupt() {
 			ranges = append(ranges, store.GroupRange{First: g.id, Last: g.id})
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/internal/rowstore"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
@@ -161,10 +162,11 @@ func (l Local) rewrite(ctx context.Context, w *rewrite) error {
 	case len(w.shards)+len(w.batch) == 0 || ctx.Err() != nil:
 		return ctx.Err()
 	}
-	for _, s := range w.shards {
-		if err := l.g.m.journal.Settle(ctx, s.id); err != nil {
-			return err
-		}
+	isRewritten := func(id schema.ShardID) bool {
+		return slices.ContainsFunc(w.shards, func(s reshaped) bool { return s.id == id })
+	}
+	if err := l.g.m.rows.Settle(ctx, isRewritten); err != nil {
+		return err
 	}
 	if !l.g.shared.Load() {
 		if err := l.alone(w); err != errShared {
@@ -215,15 +217,12 @@ func (l Local) alone(w *rewrite) error {
 		case g.shared.Load():
 			return errShared
 		}
-		b := g.m.data.NewBatch()
-		defer func() { err = errors.Join(err, b.Close()) }()
-		g.m.journal.Lock()
-		defer g.m.journal.Unlock()
-		g.m.collector.forms.Lock()
-		defer g.m.collector.forms.Unlock()
-		ok, err := g.m.reshape(b, w)
+		g.m.rows.Lock()
+		defer g.m.rows.Unlock()
+		defer g.m.batch.Reset()
+		ok, err := g.m.reshape(w)
 		if err == nil {
-			err = g.m.data.Apply(b)
+			err = g.m.applyBatch()
 		}
 		for i, s := range w.shards {
 			*s.done = err == nil && ok[i]
@@ -287,23 +286,18 @@ func (m *machine) rewrite(body []byte, fenced bool, res *result) error {
 		return err
 	}
 	w.fenced, w.openRev, w.isDraft = fenced, openRev, isDraft
-	res.reshaped, err = m.reshape(m.batch, &w)
+	res.reshaped, err = m.reshape(&w)
 	return err
 }
 
-// reshape adds to b what a rewrite does, and returns for which of its shards that is something. Nobody
-// may collect until b is applied.
-func (m *machine) reshape(b *store.Batch, w *rewrite) (done []bool, err error) {
+// reshape adds to the batch what a rewrite does, and returns for which of its shards that is something.
+func (m *machine) reshape(w *rewrite) (done []bool, err error) {
 	if len(w.batch) > 0 {
 		from, to := keys.GroupBounds(m.gid)
-		if err := store.Replay(b, w.batch, from, to); err != nil {
+		if err := store.Replay(m.batch, w.batch, from, to); err != nil {
 			return nil, err
 		}
 	}
-	if len(w.shards) == 0 {
-		return nil, nil
-	}
-	m.collector.reshaped++
 	var resting []*reshaped
 	newest := schema.Timestamp(0)
 	done = make([]bool, len(w.shards))
@@ -316,25 +310,43 @@ func (m *machine) reshape(b *store.Batch, w *rewrite) (done []bool, err error) {
 			return nil, err
 		}
 		if done[i] {
-			if err := m.journal.Remove(s.id); err != nil {
-				return nil, err
-			}
 			resting, newest = append(resting, s), max(newest, s.last)
 		}
 	}
 	if newest == 0 { // the table may be gone
 		return done, nil
 	}
-	if err := m.put(b, resting); err != nil {
+	if err := m.put(resting); err != nil {
 		return nil, err
 	}
 	// Nobody reads below it any more, and nobody can when another replica leads.
-	if !w.isDraft {
-		m.collector.raise(newest)
+	horizon := newest
+	if w.isDraft {
+		horizon = 0
 	}
-	r := collection{m: m, batch: b}
-	r.forget(w.shards[0].id.Table, newest)
-	return done, r.setHorizon()
+	return done, m.rows.ForgetPast(horizon, w.shards[0].id.Table, newest)
+}
+
+// put puts rows in the place of those that this replica has, which may lie in more versions and parts
+// than the leader had: it has collected at another time.
+func (m *machine) put(shards []*reshaped) error {
+	var ids, whole []schema.ShardID
+	var ranges []rowstore.Range
+	for _, s := range shards {
+		if ids = append(ids, s.id); len(s.from) == 0 {
+			whole = append(whole, s.id)
+		} else {
+			ranges = append(ranges, rowstore.Range{From: s.from, To: s.to})
+		}
+	}
+	err := m.rows.Replace(ids, append(ranges, m.spans(whole, keys.KindRow)...))
+	for _, s := range shards {
+		for i := 0; i < len(s.parts) && err == nil; i++ {
+			w := mvcc.Write{Shard: s.id, Kind: mvcc.Pack, Key: s.parts[i].RowKey, Value: s.parts[i].Part}
+			_, err = w.Put(m.batch, m.gid, s.last)
+		}
+	}
+	return err
 }
 
 // rests reports whether last is the newest commit of a shard, and no prepared transaction writes it.
@@ -344,79 +356,6 @@ func (m *machine) rests(id schema.ShardID, last schema.Timestamp) (bool, error) 
 	}
 	busy, err := m.prepared(id)
 	return !busy, err
-}
-
-// singles is how many keys are removed one by one before the rest goes as a range: removed ranges
-// cost readers more.
-const singles = 16
-
-// isLargeValue reports whether the key under an iterator is better removed by a range. Until a compaction,
-// a backward seek reads and copies every value that was removed singly, and lookups in parts seek backward.
-func isLargeValue(it *store.Iterator) bool {
-	const largeBytes = 32 << 10
-	value := it.LazyValue()
-	return value.Len() >= largeBytes
-}
-
-// put puts rows in the place of those that this replica has, which may lie in more versions and parts
-// than the leader had: it has collected at another time.
-func (m *machine) put(b *store.Batch, shards []*reshaped) (err error) {
-	it, err := m.data.NewIter(nil)
-	if err != nil {
-		return err
-	}
-	defer func() {
-		if e := it.Close(); store.Damage(e) == nil { // removeRows has seen to that
-			err = errors.Join(err, e)
-		}
-	}()
-	var whole []schema.ShardID
-	for _, s := range shards {
-		if len(s.from) == 0 {
-			whole = append(whole, s.id)
-		} else if err := removeRows(b, it, s.from, s.to); err != nil {
-			return err
-		}
-	}
-	for _, s := range m.spans(whole) {
-		from, to := s.bounds(m.gid, keys.KindRow)
-		if err := removeRows(b, it, from, to); err != nil {
-			return err
-		}
-	}
-	for _, s := range shards {
-		for _, p := range s.parts {
-			w := mvcc.Write{Shard: s.id, Kind: mvcc.Pack, Key: p.RowKey, Value: p.Part}
-			if _, err := w.Put(b, m.gid, s.last); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// removeRows removes the versions and the parts in the half-open range [from, to) of row keys.
-func removeRows(b *store.Batch, it *store.Iterator, from, to []byte) error {
-	for _, r := range [][2][]byte{{from, to}, {mvcc.PartBound(from), mvcc.PartBound(to)}} {
-		it.SetBounds(r[0], r[1])
-		ok := it.First()
-		for n := 0; ok && n < singles && !isLargeValue(it); n++ {
-			if err := b.Delete(it.Key(), nil); err != nil {
-				return err
-			}
-			ok = it.Next()
-		}
-		err := it.Error()
-		if ok {
-			err = b.DeleteRange(it.Key(), r[1], nil)
-		} else if store.Damage(err) != nil { // the leader has read its own
-			err = b.DeleteRange(r[0], r[1], nil)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // prepared reports whether a prepared transaction writes a shard, or so much that it is not worth

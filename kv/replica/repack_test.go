@@ -114,33 +114,6 @@ func TestRewriteAlone(t *testing.T) {
 	n.stop(2)
 }
 
-// Rows that get another form while old versions are looked for are not removed in their place.
-func TestRewriteMeetsCollector(t *testing.T) {
-	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
-	defer n.close()
-	n.openShards(0, 1)
-	last := n.mustCommit(1, insert("a", "1"))
-	x := []Exchange{{ID: sh(1, 0), Last: last, In: []Repacked{part(5)}}}
-	require.NoError(t, n.g(1).Local().Exchange(ctx, x))
-	from, to := keys.KindBounds(1, keys.KindPart)
-	r := collection{ctx: ctx, m: n.g(1).m, batch: n.data.NewBatch()}
-	looks := 0
-	require.NoError(t, r.step(func() (int, error) {
-		if looks++; looks > 1 {
-			return 0, nil // it sees that there is nothing to remove
-		}
-		defer func() { require.NoError(t, n.g(1).Local().Exchange(ctx, x)) }()
-		return 1, r.batch.DeleteRange(from, to, nil)
-	}))
-	require.NoError(t, r.batch.Close())
-	require.Equal(t, 2, looks)
-	require.Zero(t, r.removed)
-	parts, err := n.data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
-	require.NoError(t, err)
-	require.True(t, parts.First())
-	require.NoError(t, parts.Close())
-}
-
 // Rows of a table that has gone meanwhile leave no trace.
 func TestRewriteOfDroppedTable(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
@@ -151,6 +124,7 @@ func TestRewriteOfDroppedTable(t *testing.T) {
 	x := []Exchange{{ID: sh(1, 0), Last: last, In: []Repacked{part(5)}}}
 	require.NoError(t, n.g(1).Local().Exchange(ctx, x))
 	require.False(t, x[0].Done)
+	const kindForgot = 0x06
 	from, to := keys.KindBounds(1, kindForgot)
 	it, err := n.data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
 	require.NoError(t, err)

@@ -96,7 +96,7 @@ func (h *Host) Rescue(id schema.GroupID, term uint64, correct func(Contents) Cor
 	case g == nil || g.term.Load() >= term:
 		return nil
 	}
-	if err := errors.Join(h.retire(g), h.dir.ForgetGroup(id)); err != nil {
+	if err := errors.Join(h.retire(g), h.rows.Forget(id)); err != nil {
 		return err
 	}
 	err := h.appendRescue(id, term, correct)
@@ -112,7 +112,7 @@ func (h *Host) appendRescue(id schema.GroupID, term uint64, correct func(Content
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, g.m.close(), h.dir.ForgetGroup(id)) }()
+	defer func() { err = errors.Join(err, g.m.close(), h.rows.Forget(id)) }()
 	g.log.Append(b, nil, &g.log.Hard)
 	if err := h.opts.Log.Commit(b); err != nil { // the data must never be ahead of the durable log
 		return err

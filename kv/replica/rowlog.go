@@ -4,15 +4,12 @@ import (
 	"sort"
 
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-const (
-	// A group's row log takes at most maxRowLogBytes, and at most one part in rowLogShare of the cache.
-	maxRowLogBytes, rowLogShare = 4 << 20, 128
-	// loggedRowBytes is about the memory of a loggedRow without its key.
-	loggedRowBytes = 56
-)
+// loggedRowBytes is about the memory of a loggedRow without its key.
+const loggedRowBytes = 56
 
 // TrackRows makes the groups remember the keys of recently written rows, in the tables for which
 // tracked is true. The applier calls that function, so it must return at once.
@@ -56,8 +53,8 @@ func (g *Group) WrittenSince(table schema.TableID, since schema.Timestamp) (writ
 // rowLog has the keys of the last rows that were written to a group's tracked tables. It exists only in
 // memory, and saves a scan of the versions to those who look for changed rows.
 type rowLog struct {
-	tracked  func(schema.TableID) bool // nil tracks no table
-	maxBytes int
+	tracked func(schema.TableID) bool // nil tracks no table
+	share   *store.Share
 
 	// rows are in the order in which they were applied. The machine's mu guards these fields.
 	rows   []loggedRow
@@ -80,7 +77,7 @@ type loggedRow struct {
 func (l *rowLog) note(s *shard, w *mvcc.Write, ts schema.Timestamp) {
 	switch size := loggedRowBytes + len(w.Key); {
 	case w.Index:
-	case w.Kind == mvcc.Pack || l.pendingBytes+size > l.maxBytes:
+	case w.Kind == mvcc.Pack || int64(l.pendingBytes+size) > l.share.Limit():
 		s.addLogged = false
 	default:
 		l.pending, l.pendingBytes = append(l.pending, loggedRow{shard: s, key: string(w.Key), ts: ts}), l.pendingBytes+size
@@ -102,11 +99,18 @@ func (l *rowLog) publish(touched []*shard) {
 			l.rows, l.bytes = append(l.rows, row), l.bytes+loggedRowBytes+len(row.key)
 		}
 	}
-	l.pending, l.pendingBytes = nil, 0
-	for l.bytes > l.maxBytes {
+	if l.pending, l.pendingBytes = nil, 0; l.bytes > 0 {
+		l.trim()
+	}
+}
+
+// trim drops the oldest rows until the log is within its limit.
+func (l *rowLog) trim() {
+	for limit := l.share.Limit(); int64(l.bytes) > limit; {
 		oldest := l.rows[0]
 		oldest.shard.unloggedTS = max(oldest.shard.unloggedTS, oldest.ts)
 		l.rows[0] = loggedRow{}
 		l.rows, l.bytes = l.rows[1:], l.bytes-loggedRowBytes-len(oldest.key)
 	}
+	l.share.Hold(int64(l.bytes))
 }

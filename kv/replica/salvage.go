@@ -12,7 +12,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/dejaq/fasti/kv/directory"
+	"github.com/dejaq/fasti/kv/internal/rowstore"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
@@ -165,11 +165,8 @@ func newStandaloneMachine(gid schema.GroupID, data *store.Store, index, term uin
 	if err != nil {
 		return nil, err
 	}
-	m.ownsDirectory = true
-	if err := m.openJournal(directory.New(data, directory.Options{})); err != nil {
-		return nil, errors.Join(err, m.close())
-	}
-	return m, nil
+	m.ownRows = rowstore.New(data, 0, slog.New(slog.DiscardHandler))
+	return m, m.openRows(m.ownRows)
 }
 
 // replay applies the entries that a data store lacks. The caller closes the machine.
@@ -216,7 +213,7 @@ func (s *Salvage) Replay(ctx context.Context) (*SalvagedState, error) {
 	}
 	state := &SalvagedState{
 		Prepared: map[TxnID]schema.GroupID{}, Decided: map[TxnID]Outcome{},
-		Newest: max(m.bound, m.newest, m.floorOne, m.floorTwo, schema.Timestamp(m.collector.horizon.Load())),
+		Newest: max(m.bound, m.newest, m.floorOne, m.floorTwo, m.rows.Horizon()),
 	}
 	m.shards.each(0, 0, func(s *shardState, _ *shard) {
 		state.Shards = append(state.Shards, s.stat(nil))

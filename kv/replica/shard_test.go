@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/internal/rowstore"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -167,7 +168,7 @@ func TestOpenAndDrop(t *testing.T) {
 func TestSpans(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
 	defer n.close()
-	g, rows := n.g(1), make([]write, 2*singles)
+	g, rows := n.g(1), make([]write, 2*16)
 	for i := range rows {
 		rows[i] = blind(string(rune('a'+i)), "1")
 	}
@@ -192,7 +193,12 @@ func TestSpans(t *testing.T) {
 		}
 		return numbers
 	}
-	require.Equal(t, []span{{ids[1], ids[3]}, {ids[5], ids[5]}}, g.m.spans([]schema.ShardID{ids[5], ids[2], ids[1], ids[3]}))
+	span := func(first, last int) (r rowstore.Range) {
+		r.From, _ = keys.ShardBounds(1, ids[first])
+		_, r.To = keys.ShardBounds(1, ids[last])
+		return r
+	}
+	require.Equal(t, []rowstore.Range{span(1, 3), span(5, 5)}, g.m.spans([]schema.ShardID{ids[5], ids[2], ids[1], ids[3]}, keys.KindRow))
 	last[3]-- // it has a newer commit
 	var x []Exchange
 	for _, i := range []int{1, 2, 3, 4, 6} {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/dejaq/fasti/kv/internal/rowstore"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -249,7 +250,7 @@ func (set *shardSet) add(states ...shardState) {
 	slices.SortFunc(states, func(a, b shardState) int { return a.id.Compare(b.id) })
 	for _, state := range states {
 		p := set.pageWithRoom(state.id)
-		r, s := set.read(p), &shard{shardState: state, page: p}
+		r, s := set.read(p), &shard{shardState: state, page: p, stored: rowstore.NewShard(state.lastTS)}
 		i, _ := r.search(s.id)
 		p.shards, set.inUse[s.id] = slices.Insert(p.shards, i, s), s
 		p.first = p.shards[0].id

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"maps"
 	"slices"
 	"testing"
@@ -8,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/dejaq/fasti/kv/internal/rowstore"
+	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -63,13 +66,14 @@ func TestShardSetMatchesMap(t *testing.T) {
 
 		asked := someIDs.Draw(t, "asked")
 		ids = append(ids, asked...)
-		spans, last := m.spans(asked), make([]schema.Timestamp, len(ids))
+		spans, last := m.spans(asked, keys.KindRow), make([]schema.Timestamp, len(ids))
 		m.shards.lastCommits(ids, last)
 		for i, id := range ids {
 			state, _ := m.shardState(id)
 			require.Equal(t, model[id], state)
 			require.Equal(t, state.lastTS, last[i])
-			covered := slices.ContainsFunc(spans, func(s span) bool { return s.first.Compare(id) <= 0 && id.Compare(s.last) <= 0 })
+			key, _ := keys.ShardBounds(m.gid, id)
+			covered := slices.ContainsFunc(spans, func(s rowstore.Range) bool { return bytes.Compare(s.From, key) <= 0 && bytes.Compare(key, s.To) < 0 })
 			require.Equal(t, slices.Contains(asked, id), covered, "%v", id)
 		}
 	})

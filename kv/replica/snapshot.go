@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -145,20 +144,14 @@ func (g *Group) install(m *pb.Message) error {
 	if err := g.log.BeginInstall(meta); err != nil {
 		return err
 	}
-	g.m.collector.turn <- struct{}{} // nobody removes versions meanwhile
-	defer func() { <-g.m.collector.turn }()
-	g.m.collector.trimTurn <- struct{}{}
-	defer func() { <-g.m.collector.trimTurn }()
-	// Nobody knows yet what the sender has collected.
-	g.m.collector.horizon.Store(math.MaxUint64)
-	from, to := keys.GroupBounds(g.id)
-	g.m.journal.Lock()
-	defer g.m.journal.Unlock()
-	if err := s.files.Install(context.Background(), from, to); err != nil {
-		return fmt.Errorf("install a snapshot: %w", err)
-	}
-	g.h.gaps.Forget(from, to)
-	if err := g.m.reload(); err != nil {
+	err := g.m.rows.Install(func() error {
+		from, to := keys.GroupBounds(g.id)
+		if err := s.files.Install(context.Background(), from, to); err != nil {
+			return fmt.Errorf("install a snapshot: %w", err)
+		}
+		return g.m.reload()
+	})
+	if err != nil {
 		return err
 	}
 	if g.m.applied != meta.GetIndex() {

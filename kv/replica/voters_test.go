@@ -279,10 +279,10 @@ func TestSnapshotRaisesHorizon(t *testing.T) {
 	eventually(t, "a shorter log", func() bool { return l.g(1).Info().First > 50 })
 	x := n.start(t, disks[lost], oracle, lost, 1, 2, 3)
 	g := x.g(1)
-	g.m.collector.turn <- struct{}{}
+	g.m.rows.Pause(nil)
 	x.awaitInstall()
 	g.m.mu.Lock() // the state comes into its place, and cannot be loaded yet
-	<-g.m.collector.turn
+	g.m.rows.Resume()
 	eventually(t, "a snapshot", func() bool { return x.peek(1, at, "a") == "99" })
 	horizon := x.Horizon()
 	g.m.mu.Unlock()
@@ -311,15 +311,14 @@ func TestCrashBeforeInstall(t *testing.T) {
 	}
 	eventually(t, "a shorter log", func() bool { return l.g(1).Info().First > 50 })
 	x := n.start(t, disk, oracle, 1, 1, 2, 3)
-	collector := &x.g(1).m.collector
-	collector.turn <- struct{}{}
+	x.g(1).m.rows.Pause(nil)
 	x.awaitInstall()
 	time.Sleep(5 * x.opts.Tick) // whatever the log begins with meanwhile
 	// The node keeps running after its disk is copied, and installs the snapshot. The leader must not
 	// hear of that, because it would then count on entries that the copy lacks.
 	n.setApart(1, true)
 	crashed := disk.CrashClone(store.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
-	<-collector.turn
+	x.g(1).m.rows.Resume()
 	n.stop(1)
 	n.setApart(1, false)
 	n.start(t, crashed, oracle, 1, 1, 2, 3)

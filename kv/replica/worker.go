@@ -281,7 +281,7 @@ func (g *Group) step(t *turn) error {
 	if len(g.held) > 0 || in.ticks == 0 {
 		return nil
 	}
-	g.log.SetCacheBytes(cacheBytes / max(1, len(g.h.list()))) // replicas come and go
+	g.log.SetCacheBytes(int(g.h.logEntries.Limit()) / max(1, len(g.h.list()))) // replicas come and go
 	return g.truncateLog(&t.batch)
 }
 

@@ -44,7 +44,7 @@ type Coordinator interface {
 // Read is a read-only transaction on one group.
 type Read struct {
 	// Snapshot has every commit of the group at or below Timestamp.
-	Snapshot  *store.Snapshot
+	Snapshot  *mvcc.View
 	Timestamp schema.Timestamp
 	// Horizon is a timestamp below which no transaction reads the storage. Rows that are committed later have
 	// higher row IDs than all rows committed up to it.

@@ -88,7 +88,7 @@ func (s *Sealer) worthPacking(p *packer, shards []schema.ShardID, last []schema.
 		}
 		st, _ := p.group.Shard(id)
 		few := st.Rows > 0 && st.Rows < int64(s.opts.PackRows) // their versions are smaller
-		if few || !p.group.InDirectory(id) && !loose(it, p.group.ID(), id, st.Rows) {
+		if few || !p.group.IsBusy(id) && !loose(it, p.group.ID(), id, st.Rows) {
 			if err := it.Error(); err != nil {
 				return nil, false, err
 			}
@@ -133,7 +133,7 @@ type packer struct {
 	read    *Read
 	group   *replica.Group
 	local   replica.Local
-	snap    *store.Snapshot
+	snap    *mvcc.View
 	changed map[shardIn]changeCount // the Sealer's
 	// horizon: nobody reads older states, and rows of commits up to it are followed by no lower
 	// ids (M4 of package mvcc).

@@ -34,12 +34,12 @@ func repackDelay(quiet time.Duration, rows, changed int64) (delay time.Duration,
 
 // changedRows returns about how many rows of a shard differ from those in its segment. If scans cannot
 // use the segment as it is, all rows count.
-func (s *Sealer) changedRows(t *schema.Table, id segment.ID, sealed *segment.Shard, now *replica.ShardStat) (rows int64, err error) {
+func (s *Sealer) changedRows(g *replica.Group, t *schema.Table, id segment.ID, sealed *segment.Shard, now *replica.ShardStat) (rows int64, err error) {
 	key, all := shardIn{id.Group, now.ID}, int64(sealed.Rows)
 	if known := s.changed[key]; known.commit == now.LastTS {
 		return known.rows, nil
 	}
-	parts, err := mvcc.NewParts(s.opts.Data.Reader(), mvcc.MaxTimestamp)
+	parts, err := mvcc.NewParts(g.Rows().Live(), mvcc.MaxTimestamp)
 	if err != nil {
 		return 0, err
 	}

@@ -495,12 +495,12 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		if b := view.Closed(id.Table).Bounds(sh.ID); b != nil && !b.HoldAt(s.node.Horizon(id.Table)) {
 			rests = false // packing would stop at its first forwarding entry
 		}
-		if rests && quiet > 0 && (!t.Sliced() && sh.Changed || g.InDirectory(sh.ID)) {
+		if rests && quiet > 0 && (!t.Sliced() && sh.Changed || g.IsBusy(sh.ID)) {
 			rests = sh.LastTS <= ago(quiet+rewritePause(sh.Bytes))
 		}
 		// The first segment of a regular table is a copy that only scans need. Writing it on every replica
 		// would slow the lookups down.
-		if h == nil && quiet > 0 && !t.Sliced() && sh.Rows >= s.opts.SegmentRows && g.IsOnlyLookedUp(sh.ID) {
+		if h == nil && quiet > 0 && !t.Sliced() && sh.Rows >= s.opts.SegmentRows && g.Rows().IsOnlyLookedUp(g.ID(), sh.ID) {
 			rests = false
 		}
 		if rests && quiet > 0 && t.Stripe() > 0 && isCurrent(t, sh.ID) {
@@ -511,7 +511,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		has := sealed[sh.ID]
 		isStale := has != nil && has.LastTS != sh.LastTS
 		if packs && !full && rests && isStale && quiet > 0 {
-			count, err := s.changedRows(t, id, has, &sh)
+			count, err := s.changedRows(g, t, id, has, &sh)
 			if err != nil {
 				return true, false, err
 			}

@@ -45,13 +45,13 @@ type shardSorter struct {
 }
 
 func newShardSorter(w *segment.Writer, t *schema.Table, data *store.Store) *shardSorter {
-	share, most := data.Share()
+	share := data.Cache().Share(store.Sorting, nil, nil)
 	var kinds []vector.Kind
 	for i := range t.Columns {
 		kinds = append(kinds, vector.KindOf(t.Columns[i].Type))
 	}
 	return &shardSorter{
-		w: w, order: t.OrderBy, share: share, maxBytes: min(most, sortedBytes),
+		w: w, order: t.OrderBy, share: share, maxBytes: min(data.Cache().Limit(store.Sorting), sortedBytes),
 		rows:   vector.RecycledBuilder(append(kinds, vector.Int64)...),
 		sorter: layout.Sorter{Lead: t.Columns[t.OrderBy[0]].Type},
 	}
@@ -60,8 +60,7 @@ func newShardSorter(w *segment.Writer, t *schema.Table, data *store.Store) *shar
 // maxRankedRows returns about how many rows a shard can have and still be sorted as a whole.
 func maxRankedRows(data *store.Store) int64 {
 	const orderBytes = 16 // a series and a time
-	_, most := data.Share()
-	return min(most, sortedBytes) / (rankBytes + orderBytes)
+	return min(data.Cache().Limit(store.Sorting), sortedBytes) / (rankBytes + orderBytes)
 }
 
 func (s *shardSorter) close() {

@@ -12,9 +12,6 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// cacheBytes bounds what a Cache keeps, and so does half of a share of the store's cache.
-const cacheBytes = 512 << 20
-
 // Cache keeps headers and chunks that were read last, decoded: who looks for single rows would
 // open a chunk of thousands for each value. It may be used by any number of goroutines.
 type Cache struct {
@@ -27,10 +24,10 @@ type Cache struct {
 	chunks  map[storedChunk]cachedChunk
 	size    int
 
-	// The summaries may take half as much again. fullSince is when one first found no room.
-	summaries   map[blockIndex]BlockSummaries
-	summarySize int
-	fullSince   time.Time
+	// fullSince is when a summary first found no room.
+	summaries    map[blockIndex]BlockSummaries
+	summaryShare *store.Share
+	fullSince    time.Time
 }
 
 type cachedChunk struct {
@@ -63,14 +60,13 @@ type chunkKey struct {
 	group  int
 }
 
-// CacheOf returns the cache of the store that r reads.
-func CacheOf(r store.Reader) *Cache {
-	return store.Beside(r, func(s *store.Store) *Cache {
-		share, most := s.Share()
-		c := &Cache{store: s, summaries: map[blockIndex]BlockSummaries{}, share: share, most: min(int(most/2), cacheBytes)}
-		c.clear()
-		return c
-	})
+// NewCache returns an empty cache for the segments of a store.
+func NewCache(s *store.Store) *Cache {
+	c := &Cache{store: s, most: int(s.Cache().Limit(store.SegmentColumns))}
+	c.share, c.summaryShare = s.Cache().Share(store.SegmentColumns, &c.mu, func() { c.grow(0) }), s.Cache().Share(store.KeySummaries, &c.mu, c.clearSummaries)
+	c.clearSummaries()
+	c.clear()
+	return c
 }
 
 func (c *Cache) clear() {
@@ -81,7 +77,10 @@ func (c *Cache) clear() {
 func (c *Cache) Capacity() int { return c.most }
 
 // Close gives the share back.
-func (c *Cache) Close() { c.share.Hold(0) }
+func (c *Cache) Close() {
+	c.share.Close()
+	c.summaryShare.Close()
+}
 
 // Find returns the header of a segment, ErrCorrupt when there is none.
 func (c *Cache) Find(r *Reader, id ID) (*Header, error) {
@@ -150,14 +149,15 @@ func (c *Cache) Chunk(r *Reader, id ID, h *Header, col schema.ColumnID, g int, d
 // grow takes so many more bytes, for which others go, whichever; mu is held.
 func (c *Cache) grow(by int) {
 	c.size += by
+	most := min(c.most, int(c.share.Limit()))
 	for key, chunk := range c.chunks {
-		if c.size <= c.most {
+		if c.size <= most {
 			break
 		}
 		c.size -= chunk.size
 		delete(c.chunks, key)
 	}
-	if c.size > c.most {
+	if c.size > most {
 		c.clear()
 	}
 	c.share.Hold(int64(c.size))

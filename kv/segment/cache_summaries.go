@@ -50,7 +50,7 @@ func (c *Cache) Summaries(id ID, index schema.TableID, refresh bool) BlockSummar
 	key, version := blockIndex{id, index}, c.store.HeaderWrites()
 	c.mu.Lock()
 	if !c.fullSince.IsZero() && time.Since(c.fullSince) > keepSummaries {
-		c.summaries, c.summarySize, c.fullSince = map[blockIndex]BlockSummaries{}, 0, time.Time{}
+		c.clearSummaries()
 	}
 	old, isKnown := c.summaries[key]
 	c.mu.Unlock()
@@ -77,7 +77,7 @@ func (c *Cache) Summaries(id ID, index schema.TableID, refresh bool) BlockSummar
 		fresh.list = append(fresh.list, m)
 		return nil
 	})
-	if c.reserveForSummaries(added, c.most/2) {
+	if c.reserveForSummaries(added, c.summaryShare.Limit()) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.summaries[key] = fresh
@@ -85,11 +85,16 @@ func (c *Cache) Summaries(id ID, index schema.TableID, refresh bool) BlockSummar
 	return fresh
 }
 
-func (c *Cache) reserveForSummaries(size, limit int) bool {
+func (c *Cache) clearSummaries() {
+	c.summaries, c.fullSince = map[blockIndex]BlockSummaries{}, time.Time{}
+	c.summaryShare.Hold(0)
+}
+
+func (c *Cache) reserveForSummaries(size int, limit int64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.summarySize+size <= limit {
-		c.summarySize += size
+	if c.summaryShare.Bytes()+int64(size) <= limit {
+		c.summaryShare.Add(int64(size))
 		return true
 	}
 	if c.fullSince.IsZero() {
@@ -101,7 +106,7 @@ func (c *Cache) reserveForSummaries(size, limit int) bool {
 // readFilter returns the large filter of a summary, or nil if it has been replaced or finds no room.
 func (c *Cache) readFilter(key []byte, m *Summary) []byte {
 	// The bounds are small and do most of the work, so filters leave them a quarter of the memory.
-	if !c.reserveForSummaries(m.filterLen, c.most/8*3) {
+	if !c.reserveForSummaries(m.filterLen, c.summaryShare.Limit()/4*3) {
 		return nil
 	}
 	value, closer, err := c.store.Reader().Get(key)

@@ -26,12 +26,11 @@ func TestCache(t *testing.T) {
 		states = append(states, state{s.NewSnapshot(), rows})
 		require.NoError(t, Delete(s, applyTo(s), id))
 	}
-	c := CacheOf(s.Reader())
+	c := NewCache(s)
 	c.most = 200 << 10
 	kept := 0
 	for range 2000 {
 		x := states[r.IntN(len(states))]
-		require.Same(t, c, CacheOf(x.snap))
 		reader, err := NewReader(x.snap)
 		require.NoError(t, err)
 		h, err := c.Find(reader, id)
@@ -63,7 +62,7 @@ func TestCache(t *testing.T) {
 func TestCacheKeepsChunksOnce(t *testing.T) {
 	s, id := openStore(t), ID{3, 7, 0}
 	write(t, s, id, rand.New(rand.NewPCG(5, 1)), 1000)
-	c := CacheOf(s.Reader())
+	c := NewCache(s)
 	reader, err := NewReader(s.Reader())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, reader.Close()) }()

@@ -44,7 +44,7 @@ func TestStoredSummaries(t *testing.T) {
 		for i := range oldCount {
 			require.True(t, old.PassesFilter(encodedKey(i*oldStep)))
 		}
-		block := CacheOf(s.Reader()).Summaries(id, 0, true)
+		block := NewCache(s).Summaries(id, 0, true)
 		require.Nil(t, block.Find(shard, commit-1, new(int)))
 		old, oldStep, oldCount = block.Find(shard, commit, new(int)), step, count
 		require.Equal(t, m.Columns, old.Columns)

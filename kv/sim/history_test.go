@@ -253,12 +253,10 @@ func (w *world) read(ctx context.Context, rng *rand.Rand, k key, at schema.Times
 		if _, err := g.TableBarrier(ctx, at, shard.Table); err != nil {
 			return err
 		}
-		s, err := mvcc.NewSeeker(g.data.Reader())
-		if err != nil {
-			return err
-		}
+		s := mvcc.NewSeeker(g.host.Rows().Live())
 		defer s.Close()
-		_, b, _, err := s.Newest(k.group, shard, k.bytes(), at)
+		version, err := s.Get(append(keys.AppendRowPrefix(nil, k.group, shard), k.bytes()...), mvcc.Query{At: at})
+		b := version.Value
 		v = string(b)
 		return err
 	})

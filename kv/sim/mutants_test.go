@@ -18,6 +18,8 @@ var checkpointModel = [2]string{"kv/directory", "TestCheckpointModel"}
 
 var appendOnlyEvents = [2]string{"kv/directory", "TestEventsWhileAppendOnly"}
 
+var rowModel = [2]string{"kv/internal/rowstore", "TestModel"}
+
 var queueWorld = [2]string{"kv/sim", "TestQueues"}
 
 var provisionalScenarios = [2]string{"kv/sim", "TestProvisionalScenarios"}
@@ -128,19 +130,19 @@ var allMutants = []struct {
 		{"kv/directory/follow.go", "case len(s.marksUpTo(c.Cut)) == 0:", "case len(s.marksUpTo(c.Cut)) < 0:"},
 	}},
 	{"a follower takes a checkpoint below its horizon", [2]string{"kv/replica", "TestCheckpointBelowFollowersHorizon"}, []edit{
-		{"kv/replica/checkpoint.go", " && m.collector.forgot[c.Shard.Table] <= c.Horizon", ""},
+		{"kv/internal/rowstore/checkpoint.go", " || g.Forgot(c.Shard.Table) > c.Horizon", ""},
 	}},
-	{"a leader sends a checkpoint below its horizon", [2]string{"kv/replica", "TestCheckpointBelowLeadersHorizon"}, []edit{
-		{"kv/replica/checkpoint.go", "if horizon < g.Forgot(s.Shard.Table) {", "if horizon == 0 {"},
+	{"a leader sends a checkpoint below its horizon", [2]string{"kv/internal/rowstore", "TestCheckpointBelowLeadersHorizon"}, []edit{
+		{"kv/internal/rowstore/checkpoint.go", " || horizon < g.Forgot(s.Shard.Table)", ""},
 	}},
 	{"a checkpoint ignores a snapshot", [2]string{"kv/replica", "TestCheckpointBesideSnapshot"}, []edit{
-		{"kv/replica/checkpoint.go", "return 0, r.forgetShard(c.Shard)", "return 0, nil"},
+		{"kv/internal/rowstore/checkpoint.go", "return 0, r.forgetShard(c.Shard)", "return 0, nil"},
 	}},
 	{"a checkpoint is sent to an earlier release", [2]string{"kv/replica", "TestCheckpointsNeedTheirLevel"}, []edit{
 		{"kv/replica/checkpoint.go", " || !(*allowed)()", ""},
 	}},
-	{"a collection ignores a snapshot of the directory", [2]string{"kv/replica", "TestSnapshotDuringCollection"}, []edit{
-		{"kv/replica/collect.go", "; pinned {", "; pinned && below == 0 {"},
+	{"a collection ignores a snapshot of the directory", [2]string{"kv/internal/rowstore", "TestSnapshotDuringCollection"}, []edit{
+		{"kv/internal/rowstore/horizon.go", "; pinned {", "; pinned && below == 0 {"},
 	}},
 	{"an early lock escapes an overdue decision", [2]string{"kv/sim", "TestOverdueDecision"}, []edit{
 		{"kv/txn/overdue.go", "return t.locks.Has(", "return id == 0 && t.locks.Has("},
@@ -219,6 +221,74 @@ var allMutants = []struct {
 	}},
 	{"a snapshot's log begins before its data is installed", [2]string{"kv/replica", "TestCrashBeforeInstall"}, []edit{
 		{"kv/replica/worker.go", "				g.held = append(g.held, m)\n				g.applyq.push(m)\n", "				g.held = append(g.held, m)\n				g.applyq.push(m)\n				g.goOn(t)\n"},
+	}},
+
+	// The rules of the row store.
+	{"rows: a scan uses gaps that are newer than its snapshot", rowModel, []edit{
+		{"kv/mvcc/scan.go", "s.reader.empty, s.reader.deleted", "s.reader.source.empty.soFar(), s.reader.source.deleted.soFar()"},
+	}},
+	{"rows: a commit cuts no gap", rowModel, []edit{
+		{"kv/internal/rowstore/write.go", "g.s.source.Storing(storeKey)", ""},
+	}},
+	{"rows: a settled version cuts no gap", rowModel, []edit{
+		{"kv/internal/rowstore/group.go", "o.g.s.source.Storing(storeKey); ", ""},
+	}},
+	{"rows: an imported version cuts no gap", rowModel, []edit{
+		{"kv/internal/rowstore/replace.go", "g.s.source.Storing(storeKey)", ""},
+	}},
+	{"rows: gaps outlive a Raft snapshot", rowModel, []edit{
+		{"kv/internal/rowstore/replace.go", "g.s.source.Replaced(keys.GroupBounds(g.id))", ""},
+	}},
+	{"rows: gaps outlive their replica", rowModel, []edit{
+		{"kv/internal/rowstore/store.go", "s.source.Replaced(keys.GroupBounds(id))", "keys.GroupBounds(id)"},
+	}},
+	{"rows: journals outlive a Raft snapshot", rowModel, []edit{
+		{"kv/internal/rowstore/replace.go", "g.journal.Forget(), ", ""},
+	}},
+	{"rows: the row cache misses a large commit", rowModel, []edit{
+		{"kv/internal/rowstore/write.go", "s.pending.skipsRows = true", ""},
+	}},
+	{"rows: the row cache misses a journaled commit", rowModel, []edit{
+		{"kv/internal/rowstore/write.go", "skipsEnds = true, true", "skipsEnds = false, true"},
+	}},
+	{"rows: the series miss a journaled commit", rowModel, []edit{
+		{"kv/internal/rowstore/write.go", "skipsEnds = true, true", "skipsEnds = true, false"},
+	}},
+	{"rows: the row cache misses a part", rowModel, []edit{
+		{"kv/internal/rowstore/write.go", "nil, true, true", "nil, false, true"},
+	}},
+	{"rows: the greatest key misses a part", rowModel, []edit{
+		{"kv/internal/rowstore/write.go", "nil, true, true", "nil, true, false"},
+	}},
+	{"rows: a part enters a journaled shard", rowModel, []edit{
+		{"kv/internal/rowstore/write.go", ", g.journal.Remove(w.Shard))", ")"},
+	}},
+	{"rows: the row cache keeps a row that has grown", rowModel, []edit{
+		{"kv/internal/rowstore/rowcache.go", "r.shard = nil", ""},
+	}},
+	{"rows: the row cache outlives a shard", rowModel, []edit{
+		{"kv/internal/rowstore/rowcache.go", " && r.shard == s", ""},
+	}},
+	{"rows: the row cache takes a late commit", rowModel, []edit{
+		{"kv/internal/rowstore/rowcache.go", " && w.ts >= r.ts", ""},
+	}},
+	{"rows: the row cache takes a read of the past", rowModel, []edit{
+		{"kv/internal/rowstore/lookup.go", " && l.shard.newest <= q.At", ""},
+	}},
+	{"rows: forgotten series count as new", rowModel, []edit{
+		{"kv/internal/rowstore/ends.go", "e.epoch++", ""},
+	}},
+	{"rows: packing leaves the journal", rowModel, []edit{
+		{"kv/internal/rowstore/replace.go", "each(shards, g.journal.Remove)", "each(nil, g.journal.Remove)"},
+	}},
+	{"rows: a drop leaves the journal", rowModel, []edit{
+		{"kv/internal/rowstore/replace.go", "each(shards, g.journal.Drop), ", ""},
+	}},
+	{"rows: a dropped index stays in the journal", rowModel, []edit{
+		{"kv/internal/rowstore/replace.go", "errors.Join(g.journal.Remove(id), ", "errors.Join("},
+	}},
+	{"rows: a lookup caches what a commit has overtaken", [2]string{"kv/internal/rowstore", "TestOvertakenLookup"}, []edit{
+		{"kv/internal/rowstore/lookup.go", "l.isUnchanged() && l.shard", "l.shard"},
 	}},
 
 	// The rules of the log files.
@@ -324,7 +394,7 @@ var allMutants = []struct {
 		{"kv/replica/move.go", "v.Phase != MoveActive", "v.Phase < MoveInstalled"},
 	}},
 	{"a move leaves later writes behind", moveScenarios, []edit{
-		{"kv/replica/machine_versions.go", "if export != nil {", "if export != nil && false {"},
+		{"kv/replica/machine_rows.go", "if export != nil {", "if export != nil && false {"},
 	}},
 	{"a move is not announced", moveScenarios, []edit{
 		{"kv/move/finish.go", "m.opts.Cluster.View().PlacementRev()", "0"},
@@ -363,7 +433,7 @@ var allMutants = []struct {
 		{"kv/replica/machine_move.go", "v.table(), forgot)", "v.table(), forgot&0)"},
 	}},
 	{"a move's source serves reads after its end", [2]string{"kv/replica", "TestMoveKeepsHistory"}, []edit{
-		{"kv/replica/machine_move.go", "raise(horizon) // before", "raise(0) // before"},
+		{"kv/replica/machine_move.go", "(horizon, 0, 0)", "(0, 0, 0)"},
 	}},
 	{"a page of a move is applied twice", [2]string{"kv/replica", "TestMoveIgnoresLateSteps"}, []edit{
 		{"kv/replica/machine_move.go", "return nil, nil // a later page", "v.pages-- // a later page"},
@@ -375,10 +445,10 @@ var allMutants = []struct {
 		{"kv/replica/machine_shard.go", " || m.moveList().Between(ids[i-1], id)", ""},
 	}},
 	{"a move outlives the drop of its shard", [2]string{"kv/replica", "TestMoveBesideDrops"}, []edit{
-		{"kv/replica/machine_shard.go", "m.failExport(id)", ""},
+		{"kv/replica/machine_shard.go", "error {\n\tm.failExport(gone)", "error {"},
 	}},
 	{"the garbage of a moved shard counts as collected", [2]string{"kv/replica", "TestMoveBringsGarbage"}, []edit{
-		{"kv/replica/collect.go", ".imported == 0 {", ".imported == 0 || true {"},
+		{"kv/internal/rowstore/collect.go", ".imported == 0 {", ".imported == 0 || true {"},
 	}},
 	{"a restart forgets the garbage of a moved shard", [2]string{"kv/replica", "TestMoveBringsGarbage"}, []edit{
 		{"kv/replica/machine_move.go", "s.supersededTS, at+1)", "s.supersededTS, at&0)"},
@@ -445,7 +515,7 @@ var allMutants = []struct {
 		{"kv/replica/twophase.go", " || g.wasResolved(r.Txn)", ""},
 	}},
 	{"half of a moving shard is collected", [2]string{"kv/replica", "TestMoveIsNotCollectedHalfway"}, []edit{
-		{"kv/replica/collect.go", "clean, m.shards.has(id)", "clean, true"},
+		{"kv/internal/rowstore/collect.go", "return clean, ok", "return clean, true"},
 	}},
 
 	// The rules of a rescue.
@@ -578,8 +648,8 @@ var allMutants = []struct {
 		{"kv/internal/remotescan/lock.go", "len(before.Value) == 0 || err != nil", "len(before.Value) < 0 || err != nil"},
 	}},
 	{"a site returns the version from before its lock", provisionalScenarios, []edit{
-		{"kv/internal/remotescan/lock.go", "_, term, err := g.Lock(", "v, _ := e.newestRow(g, l.Locator, true)\n_, term, err := g.Lock("},
-		{"kv/internal/remotescan/lock.go", "v, err := e.newestRow(g, l.Locator, true)", ""},
+		{"kv/internal/remotescan/lock.go", "_, term, err := g.Lock(", "v, _ := e.newestRow(l.Locator)\n_, term, err := g.Lock("},
+		{"kv/internal/remotescan/lock.go", "v, err := e.newestRow(l.Locator)", ""},
 	}},
 	{"a site locks and reads a row without confirming its term", provisionalScenarios, []edit{
 		{"kv/internal/remotescan/lock.go", "e.barrierFor(replica.WithWitness(ctx, id, witness), g, &point, list)", "replica.WithWitness(ctx, id, witness).Err()"},

@@ -154,7 +154,7 @@ func (q *queue) check(ctx context.Context, at schema.Timestamp) {
 }
 
 func (q *queue) scan(g led, at schema.Timestamp) (map[string]string, error) {
-	s, err := mvcc.NewKeyScanner(g.data.Reader(), at, at)
+	s, err := mvcc.NewKeyScanner(g.host.Rows().Live(), at, at)
 	if err != nil {
 		return nil, err
 	}

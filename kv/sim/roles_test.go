@@ -360,7 +360,7 @@ func (b *boot) cacheShards(tbl *schema.Table) {
 			continue
 		}
 		for _, s := range g.Shards(tbl.Storage()) {
-			b.host.Directory().Missed(keys.AppendRowPrefix(nil, g.ID(), s.ID), 1<<20, true)
+			b.host.Rows().CountSeeks(keys.AppendRowPrefix(nil, g.ID(), s.ID), 1<<14, true)
 		}
 	}
 }

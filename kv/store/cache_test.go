@@ -39,12 +39,12 @@ func TestCacheBudget(t *testing.T) {
 		return cache.blocks.Metrics().Size
 	}
 	require.Greater(t, readAll(), int64(size/2))
-	share, most := s.Share()
-	require.EqualValues(t, size/8, most)
+	share := cache.Share(Sorting, nil, nil)
+	require.EqualValues(t, size/8, share.Limit())
 	share.Hold(size - 8<<20)
 	require.Less(t, readAll(), int64(8<<20)+1)
 	share.Hold(size - 8<<20 + 1000) // passed over
-	require.EqualValues(t, size-8<<20, share.bytes)
+	require.EqualValues(t, size-8<<20, cache.reserved.Load())
 	share.Hold(0)
 	require.Greater(t, readAll(), int64(size/2))
 }

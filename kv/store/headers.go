@@ -36,11 +36,14 @@ func (w *headerWrites) versionDuring(take func()) uint64 {
 // HeaderVersion returns a number for the segment headers that r sees, or 0 if it is unknown. Readers of
 // one store that have the same number see the same headers.
 func HeaderVersion(r Reader) uint64 {
-	if s, ok := r.(*Snapshot); ok {
-		return s.headerVersion
+	if s, ok := r.(interface{ HeaderVersion() uint64 }); ok {
+		return s.HeaderVersion()
 	}
 	return 0
 }
+
+// HeaderVersion is the number that the function of that name returns.
+func (s *Snapshot) HeaderVersion() uint64 { return s.headerVersion }
 
 // HeaderWrites returns a number that rises after segment headers or key summaries have changed.
 func (s *Store) HeaderWrites() uint64 { return s.headers.ended.Load() }

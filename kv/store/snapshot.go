@@ -79,10 +79,13 @@ func (m Mark) Check(reads func(schema.GroupID) bool) error {
 
 // NewSnapshot returns the present state for reading the groups for which reads returns true. The
 // snapshot fails as Check does. reads must be safe for concurrent use.
-func (m Mark) NewSnapshot(reads func(schema.GroupID) bool) *Snapshot {
+func (m Mark) NewSnapshot(reads func(schema.GroupID) bool) *Snapshot { return new(m.Take(reads)) }
+
+// Take is NewSnapshot without the allocation.
+func (m Mark) Take(reads func(schema.GroupID) bool) Snapshot {
 	m.s.installing.RLock()
 	defer m.s.installing.RUnlock()
-	s := &Snapshot{mark: m, reads: reads}
+	s := Snapshot{mark: m, reads: reads}
 	s.headerVersion = m.s.headers.versionDuring(func() { s.snap = m.s.snapshots.take(m.s.db) })
 	return s
 }
@@ -95,9 +98,6 @@ type Snapshot struct {
 	snap  *pebble.Snapshot
 
 	headerVersion uint64
-
-	// Directory is the state that package directory adds to the snapshot, or nil. It is closed with the snapshot.
-	Directory io.Closer
 }
 
 // Renew returns a snapshot of the present state, which fails whenever s would.
@@ -148,12 +148,7 @@ func (s *Snapshot) checked(it *Iterator, err error) (*Iterator, error) {
 }
 
 // Close releases the snapshot.
-func (s *Snapshot) Close() (err error) {
-	if s.Directory != nil {
-		err = s.Directory.Close()
-	}
-	return errors.Join(err, s.mark.s.snapshots.release(s.snap))
-}
+func (s *Snapshot) Close() error { return s.mark.s.snapshots.release(s.snap) }
 
 // openSnapshots lists Pebble's snapshots, so that exciseIfEmpty can check what they see.
 type openSnapshots struct {

@@ -62,17 +62,12 @@ type Store struct {
 	closing chan struct{} // closed with closed
 	// stalled is when the disk was last seen to stall, in ns since the Unix epoch; 0: never.
 	stalled   atomic.Int64
-	live      live
-	directory atomic.Value // see SetDirectory
 	snapshots openSnapshots
 	// writes is held shared by every write to the store, and exclusively by exciseIfEmpty.
 	writes sync.RWMutex
 	busy   busyTables
 	// compactions keeps compactions from filling the disk.
 	compactions compactionGuard
-	// beside is what Beside has opened.
-	beside     interface{ Close() }
-	besideOnce sync.Once
 	// damaged has the files of the store that cannot be read in whole: path to *DamageError.
 	damaged sync.Map
 }
@@ -113,7 +108,6 @@ func Open(o Options) (*Store, error) {
 		s.cache.Close()
 		return nil, fmt.Errorf("open data store %s: %w", o.Dir, err)
 	}
-	s.live = live{s.db, s}
 	s.tables, s.reading = p.MakeWriterOptions(0, s.db.TableFormat()), p.MakeReaderOptions()
 	if err := errors.Join(s.Failed(), s.fs.RemoveAll(s.fs.PathJoin(o.Dir, importDir))); err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -154,14 +148,14 @@ func (s *Store) write(b *Batch) error {
 
 // Get returns the value of key or ErrNotFound. The value is valid until the
 // caller closes the closer, which it must.
-func (s *Store) Get(key []byte) ([]byte, io.Closer, error) { return s.live.Get(key) }
+func (s *Store) Get(key []byte) ([]byte, io.Closer, error) { return s.db.Get(key) }
 
 // NewIter returns an iterator over the present state. The caller closes it.
-func (s *Store) NewIter(o *IterOptions) (*Iterator, error) { return s.live.NewIter(o) }
+func (s *Store) NewIter(o *IterOptions) (*Iterator, error) { return s.db.NewIter(o) }
 
 // Reader returns the store as a Reader of its changing state. It must not be
 // closed.
-func (s *Store) Reader() Reader { return &s.live }
+func (s *Store) Reader() Reader { return s.db }
 
 // Flush makes everything applied so far durable and returns when it is.
 func (s *Store) Flush() error {
@@ -245,10 +239,6 @@ func (s *Store) Close() error {
 		err = s.db.Flush()
 	}
 	err = errors.Join(err, s.db.Close())
-	s.besideOnce.Do(func() {})
-	if s.beside != nil {
-		s.beside.Close()
-	}
 	s.cache.Close()
 	return err
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/segment"
-	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
@@ -330,7 +329,7 @@ func (c *checker) readStubs() error {
 			continue
 		}
 		from, to := keys.ShardBounds(s.Group, s.ID)
-		err := eachVisible(c.t.db.opts.Data.Reader(), mvcc.MaxTimestamp, from, to, func(key, value []byte) error {
+		err := eachVisible(c.t.db.opts.Host.Rows().Live(), mvcc.MaxTimestamp, from, to, func(key, value []byte) error {
 			if mvcc.IsStub(value) {
 				count(c.have, 0, entryHash(key, currentStub(c.t.view, value)))
 			}
@@ -355,7 +354,7 @@ func (c *checker) readEntries() error {
 func (c *checker) eachEntry(f func(id schema.TableID, key, value []byte) error) error {
 	for _, g := range c.t.db.opts.Host.Groups() {
 		from, to := keys.TableBounds(g.ID(), keys.KindIndex, c.w.tbl.Storage())
-		err := eachVisible(c.t.db.opts.Data.Reader(), mvcc.MaxTimestamp, from, to, func(key, value []byte) error {
+		err := eachVisible(c.t.db.opts.Host.Rows().Live(), mvcc.MaxTimestamp, from, to, func(key, value []byte) error {
 			if len(key) < keys.RowOffset+4 {
 				return &keys.FormatError{Reason: "short entry", Bytes: key}
 			}
@@ -386,7 +385,7 @@ func (c *checker) index(id schema.TableID) *schema.Index {
 
 // eachVisible calls f with the version at a timestamp of each key in a range that is no tombstone,
 // without its timestamp.
-func eachVisible(r store.Reader, at schema.Timestamp, from, to []byte, f func(key, value []byte) error) (err error) {
+func eachVisible(r *mvcc.View, at schema.Timestamp, from, to []byte, f func(key, value []byte) error) (err error) {
 	s, err := mvcc.NewKeyScanner(r, at, at)
 	if err != nil {
 		return err
@@ -426,10 +425,7 @@ func (c *checker) compare(ctx context.Context) (err error) {
 	if len(wrong) == 0 {
 		return nil
 	}
-	seek, err := mvcc.NewSeeker(c.t.db.opts.Data.Reader())
-	if err != nil {
-		return err
-	}
+	seek := mvcc.NewSeeker(c.t.db.opts.Host.Rows().Live())
 	defer func() { err = errors.Join(err, seek.Close()) }()
 	name := func(id schema.TableID, format string, args ...any) {
 		if wrong[id]--; wrong[id] >= 0 {
@@ -442,11 +438,11 @@ func (c *checker) compare(ctx context.Context) (err error) {
 			if wrong[id] <= 0 || failed != nil {
 				return
 			}
-			_, value, ok, err := seek.NewestAt(c.key, mvcc.MaxTimestamp)
+			v, err := seek.Get(c.key, mvcc.Query{At: mvcc.MaxTimestamp})
 			if id == 0 {
-				value = currentStub(c.t.view, value)
+				v.Value = currentStub(c.t.view, v.Value)
 			}
-			if failed = err; err == nil && (!ok || string(indexkey.CurrentValue(c.t.view, value)) != string(c.value)) {
+			if failed = err; err == nil && (!v.Found || string(indexkey.CurrentValue(c.t.view, v.Value)) != string(c.value)) {
 				name(id, "the row at key %x of %s has no entry, or a wrong one", at.rowKey, read.ShardText(c.w.tbl, at.shard))
 			}
 		})
@@ -455,7 +451,7 @@ func (c *checker) compare(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	rows, err := mvcc.NewScanner(c.t.db.opts.Data.Reader(), c.w.codec, mvcc.MaxTimestamp, true)
+	rows, err := mvcc.NewScanner(c.t.db.opts.Host.Rows().Live(), c.w.codec, mvcc.MaxTimestamp, true)
 	if err != nil {
 		return err
 	}

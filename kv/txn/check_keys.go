@@ -68,7 +68,7 @@ func (db *DB) serveHashKeys(ctx context.Context, g *replica.Group, in *wire.Read
 		return err
 	}
 	reads := func(id schema.GroupID) bool { return id == g.ID() }
-	snapshot, homes := db.directory().NewSnapshot(mark, reads, storage, at), layout.Of(tbl)
+	snapshot, homes := db.opts.Host.Rows().Snapshot(mark, reads, storage, at), layout.Of(tbl)
 	defer func() { err = errors.Join(err, snapshot.Close()) }()
 	var hash uint64
 	addStub := func(key, value []byte) error {

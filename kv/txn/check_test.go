@@ -28,7 +28,7 @@ func TestCheck(t *testing.T) {
 	// Nobody packs a row while it is taken away, and none stays where a segment has it too.
 	e := newEnv(t, func(o *Options) { o.SealQuiet, o.packRows = -1, 1 })
 	// The test changes the store directly, which a copy in memory would not follow.
-	e.host.AllowJournals(func(schema.TableID) bool { return false })
+	e.host.Rows().AllowJournals(func(schema.TableID) bool { return false })
 	unique := func(t *schema.Table) {
 		t.Indexes = []schema.Index{
 			{ID: 90, Name: "v", Keys: []schema.IndexKey{{Column: 3}}, State: schema.IndexReady},
@@ -81,17 +81,17 @@ func TestCheck(t *testing.T) {
 
 // lastKey returns the last pair of a range that readers see.
 func (e *env) lastKey(from, to []byte) (key, value []byte) {
-	require.NoError(e.t, eachVisible(e.data.Reader(), mvcc.MaxTimestamp, from, to, func(k, v []byte) error {
+	require.NoError(e.t, eachVisible(e.host.Rows().Live(), mvcc.MaxTimestamp, from, to, func(k, v []byte) error {
 		key, value = append([]byte(nil), k...), append([]byte(nil), v...)
 		return nil
 	}))
 	if key == nil {
 		return nil, nil
 	}
-	seek, err := mvcc.NewSeeker(e.data.Reader())
-	require.NoError(e.t, err)
+	seek := mvcc.NewSeeker(e.host.Rows().Live())
 	defer func() { require.NoError(e.t, seek.Close()) }()
-	ts, _, _, err := seek.NewestAt(key, mvcc.MaxTimestamp)
+	version, err := seek.Get(key, mvcc.Query{At: mvcc.MaxTimestamp})
+	ts := version.TS
 	require.NoError(e.t, err)
 	return keys.AppendVersion(key, ts), value
 }

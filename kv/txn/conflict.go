@@ -10,7 +10,6 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -75,7 +74,6 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 	// Neighbouring rows mostly share their uniqueness shard, which is then looked up once.
 	var home layout.Place
 	var first []schema.Shard
-	var local *replica.Group
 	var closedKeys []closedKey
 	for i, row := range rows {
 		p := w.route.placeOf(w.enc.Columns(), int(row), layout.Place{}, 0)
@@ -111,7 +109,6 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 			if err != nil {
 				return err
 			}
-			local = t.db.leader(first[0].Group).Local()
 		}
 		if size := keys.RowOffset + len(key); cap(arena) < size {
 			arena = make([]byte, 0, max(size, min(size*(len(rows)-i), 16<<10)))
@@ -119,8 +116,6 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 		locator := (&mvcc.Write{Shard: first[0].ID, Index: at >= 0, Key: key}).AppendLocator(arena, first[0].Group)
 		if t.buffered.Bytes() > 0 {
 			own.Want(locator, i)
-		} else if at < 0 && local != nil && local.Free(first[0].ID, locator) {
-			continue
 		}
 		locators[i], arena = locator, locator[len(locator):]
 		if remote {

@@ -270,7 +270,7 @@ func New(o Options) (*DB, error) {
 	db.tables = tablelock.New(tablelock.Options{
 		RowWaits: o.Host.Waits, InCluster: db.shared, ClusterDeadlock: db.clusterDeadlock, Waits: db.opts.TableWaits,
 	})
-	o.Host.AllowJournals(db.mayJournal)
+	o.Host.Rows().AllowJournals(db.mayJournal)
 	o.Host.AllowCheckpoints(func() bool { return db.opts.Cluster.View().Level() >= cluster.LevelCheckpoints })
 	o.Host.AllowSteps(db.resolvesInSteps)
 	o.Host.TrackRows(db.isTracked)

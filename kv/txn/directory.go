@@ -3,14 +3,11 @@ package txn
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/internal/localscan"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
-
-func (db *DB) directory() *directory.Directory { return db.opts.Host.Directory() }
 
 // mayJournal reports whether the shards of a table may enter the directory.
 func (db *DB) mayJournal(storage schema.TableID) bool {
@@ -20,8 +17,8 @@ func (db *DB) mayJournal(storage schema.TableID) bool {
 
 // prefetchKeys speeds up the lookups of the primary keys of loaded rows, in the shard that checks them.
 func (w *table) prefetchKeys(group schema.GroupID, shard schema.ShardID, rows []uint16) {
-	d := w.t.db.directory()
-	if len(rows) < 2 || !d.Has(directory.ID{Group: group, Shard: shard}) {
+	d := w.t.db.opts.Host.Rows()
+	if len(rows) < 2 || !d.IsBusy(group, shard) {
 		return
 	}
 	var locators [localscan.PrefetchRows][]byte

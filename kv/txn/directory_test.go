@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -35,7 +36,10 @@ func cachedTable(t *testing.T, n int) (*env, *schema.Table, []row) {
 }
 
 func (e *env) cachedShards() int {
-	shards, _ := e.host.Directory().Usage()
+	shards := 0
+	for _, g := range e.host.Groups() {
+		shards += len(slices.DeleteFunc(g.Shards(0), func(s replica.ShardStat) bool { return !g.IsBusy(s.ID) }))
+	}
 	return shards
 }
 
@@ -130,7 +134,7 @@ func TestCachedShardIsCollected(t *testing.T) {
 			e.change(tbl, func(tx *Txn, all []found) { e.deleteAll(tx, tbl, all) })
 			e.collectAll(tbl)
 			require.Zero(t, e.stored())
-			_, bytes := e.host.Directory().Usage()
+			bytes, _, _ := e.host.Rows().Usage()
 			require.Zero(t, bytes)
 		})
 	}
@@ -162,10 +166,11 @@ func TestLookupsPostponeTheSegment(t *testing.T) {
 			rows := scan(t, tx, read.Spec{Table: tbl})
 			e.must(tx.Rollback(bg))
 			lookUp := func() {
-				s := mvcc.NewLiveSeeker(e.data, mvcc.MaxTimestamp)
+				s := mvcc.NewSeeker(e.host.Rows().Live())
 				defer s.Close()
 				for i := range 200 {
-					_, _, ok, err := s.NewestAt([]byte(rows[i].locator), mvcc.MaxTimestamp)
+					version, err := s.Get([]byte(rows[i].locator), mvcc.Query{At: mvcc.MaxTimestamp})
+					ok := version.Found
 					require.NoError(t, err)
 					require.True(t, ok)
 				}

@@ -62,9 +62,9 @@ func (b *builder) sortedEntries(ctx context.Context, r read.Reader, cols []vecto
 		return err
 	}
 	tx.HoldOnly(b.tbl.Storage())
-	share, limit := db.opts.Data.Share()
+	share := db.opts.Data.Cache().Share(store.Sorting, nil, nil)
 	defer share.Hold(0)
-	s := &entrySorter{db: db, out: entryWriter{db: db, tbl: b.tbl}, share: share, maxRun: int(min(limit/2, 32*db.buildBytes(), db.opts.MaxTxnBytes/8))}
+	s := &entrySorter{db: db, out: entryWriter{db: db, tbl: b.tbl}, share: share, maxRun: int(min(32*db.buildBytes(), db.opts.MaxTxnBytes/8))}
 	w.entries.divert = func(group schema.GroupID, shard schema.ShardID, key, value []byte) error {
 		return s.add(ctx, group, shard, key, value)
 	}
@@ -81,7 +81,7 @@ func (b *builder) sortedEntries(ctx context.Context, r read.Reader, cols []vecto
 }
 
 func (s *entrySorter) add(ctx context.Context, group schema.GroupID, shard schema.ShardID, key, value []byte) error {
-	limit := s.maxRun
+	limit := min(s.maxRun, int(s.share.Limit()/2))
 	if shard != s.shard {
 		// Runs of different shards do not overlap, so a longer run would only delay the committer.
 		limit = min(limit, 2*int(s.db.buildBytes()))

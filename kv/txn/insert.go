@@ -8,6 +8,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/internal/localscan"
 	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/rowstore"
 	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/keys"
@@ -298,6 +299,9 @@ func (w *table) insertKeyed(ctx context.Context, cols []*vector.Vector, runs []r
 		return err
 	}
 	defer func() { err = errors.Join(err, seek.Close()) }()
+	if len(runs) == 1 && len(runs[0].rows) == 1 {
+		seek.Access = rowstore.One
+	}
 	if remote {
 		if err := w.probeKeys(ctx, &seek, runs); err != nil {
 			return err
@@ -315,7 +319,7 @@ func (w *table) insertKeyed(ctx context.Context, cols []*vector.Vector, runs []r
 func (w *table) probeKeys(ctx context.Context, seek *remotescan.Prober, runs []run) error {
 	for _, u := range runs {
 		for _, row := range u.rows {
-			_, l, err := w.locateHome(ctx, u.to, w.enc.Key(int(row)))
+			l, err := w.locateHome(ctx, u.to, w.enc.Key(int(row)))
 			if err != nil {
 				return err
 			}
@@ -325,18 +329,18 @@ func (w *table) probeKeys(ctx context.Context, seek *remotescan.Prober, runs []r
 	return seek.Run(ctx)
 }
 
-// locateHome returns the home of a key whose row belongs to tg, and sets w.locator to the key there.
-func (w *table) locateHome(ctx context.Context, tg *target, key []byte) (schema.ShardID, *writebuf.Buffer, error) {
+// locateHome returns the buffer of the home of a key whose row belongs to tg, and sets w.locator to the key there.
+func (w *table) locateHome(ctx context.Context, tg *target, key []byte) (*writebuf.Buffer, error) {
 	shard, l := tg.keyShard, tg.keyList
 	if w.route.KeyCheck != layout.InRowPlace {
 		h, err := w.homeOf(ctx, tg.Place, key)
 		if err != nil {
-			return shard, nil, err
+			return nil, err
 		}
 		shard, l = h.shard.ID, h.list
 	}
 	w.locator = append(keys.AppendRowPrefix(w.locator[:0], l.Group.ID(), shard), key...)
-	return shard, l, nil
+	return l, nil
 }
 
 // catchUp waits until everything that was committed before the statement is applied
@@ -433,7 +437,7 @@ func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *remotesca
 			if empty {
 				break
 			}
-			if found, err := w.committed(ctx, seek, tg, key, len(u.rows) == 1); err != nil {
+			if found, err := w.committed(ctx, seek, tg, key); err != nil {
 				return err
 			} else if found {
 				return w.taken(int(row))
@@ -448,31 +452,16 @@ func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *remotesca
 	return flush(len(u.rows), check)
 }
 
-// committed reports whether a key has a row now, by what its group has applied. That a single one has
-// none is remembered for Commit, which asks again.
-func (w *table) committed(ctx context.Context, seek *remotescan.Prober, tg *target, key []byte, single bool) (bool, error) {
-	shard, l, err := w.locateHome(ctx, tg, key)
-	if err != nil {
+// committed reports whether a key has a row now, by what its group has applied.
+func (w *table) committed(ctx context.Context, seek *remotescan.Prober, tg *target, key []byte) (bool, error) {
+	if _, err := w.locateHome(ctx, tg, key); err != nil {
 		return false, err
-	}
-	var local *replica.Group // a probe has used the leader's memory already
-	if !seek.Remote() {
-		local = l.Group.Local()
-	}
-	if local != nil && local.Free(shard, w.locator) {
-		return false, nil
 	}
 	ts, value, ok, err := seek.Newest(w.locator)
 	if err == nil && ok && len(value) == 0 {
 		err = w.t.removed(w.tbl, ts)
 	}
-	if local != nil && localscan.RegularWithKey(w.tbl) {
-		seek.Seeker.Missed(true)
-	}
-	if err == nil && !ok && single && local != nil && !seek.Seeker.InDirectory() {
-		local.Found(shard, w.locator, 0, nil, w.t.readTS)
-	}
-	return ok && len(value) > 0, err
+	return len(value) > 0, err
 }
 
 // homeOf returns the target that stands for the home of a key, in a table that has

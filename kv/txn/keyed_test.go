@@ -109,10 +109,9 @@ func TestKeysOfSealedRows(t *testing.T) {
 
 	codec, err := mvcc.NewCodec(tbl)
 	e.must(err)
-	sc, err := mvcc.NewScanner(e.data.Reader(), codec, mvcc.MaxTimestamp, true)
+	sc, err := mvcc.NewScanner(e.host.Rows().Live(), codec, mvcc.MaxTimestamp, true)
 	e.must(err)
-	seek, err := mvcc.NewSeeker(e.data.Reader())
-	e.must(err)
+	seek := mvcc.NewSeeker(e.host.Rows().Live())
 	defer func() { e.must(errors.Join(sc.Close(), seek.Close())) }()
 	var m mvcc.Morsel
 	var out vector.Vector
@@ -124,7 +123,8 @@ func TestKeysOfSealedRows(t *testing.T) {
 		require.True(t, sealed, err)
 		locator, there := codec.AppendKeyPrefix(keys.AppendRowPrefix(nil, shard.Group, shard.ID), key(r)), i%2 == 0 && !gone[r]
 
-		_, value, _, err := seek.NewestAt(locator, mvcc.MaxTimestamp)
+		version, err := seek.Get(locator, mvcc.Query{At: mvcc.MaxTimestamp})
+		value := version.Value
 		e.must(err)
 		require.Equal(t, there, len(value) > 0, r)
 		m.Reset()
@@ -197,7 +197,7 @@ func BenchmarkKeyed(b *testing.B) {
 			k[1].I++
 			missing = append(missing, locator(k))
 		}
-		sc, err := mvcc.NewScanner(e.data.Reader(), codec, mvcc.MaxTimestamp, true)
+		sc, err := mvcc.NewScanner(e.host.Rows().Live(), codec, mvcc.MaxTimestamp, true)
 		require.NoError(b, err)
 		var m mvcc.Morsel
 		var out vector.Vector
@@ -212,11 +212,11 @@ func BenchmarkKeyed(b *testing.B) {
 			}
 		})
 		require.NoError(b, sc.Close())
-		seek, err := mvcc.NewSeeker(e.data.Reader())
-		require.NoError(b, err)
+		seek := mvcc.NewSeeker(e.host.Rows().Live())
 		for name, list := range map[string][][]byte{"check of a key": at, "check of a missing key": missing} {
 			run(name, 1, func(i int) {
-				_, _, ok, err := seek.NewestAt(list[i%len(list)], mvcc.MaxTimestamp)
+				version, err := seek.Get(list[i%len(list)], mvcc.Query{At: mvcc.MaxTimestamp})
+				ok := version.Found
 				if ok != (name == "check of a key") || err != nil {
 					b.Fatal(ok, err)
 				}

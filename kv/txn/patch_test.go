@@ -205,7 +205,7 @@ func TestSealedPositions(t *testing.T) {
 	}
 	positions := func() []byte {
 		e.release(tbl)
-		parts, err := mvcc.NewParts(e.data.Reader(), mvcc.MaxTimestamp)
+		parts, err := mvcc.NewParts(e.host.Rows().Live(), mvcc.MaxTimestamp)
 		e.must(err)
 		defer func() { e.must(parts.Close()) }()
 		shard := e.cluster.View().AllShards(tbl.ID)[0]

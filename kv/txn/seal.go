@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -79,7 +78,7 @@ func (c sealCoordinator) BeginRead(ctx context.Context, g schema.GroupID, storag
 	if err := t.statement().local().Barrier(ctx, g, 0); err != nil {
 		return nil, err
 	}
-	snap := db.directory().NewSnapshot(mark, func(id schema.GroupID) bool { return id == g }, directory.AllTables, t.readTS)
+	snap := db.opts.Host.Rows().Snapshot(mark, func(id schema.GroupID) bool { return id == g }, 0, t.readTS)
 	return &seal.Read{
 		Snapshot: snap, Timestamp: t.readTS, Horizon: horizon,
 		Emptied: func(storage schema.TableID) bool { return db.emptied.Since(storage, t.moment) },

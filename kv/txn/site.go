@@ -21,18 +21,14 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// The indexes of all transactions' writes may take one part in sortedPart of the cache size, and the
-// staged chunks that scans read back one part in cachePart.
-const sortedPart, cachePart = 16, 8
-
 // initReadPath gives the packages of the read path what they need of the DB.
 func (db *DB) initReadPath() {
 	o := &db.opts
 	db.buffers = writebuf.Env{
 		MaxBytes: o.MaxTxnBytes, TooLarge: &TooLargeError{Limit: o.MaxTxnBytes},
 		StageBytes: o.StageBytes, StageCalls: o.StageCalls, SortWalks: o.sortWalks,
-		Space:      writeindex.Space{MaxBytes: o.Data.CacheBytes() / sortedPart, NewFile: o.Data.NewTempFile, CheckDisk: o.CheckTempSpace},
-		CacheBytes: o.Data.CacheBytes() / cachePart, Shared: db.shared, Halted: db.halted, Logger: o.Logger,
+		Space:  writeindex.Space{Memory: o.Data.Cache().Share(store.WriteIndexes, nil, nil), NewFile: o.Data.NewTempFile, CheckDisk: o.CheckTempSpace},
+		Cached: o.Data.Cache().Share(store.StagedWrites, nil, nil), Shared: db.shared, Halted: db.halted, Logger: o.Logger,
 	}
 	db.local = localscan.Env{
 		Host: o.Host, Data: o.Data, View: o.Cluster.View, Table: o.Table, Codec: db.codec,

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -16,7 +17,9 @@ import (
 func TestLongTransaction(t *testing.T) {
 	e := newEnv(t, nil)
 	for _, memory := range []int64{e.data.CacheBytes(), 0} {
-		e.db.buffers.Space.MaxBytes = memory
+		cache := store.NewCache(16 * memory)
+		e.db.buffers.Space.Memory = cache.Share(store.WriteIndexes, nil, nil)
+		cache.Close()
 		tbl := e.table(func(t *schema.Table) { t.Time, t.Width, t.Key = -1, 0, []int{1} })
 		tx := e.begin(ReadCommitted)
 		find := func(id int64) []found {

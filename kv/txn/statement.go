@@ -124,14 +124,11 @@ func (s statement) newProber(storage schema.TableID, remote bool) remotescan.Pro
 	return s.t.db.sites.NewLocalProber(s.t.readTS, s.t.readTS)
 }
 
-// newKeyProber returns a prober for checks of uniqueness, which have to see every commit so far. On
-// a single node it has run already.
+// newKeyProber returns a prober for checks of uniqueness, which have to see every commit so far.
 func (w *table) newKeyProber(ctx context.Context, remote bool) (p remotescan.Prober, err error) {
 	t := w.t
 	if !remote {
-		p = t.db.sites.NewLocalProber(mvcc.MaxTimestamp, t.readTS)
-		err = p.Run(ctx)
-		return p, err
+		return t.db.sites.NewLocalProber(mvcc.MaxTimestamp, t.readTS), nil
 	}
 	point := t.statement().Point(w.tbl.Storage())
 	if point.At = mvcc.MaxTimestamp; t.isolation != ReadCommitted {

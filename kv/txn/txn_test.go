@@ -501,7 +501,7 @@ func TestPiecesOfScans(t *testing.T) {
 	for _, l := range tx.buffered.Buffers {
 		require.NoError(t, l.Wait())
 	}
-	most := e.data.CacheBytes() / cachePart
+	most := e.data.CacheBytes() / store.Budgets()[store.StagedWrites].Part
 	var open []read.Scan
 	for range 5 {
 		sc, err := tx.Scan(bg, read.Spec{Table: tbl, Columns: []int{1}, Lo: math.MinInt64, Hi: math.MaxInt64})
@@ -517,14 +517,14 @@ func TestPiecesOfScans(t *testing.T) {
 		require.NoError(t, r.Close())
 		open = append(open, sc)
 	}
-	kept := e.db.buffers.CachedBytes()
+	kept := e.db.buffers.Cached.Bytes()
 	for _, sc := range open {
 		require.NoError(t, sc.Close())
 	}
 	require.NoError(t, tx.Rollback(bg))
 	require.LessOrEqual(t, kept, most)
 	require.Greater(t, kept, most/2)
-	require.Zero(t, e.db.buffers.CachedBytes())
+	require.Zero(t, e.db.buffers.Cached.Bytes())
 }
 
 // A transaction that cannot read back what it wrote before a savepoint does not commit without it.

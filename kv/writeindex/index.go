@@ -3,7 +3,6 @@ package writeindex
 import (
 	"context"
 	"slices"
-	"sync/atomic"
 	"weak"
 
 	"github.com/dejaq/fasti/kv/store"
@@ -26,18 +25,16 @@ type Position uint64
 
 // Space is the memory and the disk that the indexes of a node share.
 type Space struct {
-	// MaxBytes is the memory above which new runs go to files.
-	MaxBytes int64
+	// Memory has the runs. New ones go to files when it is full.
+	Memory *store.Share
 	// NewFile creates a file whose space is freed when it is closed or garbage-collected.
 	NewFile func() (store.File, error)
 	// CheckDisk returns an error while files must not grow.
 	CheckDisk func() error
-
-	used atomic.Int64
 }
 
 // Used returns the memory that runs take.
-func (s *Space) Used() int64 { return s.used.Load() }
+func (s *Space) Used() int64 { return s.Memory.Bytes() }
 
 // Index is the searchable form of a sequence of writes. Truncate(0) releases it.
 type Index struct {
@@ -134,7 +131,7 @@ func (x *Index) merge(ctx context.Context) error {
 		if s.file != nil {
 			x.retired = append(x.retired, weak.Make(s.run))
 		}
-		x.space.used.Add(-s.memory)
+		x.space.Memory.Add(-s.memory)
 	}
 	x.spans = append(slices.Clip(x.spans[:from]), span{r, inputs[0].first, inputs[len(inputs)-1].last})
 	return nil
@@ -178,7 +175,7 @@ func (x *Index) Truncate(at Position) {
 		return
 	}
 	for ; n > 0 && x.spans[n-1].first > at; n-- {
-		x.space.used.Add(-x.spans[n-1].memory)
+		x.space.Memory.Add(-x.spans[n-1].memory)
 		x.spans[n-1].closeFile()
 	}
 	if x.spans = slices.Clone(x.spans[:n]); n > 0 {

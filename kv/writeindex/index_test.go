@@ -15,8 +15,10 @@ import (
 )
 
 func newSpace(maxBytes int64) *Space {
+	cache := store.NewCache(16 * maxBytes)
+	defer cache.Close() // a share counts without blocks too
 	return &Space{
-		MaxBytes:  maxBytes,
+		Memory:    cache.Share(store.WriteIndexes, nil, nil),
 		NewFile:   func() (store.File, error) { return store.MemFS().Create("run", "") },
 		CheckDisk: func() error { return nil },
 	}
@@ -88,7 +90,7 @@ func TestLargeIndex(t *testing.T) {
 		return x.Flush(t.Context())
 	}
 	require.NoError(t, add(1))
-	require.Less(t, space.Used(), space.MaxBytes)
+	require.Less(t, space.Used(), space.Memory.Limit())
 
 	errFull := errors.New("full")
 	space.CheckDisk = func() error { return errFull }

@@ -63,7 +63,7 @@ type run struct {
 	blocks []blockInfo
 	file   store.File // nil if the blocks are in memory
 	size   int64      // of all blocks
-	memory int64      // counted in Space.used
+	memory int64      // counted in Space.Memory
 }
 
 // readBlock returns a block in memory that is never reused, so callers may keep its entries.
@@ -94,15 +94,15 @@ type runWriter struct {
 	run              *run
 	entries, offsets []byte // of the current block
 	unwritten        []byte // finished blocks that are not in the file yet
-	reserved         int64  // counted in Space.used while the run is built
+	reserved         int64  // counted in Space.Memory while the run is built
 	err              error
 }
 
 // newRunWriter begins a run of about so many bytes.
 func newRunWriter(space *Space, size int64) *runWriter {
 	w := &runWriter{space: space, run: &run{}, reserved: size}
-	if space.used.Add(size) > space.MaxBytes && size > smallRunBytes {
-		space.used.Add(-size)
+	if !space.Memory.Add(size) && size > smallRunBytes {
+		space.Memory.Add(-size)
 		w.reserved = 0
 		w.run.file, w.err = space.NewFile()
 	}
@@ -162,11 +162,11 @@ func (w *runWriter) writeFile() {
 func (w *runWriter) finish(ctx context.Context) (*run, error) {
 	w.finishBlock(ctx)
 	w.writeFile()
-	w.space.used.Add(-w.reserved)
+	w.space.Memory.Add(-w.reserved)
 	if w.err != nil {
 		w.run.closeFile()
 		return nil, w.err
 	}
-	w.space.used.Add(w.run.memory)
+	w.space.Memory.Add(w.run.memory)
 	return w.run, nil
 }

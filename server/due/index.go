@@ -9,7 +9,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -113,7 +112,7 @@ type snapshot struct {
 	scanner *mvcc.Scanner
 	// The remaining fields serve the lookup of rows.
 	table  *schema.Table
-	stored store.Reader
+	stored *mvcc.View
 	at     schema.Timestamp
 }
 
@@ -185,14 +184,12 @@ func (s *snapshot) eachRow(rows []lockedRow, visit func(at int64, by []byte) err
 	if err != nil {
 		return false, err
 	}
-	seeker, err := mvcc.NewSeeker(s.stored)
-	if err != nil {
-		return false, err
-	}
+	seeker := mvcc.NewSeeker(s.stored)
 	defer func() { err = errors.Join(err, seeker.Close()) }()
 	d, _ := s.table.Deadline(s.index.purpose)
 	for _, row := range rows {
-		_, stored, _, err := seeker.Newest(s.group, row.shard, []byte(row.key), s.at)
+		v, err := seeker.Get(append(keys.AppendRowPrefix(nil, s.group, row.shard), row.key...), mvcc.Query{At: s.at})
+		stored := v.Value
 		if err != nil {
 			return hasPacked, err
 		}

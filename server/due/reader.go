@@ -57,7 +57,7 @@ func (r *reader) read(ctx context.Context, f func(*snapshot) error) error {
 		// No transaction holds the horizon back for the timer. The store's snapshot keeps what is there
 		// now, so it is enough that no version at ts has been collected yet.
 		reads := func(id schema.GroupID) bool { return id == r.group.ID() }
-		stored := r.opts.Host.Directory().NewSnapshot(r.opts.Data.Mark(), reads, table.Storage(), ts)
+		stored := r.opts.Host.Rows().Snapshot(r.opts.Data.Mark(), reads, table.Storage(), ts)
 		if r.group.Horizon() > ts {
 			if err := stored.Close(); err != nil {
 				return err
@@ -68,7 +68,7 @@ func (r *reader) read(ctx context.Context, f func(*snapshot) error) error {
 		if err != nil {
 			return errors.Join(err, stored.Close())
 		}
-		scanner.StepOver(r.opts.Host.Gaps())
+		scanner.ExpectDeletions()
 		err = f(&snapshot{index: &r.index, group: r.group.ID(), scanner: scanner, table: table, stored: stored, at: ts})
 		return errors.Join(err, scanner.Close(), stored.Close())
 	}

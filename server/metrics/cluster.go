@@ -162,9 +162,9 @@ func (c *Collector) addReplicas(host *replica.Host) {
 		for node, entries := range lagOf {
 			s.add(lag, float64(entries), nodeLabel(node))
 		}
-		s.add(appended, float64(host.Directory().AppendedBytes()))
-		s.add(rowFiles, float64(host.Directory().RowFileBytes()))
-		_, cached := host.Directory().Usage()
+		cached, inFiles, inJournals := host.Rows().Usage()
+		s.add(appended, float64(inJournals))
+		s.add(rowFiles, float64(inFiles))
 		s.add(cache, float64(cached))
 		return nil
 	})

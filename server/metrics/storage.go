@@ -23,6 +23,12 @@ func (c *Collector) addDisk(w *disk.Watcher) {
 }
 
 func (c *Collector) addStores(log *raftlog.Store, data *store.Store) {
+	held := c.gauge("fasti_cache_held_bytes", "Memory that each user has taken out of the cache.", "user")
+	c.addReader(func(s *samples) {
+		for user, budget := range store.Budgets() {
+			s.add(held, float64(data.Cache().Held(store.User(user))), budget.Name)
+		}
+	})
 	stalled := c.gauge("fasti_store_stalled", "1 while the store waits for a disk that does not answer.", "store")
 	corrupt := c.gauge("fasti_store_corruptions", "Corruptions that reads have found in the store's files.", "store")
 	c.addReader(func(s *samples) {

@@ -30,7 +30,7 @@ func newAddedRows(s *Scan) (*addedRows, error) {
 	}
 	return &addedRows{
 		rows: rows, cols: make([]vector.Vector, len(kinds)), builder: vector.NewBuilder(kinds...),
-		maxBytes: min(changesMost, s.Env.Changes.most),
+		maxBytes: min(changesMost, s.Env.Changes.share.Limit()),
 	}, nil
 }
 

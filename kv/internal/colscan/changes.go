@@ -21,11 +21,8 @@ import (
 // for segments that are only a copy, and for small shards. Other shards get a patch (patch.go).
 
 const (
-	// changesBytes bounds the changes that are kept of all segments, and so does their share
-	// of the cache; changesMost those of one: of a segment with more its changed shards are
-	// read from versions.
-	changesBytes = 64 << 20
-	changesMost  = 16 << 20
+	// changesMost bounds the changes of one segment. With more, its changed shards are read from versions.
+	changesMost = 16 << 20
 	// ChangesTwice is from how many rows of a shard on its changes are looked for only when
 	// a second scan wants the same: to find them costs about as much as to read the versions.
 	ChangesTwice = 64 << 10
@@ -140,16 +137,16 @@ type ChangeCache struct {
 	patchSize int64
 	clock     uint64
 	share     *store.Share
-	most      int64 // bytes
 }
 
 // Close returns the cache's share of memory to the store.
-func (c *ChangeCache) Close() { c.share.Hold(0) }
+func (c *ChangeCache) Close() { c.share.Close() }
 
 // NewChangeCache returns an empty cache, which takes its memory from the store's cache.
 func NewChangeCache(s *store.Store) *ChangeCache {
-	share, most := s.Share()
-	return &ChangeCache{blocks: map[segment.ID]*changedBlock{}, patches: map[schema.ShardID]*patch{}, share: share, most: min(most, changesBytes)}
+	c := &ChangeCache{blocks: map[segment.ID]*changedBlock{}, patches: map[schema.ShardID]*patch{}}
+	c.share = s.Cache().Share(store.SegmentChanges, &c.mu, func() { c.shrink(nil) })
+	return c
 }
 
 // changedBlock has the changes of one segment.
@@ -195,14 +192,15 @@ func (c *ChangeCache) grew(id segment.ID, b *changedBlock, size int64) {
 // shrink evicts patches and blocks other than b until the cache is within its bound. Each of the two
 // can claim half of it. mu is held.
 func (c *ChangeCache) shrink(b *changedBlock) {
+	most := c.share.Limit()
 	for id, p := range c.patches {
-		if c.size+c.patchSize <= c.most || c.patchSize <= c.most/2 {
+		if c.size+c.patchSize <= most || c.patchSize <= most/2 {
 			break
 		}
 		c.patchSize -= p.size()
 		delete(c.patches, id)
 	}
-	for c.size+c.patchSize > c.most && len(c.blocks) > 1 {
+	for c.size+c.patchSize > most && len(c.blocks) > 1 {
 		var oldest segment.ID
 		least := uint64(1<<64 - 1)
 		for id, o := range c.blocks {
@@ -276,7 +274,7 @@ func (c *Source) changes(id segment.ID, h *segment.Header, numbers []int, last [
 	if err == nil {
 		size = x.size()
 	}
-	if err != nil || size > min(changesMost, s.Env.Changes.most) {
+	if err != nil || size > min(changesMost, s.Env.Changes.share.Limit()) {
 		for _, i := range renew {
 			b.tooMany[h.Shards[numbers[i]].ID] = last[i]
 		}

@@ -10,7 +10,6 @@ import (
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/segment"
-	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -31,7 +30,7 @@ type Scan struct {
 	Spec     *read.Spec
 	Codec    *mvcc.Codec
 	At       schema.Timestamp
-	Snap     *store.Snapshot
+	Snap     *mvcc.View
 	Progress *Progress
 }
 
@@ -164,7 +163,7 @@ func New(s Scan, versions Versions, origin *read.Origin) (read.Source, error) {
 	}
 	c := closedSources.Get().(*Source) //nolint:errcheck // the pool holds only *Source
 	c.versions, c.morsel.Origin = versions, origin
-	c.scan, c.reader, c.cache, c.locators = s, r, segment.CacheOf(s.Snap), slices.Contains(spec.Columns, read.Locator)
+	c.scan, c.reader, c.cache, c.locators = s, r, s.Snap.Segments(), slices.Contains(spec.Columns, read.Locator)
 	c.runs.column = runColumn(spec)
 	slots := max(len(spec.Columns), c.runs.column+1)
 	c.slots = slices.Grow(c.slots, slots)[:slots]

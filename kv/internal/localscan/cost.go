@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/internal/colscan"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -272,7 +271,7 @@ func (sn *Snapshot) worthEntries(sc *Scan, set *ShardSet, most int64) (outcome v
 
 // countEntries calls count for each entry of a unit, until it returns false.
 func (sn *Snapshot) countEntries(sc *Scan, u *read.Unit, count func() bool) error {
-	if !sn.Env.Host.Directory().Has(directory.ID{Group: u.Group, Shard: u.First}) {
+	if !sn.Env.Host.Rows().IsBusy(u.Group, u.First) {
 		it, err := sn.Env.Data.NewIter(&store.IterOptions{LowerBound: u.From, UpperBound: u.To})
 		if err != nil {
 			return err
@@ -282,7 +281,7 @@ func (sn *Snapshot) countEntries(sc *Scan, u *read.Unit, count func() bool) erro
 		}
 		return it.Close()
 	}
-	s, err := mvcc.NewScanner(sn.Env.Data.Reader(), sc.codec, sc.at, true)
+	s, err := mvcc.NewScanner(sn.Env.Host.Rows().Live(), sc.codec, sc.at, true)
 	if err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ func (s *Scan) newCursor() (cursor, error) {
 func (s *Scan) newEntryScanner() (*mvcc.Scanner, error) {
 	entries, err := mvcc.NewScanner(s.snap, s.codec, s.at, true)
 	if err == nil {
-		entries.StepOver(s.gaps)
+		entries.ExpectDeletions()
 	}
 	return entries, err
 }

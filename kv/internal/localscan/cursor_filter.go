@@ -7,7 +7,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/internal/indexkey"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -66,7 +65,7 @@ func newEntryFilter(s *Scan) *entryFilter {
 
 // tailFilter returns the comparisons on the index's last key in the form that the directory tests
 // fastest. It returns nil if there are none, or if the key's values are not eight bytes long.
-func (f *entryFilter) tailFilter() (tails *directory.TailFilter) {
+func (f *entryFilter) tailFilter() (tails *mvcc.TailFilter) {
 	if f == nil {
 		return nil
 	}
@@ -76,7 +75,7 @@ func (f *entryFilter) tailFilter() (tails *directory.TailFilter) {
 			continue
 		}
 		if tails == nil {
-			tails = &directory.TailFilter{Hi: math.MaxUint64, TailOf: indexkey.Tail}
+			tails = &mvcc.TailFilter{Hi: math.MaxUint64, TailOf: indexkey.Tail}
 		}
 		value := binary.BigEndian.Uint64(c.value[1:]) // after the byte that says "not NULL"
 		if !c.wanted[0] {

@@ -68,7 +68,7 @@ func (d *Diff) Run(ctx context.Context, e *Env, group schema.GroupID, shards []r
 
 // addVersions searches a shard for the rows that have a version above Since.
 func (d *Diff) addVersions(ctx context.Context, e *Env, group schema.GroupID, shard schema.ShardID) (err error) {
-	versions, err := mvcc.NewKeyScanner(e.Data.Reader(), d.Until, d.Since)
+	versions, err := mvcc.NewKeyScanner(e.Host.Rows().Live(), d.Until, d.Since)
 	if err != nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (d *Diff) addParts(ctx context.Context, e *Env, group schema.GroupID, shard
 	if !d.Codec.RowID() || !d.Codec.Packs() {
 		return nil
 	}
-	parts, err := mvcc.NewParts(e.Data.Reader(), d.Until)
+	parts, err := mvcc.NewParts(e.Host.Rows().Live(), d.Until)
 	if err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@
 // # Point lookups
 //
 // A scan for a complete primary key looks the row up when it opens: first in the transaction's own
-// writes, then in the group's row cache, the directory and the store (KeyReader). It needs no units
+// writes, then in the row store. It needs no units
 // and no snapshot of the store. If the row may be in a part, an ordinary scan is used.
 //
 // # Ordered scans

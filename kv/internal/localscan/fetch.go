@@ -16,7 +16,7 @@ type Fetcher struct{ rowReader }
 
 // NewFetcher returns a Fetcher of some columns, which the caller closes.
 func (e *Env) NewFetcher(codec *mvcc.Codec, at schema.Timestamp, columns []int) (Fetcher, error) {
-	rows, err := mvcc.NewScanner(e.Data.Reader(), codec, at, true)
+	rows, err := mvcc.NewScanner(e.Host.Rows().Live(), codec, at, true)
 	if err != nil {
 		return Fetcher{}, err
 	}
@@ -103,7 +103,7 @@ func (sn *Snapshot) Fetch(ctx context.Context, codec *mvcc.Codec, columns []int,
 				for i := range n {
 					ahead[i] = locators.Bytes(int(sel[count+i]))
 				}
-				sn.Env.Host.Directory().Prefetch(ahead[:n])
+				sn.Env.Host.Rows().Prefetch(ahead[:n])
 			}
 			l := locators.Bytes(int(sel[count]))
 			if exists, err := f.Add(l, own.Get(count)); err != nil {

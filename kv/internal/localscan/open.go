@@ -150,10 +150,7 @@ func (sn *Snapshot) takeSnapshot(ctx context.Context, sc *Scan, mark store.Mark)
 	if sc.groups != nil {
 		reads = sc.reads
 	}
-	if sc.index != nil || sc.spec.Order.Merges() { // other scans use none
-		sc.gaps = sn.Env.Host.Gaps().SoFar()
-	}
-	sc.snap = sn.Env.Host.Directory().NewSnapshot(mark, reads, sc.spec.Table.Storage(), sc.at)
+	sc.snap = sn.Env.Host.Rows().Snapshot(mark, reads, sc.spec.Table.Storage(), sc.at)
 	var index schema.TableID
 	if sc.index != nil {
 		index = sc.spec.Index

@@ -49,7 +49,7 @@ func (s *Scan) missesTimes(sh *schema.Shard) bool {
 		hi--
 	}
 	id := segment.ID{Group: sh.Group, Table: sh.ID.Table, Block: segment.Block(s.spec.Table, sh.ID.Start)}
-	packed := segment.CacheOf(s.env.Data.Reader()).LastSeen(id, sh.ID)
+	packed := s.env.Host.Rows().Live().Segments().LastSeen(id, sh.ID)
 	if packed == nil || !packed.Times.Miss(lo, hi) || packed.LastTS > s.at {
 		return false
 	}

@@ -76,7 +76,7 @@ func (s *Scan) newRowScanner() (*mvcc.Scanner, error) {
 	}
 	rows.ReadOnly(s.spec.Columns)
 	if s.spec.Order.Merges() { // in other scans the gaps cost more than they save
-		rows.StepOver(s.gaps)
+		rows.ExpectDeletions()
 	}
 	return rows, nil
 }

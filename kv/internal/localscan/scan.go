@@ -11,7 +11,6 @@ import (
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -25,8 +24,7 @@ type Scan struct {
 	spec  read.Spec
 	codec *mvcc.Codec
 	at    schema.Timestamp
-	snap  *store.Snapshot
-	gaps  *mvcc.Gaps // those that were known before snap was taken
+	snap  *mvcc.View
 	own   writebuf.Views
 	cache writebuf.ChunkCache
 	index *indexScan // nil if the scan uses no index

@@ -34,7 +34,7 @@ func (k *keySource) Next() (_ read.Morsel, err error) {
 	rows.Reset()
 	for i := 0; len(k.pending) > 0 && !rows.Full() && err == nil; i, k.pending = i+1, k.pending[1:] {
 		if i%PrefetchRows == 0 {
-			k.scan.env.Host.Directory().Prefetch(k.pending[:min(PrefetchRows, len(k.pending))])
+			k.scan.env.Host.Rows().Prefetch(k.pending[:min(PrefetchRows, len(k.pending))])
 		}
 		err = k.lookUp(k.pending[0])
 	}

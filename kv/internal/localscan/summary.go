@@ -35,7 +35,7 @@ func (s *Scan) summariesOf(shards []schema.Shard) []*summary {
 	if s.index != nil {
 		index = s.index.index.ID
 	}
-	cache, all := segment.CacheOf(s.env.Data.Reader()), make([]*summary, len(shards))
+	cache, all := s.env.Host.Rows().Live().Segments(), make([]*summary, len(shards))
 	var id segment.ID
 	var block segment.BlockSummaries
 	hint, isRefreshed := 0, false

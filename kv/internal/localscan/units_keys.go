@@ -84,7 +84,7 @@ func (s *Scan) joinRanges(all bool) {
 			shard, inDirectory, unwritten = u.First, false, false
 			if g := s.env.Host.Group(u.Group); g != nil {
 				st, ok := g.Shard(shard)
-				inDirectory, unwritten = g.InDirectory(shard), ok && st.LastTS == 0 && s.own[u.Group] == nil
+				inDirectory, unwritten = g.IsBusy(shard), ok && st.LastTS == 0 && s.own[u.Group] == nil
 			}
 		}
 		if all || inDirectory {

@@ -14,7 +14,6 @@ import (
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
-	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
@@ -69,8 +68,8 @@ func (e *Env) validateHere(ctx context.Context, g *replica.Group, q *readQuery) 
 		return readAnswer{}, err
 	}
 	c := spanChecker{
-		data: local.Data, group: g.ID(), since: q.point.Present, until: q.point.At,
-		seeker: mvcc.NewLiveSeeker(local.Data, q.point.Present), view: view.PlacedAt(q.point.Storage, q.point.Placement),
+		rows: g.Rows().Live(), group: g.ID(), since: q.point.Present, until: q.point.At,
+		seeker: mvcc.NewSeeker(g.Rows().Live()), view: view.PlacedAt(q.point.Storage, q.point.Placement),
 	}
 	c.answer.changed, err = c.checkGroup(g, c.view, q)
 	if err = errors.Join(err, c.close()); err != nil {
@@ -90,7 +89,7 @@ func (e *Env) validateHere(ctx context.Context, g *replica.Group, q *readQuery) 
 // below the horizon, so each such change is a version. The exception is a part that an insert into a
 // table without a primary key has written, which no span of row keys can contain.
 type spanChecker struct {
-	data         *store.Store
+	rows         *mvcc.View
 	group        schema.GroupID
 	view         *cluster.View
 	since, until schema.Timestamp
@@ -181,7 +180,7 @@ func (c *spanChecker) checkSpan(span *readSpan, shard schema.ShardID) (changed b
 		return false, nil
 	}
 	if c.it == nil {
-		if c.it, err = mvcc.NewKeyScanner(c.data.Reader(), c.until, c.since); err != nil {
+		if c.it, err = mvcc.NewKeyScanner(c.rows, c.until, c.since); err != nil {
 			return false, err
 		}
 	}
@@ -222,8 +221,8 @@ func (c *spanChecker) checkRowOfEntry(key, value []byte) (changed bool, err erro
 }
 
 func (c *spanChecker) checkRow(locator []byte) (changed bool, err error) {
-	ts, _, found, err := c.seeker.NewestAt(locator, c.until)
-	return found && ts > c.since, err
+	v, err := c.seeker.Get(locator, mvcc.Query{At: c.until, Since: c.since})
+	return v.TS > c.since, err
 }
 
 // Serve registers the handler of a leader. It returns the function that removes it.

@@ -2,7 +2,6 @@ package remotescan
 
 import (
 	"context"
-	"errors"
 	"math"
 	"time"
 
@@ -100,7 +99,7 @@ func (e *Env) serveLockRow(ctx context.Context, g *replica.Group, in *wire.Reade
 
 func (e *Env) lockRowHere(ctx context.Context, g *replica.Group, l *RowLock) (LockedRow, error) {
 	// A statement that finds no row must neither wait for an insert of its key nor hold one up.
-	if before, err := e.newestRow(g, l.Locator, false); len(before.Value) == 0 || err != nil {
+	if before, err := e.newestRow(l.Locator); len(before.Value) == 0 || err != nil {
 		return LockedRow{}, err
 	}
 	var key mvcc.WriteSet
@@ -111,17 +110,15 @@ func (e *Env) lockRowHere(ctx context.Context, g *replica.Group, l *RowLock) (Lo
 	if err != nil {
 		return LockedRow{}, err
 	}
-	v, err := e.newestRow(g, l.Locator, true)
+	v, err := e.newestRow(l.Locator)
 	return LockedRow{Term: term, TS: v.TS, Value: v.Value}, err
 }
 
-// newestRow returns the newest version of a row. Its value is empty for a forwarding entry too. whole is
-// as for KeyReader.Newest.
-func (e *Env) newestRow(g *replica.Group, locator []byte, whole bool) (localscan.Version, error) {
-	r := e.Local.NewKeyReader(g, mvcc.MaxTimestamp)
-	v, err := r.Newest(locator, whole)
+// newestRow returns the newest version of a row. Its value is empty for a forwarding entry too.
+func (e *Env) newestRow(locator []byte) (mvcc.Version, error) {
+	v, err := e.Local.Get(locator, mvcc.MaxTimestamp)
 	if len(v.Value) > 0 && mvcc.IsStub(v.Value) {
 		v.Value = nil
 	}
-	return v, errors.Join(err, r.Close())
+	return v, err
 }

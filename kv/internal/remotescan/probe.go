@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/internal/localscan"
+	"github.com/dejaq/fasti/kv/internal/rowstore"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
@@ -27,12 +28,13 @@ const methodProbe = "site.probe"
 type Prober struct {
 	env   *Env
 	point read.Point
-	// since is the timestamp above which the seeker must report tombstones.
+	// since is the timestamp above which the lookup must report tombstones.
 	since schema.Timestamp
-	// Seeker is used on a single node, and the maps in a cluster.
-	Seeker *mvcc.Seeker
+	// Access and lookup are used on a single node, and the maps in a cluster. Access is set before the first Newest.
+	Access rowstore.Access
+	lookup *rowstore.Lookup
 	wanted map[schema.GroupID][][]byte
-	found  map[string]localscan.Version
+	found  map[string]mvcc.Version
 }
 
 // NewLocalProber returns a Prober for a single node, of the versions at a timestamp. It reports
@@ -43,19 +45,14 @@ func (e *Env) NewLocalProber(at, since schema.Timestamp) Prober {
 
 // NewProber returns a Prober that asks the leaders.
 func (e *Env) NewProber(point read.Point) Prober {
-	return Prober{env: e, point: point, wanted: map[schema.GroupID][][]byte{}, found: map[string]localscan.Version{}}
+	return Prober{env: e, point: point, wanted: map[schema.GroupID][][]byte{}, found: map[string]mvcc.Version{}}
 }
 
 // Remote reports whether the Prober asks the leaders.
 func (p *Prober) Remote() bool { return p.wanted != nil }
 
 // Close releases the Prober.
-func (p *Prober) Close() error {
-	if p.Seeker == nil {
-		return nil
-	}
-	return p.Seeker.Close()
-}
+func (p *Prober) Close() error { return p.lookup.Close() }
 
 // Want adds a key of a group to those that Run looks up. It copies the key.
 func (p *Prober) Want(group schema.GroupID, key []byte) {
@@ -65,15 +62,14 @@ func (p *Prober) Want(group schema.GroupID, key []byte) {
 // Run looks up the wanted keys.
 func (p *Prober) Run(ctx context.Context) error {
 	if !p.Remote() {
-		p.Seeker = mvcc.NewLiveSeeker(p.env.Local.Data, p.since)
 		return nil
 	}
 	return p.env.probeAll(ctx, p.point, p.wanted, p.found)
 }
 
-func (e *Env) probeAll(ctx context.Context, point read.Point, wanted map[schema.GroupID][][]byte, found map[string]localscan.Version) error {
+func (e *Env) probeAll(ctx context.Context, point read.Point, wanted map[schema.GroupID][][]byte, found map[string]mvcc.Version) error {
 	groups := slices.Sorted(maps.Keys(wanted))
-	results := make([][]localscan.Version, len(groups))
+	results := make([][]mvcc.Version, len(groups))
 	err := InParallel(ctx, len(groups), func(ctx context.Context, i int) (err error) {
 		results[i], err = e.probe(ctx, groups[i], &point, wanted[groups[i]])
 		return err
@@ -91,17 +87,20 @@ func (e *Env) probeAll(ctx context.Context, point read.Point, wanted map[schema.
 	return nil
 }
 
-// Newest is mvcc.Seeker.NewestAt at the prober's timestamp.
+// Newest is mvcc.Seeker.Get at the prober's timestamp.
 func (p *Prober) Newest(key []byte) (ts schema.Timestamp, value []byte, ok bool, err error) {
-	if p.Seeker != nil {
-		return p.Seeker.NewestAt(key, p.point.At)
-	}
 	v := p.found[string(key)]
-	return v.TS, v.Value, v.Found, nil
+	if !p.Remote() {
+		if p.lookup == nil {
+			p.lookup = p.env.Local.Host.Rows().NewLookup(p.Access)
+		}
+		v, err = p.lookup.Get(key, mvcc.Query{At: p.point.At, Since: p.since})
+	}
+	return v.TS, v.Value, v.Found, err
 }
 
 // probe returns the versions of keys of one group, from its leader.
-func (e *Env) probe(ctx context.Context, group schema.GroupID, p *read.Point, list [][]byte) (found []localscan.Version, err error) {
+func (e *Env) probe(ctx context.Context, group schema.GroupID, p *read.Point, list [][]byte) (found []mvcc.Version, err error) {
 	err = e.AtLeader(ctx, group, methodProbe, func(g *replica.Group) (err error) {
 		found, err = e.probeHere(ctx, g, p, list)
 		return err
@@ -109,10 +108,10 @@ func (e *Env) probe(ctx context.Context, group schema.GroupID, p *read.Point, li
 		p.Write(w)
 		wire.WriteList(w, list, w.Bytes)
 	}, func(r *wire.Reader) {
-		found = make([]localscan.Version, len(list))
+		found = make([]mvcc.Version, len(list))
 		for i := range found {
 			if r.Bool() {
-				found[i] = localscan.Version{TS: route.ReadTimestamp(r), Value: r.Bytes(), Found: true}
+				found[i] = mvcc.Version{TS: route.ReadTimestamp(r), Value: r.Bytes(), Found: true}
 			}
 		}
 	})
@@ -162,27 +161,30 @@ func (e *Env) barrierFor(ctx context.Context, g *replica.Group, p *read.Point, l
 
 // probeHere answers a probe at the leader. Only a probe of a single key returns a whole row, because
 // thousands of wide rows would not fit into a message.
-func (e *Env) probeHere(ctx context.Context, g *replica.Group, p *read.Point, list [][]byte) (found []localscan.Version, err error) {
+func (e *Env) probeHere(ctx context.Context, g *replica.Group, p *read.Point, list [][]byte) (found []mvcc.Version, err error) {
 	mark := e.Local.Data.Mark()
 	if err := e.barrierFor(ctx, g, p, list); err != nil {
 		return nil, err
 	}
-	r, single := e.Local.NewKeyReader(g, p.At), len(list) == 1
-	defer func() { err = errors.Join(err, r.Close()) }()
-	found = make([]localscan.Version, len(list))
+	q, access := mvcc.Query{At: p.At, Since: p.At}, rowstore.Some
+	if p.At == mvcc.MaxTimestamp {
+		q.Since = 0 // a check of uniqueness needs the tombstones above a read timestamp that is not known here
+	}
+	if len(list) == 1 {
+		access = rowstore.One
+	}
+	l := g.Rows().NewLookup(access)
+	defer func() { err = errors.Join(err, l.Close()) }()
+	found = make([]mvcc.Version, len(list))
 	for i, key := range list {
-		if localscan.IsRowKey(key) && g.Free(localscan.ShardOfKey(key), key) {
-			continue
-		}
-		if found[i], err = r.Newest(key, single); err != nil {
+		v := &found[i]
+		if *v, err = l.Get(key, q); err != nil {
 			return nil, err
 		}
+		if len(list) > 1 && len(v.Value) > 0 && localscan.IsRowKey(key) && !mvcc.IsStub(v.Value) {
+			v.Value = v.Value[:1]
+		}
+		v.Value = bytes.Clone(v.Value)
 	}
-	if err := e.Node.VerifyGroup(ctx, *p, mark, g); err != nil {
-		return nil, err
-	}
-	if single {
-		r.Remember(list[0], found[0], p.Present)
-	}
-	return found, nil
+	return found, e.Node.VerifyGroup(ctx, *p, mark, g)
 }

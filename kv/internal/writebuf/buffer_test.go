@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/kv/writeindex"
 	"github.com/dejaq/fasti/meta/schema"
@@ -28,8 +29,11 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T) *fixture {
+	cache := store.NewCache(1 << 28)
+	t.Cleanup(cache.Close)
 	f := &fixture{t: t, router: route.New(route.Options{}), env: &Env{
-		MaxBytes: 1 << 18, TooLarge: errors.New("too large"), StageBytes: 1 << 20, SortWalks: 2, Space: writeindex.Space{MaxBytes: 1 << 24},
+		MaxBytes: 1 << 18, TooLarge: errors.New("too large"), StageBytes: 1 << 20, SortWalks: 2, Space: writeindex.Space{Memory: cache.Share(store.WriteIndexes, nil, nil)},
+		Cached: cache.Share(store.StagedWrites, nil, nil),
 	}}
 	set := f.env.NewSet(replica.TxnID{1})
 	f.buf = set.Add(f.router.Group(testGroup), false)

@@ -56,8 +56,8 @@ func (c *ChunkCache) keep(env *Env, p *chunk, ws []byte) {
 	if c.m[p] != nil || c.size+size > cacheBytes {
 		return
 	}
-	if env.cached.Add(size) > env.CacheBytes {
-		env.cached.Add(-size)
+	if !env.Cached.Add(size) {
+		env.Cached.Add(-size)
 		return
 	}
 	if c.m == nil {
@@ -70,6 +70,6 @@ func (c *ChunkCache) keep(env *Env, p *chunk, ws []byte) {
 // Close returns the memory to the node's budget. It must be called once.
 func (c *ChunkCache) Close() {
 	if c.env != nil {
-		c.env.cached.Add(-c.size)
+		c.env.Cached.Add(-c.size)
 	}
 }

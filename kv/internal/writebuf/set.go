@@ -4,12 +4,12 @@ import (
 	"context"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/writeindex"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -26,21 +26,17 @@ type Env struct {
 	SortWalks int
 	// Space has the memory and the files of those indexes.
 	Space writeindex.Space
-	// CacheBytes bounds the ChunkCaches of all scans together.
-	CacheBytes int64
+	// Cached has the memory of the ChunkCaches of all scans together.
+	Cached *store.Share
 	// Shared reports whether groups may be led by other nodes.
 	Shared func() bool
 	// Halted ends when the node stops waiting for groups.
 	Halted context.Context
 	Logger *slog.Logger
 
-	cached      atomic.Int64 // bytes in all ChunkCaches
-	spareChunks sync.Pool    // of *chunk
+	spareChunks sync.Pool // of *chunk
 	siteIndexes siteIndexes
 }
-
-// CachedBytes returns the size of the ChunkCaches of all open scans.
-func (e *Env) CachedBytes() int64 { return e.cached.Load() }
 
 // Set has the writes of one transaction. It must not be copied after Add.
 type Set struct {

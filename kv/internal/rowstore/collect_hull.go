@@ -1,4 +1,4 @@
-package replica
+package rowstore
 
 import (
 	"bytes"
@@ -19,7 +19,7 @@ type keyHull struct{ least, greatest []byte }
 const maxHullKey = 128
 
 func (h *keyHulls) add(key []byte) {
-	const kindOffset, indexIDLen = 4, 4
+	const indexIDLen = 4
 	key = key[:min(len(key), maxHullKey)]
 	section := key[:keys.RowOffset]
 	if keys.Kind(key[kindOffset]) == keys.KindIndex {
@@ -43,17 +43,17 @@ func (h *keyHulls) add(key []byte) {
 type scanBounds struct{ from, to []byte }
 
 // beginScan returns the ranges that contain the missed keys of a shard.
-func (m *machine) beginScan(id schema.ShardID) (ranges []scanBounds) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	s, ok := m.collector.missed[id]
+func (g *Group) beginScan(id schema.ShardID) (ranges []scanBounds) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	s, ok := g.collector.missed[id]
 	if !ok {
 		return nil
 	}
 	s.oldestNew = mvcc.MaxTimestamp
-	m.collector.missed[id] = s
+	g.collector.missed[id] = s
 	if s.within == nil {
-		rows, entries := keys.AppendRowPrefix(nil, m.gid, id), keys.AppendIndexPrefix(nil, m.gid, id)
+		rows, entries := keys.AppendRowPrefix(nil, g.id, id), keys.AppendIndexPrefix(nil, g.id, id)
 		s.within = &keyHulls{{rows, rows}, {entries, entries}}
 	}
 	for _, h := range *s.within {

@@ -1,4 +1,4 @@
-package replica
+package rowstore
 
 import (
 	"bytes"
@@ -9,11 +9,12 @@ import (
 
 	"github.com/dejaq/fasti/kv/hashtable"
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/store"
 )
 
 const (
-	// A group tracks one series, of about 100 bytes, for each cachePerSeries bytes of the cache.
-	cachePerSeries = 16 << 10
+	// seriesBytes is about the memory of a series.
+	seriesBytes = 100
 	// endsKept is how many ends of a series are known. Clients that write at once overtake each other, so that
 	// readings of one host come a little out of order.
 	endsKept = 8
@@ -32,15 +33,15 @@ const (
 // if its series is unknown, or if its end is above the smallest one kept and not among them.
 //
 // Keys that are not tracked, such as those of a load, raise their shard's floor instead. Only shards
-// that were empty when the machine opened are covered. The machine's mu guards it.
+// that were empty when they came into use are covered. The group's mutex guards it.
 type ends struct {
-	seed      maphash.Seed
-	series    hashtable.Table[uint32] // index of newest + 1, by a hash of the series: two that share it count as one
-	newest    []newestEnds
-	epoch     uint32 // from 1; it changes when there are too many series, and all begin anew
-	maxSeries int
+	seed   maphash.Seed
+	series hashtable.Table[uint32] // index of newest + 1, by a hash of the series: two that share it count as one
+	newest []newestEnds
+	epoch  uint32 // from 1; it changes when there are too many series, and all begin anew
+	share  *store.Share
 
-	added []ended // by the entry being applied: the applier's
+	added []ended // by the entry being applied: the writer's
 }
 
 type ended struct{ series, end uint64 }
@@ -53,7 +54,7 @@ type shardEnds struct {
 	// scattered is how many entries more than not had a key that was not behind top, within ±endsInVain.
 	scattered int8
 
-	addGreatest, addFloor uint64 // with the entry being applied: the applier's
+	addGreatest, addFloor uint64 // with the entry being applied: the writer's
 }
 
 // newestEnds are the greatest ends of a series, rising, with zeros before them if there are few. All that are
@@ -73,10 +74,6 @@ func (n *newestEnds) add(end uint64) {
 
 func (n *newestEnds) free(end uint64) bool { return end > n[0] && !slices.Contains(n[1:], end) }
 
-func newEnds(cacheBytes int64) ends {
-	return ends{seed: maphash.MakeSeed(), epoch: 1, maxSeries: int(max(cacheBytes/cachePerSeries, 2*endsNoted))}
-}
-
 func (e *ends) seriesOf(locator []byte) uint64 {
 	n := min(endLen, (len(locator)-keys.RowOffset+1)/2)
 	return maphash.Bytes(e.seed, locator[:len(locator)-n])
@@ -86,7 +83,7 @@ func (e *ends) seriesOf(locator []byte) uint64 {
 func endOf(locator []byte) uint64 { return binary.BigEndian.Uint64(locator[len(locator)-endLen:]) }
 
 // floor returns the end above which all keys of a shard are tracked.
-func (e *ends) floor(s *shard) uint64 {
+func (e *ends) floor(s *Shard) uint64 {
 	if s.ends.epoch != e.epoch {
 		return s.ends.greatest
 	}
@@ -94,11 +91,11 @@ func (e *ends) floor(s *shard) uint64 {
 }
 
 // note takes in what an entry writes.
-func (e *ends) note(s *shard, locator []byte) {
+func (e *ends) note(s *Shard, locator []byte) {
 	end := endOf(locator)
 	s.ends.addGreatest = max(s.ends.addGreatest, end)
 	switch {
-	case s.lastTS > 0 && !s.topped, end <= e.floor(s):
+	case !s.hasTop, end <= s.ends.floor:
 	case len(e.added) == endsNoted, s.ends.scattered == -endsInVain && bytes.Compare(locator[keys.RowOffset:], s.top) > 0:
 		s.ends.addFloor = max(s.ends.addFloor, end)
 	default:
@@ -107,14 +104,14 @@ func (e *ends) note(s *shard, locator []byte) {
 }
 
 // publishShard takes over what was noted about a shard. It comes before publish.
-func (e *ends) publishShard(s *shard) {
+func (e *ends) publishShard(s *Shard) {
 	x := &s.ends
-	if s.addUnnoted {
+	if s.pending.skipsEnds {
 		x.addFloor, x.addGreatest = math.MaxUint64, math.MaxUint64
 	}
 	x.floor = max(e.floor(s), x.addFloor)
 	x.greatest, x.epoch = x.addGreatest, e.epoch
-	if s.addInside {
+	if s.pending.isInside {
 		x.scattered = min(x.scattered+1, endsInVain)
 	} else {
 		x.scattered = max(x.scattered-1, -endsInVain)
@@ -133,17 +130,24 @@ func (e *ends) publish() {
 		e.newest[at-1].add(a.end)
 	}
 	e.added = e.added[:0]
-	if len(e.newest) > e.maxSeries {
-		e.series, e.newest = hashtable.Table[uint32]{}, e.newest[:0]
-		e.epoch++
+	size := int64(len(e.newest)) * seriesBytes
+	if e.share.Hold(size); size > 0 && size > e.share.Limit() {
+		e.reset()
 	}
+}
+
+// reset forgets all series.
+func (e *ends) reset() {
+	e.series, e.newest = hashtable.Table[uint32]{}, nil
+	e.share.Hold(0)
+	e.epoch++
 }
 
 // free reports whether a shard has never had the row with a locator. It may have been without it all the
 // same when that is false.
-func (e *ends) free(s *shard, locator []byte) bool {
+func (e *ends) free(s *Shard, locator []byte) bool {
 	end := endOf(locator)
-	if s == nil || !s.topped || end <= e.floor(s) {
+	if !s.hasTop || end <= e.floor(s) {
 		return false
 	}
 	if end > s.ends.greatest {

@@ -1,4 +1,4 @@
-package replica
+package rowstore
 
 import (
 	"bytes"
@@ -19,9 +19,8 @@ const (
 	tablePrefixLen = keys.RowOffset - keys.ShardLen + 4
 	// fileWriters is how many files a group sorts and writes at once. Its other commits wait meanwhile.
 	fileWriters = 2
-	// partKeys bounds a batch beside partBytes. Pebble reserves about 200 bytes for each key, and starts a
-	// new memtable for every batch that would take half of one.
-	partKeys = 8 << 10
+	// A transaction bypasses the journals if it is larger than one part in bypassPart of their memory.
+	bypassPart = 8
 )
 
 // bulkVersions sorts the versions of a staged transaction and hands them to the store as finished
@@ -31,51 +30,64 @@ const (
 // A crash may keep the files but lose this entry and earlier ones (I2). The replay then writes the same
 // versions again, also if an earlier entry has removed their key range in between.
 type bulkVersions struct {
-	m      *machine
-	ts     schema.Timestamp
-	sorter keysort.Sorter
-	key    []byte
-	size   int64 // an estimate of bytesWithoutBodies for the whole transaction
-	listed int   // the bytes of the keys that it has superseded
+	g        *Group
+	share    *store.Share
+	chunks   int64
+	measured int // the length of the chunk from which size is estimated
+	ts       schema.Timestamp
+	sorter   keysort.Sorter
+	key      []byte
+	size     int64 // an estimate of bytesWithoutBodies for the whole transaction
+	listed   int   // the bytes of the keys that it has superseded
 	// isShort is set for a single chunk. Hundreds of such steps would leave as many overlapping files.
 	isShort bool
-	missed  map[*shard]*keyHulls
+	missed  map[*Shard]*keyHulls
 }
 
-// putStaged adds the versions of a transaction's chunks in [first, end), and then those of its last write set.
-func (m *machine) putStaged(txn TxnID, first, end uint32, last []byte, ts schema.Timestamp) error {
-	m.bulk = &bulkVersions{m: m, ts: ts, missed: map[*shard]*keyHulls{}, isShort: end-first == 1}
+// BeginBulk announces the chunks in [first, end) of a transaction that has so many in all. The caller calls
+// NextChunk before it applies and flushes each, and finally EndBulk.
+func (g *Group) BeginBulk(ts schema.Timestamp, first, end, chunks uint32) {
+	g.bulk = &bulkVersions{g: g, ts: ts, chunks: int64(chunks), missed: map[*Shard]*keyHulls{}, isShort: end-first == 1, share: g.s.data.Cache().Share(store.LargeCommits, nil, nil)}
 	if first > 0 {
-		m.bulk.listed = supersededMax // the first step has had the whole transaction's part of the list
+		g.bulk.listed = supersededMax // the first step has had the whole transaction's part of the list
 	}
-	share, _ := m.data.Share()
-	defer func() {
-		m.bulk.reportMissed()
-		m.bulk = nil
-		share.Hold(0)
-	}()
-	measured := 0
-	err := m.eachChunk(txn, first, end, func(chunk []byte) error {
-		if len(chunk) > 2*measured { // the chunks are alike, unless a savepoint has left a short one
-			measured = len(chunk)
-			m.bulk.size = max(m.bulk.size, int64(m.staged[txn].count)*bytesWithoutBodies(chunk))
+}
+
+// NextChunk makes room for the writes of a chunk.
+func (g *Group) NextChunk(chunk []byte) error {
+	b := g.bulk
+	if len(chunk) > 2*b.measured { // the chunks are alike, unless a savepoint has left a short one
+		b.measured, b.size = len(chunk), max(b.size, b.chunks*bytesWithoutBodies(chunk))
+	}
+	size := int64(b.sorter.Bytes())
+	if b.share.Hold(size); size >= min(b.share.Limit(), int64(g.s.data.MemTableBytes()/2)) {
+		return b.flush()
+	}
+	return nil
+}
+
+// EndBulk stores the remaining versions, unless the caller has failed with an error, which it returns.
+func (g *Group) EndBulk(err error) error {
+	b := g.bulk
+	defer b.share.Close()
+	if g.bulk = nil; err == nil {
+		err = b.flush()
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, hulls := range b.missed {
+		for _, h := range *hulls {
+			g.collector.miss(b.ts, b.ts, h.least)
+			g.collector.miss(b.ts, b.ts, h.greatest)
 		}
-		size := m.bulk.sorter.Bytes()
-		share.Hold(int64(size))
-		if size >= m.data.MemTableBytes()/2 {
-			if err := m.bulk.flush(); err != nil {
-				return err
-			}
-		}
-		return m.putVersions(chunk, ts)
-	})
-	if err != nil {
-		return err
 	}
-	if err := m.putVersions(last, ts); err != nil {
-		return err
-	}
-	return m.bulk.flush()
+	return err
+}
+
+// bypassesJournal reports whether the writes would only pass through the directory's memory, so that it is
+// worth settling a journal of so many bytes. b may be nil.
+func (b *bulkVersions) bypassesJournal(journalBytes int64) bool {
+	return b != nil && b.size > max(journalBytes, b.g.s.data.Cache().Limit(store.BusyShards)/bypassPart)
 }
 
 // bytesWithoutBodies returns how much of a write set the directory would keep in memory.
@@ -91,7 +103,7 @@ func bytesWithoutBodies(ws []byte) int64 {
 
 // lists reports whether a superseded key goes into the collector's list. A transaction may take a quarter
 // of that list. For its further keys the collector scans their range, which costs less than so many seeks.
-func (b *bulkVersions) lists(s *shard, key []byte) bool {
+func (b *bulkVersions) lists(s *Shard, key []byte) bool {
 	if b.listed += len(key); b.listed <= supersededMax/4 {
 		return true
 	}
@@ -102,37 +114,25 @@ func (b *bulkVersions) lists(s *shard, key []byte) bool {
 	return false
 }
 
-// reportMissed tells the collector where the keys are that lists has refused.
-func (b *bulkVersions) reportMissed() {
-	b.m.mu.Lock()
-	defer b.m.mu.Unlock()
-	for _, hulls := range b.missed {
-		for _, h := range *hulls {
-			b.m.collector.miss(b.ts, b.ts, h.least)
-			b.m.collector.miss(b.ts, b.ts, h.greatest)
-		}
-	}
-}
-
 // add copies a write. It returns the version's store key, which is valid until the next call.
 func (b *bulkVersions) add(w *mvcc.Write) []byte {
-	b.key = w.AppendKey(b.key[:0], b.m.gid, b.ts)
+	b.key = w.AppendKey(b.key[:0], b.g.id, b.ts)
 	b.sorter.Add(b.key[:keys.RowOffset], w.Key, w.Value)
 	return b.key
 }
 
-// flush puts the collected versions into the store or the machine's batch.
+// flush puts the collected versions into the store or the batch.
 func (b *bulkVersions) flush() error {
-	m := b.m
+	g := b.g
 	// A small file is not worth its syncs.
 	var files [][]*keysort.Bucket
 	rest := b.sorter.Take()
 	if !b.isShort {
-		files, rest = planFiles(rest, min(1<<20, m.data.MemTableBytes()/8))
+		files, rest = planFiles(rest, min(1<<20, g.s.data.MemTableBytes()/8))
 	}
 	if len(files) > 0 {
 		// The batch may have the transaction's earlier writes of the same keys, which must not win.
-		if err := m.applyBatch(); err != nil {
+		if err := g.applyBatch(); err != nil {
 			return err
 		}
 		// Ingesting reads the neighbouring files. Their corruption must not stop the replica, so the
@@ -141,12 +141,7 @@ func (b *bulkVersions) flush() error {
 			rest = append(rest, slices.Concat(files...)...)
 		}
 	}
-	return b.write(rest, func(key, value []byte) error {
-		if err := m.makeRoom(); err != nil {
-			return err
-		}
-		return m.batch.Set(key, value, nil)
-	})
+	return b.write(rest, g.set)
 }
 
 // planFiles divides sorted buckets into files of at least minBytes, and the rest. No file spans two
@@ -184,12 +179,12 @@ func (b *bulkVersions) ingest(files [][]*keysort.Bucket) error {
 	var writers errgroup.Group
 	writers.SetLimit(fileWriters)
 	for i, buckets := range files {
-		imports[i] = b.m.data.NewImport()
+		imports[i] = b.g.s.data.NewImport()
 		writers.Go(func() error { return b.write(buckets, imports[i].Set) })
 	}
 	err := writers.Wait()
 	if err == nil {
-		err = b.m.data.Ingest(imports)
+		err = b.g.s.data.Ingest(imports)
 	}
 	if err != nil {
 		for _, i := range imports {
@@ -212,11 +207,4 @@ func (b *bulkVersions) write(buckets []*keysort.Bucket, set func(key, value []by
 		}
 	}
 	return nil
-}
-
-// trimTaken frees the buffers that a large commit has left, unless they are small for this node.
-func (m *machine) trimTaken() {
-	if cap(m.taken.keys) > m.data.MemTableBytes()/32 {
-		m.taken = versions{}
-	}
 }

@@ -1,0 +1,173 @@
+package rowstore
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// This file has the changes of rows other than commits. Unless a method says otherwise, its caller holds
+// Lock, and applies the batch before Unlock.
+
+// Settle does most of the work of a later Replace, DropIndex or Export of some shards, in short steps, so
+// that those hold up commits only briefly. It takes the lock itself.
+func (g *Group) Settle(ctx context.Context, isWanted func(schema.ShardID) bool) error {
+	ids := slices.DeleteFunc(g.s.dir.Shards(g.id), func(id schema.ShardID) bool { return !isWanted(id) })
+	return each(ids, func(id schema.ShardID) error { return g.journal.Settle(ctx, id) })
+}
+
+func each[T any](list []T, f func(T) error) error {
+	for _, x := range list {
+		if err := f(x); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// holdCollector keeps the collector from applying removals until Unlock. It must then choose them again,
+// because their keys may be those of other rows.
+func (g *Group) holdCollector() {
+	if !g.holdsForms {
+		g.holdsForms = true
+		g.collector.forms.Lock()
+		g.collector.reshaped++
+	}
+}
+
+// Range is the half-open range [From, To) of store keys.
+type Range struct{ From, To []byte }
+
+// Replace deletes the versions and parts in ranges of row keys within some shards. The caller adds the same
+// rows to the batch as parts, and calls ForgetPast.
+func (g *Group) Replace(shards []schema.ShardID, ranges []Range) error {
+	g.holdCollector()
+	if err := each(shards, g.journal.Remove); err != nil {
+		return err
+	}
+	it, err := g.s.data.NewIter(nil)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = it.Close() }() // removeRows has dealt with its errors
+	return each(ranges, func(r Range) error { return removeRows(g.batch, it, r.From, r.To) })
+}
+
+// singles is how many keys are removed one by one before the rest goes as a range: removed ranges
+// cost readers more.
+const singles = 16
+
+// isLargeValue reports whether the key under an iterator is better removed by a range. Until a compaction,
+// a backward seek reads and copies every value that was removed singly, and lookups in parts seek backward.
+func isLargeValue(it *store.Iterator) bool {
+	const largeBytes = 32 << 10
+	value := it.LazyValue()
+	return value.Len() >= largeBytes
+}
+
+// removeRows removes the versions and the parts in the half-open range [from, to) of row keys.
+func removeRows(b *store.Batch, it *store.Iterator, from, to []byte) error {
+	for _, r := range [][2][]byte{{from, to}, {mvcc.PartBound(from), mvcc.PartBound(to)}} {
+		it.SetBounds(r[0], r[1])
+		ok := it.First()
+		for n := 0; ok && n < singles && !isLargeValue(it); n++ {
+			if err := b.Delete(it.Key(), nil); err != nil {
+				return err
+			}
+			ok = it.Next()
+		}
+		err := it.Error()
+		if ok {
+			err = b.DeleteRange(it.Key(), r[1], nil)
+		} else if store.Damage(err) != nil { // the leader has read its own
+			err = b.DeleteRange(r[0], r[1], nil)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ForgetPast raises the group's Horizon and a table's Forgot. Either timestamp may be 0.
+func (g *Group) ForgetPast(horizon schema.Timestamp, table schema.TableID, below schema.Timestamp) error {
+	g.holdCollector()
+	g.collector.raise(horizon)
+	r := collection{g: g, batch: g.batch}
+	if below != 0 {
+		r.forget(table, below)
+	}
+	return r.setHorizon()
+}
+
+// Drop deletes some shards, whose rows, entries and parts are in the ranges.
+func (g *Group) Drop(shards []schema.ShardID, ranges []Range) error {
+	return errors.Join(each(shards, g.journal.Drop), each(ranges, func(r Range) error { return g.batch.DeleteRange(r.From, r.To, nil) }))
+}
+
+// DropTable deletes all shards of a table with their segments. The caller calls publish under the group's mutex.
+func (g *Group) DropTable(table schema.TableID, shards []schema.ShardID) (publish func(), err error) {
+	var ranges []Range
+	for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart, keys.KindShard, keys.KindSegment, keys.KindColumn, keys.KindSummary, keys.KindFilter, kindForgot} {
+		from, to := keys.TableBounds(g.id, kind, table)
+		ranges = append(ranges, Range{from, to})
+	}
+	return func() { delete(g.collector.forgot, table) }, g.Drop(shards, ranges)
+}
+
+// DropIndex deletes the entries of an index in some shards.
+func (g *Group) DropIndex(shards []schema.ShardID, index uint32) error {
+	return each(shards, func(id schema.ShardID) error {
+		from, to := keys.Bounds(binary.BigEndian.AppendUint32(keys.AppendIndexPrefix(nil, g.id, id), index))
+		return errors.Join(g.journal.Remove(id), g.batch.DeleteRange(from, to, nil))
+	})
+}
+
+// Export returns a snapshot that has all versions of some shards of one table under their own keys. It
+// takes the lock itself.
+func (g *Group) Export(shards []schema.ShardID) (*mvcc.View, error) {
+	g.Lock()
+	defer g.Unlock()
+	for _, id := range shards {
+		if err := g.journal.Remove(id); err != nil || g.journal.Shard(id) != nil {
+			return nil, cmp.Or(err, fmt.Errorf("the journal of shard %v is corrupt", id))
+		}
+	}
+	// The snapshot reads nothing from the directory, so it need not hold back its garbage collection.
+	return g.s.Snapshot(g.s.data.Mark(), func(id schema.GroupID) bool { return id == g.id }, shards[0].Table, mvcc.MaxTimestamp), nil
+}
+
+// Import stores an exported version or part, of a shard that the Owner does not have yet.
+func (g *Group) Import(storeKey, value []byte) error {
+	if keys.Kind(storeKey[kindOffset]) != keys.KindPart {
+		g.s.source.Storing(storeKey)
+	}
+	return g.batch.Set(storeKey, value, nil)
+}
+
+// Imported says that a shard has arrived with garbage up to a timestamp. The caller holds the group's mutex.
+func (g *Group) Imported(id schema.ShardID, superseded schema.Timestamp) {
+	g.collector.missed[id] = missed{by: superseded, imported: superseded}
+}
+
+// Install calls replace, which replaces all keys of the group and all Shards of the Owner. It takes the lock itself.
+func (g *Group) Install(replace func() error) error {
+	g.Pause(nil)
+	defer g.Resume()
+	g.collector.raise(mvcc.MaxTimestamp) // nobody knows yet what the sender has collected
+	g.Lock()
+	defer g.Unlock()
+	if err := replace(); err != nil {
+		return err
+	}
+	g.s.source.Replaced(keys.GroupBounds(g.id))
+	return errors.Join(g.journal.Forget(), g.load())
+}
