@@ -269,6 +269,10 @@ sql-cluster: deps ## the logic, isolation, differential and aging tests on three
 differential: deps ## QUERIES random queries on Fasti and PostgreSQL 15, SEED chooses them
 	$(GO) test ./e2e/differential -count 1 -v -timeout 60m -queries $(QUERIES) -traps $(QUERIES) -seed $(SEED)
 
+.PHONY: doubled-costs
+doubled-costs: deps ## short statements still examine few rows with any one of the planner's costs doubled
+	e2e/differential/doubled-costs.sh -seed $(SEED)
+
 ##@ Benchmarks
 
 NAME     = all
@@ -293,6 +297,8 @@ bench.all = $(report)
 bench.flights = $(report) -run '^TestBench$$'
 ### writes: small transactions, TPC-B, and large statements on a table with a primary key
 bench.writes = $(report) -run 'TestTransactions|TestTPCB|TestKeyedWrites'
+### planner-costs: the constants of planner/path/cost.go
+bench.planner-costs = ./e2e/bench -run '^$$' -bench PlannerCosts
 ### beside: small commits beside queries, backups and loads of the FLIGHTS
 bench.beside = $(report) -run TestCommitsBesideLongWork
 ### prometheus: remote write and PromQL for SERIES and SCRAPES, beside the binaries PROMETHEUS and VICTORIA_METRICS (empty to leave one out)

@@ -64,9 +64,10 @@ func (b *builder) writes(t *schema.Table, o write.Sharer) *written {
 // builder makes the operators of one plan, or one worker's share of it.
 type builder struct {
 	env *Env
-	// scans and builds are what the workers of a Gather share; nil outside one.
-	scans  map[*physical.Scan]*scan.Source
-	builds map[*physical.Join]*join.Build
+	// scans, builds and choices are what the workers of a Gather share; nil outside one.
+	scans   map[*physical.Scan]*scan.Source
+	builds  map[*physical.Join]*join.Build
+	choices map[*physical.Choose]*choice
 	// serial: below the right side of an Apply, where no workers are worth it.
 	serial bool
 	// work are the working tables of the recursive queries around.
@@ -192,6 +193,8 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 			return nil, err
 		}
 		return concatenate(all, n)
+	case *physical.Choose:
+		return b.choice(n), nil
 	case *physical.Chunked:
 		return b.chunked(n)
 	case *physical.Chunk:

@@ -47,6 +47,8 @@ func divisible(n physical.Node) bool {
 	switch n := n.(type) {
 	case *physical.Scan:
 		return true
+	case *physical.Choose:
+		return n.Feed == nil && !slices.ContainsFunc(n.Branches, func(in physical.Node) bool { return !divisible(in) })
 	case *physical.Filter:
 		return divisible(n.Input)
 	case *physical.Project:
@@ -82,7 +84,13 @@ func (c *chain) share(n physical.Node) error {
 		c.shareFragment(n)
 		return nil
 	}
+	inputs := n.Inputs()
 	switch n := n.(type) {
+	case *physical.Choose:
+		if c.builder.choices == nil {
+			c.builder.choices = map[*physical.Choose]*choice{}
+		}
+		c.builder.choices[n], inputs = c.builder.alone().choice(n), n.Branches
 	case *physical.Scan:
 		c.builder.scans[n] = scan.NewSource(c.builder.env.Txn, n)
 		return nil
@@ -97,7 +105,7 @@ func (c *chain) share(n physical.Node) error {
 		c.builds = append(c.builds, c.builder.builds[n])
 		return c.share(n.Left)
 	}
-	for _, in := range n.Inputs() {
+	for _, in := range inputs {
 		if err := c.share(in); err != nil {
 			return err
 		}
@@ -133,6 +141,12 @@ func (c *chain) open(q *op.Context, n physical.Node) (shards int, err error) {
 		}
 		shards, _ = s.Shards()
 		return shards, nil
+	case *physical.Choose:
+		shared := c.builder.choices[n]
+		if err := shared.race(q); err != nil {
+			return 0, err
+		}
+		return c.open(q, shared.taken)
 	case *physical.Join:
 		if q, err = c.builder.builds[n].Feed(q); err != nil {
 			return 0, err

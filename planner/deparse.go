@@ -174,7 +174,7 @@ func (d *deparser) column(n physical.Node, i int) string {
 			return d.column(n.Right, i-w)
 		}
 		return d.column(n.Left, i)
-	case *physical.Filter, *physical.Sort, *physical.Limit, *physical.Gather, *physical.DistinctOn, *physical.SingleRow, *physical.Lock:
+	case *physical.Filter, *physical.Sort, *physical.Limit, *physical.Gather, *physical.DistinctOn, *physical.SingleRow, *physical.Lock, *physical.Choose:
 		return d.column(n.Inputs()[0], i)
 	}
 	if f := n.Fields(); i < len(f) {

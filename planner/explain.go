@@ -3,6 +3,7 @@ package planner
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -136,7 +137,7 @@ type block struct {
 	props []prop
 	in    []*block
 
-	cte string // the WITH query that the node computes; "" for none
+	subplan string // a heading such as "CTE name" or "Probe 1"; "" for none
 
 	estimate *estimate.Node // nil for COSTS OFF
 
@@ -171,8 +172,8 @@ func (b *block) has(name string) bool {
 
 func (b *block) lines(dst []string, indent string, root bool) []string {
 	arrow := ""
-	if b.cte != "" {
-		dst = append(dst, indent+"CTE "+b.cte)
+	if b.subplan != "" {
+		dst = append(dst, indent+b.subplan)
 		indent += "  "
 	}
 	if !root {
@@ -245,7 +246,7 @@ type explainer struct {
 func (x *explainer) node(n physical.Node) *block {
 	if w, ok := n.(*physical.With); ok {
 		b, q := x.node(w.Input), x.node(w.Query)
-		q.cte = w.Name
+		q.subplan = "CTE " + w.Name
 		b.in = append([]*block{q}, b.in...)
 		return b
 	}
@@ -283,7 +284,27 @@ func (x *explainer) node(n physical.Node) *block {
 	for _, in := range n.Inputs() {
 		b.in = append(b.in, x.node(in))
 	}
+	if c, ok := n.(*physical.Choose); ok {
+		b.nameBranches(c)
+	}
 	return b
+}
+
+// nameBranches numbers the inputs in the block of n, puts the probes first, and says which branches have run.
+func (b *block) nameBranches(n *physical.Choose) {
+	branches, probes := b.in[:len(n.Branches)], b.in[len(n.Branches):]
+	for i, probe := range probes {
+		probe.subplan = fmt.Sprint("Probe ", i+1)
+	}
+	var taken []string
+	for i, branch := range branches {
+		if branch.subplan = fmt.Sprint("Branch ", i+1); branch.actual != nil && branch.actual.Loops > 0 {
+			taken = append(taken, strconv.Itoa(i+1))
+		}
+	}
+	if b.in = slices.Concat(probes, branches); taken != nil {
+		b.addList("Branch Taken", taken)
+	}
 }
 
 // withSites lists the sites that ran n in b, which is the block of n or, if n is not printed, of
@@ -380,6 +401,11 @@ func (x *explainer) describe(n physical.Node) *block {
 		return x.aggregate(n)
 	case *physical.Join:
 		return x.join(n)
+	case *physical.Choose:
+		b := x.leaf("Choose", "")
+		b.add("Probe Limit", "%d", n.Most)
+		b.add("Default Branch", "%d", n.Otherwise+1)
+		return b
 	case *physical.Recursive:
 		return x.leaf("Recursive Union", "")
 	case *physical.CTEScan:
@@ -518,7 +544,7 @@ func (x *explainer) scan(n *physical.Scan) *block {
 		}
 		b.add("Sampling", "%s", text)
 	}
-	if n.KeySpans != nil && (n.Index == 0 || n.MostEntries > 0 || n.Order.By == physical.NoOrder && x.o.Verbose) {
+	if n.KeySpans != nil && (n.Index == 0 || n.Order.By == physical.NoOrder && x.o.Verbose) {
 		b.add("Key Cond", "%s", x.spans(n, n.KeySpans, func(key int) string { return x.d.name(n.Alias, n.Table.Columns[n.Table.Key[key]].Name) }))
 	}
 	if n.Locators != nil {
@@ -537,11 +563,12 @@ func (x *explainer) scan(n *physical.Scan) *block {
 			b.add("First Rows Of", "%s", strings.Join(keys, ", "))
 		}
 	}
+	timeName := func(int) string { return x.d.name(n.Alias, n.Table.Columns[n.Table.Time].Name) }
 	if len(n.Bounds) > 0 {
-		b.add("Time Bounds", "%s", x.bounds(n, n.Table.Time, n.Bounds))
+		b.add("Time Bounds", "%s", x.spans(n, []physical.Span{n.Bounds}, timeName))
 	}
 	if n.Times != nil {
-		b.add("Time Cond", "%s", x.spans(n, []physical.Span{n.Times}, func(int) string { return x.d.name(n.Alias, n.Table.Columns[n.Table.Time].Name) }))
+		b.add("Time Cond", "%s", x.spans(n, []physical.Span{n.Times}, timeName))
 	}
 	if n.Lead != nil && (n.Lead.Op != physical.KeyEqual || n.Lead.IsFed) && n.Index == 0 && n.KeySpans == nil {
 		b.add("Seek Cond", "%s", x.keyCond(n, n.Lead, x.d.name(n.Alias, n.Table.Columns[n.Table.SortedBy()[0]].Name)))
@@ -564,19 +591,6 @@ func (x *explainer) scan(n *physical.Scan) *block {
 		b.add("Shards", "%d of %d", kept, known)
 	}
 	return b
-}
-
-// boundOps holds the operator of each physical.BoundOp.
-var boundOps = [...]string{"<", "<=", "=", ">=", ">"}
-
-// bounds prints bounds of column ord of a scan's table.
-func (x *explainer) bounds(n *physical.Scan, ord int, bounds []physical.Bound) string {
-	var conds []string
-	col := x.d.name(n.Alias, n.Table.Columns[ord].Name)
-	for _, bd := range bounds {
-		conds = append(conds, "("+col+" "+boundOps[bd.Op]+" "+x.d.text(bd.Value)+")")
-	}
-	return all(conds)
 }
 
 func all(conds []string) string {
@@ -610,9 +624,6 @@ var joinTypes = [...]string{
 }
 
 func (x *explainer) join(n *physical.Join) *block {
-	if n.Kind == physical.Semi && n.Feed != nil && len(n.LeftKeys)+len(n.Residual) == 0 {
-		return x.leaf("Preview", "")
-	}
 	joinType := joinTypes[n.Kind] + [...]string{physical.Matched: " Semi", physical.Unmatched: " Anti"}[n.Only]
 	kind := "Join"
 	if n.Kind != physical.Inner {
@@ -651,7 +662,7 @@ func (x *explainer) join(n *physical.Join) *block {
 	if len(n.Inequalities) > 0 {
 		var conds []string
 		for _, c := range n.Inequalities {
-			conds = append(conds, "("+x.d.text(c.Right, n.Right)+" "+boundOps[c.Op]+" "+x.d.text(c.Left, n.Left)+")")
+			conds = append(conds, "("+x.d.text(c.Right, n.Right)+" "+c.Op.String()+" "+x.d.text(c.Left, n.Left)+")")
 		}
 		b.add("Range Cond", "%s", all(conds))
 	}

@@ -23,8 +23,8 @@ func (b *block) entries(parent string) []entry {
 	if parent != "" {
 		all = append(all, entry{"Parent Relationship", parent})
 	}
-	if b.cte != "" {
-		all = append(all, entry{"Subplan Name", "CTE " + b.cte})
+	if b.subplan != "" {
+		all = append(all, entry{"Subplan Name", b.subplan})
 	}
 	for i, list := range [][]prop{b.about, b.props} {
 		if e := b.estimate; i == 1 && e != nil {
@@ -58,7 +58,9 @@ func (b *block) entries(parent string) []entry {
 	inputs := 0
 	for _, in := range b.in {
 		relationship := "InitPlan"
-		if in.cte == "" {
+		if b.kind == "Choose" {
+			relationship = "Member"
+		} else if in.subplan == "" {
 			relationship = [...]string{"Outer", "Inner", "Member"}[min(inputs, 2)]
 			inputs++
 		}

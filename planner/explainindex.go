@@ -37,13 +37,6 @@ func (x *explainer) indexScan(n *physical.Scan, index *schema.Index, on string) 
 	if index.Inverted {
 		b.add("Recheck Cond", "%s", x.spans(n, n.IndexSpans, key))
 	}
-	var others []string
-	for _, a := range n.Alternatives {
-		others = append(others, quote(n.Table.Index(a.Index).Name))
-	}
-	if others != nil {
-		b.add("Alternative Indexes", "%s", strings.Join(others, ", "))
-	}
 	return b
 }
 

@@ -41,7 +41,7 @@ func TestPlansForUnknownValues(t *testing.T) {
 		{"SELECT sum(id) FROM (SELECT id FROM events WHERE created > $1 ORDER BY id LIMIT 3) s", always, 3},
 	} {
 		// The sizes lie around those at which a plan changes its way.
-		for _, n := range []int{10, 255, 256, 257, 1023, 1024, 1025, 1026, 2048, 2049, 2050, newest} {
+		for _, n := range []int{10, 63, 64, 65, 255, 256, 257, 1023, 1024, 1025, 1026, 2048, 2049, 2050, newest} {
 			want, taken := 0, 0
 			for id := rows - n + 1; id <= rows && (q.limit == 0 || taken < q.limit); id++ {
 				if q.passes(id) {
@@ -61,5 +61,6 @@ func TestPlansForUnknownValues(t *testing.T) {
 		if plans[0].Examined > 100 {
 			t.Errorf("%s has examined %d rows for 10 events", q.sql, plans[0].Examined)
 		}
+		require.Contains(t, string(document), `"Branch Taken"`, q.sql)
 	}
 }

@@ -286,18 +286,6 @@ func (g *workGenerator) statement() workStatement {
 	return g.s
 }
 
-// isKnownGap reports whether the last statement is of a kind that may read the whole table, as
-// docs/query-plans.md says. Its rows are still compared.
-func (g *workGenerator) isKnownGap() bool {
-	// Without statistics, the planner has to guess how many rows a condition keeps and how many a group has.
-	return g.state == "fresh" && needsStatistics.MatchString(g.s.kind) && twoKeys.MatchString(g.s.sql)
-}
-
-var (
-	needsStatistics = regexp.MustCompile(`^(lease|page of (DISTINCT|groups))`)
-	twoKeys         = regexp.MustCompile(`t\.(state|grp) = `)
-)
-
 // manyRows returns a condition that suits a read in the order of a column.
 func (g *workGenerator) manyRows(c workColumn, row int) string {
 	name := qualified(c.name)

@@ -21,6 +21,7 @@ import (
 var (
 	workStatements = flag.Int("work-statements", 600, "how many statements TestWork runs")
 	workPerTable   = flag.Int("work-per-table", 100, "how many of them use one table")
+	workRestarts   = flag.Bool("work-restarts", fastitest.SuiteNodes() == 0, "whether it restarts the servers halfway through each table")
 	workRows       = flag.Int("work-rows", 30_000, "the size of its tables")
 )
 
@@ -29,18 +30,22 @@ var (
 const (
 	fewRows    = 60
 	workFactor = 20
-	// workSlack is a little more than one batch, which a scan decodes at once on each node.
-	workSlack = 4500
+	// batchSlack is a little more than one batch. On each node, a scan decodes so many packed rows at once, and
+	// the probes of a Choose may count so many entries. workSlack is for all other work.
+	batchSlack, workSlack = 4500, 300
 )
 
 // TestWork generates short statements over large tables. Their rows must be PostgreSQL's, and where
 // PostgreSQL examines few rows, so must Fasti.
 func TestWork(t *testing.T) {
-	servers := fastitest.StartSuite(t, "--memory")
+	servers := fastitest.StartSuite(t, "--data", t.TempDir())
 	theirs, nodes := connect(t, fastitest.StartPostgres(t)), make([]*pgconn.PgConn, servers.Nodes())
-	for i := range nodes {
-		nodes[i] = connect(t, servers.DSN())
+	connectAll := func() {
+		for i := range nodes {
+			nodes[i] = connect(t, servers.DSN())
+		}
 	}
+	connectAll()
 	mustRun(t, "CREATE ROLE work_reader", nodes[0], theirs)
 	failures, bounded, skipped := map[string]int{}, 0, 0
 	for n := 0; n < *workStatements; n += *workPerTable {
@@ -51,6 +56,10 @@ func TestWork(t *testing.T) {
 			require.Greater(t, work, *workRows/3, "the count of examined rows misses a full scan")
 		}
 		for i := range min(*workPerTable, *workStatements-n) {
+			if *workRestarts && i == *workPerTable/2 {
+				servers.Crash(t)
+				connectAll()
+			}
 			s, ours := g.statement(), nodes[i%len(nodes)]
 			want, _ := s.run(t, theirs, false)
 			if want.code == sqlerr.QueryCanceled { // PostgreSQL has slow plans of its own
@@ -62,10 +71,14 @@ func TestWork(t *testing.T) {
 			if got, _ := s.run(t, ours, false); got.code != "" || !slices.EqualFunc(want.rows, got.rows, slices.Equal) {
 				s.kind += ", other rows" // so that an excess of work does not hide it
 				problem = fmt.Sprintf("PostgreSQL: %s\nFasti: %s", want, got)
-			} else if _, few := s.run(t, theirs, true); few <= fewRows && !g.isKnownGap() {
+			} else if _, few := s.run(t, theirs, true); few <= fewRows {
 				bounded++
-				if plan, work := s.run(t, ours, true); work > workFactor*few+workSlack*len(nodes) {
-					problem = fmt.Sprintf("%d rows examined, against %d:\n%s", work, few, strings.Join(slices.Concat(plan.rows...), "\n"))
+				plan, work := s.run(t, ours, true)
+				lines := slices.Concat(plan.rows...)
+				if work > workFactor*few+batchSlack*len(nodes) || examinedRows(withoutProbes(lines)) > workFactor*few+g.slack(lines)*len(nodes) {
+					problem = fmt.Sprintf("%d rows examined, against %d:\n%s", work, few, strings.Join(lines, "\n"))
+				} else if !mayJoin.MatchString(s.sql) && slices.ContainsFunc(lines, joinStep.MatchString) {
+					problem = "the plan has a join that the statement lacks:\n" + strings.Join(lines, "\n")
 				}
 			}
 			if problem == "" {
@@ -81,6 +94,16 @@ func TestWork(t *testing.T) {
 	require.Empty(t, failures)
 	require.LessOrEqual(t, skipped, *workStatements/200, "PostgreSQL has timed out too often")
 	require.Greater(t, bounded, *workStatements/5, "too few statements test the bound on work")
+}
+
+// slack returns how many rows beyond PostgreSQL's a statement may examine on each node, apart from its probes.
+func (g *workGenerator) slack(plan []string) int {
+	// In these layouts the slices stand for an index on the time, so a search for a time reads a whole slice.
+	searchesSlices := (g.layout.key == "" || strings.HasPrefix(g.layout.key, "at")) && slices.ContainsFunc(plan, timeSearch.MatchString)
+	if strings.HasPrefix(g.state, "packed") || searchesSlices || slices.ContainsFunc(plan, readsAhead.MatchString) {
+		return batchSlack
+	}
+	return workSlack
 }
 
 func mustRun(t *testing.T, sql string, servers ...*pgconn.PgConn) {
@@ -135,10 +158,29 @@ var (
 	planStep      = regexp.MustCompile(`actual rows=(\d+) loops=(\d+)`)
 	tableScan     = regexp.MustCompile(`Scan( Backward)?( using \w+)? on (work\.)?work_`)
 	discardedRows = regexp.MustCompile(`^\s*(Rows Removed by (Filter|Join Keys|Index Recheck)|Rows of Known Keys|Index Entries Skipped|(Rows Skipped in Segments)): (\d+)`)
-	sharedPages   = regexp.MustCompile(`^\s*Buffers: shared hit=(\d+)`)
+	joinStep      = regexp.MustCompile(`Join|Nested Loop`)
+	mayJoin       = regexp.MustCompile(`JOIN|USING|\(SELECT`)
+	probeHeading  = regexp.MustCompile(`^( *)Probe \d+$`)
+	timeSearch    = regexp.MustCompile(`Time (Bounds|Cond):`)
+	// These steps work on a whole slice, or on a batch of each input or shard.
+	readsAhead  = regexp.MustCompile(`Presorted Key: slices|Merge Cond:|Index Entries Skipped:`)
+	sharedPages = regexp.MustCompile(`^\s*Buffers: shared hit=(\d+)`)
 	// Fasti's plans end with this line. Its figures are totals, where PostgreSQL's are averages for a loop.
 	fastiFooter = regexp.MustCompile(`^Peak Memory`)
 )
+
+// withoutProbes returns the lines of a plan that are not below the heading of a probe.
+func withoutProbes(plan []string) (rest []string) {
+	inside := ""
+	for _, line := range plan {
+		if m := probeHeading.FindStringSubmatch(line); m != nil {
+			inside = m[1] + " "
+		} else if inside == "" || !strings.HasPrefix(line, inside) {
+			inside, rest = "", append(rest, line)
+		}
+	}
+	return rest
+}
 
 // examinedRows adds up the rows that the scans of an analyzed plan have returned or dropped. PostgreSQL does
 // not show the index entries that a scan passes over, so they are estimated from the pages that the scan has read.

@@ -86,13 +86,8 @@ func (v *partitionValues) addScan(n *physical.Scan) bool {
 	if n.Index == 0 {
 		return len(n.KeySpans) > 0
 	}
-	for _, search := range append([]physical.IndexSearch{{Index: n.Index, Spans: n.IndexSpans}}, n.Alternatives...) {
-		index := n.Table.Index(search.Index)
-		if index == nil || index.Inverted || !v.addSpans(search.Spans, v.positionIn(index)) {
-			return false
-		}
-	}
-	return true
+	index := n.Table.Index(n.Index)
+	return index != nil && !index.Inverted && v.addSpans(n.IndexSpans, v.positionIn(index))
 }
 
 // addSpans notes the condition that fixes a position of the key in each span.
@@ -132,6 +127,8 @@ func (v *partitionValues) addOutput(n physical.Node, position int) bool {
 		if i := position - len(n.Left.Fields()); i >= 0 {
 			return v.addOutput(n.Right, i)
 		}
+	case *physical.Choose:
+		return !slices.ContainsFunc(n.Branches, func(branch physical.Node) bool { return !v.addOutput(branch, position) })
 	case *physical.Filter, *physical.Sort, *physical.Limit, *physical.Lock, *physical.DistinctOn, *physical.Gather, *physical.ProjectSet:
 	default:
 		return false

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	protocol       = 1
+	protocol       = 2
 	maxPlanBytes   = 64 << 10
 	maxResultBytes = 1 << 20
 	maxKeptResult  = 1 << 10
@@ -79,7 +79,7 @@ func (p *Plan) MayDelegate() bool { return !p.staysHere }
 func (p *Plan) add(n physical.Node) bool {
 	ok := true
 	switch n := n.(type) {
-	case *physical.Values, *physical.Filter, *physical.Project, *physical.Sort, *physical.Limit, *physical.Join, *physical.Apply,
+	case *physical.Values, *physical.Filter, *physical.Project, *physical.Sort, *physical.Limit, *physical.Join, *physical.Apply, *physical.Choose,
 		*physical.Chunked, *physical.Chunk, *physical.With, *physical.CTEScan, *physical.SingleRow, *physical.DistinctOn, *physical.Gather:
 	case *physical.Input:
 		p.staysHere = true // the rows of a COPY

@@ -81,10 +81,6 @@ func validPath(s *physical.Scan) bool {
 	within := func(spans []physical.Span, columns int) bool {
 		return !slices.ContainsFunc(slices.Concat(spans...), func(c physical.KeyCond) bool { return c.Key < 0 || c.Key >= columns })
 	}
-	for _, a := range s.Alternatives {
-		other := t.Index(a.Index)
-		isValid = isValid && other != nil && within(a.Spans, len(other.Keys))
-	}
 	return isValid && within(s.KeySpans, len(t.Key)) &&
 		(x == nil || within(s.IndexSpans, len(x.Keys)) && within([]physical.Span{s.EntryConds}, len(x.Keys)+min(1, len(t.Key))))
 }

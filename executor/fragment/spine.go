@@ -111,9 +111,6 @@ func mapExprs(n physical.Node, f exprMap) physical.Node {
 func (f exprMap) scan(s *physical.Scan) {
 	s.Path = s.Clone()
 	s.Conds(func(c *physical.KeyCond) { f.list(&c.Values, nil) })
-	for i := range s.Bounds {
-		f.one(&s.Bounds[i].Value, nil)
-	}
 	f.list(&s.Guards, nil)
 	f.list(&s.Filter, s.Out)
 	f.list(&s.Coarse, s.Out)

@@ -255,7 +255,7 @@ func (s *rangeSearch) begin(q *op.Context, b *vector.Batch, keys []uint32) {
 		sp := span{row: r, from: x.starts[key], to: x.starts[key+1]}
 		for k, c := range s.conds {
 			// Equal values come after the boundary if they pass a lower bound or fail an upper one.
-			orEqual := c.Op == physical.AtLeast || c.Op == physical.Less
+			orEqual := c.Op == physical.KeyAtLeast || c.Op == physical.KeyLess
 			switch ranked := k > 0 && x.ranks != nil; {
 			case ranked && c.IsLowerBound():
 				sp.above = s.finders[k].Find(i, 0, all, orEqual)

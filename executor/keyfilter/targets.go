@@ -69,6 +69,10 @@ func (s *search) follow(n physical.Node, e expr.Expr, t Target) {
 		if t.Grouped = true; c.Index < len(n.Keys) {
 			s.follow(n.Input, n.Keys[c.Index], t)
 		}
+	case *physical.Choose:
+		for _, branch := range n.Branches {
+			s.follow(branch, c, t)
+		}
 	case *physical.Append:
 		if t.Grouped {
 			return // a branch that is not filtered would leave parts of groups

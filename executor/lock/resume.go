@@ -51,7 +51,7 @@ func identifyingScans(n physical.Node, inChunk int) int {
 	switch n := n.(type) {
 	case *physical.Scan:
 		return 1
-	case *physical.Project, *physical.Filter, *physical.Sort, *physical.Gather:
+	case *physical.Project, *physical.Filter, *physical.Sort, *physical.Gather, *physical.Choose:
 		return identifyingScans(n.Inputs()[0], inChunk)
 	case *physical.Chunked:
 		return identifyingScans(n.Body, identifyingScans(n.Input, inChunk))

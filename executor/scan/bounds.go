@@ -40,7 +40,7 @@ func SpecOf(q *op.Context, n *physical.Scan) (s read.Spec, ok bool) {
 func (r *request) evaluate(q *op.Context, n *physical.Scan) (isPossible bool) {
 	r.node, r.eval, r.hasExactTimes = n, NewEvaluator(q), true
 	r.Spec = read.Spec{Table: n.Table, Columns: n.Columns, Decimals: n.Decimals, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: len(n.Bounds) == 0}
-	r.Sums, r.Runs = passedOn(n, n.Decimals), passedOn(n, n.Runs)
+	r.Sums, r.Runs, r.IsProbe = passedOn(n, n.Decimals), passedOn(n, n.Runs), n.IsProbe
 	if n.OnePerRun {
 		r.Runs = append(r.Runs, n.FirstOf[0])
 	}
@@ -74,7 +74,7 @@ func (r *request) evaluate(q *op.Context, n *physical.Scan) (isPossible bool) {
 func (r *request) restrictTimes() bool {
 	t := r.node.Table
 	for _, b := range r.node.Bounds {
-		d, isKnown := r.eval.Compute(b.Value)
+		d, isKnown := r.eval.Compute(b.Values[0])
 		if !isKnown {
 			r.hasExactTimes = false // it overflows, and the filter repeats the condition
 			continue
@@ -85,10 +85,10 @@ func (r *request) restrictTimes() bool {
 		o := b.Op
 		us := micros(t, d.I)
 		if t.TimeUnit != 0 || us == math.MaxInt64-1 || us == math.MinInt64+1 { // several values may share an instant
-			o = min(max(o, physical.AtMost), physical.AtLeast)
+			o = min(max(o, physical.KeyAtMost), physical.KeyAtLeast)
 		}
-		if o == physical.Less && infinite(b.Value, d) {
-			o, r.hasExactTimes = physical.AtMost, false
+		if o == physical.KeyLess && infinite(b.Values[0], d) {
+			o, r.hasExactTimes = physical.KeyAtMost, false
 		}
 		r.narrowTimes(o, us)
 	}
@@ -109,10 +109,10 @@ func (r *request) restrictToTimes() bool {
 		}
 		byTime := func(a, b vector.Datum) int { return cmp.Compare(a.I, b.I) }
 		if r.Nulls = false; c.Op >= physical.KeyEqual {
-			r.narrowTimes(physical.AtLeast, micros(t, slices.MinFunc(values, byTime).I))
+			r.narrowTimes(physical.KeyAtLeast, micros(t, slices.MinFunc(values, byTime).I))
 		}
 		if c.Op <= physical.KeyEqual || c.Op.Fixes() {
-			r.narrowTimes(physical.AtMost, micros(t, slices.MaxFunc(values, byTime).I))
+			r.narrowTimes(physical.KeyAtMost, micros(t, slices.MaxFunc(values, byTime).I))
 		}
 		if c.Op.Fixes() && len(values) > 1 && (r.Instants == nil || len(values) < len(r.Instants)) {
 			r.Instants = make([]int64, len(values))
@@ -140,7 +140,7 @@ func (r *request) timesOf(c *physical.KeyCond, t types.Type) (values []vector.Da
 	return values, isKnown
 }
 
-func (r *request) narrowTimes(o physical.BoundOp, us int64) {
+func (r *request) narrowTimes(o physical.KeyOp, us int64) {
 	lo, hi := timesWith(o, us)
 	r.Lo, r.Hi = max(r.Lo, lo), min(r.Hi, hi)
 }
@@ -166,19 +166,19 @@ func infinite(e expr.Expr, d vector.Datum) bool {
 
 // timesWith returns the half-open range of times t with t op us. MaxInt64 as its end
 // takes infinity in, which at worst reads a shard in vain.
-func timesWith(o physical.BoundOp, us int64) (lo, hi int64) {
+func timesWith(o physical.KeyOp, us int64) (lo, hi int64) {
 	next := us
 	if us < math.MaxInt64 {
 		next++
 	}
 	switch o {
-	case physical.Less:
+	case physical.KeyLess:
 		return math.MinInt64, us
-	case physical.AtMost:
+	case physical.KeyAtMost:
 		return math.MinInt64, next
-	case physical.Equal:
+	case physical.KeyEqual:
 		return us, next
-	case physical.AtLeast:
+	case physical.KeyAtLeast:
 		return us, math.MaxInt64
 	}
 	return next, math.MaxInt64

@@ -55,31 +55,20 @@ func (r *request) restrictKey() bool {
 	return true
 }
 
-func (r *request) restrictIndex() bool {
+// restrictIndex leaves the index out if its spans have all rows, as they do if a Feed has given up.
+func (r *request) restrictIndex() (isPossible bool) {
 	n := r.node
 	if n.Index == 0 {
 		return true
 	}
-	if !r.addSearch(physical.IndexSearch{Index: n.Index, Spans: n.IndexSpans}) {
-		return false
-	}
-	if r.Index != 0 {
-		r.Hints, r.MostEntries = r.hints(), n.MostEntries
-	}
-	return !slices.ContainsFunc(n.Alternatives, func(a physical.IndexSearch) bool { return !r.addSearch(a) })
-}
-
-// addSearch evaluates the spans of an index. Unless they leave all rows, as they do if a Feed has given up, they
-// become the index of the Spec or else one of its alternatives.
-func (r *request) addSearch(search physical.IndexSearch) (isPossible bool) {
-	n, x := r.node, r.node.Table.Index(search.Index)
+	x := n.Table.Index(n.Index)
 	var ranges []read.IndexRange
 	if x.Inverted {
-		if ranges, isPossible = r.termRanges(x, search.Spans); len(ranges) == 0 {
+		if ranges, isPossible = r.termRanges(x, n.IndexSpans); len(ranges) == 0 {
 			return isPossible
 		}
 	} else {
-		if ranges = span.Ranges(search.Spans, keys.FormatOf(n.Table, x), &r.eval, n.Order.Skip); len(ranges) == 0 {
+		if ranges = span.Ranges(n.IndexSpans, keys.FormatOf(n.Table, x), &r.eval, n.Order.Skip); len(ranges) == 0 {
 			return false
 		}
 		if isAll := len(ranges[0].Equal) == 0 && !ranges[0].IsBounded(); isAll && x.Predicate == "" && n.Order.By != physical.IndexOrder {
@@ -89,11 +78,7 @@ func (r *request) addSearch(search physical.IndexSearch) (isPossible bool) {
 			ranges = joinRuns(ranges, n.Table, x)
 		}
 	}
-	if r.Index == 0 {
-		r.Index, r.Ranges = x.ID, ranges
-	} else {
-		r.Alternatives = append(r.Alternatives, read.IndexSearch{Index: x.ID, Ranges: ranges})
-	}
+	r.Index, r.Ranges, r.Hints = x.ID, ranges, r.hints()
 	return true
 }
 

@@ -209,25 +209,25 @@ func TestSpecOf(t *testing.T) {
 	for name, c := range map[string]struct {
 		t      types.Type
 		unit   int64
-		bounds []physical.Bound
+		bounds []physical.KeyCond
 		lo, hi int64
 		none   bool
 	}{
 		"none":          {t: timestamp, lo: math.MinInt64, hi: math.MaxInt64},
-		"range":         {t: timestamp, bounds: []physical.Bound{{Op: physical.AtLeast, Value: constant(timestamp, 5)}, {Op: physical.Less, Value: constant(timestamp, 9)}}, lo: 5, hi: 9},
-		"inclusive":     {t: timestamp, bounds: []physical.Bound{{Op: physical.Greater, Value: constant(timestamp, 5)}, {Op: physical.AtMost, Value: constant(timestamp, 9)}}, lo: 6, hi: 10},
-		"equal":         {t: timestamp, bounds: []physical.Bound{{Op: physical.Equal, Value: constant(timestamp, 5)}}, lo: 5, hi: 6},
-		"infinity":      {t: timestamp, bounds: []physical.Bound{{Op: physical.Equal, Value: constant(timestamp, math.MaxInt64)}}, lo: math.MaxInt64, hi: math.MaxInt64},
-		"minus inf":     {t: timestamp, bounds: []physical.Bound{{Op: physical.AtMost, Value: constant(timestamp, math.MinInt64)}}, lo: math.MinInt64, hi: math.MinInt64 + 1},
-		"empty":         {t: timestamp, bounds: []physical.Bound{{Op: physical.AtLeast, Value: constant(timestamp, 9)}, {Op: physical.Less, Value: constant(timestamp, 9)}}, none: true},
-		"null":          {t: timestamp, bounds: []physical.Bound{{Op: physical.Less, Value: null}}, none: true},
-		"overflow":      {t: timestamp, bounds: []physical.Bound{{Op: physical.Less, Value: overflow}}, lo: math.MinInt64, hi: math.MaxInt64},
-		"date":          {t: date, bounds: []physical.Bound{{Op: physical.AtLeast, Value: constant(date, 1)}, {Op: physical.Less, Value: constant(date, 2)}}, lo: day, hi: 2 * day},
-		"date infinity": {t: date, bounds: []physical.Bound{{Op: physical.AtLeast, Value: constant(date, math.MaxInt32)}}, lo: math.MaxInt64, hi: math.MaxInt64},
-		"date beyond":   {t: date, bounds: []physical.Bound{{Op: physical.Greater, Value: constant(date, 106751992)}}, lo: math.MaxInt64 - 1, hi: math.MaxInt64},
-		"date to":       {t: date, bounds: []physical.Bound{{Op: physical.Less, Value: constant(date, 2145031948)}}, lo: math.MinInt64, hi: math.MaxInt64},
-		"seconds":       {t: int4, unit: 1e6, bounds: []physical.Bound{{Op: physical.AtLeast, Value: constant(int4, 3)}, {Op: physical.Less, Value: constant(int4, 5)}}, lo: 3e6, hi: 5e6 + 1},
-		"nanoseconds":   {t: types.Of(types.Int8), unit: -1000, bounds: []physical.Bound{{Op: physical.Greater, Value: constant(int4, 1500)}, {Op: physical.Less, Value: constant(int4, 2500)}}, lo: 1, hi: 3},
+		"range":         {t: timestamp, bounds: []physical.KeyCond{{Op: physical.KeyAtLeast, Values: []expr.Expr{constant(timestamp, 5)}}, {Op: physical.KeyLess, Values: []expr.Expr{constant(timestamp, 9)}}}, lo: 5, hi: 9},
+		"inclusive":     {t: timestamp, bounds: []physical.KeyCond{{Op: physical.KeyGreater, Values: []expr.Expr{constant(timestamp, 5)}}, {Op: physical.KeyAtMost, Values: []expr.Expr{constant(timestamp, 9)}}}, lo: 6, hi: 10},
+		"equal":         {t: timestamp, bounds: []physical.KeyCond{{Op: physical.KeyEqual, Values: []expr.Expr{constant(timestamp, 5)}}}, lo: 5, hi: 6},
+		"infinity":      {t: timestamp, bounds: []physical.KeyCond{{Op: physical.KeyEqual, Values: []expr.Expr{constant(timestamp, math.MaxInt64)}}}, lo: math.MaxInt64, hi: math.MaxInt64},
+		"minus inf":     {t: timestamp, bounds: []physical.KeyCond{{Op: physical.KeyAtMost, Values: []expr.Expr{constant(timestamp, math.MinInt64)}}}, lo: math.MinInt64, hi: math.MinInt64 + 1},
+		"empty":         {t: timestamp, bounds: []physical.KeyCond{{Op: physical.KeyAtLeast, Values: []expr.Expr{constant(timestamp, 9)}}, {Op: physical.KeyLess, Values: []expr.Expr{constant(timestamp, 9)}}}, none: true},
+		"null":          {t: timestamp, bounds: []physical.KeyCond{{Op: physical.KeyLess, Values: []expr.Expr{null}}}, none: true},
+		"overflow":      {t: timestamp, bounds: []physical.KeyCond{{Op: physical.KeyLess, Values: []expr.Expr{overflow}}}, lo: math.MinInt64, hi: math.MaxInt64},
+		"date":          {t: date, bounds: []physical.KeyCond{{Op: physical.KeyAtLeast, Values: []expr.Expr{constant(date, 1)}}, {Op: physical.KeyLess, Values: []expr.Expr{constant(date, 2)}}}, lo: day, hi: 2 * day},
+		"date infinity": {t: date, bounds: []physical.KeyCond{{Op: physical.KeyAtLeast, Values: []expr.Expr{constant(date, math.MaxInt32)}}}, lo: math.MaxInt64, hi: math.MaxInt64},
+		"date beyond":   {t: date, bounds: []physical.KeyCond{{Op: physical.KeyGreater, Values: []expr.Expr{constant(date, 106751992)}}}, lo: math.MaxInt64 - 1, hi: math.MaxInt64},
+		"date to":       {t: date, bounds: []physical.KeyCond{{Op: physical.KeyLess, Values: []expr.Expr{constant(date, 2145031948)}}}, lo: math.MinInt64, hi: math.MaxInt64},
+		"seconds":       {t: int4, unit: 1e6, bounds: []physical.KeyCond{{Op: physical.KeyAtLeast, Values: []expr.Expr{constant(int4, 3)}}, {Op: physical.KeyLess, Values: []expr.Expr{constant(int4, 5)}}}, lo: 3e6, hi: 5e6 + 1},
+		"nanoseconds":   {t: types.Of(types.Int8), unit: -1000, bounds: []physical.KeyCond{{Op: physical.KeyGreater, Values: []expr.Expr{constant(int4, 1500)}}, {Op: physical.KeyLess, Values: []expr.Expr{constant(int4, 2500)}}}, lo: 1, hi: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tbl := &schema.Table{Time: 0, TimeUnit: c.unit, Columns: []schema.Column{{Name: "ts", Type: c.t}}}
@@ -245,7 +245,7 @@ func TestSpecOf(t *testing.T) {
 func TestScanOfNothing(t *testing.T) {
 	m := store(rowsOf(rand.New(rand.NewPCG(1, 1)), 20))
 	n := node([]int{1})
-	n.Bounds = []physical.Bound{{Op: physical.Less, Value: expr.Const{Value: vector.NullDatum, T: timestamp}}}
+	n.Bounds = []physical.KeyCond{{Op: physical.KeyLess, Values: []expr.Expr{expr.Const{Value: vector.NullDatum, T: timestamp}}}}
 	got, err := optest.Drain(optest.Context(t, op.Options{}), newScan(t, m, n))
 	require.NoError(t, err)
 	require.Empty(t, got)

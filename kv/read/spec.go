@@ -60,23 +60,14 @@ type Spec struct {
 	// it cannot be used yet at the statement's timestamp, all rows are read.
 	Index  schema.TableID
 	Ranges []IndexRange
-	// Alternatives are searches of other indexes, each of which finds all wanted rows too. A scan without an
-	// Order uses one of them if it has far fewer entries than the Ranges of Index.
-	Alternatives []IndexSearch
-	// MostEntries, if not 0, makes a scan without Alternatives read the wanted primary keys instead, if Index
-	// has many more entries than that.
-	MostEntries int
+	// IsProbe says that the rows only decide how a statement runs, so a change of them is no conflict for a
+	// serializable transaction. It is not sent to sites.
+	IsProbe bool
 	// Order asks for the rows in an order; txn.ErrIndexNewer when that is an index's that
 	// cannot be used yet.
 	Order Order
 	// Hints let a scan through Index leave rows out. They are not sent to sites.
 	Hints EntryHints
-}
-
-// IndexSearch is some ranges of an index, which must not overlap.
-type IndexSearch struct {
-	Index  schema.TableID
-	Ranges []IndexRange
 }
 
 // Times returns the time bounds of a scan as the view of the shards takes them.

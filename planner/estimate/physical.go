@@ -76,6 +76,8 @@ func (p *planEstimator) output(n physical.Node, in []Node) Relation {
 		return Relation{Rows: recursions}
 	case *physical.With, *physical.Chunked:
 		return in[1].Relation
+	case *physical.Choose:
+		return in[n.Otherwise].Relation
 	case *physical.Chunk:
 		last := len(p.chunks) - 1
 		r := p.chunks[last]
@@ -162,7 +164,7 @@ func (p *planEstimator) cost(n physical.Node, in []Node, rows float64) (startup,
 	}
 	switch n := n.(type) {
 	case *physical.Scan:
-		if n.Index == 0 && n.KeySpans == nil && n.Locators == nil && n.Lead == nil && len(n.Bounds) == 0 {
+		if n.Index == 0 && n.KeySpans == nil && n.Locators == nil && n.Lead == nil && len(n.Bounds)+len(n.Times) == 0 {
 			total = max(total, p.tables.TableRows(n.Table)*rowCost)
 		}
 	case *physical.Aggregate:
@@ -173,6 +175,8 @@ func (p *planEstimator) cost(n physical.Node, in []Node, rows float64) (startup,
 		if n.Presorted == 0 && !n.Slices {
 			startup = total - rows*rowCost
 		}
+	case *physical.Choose:
+		return in[n.Otherwise].Startup, in[n.Otherwise].Total
 	case *physical.Limit:
 		total = startup + (in[0].Total-startup)*rows/max(1, in[0].Rows)
 	case *physical.Join:

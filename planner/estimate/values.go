@@ -195,34 +195,46 @@ const (
 )
 
 // KeyShare returns the fraction of the rows that satisfy the conditions on one column of a key, for a fed
-// condition with one row of its Feed. isKnown is false if the statement may just as well select many more.
-func (r Relation) KeyShare(key expr.Expr, conds []physical.KeyCond) (share float64, isKnown bool) {
+// condition with one row of its Feed.
+func (r Relation) KeyShare(key expr.Expr, conds []physical.KeyCond) Range {
 	c, first := r.describe(key), &conds[0]
 	values := float64(len(first.Values))
 	switch {
 	case first.Op == physical.KeyNull && c.isSampled:
-		return max(c.NullShare, 1/c.sourceRows), true
+		return Exactly(max(c.NullShare, 1/c.sourceRows))
 	case first.Op == physical.KeyNull:
-		return keyEqualShare, false
+		return guess(keyEqualShare)
 	case !first.Op.Fixes():
 		return r.rangeShare(&c, conds)
 	case first.Op == physical.KeyAny:
 		values = Elements(first.Values[0])
 	case c.isSampled:
-		_, isKnown = r.known(first.Values[0])
-		return r.listShare(key, first.Values), isKnown || len(c.Common) == 0
+		if _, ok := r.known(first.Values[0]); ok {
+			return Exactly(r.listShare(key, first.Values))
+		}
+		return c.around(r.listShare(key, first.Values), values)
 	}
 	switch {
 	case c.isSampled || c.Distinct > c.sourceRows/2:
-		return min(1, values*r.equalShare(key)), len(c.Common) == 0
+		return c.around(min(1, values*r.equalShare(key)), values)
 	case key.Type().ID == types.Bool:
-		return 0.5, false
+		return guess(0.5)
 	}
-	return min(1, values*keyEqualShare), false
+	return guess(values * keyEqualShare)
+}
+
+// around returns the fraction of the rows that have one of so many unknown values. If the column has common
+// values, each of the unknown ones may be the most common, or a rare one.
+func (c column) around(average, values float64) Range {
+	r := Exactly(average)
+	for _, common := range c.Common {
+		r.Low, r.High = min(average, 1/c.sourceRows), max(r.High, min(1, values*common.Share))
+	}
+	return r
 }
 
 // rangeShare is KeyShare for conditions that do not fix the column.
-func (r Relation) rangeShare(c *column, conds []physical.KeyCond) (share float64, isKnown bool) {
+func (r Relation) rangeShare(c *column, conds []physical.KeyCond) Range {
 	b, hasLower, hasUpper, isKnown := allValues, false, false, c.isSampled
 	add := func(value expr.Expr, op physical.KeyOp) {
 		hasLower, hasUpper = hasLower || op > physical.KeyEqual, hasUpper || op < physical.KeyEqual
@@ -248,18 +260,21 @@ func (r Relation) rangeShare(c *column, conds []physical.KeyCond) (share float64
 	}
 	switch notNull := max(1-c.NullShare, 1/r.Rows); {
 	case isKnown:
-		return b.share(*c), true
+		return Exactly(b.share(*c))
 	case hasLower && hasUpper:
-		return notNull * keyRangeShare, false
+		return guess(notNull * keyRangeShare)
 	case hasLower || hasUpper:
-		return notNull * keyOpenShare, false
+		return guess(notNull * keyOpenShare)
 	default:
-		return notNull * (1 - keyEqualShare), false
+		return guess(notNull * (1 - keyEqualShare))
 	}
 }
 
 // Share returns the fraction of the rows on which all conditions hold.
 func (r Relation) Share(conds []expr.Expr) float64 { return r.share(conds) }
+
+// LacksDistinct reports whether the number of distinct values of e has to be guessed.
+func (r Relation) LacksDistinct(e expr.Expr) bool { return r.describe(e).Distinct == 0 }
 
 // IsSampled reports whether the estimates for conditions on e come from a sample.
 func (r Relation) IsSampled(e expr.Expr) bool { return r.describe(e).isSampled }

@@ -141,6 +141,8 @@ func (f *formatter) node(n Node, d int) {
 			f.node(in, d+2)
 		}
 		return
+	case *Choose:
+		f.line(d, "choose probes=%d most=%d", len(n.Probes), n.Most)
 	case *Chunked:
 		f.line(d, "chunked rows=%d groups=[%s]", n.Rows, f.list(n.Groups))
 	case *Chunk:

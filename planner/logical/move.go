@@ -187,6 +187,8 @@ func isIndexKey(n Node, e expr.Expr) bool {
 		return ok && isIndexKey(n.Input, below)
 	case *Join:
 		return isIndexKey(n.SideOf(e), e)
+	case *Choose:
+		return isIndexKey(n.Branches[0], e)
 	case *Chunked:
 		return isIndexKey(n.Input, e) || isIndexKey(n.Body, e)
 	case *Filter, *Sort, *Limit, *Lock, *Append:

@@ -51,7 +51,7 @@ type (
 		// are not read any more.
 		Derived []expr.Expr
 		// Within has bounds of the time that hold for all rows, because the table is a partition.
-		Within []physical.Bound
+		Within []physical.KeyCond
 		// Sample as in physical.Scan.
 		Sample *physical.Sample
 		// Probes say which rows the joins above have a use for, and Path is how the scan finds its rows.
@@ -430,6 +430,3 @@ func (n *Scan) ColumnID(ordinal int) int {
 	}
 	return 0
 }
-
-// IsPreview reports whether n reads its right side only in order to feed the scans of its left side.
-func (n *Join) IsPreview() bool { return n.Kind == physical.Semi && n.Feed != nil && len(n.On) == 0 }

@@ -23,13 +23,13 @@ func inequalities(conds []expr.Expr, left, right logical.Set) []physical.Inequal
 	var all []physical.Inequality
 	for _, c := range conds {
 		op := slices.Index([]string{"<", "<=", "", ">=", ">"}, logical.Between(c, left, right))
-		if op < 0 || physical.BoundOp(op) == physical.Equal || expr.VolatilityOf(c) == function.Volatile {
+		if op < 0 || physical.KeyOp(op) == physical.KeyEqual || expr.VolatilityOf(c) == function.Volatile {
 			continue
 		}
 		args := c.(expr.Call).Args //nolint:errcheck // only a call has a comparison operator
-		x := physical.Inequality{Right: args[0], Op: physical.BoundOp(op), Left: args[1]}
+		x := physical.Inequality{Right: args[0], Op: physical.KeyOp(op), Left: args[1]}
 		if left.Covers(x.Right) {
-			x = physical.Inequality{Right: args[1], Op: physical.Greater - x.Op, Left: args[0]}
+			x = physical.Inequality{Right: args[1], Op: physical.KeyGreater - x.Op, Left: args[0]}
 		}
 		var ok bool
 		x.Left, x.Right, ok = logical.SameType(x.Left, x.Right)

@@ -28,12 +28,6 @@ func lowerJoin(n *logical.Join, need logical.Set) rel {
 		left = gather(left, in)
 	}
 	left = narrow(left, in)
-	if n.IsPreview() { // its right side repeats columns that are needed elsewhere
-		in = logical.Set{}
-		for _, v := range n.Feed.Values {
-			in.AddExpr(v.Value)
-		}
-	}
 	right := narrow(gather(lower(n.Right, in), in), in)
 	j := &physical.Join{Kind: n.Kind, Left: left.node, Right: right.node}
 	lcols, rcols := logical.Columns(n.Left), logical.Columns(n.Right)
@@ -69,12 +63,7 @@ func lowerJoin(n *logical.Join, need logical.Set) rel {
 	}
 	// Every "=" of the function table is over one type or one family of widest.
 	invariants.Check(n.Kind != physical.AntiNull || len(j.LeftKeys) == 1, "NOT IN over %v has no key", n.On)
-	if n.Feed != nil {
-		j.Feed = &physical.Feed{Most: n.Feed.Most}
-		for _, v := range n.Feed.Values {
-			j.Feed.Values = append(j.Feed.Values, physical.FedValue{Param: v.Param, Value: right.expr(v.Value)})
-		}
-	}
+	j.Feed = right.feed(n.Feed)
 	j.Out = append(j.Out, left.node.Fields()...)
 	if n.Filters() {
 		return rel{node: j, pos: left.pos, chain: left.chain}
@@ -82,6 +71,18 @@ func lowerJoin(n *logical.Join, need logical.Set) rel {
 	j.Out = append(j.Out, right.node.Fields()...)
 	both.node, both.chain = j, left.chain
 	return both
+}
+
+// feed lowers a Feed, which may be nil, whose values come from the rows of r.
+func (r rel) feed(f *physical.Feed) *physical.Feed {
+	if f == nil {
+		return nil
+	}
+	lowered := &physical.Feed{Most: f.Most}
+	for _, v := range f.Values {
+		lowered.Values = append(lowered.Values, physical.FedValue{Param: v.Param, Value: r.expr(v.Value)})
+	}
+	return lowered
 }
 
 // lowerReversed lowers a semi or anti join that should build its left side.

@@ -45,7 +45,9 @@ func Plan(root logical.Node, out []logical.Col) physical.Node {
 
 // lower lowers n; need are the columns that the parent uses.
 func lower(n logical.Node, need logical.Set) rel {
-	switch n := n.(type) {
+	switch n := intoBranches(n).(type) {
+	case *logical.Choose:
+		return lowerChoose(n, need)
 	case *logical.Scan:
 		return lowerScan(n)
 	case *logical.Chunked:
@@ -283,7 +285,7 @@ func filtered(n physical.Node) bool {
 		return len(n.Filter) > 0
 	case *physical.Project:
 		return filtered(n.Input)
-	case *physical.Join:
+	case *physical.Join, *physical.Choose:
 		return true
 	case *physical.Append:
 		for _, in := range n.All {

@@ -38,7 +38,7 @@ func withWantedBuckets(n *logical.Join) logical.Node {
 			continue
 		}
 		for _, b := range span.PlainTimeBounds(stored, cond) {
-			call.Args = append(slices.Clip(call.Args), expr.Const{Value: vector.IntDatum(int64(b.Op)), T: types.Of(types.Int4)}, b.Value)
+			call.Args = append(slices.Clip(call.Args), expr.Const{Value: vector.IntDatum(int64(b.Op)), T: types.Of(types.Int4)}, b.Values[0])
 		}
 	}
 	return &logical.ProjectSet{Input: ranges.Input, Calls: []logical.SetCall{call}}

@@ -25,15 +25,23 @@ func (c *chooser) aggregate(n *logical.Aggregate, g goal) plan {
 	}
 	usual.cost += c.rows(n.Input) * probeRowCost
 	if isExtreme {
-		if p, ok := c.extremes(n); ok && p.cost <= max(usual.cost+2*openCost, 2*smallCost) {
+		if p, ok := c.extremes(n); ok && (choosesOrder(p.node) || p.cost <= max(usual.cost+2*openCost, 2*smallCost)) {
 			return p
 		}
 		return usual
 	}
-	if p, ok := c.firstGroups(n, g); ok && p.cost < max(c.total(usual, n, g)/margin, min(c.total(usual, n, g), margin*smallCost)) {
+	// If the cost of reading all rows rests on a guess, the first groups of an order are the safer choice.
+	total := c.total(usual, n, g)
+	if p, ok := c.firstGroups(n, g); ok && (c.guessesGroups(n) || choosesOrder(p.node) || p.cost < max(total/margin, min(total, margin*smallCost))) {
 		return p
 	}
 	return usual
+}
+
+// guessesGroups reports whether nothing is known about the size of the groups.
+func (c *chooser) guessesGroups(n *logical.Aggregate) bool {
+	in := c.est.Of(n.Input)
+	return !slices.ContainsFunc(expr.Columns(n.Keys...), func(id int) bool { return !in.LacksDistinct(expr.Column{Index: id}) })
 }
 
 // hasOnlyExtremes reports whether n has calls, and all are of min and max.
@@ -136,6 +144,9 @@ func (c *chooser) firstGroups(n *logical.Aggregate, above goal) (_ plan, ok bool
 	g := goal{keys: logical.InlineKeys(order, n.KeyCols, n.Keys), rows: (above.rows + 1) * in.Rows / c.rows(n), isPrefix: true}
 	if len(g.keys) == 0 {
 		return plan{}, false
+	}
+	if c.guessesGroups(n) { // the chunks grow if a group has more than one row
+		g.rows = above.rows + 1
 	}
 	if len(n.Aggs) == 0 && len(g.keys) == len(n.Keys) { // DISTINCT needs one row of each group
 		g.groups = len(g.keys)

@@ -58,9 +58,9 @@ func withBranches(n *logical.Append, branches []plan, order []physical.SortKey) 
 		a.All[i] = branches[i].node
 	}
 	p := combined(&a, 0, branches...)
-	if p.keys = len(order); !slices.ContainsFunc(branches, func(b plan) bool { return b.likelyRows == 0 }) {
+	if p.keys = len(order); !slices.ContainsFunc(branches, func(b plan) bool { return b.rows.Likely == 0 }) {
 		for _, b := range branches {
-			p.likelyRows += b.likelyRows
+			p.rows.Likely += b.rows.Likely
 		}
 	}
 	return p

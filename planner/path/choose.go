@@ -91,11 +91,9 @@ type plan struct {
 	// windows, in the order of the first key.
 	keys   int
 	slices bool
-	// likelyRows, if not 0, is the number of rows that the keys of its scans probably leave. Where there are
-	// no statistics, it trusts a key more than the estimate of the node does.
-	likelyRows float64
-	// mayBeFew says that a scan is restricted by a key or by times, and that its number of rows is a guess.
-	mayBeFew bool
+	// rows is how many rows the keys and times of its scans leave, and zero if they have none. Where there are no
+	// statistics, Likely trusts a key more than the estimate of the node does. It is 0 if no key deserves that.
+	rows estimate.Range
 	// feeds has the parameters of probes that its scans use.
 	feeds []feedUse
 }
@@ -122,8 +120,9 @@ func (p plan) unordered() plan {
 func combined(n logical.Node, cost float64, inputs ...plan) plan {
 	p := plan{node: n, cost: cost}
 	for _, in := range inputs {
-		p.cost, p.feeds, p.mayBeFew = p.cost+in.cost, append(p.feeds, in.feeds...), p.mayBeFew || in.mayBeFew
+		p.cost, p.feeds, p.rows = p.cost+in.cost, append(p.feeds, in.feeds...), p.rows.Plus(in.rows)
 	}
+	p.rows.Likely = 0 // it depends on the node
 	return p
 }
 
@@ -141,9 +140,9 @@ func (c *chooser) reserveParams(n logical.Node) {
 
 func (c *chooser) rows(n logical.Node) float64 { return c.est.Of(n).Rows }
 
-// likelyRows returns the number of rows of n for a choice whose worst case is bounded.
-func (c *chooser) likelyRows(n logical.Node) float64 {
-	return min(c.rows(n), cmp.Or(c.whole(n).likelyRows, math.Inf(1)))
+// hopedRows returns the number of rows of n for a choice whose worst case is bounded.
+func (c *chooser) hopedRows(n logical.Node) float64 {
+	return min(c.rows(n), cmp.Or(c.whole(n).rows.Likely, math.Inf(1)))
 }
 
 // isCheapToPlan reports whether whole(n) can be called without mayTry. Planning the joins below each join once

@@ -1,22 +1,23 @@
 package path
 
-// A cost is a time in nanoseconds, although only the ratios matter. The constants are rough: a choice
-// between two plans must not depend on a factor of two in them, which is what margin is for.
+// A cost is a time in nanoseconds, although only the ratios matter. Each constant is within about a factor of
+// two of what `make bench NAME=planner-costs` measures. Those of seeks and lookups are rounded up, because that
+// benchmark has all data in the cache. No plan may depend on such a factor, which `make doubled-costs` tests.
 const (
 	// openCost is the cost of starting and ending a scan, and seekCost that of finding a key in a shard.
 	openCost, seekCost = 10_000, 1500
 	// packedRowCost is the cost of scanning a row by column, and versionRowCost that of reading it as a
 	// version, as a range of keys does and any scan of rows that are to be changed or locked.
-	packedRowCost, versionRowCost = 15, 150
+	packedRowCost, versionRowCost = 20, 150
 	// entryCost is the cost of reading an index entry, and fetchCost that of then looking up its row.
-	entryCost, fetchCost = 100, 1400
+	entryCost, fetchCost = 125, 1100
 	// sortRowCost is the cost of sorting a row, and topRowCost that of testing whether it is among the first.
-	sortRowCost, topRowCost = 60, 15
+	sortRowCost, topRowCost = 60, 2
 	// hashRowCost is the cost of a row in a hash table, and probeRowCost that of searching the table.
-	hashRowCost, probeRowCost = 40, 10
+	hashRowCost, probeRowCost = 60, 8
 	// chunkCost is the cost of running the operators for one chunk, and loopCost that for one row of a
 	// nested loop.
-	chunkCost, loopCost = 30_000, 10_000
+	chunkCost, loopCost = 25_000, 7000
 )
 
 const (

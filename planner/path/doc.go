@@ -21,6 +21,6 @@
 // Estimates are often wrong, most of all for a queue. So the choices favour plans whose worst case is
 // bounded. A scan that names an index counts entries when it opens, and reads all rows if they are many.
 // A join gives up probing if it has many rows, and a lookup join then is a hash join in a few passes.
-// Where only a guess chooses between two indexes, or between the sides of a hash join, the plan looks at the data
-// first: see physical.Path.Alternatives, hedge.go and preview.go.
+// An estimate of a key's entries has a low and a high value (estimate.Range). Where those favour different
+// plans, a physical.Choose looks at the data first: see scan_doubt.go and preview.go.
 package path

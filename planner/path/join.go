@@ -77,7 +77,7 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 		if c.hasLargeGroups(s.inner) { // the hash join's cost grows with the groups, and that of a loop does not
 			limit = cost
 		}
-		if g.isLimited() && len(g.keys) > 0 && hashed.mayBeFew { // its cost rests on a guess, and a page in order has a bound
+		if g.isLimited() && len(g.keys) > 0 && hashed.rows.IsDoubtful() { // its cost rests on a guess, and a page in order has a bound
 			limit = max(limit, cost)
 		}
 		if p, ok := c.driven(n, s, g, limit); ok && c.total(p, n, g) < limit {
@@ -100,7 +100,7 @@ func (c *chooser) hashJoin(n *logical.Join) plan {
 	}
 	var f *feed
 	if !j.Asof && (j.BuildLeft || j.Kind == physical.Inner || j.Kind == physical.Right || j.Kind == physical.Semi) {
-		*streamed, f = c.probe(j.On, *built, *streamed, c.likelyRows(*built))
+		*streamed, f = c.probe(j.On, *built, *streamed, c.hopedRows(*built))
 	}
 	rowCost := c.rows(*built)*hashRowCost + c.rows(*streamed)*probeRowCost
 	if on := split(n); len(on.LeftKeys)+on.Inequalities == 0 {
@@ -116,8 +116,8 @@ func (c *chooser) hashJoin(n *logical.Join) plan {
 		j.Feed = f.take(&a)
 	}
 	p := combined(&j, rowCost, a, b)
-	if j.Feed != nil && a.likelyRows > 0 || j.Kind >= physical.Semi && !j.BuildLeft {
-		p.likelyRows = a.likelyRows
+	if j.Feed != nil && a.rows.Likely > 0 || j.Kind >= physical.Semi && !j.BuildLeft {
+		p.rows.Likely = a.rows.Likely
 	}
 	return p
 }
@@ -161,7 +161,7 @@ func (c *chooser) driven(n *logical.Join, s sides, above goal, limit float64) (b
 	}
 	needed := min(outerRows, g.rows)
 	if !g.isLimited() && c.isCheapToPlan(s.outer) { // if the rows are more, a lookup join stops probing, which a nested loop cannot
-		outerRows = c.likelyRows(s.outer)
+		outerRows = c.hopedRows(s.outer)
 	}
 	// A hash join that builds the outer side does as well as a lookup join that needs all its rows.
 	isBuilt := (s.outer == n.Left) == n.BuildLeft
@@ -271,9 +271,9 @@ func (c *chooser) lookup(s sides, g goal, needed float64) (_ plan, ok bool) {
 	chunked := &logical.Chunked{Input: outer.node, Rows: few(needed)}
 	if j.Feed == nil {
 		chunked.Rows, inner.cost = few(4*needed), 2*inner.cost
-	} else if inner.likelyRows > 0 && !g.isLimited() {
+	} else if inner.rows.Likely > 0 && !g.isLimited() {
 		// If the search finds many more rows, it reads the side once, just as a hash join would.
-		inner.cost = min(inner.cost, openCost+inner.likelyRows*(seekCost+fetchCost))
+		inner.cost = min(inner.cost, openCost+inner.rows.Likely*(seekCost+fetchCost))
 	}
 	if !g.isLimited() {
 		chunked.Rows = vector.MaxRows
@@ -281,7 +281,7 @@ func (c *chooser) lookup(s sides, g goal, needed float64) (_ plan, ok bool) {
 	chunked.Body = &logical.Sort{Input: j, Keys: []physical.SortKey{{Expr: chunk.Number.Ref()}}, Limit: -1}
 	p := combined(chunked, chunkCost+needed*(hashRowCost+sortRowCost)+c.rows(probed)*probeRowCost, outer, inner)
 	if p.keys = outer.keys; j.Feed != nil {
-		p.likelyRows = max(inner.likelyRows, outer.likelyRows)
+		p.rows.Likely = max(inner.rows.Likely, outer.rows.Likely)
 	}
 	return p, true
 }

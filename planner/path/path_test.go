@@ -128,29 +128,70 @@ func above(a expr.Expr, param int) expr.Expr {
 	return expr.Call{Func: ">(int8,int8)", Args: []expr.Expr{a, expr.Param{N: param, T: int8Type}}, T: expr.Bool}
 }
 
-func TestAlternativeIndex(t *testing.T) {
-	guessed := pathOf(scan(1, above(column(1+owner), 1), above(column(1+state), 2)))
-	require.Len(t, guessed.Alternatives, 1)
-	require.ElementsMatch(t, []schema.TableID{byOwner, byState}, []schema.TableID{guessed.Index, guessed.Alternatives[0].Index})
-	require.Empty(t, pathOf(scan(1, equal(column(1+owner), number(5)), above(column(1+state), 2))).Alternatives, "an owner has few rows")
+// indexesOf returns the index of each scan below some nodes, and 0 for a scan without one.
+func indexesOf(nodes []logical.Node) (indexes []schema.TableID) {
+	for _, n := range nodes {
+		for _, s := range all[*logical.Scan](n) {
+			indexes = append(indexes, s.Path.Index)
+		}
+	}
+	return indexes
 }
 
+// onlyChoice plans n, and returns its one Choose. The plan must have just the joins of n.
+func onlyChoice(t *testing.T, n logical.Node) *logical.Choose {
+	t.Helper()
+	plan := choose(n)
+	require.Len(t, all[*logical.Join](plan), len(all[*logical.Join](n)))
+	choices := all[*logical.Choose](plan)
+	require.Len(t, choices, 1)
+	return choices[0]
+}
+
+// Two ranges with unknown ends are both counted, and each probe belongs to the branch at its position.
+func TestRivalIndexes(t *testing.T) {
+	c := onlyChoice(t, scan(1, above(column(1+owner), 1), above(column(1+state), 2)))
+	require.ElementsMatch(t, []schema.TableID{byOwner, byState}, indexesOf(c.Probes))
+	require.Equal(t, indexesOf(c.Probes), indexesOf(c.Branches))
+	for i, branch := range c.Branches {
+		s, probe := all[*logical.Scan](branch)[0], all[*logical.Scan](c.Probes[i])[0]
+		require.Len(t, s.Filter, 2)
+		require.False(t, s.Path.IsProbe, "a serializable transaction must record what the branch reads")
+		require.True(t, probe.Path.IsProbe)
+		require.Empty(t, probe.Filter, "a filter would let the probe read without a bound")
+	}
+}
+
+// A plan has no choice if the low and the high estimate favour the same path.
+func TestNoChoiceWithoutDoubt(t *testing.T) {
+	for name, n := range map[string]logical.Node{
+		"every owner has few rows":    scan(1, equal(column(1+owner), expr.Param{N: 1, T: int8Type}), above(column(1+state), 2)),
+		"the value is known":          firstTen(scan(1, equal(column(1+state), number(2))), column(1+id)),
+		"the index has the order too": firstTen(scan(1, above(column(1+owner), 1)), column(1+owner)),
+		"there is only one key":       scan(1, above(column(1+owner), 1)),
+	} {
+		require.Empty(t, all[*logical.Choose](choose(n)), name)
+	}
+}
+
+// The rows of a rare value are sorted, and those of a common one are read in order.
 func TestOrderAgainstUnknownValue(t *testing.T) {
-	scans := all[*logical.Scan](choose(firstTen(scan(1, equal(column(1+state), expr.Param{N: 1, T: int8Type})), column(1+owner))))
-	require.Len(t, scans, 3)
-	counted, few, many := scans[0].Path, scans[1].Path, scans[2].Path
-	require.Equal(t, []schema.TableID{byState, byState, byOwner}, []schema.TableID{counted.Index, few.Index, many.Index})
-	require.Equal(t, []expr.Expr{expr.IsTruth{X: few.Guards[0], Want: true, Not: true}}, many.Guards, "exactly one scan must run")
+	c := onlyChoice(t, firstTen(scan(1, equal(column(1+state), expr.Param{N: 1, T: int8Type})), column(1+owner)))
+	require.Equal(t, []schema.TableID{byState}, indexesOf(c.Probes))
+	require.Equal(t, []schema.TableID{byState, byOwner}, indexesOf(c.Branches))
+	require.IsType(t, &logical.Sort{}, c.Branches[0])
+	require.IsType(t, &logical.Scan{}, c.Branches[c.Otherwise])
 }
 
+// The built side of a hash join searches for the rows of the streamed side, if those turn out to be few.
 func TestPreview(t *testing.T) {
 	outer := scan(1, above(column(1+state), 1))
 	join := &logical.Join{Kind: physical.Left, Left: outer, Right: scan(11), On: []expr.Expr{equal(column(1+owner), column(11+id))}}
-	joins := all[*logical.Join](choose(join))
-	require.Len(t, joins, 2)
-	require.True(t, joins[1].IsPreview())
-	require.Equal(t, number(int64(joins[1].Feed.Most+1)), all[*logical.Limit](joins[1])[0].Count, "the Feed must notice that rows are missing")
+	c := onlyChoice(t, join)
+	require.Equal(t, number(int64(c.Feed.Most+1)), all[*logical.Limit](c.Probes[0])[0].Count, "the Feed must notice that rows are missing")
+	require.True(t, all[*logical.Scan](c.Branches[0])[0].Path.KeySpans[0].IsFed())
+	require.Empty(t, all[*logical.Scan](c.Branches[c.Otherwise])[0].Path.KeySpans)
 
 	outer.Path.SkipLocked = true
-	require.Len(t, all[*logical.Join](choose(join)), 1, "a second scan could return a row that the first has skipped")
+	require.Empty(t, all[*logical.Choose](choose(join)), "a second scan could return a row that the first has skipped")
 }

@@ -17,17 +17,15 @@ const previewedCost = 5 * smallCost
 
 // withPreview lets the hash join p of n read the first rows of its streamed side before it builds the other.
 // If those are all rows, the built side searches for their values only. If not, little time is lost.
-//
-// The preview is a semi join without a condition. It keeps all rows, and is there only for its Feed.
 func (c *chooser) withPreview(n *logical.Join, p plan) plan {
 	if n.BuildLeft || n.Kind == physical.Right || n.Kind == physical.Full || n.Kind == physical.AntiNull || !isLinear(n.Right) {
 		return p
 	}
 	built := c.whole(n.Right)
-	if built.cost < previewedCost || built.likelyRows > 0 || !isRepeatable(n.Right) {
+	if built.cost < previewedCost || built.rows.Likely > 0 || !isRepeatable(n.Right) {
 		return p
 	}
-	if built.mayBeFew && (n.Kind == physical.Inner || n.Kind == physical.Semi) {
+	if built.rows.IsDoubtful() && (n.Kind == physical.Inner || n.Kind == physical.Semi) {
 		return p // the join's own Feed may spare it nearly all of the streamed side
 	}
 	source := c.previewSource(n.Left, n.On, built.cost)
@@ -38,16 +36,17 @@ func (c *chooser) withPreview(n *logical.Join, p plan) plan {
 	if probed == n.Right {
 		return p
 	}
-	built = c.whole(probed)
-	feed := f.take(&built)
+	searched := c.whole(probed)
+	feed := f.take(&searched)
 	if feed == nil {
 		return p
 	}
 	// One row more than the Feed takes makes it give up, so it never has only a part of the values.
 	first := c.plan(source, goal{rows: float64(feed.Most + 1)})
 	limit := &logical.Limit{Input: first.node, Count: integer(feed.Most + 1)}
-	p.node = p.node.With([]logical.Node{p.node.Inputs()[0], &logical.Join{Kind: physical.Semi, Left: built.node, Right: limit, Feed: feed}})
-	p.feeds = slices.Concat(p.feeds, built.feeds, first.feeds)
+	sides := p.node.Inputs()
+	choose := &logical.Choose{Probes: []logical.Node{limit}, Branches: []logical.Node{searched.node, sides[1]}, Most: feed.Most + 1, Otherwise: 1, Feed: feed}
+	p.node, p.feeds = p.node.With([]logical.Node{sides[0], choose}), slices.Concat(p.feeds, searched.feeds, first.feeds)
 	return p
 }
 
@@ -75,7 +74,7 @@ func (c *chooser) previewSource(n logical.Node, on []expr.Expr, builtCost float6
 	// Conditions that no key serves can make the preview read all rows before it has enough of them.
 	const maxRepeated = 4
 	whole := c.whole(n)
-	if isFew := whole.likelyRows > 0 && whole.likelyRows <= physical.MinFedRows; !whole.mayBeFew && !isFew || whole.cost > maxRepeated*builtCost && reads(n, hasOtherConditions) {
+	if isFew := whole.rows.Likely > 0 && whole.rows.Likely <= physical.MinFedRows; !whole.rows.IsDoubtful() && !isFew || whole.cost > maxRepeated*builtCost && reads(n, hasOtherConditions) {
 		return nil
 	}
 	return n

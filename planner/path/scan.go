@@ -1,6 +1,7 @@
 package path
 
 import (
+	"cmp"
 	"math/bits"
 	"slices"
 	"time"
@@ -49,10 +50,8 @@ type scanner struct {
 	path physical.Path
 	// rows is the number of rows within the time bounds, and wholeCost that of reading them without a key.
 	rows, wholeCost float64
-	// hasGuessedTimes says that the share of the rows within the time bounds is a guess.
-	hasGuessedTimes bool
-	// likelyRows is plan.likelyRows if the conditions fix the time, and otherwise 0.
-	likelyRows float64
+	// timed is plan.rows for the conditions on the time alone.
+	timed estimate.Range
 	// isLimitedChange says that the scan serves an UPDATE or DELETE with a LIMIT.
 	isLimitedChange bool
 }
@@ -63,32 +62,46 @@ type option struct {
 	spans []physical.Span
 	probe *logical.Probe // nil unless the spans use it
 	// entries is the estimated number of keys in the spans, and seeks the number of seeks for them.
-	entries, seeks float64
-	// isKnown says that entries rests on statistics and on values that are known now.
-	isKnown bool
-	// isSampled says that the spans fix columns with statistics, so that entries is at least their average.
-	isSampled bool
+	entries estimate.Range
+	seeks   float64
 	// rowCost is the cost of each entry.
 	rowCost float64
 }
 
-func (o *option) cost() float64 { return openCost + o.seeks*seekCost + o.entries*o.rowCost }
+func (o *option) cost() float64 { return o.costOf(o.entries.Likely) }
 
-// likelyRows returns plan.likelyRows for an option, which may be nil, in a table of so many rows.
-func (o *option) likelyRows(all float64) float64 {
-	switch {
-	case o == nil || o.spans == nil:
-		return 0
-	case o.probe != nil && o.probe.Rows > fewFedRows: // the Feed may well give up, and leave all rows
-		return 0
-	case o.isKnown || o.isSampled:
-		return o.entries
-	case o.probe != nil:
-		return o.probe.Rows * guessedRows
-	case o.entries <= all*guessedShare/2: // not a range with only one end
-		return guessedRows
+func (o *option) costOf(entries float64) float64 {
+	return openCost + o.seeks*seekCost + entries*o.rowCost
+}
+
+// rows returns plan.rows for an option, which may be nil, in a table of so many rows.
+func (o *option) rows(all float64) estimate.Range {
+	// A large Feed may well give up, and leave all rows.
+	if o == nil || o.spans == nil || o.probe != nil && o.probe.Rows > fewFedRows {
+		return estimate.Range{}
 	}
-	return 0
+	rows := o.entries
+	switch {
+	case rows.Low > 0:
+	case o.probe != nil:
+		rows.Likely = o.probe.Rows * guessedRows
+	case rows.Likely <= all*guessedShare/2:
+		rows.Likely = guessedRows
+	default: // a range with only one end
+		rows.Likely = 0
+	}
+	if !o.keepsOrder() { // the join that feeds it deals with a wrong estimate
+		return estimate.Exactly(rows.Likely)
+	}
+	return rows
+}
+
+// narrower returns plan.rows for a scan that has two restrictions.
+func narrower(a, b estimate.Range) estimate.Range {
+	if a.High == 0 || b.High == 0 {
+		return cmp.Or(a, b)
+	}
+	return estimate.Range{Low: min(a.Low, b.Low), Likely: cmp.Or(min(a.Likely, b.Likely), a.Likely, b.Likely), High: min(a.High, b.High)}
 }
 
 // scan plans a scan.
@@ -131,7 +144,7 @@ func oneRow(n *logical.Scan, g goal) (_ plan, ok bool) {
 	n.Path.Exact = len(n.Filter) == len(n.Table.Key) && !slices.ContainsFunc(spans[0], func(c physical.KeyCond) bool {
 		return c.Cond < 0 || !isPlainInteger(c.Values[0])
 	})
-	return plan{node: n, cost: openCost, keys: len(g.keys), likelyRows: 1}, true
+	return plan{node: n, cost: openCost, keys: len(g.keys), rows: estimate.Exactly(1)}, true
 }
 
 // isPlainInteger reports whether e is an integer whose evaluation cannot fail.
@@ -190,7 +203,7 @@ func (s *scanner) eachConditions(f func(span.Conditions)) {
 }
 
 // restrictTimes sets the Times of the path, and returns the fraction of the rows within all time bounds.
-func (s *scanner) restrictTimes() (share float64) {
+func (s *scanner) restrictTimes() float64 {
 	if !s.n.Table.Sliced() {
 		return 1
 	}
@@ -198,10 +211,7 @@ func (s *scanner) restrictTimes() (share float64) {
 	if !ok {
 		return 1
 	}
-	var conds []physical.KeyCond
-	for _, b := range s.path.Bounds {
-		conds = append(conds, physical.KeyCond{Op: physical.KeyOp(b.Op), Values: []expr.Expr{b.Value}})
-	}
+	conds := slices.Clip(s.path.Bounds)
 	if list, ok := listOfTimes(s.n, column); ok {
 		s.path.Times, conds = append(s.path.Times, list), append(conds, list)
 	}
@@ -227,13 +237,13 @@ func (s *scanner) restrictTimes() (share float64) {
 	if len(conds) == 0 {
 		return 1
 	}
-	share, isKnown := s.table.KeyShare(column.Expr, conds)
-	if s.hasGuessedTimes = !isKnown; conds[0].Op.Fixes() {
-		if s.likelyRows = guessedRows; s.table.IsSampled(column.Expr) {
-			s.likelyRows = s.table.Rows * share
-		}
+	share := s.table.KeyShare(column.Expr, conds)
+	if s.timed = share.Scaled(s.table.Rows); !conds[0].Op.Fixes() {
+		s.timed.Likely = 0 // a range of times often has millions of rows
+	} else if share.Low == 0 {
+		s.timed.Likely = guessedRows
 	}
-	return share
+	return share.Likely
 }
 
 // listOfTimes returns a condition with the several values that a scan's filter allows in the time column.
@@ -266,7 +276,7 @@ func (s *scanner) restrictLead() (share float64) {
 			if !c.Op.Fixes() || c.Op == physical.KeyNull || c.IsFed != (conds.Probe != nil) {
 				continue
 			}
-			own, _ := s.table.KeyShare(lead.Expr, []physical.KeyCond{c})
+			own := s.table.KeyShare(lead.Expr, []physical.KeyCond{c}).Likely
 			if c.IsFed {
 				own *= conds.Probe.Rows
 			}
@@ -284,24 +294,23 @@ func (s *scanner) choose(g goal) plan {
 		return p
 	}
 	primary, indexes := s.options()
-	best := s.unordered(primary, indexes)
-	if g.isAllRows() {
-		return s.finish(best)
-	}
-	if len(g.keys) > 0 && !slices.ContainsFunc(g.keys, func(k physical.SortKey) bool { return !expr.IsConstant(k.Expr) }) {
+	usual, options := s.unordered(primary, indexes), slices.Concat(primary, indexes)
+	best := usual
+	switch {
+	case g.isAllRows():
+	case len(g.keys) > 0 && !slices.ContainsFunc(g.keys, func(k physical.SortKey) bool { return !expr.IsConstant(k.Expr) }):
 		best.keys = len(g.keys) // any order will do
-		return s.finish(best)
-	}
-	usual, options := best, slices.Concat(primary, indexes)
-	best = s.ordered(usual, g, options)
-	if p, ok := s.hedge(usual, best, g, options); ok {
-		return p
+	default:
+		best = s.ordered(usual, g, options)
+		if p, ok := s.orderOrKey(usual, best, g, options); ok {
+			return p
+		}
 	}
 	p := s.finish(best)
-	if len(g.keys) == 0 && best.index != nil { // workers would look up rows beyond the limit
+	if len(g.keys) == 0 && g.isLimited() && best.index != nil { // workers would look up rows beyond the limit
 		s.n.IsParallel = false
 	}
-	return p
+	return s.shortestKey(p, best, options)
 }
 
 // byLocators plans a scan whose conditions fix the ctid.
@@ -388,7 +397,8 @@ func (s *scanner) byTerms(x *schema.Index, columns []span.Column, conds span.Con
 		}
 	}
 	return option{
-		index: x, spans: []physical.Span{terms}, probe: conds.Probe, entries: s.rows * termShare, seeks: s.shards(nil, 0), rowCost: entryCost + fetchCost,
+		index: x, spans: []physical.Span{terms}, probe: conds.Probe, seeks: s.shards(nil, 0), rowCost: entryCost + fetchCost,
+		entries: estimate.Range{Likely: s.rows * termShare, High: s.rows},
 	}, terms != nil
 }
 
@@ -403,24 +413,24 @@ func (s *scanner) estimate(o *option, key span.Key, predicate []expr.Expr) {
 		o.rowCost = entryCost
 	}
 	spans := o.spans
-	if o.isKnown, o.isSampled = true, true; spans == nil {
+	if spans == nil {
 		spans = []physical.Span{nil}
 	}
 	// A long list of spans is uniform, so its first spans stand for all.
 	const sampledSpans = 8
 	weight := float64(len(spans)) / float64(min(len(spans), sampledSpans))
 	for _, conds := range spans[:min(len(spans), sampledSpans)] {
-		rows, ranges, fixed := s.rows, 1.0, conds.Fixed()
+		rows, ranges, fixed := estimate.Exactly(s.rows), 1.0, conds.Fixed()
 		for from, to := 0, 0; from < len(conds); from = to {
 			for to = from; to < len(conds) && conds[to].Key == conds[from].Key; {
 				to++
 			}
 			c := &conds[from]
-			share, isKnown := s.table.KeyShare(key.Columns[c.Key].Expr, conds[from:to])
-			if format.Ordinal(c.Key) != t.Time || !t.Sliced() || c.IsFed && o.probe.Rows > 1 { // else rows has been reduced by it
-				rows *= share
+			share := s.table.KeyShare(key.Columns[c.Key].Expr, conds[from:to])
+			if format.Ordinal(c.Key) == t.Time && t.Sliced() && (!c.IsFed || o.probe.Rows <= 1) && share.Likely > 0 {
+				share = share.Scaled(1 / share.Likely) // s.rows has been reduced by it, so only the doubt is left
 			}
-			o.isKnown, o.isSampled = o.isKnown && isKnown, o.isSampled && c.Op.Fixes() && s.table.IsSampled(key.Columns[c.Key].Expr)
+			rows = rows.Times(share)
 			switch c.Op {
 			case physical.KeyAny:
 				ranges *= estimate.Elements(c.Values[0])
@@ -430,26 +440,31 @@ func (s *scanner) estimate(o *option, key span.Key, predicate []expr.Expr) {
 			}
 		}
 		if fixed == format.Len() && (x == nil || x.Unique) && !slices.ContainsFunc(conds, func(c physical.KeyCond) bool { return c.Op == physical.KeyNull }) {
-			rows, o.isKnown = ranges, true
+			rows = estimate.Exactly(ranges)
 		}
-		if !o.isKnown && fixed > 0 && conds[len(conds)-1].Key < format.Len()-1 {
-			rows *= prefixFactor
+		if rows.IsDoubtful() && fixed > 0 && conds[len(conds)-1].Key < format.Len()-1 {
+			rows.Likely *= prefixFactor
 		}
 		if conds.IsFed() {
-			rows, ranges = max(rows, 1)*o.probe.Rows, ranges*o.probe.Rows
+			rows, ranges = rows.AtLeastOne().Scaled(o.probe.Rows), ranges*o.probe.Rows
 		}
-		o.entries, o.seeks = o.entries+weight*rows, o.seeks+weight*ranges*s.shards(&format, fixed)
+		o.entries, o.seeks = o.entries.Plus(rows.Scaled(weight)), o.seeks+weight*ranges*s.shards(&format, fixed)
 	}
 	for _, cond := range predicate {
 		// The spans have already counted a condition on one of their columns.
 		if !slices.ContainsFunc(spans[0], func(c physical.KeyCond) bool {
 			return slices.Equal(expr.Columns(key.Columns[c.Key].Expr), expr.Columns(cond))
 		}) {
-			o.entries *= s.table.Share([]expr.Expr{cond})
+			share := estimate.Exactly(s.table.Share([]expr.Expr{cond}))
+			if o.spans == nil && !s.hasStatistics() {
+				share.Low, share.High = 0, 1
+			}
+			o.entries = o.entries.Times(share)
 		}
 	}
-	o.entries = min(max(o.entries, 1), s.rows)
-	if x != nil && len(o.spans) == 1 && !o.isKnown && o.spans[0].Fixed() == 0 {
+	o.entries = o.entries.AtLeastOne()
+	o.entries.Likely = min(o.entries.Likely, s.rows)
+	if x != nil && len(o.spans) == 1 && o.entries.IsDoubtful() && o.spans[0].Fixed() == 0 {
 		s.guessBacklog(o)
 	}
 }
@@ -462,11 +477,11 @@ func (s *scanner) guessBacklog(o *option) {
 	isDue := o.index.Purpose == schema.DueIndex || slices.Contains(s.n.Assigned, o.index.Keys[0].Column)
 	switch {
 	case isDue && s.isLimitedChange:
-		o.entries = s.rows * backlogShare
+		o.entries.Likely = s.rows * backlogShare
 	case s.isLimitedChange:
-		o.entries = max(o.entries, 2*s.rows*backlogShare)
+		o.entries.Likely = max(o.entries.Likely, 2*s.rows*backlogShare)
 	case isDue:
-		o.entries *= 0.9
+		o.entries.Likely *= 0.9
 	}
 }
 
@@ -501,10 +516,6 @@ func (s *scanner) shards(format *keys.Format, fixed int) float64 {
 type choice struct {
 	// primary and index are the options that the path has. Either may be nil.
 	primary, index *option
-	// alternatives are other indexes, which may turn out to have fewer entries than index.
-	alternatives []physical.IndexSearch
-	// longShot is an index that serves instead of primary if it turns out to have very few entries.
-	longShot *option
 	// isNarrow says that one of them is expected to be cheaper than reading all rows.
 	isNarrow bool
 	cost     float64
@@ -544,9 +555,7 @@ func (s *scanner) unordered(primary, indexes []option) choice {
 		}
 	}
 	if best.index != nil {
-		best.cost, best.alternatives = min(best.cost, best.index.cost()), s.alternatives(best.index, indexes)
-	} else if best.primary != nil {
-		best.longShot = s.longShot(best.primary, indexes)
+		best.cost = min(best.cost, best.index.cost())
 	}
 	best.isNarrow, best.most = best.cost < s.wholeCost, physical.MinFedRows
 	for _, o := range [...]*option{best.primary, best.index} {
@@ -563,11 +572,17 @@ func (s *scanner) unordered(primary, indexes []option) choice {
 // its other way, because the estimate may be wrong. That count is compared with all rows of the table. So
 // the index must use every condition that the primary key does.
 func (s *scanner) isWorthTrying(o, primary *option) bool {
-	if primary != nil && primary.cost() < s.wholeCost && !o.uses(primary) {
-		return false
+	if primary != nil && !o.uses(primary) {
+		cost := primary.costOf(primary.entries.High)
+		if primary.probe != nil { // no Choose would return to a key that is fed
+			cost = primary.cost()
+		}
+		if primary.cost() < s.wholeCost || o.probe == primary.probe && cost < o.cost() {
+			return false
+		}
 	}
-	share := o.entries / s.rows
-	return o.probe != nil || s.searchesWideSlice(o) || share <= triedShare || !o.isKnown && share <= guessedShare
+	share := o.entries.Likely / s.rows
+	return o.probe != nil || s.searchesWideSlice(o) || share <= triedShare || o.entries.IsDoubtful() && share <= guessedShare
 }
 
 // searchesWideSlice reports whether an option finds times within slices that a scan would have to read whole.
@@ -587,7 +602,9 @@ func hasWideSlices(t *schema.Table) bool {
 // uses reports whether o has all conditions of another option.
 func (o *option) uses(other *option) bool {
 	return len(other.spans) == 1 && len(o.spans) > 0 && !slices.ContainsFunc(other.spans[0], func(c physical.KeyCond) bool {
-		return c.Cond < 0 || !slices.ContainsFunc(o.spans[0], func(own physical.KeyCond) bool { return own.Cond == c.Cond })
+		return !slices.ContainsFunc(o.spans[0], func(own physical.KeyCond) bool {
+			return c.Cond >= 0 && own.Cond == c.Cond || c.IsFed && own.Op == c.Op && slices.EqualFunc(own.Values, c.Values, expr.Equal)
+		})
 	})
 }
 
@@ -613,26 +630,14 @@ func (s *scanner) finish(c choice) plan {
 	if c.index != nil {
 		path.Index, path.IndexSpans = c.index.index.ID, c.index.spans
 		path.EntryConds = entryConds(n, c.index.index, c.index.spans)
-		if c.order.By == physical.NoOrder {
-			path.Alternatives = c.alternatives
-		}
 	} else {
 		path.SkipLocked, path.LockStrength = false, 0
-	}
-	if o := c.longShot; o != nil && c.order.By == physical.NoOrder {
-		// A power of two gives equal plans for slightly different estimates.
-		path.Index, path.IndexSpans, path.MostEntries = o.index.ID, o.spans, 1<<bits.Len(uint(c.primary.cost()/o.rowCost/2))
 	}
 	if len(path.KeySpans) == 1 && path.KeySpans[0].Single() > 1 { // a longer prefix of the primary key is more selective
 		path.Lead = nil
 	}
-	p := plan{node: n, cost: c.cost, keys: c.keys, slices: c.order.By == physical.SliceOrder, mayBeFew: s.hasGuessedTimes, likelyRows: s.likelyRows}
-	for _, o := range [...]*option{c.primary, c.index} {
-		if rows := o.likelyRows(s.rows); rows > 0 && (p.likelyRows == 0 || rows < p.likelyRows) {
-			p.likelyRows = rows
-		}
-		p.mayBeFew = p.mayBeFew || o != nil && o.spans != nil && !o.isKnown && o.keepsOrder()
-	}
+	p := plan{node: n, cost: c.cost, keys: c.keys, slices: c.order.By == physical.SliceOrder}
+	p.rows = narrower(s.timed, narrower(c.primary.rows(s.rows), c.index.rows(s.rows)))
 	if len(n.Probes) > 0 {
 		path.Conds(func(cond *physical.KeyCond) {
 			most := max(c.most, physical.MinFedRows)

@@ -28,12 +28,12 @@ func (s *scanner) ordered(usual choice, g goal, options []option) choice {
 	matching := s.table.Rows * s.table.Share(s.n.Filter)
 	for _, o := range [...]*option{usual.primary, usual.index} {
 		if o != nil && usual.isNarrow {
-			matching = min(matching, o.entries)
+			matching = min(matching, o.entries.Likely)
 		}
 	}
 	sorted := matching
-	if x := usual.index; g.isLocking && usual.isNarrow && x != nil && x.entries > smallRows {
-		sorted = x.entries // most rows of a backlog are due
+	if x := usual.index; g.isLocking && usual.isNarrow && x != nil && x.entries.Likely > smallRows {
+		sorted = x.entries.Likely // most rows of a backlog are due
 	}
 	best, limit := usual, usual.cost+sortCost(sorted, g)
 	if s.path.Lead != nil && !usual.isNarrow && g.isLimited() {
@@ -50,7 +50,7 @@ func (s *scanner) ordered(usual choice, g goal, options []option) choice {
 			switch {
 			case !hasWideSlices(t) || !g.isLimited():
 				limit = best.cost + min(matching, smallRows)*sortRowCost
-			case s.isSampled():
+			case s.hasStatistics():
 				limit = best.cost + (s.wholeCost+matching*sortRowCost)/slicedShards
 			default: // one slice may be the whole table, which is no better than the index at its worst
 				limit, highest = math.Inf(1), best.cost
@@ -67,7 +67,7 @@ func (s *scanner) ordered(usual choice, g goal, options []option) choice {
 		}
 		// There are no statistics of terms. An inverted index is made for rare ones, and a scan in the order of
 		// another key could read nearly all of that key to find them.
-		if x := usual.index; x != nil && x.index.Inverted && o.entries > x.entries {
+		if x := usual.index; x != nil && x.index.Inverted && o.entries.Likely > x.entries.Likely {
 			continue
 		}
 		c, cost, ok := s.inOrderOf(o, g, matching, usual)
@@ -93,7 +93,7 @@ func (s *scanner) firstRows(usual choice, g goal) choice {
 	case o == nil && len(s.n.Filter) == 0:
 		usual.cost = min(usual.cost, openCost+(s.wholeCost-openCost)*max(g.rows, vector.MaxRows)/s.rows)
 		return usual
-	case o == nil && s.n.Table.Sliced() && s.isSampled():
+	case o == nil && s.n.Table.Sliced() && s.hasStatistics():
 		// The matching rows are assumed to be spread over time, so the scan can stop within its first slices.
 		share := max(g.rows/(s.table.Rows*s.table.Share(s.n.Filter)), leastKept)
 		usual.cost = min(usual.cost, openCost+(s.wholeCost-openCost)*share)
@@ -106,7 +106,7 @@ func (s *scanner) firstRows(usual choice, g goal) choice {
 		return usual
 	}
 	c := o.choice(physical.ScanOrder{By: by, Wanted: few(g.rows)})
-	c.cost = min(usual.cost, openCost+o.seeks*seekCost+min(o.entries, g.rows/leastKept)*o.rowCost)
+	c.cost = min(usual.cost, openCost+o.seeks*seekCost+min(o.entries.Likely, g.rows/leastKept)*o.rowCost)
 	return c
 }
 
@@ -140,23 +140,23 @@ func (s *scanner) inOrderOf(o *option, g goal, matching float64, usual choice) (
 	if g.isPrefix || order.keys < len(g.keys) { // all rows that are equal in these keys must be sorted
 		wanted += matching / s.table.Groups(exprsOf(g.keys[:order.keys]))
 	}
-	kept := min(1, matching/o.entries)
+	kept := min(1, matching/o.entries.Likely)
 	if decides(o.spans, s.n.Filter) {
 		kept = 1
 	}
 	// If no other way is known to be short, the order bounds the worst case better than a sort of all rows.
-	if !usual.isNarrow && (g.isLocking || !s.isSampled()) {
+	if !usual.isNarrow && (g.isLocking || !s.hasStatistics()) {
 		kept = max(kept, leastKept)
-	} else if x := usual.index; g.isLocking && x != nil && x.entries > smallRows {
+	} else if x := usual.index; g.isLocking && x != nil && x.entries.Likely > smallRows {
 		// Most rows of a backlog are due, although a comparison with now() is guessed to keep few.
-		kept = max(kept, min(leastKept, x.entries/o.entries))
+		kept = max(kept, min(leastKept, x.entries.Likely/o.entries.Likely))
 	}
-	read := min(o.entries, wanted/kept)
+	read := min(o.entries.Likely, wanted/kept)
 	if order.groups > 0 {
 		canLeap := order.keys == len(g.keys) && order.skip == 0 && order.groups <= keys.FormatOf(t, x).Len() &&
 			decides(o.spans, s.n.Filter) && o.probe == nil && s.n.Sample == nil && (!t.Sliced() || order.timed && x != nil)
 		if canLeap {
-			read = min(read, 2*math.Sqrt(o.entries)) // cheap for few groups, and a few times a scan for many
+			read = min(read, 2*math.Sqrt(o.entries.Likely)) // cheap for few groups, and a few times a scan for many
 		} else {
 			order.groups = 0
 		}
@@ -205,8 +205,8 @@ func isConst(e expr.Expr) bool {
 	return is
 }
 
-// isSampled reports whether all conditions of the scan are on columns with statistics.
-func (s *scanner) isSampled() bool {
+// hasStatistics reports whether all conditions of the scan are on columns with statistics.
+func (s *scanner) hasStatistics() bool {
 	return !slices.ContainsFunc(expr.Columns(s.n.Filter...), func(id int) bool { return !s.table.IsSampled(expr.Column{Index: id}) })
 }
 

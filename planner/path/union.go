@@ -38,8 +38,8 @@ func (c *chooser) union(n *logical.Scan, g goal, usual plan) (best plan, ok bool
 		p := c.unionOf(n, branches, g)
 		cost := c.total(p, n, g)
 		// Each branch counts its entries, so a guess that is too hopeful costs one scan for each at worst.
-		if p.likelyRows > 0 && usual.likelyRows == 0 && !usual.isOrdered() {
-			cost = min(cost, float64(len(branches))*openCost+p.likelyRows*(entryCost+fetchCost))
+		if p.rows.Likely > 0 && usual.rows.Likely == 0 && !usual.isOrdered() {
+			cost = min(cost, float64(len(branches))*openCost+p.rows.Likely*(entryCost+fetchCost))
 		}
 		if cost < limit {
 			best, ok, limit = p, true, cost
@@ -159,7 +159,7 @@ func (c *chooser) unionOf(n *logical.Scan, branches []branch, g goal) plan {
 			order, plans[i] = g.keys, c.sorted(plans[i], &scans[i], g)
 		}
 		if plans[i].cost *= branches[i].weight; branches[i].weight == unlikely {
-			plans[i].likelyRows = 1
+			plans[i].rows.Likely = 1
 		}
 	}
 	return withBranches(unionOf(n.Out, len(plans)), plans, order)

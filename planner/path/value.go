@@ -27,7 +27,7 @@ func (c *chooser) withValue(n *logical.Join, g goal) plan {
 	fed := c.feedingValue(n, g)
 	p, ok := c.bindingValue(n, g)
 	c.isComparingValues = false
-	isNarrower := fed.likelyRows == 0 && (p.likelyRows > 0 || p.mayBeFew && !fed.mayBeFew)
+	isNarrower := fed.rows.Likely == 0 && (p.rows.Likely > 0 || p.rows.IsDoubtful() && !fed.rows.IsDoubtful())
 	if ok && (c.total(p, n, g) < c.total(fed, n, g)/2 || isNarrower && p.keys >= fed.keys) {
 		return p
 	}
@@ -47,7 +47,7 @@ func (c *chooser) feedingValue(n *logical.Join, g goal) plan {
 	j := *n
 	j.Left, j.Right, j.Feed = a.node, b.node, f.take(&a)
 	p := combined(&j, 0, a, b)
-	p.keys, p.likelyRows = a.keys, a.likelyRows
+	p.keys, p.rows.Likely = a.keys, a.rows.Likely
 	return p
 }
 
@@ -66,7 +66,7 @@ func (c *chooser) bindingValue(n *logical.Join, g goal) (_ plan, ok bool) {
 	}
 	j.Left, j.Right, j.IsLimited = value.node, rows.node, g.isLimited()
 	p := combined(j, loopCost, value, rows)
-	p.keys, p.likelyRows = rows.keys, rows.likelyRows
+	p.keys, p.rows.Likely = rows.keys, rows.rows.Likely
 	return p, true
 }
 

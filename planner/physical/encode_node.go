@@ -44,6 +44,7 @@ const (
 	kindFetch
 	kindChunked
 	kindChunk
+	kindChoose
 	kindEnd
 )
 
@@ -96,6 +97,8 @@ func newNode(kind byte) Node {
 		return &Fetch{}
 	case kindChunked:
 		return &Chunked{}
+	case kindChoose:
+		return &Choose{}
 	case kindChunk:
 		return &Chunk{}
 	case kindLock:
@@ -176,6 +179,8 @@ func kindOf(n Node) byte {
 		return kindChunked
 	case *Chunk:
 		return kindChunk
+	case *Choose:
+		return kindChoose
 	case *Lock:
 		return kindLock
 	case *Apply:
@@ -283,16 +288,10 @@ func (c *coder) node(v *Node) {
 		c.exprs(&n.Residual)
 		list(c, &n.Inequalities, func(x *Inequality) {
 			c.expr(&x.Right)
-			enum(c, &x.Op, Greater+1)
+			enum(c, &x.Op, KeyGreater+1)
 			c.expr(&x.Left)
 		})
-		maybe(c, &n.Feed, func(f *Feed) {
-			list(c, &f.Values, func(v *FedValue) {
-				small(c, &v.Param)
-				c.expr(&v.Value)
-			})
-			small(c, &f.Most)
-		})
+		maybe(c, &n.Feed, c.feed)
 		enum(c, &n.Merge, MergeDescending+1)
 		enum(c, &n.Asof, After+1)
 		c.optional(&n.LeftTime)
@@ -321,6 +320,8 @@ func (c *coder) node(v *Node) {
 		c.node(&n.Body)
 		small(c, &n.Rows)
 		c.exprs(&n.Groups)
+	case *Choose:
+		c.choose(n)
 	case *Chunk:
 		c.fields(&n.Out)
 	case *Gather:
@@ -542,9 +543,12 @@ func (c *coder) keyCond(k *KeyCond) {
 	c.bool(&k.IsInexact)
 }
 
-func (c *coder) bound(b *Bound) {
-	enum(c, &b.Op, Greater+1)
-	c.expr(&b.Value)
+func (c *coder) feed(f *Feed) {
+	list(c, &f.Values, func(v *FedValue) {
+		small(c, &v.Param)
+		c.expr(&v.Value)
+	})
+	small(c, &f.Most)
 }
 
 // joinKind codes Kind and Only in one byte. Only is zero in every fragment, so nodes of releases that do

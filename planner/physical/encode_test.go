@@ -131,7 +131,7 @@ func (g *gen) tableID() schema.TableID { return schema.TableID(g.int(0, 1<<31-1)
 func (g *gen) path() Path {
 	span := func() Span { return g.keyConds() }
 	return Path{
-		Guards: g.exprs(1), Bounds: drawList(g, func() Bound { return Bound{BoundOp(g.int(0, 4)), g.expr(1)} }), Implied: g.ints(),
+		Guards: g.exprs(1), Bounds: drawList(g, func() KeyCond { return KeyCond{Op: KeyOp(g.int(0, 4)), Values: g.exprs(1)} }), Implied: g.ints(),
 		Times: g.keyConds(), Lead: &KeyCond{Op: KeyIn, Values: g.exprs(1), IsFed: g.bool()}, Series: g.int(0, 9),
 		Locators: &KeyCond{Op: KeyAny, Values: g.exprs(1), IsInexact: g.bool()}, KeySpans: drawList(g, span), Exact: g.bool(),
 		Index: g.tableID(), IndexSpans: drawList(g, span), EntryConds: g.keyConds(), SkipLocked: g.bool(),
@@ -193,6 +193,8 @@ func (g *gen) node(depth int) Node {
 		return &Append{All: drawList(g, in), Out: g.fields(), Order: drawList(g, func() SortKey { return SortKey{g.expr(1), g.bool(), g.bool()} })}
 	case kindChunked:
 		return &Chunked{Input: in(), Body: in(), Rows: g.int(0, 9), Groups: g.exprs(1)}
+	case kindChoose:
+		return &Choose{Branches: []Node{in(), in()}, Probes: []Node{in()}, Most: g.int(0, 9), Otherwise: g.int(0, 1)}
 	case kindChunk:
 		return &Chunk{Out: g.fields()}
 	case kindGather:
@@ -300,7 +302,7 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 			case *Node:
 				*x = &Input{Out: []Field{}}
 			case *[]Node:
-				*x = []Node{&Input{}}
+				*x = []Node{&Input{}, &Input{}, &Input{}, &Input{}} // an int may be a position among them
 			case **schema.Table:
 				*x = testTables()[0]
 			case *[]*schema.Table:
@@ -339,8 +341,6 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 				*x = []Field{{"a", types.VarcharN(4)}}
 			case *[]int:
 				*x = []int{5}
-			case *[]Bound:
-				*x = []Bound{{Greater, one}}
 			case *[]Agg:
 				*x = []Agg{{"sum(int4)", []expr.Expr{one}, true, one, types.Of(types.Int8), []SortKey{{one, true, true}}, []expr.Expr{one}}}
 			case *[]WindowCall:
@@ -358,8 +358,6 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 				fill(f, zero)
 			case *[]Span:
 				*x = []Span{{{1, KeyIn, []expr.Expr{one}, 2, true, true}}}
-			case *[]IndexSearch:
-				*x = []IndexSearch{{7, []Span{{{1, KeyIn, []expr.Expr{one}, 2, true, true}}}}}
 			case *ScanOrder:
 				*x = ScanOrder{IndexOrder, true, true, 1, 2, 3}
 			case *[]RowLock:
@@ -371,7 +369,7 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 			case *[]Fill:
 				*x = []Fill{{true, one, one, nil, nil, nil, true, types.Of(types.Int8)}}
 			case *[]Inequality:
-				*x = []Inequality{{one, Greater, one}}
+				*x = []Inequality{{one, KeyGreater, one}}
 			case *[]SortKey:
 				*x = []SortKey{{one, true, true}}
 			case *types.Type:

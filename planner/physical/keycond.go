@@ -8,8 +8,7 @@ import (
 	"github.com/dejaq/fasti/sql/expr"
 )
 
-// KeyOp is how a KeyCond restricts a key of an index; the first five are those of
-// BoundOp.
+// KeyOp is how a KeyCond restricts a column of a key.
 type KeyOp uint8
 
 // The conditions on a key. KeyIn takes any number of values, NULLs among them are no

@@ -19,8 +19,8 @@ type Span []KeyCond
 type Path struct {
 	// Guards are the conjuncts of Filter that read no column. Nothing is read unless all are true.
 	Guards []expr.Expr
-	// Bounds restrict the time column, so that shards outside them are not read.
-	Bounds []Bound
+	// Bounds compare the time column with values of its type, so that shards outside them are not read.
+	Bounds []KeyCond
 	// Implied lists the positions in Filter of the conditions that say nothing but what Bounds do.
 	Implied []int
 	// Times are the conditions on the time column that come from a Feed, or that list several times.
@@ -39,11 +39,8 @@ type Path struct {
 	// Index, if not 0, is the index whose IndexSpans have the rows. Without spans, all its entries are read.
 	Index      schema.TableID
 	IndexSpans []Span
-	// Alternatives are other indexes that have the rows, for a scan in no order. The scan counts the entries of
-	// each when it opens, because the estimates cannot tell which has the fewest.
-	Alternatives []IndexSearch
-	// MostEntries, if not 0, is the number of entries from which the KeySpans are better than Index.
-	MostEntries int
+	// IsProbe says that a Choose only counts the rows, so the result of the statement does not depend on them.
+	IsProbe bool
 	// EntryConds are comparisons of later keys of the index, in their order, which are tested on the encoded
 	// entries. The position after the last key stands for the first column of the primary key.
 	EntryConds []KeyCond
@@ -53,12 +50,6 @@ type Path struct {
 	LockStrength LockStrength
 	// Order is the order in which the rows come.
 	Order ScanOrder
-}
-
-// IndexSearch is some spans of an index. Without spans, it stands for all entries.
-type IndexSearch struct {
-	Index schema.TableID
-	Spans []Span
 }
 
 // Fixed returns how many leading columns the span fixes.
@@ -91,10 +82,7 @@ func (n *Scan) ReadsOneKey() bool {
 
 // Conds calls f for each condition of the path.
 func (p *Path) Conds(f func(*KeyCond)) {
-	lists := slices.Concat(p.KeySpans, p.IndexSpans, []Span{p.Times, p.EntryConds})
-	for _, a := range p.Alternatives {
-		lists = append(lists, a.Spans...)
-	}
+	lists := slices.Concat(p.KeySpans, p.IndexSpans, []Span{p.Bounds, p.Times, p.EntryConds})
 	for _, list := range lists {
 		for i := range list {
 			f(&list[i])
@@ -111,10 +99,7 @@ func (p *Path) Conds(f func(*KeyCond)) {
 func (p *Path) Clone() Path {
 	c := *p
 	c.Bounds, c.Times, c.EntryConds = slices.Clone(p.Bounds), slices.Clone(p.Times), slices.Clone(p.EntryConds)
-	c.KeySpans, c.IndexSpans, c.Alternatives = cloneSpans(p.KeySpans), cloneSpans(p.IndexSpans), slices.Clone(p.Alternatives)
-	for i, a := range p.Alternatives {
-		c.Alternatives[i].Spans = cloneSpans(a.Spans)
-	}
+	c.KeySpans, c.IndexSpans = cloneSpans(p.KeySpans), cloneSpans(p.IndexSpans)
 	for _, cond := range [...]**KeyCond{&c.Lead, &c.Locators} {
 		if *cond != nil {
 			*cond = new(**cond)
@@ -134,7 +119,7 @@ func cloneSpans(spans []Span) []Span {
 func (c *coder) path(p *Path) {
 	span := func(s *Span) { list(c, (*[]KeyCond)(s), c.keyCond) }
 	c.exprs(&p.Guards)
-	list(c, &p.Bounds, c.bound)
+	list(c, &p.Bounds, c.keyCond)
 	c.ints(&p.Implied)
 	list(c, &p.Times, c.keyCond)
 	maybe(c, &p.Lead, c.keyCond)
@@ -144,11 +129,7 @@ func (c *coder) path(p *Path) {
 	c.bool(&p.Exact)
 	c.tableID(&p.Index)
 	list(c, &p.IndexSpans, span)
-	list(c, &p.Alternatives, func(a *IndexSearch) {
-		c.tableID(&a.Index)
-		list(c, &a.Spans, span)
-	})
-	small(c, &p.MostEntries)
+	c.bool(&p.IsProbe)
 	list(c, &p.EntryConds, c.keyCond)
 	c.bool(&p.SkipLocked)
 	enum(c, &p.LockStrength, ForUpdate+1)

@@ -78,11 +78,6 @@ type (
 		Bucket expr.Expr
 		Count  int
 	}
-	// Bound is time Op Value; Value has the time column's type.
-	Bound struct {
-		Op    BoundOp
-		Value expr.Expr
-	}
 	// Sample is TABLESAMPLE: each row (BERNOULLI), or all rows of each shard (SYSTEM),
 	// with a probability of Percent, a real without columns. Rows that stay where they
 	// are give the same sample for the same Seed, a double precision, nil for none.
@@ -175,7 +170,7 @@ type (
 	// the same type, and Op is not Equal.
 	Inequality struct {
 		Right expr.Expr
-		Op    BoundOp
+		Op    KeyOp
 		Left  expr.Expr
 	}
 	// Feed passes values of the right rows to the scans below the left side, which is opened after the
@@ -518,19 +513,7 @@ const MinFedRows = 1000
 const MaxInequalities = 2
 
 // IsLowerBound reports whether the left value bounds the right one from below.
-func (x Inequality) IsLowerBound() bool { return x.Op > Equal }
-
-// BoundOp is the comparison of a Bound.
-type BoundOp uint8
-
-// Equal is both AtLeast and AtMost.
-const (
-	Less BoundOp = iota
-	AtMost
-	Equal
-	AtLeast
-	Greater
-)
+func (x Inequality) IsLowerBound() bool { return x.Op > KeyEqual }
 
 // AggMode says which half of an aggregation a node does.
 type AggMode uint8

@@ -95,8 +95,8 @@ func (x *expander) constant(e expr.Expr) (vector.Datum, bool) {
 }
 
 // timesOfLeaves returns the bounds of the partitions that hold a range of their own time column.
-func timesOfLeaves(tree *physical.PartitionTree) map[*schema.Table][]physical.Bound {
-	within := map[*schema.Table][]physical.Bound{}
+func timesOfLeaves(tree *physical.PartitionTree) map[*schema.Table][]physical.KeyCond {
+	within := map[*schema.Table][]physical.KeyCond{}
 	tree.Walk(func(parent *physical.PartitionTree) {
 		if len(parent.Keys) != 1 || parent.Bounds.Strategy != schema.ByRange || !span.Instants(parent.Keys[0].Type().ID) {
 			return
@@ -107,9 +107,9 @@ func timesOfLeaves(tree *physical.PartitionTree) map[*schema.Table][]physical.Bo
 			if !isColumn || leaf.Time < 0 || leaf.Columns[leaf.Time].Name != tree.Table.Columns[key.Index].Name {
 				continue
 			}
-			for i, op := range [...]physical.BoundOp{physical.AtLeast, physical.Less} {
+			for i, op := range [...]physical.KeyOp{physical.KeyAtLeast, physical.KeyLess} {
 				if d, ok := parent.Bounds.FirstValue([...]string{e.Low, e.High}[i]); ok {
-					within[leaf] = append(within[leaf], physical.Bound{Op: op, Value: expr.Const{Value: d, T: key.T}})
+					within[leaf] = append(within[leaf], span.Bound(op, expr.Const{Value: d, T: key.T})...)
 				}
 			}
 		}
@@ -126,7 +126,7 @@ func columnsByOrdinal(s *logical.Scan) map[int]expr.Expr {
 }
 
 // scanPartition returns the rows that the scan of a partitioned table has in one partition.
-func scanPartition(parent *logical.Scan, leaf *schema.Table, within []physical.Bound, partitions Partitions) logical.Node {
+func scanPartition(parent *logical.Scan, leaf *schema.Table, within []physical.KeyCond, partitions Partitions) logical.Node {
 	s := &logical.Scan{Table: leaf, Within: within, Alias: parent.Alias, Sample: parent.Sample, Barrier: parent.Barrier}
 	p := &logical.Project{Input: s, Out: parent.Out}
 	ordinals, computed := parent.Table.OrdinalsIn(leaf), map[int]expr.Expr{}

@@ -138,13 +138,43 @@ func Pruning(position int, key expr.Expr, filter []expr.Expr) []physical.KeyCond
 	if len(all) > 0 && all[0].Op.Fixes() {
 		return all[:1]
 	}
-	column, isPlain := key.(expr.Column)
 	for _, cond := range filter {
-		if or, ok := cond.(expr.Or); ok && isPlain {
-			for _, b := range (&bounder{id: column.Index, t: key.Type().ID}).common(or) {
-				all = append(all, physical.KeyCond{Key: position, Op: physical.KeyOp(b.Op), Values: []expr.Expr{b.Value}, Cond: -1})
-			}
+		for _, c := range (Column{key, key.Type()}).sharedBounds(cond) {
+			c.Key = position
+			all = append(all, c)
 		}
 	}
 	return all
+}
+
+// sharedBounds returns the bounds of the column that all spans of a disjunction have, although some may be
+// strict. For example, (time, id) > (t, i) gives time >= t.
+func (k Column) sharedBounds(cond expr.Expr) (bounds []physical.KeyCond) {
+	if _, ok := cond.(expr.Or); !ok {
+		return nil
+	}
+	spans := Conditions{Filter: []expr.Expr{cond}}.Build(Key{Columns: []Column{k}})
+	if spans == nil {
+		return nil
+	}
+	for _, side := range [...]physical.KeyOp{physical.KeyAtLeast, physical.KeyAtMost} {
+		for _, first := range spans[0] {
+			implies := func(c physical.KeyCond) bool {
+				op := asComparison(c).Op // the neighbours of a side are the equality and the strict comparison
+				return op >= side-1 && op <= side+1 && expr.Equal(c.Values[0], first.Values[0])
+			}
+			if implies(first) && !slices.ContainsFunc(spans, func(s physical.Span) bool { return !slices.ContainsFunc(s, implies) }) {
+				bounds = append(bounds, Bound(side, first.Values[0])...)
+			}
+		}
+	}
+	return bounds
+}
+
+// asComparison turns a list of one value into an equality.
+func asComparison(c physical.KeyCond) physical.KeyCond {
+	if c.Op == physical.KeyIn && len(c.Values) == 1 {
+		c.Op = physical.KeyEqual
+	}
+	return c
 }

@@ -90,11 +90,10 @@ func (c Conditions) appendConds(dst []physical.KeyCond, column Column, position 
 	if t := column.Type.ID; !isPlain || !Instants(t) && t != types.Date && !logical.IsInteger(t) || c.Probe != nil && expr.Any(cond, c.isFed) {
 		return dst
 	}
-	if call, ok := cond.(expr.Call); ok {
-		for _, b := range (&bounder{id: id.Index, t: column.Type.ID}).of(call) {
-			// The end of a bucket may be infinity, which does not exclude itself.
-			dst = append(dst, physical.KeyCond{Key: position, Op: physical.KeyOp(max(b.Op, physical.AtMost)), Values: []expr.Expr{b.Value}, Cond: -1})
-		}
+	for _, b := range (&bounder{id: id.Index, t: column.Type.ID}).of(cond) {
+		// The end of a bucket may be infinity, which does not exclude itself.
+		b.Key, b.Op = position, max(b.Op, physical.KeyAtMost)
+		dst = append(dst, b)
 	}
 	return dst
 }

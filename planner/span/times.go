@@ -1,6 +1,8 @@
 package span
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
@@ -9,51 +11,51 @@ import (
 	"github.com/dejaq/fasti/sql/function"
 )
 
-// TimeBounds derives from a scan's conditions what its time column must satisfy.
-// Every bound follows from a condition, so it never drops a row that the filter
-// keeps; where a time zone stands between the two it is wider by a day.
-func TimeBounds(n *logical.Scan) []physical.Bound {
-	t := n.Table
-	if t.Time < 0 {
+// TimeBounds returns the comparisons of a scan's time column that follow from its filter. Each has one value,
+// of the column's type. A bound never drops a row that the filter keeps, so it is wider by a day where the
+// session's time zone stands between the two.
+func TimeBounds(n *logical.Scan) (bounds []physical.KeyCond) {
+	b, ok := bounderOf(n)
+	if !ok {
 		return nil
 	}
-	id := n.ColumnID(t.Time)
-	if id == 0 {
-		return nil
+	t := n.Table.Columns[n.Table.Time].Type
+	key := Column{expr.Column{Index: b.id, T: t}, t}
+	for _, cond := range n.Filter {
+		bounds = append(bounds, b.of(cond)...)
+		for _, c := range key.sharedBounds(cond) {
+			bounds = append(bounds, b.column(c.Op, c.Values[0])...)
+		}
 	}
-	b := bounder{id: id, t: t.Columns[t.Time].Type.ID}
-	return b.all(n.Filter)
+	return bounds
 }
 
 // Implied returns the positions of the conditions that TimeBounds repeats as they are.
 func Implied(n *logical.Scan) (at []int) {
-	t := n.Table
-	if t.Time < 0 || !Instants(t.Columns[t.Time].Type.ID) {
+	b, ok := bounderOf(n)
+	if !ok || !Instants(b.t) {
 		return nil
 	}
-	b := bounder{id: n.ColumnID(t.Time), t: t.Columns[t.Time].Type.ID}
-	for i, c := range n.Filter {
-		call, ok := c.(expr.Call)
-		if !ok {
-			continue
-		}
-		if _, l, r, ok := comparison(call); ok && b.is(l) && r.Type().ID == b.t {
+	for i, cond := range n.Filter {
+		if operand, c := comparison(cond); b.is(operand) && c.Values[0].Type().ID == b.t {
 			at = append(at, i)
 		}
 	}
 	return at
 }
 
+// PlainTimeBounds returns the bounds that follow from a conjunct which compares the time column of a scan
+// itself with a value, and none for any other conjunct.
+func PlainTimeBounds(n *logical.Scan, cond expr.Expr) []physical.KeyCond {
+	b, ok := bounderOf(n)
+	if operand, _ := comparison(cond); ok && b.is(operand) {
+		return b.of(cond)
+	}
+	return nil
+}
+
 // Instants reports whether the values of a type are µs, as bounds of shards are.
 func Instants(t types.ID) bool { return t == types.Timestamp || t == types.Timestamptz }
-
-// all finds the bounds of conditions.
-func (b *bounder) all(conds []expr.Expr) (out []physical.Bound) {
-	for _, c := range conds {
-		out = append(out, b.of(c)...)
-	}
-	return out
-}
 
 // bounder derives bounds of one time column.
 type bounder struct {
@@ -61,71 +63,12 @@ type bounder struct {
 	t  types.ID
 }
 
-// of returns the bounds that follow from condition c.
-func (b *bounder) of(c expr.Expr) []physical.Bound {
-	switch c := c.(type) {
-	case expr.Call:
-		if op, l, r, ok := comparison(c); ok {
-			return b.compare(op, l, r)
-		}
-	case expr.In:
-		return b.in(c)
-	case expr.And:
-		var out []physical.Bound
-		for _, x := range c.Args {
-			out = append(out, b.of(x)...)
-		}
-		return out
-	case expr.Or:
-		return b.common(c)
+// bounderOf returns the bounder of a scan's time column, if the scan reads one.
+func bounderOf(n *logical.Scan) (b bounder, ok bool) {
+	if t := n.Table; t.Time >= 0 {
+		b = bounder{id: n.ColumnID(t.Time), t: t.Columns[t.Time].Type.ID}
 	}
-	return nil
-}
-
-// comparison splits l op r with r constant during the statement.
-func comparison(c expr.Call) (op physical.BoundOp, l, r expr.Expr, ok bool) {
-	sig := function.ByID(c.Func)
-	if sig == nil || len(c.Args) != 2 || !expr.IsConstant(c.Args[1]) || logical.Constant(c.Args[0]) {
-		return 0, nil, nil, false
-	}
-	switch sig.Name {
-	case "<":
-		op = physical.Less
-	case "<=":
-		op = physical.AtMost
-	case "=":
-		op = physical.Equal
-	case ">=":
-		op = physical.AtLeast
-	case ">":
-		op = physical.Greater
-	default:
-		return 0, nil, nil, false
-	}
-	return op, c.Args[0], c.Args[1], true
-}
-
-// compare handles time op v, where time is the column or a function of it that
-// does not decrease.
-func (b *bounder) compare(op physical.BoundOp, time, v expr.Expr) []physical.Bound {
-	switch time := time.(type) {
-	case expr.Column:
-		if time.Index == b.id {
-			return b.column(op, v)
-		}
-	case expr.Call:
-		sig := function.ByID(time.Func)
-		if sig == nil {
-			return nil
-		}
-		switch {
-		case sig.Kind == function.Cast && len(time.Args) == 1 && b.is(time.Args[0]):
-			return b.cast(op, sig.Result, v)
-		case sig.Name == "time_bucket" || sig.Name == "date_trunc":
-			return b.bucket(op, sig, time, v)
-		}
-	}
-	return nil
+	return b, b.id != 0
 }
 
 func (b *bounder) is(e expr.Expr) bool {
@@ -133,18 +76,66 @@ func (b *bounder) is(e expr.Expr) bool {
 	return ok && c.Index == b.id
 }
 
+// comparison takes the left operand of a conjunct for a key, and returns how the conjunct compares that key with
+// one value. The operand is nil for any other conjunct.
+func comparison(cond expr.Expr) (operand expr.Expr, c physical.KeyCond) {
+	call, ok := cond.(expr.Call)
+	if !ok || len(call.Args) != 2 {
+		return nil, c
+	}
+	if c, ok = (Column{call.Args[0], call.Args[0].Type()}).call(call); !ok || c.Op > physical.KeyIn {
+		return nil, c
+	}
+	return call.Args[0], asComparison(c)
+}
+
+// of returns the bounds that follow from a comparison of the column, or of a function of it that does not decrease.
+func (b *bounder) of(cond expr.Expr) []physical.KeyCond {
+	operand, c := comparison(cond)
+	if b.is(operand) {
+		return b.column(c.Op, c.Values[0])
+	}
+	call, _ := operand.(expr.Call)
+	if !slices.ContainsFunc(call.Args, b.is) {
+		return nil
+	}
+	switch sig := function.ByID(call.Func); {
+	case sig == nil:
+	case sig.Kind == function.Cast && len(call.Args) == 1:
+		return b.cast(c.Op, sig.Result, c.Values[0])
+	case sig.Name == "time_bucket" || sig.Name == "date_trunc":
+		return b.bucket(c.Op, sig, call, c.Values[0])
+	}
+	return nil
+}
+
+// Bound returns the condition "column op v" as a list, which is empty if v is nil.
+func Bound(op physical.KeyOp, v expr.Expr) []physical.KeyCond {
+	if v == nil {
+		return nil
+	}
+	return []physical.KeyCond{{Op: op, Values: []expr.Expr{v}, Cond: -1}}
+}
+
+// ends returns "column >= lo" and "column below hi", as far as op limits those sides.
+func (b *bounder) ends(op physical.KeyOp, lo expr.Expr, below physical.KeyOp, hi expr.Expr) (bounds []physical.KeyCond) {
+	if op >= physical.KeyEqual {
+		bounds = Bound(physical.KeyAtLeast, converted(lo, b.t))
+	}
+	if op <= physical.KeyEqual {
+		bounds = append(bounds, Bound(below, converted(hi, b.t))...)
+	}
+	return bounds
+}
+
 // column handles column op v for v of the column's type or another time type.
-func (b *bounder) column(op physical.BoundOp, v expr.Expr) []physical.Bound {
-	vt := v.Type().ID
-	switch {
-	case vt == b.t, logical.IsText(vt) && logical.IsText(b.t), logical.IsInteger(b.t) && logical.IsInteger(vt):
-		return []physical.Bound{{Op: op, Value: v}}
-	case b.t == types.Timestamptz && (vt == types.Date || vt == types.Timestamp), // how the comparison itself converts
-		b.t == types.Timestamp && vt == types.Date:
-		if c, ok := logical.CastTo(v, b.t); ok {
-			return []physical.Bound{{Op: op, Value: c}}
-		}
-	case b.t == types.Timestamp && vt == types.Timestamptz, b.t == types.Date && (vt == types.Timestamp || vt == types.Timestamptz):
+func (b *bounder) column(op physical.KeyOp, v expr.Expr) []physical.KeyCond {
+	switch vt := v.Type().ID; {
+	case vt == b.t, logical.IsInteger(b.t) && logical.IsInteger(vt):
+		return Bound(op, v)
+	case Instants(b.t) && (vt == types.Date || vt == types.Timestamp): // how the comparison itself converts
+		return Bound(op, converted(v, b.t))
+	case Instants(vt):
 		return b.weak(op, v)
 	}
 	return nil
@@ -152,76 +143,45 @@ func (b *bounder) column(op physical.BoundOp, v expr.Expr) []physical.Bound {
 
 // weak handles column op v where v is of a finer type or the session's zone
 // stands between them: v is rounded to the column's type with a day to spare.
-func (b *bounder) weak(op physical.BoundOp, v expr.Expr) []physical.Bound {
-	var out []physical.Bound
-	if op == physical.AtLeast || op == physical.Greater || op == physical.Equal {
-		if lo, ok := b.shift("-", v); ok {
-			out = append(out, physical.Bound{Op: physical.AtLeast, Value: lo})
-		}
-	}
-	if op == physical.AtMost || op == physical.Less || op == physical.Equal {
-		if hi, ok := b.shift("+", v); ok {
-			out = append(out, physical.Bound{Op: physical.AtMost, Value: hi})
-		}
-	}
-	return out
+func (b *bounder) weak(op physical.KeyOp, v expr.Expr) []physical.KeyCond {
+	return b.ends(op, moved(v, "-", days(1)), physical.KeyAtMost, moved(v, "+", days(1)))
 }
 
-// shift returns v moved by a day and cast to the column's type.
-func (b *bounder) shift(op string, v expr.Expr) (expr.Expr, bool) {
-	v, ok := plusInterval(op, v, oneDay())
-	if !ok {
-		return nil, false
+// converted returns v in another type. It returns nil if v is nil or has no such cast.
+func converted(v expr.Expr, to types.ID) expr.Expr {
+	if v == nil || v.Type().ID == to {
+		return v
 	}
-	sig, ok := function.CastFor(v.Type().ID, b.t, function.Assignment)
-	switch {
-	case v.Type().ID == b.t:
-		return v, true
-	case !ok:
-		return nil, false
+	if sig, ok := function.CastFor(v.Type().ID, to, function.Assignment); ok {
+		return expr.Call{Func: sig.ID, Args: []expr.Expr{v}, T: types.Of(to)}
 	}
-	return expr.Call{Func: sig.ID, Args: []expr.Expr{v}, T: types.Of(b.t)}, true
+	return nil
 }
 
-func oneDay() expr.Expr { return intervalConst(vector.Interval{Days: 1}) }
+func days(n int) expr.Expr { return intervalConst(vector.Interval{Days: int32(n)}) }
 
-// plusInterval returns v op iv; a date becomes a timestamp.
-func plusInterval(op string, v, iv expr.Expr) (expr.Expr, bool) {
-	if v.Type().ID == types.Date {
-		var ok bool
-		if v, ok = logical.CastTo(v, types.Timestamp); !ok {
-			return nil, false
-		}
+// moved returns v plus or minus an interval. A date becomes a timestamp, and anything but a time becomes nil.
+func moved(v expr.Expr, op string, interval expr.Expr) expr.Expr {
+	if v != nil && v.Type().ID == types.Date {
+		v = converted(v, types.Timestamp)
 	}
-	return apply(op, v, iv)
-}
-
-// apply calls an operator over exactly these types.
-func apply(op string, l, r expr.Expr) (expr.Expr, bool) {
-	sig := function.ByID(function.MakeID(op, []types.ID{l.Type().ID, r.Type().ID}, false))
-	if sig == nil {
-		return nil, false
+	if v == nil || !Instants(v.Type().ID) {
+		return nil
 	}
-	return expr.Call{Func: sig.ID, Args: []expr.Expr{l, r}, T: types.Of(sig.Result)}, true
+	t := v.Type().ID
+	return expr.Call{Func: function.MakeID(op, []types.ID{t, types.Interval}, false), Args: []expr.Expr{v, interval}, T: types.Of(t)}
 }
 
 // cast handles cast(column) op v for casts between time types.
-func (b *bounder) cast(op physical.BoundOp, to types.ID, v expr.Expr) []physical.Bound {
-	if v.Type().ID != to {
-		return nil
-	}
+func (b *bounder) cast(op physical.KeyOp, to types.ID, v expr.Expr) []physical.KeyCond {
 	switch {
-	case b.t == types.Date && to == types.Timestamp:
+	case v.Type().ID != to || b.t == to:
+	case Instants(to) && (Instants(b.t) || b.t == types.Date):
 		return b.weak(op, v)
-	case b.t == types.Timestamp && to == types.Timestamptz, b.t == types.Date && to == types.Timestamptz, b.t == types.Timestamptz && to == types.Timestamp:
-		return b.weak(op, v)
-	case to == types.Date && (b.t == types.Timestamp || b.t == types.Timestamptz):
-		// The day of the column: its end is the next day's beginning.
-		spare := 0
-		if b.t == types.Timestamptz {
-			spare = 1
-		}
-		return b.span(op, v, oneDay(), spare > 0, spare)
+	case to == types.Date && b.t == types.Timestamp: // a day ends where the next begins
+		return b.span(op, v, days(1), false, 0)
+	case to == types.Date && b.t == types.Timestamptz:
+		return b.span(op, v, days(1), true, 1)
 	}
 	return nil
 }
@@ -229,7 +189,7 @@ func (b *bounder) cast(op physical.BoundOp, to types.ID, v expr.Expr) []physical
 // bucket handles time_bucket(width, column) op v and date_trunc(unit, column)
 // op v: the start of a bucket is at most the column, and the column lies before
 // the start plus the width.
-func (b *bounder) bucket(op physical.BoundOp, sig *function.Signature, call expr.Call, v expr.Expr) []physical.Bound {
+func (b *bounder) bucket(op physical.KeyOp, sig *function.Signature, call expr.Call, v expr.Expr) []physical.KeyCond {
 	if len(call.Args) < 2 || !b.is(call.Args[1]) || call.T.ID != b.t || !expr.IsConstant(call.Args[0]) {
 		return nil
 	}
@@ -341,121 +301,27 @@ func (b *bounder) spare(width expr.Expr, origin bool) int {
 
 // span handles start op v, where start <= column < start + width, with some days
 // to spare at the end, and with early one at the beginning.
-func (b *bounder) span(op physical.BoundOp, v expr.Expr, width expr.Expr, early bool, spare int) []physical.Bound {
-	var out []physical.Bound
-	if op == physical.AtLeast || op == physical.Greater || op == physical.Equal {
-		lo, ok := v, true
-		if early {
-			lo, ok = plusInterval("-", v, oneDay())
-		}
-		if lo, ok2 := logical.CastTo(lo, b.t); ok && ok2 {
-			out = append(out, physical.Bound{Op: physical.AtLeast, Value: lo})
-		}
+func (b *bounder) span(op physical.KeyOp, v, width expr.Expr, early bool, spare int) []physical.KeyCond {
+	lo, hi := v, moved(v, "+", width)
+	if early {
+		lo = moved(v, "-", days(1))
 	}
-	if op == physical.AtMost || op == physical.Less || op == physical.Equal {
-		hi, ok := plusInterval("+", v, width)
-		if ok && spare > 0 {
-			hi, ok = plusInterval("+", hi, intervalConst(vector.Interval{Days: int32(spare)}))
-		}
-		if ok {
-			if hi, ok = logical.CastTo(hi, b.t); ok {
-				out = append(out, physical.Bound{Op: physical.Less, Value: hi})
-			}
-		}
+	if b.t == types.Date {
+		hi = nil // the cast to a date would round the end down
+	} else if spare > 0 {
+		hi = moved(hi, "+", days(spare))
 	}
-	return out
+	return b.ends(op, lo, physical.KeyLess, hi)
 }
 
 // intSpan is span for integer times.
-func (b *bounder) intSpan(op physical.BoundOp, v expr.Expr, width expr.Const) []physical.Bound {
-	var out []physical.Bound
-	if op == physical.AtLeast || op == physical.Greater || op == physical.Equal {
-		out = append(out, physical.Bound{Op: physical.AtLeast, Value: v})
-	}
-	if op == physical.AtMost || op == physical.Less || op == physical.Equal {
-		// A sum that overflows would be an error that the filter does not raise.
-		if c, ok := v.(expr.Const); ok && !c.Value.Null && c.Value.I < 1<<62 && width.Value.I > 0 && width.Value.I < 1<<30 {
-			sum := c.Value.I + width.Value.I
-			if b.t == types.Int8 || b.t == types.Int4 && sum == int64(int32(sum)) {
-				c.Value = vector.IntDatum(sum)
-				out = append(out, physical.Bound{Op: physical.Less, Value: c})
-			}
+func (b *bounder) intSpan(op physical.KeyOp, v expr.Expr, width expr.Const) []physical.KeyCond {
+	var hi expr.Expr
+	// A sum that overflows would be an error that the filter does not raise.
+	if c, ok := v.(expr.Const); ok && !c.Value.Null && c.Value.I < 1<<62 && width.Value.I > 0 && width.Value.I < 1<<30 {
+		if sum := c.Value.I + width.Value.I; b.t == types.Int8 || b.t == types.Int4 && sum == int64(int32(sum)) {
+			hi = expr.Const{Value: vector.IntDatum(sum), T: c.T}
 		}
 	}
-	return out
-}
-
-// in handles column IN (constants): it lies between the least and the greatest.
-func (b *bounder) in(c expr.In) []physical.Bound {
-	if c.Not || !b.is(c.X) {
-		return nil
-	}
-	for _, e := range c.List {
-		if e.Type().ID != b.t || !expr.IsConstant(e) {
-			return nil
-		}
-	}
-	less := function.ByID(function.MakeID("<", []types.ID{b.t, b.t}, false))
-	if less == nil {
-		return nil
-	}
-	ends := expr.Extreme{Args: c.List, Less: less.ID, T: types.Of(b.t)}
-	lo, hi := ends, ends
-	hi.Max = true
-	return []physical.Bound{{Op: physical.AtLeast, Value: lo}, {Op: physical.AtMost, Value: hi}}
-}
-
-// common handles OR: a bound holds when every branch has it, be it strict in
-// some. That is what (time, id) > (t, i) becomes.
-func (b *bounder) common(c expr.Or) []physical.Bound {
-	var all [][]physical.Bound
-	for _, x := range c.Args {
-		own := b.of(x)
-		if len(own) == 0 {
-			return nil
-		}
-		all = append(all, own)
-	}
-	var out []physical.Bound
-	for _, side := range []physical.BoundOp{physical.AtLeast, physical.AtMost} {
-		for _, cand := range all[0] {
-			if !limits(cand.Op, side) {
-				continue
-			}
-			every := true
-			for _, own := range all[1:] {
-				has := false
-				for _, o := range own {
-					has = has || limits(o.Op, side) && expr.Equal(o.Value, cand.Value)
-				}
-				every = every && has
-			}
-			if every {
-				out = append(out, physical.Bound{Op: side, Value: cand.Value})
-				break
-			}
-		}
-	}
-	return out
-}
-
-// limits reports whether a bound limits the column on the side of AtLeast or
-// AtMost.
-func limits(op, side physical.BoundOp) bool {
-	if op == physical.Equal {
-		return true
-	}
-	return (op == physical.AtLeast || op == physical.Greater) == (side == physical.AtLeast)
-}
-
-// PlainTimeBounds returns the bounds that follow from a conjunct which compares the time column of a scan
-// itself with a value, and none for any other conjunct.
-func PlainTimeBounds(n *logical.Scan, cond expr.Expr) []physical.Bound {
-	t := n.Table
-	b := bounder{id: n.ColumnID(t.Time), t: t.Columns[t.Time].Type.ID}
-	call, _ := cond.(expr.Call)
-	if op, l, r, ok := comparison(call); ok && b.is(l) {
-		return b.column(op, r)
-	}
-	return nil
+	return b.ends(op, v, physical.KeyLess, hi)
 }

@@ -57,14 +57,14 @@ func (f Functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]
 func wantedBuckets(args []vector.Datum) span {
 	wanted := span{args[1].I, args[2].I}
 	for i := function.RollupRangesArgs + 1; i < len(args); i += 2 {
-		bound, value := physical.BoundOp(args[i].I), args[i+1].I
-		if bound == physical.Less {
+		bound, value := physical.KeyOp(args[i].I), args[i+1].I
+		if bound == physical.KeyLess {
 			value = addSaturating(value, -1)
 		}
-		if bound != physical.Less && bound != physical.AtMost {
+		if bound != physical.KeyLess && bound != physical.KeyAtMost {
 			wanted.from = max(wanted.from, value)
 		}
-		if bound != physical.Greater && bound != physical.AtLeast {
+		if bound != physical.KeyGreater && bound != physical.KeyAtLeast {
 			wanted.to = min(wanted.to, value)
 		}
 	}

@@ -7,7 +7,7 @@ const (
 	// The ranges cover the buckets between the last two arguments, and none if those are NULL.
 	//
 	// If tables are joined, a plan passes more arguments than a user can: a number of grouping columns, and
-	// pairs of a physical.BoundOp and a value that restrict the bucket. Unless that number is 0, the rows
+	// pairs of a physical.KeyOp and a value that restrict the bucket. Unless that number is 0, the rows
 	// go on with a third range, in which only some groups are stale. Then, for each grouping column, they
 	// have an array of its stale values, or NULL if it names no groups, and whether NULL is stale.
 	RollupRanges ID = "fasti_rollup_ranges(oid,int8,int8)"

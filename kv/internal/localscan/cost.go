@@ -200,21 +200,11 @@ func (sn *Snapshot) readsSlicesFromSegments(sc *Scan, shards []schema.Shard) boo
 	return true
 }
 
-// verdict is what counting the entries of an index has shown.
-type verdict uint8
-
-const (
-	isNotWorth verdict = iota // reading all rows costs less
-	isWorth
-	hasMore // the count has stopped at its limit
-)
-
 // worthEntries tells whether reading the entries in the units of a scan, and the rows that they name, costs
-// less than reading all rows of its shards: a join or a list may ask for nearly all. It stops counting when the
-// entries are estimated to be more than most.
-func (sn *Snapshot) worthEntries(sc *Scan, set *ShardSet, most int64) (outcome verdict, err error) {
+// less than reading all rows of its shards: a join or a list may ask for nearly all.
+func (sn *Snapshot) worthEntries(sc *Scan, set *ShardSet) (worth bool, err error) {
 	if sc.index.index.Inverted {
-		return sn.worthTerms(sc, set.all(), most)
+		return sn.worthTerms(sc, set.all())
 	}
 	x, units, cost := sc.index.index, int64(len(sc.units)), 2*sn.Env.LookupRows // of an entry and its row
 	if sc.index.cover != nil {
@@ -222,7 +212,7 @@ func (sn *Snapshot) worthEntries(sc *Scan, set *ShardSet, most int64) (outcome v
 	}
 	if n := len(sc.spec.Ranges); n < sampledEntries && x.Unique && len(sc.spec.Ranges[0].Equal) == len(x.Fields) {
 		sc.index.work = int64(n) * cost // as many rows at most
-		return isWorth, nil
+		return true, nil
 	}
 	samples := min(units, sampledUnits)
 	if t := sc.spec.Table; !t.Sliced() && len(t.PartitionBy) == 0 {
@@ -230,7 +220,7 @@ func (sn *Snapshot) worthEntries(sc *Scan, set *ShardSet, most int64) (outcome v
 		samples = min(samples, int64(len(sc.spec.Ranges)))
 	}
 	entries, rows := int64(0), int64(-1)
-	outcome = isWorth
+	worth = true
 	// Segments gain nothing over entries that have all columns. Nor do they speed up the expressions
 	// of an index, which a scan would have to compute for every row.
 	maySpeedUp := sc.index.cover == nil && isOnColumns(x.Index)
@@ -248,25 +238,23 @@ func (sn *Snapshot) worthEntries(sc *Scan, set *ShardSet, most int64) (outcome v
 			}
 			// A search in the sorted rows finds so many rows of a series faster than their entries do.
 			if all*cost > rows || len(sc.spec.Leads) > 0 && sc.spec.Table.RepeatsOrder(x.Index) {
-				outcome = isNotWorth
-			} else if all > most {
-				outcome = hasMore
+				worth = false
 			}
 		}
 	}
-	for i := int64(0); i < samples && outcome == isWorth && err == nil; i++ {
+	for i := int64(0); i < samples && worth && err == nil; i++ {
 		err = sn.countEntries(sc, &sc.units[(2*i+1)*units/(2*samples)], func() bool {
 			if entries++; entries%sampledEntries == 0 {
 				look()
 			}
-			return outcome == isWorth
+			return worth
 		})
 	}
-	if outcome == isWorth && samples > 0 {
+	if worth && samples > 0 {
 		look()
 		sc.index.work = entries*units/samples*cost + units*sn.Env.LookupRows
 	}
-	return outcome, err
+	return worth, err
 }
 
 // countEntries calls count for each entry of a unit, until it returns false.
@@ -296,30 +284,26 @@ func (sn *Snapshot) countEntries(sc *Scan, u *read.Unit, count func() bool) erro
 
 // worthTerms is worthEntries for an inverted index. It takes a rare term of each range for an
 // estimate of the range's rows, and counts that in a sample of the shards.
-func (sn *Snapshot) worthTerms(sc *Scan, shards []schema.Shard, most int64) (verdict, error) {
+func (sn *Snapshot) worthTerms(sc *Scan, shards []schema.Shard) (bool, error) {
 	units, rows, cost := int64(len(sc.units)), sn.rowsIn(shards), sn.Env.LookupRows
 	if seeks := units * int64(len(sc.spec.Ranges)); seeks > sampledEntries && len(sc.own) == 0 && seeks*cost > rows {
-		return isNotWorth, nil
+		return false, nil
 	}
 	samples := min(units, sampledUnits)
 	if samples == 0 || cost <= 0 {
-		return isWorth, nil
+		return true, nil
 	}
-	affordable := max(rows/(2*cost), sampledEntries)
-	budget := min(affordable, most) * samples / units
+	budget := max(rows/(2*cost), sampledEntries) * samples / units
 	for i := range samples {
 		u := sc.units[(2*i+1)*units/(2*samples)]
 		for _, r := range sc.spec.Ranges {
 			rarest, err := sn.countRareTerm(sc, u, r.Equal, budget+1)
-			switch budget -= rarest; {
-			case err != nil, budget < 0 && affordable <= most:
-				return isNotWorth, err
-			case budget < 0:
-				return hasMore, nil
+			if budget -= rarest; err != nil || budget < 0 {
+				return false, err
 			}
 		}
 	}
-	return isWorth, nil
+	return true, nil
 }
 
 // countRareTerm returns the number of entries of one of the rarest terms in a unit, or else most. It

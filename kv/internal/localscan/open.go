@@ -34,7 +34,7 @@ func (sn *Snapshot) OpenUnits(ctx context.Context, spec *read.Spec) (*Scan, erro
 	mark, indexed, movesBegun := sn.Env.Data.Mark(), false, sn.Env.Host.MovesBegun()
 	sc.moves = sn.Env.Host.Moves(spec.Table.Storage())
 	if spec.Index != 0 {
-		indexed, err = sn.useShortestIndex(ctx, sc)
+		indexed, err = sn.useIndex(ctx, sc)
 	}
 	if !indexed && err == nil {
 		err = sn.useRows(ctx, sc)

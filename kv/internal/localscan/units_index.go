@@ -1,9 +1,7 @@
 package localscan
 
 import (
-	"cmp"
 	"context"
-	"math"
 
 	"github.com/dejaq/fasti/kv/internal/indexkey"
 	"github.com/dejaq/fasti/kv/internal/writebuf"
@@ -24,42 +22,12 @@ type indexScan struct {
 	txn replica.TxnID
 }
 
-// useShortestIndex is useIndex for the index of a Spec and its Alternatives. It allows them more and more
-// entries, so it counts no index much further than the shortest one.
-func (sn *Snapshot) useShortestIndex(ctx context.Context, sc *Scan) (bool, error) {
-	s := &sc.spec
-	if s.Alternatives == nil || s.Order.By != read.NoOrder || sn.sendsLocators() {
-		outcome, err := sn.useIndex(ctx, sc, cmp.Or(int64(s.MostEntries), math.MaxInt64))
-		return outcome == isWorth, err
-	}
-	const growth = 8
-	planned, comparisons := s.Index, s.Hints.Comparisons
-	searches := append([]read.IndexSearch{{Index: s.Index, Ranges: s.Ranges}}, s.Alternatives...)
-	for most := int64(sampledEntries); len(searches) > 0; most *= growth {
-		undecided := searches[:0]
-		for _, search := range searches {
-			s.Index, s.Ranges, s.Hints.Comparisons = search.Index, search.Ranges, nil
-			if search.Index == planned { // the comparisons name its keys
-				s.Hints.Comparisons = comparisons
-			}
-			switch outcome, err := sn.useIndex(ctx, sc, most); {
-			case err != nil || outcome == isWorth:
-				return err == nil, err
-			case outcome == hasMore:
-				undecided = append(undecided, search)
-			}
-		}
-		searches = undecided
-	}
-	return false, nil
-}
-
-// useIndex turns a scan into one through the index that its Spec names, if that has at most so many entries.
+// useIndex turns a scan into one through the index that its Spec names.
 // It does not when the index cannot be used at the statement's timestamp, or when reading all rows costs less.
-func (sn *Snapshot) useIndex(ctx context.Context, sc *Scan, most int64) (verdict, error) {
+func (sn *Snapshot) useIndex(ctx context.Context, sc *Scan) (bool, error) {
 	x, rows, homes, err := sn.IndexShards(&sc.spec)
 	if x == nil || err != nil {
-		return isNotWorth, err
+		return false, err
 	}
 	tbl := sc.spec.Table
 	sp := layout.Of(tbl)
@@ -69,35 +37,35 @@ func (sn *Snapshot) useIndex(ctx context.Context, sc *Scan, most int64) (verdict
 		sc.index.cover = cover(tbl, x.Index, sc.spec.Columns)
 	}
 	if err := sn.readFrom(ctx, sc, rows.Sample); err != nil {
-		return isNotWorth, err
+		return false, err
 	}
 	if err := sn.readFrom(ctx, sc, homes.Sample); err != nil {
-		return isNotWorth, err
+		return false, err
 	}
 	if sc.own, err = sn.Owner.OwnWrites(ctx, tbl.Storage()); err != nil {
-		return isNotWorth, err
+		return false, err
 	}
 	if sc.index.own, err = sn.Owner.OwnWrites(ctx, tbl.Storage()); err != nil {
-		return isNotWorth, err
+		return false, err
 	}
 	sc.index.own.OnlyEntries()
 	ranges := indexRanges(x, &sc.spec, &sp)
 	if sc.spec.Order.By == read.IndexOrder {
 		sc.cutOrderedIndex(ranges, homes)
-		return isWorth, nil
+		return true, nil
 	}
 	found := sc.findSeeks(ranges, homes.all(), !sn.sendsLocators())
-	outcome := isNotWorth
-	if sn.sendsLocators() || sn.worthSeeks(sc, &found, &rows) {
-		sc.units, outcome = found.appendUnits(sc.units), isWorth
+	worth := sn.sendsLocators() || sn.worthSeeks(sc, &found, &rows)
+	if worth {
+		sc.units = found.appendUnits(sc.units)
 	}
-	if outcome == isWorth && !sn.sendsLocators() {
-		outcome, err = sn.worthEntries(sc, &rows, most)
+	if worth && !sn.sendsLocators() {
+		worth, err = sn.worthEntries(sc, &rows)
 	}
-	if outcome != isWorth || err != nil {
+	if !worth || err != nil {
 		sc.index, sc.units = nil, nil
 	}
-	return outcome, err
+	return worth, err
 }
 
 // cutOrderedIndex makes the windows of a scan in IndexOrder. The units of a window are merged.

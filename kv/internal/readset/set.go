@@ -187,6 +187,9 @@ func (r *Set) AddRow(storage schema.TableID, locator []byte) { r.add(storage, sp
 // example if reading them all is cheaper than using the index, but its caller discards them.
 // since is the transaction's snapshot.
 func (r *Set) AddScan(spec *read.Spec, since schema.Timestamp) {
+	if spec.IsProbe {
+		return
+	}
 	tbl := spec.Table
 	lo, hi, nulls := spec.Times()
 	base := readSpan{times: read.TimeRangeOf(tbl, lo, hi), nulls: nulls}
@@ -199,8 +202,7 @@ func (r *Set) AddScan(spec *read.Spec, since schema.Timestamp) {
 		return
 	}
 	sp := layout.Of(tbl)
-	// An index that is only tried is expected to have far more rows than the keys, and so would conflict more often.
-	if x := readableIndex(&sp, spec.Index, since); x != nil && len(spec.Ranges) > 0 && spec.MostEntries == 0 {
+	if x := readableIndex(&sp, spec.Index, since); x != nil && len(spec.Ranges) > 0 {
 		base.index, base.apart = x.ID, x.Placement != indexkey.WithRow
 		for i := range spec.Ranges {
 			if from, to, ok := localscan.RangeBounds(tbl, x.Index, &spec.Ranges[i]); ok {

@@ -133,7 +133,7 @@ func (st *Statement) scanSites(ctx context.Context, s *scan, p *scanPlan) (err e
 func (st *Statement) openStreams(s *scan, p *scanPlan, mode scanMode, together bool) error {
 	spec, kinds, network := p.spec, entryColumns(), st.Env.Router.Network()
 	if st.Local.View.Level() < cluster.LevelKeyRanges {
-		spec.KeyRanges, spec.Alternatives, spec.MostEntries = nil, nil, 0 // the caller filters the rows anyway
+		spec.KeyRanges = nil // the caller filters the rows anyway
 	}
 	if mode != sendLocators {
 		kinds = read.KindsOf(spec.Table, spec.Columns)

@@ -36,17 +36,14 @@ func writeSpec(w *wire.Writer, s *read.Spec) {
 	w.Len(s.Order.Skip)
 	w.Len(s.Order.Groups)
 	w.Len(min(s.Order.Wanted, math.MaxInt32))
-	hasKeyRanges := s.KeyRanges != nil || s.Alternatives != nil || s.MostEntries > 0 // only from cluster.LevelKeyRanges on
+	hasKeyRanges := s.KeyRanges != nil // only from cluster.LevelKeyRanges on
 	if len(s.Leads) > 1 || hasKeyRanges {
 		writeDatums(w, s.Leads)
 	}
 	if hasKeyRanges {
 		writeRanges(w, s.KeyRanges)
-		wire.WriteList(w, s.Alternatives, func(a read.IndexSearch) {
-			w.Uint(uint64(a.Index))
-			writeRanges(w, a.Ranges)
-		})
-		w.Len(min(s.MostEntries, math.MaxInt32))
+		w.Len(0) // level 11 expects other indexes to try, and a limit for their entries
+		w.Len(0)
 	}
 }
 
@@ -94,10 +91,9 @@ func readSpec(r *wire.Reader) (s read.Spec) {
 		if rest = tail.Rest(); len(rest) > 0 && tail.Err() == nil {
 			tail = wire.NewReader(rest)
 			s.KeyRanges = readRanges(tail)
-			s.Alternatives = wire.ReadList(tail, func() read.IndexSearch {
-				return read.IndexSearch{Index: route.ReadTableID(tail), Ranges: readRanges(tail)}
-			})
-			s.MostEntries = int(tail.UintMax(math.MaxInt32))
+			// Level 11 may name other indexes to try, and a limit for their entries. Both are only hints.
+			wire.ReadList(tail, func() []read.IndexRange { route.ReadTableID(tail); return readRanges(tail) })
+			tail.Uint()
 		}
 		if tail.Done() != nil || !slices.IsSortedFunc(s.Leads, read.CompareLeads) {
 			r.Fail("invalid lead values or ranges")
@@ -112,28 +108,25 @@ func readSpec(r *wire.Reader) (s read.Spec) {
 	if x := s.Table.Index(s.Index); x != nil && s.Order.By == read.IndexOrder {
 		ordered = len(x.Keys)
 	}
-	checkSearch(r, &s, read.IndexSearch{Index: s.Index, Ranges: s.Ranges})
-	for _, search := range s.Alternatives {
-		checkSearch(r, &s, search)
-	}
+	checkSearch(r, &s)
 	if used > len(s.Table.Key) || s.Order.Groups > ordered {
 		r.Fail("too many keys")
 	}
 	return s
 }
 
-// checkSearch fails r unless the ranges of a search fit its index.
-func checkSearch(r *wire.Reader, s *read.Spec, search read.IndexSearch) {
-	switch x := s.Table.Index(search.Index); {
+// checkSearch fails r unless the ranges of a Spec fit its index.
+func checkSearch(r *wire.Reader, s *read.Spec) {
+	switch x := s.Table.Index(s.Index); {
 	case x == nil:
 	case x.Inverted:
 		malformed := func(span read.IndexRange) bool {
 			return len(span.Equal) == 0 || len(span.Equal) > localscan.MaxRangeTerms
 		}
-		if s.Order.By != read.NoOrder || len(search.Ranges) == 0 || slices.ContainsFunc(search.Ranges, malformed) {
+		if s.Order.By != read.NoOrder || len(s.Ranges) == 0 || slices.ContainsFunc(s.Ranges, malformed) {
 			r.Fail("invalid search of an inverted index")
 		}
-	case slices.ContainsFunc(search.Ranges, func(span read.IndexRange) bool { return len(span.Equal) > len(x.Keys) }):
+	case slices.ContainsFunc(s.Ranges, func(span read.IndexRange) bool { return len(span.Equal) > len(x.Keys) }):
 		r.Fail("too many keys of the index")
 	}
 }

@@ -66,26 +66,31 @@ func TestSpecCodecLeads(t *testing.T) {
 	}
 }
 
-func alternativesSpec(values int) read.Spec {
+func indexSpec(values int) read.Spec {
 	t := testTable()
 	t.Indexes = []schema.Index{{ID: 7, Name: "i", State: schema.IndexReady, Keys: []schema.IndexKey{{Column: 1}}}}
 	wanted := read.IndexRange{Equal: slices.Repeat([]vector.Datum{vector.IntDatum(3)}, values)}
-	return read.Spec{Table: t, Alternatives: []read.IndexSearch{{Index: 7, Ranges: []read.IndexRange{wanted}}}}
+	return read.Spec{Table: t, Index: 7, Ranges: []read.IndexRange{wanted}}
 }
 
-func TestSpecCodecAlternatives(t *testing.T) {
-	var fitting, tooLong wire.Writer
-	s := alternativesSpec(1)
-	writeSpec(&fitting, &s)
-	require.Equal(t, s.Alternatives, readSpec(wire.NewReader(fitting.B)).Alternatives)
-	require.Equal(t, fitting.B, reencodeSpec(t, fitting.B))
-	writeSpec(&tooLong, new(alternativesSpec(2)))
+// A node of level 11 appends further indexes, which are ignored. The ranges of the first must fit it.
+func TestSpecCodecIndexes(t *testing.T) {
+	var w, tooLong wire.Writer
+	s := indexSpec(1)
+	writeSpec(&w, &s)
+	plain := slices.Clone(w.B)
+	writeDatums(&w, nil)
+	writeRanges(&w, nil)
+	wire.WriteList(&w, []uint64{8, 9}, func(index uint64) { w.Uint(index); writeRanges(&w, s.Ranges) })
+	w.Len(512)
+	require.Equal(t, plain, reencodeSpec(t, w.B))
+	writeSpec(&tooLong, new(indexSpec(2)))
 	require.Nil(t, reencodeSpec(t, tooLong.B))
 }
 
 func FuzzSpec(f *testing.F) {
 	var w wire.Writer
-	writeSpec(&w, new(alternativesSpec(1)))
+	writeSpec(&w, new(indexSpec(1)))
 	f.Add(w.B)
 	f.Add(encodedSpec())
 	f.Fuzz(func(t *testing.T, b []byte) { reencodeSpec(t, b) })

@@ -1,0 +1,58 @@
+package lower
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+)
+
+// lowerChoose gives all branches the same columns. Workers can share a choice if they can share each branch.
+func lowerChoose(n *logical.Choose, need logical.Set) rel {
+	cols := slices.DeleteFunc(slices.Clone(n.Cols()), func(c logical.Col) bool { return !need.Has(c.ID) })
+	if len(cols) == 0 && len(n.Cols()) > 0 { // a projection needs a column
+		cols, need = n.Cols()[:1], plus(nil, n.Cols()[0].Ref())
+	}
+	c := &physical.Choose{Most: n.Most, Otherwise: n.Otherwise}
+	r := newRel(c, cols)
+	r.chain = n.Feed == nil && !slices.ContainsFunc(n.Branches, func(branch logical.Node) bool {
+		s, ok := branch.(*logical.Scan)
+		return !ok || !s.IsParallel
+	})
+	for _, branch := range n.Branches {
+		in := lower(branch, need)
+		if !r.chain {
+			in = gather(in, need)
+		}
+		c.Branches = append(c.Branches, exact(in, cols))
+	}
+	fed := logical.Set{}
+	if n.Feed != nil {
+		for _, v := range n.Feed.Values {
+			fed.AddExpr(v.Value)
+		}
+	}
+	for _, probe := range n.Probes {
+		in := narrow(lower(probe, fed), fed)
+		c.Probes, c.Feed = append(c.Probes, in.node), in.feed(n.Feed)
+	}
+	return r
+}
+
+// intoBranches moves an aggregation or a top-n into the branches of a choice directly below it. Next to a scan,
+// it can work on encoded columns and run on the nodes that have the rows.
+func intoBranches(n logical.Node) logical.Node {
+	_, isAggregate := n.(*logical.Aggregate)
+	if s, ok := n.(*logical.Sort); !isAggregate && (!ok || s.Limit < 0 || s.Presorted > 0) {
+		return n
+	}
+	below, ok := intoBranches(n.Inputs()[0]).(*logical.Choose)
+	if !ok {
+		return n
+	}
+	in := below.Inputs()
+	for i, branch := range below.Branches {
+		in[i] = n.With([]logical.Node{branch})
+	}
+	return below.With(in)
+}

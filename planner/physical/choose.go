@@ -1,0 +1,35 @@
+package physical
+
+import "slices"
+
+// FirstProbeRows is how many rows a Choose reads of one probe before it turns to the next.
+const FirstProbeRows = 64
+
+// Choose runs one of several Branches that have the same rows. It first reads its Probes in turns. The first
+// probe that ends with fewer than Most rows selects the branch at its own position.
+type Choose struct {
+	Branches, Probes []Node
+	Most             int
+	// Otherwise is the position of the branch that runs if all probes have more rows.
+	Otherwise int
+	// Feed, if not nil, gives the rows of the only probe to the scans of its branch. That branch lacks the rows
+	// for which the join above has no use.
+	Feed *Feed
+}
+
+// Fields implements Node.
+func (n *Choose) Fields() []Field { return n.Branches[0].Fields() }
+
+// Inputs returns the branches and then the probes.
+func (n *Choose) Inputs() []Node { return slices.Concat(n.Branches, n.Probes) }
+
+func (c *coder) choose(n *Choose) {
+	list(c, &n.Branches, c.node)
+	list(c, &n.Probes, c.node)
+	small(c, &n.Most)
+	small(c, &n.Otherwise)
+	maybe(c, &n.Feed, c.feed)
+	if c.reading && (len(n.Probes) == 0 || len(n.Probes) > len(n.Branches) || n.Otherwise < 0 || n.Otherwise >= len(n.Branches)) {
+		c.fail("a choice lacks a probe or a branch")
+	}
+}
