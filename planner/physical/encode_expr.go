@@ -21,48 +21,11 @@ const (
 	exprEnd
 )
 
-func newExpr(kind byte) expr.Expr {
-	return [...]expr.Expr{
-		0: nil, exprColumn: expr.Column{}, exprConst: expr.Const{}, exprParam: expr.Param{}, exprCall: expr.Call{}, exprAnd: expr.And{},
-		exprOr: expr.Or{}, exprNot: expr.Not{}, exprIsNull: expr.IsNull{}, exprIsTruth: expr.IsTruth{}, exprDistinct: expr.Distinct{},
-		exprIn: expr.In{}, exprCase: expr.Case{}, exprCoalesce: expr.Coalesce{}, exprExtreme: expr.Extreme{},
-	}[kind]
-}
-
-func exprKind(e expr.Expr) byte {
-	switch e.(type) {
-	case nil:
-		return 0
-	case expr.Column:
-		return exprColumn
-	case expr.Const:
-		return exprConst
-	case expr.Param:
-		return exprParam
-	case expr.Call:
-		return exprCall
-	case expr.And:
-		return exprAnd
-	case expr.Or:
-		return exprOr
-	case expr.Not:
-		return exprNot
-	case expr.IsNull:
-		return exprIsNull
-	case expr.IsTruth:
-		return exprIsTruth
-	case expr.Distinct:
-		return exprDistinct
-	case expr.In:
-		return exprIn
-	case expr.Case:
-		return exprCase
-	case expr.Coalesce:
-		return exprCoalesce
-	case expr.Extreme:
-		return exprExtreme
-	}
-	panic("physical: expression without a kind")
+// emptyExprs has an expression of each kind.
+var emptyExprs = [exprEnd]expr.Expr{
+	0: nil, exprColumn: expr.Column{}, exprConst: expr.Const{}, exprParam: expr.Param{}, exprCall: expr.Call{}, exprAnd: expr.And{},
+	exprOr: expr.Or{}, exprNot: expr.Not{}, exprIsNull: expr.IsNull{}, exprIsTruth: expr.IsTruth{}, exprDistinct: expr.Distinct{},
+	exprIn: expr.In{}, exprCase: expr.Case{}, exprCoalesce: expr.Coalesce{}, exprExtreme: expr.Extreme{},
 }
 
 func (c *coder) exprs(v *[]expr.Expr) { list(c, v, c.expr) }
@@ -82,7 +45,7 @@ func (c *coder) optional(v *expr.Expr) {
 	defer func() { c.depth-- }()
 	var kind byte
 	if !c.reading {
-		kind = exprKind(*v)
+		kind = kindOf(emptyExprs[:], *v)
 	}
 	if c.visit != nil && kind != 0 {
 		c.visit(*v)
@@ -92,7 +55,7 @@ func (c *coder) optional(v *expr.Expr) {
 		return
 	}
 	if c.reading {
-		*v = newExpr(kind)
+		*v = emptyExprs[kind]
 	}
 	switch e := (*v).(type) {
 	case expr.Column:

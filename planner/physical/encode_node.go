@@ -1,6 +1,9 @@
 package physical
 
 import (
+	"reflect"
+	"slices"
+
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/expr"
 )
@@ -48,165 +51,35 @@ const (
 	kindEnd
 )
 
-// newNode returns an empty node of a kind, nil for none.
-func newNode(kind byte) Node {
-	switch kind {
-	case kindScan:
-		return &Scan{}
-	case kindVirtualScan:
-		return &VirtualScan{}
-	case kindInput:
-		return &Input{}
-	case kindValues:
-		return &Values{}
-	case kindFilter:
-		return &Filter{}
-	case kindProject:
-		return &Project{}
-	case kindAggregate:
-		return &Aggregate{}
-	case kindJoin:
-		return &Join{}
-	case kindSort:
-		return &Sort{}
-	case kindLimit:
-		return &Limit{}
-	case kindAppend:
-		return &Append{}
-	case kindGather:
-		return &Gather{}
-	case kindInsert:
-		return &Insert{}
-	case kindUpdate:
-		return &Update{}
-	case kindDelete:
-		return &Delete{}
-	case kindCreateTable:
-		return &CreateTable{}
-	case kindCreateTableAs:
-		return &CreateTableAs{}
-	case kindTruncate:
-		return &Truncate{}
-	case kindProjectSet:
-		return &ProjectSet{}
-	case kindSingleRow:
-		return &SingleRow{}
-	case kindDistinctOn:
-		return &DistinctOn{}
-	case kindFetch:
-		return &Fetch{}
-	case kindChunked:
-		return &Chunked{}
-	case kindChoose:
-		return &Choose{}
-	case kindChunk:
-		return &Chunk{}
-	case kindLock:
-		return &Lock{}
-	case kindApply:
-		return &Apply{}
-	case kindRecursive:
-		return &Recursive{}
-	case kindWorkTable:
-		return &WorkTable{}
-	case kindWith:
-		return &With{}
-	case kindCTEScan:
-		return &CTEScan{}
-	case kindWindow:
-		return &Window{}
-	case kindGapFill:
-		return &GapFill{}
-	case kindChange:
-		return &Change{}
-	case kindConflict:
-		return &Conflict{}
-	case kindUpsert:
-		return &Upsert{}
-	case kindCreateIndex:
-		return &CreateIndex{}
-	}
-	return nil
+// emptyNodes has a node of each kind.
+var emptyNodes = [kindEnd]Node{
+	kindScan: &Scan{}, kindVirtualScan: &VirtualScan{}, kindInput: &Input{}, kindValues: &Values{},
+	kindFilter: &Filter{}, kindProject: &Project{}, kindAggregate: &Aggregate{}, kindJoin: &Join{},
+	kindSort: &Sort{}, kindLimit: &Limit{}, kindAppend: &Append{}, kindGather: &Gather{},
+	kindInsert: &Insert{}, kindUpdate: &Update{}, kindDelete: &Delete{}, kindCreateTable: &CreateTable{},
+	kindCreateTableAs: &CreateTableAs{}, kindTruncate: &Truncate{}, kindProjectSet: &ProjectSet{}, kindSingleRow: &SingleRow{},
+	kindDistinctOn: &DistinctOn{}, kindFetch: &Fetch{}, kindChunked: &Chunked{}, kindChoose: &Choose{},
+	kindChunk: &Chunk{}, kindLock: &Lock{}, kindApply: &Apply{}, kindRecursive: &Recursive{},
+	kindWorkTable: &WorkTable{}, kindWith: &With{}, kindCTEScan: &CTEScan{}, kindWindow: &Window{},
+	kindGapFill: &GapFill{}, kindChange: &Change{}, kindConflict: &Conflict{}, kindUpsert: &Upsert{},
+	kindCreateIndex: &CreateIndex{},
 }
 
-func kindOf(n Node) byte {
-	switch n.(type) {
-	case *Scan:
-		return kindScan
-	case *VirtualScan:
-		return kindVirtualScan
-	case *Input:
-		return kindInput
-	case *Values:
-		return kindValues
-	case *Filter:
-		return kindFilter
-	case *Project:
-		return kindProject
-	case *Aggregate:
-		return kindAggregate
-	case *Join:
-		return kindJoin
-	case *Sort:
-		return kindSort
-	case *Limit:
-		return kindLimit
-	case *Append:
-		return kindAppend
-	case *Gather:
-		return kindGather
-	case *Insert:
-		return kindInsert
-	case *Update:
-		return kindUpdate
-	case *Delete:
-		return kindDelete
-	case *CreateTable:
-		return kindCreateTable
-	case *CreateTableAs:
-		return kindCreateTableAs
-	case *Truncate:
-		return kindTruncate
-	case *ProjectSet:
-		return kindProjectSet
-	case *SingleRow:
-		return kindSingleRow
-	case *DistinctOn:
-		return kindDistinctOn
-	case *Fetch:
-		return kindFetch
-	case *Chunked:
-		return kindChunked
-	case *Chunk:
-		return kindChunk
-	case *Choose:
-		return kindChoose
-	case *Lock:
-		return kindLock
-	case *Apply:
-		return kindApply
-	case *Recursive:
-		return kindRecursive
-	case *WorkTable:
-		return kindWorkTable
-	case *With:
-		return kindWith
-	case *CTEScan:
-		return kindCTEScan
-	case *Window:
-		return kindWindow
-	case *GapFill:
-		return kindGapFill
-	case *Change:
-		return kindChange
-	case *Conflict:
-		return kindConflict
-	case *Upsert:
-		return kindUpsert
-	case *CreateIndex:
-		return kindCreateIndex
+// newNode returns an empty node of a kind, nil for none.
+func newNode(kind byte) (n Node) {
+	if empty := emptyNodes[kind]; empty != nil {
+		n, _ = reflect.TypeAssert[Node](reflect.New(reflect.TypeOf(empty).Elem()))
 	}
-	panic("physical: node without a kind")
+	return n
+}
+
+// kindOf returns the position of v's type in a table of kinds.
+func kindOf[T any](kinds []T, v T) byte {
+	kind := slices.IndexFunc(kinds, func(empty T) bool { return reflect.TypeOf(empty) == reflect.TypeOf(v) })
+	if kind < 0 {
+		panic("physical: no kind for " + reflect.TypeOf(v).String())
+	}
+	return byte(kind)
 }
 
 func (c *coder) node(v *Node) {
@@ -216,7 +89,7 @@ func (c *coder) node(v *Node) {
 	defer func() { c.depth-- }()
 	var kind byte
 	if !c.reading {
-		kind = kindOf(*v)
+		kind = kindOf(emptyNodes[:], *v)
 	}
 	enum(c, &kind, kindEnd)
 	if c.err != nil {
@@ -280,7 +153,8 @@ func (c *coder) node(v *Node) {
 		enum(c, &n.Mode, Final+1)
 		c.fields(&n.Out)
 	case *Join:
-		c.joinKind(n)
+		enum(c, &n.Kind, AntiNull+1)
+		enum(c, &n.Only, Unmatched+1)
 		c.node(&n.Left)
 		c.node(&n.Right)
 		c.exprs(&n.LeftKeys)
@@ -549,14 +423,4 @@ func (c *coder) feed(f *Feed) {
 		c.expr(&v.Value)
 	})
 	small(c, &f.Most)
-}
-
-// joinKind codes Kind and Only in one byte. Only is zero in every fragment, so nodes of releases that do
-// not know it read the byte as Kind.
-func (c *coder) joinKind(n *Join) {
-	const kinds = byte(AntiNull + 1)
-	both := byte(n.Kind) + kinds*byte(n.Only)
-	if enum(c, &both, kinds*byte(Unmatched+1)); c.reading {
-		n.Kind, n.Only = JoinKind(both%kinds), RightRows(both/kinds)
-	}
 }

@@ -406,7 +406,7 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 		require.Equal(t, n, back)
 	}
 	for k := exprColumn; k < exprEnd; k++ {
-		v := reflect.New(reflect.TypeOf(newExpr(k))).Elem()
+		v := reflect.New(reflect.TypeOf(emptyExprs[k])).Elem()
 		fill(v, true)
 		n := &Filter{Input: &Input{}, Conds: []expr.Expr{v.Interface().(expr.Expr)}}
 		back, err := Decode(Encode(n))
