@@ -105,7 +105,7 @@ func (s *Snapshot) Renew() *Snapshot { return s.mark.NewSnapshot(s.reads) }
 
 // NewLiveIter returns an iterator over the present state. It fails whenever NewIter would.
 func (s *Snapshot) NewLiveIter(o *IterOptions) (*Iterator, error) {
-	return s.checked(s.mark.s.db.NewIter(o))
+	return s.checked(s.mark.s.NewIter(o))
 }
 
 var _ Reader = (*Snapshot)(nil)
@@ -133,7 +133,7 @@ func (s *Snapshot) NewIter(o *IterOptions) (*Iterator, error) {
 
 // NewIterWithContext is NewIter, with a context for the reads that the iterator does.
 func (s *Snapshot) NewIterWithContext(ctx context.Context, o *IterOptions) (*Iterator, error) {
-	return s.checked(s.snap.NewIterWithContext(ctx, o))
+	return s.checked(s.snap.NewIterWithContext(ctx, s.mark.s.withUsefulFilters(o)))
 }
 
 // checked returns a new iterator, unless one of the snapshot's groups has been replaced.

@@ -68,6 +68,10 @@ type Store struct {
 	busy   busyTables
 	// compactions keeps compactions from filling the disk.
 	compactions compactionGuard
+	// skipsLastFilters says that the Bloom filters of the last level do not fit in the cache (filters.go).
+	skipsLastFilters atomic.Bool
+	live             liveReader
+	filterWatch      sync.WaitGroup
 	// damaged has the files of the store that cannot be read in whole: path to *DamageError.
 	damaged sync.Map
 }
@@ -108,6 +112,7 @@ func Open(o Options) (*Store, error) {
 		s.cache.Close()
 		return nil, fmt.Errorf("open data store %s: %w", o.Dir, err)
 	}
+	s.live = liveReader{s.db, s}
 	s.tables, s.reading = p.MakeWriterOptions(0, s.db.TableFormat()), p.MakeReaderOptions()
 	if err := errors.Join(s.Failed(), s.fs.RemoveAll(s.fs.PathJoin(o.Dir, importDir))); err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -115,6 +120,7 @@ func Open(o Options) (*Store, error) {
 	if o.CheckCompactionSpace != nil {
 		s.startReclaiming(cmp.Or(p.Comparer, pebble.DefaultComparer))
 	}
+	s.filterWatch.Go(s.watchFilters)
 	return s, nil
 }
 
@@ -151,11 +157,11 @@ func (s *Store) write(b *Batch) error {
 func (s *Store) Get(key []byte) ([]byte, io.Closer, error) { return s.db.Get(key) }
 
 // NewIter returns an iterator over the present state. The caller closes it.
-func (s *Store) NewIter(o *IterOptions) (*Iterator, error) { return s.db.NewIter(o) }
+func (s *Store) NewIter(o *IterOptions) (*Iterator, error) { return s.live.NewIter(o) }
 
 // Reader returns the store as a Reader of its changing state. It must not be
 // closed.
-func (s *Store) Reader() Reader { return s.db }
+func (s *Store) Reader() Reader { return &s.live }
 
 // Flush makes everything applied so far durable and returns when it is.
 func (s *Store) Flush() error {
@@ -232,6 +238,7 @@ func (s *Store) Close() error {
 	}
 	close(s.closing)
 	s.compactions.background.Wait()
+	s.filterWatch.Wait()
 	s.snapshots.closeLingering()
 	var err error
 	if s.Failed() == nil {
