@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -80,4 +83,28 @@ func TestBackupReleasesTables(t *testing.T) {
 	for _, n := range c.Nodes {
 		require.NotContains(t, n.Log(), "failed to pack")
 	}
+}
+
+// Large regular tables are backed up in ranges of their keys, which the next backup takes over.
+func TestBackupByKeyRanges(t *testing.T) {
+	fastitest.Parallel(t)
+	source, target, place := startNode(t), startNode(t), t.TempDir()
+	var sums []string
+	for i, key := range []string{"i - 500", "(chr(60 + i) || i)::varchar(5)", "md5(i::text)::uuid"} {
+		psql(t, source, fmt.Sprintf("CREATE TABLE t%d AS SELECT %s AS id, '' AS body FROM generate_series(1, 0) i", i, key),
+			fmt.Sprintf("ALTER TABLE t%d ADD PRIMARY KEY (id)", i),
+			fmt.Sprintf("INSERT INTO t%d SELECT %s, repeat('x', 17000) FROM generate_series(1, 1000) i", i, key))
+		sums = append(sums, fmt.Sprintf("SELECT md5(string_agg(id::text, ',' ORDER BY id)), sum(length(body)) FROM t%d", i))
+	}
+	id, read := backUp(t, source, place, "--jobs", "3")
+	require.Equal(t, "3000", read)
+	manifest, err := os.ReadFile(filepath.Join(place, "backups", id+".manifest"))
+	require.NoError(t, err)
+	require.Equal(t, 3*15, strings.Count(string(manifest), "key_from"))
+
+	psql(t, source, "DELETE FROM t0 WHERE id = 7")
+	_, read = backUp(t, source, place)
+	require.Equal(t, "999", read)
+	succeeds(t, restoreArgs(target, place, "--jobs", "2")...)
+	require.Equal(t, psql(t, source, sums...), psql(t, target, sums...))
 }

@@ -48,6 +48,8 @@ type Request struct {
 	// Imported lets StepSnapshot follow SET TRANSACTION SNAPSHOT. The catalog may then be newer than the
 	// snapshot, so the client must compare it with the exporter's.
 	Imported bool `json:"imported,omitzero"`
+	// ByKey lets StepSlices divide a large regular table. Earlier clients would drop the bounds of the keys.
+	ByKey bool `json:"by_key,omitzero"`
 	// Jobs is how many transactions write the rows of StepLoad concurrently. Earlier releases use one.
 	Jobs int `json:"jobs,omitzero"`
 }
@@ -58,6 +60,10 @@ type Range struct {
 	Start   int64 `json:"start,omitzero"`
 	End     int64 `json:"end,omitzero"`
 	Untimed bool  `json:"untimed,omitzero"`
+	// The first column of a regular table's row key is in [KeyFrom, KeyTo). Each is a value in the encoding
+	// of package keys, in hexadecimal, or "" for no bound.
+	KeyFrom string `json:"key_from,omitzero"`
+	KeyTo   string `json:"key_to,omitzero"`
 }
 
 // Summary describes the snapshot of a backup.
@@ -92,7 +98,7 @@ type Listing struct {
 	// Rows is the number of rows in the snapshot. It is -1 if the rows of unchanged slices may
 	// differ from that, as in a table whose rows expire.
 	Rows int64 `json:"rows"`
-	// Slices are in order of time. The untimed one, if any, comes last.
+	// Slices are in order of time. Untimed ones come last.
 	Slices []Slice `json:"slices"`
 }
 

@@ -339,7 +339,10 @@ func (s *Snapshot) RowsQuery(now *catalog.View, t *schema.Table, r Range) (Query
 	}
 	q := Query{Text: "SELECT " + strings.Join(columns, ", ") + " FROM ONLY " + relation, ReadsRollups: t.StoresRollup()}
 	if !t.Sliced() {
-		return q, nil
+		if len(t.Key) > 0 {
+			err = q.restrictKey(columns[t.Key[0]], t.Columns[t.Key[0]].Type, r)
+		}
+		return q, err
 	}
 	if r.Untimed {
 		q.Text += " WHERE " + columns[t.Time] + " IS NULL"

@@ -20,17 +20,9 @@ import (
 // The first rows alone would mislead: those of a queue are its oldest. It returns nil if the keys cannot
 // be divided.
 func collectByKey(ctx context.Context, x *txn.Txn, t *schema.Table, rows float64) (*estimate.Statistics, error) {
-	first, err := endKey(ctx, x, t, false)
-	if first == nil || err != nil {
+	ranges, err := DivideKeys(ctx, x, t)
+	if ranges == nil || err != nil {
 		return nil, err
-	}
-	last, err := endKey(ctx, x, t, true)
-	if last == nil || err != nil {
-		return nil, err
-	}
-	ranges := spreadKeys(t, first, last)
-	if ranges == nil {
-		return nil, nil
 	}
 	s, budget := newSample(t), maxVisitedRows
 	for i := range ranges {
@@ -47,6 +39,20 @@ func collectByKey(ctx context.Context, x *txn.Txn, t *schema.Table, rows float64
 		return nil, nil
 	}
 	return s.summarize(rows), nil
+}
+
+// DivideKeys returns up to 16 ascending ranges of equal width that cover the keys of a regular table.
+// It returns nil if the keys cannot be divided.
+func DivideKeys(ctx context.Context, x *txn.Txn, t *schema.Table) ([]keys.Range, error) {
+	first, err := endKey(ctx, x, t, false)
+	if first == nil || err != nil {
+		return nil, err
+	}
+	last, err := endKey(ctx, x, t, true)
+	if last == nil || err != nil {
+		return nil, err
+	}
+	return spreadKeys(t, first, last), nil
 }
 
 // endKey returns the least or the greatest primary key, or nil if the table is empty.

@@ -184,7 +184,7 @@ func (w *writer) attempt(ctx context.Context, lock bool) error {
 			continue
 		}
 		var listing protocol.Listing
-		if err := w.ask(ctx, protocol.Request{Step: protocol.StepSlices, Table: name.ID}, &listing); err != nil {
+		if err := w.ask(ctx, protocol.Request{Step: protocol.StepSlices, Table: name.ID, ByKey: true}, &listing); err != nil {
 			return m.Tables[i].describeFailure(err)
 		}
 		m.Tables[i].Signature = listing.Signature
@@ -206,7 +206,7 @@ func (w *writer) attempt(ctx context.Context, lock bool) error {
 	for i := range m.Tables {
 		// Restoring in the order of time fills one slice after another.
 		t := &m.Tables[i]
-		slices.SortStableFunc(t.Chunks, func(a, b Chunk) int { return cmp.Compare(a.Start, b.Start) })
+		slices.SortStableFunc(t.Chunks, func(a, b Chunk) int { return cmp.Or(cmp.Compare(a.Start, b.Start), cmp.Compare(a.KeyFrom, b.KeyFrom)) })
 		if counts[i] >= 0 && t.Rows() != counts[i] {
 			return fmt.Errorf("table %s has %d rows, but its chunks have %d; try --full", t, counts[i], t.Rows())
 		}

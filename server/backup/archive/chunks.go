@@ -41,6 +41,9 @@ func fingerprint(slices []protocol.Slice) string {
 			return ""
 		}
 		fmt.Fprintln(h, s.Start, s.End, s.Version)
+		if s.KeyFrom+s.KeyTo != "" { // other fingerprints must stay those of earlier releases
+			fmt.Fprintln(h, s.KeyFrom, s.KeyTo)
+		}
 	}
 	return hex.EncodeToString(h.Sum(nil)[:16])
 }
@@ -88,7 +91,8 @@ func (s storedChunks) plan(l *protocol.Listing) (chunks []plannedChunk) {
 			}
 			n, size = n+1, size+rest[n].Bytes
 		}
-		r := protocol.Range{Start: rest[0].Start, End: rest[n-1].End, Untimed: rest[0].Untimed}
+		r := rest[0].Range
+		r.End = rest[n-1].End
 		chunks, rest = append(chunks, plannedChunk{Chunk: Chunk{Range: r, Fingerprint: fingerprint(rest[:n])}, bytes: size}), rest[n:]
 	}
 	return chunks

@@ -25,7 +25,7 @@ type server struct{ conn *pgconn.PgConn }
 
 func (s server) exec(ctx context.Context, sql string) error { return s.conn.Exec(ctx, sql).Close() }
 
-// statement returns the COPY of a step. A request holds only numbers and the step's name, so it
+// statement returns the COPY of a step. A request holds only numbers, hexadecimal keys and the step's name, so it
 // needs no quoting.
 func statement(direction string, r protocol.Request) (string, error) {
 	request, err := json.Marshal(r)

@@ -63,7 +63,7 @@ func (s *Session) backupStep(ctx context.Context, st *ast.Copy, w *pgwire.Writer
 	case backup.StepSnapshot:
 		answer, err = s.takeBackupSnapshot(ctx, r.Lock, r.Imported)
 	case backup.StepSlices:
-		answer, err = s.listBackupSlices(ctx, r.Table)
+		answer, err = s.listBackupSlices(ctx, r.Table, r.ByKey)
 	case backup.StepRead:
 		rows, err = s.readBackupRows(ctx, r, w)
 	case backup.StepRelease:
@@ -203,7 +203,7 @@ func (s *Session) planBackupQuery(ctx context.Context, build func(*catalog.View)
 	}
 }
 
-func (s *Session) listBackupSlices(ctx context.Context, id schema.TableID) (*backup.Listing, error) {
+func (s *Session) listBackupSlices(ctx context.Context, id schema.TableID, byKey bool) (*backup.Listing, error) {
 	t, err := s.backupTable(id)
 	if err != nil {
 		return nil, err
@@ -230,6 +230,11 @@ func (s *Session) listBackupSlices(ctx context.Context, id schema.TableID) (*bac
 	// The sizes only guide the division into files, so the backup can do without them.
 	sizes, _ := s.Engine.Monitor.Slices(ctx, t.Storage(), snapshot.Timestamp, false)
 	listing.Slices = snapshot.Slices(t, changes, func(start int64) int64 { return sizes[start].Written })
+	if byKey {
+		if listing.Slices, err = backup.DivideByKey(ctx, s.CurrentTxn(), t, listing.Slices); err != nil {
+			return nil, err
+		}
+	}
 	return listing, s.checkStillStored(ctx, t, backup.AllTimes())
 }
 
