@@ -10,7 +10,7 @@ DATA     ?= fasti-data
 # the 3,000,000 flights, one gzipped csv; without it benchmarks use the 100,000 in testdata
 FLIGHTS  ?=
 
-.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-growth cluster-storm rollups soak slt slt-record bench sql-cluster differential deps
+.PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-growth cluster-storm large-data rollups soak slt slt-record bench sql-cluster differential deps
 .PHONY: demo prometheus promql test-all test-rest test-binary test-race test-deferred test-oracle
 help:
 	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 } \
@@ -237,6 +237,11 @@ storm: ## each test that kills the server while clients work, for LENGTH: nothin
 
 cluster-growth: ## 100 queues and a year of slices spread from one node to five, and busy tables spread by their load
 	$(GO) test ./e2e/cluster -run Growth -growth -count 1 -v -timeout 1h
+
+SCALE ?= 1
+ABSENCE ?= 1m
+large-data: ## three nodes with SCALE times 3 GB are upgraded from OLD_BINARY, restarted, backed up and replaced: a queue hardly pauses
+	$(GO) test ./e2e/cluster -run TestLargeDatabase -large $(SCALE) -large-old '$(abspath $(OLD_BINARY))' -large-absence $(ABSENCE) -count 1 -v -timeout 6h
 
 cluster-storm: ## for LENGTH, nodes are killed, frozen, cut off, added, removed, and get sick disks and clocks while clients work: nothing lost, no stale read
 	$(GO) test ./server/node -run Fault -faults -count 1 -v

@@ -8,6 +8,9 @@
 // -storm-aging leaves out most other work. It also recovers five nodes from the loss of two disks.
 // make cluster-growth spreads the data of one node over five. With TEST_DIRECTORY=16KiB, their
 // journals settle constantly. make leases checks a queue with 500 workers while nodes are killed.
+//
+// make large-data OLD_BINARY=FILE does an operator's routine work on 3 GB beside a queue. FILE is a build of
+// commit 23a4e031. SCALE=0.033 ABSENCE=3s makes a short trial.
 package cluster
 
 import (

@@ -49,8 +49,9 @@ type ClusterNode struct {
 	// Advertised is the address of Link, or of the node itself if it has none.
 	Advertised string
 	// Dir is its data directory.
-	Dir     string
-	program string
+	Dir string
+	// Program, unless empty, is what the next restart runs instead of the fasti binary.
+	Program string
 	args    []string
 	rpc     atomic.Pointer[string]
 }
@@ -91,7 +92,7 @@ func StartNodes(t testing.TB, specs ...NodeSpec) *Cluster {
 // Add starts a further node and returns when it has joined. It may have no replicas yet.
 func (c *Cluster) Add(t testing.TB, spec NodeSpec) *ClusterNode {
 	t.Helper()
-	n := &ClusterNode{Dir: t.TempDir(), program: c.Program}
+	n := &ClusterNode{Dir: t.TempDir(), Program: c.Program}
 	n.Advertised = FreeAddress(t)
 	if c.Breakable {
 		n.Link = rpctest.NewProxyAt(t, n.Advertised, func() string {
@@ -139,7 +140,7 @@ func (n *ClusterNode) Launch(t testing.TB, args ...string) {
 	n.rpc.Store(&rpc)
 	bin, err := Binary()
 	require.NoError(t, err)
-	n.Server = launch(t, cmp.Or(n.program, bin), append(slices.Clip(n.args), "--rpc", rpc)...)
+	n.Server = launch(t, cmp.Or(n.Program, bin), append(slices.Clip(n.args), "--rpc", rpc)...)
 }
 
 // Restart is Launch and AwaitReady.
