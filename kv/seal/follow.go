@@ -35,7 +35,7 @@ func (s *Sealer) Follow(ctx context.Context, g *replica.Group, quiet time.Durati
 		}
 		if passed := s.passed(g, shards[:n]); len(passed) > 0 {
 			found = true
-			_, _, err = s.pack(ctx, g, passed)
+			_, _, err = s.pack(ctx, g, passed, nil)
 		}
 		hotErr = errors.Join(hotErr, s.packHot(ctx, g, shards[:n]))
 		shards = shards[n:]

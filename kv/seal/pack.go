@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
@@ -25,6 +26,8 @@ const (
 	packGrowth = 8
 	// PackBytes is how many bytes of new parts are collected before they replace the old ones.
 	PackBytes = 1 << 20
+	// largePartBytes is the size from which parts are not worth joining.
+	largePartBytes = 128 << 10
 	// packShards bounds the small shards that are packed together: the group applies nothing else meanwhile.
 	packShards = 256
 	// packedMax bounds what is remembered of packed shards.
@@ -34,8 +37,9 @@ const (
 // pack puts the rows of shards at rest into parts: versions, rows that have been changed or
 // removed since they were packed, and parts of a few rows. worked says that there were some;
 // done is false when something is left to do that has to wait. It goes on while the disk is
-// nearly full, since what it writes is smaller than what it removes.
-func (s *Sealer) pack(ctx context.Context, g *replica.Group, shards []schema.ShardID) (worked, done bool, err error) {
+// nearly full, since what it writes is smaller than what it removes. sealed has those of the shards
+// that are in a segment.
+func (s *Sealer) pack(ctx context.Context, g *replica.Group, shards []schema.ShardID, sealed map[schema.ShardID]*segment.Shard) (worked, done bool, err error) {
 	if g.Serving() == 0 { // Repack would refuse
 		return false, true, nil
 	}
@@ -55,7 +59,7 @@ func (s *Sealer) pack(ctx context.Context, g *replica.Group, shards []schema.Sha
 	if len(s.packed) > packedMax {
 		clear(s.packed)
 	}
-	due, done, err := s.worthPacking(p, shards, last)
+	due, done, err := s.worthPacking(p, shards, last, sealed)
 	if err != nil {
 		return false, false, err
 	}
@@ -75,7 +79,7 @@ func (s *Sealer) mayPack(c *mvcc.Codec) bool {
 
 // worthPacking returns the shards that are to be packed now, as of their commits last; all is false when others
 // have to wait.
-func (s *Sealer) worthPacking(p *packer, shards []schema.ShardID, last []schema.Timestamp) (due []replica.Exchange, all bool, err error) {
+func (s *Sealer) worthPacking(p *packer, shards []schema.ShardID, last []schema.Timestamp, sealed map[schema.ShardID]*segment.Shard) (due []replica.Exchange, all bool, err error) {
 	it, err := p.snap.NewIter(nil)
 	if err != nil {
 		return nil, false, err
@@ -88,7 +92,8 @@ func (s *Sealer) worthPacking(p *packer, shards []schema.ShardID, last []schema.
 		}
 		st, _ := p.group.Shard(id)
 		few := st.Rows > 0 && st.Rows < int64(s.opts.PackRows) // their versions are smaller
-		if few || !p.group.IsBusy(id) && !loose(it, p.group.ID(), id, st.Rows) {
+		isInSegment := sealed[id] != nil && sealed[id].LastTS == last[i]
+		if few || !p.group.IsBusy(id) && !loose(it, p.group.ID(), id, &st, isInSegment) {
 			if err := it.Error(); err != nil {
 				return nil, false, err
 			}
@@ -105,13 +110,19 @@ func (s *Sealer) worthPacking(p *packer, shards []schema.ShardID, last []schema.
 }
 
 // loose reports whether enough of a shard is not packed, or in very small parts; not when it fails.
-func loose(it *store.Iterator, g schema.GroupID, id schema.ShardID, rows int64) bool {
+func loose(it *store.Iterator, g schema.GroupID, id schema.ShardID, st *replica.ShardStat, isInSegment bool) bool {
 	from, to := keys.ShardBounds(g, id)
 	most := int64(0)
-	if rows > PackAlways {
-		most = rows / packGrowth
+	if st.Rows > PackAlways {
+		most = st.Rows / packGrowth
 	}
-	return longer(it, from, to, most) || it.Error() == nil && longer(it, mvcc.PartBound(from), mvcc.PartBound(to), 4+rows/PackAlways*2)
+	if longer(it, from, to, most) {
+		return true
+	}
+	// A full part of wide rows has few of them. Joining such parts gains nothing, and would copy
+	// a released shard out of its segment after every restart and change of leader.
+	mostParts := 4 + max(st.Rows/PackAlways*2, st.Bytes/largePartBytes)
+	return !isInSegment && it.Error() == nil && longer(it, mvcc.PartBound(from), mvcc.PartBound(to), mostParts)
 }
 
 // longer reports whether a range has more than so many keys.

@@ -565,7 +565,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		}
 	}
 	if packs && len(rest) > 0 {
-		packed, all, err := s.pack(ctx, g, rest)
+		packed, all, err := s.pack(ctx, g, rest, sealed)
 		if err != nil {
 			return true, false, err
 		}
