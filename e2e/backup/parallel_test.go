@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -107,4 +108,39 @@ func TestBackupByKeyRanges(t *testing.T) {
 	require.Equal(t, "999", read)
 	succeeds(t, restoreArgs(target, place, "--jobs", "2")...)
 	require.Equal(t, psql(t, source, sums...), psql(t, target, sums...))
+}
+
+// The full shards of a draft are closed while a load, a rewrite or a restore fills it. Their keys stay
+// unique, also during the filling.
+func TestFullShardsOfDrafts(t *testing.T) {
+	fastitest.Parallel(t)
+	spec := fastitest.NodeSpec{Args: []string{"--max-txn-bytes", "1MiB"}}
+	c, place := fastitest.StartNodes(t, spec, spec, spec), t.TempDir()
+	fastitest.AwaitLeaders(t, c.DSN(), 3)
+	conn := c.Connect(t)
+	insert := func(numbers string) error {
+		_, err := conn.Exec(t.Context(), "INSERT INTO m SELECT i % 10, timestamptz '2025-01-03' + i * interval '1 s', i, repeat('x', 200) FROM ("+numbers+") s (i)")
+		return err
+	}
+	const all = "SELECT generate_series(1, 24000)"
+	requireRows := func() {
+		t.Helper()
+		require.Equal(t, "24000|288012000", psql(t, c.DSN(), "SELECT count(*), sum(n) FROM m"))
+		for n := 1; n <= 24000; n += 1499 {
+			require.ErrorContains(t, insert(fmt.Sprint("SELECT ", n)), "23505")
+			require.Equal(t, strconv.Itoa(n), psql(t, c.DSN(), fmt.Sprintf("SELECT n FROM m WHERE host = %d AND ts = timestamptz '2025-01-03' + '%d s'", n%10, n)))
+		}
+	}
+	psql(t, c.DSN(), "CREATE TABLE m (host int, ts timestamptz, n int, body text, PRIMARY KEY (host, ts)) WITH (slice = '7 days', max_rows = 3000)")
+	require.ErrorContains(t, insert("SELECT i % 23000 FROM generate_series(5000, 28000) i"), "23505")
+	require.NoError(t, insert(all))
+	requireRows()
+	psql(t, c.DSN(), "ALTER TABLE m ALTER n TYPE bigint")
+	requireRows()
+	backUp(t, c.DSN(), place)
+	succeeds(t, restoreArgs(c.DSN(), place, "--overwrite", "--jobs", "3")...)
+	requireRows()
+	logs := c.Nodes[0].Log() + c.Nodes[1].Log() + c.Nodes[2].Log()
+	require.Contains(t, logs, "closed full shards of a draft")
+	require.NotContains(t, logs, "failed to pack")
 }

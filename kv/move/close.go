@@ -36,21 +36,11 @@ func (v *visit) closeFull(ctx context.Context) error {
 	if layout.Of(v.table).KeyCheck != layout.InRowPlace {
 		return nil
 	}
-	view, storage := v.census.View, v.table.Storage()
+	storage := v.table.Storage()
 	maps.DeleteFunc(v.staysOpen, func(id schema.ShardID, _ bool) bool { return v.census.Sizes[id].Rows == 0 })
-	var due []schema.ShardID
-	for _, s := range view.AllShards(storage) {
-		if s.ID.Sequence == 0 || int(s.ID.Sequence) != len(view.Closed(storage).Beside(s.ID))+1 || !s.State.Live() || v.staysOpen[s.ID] {
-			continue
-		}
-		switch isWorth, err := v.isWorthClosing(ctx, view.Slice(storage, s.ID.Start, s.ID.Partition)); {
-		case err != nil:
-			return err
-		case isWorth:
-			due = append(due, s.ID)
-		default:
-			v.staysOpen[s.ID] = true
-		}
+	due, err := v.dueForClosing(ctx)
+	if err != nil {
+		return err
 	}
 	v.waiting += len(due)
 	for batch := range slices.Chunk(due, maxClosedAtOnce) {
@@ -63,6 +53,26 @@ func (v *visit) closeFull(ctx context.Context) error {
 	return v.recordBounds(ctx, storage)
 }
 
+// dueForClosing returns a shard of each slice and partition that has overflowed and is worth closing.
+func (v *visit) dueForClosing(ctx context.Context) ([]schema.ShardID, error) {
+	view, storage := v.census.View, v.table.Storage()
+	var due []schema.ShardID
+	for _, s := range view.AllShards(storage) {
+		if s.ID.Sequence == 0 || int(s.ID.Sequence) != len(view.Closed(storage).Beside(s.ID))+1 || !s.State.Live() || v.staysOpen[s.ID] {
+			continue
+		}
+		switch isWorth, err := v.isWorthClosing(ctx, view.Slice(storage, s.ID.Start, s.ID.Partition)); {
+		case err != nil:
+			return nil, err
+		case isWorth:
+			due = append(due, s.ID)
+		default:
+			v.staysOpen[s.ID] = true
+		}
+	}
+	return due, nil
+}
+
 // isWorthClosing judges the shards of a slice and partition. It takes the rows of the newest one as a
 // sample of those to come, which have to search many closed shards if they arrive in no order.
 func (v *visit) isWorthClosing(ctx context.Context, shards []schema.Shard) (bool, error) {
@@ -70,13 +80,13 @@ func (v *visit) isWorthClosing(ctx context.Context, shards []schema.Shard) (bool
 	if len(full) <= maxSearchedShards || len(full) > cluster.MaxClosedShards {
 		return len(full) <= maxSearchedShards, nil
 	}
-	sample, typicalTime, err := v.measureKeys(ctx, shards[len(full)])
+	sample, typicalTime, err := v.measureKeys(ctx, shards[len(full)], v.draft)
 	searched := 0
 	for i := 0; i < len(full) && searched <= maxSearchedShards && err == nil; i++ {
 		b := v.census.View.Closed(v.table.Storage()).Bounds(full[i].ID)
 		if b == nil || b.Since == 0 {
 			b = new(cluster.KeyBounds)
-			*b, _, err = v.measureKeys(ctx, full[i])
+			*b, _, err = v.measureKeys(ctx, full[i], v.draft)
 		}
 		keysOverlap := bytes.Compare(b.FirstKey, sample.LastKey) <= 0 && bytes.Compare(sample.FirstKey, b.LastKey) <= 0
 		if keysOverlap && b.FirstTime <= typicalTime && typicalTime <= b.LastTime {
@@ -152,6 +162,11 @@ func (m *Mover) recordBoundsOf(ctx context.Context, id schema.ShardID) error {
 		return err
 	}
 	defer end()
+	return m.measureAndRecord(ctx, id, nil)
+}
+
+// measureAndRecord records the bounds of a closed shard that cannot move. draft is as for measureKeys.
+func (m *Mover) measureAndRecord(ctx context.Context, id schema.ShardID, draft []byte) error {
 	view := m.opts.Cluster.View()
 	s, ok := view.Shard(id)
 	if !ok {
@@ -161,7 +176,7 @@ func (m *Mover) recordBoundsOf(ctx context.Context, id schema.ShardID) error {
 	if err := m.announce(ctx); err != nil {
 		return err
 	}
-	bounds, _, err := m.measureKeys(ctx, s)
+	bounds, _, err := m.measureKeys(ctx, s, draft)
 	if err != nil {
 		return err
 	}
@@ -169,11 +184,12 @@ func (m *Mover) recordBoundsOf(ctx context.Context, id schema.ShardID) error {
 }
 
 // measureKeys returns the present bounds of a shard's keys, and the mean of their times.
-func (m *Mover) measureKeys(ctx context.Context, s schema.Shard) (b cluster.KeyBounds, meanTime int64, err error) {
+// draft is the encoded descriptor of a table that is not in the catalog yet, or nil.
+func (m *Mover) measureKeys(ctx context.Context, s schema.Shard, draft []byte) (b cluster.KeyBounds, meanTime int64, err error) {
 	// The first shard of an old slice may have a forwarding entry for each of a billion rows.
 	ctx, cancel := context.WithTimeout(ctx, 30*stepTimeout)
 	defer cancel()
-	err = m.call(ctx, s.Group, methodMeasureKeys, &step{shards: []schema.ShardID{s.ID}}, func(r *wire.Reader) {
+	err = m.call(ctx, s.Group, methodMeasureKeys, &step{shards: []schema.ShardID{s.ID}, data: draft}, func(r *wire.Reader) {
 		b = cluster.KeyBounds{Since: route.ReadTimestamp(r), FirstTime: r.Int(), LastTime: r.Int(), FirstKey: r.Bytes(), LastKey: r.Bytes()}
 		meanTime = r.Int()
 	})
@@ -182,7 +198,7 @@ func (m *Mover) measureKeys(ctx context.Context, s schema.Shard) (b cluster.KeyB
 
 // measureKeys answers Mover.measureKeys at the leader of the shard's group.
 func (s *server) measureKeys(ctx context.Context, g *replica.Group, r *step, out *wire.Writer) error {
-	return s.scan(ctx, g, r.shards, func(scanner *mvcc.Scanner, codec *mvcc.Codec, at schema.Timestamp) error {
+	return s.scan(ctx, g, r.shards, r.data, func(scanner *mvcc.Scanner, codec *mvcc.Codec, at schema.Timestamp) error {
 		var b cluster.KeyBounds
 		times, rows, first, offsets := layout.Of(codec.Table()), 0, int64(0), 0.0
 		from, to := keys.ShardBounds(g.ID(), r.shards[0])

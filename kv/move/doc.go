@@ -79,4 +79,6 @@
 //     all earlier commits have been applied. A key that a closed shard lacks therefore needs no lock.
 //   - A6: the bounds apply only to reads at or above the timestamp at which they were read, and such reads know
 //     of the closing. The sealer drops the forwarding entries once the horizon has passed that timestamp.
+//
+// The shards of a draft close at the request of the transaction that fills it (close_draft.go).
 package move

@@ -207,7 +207,7 @@ func (m *Mover) checkRoom(group schema.GroupID) error {
 // last key of an unfinished one. Each page has a snapshot of its own, so any leader can serve the next.
 // That is safe because a merge fails if its sources change.
 func (s *server) readSources(ctx context.Context, g *replica.Group, kind keys.Kind, r *step, out *wire.Writer) error {
-	return s.scan(ctx, g, r.shards, func(scanner *mvcc.Scanner, _ *mvcc.Codec, _ schema.Timestamp) (err error) {
+	return s.scan(ctx, g, r.shards, nil, func(scanner *mvcc.Scanner, _ *mvcc.Codec, _ schema.Timestamp) (err error) {
 		var page wire.Writer
 		finished, after := 0, r.data
 		for finished < len(r.shards) && len(page.B) < s.opts.PageBytes {

@@ -98,8 +98,10 @@ func New(o Options) *Mover {
 	m.remove = append(m.server.serve(),
 		o.Router.Handle(requestMethod(methodRequest), m.serveRequest),
 		o.Router.Handle(requestMethod(methodTidy), m.serveTidy),
+		o.Router.Handle(closeDraftMethod(), m.serveCloseDraft),
 		o.Router.Handle(requestMethod(methodBalancing), m.serveBalancing),
 		o.Router.Handle(route.Reading(methodSurvey), m.serveSurvey))
+	o.DB.CloseDraftsWith(m.newDraftCloser)
 	return m
 }
 

@@ -178,7 +178,8 @@ func (s *server) startExport(ctx context.Context, g *replica.Group, id schema.Ti
 }
 
 // scan calls f with a scanner for some shards of one table, which reads at a new timestamp.
-func (s *server) scan(ctx context.Context, g *replica.Group, shards []schema.ShardID, f func(*mvcc.Scanner, *mvcc.Codec, schema.Timestamp) error) (err error) {
+// draft is as for Mover.measureKeys.
+func (s *server) scan(ctx context.Context, g *replica.Group, shards []schema.ShardID, draft []byte, f func(*mvcc.Scanner, *mvcc.Codec, schema.Timestamp) error) (err error) {
 	if len(shards) == 0 {
 		return replica.ErrMoveStep
 	}
@@ -187,7 +188,12 @@ func (s *server) scan(ctx context.Context, g *replica.Group, shards []schema.Sha
 		return err
 	}
 	defer func() { err = errors.Join(err, read.End()) }()
-	codec, err := s.codecOf(ctx, shards[0].Table)
+	var codec *mvcc.Codec
+	if len(draft) > 0 {
+		codec, err = draftCodec(draft)
+	} else {
+		codec, err = s.codecOf(ctx, shards[0].Table)
+	}
 	if err != nil {
 		return err
 	}

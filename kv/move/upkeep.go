@@ -130,6 +130,7 @@ type visit struct {
 	*Mover
 	*tableUpkeep
 	table        *schema.Table
+	draft        []byte // as for Mover.measureKeys
 	isBackground bool
 	census       *txn.Census
 	// hasProgressed says that another visit may find more work.

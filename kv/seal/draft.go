@@ -42,7 +42,7 @@ func (s *Sealer) PackDraft(ctx context.Context, g *replica.Group, d Draft) (rows
 		if err != nil {
 			return err
 		}
-		p.local = local
+		p.local, p.read.Horizon = local, d.Until
 		return errors.Join(work(p), p.close())
 	}
 	var due []replica.Exchange

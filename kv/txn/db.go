@@ -217,6 +217,8 @@ type DB struct {
 	beforeDrop atomic.Pointer[DropHook]
 	// expiryFilter is the function that FilterExpiry has set, or nil.
 	expiryFilter atomic.Pointer[DropFilter]
+	// newCloser is the function that CloseDraftsWith has set, or nil.
+	newCloser atomic.Pointer[func(*schema.Table) DraftCloser]
 	// halted ends by Halt.
 	halted context.Context
 	halt   context.CancelFunc

@@ -78,12 +78,13 @@ func (f *filler) fill(ctx context.Context, next func() (*vector.Batch, error)) (
 
 // filler writes the rows of a draft in a series of transactions.
 type filler struct {
-	db       *DB
-	table    *schema.Table
-	restores bool
-	tx       *Txn // nil between two transactions
-	packs    bool
-	rows     int64 // inserted so far
+	db        *DB
+	table     *schema.Table
+	restores  bool
+	tx        *Txn // nil between two transactions
+	packs     bool
+	rows      int64       // inserted so far
+	closeFull DraftCloser // or nil
 	// written counts the bytes of the committed transactions, and roundStart those before the current round.
 	written, roundStart int64
 	// packedUntil is the timestamp of the last round that has packed all of its shards.
@@ -91,7 +92,11 @@ type filler struct {
 }
 
 func (db *DB) newFiller(t *schema.Table) *filler {
-	return &filler{db: db, table: t, packs: db.packsDraft(t)}
+	f := &filler{db: db, table: t, packs: db.packsDraft(t)}
+	if newCloser := db.newCloser.Load(); newCloser != nil && f.packs {
+		f.closeFull = (*newCloser)(t)
+	}
+	return f
 }
 
 // leftInRound returns how many more bytes are to be committed before the draft is packed.
@@ -127,7 +132,7 @@ func (f *filler) commit(ctx context.Context) error {
 	f.written += f.current().buffered.Bytes()
 	err := errors.Join(f.tx.Commit(ctx), f.rollback(ctx))
 	if err == nil && f.leftInRound() <= 0 {
-		f.endRound(ctx, 1)
+		err = f.endRound(ctx, 1)
 	}
 	return err
 }

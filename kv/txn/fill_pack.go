@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
@@ -21,19 +22,34 @@ import (
 
 const methodPackDraft, methodCompactDraft = "site.pack-draft", "node.compact-draft"
 
+// DraftCloser closes the full shards of one draft, which no transaction is writing. After an error they
+// may still close at any time, so the draft must be given up.
+type DraftCloser func(context.Context) error
+
+// CloseDraftsWith sets the function that returns the DraftCloser of a draft, or nil if it needs none.
+func (db *DB) CloseDraftsWith(newCloser func(*schema.Table) DraftCloser) {
+	db.newCloser.Store(&newCloser)
+}
+
 // packsDraft reports whether the rows of a table can be packed while it is a draft.
 func (db *DB) packsDraft(t *schema.Table) bool {
 	c, err := db.codec(t)
 	return err == nil && c.Packs() && db.opts.packRows > 0 && db.opts.Cluster.View().Level() >= cluster.LevelTableHorizons
 }
 
-// endRound packs the shards that have changed since the last round. No transaction may be writing the
+// endRound closes and packs the shards that have changed since the last round. No transaction may be writing the
 // draft. Packing only saves space, so a failure leaves the shards to the next round.
-func (f *filler) endRound(ctx context.Context, jobs int) {
+func (f *filler) endRound(ctx context.Context, jobs int) error {
 	f.roundStart = f.written
+	if f.closeFull != nil {
+		if err := f.closeFull(ctx); err != nil {
+			return txnerr.FromGroup(err)
+		}
+	}
 	if err := f.pack(ctx, jobs); err != nil && ctx.Err() == nil {
 		f.db.opts.Logger.Warn("failed to pack a table that is being filled", slog.String("table", f.table.Name), slog.Any("error", err))
 	}
+	return nil
 }
 
 func (f *filler) pack(ctx context.Context, jobs int) error {

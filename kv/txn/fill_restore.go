@@ -56,7 +56,7 @@ func (f *filler) fillConcurrently(ctx context.Context, jobs int, next func() (*v
 		batches, err = copyBatches(next, min(jobBytes, f.db.opts.MaxTxnBytes))
 		if awaitAllBut(jobs - 1); err == nil && f.leftInRound() <= 0 {
 			if awaitAllBut(0); err == nil {
-				f.endRound(ctx, jobs)
+				err = f.endRound(ctx, jobs)
 			}
 		}
 		if len(batches) == 0 || err != nil {
