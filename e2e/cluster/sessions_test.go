@@ -98,6 +98,8 @@ func TestSessions(t *testing.T) {
 	t.Run("cancel", func(t *testing.T) { testCancel(t, c) })
 	t.Run("roles", func(t *testing.T) { testRoles(t, c) })
 	t.Run("provisional statements", func(t *testing.T) { testProvisional(t, c) })
+	t.Run("queue with a sequence", func(t *testing.T) { testSerialQueue(t, c) })
+	t.Run("no gaps", func(t *testing.T) { testNoGaps(t, c) })
 	t.Run("one partition", func(t *testing.T) { testOnePartition(t, c) })
 	t.Run("locks", func(t *testing.T) { testLocks(t, c) })
 	t.Run("sizes", func(t *testing.T) { testSizes(t, c) })

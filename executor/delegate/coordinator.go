@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"math"
+	"time"
 
 	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/executor/op"
@@ -113,6 +114,9 @@ func (r *remote) send(withPlan bool) (result []byte, wrote bool, err error) {
 		BatchRows: q.BatchRows, MemoryLimit: q.Memory.Limit(), WorkMem: q.WorkMem,
 	})
 	w.Int(q.Spool.Limit())
+	if p.SendsSession {
+		writeSession(&w, &q.Session, time.Now())
+	}
 	isQuery := len(p.Footprint.Written) == 0
 	if isQuery && p.wasQuick {
 		result, err = r.txn.DelegateQuery(q.Go, w.B)

@@ -3,8 +3,10 @@ package delegate
 import (
 	"crypto/sha256"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
 
 	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/executor/op"
@@ -61,6 +63,47 @@ func TestAnalyze(t *testing.T) {
 	} {
 		require.Nil(t, Analyze(n), name)
 	}
+}
+
+// Values of a sequence are taken ahead only if every run needs them all. Otherwise the plan stays with its session.
+func TestValuesTakenAhead(t *testing.T) {
+	next := func(id int64) expr.Expr {
+		return expr.Call{Func: nextval, Args: []expr.Expr{expr.Const{Value: vector.IntDatum(id), T: types.Of(types.OID)}}, T: bigint}
+	}
+	twoRows := &physical.Values{Rows: [][]expr.Expr{{next(7)}, {next(7)}}}
+	over := func(in physical.Node, e expr.Expr) physical.Node {
+		return &physical.Project{Input: in, Exprs: []expr.Expr{e}}
+	}
+	for name, c := range map[string]struct {
+		rows   physical.Node
+		values int
+	}{
+		"VALUES":        {twoRows, 2},
+		"and a default": {over(twoRows, next(7)), 4},
+		"two sequences": {over(twoRows, next(8)), 0},
+		"a condition":   {over(twoRows, expr.Coalesce{Args: []expr.Expr{expr.Param{N: 1, T: bigint}, next(7)}, T: bigint}), 0},
+		"lastval":       {over(twoRows, expr.Call{Func: "fasti_lastval()", T: bigint}), 0},
+		"stored rows":   {over(lookup(keyedTable(2)), next(7)), 0},
+	} {
+		p := Analyze(&physical.Insert{Table: keyedTable(1), Input: c.rows})
+		require.Equal(t, c.values, p.ahead.values, name)
+		require.Equal(t, c.values > 0, p.MayDelegate(), name)
+	}
+}
+
+// A session survives its encoding, and keeps its own time at a site whose clock differs.
+func TestSessionEncoding(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		now, skew := time.Unix(1e9, 0), time.Duration(rapid.Int32().Draw(t, "skew"))
+		s := op.Session{
+			User: rapid.String().Draw(t, "user"), SessionUser: rapid.String().Draw(t, "login"), BackendPID: rapid.Int32().Draw(t, "pid"),
+			Sequences: &takenValues{values: rapid.SliceOfN(rapid.Int64(), 1, 9).Draw(t, "values")},
+		}
+		var w wire.Writer
+		writeSession(&w, &s, now)
+		s.ClockOffset = -skew
+		require.Equal(t, s, readSession(wire.NewReader(w.B), now.Add(skew)))
+	})
 }
 
 func encodeJob(version string, plan []byte, withPlan bool) []byte {
@@ -138,6 +181,7 @@ func FuzzMessages(f *testing.F) {
 			}
 		}
 		_, _ = decodeResult(message)
+		readSession(wire.NewReader(message), time.Time{})
 		_, _ = newSite().Open(message)
 	})
 }

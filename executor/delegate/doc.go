@@ -4,9 +4,9 @@
 // delegated one needs a single request. Package txn has the protocol that makes it safe (Txn.Delegate).
 // This package decides which plans qualify, and has what the two sides do with a plan.
 //
-// A plan qualifies if it finds its rows by a key or an index, and needs nothing of its session but
-// what a fragment gets too: no triggers, foreign keys, sequences, system tables or user-defined functions.
-// The same plans may run provisionally on their own node, because running one twice leaves no trace.
+// A plan qualifies if it finds its rows by a key or an index, or picks them with a LIMIT, and uses no
+// triggers, foreign keys, system tables or user-defined functions. Such a plan may also run provisionally
+// on its own node, because running it twice leaves no trace. session.go lists what it may need of its session.
 //
 // Package txn also asks that all rows which the statement may read are in one group. For a table with
 // partitions, that depends on the parameters of each run (partition.go).
@@ -14,7 +14,7 @@
 // # Messages
 //
 //	job      protocol, version, SHA-256 of the encoded plan, that plan or nothing, the options of
-//	         fragment.WriteOptions, the limit of temporary files
+//	         fragment.WriteOptions, the limit of temporary files, and writeSession if the plan needs it
 //	result   for each batch: true, and a block of the column stream; then false, the rows affected,
 //	         the rows examined, the changed rows of each table, and whether the run was quick
 //

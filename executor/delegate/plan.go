@@ -9,7 +9,6 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/sql/expr"
 )
 
 const (
@@ -34,7 +33,15 @@ type planHash = [sha256.Size]byte
 type Plan struct {
 	// Footprint holds for every run. FootprintOf may know more.
 	Footprint txn.Footprint
-	node      physical.Node
+	// CallsNextval means that each run must begin with TakeAhead.
+	CallsNextval bool
+	// UsesRandom means that a run would disturb the numbers that follow setseed.
+	UsesRandom bool
+	// SendsSession means that delegating the plan needs cluster.LevelDelegatedSession.
+	SendsSession bool
+
+	node  physical.Node
+	ahead certainCalls
 	// tables has the table of each node, and partitionValues is nil unless a run may stay in one partition.
 	tables          []*schema.Table
 	partitionValues *partitionValues
@@ -53,17 +60,7 @@ type Plan struct {
 // Analyze returns nil if a plan does not qualify.
 func Analyze(n physical.Node) *Plan {
 	p := &Plan{node: n}
-	if !p.add(n) || len(p.Footprint.Storages) == 0 {
-		return nil
-	}
-	isPortable := true
-	physical.EachExpr(n, func(e expr.Expr) {
-		// A random UUID is volatile, but needs nothing of the session.
-		if call, ok := e.(expr.Call); !ok || call.Func != "gen_random_uuid()" {
-			isPortable = isPortable && fragment.IsPortable(e)
-		}
-	})
-	if !isPortable {
+	if !p.add(n, false) || len(p.Footprint.Storages) == 0 || !p.addExprs() {
 		return nil
 	}
 	if p.Footprint.Reads {
@@ -75,12 +72,15 @@ func Analyze(n physical.Node) *Plan {
 // MayDelegate reports whether the plan can be sent to another node.
 func (p *Plan) MayDelegate() bool { return !p.staysHere }
 
-// add adds a node and its inputs to the footprint, and reports whether they qualify.
-func (p *Plan) add(n physical.Node) bool {
+// add adds a node and its inputs to the footprint, and reports whether they qualify. isLimited says
+// that the node is below a LIMIT.
+func (p *Plan) add(n physical.Node, isLimited bool) bool {
 	ok := true
 	switch n := n.(type) {
-	case *physical.Values, *physical.Filter, *physical.Project, *physical.Sort, *physical.Limit, *physical.Join, *physical.Apply, *physical.Choose,
+	case *physical.Values, *physical.Filter, *physical.Project, *physical.Sort, *physical.Join, *physical.Apply, *physical.Choose,
 		*physical.Chunked, *physical.Chunk, *physical.With, *physical.CTEScan, *physical.SingleRow, *physical.DistinctOn, *physical.Gather:
+	case *physical.Limit:
+		isLimited = isLimited || n.Count != nil
 	case *physical.Input:
 		p.staysHere = true // the rows of a COPY
 	case *physical.Append:
@@ -93,7 +93,9 @@ func (p *Plan) add(n physical.Node) bool {
 		})
 	case *physical.Scan:
 		// A scan of the whole table takes long enough to pay for its round trips, and too long to be repeated.
-		ok = (len(n.KeySpans) > 0 || n.Index != 0) && n.Sample == nil && p.reads(n.Table, n.Columns)
+		// The exception is one that picks a few rows to change, as a consumer does with ORDER BY id LIMIT 1.
+		picksRows := isLimited && slices.ContainsFunc(p.Footprint.Written, func(t *schema.Table) bool { return t.ID == n.Table.ID })
+		ok = (len(n.KeySpans) > 0 || n.Index != 0 || n.Locators != nil || picksRows) && n.Sample == nil && p.reads(n.Table, n.Columns)
 	case *physical.Fetch:
 		ok = p.reads(n.Table, n.Columns) && p.writes(n.Table, nil)
 	case *physical.Lock:
@@ -114,7 +116,7 @@ func (p *Plan) add(n physical.Node) bool {
 	default:
 		return false
 	}
-	return ok && !slices.ContainsFunc(n.Inputs(), func(in physical.Node) bool { return !p.add(in) })
+	return ok && !slices.ContainsFunc(n.Inputs(), func(in physical.Node) bool { return !p.add(in, isLimited) })
 }
 
 func (p *Plan) reads(t *schema.Table, columns []int) bool {

@@ -74,13 +74,16 @@ func (s *Site) Open(encoded []byte) (_ txn.Job, err error) {
 	copy(hash[:], r.Raw(len(hash)))
 	plan := r.Bytes()
 	j := &job{site: s, options: fragment.ReadOptions(r, s.Resources.Zones), fileLimit: r.Int(), bytes: len(encoded)}
-	if err := r.Done(); err != nil {
+	if err := r.Err(); err != nil {
 		return nil, err
 	}
 	if j.plan, err = s.find(hash, plan); err != nil {
 		return nil, err
 	}
-	return j, nil
+	if j.plan.SendsSession {
+		j.options.Session = readSession(r, time.Now())
+	}
+	return j, r.Done()
 }
 
 // find returns the plan with a hash, and decodes it if it is new.

@@ -80,6 +80,8 @@ type Session struct {
 	BackendPID     int32
 	// Query is what current_query() gives: the text that the client has sent.
 	Query string
+	// ClockOffset is added to this node's wall clock, to get that of the session's node.
+	ClockOffset time.Duration
 	// Random makes the numbers of random(). Default one of the statement's own.
 	Random *Random
 	// Setting returns current_setting(name); ok false when there is none.

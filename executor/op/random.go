@@ -17,6 +17,8 @@ type Random struct {
 	mu     sync.Mutex
 	a, b   uint64 // the state, not both zero once seeded; guarded by mu
 	seeded bool   // guarded by mu
+	// isRepeatable is set by Seed; guarded by mu.
+	isRepeatable bool
 }
 
 // Seed starts the sequence that belongs to seed, -1 to 1.
@@ -25,6 +27,14 @@ func (r *Random) Seed(seed float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.start(splitmix64(&state), splitmix64(&state))
+	r.isRepeatable = true
+}
+
+// IsRepeatable reports whether the user has chosen a seed, and so expects certain numbers.
+func (r *Random) IsRepeatable() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.isRepeatable
 }
 
 func (r *Random) start(a, b uint64) {

@@ -76,10 +76,8 @@ type delegation struct {
 // if the statement then writes nothing, and wastes a call if it does.
 func (t *Txn) Delegate(ctx context.Context, job []byte, expectsNoWrite bool) (result []byte, wrote bool, err error) {
 	p, db := t.provisional, t.db
-	for _, tbl := range p.footprint.Written {
-		if _, err := t.writes(ctx, tbl); err != nil { // which locks the table
-			return nil, false, err
-		}
+	if err := t.LockWritten(ctx); err != nil {
+		return nil, false, err
 	}
 	node, err := p.group.Leader(ctx)
 	if err != nil {

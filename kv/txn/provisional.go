@@ -250,6 +250,25 @@ func (p *provisional) begin(ctx context.Context, definitions int64, view *cluste
 	return nil
 }
 
+// LockWritten locks the tables that a provisional statement writes. Otherwise its first row does that.
+func (t *Txn) LockWritten(ctx context.Context) error {
+	for _, tbl := range t.provisional.footprint.Written {
+		if _, err := t.writes(ctx, tbl); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// WatchTables returns a function that reports whether nobody has held an exclusive lock on a table of
+// the provisional statement since it began. The function may outlive the transaction.
+func (t *Txn) WatchTables() (areUntouched func() bool) {
+	changed, since, storages := &t.db.tables.Changed, t.changes, t.provisional.footprint.Storages
+	return func() bool {
+		return !slices.ContainsFunc(storages, func(id schema.TableID) bool { return changed.Since(id, since) })
+	}
+}
+
 // IsProvisional reports whether the statement of t still awaits its confirmation.
 func (t *Txn) IsProvisional() bool { return t.provisional != nil && !t.provisional.isConfirmed }
 

@@ -96,6 +96,8 @@ const (
 	// LevelProvisional lets a statement do without a timestamp of its own, and run on its group's leader.
 	// An earlier release lacks the calls for that, and the one that brings witnesses with a timestamp.
 	LevelProvisional = 11
+	// LevelDelegatedSession lets a delegated statement carry values of its session, such as those of nextval.
+	LevelDelegatedSession = 12
 	// LevelLockRow lets a statement lock and read a row with one call, which an earlier release lacks.
 	LevelLockRow = 11
 	// LevelCheckpoints allows the log entries with which followers only append to a journal. An earlier

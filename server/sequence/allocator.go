@@ -34,11 +34,15 @@ type Store interface {
 }
 
 // run is count values of a sequence: first, first + step, and so on.
-type run struct{ first, step, count int64 }
+type run struct {
+	first, step, count int64
+	// version is that of the descriptor by which the manager has handed them out, or 0 if it has not said.
+	version uint32
+}
 
 // take removes at most n values from the start of r and returns them.
 func (r *run) take(n int64) run {
-	taken := run{r.first, r.step, min(n, r.count)}
+	taken := run{r.first, r.step, min(n, r.count), r.version}
 	r.first += taken.count * r.step // it can overflow only when no value is left
 	r.count -= taken.count
 	return taken
@@ -150,6 +154,7 @@ func (a *allocator) next(ctx context.Context, o *schema.Object, n int64) (values
 			}
 		}
 		values = c.unused.take(n)
+		values.version = o.Version
 		c.position = catalog.Counter{Last: values.last(), Used: true}
 		return nil
 	})

@@ -1,6 +1,7 @@
 package sequence
 
 import (
+	"encoding/binary"
 	"math"
 
 	"github.com/dejaq/fasti/kv/route"
@@ -89,10 +90,14 @@ func (a answer) write(w *wire.Writer) {
 	w.Int(a.values.step)
 	w.Int(a.values.count)
 	writeCounter(w, a.position)
+	w.Uint(uint64(a.values.version)) // releases below cluster level 12 neither write nor read it
 }
 
 func readAnswer(in *wire.Reader, r request) answer {
-	a := answer{run{in.Int(), in.Int(), in.Int()}, readCounter(in)}
+	a := answer{run{in.Int(), in.Int(), in.Int(), 0}, readCounter(in)}
+	if version, n := binary.Uvarint(in.Rest()); n > 0 {
+		a.values.version = uint32(version)
+	}
 	if r.op == opNext && (a.values.count < 1 || a.values.count > r.count) {
 		in.Fail("wrong number of values")
 	}

@@ -7,6 +7,8 @@
 //   - Service is a node's access to the counters. It calls the manager, which may be the same node.
 //   - allocator runs on the manager. It knows the exact position of each sequence in memory.
 //
+// A provisional statement that runs again gets the values of its first attempt (rewind.go).
+//
 // # Durability
 //
 // The allocator reserves a block of values in the metadata store before it hands out the first of

@@ -36,6 +36,7 @@ type sessionValues struct {
 	current map[schema.ObjectID]int64 // currval
 	last    schema.ObjectID           // the sequence of lastval, or 0
 	cached  map[schema.ObjectID]*cache
+	first   attempt
 }
 
 var _ op.Sequences = (*Session)(nil)
@@ -130,6 +131,7 @@ func (s *Session) Next(ctx context.Context, id uint32, n int, give func(i int, v
 			give(i, values.first+k*values.step)
 			i++
 		}
+		s.record(o.ID, values)
 		s.setCurrent(o.ID, values.last())
 		s.last = o.ID
 	}
@@ -138,6 +140,9 @@ func (s *Session) Next(ctx context.Context, id uint32, n int, give func(i int, v
 
 // take returns at least one and at most n values.
 func (s *Session) take(ctx context.Context, o *schema.Object, n int64) (run, error) {
+	if values := s.first.reuse(o, n); values.count > 0 {
+		return values, nil
+	}
 	if c := s.cached[o.ID]; c != nil {
 		if c.values.count > 0 && c.version == o.Version && c.epoch == o.Sequence.Epoch {
 			return c.values.take(n), nil
@@ -225,6 +230,7 @@ func (s *Session) Restore(ctx context.Context, o *schema.Object, v int64, called
 		return sqlerr.New(sqlerr.NumericValueOutOfRange, "setval: value %d is out of bounds for sequence \"%s\" (%d..%d)", v, o.Name, q.Min, q.Max)
 	}
 	delete(s.cached, o.ID)
+	s.EndStatement()
 	_, err := s.call(ctx, request{op: opSet, object: o, to: catalog.Counter{Last: v, Used: called}})
 	if err == nil && called {
 		s.setCurrent(o.ID, v)

@@ -63,6 +63,7 @@ func (s *Session) copyProvisionally(ctx context.Context, st *statement.Statement
 			spareInputs.Put(spare)
 		}
 	}()
+	defer s.Sequences.EndStatement()
 	rows, err := s.copyFrom(ctx, st, options, in, true, w)
 	if err = s.ConfirmFailure(ctx, err); err == nil || !in.isKeeping() || !s.RepeatCopy(err) {
 		return rows, err

@@ -30,9 +30,9 @@ func kernelStatementTime(e *kernel.Env, out *vector.Vector, _ []*vector.Vector, 
 	return nil
 }
 
-func kernelClock(_ *kernel.Env, out *vector.Vector, _ []*vector.Vector, rows vector.Rows) error {
+func kernelClock(e *kernel.Env, out *vector.Vector, _ []*vector.Vector, rows vector.Rows) error {
 	for i := range rows.N {
-		out.I64[i] = Micros(time.Now())
+		out.I64[i] = Micros(time.Now().Add(e.Q.Session.ClockOffset))
 	}
 	return nil
 }

@@ -146,6 +146,9 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 	if p.Plan == nil {
 		return nil
 	}
+	if err := r.prepareNextval(q, t, e.Plan.provisional); err != nil {
+		return err
+	}
 	if e.operators, err = r.build(e, t, how, isSerial); err != nil {
 		return err
 	}

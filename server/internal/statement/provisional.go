@@ -5,7 +5,9 @@ import (
 	"errors"
 
 	"github.com/dejaq/fasti/executor/delegate"
+	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/meta/cluster"
 )
 
 // In a cluster, an autocommit statement may begin without a timestamp, and may run on the leader of its
@@ -42,6 +44,9 @@ func (r *Runner) provisionalPlan(p *Plan) *delegate.Plan {
 			p.provisional = delegate.Analyze(p.Plan)
 		}
 	}
+	if p.provisional != nil && p.provisional.UsesRandom && r.random.IsRepeatable() {
+		return nil
+	}
 	return p.provisional
 }
 
@@ -57,11 +62,26 @@ func (r *Runner) beginAutocommit(ctx context.Context, t *txn.Txn, p *Plan) (err 
 		if x := r.provisionalPlan(p); x != nil {
 			// The site commits before this node has encoded the rows, so a conversion must not be able to fail.
 			mayDelegate := x.MayDelegate() && r.Vars.Values().Pushdown && (!p.Writes || p.Fields == nil || r.Vars.Values().ClientEncoding == nil)
+			mayDelegate = mayDelegate && (!x.SendsSession || r.Engine.Cluster.View().Level() >= cluster.LevelDelegatedSession)
 			f.isDelegated, err = t.BeginProvisional(ctx, p.definitions, x.FootprintOf(f.params), mayDelegate)
 			return err
 		}
 	}
 	return t.AutocommitStatement(ctx, p.definitions)
+}
+
+// prepareNextval lets a provisional statement call nextval, although it may have to run again.
+func (r *Runner) prepareNextval(q *op.Context, t *txn.Txn, x *delegate.Plan) error {
+	if x == nil || !x.CallsNextval || !t.IsProvisional() {
+		return nil
+	}
+	// The holder of an exclusive lock may reset the table's sequence. So the statement takes no value before
+	// it has its own lock, and uses none again if such a holder has come between its attempts.
+	if err := t.LockWritten(q.Go); err != nil {
+		return err
+	}
+	r.Sequences.Record(t.WatchTables())
+	return x.TakeAhead(q)
 }
 
 // ConfirmFailure returns the error to report for an attempt that has failed with err.
@@ -95,6 +115,7 @@ func (r *Runner) RepeatCopy(err error) bool {
 		return false
 	}
 	r.Recorder.CountRetry()
+	r.Sequences.Rewind()
 	r.notices = r.notices[:0]
 	r.discardTransaction()
 	r.BeginImplicit()

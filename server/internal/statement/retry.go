@@ -40,7 +40,7 @@ type restartPoint struct {
 }
 
 // undoSteps take back an attempt within its transaction, in order. Row locks stay, so that the next
-// attempt finds the same rows unchanged. Values of sequences are not given back.
+// attempt finds the same rows unchanged. Only a provisional attempt passes on its values of sequences.
 var undoSteps = []struct {
 	levels Level
 	undo   func(*Runner, restartPoint) error
@@ -72,6 +72,7 @@ func (r *Runner) Retry(ctx context.Context, at Level, result interface{ Close() 
 	if at == ClientLevel {
 		r.tx.again = isAutocommit
 		r.Advisory.Begin()
+		defer r.Sequences.EndStatement()
 	}
 	if at == serverLevel {
 		// The statement shares the frame of its cause, but undoes only the functions that it calls itself.
@@ -171,6 +172,7 @@ func (r *Runner) discardResult(point restartPoint) error {
 		point.result.Close()
 	}
 	r.Recorder.CountRetry()
+	r.Sequences.Rewind()
 	r.notices = r.notices[:min(point.notices, len(r.notices))]
 	return nil
 }
