@@ -116,13 +116,19 @@ func (g *Group) commitsDue() bool {
 		return false
 	}
 	last := g.commits[n-1]
+	if g.delay.holds(n) && len(last.w.WriteSet) <= gatherSet && last.w.Staged == 0 {
+		return false
+	}
 	gather := len(last.l.deciding) >= commitEntries && len(last.w.WriteSet) <= gatherSet
 	return g.inflight == 0 || !gather || n >= commitsPerEntry || n*len(last.w.WriteSet) >= MaxInline
 }
 
 // landed frees a place in flight; mu is held.
 func (g *Group) landed() {
-	if g.inflight--; g.commitsDue() {
+	if g.inflight--; g.inflight == 0 && !g.sole.Load() {
+		g.delay.begin(len(g.commits), g.wakeCommitter)
+	}
+	if g.commitsDue() {
 		g.wakeCommitter()
 	}
 }
@@ -223,6 +229,7 @@ func (g *Group) takeCommits() (batch []*commitRequest) {
 	rest := copy(g.commits, g.commits[n:])
 	clear(g.commits[rest:])
 	g.commits = g.commits[:rest]
+	g.delay.noteEntry(n)
 	if g.inflight++; g.commitsDue() {
 		g.wakeCommitter()
 	}

@@ -91,6 +91,7 @@ type Group struct {
 	commitWake chan struct{}
 	committing chan struct{} // holds a token while somebody turns commits into entries
 	inflight   int           // commit entries not applied yet; under the machine's mu, as commits are
+	delay      commitDelay
 }
 
 // openGroup recovers a group: its state from the data store, its log behind it.
