@@ -150,10 +150,14 @@ func TestReplicatedQueue(t *testing.T) {
 		{"Read by key, 8 connections", connections, (*queue).readByKey},
 		{"Cycle: COPY 100, lease 100, delete 100", cycleWorkers, (*queue).cycle},
 		{"One message for each statement, 8 connections", connections, (*queue).cycleOfOne},
+		{"The same with a bigserial key", connections, (*queue).cycleWithSequence},
 	}
 	// measure returns the mean rate of each workload over some addresses.
 	measure := func(name string, dsns ...string) (q *queue, rates []float64) {
 		q = newQueue(t, newSystem(t, name, dsns[0]), backlog)
+		q.s.exec(t, "CREATE TABLE jobs (id bigserial PRIMARY KEY, due timestamptz, body text); CREATE INDEX ON jobs (due)")
+		q.s.exec(t, fmt.Sprintf("INSERT INTO jobs (due, body) SELECT now() - i * interval '1ms', repeat('x', 100) FROM generate_series(1, %d) i", backlog))
+		q.s.exec(t, "ANALYZE jobs")
 		for _, w := range workloads {
 			sum := 0.0
 			for _, dsn := range dsns {
@@ -198,6 +202,23 @@ func (q *queue) timeFailover(cluster *fastitest.Cluster) (took time.Duration, re
 	_, err := conns[0].Exec(t.Context(), "SELECT id FROM messages LIMIT 1")
 	require.NoError(t, err)
 	return time.Since(began), replayed
+}
+
+// cycleWithSequence is cycleOfOne for the table that most applications would write.
+func (q *queue) cycleWithSequence(conns []*pgx.Conn, span time.Duration) float64 {
+	const lease = `UPDATE jobs SET due = now() + interval '1 hour'
+		WHERE id = (SELECT id FROM jobs WHERE due <= now() ORDER BY due LIMIT 1 FOR UPDATE SKIP LOCKED) RETURNING id`
+	ctx := q.t.Context()
+	return perSecond(q.run(conns, span, func(c *pgx.Conn, _ int64) (id int64, err error) {
+		if _, err := c.Exec(ctx, "INSERT INTO jobs (due, body) VALUES (now(), repeat('x', $1))", 100); err != nil {
+			return 0, err
+		}
+		if err := c.QueryRow(ctx, lease).Scan(&id); err != nil {
+			return 0, err
+		}
+		tag, err := c.Exec(ctx, "DELETE FROM jobs WHERE id = $1", id)
+		return tag.RowsAffected(), err
+	}))
 }
 
 // cycleOfOne is cycle with a single message in each statement.
