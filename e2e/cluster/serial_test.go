@@ -108,5 +108,18 @@ func testNoGaps(t *testing.T, c *fastitest.Cluster) {
 		x.run("SELECT setseed(0.5)")
 		require.Equal(t, want, x.run(draw))
 	}
+
+	// Concurrent sessions of a node share their calls, also across the end of a reserved block.
+	var running []<-chan error
+	for range 4 {
+		for _, x := range connectAll(t, c) {
+			running = append(running, x.start(strings.Repeat("INSERT INTO tickets (n) VALUES (1), (1), (1);", 20)))
+			id += 60
+		}
+	}
+	for _, done := range running {
+		require.NoError(t, <-done)
+	}
+	require.Equal(t, fmt.Sprint(id, "|", id), s[0].run("SELECT count(*), max(id) FROM tickets"))
 	s[0].run("DROP TABLE tickets")
 }

@@ -1,12 +1,14 @@
 package sequence
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/batch"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/wire"
@@ -23,6 +25,8 @@ type Service struct {
 	remove []func()
 	// managing is set while this node is the manager.
 	managing atomic.Pointer[term]
+	// queues let sessions share a call of nextval. The ID of a sequence selects its queue.
+	queues [61]batch.Queue[sharedNext]
 }
 
 // term is the allocator of one term of the system group.
@@ -94,8 +98,45 @@ func (s *Service) execute(ctx context.Context, g *replica.Group, r request) (a a
 	return a, err
 }
 
-// call runs a request, here or on another node.
+// sharedNext is one call of nextval for several sessions.
+type sharedNext struct {
+	request request
+	answer  answer
+}
+
+// call runs a request. In a cluster, concurrent requests for a few values of a sequence share one round trip.
+// It begins after all of them did, so no session gets a lower value than one that was returned before.
 func (s *Service) call(ctx context.Context, r request) (answer, error) {
+	if g := s.system.Local(); r.op != opNext || r.count > minBlock || g != nil && g.Sole() {
+		return s.callAlone(ctx, r)
+	}
+	before := int64(-1) // how many of the shared values are for earlier callers
+	var failure error
+	shared, err := s.queues[int(r.object.ID)%len(s.queues)].Do(ctx, func(b *sharedNext) (isFull bool) {
+		if b.request.object != nil && b.request.object != r.object {
+			return true // the batch leaves now, and this caller asks by itself afterwards
+		}
+		before = b.request.count
+		b.request = request{op: opNext, object: r.object, count: before + r.count}
+		return false
+	}, func(b *sharedNext) {
+		if b.answer, failure = s.callAlone(ctx, b.request); failure != nil {
+			b.answer = answer{}
+		}
+	})
+	if err != nil || failure != nil && before >= 0 {
+		return answer{}, cmp.Or(err, failure)
+	}
+	values := shared.answer.values
+	if before < 0 || before >= values.count { // the manager's block has ended, or another session's call has failed
+		return s.callAlone(ctx, r)
+	}
+	values.take(before)
+	return answer{values: values.take(r.count)}, nil
+}
+
+// callAlone runs a request, here or on another node.
+func (s *Service) callAlone(ctx context.Context, r request) (answer, error) {
 	if g := s.system.Local(); g != nil && s.isLocal() {
 		if a, err := s.execute(ctx, g, r); !s.system.Moved(err) {
 			return a, err
