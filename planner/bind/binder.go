@@ -3,7 +3,6 @@ package bind
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -22,15 +21,19 @@ import (
 // follows; the parser allows fewer.
 const maxDepth = 4000
 
-// Binder holds the state of binding one statement. It is not safe for concurrent use.
+// Binder binds one text of a statement: the statement's own, or stored SQL that it uses. Its context
+// never changes; context.go derives the Binders of other texts. It is not safe for concurrent use.
 type Binder struct {
 	*resolve.Resolver
+	textContext
+	*statementState
+}
 
+// statementState has the counters, caches and results that all Binders of a statement share.
+type statementState struct {
 	params []types.Type // by number; Invalid when $n was not seen, Unknown when not resolved
 	nextID int
 	depth  int
-	// collated gets what has a COLLATE clause, inside COLLATION FOR; else nil.
-	collated *[]collated
 	// collations has, by id, the explicit collations of the columns of tables and subqueries.
 	collations map[int]string
 	// domains has, by id, the declared types of the columns that have a domain.
@@ -44,70 +47,32 @@ type Binder struct {
 	// ctes are the WITH queries that may be computed once, each behind those that it
 	// refers to.
 	ctes []*sharedCTE
-	// around is the data-modifying statement in WITH being bound.
-	around *cteScope
 	// origins has the scans of the statement's base tables, in the order of their column IDs.
 	origins []scanColumns
 	// sources holds the column IDs that stand for columns of views or of written rows.
 	sources map[int]bound.Source
 	// defaults are the column defaults bound so far.
 	defaults map[defaultKey]expr.Expr
-	// inDefault is true while a column default is bound: no parameters there.
-	inDefault bool
-	paramPos  map[int]paramUse
-	records   map[string]*types.Def // types of rows, by name and fields
+	paramPos map[int]paramUse
+	records  map[string]*types.Def // types of rows, by name and fields
 	// creationFields has the fields that whole rows in stored views had at their creation.
 	creationFields map[*types.Def][]rowField
-	// naming, unless nil, collects what the stored text that is being analyzed names.
-	naming *naming
-	// overriding is the OVERRIDING clause of the INSERT being bound.
-	overriding string
-	// locking is that of the FROM clause being bound, nil without any; locks is the first
-	// "SELECT FOR UPDATE" or so of the statement.
-	locking *locking
-	locks   string
+	// locks is the first locking clause of the statement, such as "SELECT FOR UPDATE".
+	locks string
 	// changesTables says that the statement calls a function such as create_hypertable.
 	changesTables bool
 	// callsRoutines says that the plan calls user-defined functions.
 	callsRoutines bool
-	// definesQuery is set while the query of a new view or policy is checked, which reads no rows.
-	definesQuery bool
-	// activePolicies are the tables whose policies with subqueries are being bound.
-	activePolicies []schema.TableID
-	// viewing is set while the text of a view is bound.
-	viewing *viewing
-	// body is set while a text of a user-defined function is bound.
-	body *routineBody
 	// inlined caches the bodies of scalar functions; inlinedQueries counts against maxInlinedQueries.
 	inlined        map[string]inlinedExpr
 	inlinedQueries int
-	// defining is the function that the statement creates or replaces, or nil.
-	defining *schema.Object
-	// reached, unless nil, collects the user-defined functions that are resolved.
-	reached *[]UsedFunction
-	// described, unless nil, collects the bodies that are inlined; see CheckStoredCalls.
-	described *strings.Builder
 	// vouched are the stable functions that the inlined bodies of immutable ones call; see vouchFor.
 	vouched []function.ID
-	// analyzingRollup binds a continuous aggregate as its table of stored rows.
-	analyzingRollup bool
-	// dumpedRollup says that AnalyzeRollup examines a continuous aggregate from a dump.
-	dumpedRollup bool
-	// inRollup says that the query of a continuous aggregate is being bound, whose results are stored.
-	inRollup bool
-	// rollupBounds are the first and last time for which the query of a continuous aggregate is being
-	// bound, or nil.
-	rollupBounds []expr.Expr
-	// literals, unless nil, are those without a type in a text that is being made, by their
-	// places: they get one.
-	literals map[int]*ast.Const
-	// castless: that text gets no casts that operators and functions imply.
-	castless bool
 }
 
 // New returns a Binder for one statement.
 func New(o resolve.Options) *Binder {
-	b := &Binder{Resolver: resolve.New(o), nextID: 1}
+	b := &Binder{Resolver: resolve.New(o), statementState: &statementState{nextID: 1}}
 	for _, t := range o.Params {
 		if t.ID == types.Invalid {
 			t = types.Of(types.Invalid)
@@ -116,7 +81,7 @@ func New(o resolve.Options) *Binder {
 	}
 	if id := o.Variables.SQLFunction(); id != 0 {
 		if f := b.View().ObjectByID(schema.ObjectID(id)); f != nil && f.Function.Standard {
-			b.enterText(stored.OfBody(f))
+			return b.inText(stored.OfBody(f))
 		}
 	}
 	return b

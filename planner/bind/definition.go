@@ -25,11 +25,8 @@ func AsDefaultError(err error) error {
 
 // TransformExpr binds the USING expression of ALTER COLUMN TYPE over the column ordinals of t.
 func (b *Binder) TransformExpr(tree ast.Expr, t *schema.Table) (expr.Expr, error) {
-	old := b.inDefault
-	b.inDefault = true // no parameters
-	defer func() { b.inDefault = old }()
 	row := b.rowItem(t, "")
-	e, err := b.bind(tree, &scope{items: []*item{row}, entries: []*item{row}, clause: inTransform})
+	e, err := b.withoutParams().bind(tree, &scope{items: []*item{row}, entries: []*item{row}, clause: inTransform})
 	if err != nil {
 		return nil, err
 	}
@@ -90,8 +87,7 @@ func (b *Binder) NewIndexPredicate(tree ast.Expr, t *schema.Table) (expr.Expr, e
 
 // ViewOutputs binds the query of a new view and returns its columns.
 func (b *Binder) ViewOutputs(q ast.Query) ([]logical.Col, error) {
-	b.inDefault, b.definesQuery = true, true // no parameters
-	defer func() { b.inDefault, b.definesQuery = false, false }()
+	b = b.inNewQuery()
 	r, err := b.query(q, nil)
 	if err == nil {
 		err = b.textUnknowns(&r)
@@ -139,8 +135,7 @@ func GroupsByKey(options resolve.Options, o *schema.Object, table schema.TableID
 	if !ok {
 		return false
 	}
-	b := New(options)
-	b.enterView(o)
+	b := New(options).inView(o)
 	_, err = b.query(q, nil)
 	return err == nil && slices.Contains(b.viewing.groupedKeys, table)
 }

@@ -14,11 +14,8 @@ import (
 
 // CheckExpr binds a condition over one row of t, whose columns are its ordinals.
 func (b *Binder) CheckExpr(tree ast.Expr, t *schema.Table) (expr.Expr, error) {
-	old := b.inDefault
-	b.inDefault = true // no parameters
-	defer func() { b.inDefault = old }()
 	row := b.rowItem(t, "")
-	e, err := b.condition(tree, &scope{items: []*item{row}, entries: []*item{row}, clause: inCheck}, "CHECK")
+	e, err := b.withoutParams().condition(tree, &scope{items: []*item{row}, entries: []*item{row}, clause: inCheck}, "CHECK")
 	if err != nil {
 		return nil, err
 	}
@@ -52,10 +49,7 @@ func (b *Binder) TableChecks(t *schema.Table) (list []physical.Check, err error)
 
 // generatedExpr binds the expression of generated column i over the ids of row.
 func (b *Binder) generatedExpr(tree ast.Expr, t *schema.Table, i int, row *item) (expr.Expr, error) {
-	old := b.inDefault
-	b.inDefault = true
-	defer func() { b.inDefault = old }()
-	e, err := b.bind(tree, &scope{items: []*item{row}, entries: []*item{row}, clause: inGenerated})
+	e, err := b.withoutParams().bind(tree, &scope{items: []*item{row}, entries: []*item{row}, clause: inGenerated})
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +83,7 @@ func (b *Binder) generate(p *logical.Project, t *schema.Table, row *item) (logic
 		if !c.Generated {
 			continue
 		}
-		e, err := b.readExpr(stored.OfColumn(t, i), func(tree ast.Expr) (expr.Expr, error) { return b.generatedExpr(tree, t, i, row) })
+		e, err := b.readExpr(stored.OfColumn(t, i), func(b *Binder, tree ast.Expr) (expr.Expr, error) { return b.generatedExpr(tree, t, i, row) })
 		if err != nil {
 			return nil, err
 		}

@@ -17,7 +17,6 @@ import (
 )
 
 func (b *Binder) insert(s *ast.Insert) (*bound.Statement, error) {
-	b.overriding = s.Overriding
 	sc := &scope{ctes: b.visibleCTEs()}
 	ctes, err := b.with(s.With, sc)
 	if err != nil {
@@ -282,9 +281,9 @@ func (b *Binder) insertValues(t *schema.Table, view *through, v *ast.Values, col
 				err = sqlerr.New(sqlerr.FeatureNotSupported, "cannot set a subfield to DEFAULT").At(pos[k])
 			} else if ok && partOf(s, k) != nil {
 				err = sqlerr.New(sqlerr.FeatureNotSupported, "cannot set an array element to DEFAULT").At(pos[k])
-			} else if ok || b.overriding == "USER" && c.Identity != schema.NoIdentity {
+			} else if ok || s.Overriding == "USER" && c.Identity != schema.NoIdentity {
 				rows[i][k], err = b.defaultOf(t, cols[k])
-			} else if err = explicit(c, b.overriding); err == nil {
+			} else if err = explicit(c, s.Overriding); err == nil {
 				rows[i][k], err = b.bind(e, vsc)
 			}
 			if err != nil {
@@ -338,10 +337,10 @@ func (b *Binder) insertQuery(t *schema.Table, view *through, q ast.Query, cols, 
 	for i := range r.cols {
 		c := t.Columns[cols[i]]
 		p := outputPos(q, i)
-		if b.overriding == "USER" && c.Identity != schema.NoIdentity {
+		if s.Overriding == "USER" && c.Identity != schema.NoIdentity {
 			continue // the default
 		}
-		if err := explicit(c, b.overriding); err != nil {
+		if err := explicit(c, s.Overriding); err != nil {
 			return nil, 0, err
 		}
 		if part := partOf(s, i); part != nil {
@@ -431,9 +430,7 @@ func (b *Binder) defaultOf(t *schema.Table, i int) (expr.Expr, error) {
 
 // DefaultExpr binds the tree of a default for column i.
 func (b *Binder) DefaultExpr(tree ast.Expr, t *schema.Table, i int) (expr.Expr, error) {
-	b.inDefault = true
-	defer func() { b.inDefault = false }()
-	e, err := b.bind(tree, &scope{clause: inDefault})
+	e, err := b.withoutParams().bind(tree, &scope{clause: inDefault})
 	if err != nil {
 		return nil, err
 	}

@@ -329,9 +329,7 @@ func (b *Binder) usesTarget(t *schema.Table, v *through, need schema.Privilege) 
 		return b.RequireTable(t, false, need)
 	}
 	v.access = b.RequireObject(v.view, need)
-	defer saved(&b.ViewOwner)()
-	b.ViewOwner = ViewRole(v.view)
-	access := b.usesTarget(t, v.below, need)
+	access := b.asViewRole(v.view).usesTarget(t, v.below, need)
 	if v.access.Below = access; v.below != nil {
 		v.access.Below = v.below.access
 	}
@@ -370,7 +368,7 @@ func (b *Binder) seen(v *through, row *item) (*item, error) {
 	for _, c := range row.cols {
 		it.system = append(it.system, itemCol{id: c.id, t: c.t})
 	}
-	err = b.inside(v, below, func(sc *scope) error {
+	err = b.inside(v, below, func(b *Binder, sc *scope) error {
 		for i, t := range v.query.Targets {
 			e, err := b.bind(t.Expr, sc)
 			if err == nil && e.Type().ID == types.Unknown {
@@ -395,18 +393,17 @@ func (b *Binder) seen(v *through, row *item) (*item, error) {
 
 // inside calls f in the place of the query of v, which reads below. It refuses what needs a
 // join with a subquery.
-func (b *Binder) inside(v *through, below *item, f func(*scope) error) error {
+func (b *Binder) inside(v *through, below *item, f func(*Binder, *scope) error) error {
 	it := *below
 	if err := it.rename(it.show(v.shown, v.ref, v.reads()), "table", -1); err != nil {
 		return err
 	}
-	defer b.enterView(v.view)()
 	// What the view's own query reads needs no Select by itself; see privilege.Access.Below.
 	for a := v.access; a != nil; a = a.Below {
-		defer saved(&a.Need)()
+		defer func(need schema.Privilege) { a.Need = need }(a.Need)
 	}
 	var subs []attachment
-	err := f(&scope{items: []*item{&it}, entries: []*item{&it}, scalars: &subs})
+	err := f(b.inView(v.view), &scope{items: []*item{&it}, entries: []*item{&it}, scalars: &subs})
 	if err == nil && len(subs) > 0 {
 		err = sqlerr.NotSupported("writing through view \"%s\", which has a subquery there,", v.view.Name)
 	}
@@ -426,7 +423,7 @@ func (b *Binder) chosen(v *through, n logical.Node, row *item) (logical.Node, er
 	if err != nil {
 		return nil, err
 	}
-	err = b.inside(v, below, func(sc *scope) (err error) {
+	err = b.inside(v, below, func(b *Binder, sc *scope) (err error) {
 		n, err = b.filter(n, v.query.Where, sc.in(inWhere))
 		return err
 	})
@@ -458,7 +455,7 @@ func (b *Binder) viewChecks(v *through, cascaded bool) ([]physical.Check, error)
 	if err != nil {
 		return nil, err
 	}
-	err = b.inside(v, below, func(sc *scope) error {
+	err = b.inside(v, below, func(b *Binder, sc *scope) error {
 		sc.clause = inWhere
 		cond, err := b.condition(v.query.Where, sc, "WHERE")
 		if err == nil {

@@ -21,6 +21,8 @@
 // The size of a plan must not grow exponentially with the text. A construct that reads an operand
 // twice, such as BETWEEN, must pass the operand through shareLarge or evaluateOnce.
 //
+// Views, policies, defaults and function bodies are each bound by a Binder of their own (context.go).
+//
 // # Values of unknown type
 //
 // A quoted literal is an expr.Const of type Unknown, and a parameter without a type is an expr.Param

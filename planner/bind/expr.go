@@ -831,10 +831,7 @@ func explicitCollation(e expr.Expr, list []collated) (found *collated, err error
 // collationFor is COLLATION FOR (x): what x says, or its type does. All collations sort as "C".
 func (b *Binder) collationFor(e ast.Expr, sc *scope) (expr.Expr, error) {
 	var list []collated
-	around := b.collated
-	b.collated = &list
-	x, err := b.bind(e, sc)
-	b.collated = around
+	x, err := b.collectingCollations(&list).bind(e, sc)
 	if err != nil {
 		return nil, err
 	}

@@ -257,7 +257,7 @@ func (b *Binder) TypeDefault(t *schema.Table, i int) (expr.Expr, error) {
 	if o == nil || o.Domain.Value.Default == "" {
 		return b.checkDomains(expr.Const{Value: vector.NullDatum, T: typ.Base()}, typ, false)
 	}
-	return b.readExpr(stored.OfDomainDefault(o), func(tree ast.Expr) (expr.Expr, error) { return b.DefaultExpr(tree, t, i) })
+	return b.readExpr(stored.OfDomainDefault(o), func(b *Binder, tree ast.Expr) (expr.Expr, error) { return b.DefaultExpr(tree, t, i) })
 }
 
 // userDef returns the definition that names t: that of its domain, enum or row type. It is nil for

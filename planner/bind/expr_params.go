@@ -23,7 +23,7 @@ func (b *Binder) param(e *ast.Param) (expr.Expr, error) {
 	for len(b.params) < e.N {
 		b.params = append(b.params, types.Of(types.Invalid))
 	}
-	if b.inDefault {
+	if b.refusesParams {
 		return nil, sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $%d", e.N).At(e.Pos)
 	}
 	t := &b.params[e.N-1]

@@ -12,10 +12,7 @@ import (
 
 // indexExpr binds an expression of an index over the ids of row.
 func (b *Binder) indexExpr(tree ast.Expr, row *item) (expr.Expr, error) {
-	old := b.inDefault
-	b.inDefault = true // no parameters
-	defer func() { b.inDefault = old }()
-	e, err := b.bind(tree, &scope{items: []*item{row}, entries: []*item{row}, clause: inIndex})
+	e, err := b.withoutParams().bind(tree, &scope{items: []*item{row}, entries: []*item{row}, clause: inIndex})
 	if err != nil {
 		return nil, err
 	}
@@ -29,10 +26,7 @@ func (b *Binder) indexExpr(tree ast.Expr, row *item) (expr.Expr, error) {
 
 // indexPredicate binds the condition of a partial index over the ids of row.
 func (b *Binder) indexPredicate(tree ast.Expr, row *item) (expr.Expr, error) {
-	old := b.inDefault
-	b.inDefault = true
-	defer func() { b.inDefault = old }()
-	e, err := b.condition(tree, &scope{items: []*item{row}, entries: []*item{row}, clause: inPredicate}, "WHERE")
+	e, err := b.withoutParams().condition(tree, &scope{items: []*item{row}, entries: []*item{row}, clause: inPredicate}, "WHERE")
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +42,7 @@ func (b *Binder) derivedOf(t *schema.Table, row *item) ([]expr.Expr, error) {
 			continue
 		}
 		for _, text := range stored.OfIndex(t, x) {
-			e, err := b.readExpr(text, func(tree ast.Expr) (expr.Expr, error) {
+			e, err := b.readExpr(text, func(b *Binder, tree ast.Expr) (expr.Expr, error) {
 				if text.SQL == &x.Predicate {
 					return b.indexPredicate(tree, row)
 				}

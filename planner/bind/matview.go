@@ -7,7 +7,6 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
-	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -58,14 +57,7 @@ func (b *Binder) RefreshQuery(t *schema.Table, prefix, suffix string) (*bound.St
 		refs[i].Pos += len(prefix)
 	}
 	owner := cmp.Or(t.Owner, schema.BootstrapRole)
-	b.enterText(stored.OfView(AsView(t)))
-	b.viewing, b.ViewOwner, b.Refreshing = &viewing{refs: refs}, owner, t.ID
-	// The body of an inlined function has no ViewOwner, so its policies follow the current role.
-	b.Options.SessionUser = cmp.Or(b.Options.SessionUser, b.Options.User)
-	if role := b.View().ObjectByID(owner); role != nil {
-		b.Options.User = role.Name
-	}
-	st, err := b.SelectStatement(query)
+	st, err := b.inRefresh(t, owner, refs).SelectStatement(query)
 	if err != nil {
 		return nil, err
 	}

@@ -46,7 +46,7 @@ func (p *Partitions) subtree(root, t *schema.Table, depth int) (tree physical.Pa
 		if k.Column != 0 {
 			o := root.Column(t.Columns[t.ColumnByID(k.Column)].Name)
 			key = expr.Column{Index: o, T: root.Columns[o].Type.Base()}
-		} else if key, err = p.b.readExpr(stored.OfPartitionKey(t, &k), func(e ast.Expr) (expr.Expr, error) { return p.b.NewIndexKey(e, root) }); err != nil {
+		} else if key, err = p.b.readExpr(stored.OfPartitionKey(t, &k), func(b *Binder, e ast.Expr) (expr.Expr, error) { return b.NewIndexKey(e, root) }); err != nil {
 			return tree, err
 		}
 		tree.Keys = append(tree.Keys, key)

@@ -40,15 +40,12 @@ func invalidRollup(detail string, args ...any) *sqlerr.Error {
 // A dump must restore what an existing continuous aggregate may have gained later, so isDumped allows
 // a ttl_column in its tables and any constraint in its domains.
 func (b *Binder) AnalyzeRollup(o *schema.Object, q ast.Query, isDumped bool) (def RollupDefinition, err error) {
-	defer saved(&b.dumpedRollup)()
-	b.dumpedRollup = isDumped
 	if err := checkRollupClauses(q); err != nil {
 		return def, err
 	}
 	// A continuous aggregate in FROM is bound as its table, so that both kinds of source look alike.
-	b.analyzingRollup, b.inRollup = true, true
+	b = b.inRollupAnalysis(isDumped)
 	r, err := b.viewQuery(o, nil, &scope{})
-	b.analyzingRollup, b.inRollup = false, false
 	if err != nil {
 		return def, resolve.WithoutPosition(err)
 	}

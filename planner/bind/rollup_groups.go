@@ -86,8 +86,7 @@ func (b *Binder) patchParts(o *schema.Object, ranges *logical.SetCall, groups []
 // RollupShape binds the query of a continuous aggregate for an analysis of its joins, with a source that
 // is a plain scan. It also returns the call of time_bucket, and the columns that can name stale groups.
 func (b *Binder) RollupShape(o *schema.Object) (st *bound.Statement, bucket expr.Call, groups []int, err error) {
-	b.analyzingRollup = true
-	r, err := b.rollupBetweenParams(o)
+	r, err := b.inRollupAnalysis(false).rollupBetweenParams(o)
 	if err != nil {
 		return nil, bucket, nil, err
 	}
@@ -159,7 +158,7 @@ type Lookup struct {
 // RollupLookup binds a Lookup.
 func (b *Binder) RollupLookup(l Lookup) (_ *bound.Statement, err error) {
 	if l.Bucket != nil {
-		b.rollupBounds = b.timeParams(l.Table)
+		b = b.betweenTimes(b.timeParams(l.Table))
 	}
 	scan := b.scan(l.Table, false, l.Table.Name, false)
 	r := result{scan, scan.Out}

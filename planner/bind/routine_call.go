@@ -309,8 +309,8 @@ func (b *Binder) resultType(f *schema.Function, instantiate func(types.Type) (ty
 
 // parameterDefault binds the default of a parameter that a call leaves out.
 func (b *Binder) parameterDefault(o *schema.Object, p schema.Param, sc *scope) (expr.Expr, error) {
-	defer b.enterBody(&routineBody{derived: sc.clause.isDerived()})()
-	x, err := b.readExpr(stored.OfParameter(o, &p), func(tree ast.Expr) (expr.Expr, error) { return b.bind(tree, &scope{clause: inDefault}) })
+	b = b.inBody(&routineBody{derived: sc.clause.isDerived()})
+	x, err := b.readExpr(stored.OfParameter(o, &p), func(b *Binder, tree ast.Expr) (expr.Expr, error) { return b.bind(tree, &scope{clause: inDefault}) })
 	if err == nil && !p.Type.ID.IsPolymorphic() {
 		x, err = b.assignDefault(x, p.Type)
 	}

@@ -23,22 +23,9 @@ type UsedFunction struct {
 	Indirect bool
 }
 
-// UsedFunctions runs bind, and returns the user-defined functions that it has resolved.
-func (b *Binder) UsedFunctions(bind func() error) (used []UsedFunction, err error) {
-	defer saved(&b.reached)()
-	b.reached, b.inlined = &used, nil
-	err = bind()
-	return used, err
-}
-
-// Define makes later calls see o, a function that the statement creates or replaces.
-func (b *Binder) Define(o *schema.Object) { b.defining, b.inlined = o, nil }
-
 // NewParameterDefault checks the default of a parameter of the function o, and stores it in p.
 func (b *Binder) NewParameterDefault(o *schema.Object, p *schema.Param, tree ast.Expr) error {
-	defer saved(&b.inDefault)()
-	b.inDefault = true
-	x, err := b.bind(tree, &scope{clause: inDefault})
+	x, err := b.withoutParams().bind(tree, &scope{clause: inDefault})
 	if err == nil && !p.Type.ID.IsPolymorphic() {
 		_, err = b.assignDefault(x, p.Type)
 	}
@@ -109,20 +96,6 @@ func (b *Binder) CheckSQLResult(stmt ast.Stmt, st *bound.Statement) error {
 		_, err = trial.resultValues(result, columns)
 	}
 	return err
-}
-
-// bodyBinder returns a binder for one statement of o's body, in which the parameters are NULL.
-func (b *Binder) bodyBinder(o *schema.Object) *Binder {
-	options := b.Options
-	options.Params, options.Variables = nil, nil
-	inner := New(options)
-	if o.Function.Standard { // its names are looked up by the author's search path, despite a SET clause
-		inner.body = bodyWithNullArguments(o)
-	} else {
-		inner.enterBody(bodyWithNullArguments(o))
-	}
-	inner.defining, inner.naming = o, &naming{stored.NewUses(stored.OfBody(o), nil), inner}
-	return inner
 }
 
 func bodyWithNullArguments(o *schema.Object) *routineBody {

@@ -17,7 +17,6 @@ import (
 	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
-	"github.com/dejaq/fasti/sql/value"
 )
 
 // Inlining replaces the call of a simple SQL function by its body, so that the rules can use the
@@ -42,41 +41,6 @@ type routineBody struct {
 	outer   *routineBody
 	// folder is set for a body in PL/pgSQL.
 	folder *bodyFolder
-}
-
-// enterBody prepares b for a text of a function, which sees nothing of the calling statement. The
-// result restores b.
-func (b *Binder) enterBody(body *routineBody) (leave func()) {
-	restore := [...]func(){
-		saved(&b.body), saved(&b.viewing), saved(&b.literals), saved(&b.naming), saved(&b.Stored), saved(&b.collated),
-		saved(&b.inDefault), saved(&b.locking), saved(&b.ViewOwner), saved(&b.Options),
-	}
-	body.outer = b.body
-	body.derived = body.derived || b.body != nil && b.body.derived
-	b.body, b.viewing, b.literals, b.naming, b.Stored, b.collated = body, nil, nil, nil, nil, nil
-	b.inDefault, b.locking, b.ViewOwner, b.Options.Variables = false, nil, 0, nil
-	if body.derived && body.object != nil {
-		// Every session must compute the same value, whatever its settings and privileges are.
-		values := *value.Default()
-		values.Names = b.Options.Values.Names
-		b.Options.Values, b.Options.SearchPath = &values, []string{body.object.Namespace, "public"}
-		b.ViewOwner = schema.BootstrapRole
-	}
-	if o := body.object; o != nil {
-		if path, ok := resolve.DeclaredPath(o.Function); ok && body.derived {
-			b.Options.SearchPath = path
-		} else if ok {
-			b.Options.SearchPath = b.UsablePath(path)
-		}
-		if o.Function.Standard {
-			b.Stored = stored.OfBody(o).Scope()
-		}
-	}
-	return func() {
-		for _, f := range restore {
-			f()
-		}
-	}
 }
 
 // bodyColumn binds a name in a function's body. A column takes precedence over a parameter.
@@ -222,7 +186,7 @@ func (b *Binder) bindScalarBody(c *routineCall, sc *scope, derived bool) (in inl
 		in.params = append(in.params, b.col("", t))
 		body.args = append(body.args, in.params[len(in.params)-1].Ref())
 	}
-	defer b.enterBody(body)()
+	b = b.inBody(body)
 	// This clause allows no aggregates, windows or sets. The clause of a stored value stays, because
 	// it changes how calls are resolved and checked.
 	inner := &scope{clause: inTransform}
@@ -363,7 +327,7 @@ func (b *Binder) inlineQuery(c *routineCall, out []logical.Col, sc *scope) logic
 		}
 		body.args = append(body.args, x)
 	}
-	defer b.enterBody(body)()
+	b = b.inBody(body)
 	ctes, access := len(b.ctes), len(b.Access)
 	r, err := b.query(q, &scope{level: sc.level})
 	if err == nil {

@@ -3,7 +3,6 @@ package bind
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/logical"
@@ -52,8 +51,7 @@ func CheckStoredCalls(before, after resolve.Options) error {
 			continue
 		}
 		if err := compare("continuous aggregate "+format.Ident(o.Name), func(b *Binder) error {
-			b.analyzingRollup, b.inRollup = true, true
-			_, err := b.viewQuery(b.View().ObjectByID(o.ID), nil, &scope{})
+			_, err := b.inRollupAnalysis(false).viewQuery(b.View().ObjectByID(o.ID), nil, &scope{})
 			return err
 		}); err != nil {
 			return err
@@ -102,10 +100,7 @@ func (b *Binder) bindGenerated(t *schema.Table, id schema.ColumnID) error {
 
 // inlinedBodies runs bindUser, and returns a description of the function bodies that it has inlined.
 func inlinedBodies(o resolve.Options, bindUser func(*Binder) error) (string, error) {
-	// The result must not depend on the privileges of the role that makes the change.
-	o.User, o.SessionUser, o.Check = "", "", nil
-	b := New(o)
-	b.described = &strings.Builder{}
+	b := newDescriber(o)
 	err := bindUser(b)
 	return b.described.String(), err
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/format"
@@ -114,7 +113,7 @@ func (s *rowSecurity) hasRole(role schema.ObjectID) bool {
 }
 
 // inside calls f with the tree of a condition, and a scope in which it names the columns of row.
-func (s *rowSecurity) inside(c *schema.RowCondition, row *item, f func(ast.Expr, *scope) error) error {
+func (s *rowSecurity) inside(c *schema.RowCondition, row *item, f func(*Binder, ast.Expr, *scope) error) error {
 	b := s.b
 	query, ref, err := ParsePolicyCondition(c.Text)
 	if err != nil {
@@ -123,24 +122,15 @@ func (s *rowSecurity) inside(c *schema.RowCondition, row *item, f func(ast.Expr,
 	if slices.Contains(b.activePolicies, s.table.ID) && s.policyHasQuery(c) {
 		return sqlerr.New(sqlerr.InvalidObjectDefinition, "infinite recursion detected in policy for relation \"%s\"", s.table.Name)
 	}
-	if hasQuery(query.Where) {
-		b.activePolicies = append(b.activePolicies, s.table.ID)
-		defer func() { b.activePolicies = b.activePolicies[:len(b.activePolicies)-1] }()
-	}
 	if err := b.countView(); err != nil {
 		return err
 	}
 
-	// Like the text of a view, a condition sees nothing of the statement around it. Its subqueries
-	// have the privileges of the restricted role, but it needs none for the columns of row.
-	for _, restore := range []func(){b.enterText(stored.OfPolicy(s.table, c)), saved(&b.ViewOwner), saved(&b.locking), saved(&b.body), saved(&b.Options)} {
-		defer restore()
-	}
-	b.ViewOwner, b.locking, b.body, b.Options.Variables = s.role, nil, nil, nil
-	it := row.readable(nil, s.table)
+	b = b.inPolicy(s.table, c, s.role, hasQuery(query.Where))
+	it := row.readable(nil, s.table) // the role needs no privileges for these columns
 	it.table = ""
 	it.show(b.viewing.find(ref.Pos), ref, s.table.Columns)
-	return resolve.WithoutPosition(f(query.Where, &scope{items: []*item{it}, entries: []*item{it}, clause: inWhere}))
+	return resolve.WithoutPosition(f(b, query.Where, &scope{items: []*item{it}, entries: []*item{it}, clause: inWhere}))
 }
 
 // policyHasQuery reports whether a condition, or the other one of its policy, contains a subquery.
@@ -188,11 +178,11 @@ func boolean(v bool) expr.Expr { return expr.Const{Value: vector.BoolDatum(v), T
 func (s *rowSecurity) bindTest(t policyTest, row *item, when expr.Expr, subs *[]attachment) (expr.Expr, error) {
 	var either []expr.Expr
 	for _, c := range t.conditions {
-		err := s.inside(c, row, func(tree ast.Expr, sc *scope) error {
+		err := s.inside(c, row, func(b *Binder, tree ast.Expr, sc *scope) error {
 			if sc.scalars = subs; when != nil {
 				sc = sc.where(when)
 			}
-			e, err := s.b.condition(tree, sc, "POLICY")
+			e, err := b.condition(tree, sc, "POLICY")
 			if err == nil {
 				either = append(either, clean(e, 0))
 			}
@@ -225,8 +215,8 @@ func (s *rowSecurity) reveal(barrier *logical.Limit, scan *logical.Scan, command
 	n, row := logical.Node(scan), itemOf(scan)
 	for _, t := range s.storedRowTests(commands) {
 		if len(t.conditions) == 1 { // bound like WHERE, so that IN and EXISTS become semi joins
-			err = s.inside(t.conditions[0], row, func(tree ast.Expr, sc *scope) (err error) {
-				n, err = s.b.filter(n, tree, sc)
+			err = s.inside(t.conditions[0], row, func(b *Binder, tree ast.Expr, sc *scope) (err error) {
+				n, err = b.filter(n, tree, sc)
 				return err
 			})
 		} else {
@@ -267,15 +257,13 @@ func (b *Binder) visibleRows(scan *logical.Scan, commands schema.Privilege) (log
 // RecordPolicyCondition checks a condition of a new policy of t, and returns it in its stored form.
 func (b *Binder) RecordPolicyCondition(t *schema.Table, tree ast.Expr) (schema.RowCondition, error) {
 	// Nothing runs now. The roles that the policy restricts will need the privileges.
-	for _, restore := range []func(){saved(&b.Access), saved(&b.definesQuery), saved(&b.inDefault)} {
-		defer restore()
-	}
-	b.definesQuery, b.inDefault = true, true
+	needed := b.Access
+	defer func() { b.Access = needed }()
+	b = b.inNewQuery()
 	row := itemOf(b.scan(t, false, t.Name, false))
 	if _, err := b.condition(tree, &scope{items: []*item{row}, entries: []*item{row}, clause: inWhere, scalars: new([]attachment)}, "POLICY"); err != nil {
 		return schema.RowCondition{}, resolve.WithoutPosition(err)
 	}
-	b.inDefault = false
 	query, _, err := ParsePolicyCondition("SELECT FROM " + format.Ident(t.Namespace) + "." + format.Ident(t.Name) + " WHERE " + format.Expr(tree))
 	if err != nil {
 		return schema.RowCondition{}, err

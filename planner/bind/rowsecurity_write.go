@@ -113,7 +113,7 @@ func (s *rowSecurity) bindCheck(t policyTest) (physical.Check, error) {
 	// of that query, so its subqueries can look them up in indexes.
 	either := &logical.Append{In: make([][]int, len(t.conditions))}
 	for _, c := range t.conditions {
-		err := s.inside(c, row, func(tree ast.Expr, sc *scope) error {
+		err := s.inside(c, row, func(b *Binder, tree ast.Expr, sc *scope) error {
 			n, err := b.filter(oneRow(), tree, sc)
 			either.All = append(either.All, n)
 			return err

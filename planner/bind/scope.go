@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dejaq/fasti/meta/schema"
@@ -209,21 +210,11 @@ func (sc *scope) subqueries() int {
 // checkpoint returns what forgets the subqueries that are bound from now on, and the
 // calls that may read them.
 func (sc *scope) checkpoint() (undo func()) {
-	all := [...]func(){saved(sc.scalars), saved(sc.windows), saved(sc.sets), saved(sc.gaps)}
-	return func() {
-		for _, restore := range all {
-			restore()
-		}
-	}
-}
-
-// saved returns what gives *p its present value again; p may be nil.
-func saved[T any](p *T) (restore func()) {
-	if p == nil {
-		return func() {}
-	}
-	v := *p
-	return func() { *p = v }
+	// A clause that allows none of a kind has a nil pointer.
+	scalars, windows := cmp.Or(sc.scalars, new([]attachment)), cmp.Or(sc.windows, new(windowing))
+	sets, gaps := cmp.Or(sc.sets, new(setCalls)), cmp.Or(sc.gaps, new(gapfilling))
+	oldScalars, oldWindows, oldSets, oldGaps := *scalars, *windows, *sets, *gaps
+	return func() { *scalars, *windows, *sets, *gaps = oldScalars, oldWindows, oldSets, oldGaps }
 }
 
 // add puts items behind those there are; a name may be used once.

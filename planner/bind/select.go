@@ -48,10 +48,7 @@ func (b *Binder) selectCore(s *ast.Select, sc *scope) (result, error) {
 	if err != nil {
 		return result{}, err
 	}
-	around := b.locking
-	b.locking = lock
-	node, err := b.from(s.From, sc)
-	b.locking = around
+	node, err := b.inFrom(lock).from(s.From, sc)
 	if err != nil {
 		return result{}, err
 	}

@@ -165,10 +165,7 @@ func readsWork(n logical.Node, inside []int) bool {
 // modifyingCTE binds a data-modifying statement in WITH; its columns are those of
 // RETURNING.
 func (b *Binder) modifyingCTE(c *cteScope) (result, error) {
-	overriding, around := b.overriding, b.around
-	defer func() { b.overriding, b.around = overriding, around }()
-	b.around = c
-	st, err := b.Statement(c.cte.Stmt)
+	st, err := b.inModifyingCTE(c).Statement(c.cte.Stmt)
 	if err != nil {
 		return result{}, err
 	}

@@ -118,14 +118,8 @@ func (b *Binder) rollupPart(o *schema.Object, sc *scope, bounds []expr.Expr) (re
 			b.Access = append(b.Access, &privilege.Access{Relation: f.ID, Kind: "function", Name: f.Name, As: ViewRole(o), Need: schema.Execute})
 		}
 	}
-	// The bucket may come from a function, which must be inlined wherever the statement reads the view.
-	defer saved(&b.naming)()
-	defer saved(&b.body)()
-	b.naming, b.body = nil, nil
-	outer, wasInRollup := b.rollupBounds, b.inRollup
-	b.rollupBounds, b.inRollup = bounds, true
-	r, err := b.viewQuery(o, nil, sc)
-	if b.rollupBounds, b.inRollup = outer, wasInRollup; err != nil {
+	r, err := b.inRollupQuery().betweenTimes(bounds).viewQuery(o, nil, sc)
+	if err != nil {
 		return result{}, err
 	}
 	ordinal := b.View().TableByID(o.Rollup().Rows).Time

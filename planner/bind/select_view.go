@@ -60,9 +60,6 @@ func (v *viewing) note(pos int, id schema.ObjectID, namespace string, cols []sch
 
 // RecordView stores the text of a view's query with what it refers to.
 func (b *Binder) RecordView(o *schema.Object, q ast.Query) error {
-	// The author may lack USAGE on the schemas of the types that the stored text spells out.
-	defer saved(&b.Options)()
-	b.Options.User = ""
 	v := o.View
 	v.Text = format.Stmt(q)
 	written := v.Text
@@ -138,9 +135,7 @@ func (b *Binder) recorded(text string, casts bool) (r result, seen *viewing, tre
 		return r, nil, nil, sqlerr.New(sqlerr.InternalError, "text of a view: %v", err)
 	}
 	tree = list[0].AST.(ast.Query)
-	old := b.viewing
-	b.viewing, b.literals, b.castless = &viewing{record: true}, map[int]*ast.Const{}, !casts
-	defer func() { b.viewing, b.literals, b.castless = old, nil, false }()
+	b = b.inRecordedView(casts)
 	if r, err = b.query(tree, nil); err == nil {
 		err = b.textUnknowns(&r)
 	}
@@ -273,7 +268,7 @@ func (b *Binder) viewQuery(o *schema.Object, lock *ast.Lock, sc *scope) (r resul
 	if err != nil || len(list) != 1 {
 		return result{}, sqlerr.New(sqlerr.InternalError, "text of view \"%s\": %v", o.Name, err)
 	}
-	defer b.enterView(o)()
+	b = b.inView(o)
 	r, err = b.query(b.locking.locked(list[0].AST.(ast.Query), lock), &scope{level: sc.level})
 	if err == nil {
 		err = b.textUnknowns(&r)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/logical"
-	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -28,16 +27,6 @@ func ViewRole(o *schema.Object) schema.ObjectID {
 		return 0
 	}
 	return cmp.Or(o.Owner, schema.BootstrapRole)
-}
-
-// enterView makes b bind the query of a view until leave is called.
-func (b *Binder) enterView(o *schema.Object) (leave func()) {
-	role, leaveText := b.ViewOwner, b.enterText(stored.OfView(o))
-	b.ViewOwner = ViewRole(o)
-	return func() {
-		b.ViewOwner = role
-		leaveText()
-	}
 }
 
 // withViewBarrier keeps a reader's conditions from seeing the rows that a security_barrier view hides.

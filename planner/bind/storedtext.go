@@ -14,33 +14,19 @@ import (
 // This file binds stored SQL: for a statement that runs it, and for package stored, whose
 // documentation describes the mechanism.
 
-// enterText makes b bind a stored text until leave is called. The text sees nothing of the statement
-// or definition around it, and adds nothing to the analysis of that definition.
-func (b *Binder) enterText(text stored.Text) (leave func()) {
-	outer, view, literals, names, inDefault := b.Stored, b.viewing, b.literals, b.naming, b.inDefault
-	b.Stored, b.viewing, b.literals, b.naming = text.Scope(), nil, nil, nil
-	if text.Refs != nil {
-		b.viewing = &viewing{refs: *text.Refs}
-	}
-	return func() {
-		b.Stored, b.viewing, b.literals, b.naming, b.inDefault = outer, view, literals, names, inDefault
-	}
-}
-
-// readExpr parses a stored expression, and calls bindTree in its scope.
-func (b *Binder) readExpr(text stored.Text, bindTree func(ast.Expr) (expr.Expr, error)) (expr.Expr, error) {
+// readExpr parses a stored expression, and calls bindTree with its Binder.
+func (b *Binder) readExpr(text stored.Text, bindTree func(*Binder, ast.Expr) (expr.Expr, error)) (expr.Expr, error) {
 	tree, err := text.SharedExpr()
 	if err != nil {
 		return nil, err
 	}
-	defer b.enterText(text)()
-	e, err := bindTree(tree)
+	e, err := bindTree(b.inText(text), tree)
 	return e, resolve.WithoutPosition(err)
 }
 
 // StoredColumn binds the default of column i, or its generation expression over the ordinals of t.
 func (b *Binder) StoredColumn(t *schema.Table, i int) (expr.Expr, error) {
-	return b.readExpr(stored.OfColumn(t, i), func(tree ast.Expr) (expr.Expr, error) {
+	return b.readExpr(stored.OfColumn(t, i), func(b *Binder, tree ast.Expr) (expr.Expr, error) {
 		if t.Columns[i].Generated {
 			return b.GeneratedColumn(tree, t, i)
 		}
@@ -50,7 +36,7 @@ func (b *Binder) StoredColumn(t *schema.Table, i int) (expr.Expr, error) {
 
 // StoredCheck binds a CHECK constraint over the ordinals of t.
 func (b *Binder) StoredCheck(t *schema.Table, k *schema.Check) (expr.Expr, error) {
-	return b.readExpr(stored.OfCheck(t, k), func(tree ast.Expr) (expr.Expr, error) { return b.CheckExpr(tree, t) })
+	return b.readExpr(stored.OfCheck(t, k), func(b *Binder, tree ast.Expr) (expr.Expr, error) { return b.CheckExpr(tree, t) })
 }
 
 // Analyzer finds out what the names in stored SQL stand for. It checks no privileges, so the caller
@@ -142,8 +128,7 @@ func (a Analyzer) bindText(text stored.Text, detail spelling) (*stored.Uses, err
 		for _, row := range rows {
 			row.of(&privilege.Access{Relation: row.relation}, text.Table.Columns)
 		}
-		b.inDefault = true
-		_, err = b.bind(tree.Expr, &scope{items: rows, entries: rows, clause: inCheck})
+		_, err = b.withoutParams().bind(tree.Expr, &scope{items: rows, entries: rows, clause: inCheck})
 	}
 	for i := 0; i < len(tree.Statements) && err == nil; i++ {
 		b := a.newBinder(uses, detail)
@@ -152,29 +137,6 @@ func (a Analyzer) bindText(text stored.Text, detail spelling) (*stored.Uses, err
 		}
 	}
 	return uses, resolve.WithoutPosition(err)
-}
-
-func (a Analyzer) newBinder(uses *stored.Uses, detail spelling) *Binder {
-	text, options := uses.Text, a.Options
-	options.User, options.SessionUser, options.Params, options.Variables = "", "", nil, nil
-	if ns := text.Scope().Namespace; schema.TemporaryNamespace(ns) { // it may be another session's
-		options.Temporary.Namespace = ns
-	}
-	b := New(options)
-	if text.Kind == stored.Body {
-		b.defining, b.body = text.Object, bodyWithNullArguments(text.Object)
-	}
-	if !a.IsNew {
-		b.enterText(text)
-	}
-	b.naming, b.definesQuery, b.castless = &naming{uses, b}, true, detail < spellCasts
-	if detail >= spellLiterals {
-		b.literals = map[int]*ast.Const{}
-	}
-	if detail >= spellColumns && text.Kind == stored.Body {
-		b.viewing = &viewing{record: true}
-	}
-	return b
 }
 
 // analyzeStatement binds a stored query, or one statement of a body.

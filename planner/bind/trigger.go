@@ -30,11 +30,8 @@ func (b *Binder) triggerRows(t *schema.Table) []*item {
 
 // triggerCondition binds a WHEN condition over the ordinals of OLD, followed by those of NEW.
 func (b *Binder) triggerCondition(t *schema.Table, tree ast.Expr) (expr.Expr, error) {
-	old := b.inDefault
-	b.inDefault = true // no parameters
-	defer func() { b.inDefault = old }()
 	rows := b.triggerRows(t)
-	e, err := b.condition(tree, &scope{items: rows, entries: rows, clause: inCheck}, "WHEN")
+	e, err := b.withoutParams().condition(tree, &scope{items: rows, entries: rows, clause: inCheck}, "WHEN")
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +128,7 @@ func (b *Binder) Triggers(t *schema.Table, events schema.TriggerEvent, updated [
 		}
 		if g.When != "" {
 			var err error
-			fired.When, err = b.readExpr(stored.OfTrigger(t, g), func(tree ast.Expr) (expr.Expr, error) { return b.triggerCondition(t, tree) })
+			fired.When, err = b.readExpr(stored.OfTrigger(t, g), func(b *Binder, tree ast.Expr) (expr.Expr, error) { return b.triggerCondition(t, tree) })
 			if err != nil {
 				return nil, err
 			}

@@ -73,7 +73,7 @@ func (b *binder) setGenerated(t *schema.Table, i int, tree ast.Expr) error {
 		defer func() { b.Access = needed }()
 	}
 	mutable := sqlerr.New(sqlerr.InvalidObjectDefinition, "generation expression is not immutable")
-	e, err := b.bindDerived(&t.Columns[i].Depends, mutable, func() (expr.Expr, error) { return b.NewGeneratedColumn(tree, t, i) })
+	e, err := b.bindDerived(&t.Columns[i].Depends, mutable, func(b *bind.Binder) (expr.Expr, error) { return b.NewGeneratedColumn(tree, t, i) })
 	if err != nil {
 		return err
 	}

@@ -233,7 +233,7 @@ func (b *binder) chooseOverloadsAgain(t *schema.Table) error {
 		for _, text := range texts {
 			uses, err := analyzer.Fix(text)
 			if err == nil && text.Kind == stored.Index {
-				_, err = b.bindDerived(text.Depends, mutableIndex("expression"), func() (expr.Expr, error) { return b.NewIndexKey(uses.Tree.Expr, t) })
+				_, err = b.bindDerived(text.Depends, mutableIndex("expression"), func(b *bind.Binder) (expr.Expr, error) { return b.NewIndexKey(uses.Tree.Expr, t) })
 			}
 			if err != nil {
 				return resolve.WithoutPosition(err)

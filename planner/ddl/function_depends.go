@@ -30,12 +30,9 @@ func dependsOn(list []schema.Dependency, id schema.ObjectID) bool {
 // bindDerived runs bindExpr, which binds an index key, an index predicate or a generation expression.
 // It adds the functions that the expression calls to depends. mutable is the error for a function
 // that is not declared IMMUTABLE.
-func (b *binder) bindDerived(depends *[]schema.Dependency, mutable error, bindExpr func() (expr.Expr, error)) (e expr.Expr, err error) {
-	used, err := b.UsedFunctions(func() error {
-		e, err = bindExpr()
-		return err
-	})
-	if err != nil {
+func (b *binder) bindDerived(depends *[]schema.Dependency, mutable error, bindExpr func(*bind.Binder) (expr.Expr, error)) (e expr.Expr, err error) {
+	var used []bind.UsedFunction
+	if e, err = bindExpr(b.CollectingFunctions(&used)); err != nil {
 		return nil, err
 	}
 	*depends = withCalls(*depends, used)

@@ -168,7 +168,7 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 	for _, k := range s.Keys {
 		ref, ok := k.Expr.(*ast.ColumnRef)
 		if !ok || len(ref.Parts) != 1 || ordered && isJSONBColumn(t, ref.Parts[0]) {
-			e, err := b.bindDerived(&x.Depends, mutableIndex("expression"), func() (expr.Expr, error) { return b.NewIndexKey(k.Expr, t) })
+			e, err := b.bindDerived(&x.Depends, mutableIndex("expression"), func(b *bind.Binder) (expr.Expr, error) { return b.NewIndexKey(k.Expr, t) })
 			if err != nil {
 				return x, nil, nil, err
 			}
@@ -215,7 +215,7 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 		return x, nil, nil, sqlerr.New(sqlerr.TooManyColumns, "cannot use more than %d columns in an index", schema.MaxIndexKeys)
 	}
 	if s.Where != nil {
-		e, err := b.bindDerived(&x.Depends, mutableIndex("predicate"), func() (expr.Expr, error) { return b.NewIndexPredicate(s.Where, t) })
+		e, err := b.bindDerived(&x.Depends, mutableIndex("predicate"), func(b *bind.Binder) (expr.Expr, error) { return b.NewIndexPredicate(s.Where, t) })
 		if err != nil {
 			return x, nil, nil, err
 		}

@@ -91,11 +91,8 @@ func (b *binder) createRollup(s *ast.CreateMaterializedView, isDumped bool) (*bo
 	if err := b.checkNoRowSecurity(o); err != nil {
 		return nil, err
 	}
-	var def bind.RollupDefinition
-	used, err := b.UsedFunctions(func() (err error) {
-		def, err = b.AnalyzeRollup(o, s.Query, isDumped)
-		return err
-	})
+	var used []bind.UsedFunction
+	def, err := b.CollectingFunctions(&used).AnalyzeRollup(o, s.Query, isDumped)
 	if err != nil {
 		return nil, err
 	}

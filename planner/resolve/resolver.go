@@ -65,11 +65,10 @@ type Options struct {
 }
 
 // Resolver looks up the names of one statement and checks the current role's privileges.
+// Stored SQL within the statement gets a copy with other fields.
 type Resolver struct {
+	*Needs
 	Options Options
-	// Access collects what the statement does with relations. It is checked each time that the
-	// statement runs, because a prepared statement may run under another role.
-	Access []*privilege.Access
 	// ViewOwner is the owner of the view whose text is being bound, and 0 where the current role's
 	// privileges count.
 	ViewOwner schema.ObjectID
@@ -77,6 +76,13 @@ type Resolver struct {
 	Stored *Stored
 	// Refreshing is the materialized view that REFRESH may write to, or 0.
 	Refreshing schema.TableID
+}
+
+// Needs is shared by all Resolvers of a statement.
+type Needs struct {
+	// Access collects what the statement does with relations. It is checked each time that the
+	// statement runs, because a prepared statement may run under another role.
+	Access []*privilege.Access
 }
 
 // New returns a Resolver for one statement, with the defaults of o filled in.
@@ -87,7 +93,7 @@ func New(o Options) *Resolver {
 	if o.SearchPath == nil {
 		o.SearchPath = []string{"public"}
 	}
-	return &Resolver{Options: o}
+	return &Resolver{Needs: new(Needs), Options: o}
 }
 
 // View returns what the catalog stores; empty when the options have none.
