@@ -1,0 +1,185 @@
+package due
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"math"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/manager"
+	"github.com/dejaq/fasti/kv/raftlog"
+	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/tso"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/live"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+)
+
+// queue is a Service over one table (id, at, topic), with a clock that only the test moves.
+type queue struct {
+	*Service
+	t       *testing.T
+	db      *txn.DB
+	table   *schema.Table
+	seconds atomic.Int64
+	heard   chan string
+	lastID  int64
+}
+
+// newQueue opens the storage layer in memory. The table's one index has the purpose and the keys.
+func newQueue(t *testing.T, purpose schema.IndexPurpose, keys ...schema.IndexKey) *queue {
+	ctx, disk := t.Context(), store.NewCrashableMem()
+	opened := func(c io.Closer, err error) {
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, c.Close()) })
+	}
+	meta, err := etcd.Open(ctx, etcd.Options{Dir: t.TempDir(), NoSync: true})
+	opened(meta, err)
+	tables, err := catalog.Open(ctx, meta, catalog.Options{})
+	opened(tables, err)
+	registry, err := live.Open(ctx, meta)
+	require.NoError(t, err)
+	t.Cleanup(registry.Close)
+	c, err := cluster.Open(ctx, meta, cluster.Options{Groups: 1})
+	opened(c, err)
+	require.NoError(t, c.Lead(ctx, c.Epoch()))
+	log, err := raftlog.OpenStore(raftlog.Options{Dir: "log", FS: disk, FileSize: 1 << 20})
+	opened(log, err)
+	data, err := store.Open(store.Options{Dir: "data", FS: disk})
+	opened(data, err)
+	host, err := replica.Open(replica.Options{Log: log, Data: data, Node: c.Node(), Epoch: c.Epoch(), Groups: []schema.GroupID{0, 1}})
+	opened(host, err)
+	oracle, router := tso.New(host.Group(schema.SystemGroup), time.Now), route.New(route.Options{Host: host, Self: c.Node()})
+	t.Cleanup(func() { router.Close(); oracle.Close() })
+	host.SetOracle(oracle)
+
+	q := &queue{t: t, heard: make(chan string, 1<<16)}
+	q.db, err = txn.New(txn.Options{
+		Host: host, Oracle: oracle, Cluster: c, Table: tables.Stored, Data: data, Node: c.Node(), Epoch: c.Epoch(), Settle: tables.Settle,
+		Tables: func() []*schema.Table { return tables.View().Tables() },
+		Peers: &txn.Peers{
+			Router: router, Registry: registry, Manager: manager.NewClient(router, registry), Alone: true,
+			Catalog:     func() (int64, int64) { return tables.View().Rev(), tables.View().DefinitionsRev() },
+			WaitCatalog: func(ctx context.Context, rev int64) error { _, err := tables.WaitRev(ctx, rev); return err },
+		},
+	})
+	opened(q.db, err)
+	bigint := types.Of(types.Int8)
+	q.table, err = tables.CreateTable(ctx, schema.Table{
+		Namespace: "public", Name: "jobs", Time: -1, Partitions: 1, Replicas: 1, Key: []int{0}, KeyName: "jobs_pkey",
+		Columns: []schema.Column{{ID: 1, Name: "id", Type: bigint, NotNull: true}, {ID: 2, Name: "at", Type: bigint}, {ID: 3, Name: "topic", Type: types.Of(types.Text)}},
+		Indexes: []schema.Index{{Name: "jobs_at", Purpose: purpose, Unit: 1e9, Keys: keys, State: schema.IndexReady}},
+	})
+	require.NoError(t, err)
+	q.seconds.Store(1000)
+	now := func() time.Time { return time.Unix(q.seconds.Load(), 0) }
+	q.Service = Start(Options{
+		Host: host, Data: data, Oracle: oracle, Catalog: tables, Logger: slog.New(slog.DiscardHandler),
+		Clock: now, ClockRange: func() (time.Time, time.Time) { return now(), now() },
+		HasListener: func(string) bool { return true }, OnAnnounced: func(time.Duration) {},
+		Publish: func(_ string, payloads []string) error {
+			for _, p := range payloads {
+				q.heard <- p
+			}
+			return nil
+		},
+	})
+	t.Cleanup(q.Close)
+	return q
+}
+
+// add commits a row, and returns a function that deletes it while it is the only one.
+func (q *queue) add(at int64, topic string) (remove func()) {
+	t, ctx := q.t, q.t.Context()
+	q.lastID++
+	id, row := q.lastID, vector.NewBuilder(vector.Int64, vector.Int64, vector.Bytes)
+	require.NoError(t, row.AppendDatums([]vector.Datum{vector.IntDatum(id), vector.IntDatum(at), vector.StringDatum(topic)}))
+	tx := q.db.Begin(txn.ReadCommitted)
+	require.NoError(t, tx.Insert(ctx, q.table, row.Batch()))
+	require.NoError(t, tx.Commit(ctx))
+	return func() {
+		tx := q.db.Begin(txn.ReadCommitted)
+		require.NoError(t, tx.Statement(ctx))
+		scan, err := tx.Scan(ctx, read.Spec{Table: q.table, Columns: []int{read.Locator}, Lo: math.MinInt64, Hi: math.MaxInt64})
+		require.NoError(t, err)
+		defer scan.Close()
+		rows, err := scan.Open()
+		require.NoError(t, err)
+		defer rows.Close()
+		m, err := rows.Next()
+		require.NoError(t, err)
+		var locator vector.Vector
+		require.NoError(t, m.Decode(0, 0, 1, &locator))
+		require.NoError(t, tx.Delete(ctx, q.table, &locator, vector.Rows{N: 1}, row.Batch()))
+		require.NoError(t, tx.Commit(ctx))
+	}
+}
+
+// await returns when a topic is announced. Only the topics that were due before may precede it.
+func (q *queue) await(topic string, due ...string) {
+	for timeout := time.After(time.Minute); ; {
+		select {
+		case got := <-q.heard:
+			if got == topic {
+				return
+			}
+			require.Contains(q.t, due, got)
+		case <-timeout:
+			require.FailNow(q.t, "not announced", topic)
+		}
+	}
+}
+
+// A row is announced once the clock reaches its time, not before, and not after its deletion.
+func TestAnnouncesDueRows(t *testing.T) {
+	q := newQueue(t, schema.DueIndex, schema.IndexKey{Column: 1}, schema.IndexKey{Column: 2})
+	q.add(1500, "deleted")()
+	q.add(2001, "last")
+	for range 2 * repeatsBeforeSeek { // the timer seeks past these, and must not skip the next topic
+		q.add(2000, "many")
+	}
+	q.add(2000, "next")
+	q.add(900, "overdue")
+	q.await("overdue")
+	q.seconds.Store(2000)
+	q.await("many", "overdue")
+	q.await("next", "overdue", "many")
+	q.add(800, "late")
+	q.await("late", "overdue", "many", "next")
+
+	late, err := q.Lateness(t.Context())
+	require.NoError(t, err)
+	require.Len(t, late, 1)
+	require.Equal(t, 1200*time.Second, late[0].Oldest)
+
+	// Reminders cover only recent rows, so it takes the catch-up for a new listener to repeat this one.
+	index, _ := indexOf(q.table, schema.DueIndex)
+	q.ListenersChanged(index.channel)
+	q.await("overdue", "many", "next", "late")
+}
+
+// A table counts as expired from the time of its earliest row until that row is gone.
+func TestExpired(t *testing.T) {
+	q := newQueue(t, schema.TTLIndex, schema.IndexKey{Column: 1})
+	expired := func(at int64) []schema.TableID { return q.Expired(t.Context(), time.Unix(at, 0)) }
+	remove := q.add(2000, "")
+	require.Eventually(t, func() bool { return len(expired(2000)) == 1 }, time.Minute, time.Millisecond)
+	require.Empty(t, expired(1999))
+	remove()
+	require.Empty(t, expired(2000))
+	q.add(1500, "")
+	require.Equal(t, []schema.TableID{q.table.ID}, expired(1500))
+}
