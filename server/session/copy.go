@@ -28,7 +28,7 @@ const maxKeptCopy = 4 << 10
 // The plan is renewed like that of a prepared statement.
 func (s *Session) simpleStatement(text string, tree ast.Stmt) *statement.Statement {
 	// A condition may have literals such as 'now', which must be read again each time.
-	if c, ok := tree.(*ast.Copy); !ok || !c.From || c.Where != nil || s.InScript() || len(text) > maxKeptCopy {
+	if c, ok := tree.(*ast.Copy); !ok || !c.From || c.Where != nil || s.runner.InScript() || len(text) > maxKeptCopy {
 		return &statement.Statement{Text: text, AST: tree}
 	}
 	if s.lastCopy == nil || s.lastCopy.Text != text {
@@ -55,20 +55,20 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 
 // copyRows runs a COPY, commits it if last is set, and returns the number of its rows.
 func (s *Session) copyRows(ctx context.Context, st *statement.Statement, tree *ast.Copy, last bool, w *pgwire.Writer) (rows int64, err error) {
-	isProvisional := tree.From && !dump.Handles(tree) && s.Vars.Values().CopyFromAtomic && s.MayCopyProvisionally(st)
+	isProvisional := tree.From && !dump.Handles(tree) && s.runner.Vars.Values().CopyFromAtomic && s.runner.MayCopyProvisionally(st)
 	if !isProvisional {
-		if err := s.SyncCatalog(ctx); err != nil {
+		if err := s.runner.SyncCatalog(ctx); err != nil {
 			return 0, err
 		}
 	}
 	if dump.Handles(tree) {
 		if s.dump == nil {
-			s.dump = dump.NewSession(s.Runner, s.indexes, s.copyPlanTo)
+			s.dump = s.forDump()
 		}
 		rows, err = s.dump.Copy(ctx, tree, w)
 	} else {
 		var options copyio.Options
-		if options, err = s.CopyOptions(tree); err != nil {
+		if options, err = s.runner.CopyOptions(tree); err != nil {
 			return 0, err
 		}
 		if isProvisional {
@@ -82,39 +82,39 @@ func (s *Session) copyRows(ctx context.Context, st *statement.Statement, tree *a
 	if err != nil {
 		return 0, err
 	}
-	return rows, s.CommitIfLast(ctx, last)
+	return rows, s.runner.CommitIfLast(ctx, last)
 }
 
 // copyFrom feeds the client's rows into the plan of st, an insert over physical.Input, and commits them
 // if last is set. What is wrong with the options or the table is said before the client is asked for
 // data. With copy_from_atomic = off, the rows are committed in pieces.
 func (s *Session) copyFrom(ctx context.Context, st *statement.Statement, options copyio.Options, in *copyInput, last bool, w *pgwire.Writer) (rows int64, err error) {
-	plan, err := s.PlanCopyFrom(ctx, st)
+	plan, err := s.runner.PlanCopyFrom(ctx, st)
 	if err == nil && in.isKeeping() {
-		err = s.BeginCopy(ctx, plan)
+		err = s.runner.BeginCopy(ctx, plan)
 	}
 	if err != nil {
 		return 0, err
 	}
 	// As in PostgreSQL, a missing privilege is reported before anything else.
-	if err := s.Authorize(plan.Prepared); err != nil {
+	if err := s.runner.Authorize(plan.Prepared); err != nil {
 		return 0, err
 	}
-	source := &copySource{in: in, inPieces: !s.Vars.Values().CopyFromAtomic}
-	if source.inPieces && s.HasOtherStatements() {
+	source := &copySource{in: in, inPieces: !s.runner.Vars.Values().CopyFromAtomic}
+	if source.inPieces && s.runner.HasOtherStatements() {
 		return 0, sqlerr.New(sqlerr.ActiveSQLTransaction, "COPY with copy_from_atomic = off cannot run inside a transaction block")
 	}
-	if source.reader, err = copyio.NewReader(source.read, options, plan.Copy.Table.Name, copyColumns(plan.Fields), s.ValuesNow()); err != nil {
+	if source.reader, err = copyio.NewReader(source.read, options, plan.Copy.Table.Name, copyColumns(plan.Fields), s.runner.ValuesNow()); err != nil {
 		return 0, err
 	}
 	defer source.reader.Close()
 	if source.inPieces {
-		source.fitPieces(plan.Copy.Table, s.Engine.DB.MaxTxnBytes())
+		source.fitPieces(plan.Copy.Table, s.runner.Engine.DB.MaxTxnBytes())
 	}
 	var committed int64
 	defer func() {
 		if err != nil && committed > 0 {
-			s.Notice(statement.Warning(sqlerr.Warning, fmt.Sprintf("the first %d rows are committed", committed)))
+			s.runner.Notice(statement.Warning(sqlerr.Warning, fmt.Sprintf("the first %d rows are committed", committed)))
 		}
 	}()
 	for {
@@ -125,7 +125,7 @@ func (s *Session) copyFrom(ctx context.Context, st *statement.Statement, options
 		if !source.more {
 			break
 		}
-		if err := s.CommitPiece(ctx); err != nil {
+		if err := s.runner.CommitPiece(ctx); err != nil {
 			return 0, err
 		}
 		committed = rows
@@ -134,12 +134,12 @@ func (s *Session) copyFrom(ctx context.Context, st *statement.Statement, options
 		}
 	}
 	for _, notice := range source.reader.SkipNotices() {
-		s.Notice(notice)
+		s.runner.Notice(notice)
 	}
 	if warning := source.reader.Warning(); warning != nil {
-		s.Notice(warning)
+		s.runner.Notice(warning)
 	}
-	return rows, source.withCommitLine(s.CommitIfLast(ctx, last))
+	return rows, source.withCommitLine(s.runner.CommitIfLast(ctx, last))
 }
 
 // copyPiece inserts the rows that the source gives until it ends.
@@ -148,7 +148,7 @@ func (s *Session) copyPiece(ctx context.Context, p *statement.Plan, source *copy
 	accept := func(*statement.Plan) (statement.Opening, error) {
 		how := statement.Opening{Input: source}
 		if !source.inPieces {
-			load = statement.NewLoad(s.Runner, p)
+			load = statement.NewLoad(s.runner, p)
 		}
 		if load != nil {
 			how.ReplaceTxn = load
@@ -162,8 +162,8 @@ func (s *Session) copyPiece(ctx context.Context, p *statement.Plan, source *copy
 			}
 		}
 		// Triggers and foreign keys act before the commit, so their errors would hide a duplicate key.
-		if t := p.Copy.Table; s.IsAutocommit() && !source.inPieces && !p.Routines && len(t.Triggers)+len(t.ForeignKeys) == 0 && t.Partitioning == nil && t.PartitionOf == nil {
-			source.autocommit = s.CurrentTxn()
+		if t := p.Copy.Table; s.runner.IsAutocommit() && !source.inPieces && !p.Routines && len(t.Triggers)+len(t.ForeignKeys) == 0 && t.Partitioning == nil && t.PartitionOf == nil {
+			source.autocommit = s.runner.CurrentTxn()
 		}
 		if load != nil {
 			err = load.Run(e)
@@ -173,7 +173,7 @@ func (s *Session) copyPiece(ctx context.Context, p *statement.Plan, source *copy
 		rows = e.RowsAffected()
 		return source.withLine(err)
 	}
-	_, err = s.Run(ctx, statement.Request{Origin: statement.FromClient, Plan: p}, statement.Sink{Accept: accept, Drain: drain})
+	_, err = s.runner.Run(ctx, statement.Request{Origin: statement.FromClient, Plan: p}, statement.Sink{Accept: accept, Drain: drain})
 	return rows, err
 }
 
@@ -198,7 +198,7 @@ func (s *copySource) withCommitLine(err error) error {
 
 // nextPiece returns the plan of the next piece.
 func (s *Session) nextPiece(ctx context.Context, st *statement.Statement, last *statement.Plan) (*statement.Plan, error) {
-	p, err := s.PlanCopyFrom(ctx, st)
+	p, err := s.runner.PlanCopyFrom(ctx, st)
 	if err != nil {
 		return nil, err
 	}
@@ -289,7 +289,7 @@ func (s *copySource) Close() error { return nil }
 func (s *Session) copyTo(ctx context.Context, r statement.Request, params []vector.Datum, options copyio.Options, w *pgwire.Writer) (rows int64, err error) {
 	var out *copyio.Writer
 	accept := func(p *statement.Plan) (_ statement.Opening, err error) {
-		out, err = copyio.NewWriter(options, copyColumns(p.Fields), s.ValuesNow())
+		out, err = copyio.NewWriter(options, copyColumns(p.Fields), s.runner.ValuesNow())
 		return statement.Opening{Params: params}, err
 	}
 	drain := func(e *statement.Execution) (err error) {
@@ -297,7 +297,7 @@ func (s *Session) copyTo(ctx context.Context, r statement.Request, params []vect
 		return err
 	}
 	r.Origin = statement.FromClient
-	_, err = s.Run(ctx, r, statement.Sink{Accept: accept, Drain: drain})
+	_, err = s.runner.Run(ctx, r, statement.Sink{Accept: accept, Drain: drain})
 	return rows, err
 }
 
@@ -324,7 +324,7 @@ func (s *Session) sendCopyRows(e *statement.Execution, out *copyio.Writer, isBin
 	for ; b != nil && err == nil; b, err = e.Next() {
 		for i := range b.Count() {
 			if i%64 == 63 { // rows may be wide
-				if err := s.CheckCanceled(); err != nil {
+				if err := s.runner.CheckCanceled(); err != nil {
 					return 0, err
 				}
 			}

@@ -56,20 +56,20 @@ func (in *copyInput) next() (data []byte, err error) {
 // copyProvisionally is copyFrom for an autocommit statement that has not brought its catalog up to date.
 func (s *Session) copyProvisionally(ctx context.Context, st *statement.Statement, options copyio.Options, w *pgwire.Writer) (int64, error) {
 	spare := spareInputs.Get().(*[]byte) //nolint:errcheck // the pool holds nothing else
-	in := &copyInput{kept: *spare, confirm: func() error { return s.CurrentTxn().Confirm(ctx) }}
+	in := &copyInput{kept: *spare, confirm: func() error { return s.runner.CurrentTxn().Confirm(ctx) }}
 	defer func() {
 		if cap(in.kept) <= maxKeptInput {
 			*spare = in.kept[:0]
 			spareInputs.Put(spare)
 		}
 	}()
-	defer s.Sequences.EndStatement()
+	defer s.runner.Sequences.EndStatement()
 	rows, err := s.copyFrom(ctx, st, options, in, true, w)
-	if err = s.ConfirmFailure(ctx, err); err == nil || !in.isKeeping() || !s.RepeatCopy(err) {
+	if err = s.runner.ConfirmFailure(ctx, err); err == nil || !in.isKeeping() || !s.runner.RepeatCopy(err) {
 		return rows, err
 	}
 	in.confirm, in.replay = nil, in.kept
-	if err := s.SyncCatalog(ctx); err != nil {
+	if err := s.runner.SyncCatalog(ctx); err != nil {
 		return 0, err
 	}
 	return s.copyFrom(ctx, st, options, in, true, w)

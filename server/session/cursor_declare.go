@@ -36,7 +36,7 @@ func errPinned(name string) error {
 // it can still restart. A cursor WITH HOLD computes all its rows in any case. A query without side
 // effects is read at once only if a function opens it.
 func (s *Session) declare(ctx context.Context, p *portal, st *ast.Declare, keepsSnapshot bool) error {
-	if !st.Hold && !s.InBlock() {
+	if !st.Hold && !s.runner.InBlock() {
 		return sqlerr.New(sqlerr.NoActiveSQLTransaction, "DECLARE CURSOR can only be used in transaction blocks")
 	}
 	opened := &portal{name: st.Name, statement: p.statement, declared: &declared{binary: st.Binary, scroll: st.Scroll, hold: st.Hold}}
@@ -60,18 +60,18 @@ func (s *Session) declare(ctx context.Context, p *portal, st *ast.Declare, keeps
 		if c.columns = e.Plan.Columns(); st.Scroll || st.Hold {
 			c.past = &past{memory: c.ResultMemory("cursor")}
 		}
-		if !c.IsOnDemand() && (e.Plan.Locks != "" || e.Plan.Routines || s.Routines.InCall()) {
+		if !c.IsOnDemand() && (e.Plan.Locks != "" || e.Plan.Routines || s.runner.Routines.InCall()) {
 			return c.keepAll(ctx)
 		}
 		return nil
 	}
-	plan, err := s.Run(ctx, statement.Request{Origin: statement.AsPart, Statement: p.statement, KeepsSnapshot: keepsSnapshot}, statement.Sink{Accept: accept, Drain: drain})
+	plan, err := s.runner.Run(ctx, statement.Request{Origin: statement.AsPart, Statement: p.statement, KeepsSnapshot: keepsSnapshot}, statement.Sink{Accept: accept, Drain: drain})
 	if err != nil {
 		return err
 	}
 	s.cursors++
-	opened.at, opened.declared.number = s.Engine.Clock(), s.cursors
-	if err := s.ChargePortal(&opened.charged, st.Name, p.statement, plan, p.params); err != nil {
+	opened.at, opened.declared.number = s.runner.Engine.Clock(), s.cursors
+	if err := s.runner.ChargePortal(&opened.charged, st.Name, p.statement, plan, p.params); err != nil {
 		opened.Close()
 		return err
 	}

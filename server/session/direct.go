@@ -36,16 +36,16 @@ func RunDirect(ctx context.Context, server *pgwire.Server, startup pgwire.Startu
 }
 
 // View returns the catalog of the session's database.
-func (d *Direct) View() *catalog.View { return d.s.View() }
+func (d *Direct) View() *catalog.View { return d.s.runner.View() }
 
 // SetWorkers sets how many goroutines each later statement may use. 0 restores the default.
-func (d *Direct) SetWorkers(n int) { d.s.SetWorkers(n) }
+func (d *Direct) SetWorkers(n int) { d.s.runner.SetWorkers(n) }
 
 // PlanPool holds the plans that Direct sessions of one Engine pass on to each other.
 type PlanPool = statement.PlanPool
 
 // SharePlans makes Rows, Scan and Copy take their plans from a pool, and leave them there.
-func (d *Direct) SharePlans(pool *PlanPool) { d.sharing = d.s.SharePlans(pool) }
+func (d *Direct) SharePlans(pool *PlanPool) { d.sharing = d.s.runner.SharePlans(pool) }
 
 // Exec runs a query string of one or more statements, and discards their results.
 func (d *Direct) Exec(ctx context.Context, text string) error {
@@ -79,7 +79,7 @@ func (d *Direct) Scan(ctx context.Context, text string, params []vector.Datum, e
 	err := d.run(ctx, text, params, func(ctx context.Context, p *portal) error {
 		return d.s.retryPortal(ctx, p, func() error {
 			return d.attempt(ctx, p, func(columns []*vector.Vector) error {
-				d.s.MarkDelivered()
+				d.s.runner.MarkDelivered()
 				refusal = each(columns)
 				return refusal
 			})
@@ -96,7 +96,7 @@ func (d *Direct) Scan(ctx context.Context, text string, params []vector.Datum, e
 func (d *Direct) Copy(ctx context.Context, text string, typs []types.ID, columns []*vector.Vector) error {
 	return d.run(ctx, text, nil, func(ctx context.Context, p *portal) error {
 		s := d.s
-		insert, err := s.PlanCopyFrom(ctx, p.statement)
+		insert, err := s.runner.PlanCopyFrom(ctx, p.statement)
 		if err != nil {
 			return err
 		}
@@ -104,7 +104,7 @@ func (d *Direct) Copy(ctx context.Context, text string, typs []types.ID, columns
 			return errChangedDuringCopy(insert.Copy.Table)
 		}
 		s.taggedRows = int64(columns[0].Len)
-		_, err = s.Run(ctx, statement.Request{Origin: statement.FromClient, Plan: insert}, statement.Sink{
+		_, err = s.runner.Run(ctx, statement.Request{Origin: statement.FromClient, Plan: insert}, statement.Sink{
 			Accept: func(*statement.Plan) (statement.Opening, error) {
 				return statement.Opening{Input: &vectorSource{columns: columns}}, nil
 			},
@@ -121,7 +121,7 @@ func (d *Direct) run(ctx context.Context, text string, params []vector.Datum, bo
 		err = d.s.execute(ctx, &portal{statement: st, params: params, direct: body}, 0, true, d.w)
 	}
 	if err != nil {
-		err = d.s.Fail(err, text)
+		err = d.s.runner.Fail(err, text)
 	}
 	if err = d.sync(ctx, err); err == nil {
 		d.sharing.Release(st)
@@ -133,7 +133,7 @@ func (d *Direct) takeStatement(text string) (*statement.Statement, error) {
 	if st := d.sharing.Take(text); st != nil {
 		return st, nil
 	}
-	list, err := parse.Parse(text, d.s.ParseOptions())
+	list, err := parse.Parse(text, d.s.runner.ParseOptions())
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +159,7 @@ func (d *Direct) attempt(ctx context.Context, p *portal, each func([]*vector.Vec
 		d.s.taggedRows += int64(b.Count())
 		return each(flattener.flatten(b))
 	}
-	_, err := d.s.Run(ctx, statement.Request{Origin: statement.FromClient, Statement: p.statement}, statement.Sink{
+	_, err := d.s.runner.Run(ctx, statement.Request{Origin: statement.FromClient, Statement: p.statement}, statement.Sink{
 		Accept: func(*statement.Plan) (statement.Opening, error) { return statement.Opening{Params: p.params}, nil },
 		Drain:  func(e *statement.Execution) error { return e.Each(pass) },
 	})

@@ -31,7 +31,7 @@ type TableRows struct {
 // NeedsPlan reports whether an insert into some columns of a table has to evaluate or check anything
 // that the planner derives, such as a default, a cast, a policy or a trigger.
 func (d *Direct) NeedsPlan(t *schema.Table, ordinals []int) bool {
-	a, err := d.s.Authority()
+	a, err := d.s.runner.Authority()
 	if err != nil || len(t.Checks)+len(t.ForeignKeys)+len(t.Triggers)+len(t.Derived()) > 0 || t.Materialized != nil || t.Partitioning != nil || t.PartitionOf != nil ||
 		t.Temporary != 0 || t.Namespace == schema.RollupNamespace || privilege.RowSecurityApplies(a.View, a.Current.ID, t) {
 		return true
@@ -50,12 +50,12 @@ func (d *Direct) NeedsPlan(t *schema.Table, ordinals []int) bool {
 func (d *Direct) InsertAll(ctx context.Context, tables iter.Seq[TableRows]) error {
 	// The text only names the statement in the statistics and in pg_stat_activity.
 	return d.run(ctx, `COPY "tables of a write request" FROM STDIN`, nil, func(ctx context.Context, _ *portal) error {
-		d.s.CountQuery()
+		d.s.runner.CountQuery()
 		drain := func(e *statement.Execution) error { return d.insertEach(e.Context, tables) }
-		if _, err := d.s.Run(ctx, statement.Request{Origin: statement.FromClient, Plan: withoutOperators}, statement.Sink{Drain: drain}); err != nil {
+		if _, err := d.s.runner.Run(ctx, statement.Request{Origin: statement.FromClient, Plan: withoutOperators}, statement.Sink{Drain: drain}); err != nil {
 			return err
 		}
-		return d.s.CommitIfLast(ctx, true)
+		return d.s.runner.CommitIfLast(ctx, true)
 	})
 }
 
@@ -63,8 +63,8 @@ func (d *Direct) InsertAll(ctx context.Context, tables iter.Seq[TableRows]) erro
 var withoutOperators = &statement.Plan{Prepared: &planner.Prepared{Tag: "COPY", Writes: true}}
 
 func (d *Direct) insertEach(q *op.Context, tables iter.Seq[TableRows]) error {
-	s, t := d.s, d.s.CurrentTxn()
-	t.OnlyInserts = s.IsAutocommit()
+	s, t := d.s, d.s.runner.CurrentTxn()
+	t.OnlyInserts = s.runner.IsAutocommit()
 	store, source := executor.Over(t), new(vectorSource)
 	for rows := range tables {
 		if err := d.checkInsert(rows); err != nil {
@@ -72,7 +72,7 @@ func (d *Direct) insertEach(q *op.Context, tables iter.Seq[TableRows]) error {
 		}
 		source.columns, source.at = rows.appendAllColumns(source.columns[:0]), 0
 		err := insertRows(q, source, store, rows.Table)
-		if s.MustRestart() {
+		if s.runner.MustRestart() {
 			return txn.ErrConflict
 		}
 		if err != nil {
@@ -96,7 +96,7 @@ func insertRows(q *op.Context, source *vectorSource, store write.Store, t *schem
 
 // checkInsert makes the checks of the planner. The transaction notices later changes of the table.
 func (d *Direct) checkInsert(rows TableRows) error {
-	a, err := d.s.Authority()
+	a, err := d.s.runner.Authority()
 	if err != nil {
 		return err
 	}

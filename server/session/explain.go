@@ -49,7 +49,7 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 	var plan *statement.Plan
 	var profile *executor.Profile
 	if st.Analyze {
-		s.CommitLate() // its commit comes behind the printing of its plan
+		s.runner.CommitLate() // its commit comes behind the printing of its plan
 		err = s.retryPortal(ctx, p, func() (err error) {
 			plan, profile, err = s.analyze(ctx, inner, p, &o)
 			return err
@@ -64,7 +64,7 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 	if err != nil {
 		return err
 	}
-	if err := s.CommitIfLast(ctx, st.Analyze && last); err != nil {
+	if err := s.runner.CommitIfLast(ctx, st.Analyze && last); err != nil {
 		return err
 	}
 	rows := [][]string{{strings.Join(lines, "\n")}} // of a document
@@ -80,16 +80,16 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 // planExplained returns the plan of a statement that EXPLAIN does not run.
 func (s *Session) planExplained(st *statement.Statement, o *explaining) (*statement.Plan, error) {
 	began := time.Now()
-	p, err := s.Plan(st)
+	p, err := s.runner.Plan(st)
 	if err != nil {
 		return nil, err
 	}
 	o.planning = time.Since(began)
-	if err := s.Authorize(p.Prepared); err != nil {
+	if err := s.runner.Authorize(p.Prepared); err != nil {
 		return nil, err
 	}
 	for _, n := range p.Notices {
-		s.Notice(n)
+		s.runner.Notice(n)
 	}
 	return p, nil
 }
@@ -131,7 +131,7 @@ func explainOptions(st *ast.Explain) (o explaining, err error) {
 // analyze runs a statement to its end, in the current transaction, and drops its rows.
 func (s *Session) analyze(ctx context.Context, st *statement.Statement, p *portal, o *explaining) (*statement.Plan, *executor.Profile, error) {
 	profile, began := executor.NewProfile(), time.Now()
-	examinedBefore := s.Recorder.Rows.Examined() // by an earlier attempt, or by the calling function
+	examinedBefore := s.runner.Recorder.Rows.Examined() // by an earlier attempt, or by the calling function
 	var q *op.Context
 	accept := func(plan *statement.Plan) (statement.Opening, error) {
 		if plan.Copy != nil {
@@ -148,22 +148,22 @@ func (s *Session) analyze(ctx context.Context, st *statement.Statement, p *porta
 		}
 		return e.End() // operators tell what they did when they are closed
 	}
-	plan, err := s.Run(ctx, statement.Request{Origin: statement.FromClient, Statement: st}, statement.Sink{Accept: accept, Drain: drain})
+	plan, err := s.runner.Run(ctx, statement.Request{Origin: statement.FromClient, Statement: st}, statement.Sink{Accept: accept, Drain: drain})
 	if err != nil {
 		return nil, nil, err
 	}
 	o.execution, o.memory, o.files = time.Since(began), q.Memory.Peak(), q.Spool.Written()
-	o.examined = s.Recorder.Rows.Examined() - examinedBefore
+	o.examined = s.runner.Recorder.Rows.Examined() - examinedBefore
 	return plan, profile, nil
 }
 
 // printPlan returns the lines of a plan; profile is nil when it was not run.
 func (s *Session) printPlan(ctx context.Context, root physical.Node, p *portal, o explaining, profile *executor.Profile) ([]string, error) {
-	t, err := s.TxnAtSnapshot(ctx)
+	t, err := s.runner.TxnAtSnapshot(ctx)
 	if err != nil {
 		return nil, err
 	}
-	q, err := s.NewContext(ctx, p.params)
+	q, err := s.runner.NewContext(ctx, p.params)
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +171,7 @@ func (s *Session) printPlan(ctx context.Context, root physical.Node, p *portal, 
 	shards := s.shards(q, t)
 	options := planner.ExplainOptions{Format: o.format, Verbose: o.verbose, NoTiming: !o.timing, Shards: shards.count}
 	if o.costs {
-		options.Estimates = estimate.Plan(root, s.Estimates())
+		options.Estimates = estimate.Plan(root, s.runner.Estimates())
 	}
 	if o.summary {
 		options.Summary = append(options.Summary, inMilliseconds("Planning Time", o.planning))
@@ -201,7 +201,7 @@ type shardCounter struct {
 }
 
 func (s *Session) shards(q *op.Context, t *txn.Txn) *shardCounter {
-	return &shardCounter{q: q, env: s.Env(executor.Over(t))}
+	return &shardCounter{q: q, env: s.runner.Env(executor.Over(t))}
 }
 
 func (c *shardCounter) count(scan *physical.Scan) (kept, known int) {

@@ -56,7 +56,7 @@ func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (v
 		}
 	case sig != nil && sig.Name == "compact":
 		return func(q *op.Context, args []vector.Datum) (vector.Datum, error) {
-			return maintenance.Compact(f.s.Runner, q, args)
+			return maintenance.Compact(f.s.forMaintenance(), q, args)
 		}
 	case sig != nil && sig.Name == "pg_notify":
 		return f.s.pgNotify
@@ -75,8 +75,8 @@ func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (v
 		case 2:
 			key = txn.AdvisoryKey{N: args[0].I<<32 | int64(uint32(args[1].I)), Pair: true}
 		}
-		key.Database = schema.StoredDatabase(f.s.CurrentDatabase())
-		a := f.s.Advisory
+		key.Database = schema.StoredDatabase(f.s.runner.CurrentDatabase())
+		a := f.s.runner.Advisory
 		switch {
 		case sig.Name == "pg_advisory_unlock_all":
 			return none, a.UnlockAll()
@@ -93,13 +93,13 @@ func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (v
 		}
 		var t *txn.Txn
 		if xact {
-			t = f.s.CurrentTxn()
+			t = f.s.runner.CurrentTxn()
 		}
 		if strings.HasPrefix(sig.Name, "pg_try") {
 			ok, err := a.Lock(q.Go, t, key, shared, replica.SkipLocked, 0)
 			return vector.BoolDatum(ok), err
 		}
-		_, err := a.Lock(q.Go, t, key, shared, replica.WaitForLock, f.s.Vars.Values().LockTimeout)
+		_, err := a.Lock(q.Go, t, key, shared, replica.WaitForLock, f.s.runner.Vars.Values().LockTimeout)
 		return none, q.Explain(err)
 	}
 }
@@ -107,7 +107,7 @@ func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (v
 // blockers returns an array of the processes that keep a session waiting.
 func (f functions) blockers(ctx context.Context, session replica.SessionID, array types.Type) (vector.Datum, error) {
 	var pids []string
-	for _, s := range f.s.Engine.DB.Blockers(ctx, session) {
+	for _, s := range f.s.runner.Engine.DB.Blockers(ctx, session) {
 		if s <= math.MaxInt32 { // else a transaction that no session runs
 			pids = append(pids, strconv.FormatUint(uint64(s), 10))
 		}
@@ -119,12 +119,12 @@ var _ system.RoutineCaller = functions{}
 
 // CallRoutine implements system.RoutineCaller.
 func (f functions) CallRoutine(q *op.Context, site *system.RoutineSite, args []vector.Datum, emit func([]vector.Datum) error) (vector.Datum, error) {
-	return f.s.Routines.Call(q, site, args, emit)
+	return f.s.runner.Routines.Call(q, site, args, emit)
 }
 
 // rollupFunctions returns the functions by which the running statement reads continuous aggregates.
 func (f functions) rollupFunctions() rollup.Functions {
-	return rollup.Functions{Txn: f.s.CurrentTxn(), Catalog: f.s.View(), Service: f.s.Engine.Rollups}
+	return rollup.Functions{Txn: f.s.runner.CurrentTxn(), Catalog: f.s.runner.View(), Service: f.s.runner.Engine.Rollups}
 }
 
 // runningIDs is pg_snapshot_xip.
@@ -143,5 +143,5 @@ var _ system.TableManager = functions{}
 
 // Manage is system.TableManager's.
 func (f functions) Manage(q *op.Context, sig *function.Signature, argTypes []types.Type, args []vector.Datum) ([][]vector.Datum, error) {
-	return timescale.Call(f.s.Runner, q, sig, argTypes, args)
+	return timescale.Call(f.s.forTimescale(), q, sig, argTypes, args)
 }

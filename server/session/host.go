@@ -4,17 +4,42 @@ import (
 	"context"
 
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/server/internal/dump"
+	"github.com/dejaq/fasti/server/internal/maintenance"
 	"github.com/dejaq/fasti/server/internal/statement"
+	"github.com/dejaq/fasti/server/internal/timescale"
 	"github.com/dejaq/fasti/server/syscat"
 	"github.com/dejaq/fasti/server/udf"
 )
+
+func (s *Session) forMaintenance() maintenance.Session {
+	return maintenance.Session{Runner: s.runner, Engine: s.runner.Engine}
+}
+
+func (s *Session) forTimescale() timescale.Session {
+	return timescale.Session{Runner: s.runner, Engine: s.runner.Engine, Routines: s.runner.Routines}
+}
+
+func (s *Session) forDump() *dump.Session {
+	r := s.runner
+	return &dump.Session{
+		Runner: r, Engine: r.Engine, Vars: r.Vars, Sequences: r.Sequences, Task: r.Backend.Task,
+		Timescale: s.forTimescale(), Indexes: s.indexes, SendRows: s.copyPlanTo,
+	}
+}
+
+// catalogSession joins the two halves of syscat.Session.
+type catalogSession struct {
+	*statement.Runner
+	*Session
+}
 
 // sessionHost is the session as its Runner sees it.
 type sessionHost struct{ s *Session }
 
 var _ statement.Host = sessionHost{}
 
-func (h sessionHost) Catalog() syscat.Session { return h.s }
+func (h sessionHost) Catalog() syscat.Session { return &h.s.catalog }
 
 func (h sessionHost) Functions(catalogs *syscat.Reader, isRefresh bool) op.System {
 	if isRefresh {
@@ -42,7 +67,7 @@ func (h sessionHost) FinishScans(ctx context.Context) error {
 		if c == nil || c.held != nil || !c.NeedsSnapshot() {
 			continue
 		}
-		if err := h.s.BesideRestarts(func() error { return c.keepAll(ctx) }); err != nil {
+		if err := h.s.runner.BesideRestarts(func() error { return c.keepAll(ctx) }); err != nil {
 			p.Close()
 			p.done = true // the statement may be run again and succeed; the portal must not
 			return err

@@ -8,12 +8,12 @@ import (
 )
 
 // Listening reports whether the session listens on a channel.
-func (s *Session) Listening() bool { return s.Notifications.IsListening() }
+func (s *Session) Listening() bool { return s.runner.Notifications.IsListening() }
 
 // Deliver sends the notifications that are waiting.
 func (s *Session) Deliver(w *pgwire.Writer) {
 	// The connection remembers a failed write and ends.
-	_ = s.Notifications.Deliver(func(n notify.Notification) error { return w.Notification(n.PID, n.Channel, n.Payload) })
+	_ = s.runner.Notifications.Deliver(func(n notify.Notification) error { return w.Notification(n.PID, n.Channel, n.Payload) })
 }
 
 // pgNotify is pg_notify. As in PostgreSQL, NULL counts as an empty string.
@@ -24,17 +24,17 @@ func (s *Session) pgNotify(_ *op.Context, args []vector.Datum) (vector.Datum, er
 			texts[i] = arg.S
 		}
 	}
-	return vector.StringDatum(""), s.Notifications.Notify(texts[0], texts[1])
+	return vector.StringDatum(""), s.runner.Notifications.Notify(texts[0], texts[1])
 }
 
 // queueUsage is pg_notification_queue_usage.
 func (s *Session) queueUsage(*op.Context, []vector.Datum) (vector.Datum, error) {
-	return vector.FloatDatum(s.Engine.Notifications.QueueUsage()), nil
+	return vector.FloatDatum(s.runner.Engine.Notifications.QueueUsage()), nil
 }
 
 // listeningChannels is pg_listening_channels.
 func (s *Session) listeningChannels(_ *op.Context, _ []vector.Datum, add func([]vector.Datum) error) error {
-	for _, channel := range s.Notifications.Channels() {
+	for _, channel := range s.runner.Notifications.Channels() {
 		if err := add([]vector.Datum{vector.StringDatum(channel)}); err != nil {
 			return err
 		}

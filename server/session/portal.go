@@ -57,7 +57,7 @@ func (s *Session) columns(st *statement.Statement) ([]pgwire.Column, error) {
 			}, nil
 		}
 		name := a.Name
-		if def := s.Engine.Settings.Lookup(name); def != nil {
+		if def := s.runner.Engine.Settings.Lookup(name); def != nil {
 			name = def.Name
 		}
 		return text(name), nil
@@ -74,7 +74,7 @@ func (s *Session) columns(st *statement.Statement) ([]pgwire.Column, error) {
 		}
 		return nil, nil
 	}
-	p, err := s.Plan(st)
+	p, err := s.runner.Plan(st)
 	if p == nil || err != nil {
 		return nil, err
 	}
@@ -83,27 +83,27 @@ func (s *Session) columns(st *statement.Statement) ([]pgwire.Column, error) {
 
 // Parse makes a prepared statement.
 func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) error {
-	if s.Prepared.Lookup(name) != nil && name != "" {
-		return s.Fail(sqlerr.New(sqlerr.DuplicatePreparedStatement, "prepared statement %q already exists", name), "")
+	if s.runner.Prepared.Lookup(name) != nil && name != "" {
+		return s.runner.Fail(sqlerr.New(sqlerr.DuplicatePreparedStatement, "prepared statement %q already exists", name), "")
 	}
-	s.Prepared.Remove("")
-	ctx, scope := s.WithStatementTimeout(ctx)
+	s.runner.Prepared.Remove("")
+	ctx, scope := s.runner.WithStatementTimeout(ctx)
 	defer scope.End()
-	list, err := parse.Parse(text, s.ParseOptions())
+	list, err := parse.Parse(text, s.runner.ParseOptions())
 	if err != nil {
-		return s.Fail(err, text)
+		return s.runner.Fail(err, text)
 	}
 	if len(list) > 1 {
-		return s.Fail(sqlerr.New(sqlerr.SyntaxError, "cannot insert multiple commands into a prepared statement"), text)
+		return s.runner.Fail(sqlerr.New(sqlerr.SyntaxError, "cannot insert multiple commands into a prepared statement"), text)
 	}
 	st := &statement.Statement{Text: text}
 	for _, oid := range oids {
 		t, ok := types.ByOID(oid)
 		if !ok {
-			t, ok = s.View().TypeByOID(oid)
+			t, ok = s.runner.View().TypeByOID(oid)
 		}
 		if !ok && oid != 0 {
-			return s.Fail(sqlerr.NotSupported("parameter type with OID %d", oid), text)
+			return s.runner.Fail(sqlerr.NotSupported("parameter type with OID %d", oid), text)
 		}
 		if t.ID == types.Unknown {
 			t = types.Type{}
@@ -113,31 +113,31 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 	if len(list) == 1 {
 		st.AST, st.Described = list[0].AST, describeForStats(&list[0])
 		st.Start, st.End = list[0].Pos, list[0].Pos+len(list[0].Source)
-		if err := s.CheckAllowed(st.AST); err != nil {
-			return s.Fail(err, text)
+		if err := s.runner.CheckAllowed(st.AST); err != nil {
+			return s.runner.Fail(err, text)
 		}
-		s.BeginImplicit() // literals may be now, the start of the transaction
+		s.runner.BeginImplicit() // literals may be now, the start of the transaction
 		// The client is told the result columns, which must not be those of an outdated table.
 		if statement.IsPlanned(st.Subject().AST) {
-			if err := s.SyncCatalog(ctx); err != nil {
-				return s.Fail(err, text)
+			if err := s.runner.SyncCatalog(ctx); err != nil {
+				return s.runner.Fail(err, text)
 			}
 		}
-		if err := s.ResolveParameters(st); err != nil {
-			return s.Fail(err, text)
+		if err := s.runner.ResolveParameters(st); err != nil {
+			return s.runner.Fail(err, text)
 		}
 	} else {
 		st.ParamTypes = nil
 	}
-	if err := s.Prepared.Add(name, st); err != nil {
-		return s.Fail(err, text)
+	if err := s.runner.Prepared.Add(name, st); err != nil {
+		return s.runner.Fail(err, text)
 	}
 	return nil
 }
 
 // statement finds a prepared statement.
 func (s *Session) statement(name string) (*statement.Statement, error) {
-	switch st := s.Prepared.Lookup(name); {
+	switch st := s.runner.Prepared.Lookup(name); {
 	case st != nil:
 		return st, nil
 	case name == "":
@@ -150,30 +150,30 @@ func (s *Session) statement(name string) (*statement.Statement, error) {
 func (s *Session) Bind(ctx context.Context, b pgwire.Bind) error {
 	st, err := s.statement(b.Statement)
 	if err != nil {
-		return s.Fail(err, "")
+		return s.runner.Fail(err, "")
 	}
-	_, scope := s.WithStatementTimeout(ctx)
+	_, scope := s.runner.WithStatementTimeout(ctx)
 	defer scope.End()
-	if err := s.CheckAllowed(st.AST); err != nil || (st.AST == nil && s.Status() == statement.Failed) {
-		return s.Fail(statement.ErrAborted(), "")
+	if err := s.runner.CheckAllowed(st.AST); err != nil || (st.AST == nil && s.runner.Status() == statement.Failed) {
+		return s.runner.Fail(statement.ErrAborted(), "")
 	}
-	s.BeginImplicit() // parameters may be now, the start of the transaction
-	p := &portal{name: b.Portal, statement: st, at: s.Engine.Clock()}
+	s.runner.BeginImplicit() // parameters may be now, the start of the transaction
+	p := &portal{name: b.Portal, statement: st, at: s.runner.Engine.Clock()}
 	if err := s.bind(p, b); err != nil {
-		return s.Fail(err, st.Text)
+		return s.runner.Fail(err, st.Text)
 	}
 	if old, taken := s.portals[b.Portal]; taken {
 		if b.Portal != "" {
-			return s.Fail(sqlerr.New(sqlerr.DuplicateCursor, "cursor %q already exists", b.Portal), "")
+			return s.runner.Fail(sqlerr.New(sqlerr.DuplicateCursor, "cursor %q already exists", b.Portal), "")
 		}
 		old.Close()
 		s.recordSuspended(old)
 	}
 	if len(s.portals) >= portalsMax {
-		return s.Fail(sqlerr.New(sqlerr.ConfigurationLimitExceeded, "a session holds at most %d portals", portalsMax), "")
+		return s.runner.Fail(sqlerr.New(sqlerr.ConfigurationLimitExceeded, "a session holds at most %d portals", portalsMax), "")
 	}
-	if err := s.ChargePortal(&p.charged, p.name, st, st.LastPlan, p.params); err != nil {
-		return s.Fail(err, "")
+	if err := s.runner.ChargePortal(&p.charged, p.name, st, st.LastPlan, p.params); err != nil {
+		return s.runner.Fail(err, "")
 	}
 	s.portals[b.Portal] = p
 	return nil
@@ -181,7 +181,7 @@ func (s *Session) Bind(ctx context.Context, b pgwire.Bind) error {
 
 func (s *Session) bind(p *portal, b pgwire.Bind) error {
 	st := p.statement
-	_, err := s.Plan(st)
+	_, err := s.runner.Plan(st)
 	if err != nil {
 		return err
 	}
@@ -193,7 +193,7 @@ func (s *Session) bind(p *portal, b pgwire.Bind) error {
 		return sqlerr.New(sqlerr.ProtocolViolation,
 			"bind message supplies %d parameters, but prepared statement %q requires %d", len(b.Values), b.Statement, len(params))
 	}
-	values := s.ValuesNow()
+	values := s.runner.ValuesNow()
 	p.params = make([]vector.Datum, len(params))
 	for i, raw := range b.Values {
 		if raw == nil {
@@ -206,7 +206,7 @@ func (s *Session) bind(p *portal, b pgwire.Bind) error {
 				return badParam(err, b, i)
 			}
 		}
-		if p.params[i], err = decodeParam(s.Engine.Memory, params[i], format(b.Formats, i), raw, values); err != nil {
+		if p.params[i], err = decodeParam(s.runner.Engine.Memory, params[i], format(b.Formats, i), raw, values); err != nil {
 			return badParam(err, b, i)
 		}
 	}
@@ -282,12 +282,12 @@ func format(formats []int16, i int) int16 {
 func (s *Session) DescribeStatement(ctx context.Context, name string) ([]uint32, []pgwire.Column, error) {
 	st, err := s.statement(name)
 	if err != nil {
-		return nil, nil, s.Fail(err, "")
+		return nil, nil, s.runner.Fail(err, "")
 	}
-	_, scope := s.WithStatementTimeout(ctx)
+	_, scope := s.runner.WithStatementTimeout(ctx)
 	defer scope.End()
-	if _, err := s.Plan(st); err != nil {
-		return nil, nil, s.Fail(err, st.Text)
+	if _, err := s.runner.Plan(st); err != nil {
+		return nil, nil, s.runner.Fail(err, st.Text)
 	}
 	var params []uint32
 	for _, t := range st.ParamTypes {
@@ -300,11 +300,11 @@ func (s *Session) DescribeStatement(ctx context.Context, name string) ([]uint32,
 // described returns the result columns for Describe.
 func (s *Session) described(st *statement.Statement) ([]pgwire.Column, error) {
 	columns, err := s.columns(st)
-	if err == nil && columns != nil && s.Status() == statement.Failed {
+	if err == nil && columns != nil && s.runner.Status() == statement.Failed {
 		err = statement.ErrAborted()
 	}
 	if err != nil {
-		return nil, s.Fail(err, st.Text)
+		return nil, s.runner.Fail(err, st.Text)
 	}
 	return columns, nil
 }
@@ -313,15 +313,15 @@ func (s *Session) described(st *statement.Statement) ([]pgwire.Column, error) {
 func (s *Session) DescribePortal(ctx context.Context, name string) ([]pgwire.Column, []int16, error) {
 	p, ok := s.portals[name]
 	if !ok {
-		return nil, nil, s.Fail(sqlerr.New(sqlerr.InvalidCursorName, "portal %q does not exist", name), "")
+		return nil, nil, s.runner.Fail(sqlerr.New(sqlerr.InvalidCursorName, "portal %q does not exist", name), "")
 	}
-	_, scope := s.WithStatementTimeout(ctx)
+	_, scope := s.runner.WithStatementTimeout(ctx)
 	defer scope.End()
 	if p.declared != nil && p.cursor != nil {
 		// The portal's statement is the DECLARE, which has no columns. The client asks for those
 		// of the cursor.
-		if s.Status() == statement.Failed {
-			return nil, nil, s.Fail(statement.ErrAborted(), "")
+		if s.runner.Status() == statement.Failed {
+			return nil, nil, s.runner.Fail(statement.ErrAborted(), "")
 		}
 		return p.cursor.columns, nil, nil
 	}
@@ -330,15 +330,15 @@ func (s *Session) DescribePortal(ctx context.Context, name string) ([]pgwire.Col
 }
 
 // CloseStatement and ClosePortal forget a name.
-func (s *Session) CloseStatement(name string) { s.Prepared.Remove(name) }
+func (s *Session) CloseStatement(name string) { s.runner.Prepared.Remove(name) }
 
 // ClosePortal closes a portal and its cursor.
 func (s *Session) ClosePortal(name string) {
 	// A function must not close the portal whose plan has called it.
-	if p, ok := s.portals[name]; ok && (!s.Routines.InCall() || p.cursor == nil || !p.cursor.Running() && p != s.current) {
+	if p, ok := s.portals[name]; ok && (!s.runner.Routines.InCall() || p.cursor == nil || !p.cursor.Running() && p != s.current) {
 		p.Close()
 		s.recordSuspended(p)
-		s.ReleasePortal(&p.charged)
+		s.runner.ReleasePortal(&p.charged)
 		delete(s.portals, name)
 	}
 }

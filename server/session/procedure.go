@@ -15,18 +15,20 @@ import (
 // transaction.
 
 // mayCommit reports whether a procedure that the client calls now may end the transaction.
-func (s *Session) mayCommit() bool { return s.Status() == statement.Implicit && !s.InScript() }
+func (s *Session) mayCommit() bool {
+	return s.runner.Status() == statement.Implicit && !s.runner.InScript()
+}
 
 // doStatement runs a DO that the client has sent.
 func (s *Session) doStatement(ctx context.Context, p *portal, st *ast.Do, last bool) error {
 	return s.retryPortal(ctx, p, func() error {
-		if err := s.BeginWithoutPlan(ctx); err != nil {
+		if err := s.runner.BeginWithoutPlan(ctx); err != nil {
 			return err
 		}
-		if err := s.Routines.RunBlock(ctx, st, s.mayCommit()); err != nil {
+		if err := s.runner.Routines.RunBlock(ctx, st, s.mayCommit()); err != nil {
 			return err
 		}
-		return s.CommitIfLast(ctx, last)
+		return s.runner.CommitIfLast(ctx, last)
 	})
 }
 
@@ -34,7 +36,7 @@ func (s *Session) doStatement(ctx context.Context, p *portal, st *ast.Do, last b
 func (s *Session) callStatement(ctx context.Context, p *portal, plan *statement.Plan, inputs []vector.Datum, last bool, w *pgwire.Writer) error {
 	row, err := callProcedure(ctx, s, plan.Prepared, inputs, s.mayCommit())
 	if err == nil {
-		err = s.CommitIfLast(ctx, last)
+		err = s.runner.CommitIfLast(ctx, last)
 	}
 	if err != nil {
 		return err
@@ -61,7 +63,7 @@ func (s *Session) callStatement(ctx context.Context, p *portal, plan *statement.
 // callProcedure runs the procedure of a CALL, and returns the values of its output parameters.
 func callProcedure(ctx context.Context, s *Session, p *planner.Prepared, inputs []vector.Datum, mayCommit bool) ([]vector.Datum, error) {
 	if p.Procedure.Builtin == "" {
-		return s.Routines.CallProcedure(ctx, p, inputs, mayCommit)
+		return s.runner.Routines.CallProcedure(ctx, p, inputs, mayCommit)
 	}
-	return nil, timescale.CallProcedure(ctx, s.Runner, p, inputs, mayCommit)
+	return nil, timescale.CallProcedure(ctx, s.forTimescale(), p, inputs, mayCommit)
 }

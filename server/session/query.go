@@ -17,32 +17,32 @@ import (
 
 // Query runs a simple query string.
 func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) error {
-	s.Prepared.Remove("")
+	s.runner.Prepared.Remove("")
 	s.ClosePortal("")
 	script, err := s.read(ctx, text)
 	if err != nil {
-		return s.Fail(err, text)
+		return s.runner.Fail(err, text)
 	}
 	if script.Len == 0 {
 		w.Empty()
 		return nil
 	}
 	for _, n := range script.Notices {
-		s.Notice(n)
+		s.runner.Notice(n)
 	}
-	s.SetScript(script.Len > 1)
-	defer s.SetScript(false)
+	s.runner.SetScript(script.Len > 1)
+	defer s.runner.SetScript(false)
 	for i := range script.Len {
 		next, err := script.Next()
 		if err != nil {
-			return s.Fail(err, text)
+			return s.runner.Fail(err, text)
 		}
 		p := &portal{statement: s.simpleStatement(text, next.AST)}
 		p.statement.Described = describeForStats(&next)
 		p.statement.Start, p.statement.End = next.Pos, next.Pos+len(next.Source)
 		last := i == script.Len-1
 		if err := s.execute(ctx, p, 0, last, w); err != nil {
-			return s.Fail(err, text)
+			return s.runner.Fail(err, text)
 		}
 	}
 	return nil
@@ -50,23 +50,23 @@ func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) erro
 
 // read parses a text, which counts as its first statement's time.
 func (s *Session) read(ctx context.Context, text string) (parse.Script, error) {
-	_, scope := s.WithStatementTimeout(ctx)
+	_, scope := s.runner.WithStatementTimeout(ctx)
 	defer scope.End()
-	return parse.NewScript(text, s.ParseOptions())
+	return parse.NewScript(text, s.runner.ParseOptions())
 }
 
 // Execute runs a portal.
 func (s *Session) Execute(ctx context.Context, name string, limit uint32, w *pgwire.Writer) error {
 	p, ok := s.portals[name]
 	if !ok {
-		return s.Fail(sqlerr.New(sqlerr.InvalidCursorName, "portal %q does not exist", name), "")
+		return s.runner.Fail(sqlerr.New(sqlerr.InvalidCursorName, "portal %q does not exist", name), "")
 	}
 	if p.statement.AST == nil {
 		w.Empty()
 		return nil
 	}
 	if err := s.execute(ctx, p, limit, w.SyncFollows(), w); err != nil {
-		return s.Fail(err, p.statement.Text)
+		return s.runner.Fail(err, p.statement.Text)
 	}
 	return nil
 }
@@ -75,24 +75,24 @@ func (s *Session) Execute(ctx context.Context, name string, limit uint32, w *pgw
 // follows in an implicit transaction, so it is committed before its
 // CommandComplete. After an error, or a panic, the portal's cursor is closed.
 func (s *Session) execute(ctx context.Context, p *portal, limit uint32, last bool, w *pgwire.Writer) error {
-	if err := s.CheckAllowed(p.statement.AST); err != nil {
+	if err := s.runner.CheckAllowed(p.statement.AST); err != nil {
 		return err
 	}
 	if p.done {
 		return s.again(p, w)
 	}
-	began := s.EnterStatement(p.statement.Text, last, w)
-	defer s.LeaveStatement()
+	began := s.runner.EnterStatement(p.statement.Text, last, w)
+	defer s.runner.LeaveStatement()
 	measured := s.beginExecution(p)
-	ctx, scope := s.WithStatementTimeout(admission.WithTask(ctx, s.Backend.Task))
+	ctx, scope := s.runner.WithStatementTimeout(admission.WithTask(ctx, s.runner.Backend.Task))
 	defer scope.End()
-	defer s.Backend.Task.Finish()
+	defer s.runner.Backend.Task.Finish()
 	s.current = p
 	defer func() { s.current = nil }()
-	err := s.WithCause(ctx, s.dispatch(ctx, p, limit, last, w))
+	err := s.runner.WithCause(ctx, s.dispatch(ctx, p, limit, last, w))
 	s.endExecution(p, measured, began, err)
 	if p.done {
-		s.ResetTimeout()
+		s.runner.ResetTimeout()
 	}
 	return err
 }
@@ -149,7 +149,7 @@ func (s *Session) retryPortal(ctx context.Context, p *portal, attempt func() err
 	// A restart in a new transaction forgets all portals. This one must stay listed, or nothing would
 	// close the cursor of its next attempt.
 	isListed := s.portals[p.name] == p
-	return s.Retry(ctx, statement.ClientLevel, p, func() error {
+	return s.runner.Retry(ctx, statement.ClientLevel, p, func() error {
 		if isListed {
 			s.portals[p.name] = p
 		}
@@ -176,7 +176,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 			how.Lifetime = s.lifetimeOfPortal(plan, p.params, int64(limit))
 		}
 		if plan.DDL {
-			err = maintenance.VacateDatabase(ctx, s.Runner, p.statement.AST)
+			err = maintenance.VacateDatabase(ctx, s.forMaintenance(), p.statement.AST)
 		}
 		return how, err
 	}
@@ -192,7 +192,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 		switch {
 		case err != nil || isSuspendable:
 			return err
-		case c.held != nil && s.IsAutocommit():
+		case c.held != nil && s.runner.IsAutocommit():
 			late = c.held
 		default:
 			if rows, err = c.drain(ctx, w); err != nil {
@@ -206,7 +206,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 	if limit > 0 {
 		sink.Delivery = statement.PartialDelivery
 	}
-	plan, err := s.Run(ctx, statement.Request{Origin: statement.FromClient, Statement: p.statement, Params: p.params}, sink)
+	plan, err := s.runner.Run(ctx, statement.Request{Origin: statement.FromClient, Statement: p.statement, Params: p.params}, sink)
 	switch {
 	case err != nil:
 		return err
@@ -236,7 +236,7 @@ func (s *Session) attempt(ctx context.Context, p *portal, limit uint32, last boo
 // lifetimeOfPortal chooses how a plan runs whose client fetches so many rows at a time.
 func (s *Session) lifetimeOfPortal(plan *statement.Plan, params []vector.Datum, rows int64) statement.Lifetime {
 	if plan.Writes || plan.Routines {
-		s.CommitLate()
+		s.runner.CommitLate()
 	}
 	if endsWithin(plan.Plan, params, rows) {
 		return statement.Lasting
@@ -257,7 +257,7 @@ func (s *Session) beginResult(ctx context.Context, c *cursor, columns []pgwire.C
 	if err := c.hold(ctx); err != nil {
 		return err
 	}
-	if err := s.EndEarly(ctx, c.Execution); err != nil {
+	if err := s.runner.EndEarly(ctx, c.Execution); err != nil {
 		return err
 	}
 	w.Columns(columns, formats)
@@ -268,20 +268,20 @@ func (s *Session) beginResult(ctx context.Context, c *cursor, columns []pgwire.C
 // some statements have after their commit.
 func (s *Session) commitPlanned(ctx context.Context, plan *statement.Plan, last bool) error {
 	if n := statement.ConcurrentIndex(plan.Plan); n != nil {
-		return maintenance.BuildConcurrently(ctx, s.Runner, s.indexes, n)
+		return maintenance.BuildConcurrently(ctx, s.forMaintenance(), s.indexes, n)
 	}
-	if !last || s.Status() != statement.Implicit {
+	if !last || s.runner.Status() != statement.Implicit {
 		return nil
 	}
-	if err := s.Commit(ctx); err != nil || plan.Populate == nil {
+	if err := s.runner.Commit(ctx); err != nil || plan.Populate == nil {
 		return err
 	}
-	return timescale.Populate(ctx, s.Runner, plan.Populate[0], plan.Populate[1])
+	return timescale.Populate(ctx, s.forTimescale(), plan.Populate[0], plan.Populate[1])
 }
 
 // encoder returns the encoder of rows with these columns.
 func (s *Session) encoder(columns []pgwire.Column, formats []int16) (*rowenc.Encoder, error) {
-	values := s.ValuesNow()
+	values := s.runner.ValuesNow()
 	ts := make([]types.Type, 0, 16) // on the stack, unless there are more columns
 	for i := range columns {
 		ts = append(ts, columns[i].Type)
@@ -306,7 +306,7 @@ func (s *Session) fetch(ctx context.Context, p *portal, limit uint32, w *pgwire.
 		s.taggedRows = rows
 		w.Suspended()
 	default:
-		s.Finish(p.cursor.Execution)
+		s.runner.Finish(p.cursor.Execution)
 		p.finish()
 		s.completeRows(w, p.tag, rows)
 	}

@@ -44,7 +44,7 @@ func (s *Session) beginExecution(p *portal) stats.Execution {
 	x := p.measured
 	p.isUnrecorded, s.taggedRows = false, 0
 	// The role is read now, because the statement may change it.
-	if a, err := s.Authority(); err == nil && x.Role == 0 {
+	if a, err := s.runner.Authority(); err == nil && x.Role == 0 {
 		x.Role = a.Current.ID
 	}
 	return x
@@ -64,7 +64,7 @@ func (s *Session) endExecution(p *portal, x stats.Execution, began time.Time, er
 		x.ReturnsRows = !st.Move
 	}
 	if isSuspended {
-		x.Examined += s.Recorder.Rows.TakeExamined() // or they would count for the next statement
+		x.Examined += s.runner.Recorder.Rows.TakeExamined() // or they would count for the next statement
 		p.measured, p.isUnrecorded = x, true
 		return
 	}
@@ -86,15 +86,15 @@ func (s *Session) record(st *statement.Statement, x stats.Execution, err error) 
 	// out PREPARE and DEALLOCATE.
 	switch tree := st.AST.(type) {
 	case *ast.Execute:
-		if inner := s.Prepared.Lookup(tree.Name); inner != nil {
+		if inner := s.runner.Prepared.Lookup(tree.Name); inner != nil {
 			described = &inner.Described
 		}
 	case *ast.Prepare, *ast.Deallocate:
 		described = &stats.Statement{Kind: stats.Other, Source: described.Source}
 	}
 	x.Failed = err != nil
-	s.Recorder.Record(described, x)
-	if limit := s.Vars.Values().LogMinDuration; limit >= 0 && x.Duration >= limit {
+	s.runner.Recorder.Record(described, x)
+	if limit := s.runner.Vars.Values().LogMinDuration; limit >= 0 && x.Duration >= limit {
 		s.logSlow(described, x, err)
 	}
 }
@@ -110,11 +110,11 @@ func (s *Session) logSlow(st *stats.Statement, x stats.Execution, err error) {
 	}
 	attrs := []slog.Attr{
 		slog.Float64("duration_ms", float64(x.Duration.Microseconds())/1000), slog.String("statement", text), slog.Int64("rows", x.Rows),
-		slog.String("user", s.Backend.User), slog.String("application", s.Vars.Values().ApplicationName),
-		slog.Uint64("pid", uint64(s.Backend.PID)), slog.Int64("queryid", int64(st.Fingerprint)),
+		slog.String("user", s.runner.Backend.User), slog.String("application", s.runner.Vars.Values().ApplicationName),
+		slog.Uint64("pid", uint64(s.runner.Backend.PID)), slog.Int64("queryid", int64(st.Fingerprint)),
 	}
 	if err != nil {
-		attrs = append(attrs, slog.String("sqlstate", sqlerr.Code(s.Translate(err))))
+		attrs = append(attrs, slog.String("sqlstate", sqlerr.Code(s.runner.Translate(err))))
 	}
-	s.Engine.Logger.LogAttrs(context.Background(), slog.LevelWarn, "slow statement", attrs...)
+	s.runner.Engine.Logger.LogAttrs(context.Background(), slog.LevelWarn, "slow statement", attrs...)
 }

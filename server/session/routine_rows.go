@@ -34,7 +34,7 @@ func (f frameRunner) runNested(r *nestedRun) error {
 	return f.retryNested(func() error {
 		err := f.attemptNested(r)
 		if r.streams() && r.count > 0 {
-			f.s.MarkDelivered()
+			f.s.runner.MarkDelivered()
 		}
 		return err
 	})
@@ -46,7 +46,7 @@ func (f frameRunner) retryNested(attempt func() error) error {
 	if f.Rules().Fresh {
 		at = statement.FunctionLevel
 	}
-	return f.s.Nested(func() error { return f.s.Retry(f.Context(), at, nil, attempt) })
+	return f.s.runner.Nested(func() error { return f.s.runner.Retry(f.Context(), at, nil, attempt) })
 }
 
 // streams reports whether rows are passed on while the statement runs. A statement that writes or
@@ -64,7 +64,7 @@ func (f frameRunner) attemptNested(r *nestedRun) error {
 		params, err := r.args(p)
 		return statement.Opening{Params: params, Limit: r.limit, IsStreamed: r.streams()}, err
 	}
-	_, err := f.s.Run(f.Context(), statement.Request{Origin: statement.FromFunction, Statement: r.statement, KeepsSnapshot: !f.Rules().Fresh}, statement.Sink{Accept: accept, Drain: r.drain})
+	_, err := f.s.runner.Run(f.Context(), statement.Request{Origin: statement.FromFunction, Statement: r.statement, KeepsSnapshot: !f.Rules().Fresh}, statement.Sink{Accept: accept, Drain: r.drain})
 	return err
 }
 

@@ -25,7 +25,7 @@ func (r *routineStatement) TreeSize() int64 { return r.statement.TreeSize() }
 
 func (r *routineStatement) Plan(vars udf.Variables) (*udf.Plan, error) {
 	r.statement.Use(vars)
-	p, err := r.s.Plan(r.statement)
+	p, err := r.s.runner.Plan(r.statement)
 	if err != nil || p == nil {
 		return nil, err
 	}
@@ -78,11 +78,11 @@ func (f frameRunner) runOne(st *statement.Statement, vars udf.Variables, limit i
 	if !statement.IsPlanned(st.AST) {
 		return f.runUtility(st, vars, each)
 	}
-	if err := f.s.CheckNestable(st.AST); err != nil {
+	if err := f.s.runner.CheckNestable(st.AST); err != nil {
 		return routine.Result{}, err
 	}
 	st.Use(vars)
-	p, err := f.s.Plan(st)
+	p, err := f.s.runner.Plan(st)
 	if err != nil {
 		return routine.Result{}, err
 	}
@@ -105,7 +105,7 @@ func (f frameRunner) runPlanned(r *nestedRun, p *statement.Plan, each routine.Ro
 		}
 		return routine.Result{}, errNotVolatile(p.Locks)
 	}
-	r.keep, r.memory = each != nil || p.Procedure != nil, f.s.Routines.Memory().Child("result of a statement in a function")
+	r.keep, r.memory = each != nil || p.Procedure != nil, f.s.runner.Routines.Memory().Child("result of a statement in a function")
 	defer r.memory.Close()
 	var row []vector.Datum
 	// The body of a loop may commit, which an open plan would not survive.
@@ -171,9 +171,9 @@ func (f frameRunner) runUtility(st *statement.Statement, vars udf.Variables, eac
 	p := &portal{statement: st}
 	switch tree := st.AST.(type) {
 	case *ast.Do:
-		return routine.Result{Tag: "DO"}, s.Routines.RunBlock(f.Context(), tree, f.MayCommit())
+		return routine.Result{Tag: "DO"}, s.runner.Routines.RunBlock(f.Context(), tree, f.MayCommit())
 	case *ast.SetTransaction: // must not begin the transaction, which it may follow COMMIT to set up
-		return routine.Result{Tag: "SET"}, s.SetTransaction(f.Context(), tree)
+		return routine.Result{Tag: "SET"}, s.runner.SetTransaction(f.Context(), tree)
 	case *ast.Declare:
 		if tree.Hold && f.Rules().Restricted {
 			return result, statement.ErrRestrictedOperation("create a cursor WITH HOLD")
@@ -187,7 +187,7 @@ func (f frameRunner) runUtility(st *statement.Statement, vars udf.Variables, eac
 		st.Variables, st.HasVariables = vars, true
 	}
 	s.textRows = nil
-	err = s.Nested(func() (err error) {
+	err = s.runner.Nested(func() (err error) {
 		var ok bool
 		if result.Tag, ok, err = s.utility(f.Context(), p, false, nil); !ok {
 			return sqlerr.NotSupported("%s inside a function", commandOf(st))
@@ -253,14 +253,14 @@ func (f frameRunner) executePrepared(tree *ast.Execute, each routine.RowFunc) (r
 		return routine.Result{}, sqlerr.NotSupported("EXECUTE of this kind of statement inside a function")
 	}
 	var params []vector.Datum
-	err = s.Nested(func() (err error) {
+	err = s.runner.Nested(func() (err error) {
 		params, _, err = s.executeParams(f.Context(), st, tree)
 		return err
 	})
 	if err != nil {
 		return routine.Result{}, err
 	}
-	p, err := s.Plan(st)
+	p, err := s.runner.Plan(st)
 	if err != nil {
 		return routine.Result{}, err
 	}
@@ -273,7 +273,7 @@ func (f frameRunner) declare(st *statement.Statement, d *ast.Declare, vars udf.V
 	s := f.s
 	return f.retryNested(func() error {
 		st.Use(vars)
-		plan, err := s.Plan(st)
+		plan, err := s.runner.Plan(st)
 		if err != nil {
 			return err
 		}
@@ -301,7 +301,7 @@ func (f frameRunner) fetch(st *ast.Fetch, each routine.RowFunc) (routine.Result,
 	step := fetching{cursor: c, scroll: p.declared.scroll}
 	// The rows are collected first, because each may move or close the cursor.
 	var rows [][]vector.Datum
-	memory := f.s.Routines.Memory().Child("result of FETCH")
+	memory := f.s.runner.Routines.Memory().Child("result of FETCH")
 	defer memory.Close()
 	if !st.Move {
 		result.Tag, result.Columns = "FETCH", make([]types.Field, len(c.columns))

@@ -37,7 +37,8 @@ func (e *Engine) FinishIndexes(ctx context.Context) { e.indexes.Finish(ctx, &e.E
 
 // Session is the state behind one connection.
 type Session struct {
-	*statement.Runner
+	runner  *statement.Runner
+	catalog catalogSession
 	portals map[string]*portal
 	// current is the portal of the client's statement, and nil between statements.
 	current *portal
@@ -74,9 +75,10 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 		return nil, err
 	}
 	s := &Session{portals: map[string]*portal{}, indexes: &e.indexes}
-	if s.Runner, err = statement.NewRunner(&e.Engine, sessionHost{s}, st, database, role); err != nil {
+	if s.runner, err = statement.NewRunner(&e.Engine, sessionHost{s}, st, database, role); err != nil {
 		return nil, err
 	}
+	s.catalog = catalogSession{s.runner, s}
 	s.told = s.reported()
 	for _, name := range slices.Sorted(maps.Keys(s.told)) {
 		status(name, s.told[name])
@@ -86,19 +88,19 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 
 // Close closes the portals and rolls back what is open.
 func (s *Session) Close() {
-	defer s.Runner.Close()
+	defer s.runner.Close()
 	s.closeAllPortals()
 }
 
 // Sync ends the implicit transaction.
 func (s *Session) Sync(ctx context.Context, failed bool, w *pgwire.Writer) error {
 	defer s.tell(w)
-	return s.EndImplicit(ctx, failed)
+	return s.runner.EndImplicit(ctx, failed)
 }
 
 // TxStatus is the byte of ReadyForQuery.
 func (s *Session) TxStatus() byte {
-	switch s.Status() {
+	switch s.runner.Status() {
 	case statement.Block:
 		return 'T'
 	case statement.Failed:
@@ -110,11 +112,11 @@ func (s *Session) TxStatus() byte {
 
 // Patience is idle_in_transaction_session_timeout, the rest of transaction_timeout, or idle_session_timeout.
 func (s *Session) Patience() (time.Duration, error) {
-	limits := s.Vars.Values()
+	limits := s.runner.Vars.Values()
 	timeout, code, text := limits.IdleSessionTimeout, sqlerr.IdleSessionTimeout, "idle-session"
-	if s.Status() == statement.Block || s.Status() == statement.Failed {
+	if s.runner.Status() == statement.Block || s.runner.Status() == statement.Failed {
 		timeout, code, text = limits.IdleInTransactionTimeout, sqlerr.IdleInTransactionTimeout, "idle-in-transaction"
-		if left, ok := s.TransactionTimeLeft(); ok && (timeout == 0 || left < timeout) {
+		if left, ok := s.runner.TransactionTimeLeft(); ok && (timeout == 0 || left < timeout) {
 			return left, statement.ErrTransactionTimeout()
 		}
 	}
@@ -129,20 +131,20 @@ func (s *Session) Patience() (time.Duration, error) {
 // reported returns the parameters that clients are told of, as SHOW names them.
 func (s *Session) reported() map[string]string {
 	r := map[string]string{}
-	for _, def := range s.Engine.Settings.All() {
+	for _, def := range s.runner.Engine.Settings.All() {
 		if def.Reported {
-			r[def.Name], _ = s.Setting(def.Name)
+			r[def.Name], _ = s.runner.Setting(def.Name)
 		}
 	}
 	return r
 }
 
 // Encoding returns client_encoding, or nil if the client's text needs no conversion.
-func (s *Session) Encoding() *charset.Encoding { return s.Vars.Values().ClientEncoding }
+func (s *Session) Encoding() *charset.Encoding { return s.runner.Vars.Values().ClientEncoding }
 
 // complete sends notices and CommandComplete.
 func (s *Session) complete(w *pgwire.Writer, tag string) {
-	s.SendNotices()
+	s.runner.SendNotices()
 	w.Complete(tag)
 }
 
@@ -152,21 +154,21 @@ func (s *Session) completeRows(w *pgwire.Writer, tag string, rows int64) {
 	if tag == "INSERT" {
 		tag = "INSERT 0"
 	}
-	s.SendNotices()
+	s.runner.SendNotices()
 	w.CompleteRows(tag, rows)
 }
 
 // tell sends the reported settings that have changed since the last time.
 func (s *Session) tell(w *pgwire.Writer) {
-	if s.toldOf == s.Vars.Values() {
+	if s.toldOf == s.runner.Vars.Values() {
 		return
 	}
-	s.toldOf = s.Vars.Values()
-	for _, def := range s.Engine.Settings.All() {
+	s.toldOf = s.runner.Vars.Values()
+	for _, def := range s.runner.Engine.Settings.All() {
 		if !def.Reported {
 			continue
 		}
-		if v, _ := s.Setting(def.Name); s.told[def.Name] != v {
+		if v, _ := s.runner.Setting(def.Name); s.told[def.Name] != v {
 			s.told[def.Name] = v
 			w.Status(def.Name, v)
 		}

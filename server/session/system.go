@@ -7,10 +7,8 @@ import (
 	"github.com/dejaq/fasti/server/syscat"
 )
 
-var _ syscat.Session = (*Session)(nil)
-
 // Statements is syscat.Session's: the named prepared statements.
-func (s *Session) Statements() []syscat.Statement { return s.Prepared.List() }
+func (s *Session) Statements() []syscat.Statement { return s.runner.Prepared.List() }
 
 // Cursors is syscat.Session's: the open portals.
 func (s *Session) Cursors() []syscat.Cursor {
@@ -30,6 +28,6 @@ func (s *Session) Cursors() []syscat.Cursor {
 
 // HasFrozenRows is syscat.Session's.
 func (s *Session) HasFrozenRows(ctx context.Context) (bool, error) {
-	ranges, err := s.Engine.Rollups.Frozen(ctx, s.CurrentTxn(), s.View())
+	ranges, err := s.runner.Engine.Rollups.Frozen(ctx, s.runner.CurrentTxn(), s.runner.View())
 	return len(ranges) > 0, err
 }

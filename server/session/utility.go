@@ -24,7 +24,7 @@ import (
 func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.Writer) (tag string, ok bool, err error) {
 	switch st := p.statement.AST.(type) {
 	case *ast.Begin, *ast.Commit, *ast.Rollback, *ast.Savepoint, *ast.Release, *ast.SetTransaction:
-		tag, err = s.Control(ctx, st)
+		tag, err = s.runner.Control(ctx, st)
 	case *ast.Do:
 		tag, err = "DO", s.doStatement(ctx, p, st, last)
 	case *ast.SetVar:
@@ -36,17 +36,17 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 			tag, err = s.discard(ctx, st)
 		}
 	case *ast.Extension:
-		if err = s.SyncCatalog(ctx); err == nil {
-			tag, err = maintenance.Extension(s.Runner, st)
+		if err = s.runner.SyncCatalog(ctx); err == nil {
+			tag, err = maintenance.Extension(s.forMaintenance(), st)
 		}
 	case *ast.SetConstraints:
-		if err = s.SyncCatalog(ctx); err == nil {
-			s.WarnOutsideBlock("SET CONSTRAINTS")
-			tag, err = "SET CONSTRAINTS", s.SetConstraints(ctx, st)
+		if err = s.runner.SyncCatalog(ctx); err == nil {
+			s.runner.WarnOutsideBlock("SET CONSTRAINTS")
+			tag, err = "SET CONSTRAINTS", s.runner.SetConstraints(ctx, st)
 		}
 	case *ast.LockTable:
-		if err = s.SyncCatalog(ctx); err == nil {
-			tag, err = "LOCK TABLE", maintenance.LockTable(ctx, s.Runner, st)
+		if err = s.runner.SyncCatalog(ctx); err == nil {
+			tag, err = "LOCK TABLE", maintenance.LockTable(ctx, s.forMaintenance(), st)
 		}
 	case *ast.Prepare:
 		if err = s.checkUnrestricted(p); err == nil {
@@ -64,35 +64,35 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 			tag, err = s.deallocate(st)
 		}
 	case *ast.Explain:
-		if err = s.SyncCatalog(ctx); err == nil {
+		if err = s.runner.SyncCatalog(ctx); err == nil {
 			tag, err = "", s.explain(ctx, p, st, last, w)
 		}
 	case *ast.Copy:
 		if run := func() error { return s.copy(ctx, p, st, last, w) }; st.From {
 			err = run() // the client sends its rows once
 		} else {
-			s.CommitLate() // its commit comes behind its rows
+			s.runner.CommitLate() // its commit comes behind its rows
 			err = s.retryPortal(ctx, p, run)
 		}
 	case *ast.Declare:
-		s.CommitLate() // its commit is not part of it
+		s.runner.CommitLate() // its commit is not part of it
 		tag, err = "DECLARE CURSOR", s.retryPortal(ctx, p, func() error { return s.declare(ctx, p, st, false) })
 	case *ast.Fetch:
 		tag, err = "", s.fetchStatement(ctx, p, st, w)
 	case *ast.Close:
 		tag, err = s.closeStatement(p, st)
 	case *ast.Vacuum:
-		if err = s.SyncCatalog(ctx); err == nil {
-			tag, err = maintenance.Vacuum(ctx, s.Runner, st)
+		if err = s.runner.SyncCatalog(ctx); err == nil {
+			tag, err = maintenance.Vacuum(ctx, s.forMaintenance(), st)
 		}
 	case *ast.Listen:
 		if err = s.checkUnrestricted(p); err == nil {
-			tag, err = "LISTEN", s.Notifications.Listen(st.Channel)
+			tag, err = "LISTEN", s.runner.Notifications.Listen(st.Channel)
 		}
 	case *ast.Unlisten:
-		tag, err = "UNLISTEN", s.Notifications.Unlisten(st.Channel)
+		tag, err = "UNLISTEN", s.runner.Notifications.Unlisten(st.Channel)
 	case *ast.Notify:
-		tag, err = "NOTIFY", s.Notifications.Notify(st.Channel, st.Payload)
+		tag, err = "NOTIFY", s.runner.Notifications.Notify(st.Channel, st.Payload)
 	case *ast.NoOp:
 		tag = st.Tag
 	case *ast.Unsupported:
@@ -106,7 +106,7 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 // checkUnrestricted refuses a statement inside a function that REFRESH MATERIALIZED VIEW has called. The
 // view's owner wrote that function, so its effects must not outlast the refresh.
 func (s *Session) checkUnrestricted(p *portal) error {
-	if s.Routines.IsRestricted() {
+	if s.runner.Routines.IsRestricted() {
 		return statement.ErrRestrictedOperation("execute " + commandOf(p.statement))
 	}
 	return nil
@@ -114,33 +114,33 @@ func (s *Session) checkUnrestricted(p *portal) error {
 
 func (s *Session) set(ctx context.Context, p *portal, st *ast.SetVar) (string, error) {
 	if st.Name == "role" || st.Name == "session_authorization" {
-		if err := s.SyncCatalog(ctx); err != nil {
+		if err := s.runner.SyncCatalog(ctx); err != nil {
 			return "", err
 		}
 	}
 	scope := settings.Session
 	if st.Local {
-		s.WarnOutsideBlock("SET LOCAL")
+		s.runner.WarnOutsideBlock("SET LOCAL")
 		scope = settings.Local
 	}
 	switch {
 	case st.Default && st.Name == "":
-		s.Vars.ResetAll()
+		s.runner.Vars.ResetAll()
 		return "RESET", nil
 	case st.Default:
 		tag := "SET"
 		if text := p.statement.Text[st.Pos:]; len(text) >= 5 && strings.EqualFold(text[:5], "RESET") {
 			tag = "RESET" // RESET x is SET x TO DEFAULT but for its tag
 		}
-		return tag, s.Reset(scope, st.Name)
+		return tag, s.runner.Reset(scope, st.Name)
 	}
-	text, err := s.SettingText(st)
+	text, err := s.runner.SettingText(st)
 	if err != nil {
 		return "", err
 	}
-	err = s.Set(scope, st.Name, text)
-	if name := strings.ToLower(st.Name); err == nil && s.Engine.Settings.HasNoEffect(name) {
-		s.Notice(&sqlerr.Error{Severity: "NOTICE", Code: sqlerr.SuccessfulCompletion, Message: "parameter \"" + name + "\" has no effect"})
+	err = s.runner.Set(scope, st.Name, text)
+	if name := strings.ToLower(st.Name); err == nil && s.runner.Engine.Settings.HasNoEffect(name) {
+		s.runner.Notice(&sqlerr.Error{Severity: "NOTICE", Code: sqlerr.SuccessfulCompletion, Message: "parameter \"" + name + "\" has no effect"})
 	}
 	return "SET", err
 }
@@ -148,16 +148,16 @@ func (s *Session) set(ctx context.Context, p *portal, st *ast.SetVar) (string, e
 func (s *Session) show(st *ast.Show, p *portal, w *pgwire.Writer) error {
 	if st.Name == "all" {
 		var rows [][]string
-		for _, def := range s.Engine.Settings.All() {
+		for _, def := range s.runner.Engine.Settings.All() {
 			if settings.IsRole(def.Name) {
 				continue // as PostgreSQL's GUC_NO_SHOW_ALL
 			}
-			v, _ := s.Setting(def.Name)
+			v, _ := s.runner.Setting(def.Name)
 			rows = append(rows, []string{def.Name, v, def.Description})
 		}
 		return s.sendText(p, w, rows, "SHOW")
 	}
-	v, ok := s.Setting(strings.ToLower(st.Name))
+	v, ok := s.runner.Setting(strings.ToLower(st.Name))
 	if !ok {
 		return settings.Unknown(st.Name)
 	}
@@ -166,7 +166,7 @@ func (s *Session) show(st *ast.Show, p *portal, w *pgwire.Writer) error {
 
 // sendText sends rows of text columns and completes with tag.
 func (s *Session) sendText(p *portal, w *pgwire.Writer, rows [][]string, tag string) error {
-	if s.Routines.InCall() {
+	if s.runner.Routines.InCall() {
 		s.textRows, p.tag = rows, tag
 		return nil
 	}
@@ -196,22 +196,22 @@ func (s *Session) sendText(p *portal, w *pgwire.Writer, rows [][]string, tag str
 func (s *Session) discard(ctx context.Context, st *ast.Discard) (string, error) {
 	what := strings.ToUpper(st.What)
 	if what == "ALL" || what == "SEQUENCES" {
-		s.Sequences.Discard()
+		s.runner.Sequences.Discard()
 	}
 	if what == "ALL" {
-		if s.InBlock() {
+		if s.runner.InBlock() {
 			return "", sqlerr.New(sqlerr.ActiveSQLTransaction, "DISCARD ALL cannot run inside a transaction block")
 		}
 		s.closeAllPortals()
-		s.Prepared.RemoveAll()
-		if err := errors.Join(s.Advisory.UnlockAll(), s.Notifications.Unlisten("")); err != nil {
+		s.runner.Prepared.RemoveAll()
+		if err := errors.Join(s.runner.Advisory.UnlockAll(), s.runner.Notifications.Unlisten("")); err != nil {
 			return "", err
 		}
-		s.Vars.ResetAll()
-		s.Vars.ResetRoles()
+		s.runner.Vars.ResetAll()
+		s.runner.Vars.ResetRoles()
 	}
 	if what == "ALL" || what == "TEMP" || what == "TEMPORARY" {
-		if err := s.DiscardTemporary(ctx); err != nil {
+		if err := s.runner.DiscardTemporary(ctx); err != nil {
 			return "", err
 		}
 	}
@@ -220,25 +220,25 @@ func (s *Session) discard(ctx context.Context, st *ast.Discard) (string, error) 
 
 // prepareStatement is PREPARE.
 func (s *Session) prepareStatement(ctx context.Context, p *portal, st *ast.Prepare) error {
-	if err := s.SyncCatalog(ctx); err != nil {
+	if err := s.runner.SyncCatalog(ctx); err != nil {
 		return err
 	}
-	if s.Prepared.Lookup(st.Name) != nil {
+	if s.runner.Prepared.Lookup(st.Name) != nil {
 		return sqlerr.New(sqlerr.DuplicatePreparedStatement, "prepared statement %q already exists", st.Name)
 	}
 	inner := &statement.Statement{Text: p.statement.Text, AST: st.Stmt, IsSQL: true, Described: p.statement.Described}
 	inner.Described.Kind = kindOf(st.Stmt)
 	for _, name := range st.Types {
-		t, err := planner.Type(name, s.PlanOptions(s.View(), nil, nil))
+		t, err := planner.Type(name, s.runner.PlanOptions(s.runner.View(), nil, nil))
 		if err != nil {
 			return err
 		}
 		inner.ParamTypes = append(inner.ParamTypes, t)
 	}
-	if _, err := s.Plan(inner); err != nil {
+	if _, err := s.runner.Plan(inner); err != nil {
 		return err
 	}
-	return s.Prepared.Add(st.Name, inner)
+	return s.runner.Prepared.Add(st.Name, inner)
 }
 
 // executeStatement is EXECUTE: arguments are constant expressions, computed by
@@ -259,7 +259,7 @@ func (s *Session) executeStatement(ctx context.Context, p *portal, st *ast.Execu
 // executeParams computes the arguments of EXECUTE for a prepared statement, and
 // returns their types.
 func (s *Session) executeParams(ctx context.Context, inner *statement.Statement, st *ast.Execute) ([]vector.Datum, []types.Type, error) {
-	plan, err := s.Plan(inner)
+	plan, err := s.runner.Plan(inner)
 	if plan == nil || err != nil {
 		return nil, nil, err
 	}
@@ -277,7 +277,7 @@ func (s *Session) arguments(ctx context.Context, args []ast.Expr, to []types.Typ
 	if len(args) == 0 {
 		return nil, nil
 	}
-	values := s.ValueFormat()
+	values := s.runner.ValueFormat()
 	row := &ast.Select{}
 	for i, arg := range args {
 		name := ast.TypeName{Pos: arg.Offset(), Name: ast.Name{Parts: []string{to[i].Udt()}}}
@@ -288,21 +288,21 @@ func (s *Session) arguments(ctx context.Context, args []ast.Expr, to []types.Typ
 			Pos: arg.Offset(), Expr: &ast.Cast{Node: ast.Node{Pos: arg.Offset()}, X: arg, Type: name},
 		})
 	}
-	prepared, err := planner.Plan(row, s.PlanOptions(s.View(), nil, values))
+	prepared, err := planner.Plan(row, s.runner.PlanOptions(s.runner.View(), nil, values))
 	if err != nil {
 		return nil, err
 	}
-	return s.FirstRow(ctx, &statement.Plan{Prepared: prepared})
+	return s.runner.FirstRow(ctx, &statement.Plan{Prepared: prepared})
 }
 
 func (s *Session) deallocate(st *ast.Deallocate) (string, error) {
 	if st.Name == "" {
-		s.Prepared.RemoveAll()
+		s.runner.Prepared.RemoveAll()
 		return "DEALLOCATE ALL", nil
 	}
 	if _, err := s.statement(st.Name); err != nil {
 		return "", err
 	}
-	s.Prepared.Remove(st.Name)
+	s.runner.Prepared.Remove(st.Name)
 	return "DEALLOCATE", nil
 }

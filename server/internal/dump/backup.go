@@ -33,7 +33,7 @@ func errBackupProtocol(problem string) error {
 
 // backupStep runs one step of a backup or a restore.
 func (s *Session) backupStep(ctx context.Context, st *ast.Copy, w *pgwire.Writer) (int64, error) {
-	s.Backend.Task.Continue() // each step is short, but together they are long work
+	s.Task.Continue() // each step is short, but together they are long work
 	if err := s.SyncCatalog(ctx); err != nil {
 		return 0, err
 	}
@@ -261,7 +261,7 @@ func (s *Session) readBackupRows(ctx context.Context, r backup.Request, w *pgwir
 	for i := range p.Fields {
 		p.Fields[i].Type.Def = t.Columns[i].Type.Def
 	}
-	rows, err := s.sendRows(ctx, p, params, options, w)
+	rows, err := s.SendRows(ctx, p, params, options, w)
 	if err != nil {
 		return 0, err
 	}

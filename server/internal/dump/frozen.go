@@ -80,7 +80,7 @@ func (s *Session) dumpFrozenRows(ctx context.Context, options copyio.Options, w 
 		return 0, err
 	}
 	plan.Access = nil // the hidden tables have no grants, and their views have been checked
-	return s.sendRows(ctx, plan, params, options, w)
+	return s.SendRows(ctx, plan, params, options, w)
 }
 
 // frozenRowsQuery returns the query for the rows of syscat.FrozenRows. It reads the stored rows

@@ -76,7 +76,7 @@ func restoreJob(s *Session, q *op.Context, c *ddl.Call, earlier []policy.Job) ([
 		skip("NOTICE", "it exists already")
 		return slices.Delete(earlier, i, i+1), nil
 	}
-	_, err := timescale.AddJob(s.Runner, q, c)
+	_, err := timescale.AddJob(s.Timescale, q, c)
 	// A partial dump may lack the routine or the owner of one job, which must not cost the others.
 	if e, ok := errors.AsType[*sqlerr.Error](err); ok && (e.Code == sqlerr.UndefinedFunction || e.Code == sqlerr.UndefinedObject) {
 		skip("WARNING", e.Message)

@@ -74,7 +74,7 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 	restore := s.restorePlan
 	if restore != nil && len(restore.Parts) == 0 && len(restore.LateIndexes) > 0 {
 		s.restorePlan = nil
-		notes, err := s.indexes.BuildLate(ctx, s.Engine, restore.LateIndexes)
+		notes, err := s.Indexes.BuildLate(ctx, s.Engine, restore.LateIndexes)
 		return &backup.Defined{Notes: notes}, s.Translate(err)
 	}
 	if restore == nil || len(restore.Parts) == 0 {

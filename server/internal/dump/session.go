@@ -3,14 +3,25 @@ package dump
 import (
 	"context"
 
+	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/server/backup"
 	"github.com/dejaq/fasti/server/copyio"
+	"github.com/dejaq/fasti/server/foreignkey"
 	"github.com/dejaq/fasti/server/internal/maintenance"
 	"github.com/dejaq/fasti/server/internal/statement"
+	"github.com/dejaq/fasti/server/internal/timescale"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/sequence"
+	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
 
@@ -19,16 +30,53 @@ type RowSender func(ctx context.Context, p *statement.Plan, params []vector.Datu
 
 // Session is the part of a session that serves backups, restores and dumps.
 type Session struct {
-	*statement.Runner
-	indexes  *maintenance.LeftIndexes
-	sendRows RowSender
+	Runner
+	Engine    *statement.Engine
+	Vars      *settings.Variables
+	Sequences *sequence.Session
+	Task      *admission.Task
+	// Timescale is the same session, for adding restored jobs.
+	Timescale timescale.Session
+	// Indexes gets the indexes that a restore fails to complete.
+	Indexes  *maintenance.LeftIndexes
+	SendRows RowSender
 	// restorePlan is the plan of fasti restore, which may take several transactions.
 	restorePlan *backup.Restore
 }
 
-// NewSession returns the Session of a Runner. indexes gets the indexes that a restore fails to complete.
-func NewSession(r *statement.Runner, indexes *maintenance.LeftIndexes, sendRows RowSender) *Session {
-	return &Session{Runner: r, indexes: indexes, sendRows: sendRows}
+// Runner is the part of statement.Runner that this package uses.
+type Runner interface {
+	Authority() (*statement.Authority, error)
+	Authorize(plan *planner.Prepared) error
+	BackupState() *statement.BackupState
+	BeginRestore() *catalog.Tx
+	BeginWrite(command string) error
+	CopyOptions(st *ast.Copy) (copyio.Options, error)
+	CurrentTxn() *txn.Txn
+	HasChangedCatalog() bool
+	HasSavepoints() bool
+	IsReadOnly() bool
+	KeepsSnapshot() bool
+	LockEagerly()
+	NewContext(ctx context.Context, params []vector.Datum) (*op.Context, error)
+	NewContextWithoutPlan(ctx context.Context) (*op.Context, error)
+	Notice(e *sqlerr.Error)
+	OpenDrafts(ctx context.Context) error
+	PlanAtSnapshot(ctx context.Context, st *statement.Statement) (*statement.Plan, error)
+	PlanOptions(view *catalog.View, given []types.Type, values *value.Settings) planner.Options
+	QueryCount() int
+	RefreshCatalog(ctx context.Context) error
+	RunInternalPlan(ctx context.Context, p *statement.Plan, sql foreignkey.Statement, each func(*vector.Batch)) error
+	SearchPath() []string
+	Status() statement.Status
+	SyncCatalog(ctx context.Context) error
+	Translate(err error) error
+	Txn() (*txn.Txn, error)
+	TxnAtSnapshot(ctx context.Context) (*txn.Txn, error)
+	UserName() string
+	ValuesNow() *value.Settings
+	View() *catalog.View
+	VisitDatabase(id schema.ObjectID) (leave func())
 }
 
 // Handles reports whether a COPY names one of the relations that this package serves.

@@ -5,14 +5,13 @@ import (
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/privilege"
-	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/statistics"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // analyzeTables runs ANALYZE. It renews the row counts of all tables, and samples the given ones,
 // or with all every table that the role owns. The samples include the transaction's own rows.
-func analyzeTables(ctx context.Context, r *statement.Runner, tables []*schema.Table, all bool) error {
+func analyzeTables(ctx context.Context, r Session, tables []*schema.Table, all bool) error {
 	if err := renewCounts(ctx, r); err != nil {
 		return err
 	}

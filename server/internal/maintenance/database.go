@@ -24,7 +24,7 @@ const (
 
 // VacateDatabase returns when the database that a planned statement drops or renames has no
 // sessions. It does nothing for other statements.
-func VacateDatabase(ctx context.Context, r *statement.Runner, stmt ast.Stmt) error {
+func VacateDatabase(ctx context.Context, r Session, stmt ast.Stmt) error {
 	var database *schema.Object
 	force := false
 	if drop, ok := stmt.(*ast.Drop); ok && drop.Kind == "DATABASE" {
@@ -72,7 +72,7 @@ func errDatabaseInUse(name string, sessions int, silent []*monitor.NodeError) er
 }
 
 // checkMayTerminate applies the rules of pg_terminate_backend to all of the sessions.
-func checkMayTerminate(r *statement.Runner, sessions []monitor.Session) error {
+func checkMayTerminate(r Session, sessions []monitor.Session) error {
 	a, err := r.Authority()
 	if err != nil || a.IsSuperuser {
 		return err
@@ -91,7 +91,7 @@ func checkMayTerminate(r *statement.Runner, sessions []monitor.Session) error {
 }
 
 // terminate asks sessions to end. A session whose node does not answer stays.
-func terminate(ctx context.Context, r *statement.Runner, sessions []monitor.Session) {
+func terminate(ctx context.Context, r Session, sessions []monitor.Session) {
 	for i := range sessions {
 		_ = r.Engine.Monitor.Interrupt(ctx, &sessions[i].Identity, true)
 	}
@@ -99,7 +99,7 @@ func terminate(ctx context.Context, r *statement.Runner, sessions []monitor.Sess
 
 // purgeDroppedDatabase follows a commit of a catalog change, and removes the contents of the database if
 // that has dropped it. The manager's janitor finishes the work after a failure.
-func purgeDroppedDatabase(r *statement.Runner, database *schema.Object) {
+func purgeDroppedDatabase(r Session, database *schema.Object) {
 	if database == nil || r.Engine.Catalog.View().ObjectByID(database.ID) != nil {
 		return
 	}

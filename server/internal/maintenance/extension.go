@@ -1,7 +1,6 @@
 package maintenance
 
 import (
-	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/syscat"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -33,7 +32,7 @@ const onlyClasses = "Indexes may use its operator classes, but are not built the
 
 // Extension runs the statements about extensions: there is nothing to load, but files that ask for what
 // is there can go on.
-func Extension(r *statement.Runner, st *ast.Extension) (tag string, err error) {
+func Extension(r Session, st *ast.Extension) (tag string, err error) {
 	note := func(code, message, detail string) {
 		r.Notice(&sqlerr.Error{Severity: "NOTICE", Code: code, Message: message, Detail: detail})
 	}

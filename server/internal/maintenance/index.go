@@ -53,7 +53,7 @@ func (l *LeftIndexes) take() (list []indexWork) {
 
 // BuildConcurrently is the rest of CREATE INDEX CONCURRENTLY, whose transaction has given the table an index without
 // entries. Where PostgreSQL leaves an invalid index after a failure, it leaves none.
-func BuildConcurrently(ctx context.Context, r *statement.Runner, left *LeftIndexes, n *physical.CreateIndex) error {
+func BuildConcurrently(ctx context.Context, r Session, left *LeftIndexes, n *physical.CreateIndex) error {
 	work := indexWork{table: n.Table.ID, index: r.View().TableByID(n.Table.ID).IndexNamed(n.Index().Name).ID}
 	locking := r.CurrentTxn().Locking
 	q, err := r.NewContext(ctx, nil)

@@ -12,7 +12,6 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/privilege"
-	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -25,7 +24,7 @@ var tableModes = map[string]tablelock.Mode{
 
 // LockTable runs LOCK TABLE. A view's tables are locked with it; tables of the system need no
 // lock. Queries take none, so that they go on beside the strongest.
-func LockTable(ctx context.Context, r *statement.Runner, st *ast.LockTable) error {
+func LockTable(ctx context.Context, r Session, st *ast.LockTable) error {
 	if !r.InBlock() {
 		return sqlerr.New(sqlerr.NoActiveSQLTransaction, "LOCK TABLE can only be used in transaction blocks")
 	}
@@ -63,7 +62,7 @@ func LockTable(ctx context.Context, r *statement.Runner, st *ast.LockTable) erro
 }
 
 // lockable returns the storages behind a name that the session may lock in a mode.
-func lockable(r *statement.Runner, name ast.Name, m tablelock.Mode) (storages []schema.TableID, err error) {
+func lockable(r Session, name ast.Name, m tablelock.Mode) (storages []schema.TableID, err error) {
 	a, err := r.Authority()
 	if err != nil {
 		return nil, err

@@ -23,7 +23,7 @@ import (
 // than a table's retention, removes versions of rows that nobody can read and copies what has
 // changed into segments. With FULL the store gives back the room of what is gone, too. ANALYZE, alone or
 // as an option, renews the planner's statistics.
-func Vacuum(ctx context.Context, r *statement.Runner, st *ast.Vacuum) (tag string, err error) {
+func Vacuum(ctx context.Context, r Session, st *ast.Vacuum) (tag string, err error) {
 	tag = "VACUUM"
 	if st.AnalyzeOnly {
 		tag = "ANALYZE"
@@ -118,7 +118,7 @@ func Vacuum(ctx context.Context, r *statement.Runner, st *ast.Vacuum) (tag strin
 
 // tidyShards removes the emptied shards of some tables and merges their old ones. A failure is only a
 // warning, because the rest of VACUUM does not depend on it.
-func tidyShards(ctx context.Context, r *statement.Runner, tables []*schema.Table) error {
+func tidyShards(ctx context.Context, r Session, tables []*schema.Table) error {
 	mover := r.Engine.System.Mover
 	for i := 0; i < len(tables) && mover != nil && ctx.Err() == nil; i++ {
 		if err := mover.Tidy(ctx, tables[i]); err != nil && ctx.Err() == nil {
@@ -129,7 +129,7 @@ func tidyShards(ctx context.Context, r *statement.Runner, tables []*schema.Table
 }
 
 // renewCounts has the planner know of the rows that are committed. That they cannot be told is no reason to fail.
-func renewCounts(ctx context.Context, r *statement.Runner) error {
+func renewCounts(ctx context.Context, r Session) error {
 	if err := r.Engine.DB.CatchUp(ctx); err != nil {
 		return r.Translate(err)
 	}
@@ -142,7 +142,7 @@ func renewCounts(ctx context.Context, r *statement.Runner) error {
 }
 
 // Compact is fasti.compact: VACUUM FULL of a table, as a function.
-func Compact(r *statement.Runner, q *op.Context, args []vector.Datum) (vector.Datum, error) {
+func Compact(r Session, q *op.Context, args []vector.Datum) (vector.Datum, error) {
 	err := r.Exclusively(func() error { // workers of a statement may come at once
 		t := r.View().TableByID(schema.TableID(args[0].I))
 		if t == nil {
@@ -156,7 +156,7 @@ func Compact(r *statement.Runner, q *op.Context, args []vector.Datum) (vector.Da
 
 // namedTable returns the table of that name, nil for one of the system's. For a continuous
 // aggregate it returns the table of its rows.
-func namedTable(r *statement.Runner, n ast.Name) (*schema.Table, error) {
+func namedTable(r Session, n ast.Name) (*schema.Table, error) {
 	view := r.View()
 	var found *schema.Table
 	err := find(r, n, func(namespace, name string) bool {
@@ -174,7 +174,7 @@ func namedTable(r *statement.Runner, n ast.Name) (*schema.Table, error) {
 
 // find calls has with each place where a name may lie, in order, until it says that it
 // lies there.
-func find(r *statement.Runner, n ast.Name, has func(namespace, name string) bool) error {
+func find(r Session, n ast.Name, has func(namespace, name string) bool) error {
 	k := len(n.Parts)
 	name, namespaces := n.Parts[k-1], r.SearchPath()
 	if k > 1 {

@@ -8,14 +8,13 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/ddl"
-	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 )
 
 // implementation computes a function that manages tables, and returns its rows.
-type implementation func(*statement.Runner, *op.Context, *ddl.Call) ([][]vector.Datum, error)
+type implementation func(Session, *op.Context, *ddl.Call) ([][]vector.Datum, error)
 
 // implementations has the functions that need more than a change of the catalog. planner/ddl binds the
 // others as statements.
@@ -38,13 +37,13 @@ var implementations = map[string]implementation{
 // committing has the procedures that commit transactions of their own. Their last argument says that a
 // procedure or DO has called them outside a transaction block. They then commit its transaction first, so
 // that they see its rows and do not wait for its locks.
-var committing = map[string]func(*statement.Runner, *op.Context, *ddl.Call, bool) ([][]vector.Datum, error){
+var committing = map[string]func(Session, *op.Context, *ddl.Call, bool) ([][]vector.Datum, error){
 	"refresh_continuous_aggregate": refreshRollup,
 	"run_job":                      runJob,
 }
 
 // Call computes a function that a query calls, and returns its rows.
-func Call(r *statement.Runner, q *op.Context, sig *function.Signature, argTypes []types.Type, args []vector.Datum) ([][]vector.Datum, error) {
+func Call(r Session, q *op.Context, sig *function.Signature, argTypes []types.Type, args []vector.Datum) ([][]vector.Datum, error) {
 	c := newCall(sig, argTypes, args)
 	if sig.ChangesTables {
 		leave, err := r.EnterCall(q, sig.Name)
@@ -57,7 +56,7 @@ func Call(r *statement.Runner, q *op.Context, sig *function.Signature, argTypes 
 }
 
 // CallProcedure runs the built-in procedure of a CALL. mayCommit says that it may end the transaction.
-func CallProcedure(ctx context.Context, r *statement.Runner, p *planner.Prepared, inputs []vector.Datum, mayCommit bool) error {
+func CallProcedure(ctx context.Context, r Session, p *planner.Prepared, inputs []vector.Datum, mayCommit bool) error {
 	c := newCall(function.ByID(p.Procedure.Builtin), p.Procedure.Args, inputs)
 	q, err := r.NewContextWithoutPlan(ctx)
 	if err != nil {
@@ -80,7 +79,7 @@ func newCall(sig *function.Signature, argTypes []types.Type, args []vector.Datum
 	return c
 }
 
-func dispatchCall(r *statement.Runner, q *op.Context, c *ddl.Call, commitsCaller bool) ([][]vector.Datum, error) {
+func dispatchCall(r Session, q *op.Context, c *ddl.Call, commitsCaller bool) ([][]vector.Datum, error) {
 	if f := committing[c.Sig.Name]; f != nil {
 		return f(r, q, c, commitsCaller)
 	}
@@ -90,7 +89,7 @@ func dispatchCall(r *statement.Runner, q *op.Context, c *ddl.Call, commitsCaller
 	return r.RunCall(q, c)
 }
 
-func describeDimension(r *statement.Runner, _ *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
+func describeDimension(r Session, _ *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
 	d, err := ddl.Dimension(r.View(), c)
 	return [][]vector.Datum{{d}}, err
 }

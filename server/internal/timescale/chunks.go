@@ -11,7 +11,6 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/planner/privilege"
-	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/syscat"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -19,7 +18,7 @@ import (
 )
 
 // showChunks is show_chunks.
-func showChunks(r *statement.Runner, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
+func showChunks(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
 	if !c.Given("relation") {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "invalid hypertable or continuous aggregate")
 	}
@@ -43,7 +42,7 @@ func showChunks(r *statement.Runner, q *op.Context, c *ddl.Call) ([][]vector.Dat
 
 // dropChunks is drop_chunks. It waits for the table's writers and notes the slices, which are
 // removed when the transaction has committed; see pendingDrop.
-func dropChunks(r *statement.Runner, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
+func dropChunks(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
 	if !slices.ContainsFunc([]string{"older_than", "newer_than", "created_before", "created_after"}, c.Given) {
 		return nil, sqlerr.New(sqlerr.InvalidParameterValue, "invalid time range for dropping chunks").
 			WithHint("At least one of older_than, newer_than, created_before and created_after must be provided.")
@@ -85,7 +84,7 @@ func dropChunks(r *statement.Runner, q *op.Context, c *ddl.Call) ([][]vector.Dat
 }
 
 // reportDropped sends the messages that the argument verbose asks for, and returns names.
-func reportDropped(r *statement.Runner, c *ddl.Call, names [][]vector.Datum) [][]vector.Datum {
+func reportDropped(r Session, c *ddl.Call, names [][]vector.Datum) [][]vector.Datum {
 	for i := 0; i < len(names) && c.Bool("verbose"); i++ {
 		r.Notice(&sqlerr.Error{Severity: "INFO", Code: sqlerr.SuccessfulCompletion, Message: "dropping chunk " + names[i][0].S})
 	}
@@ -93,7 +92,7 @@ func reportDropped(r *statement.Runner, c *ddl.Call, names [][]vector.Datum) [][
 }
 
 // checkMayDropChunks checks that the current role may drop slices of t, and that t allows it.
-func checkMayDropChunks(r *statement.Runner, t *schema.Table) error {
+func checkMayDropChunks(r Session, t *schema.Table) error {
 	a, err := r.Authority()
 	switch {
 	case err != nil:
@@ -112,7 +111,7 @@ func checkMayDropChunks(r *statement.Runner, t *schema.Table) error {
 
 // selectChunks returns the starts of the slices that a call of show_chunks or drop_chunks selects, in
 // order. It has one list for each selected range that has slices.
-func selectChunks(r *statement.Runner, q *op.Context, c *ddl.Call, t *schema.Table) (selected [][]int64, err error) {
+func selectChunks(r Session, q *op.Context, c *ddl.Call, t *schema.Table) (selected [][]int64, err error) {
 	if err := ddl.CheckHypertable(t); err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ const maxComputedChunks = 100_000
 
 // computedChunks is show_chunks and drop_chunks for a table with a ddl.TimeFunction. Its chunks are
 // not slices, so a query finds them and a DELETE drops them.
-func computedChunks(r *statement.Runner, q *op.Context, c *ddl.Call, t *schema.Table) ([][]vector.Datum, error) {
+func computedChunks(r Session, q *op.Context, c *ddl.Call, t *schema.Table) ([][]vector.Datum, error) {
 	if selectsByCreation(c) {
 		return nil, sqlerr.NotSupported("selecting chunks by their creation with a time partitioning function")
 	}
@@ -81,7 +81,7 @@ func computedChunks(r *statement.Runner, q *op.Context, c *ddl.Call, t *schema.T
 
 // usableTimeFunction returns the dimension of t if the call is allowed. Both results are nil if the
 // role may not see the chunks.
-func usableTimeFunction(r *statement.Runner, c *ddl.Call, t *schema.Table) (*ddl.TimeFunction, error) {
+func usableTimeFunction(r Session, c *ddl.Call, t *schema.Table) (*ddl.TimeFunction, error) {
 	a, err := r.Authority()
 	if err != nil {
 		return nil, err

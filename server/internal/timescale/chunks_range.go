@@ -9,7 +9,6 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/ddl"
-	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -36,7 +35,7 @@ func selectsByCreation(c *ddl.Call) bool {
 }
 
 // selectedRanges returns the ranges whose slices a call of show_chunks or drop_chunks selects, in order.
-func selectedRanges(r *statement.Runner, q *op.Context, c *ddl.Call, t *schema.Table) ([]timeRange, error) {
+func selectedRanges(r Session, q *op.Context, c *ddl.Call, t *schema.Table) ([]timeRange, error) {
 	switch {
 	case !selectsByCreation(c):
 		times, err := rangeArguments(q, c, t, "newer_than", "older_than")

@@ -9,7 +9,7 @@ import (
 )
 
 // setIntegerNow is set_integer_now_func. It finds the unit in which the function counts.
-func setIntegerNow(r *statement.Runner, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
+func setIntegerNow(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
 	present, err := ddl.PresentOf(c, q.Values)
 	if err != nil {
 		return nil, err

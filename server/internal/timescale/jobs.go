@@ -23,7 +23,7 @@ import (
 // alter_job, compress_chunk and their relatives.
 
 // runJob is run_job. The job runs outside the session's transaction and cannot be rolled back.
-func runJob(r *statement.Runner, q *op.Context, c *ddl.Call, commitsCaller bool) ([][]vector.Datum, error) {
+func runJob(r Session, q *op.Context, c *ddl.Call, commitsCaller bool) ([][]vector.Datum, error) {
 	j, err := c.Job(r.View())
 	if err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func runJob(r *statement.Runner, q *op.Context, c *ddl.Call, commitsCaller bool)
 
 // alterJob is alter_job. Like TimescaleDB it reports -infinity as the next start of a job that has
 // not been scheduled yet.
-func alterJob(r *statement.Runner, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
+func alterJob(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
 	rows, err := r.RunCall(q, c)
 	if err != nil || rows[0][0].Null {
 		return rows, err
@@ -63,7 +63,7 @@ func alterJob(r *statement.Runner, q *op.Context, c *ddl.Call) ([][]vector.Datum
 }
 
 // checkOwnsRows checks that the current role owns t, or the continuous aggregate that t stores.
-func checkOwnsRows(r *statement.Runner, t *schema.Table) error {
+func checkOwnsRows(r Session, t *schema.Table) error {
 	a, err := r.Authority()
 	if of := policy.SubjectOf(r.View(), t); err == nil && !a.IsSuperuser && !privilege.Owns(a.View, a.Current.ID, of.Owner) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "must be owner of table %s", of.Name)
@@ -74,7 +74,7 @@ func checkOwnsRows(r *statement.Runner, t *schema.Table) error {
 // compressChunk is compress_chunk and its other spellings. It packs every slice of the chunk's table
 // that has changed, because slices share their segments. A chunk that is packed already is no
 // error, because the sealer packs chunks without being asked.
-func compressChunk(r *statement.Runner, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
+func compressChunk(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
 	t, start, result, err := ownChunk(r, q, c)
 	// No segment can have rows that are not committed.
 	if t == nil || r.Engine.Catalog.Table(t.ID) == nil {
@@ -89,7 +89,7 @@ func compressChunk(r *statement.Runner, q *op.Context, c *ddl.Call) ([][]vector.
 
 // decompressChunk is decompress_chunk and convert_to_rowstore. Scripts call them before they change
 // old rows, which Fasti does not need.
-func decompressChunk(r *statement.Runner, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
+func decompressChunk(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
 	t, _, result, err := ownChunk(r, q, c)
 	if t != nil {
 		r.Notice(&sqlerr.Error{
@@ -102,7 +102,7 @@ func decompressChunk(r *statement.Runner, q *op.Context, c *ddl.Call) ([][]vecto
 
 // ownChunk finds the chunk that the call's first argument names, and checks that the current role
 // owns it. result is what the call returns. t is nil after an error and for a NULL argument.
-func ownChunk(r *statement.Runner, q *op.Context, c *ddl.Call) (t *schema.Table, start int64, result [][]vector.Datum, err error) {
+func ownChunk(r Session, q *op.Context, c *ddl.Call) (t *schema.Table, start int64, result [][]vector.Datum, err error) {
 	if !c.Given(c.Sig.Names[0]) {
 		return nil, 0, [][]vector.Datum{{vector.NullDatum}}, nil
 	}
@@ -126,7 +126,7 @@ func ownChunk(r *statement.Runner, q *op.Context, c *ddl.Call) (t *schema.Table,
 // findChunk returns the table and the start of a chunk. Its name is the one that show_chunks
 // returns, or format('%I.%I', chunk_schema, chunk_name) of the view chunks. If only the chunk is
 // missing, the table is still returned.
-func findChunk(r *statement.Runner, q *op.Context, name string) (named *schema.Table, start int64, found bool) {
+func findChunk(r Session, q *op.Context, name string) (named *schema.Table, start int64, found bool) {
 	unquoted := strings.ReplaceAll(name, `"`, "")
 	for _, t := range r.View().Tables() {
 		if !strings.HasPrefix(unquoted, strings.ReplaceAll(t.Namespace+"."+t.Name+" ", `"`, "")) {
@@ -146,7 +146,7 @@ func findChunk(r *statement.Runner, q *op.Context, name string) (named *schema.T
 }
 
 // AddJob is add_job.
-func AddJob(r *statement.Runner, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
+func AddJob(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, error) {
 	named, err := r.RunCall(q, c)
 	if err != nil {
 		return nil, err
@@ -158,7 +158,7 @@ func AddJob(r *statement.Runner, q *op.Context, c *ddl.Call) ([][]vector.Datum, 
 	return [][]vector.Datum{{vector.IntDatum(int64(j.ID))}}, nil
 }
 
-func checkOwnsJob(r *statement.Runner, j *policy.Job) error {
+func checkOwnsJob(r Session, j *policy.Job) error {
 	if j.Table != nil {
 		return checkOwnsRows(r, j.Table)
 	}

@@ -19,7 +19,7 @@ import (
 
 // Populate fills a continuous aggregate whose creation has just committed. Reads are correct without
 // that, so a failure is only a warning.
-func Populate(ctx context.Context, r *statement.Runner, namespace, name string) error {
+func Populate(ctx context.Context, r Session, namespace, name string) error {
 	o := r.View().Object(schema.ViewObject, namespace, name)
 	if o.Rollup() == nil {
 		return nil
@@ -35,7 +35,7 @@ func Populate(ctx context.Context, r *statement.Runner, namespace, name string) 
 // refreshRollup is refresh_continuous_aggregate. It commits transactions of its own, which could
 // wait for the locks of the caller's transaction, so that one must not have run anything else,
 // or must be committed first.
-func refreshRollup(r *statement.Runner, q *op.Context, c *ddl.Call, commitsCaller bool) ([][]vector.Datum, error) {
+func refreshRollup(r Session, q *op.Context, c *ddl.Call, commitsCaller bool) ([][]vector.Datum, error) {
 	a, err := r.Authority()
 	if err != nil {
 		return nil, err
