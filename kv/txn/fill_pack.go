@@ -121,8 +121,23 @@ func (db *DB) serveCompactDraft(ctx context.Context, request []byte) ([]byte, er
 }
 
 func (db *DB) compactDraftHere(ctx context.Context, storage schema.TableID, withParts bool) error {
-	if withParts {
-		return db.compact(ctx, storage, keys.KindRow, keys.KindPart)
+	sizes := map[keys.Kind]uint64{}
+	for _, g := range db.opts.Host.Groups() {
+		for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart} {
+			size, err := db.opts.Data.DiskUsage(keys.TableBounds(g.ID(), kind, storage))
+			if err != nil {
+				return err
+			}
+			sizes[kind] += size
+		}
 	}
-	return db.compact(ctx, storage, keys.KindRow)
+	kinds, replaced := []keys.Kind{keys.KindRow}, sizes[keys.KindRow]
+	if withParts {
+		kinds, replaced = append(kinds, keys.KindPart), replaced+sizes[keys.KindPart]
+	}
+	// The index entries share files with the versions, so a compaction rewrites many of them too.
+	if replaced < sizes[keys.KindIndex]/2 {
+		return nil
+	}
+	return db.compact(ctx, storage, kinds...)
 }
