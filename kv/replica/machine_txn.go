@@ -197,11 +197,9 @@ func (m *machine) resolve(body []byte, res *result) (func(), error) {
 	if old, ok := m.record(txn); ok {
 		o = old // the record of the anchor is right by definition
 	}
-	if done, ok := m.progress[txn]; ok {
+	done, hasBegun := m.progress[txn]
+	if hasBegun {
 		o = Outcome{Committed: true, TS: done.ts} // even if the anchor has been lost since
-		if err := m.batch.Delete(appendTxnKey(nil, m.gid, kindProgress, txn), nil); err != nil {
-			return nil, err
-		}
 	}
 	res.outcome = o
 	p := m.preps[txn]
@@ -221,6 +219,11 @@ func (m *machine) resolve(body []byte, res *result) (func(), error) {
 		// Chunks were written before what the PREP carries.
 		err = m.putTxn(txn, p.staged, ws, o.TS)
 		if err = errors.Join(err, closer()); err != nil {
+			return nil, err
+		}
+	}
+	if hasBegun {
+		if err := m.batch.Delete(appendTxnKey(nil, m.gid, kindProgress, txn), nil); err != nil {
 			return nil, err
 		}
 	}
