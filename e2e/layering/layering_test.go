@@ -25,7 +25,7 @@ var order = []string{
 	"kv/mvcc", "kv/wire", "kv/batch", "kv/hashtable", "kv/keysort", "kv/internal/rowstore", "kv/txnid", "kv/rowlock", "kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
 	"kv/layout", "kv/tablelock", "kv/seal", "kv/writeindex",
 	"kv/read", "kv/internal/txnerr", "kv/internal/indexkey", "kv/internal/writebuf", "kv/internal/colscan", "kv/internal/localscan", "kv/internal/remotescan", "kv/internal/readset",
-	"kv/txn", "kv/move", "kv/balancer", "kv/heal", "kv/rescue", "kv/sim",
+	"kv/txn", "kv/feed", "kv/move", "kv/balancer", "kv/heal", "kv/rescue", "kv/sim",
 
 	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/ranges", "sql/json", "sql/json/path", "sql/textsearch", "sql/trigram", "sql/inverted", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
 	"sql/utility", "sql/parse", "sql/plsyntax", "sql/format", "sql/summary", "sql/value", "sql/pghash", "sql/tochar", "sql/function", "sql/expr", "sql/routine",
@@ -41,7 +41,7 @@ var order = []string{
 	"executor/window", "executor/gapfill", "executor/limit", "executor/lock", "executor/values", "executor/trigger", "executor/write", "executor/ddl",
 	"executor/sqlfunc", "executor/plpgsql", "executor/exchange", "executor/fragment", "executor", "executor/delegate",
 
-	"server/config", "server/clock", "server/notify", "server/due", "server/auth", "server/rowenc", "server/copyio", "server/pgwire", "server/stats", "server/vitals", "server/monitor", "server/statistics", "server/jobs", "server/backup/schedule", "server/syscat",
+	"server/config", "server/clock", "server/notify", "server/due", "server/auth", "server/rowenc", "server/pgoutput", "server/copyio", "server/pgwire", "server/stats", "server/vitals", "server/monitor", "server/statistics", "server/jobs", "server/backup/schedule", "server/syscat",
 	"server/settings", "server/expiry", "server/rollup", "server/backup", "server/backup/place", "server/backup/archive", "server/foreignkey", "server/sequence", "server/quota", "server/udf",
 	"server/internal/statement", "server/internal/maintenance", "server/internal/timescale", "server/internal/dump", "server/session", "server/admin",
 	"server/point", "server/prom/sample/sampletest", "server/prom/sample", "server/prom/store", "server/prom/readapi", "server/ingest/load", "server/ingest", "server/console", "server/disk", "server/metrics", "server/socket", "server/peer", "server/datadir", "server/recovery", "server/node", "server/embedded",

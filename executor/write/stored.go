@@ -40,7 +40,7 @@ func newStored(t *schema.Table, derived []expr.Expr) stored {
 			s.columns = append(s.columns, c)
 		}
 	}
-	s.also(t, nil)
+	s.also(t, t.RecordedColumns())
 	return s
 }
 

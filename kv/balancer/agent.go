@@ -186,6 +186,9 @@ func (a *Agent) serveReport(context.Context, []byte) ([]byte, error) {
 			Group: g.ID(), Term: info.Term, Voters: raftMembers(&info).Voters, CaughtUp: caughtUp(&info),
 			Bytes: g.Bytes(), Shards: info.Shards, Transactions: info.Prepared + info.Records,
 		}
+		if g.HasFeed() {
+			lead.Transactions++ // a slot may still ask for its changes
+		}
 		a.mu.Lock()
 		if l := a.leads[g.ID()]; l != nil && l.term == info.Term {
 			lead.Generation, lead.HandingTo = l.agreed, l.handingTo

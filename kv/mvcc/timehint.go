@@ -52,7 +52,7 @@ func (w *WriteSet) HintTimes(n int, s TimeSpan) {
 // ChangesRow reports whether the write changes what a scan returns. Locks, index entries and
 // forwarding entries do not.
 func (w *Write) ChangesRow() bool {
-	return !w.Index && w.Kind != Lock && w.Kind != Retract && (w.Kind != Replace || !IsStub(w.Value))
+	return !w.Index && w.Kind != Lock && w.Kind != Record && w.Kind != Retract && (w.Kind != Replace || !IsStub(w.Value))
 }
 
 // Times returns the hint for the current write, for which ChangesRow must hold. ok is false if

@@ -14,18 +14,19 @@ const (
 	Retract                  // a tombstone over a stub: no row less
 	Lock                     // nothing is written, the key is locked and checked
 	Pack                     // a part: its rows more; the key is the id of the first
+	Record                   // a piece of a record for change feeds; it has the zero shard (record.go)
 	writeKinds
 )
 
 func (k WriteKind) String() string {
-	return [...]string{"insert", "replace", "delete", "retract", "lock", "pack"}[k]
+	return [...]string{"insert", "replace", "delete", "retract", "lock", "pack", "record"}[k]
 }
 
 // Tombstone reports whether the write removes the key's value.
 func (k WriteKind) Tombstone() bool { return k == Delete || k == Retract }
 
 // HasValue reports whether the write carries a value.
-func (k WriteKind) HasValue() bool { return k <= Replace || k == Pack }
+func (k WriteKind) HasValue() bool { return k <= Replace || k >= Pack }
 
 // Check is what must hold for the newest committed version of the key while the
 // group's leader holds the lock on it.

@@ -315,6 +315,9 @@ func decodeWrite(src []byte, w *Write) (n int, reason string) {
 	if w.Kind == Pack && (w.Index || partRows(src[n+klen:n+klen+vlen]) == 0 || klen != RowIDLen && src[n+klen] == partFormat) {
 		return 0, "no part"
 	}
+	if w.Kind == Record && (klen != RecordKeyLen || w.Check != None || w.Index) {
+		return 0, "no record"
+	}
 	w.Key = src[n : n+klen : n+klen]
 	w.Value = src[n+klen : n+klen+vlen : n+klen+vlen]
 	return n + klen + vlen, ""
@@ -362,7 +365,7 @@ func (w *Write) AppendKey(dst []byte, g schema.GroupID, ts schema.Timestamp) []b
 func ApplyWrites(b *store.Batch, g schema.GroupID, ws []byte, ts schema.Timestamp) error {
 	it := ReadWrites(ws)
 	for it.Next() {
-		if it.Write.Kind == Lock {
+		if it.Write.Kind == Lock || it.Write.Kind == Record {
 			continue
 		}
 		if _, err := it.Write.Put(b, g, ts); err != nil {

@@ -15,7 +15,8 @@ import (
 
 // admitted is a request that holds its locks and has passed its checks.
 type admitted struct {
-	o *rowlock.Owner
+	o         *rowlock.Owner
+	positions int // see writes
 	// extra is what the request had to reserve beyond what Reserve gave it.
 	extra []*shard
 	rows  []int64
@@ -62,7 +63,7 @@ func (l *leader) lockAndValidate(ctx context.Context, r *Write) (*admitted, erro
 			return nil, err
 		}
 	}
-	a := &admitted{o: &rowlock.Owner{Txn: r.Txn, Session: r.Session.Or(r.Txn), Strength: w.strength, Hashes: w.hashes, Blind: w.blind()}}
+	a := &admitted{positions: w.positions, o: &rowlock.Owner{Txn: r.Txn, Session: r.Session.Or(r.Txn), Strength: w.strength, Hashes: w.hashes, Blind: w.blind()}}
 	if err := l.lock(ctx, a.o, r); err != nil {
 		return nil, err
 	}
@@ -155,11 +156,14 @@ func (l *leader) validateSet(k *rowstore.Lookup, of *writes, ws []byte) error {
 	var u *shardUse
 	for it.Next() {
 		w := &it.Write
+		if w.Check == mvcc.None {
+			continue
+		}
 		if u == nil || w.Shard != shard {
 			shard = w.Shard
 			u = of.use(shard)
 		}
-		if w.Check == mvcc.None || u.lastTS <= w.CheckTS {
+		if u.lastTS <= w.CheckTS {
 			continue
 		}
 		v, err := k.GetWritten(l.g.id, it)

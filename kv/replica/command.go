@@ -35,14 +35,15 @@ const (
 	cmdRebuild       command = 18 // makes followers rebuild their append-only shards
 	cmdForget        command = 19 // ends the history of a table whose emptied shards are about to go
 	cmdResolveStep   command = 20 // turns some chunks of a committed PREP into versions
+	cmdTrimFeed      command = 21 // deletes the records for change feeds up to a timestamp
 )
 
 func (c command) String() string {
-	if c >= cmdCommit && c <= cmdResolveStep {
+	if c >= cmdCommit && c <= cmdTrimFeed {
 		return [...]string{
 			"commit", "stage", "prepare", "decide", "resolve", "open shards",
 			"drop table", "drop records", "bound", "drop shards", "collect", "piece", "rewrite", "drop index",
-			"fenced rewrite", "move", "checkpoint", "rebuild", "forget", "resolve step",
+			"fenced rewrite", "move", "checkpoint", "rebuild", "forget", "resolve step", "trim feed",
 		}[c-1]
 	}
 	return fmt.Sprintf("command %d", byte(c))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -211,11 +212,11 @@ func (g *Group) takeCommits() (batch []*commitRequest) {
 	if !g.commitsDue() {
 		return nil
 	}
-	n, size := 0, 0
+	n, size, positions := 0, 0, 0
 	for n < len(g.commits) && n < commitsPerEntry {
 		c := g.commits[n]
 		size += commitItemSize + binary.MaxVarintLen32 + len(c.w.WriteSet)
-		if n > 0 && (size > MaxInline || c.w.Staged > 0 || c.l != g.commits[0].l) {
+		if positions += c.a.positions; n > 0 && (size > MaxInline || positions > mvcc.MaxChanges || c.w.Staged > 0 || c.l != g.commits[0].l) {
 			break
 		}
 		if n++; c.w.Staged > 0 {
@@ -239,8 +240,11 @@ func (g *Group) takeCommits() (batch []*commitRequest) {
 // commitBatch takes timestamps for a batch and returns its proposal, or nil if there is nothing to
 // propose. Applying the proposal frees the place in flight.
 func (g *Group) commitBatch(ctx context.Context, batch []*commitRequest) *proposal {
-	l := batch[0].l
-	first, rev, err := g.h.now(ctx, len(batch))
+	l, count := batch[0].l, len(batch)
+	for _, c := range batch {
+		count += c.a.positions
+	}
+	first, rev, err := g.h.now(ctx, count)
 	switch {
 	case err == nil:
 		ctx = g.h.ctx
@@ -255,6 +259,7 @@ func (g *Group) commitBatch(ctx context.Context, batch []*commitRequest) *propos
 	}
 	g.m.mu.Lock()
 	for i, c := range batch {
+		first += schema.Timestamp(c.a.positions)
 		c.d.ts = first + schema.Timestamp(i)
 	}
 	l.notify()

@@ -47,8 +47,12 @@
 //	0x0a                               the highest ID of a move that has begun or ended, u64 LE
 //	0x0b   transaction                 a PREP that is partly resolved: commit timestamp u64 LE, next
 //	                                   chunk u32 LE
+//	0x0c                               change records: the timestamp up to which they are deleted,
+//	                                   the newest one, and the bytes of all so far, 3 × u64 LE
 //	0x10   shard │ row key │ version   row version (package mvcc)
 //	0x20   shard │ row ID              part: rows stored by column (package mvcc)
+//	'f'    commit timestamp u64 BE │   a piece of a change record (package feed), after the bytes of
+//	       mvcc.RecordKey              all earlier pieces as u64 LE
 //	'p'    transaction │ chunk         staged write set
 //	'q'    transaction                 prepare record (PREP), encoded like the prepare command
 //	'r'    shard                       the record of a journal (package directory)
@@ -98,6 +102,7 @@
 //	18 rebuild       nothing (from cluster level 11)
 //	19 forget        storage u32, timestamp u64 (from cluster level 12)
 //	20 resolve step  transaction 16, and its new record of kind 0x0b (from cluster level 12)
+//	21 trim feed     timestamp u64 (from cluster level 12)
 //
 // # Recovery
 //

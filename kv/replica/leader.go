@@ -42,6 +42,8 @@ type leader struct {
 	// writing holds the shards of the transactions whose writes are admitted but not yet applied or
 	// dropped. That includes all prepared transactions.
 	writing map[TxnID][]shardUse
+	// positions has writes.positions for the PREPs.
+	positions map[TxnID]int
 	// jointCommits is what Group.JointCommits returns.
 	jointCommits map[TablePair]int64
 	// smallCommitAt is when the last small transaction was admitted.
@@ -71,6 +73,8 @@ type deciding struct {
 	txn   TxnID
 	ts    schema.Timestamp
 	locks *rowlock.Owner // nil if they are not known
+	// positions is writes.positions, for a decision.
+	positions int
 	// queued means that nobody has asked the oracle yet, so ts will be above every present reader's.
 	queued bool
 	// above is a timestamp that had been handed out before the oracle was asked, or 0. ts will be higher.
@@ -94,7 +98,7 @@ func (g *Group) elected(term uint64) {
 		locks: rowlock.NewTable(), active: map[TxnID]chan struct{}{}, deciding: map[*deciding]struct{}{},
 		prepared: map[TxnID]*rowlock.Owner{}, reserved: map[TxnID]map[*shard]int64{}, proposals: map[uint64]*proposal{},
 		resolving: map[TxnID]chan struct{}{}, resolved: map[TxnID]struct{}{}, seen: map[TxnID]struct{}{},
-		writing: map[TxnID][]shardUse{},
+		writing: map[TxnID][]shardUse{}, positions: map[TxnID]int{},
 	}
 	g.leaderTerm = term
 	g.m.mu.Lock()
@@ -154,7 +158,7 @@ func (l *leader) recover() error {
 		o.Prepared.Store(true)
 		l.g.m.mu.Lock()
 		l.locks.Adopt(o)
-		l.prepared[txn], l.writing[txn] = o, w.shards
+		l.prepared[txn], l.writing[txn], l.positions[txn] = o, w.shards, w.positions
 		for _, u := range w.shards {
 			if s := l.g.m.shards.use(u.id); s != nil && s.maxRows > 0 {
 				l.promise(txn, s, u.inserts)
@@ -300,6 +304,7 @@ func (g *Group) prepGone(txn TxnID) {
 	}
 	if o := l.prepared[txn]; o != nil {
 		delete(l.prepared, txn)
+		delete(l.positions, txn)
 		delete(l.writing, txn)
 		l.locks.Release(o)
 	}
@@ -309,6 +314,8 @@ func (g *Group) prepGone(txn TxnID) {
 // writes is what a leader needs to know of the writes of a transaction.
 type writes struct {
 	hashes []uint64 // of the keys to be locked
+	// positions is how many timestamps the commit needs below its own, as positions in change feeds.
+	positions int
 	// oldestCheck is the lowest check timestamp of those keys.
 	oldestCheck schema.Timestamp
 	// strength is the greatest that one of the keys needs: NoKeyUpdate or Update.
@@ -335,6 +342,10 @@ func (w *writes) add(l *leader, ws []byte) error {
 	w.strength = max(w.strength, NoKeyUpdate)
 	it := mvcc.ReadWrites(ws)
 	for it.Next() {
+		if it.Write.Kind == mvcc.Record {
+			w.positions = int(min(recordKey(it.Write.Key).LastChange(), mvcc.MaxChanges)) + FeedFrame
+			continue
+		}
 		if u == nil || it.Write.Shard != u.id {
 			u = w.recentUse(it.Write.Shard)
 		}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -18,16 +19,18 @@ import (
 
 // Kinds of keys in the data store that only this package knows; doc.go draws them.
 const (
-	kindMembers  keys.Kind = 0x02
-	kindBound    keys.Kind = 0x03
-	kindFloors   keys.Kind = 0x04
-	kindAlike    keys.Kind = 0x07
-	kindPiece    keys.Kind = 0x08
-	kindMove     keys.Kind = 0x09
-	kindLastMove keys.Kind = 0x0a
-	kindProgress keys.Kind = 0x0b
-	kindPrep     keys.Kind = 'q'
-	kindPack     keys.Kind = 'y'
+	kindMembers   keys.Kind = 0x02
+	kindBound     keys.Kind = 0x03
+	kindFloors    keys.Kind = 0x04
+	kindAlike     keys.Kind = 0x07
+	kindPiece     keys.Kind = 0x08
+	kindMove      keys.Kind = 0x09
+	kindLastMove  keys.Kind = 0x0a
+	kindProgress  keys.Kind = 0x0b
+	kindFeedState keys.Kind = 0x0c
+	kindFeed      keys.Kind = 'f'
+	kindPrep      keys.Kind = 'q'
+	kindPack      keys.Kind = 'y'
 )
 
 // machine is the replicated state of a group: what the entries of its log, applied
@@ -68,9 +71,10 @@ type machine struct {
 	toldHorizons Horizons
 
 	// The applier's own.
-	batch   *store.Batch
-	key     []byte
-	touched []*shard // with a delta not yet published
+	nextFeed feedState // feed with the current entry
+	batch    *store.Batch
+	key      []byte
+	touched  []*shard // with a delta not yet published
 
 	logged loggedShards
 	rowLog rowLog
@@ -92,6 +96,7 @@ type replicated struct {
 	packs       []pack                     // where they are stored, by rising index
 	two         map[TxnID]*decision        // records of two-phase transactions
 	newest      schema.Timestamp           // of all records there ever were, or lower after a restart
+	feed        feedState
 	// lastMove is the highest ID of a move that has begun or ended here.
 	lastMove schema.Timestamp
 	// alike: all replicas have their rows in one form. A group whose leaders wrote segments for
@@ -152,7 +157,7 @@ func newMachine(gid schema.GroupID, data *store.Store, index, term uint64) (*mac
 		shards: newShardSet(), preps: map[TxnID]*prep{}, staged: map[TxnID]*chunkSet{}, progress: map[TxnID]progress{},
 		one: map[TxnID]schema.Timestamp{}, two: map[TxnID]*decision{},
 	}}
-	for _, kind := range []keys.Kind{keys.KindApplied, kindMembers, kindBound, kindFloors, kindAlike, kindMove, kindLastMove, kindProgress, keys.KindChunk, keys.KindShard, kindPrep, keys.KindTxn, kindPack} {
+	for _, kind := range []keys.Kind{keys.KindApplied, kindMembers, kindBound, kindFloors, kindAlike, kindMove, kindLastMove, kindProgress, kindFeedState, keys.KindChunk, keys.KindShard, kindPrep, keys.KindTxn, kindPack} {
 		if err := m.load(kind); err != nil {
 			return nil, fmt.Errorf("load group %d: %w", gid, err)
 		}
@@ -169,7 +174,7 @@ func (m *machine) reload() error {
 		return err
 	}
 	m.mu.Lock()
-	m.replicated = fresh.replicated
+	m.replicated, m.nextFeed = fresh.replicated, fresh.feed
 	m.moves.Store(fresh.moves.Load())
 	m.movesBegun.Add(1)
 	m.mu.Unlock()
@@ -215,6 +220,9 @@ func (m *machine) loadKey(kind keys.Kind, key, v []byte) error {
 		m.lastMove = r.ts()
 	case kindProgress:
 		return m.loadProgress(key, &r)
+	case kindFeedState:
+		m.feed = feedState{r.ts(), r.ts(), r.uint64()}
+		m.nextFeed = m.feed
 	case kindAlike:
 		m.alike = true
 	case keys.KindChunk:
@@ -341,6 +349,8 @@ func (m *machine) command(index uint64, cmd command, body []byte, res *result) (
 		return m.resolve(body, res)
 	case cmdResolveStep:
 		return m.resolveStep(body)
+	case cmdTrimFeed:
+		return nil, m.trimFeed(body)
 	case cmdOpenShards:
 		return m.openShards(body)
 	case cmdDropTable:
@@ -397,7 +407,7 @@ func (m *machine) setAlike() error {
 
 // finish adds the applied state to the batch, applies it and publishes (I1).
 func (m *machine) finish(index, term uint64, publish func()) error {
-	if err := m.putShards(); err != nil {
+	if err := cmp.Or(m.putShards(), m.putFeedState()); err != nil {
 		return err
 	}
 	op := m.batch.SetDeferred(6, 16)
@@ -411,7 +421,7 @@ func (m *machine) finish(index, term uint64, publish func()) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.applied, m.appliedTerm = index, term
+	m.applied, m.appliedTerm, m.feed = index, term, m.nextFeed
 	m.publishShards()
 	publish()
 	return nil

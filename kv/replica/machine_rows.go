@@ -85,6 +85,10 @@ func (m *machine) takeVersions(ws []byte, ts schema.Timestamp) (err error) {
 	it, export := mvcc.ReadWrites(ws), m.tap.Load()
 	for err == nil && it.Next() {
 		w := &it.Write
+		if w.Kind == mvcc.Record {
+			err = m.putFeedPiece(w, ts)
+			continue
+		}
 		if s == nil || s.id != w.Shard {
 			s = m.shardToWrite(w.Shard)
 		}

@@ -84,7 +84,7 @@ type CommitRequest struct {
 // PrepareRequest asks a group to promise the commit of its part of a transaction.
 type PrepareRequest struct {
 	Write
-	// Anchor is the lowest of Participants: the group whose record decides.
+	// Anchor is the participant whose record decides. It has all writes of the kind mvcc.Record.
 	Anchor schema.GroupID
 	// Participants lists all groups of the transaction in ascending order, Anchor
 	// included. At most 256.

@@ -48,7 +48,7 @@ func (g *Group) Prepare(ctx context.Context, r PrepareRequest) error {
 		if res.err == nil && !res.outcome.Committed {
 			// From here on the locks are the PREP's.
 			a.o.Prepared.Store(true)
-			l.prepared[r.Txn] = a.o
+			l.prepared[r.Txn], l.positions[r.Txn] = a.o, a.positions
 		} else {
 			l.giveBack(a)
 		}
@@ -130,7 +130,7 @@ func (g *Group) DecideWith(ctx context.Context, r DecideRequest) (Outcome, error
 	case !known && commit && p == nil:
 		err = ErrTxnUnknown
 	case !known:
-		d.locks = l.prepared[txn]
+		d.locks, d.positions = l.prepared[txn], l.positions[txn]
 		l.deciding[d] = struct{}{}
 	}
 	if known || err != nil {
@@ -171,10 +171,11 @@ func (g *Group) DecideWith(ctx context.Context, r DecideRequest) (Outcome, error
 // stamp takes the timestamp of a decision and has the Guard check a commit at it.
 // An abort gets one too: it tells when its record may be dropped.
 func (l *leader) stamp(ctx context.Context, d *deciding, p *prep, r *DecideRequest) error {
-	ts, rev, err := l.g.h.now(ctx, 1)
+	ts, rev, err := l.g.h.now(ctx, d.positions+1)
 	if err != nil {
 		return err
 	}
+	ts += schema.Timestamp(d.positions)
 	raise(&l.g.h.commits.visible, ts)
 	l.g.m.mu.Lock()
 	d.ts = ts

@@ -18,7 +18,7 @@ const methodStamp = "oracle.stamp"
 
 // maxShared is the most timestamps that a caller takes through a shared call. That call is full once
 // another such caller would not fit.
-const maxShared = tso.MaxBatch / 2
+const maxShared = 1 << 19
 
 // OracleOptions configures an Oracle. All fields are required.
 type OracleOptions struct {
@@ -169,7 +169,7 @@ func (o *Oracle) now(ctx context.Context, n int, wantsVouched bool) (schema.Time
 		b, err := o.batches.Do(ctx, func(b *stampBatch) (isFull bool) {
 			offset = b.count
 			b.count, b.wantsVouched = b.count+n, b.wantsVouched || wantsVouched
-			return b.count+maxShared > tso.MaxBatch
+			return b.count > maxShared
 		}, func(b *stampBatch) { o.run(ctx, b) })
 		if err != nil {
 			return 0, 0, nil, err

@@ -20,8 +20,8 @@ const (
 	raiseTimeout = 10 * time.Second
 )
 
-// MaxBatch is the most timestamps of one Now.
-const MaxBatch = 1 << 20
+// MaxBatch is the most timestamps of one Now. Before cluster level 12 it was 1 << 20.
+const MaxBatch = 1 << 29
 
 // Oracle hands out timestamps. It may be used by any number of goroutines.
 type Oracle struct {

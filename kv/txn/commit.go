@@ -302,9 +302,12 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 		}
 	}
 	anchor := groups[0]
+	if records := t.buffered.RecordBuffer(); records != nil {
+		anchor = records.Group // only this group knows how many timestamps the commit needs
+	}
 	attempt, err := t.attempt(ctx)
 	if err == nil {
-		err = t.prepare(ctx, parts, ids, attempt)
+		err = t.prepare(ctx, parts, ids, anchor.ID(), attempt)
 	}
 	if err != nil {
 		// Nobody but this coordinator could commit it, and it never will.
@@ -349,12 +352,12 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 }
 
 // prepare asks all groups for their promise, and returns the first refusal.
-func (t *Txn) prepare(ctx context.Context, parts []participant, ids []schema.GroupID, attempt schema.Timestamp) error {
+func (t *Txn) prepare(ctx context.Context, parts []participant, ids []schema.GroupID, anchor schema.GroupID, attempt schema.Timestamp) error {
 	errs := make([]error, len(parts))
 	var wg sync.WaitGroup
 	for i, p := range parts {
 		wg.Go(func() {
-			r := replica.PrepareRequest{Write: t.write(p, attempt), Anchor: ids[0], Participants: ids}
+			r := replica.PrepareRequest{Write: t.write(p, attempt), Anchor: anchor, Participants: ids}
 			errs[i] = p.list.Group.Prepare(ctx, r)
 		})
 	}

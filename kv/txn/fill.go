@@ -39,8 +39,8 @@ func (t *Txn) Fill(ctx context.Context, tbl *schema.Table, next func() (*vector.
 		if b == nil || err != nil {
 			return rows, err
 		}
-		if err := t.Insert(ctx, tbl, b); err != nil {
-			return rows, err
+		if err := t.insertBatch(ctx, tbl, b); err != nil {
+			return rows, t.explainDuplicate(ctx, err)
 		}
 		rows += int64(b.Count())
 	}

@@ -24,7 +24,10 @@ import (
 // a *TooLargeError; after any error the transaction must be rolled back, to a
 // savepoint at least.
 func (t *Txn) Insert(ctx context.Context, tbl *schema.Table, b *vector.Batch) error {
-	return t.explainDuplicate(ctx, t.insertBatch(ctx, tbl, b))
+	if err := t.insertBatch(ctx, tbl, b); err != nil {
+		return t.explainDuplicate(ctx, err)
+	}
+	return t.RecordInserts(tbl, b)
 }
 
 func (t *Txn) insertBatch(ctx context.Context, tbl *schema.Table, b *vector.Batch) error {

@@ -96,6 +96,9 @@ const packedLoadBytes = 16 << 20
 
 // needsDraft reports whether the Load should switch. It does so late, because a draft takes stronger locks.
 func (l *Load) needsDraft(tbl *schema.Table, written int64) bool {
+	if tbl.Feed.Records(schema.OpInsert) { // the switch would undo the records
+		return false
+	}
 	if limit := l.t.db.opts.MaxTxnBytes; written >= max(limit/2, limit-fillBytes-2*l.largest) {
 		return true
 	}

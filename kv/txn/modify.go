@@ -57,7 +57,7 @@ func (r *located) place() layout.Place {
 // Delete removes the rows that the locators of the given rows name: each once, and
 // each as a scan of this statement gave it. old has the same rows with all columns of
 // the table and what schema.Table.Derived lists; it may be nil when the table has no
-// indexes. If it has the time column, ChangedSince reports the row's time and not its whole slice.
+// indexes and no RecordedColumns. If it has the time column, ChangedSince reports the row's time and not its whole slice.
 func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Vector, rows vector.Rows, old *vector.Batch) error {
 	w, err := t.writes(ctx, tbl)
 	if err != nil {
@@ -97,7 +97,7 @@ func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 			return t.fail(err)
 		}
 	}
-	return nil
+	return t.record(tbl, schema.OpDelete, rows, nil, old)
 }
 
 // delete removes a row, and its stub if it does not lie at home. row is its position in the old rows.
@@ -159,7 +159,10 @@ func (w *table) homeOfRow(ctx context.Context, r *located) (schema.ShardID, *wri
 // b is as for Insert, old has the rows as they are, as for Delete. Errors are those of
 // Insert.
 func (t *Txn) Update(ctx context.Context, tbl *schema.Table, locators *vector.Vector, b, old *vector.Batch) error {
-	return t.explainDuplicate(ctx, t.updateBatch(ctx, tbl, locators, b, old))
+	if err := t.updateBatch(ctx, tbl, locators, b, old); err != nil {
+		return t.explainDuplicate(ctx, err)
+	}
+	return t.record(tbl, schema.OpUpdate, b.Rows(), b, old)
 }
 
 func (t *Txn) updateBatch(ctx context.Context, tbl *schema.Table, locators *vector.Vector, b, old *vector.Batch) error {

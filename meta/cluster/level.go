@@ -28,6 +28,8 @@ const (
 	LevelMerges = 12
 	// LevelResolveSteps lets a large commit be applied by many log entries.
 	LevelResolveSteps = 12
+	// LevelChangeFeeds allows publications, replica identities and slots.
+	LevelChangeFeeds = 12
 	// LevelKeySummaries lets the sealer store key summaries, which an earlier release would never delete.
 	LevelKeySummaries = 12
 	// LevelShardTimes allows segment headers with the times of their shards, which an earlier release takes for damaged.

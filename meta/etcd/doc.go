@@ -39,6 +39,7 @@
 //	/td/<id>                  uncommitted descriptors             (meta/catalog)
 //	/ddl, /decision           the last DDL commit                 (meta/catalog)
 //	/turn/…                   nodes that wait to change the catalog (meta/catalog)
+//	/slot/<name>              a replication slot                  (kv/feed)
 //	/seq/<id>                 a sequence's counter                (meta/catalog)
 //
 // All keys begin with "/". Names inside keys are path-escaped, so they contain no "/". The values of

@@ -149,6 +149,7 @@ func AppendTable(dst []byte, t *Table) []byte {
 		b = appendUint(b, tableChanged, uint64(t.Changed))
 		b = appendInt(b, tableHistory, t.History)
 		b = appendInt(b, tableMergeAfter, t.MergeAfter)
+		b = t.Feed.append(b)
 		b = appendInt(b, tableStripe, t.PartitionStripe)
 		if t.StripesNarrow {
 			b = appendUint(b, tableStripesNarrow, 1)
@@ -343,6 +344,8 @@ func DecodeTable(src []byte) (*Table, error) {
 			t.Since = Timestamp(f.num)
 		case tableChanged:
 			t.Changed = Timestamp(f.num)
+		case tablePublication, tableReplicaIdentity, tableIdentityIndex:
+			return t.Feed.decode(num, f)
 		case tableMergeAfter:
 			return setInt(&t.MergeAfter, f)
 		case tableHistory:
@@ -605,7 +608,7 @@ func (t *Table) Clone() *Table {
 	}
 	c.Triggers, c.RowSecurity = cloneTriggers(t.Triggers), t.RowSecurity.clone()
 	c.clonePartitionFields()
-	c.Key = slices.Clone(t.Key)
+	c.Key, c.Feed.Publications = slices.Clone(t.Key), slices.Clone(t.Feed.Publications)
 	if d := t.Declared; d != nil {
 		c.Declared = &DeclaredLayout{Key: slices.Clone(d.Key), OrderBy: slices.Clone(d.OrderBy)}
 	}

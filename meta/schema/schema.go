@@ -227,6 +227,7 @@ type Table struct {
 	History int64
 	// MergeAfter is the option merge_after in µs, NeverMerge, or 0 for the default. MergeAge applies it.
 	MergeAfter int64
+	Feed       Feed
 }
 
 // KeyOrder returns the ordinals that lead the row key: none in a table whose rows have ids alone.

@@ -44,7 +44,7 @@ func readOnce(input logical.Node, locator int, derived []expr.Expr, assigned []i
 	if target == nil {
 		return input, nil
 	}
-	indexed := expr.Columns(derived...)
+	indexed := append(expr.Columns(derived...), target.Table.RecordedColumns()...)
 	if withTime {
 		indexed = append(indexed, target.Table.Time)
 	}

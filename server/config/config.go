@@ -106,6 +106,8 @@ type Config struct {
 	Groups int
 	// MaxTxnBytes bounds what one transaction writes. Default 1 GiB.
 	MaxTxnBytes int64
+	// MaxSlotBytes bounds the changes that a replication slot keeps on this node. 0 is a tenth of the disk, or Cache in memory.
+	MaxSlotBytes int64
 	// LogFormat is LogText, also if empty, or LogJSON. LogLevel is the lowest level that is logged.
 	// They configure the logger of fasti start; a Go program passes a logger of its own instead.
 	LogFormat string
@@ -187,6 +189,9 @@ func (c *Config) Validate() error {
 	}
 	if c.Reserve < 0 {
 		complain("--reserve=%d: must not be negative", c.Reserve)
+	}
+	if c.MaxSlotBytes != 0 && c.MaxSlotBytes < 1<<20 {
+		complain("--max-slot-wal-keep-size=%d: must be at least 1MiB", c.MaxSlotBytes)
 	}
 	if c.MaxTxnBytes < 1<<20 {
 		complain("--max-txn-bytes=%d: must be at least 1MiB", c.MaxTxnBytes)

@@ -63,6 +63,10 @@ func StartFlags() *Flags {
 		c.MaxTxnBytes, err = ParseSize(s)
 		return err
 	})
+	set.Func("max-slot-wal-keep-size", "`size` of the unconfirmed changes on this node at which a replication slot is lost (default: a tenth of the disk)", func(s string) (err error) {
+		c.MaxSlotBytes, err = ParseSize(s)
+		return err
+	})
 	set.StringVar(&c.TLSCert, "tls-cert", "", "PEM `file` with the TLS certificate for SQL clients (default self-signed)")
 	set.StringVar(&c.TLSKey, "tls-key", "", "PEM `file` with the private key of --tls-cert")
 	set.BoolVar(&c.Insecure, "insecure", false, "let remote SQL clients connect without TLS, and to roles that have no password")

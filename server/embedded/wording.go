@@ -15,7 +15,8 @@ var flagPattern = regexp.MustCompile(`(^|[\s(])--[a-z]+(-[a-z]+)*`)
 var optionOfFlag = map[string]string{
 	"--data": "the argument dir", "--in-memory": "an empty dir",
 	"--cache": "Options.Cache", "--max-memory": "Options.Memory", "--max-txn-bytes": "Config.MaxTxnBytes", "--reserve": "Config.Reserve",
-	"--rpc": "Options.RPC", "--advertise": "Options.Advertise", "--join": "Options.Join", "--zone": "Options.Zone",
+	"--max-slot-wal-keep-size": "Config.MaxSlotBytes",
+	"--rpc":                    "Options.RPC", "--advertise": "Options.Advertise", "--join": "Options.Join", "--zone": "Options.Zone",
 	"--token": "Options.Token", "--token-file": "Options.Token", "--replace": "Options.Replace", "--replace-self": "Options.ReplaceSelf",
 	"--roles": "Config.Roles", "--repair-after": "Config.RepairAfter", "--sql": "Config.SQL", "--http": "Config.HTTP",
 	"--socket": "Config.Socket", "--tls-cert": "Config.TLSCert", "--tls-key": "Config.TLSKey",

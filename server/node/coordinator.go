@@ -21,6 +21,7 @@ import (
 	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/jobs"
 	"github.com/dejaq/fasti/server/monitor"
+	"github.com/dejaq/fasti/server/pgoutput"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/prom/store"
 	"github.com/dejaq/fasti/server/rollup"
@@ -215,7 +216,7 @@ func (n *Node) openTransactions(c *coordinator) (err error) {
 	}
 	c.db, err = txn.New(txn.Options{
 		Host: n.host, Oracle: n.routing.oracle, Cluster: n.routing.manager.Shards(n.cluster, c.registration.Coordinator),
-		Data: n.data, Terms: inverted.AppendTerms,
+		Data: n.data, Terms: inverted.AppendTerms, Record: pgoutput.Record,
 		StageBytes: n.memory.WriteChunks() * replica.MaxInline, StageCalls: n.memory.WriteChunks(),
 		Table: tables.Stored, Tables: tables.Select(func(t *schema.Table) bool { return t.History > 0 }), Settle: tables.Settle,
 		Tracked: tables.JoinedStorages(),
@@ -269,7 +270,7 @@ func (n *Node) openEngine(c *coordinator) {
 	c.engine = &session.Engine{Engine: statement.Engine{
 		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, System: syscat.New(c.catalog, n.cluster, n.routing.oracle, watcher, samples, n.meta, n.began),
 		Activity: activity, Monitor: watcher, Statistics: samples, Sequences: n.routing.sequences,
-		Notifications: n.notifications, Epoch: c.registration.Epoch, Stats: n.stats,
+		Notifications: n.notifications, Epoch: c.registration.Epoch, Stats: n.stats, Feeds: n.feeds,
 		Settings: settings.NewRegistry(Version, n.files.Sessions, settings.SharedBuffers(n.opts.Config.Cache)), Skeletons: skel.NewCache(skeletonBytes),
 		Memory: op.NewAccount(nil, n.memory.Statements), Spool: n.spool,
 		StateMemory: op.NewAccount(nil, n.memory.Statements), PlanMemory: op.NewAccount(nil, n.memory.Statements/2),

@@ -20,6 +20,7 @@ import (
 	"github.com/dejaq/fasti/executor/spool"
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/balancer"
+	"github.com/dejaq/fasti/kv/feed"
 	"github.com/dejaq/fasti/kv/heal"
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
@@ -120,6 +121,7 @@ type Node struct {
 	host           *replica.Host
 	healer         *heal.Healer
 	rescues        *rescue.Service
+	feeds          *feed.Service
 	reporter       *balancer.Reporter
 	catalog        *catalog.Catalog
 	registry       *live.Registry
@@ -361,6 +363,7 @@ func (n *Node) startRoles(ctx context.Context) error {
 	n.startAgent()
 	n.openNotifications()
 	n.startDueTimers()
+	n.startFeeds()
 	// A single node leads all groups by now, so it starts here and reports what keeps it from serving.
 	// In a cluster, the other nodes may take any time to come up.
 	alone := n.isAlone()

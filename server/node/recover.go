@@ -8,6 +8,7 @@ import (
 	"net"
 	"strings"
 
+	"github.com/dejaq/fasti/kv/feed"
 	"github.com/dejaq/fasti/kv/rescue"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/config"
@@ -63,6 +64,9 @@ func withoutInspected(err error) error {
 func (n *Node) runRepair(ctx context.Context, c *coordinator, repair func(context.Context, *recovery.Node) error) error {
 	sessions := pgwire.NewServer(c.engine.Open, pgwire.Options{Account: c.engine.Account, Node: uint16(n.self.Node), Logger: n.log})
 	defer sessions.Close(ctx)
+	if err := n.feeds.Invalidate(ctx, "fasti recover may have lost changes", feed.AnySlot); err != nil {
+		return err
+	}
 	return repair(ctx, n.forRecovery(c, sessions))
 }
 
@@ -95,7 +99,7 @@ func (n *Node) startRescues() {
 
 func (n *Node) forRecovery(c *coordinator, sessions *pgwire.Server) *recovery.Node {
 	return &recovery.Node{
-		Catalog: c.catalog, Cluster: n.cluster, Host: n.host, DB: c.db, Rollups: c.engine.Rollups, Rescues: n.rescues, Derive: deriveOf,
+		Catalog: c.catalog, Cluster: n.cluster, Host: n.host, DB: c.db, Rollups: c.engine.Rollups, Rescues: n.rescues, Feeds: n.feeds, Derive: deriveOf,
 		Connect: func(role string) (net.Conn, error) { return dialBackground(sessions, role) },
 	}
 }

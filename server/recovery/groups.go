@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/feed"
 	"github.com/dejaq/fasti/kv/rescue"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
@@ -34,6 +35,12 @@ func RecoverGroups(ctx context.Context, node *Node, lostNodes []schema.NodeID, o
 		return err
 	}
 	r.reportSurvey(ctx, survey)
+	// This comes first, because a feed would go on as soon as the groups serve again.
+	if len(survey.Losses) > 0 && survey.Err() == nil {
+		if err := node.Feeds.Invalidate(ctx, "the recovery of groups may have lost changes", feed.AnySlot); err != nil {
+			return err
+		}
+	}
 	if err := node.Rescues.Begin(ctx, survey); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/dejaq/fasti/kv/feed"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/rescue"
 	"github.com/dejaq/fasti/kv/tablelock"
@@ -41,6 +42,7 @@ type Node struct {
 	DB      *txn.DB
 	Rollups *rollup.Service
 	Rescues *rescue.Service
+	Feeds   *feed.Service
 	// Derive returns what computes the expressions of a table's indexes, and what releases that.
 	Derive func(context.Context, *catalog.View, *schema.Table) (derive txn.Derive, end func(), err error)
 	// Connect returns a connection on which a role is logged in without a password, even in a

@@ -94,7 +94,9 @@ func (b *bulkVersions) bypassesJournal(journalBytes int64) bool {
 func bytesWithoutBodies(ws []byte) int64 {
 	size := len(ws)
 	for it := mvcc.ReadWrites(ws); it.Next(); {
-		if !it.Write.Index && it.Write.Kind != mvcc.Pack {
+		if it.Write.Kind == mvcc.Record {
+			size -= len(it.Write.Value)
+		} else if !it.Write.Index && it.Write.Kind != mvcc.Pack {
 			size -= directory.BodyBytes(it.Write.Value)
 		}
 	}

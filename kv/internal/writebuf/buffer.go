@@ -39,6 +39,8 @@ type chunk struct {
 	ws     mvcc.WriteSet
 	size   int     // bytes; of a chunk that gave up its memory too
 	blocks []block // of a sealed chunk
+	// recordBytes is the part of the chunk that records take.
+	recordBytes int
 	// staged is closed when Stage has returned; nil before it is called.
 	staged chan struct{}
 	// off is true when the memory was given up: the writes are in the group only.
@@ -139,7 +141,7 @@ func (buf *Buffer) Wrote(ws *mvcc.WriteSet, before int) error {
 	n := ws.Len() - before
 	buf.held += n
 	s := buf.set
-	if s.bytes += int64(n); s.bytes > s.env.MaxBytes {
+	if s.bytes += int64(n); s.Bytes() > s.env.MaxBytes {
 		return s.env.TooLarge
 	}
 	return nil
@@ -291,6 +293,7 @@ func (buf *Buffer) Cut(at Position) error {
 	buf.open = false
 	for _, p := range buf.chunks[n:] {
 		buf.set.bytes -= int64(max(p.size, p.ws.Len()))
+		buf.countRecords(p, -p.recordBytes)
 	}
 	clear(buf.chunks[n:])
 	buf.chunks = buf.chunks[:n]
@@ -302,6 +305,7 @@ func (buf *Buffer) Cut(at Position) error {
 	if rest != nil {
 		buf.chunks, buf.open = append(buf.chunks, rest), true
 		buf.held += size
+		buf.countRecords(rest, mvcc.RecordBytes(rest.ws.Bytes(), 0))
 		buf.set.bytes += int64(size)
 	}
 	if at = buf.End(); buf.Seen.after(at) {
@@ -316,6 +320,7 @@ func (buf *Buffer) Cut(at Position) error {
 func (buf *Buffer) cutOpenChunk(at Position) error {
 	ws := &buf.chunks[at.chunk].ws
 	dropped := ws.Len() - at.offset
+	buf.countRecords(buf.chunks[at.chunk], -mvcc.RecordBytes(ws.Bytes(), at.offset))
 	if err := ws.Truncate(at.offset); err != nil {
 		return err
 	}

@@ -46,6 +46,10 @@ type Set struct {
 
 	env   *Env
 	bytes int64
+	// recordBytes is the part of bytes that records take, and changes counts those ever recorded.
+	recordBytes  int64
+	changes      int
+	recordBuffer *Buffer
 	// ctx is the context of the calls that stage chunks. The first of them creates it.
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -55,8 +59,8 @@ type Set struct {
 // NewSet returns an empty set. The caller closes it.
 func (e *Env) NewSet(txn replica.TxnID) Set { return Set{Txn: txn, env: e} }
 
-// Bytes returns the size of all writes, staged or not.
-func (s *Set) Bytes() int64 { return s.bytes }
+// Bytes returns the size of all writes, staged or not, without the records.
+func (s *Set) Bytes() int64 { return s.bytes - s.recordBytes }
 
 // Add adds the buffer of a group. With shortLived it uses recycled memory, which a transaction that
 // stays open for long and writes little would waste.

@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/spool"
+	"github.com/dejaq/fasti/kv/feed"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
@@ -36,6 +37,8 @@ type Engine struct {
 	Monitor   *monitor.Monitor
 	Sequences *sequence.Service
 	Settings  *settings.Registry
+	// Feeds has the replication slots.
+	Feeds *feed.Service
 	// Statistics holds the samples of tables that the planner uses.
 	Statistics *statistics.Store
 	// Stats counts what the sessions do.

@@ -1,0 +1,52 @@
+package txn
+
+import (
+	"cmp"
+
+	"github.com/dejaq/fasti/kv/internal/writebuf"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// Change is a batch of changed rows of a published table.
+type Change struct {
+	Table     *schema.Table
+	Operation schema.Operations
+	Rows      []uint16
+	// New and Old are as for Txn.Update. Old has at least Table.RecordedColumns.
+	New, Old []*vector.Vector
+}
+
+// AddRecord adds a record of so many changes for change feeds (package feed). It is committed and rolled back
+// like a row, and data is copied. It needs cluster.LevelChangeFeeds.
+func (t *Txn) AddRecord(changes int, data []byte) error {
+	if err := cmp.Or(t.usable(), t.broken); err != nil {
+		return err
+	}
+	return t.fail(t.buffered.AddRecord(changes, data, func() *writebuf.Buffer {
+		groups := t.db.opts.Cluster.View().Groups()
+		return t.buffer(groups[len(groups)-1].ID) // the last group is never removed
+	}))
+}
+
+// RecordInserts records rows for the table's publications, as Insert does. It is for the rows of a new table,
+// because Fill records nothing.
+func (t *Txn) RecordInserts(tbl *schema.Table, b *vector.Batch) error {
+	return t.record(tbl, schema.OpInsert, b.Rows(), b, nil)
+}
+
+// record passes written rows to Options.Record if a publication wants them. The transactions of rewrites
+// and of retention are guarded, and an outdated statement has written nothing.
+func (t *Txn) record(tbl *schema.Table, op schema.Operations, rows vector.Rows, b, old *vector.Batch) error {
+	if !tbl.Feed.Records(op) || t.guarded || t.outdated || len(rows.Selection()) == 0 {
+		return nil
+	}
+	c := Change{Table: tbl, Operation: op, Rows: rows.Selection()}
+	if b != nil {
+		c.New = b.Cols
+	}
+	if old != nil {
+		c.Old = old.Cols
+	}
+	return t.fail(t.db.opts.Record(c, t.AddRecord))
+}

@@ -1,0 +1,148 @@
+package pgoutput
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/klauspost/compress/s2"
+
+	"github.com/dejaq/fasti/kv/feed"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// ErrCorrupt is returned for a record that this package has not written.
+var ErrCorrupt = errors.New("pgoutput: invalid change record")
+
+// maxDescribed bounds the tables that a Stream remembers. It describes the others again.
+const maxDescribed = 4096
+
+// Send takes a message, which is valid only during the call. The position is the one that PostgreSQL puts in
+// the XLogData message around it: 0 for a Type or Relation message, and the transaction's end for a Commit.
+type Send func(position schema.Timestamp, message []byte) error
+
+// Stream turns the records of a feed.Reader into the messages for one consumer.
+type Stream struct {
+	database     schema.ObjectID
+	publications []string
+	send         Send
+	// described has the last Relation message of each table.
+	described     map[uint32]string
+	hasBegun      bool
+	body, message []byte
+}
+
+// NewStream returns a Stream for some publications of a database.
+func NewStream(database schema.ObjectID, publications []string, send Send) *Stream {
+	return &Stream{database: database, publications: publications, send: send, described: map[uint32]string{}}
+}
+
+// XID returns the transaction ID of a commit in a feed. It has nothing to do with the IDs that SQL shows.
+func XID(commit schema.Timestamp) uint32 {
+	const firstNormal, prime = 3, 1<<31 - 19 // the low bits of timestamps are mostly zero
+	return firstNormal + uint32(commit%prime)
+}
+
+// appendTime appends the time of a commit in microseconds since 2000.
+func appendTime(b []byte, commit schema.Timestamp) []byte {
+	const epochMillis = 946_684_800_000
+	return binary.BigEndian.AppendUint64(b, uint64(commit>>schema.LogicalBits-epochMillis)*1000)
+}
+
+// Write sends the messages of the next record. A transaction without wanted changes has none.
+func (s *Stream) Write(r *feed.Record) error {
+	if err := s.writeChanges(r); err != nil || !s.hasBegun || !r.EndsTransaction() {
+		return err
+	}
+	s.hasBegun, s.message = false, binary.BigEndian.AppendUint64(append(s.message[:0], 'C', 0), uint64(r.End-1))
+	s.message = appendTime(binary.BigEndian.AppendUint64(s.message, uint64(r.End)), r.End)
+	return s.send(r.End, s.message)
+}
+
+func (s *Stream) bodyOf(data []byte) (body []byte, err error) {
+	switch {
+	case len(data) > 0 && data[0] == formatPlain:
+		return data[1:], nil
+	case len(data) == 0 || data[0] != formatCompressed:
+		return nil, ErrCorrupt
+	}
+	if size, err := s2.DecodedLen(data[1:]); err != nil || size > maxRecordBytes {
+		return nil, ErrCorrupt
+	}
+	if body, err = s2.Decode(s.body, data[1:]); err != nil {
+		return nil, ErrCorrupt
+	}
+	if cap(body) <= 4*recordBytes {
+		s.body = body
+	}
+	return body, nil
+}
+
+func (s *Stream) writeChanges(r *feed.Record) error {
+	body, err := s.bodyOf(r.Data)
+	if err != nil {
+		return err
+	}
+	in := wire.NewReader(body)
+	isOwn := in.Uint() == uint64(s.database)
+	var tables []byte // the IDs of the wanted ones
+	for range in.Len() {
+		id, isWanted := uint32(in.UintMax(math.MaxUint32)), false
+		for range in.Len() {
+			isWanted = slices.Contains(s.publications, string(in.Bytes())) || isWanted
+		}
+		if description := wire.ReadList(in, in.Bytes); isOwn && isWanted && len(description) > 0 && in.Err() == nil {
+			tables = binary.BigEndian.AppendUint32(tables, id)
+			if err := s.introduce(r, id, description); err != nil {
+				return err
+			}
+		}
+	}
+	switch truncation := in.UintMax(4); {
+	case in.Err() != nil:
+		return ErrCorrupt
+	case tables == nil:
+		return nil
+	case truncation > 0:
+		head := append(binary.BigEndian.AppendUint32([]byte{'T'}, uint32(len(tables)/4)), byte(truncation-1))
+		return s.send(r.Last, append(head, tables...))
+	}
+	return s.sendRows(r.Last, in.Rest())
+}
+
+// introduce sends what has to precede a change of a table.
+func (s *Stream) introduce(r *feed.Record, id uint32, description [][]byte) (err error) {
+	if !s.hasBegun {
+		s.hasBegun, s.message = true, binary.BigEndian.AppendUint64(append(s.message[:0], 'B'), uint64(r.End-1))
+		s.message = binary.BigEndian.AppendUint32(appendTime(s.message, r.End), XID(r.End))
+		err = s.send(r.Begin, s.message)
+	}
+	if relation := description[len(description)-1]; s.described[id] != string(relation) {
+		if len(s.described) == maxDescribed {
+			clear(s.described)
+		}
+		s.described[id] = string(relation)
+		for i := 0; i < len(description) && err == nil; i++ {
+			err = s.send(0, description[i])
+		}
+	}
+	return err
+}
+
+// sendRows sends the messages of a record, the last of which has a position.
+func (s *Stream) sendRows(position schema.Timestamp, rows []byte) (err error) {
+	for rest := rows; len(rest) > 0; position-- {
+		if len(rest) < 4 || int(binary.BigEndian.Uint32(rest)) > len(rest)-4 {
+			return ErrCorrupt
+		}
+		rest = rest[4+binary.BigEndian.Uint32(rest):]
+	}
+	for len(rows) > 0 && err == nil {
+		end := 4 + binary.BigEndian.Uint32(rows)
+		position++
+		rows, err = rows[end:], s.send(position, rows[4:end])
+	}
+	return err
+}
