@@ -85,7 +85,8 @@
 //   - S13: while shards merge and close, each key has one row with all acknowledged writes, its entries
 //     match, and no spare copy stays. TestLedgers runs more such worlds with -ledgers.
 //
-// rescue_test.go checks G1 to G7 of package rescue, in worlds of five to seven nodes.
+// rescue_test.go checks G1 to G7 of package rescue, in worlds of five to seven nodes. feeds_test.go checks
+// F1 to F5 of package feed, and runs more worlds with -feeds.
 //
 // # Scenarios and mutants
 //

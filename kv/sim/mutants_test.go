@@ -676,6 +676,17 @@ var allMutants = []struct {
 		{"kv/replica/lock.go", "l.locks.GiveBack(o, h)", "l.locks.UnlockKey(o, h)"},
 	}},
 
+	// The rules of change feeds.
+	{"feeds: a reader skips the barrier", [2]string{"kv/sim", "TestFeeds"}, []edit{
+		{"kv/replica/feed.go", "err = g.ReadBarrier(ctx, max(upTo, g.Horizon()))", "_, err = g.current(ctx)"},
+	}},
+	{"feeds: trimming ignores the slots", [2]string{"kv/sim", "TestFeeds"}, []edit{
+		{"kv/feed/trim.go", "oldest = min(oldest, slot.Position)", "oldest = max(oldest, slot.Position)"},
+	}},
+	{"feeds: a reader passes over deleted records", [2]string{"kv/sim", "TestFeedScenarios"}, []edit{
+		{"kv/feed/reader.go", "case page.IsTrimmed:", "case page.IsTrimmed && false:"},
+	}},
+
 	// The rules of a cluster.
 	{"the commit of a dead coordinator is not refused", [2]string{"kv/sim", "TestScenarios"}, []edit{
 		{"kv/liveness/liveness.go", "case v.Dead(coordinatorOf(txn)):", "case v.Dead(coordinatorOf(txn)) && false:"},

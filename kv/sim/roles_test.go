@@ -1,14 +1,17 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"math"
 	"sync"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/balancer"
+	"github.com/dejaq/fasti/kv/feed"
 	"github.com/dejaq/fasti/kv/heal"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/liveness"
@@ -57,6 +60,7 @@ type roles struct {
 
 	healer  *heal.Healer
 	rescues *rescue.Service
+	feeds   *feed.Service
 	agent   *balancer.Agent
 	stop    context.CancelFunc
 	loops   sync.WaitGroup
@@ -70,6 +74,7 @@ type coordinator struct {
 	live.Coordinator
 	db    *txn.DB
 	mover *move.Mover
+	feeds *feed.Service
 	// ctx ends when the node closes the coordinator's sessions, which users counts.
 	ctx   context.Context
 	users sync.WaitGroup
@@ -152,6 +157,10 @@ func (r *roles) start(clock func() time.Time) {
 	ctx, stop := context.WithCancel(context.Background())
 	r.stop = stop
 	r.rescues = rescue.New(rescue.Options{Cluster: r.cluster, Registry: r.registry, Host: b.host, Router: r.router, Oracle: r.oracle, Table: r.catalog.Stored})
+	r.feeds = feed.New(feed.Options{
+		Host: b.host, Router: r.router, Oracle: r.oracle, Meta: r.store, Cluster: r.cluster, Registry: r.registry, Logger: discard,
+		Limit: func() int64 { return cmp.Or(r.w.slotLimit.Load(), math.MaxInt64) },
+	})
 	r.loops.Go(func() { every(ctx, rescue.RestartEvery, func(ctx context.Context) { _ = r.rescues.Restart(ctx) }) })
 	r.loops.Go(func() { r.healer.Run(ctx) })
 	r.loops.Go(func() { balancer.NewReporter(r.cluster, b.host, discard).Run(ctx) })
@@ -209,6 +218,7 @@ func (r *roles) close() {
 	r.loops.Wait()
 	r.agent.Close()
 	r.rescues.Close()
+	r.feeds.Close()
 	r.oracle.Close()
 	r.router.Close()
 	r.registry.Close()
@@ -281,7 +291,7 @@ func (r *roles) coordinate(ctx context.Context) {
 	db, err := txn.New(r.options(self))
 	require.NoError(r.w.t, err)
 	ctx, cancel := context.WithCancel(ctx)
-	c := &coordinator{Coordinator: self, db: db, ctx: ctx}
+	c := &coordinator{Coordinator: self, db: db, feeds: r.feeds, ctx: ctx}
 	c.users.Go(func() { every(ctx, live.RenewEvery, func(ctx context.Context) { _ = registration.Renew(ctx) }) })
 	c.mover = move.New(move.Options{
 		Cluster: r.cluster, Table: r.catalog.Stored, Router: r.router, Oracle: r.oracle, DB: db, Coordinator: self, Logger: discard,
@@ -321,7 +331,7 @@ func (r *roles) coordinate(ctx context.Context) {
 func (r *roles) options(self live.Coordinator) txn.Options {
 	o := txn.Options{
 		Host: r.b.host, Oracle: r.oracle, Cluster: r.manager.Shards(r.cluster, self), Table: r.catalog.Stored, Data: r.b.data,
-		Node: self.Node, Epoch: self.Epoch,
+		Node: self.Node, Epoch: self.Epoch, Record: recordLedger,
 		Peers: &txn.Peers{
 			Router: r.router, Registry: r.registry, Manager: r.manager,
 			Catalog: func() (reached, changed int64) {

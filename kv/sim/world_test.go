@@ -88,6 +88,8 @@ type world struct {
 	jobHook atomic.Pointer[func()]
 	history
 	counts
+	// slotLimit is feed.Options.Limit, or 0 for none.
+	slotLimit atomic.Int64
 }
 
 // node is a machine with its disk; without metadata, replicas have the id of their node.
