@@ -350,7 +350,7 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		}
 		return ddl.NewCreateAs(b.env.Catalog, b.env.DB, in, n), nil
 	case *physical.Truncate:
-		return b.truncating(ddl.Truncate(b.env.Catalog, n), n.Triggers)
+		return b.truncating(ddl.Truncate(b.env.Catalog, b.env.DB, n), n.Triggers)
 	case *physical.Change:
 		return b.truncating(ddl.Change(b.env.Catalog, b.env.DB, b.env.build, n), n.Triggers)
 	case *physical.CreateIndex:

@@ -105,7 +105,7 @@ const (
 // types whose equality is not that of their bits.
 func setKind(t types.Type) setOf {
 	switch t.ID {
-	case types.Int2, types.Int4, types.Int8, types.Date, types.Timestamp, types.Timestamptz, types.Time, types.OID, types.Xid8, types.Xid:
+	case types.Int2, types.Int4, types.Int8, types.Date, types.Timestamp, types.Timestamptz, types.Time, types.OID, types.Xid8, types.LSN, types.Xid:
 		return setInts
 	case types.Float4, types.Float8:
 		return setFloats

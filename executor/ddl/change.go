@@ -36,6 +36,9 @@ func Change(c Catalog, db DB, build Build, n *physical.Change) op.Operator {
 				return nil, err
 			}
 		}
+		if n.Truncates {
+			return nil, db.RecordTruncate(change.Tables, n.Cascade, true)
+		}
 		return answer(q, n)
 	}}
 }

@@ -49,7 +49,11 @@ func (c *CreateAs) create() error {
 		if err := c.q.Check(); err != nil {
 			return nil, err
 		}
-		return c.input.Next()
+		b, err := c.input.Next()
+		if b == nil || err != nil {
+			return nil, err
+		}
+		return b, c.db.RecordInserts(t, b)
 	})
 	if err != nil {
 		return err

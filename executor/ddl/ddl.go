@@ -34,6 +34,9 @@ type DB interface {
 	// BuildIndex makes the entries of an index that t does not have yet, and returns its
 	// Since.
 	BuildIndex(ctx context.Context, t *schema.Table, x schema.Index, derive txn.Derive) (since schema.Timestamp, err error)
+	// RecordInserts and RecordTruncate tell change feeds what they cannot learn from the writes of rows.
+	RecordInserts(t *schema.Table, b *vector.Batch) error
+	RecordTruncate(tables []*schema.Table, cascade, restartIdentity bool) error
 }
 
 // statement is an operator that does something once.
@@ -75,14 +78,17 @@ func CreateTable(c Catalog, n *physical.CreateTable) op.Operator {
 }
 
 // Truncate returns the operator of TRUNCATE: the tables get storages without rows.
-func Truncate(c Catalog, n *physical.Truncate) op.Operator {
+func Truncate(c Catalog, db DB, n *physical.Truncate) op.Operator {
 	return &statement{do: func(q *op.Context) (*vector.Batch, error) {
 		tables := make([]*schema.Table, len(n.Tables))
 		for i, t := range n.Tables {
 			tables[i] = t.Clone()
 			tables[i].StorageID = schema.TableID(schema.NewID) + schema.TableID(i)
 		}
-		return nil, change(q, c, tables...)
+		if err := change(q, c, tables...); err != nil {
+			return nil, err
+		}
+		return nil, db.RecordTruncate(tables, n.Cascade, false)
 	}}
 }
 

@@ -24,8 +24,8 @@ const (
 	readerBytes, maxPageBytes = 16 << 20, 1 << 20
 	// maxCalls bounds the groups that are asked at once.
 	maxCalls = 32
-	// An idle Reader asks up to pollGroups in each pollEvery.
-	pollEvery, pollGroups = 100 * time.Millisecond, 16
+	// These bound the pause of a Reader without a backlog, for each pollGroups groups.
+	minPause, maxPause, pollGroups = 5 * time.Millisecond, 100 * time.Millisecond, 16
 )
 
 // Record is a record with the positions of its transaction.
@@ -48,6 +48,7 @@ type Reader struct {
 	now     schema.Timestamp
 	// partial has the pieces of an unfinished record.
 	partial []byte
+	pause   time.Duration
 }
 
 // cursor has the unread part of a group's last page.
@@ -72,20 +73,29 @@ func (h *Handle) NewReader(after schema.Timestamp) *Reader {
 // Position returns the timestamp up to which Read has returned all records.
 func (r *Reader) Position() schema.Timestamp { return min(r.position, r.now) }
 
-// Pause returns how long to wait after a Read without records.
-func (r *Reader) Pause() time.Duration { return pollEvery * time.Duration(1+len(r.cursors)/pollGroups) }
+// Pause returns how long to wait before the next Read. Without a backlog, a short pause lets many commits share
+// one round of calls, and it grows while nothing comes.
+func (r *Reader) Pause() time.Duration { return r.pause * time.Duration(1+len(r.cursors)/pollGroups) }
 
 // Read appends the next records. It appends none only if it has returned all that had committed before
 // the call. After an error other than ErrNotHeld or a *LostError, a group or the metadata is unavailable or
 // damaged, and Read may be called again.
 func (r *Reader) Read(ctx context.Context, dst []Record) ([]Record, error) {
+	r.pause = min(max(2*r.pause, minPause), maxPause)
 	for before := len(dst); ; {
 		if err := r.fetch(ctx); err != nil {
 			return dst, err
 		}
-		if dst = r.merge(dst); len(dst) > before || r.position >= r.now {
-			return dst, nil
+		dst = r.merge(dst)
+		switch hasBacklog := r.position < r.now; {
+		case len(dst) == before && hasBacklog:
+			continue
+		case hasBacklog:
+			r.pause = 0
+		case len(dst) > before:
+			r.pause = minPause
 		}
+		return dst, nil
 	}
 }
 

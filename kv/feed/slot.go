@@ -66,14 +66,20 @@ type Slot struct {
 	LostBecause string `json:"lost,omitempty"`
 }
 
-// decode returns nil for a temporary slot whose coordinator has died.
+// IsActive reports whether a session holds the slot.
+func (s *Slot) IsActive() bool { return s.Holder != Holder{} }
+
+// decode returns nil for a temporary slot whose coordinator has died, and for a slot of a dropped database.
 func (s *Service) decode(ctx context.Context, kv etcd.KV) (*Slot, error) {
 	slot := &Slot{Name: strings.TrimPrefix(kv.Key, slotPrefix)}
 	coordinators, err := s.opts.Registry.WaitRev(ctx, kv.ModRev)
 	if err = errors.Join(err, json.Unmarshal(kv.Value, slot)); err != nil {
 		return nil, err
 	}
-	if h := slot.Holder; h != (Holder{}) && coordinators.Dead(live.Coordinator{Node: h.Node, Epoch: h.Epoch}) {
+	if databases, err := s.opts.Catalog.WaitRev(ctx, kv.ModRev); err != nil || databases.In(slot.Database).Database() == nil {
+		return nil, err
+	}
+	if h := slot.Holder; slot.IsActive() && coordinators.Dead(live.Coordinator{Node: h.Node, Epoch: h.Epoch}) {
 		if slot.Holder = (Holder{}); slot.IsTemporary {
 			slot = nil
 		}
@@ -94,8 +100,14 @@ func (s *Service) List(ctx context.Context) (slots []Slot, err error) {
 			_, _ = s.opts.Meta.Txn(ctx, etcd.Txn{If: []etcd.Cond{{Key: kv.Key, ModRev: kv.ModRev}}, Then: []etcd.Op{etcd.Delete(kv.Key)}})
 		}
 	}
+	if err == nil {
+		s.listed.Store(&slots)
+	}
 	return slots, err
 }
+
+// Known returns the slots as this node has last seen them, without waiting. The result is shared.
+func (s *Service) Known() []Slot { return *cmp.Or(s.listed.Load(), new([]Slot)) }
 
 // update changes a slot atomically, and returns the result. The zero Slot stands for none. change may run
 // again after its own write has taken effect.
@@ -219,7 +231,7 @@ func (s *Service) Acquire(ctx context.Context, name string, holder Holder) (*Han
 		switch {
 		case slot.Name == "":
 			return ErrNoSlot
-		case slot.Holder != Holder{}:
+		case slot.IsActive():
 			return &ActiveError{slot.Holder.PID}
 		}
 		return nil

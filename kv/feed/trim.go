@@ -29,8 +29,13 @@ func (s *Service) Maintain(ctx context.Context) error {
 		return true
 	})
 	groups := slices.DeleteFunc(s.opts.Host.Groups(), func(g *replica.Group) bool { return !g.HasFeed() })
+	s.rounds++
 	if len(groups) == 0 {
-		return nil
+		var err error
+		if len(s.Known()) > 0 || s.rounds%trimRounds == 0 {
+			_, err = s.List(ctx) // for Known
+		}
+		return err
 	}
 	bound, err := s.oldestPosition(ctx)
 	if err != nil {
@@ -44,7 +49,6 @@ func (s *Service) Maintain(ctx context.Context) error {
 			err = errors.Join(err, g.TrimFeed(ctx, bound))
 		}
 	}
-	s.rounds++
 	return err
 }
 
@@ -60,9 +64,8 @@ func (s *Service) oldestPosition(ctx context.Context) (schema.Timestamp, error) 
 			continue
 		}
 		oldest = min(oldest, slot.Position) // if it is invalidated now, the next round sees that
-		size, _ := s.LocalBytes(slot.Position)
-		if limit := s.Limit(); size > limit {
-			reason := fmt.Sprintf("it needed %d bytes on node %d, which had room for %d", size, s.opts.Router.Self(), limit)
+		if u := s.LocalUsage(slot); u.Bytes > u.Limit {
+			reason := fmt.Sprintf("it needed %d bytes on node %d, which had room for %d", u.Bytes, s.Node(), u.Limit)
 			err = errors.Join(err, s.Invalidate(ctx, reason, func(now Slot) bool { return now.Name == slot.Name && now.Position == slot.Position }))
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -60,9 +61,19 @@ type follower struct {
 func holderOf(c *coordinator) feed.Holder { return feed.Holder{Node: c.Node, Epoch: c.Epoch} }
 
 func (w *world) newPublishedLedger(layout func(*schema.Table)) *ledger {
+	w.withCoordinator(func(c *coordinator) error {
+		change := w.node(c.Node).up().roles.catalog.As(c.Coordinator).Begin()
+		publication := &schema.Object{ID: schema.NewID, Kind: schema.PublicationObject, Name: "p", Publication: &schema.Publication{Operations: schema.AllOperations}}
+		_, err := change.Apply(c.ctx, &schema.Change{At: schema.ByVersions, Objects: []*schema.Object{publication}})
+		if err == nil {
+			_, err = change.Commit(c.ctx, catalog.Rows{})
+		}
+		return err
+	})
+	time.Sleep(time.Second) // until all nodes know it
 	return w.newLedger(sparse, 0, 128, func(t *schema.Table) {
 		layout(t)
-		t.Feed.Publications = []schema.Published{{Name: "p", Operations: schema.AllOperations}}
+		t.Feed.Publications = []schema.Published{{Name: "p", IsListed: true}}
 	})
 }
 
@@ -164,9 +175,7 @@ func (w *world) awaitTrimmed() {
 				_ = other.up().roles.feeds.Maintain(w.t.Context()) // the next round repeats it
 			}
 			time.Sleep(20 * time.Millisecond)
-			var err error
-			size, err = n.up().roles.feeds.LocalBytes(0)
-			require.NoError(w.t, err)
+			size = n.up().roles.feeds.LocalUsage(feed.Slot{}).Bytes
 		}
 	}
 }

@@ -96,6 +96,8 @@ type Options struct {
 	Terms func(dst []int64, t *schema.Table, x *schema.Index, key int, value []byte) []int64
 	// Record prints changed rows, and calls add as for Txn.AddRecord. It is needed only if a table is published.
 	Record func(c Change, add func(changes int, data []byte) error) error
+	// RecordTruncate is Record for Txn.RecordTruncate.
+	RecordTruncate func(tables []*schema.Table, cascade, restartIdentity bool, add func(changes int, data []byte) error) error
 	// Derive returns what computes the expressions of a table's indexes, or nil if it has none, and what
 	// releases that. Dropping slices of a merged shard needs it. Default: no table has such expressions.
 	Derive func(context.Context, *schema.Table) (derive Derive, end func(), err error)

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/vector"
@@ -33,6 +34,15 @@ func (t *Txn) AddRecord(changes int, data []byte) error {
 // because Fill records nothing.
 func (t *Txn) RecordInserts(tbl *schema.Table, b *vector.Batch) error {
 	return t.record(tbl, schema.OpInsert, b.Rows(), b, nil)
+}
+
+// RecordTruncate records the truncation of those among some tables that are published and have rows of their own.
+func (t *Txn) RecordTruncate(tables []*schema.Table, cascade, restartIdentity bool) error {
+	tables = slices.DeleteFunc(slices.Clone(tables), func(t *schema.Table) bool { return t.Partitioning != nil || !t.Feed.Records(schema.OpTruncate) })
+	if len(tables) == 0 {
+		return nil
+	}
+	return t.db.opts.RecordTruncate(tables, cascade, restartIdentity, t.AddRecord)
 }
 
 // record passes written rows to Options.Record if a publication wants them. The transactions of rewrites

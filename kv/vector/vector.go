@@ -42,7 +42,7 @@ func LookupKind(id types.ID) (_ Kind, ok bool) {
 		return Bool, true
 	case types.Int2, types.Int4, types.Date, types.Enum:
 		return Int32, true
-	case types.Int8, types.Timestamp, types.Timestamptz, types.Time, types.Xid8:
+	case types.Int8, types.Timestamp, types.Timestamptz, types.Time, types.Xid8, types.LSN:
 		return Int64, true
 	case types.Float4, types.Float8:
 		return Float64, true

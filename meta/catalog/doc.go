@@ -60,6 +60,9 @@
 //   - I8: a draft is the descriptor of a table's storage or of a sequence whose transaction has not
 //     committed. It is stored before any shard is created for it, and is removed when the
 //     transaction commits or rolls back. SweepDrafts removes the drafts of dead coordinators.
+//   - I9: a table's descriptor lists the publications that cover it, so a writer with an older list fails
+//     the check of the table's version. Tx.Apply updates the lists. A change fails with ErrChanged if a
+//     concurrent one has outdated them.
 //
 // # Concurrency
 //

@@ -93,7 +93,7 @@ func (t *Tx) upon(ctx context.Context, v *View) (next Point, err error) {
 	if next.view, err = v.with(t.change); err != nil {
 		return next, err
 	}
-	if !next.view.keeps(t.on, t.view, v) {
+	if !next.view.keeps(t.on, t.view, v) || len(next.view.Mispublished(t.on, t.change.Tables)) > 0 {
 		return next, ErrChanged
 	}
 	return next, nil
@@ -140,7 +140,7 @@ func (t *Tx) apply(ctx context.Context, change *schema.Change) (*schema.Change, 
 	if _, err := t.catalog.transaction(ctx, t.view, made); err != nil {
 		return nil, err
 	}
-	view, err := t.view.with(made)
+	view, err := t.view.withPublished(made)
 	if err != nil {
 		return nil, err
 	}
@@ -328,7 +328,7 @@ func (t *Tx) Draft(ctx context.Context, table *schema.Table) (*schema.Table, err
 	}
 	t.assignDatabase(made)
 	nt = made.Tables[0]
-	nt.Version = 1
+	nt.Version, nt.Feed.Publications = 1, t.view.PublicationsOf(nt)
 	if err := check(nt); err != nil {
 		return nil, err
 	}

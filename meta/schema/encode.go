@@ -344,7 +344,7 @@ func DecodeTable(src []byte) (*Table, error) {
 			t.Since = Timestamp(f.num)
 		case tableChanged:
 			t.Changed = Timestamp(f.num)
-		case tablePublication, tableReplicaIdentity, tableIdentityIndex:
+		case tablePublication, tableReplicaIdentity, tableIdentityKey:
 			return t.Feed.decode(num, f)
 		case tableMergeAfter:
 			return setInt(&t.MergeAfter, f)
@@ -608,7 +608,7 @@ func (t *Table) Clone() *Table {
 	}
 	c.Triggers, c.RowSecurity = cloneTriggers(t.Triggers), t.RowSecurity.clone()
 	c.clonePartitionFields()
-	c.Key, c.Feed.Publications = slices.Clone(t.Key), slices.Clone(t.Feed.Publications)
+	c.Key, c.Feed.Publications, c.Feed.IdentityKey = slices.Clone(t.Key), slices.Clone(t.Feed.Publications), slices.Clone(t.Feed.IdentityKey)
 	if d := t.Declared; d != nil {
 		c.Declared = &DeclaredLayout{Key: slices.Clone(d.Key), OrderBy: slices.Clone(d.OrderBy)}
 	}

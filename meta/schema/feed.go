@@ -1,8 +1,6 @@
 package schema
 
 import (
-	"errors"
-	"math"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -22,9 +20,16 @@ const (
 
 // Published says that a table is in a publication of its database.
 type Published struct {
+	// ID is 0 in a change that the catalog has yet to complete.
+	ID         ObjectID
 	Name       string
 	Operations Operations
+	// IsListed says that the publication names this very table. All else follows from the publications.
+	IsListed bool
 }
+
+// Is reports whether p stands for a publication.
+func (p Published) Is(o *Object) bool { return p.ID == o.ID || p.ID == 0 && p.Name == o.Name }
 
 // ReplicaIdentity says which old values identify an updated or deleted row in a change feed.
 type ReplicaIdentity uint8
@@ -45,8 +50,13 @@ type Feed struct {
 	// Publications lists all that cover the table, directly or not. Its writers record the operations of these.
 	Publications []Published
 	Identity     ReplicaIdentity
-	// IdentityIndex is the unique index of ReplicaIndex, or 0 for the primary key.
-	IdentityIndex TableID
+	// IdentityKey has the columns of the unique index of ReplicaIndex.
+	IdentityKey []ColumnID
+}
+
+// Find returns the place of a publication in Publications, or -1.
+func (f *Feed) Find(o *Object) int {
+	return slices.IndexFunc(f.Publications, func(p Published) bool { return p.Is(o) })
 }
 
 // Records reports whether a publication wants one of some operations.
@@ -64,11 +74,11 @@ func (t *Table) IdentityColumns() (identity ReplicaIdentity, ordinals []int) {
 			ordinals = append(ordinals, i)
 		}
 		return ReplicaFull, ordinals
-	case identity == ReplicaDefault || t.Feed.IdentityIndex == 0:
+	case identity == ReplicaDefault:
 		ordinals = t.PrimaryKey()
-	case t.Index(t.Feed.IdentityIndex) != nil:
-		for _, k := range t.Index(t.Feed.IdentityIndex).Keys {
-			ordinals = append(ordinals, k.Column)
+	default:
+		if _, exists := t.Identifier(t.Feed.IdentityKey); exists {
+			ordinals = t.Ordinals(t.Feed.IdentityKey)
 		}
 	}
 	return identity, ordinals
@@ -85,28 +95,47 @@ func (t *Table) RecordedColumns() []int {
 
 // The fields of a table's descriptor.
 const (
-	tablePublication     = 210 // bytes, repeated: the operations, and then the name
+	tablePublication     = 210 // message, repeated
 	tableReplicaIdentity = 211 // varint
-	tableIdentityIndex   = 212 // varint
+	tableIdentityKey     = 212 // packed varints
+
+	publishedID         = 1 // varint
+	publishedName       = 2 // string
+	publishedOperations = 3 // varint
+	publishedIsListed   = 4 // varint, 1
 )
 
 func (f *Feed) append(b []byte) []byte {
 	for _, p := range f.Publications {
-		b = appendString(b, tablePublication, string([]byte{byte(p.Operations)})+p.Name)
+		m := appendString(appendUint(nil, publishedID, uint64(p.ID)), publishedName, p.Name)
+		b = appendMessage(b, tablePublication, appendBool(appendUint(m, publishedOperations, uint64(p.Operations)), publishedIsListed, p.IsListed))
 	}
-	return appendUint(appendUint(b, tableReplicaIdentity, uint64(f.Identity)), tableIdentityIndex, uint64(f.IdentityIndex))
+	return appendOrdinals(appendUint(b, tableReplicaIdentity, uint64(f.Identity)), tableIdentityKey, f.IdentityKey)
 }
 
 func (f *Feed) decode(num protowire.Number, x field) error {
 	switch {
-	case num == tablePublication && len(x.bytes) > 1:
-		f.Publications = append(f.Publications, Published{string(x.bytes[1:]), Operations(x.bytes[0])})
-	case num == tableReplicaIdentity && x.num <= uint64(ReplicaIndex):
-		f.Identity = ReplicaIdentity(x.num)
-	case num == tableIdentityIndex && x.num <= math.MaxUint32:
-		f.IdentityIndex = TableID(x.num)
-	default:
-		return errors.New("invalid setting for change feeds")
+	case num == tablePublication:
+		f.Publications = append(f.Publications, Published{})
+		return x.message(f.Publications[len(f.Publications)-1].field)
+	case num == tableIdentityKey:
+		return setIDs(&f.IdentityKey, x)
+	case x.num > uint64(ReplicaIndex):
+		return x.mismatch()
+	}
+	return setUint(&f.Identity, x)
+}
+
+func (p *Published) field(num protowire.Number, f field) error {
+	switch num {
+	case publishedID:
+		return setUint(&p.ID, f)
+	case publishedName:
+		return setString(&p.Name, f)
+	case publishedOperations:
+		return setUint(&p.Operations, f)
+	case publishedIsListed:
+		p.IsListed = f.num != 0
 	}
 	return nil
 }

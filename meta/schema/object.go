@@ -56,17 +56,19 @@ const (
 	FunctionObject
 	// JobObject is a job of add_job. It runs as its owner, and calls the one function that it depends on.
 	JobObject
+	// PublicationObject is a set of tables whose changes a feed can deliver.
+	PublicationObject
 	objectKindEnd
 )
 
 // String names the kind as PostgreSQL's messages do.
 func (k ObjectKind) String() string {
-	return [...]string{"object", "schema", "view", "sequence", "type", "role", "database", "default privileges", "function", "job"}[k]
+	return [...]string{"object", "schema", "view", "sequence", "type", "role", "database", "default privileges", "function", "job", "publication"}[k]
 }
 
 // Global reports whether objects of the kind are in no namespace.
 func (k ObjectKind) Global() bool {
-	return k == NamespaceObject || k == RoleObject || k == DatabaseObject || k == DefaultsObject || k == JobObject
+	return k == NamespaceObject || k == RoleObject || k == DatabaseObject || k == DefaultsObject || k == JobObject || k == PublicationObject
 }
 
 // DefaultsName returns the name of a DefaultsObject: of the role, the namespace, 0 for
@@ -109,11 +111,12 @@ type Object struct {
 	// Depends lists what cannot be dropped while this object exists.
 	Depends []Dependency
 	// What the kind has beyond: one of these is set, or Labels.
-	View     *View
-	Sequence *Sequence
-	Role     *Role
-	Function *Function
-	Job      *Policy
+	View        *View
+	Sequence    *Sequence
+	Role        *Role
+	Function    *Function
+	Job         *Policy
+	Publication *Publication
 	// Labels are the labels of an enum type in their order, Numbers what stands for
 	// each in stored values: they increase.
 	Labels  []string
@@ -243,6 +246,9 @@ func (o *Object) Clone() *Object {
 		c.Sequence = &s
 	}
 	c.Function = o.Function.clone()
+	if p := o.Publication; p != nil {
+		c.Publication = &Publication{p.Operations, p.AllTables, slices.Clone(p.Namespaces)}
+	}
 	if o.Job != nil {
 		c.Job = new(*o.Job)
 	}
@@ -268,7 +274,8 @@ func (o *Object) Validate() error {
 		return bad("no name")
 	case (o.Namespace == "") != o.Kind.Global():
 		return bad("in namespace %q", o.Namespace)
-	case (o.View != nil) != (o.Kind == ViewObject), (o.Sequence != nil) != (o.Kind == SequenceObject), (o.Role != nil) != (o.Kind == RoleObject):
+	case (o.View != nil) != (o.Kind == ViewObject), (o.Sequence != nil) != (o.Kind == SequenceObject), (o.Role != nil) != (o.Kind == RoleObject),
+		(o.Publication != nil) != (o.Kind == PublicationObject):
 		return bad("wrong body")
 	case (o.Function != nil) != (o.Kind == FunctionObject), (o.Job != nil) != (o.Kind == JobObject), o.Job != nil && (len(o.Depends) != 1 || o.Job.Kind != JobProcedure):
 		return bad("wrong body")
@@ -389,6 +396,7 @@ func AppendObject(dst []byte, o *Object) []byte {
 			b = appendMessage(b, objectJob, appendPolicy(nil, o.Job))
 		}
 		b = appendUserType(b, o)
+		b = o.Publication.append(b)
 		b = appendStrings(b, objectLabel, o.Labels)
 		b = appendNumbers(b, objectNumbers, o.Numbers)
 		for _, s := range o.Settings {
@@ -523,6 +531,9 @@ func DecodeObject(src []byte) (*Object, error) {
 			p, err := decodePolicy(f)
 			o.Job = &p
 			return err
+		case objectPublication:
+			o.Publication = &Publication{}
+			return f.message(o.Publication.field)
 		case objectRole:
 			o.Role = &Role{}
 			return f.message(o.Role.field)

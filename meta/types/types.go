@@ -91,6 +91,7 @@ const (
 	TSVector
 	TSQuery
 	Citext // text that compares by its lower case
+	LSN    // pg_lsn, a position in a change feed
 	idEnd
 )
 
@@ -326,6 +327,7 @@ var infos = [idEnd]info{
 	Anyrange:   {3831, 0, -1, "anyrange", "anyrange"},
 	Refcursor:  {1790, 2201, -1, "refcursor", "refcursor"},
 	Xid8:       {5069, 271, 8, "xid8", "xid8"},
+	LSN:        {3220, 3221, 8, "pg_lsn", "pg_lsn"},
 	PgSnapshot: {5038, 5039, -1, "pg_snapshot", "pg_snapshot"},
 	Int4Range:  {3904, 3905, -1, "int4range", "int4range"},
 	Int8Range:  {3926, 3927, -1, "int8range", "int8range"},

@@ -42,7 +42,7 @@ func (b *binder) holdings(c *bound.Change) []holding {
 		}})
 		columns(schema.ObjectID(t.ID), what, t.Columns, func() []schema.Column { return c.Table(t).Columns })
 	}
-	for _, kind := range []schema.ObjectKind{schema.ViewObject, schema.SequenceObject, schema.TypeObject, schema.FunctionObject, schema.JobObject, schema.NamespaceObject, schema.DatabaseObject} {
+	for _, kind := range []schema.ObjectKind{schema.ViewObject, schema.SequenceObject, schema.TypeObject, schema.FunctionObject, schema.JobObject, schema.PublicationObject, schema.NamespaceObject, schema.DatabaseObject} {
 		for _, o := range b.View().Objects(kind) {
 			what := b.DescribeObject(o)
 			list = append(list, holding{id: o.ID, owner: cmp.Or(o.Owner, schema.BootstrapRole), what: what, acl: o.ACL, set: func(owner schema.ObjectID, acl []schema.Grant) {

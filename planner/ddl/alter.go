@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -64,7 +65,7 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 			return nil, err
 		}
 	}
-	if err := canExpire(t); err != nil {
+	if err := cmp.Or(canExpire(t), checkIdentityNotNull(t)); err != nil {
 		return nil, err
 	}
 	if err := b.stillImmutable(t, r.Table); err != nil {
@@ -357,6 +358,9 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 	case "CLUSTER ON", "REPLICA IDENTITY":
 		if a.Name != "" && !t.HasIndexName(a.Name) {
 			return sqlerr.New(sqlerr.UndefinedObject, "index \"%s\" for table \"%s\" does not exist", a.Name, t.Name)
+		}
+		if a.Kind == "REPLICA IDENTITY" {
+			return b.setReplicaIdentity(st, t, a)
 		}
 		st.Notice("%s has no effect", a.Kind)
 	case "SET UNLOGGED":

@@ -20,7 +20,7 @@ func (b *binder) comment(s *ast.Comment) (*bound.Statement, error) {
 	}
 	st := c.Statement("COMMENT")
 	name := s.Name.Parts[len(s.Name.Parts)-1]
-	global := map[string]schema.ObjectKind{"SCHEMA": schema.NamespaceObject, "ROLE": schema.RoleObject, "DATABASE": schema.DatabaseObject}
+	global := map[string]schema.ObjectKind{"SCHEMA": schema.NamespaceObject, "ROLE": schema.RoleObject, "DATABASE": schema.DatabaseObject, "PUBLICATION": schema.PublicationObject}
 	if kind, ok := global[s.Kind]; ok {
 		o := b.View().Object(kind, "", name)
 		if o == nil && kind == schema.DatabaseObject {
@@ -28,7 +28,7 @@ func (b *binder) comment(s *ast.Comment) (*bound.Statement, error) {
 			return st, nil
 		}
 		if o == nil {
-			code := map[string]string{"SCHEMA": sqlerr.InvalidSchemaName, "ROLE": sqlerr.UndefinedObject}[s.Kind]
+			code := map[string]string{"SCHEMA": sqlerr.InvalidSchemaName, "ROLE": sqlerr.UndefinedObject, "PUBLICATION": sqlerr.UndefinedObject}[s.Kind]
 			return nil, sqlerr.New(code, "%s \"%s\" does not exist", kind, name)
 		}
 		if kind == schema.RoleObject {

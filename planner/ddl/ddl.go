@@ -101,6 +101,8 @@ func (b *binder) statement(stmt ast.Stmt) (st *bound.Statement, ok bool, err err
 		st, err = b.attachIndex(s)
 	case *ast.RenameIndex:
 		st, err = b.renameIndex(s)
+	case *ast.Publication:
+		st, err = b.publication(s)
 	case *ast.RowPolicy:
 		st, err = b.rowPolicy(s)
 	case *ast.Reindex:

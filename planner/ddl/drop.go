@@ -297,7 +297,11 @@ func (b *binder) drop(s *ast.Drop) (*bound.Statement, error) {
 			return nil, resolve.WithoutPosition(err)
 		}
 	}
-	return d.finish("DROP "+s.Kind, s.Cascade, skipped)
+	st, err := d.finish("DROP "+s.Kind, s.Cascade, skipped)
+	if err == nil && s.Kind == "PUBLICATION" {
+		err = includeRepublished(d.Change)
+	}
+	return st, err
 }
 
 // required is the error of dropping the sequence of an identity column.
@@ -332,6 +336,9 @@ func (b *binder) dropTarget(kind string, n ast.Name) (*schema.Object, error) {
 			return nil, sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot drop schema %s because it is required by the database system", name)
 		}
 		return o, nil
+	}
+	if kind == "PUBLICATION" {
+		return b.lookupPublication(name)
 	}
 	if kind == "TYPE" || kind == "DOMAIN" {
 		return b.dropType(kind, n)

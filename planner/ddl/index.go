@@ -379,7 +379,7 @@ func indexable(t types.Type) error {
 	case types.Bool, types.Int2, types.Int4, types.Int8, types.Float4, types.Float8, types.Numeric, types.Date, types.Time, types.Timetz,
 		types.Timestamp, types.Timestamptz, types.Interval, types.UUID, types.Text, types.Varchar, types.Bpchar, types.Char, types.Name,
 		types.Bytea, types.Inet, types.Cidr, types.Bit, types.Varbit, types.Int4Range, types.Int8Range, types.TsRange, types.TstzRange, types.DateRange,
-		types.OID, types.Xid8, types.Enum, types.Citext, types.TSVector, types.TSQuery:
+		types.OID, types.Xid8, types.LSN, types.Enum, types.Citext, types.TSVector, types.TSQuery:
 		return nil
 	}
 	if err := bind.CheckKeyType(t); err != nil {

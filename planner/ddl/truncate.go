@@ -13,7 +13,7 @@ import (
 )
 
 func (b *binder) truncate(s *ast.Truncate) (*bound.Statement, error) {
-	tr := &physical.Truncate{}
+	tr := &physical.Truncate{Cascade: s.Cascade}
 	for i, n := range s.Names {
 		t, err := b.LookupWritableTable(n)
 		if t != nil && t.Materialized != nil {
@@ -90,7 +90,7 @@ func (b *binder) truncateReferrers(tr *physical.Truncate, cascade bool) (along [
 // rows, and the sequences that they own begin again in the same change.
 func (b *binder) truncateRestart(tr *physical.Truncate) (*bound.Statement, error) {
 	c := bound.NewChange(b.View())
-	c.Plan.Triggers = tr.Triggers
+	c.Plan.Triggers, c.Plan.Truncates, c.Plan.Cascade = tr.Triggers, true, tr.Cascade
 	for i, t := range tr.Tables {
 		n := c.Table(t)
 		w, err := b.rewrite(&alterRows{old: t, table: n})

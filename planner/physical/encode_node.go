@@ -275,6 +275,7 @@ func (c *coder) node(v *Node) {
 	case *Truncate:
 		c.tableTriggers(&n.Triggers)
 		c.tableList(&n.Tables)
+		c.bool(&n.Cascade)
 	case *ProjectSet:
 		c.node(&n.Input)
 		list(c, &n.Calls, func(s *SetCall) {
@@ -339,6 +340,8 @@ func (c *coder) node(v *Node) {
 	case *Change:
 		c.tableTriggers(&n.Triggers)
 		c.change(&n.Change)
+		c.bool(&n.Truncates)
+		c.bool(&n.Cascade)
 		list(c, &n.Checks, func(k *RowCheck) {
 			c.node(&k.Input)
 			c.rowError(&k.RowError)

@@ -449,6 +449,7 @@ type (
 	Truncate struct {
 		Tables   []*schema.Table
 		Triggers []TableTriggers
+		Cascade  bool // for change feeds
 	}
 	// Change changes the catalog in one step.
 	Change struct {
@@ -463,6 +464,8 @@ type (
 		Answer   []expr.Expr
 		Out      []Field
 		Triggers []TableTriggers // of TRUNCATE … RESTART IDENTITY
+		// Truncates marks that statement for change feeds, and Cascade is its option.
+		Truncates, Cascade bool
 	}
 	// Rewrite writes the rows of table number Table of a change anew. Input reads them as
 	// they are and gives them as they will be: the columns of the table, in its order.

@@ -87,6 +87,8 @@ func BuiltinTypeID(name string) (types.ID, bool) {
 		return types.Xid, true
 	case "refcursor":
 		return types.Refcursor, true
+	case "pg_lsn":
+		return types.LSN, true
 	case "xid8":
 		return types.Xid8, true
 	case "tsvector":
@@ -127,7 +129,7 @@ func unsupportedType(name string) bool {
 	const list = " serial serial4 bigserial serial8 smallserial serial2 xml" +
 		" money macaddr macaddr8 point line lseg box path polygon circle" +
 		" int4multirange int8multirange nummultirange tsmultirange tstzmultirange datemultirange " +
-		" cid pg_lsn record hstore geometry geography "
+		" cid record hstore geometry geography "
 	return name != "" && !strings.Contains(name, " ") && strings.Contains(list, " "+name+" ")
 }
 

@@ -18,6 +18,8 @@ func (r *Resolver) LookupType(n ast.TypeName, stored *types.Def) (types.Type, er
 	t, err := r.lookupType(n, stored)
 	if id := t.ID.Elem(); err == nil && (id == types.TSVector || id == types.TSQuery || id == types.Citext) {
 		err = r.RequireLevel(cluster.LevelRecentSQL, "type "+t.String())
+	} else if err == nil && id == types.LSN {
+		err = r.RequireLevel(cluster.LevelChangeFeeds, "type pg_lsn")
 	}
 	return t, err
 }

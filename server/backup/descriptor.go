@@ -27,7 +27,7 @@ func treatmentOf(kind schema.ObjectKind) (treatment, error) {
 	switch kind {
 	case schema.ViewObject, schema.SequenceObject, schema.TypeObject, schema.FunctionObject, schema.JobObject:
 		return replaced, nil
-	case schema.NamespaceObject, schema.RoleObject, schema.DatabaseObject, schema.DefaultsObject:
+	case schema.NamespaceObject, schema.RoleObject, schema.DatabaseObject, schema.DefaultsObject, schema.PublicationObject:
 		return shared, nil
 	default:
 		return 0, sqlerr.NotSupported("backing up objects of kind %d", uint8(kind))

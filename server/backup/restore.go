@@ -211,6 +211,10 @@ func forgetStorage(d descriptor) {
 	for i := range t.Columns {
 		t.Columns[i].Missing = nil
 	}
+	// With the names alone, a single table joins those of its publications that exist, and brings none back.
+	for i := range t.Feed.Publications {
+		t.Feed.Publications[i].ID = 0
+	}
 	for i := range t.Policies {
 		t.Policies[i].NextStartSet = jobs.Restored
 	}

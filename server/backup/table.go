@@ -199,7 +199,7 @@ func (p *planner) rename(t *schema.Table, parts []descriptor) error {
 	if namespace != t.Namespace && (!p.Catalog.HoldsTables(namespace) || schema.TemporaryNamespace(namespace)) {
 		return sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", namespace)
 	}
-	t.Namespace, t.Name = namespace, name
+	t.Namespace, t.Name, t.Feed.Publications = namespace, name, nil
 	taken := map[string]bool{name: true}
 	derive := func(old string) string {
 		base := name + "_" + strings.TrimPrefix(old, oldName+"_")

@@ -2,10 +2,12 @@ package metrics
 
 import (
 	"context"
+	"iter"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/dejaq/fasti/kv/feed"
 	"github.com/dejaq/fasti/kv/move"
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
@@ -58,6 +60,8 @@ type Options struct {
 	Clients func() Clients
 	// Backups describes the scheduled backups. It must not wait.
 	Backups func() schedule.Health
+	// Slots yields the replication slots with their usage of this node. It must not wait.
+	Slots iter.Seq2[feed.Slot, feed.Usage]
 }
 
 // Clients says what the clients of a node use of its limits.
@@ -77,6 +81,7 @@ func New(o Options) *Collector {
 	c.addQueues(o.Queues, o.Counters.dueDelay)
 	c.addJobs(&o.Counters.Jobs)
 	c.addBackups(o.Backups)
+	c.addSlots(o.Slots)
 	c.addCluster(o.Cluster)
 	c.addMoves(o.Cluster, &o.Counters.Moves)
 	c.addMetadata(o.Metadata)

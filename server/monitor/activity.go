@@ -31,6 +31,8 @@ type Identity struct {
 	Start          time.Time
 	// IsJob marks the run of a background job, which has no client.
 	IsJob bool
+	// IsReplication marks a connection with replication=database.
+	IsReplication bool `json:",omitzero"`
 }
 
 // Backend is one session's entry. Only that session calls Set and SetApplication.

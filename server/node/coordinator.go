@@ -216,7 +216,7 @@ func (n *Node) openTransactions(c *coordinator) (err error) {
 	}
 	c.db, err = txn.New(txn.Options{
 		Host: n.host, Oracle: n.routing.oracle, Cluster: n.routing.manager.Shards(n.cluster, c.registration.Coordinator),
-		Data: n.data, Terms: inverted.AppendTerms, Record: pgoutput.Record,
+		Data: n.data, Terms: inverted.AppendTerms, Record: pgoutput.Record, RecordTruncate: pgoutput.RecordTruncate,
 		StageBytes: n.memory.WriteChunks() * replica.MaxInline, StageCalls: n.memory.WriteChunks(),
 		Table: tables.Stored, Tables: tables.Select(func(t *schema.Table) bool { return t.History > 0 }), Settle: tables.Settle,
 		Tracked: tables.JoinedStorages(),
@@ -271,7 +271,7 @@ func (n *Node) openEngine(c *coordinator) {
 		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, System: syscat.New(c.catalog, n.cluster, n.routing.oracle, watcher, samples, n.meta, n.began),
 		Activity: activity, Monitor: watcher, Statistics: samples, Sequences: n.routing.sequences,
 		Notifications: n.notifications, Epoch: c.registration.Epoch, Stats: n.stats, Feeds: n.feeds,
-		Settings: settings.NewRegistry(Version, n.files.Sessions, settings.SharedBuffers(n.opts.Config.Cache)), Skeletons: skel.NewCache(skeletonBytes),
+		Settings: settings.NewRegistry(Version, n.files.Sessions, settings.SharedBuffers(n.opts.Config.Cache), settings.SlotLimit(n.slotLimit())), Skeletons: skel.NewCache(skeletonBytes),
 		Memory: op.NewAccount(nil, n.memory.Statements), Spool: n.spool,
 		StateMemory: op.NewAccount(nil, n.memory.Statements), PlanMemory: op.NewAccount(nil, n.memory.Statements/2),
 		Workers: n.opts.Workers, Version: Version, Clock: n.clock.Now, ConfirmedClock: n.clock.Confirmed,
@@ -280,7 +280,7 @@ func (n *Node) openEngine(c *coordinator) {
 	if d := n.opts.Config.LogMinDuration; d != nil {
 		c.engine.Settings.LogStatementsFrom(*d)
 	}
-	c.engine.System.RotateSecret = n.rotateSecret
+	c.engine.System.RotateSecret, c.engine.System.Feeds = n.rotateSecret, n.feeds
 	c.engine.System.RecoverGroups = func(ctx context.Context, lost []schema.NodeID, dryRun bool) (string, error) {
 		return n.recoverGroups(ctx, c, lost, dryRun)
 	}

@@ -16,7 +16,7 @@ const tightSlotBytes = 32 << 20
 func (n *Node) startFeeds() {
 	n.feeds = feed.New(feed.Options{
 		Host: n.host, Router: n.routing.router, Oracle: n.routing.oracle, Meta: n.meta, Cluster: n.cluster, Registry: n.registry,
-		Limit: n.slotLimit, Logger: n.log,
+		Catalog: n.catalog, Limit: n.slotLimit, Logger: n.log,
 	})
 	n.onClose(func(context.Context) error { n.feeds.Close(); return nil })
 	if n.opts.inspect != nil {
@@ -39,4 +39,13 @@ func (n *Node) slotLimit() int64 {
 		return min(limit, tightSlotBytes)
 	}
 	return limit
+}
+
+// eachSlot is metrics.Options.Slots.
+func (n *Node) eachSlot(yield func(feed.Slot, feed.Usage) bool) {
+	for _, slot := range n.feeds.Known() {
+		if !yield(slot, n.feeds.LocalUsage(slot)) {
+			return
+		}
+	}
 }

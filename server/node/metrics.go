@@ -85,7 +85,7 @@ func (n *Node) registerMetrics(reg *prometheus.Registry, raft *raftlog.Store) {
 	registerTrafficMetrics(reg, n)
 	collector := metrics.New(metrics.Options{
 		Counters: n.counters, Host: n.host, Raft: raft, Data: n.data, Metadata: n.meta, Disk: n.health.disk.Load(),
-		Statements: n.stats.Totals, Cluster: n.clusterState, Queues: n.dueTimers.Lateness, Clients: n.clients, Backups: n.backupHealth,
+		Statements: n.stats.Totals, Cluster: n.clusterState, Queues: n.dueTimers.Lateness, Clients: n.clients, Backups: n.backupHealth, Slots: n.eachSlot,
 	})
 	reg.MustRegister(collector)
 	n.onClose(func(context.Context) error { collector.Close(); return nil })

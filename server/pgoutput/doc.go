@@ -10,7 +10,7 @@
 // fields, in the encoding of kv/wire:
 //
 //	database     its ID
-//	tables       a list; for each its ID, the list of the names of the publications that want the change,
+//	tables       a list; for each its ID, the list of the IDs and names of the publications that want the change,
 //	             and the list of its Type and Relation messages
 //	truncation   0, or 1 plus the options of a Truncate message, which is one change for all the tables
 //	messages     the rest: Insert, Update and Delete messages of the only table, each after its length, u32 BE

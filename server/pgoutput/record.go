@@ -73,12 +73,8 @@ func Record(c txn.Change, add Add) error {
 	return err
 }
 
-// RecordTruncate records that some tables of one database have been truncated. It leaves out the unpublished ones.
+// RecordTruncate is txn.Options.RecordTruncate.
 func RecordTruncate(tables []*schema.Table, cascade, restartIdentity bool, add Add) error {
-	tables = slices.DeleteFunc(slices.Clone(tables), func(t *schema.Table) bool { return !t.Feed.Records(schema.OpTruncate) })
-	if len(tables) == 0 {
-		return nil
-	}
 	w, options := wire.Writer{B: []byte{formatPlain}}, uint64(0)
 	if cascade {
 		options |= 1
@@ -95,7 +91,10 @@ func RecordTruncate(tables []*schema.Table, cascade, restartIdentity bool, add A
 func writeTable(w *wire.Writer, t *schema.Table, op schema.Operations, description [][]byte) {
 	w.Uint(uint64(t.ID))
 	wanting := slices.DeleteFunc(slices.Clone(t.Feed.Publications), func(p schema.Published) bool { return p.Operations&op == 0 })
-	wire.WriteList(w, wanting, func(p schema.Published) { w.String(p.Name) })
+	wire.WriteList(w, wanting, func(p schema.Published) {
+		w.Uint(uint64(p.ID))
+		w.String(p.Name)
+	})
 	wire.WriteList(w, description, w.Bytes)
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/klauspost/compress/s2"
 
@@ -26,7 +27,7 @@ type Send func(position schema.Timestamp, message []byte) error
 // Stream turns the records of a feed.Reader into the messages for one consumer.
 type Stream struct {
 	database     schema.ObjectID
-	publications []string
+	publications []*schema.Object
 	send         Send
 	// described has the last Relation message of each table.
 	described     map[uint32]string
@@ -35,7 +36,7 @@ type Stream struct {
 }
 
 // NewStream returns a Stream for some publications of a database.
-func NewStream(database schema.ObjectID, publications []string, send Send) *Stream {
+func NewStream(database schema.ObjectID, publications []*schema.Object, send Send) *Stream {
 	return &Stream{database: database, publications: publications, send: send, described: map[uint32]string{}}
 }
 
@@ -45,10 +46,10 @@ func XID(commit schema.Timestamp) uint32 {
 	return firstNormal + uint32(commit%prime)
 }
 
-// appendTime appends the time of a commit in microseconds since 2000.
-func appendTime(b []byte, commit schema.Timestamp) []byte {
-	const epochMillis = 946_684_800_000
-	return binary.BigEndian.AppendUint64(b, uint64(commit>>schema.LogicalBits-epochMillis)*1000)
+// AppendTime appends a time as the protocol has it, in microseconds since 2000.
+func AppendTime(b []byte, t time.Time) []byte {
+	const epochMicros = 946_684_800_000_000
+	return binary.BigEndian.AppendUint64(b, uint64(t.UnixMicro()-epochMicros))
 }
 
 // Write sends the messages of the next record. A transaction without wanted changes has none.
@@ -57,7 +58,7 @@ func (s *Stream) Write(r *feed.Record) error {
 		return err
 	}
 	s.hasBegun, s.message = false, binary.BigEndian.AppendUint64(append(s.message[:0], 'C', 0), uint64(r.End-1))
-	s.message = appendTime(binary.BigEndian.AppendUint64(s.message, uint64(r.End)), r.End)
+	s.message = AppendTime(binary.BigEndian.AppendUint64(s.message, uint64(r.End)), feed.TimeOf(r.End))
 	return s.send(r.End, s.message)
 }
 
@@ -91,7 +92,9 @@ func (s *Stream) writeChanges(r *feed.Record) error {
 	for range in.Len() {
 		id, isWanted := uint32(in.UintMax(math.MaxUint32)), false
 		for range in.Len() {
-			isWanted = slices.Contains(s.publications, string(in.Bytes())) || isWanted
+			// Since the change, the publication may have been renamed, or dropped and created again.
+			publication, name := in.Uint(), in.Bytes()
+			isWanted = isWanted || slices.ContainsFunc(s.publications, func(o *schema.Object) bool { return uint64(o.ID) == publication || o.Name == string(name) })
 		}
 		if description := wire.ReadList(in, in.Bytes); isOwn && isWanted && len(description) > 0 && in.Err() == nil {
 			tables = binary.BigEndian.AppendUint32(tables, id)
@@ -116,7 +119,7 @@ func (s *Stream) writeChanges(r *feed.Record) error {
 func (s *Stream) introduce(r *feed.Record, id uint32, description [][]byte) (err error) {
 	if !s.hasBegun {
 		s.hasBegun, s.message = true, binary.BigEndian.AppendUint64(append(s.message[:0], 'B'), uint64(r.End-1))
-		s.message = binary.BigEndian.AppendUint32(appendTime(s.message, r.End), XID(r.End))
+		s.message = binary.BigEndian.AppendUint32(AppendTime(s.message, feed.TimeOf(r.End)), XID(r.End))
 		err = s.send(r.Begin, s.message)
 	}
 	if relation := description[len(description)-1]; s.described[id] != string(relation) {

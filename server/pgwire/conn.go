@@ -41,10 +41,11 @@ type conn struct {
 	isBackground bool
 	isInProcess  bool
 
-	running  running
-	draining atomic.Bool
-	ended    atomic.Bool // by signal: nothing is waited for any more
-	idle     atomic.Bool // waiting for a message after ReadyForQuery
+	running   running
+	draining  atomic.Bool
+	ended     atomic.Bool // by signal: nothing is waited for any more
+	idle      atomic.Bool // waiting for a message after ReadyForQuery
+	streaming atomic.Bool // in CopyBoth
 	// endReason, if set, replaces the error of a shutdown.
 	endReason atomic.Pointer[sqlerr.Error]
 
@@ -415,6 +416,9 @@ func (c *conn) signal(end bool) {
 // drain ends the connection at its next idle moment.
 func (c *conn) drain() {
 	c.draining.Store(true)
+	if c.streaming.Load() {
+		c.signal(true)
+	}
 	if c.idle.Load() {
 		_ = c.net.SetReadDeadline(time.Now())
 	}

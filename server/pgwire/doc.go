@@ -32,5 +32,5 @@
 //
 // Each connection is served by one goroutine. Other goroutines may only cancel its running
 // statement (registry), end it (Startup.Interrupt, Server.Close), or wake it to deliver
-// notifications (Startup.Wake).
+// notifications (Startup.Wake). During CopyBoth, a second goroutine reads.
 package pgwire

@@ -85,6 +85,8 @@ type Startup struct {
 	IsBackground bool
 	// IsInProcess marks a connection of the program that embeds the node.
 	IsInProcess bool
+	// IsReplication marks a connection with replication=database.
+	IsReplication bool
 	// PID is the backend process id of this connection, > 0.
 	PID uint32
 	// Client and Server are the ends of the connection, zero for a Unix socket.

@@ -89,10 +89,10 @@ func (o *out) status(name, value string) {
 }
 
 // copyData appends one CopyData message.
-func (o *out) copyData(b []byte) {
+func (o *out) copyData(head, b []byte) {
 	o.buf = append(o.buf, 'd')
-	o.buf = binary.BigEndian.AppendUint32(o.buf, uint32(len(b)+4))
-	o.buf = append(o.buf, b...)
+	o.buf = binary.BigEndian.AppendUint32(o.buf, uint32(len(head)+len(b)+4))
+	o.buf = append(append(o.buf, head...), b...)
 }
 
 // error appends an ErrorResponse; e.Pos is in characters by now.

@@ -127,8 +127,8 @@ func (c *conn) startupMessage(packet []byte) (Startup, error) {
 		s.Database = s.User
 	}
 	if r, ok := s.Parameters["replication"]; ok {
-		if r != "off" && r != "false" && r != "0" && r != "no" {
-			return s, fatal(sqlerr.FeatureNotSupported, "replication connections are not supported")
+		if s.IsReplication = r == "database"; !s.IsReplication && r != "off" && r != "false" && r != "0" && r != "no" {
+			return s, fatal(sqlerr.FeatureNotSupported, "physical replication is not supported").WithHint("Use replication=database.")
 		}
 		delete(s.Parameters, "replication")
 	}

@@ -89,6 +89,18 @@ func (w *Writer) Row(message []byte) error {
 	return w.c.out.spill()
 }
 
+// TextRow sends a result of one row in the text format. An empty value is NULL.
+func (w *Writer) TextRow(columns []Column, values ...string) {
+	row := pgproto3.DataRow{Values: make([][]byte, len(values))}
+	for i, v := range values {
+		if v != "" {
+			row.Values[i] = []byte(w.c.out.text(v))
+		}
+	}
+	w.Columns(columns, nil)
+	w.c.out.message(&row)
+}
+
 // Complete sends CommandComplete.
 func (w *Writer) Complete(tag string) {
 	w.c.out.message(&pgproto3.CommandComplete{CommandTag: []byte(tag)})
@@ -133,8 +145,11 @@ func copyFormats(columns int, binary bool) (byte, []uint16) {
 }
 
 // CopyRow sends one row of COPY TO STDOUT.
-func (w *Writer) CopyRow(row []byte) error {
-	w.c.out.copyData(row)
+func (w *Writer) CopyRow(row []byte) error { return w.CopyParts(nil, row) }
+
+// CopyParts sends one CopyData message that consists of two parts.
+func (w *Writer) CopyParts(head, rest []byte) error {
+	w.c.out.copyData(head, rest)
 	return w.c.out.spill()
 }
 

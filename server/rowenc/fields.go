@@ -73,9 +73,9 @@ func codeOf(t types.Type, format int16) (code, error) {
 			return binaryDatum, nil
 		}
 		return textDatum, nil
-	case (t.ID == types.Xid8 || t.ID == types.PgSnapshot || t.ID == types.TSVector || t.ID == types.TSQuery) && format == Binary:
+	case (t.ID == types.Xid8 || t.ID == types.LSN || t.ID == types.PgSnapshot || t.ID == types.TSVector || t.ID == types.TSQuery) && format == Binary:
 		return binaryDatum, nil
-	case t.ID == types.Xid8, t.ID.IsSummary() && format == Text:
+	case t.ID == types.Xid8, t.ID == types.LSN, t.ID.IsSummary() && format == Text:
 		return textDatum, nil
 	case t.ID == types.Bytea && format == Text:
 		return textBytea, nil
@@ -413,7 +413,7 @@ func appendJSON(dst []byte, c code, v []byte) []byte {
 // datum returns a value that is written through sql/value; it aliases the batch.
 func (c *column) datum(i int) vector.Datum {
 	switch c.typ.ID {
-	case types.Enum, types.Date, types.Timestamp, types.Timestamptz, types.Xid8:
+	case types.Enum, types.Date, types.Timestamp, types.Timestamptz, types.Xid8, types.LSN:
 		return vector.IntDatum(c.integer(i))
 	}
 	s := c.spans[i]

@@ -36,6 +36,8 @@ var _ op.System = functions{}
 func (f functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]vector.Datum) error) error {
 	if sig := function.ByID(id); sig != nil && sig.Name == "pg_listening_channels" {
 		return f.s.listeningChannels
+	} else if sig != nil && f.s.slots.Set(sig.Name) != nil {
+		return f.s.slots.Set(sig.Name)
 	}
 	if id == "pg_snapshot_xip(pg_snapshot)" {
 		return runningIDs
@@ -57,6 +59,10 @@ func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (v
 	case sig != nil && sig.Name == "compact":
 		return func(q *op.Context, args []vector.Datum) (vector.Datum, error) {
 			return maintenance.Compact(f.s.forMaintenance(), q, args)
+		}
+	case sig != nil && sig.Name == "pg_drop_replication_slot":
+		return func(q *op.Context, args []vector.Datum) (vector.Datum, error) {
+			return vector.StringDatum(""), f.s.slots.Set(sig.Name)(q, args, nil)
 		}
 	case sig != nil && sig.Name == "pg_notify":
 		return f.s.pgNotify

@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/internal/maintenance"
+	"github.com/dejaq/fasti/server/internal/replication"
 	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/internal/timescale"
 	"github.com/dejaq/fasti/server/pgwire"
@@ -19,6 +20,12 @@ import (
 func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) error {
 	s.runner.Prepared.Remove("")
 	s.ClosePortal("")
+	if s.slots.EndExport(); s.runner.Backend.IsReplication && replication.IsCommand(text) {
+		if err := s.replicate(ctx, text, w); err != nil {
+			return s.runner.Fail(err, text)
+		}
+		return nil
+	}
 	script, err := s.read(ctx, text)
 	if err != nil {
 		return s.runner.Fail(err, text)

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/internal/dump"
 	"github.com/dejaq/fasti/server/internal/maintenance"
+	"github.com/dejaq/fasti/server/internal/replication"
 	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/settings"
@@ -54,6 +55,7 @@ type Session struct {
 	toldOf *settings.Values
 
 	indexes *maintenance.LeftIndexes
+	slots   *replication.Session
 	dump    *dump.Session // nil until the first COPY of a backup or a dump
 }
 
@@ -74,12 +76,15 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 	if err != nil {
 		return nil, err
 	}
+	if st.IsReplication && !replication.MayReplicate(role) {
+		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "must be superuser or replication role to start walsender")
+	}
 	s := &Session{portals: map[string]*portal{}, indexes: &e.indexes}
 	if s.runner, err = statement.NewRunner(&e.Engine, sessionHost{s}, st, database, role); err != nil {
 		return nil, err
 	}
 	s.catalog = catalogSession{s.runner, s}
-	s.told = s.reported()
+	s.slots, s.told = replication.NewSession(s.runner, role.ID), s.reported()
 	for _, name := range slices.Sorted(maps.Keys(s.told)) {
 		status(name, s.told[name])
 	}
@@ -89,6 +94,7 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 // Close closes the portals and rolls back what is open.
 func (s *Session) Close() {
 	defer s.runner.Close()
+	defer s.slots.Close()
 	s.closeAllPortals()
 }
 

@@ -2,6 +2,8 @@ package settings
 
 import (
 	"strconv"
+
+	"github.com/dejaq/fasti/kv/feed"
 )
 
 // clientSettings are parameters that clients and the scripts of pg_dump set,
@@ -55,7 +57,11 @@ func clientSettings() []Definition {
 		shown("full_page_writes", "on", "Writes full pages to WAL when first modified after a checkpoint."),
 		shown("track_counts", "on", "Collects statistics on database activity."),
 		either("transaction_deferrable", "off", "Whether to defer a read-only serializable transaction until it can be executed with no possible serialization failures."),
-		shown("wal_level", "replica", "Sets the level of information written to the WAL."),
+		shown("data_directory_mode", "0700", "Shows the mode of the data directory."),
+		shown("max_replication_slots", strconv.Itoa(feed.MaxSlots), "Shows the maximum number of replication slots."),
+		shown("max_wal_senders", strconv.Itoa(feed.MaxSlots), "Shows the maximum number of replication streams."),
+		{Name: "wal_sender_timeout", Default: "1min", check: milliseconds("wal_sender_timeout"), Description: "Sets how long a replication stream waits for a silent client."},
+		shown("wal_level", "logical", "Sets the level of information written to the WAL."),
 		{
 			Name: "xmloption", Default: "content", check: enum("xmloption", "content", "document"),
 			Description: "Sets whether XML data in implicit parsing and serialization operations is to be considered as documents or content fragments.",
@@ -66,4 +72,9 @@ func clientSettings() []Definition {
 // SharedBuffers returns the parameter that shows the size of the node's block cache.
 func SharedBuffers(bytes int64) Definition {
 	return Definition{Name: "shared_buffers", Default: strconv.FormatInt(bytes>>20, 10) + "MB", Fixed: true, Description: "Shows the size of the block cache."}
+}
+
+// SlotLimit returns the parameter that shows how many bytes a replication slot may keep on the node.
+func SlotLimit(bytes int64) Definition {
+	return Definition{Name: "max_slot_wal_keep_size", Default: strconv.FormatInt(bytes>>20, 10) + "MB", Fixed: true, Description: "Shows the size at which a replication slot is lost."}
 }

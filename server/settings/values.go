@@ -37,7 +37,7 @@ type Values struct {
 	ReusePlans bool
 
 	// The timeouts are 0 if there is none.
-	StatementTimeout, LockTimeout, IdleSessionTimeout, IdleInTransactionTimeout, TransactionTimeout time.Duration
+	StatementTimeout, LockTimeout, IdleSessionTimeout, IdleInTransactionTimeout, TransactionTimeout, WALSenderTimeout time.Duration
 
 	// LogMinDuration is the duration from which statements are logged. It is negative for none.
 	LogMinDuration time.Duration
@@ -111,6 +111,7 @@ func (v *Variables) rebuild() {
 		StatementTimeout:         v.duration("statement_timeout"),
 		TransactionTimeout:       v.duration("transaction_timeout"),
 		LockTimeout:              v.duration("lock_timeout"),
+		WALSenderTimeout:         v.duration("wal_sender_timeout"),
 		IdleSessionTimeout:       v.duration("idle_session_timeout"),
 		IdleInTransactionTimeout: v.duration("idle_in_transaction_session_timeout"),
 		LogMinDuration:           v.duration(LogMinDurationName),

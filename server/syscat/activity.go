@@ -67,6 +67,9 @@ func (r *Reader) activityRows(e *emitter) error {
 		}
 		var from, port any = nil, int32(-1)
 		kind := "client backend"
+		if s.IsReplication {
+			kind = "walsender"
+		}
 		if s.IsJob {
 			port, kind = nil, "background worker"
 		} else if s.Client.IsValid() {

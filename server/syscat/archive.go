@@ -124,7 +124,7 @@ func columnType(oid uint32) types.Type {
 	if t, ok := types.ByOID(oid); ok && readable(t) {
 		return t
 	}
-	t := types.Of(types.Text) // pg_node_tree, pg_lsn, aclitem, statistics, anyarray
+	t := types.Of(types.Text) // pg_node_tree, aclitem, statistics, anyarray
 	switch oid {
 	case 1034, 1002: // aclitem[], "char"[]
 		t = t.Array()

@@ -1,16 +1,11 @@
 package syscat
 
 import (
-	"fmt"
-	"math/big"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/monitor"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // counterSources are the cumulative statistics that monitoring tools read. Fasti has no background
@@ -73,44 +68,6 @@ func (c *call) changedRows() (vector.Datum, error) {
 		return vector.IntDatum(int64(t.Updated)), nil
 	}
 	return vector.IntDatum(int64(t.Deleted)), nil
-}
-
-// lsn reads an argument that is a position in PostgreSQL's WAL, such as 16/B374D848. Fasti has no
-// single WAL and represents the type pg_lsn as text.
-func (c *call) lsn(i int) (uint64, error) {
-	const maxDigits = 8
-	first, second, _ := strings.Cut(c.text(i), "/")
-	high, highErr := strconv.ParseUint(first, 16, 32)
-	low, lowErr := strconv.ParseUint(second, 16, 32)
-	if highErr != nil || lowErr != nil || len(first) > maxDigits || len(second) > maxDigits {
-		return 0, sqlerr.New(sqlerr.InvalidTextRepresentation, "invalid input syntax for type pg_lsn: \"%s\"", c.text(i))
-	}
-	return high<<32 | low, nil
-}
-
-// castToLSN is pg_lsn(text).
-func (c *call) castToLSN() (vector.Datum, error) {
-	n, err := c.lsn(0)
-	return vector.StringDatum(strings.ToUpper(strconv.FormatUint(n>>32, 16) + "/" + strconv.FormatUint(uint64(uint32(n)), 16))), err
-}
-
-// walFileName is pg_walfile_name, for the first timeline and files of 16 MiB.
-func (c *call) walFileName() (vector.Datum, error) {
-	n, err := c.lsn(0)
-	return vector.StringDatum(fmt.Sprintf("%08X%08X%08X", 1, n>>32, n>>24&0xff)), err
-}
-
-// subtractLSNs is pg_wal_lsn_diff.
-func (c *call) subtractLSNs() (vector.Datum, error) {
-	var positions [2]big.Int
-	for i := range positions {
-		n, err := c.lsn(i)
-		if err != nil {
-			return vector.NullDatum, err
-		}
-		positions[i].SetUint64(n)
-	}
-	return c.result(new(big.Int).Sub(&positions[0], &positions[1]).String())
 }
 
 // blockSources are the views of block reads, from which dashboards take the lists of tables and

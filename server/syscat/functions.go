@@ -16,6 +16,9 @@ import (
 
 // functionNamed returns the code of a function, nil when there is none.
 func functionNamed(name string) code {
+	if f := lsnFunction(name); f != nil {
+		return f
+	}
 	if f := transactionFunction(name); f != nil {
 		return f
 	}
@@ -163,12 +166,6 @@ func functionNamed(name string) code {
 		return (*call).resetStatements
 	case "fasti_is_input_of":
 		return (*call).isInputOf
-	case "pg_walfile_name":
-		return (*call).walFileName
-	case "pg_lsn":
-		return (*call).castToLSN
-	case "pg_wal_lsn_diff":
-		return (*call).subtractLSNs
 	case "pg_stat_clear_snapshot":
 		return always(vector.StringDatum(""))
 	case "age", "mxid_age":
@@ -218,7 +215,7 @@ func functionNamed(name string) code {
 		return statistic(name)
 	}
 	// What Fasti has none of: rules, statistics objects,
-	// write-ahead log positions.
+	// the positions of a standby.
 	return always(vector.NullDatum)
 }
 
@@ -489,7 +486,7 @@ func (c *call) typeNames() (vector.Datum, error) {
 // replicaIdentity is pg_get_replica_identity_index: the index of the primary key.
 func (c *call) replicaIdentity() (vector.Datum, error) {
 	for _, w := range c.find("pg_index", "indrelid", c.oid(0)) {
-		if w.bool("indisprimary") {
+		if w.bool("indisreplident") || w.bool("indisprimary") && c.byOID("pg_class", c.oid(0)).char("relreplident") == 'd' {
 			return w.value("indexrelid"), nil
 		}
 	}

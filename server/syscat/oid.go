@@ -39,7 +39,7 @@ const (
 	partConstraint             // the primary key; behind it the constraints on checks
 	partKeyIndex               // the index of the primary key
 	partUnique                 // the constraint of an index
-	partRule                   // the rule of a view
+	partRule                   // the rule of a view; a membership in a publication
 	partLabel                  // of an enum type, by its place
 )
 

@@ -46,7 +46,7 @@ func catalogSources() map[string]source {
 		},
 		"pg_index": {
 			columns: "indexrelid indrelid indnatts indnkeyatts indisunique indnullsnotdistinct indisprimary indimmediate indisvalid indisready " +
-				"indislive indkey indcollation indclass indoption indexprs indpred",
+				"indislive indkey indcollation indclass indoption indexprs indpred indisreplident",
 			rows: (*Reader).indexRows,
 		},
 		"pg_type": {
@@ -136,6 +136,7 @@ func owner(id schema.ObjectID) uint32 {
 
 // classRow is what a row of pg_class says that differs between relations.
 type classRow struct {
+	identity                           schema.ReplicaIdentity
 	security                           schema.RowSecurity
 	oid, namespace, rowType, owner, am uint32
 	file                               uint32 // relfilenode; 0: oid
@@ -161,17 +162,17 @@ func (r *Reader) addClass(e *emitter, c classRow) {
 	file, tuples, identity, multixact := any(cmp.Or(c.file, c.oid)), int64(-1), "n", "0"
 	switch c.kind {
 	case "r":
-		identity, multixact = "d", "1"
+		identity, multixact = string(c.identity.Letter()), "1"
 		if c.stats != nil {
 			tuples = int64(c.stats.Rows)
 		}
 	case "m":
-		identity, multixact = "d", "1"
+		identity, multixact = string(c.identity.Letter()), "1"
 		if c.stats != nil && !c.empty {
 			tuples = int64(c.stats.Rows)
 		}
 	case "p":
-		identity, file = "d", 0
+		identity, file = string(c.identity.Letter()), 0
 	case "v", "c", "I":
 		file = 0
 	case "i":
@@ -203,7 +204,7 @@ func (r *Reader) classRows(e *emitter) error {
 			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: id, owner: owner(t.Owner), am: oidHeap,
 			file: uint32(t.Storage()), kind: "r", persistence: persistence(t.Namespace), columns: int(t.NextColumn()) - 1, checks: len(t.Checks), indexed: len(t.PrimaryKey())+len(t.Indexes) > 0, acl: t.ACL,
 			triggers: len(t.Triggers)+len(t.ForeignKeys)+len(t.Referrers) > 0, // PostgreSQL's foreign keys are triggers
-			options:  earlyKeys.Options(t), stats: cmp.Or(r.pending.Of(t), r.samples.Of(t)), security: t.RowSecurity,
+			options:  earlyKeys.Options(t), stats: cmp.Or(r.pending.Of(t), r.samples.Of(t)), security: t.RowSecurity, identity: t.Feed.Identity,
 		}
 		if m := t.Materialized; m != nil {
 			c.kind, c.rules, c.empty, c.options = "m", true, !m.Populated, nil
@@ -444,7 +445,7 @@ func (r *Reader) indexRows(e *emitter) error {
 				classes = append(classes, int(r.opclass(oidBtree, "", t.Columns[o].Type)))
 			}
 			e.add(derived(tableOID(t), partKeyIndex, 0), tableOID(t), len(t.PrimaryKey()), len(t.PrimaryKey()), true, false, true, true, partition.IsComplete(r.view, t, 0), true, true,
-				ids(t, t.PrimaryKey()), collations, classes, make([]int, len(t.PrimaryKey())), nil, nil)
+				ids(t, t.PrimaryKey()), collations, classes, make([]int, len(t.PrimaryKey())), nil, nil, identityIndex(t) == derived(tableOID(t), partKeyIndex, 0))
 		}
 		for i := range t.Indexes {
 			x := &t.Indexes[i]
@@ -472,7 +473,7 @@ func (r *Reader) indexRows(e *emitter) error {
 			keys = append(keys, ids(t, x.Include)...)
 			ready := x.State != schema.IndexBuilding && partition.IsComplete(r.view, t, x.ID)
 			e.add(uint32(x.ID), tableOID(t), len(keys), len(x.Keys), x.Unique, x.NullsNotDistinct, false, true, ready, true, true,
-				keys, collations, classes, options, listOrNil(expressions), textOrNil(x.Predicate))
+				keys, collations, classes, options, listOrNil(expressions), textOrNil(x.Predicate), identityIndex(t) == uint32(x.ID))
 		}
 	}
 	return nil

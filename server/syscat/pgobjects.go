@@ -150,6 +150,9 @@ func (r *Reader) descriptionRows(e *emitter) error {
 			e.add(oid, class, column, text)
 		}
 	}
+	for _, o := range r.view.Objects(schema.PublicationObject) {
+		add(uint32(o.ID), r.catalogOID("pg_publication"), 0, o.Comment)
+	}
 	r.eachTrigger(func(t *schema.Table, g *schema.Trigger) {
 		add(triggerOID(t, g), r.catalogOID("pg_trigger"), 0, g.Comment)
 	})

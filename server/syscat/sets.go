@@ -24,11 +24,13 @@ func (r *Reader) Set(id function.ID) func(*op.Context, []vector.Datum, func([]ve
 		return r.viewSet(sig.Name)
 	case "pg_show_all_settings":
 		return r.viewSet("pg_settings")
+	case "pg_get_publication_tables":
+		return r.tablesOfPublication
 	case "pg_control_system":
 		return r.controlSystem
 	case "pg_control_recovery": // as on a PostgreSQL that is no standby
 		return func(_ *op.Context, _ []vector.Datum, add func([]vector.Datum) error) error {
-			start := vector.StringDatum("0/0")
+			start := value.LSNDatum(uint64(0))
 			return add([]vector.Datum{start, vector.IntDatum(0), start, start, vector.BoolDatum(false)})
 		}
 	case "pg_ls_waldir", "pg_ls_archive_statusdir": // Fasti has no files of PostgreSQL's WAL
@@ -179,7 +181,12 @@ func keywords(_ *op.Context, _ []vector.Datum, add func([]vector.Datum) error) e
 // versions are those of PostgreSQL 15.
 func (r *Reader) controlSystem(_ *op.Context, _ []vector.Datum, add func([]vector.Datum) error) error {
 	const controlVersion, catalogVersion = 1300, 202209061
+	return add([]vector.Datum{number(controlVersion), number(catalogVersion), number(r.SystemID()), timestamp(r.started)})
+}
+
+// SystemID identifies the cluster to clients.
+func (t *Tables) SystemID() int64 {
 	h := fnv.New64a()
-	h.Write([]byte(r.cluster.ID()))
-	return add([]vector.Datum{number(controlVersion), number(catalogVersion), number(int64(h.Sum64() >> 1)), timestamp(r.started)})
+	h.Write([]byte(t.cluster.ID()))
+	return int64(h.Sum64() >> 1)
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/feed"
 	"github.com/dejaq/fasti/kv/move"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
@@ -34,6 +35,8 @@ type Tables struct {
 	RecoverGroups func(ctx context.Context, lost []schema.NodeID, dryRun bool) (report string, err error)
 	// Backups has the backup schedule. The node sets it too.
 	Backups *schedule.Service
+	// Feeds has the replication slots. The node sets it too.
+	Feeds *feed.Service
 
 	catalog *catalog.Catalog
 	cluster *cluster.Cluster
@@ -89,6 +92,9 @@ func New(c *catalog.Catalog, cl *cluster.Cluster, o replica.Oracle, m *monitor.M
 	t.addFrozenRows()
 	t.addDumpedJobs()
 	t.addTimescaleCatalog()
+	t.addOwn(define(catalog.Fasti, "slots", slotColumns), eachSlot("", (*Reader).addSlot))
+	t.register(pgCatalog, slotSources())
+	t.register(pgCatalog, publicationSources())
 	t.register(pgCatalog, catalogSources())
 	t.register(pgCatalog, viewSources())
 	t.register(pgCatalog, rowPolicySources())

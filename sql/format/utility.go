@@ -160,6 +160,8 @@ func appendUtility(dst []byte, s ast.Stmt) []byte {
 		return append(dst, s.Source...)
 	case *ast.Owned:
 		return append(dst, s.Source...)
+	case *ast.Publication:
+		return append(dst, s.Source...)
 	case *ast.RowPolicy:
 		return append(dst, s.Source...)
 	case *ast.CreateIndex:

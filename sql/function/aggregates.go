@@ -39,6 +39,7 @@ min(timetz) timetz
 min(inet) inet
 min(tid) tid
 min(xid8) xid8
+min(pg_lsn) pg_lsn
 max(int2) int2
 max(int4) int4
 max(int8) int8
@@ -57,6 +58,7 @@ max(timetz) timetz
 max(inet) inet
 max(tid) tid
 max(xid8) xid8
+max(pg_lsn) pg_lsn
 bool_and(bool) bool
 bool_or(bool) bool
 every(bool) bool

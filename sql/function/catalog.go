@@ -221,10 +221,21 @@ pg_is_other_temp_schema(oid) bool s
 pg_is_wal_replay_paused() bool v
 pg_jit_available() bool v
 pg_last_xact_replay_timestamp() timestamptz v
-pg_last_wal_receive_lsn() text v
-pg_last_wal_replay_lsn() text v
-pg_current_wal_lsn() text v
-pg_lsn(text) text s
+pg_last_wal_receive_lsn() pg_lsn v
+pg_last_wal_replay_lsn() pg_lsn v
+pg_current_wal_lsn() pg_lsn v
+pg_current_wal_flush_lsn() pg_lsn v
+pg_current_wal_insert_lsn() pg_lsn v
+pg_drop_replication_slot(name) void v
+pg_lsn(text) pg_lsn s
+-(pg_lsn,pg_lsn) numeric s
+-(pg_lsn,numeric) pg_lsn s
++(pg_lsn,numeric) pg_lsn s
++(numeric,pg_lsn) pg_lsn s
+pg_walfile_name(pg_lsn) text s
+pg_wal_lsn_diff(pg_lsn,pg_lsn) numeric s
+pg_wal_lsn_diff(pg_lsn,text) numeric s
+pg_wal_lsn_diff(text,pg_lsn) numeric s
 pg_wal_lsn_diff(text,text) numeric s
 pg_walfile_name(text) text s
 pg_my_temp_schema() oid s
@@ -322,7 +333,13 @@ pg_snapshot_xip(pg_snapshot) xid8
 pg_config() name:text,setting:text s
 pg_show_all_settings() name:text,setting:text,unit:text,category:text,short_desc:text,extra_desc:text,context:text,vartype:text,source:text,min_val:text,max_val:text,enumvals:_text,boot_val:text,reset_val:text,sourcefile:text,sourceline:int4,pending_restart:bool s
 pg_control_system() pg_control_version:int4,catalog_version_no:int4,system_identifier:int8,pg_control_last_modified:timestamptz v
-pg_control_recovery() min_recovery_end_lsn:text,min_recovery_end_timeline:int4,backup_start_lsn:text,backup_end_lsn:text,end_of_backup_record_required:bool v
+pg_control_recovery() min_recovery_end_lsn:pg_lsn,min_recovery_end_timeline:int4,backup_start_lsn:pg_lsn,backup_end_lsn:pg_lsn,end_of_backup_record_required:bool v
+pg_get_publication_tables(text) relid:oid,attrs:_int2,qual:text s
+pg_create_logical_replication_slot(name,name,bool,bool) slot_name:name,lsn:pg_lsn v
+pg_create_physical_replication_slot(name,bool,bool) slot_name:name,lsn:pg_lsn v
+pg_replication_slot_advance(name,pg_lsn) slot_name:name,end_lsn:pg_lsn v
+pg_logical_slot_get_binary_changes(name,pg_lsn,int4,text...) lsn:pg_lsn,xid:xid,data:bytea v n
+pg_logical_slot_peek_binary_changes(name,pg_lsn,int4,text...) lsn:pg_lsn,xid:xid,data:bytea v n
 pg_ls_waldir() name:text,size:int8,modification:timestamptz v
 pg_ls_archive_statusdir() name:text,size:int8,modification:timestamptz v
 pg_input_error_info(text,text) message:text,detail:text,hint:text,sql_error_code:text s

@@ -42,7 +42,7 @@ func categoryOf(t types.ID) (c category, preferred bool) {
 		return 'D', true
 	case types.Interval:
 		return 'T', true
-	case types.Bytea, types.Refcursor, types.UUID, types.JSON, types.JSONB, types.JSONPath, types.Xid, types.Xid8, types.PgSnapshot, types.Tid,
+	case types.Bytea, types.Refcursor, types.UUID, types.JSON, types.JSONB, types.JSONPath, types.Xid, types.Xid8, types.LSN, types.PgSnapshot, types.Tid,
 		types.TSVector, types.TSQuery:
 		return 'U', false
 	case types.Unknown:

@@ -24,7 +24,7 @@ func (t *table) addScalars() {
 	var b strings.Builder
 	b.WriteString(string(CTID) + " tid t\n" + string(SliceCTID) + " tid n t\n")
 	for _, op := range comparisonOperators {
-		for _, ty := range []string{"bpchar", "char", "time", "timetz", "inet", "bit", "varbit", "tid", "xid8"} {
+		for _, ty := range []string{"bpchar", "char", "time", "timetz", "inet", "bit", "varbit", "tid", "xid8", "pg_lsn"} {
 			b.WriteString(op + "(" + ty + "," + ty + ") bool t\n")
 		}
 	}
@@ -207,6 +207,7 @@ varbit
 char
 xid
 xid8
+pg_lsn
 pg_snapshot
 tid
 `

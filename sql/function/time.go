@@ -87,6 +87,9 @@ time_bucket(int8,int8,int8) int8
 // namedArguments are the functions that people call with name => value.
 const namedArguments = `
 pg_terminate_backend(int4,int8) pid timeout=0
+pg_create_logical_replication_slot(name,name,bool,bool) slot_name plugin temporary=false twophase=false
+pg_create_physical_replication_slot(name,bool,bool) slot_name immediately_reserve=false temporary=false
+pg_replication_slot_advance(name,pg_lsn) slot_name upto_lsn
 schedule_backups(text,interval,interval,timestamptz,text) place schedule_interval keep initial_start=NULL timezone=NULL
 pg_stat_statements_reset(oid,oid,int8) userid=0 dbid=0 queryid=0
 normalize(text,text) text form=NFC

@@ -138,7 +138,7 @@ func (p *parser) alterAction() (a ast.AlterAction, ok bool) {
 		return a, true
 	case p.AcceptWord(lex.KwReplica, lex.KwIdentity):
 		a.Kind = "REPLICA IDENTITY"
-		if !p.AcceptWord(lex.KwDefault) && !p.AcceptWord(lex.KwFull) && !p.AcceptWord(lex.KwNothing) {
+		if a.To, ok = p.phrase([]string{"default", "full", "nothing"}); !ok {
 			p.ExpectWord(lex.KwUsing, lex.KwIndex)
 			a.Name = p.ColID()
 		}

@@ -46,20 +46,24 @@ func (p *parser) truncate() ast.Stmt {
 // relations reads a list of relations; ONLY and * say the same, as no table has children.
 func (p *parser) relations() (names []ast.Name, withOnly []int) {
 	for {
-		only := p.AcceptWord(lex.KwOnly)
+		name, only := p.relation()
 		if only {
 			withOnly = append(withOnly, len(names))
 		}
-		bracket := only && p.Accept(lex.LParen)
-		names = append(names, p.name())
-		if bracket {
-			p.Expect(lex.RParen)
-		}
-		if !only {
-			p.AcceptOp("*")
-		}
-		if !p.Accept(lex.Comma) {
+		if names = append(names, name); !p.Accept(lex.Comma) {
 			return names, withOnly
 		}
 	}
+}
+
+func (p *parser) relation() (name ast.Name, only bool) {
+	only = p.AcceptWord(lex.KwOnly)
+	bracket := only && p.Accept(lex.LParen)
+	if name = p.name(); bracket {
+		p.Expect(lex.RParen)
+	}
+	if !only {
+		p.AcceptOp("*")
+	}
+	return name, only
 }

@@ -37,6 +37,9 @@ func (p *parser) createObject(pos int) ast.Stmt {
 	if p.AcceptWord(lex.KwExtension) {
 		return p.createExtension(pos)
 	}
+	if p.AcceptWord(lex.KwPublication) {
+		return p.publication(pos, true)
+	}
 	s := &ast.CreateView{Pos: pos}
 	if p.IsWord(lex.KwOr) {
 		p.Next()
@@ -151,7 +154,7 @@ func (p *parser) roleName() string {
 }
 
 // droppable are the objects that DROP takes here.
-var droppable = [...]string{"schema", "view", "materialized view", "sequence", "domain", "type"}
+var droppable = [...]string{"schema", "view", "materialized view", "sequence", "domain", "type", "publication"}
 
 func (p *parser) dropObject(pos int) ast.Stmt {
 	p.Next()
@@ -164,7 +167,7 @@ func (p *parser) dropObject(pos int) ast.Stmt {
 	}
 	s := &ast.Drop{Pos: pos, Kind: kind, IfExists: p.ifExists()}
 	for {
-		if kind == "SCHEMA" {
+		if kind == "SCHEMA" || kind == "PUBLICATION" {
 			s.Names = append(s.Names, ast.Name{Pos: p.Pos(), Parts: []string{p.ColID()}})
 		} else {
 			s.Names = append(s.Names, p.name())
@@ -189,7 +192,7 @@ func (p *parser) dropBehavior() bool {
 
 // commentable are the objects that COMMENT ON takes here.
 var commentable = [...]string{
-	"column", "constraint", "database", "domain", "index", "materialized view", "role", "schema", "sequence", "table", "type", "view",
+	"column", "constraint", "database", "domain", "index", "materialized view", "publication", "role", "schema", "sequence", "table", "type", "view",
 }
 
 func (p *parser) comment(pos int) ast.Stmt {
@@ -211,7 +214,7 @@ func (p *parser) comment(pos int) ast.Stmt {
 			s.Kind = "DOMAIN"
 		}
 		s.Name = p.name()
-	case "SCHEMA", "DATABASE":
+	case "SCHEMA", "DATABASE", "PUBLICATION":
 		s.Name = ast.Name{Pos: p.Pos(), Parts: []string{p.ColID()}}
 	case "ROLE":
 		s.Name = ast.Name{Pos: p.Pos(), Parts: []string{p.nonReserved()}}
@@ -250,6 +253,8 @@ func (p *parser) alterObject(pos int) ast.Stmt {
 		return p.alterType(pos)
 	case p.AcceptWord(lex.KwDomain):
 		return p.alterDomain(pos)
+	case p.AcceptWord(lex.KwPublication):
+		return p.publication(pos, false)
 	}
 	if p.AcceptWord(lex.KwSchema) {
 		s := &ast.Alter{Pos: pos, Kind: "SCHEMA", Name: ast.Name{Pos: p.Pos(), Parts: []string{p.ColID()}}}

@@ -107,7 +107,7 @@ func ParseBinary(t types.Type, b []byte) (vector.Datum, error) {
 		return parseTimetzBinary(t, b)
 	case types.Inet, types.Cidr:
 		return parseInetBinary(t.ID, b)
-	case types.Xid8:
+	case types.Xid8, types.LSN:
 		return Xid8Datum(binary.BigEndian.Uint64(b)), nil
 	case types.TSVector:
 		return tsvectorDatum(textsearch.DecodeVector(b))
@@ -198,7 +198,7 @@ func AppendBinary(dst []byte, t types.Type, d vector.Datum) []byte {
 	case types.UUID:
 		dst = binary.BigEndian.AppendUint64(dst, d.W[0])
 		return binary.BigEndian.AppendUint64(dst, d.W[1])
-	case types.Xid8:
+	case types.Xid8, types.LSN:
 		return binary.BigEndian.AppendUint64(dst, Xid8Of(d))
 	case types.TSVector, types.TSQuery:
 		return appendSearchBinary(dst, t.ID, d.S)

@@ -32,6 +32,9 @@ func Parse(t types.Type, text string, s *Settings) (vector.Datum, error) {
 		return vector.IntDatum(v), err
 	case types.Xid8:
 		return Xid8Datum(parseXid8(text)), nil
+	case types.LSN:
+		position, err := ParseLSN(text)
+		return LSNDatum(position), err
 	case types.PgSnapshot:
 		snapshot, err := ParseSnapshot(text)
 		return snapshot.Datum(), err
@@ -137,6 +140,8 @@ func Append(dst []byte, t types.Type, d vector.Datum, s *Settings) []byte {
 		return appendInt(dst, d.I)
 	case types.Xid8:
 		return strconv.AppendUint(dst, Xid8Of(d), 10)
+	case types.LSN:
+		return append(dst, FormatLSN(LSNOf(d))...)
 	case types.OID, types.Xid:
 		return appendInt(dst, int64(uint32(d.I)))
 	case types.Float4:

@@ -28,6 +28,7 @@ func Entries() kernel.Table {
 		both(types.UUID, kernel.Bulk(compareWords(op, WordOrder)))
 		both(types.Interval, kernel.Bulk(compareWords(op, compareInterval)))
 		both(types.Date, kernel.Bulk(Ints[int32](op)))
+		both(types.LSN, kernel.Bulk(Ints[int64](op)))
 		both(types.Xid8, kernel.Bulk(Ints[int64](op)))
 		both(types.Timestamp, kernel.Bulk(Ints[int64](op)))
 		both(types.Timestamptz, kernel.Bulk(Ints[int64](op)))

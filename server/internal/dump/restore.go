@@ -1,6 +1,7 @@
 package dump
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -101,10 +102,11 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 	if err := part.Rebase(s.View().All()); err != nil {
 		return nil, err
 	}
+	before := s.View().All()
 	if err := changed.ApplyReserved(ctx, &part.Change); err != nil {
 		return nil, restoreError(err)
 	}
-	if err := s.OpenDrafts(ctx); err != nil {
+	if err := cmp.Or(s.prepareSlots(ctx, before, part), s.OpenDrafts(ctx)); err != nil {
 		return nil, err
 	}
 	for _, state := range part.Sequences {
@@ -198,6 +200,9 @@ func (s *Session) loadRestored(ctx context.Context, id schema.TableID, jobs int,
 			return nil, err
 		}
 		b, err := rows.next(ctx, t)
+		if b != nil && err == nil && s.followed[table.DatabaseID()] {
+			err = t.RecordInserts(table, b)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -2,6 +2,7 @@ package dump
 
 import (
 	"context"
+	"time"
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/admission"
@@ -42,10 +43,13 @@ type Session struct {
 	SendRows RowSender
 	// restorePlan is the plan of fasti restore, which may take several transactions.
 	restorePlan *backup.Restore
+	// followed has the databases whose change feeds get the rows of the current part.
+	followed map[schema.ObjectID]bool
 }
 
 // Runner is the part of statement.Runner that this package uses.
 type Runner interface {
+	AfterNextCatalogCommit(f func())
 	Authority() (*statement.Authority, error)
 	Authorize(plan *planner.Prepared) error
 	BackupState() *statement.BackupState
@@ -53,6 +57,7 @@ type Runner interface {
 	BeginWrite(command string) error
 	CopyOptions(st *ast.Copy) (copyio.Options, error)
 	CurrentTxn() *txn.Txn
+	DetachedContext(limit time.Duration) (context.Context, context.CancelFunc)
 	HasChangedCatalog() bool
 	HasSavepoints() bool
 	IsReadOnly() bool

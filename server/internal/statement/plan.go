@@ -224,7 +224,7 @@ func IsPlanned(stmt ast.Stmt) bool {
 	case ast.Query, *ast.Declare, *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.DropTable, *ast.Truncate, *ast.Copy,
 		*ast.CreateIndex, *ast.DropIndex, *ast.RenameIndex, *ast.AttachIndex, *ast.Reindex, *ast.Statistics,
 		*ast.CreateDatabase, *ast.CreateRole, *ast.Grant, *ast.DefaultPrivileges, *ast.Owned, *ast.RowPolicy,
-		*ast.CreateTrigger, *ast.AlterTrigger,
+		*ast.CreateTrigger, *ast.AlterTrigger, *ast.Publication,
 		*ast.CreateMaterializedView, *ast.Refresh, *ast.Call,
 		*ast.CreateFunction, *ast.DropFunction, *ast.AlterFunction, *ast.CommentFunction,
 		*ast.CreateSchema, *ast.CreateView, *ast.CreateSequence, *ast.CreateType, *ast.Alter, *ast.Drop, *ast.Comment:

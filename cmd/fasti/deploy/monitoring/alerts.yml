@@ -147,6 +147,15 @@ groups:
           summary: "{{ $labels.job }} fails to take or to prune its scheduled backups"
           description: "fasti.backup_runs has the messages."
 
+      - alert: FastiSlotBehind
+        expr: max by (job) (fasti_slots{state=~"at_risk|lost"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} has a replication slot that is lost or beyond half of its limit"
+          description: "fasti.slots names it. Start its consumer, or drop it."
+
   - name: fasti-workload
     rules:
       - alert: FastiServerErrors

@@ -1,6 +1,7 @@
 import { Aggregates } from "./Aggregates";
 import { Backups } from "./Backups";
 import { FailedRuns, Jobs } from "./Jobs";
+import { Slots } from "./Slots";
 
 export function JobsPage({ superuser }: { superuser: boolean }) {
   return (
@@ -10,6 +11,7 @@ export function JobsPage({ superuser }: { superuser: boolean }) {
       <FailedRuns />
       <Aggregates />
       <Backups superuser={superuser} />
+      <Slots />
     </div>
   );
 }

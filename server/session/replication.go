@@ -1,0 +1,32 @@
+package session
+
+import (
+	"context"
+	"errors"
+
+	"github.com/dejaq/fasti/server/internal/replication"
+	"github.com/dejaq/fasti/server/internal/statement"
+	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// replicate runs a command of a replication connection. As in PostgreSQL, statement_timeout does not apply.
+func (s *Session) replicate(ctx context.Context, text string, w *pgwire.Writer) error {
+	command, err := replication.Parse(text)
+	switch {
+	case err != nil:
+		return err
+	case s.runner.Status() == statement.Failed:
+		return statement.ErrAborted()
+	}
+	s.runner.EnterStatement(text, true, w)
+	defer s.runner.LeaveStatement()
+	if err := s.slots.Run(ctx, command, w); err != nil {
+		if e, ok := errors.AsType[*sqlerr.Error](err); ok && e.Severity == "FATAL" {
+			return err // the cause of a canceled stream would not end the connection
+		}
+		return s.runner.WithCause(ctx, err)
+	}
+	s.complete(w, command.Tag)
+	return nil
+}
