@@ -18,7 +18,7 @@ import (
 // Load inserts any number of rows into a table that has no committed rows.
 //
 // It begins as plain inserts of a transaction, because most loads are small. When the transaction nears
-// MaxTxnBytes or MaxTxnKeys, or has packedLoadBytes of rows to pack, the Load locks other writers out, copies the table's rows to a draft, and writes the rest
+// MaxTxnBytes or MaxTxnKeys, the Load locks other writers out, copies the table's rows to a draft, and writes the rest
 // there as DB.Fill does. The caller then makes that draft the table's storage, as after a rewrite, so
 // the rows still appear all at once or not at all.
 //
@@ -31,8 +31,8 @@ type Load struct {
 
 	t        *Txn
 	newDraft NewDraft
-	// loaded is what the Load has added to the transaction, and largest the most that one batch has added.
-	loaded, largest int64
+	// largest is the most that one batch has added to the transaction.
+	largest int64
 	// nextTry is the size of the transaction below which the Load does not try to switch to a draft.
 	nextTry int64
 	// filler is nil until the Load has switched.
@@ -86,23 +86,17 @@ func (l *Load) insertPiece(ctx context.Context, tbl *schema.Table, b *vector.Bat
 		return l.filler.insert(ctx, b)
 	}
 	err := l.t.Insert(ctx, tbl, b)
-	added := l.t.buffered.Bytes() - written
-	l.loaded, l.largest = l.loaded+added, max(l.largest, added)
+	l.largest = max(l.largest, l.t.buffered.Bytes()-written)
 	return err
 }
 
-// packedLoadBytes is the size from which a load of row versions continues in a draft, where they are packed.
-const packedLoadBytes = 16 << 20
-
-// needsDraft reports whether the Load should switch. It does so late, because a draft takes stronger locks.
+// needsDraft reports whether the Load should switch. It does so late, because a draft takes stronger locks, and
+// waiting for its packing makes a load about 1.6 times slower.
 func (l *Load) needsDraft(tbl *schema.Table, written int64) bool {
 	if tbl.Feed.Records(schema.OpInsert) { // the switch would undo the records
 		return false
 	}
 	if limit := l.t.db.opts.MaxTxnBytes; written >= max(limit/2, limit-fillBytes-2*l.largest) {
-		return true
-	}
-	if l.loaded >= packedLoadBytes && len(tbl.Key) > 0 && l.t.db.packsDraft(tbl) { // rows without a key arrive as parts
 		return true
 	}
 	// Keys count from half of their limit, because the draft's transactions need memory too.
