@@ -89,7 +89,7 @@ func (c *Catalog) transaction(ctx context.Context, v *View, change *schema.Chang
 		}
 	}
 	for _, t := range change.Tables {
-		if old := v.TableByID(t.ID); old != nil {
+		if old := v.TableByID(t.ID); old != nil && !hasSameNames(t, old) {
 			release(nameKey(old.Database, old.Namespace, old.Name))
 			for _, key := range indexNames(old) {
 				release(key)
@@ -131,6 +131,10 @@ func (c *Catalog) transaction(ctx context.Context, v *View, change *schema.Chang
 		if !v.HoldsTables(t.Namespace) && !namespaces[nameKey(t.Database, t.Namespace, "")] && t.RollupID() == 0 {
 			return txn, fmt.Errorf("namespace %q: %w", t.Namespace, ErrNoNamespace)
 		}
+		set(Key(t.ID), etcd.Put(Key(t.ID), schema.AppendTable(nil, t)))
+		if old != nil && hasSameNames(t, old) {
+			continue // a change of many tables must not waste etcd's limited operations
+		}
 		name := nameKey(t.Database, t.Namespace, t.Name)
 		if !take(name, v.Relation(t.Namespace, t.Name) != 0) {
 			return txn, errExists(t)
@@ -142,7 +146,6 @@ func (c *Catalog) transaction(ctx context.Context, v *View, change *schema.Chang
 			}
 			set(key, etcd.Put(key, idText(t.Indexes[i].ID)))
 		}
-		set(Key(t.ID), etcd.Put(Key(t.ID), schema.AppendTable(nil, t)))
 	}
 	for _, o := range change.Objects {
 		if err := o.Validate(); err != nil {
@@ -173,6 +176,11 @@ func (c *Catalog) transaction(ctx context.Context, v *View, change *schema.Chang
 		txn.Then = append(txn.Then, ops[key])
 	}
 	return txn, nil
+}
+
+func hasSameNames(a, b *schema.Table) bool {
+	return a.Database == b.Database && a.Namespace == b.Namespace && a.Name == b.Name &&
+		slices.EqualFunc(a.Indexes, b.Indexes, func(x, y schema.Index) bool { return x.ID == y.ID && x.Name == y.Name })
 }
 
 // drop removes a table or an object with its name; of a fixed object it leaves a

@@ -62,3 +62,18 @@ func (v *View) withPublished(change *schema.Change) (*View, error) {
 	}
 	return v.with(change)
 }
+
+// forgetDroppedPublications removes those from the tables of a new view. The stored descriptors keep them until
+// their next change, because a publication may have grown to more tables than one change can hold. A writer
+// with the older list only records in vain.
+func (v *View) forgetDroppedPublications() {
+	isDropped := func(p schema.Published) bool { return p.ID != 0 && v.ObjectByID(p.ID) == nil }
+	tables := v.byID // which insert replaces
+	for e := range tables.all {
+		if slices.ContainsFunc(e.table.Feed.Publications, isDropped) {
+			t := e.table.Clone()
+			t.Feed.Publications = slices.DeleteFunc(t.Feed.Publications, isDropped)
+			v.insert(entry{t, e.modRev})
+		}
+	}
+}

@@ -231,6 +231,7 @@ func reset(kvs []etcd.KV, rev int64) (*View, error) {
 	v.byID, v.byName, v.rewritten = newSortedList(byID), newSortedList(byName), newSortedList(rewritten)
 	v.refs = newSortedList(refs)
 	v.setObjects(objects)
+	v.forgetDroppedPublications()
 	v.link(&View{})
 	v.list()
 	return v, nil
@@ -245,7 +246,7 @@ func apply(old *View, events []etcd.Event, rev int64) (*View, error) {
 		return v, nil
 	}
 	v.tablesRev = rev
-	hasDescriptors := false
+	hasDescriptors, hasPublished := false, false
 	// The old tables go first: in one step a name may pass from one to another.
 	for _, e := range events {
 		switch {
@@ -285,6 +286,11 @@ func apply(old *View, events []etcd.Event, rev int64) (*View, error) {
 			return nil, err
 		}
 		v.insert(entry{t, e.ModRev})
+		hasPublished = hasPublished || len(t.Feed.Publications) > 0
+	}
+	// A concurrent change may also store a table with a publication that is gone.
+	if hasDescriptors && (hasPublished || old.HasObjects(schema.PublicationObject)) {
+		v.forgetDroppedPublications()
 	}
 	if hasDescriptors && !v.linkChanged(old, events) {
 		v.link(old)

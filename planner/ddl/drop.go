@@ -297,11 +297,7 @@ func (b *binder) drop(s *ast.Drop) (*bound.Statement, error) {
 			return nil, resolve.WithoutPosition(err)
 		}
 	}
-	st, err := d.finish("DROP "+s.Kind, s.Cascade, skipped)
-	if err == nil && s.Kind == "PUBLICATION" {
-		err = includeRepublished(d.Change)
-	}
-	return st, err
+	return d.finish("DROP "+s.Kind, s.Cascade, skipped)
 }
 
 // required is the error of dropping the sequence of an identity column.
