@@ -61,6 +61,11 @@ func (b *Binder) RefreshQuery(t *schema.Table, prefix, suffix string) (*bound.St
 	if err != nil {
 		return nil, err
 	}
+	rows := result{node: st.Root, cols: st.Out}
+	if err := b.keepStoredTypes(&rows, t.Columns); err != nil {
+		return nil, err
+	}
+	st.Root, st.Out = rows.node, rows.cols
 	// The owner needs no privileges on the view itself, even after revoking them.
 	needed := b.Access[:0]
 	for _, a := range b.Access {

@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
@@ -271,9 +272,29 @@ func (b *Binder) viewQuery(o *schema.Object, lock *ast.Lock, sc *scope) (r resul
 	b = b.inView(o)
 	r, err = b.query(b.locking.locked(list[0].AST.(ast.Query), lock), &scope{level: sc.level})
 	if err == nil {
-		err = b.textUnknowns(&r)
+		err = cmp.Or(b.textUnknowns(&r), b.keepStoredTypes(&r, o.View.Columns))
 	}
 	return r, err
+}
+
+// keepStoredTypes casts the outputs of a stored query that were text when it was stored. Before cluster
+// level 12, the catalogs had text in the place of pg_lsn.
+func (b *Binder) keepStoredTypes(r *result, stored []schema.Column) (err error) {
+	for i := 0; i < min(len(r.cols), len(stored)) && err == nil; i++ {
+		if r.cols[i].T.ID.Elem() != types.LSN || stored[i].Type.ID.Elem() != types.Text {
+			continue
+		}
+		p := &logical.Project{Input: r.node}
+		for k, c := range r.cols {
+			p.Exprs, p.Out = append(p.Exprs, c.Ref()), append(p.Out, b.col(c.Name, c.T))
+			if k == i {
+				p.Out[i].T = stored[i].Type
+				p.Exprs[i], err = b.cast(c.Ref(), stored[i].Type, -1)
+			}
+		}
+		r.node, r.cols = p, p.Out
+	}
+	return err
 }
 
 // viewRef binds a view in FROM as the subquery that it stands for.
