@@ -63,6 +63,7 @@ var edgeValues = map[types.ID][]string{
 	types.Varbit:          {"", "1", "0101", "111100001111"},
 	types.Regclass:        {"0", "4294967295"},
 	types.Xid8:            {"0", "1", "9223372036854775808", "18446744073709551615"},
+	types.LSN:             {"0/0", "A/0", "10/0", "FFFFFFFF/FFFFFFFF"},
 	types.PgSnapshot:      {"1:1:", "10:20:10,15"},
 	types.Xid:             {"0", "1", "4294967295"},
 	types.Refcursor:       {"", "abc"},

@@ -9,7 +9,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
-	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/live"
@@ -26,7 +25,8 @@ type Options struct {
 	Meta     *etcd.Store
 	Cluster  *cluster.Cluster
 	Registry *live.Registry
-	Catalog  *catalog.Catalog
+	// HasDatabase reports whether a database exists, as of a revision of the metadata or later.
+	HasDatabase func(ctx context.Context, id schema.ObjectID, rev int64) (bool, error)
 	// Limit returns how many bytes of records a slot may keep on this node now.
 	Limit  func() int64
 	Logger *slog.Logger

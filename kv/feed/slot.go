@@ -76,7 +76,7 @@ func (s *Service) decode(ctx context.Context, kv etcd.KV) (*Slot, error) {
 	if err = errors.Join(err, json.Unmarshal(kv.Value, slot)); err != nil {
 		return nil, err
 	}
-	if databases, err := s.opts.Catalog.WaitRev(ctx, kv.ModRev); err != nil || databases.In(slot.Database).Database() == nil {
+	if exists, err := s.opts.HasDatabase(ctx, slot.Database, kv.ModRev); err != nil || !exists {
 		return nil, err
 	}
 	if h := slot.Holder; slot.IsActive() && coordinators.Dead(live.Coordinator{Node: h.Node, Epoch: h.Epoch}) {

@@ -159,7 +159,7 @@ func (r *roles) start(clock func() time.Time) {
 	r.rescues = rescue.New(rescue.Options{Cluster: r.cluster, Registry: r.registry, Host: b.host, Router: r.router, Oracle: r.oracle, Table: r.catalog.Stored})
 	r.feeds = feed.New(feed.Options{
 		Host: b.host, Router: r.router, Oracle: r.oracle, Meta: r.store, Cluster: r.cluster, Registry: r.registry, Logger: discard,
-		Catalog: r.catalog, Limit: func() int64 { return cmp.Or(r.w.slotLimit.Load(), math.MaxInt64) },
+		HasDatabase: r.catalog.HasDatabase, Limit: func() int64 { return cmp.Or(r.w.slotLimit.Load(), math.MaxInt64) },
 	})
 	r.loops.Go(func() { every(ctx, rescue.RestartEvery, func(ctx context.Context) { _ = r.rescues.Restart(ctx) }) })
 	r.loops.Go(func() { r.healer.Run(ctx) })

@@ -296,3 +296,9 @@ func (v *View) orphans() (drop []schema.ObjectID, storages []schema.TableID) {
 	}
 	return drop, storages
 }
+
+// HasDatabase reports whether a database exists, as of a revision or later.
+func (c *Catalog) HasDatabase(ctx context.Context, id schema.ObjectID, rev int64) (bool, error) {
+	v, err := c.WaitRev(ctx, rev)
+	return err == nil && v.In(id).Database() != nil, err
+}

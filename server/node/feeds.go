@@ -16,7 +16,7 @@ const tightSlotBytes = 32 << 20
 func (n *Node) startFeeds() {
 	n.feeds = feed.New(feed.Options{
 		Host: n.host, Router: n.routing.router, Oracle: n.routing.oracle, Meta: n.meta, Cluster: n.cluster, Registry: n.registry,
-		Catalog: n.catalog, Limit: n.slotLimit, Logger: n.log,
+		HasDatabase: n.catalog.HasDatabase, Limit: n.slotLimit, Logger: n.log,
 	})
 	n.onClose(func(context.Context) error { n.feeds.Close(); return nil })
 	if n.opts.inspect != nil {

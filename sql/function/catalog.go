@@ -228,12 +228,12 @@ pg_current_wal_flush_lsn() pg_lsn v
 pg_current_wal_insert_lsn() pg_lsn v
 pg_drop_replication_slot(name) void v
 pg_lsn(text) pg_lsn s
--(pg_lsn,pg_lsn) numeric s
--(pg_lsn,numeric) pg_lsn s
-+(pg_lsn,numeric) pg_lsn s
-+(numeric,pg_lsn) pg_lsn s
-pg_walfile_name(pg_lsn) text s
-pg_wal_lsn_diff(pg_lsn,pg_lsn) numeric s
+-(pg_lsn,pg_lsn) numeric
+-(pg_lsn,numeric) pg_lsn
++(pg_lsn,numeric) pg_lsn
++(numeric,pg_lsn) pg_lsn
+pg_walfile_name(pg_lsn) text
+pg_wal_lsn_diff(pg_lsn,pg_lsn) numeric
 pg_wal_lsn_diff(pg_lsn,text) numeric s
 pg_wal_lsn_diff(text,pg_lsn) numeric s
 pg_wal_lsn_diff(text,text) numeric s

@@ -117,7 +117,7 @@ func drawValue(t *rapid.T, id types.ID) vector.Datum {
 	case types.PgSnapshot:
 		xmin := rapid.Uint64Range(1, math.MaxUint64-9).Draw(t, "xmin")
 		return Snapshot{xmin, xmin + 9, []uint64{xmin, xmin + 3}[:rapid.IntRange(0, 2).Draw(t, "running")]}.Datum()
-	case types.Int8, types.Xid8:
+	case types.Int8, types.Xid8, types.LSN:
 		return vector.IntDatum(rapid.Int64().Draw(t, "i"))
 	case types.Float8:
 		return vector.FloatDatum(math.Float64frombits(rapid.Uint64().Draw(t, "f")))
