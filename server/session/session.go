@@ -85,6 +85,7 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 	}
 	s.catalog = catalogSession{s.runner, s}
 	s.slots, s.told = replication.NewSession(s.runner, role.ID), s.reported()
+	s.runner.Slots = s.slots
 	for _, name := range slices.Sorted(maps.Keys(s.told)) {
 		status(name, s.told[name])
 	}

@@ -107,7 +107,7 @@ func (s *Session) listChanges(c *call) error {
 		return err
 	}
 	return s.withSlot(c.q.Go, &c.Command, false, func(h *feed.Handle) error {
-		for reader := h.NewReader(0); reader.Position() < end; {
+		for reader := h.NewReader(s.consumedUpTo(h)); reader.Position() < end; {
 			records, err := reader.Read(c.q.Go, nil)
 			for i := 0; i < len(records) && records[i].End <= end && err == nil; i++ {
 				current = &records[i]
@@ -119,9 +119,9 @@ func (s *Session) listChanges(c *call) error {
 				return err
 			}
 		}
-		if strings.Contains(c.Tag, "peek") {
-			return nil
+		if !strings.Contains(c.Tag, "peek") {
+			s.consume(h, end)
 		}
-		return h.Confirm(c.q.Go, end)
+		return h.Confirm(c.q.Go, 0) // fails if the slot has been lost meanwhile
 	})
 }

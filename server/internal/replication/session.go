@@ -34,8 +34,11 @@ type Session struct {
 	exporter *txn.Txn
 
 	// mu orders the calls of SQL functions, which the workers of a statement may make concurrently.
-	mu        sync.Mutex
-	temporary map[string]*feed.Handle
+	mu sync.Mutex
+	// held has the temporary slots, and those from which the running statement has consumed changes.
+	held map[string]*feed.Handle
+	// consumed has an entry for each such call, until the statement ends or commits.
+	consumed []consumption
 }
 
 // runner is the part of statement.Runner that this package uses.
@@ -51,13 +54,13 @@ type runner interface {
 
 // NewSession returns the Session of a Runner. The caller must close it.
 func NewSession(r *statement.Runner, role schema.ObjectID) *Session {
-	return &Session{r: r, engine: r.Engine, vars: r.Vars, backend: r.Backend.Identity, role: role, temporary: map[string]*feed.Handle{}}
+	return &Session{r: r, engine: r.Engine, vars: r.Vars, backend: r.Backend.Identity, role: role, held: map[string]*feed.Handle{}}
 }
 
 // Close drops the temporary slots.
 func (s *Session) Close() {
 	s.EndExport()
-	for _, h := range s.temporary {
+	for _, h := range s.held {
 		h.Release(s.engine.DB.Halted())
 	}
 }

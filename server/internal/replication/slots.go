@@ -51,7 +51,7 @@ func (s *Session) create(ctx context.Context, c *Command, snapshot func(context.
 		return 0, err
 	}
 	if c.isTemporary {
-		s.temporary[c.slot] = h
+		s.held[c.slot] = h
 	} else {
 		h.Release(ctx)
 	}
@@ -60,7 +60,7 @@ func (s *Session) create(ctx context.Context, c *Command, snapshot func(context.
 
 // withSlot holds a slot during f. It must be of the session's database, unless anywhere is set.
 func (s *Session) withSlot(ctx context.Context, c *Command, anywhere bool, f func(*feed.Handle) error) error {
-	if h := s.temporary[c.slot]; h != nil {
+	if h := s.held[c.slot]; h != nil {
 		return f(h)
 	}
 	h, err := s.engine.Feeds.Acquire(ctx, c.slot, s.holder())
@@ -72,7 +72,11 @@ func (s *Session) withSlot(ctx context.Context, c *Command, anywhere bool, f fun
 	if err != nil {
 		return err
 	}
-	defer h.Release(ctx)
+	defer func() {
+		if s.held[c.slot] != h {
+			h.Release(ctx)
+		}
+	}()
 	if !anywhere && h.Slot().Database != s.backend.DatabaseID {
 		return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "replication slot \"%s\" was not created in this database", c.slot)
 	}
@@ -91,7 +95,7 @@ func (s *Session) drop(ctx context.Context, c *Command, role *schema.Object) err
 	return s.withSlot(ctx, c, role.Role.Superuser, func(h *feed.Handle) error {
 		err := h.Drop(ctx)
 		if err == nil {
-			delete(s.temporary, c.slot)
+			delete(s.held, c.slot)
 		}
 		return err
 	})

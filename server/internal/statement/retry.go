@@ -34,9 +34,19 @@ type restartPoint struct {
 	// result is what the client would fetch the statement's rows from, or nil.
 	result interface{ Close() }
 	// replies is the position in the replies to the client, and notices the number of unsent notices.
-	replies int64
-	notices int
-	events  trigger.Mark
+	replies  int64
+	notices  int
+	events   trigger.Mark
+	consumed int // from Slots.Mark
+}
+
+// Slots remembers what a statement has consumed from replication slots, so that a restart reads it again.
+type Slots interface {
+	// Mark returns the state to which RollbackTo returns.
+	Mark() int
+	RollbackTo(mark int)
+	// Confirm moves the slots, because the statement can no longer restart.
+	Confirm()
 }
 
 // undoSteps take back an attempt within its transaction, in order. Row locks stay, so that the next
@@ -104,7 +114,7 @@ func (r *Runner) Retry(ctx context.Context, at Level, result interface{ Close() 
 
 // beginAttempts precedes the first attempt of a statement in its transaction.
 func (r *Runner) beginAttempts(at Level, result interface{ Close() }) restartPoint {
-	point, f := restartPoint{result: result}, &r.tx.frame
+	point, f := restartPoint{result: result, consumed: r.Slots.Mark()}, &r.tx.frame
 	switch at {
 	case ClientLevel:
 		r.tx.ran++
@@ -173,6 +183,7 @@ func (r *Runner) discardResult(point restartPoint) error {
 	}
 	r.Recorder.CountRetry()
 	r.Sequences.Rewind()
+	r.Slots.RollbackTo(point.consumed)
 	r.notices = r.notices[:min(point.notices, len(r.notices))]
 	return nil
 }

@@ -74,6 +74,7 @@ func (r *Runner) EndInProcedure(ctx context.Context, commit, chain bool) (err er
 	}
 	// The client's statement cannot be run again once a part of it has been committed.
 	r.isCommitted = true
+	defer r.Slots.Confirm()
 	old := r.tx
 	if commit {
 		err = r.Commit(ctx)

@@ -38,6 +38,7 @@ type Runner struct {
 	Notifications *notify.Session
 	Advisory      *txn.Advisory
 	Recorder      *stats.Recorder
+	Slots         Slots
 	// Backend is what others see of the session.
 	Backend *monitor.Backend
 	// Prepared has the statements that the client has prepared.
@@ -202,6 +203,7 @@ func (r *Runner) EnterStatement(text string, isLast bool, to Replies) time.Time 
 
 // LeaveStatement ends a statement of the client, and sends its remaining notices.
 func (r *Runner) LeaveStatement() {
+	r.Slots.Confirm()
 	r.SendNotices()
 	r.tx.frame, r.replies = frame{}, nil
 }
