@@ -2,6 +2,7 @@ package pgoutput
 
 import (
 	"bytes"
+	"math"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/keys"
@@ -19,6 +20,8 @@ func differs(c *txn.Change, columns []int, row int) bool {
 			return false
 		case old.Kind == vector.Bytes && !old.IsNull(row) && !now.IsNull(row):
 			return !bytes.Equal(old.Bytes(row), now.Bytes(row))
+		case old.Kind == vector.Float64 && !old.IsNull(row) && !now.IsNull(row): // NaN equals itself, and -0 differs from 0
+			return math.Float64bits(vector.At(old, row).F) != math.Float64bits(vector.At(now, row).F)
 		default:
 			return vector.At(old, row) != vector.At(now, row)
 		}
