@@ -163,6 +163,9 @@ func stepOf(e entry) *step {
 		s.sql = maintainPrivilege.ReplaceAllString(onlyMaintain.ReplaceAllString(s.sql, ""), "$1$2")
 	case "TRIGGER":
 		s.phase = afterVerification
+	case "PUBLICATION": // while it exists, a resumed run could not delete rows without a replica identity
+		s.phase = afterVerification
+		s.sql += fmt.Sprintf("ALTER PUBLICATION %s OWNER TO %s", identifier(e.name), identifier(e.owner))
 	case "FK CONSTRAINT":
 		s.undo = e.drop
 	case "SCHEMA":
