@@ -13,6 +13,12 @@ if [ ! -x "$tools/bin/rclone" ] && [[ $(rclone serve s3 --help 2>/dev/null) != *
     GOBIN=$tools/bin go install github.com/rclone/rclone@v1.73.3
   fi
 fi
+# A second subscriber for e2e/feeds, which skips it if it is missing. Debian 12 has only PostgreSQL 15.
+postgres18=$(dirname "$tools")/postgres18
+if [ ! -x "$postgres18/bin/postgres" ] && command -v micromamba >/dev/null; then
+  echo "Installing PostgreSQL 18 into $postgres18."
+  micromamba create -q -y -p "$postgres18" -c conda-forge postgresql=18
+fi
 want=()
 command -v psql >/dev/null || want+=(postgresql-client)
 [ -x /usr/lib/postgresql/15/bin/postgres ] || want+=(postgresql-15)

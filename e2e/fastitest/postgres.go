@@ -2,6 +2,7 @@ package fastitest
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -27,10 +28,33 @@ func PostgresProgram(name string) string { return postgresBin + name }
 // that initdb writes (fsync is on) and no TCP port, and returns a connection string
 // for pgx and psql. Text is ordered by bytes and has the letters of Unicode, as in
 // Fasti. It is gone when the test ends. Root may not run it: it runs as the user
-// postgres then.
-func StartPostgres(t testing.TB) (dsn string) {
+// postgres then. The flags are passed to the server.
+func StartPostgres(t testing.TB, flags ...string) (dsn string) {
 	t.Helper()
-	return startPostgres(t, initdb(), defaultPort)
+	return startPostgres(t, postgresBin, initdb(), defaultPort, flags...)
+}
+
+// postgres18Bin returns where e2e/deps.sh puts the programs of PostgreSQL 18.
+func postgres18Bin() string { return filepath.Join(root(), "bin", "postgres18", "bin") + "/" }
+
+// CheckPostgres18 returns why StartPostgres18 cannot work on this machine, or nil.
+func CheckPostgres18() error {
+	path, err := filepath.EvalSymlinks(postgres18Bin() + "postgres")
+	if err != nil {
+		return fmt.Errorf("make deps installs PostgreSQL 18 only if micromamba is present: %w", err)
+	}
+	for ; os.Geteuid() == 0 && path != "/"; path = filepath.Dir(path) {
+		if info, err := os.Stat(path); err == nil && info.Mode()&0o001 == 0 {
+			return fmt.Errorf("the user postgres cannot run PostgreSQL 18, because it has no access to %s", path)
+		}
+	}
+	return nil
+}
+
+// StartPostgres18 is StartPostgres for PostgreSQL 18.
+func StartPostgres18(t testing.TB, flags ...string) (dsn string) {
+	t.Helper()
+	return startPostgres(t, postgres18Bin(), initdb(), defaultPort, flags...)
 }
 
 // StartReplicatedPostgres is StartPostgres with two standbys, one of which must confirm each commit.
@@ -39,11 +63,11 @@ func StartReplicatedPostgres(t testing.TB) (dsn string) {
 	t.Helper()
 	host, port, err := net.SplitHostPort(FreeAddress(t))
 	require.NoError(t, err)
-	startPostgres(t, initdb(), port, "-c", "listen_addresses="+host, "-c", "synchronous_standby_names=ANY 1 (one, two)")
+	startPostgres(t, postgresBin, initdb(), port, "-c", "listen_addresses="+host, "-c", "synchronous_standby_names=ANY 1 (one, two)")
 	dsn = "host=" + host + " port=" + port + " user=postgres dbname=postgres sslmode=disable"
 	for _, name := range []string{"one", "two"} {
 		backup := []string{"pg_basebackup", "-d", dsn + " application_name=" + name, "--write-recovery-conf", "--checkpoint=fast", "--no-sync"}
-		startPostgres(t, backup, defaultPort)
+		startPostgres(t, postgresBin, backup, defaultPort)
 	}
 	AwaitValue(t, dsn, "SELECT count(*)::text FROM pg_stat_replication WHERE sync_state = 'quorum'", "2")
 	return dsn
@@ -57,9 +81,9 @@ func initdb() []string {
 }
 
 // startPostgres starts a server whose data directory the given program creates. The flags override the defaults.
-func startPostgres(t testing.TB, create []string, port string, flags ...string) (dsn string) {
+func startPostgres(t testing.TB, bin string, create []string, port string, flags ...string) (dsn string) {
 	t.Helper()
-	Need(t, postgresBin+"postgres")
+	Need(t, bin+"postgres")
 	dir, err := os.MkdirTemp("", "fasti-pg-")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
@@ -75,7 +99,7 @@ func startPostgres(t testing.TB, create []string, port string, flags ...string) 
 		attr.Credential = &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
 	}
 	command := func(name string, args ...string) *exec.Cmd {
-		cmd := exec.Command(postgresBin+name, args...)
+		cmd := exec.Command(bin+name, args...)
 		cmd.Dir, cmd.SysProcAttr = dir, attr
 		return cmd
 	}

@@ -44,7 +44,7 @@ var clusterQueries = []query{
 var databaseQueries = []query{
 	{"schema", both, `SELECT nspname, nspowner::regrole, ` + privileges("nspacl", "'n'", "nspowner") + `
 		FROM pg_namespace WHERE oid IN ` + userSchemas},
-	{"relation", both, `SELECT oid::regclass, relkind, relowner::regrole, relrowsecurity, relforcerowsecurity,
+	{"relation", both, `SELECT oid::regclass, relkind, relowner::regrole, relrowsecurity, relforcerowsecurity, relreplident,
 		` + privileges("relacl", "CASE relkind WHEN 'S' THEN 's' ELSE 'r' END", "relowner") + `
 		FROM pg_class WHERE relnamespace IN ` + userSchemas},
 	{"partition", both, `SELECT oid::regclass, pg_get_partkeydef(oid), inhparent::regclass, pg_get_expr(relpartbound, oid)
@@ -57,7 +57,11 @@ var databaseQueries = []query{
 		WHERE attnum > 0 AND NOT attisdropped AND relkind NOT IN ('i', 'I') AND relnamespace IN ` + userSchemas},
 	{"constraint", both, `SELECT conrelid::regclass, contypid::regtype, conname, pg_get_constraintdef(oid)
 		FROM pg_constraint WHERE connamespace IN ` + userSchemas},
-	{"index", both, `SELECT pg_get_indexdef(indexrelid) FROM pg_index WHERE indrelid IN ` + userRelations},
+	{"index", both, `SELECT pg_get_indexdef(indexrelid), indisreplident FROM pg_index WHERE indrelid IN ` + userRelations},
+	{"publication", both, `SELECT pubname, pubowner::regrole, puballtables, pubinsert, pubupdate, pubdelete, pubtruncate FROM pg_publication`},
+	{"publication member", both, `SELECT pubname, prrelid::regclass::text FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid
+		UNION ALL SELECT pubname, 'schema ' || pnnspid::regnamespace::text FROM pg_publication_namespace JOIN pg_publication p ON p.oid = pnpubid`},
+	{"published table", both, `SELECT pubname, schemaname, tablename FROM pg_publication_tables`},
 	{"view", both, `SELECT oid::regclass, pg_get_viewdef(oid) FROM pg_class WHERE relkind IN ('v', 'm') AND relnamespace IN ` + userSchemas},
 	{"sequence", both, `SELECT seqrelid::regclass, seqtypid::regtype, seqstart, seqincrement, seqmin, seqmax, seqcache, seqcycle
 		FROM pg_sequence WHERE seqrelid IN ` + userRelations},

@@ -52,6 +52,9 @@ func TestCheck(t *testing.T) {
 		{"ALTER TABLE members DISABLE TRIGGER keep", "trigger:"},
 		{"ALTER FUNCTION keep SECURITY DEFINER", "function:"},
 		{"COMMENT ON TABLE members IS 'people'", "comment:"},
+		{"CREATE PUBLICATION feed", "publication:"},
+		{"ALTER PUBLICATION feed ADD TABLE members", "publication member:"},
+		{"ALTER TABLE members REPLICA IDENTITY USING INDEX members_pkey", "index:"},
 		{"ALTER ROLE reader LOGIN", "role:"},
 		{"CREATE DATABASE shop", "shop: schema:"},
 	} {

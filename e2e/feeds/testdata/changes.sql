@@ -1,0 +1,178 @@
+-- Scripts for TestSameChanges. Each paragraph gets a new database whose tables are all published, and
+-- each line is a step, as twins.run describes. An indented line continues the previous one.
+
+-- copy
+CREATE TABLE t (ts timestamptz NOT NULL, n int, s text); CREATE TABLE k (id int PRIMARY KEY, s text, n serial)
+ALTER TABLE t REPLICA IDENTITY FULL
+COPY t FROM STDIN <<< SELECT to_timestamp(1700000000 + i), i, repeat(md5(i::text), 10) FROM generate_series(1, 40000) i
+COPY k (id, s) FROM STDIN <<< SELECT i, repeat(md5(i::text), 30) FROM generate_series(1, 12000) i
+COPY k FROM STDIN <<< SELECT i, 'x', 0 FROM generate_series(-5000, 1) i -- fails
+BEGIN; TRUNCATE k
+COPY k FROM STDIN (FREEZE) WHERE id % 2 = 0 <<< SELECT i, 'x', 0 FROM generate_series(1, 5000) i
+CREATE TABLE fresh (id int PRIMARY KEY, s text)
+COPY fresh FROM STDIN <<< SELECT i, repeat(md5(i::text), 50) FROM generate_series(1, 6000) i
+DELETE FROM fresh WHERE id < 5; COMMIT
+TRUNCATE fresh
+INSERT INTO fresh SELECT i, repeat(md5(i::text), 50) FROM generate_series(1, 6000) i
+INSERT INTO fresh VALUES (0, repeat('long', 1000000))
+
+-- upserts and views
+CREATE TABLE t (id int PRIMARY KEY, u text UNIQUE, n int, twice int GENERATED ALWAYS AS (2 * n) STORED)
+INSERT INTO t VALUES (1, 'a', 1), (2, 'b', 2), (2, 'c', 3), (4, 'a', 4) ON CONFLICT DO NOTHING
+INSERT INTO t VALUES (1, 'a', 1) ON CONFLICT DO NOTHING
+INSERT INTO t VALUES (1, 'x', 5), (2, 'y', 0), (3, 'z', 0) ON CONFLICT (id) DO UPDATE SET n = excluded.n WHERE excluded.n > 0
+INSERT INTO t VALUES (9, 'a', 5) ON CONFLICT (u) DO UPDATE SET id = excluded.id
+INSERT INTO t VALUES (9, 'q', 6), (10, 'r', 6) ON CONFLICT (id) DO UPDATE SET u = excluded.u, n = excluded.n
+ALTER TABLE t REPLICA IDENTITY FULL
+INSERT INTO t VALUES (9, 'q', 7), (11, 's', 6) ON CONFLICT (id) DO UPDATE SET u = excluded.u, n = excluded.n
+MERGE INTO t USING generate_series(1, 4) i ON id = i WHEN MATCHED AND i = 2 THEN DELETE WHEN MATCHED THEN UPDATE SET n = 8
+  WHEN NOT MATCHED THEN INSERT VALUES (i)
+WITH a AS (UPDATE t SET n = 0 WHERE id = 1), b AS (DELETE FROM t WHERE id = 3) INSERT INTO t VALUES (20)
+UPDATE t SET n = 1 FROM generate_series(1, 3) WHERE id = 4
+CREATE VIEW v AS SELECT n, id FROM t WHERE id > 5; INSERT INTO v VALUES (1, 30); UPDATE v SET n = 3; DELETE FROM v WHERE id = 9
+SELECT * FROM t FOR UPDATE
+DELETE FROM t USING generate_series(1, 3)
+
+-- keys that are equal but look different
+CREATE EXTENSION citext; CREATE TABLE t (n numeric, f float8, i interval, v int, PRIMARY KEY (n, f, i)); CREATE TABLE c (k citext PRIMARY KEY, v int)
+INSERT INTO t VALUES (1.0, 0, '1 day', 0), (2.50, 'NaN', '1 month', 0); INSERT INTO c VALUES ('Ab', 0)
+UPDATE t SET v = 1, f = f + 0; UPDATE c SET v = 1
+UPDATE t SET n = n * 1.0; UPDATE c SET k = 'aB'
+UPDATE t SET i = '24 hours' WHERE n = 1
+DELETE FROM t WHERE (n, f, i) = (1, 0, '1 day'); DELETE FROM c WHERE k = 'AB'
+DELETE FROM t
+
+-- foreign keys
+CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY, a int REFERENCES a ON UPDATE CASCADE ON DELETE CASCADE, s text)
+CREATE TABLE c (n int, b int DEFAULT 3 REFERENCES b ON DELETE SET NULL ON UPDATE SET DEFAULT DEFERRABLE INITIALLY DEFERRED)
+INSERT INTO a VALUES (1), (2), (3); INSERT INTO b VALUES (1, 1, 'x'), (2, 2, 'y'), (3, 3, 'z'); ALTER TABLE c REPLICA IDENTITY FULL
+INSERT INTO c VALUES (1, 1), (1, 1), (2, 2)
+UPDATE a SET id = id + 10
+DELETE FROM a WHERE id = 11
+UPDATE b SET id = 7 WHERE id = 2
+ALTER TABLE b REPLICA IDENTITY FULL
+DELETE FROM a WHERE id = 12
+BEGIN; INSERT INTO c VALUES (9, 9); COMMIT -- fails
+TRUNCATE a -- fails
+TRUNCATE a CASCADE
+
+-- triggers and procedures
+CREATE TABLE t (id int PRIMARY KEY, n int); CREATE TABLE audit (op text, id int, PRIMARY KEY (op, id))
+CREATE FUNCTION alter_row() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN IF NEW.id = 2 THEN RETURN NULL; END IF; NEW.n = NEW.n * 10; RETURN NEW; END'
+CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO audit VALUES (TG_OP, coalesce(NEW.id, OLD.id, 0)); RETURN NULL; END'
+CREATE TRIGGER a BEFORE INSERT OR UPDATE ON t FOR EACH ROW EXECUTE FUNCTION alter_row()
+CREATE TRIGGER b AFTER INSERT OR UPDATE OR DELETE ON t FOR EACH ROW EXECUTE FUNCTION audit()
+CREATE TRIGGER c AFTER TRUNCATE ON t EXECUTE FUNCTION audit()
+INSERT INTO t VALUES (1, 1), (2, 2), (3, 3); UPDATE t SET n = n + 1; DELETE FROM t WHERE id = 1
+COPY t FROM STDIN <<< VALUES (2, 2), (5, 5)
+DO 'BEGIN FOR i IN 3..7 LOOP BEGIN INSERT INTO t VALUES (100 + i, 0), (i, 0); EXCEPTION WHEN unique_violation THEN END; END LOOP; END'
+DO 'BEGIN INSERT INTO t VALUES (20); COMMIT; INSERT INTO t VALUES (21); ROLLBACK; INSERT INTO t VALUES (22); END'
+TRUNCATE t
+
+-- savepoints
+CREATE TABLE t (id int PRIMARY KEY, s text); CREATE TABLE other (id int PRIMARY KEY)
+BEGIN; SAVEPOINT a; INSERT INTO other VALUES (1); ROLLBACK TO a; INSERT INTO t VALUES (0); SAVEPOINT b
+INSERT INTO t SELECT i, (SELECT string_agg(md5(i || ' ' || j), '') FROM generate_series(1, 40) j) FROM generate_series(1, 5000) i
+INSERT INTO t VALUES (-1), (0) -- fails
+ROLLBACK TO b; INSERT INTO other VALUES (2); SAVEPOINT c; TRUNCATE t, other; ROLLBACK TO c; UPDATE t SET s = 'kept'; COMMIT
+BEGIN; SAVEPOINT a; DELETE FROM t; ROLLBACK TO a; COMMIT
+BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO t VALUES (5); DELETE FROM t WHERE id = 5; COMMIT
+
+-- partitions
+CREATE TABLE t (id int PRIMARY KEY, s text) PARTITION BY RANGE (id); CREATE TABLE low PARTITION OF t FOR VALUES FROM (0) TO (10)
+CREATE TABLE high (s text, id int PRIMARY KEY); INSERT INTO high VALUES ('h', 19); ALTER TABLE t ATTACH PARTITION high FOR VALUES FROM (10) TO (20)
+ALTER TABLE high REPLICA IDENTITY FULL
+COPY t FROM STDIN <<< VALUES (1, 'a'), (2, 'b'), (13, 'c')
+UPDATE t SET id = (id + 10) % 20 WHERE id <> 2
+INSERT INTO t VALUES (2, 'x'), (11, 'y'), (12, 'z') ON CONFLICT (id) DO UPDATE SET s = excluded.s
+MERGE INTO t USING (VALUES (2), (11), (5)) v (k) ON id = k WHEN MATCHED THEN UPDATE SET id = id + 5 WHEN NOT MATCHED THEN INSERT VALUES (k)
+DELETE FROM t WHERE id IN (3, 12)
+TRUNCATE low
+TRUNCATE t
+INSERT INTO t VALUES (1), (11); ALTER TABLE t DETACH PARTITION high; DROP TABLE low; DELETE FROM high
+
+-- truncation
+CREATE TABLE a (id serial PRIMARY KEY); CREATE TABLE b (id int PRIMARY KEY); CREATE TEMP TABLE scratch (n int)
+TRUNCATE a
+INSERT INTO a DEFAULT VALUES; INSERT INTO scratch VALUES (1); TRUNCATE a, b, a, scratch RESTART IDENTITY; INSERT INTO a DEFAULT VALUES
+TRUNCATE ONLY a CONTINUE IDENTITY RESTRICT; TRUNCATE a RESTART IDENTITY CASCADE
+TRUNCATE scratch
+CREATE TABLE c (id int PRIMARY KEY); INSERT INTO c VALUES (1); TRUNCATE c; INSERT INTO c VALUES (1)
+DO 'BEGIN TRUNCATE c; END'
+
+-- definitions
+CREATE TABLE t (id int PRIMARY KEY, a text, b int); INSERT INTO t VALUES (1, 'x', 1), (2, 'y', 2), (3, 'z', 3)
+ALTER TABLE t ADD c int DEFAULT 7, REPLICA IDENTITY FULL; UPDATE t SET b = 0 WHERE id = 1; ALTER TABLE t DROP a; DELETE FROM t WHERE id = 2
+INSERT INTO t VALUES (4); ALTER TABLE t ALTER b TYPE numeric(5, 1); UPDATE t SET c = 1
+ALTER TABLE t ADD d uuid DEFAULT gen_random_uuid(); ALTER TABLE t DROP d
+CREATE INDEX ON t ((b + c)) WHERE c > 0; UPDATE t SET c = 2; ALTER TABLE t RENAME c TO e; DELETE FROM t WHERE id = 4
+CREATE UNIQUE INDEX CONCURRENTLY ON t (b)
+VACUUM FULL t
+CREATE SCHEMA "Other"; ALTER TABLE t SET SCHEMA "Other"; UPDATE "Other".t SET e = 3; ALTER TABLE "Other".t RENAME TO "T t"; UPDATE "Other"."T t" SET e = 4
+INSERT INTO "Other"."T t" VALUES (9); DROP SCHEMA "Other" CASCADE
+CREATE TABLE brief (id int PRIMARY KEY); INSERT INTO brief VALUES (1); DROP TABLE brief
+CREATE TYPE mood AS ENUM ('a'); CREATE TABLE moods (m mood PRIMARY KEY); INSERT INTO moods VALUES ('a')
+ALTER TYPE mood ADD VALUE 'b' BEFORE 'a'
+INSERT INTO moods VALUES ('b'); ALTER TYPE mood RENAME VALUE 'a' TO 'c'; DELETE FROM moods
+
+-- tables from queries
+CREATE TABLE t AS SELECT i, md5(i::text) FROM generate_series(1, 5000) i
+SELECT i INTO few FROM t WHERE i < 4; ALTER TABLE few ADD PRIMARY KEY (i); DELETE FROM few WHERE i = 1
+CREATE TABLE moved AS WITH gone AS (DELETE FROM few RETURNING i) SELECT * FROM gone
+BEGIN; SAVEPOINT s; CREATE TABLE undone AS SELECT 1; ROLLBACK TO s; CREATE TABLE empty AS TABLE t WITH NO DATA; COMMIT
+CREATE MATERIALIZED VIEW m AS SELECT count(*) FROM t; CREATE UNIQUE INDEX ON m (count); CREATE TEMP TABLE scratch AS SELECT 1
+INSERT INTO t VALUES (0); REFRESH MATERIALIZED VIEW CONCURRENTLY m; REFRESH MATERIALIZED VIEW m
+
+-- identities
+CREATE TABLE t (id int PRIMARY KEY, a int NOT NULL, b text NOT NULL, CONSTRAINT u UNIQUE (b, a)); ALTER TABLE t REPLICA IDENTITY NOTHING
+INSERT INTO t VALUES (1, 1, 'x'), (2, 2, 'y'), (3, 3, 'z')
+UPDATE t SET a = 5 -- fails
+DELETE FROM t -- fails
+ALTER TABLE t REPLICA IDENTITY USING INDEX u; UPDATE t SET id = id + 10; UPDATE t SET a = a + 10; DELETE FROM t WHERE id = 11
+ALTER TABLE t ALTER a TYPE bigint; DELETE FROM t WHERE id = 12
+CREATE TABLE similar_table (LIKE t INCLUDING ALL); INSERT INTO similar_table TABLE t; DELETE FROM similar_table
+ALTER TABLE t DROP CONSTRAINT u; INSERT INTO t VALUES (4, 4, 'w')
+DELETE FROM t -- fails
+ALTER TABLE t REPLICA IDENTITY USING INDEX t_pkey; DELETE FROM t
+
+-- packed and merged rows
+CREATE TABLE t (ts timestamptz NOT NULL, host text, v float8) /*fasti WITH (slice = '1 hour', origin = '2020-01-01', merge_after = '1 day')*/
+CREATE TABLE k (ts timestamptz, host text, v float8, PRIMARY KEY (host, ts)) /*fasti WITH (slice = '1 hour', origin = '2020-01-01', merge_after = '1 day')*/
+ALTER TABLE t REPLICA IDENTITY FULL; CREATE INDEX ON t (v)
+INSERT INTO t SELECT timestamptz '2020-01-01' + i * interval '2 min', 'h' || i % 3, i FROM generate_series(1, 4000) i; INSERT INTO k TABLE t
+VACUUM
+ALTER TABLE t ADD n int DEFAULT 4
+UPDATE t SET n = 0 WHERE v = 77; UPDATE k SET v = 0 WHERE host = 'h1' AND ts < '2020-01-02'
+UPDATE t SET ts = ts + interval '9 days' WHERE v < 9; UPDATE k SET ts = ts + interval '9 days' WHERE v BETWEEN 1 AND 9
+DELETE FROM t WHERE ts < '2020-01-03'
+DELETE FROM k WHERE ts < '2020-01-03'
+DELETE FROM t WHERE v BETWEEN 2000 AND 2002
+VACUUM
+DELETE FROM t
+DELETE FROM k
+
+-- row security
+CREATE ROLE tenant; CREATE TABLE t (id int PRIMARY KEY, n int, secret text); INSERT INTO t VALUES (1, 1, 'a'), (2, 2, 'b'), (3, 3, 'c')
+ALTER TABLE t ENABLE ROW LEVEL SECURITY, REPLICA IDENTITY FULL; CREATE POLICY odd ON t USING (id % 2 = 1)
+GRANT SELECT (id), UPDATE (n), INSERT, DELETE ON t TO tenant
+SET LOCAL ROLE tenant; UPDATE t SET n = 0; DELETE FROM t WHERE id < 3; INSERT INTO t VALUES (5)
+SET LOCAL ROLE tenant; INSERT INTO t VALUES (7), (8) -- fails
+
+-- changing publications
+CREATE TABLE a (id int PRIMARY KEY); CREATE SCHEMA s; CREATE TABLE s.b (id int PRIMARY KEY); DROP PUBLICATION p; CREATE PUBLICATION p FOR TABLE marks
+CREATE PUBLICATION other FOR TABLE s.b; INSERT INTO s.b VALUES (1)
+INSERT INTO a VALUES (1); ALTER PUBLICATION p ADD TABLE a; INSERT INTO a VALUES (2)
+TRUNCATE a, s.b
+ALTER PUBLICATION p SET (publish = 'insert, delete'); INSERT INTO a VALUES (3); UPDATE a SET id = 4; DELETE FROM a; TRUNCATE a
+ALTER PUBLICATION p SET TABLE marks, TABLES IN SCHEMA s; INSERT INTO a VALUES (5); INSERT INTO s.b VALUES (5)
+ALTER TABLE a SET SCHEMA s; ALTER TABLE s.b SET SCHEMA public; DELETE FROM s.a; DELETE FROM b
+ALTER SCHEMA s RENAME TO r; INSERT INTO r.a VALUES (6)
+
+-- unusual tables
+CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, n int); INSERT INTO t (n) VALUES (1), (2); UPDATE t SET id = DEFAULT WHERE n = 1
+CREATE TABLE wrapped (id int PRIMARY KEY, r t); INSERT INTO wrapped SELECT id, t FROM t; UPDATE wrapped SET r.n = 7
+CREATE TABLE late (a int NOT NULL, b text); INSERT INTO late VALUES (1, 'x'), (2, 'y'); ALTER TABLE late ADD PRIMARY KEY (a); DELETE FROM late WHERE a = 1
+EXPLAIN ANALYZE UPDATE late SET b = 'z'
+CREATE TABLE docs (id int PRIMARY KEY, body jsonb, tag text); CREATE INDEX ON docs USING gin (body); CREATE UNIQUE INDEX ON docs (lower(tag)) WHERE id > 0
+INSERT INTO docs SELECT i, '{"a": 1}', i FROM generate_series(-9, 9) i; UPDATE docs SET body = '{"a": 2}'; UPDATE docs SET tag = tag || 'x'
+DELETE FROM docs WHERE body @> '{"a": 2}'
