@@ -128,7 +128,9 @@ func (m *model) step(id schema.ShardID) {
 		m.current(0).makeBusy(id)
 		m.current(1).makeBusy(id)
 	case 8:
+		m.finish = append(m.finish, m.snapshot(m.current(0), id))
 		m.pack(id)
+		m.mayFindGaps(id)
 	case 9:
 		if m.drop(id); m.IntN(3) == 0 {
 			m.load(id)
@@ -139,6 +141,10 @@ func (m *model) step(id schema.ShardID) {
 	case 11:
 		m.moveAwayAndBack(id)
 	case 12:
+		if m.IntN(2) == 0 { // the copy has rows where the follower knows of none
+			m.drop(id)
+			m.commit(id, m.tick(), nil)
+		}
 		m.replaceFollower()
 		which = 1
 	case 13:
@@ -302,6 +308,25 @@ func (m *model) drop(id schema.ShardID) {
 		delete(o.inUse, id)
 		return o.Drop([]schema.ShardID{id}, rangesOf(id))
 	})
+	m.mayFindGaps(id)
+}
+
+// mayFindGaps sometimes lets both replicas learn that nothing precedes a shard's first row and first entry.
+// A scan notices a gap only after passing far more removed keys than the model has, so this adds some.
+func (m *model) mayFindGaps(id schema.ShardID) {
+	if m.IntN(2) == 0 {
+		return
+	}
+	for i := range m.replicas {
+		o := m.current(i)
+		for _, prefix := range [][]byte{keys.AppendRowPrefix(nil, group, id), keys.AppendIndexPrefix(nil, group, id)} {
+			for n := range byte(150) {
+				require.NoError(m.t, o.batch.Delete(keys.AppendVersion(append(prefix, 0, 0, 0, 0, n), 1), nil))
+			}
+			require.NoError(m.t, o.applyBatch())
+			m.snapshot(o, id)()
+		}
+	}
 }
 
 func (m *model) pairs(r store.Reader, ranges ...Range) (pairs [][2][]byte) {
