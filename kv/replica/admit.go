@@ -174,7 +174,7 @@ func (l *leader) validateSet(k *rowstore.Lookup, of *writes, ws []byte) error {
 			return &DuplicateKeyError{shard, append([]byte(nil), w.Key...), w.Index}
 		case w.Check == mvcc.Absent && w.CheckTS == 0:
 		case !v.Found:
-			if l.g.isCollected(shard.Table, w.CheckTS) {
+			if l.g.IsCollected(shard.Table, w.CheckTS) {
 				// Its tombstone may have been collected.
 				return &ConflictError{shard, append([]byte(nil), w.Key...), w.Index}
 			}

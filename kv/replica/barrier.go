@@ -72,7 +72,7 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, scope *barrier
 	if scope.key != nil {
 		storage = scope.key.Shard.Table
 	}
-	if g.isCollected(storage, ts) {
+	if g.IsCollected(storage, ts) {
 		return ErrTooOld
 	}
 	if !l.isVouchedFor(ctx, ts) {

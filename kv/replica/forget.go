@@ -30,8 +30,12 @@ func (m *machine) forgetPast(body []byte) error {
 	return m.rows.ForgetPast(0, storage, below)
 }
 
-// isCollected reports whether a storage may have lost versions that were visible at ts. The storage 0
+// movesEnded is the storage whose Forgot is the horizon at which the last move or merge has ended. An older
+// reader may look for shards that have left. Raising Forgot of their own table would end its history.
+const movesEnded schema.TableID = 0
+
+// IsCollected reports whether a storage may have lost versions that were visible at ts. The storage 0
 // stands for all. The group's horizon passes a reader that holds only some tables (Horizons.Kept).
-func (g *Group) isCollected(storage schema.TableID, ts schema.Timestamp) bool {
-	return ts < g.Horizon() && (storage == 0 || ts < g.Forgot(storage))
+func (g *Group) IsCollected(storage schema.TableID, ts schema.Timestamp) bool {
+	return ts < g.Horizon() && (storage == 0 || ts < g.Forgot(storage) || ts < g.Forgot(movesEnded))
 }

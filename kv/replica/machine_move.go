@@ -234,7 +234,7 @@ func (m *machine) endMove(id schema.Timestamp, v *Move, keep bool, horizon schem
 	if err := m.noteMove(id); err != nil || v == nil {
 		return nil, err
 	}
-	err := m.rows.ForgetPast(horizon, 0, 0) // before any row goes (I10)
+	err := m.rows.ForgetPast(horizon, movesEnded, horizon) // before any row goes (I10)
 	if t := m.tap.Load(); t != nil && t.move.ID == id {
 		t.fail("it has ended")
 	}

@@ -98,6 +98,18 @@ func TestMoveKeepsHistory(t *testing.T) {
 	require.Empty(t, m.peek(1, old, "a"))
 }
 
+// A reader of a single table may pass below the group's horizon, but not once its shards have left (V5).
+// Reads of the past, which know of the move, still get the history of the table's other shards.
+func TestMoveRefusesOlderTableReaders(t *testing.T) {
+	m := newTestMove(t)
+	old := m.mustCommit(1, insert("a", "1"))
+	m.begin()
+	m.finish()
+	_, err := m.g(1).TableBarrier(ctx, old, 1)
+	require.ErrorIs(t, err, ErrTooOld)
+	require.Zero(t, m.g(1).Forgot(1))
+}
+
 // Closing waits for a prepared transaction, whose writes then move too.
 func TestMoveWaitsForPrepared(t *testing.T) {
 	m := newTestMove(t)

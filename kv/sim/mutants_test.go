@@ -433,7 +433,7 @@ var allMutants = []struct {
 		{"kv/replica/machine_move.go", "v.table(), forgot)", "v.table(), forgot&0)"},
 	}},
 	{"a move's source serves reads after its end", [2]string{"kv/replica", "TestMoveKeepsHistory"}, []edit{
-		{"kv/replica/machine_move.go", "(horizon, 0, 0)", "(0, 0, 0)"},
+		{"kv/replica/machine_move.go", "(horizon, movesEnded, horizon)", "(0, 0, 0)"},
 	}},
 	{"a page of a move is applied twice", [2]string{"kv/replica", "TestMoveIgnoresLateSteps"}, []edit{
 		{"kv/replica/machine_move.go", "return nil, nil // a later page", "v.pages-- // a later page"},

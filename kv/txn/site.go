@@ -85,7 +85,7 @@ func (s site) Verify(ctx context.Context, p read.Point, mark store.Mark, groups 
 			db.peers.freshTerms.Store(g.ID(), term)
 		}
 		switch {
-		case p.Present < g.Horizon() && (!p.HoldsTables || p.Present < g.Forgot(p.Storage)):
+		case p.Present < g.Horizon() && (!p.HoldsTables || g.IsCollected(p.Storage, p.Present)):
 			return replica.ErrTooOld
 		case p.Past && g.Forgot(p.Storage) > p.At:
 			return txnerr.ErrForgotten

@@ -308,13 +308,11 @@ func (t *Txn) checkTable(tbl *schema.Table) error {
 
 // remembered is site.Verify on a single node, where all groups are led here.
 func (t *Txn) remembered(storage schema.TableID) error {
-	hasForgotten := func() bool {
-		return slices.ContainsFunc(t.db.opts.Host.Groups(), func(g *replica.Group) bool { return g.Forgot(storage) > t.readTS })
-	}
-	if t.present < t.db.opts.Host.Horizon() && (t.scope == nil || hasForgotten()) {
+	isCollected := func(g *replica.Group) bool { return g.IsCollected(storage, t.present) }
+	if t.present < t.db.opts.Host.Horizon() && (t.scope == nil || slices.ContainsFunc(t.db.opts.Host.Groups(), isCollected)) {
 		return replica.ErrTooOld
 	}
-	if t.past && hasForgotten() {
+	if t.past && slices.ContainsFunc(t.db.opts.Host.Groups(), func(g *replica.Group) bool { return g.Forgot(storage) > t.readTS }) {
 		return txnerr.ErrForgotten
 	}
 	return nil

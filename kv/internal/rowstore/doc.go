@@ -49,7 +49,8 @@
 //
 //	0x05                       the horizon, and the timestamp below which all garbage is collected,
 //	                           2 × u64 LE
-//	0x06   storage ID u32 BE   the timestamp below which reads of that storage may miss versions, u64 LE
+//	0x06   storage ID u32 BE   the timestamp below which reads of that storage may miss versions, u64 LE;
+//	                           for storage 0, below which they may miss shards that have moved
 //
 // # Concurrency
 //
