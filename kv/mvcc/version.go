@@ -14,11 +14,6 @@ import (
 // MaxTimestamp is above every commit timestamp.
 const MaxTimestamp schema.Timestamp = 1<<64 - 1
 
-// AppendVersionKey appends the store key of a row's version.
-func AppendVersionKey(dst []byte, g schema.GroupID, s schema.ShardID, rowKey []byte, ts schema.Timestamp) []byte {
-	return keys.AppendVersion(append(keys.AppendRowPrefix(dst, g, s), rowKey...), ts)
-}
-
 // Seeker looks single rows up. It keeps one iterator, so that many look-ups near
 // each other are cheap, and uses bloom filters, so that a missing key costs about a
 // microsecond. It sees at least the commits that were applied when it was made.
