@@ -250,6 +250,10 @@ cluster-storm: ## for LENGTH, nodes are killed, frozen, cut off, added, removed,
 rollups: ## for LENGTH each, from SEED on: continuous aggregates equal their queries under random writes, kill -9 and failovers
 	$(GO) test ./e2e/rollup -length $(LENGTH) -seed $(SEED) -count 1 -v -timeout 24h
 
+.PHONY: full-caches
+full-caches: ## a node whose caches are all in use stays within 1.1 times --cache
+	FASTI_BINARY= FASTI_BUILD=release $(GO) test ./e2e/recovery -run FullCaches -full-caches -count 1 -v
+
 soak: ## a server under mixed work for LENGTH keeps its bounds of memory and disk
 	$(GO) test ./e2e/recovery -run Soak -soak $(LENGTH) -count 1 -v -timeout 24h
 
