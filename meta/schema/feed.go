@@ -64,24 +64,29 @@ func (f *Feed) Records(ops Operations) bool {
 	return slices.ContainsFunc(f.Publications, func(p Published) bool { return p.Operations&ops != 0 })
 }
 
-// IdentityColumns returns the effective replica identity and the ordinals of its columns. The default for a
-// table without a primary key is the whole row.
-func (t *Table) IdentityColumns() (identity ReplicaIdentity, ordinals []int) {
-	switch identity = t.Feed.Identity; {
-	case identity == ReplicaNothing:
-	case identity == ReplicaFull || identity == ReplicaDefault && len(t.PrimaryKey()) == 0:
-		for i := range t.Columns {
-			ordinals = append(ordinals, i)
-		}
-		return ReplicaFull, ordinals
-	case identity == ReplicaDefault:
-		ordinals = t.PrimaryKey()
-	default:
-		if _, exists := t.Identifier(t.Feed.IdentityKey); exists {
-			ordinals = t.Ordinals(t.Feed.IdentityKey)
-		}
+// IdentityKey returns the ordinals of the key that the replica identity names, or nil if there is none.
+func (t *Table) IdentityKey() []int {
+	if t.Feed.Identity == ReplicaDefault {
+		return t.PrimaryKey()
 	}
-	return identity, ordinals
+	if _, exists := t.Identifier(t.Feed.IdentityKey); exists && t.Feed.Identity == ReplicaIndex {
+		return t.Ordinals(t.Feed.IdentityKey)
+	}
+	return nil
+}
+
+// IdentityColumns returns the effective replica identity and the ordinals of its columns. The default for a
+// table without a primary key is the whole row. That also replaces a key with a generated column, which is not sent.
+func (t *Table) IdentityColumns() (identity ReplicaIdentity, ordinals []int) {
+	identity, key := t.Feed.Identity, t.IdentityKey()
+	lacksKey := identity == ReplicaDefault && len(key) == 0 || slices.ContainsFunc(key, func(o int) bool { return t.Columns[o].Generated })
+	if identity != ReplicaFull && !lacksKey {
+		return identity, key
+	}
+	for i := range t.Columns {
+		ordinals = append(ordinals, i)
+	}
+	return ReplicaFull, ordinals
 }
 
 // RecordedColumns returns the ordinals whose old values an update or a delete needs for change feeds.

@@ -55,8 +55,8 @@ func identityOrdinals(t *schema.Table, index string) ([]int, error) {
 
 // checkIdentityNotNull refuses a change that would let a column of the identity's index hold NULL.
 func checkIdentityNotNull(t *schema.Table) error {
-	if identity, ordinals := t.IdentityColumns(); identity == schema.ReplicaIndex {
-		for _, o := range ordinals {
+	if t.Feed.Identity == schema.ReplicaIndex {
+		for _, o := range t.IdentityKey() {
 			if !t.Columns[o].NotNull {
 				return sqlerr.New(sqlerr.InvalidTableDefinition, "column \"%s\" is in index used as replica identity", t.Columns[o].Name)
 			}

@@ -76,6 +76,16 @@ func TestOnlyWantedChanges(t *testing.T) {
 	require.Empty(t, tagsOf(t, 30000, &schema.Object{ID: 3, Name: "all"}, twice))
 }
 
+// The rest of such a key could match other rows of a consumer.
+func TestKeyWithGeneratedColumn(t *testing.T) {
+	table := testTable()
+	table.Columns = append(table.Columns, schema.Column{ID: 3, Name: "g", Type: types.Of(types.Int8), Generated: true})
+	table.Key = []int{0, 2}
+	identity, _, inIdentity := columnsOf(table)
+	require.Equal(t, schema.ReplicaFull, identity)
+	require.Equal(t, []int{0, 1}, inIdentity)
+}
+
 func TestPassedKeys(t *testing.T) {
 	for want, keys := range map[string][]int64{"BRUUC": {0, 1}, "BRDDIIC": {2, 1}} {
 		records := recordsOf(t, schema.OpUpdate, batchOf(t, "", 1, 2), batchOf(t, "", keys...))

@@ -71,7 +71,7 @@ func (r *Reader) tablesOfPublication(_ *op.Context, args []vector.Datum, add fun
 
 // identityIndex returns the OID of the index of REPLICA IDENTITY USING INDEX, or 0.
 func identityIndex(t *schema.Table) uint32 {
-	if identity, ordinals := t.IdentityColumns(); identity == schema.ReplicaIndex && len(ordinals) > 0 {
+	if t.Feed.Identity == schema.ReplicaIndex && t.IdentityKey() != nil {
 		return referencedIndex(t, t.Feed.IdentityKey)
 	}
 	return 0
