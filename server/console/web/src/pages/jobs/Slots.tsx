@@ -17,7 +17,7 @@ interface Slot {
   lost_because: string | null;
 }
 
-const formatShare = (share: number) => `${Math.round(100 * share)} %`;
+const formatShare = (share: string) => `${Math.round(100 * Number(share))} %`;
 
 const fields: Field<Slot>[] = [
   { title: "Slot", cell: (slot) => <code>{slot.slot_name}</code> },
