@@ -50,10 +50,11 @@ func TestLargeDatabase(t *testing.T) {
 	}
 	c.Await(t)
 	fastitest.AwaitLeaders(t, c.DSN(), 3)
-	r := &largeRun{t: t, c: c, queue: startSteadyQueue(t, c)}
-
-	r.phase("load", r.load)
+	r := &largeRun{t: t, c: c}
+	r.load()
 	want := largeSums(t, c.DSN(), largeScaled(largeDeleted))
+
+	r.queue = startSteadyQueue(t, c)
 	r.phase("rolling upgrade", func() {
 		c.Program = ""
 		r.restartEach(0)
@@ -127,7 +128,7 @@ func (r *largeRun) noteMemory(n *fastitest.ClusterNode) { r.memory = max(r.memor
 func (r *largeRun) withRetries(transaction func(*pgx.Conn) error) {
 	conn := r.c.Connect(r.t)
 	err := transaction(conn)
-	for try := 1; try < 3 && sqlstate(err) == "40001"; try++ {
+	for try := 1; try < 3 && (sqlstate(err) == "40001" || sqlstate(err) == "57P03" && !r.isUpgraded); try++ {
 		r.t.Logf("retrying after %v", err)
 		err = transaction(conn)
 	}
@@ -144,11 +145,19 @@ func (r *largeRun) exec(sql string, args ...any) (rows int64) {
 	return rows
 }
 
-// load fills the tables. Most bytes are in wide random rows, which cost the least processor time.
+// load fills the tables. Most bytes are in wide random rows, which cost the least processor time. They come
+// last, because the old release loses leaders if it takes large keyed commits while it moves their shards.
 func (r *largeRun) load() {
 	r.exec(`CREATE TABLE blobs (ts timestamptz, body bytea); CREATE TABLE events (id bigint PRIMARY KEY, n int);
 		CREATE TABLE readings (host int, ts timestamptz, value float8, PRIMARY KEY (host, ts))`)
 	const blobBytes, blobsPerCopy, rowsPerInsert = 4000, 3600, 200_000
+	insert := func(rows int64, sql string) {
+		for done := int64(0); done < rows; done += rowsPerInsert {
+			r.exec(sql+" FROM generate_series($1::bigint, $2) i", done+1, min(done+rowsPerInsert, rows))
+		}
+	}
+	insert(largeScaled(largeEvents), "INSERT INTO events SELECT i, i * 7919 % 100003")
+	insert(largeScaled(largeReadings), "INSERT INTO readings SELECT i % 200, timestamptz '2024-01-01' + i / 200 * interval '10 s', i * 7919 % 1009")
 	random, body := rand.NewChaCha8([32]byte{}), make([]byte, blobBytes)
 	// The rows are recent, because the upgrade would otherwise merge their slices, which is another test's subject.
 	start := time.Now().Add(-time.Duration(largeScaled(largeBytes)/blobBytes) * time.Second / 8)
@@ -161,13 +170,6 @@ func (r *largeRun) load() {
 			return err
 		})
 	}
-	insert := func(rows int64, sql string) {
-		for done := int64(0); done < rows; done += rowsPerInsert {
-			r.exec(sql+" FROM generate_series($1::bigint, $2) i", done+1, min(done+rowsPerInsert, rows))
-		}
-	}
-	insert(largeScaled(largeEvents), "INSERT INTO events SELECT i, i * 7919 % 100003")
-	insert(largeScaled(largeReadings), "INSERT INTO readings SELECT i % 200, timestamptz '2024-01-01' + i / 200 * interval '10 s', i * 7919 % 1009")
 }
 
 // restartEach restarts the nodes as the manual says. Only an upgrade has to wait for more than the drain.
