@@ -96,7 +96,7 @@ func TestStatements(t *testing.T) {
 		},
 		"truncate": {
 			make: func(w *world) op.Operator {
-				return ddl.Truncate(w, &physical.Truncate{Tables: []*schema.Table{table}})
+				return ddl.Truncate(w, w, &physical.Truncate{Tables: []*schema.Table{table}})
 			},
 			log: []string{"apply t empty []"},
 		},

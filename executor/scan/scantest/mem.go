@@ -434,6 +434,12 @@ func (m *Mem) BuildIndex(context.Context, *schema.Table, schema.Index, txn.Deriv
 	return 1, nil
 }
 
+// RecordInserts does nothing: there are no change feeds.
+func (*Mem) RecordInserts(*schema.Table, *vector.Batch) error { return nil }
+
+// RecordTruncate does nothing either.
+func (*Mem) RecordTruncate([]*schema.Table, bool, bool) error { return nil }
+
 // FetchSome fetches the first row.
 func (m *Mem) FetchSome(ctx context.Context, t *schema.Table, columns []int, locators *vector.Vector, rows []uint16, dst *vector.Builder) (int, error) {
 	return 1, m.Fetch(ctx, t, columns, locators, vector.Rows{N: locators.Len, Sel: rows[:1]}, dst)
