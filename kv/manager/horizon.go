@@ -66,10 +66,11 @@ func (h *Horizon) readTables(message *wire.Reader) {
 		return
 	}
 	r := wire.NewReader(rest)
-	for range r.Len() {
+	count := r.Len()
+	for range count {
 		h.Hold(route.ReadTableID(r), route.ReadTimestamp(r))
 	}
-	if r.Done() != nil {
+	if count == 0 || r.Done() != nil {
 		message.Fail("malformed horizons of tables")
 	}
 }
