@@ -50,7 +50,8 @@ func (c *call) computeWithLSN() (vector.Datum, error) {
 		if c.sig.Args[i] == types.Numeric {
 			text := value.Append(nil, types.Of(types.Numeric), c.args[i], value.Default())
 			if _, ok := terms[i].SetString(string(text)); !ok {
-				return vector.NullDatum, sqlerr.New(sqlerr.FeatureNotSupported, "cannot convert %s to pg_lsn", text)
+				message := map[string]string{"+": "cannot add %s to pg_lsn", "-": "cannot subtract %s from pg_lsn"}[c.sig.Name]
+				return vector.NullDatum, sqlerr.New(sqlerr.FeatureNotSupported, message, text)
 			}
 			continue
 		}
