@@ -6,7 +6,7 @@
 //
 // # Format 1
 //
-// A record is the byte 1 and a body, or the byte 2 and a body that is compressed with S2. A body has these
+// A record is the byte 1 and a body, or the byte 2 and a body that is compressed with MinLZ. A body has these
 // fields, in the encoding of kv/wire:
 //
 //	database     its ID

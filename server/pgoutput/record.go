@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/klauspost/compress/s2"
+	"github.com/minio/minlz"
 
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
@@ -201,9 +201,13 @@ func (p *printer) flush() error {
 		return nil
 	case len(data) > maxRecordBytes || p.newRows.Err() != nil || p.oldRows.Err() != nil:
 		return sqlerr.New(sqlerr.ProgramLimitExceeded, "a row of the published table \"%s\" has more than %d bytes as text", p.table.Name, maxRecordBytes)
-	case len(data) >= compressFrom:
-		p.compressed = slices.Grow(append(p.compressed[:0], formatCompressed), s2.MaxEncodedLen(len(data)))
-		data = p.compressed[:1+len(s2.Encode(p.compressed[1:cap(p.compressed)], data[1:]))]
+	case len(data) >= compressFrom && len(data) <= minlz.MaxBlockSize:
+		p.compressed = slices.Grow(append(p.compressed[:0], formatCompressed), minlz.MaxEncodedLen(len(data)))
+		block, err := minlz.Encode(p.compressed[1:cap(p.compressed)], data[1:], minlz.LevelFastest)
+		if err != nil {
+			return err
+		}
+		data = append(p.compressed[:1], block...)
 	}
 	return p.add(changes, data)
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/klauspost/compress/s2"
+	"github.com/minio/minlz"
 
 	"github.com/dejaq/fasti/kv/feed"
 	"github.com/dejaq/fasti/kv/wire"
@@ -69,10 +69,10 @@ func (s *Stream) bodyOf(data []byte) (body []byte, err error) {
 	case len(data) == 0 || data[0] != formatCompressed:
 		return nil, ErrCorrupt
 	}
-	if size, err := s2.DecodedLen(data[1:]); err != nil || size > maxRecordBytes {
+	if size, err := minlz.DecodedLen(data[1:]); err != nil || size > minlz.MaxBlockSize {
 		return nil, ErrCorrupt
 	}
-	if body, err = s2.Decode(s.body, data[1:]); err != nil {
+	if body, err = minlz.Decode(s.body, data[1:]); err != nil {
 		return nil, ErrCorrupt
 	}
 	if cap(body) <= 4*recordBytes {
