@@ -141,6 +141,7 @@ func (p *Published) field(num protowire.Number, f field) error {
 		return setUint(&p.Operations, f)
 	case publishedIsListed:
 		p.IsListed = f.num != 0
+	default: // a field of a later release
 	}
 	return nil
 }

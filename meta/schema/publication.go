@@ -49,6 +49,7 @@ func (p *Publication) field(num protowire.Number, f field) error {
 		p.AllTables = f.num != 0
 	case publicationNamespaces:
 		return setIDs(&p.Namespaces, f)
+	default: // a field of a later release
 	}
 	return nil
 }

@@ -227,6 +227,7 @@ func (b *bounder) bucket(op physical.KeyOp, sig *function.Signature, call expr.C
 		if v, ok := logical.CastTo(v, b.t); ok && known && logical.IsInteger(v.Type().ID) {
 			return b.intSpan(op, v, c)
 		}
+	default: // no other width bounds the time
 	}
 	return nil
 }
@@ -242,8 +243,9 @@ func MovesAlike(e expr.Expr) bool {
 		c, known := e.(expr.Const)
 		iv := vector.IntervalOf(c.Value.W)
 		return known && iv.Months == 0 && iv.Days == 0
+	default:
+		return true
 	}
-	return true
 }
 
 func intervalConst(iv vector.Interval) expr.Expr {

@@ -132,11 +132,7 @@ func (r *Runner) modes(ctx context.Context, m ast.TxModes) error {
 		}
 		r.tx.isolation = iso
 		if r.tx.txn != nil && r.tx.ran == 0 && r.tx.asOf.IsZero() { // LOCK TABLE has begun it
-			level, err := r.isolation()
-			if err != nil {
-				return err
-			}
-			r.tx.txn.SetIsolation(level)
+			r.tx.txn.SetIsolation(r.isolation())
 		}
 	}
 	if m.ReadOnly != nil {

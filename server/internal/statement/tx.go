@@ -174,25 +174,21 @@ func (r *Runner) BeginImplicit() {
 }
 
 // isolation returns the current isolation level in the storage layer's terms.
-func (r *Runner) isolation() (txn.Isolation, error) {
+func (r *Runner) isolation() txn.Isolation {
 	switch r.tx.isolationName(r) {
 	case "repeatable read":
-		return txn.RepeatableRead, nil
+		return txn.RepeatableRead
 	case "serializable":
-		return txn.Serializable, nil
+		return txn.Serializable
 	}
-	return txn.ReadCommitted, nil
+	return txn.ReadCommitted
 }
 
 // Txn returns the transaction of the storage layer, which locks as the current
 // statement has to.
 func (r *Runner) Txn() (*txn.Txn, error) {
 	if r.tx.txn == nil {
-		iso, err := r.isolation()
-		if err != nil {
-			return nil, err
-		}
-		r.tx.txn = r.Engine.DB.Begin(iso)
+		r.tx.txn = r.Engine.DB.Begin(r.isolation())
 	}
 	r.tx.txn.Locking = txn.Locking{
 		Session: replica.SessionID(r.pid), Advisory: r.Advisory,
