@@ -94,6 +94,8 @@ func TestFragments(t *testing.T) {
 	c.lines(t, fmt.Sprintf(`INSERT INTO reading SELECT '2024-01-01Z'::timestamptz + i * interval '15 s', 'h' || i %% 20, i, i %% 1000 / 8.0 FROM generate_series(1, %d) i;
 		INSERT INTO host SELECT 'h' || i, i %% 3 FROM generate_series(0, 17) i;
 		INSERT INTO job SELECT i, i %% 5, i * 37 %% 1009 FROM generate_series(1, 1000) i`, readingRows))
+	// Otherwise the estimates, and so the sides of a join, depend on when the gateway last counted the rows.
+	c.lines(t, "ANALYZE reading, host")
 
 	t.Run("Bytes", c.testBytes)
 	t.Run("Explain", c.testExplain)
