@@ -231,7 +231,7 @@ func shardRange(g schema.GroupID, kind keys.Kind, id schema.ShardID) (from, to [
 }
 
 // spans returns the fewest ranges that have some kinds of keys of these shards, which it sorts, and of no
-// others. After each deleted range, the store sorts all such ranges of its memtable anew for its next reader.
+// others. After each deleted range, the store sorts all such ranges of its memtable again for its next reader.
 func (m *machine) spans(ids []schema.ShardID, kinds ...keys.Kind) (all []rowstore.Range) {
 	slices.SortFunc(ids, schema.ShardID.Compare)
 	m.mu.Lock()

@@ -47,7 +47,7 @@ type collector struct {
 	// Under the group's mutex:
 	list superseded
 	// missed are the shards with superseded keys that are not in list: because it was full, or
-	// the process began anew.
+	// the process restarted.
 	missed map[schema.ShardID]missed
 	// trimmed has the horizons of the last trimming, until a collection in the store takes them.
 	trimmed Horizons
