@@ -68,6 +68,7 @@ func (s *Store) listener() *pebble.EventListener {
 		if d := Damage(i.Err); d != nil && !s.closed.Load() {
 			s.failInBackground(fmt.Errorf("flush: %w", d))
 		}
+		wake(s.flushed)
 		if i.Err == nil && s.opts.OnFlush != nil {
 			s.opts.OnFlush()
 		}

@@ -76,15 +76,6 @@ const (
 	// shard again. With 16 in place of Pebble's 4 a quarter is written; scans take as long, and to find
 	// one row takes up to 3 µs more.
 	l0Compact = 16
-	// Pebble compacts a file early if denseShare of its blocks are full of deletions, for example
-	// with denseDeletions each. Its defaults are meant for blocks of 4 KiB. With them, every flush
-	// of a queue would cause the whole table to be rewritten. In a busy queue's index, half of what
-	// is flushed are deletions, so the share must be well above that.
-	denseDeletions, denseShare = 100 * blockSize / (4 << 10), 0.9
-	// A block also counts as full of deletions if their keys have denseRatio times its size. Pebble
-	// compares whole keys with a block that stores their common prefix once. At its default of 0.5, a
-	// block of index entries counts as full if only a quarter of them are deletions.
-	denseRatio = 1.5
 	// l0StopWrites is out of reach; a load is slowed by memTables instead. Level 0 keeps growing
 	// while its compaction does not fit on the disk, and the writes that free space must not stall.
 	l0StopWrites = 1 << 20
@@ -130,9 +121,7 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 	p.L0CompactionThreshold = l0Compact
 	// The level below L0 can take one compaction of L0 without passing it on at once.
 	p.LBaseMaxBytes = int64(max(o.MemTableSize*l0Compact/2, baseLevelLeast))
-	p.Experimental.NumDeletionsThreshold = denseDeletions
-	p.Experimental.DeletionSizeRatioThreshold = denseRatio
-	p.Experimental.TombstoneDenseCompactionThreshold = denseShare
+	p.Experimental.TombstoneDenseCompactionThreshold = -1 // tombstones.go replaces this rule
 	p.Experimental.SpanPolicyFunc = s.busy.fileEnd
 	p.Comparer = &cockroachkvs.Comparer
 	p.KeySchema = cockroachkvs.KeySchema.Name

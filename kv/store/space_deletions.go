@@ -9,15 +9,20 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// startReclaiming starts the goroutines that free space on a nearly full disk. They end with the store.
-func (s *Store) startReclaiming(comparer *pebble.Comparer) {
+// startReclaiming starts the goroutines that free the space of deleted data. They end with the store.
+func (s *Store) startReclaiming(p *pebble.Options) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.compactions.background.Go(func() {
 		<-s.closing
 		cancel()
 	})
-	s.compactions.background.Go(func() { s.applyDeletionsWhenFull(ctx, comparer) })
-	s.compactions.background.Go(func() { s.serveReclaim(ctx) })
+	if !p.DisableAutomaticCompactions {
+		s.compactions.background.Go(func() { s.compactTombstones(ctx) })
+	}
+	if s.opts.CheckCompactionSpace != nil {
+		s.compactions.background.Go(func() { s.applyDeletionsWhenFull(ctx, p.Comparer) })
+		s.compactions.background.Go(func() { s.serveReclaim(ctx) })
+	}
 }
 
 // applyDeletionsWhenFull calls applyDeletions a pause after each abandoned compaction and each excision.

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,6 +67,8 @@ type Store struct {
 	busy   busyTables
 	// compactions keeps compactions from filling the disk.
 	compactions compactionGuard
+	// flushed wakes compactTombstones.
+	flushed chan struct{}
 	// skipsLastFilters says that the Bloom filters of the last level do not fit in the cache (filters.go).
 	skipsLastFilters atomic.Bool
 	live             liveReader
@@ -79,7 +80,7 @@ type Store struct {
 // Open opens or creates the store in o.Dir. It fails when another process has
 // it open, when it was written by a newer format, or when it is damaged.
 func Open(o Options) (*Store, error) {
-	s := &Store{failing: make(chan struct{}), closing: make(chan struct{})}
+	s := &Store{failing: make(chan struct{}), closing: make(chan struct{}), flushed: make(chan struct{}, 1)}
 	s.replaced.Store(&replacements{latest: map[schema.GroupID]uint64{}})
 	if o.Cache == nil {
 		s.cache = NewCache(ownCache)
@@ -117,9 +118,7 @@ func Open(o Options) (*Store, error) {
 	if err := errors.Join(s.Failed(), s.fs.RemoveAll(s.fs.PathJoin(o.Dir, importDir))); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
-	if o.CheckCompactionSpace != nil {
-		s.startReclaiming(cmp.Or(p.Comparer, pebble.DefaultComparer))
-	}
+	s.startReclaiming(p)
 	s.filterWatch.Go(s.watchFilters)
 	return s, nil
 }
