@@ -58,6 +58,7 @@ type Group struct {
 	ticks     int
 	lastHeard map[uint64]int
 	notices   commitNotices
+	spare     spareAppends
 	// pastCommits has the commit index at the last two multiples of electionTicks, the older one first.
 	pastCommits [2]uint64
 	// appendOnly says which followers had append-only shards when they last answered a heartbeat.

@@ -2,8 +2,10 @@ package replica
 
 import (
 	"fmt"
+	"runtime"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
@@ -24,6 +26,8 @@ type answer struct {
 type syncer struct {
 	h    *Host
 	wake chan struct{} // of capacity 1
+	// yields says that appends to followers may be waiting for the goroutines that send them.
+	yields atomic.Bool
 
 	mu sync.Mutex
 	// waiting is bounded by the budgets of proposals and by Raft's limits on messages in flight.
@@ -79,6 +83,11 @@ func (s *syncer) run() {
 			return
 		case <-s.wake:
 		}
+		if s.yields.Swap(false) {
+			// The runtime runs the goroutine that was woken last, and the sync would keep its processor.
+			// The followers' syncs should overlap with this one, so their messages must leave first.
+			runtime.Gosched()
+		}
 		if s.claim() {
 			s.serve(briefBytes)
 		}
@@ -121,7 +130,7 @@ func (s *syncer) serve(applyBytes int) {
 		case len(own) == 0:
 		case !oneGroup:
 			a.g.post(add)
-		case a.g.takeTurn(add):
+		case a.g.takeTurn(add, true):
 			driven = a.g
 		}
 	}

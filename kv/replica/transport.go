@@ -88,10 +88,14 @@ func (h *Host) receive(gid schema.GroupID, m *Message, mayRun bool) {
 			in.msgs = append(in.msgs, m)
 		}
 	}
-	if mayRun {
-		g.drive(add)
-	} else {
+	switch {
+	case !mayRun:
 		g.post(add)
+	case len(m.Entries) > 0:
+		// The leader waits for the sync of these entries. The applier can take the earlier ones meanwhile.
+		g.takeTurn(add, false)
+	default:
+		g.drive(add)
 	}
 }
 

@@ -81,14 +81,14 @@ func (g *Group) post(add func(*letters)) {
 
 // drive is post for those who hold no mutex: if the worker rests, the caller does its work.
 func (g *Group) drive(add func(*letters)) {
-	if g.takeTurn(add) {
+	if g.takeTurn(add, true) {
 		g.applyBrief(briefBytes)
 	}
 }
 
-// takeTurn adds to the inbox, and takes the worker's turn if the worker is idle. If it returns true,
-// the caller must call applyBrief.
-func (g *Group) takeTurn(add func(*letters)) bool {
+// takeTurn adds to the inbox, and takes the worker's turn if the worker is idle. If it returns true
+// and applies is set, the caller must call applyBrief.
+func (g *Group) takeTurn(add func(*letters), applies bool) bool {
 	if !g.in.put(add) {
 		return false
 	}
@@ -99,7 +99,7 @@ func (g *Group) takeTurn(add func(*letters)) bool {
 		w.ready <- g
 		return false
 	}
-	w.driven = true
+	w.driven = applies
 	err := w.turn([]*Group{g})
 	w.driven = false
 	<-w.busy
@@ -245,6 +245,7 @@ func (g *Group) step(t *turn) error {
 		if m.GetFrom() != g.log.Replica {
 			g.lastHeard[m.GetFrom()] = g.ticks
 			g.notices.received(m)
+			g.spare.received(m, g.stableVoters())
 			g.noteAppendOnly(m)
 		}
 		// Step refuses messages of replicas it does not know; that is no failure.
@@ -342,8 +343,10 @@ func (g *Group) takeReady(t *turn, rd raft.Ready) {
 				g.applyq.push(m)
 			}
 		default:
-			if !g.notices.canWait(m) {
+			if m.GetType() != pb.MsgApp {
 				g.send(m)
+			} else if !g.notices.canWait(m) {
+				g.sendAppend(m)
 			}
 		}
 	}

@@ -1,0 +1,84 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+)
+
+const (
+	// Every raceEvery'th entry goes to both followers at once, which shows which of them is faster now.
+	raceEvery = 8
+	// maxSpareDelay is how long entries wait for that. It is also what a stall of the faster follower costs.
+	maxSpareDelay = 15 * time.Millisecond
+)
+
+// spareAppends sends the entries of a busy group to its slower follower in batches. With three voters, a
+// commit needs only the leader and the faster follower. The other one then wakes up, syncs and answers once
+// for several entries. Raft tolerates the delay of any message. The worker owns this.
+type spareAppends struct {
+	// faster is the follower that was the first to acknowledge the entry acked.
+	faster, acked uint64
+	// held has the entries that wait, or is nil.
+	held  *pb.Message
+	timer *time.Timer
+}
+
+func (s *spareAppends) received(m *pb.Message, voters []uint64) {
+	if m.GetType() == pb.MsgAppResp && !m.GetReject() && m.GetIndex() > s.acked && slices.Contains(voters, m.GetFrom()) {
+		s.faster, s.acked = m.GetFrom(), m.GetIndex()
+	}
+}
+
+// canWait reports whether a message has one entry of many small commits, for a follower that is not needed.
+// Few clients would gain nothing from the saved work, and are better served by whichever follower is first.
+func (s *spareAppends) canWait(m *pb.Message, voters []uint64) bool {
+	if len(voters) != 3 || m.GetTo() == s.faster || !slices.Contains(voters, m.GetTo()) || m.GetIndex() != s.acked ||
+		m.GetIndex()%raceEvery == 0 || len(m.Entries) != 1 || !brief(m, briefBytes) {
+		return false
+	}
+	body := reader{b: m.Entries[0].Data[headerSize:]}
+	return body.count(commitItemSize) >= minDelayClients
+}
+
+// sendAppend sends an append now or soon. Each follower gets its appends in order.
+func (g *Group) sendAppend(m *pb.Message) {
+	s := &g.spare
+	canWait := s.canWait(m, g.stableVoters())
+	g.w.syncer.yields.Store(true)
+	switch h := s.held; {
+	case h == nil:
+	case h.GetTo() == m.GetTo() && h.GetTerm() == m.GetTerm() && h.GetIndex()+uint64(len(h.Entries)) == m.GetIndex() && brief(m, briefBytes):
+		if h.Entries, h.Commit = slices.Concat(h.Entries, m.Entries), m.Commit; !canWait {
+			g.sendHeld()
+		}
+		return
+	case h.GetTo() == m.GetTo() || canWait:
+		g.sendHeld()
+	}
+	if !canWait {
+		g.send(m)
+		return
+	}
+	s.held = m
+	s.timer = time.AfterFunc(maxSpareDelay, func() {
+		g.post(func(in *letters) { in.calls = append(in.calls, g.sendHeld) })
+	})
+}
+
+func (g *Group) sendHeld() {
+	if s := &g.spare; s.held != nil {
+		s.timer.Stop()
+		g.send(s.held)
+		s.held = nil
+	}
+}
+
+// stableVoters returns the voters, or nil while they change.
+func (g *Group) stableVoters() []uint64 {
+	if voters := g.voters.Load(); voters != nil {
+		return *voters
+	}
+	return nil
+}
