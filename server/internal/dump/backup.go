@@ -111,11 +111,7 @@ func (s *Session) takeBackupSnapshot(ctx context.Context, lock, isImported bool)
 		return nil, errBackupProtocol("the snapshot must be the first statement of a REPEATABLE READ transaction")
 	}
 	if lock {
-		t, err := s.Txn()
-		if err == nil {
-			err = backup.LockTables(ctx, t, s.Engine.Catalog.View)
-		}
-		if err != nil {
+		if err := backup.LockTables(ctx, s.Txn(), s.Engine.Catalog.View); err != nil {
 			return nil, err
 		}
 	}

@@ -85,10 +85,7 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 	answer := &backup.Defined{Tables: slices.Sorted(maps.Keys(part.Tables)), More: len(restore.Parts)+len(restore.LateIndexes) > 1, Notes: restore.Notes}
 	restore.Parts, restore.Notes = restore.Parts[1:], nil
 
-	t, err := s.Txn()
-	if err != nil {
-		return nil, err
-	}
+	t := s.Txn()
 	changed := s.BeginRestore() // the descriptors name their databases
 	for _, storage := range statement.ChangedStorages(&physical.Change{Change: &part.Change}, s.View().All()) {
 		if err := t.ChangeTable(ctx, storage); err != nil {
@@ -121,7 +118,8 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 		}
 	}
 	for _, f := range part.Frozen {
-		if t, err = s.TxnAtSnapshot(ctx); err != nil {
+		t, err := s.TxnAtSnapshot(ctx)
+		if err != nil {
 			return nil, err
 		}
 		all := s.View().All()

@@ -76,7 +76,7 @@ type Runner interface {
 	Status() statement.Status
 	SyncCatalog(ctx context.Context) error
 	Translate(err error) error
-	Txn() (*txn.Txn, error)
+	Txn() *txn.Txn
 	TxnAtSnapshot(ctx context.Context) (*txn.Txn, error)
 	UserName() string
 	ValuesNow() *value.Settings

@@ -28,10 +28,7 @@ func LockTable(ctx context.Context, r Session, st *ast.LockTable) error {
 	if !r.InBlock() {
 		return sqlerr.New(sqlerr.NoActiveSQLTransaction, "LOCK TABLE can only be used in transaction blocks")
 	}
-	t, err := r.Txn()
-	if err != nil {
-		return err
-	}
+	t := r.Txn()
 	for _, name := range st.Names {
 		for {
 			storages, err := lockable(r, name, tableModes[st.Mode])

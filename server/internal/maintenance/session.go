@@ -41,7 +41,7 @@ type Runner interface {
 	TemporaryNamespace() string
 	TemporaryOptions() resolve.Temporary
 	Translate(err error) error
-	Txn() (*txn.Txn, error)
+	Txn() *txn.Txn
 	TxnAtSnapshot(ctx context.Context) (*txn.Txn, error)
 	UserName() string
 	View() *catalog.View

@@ -47,11 +47,7 @@ func (r *Runner) readPast(ctx context.Context, asOf ast.Expr) error {
 	// What was committed within the millisecond is seen: its client may have asked for the
 	// time after that.
 	at := schema.Timestamp(max(0, t.UnixMilli())+1)<<schema.LogicalBits - 1
-	x, err := r.Txn()
-	if err == nil {
-		err = x.ReadAt(ctx, min(at, now))
-	}
-	if err != nil {
+	if err := r.Txn().ReadAt(ctx, min(at, now)); err != nil {
 		return r.Translate(err)
 	}
 	r.tx.asOf = t

@@ -91,10 +91,7 @@ func (r *Runner) lockForDDL(ctx context.Context, st *Statement, plan *Plan, held
 	if held.isSynced && !hasName && len(storages) == 0 {
 		return false, nil
 	}
-	t, err := r.Txn()
-	if err != nil {
-		return false, err
-	}
+	t := r.Txn()
 	if hasName {
 		if err := r.lockName(ctx, t, name); err != nil {
 			return false, r.Translate(err)
@@ -202,13 +199,13 @@ func (r *Runner) OpenDrafts(ctx context.Context) error {
 	if err != nil || len(opened) == 0 {
 		return err
 	}
-	t, err := r.Txn()
+	t := r.Txn()
 	for _, id := range opened {
-		if err == nil {
-			err = t.Own(ctx, id)
+		if err := t.Own(ctx, id); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // commitRows commits the transaction t, with what it has changed in the catalog.

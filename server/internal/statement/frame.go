@@ -63,10 +63,7 @@ func (r *Runner) Nested(run func() error) error {
 	if t := r.tx.txn; t != nil { // a SET clause may have changed lock_timeout
 		defer func(timeout time.Duration) { t.Timeout = timeout }(t.Timeout)
 	}
-	t, err := r.Txn()
-	if err != nil {
-		return err
-	}
+	t := r.Txn()
 	outer, expiry := r.tx.frame, r.tx.expiry
 	outer.hasSnapshot, outer.shown = false, nil // the inner statements take later snapshots
 	suspended := t.Suspend(outer.plan != nil && outer.plan.Writes)

@@ -42,10 +42,7 @@ func (k keySession) MayRead(t *schema.Table, columns []schema.ColumnID) bool {
 }
 
 func (k keySession) BlockWriters(ctx context.Context, t *schema.Table) error {
-	x, err := k.runner.Txn()
-	if err != nil {
-		return err
-	}
+	x := k.runner.Txn()
 	for _, each := range k.runner.View().WithPartitions(t) {
 		if err := x.LockTable(ctx, each.Storage(), tablelock.Share, true); err != nil {
 			return err

@@ -72,10 +72,8 @@ func (r *Runner) holdPartitions(ctx context.Context, p *Plan) (hasLocked bool, e
 			if t.Partitioning == nil {
 				continue
 			}
-			x, err := r.Txn()
-			if err == nil {
-				hasLocked, err = true, x.LockTable(ctx, t.Storage(), tablelock.AccessShare, true)
-			}
+			hasLocked = true
+			err := r.Txn().LockTable(ctx, t.Storage(), tablelock.AccessShare, true)
 			if err != nil && !errors.Is(err, txn.ErrTableGone) {
 				return false, r.Translate(err)
 			}

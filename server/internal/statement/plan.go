@@ -293,10 +293,7 @@ func (r *Runner) PlanCopyFrom(ctx context.Context, st *Statement) (*Plan, error)
 		return nil, err
 	}
 	for {
-		t, err := r.Txn()
-		if err == nil {
-			err = t.LockTable(ctx, p.Copy.Table.Storage(), tablelock.RowExclusive, true)
-		}
+		err := r.Txn().LockTable(ctx, p.Copy.Table.Storage(), tablelock.RowExclusive, true)
 		if err != nil && !errors.Is(err, txn.ErrTableGone) {
 			return nil, r.Translate(err)
 		}

@@ -28,7 +28,7 @@ func (rs routineSession) NewStatement(text string, tree ast.Stmt, kind quota.Kin
 }
 
 // transaction returns the storage transaction, which does not exist yet after COMMIT.
-func (rs routineSession) transaction() (*txn.Txn, error) {
+func (rs routineSession) transaction() *txn.Txn {
 	rs.runner.tx.alone = false
 	rs.runner.tx.ran++
 	return rs.runner.Txn()
@@ -40,9 +40,7 @@ func (rs routineSession) NewContext(ctx context.Context) (*op.Context, error) {
 
 // NewContextWithoutPlan is NewContext for work that uses the transaction, but has no plan.
 func (r *Runner) NewContextWithoutPlan(ctx context.Context) (*op.Context, error) {
-	if _, err := (routineSession{r}).transaction(); err != nil { // advisory locks may belong to it
-		return nil, err
-	}
+	routineSession{r}.transaction() // advisory locks may belong to it
 	return r.NewContext(ctx, nil)
 }
 
@@ -98,10 +96,7 @@ func (rs routineSession) Try(ctx context.Context, body func() error) (caught *sq
 	if r.MustRestart() {
 		return nil, txn.ErrConflict
 	}
-	t, err := rs.transaction()
-	if err != nil {
-		return nil, err
-	}
+	t := rs.transaction()
 	before := r.newSavepoint()
 	before.mark = t.Savepoint()
 	err = body()

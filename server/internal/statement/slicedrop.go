@@ -69,10 +69,7 @@ func (r *Runner) DropsSlice(t *schema.Table, start int64) bool {
 
 // LockForDrop waits for the writers of t, and keeps new ones out until the transaction ends.
 func (r *Runner) LockForDrop(ctx context.Context, t *schema.Table) error {
-	x, err := r.Txn()
-	if err != nil {
-		return err
-	}
+	x := r.Txn()
 	if err := x.ChangeTableYielding(ctx, t.Storage()); err != nil && !errors.Is(err, txn.ErrTableGone) {
 		return r.Translate(err)
 	}

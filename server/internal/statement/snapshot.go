@@ -110,10 +110,7 @@ func (r *Runner) importSnapshot(ctx context.Context, name string) error {
 	case !r.KeepsSnapshot():
 		return sqlerr.New(sqlerr.FeatureNotSupported, "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ")
 	}
-	t, err := r.Txn()
-	if err == nil {
-		err = t.ImportSnapshot(ctx, name)
-	}
+	err := r.Txn().ImportSnapshot(ctx, name)
 	if errors.Is(err, txn.ErrNoSnapshot) {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid snapshot identifier: \"%s\"", name)
 	}

@@ -186,7 +186,7 @@ func (r *Runner) isolation() txn.Isolation {
 
 // Txn returns the transaction of the storage layer, which locks as the current
 // statement has to.
-func (r *Runner) Txn() (*txn.Txn, error) {
+func (r *Runner) Txn() *txn.Txn {
 	if r.tx.txn == nil {
 		r.tx.txn = r.Engine.DB.Begin(r.isolation())
 	}
@@ -194,16 +194,16 @@ func (r *Runner) Txn() (*txn.Txn, error) {
 		Session: replica.SessionID(r.pid), Advisory: r.Advisory,
 		Early: !r.tx.alone, Again: r.tx.again, Timeout: r.Vars.Values().LockTimeout,
 	}
-	return r.tx.txn, nil
+	return r.tx.txn
 }
 
 // TxnAtSnapshot returns the transaction of the storage layer, at a snapshot for the next
 // statement.
 func (r *Runner) TxnAtSnapshot(ctx context.Context) (*txn.Txn, error) {
-	t, err := r.Txn()
-	if err != nil || r.tx.frame.hasSnapshot {
+	t := r.Txn()
+	if r.tx.frame.hasSnapshot {
 		r.tx.frame.hasSnapshot = false
-		return t, err
+		return t, nil
 	}
 	return t, r.nextStatement(ctx, t)
 }
@@ -212,15 +212,14 @@ func (r *Runner) TxnAtSnapshot(ctx context.Context) (*txn.Txn, error) {
 // holds: rows that have been committed with a change of the catalog are not to be read
 // without it.
 func (r *Runner) take(ctx context.Context, p *Plan) (bool, error) {
-	t, err := r.Txn()
+	t := r.Txn()
 	r.tx.frame.isDelegated = false
-	switch {
-	case err != nil:
-	case r.tx.alone && (!p.Writes || !p.Routines) && p.AsOf == nil && t.ReadTS() == 0:
+	var err error
+	if r.tx.alone && (!p.Writes || !p.Routines) && p.AsOf == nil && t.ReadTS() == 0 {
 		// No cursor reads in a transaction that has had no statement, so nextStatement has nothing to do.
 		err = r.beginAutocommit(ctx, t, p)
 		r.advanceExpiry()
-	default:
+	} else {
 		err = r.nextPlanned(ctx, t, p)
 	}
 	view := r.Engine.Catalog.View()
