@@ -17,7 +17,7 @@ import (
 // (pg_type.typname): functions, aggregates and window functions as
 // "name(args) result", operators alike, and casts as "cast(source,target)
 // target". What SQL does not call is left out: functions of types (input,
-// output, modifiers), of operators, of operator classes, of aggregates, of
+// output, modifiers, canonical ranges), of operators, of operator classes, of aggregates, of
 // planner and upgrade, of casts, those of the system views and of extensions,
 // second names that the manual does not mention, and those about large objects,
 // statistics, text search, XML and replication, which are not about our types.
@@ -30,7 +30,7 @@ proc AS (
     AND coalesce(obj_description(p.oid, 'pg_proc'), '') !~
       '^(implementation of|I/O|internal|\(internal|less-equal-greater|hash|sort support|statistics:|for use|large object|$)'
     AND proname !~ '^(pg_stat_|lo_|ts_|xml_|binary_upgrade_|brin_|gin_|pg_event_trigger_|pg_replication_|.*_replication_slot)'
-    AND proname !~ '(_subdiff|_old|_ts_config|_lexize|_config_dump|_is_blocked)$'
+    AND proname !~ '(_subdiff|_canonical|_old|_ts_config|_lexize|_config_dump|_is_blocked)$'
     AND proname !~ '^(loread|lowrite|amvalidate|pg_nextoid|pg_stop_making_pinned_objects|dexp|dlog1|dlog10|dround|dtrunc|numeric_.*|int4inc|int8_sum|nameconcatoid|textlen|similar_escape)$'
     AND proname !~ '^(getpgusername|pg_cursor|pg_prepared_.*|pg_lock_status|pg_show_.*|pg_hba_file_rules|pg_ident_file_mappings)$'
     AND proname !~ '^pg_get_(publication_tables|replication_slots|shmem_allocations|backend_memory_contexts|wal_.*)$'
@@ -62,7 +62,9 @@ ORDER BY 1`
 // counts.
 var reasons = []struct{ why, pattern string }{
 	{"Files of the server: rows are not in files that SQL could name.", `^pg_(ls|read|filenode|tablespace)_`},
-	{"Write-ahead log, backup and standbys: Raft has their place, and nobody steers it from SQL.", `^pg_(backup|control|promote|wal)`},
+	{"Write-ahead log, backup and standbys: Raft has their place, and nobody steers it from SQL.", `^pg_(backup|control|create_restore_point|promote|switch_wal|wal)`},
+	{"Logical decoding as text, and its messages: a change feed has only rows, in the binary format of pgoutput.", `^pg_logical_(emit_message|slot_(get|peek)_changes)`},
+	{"Not implemented: a log position from a number, and the part of a tsquery that an index can search.", `^(pg_lsn|querytree)\(`},
 	{
 		"Numbers, snapshots and commit times of transactions: a commit has a timestamp, and AS OF SYSTEM TIME reads as of one.",
 		`^(currtid|pg_(export_snapshot|get_multixact|last_committed|safe_snapshot|xact_commit))`,
@@ -95,7 +97,10 @@ func TestMissingIsKnown(t *testing.T) {
 	for line := range strings.Lines(string(all)) {
 		if id, _, _ := strings.Cut(line, " "); !has(id) {
 			i := slices.IndexFunc(reasons, func(r struct{ why, pattern string }) bool { return regexp.MustCompile(r.pattern).MatchString(line) })
-			require.GreaterOrEqual(t, i, 0, "neither there nor left out for a reason: %s", line)
+			if i < 0 {
+				t.Errorf("neither there nor left out for a reason: %s", line)
+				continue
+			}
 			groups[i] += line
 		}
 	}
