@@ -96,7 +96,7 @@ func loadFlights(tb testing.TB, n int) *store.Store {
 			e.AppendWrites(&w, Insert, None, part, size, ids)
 		}
 		b := s.NewBatch()
-		if err := ApplyWrites(b, 1, w.Bytes(), 100); err != nil {
+		if err := applyWrites(b, 1, w.Bytes(), 100); err != nil {
 			tb.Fatal(err)
 		}
 		if err := s.Apply(b); err != nil {
@@ -228,7 +228,7 @@ func BenchmarkApply(b *testing.B) {
 		}
 		e.AppendWrites(&w, Insert, None, sel, size, ids)
 		batch := s.NewBatchSize(4096 * 90)
-		if err := ApplyWrites(batch, 1, w.Bytes(), ts); err != nil {
+		if err := applyWrites(batch, 1, w.Bytes(), ts); err != nil {
 			b.Fatal(err)
 		}
 		if err := s.Apply(batch); err != nil {

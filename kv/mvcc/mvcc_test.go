@@ -416,7 +416,7 @@ func TestScanMatchesModel(t *testing.T) {
 			var w *WriteSet
 			w, state = step(state)
 			b := data.NewBatch()
-			require.NoError(t, ApplyWrites(b, group, w.Bytes(), schema.Timestamp(10*ts+10)))
+			require.NoError(t, applyWrites(b, group, w.Bytes(), schema.Timestamp(10*ts+10)))
 			require.NoError(t, data.Apply(b))
 			require.NoError(t, b.Close())
 			history = append(history, state)
@@ -577,7 +577,7 @@ func TestAddedColumns(t *testing.T) {
 		_, size := e.Fit([]uint16{0}, 1000)
 		e.AppendWrites(&w, Insert, None, []uint16{0}, size, []uint64{id})
 		batch := data.NewBatch()
-		require.NoError(t, ApplyWrites(batch, 1, w.Bytes(), 5))
+		require.NoError(t, applyWrites(batch, 1, w.Bytes(), 5))
 		require.NoError(t, data.Apply(batch))
 		require.NoError(t, batch.Close())
 	}
@@ -662,7 +662,7 @@ func TestMissingAndDropped(t *testing.T) {
 		_, size := e.Fit([]uint16{0}, 1000)
 		e.AppendWrites(&w, Insert, None, []uint16{0}, size, []uint64{id})
 		batch := data.NewBatch()
-		require.NoError(t, ApplyWrites(batch, 1, w.Bytes(), 5))
+		require.NoError(t, applyWrites(batch, 1, w.Bytes(), 5))
 		require.NoError(t, data.Apply(batch))
 		require.NoError(t, batch.Close())
 	}
@@ -738,7 +738,7 @@ func TestScanPassesVersions(t *testing.T) {
 			w.Add(Replace, None, []byte(key), AppendStub(nil, shard))
 		}
 		b := data.NewBatch()
-		require.NoError(t, ApplyWrites(b, 1, w.Bytes(), ts+1))
+		require.NoError(t, applyWrites(b, 1, w.Bytes(), ts+1))
 		require.NoError(t, data.Apply(b))
 		require.NoError(t, b.Close())
 	}
@@ -774,7 +774,7 @@ func TestCollectorPassesRemoved(t *testing.T) {
 			w.Begin(shard, 1)
 			w.Add(Replace, None, []byte("a"), AppendStub(nil, shard))
 			b := data.NewBatch()
-			require.NoError(t, ApplyWrites(b, 1, w.Bytes(), ts))
+			require.NoError(t, applyWrites(b, 1, w.Bytes(), ts))
 			require.NoError(t, data.Apply(b))
 			require.NoError(t, b.Close())
 		}
@@ -800,4 +800,19 @@ func TestCollectorPassesRemoved(t *testing.T) {
 	require.Less(t, steps, 10)
 	removed, _ = collect(1003, 0)
 	require.Equal(t, 1, removed)
+}
+
+// applyWrites puts the versions and parts of an encoded write set at ts into b. Locks put
+// nothing. On an error b holds a part of them and must not be applied.
+func applyWrites(b *store.Batch, g schema.GroupID, ws []byte, ts schema.Timestamp) error {
+	it := ReadWrites(ws)
+	for it.Next() {
+		if it.Write.Kind == Lock || it.Write.Kind == Record {
+			continue
+		}
+		if _, err := it.Write.Put(b, g, ts); err != nil {
+			return err
+		}
+	}
+	return it.Err()
 }

@@ -94,7 +94,7 @@ func TestKeyedParts(t *testing.T) {
 			state[l] = 2
 			gone[l] = true
 		}
-		require.NoError(t, ApplyWrites(b, group, ws.Bytes(), 20))
+		require.NoError(t, applyWrites(b, group, ws.Bytes(), 20))
 		require.NoError(t, data.Apply(b))
 		require.NoError(t, b.Close())
 
@@ -214,7 +214,7 @@ func TestCollectorUnderPart(t *testing.T) {
 			_, size := e.Fit([]uint16{row}, 1<<20)
 			e.AppendWrites(&ws, kind, None, []uint16{row}, size, nil)
 		}
-		apply(func(b *store.Batch) { require.NoError(t, ApplyWrites(b, 4, ws.Bytes(), ts)) })
+		apply(func(b *store.Batch) { require.NoError(t, applyWrites(b, 4, ws.Bytes(), ts)) })
 	}
 	// collect returns how many versions are left.
 	collect := func(row int, at, done schema.Timestamp) (n int) {

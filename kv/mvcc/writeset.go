@@ -360,21 +360,6 @@ func (w *Write) AppendKey(dst []byte, g schema.GroupID, ts schema.Timestamp) []b
 	return keys.AppendVersion(w.AppendLocator(dst, g), ts)
 }
 
-// ApplyWrites puts the versions and parts of an encoded write set at ts into b. Locks put
-// nothing. On an error b holds a part of them and must not be applied.
-func ApplyWrites(b *store.Batch, g schema.GroupID, ws []byte, ts schema.Timestamp) error {
-	it := ReadWrites(ws)
-	for it.Next() {
-		if it.Write.Kind == Lock || it.Write.Kind == Record {
-			continue
-		}
-		if _, err := it.Write.Put(b, g, ts); err != nil {
-			return err
-		}
-	}
-	return it.Err()
-}
-
 // Put adds the write, which is no lock, to b as of a commit, and returns its store key, valid
 // until b grows.
 func (w *Write) Put(b *store.Batch, g schema.GroupID, ts schema.Timestamp) (key []byte, err error) {

@@ -78,7 +78,7 @@ func (s *Sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 		return nil
 	}
 	for i, sh := range due {
-		sealed := r.find(sh)
+		sealed := r.find(r.header, sh)
 		if sealed == nil || sealed.LastTS != last[i] {
 			continue // somebody writes it
 		}
@@ -143,6 +143,7 @@ func hasEntries(t *schema.Table) bool {
 
 // releaser releases shards of a segment.
 type releaser struct {
+	shardCursor
 	*packer
 	id           segment.ID
 	header       *segment.Header
@@ -151,8 +152,7 @@ type releaser struct {
 	positionRows uint32
 	resorted     map[shardIn]bool // see Sealer
 
-	at, row int // the shard found last, and its first row
-	ids     []int64
+	ids []int64
 
 	// The columns of the primary key in the row group that was read last.
 	keyed []segment.Chunk
@@ -171,20 +171,6 @@ func (r *releaser) open() (err error) {
 	}
 	if r.parts, err = mvcc.NewParts(r.snap, r.read.Timestamp); err != nil {
 		return errors.Join(err, r.reader.Close())
-	}
-	return nil
-}
-
-// find returns a shard of the segment, nil if it has none; ids rise.
-func (r *releaser) find(id schema.ShardID) *segment.Shard {
-	for ; r.at < len(r.header.Shards); r.at++ {
-		sh := &r.header.Shards[r.at]
-		if c := sh.ID.Compare(id); c == 0 {
-			return sh
-		} else if c > 0 {
-			return nil
-		}
-		r.row += int(sh.Rows)
 	}
 	return nil
 }

@@ -78,7 +78,7 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 	}
 	old, reorder := kept{w: w}, s.needsReorder(p.codec, id, w.Old())
 	for i, sh := range shards {
-		has := old.find(sh)
+		has := old.find(w.Old(), sh)
 		renew := all[i].rests && (whole || has == nil) && before[i] == after[i] && after[i] != 0 && after[i] <= p.read.Timestamp
 		if renew && has != nil && has.LastTS != after[i] && out.parts != nil {
 			only, err := mvcc.HasSealed(p.snap, g.ID(), sh)
@@ -135,27 +135,9 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 
 // kept carries shards from a segment to its next generation, neighbours at once.
 type kept struct {
+	shardCursor
 	w        *segment.Writer
-	at, row  int // the shard found last, or the one behind, and its first row
 	from, to int // rows to be copied
-}
-
-// find returns the shard of the old segment with an id, nil if it has none; ids rise.
-func (k *kept) find(id schema.ShardID) *segment.Shard {
-	h := k.w.Old()
-	if h == nil {
-		return nil
-	}
-	for ; k.at < len(h.Shards); k.at++ {
-		sh := &h.Shards[k.at]
-		if c := sh.ID.Compare(id); c == 0 {
-			return sh
-		} else if c > 0 {
-			return nil
-		}
-		k.row += int(sh.Rows)
-	}
-	return nil
 }
 
 // keep has the rows of the shard that was found copied.
@@ -297,4 +279,26 @@ func (s *Sealer) recordTimes(ctx context.Context, g *replica.Group, t *schema.Ta
 		return segment.Delete(s.opts.Data, local.Apply, id)
 	}
 	return err
+}
+
+// shardCursor walks through the shards of a segment.
+type shardCursor struct {
+	at, row int // the shard that was found last, or the next one, and its first row
+}
+
+// find returns the shard with an ID, or nil if h lacks it or is nil. The IDs of successive calls must rise.
+func (c *shardCursor) find(h *segment.Header, id schema.ShardID) *segment.Shard {
+	if h == nil {
+		return nil
+	}
+	for ; c.at < len(h.Shards); c.at++ {
+		sh := &h.Shards[c.at]
+		if order := sh.ID.Compare(id); order == 0 {
+			return sh
+		} else if order > 0 {
+			return nil
+		}
+		c.row += int(sh.Rows)
+	}
+	return nil
 }

@@ -31,14 +31,6 @@ func CountBits(w []uint64, from, to int) int {
 	return n - bits.OnesCount64(before) - bits.OnesCount64(behind)
 }
 
-// AndBits sets d to d AND a; a is as long as d.
-func AndBits(d, a []uint64) {
-	a = a[:len(d)]
-	for i := range d {
-		d[i] &= a[i]
-	}
-}
-
 // OrBits sets d to d OR a; a is as long as d.
 func OrBits(d, a []uint64) {
 	a = a[:len(d)]
@@ -70,14 +62,6 @@ func CutBits(w []uint64, n int) {
 	if n&63 != 0 {
 		w[len(w)-1] &= 1<<(uint(n)&63) - 1
 	}
-}
-
-// AppendSet appends the rows below n whose bits are set.
-func AppendSet(sel []uint16, w []uint64, n int) []uint16 {
-	for k := range (n + 63) / 64 {
-		sel = AppendWord(sel, w[k], k, n)
-	}
-	return sel
 }
 
 // AppendClear appends the rows below n whose bits are clear.

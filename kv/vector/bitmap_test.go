@@ -34,7 +34,6 @@ func TestBitmapsMatchSingleBits(t *testing.T) {
 				unset = append(unset, uint16(i))
 			}
 		}
-		require.Equal(t, set, AppendSet(nil, a, n))
 		require.Equal(t, unset, AppendClear(nil, a, n))
 		require.Equal(t, len(set), CountBits(a, 0, n))
 		from, to := r.IntN(n+1), r.IntN(n+1)
@@ -45,13 +44,11 @@ func TestBitmapsMatchSingleBits(t *testing.T) {
 			}
 		}
 		require.Equal(t, some, CountBits(a, from, to), "[%d, %d)", from, to)
-		and, or, not := append([]uint64(nil), a...), append([]uint64(nil), a...), append([]uint64(nil), a...)
-		AndBits(and, b)
+		or, not := append([]uint64(nil), a...), append([]uint64(nil), a...)
 		OrBits(or, b)
 		NotBits(not)
 		CutBits(not, n)
 		for i := range n {
-			require.Equal(t, get(a, i) && get(b, i), get(and, i))
 			require.Equal(t, get(a, i) || get(b, i), get(or, i))
 			require.Equal(t, !get(a, i), get(not, i))
 		}
