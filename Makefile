@@ -251,7 +251,7 @@ rollups: ## for LENGTH each, from SEED on: continuous aggregates equal their que
 	$(GO) test ./e2e/rollup -length $(LENGTH) -seed $(SEED) -count 1 -v -timeout 24h
 
 .PHONY: full-caches
-full-caches: ## a node whose caches are all in use stays within 1.1 times --cache
+full-caches: ## a node whose caches are all in use stays within 1.1 times a --cache of 64, 128 or 512 MiB
 	FASTI_BINARY= FASTI_BUILD=release $(GO) test ./e2e/recovery -run FullCaches -full-caches -count 1 -v
 
 soak: ## a server under mixed work for LENGTH keeps its bounds of memory and disk

@@ -36,15 +36,21 @@ func liveHeap(t *testing.T, s *fastitest.Server) float64 {
 
 // With all caches in use at once, a node has at most 1.1 times --cache more memory than when it was empty.
 // The test measures between statements, because those have a budget of their own.
-//
-// Write buffers and Pebble's bookkeeping belong to no budget. They take about 16 MiB even beside a cache
-// of 128 MiB, which therefore misses this bound.
 func TestFullCaches(t *testing.T) {
 	if !*fillsCaches {
 		t.Skip("needs -full-caches")
 	}
-	const cache = 512 << 20
-	s := fastitest.Start(t, "--data", t.TempDir(), "--cache", "512MiB")
+	for _, mib := range []float64{64, 128, 512} {
+		size := fmt.Sprintf("%gMiB", mib)
+		t.Run(size, func(t *testing.T) {
+			checkFullCaches(t, fastitest.Start(t, "--data", t.TempDir(), "--cache", size), mib*(1<<20))
+		})
+	}
+}
+
+// checkFullCaches fills the caches of a new server, whose --cache has so many bytes.
+func checkFullCaches(t *testing.T, s *fastitest.Server, cache float64) {
+	t.Helper()
 	c := s.Connect(t)
 	idle := liveHeap(t, s)
 	repeat := func(times int, sql string) {
@@ -72,30 +78,32 @@ func TestFullCaches(t *testing.T) {
 	repeat(800, `INSERT INTO hosts SELECT $1::int * 100 + i, 'host' FROM generate_series(1, 100) i`)
 	// Greatest keys.
 	repeat(160, `INSERT INTO fresh SELECT i * 160 + $1::int, '2026-01-01', 0, '' FROM generate_series(0, 999) i`)
-	// Rows.
-	repeat(3000, `SELECT * FROM blocks WHERE id = $1`)
 	// Segment columns, key summaries and segment changes.
 	repeat(1000, `SELECT * FROM packed WHERE host = $1::int + 1 AND ts = timestamp '2026-01-01' + $1::int % 100 * interval '1 hour'`)
 	repeat(4, `SELECT * FROM packed WHERE host = $1`)
 	repeat(1, `UPDATE packed SET v = 0 WHERE host % 50 = $1`)
 	repeat(4, `SELECT sum(v), max(note) FROM packed WHERE host > $1`)
 
-	// Packing in the background has buffers too, and compactions drop blocks. So the median of some rounds counts.
+	// Packing and sampling in the background have buffers too, and compactions drop blocks. So the median of some rounds counts.
 	growth := make([]float64, 5)
 	for round := range growth {
 		// The queue must stay busy, and blocks take the rest.
 		repeat(400, fmt.Sprintf(`UPDATE queue SET body = repeat('y', 300)
 			WHERE id IN (SELECT md5($1::int * 5 + %d || ' ' || i) FROM generate_series(1, 100) i)`, round))
 		repeat(500, `SELECT max(body) FROM blocks WHERE id > $1::int * 600 AND id <= $1::int * 600 + 600`)
+		// Rows, which a small cache evicts while they are idle.
+		repeat(3000, `SELECT * FROM blocks WHERE id = $1`)
 		growth[round] = (liveHeap(t, s) - idle) / cache
 	}
 	t.Logf("the node has grown by %.2f times its cache", growth)
 	metrics := s.Metrics(t)
-	for _, user := range []store.User{
-		store.BusyShards, store.RowFiles, store.ShardStates, store.Rows, store.GreatestKeys, store.WrittenRows,
-		store.SegmentColumns, store.SegmentChanges, store.KeySummaries, store.LogEntries,
-	} {
-		name := store.Budgets()[user].Name
+	// These users may hold nothing between statements.
+	transient := []store.User{store.Sorting, store.LargeCommits, store.WriteIndexes, store.StagedWrites, store.LogPositions}
+	for user, budget := range store.Budgets() {
+		if slices.Contains(transient, store.User(user)) {
+			continue
+		}
+		name := budget.Name
 		held := metrics[fmt.Sprintf("fasti_cache_held_bytes{user=%q}", name)]
 		t.Logf("%s: %.0f KiB", name, held/1024)
 		require.Positive(t, held, name)

@@ -93,11 +93,11 @@ func New(data *store.Store, o Options) *Directory {
 	return d
 }
 
-// defaultLimit leaves a quarter of the cache to blocks and row files, beside the memtables. Without cached
+// defaultLimit leaves a quarter of the cache to blocks and row files, beside what is set aside. Without cached
 // index blocks and Bloom filters, each search in the store would read several blocks from every level.
 func defaultLimit(data *store.Store) int64 {
 	cache := data.CacheBytes()
-	return min(max(cache*3/4-data.MemTableLimit(), cache/4), data.Cache().Limit(store.BusyShards))
+	return min(max(cache*3/4-data.SetAsideBytes(), cache/4), data.Cache().Limit(store.BusyShards))
 }
 
 // grow adds to the size of all shards, and adjusts the Directory's share of the cache.

@@ -345,15 +345,15 @@ func TestEvictionSparesRecentGarbage(t *testing.T) {
 	m.lookUp(m.now)
 }
 
-// The directory and the memtables leave a quarter of any cache to blocks.
+// The directory, the memtables and the bookkeeping leave a quarter of any cache to blocks.
 func TestDefaultLimit(t *testing.T) {
-	for mebibytes, want := range map[int64]int64{16: 4, 32: 8, 48: 20, 64: 32, 4096: 2048} {
+	for mebibytes, want := range map[int64]int64{16: 4, 32: 8, 48: 20, 80: 32, 128: 56, 4096: 2048} {
 		cache := store.NewCache(mebibytes << 20)
 		data, err := store.Open(store.Options{Dir: "data", FS: store.MemFS(), Cache: cache})
 		require.NoError(t, err)
 		limit := directory.New(data, directory.Options{}).Limit()
 		require.Equal(t, want<<20, limit)
-		require.LessOrEqual(t, limit+data.MemTableLimit(), mebibytes<<20/4*3)
+		require.LessOrEqual(t, limit+data.SetAsideBytes(), mebibytes<<20/4*3)
 		require.NoError(t, data.Close())
 		cache.Close()
 	}

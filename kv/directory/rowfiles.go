@@ -53,7 +53,7 @@ func (d *Directory) accountRowFiles() {
 	m := &d.rowFileMemory
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	spare := max(d.data.CacheBytes()*7/8-d.data.MemTableLimit()-d.opts.Limit, 0)
+	spare := max(d.data.CacheBytes()*7/8-d.data.SetAsideBytes()-d.opts.Limit, 0)
 	size, before := d.rowFileBudget.Memory(), m.fromLimit
 	m.fromLimit = max(size-spare, 0)
 	m.fromBlocks.Hold(size - m.fromLimit)

@@ -26,6 +26,10 @@ const (
 	StagedWrites
 	LogEntries
 	LogPositions
+	// Bookkeeping is set aside for memory that is too scattered to count: the buffers that each group reuses
+	// for its writes, the records of recent commits, and Pebble's indexes of blocks and files. With full
+	// caches, that takes about 9 MiB and 4 % of the cache. Only a small cache notices the fixed part.
+	Bookkeeping
 	users
 )
 
@@ -56,6 +60,7 @@ func Budgets() [users]Budget {
 		StagedWrites:   {"staged_writes", 8, 0, "node", "stops growing"},
 		LogEntries:     {"log_entries", 16, 16, "node", "evicts"},
 		LogPositions:   {"log_positions", 8, 0, "node", "truncates"},
+		Bookkeeping:    {"bookkeeping", 10, 8, "node", "is set aside from 64 MiB on"},
 	}
 }
 

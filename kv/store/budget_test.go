@@ -32,12 +32,12 @@ func TestRebalance(t *testing.T) {
 	defer c.Close()
 	for range 500 {
 		var s *Share
-		s = c.Share(Rows, new(sync.Mutex), func() { s.Hold(0) })
+		s = c.Share(WrittenRows, new(sync.Mutex), func() { s.Hold(0) })
 		s.Hold(s.Limit())
 	}
-	require.InDelta(t, size*11/16, c.Held(Rows), size/100)
+	require.InDelta(t, size*11/16-8<<20, c.Held(WrittenRows), size/100)
 	c.Share(BusyShards, nil, nil).Hold(size / 2)
 	require.EqualValues(t, size/8/assuredPart, c.Share(Sorting, nil, nil).Limit())
 	c.Rebalance()
-	require.InDelta(t, size*3/16, c.Held(Rows), size/100)
+	require.InDelta(t, size*3/16-8<<20, c.Held(WrittenRows), size/100)
 }

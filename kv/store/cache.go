@@ -7,6 +7,9 @@ import (
 // openFiles bounds the table readers kept open by the stores of one cache.
 const openFiles = 4096
 
+// A cache below minCacheForBookkeeping sets nothing aside, because too little would be left for blocks and busy shards.
+const minCacheForBookkeeping = 64 << 20
+
 // Cache is what the stores of a node may keep in memory: their memtables, the Shares of
 // others, and decoded blocks in the rest. It holds their open files too.
 type Cache struct {
@@ -21,7 +24,11 @@ func NewCache(bytes int64) *Cache { return NewCacheWithFiles(bytes, openFiles) }
 
 // NewCacheWithFiles is NewCache with another bound on the files that stay open.
 func NewCacheWithFiles(bytes int64, files int) *Cache {
-	return &Cache{bytes: bytes, blocks: pebble.NewCache(bytes), files: pebble.NewFileCache(4, files), ledger: ledger{release: func() {}}}
+	c := &Cache{bytes: bytes, blocks: pebble.NewCache(bytes), files: pebble.NewFileCache(4, files), ledger: ledger{release: func() {}}}
+	if bytes >= minCacheForBookkeeping {
+		c.Share(Bookkeeping, nil, nil).Hold(c.Limit(Bookkeeping))
+	}
+	return c
 }
 
 // Close releases the cache; a nil one has nothing to release.
@@ -53,5 +60,7 @@ func (s *Store) Cache() *Cache { return s.opts.Cache }
 // CacheBytes returns the size of the store's cache.
 func (s *Store) CacheBytes() int64 { return s.opts.Cache.bytes }
 
-// MemTableLimit returns how much of the cache the store's memtables may take.
-func (s *Store) MemTableLimit() int64 { return int64(s.opts.MemTableSize) * int64(s.opts.memTables) }
+// SetAsideBytes returns how much of the cache is set aside for the store's memtables and for Bookkeeping.
+func (s *Store) SetAsideBytes() int64 {
+	return int64(s.opts.MemTableSize)*int64(s.opts.memTables) + s.opts.Cache.Held(Bookkeeping)
+}

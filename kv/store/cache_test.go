@@ -41,9 +41,11 @@ func TestCacheBudget(t *testing.T) {
 	require.Greater(t, readAll(), int64(size/2))
 	share := cache.Share(Sorting, nil, nil)
 	require.EqualValues(t, size/8, share.Limit())
-	share.Hold(size - 8<<20)
+	setAside := cache.Held(Bookkeeping)
+	require.EqualValues(t, size/10, setAside)
+	share.Hold(size - setAside - 8<<20)
 	require.Less(t, readAll(), int64(8<<20)+1)
-	share.Hold(size - 8<<20 + 1000) // passed over
+	share.Hold(size - setAside - 8<<20 + 1000) // passed over
 	require.EqualValues(t, size-8<<20, cache.reserved.Load())
 	share.Hold(0)
 	require.Greater(t, readAll(), int64(size/2))
