@@ -353,6 +353,11 @@ func (m *model) moveAwayAndBack(id schema.ShardID) {
 	info.Superseded, info.MayBeImported = m.now(), true
 	m.history[m.now()], m.infos[id] = rows, info
 	m.append(func(o *testOwner) error {
+		// For a testOwner, a dropped shard exists and is empty, so it may have become busy again. A replica
+		// also drops such a shard when a move begins.
+		if err := o.Drop([]schema.ShardID{id}, nil); err != nil {
+			return err
+		}
 		o.lock.Lock()
 		defer o.lock.Unlock()
 		o.Imported(id, info.Superseded)
