@@ -50,7 +50,7 @@ func (s *Scan) keepPartitionsOfLeads(shards []schema.Shard) []schema.Shard {
 		encoded = keys.AppendNullable(encoded[:0], t.Columns[t.PartitionBy[0]].Type, d)
 		isWanted[places.PartitionOf(encoded)] = true
 	}
-	return s.keepOnly(shards, func(sh *schema.Shard) bool {
+	return s.keepOnly(shards, func(_ int, sh *schema.Shard) bool {
 		return int(sh.ID.Partition) >= t.Partitions || isWanted[sh.ID.Partition] // rows without a time are not partitioned
 	})
 }
@@ -61,25 +61,25 @@ func (s *Scan) keepInstants(shards []schema.Shard) []schema.Shard {
 	if instants == nil || len(shards) < 2 {
 		return shards
 	}
-	return s.keepOnly(slices.Clone(shards), func(sh *schema.Shard) bool {
+	return s.keepOnly(slices.Clone(shards), func(_ int, sh *schema.Shard) bool {
 		at, _ := slices.BinarySearch(instants, sh.ID.Start)
 		return at < len(instants) && (instants[at] < sh.End || t.SliceStart(instants[at]) == sh.ID.Start)
 	})
 }
 
 // keepOnly removes the unwanted shards, and notes the gaps that they leave. It reuses the slice.
-func (s *Scan) keepOnly(shards []schema.Shard, isWanted func(*schema.Shard) bool) []schema.Shard {
+func (s *Scan) keepOnly(shards []schema.Shard, isWanted func(position int, sh *schema.Shard) bool) []schema.Shard {
 	kept, inGap := shards[:0], map[schema.GroupID]bool{}
-	if s.afterGap == nil {
-		s.afterGap = map[schema.ShardID]bool{}
-	}
 	for i := range shards {
 		sh := &shards[i]
-		if !isWanted(sh) {
+		if !isWanted(i, sh) {
 			inGap[sh.Group] = true
 			continue
 		}
 		if inGap[sh.Group] {
+			if s.afterGap == nil {
+				s.afterGap = map[schema.ShardID]bool{}
+			}
 			s.afterGap[sh.ID], inGap[sh.Group] = true, false
 		}
 		kept = append(kept, *sh)

@@ -13,27 +13,10 @@ func (s *Scan) pruneOverflow(shards []schema.Shard) []schema.Shard {
 	if !s.spec.Table.Sliced() || len(s.own) > 0 || !s.readsColumns() {
 		return shards
 	}
-	kept := shards[:0]
-	var inGap map[schema.GroupID]bool
-	for i := range shards {
-		sh := &shards[i]
+	return s.keepOnly(shards, func(i int, sh *schema.Shard) bool {
 		overflows := sh.ID.Sequence > 0 || i+1 < len(shards) && shards[i+1].ID.Sequence > 0
-		if overflows && s.missesTimes(sh) {
-			if inGap == nil {
-				inGap = map[schema.GroupID]bool{}
-			}
-			inGap[sh.Group] = true
-			continue
-		}
-		if inGap != nil && inGap[sh.Group] {
-			if s.afterGap == nil {
-				s.afterGap = map[schema.ShardID]bool{}
-			}
-			s.afterGap[sh.ID], inGap[sh.Group] = true, false
-		}
-		kept = append(kept, *sh)
-	}
-	return kept
+		return !overflows || !s.missesTimes(sh)
+	})
 }
 
 // missesTimes reports whether a shard certainly has no row within the time bounds.

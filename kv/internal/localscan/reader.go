@@ -73,7 +73,8 @@ func (s *Scan) unitsOfTask(task int) (units []read.Unit, from, end int) {
 // Reader is the read.Reader of a Scan. It passes units to its source and numbers the morsels.
 type Reader struct {
 	worker
-	source read.Source // nil after Close
+	read.Narrower             // the source, if that can skip rows
+	source        read.Source // nil after Close
 	// reading means that the source has units, of which it has returned so many morsels.
 	reading bool
 	morsels uint32
@@ -111,7 +112,8 @@ func (r *Reader) Next() (read.Morsel, error) {
 // Close implements read.Reader.
 func (r *Reader) Close() error {
 	source := r.source
-	if r.source = nil; source == nil {
+	r.source, r.Narrower = nil, ignoredHints{}
+	if source == nil {
 		return nil
 	}
 	return source.Close()
@@ -126,37 +128,11 @@ func (r *Reader) Shard() schema.ShardID { return r.origin.First }
 // StopAfterWindow allows the Reader to end after the current window of a scan in SliceOrder.
 func (r *Reader) StopAfterWindow() { r.stopping = true }
 
-// KeepLeads implements read.Narrower.
-func (r *Reader) KeepLeads(values []vector.Datum) {
-	if n, ok := r.source.(read.Narrower); ok {
-		n.KeepLeads(values)
-	}
-}
+// ignoredHints is the read.Narrower of a source that cannot skip rows.
+type ignoredHints struct{}
 
-// SkipLeads implements read.Narrower.
-func (r *Reader) SkipLeads(values []vector.Datum) {
-	if n, ok := r.source.(read.Narrower); ok {
-		n.SkipLeads(values)
-	}
-}
-
-// KeepEnds implements read.Narrower.
-func (r *Reader) KeepEnds(last bool) {
-	if n, ok := r.source.(read.Narrower); ok {
-		n.KeepEnds(last)
-	}
-}
-
-// KeepTimes implements read.Narrower.
-func (r *Reader) KeepTimes(lo, hi int64) {
-	if n, ok := r.source.(read.Narrower); ok {
-		n.KeepTimes(lo, hi)
-	}
-}
-
-// BestFirst implements read.Narrower.
-func (r *Reader) BestFirst() {
-	if n, ok := r.source.(read.Narrower); ok {
-		n.BestFirst()
-	}
-}
+func (ignoredHints) KeepLeads([]vector.Datum) {}
+func (ignoredHints) SkipLeads([]vector.Datum) {}
+func (ignoredHints) KeepEnds(bool)            {}
+func (ignoredHints) KeepTimes(_, _ int64)     {}
+func (ignoredHints) BestFirst()               {}

@@ -97,9 +97,12 @@ func (s *Scan) OpenReader() (r *Reader, err error) {
 	if r = &s.first; s.opened.Swap(true) {
 		r = new(Reader)
 	}
-	r.worker = s.newWorker()
+	r.worker, r.Narrower = s.newWorker(), ignoredHints{}
 	if r.source, err = s.newSource(&r.origin); err != nil {
 		return nil, err
+	}
+	if n, ok := r.source.(read.Narrower); ok {
+		r.Narrower = n
 	}
 	return r, nil
 }

@@ -54,23 +54,13 @@ func (s *Scan) shardsOf(found *seeks, all []schema.Shard) []schema.Shard {
 	if found.areTooMany || len(kept) == len(all) {
 		return all
 	}
-	inGap := map[schema.GroupID]bool{}
-	for i := range all {
-		switch sh := &all[i]; {
-		case len(kept) == 0:
-			return found.shards
-		case sh.ID != kept[0].ID:
-			inGap[sh.Group] = true
-			continue
-		case inGap[sh.Group]:
-			if s.afterGap == nil {
-				s.afterGap = map[schema.ShardID]bool{}
-			}
-			s.afterGap[sh.ID], inGap[sh.Group] = true, false
+	return s.keepOnly(slices.Clone(all), func(_ int, sh *schema.Shard) bool {
+		if len(kept) == 0 || sh.ID != kept[0].ID {
+			return false
 		}
 		kept = kept[1:]
-	}
-	return found.shards
+		return true
+	})
 }
 
 // joinRanges joins units, so that their rows share morsels: all of them, or else those whose shards are in
