@@ -70,7 +70,8 @@ func (sn *Snapshot) worthRanges(sc *Scan, found *seeks) (worth, isShort bool, er
 	switch isWide := len(s.KeyRanges[0].Equal) == 0; {
 	case found.areTooMany:
 		return false, false, nil
-	case s.Table.Sliced() && hasSegments && len(s.Leads) > 0 && count > shortKeyList:
+	case s.Table.Sliced() && hasSegments && len(s.Leads) > 0 && count > shortKeyList && sn.isInSegment(plain, found.shards[(len(found.shards)-1)/2]):
+		// A segment finds many series faster than seeks do. Without one, the scan might read all rows.
 		return false, false, nil
 	case s.Table.Sliced() && hasSegments && isWide && len(found.shards) > fewShards:
 		if count > shortKeyList || sn.readsSlicesFromSegments(plain, found.shards) {
