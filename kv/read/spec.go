@@ -137,6 +137,9 @@ type EntryHints struct {
 	// SkipLocked leaves out rows that other transactions hold against a lock of this Strength.
 	SkipLocked bool
 	Strength   replica.Strength
+	// OnSkip, if not nil, is called from Reader.Next while a scan in IndexOrder passes over many entries. Its
+	// error ends the scan.
+	OnSkip func() error
 }
 
 // EntryComparison is a condition on one value of an index entry.

@@ -192,6 +192,18 @@ func (c *Source) unsealed(dst []extent, g schema.GroupID, first, last schema.Sha
 	}
 	from, _ := keys.ShardBounds(g, first)
 	_, to := keys.ShardBounds(g, last)
+	// If the key begins with the time, the wanted times are a range of keys.
+	if s, t := c.scan.Spec, c.scan.Spec.Table; c.times.column >= 0 && slices.Index(t.Key, t.Time) == 0 && s.Lo < s.Hi {
+		keyOf := func(sh schema.ShardID, time int64) []byte {
+			return keys.AppendEnd(keys.Append(keys.AppendRowPrefix(nil, g, sh), t.Columns[t.Time].Type, vector.IntDatum(time)))
+		}
+		if s.Lo > first.Start {
+			from = keyOf(first, s.Lo)
+		}
+		if _, end, ok := read.ShardTimes(t, last, last); ok && s.Hi < end {
+			to = keyOf(last, s.Hi)
+		}
+	}
 	if prev := len(dst) - 1; prev >= 0 && dst[prev].kind == kind {
 		dst[prev].to = to
 		return dst

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"math"
 	"slices"
 
@@ -18,6 +19,9 @@ import (
 // together cost about as much as a seek.
 const firstStride, longestStride = 8, 1 << 12
 
+// errPaused comes with the key at which an entryFilter has used up its allowance.
+var errPaused = errors.New("localscan: the search for an entry has paused")
+
 // entryFilter applies EntryHints to encoded entries, without decoding them. It belongs to a cursor.
 type entryFilter struct {
 	scan        *Scan
@@ -28,6 +32,8 @@ type entryFilter struct {
 	prefix []byte
 	// skipped counts the entries that have not passed, since it was last added to the scan's count.
 	skipped int64
+	// allowance is how many more entries may fail a comparison. At the last of them, next returns errPaused.
+	allowance int
 }
 
 type encodedComparison struct {
@@ -42,7 +48,7 @@ func newEntryFilter(s *Scan) *entryFilter {
 	if len(hints.Comparisons) == 0 && !hints.SkipLocked || s.spec.Order.Groups > 0 {
 		return nil
 	}
-	f := &entryFilter{scan: s}
+	f := &entryFilter{scan: s, allowance: math.MaxInt}
 	if n := len(hints.Comparisons); n > 0 {
 		for _, k := range x.Fields[:hints.Comparisons[n-1].Key] {
 			f.skippers = append(f.skippers, keys.NewSkipper(k.Type, k.Order))
@@ -113,6 +119,9 @@ func (f *entryFilter) search(s *mvcc.Scanner, backward bool) (key, value []byte,
 			if ok, err = f.available(key, value); ok || err != nil {
 				return key, value, err == nil, err
 			}
+		} else if f.allowance--; f.allowance == 0 {
+			f.skipped++
+			return key, nil, false, errPaused
 		}
 		f.skipped++
 		if left--; left == 0 {
@@ -125,8 +134,8 @@ func (f *entryFilter) search(s *mvcc.Scanner, backward bool) (key, value []byte,
 			left = stride
 		}
 		if failed != nil && !backward {
-			n := s.SkipEntries(left-1, f.rejects)
-			left, f.skipped = left-n, f.skipped+int64(n)
+			n := s.SkipEntries(min(left, f.allowance)-1, f.rejects)
+			left, f.allowance, f.skipped = left-n, f.allowance-n, f.skipped+int64(n)
 		}
 	}
 }

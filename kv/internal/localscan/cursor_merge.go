@@ -3,6 +3,7 @@ package localscan
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/internal/writebuf"
@@ -19,6 +20,9 @@ const (
 	streamKeys = 16
 	// streamBytes ends what a stream reads at a time, whatever the number of keys.
 	streamBytes = 1 << 20
+	// firstSkips is how many unwanted entries all streams together pass over before they pause. Otherwise each
+	// would search for its first wanted entry, however far behind those of the others that is.
+	firstSkips = 128
 )
 
 // merge is a cursor that returns the keys of several ranges in ascending or descending order. One
@@ -52,10 +56,14 @@ type stream struct {
 	at       int   // in ends, of the next key
 	want     int   // keys to read the next time
 	leaps    int   // groups passed within the keys read last
-	// isWaiting means that the stream has not been read yet. It stands in the heap by the end of its range.
-	isWaiting bool
-	isPacked  bool // some of its rows may be in parts
+	skips    int   // unwanted entries after which the next read pauses
+	// A stream without keys stands in the heap by the near end of its range. isWaiting means that it has not
+	// been read yet, and isPaused that it has to take its new place in the heap before it is read again.
+	isWaiting, isPaused bool
+	isPacked            bool // some of its rows may be in parts
 }
+
+func (s *stream) isEmpty() bool { return s.at == len(s.ends) }
 
 func newMerge(s *Scan, rows *mvcc.Scanner, filter *entryFilter) merge {
 	return merge{scan: s, rows: rows, filter: filter, desc: s.spec.Order.Desc, entries: s.index != nil, group: s.groupEnds()}
@@ -90,24 +98,25 @@ func (m *merge) seek(units []read.Unit) error {
 		if err != nil {
 			return err
 		}
-		s := stream{from: u.From, to: u.To, own: newer, older: own[u.Group], skip: u.Skip, want: first, isWaiting: u.IsTight}
+		s := stream{from: u.From, to: u.To, own: newer, older: own[u.Group], skip: u.Skip, want: first, skips: max(firstSkips/len(units), 2), isWaiting: u.IsTight}
 		s.isPacked = !m.entries && sc.codec.Packs() && sc.codec.PacksIn(u.First)
 		if s.isWaiting {
 			sc.begun.Add(-1)
-		} else if err := m.read(&s); err != nil {
-			return err
-		}
-		if s.at < len(s.ends) {
+		} else {
+			if err := m.read(&s); err != nil {
+				return err
+			}
+			if s.isEmpty() && !s.isPaused {
+				continue
+			}
 			m.begun++
 		}
-		if s.isWaiting || s.at < len(s.ends) {
-			m.streams = append(m.streams, s)
-		}
+		m.streams = append(m.streams, s)
 	}
 	for i := len(m.streams)/2 - 1; i >= 0; i-- {
 		m.down(i)
 	}
-	if len(m.streams) == 0 || !m.streams[0].isWaiting {
+	if len(m.streams) == 0 || !m.streams[0].isEmpty() {
 		return nil
 	}
 	return m.settle()
@@ -122,10 +131,10 @@ func (m *merge) batchSize() int {
 	return n
 }
 
-// read reads the next keys of a stream; there are none at its end.
+// read reads the next keys of a stream; there are none at its end, and may be none if it pauses.
 func (m *merge) read(s *stream) error {
 	s.arena, s.ends, s.at, s.leaps = s.arena[:0], s.ends[:0], 0, 0
-	for len(s.ends) == 0 && s.from != nil && bytes.Compare(s.from, s.to) < 0 {
+	for len(s.ends) == 0 && !s.isPaused && s.from != nil && bytes.Compare(s.from, s.to) < 0 {
 		if err := context.Cause(m.scan.ctx); err != nil {
 			return err
 		}
@@ -157,8 +166,14 @@ func (m *merge) readBatch(s *stream) error {
 	} else {
 		m.rows.Seek(from, to, own)
 	}
+	if m.filter != nil {
+		m.filter.allowance = s.skips
+	}
 	for len(s.ends) < 2*s.want && len(s.arena) < streamBytes {
 		key, value, ok, err := m.filter.next(m.rows, m.desc)
+		if errors.Is(err, errPaused) {
+			return m.pause(s, key)
+		}
 		if err != nil {
 			return err
 		}
@@ -180,12 +195,28 @@ func (m *merge) readBatch(s *stream) error {
 	}
 	s.want = min(4*s.want, m.most())
 	last, _ := s.entry(len(s.ends) - 2)
+	m.movePast(s, s.edge[:0], last)
+	return nil
+}
+
+// movePast removes the keys that begin with prefix from a stream's range, and all before them. The new
+// bound is appended to buffer.
+func (m *merge) movePast(s *stream, buffer, prefix []byte) {
 	if m.desc {
-		s.edge = keys.AppendEnd(append(s.edge[:0], last...))
+		s.edge = keys.AppendEnd(append(buffer, prefix...))
 		s.to = s.edge
 	} else {
-		s.edge = keys.AppendAfter(s.edge[:0], last)
+		s.edge = keys.AppendAfter(buffer, prefix)
 		s.from = s.edge
+	}
+}
+
+// pause ends a read at an unwanted entry. The next read may pass over four times as many.
+func (m *merge) pause(s *stream, key []byte) error {
+	m.movePast(s, nil, key)
+	s.isPaused, s.skips = true, min(4*s.skips, mergeKeys)
+	if onSkip := m.scan.spec.Hints.OnSkip; onSkip != nil {
+		return onSkip()
 	}
 	return nil
 }
@@ -261,19 +292,13 @@ func (m *merge) leap(s *stream, prefix []byte) error {
 		if s.want = max(len(s.ends)/8, 2); 4*s.leaps > len(s.ends)/2 {
 			s.want = min(2*len(s.ends), m.most())
 		}
-		if m.desc {
-			s.edge = keys.AppendEnd(bytes.Clone(prefix))
-			s.to = s.edge
-		} else {
-			s.edge = keys.AppendAfter(nil, prefix)
-			s.from = s.edge
-		}
+		m.movePast(s, nil, prefix)
 	}
 	return m.settle()
 }
 
-// settle puts the stream on top, which has moved on, where it belongs. If that brings a waiting stream to
-// the top, it begins that stream.
+// settle puts the stream on top, which has moved on, where it belongs. If that brings a stream without keys to
+// the top, it reads that stream.
 func (m *merge) settle() error {
 	for {
 		s := &m.streams[0]
@@ -282,18 +307,20 @@ func (m *merge) settle() error {
 			m.begun++
 			m.scan.begun.Add(1)
 		}
-		if s.at == len(s.ends) {
+		if s.isEmpty() && !s.isPaused {
 			if err := m.read(s); err != nil {
 				return err
 			}
 		}
-		if s.at == len(s.ends) {
+		if s.isEmpty() && s.isPaused {
+			s.isPaused = false
+		} else if s.isEmpty() {
 			last := len(m.streams) - 1
 			m.streams[0] = m.streams[last]
 			m.streams = slices.Delete(m.streams, last, last+1)
 			m.begun--
 		}
-		if m.down(0); len(m.streams) == 0 || !m.streams[0].isWaiting {
+		if m.down(0); len(m.streams) == 0 || !m.streams[0].isEmpty() {
 			return nil
 		}
 	}
@@ -302,13 +329,13 @@ func (m *merge) settle() error {
 // position returns the bytes by which a stream is ordered in the heap.
 func (m *merge) position(s *stream) []byte {
 	switch {
-	case !s.isWaiting:
+	case !s.isEmpty():
 		key, _ := s.entry(s.at)
 		return key[s.skip:]
 	case m.desc:
 		return s.to[s.skip : len(s.to)-1]
 	}
-	return s.from[s.skip : len(s.from)-1]
+	return s.from[min(s.skip, len(s.from)-1) : len(s.from)-1] // the bound after a key can be shorter than the key
 }
 
 // down restores the heap from position i downwards.

@@ -3,6 +3,7 @@ package localscan
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
@@ -118,7 +119,8 @@ func (sn *Snapshot) useRows(ctx context.Context, sc *Scan) (err error) {
 		}
 		s.KeyRanges = nil
 	}
-	if s.Order.By == read.SliceOrder && (len(s.Key) == 0 || len(s.Key) < len(s.Table.Key)) {
+	bySlices := s.Order.By == read.SliceOrder || s.Order.By == read.KeyOrder && slices.Index(s.Table.Key, s.Table.Time) == 0
+	if bySlices && (len(s.Key) == 0 || len(s.Key) < len(s.Table.Key)) {
 		if set, ok := sn.unlistedSet(s); ok {
 			sc.cutInSliceOrder(set)
 			return sn.readFrom(ctx, sc, set.Sample)
@@ -132,7 +134,7 @@ func (sn *Snapshot) useRows(ctx context.Context, sc *Scan) (err error) {
 		return err
 	}
 	shards = sc.keepInstants(sc.pruneOverflow(shards))
-	if s.Order.By == read.SliceOrder {
+	if bySlices {
 		sc.cutInSliceOrder(listedSet(shards))
 		return nil
 	}

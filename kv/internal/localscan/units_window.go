@@ -57,12 +57,12 @@ func (s *Scan) cutSlices(set ShardSet, desc, nullsFirst bool, cut func([]schema.
 	}
 }
 
-// cutInSliceOrder makes the windows of a scan in SliceOrder without an index.
+// cutInSliceOrder makes the windows of a scan in SliceOrder without an index, or in the order of a primary
+// key that begins with the time.
 func (s *Scan) cutInSliceOrder(set ShardSet) {
 	var ranges []keyRange
-	hasKeys, o, most := s.spec.HasKeys(), s.spec.Order, s.env.UnitShards
+	hasKeys, o, most := s.spec.HasKeys() || s.spec.Order.Merges(), s.spec.Order, s.env.UnitShards
 	if hasKeys {
-		// The ranges only choose the shards here, because a window has to keep its rows together.
 		ranges = primaryRanges(&s.spec)
 		s.spec.KeyRanges = nil
 	}
@@ -72,7 +72,12 @@ func (s *Scan) cutInSliceOrder(set ShardSet) {
 			shards = s.pruneOverflow(shards)
 		}
 		if hasKeys {
-			found := s.findSeeks(ranges, shards, true)
+			found := s.findSeeks(ranges, shards, !o.Merges())
+			if o.Merges() {
+				s.units = found.appendUnits(s.units)
+				return
+			}
+			// The ranges only choose the shards here, because a window has to keep its rows together.
 			shards = s.shardsOf(&found, shards)
 		}
 		s.addUnits(shards, most)
