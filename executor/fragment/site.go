@@ -27,6 +27,10 @@ import (
 // are found rarely are therefore sent at once.
 const flushAfter = time.Millisecond
 
+// pacedRows is how many examined rows end the first message of a paced fragment. Each further message may
+// take four times as many.
+const pacedRows = 32
+
 // maxNotices bounds the notices of one fragment. A session keeps no more for a statement.
 const maxNotices = 100
 
@@ -222,7 +226,9 @@ func (s *sender) add(b *vector.Batch) error {
 		s.rows = binary.BigEndian.AppendUint64(append(s.rows, kindRows), 0) // flush fills in the count
 	}
 	s.rows = s.encoder.Append(s.rows, b)
-	if len(s.rows) < messageBytes && time.Since(s.sent) < flushAfter {
+	// A scan examines thousands of rows within flushAfter, where a paced consumer may lack just one.
+	isAhead := s.paced && s.messages < pacedMessages && s.counts.Read() >= pacedRows<<(2*s.messages)
+	if !isAhead && len(s.rows) < messageBytes && time.Since(s.sent) < flushAfter {
 		return nil
 	}
 	return s.flush()
