@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/dejaq/fasti/executor/agg"
@@ -9,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/executor/demand"
 	"github.com/dejaq/fasti/executor/gapfill"
 	"github.com/dejaq/fasti/executor/join"
+	"github.com/dejaq/fasti/executor/keyfilter"
 	"github.com/dejaq/fasti/executor/limit"
 	"github.com/dejaq/fasti/executor/lock"
 	"github.com/dejaq/fasti/executor/op"
@@ -94,6 +96,10 @@ type builder struct {
 	chunk *chunk.Source
 	// fetch is the Fetch that was built last.
 	fetch *write.Fetch
+	// pace is set while the builder makes the scan that a Choose starts early.
+	pace scan.Pace
+	// floors come from the merge joins above the scans.
+	floors map[*physical.Scan]scan.Floor
 }
 
 // build makes the operators of n. In test builds every operator is watched: its
@@ -381,11 +387,7 @@ func (b *builder) aggregate(n *physical.Aggregate) (op.Operator, error) {
 
 func (b *builder) join(n *physical.Join) (op.Operator, error) {
 	if n.Merge != physical.NotMerged {
-		all, err := b.all(n.Inputs())
-		if err != nil {
-			return nil, err
-		}
-		return made(join.NewMerge(all[0], all[1], n))
+		return b.mergeJoin(n)
 	}
 	build, shared := b.builds[n]
 	if !shared {
@@ -406,6 +408,36 @@ func (b *builder) join(n *physical.Join) (op.Operator, error) {
 		j.AwaitLeftRow()
 	}
 	return made(j, err)
+}
+
+// mergeJoin lets the scans of each side skip the keys that the other side lacks, unless their rows matter
+// without a partner or have side effects.
+func (b *builder) mergeJoin(n *physical.Join) (op.Operator, error) {
+	var m *join.Merge
+	below := b
+	follow := func(side physical.Node, key expr.Expr, value func() vector.Datum) {
+		for _, t := range keyfilter.Origins(side, key) {
+			if !t.Grouped && t.Scan.Out[t.Column].Type.ID == key.Type().ID {
+				below.floors[t.Scan] = scan.Floor{Column: t.Column, Desc: n.Merge == physical.MergeDescending, Value: value}
+			}
+		}
+	}
+	dropsLeft := n.Kind == physical.Inner || n.Kind == physical.Semi
+	if (dropsLeft || n.Kind == physical.Left) && b.env.analysis.Effect(n) < expr.Raises {
+		below = new(*b)
+		below.floors = map[*physical.Scan]scan.Floor{}
+		maps.Copy(below.floors, b.floors)
+		follow(n.Right, n.RightKeys[0], func() vector.Datum { return m.LeftKey() })
+		if dropsLeft {
+			follow(n.Left, n.LeftKeys[0], func() vector.Datum { return m.RightKey() })
+		}
+	}
+	sides, err := below.all(n.Inputs())
+	if err != nil {
+		return nil, err
+	}
+	m, err = join.NewMerge(sides[0], sides[1], n)
+	return made(m, err)
 }
 
 // newBuild returns the right side of the hash join n.
@@ -588,7 +620,11 @@ func (b *builder) scan(n *physical.Scan) (op.Operator, error) {
 	if s := b.scans[n]; s != nil {
 		return made(scan.New(s, false))
 	}
-	return made(scan.New(scan.NewSource(b.env.Txn, n), true))
+	s, err := scan.New(scan.NewSource(b.env.Txn, n), true)
+	if err == nil {
+		s.Steer(b.pace, b.floors[n])
+	}
+	return made(s, err)
 }
 
 // types returns the types of the columns that n's operator gives: its fields,

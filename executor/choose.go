@@ -20,6 +20,17 @@ type choice struct {
 	running op.Operator
 	// fed holds the rows of the probe, if the node has a Feed.
 	fed *join.Build
+
+	q *op.Context
+	// probes are those that are open. Each has returned at least probed rows.
+	probes []openProbe
+	probed int
+	early  earlyStart
+}
+
+type openProbe struct {
+	op.Operator
+	rows int
 }
 
 func (b *builder) choice(n *physical.Choose) *choice {
@@ -36,60 +47,84 @@ func (c *choice) operator(n physical.Node) (_ op.Operator, err error) {
 
 // Open selects a branch and opens it.
 func (c *choice) Open(q *op.Context) (err error) {
+	c.q, c.taken, c.probed = q, nil, 0
 	switch shared := c.builder.choices[c.node]; {
 	case shared != nil:
 		c.taken = shared.taken
 	case c.node.Feed != nil:
 		q, err = c.feed(q)
+	case len(c.node.Order) > 0:
+		return c.startEarly()
 	default:
-		err = c.race(q)
+		err = c.decide(q)
 	}
 	if err != nil {
 		return err
 	}
+	return c.openTaken(q)
+}
+
+func (c *choice) openTaken(q *op.Context) (err error) {
 	if c.running, err = c.operator(c.taken); err != nil {
 		return err
 	}
 	return c.running.Open(q)
 }
 
-// race selects the branch of the first probe that ends. It reads twice as many rows of each probe in
-// every round, so that none is read much further than the shortest.
-func (c *choice) race(q *op.Context) (err error) {
+// decide runs the whole race of the probes.
+func (c *choice) decide(q *op.Context) error {
+	c.q, c.taken, c.probed = q, nil, 0
+	return c.race(c.node.Most)
+}
+
+// race reads at least so many rows of each probe, and selects the branch of the first probe that ends. It reads
+// twice as many rows in every round, so that no probe is read much further than the shortest.
+func (c *choice) race(rows int) (err error) {
 	n := c.node
-	var opened []op.Operator
-	defer func() {
-		for _, o := range opened {
-			err = errors.Join(err, o.Close())
+	for c.taken == nil && err == nil && c.probed < max(rows, 1) {
+		c.probed = min(2*c.probed+physical.FirstProbeRows, n.Most)
+		for i := 0; i < len(n.Probes) && c.taken == nil && err == nil; i++ {
+			err = c.advance(i)
 		}
-	}()
-	rows := make([]int, len(n.Probes))
-	for limit := min(physical.FirstProbeRows, n.Most); ; limit = min(2*limit+physical.FirstProbeRows, n.Most) {
-		for i, probe := range n.Probes {
-			if i == len(opened) {
-				o, err := c.operator(probe)
-				if err != nil {
-					return err
-				}
-				opened = append(opened, o)
-				if err := o.Open(q); err != nil {
-					return err
-				}
-			}
-			for rows[i] < limit {
-				b, err := opened[i].Next()
-				if b == nil || err != nil {
-					c.taken = n.Branches[i]
-					return err
-				}
-				rows[i] += b.Count()
-			}
-		}
-		if limit == n.Most {
+		if c.taken == nil && c.probed == n.Most {
 			c.taken = n.Branches[n.Otherwise]
-			return nil
 		}
 	}
+	if c.taken != nil || err != nil {
+		return errors.Join(err, c.closeProbes())
+	}
+	return nil
+}
+
+// advance reads the rows of probe i for the current round.
+func (c *choice) advance(i int) error {
+	if i == len(c.probes) {
+		o, err := c.operator(c.node.Probes[i])
+		if err != nil {
+			return err
+		}
+		c.probes = append(c.probes, openProbe{Operator: o})
+		if err := o.Open(c.q); err != nil {
+			return err
+		}
+	}
+	for p := &c.probes[i]; p.rows < c.probed; {
+		b, err := p.Next()
+		if b == nil || err != nil {
+			c.taken = c.node.Branches[i]
+			return err
+		}
+		p.rows += b.Count()
+	}
+	return nil
+}
+
+func (c *choice) closeProbes() (err error) {
+	for _, p := range c.probes {
+		err = errors.Join(err, p.Close())
+	}
+	c.probes = c.probes[:0]
+	return err
 }
 
 // feed collects the rows of the probe as a hash join would, and returns a context with their values.
@@ -110,7 +145,12 @@ func (c *choice) feed(q *op.Context) (*op.Context, error) {
 }
 
 // Next returns the next rows of the branch.
-func (c *choice) Next() (*vector.Batch, error) { return c.running.Next() }
+func (c *choice) Next() (*vector.Batch, error) {
+	if c.early.isRunning {
+		return c.nextEarly()
+	}
+	return c.running.Next()
+}
 
 // Reusable reports whether all operators that have run are.
 func (c *choice) Reusable() bool {
@@ -119,7 +159,7 @@ func (c *choice) Reusable() bool {
 			return false
 		}
 	}
-	return true
+	return c.early.scan == nil || op.CanReuse(c.early.scan)
 }
 
 // Close closes the branch.
@@ -130,6 +170,6 @@ func (c *choice) Close() (err error) {
 	if c.fed != nil {
 		err = errors.Join(err, c.fed.Close())
 	}
-	c.running, c.fed = nil, nil
-	return err
+	c.running, c.fed, c.q, c.early = nil, nil, nil, earlyStart{scan: c.early.scan}
+	return errors.Join(err, c.closeProbes())
 }

@@ -38,7 +38,7 @@ func (b *builder) gather(n *physical.Gather) (op.Operator, error) {
 
 // alone returns a builder for a part of b's plan that is built once and not shared by workers.
 func (b *builder) alone() *builder {
-	return &builder{env: b.env, work: b.work, ctes: b.ctes, placed: b.placed, inputs: b.inputs, chunk: b.chunk}
+	return &builder{env: b.env, work: b.work, ctes: b.ctes, placed: b.placed, inputs: b.inputs, chunk: b.chunk, floors: b.floors}
 }
 
 // divisible reports whether workers that share the scans of n give, together,
@@ -143,7 +143,7 @@ func (c *chain) open(q *op.Context, n physical.Node) (shards int, err error) {
 		return shards, nil
 	case *physical.Choose:
 		shared := c.builder.choices[n]
-		if err := shared.race(q); err != nil {
+		if err := shared.decide(q); err != nil {
 			return 0, err
 		}
 		return c.open(q, shared.taken)

@@ -403,7 +403,11 @@ func (x *explainer) describe(n physical.Node) *block {
 		return x.join(n)
 	case *physical.Choose:
 		b := x.leaf("Choose", "")
-		b.add("Probe Limit", "%d", n.Most)
+		if len(n.Probes) > 0 {
+			b.add("Probe Limit", "%d", n.Most)
+		} else {
+			b.add("Row Limit", "%d", n.Most)
+		}
 		b.add("Default Branch", "%d", n.Otherwise+1)
 		return b
 	case *physical.Recursive:

@@ -95,7 +95,7 @@ func (p *Plan) add(n physical.Node, isLimited bool) bool {
 		// A scan of the whole table takes long enough to pay for its round trips, and too long to be repeated.
 		// The exception is one that picks a few rows to change, as a consumer does with ORDER BY id LIMIT 1.
 		picksRows := isLimited && slices.ContainsFunc(p.Footprint.Written, func(t *schema.Table) bool { return t.ID == n.Table.ID })
-		ok = (len(n.KeySpans) > 0 || n.Index != 0 || n.Locators != nil || picksRows) && n.Sample == nil && p.reads(n.Table, n.Columns)
+		ok = (len(n.KeySpans) > 0 || n.Index != 0 && !n.IsForMoments || n.Locators != nil || picksRows) && n.Sample == nil && p.reads(n.Table, n.Columns)
 	case *physical.Fetch:
 		ok = p.reads(n.Table, n.Columns) && p.writes(n.Table, nil)
 	case *physical.Lock:

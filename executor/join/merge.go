@@ -127,6 +127,13 @@ func (m *Merge) Next() (*vector.Batch, error) {
 	}
 }
 
+// LeftKey returns the first key of the left row that waits for right rows, or NULL if there is none. Right
+// rows before it have no partner.
+func (m *Merge) LeftKey() vector.Datum { return m.own.FirstKey(m.key) }
+
+// RightKey is LeftKey for the other side.
+func (m *Merge) RightKey() vector.Datum { return m.window.keys.FirstKey(m.first) }
+
 // take begins a left batch.
 func (m *Merge) take(b *vector.Batch) error {
 	m.begin(b)

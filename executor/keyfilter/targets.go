@@ -38,6 +38,13 @@ func Targets(j *physical.Join) []Target {
 	return s.found
 }
 
+// Origins returns the columns of scans that can drop the rows of n in which an expression has an unwanted value.
+func Origins(n physical.Node, e expr.Expr) []Target {
+	var s search
+	s.follow(n, e, Target{})
+	return s.found
+}
+
 type search struct {
 	found  []Target
 	visits int

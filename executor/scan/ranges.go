@@ -74,12 +74,23 @@ func (r *request) restrictIndex() (isPossible bool) {
 		if isAll := len(ranges[0].Equal) == 0 && !ranges[0].IsBounded(); isAll && x.Predicate == "" && n.Order.By != physical.IndexOrder {
 			return true
 		}
+		if n.IsForMoments && !areMoments(ranges, n.Table) {
+			return true
+		}
 		if n.Order.Skip == 0 {
 			ranges = joinRuns(ranges, n.Table, x)
 		}
 	}
 	r.Index, r.Ranges, r.Hints = x.ID, ranges, r.hints()
 	return true
+}
+
+// areMoments reports whether all ranges of an index on the time are single times, or small parts of a slice.
+func areMoments(ranges []keys.Range, t *schema.Table) bool {
+	const momentsPerSlice = 16
+	return !slices.ContainsFunc(ranges, func(r keys.Range) bool {
+		return len(r.Equal) == 0 && (r.Lo == nil || r.Hi == nil || uint64(micros(t, r.Hi.Value.I)-micros(t, r.Lo.Value.I)) > uint64(t.Width/momentsPerSlice))
+	})
 }
 
 // joinRuns replaces ranges that fix a column to consecutive integers by one range. A regular table has to

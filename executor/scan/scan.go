@@ -42,6 +42,8 @@ type Source struct {
 	keyFilters []keyfilter.Filter
 	// lastStretch is the last stretch that a physical.BucketLimit needs. Readers load it without mu.
 	lastStretch atomic.Uint64
+	// onSkip is read.EntryHints.OnSkip.
+	onSkip func() error
 }
 
 // NewSource returns the scan of node from store.
@@ -70,6 +72,7 @@ func (s *Source) Open(q *op.Context) error {
 	if !isPossible {
 		return nil
 	}
+	r.Hints.OnSkip = s.onSkip
 	s.rows, s.err = s.store.Scan(q.Go, r.Spec)
 	// The store may prefer reading all rows to looking many keys up.
 	rows, tells := s.rows.(interface{ LookedUp() bool })
@@ -155,6 +158,8 @@ type Scan struct {
 	keyFilters []*keyFilter
 	picked     []uint16 // the rows of the morsel that they have left of the batch; empty for all
 	unmatched  int64    // the number of rows that they have dropped
+
+	steering
 
 	q      *op.Context
 	reader read.Reader
@@ -346,6 +351,7 @@ func gateOf(filter []expr.Expr, sampled bool) (gate, others []expr.Expr) {
 // Open opens the source and a reader of it.
 func (s *Scan) Open(q *op.Context) (err error) {
 	s.q, s.read, s.given, s.unwanted, s.segments = q, 0, 0, 0, segmentCounts{}
+	s.steering.reset()
 	if s.owned {
 		s.source.Renew()
 	}
@@ -401,6 +407,9 @@ func (s *Scan) Next() (*vector.Batch, error) {
 			return nil, err
 		}
 		if s.morsel == nil || s.at == s.morsel.Rows() {
+			if err := s.steer(); err != nil || s.reader == nil {
+				return nil, s.q.Explain(err)
+			}
 			m, err := s.reader.Next()
 			if err != nil {
 				return nil, s.q.Explain(err)
@@ -666,7 +675,7 @@ func (s *Scan) Figures() (f []op.Figure) {
 	if s.unmatched > 0 {
 		f = append(f, op.Figure{Name: "Rows Removed by Join Keys", Value: s.unmatched})
 	}
-	if skipped := skippedEntries(s.source.rows); s.owned && skipped > 0 {
+	if skipped := s.skipped(); s.owned && skipped > 0 {
 		f = append(f, op.Figure{Name: "Index Entries Skipped", Value: skipped})
 	}
 	f = s.segments.appendFigures(f)

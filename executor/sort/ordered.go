@@ -78,6 +78,15 @@ func (o *Ordered) Reset() {
 // Len returns the number of rows.
 func (o *Ordered) Len() int { return len(o.words) }
 
+// FirstKey returns the first key of a row. It returns NULL if there is no such row, or if the key is kept
+// only in a form for comparing.
+func (o *Ordered) FirstKey(row int) vector.Datum {
+	if row >= o.Len() || o.keys[0].normalizes() {
+		return vector.NullDatum
+	}
+	return vector.At(o.values[0].Columns()[0], row)
+}
+
 // Bytes returns the memory of the keys.
 func (o *Ordered) Bytes() int64 {
 	n := int64(cap(o.words)) * 8

@@ -11,6 +11,7 @@ type Choose struct {
 	Branches, Probes []Node
 	Most, Otherwise  int
 	Feed             *physical.Feed
+	Order            []physical.SortKey
 }
 
 // Cols returns those of the Otherwise branch.

@@ -46,7 +46,7 @@ func limitBuckets(sort *physical.Sort) {
 }
 
 func stopAfterBuckets(s *physical.Scan, bucket expr.Expr, sort *physical.Sort) {
-	if !s.Table.Sliced() || s.Index != 0 || s.KeySpans != nil || s.Locators != nil || s.Order.By != physical.NoOrder {
+	if !s.Table.Sliced() || s.Index != 0 && !s.IsForMoments || s.KeySpans != nil || s.Locators != nil || s.Order.By != physical.NoOrder {
 		return
 	}
 	if !buckets(bucket, slices.Index(s.Columns, s.Table.Time)) || !span.Instants(s.Table.Columns[s.Table.Time].Type.ID) ||
@@ -59,6 +59,7 @@ func stopAfterBuckets(s *physical.Scan, bucket expr.Expr, sort *physical.Sort) {
 	if expr.VolatilityOf(bucket) != function.Immutable {
 		count++
 	}
+	s.Index, s.IndexSpans, s.IsForMoments = 0, nil, false
 	s.Order = physical.ScanOrder{By: physical.SliceOrder, Desc: sort.Keys[0].Desc, NullsFirst: sort.Keys[0].NullsFirst}
 	s.BucketLimit = &physical.BucketLimit{Bucket: bucket, Count: count}
 }

@@ -9,12 +9,17 @@ import (
 
 // lowerChoose gives all branches the same columns. Workers can share a choice if they can share each branch.
 func lowerChoose(n *logical.Choose, need logical.Set) rel {
+	need = plus(need)
+	for _, k := range n.Order {
+		need.AddExpr(k.Expr)
+	}
 	cols := slices.DeleteFunc(slices.Clone(n.Cols()), func(c logical.Col) bool { return !need.Has(c.ID) })
 	if len(cols) == 0 && len(n.Cols()) > 0 { // a projection needs a column
 		cols, need = n.Cols()[:1], plus(nil, n.Cols()[0].Ref())
 	}
 	c := &physical.Choose{Most: n.Most, Otherwise: n.Otherwise}
 	r := newRel(c, cols)
+	c.Order = r.sortKeys(n.Order)
 	r.chain = n.Feed == nil && !slices.ContainsFunc(n.Branches, func(branch logical.Node) bool {
 		s, ok := branch.(*logical.Scan)
 		return !ok || !s.IsParallel
@@ -47,7 +52,7 @@ func intoBranches(n logical.Node) logical.Node {
 		return n
 	}
 	below, ok := intoBranches(n.Inputs()[0]).(*logical.Choose)
-	if !ok {
+	if !ok || below.Order != nil {
 		return n
 	}
 	in := below.Inputs()

@@ -52,6 +52,9 @@ type scanner struct {
 	rows, wholeCost float64
 	// timed is plan.rows for the conditions on the time alone.
 	timed estimate.Range
+	// timeRanges are the options of a primary key that begins with the time. Those that the slices serve as well
+	// are of use only for their order.
+	timeRanges []option
 	// isLimitedChange says that the scan serves an UPDATE or DELETE with a LIMIT.
 	isLimitedChange bool
 }
@@ -305,12 +308,39 @@ func (s *scanner) choose(g goal) plan {
 		if p, ok := s.orderOrKey(usual, best, g, options); ok {
 			return p
 		}
+		if p, ok := s.keyBeforeSlices(best, g, options); ok {
+			return p
+		}
+	}
+	if o := s.indexForMoments(best, indexes); o != nil {
+		s.path.Index, s.path.IndexSpans, s.path.IsForMoments = o.index.ID, o.spans, true
 	}
 	p := s.finish(best)
 	if len(g.keys) == 0 && g.isLimited() && best.index != nil { // workers would look up rows beyond the limit
 		s.n.IsParallel = false
 	}
 	return s.shortestKey(p, best, options)
+}
+
+// indexForMoments returns the option of an index on the time, if a choice would read whole slices for a time or a
+// range with both ends. It changes no estimate, because only the scan finds out how long the range is.
+func (s *scanner) indexForMoments(c choice, indexes []option) (found *option) {
+	t := s.n.Table
+	if !t.Sliced() || slices.Index(t.Key, t.Time) == 0 || c.index != nil || c.primary != nil || s.path.Lead != nil || c.order.By != physical.NoOrder {
+		return nil
+	}
+	for i := range indexes {
+		o, x := &indexes[i], indexes[i].index
+		isOpen := func(conds physical.Span) bool { return conds.Fixed() == 0 && len(conds) < 2 }
+		if x.Keys[0].Column == t.Time && !x.Inverted && o.spans != nil && !slices.ContainsFunc(o.spans, isOpen) {
+			found = o
+		}
+	}
+	// Where many series share each time, the scan would count their entries and then read the slice after all.
+	if at := keyColumn(s.n, t.Time); found != nil && s.table.IsSampled(at) && s.table.Rows > minCounted*s.table.Groups([]expr.Expr{at}) {
+		return nil
+	}
+	return found
 }
 
 // byLocators plans a scan whose conditions fix the ctid.
@@ -360,8 +390,10 @@ func (s *scanner) options() (primary, indexes []option) {
 			hasBothEnds := len(s) > 1 && s[1].Key == 0
 			return s.Fixed() == 0 && (!needsRange || !hasBothEnds)
 		}
+		s.timeRanges = slices.Clone(primary)
 		primary = slices.DeleteFunc(primary, func(o option) bool {
-			return o.spans == nil || slices.ContainsFunc(o.spans, isServed)
+			isFedOr := len(o.spans) > 1 && o.probe != nil && o.probe.IsSingle // no time bounds come of that
+			return o.spans == nil || !isFedOr && slices.ContainsFunc(o.spans, isServed)
 		})
 	}
 	for i := range t.Indexes {

@@ -18,7 +18,7 @@ import (
 //	SELECT * FROM jobs WHERE state = $1 ORDER BY id LIMIT 10
 //
 // the primary key is best for a common state, and the index on the state for a rare one. Either reads the whole
-// table if it is the wrong one. So the plan has both, and counts some entries of the index before it starts.
+// table if it is the wrong one. So the plan has both, and counts some entries of the index.
 
 const (
 	// minCounted entries are read in so little time that no other way is worth a look. maxCounted bounds the
@@ -37,7 +37,7 @@ func (s *scanner) withRivals(chosen *option, options []option) []*option {
 	var others []*option
 	for i := range options {
 		o, x := &options[i], options[i].index
-		isUsable := o.probe == nil && (o.spans != nil || x != nil && x.Predicate != "") && (x == nil || !s.n.Table.RepeatsOrder(x))
+		isUsable := o.keepsOrder() && (o.spans != nil || x != nil && x.Predicate != "") && (x == nil || !s.n.Table.RepeatsOrder(x))
 		// The rows of a primary key are cheap, so only a guess gives an index a chance against it.
 		isOpen := o.entries.Low == 0 || chosen.index != nil && (o.entries.IsDoubtful() || chosen.entries.IsDoubtful() && o.entries.Likely <= s.rows*triedShare)
 		// A Feed that gives up leaves all entries.
@@ -75,7 +75,7 @@ func (s *scanner) shortestKey(p plan, c choice, options []option) plan {
 		slices.Reverse(all)
 		n.Otherwise = len(all) - 1
 	}
-	if n.Most = powerOfTwo(max(most, 2*physical.FirstProbeRows), maxRaced); len(all) > 1 {
+	if n.Most = powerOfTwo(max(most, minCounted/2), maxRaced); len(all) > 1 {
 		n.Most -= physical.FirstProbeRows // the doubling batches of a probe add up to this
 	}
 	if p.feeds = slices.Concat(p.feeds, s.addBranches(n, all, c, allRows())); n.Otherwise == len(all) {
@@ -109,11 +109,50 @@ func (s *scanner) orderOrKey(usual, best choice, g goal, options []option) (_ pl
 	}
 	g.keys = g.keys[:max(inOrder.keys, 1)]
 	n := &logical.Choose{Most: s.fewMatches(narrow, g), Otherwise: 1}
+	if inOrder.keys > 0 {
+		n.Order, n.Most = g.keys, n.Most-physical.FirstProbeRows // the doubling batches of the probe add up to this
+	}
 	feeds, many := s.addBranches(n, []*option{narrow}, usual, g), s.branch(inOrder, g)
 	n.Branches = append(n.Branches, many.node)
 	p := combined(n, 0, many, plan{feeds: feeds, rows: narrow.entries})
 	// Neither end of the estimate is known to be more likely than the other.
 	p.cost, p.keys = openCost+(narrow.costOf(narrow.entries.Low)+float64(n.Most)*entryCost+manyCost)/2, len(g.keys)
+	return p, true
+}
+
+// keyBeforeSlices returns a plan that looks for the first rows of a goal in the order of a key on the time. The
+// choice bySlices reads at least a whole slice, but is many times faster for each row. So it takes over if the rows
+// do not come soon. ok is false if there is no such key, or if it is unlikely to find them in time.
+func (s *scanner) keyBeforeSlices(bySlices choice, g goal, options []option) (_ plan, ok bool) {
+	// So many rows of a key take as long as a packed slice of a usual size.
+	const sliceRows = 128
+	expected, matching := g.rows, s.table.Rows*s.table.Share(s.n.Filter)
+	if s.hasStatistics() {
+		expected *= max(1, s.rows/matching)
+	}
+	if bySlices.order.By != physical.SliceOrder || s.path.Lead != nil || s.n.Sample != nil || expected > sliceRows {
+		return plan{}, false
+	}
+	var byKey choice
+	least, all := math.Inf(1), slices.Concat(options, s.timeRanges)
+	for i := range all {
+		// An option with a probe follows its key's option without one, which reads rows that the join drops.
+		if c, cost, ok := s.inOrderOf(&all[i], g, matching, bySlices); ok && (cost <= least || all[i].probe != nil) {
+			byKey, least = c, cost
+		}
+	}
+	if byKey.keys == 0 || byKey.order.Wanted > sliceRows { // further keys of the goal need all rows of a time
+		return plan{}, false
+	}
+	byKey.cost = min(byKey.cost, bySlices.cost)
+	if len(s.n.Probes) == 0 && decides(cmp.Or(byKey.index, byKey.primary).spans, s.n.Filter) { // every row counts
+		return s.finish(byKey), true
+	}
+	g.keys = g.keys[:byKey.keys]
+	late, p := s.branch(bySlices, g), s.branch(byKey, g)
+	most := powerOfTwo(max(4*expected, sliceRows), maxCounted)
+	p.node = &logical.Choose{Branches: []logical.Node{late.node, p.node}, Most: most, Otherwise: 1, Order: g.keys}
+	p.feeds = slices.Concat(p.feeds, late.feeds)
 	return p, true
 }
 
@@ -172,7 +211,7 @@ func (s *scanner) isLarge() bool {
 // returns the Feeds that the branches use.
 func (s *scanner) addBranches(n *logical.Choose, options []*option, c choice, g goal) (feeds []feedUse) {
 	first := few(float64(n.Most))
-	if len(options) > 1 {
+	if len(options) > 1 || n.Order != nil {
 		first = physical.FirstProbeRows
 	}
 	for _, o := range options {

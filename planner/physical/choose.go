@@ -3,7 +3,7 @@ package physical
 import "slices"
 
 // FirstProbeRows is how many rows a Choose reads of one probe before it turns to the next.
-const FirstProbeRows = 64
+const FirstProbeRows = 32
 
 // Choose runs one of several Branches that have the same rows. It first reads its Probes in turns. The first
 // probe that ends with fewer than Most rows selects the branch at its own position.
@@ -15,6 +15,11 @@ type Choose struct {
 	// Feed, if not nil, gives the rows of the only probe to the scans of its branch. That branch lacks the rows
 	// for which the join above has no use.
 	Feed *Feed
+	// Order, if not nil, is the order of all branches. The Otherwise branch is then one scan, which starts early:
+	// the probes advance only as that scan examines rows, so they cost little if a LIMIT ends it soon. If a probe
+	// ends, its branch continues after the rows that have been returned. Without Probes, the first branch does so
+	// once the scan has examined Most rows.
+	Order []SortKey
 }
 
 // Fields implements Node.
@@ -29,7 +34,8 @@ func (c *coder) choose(n *Choose) {
 	small(c, &n.Most)
 	small(c, &n.Otherwise)
 	maybe(c, &n.Feed, c.feed)
-	if c.reading && (len(n.Probes) == 0 || len(n.Probes) > len(n.Branches) || n.Otherwise < 0 || n.Otherwise >= len(n.Branches)) {
+	c.sortKeys(&n.Order)
+	if c.reading && (len(n.Probes) == 0 && (len(n.Order) == 0 || n.Feed != nil) || len(n.Probes) > len(n.Branches) || n.Otherwise < 0 || n.Otherwise >= len(n.Branches)) {
 		c.fail("a choice lacks a probe or a branch")
 	}
 }

@@ -194,7 +194,7 @@ func (g *gen) node(depth int) Node {
 	case kindChunked:
 		return &Chunked{Input: in(), Body: in(), Rows: g.int(0, 9), Groups: g.exprs(1)}
 	case kindChoose:
-		return &Choose{Branches: []Node{in(), in()}, Probes: []Node{in()}, Most: g.int(0, 9), Otherwise: g.int(0, 1)}
+		return &Choose{Branches: []Node{in(), in()}, Probes: []Node{in()}, Most: g.int(0, 9), Otherwise: g.int(0, 1), Order: []SortKey{{Expr: g.expr(1), Desc: g.bool()}}}
 	case kindChunk:
 		return &Chunk{Out: g.fields()}
 	case kindGather:

@@ -39,6 +39,9 @@ type Path struct {
 	// Index, if not 0, is the index whose IndexSpans have the rows. Without spans, all its entries are read.
 	Index      schema.TableID
 	IndexSpans []Span
+	// IsForMoments says that the Index, which begins with the time, is only for single times and for ranges that are
+	// much shorter than a slice. The scan ignores it for a longer range.
+	IsForMoments bool
 	// IsProbe says that a Choose only counts the rows, so the result of the statement does not depend on them.
 	IsProbe bool
 	// EntryConds are comparisons of later keys of the index, in their order, which are tested on the encoded
@@ -129,6 +132,7 @@ func (c *coder) path(p *Path) {
 	c.bool(&p.Exact)
 	c.tableID(&p.Index)
 	list(c, &p.IndexSpans, span)
+	c.bool(&p.IsForMoments)
 	c.bool(&p.IsProbe)
 	list(c, &p.EntryConds, c.keyCond)
 	c.bool(&p.SkipLocked)
