@@ -30,8 +30,8 @@ var (
 const (
 	fewRows    = 60
 	workFactor = 20
-	// batchSlack is a little more than one batch. On each node, a scan decodes so many packed rows at once, and
-	// the probes of a Choose may count so many entries. workSlack is for all other work.
+	// batchSlack is a little more than one batch. On each node, a scan decodes so many packed rows at once.
+	// workSlack is for rows that are not packed.
 	batchSlack, workSlack = 4500, 300
 )
 
@@ -75,7 +75,7 @@ func TestWork(t *testing.T) {
 				bounded++
 				plan, work := s.run(t, ours, true)
 				lines := slices.Concat(plan.rows...)
-				if work > workFactor*few+batchSlack*len(nodes) || examinedRows(withoutProbes(lines)) > workFactor*few+g.slack(lines)*len(nodes) {
+				if work > workFactor*few+g.slack(lines)*len(nodes) {
 					problem = fmt.Sprintf("%d rows examined, against %d:\n%s", work, few, strings.Join(lines, "\n"))
 				} else if !mayJoin.MatchString(s.sql) && slices.ContainsFunc(lines, joinStep.MatchString) {
 					problem = "the plan has a join that the statement lacks:\n" + strings.Join(lines, "\n")
@@ -96,11 +96,14 @@ func TestWork(t *testing.T) {
 	require.Greater(t, bounded, *workStatements/5, "too few statements test the bound on work")
 }
 
-// slack returns how many rows beyond PostgreSQL's a statement may examine on each node, apart from its probes.
+// slack returns how many rows beyond PostgreSQL's a statement may examine on each node.
 func (g *workGenerator) slack(plan []string) int {
-	// In these layouts the slices stand for an index on the time, so a search for a time reads a whole slice.
-	searchesSlices := (g.layout.key == "" || strings.HasPrefix(g.layout.key, "at")) && slices.ContainsFunc(plan, timeSearch.MatchString)
-	if strings.HasPrefix(g.state, "packed") || searchesSlices || slices.ContainsFunc(plan, readsAhead.MatchString) {
+	// Without a primary key, an index on the time stores nothing, and new rows are in the order of their arrival.
+	// So only reading a whole slice can find a time in it, or its first time.
+	lacksTimeKey := g.layout.key == ""
+	// A key that begins with the time does not serve the slices that the server has meanwhile packed by itself.
+	hasBeenPacked := strings.HasPrefix(g.layout.key, "at") && slices.ContainsFunc(plan, segmentRead.MatchString)
+	if strings.HasPrefix(g.state, "packed") || (lacksTimeKey || hasBeenPacked) && slices.ContainsFunc(plan, timeSearch.MatchString) {
 		return batchSlack
 	}
 	return workSlack
@@ -160,27 +163,12 @@ var (
 	discardedRows = regexp.MustCompile(`^\s*(Rows Removed by (Filter|Join Keys|Index Recheck)|Rows of Known Keys|Index Entries Skipped|(Rows Skipped in Segments)): (\d+)`)
 	joinStep      = regexp.MustCompile(`Join|Nested Loop`)
 	mayJoin       = regexp.MustCompile(`JOIN|USING|\(SELECT`)
-	probeHeading  = regexp.MustCompile(`^( *)Probe \d+$`)
-	timeSearch    = regexp.MustCompile(`Time (Bounds|Cond):`)
-	// These steps work on a whole slice, or on a batch of each input or shard.
-	readsAhead  = regexp.MustCompile(`Presorted Key: slices|Merge Cond:|Index Entries Skipped:`)
-	sharedPages = regexp.MustCompile(`^\s*Buffers: shared hit=(\d+)`)
+	timeSearch    = regexp.MustCompile(`Time (Bounds|Cond):|Presorted Key: slices`)
+	segmentRead   = regexp.MustCompile(`Segments Read: [1-9]`)
+	sharedPages   = regexp.MustCompile(`^\s*Buffers: shared hit=(\d+)`)
 	// Fasti's plans end with this line. Its figures are totals, where PostgreSQL's are averages for a loop.
 	fastiFooter = regexp.MustCompile(`^Peak Memory`)
 )
-
-// withoutProbes returns the lines of a plan that are not below the heading of a probe.
-func withoutProbes(plan []string) (rest []string) {
-	inside := ""
-	for _, line := range plan {
-		if m := probeHeading.FindStringSubmatch(line); m != nil {
-			inside = m[1] + " "
-		} else if inside == "" || !strings.HasPrefix(line, inside) {
-			inside, rest = "", append(rest, line)
-		}
-	}
-	return rest
-}
 
 // examinedRows adds up the rows that the scans of an analyzed plan have returned or dropped. PostgreSQL does
 // not show the index entries that a scan passes over, so they are estimated from the pages that the scan has read.
