@@ -13,11 +13,7 @@ import (
 // cutRows makes the units of a scan without an index or an order. The shards are in order.
 func (s *Scan) cutRows(shards []schema.Shard) {
 	s.kept = len(shards)
-	s.cut(shards, s.env.UnitShards)
-}
-
-// cut makes units of the shards, which are in order.
-func (s *Scan) cut(shards []schema.Shard, most int) {
+	most := s.env.UnitShards
 	if !s.spec.Table.Sliced() && s.readsColumns() && s.fitsMorsel(shards) {
 		s.addUnits(shards, most) // a unit for each partition would cost more than its rows
 		return
