@@ -166,6 +166,7 @@ func TestRivalIndexes(t *testing.T) {
 func TestNoChoiceWithoutDoubt(t *testing.T) {
 	for name, n := range map[string]logical.Node{
 		"every owner has few rows":    scan(1, equal(column(1+owner), expr.Param{N: 1, T: int8Type}), above(column(1+state), 2)),
+		"an owner's rows are sorted":  firstTen(scan(1, equal(column(1+owner), expr.Param{N: 1, T: int8Type})), column(1+state)),
 		"the value is known":          firstTen(scan(1, equal(column(1+state), number(2))), column(1+id)),
 		"the index has the order too": firstTen(scan(1, above(column(1+owner), 1)), column(1+owner)),
 		"there is only one key":       scan(1, above(column(1+owner), 1)),
@@ -181,6 +182,7 @@ func TestOrderAgainstUnknownValue(t *testing.T) {
 	require.Equal(t, []schema.TableID{byState, byOwner}, indexesOf(c.Branches))
 	require.IsType(t, &logical.Sort{}, c.Branches[0])
 	require.IsType(t, &logical.Scan{}, c.Branches[c.Otherwise])
+	require.Equal(t, []physical.SortKey{{Expr: column(1 + owner)}}, c.Order, "the ordered scan must not wait for the probe")
 }
 
 // The built side of a hash join searches for the rows of the streamed side, if those turn out to be few.
@@ -192,6 +194,18 @@ func TestPreview(t *testing.T) {
 	require.True(t, all[*logical.Scan](c.Branches[0])[0].Path.KeySpans[0].IsFed())
 	require.Empty(t, all[*logical.Scan](c.Branches[c.Otherwise])[0].Path.KeySpans)
 
+	for _, kind := range []physical.JoinKind{physical.Full, physical.AntiNull} {
+		other := *join
+		other.Kind = kind
+		require.Empty(t, all[*logical.Choose](choose(&other)), "built rows without a partner matter")
+	}
+
 	outer.Path.SkipLocked = true
 	require.Empty(t, all[*logical.Choose](choose(join)), "a second scan could return a row that the first has skipped")
+}
+
+// A key serves a descending order by being read backward.
+func TestDescendingOrder(t *testing.T) {
+	n := &logical.Sort{Input: scan(1), Keys: []physical.SortKey{{Expr: column(1 + id), Desc: true}}, Limit: 10}
+	require.Equal(t, physical.ScanOrder{By: physical.KeyOrder, Desc: true, Wanted: 10}, pathOf(n).Order)
 }

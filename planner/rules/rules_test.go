@@ -90,3 +90,10 @@ func TestPage(t *testing.T) {
 	require.EqualValues(t, 15, all[*logical.Sort](n)[0].Limit)
 	require.Equal(t, []int{1}, all[*logical.Scan](n)[0].Ordinals)
 }
+
+// A condition on the outer side's key also restricts the rows that could be its partners.
+func TestConditionCrossesOuterJoin(t *testing.T) {
+	join := &logical.Join{Kind: physical.Left, Left: scan(1), Right: scan(3), On: []expr.Expr{compare("=", column(1), column(3))}}
+	pushed := rules.PushDown(&logical.Filter{Input: join, Conds: []expr.Expr{compare("=", column(1), number(2))}})
+	require.Equal(t, []expr.Expr{compare("=", column(3), number(2))}, all[*logical.Scan](pushed)[1].Filter)
+}
