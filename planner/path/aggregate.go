@@ -32,7 +32,7 @@ func (c *chooser) aggregate(n *logical.Aggregate, g goal) plan {
 	}
 	// If the cost of reading all rows rests on a guess, the first groups of an order are the safer choice.
 	total := c.total(usual, n, g)
-	if p, ok := c.firstGroups(n, g); ok && (c.guessesGroups(n) || choosesOrder(p.node) || p.cost < max(total/margin, min(total, margin*smallCost))) {
+	if p, ok := c.firstGroups(n, g); ok && (c.guessesGroups(n) || choosesOrder(p.node) || p.cost < max(total/margin, min(total, margin*smallCost), 2*smallCost)) {
 		return p
 	}
 	return usual

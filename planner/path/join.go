@@ -67,6 +67,7 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 	if p, ok := c.mergeJoin(n, g); ok {
 		best, cost = p, p.cost
 	}
+	isDriven := false
 	for _, s := range sidesOf(n) {
 		// Without a LIMIT all methods read the outer side alike, so the margin is not about that.
 		shared := 0.0
@@ -74,6 +75,9 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 			shared = min(c.whole(s.outer).cost, cost)
 		}
 		limit := shared + max((cost-shared)/margin, min(cost-shared, smallCost))
+		if isDriven && g.isLimited() { // the other side has shown the margin already
+			limit = cost
+		}
 		if c.hasLargeGroups(s.inner) { // the hash join's cost grows with the groups, and that of a loop does not
 			limit = cost
 		}
@@ -81,7 +85,7 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 			limit = max(limit, cost)
 		}
 		if p, ok := c.driven(n, s, g, limit); ok && c.total(p, n, g) < limit {
-			best, cost = p, c.total(p, n, g)
+			best, cost, isDriven = p, c.total(p, n, g), true
 		}
 	}
 	if best.node == hashed.node {
