@@ -109,6 +109,46 @@ func testProvisional(t *testing.T, c *fastitest.Cluster) {
 	s[0].run("DROP TABLE tasks")
 }
 
+// A prepared statement that keeps changing one row is predicted to do so again. Its count must be right when it
+// does something else, and when a timeout ends the wait for its leader's reply.
+func testPredictedResults(t *testing.T, c *fastitest.Cluster) {
+	s := connectAll(t, c)
+	gateway, ctx := s[len(s)-1], t.Context()
+	gateway.run("CREATE TABLE tallies (id int PRIMARY KEY, n int); INSERT INTO tallies SELECT i, 0 FROM generate_series(1, 1000) i; ANALYZE tallies")
+	_, err := gateway.PgConn().Prepare(ctx, "tally", "UPDATE tallies SET n = n + 1 WHERE id = ANY ($1)", nil)
+	require.NoError(t, err)
+	var total int64
+	tally := func(ids string) (int64, error) {
+		tag, err := gateway.PgConn().ExecPrepared(ctx, "tally", [][]byte{[]byte(ids)}, nil, nil).Close()
+		total += tag.RowsAffected()
+		return tag.RowsAffected(), err
+	}
+	for want, ids := range []string{"{0}", "{2}", "{1,2}"} {
+		for range 20 {
+			_, err := tally("{1}")
+			require.NoError(t, err)
+		}
+		n, err := tally(ids)
+		require.NoError(t, err)
+		require.EqualValues(t, want, n)
+	}
+
+	gateway.run("SET statement_timeout = 2")
+	mayHaveCommitted := 0.0
+	for range 200 {
+		if _, err := tally("{1}"); sqlstate(err) == "08007" { // only before the prediction has begun
+			mayHaveCommitted++
+		} else if err != nil {
+			requireState(t, "57014", err)
+		}
+	}
+	var stored int64
+	require.NoError(t, s[0].QueryRow(ctx, "SELECT sum(n) FROM tallies").Scan(&stored))
+	require.GreaterOrEqual(t, stored, total)
+	require.InDelta(t, total, stored, mayHaveCommitted)
+	s[0].run("DROP TABLE tallies")
+}
+
 // A statement that stays in one partition runs on that partition's leader. One that does not must still see
 // the last commit of every partition.
 func testOnePartition(t *testing.T, c *fastitest.Cluster) {

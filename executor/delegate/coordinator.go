@@ -71,11 +71,16 @@ func (r *remote) run() error {
 		encoded, wrote, err = r.send(true)
 	}
 	if err != nil {
-		p.staysHere, p.wasQuick = reasonOf(err) == reasonNever, false
+		p.staysHere, p.wasQuick, p.oneRowRuns = reasonOf(err) == reasonNever, false, 0
 		return err
 	}
-	if r.result, err = decodeResult(encoded); err != nil {
+	if encoded == nil { // the reply is lost, so the statement has done as predicted or its commit will fail
+		r.result = result{affected: 1}
+	} else if r.result, err = decodeResult(encoded); err != nil {
 		return err
+	}
+	if p.oneRowRuns++; !wrote || r.result.affected != 1 || len(r.result.blocks) > 0 {
+		p.oneRowRuns = 0
 	}
 	p.wroteNothing, p.wasQuick = !wrote, r.result.wasQuick
 	r.q.Rows.AddRemote(r.result.examined)
@@ -122,8 +127,15 @@ func (r *remote) send(withPlan bool) (result []byte, wrote bool, err error) {
 		result, err = r.txn.DelegateQuery(q.Go, w.B)
 		return result, false, err
 	}
-	// A consumer that has found its queue empty will probably do so again.
-	return r.txn.Delegate(q.Go, w.B, p.wroteNothing || isQuery)
+	expected := txn.ExpectWrite
+	switch {
+	case p.wroteNothing || isQuery: // a consumer that has found its queue empty will probably do so again
+		expected = txn.ExpectNoWrite
+	case p.oneRowRuns >= minOneRowRuns:
+		expected = txn.ExpectPredicted
+		w.Bool(true) // a site that does not know this field declines the job
+	}
+	return r.txn.Delegate(q.Go, w.B, expected)
 }
 
 func reasonOf(err error) byte {

@@ -16,6 +16,8 @@ const (
 	maxPlanBytes   = 64 << 10
 	maxResultBytes = 1 << 20
 	maxKeptResult  = 1 << 10
+	// After minOneRowRuns, the next run is predicted to be alike. A wrong prediction costs a second attempt.
+	minOneRowRuns = 16
 )
 
 // The reasons of a *txn.DeclinedError.
@@ -51,6 +53,8 @@ type Plan struct {
 	hash planHash
 	// wroteNothing is true if its last run did.
 	wroteNothing bool
+	// oneRowRuns counts the last runs that have each changed one row and returned none.
+	oneRowRuns int
 	// wasQuick is true if its last run was. A query then shares its messages with others.
 	wasQuick bool
 	// decoder is that of the last run, or nil. A new one would be the largest allocation of a read by key.

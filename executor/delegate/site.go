@@ -62,6 +62,8 @@ type job struct {
 	options   op.Options
 	fileLimit int64
 	bytes     int
+	// isOneRow says that the run has changed one row and returned none.
+	predictsOneRow, isOneRow bool
 }
 
 // Open decodes a job, for txn.DB.ServeDelegated.
@@ -82,6 +84,10 @@ func (s *Site) Open(encoded []byte) (_ txn.Job, err error) {
 	}
 	if j.plan.SendsSession {
 		j.options.Session = readSession(r, time.Now())
+	}
+	if rest := r.Rest(); len(rest) > 0 {
+		r = wire.NewReader(rest)
+		j.predictsOneRow = r.Bool()
 	}
 	return j, r.Done()
 }
@@ -164,6 +170,8 @@ func (s *Site) keep(p *sitePlan, o *operators) {
 
 func (j *job) Footprint() *txn.Footprint { return j.plan.FootprintOf(j.options.Params) }
 
+func (j *job) Prediction() (isMade, isRight bool) { return j.predictsOneRow, j.isOneRow }
+
 func (j *job) Run(ctx context.Context, t *txn.Txn, dst []byte) ([]byte, error) {
 	resources, began := j.site.Resources, time.Now()
 	if c := resources.Counters; c != nil {
@@ -200,6 +208,7 @@ func (j *job) Run(ctx context.Context, t *txn.Txn, dst []byte) ([]byte, error) {
 	case hasNotice.Load():
 		return nil, errNotice
 	}
+	j.isOneRow = executor.RowsAffected(o.root) == 1 && len(w.B) == len(dst)
 	writeCounts(&w, executor.RowsAffected(o.root), q.Rows, time.Since(began) < maxQuickRun)
 	if op.CanReuse(o.root) && !t.Outdated() && int64(j.bytes)+q.Text.Used() <= maxIdleText {
 		if len(w.B) > maxIdleText {

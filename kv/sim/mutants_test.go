@@ -630,6 +630,9 @@ var allMutants = []struct {
 	{"a lost answer counts as a refusal", provisionalScenarios, []edit{
 		{"kv/txn/delegate.go", "case errors.Is(err, wire.ErrUnreachable):", "default:"},
 	}},
+	{"a site commits a result that was not predicted", provisionalScenarios, []edit{
+		{"kv/txn/delegate.go", "else if !isRight {", "else if !isRight && !isMade {"},
+	}},
 	{"a failure is reported although the site has committed", provisionalScenarios, []edit{
 		{"kv/txn/delegate.go", "(!wantsCommit || !d.hasResult)", "!d.hasResult"},
 	}},

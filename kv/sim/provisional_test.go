@@ -54,6 +54,23 @@ func (r *roles) openJob(b []byte) (txn.Job, error) {
 
 func (j *job) Footprint() *txn.Footprint { return &j.footprint }
 
+func (j *job) expectation() txn.Expectation {
+	switch {
+	case j.row%2 == 1:
+		return txn.ExpectWrite
+	case j.action == write:
+		return txn.ExpectPredicted
+	}
+	return txn.ExpectNoWrite
+}
+
+// The prediction for a write of mispredictedRow is wrong.
+const mispredictedRow = 100
+
+func (j *job) Prediction() (isMade, isRight bool) {
+	return j.expectation() == txn.ExpectPredicted, j.row != mispredictedRow
+}
+
 // Run returns the timestamp of the statement and the rows that it has read.
 func (j *job) Run(ctx context.Context, x *txn.Txn, dst []byte) ([]byte, error) {
 	tbl, w := j.roles.w.meta.table, wire.Writer{B: dst}
@@ -120,7 +137,9 @@ func (w *world) autocommitFailing(n *node, a action, row byte, fail func() error
 		case o.isDelegated && a == readAll && row%batchedRow == 0:
 			result, o.err = x.DelegateQuery(ctx, j.encode())
 		case o.isDelegated:
-			result, _, o.err = x.Delegate(ctx, j.encode(), a != write && row%2 == 0)
+			if result, _, o.err = x.Delegate(ctx, j.encode(), j.expectation()); result == nil {
+				result = []byte{0, 0} // no timestamp and no reads
+			}
 		default:
 			result, o.err = j.Run(ctx, x, nil)
 		}
@@ -167,7 +186,7 @@ func TestProvisionalScenarios(t *testing.T) {
 			troupe.sharedBatches, troupe.deposedLeader, troupe.deposedSite, troupe.deposedManager, troupe.changedCatalog,
 			troupe.lateQuery, troupe.busyRow, troupe.busyRowAndCatalog, troupe.missingRow, troupe.lockLostBeforeTimestamp,
 			troupe.lockedInEarlierTerm, troupe.deposedLocker, troupe.lockedTable, troupe.lateLockRequest, troupe.movingRow,
-			troupe.changedShards,
+			troupe.wrongPrediction, troupe.changedShards,
 		} {
 			scenario(w.newTroupe())
 		}
@@ -243,17 +262,26 @@ func (c troupe) preparedCommit() {
 
 // A delegated statement that was reported as failed does not commit when its request arrives late (S3).
 func (c troupe) lateRequest() {
-	c.net.delayNext(delegateMethod)
-	c.expect(txn.ErrConflict, c.autocommit(c.follower, write, 1))
-	time.Sleep(2 * lateBy)
+	for _, row := range []byte{1, 2} { // the second has a prediction
+		c.net.delayNext(delegateMethod)
+		c.expect(txn.ErrConflict, c.autocommit(c.follower, write, row))
+		time.Sleep(2 * lateBy)
+	}
 }
 
 // A statement that fails at its coordinator after the site has committed is not reported as failed (S3).
 func (c troupe) failureAfterCommit() {
-	c.expect(txn.ErrUnknown, c.autocommitFailing(c.follower, write, 1, func() error {
-		time.Sleep(100 * time.Millisecond)
-		return errors.New("out of memory")
-	}))
+	for _, row := range []byte{1, 2} {
+		c.expect(txn.ErrUnknown, c.autocommitFailing(c.follower, write, row, func() error {
+			time.Sleep(100 * time.Millisecond)
+			return errors.New("out of memory")
+		}))
+	}
+}
+
+// A site commits nothing that its coordinator would misreport if the reply were lost.
+func (c troupe) wrongPrediction() {
+	c.expect(txn.ErrConflict, c.autocommit(c.follower, write, mispredictedRow))
 }
 
 // The first statement in a term takes a timestamp. A restart may have made the leader forget its highest commit.

@@ -22,8 +22,10 @@ import (
 //	replyDeclined     the site has committed nothing and never will; the rest says why
 //	replyRead         the statement had nothing to commit; the rest is its result and its read timestamp
 //	replyCommitting   the rest is its result, and replyCommitted or replyDeclined follows
+//	replyCommitted    the rest is the commit timestamp and the result, which was as predicted
 //
-// The result precedes the commit so that it survives a site which dies while committing.
+// The result precedes the commit so that it survives a site which dies while committing. That message is
+// saved if the coordinator has predicted the result, because the site then commits with no other result.
 
 const methodDelegate = "site.statement"
 
@@ -62,19 +64,33 @@ type delegation struct {
 	unwatch func()
 	// mayCommit is set until the site has said that it commits nothing.
 	mayCommit bool
-	// hasResult says that the result has arrived.
+	// hasResult says that the result has arrived, or was predicted.
 	hasResult bool
+	// lost says why the reply to a predicted statement is missing.
+	lost error
 	// confirmedAt is the timestamp whose metadata revision has confirmed the statement, or 0.
 	confirmedAt schema.Timestamp
 }
+
+// Expectation says what a delegated statement will probably do.
+type Expectation uint8
+
+const (
+	// ExpectWrite is right for any statement.
+	ExpectWrite Expectation = iota
+	// ExpectNoWrite saves a round trip if the statement writes nothing, and wastes a call if it does.
+	ExpectNoWrite
+	// ExpectPredicted must be used for a job that has a Prediction. If the site's reply is lost, Delegate
+	// returns a nil result, which stands for the predicted one.
+	ExpectPredicted
+)
 
 // Delegate sends a job to the leader of the statement's group, and returns its result. BeginProvisional
 // has asked for that. The result of a query is final. That of a statement which writes counts only when
 // Commit has succeeded, and ctx must last until then.
 //
-// After a *DeclinedError with a Reason, Delegate may be called again. expectsNoWrite saves a round trip
-// if the statement then writes nothing, and wastes a call if it does.
-func (t *Txn) Delegate(ctx context.Context, job []byte, expectsNoWrite bool) (result []byte, wrote bool, err error) {
+// After a *DeclinedError with a Reason, Delegate may be called again.
+func (t *Txn) Delegate(ctx context.Context, job []byte, expected Expectation) (result []byte, wrote bool, err error) {
 	p, db := t.provisional, t.db
 	if err := t.LockWritten(ctx); err != nil {
 		return nil, false, err
@@ -93,7 +109,7 @@ func (t *Txn) Delegate(ctx context.Context, job []byte, expectsNoWrite bool) (re
 
 	var confirmation error
 	if d.stream, err = db.Network().Stream(watched, node, methodDelegate, d.request(job)); err == nil {
-		if expectsNoWrite { // the oracle answers while the site works
+		if expected == ExpectNoWrite { // the oracle answers while the site works
 			confirmation = d.confirm(ctx)
 		}
 		result, err = d.stream.Recv()
@@ -103,8 +119,16 @@ func (t *Txn) Delegate(ctx context.Context, job []byte, expectsNoWrite bool) (re
 		return result[1:], true, nil
 	}
 	d.closeStream()
+	if r := wire.NewReader(result); err == nil && r.Uint() == replyCommitted {
+		t.committedAt, d.hasResult = route.ReadTimestamp(r), true
+		return r.Rest(), true, nil
+	}
 	if err != nil || len(result) == 0 || result[0] != replyRead {
-		return nil, false, d.decline(ctx, result, err)
+		if err = d.decline(ctx, result, err); d.mayCommit && expected == ExpectPredicted {
+			d.hasResult, d.lost = true, err // Commit finds out what has happened
+			return nil, true, nil
+		}
+		return nil, false, err
 	}
 	if d.mayCommit = false; confirmation != nil {
 		return nil, false, confirmation
@@ -205,7 +229,10 @@ func (d *delegation) end(ctx context.Context, wantsCommit bool) error {
 // outcome returns whether the site has committed. The error is ErrUnknown, or says why it has not.
 func (d *delegation) outcome(ctx context.Context, wantsCommit bool) (isCommitted bool, err error) {
 	t := d.p.t
-	if d.stream != nil && wantsCommit {
+	if t.committedAt != 0 {
+		return true, nil
+	}
+	if err = d.lost; d.stream != nil && wantsCommit {
 		var reply []byte
 		reply, err = d.stream.Recv()
 		if r := wire.NewReader(reply); err == nil && r.Uint() == replyCommitted {
@@ -235,6 +262,8 @@ type Job interface {
 	Footprint() *Footprint
 	// Run runs the statement in t, and appends its result to dst. It does not end t.
 	Run(ctx context.Context, t *Txn, dst []byte) ([]byte, error)
+	// Prediction reports, after Run, whether the coordinator has predicted the result, and whether it was right.
+	Prediction() (isMade, isRight bool)
 }
 
 // ServeDelegated runs the statements that other nodes delegate to this one, until remove is called. open
@@ -299,15 +328,21 @@ func (db *DB) runDelegated(ctx context.Context, request []byte, pipe wire.Pipe, 
 	case pipe == nil:
 		return nil, errors.New("a statement of a batch must not write")
 	}
-	result[0] = replyCommitting
-	if err := pipe.Send(result); err != nil {
-		return nil, err
+	if isMade, isRight := job.Prediction(); !isMade {
+		result[0] = replyCommitting
+		if err := pipe.Send(result); err != nil {
+			return nil, err
+		}
+		result = result[:1]
+	} else if !isRight {
+		return nil, errors.New("the result is not the predicted one")
 	}
 	if err := t.Commit(ctx); err != nil {
 		return nil, err
 	}
 	w := wire.Writer{B: []byte{replyCommitted}}
 	w.Uint(uint64(t.committedAt))
+	w.Raw(result[1:])
 	return w.B, nil
 }
 

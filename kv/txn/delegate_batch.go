@@ -80,7 +80,7 @@ func (t *Txn) DelegateQuery(ctx context.Context, job []byte) ([]byte, error) {
 			return nil, d.decline(ctx, reply, nil)
 		}
 	}
-	result, _, err := t.Delegate(ctx, job, true)
+	result, _, err := t.Delegate(ctx, job, ExpectNoWrite)
 	return result, err
 }
 
