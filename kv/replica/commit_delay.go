@@ -50,9 +50,9 @@ func (d *commitDelay) noteEntry(size int) {
 
 // begin may start a delay when no entry is in flight any more. wake is called if the delay runs out.
 func (d *commitDelay) begin(waiting int, wake func()) {
-	// Waiting for the very last client would leave the processors idle.
+	// Among many clients one is always late, and waiting for it would leave the processors idle.
 	clients := d.size + waiting
-	wanted := min(clients-clients/8, commitsPerEntry)
+	wanted := min(clients-clients/16, commitsPerEntry)
 	if d.paused = max(0, d.paused-1); d.paused > 0 || clients < minDelayClients || waiting >= wanted {
 		return
 	}

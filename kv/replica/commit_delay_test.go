@@ -22,9 +22,9 @@ func TestCommitDelay(t *testing.T) {
 		require.False(t, d.holds(1))
 
 		for range 2 * maxMisses {
-			entry(7, 1, time.Millisecond/2)
-			require.True(t, d.holds(6))
-			require.False(t, d.holds(7))
+			entry(15, 1, time.Millisecond/2)
+			require.True(t, d.holds(14))
+			require.False(t, d.holds(15))
 		}
 		began := time.Now()
 		require.Equal(t, time.Millisecond, (<-woken).Sub(began))
