@@ -18,7 +18,7 @@ import (
 const Method = "fragment"
 
 // protocol is the version of the messages in this file, including the plans that they carry.
-const protocol = 5
+const protocol = 6
 
 // messageBytes is the size at which a message of rows is full. Its last block may exceed it.
 const messageBytes = 64 << 10

@@ -124,3 +124,10 @@ func FuzzAnswer(f *testing.F) {
 		}
 	})
 }
+
+// Builds with the same release number can differ in their encoding of plans. Only a new protocol makes their
+// coordinators run a fragment themselves, instead of failing the query. So the two numbers must rise together.
+func TestProtocolFollowsPlanEncoding(t *testing.T) {
+	encoding := int(physical.Encode(sampleRequest().plan)[0])
+	require.Equal(t, [2]int{6, 7}, [2]int{protocol, encoding})
+}
