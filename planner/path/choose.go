@@ -270,6 +270,9 @@ func (c *chooser) sort(n *logical.Sort, above goal) plan {
 		g.rows = min(g.rows, above.rows)
 	}
 	p := c.plan(n.Input, g)
+	if n.Limit >= 0 || n.Count != nil {
+		p.node = limitSlices(p.node, *n)
+	}
 	if p.keys < len(n.Keys) {
 		p.cost = c.total(p, n.Input, g)
 		s := *n

@@ -144,6 +144,10 @@ func (s *scanner) keyBeforeSlices(bySlices choice, g goal, options []option) (_ 
 	if byKey.keys == 0 || byKey.order.Wanted > sliceRows { // further keys of the goal need all rows of a time
 		return plan{}, false
 	}
+	// Looking up a packed row costs more than reading it in the order of its key, so an index may waste fewer rows.
+	if byKey.index != nil && byKey.index.rowCost > fetchCost && expected-g.rows > sliceRows/2 {
+		return plan{}, false
+	}
 	byKey.cost = min(byKey.cost, bySlices.cost)
 	if len(s.n.Probes) == 0 && decides(cmp.Or(byKey.index, byKey.primary).spans, s.n.Filter) { // every row counts
 		return s.finish(byKey), true
@@ -154,6 +158,27 @@ func (s *scanner) keyBeforeSlices(bySlices choice, g goal, options []option) (_ 
 	p.node = &logical.Choose{Branches: []logical.Node{late.node, p.node}, Most: most, Otherwise: 1, Order: g.keys}
 	p.feeds = slices.Concat(p.feeds, late.feeds)
 	return p, true
+}
+
+// limitSlices passes the limit of a sort on to its planned input, if that is the Choose of keyBeforeSlices. The
+// branch that takes over would otherwise decode and sort whole slices. It may keep other tied rows than those that
+// have been returned. Enough rows remain even then, because the Choose drops at most as many as it has returned.
+func limitSlices(planned logical.Node, top logical.Sort) logical.Node {
+	switch in := top.Input.(type) {
+	case *logical.Project:
+		if keys := in.KeysBelow(top.Keys); len(keys) == len(top.Keys) {
+			top.Input, top.Keys = in.Input, keys
+			return plan{node: limitSlices(planned.Inputs()[0], top)}.below(planned).node
+		}
+	case *logical.Scan:
+		if n, ok := planned.(*logical.Choose); ok && len(n.Probes) == 0 && isRepeatable(&top) {
+			branches := n.Inputs()
+			top.Slices = true
+			branches[0] = top.With(branches[0].Inputs())
+			return n.With(branches)
+		}
+	}
+	return planned
 }
 
 // choosesOrder reports whether the scans of n look at the data before they rely on an order.
