@@ -31,7 +31,7 @@ func (s *Store) compactTombstones(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		// After an error, the next flush leads to another try. The event listener hears of serious ones.
+		// After an error, the next round tries again. The event listener hears of serious ones.
 		levels, err := s.db.SSTables()
 		if err == nil && s.Failed() == nil && len(s.Damaged()) == 0 {
 			if r, ok := worthCompacting(levels); ok && s.Compact(ctx, r.first, r.last) == nil {
@@ -40,6 +40,7 @@ func (s *Store) compactTombstones(ctx context.Context) {
 		}
 		select {
 		case <-s.flushed:
+		case <-time.After(time.Minute): // the counting may have taken longer
 		case <-ctx.Done():
 			return
 		}
