@@ -122,6 +122,8 @@ func (r *remote) send(withPlan bool) (result []byte, wrote bool, err error) {
 	if p.SendsSession {
 		writeSession(&w, &q.Session, time.Now())
 	}
+	predictsOneRow := p.oneRowRuns >= minOneRowRuns
+	w.Bool(predictsOneRow)
 	isQuery := len(p.Footprint.Written) == 0
 	if isQuery && p.wasQuick {
 		result, err = r.txn.DelegateQuery(q.Go, w.B)
@@ -131,9 +133,8 @@ func (r *remote) send(withPlan bool) (result []byte, wrote bool, err error) {
 	switch {
 	case p.wroteNothing || isQuery: // a consumer that has found its queue empty will probably do so again
 		expected = txn.ExpectNoWrite
-	case p.oneRowRuns >= minOneRowRuns:
+	case predictsOneRow:
 		expected = txn.ExpectPredicted
-		w.Bool(true) // a site that does not know this field declines the job
 	}
 	return r.txn.Delegate(q.Go, w.B, expected)
 }

@@ -118,6 +118,7 @@ func encodeJob(version string, plan []byte, withPlan bool) []byte {
 	w.Bytes(plan)
 	fragment.WriteOptions(&w, &op.Options{Values: value.Default()})
 	w.Int(0)
+	w.Bool(false)
 	return w.B
 }
 

@@ -15,7 +15,7 @@
 //
 //	job      protocol, version, SHA-256 of the encoded plan, that plan or nothing, the options of
 //	         fragment.WriteOptions, the limit of temporary files, writeSession if the plan needs it,
-//	         and true if the statement is predicted to change one row and return none
+//	         and whether the statement is predicted to change one row and return none
 //	result   for each batch: true, and a block of the column stream; then false, the rows affected,
 //	         the rows examined, the changed rows of each table, and whether the run was quick
 //

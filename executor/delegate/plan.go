@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	protocol       = 2
+	protocol       = 3
 	maxPlanBytes   = 64 << 10
 	maxResultBytes = 1 << 20
 	maxKeptResult  = 1 << 10

@@ -85,10 +85,7 @@ func (s *Site) Open(encoded []byte) (_ txn.Job, err error) {
 	if j.plan.SendsSession {
 		j.options.Session = readSession(r, time.Now())
 	}
-	if rest := r.Rest(); len(rest) > 0 {
-		r = wire.NewReader(rest)
-		j.predictsOneRow = r.Bool()
-	}
+	j.predictsOneRow = r.Bool()
 	return j, r.Done()
 }
 

@@ -66,6 +66,8 @@ type delegation struct {
 	mayCommit bool
 	// hasResult says that the result has arrived, or was predicted.
 	hasResult bool
+	// isCommitted says that the outcome has come with the result.
+	isCommitted bool
 	// lost says why the reply to a predicted statement is missing.
 	lost error
 	// confirmedAt is the timestamp whose metadata revision has confirmed the statement, or 0.
@@ -120,8 +122,8 @@ func (t *Txn) Delegate(ctx context.Context, job []byte, expected Expectation) (r
 	}
 	d.closeStream()
 	if r := wire.NewReader(result); err == nil && r.Uint() == replyCommitted {
-		t.committedAt, d.hasResult = route.ReadTimestamp(r), true
-		return r.Rest(), true, nil
+		t.committedAt, d.hasResult, d.isCommitted = route.ReadTimestamp(r), true, true
+		return r.Rest(), true, r.Err()
 	}
 	if err != nil || len(result) == 0 || result[0] != replyRead {
 		if err = d.decline(ctx, result, err); d.mayCommit && expected == ExpectPredicted {
@@ -229,7 +231,7 @@ func (d *delegation) end(ctx context.Context, wantsCommit bool) error {
 // outcome returns whether the site has committed. The error is ErrUnknown, or says why it has not.
 func (d *delegation) outcome(ctx context.Context, wantsCommit bool) (isCommitted bool, err error) {
 	t := d.p.t
-	if t.committedAt != 0 {
+	if d.isCommitted {
 		return true, nil
 	}
 	if err = d.lost; d.stream != nil && wantsCommit {
