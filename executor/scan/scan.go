@@ -351,7 +351,7 @@ func gateOf(filter []expr.Expr, sampled bool) (gate, others []expr.Expr) {
 // Open opens the source and a reader of it.
 func (s *Scan) Open(q *op.Context) (err error) {
 	s.q, s.read, s.given, s.unwanted, s.segments = q, 0, 0, 0, segmentCounts{}
-	s.steering.reset()
+	s.reset()
 	if s.owned {
 		s.source.Renew()
 	}
