@@ -345,8 +345,7 @@ func TestWideRows(t *testing.T) {
 	w.Shard(Shard{ID: schema.ShardID{Table: 7}, LastTS: 1, Rows: rows})
 	h, err := w.Finish()
 	require.NoError(t, errors.Join(err, w.Close()))
-	require.Greater(t, len(h.Groups), 2)
-	require.Less(t, len(h.Groups), 8, "each is at least half full")
+	require.Len(t, h.Groups, rows*len(wide)/longChunkBytes)
 	all := read(t, s.Reader(), id, h, 2)
 	require.Len(t, all, rows)
 	for _, row := range all {

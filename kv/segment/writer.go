@@ -22,6 +22,10 @@ const GroupRows = 16 << 10
 // a chunk many times while it flushes and compacts.
 const groupBytes = 12 << 20
 
+// A column whose values average longValueBytes gets chunks of longChunkBytes. A compaction holds a chunk for
+// each overlapping file, and there are dozens after a load. Shorter values keep full row groups, which Copy can reuse.
+const longValueBytes, longChunkBytes = groupBytes / (GroupRows / 2), 2 << 20
+
 const (
 	// A lookup of one row reads a whole chunk for each column. So once a chunk has had more than
 	// fetchedChunkBytes, a Writer with IsFetched makes its row groups smaller by fetchedShare.
@@ -292,6 +296,19 @@ func (w *Writer) groupRows(isWide bool) int {
 func (w *Writer) flushFull() error {
 	for n := w.groupRows(w.isWide); w.rows.Len() >= n+n/4; n = w.groupRows(w.isWide) {
 		if err := w.flush(n); err != nil {
+			return err
+		}
+	}
+	for len(w.header.Groups) < maxSmallGroups {
+		size := 0
+		for _, column := range w.rows.Columns() {
+			size = max(size, len(column.Arena))
+		}
+		if w.rows.Len() == 0 || size < longChunkBytes || size < w.rows.Len()*longValueBytes {
+			break
+		}
+		// Each flush copies the remaining rows, so a huge batch is cut into larger pieces.
+		if err := w.flush(max(w.rows.Len()/min(size/longChunkBytes, 16), 1)); err != nil {
 			return err
 		}
 	}
