@@ -20,7 +20,7 @@ const (
 	// MinLevel is the lowest level that this program supports.
 	MinLevel = 5
 	// MaxLevel is the highest.
-	MaxLevel = 12
+	MaxLevel = 13
 
 	// LevelShardMoves lets shards move between groups.
 	LevelShardMoves = 8
