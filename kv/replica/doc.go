@@ -58,7 +58,7 @@
 //	'r'    shard                       the record of a journal (package directory)
 //	's'    shard                       shard state (see shardSize)
 //	'x'    transaction                 outcome of a two-phase commit: 'C' or 'A', commit
-//	                                   timestamp, time of the decision, participants
+//	                                   timestamp, time of the decision, participants (none except at the anchor)
 //	'y'    Raft index u64 BE           outcomes of that entry's one-phase commits: uvarint count,
 //	                                   then for each: transaction 16, commit timestamp u64 LE
 //

@@ -65,8 +65,6 @@ type machine struct {
 
 	mu sync.Mutex
 	replicated
-	// resolved is not stored, and must outlast the reload after a snapshot. It is guarded by mu.
-	resolved resolvedSet
 	// toldHorizons are those of the last cmdCollect: what commits at or below them is applied.
 	toldHorizons Horizons
 
@@ -111,7 +109,8 @@ type pack struct {
 	txns   []TxnID
 }
 
-// decision is a record of its own: of a two-phase transaction at its anchor.
+// decision is the record of a two-phase transaction. The anchor has one from its decision on. Each other
+// participant has one from the moment that it resolves a commit, without the list of participants.
 type decision struct {
 	Outcome
 	// decided is the commit timestamp or, of an abort, a timestamp above every
@@ -119,6 +118,9 @@ type decision struct {
 	decided      schema.Timestamp
 	participants []schema.GroupID
 }
+
+// isAwaited reports whether other groups may still have to learn of a commit from this record.
+func (d *decision) isAwaited() bool { return d.Committed && len(d.participants) > 0 }
 
 // chunkSet is which chunks of a transaction are staged.
 type chunkSet struct {

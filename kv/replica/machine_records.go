@@ -10,8 +10,8 @@ import (
 )
 
 // Records answer a request that comes again. A one-phase commit has its record in
-// the pack of the entry that committed it, a two-phase transaction one of its own,
-// at its anchor. Both are dropped when they are older than a floor, which the
+// the pack of the entry that committed it, a two-phase transaction one of its own
+// (decision). Both are dropped when they are older than a floor, which the
 // leader raises by cmdDropRecords: so there are at most those of the last minutes,
 // and, because the leader raises it sooner when a group has many, at most so many.
 
@@ -110,7 +110,7 @@ func (m *machine) dropRecords(body []byte) (func(), error) {
 		}
 	}
 	for t, r := range m.two {
-		if !r.Committed && r.decided < two && m.preps[t] == nil {
+		if !r.isAwaited() && r.decided < two && m.preps[t] == nil {
 			gone = append(gone, t)
 		}
 	}

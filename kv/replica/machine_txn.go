@@ -194,7 +194,8 @@ func (m *machine) resolve(body []byte, res *result) (func(), error) {
 	if err != nil {
 		return nil, err
 	}
-	if old, ok := m.record(txn); ok {
+	old, isRecorded := m.record(txn)
+	if isRecorded {
 		o = old // the record of the anchor is right by definition
 	}
 	done, hasBegun := m.progress[txn]
@@ -233,11 +234,20 @@ func (m *machine) resolve(body []byte, res *result) (func(), error) {
 	if err := m.batch.Delete(m.prepKey(txn), nil); err != nil {
 		return nil, err
 	}
+	// Without a record, a late duplicate of the prepare request would pass if its writes need no check,
+	// and would be applied a second time.
+	var d *decision
+	if o.Committed && !isRecorded {
+		d = &decision{Outcome: o, decided: o.TS}
+		if err := m.putDecision(txn, d); err != nil {
+			return nil, err
+		}
+	}
 	return func() {
 		delete(m.staged, txn)
 		m.dropPrep(txn)
-		if o.Committed {
-			m.resolved.add(txn)
+		if d != nil {
+			m.two[txn], m.newest = d, max(m.newest, d.decided)
 		}
 	}, nil
 }

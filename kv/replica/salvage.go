@@ -233,7 +233,7 @@ func (s *Salvage) Replay(ctx context.Context) (*SalvagedState, error) {
 }
 
 // EachResolved calls f with the outcomes that the retained log has carried out. A participant keeps
-// no other record of them, so they are the only evidence left when the anchor is lost.
+// no other record of an abort, and none of a commit if an earlier release has resolved it.
 func (s *Salvage) EachResolved(ctx context.Context, f func(TxnID, Outcome)) error {
 	return s.eachEntry(ctx, s.log.First(), func(e *pb.Entry) error {
 		if e.GetType() != pb.EntryNormal || len(e.Data) == 0 {

@@ -154,7 +154,7 @@ func (g *Group) find() (*leader, *findings) {
 		}
 	}
 	for txn, d := range g.m.two {
-		if _, ok := l.resolved[txn]; !ok && d.Committed {
+		if _, ok := l.resolved[txn]; !ok && d.isAwaited() {
 			if _, before := l.seen[txn]; before {
 				f.commits[txn] = d
 			}
@@ -205,7 +205,7 @@ func (l *leader) dropOld(ctx context.Context) error {
 			d.resolved = append(d.resolved, txn)
 			forget = append(forget, txn)
 		}
-		drop = drop || !r.Committed || len(forget) > 0
+		drop = drop || !r.isAwaited() || len(forget) > 0
 	}
 	g.m.mu.Unlock()
 	if !drop {

@@ -27,7 +27,7 @@ func (g *Group) Prepare(ctx context.Context, r PrepareRequest) error {
 		return err
 	}
 	_, err, known := g.fate(r.Txn, r.AttemptTS, true)
-	if known || g.isPrepared(r.Txn) || g.wasResolved(r.Txn) {
+	if known || g.isPrepared(r.Txn) {
 		g.leave(leave)
 		return err
 	}
@@ -216,9 +216,9 @@ func (g *Group) Resolve(ctx context.Context, txn TxnID, o Outcome) error {
 		if !o.Committed {
 			l.unreserve(txn)
 		}
-		_, anchor := g.m.record(txn)
+		_, isRecorded := g.m.record(txn)
 		g.m.mu.Unlock()
-		if !o.Committed || anchor {
+		if !o.Committed || isRecorded {
 			return nil
 		}
 		// It may be prepared at the next leader, and the anchor forgets what all have carried out.
