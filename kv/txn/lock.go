@@ -77,9 +77,7 @@ func (t *Txn) Lock(ctx context.Context, tbl *schema.Table, locators *vector.Vect
 		if locators.IsNull(int(row)) {
 			continue
 		}
-		if at, err = w.locate(locators.Bytes(int(row)), &at); errors.Is(err, errMoved) && t.isolation == ReadCommitted {
-			continue // the statement is outdated as by a changed row, after which even a cursor can go on
-		} else if err != nil {
+		if at, err = w.locateToLock(locators.Bytes(int(row)), &at); err != nil {
 			return held, err
 		}
 		if err := k.add(ctx, at.list, at.shard, mvcc.Lock, false, at.rowKey); err != nil {
@@ -110,7 +108,7 @@ func (t *Txn) LockFirst(ctx context.Context, tbl *schema.Table, locators *vector
 			if locators.IsNull(int(row)) {
 				break
 			}
-			if at, err = w.locate(locators.Bytes(int(row)), &at); err != nil {
+			if at, err = w.locateToLock(locators.Bytes(int(row)), &at); err != nil {
 				return held, 0, err
 			}
 			if tried > 0 && !k.fits(at.list, at.rowKey) {
@@ -149,7 +147,7 @@ func (w *table) lockAvailable(ctx context.Context, locators *vector.Vector, rows
 		if locators.IsNull(int(row)) {
 			continue
 		}
-		if at, err = w.locate(locators.Bytes(int(row)), &at); err != nil {
+		if at, err = w.locateToLock(locators.Bytes(int(row)), &at); err != nil {
 			return held, err
 		}
 		g := slices.IndexFunc(groups, func(k *locker) bool { return k.list == at.list })

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/seal"
 	"github.com/dejaq/fasti/meta/schema"
@@ -39,6 +41,20 @@ func (s statement) checkGroup(id schema.ShardID, found schema.GroupID) error {
 		return errMoved
 	}
 	return nil
+}
+
+// locateToLock is locate for a row that is only locked. It follows a row that has moved or merged since
+// the statement found it, because a cursor cannot restart. The new place serves the lock's check just as
+// well: a move carries the row's history along, and a merge takes only versions that every snapshot sees.
+func (w *table) locateToLock(locator []byte, last *located) (located, error) {
+	if view := w.t.view; view.PlacementRev() != 0 {
+		if group, shard, key, err := mvcc.SplitLocator(locator); err == nil {
+			if now, ok := view.CurrentShard(shard); ok && (now.Group != group || now.ID != shard) {
+				locator = append(keys.AppendRowPrefix(nil, now.Group, now.ID), key...)
+			}
+		}
+	}
+	return w.locate(locator, last)
 }
 
 // Safepoint returns a timestamp below which no transaction of the cluster reads. It is 0 on a single node.
