@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -96,6 +97,34 @@ func TestMergedTables(t *testing.T) {
 	}
 }
 
+// A row with a mistyped year survives the merge of the range that ends at the epoch of stored times.
+func TestMergeKeepsFarRows(t *testing.T) {
+	w := &twins{t, fastitest.StartSuite(t, "--data", t.TempDir()).Connect(t)}
+	w.must(`CREATE SCHEMA aged; CREATE TABLE aged.t (at timestamp NOT NULL) WITH (origin = '1998-08-07', merge_after = '1 day');
+		INSERT INTO aged.t SELECT generate_series(timestamp '1999-12-30', '1999-12-31 23:45', '15 min');
+		INSERT INTO aged.t VALUES ('199901-01-01')`)
+	w.vacuumUntil(3)
+	w.must("VACUUM aged.t")
+	w.must("INSERT INTO aged.t VALUES ('199901-01-01')")
+	require.Equal(t, "194 2", w.must("SELECT count(*), count(*) FILTER (WHERE at > now()) FROM aged.t"))
+}
+
+// A locking cursor whose table merges before its first FETCH returns its rows, and really locks them.
+func TestLockingCursorAcrossMerge(t *testing.T) {
+	server := fastitest.StartSuite(t, "--data", t.TempDir())
+	for _, isolation := range []string{"READ COMMITTED", "REPEATABLE READ"} {
+		for _, wait := range []string{"SKIP LOCKED", "NOWAIT", ""} {
+			w, worker := newTwins(t, server.Connect(t), columns, merging, keeping), &twins{t, server.Connect(t)}
+			w.must(strings.ReplaceAll(fill, "@.", "aged."))
+			worker.must("BEGIN ISOLATION LEVEL " + isolation + "; DECLARE c CURSOR FOR SELECT n FROM aged.t ORDER BY at FOR UPDATE " + wait)
+			w.vacuumUntil(8)
+			require.Equal(t, "0\n1", worker.must("FETCH 2 c"), "%s %s", isolation, wait)
+			require.Equal(t, "2", w.must("SELECT n FROM aged.t ORDER BY at LIMIT 1 FOR UPDATE SKIP LOCKED"))
+			worker.must("DELETE FROM aged.t WHERE n = 1; COMMIT")
+		}
+	}
+}
+
 // Keyed tables whose full shards have closed answer like twins without a cap, also to upserts.
 func TestClosedShards(t *testing.T) {
 	server := fastitest.StartSuite(t, "--data", t.TempDir())
@@ -103,7 +132,13 @@ func TestClosedShards(t *testing.T) {
 	for _, l := range layouts[1:4] {
 		t.Run(l.name, func(t *testing.T) {
 			w := newTwins(t, server.Connect(t), columns+l.constraint, "slice = '7 days', max_rows = 400"+l.options, "slice = '7 days'"+l.options)
-			w.same(l.indexes, fill, "VACUUM @.t")
+			closings := func() int { return strings.Count(server.Log(), "closed full shards") }
+			before := closings()
+			w.same(l.indexes, fill)
+			for began := time.Now(); closings() == before; fastitest.PollPause(began) {
+				require.Less(t, time.Since(began), time.Minute, "no shard has closed")
+				w.same("VACUUM @.t")
+			}
 			w.exercise(append([]string{upsert, upsert, upsert}, changes...))
 		})
 	}

@@ -198,7 +198,7 @@ func (m *Mover) measureKeys(ctx context.Context, s schema.Shard, draft []byte) (
 
 // measureKeys answers Mover.measureKeys at the leader of the shard's group.
 func (s *server) measureKeys(ctx context.Context, g *replica.Group, r *step, out *wire.Writer) error {
-	return s.scan(ctx, g, r.shards, r.data, func(scanner *mvcc.Scanner, codec *mvcc.Codec, at schema.Timestamp) error {
+	return s.scan(ctx, g, r, r.data, func(scanner *mvcc.Scanner, codec *mvcc.Codec, at schema.Timestamp) error {
 		var b cluster.KeyBounds
 		times, rows, first, offsets := layout.Of(codec.Table()), 0, int64(0), 0.0
 		from, to := keys.ShardBounds(g.ID(), r.shards[0])

@@ -35,6 +35,7 @@
 //     only while the coordinator that took the table's lock is alive, and a closed shard grants no row locks.
 //   - V7: a group applies each page once and in order, and begins no move that it has ended.
 //   - V8: garbage collection leaves an incomplete copy alone, and scans all of an installed one.
+//   - V9: nothing switches unless the copy has as many rows as the source (prove.go).
 //
 // # Why a table lock
 //
@@ -58,7 +59,7 @@
 // A merge replaces the shards of an aligned range of slices by one for each partition (schema.Tier). It
 // takes the steps of a move, with several sources and new shard IDs. The manager reads the live rows and
 // index entries, sorts them, and sends them to the target's group, which may be that of a source. There is
-// no catching up: a merge gives up if a source has been written. V1 and V3 to V8 hold, and also:
+// no catching up: a merge gives up if a source has been written. V1 and V3 to V9 hold, and also:
 //
 //   - A1: in any view, the time ranges of a table's shards are equal or disjoint. No slice is created
 //     inside a merged range; the range only records that the slice exists.

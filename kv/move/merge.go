@@ -27,7 +27,8 @@ type merge struct {
 	// pages counts what each group has received, and copies describes its finished targets.
 	pages       map[schema.GroupID]uint64
 	copies      map[schema.GroupID][]replica.ShardStat
-	copiedBytes int64
+	// copiedRows counts the rows that were read from the sources.
+	copiedRows, copiedBytes int64
 }
 
 // merge carries out a planned merge of t. After an error, Reopen and Finish undo or complete it.
@@ -56,6 +57,9 @@ func (x *merge) run(ctx context.Context) error {
 		if err := x.copyTarget(ctx, target); err != nil {
 			return err
 		}
+	}
+	if err := x.proveCopy(); err != nil {
+		return err
 	}
 	tx := x.opts.DB.Begin(txn.ReadCommitted)
 	defer func() { _ = tx.Rollback(ctx) }() // it has nothing but the lock

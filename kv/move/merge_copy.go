@@ -85,6 +85,7 @@ func (c *targetCopy) copyRows(ctx context.Context) error {
 	if rows != c.stat.Rows {
 		return fmt.Errorf("%w: the sources have %d rows instead of %d", cluster.ErrSourcesChanged, rows, c.stat.Rows)
 	}
+	c.copiedRows += rows
 	codec, err := c.server.codecOf(ctx, c.table.Storage())
 	if err != nil {
 		return err
@@ -207,16 +208,11 @@ func (m *Mover) checkRoom(group schema.GroupID) error {
 // last key of an unfinished one. Each page has a snapshot of its own, so any leader can serve the next.
 // That is safe because a merge fails if its sources change.
 func (s *server) readSources(ctx context.Context, g *replica.Group, kind keys.Kind, r *step, out *wire.Writer) error {
-	return s.scan(ctx, g, r.shards, nil, func(scanner *mvcc.Scanner, _ *mvcc.Codec, _ schema.Timestamp) (err error) {
+	return s.scan(ctx, g, r, nil, func(scanner *mvcc.Scanner, _ *mvcc.Codec, _ schema.Timestamp) (err error) {
 		var page wire.Writer
 		finished, after := 0, r.data
 		for finished < len(r.shards) && len(page.B) < s.opts.PageBytes {
-			prefix := keys.AppendShard(keys.AppendPrefix(nil, g.ID(), kind), r.shards[finished])
-			from, to := keys.Bounds(prefix)
-			if len(after) > 0 {
-				from = keys.AppendAfter(nil, append(prefix, after...))
-			}
-			scanner.Seek(from, to, nil)
+			seekAfter(scanner, keys.AppendShard(keys.AppendPrefix(nil, g.ID(), kind), r.shards[finished]), after)
 			if after, err = fillPage(&page, scanner, kind, s.opts.PageBytes); err != nil {
 				return err
 			}

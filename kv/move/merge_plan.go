@@ -58,7 +58,8 @@ func (p *mergePolicy) planTier(shards []schema.Shard, tier schema.Tier) (ranges 
 		start, end, isAllowed := p.table.TierRange(shards[0].ID.Start, tier)
 		n := 1
 		for ; n < len(shards); n++ {
-			if _, other, _ := p.table.TierRange(shards[n].ID.Start, tier); other != end {
+			// Both ends count, because the instants that no range covers also have the end 0.
+			if otherStart, otherEnd, _ := p.table.TierRange(shards[n].ID.Start, tier); otherStart != start || otherEnd != end {
 				break
 			}
 		}

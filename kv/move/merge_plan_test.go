@@ -61,3 +61,31 @@ func TestMergeOfManyRanges(t *testing.T) {
 	require.NotEmpty(t, m.Sources)
 	require.Less(t, len(m.Sources), etcd.MaxTxnOps/2)
 }
+
+// A range that ends at instant 0 does not take in the shards that are too far away for any range.
+func TestMergeLeavesFarShards(t *testing.T) {
+	p := mergePolicy{
+		table: &schema.Table{ID: 1, Width: 1}, before: 1 << 20,
+		maxRows: maxMergedRows, isBusy: func(schema.ShardID) bool { return false },
+	}
+	var shards []schema.Shard
+	for start := int64(-96); start < 0; start++ {
+		shards = append(shards, schema.Shard{ID: schema.ShardID{Table: 1, Start: start}, End: start + 1, State: schema.ShardOpen})
+	}
+	far := schema.Shard{ID: schema.ShardID{Table: 1, Start: 1 << 60}, End: 1<<60 + 1, State: schema.ShardOpen}
+	ranges, _ := p.plan(append(shards, far))
+	require.Len(t, ranges, 1)
+	require.Equal(t, shards, ranges[0].sources)
+}
+
+// A merge whose copy has missed a source does not go on to the switch.
+func TestMergeProvesItsCopy(t *testing.T) {
+	a, b := schema.ShardID{Table: 1, Start: 1}, schema.ShardID{Table: 1, Start: 2}
+	x := merge{
+		record: cluster.Merge{Sources: []schema.Shard{{ID: a}, {ID: b}}},
+		sizes:  map[schema.ShardID]txn.ShardSize{a: {Rows: 5}, b: {Rows: 1}}, copiedRows: 5,
+	}
+	require.ErrorIs(t, x.proveCopy(), errWrongCopy)
+	x.copiedRows++
+	require.NoError(t, x.proveCopy())
+}

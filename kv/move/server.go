@@ -1,6 +1,7 @@
 package move
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ const (
 	methodInstall  = "move.install"
 	methodActivate = "move.activate"
 	methodEnd      = "move.end"
+	methodCount    = "move.count"
 
 	// Merges use these in place of an export.
 	methodReadRows     = "merge.rows"
@@ -94,7 +96,7 @@ func readStep(r *wire.Reader) *step {
 func (s *server) serve() (remove []func()) {
 	for _, name := range []string{
 		methodBegin, methodExport, methodRead, methodReceive, methodClose, methodInstall, methodActivate, methodEnd,
-		methodReadRows, methodReadEntries, methodCloseSources, methodMeasureKeys,
+		methodCount, methodReadRows, methodReadEntries, methodCloseSources, methodMeasureKeys,
 	} {
 		remove = append(remove, s.opts.Router.Handle(method(name), func(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
 			request := readStep(in)
@@ -120,6 +122,8 @@ func (s *server) run(ctx context.Context, g *replica.Group, name string, r *step
 	case methodEnd:
 		defer s.expire(r.id)
 		return g.EndMove(ctx, r.id, r.keep, r.at)
+	case methodCount:
+		return s.countRows(ctx, g, r, out)
 	case methodReadRows:
 		return s.readSources(ctx, g, keys.KindRow, r, out)
 	case methodReadEntries:
@@ -177,10 +181,10 @@ func (s *server) startExport(ctx context.Context, g *replica.Group, id schema.Ti
 	return nil
 }
 
-// scan calls f with a scanner for some shards of one table, which reads at a new timestamp.
-// draft is as for Mover.measureKeys.
-func (s *server) scan(ctx context.Context, g *replica.Group, shards []schema.ShardID, draft []byte, f func(*mvcc.Scanner, *mvcc.Codec, schema.Timestamp) error) (err error) {
-	if len(shards) == 0 {
+// scan calls f with a scanner for r.shards, which belong to one table. It reads at r.at, or at a new
+// timestamp if that is 0. draft is as for Mover.measureKeys.
+func (s *server) scan(ctx context.Context, g *replica.Group, r *step, draft []byte, f func(*mvcc.Scanner, *mvcc.Codec, schema.Timestamp) error) (err error) {
+	if len(r.shards) == 0 {
 		return replica.ErrMoveStep
 	}
 	read, err := s.opts.DB.ReadGroup(ctx, g.ID())
@@ -192,17 +196,18 @@ func (s *server) scan(ctx context.Context, g *replica.Group, shards []schema.Sha
 	if len(draft) > 0 {
 		codec, err = draftCodec(draft)
 	} else {
-		codec, err = s.codecOf(ctx, shards[0].Table)
+		codec, err = s.codecOf(ctx, r.shards[0].Table)
 	}
 	if err != nil {
 		return err
 	}
-	scanner, err := mvcc.NewScanner(read.Snapshot, codec, read.Timestamp, true)
+	at := cmp.Or(r.at, read.Timestamp)
+	scanner, err := mvcc.NewScanner(read.Snapshot, codec, at, true)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, scanner.Close()) }()
-	return f(scanner, codec, read.Timestamp)
+	return f(scanner, codec, at)
 }
 
 // codecOf returns a codec that has every column of the rows that were committed before the call.

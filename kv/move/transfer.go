@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// New writers queue behind a move that waits for the table's lock. It therefore waits only for
-	// lockWait, and tries up to lockAttempts times. lockTimeout also covers nodes that do not answer. It
-	// is below the time after which a waiter would be taken for the victim of a deadlock.
+	// New writers queue behind a move that waits for the table's lock. It therefore waits at most for
+	// lockWait, and tries up to lockAttempts times. lockTimeout also covers the wait for a quiet moment,
+	// and nodes that do not answer.
 	lockWait     = 250 * time.Millisecond
-	lockTimeout  = 750 * time.Millisecond
+	lockTimeout  = time.Second
 	lockPause    = time.Second
 	lockAttempts = 4
 	// A large copy is not given up as soon: it gets another attempt for each bytesPerAttempt.
@@ -43,11 +43,21 @@ type transfer struct {
 	// read counts the pages of the source, and sent those that were not empty.
 	read, sent uint64
 	reported   time.Time
+	// isProven says that the rows were counted before the table was locked.
+	isProven bool
 }
 
 func (t *transfer) run(ctx context.Context) error {
 	if err := t.begin(ctx); err != nil {
 		return err
+	}
+	if err := t.catchUp(ctx); err != nil {
+		return err
+	}
+	if t.isProven = t.sent > maxPagesProvenUnderLock; t.isProven {
+		if err := t.proveBesideWriters(ctx); err != nil {
+			return err
+		}
 	}
 	tx := t.opts.DB.Begin(txn.ReadCommitted)
 	defer func() { _ = tx.Rollback(ctx) }() // it has nothing but the lock
@@ -97,16 +107,14 @@ func (t *transfer) begin(ctx context.Context) error {
 // lockWriters locks a table against writers, and returns since when they have been waiting. Before each
 // attempt it calls catchUp, which returns how many bytes have been copied in all.
 func (m *Mover) lockWriters(ctx context.Context, tx *txn.Txn, storage schema.TableID, catchUp func() (int64, error)) (since time.Time, err error) {
-	tx.Timeout = lockWait
 	for attempt := 1; ; attempt++ {
 		copied, err := catchUp()
 		if err != nil {
 			return since, err
 		}
 		m.opts.AtStage(Copied)
-		since = time.Now()
 		limited, cancel := context.WithTimeout(ctx, lockTimeout)
-		err = tx.LockTable(limited, storage, tablelock.Exclusive, true)
+		since, err = tx.LockForUpkeep(limited, storage, tablelock.Exclusive, lockWait)
 		cancel()
 		switch {
 		case err == nil:
@@ -182,6 +190,11 @@ func (t *transfer) switchOver(ctx context.Context, tx *txn.Txn) error {
 	}
 	if t.opts.Table(m.Storage()) == nil {
 		return errTableGone
+	}
+	if !t.isProven {
+		if err := t.proveCopy(ctx, tx.ReadTS()); err != nil {
+			return err
+		}
 	}
 	if err := t.call(ctx, m.To, methodInstall, &step{id: m.ID, at: tx.ReadTS(), page: t.sent, data: summary}, nil); err != nil {
 		return err

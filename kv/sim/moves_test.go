@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/move"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/cluster"
@@ -139,7 +140,7 @@ func TestMoveScenarios(t *testing.T) {
 		w.writeAll()
 		for _, scenario := range []func(moveCast){
 			moveCast.writesDuringCopy, moveCast.oldReader, moveCast.oldWriter, moveCast.lockedRow,
-			moveCast.fencedBeforeSwitch, moveCast.fencedAfterSwitch, moveCast.announcement,
+			moveCast.fencedBeforeSwitch, moveCast.fencedAfterSwitch, moveCast.announcement, moveCast.strayRow,
 		} {
 			scenario(w.newMoveCast())
 		}
@@ -191,6 +192,18 @@ func (c moveCast) tryAll(a action, beforeCommit func()) fate {
 func (c moveCast) writesDuringCopy() {
 	c.onceAt(move.Copied, c.writeAll)
 	require.NoError(c.t, c.move(c.unit, 2))
+}
+
+// A move is undone if its copy has another number of rows than the source (V9).
+func (c moveCast) strayRow() {
+	c.onceAt(move.Exporting, func() {
+		data := c.leaderOf(2).up().data
+		b := data.NewBatch()
+		key := keys.AppendVersion(append(keys.AppendRowPrefix(nil, 2, c.unit.Shards[0]), "stray"...), 1)
+		require.NoError(c.t, errors.Join(b.Set(key, []byte{0, 0}, nil), data.Apply(b), b.Close()))
+	})
+	require.ErrorContains(c.t, c.move(c.unit, 2), "differs from its source")
+	c.writeAll()
 }
 
 // A statement from before the switch reads each row once, and so do later ones meanwhile (S1, S7).

@@ -512,7 +512,10 @@ var allMutants = []struct {
 		{"kv/seal/sealer.go", "!b.HoldAt(s.node.Horizon(id.Table))", "false"},
 	}},
 	{"a participant prepares a resolved commit again", [2]string{"kv/replica", "TestLatePrepareOfUncheckedWrites"}, []edit{
-		{"kv/replica/twophase.go", " || g.wasResolved(r.Txn)", ""},
+		{"kv/replica/machine_txn.go", "if o.Committed && !isRecorded {", "if false {"},
+	}},
+	{"a move switches to a copy with other rows", moveScenarios, []edit{
+		{"kv/move/prove.go", "if source.rows != target.rows {", "if false {"},
 	}},
 	{"half of a moving shard is collected", [2]string{"kv/replica", "TestMoveIsNotCollectedHalfway"}, []edit{
 		{"kv/internal/rowstore/collect.go", "return clean, ok", "return clean, true"},

@@ -244,20 +244,19 @@ func (t *tableLock) grant(o *Holder, h Held) {
 	o.held, o.strongest = append(o.held, h), max(o.strongest, h.mode)
 }
 
-// HeldFor returns the ages of a table's oldest lock in the mode RowExclusive, and of its oldest in any other mode.
-func (l *Manager) HeldFor(id schema.TableID) (byWriter, byOther time.Duration) {
+// OldestBlocker returns the transaction that has kept others from locking a table in mode m
+// for the longest time, and that time. It is 0 if there is no such transaction.
+func (l *Manager) OldestBlocker(id schema.TableID, m Mode) (txn replica.TxnID, age time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if t := l.m[id]; t != nil {
 		for _, h := range t.holders {
-			if h.mode == RowExclusive {
-				byWriter = max(byWriter, time.Since(h.since))
-			} else {
-				byOther = max(byOther, time.Since(h.since))
+			if held := time.Since(h.since); m.conflicts(h.mode) && held > age {
+				txn, age = h.Txn, held
 			}
 		}
 	}
-	return byWriter, byOther
+	return txn, age
 }
 
 // ReleaseIf releases the locks of o that wanted selects.

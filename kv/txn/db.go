@@ -215,6 +215,8 @@ type DB struct {
 	router *route.Router
 	peers  peerState
 	claims claims
+	// blockers remembers who has kept upkeep from locking each table.
+	blockers blockerLog
 	ids    *replica.TxnIDs
 	closed atomic.Bool
 	// beforeDrop is the function that OnDrop has set, or nil.

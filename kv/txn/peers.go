@@ -101,7 +101,7 @@ func (db *DB) startPeers() {
 		db.router.Handle(remotescan.Method(methodChangedRows), db.serveChangedRows),
 		db.validation.Serve(),
 		mux.Handle(methodAwaitClaim, db.serveAwaitClaim),
-		mux.Handle(methodHeldLong, db.serveHeldLong),
+		mux.Handle(methodOldestBlocker, db.serveOldestBlocker),
 		mux.Handle(methodLease, db.serveLease),
 		mux.Handle(methodRunning, db.serveRunning),
 		manager.ServeWaits(mux, db.waitEdges, db.opts.Host.UnlockEnded),

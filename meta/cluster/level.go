@@ -22,6 +22,8 @@ const (
 	// MaxLevel is the highest.
 	MaxLevel = 13
 
+	// LevelMoveProofs lets a move ask both of its groups to count the rows. An earlier release lacks that call.
+	LevelMoveProofs = 13
 	// LevelShardMoves lets shards move between groups.
 	LevelShardMoves = 8
 	// LevelMerges allows merged and closed shards, in which an earlier release would not find rows.
@@ -34,7 +36,7 @@ const (
 	LevelKeySummaries = 12
 	// LevelShardTimes allows segment headers with the times of their shards, which an earlier release takes for damaged.
 	LevelShardTimes = 12
-	// LevelUpkeepQueries lets a node ask others for long table locks and for the indexes that they store.
+	// LevelUpkeepQueries lets a node ask others for the indexes that they store.
 	LevelUpkeepQueries = 12
 	// LevelTableHorizons lets a reader hold only some tables, and a draft be packed above the horizon.
 	LevelTableHorizons = 12
