@@ -98,3 +98,16 @@ func TestCheckPlan(t *testing.T) {
 		require.ErrorIs(t, checkPlan(plan, 0), wire.ErrCorrupt, name)
 	}
 }
+
+// The coordinator cannot compute a call for the sites if its argument is an element of a row's array, as in the
+// check of a domain.
+func TestOperandIsNoConstant(t *testing.T) {
+	text := types.Of(types.Text)
+	element := expr.Call{Func: function.Operand, Args: []expr.Expr{expr.Const{T: text}}, T: text}
+	check := func(array expr.Expr) expr.Expr {
+		test := expr.IsNull{X: expr.Call{Func: "to_regclass(text)", Args: []expr.Expr{element}, T: types.Of(types.Regclass)}}
+		return expr.Call{Func: function.AnyElement, Args: []expr.Expr{test, array, expr.Const{T: text}}, T: expr.Bool}
+	}
+	require.False(t, movable(check(expr.Column{T: text.Array()})))
+	require.True(t, expr.IsConstant(check(expr.Const{T: text.Array()})))
+}

@@ -38,19 +38,20 @@ func Columns(n Node) Set {
 	return s
 }
 
-// Covers reports whether all columns of e are in s.
+// Covers reports whether e can be computed from the columns in s.
 func (s Set) Covers(e expr.Expr) bool {
-	ok := true
+	ok, hasOperand := true, false
 	expr.Walk(e, func(x expr.Expr) bool {
 		if c, is := x.(expr.Column); is && !s.Has(c.Index) {
 			ok = false
 		}
+		hasOperand = hasOperand || expr.IsOperand(x)
 		return ok
 	})
-	return ok
+	return ok && (!hasOperand || !expr.HasUnboundOperand(e))
 }
 
-// Constant reports whether e has no columns.
+// Constant reports whether e can be computed without columns.
 func Constant(e expr.Expr) bool { return Set(nil).Covers(e) }
 
 // Exprs calls f with each expression of node n itself, not of its inputs.

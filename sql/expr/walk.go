@@ -165,13 +165,35 @@ func Columns(all ...Expr) []int {
 	return slices.Compact(cols)
 }
 
-// IsConstant reports whether e has one value during a statement: no column and
-// no volatile function is in it. Parameters and now() may be.
+// IsConstant reports whether e has one value during a statement: no column, no
+// unbound operand and no volatile function is in it. Parameters and now() may be.
 func IsConstant(e Expr) bool {
+	hasOperand := false
 	return !Any(e, func(n Expr) bool {
 		_, col := n.(Column)
+		hasOperand = hasOperand || IsOperand(n)
 		return col || volatilityOf(n) == function.Volatile
+	}) && (!hasOperand || !HasUnboundOperand(e))
+}
+
+// IsOperand reports whether e is a call of function.Operand.
+func IsOperand(e Expr) bool {
+	c, ok := e.(Call)
+	return ok && c.Func == function.Operand
+}
+
+// HasUnboundOperand reports whether e reads the value of a function.Let or function.AnyElement that is around e.
+// That value may come from a column, and e cannot be evaluated anywhere else.
+func HasUnboundOperand(e Expr) (found bool) {
+	Walk(e, func(n Expr) bool {
+		if c, ok := n.(Call); ok && (c.Func == function.Let || c.Func == function.AnyElement) {
+			found = found || HasUnboundOperand(c.Args[1])
+			return false
+		}
+		found = found || IsOperand(n)
+		return !found
 	})
+	return found
 }
 
 // VolatilityOf returns the worst volatility of the functions in e.
@@ -207,10 +229,13 @@ func volatilityOf(n Expr) function.Volatility {
 func IsTotal(e Expr) bool {
 	return !Any(e, func(n Expr) bool {
 		c, ok := n.(Call)
-		if !ok {
-			return false
-		}
-		s := function.ByID(c.Func)
-		return s == nil || !s.Total
+		return ok && !c.IsTotal()
 	})
+}
+
+// IsTotal reports whether the call itself cannot fail. The signature of a cast leaves out the modifier, and a
+// value may not fit into numeric(2), or into a column of varchar(2).
+func (e Call) IsTotal() bool {
+	s := function.ByID(e.Func)
+	return s != nil && s.Total && (s.Kind != function.Cast || e.T.Mod < 0 || s.Name == "cast" && e.T.IsString())
 }
