@@ -257,6 +257,12 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		return b.recursive(n)
 	case *physical.With:
 		return b.with(n)
+	case *physical.Precompute:
+		in, err := b.build(n.Input)
+		if err != nil {
+			return nil, err
+		}
+		return values.NewPrecompute(in, n), nil
 	case *physical.CTEScan:
 		return values.NewCTEScan(b.ctes[n.ID]), nil
 	case *physical.WorkTable:

@@ -13,6 +13,7 @@ import (
 
 // This file checks that no rule or path has let a reader's expression see hidden rows. It compares
 // the finished plan with the bound statement, so it also catches code that forgets logical.MayMoveBelow.
+// It judges calls by their signatures alone, and so catches mistakes of that function too.
 
 // checksPlans is "on" in the server of the end-to-end tests, for which the linker sets it.
 var checksPlans string
@@ -27,17 +28,17 @@ func eachNode(n logical.Node, f func(logical.Node)) {
 	}
 }
 
-// noteOwnCalls records in each barrier of a bound statement the functions that are called below it.
+// noteOwnCalls records in each barrier of a bound statement the calls below it.
 func noteOwnCalls(root logical.Node) {
 	eachNode(root, func(n logical.Node) {
 		barrier := logical.BarrierOf(n)
 		if barrier == nil {
 			return
 		}
-		barrier.Own = map[function.ID]bool{}
+		barrier.Own = map[logical.CallSite]bool{}
 		note := func(e expr.Expr) bool {
 			if call, ok := e.(expr.Call); ok {
-				barrier.Own[call.Func] = true
+				barrier.Own[logical.CallSite{Func: call.Func, Pos: call.Pos}] = true
 			}
 			return true
 		}
@@ -48,19 +49,22 @@ func noteOwnCalls(root logical.Node) {
 	})
 }
 
-// checkBarriers fails if a plan calls a function below a barrier that is neither harmless nor the
+// checkBarriers fails if a plan has a call below a barrier that could be noticed and is not the
 // barrier's own. above has the barriers above n.
-func checkBarriers(n logical.Node, above []*logical.Barrier) error {
+func checkBarriers(n logical.Node, above []*logical.Barrier) (err error) {
 	if barrier := logical.BarrierOf(n); barrier != nil {
 		above = append(slices.Clip(above), barrier)
 	}
-	var risky []function.ID
-	if len(above) > 0 {
-		logical.Exprs(n, func(e expr.Expr) { risky = append(risky, logical.RiskyCalls(n, e)...) })
+	check := func(e expr.Expr) bool {
+		call, ok := e.(expr.Call)
+		if ok && !isSilent(call) && slices.ContainsFunc(above, func(b *logical.Barrier) bool { return !b.Own[logical.CallSite{Func: call.Func, Pos: call.Pos}] }) {
+			err = sqlerr.New(sqlerr.InternalError, "the plan calls %s below a security barrier", call.Func)
+		}
+		return err == nil
 	}
-	for _, id := range risky {
-		if slices.ContainsFunc(above, func(b *logical.Barrier) bool { return !b.Own[id] }) {
-			return sqlerr.New(sqlerr.InternalError, "the plan calls %s below a security barrier", id)
+	if len(above) > 0 {
+		if logical.Exprs(n, func(e expr.Expr) { expr.Walk(e, check) }); err != nil {
+			return err
 		}
 	}
 	for _, in := range n.Inputs() {
@@ -69,6 +73,23 @@ func checkBarriers(n logical.Node, above []*logical.Barrier) error {
 		}
 	}
 	return nil
+}
+
+// isSilent reports whether a call can raise neither an error nor a notice, whatever its arguments are.
+func isSilent(call expr.Call) bool {
+	sig := function.ByID(call.Func)
+	switch {
+	case sig == nil:
+		return false
+	case sig.Name == "fasti_any" || sig.Name == "fasti_all":
+		operator, _ := call.Args[0].(expr.Const)
+		return isSilent(expr.Call{Func: function.ID(operator.Value.S), T: expr.Bool})
+	case sig.Name == "fasti_array":
+		return len(expr.Columns(call)) == 0
+	case sig.Kind == function.Cast && call.T.Mod >= 0:
+		return sig.Total && sig.Name == "cast" && call.T.IsString()
+	}
+	return sig.Total && sig.Routine == 0
 }
 
 // withoutBarriers removes the nodes that are only barriers from a plan in which nothing will move any more.

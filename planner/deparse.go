@@ -3,6 +3,7 @@ package planner
 import (
 	"strings"
 
+	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
@@ -18,6 +19,8 @@ type deparser struct {
 	expanded int
 	// chunks has the node whose rows each Chunk returns.
 	chunks map[*physical.Chunk]physical.Node
+	// precomputed is nil unless the plan has such a node. Its parameters are printed as their definitions.
+	precomputed *physical.Precompute
 }
 
 // maxText bounds one printed expression; nesting beyond maxTextDepth is cut.
@@ -42,7 +45,7 @@ func (d *deparser) text(e expr.Expr, in ...physical.Node) string {
 		return "…"
 	}
 	defer func() { d.depth-- }()
-	s := expr.Format(e, func(i int) string {
+	s := expr.Format(d.asWritten(e), func(i int) string {
 		for _, n := range in {
 			if w := len(n.Fields()); i >= w {
 				i -= w
@@ -56,6 +59,20 @@ func (d *deparser) text(e expr.Expr, in ...physical.Node) string {
 		s = s[:maxText] + "…"
 	}
 	return s
+}
+
+// asWritten replaces the precomputed parameters in e by their definitions.
+func (d *deparser) asWritten(e expr.Expr) expr.Expr {
+	n := d.precomputed
+	if n == nil {
+		return e
+	}
+	return logical.Rewrite(e, func(x expr.Expr) (expr.Expr, bool) {
+		if p, ok := x.(expr.Param); ok && p.N >= n.First && p.N < n.First+len(n.Values) {
+			return n.Values[p.N-n.First], true
+		}
+		return nil, false
+	})
 }
 
 func (d *deparser) list(es []expr.Expr, in ...physical.Node) string {

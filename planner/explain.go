@@ -28,6 +28,9 @@ type ExplainOptions struct {
 	// Actual tells what was done for a node, nil when nothing was: EXPLAIN ANALYZE.
 	// It is nil for a plan that was not run.
 	Actual func(physical.Node) *Actual
+	// HidesRows leaves out everything that Actual tells but the rows and times of the whole plan, and the
+	// shards. Any other count may include rows that row level security or a view hides.
+	HidesRows bool
 	// Estimates holds the costs and rows of the nodes; nil for COSTS OFF.
 	Estimates map[physical.Node]estimate.Node
 	// NoTiming leaves the times of nodes out.
@@ -99,8 +102,21 @@ func Explain(plan physical.Node, o ExplainOptions) ([]string, error) {
 		return nil, nil
 	}
 	x := &explainer{o: o, d: deparser{qualify: scans(plan) > 1 || o.Verbose, chunks: map[*physical.Chunk]physical.Node{}}}
+	if n, ok := plan.(*physical.Precompute); ok {
+		x.d.precomputed, plan = n, n.Input
+	}
+	if o.HidesRows {
+		x.o.Actual, x.o.Shards = nil, nil
+	}
 	x.d.findChunks(plan, nil)
 	root := x.node(plan)
+	if o.HidesRows && o.Actual != nil {
+		root.ran, root.timing = true, !o.NoTiming
+		if a := o.Actual(plan); a != nil {
+			root.actual = &Actual{Loops: a.Loops, Rows: a.Rows, Startup: a.Startup, Total: a.Total}
+		}
+		root.add("Other Counts", "hidden by row security")
+	}
 	switch strings.ToUpper(o.Format) {
 	case "", "TEXT":
 		lines := root.lines(nil, "", true)

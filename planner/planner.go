@@ -105,6 +105,9 @@ type Prepared struct {
 	Calls bool
 	// Routines reports that it calls user-defined functions or fires triggers.
 	Routines bool
+	// HidesRows reports that it reads through policies or a security_barrier view. The counts of its operators
+	// then include rows that the role must not know of.
+	HidesRows bool
 	// Effect is the greatest effect of computing its rows.
 	Effect expr.Effect
 	// Procedure is set for a CALL of a user-defined procedure. Plan then returns one row with the
@@ -184,11 +187,9 @@ func prepare(st *bound.Statement, asOf ast.Expr, o Options) (*Prepared, error) {
 		p.Fields = st.Procedure.Outputs
 	}
 	if st.Root != nil {
-		root, err := optimize(st, o)
-		if err != nil {
+		if err := p.optimize(st, o); err != nil {
 			return nil, err
 		}
-		p.Plan, p.Effect = lower.Plan(root, st.Out), logical.EffectOf(root)
 	}
 	if st.Input != nil {
 		*st.Input, p.Plan = p.Plan, st.Plan
@@ -245,20 +246,25 @@ func surroundings(o Options) resolve.Options {
 	}
 }
 
-// optimize applies the rules, and chooses the access paths.
-func optimize(st *bound.Statement, o Options) (logical.Node, error) {
+// optimize sets the plan of a statement with a logical tree. It applies the rules, and chooses the access paths.
+func (p *Prepared) optimize(st *bound.Statement, o Options) error {
 	need := logical.Set{}
 	for _, c := range st.Out {
 		need.Add(c.ID)
 	}
 	options := rules.Options{Rows: o.Rows, Statistics: o.Statistics, NextID: st.NextID, Params: len(st.Params), Check: o.Check, Evaluate: o.Evaluate}
 	options.Partitions = func() rules.Partitions { return bind.NewPartitions(bind.New(surroundings(o))) }
-	if isChecking() {
-		noteOwnCalls(st.Root)
+	root := st.Root
+	var precomputed []expr.Expr
+	if p.HidesRows = logical.HasBarrier(root); p.HidesRows {
+		if isChecking() {
+			noteOwnCalls(root)
+		}
+		root, precomputed = rules.Precompute(root, &options)
 	}
-	root, err := rules.Apply(st.Root, need, options)
+	root, err := rules.Apply(root, need, options)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	root = rules.KeepSmallTables(root, options)
 	if o.Placeholders != nil {
@@ -266,12 +272,19 @@ func optimize(st *bound.Statement, o Options) (logical.Node, error) {
 	}
 	root = path.Choose(root, path.Options{
 		Tables: estimate.Source{Rows: o.Rows, Statistics: o.Statistics, Evaluate: o.Evaluate},
-		NextID: st.NextID, Params: len(st.Params), MergesSlices: o.Level == 0 || o.Level >= cluster.LevelKeyRanges,
+		NextID: options.NextID, Params: options.Params, MergesSlices: o.Level == 0 || o.Level >= cluster.LevelKeyRanges,
 	})
 	if isChecking() {
-		err = checkBarriers(root, nil)
+		if err := checkBarriers(root, nil); err != nil {
+			return err
+		}
 	}
-	return withoutBarriers(root), err
+	root = withoutBarriers(root)
+	p.Plan, p.Effect = lower.Plan(root, st.Out), logical.EffectOf(root)
+	if precomputed != nil {
+		p.Plan = &physical.Precompute{Input: p.Plan, First: len(st.Params) + 1, Values: precomputed}
+	}
+	return nil
 }
 
 func planExplain(e *ast.Explain, o Options) (*Prepared, error) {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
-	"github.com/dejaq/fasti/planner/lower"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/privilege"
 )
@@ -38,9 +37,7 @@ func PlanRollupRefresh(rollup *schema.Object, dropping *schema.Table, o Options,
 	if err := privilege.Check(o.View, cmp.Or(rollup.Owner, schema.BootstrapRole), st.Access); err != nil {
 		return nil, err
 	}
-	root, err := optimize(st, o)
-	if err != nil {
-		return nil, err
-	}
-	return lower.Plan(root, nil), nil
+	var p Prepared
+	err = p.optimize(st, o)
+	return p.Plan, err
 }

@@ -96,7 +96,8 @@ func (a *Analysis) assign(n physical.Node, d *op.Demand) {
 	case *physical.Join:
 		a.assign(n.Left, newIf(partial))
 		a.assign(n.Right, newIf(partial && n.Merge != physical.NotMerged))
-	case *physical.Filter, *physical.Project, *physical.Lock, *physical.Fetch, *physical.Gather, *physical.Append, *physical.Choose, *physical.DistinctOn:
+	case *physical.Filter, *physical.Project, *physical.Lock, *physical.Fetch, *physical.Gather, *physical.Append, *physical.Choose, *physical.DistinctOn,
+		*physical.Precompute:
 		a.assignInputs(n, d)
 	case *physical.ProjectSet, *physical.Recursive:
 		a.assignInputs(n, newIf(partial))

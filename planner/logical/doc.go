@@ -18,7 +18,8 @@
 //     under their own IDs. An Aggregate may give a grouping key the ID of its source column, and so
 //     may the Append of grouping sets.
 //   - L3: no expression contains a value of unknown type.
-//   - L4: an expression moves below a node only if MayMoveBelow allows it.
+//   - L4: an expression moves below a node only if MayMoveBelow allows it. Below a Barrier, it
+//     allows only the nodes and functions that harmless.go lists.
 //
 // Only the package that is building or rewriting a tree may modify it. Rules return new nodes.
 package logical

@@ -30,9 +30,15 @@ const (
 
 // Barrier marks a node that hides rows for row level security or for a security_barrier view.
 type Barrier struct {
-	// Own has the functions that the policies or the view call themselves. It is filled only in
+	// Own has the calls that the policies or the view make themselves. It is filled only in
 	// builds that check their plans.
-	Own map[function.ID]bool
+	Own map[CallSite]bool
+}
+
+// CallSite names a call by its function and its position in the text that it was bound from.
+type CallSite struct {
+	Func function.ID
+	Pos  int
 }
 
 // BarrierOf returns the barrier of n, or nil.
@@ -50,8 +56,14 @@ func BarrierOf(n Node) *Barrier {
 // which its columns come. For a scan, that means applying it together with the scan's own conditions.
 // The answer is false for nodes that this function does not know.
 func MayMoveBelow(n Node, e expr.Expr, role Role) bool {
-	if BarrierOf(n) != nil && role != AsSearch {
-		return !isVolatile(e) && IsHarmless(n, e)
+	if BarrierOf(n) != nil {
+		if role != AsSearch {
+			return IsHarmless(e)
+		}
+		// A scan ignores the errors of the values that it searches for, but a user's function could count its calls.
+		if expr.EffectOf(e) >= expr.Raises {
+			return false
+		}
 	}
 	if _, isScan := n.(*Scan); isScan {
 		return true
@@ -60,7 +72,7 @@ func MayMoveBelow(n Node, e expr.Expr, role Role) bool {
 	case isVolatile(e): // it matters how often it is evaluated
 		return false
 	case role == AsValue:
-		return keepsValues(n, e) || IsHarmless(n, e)
+		return keepsValues(n, e) || SuitsAllRows(n, e)
 	}
 	return commutes(n, e)
 }
@@ -130,30 +142,20 @@ func keepsValues(n Node, e expr.Expr) bool {
 	return false
 }
 
-// IsHarmless reports whether e reveals nothing about a row of n except through its result, even if
-// that row is one that n drops. A function that can fail may put its arguments into the error, and a
-// user's function can do anything. PostgreSQL calls the harmless functions leakproof.
-func IsHarmless(n Node, e expr.Expr) bool { return len(RiskyCalls(n, e)) == 0 }
-
-// RiskyCalls returns the functions that keep e from being harmless for the rows of n.
-func RiskyCalls(n Node, e expr.Expr) (risky []function.ID) {
+// SuitsAllRows reports whether e may be evaluated for the rows that n drops: no row's values can make it fail, or
+// are passed to a user's function. A part without columns may still fail, so this is too weak for hidden rows.
+func SuitsAllRows(n Node, e expr.Expr) bool {
+	suits := true
 	expr.Walk(e, func(x expr.Expr) bool {
 		call, ok := x.(expr.Call)
-		if !ok {
-			return true
+		if operator, _, _, _ := overArray(call); !ok || call.IsTotal() || operator != nil && operator.Total {
+			return suits
 		}
-		if sig := operatorOf(call); sig != nil && sig.Routine == 0 && sig.Total {
-			return true
-		}
-		// An index proves that its expression fails for no current row. An old snapshot may have other
-		// rows, so the casts and functions that quote their arguments stay risky.
-		if Constant(call) || expr.EffectOf(call) == expr.Pure && isIndexKey(n, Uncast(call)) {
-			return false
-		}
-		risky = append(risky, call.Func)
-		return true
+		// An index proves that its expression fails for no current row.
+		suits = suits && (Constant(call) || expr.EffectOf(call) == expr.Pure && isIndexKey(n, Uncast(call)))
+		return false
 	})
-	return risky
+	return suits
 }
 
 // operatorOf returns the signature of a call, or that of op for x op ANY (array).

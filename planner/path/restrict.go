@@ -89,7 +89,7 @@ func withFilter(n logical.Node, conds []expr.Expr) logical.Node {
 		c := *s
 		c.Filter = slices.Clip(c.Filter)
 		for _, cond := range conds {
-			if logical.IsHarmless(s, cond) || isIndexed(s, cond) {
+			if logical.SuitsAllRows(s, cond) || isIndexed(s, cond) {
 				c.Filter = append(c.Filter, cond)
 			}
 		}

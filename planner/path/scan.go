@@ -113,7 +113,7 @@ func (c *chooser) scan(n *logical.Scan, g goal) plan {
 	early, late := splitEffects(n)
 	if s.Filter = logical.CheapFirst(early); len(late) > 0 {
 		rest := &logical.Filter{Input: &s, Conds: late}
-		p := c.scan(&s, g.withKeys(logical.MovableKeys(rest, g.keys)).scaled(1)).below(rest)
+		p := c.scan(&s, g.withKeys(logical.MovableKeys(rest, logical.MovableKeys(n, g.keys))).scaled(1)).below(rest)
 		if n.Barrier != nil { // the policies may be among the late conditions
 			p.node = &logical.Limit{Input: p.node, Barrier: n.Barrier}
 		}

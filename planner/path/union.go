@@ -100,7 +100,7 @@ func byArms(n *logical.Scan, position int, or expr.Or) (branches []branch) {
 // they may not. A part without columns can fail too, but then it does so for all rows alike.
 func isSplittable(n *logical.Scan, or expr.Or) bool {
 	mayFail := func(cond expr.Expr) bool {
-		return expr.EffectOf(cond) != expr.Pure && !logical.IsHarmless(n, cond) && !isIndexed(n, cond)
+		return expr.EffectOf(cond) != expr.Pure && !logical.SuitsAllRows(n, cond) && !isIndexed(n, cond)
 	}
 	return expr.EffectOf(or) < expr.Raises && !slices.ContainsFunc(or.Args, func(arm expr.Expr) bool {
 		return slices.ContainsFunc(logical.Conjuncts(nil, arm), mayFail)

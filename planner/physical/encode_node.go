@@ -48,6 +48,7 @@ const (
 	kindChunked
 	kindChunk
 	kindChoose
+	kindPrecompute
 	kindEnd
 )
 
@@ -62,7 +63,7 @@ var emptyNodes = [kindEnd]Node{
 	kindChunk: &Chunk{}, kindLock: &Lock{}, kindApply: &Apply{}, kindRecursive: &Recursive{},
 	kindWorkTable: &WorkTable{}, kindWith: &With{}, kindCTEScan: &CTEScan{}, kindWindow: &Window{},
 	kindGapFill: &GapFill{}, kindChange: &Change{}, kindConflict: &Conflict{}, kindUpsert: &Upsert{},
-	kindCreateIndex: &CreateIndex{},
+	kindCreateIndex: &CreateIndex{}, kindPrecompute: &Precompute{},
 }
 
 // newNode returns an empty node of a kind, nil for none.
@@ -302,6 +303,10 @@ func (c *coder) node(v *Node) {
 		c.string(&n.Name)
 		c.node(&n.Query)
 		c.node(&n.Input)
+	case *Precompute:
+		c.node(&n.Input)
+		small(c, &n.First)
+		c.exprs(&n.Values)
 	case *CTEScan:
 		small(c, &n.ID)
 		c.string(&n.Name)

@@ -193,6 +193,8 @@ func (g *gen) node(depth int) Node {
 		return &Append{All: drawList(g, in), Out: g.fields(), Order: drawList(g, func() SortKey { return SortKey{g.expr(1), g.bool(), g.bool()} })}
 	case kindChunked:
 		return &Chunked{Input: in(), Body: in(), Rows: g.int(0, 9), Groups: g.exprs(1)}
+	case kindPrecompute:
+		return &Precompute{Input: in(), First: g.int(1, 9), Values: []expr.Expr{g.expr(1)}}
 	case kindChoose:
 		return &Choose{Branches: []Node{in(), in()}, Probes: []Node{in()}, Most: g.int(0, 9), Otherwise: g.int(0, 1), Order: []SortKey{{Expr: g.expr(1), Desc: g.bool()}}}
 	case kindChunk:

@@ -99,3 +99,9 @@ func (n *Chunk) Fields() []Field { return n.Out }
 
 // Inputs implements Node.
 func (n *Chunk) Inputs() []Node { return nil }
+
+// Fields implements Node.
+func (n *Precompute) Fields() []Field { return n.Input.Fields() }
+
+// Inputs implements Node.
+func (n *Precompute) Inputs() []Node { return []Node{n.Input} }

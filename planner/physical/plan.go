@@ -283,6 +283,13 @@ type (
 		Name         string
 		Query, Input Node
 	}
+	// Precompute gives the rows of Input. It first computes Values, which have no columns, as the parameters from
+	// the number First on. It stands above all other nodes of a query, and never travels to another node.
+	Precompute struct {
+		Input  Node
+		First  int
+		Values []expr.Expr
+	}
 	// CTEScan reads the rows of the With with its ID.
 	CTEScan struct {
 		ID          int

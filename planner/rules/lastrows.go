@@ -244,5 +244,5 @@ func (u *unbinder) isParam(e expr.Expr) bool {
 // safe reports whether e can be evaluated for the rows of series that no left row asks for. It must
 // not use the parameter, and no row may make it fail.
 func (u *unbinder) safe(n logical.Node, e expr.Expr) bool {
-	return logical.IsHarmless(n, e) && !expr.Any(e, u.isParam)
+	return logical.SuitsAllRows(n, e) && !expr.Any(e, u.isParam)
 }

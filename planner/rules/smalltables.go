@@ -79,5 +79,9 @@ func (k *tableKeeper) keep(n *logical.Scan) logical.Node {
 	w := &logical.With{ID: k.nextID, Name: n.Table.Name, Query: &whole, Out: n.Out}
 	k.nextID++
 	k.kept = append(k.kept, w)
-	return filter(&logical.CTEScan{ID: w.ID, Name: w.Name, Alias: n.Alias, Out: n.Out}, n.Filter)
+	rows := filter(&logical.CTEScan{ID: w.ID, Name: w.Name, Alias: n.Alias, Out: n.Out}, n.Filter)
+	if n.Barrier != nil { // the filter has the policies now
+		return &logical.Limit{Input: rows, Barrier: n.Barrier}
+	}
+	return rows
 }

@@ -67,7 +67,7 @@ func (s filteredScan) condsOn(i int, col logical.Col, params int) (conds []expr.
 		return ok && p.N > params
 	}
 	own, _ := split(s.conds, func(c expr.Expr) bool {
-		return !logical.Constant(c) && (logical.Set{id: {}}).Covers(c) && logical.IsHarmless(s.CTEScan, c) && expr.EffectOf(c) == expr.Pure &&
+		return !logical.Constant(c) && (logical.Set{id: {}}).Covers(c) && logical.SuitsAllRows(s.CTEScan, c) && expr.EffectOf(c) == expr.Pure &&
 			!expr.Any(c, isOuterValue)
 	})
 	for _, c := range own {
