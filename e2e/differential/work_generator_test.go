@@ -260,7 +260,7 @@ func (g *workGenerator) statement() workStatement {
 			"VALUES (-%[1]d, 1, %[1]d, '2025-01-01 01:00:01Z', %[1]d / 3, 'Nx', 'ready', 1);", row)
 	}
 	if g.layout.role != "" {
-		g.s.before += "SET LOCAL ROLE " + g.layout.role
+		g.s.before += "SET LOCAL fasti.count_hidden_rows = on; SET LOCAL ROLE " + g.layout.role
 	}
 	g.s.sql = placeholder.ReplaceAllStringFunc(form.sql, func(name string) string {
 		switch name {

@@ -1,6 +1,7 @@
 package op
 
 import (
+	"cmp"
 	"sync"
 	"sync/atomic"
 
@@ -12,6 +13,9 @@ import (
 type RowCounts struct {
 	// Node, if not nil, also counts the rows that are read.
 	Node *RowCounts
+
+	// owner is set in the result of WithoutExamined, and keeps its other counts.
+	owner *RowCounts
 
 	// read has the rows that this node has examined. examined adds those of other nodes, which have
 	// them in their own totals.
@@ -27,10 +31,14 @@ type TableChanges struct {
 	Inserted, Updated, Deleted int
 }
 
+// WithoutExamined returns counts that add to those of c, except to the result of Examined. That number belongs
+// to one statement, and would tell its role how many hidden rows match a condition.
+func (c *RowCounts) WithoutExamined() *RowCounts { return &RowCounts{Node: c.Node, owner: c} }
+
 // AddRead counts rows that a scan has examined.
 func (c *RowCounts) AddRead(rows int) {
 	if c != nil {
-		c.read.Add(int64(rows))
+		cmp.Or(c.owner, c).read.Add(int64(rows))
 		c.examined.Add(int64(rows))
 		c.Node.AddRead(rows)
 	}
@@ -57,6 +65,7 @@ func (c *RowCounts) AddChanges(add TableChanges) {
 	if c == nil {
 		return
 	}
+	c = cmp.Or(c.owner, c)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range c.changes {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/executor"
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/values"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/estimate"
@@ -60,7 +61,7 @@ func (s *Session) explain(ctx context.Context, p *portal, st *ast.Explain, last 
 	if err != nil {
 		return err
 	}
-	lines, err := s.printPlan(ctx, plan.Plan, p, o, profile)
+	lines, err := s.printPlan(ctx, plan.Prepared, p, o, profile)
 	if err != nil {
 		return err
 	}
@@ -158,7 +159,7 @@ func (s *Session) analyze(ctx context.Context, st *statement.Statement, p *porta
 }
 
 // printPlan returns the lines of a plan; profile is nil when it was not run.
-func (s *Session) printPlan(ctx context.Context, root physical.Node, p *portal, o explaining, profile *executor.Profile) ([]string, error) {
+func (s *Session) printPlan(ctx context.Context, plan *planner.Prepared, p *portal, o explaining, profile *executor.Profile) ([]string, error) {
 	t, err := s.runner.TxnAtSnapshot(ctx)
 	if err != nil {
 		return nil, err
@@ -169,9 +170,16 @@ func (s *Session) printPlan(ctx context.Context, root physical.Node, p *portal, 
 	}
 	defer q.Close()
 	shards := s.shards(q, t)
-	options := planner.ExplainOptions{Format: o.format, Verbose: o.verbose, NoTiming: !o.timing, Shards: shards.count}
+	options := planner.ExplainOptions{Format: o.format, Verbose: o.verbose, NoTiming: !o.timing, Shards: shards.count, HidesRows: s.runner.HidesCounts(plan)}
+	if n, ok := plan.Plan.(*physical.Precompute); ok && !options.HidesRows {
+		_ = values.AddParams(q, n) // without them, the scans count all their shards
+	}
 	if o.costs {
-		options.Estimates = estimate.Plan(root, s.runner.Estimates())
+		tables := s.runner.Estimates()
+		if options.HidesRows {
+			tables.Statistics = nil // the samples have hidden rows, which is why pg_stats omits them too
+		}
+		options.Estimates = estimate.Plan(plan.Plan, tables)
 	}
 	if o.summary {
 		options.Summary = append(options.Summary, inMilliseconds("Planning Time", o.planning))
@@ -179,14 +187,16 @@ func (s *Session) printPlan(ctx context.Context, root physical.Node, p *portal, 
 	if profile != nil {
 		options.Actual = func(n physical.Node) *planner.Actual { return actual(profile.Of(n)) }
 		if o.summary {
-			options.Summary = append(options.Summary, inMilliseconds("Execution Time", o.execution),
-				planner.Figure{Name: "Rows Examined", Value: float64(o.examined)}, inKilobytes("Peak Memory", o.memory))
+			options.Summary = append(options.Summary, inMilliseconds("Execution Time", o.execution))
+		}
+		if o.summary && !options.HidesRows {
+			options.Summary = append(options.Summary, planner.Figure{Name: "Rows Examined", Value: float64(o.examined)}, inKilobytes("Peak Memory", o.memory))
 			if o.files > 0 {
 				options.Summary = append(options.Summary, inKilobytes("Temporary Files", o.files))
 			}
 		}
 	}
-	lines, err := planner.Explain(root, options)
+	lines, err := planner.Explain(plan.Plan, options)
 	if err != nil {
 		return nil, err
 	}

@@ -46,6 +46,7 @@ func settingList(version string, maxConnections int, zones *value.Zones) []Defin
 		{"default_transaction_isolation", "read committed", false, false, Isolation, "Sets the transaction isolation level of each new transaction."},
 		{"default_transaction_read_only", "off", true, false, boolean("default_transaction_read_only"), "Sets the default read-only status of new transactions."},
 		{"fasti.batch_rows", "4096", false, false, integer("fasti.batch_rows", 1, vector.MaxRows), "Sets the most rows that operators pass on at once; for tests."},
+		{"fasti.count_hidden_rows", "off", false, false, boolean("fasti.count_hidden_rows"), "Shows all counts of a plan under row security, if the session user is a superuser."},
 		{"fasti.reuse_plans", "on", false, false, boolean("fasti.reuse_plans"), "Reuses the plan of a query that comes again with other literals."},
 		{"fasti.pushdown", "on", false, false, boolean("fasti.pushdown"), "Runs parts of a query on the nodes that hold its rows."},
 		{"fasti.spill", "off", false, false, boolean("fasti.spill"), "Makes every operation that can use temporary files use them; for tests."},

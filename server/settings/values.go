@@ -31,6 +31,8 @@ type Values struct {
 	// ReplicaRole says that session_replication_role is replica, which turns foreign keys off.
 	ReplicaRole    bool
 	CopyFromAtomic bool
+	// CountHiddenRows shows the counts of plans under row security to a superuser who has set another role.
+	CountHiddenRows bool
 	// Pushdown lets parts of a plan run on the nodes that lead their shards.
 	Pushdown bool
 	// ReusePlans lets queries that differ only in literals share the work of planning.
@@ -107,6 +109,7 @@ func (v *Variables) rebuild() {
 		ReplicaRole:              v.text("session_replication_role") == "replica",
 		CopyFromAtomic:           v.text("copy_from_atomic") == "on",
 		ReusePlans:               v.text("fasti.reuse_plans") == "on",
+		CountHiddenRows:          v.text("fasti.count_hidden_rows") == "on",
 		Pushdown:                 v.text("fasti.pushdown") == "on",
 		StatementTimeout:         v.duration("statement_timeout"),
 		TransactionTimeout:       v.duration("transaction_timeout"),

@@ -121,6 +121,9 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 		return err
 	}
 	q := e.Context
+	if r.HidesCounts(p) {
+		q.Rows = q.Rows.WithoutExamined()
+	}
 	if p.RunAs != 0 {
 		q.Session.User = r.View().ObjectByID(p.RunAs).Name
 		q.Session.Sequences = r.Sequences.As(p.RunAs)

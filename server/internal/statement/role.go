@@ -58,6 +58,16 @@ func (r *Runner) Authority() (*Authority, error) {
 	return &r.rights, nil
 }
 
+// HidesCounts reports whether the current role must not learn how many rows the operators of a plan have handled.
+func (r *Runner) HidesCounts(p *planner.Prepared) bool {
+	if !p.HidesRows {
+		return false
+	}
+	a, err := r.Authority()
+	// A session of a superuser can read all rows anyway, after RESET ROLE.
+	return err != nil || !a.IsSuperuser && (!a.session.Role.Superuser || !r.Vars.Values().CountHiddenRows)
+}
+
 // mayRead reports whether the current role may select columns of t, in all rows.
 func (r *Runner) mayRead(t *schema.Table, columns []schema.ColumnID) bool {
 	a, err := r.Authority()
