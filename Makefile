@@ -51,7 +51,7 @@ clean: ## remove bin/, dist/ and the linked test binaries, but no data
 # Lint and the tests compile everything only twice: with the race detector, and without cgo as the binary is shipped.
 # Debug information is left out because it slows the compiler and the linker; stack traces do not need it.
 # GOGC lets the Go tools and the tests trade memory for time. fastitest.Main removes it for the servers, whose memory is measured.
-CHECKS = lint test test-console test-binary test-race test-rest test-deferred test-oracle test-short sql-histories
+CHECKS = lint test test-console test-binary test-race test-rest test-deferred test-oracle test-short sql-histories hidden-rows
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -ldflags=-w -gcflags=all=-dwarf=false
 $(CHECKS): export GOFLAGS := $(CHECK_FLAGS)
 $(CHECKS): export CGO_ENABLED = 0
@@ -277,6 +277,11 @@ sql-cluster: deps ## the logic, isolation, differential and aging tests on three
 
 differential: deps ## QUERIES random queries on Fasti and PostgreSQL 15, SEED chooses them
 	$(GO) test ./e2e/differential -count 1 -v -timeout 60m -queries $(QUERIES) -traps $(QUERIES) -seed $(SEED)
+
+.PHONY: hidden-rows
+# Without SEED, the clock chooses it.
+hidden-rows: test-binary ## QUERIES fresh statements of a role give the same outcome in two databases that differ only in hidden rows
+	$(GO) test -vet=off -count 1 -v -timeout 24h ./e2e/hiddenrows -statements $(QUERIES) -seed $(if $(filter file,$(origin SEED)),$(shell date +%s),$(SEED))
 
 .PHONY: doubled-costs
 doubled-costs: deps ## short statements still examine few rows with any one of the planner's costs doubled
