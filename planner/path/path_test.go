@@ -95,6 +95,18 @@ func TestOrderAgainstSelectiveIndex(t *testing.T) {
 	require.EqualValues(t, byState, all[*logical.Scan](rare)[0].Path.Index)
 }
 
+// A branch that takes over would test some rows a second time, so a volatile condition needs the choice first.
+func TestVolatileFilterStartsNoBranchEarly(t *testing.T) {
+	float := types.Of(types.Float8)
+	byChance := expr.Call{Func: "<(float8,float8)", Args: []expr.Expr{expr.Call{Func: "random()", T: float}, expr.Param{N: 2, T: float}}, T: expr.Bool}
+	choice := func(filter ...expr.Expr) *logical.Choose {
+		filter = append(filter, equal(column(1+state), expr.Param{N: 1, T: int8Type}))
+		return all[*logical.Choose](choose(firstTen(scan(1, filter...), column(1+id))))[0]
+	}
+	require.NotEmpty(t, choice().Order)
+	require.Empty(t, choice(byChance).Order)
+}
+
 func TestOrOfTwoKeys(t *testing.T) {
 	byKey := equal(column(1+id), number(5))
 	scans := all[*logical.Scan](choose(scan(1, expr.Or{Args: []expr.Expr{byKey, equal(column(1+owner), number(6))}})))

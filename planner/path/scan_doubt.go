@@ -57,7 +57,7 @@ func (s *scanner) withRivals(chosen *option, options []option) []*option {
 // shortestKey lets the plan p of a choice switch to another key if that has fewer entries.
 func (s *scanner) shortestKey(p plan, c choice, options []option) plan {
 	chosen := cmp.Or(c.index, c.primary)
-	if chosen == nil || c.order.By != physical.NoOrder || c.index == nil && (chosen.probe != nil || chosen.entries.Likely < 2*minCounted) {
+	if chosen == nil || c.order.By != physical.NoOrder || c.index == nil && (!chosen.keepsOrder() || chosen.entries.Likely < 2*minCounted) {
 		return p
 	}
 	all := s.withRivals(chosen, options)
@@ -109,7 +109,7 @@ func (s *scanner) orderOrKey(usual, best choice, g goal, options []option) (_ pl
 	}
 	g.keys = g.keys[:max(inOrder.keys, 1)]
 	n := &logical.Choose{Most: s.fewMatches(narrow, g), Otherwise: 1}
-	if inOrder.keys > 0 {
+	if inOrder.keys > 0 && s.mayTakeOver() {
 		n.Order, n.Most = g.keys, n.Most-physical.FirstProbeRows // the doubling batches of the probe add up to this
 	}
 	feeds, many := s.addBranches(n, []*option{narrow}, usual, g), s.branch(inOrder, g)
@@ -152,6 +152,9 @@ func (s *scanner) keyBeforeSlices(bySlices choice, g goal, options []option) (_ 
 	if len(s.n.Probes) == 0 && decides(cmp.Or(byKey.index, byKey.primary).spans, s.n.Filter) { // every row counts
 		return s.finish(byKey), true
 	}
+	if !s.mayTakeOver() {
+		return plan{}, false
+	}
 	g.keys = g.keys[:byKey.keys]
 	late, p := s.branch(bySlices, g), s.branch(byKey, g)
 	most := powerOfTwo(max(4*expected, sliceRows), maxCounted)
@@ -159,6 +162,10 @@ func (s *scanner) keyBeforeSlices(bySlices choice, g goal, options []option) (_ 
 	p.feeds = slices.Concat(p.feeds, late.feeds)
 	return p, true
 }
+
+// mayTakeOver reports whether one branch of a Choose may continue after the rows of another. It tests the rows again
+// that the other has dropped since its last result, so they would get a second chance to pass random() < 0.1.
+func (s *scanner) mayTakeOver() bool { return s.n.Sample == nil && !logical.Volatile(s.n) }
 
 // limitSlices passes the limit of a sort on to its planned input, if that is the Choose of keyBeforeSlices. The
 // branch that takes over would otherwise decode and sort whole slices. It may keep other tied rows than those that
