@@ -89,6 +89,9 @@ func (e *runner) wrote(r *register, before int) error {
 	return nil
 }
 
+// TakesSingleRows reports whether Next evaluates one row at a time. It is false until a long program has run.
+func (p *Program) TakesSingleRows() bool { return p.single }
+
 // DeferErrors makes Next return the rows before a failing row, and the error only after them. It
 // evaluates rows again to find that row, so it does nothing for a program with side effects.
 func (p *Program) DeferErrors() { p.defersErrors = true }

@@ -3,6 +3,7 @@ package project
 
 import (
 	"github.com/dejaq/fasti/executor/compute"
+	"github.com/dejaq/fasti/executor/demand"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
@@ -27,6 +28,10 @@ func New(input op.Operator, in []types.Type, exprs []expr.Expr) (*Project, error
 	p, err := compute.Compile(exprs, in)
 	if err != nil {
 		return nil, err
+	}
+	if p.TakesSingleRows() {
+		// One row that is selected of a long batch would cost as much as that batch, here and in the operators above.
+		input = demand.Pace(input, new(op.Demand))
 	}
 	return &Project{input: input, exprs: p, passed: passedColumns(exprs)}, nil
 }
