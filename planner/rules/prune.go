@@ -10,7 +10,7 @@ import (
 	"github.com/dejaq/fasti/sql/function"
 )
 
-// Prune drops columns and aggregates that nobody reads, unless a volatile function makes
+// Prune drops columns, aggregates and subqueries that nobody reads, unless a volatile function makes
 // them: it may do something. need are those that the parent of n reads.
 func Prune(n logical.Node, need logical.Set) logical.Node {
 	switch n := n.(type) {
@@ -82,6 +82,10 @@ func Prune(n logical.Node, need logical.Set) logical.Node {
 		return n.With([]logical.Node{Prune(n.Input, writes(slices.Concat(n.Row, n.Old, []int{n.Locator}), n.Returning))})
 	case *logical.Delete:
 		return n.With([]logical.Node{Prune(n.Input, writes(append([]int{n.Locator}, n.Old...), n.Returning))})
+	case *logical.Join:
+		if isUnread(n, need) {
+			return Prune(n.Left, need)
+		}
 	case *logical.Fetch:
 		return pruneFetch(n, need)
 	}

@@ -96,6 +96,7 @@ func (q *query) simplify(o Options) error {
 		func(n logical.Node) logical.Node { return Parametrize(n, &q.nextParam) },
 		Normalize,
 		PushDown,
+		LateralsFirst,
 		partitions.expand,
 		MergeProjects,
 		ReadTargetOnce,
@@ -108,6 +109,7 @@ func (q *query) simplify(o Options) error {
 // optimize applies the remaining rules.
 func (q *query) optimize(o Options, tables estimate.Source) error {
 	return q.apply(o,
+		func(n logical.Node) logical.Node { return DropUnreadJoins(n, q.need) },
 		func(n logical.Node) logical.Node { return newEstimator(tables).LookUpFirstRows(n, &q.nextParam) },
 		func(n logical.Node) logical.Node { return OrderJoins(n, tables) },
 		LastRows,
