@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -15,12 +16,27 @@ import (
 // ErrOption marks an option that cannot be honoured. Unlike other errors of Parse, it never quotes a password.
 var ErrOption = errors.New("unsupported connection option")
 
+// variables returns the options that libpq takes from the environment and pgx does not, by their variables.
+func variables() map[string]string {
+	return map[string]string{
+		"PGGSSENCMODE": "gssencmode", "PGHOSTADDR": "hostaddr", "PGLOADBALANCEHOSTS": "load_balance_hosts", "PGREQUIREPEER": "requirepeer",
+		"PGSSLCRL": "sslcrl", "PGSSLCRLDIR": "sslcrldir",
+		"PGSSLMINPROTOCOLVERSION": "ssl_min_protocol_version", "PGSSLMAXPROTOCOLVERSION": "ssl_max_protocol_version",
+	}
+}
+
 // Parse is pgconn.ParseConfig with libpq's other options. It refuses an option if ignoring it would make
-// the connection less secure, or lead to another server.
+// the connection less secure, or lead to another server. The string overrides the environment.
 func Parse(dsn string) (*pgconn.Config, error) {
 	config, err := pgconn.ParseConfig(dsn)
 	if err != nil {
 		return nil, err
+	}
+	origins := map[string]string{}
+	for variable, name := range variables() {
+		if _, isGiven := config.RuntimeParams[name]; !isGiven && os.Getenv(variable) != "" {
+			config.RuntimeParams[name], origins[name] = os.Getenv(variable), ", from the variable "+variable
+		}
 	}
 	dialer := &net.Dialer{Timeout: config.ConnectTimeout, KeepAliveConfig: net.KeepAliveConfig{Enable: true}}
 	for name, value := range config.RuntimeParams {
@@ -41,7 +57,7 @@ func Parse(dsn string) (*pgconn.Config, error) {
 			continue
 		}
 		if !ok && value != "" { // an empty value stands for the default
-			return nil, fmt.Errorf("%w %s=%s", ErrOption, name, value)
+			return nil, fmt.Errorf("%w %s=%s%s", ErrOption, name, value, origins[name])
 		}
 		delete(config.RuntimeParams, name)
 	}

@@ -22,3 +22,19 @@ func TestOptionsOfLibpq(t *testing.T) {
 		require.ErrorContains(t, err, option)
 	}
 }
+
+// TestOptionsFromTheEnvironment checks that a variable means the same as its option, unless the string overrides it.
+func TestOptionsFromTheEnvironment(t *testing.T) {
+	t.Setenv("PGSSLMINPROTOCOLVERSION", "TLSv1.3")
+	config, err := Parse("host=127.0.0.1 sslmode=require")
+	require.NoError(t, err)
+	require.EqualValues(t, tls.VersionTLS13, config.TLSConfig.MinVersion)
+	require.NotContains(t, config.RuntimeParams, "ssl_min_protocol_version")
+
+	t.Setenv("PGGSSENCMODE", "require")
+	_, err = Parse("host=127.0.0.1")
+	require.ErrorIs(t, err, ErrOption)
+	require.ErrorContains(t, err, "PGGSSENCMODE")
+	_, err = Parse("host=127.0.0.1 gssencmode=disable")
+	require.NoError(t, err)
+}
