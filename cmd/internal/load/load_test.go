@@ -150,6 +150,7 @@ func TestNoteAboutPossibleCodes(t *testing.T) {
 		im := &importer{sources: []*source{s}}
 		im.Text.Delimiter = ';'
 		require.NoError(t, im.planFromAllRows(t.Context()))
+		im.plan.notes = slices.DeleteFunc(im.plan.notes, func(note string) bool { return strings.Contains(note, "--decimal") })
 		if example == "" {
 			require.Empty(t, im.plan.notes, cells)
 			continue
@@ -157,6 +158,47 @@ func TestNoteAboutPossibleCodes(t *testing.T) {
 		require.Len(t, im.plan.notes, 1, cells)
 		require.Contains(t, im.plan.notes[0], example)
 		require.Contains(t, im.plan.notes[0], "--type 'n=text'")
+	}
+}
+
+// TestMarkFromOtherColumns gives a number with two readings some neighbours. Only those that surely are
+// numbers may decide, and a note must then name the mark.
+func TestMarkFromOtherColumns(t *testing.T) {
+	const refused = "use --decimal point or --decimal comma"
+	for _, c := range []struct{ delimiter, number, neighbours, want, mark string }{
+		{";", "381,010", "2.4", refused, ""},
+		{"\t", "381,010", "2.4 2.5 2.10", refused, ""},
+		{";", "381.010", "2.4", refused, ""},
+		{";", "381,010", "52.5201", refused, ""},
+		{"\t", "381,010", "1,2", refused, ""},
+		{"\t", "381.010", "1,2", refused, ""},
+		{";", "381,010", "2,5", "381.010", "comma"},
+		{";", "381,010", "2.4;2,5", "381.010", "comma"},
+		{";", "381.010", "2,5", "381010", "comma"},
+		{";", "381.010", "-2.5", "381.010", "point"},
+		{";", "381,010", "1,200.5", "381010", "point"},
+		{"\t", "381,010", "120.5", "381010", "point"},
+		{"\t", "381,010", "1.1 1.2 1.3 1.4 1.5 1.6 1.7 1.8", "381010", "point"},
+		{"\t", "381,010", "0,1250", "381.010", "comma"},
+	} {
+		rows := strings.Fields(c.neighbours)
+		file := "n" + strings.Repeat(c.delimiter+"other", 1+strings.Count(rows[0], c.delimiter))
+		for _, row := range rows {
+			file += "\n" + c.number + c.delimiter + row
+		}
+		_, got, err := convert(t.Context(), file, Options{}, nil)
+		if c.want == refused {
+			require.ErrorContains(t, err, refused, file)
+			continue
+		}
+		require.NoError(t, err, file)
+		require.Equal(t, c.want, strings.Split(got, "\t")[0], file)
+		s, err := newSource(t.Context(), "-", strings.NewReader(file))
+		require.NoError(t, err)
+		t.Cleanup(s.close)
+		im := &importer{sources: []*source{s}}
+		require.NoError(t, im.planFromAllRows(t.Context()))
+		require.Contains(t, strings.Join(im.plan.notes, "\n"), "with a decimal "+c.mark, file)
 	}
 }
 

@@ -253,6 +253,7 @@ func (p *planner) planColumn(c *Column, inputs []input) (err error) {
 			return fmt.Errorf("%w%s", err, alternative)
 		}
 	}
+	p.noteMark(inputs)
 	if k.isTime() {
 		p.noteReadings(inputs)
 	}
@@ -405,28 +406,6 @@ func (in input) evidence(either traits) traits {
 		}
 	}
 	return seen
-}
-
-// chooseMark returns the decimal mark. isInteger means that the user or the table says so.
-func (p *planner) chooseMark(in input, isInteger bool) (byte, error) {
-	const flags = "use --decimal point or --decimal comma"
-	switch evidence := in.evidence(needsPoint | needsComma); {
-	case p.DecimalMark != 0:
-		return p.DecimalMark, nil
-	case in.seen.has(needsPoint) && in.seen.has(needsComma):
-		return 0, in.errorAt(needsComma, "and %s have different decimal marks; correct one of them", in.describe(needsPoint))
-	case evidence == needsPoint:
-		return '.', nil
-	case evidence == needsComma && (in.seen.has(needsComma) || in.source.mayGroupWithPoints || !in.seen.has(hasLonePoint)):
-		return ',', nil
-	case isInteger && in.seen&(hasLoneComma|hasLonePoint) == hasLoneComma && !in.source.mayGroupWithPoints:
-		return '.', nil
-	case in.seen.has(hasLoneComma):
-		return 0, in.errorAt(hasLoneComma, "is ambiguous: the comma could group thousands or be the decimal mark; "+flags)
-	case in.seen.has(hasLonePoint) && (in.source.mayGroupWithPoints || evidence == needsComma):
-		return 0, in.errorAt(hasLonePoint, "is ambiguous: the point could group thousands or be the decimal mark; "+flags)
-	}
-	return '.', nil
 }
 
 // planTimes chooses the unit and the order of day and month, and checks that the times have only one meaning.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"time"
 
@@ -33,6 +34,8 @@ const (
 	needsComma    // 1,5 or 1.234.567
 	hasLonePoint  // 1.234, which has two readings
 	hasLoneComma  // 1,234, which has two readings
+	isGrouped     // 1,234.5 or 1.234.567, which show how thousands are grouped
+	isQuantity    // its decimal mark cannot be that of a version or a list, as in 2.4 or 1,2
 
 	// The times that a number could stand for. 2024013123 has both inSeconds and isDigitDate.
 	inSeconds // it is a Unix time between 1973 and 2103 in this unit
@@ -93,12 +96,22 @@ type column struct {
 	typedCells, textCells int64
 	// digitDates counts the typedCells that have isDigitDate.
 	digitDates int64
-	rule       rule
-	clock      clockWatch
+	// fractions has the first few different cells with needsPoint or needsComma.
+	fractions []string
+	rule      rule
+	clock     clockWatch
 }
+
+// manyFractions is how many different values show that a column holds quantities, and not versions or lists.
+const manyFractions = 8
 
 // observe adds the traits of a cell, and reports whether one of them is new.
 func (c *column) observe(t traits, cell record.Cell, r record.Reader) bool {
+	if t.has(needsPoint|needsComma) && !(c.seen | t).has(isQuantity) && !slices.Contains(c.fractions, string(cell.Text)) {
+		if c.fractions = append(c.fractions, string(cell.Text)); len(c.fractions) == manyFractions {
+			t |= isQuantity
+		}
+	}
 	if t&^c.seen == 0 {
 		return false
 	}
@@ -196,9 +209,9 @@ func (v *value) classifyNumber(kind record.Kind) bool {
 		}
 		return true
 	case hasPoint:
-		v.traits, v.comma = v.traits|needsPoint, nil
+		v.traits, v.comma = v.traits|needsPoint|traitsOfMark(s, '.', ','), nil
 	case hasComma && !ipAddress.Match(s):
-		v.traits, v.point, number = v.traits|needsComma, nil, v.comma
+		v.traits, v.point, number = v.traits|needsComma|traitsOfMark(s, ',', '.'), nil, v.comma
 	default:
 		return false
 	}
@@ -216,6 +229,20 @@ func (v *value) classifyNumber(kind record.Kind) bool {
 		v.traits |= exceedsFloat
 	}
 	return true
+}
+
+// traitsOfMark returns how well a number with only one reading shows the decimal mark of its file.
+func traitsOfMark(number []byte, mark, separator byte) traits {
+	// The parts of a version or a list are short, and have no sign and no exponent.
+	const maxPartDigits = 2
+	whole := literal.CountDigits(number)
+	switch {
+	case bytes.IndexByte(number, separator) >= 0:
+		return isGrouped | isQuantity
+	case whole == 0 || whole > maxPartDigits || number[whole] != mark || len(number) > whole+1+maxPartDigits:
+		return isQuantity
+	}
+	return 0
 }
 
 // mayBeCodeText reports whether an unsigned number has the form 12E3 or 1.10. It leaves out what

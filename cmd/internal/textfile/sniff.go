@@ -7,6 +7,7 @@ import (
 	"io"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/dejaq/fasti/cmd/internal/literal"
 )
@@ -35,7 +36,15 @@ type shape struct {
 	// hasStrayQuote means that an unquoted field has a quotation mark, as it does when the record
 	// is split at a character inside a quoted field.
 	hasStrayQuote bool
+	// used counts the fields up to the last that is filled.
+	used int
+	// hasOtherDelimiter means that an unquoted field that is no number has another usual delimiter. hidesData means
+	// that a number or a date is next to that, as in "07:30;13", which is "07:30;13,5" split at its decimal comma.
+	hasOtherDelimiter, hidesData bool
 }
+
+// usualDelimiters are those that are detected.
+const usualDelimiters = ",;\t|"
 
 // layout is one way to read the sample.
 type layout struct {
@@ -45,6 +54,8 @@ type layout struct {
 	header shape
 	// score is higher the more records, from the header on, have that width.
 	score int
+	// cutsRows means that the records, including the supposed header, seem to have another delimiter.
+	cutsRows bool
 }
 
 // comment matches the start of a line that cannot be a row, as "#ff0000,red" could.
@@ -92,7 +103,7 @@ func sniff(sample []byte, lines *lineReader, o Options) (delimiter byte, headerL
 	for rest := sample; o.HeaderLine == 0 && annotation.Match(rest); skip++ {
 		_, rest, _ = bytes.Cut(rest, []byte{lines.end})
 	}
-	delimiters := []byte(",;\t|")
+	delimiters := []byte(usualDelimiters)
 	if o.Delimiter != 0 {
 		delimiters = []byte{o.Delimiter}
 	}
@@ -104,6 +115,10 @@ func sniff(sample []byte, lines *lineReader, o Options) (delimiter byte, headerL
 		} else {
 			columns = append(columns, l)
 		}
+	}
+	// If each row has a decimal comma, the commas are as regular as the real delimiter, and may even score higher.
+	if slices.ContainsFunc(tables, func(l layout) bool { return !l.cutsRows && l.score > 0 }) {
+		tables = slices.DeleteFunc(tables, func(l layout) bool { return l.cutsRows })
 	}
 	// Only a file in which no delimiter is usual has a single column.
 	best := tables
@@ -119,7 +134,7 @@ func sniff(sample []byte, lines *lineReader, o Options) (delimiter byte, headerL
 			"or --delimiter tab if the file has one column")
 	case o.HeaderLine != 0 || best[0].header.line == 0:
 		return best[0].delimiter, skip + 1, nil
-	case best[0].header.hasData:
+	case best[0].header.hasData, best[0].header.hidesData && len(tables) > 1 && tables[1].score >= 0:
 		line := lines.number + best[0].header.line
 		return 0, 0, atLine(line, fmt.Errorf("the header seems to be missing, because this line has numbers or dates; use --no-header, "+
 			"or name the header's line, as in --header-line %d (and its --delimiter, if that is not %q)", line, best[0].delimiter))
@@ -146,7 +161,10 @@ func sampleShapes(s *splitter) []shape {
 			if len(text) == 0 {
 				continue
 			}
-			sh.filled++
+			sh.filled, sh.used = sh.filled+1, i+1
+			if !f.isQuoted && bytes.ContainsAny(text, usualDelimiters) && !looksLikeData(text) {
+				sh.hasOtherDelimiter, sh.hidesData = true, sh.hidesData || hidesData(text)
+			}
 			sh.hasStrayQuote = sh.hasStrayQuote || !f.isQuoted && bytes.IndexByte(text, '"') >= 0
 			sh.hasData = sh.hasData || (!f.isQuoted || allQuoted) && looksLikeData(text)
 			sh.isRemark = sh.isRemark || i == 0 && !f.isQuoted && looksLikeRemark(text)
@@ -188,6 +206,12 @@ func seemsAligned(s *splitter) bool {
 		previous = count
 	}
 	return first > 1 && 2*aligned >= lines
+}
+
+// hidesData reports whether the usual delimiters set a number or a date apart in a field.
+func hidesData(text []byte) bool {
+	pieces := bytes.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(usualDelimiters, r) })
+	return slices.ContainsFunc(pieces, func(piece []byte) bool { return looksLikeData(bytes.TrimSpace(piece)) })
 }
 
 func looksLikeRemark(text []byte) bool { return text[0] == '#' || text[len(text)-1] == ':' }
@@ -232,9 +256,18 @@ func chooseHeader(shapes []shape, isFirst bool) layout {
 		}
 	}
 	l.header = shapes[start]
+	// A delimiter at the end of the header or of the rows adds no column.
+	columns := l.width
+	if !slices.ContainsFunc(shapes[start:], func(sh shape) bool { return sh.used >= l.width }) && l.header.fields == l.width-1 {
+		columns--
+	}
+	hiding := 0
 	for _, sh := range shapes[start:] {
+		if sh.hidesData {
+			hiding++
+		}
 		switch {
-		case sh.fields != l.width:
+		case sh.fields < columns || sh.fields > l.width && (sh.used > columns || columns == 1):
 			l.score -= 4
 		case sh.hasStrayQuote:
 			l.score++
@@ -242,6 +275,7 @@ func chooseHeader(shapes []shape, isFirst bool) layout {
 			l.score += 2
 		}
 	}
+	l.cutsRows = l.header.hidesData || l.header.hasOtherDelimiter && 2*hiding > len(shapes[start:])
 	if l.header.hasData && !isFirst {
 		l.score -= 2
 	}

@@ -1,0 +1,76 @@
+package load
+
+// This file chooses the decimal mark. A wrong choice changes 1,234 or 1.234 by a factor of 1,000 without any
+// error, so the importer refuses to guess from weak evidence.
+
+const (
+	eitherMark = needsPoint | needsComma
+	loneMark   = hasLonePoint | hasLoneComma
+)
+
+// markWitness returns a column that shows the decimal mark of in: itself, or another of its file that surely holds
+// numbers. ok is false if there is none, or if such columns disagree.
+func (in input) markWitness() (witness input, ok bool) {
+	if in.seen.has(eitherMark) {
+		return in, true
+	}
+	var marks traits
+	for _, c := range in.source.columns {
+		// A file with semicolons usually has decimal commas. So 2,5 needs no further proof there.
+		isUsual := in.source.mayGroupWithPoints && c.seen.has(needsComma)
+		if c.seen.has(eitherMark) && !c.seen.has(isText|isCode) && (isUsual || c.seen.has(isQuantity)) {
+			if marks |= c.seen & eitherMark; !ok || c.seen.has(isGrouped) {
+				witness, ok = input{column: c, source: in.source}, true
+			}
+		}
+	}
+	// Such a file may still have coordinates with points. Only a number such as 1,234.5 shows that its commas group.
+	isDoubtful := marks == needsPoint && in.source.mayGroupWithPoints && in.seen.has(hasLoneComma) && !witness.seen.has(isGrouped)
+	return witness, ok && marks != eitherMark && !isDoubtful
+}
+
+// chooseMark returns the decimal mark. isInteger means that the user or the table says so.
+func (p *planner) chooseMark(in input, isInteger bool) (byte, error) {
+	const flags = "use --decimal point or --decimal comma"
+	var evidence traits
+	if witness, ok := in.markWitness(); ok {
+		evidence = witness.seen & eitherMark
+	}
+	switch {
+	case p.DecimalMark != 0:
+		return p.DecimalMark, nil
+	case in.seen&eitherMark == eitherMark:
+		return 0, in.errorAt(needsComma, "and %s have different decimal marks; correct one of them", in.describe(needsPoint))
+	case evidence == needsPoint:
+		return '.', nil
+	case evidence == needsComma && (in.seen.has(needsComma) || in.source.mayGroupWithPoints || !in.seen.has(hasLonePoint)):
+		return ',', nil
+	case isInteger && in.seen&loneMark == hasLoneComma && !in.source.mayGroupWithPoints:
+		return '.', nil
+	case in.seen.has(hasLoneComma):
+		return 0, in.errorAt(hasLoneComma, "is ambiguous: the comma could group thousands or be the decimal mark; "+flags)
+	case in.seen.has(hasLonePoint) && (in.source.mayGroupWithPoints || in.evidence(eitherMark) == needsComma):
+		return 0, in.errorAt(hasLonePoint, "is ambiguous: the point could group thousands or be the decimal mark; "+flags)
+	}
+	return '.', nil
+}
+
+// noteMark says which decimal mark was chosen for a column with numbers that have two readings.
+func (p *planner) noteMark(inputs []input) {
+	for _, in := range inputs {
+		// Outside files with semicolons, 1.234 with a decimal point is the usual reading.
+		isUsual := in.rule.mark == '.' && !in.seen.has(hasLoneComma) && !in.source.mayGroupWithPoints
+		if p.DecimalMark != 0 || in.rule.mark == 0 || !in.seen.has(loneMark) || isUsual {
+			continue
+		}
+		name, reason := "point", "the column holds integers"
+		if in.rule.mark == ',' {
+			name = "comma"
+		}
+		if witness, ok := in.markWitness(); ok {
+			reason = "the file has " + witness.describe(eitherMark)
+		}
+		p.note("column %q: numbers such as %s were read with a decimal %s, because %s; --decimal names the mark", in.rule.target, in.describe(loneMark), name, reason)
+		return
+	}
+}
