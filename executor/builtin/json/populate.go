@@ -77,9 +77,9 @@ func (p *populator) text(t types.Type, n jsonNode) []byte {
 	return p.arena[at:]
 }
 
-// value gives n as a value of type t; key is the column that it is for.
+// value gives n as a value of type t; key is the column that it is for. A row keeps the fields of old that n lacks.
 // Errors: those of the input function, 22P02 for an array of another shape.
-func (p *populator) value(t types.Type, n jsonNode, key string) (vector.Datum, error) {
+func (p *populator) value(t types.Type, n jsonNode, key string, old vector.Datum) (vector.Datum, error) {
 	switch {
 	case n.kind == json.Null:
 		return vector.NullDatum, nil
@@ -87,7 +87,11 @@ func (p *populator) value(t types.Type, n jsonNode, key string) (vector.Datum, e
 		a := populatedArray{p: p, elem: t.Elem(), key: key}
 		return a.value(n, t)
 	case t.ID == types.Record && n.kind != json.String:
-		return p.record(t.Def, n, nil)
+		base, err := baseOf(nil, old)
+		if err != nil {
+			return vector.NullDatum, err
+		}
+		return p.record(t.Def, n, base)
 	case t.ID == types.JSONB && n.v != nil:
 		return bytesDatum(n.v), nil
 	}
@@ -132,14 +136,14 @@ func (p *populator) fields(dst []vector.Datum, fields []types.Field, n jsonNode,
 	}
 	for i, f := range fields {
 		d := vector.NullDatum
-		switch {
-		case have[i]:
+		if i < len(base) {
+			d = base[i]
+		}
+		if have[i] {
 			var err error
-			if d, err = p.value(f.Type, found[i], f.Name); err != nil {
+			if d, err = p.value(f.Type, found[i], f.Name, d); err != nil {
 				return dst, err
 			}
-		case base != nil:
-			d = base[i]
 		}
 		dst = append(dst, d)
 	}
@@ -218,7 +222,7 @@ func (a *populatedArray) read(n jsonNode, level int) error {
 		if a.dims == 0 || level < a.dims {
 			return a.inner(x, level)
 		}
-		d, err := a.p.value(a.elem, x, a.key)
+		d, err := a.p.value(a.elem, x, a.key, vector.NullDatum)
 		if err != nil {
 			return err
 		}

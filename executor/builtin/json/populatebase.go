@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/executor/kernel"
+	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/json"
@@ -20,7 +21,7 @@ func populateRecord(binary bool) func(kernel.Site) kernel.Func {
 			for _, r := range rows.Selection() {
 				i := int(r)
 				var err error
-				if base, err = baseOf(base[:0], args[0], i); err != nil {
+				if base, err = baseOf(base[:0], kernel.Peek(args[0], i)); err != nil {
 					return err
 				}
 				d := kernel.Peek(args[0], i)
@@ -64,7 +65,7 @@ func populateRecords(binary bool) func(kernel.SetSite) setRow {
 			if err != nil {
 				return err
 			}
-			if base, err = baseOf(base[:0], args[0], i); err != nil {
+			if base, err = baseOf(base[:0], kernel.Peek(args[0], i)); err != nil {
 				return err
 			}
 			return jsonRows(e, s.Sig.Name, n, func(n jsonNode) (err error) {
@@ -87,13 +88,13 @@ func documentOf(binary bool, b []byte) (jsonNode, error) {
 }
 
 // baseOf appends the fields of a record to dst, which has none; nil for NULL.
-func baseOf(dst []vector.Datum, v *vector.Vector, i int) ([]vector.Datum, error) {
-	if v.IsNull(i) {
+func baseOf(dst []vector.Datum, record vector.Datum) ([]vector.Datum, error) {
+	if record.Null {
 		return nil, nil
 	}
-	r, err := kernel.RecordAt(v, i)
+	r, err := nested.OpenRecord([]byte(record.S))
 	if err != nil {
-		return nil, err
+		return nil, kernel.CorruptRecord()
 	}
 	dst = slices.Grow(dst, r.Len()+1) // not nil, even without fields
 	for range r.Len() {

@@ -153,7 +153,7 @@ func (q *query) convert(e *kernel.Env, item json.Value, t types.Type) (vector.Da
 		return bytesDatum(item), nil
 	case !isValue && (t.ID.IsArray() || t.ID == types.Record || kind == json.Null && !isJSON && !t.IsString()):
 		q.populator.reset(e)
-		return q.populator.value(t, jsonbNode(item), "")
+		return q.populator.value(t, jsonbNode(item), "", vector.NullDatum)
 	}
 	text, err := item.Print(nil, e.Values.Progress)
 	if err != nil {
