@@ -3,7 +3,6 @@ package value
 import (
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/dejaq/fasti/kv/vector"
@@ -102,8 +101,7 @@ func appendStyledTimestamp(dst []byte, us int64, zone *time.Location, s *Setting
 		dst, bc = appendStyledDay(dst, day, s)
 		dst = appendClock(append(dst, ' '), clock)
 	}
-	if name != "" {
-		name = abbreviation(name)
+	if zone != nil {
 		dst = append(append(dst, ' '), name[:min(len(name), 10)]...) // MAXTZLEN
 	}
 	return appendEra(dst, bc)
@@ -111,16 +109,3 @@ func appendStyledTimestamp(dst []byte, us int64, zone *time.Location, s *Setting
 
 // weekday returns the day of the week of a day since 2000-01-01, a Saturday.
 func weekday(day int64) time.Weekday { return time.Weekday(((day+6)%7 + 7) % 7) }
-
-// abbreviation returns the abbreviation in the name of a zone of POSIX' form, as EST5
-// or <+03>-3; any other name is one.
-func abbreviation(name string) string {
-	if quoted, ok := strings.CutPrefix(name, "<"); ok {
-		std, _, _ := strings.Cut(quoted, ">")
-		return std
-	}
-	if i := strings.IndexAny(name, "+-0123456789"); i > 0 {
-		return name[:i]
-	}
-	return name
-}

@@ -95,9 +95,12 @@ func (z *Zones) LookupEast(name string) (*time.Location, error) {
 // FixedZone returns the zone at an offset in seconds east of UTC, named as SET
 // TIME ZONE with a number or interval names it: <+03>-03.
 func FixedZone(offset int) *time.Location {
-	name := appendOffset([]byte{'<'}, offset)
-	name = appendOffset(append(name, '>'), -offset)
-	return time.FixedZone(string(name), offset)
+	abbreviation := string(appendOffset(nil, offset))
+	westward := "-" + abbreviation[1:]
+	if offset < 0 {
+		westward = "+" + abbreviation[1:]
+	}
+	return fixedZone("<"+abbreviation+">"+westward, abbreviation, offset)
 }
 
 // loadZone finds a zone by its lower-case name.

@@ -17,7 +17,7 @@ func parsePOSIX(s string) *time.Location {
 	std, rest, ok := posixName(s)
 	if !ok {
 		if west, rest, ok := posixOffset(s); ok && rest == "" {
-			return time.FixedZone(s, -west)
+			return fixedZone(s, "", -west)
 		}
 		return nil
 	}
@@ -26,7 +26,7 @@ func parsePOSIX(s string) *time.Location {
 		return nil
 	}
 	if after == "" {
-		return time.FixedZone(s, -west)
+		return fixedZone(s, std, -west)
 	}
 	offset := rest[:len(rest)-len(after)]
 	dst, rest, ok := posixName(after)
@@ -49,6 +49,15 @@ func parsePOSIX(s string) *time.Location {
 	loc, err := time.LoadLocationFromTZData(s, zoneFile(std, -west, rule))
 	if err != nil || !ruleWorks(loc, std, dst) {
 		return nil
+	}
+	return loc
+}
+
+// fixedZone is time.FixedZone for a zone whose abbreviation is not its name, as with <+03>-03.
+func fixedZone(name, abbreviation string, offset int) *time.Location {
+	loc, err := time.LoadLocationFromTZData(name, zoneFile(abbreviation, offset, ""))
+	if err != nil {
+		return time.FixedZone(name, offset)
 	}
 	return loc
 }
