@@ -131,3 +131,8 @@ func (r *Registry) HasNoEffect(name string) bool { return r.tuning[strings.ToLow
 func IsRole(name string) bool {
 	return strings.EqualFold(name, "role") || strings.EqualFold(name, "session_authorization")
 }
+
+// IsForSuperusers reports whether a parameter guards the data or the node, so that only a superuser may change it.
+func IsForSuperusers(name string) bool {
+	return slices.Contains([]string{"session_replication_role", "temp_file_limit", LogMinDurationName}, strings.ToLower(name))
+}

@@ -77,12 +77,9 @@ func settingsOf(database, role *schema.Object) []string {
 	return slices.Concat(all, role.Role.Settings, own)
 }
 
-// replicationRole is the parameter whose value "replica" turns foreign keys off.
-const replicationRole = "session_replication_role"
-
 // checkMaySet refuses to let an ordinary role change a parameter that is reserved for superusers.
 func (r *Runner) checkMaySet(name string) error {
-	if !strings.EqualFold(name, replicationRole) && !strings.EqualFold(name, settings.LogMinDurationName) {
+	if !settings.IsForSuperusers(name) {
 		return nil
 	}
 	a, err := r.Authority()
