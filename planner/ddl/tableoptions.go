@@ -559,8 +559,19 @@ func timeColumn(t *schema.Table, o *options) error {
 			}
 		}
 	}
+	if t.Time < 0 && o.hypertable && o.timeColumn == nil { // as in TimescaleDB, it need not be in the key
+		for i := range t.Columns {
+			if isTime(i, false) && t.Time < 0 {
+				t.Time = i
+			}
+		}
+	}
 	t.TimeUnit, t.UnitUnknown = 0, false
 	if t.Time < 0 {
+		if o.hypertable {
+			return sqlerr.New(sqlerr.UndefinedColumn, "partition column could not be determined").
+				WithHint("Use \"tsdb.partition_column\" to specify the column to use as the partitioning column.")
+		}
 		if o.timeUnit != "" {
 			return sqlerr.New(sqlerr.InvalidParameterValue, "option \"time_unit\" requires an integer time column")
 		}
