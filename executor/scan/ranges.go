@@ -15,6 +15,8 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/span"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // This file evaluates the conditions of a scan's path on keys. Each restrict method reports false if no
@@ -192,7 +194,7 @@ func (r *request) boundLeads() {
 
 func (r *request) restrictLocators() bool {
 	if r.node.Locators == nil {
-		return true
+		return !slices.ContainsFunc(r.node.Filter, r.skipsFirstBlock)
 	}
 	values, isKnown := span.Values(r.node.Locators, types.Of(types.Tid), &r.eval)
 	if !isKnown {
@@ -202,6 +204,21 @@ func (r *request) restrictLocators() bool {
 		r.Locators = append(r.Locators, []byte(d.S))
 	}
 	return len(values) > 0
+}
+
+// skipsFirstBlock reports whether a condition wants a ctid beyond block 0, which has all rows. A program that
+// copies a table in many ranges of blocks would otherwise scan it once for each.
+func (r *request) skipsFirstBlock(cond expr.Expr) bool {
+	compare, ok := cond.(expr.Call)
+	if !ok || compare.Func != ">=(tid,tid)" && compare.Func != ">(tid,tid)" {
+		return false
+	}
+	ctid, ok := compare.Args[0].(expr.Call)
+	if !ok || ctid.Func != function.CTID && ctid.Func != function.SliceCTID || !expr.IsConstant(compare.Args[1]) {
+		return false
+	}
+	bound, isKnown := r.eval.Compute(compare.Args[1])
+	return isKnown && value.TidFollowsRows(bound.S)
 }
 
 // listConds returns the positions of the conditions of a scan's filter that are lists of keys. A scan that

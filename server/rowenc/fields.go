@@ -73,14 +73,14 @@ func codeOf(t types.Type, format int16) (code, error) {
 			return binaryDatum, nil
 		}
 		return textDatum, nil
-	case (t.ID == types.Xid8 || t.ID == types.LSN || t.ID == types.PgSnapshot || t.ID == types.TSVector || t.ID == types.TSQuery) && format == Binary:
+	case (t.ID == types.Xid8 || t.ID == types.LSN || t.ID == types.PgSnapshot || t.ID == types.TSVector || t.ID == types.TSQuery || t.ID == types.Tid) && format == Binary:
 		return binaryDatum, nil
 	case t.ID == types.Xid8, t.ID == types.LSN, t.ID.IsSummary() && format == Text:
 		return textDatum, nil
 	case t.ID == types.Bytea && format == Text:
 		return textBytea, nil
 	case t.ID == types.Inet || t.ID == types.Cidr || t.ID == types.Numeric || t.ID == types.JSONB || t.ID == types.JSONPath:
-	case t.ID == types.Char || t.ID == types.Tid && format == Text || (t.ID == types.Bit || t.ID == types.Varbit) && format == Binary:
+	case t.ID == types.Char || t.ID == types.Tid || (t.ID == types.Bit || t.ID == types.Varbit) && format == Binary:
 	case vector.KindOf(t) == vector.Bytes:
 		return rawBytes, nil
 	}

@@ -116,7 +116,7 @@ func ParseBinary(t types.Type, b []byte) (vector.Datum, error) {
 	case types.PgSnapshot:
 		return parseSnapshotBinary(b)
 	case types.Tid:
-		return vector.StringDatum(string(b)), nil
+		return vector.StringDatum(parseTidBinary(b)), nil
 	case types.Bit, types.Varbit:
 		return parseBitsBinary(t, b)
 	}
@@ -212,6 +212,8 @@ func AppendBinary(dst []byte, t types.Type, d vector.Datum) []byte {
 		return AppendInetBinary(dst, t.ID, d.S)
 	case types.Bit, types.Varbit:
 		return AppendBitsBinary(dst, d.S)
+	case types.Tid:
+		return append(dst, tidBinary(d.S)...)
 	}
 	if t.ID.IsOID() || t.ID == types.Xid {
 		return binary.BigEndian.AppendUint32(dst, uint32(d.I))

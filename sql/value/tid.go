@@ -1,17 +1,52 @@
 package value
 
 import (
+	"encoding/binary"
 	"encoding/hex"
+	"fmt"
 	"math"
 	"math/bits"
+	"strconv"
 	"strings"
 
 	"github.com/dejaq/fasti/meta/types"
 )
 
-// AppendTid writes a tid: the place of a row, in hexadecimal between parentheses. PostgreSQL has
-// the numbers of a block and of an item there.
+// A tid is a string of bytes, and is compared as one. The ctid of a row is its locator, which begins with four
+// zero bytes and the kind of its key. Other tids are PostgreSQL's pairs of a block and an item, with which
+// programs divide a table into ranges. All rows sort between (0,1) and (0,2), so any such division has each row once.
+//
+// A pair is stored in its binary form. In block 0, the items from 2 on have afterRows before their number.
+const (
+	tidPairLen, tidBlockLen = 6, 4
+	afterRows               = "\x00\x00\x00\x00\xff"
+)
+
+// TidFollowsRows reports whether a tid is above the ctid of every row.
+func TidFollowsRows(place string) bool { return place >= afterRows }
+
+// parseTidBinary reads the binary form of a pair or of a locator.
+func parseTidBinary(b []byte) string {
+	if len(b) == tidPairLen && binary.BigEndian.Uint32(b) == 0 && binary.BigEndian.Uint16(b[tidBlockLen:]) > 1 {
+		return afterRows + string(b[tidBlockLen:])
+	}
+	return string(b)
+}
+
+// tidBinary is the inverse of parseTidBinary.
+func tidBinary[T []byte | string](place T) T {
+	if len(place) == tidPairLen+1 && string(place[:len(afterRows)]) == afterRows {
+		return T(afterRows[:tidBlockLen] + string(place[len(afterRows):]))
+	}
+	return place
+}
+
+// AppendTid writes a tid between parentheses: a pair as two numbers, and a locator in hexadecimal.
 func AppendTid[T []byte | string](dst []byte, place T) []byte {
+	if place = tidBinary(place); len(place) == tidPairLen {
+		pair := []byte(place)
+		return fmt.Appendf(dst, "(%d,%d)", binary.BigEndian.Uint32(pair), binary.BigEndian.Uint16(pair[tidBlockLen:]))
+	}
 	return append(hex.AppendEncode(append(dst, '('), []byte(place)), ')')
 }
 
@@ -19,8 +54,17 @@ func AppendTid[T []byte | string](dst []byte, place T) []byte {
 func ParseTid(text string) (string, error) {
 	if n := len(text); n > 2 && text[0] == '(' && text[n-1] == ')' {
 		if place, err := hex.DecodeString(text[1 : n-1]); err == nil {
-			return string(place), nil
+			return parseTidBinary(place), nil
 		}
+	}
+	_, inner, _ := strings.Cut(text, "(")
+	inner, _, isClosed := strings.Cut(inner, ")")
+	first, second, _ := strings.Cut(inner, ",")
+	block, badBlock := strconv.ParseInt(strings.TrimLeft(first, blanks), 10, 64)
+	item, badItem := strconv.ParseInt(strings.TrimLeft(second, blanks), 10, 64)
+	// As in PostgreSQL, a negative block is the one with the same 32 bits.
+	if isClosed && badBlock == nil && badItem == nil && block >= math.MinInt32 && block <= math.MaxUint32 && item >= 0 && item <= math.MaxUint16 {
+		return parseTidBinary(binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint32(nil, uint32(block)), uint16(item))), nil
 	}
 	return "", syntaxError(types.Of(types.Tid), text)
 }
