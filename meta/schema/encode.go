@@ -344,7 +344,7 @@ func DecodeTable(src []byte) (*Table, error) {
 			t.Since = Timestamp(f.num)
 		case tableChanged:
 			t.Changed = Timestamp(f.num)
-		case tablePublication, tableReplicaIdentity, tableIdentityKey:
+		case tablePublication, tableReplicaIdentity, tableIdentityKey, tableUnlogged:
 			return t.Feed.decode(num, f)
 		case tableMergeAfter:
 			return setInt(&t.MergeAfter, f)

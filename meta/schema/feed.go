@@ -52,6 +52,8 @@ type Feed struct {
 	Identity     ReplicaIdentity
 	// IdentityKey has the columns of the unique index of ReplicaIndex.
 	IdentityKey []ColumnID
+	// IsUnlogged keeps the table out of all publications. UNLOGGED has no other effect.
+	IsUnlogged bool
 }
 
 // Find returns the place of a publication in Publications, or -1.
@@ -103,6 +105,7 @@ const (
 	tablePublication     = 210 // message, repeated
 	tableReplicaIdentity = 211 // varint
 	tableIdentityKey     = 212 // packed varints
+	tableUnlogged        = 213 // varint, 1
 
 	publishedID         = 1 // varint
 	publishedName       = 2 // string
@@ -115,7 +118,8 @@ func (f *Feed) append(b []byte) []byte {
 		m := appendString(appendUint(nil, publishedID, uint64(p.ID)), publishedName, p.Name)
 		b = appendMessage(b, tablePublication, appendBool(appendUint(m, publishedOperations, uint64(p.Operations)), publishedIsListed, p.IsListed))
 	}
-	return appendOrdinals(appendUint(b, tableReplicaIdentity, uint64(f.Identity)), tableIdentityKey, f.IdentityKey)
+	b = appendOrdinals(appendUint(b, tableReplicaIdentity, uint64(f.Identity)), tableIdentityKey, f.IdentityKey)
+	return appendBool(b, tableUnlogged, f.IsUnlogged)
 }
 
 func (f *Feed) decode(num protowire.Number, x field) error {
@@ -125,6 +129,9 @@ func (f *Feed) decode(num protowire.Number, x field) error {
 		return x.message(f.Publications[len(f.Publications)-1].field)
 	case num == tableIdentityKey:
 		return setIDs(&f.IdentityKey, x)
+	case num == tableUnlogged:
+		f.IsUnlogged = x.num != 0
+		return nil
 	case x.num > uint64(ReplicaIndex):
 		return x.mismatch()
 	}

@@ -363,9 +363,9 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 			return b.setReplicaIdentity(st, t, a)
 		}
 		st.Notice("%s has no effect", a.Kind)
-	case "SET UNLOGGED":
-		st.Notice("UNLOGGED has no effect")
-	case "SET LOGGED", "SET WITHOUT OIDS", "SET WITHOUT CLUSTER", "SET TABLESPACE", "SET ACCESS METHOD":
+	case "SET LOGGED", "SET UNLOGGED":
+		return b.alterUnlogged(st, t, a.Kind == "SET UNLOGGED")
+	case "SET WITHOUT OIDS", "SET WITHOUT CLUSTER", "SET TABLESPACE", "SET ACCESS METHOD":
 		// Every table is so.
 	case "ENABLE ROW LEVEL SECURITY", "DISABLE ROW LEVEL SECURITY", "FORCE ROW LEVEL SECURITY", "NO FORCE ROW LEVEL SECURITY":
 		return b.setRowSecurity(t, a.Kind)

@@ -20,15 +20,6 @@ const maxTableColumns = 1600
 
 // createTable binds CREATE TABLE. Defaults are checked here and stored as text.
 func (b *binder) createTable(s *ast.CreateTable) (*bound.Statement, error) {
-	if s.Unlogged {
-		logged := *s
-		logged.Unlogged = false
-		st, err := b.createTable(&logged)
-		if err == nil {
-			st.Notice("UNLOGGED has no effect")
-		}
-		return st, err
-	}
 	if s.As != nil {
 		return b.createTableAs(s)
 	}
@@ -45,6 +36,7 @@ func (b *binder) createTable(s *ast.CreateTable) (*bound.Statement, error) {
 		return nil, err
 	}
 	st := &bound.Statement{Plan: &physical.CreateTable{Table: t, IfNotExists: s.IfNotExists}, Tag: "CREATE TABLE", Writes: true}
+	b.setUnlogged(st, t, s.Unlogged)
 	if len(s.Columns) > maxTableColumns {
 		return nil, sqlerr.New(sqlerr.TooManyColumns, "tables can have at most %d columns", maxTableColumns)
 	}

@@ -221,3 +221,27 @@ func parseOperations(v *option) (all schema.Operations, err error) {
 	}
 	return all, nil
 }
+
+// levelUnlogged is the cluster level from which a table can be unlogged. An earlier release would publish it.
+const levelUnlogged = 13
+
+// setUnlogged says whether a table is kept out of publications.
+func (b *binder) setUnlogged(st *bound.Statement, t *schema.Table, isUnlogged bool) {
+	if isUnlogged && b.RequireLevel(levelUnlogged, "UNLOGGED") != nil {
+		st.Notice("UNLOGGED has no effect until every node of the cluster has been upgraded")
+		return
+	}
+	t.Feed.IsUnlogged = isUnlogged
+}
+
+// alterUnlogged applies SET LOGGED or SET UNLOGGED. As in PostgreSQL 15, they do nothing to a partitioned table.
+func (b *binder) alterUnlogged(st *bound.Statement, t *schema.Table, isUnlogged bool) error {
+	if isUnlogged && slices.ContainsFunc(t.Feed.Publications, func(p schema.Published) bool { return p.IsListed }) {
+		return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "cannot change table \"%s\" to unlogged because it is part of a publication", t.Name).
+			WithDetail("Unlogged relations cannot be replicated.")
+	}
+	if t.Partitioning == nil {
+		b.setUnlogged(st, t, isUnlogged)
+	}
+	return nil
+}

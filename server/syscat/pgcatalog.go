@@ -2,13 +2,13 @@ package syscat
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/ddl"
-	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/partition"
 	"github.com/dejaq/fasti/planner/stored"
 	"github.com/dejaq/fasti/sql/format"
@@ -19,7 +19,7 @@ import (
 func catalogSources() map[string]source {
 	return map[string]source{
 		"pg_class": {
-			columns: "oid relname relnamespace reltype relowner relam relfilenode reltuples relhasindex relpersistence relkind relnatts " +
+			columns: "oid relname relnamespace reltype relowner relam relfilenode relpages reltuples relhasindex relpersistence relkind relnatts " +
 				"relchecks relhasrules relhastriggers relispopulated relreplident relminmxid relacl reloptions relrowsecurity relforcerowsecurity " +
 				"relhassubclass relispartition relpartbound",
 			rows: (*Reader).classRows,
@@ -147,7 +147,7 @@ type classRow struct {
 	indexed, rules, triggers, empty    bool // empty is the opposite of relispopulated
 	acl                                []schema.Grant
 	options                            []string
-	stats                              *estimate.Statistics // nil unless it is a table that has been sampled
+	rows                               int64 // of a table, as from sampledRows
 }
 
 // persistence is relpersistence of a relation in a namespace.
@@ -158,21 +158,46 @@ func persistence(namespace string) string {
 	return "p"
 }
 
+// tablePersistence is relpersistence of a table and its indexes.
+func tablePersistence(t *schema.Table) string {
+	if t.Feed.IsUnlogged && !schema.TemporaryNamespace(t.Namespace) {
+		return "u"
+	}
+	return persistence(t.Namespace)
+}
+
+// sequencePersistence is relpersistence of a sequence. That of an identity column is its table's, because pg_dump
+// would otherwise write an option that PostgreSQL 15.0 lacks.
+func (r *Reader) sequencePersistence(o *schema.Object) string {
+	if t := r.view.TableByID(schema.TableID(o.Sequence.OwnerTable)); t != nil && o.Sequence.Identity {
+		return tablePersistence(t)
+	}
+	return persistence(o.Namespace)
+}
+
+// sampledRows returns the rows of a table and its partitions by their statistics, or -1 if none has been sampled.
+func (r *Reader) sampledRows(t *schema.Table) int64 {
+	rows := int64(-1)
+	for _, part := range r.view.WithPartitions(t) {
+		if stats := cmp.Or(r.pending.Of(part), r.samples.Of(part)); stats != nil && part.Partitioning == nil {
+			rows = max(rows, 0) + int64(stats.Rows)
+		}
+	}
+	return rows
+}
+
 func (r *Reader) addClass(e *emitter, c classRow) {
 	file, tuples, identity, multixact := any(cmp.Or(c.file, c.oid)), int64(-1), "n", "0"
 	switch c.kind {
 	case "r":
-		identity, multixact = string(c.identity.Letter()), "1"
-		if c.stats != nil {
-			tuples = int64(c.stats.Rows)
-		}
+		identity, multixact, tuples = string(c.identity.Letter()), "1", c.rows
 	case "m":
 		identity, multixact = string(c.identity.Letter()), "1"
-		if c.stats != nil && !c.empty {
-			tuples = int64(c.stats.Rows)
+		if !c.empty {
+			tuples = c.rows
 		}
 	case "p":
-		identity, file = string(c.identity.Letter()), 0
+		identity, file, tuples = string(c.identity.Letter()), 0, c.rows
 	case "v", "c", "I":
 		file = 0
 	case "i":
@@ -180,11 +205,17 @@ func (r *Reader) addClass(e *emitter, c classRow) {
 	case "S":
 		tuples = 1
 	}
+	var pages int64
+	if (c.kind == "r" || c.kind == "m") && tuples > 0 {
+		// All rows are in block 0. A guess at more blocks keeps the rows per block, by which tools scale reltuples, plausible.
+		const rowsPerBlock = 256
+		pages = min(1+tuples/rowsPerBlock, math.MaxInt32)
+	}
 	var options any
 	if len(c.options) > 0 {
 		options = c.options
 	}
-	e.add(c.oid, c.name, c.namespace, c.rowType, c.owner, c.am, file, tuples, c.indexed, c.persistence, c.kind, c.columns,
+	e.add(c.oid, c.name, c.namespace, c.rowType, c.owner, c.am, file, pages, tuples, c.indexed, c.persistence, c.kind, c.columns,
 		c.checks, c.rules, c.triggers, !c.empty, identity, multixact, r.acl(c.acl), options, c.security.Enabled, c.security.Forced,
 		c.hasPartitions, c.isPartition, textOrNil(c.bound))
 }
@@ -194,7 +225,7 @@ func (r *Reader) classRows(e *emitter) error {
 		id := tableOID(t)
 		r.addClass(e, classRow{
 			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: id, owner: oidBootstrapRole,
-			kind: string(r.relations[name{t.Namespace, t.Name}].kind), persistence: "p", columns: len(t.Columns), acl: ownACL(),
+			kind: string(r.relations[name{t.Namespace, t.Name}].kind), persistence: "p", columns: len(t.Columns), acl: ownACL(), rows: -1,
 		})
 	}
 	earlyKeys := ddl.FindEarlyKeys(r.view)
@@ -202,9 +233,9 @@ func (r *Reader) classRows(e *emitter) error {
 		id := tableOID(t)
 		c := classRow{
 			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: id, owner: owner(t.Owner), am: oidHeap,
-			file: uint32(t.Storage()), kind: "r", persistence: persistence(t.Namespace), columns: int(t.NextColumn()) - 1, checks: len(t.Checks), indexed: len(t.PrimaryKey())+len(t.Indexes) > 0, acl: t.ACL,
+			file: uint32(t.Storage()), kind: "r", persistence: tablePersistence(t), columns: int(t.NextColumn()) - 1, checks: len(t.Checks), indexed: len(t.PrimaryKey())+len(t.Indexes) > 0, acl: t.ACL,
 			triggers: len(t.Triggers)+len(t.ForeignKeys)+len(t.Referrers) > 0, // PostgreSQL's foreign keys are triggers
-			options:  earlyKeys.Options(t), stats: cmp.Or(r.pending.Of(t), r.samples.Of(t)), security: t.RowSecurity, identity: t.Feed.Identity,
+			options:  earlyKeys.Options(t), rows: r.sampledRows(t), security: t.RowSecurity, identity: t.Feed.Identity,
 		}
 		if m := t.Materialized; m != nil {
 			c.kind, c.rules, c.empty, c.options = "m", true, !m.Populated, nil
@@ -245,7 +276,7 @@ func (r *Reader) classRows(e *emitter) error {
 	for _, o := range r.view.Objects(schema.SequenceObject) {
 		r.addClass(e, classRow{
 			oid: uint32(o.ID), name: o.Name, namespace: r.namespaceOID(o.Namespace), owner: owner(o.Owner), kind: "S",
-			persistence: persistence(o.Namespace), columns: 3, acl: o.ACL,
+			persistence: r.sequencePersistence(o), columns: 3, acl: o.ACL,
 		})
 	}
 	return nil
