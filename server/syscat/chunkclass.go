@@ -10,7 +10,7 @@ import (
 )
 
 // A chunk is no relation, but TimescaleDB's users keep it in variables of type regclass. So it has an
-// OID that only the input and output of that type know.
+// OID that only the input and output of that type, and the functions for sizes, know.
 
 // chunkOID numbers the slices of a table consecutively, from a start that its ID scatters over 28 bits.
 func chunkOID(t *schema.Table, start int64) uint32 {
@@ -27,20 +27,29 @@ func (r *Reader) visibleChunks(t *schema.Table) []int64 {
 	return r.chunks(t)
 }
 
-// chunkByOID returns the name of the chunk with the OID. ok is false unless there is exactly one.
-func (r *Reader) chunkByOID(oid uint32) (name string, ok bool) {
+// findChunk returns the table and the start of the chunk with the OID. ok is false unless there is exactly one.
+func (r *Reader) findChunk(oid uint32) (table *schema.Table, first int64, ok bool) {
 	if oid>>28 != derived(0, partChunk, 0)>>28 {
-		return "", false
+		return nil, 0, false
 	}
 	found := 0
 	for _, t := range r.view.Tables() {
 		for _, start := range r.visibleChunks(t) {
 			if chunkOID(t, start) == oid {
-				name, found = quote(t.Namespace)+"."+quote(ChunkName(t, start, value.Default())), found+1
+				table, first, found = t, start, found+1
 			}
 		}
 	}
-	return name, found == 1
+	return table, first, found == 1
+}
+
+// chunkByOID returns the name of the chunk that findChunk finds.
+func (r *Reader) chunkByOID(oid uint32) (name string, ok bool) {
+	t, start, ok := r.findChunk(oid)
+	if !ok {
+		return "", false
+	}
+	return quote(t.Namespace) + "." + quote(ChunkName(t, start, value.Default())), true
 }
 
 // chunkByName returns the OID of a chunk that is named as by show_chunks, or with quotation marks.

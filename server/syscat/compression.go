@@ -184,7 +184,7 @@ func appendSizes(row []vector.Datum, size int64, known bool) []vector.Datum {
 }
 
 // approximateRowCount is approximate_row_count. It adds up the counters of the shards, so it reads
-// no rows. It is 0 for a relation that stores none.
+// no rows. A partitioned table has those of its partitions. It is 0 for other relations that store none.
 func (c *call) approximateRowCount() (vector.Datum, error) {
 	t := policy.StorageOf(c.view, schema.ObjectID(c.oid(0)))
 	if t == nil {
@@ -194,8 +194,15 @@ func (c *call) approximateRowCount() (vector.Datum, error) {
 	if err != nil {
 		return vector.NullDatum, err
 	}
-	usage, err := c.monitor.Usage(c.q.Go, monitor.Query{Storage: t.Storage(), After: ts})
-	return number(usage.Tables[t.Storage()].Rows), err
+	var rows int64
+	for _, part := range c.view.WithPartitions(t) {
+		usage, err := c.monitor.Usage(c.q.Go, monitor.Query{Storage: part.Storage(), After: ts})
+		if err != nil {
+			return vector.NullDatum, err
+		}
+		rows += usage.Tables[part.Storage()].Rows
+	}
+	return number(rows), nil
 }
 
 // hypertableIndexSize is hypertable_index_size. Like pg_relation_size it is 0 for an index, because

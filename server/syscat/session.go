@@ -1,6 +1,7 @@
 package syscat
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"strings"
@@ -129,34 +130,28 @@ func (c *call) settingFlags() (vector.Datum, error) {
 	return c.result(*f[11])
 }
 
-// inUnit returns what SHOW prints of a parameter, "256MB" or "5s", as a number of its unit,
-// which is kB, 8kB or ms.
+// inUnit returns what SHOW prints of a parameter, such as "256MB" or "5s", as a number of its unit.
 func inUnit(text string, unit *string) string {
-	digits := strings.TrimRight(text, "dhiknmsBGMT")
-	n, err := strconv.ParseInt(digits, 10, 64)
-	if unit == nil || err != nil {
+	if unit == nil {
 		return text
 	}
-	switch text[len(digits):] {
-	case "MB":
-		n <<= 10
-	case "GB":
-		n <<= 20
-	case "TB":
-		n <<= 30
-	case "s":
-		n *= 1000
-	case "min":
-		n *= 60 * 1000
-	case "h":
-		n *= 3600 * 1000
-	case "d":
-		n *= 24 * 3600 * 1000
+	amount, ok := inBaseUnit(text)
+	size, isKnown := inBaseUnit(*unit)
+	if !ok || !isKnown {
+		return text
 	}
-	if *unit == "8kB" && digits != text {
-		n /= 8
-	}
-	return strconv.FormatInt(n, 10)
+	return strconv.FormatInt(amount/size, 10)
+}
+
+// inBaseUnit converts a text such as "8kB" or "min" to bytes or microseconds. ok is false if it has no unit.
+func inBaseUnit(text string) (n int64, ok bool) {
+	digits := strings.TrimRight(text, "dhiknmsuBGMT")
+	size := map[string]int64{
+		"B": 1, "kB": 1 << 10, "MB": 1 << 20, "GB": 1 << 30, "TB": 1 << 40,
+		"us": 1, "ms": 1e3, "s": 1e6, "min": 60e6, "h": 3600e6, "d": 86400e6,
+	}[text[len(digits):]]
+	n, err := strconv.ParseInt(cmp.Or(digits, "1"), 10, 64)
+	return n * size, err == nil && size != 0
 }
 
 func (r *Reader) statementRows(e *emitter) error {
