@@ -16,6 +16,7 @@ const publishedObjects = `CREATE ROLE publisher; CREATE SCHEMA app; CREATE TABLE
 	CREATE TABLE log (id int PRIMARY KEY); ALTER TABLE log REPLICA IDENTITY NOTHING;
 	CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE TABLE part PARTITION OF parts DEFAULT;
 	ALTER TABLE part REPLICA IDENTITY USING INDEX part_pkey;
+	CREATE UNLOGGED TABLE app.leader (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY); INSERT INTO app.leader DEFAULT VALUES;
 	INSERT INTO app.cpu VALUES ('2024-01-01', 1); INSERT INTO users VALUES (1, 'a'); INSERT INTO parts VALUES (1); INSERT INTO log VALUES (1);
 	CREATE PUBLICATION p FOR TABLE marks, users, parts, TABLES IN SCHEMA app; COMMENT ON PUBLICATION p IS 'for the warehouse';
 	CREATE PUBLICATION everything FOR ALL TABLES WITH (publish = 'insert, truncate');
@@ -27,7 +28,7 @@ func checkCopy(db client) {
 	db.expect("publisher", "SELECT pubowner::regrole FROM pg_publication WHERE pubname = 'Of users'")
 	db.expect("for the warehouse", "SELECT obj_description(oid, 'pg_publication') FROM pg_publication WHERE pubname = 'p'")
 	db.createSlot("s")
-	db.run("DELETE FROM app.cpu; DELETE FROM users; DELETE FROM parts; DELETE FROM log")
+	db.run("DELETE FROM app.cpu; DELETE FROM users; DELETE FROM parts; DELETE FROM log; DELETE FROM app.leader")
 	db.follow("s").expectChanges(db, "[[D cpu O:2024-01-01 00:00:00+00|1 D users K:NULL|a D part K:1]]")
 }
 
@@ -64,4 +65,18 @@ func TestMigrate(t *testing.T) {
 	source.run("DROP PUBLICATION filtered")
 	runFasti(t, args...)
 	checkCopy(connect(t, server.DSN()))
+}
+
+// TestOlderSnapshotOfRestoredTable reads a restored table with a snapshot from before the restore. It must be empty, and not fail.
+func TestOlderSnapshotOfRestoredTable(t *testing.T) {
+	fastitest.Parallel(t)
+	server, place := fastitest.Start(t, "--in-memory"), t.TempDir()
+	db := connect(t, server.DSN())
+	db.run("CREATE TABLE t AS SELECT 1 AS n")
+	runFasti(t, "backup", "--dsn", server.DSN(), "--to", place)
+	older := db.another()
+	older.run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT")
+	runFasti(t, "restore", "--dsn", server.DSN(), "--from", place, "--table", "t", "--as", "again")
+	older.expect("", "TABLE again")
+	db.expect("1", "TABLE again")
 }

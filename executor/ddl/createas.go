@@ -3,6 +3,7 @@ package ddl
 import (
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
 )
 
@@ -60,6 +61,10 @@ func (c *CreateAs) create() error {
 	}
 	c.rows = n
 	c.q.Rows.AddChanges(op.TableChanges{Table: t.ID, Inserted: int(n)})
+	if n > 0 {
+		t = t.Clone() // the catalog keeps the draft
+		t.Since = schema.FilledEarly
+	}
 	return change(c.q, c.catalog, t)
 }
 

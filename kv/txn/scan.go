@@ -24,6 +24,8 @@ func (t *Txn) Scan(ctx context.Context, s read.Spec) (sc read.Scan, err error) {
 	}
 	switch {
 	case err != nil:
+	case t.predates(s.Table):
+		return noRows{}, nil
 	case t.byKey.wanted != nil:
 		sc, err = t.byKey.scan(ctx, t.statement(), &s)
 	default:
@@ -36,6 +38,23 @@ func (t *Txn) Scan(ctx context.Context, s read.Spec) (sc read.Scan, err error) {
 	return sc, nil
 }
 
+// predates reports whether the snapshot sees a table as empty, although rows with older timestamps are stored.
+// Other transactions get ErrTableGone: ReadCommitted restarts with a later snapshot, a serializable one could not
+// validate the read, and a writer would miss its own rows.
+func (t *Txn) predates(tbl *schema.Table) bool {
+	return tbl.IsCreatedAfter(t.readTS) && t.isolation == RepeatableRead && t.reads == nil && !t.past && t.tables[tbl.Storage()] == nil
+}
+
+// noRows is an empty read.Scan, and its Reader.
+type noRows struct{}
+
+func (noRows) Shards() (kept, known int)  { return 0, 0 }
+func (noRows) Small(int64) bool           { return true }
+func (noRows) Begun() int                 { return 0 }
+func (noRows) Open() (read.Reader, error) { return noRows{}, nil }
+func (noRows) Next() (read.Morsel, error) { return nil, nil }
+func (noRows) Close() error               { return nil }
+
 // Divisible reports whether a scan reads shards that other nodes lead, and can be divided among the
 // sites so that each row is found by exactly one. With an Order, each site returns its own rows in
 // that order.
@@ -43,7 +62,7 @@ func (t *Txn) Divisible(ctx context.Context, s read.Spec) (bool, error) {
 	if !t.db.shared() {
 		return false, nil
 	}
-	if err := t.beginRead(ctx); err != nil {
+	if err := t.beginRead(ctx); err != nil || t.predates(s.Table) {
 		return false, err
 	}
 	return t.statement().remote().Divisible(&s)

@@ -270,6 +270,9 @@ func (p Point) complete(since schema.Timestamp) *schema.Change {
 			x.Changed = since
 		}
 		if old == nil {
+			if x.Since != 0 || x.Storage() != x.ID { // it was filled early, perhaps through a second storage
+				x.Since = since
+			}
 			continue
 		}
 		if old.Storage() != x.Storage() {

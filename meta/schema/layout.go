@@ -48,6 +48,15 @@ func (t *Table) SameFace(o *Table) bool {
 		})
 }
 
+// FilledEarly is the Since of an uncommitted new table whose rows other transactions have already stored, as
+// for CREATE TABLE AS. The commit replaces it, because older snapshots would otherwise see those rows.
+const FilledEarly Timestamp = 1
+
+// IsCreatedAfter reports whether a table was FilledEarly and committed after a timestamp, and still has that storage.
+func (t *Table) IsCreatedAfter(at Timestamp) bool {
+	return at < t.Since && t.Storage() == t.ID && t.Partitioning == nil
+}
+
 // Settle puts another timestamp in the place of one from which on something of the table is as it
 // is, and reports whether there was any.
 func (t *Table) Settle(since, committed Timestamp) (found bool) {

@@ -217,7 +217,7 @@ type Table struct {
 	StorageID TableID
 	// Since is the commit timestamp from which on that storage is complete: who reads at
 	// an older one does not find the rows. For a partitioned table, it is the timestamp from which on
-	// its present partitions hold exactly its rows.
+	// its present partitions hold exactly its rows. A new table has one only if it was FilledEarly.
 	Since Timestamp
 	// Changed is the commit timestamp from which on the table has its present name and
 	// columns.

@@ -136,7 +136,7 @@ func (p *planner) markIncomplete(parts []*Part) {
 func (p *Part) Rebase(now *catalog.View) (err error) {
 	for _, t := range p.Change.Tables {
 		if old := now.TableByID(t.ID); old != nil {
-			t.Changed = old.Changed // the commit of an earlier part has set it
+			t.Since, t.Changed = old.Since, old.Changed // the commit of an earlier part has set them
 		}
 	}
 	isDropped := map[schema.ObjectID]bool{}

@@ -204,6 +204,9 @@ func forgetStorage(d descriptor) {
 	t := d.table
 	t.Owner = cmp.Or(t.Owner, schema.BootstrapRole)
 	t.StorageID, t.Since, t.Changed = 0, 0, 0
+	if t.Partitioning == nil {
+		t.Since = schema.FilledEarly
+	}
 	for i, c := range t.Dropped {
 		// A dropped column only keeps its number now, and its own type may be gone.
 		t.Dropped[i] = schema.Column{ID: c.ID, Type: types.Of(types.Bool)}
