@@ -20,6 +20,8 @@ type change struct {
 	// op is B, I, U, D, T or C, as in the protocol.
 	op       byte
 	position pglogrepl.LSN
+	// length is that of the message, in bytes.
+	length int
 	// table lists several names for T. definition has the replica identity and the columns.
 	table, definition string
 	// before and after are the rows as they were sent. The keys have only their identity columns.
@@ -116,7 +118,7 @@ func (c *consumer) next() change {
 		require.NoError(c.t, err)
 		message, err := pglogrepl.Parse(frame.WALData)
 		require.NoError(c.t, err)
-		result := change{op: frame.WALData[0], position: frame.WALStart}
+		result := change{op: frame.WALData[0], position: frame.WALStart, length: len(frame.WALData)}
 		switch m := message.(type) {
 		case *pglogrepl.TypeMessage:
 			c.types[m.DataType] = m.Namespace + "." + m.Name

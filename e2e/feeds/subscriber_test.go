@@ -165,12 +165,17 @@ func TestManualExample(t *testing.T) {
 	require.NoError(t, err)
 	blocks := regexp.MustCompile("(?s)```sql\n(.*?)```.*?```pgsql\n(.*?)```").FindStringSubmatch(string(page))
 	require.NotNil(t, blocks)
-	address := regexp.MustCompile(`host=\S+ port=\d+`)
-	require.Regexp(t, address, blocks[2])
+	// The example must name the address that a server has by default.
+	keywords := func(address string) string { return "host=" + strings.Replace(address, ":", " port=", 1) }
+	help, err := fastitest.Run(t, "start", "--help")
+	require.NoError(t, err)
+	address := regexp.MustCompile(`--sql .*?([\d.]+:\d+)`).FindStringSubmatch(help)
+	require.NotNil(t, address, help)
+	require.Contains(t, blocks[2], keywords(address[1]))
 
 	db := connect(t, server.DSN())
 	db.run(blocks[1], "INSERT INTO cpu VALUES ('2024-01-01', 'a', 1), ('2024-03-01', 'b', 2)")
-	subscriber.run(strings.Split(address.ReplaceAllString(blocks[2], "host="+strings.Replace(server.SQL, ":", " port=", 1)), ";")...)
+	subscriber.run(strings.Split(strings.Replace(blocks[2], keywords(address[1]), keywords(server.SQL), 1), ";")...)
 	subscriber.await("true", allCopied)
 	db.run("INSERT INTO cpu VALUES ('2024-05-01', 'c', 3); UPDATE cpu SET usage = 9 WHERE host = 'b'; DELETE FROM cpu WHERE host = 'a'")
 	subscriber.await("b|9\nc|3", "SELECT host, usage FROM cpu ORDER BY 1")

@@ -16,6 +16,9 @@
 // They stand for its beginning, its changes, its commit message and its end, which is the commit timestamp.
 // Each change needs a position of its own, because Debezium skips repeated ones after a restart.
 //
+// Many consumers confirm a message's position plus its length. So the last record of a transaction is empty, and
+// counts as more changes than its longest message has bytes. Such a sum then stays below the next commit.
+//
 // # Slots
 //
 // A slot is the etcd key /slot/<name>, whose value is a Slot as JSON. Leaders delete the records at or below the
@@ -25,8 +28,8 @@
 // # Invariants
 //
 //   - F1: a record exists exactly if its transaction has committed, on every replica, until it is trimmed.
-//   - F2: a slot's snapshot at S, with the records in (S, R], equals the table at R. The exceptions are
-//     dropped slices, and expired rows that await removal.
+//   - F2: a slot's snapshot at S, with the records in (S, R], equals the table at R. The exception is
+//     dropped slices. That snapshot shows the expired rows that await removal, because a record may refer to them.
 //   - F3: the same position always yields the same records. A position inside a transaction yields all of it.
 //   - F4: a Reader gets every record or an error. A group compares the Reader's position with the bound of its
 //     trimming, in the snapshot from which it reads.

@@ -43,6 +43,8 @@ func (r *Record) EndsTransaction() bool { return r.Last+replica.FeedFrame == r.E
 type Reader struct {
 	h        *Handle
 	position schema.Timestamp
+	// boundary is the last position that has been reached and belongs to no unfinished transaction.
+	boundary schema.Timestamp
 	// cursors has one for each group that may have a record up to the timestamp now.
 	cursors []*cursor
 	now     schema.Timestamp
@@ -67,11 +69,15 @@ func (c *cursor) earliest() schema.Timestamp {
 
 // NewReader returns a Reader of the commits after a position, or after that of the slot if that is later.
 func (h *Handle) NewReader(after schema.Timestamp) *Reader {
-	return &Reader{h: h, position: min(max(after, h.Slot().Position), math.MaxInt64)}
+	return &Reader{h: h, position: min(max(after, h.Slot().Position), math.MaxInt64), boundary: h.Slot().Position}
 }
 
 // Position returns the timestamp up to which Read has returned all records.
 func (r *Reader) Position() schema.Timestamp { return min(r.position, r.now) }
+
+// Boundary is like Position, which may lie just before the next commit. Boundary stays outside that transaction,
+// so a consumer may add a little to it without skipping the transaction.
+func (r *Reader) Boundary() schema.Timestamp { return r.boundary }
 
 // Pause returns how long to wait before the next Read. Without a backlog, a short pause lets many commits share
 // one round of calls, and it grows while nothing comes.
@@ -87,7 +93,11 @@ func (r *Reader) Read(ctx context.Context, dst []Record) ([]Record, error) {
 			return dst, err
 		}
 		dst = r.merge(dst)
-		switch hasBacklog := r.position < r.now; {
+		hasBacklog := r.position < r.now
+		if !hasBacklog {
+			r.boundary = r.now
+		}
+		switch {
 		case len(dst) == before && hasBacklog:
 			continue
 		case hasBacklog:
@@ -121,6 +131,9 @@ func (r *Reader) merge(dst []Record) []Record {
 		}
 		begin := p.Commit - replica.FeedFrame - schema.Timestamp(p.Changes)
 		dst = append(dst, Record{begin, begin + schema.Timestamp(p.Key.LastChange()), p.Commit, p.Data})
+		if dst[len(dst)-1].EndsTransaction() {
+			r.boundary = p.Commit
+		}
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
@@ -64,6 +66,12 @@ type Slot struct {
 	Holder      Holder `json:"holder,omitzero"`
 	// LostBecause completes the sentence "The slot is lost because", or is empty.
 	LostBecause string `json:"lost,omitempty"`
+}
+
+// RestartPosition returns a position before every change that the slot will still deliver. Position may lie
+// inside a transaction, which is then delivered whole.
+func (s *Slot) RestartPosition() schema.Timestamp {
+	return s.Position - min(s.Position, mvcc.MaxChanges+replica.FeedFrame)
 }
 
 // IsActive reports whether a session holds the slot.

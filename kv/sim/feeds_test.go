@@ -27,7 +27,7 @@ import (
 var feedWorlds = flag.Int("feeds", 1, "how many worlds TestFeeds runs")
 
 // recordLedger is txn.Options.Record for ledgers. A record has one row's key, old value and new value.
-func recordLedger(c txn.Change, add func(int, []byte) error) error {
+func recordLedger(c txn.Change, add txn.AddRecord) error {
 	for _, row := range c.Rows {
 		var w wire.Writer
 		var k int64
@@ -40,7 +40,7 @@ func recordLedger(c txn.Change, add func(int, []byte) error) error {
 			w.Bytes(columns[1].Bytes(int(row)))
 		}
 		w.Uint(uint64(k))
-		if err := add(1, w.B); err != nil {
+		if err := add(1, 0, w.B); err != nil {
 			return err
 		}
 	}

@@ -177,6 +177,9 @@ func (t *Txn) finish() ([]participant, error) {
 	if len(t.buffered.Buffers) == 0 {
 		return nil, nil
 	}
+	if err := t.buffered.EndRecords(t.db.opts.EmptyRecord); err != nil {
+		return nil, err
+	}
 	parts := make([]participant, len(t.buffered.Buffers))
 	for i, l := range t.buffered.Buffers {
 		parts[i].list = l

@@ -95,9 +95,11 @@ type Options struct {
 	// needed only if a table has such an index. The formats of the values belong to the SQL layer.
 	Terms func(dst []int64, t *schema.Table, x *schema.Index, key int, value []byte) []int64
 	// Record prints changed rows, and calls add as for Txn.AddRecord. It is needed only if a table is published.
-	Record func(c Change, add func(changes int, data []byte) error) error
+	Record func(c Change, add AddRecord) error
 	// RecordTruncate is Record for Txn.RecordTruncate.
-	RecordTruncate func(tables []*schema.Table, cascade, restartIdentity bool, add func(changes int, data []byte) error) error
+	RecordTruncate func(tables []*schema.Table, cascade, restartIdentity bool, add AddRecord) error
+	// EmptyRecord is a record without changes. It fills the gap that the other records of a transaction ask for.
+	EmptyRecord []byte
 	// Derive returns what computes the expressions of a table's indexes, or nil if it has none, and what
 	// releases that. Dropping slices of a merged shard needs it. Default: no table has such expressions.
 	Derive func(context.Context, *schema.Table) (derive Derive, end func(), err error)

@@ -18,13 +18,17 @@ type Change struct {
 	New, Old []*vector.Vector
 }
 
-// AddRecord adds a record of so many changes for change feeds (package feed). It is committed and rolled back
-// like a row, and data is copied. It needs cluster.LevelChangeFeeds.
-func (t *Txn) AddRecord(changes int, data []byte) error {
+// AddRecord is the signature of Txn.AddRecord.
+type AddRecord = func(changes, gap int, data []byte) error
+
+// AddRecord adds a record of so many changes for change feeds (package feed). At least gap unused positions will
+// separate the transaction's last change from its commit. The record is committed and rolled back like a row, and
+// data is copied. It needs cluster.LevelChangeFeeds.
+func (t *Txn) AddRecord(changes, gap int, data []byte) error {
 	if err := cmp.Or(t.usable(), t.broken); err != nil {
 		return err
 	}
-	return t.fail(t.buffered.AddRecord(changes, data, func() *writebuf.Buffer {
+	return t.fail(t.buffered.AddRecord(changes, gap, data, func() *writebuf.Buffer {
 		groups := t.db.opts.Cluster.View().Groups()
 		return t.buffer(groups[len(groups)-1].ID) // the last group is never removed
 	}))

@@ -17,12 +17,24 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// An XID is the number by which SQL knows a transaction, as pg_current_xact_id returns it. It is a
+// An XID is the number by which SQL knows a transaction, as pg_current_xact_id returns it. It is made from a
 // timestamp, and only a transaction that asks for one gets it. Each coordinator lists the XIDs of its
-// own transactions. A statement at timestamp R asks all coordinators for the XIDs up to R that had
-// not committed at R. Every other XID up to R has aborted, or the statement sees its writes.
+// own transactions. A statement at timestamp R asks all coordinators for the XIDs up to that of R that had
+// not committed at R. Every other such XID has aborted, or the statement sees its writes.
+//
+// Consumers of change feeds drop a transaction whose 32-bit ID precedes their snapshot, modulo 2^32. The low
+// 32 bits of timestamps wrap every 16 seconds. So an XID is spaced: it has two zero bits above its low 30 bits.
+// A feed's IDs lie between XIDLowLimit and twice that, and therefore follow every snapshot.
+//
+// Below levelSpacedXIDs an XID is the timestamp itself, which is below all spaced XIDs. The nodes learn of that
+// level at different times. A request for the XIDs of a spaced snapshot therefore makes its receiver space its XIDs too.
 
 const (
+	// XIDLowLimit is above the low 32 bits of every spaced XID.
+	XIDLowLimit = 1 << 30
+	// levelSpacedXIDs is the cluster level from which XIDs are spaced.
+	levelSpacedXIDs = 13
+
 	methodRunning = "coordinator.running"
 	// maxCommittedXIDs bounds the committed XIDs that a node remembers for older snapshots.
 	maxCommittedXIDs = 1 << 18
@@ -47,6 +59,23 @@ type xids struct {
 	pruneAt   int
 	// forgotten is the newest commit timestamp that has been dropped from committed.
 	forgotten schema.Timestamp
+	// areSpaced says that new XIDs are spaced, whatever level this node knows.
+	areSpaced bool
+}
+
+// SpacedXID returns the spaced XID of a timestamp.
+func SpacedXID(ts schema.Timestamp) schema.Timestamp { return ts/XIDLowLimit<<32 | ts%XIDLowLimit }
+
+func xidOf(ts schema.Timestamp, isSpaced bool) schema.Timestamp {
+	if isSpaced {
+		return SpacedXID(ts)
+	}
+	return ts
+}
+
+// spacesXIDs reports whether this coordinator's XIDs are spaced. The caller holds xids.mu.
+func (db *DB) spacesXIDs() bool {
+	return db.xids.areSpaced || db.opts.Cluster.View().Level() >= levelSpacedXIDs
 }
 
 type committedXID struct{ id, at schema.Timestamp }
@@ -60,6 +89,7 @@ func (db *DB) NewXID(ctx context.Context) (*XID, error) {
 		l.running = map[*XID]struct{}{}
 	}
 	l.running[x] = struct{}{}
+	isSpaced := db.spacesXIDs()
 	l.mu.Unlock()
 	defer close(x.assigned)
 	id, err := db.Now(ctx)
@@ -67,7 +97,7 @@ func (db *DB) NewXID(ctx context.Context) (*XID, error) {
 		x.Release()
 		return nil, err
 	}
-	x.id = id
+	x.id = xidOf(id, isSpaced)
 	return x, nil
 }
 
@@ -112,13 +142,14 @@ func (x *XID) end(committed schema.Timestamp) {
 	l.pruneAt = max(64, 2*len(l.committed))
 }
 
-// runningHere returns the XIDs of this coordinator that are at most at and had not committed at it.
-func (db *DB) runningHere(ctx context.Context, at schema.Timestamp) (ids []schema.Timestamp, err error) {
-	l := &db.xids
+// runningHere returns the XIDs of this coordinator that are at most that of a timestamp, and had not committed at it.
+func (db *DB) runningHere(ctx context.Context, at schema.Timestamp, isSpaced bool) (ids []schema.Timestamp, err error) {
+	l, last := &db.xids, xidOf(at, isSpaced)
 	l.mu.Lock()
+	l.areSpaced = l.areSpaced || isSpaced
 	running, forgotten := slices.Collect(maps.Keys(l.running)), l.forgotten
 	for _, c := range l.committed {
-		if c.id <= at && at < c.at {
+		if c.id <= last && at < c.at {
 			ids = append(ids, c.id)
 		}
 	}
@@ -132,7 +163,7 @@ func (db *DB) runningHere(ctx context.Context, at schema.Timestamp) (ids []schem
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}
-		if x.id != 0 && x.id <= at {
+		if x.id != 0 && x.id <= last {
 			ids = append(ids, x.id)
 		}
 	}
@@ -162,6 +193,9 @@ func (t *Txn) StatementSnapshot() StatementSnapshot {
 // knew when its transactions committed.
 func (s StatementSnapshot) RunningXIDs(ctx context.Context) (running []schema.Timestamp, next schema.Timestamp, err error) {
 	db, at := s.db, s.at
+	db.xids.mu.Lock()
+	isSpaced := db.spacesXIDs()
+	db.xids.mu.Unlock()
 	nodes := []live.Coordinator{db.self()}
 	if db.shared() {
 		for _, v := range []*live.View{s.coordinators, db.opts.Peers.Registry.View()} {
@@ -173,15 +207,15 @@ func (s StatementSnapshot) RunningXIDs(ctx context.Context) (running []schema.Ti
 	lists := make([][]schema.Timestamp, len(nodes))
 	err = remotescan.InParallel(ctx, len(nodes), func(ctx context.Context, i int) (err error) {
 		if i == 0 {
-			lists[i], err = db.runningHere(ctx, at)
+			lists[i], err = db.runningHere(ctx, at, isSpaced)
 		} else {
-			lists[i], err = db.askRunning(ctx, nodes[i], at)
+			lists[i], err = db.askRunning(ctx, nodes[i], at, isSpaced)
 		}
 		return err
 	})
 	running = slices.Concat(lists...)
 	slices.Sort(running)
-	return running, at + 1, err
+	return running, xidOf(at+1, isSpaced), err
 }
 
 // noteCoordinators returns a view of the registry that lacks only coordinators which cannot commit
@@ -199,12 +233,15 @@ func (db *DB) noteCoordinators(earlier *live.View, rev int64) *live.View {
 }
 
 // askRunning is runningHere at another coordinator.
-func (db *DB) askRunning(ctx context.Context, c live.Coordinator, at schema.Timestamp) ([]schema.Timestamp, error) {
+func (db *DB) askRunning(ctx context.Context, c live.Coordinator, at schema.Timestamp, isSpaced bool) ([]schema.Timestamp, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, runningTimeout, fmt.Errorf("%w: node %d does not answer", ErrNoGroup, c.Node))
 	defer cancel()
 	var w wire.Writer
 	w.Uint(c.Epoch)
 	w.Uint(uint64(at))
+	if isSpaced {
+		w.Bool(true) // an earlier release would refuse this field
+	}
 	for !db.opts.Peers.Registry.View().Dead(c) {
 		attempt, cancel := context.WithTimeout(ctx, route.RetryFor)
 		response, err := db.Network().Call(attempt, c.Node, methodRunning, w.B)
@@ -228,13 +265,14 @@ func (db *DB) askRunning(ctx context.Context, c live.Coordinator, at schema.Time
 func (db *DB) serveRunning(ctx context.Context, request []byte) ([]byte, error) {
 	r := wire.NewReader(request)
 	epoch, at := r.Uint(), route.ReadTimestamp(r)
+	isSpaced := len(r.Rest()) > 0
 	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	if epoch != db.opts.Epoch {
 		return nil, Errors().Encode(ErrClosed)
 	}
-	ids, err := db.runningHere(ctx, at)
+	ids, err := db.runningHere(ctx, at, isSpaced)
 	if err != nil {
 		return nil, Errors().Encode(err)
 	}

@@ -217,7 +217,8 @@ func (n *Node) openTransactions(c *coordinator) (err error) {
 	c.db, err = txn.New(txn.Options{
 		Host: n.host, Oracle: n.routing.oracle, Cluster: n.routing.manager.Shards(n.cluster, c.registration.Coordinator),
 		Data: n.data, Terms: inverted.AppendTerms, Record: pgoutput.Record, RecordTruncate: pgoutput.RecordTruncate,
-		StageBytes: n.memory.WriteChunks() * replica.MaxInline, StageCalls: n.memory.WriteChunks(),
+		EmptyRecord: pgoutput.EmptyRecord(),
+		StageBytes:  n.memory.WriteChunks() * replica.MaxInline, StageCalls: n.memory.WriteChunks(),
 		Table: tables.Stored, Tables: tables.Select(func(t *schema.Table) bool { return t.History > 0 }), Settle: tables.Settle,
 		Tracked: tables.JoinedStorages(),
 		Derive: func(ctx context.Context, t *schema.Table) (txn.Derive, func(), error) {

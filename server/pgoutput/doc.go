@@ -2,7 +2,8 @@
 // PostgreSQL's output plugin pgoutput, in version 1 of its protocol.
 //
 // A record has finished messages, and describes its own tables. A reader therefore needs no history of the
-// catalog. Values are text in UTF-8, with the time zone UTC and the default styles.
+// catalog. Values are text in UTF-8, with the time zone UTC and the default styles. A Stream prints them again
+// for a consumer with another Style.
 //
 // # Format 1
 //

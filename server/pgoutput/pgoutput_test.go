@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // e2e/feeds compares the messages with those of PostgreSQL.
@@ -36,7 +37,7 @@ func batchOf(t testing.TB, text string, keys ...int64) *vector.Batch {
 // recordsOf returns the records of a transaction with one change, which begins at position 100.
 func recordsOf(t testing.TB, op schema.Operations, old, now *vector.Batch) (records []feed.Record) {
 	last := schema.Timestamp(100)
-	require.NoError(t, Record(txn.Change{Table: testTable(), Operation: op, Rows: now.Rows().Selection(), Old: old.Cols, New: now.Cols}, func(n int, data []byte) error {
+	require.NoError(t, Record(txn.Change{Table: testTable(), Operation: op, Rows: now.Rows().Selection(), Old: old.Cols, New: now.Cols}, func(n, _ int, data []byte) error {
 		last += schema.Timestamp(n)
 		records = append(records, feed.Record{Begin: 100, Last: last, Data: slices.Clone(data)})
 		return nil
@@ -49,7 +50,7 @@ func recordsOf(t testing.TB, op schema.Operations, old, now *vector.Batch) (reco
 
 // tagsOf returns the first byte of each message.
 func tagsOf(t *testing.T, database schema.ObjectID, publication *schema.Object, records []feed.Record) (tags string) {
-	s := NewStream(database, []*schema.Object{publication}, func(_ schema.Timestamp, message []byte) error {
+	s := NewStream(database, []*schema.Object{publication}, Style{}, func(_ schema.Timestamp, message []byte) error {
 		tags += string(message[:1])
 		return nil
 	})
@@ -99,7 +100,7 @@ func TestRandomRows(t *testing.T) {
 	for range 50 {
 		text := strings.Repeat("é", rng.IntN(1<<rng.IntN(17)))
 		rows, next := batchOf(t, text, make([]int64, 1+rng.IntN(20))...), 101
-		s := NewStream(schema.FirstDatabase, []*schema.Object{{ID: 2}}, func(position schema.Timestamp, message []byte) error {
+		s := NewStream(schema.FirstDatabase, []*schema.Object{{ID: 2}}, Style{}, func(position schema.Timestamp, message []byte) error {
 			if message[0] == 'I' {
 				require.EqualValues(t, next, position)
 				require.Equal(t, text, string(message[19:]))
@@ -122,8 +123,16 @@ func FuzzRecord(f *testing.F) {
 			f.Add(data[:len(data)-n])
 		}
 	}
+	// The same record with an interval in the place of the key's type makes the stream print its values again.
+	row := batchOf(f, "x", 1)
+	asInterval := strings.Replace(string(recordsOf(f, schema.OpUpdate, row, row)[0].Data), "k\x00\x00\x00\x00\x14", "k\x00\x00\x00\x04\xa2", 1)
+	for n := range asInterval {
+		f.Add([]byte(asInterval[:len(asInterval)-n]))
+	}
+	style := Style{Settings: value.Default(), UserType: func(uint32) (types.Type, bool) { return types.Type{}, false }}
+	style.Settings.IntervalStyle = "iso_8601"
 	f.Fuzz(func(t *testing.T, data []byte) {
-		s := NewStream(schema.FirstDatabase, []*schema.Object{{ID: 1}}, func(schema.Timestamp, []byte) error { return nil })
+		s := NewStream(schema.FirstDatabase, []*schema.Object{{ID: 1}}, style, func(schema.Timestamp, []byte) error { return nil })
 		if err := s.Write(&feed.Record{Data: data}); err != nil {
 			require.ErrorIs(t, err, ErrCorrupt)
 		}

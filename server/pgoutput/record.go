@@ -23,10 +23,20 @@ const (
 	recordBytes, compressFrom = 128 << 10, 16 << 10
 	// maxRecordBytes bounds the text of a row with its old values.
 	maxRecordBytes = 256 << 20
+	// maxGrowth bounds the positions that a commit reserves in case a consumer's styles make a message longer.
+	maxGrowth = 64 << 10
 )
 
-// Add is txn.Txn.AddRecord.
-type Add = func(changes int, data []byte) error
+// MinGap is the least number of unused positions before a commit. It exceeds the length of a Begin and of a
+// Commit message.
+const MinGap = 32
+
+// gapFor returns how many unused positions must precede the commit of a message. Many consumers confirm the position
+// of a message plus its length, as if positions counted bytes. That sum must not reach the next commit.
+func gapFor(messageBytes int) int { return MinGap + messageBytes + min(messageBytes, maxGrowth) }
+
+// EmptyRecord returns txn.Options.EmptyRecord: a record without a database, tables and a truncation.
+func EmptyRecord() []byte { return []byte{formatPlain, 0, 0, 0} }
 
 // printer prints the changes of one table.
 type printer struct {
@@ -38,16 +48,17 @@ type printer struct {
 	newRows, oldRows *rowenc.Fields
 	batch            vector.Batch
 
-	add                Add
+	add                txn.AddRecord
 	record             wire.Writer
 	compressed         []byte
 	headerLen, changes int
+	longest            int // of the messages of the Change so far
 }
 
 var printers = sync.Pool{New: func() any { return new(printer) }}
 
 // Record is txn.Options.Record.
-func Record(c txn.Change, add Add) error {
+func Record(c txn.Change, add txn.AddRecord) error {
 	p := printers.Get().(*printer) //nolint:errcheck // the pool holds only *printer
 	if err := p.begin(&c, add); err != nil {
 		return err
@@ -74,7 +85,7 @@ func Record(c txn.Change, add Add) error {
 }
 
 // RecordTruncate is txn.Options.RecordTruncate.
-func RecordTruncate(tables []*schema.Table, cascade, restartIdentity bool, add Add) error {
+func RecordTruncate(tables []*schema.Table, cascade, restartIdentity bool, add txn.AddRecord) error {
 	w, options := wire.Writer{B: []byte{formatPlain}}, uint64(0)
 	if cascade {
 		options |= 1
@@ -85,7 +96,7 @@ func RecordTruncate(tables []*schema.Table, cascade, restartIdentity bool, add A
 	w.Uint(uint64(tables[0].DatabaseID()))
 	wire.WriteList(&w, tables, func(t *schema.Table) { writeTable(&w, t, schema.OpTruncate, describe(t)) })
 	w.Uint(1 + options)
-	return add(1, w.B)
+	return add(1, gapFor(4*len(tables)), w.B)
 }
 
 func writeTable(w *wire.Writer, t *schema.Table, op schema.Operations, description [][]byte) {
@@ -117,7 +128,7 @@ func (p *printer) setTable(t *schema.Table) (err error) {
 }
 
 // begin loads the values of a change, and writes the header that its records share.
-func (p *printer) begin(c *txn.Change, add Add) error {
+func (p *printer) begin(c *txn.Change, add txn.AddRecord) error {
 	if p.table != c.Table {
 		if err := p.setTable(c.Table); err != nil {
 			return err
@@ -144,7 +155,7 @@ func (p *printer) begin(c *txn.Change, add Add) error {
 	p.record.Len(1)
 	writeTable(&p.record, c.Table, c.Operation, p.description)
 	p.record.Uint(0)
-	p.add, p.headerLen, p.changes = add, len(p.record.B), 0
+	p.add, p.headerLen, p.changes, p.longest = add, len(p.record.B), 0, 0
 	return nil
 }
 
@@ -172,7 +183,7 @@ func (p *printer) appendMessage(c *txn.Change, op schema.Operations, row int) {
 		b = p.appendTuple(append(b, 'N'), p.newRows, p.sent, row)
 	}
 	binary.BigEndian.PutUint32(b[start:], uint32(len(b)-start-4))
-	p.record.B = b
+	p.record.B, p.longest = b, max(p.longest, len(b)-start-4)
 	p.changes++
 }
 
@@ -209,5 +220,5 @@ func (p *printer) flush() error {
 		}
 		data = append(p.compressed[:1], block...)
 	}
-	return p.add(changes, data)
+	return p.add(changes, gapFor(p.longest), data)
 }

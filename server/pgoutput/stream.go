@@ -10,8 +10,10 @@ import (
 	"github.com/minio/minlz"
 
 	"github.com/dejaq/fasti/kv/feed"
+	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
 )
 
 // ErrCorrupt is returned for a record that this package has not written.
@@ -29,21 +31,29 @@ type Stream struct {
 	database     schema.ObjectID
 	publications []*schema.Object
 	send         Send
+	style        Style
 	// described has the last Relation message of each table.
-	described     map[uint32]string
+	described     map[uint32]description
 	hasBegun      bool
 	body, message []byte
 }
 
-// NewStream returns a Stream for some publications of a database.
-func NewStream(database schema.ObjectID, publications []*schema.Object, send Send) *Stream {
-	return &Stream{database: database, publications: publications, send: send, described: map[uint32]string{}}
+type description struct {
+	relation string
+	// restyled is the result of Style.affectedColumns.
+	restyled []types.Type
 }
 
-// XID returns the transaction ID of a commit in a feed. It has nothing to do with the IDs that SQL shows.
+// NewStream returns a Stream for some publications of a database.
+func NewStream(database schema.ObjectID, publications []*schema.Object, style Style, send Send) *Stream {
+	return &Stream{database: database, publications: publications, style: style, send: send, described: map[uint32]description{}}
+}
+
+// XID returns the transaction ID of a commit in a feed. It is not the ID that SQL shows. Modulo 2^32, it follows
+// all of those and all snapshots, so that a consumer never takes a change for one that it has copied.
 func XID(commit schema.Timestamp) uint32 {
-	const firstNormal, prime = 3, 1<<31 - 19 // the low bits of timestamps are mostly zero
-	return firstNormal + uint32(commit%prime)
+	const prime = txn.XIDLowLimit - 35 // the low bits of timestamps are mostly zero
+	return txn.XIDLowLimit + uint32(commit%prime)
 }
 
 // AppendTime appends a time as the protocol has it, in microseconds since 2000.
@@ -96,9 +106,9 @@ func (s *Stream) writeChanges(r *feed.Record) error {
 			publication, name := in.Uint(), in.Bytes()
 			isWanted = isWanted || slices.ContainsFunc(s.publications, func(o *schema.Object) bool { return uint64(o.ID) == publication || o.Name == string(name) })
 		}
-		if description := wire.ReadList(in, in.Bytes); isOwn && isWanted && len(description) > 0 && in.Err() == nil {
+		if messages := wire.ReadList(in, in.Bytes); isOwn && isWanted && len(messages) > 0 && in.Err() == nil {
 			tables = binary.BigEndian.AppendUint32(tables, id)
-			if err := s.introduce(r, id, description); err != nil {
+			if err := s.introduce(r, id, messages); err != nil {
 				return err
 			}
 		}
@@ -112,30 +122,30 @@ func (s *Stream) writeChanges(r *feed.Record) error {
 		head := append(binary.BigEndian.AppendUint32([]byte{'T'}, uint32(len(tables)/4)), byte(truncation-1))
 		return s.send(r.Last, append(head, tables...))
 	}
-	return s.sendRows(r.Last, in.Rest())
+	return s.sendRows(r.Last, in.Rest(), s.described[binary.BigEndian.Uint32(tables)].restyled)
 }
 
 // introduce sends what has to precede a change of a table.
-func (s *Stream) introduce(r *feed.Record, id uint32, description [][]byte) (err error) {
+func (s *Stream) introduce(r *feed.Record, id uint32, messages [][]byte) (err error) {
 	if !s.hasBegun {
 		s.hasBegun, s.message = true, binary.BigEndian.AppendUint64(append(s.message[:0], 'B'), uint64(r.End-1))
 		s.message = binary.BigEndian.AppendUint32(AppendTime(s.message, feed.TimeOf(r.End)), XID(r.End))
 		err = s.send(r.Begin, s.message)
 	}
-	if relation := description[len(description)-1]; s.described[id] != string(relation) {
+	if relation := messages[len(messages)-1]; s.described[id].relation != string(relation) {
 		if len(s.described) == maxDescribed {
 			clear(s.described)
 		}
-		s.described[id] = string(relation)
-		for i := 0; i < len(description) && err == nil; i++ {
-			err = s.send(0, description[i])
+		s.described[id] = description{string(relation), s.style.affectedColumns(relation)}
+		for i := 0; i < len(messages) && err == nil; i++ {
+			err = s.send(0, messages[i])
 		}
 	}
 	return err
 }
 
 // sendRows sends the messages of a record, the last of which has a position.
-func (s *Stream) sendRows(position schema.Timestamp, rows []byte) (err error) {
+func (s *Stream) sendRows(position schema.Timestamp, rows []byte, restyled []types.Type) (err error) {
 	for rest := rows; len(rest) > 0; position-- {
 		if len(rest) < 4 || int(binary.BigEndian.Uint32(rest)) > len(rest)-4 {
 			return ErrCorrupt
@@ -145,7 +155,16 @@ func (s *Stream) sendRows(position schema.Timestamp, rows []byte) (err error) {
 	for len(rows) > 0 && err == nil {
 		end := 4 + binary.BigEndian.Uint32(rows)
 		position++
-		rows, err = rows[end:], s.send(position, rows[4:end])
+		message := rows[4:end]
+		if restyled != nil {
+			if message, err = s.style.restyle(s.message[:0], message, restyled); err != nil {
+				return err
+			}
+			if cap(message) <= 4*recordBytes {
+				s.message = message
+			}
+		}
+		rows, err = rows[end:], s.send(position, message)
 	}
 	return err
 }

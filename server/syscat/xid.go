@@ -3,6 +3,7 @@ package syscat
 import (
 	"strconv"
 
+	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -81,7 +82,7 @@ func (c *call) transactionStatus() (vector.Datum, error) {
 		return vector.StringDatum("in progress"), nil
 	}
 	now, _, err := c.oracle.Now(c.q.Go, 1)
-	if err == nil && id > uint64(now) {
+	if err == nil && id > uint64(txn.SpacedXID(now)) {
 		err = sqlerr.New(sqlerr.InvalidParameterValue, "transaction ID %d is in the future", id)
 	}
 	return vector.NullDatum, err

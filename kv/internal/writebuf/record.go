@@ -25,8 +25,8 @@ func (s *Set) RecordBuffer() *Buffer {
 }
 
 // AddRecord appends a record of some changes. The first one goes to a group that the transaction has written,
-// and so adds no participant. If there is none, fallback returns a buffer.
-func (s *Set) AddRecord(changes int, data []byte, fallback func() *Buffer) error {
+// and so adds no participant. If there is none, fallback returns a buffer. gap is for EndRecords.
+func (s *Set) AddRecord(changes, gap int, data []byte, fallback func() *Buffer) error {
 	if s.recordBytes == 0 {
 		if i := slices.IndexFunc(s.Buffers, func(b *Buffer) bool { return len(b.chunks) > 0 }); i >= 0 {
 			s.recordBuffer = s.Buffers[i]
@@ -34,6 +34,7 @@ func (s *Set) AddRecord(changes int, data []byte, fallback func() *Buffer) error
 			s.recordBuffer = fallback()
 		}
 	}
+	s.recordGap = max(s.recordGap, gap)
 	// A rollback to a savepoint leaves a gap in the numbers, which does no harm.
 	if s.changes += changes; s.changes > mvcc.MaxChanges || s.recordBytes/recordShare > s.env.MaxBytes {
 		return s.env.TooLarge
@@ -54,6 +55,16 @@ func (s *Set) AddRecord(changes int, data []byte, fallback func() *Buffer) error
 		buf.held, s.bytes, data = buf.held+added, s.bytes+int64(added), data[len(piece):]
 	}
 	return nil
+}
+
+// EndRecords appends a last record, which takes as many numbers as the largest gap that the others have
+// asked for. It does nothing if there are no others.
+func (s *Set) EndRecords(data []byte) error {
+	gap := min(s.recordGap, mvcc.MaxChanges-s.changes)
+	if s.recordBytes == 0 || gap <= 0 {
+		return nil
+	}
+	return s.AddRecord(gap, 0, data, nil)
 }
 
 func (buf *Buffer) countRecords(p *chunk, bytes int) {

@@ -50,6 +50,8 @@ type Set struct {
 	recordBytes  int64
 	changes      int
 	recordBuffer *Buffer
+	// recordGap is the largest gap that a record has asked for.
+	recordGap int
 	// ctx is the context of the calls that stage chunks. The first of them creates it.
 	ctx     context.Context
 	cancel  context.CancelFunc

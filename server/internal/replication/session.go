@@ -120,12 +120,15 @@ func (s *Session) createWithSnapshot(ctx context.Context, c *Command, w *pgwire.
 	case mode == "use" && (!inBlock || !s.r.KeepsSnapshot()):
 		return sqlerr.New(sqlerr.NoActiveSQLTransaction, "CREATE_REPLICATION_SLOT ... (SNAPSHOT 'use') must be called inside a REPEATABLE READ transaction")
 	}
+	// The stream may still update an expired row, if a transaction has extended it in time. Otherwise it deletes
+	// the row. So the copy has to include such rows, and the snapshot judges expiry as of long ago.
+	showsExpiredRows := time.UnixMicro(0)
 	var snapshot string
 	position, err := s.create(ctx, c, func(ctx context.Context) (schema.Timestamp, error) {
 		s.exporter = s.engine.DB.Begin(txn.RepeatableRead)
 		err := s.exporter.Statement(ctx)
 		if err == nil {
-			snapshot, err = s.exporter.ExportSnapshot()
+			snapshot, err = s.engine.ExportSnapshot(s.exporter, showsExpiredRows)
 		}
 		if err == nil && mode == "use" {
 			err = s.r.SetTransaction(ctx, &ast.SetTransaction{Snapshot: &snapshot})
@@ -165,5 +168,8 @@ func (s *Session) openOutput(options map[string]string, send pgoutput.Send) (*pg
 		return nil, nil, err
 	}
 	publications, err := s.publications(names)
-	return pgoutput.NewStream(s.backend.DatabaseID, publications, send), names, err
+	style := pgoutput.Style{Settings: &s.vars.Values().Format, UserType: func(oid uint32) (types.Type, bool) {
+		return s.engine.Catalog.View().In(s.backend.DatabaseID).TypeByOID(oid)
+	}}
+	return pgoutput.NewStream(s.backend.DatabaseID, publications, style, send), names, err
 }

@@ -60,7 +60,7 @@ func (s *Session) stream(ctx context.Context, c *Command, h *feed.Handle, w *pgw
 	if err = cmp.Or(err, st.confirm(ctx)); err != nil {
 		return err
 	}
-	if c.start > st.reached {
+	if c.start > st.reached+pgoutput.MinGap { // a client may have added the length of the last Commit message
 		return sqlerr.New(sqlerr.InvalidParameterValue, "requested starting point %s is ahead of the current position %s", value.FormatLSN(c.start), value.FormatLSN(st.reached))
 	}
 	running, stop := context.WithCancelCause(ctx)
@@ -139,7 +139,7 @@ func (st *stream) sendData(position schema.Timestamp, data []byte) error {
 
 // sendKeepalive tells the client up to where it has all commits. It can then confirm those that it did not want.
 func (st *stream) sendKeepalive() error {
-	b := append(pgoutput.AppendTime(binary.BigEndian.AppendUint64([]byte{'k'}, uint64(st.reader.Position())), st.now), 0)
+	b := append(pgoutput.AppendTime(binary.BigEndian.AppendUint64([]byte{'k'}, uint64(st.reader.Boundary())), st.now), 0)
 	if st.isSilentFor(st.timeout / 2) {
 		b[len(b)-1] = 1 // asks for a reply
 	}

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
+	"time"
 
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
@@ -23,7 +26,7 @@ type xidState struct {
 	description vector.Datum
 }
 
-// TransactionID is syscat.Session's. The ID is a timestamp from the oracle, so it is unique in the
+// TransactionID is syscat.Session's. The ID is made from a timestamp of the oracle, so it is unique in the
 // cluster and above all IDs that were assigned before, whatever the nodes' clocks say.
 func (r *Runner) TransactionID(ctx context.Context) (id uint64, err error) {
 	r.xids.mu.Lock()
@@ -95,11 +98,35 @@ func (r *Runner) ExportSnapshot() (string, error) {
 	case len(r.tx.points) > 0:
 		return "", sqlerr.New(sqlerr.ActiveSQLTransaction, "cannot export a snapshot from a subtransaction")
 	}
-	name, err := r.tx.txn.ExportSnapshot()
+	name, err := r.Engine.ExportSnapshot(r.tx.txn, r.expiryTime())
 	if errors.Is(err, txn.ErrTooManyExports) {
 		err = sqlerr.New(sqlerr.ProgramLimitExceeded, "a transaction can export at most %d snapshots", txn.MaxExports)
 	}
 	return name, err
+}
+
+// levelSnapshotExpiry is the cluster level from which every node can read the name of a snapshot with an expiry time.
+const levelSnapshotExpiry = 13
+
+// ExportSnapshot exports the snapshot of a transaction. Its importers judge by expiry whether a row has expired,
+// however late they begin. That time is the last part of the name.
+func (e *Engine) ExportSnapshot(t *txn.Txn, expiry time.Time) (string, error) {
+	name, err := t.ExportSnapshot()
+	if err == nil && e.Cluster.View().Level() >= levelSnapshotExpiry {
+		name += "-" + strconv.FormatInt(expiry.UnixMicro(), 10)
+	}
+	return name, err
+}
+
+// cutExpiry divides a result of Engine.ExportSnapshot. The time is zero if the name has none.
+func cutExpiry(name string) (snapshot string, expiry time.Time) {
+	if strings.Count(name, "-") == 2 {
+		last := strings.LastIndexByte(name, '-')
+		if micros, err := strconv.ParseInt(name[last+1:], 10, 64); err == nil {
+			return name[:last], time.UnixMicro(micros)
+		}
+	}
+	return name, time.Time{}
 }
 
 // importSnapshot is SET TRANSACTION SNAPSHOT.
@@ -110,11 +137,13 @@ func (r *Runner) importSnapshot(ctx context.Context, name string) error {
 	case !r.KeepsSnapshot():
 		return sqlerr.New(sqlerr.FeatureNotSupported, "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ")
 	}
-	err := r.Txn().ImportSnapshot(ctx, name)
+	snapshot, expiry := cutExpiry(name)
+	err := r.Txn().ImportSnapshot(ctx, snapshot)
 	if errors.Is(err, txn.ErrNoSnapshot) {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid snapshot identifier: \"%s\"", name)
 	}
 	// The transaction has its snapshot now, so its isolation level can no longer change.
 	r.tx.ran++
+	r.tx.expiry = expiry
 	return r.Translate(err)
 }
