@@ -8,15 +8,25 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 // TestHabitsOfConsumers does what consumers do that rely on PostgreSQL's internals. None may lose a change.
-func TestHabitsOfConsumers(t *testing.T) {
-	runCases(t, map[string]func(*testing.T, fixture){
+func TestHabitsOfConsumers(t *testing.T) { runCases(t, habits()) }
+
+// TestHabitsInCluster repeats that where other nodes have most of the rows.
+func TestHabitsInCluster(t *testing.T) {
+	fastitest.Parallel(t)
+	runCasesAt(t, fastitest.StartCluster(t).DSN(), nil, habits())
+}
+
+func habits() map[string]func(*testing.T, fixture) {
+	return map[string]func(*testing.T, fixture){
 		"position_plus_length": testPositionPlusLength, "restart_lsn": testRestartLSN, "transaction_ids": testTransactionIDs,
 		"expired_rows": testExpiredRows, "filled_table": testFilledTable, "ranges_of_blocks": testRangesOfBlocks,
 		"styles": testStyles, "unlogged": testUnlogged, "slot_limit": testSlotLimit,
-	})
+	}
 }
 
 // testPositionPlusLength stops after each message of some transactions that follow each other closely. The consumer

@@ -19,12 +19,17 @@ type fixture struct {
 func runCases(t *testing.T, cases map[string]func(*testing.T, fixture)) {
 	fastitest.Parallel(t)
 	server := fastitest.Start(t, "--in-memory")
+	runCasesAt(t, server.DSN(), server, cases)
+}
+
+// runCasesAt is runCases on a running server, or on a cluster if server is nil.
+func runCasesAt(t *testing.T, dsn string, server *fastitest.Server, cases map[string]func(*testing.T, fixture)) {
 	// With t.Parallel, the cases could wait for tests that in turn wait for this test's place.
 	var running sync.WaitGroup
 	defer running.Wait()
 	for name, run := range cases {
 		test := func(t *testing.T) {
-			f := fixture{connect(t, server.DSN()).newDatabase(name), server, name}
+			f := fixture{connect(t, dsn).newDatabase(name), server, name}
 			f.run("CREATE TABLE t (id int PRIMARY KEY)")
 			f.publishAll(f.slot)
 			run(t, f)
