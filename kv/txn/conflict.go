@@ -61,6 +61,9 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 		t.view = view
 	}
 	w.load(b, rows)
+	if err := w.checkNotExpired(ctx, rows); err != nil {
+		return err
+	}
 	at := -1
 	for i := range w.entries.list {
 		if w.entries.list[i].ID == index {

@@ -219,8 +219,8 @@ type DB struct {
 	claims claims
 	// blockers remembers who has kept upkeep from locking each table.
 	blockers blockerLog
-	ids    *replica.TxnIDs
-	closed atomic.Bool
+	ids      *replica.TxnIDs
+	closed   atomic.Bool
 	// beforeDrop is the function that OnDrop has set, or nil.
 	beforeDrop atomic.Pointer[DropHook]
 	// expiryFilter is the function that FilterExpiry has set, or nil.
@@ -243,6 +243,9 @@ type DB struct {
 	unused     unused
 	builds     builds
 	codecs     sync.Map // schema.TableID → *mvcc.Codec of the newest version used
+
+	// trimming holds a token during trimExpired, so that waiting writers do not all repeat its work.
+	trimming chan struct{}
 
 	// These are what the packages of the read path know of the DB; see initReadPath.
 	buffers    writebuf.Env
@@ -271,7 +274,7 @@ func New(o Options) (*DB, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
 	}
-	db := &DB{opts: o, ids: replica.NewTxnIDs(o.Node, o.Epoch)}
+	db := &DB{opts: o, ids: replica.NewTxnIDs(o.Node, o.Epoch), trimming: make(chan struct{}, 1)}
 	db.halted, db.halt = context.WithCancel(context.Background())
 	db.readers.open = make(map[*Txn]struct{})
 	if db.opts.TableWaits == nil {

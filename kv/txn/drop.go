@@ -177,6 +177,9 @@ func (db *DB) Recover(ctx context.Context, exists func(schema.TableID) bool) err
 		case view.IsRemovingShards(id) && db.isPublic(id): // a temporary table is its session's business
 			errs = append(errs, db.finishRemoval(ctx, id))
 		}
+		if !isUndecided(id) && db.isPublic(id) && db.hasExpiredSlices(id) {
+			errs = append(errs, db.finishTrim(ctx, id))
+		}
 	}
 	return errors.Join(errs...)
 }
@@ -196,6 +199,15 @@ func (db *DB) finishRemoval(ctx context.Context, id schema.TableID) error {
 		return err
 	}
 	return db.clearSegments(ctx, id)
+}
+
+// finishTrim is FinishDrop for Recover, which must not wait long for a table.
+func (db *DB) finishTrim(ctx context.Context, id schema.TableID) error {
+	err := db.FinishDrop(ctx, id, Locking{Timeout: tablelock.YieldTime})
+	if errors.Is(err, replica.ErrLockTimeout) || errors.Is(err, ErrTableGone) {
+		return ErrBusy
+	}
+	return err
 }
 
 func has(shards []schema.Shard, state schema.ShardState) bool {

@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -47,12 +48,14 @@ func (db *DB) DropSlices(ctx context.Context, id schema.TableID, current func(sc
 // outlast its end. The caller must call ReleaseTables after that end.
 func (t *Txn) KeepTables(storages []schema.TableID) { t.kept = storages }
 
-// ReleaseTables undoes KeepTables. It may be called more than once.
-func (t *Txn) ReleaseTables() {
-	if t.done && t.kept != nil {
-		t.db.unlockTables(&t.locks, tablelock.All)
+// ReleaseTables undoes KeepTables, and then deletes the rows that DropSlices has left in merged shards.
+// It may be called more than once.
+func (t *Txn) ReleaseTables() error {
+	kept := t.kept
+	if t.kept = nil; !t.done || kept == nil {
+		return nil
 	}
-	t.kept = nil
+	return t.db.trimAfter(&t.locks, kept, func() { t.db.unlockTables(&t.locks, tablelock.All) })
 }
 
 // DropSlices is DB.DropSlices for a transaction that has committed. If it has kept the table's lock,
@@ -167,10 +170,15 @@ func (db *DB) remove(ctx context.Context, id schema.TableID, current func(schema
 			ids, err = db.expire(ctx, t, db.selectSlices(t, r), r.times(t))
 		}
 	}
-	db.unlockTables(locks, tablelock.All)
+	if !locked {
+		err = errors.Join(err, db.trimAfter(locks, []schema.TableID{storage}, func() { db.unlockTables(locks, tablelock.All) }))
+	}
 	if len(ids) == 0 || err != nil {
 		return ids, err
 	}
+	// The slices are gone, so a cancellation comes too late.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), emptyTimeout)
+	defer cancel()
 	return ids, db.clearSegments(ctx, storage)
 }
 
@@ -195,15 +203,19 @@ func (db *DB) expire(ctx context.Context, t *schema.Table, ids []schema.ShardID,
 	if err := db.callDropHook(ctx, t, ids, true); err != nil {
 		return nil, err
 	}
-	whole, err := db.trimMerged(ctx, t, ids, times)
-	if len(whole) == 0 || err != nil {
-		return ids, err
+	view := db.opts.Cluster.View()
+	whole, trimmed := splitMerged(view, t, ids, times)
+	if len(trimmed) > 0 && view.Level() < cluster.LevelExpiredSlices { // only the lock keeps writers out of them
+		if err := db.trim(db.halted, id, func() ([]schema.ShardID, error) { return trimmed, nil }); err != nil {
+			return nil, err
+		}
+		trimmed = nil
 	}
-	return ids, db.removeShards(ctx, id, whole)
+	return ids, db.removeShards(ctx, id, append(whole, trimmed...))
 }
 
-// removeShards removes shards of a storage. The caller holds the storage's lock and has waited until
-// all earlier commits are applied.
+// removeShards removes shards of a storage, and marks slices of merged ranges as expired. The caller holds
+// the storage's lock and has waited until all earlier commits are applied.
 func (db *DB) removeShards(ctx context.Context, id schema.TableID, ids []schema.ShardID) error {
 	db.states.forget(id)
 	// What has begun goes on: rows of half-removed slices could not be written.

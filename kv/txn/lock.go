@@ -228,6 +228,11 @@ func (k *locker) add(ctx context.Context, l *writebuf.Buffer, shard schema.Shard
 	if kind == mvcc.Lock && !index && k.w.t.byKey.covers(k, located{l, shard, key}) {
 		return nil
 	}
+	if len(k.w.route.merged) > 0 {
+		if err := k.w.awaitTrim(ctx, shard.Start); err != nil {
+			return err
+		}
+	}
 	if !k.fits(l, key) {
 		if err := k.flush(ctx); err != nil {
 			return err

@@ -172,7 +172,7 @@ func (r *router) rangeOf(us int64) layout.Place {
 	if merged == nil {
 		return layout.Place{Start: r.Table.SliceStart(us)}
 	}
-	if !merged.HasSlice(us) {
+	if !merged.HasSlice(us) || merged.IsExpired(us) {
 		if r.newSlices == nil {
 			r.newSlices = map[schema.ShardID]struct{}{}
 		}

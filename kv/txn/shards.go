@@ -103,6 +103,11 @@ func (w *table) recordSlices(ctx context.Context) error {
 	if err := w.t.Confirm(ctx); err != nil { // as in resolve
 		return err
 	}
+	for id := range w.route.newSlices {
+		if err := w.awaitTrim(ctx, id.Start); err != nil {
+			return err
+		}
+	}
 	db := w.t.db
 	rev, err := db.opts.Cluster.CreateShards(ctx, w.tbl, slices.Collect(maps.Keys(w.route.newSlices)), 0)
 	if err != nil {

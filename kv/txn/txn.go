@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -497,6 +498,12 @@ func (t *Txn) ChangeTable(ctx context.Context, storage schema.TableID) error {
 	if tbl := t.db.opts.Table(storage); err == nil && tbl != nil {
 		for i := range tbl.Indexes {
 			t.indexes = append(t.indexes, tableIndex{storage, tbl.Indexes[i].ID})
+		}
+		// A rewrite or a new index must not take over dropped rows. But a trim that fails must not keep the
+		// table from being dropped.
+		if failure := t.db.trimExpired(ctx, storage); failure != nil {
+			t.db.opts.Logger.Warn("failed to delete the rows of dropped slices", slog.String("table", tbl.Name), slog.Any("error", failure))
+			err = context.Cause(ctx)
 		}
 	}
 	if err != nil || t.isolation == ReadCommitted || t.readTS == 0 {

@@ -12,10 +12,15 @@ import (
 
 // SetShardState moves shards forward to a state; those that are there already, or
 // further, stay. It returns a revision at which the view shows it. ErrNoShard when
-// one of them does not exist; then none has changed.
+// one of them does not exist; then none has changed. With ShardExpired, an ID from
+// View.Slices may also name a slice of a merged range.
 func (c *Cluster) SetShardState(ctx context.Context, ids []schema.ShardID, state schema.ShardState) (rev int64, err error) {
 	rev, err = c.update(ctx, func(_ context.Context, v *View) ([]etcd.Txn, error) {
-		return planChange(v, ids, true, func(ch *chunk, i int) {
+		marks, shards := batch{}, ids
+		if state == schema.ShardExpired {
+			marks, shards = planExpiry(v, ids)
+		}
+		return planChange(v, marks, shards, true, func(ch *chunk, i int) {
 			ch.shards[i].State = state
 		}, func(s *schema.Shard) bool { return s.State < state })
 	})
@@ -26,11 +31,11 @@ func (c *Cluster) SetShardState(ctx context.Context, ids []schema.ShardID, state
 }
 
 // RemoveShards forgets shards: after their groups have dropped the rows. Those that
-// do not exist are passed over. An ID from View.Slices may also name a slice of a merged range,
-// whose rows the caller has deleted. It returns a revision at which the view shows it.
+// do not exist are passed over. An ID from View.Slices may also name an expired slice of a merged
+// range, whose rows the caller has deleted. It returns a revision at which the view shows it.
 func (c *Cluster) RemoveShards(ctx context.Context, ids []schema.ShardID) (rev int64, err error) {
 	rev, err = c.update(ctx, func(_ context.Context, v *View) ([]etcd.Txn, error) {
-		txns, err := planChange(v, ids, false, func(ch *chunk, i int) {
+		txns, err := planChange(v, batch{}, ids, false, func(ch *chunk, i int) {
 			ch.shards = slices.Delete(ch.shards, i, i+1)
 		}, func(*schema.Shard) bool { return true })
 		if last := len(txns) - 1; last >= 0 {
@@ -59,9 +64,9 @@ func (c *Cluster) DropTable(ctx context.Context, table schema.TableID) (rev int6
 	return rev, nil
 }
 
-// planChange makes the transactions that change those of the named shards for
+// planChange adds to b the transactions that change those of the named shards for
 // which needed holds. If strict, a shard that does not exist is ErrNoShard.
-func planChange(v *View, ids []schema.ShardID, strict bool, change func(ch *chunk, i int), needed func(*schema.Shard) bool) ([]etcd.Txn, error) {
+func planChange(v *View, b batch, ids []schema.ShardID, strict bool, change func(ch *chunk, i int), needed func(*schema.Shard) bool) ([]etcd.Txn, error) {
 	ids = slices.Clone(ids)
 	slices.SortFunc(ids, schema.ShardID.Compare)
 	edits := make(map[*run]*runEdit)
@@ -82,7 +87,6 @@ func planChange(v *View, ids []schema.ShardID, strict bool, change func(ch *chun
 		}
 		e.change(id, change)
 	}
-	var b batch
 	for _, e := range order {
 		conds, ops := e.changes(v.level)
 		if t := v.tables.get(e.table); len(t.merged)+len(t.closed) > 0 {

@@ -14,7 +14,7 @@
 //	/gs/<gid>/<page>      row and byte counts of up to 1024 tables (of shards, from earlier releases)
 //	/s/<table>/<run>      the shards of one slice group of a table
 //	/s/<table>/<run>.<n>  further shards of the same slice group, n = 1, 2, …
-//	/s/<table>/merged:<start>  a merged range, and which of its slices exist (MergedRange.encode)
+//	/s/<table>/merged:<start>  a merged range, and which of its slices exist or have expired (MergedRange.encode)
 //	/s/<table>/closed:<start>.<partition>  the closed shards of a slice (encodeKeyBounds)
 //	/shards-created       empty; its revision is that of the last creation of shards
 //	/created/<table>      when the slices of a hypertable were created; views do not hold it

@@ -41,8 +41,12 @@ func TestMerge(t *testing.T) {
 	// Slices still come and go, but they have no shards of their own.
 	_, err := w.CreateShards(ctx, tbl, []schema.ShardID{slice(7)}, 0)
 	require.NoError(t, err)
-	_, err = w.RemoveShards(ctx, []schema.ShardID{slice(1)})
+	_, err = w.SetShardState(ctx, []schema.ShardID{slice(1)}, schema.ShardExpired)
 	require.NoError(t, err)
+	require.Equal(t, []schema.ShardID{slice(1)}, w.View().ExpiredSlices(tbl.ID))
+	_, err = w.RemoveShards(ctx, []schema.ShardID{slice(1), slice(2)}) // the second has not expired, and stays
+	require.NoError(t, err)
+	require.Empty(t, w.View().ExpiredSlices(tbl.ID))
 	require.Equal(t, m.Targets, w.View().AllShards(tbl.ID))
 	require.Len(t, w.View().Slices(tbl, math.MinInt64, math.MaxInt64), 3)
 	require.Empty(t, w.View().Slices(tbl, math.MinInt64, slice(2).Start))
@@ -66,7 +70,9 @@ func TestMergeRecords(t *testing.T) {
 		tier, width := schema.Tier(rapid.IntRange(1, int(schema.MaxTier)).Draw(t, "tier")), rapid.Int64Range(1, 1<<40).Draw(t, "width")
 		start := rapid.Int64Range(-1<<59, 1<<59).Draw(t, "start")
 		r := newMergedRange(start, start+tier.Slices()*width, tier)
-		r.setSlice(rapid.Int64Range(r.Start, r.End-1).Draw(t, "instant"), true)
+		r.setBit(r.present, rapid.Int64Range(r.Start, r.End-1).Draw(t, "instant"), true)
+		requireRoundTrip(t, r, (*MergedRange).encode, decodeMergedRange)
+		r.expired = r.present
 		requireRoundTrip(t, r, (*MergedRange).encode, decodeMergedRange)
 
 		id := schema.ShardID{Table: 5, Start: start, Tier: tier, Partition: rapid.Uint16Max(schema.MaxPartitions-1).Draw(t, "partition")}

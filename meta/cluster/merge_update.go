@@ -82,6 +82,9 @@ func planMerge(v *View, t *schema.Table, m *Merge) (etcd.Txn, error) {
 		If:   []etcd.Cond{{Key: creationKey, ModRev: v.Rev(), AtMost: true}},
 		Then: []etcd.Op{etcd.Put(creationKey, nil), etcd.Put(moveSwitchedKey, nil)},
 	}
+	if len(v.ExpiredSlices(t.Storage())) > 0 { // their rows are about to be deleted
+		return txn, ErrSourcesChanged
+	}
 	table, edits := v.tables.get(t.Storage()), map[runID]*runEdit{}
 	edit := func(id runID) *runEdit {
 		if edits[id] == nil {
@@ -122,11 +125,11 @@ func (r *MergedRange) absorb(txn *etcd.Txn, old MergedRanges, sources []schema.S
 	for shards := range bySlice(sources) {
 		narrower := old.At(shards[0].ID.Start)
 		if narrower == nil {
-			r.setSlice(shards[0].ID.Start, true)
+			r.setBit(r.present, shards[0].ID.Start, true)
 			continue
 		}
 		for start := range narrower.Slices(r.Start, r.End) {
-			r.setSlice(start, true)
+			r.setBit(r.present, start, true)
 		}
 		key := mergedRangeKey(table, narrower.Start)
 		if txn.If = append(txn.If, etcd.Cond{Key: key, ModRev: narrower.rev}); narrower.Start != r.Start {

@@ -22,6 +22,8 @@ type MergedRange struct {
 	// present has a bit for each slice, which is set if the slice would exist without merging. Users still
 	// list and drop single slices.
 	present []byte
+	// expired has a bit for each of those slices whose rows are being deleted. It may be nil.
+	expired []byte
 	// rev is the revision of the record, or 0 if it has not been stored.
 	rev int64
 }
@@ -33,9 +35,24 @@ func newMergedRange(start, end int64, tier schema.Tier) *MergedRange {
 func (r *MergedRange) sliceWidth() int64 { return (r.End - r.Start) / r.Tier.Slices() }
 
 // HasSlice reports whether the slice of an instant in the range exists.
-func (r *MergedRange) HasSlice(us int64) bool {
+func (r *MergedRange) HasSlice(us int64) bool { return r.bit(r.present, us) }
+
+// IsExpired reports whether the slice of an instant in the range is being dropped.
+func (r *MergedRange) IsExpired(us int64) bool { return r.expired != nil && r.bit(r.expired, us) }
+
+// HasExpired reports whether any slice of the range is being dropped.
+func (r *MergedRange) HasExpired() bool { return r.expired != nil }
+
+func (r *MergedRange) bit(bitmap []byte, us int64) bool {
 	i := (us - r.Start) / r.sliceWidth()
-	return r.present[i/8]>>(i%8)&1 != 0
+	return bitmap[i/8]>>(i%8)&1 != 0
+}
+
+func (r *MergedRange) setBit(bitmap []byte, us int64, isSet bool) {
+	i := (us - r.Start) / r.sliceWidth()
+	if bitmap[i/8] &^= 1 << (i % 8); isSet {
+		bitmap[i/8] |= 1 << (i % 8)
+	}
 }
 
 // HasAnySlice reports whether a slice exists within [from, before), which are bounds of slices in the range.
@@ -44,13 +61,6 @@ func (r *MergedRange) HasAnySlice(from, before int64) bool {
 		from += r.sliceWidth()
 	}
 	return from < before
-}
-
-func (r *MergedRange) setSlice(us int64, exists bool) {
-	i := (us - r.Start) / r.sliceWidth()
-	if r.present[i/8] &^= 1 << (i % 8); exists {
-		r.present[i/8] |= 1 << (i % 8)
-	}
 }
 
 // Slices yields the starts of the existing slices that lie within [from, before).
@@ -94,6 +104,21 @@ func (v *View) Merged(table schema.TableID) MergedRanges {
 	return nil
 }
 
+// ExpiredSlices returns the slices of a table's merged ranges that are being dropped, as Slices names them.
+func (v *View) ExpiredSlices(table schema.TableID) (ids []schema.ShardID) {
+	for _, r := range v.Merged(table) {
+		if !r.HasExpired() {
+			continue
+		}
+		for start := range r.Slices(r.Start, r.End) {
+			if r.IsExpired(start) {
+				ids = append(ids, schema.ShardID{Table: table, Start: start})
+			}
+		}
+	}
+	return ids
+}
+
 // CurrentShard is Shard for an ID that was stored or read earlier. If that shard has been merged since,
 // it returns the shard that has its rows now.
 func (v *View) CurrentShard(id schema.ShardID) (schema.Shard, bool) {
@@ -114,37 +139,54 @@ func (v *View) absorbing(id schema.ShardID) *MergedRange {
 // rangeEdits has changed copies of merged ranges, by their keys.
 type rangeEdits map[string]*MergedRange
 
-// setSlice records whether the slice of id exists in r.
-func (e rangeEdits) setSlice(r *MergedRange, id schema.ShardID, exists bool) {
-	if r.HasSlice(id.Start) == exists {
-		return
-	}
-	key := mergedRangeKey(id.Table, r.Start)
+// of returns the copy of a table's range r, which always has both bitmaps.
+func (e rangeEdits) of(table schema.TableID, r *MergedRange) *MergedRange {
+	key := mergedRangeKey(table, r.Start)
 	if e[key] == nil {
-		e[key] = new(*r)
-		e[key].present = slices.Clone(r.present)
+		c := *r
+		c.present, c.expired = slices.Clone(r.present), make([]byte, len(r.present))
+		copy(c.expired, r.expired)
+		e[key] = &c
 	}
-	e[key].setSlice(id.Start, exists)
+	return e[key]
 }
 
-// txns returns the transactions that store the changes.
-func (e rangeEdits) txns() []etcd.Txn {
-	var b batch
+// batch returns the transactions that store the changes.
+func (e rangeEdits) batch() (b batch) {
 	for key, r := range e {
 		b.add([]etcd.Cond{{Key: key, ModRev: r.rev}}, []etcd.Op{etcd.Put(key, r.encode())})
 	}
-	return b.txns
+	return b
 }
 
 // planSlices returns the transactions that add or remove the slices which some IDs name in merged ranges.
+// Only an expired slice is removed, because a late request must not remove one that was created again.
 func planSlices(v *View, ids []schema.ShardID, exist bool) []etcd.Txn {
 	edits := rangeEdits{}
 	for _, id := range ids {
-		if r := v.absorbing(id); r != nil {
-			edits.setSlice(r, id, exist)
+		r := v.absorbing(id)
+		if r != nil && r.HasSlice(id.Start) != exist && (exist || r.IsExpired(id.Start) || v.level < LevelExpiredSlices) {
+			r = edits.of(id.Table, r)
+			r.setBit(r.present, id.Start, exist)
+			r.setBit(r.expired, id.Start, false)
 		}
 	}
-	return edits.txns()
+	return edits.batch().txns
+}
+
+// planExpiry marks the slices which some IDs name in merged ranges as expired. It returns the other IDs.
+func planExpiry(v *View, ids []schema.ShardID) (_ batch, others []schema.ShardID) {
+	edits := rangeEdits{}
+	for _, id := range ids {
+		switch r := v.absorbing(id); {
+		case r == nil || v.level < LevelExpiredSlices:
+			others = append(others, id)
+		case r.HasSlice(id.Start) && !r.IsExpired(id.Start):
+			r = edits.of(id.Table, r)
+			r.setBit(r.expired, id.Start, true)
+		}
+	}
+	return edits.batch(), others
 }
 
 // emptiedRanges returns the operations that delete the merged ranges whose last shards an edit removes.
@@ -185,18 +227,24 @@ func (e *tableEdit) mergedRangeEvent(name string, ev *etcd.Event) error {
 	return nil
 }
 
-const mergedRangeVersion = 1
+// A record has mergedRangeVersion only while the range has expired slices, and otherwise version 1.
+const mergedRangeVersion = 2
 
 // encode returns the record of the range: the start as a varint, the width of a slice and the tier as
-// uvarints, and then the bitmap, with the first slice in the lowest bit of the first byte.
+// uvarints, and then the bitmap, with the first slice in the lowest bit of the first byte. In version 2
+// the bitmap of the expired slices follows.
 func (r *MergedRange) encode() []byte {
-	return schema.AppendRecord(nil, mergedRangeVersion, func(b []byte) []byte {
+	fields := func(b []byte) []byte {
 		return append(appendUvarints(binary.AppendVarint(b, r.Start), uint64(r.sliceWidth()), uint64(r.Tier)), r.present...)
-	})
+	}
+	if !slices.ContainsFunc(r.expired, func(b byte) bool { return b != 0 }) {
+		return schema.AppendRecord(nil, 1, fields)
+	}
+	return schema.AppendRecord(nil, mergedRangeVersion, func(b []byte) []byte { return append(fields(b), r.expired...) })
 }
 
 func decodeMergedRange(src []byte) (*MergedRange, error) {
-	_, b, err := schema.OpenRecord(src, mergedRangeVersion)
+	version, b, err := schema.OpenRecord(src, mergedRangeVersion)
 	if err != nil {
 		return nil, err
 	}
@@ -205,9 +253,13 @@ func decodeMergedRange(src []byte) (*MergedRange, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
-	end := start + width*tier.Slices()
-	if tier == 0 || width > math.MaxInt64/tier.Slices() || end <= start || int64(len(r.b)) != tier.Slices()/8 {
+	end, size := start+width*tier.Slices(), tier.Slices()/8
+	if tier == 0 || width > math.MaxInt64/tier.Slices() || end <= start || int64(len(r.b)) != size*int64(version) {
 		return nil, fmt.Errorf("%w: a merged range of tier %d", schema.ErrCorrupt, tier)
 	}
-	return &MergedRange{Start: start, End: end, Tier: tier, present: slices.Clone(r.b)}, nil
+	merged := &MergedRange{Start: start, End: end, Tier: tier, present: slices.Clone(r.b[:size])}
+	if version > 1 {
+		merged.expired = slices.Clone(r.b[size:])
+	}
+	return merged, nil
 }

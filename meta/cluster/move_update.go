@@ -56,7 +56,7 @@ func planSwitch(v *View, m *Move) (etcd.Txn, error) {
 			return etcd.Txn{}, fmt.Errorf("%w: group %d no longer has all of them", ErrCannotMove, m.From)
 		}
 	}
-	txns, err := planChange(v, m.Shards, true, func(c *chunk, i int) { c.shards[i].Group = m.To }, func(*schema.Shard) bool { return true })
+	txns, err := planChange(v, batch{}, m.Shards, true, func(c *chunk, i int) { c.shards[i].Group = m.To }, func(*schema.Shard) bool { return true })
 	if err != nil {
 		return etcd.Txn{}, err
 	}
@@ -111,7 +111,7 @@ func (c *Cluster) write(ctx context.Context, op etcd.Op) error {
 // metadata and the groups may be from different sides of a move, and nothing else runs.
 func (c *Cluster) ReassignShards(ctx context.Context, ids []schema.ShardID, to schema.GroupID) error {
 	_, err := c.update(ctx, func(_ context.Context, v *View) ([]etcd.Txn, error) {
-		txns, err := planChange(v, ids, true, func(c *chunk, i int) { c.shards[i].Group = to }, func(s *schema.Shard) bool { return s.Group != to })
+		txns, err := planChange(v, batch{}, ids, true, func(c *chunk, i int) { c.shards[i].Group = to }, func(s *schema.Shard) bool { return s.Group != to })
 		// A move proves that the cluster had reached its level, even if the surviving metadata is older.
 		level := etcd.Put(clusterKey, encodeCluster(v.id, max(v.level, LevelShardMoves)))
 		return append(txns, etcd.Txn{Then: []etcd.Op{etcd.Put(moveSwitchedKey, nil), level}}), err

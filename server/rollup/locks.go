@@ -2,7 +2,6 @@ package rollup
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/dejaq/fasti/kv/tablelock"
@@ -27,13 +26,7 @@ func (c *change) lockTables(ctx context.Context) error {
 // buckets stale, which must not be computed from the rows that are about to go. A later drop conflicts
 // on the state's row, so the lock need not be kept.
 func (c *change) awaitDrop(ctx context.Context, timeout time.Duration) error {
-	tx := c.service.DB.Begin(txn.ReadCommitted)
-	tx.Timeout = timeout
-	err := tx.LockTable(ctx, c.source.Storage(), tablelock.AccessShare, true)
-	if err := errors.Join(err, tx.Rollback(context.WithoutCancel(ctx))); err != nil {
-		return err
-	}
-	return c.service.DB.Sync(ctx)
+	return c.service.DB.FinishDrop(ctx, c.source.Storage(), txn.Locking{Timeout: timeout})
 }
 
 // LockedByJob returns the storages that a job of t locks for as long as it refreshes continuous aggregates.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 
+	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/lex"
@@ -74,7 +75,20 @@ func (c *change) thawReloaded(ctx context.Context, window span, isBounded bool) 
 	if isBounded {
 		dropped = d.all
 	}
-	reloaded, err := c.bucketsWithRows(ctx, dropped.intersect(frozen))
+	if dropped = dropped.intersect(frozen); len(dropped) == 0 {
+		return false, nil
+	}
+	// The snapshot may lie within a drop, and then still has rows that must not pass for new ones.
+	if err := c.awaitDrop(ctx, lockTimeout); err != nil {
+		return false, err
+	}
+	var reloaded spans
+	err = c.service.atPresent(ctx, func(present *txn.Txn) (err error) {
+		now := *c
+		now.tx = present
+		reloaded, err = now.bucketsWithRows(ctx, dropped)
+		return err
+	})
 	if reloaded = reloaded.intersect(frozen); len(reloaded) == 0 || err != nil {
 		return false, err
 	}
@@ -97,9 +111,6 @@ func (c *change) thaw(ctx context.Context, times spans) error {
 
 // bucketsWithRows returns the buckets of the rows that the source has in some spans.
 func (c *change) bucketsWithRows(ctx context.Context, in spans) (found spans, err error) {
-	if len(in) == 0 {
-		return nil, nil
-	}
 	plan, err := c.plan("SELECT %[1]s FROM %[2]s WHERE %[1]s BETWEEN $1 AND $2 ORDER BY 1", lex.QuoteIdent(c.source.Columns[c.source.Time].Name), nameOf(c.source))
 	if err != nil {
 		return nil, err

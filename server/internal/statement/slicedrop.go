@@ -190,22 +190,30 @@ func (r *Runner) locksForDrops() (storages []schema.TableID) {
 // removeDropped removes the slices that the committed transaction t has dropped. A failure is an
 // error only if t did nothing else, because a client takes an error to mean that nothing was committed.
 func (r *Runner) removeDropped(ctx context.Context, t *transaction) error {
-	for _, d := range t.drops {
-		if d.kept {
+	for i, d := range t.drops {
+		var err error
+		if !d.kept {
+			err = r.removeSlices(ctx, t.txn, d)
+		}
+		if i == len(t.drops)-1 {
+			err = errors.Join(err, t.txn.ReleaseTables())
+		}
+		if err == nil {
 			continue
 		}
-		if err := r.removeSlices(ctx, t.txn, d); err != nil {
-			failure := sqlerr.New(sqlerr.LockNotAvailable, "could not drop chunks of \"%s\"", d.table.Name).
-				WithDetail("%v", r.Translate(err)).WithHint("The rest of the transaction is committed. Call drop_chunks again.")
-			if errors.Is(err, txn.ErrTooLarge) {
-				failure.Code, failure.Hint = sqlerr.ProgramLimitExceeded, "The rest of the transaction is committed. A continuous aggregate needs a higher --max-txn-bytes."
-			}
-			if t.status == Implicit && t.statements == 1 {
-				return failure
-			}
-			failure.Severity = "WARNING"
-			r.Notice(failure)
+		failure := sqlerr.New(sqlerr.LockNotAvailable, "could not drop chunks of \"%s\"", d.table.Name).
+			WithDetail("%v", r.Translate(err)).WithHint("The rest of the transaction is committed. Call drop_chunks again.")
+		if errors.Is(err, txn.ErrTooLarge) {
+			failure.Code, failure.Hint = sqlerr.ProgramLimitExceeded, "The rest of the transaction is committed. A continuous aggregate needs a higher --max-txn-bytes."
 		}
+		if t.status == Implicit && t.statements == 1 {
+			if cause := r.Translate(err); sqlerr.Code(cause) == sqlerr.QueryCanceled {
+				return cause // the cancellation has come before the slices were marked
+			}
+			return failure
+		}
+		failure.Severity = "WARNING"
+		r.Notice(failure)
 	}
 	return nil
 }
@@ -226,7 +234,9 @@ func (r *Runner) removeSlices(ctx context.Context, x *txn.Txn, d pendingDrop) er
 		if !errors.Is(err, txn.ErrBusy) {
 			return err
 		}
-		x.ReleaseTables() // whoever is in the way may be waiting for them
+		if err := x.ReleaseTables(); err != nil { // whoever is in the way may be waiting for them
+			return err
+		}
 		select {
 		case <-ctx.Done():
 			return err

@@ -267,7 +267,7 @@ func (r *Runner) Commit(ctx context.Context) error {
 	r.triggers.EndTransaction()
 	if len(t.drops) > 0 {
 		t.txn.KeepTables(r.locksForDrops())
-		defer t.txn.ReleaseTables()
+		defer func() { _ = t.txn.ReleaseTables() }() // removeDropped reports the error
 	}
 	if err := r.commitAndNotify(ctx, t.txn, t.catalog); err != nil {
 		r.rollback()
