@@ -32,7 +32,11 @@ func Change(c Catalog, db DB, build Build, n *physical.Change) op.Operator {
 		}
 		if !change.Empty() {
 			r := rewriter{q: q, catalog: c, db: db, build: build, change: change}
-			if err := r.run(n.Rewrites); err != nil {
+			made, err := r.run(n.Rewrites)
+			if err != nil {
+				return nil, err
+			}
+			if err := buildNewIndexes(q, c, db, made, n.Builds); err != nil {
 				return nil, err
 			}
 		}

@@ -31,8 +31,7 @@ type Catalog interface {
 type DB interface {
 	// Fill writes the rows that next gives, nil at the end, into a draft.
 	Fill(ctx context.Context, t *schema.Table, next func() (*vector.Batch, error)) (rows int64, err error)
-	// BuildIndex makes the entries of an index that t does not have yet, and returns its
-	// Since.
+	// BuildIndex makes the entries of a new index of t, and returns its Since.
 	BuildIndex(ctx context.Context, t *schema.Table, x schema.Index, derive txn.Derive) (since schema.Timestamp, err error)
 	// RecordInserts and RecordTruncate tell change feeds what they cannot learn from the writes of rows.
 	RecordInserts(t *schema.Table, b *vector.Batch) error

@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/dejaq/fasti/executor/op"
@@ -35,23 +36,43 @@ func buildIndex(q *op.Context, c Catalog, db DB, t *schema.Table, derived []expr
 	if x.ID, err = c.NewIndexID(q.Go); err != nil {
 		return err
 	}
-	if nt.AdoptOrder(x); nt.Implies(x) {
+	if err := fillIndex(q, db, nt, x, derived); err != nil {
+		return err
+	}
+	return change(q, c, nt)
+}
+
+// buildNewIndexes fills indexes that a change has just added.
+func buildNewIndexes(q *op.Context, c Catalog, db DB, made *schema.Change, list []physical.NewIndex) error {
+	newest := map[int]*schema.Table{}
+	for _, n := range list {
+		t := cmp.Or(newest[n.Table], made.Tables[n.Table]).Clone()
+		if err := fillIndex(q, db, t, t.IndexNamed(n.Name), n.Derived); err != nil {
+			return err
+		}
+		next, err := c.Apply(q.Go, &schema.Change{At: schema.ByVersions, Tables: []*schema.Table{t}})
+		if err != nil {
+			return Error(err, t)
+		}
+		newest[n.Table] = next.Tables[0]
+	}
+	return nil
+}
+
+// fillIndex writes the entries of x, a new index of t, if it needs them now. It updates both.
+func fillIndex(q *op.Context, db DB, t *schema.Table, x *schema.Index, derived []expr.Expr) error {
+	if t.AdoptOrder(x); t.Implies(x) {
 		x.State = schema.IndexImplied
 	}
 	if x.State != schema.IndexReady {
-		return change(q, c, nt)
+		return nil
 	}
-	before := nt.Clone()
-	before.Indexes = before.Indexes[:len(before.Indexes)-1]
-	d, err := write.NewDeriver(t, derived)
+	d, err := write.NewDeriver(t.WithOnlyIndex(*x), derived)
 	if err != nil {
 		return err
 	}
-	derive := func(b *vector.Batch) (*vector.Batch, error) { return d.Derive(q, b) }
-	if x.Since, err = db.BuildIndex(q.Go, before, *x, derive); err != nil {
-		return duplicate(err, q)
-	}
-	return change(q, c, nt)
+	x.Since, err = db.BuildIndex(q.Go, t, *x, func(b *vector.Batch) (*vector.Batch, error) { return d.Derive(q, b) })
+	return duplicate(err, q)
 }
 
 // CompleteIndex makes the missing entries of the only index of t, whose expressions are derived, as

@@ -26,8 +26,8 @@ type rewriter struct {
 	made    newSequences
 }
 
-// run writes the rows of all rewrites and makes the change.
-func (r *rewriter) run(all []physical.Rewrite) error {
+// run writes the rows of all rewrites, makes the change, and returns it as Catalog.Apply does.
+func (r *rewriter) run(all []physical.Rewrite) (*schema.Change, error) {
 	r.made = newSequences{Sequences: r.q.Session.Sequences, new: map[uint32]*newSequence{}}
 	for _, o := range r.change.Objects {
 		if len(all) > 0 && o.ID >= schema.NewID && o.Sequence != nil {
@@ -36,16 +36,16 @@ func (r *rewriter) run(all []physical.Rewrite) error {
 	}
 	for i := range all {
 		if err := r.rewrite(&all[i], r.change.Tables[all[i].Table]); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	r.made.settle()
 	made, err := r.catalog.Apply(r.q.Go, r.change)
 	if err != nil {
-		return changeError(err)
+		return nil, changeError(err)
 	}
 	r.made.tell(r.q.Go, r.change, made)
-	return nil
+	return made, nil
 }
 
 // rewrite fills a draft with the rows of w and makes it the storage of t, which is in the

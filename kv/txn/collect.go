@@ -158,7 +158,7 @@ func (db *DB) Collect(ctx context.Context) (removed int, err error) {
 		return 0, err
 	}
 	removed, err = db.maintain(ctx, db.allGroups(), task{kind: taskCollect})
-	return removed, errors.Join(err, db.removeUnused(ctx))
+	return removed, errors.Join(err, db.removeUnused(ctx), db.removeFormers(ctx))
 }
 
 // horizons returns what may be collected now.
@@ -167,8 +167,8 @@ func (db *DB) horizons() replica.Horizons {
 	h := replica.Horizons{All: held.All, Kept: map[schema.TableID]schema.Timestamp{}}
 	maps.Copy(h.Kept, held.Tables)
 	for _, t := range db.opts.Tables() {
-		if t.History > 0 {
-			h.Kept[t.Storage()] = layout.HistoryStart(t, held.Of(t.Storage()))
+		for s := t; s != nil && t.History > 0; s = s.Former {
+			h.Kept[s.Storage()] = layout.HistoryStart(t, held.Of(s.Storage()))
 		}
 	}
 	for id := range db.opts.Tracked() {
@@ -187,7 +187,7 @@ func (db *DB) collectHere(ctx context.Context, collect func(*replica.Group, cont
 		n, e := collect(g, ctx, h)
 		removed, err = removed+n, errors.Join(err, txnerr.FromGroup(e))
 	}
-	return removed, errors.Join(err, db.removeUnused(ctx))
+	return removed, errors.Join(err, db.removeUnused(ctx), db.removeFormers(ctx))
 }
 
 // ledGroups returns the groups that this node leads.

@@ -50,7 +50,9 @@ type Options struct {
 	// Table returns the newest committed descriptor of the table whose rows are stored under an
 	// id, nil if there is none.
 	Table func(storage schema.TableID) *schema.Table
-	Data  *store.Store // the store of Host
+	// Former is catalog.View.Former of the newest view. Default: no table has a former storage.
+	Former func(storage schema.TableID) (_ *schema.Table, until schema.Timestamp)
+	Data   *store.Store // the store of Host
 	// Node and Epoch name this coordinator in transaction ids.
 	Node  schema.NodeID
 	Epoch uint64
@@ -187,6 +189,9 @@ func (o *Options) setDefaults() error {
 	if o.CollectInterval == 0 {
 		o.CollectInterval = 100 * time.Millisecond
 	}
+	if o.Former == nil {
+		o.Former = func(schema.TableID) (*schema.Table, schema.Timestamp) { return nil, 0 }
+	}
 	if o.Tables == nil {
 		o.Tables = func() []*schema.Table { return nil }
 	}
@@ -219,8 +224,8 @@ type DB struct {
 	claims claims
 	// blockers remembers who has kept upkeep from locking each table.
 	blockers blockerLog
-	ids      *replica.TxnIDs
-	closed   atomic.Bool
+	ids    *replica.TxnIDs
+	closed atomic.Bool
 	// beforeDrop is the function that OnDrop has set, or nil.
 	beforeDrop atomic.Pointer[DropHook]
 	// expiryFilter is the function that FilterExpiry has set, or nil.
@@ -241,6 +246,7 @@ type DB struct {
 	decisions  decisionDeadlines
 	gone       gone // indexes too, whose ids are no table's
 	unused     unused
+	formers    formers
 	builds     builds
 	codecs     sync.Map // schema.TableID → *mvcc.Codec of the newest version used
 

@@ -195,7 +195,7 @@
 //   - X6: no transaction writes a table while it is being dropped or truncated, because both need
 //     the table lock. Earlier commits are resolved first. A statement that began earlier scans all
 //     of the table or fails with ErrTableGone. Only slices older than the table's retention can
-//     disappear during a scan (Expire).
+//     disappear during a scan (Expire). A rewrite keeps the former storage for older snapshots (former.go).
 //   - X7: at every timestamp from schema.Index.Since on, an index has one entry for each row of its
 //     table, or for each term of each row if it is inverted, and no other entries.
 //

@@ -23,11 +23,14 @@ const emptyTimeout = time.Minute
 
 // DropTable removes the rows and shards of a storage that no table of the catalog has any
 // more. It waits for the transactions of this node that write it. Scans of statements that
-// were planned before return ErrTableGone.
+// were planned before return ErrTableGone. A former storage is only removed once no snapshot needs it.
 func (db *DB) DropTable(ctx context.Context, id schema.TableID) error {
 	// The last line of defence against a caller that is wrong about the outcome of a commit.
 	if t := db.opts.Table(id); t != nil {
 		return fmt.Errorf("txn: refusing to drop storage %d, which holds the rows of table %s", id, t.Name)
+	}
+	if db.spareFormer(ctx, id) {
+		return nil
 	}
 	return db.clear(ctx, id, func() {
 		db.codecs.Delete(id)

@@ -21,14 +21,13 @@ type Derive func(b *vector.Batch) (*vector.Batch, error)
 
 // BuildIndex makes the entries of a new index of a table that the transaction has locked:
 // of the rows that were committed in transactions of their own, of those that it has
-// written itself in itself. x has its id, and is not in tbl. It returns what Index.Since
+// written itself in itself. x has its id, and tbl need not have it. It returns what Index.Since
 // is for the transaction. If the index is in no descriptor when that is over, the collector
 // removes its entries. Of two rows with equal keys in a unique index it returns a *DuplicateKeyError.
 func (t *Txn) BuildIndex(ctx context.Context, tbl *schema.Table, x schema.Index, derive Derive) (since schema.Timestamp, err error) {
 	t.indexes = append(t.indexes, tableIndex{tbl.Storage(), x.ID})
-	b := builder{t: t, tbl: tbl.Clone(), derive: derive}
 	x.State = schema.IndexReady
-	b.tbl.Indexes = []schema.Index{x}
+	b := builder{t: t, tbl: tbl.WithOnlyIndex(x), derive: derive}
 	defer b.announce()()
 	if err := b.findOwn(ctx); err != nil {
 		return 0, err

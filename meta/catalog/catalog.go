@@ -134,6 +134,11 @@ func (c *Catalog) Table(id schema.TableID) *schema.Table { return c.View().Table
 // there is none.
 func (c *Catalog) Stored(id schema.TableID) *schema.Table { return c.View().Stored(id) }
 
+// Former is View.Former of the current view.
+func (c *Catalog) Former(id schema.TableID) (*schema.Table, schema.Timestamp) {
+	return c.View().Former(id)
+}
+
 // WaitRev returns a view of the revision rev or a later one.
 func (c *Catalog) WaitRev(ctx context.Context, rev int64) (*View, error) {
 	return c.mirror.Wait(ctx, rev)

@@ -166,6 +166,7 @@ func (c *Catalog) fill(t *schema.Table) {
 	if t.Namespace == "" {
 		t.Namespace = Public
 	}
+	t.Former = nil // t may be a copy of another table's descriptor
 	if t.Origin == 0 && !t.FixedOrigin {
 		t.Origin = c.now().UnixMicro() - postgresEpochUs
 	}

@@ -269,6 +269,9 @@ func (p Point) complete(since schema.Timestamp) *schema.Change {
 		if old == nil || !x.SameFace(old) {
 			x.Changed = since
 		}
+		if old == nil || old.Storage() != x.Storage() {
+			x.SettleFormer(old)
+		}
 		if old == nil {
 			if x.Since != 0 || x.Storage() != x.ID { // it was filled early, perhaps through a second storage
 				x.Since = since
@@ -277,6 +280,9 @@ func (p Point) complete(since schema.Timestamp) *schema.Change {
 		}
 		if old.Storage() != x.Storage() {
 			x.Since = since
+			if x.Partitioning != nil { // its own storage has no rows
+				x.Since = old.Since
+			}
 		}
 		if repartitions(p.on, p.view, old) {
 			x.Since, x.Changed = since, since

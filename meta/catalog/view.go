@@ -30,7 +30,7 @@ type View struct {
 	// byName and byID are two orders of the tables of all databases.
 	byName sortedList[*schema.Table] // by database, namespace and name
 	byID   sortedList[entry]
-	// rewritten has the tables whose storage ID is not their own ID, in the order of their storage IDs.
+	// rewritten has the present and former storages whose ID is not that of their table, in order.
 	rewritten sortedList[storageRef]
 	// objectsByID has the stored objects of all databases, and objectsByName those of them that are not
 	// Dropped. Neither has the fixed objects that lack a record.
@@ -87,6 +87,16 @@ const uncommittedRev = math.MaxInt64
 
 // storageRef leads from a storage ID to its table.
 type storageRef struct{ storage, table schema.TableID }
+
+// storageRefs returns the entries of View.rewritten for a table.
+func storageRefs(t *schema.Table) (refs []storageRef) {
+	for s := t; s != nil; s = s.Former {
+		if s.Storage() != t.ID {
+			refs = append(refs, storageRef{s.Storage(), t.ID})
+		}
+	}
+	return refs
+}
 
 // These functions return the comparisons with which a sortedList seeks an element.
 
@@ -164,10 +174,31 @@ func (v *View) TableByID(id schema.TableID) *schema.Table {
 
 // Stored returns the table whose rows are stored under the id, nil if there is none.
 func (v *View) Stored(id schema.TableID) *schema.Table {
-	if t := v.TableByID(id); t != nil && t.Storage() == id {
+	if t := v.ownerOf(id); t != nil && t.Storage() == id {
 		return t
 	}
-	return v.TableByID(v.rewritten.find(seekStorage(id)).table)
+	return nil
+}
+
+// Former returns the table that has a storage as a former one, and the timestamp below which the storage
+// has its rows. The table is nil if there is none.
+func (v *View) Former(id schema.TableID) (*schema.Table, schema.Timestamp) {
+	if t := v.ownerOf(id); t != nil {
+		for storage, until := range t.FormerStorages() {
+			if storage == id {
+				return t, until
+			}
+		}
+	}
+	return nil, 0
+}
+
+// ownerOf returns the only table that can have a storage as its present or a former one, or nil.
+func (v *View) ownerOf(storage schema.TableID) *schema.Table {
+	if t := v.TableByID(storage); t != nil {
+		return t
+	}
+	return v.TableByID(v.rewritten.find(seekStorage(storage)).table)
 }
 
 // HasChangedSince reports whether a committed change after a revision has created or altered a table or
@@ -219,9 +250,7 @@ func reset(kvs []etcd.KV, rev int64) (*View, error) {
 			return nil, err
 		}
 		byID, byName, refs = append(byID, entry{t, kv.ModRev}), append(byName, t), append(refs, tableRefs(t)...)
-		if t.Storage() != t.ID {
-			rewritten = append(rewritten, storageRef{t.Storage(), t.ID})
-		}
+		rewritten = append(rewritten, storageRefs(t)...)
 	}
 	slices.Sort(refs)
 	// The keys are in order of their digits, not of their numbers.
@@ -305,7 +334,10 @@ func (v *View) remove(id schema.TableID) {
 		return
 	}
 	// No other table can have taken the name or the storage yet.
-	v.byID, v.byName, v.rewritten = v.byID.without(seekID(id)), v.byName.without(seekName(old)), v.rewritten.without(seekStorage(old.Storage()))
+	v.byID, v.byName = v.byID.without(seekID(id)), v.byName.without(seekName(old))
+	for _, ref := range storageRefs(old) {
+		v.rewritten = v.rewritten.without(seekStorage(ref.storage))
+	}
 	for _, ref := range tableRefs(old) {
 		v.refs = v.refs.without(seekValue(ref))
 	}
@@ -314,8 +346,8 @@ func (v *View) remove(id schema.TableID) {
 func (v *View) insert(e entry) {
 	t := e.table
 	v.byID, v.byName = v.byID.with(e, seekID(t.ID)), v.byName.with(t, seekName(t))
-	if t.Storage() != t.ID {
-		v.rewritten = v.rewritten.with(storageRef{t.Storage(), t.ID}, seekStorage(t.Storage()))
+	for _, ref := range storageRefs(t) {
+		v.rewritten = v.rewritten.with(ref, seekStorage(ref.storage))
 	}
 	for _, ref := range tableRefs(t) {
 		v.refs = v.refs.with(ref, seekValue(ref))

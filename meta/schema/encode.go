@@ -70,6 +70,8 @@ const (
 	tableDeclaredKey   = 200 // packed varints: ordinals
 	tableDeclaredOrder = 201 // packed varints: ordinals
 
+	tableFormer = 230 // bytes, repeated, the newest first: the record of a table without this field
+
 	columnID      = 1 // varint
 	columnName    = 2 // string
 	columnType    = 3 // varint: types.ID
@@ -170,6 +172,11 @@ func AppendTable(dst []byte, t *Table) []byte {
 		if d := t.Declared; d != nil {
 			b = appendOrdinals(appendOrdinals(b, tableDeclaredKey, d.Key), tableDeclaredOrder, d.OrderBy)
 		}
+		for f := t.Former; f != nil; f = f.Former {
+			alone := *f
+			alone.Former = nil
+			b = appendMessage(b, tableFormer, AppendTable(nil, &alone))
+		}
 		b = appendUint(b, tableOrderSource, uint64(t.OrderSource))
 		b = appendUint(b, tableOrderWithin, uint64(t.OrderWithin))
 		return appendBool(b, tableMicrosNamed, t.TimeUnit == 1 && !t.UnitUnknown)
@@ -231,13 +238,16 @@ func appendCheck(b []byte, c *Check) []byte {
 // for what AppendTable cannot have written: what it returns is valid. Of a user's
 // type the record has the OID only: the Def of such a column has nothing else
 // until the catalog puts the definition in its place.
-func DecodeTable(src []byte) (*Table, error) {
+func DecodeTable(src []byte) (*Table, error) { return decodeTable(src, maxFormers) }
+
+// decodeTable is DecodeTable for a record with at most so many former storages.
+func decodeTable(src []byte, formers int) (*Table, error) {
 	_, body, err := OpenRecord(src, tableVersion)
 	if err != nil {
 		return nil, fmt.Errorf("table: %w", err)
 	}
 	t := &Table{Time: -1}
-	microsNamed := false
+	microsNamed, nextFormer := false, &t.Former
 	err = eachField(body, func(num protowire.Number, f field) error {
 		switch num {
 		case tableID:
@@ -289,6 +299,15 @@ func DecodeTable(src []byte) (*Table, error) {
 			return setOrdinals(&t.OrderBy, f)
 		case tableDeclaredKey, tableDeclaredOrder:
 			return t.setDeclared(num, f)
+		case tableFormer:
+			if formers--; formers < 0 {
+				return fmt.Errorf("%w: too many former storages", ErrCorrupt)
+			}
+			former, err := decodeTable(f.bytes, 0)
+			if err == nil {
+				*nextFormer, nextFormer = former, &former.Former
+			}
+			return err
 		case tableOrderSource:
 			return setUint(&t.OrderSource, f)
 		case tableOrderWithin:

@@ -131,6 +131,9 @@ func TestForeignRecords(t *testing.T) {
 func TestRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := drawTable(t)
+		for range rapid.IntRange(0, maxFormers+1).Draw(t, "rewrites") {
+			want.KeepFormer(want)
+		}
 		require.NoError(t, want.Validate())
 		got, err := DecodeTable(AppendTable([]byte("prefix"), want)[len("prefix"):])
 		require.NoError(t, err)

@@ -56,6 +56,15 @@ func (t *Table) AsDeclared() *Table {
 	return &c
 }
 
+// WithOnlyIndex returns a copy of t for building the index x. The row key becomes the primary key of the
+// copy, because the unique index behind it is left out.
+func (t *Table) WithOnlyIndex(x Index) *Table {
+	c := t.Clone()
+	c.KeyName, _ = t.KeyConstraint()
+	c.Indexes, c.Declared = []Index{x}, nil
+	return c
+}
+
 // UseRowKey gives a table from AsDeclared a row key for which AllowsRowKey holds.
 func (t *Table) UseRowKey(key []int) {
 	if slices.Equal(key, t.Key) {

@@ -219,6 +219,9 @@ type Table struct {
 	// an older one does not find the rows. For a partitioned table, it is the timestamp from which on
 	// its present partitions hold exactly its rows. A new table has one only if it was FilledEarly.
 	Since Timestamp
+	// Former describes the storage that had the rows before Since, if a rewrite has changed none of them.
+	// That storage is removed once no snapshot needs it. The value never changes; see former.go.
+	Former *Table
 	// Changed is the commit timestamp from which on the table has its present name and
 	// columns.
 	Changed Timestamp

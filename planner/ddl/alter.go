@@ -407,7 +407,6 @@ func (b *binder) addTableConstraint(c *bound.Change, st *bound.Statement, t *sch
 		if k.Name == "" { // with one it is made even if another constraint says the same
 			k.Name = b.freeName(t, slices.Concat(k.Cols, k.Include), "key")
 		}
-		b.altered.anew = true
 		return b.uniqueConstraint(t, k, k.Cols)
 	case "PRIMARY KEY":
 		if repeatsEarlyKey(t, k) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/logical"
@@ -127,6 +128,7 @@ func (b *binder) alterRows(c *bound.Change, r *alterRows) error {
 	at := slices.Index(c.Plan.Change.Tables, r.table)
 	if b.settleRowKey(r); r.anew {
 		r.table.OrderedKeys = false
+		b.keepFormer(r)
 		w, err := b.rewrite(r)
 		w.Table = at
 		c.Plan.Rewrites = append(c.Plan.Rewrites, w)
@@ -153,7 +155,27 @@ func (b *binder) alterRows(c *bound.Change, r *alterRows) error {
 		scan.Filter = []expr.Expr{cond}
 		c.Plan.Checks = append(c.Plan.Checks, physical.RowCheck{Input: scan, RowError: rowError(k.err)})
 	}
+	for _, x := range t.Indexes {
+		if x.ID != 0 || x.Unbuilt != "" {
+			continue
+		}
+		derived, err := b.IndexExprs(t.WithOnlyIndex(x))
+		if err != nil {
+			return err
+		}
+		c.Plan.Builds = append(c.Plan.Builds, physical.NewIndex{Table: at, Name: x.Name, Derived: derived})
+	}
 	return nil
+}
+
+// keepFormer lets older snapshots go on reading the present storage, if a rewrite changes no value.
+func (b *binder) keepFormer(r *alterRows) {
+	isComputed := func(c schema.Column) bool { return c.Generated && r.old.ColumnByID(c.ID) < 0 }
+	isKnown := b.Options.Level == 0 || b.Options.Level >= cluster.LevelFormerStorages
+	r.table.Former = nil
+	if isKnown && len(r.values) == 0 && !slices.ContainsFunc(r.table.Columns, isComputed) && r.old.Partitioning == nil && r.old.Temporary == 0 {
+		r.table.KeepFormer(r.old)
+	}
 }
 
 func rowError(e *sqlerr.Error) physical.RowError {

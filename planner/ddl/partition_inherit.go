@@ -184,7 +184,6 @@ func (b *binder) inherit(c *bound.Change, st *bound.Statement, t, before, after 
 	for i, own := range partition.IndexesOf(after, t) {
 		if x := &after.Indexes[i]; own == nil && before.Index(x.ID) == nil {
 			b.inheritIndex(t, after, x)
-			b.altered.anew = true // which fills the index
 		}
 	}
 	for _, k := range after.Checks {

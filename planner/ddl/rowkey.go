@@ -57,9 +57,10 @@ func (b *binder) needsNewRowKey(old, t *schema.Table) bool {
 	if !b.choosesRowKeys() || slices.Equal(best, stored) || slices.Equal(best, wasBest) || isBuilding {
 		return false
 	}
-	// A table without a primary key takes a new order at any time, so its unique index must give way. But a
-	// rewrite would end the history that gc_ttl keeps, and dropping an index asks for no order.
-	givesWay := old.Declared != nil && len(t.Key) == 0 && t.History == 0 && len(t.Indexes) >= len(old.Indexes)
+	// A table without a primary key takes a new order at any time, so its unique index must give way. But with
+	// gc_ttl both copies would stay for that long, and creating or dropping an index must not copy the rows.
+	keepsIndexes := slices.EqualFunc(t.Indexes, old.Indexes, func(x, y schema.Index) bool { return x.ID == y.ID })
+	givesWay := old.Declared != nil && len(t.Key) == 0 && t.History == 0 && keepsIndexes
 	return givesWay || b.isUnwritten(old)
 }
 

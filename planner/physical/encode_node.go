@@ -371,6 +371,14 @@ func (c *coder) node(v *Node) {
 				c.fail("rewrite of no table")
 			}
 		})
+		list(c, &n.Builds, func(x *NewIndex) {
+			small(c, &x.Table)
+			c.string(&x.Name)
+			c.exprs(&x.Derived)
+			if c.reading && (x.Table < 0 || x.Table >= len(n.Change.Tables)) {
+				c.fail("index of no table")
+			}
+		})
 		c.exprs(&n.Answer)
 		c.fields(&n.Out)
 		if c.reading && len(n.Answer) != len(n.Out) {

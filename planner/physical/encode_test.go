@@ -167,6 +167,7 @@ func (g *gen) node(depth int) Node {
 			Checks: drawList(g, func() RowCheck {
 				return RowCheck{&Input{Out: g.fields()}, RowError{Code: g.string(), Column: g.string()}}
 			}),
+			Builds: drawList(g, func() NewIndex { return NewIndex{Name: g.string(), Derived: g.exprs(1)} }),
 			Rewrites: drawList(g, func() Rewrite {
 				return Rewrite{Input: &Input{Out: g.fields()}, Derived: g.exprs(1), Checks: []NewRowCheck{{g.expr(1), RowError{Message: g.string()}}}}
 			}),
@@ -317,6 +318,8 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 				*x = &Triggers{[]Trigger{{1, schema.OnUpdate, one}}, []expr.Expr{one}, true, true}
 			case *[]TableTriggers:
 				*x = []TableTriggers{{testTables()[0], &Triggers{List: []Trigger{{2, schema.OnTruncate, nil}}}}}
+			case *[]NewIndex:
+				*x = []NewIndex{{0, "x", []expr.Expr{one}}}
 			case *[]MissingValue:
 				*x = []MissingValue{{0, 0, one}}
 			case *[]Check:

@@ -466,6 +466,8 @@ type (
 		Missing []MissingValue
 		// Rewrites give tables of the change rows that are written anew.
 		Rewrites []Rewrite
+		// Builds fill the indexes that the change adds to tables which it does not rewrite.
+		Builds []NewIndex
 		// Answer is the row that the statement gives when all is done, without columns: that of
 		// a function that changes a table. nil for most.
 		Answer   []expr.Expr
@@ -481,6 +483,12 @@ type (
 		Input   Node
 		Derived []expr.Expr // what schema.Table.Derived lists, over ordinals
 		Checks  []NewRowCheck
+	}
+	// NewIndex is the index with a name in table number Table of a change.
+	NewIndex struct {
+		Table   int
+		Name    string
+		Derived []expr.Expr // what schema.Table.Derived lists for it, over ordinals
 	}
 	// NewRowCheck fails with an error when a row of a Rewrite fulfils Cond, whose columns
 	// are those of the table, by ordinal.

@@ -203,7 +203,7 @@ func forgetStorage(d descriptor) {
 	}
 	t := d.table
 	t.Owner = cmp.Or(t.Owner, schema.BootstrapRole)
-	t.StorageID, t.Since, t.Changed = 0, 0, 0
+	t.StorageID, t.Since, t.Changed, t.Former = 0, 0, 0, nil
 	if t.Partitioning == nil {
 		t.Since = schema.FilledEarly
 	}

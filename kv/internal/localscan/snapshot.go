@@ -28,6 +28,8 @@ type Env struct {
 	Codec func(*schema.Table) (*mvcc.Codec, error)
 	// Dropped reports whether a storage or an index has been dropped.
 	Dropped func(schema.TableID) bool
+	// IsFormerAt reports whether a dropped storage has been kept for a read at a timestamp; see CheckTable for past.
+	IsFormerAt func(storage schema.TableID, at schema.Timestamp, past bool) bool
 	// Shared reports whether groups may be led by other nodes.
 	Shared func() bool
 	// UnitShards bounds the neighbouring shards in one unit.
@@ -52,7 +54,7 @@ func (e *Env) CheckTable(tbl *schema.Table, at schema.Timestamp, past bool) erro
 	switch {
 	case past && at < tbl.Changed:
 		return &read.PastError{Table: tbl, Newer: true}
-	case e.Dropped(tbl.Storage()) || at < tbl.Since:
+	case e.Dropped(tbl.Storage()) && !e.IsFormerAt(tbl.Storage(), at, past) || at < tbl.Since:
 		// A snapshot may have the rows of some groups only, or of none. A later one will do.
 		return txnerr.ErrTableGone
 	}

@@ -148,8 +148,7 @@ func finishIndex(e *statement.Engine, q *op.Context, locking txn.Locking, work i
 		return nil // it needs no entries, or the rows were written anew with them
 	}
 	if !work.drop {
-		only := tbl.Clone()
-		only.Indexes = []schema.Index{*tbl.Index(work.index)}
+		only := tbl.WithOnlyIndex(*tbl.Index(work.index))
 		view := e.Catalog.View()
 		derived, err := planner.Derived(view, only, syscat.NamesIn(view.In(tbl.Database)))
 		if err != nil {

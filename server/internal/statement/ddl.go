@@ -58,6 +58,9 @@ func (r *Runner) ready(ctx context.Context, st *Statement) (*Plan, error) {
 		if err == nil && plan != nil && len(r.tx.drops) > 0 {
 			err = r.deleteDropped(ctx, plan)
 		}
+		if err == nil && plan != nil {
+			plan, err = r.planOverFormers(st, plan)
+		}
 		if err != nil || plan == nil || !plan.DDL {
 			return plan, err
 		}

@@ -69,7 +69,7 @@ func (r *Runner) tablesToPurge(p *Plan) (tables []*schema.Table) {
 	readsRows := false
 	switch n := p.Plan.(type) {
 	case *physical.Change:
-		changed, readsRows = n.Change.Tables, len(n.Checks)+len(n.Rewrites)+len(p.Validate) > 0
+		changed, readsRows = n.Change.Tables, len(n.Checks)+len(n.Rewrites)+len(n.Builds)+len(p.Validate) > 0
 	case *physical.CreateIndex:
 		// An expression or a predicate can fail for a row.
 		changed, readsRows = []*schema.Table{n.Table}, n.Index().Unique || len(n.Derived) > 0

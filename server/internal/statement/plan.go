@@ -102,7 +102,11 @@ func (r *Runner) planStatement(st *Statement) (*Plan, error) {
 	if err := r.needTemporary(st.AST); err != nil {
 		return nil, err
 	}
-	view := r.View()
+	return r.planOver(st, r.View())
+}
+
+// planOver is planStatement over a view, for a statement that IsPlanned.
+func (r *Runner) planOver(st *Statement, view *catalog.View) (*Plan, error) {
 	key := r.planKeyOf(view)
 	if p := st.LastPlan; p != nil && p.key == key {
 		return p, nil
