@@ -1,6 +1,8 @@
 package write
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
@@ -17,7 +19,7 @@ type Deriver struct {
 	in, out vector.Batch
 }
 
-// NewDeriver returns the Deriver of expressions over the ordinals of t.
+// NewDeriver returns the Deriver of what t.Derived lists, given as expressions over the ordinals of t.
 func NewDeriver(t *schema.Table, derived []expr.Expr) (*Deriver, error) {
 	d := &Deriver{width: len(t.Columns)}
 	if len(derived) == 0 {
@@ -28,8 +30,35 @@ func NewDeriver(t *schema.Table, derived []expr.Expr) (*Deriver, error) {
 		in[i] = t.Columns[i].Type
 	}
 	var err error
-	d.program, err = compute.Compile(derived, in)
+	d.program, err = compute.Compile(guardKeys(t, derived), in)
 	return d, err
+}
+
+// guardKeys makes the keys of each partial index NULL for the rows outside its condition. A key may
+// fail for those, as (value::int) WHERE kind = 'number' does.
+func guardKeys(t *schema.Table, derived []expr.Expr) []expr.Expr {
+	guarded, first := slices.Clone(derived), 0
+	for i := range t.Indexes {
+		x := &t.Indexes[i]
+		if x.Unbuilt != "" {
+			continue
+		}
+		end := first
+		for _, k := range x.Keys {
+			if k.Column < 0 {
+				end++
+			}
+		}
+		if x.Predicate != "" {
+			for k := first; k < end; k++ {
+				typ := derived[k].Type()
+				guarded[k] = expr.Case{Whens: []expr.When{{Cond: derived[end], Then: derived[k]}}, Else: expr.Const{Value: vector.NullDatum, T: typ}, T: typ}
+			}
+			end++
+		}
+		first = end
+	}
+	return guarded
 }
 
 // Derive returns b, which begins with all columns of the table, as kv/txn takes it. The
