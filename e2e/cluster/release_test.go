@@ -23,15 +23,22 @@ const release10 = "testdata/release10"
 // release11 is the same for commit 23a4e031. It adds the features of level 11, and tables with many old slices.
 const release11 = "testdata/release11"
 
+// release12 is the same for commit 169bd909. It adds to release10 merged and closed shards, row keys from
+// unique indexes, two queues, and a replication slot with unread changes.
+const release12 = "testdata/release12"
+
 // A release is a fixture with the addresses of its cluster, and a check that may write.
 type release struct {
 	fixture, addressFormat string
 	requireWorks           func(*testing.T, *fastitest.Server)
+	// hasSlot says that the node and the cluster have the slot of requireUnreadChanges. No backup has slots.
+	hasSlot bool
 }
 
 var (
-	level10 = release{release10, "127.83.11.%d:24999", requireRelease10Works}
-	level11 = release{release11, "127.83.12.%d:22999", requireRelease11Works}
+	level10 = release{release10, "127.83.11.%d:24999", requireRelease10Works, false}
+	level11 = release{release11, "127.83.12.%d:22999", requireRelease11Works, false}
+	level12 = release{release12, "127.83.14.%d:21999", requireRelease12Works, true}
 )
 
 func TestRelease10Node(t *testing.T)    { level10.testNode(t) }
@@ -40,6 +47,9 @@ func TestRelease10Backups(t *testing.T) { level10.testBackups(t) }
 func TestRelease11Node(t *testing.T)    { level11.testNode(t) }
 func TestRelease11Cluster(t *testing.T) { level11.testCluster(t) }
 func TestRelease11Backups(t *testing.T) { level11.testBackups(t) }
+func TestRelease12Node(t *testing.T)    { level12.testNode(t) }
+func TestRelease12Cluster(t *testing.T) { level12.testCluster(t) }
+func TestRelease12Backups(t *testing.T) { level12.testBackups(t) }
 
 // addSecret gives the data directories below dir a new secret, if their fixture was stored without one.
 func addSecret(t *testing.T, dir string) {
@@ -120,6 +130,60 @@ func requireRelease11Works(t *testing.T, s *fastitest.Server) {
 	requireRelease10Works(t, s)
 }
 
+// requireRelease12Works checks the stored row keys, changes the merged and closed shards, and uses both queues.
+func requireRelease12Works(t *testing.T, s *fastitest.Server) {
+	t.Helper()
+	requireOldAnswers(t, release10, s)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	c := s.Connect(t)
+	for _, table := range []string{"merged", "closed", "reordered"} {
+		_, err := c.Exec(ctx, "CREATE UNIQUE INDEX ON "+table+" (id, at)")
+		require.NoError(t, err, table)
+		_, err = c.Exec(ctx, "INSERT INTO "+table+" SELECT at, 999, kind FROM series WHERE id = 30")
+		require.Equal(t, "23505", sqlstate(err), "%s: %v", table, err)
+	}
+	requireOldAnswers(t, release12, s)
+	for _, step := range []struct{ sql, tag string }{
+		{"SELECT drop_chunks('merged', timestamp '2024-02-01 04:00')", "SELECT 4"},
+		{"INSERT INTO merged SELECT * FROM series WHERE id < 50 ON CONFLICT DO NOTHING", "INSERT 0 42"},
+		{"ALTER TABLE merged DROP CONSTRAINT once", "ALTER TABLE"},
+		{"INSERT INTO merged TABLE merged ON CONFLICT DO NOTHING", "INSERT 0 0"},
+		{"DELETE FROM merged", "DELETE 200"},
+		{"DELETE FROM closed WHERE kind = 0", "DELETE 67"},
+		{"INSERT INTO closed TABLE series ON CONFLICT DO NOTHING", "INSERT 0 67"},
+	} {
+		tag, err := c.Exec(ctx, step.sql)
+		require.NoError(t, err, step.sql)
+		require.Equal(t, step.tag, tag.String(), step.sql)
+	}
+	for _, queue := range []string{"queue", "timers"} {
+		listener := s.Connect(t)
+		_, err := listener.Exec(ctx, "LISTEN "+queue+"_due")
+		require.NoError(t, err)
+		due, err := listener.WaitForNotification(ctx)
+		require.NoError(t, err, queue)
+		require.Equal(t, "2", due.Payload, queue)
+		leased, err := c.Exec(ctx, "UPDATE "+queue+" SET at = now() + interval '1 hour' WHERE id IN (SELECT id FROM "+queue+
+			" WHERE bucket = 2 AND at <= now() ORDER BY at LIMIT 100 FOR UPDATE SKIP LOCKED)")
+		require.NoError(t, err, queue)
+		require.EqualValues(t, 66, leased.RowsAffected(), queue)
+	}
+	requireRelease10Works(t, s)
+}
+
+// requireUnreadChanges checks that the slot has the old release's three transactions, and then a new one.
+func (r release) requireUnreadChanges(t *testing.T, s *fastitest.Server) {
+	t.Helper()
+	if !r.hasSlot {
+		return
+	}
+	_, err := s.Connect(t).Exec(t.Context(), "INSERT INTO published VALUES (3, 'new')")
+	require.NoError(t, err)
+	fastitest.AwaitValue(t, s.DSN(), `SELECT string_agg(chr(get_byte(data, 0)), '') FILTER (WHERE get_byte(data, 0) <> ascii('R'))
+		FROM pg_logical_slot_peek_binary_changes('unread', NULL, NULL, 'proto_version', '1', 'publication_names', 'everything')`, "BIICBUCBDCBIC")
+}
+
 // testNode checks and recovers the killed node, and kills it again after the upgrade.
 func (r release) testNode(t *testing.T) {
 	fastitest.Parallel(t)
@@ -132,6 +196,7 @@ func (r release) testNode(t *testing.T) {
 	s = fastitest.Start(t, "--data", dir, "--cache", "16MiB")
 	requireOldAnswers(t, r.fixture, s)
 	r.requireWorks(t, s)
+	r.requireUnreadChanges(t, s)
 }
 
 // testCluster reads the data through each node of the old cluster, and writes after a failover.
@@ -141,6 +206,7 @@ func (r release) testCluster(t *testing.T) {
 	nodes[0].Stop(t)
 	fastitest.AwaitValue(t, nodes[2].DSN(), "SELECT count(*) FROM readings", "1500")
 	r.requireWorks(t, nodes[2])
+	r.requireUnreadChanges(t, nodes[2])
 }
 
 // testBackups restores the node's incremental backup and the cluster's full one.

@@ -1,0 +1,15 @@
+SET TimeZone = 'UTC';
+SELECT 'merged', count(*), md5(string_agg(t::text, '' ORDER BY id)) FROM merged t;
+SELECT 'closed', count(*), md5(string_agg(t::text, '' ORDER BY id)) FROM closed t;
+SELECT 'reordered', count(*), md5(string_agg(t::text, '' ORDER BY id)) FROM reordered t;
+SELECT 'queue', count(*), md5(string_agg(t::text, '' ORDER BY id)) FROM queue t;
+SELECT 'timers', count(*), md5(string_agg(t::text, '' ORDER BY id)) FROM timers t;
+SELECT * FROM merged WHERE id IN (5, 45, 50, 199) ORDER BY id;
+SELECT count(*), sum(id) FROM merged WHERE kind = 1 AND at < '2024-02-01 13:00';
+SELECT id FROM closed WHERE kind = 1 AND at = '2024-02-01 00:07:30';
+SELECT id FROM reordered WHERE kind = 2 ORDER BY at DESC LIMIT 2;
+SELECT id FROM queue WHERE bucket = 2 AND at <= now() ORDER BY at LIMIT 2;
+SELECT id FROM timers WHERE bucket = 2 AND at <= now() ORDER BY at LIMIT 2;
+SELECT table_name, primary_key, order_by FROM fasti.tables WHERE table_name IN ('merged', 'closed', 'reordered') ORDER BY 1;
+SELECT pubname, tablename FROM pg_publication_tables;
+TABLE published;
