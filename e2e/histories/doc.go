@@ -6,9 +6,12 @@
 // An internal error or a panic always fails the test.
 //
 // PostgreSQL runs an equivalent of each statement that only Fasti has. A rollup is a plain view
-// there, so its defining query is the oracle, and retention is a DELETE. Rows are from the year 1900
-// or 2024, and retention removes only those from 1900. The rollups must read the same before and
+// there, so its defining query is the oracle, and retention is a DELETE. Rows are from around 1900
+// or 2024, and retention removes only the former. The rollups must read the same before and
 // after that. From then on only their buckets of 2024 are compared, because the others are frozen.
+//
+// Tables have all layouts, and some get enough old slices to merge. Every second history also connects to
+// a gateway. DDL and drop_chunks are cancelled at random moments (cancel_test.go).
 //
 // Each history has its own schemas and roles, so a batch of histories can share a server. The batch
 // ends with the backup and the dump of package roundtrip.

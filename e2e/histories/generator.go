@@ -13,6 +13,7 @@ import (
 //	{a|b}         one of the alternatives
 //	<table>       an object of that kind, the same throughout the statement; <table2> is a second one
 //	<table.n>     a part of that table; with a digit, as in <table.n1>, it is the same throughout
+//	<table.qualified>  its name with its schema
 //	<table.cond>  the macro "cond", in which @ stands for the table
 //	<number>      a macro about no object
 //	<new.view>    a name for a view, which may be taken
@@ -105,6 +106,8 @@ func (g *generator) fill(key string) string {
 		if o.visible && g.random.IntN(3) > 0 {
 			return o.name
 		}
+		return o.qualified()
+	case "qualified":
 		return o.qualified()
 	case "label":
 		if o.kind() != "enum" {

@@ -20,7 +20,7 @@ var (
 	count     = flag.Uint64("histories", 10, "how many histories to run")
 	batchSize = flag.Uint64("batch", 10, "how many histories share a server and its round trips")
 	steps     = flag.Int("steps", 60, "how many random statements a history has")
-	nodeCount = flag.Int("nodes", 1, "how many nodes the server has")
+	nodeCount = flag.Int("nodes", 1, "how many data nodes the server has")
 	scripts   = flag.String("scripts", "", "a directory for the scripts of all histories; by default those that fail are printed")
 )
 
@@ -60,32 +60,31 @@ func startOracle(t *testing.T) (dsn string) {
 	return dsn
 }
 
-func startServers(t *testing.T) (servers []*fastitest.Server) {
-	if *nodeCount == 1 {
-		return []*fastitest.Server{fastitest.Start(t, "--memory")}
-	}
-	cluster := fastitest.StartNodes(t, make([]fastitest.NodeSpec, *nodeCount)...)
-	fastitest.AwaitLeaders(t, cluster.DSN(), *nodeCount)
-	for _, node := range cluster.Nodes {
-		servers = append(servers, node.Server)
-	}
-	return servers
-}
-
-// runBatch runs the seeds from first up to end on a new server.
+// runBatch runs the seeds from first up to end on a new server. The odd seeds come last, after a gateway
+// has joined, so a single node is also tested while it is alone.
 func runBatch(t *testing.T, oracle string, first, end uint64) {
-	servers := startServers(t)
+	cluster := fastitest.StartNodes(t, make([]fastitest.NodeSpec, *nodeCount)...)
+	if *nodeCount > 1 {
+		fastitest.AwaitLeaders(t, cluster.DSN(), *nodeCount)
+	}
 	var nodes []string
-	for _, server := range servers {
-		nodes = append(nodes, server.DSN())
+	for _, node := range cluster.Nodes {
+		nodes = append(nodes, node.DSN())
 	}
 	mustRun(t, nodes[0], "fasti", "CREATE DATABASE shop")
 	var batch []*history
-	for seed := first; seed < end; seed++ {
-		h := &history{generator: newGenerator(seed), t: t, seed: seed, nodes: nodes, oracle: oracle, script: []string{"CREATE DATABASE shop;"}}
-		h.run(*steps)
-		batch = append(batch, h)
+	compared, cancelled := 0, 0
+	for parity := range uint64(2) {
+		for seed := first + (first+parity)%2; seed < end; seed += 2 {
+			if parity == 1 && len(nodes) == *nodeCount {
+				nodes = append(nodes, cluster.Add(t, fastitest.NodeSpec{Roles: "gateway"}).DSN())
+			}
+			h := &history{generator: newGenerator(seed), t: t, seed: seed, nodes: nodes, oracle: oracle, script: []string{"CREATE DATABASE shop;"}}
+			h.run(*steps)
+			batch, compared, cancelled = append(batch, h), compared+h.compared, cancelled+h.cancelled
+		}
 	}
+	t.Logf("%d statements, %d of them cancelled once, and %v merged shards", compared, cancelled, cluster.Metric(t, "fasti_merged_shards_total"))
 
 	// Most problems name a schema or a role, and thereby their history.
 	problems := roundtrip.Check(t, nodes[0], roundtrip.Options{ReadView: func(string) bool { return true }})
@@ -95,8 +94,8 @@ func runBatch(t *testing.T, oracle string, first, end uint64) {
 		h.report(strings.Join(own, "\n"))
 		problems = slices.DeleteFunc(problems, isOwn)
 	}
-	for _, server := range servers {
-		if log := server.Log(); strings.Contains(log, "panic") || strings.Contains(log, "XX000") {
+	for _, node := range cluster.Nodes {
+		if log := node.Log(); strings.Contains(log, "panic") || strings.Contains(log, "XX000") {
 			problems = append(problems, "a node has logged a panic or an internal error")
 		}
 	}

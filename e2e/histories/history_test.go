@@ -3,6 +3,7 @@ package histories
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"regexp"
 	"slices"
 	"strings"
@@ -42,6 +43,10 @@ type history struct {
 	// earlier holds the session's reads and writes, for repeating them.
 	earlier []string
 	script  []string
+	// timing decides about cancellations. It is apart from the generator, whose statements depend only on the seed.
+	timing *rand.Rand
+	// compared and cancelled count statements.
+	compared, cancelled int
 	// failure describes the first difference. No statement runs after it.
 	failure string
 }
@@ -64,7 +69,7 @@ func (h *history) newSession() session {
 func (h *history) run(steps int) {
 	ctx, cancel := context.WithTimeout(h.t.Context(), 5*time.Minute)
 	defer cancel()
-	h.ctx = ctx
+	h.ctx, h.timing = ctx, rand.New(rand.NewPCG(h.seed, 1))
 	h.enter(oneOf(h.generator, databases))
 	deck := h.deck()
 	for done := 0; done < steps && h.failure == ""; {
@@ -155,9 +160,18 @@ var (
 	reachesFar    = regexp.MustCompile(`DROP .*CASCADE|OWNED BY`)
 )
 
-// play expands a template and runs it. It returns false if the template does not apply now.
+// play expands a template and runs its steps, which are separated by ++. It returns false if the template does not apply now.
 func (h *history) play(template string) bool {
-	sql := h.statement(template)
+	for sql := range strings.SplitSeq(h.statement(template), " ++ ") {
+		if !h.perform(sql) {
+			return false
+		}
+	}
+	return true
+}
+
+// perform runs one expanded statement or instruction. It returns false if that does not apply now.
+func (h *history) perform(sql string) bool {
 	word, rest, _ := strings.Cut(sql, " ")
 	if sql == "" || h.inTransaction() && slices.Contains([]string{elsewhere, freezing, outside}, word) {
 		return false
@@ -225,11 +239,16 @@ func (h *history) compare(s session, sql, line string) bool {
 		return false
 	}
 	forFasti, forPostgres := dialects(sql)
-	got := ask(h.ctx, s.fasti, forFasti)
+	got := h.askFasti(s.fasti, forFasti)
+	h.compared++
 	if got.failed() {
 		line += " -- " + got.code + " " + got.message
 	}
 	h.script = append(h.script, line)
+	if got.internal() { // before any exception below can excuse it
+		h.failure = fmt.Sprintf("%.300s\nFasti: %s %s", forFasti, got.code, got.message)
+		return false
+	}
 	// 54001 is the documented refusal of a definition over a view that reads itself.
 	if got.documented() || got.code == "54001" && strings.HasPrefix(sql, "CREATE") && strings.Contains(sql, "view") {
 		return false
@@ -258,7 +277,7 @@ func (h *history) compare(s session, sql, line string) bool {
 	}
 	// A random statement often has several faults, and either server may report any of them. An
 	// equivalent statement returns other rows.
-	if got.internal() || got.failed() != want.failed() || forFasti == forPostgres && !slices.Equal(got.lines, want.lines) {
+	if h.failure == "" && (got.failed() != want.failed() || forFasti == forPostgres && !slices.Equal(got.lines, want.lines)) {
 		h.failure = fmt.Sprintf("%.300s\nFasti:      %s\nPostgreSQL: %s", forFasti, got.beyond(want), want.beyond(got))
 	}
 	return !got.failed()

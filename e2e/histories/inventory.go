@@ -76,7 +76,7 @@ func parseInventory(rows [][][]byte) (objects []*object) {
 // auditQuery lists a history's objects with their owners and privileges. It runs on both servers,
 // and shows what a statement has changed beyond the objects that it names.
 const auditQuery = `WITH s AS (SELECT oid, nspname, nspowner, nspacl FROM pg_namespace WHERE nspname ~ '^<prefix>'),
- r AS (SELECT c.oid, nspname, relname, relowner, relacl, relkind FROM pg_class c JOIN s ON s.oid = relnamespace)
+ r AS (SELECT c.oid, nspname, relname, relowner, relacl, relkind FROM pg_class c JOIN s ON s.oid = relnamespace WHERE relname !~ '_due_idx')
  SELECT nspname, name, owner::regrole, unnest(array_append(acl::text[], '')) FROM (
  SELECT nspname, '', nspowner, coalesce(nspacl, acldefault('n', nspowner)) FROM s
  UNION ALL SELECT nspname, relname::text, relowner, coalesce(relacl, acldefault(CASE relkind WHEN 'S' THEN 's' ELSE 'r' END::"char", relowner)) FROM r
