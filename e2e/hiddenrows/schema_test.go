@@ -16,7 +16,7 @@ var layouts = []string{
 		CREATE TABLE low PARTITION OF %[1]s FOR VALUES FROM (MINVALUE) TO (30); CREATE TABLE high PARTITION OF %[1]s DEFAULT`,
 }
 
-const columns = "id int NOT NULL, ts timestamptz NOT NULL, kind int, team int, code text, n int, amount numeric, tags text[], doc jsonb"
+const columns = "id int NOT NULL, kind int, team int, ts timestamptz NOT NULL, code text, n int, amount numeric, tags text[], doc jsonb"
 
 var indexes = []string{"(code)", "(n)", "(team)", "(kind, ts)", "(lower(code))", "((n / 2))", "(ts)", "(amount) WHERE kind = 1", "USING gin (tags)"}
 
@@ -105,13 +105,17 @@ func newWorld(r *rand.Rand, number int) world {
 // fill returns the statement that inserts the rows of database 0 or 1. Both have equally many hidden rows, so that
 // they usually get the same plans, but under other IDs. Only those of database 0 spring the traps.
 func (w world) fill(database int) string {
-	const harmless = "(1 + g % 9)::text, 1 + g % 7, g % 50, ARRAY[(1 + g % 5)::text], jsonb_build_object('k', 1 + g % 3, 'list', '[1]'::jsonb)"
+	const (
+		near     = "timestamptz '2020-01-01Z' + g * interval '20 s'"
+		harmless = near + ", (1 + g % 9)::text, 1 + g % 7, g % 50, ARRAY[(1 + g % 5)::text], jsonb_build_object('k', 1 + g % 3, 'list', '[1]'::jsonb)"
+	)
 	hidden := harmless
 	if database == 0 {
-		hidden = "'secret ' || g, (ARRAY[0, 2147483647, -5, 0, 1000])[1 + g % 5], 1e9, ARRAY['secret tag'], jsonb_build_object('k', 'secret', 'list', 0)"
+		hidden = "CASE g WHEN 7 THEN '294000-01-01Z' ELSE " + near + " END, " +
+			"'secret ' || g, (ARRAY[0, 2147483647, -5, 0, 1000])[1 + g % 5], 1e9, ARRAY['secret tag'], jsonb_build_object('k', 'secret', 'list', 0)"
 	}
 	rows := func(offset, team int, values string) string {
-		return fmt.Sprintf("SELECT g, timestamptz '2020-01-01Z' + g * interval '20 s', g %% 4, %d, %s FROM generate_series(%d, %d, 3) g", team, values, offset, 3*w.rows-1)
+		return fmt.Sprintf("SELECT g, g %% 4, %d, %s FROM generate_series(%d, %d, 3) g", team, values, offset, 3*w.rows-1)
 	}
 	return fmt.Sprintf("INSERT INTO %s %s UNION ALL %s ORDER BY 1", w.table, rows(0, 1, harmless), rows(1+database, 2, hidden))
 }
