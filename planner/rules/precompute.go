@@ -96,10 +96,14 @@ func (p *precomputer) lateral(j *logical.Join, around *outerRow) {
 
 // conditions rewrites those conjuncts that become harmless by it.
 func (p *precomputer) conditions(conds []expr.Expr, outer *outerRow) (rewritten []expr.Expr) {
+	if len(conds) == 0 {
+		return nil
+	}
+	// A trial with placeholders comes first, so that nothing is computed for a condition that stays above the barrier.
+	placeholder := func(e expr.Expr, _ []expr.Expr) expr.Expr { return expr.Const{T: e.Type()} }
 	var skips []expr.Expr
 	for _, c := range logical.Conjuncts(nil, logical.Conjunction(conds)) {
-		keep := func(e expr.Expr, _ []expr.Expr) expr.Expr { return expr.Const{T: e.Type()} }
-		if !logical.IsHarmless(c) && logical.IsHarmless(outer.replaceKnown(c, skips, keep)) {
+		if !logical.IsHarmless(c) && logical.IsHarmless(outer.replaceKnown(c, skips, placeholder)) {
 			rewritten = append(rewritten, outer.replaceKnown(c, skips, func(e expr.Expr, skips []expr.Expr) expr.Expr {
 				return p.compute(nullIfAny(skips, e), outer)
 			}))
@@ -109,9 +113,6 @@ func (p *precomputer) conditions(conds []expr.Expr, outer *outerRow) (rewritten 
 		if outer.knows(c) {
 			skips = append(skips, expr.IsTruth{X: c, Want: true, Not: true})
 		}
-	}
-	if len(conds) == 0 {
-		return nil
 	}
 	return rewritten
 }
