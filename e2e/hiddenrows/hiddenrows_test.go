@@ -65,6 +65,7 @@ func compare(t *testing.T, stream uint64, total int, dsns ...string) {
 			// The planner knows the statistics of all rows, so the databases may have different plans.
 			if plan := (statement{sql: s.plan}); kind != "unexpected error" && s.dependsOnPlan && !reflect.DeepEqual(a.try(plan), b.try(plan)) {
 				undecided++
+				t.Logf("%s under different plans\n%s\nSET ROLE reader;\n%s;\nfirst:  %s\nsecond: %s", kind, g.w, s.sql, first, second)
 				continue
 			}
 			if differences[kind]++; differences[kind] <= maxReported {
