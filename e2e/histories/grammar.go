@@ -38,8 +38,8 @@ var macros = map[string]string{
 	"default": `{<number>|<pure>(<number>)|(nextval('<sequence>') * 0)|length(<enum.label>::<enum>::text) * 0|<number>::<domain>}`,
 	"columns": `n {int|int|int DEFAULT <default>|int CHECK (n <> 7)|<domain>}, s {text|text DEFAULT 'd'|varchar(30)}
 		{|, e <enum>|, e <enum> DEFAULT <enum.label>} {|||, g int GENERATED ALWAYS AS ({n * 2|<pure>(n)}) STORED}`,
-	"options": `{slice = '{1 hour|1 day|7 days}'|partitions = 2{|, partition_by = 'id'}|gc_ttl = '1 hour'|retention = '500 years'|
-		max_rows = {2|1000}|order_by = 'id, ts'|origin = '2000-01-01', merge_after = '1 day'|due_column = 'ts'}`,
+	"options": `{slice = '{1 hour|1 day|7 days}'|partitions = 2, partition_by = 'id'|gc_ttl = '1 hour'|retention = '500 years'|
+		max_rows = {2|1000}|origin = '2000-01-01', merge_after = '1 day'|due_column = 'ts'}`,
 	"unique": `{<@.id>, <@.ts>|<@.ts>, <@.id>|<@.id>|<@.id>}`,
 
 	// Expressions over the columns of a relation. value and check are immutable.
@@ -165,10 +165,10 @@ var statements = []struct {
 	{3, `outside VACUUM {||ANALYZE|FULL} <table>`},
 	{3, `outside INSERT INTO <series> (<series.id>, <series.ts>) SELECT 100 + {g|g % 2}, timestamptz '{1899-12-01|2023-12-31} 00:00+00' -
 		g / 2 * interval '{1 hour|1 hour|8 days}' FROM generate_series(0, 109) g && <series.merge>`},
-	// The long index entries are more than one transaction should delete.
-	{1, `outside CREATE INDEX <new.index> ON <series> (repeat(md5(<series.id>::text), 60)) &&
+	// These rows fill two morsels, and their long index entries are more than one transaction should delete.
+	{1, `outside CREATE INDEX <new.index> ON <series> (repeat(md5(<series.id>::text), 34)) &&
 		INSERT INTO <series> (<series.id>, <series.ts>) SELECT 1000 + g % 60, timestamptz '1899-11-30 00:00+00' - g / 60 * interval '1 hour'
-		FROM generate_series(0, 2999) g UNION ALL SELECT 1000, '1899-12-30 00:00+00' && <series.merge> ++
+		FROM generate_series(0, 7799) g UNION ALL SELECT 1000, '1899-12-30 00:00+00' && <series.merge> ++
 		freezing <series.dropoldest> ++ outside DELETE FROM <series> WHERE <series.id> >= 1000`},
 	{3, `outside [[CALL refresh_continuous_aggregate('<rollup>', NULL, NULL)~<rollup.owned>; SELECT read_all('<rollup>')]]`},
 	{2, `REFRESH MATERIALIZED VIEW <matview>`},
@@ -176,13 +176,13 @@ var statements = []struct {
 	// The retention ends up paused, because its job would otherwise drop later rows at an unknown moment.
 	{2, `freezing [[ALTER TABLE <series> SET (retention = '100 years', retention_paused = false)~<series.owned>]]
 		&& [[VACUUM <series>~<series.purge>]] && [[ALTER TABLE <series> SET (retention_paused = true)~<series.owned>]]`},
-	{2, `[[ALTER TABLE <series> SET ({slice = '{2 hours|1 day}'|gc_ttl = '1 hour'|max_rows = {3|500}|partitions = 2})~<series.owned>]]`},
+	{2, `[[ALTER TABLE <series> SET ({slice = '{2 hours|1 day}'|gc_ttl = '1 hour'|max_rows = {3|500}|partitions = 2, partition_by = '<series.id>'})~<series.owned>]]`},
 	{1, `[[ALTER MATERIALIZED VIEW <rollup> SET ({retention = '500 years'|slice = '30 days'})~<rollup.owned>]]`},
 
 	// Tables.
 	{2, createSeries},
-	{1, `CREATE TABLE <in><new.series> (ts timestamptz NOT NULL, id int, <columns>)
-		[[WITH (tsdb.hypertable, tsdb.chunk_interval = '1 day' {|, tsdb.segmentby = 'id'})~]]`},
+	{2, `CREATE TABLE <in><new.series> (ts timestamptz NOT NULL, id int, <columns>)
+		[[WITH ({tsdb.hypertable, tsdb.chunk_interval = '1 day' {|, tsdb.segmentby = 'id'}|order_by = 'id, ts'})~]]`},
 	{2, createKeyed},
 	{1, `CREATE TABLE <in>{<new.keyed> (LIKE <keyed> INCLUDING ALL)|<new.series> AS SELECT <series.ts>, <series.id>, <series.payload> FROM <series>}`},
 	{3, `ALTER TABLE <table> ADD {<new.n> {int|int DEFAULT <default>|<domain>}|<new.s> text DEFAULT <text>|<new.e> <enum> DEFAULT <enum.label>|
