@@ -61,6 +61,8 @@ func TestSnapshotOutlastsRewrite(t *testing.T) {
 			reader.same(digest, "SELECT count(*) FROM @.t WHERE note = 'note 3'", "SELECT sum(n) FROM @.v", "SELECT n FROM @.t WHERE device = 2 ORDER BY at DESC LIMIT 2",
 				"INSERT INTO plain.t SELECT * FROM @.t WHERE n % 500 = 499")
 
+			reader.must("EXPLAIN TABLE aged.t")
+
 			// No storage has both the snapshot's rows and its own.
 			reader.must("INSERT INTO aged.t VALUES ('2021-01-01', 1, -1)")
 			code, _ := reader.try("TABLE aged.t")

@@ -36,7 +36,7 @@
 // marks them as frozen. A read takes frozen buckets from the stored rows whatever has changed. Slices
 // of a continuous aggregate's own table are dropped in the same way, which leaves frozen buckets
 // without rows. Buckets that have not ended yet become stale instead. A refresh by the user thaws the
-// buckets whose rows have been loaded again (reload.go).
+// buckets whose rows have been loaded again (reload.go), after it has completed any drop in progress.
 //
 // Dropped slices are gone for older snapshots too. A read therefore also looks at the newest state,
 // and fails with 40001 (serialization_failure) if it would need their rows (read.go).

@@ -58,7 +58,7 @@ func (r *Runner) ready(ctx context.Context, st *Statement) (*Plan, error) {
 		if err == nil && plan != nil && len(r.tx.drops) > 0 {
 			err = r.deleteDropped(ctx, plan)
 		}
-		if err == nil && plan != nil {
+		if err == nil && plan != nil && plan.AsOf != nil { // the transaction has its snapshot only now
 			plan, err = r.planOverFormers(st, plan)
 		}
 		if err != nil || plan == nil || !plan.DDL {

@@ -10,7 +10,7 @@ import (
 // transaction's snapshot. It then plans st over their former storages.
 func (r *Runner) planOverFormers(st *Statement, p *Plan) (*Plan, error) {
 	x := r.tx.txn
-	if x == nil || x.Snapshot() == 0 || p.DDL || st.inner || st.call != nil {
+	if x == nil || x.Snapshot() == 0 || p.DDL || st.inner {
 		return p, nil
 	}
 	view := r.View()

@@ -102,7 +102,11 @@ func (r *Runner) planStatement(st *Statement) (*Plan, error) {
 	if err := r.needTemporary(st.AST); err != nil {
 		return nil, err
 	}
-	return r.planOver(st, r.View())
+	p, err := r.planOver(st, r.View())
+	if err != nil {
+		return nil, err
+	}
+	return r.planOverFormers(st, p)
 }
 
 // planOver is planStatement over a view, for a statement that IsPlanned.
