@@ -165,10 +165,12 @@ var statements = []struct {
 	{3, `outside VACUUM {||ANALYZE|FULL} <table>`},
 	{3, `outside INSERT INTO <series> (<series.id>, <series.ts>) SELECT 100 + {g|g % 2}, timestamptz '{1899-12-01|2023-12-31} 00:00+00' -
 		g / 2 * interval '{1 hour|1 hour|8 days}' FROM generate_series(0, 109) g && <series.merge>`},
-	// These rows fill two morsels, and their long index entries are more than one transaction should delete.
+	// These rows fill over two morsels, and their long index entries are more than one transaction should delete.
+	// With a low max_rows they would need thousands of shards.
 	{1, `outside CREATE INDEX <new.index> ON <series> (repeat(md5(<series.id>::text), 34)) &&
+		[[ALTER TABLE <series> SET (max_rows = 1000000)~<series.owned>]] &&
 		INSERT INTO <series> (<series.id>, <series.ts>) SELECT 1000 + g % 60, timestamptz '1899-11-30 00:00+00' - g / 60 * interval '1 hour'
-		FROM generate_series(0, 7799) g UNION ALL SELECT 1000, '1899-12-30 00:00+00' && <series.merge> ++
+		FROM generate_series(0, 8399) g UNION ALL SELECT 1000, '1899-12-30 00:00+00' && <series.merge> ++
 		freezing <series.dropoldest> ++ outside DELETE FROM <series> WHERE <series.id> >= 1000`},
 	{3, `outside [[CALL refresh_continuous_aggregate('<rollup>', NULL, NULL)~<rollup.owned>; SELECT read_all('<rollup>')]]`},
 	{2, `REFRESH MATERIALIZED VIEW <matview>`},
