@@ -72,7 +72,7 @@ func checkFullCaches(t *testing.T, s *fastitest.Server, cache float64) {
 	require.NoError(t, runScript(t, c, `CREATE MATERIALIZED VIEW named WITH (timescaledb.continuous) AS
 		SELECT time_bucket('1 day', ts), name, count(*) FROM fresh JOIN hosts USING (host) GROUP BY 1, 2 WITH NO DATA`))
 
-	// Busy shards, and their row files.
+	// Busy shards.
 	repeat(2000, `INSERT INTO queue SELECT md5($1::int || ' ' || i), repeat('x', 300) FROM generate_series(1, 500) i`)
 	// Written rows.
 	repeat(800, `INSERT INTO hosts SELECT $1::int * 100 + i, 'host' FROM generate_series(1, 100) i`)

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/dejaq/fasti/kv/internal/rowfile"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -44,8 +43,6 @@ type Options struct {
 	// Wanted is called for a shard that has become busy. It must not block, and arranges for a call
 	// of Journal.Admit.
 	Wanted func(ID)
-	// HasSpareSpace reports whether the disk has space for row files. The default asks the store.
-	HasSpareSpace func() bool
 	// Logger is told about corrupt shards.
 	Logger *slog.Logger
 }
@@ -62,7 +59,8 @@ type Directory struct {
 	appended    atomic.Int64 // the bytes in the journals of append-only shards
 	// clock orders the changes of the store and the creation of iterators (J3).
 	clock atomic.Uint64
-	wake  chan struct{} // asks Run to look for work
+	// wake asks Run to look for work, and wakeBuilder for filters to build.
+	wake, wakeBuilder chan struct{}
 
 	mu   sync.Mutex // also held while view is replaced
 	pins map[*Pin]struct{}
@@ -71,8 +69,6 @@ type Directory struct {
 	found      foundVersions
 	readBodies readBodies
 
-	rowFileBudget *rowfile.Budget
-	rowFileMemory rowFileMemory
 	// The cleaner stores a key with more than longChain versions instead of copying it. Each copy has to
 	// find its place among the others, which takes quadratic time.
 	longChain int
@@ -83,17 +79,15 @@ type Directory struct {
 func New(data *store.Store, o Options) *Directory {
 	o.Limit = cmp.Or(o.Limit, defaultLimit(data))
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	if o.HasSpareSpace == nil {
-		o.HasSpareSpace = data.HasSpareSpace
+	d := &Directory{
+		opts: o, data: data, share: data.Cache().Share(store.BusyShards, nil, nil), pins: map[*Pin]struct{}{},
+		wake: make(chan struct{}, 1), wakeBuilder: make(chan struct{}, 1), longChain: defaultLongChain, maxSlack: defaultMaxSlack,
 	}
-	d := &Directory{opts: o, data: data, wake: make(chan struct{}, 1), pins: map[*Pin]struct{}{}, longChain: defaultLongChain, maxSlack: defaultMaxSlack}
-	d.rowFileBudget = newRowFileBudget(data, &o)
-	d.share, d.rowFileMemory.fromBlocks = data.Cache().Share(store.BusyShards, nil, nil), data.Cache().Share(store.RowFiles, nil, nil)
 	d.view.Store(noShards)
 	return d
 }
 
-// defaultLimit leaves a quarter of the cache to blocks and row files, beside what is set aside. Without cached
+// defaultLimit leaves a quarter of the cache to blocks, beside what is set aside. Without cached
 // index blocks and Bloom filters, each search in the store would read several blocks from every level.
 func defaultLimit(data *store.Store) int64 {
 	cache := data.CacheBytes()
@@ -110,10 +104,7 @@ func (d *Directory) grow(bytes int64) {
 }
 
 // Close returns the Directory's share of the cache.
-func (d *Directory) Close() {
-	d.share.Close()
-	d.rowFileMemory.fromBlocks.Close()
-}
+func (d *Directory) Close() { d.share.Close() }
 
 // Usage returns the number of shards in the directory, and their size in bytes.
 func (d *Directory) Usage() (shards int, size int64) {
@@ -225,8 +216,7 @@ func (d *Directory) remove(s *Shard, b *store.Batch) error {
 			return err
 		}
 	}
-	s.dropFilterLocked()
-	s.dropRowFilesLocked()
+	s.dropFilters()
 	s.removed, s.changedAt = true, d.clock.Add(1)
 	d.view.Store(newView(slices.DeleteFunc(slices.Clone(d.view.Load().shards), func(x *Shard) bool { return x == s })))
 	d.grow(-s.bytes.Swap(0))

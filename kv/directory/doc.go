@@ -23,8 +23,7 @@
 //     copies the live versions of those pages forward. Settling stores them, and eviction also
 //     removes them from memory.
 //   - Loading copies the stored rows into memory, which makes the shard complete (load.go).
-//     A shard that does not fit gets a Bloom filter of its stored keys instead (filter.go), and copies
-//     of its rows in temporary files (rowfiles.go).
+//     A shard that does not fit gets a Bloom filter of its stored keys instead (filter.go).
 //
 // policy.go decides which shards enter the directory, and when each of these runs:
 //
@@ -33,15 +32,9 @@
 //   - Searching the store has cost about as much as reading the whole shard: its stored rows are
 //     loaded into memory, if they fit. From then on, current reads do not search the store.
 //   - The rows do not fit, and searches for missing keys have cost about as much as reading the
-//     shard: it gets a Bloom filter of its stored keys, with 6 to 16 bits for each row and index
-//     entry. Checking a new key then needs no search. The filter is built again when deleted keys
-//     have worn it out. All filters take at most a third of the directory.
-//   - The rows do not fit, the shard is being written, and many lookups have found their rows in
-//     the store: its rows of up to 1 KiB are copied to temporary row files (kv/internal/rowfile),
-//     and so is each row that leaves memory later. A lookup then takes one small read, and each row
-//     about 10 bytes of memory. The files are given up if they are hardly read for a minute, if
-//     three quarters of their rows are gone, or if the disk has less than a tenth free (at least 1
-//     GiB, at most 8).
+//     shard: it gets a Bloom filter of its stored keys, with 4 to 16 bits for each. Checking a new
+//     key then needs no search. The filter is built again when new and deleted keys have worn it
+//     out. All filters take at most a third of the directory.
 //   - A row of 1 KiB or more is written: only its first 128 bytes stay in memory. The rest gets a
 //     key of its own, which an update of the first bytes does not write again. A statement that
 //     needs only those bytes does not read it.
@@ -113,8 +106,8 @@
 //     their garbage collection, and gets a snapshot of the store when one of them leaves.
 //   - J6: a shard in the directory has no parts.
 //   - J7: a shard's filter has each key with a stored version. A key enters it before it leaves memory.
-//   - J8: a row in the row files is the newest version of its key, and is stored. A key leaves them when it
-//     gets another version, and enters them only while it is being evicted or is not in memory.
+//   - J8: a write is an insert only if its key has no value. Deleting such a version while it is still
+//     in memory therefore needs no search in the store.
 //   - J9: an append-only shard gets its commits in the order of their timestamps, so J2 holds without a
 //     look at memory. It deletes pages only after it has applied all pieces of one checkpoint.
 //

@@ -1,5 +1,7 @@
 package directory
 
+import "github.com/dejaq/fasti/kv/keys"
+
 // These methods let tests choose the maintenance that the policy would otherwise choose.
 
 // Begin starts a sweep over a share of the journal in mode 0, 1 or 2, or a load in mode 3.
@@ -17,7 +19,8 @@ func (s *Shard) Step() (bool, error) {
 	if s.appendOnly != nil {
 		return s.appendOnly.isRebuilding, err
 	}
-	return s.sweep != nil || s.loading != nil || s.building != nil || s.filling != nil, err
+	isBuilding := s.buildSome()
+	return s.sweep != nil || s.loading != nil || isBuilding, err
 }
 
 // Tick lets ten seconds pass.
@@ -31,9 +34,21 @@ func (s *Shard) Hurry() {
 
 // BeginFilter starts to build a filter that is large enough for any test.
 func (s *Shard) BeginFilter() {
-	s.dropFilter()
-	s.beginFilter(256)
+	s.dropFilters()
+	for span := range s.stored {
+		s.beginFilter(span, 256)
+	}
 }
+
+// ReadForFilter lets the unfinished filter of the rows read all that the store has so far.
+func (s *Shard) ReadForFilter() {
+	b := s.stored[0].building
+	_ = s.addStoredKeys(b)
+	b.cursor = cursor{from: append(s.id.appendPrefix(nil, keys.KindRow), 0xff)}
+}
+
+// Sweep takes one step of the sweep.
+func (s *Shard) Sweep() error { return s.sweepSome() }
 
 // Searches returns how often the store has been searched for a key since the last call or eviction.
 func (s *Shard) Searches() int { return int(s.missed.Swap(0) / SeekWork) }
@@ -43,15 +58,6 @@ func (d *Directory) Limit() int64 { return d.opts.Limit }
 
 // Evict starts the eviction that the policy would start.
 func (s *Shard) Evict() { s.beginEviction() }
-
-// BeginRowFiles starts to fill the row files.
-func (s *Shard) BeginRowFiles() { s.beginFilling() }
-
-// RowFileHits returns how many rows have been read from the row files since the last call or tick.
-func (s *Shard) RowFileHits() int { return int(s.rowFileHits.Swap(0)) }
-
-// RowFileMemory returns the memory of all row files.
-func (d *Directory) RowFileMemory() int64 { return d.rowFileBudget.Memory() }
 
 // SetSlack makes journals short, and checkpoints frequent.
 func (d *Directory) SetSlack(bytes int64) { d.maxSlack = bytes }

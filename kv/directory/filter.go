@@ -1,40 +1,46 @@
 package directory
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"math/bits"
+	"runtime"
+	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dejaq/fasti/kv/keys"
 )
 
-// Many searches in the store find nothing: the check of each new primary key, and the trimming of each
-// index entry that has lived only in memory. Pebble has to ask its memtables and every level for that.
-// So a shard that is too large to be loaded keeps one Bloom filter of all its stored keys instead.
+// The check of each new key is a search in the store that finds nothing. Pebble has to ask its memtables and
+// every level for that, which costs more than the rest of the insert. So a shard that is too large to be loaded
+// keeps a Bloom filter of its stored row keys instead. Its index entries get a second filter if they are
+// searched too, as those of a unique index are.
 //
 // A filter cannot forget keys, so it gets worse while a queue is in use. It is built, and later built
-// again, whenever the fruitless searches have cost about as much as reading the shard.
+// again, whenever the fruitless searches have cost about as much as reading the shard. That reading holds
+// no lock, and the old filter serves meanwhile.
 
 const (
 	// A new filter has filterBits for each key, or as few as minFilterBits if memory is short. It then
-	// lets about 0.5 % or 7 % of the missing keys pass.
-	filterBits, minFilterBits = 16, 6
-	// All filters together take at most 1/filterShare of Options.Limit.
+	// lets about 0.5 % or 18 % of the missing keys pass.
+	filterBits, minFilterBits = 16, 4
+	// All filters together take at most 1/filterShare of Options.Limit, apart from those being replaced.
 	filterShare = 3
 	// Each fruitless search pays for reading keysPerSearch keys in order, or bytesPerSearch of rows.
-	keysPerSearch, bytesPerSearch = 24, 16 << 10
+	keysPerSearch, bytesPerSearch = 48, 32 << 10
 	// minFruitless is the number of fruitless searches below which no filter is built.
 	minFruitless = 256
 )
 
 // keyFilter is a Bloom filter that keeps all bits of a key in one word. An empty one may have any key.
-type keyFilter []uint64
+// It is safe for concurrent use.
+type keyFilter []atomic.Uint64
 
 func hashKey(key []byte) uint64 { return xxhash.Sum64(key[keys.RowOffset:]) }
 
-func (f keyFilter) locate(key []byte) (word *uint64, mask uint64) {
+func (f keyFilter) locate(key []byte) (word *atomic.Uint64, mask uint64) {
 	hash := hashKey(key)
 	i, _ := bits.Mul64(hash, uint64(len(f)))
 	return &f[i], 1<<(hash&63) | 1<<(hash>>6&63) | 1<<(hash>>12&63) | 1<<(hash>>18&63)
@@ -43,7 +49,7 @@ func (f keyFilter) locate(key []byte) (word *uint64, mask uint64) {
 func (f keyFilter) add(key []byte) {
 	if len(f) > 0 {
 		word, mask := f.locate(key)
-		*word |= mask
+		word.Or(mask)
 	}
 }
 
@@ -52,99 +58,184 @@ func (f keyFilter) mayHave(key []byte) bool {
 		return true
 	}
 	word, mask := f.locate(key)
-	return *word&mask == mask
+	return word.Load()&mask == mask
+}
+
+func (f keyFilter) bytes() int64 { return 8 * int64(len(f)) }
+
+// storedKeys is what a shard knows about its stored rows, or about its stored index entries.
+type storedKeys struct {
+	// fruitless counts the searches in the store that have found nothing, since the filter was last built.
+	fruitless atomic.Int64
+	// filter has every key with a stored version (J7). It changes under the Journal's lock and Shard.mu.
+	filter keyFilter
+	// The remaining fields need only the Journal's lock. keysPerRow is as of the last build.
+	building   *filterBuild
+	keysPerRow float64
 }
 
 // filterBuild is a filter that has the stored keys before its cursor, and all that were stored since it began.
 type filterBuild struct {
-	cursor
 	filter keyFilter
-	keys   int64 // that the cursor has passed
+	// These fields belong to the goroutine that calls buildSome.
+	cursor
+	keys int64 // that the cursor has passed
 }
 
-// planFilter begins to build a filter if that is worth it.
-func (s *Shard) planFilter() {
-	fruitless := s.fruitless.Load()
-	if s.complete || s.building != nil || fruitless < minFruitless {
-		return
-	}
-	size := s.j.replica.Size(s.id.Shard)
-	keyCount := int64(float64(size.Rows)*s.policy.keysPerRow) + 1
-	if fruitless < keyCount/keysPerSearch+size.Bytes/bytesPerSearch {
-		return
-	}
-	// The old filter is worn out, and makes room for the new one.
-	s.dropFilter()
-	s.fruitless.Store(0)
-	d := s.j.d
-	room := d.opts.Limit/filterShare - d.filterBytes.Load()
-	if length := min(keyCount*filterBits/8, room); length >= keyCount*minFilterBits/8 && length > 0 {
-		s.beginFilter(int(length+7) / 8)
+// storedKeysOf returns what is known about the kind of a store key.
+func (s *Shard) storedKeysOf(key []byte) *storedKeys {
+	return &s.stored[keys.Kind(key[kindOffset])-keys.KindRow]
+}
+
+// add is called when a key has gained a stored version. The Journal is locked.
+func (k *storedKeys) add(key []byte) {
+	if k.filter.add(key); k.building != nil {
+		k.building.filter.add(key)
 	}
 }
 
-func (s *Shard) beginFilter(words int) {
-	s.building = &filterBuild{filter: make(keyFilter, words)}
-	s.j.d.accountFilter(8 * words)
-}
-
-func (d *Directory) accountFilter(bytes int) {
-	d.filterBytes.Add(int64(bytes))
-	d.grow(int64(bytes))
-}
-
-// dropFilter frees the shard's filter, also an unfinished one.
-func (s *Shard) dropFilter() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.dropFilterLocked()
-}
-
-func (s *Shard) dropFilterLocked() {
-	words := len(s.filter)
-	if s.building != nil {
-		words += len(s.building.filter)
-	}
-	if s.filter, s.building = nil, nil; words > 0 {
-		s.j.d.accountFilter(-8 * words)
+// searchedInVain counts a search in the store that has found no version of a key.
+func (s *Shard) searchedInVain(key []byte) {
+	if s.storedKeysOf(key).fruitless.Add(1)%minFruitless == 0 {
+		s.wake()
 	}
 }
 
-// buildSome takes one step of building the filter. A shard that cannot be read does without one.
-func (s *Shard) buildSome() {
-	b := s.building
-	if err := s.addStoredKeys(b); err != nil {
+// planFilters begins to build the filters that are worth it.
+func (s *Shard) planFilters() {
+	for span := range s.stored {
+		k, d := &s.stored[span], s.j.d
+		fruitless := k.fruitless.Load()
+		if s.complete || k.building != nil || fruitless < minFruitless {
+			continue
+		}
+		size := s.j.replica.Size(s.id.Shard)
+		s.searchedRows.Store(size.Rows)
+		keyCount := int64(float64(size.Rows)*max(k.keysPerRow, 1)) + 1
+		if fruitless < keyCount/keysPerSearch+size.Bytes/bytesPerSearch {
+			continue
+		}
+		k.fruitless.Store(0)
+		room := d.opts.Limit/filterShare - d.filterBytes.Load() + k.filter.bytes()
+		// The partitions of a table grow together, so the first one must not take the room of the others.
+		room = min(room, int64(float64(d.opts.Limit/filterShare)*s.shareOfSearchedRows(size.Rows)))
+		if length := min(keyCount*filterBits/8, room); length >= keyCount*minFilterBits/8 && length > 0 {
+			s.beginFilter(span, int(length+7)/8)
+		}
+	}
+}
+
+// shareOfSearchedRows returns which part this shard, with so many rows, has of all shards that want a filter.
+func (s *Shard) shareOfSearchedRows(rows int64) float64 {
+	all := rows + 1
+	for _, other := range s.j.d.view.Load().shards {
+		if other != s {
+			all += other.searchedRows.Load()
+		}
+	}
+	return float64(rows+1) / float64(all)
+}
+
+func (s *Shard) beginFilter(span, words int) {
+	b := &filterBuild{filter: make(keyFilter, words), cursor: cursor{span: span}}
+	s.stored[span].building = b
+	s.j.d.accountFilter(b.filter.bytes())
+	signal(s.j.d.wakeBuilder)
+}
+
+func (d *Directory) accountFilter(bytes int64) {
+	d.filterBytes.Add(bytes)
+	d.grow(bytes)
+}
+
+// dropFilters frees the shard's filters, also unfinished ones. The Journal is locked, and mu is held.
+func (s *Shard) dropFilters() {
+	s.searchedRows.Store(0)
+	for span := range s.stored {
+		k := &s.stored[span]
+		size := k.filter.bytes()
+		if k.building != nil {
+			size += k.building.filter.bytes()
+		}
+		if k.filter, k.building = nil, nil; size > 0 {
+			s.j.d.accountFilter(-size)
+		}
+	}
+}
+
+// buildFilters is the goroutine that builds all filters, until ctx ends.
+func (d *Directory) buildFilters(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-d.wakeBuilder:
+		}
+		for _, s := range d.view.Load().shards {
+			for ctx.Err() == nil && s.buildSome() {
+				runtime.Gosched()
+			}
+		}
+	}
+}
+
+// buildSome takes one step of building a filter, and reports whether there was one to build. It takes the
+// Journal's lock, but not while it reads.
+func (s *Shard) buildSome() bool {
+	s.j.Lock()
+	span := 0
+	if s.stored[span].building == nil {
+		span++
+	}
+	k := &s.stored[span]
+	b := k.building
+	s.j.Unlock()
+	if b == nil {
+		return false
+	}
+	err := s.addStoredKeys(b)
+	if err == nil && b.span == span {
+		return true
+	}
+
+	s.j.Lock()
+	defer s.j.Unlock()
+	if k.building != b {
+		return true // the shard has been loaded meanwhile, or has left the directory
+	}
+	unused := b.filter
+	if err != nil { // a shard that cannot be read goes on with the filter that it has
 		s.j.d.opts.Logger.Warn("failed to read the keys of a shard", slog.Any("shard", s.id.Shard), slog.Any("error", err))
-		s.dropFilter()
-		return
+	} else {
+		// A queue that has just been drained has few rows and much garbage. Its ratio would prevent all further filters.
+		const maxKeysPerRow = 16
+		k.keysPerRow = min(float64(b.keys)/float64(s.j.replica.Size(s.id.Shard).Rows+1), maxKeysPerRow)
+		s.mu.Lock()
+		unused, k.filter = k.filter, b.filter
+		s.mu.Unlock()
 	}
-	if b.span < len(s.spans) {
-		return
-	}
-	// A queue that has just been drained has few rows and much garbage. Its ratio would prevent all further filters.
-	const maxKeysPerRow = 16
-	s.policy.keysPerRow = min(max(float64(b.keys)/float64(s.j.replica.Size(s.id.Shard).Rows+1), 1), maxKeysPerRow)
-	s.fruitless.Store(0)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.filter, s.building = b.filter, nil
+	k.building = nil
+	k.fruitless.Store(0)
+	s.j.d.accountFilter(-unused.bytes())
+	return true
 }
 
 // addStoredKeys adds the next stored keys to a filter. Deleted keys count too, because old snapshots
 // read their versions, and the validation of a write needs their tombstones.
 func (s *Shard) addStoredKeys(b *filterBuild) (err error) {
+	const bytesPerStep = 8 << 20
 	it, err := s.iterAt(&b.cursor)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
-	ok := it.First()
-	for size := 0; ok; ok = it.NextPrefix() {
+	for size, ok := 0, it.First(); ok; ok = it.Next() {
 		if len(it.Key()) <= keys.RowOffset+keys.VersionLen {
 			return corrupt("key %x has no version", it.Key())
 		}
 		key := it.Key()[:len(it.Key())-keys.VersionLen]
-		if size >= stepBytes {
+		// The next step begins with the newest version of its first key, so it has to get past that key.
+		if size >= bytesPerStep && string(key) != string(b.from) {
 			b.from = append(b.from[:0], key...)
 			return nil
 		}
@@ -154,11 +245,4 @@ func (s *Shard) addStoredKeys(b *filterBuild) (err error) {
 	}
 	b.cursor = cursor{span: b.span + 1}
 	return it.Error()
-}
-
-// searchedInVain counts a search in the store that has found no version of its key.
-func (s *Shard) searchedInVain() {
-	if s.fruitless.Add(1)%minFruitless == 0 {
-		s.wake()
-	}
 }

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"unsafe"
 
-	"github.com/dejaq/fasti/kv/internal/rowfile"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -125,7 +124,7 @@ func (r *Reader) SeekStored(key []byte, at schema.Timestamp) bool {
 	t := &r.versions
 	r.seekKey = keys.AppendVersion(append(r.seekKey[:0], key...), math.MaxUint64)
 	if !t.it.SeekPrefixGE(r.seekKey) {
-		r.lookedIn.searchedInVain()
+		r.lookedIn.searchedInVain(key)
 		return false
 	}
 	if timestampOf(t.it.Key()) > at {
@@ -133,9 +132,6 @@ func (r *Reader) SeekStored(key []byte, at schema.Timestamp) bool {
 	}
 	if t.of == nil { // otherwise the iterator may read an old snapshot
 		r.d.noteFound(t.it.Key(), t.openedAt)
-	}
-	if value := t.it.LazyValue(); keys.Kind(key[kindOffset]) == keys.KindRow && value.Len() > 0 && len(r.seekKey)+value.Len() <= rowfile.MaxRowBytes {
-		r.lookedIn.fetchedRow()
 	}
 	return true
 }

@@ -23,9 +23,6 @@ const (
 	keptBuffer = 64 << 10
 )
 
-// filtered lets the Bloom filters of all levels say that a key is missing.
-var filtered = store.IterOptions{UseL6Filters: true}
-
 // Size describes a shard as of its last applied commit.
 type Size struct {
 	Rows, Bytes int64
@@ -87,7 +84,7 @@ func (j *Journal) pending() *store.Batch {
 // iter returns an iterator without bounds, which sees all batches that the Journal has applied.
 func (j *Journal) iter() (_ *store.Iterator, err error) {
 	if j.it == nil {
-		j.it, err = j.d.data.NewIter(&filtered)
+		j.it, err = j.d.data.NewIter(nil)
 	}
 	return j.it, err
 }
@@ -172,14 +169,13 @@ func BodyBytes(value []byte) int {
 	return len(value) - headBytes
 }
 
-// MayBeStored says that the store may have versions of the commit whose writes are about to be added.
+// MayBeStored says that the store may already have versions of the commit whose writes are about to be
+// added. Those go when their keys are trimmed, but an insert is no reason to trim.
 func (s *Shard) MayBeStored(ts schema.Timestamp) {
-	if s.complete {
-		return // loading has seen every stored key, so newestStored covers such versions already
+	// If the shard is complete, loading has seen every stored key, and newestStored covers such versions.
+	if !s.complete {
+		s.maybeStoredTS = max(s.maybeStoredTS, ts)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.newestStored = max(s.newestStored, ts)
 }
 
 // oldestFirst lists the versions of a chain. The list is valid until the next call.
@@ -310,7 +306,6 @@ func (j *Journal) Remove(id schema.ShardID) error {
 	if err := s.rebuildAll(); err != nil || s.damage != nil {
 		return err
 	}
-	s.dropRowFiles() // the eviction would fill them for nothing
 	if s.first < s.next || len(s.untrimmed) > 0 {
 		if err := s.sweepAll(evicting); err != nil || s.damage != nil {
 			return err

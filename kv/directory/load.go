@@ -16,8 +16,7 @@ func (s *Shard) loadSome() (err error) {
 		defer s.mu.Unlock()
 		// Older versions and tombstones were left out, also below the keys that memory had already.
 		s.loading, s.complete, s.floor = nil, true, s.newest
-		s.dropFilterLocked()
-		s.dropRowFilesLocked()
+		s.dropFilters()
 		return nil
 	}
 	it, err := s.iterAt(c)

@@ -34,11 +34,11 @@ type model struct {
 	journal *directory.Journal
 
 	versions            map[string]map[schema.Timestamp]string // by store key
+	isInsert            map[string]map[schema.Timestamp]bool
 	now, horizon, clean schema.Timestamp
 	garbage             map[string]schema.Timestamp // keys to collect in the store, with their newest commit
 	size                directory.Size              // what the replica says of each shard
-	isDiskFull          bool
-	slack               int64 // of the directory, unless 0
+	slack               int64                       // of the directory, unless 0
 }
 
 func newModel(t *testing.T, limit int64) *model {
@@ -46,6 +46,7 @@ func newModel(t *testing.T, limit int64) *model {
 	data, err := store.Open(store.Options{Dir: "data", FS: store.MemFS()})
 	require.NoError(t, err)
 	m := &model{t: t, data: data, versions: map[string]map[schema.Timestamp]string{}, garbage: map[string]schema.Timestamp{}, now: 1, horizon: 1}
+	m.isInsert = map[string]map[schema.Timestamp]bool{}
 	t.Cleanup(func() {
 		m.dir.Close()
 		require.NoError(t, data.Close())
@@ -73,7 +74,7 @@ func (m *model) restart(limit int64) {
 	for key := range m.versions {
 		m.garbage[key] = m.now // a replica scans its shards after a restart
 	}
-	m.dir = directory.New(m.data, directory.Options{Limit: limit, HasSpareSpace: func() bool { return !m.isDiskFull }})
+	m.dir = directory.New(m.data, directory.Options{Limit: limit})
 	m.source = mvcc.NewSource(m.data, m.dir, nil)
 	if m.slack != 0 {
 		m.dir.SetSlack(m.slack)
@@ -97,16 +98,31 @@ func (m *model) visible(key string, at schema.Timestamp) (ts schema.Timestamp, v
 	return ts, value
 }
 
+// successor returns the timestamp of a key's first version after ts, or 0.
+func (m *model) successor(key string, ts schema.Timestamp) (next schema.Timestamp) {
+	for t := range m.versions[key] {
+		if t > ts && (next == 0 || t < next) {
+			next = t
+		}
+	}
+	return next
+}
+
 func (m *model) write(id schema.ShardID, index bool, n int, value string, ts schema.Timestamp) {
 	w := mvcc.Write{Shard: id, Index: index, Key: fmt.Appendf(nil, "%05d", n), Value: []byte(value)}
 	key := string(w.AppendLocator(nil, group))
-	insert := m.versions[key] == nil && value != ""
+	newest, before := m.visible(key, m.now)
+	insert := before == "" && value != "" && ts > newest
 	if m.versions[key] == nil {
 		m.versions[key] = map[schema.Timestamp]string{}
-	} else if ts < m.now {
-		if older, _ := m.visible(key, ts); older == 0 {
-			return // it would belie the insert that followed it
-		}
+	} else if older, _ := m.visible(key, ts); ts < m.now && older == 0 || value != "" && m.isInsert[key][m.successor(key, ts)] {
+		return // it would belie the insert that followed it
+	}
+	if insert && m.isInsert[key] == nil {
+		m.isInsert[key] = map[schema.Timestamp]bool{}
+	}
+	if insert {
+		m.isInsert[key][ts] = true
 	}
 	m.versions[key][ts] = value
 	if s := m.journal.Shard(id); s != nil {
@@ -282,9 +298,6 @@ func runHistory(t *testing.T, seed int) {
 			if step%3 == 0 {
 				m.journal.Shard(id).BeginFilter()
 			}
-			if seed%2 == 1 {
-				m.journal.Shard(id).BeginRowFiles()
-			}
 			fallthrough
 		case op < 26:
 			m.steps(m.journal.Shard(id), 1+r.IntN(6))
@@ -323,5 +336,5 @@ func (m *model) checkNothingIsLeft() {
 	}
 	_, left := m.dir.Usage()
 	require.Zero(m.t, left)
-	require.Zero(m.t, m.dir.RowFileBytes()+m.dir.RowFileMemory()+m.dir.AppendedBytes())
+	require.Zero(m.t, m.dir.AppendedBytes())
 }

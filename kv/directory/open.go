@@ -51,9 +51,6 @@ func (j *Journal) Open(c Collected) (err error) {
 	return nil
 }
 
-// filterStepsPerReplayStep lets a filter be finished early in a replay, while each step stays short.
-const filterStepsPerReplayStep = 8
-
 // replay is the progress of adding a shard's pages to memory.
 type replay struct {
 	// clean and unreadable are as in Collected.
@@ -100,15 +97,8 @@ func (s *Shard) replaySome(r *replay) (done bool, err error) {
 			err = s.j.pending().Delete(s.id.appendPosition(nil, keys.KindPage, 0), nil)
 		}
 	}
-	if err = errors.Join(err, s.j.apply()); err != nil {
-		return false, err
-	}
-	// The garbage above r.clean needs a search in the store for each key, which a filter mostly saves.
-	s.planFilter()
-	for i := 0; i < filterStepsPerReplayStep && s.building != nil; i++ {
-		s.buildSome()
-	}
-	return done, nil
+	err = errors.Join(err, s.j.apply())
+	return done && err == nil, err
 }
 
 func (s *Shard) replayPages(r *replay) (done bool, err error) {

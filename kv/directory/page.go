@@ -27,7 +27,7 @@ type Write struct {
 	TS         schema.Timestamp
 	// Index is set for an index entry.
 	Index bool
-	// Insert says that the key has no value so far, so that nothing becomes garbage.
+	// Insert says that the key has no value so far, so that nothing becomes garbage (J8).
 	Insert bool
 
 	hasBody bool // Value ends with a reference to a body

@@ -52,15 +52,8 @@ type candidate struct {
 // policy is what the decisions remember of a shard.
 type policy struct {
 	unusedTicks, unwrittenTicks int
-	loadWork                    int64   // at which Shard.missed justifies a load, after one has failed
-	loadedBytes                 int64   // since the last eviction
-	keysPerRow                  float64 // stored rows and index entries for each live row, as of the last filter
-	// rowsCopied counts the evicted rows that the row files have got since the last tick, and uselessTicks
-	// the ticks since enough rows were read from them.
-	rowsCopied   int64
-	uselessTicks int
-	// rowFileSetbacks is how often the price of filling the row files has doubled.
-	rowFileSetbacks int
+	loadWork                    int64 // at which Shard.missed justifies a load, after one has failed
+	loadedBytes                 int64 // since the last eviction
 	// markedSize is the bytes of the shard's rows as of its last mark.
 	markedSize int64
 	// The remaining fields are positions in the journal. The last checkpoint was considered at attemptedAt,
@@ -177,20 +170,24 @@ func (s *Shard) plan() {
 		s.loading = new(cursor)
 	}
 	if s.loading == nil {
-		s.planFilter()
-		s.planRowFiles()
+		s.planFilters()
 	}
-	if d := s.j.d; s.sweep != nil || s.loading != nil || s.building != nil || s.filling != nil || d.bytes.Load() > d.evictLimit() {
+	if d := s.j.d; s.sweep != nil || s.loading != nil || d.bytes.Load() > d.evictLimit() {
 		s.wake()
 	}
 }
 
 func (s *Shard) wake() {
 	if !s.busy.Swap(true) {
-		select {
-		case s.j.d.wake <- struct{}{}:
-		default:
-		}
+		signal(s.j.d.wake)
+	}
+}
+
+// signal wakes the goroutine that waits on a channel of capacity 1.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }
 
@@ -274,10 +271,6 @@ func (s *Shard) step() (err error) {
 		if loadErr != nil || d.bytes.Load() > d.loadLimit() && !s.complete {
 			s.loading, s.policy.loadWork = nil, 4*s.missed.Load()
 		}
-	case s.building != nil:
-		s.buildSome()
-	case s.filling != nil:
-		s.fillSome()
 	}
 	s.plan()
 	return err
@@ -289,7 +282,6 @@ func (s *Shard) tick() error {
 	if p.unusedTicks, p.unwrittenTicks = p.unusedTicks+1, p.unwrittenTicks+1; s.used.Swap(false) {
 		p.unusedTicks = 0
 	}
-	s.tickRowFiles()
 	switch {
 	case s.appendOnly != nil:
 		// A shard with so few writes saves little time, and its garbage would stay for long.
@@ -308,6 +300,11 @@ func (s *Shard) tick() error {
 
 // Run maintains the shards until ctx ends or the store fails.
 func (d *Directory) Run(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var builder sync.WaitGroup
+	builder.Go(func() { d.buildFilters(ctx) })
+	defer builder.Wait()
+	defer cancel()
 	ticker := time.NewTicker(tickEvery)
 	defer ticker.Stop()
 	var victim *Shard

@@ -1,6 +1,7 @@
 package directory_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -182,10 +183,50 @@ func TestCommitThatIsPartlyStored(t *testing.T) {
 			m.steps(s, all)
 		}
 		s.MayBeStored(ts)
-		m.commit(0, 1, "v")
+		m.now = ts
+		m.write(shards[0], false, 0, "", ts)
+		m.write(shards[0], false, 0, "v", ts)
+		require.NoError(t, m.journal.Flush())
 		m.trim(m.now)
 		require.Zero(t, m.count(keys.KindRow))
 	}
+}
+
+// The inserts of a large commit leave nothing to trim. If the commit is applied again after a crash, a later
+// delete still removes the copy that the store has of it.
+func TestLargeInsertLeavesNoGarbage(t *testing.T) {
+	m := newModel(t, all)
+	m.commit(100, 101, "stored")
+	w, ts := mvcc.Write{Shard: shards[0], Key: []byte("00000")}, m.now+millisecond
+	m.set(w.AppendKey(nil, group, ts), []byte("v"))
+	s := m.admit(shards[0])
+	s.MayBeStored(ts)
+	m.commit(0, 10, "v")
+	require.Empty(t, m.journal.Garbage())
+	m.commit(0, 1, "")
+	m.trim(m.now)
+	require.Equal(t, 1, m.count(keys.KindRow))
+}
+
+// A row that is inserted and deleted in memory causes no search. A delete that arrives after the next insert
+// of its key still removes the stored row.
+func TestInsertNeedsNoSearch(t *testing.T) {
+	m := newModel(t, all)
+	m.commit(0, 1, "stored")
+	s := m.admit(shards[0])
+	m.commit(1, 10, "v")
+	m.commit(1, 10, "")
+	m.trim(m.now)
+	require.Zero(t, s.Searches())
+
+	m.now += 2 * millisecond
+	for _, w := range []directory.Write{{Value: []byte("again"), TS: m.now, Insert: true}, {TS: m.now - millisecond}} {
+		w.Key = []byte("00000")
+		_, err := s.Add(&w)
+		require.NoError(t, errors.Join(err, m.journal.Flush()))
+	}
+	m.trim(m.now)
+	require.Zero(t, m.count(keys.KindRow))
 }
 
 // Eviction drops the copies of stored rows before it stores any journaled row.
@@ -301,7 +342,7 @@ func TestFilter(t *testing.T) {
 // A shard gets no filter if that would take too much of the directory.
 func TestFilterLimit(t *testing.T) {
 	m := newModel(t, 8<<10)
-	m.size = directory.Size{Rows: 4000}
+	m.size = directory.Size{Rows: 8000}
 	s := m.admit(shards[0])
 	m.lookUpRows(0, 2000)
 	m.steps(s, all)
@@ -387,8 +428,11 @@ func TestEvictionDuringFilterBuild(t *testing.T) {
 	s := m.admit(shards[0])
 	m.commit(0, 10, "v")
 	s.BeginFilter()
-	m.steps(s, 1) // it has passed the rows, but not the index entries
+	s.ReadForFilter()
 	s.Begin(2, 1)
+	for s.IsSweeping() {
+		require.NoError(t, s.Sweep())
+	}
 	m.steps(s, all)
 	require.Equal(t, 10, m.lookUpRows(0, 10))
 }

@@ -120,10 +120,13 @@ func (r *Reader) refresh(t *timedIter, s *Shard) (err error) {
 	if err := t.close(); err != nil {
 		return err
 	}
+	// A key that has passed the shard's own filter is nearly always in the store. The filters of Pebble's last
+	// level, which are by far the largest, would then only crowd other blocks out of the cache.
+	options := &store.IterOptions{UseL6Filters: len(s.stored[0].filter) == 0}
 	if t.openedAt, t.of = r.d.clock.Load(), of; r.pin != nil {
-		t.it, err = r.pin.newIter(s)
+		t.it, err = r.pin.newIter(s, options)
 	} else {
-		t.it, err = r.d.data.NewIter(&filtered)
+		t.it, err = r.d.data.NewIter(options)
 	}
 	return err
 }
@@ -168,7 +171,7 @@ func (s *Shard) markUsed() {
 type Answer struct {
 	// InDirectory says that the key's shard is in the directory. Otherwise the other fields are zero.
 	InDirectory bool
-	// Version is the visible version if memory or a row file has it.
+	// Version is the visible version if memory has it.
 	Version Version
 	// Stored is the iterator in which the caller has to look, or nil. It is valid until the next Get or Read.
 	Stored *store.Iterator
@@ -176,20 +179,6 @@ type Answer struct {
 
 // Get looks up a store key without a suffix.
 func (r *Reader) Get(key []byte, q *Query) (a Answer, err error) {
-	var c rowCopy
-	if a, err = r.lookUp(key, q, &c); !c.Found() {
-		return a, err
-	}
-	// The row file is read without the shard's lock, because the disk may be slow.
-	if a.Version = r.lookedIn.readCopy(c, key, q); a.Version.ts != 0 {
-		return a, nil
-	}
-	return r.lookUp(key, q, nil)
-}
-
-// lookUp is the part of Get that holds the shard's lock. If c is not nil and the row files have the key, it
-// sets c instead of Answer.Stored.
-func (r *Reader) lookUp(key []byte, q *Query, c *rowCopy) (a Answer, err error) {
 	s := r.shards().shard(key)
 	if r.lookedIn, r.scansNewest = s, false; s == nil {
 		return a, nil
@@ -202,7 +191,7 @@ func (r *Reader) lookUp(key []byte, q *Query, c *rowCopy) (a Answer, err error) 
 	}
 	if s.removed && r.pin == nil {
 		s.mu.RUnlock()
-		return r.lookUp(key, q, c)
+		return r.Get(key, q)
 	}
 	defer s.mu.RUnlock()
 	if a.InDirectory = true; s.damage != nil {
@@ -214,12 +203,8 @@ func (r *Reader) lookUp(key []byte, q *Query, c *rowCopy) (a Answer, err error) 
 	switch {
 	case a.Version.hasBody && !q.HeadsOnly:
 		err = r.refresh(&r.bodies, s)
-	case a.Version.ts == 0 && s.needsStore(q) && s.filter.mayHave(key):
-		if s.Missed(SeekWork); c != nil {
-			if *c = s.findCopy(key); c.Found() {
-				return a, nil
-			}
-		}
+	case a.Version.ts == 0 && s.needsStore(q) && s.storedKeysOf(key).filter.mayHave(key):
+		s.Missed(SeekWork)
 		err = r.refresh(&r.versions, s)
 		a.Stored = r.versions.it
 	}

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/dejaq/fasti/kv/internal/rowfile"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -33,11 +32,9 @@ type Shard struct {
 	rowsScanned atomic.Bool
 	// missed is the work that readers have done in the store since the shard was last complete.
 	missed atomic.Int64
-	// fruitless counts the searches in the store that have found nothing, since the filter was last built.
-	fruitless atomic.Int64
-	// fetched counts the searches in the store that have found a short row, since the row files were last
-	// filled. rowFileHits counts the rows that have been read from those files since the last tick.
-	fetched, rowFileHits atomic.Int64
+	// searchedRows is the number of rows when the shard last asked for a filter, or 0.
+	searchedRows atomic.Int64
+	stored       [2]storedKeys // of the spans
 	// skipped counts the versions that readers have stepped over, less those that storeHistory has made up for.
 	skipped atomic.Int64
 	// busy says that step has something to do.
@@ -58,21 +55,19 @@ type Shard struct {
 	// versions without notice. clean is Collected.Clean as of the last Trim.
 	addedAt uint64
 	clean   schema.Timestamp
+	// maybeStoredTS is the highest argument of MayBeStored.
+	maybeStoredTS schema.Timestamp
 	// untrimmed lists the versions that make others garbage, or are tombstones. They are pinned.
 	untrimmed []untrimmed
 	unsorted  bool // untrimmed is not in the order of its timestamps
 	sweep     *sweep
 	loading   *cursor
-	building  *filterBuild
-	filling   *cursor // of the rows that have yet to be copied to the row files
 	policy    policy
 
 	mu sync.RWMutex
 	// rows and entries have the newest version of each key, which begins a chain of the older ones.
 	rows, entries *tree
 	arena         *arena
-	filter        keyFilter      // of the stored keys (J7)
-	rowFiles      *rowfile.Cache // or nil (J8)
 	complete      bool
 	floor         schema.Timestamp
 	newestStored  schema.Timestamp // at or above all stored versions
@@ -97,7 +92,6 @@ func newShard(j *Journal, id schema.ShardID, newest schema.Timestamp) *Shard {
 		s.spans[i].from, s.spans[i].to = s.id.bounds(kind)
 		s.spans[i].shard = s
 	}
-	s.policy.keysPerRow = 2 // a row and one index entry
 	s.used.Store(true)
 	s.clear()
 	return s
@@ -105,8 +99,7 @@ func newShard(j *Journal, id schema.ShardID, newest schema.Timestamp) *Shard {
 
 // clear empties the shard's memory. mu is held.
 func (s *Shard) clear() {
-	s.dropFilterLocked()
-	s.dropRowFilesLocked()
+	s.dropFilters()
 	s.arena = newArena()
 	s.rows, s.entries, s.untrimmed = newTree(s.arena), newTree(s.arena), nil
 }
@@ -150,9 +143,7 @@ func (s *Shard) versionsStored(records []ref) {
 	s.forgetFound(records)
 	for _, x := range records {
 		key := s.arena.record(x).key()
-		if s.filter.add(key); s.building != nil {
-			s.building.filter.add(key)
-		}
+		s.storedKeysOf(key).add(key)
 	}
 }
 
@@ -208,9 +199,6 @@ func (s *Shard) appendKey(dst []byte, w *Write) []byte {
 func (s *Shard) put(storeKey []byte, w *Write, position uint64, hint *node) {
 	key, t, a := storeKey[:len(storeKey)-keys.VersionLen], s.treeOf(storeKey), s.arena
 	s.newest, s.newestJournaled = max(s.newest, w.TS), max(s.newestJournaled, w.TS)
-	if s.rowFiles != nil && t == s.rows {
-		s.rowFiles.Remove(key)
-	}
 	h := header{position: position}
 	if w.hasBody {
 		_, body := splitValue(w.Value)
@@ -227,11 +215,13 @@ func (s *Shard) put(storeKey []byte, w *Write, position uint64, hint *node) {
 	// The store can have a version with the same timestamp, if the transaction has written the key
 	// before or its entry is applied again after a crash.
 	repeated := w.TS <= s.newestStored
-	if repeated {
+	if repeated || w.TS <= s.maybeStoredTS {
 		h.flags |= coversStored
 	}
+	// Below an insert, the store has at most a tombstone and its garbage, which the replica collects.
+	mayReplace := !s.complete && !w.Insert
 	leaf, i, found := t.insert(key, hint, func() ref {
-		if !s.complete {
+		if mayReplace {
 			h.flags |= coversStored
 		}
 		if len(w.Value) == 0 {
@@ -241,12 +231,12 @@ func (s *Shard) put(storeKey []byte, w *Write, position uint64, hint *node) {
 	})
 	top := &leaf.refs[i]
 	if !found {
-		if !s.complete && !w.Insert && !repeated {
+		if mayReplace && !repeated && w.TS > s.maybeStoredTS {
 			if ts, ok := s.newestStoredVersion(key); ok {
 				a.record(*top).setStoredBelow(ts)
 			}
 		}
-		if len(w.Value) == 0 || repeated || !s.complete && !w.Insert {
+		if len(w.Value) == 0 || repeated || mayReplace {
 			s.trimLater(*top, leaf)
 		}
 		return
@@ -258,20 +248,22 @@ func (s *Shard) put(storeKey []byte, w *Write, position uint64, hint *node) {
 		s.trimLater(*top, leaf)
 		return
 	}
-	s.insertOlder(leaf, top, storeKey, w.Value, h)
+	s.insertOlder(leaf, top, storeKey, w.Value, h, mayReplace)
 }
 
 // insertOlder puts a version into the chain that begins at top, in place of one with the same timestamp.
 // The version is a copy that the cleaner has made, or it belongs to a two-phase commit that was resolved
-// late, or its transaction has written the key before.
-func (s *Shard) insertOlder(leaf *node, top *ref, storeKey, value []byte, h header) {
+// late, or its transaction has written the key before. mayReplace says that its predecessor may be in the store.
+func (s *Shard) insertOlder(leaf *node, top *ref, storeKey, value []byte, h header, mayReplace bool) {
 	a, ts := s.arena, timestampOf(storeKey)
 	var newer ref
 	for h.older = *top; h.older != 0 && a.record(h.older).ts() > ts; h.older = a.record(newer).older() {
 		newer = h.older
 	}
 	if h.older == 0 {
-		h.flags |= a.record(newer).flags() & coversStored
+		if mayReplace || a.record(newer).is(coversStored) {
+			h.flags |= coversStored
+		}
 	} else if replaced := h.older; a.record(replaced).ts() == ts {
 		if a.record(replaced).is(stored | coversStored) {
 			h.flags |= coversStored

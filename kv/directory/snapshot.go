@@ -55,16 +55,16 @@ func (p *Pin) keep(s *Shard) {
 }
 
 // newIter returns an iterator for the stored versions and the bodies of a shard. The caller holds the shard's lock.
-func (p *Pin) newIter(s *Shard) (*store.Iterator, error) {
+func (p *Pin) newIter(s *Shard, o *store.IterOptions) (*store.Iterator, error) {
 	if !s.removed {
-		return p.snapshot.NewLiveIter(&filtered)
+		return p.snapshot.NewLiveIter(o)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.kept[s] == nil {
 		return nil, errors.New("directory: the snapshot was taken for another table")
 	}
-	return p.kept[s].NewIter(&filtered)
+	return p.kept[s].NewIter(o)
 }
 
 // Close releases the Pin.

@@ -66,7 +66,7 @@ func (s *Shard) sweepSome() (err error) {
 	if w.span == len(s.spans) {
 		return s.finishSweep()
 	}
-	t, visited, copied := s.treeOf(s.spans[w.span].from), 0, 0
+	visited, copied := 0, 0
 	j.refs = j.refs[:0]
 	s.walkFrom(&w.cursor, func(top ref) bool {
 		visited++
@@ -90,9 +90,6 @@ func (s *Shard) sweepSome() (err error) {
 	}
 	if err := j.apply(); err != nil {
 		return err
-	}
-	if s.rowFiles != nil && w.mode == evicting && t == s.rows {
-		s.copyEvicted(j.refs)
 	}
 	s.markStored(w, j.refs)
 	return nil

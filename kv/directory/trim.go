@@ -226,7 +226,7 @@ func (s *Shard) deleteStored(top ref) (deleted int, err error) {
 		j.key = keys.AppendVersion(append(j.key[:0], newest.key()...), ts)
 		return 1, j.pending().Delete(j.key, nil)
 	}
-	if !s.filter.mayHave(newest.key()) {
+	if !s.storedKeysOf(newest.key()).filter.mayHave(newest.key()) {
 		return 0, nil
 	}
 	s.Missed(SeekWork) // a follower has no readers that would make it load the shard
@@ -236,7 +236,7 @@ func (s *Shard) deleteStored(top ref) (deleted int, err error) {
 	}
 	ok := it.SeekPrefixGE(newest.storeKey())
 	if !ok {
-		s.searchedInVain()
+		s.searchedInVain(newest.key())
 	}
 	for ; ok; ok = it.Next() {
 		ts := timestampOf(it.Key())

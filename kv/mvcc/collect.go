@@ -15,11 +15,12 @@ import (
 // sees the store as it was when it was made. A tombstone over a row of a part stays until all
 // rows of the part have versions: then the part goes, with its tombstones, unless a segment has the rows.
 type Collector struct {
-	at   schema.Timestamp
-	done schema.Timestamp
-	it   *store.Iterator
-	key  []byte
-	last []byte // Range: the row of the version under the iterator
+	at     schema.Timestamp
+	done   schema.Timestamp
+	reader *View
+	it     *store.Iterator
+	key    []byte
+	last   []byte // Range: the row of the version under the iterator
 
 	parts *Parts
 	// judged is the first row of the part that was looked at last.
@@ -38,7 +39,7 @@ func NewCollector(r *View, at, done schema.Timestamp) (*Collector, error) {
 	if err != nil {
 		return nil, errors.Join(err, it.Close())
 	}
-	return &Collector{at: at, done: done, it: it, parts: parts}, nil
+	return &Collector{at: at, done: done, reader: r, it: it, parts: parts}, nil
 }
 
 // SetDone replaces the done of NewCollector for the following keys.

@@ -15,8 +15,10 @@ import (
 )
 
 const (
-	// gapsMax bounds the gaps that are known at once.
-	gapsMax = 1024
+	// gapsMax bounds the gaps that are known at once. A queue has one for each bucket in each partition.
+	gapsMax = 16 << 10
+	// gapBytesMax bounds their keys, as of the last gap that was added.
+	gapBytesMax = 4 << 20
 	// gapSteps is how many removed keys the store must have passed between two rows for the
 	// gap to be worth knowing: some ten microseconds.
 	gapSteps = 128
@@ -180,13 +182,13 @@ func (g *gapSet) endWatch(from, to, end []byte, since schema.Timestamp) {
 
 // add makes a gap known; mu is held. One that is forgotten for it will be found again.
 func (g *gapSet) add(n gap) {
-	list := make([]gap, 0, len(g.list())+1)
-	for _, x := range g.list() {
-		if bytes.Compare(x.to, n.from) < 0 || bytes.Compare(n.to, x.from) < 0 {
-			list = append(list, x)
-			continue
-		}
-		if bytes.Compare(x.from, n.from) < 0 { // they touch
+	old := g.list()
+	// The gaps in old[i:j] touch the new one.
+	i, _ := slices.BinarySearchFunc(old, n.from, func(x gap, at []byte) int { return bytes.Compare(x.to, at) })
+	j := i
+	for ; j < len(old) && bytes.Compare(old[j].from, n.to) <= 0; j++ {
+		x := old[j]
+		if bytes.Compare(x.from, n.from) < 0 {
 			n.from = x.from
 		}
 		if bytes.Compare(x.to, n.to) > 0 {
@@ -194,12 +196,15 @@ func (g *gapSet) add(n gap) {
 		}
 		n.since = max(n.since, x.since)
 	}
-	if len(list) >= gapsMax {
+	list, size := slices.Concat(old[:i], []gap{n}, old[j:]), 0
+	for _, x := range list {
+		size += len(x.from) + len(x.to)
+	}
+	for len(list) > gapsMax || size > gapBytesMax {
 		g.evict = (g.evict + 1) % len(list)
+		size -= len(list[g.evict].from) + len(list[g.evict].to)
 		list = slices.Delete(list, g.evict, g.evict+1)
 	}
-	i, _ := holds(list, n.from)
-	list = slices.Insert(list, i, n)
 	g.known.Store(&list)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 
+	"github.com/dejaq/fasti/kv/internal/rowstore"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -32,7 +33,7 @@ func (m *machine) forgetPast(body []byte) error {
 
 // movesEnded is the storage whose Forgot is the horizon at which the last move or merge has ended. An older
 // reader may look for shards that have left. Raising Forgot of their own table would end its history.
-const movesEnded schema.TableID = 0
+const movesEnded = rowstore.MovesEnded
 
 // IsCollected reports whether a storage may have lost versions that were visible at ts. The storage 0
 // stands for all. The group's horizon passes a reader that holds only some tables (Horizons.Kept).

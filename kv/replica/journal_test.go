@@ -48,7 +48,7 @@ func TestFollowerLoadsForInserts(t *testing.T) {
 		leader.mustCommit(1, rows...)
 		eventually(t, "the follower has the rows", applied)
 	}
-	isLoaded := func() bool { size, _, _ := follower.Rows().Usage(); return size >= storedRows*rowBytes }
+	isLoaded := func() bool { size, _ := follower.Rows().Usage(); return size >= storedRows*rowBytes }
 
 	add("stored", storedRows)
 	// This work is enough to admit the shard, but not to load it.

@@ -47,7 +47,7 @@ func (m *machine) EachShard(visit func(schema.ShardID, rowstore.ShardInfo)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.shards.each(0, 0, func(s *shardState, _ *shard) {
-		visit(s.id, rowstore.ShardInfo{Superseded: s.supersededTS, MayBeImported: m.lastMove != 0})
+		visit(s.id, rowstore.ShardInfo{Superseded: s.supersededTS, MayBeImported: m.lastMove != 0, IsMoving: m.moveList().Of(s.id) != nil})
 	})
 }
 

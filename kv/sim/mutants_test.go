@@ -60,10 +60,16 @@ var allMutants = []struct {
 		{"kv/directory/found.go", "seenAt < max(set.storedAt, f.createdAt)", "false"},
 	}},
 	{"the filter misses a stored key", directoryModel, []edit{
-		{"kv/directory/shard.go", "if s.filter.add(key); s.building", "if s.building"},
+		{"kv/directory/filter.go", "if k.filter.add(key); k.building", "if k.building"},
 	}},
 	{"an unfinished filter misses a stored key", [2]string{"kv/directory", "TestEvictionDuringFilterBuild"}, []edit{
-		{"kv/directory/shard.go", "s.building.filter.add(key)", "_ = key"},
+		{"kv/directory/filter.go", "k.building.filter.add(key)", "_ = key"},
+	}},
+	{"a late delete below an insert spares the stored row (J8)", [2]string{"kv/directory", "TestInsertNeedsNoSearch"}, []edit{
+		{"kv/directory/shard.go", "if mayReplace || a.record(newer)", "if a.record(newer)"},
+	}},
+	{"the stored copy of a repeated insert outlives its delete", [2]string{"kv/directory", "TestLargeInsertLeavesNoGarbage"}, []edit{
+		{"kv/directory/shard.go", "if repeated || w.TS <= s.maybeStoredTS {", "if repeated {"},
 	}},
 	{"trimming trusts a scan of the past", [2]string{"kv/directory", "TestTrimAfterOldScan"}, []edit{
 		{"kv/directory/read.go", "s.newestStored <= q.At && ", ""},

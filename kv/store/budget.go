@@ -12,7 +12,6 @@ type User uint8
 // The users. Budgets describes them.
 const (
 	BusyShards User = iota
-	RowFiles
 	ShardStates
 	Rows
 	GreatestKeys
@@ -46,7 +45,6 @@ type Budget struct {
 func Budgets() [users]Budget {
 	return [users]Budget{
 		BusyShards:     {"busy_shards", 2, 0, "node", "evicts"},
-		RowFiles:       {"row_files", 5, 0, "node", "stops growing"},
 		ShardStates:    {"shard_states", 16, 0, "node", "compresses"},
 		Rows:           {"rows", 256, 0, "group", "evicts"},
 		GreatestKeys:   {"greatest_keys", 32, 16, "group", "evicts"},

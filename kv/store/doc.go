@@ -55,7 +55,6 @@
 //   - Log entries: 1.3 with a cache of 512 MiB. Insert one row.
 //   - Found versions (directory/found.go): 1.3 with a cache of 32 MiB. The cycle, with 400,000
 //     messages.
-//   - Row files: 1.1 with a cache of 64 MiB. The cycle, with 1,000,000 messages.
 //   - Hashes of long rows (directory/fingerprint.go): 1.1 with a cache of 64 MiB. Lease 100 of
 //     25,000 messages of 4 kB.
 package store

@@ -29,7 +29,7 @@ func (s *Store) watchFilters() {
 }
 
 func (s *Store) measureFilters() {
-	limit := s.CacheBytes() / 2 // memtables, busy shards and other blocks need the rest
+	limit := (s.CacheBytes() - s.opts.Cache.total.Load()) / 2 // memtables and other blocks need the rest
 	if levels := s.Metrics().Levels; levels[len(levels)-1].TablesSize <= limit {
 		s.skipsLastFilters.Store(false)
 		return

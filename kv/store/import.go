@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,8 @@ type Import struct {
 	paths []string
 	// unmeasured counts the bytes that were set since isFileFull last asked for the size.
 	unmeasured int
+	// long is the table of the last path if that has a long value, and otherwise nil (long_values.go).
+	long []byte
 }
 
 // NewImport begins an import, which ends with Install, Ingest or Drop.
@@ -29,10 +32,15 @@ func (s *Store) NewImport() *Import { return &Import{s: s} }
 
 // Set adds a pair; keys come in ascending order.
 func (i *Import) Set(key, value []byte) error {
-	if i.isFileFull(len(key) + len(value)) {
+	isLong := i.s.long.note(key, value)
+	if i.isFileFull(len(key)+len(value)) || isLong && i.long == nil || !bytes.HasPrefix(key, i.long) {
 		if err := i.finish(); err != nil {
 			return err
 		}
+		i.long = nil
+	}
+	if isLong {
+		i.long = bytes.Clone(key[:tablePrefixLen])
 	}
 	if i.w == nil {
 		if err := i.begin(); err != nil {
@@ -148,11 +156,3 @@ func (s *Store) Ingest(imports []*Import) error {
 
 // MemTableBytes returns the size of a full memtable.
 func (s *Store) MemTableBytes() int { return int(s.opts.MemTableSize) }
-
-// HasSpareSpace reports whether the store's disk can take files that are only a cache. It leaves at least twice
-// the free space at which a node refuses writes. A store in memory has no such space.
-func (s *Store) HasSpareSpace() bool {
-	const least, most = 1 << 30, 8 << 30
-	u, err := s.fs.GetDiskUsage(s.opts.Dir)
-	return err == nil && u.AvailBytes >= min(max(u.TotalBytes/10, least), most)
-}

@@ -64,7 +64,7 @@ const (
 	// A lookup that misses the cache reads and decompresses a whole block, and an index block before it.
 	// Parts and segments are mostly larger than a block, so their scans do not depend on these sizes.
 	blockSize      = 8 << 10
-	indexBlockSize = 32 << 10
+	indexBlockSize = 8 << 10
 	filterBits     = 10
 	tableSizeL0    = 16 << 20
 	tableSizeMax   = 64 << 20
@@ -122,8 +122,9 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 	// The level below L0 can take one compaction of L0 without passing it on at once.
 	p.LBaseMaxBytes = int64(max(o.MemTableSize*l0Compact/2, baseLevelLeast))
 	p.Experimental.TombstoneDenseCompactionThreshold = -1 // tombstones.go replaces this rule
-	p.Experimental.SpanPolicyFunc = s.busy.fileEnd
+	p.Experimental.SpanPolicyFunc = s.fileEnd
 	p.Comparer = &cockroachkvs.Comparer
+	p.BlockPropertyCollectors = cockroachkvs.BlockPropertyCollectors // for NewerThan
 	p.KeySchema = cockroachkvs.KeySchema.Name
 	p.KeySchemas = sstable.MakeKeySchemas(&cockroachkvs.KeySchema)
 	for i := range p.Levels {

@@ -55,8 +55,13 @@ func (t *busyTables) sample(b *Batch, interval uint64) {
 	}
 }
 
-// fileEnd implements pebble.SpanPolicyFunc. It returns the next bound of a busy table after a key.
-func (t *busyTables) fileEnd(start []byte) (pebble.SpanPolicy, []byte, error) {
+// fileEnd implements pebble.SpanPolicyFunc.
+func (s *Store) fileEnd(start []byte) (pebble.SpanPolicy, []byte, error) {
+	return pebble.SpanPolicy{}, earlier(s.busy.nextBound(start), s.long.nextBound(start)), nil
+}
+
+// nextBound returns the next bound of a busy table after a key, or nil.
+func (t *busyTables) nextBound(start []byte) []byte {
 	t.mu.Lock()
 	samples := t.samples
 	t.mu.Unlock()
@@ -65,19 +70,14 @@ func (t *busyTables) fileEnd(start []byte) (pebble.SpanPolicy, []byte, error) {
 		if samples[i] != samples[i-busySamples+1] || samples[i] == [tablePrefixLen]byte{} {
 			continue
 		}
-		// The zero byte ends a key without a version. The upper bound need not be exact, because
-		// it only decides where files end.
-		prefix := samples[i][:]
-		if bytes.HasPrefix(start, prefix) && isJournalKey(start) {
-			return pebble.SpanPolicy{}, journalFileEnd(start), nil
+		if bytes.HasPrefix(start, samples[i][:]) && isJournalKey(start) {
+			return journalFileEnd(start)
 		}
-		for _, bound := range [][]byte{slices.Concat(prefix, []byte{0}), slices.Concat(prefix, []byte{0xff, 0xff, 0xff, 0})} {
-			if compareKeys(bound, start) > 0 {
-				return pebble.SpanPolicy{}, bound, nil
-			}
+		if bound := tablePrefix(samples[i]).boundAfter(start); bound != nil {
+			return bound
 		}
 	}
-	return pebble.SpanPolicy{}, nil, nil
+	return nil
 }
 
 // The keys of a journal's pages and bodies have these kinds (package keys), and a position after the shard.

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"sync"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/cockroachkvs"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -31,6 +33,13 @@ const InternalIterCall = pebble.InternalIterCall
 // CloneIter returns an iterator without bounds that sees the store as it does.
 func CloneIter(it *Iterator) (*Iterator, error) {
 	return it.Clone(pebble.CloneOptions{IterOptions: &IterOptions{}})
+}
+
+// NewerThan returns the options of an iterator over [from, to) that may leave out the versions at or below a
+// timestamp. It may also show versions that have been deleted. Files of earlier releases are read whole.
+func NewerThan(ts schema.Timestamp, from, to []byte) *IterOptions {
+	filter := cockroachkvs.NewMVCCTimeIntervalFilter(uint64(ts)+1, math.MaxUint64-1)
+	return &IterOptions{LowerBound: from, UpperBound: to, PointKeyFilters: []pebble.BlockPropertyFilter{filter}}
 }
 
 // ErrNotFound is returned by Get for a key that has no value.
@@ -65,6 +74,7 @@ type Store struct {
 	// writes is held shared by every write to the store, and exclusively by exciseIfEmpty.
 	writes sync.RWMutex
 	busy   busyTables
+	long   longTables
 	// compactions keeps compactions from filling the disk.
 	compactions compactionGuard
 	// flushed wakes compactTombstones.
@@ -95,6 +105,7 @@ func Open(o Options) (*Store, error) {
 	if s.fs = o.FS; s.fs == nil {
 		s.fs = vfs.Default
 	}
+	s.long.load(s.fs, o.Dir)
 	if !InMemory(s.fs) {
 		p.FS = guardedFS{s.fs, s}
 		p.WithFSDefaults() // tells of operations that take long
@@ -143,6 +154,7 @@ func (s *Store) Apply(b *Batch) error {
 // write hands a batch to Pebble.
 func (s *Store) write(b *Batch) error {
 	s.busy.sample(b, max(s.opts.MemTableSize/samplesPerMemTable, minSampleBytes))
+	s.long.noteBatch(b)
 	s.writes.RLock()
 	defer s.writes.RUnlock()
 	if writesHeaders(b) {

@@ -224,8 +224,8 @@ type DB struct {
 	claims claims
 	// blockers remembers who has kept upkeep from locking each table.
 	blockers blockerLog
-	ids    *replica.TxnIDs
-	closed atomic.Bool
+	ids      *replica.TxnIDs
+	closed   atomic.Bool
 	// beforeDrop is the function that OnDrop has set, or nil.
 	beforeDrop atomic.Pointer[DropHook]
 	// expiryFilter is the function that FilterExpiry has set, or nil.

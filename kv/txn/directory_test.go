@@ -134,7 +134,7 @@ func TestCachedShardIsCollected(t *testing.T) {
 			e.change(tbl, func(tx *Txn, all []found) { e.deleteAll(tx, tbl, all) })
 			e.collectAll(tbl)
 			require.Zero(t, e.stored())
-			bytes, _, _ := e.host.Rows().Usage()
+			bytes, _ := e.host.Rows().Usage()
 			require.Zero(t, bytes)
 		})
 	}

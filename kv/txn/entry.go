@@ -245,8 +245,8 @@ func (w *table) entryTaken(x *indexkey.Index, cols []*vector.Vector, row int, ot
 }
 
 // putEntries writes the entries of rows that have been put into a shard. ids are the
-// row ids, by row, of a table without a primary key.
-func (w *table) putEntries(l *writebuf.Buffer, shard schema.ShardID, rows []uint16, ids []uint64) error {
+// row ids, by row, of a table without a primary key. areNew says that the rows did not have these entries before.
+func (w *table) putEntries(l *writebuf.Buffer, shard schema.ShardID, rows []uint16, ids []uint64, areNew bool) error {
 	for i := range w.entries.list {
 		e := &w.entries.state[i]
 		for _, r := range rows {
@@ -265,7 +265,8 @@ func (w *table) putEntries(l *writebuf.Buffer, shard schema.ShardID, rows []uint
 			}
 			w.makeEntry(i, r, l.Group.ID(), shard, ids, e.home[r] == nil)
 			kind := mvcc.Replace
-			if w.inserting && !e.judged[r] { // the entry ends with the key of a new row
+			// The entry ends with its row's key, so only a running build can have written it too.
+			if areNew && !e.judged[r] && w.entries.list[i].State != schema.IndexBuilding {
 				kind = mvcc.Insert
 			}
 			if err := w.putEntry(to, in, kind, e.check[r], w.entries.key, w.entries.value); err != nil {

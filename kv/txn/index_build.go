@@ -272,7 +272,7 @@ func (b *builder) build(ctx context.Context, w *table, batch *vector.Batch) (err
 		return err
 	}
 	for _, u := range runs {
-		if err := w.putEntries(u.to.list, u.to.shard.ID, u.rows, ids); err != nil {
+		if err := w.putEntries(u.to.list, u.to.shard.ID, u.rows, ids, false); err != nil {
 			return err
 		}
 	}

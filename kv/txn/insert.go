@@ -178,7 +178,7 @@ func (w *table) insertRun(ctx context.Context, tg *target, rows []uint16, check 
 		if err != nil {
 			return err
 		}
-		if err := w.putEntries(tg.list, tg.shard.ID, rows[:n], ids); err != nil {
+		if err := w.putEntries(tg.list, tg.shard.ID, rows[:n], ids, true); err != nil {
 			return err
 		}
 		tg.granted -= int64(n)

@@ -55,7 +55,7 @@ func (w *table) writeTerms(x *indexkey.Index, at *located, kind mvcc.WriteKind, 
 // putTerms writes the entries of a loaded row that has been put into a shard.
 func (w *table) putTerms(x *indexkey.Index, l *writebuf.Buffer, shard schema.ShardID, row int, ids []uint64) error {
 	s, kind := &w.entries, mvcc.Replace
-	if w.inserting { // the entries end with the key of a new row
+	if w.inserting && x.State != schema.IndexBuilding { // the entries end with the key of a new row
 		kind = mvcc.Insert
 	}
 	s.terms, s.rowKey = w.termsOf(s.terms, x, s.loaded, row), w.appendRowKey(s.rowKey[:0], row, ids)

@@ -306,7 +306,7 @@ func (w *table) update(ctx context.Context, locators *vector.Vector, b, old *vec
 			return err
 		}
 		for _, u := range kept {
-			if err := w.putEntries(u.to.list, u.to.shard.ID, u.rows, ids); err != nil {
+			if err := w.putEntries(u.to.list, u.to.shard.ID, u.rows, ids, true); err != nil {
 				return err
 			}
 		}

@@ -124,7 +124,7 @@ func (c *Collector) addReplicas(host *replica.Host) {
 	leaderless := c.gauge("fasti_replica_groups_leaderless", "Replicas on this node that know no leader of their group.")
 	cache := c.gauge("fasti_shard_cache_bytes", "Memory of the rows and index entries of busy shards.")
 	appended := c.gauge("fasti_append_only_bytes", "Journals that this node would have to replay to lead their groups.")
-	rowFiles := c.gauge("fasti_row_file_bytes", "Disk space of the temporary copies of rows that do not fit in memory.")
+	rowFiles := c.gauge("fasti_row_file_bytes", "Always 0. The name stays for the dashboards that use it.")
 	c.addReader(func(s *samples) {
 		groups := host.Groups()
 		var numLed, numLeaderless float64
@@ -162,9 +162,9 @@ func (c *Collector) addReplicas(host *replica.Host) {
 		for node, entries := range lagOf {
 			s.add(lag, float64(entries), nodeLabel(node))
 		}
-		cached, inFiles, inJournals := host.Rows().Usage()
+		cached, inJournals := host.Rows().Usage()
 		s.add(appended, float64(inJournals))
-		s.add(rowFiles, float64(inFiles))
+		s.add(rowFiles, 0)
 		s.add(cache, float64(cached))
 		return nil
 	})

@@ -294,8 +294,9 @@ func (r *collection) scan() error {
 			continue
 		}
 		var err error
-		for _, bounds := range r.g.beginScan(id) {
-			if err = r.shard(id, bounds.from, bounds.to, at); err != nil {
+		ranges, after := r.g.beginScan(id)
+		for _, bounds := range ranges {
+			if err = r.shard(id, bounds.from, bounds.to, after, at); err != nil {
 				break
 			}
 		}
@@ -325,9 +326,11 @@ func (r *collection) scan() error {
 	return nil
 }
 
-// shard collects in a range of a shard's keys, for at most half of the time.
-func (r *collection) shard(id schema.ShardID, from, to []byte, at schema.Timestamp) error {
-	for from != nil {
+// shard collects in a range of a shard's keys, for at most half of the time. Unless after is 0, it looks only
+// at the keys with newer versions, as long as those are so few that this beats reading all.
+func (r *collection) shard(id schema.ShardID, from, to []byte, after, at schema.Timestamp) error {
+	info, _ := r.g.owner.Describe(id)
+	for seeksLeft := info.Rows/mvcc.StepsPerSeek + 1; from != nil; {
 		began := time.Now()
 		var next []byte
 		err := r.step(func() (removed int, err error) {
@@ -339,7 +342,13 @@ func (r *collection) shard(id schema.ShardID, from, to []byte, at schema.Timesta
 			if err != nil {
 				return 0, err
 			}
-			next, removed, err = c.Range(r.batch, from, to, collectStep)
+			if after != 0 && seeksLeft > 0 {
+				var sought int
+				next, removed, sought, err = c.Recent(r.batch, from, to, after, collectStep)
+				seeksLeft -= int64(sought)
+			} else {
+				next, removed, err = c.Range(r.batch, from, to, collectStep)
+			}
 			return removed, errors.Join(err, c.Close(), r.forgetShard(id))
 		})
 		if err != nil {

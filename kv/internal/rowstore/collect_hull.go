@@ -42,23 +42,27 @@ func (h *keyHulls) add(key []byte) {
 // scanBounds is the store keys in [from, to).
 type scanBounds struct{ from, to []byte }
 
-// beginScan returns the ranges that contain the missed keys of a shard.
-func (g *Group) beginScan(id schema.ShardID) (ranges []scanBounds) {
+// beginScan returns the ranges that contain the missed keys of a shard. If those may be anywhere, as after a
+// restart, it also returns a timestamp above which each has a version, or else 0.
+func (g *Group) beginScan(id schema.ShardID) (ranges []scanBounds, after schema.Timestamp) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	s, ok := g.collector.missed[id]
 	if !ok {
-		return nil
+		return nil, 0
 	}
 	s.oldestNew = mvcc.MaxTimestamp
 	g.collector.missed[id] = s
 	if s.within == nil {
 		rows, entries := keys.AppendRowPrefix(nil, g.id, id), keys.AppendIndexPrefix(nil, g.id, id)
 		s.within = &keyHulls{{rows, rows}, {entries, entries}}
+		if s.imported == 0 {
+			after = s.done
+		}
 	}
 	for _, h := range *s.within {
 		_, to := keys.Bounds(slices.Clone(h.greatest))
 		ranges = append(ranges, scanBounds{keys.AppendEnd(slices.Clone(h.least)), to})
 	}
-	return ranges
+	return ranges, after
 }

@@ -19,7 +19,7 @@
 //  1. The shard's greatest key, and those of the key's series (ends.go). They prove that a key is new, in
 //     shards that were empty when they came into use.
 //  2. The row cache (rowcache.go), which has rows that small transactions have changed or looked up.
-//  3. The directory: its trees, Bloom filter and row files. They replace the series and the row cache
+//  3. The directory: its trees and Bloom filters. They replace the series and the row cache
 //     for its shards.
 //  4. The stored versions, and then the parts and their segments (package mvcc).
 //
@@ -33,7 +33,8 @@
 //
 // The writer lists the keys that it overwrites. For each listed key, Collect removes the versions that a
 // read at the horizon cannot see, and the tombstone if the row is deleted. That costs one seek for each key.
-// If the list overflows or is lost in a restart, the affected shards are scanned once. A shard with a corrupt
+// If the list overflows or is lost in a restart, the affected shards are scanned once. After a restart, that
+// scan skips the store's blocks whose versions are all older than the last collection. A shard with a corrupt
 // block is retried after ten minutes.
 //
 // The keys of a table with a lower horizon, such as one with a gc_ttl, stay on the list until their history

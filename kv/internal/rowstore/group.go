@@ -32,8 +32,9 @@ type ShardInfo struct {
 	Rows, Bytes int64
 	// Newest is the newest commit, and Superseded the newest that has left garbage.
 	Newest, Superseded schema.Timestamp
-	// MayBeImported says that the shard may have come from another group. Only EachShard sets it.
-	MayBeImported bool
+	// MayBeImported says that the shard may have come from another group, and IsMoving that its move has not
+	// ended. Only EachShard sets them.
+	MayBeImported, IsMoving bool
 }
 
 // Shard is what a Group remembers of a shard while that is in use. The Owner keeps it, and discards it
@@ -100,6 +101,7 @@ func (s *Store) Open(id schema.GroupID, owner Owner, mu *sync.Mutex, batch *stor
 
 // load reads the collector's state and replays the journals. The caller holds Lock.
 func (g *Group) load() error {
+	g.isFirstEntry = true
 	if err := g.loadCollector(); err != nil {
 		return err
 	}

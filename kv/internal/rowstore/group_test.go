@@ -136,10 +136,34 @@ func TestScanAfterBulkDelete(t *testing.T) {
 		deletes[i] = mvcc.Write{Shard: regular, Kind: mvcc.Delete, Key: fmt.Appendf(nil, "%03d%5000s", i, "")}
 	}
 	ts := o.commit(1<<20, deletes...)
-	ranges := o.beginScan(regular)
+	ranges, _ := o.beginScan(regular)
 	require.Len(t, ranges, 1)
 	require.Equal(t, fmt.Sprint(len(o.collector.list.items)), string(ranges[0].from[keys.RowOffset:][:3]))
 	require.Equal(t, len(deletes), o.collect(Horizons{All: ts}, nil))
+}
+
+// After a restart, the collector finds the garbage of the last moments without reading the shard's old blocks.
+func TestRestartReadsOnlyRecentBlocks(t *testing.T) {
+	fs := store.NewCrashableMem()
+	infosAt := func(applied int) map[schema.ShardID]ShardInfo {
+		ts := schema.Timestamp(applied)
+		return map[schema.ShardID]ShardInfo{regular: {Rows: 4000, Newest: ts, Superseded: ts}}
+	}
+	o := openOwner(t, fs, 64<<10, infosAt)
+	o.s.AllowJournals(func(schema.TableID) bool { return false })
+	for i := range 4000 {
+		o.put(mvcc.Insert, fmt.Sprint(i), fmt.Sprintf("%1000d", i))
+	}
+	require.Equal(t, 1, o.collect(Horizons{All: o.put(mvcc.Replace, "1", "collected")}, nil))
+	o.put(mvcc.Replace, "2000", "new")
+	ts := o.put(mvcc.Delete, "3000", "")
+	o.close()
+
+	o = openOwner(t, fs, 64<<10, infosAt)
+	defer o.close()
+	before := o.data.Metrics().BlockCache.Misses
+	require.Equal(t, 3, o.collect(Horizons{All: ts}, nil))
+	require.Less(t, o.data.Metrics().BlockCache.Misses-before, int64(150), "the shard has 500 blocks")
 }
 
 // A leader whose horizon for a table goes back sends no checkpoint, because it lacks the versions there.

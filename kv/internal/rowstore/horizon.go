@@ -13,6 +13,9 @@ import (
 // The kinds of keys that doc.go describes.
 const kindHorizon, kindForgot keys.Kind = 0x05, 0x06
 
+// MovesEnded is the storage whose Forgot is the horizon at which the last move or merge has ended.
+const MovesEnded schema.TableID = 0
+
 // Horizons say what may be collected: what no read at or above All needs, and of the storages in
 // Kept, which keep a history, no read at or above theirs.
 type Horizons struct {
@@ -135,7 +138,8 @@ func (g *Group) loadCollector() error {
 	g.mu.Unlock()
 	g.owner.EachShard(func(id schema.ShardID, s ShardInfo) {
 		if x := (missed{by: s.Superseded, done: c.clean}); x.by > c.clean {
-			if s.MayBeImported {
+			// An import is collected before clean passes the end of its move. Earlier releases did not record that end.
+			if ended := forgot[MovesEnded]; s.IsMoving || s.MayBeImported && (ended == 0 || ended > c.clean) {
 				x.imported = x.by
 			}
 			c.missed[id] = x

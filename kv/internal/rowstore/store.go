@@ -23,6 +23,7 @@ type Store struct {
 	// mayJournal is the argument of AllowJournals.
 	mayJournal atomic.Pointer[func(schema.TableID) bool]
 	jobs       sync.WaitGroup
+	scanned    scanCounts
 	// Tests switch caches off with these.
 	noRowCache, noEnds, noTop, noGaps bool
 }
@@ -78,10 +79,10 @@ func (s *Store) CountSeeks(key []byte, seeks int, forWrite bool) {
 	s.dir.Missed(key, seeks*directory.SeekWork, forWrite)
 }
 
-// Usage returns the bytes that busy shards take: in memory, in row files, and in append-only journals.
-func (s *Store) Usage() (memory, rowFiles, appended int64) {
+// Usage returns the bytes that busy shards take: in memory, and in append-only journals.
+func (s *Store) Usage() (memory, appended int64) {
 	_, memory = s.dir.Usage()
-	return memory, s.dir.RowFileBytes(), s.dir.AppendedBytes()
+	return memory, s.dir.AppendedBytes()
 }
 
 // Forget drops what the Store knows of a closed group, whose keys have been deleted or will be opened again.

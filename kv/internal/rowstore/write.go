@@ -31,6 +31,9 @@ type writer struct {
 	current    *Shard
 	target     *directory.Shard
 	holdsForms bool // see holdCollector
+	// isFirstEntry says that no entry has been applied since the state was loaded. A part of the next one may be
+	// in the store already, because a long entry takes several batches.
+	isFirstEntry bool
 }
 
 // Lock makes the caller the group's writer.
@@ -73,6 +76,12 @@ func (g *Group) Apply(s *Shard, w *mvcc.Write, ts schema.Timestamp, setBytes int
 	return err
 }
 
+// isNewKey reports whether a write gives a value to a key that has none, and so leaves no garbage. A new
+// forwarding entry or unique index entry is no Insert, but the leader has checked that its key is free.
+func isNewKey(w *mvcc.Write) bool {
+	return w.Kind == mvcc.Insert || w.Kind == mvcc.Replace && w.Check == mvcc.Absent
+}
+
 // isNewPrimaryKey reports whether the leader has searched for the key of a write, in a regular table.
 func isNewPrimaryKey(w *mvcc.Write) bool {
 	return w.Check == mvcc.Absent && !w.Index && w.Shard.Start == 0
@@ -83,15 +92,15 @@ func (g *Group) addToJournal(s *Shard, w *mvcc.Write, ts schema.Timestamp) (ok b
 	if g.current != s {
 		if j := g.journal.Shard(w.Shard); j != nil && g.bulk.bypassesJournal(j.JournalBytes()) {
 			err = g.journal.Remove(w.Shard)
-		} else if j != nil && g.bulk != nil {
-			j.MayBeStored(ts) // its files may have been ingested before a crash, or have come with a snapshot
+		} else if j != nil && (g.bulk != nil || g.isFirstEntry) {
+			j.MayBeStored(ts) // the store may have got some of its versions before a crash, or with a snapshot
 		}
 		g.current, g.target = s, g.journal.Shard(w.Shard)
 	}
 	if g.target == nil || err != nil {
 		return false, err
 	}
-	if ok, err = g.target.Add(&directory.Write{Key: w.Key, Value: w.Value, TS: ts, Index: w.Index, Insert: w.Kind == mvcc.Insert}); !ok {
+	if ok, err = g.target.Add(&directory.Write{Key: w.Key, Value: w.Value, TS: ts, Index: w.Index, Insert: isNewKey(w)}); !ok {
 		g.target = nil
 		return false, err
 	}
@@ -121,9 +130,7 @@ func (g *Group) addToStore(s *Shard, w *mvcc.Write, ts schema.Timestamp, isSmall
 			s.pending.skipsRows = true
 		}
 	}
-	// A new forwarding entry is no Insert, because it adds no row. But it leaves no garbage either.
-	isNew := w.Kind == mvcc.Insert || w.Check == mvcc.Absent && !w.Index && mvcc.IsStub(w.Value)
-	if !isNew && (g.bulk == nil || g.bulk.lists(s, key)) {
+	if !isNewKey(w) && (g.bulk == nil || g.bulk.lists(s, key)) {
 		if g.over.append(supersededKey{by: ts}, key); g.over.size() >= supersededPart {
 			g.mu.Lock()
 			g.collector.take(&g.over)
@@ -170,7 +177,7 @@ func (g *Group) Publish() {
 		s.newest, *p = max(s.newest, p.newest), pendingWrites{top: p.top[:0]}
 		s.changes.Add(1)
 	}
-	g.touched = g.touched[:0]
+	g.touched, g.isFirstEntry = g.touched[:0], false
 	g.ends.publish()
 	g.collector.take(&g.over)
 	if cap(g.taken.keys) > g.s.data.MemTableBytes()/32 {
