@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -32,6 +33,9 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // sliceRows is how many consecutive row numbers share a slice.
 const sliceRows = 100
+
+// cacheBytes is small, so that a table can outgrow it.
+const cacheBytes = 1 << 20
 
 // env has one table in one group, and a Sealer that works only when a test calls it. It is that
 // Sealer's Coordinator, so a test can set what the Sealer learns about its node.
@@ -68,7 +72,9 @@ func newEnv(t *testing.T, change func(*schema.Table)) *env {
 	require.NoError(t, e.cluster.Lead(ctx, epoch))
 	log, err := raftlog.OpenStore(raftlog.Options{Dir: "log", FS: fs, FileSize: 1 << 20})
 	closeLater(log, err)
-	e.data, err = store.Open(store.Options{Dir: "data", FS: fs})
+	cache := store.NewCache(cacheBytes)
+	t.Cleanup(cache.Close)
+	e.data, err = store.Open(store.Options{Dir: "data", FS: fs, Cache: cache})
 	closeLater(e.data, err)
 	host, err := replica.Open(replica.Options{Log: log, Data: e.data, Node: node, Epoch: epoch, Groups: []schema.GroupID{schema.SystemGroup, 1}})
 	closeLater(host, err)
@@ -159,7 +165,7 @@ func (e *env) requireRows(count int64) (got []int64) {
 	for n := range count {
 		want = append(want, n)
 	}
-	require.ElementsMatch(e.t, want, got)
+	require.Equal(e.t, want, slices.Sorted(slices.Values(got)))
 	return got
 }
 

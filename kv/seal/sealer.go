@@ -15,7 +15,6 @@ import (
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/segment"
-	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -487,11 +486,16 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 	var rows, changed, added int64
 	stale := int64(0) // rows of the changed shards of past slices that are worth packing again
 	done = true
+	awaitsScans := s.awaitsScans(g, t, shards, quiet)
 	for _, sh := range shards {
 		if sh.ID.Index() {
 			continue
 		}
 		rests := quiet < 0 || sh.LastTS <= limit
+		isSealed := sealed[sh.ID] != nil && sealed[sh.ID].LastTS == sh.LastTS
+		if rests && quiet > 0 && !isSealed && (awaitsScans || awaitsItsTime(t, sh.ID)) {
+			rests = false
+		}
 		if b := view.Closed(id.Table).Bounds(sh.ID); b != nil && !b.HoldAt(s.node.Horizon(id.Table)) {
 			rests = false // packing would stop at its first forwarding entry
 		}
@@ -616,11 +620,6 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 // idle. Neighbouring series are written together, so their shard pauses from one reading to the next.
 // Sealing it in each pause would sort the same rows again and again.
 const stripePatience = 30
-
-// isCurrent reports whether a shard's slice has not ended yet.
-func isCurrent(t *schema.Table, id schema.ShardID) bool {
-	return t.Sliced() && t.SliceEnd(id.Start) > time.Now().UnixMicro()-vector.EpochUnixMicro
-}
 
 // rewritePause returns how much longer a regular table's shard must be idle if its rows have been
 // changed or it is cached. Such a table, a queue for example, is likely to change again, and each

@@ -22,7 +22,7 @@ func newColumnSource(s *Scan, origin *read.Origin) (read.Source, error) {
 
 // Begin implements colscan.Versions.
 func (v *versionSource) Begin(u *read.Unit) (*mvcc.Overlay, error) {
-	v.pending, v.inRange, v.morsel.inOrigin = u.Ranges, false, u.Ranges == nil
+	v.pending, v.inRange, v.group, v.morsel.inOrigin = u.Ranges, false, u.Group, u.Ranges == nil
 	if u.Ranges != nil {
 		return nil, nil
 	}

@@ -3,6 +3,7 @@ package localscan
 import (
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/meta/schema"
 )
 
 // versionSource reads ranges of row keys row by row. The scanner merges the store, the directory and
@@ -13,6 +14,8 @@ type versionSource struct {
 	// inRange means that the scanner has more rows. pending has the ranges that follow them.
 	inRange bool
 	pending []read.Unit
+	// group is that of the current range, or 0 if the range has a single key.
+	group schema.GroupID
 }
 
 func newVersionSource(s *Scan, origin *read.Origin) (*versionSource, error) {
@@ -38,9 +41,10 @@ func (v *versionSource) ownWrites(u *read.Unit) (*mvcc.Overlay, error) {
 }
 
 func (v *versionSource) seekRange(u *read.Unit, own *mvcc.Overlay) {
-	if v.inRange = true; u.Point {
+	if v.inRange, v.group = true, 0; u.Point {
 		v.scanner.SeekKey(u.From[:len(u.From)-1], own)
 	} else {
+		v.group = u.Group
 		v.scanner.Seek(u.From, u.To, own)
 	}
 }
@@ -60,6 +64,9 @@ func (v *versionSource) Next() (_ read.Morsel, err error) {
 		if v.inRange, err = v.scanner.Fill(rows); err != nil || v.inRange && rows.Rows() > 0 {
 			break
 		}
+	}
+	if !v.scan.spec.Table.Sliced() && v.morsel.inOrigin && v.group != 0 && rows.Rows() > 0 {
+		v.scan.env.Host.Rows().CountScanned(v.group, v.scan.spec.Table.Storage(), rows.Rows())
 	}
 	return v.morsel.orNil(err)
 }
