@@ -19,6 +19,10 @@ const (
 	// it is cheaper to read.
 	maxVisitedRows  = 1 << 20
 	segmentDiscount = 8
+	// A table is large beyond maxVisitedRows or maxReadBytes. It cannot be read whole, so more visits would
+	// gain little, while the sample's snapshot holds garbage collection back. Its rows outside segments
+	// therefore count largeTableWeight times, which allows 65,536.
+	maxReadBytes, largeTableWeight = 1 << 30, 16
 	// maxWindows is the number of time or key ranges over which the visits to a large table are spread.
 	maxWindows = 16
 )
@@ -28,11 +32,14 @@ type window struct{ lo, hi int64 }
 
 var allTimes = window{math.MinInt64, math.MaxInt64}
 
-// collect samples t in the current statement of x. reported is its approximate row count.
-func collect(ctx context.Context, db *txn.DB, x *txn.Txn, t *schema.Table, reported int64) (*estimate.Statistics, error) {
-	windows := []window{allTimes}
+// collect samples t in the current statement of x. reported and bytes are its approximate size.
+func collect(ctx context.Context, db *txn.DB, x *txn.Txn, t *schema.Table, reported, bytes int64) (*estimate.Statistics, error) {
+	windows, weight := []window{allTimes}, 1
 	var starts []int64
-	if t.Sliced() && reported > maxVisitedRows {
+	if reported > maxVisitedRows || bytes > maxReadBytes {
+		weight = largeTableWeight
+	}
+	if t.Sliced() && weight > 1 {
 		for _, shard := range db.Slices(t, math.MinInt64, math.MaxInt64) {
 			if shard.Start != math.MinInt64 && shard.Start != math.MaxInt64 { // the slices of ±infinity
 				starts = append(starts, shard.Start)
@@ -44,7 +51,7 @@ func collect(ctx context.Context, db *txn.DB, x *txn.Txn, t *schema.Table, repor
 	}
 	s, budget, complete := newSample(t), maxVisitedRows, true
 	for i, w := range windows {
-		used, ended, err := visit(ctx, x, s, read.Spec{Lo: w.lo, Hi: w.hi, Nulls: w.lo == allTimes.lo}, budget/(len(windows)-i))
+		used, ended, err := visit(ctx, x, s, read.Spec{Lo: w.lo, Hi: w.hi, Nulls: w.lo == allTimes.lo}, budget/(len(windows)-i), weight)
 		if err != nil {
 			return nil, err
 		}
@@ -88,8 +95,9 @@ func spreadWindows(starts []int64) []window {
 	return windows
 }
 
-// visit offers s the rows that spec selects until it has used the budget. ended reports that it saw all.
-func visit(ctx context.Context, x *txn.Txn, s *sample, spec read.Spec, budget int) (used int, ended bool, err error) {
+// visit offers s the rows that spec selects until it has used the budget. A row outside a segment
+// uses weight. ended reports that it saw all.
+func visit(ctx context.Context, x *txn.Txn, s *sample, spec read.Spec, budget, weight int) (used int, ended bool, err error) {
 	spec.Table, spec.Columns = s.table, s.ordinals
 	scan, err := x.Scan(ctx, spec)
 	if err != nil {
@@ -115,7 +123,7 @@ func visit(ctx context.Context, x *txn.Txn, s *sample, spec read.Spec, budget in
 		if _, sealed := m.Segment(); sealed {
 			used += 1 + m.Rows()/segmentDiscount
 		} else {
-			used += m.Rows()
+			used += weight * m.Rows()
 		}
 	}
 	return used, false, nil

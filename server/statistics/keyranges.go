@@ -28,7 +28,7 @@ func collectByKey(ctx context.Context, x *txn.Txn, t *schema.Table, rows float64
 	for i := range ranges {
 		// The last range is read backwards, so that the newest rows are seen.
 		order := read.Order{By: read.KeyOrder, Desc: i == len(ranges)-1}
-		used, _, err := visit(ctx, x, s, read.Spec{Key: ranges[i].Equal, KeyRanges: ranges[i : i+1], Order: order}, budget/(len(ranges)-i))
+		used, _, err := visit(ctx, x, s, read.Spec{Key: ranges[i].Equal, KeyRanges: ranges[i : i+1], Order: order}, budget/(len(ranges)-i), largeTableWeight)
 		if err != nil {
 			return nil, err
 		}

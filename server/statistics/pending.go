@@ -44,7 +44,7 @@ func (p *Pending) Over(earlier *Pending) *Pending {
 // Analyze samples the rows of t that the current statement of x sees, and adds the result to p.
 func (s *Store) Analyze(ctx context.Context, x *txn.Txn, t *schema.Table, p *Pending) error {
 	now := s.reportedSize(t)
-	stats, err := collect(ctx, s.db, x, t, now.rows)
+	stats, err := collect(ctx, s.db, x, t, now.rows, now.bytes)
 	if err != nil {
 		return err
 	}
