@@ -202,6 +202,9 @@ func (b *Balancer) plan(view *cluster.View, groups []placement.WeighedGroup) (ba
 		for _, u := range slices.DeleteFunc(view.Units(storage), func(u cluster.Unit) bool { return !isListed(u.Group) }) {
 			weighed.units = append(weighed.units, bundle{placement.Bundle{Group: u.Group, Weight: b.surveys.weighUnit(u)}, []cluster.Unit{u}})
 		}
+		if weighed.together && storesAllEverywhere(view) {
+			weighed.units = withoutSize(weighed.units)
+		}
 		tables = append(tables, weighed)
 	}
 	// Moving whole families costs no transaction a second phase, so that is tried first.
@@ -211,6 +214,17 @@ func (b *Balancer) plan(view *cluster.View, groups []placement.WeighedGroup) (ba
 		batches = b.planBundles(view, groups, bundlesOf(tables, ties, true))
 	}
 	return batches
+}
+
+// storesAllEverywhere reports whether each data node has a replica of every group.
+func storesAllEverywhere(view *cluster.View) bool {
+	nodes := 0
+	for _, n := range view.Nodes() {
+		if n.Data && n.State == cluster.NodeActive {
+			nodes++
+		}
+	}
+	return nodes <= view.Replicas()
 }
 
 // planBundles returns the moves of bundles that even out the nodes.

@@ -1,6 +1,7 @@
 package move
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/replica"
@@ -9,9 +10,14 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// maxSmallBytes is the size up to which a table stays in one group with its relatives. The partitions
-// or slice groups of a larger one move separately.
-const maxSmallBytes = 1 << 30
+const (
+	// maxSmallBytes is the size up to which a table that is kept together moves just to even out the nodes'
+	// bytes, even if every node stores it anyway.
+	maxSmallBytes = 1 << 30
+	// maxTogetherBytes is how much of such a table stays in one group, if there are more nodes than replicas.
+	// Spreading makes its batches commit in two phases, so it comes as late as a group's size allows.
+	maxTogetherBytes = 32 << 30
+)
 
 // maxLooseShare tells a table that many others share, such as one that deduplicates for all queues, from
 // tables that belong together. A tie is loose if it has at most this share of either table's joint commits.
@@ -73,19 +79,55 @@ func (f families) join(a, b schema.TableID) {
 	}
 }
 
+// halves divides the units of a table into bundles of about half of what a group has, if that is too much.
+// Each other group gets one bundle. It returns nil if no group has too much.
+func halves(units []bundle) (bundles []bundle) {
+	bytes := map[schema.GroupID]float64{}
+	for _, u := range units {
+		bytes[u.Group] += u.Weight[placement.Bytes]
+	}
+	if len(bytes) == 0 || slices.Max(slices.Collect(maps.Values(bytes))) <= maxTogetherBytes {
+		return nil
+	}
+	open := map[schema.GroupID]int{}
+	for _, u := range units {
+		i, ok := open[u.Group]
+		if !ok || bytes[u.Group] > maxTogetherBytes && bundles[i].Weight[placement.Bytes]+u.Weight[placement.Bytes]/2 > bytes[u.Group]/2 {
+			open[u.Group], bundles = len(bundles), append(bundles, u)
+			continue
+		}
+		bundles[i].Weight, bundles[i].units = bundles[i].Weight.Plus(u.Weight), slices.Concat(bundles[i].units, u.units)
+	}
+	return bundles
+}
+
+// withoutSize returns the units of a large table as if they took no space, so that they move only for their load.
+func withoutSize(units []bundle) []bundle {
+	bytes := 0.0
+	for _, u := range units {
+		bytes += u.Weight[placement.Bytes]
+	}
+	if bytes <= maxSmallBytes {
+		return units
+	}
+	units = slices.Clone(units)
+	for i := range units {
+		units[i].Weight[placement.Bytes], units[i].Weight[placement.Rows] = 0, 0
+	}
+	return units
+}
+
 // bundlesOf says which units must move together, so that transactions of one phase do not need two
-// afterwards. Those are the units of a small table that is kept together, and of the small tables in
-// the same group that foreign keys or common transactions tie to it. With cutsLoose, loose ties do not
+// afterwards. Those are the units of a table that is kept together, and of such tables in the same
+// group that foreign keys or common transactions tie to it. With cutsLoose, loose ties do not
 // count, and the bundles have the price of that in their JointWrites.
 func bundlesOf(tables []weighedTable, ties []tie, cutsLoose bool) (bundles []bundle) {
-	small := families{}
+	small, split := families{}, map[schema.TableID][]bundle{}
 	for _, t := range tables {
-		bytes := 0.0
-		for _, u := range t.units {
-			bytes += u.Weight[placement.Bytes]
-		}
-		if t.together && bytes <= maxSmallBytes {
-			small[t.ID] = t.ID
+		if split[t.ID] = t.units; t.together {
+			if split[t.ID] = halves(t.units); split[t.ID] == nil {
+				small[t.ID] = t.ID
+			}
 		}
 	}
 	for _, t := range tables {
@@ -105,7 +147,7 @@ func bundlesOf(tables []weighedTable, ties []tie, cutsLoose bool) (bundles []bun
 	positions, counted := map[tableIn]int{}, map[tableIn]bool{}
 	for _, t := range tables {
 		if small[t.ID] == 0 {
-			bundles = append(bundles, t.units...)
+			bundles = append(bundles, split[t.ID]...)
 			continue
 		}
 		for _, u := range t.units {

@@ -25,8 +25,8 @@ type merge struct {
 	// sizes describes the sources as they were when the merge was planned.
 	sizes map[schema.ShardID]txn.ShardSize
 	// pages counts what each group has received, and copies describes its finished targets.
-	pages       map[schema.GroupID]uint64
-	copies      map[schema.GroupID][]replica.ShardStat
+	pages  map[schema.GroupID]uint64
+	copies map[schema.GroupID][]replica.ShardStat
 	// copiedRows counts the rows that were read from the sources.
 	copiedRows, copiedBytes int64
 }

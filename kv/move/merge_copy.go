@@ -90,7 +90,8 @@ func (c *targetCopy) copyRows(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !codec.Packs() || rows < minPackedRows {
+	// Rows of the future are likely to be changed when their time comes, which is slow in a part.
+	if !codec.Packs() || rows < minPackedRows || c.target.ID.Start > timeOf(c.table, c.record.ID) {
 		return c.sendVersions(ctx)
 	}
 	sorted := func(yield func(locator, value []byte) bool) {

@@ -14,17 +14,20 @@ const (
 	// late write or a scan of a short time cost more.
 	maxMergedRows  = 1 << 18
 	maxMergedBytes = 256 << 20
-	// minMergedSlices is how many old slices a table needs before it merges. Fewer cost a search little.
+	// minMergedSlices is how many distant slices a table needs before it merges. Fewer cost a search little.
 	// They also say little about the table's density, and a merged shard never splits again.
 	minMergedSlices = 48
+	// maxFutureTier bounds the ranges of the future, to 768 slices. Their few rows may be a forecast, and the
+	// real ones may arrive far more densely. Such a range also gets only 1/futureShare of the usual rows.
+	maxFutureTier, futureShare = 3, 16
 )
 
 // mergePolicy chooses the ranges to merge. It is a pure function of its fields.
 type mergePolicy struct {
 	table *schema.Table
 	sizes map[schema.ShardID]txn.ShardSize
-	// before is the time at which the ranges must have ended.
-	before int64
+	// A range must have ended at the time before, or begin after the time after. The latter is 0 for never.
+	before, after int64
 	// idleSince is the newest commit that a source may have.
 	idleSince schema.Timestamp
 	maxRows   int64
@@ -41,13 +44,13 @@ type plannedRange struct {
 // plan returns the widest ranges that can be merged now, given all shards of the table in order. waiting
 // counts the shards that could merge, or merge further, if they were idle.
 func (p *mergePolicy) plan(shards []schema.Shard) (ranges []plannedRange, waiting int) {
-	oldSlices := int64(0)
+	distant := int64(0)
 	for i, s := range shards {
-		if s.ID.HasTimedRows() && s.End <= p.before && (i == 0 || s.ID.Start != shards[i-1].ID.Start) {
-			oldSlices += s.ID.Tier.Slices()
+		if s.ID.HasTimedRows() && p.isDistant(s.ID.Start, s.End, s.ID.Tier) && (i == 0 || s.ID.Start != shards[i-1].ID.Start) {
+			distant += s.ID.Tier.Slices()
 		}
 	}
-	if oldSlices < minMergedSlices {
+	if distant < minMergedSlices {
 		return nil, 0
 	}
 	return p.planTier(shards, schema.MaxTier)
@@ -65,7 +68,7 @@ func (p *mergePolicy) planTier(shards []schema.Shard, tier schema.Tier) (ranges 
 		}
 		inside := shards[:n]
 		shards = shards[n:]
-		isWanted := isAllowed && end <= p.before && p.isWorthMerging(inside, tier)
+		isWanted := isAllowed && p.isDistant(start, end, tier) && p.isWorthMerging(inside, tier)
 		if isWanted && !slices.ContainsFunc(inside, p.mustWait) {
 			ranges = append(ranges, p.describe(inside, start, end, tier))
 			continue
@@ -77,6 +80,12 @@ func (p *mergePolicy) planTier(shards []schema.Shard, tier schema.Tier) (ranges 
 		ranges, waiting = append(ranges, narrower...), waiting+left
 	}
 	return ranges, waiting
+}
+
+// isDistant reports whether a range is so far from the present that it may merge. The timers of the coming
+// months are searched like the rows of the past ones, and as many slices would make that slow.
+func (p *mergePolicy) isDistant(start, end int64, tier schema.Tier) bool {
+	return end <= p.before || p.after != 0 && start >= p.after && tier <= maxFutureTier
 }
 
 func (p *mergePolicy) mustWait(s schema.Shard) bool {
@@ -92,6 +101,9 @@ func (p *mergePolicy) isWorthMerging(shards []schema.Shard, tier schema.Tier) bo
 	// If the slices fill only a part of the range, a backfill may have paused there. So there must be
 	// room for the rest at the same density.
 	share := float64(last.End-first.ID.Start) / float64(tier.Slices()*p.table.Width)
+	if last.End > p.before {
+		share /= futureShare
+	}
 	sums := map[uint16]txn.ShardSize{}
 	for _, s := range shards {
 		// Overflow shards and shards of keys are found by their slice, so that slice must stay.

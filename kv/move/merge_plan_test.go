@@ -89,3 +89,19 @@ func TestMergeProvesItsCopy(t *testing.T) {
 	x.copiedRows++
 	require.NoError(t, x.proveCopy())
 }
+
+// Sparse slices of the coming months merge too, but into narrower ranges than old ones, and not near the present.
+func TestMergeOfFutureSlices(t *testing.T) {
+	const day = 96
+	p := mergePolicy{
+		table: &schema.Table{ID: 1, Width: 1, Origin: 1}, before: 1 - day, after: 1 + day,
+		maxRows: maxMergedRows, isBusy: func(schema.ShardID) bool { return false },
+	}
+	var shards []schema.Shard
+	for start := int64(1); start <= 120*day; start++ {
+		shards = append(shards, schema.Shard{ID: schema.ShardID{Table: 1, Start: start}, End: start + 1, State: schema.ShardOpen})
+	}
+	ranges, _ := p.plan(shards)
+	require.Len(t, ranges, 7+14, "the rest of the first eight days, and then eight days each")
+	require.Equal(t, p.after, ranges[0].sources[0].ID.Start)
+}

@@ -25,7 +25,7 @@ func TestBundles(t *testing.T) {
 		}
 		return x
 	}
-	tables := []weighedTable{table(1, 1, 1), table(2, 1, 1), table(3, 1, 1), table(4, 2, 1), table(5, 1, maxSmallBytes), table(6, 1, 1)}
+	tables := []weighedTable{table(1, 1, 1), table(2, 1, 1), table(3, 1, 1), table(4, 2, 1), table(5, 1, maxTogetherBytes), table(6, 1, maxSmallBytes)}
 	tables[1].ForeignKeys = []schema.ForeignKey{{Table: 1}}
 	var got [][]schema.TableID
 	var ties []tie
@@ -87,4 +87,26 @@ func FuzzMessages(f *testing.F) {
 		readStep(wire.NewReader(b))
 		new(groupReport).read(wire.NewReader(b))
 	})
+}
+
+// A queue moves as a whole until it outgrows a group, and then in halves. If every node stores it anyway,
+// its size is no reason to move it.
+func TestLargeQueueSpreadsLate(t *testing.T) {
+	queue := func(bytes float64) []bundle {
+		units := make([]bundle, 8)
+		for i := range units {
+			unit := cluster.Unit{Group: 1, Shards: []schema.ShardID{{Table: 1, Partition: uint16(i)}}}
+			units[i] = bundle{placement.Bundle{Group: 1, Weight: placement.Weight{placement.Bytes: bytes / 8}}, []cluster.Unit{unit}}
+		}
+		return units
+	}
+	sizes := func(units []bundle) (partitions []int) {
+		for _, b := range bundlesOf([]weighedTable{{&schema.Table{ID: 1}, true, units}}, nil, false) {
+			partitions = append(partitions, len(b.units))
+		}
+		return partitions
+	}
+	require.Equal(t, []int{8}, sizes(queue(maxTogetherBytes)))
+	require.Equal(t, []int{4, 4}, sizes(queue(maxTogetherBytes+8)))
+	require.Equal(t, []int{8}, sizes(withoutSize(queue(10*maxTogetherBytes))))
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -174,9 +175,12 @@ func (v *visit) ago(d time.Duration) schema.Timestamp {
 }
 
 // now returns the present in µs, as the table's time column counts them.
-func (v *visit) now() int64 {
-	us := int64(v.census.At>>schema.LogicalBits) * 1000
-	if v.table.TimeUnit == 0 {
+func (v *visit) now() int64 { return timeOf(v.table, v.census.At) }
+
+// timeOf returns the time of a timestamp in µs, as a table's time column counts them.
+func timeOf(t *schema.Table, ts schema.Timestamp) int64 {
+	us := int64(ts>>schema.LogicalBits) * 1000
+	if t.TimeUnit == 0 {
 		us -= vector.EpochUnixMicro
 	}
 	return us
@@ -220,8 +224,9 @@ func (v *visit) planMerges() []plannedRange {
 		return nil
 	}
 	policy := mergePolicy{
-		table: t, sizes: v.census.Sizes, before: v.now() - t.MergeAge(), idleSince: v.idleSince(),
-		maxRows: min(v.maxRows, cmp.Or(t.MaxRows, maxMergedRows)), isBusy: v.census.View.IsCopied,
+		table: t, sizes: v.census.Sizes, before: v.now() - t.MergeAge(), after: v.now() + min(t.MergeAge(), math.MaxInt64/2),
+		idleSince: v.idleSince(),
+		maxRows:   min(v.maxRows, cmp.Or(t.MaxRows, maxMergedRows)), isBusy: v.census.View.IsCopied,
 	}
 	ranges, waiting := policy.plan(v.census.View.AllShards(t.Storage()))
 	v.waiting += waiting

@@ -50,6 +50,8 @@ type Page struct {
 	Shards int
 	// CaughtUp means that the pages so far have everything that was applied before this one was asked for.
 	CaughtUp bool
+	// KeepsUp says that the shards are being written, and that the page has all their new writes.
+	KeepsUp bool
 }
 
 // tap collects the writes that the applier makes to the shards of a move.
@@ -180,6 +182,7 @@ func (x *Export) Next(codec *mvcc.Codec, size int) (p Page, err error) {
 	if p.Pairs, p.CaughtUp, err = x.tap.take(size / 2); err != nil {
 		return p, err
 	}
+	p.KeepsUp = p.CaughtUp && len(p.Pairs) > 0
 	shards := x.tap.move.Shards
 	for x.seek() && len(p.Pairs) < size {
 		value, err := x.it.ValueAndErr()
