@@ -164,7 +164,7 @@ func (p *pushdown) start(q *op.Context, b *builder) (stays physical.Node, err er
 		p.fed = append(p.fed, q)
 	}
 	spec, some := scan.SpecOf(q, s.Scan)
-	if !some {
+	if !some || physical.VisitsEach(s.Scan.IndexSpans) { // only the open scan knows its ranges
 		return s.Scan, nil
 	}
 	if divisible, err := c.Router.Divisible(q.Go, spec); !divisible || err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -118,6 +119,46 @@ func TestDueRows(t *testing.T) {
 		plan, err := pgx.CollectRows(rows, pgx.RowTo[string])
 		require.NoError(t, err)
 		require.Contains(t, fmt.Sprint(plan), "Index Scan using planned_due_idx")
+	})
+
+	t.Run("another index stands in for the due index", func(t *testing.T) {
+		w, l := connect(t), connect(t)
+		w.do("CREATE TABLE standin (id int PRIMARY KEY, at timestamptz, bucket text) WITH (due_column = 'at', due_by = 'bucket')")
+		w.do("INSERT INTO standin SELECT -i, now() + i * interval '1 day', i %% 50 FROM generate_series(1, 2000) i")
+		l.do("LISTEN standin_due")
+		for i, step := range []struct {
+			change   string
+			isStored bool
+		}{
+			{"CREATE INDEX a ON standin (bucket, at) WHERE id > 0", true},
+			{"CREATE INDEX b ON standin (bucket, at DESC)", true},
+			{"BEGIN; CREATE INDEX c ON standin (bucket, at); ROLLBACK", true},
+			{"DROP INDEX a, b; CREATE INDEX c ON standin (bucket, at)", false},
+			{"BEGIN; DROP INDEX c; ROLLBACK", false},
+			{"ALTER TABLE standin ALTER id TYPE bigint", false},
+			{"ALTER TABLE standin RESET (due_column, due_by); ALTER TABLE standin SET (due_column = 'at', due_by = 'bucket')", false},
+			{"CREATE INDEX d ON standin (at, bucket); DROP INDEX c", false},
+			{"DROP INDEX CONCURRENTLY d", true},
+			{"CREATE INDEX CONCURRENTLY e ON standin (bucket, at) INCLUDE (id)", false},
+			{"ALTER TABLE standin RESET (due_by); ALTER TABLE standin SET (due_by = 'bucket')", false},
+			{"DROP INDEX e", true},
+		} {
+			// This row is older than the change, and is found only if the index that the timer reads is complete.
+			w.do("INSERT INTO standin VALUES (%d, now() + interval '200 ms', 'before %d')", 2*i, i)
+			w.do("%s", step.change)
+			// After a concurrent build, the manager drops the entries a little later.
+			require.Eventually(t, func() bool {
+				var plan string
+				err := w.QueryRow(t.Context(), "EXPLAIN (FORMAT JSON) SELECT min(at) FROM standin").Scan(&plan)
+				return err == nil && strings.Contains(plan, "standin_due_idx") == step.isStored
+			}, time.Minute, 50*time.Millisecond, step.change)
+			w.do("INSERT INTO standin VALUES (%d, now() + interval '50 ms', 'after %d')", 2*i+1, i)
+			l.do("LISTEN standin_due")
+			l.await(fmt.Sprint("before ", i), fmt.Sprint("after ", i))
+			deleted, err := w.Exec(t.Context(), "DELETE FROM standin WHERE at <= now()")
+			require.NoError(t, err)
+			require.EqualValues(t, 2, deleted.RowsAffected(), step.change)
+		}
 	})
 
 	t.Run("a large commit of due rows", func(t *testing.T) {

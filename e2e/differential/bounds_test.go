@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -53,19 +54,25 @@ func TestBoundedWork(t *testing.T) {
 		"SELECT id FROM events WHERE id = seven() OR id = current_setting('extra_float_digits')::int":           10,
 		"SELECT e.id FROM tags t, LATERAL (SELECT id FROM events WHERE id = t.id + 1 LIMIT 1) e WHERE t.id = 2": 10,
 	} {
-		plan := run(t, c, "EXPLAIN (ANALYZE, COSTS OFF, TIMING OFF) "+sql)
-		require.Empty(t, plan.code, "%s: %s", sql, plan.message)
-		lines, handled := slices.Concat(plan.rows...), 0
-		for _, line := range lines {
-			if m := planStep.FindStringSubmatch(line); m != nil {
-				handled = max(handled, mustAtoi(t, m[1])*mustAtoi(t, m[2]))
-			} else if m := discardedRows.FindStringSubmatch(line); m != nil {
-				handled = max(handled, mustAtoi(t, m[4]))
-			}
+		checkWork(t, c, sql, most)
+	}
+}
+
+// checkWork fails a test if a step of a statement handles no rows, or more than most.
+func checkWork(t *testing.T, c *pgconn.PgConn, sql string, most int) {
+	t.Helper()
+	plan := run(t, c, "EXPLAIN (ANALYZE, COSTS OFF, TIMING OFF) "+sql)
+	require.Empty(t, plan.code, "%s: %s", sql, plan.message)
+	lines, handled := slices.Concat(plan.rows...), 0
+	for _, line := range lines {
+		if m := planStep.FindStringSubmatch(line); m != nil {
+			handled = max(handled, mustAtoi(t, m[1])*mustAtoi(t, m[2]))
+		} else if m := discardedRows.FindStringSubmatch(line); m != nil {
+			handled = max(handled, mustAtoi(t, m[4]))
 		}
-		if handled == 0 || handled > most {
-			t.Errorf("%s\na step has handled %d rows instead of 1 to %d:\n%s", sql, handled, most, strings.Join(lines, "\n"))
-		}
+	}
+	if handled == 0 || handled > most {
+		t.Errorf("%s\na step has handled %d rows instead of 1 to %d:\n%s", sql, handled, most, strings.Join(lines, "\n"))
 	}
 }
 

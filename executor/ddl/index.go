@@ -1,8 +1,8 @@
 package ddl
 
 import (
-	"cmp"
 	"errors"
+	"slices"
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/write"
@@ -39,15 +39,24 @@ func buildIndex(q *op.Context, c Catalog, db DB, t *schema.Table, derived []expr
 	if err := fillIndex(q, db, nt, x, derived); err != nil {
 		return err
 	}
+	if err := settleDue(q, c, db, nt); err != nil {
+		return err
+	}
 	return change(q, c, nt)
 }
 
-// buildNewIndexes fills indexes that a change has just added.
+// buildNewIndexes fills indexes that a change has just added, and those that a queue now needs.
 func buildNewIndexes(q *op.Context, c Catalog, db DB, made *schema.Change, list []physical.NewIndex) error {
-	newest := map[int]*schema.Table{}
+	newest := slices.Clone(made.Tables)
 	for _, n := range list {
-		t := cmp.Or(newest[n.Table], made.Tables[n.Table]).Clone()
-		if err := fillIndex(q, db, t, t.IndexNamed(n.Name), n.Derived); err != nil {
+		t := newest[n.Table].Clone()
+		x := t.IndexNamed(n.Name)
+		if x.Purpose == schema.DueIndex { // it may need no entries
+			if err := settleDue(q, c, db, t); err != nil {
+				return err
+			}
+		}
+		if err := fillIndex(q, db, t, x, n.Derived); err != nil {
 			return err
 		}
 		next, err := c.Apply(q.Go, &schema.Change{At: schema.ByVersions, Tables: []*schema.Table{t}})
@@ -55,6 +64,11 @@ func buildNewIndexes(q *op.Context, c Catalog, db DB, made *schema.Change, list 
 			return Error(err, t)
 		}
 		newest[n.Table] = next.Tables[0]
+	}
+	for _, t := range newest {
+		if err := SettleDue(q, c, db, t); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -87,7 +87,7 @@ func (v *partitionValues) addScan(n *physical.Scan) bool {
 		return len(n.KeySpans) > 0
 	}
 	index := n.Table.Index(n.Index)
-	return index != nil && !index.Inverted && v.addSpans(n.IndexSpans, v.positionIn(index))
+	return index != nil && !index.Inverted && !physical.VisitsEach(n.IndexSpans) && v.addSpans(n.IndexSpans, v.positionIn(index))
 }
 
 // addSpans notes the condition that fixes a position of the key in each span.

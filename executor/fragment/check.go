@@ -76,7 +76,7 @@ func validPath(s *physical.Scan) bool {
 	isValid := true
 	s.Conds(func(c *physical.KeyCond) {
 		isNullTest := c.Op == physical.KeyNull || c.Op == physical.KeyNotNull
-		isValid = isValid && (len(c.Values) > 0 || isNullTest && !c.IsFed)
+		isValid = isValid && (len(c.Values) > 0 || (isNullTest || c.Op == physical.KeyEach) && !c.IsFed)
 	})
 	within := func(spans []physical.Span, columns int) bool {
 		return !slices.ContainsFunc(slices.Concat(spans...), func(c physical.KeyCond) bool { return c.Key < 0 || c.Key >= columns })

@@ -33,12 +33,14 @@ type request struct {
 // SpecOf evaluates the path of a scan. ok is false if no row can match.
 func SpecOf(q *op.Context, n *physical.Scan) (s read.Spec, ok bool) {
 	var r request
-	ok = r.evaluate(q, n)
+	ok = r.evaluate(q, n, nil)
 	return r.Spec, ok
 }
 
-func (r *request) evaluate(q *op.Context, n *physical.Scan) (isPossible bool) {
+// evaluate fills r. each is physical.Evaluator.Each.
+func (r *request) evaluate(q *op.Context, n *physical.Scan, each []vector.Datum) (isPossible bool) {
 	r.node, r.eval, r.hasExactTimes = n, NewEvaluator(q), true
+	r.eval.Each = each
 	r.Spec = read.Spec{Table: n.Table, Columns: n.Columns, Decimals: n.Decimals, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: len(n.Bounds) == 0}
 	r.Sums, r.Runs, r.IsProbe = passedOn(n, n.Decimals), passedOn(n, n.Runs), n.IsProbe
 	if n.OnePerRun {

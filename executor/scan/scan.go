@@ -62,8 +62,12 @@ func (s *Source) Open(q *op.Context) error {
 			return s.err
 		}
 	}
+	each, err := firstKeys(q, s.store, s.node)
+	if s.err = q.Explain(err); s.err != nil {
+		return s.err
+	}
 	var r request
-	isPossible := r.evaluate(q, s.node)
+	isPossible := r.evaluate(q, s.node, each)
 	s.leads, s.keyFilters, s.counts = r.Leads, keyfilter.Of(q.Go, s.node), q.Rows
 	s.lastStretch.Store(math.MaxUint64)
 	if s.lo, s.hi = r.Lo, r.Hi; !r.hasExactTimes {

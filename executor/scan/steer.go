@@ -84,7 +84,7 @@ func (s *Scan) steer() error {
 func (s *Scan) seekTarget() error {
 	var r request
 	n := s.source.node
-	if !r.evaluate(s.q, n) {
+	if physical.VisitsEach(n.IndexSpans) || !r.evaluate(s.q, n, nil) {
 		return nil
 	}
 	format, ranges := keys.FormatOf(n.Table, nil), r.RangesOfKey()

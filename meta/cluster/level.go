@@ -24,6 +24,9 @@ const (
 
 	// LevelMoveProofs lets a move ask both of its groups to count the rows. An earlier release lacks that call.
 	LevelMoveProofs = 13
+	// LevelDueSubstitutes lets a due index store nothing, because timers read another index. Those of an
+	// earlier release would announce no row.
+	LevelDueSubstitutes = 13
 	// LevelShardMoves lets shards move between groups.
 	LevelShardMoves = 8
 	// LevelMerges allows merged and closed shards, in which an earlier release would not find rows.

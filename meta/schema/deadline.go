@@ -2,6 +2,7 @@ package schema
 
 import (
 	"math"
+	"slices"
 
 	"github.com/dejaq/fasti/meta/types"
 )
@@ -13,7 +14,8 @@ type IndexPurpose uint8
 const (
 	// UserIndex was created by CREATE INDEX or by a constraint.
 	UserIndex IndexPurpose = iota
-	// DueIndex has the due_column as its first key, and the due_by column, if any, as its second.
+	// DueIndex has the due_column as its first key, and the due_by column, if any, as its second. It is
+	// Unbuilt while the table has a DueSubstitute.
 	DueIndex
 	// TTLIndex has the ttl_column as its only key.
 	TTLIndex
@@ -33,6 +35,30 @@ type Deadline struct {
 
 // Due returns the table's due_column, if it has that option.
 func (t *Table) Due() (Deadline, bool) { return t.Deadline(DueIndex) }
+
+// DueSubstitute returns an index of the user that has the keys of the due index, in either order, or nil.
+// Timers can read that one, so the due index need not store entries of its own. An index that begins with
+// the due time is preferred, because a timer then need not visit each due_by value.
+func (t *Table) DueSubstitute() (found *Index) {
+	d, ok := t.Due()
+	if !ok {
+		return nil
+	}
+	isLike := func(a, b IndexKey) bool { return a.Column == b.Column && !a.Desc && !a.NullsFirst }
+	swapped := slices.Clone(d.Index.Keys)
+	slices.Reverse(swapped)
+	for i := range t.Indexes {
+		switch x := &t.Indexes[i]; {
+		case x.Purpose != UserIndex || x.State != IndexReady || x.Unique || x.Inverted || x.Predicate != "":
+		case slices.EqualFunc(x.Keys, d.Index.Keys, isLike):
+			return x
+		// A query cannot skip from one due_by value to the next in slices of another time.
+		case found == nil && slices.EqualFunc(x.Keys, swapped, isLike) && (!t.Sliced() || t.Time == d.Column):
+			found = x
+		}
+	}
+	return found
+}
 
 // TTL returns the table's ttl_column, if it has that option.
 func (t *Table) TTL() (Deadline, bool) { return t.Deadline(TTLIndex) }

@@ -111,11 +111,16 @@ func (s Source) Series(t *schema.Table) int {
 	if len(t.OrderBy) == 0 {
 		return 0
 	}
+	return s.Distinct(t, t.OrderBy[0])
+}
+
+// Distinct estimates the number of values in the column of a table with an ordinal, or returns 0.
+func (s Source) Distinct(t *schema.Table, ordinal int) int {
 	stats := s.statistics(t)
 	if stats == nil {
 		return 0
 	}
-	return int(min(stats.Columns[t.Columns[t.OrderBy[0]].ID].Distinct, math.MaxInt32))
+	return int(min(stats.Columns[t.Columns[ordinal].ID].Distinct, math.MaxInt32))
 }
 
 func (s Source) statistics(t *schema.Table) *Statistics {

@@ -47,6 +47,9 @@ func orderOf(n *logical.Scan, x *schema.Index, spans []physical.Span) *keyOrder 
 		return o
 	}
 	keys := indexColumns(n, x)
+	if physical.VisitsEach(spans) {
+		keys = dueColumns(n, x)
+	}
 	distinct := x.Unique
 	for i, k := range keys {
 		p := orderKey{e: k.Expr, desc: x.Keys[i].Desc, nullsFirst: x.Keys[i].NullsFirst}
@@ -94,7 +97,7 @@ func (p *orderKey) restrict(spans []physical.Span, position int) {
 		isSame := c.Op == first.Op && slices.EqualFunc(c.Values, first.Values, expr.Equal)
 		one = one && isSame && (c.Op == physical.KeyEqual || c.Op == physical.KeyNull)
 		some = some && c.Op.Fixes() && !c.IsFed && certain(c.Values)
-		notNull = notNull && c.Op != physical.KeyNull
+		notNull = notNull && c.Op != physical.KeyNull && c.Op != physical.KeyEach
 	}
 	p.one, p.some, p.notNull, p.isFixed = one, some && !one, p.notNull || notNull, some
 }

@@ -71,6 +71,14 @@ type option struct {
 	rowCost float64
 }
 
+// isRestricted reports whether the option leaves some rows of the table out.
+func (o *option) isRestricted() bool {
+	if physical.VisitsEach(o.spans) {
+		return len(o.spans[0]) > 1
+	}
+	return o.spans != nil || o.index != nil && o.index.Predicate != ""
+}
+
 func (o *option) cost() float64 { return o.costOf(o.entries.Likely) }
 
 func (o *option) costOf(entries float64) float64 {
@@ -406,7 +414,14 @@ func (s *scanner) options() (primary, indexes []option) {
 			continue
 		}
 		if columns := indexColumns(s.n, x); !x.Inverted {
+			first := len(indexes)
 			indexes = add(indexes, x, span.Key{Columns: columns}, predicate)
+			if first == len(indexes) || indexes[first].spans != nil && indexes[first].spans[0].Fixed() > 0 {
+				continue
+			}
+			if o, ok := s.byDueTime(x); ok {
+				indexes = slices.Insert(indexes, first+1, o)
+			}
 		} else {
 			s.eachConditions(func(conds span.Conditions) {
 				if o, ok := s.byTerms(x, columns, conds); ok && (conds.Probe == nil || o.spans[0].IsFed()) {
@@ -458,6 +473,10 @@ func (s *scanner) estimate(o *option, key span.Key, predicate []expr.Expr) {
 				to++
 			}
 			c := &conds[from]
+			if c.Op == physical.KeyEach {
+				ranges *= 2 * s.buckets(x) // one seek finds the value, and one its range
+				continue
+			}
 			share := s.table.KeyShare(key.Columns[c.Key].Expr, conds[from:to])
 			if format.Ordinal(c.Key) == t.Time && t.Sliced() && (!c.IsFed || o.probe.Rows <= 1) && share.Likely > 0 {
 				share = share.Scaled(1 / share.Likely) // s.rows has been reduced by it, so only the doubt is left
@@ -496,7 +515,7 @@ func (s *scanner) estimate(o *option, key span.Key, predicate []expr.Expr) {
 	}
 	o.entries = o.entries.AtLeastOne()
 	o.entries.Likely = min(o.entries.Likely, s.rows)
-	if x != nil && len(o.spans) == 1 && o.entries.IsDoubtful() && o.spans[0].Fixed() == 0 {
+	if x != nil && len(o.spans) == 1 && o.entries.IsDoubtful() && (o.spans[0].Fixed() == 0 || physical.VisitsEach(o.spans)) {
 		s.guessBacklog(o)
 	}
 }
@@ -506,7 +525,7 @@ func (s *scanner) estimate(o *option, key span.Key, predicate []expr.Expr) {
 // so the range is short however long the queue is.
 func (s *scanner) guessBacklog(o *option) {
 	const backlogShare = 0.01
-	isDue := o.index.Purpose == schema.DueIndex || slices.Contains(s.n.Assigned, o.index.Keys[0].Column)
+	isDue := o.index.Purpose == schema.DueIndex || physical.VisitsEach(o.spans) || slices.Contains(s.n.Assigned, o.index.Keys[0].Column)
 	switch {
 	case isDue && s.isLimitedChange:
 		o.entries.Likely = s.rows * backlogShare
@@ -576,7 +595,7 @@ func (s *scanner) unordered(primary, indexes []option) choice {
 	}
 	for i := range indexes {
 		o := &indexes[i]
-		if o.spans == nil && o.index.Predicate == "" || !s.findsSingleRows(o) {
+		if !o.isRestricted() || !s.findsSingleRows(o) {
 			continue
 		}
 		if o.probe == nil {

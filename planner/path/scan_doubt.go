@@ -37,7 +37,7 @@ func (s *scanner) withRivals(chosen *option, options []option) []*option {
 	var others []*option
 	for i := range options {
 		o, x := &options[i], options[i].index
-		isUsable := o.keepsOrder() && (o.spans != nil || x != nil && x.Predicate != "") && (x == nil || !s.n.Table.RepeatsOrder(x))
+		isUsable := o.keepsOrder() && o.isRestricted() && (x == nil || !s.n.Table.RepeatsOrder(x))
 		// The rows of a primary key are cheap, so only a guess gives an index a chance against it.
 		isOpen := o.entries.Low == 0 || chosen.index != nil && (o.entries.IsDoubtful() || chosen.entries.IsDoubtful() && o.entries.Likely <= s.rows*triedShare)
 		// A Feed that gives up leaves all entries.

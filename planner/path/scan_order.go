@@ -154,7 +154,7 @@ func (s *scanner) inOrderOf(o *option, g goal, matching float64, usual choice) (
 	read := min(o.entries.Likely, wanted/kept)
 	if order.groups > 0 {
 		canLeap := order.keys == len(g.keys) && order.skip == 0 && order.groups <= keys.FormatOf(t, x).Len() &&
-			decides(o.spans, s.n.Filter) && o.probe == nil && s.n.Sample == nil && (!t.Sliced() || order.timed && x != nil)
+			decides(o.spans, s.n.Filter) && o.probe == nil && !physical.VisitsEach(o.spans) && s.n.Sample == nil && (!t.Sliced() || order.timed && x != nil)
 		if canLeap {
 			read = min(read, 2*math.Sqrt(o.entries.Likely)) // cheap for few groups, and a few times a scan for many
 		} else {

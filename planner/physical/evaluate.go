@@ -21,6 +21,8 @@ type Evaluator struct {
 	Zone func() *time.Location
 	// Row is the row of the Feed from which fed conditions take their values.
 	Row int
+	// Each has the values of a KeyEach, or is nil if they are not known.
+	Each []vector.Datum
 	// IsInexact is set when a condition has been ignored, or has given keys that may not satisfy it.
 	IsInexact bool
 }
@@ -69,10 +71,13 @@ func (e *Evaluator) locate(key, value types.ID, d vector.Datum) (p keytype.Place
 }
 
 // Values appends the values that a key may have under a condition that fixes it. They are in no order,
-// and may repeat. Only KeyNull gives a NULL. ok is false if they are not known.
+// and may repeat. Only KeyNull and KeyEach give a NULL. ok is false if they are not known.
 func (e *Evaluator) Values(dst []vector.Datum, c *KeyCond, key types.Type) (_ []vector.Datum, ok bool) {
 	if c.Op == KeyNull {
 		return append(dst, vector.NullDatum), true
+	}
+	if c.Op == KeyEach {
+		return append(dst, e.Each...), e.Each != nil
 	}
 	add := func(t types.ID, d vector.Datum) bool {
 		if d.Null {

@@ -37,17 +37,20 @@ const (
 	KeyMatches
 	KeyHasPath
 	KeyMatchesPath
+	// KeyEach has no values. It fixes the first column of an index to each value that the index has there,
+	// including NULL, so that the next column can be searched. The scan finds those values when it opens.
+	KeyEach
 	keyOpEnd
 )
 
 func (o KeyOp) String() string {
-	return [...]string{"<", "<=", "=", ">=", ">", "IN", "ANY", "IS NULL", "IS NOT NULL", "LIKE", "^@", "~", "@>", "&&", "?", "?|", "?&", "@@", "@?", "@@"}[o]
+	return [...]string{"<", "<=", "=", ">=", ">", "IN", "ANY", "IS NULL", "IS NOT NULL", "LIKE", "^@", "~", "@>", "&&", "?", "?|", "?&", "@@", "@?", "@@", "= EACH"}[o]
 }
 
 // Fixes reports whether the condition leaves single values of the key, so that the
 // next key can be looked at too.
 func (o KeyOp) Fixes() bool {
-	return o == KeyEqual || o == KeyIn || o == KeyAny || o == KeyNull
+	return o == KeyEqual || o == KeyIn || o == KeyAny || o == KeyNull || o == KeyEach
 }
 
 // KeyCond is what the conditions of a scan say about one column of a key.

@@ -78,6 +78,11 @@ func (s Span) Single() (columns int) {
 // IsFed reports whether a condition of the span comes from a Feed.
 func (s Span) IsFed() bool { return slices.ContainsFunc(s, func(c KeyCond) bool { return c.IsFed }) }
 
+// VisitsEach reports whether spans begin with KeyEach. If one of them does, all do.
+func VisitsEach(spans []Span) bool {
+	return len(spans) > 0 && len(spans[0]) > 0 && spans[0][0].Op == KeyEach
+}
+
 // ReadsOneKey reports whether the scan looks up a single whole primary key.
 func (n *Scan) ReadsOneKey() bool {
 	return len(n.KeySpans) == 1 && n.KeySpans[0].Single() == len(n.Table.Key)

@@ -106,10 +106,14 @@ func (t *timer) catchUp(ctx context.Context) error {
 		out := t.newAnnouncer()
 		for _, shard := range t.group.OwnShards(t.index.storage) {
 			if !more() {
-				break
+				if !t.index.hasBy { // one notification stands for all shards, so the reminder must search them all
+					t.noteAnnounced(shard.ID, nil, reached)
+				}
+				continue
 			}
-			err := s.eachValue(shard.ID, math.MinInt64, reached+1, func(by []byte) (bool, error) {
+			err := s.eachValue(span{shard: shard.ID}, math.MinInt64, reached+1, func(by []byte) (bool, error) {
 				delete(missing, string(by))
+				t.noteAnnounced(shard.ID, by, reached)
 				return more(), out.add(ctx, by)
 			})
 			if err != nil {

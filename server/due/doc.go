@@ -1,8 +1,9 @@
 // Package due notifies the listeners of the channel <table>_due when rows of a table with the option
 // due_column fall due. It also tells package expiry which tables have expired rows.
 //
-// Such a table has an index on its due time and its due_by value, whose entries are stored in the
-// shards of their rows. A node runs one timer for each of these tables that has a listener, in each
+// Such a table has an index on its due time and its due_by value, in either order, whose entries are stored
+// in the shards of their rows. That is the option's own index, or the one from which consumers lease
+// (schema.Table.DueSubstitute). A node runs one timer for each of these tables that has a listener, in each
 // group that it leads and that has shards of the table. A timer reads only index entries, and keeps
 // nothing on disk. While it waits, it is just an entry in the timer heap of Go's runtime. Timers
 // start and stop on events: a change of the catalog, of the listeners or of a leader, or a table's
@@ -10,13 +11,14 @@
 //
 // # The timer
 //
-// The index is already sorted by time, so the timer's heap holds just one time for each shard: the
-// time of its next entry. The timer sleeps until the earliest one. Then it reads the entries that
-// have fallen due, notifies, and seeks the next entry of those shards. Its memory and its work for a
-// wake-up therefore do not depend on how many rows are waiting.
+// The entries of a run are sorted by time. A run is a shard, or one due_by value in it if the index begins
+// with that value. So the timer's heap holds just one time for each run: the time of its next entry. The timer
+// sleeps until the earliest one. Then it reads the entries that have fallen due, notifies, and seeks the next
+// entry of those runs. Its memory and its work for a wake-up therefore do not depend on how many rows are
+// waiting. Beyond maxSpans runs, neighbouring values share one time, and a wake-up visits them all (schedule.go).
 //
 // The group's applier reports each new entry (replica.Group.WatchIndexes). An entry in the future moves
-// the time of its shard forward if necessary. An entry that is already due is looked up at once.
+// the time of its run forward if necessary. An entry that is already due is looked up at once.
 //
 // The timer does not track the entries that are removed. Instead it reads the clock first, then takes a timestamp,
 // passes the read barrier, and notifies only for entries that exist at that timestamp. A
@@ -57,6 +59,6 @@
 //
 // The index is the only durable state, so a new leader needs no handover. The memory and the
 // recovery time of a timing wheel would grow with the backlog, and polling is either late or
-// costly. The price is a timestamp and a read barrier for each wake-up, and two index writes for
-// each change of a due time.
+// costly. The price is a timestamp and a read barrier for each wake-up. A table without an index
+// for its leases also pays two index writes for each change of a due time.
 package due

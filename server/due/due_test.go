@@ -1,10 +1,16 @@
 package due
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"math"
+	"math/rand/v2"
+	"slices"
+	"sort"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -41,6 +47,18 @@ type queue struct {
 
 // newQueue opens the storage layer in memory. The table's one index has the purpose and the keys.
 func newQueue(t *testing.T, purpose schema.IndexPurpose, keys ...schema.IndexKey) *queue {
+	return newQueueWith(t, schema.Index{Name: "jobs_at", Purpose: purpose, Unit: 1e9, Keys: keys, State: schema.IndexReady})
+}
+
+// newQueueByTopic is newQueue with a due index that stores nothing, and an index on the topic and the time.
+func newQueueByTopic(t *testing.T) *queue {
+	at, topic := schema.IndexKey{Column: 1}, schema.IndexKey{Column: 2}
+	return newQueueWith(t,
+		schema.Index{Name: "jobs_at", Purpose: schema.DueIndex, Unit: 1e9, Keys: []schema.IndexKey{at, topic}, Unbuilt: "btree", State: schema.IndexImplied},
+		schema.Index{Name: "jobs_topic", Keys: []schema.IndexKey{topic, at}, State: schema.IndexReady})
+}
+
+func newQueueWith(t *testing.T, indexes ...schema.Index) *queue {
 	ctx, disk := t.Context(), store.NewCrashableMem()
 	opened := func(c io.Closer, err error) {
 		require.NoError(t, err)
@@ -81,7 +99,7 @@ func newQueue(t *testing.T, purpose schema.IndexPurpose, keys ...schema.IndexKey
 	q.table, err = tables.CreateTable(ctx, schema.Table{
 		Namespace: "public", Name: "jobs", Time: -1, Partitions: 1, Replicas: 1, Key: []int{0}, KeyName: "jobs_pkey",
 		Columns: []schema.Column{{ID: 1, Name: "id", Type: bigint, NotNull: true}, {ID: 2, Name: "at", Type: bigint}, {ID: 3, Name: "topic", Type: types.Of(types.Text)}},
-		Indexes: []schema.Index{{Name: "jobs_at", Purpose: purpose, Unit: 1e9, Keys: keys, State: schema.IndexReady}},
+		Indexes: indexes,
 	})
 	require.NoError(t, err)
 	q.seconds.Store(1000)
@@ -92,7 +110,10 @@ func newQueue(t *testing.T, purpose schema.IndexPurpose, keys ...schema.IndexKey
 		HasListener: func(string) bool { return true }, OnAnnounced: func(time.Duration) {},
 		Publish: func(_ string, payloads []string) error {
 			for _, p := range payloads {
-				q.heard <- p
+				select {
+				case q.heard <- p:
+				case <-ctx.Done():
+				}
 			}
 			return nil
 		},
@@ -145,7 +166,13 @@ func (q *queue) await(topic string, due ...string) {
 
 // A row is announced once the clock reaches its time, not before, and not after its deletion.
 func TestAnnouncesDueRows(t *testing.T) {
-	q := newQueue(t, schema.DueIndex, schema.IndexKey{Column: 1}, schema.IndexKey{Column: 2})
+	t.Run("by time", func(t *testing.T) {
+		announceDueRows(t, newQueue(t, schema.DueIndex, schema.IndexKey{Column: 1}, schema.IndexKey{Column: 2}))
+	})
+	t.Run("by topic", func(t *testing.T) { announceDueRows(t, newQueueByTopic(t)) })
+}
+
+func announceDueRows(t *testing.T, q *queue) {
 	q.add(1500, "deleted")()
 	q.add(2001, "last")
 	for range 2 * repeatsBeforeSeek { // the timer seeks past these, and must not skip the next topic
@@ -169,6 +196,57 @@ func TestAnnouncesDueRows(t *testing.T) {
 	index, _ := indexOf(q.table, schema.DueIndex)
 	q.ListenersChanged(index.channel)
 	q.await("overdue", "many", "next", "late")
+}
+
+// With more topics than a timer has spans, each topic is still announced when its time comes, and not before.
+func TestManyTopics(t *testing.T) {
+	const topics, rounds = 3 * maxSpans, 6
+	q := newQueueByTopic(t)
+	dueAt := func(topic int) int64 { return 2000 + int64(topic*7919%topics%rounds) }
+	rows := vector.NewBuilder(vector.Int64, vector.Int64, vector.Bytes)
+	for topic := range topics {
+		require.NoError(t, rows.AppendDatums([]vector.Datum{vector.IntDatum(int64(topic)), vector.IntDatum(dueAt(topic)), vector.StringDatum(strconv.Itoa(topic))}))
+		if (topic+1)%4096 == 0 {
+			tx := q.db.Begin(txn.ReadCommitted)
+			require.NoError(t, errors.Join(tx.Insert(t.Context(), q.table, rows.Batch()), tx.Commit(t.Context())))
+			rows = vector.NewBuilder(vector.Int64, vector.Int64, vector.Bytes)
+		}
+	}
+	heard, timeout := map[int]bool{}, time.After(5*time.Minute)
+	for round := range rounds {
+		q.seconds.Store(2000 + int64(round))
+		for len(heard) < (round+1)*topics/rounds {
+			select {
+			case payload := <-q.heard:
+				topic, err := strconv.Atoi(payload)
+				require.NoError(t, err)
+				require.LessOrEqual(t, dueAt(topic), q.seconds.Load(), "topic %d is early", topic)
+				heard[topic] = true
+			case <-timeout:
+				require.FailNow(t, "topics are not announced", "%d were by round %d", len(heard), round)
+			}
+		}
+	}
+}
+
+// Splitting and joining spans never makes a value's alarm later, and the number of spans stays bounded.
+func TestScheduleKeepsAlarms(t *testing.T) {
+	var s schedule
+	random, due := rand.New(rand.NewPCG(1, 2)), map[string]int64{}
+	for range 3 * maxSpans {
+		by, at := strconv.Itoa(random.Int()), random.Int64N(1000)
+		s.split(schema.ShardID{}, by)
+		s.lower(schema.ShardID{}, by, at)
+		due[by] = at
+		require.LessOrEqual(t, s.splits, maxSpans)
+	}
+	alarms := s.takeReached(1000)
+	require.True(t, slices.IsSortedFunc(alarms, func(a, b alarm) int { return cmp.Compare(a.at, b.at) }))
+	slices.SortFunc(alarms, func(a, b alarm) int { return cmp.Compare(a.from, b.from) })
+	for by, at := range due {
+		a := alarms[sort.Search(len(alarms), func(i int) bool { return alarms[i].from > by })-1]
+		require.True(t, a.at <= at && (a.to == "" || by < a.to), "value %s", by)
+	}
 }
 
 // A table counts as expired from the time of its earliest row until that row is gone.

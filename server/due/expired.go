@@ -3,7 +3,6 @@ package due
 import (
 	"context"
 	"maps"
-	"math"
 	"slices"
 	"time"
 
@@ -64,7 +63,7 @@ func (e *expiryWatch) nextExpiry(ctx context.Context, now int64) (int64, error) 
 	earliest, reached := int64(never), e.index.clock.Reached(now)
 	err := e.read(ctx, func(s *snapshot) error {
 		for _, shard := range e.group.OwnShards(e.index.storage) {
-			at, err := s.first(shard.ID, math.MinInt64, earliest)
+			at, err := s.earliest(shard.ID, earliest)
 			if earliest = min(earliest, at); err != nil || earliest <= reached {
 				return err
 			}

@@ -2,7 +2,6 @@ package due
 
 import (
 	"context"
-	"math"
 	"time"
 
 	"github.com/dejaq/fasti/meta/schema"
@@ -16,8 +15,8 @@ type Lateness struct {
 }
 
 // Lateness measures the permanent tables with a due_column in the groups that this node leads,
-// whether or not they have a listener. It reads one index entry of each shard. After an error it
-// returns what it could measure.
+// whether or not they have a listener. It reads one index entry of each shard, or of each
+// due_by value in it. After an error it returns what it could measure.
 func (s *Service) Lateness(ctx context.Context) (list []Lateness, err error) {
 	groups := s.opts.Host.Groups()
 	for _, table := range s.opts.Catalog.View().Tables() {
@@ -55,7 +54,7 @@ func (r *reader) oldestDue(ctx context.Context) (oldest time.Duration, err error
 	reached := r.index.clock.Reached(now)
 	err = r.read(ctx, func(s *snapshot) error {
 		for _, shard := range r.group.OwnShards(r.index.storage) {
-			at, err := s.first(shard.ID, math.MinInt64, reached+1)
+			at, err := s.earliest(shard.ID, reached+1)
 			if err != nil {
 				return err
 			}

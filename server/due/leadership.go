@@ -92,7 +92,7 @@ func (l *leadership) entryAdded(index schema.TableID, shard schema.ShardID, key 
 	if x == nil || !x.wanted.Load() || shard.Table != x.storage {
 		return // if the table is being rewritten, its new storage is read when the catalog has it
 	}
-	at, _, err := x.dueTime(key)
+	at, by, _, err := x.split(key)
 	if err != nil {
 		return
 	}
@@ -101,7 +101,7 @@ func (l *leadership) entryAdded(index schema.TableID, shard schema.ShardID, key 
 	switch t, e := l.timers[index], l.expiries[index]; {
 	case !x.wanted.Load(): // update may have run while this waited for mu
 	case t != nil:
-		t.entryAdded(shard, key, at)
+		t.entryAdded(shard, key, by, at)
 	case e != nil:
 		e.earliest = min(e.earliest, x.clock.UnixMicros(at))
 	default:

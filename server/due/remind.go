@@ -94,8 +94,12 @@ func (t *timer) remind(ctx context.Context) error {
 		if from > to {
 			return out.flush(ctx)
 		}
-		for _, shard := range t.group.OwnShards(t.index.storage) {
-			err := s.eachValue(shard.ID, from, to+1, func(by []byte) (bool, error) { return t.index.hasBy, out.add(ctx, by) })
+		t.mu.Lock()
+		spans := t.schedule.announcedSince(from)
+		t.schedule.forgetIdle(min(from, t.firstUnsettled(jumpNoticedWithin))) // see slowestClockFell
+		t.mu.Unlock()
+		for _, x := range spans {
+			err := s.eachValue(x, from, to+1, func(by []byte) (bool, error) { return t.index.hasBy, out.add(ctx, by) })
 			if err != nil {
 				return err
 			}

@@ -11,11 +11,11 @@ import (
 
 const (
 	// maxOverdueBytes bounds the keys of entries that were committed already due and wait to be
-	// looked up. Beyond it, their shards are read from the earliest such entry on.
+	// looked up. Beyond it, their spans are read from the earliest such entry on.
 	maxOverdueBytes = 256 << 10
 	// maxSleep keeps the time until a distant alarm within the range of a time.Duration.
 	maxSleep = 24 * time.Hour
-	// The search for a shard's next entry looks at windows of time that begin with firstWindow and
+	// The search for a run's next entry looks at windows of time that begin with firstWindow and
 	// grow eightfold. Beyond lastWindow it looks at all that remains. See nextAlarm.
 	firstWindow  = 16 * time.Millisecond
 	lastWindow   = time.Hour
@@ -135,22 +135,20 @@ func (t *timer) takeTrigger(k *task) bool {
 // now returns the greatest due time that has been reached on any node.
 func (t *timer) now() int64 { return t.index.clock.Reached(t.opts.fastestClock().UnixMicro()) }
 
-// scheduleShards sets the first alarm of each shard that exists. It runs before the first fire.
+// scheduleShards sets the first alarms of each shard that exists. It runs before the first fire.
 func (t *timer) scheduleShards(ctx context.Context) error {
 	return t.read(ctx, func(s *snapshot) error {
 		for _, shard := range t.group.OwnShards(t.index.storage) {
-			next, err := t.nextAlarm(s, shard.ID, t.reached)
-			if err != nil {
+			if err := t.setAlarms(s, span{shard: shard.ID}, t.reached); err != nil {
 				return err
 			}
-			t.setAlarm(shard.ID, next)
 		}
 		return nil
 	})
 }
 
 // entryAdded runs in the group's applier.
-func (t *timer) entryAdded(shard schema.ShardID, key []byte, at int64) {
+func (t *timer) entryAdded(shard schema.ShardID, key, by []byte, at int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if at <= t.reached && len(t.overdueKeys) < maxOverdueBytes {
@@ -162,7 +160,7 @@ func (t *timer) entryAdded(shard schema.ShardID, key []byte, at int64) {
 	if at < t.schedule.earliest() {
 		t.triggerLocked(&t.firing)
 	}
-	t.schedule.lower(shard, at)
+	t.schedule.lower(shard, t.index.spanKey(by), at)
 }
 
 // dueOrSleep reports whether there is something to announce. If not, it schedules the next wake-up.
@@ -184,7 +182,7 @@ func (t *timer) dueOrSleep() bool {
 	return false
 }
 
-// fire announces the entries that have fallen due, and sets the next alarms of their shards.
+// fire announces the entries that have fallen due, and sets the next alarms of their spans.
 func (t *timer) fire(ctx context.Context) error {
 	t.mu.Lock()
 	previous, reached := t.reached, t.now()
@@ -202,7 +200,10 @@ func (t *timer) fire(ctx context.Context) error {
 		}
 		addedOverdue := out.added
 		for _, a := range alarms {
-			err := s.eachValue(a.shard, a.at, reached+1, func(by []byte) (bool, error) { return t.index.hasBy, out.add(ctx, by) })
+			err := s.eachValue(a.span, a.at, reached+1, func(by []byte) (bool, error) {
+				t.noteAnnounced(a.shard, by, reached)
+				return t.index.hasBy, out.add(ctx, by)
+			})
 			if err != nil {
 				return err
 			}
@@ -217,30 +218,64 @@ func (t *timer) fire(ctx context.Context) error {
 			t.reportDelay(alarms, previous)
 		}
 		for _, a := range alarms {
-			next, err := t.nextAlarm(s, a.shard, reached)
-			if err != nil {
+			if err := t.setAlarms(s, a.span, reached); err != nil {
 				return err
 			}
-			t.setAlarm(a.shard, next)
 		}
 		return nil
 	})
 }
 
-func (t *timer) setAlarm(shard schema.ShardID, at int64) {
+// setAlarms sets the alarm for a span's first entry after reached. A span that turns out to have too many
+// values is split, and gets an alarm for each part.
+func (t *timer) setAlarms(s *snapshot, x span, reached int64) error {
+	from, next, values := x.from, int64(never), 0
+	err := s.eachRun(x, func(r run, at int64) (_ bool, err error) {
+		if at <= reached {
+			if at, err = t.nextAlarm(s, r, reached); err != nil {
+				return false, err
+			}
+		}
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		// Each busy value should begin a span; see eachRun. The split comes first, so that the new span does
+		// not take over the alarm of the one before it.
+		if r.by != from && (values >= t.schedule.valuesPerSpan() || from == "") {
+			t.schedule.split(x.shard, r.by)
+			t.schedule.lower(x.shard, from, next)
+			from, next, values = r.by, never, 0
+		}
+		next, values = min(next, at), values+1
+		return true, nil
+	})
+	t.setAlarm(x.shard, from, next)
+	return err
+}
+
+func (t *timer) setAlarm(shard schema.ShardID, spanKey string, at int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.schedule.lower(shard, at)
+	t.schedule.lower(shard, spanKey, at)
+}
+
+// noteAnnounced lets the reminders find the entries of an encoded due_by value that were due at reached.
+func (t *timer) noteAnnounced(shard schema.ShardID, by []byte, reached int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.schedule.noteAnnounced(shard, t.index.spanKey(by), reached)
 }
 
 // announceEntry announces an entry that was committed already due, if it still exists.
 func (t *timer) announceEntry(ctx context.Context, s *snapshot, out *announcer, e overdueEntry, reached int64) error {
 	at, by, _, err := t.index.split(e.key)
-	if err != nil || out.has(by) {
+	if err != nil {
 		return err
 	}
 	if at > reached { // the system clock has been set back
-		t.setAlarm(e.shard, at)
+		t.setAlarm(e.shard, t.index.spanKey(by), at)
+		return nil
+	}
+	if t.noteAnnounced(e.shard, by, reached); out.has(by) {
 		return nil
 	}
 	if exists, err := s.has(e.shard, e.key); !exists || err != nil {
@@ -249,21 +284,21 @@ func (t *timer) announceEntry(ctx context.Context, s *snapshot, out *announcer, 
 	return out.add(ctx, by)
 }
 
-// nextAlarm returns the time of a shard's first entry after reached, or an earlier time.
+// nextAlarm returns the time of a run's first entry after reached, or an earlier time.
 //
 // The future of a busy queue is full of removed entries, because each lease adds an entry that the
 // acknowledgement removes. Stepping over all of them at every wake-up would take long. The search
 // therefore gives up when it has used its budget, and continues when the searched time has passed.
-func (t *timer) nextAlarm(s *snapshot, shard schema.ShardID, reached int64) (int64, error) {
+func (t *timer) nextAlarm(s *snapshot, r run, reached int64) (int64, error) {
 	began, clock, from := time.Now(), t.opts.fastestClock(), reached+1
 	for window := firstWindow; window < lastWindow; window *= 8 {
 		to := max(from, t.index.clock.Reached(clock.Add(window).UnixMicro())+1)
-		if at, err := s.first(shard, from, to); at != never || err != nil {
+		if at, err := s.first(r, from, to); at != never || err != nil {
 			return at, err
 		}
 		if from = to; time.Since(began) > searchBudget {
 			return from, nil
 		}
 	}
-	return s.first(shard, from, never)
+	return s.first(r, from, never)
 }

@@ -299,6 +299,7 @@ func (n *Node) openSessions(c *coordinator) {
 	stopFragments := n.serveFragments(c.engine)
 	c.onClose(func(context.Context) error { stopFragments(); return nil })
 	c.onClose(every(indexesEvery, c.engine.FinishIndexes))
+	c.onClose(every(expireEvery, n.asManager(func(ctx context.Context) { c.engine.SettleDueIndexes(ctx, n.cluster.View().Level()) })))
 	c.onClose(every(statistics.RefreshEvery, c.engine.Statistics.Refresh))
 	c.onClose(func(ctx context.Context) error { n.notifications.Retire(ctx); return nil })
 	c.wire = pgwire.NewServer(n.unlessDraining(c.engine.Open), pgwire.Options{

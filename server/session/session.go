@@ -33,6 +33,11 @@ type Engine struct {
 // FindIndexes leaves all half-built indexes to FinishIndexes. Call it when a coordinator has died.
 func (e *Engine) FindIndexes() { e.indexes.Find(&e.Engine) }
 
+// SettleDueIndexes is maintenance.SettleDueIndexes, at a level of the cluster.
+func (e *Engine) SettleDueIndexes(ctx context.Context, level uint32) {
+	maintenance.SettleDueIndexes(ctx, &e.Engine, level)
+}
+
 // FinishIndexes completes or drops the indexes that no statement looks after.
 func (e *Engine) FinishIndexes(ctx context.Context) { e.indexes.Finish(ctx, &e.Engine) }
 

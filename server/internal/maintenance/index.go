@@ -13,7 +13,6 @@ import (
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/txn"
-	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/physical"
@@ -171,10 +170,7 @@ func finishIndex(e *statement.Engine, q *op.Context, locking txn.Locking, work i
 	if _, err := c.Apply(ctx, &schema.Change{At: schema.ByVersions, Tables: []*schema.Table{tbl}}); err != nil {
 		return ddl.Error(err, tbl)
 	}
-	return t.CommitWith(ctx, func(ctx context.Context, with txn.With) error {
-		_, err := c.Commit(ctx, catalog.Rows(with))
-		return err
-	})
+	return commitChange(ctx, t, c)
 }
 
 // keepTable returns a table, which nobody changes until t ends, nil when it is gone. Others may write it.
