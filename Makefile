@@ -295,6 +295,7 @@ SCRAPES ?= 240
 CACHE   ?= 256MiB
 BACKLOG ?= 1000000
 SPAN    ?= 8s
+MILLIONS ?= 10
 VICTORIA_METRICS ?= victoria-metrics
 
 # The benchmarks measure the binary as it is shipped. Most compare it with PostgreSQL, which deps installs.
@@ -322,8 +323,9 @@ bench.prometheus = ./e2e/bench -run TestPrometheusRates -fleet-series $(SERIES) 
 bench.queue = $(report) -run 'TestBroker|TestQueueCliffs|TestReplicatedQueue' -queue-cliffs -queue-rows $(BACKLOG) -queue-span $(SPAN)
 ### cycle: Fasti alone produces, leases and deletes messages for LENGTH; prints each minute's rate, memory and disk
 bench.cycle = ./e2e/bench -run TestLongCycle -queue-rows $(BACKLOG) -queue-cycle $(LENGTH)
-### due: how late listeners are woken while 10,000,000 rows wait for their due time
-bench.due = ./e2e/bench -run TestDueLateness -due-waiting 10000000
+### timeline: a broker with MILLIONS of messages that wait for a month: rates, lateness, memory and a restart; TIMELINE has further flags
+bench.timeline = ./e2e/bench -run '^TestTimeline$$' -timeline $(MILLIONS) -queue-span $(SPAN) $(TIMELINE)
+bench.due = $(bench.timeline)
 ### river: the job queue River inserts and works 100,000 jobs
 bench.river = $(report) -run TestRiverRate
 ### fresh: a one-host query during a load and on the idle server
