@@ -13,7 +13,7 @@ import (
 
 // On a fake clock, concurrent bulk writers share a rate that falls with the backlog, but never to zero.
 func TestBulkThrottle(t *testing.T) {
-	for runs, want := range map[int32]time.Duration{8: 0, 34: 40 * time.Millisecond, 5000: 800 * time.Millisecond} {
+	for runs, want := range map[int32]time.Duration{8: 0, 18: 160 * time.Millisecond, 5000: 800 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			var throttle bulkThrottle
 			var writers errgroup.Group

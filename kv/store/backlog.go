@@ -10,15 +10,36 @@ import (
 func maxCompactions(processors int) int { return min(max(processors/2, 2), 16) }
 
 const (
-	// backlogRuns is the number of overlapping runs in level 0, four times those that start a compaction,
-	// from which bulk writers pause. Every lookup searches each run, so small commits get slower with each.
-	backlogRuns = 2 * l0Compact
+	// backlogRuns is the number of overlapping runs in level 0 from which bulk writers pause. It is a third more
+	// than start a compaction. Every lookup searches each run, so small commits get slower with each.
+	backlogRuns = l0Compact * 2 / 3
+	// A load leaves compactions behind it, which would take half of a small node from the statements that
+	// follow. So while small commits are frequent, a compaction rests restPerWork times as long as it works.
+	// Its rests get shorter over the last hurryRuns before urgentRuns, and end there.
+	restPerWork, maxRest  = 2, 100 * time.Millisecond
+	urgentRuns, hurryRuns = 2 * backlogRuns, 12
 	// The pause is bounded, because on a full disk only a large DELETE can end the backlog.
-	pausePerRun, maxBulkPause = 5 * time.Millisecond, 200 * time.Millisecond
+	pausePerRun, maxBulkPause = 20 * time.Millisecond, 200 * time.Millisecond
 )
 
 // BulkPause returns how long a bulk writer should wait before each MiB, given the number of overlapping
 // runs (sublevels) in level 0.
 func BulkPause(runs int32) time.Duration {
 	return min(time.Duration(max(runs-backlogRuns, 0))*pausePerRun, maxBulkPause)
+}
+
+// restAfter pauses a compaction that has worked for some time, if small commits need the processors more.
+func (s *Store) restAfter(work time.Duration) {
+	if s.opts.IsContended == nil || !s.opts.IsContended() || s.compactions.isAwaited() || s.closed.Load() {
+		return
+	}
+	select {
+	case <-time.After(compactionRest(work, s.level0Runs.Load())):
+	case <-s.closing:
+	}
+}
+
+// compactionRest returns the length of a rest at so many overlapping runs in level 0.
+func compactionRest(work time.Duration, runs int32) time.Duration {
+	return min(work*restPerWork, maxRest) * time.Duration(min(max(urgentRuns-runs, 0), hurryRuns)) / hurryRuns
 }

@@ -50,7 +50,7 @@ func (c *Cache) memTables() (size uint64, count int) {
 	total := min(max(c.bytes/4, min(c.bytes/2, memTableSmall), memTables*memTableLeast), memTables*memTableMost)
 	// Each flush writes about ten files however small it is, and adds a run that searches must visit and
 	// compactions must merge. So a small total is divided among fewer memtables.
-	count = int(min(max(total/memTableSmall, 2), memTables))
+	count = int(min(max(total/memTableUsual, 2), memTables))
 	return uint64(total) / uint64(count), count
 }
 

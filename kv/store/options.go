@@ -41,6 +41,9 @@ type Options struct {
 	// CheckCompactionSpace is called while a compaction writes. If it returns an error, the store
 	// abandons the compaction and tries again later (space.go). Default: no limit.
 	CheckCompactionSpace func() error
+	// IsContended reports whether small commits need the processors, so that compactions should rest
+	// (backlog.go). It counts only together with CheckCompactionSpace. Default: they never rest.
+	IsContended func() bool
 
 	// memTables is how many memtables there may be.
 	memTables int
@@ -56,9 +59,14 @@ const (
 	memTableMost  = 64 << 20
 	// memTableSmall is the size below which a memtable gets more than its usual share of the cache.
 	memTableSmall = 16 << 20
-	// baseLevelLeast is the lowest limit for the level below level 0. Each compaction of level 0 rewrites
-	// that whole level if the keys are scattered, so it must not be much larger than what arrives.
-	baseLevelLeast = 16 << 20
+	// memTableUsual is the size that memtables reach before there are more than two of them.
+	memTableUsual = 32 << 20
+	// The level below level 0 takes as much as baseLevelMemTables memtables, within two bounds. Each compaction
+	// of level 0 rewrites that whole level if the keys are scattered, so it must not be much larger than what
+	// arrives. But a busy shard stores its rows in runs of several memtables, which a smaller level would have
+	// to pass on at once.
+	baseLevelMemTables            = 32
+	baseLevelLeast, baseLevelMost = 16 << 20, 1 << 30
 	// memTables bounds the memory that writers may run ahead of flushes.
 	memTables = 4
 	// A lookup that misses the cache reads and decompresses a whole block, and an index block before it.
@@ -73,9 +81,9 @@ const (
 	tablesPerCache, tableSizeMin = 12, 8 << 20
 	// l0Compact is twice the number of overlapping runs in level 0 at which Pebble merges them into the next
 	// level. Most rows are sealed and removed soon, and until then each merge writes all of their
-	// shard again. With 16 in place of Pebble's 4 a quarter is written; scans take as long, and to find
-	// one row takes up to 3 µs more.
-	l0Compact = 16
+	// shard again. The deletions of a large queue likewise make small runs that overlap all of it.
+	// A higher number costs scans nothing, and a lookup a test of one more Bloom filter for each run.
+	l0Compact = 24
 	// l0StopWrites is out of reach; a load is slowed by memTables instead. Level 0 keeps growing
 	// while its compaction does not fit on the disk, and the writes that free space must not stall.
 	l0StopWrites = 1 << 20
@@ -119,8 +127,7 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 	}
 	p.DisableWAL = true
 	p.L0CompactionThreshold = l0Compact
-	// The level below L0 can take one compaction of L0 without passing it on at once.
-	p.LBaseMaxBytes = int64(max(o.MemTableSize*l0Compact/2, baseLevelLeast))
+	p.LBaseMaxBytes = int64(min(max(o.MemTableSize*baseLevelMemTables, baseLevelLeast), baseLevelMost))
 	p.Experimental.TombstoneDenseCompactionThreshold = -1 // tombstones.go replaces this rule
 	p.Experimental.SpanPolicyFunc = s.fileEnd
 	p.Comparer = &cockroachkvs.Comparer

@@ -65,6 +65,13 @@ func (g *compactionGuard) remainingPause() time.Duration {
 	return time.Until(g.resumeAt)
 }
 
+// isAwaited reports whether a caller of Store.Compact, or a full disk, is waiting for compactions.
+func (g *compactionGuard) isAwaited() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return len(g.manual) > 0 || g.applyingDeletions.Load()
+}
+
 // runManual calls compact with a context that ends when a compaction is abandoned.
 func (g *compactionGuard) runManual(ctx context.Context, compact func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -99,7 +106,7 @@ func (c compactionFS) Create(name string, category vfs.DiskWriteCategory) (vfs.F
 	if err != nil || category != compactionCategory {
 		return f, err
 	}
-	return &compactionFile{File: f, s: c.s}, nil
+	return &compactionFile{File: f, s: c.s, rested: time.Now()}, nil
 }
 
 // Unwrap implements FS.
@@ -109,7 +116,8 @@ func (c compactionFS) Unwrap() FS { return c.FS }
 type compactionFile struct {
 	vfs.File
 	s         *Store
-	unchecked int // bytes written since the last check of the free space
+	unchecked int       // bytes written since the last check of the free space
+	rested    time.Time // when the compaction last had the chance to rest
 }
 
 // Write implements vfs.File.
@@ -118,7 +126,8 @@ func (f *compactionFile) Write(p []byte) (int, error) {
 		if err := f.s.admitCompaction(); err != nil {
 			return 0, err
 		}
-		f.unchecked = 0
+		f.s.restAfter(time.Since(f.rested))
+		f.unchecked, f.rested = 0, time.Now()
 	}
 	return f.File.Write(p)
 }

@@ -77,6 +77,8 @@ type Store struct {
 	long   longTables
 	// compactions keeps compactions from filling the disk.
 	compactions compactionGuard
+	// level0Runs is the number of overlapping runs in level 0 at the last call of Metrics.
+	level0Runs atomic.Int32
 	// flushed wakes compactTombstones.
 	flushed chan struct{}
 	// skipsLastFilters says that the Bloom filters of the last level do not fit in the cache (filters.go).
@@ -230,8 +232,12 @@ func (s *Store) Damaged() (all []*DamageError) {
 	return all
 }
 
-// Metrics returns the engine's figures.
-func (s *Store) Metrics() *Metrics { return s.db.Metrics() }
+// Metrics returns the engine's figures. A node calls it several times a second, which keeps level0Runs current.
+func (s *Store) Metrics() *Metrics {
+	m := s.db.Metrics()
+	s.level0Runs.Store(m.Levels[0].Sublevels)
+	return m
+}
 
 // Failed returns the error that made the store unusable, nil if none did (S4).
 func (s *Store) Failed() error {

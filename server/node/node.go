@@ -274,10 +274,11 @@ func (n *Node) start(ctx context.Context) error {
 		return fmt.Errorf("open raft store: %w", err)
 	}
 	n.onClose(func(context.Context) error { return raft.Close() })
+	turns := admission.New(n.opts.Workers)
 	n.data, err = store.Open(store.Options{
 		Dir: n.storePath(dir, "data"), FS: fs, Cache: cache,
 		Logger: n.log, OnFatal: n.opts.OnFatal, Park: n.parks(),
-		CheckCompactionSpace: n.health.disk.Load().CheckCompactionSpace,
+		CheckCompactionSpace: n.health.disk.Load().CheckCompactionSpace, IsContended: turns.Contended,
 	})
 	if err != nil {
 		return fmt.Errorf("open data store: %w", err)
@@ -296,7 +297,7 @@ func (n *Node) start(ctx context.Context) error {
 
 	host := replica.Options{
 		Log: raft, Data: n.data, Node: n.cluster.Node(), Epoch: n.cluster.Epoch(), DirectoryBytes: n.opts.Testing.DirectoryBytes,
-		Room: n.health.disk.Load().Reserve, Admission: admission.New(n.opts.Workers), HasOtherVoters: n.hasOtherVoters,
+		Room: n.health.disk.Load().Reserve, Admission: turns, HasOtherVoters: n.hasOtherVoters,
 		Logger: n.log.With(slog.String("component", "replica")), OnFatal: n.opts.OnFatal, Banned: n.registry.Banned, FastFailover: n.opts.Config.FastFailover,
 		SpareBytes: n.health.disk.Load().Spare, Laggards: n.laggards,
 		CommitLocksMax: 2 * n.memory.TransactionKeys(), // a lock takes half as much as a key
