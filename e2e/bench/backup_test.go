@@ -2,6 +2,7 @@ package bench
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -50,12 +51,14 @@ func medianRun(n int, run func() timedRun) timedRun {
 
 func sizeOfFiles(t *testing.T, root string) (size int64) {
 	require.NoError(t, filepath.WalkDir(root, func(_ string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
+		if err == nil && !d.IsDir() {
+			var info fs.FileInfo
+			if info, err = d.Info(); err == nil {
+				size += info.Size()
+			}
 		}
-		info, err := d.Info()
-		if err == nil {
-			size += info.Size()
+		if errors.Is(err, fs.ErrNotExist) { // a running server deletes files during the walk
+			return nil
 		}
 		return err
 	}))

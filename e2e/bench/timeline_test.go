@@ -3,9 +3,7 @@ package bench
 import (
 	"flag"
 	"fmt"
-	"io/fs"
 	"math/rand/v2"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -116,19 +114,6 @@ func measureFastiTimeline(t *testing.T, sizes []int64) (rates []timelineRates) {
 	}
 	b.checkCount()
 	return rates
-}
-
-func sizeOfFiles(t *testing.T, dir string) (bytes int64) {
-	require.NoError(t, filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
-		// Compactions delete files during the walk.
-		if err == nil {
-			if info, err := e.Info(); err == nil {
-				bytes += info.Size()
-			}
-		}
-		return nil
-	}))
-	return bytes
 }
 
 // broker is the workload of TestTimeline on one system.
