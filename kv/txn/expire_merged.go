@@ -225,9 +225,8 @@ func (d *trimmer) deleteNeighbours(ctx context.Context, ids []schema.ShardID) er
 // deleteTimes deletes the rows in [lo, hi) with their index entries, in one transaction.
 func (d *trimmer) deleteTimes(ctx context.Context, lo, hi int64) (err error) {
 	db, t := d.reader.db, d.table
-	tx, unlimited := db.Begin(ReadCommitted), db.buffers
-	unlimited.MaxBytes = math.MaxInt64 // a slice cannot be divided, and the writes are staged
-	tx.guarded, tx.buffered = true, unlimited.NewSet(tx.id)
+	tx := db.Begin(ReadCommitted)
+	tx.guarded, tx.buffered.IsUnlimited = true, true // a slice cannot be divided, and the writes are staged
 	defer func() { err = errors.Join(err, tx.Rollback(ctx)) }()
 	if _, err := tx.writes(ctx, t); err != nil {
 		return err

@@ -141,7 +141,7 @@ func (buf *Buffer) Wrote(ws *mvcc.WriteSet, before int) error {
 	n := ws.Len() - before
 	buf.held += n
 	s := buf.set
-	if s.bytes += int64(n); s.Bytes() > s.env.MaxBytes {
+	if s.bytes += int64(n); s.Bytes() > s.env.MaxBytes && !s.IsUnlimited {
 		return s.env.TooLarge
 	}
 	return nil

@@ -36,7 +36,7 @@ func (s *Set) AddRecord(changes, gap int, data []byte, fallback func() *Buffer) 
 	}
 	s.recordGap = max(s.recordGap, gap)
 	// A rollback to a savepoint leaves a gap in the numbers, which does no harm.
-	if s.changes += changes; s.changes > mvcc.MaxChanges || s.recordBytes/recordShare > s.env.MaxBytes {
+	if s.changes += changes; s.changes > mvcc.MaxChanges || s.recordBytes/recordShare > s.env.MaxBytes && !s.IsUnlimited {
 		return s.env.TooLarge
 	}
 	for buf := s.recordBuffer; len(data) > 0; {

@@ -43,6 +43,8 @@ type Set struct {
 	Txn replica.TxnID
 	// Buffers has a buffer for each group, in the order of their first use.
 	Buffers []*Buffer
+	// IsUnlimited exempts the transaction from Env.MaxBytes.
+	IsUnlimited bool
 
 	env   *Env
 	bytes int64
