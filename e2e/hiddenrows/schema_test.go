@@ -28,11 +28,11 @@ type protection struct {
 }
 
 func policy(conditions ...string) protection {
-	sql := "ALTER TABLE docs ENABLE ROW LEVEL SECURITY"
+	statements := []string{"ALTER TABLE docs ENABLE ROW LEVEL SECURITY"}
 	for i, c := range conditions {
-		sql += fmt.Sprintf("; CREATE POLICY p%d ON docs USING (%s)", i, c)
+		statements = append(statements, fmt.Sprintf("CREATE POLICY p%d ON docs USING (%s)", i, c))
 	}
-	return protection{"docs", sql, true, true}
+	return protection{"docs", strings.Join(statements, "; "), true, true}
 }
 
 const (

@@ -183,9 +183,8 @@ func TestMarkFromOtherColumns(t *testing.T) {
 	} {
 		rows := strings.Fields(c.neighbours)
 		file := "n" + strings.Repeat(c.delimiter+"other", 1+strings.Count(rows[0], c.delimiter))
-		for _, row := range rows {
-			file += "\n" + c.number + c.delimiter + row
-		}
+		rowStart := "\n" + c.number + c.delimiter
+		file += rowStart + strings.Join(rows, rowStart)
 		_, got, err := convert(t.Context(), file, Options{}, nil)
 		if c.want == refused {
 			require.ErrorContains(t, err, refused, file)
