@@ -90,7 +90,7 @@ SEQUENTIAL = $(shell for d in $$(find sql planner cmd/internal -type d); do grep
 TIMED = TestCancelWithin
 # Tests that the race detector makes ten times as long run in full only without it. So does TestMutants, which
 # would have to compile the server once more.
-SLOW = ^$(TIMED)|^TestMutants$$|^TestManyTopics$$|^TestInterrupted(Moves|Merges)$$|^TestLedgers$$|^TestPickSeriesFromParts$$|^TestRelease$$/^(no_order|order|partitions)$$|$(MODELS)
+SLOW = ^$(TIMED)|^TestMutants$$|^TestLargeRegularTableAwaitsScans$$|^TestManyTopics$$|^TestInterrupted(Moves|Merges)$$|^TestLedgers$$|^TestPickSeriesFromParts$$|^TestRelease$$/^(no_order|order|partitions)$$|$(MODELS)
 # These property tests also run with the race detector, on fewer cases.
 MODELS = ^TestModel(OfHotShards)?$$|^TestReadAt$$
 
