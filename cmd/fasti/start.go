@@ -11,6 +11,7 @@ import (
 	"runtime/debug"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -59,10 +60,7 @@ func start(flags *config.Flags) int {
 	// times a second. The ballast counts as heap but is never touched, so it takes no memory.
 	ballast := make([]byte, c.Cache/64)
 	defer runtime.KeepAlive(ballast)
-	// At the default rate, sampling for the heap profile takes one percent of a busy queue's time.
-	if !strings.Contains(os.Getenv("GODEBUG"), "memprofilerate") {
-		runtime.MemProfileRate *= 8
-	}
+	setProfileRates()
 	adviseHugePages(c.Cache / 2)
 	// The runtime does not hand on the processor of a goroutine that waits for a short sync, and takes 10 ms to
 	// get one from a scan. With spare ones no core idles during syncs, and small statements pass large ones.
@@ -111,6 +109,19 @@ func start(flags *config.Flags) int {
 		return 1
 	}
 	return code
+}
+
+// setProfileRates chooses how much the profiles of /debug/pprof sample. The rates belong to the whole
+// process, so server/node leaves them to the program that it runs in.
+func setProfileRates() {
+	// At the default rate, sampling for the heap profile takes one percent of a busy queue's time.
+	if !strings.Contains(os.Getenv("GODEBUG"), "memprofilerate") {
+		runtime.MemProfileRate *= 8
+	}
+	// A sample records a stack, which is too slow for every wait. So one in 100 contended locks is
+	// sampled, and one wait for each 100 ms that a goroutine waits. The profiles scale them up again.
+	runtime.SetMutexProfileFraction(100)
+	runtime.SetBlockProfileRate(int(100 * time.Millisecond))
 }
 
 // limitHeap makes the garbage collector run before the process exceeds its memory. Without cgo,

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -119,4 +120,17 @@ func TestCompletion(t *testing.T) {
 func TestVersionLine(t *testing.T) {
 	stdout, _, _ := runFasti(t, "version")
 	require.Regexp(t, `^fasti \d\S+ \(commit ([0-9a-f]{12}(-dirty)?|unknown), go.+, linux/\w+\)\n$`, stdout)
+}
+
+// fasti start samples contended locks and waits. Even an idle node waits for its timers.
+func TestContentionProfiles(t *testing.T) {
+	server := fastitest.Start(t, "--in-memory")
+	_, mutex := server.Get(t, "/debug/pprof/mutex?debug=1")
+	require.Contains(t, mutex, "sampling period=100\n")
+	for began := time.Now(); ; fastitest.PollPause(began) {
+		if _, block := server.Get(t, "/debug/pprof/block?debug=1"); strings.Contains(block, "github.com/dejaq/fasti/") {
+			return
+		}
+		require.Less(t, time.Since(began), fastitest.AwaitLimit, "the block profile stays empty")
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"reflect"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -250,6 +251,16 @@ func TestDefaultServeMux(t *testing.T) {
 		require.Contains(t, file, want[pattern])
 	}
 	require.Len(t, registrants, len(want))
+}
+
+// A node leaves the rates of the profiles as its program has set them, even if it serves /debug/pprof.
+func TestProfileRatesStay(t *testing.T) {
+	defer runtime.SetMutexProfileFraction(runtime.SetMutexProfileFraction(7))
+	open(t, "", embedded.Options{Configure: func(c *config.Config) { c.HTTP = "127.0.0.1:0" }})
+	require.Equal(t, 7, runtime.SetMutexProfileFraction(-1))
+	<-time.After(200 * time.Millisecond) // fasti start would sample this wait
+	waits, _ := runtime.BlockProfile(nil)
+	require.Zero(t, waits)
 }
 
 // findPatterns maps each pattern of a ServeMux to the source line that registered it. ServeMux has no
