@@ -11,7 +11,7 @@ DATA     ?= fasti-data
 FLIGHTS  ?=
 
 .PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-growth cluster-storm large-data rollups soak slt slt-record bench sql-cluster differential deps
-.PHONY: demo prometheus promql test-all test-rest test-binary test-race test-deferred test-oracle
+.PHONY: demo prometheus promql test-slow test-all test-rest test-binary test-race test-deferred test-oracle
 help:
 	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 } \
 	  sub(/^### /, "") { printf "    %-15s %s\n", substr($$0, 1, index($$0, ":") - 1), substr($$0, index($$0, ":") + 2) }' $(MAKEFILE_LIST)
@@ -51,7 +51,7 @@ clean: ## remove bin/, dist/ and the linked test binaries, but no data
 # Lint and the tests compile everything only twice: with the race detector, and without cgo as the binary is shipped.
 # Debug information is left out because it slows the compiler and the linker; stack traces do not need it.
 # GOGC lets the Go tools and the tests trade memory for time. fastitest.Main removes it for the servers, whose memory is measured.
-CHECKS = lint test test-console test-binary test-race test-rest test-deferred test-oracle test-short sql-histories hidden-rows
+CHECKS = lint test test-slow test-console test-binary test-race test-rest test-deferred test-oracle sql-histories hidden-rows
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -ldflags=-w -gcflags=all=-dwarf=false
 $(CHECKS): export GOFLAGS := $(CHECK_FLAGS)
 $(CHECKS): export CGO_ENABLED = 0
@@ -65,7 +65,7 @@ LINK_ONCE = $(if $(LINKED),-toolexec 'bash "$(CURDIR)/e2e/link-once.sh" "$(LINKE
 # -count 1 turns off Go's cache of test results, which would not notice a change to the server's binary.
 GOTEST = $(GO) test -vet=off -count 1 -timeout 20m $(LINK_ONCE)
 # The race detector needs cgo. The tag gives Pebble the zstd library that it ships with, instead of compiling one in C.
-# Property tests have tried all their cases in make test, and repeat the first 15 under the race detector.
+# Property tests have tried all their cases without the race detector, and repeat the first 15 with it.
 GOTEST_RACE = GOGC=100 RAPID_CHECKS=15 CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) -race -tags pebblegozstd
 
 # The packages that take longest start first, so that none of them is left to run alone at the end. Those that
@@ -77,8 +77,8 @@ PACKAGES = $(call longest_first,$(shell $(GO) list $(PKG)))
 # The end-to-end suites are clients of separate server processes, so the race detector would see only the tests' own code.
 E2E = github.com/dejaq/fasti/e2e/%
 UNITS = $(filter-out $(E2E),$(PACKAGES))
-# make test lists here the end-to-end tests that it leaves to make test-rest; see fastitest.Need.
-DEFERRED = bin/test/deferred
+# make test and make test-slow list here the end-to-end tests that they leave to make test-rest; see fastitest.Need.
+DEFERRED = bin/test/deferred-quick bin/test/deferred-slow
 # packages_with returns patterns for the packages outside e2e whose tests contain a text.
 packages_with = $(addprefix %/,$(shell grep -rl --include='*_test.go' '$1' meta kv sql planner executor server cmd | sed 's,/[^/]*$$,,'))
 ORACLES = $(filter $(call packages_with,FASTI_PG),$(PACKAGES))
@@ -90,7 +90,7 @@ SEQUENTIAL = $(shell for d in $$(find sql planner cmd/internal -type d); do grep
 TIMED = TestCancelWithin
 # Tests that the race detector makes ten times as long run in full only without it. So does TestMutants, which
 # would have to compile the server once more.
-SLOW = ^$(TIMED)|^TestMutants$$|^TestLargeRegularTableAwaitsScans$$|^TestManyTopics$$|^TestInterrupted(Moves|Merges)$$|^TestLedgers$$|^TestPickSeriesFromParts$$|^TestRelease$$/^(no_order|order|partitions)$$|$(MODELS)
+NO_RACE = ^$(TIMED)|^TestMutants$$|^TestLargeRegularTableAwaitsScans$$|^TestManyTopics$$|^TestInterrupted(Moves|Merges)$$|^TestLedgers$$|^TestPickSeriesFromParts$$|^TestRelease$$/^(no_order|order|partitions)$$|$(MODELS)
 # These property tests also run with the race detector, on fewer cases.
 MODELS = ^TestModel(OfHotShards)?$$|^TestReadAt$$
 
@@ -98,28 +98,39 @@ MODELS = ^TestModel(OfHotShards)?$$|^TestReadAt$$
 # This lets Linux delay the timers of the tests and their servers by up to a millisecond, so that they wake less often.
 COARSE_TIMERS = { echo 1000000 >/proc/self/timerslack_ns; } 2>/dev/null;
 
+# run_half runs the quick or the slow tests of some packages. e2e/slow-tests.txt says which test is which.
 # Five packages run at once, because many tests wait more than they compute. fastitest.Parallel overlaps further ones.
-test: test-binary ## every test that needs only Go; installs nothing
-	@: >$(DEFERRED)
-	@$(COARSE_TIMERS) TEST_DEFERRED='$(CURDIR)/$(DEFERRED)' $(GOTEST) -p 5 -skip '^$(TIMED)' $(PACKAGES)
+run_half = : >bin/test/deferred-$1; set -- $2; $(COARSE_TIMERS) [ $$\# = 0 ] || TEST_DEFERRED='$(CURDIR)/bin/test/deferred-$1' \
+	$(GOTEST) -p 5 -skip '^$(TIMED)' -exec 'bash "$(CURDIR)/e2e/select-tests.sh" $1' "$$@"
+SLOW_PACKAGES = $(filter $(addprefix github.com/dejaq/fasti/,$(shell awk '/^[a-z]/ { print $$1 }' e2e/slow-tests.txt)),$(PACKAGES))
+
+test: test-binary ## the quick tests of all packages; needs only Go, and installs nothing
+	@$(call run_half,quick,$(PACKAGES))
 	@set -- $(filter $(call packages_with,^func.$(TIMED)),$(PACKAGES)); [ $$# = 0 ] || $(GOTEST) -run '^$(TIMED)' "$$@"
 
-test-all: ## make test, then the race detector, PostgreSQL 15, real clients, the browser, S3 and the packages; installs them
+test-slow: test-binary ## the long tests: models, crashes, storms and upgrades; needs only Go too
+	@$(call run_half,slow,$(SLOW_PACKAGES))
+
+# An earlier name.
+test-short: test
+
+test-all: ## make test and make test-slow, then the race detector, PostgreSQL 15, real clients, the browser, S3 and the packages; installs them
 	@echo 'make test-all installs the programs that are missing, with apt-get (as root) and npm; e2e/deps.sh lists them.'
 	@$(MAKE) --no-print-directory deps
 	@$(MAKE) --no-print-directory test
+	@$(MAKE) --no-print-directory test-slow
 	@$(MAKE) --no-print-directory test-rest
 
-test-rest: deps test-binary ## the second half of test-all, after make test
+test-rest: deps test-binary ## the last part of test-all, after make test and make test-slow
 	@$(MAKE) --no-print-directory --keep-going --jobs 2 test-race test-deferred test-oracle $(if $(filter ./... ./server/... ./server/console,$(PKG)),test-console)
 
 test-race: test-binary
-	@set -- $(filter-out $(SEQUENTIAL),$(UNITS)); [ $$# = 0 ] || $(GOTEST_RACE) -p 2 -skip '$(SLOW)' "$$@"
+	@set -- $(filter-out $(SEQUENTIAL),$(UNITS)); [ $$# = 0 ] || $(GOTEST_RACE) -p 2 -skip '$(NO_RACE)' "$$@"
 	@set -- $(filter %/kv/txn,$(PACKAGES)); [ $$# = 0 ] || $(GOTEST_RACE) "$$@" -run '$(MODELS)' -rapid.checks 8 # with it Pebble notes a stack for each iterator
 
 # e2e/clients gets the race detector, because it also embeds a node. Some programs, such as ip, are in /usr/sbin.
 test-deferred: test-binary
-	@[ -f $(DEFERRED) ] || { echo 'run make test first, which lists the tests that it leaves out' >&2; exit 1; }
+	@ls $(DEFERRED) >/dev/null || { echo 'run make test and make test-slow first, which list the tests that they leave out' >&2; exit 1; }
 	@PATH="$$PATH:/usr/sbin"; status=0; for p in $$(cut -d ' ' -f 1 $(DEFERRED) | sort -u); do \
 	  tests="^($$(sed -n "s,^$$p ,,p" $(DEFERRED) | sort -u | paste -s -d '|' -))\$$"; \
 	  if [ $$p = ./e2e/clients ]; then $(GOTEST_RACE) $$p -run "$$tests"; else $(GOTEST) $$p -run "$$tests"; fi || status=1; \
@@ -131,14 +142,6 @@ test-oracle: ## compare the grammar, values and COPY with a temporary PostgreSQL
 # The server of the end-to-end suites, built once for all of them. It checks its plans; see planner/barriers.go.
 test-binary:
 	$(GO) build -ldflags '-w -X github.com/dejaq/fasti/planner.checksPlans=on' -o bin/test/fasti ./cmd/fasti
-
-# Leaves out the simulation, the crash and model tests, and the end-to-end suites that kill servers or start PostgreSQL.
-# With -short, property tests try a fifth of their cases.
-SHORT = $(filter-out %/kv/sim,$(shell $(GO) list ./meta/... ./kv/... ./sql/... ./planner/... ./executor/... ./server/...)) \
-	./e2e/layering ./e2e/logictest ./e2e/manual
-
-test-short: test-binary ## the quick tests, without the race detector, for use while working
-	@TEST_DEFERRED=/dev/null $(GOTEST) -short -p 4 -skip '$(SLOW)|^TestCrash$$' $(call longest_first,$(SHORT))
 
 check: lint test-all ## what a push needs
 

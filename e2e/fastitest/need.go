@@ -12,14 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// deferredVariable names the environment variable by which make test divides the tests. Its value
+// deferredVariable names the environment variable that make test and make test-slow set. Its value
 // is a file, which gets a line with the package and the name of each test that is left to make
 // test-rest. No list of such tests has to be maintained, and none can be forgotten.
 const deferredVariable = "TEST_DEFERRED"
 
-// Need declares that a test needs programs other than Go and the base system. Under make test it
-// skips the test, even if they are installed. Otherwise a missing program fails the test. Call it
-// early and on the test's own goroutine.
+// Need declares that a test needs programs other than Go and the base system. Under make test and
+// make test-slow it skips the test, even if they are installed. Otherwise a missing program fails
+// the test. Call it early and on the test's own goroutine.
 func Need(t testing.TB, programs ...string) {
 	t.Helper()
 	if noteDeferred(t) {

@@ -49,7 +49,7 @@ func TestFiles(t *testing.T) {
 		name := strings.TrimSuffix(filepath.Base(file), ".slt")
 		for _, configuration := range slices.Sorted(maps.Keys(configurations)) {
 			if testing.Short() && configuration != "default" {
-				continue // they would triple the time of make test-short
+				continue // they would triple the time
 			}
 			t.Run(name+"/"+configuration, func(t *testing.T) {
 				var dsn string

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"net/url"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -35,9 +36,12 @@ var (
 
 func TestMain(m *testing.M) { fastitest.Main(m) }
 
-// TestExamples runs the SQL examples of each page with psql and compares their output.
+// TestExamples runs the SQL examples of each page with psql and compares their output. Any
+// version of psql will do, so make test runs them too if there is one.
 func TestExamples(t *testing.T) {
-	fastitest.Need(t, "psql")
+	if exec.CommandContext(t.Context(), "psql", "--version").Run() != nil {
+		fastitest.Need(t, "psql")
+	}
 	for _, page := range pages(t) {
 		text := read(t, page)
 		examples := example.FindAllStringSubmatchIndex(text, -1)
@@ -70,7 +74,7 @@ func TestExamples(t *testing.T) {
 // psql runs a script and returns what it prints. An SQL error fails the test unless mayFail is set.
 func psql(t *testing.T, server *fastitest.Server, script string, mayFail bool) string {
 	t.Helper()
-	cmd := fastitest.Command(t, "psql", "--no-psqlrc", "--quiet", "--pset=footer=off", server.DSN())
+	cmd := exec.CommandContext(t.Context(), "psql", "--no-psqlrc", "--quiet", "--pset=footer=off", server.DSN())
 	if !mayFail {
 		cmd.Args = append(cmd.Args, "--set=ON_ERROR_STOP=1")
 	}

@@ -23,7 +23,7 @@ import (
 var stormFlag = flag.Duration("storm", shortStorm, "how long clients work while servers are killed")
 
 const (
-	// shortStorm is the length of a storm in make test, which shares the machine with other tests.
+	// shortStorm is the length of a storm in make test-slow, which shares the machine with other tests.
 	// Its clients work at full speed only for rushTime before and after the start of a strike, so that
 	// the strike meets as many statements as possible. At other times they pause between steps.
 	shortStorm = 5 * time.Second
