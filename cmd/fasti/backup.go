@@ -35,6 +35,10 @@ func (f *placeFlags) define(set *flag.FlagSet, locationFlag string) {
 	set.StringVar(&f.location, locationFlag, "", "the `directory` on this machine, or s3://BUCKET/PREFIX, that holds the backups")
 	set.StringVar(&f.selection.ID, "backup", "", "the `ID` of a backup, or its beginning (default: the latest)")
 	set.StringVar(&f.selection.Cluster, "cluster", "", "take the latest backup of the cluster whose `ID` begins like this; --list shows them")
+	set.Func("at", "take the latest backup at or before this `time`, such as '2027-01-05 14:31+00' or -20m (default zone: UTC)", func(s string) (err error) {
+		f.selection.At, err = parseMoment(s, time.Now())
+		return err
+	})
 	set.BoolVar(&f.list, "list", false, "only list the backups")
 	set.BoolVar(&f.verify, "verify", false, "only check that a backup is complete and undamaged, and plan its restore")
 	set.Func("skip-rows", "leave out the rows of the table `DATABASE.SCHEMA.TABLE`; may be repeated", func(path string) error {
@@ -49,6 +53,9 @@ func (f *placeFlags) define(set *flag.FlagSet, locationFlag string) {
 func (f *placeFlags) run(work func(place.Place) int) int {
 	if f.list && f.verify {
 		return fail(exitUsage, errors.New("use either --list or --verify"))
+	}
+	if !f.selection.At.IsZero() && (f.list || f.selection.ID != "") {
+		return fail(exitUsage, errors.New("--at does not combine with --backup or --list"))
 	}
 	if (f.list || f.verify) && len(f.skipRows) > 0 {
 		return fail(exitUsage, errors.New("--skip-rows does not apply to --list and --verify"))
@@ -86,8 +93,8 @@ func newBackupCommand() *cobra.Command {
 		case *jobs < 1 || *jobs > maxBackupJobs:
 			return fail(exitUsage, fmt.Errorf("--jobs must be between 1 and %d", maxBackupJobs))
 		case where.selection != archive.Selection{} && !where.verify:
-			return fail(exitUsage, errors.New("--backup or --cluster chooses the backup for --verify"))
-		case prune.enabled != (prune.keep != nil), prune.dryRun && !prune.enabled:
+			return fail(exitUsage, errors.New("--backup, --cluster or --at chooses the backup for --verify"))
+		case prune.enabled != (prune.keep != nil), (prune.dryRun || prune.thinAfter != nil) && !prune.enabled:
 			return fail(exitUsage, errors.New("to remove old backups, pass both --prune and --keep"))
 		case prune.enabled && (*full || where.list || where.verify || len(where.skipRows) > 0):
 			return fail(exitUsage, errors.New("--prune does not combine with --full, --list, --verify or --skip-rows"))
@@ -173,6 +180,7 @@ func restoreBackup(dsn string, p place.Place, selection archive.Selection, o arc
 		if err := m.Ambiguity(); err != nil {
 			return err
 		}
+		reportAge(m.Manifest, selection.At)
 		done, err = archive.Restore(ctx, conn, p, m.Manifest, o)
 		return err
 	})
@@ -229,6 +237,7 @@ func verifyBackup(p place.Place, selection archive.Selection) int {
 		fmt.Fprintf(os.Stderr, "warning: only the latest of all backups is verified, because %v\n", ambiguity)
 	}
 	if err == nil {
+		reportAge(m.Manifest, selection.At)
 		err = archive.Verify(context.Background(), p, m.Manifest, bar.begin, bar.note)
 	}
 	bar.clear()

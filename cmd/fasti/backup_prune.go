@@ -18,7 +18,7 @@ import (
 // pruneFlags are the flags of fasti backup --prune.
 type pruneFlags struct {
 	enabled, dryRun bool
-	keep            *time.Duration
+	keep, thinAfter *time.Duration
 }
 
 func (f *pruneFlags) define(set *flag.FlagSet) {
@@ -29,6 +29,11 @@ func (f *pruneFlags) define(set *flag.FlagSet) {
 		f.keep = new(time.Duration(d))
 		return err
 	})
+	set.Func("thin-after", "the `age` from which --prune keeps only the last backup of each day, such as 6h", func(s string) error {
+		d, err := model.ParseDuration(s)
+		f.thinAfter = new(time.Duration(d))
+		return err
+	})
 }
 
 func (f *pruneFlags) run(p place.Place) int {
@@ -37,7 +42,12 @@ func (f *pruneFlags) run(p place.Place) int {
 	if *f.keep < schedule.ShortKeep {
 		fmt.Fprintf(os.Stderr, "warning: --keep is only %s, which leaves little time to notice a loss; m means minutes, so write 180d for six months\n", age)
 	}
-	pruned, err := archive.Prune(context.Background(), p, archive.PruneOptions{Before: before, DryRun: f.dryRun, Clock: time.Now})
+	o := archive.PruneOptions{Before: before, DryRun: f.dryRun, Clock: time.Now}
+	if f.thinAfter != nil {
+		o.ThinBefore = time.Now().Add(-*f.thinAfter)
+		fmt.Fprintf(os.Stdout, "keeping only the last backup of each day before %s\n", o.ThinBefore.UTC().Format(time.RFC3339))
+	}
+	pruned, err := archive.Prune(context.Background(), p, o)
 	verb := "removed"
 	if f.dryRun {
 		verb = "would remove"

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"net"
-	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -96,13 +95,15 @@ func (w backupWorker) BackUp(ctx context.Context, location string) (schedule.Bac
 	return schedule.Backup{ID: r.ID, Time: r.Time.UnixMicro(), Tables: len(r.Tables), Rows: r.Rows(), Bytes: r.Size(), Added: r.Added}, r.Unrestorable
 }
 
-func (w backupWorker) Prune(ctx context.Context, location string, before time.Time) (int, error) {
+func (w backupWorker) Prune(ctx context.Context, location string, e schedule.Expiry) (int, error) {
 	p, err := place.Open(location, place.S3Options{})
 	if err != nil {
 		return 0, err
 	}
 	defer p.Close()
-	pruned, err := archive.Prune(ctx, p, archive.PruneOptions{Before: before, Cluster: w.n.cluster.View().ClusterID(), Clock: w.n.clock.Now})
+	pruned, err := archive.Prune(ctx, p, archive.PruneOptions{
+		Before: e.Before, ThinBefore: e.ThinBefore, Cluster: w.n.cluster.View().ClusterID(), Clock: w.n.clock.Now,
+	})
 	return len(pruned.Removed), err
 }
 

@@ -18,7 +18,7 @@ func backupViews() []fastiTable {
 		{
 			name{catalog.Fasti, "backup_schedule"}, ofSchedule((*Reader).backupScheduleRows), "place text, schedule_interval interval, keep interval, " +
 				"initial_start timestamptz, timezone text, state text, next_start timestamptz, last_backup_id text, last_backup_time timestamptz, " +
-				"last_error text, total_successes int8, total_failures int8",
+				"last_error text, total_successes int8, total_failures int8, thin_after interval",
 		},
 		{
 			name{catalog.Fasti, "backup_runs"}, ofSchedule((*Reader).backupRunRows), "run_id int8, started timestamptz, finished timestamptz, node_id int4, " +
@@ -50,11 +50,15 @@ func (r *Reader) backupScheduleRows(s *schedule.Schedule) [][]vector.Datum {
 		state = "failing"
 	}
 	last, _ := s.Status.Last()
+	thinAfter := vector.NullDatum
+	if s.ThinAfter != nil {
+		thinAfter = policy.IntervalDatum(*s.ThinAfter)
+	}
 	return [][]vector.Datum{{
 		text(s.Place), policy.IntervalDatum(s.Every), policy.IntervalDatum(s.Keep), policy.InstantDatum(s.InitialStart),
 		orNull(s.Timezone == "", text(s.Timezone)), text(state), policy.InstantDatum(next),
 		orNull(s.LastGood.ID == "", text(s.LastGood.ID)), policy.InstantDatum(s.LastGood.Time),
-		orNull(last.Code == "", text(last.Message)), number(s.Status.Successes), number(s.Status.Failures),
+		orNull(last.Code == "", text(last.Message)), number(s.Status.Successes), number(s.Status.Failures), thinAfter,
 	}}
 }
 
@@ -88,7 +92,7 @@ func (c *call) controlBackups() (vector.Datum, error) {
 	return text(""), err
 }
 
-// scheduleBackups is schedule_backups(place, schedule_interval, keep, initial_start, timezone).
+// scheduleBackups is schedule_backups(place, schedule_interval, keep, initial_start, timezone, thin_after).
 func (c *call) scheduleBackups() error {
 	for i, arg := range c.args[:3] {
 		if arg.Null {
@@ -108,6 +112,12 @@ func (c *call) scheduleBackups() error {
 	}
 	if !c.args[4].Null {
 		s.Timezone = c.text(4)
+	}
+	if !c.args[5].Null {
+		if c.cluster.View().Level() < schedule.LevelThinning {
+			return sqlerr.New(sqlerr.FeatureNotSupported, "thin_after is not supported until all nodes have been upgraded")
+		}
+		s.ThinAfter = new(interval(5))
 	}
 	if err := c.Backups.Set(c.q.Go, s); err != nil {
 		return err

@@ -139,7 +139,7 @@ recovery_report() text v
 recovery_report(_int4) text v
 recover_groups() text v
 recover_groups(_int4) text v
-schedule_backups(text,interval,interval,timestamptz,text) void v n
+schedule_backups(text,interval,interval,timestamptz,text,interval) void v n
 unschedule_backups() void v
 request_backup() void v
 leader_node(regclass) int4 v

@@ -90,7 +90,7 @@ pg_terminate_backend(int4,int8) pid timeout=0
 pg_create_logical_replication_slot(name,name,bool,bool) slot_name plugin temporary=false twophase=false
 pg_create_physical_replication_slot(name,bool,bool) slot_name immediately_reserve=false temporary=false
 pg_replication_slot_advance(name,pg_lsn) slot_name upto_lsn
-schedule_backups(text,interval,interval,timestamptz,text) place schedule_interval keep initial_start=NULL timezone=NULL
+schedule_backups(text,interval,interval,timestamptz,text,interval) place schedule_interval keep initial_start=NULL timezone=NULL thin_after=NULL
 pg_stat_statements_reset(oid,oid,int8) userid=0 dbid=0 queryid=0
 normalize(text,text) text form=NFC
 is_normalized(text,text) text form=NFC

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dejaq/fasti/server/backup/place"
 )
@@ -15,6 +16,8 @@ import (
 type Selection struct {
 	// ID and Cluster are the beginnings of the IDs of the backup and of its cluster.
 	ID, Cluster string
+	// At, unless zero, excludes the backups whose snapshots are later.
+	At time.Time
 }
 
 // Choice is the result of Choose.
@@ -74,13 +77,18 @@ func Choose(ctx context.Context, p place.Place, s Selection) (Choice, error) {
 
 func (s Selection) matchingIDs(ctx context.Context, p place.Place, folder string) ([]string, error) {
 	ids, err := listIDs(ctx, p, folder)
-	return slices.DeleteFunc(ids, func(id string) bool { return !strings.HasPrefix(id, s.ID) }), err
+	latest := s.At.UTC().Format(idTimeLayout)
+	return slices.DeleteFunc(ids, func(id string) bool {
+		return !strings.HasPrefix(id, s.ID) || !s.At.IsZero() && id[:len(idTimeLayout)] > latest
+	}), err
 }
 
 func (s Selection) explainAbsence(ctx context.Context, p place.Place) error {
 	switch ids, err := s.matchingIDs(ctx, p, partialFolder); {
 	case err != nil:
 		return err
+	case !s.At.IsZero():
+		return fmt.Errorf("there is no such complete backup at or before %s; --list shows the backups", s.At.UTC().Format(time.RFC3339Nano))
 	case s.Cluster != "":
 		return fmt.Errorf("there is no such complete backup of a cluster %q; --list shows the backups", s.Cluster)
 	case len(ids) > 0:

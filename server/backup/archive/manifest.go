@@ -124,10 +124,13 @@ func (m *Manifest) skipped() (ids []schema.TableID) {
 	return ids
 }
 
+// idTimeLayout is the form of the time with which an ID begins.
+const idTimeLayout = "20060102T150405.000Z"
+
 func newID(at time.Time) string {
 	var suffix [3]byte
 	_, _ = rand.Read(suffix[:]) // it never fails
-	return fmt.Sprintf("%s-%x", at.UTC().Format("20060102T150405.000Z"), suffix)
+	return fmt.Sprintf("%s-%x", at.UTC().Format(idTimeLayout), suffix)
 }
 
 func checksum(data []byte) string {

@@ -35,6 +35,9 @@ const (
 type PruneOptions struct {
 	// Before is the time of the oldest snapshot that must stay.
 	Before time.Time
+	// ThinBefore, unless zero, is the time before which only the last good backup of each day in UTC
+	// must stay.
+	ThinBefore time.Time
 	// Cluster, unless "", is the only cluster whose backups are removed.
 	Cluster string
 	// DryRun only reports what would be removed.
@@ -61,9 +64,18 @@ type pruner struct {
 	// kept has the names of the manifests whose files are in needed.
 	kept    map[string]bool
 	expired []manifestRef
-	// good has the good backups that no other supersedes.
+	// good has the backups that are known to be good, among them all that no other supersedes.
 	good []goodBackup
+	// unexamined has the IDs of the complete backups that stay and are not known to be good, newest
+	// first. Examining one plans its restore, so that waits until it could replace another.
+	unexamined map[clusterDay][]string
 }
+
+// clusterDay identifies the backups that thinning reduces to one.
+type clusterDay struct{ cluster, day string }
+
+// dayOf returns the day of a backup in UTC, with which its ID begins.
+func dayOf(id string) string { return id[:len("20060102")] }
 
 type goodBackup struct {
 	cluster, id string
@@ -82,6 +94,7 @@ func Prune(ctx context.Context, from place.Place, o PruneOptions) (Pruned, error
 	defer d.close()
 	p := &pruner{
 		PruneOptions: o, downloader: d, needed: map[string]bool{}, released: map[string]bool{}, kept: map[string]bool{},
+		unexamined: map[clusterDay][]string{},
 	}
 	if err := p.plan(ctx); err != nil {
 		return Pruned{}, fmt.Errorf("nothing was pruned: %w", err)
@@ -111,14 +124,18 @@ func (p *pruner) plan(ctx context.Context) error {
 		return err
 	}
 	return p.visit(ctx, func(folder string, m *Manifest) {
-		if p.hasExpired(folder, m) {
+		if p.hasExpired(ctx, folder, m) {
 			p.expire(folder, m)
 			return
 		}
 		p.keep(folder, m)
 		if folder == completeFolder {
 			p.result.Kept++
-			p.recordIfGood(ctx, m)
+			if key := (clusterDay{m.Cluster, dayOf(m.ID)}); p.isSuperseded(m, "") {
+				p.unexamined[key] = append(p.unexamined[key], m.ID)
+			} else {
+				p.recordIfGood(ctx, m)
+			}
 		}
 	}, completeFolder, claimFolder, partialFolder)
 }
@@ -145,22 +162,39 @@ func (p *pruner) visit(ctx context.Context, f func(folder string, m *Manifest), 
 	return nil
 }
 
-func (p *pruner) hasExpired(folder string, m *Manifest) bool {
+func (p *pruner) hasExpired(ctx context.Context, folder string, m *Manifest) bool {
 	switch {
 	case p.Cluster != "" && m.Cluster != p.Cluster:
 		return false
 	case folder == partialFolder:
 		return p.Clock().Sub(m.Time) > partialLifetime
 	}
-	return m.Time.Before(p.Before) && p.isSuperseded(m)
+	return m.Time.Before(p.Before) && p.isSuperseded(m, "") || m.Time.Before(p.ThinBefore) && p.isSupersededOnItsDay(ctx, m)
 }
 
-// isSuperseded reports whether a later good backup can take the place of m.
-func (p *pruner) isSuperseded(m *Manifest) bool {
+// isSupersededOnItsDay reports whether a later good backup of the same day can take the place of m.
+func (p *pruner) isSupersededOnItsDay(ctx context.Context, m *Manifest) bool {
+	key := clusterDay{m.Cluster, dayOf(m.ID)}
+	for !p.isSuperseded(m, key.day) {
+		ids := p.unexamined[key]
+		if len(ids) == 0 {
+			return false
+		}
+		p.unexamined[key] = ids[1:]
+		// A backup whose manifest cannot be read again replaces no other.
+		if later, err := readManifest(ctx, p.place, completeFolder, ids[0]); err == nil {
+			p.recordIfGood(ctx, later)
+		}
+	}
+	return true
+}
+
+// isSuperseded reports whether a later good backup, whose ID has a prefix, can take the place of m.
+func (p *pruner) isSuperseded(m *Manifest, prefix string) bool {
 	skipped := m.skipped()
 	hasRows := func(id schema.TableID) bool { return !slices.Contains(skipped, id) }
 	return slices.ContainsFunc(p.good, func(g goodBackup) bool {
-		return g.cluster == m.Cluster && g.id > m.ID && !slices.ContainsFunc(g.skipped, hasRows)
+		return g.cluster == m.Cluster && g.id > m.ID && strings.HasPrefix(g.id, prefix) && !slices.ContainsFunc(g.skipped, hasRows)
 	})
 }
 
@@ -170,7 +204,7 @@ func (p *pruner) recordIfGood(ctx context.Context, m *Manifest) {
 		info := p.files[f.baseName()]
 		return info.Size != f.Size || info.IsArchived
 	}
-	if p.isSuperseded(m) || slices.ContainsFunc(m.files(), isUnreadable) {
+	if slices.ContainsFunc(m.files(), isUnreadable) {
 		return
 	}
 	var catalog limitedBuffer

@@ -94,13 +94,13 @@ func newBackups(t *testing.T) backups {
 	return backups{t, encoder, catalog}
 }
 
-func (b backups) try(p place.Place, cluster string, at int, content string) (*Manifest, error) {
+func (b backups) try(p place.Place, cluster string, at time.Time, content string) (*Manifest, error) {
 	u := &uploader{place: p, encoder: b.encoder}
 	err := u.survey(b.Context())
 	rows, rowsErr := u.store(b.Context(), []byte(content))
 	catalog, catalogErr := u.store(b.Context(), b.catalog)
 	m := Manifest{
-		ID: newID(onDay(at)), Cluster: cluster, Time: onDay(at), Catalog: []File{catalog},
+		ID: newID(at), Cluster: cluster, Time: at, Catalog: []File{catalog},
 		Tables: []Table{{Chunks: []Chunk{{Files: []File{rows}}}, RowsSkipped: strings.HasPrefix(content, "skipped")}},
 	}
 	m.Tables[0].ID = schema.TableID(len(content))
@@ -108,6 +108,10 @@ func (b backups) try(p place.Place, cluster string, at int, content string) (*Ma
 }
 
 func (b backups) write(p place.Place, cluster string, at int, content string) *Manifest {
+	return b.writeAt(p, cluster, onDay(at), content)
+}
+
+func (b backups) writeAt(p place.Place, cluster string, at time.Time, content string) *Manifest {
 	m, err := b.try(p, cluster, at, content)
 	require.NoError(b, err)
 	return m
@@ -218,7 +222,7 @@ func (b backups) interleave(seed uint64) (refused int) {
 		running = append(running, client.turns)
 		go func() {
 			if i < 2 {
-				_, errs[i] = b.try(client, "a", 3+i, content)
+				_, errs[i] = b.try(client, "a", onDay(3+i), content)
 			} else {
 				_, errs[i] = Prune(b.Context(), client, pruneBefore(10))
 			}

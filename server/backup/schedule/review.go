@@ -42,8 +42,15 @@ func (s *Service) Review(settings Settings) (meaning string, warnings []string) 
 	if seconds(settings.Every) < time.Minute.Seconds() {
 		warnings = append(warnings, "schedule_interval is only "+every+units)
 	}
+	meaning = fmt.Sprintf("backups are scheduled at intervals of %s, and are kept for %s", every, keep)
+	if thin := settings.ThinAfter; thin != nil {
+		meaning += "; after " + Spell(*thin) + ", only the last one of each day stays"
+		if seconds(*thin) <= seconds(settings.Every) {
+			warnings = append(warnings, "thin_after is only "+Spell(*thin)+", so each backup replaces the previous one of its day"+units)
+		}
+	}
 	if warning := s.opts.WarnAboutPlace(settings.Place); warning != "" {
 		warnings = append(warnings, warning)
 	}
-	return fmt.Sprintf("backups are scheduled at intervals of %s, and are kept for %s", every, keep), warnings
+	return meaning, warnings
 }

@@ -15,6 +15,8 @@ import (
 const (
 	// Level is the cluster level that a schedule needs. An earlier manager would take no backups.
 	Level = 9
+	// LevelThinning is the level that Settings.ThinAfter needs. An earlier manager would forget it.
+	LevelThinning = 13
 	// The pause after a failed backup begins with firstRetry, and doubles up to maxDoublings times.
 	firstRetry   = 15 * time.Second
 	maxDoublings = 7
@@ -32,6 +34,16 @@ type Settings struct {
 	Keep         schema.Interval `json:"keep"`
 	InitialStart int64           `json:"initial_start,omitzero"`
 	Timezone     string          `json:"timezone,omitzero"`
+	// ThinAfter is the age from which only one backup of each day stays. If it is nil, all do.
+	ThinAfter *schema.Interval `json:"thin_after,omitzero"`
+}
+
+// Expiry says which backups a prune removes.
+type Expiry struct {
+	// Before is the time of the oldest backup that must stay.
+	Before time.Time
+	// ThinBefore is the time before which one backup of each day is enough, or zero.
+	ThinBefore time.Time
 }
 
 // Backup describes a complete backup.
@@ -82,14 +94,23 @@ func checkInterval(name string, iv schema.Interval) error {
 	return nil
 }
 
-// keptSince returns the time of the oldest backup that must stay.
-func (s *Settings) keptSince(now time.Time) time.Time {
+// expiry returns which backups are no longer needed at a time.
+func (s *Settings) expiry(now time.Time) Expiry {
+	e := Expiry{Before: subtract(now, s.Keep)}
+	if s.ThinAfter != nil {
+		e.ThinBefore = subtract(now, *s.ThinAfter)
+	}
+	return e
+}
+
+// subtract returns the time that is an interval before now, by the calendar of UTC.
+func subtract(now time.Time, iv schema.Interval) time.Time {
 	now = now.UTC()
-	then := now.AddDate(0, -int(s.Keep.Months), 0)
+	then := now.AddDate(0, -int(iv.Months), 0)
 	if then.Day() != now.Day() { // a month before March 31 is the end of February
 		then = then.AddDate(0, 0, -then.Day())
 	}
-	return then.AddDate(0, 0, -int(s.Keep.Days)).Add(-time.Duration(s.Keep.Micros) * time.Microsecond)
+	return then.AddDate(0, 0, -int(iv.Days)).Add(-time.Duration(iv.Micros) * time.Microsecond)
 }
 
 // NextStart returns when the next run is due, if none is in progress.

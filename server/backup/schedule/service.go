@@ -21,8 +21,8 @@ type Worker interface {
 	Check(ctx context.Context, place string) error
 	// BackUp returns both a Backup and an error if it has written one that cannot be restored.
 	BackUp(ctx context.Context, place string) (Backup, error)
-	// Prune removes this cluster's backups from before a time, and returns their number.
-	Prune(ctx context.Context, place string, before time.Time) (int, error)
+	// Prune removes this cluster's expired backups, and returns their number.
+	Prune(ctx context.Context, place string, e Expiry) (int, error)
 }
 
 // Options connect a Service to its node. All are required.
@@ -186,7 +186,7 @@ func (s *Service) work(ctx context.Context, r *run) (o Outcome, err error) {
 	}
 	now, err := s.opts.ConfirmedClock()
 	if err == nil {
-		o.Removed, err = s.opts.Worker.Prune(ctx, newest.Place, newest.keptSince(r.due.pruneTime(now)))
+		o.Removed, err = s.opts.Worker.Prune(ctx, newest.Place, newest.expiry(r.due.pruneTime(now)))
 	}
 	if err != nil {
 		return o, fmt.Errorf("the backup is complete, but pruning failed: %w", err)

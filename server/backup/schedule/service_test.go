@@ -47,8 +47,8 @@ func (m *manager) BackUp(ctx context.Context, _ string) (Backup, error) {
 	return Backup{ID: "id", Time: time.Now().UnixMicro()}, nil
 }
 
-func (m *manager) Prune(_ context.Context, _ string, before time.Time) (int, error) {
-	m.kept = append(m.kept, time.Since(before))
+func (m *manager) Prune(_ context.Context, _ string, e Expiry) (int, error) {
+	m.kept = append(m.kept, time.Since(e.Before))
 	return 1, m.pruneErr
 }
 
@@ -169,7 +169,7 @@ func TestRecoveredCluster(t *testing.T) {
 // TestKeepMonths checks that a short month does not shorten the retention.
 func TestKeepMonths(t *testing.T) {
 	s := Settings{Keep: schema.Interval{Months: 1}}
-	require.Equal(t, time.Date(2026, 2, 28, 0, 0, 0, 0, time.UTC), s.keptSince(time.Date(2026, 3, 31, 0, 0, 0, 0, time.UTC)))
+	require.Equal(t, time.Date(2026, 2, 28, 0, 0, 0, 0, time.UTC), s.expiry(time.Date(2026, 3, 31, 0, 0, 0, 0, time.UTC)).Before)
 }
 
 // TestRepeatedInterruptions ends two managers during one run, which was requested before the initial start.

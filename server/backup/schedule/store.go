@@ -75,6 +75,11 @@ func (s *Service) Set(ctx context.Context, settings Settings) error {
 	if err := cmp.Or(checkInterval("schedule_interval", settings.Every), checkInterval("keep", settings.Keep)); err != nil {
 		return err
 	}
+	if settings.ThinAfter != nil {
+		if err := checkInterval("thin_after", *settings.ThinAfter); err != nil {
+			return err
+		}
+	}
 	if _, err := s.zones.Lookup(cmp.Or(settings.Timezone, "UTC")); err != nil {
 		return err
 	}
