@@ -167,7 +167,7 @@ func (b *binder) alterRole(s *ast.CreateRole) (*bound.Statement, error) {
 	switch s.Name {
 	case "":
 		if s.Options[0].Database == "" {
-			return nil, sqlerr.NotSupported("ALTER ROLE ALL SET without IN DATABASE").At(s.Pos)
+			return nil, sqlerr.NotSupported("ALTER ROLE ALL SET without IN DATABASE").WithHint("Use ALTER SYSTEM.").At(s.Pos)
 		}
 		return st, b.databaseSetting(c, 0, s.Options[0].Database, s.Options[0].Set)
 	case "current_user", "session_user", "current_role":

@@ -40,8 +40,8 @@ func WithOptionalTLS(l net.Listener, config *tls.Config) net.Listener {
 }
 
 // Serve answers on l, which it closes, until Close. ready says whether the node
-// serves, troubles what is wrong with it, and login who may read profiles. routes add further routes.
-func Serve(l net.Listener, metrics prometheus.Gatherer, ready func() bool, troubles func() []string, login Login, routes ...func(*http.ServeMux)) *Server {
+// serves, and troubles what is wrong with it. routes add further routes.
+func Serve(l net.Listener, metrics prometheus.Gatherer, ready func() bool, troubles func() []string, access Access, routes ...func(*http.ServeMux)) *Server {
 	mux := http.NewServeMux()
 	for _, add := range routes {
 		add(mux)
@@ -55,7 +55,7 @@ func Serve(l net.Listener, metrics prometheus.Gatherer, ready func() bool, troub
 	})
 	Probe("/readyz", ready)(mux)
 	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
-	mux.Handle("GET /debug/pprof/", login.protect(profiles()))
+	mux.Handle("GET /debug/pprof/", access.protect(profiles()))
 	s := &Server{
 		http: http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: maxHeaderBytes},
 		done: make(chan error, 1),
@@ -64,6 +64,7 @@ func Serve(l net.Listener, metrics prometheus.Gatherer, ready func() bool, troub
 	if limited, ok := l.(*limiter); ok {
 		s.http.Handler, s.http.ConnState = limited.protect(mux), limited.track
 	}
+	s.http.Handler = access.observe(s.http.Handler)
 	go func() { s.done <- s.http.Serve(l) }()
 	return s
 }

@@ -23,7 +23,7 @@ func TestServe(t *testing.T) {
 	reg.MustRegister(count)
 	ready := false
 	var troubles []string
-	s := Serve(l, reg, func() bool { return ready }, func() []string { return troubles }, nil)
+	s := Serve(l, reg, func() bool { return ready }, func() []string { return troubles }, Access{})
 
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	get := func(path string) (int, string) {
@@ -56,7 +56,10 @@ func TestServe(t *testing.T) {
 
 // TestProfileLogin calls the handler with requests that claim to come from another machine.
 func TestProfileLogin(t *testing.T) {
-	handler := Login(func(user, password, _ string) bool { return user == "admin" && password == "right" }).protect(profiles())
+	handler := Access{IsSuperuser: func(r *http.Request) bool {
+		user, password, _ := r.BasicAuth()
+		return user == "admin" && password == "right"
+	}}.protect(profiles())
 	for _, path := range []string{"", "cmdline", "symbol", "goroutine"} {
 		for password, want := range map[string]int{"": 401, "wrong": 401, "right": 200} {
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/debug/pprof/"+path, nil)

@@ -19,7 +19,7 @@ func TestConnectionLimit(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	entered, release := make(chan struct{}), make(chan struct{})
-	s := Serve(WithConnectionLimit(l, limit), prometheus.NewRegistry(), func() bool { return true }, func() []string { return nil }, nil,
+	s := Serve(WithConnectionLimit(l, limit), prometheus.NewRegistry(), func() bool { return true }, func() []string { return nil }, Access{},
 		func(mux *http.ServeMux) {
 			mux.HandleFunc("/quick", func(http.ResponseWriter, *http.Request) {})
 			mux.HandleFunc("/slow", func(http.ResponseWriter, *http.Request) {

@@ -4,30 +4,11 @@ import (
 	"io"
 	"net/http"
 	"net/http/pprof"
-	"net/netip"
 	"os"
 	"strings"
 
 	"github.com/dejaq/fasti/server/config"
 )
-
-// Login reports whether user is a superuser who has this password. client is the address that
-// the request came from.
-type Login func(user, password, client string) bool
-
-// protect lets requests from other machines through to next only with a superuser's login.
-func (login Login) protect(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if client, err := netip.ParseAddrPort(r.RemoteAddr); err != nil || !client.Addr().IsLoopback() {
-			if user, password, ok := r.BasicAuth(); !ok || !login(user, password, r.RemoteAddr) {
-				w.Header().Set("WWW-Authenticate", `Basic realm="fasti", charset="UTF-8"`)
-				http.Error(w, "profiles require the login of a superuser", http.StatusUnauthorized)
-				return
-			}
-		}
-		next.ServeHTTP(w, r)
-	})
-}
 
 // profiles serves the routes of net/http/pprof.
 func profiles() http.Handler {

@@ -114,6 +114,10 @@ type Config struct {
 	LogLevel  slog.Level
 	// LogMinDuration, unless nil, is the default of the parameter log_min_duration_statement.
 	LogMinDuration *time.Duration
+	// LogStatement, LogConnections and LogDisconnections are the defaults of the parameters with those
+	// names. LogStatement is "none", also if empty, "ddl", "mod" or "all".
+	LogStatement                      string
+	LogConnections, LogDisconnections bool
 	// Warning, unless empty, says why the configuration is probably a mistake. Flags.Load sets it. The
 	// node repeats it in its log, in /healthz and at each login.
 	Warning string
@@ -178,6 +182,9 @@ func (c *Config) Validate() error {
 	}
 	if (c.TLSCert == "") != (c.TLSKey == "") {
 		complain("--tls-cert and --tls-key must be given together")
+	}
+	if !slices.Contains([]string{"", "none", "ddl", "mod", "all"}, c.LogStatement) {
+		complain("--log-statement=%q: must be none, ddl, mod or all", c.LogStatement)
 	}
 	if c.Cache < 8<<20 {
 		complain("--cache=%d: must be at least 8MiB", c.Cache)

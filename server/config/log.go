@@ -33,6 +33,9 @@ func addLogFlags(set *flag.FlagSet, c *Config) {
 		}
 		return nil
 	})
+	set.StringVar(&c.LogStatement, "log-statement", "", "`class` of the statements that are logged: none, ddl, mod or all (default none)")
+	set.BoolVar(&c.LogConnections, "log-connections", false, "log each login and each HTTP request")
+	set.BoolVar(&c.LogDisconnections, "log-disconnections", false, "log the end of each session")
 	set.Func("log-min-duration-statement", "log the statements that take at least this `duration`, such as 250ms (default none)", func(s string) (err error) {
 		c.LogMinDuration, err = parseLogMinDuration(s)
 		return err

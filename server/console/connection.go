@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -15,7 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/lex"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -36,6 +35,7 @@ const (
 // that cannot limit the rows of a portal and takes settings from the process's environment.
 type connection struct {
 	db       Database
+	database string
 	conn     net.Conn
 	frontend *pgproto3.Frontend
 	// life ends with the connection's session or login.
@@ -52,18 +52,18 @@ type connection struct {
 	broken bool
 }
 
-// connect logs in as user. An empty database stands for the default one. When ctx ends, the running
+// connect opens a session for a client that has been authenticated. When ctx ends, the running
 // query is cancelled and the connection is closed.
-func connect(ctx context.Context, db Database, user, database string, settings map[string]string) (*connection, error) {
+func connect(ctx context.Context, db Database, client pgwire.Credentials, settings map[string]string) (*connection, error) {
 	// A zero byte would end the name in the startup message, and the rest would become parameters.
-	if strings.ContainsRune(database, 0) {
+	if strings.ContainsRune(client.Database, 0) {
 		return nil, refuse(http.StatusBadRequest, sqlerr.CharacterNotInRepertoire, "the name of the database contains a zero byte")
 	}
-	conn, err := db.Connect(user)
+	conn, err := db.Connect(client.User, client.Client)
 	if err != nil {
 		return nil, err
 	}
-	c := &connection{db: db, conn: conn, life: ctx, frontend: pgproto3.NewFrontend(conn, conn)}
+	c := &connection{db: db, database: client.Database, conn: conn, life: ctx, frontend: pgproto3.NewFrontend(conn, conn)}
 	c.frontend.SetMaxBodyLen(maxMessageBytes)
 	c.stopWatching = context.AfterFunc(ctx, func() {
 		// The server does not notice a closed connection while it runs a statement, so run must
@@ -72,7 +72,7 @@ func connect(ctx context.Context, db Database, user, database string, settings m
 		defer c.running.Unlock()
 		_ = conn.Close()
 	})
-	parameters := map[string]string{"user": user, "database": cmp.Or(database, catalog.DefaultDatabase), "application_name": "fasti console", "client_encoding": "UTF8"}
+	parameters := map[string]string{"user": client.User, "database": client.Database, "application_name": "fasti console", "client_encoding": "UTF8"}
 	maps.Copy(parameters, settings)
 	c.frontend.Send(&pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: parameters})
 	response := newResponse(0)

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,10 +10,14 @@ import (
 	"mime"
 	"net"
 	"net/http"
+	"net/netip"
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/admin"
+	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/server/auth"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -34,8 +39,10 @@ type Database interface {
 	Authenticate(context.Context, pgwire.Credentials) (provedPassword bool, err error)
 	// Account returns what a login needs to know about a role.
 	Account(user string) auth.Account
-	// Connect returns a connection on which user logs in without a password.
-	Connect(user string) (net.Conn, error)
+	// Connect returns a connection on which user logs in without a password, for the client with an address.
+	Connect(user string, client netip.AddrPort) (net.Conn, error)
+	// ResolveDatabase is pgwire.Options.ResolveDatabase.
+	ResolveDatabase(name, user string) string
 	// Cancel cancels the running statement of a connection.
 	Cancel(pid, secret uint32)
 	// Role returns a role from the node's current copy of the catalog, or nil.
@@ -136,6 +143,13 @@ func serveAPI(serve func(*call) error) http.Handler {
 			c.respond(refused.status, map[string]message{"error": {Severity: "ERROR", Code: refused.code, Message: refused.message}})
 		}
 	})
+}
+
+// credentials describes the client of a call that uses a database, or the default one if the name is empty.
+func (h *Handler) credentials(c *call, db Database, user, database string) pgwire.Credentials {
+	database = db.ResolveDatabase(cmp.Or(database, catalog.DefaultDatabase), user)
+	audit.Identify(c.r.Context(), user, database)
+	return pgwire.Credentials{User: user, Database: database, Client: admin.ClientOf(c.r), Encrypted: h.opts.IsEncrypted(c.r)}
 }
 
 // checkOrigin refuses a request that a page of another origin has sent, or could have sent.

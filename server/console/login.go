@@ -5,13 +5,12 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"net/http"
-	"net/netip"
 	"strings"
 	"time"
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/admin"
-	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -32,6 +31,8 @@ type login struct {
 	key tokenHash
 	// role is the role as it was at the login.
 	role *schema.Object
+	// database is the one that the login has named.
+	database string
 	// provedPassword, loopback and encrypted are the conditions under which the login was accepted.
 	provedPassword, loopback, encrypted bool
 	// running holds one element for each of the login's running queries.
@@ -67,12 +68,6 @@ func (h *Handler) database() (Database, error) {
 	return nil, refuse(http.StatusServiceUnavailable, sqlerr.CannotConnectNow, "this node cannot run statements at the moment")
 }
 
-func clientOf(r *http.Request) netip.AddrPort {
-	// If the address does not parse, it is the zero value, which is not loopback.
-	client, _ := netip.ParseAddrPort(r.RemoteAddr)
-	return client
-}
-
 func (h *Handler) login(c *call) error {
 	var request struct{ User, Password, Database string }
 	if err := c.decode(&request, maxRequestBytes); err != nil {
@@ -89,7 +84,8 @@ func (h *Handler) login(c *call) error {
 	// The role is read before the password is checked. If the password changes in between, the login
 	// is tied to the old one and ends at once.
 	role := db.Role(request.User)
-	credentials := pgwire.Credentials{User: request.User, Password: request.Password, Client: clientOf(c.r), Encrypted: h.opts.IsEncrypted(c.r)}
+	credentials := h.credentials(c, db, request.User, request.Database)
+	credentials.Password = request.Password
 	provedPassword, err := db.Authenticate(ctx, credentials)
 	if err != nil {
 		return err
@@ -99,7 +95,7 @@ func (h *Handler) login(c *call) error {
 	}
 	token := rand.Text()
 	l := &login{
-		key: sha256.Sum256([]byte(token)), role: role,
+		key: sha256.Sum256([]byte(token)), role: role, database: credentials.Database,
 		provedPassword: provedPassword, loopback: credentials.Client.Addr().IsLoopback(), encrypted: credentials.Encrypted,
 		running: make(chan struct{}, maxRunningPerLogin), sessions: map[string]*session{}, queries: map[string]context.CancelFunc{},
 	}
@@ -107,7 +103,7 @@ func (h *Handler) login(c *call) error {
 		return err
 	}
 	// Opening a session checks the rest: the LOGIN attribute, the CONNECT privilege and the connection limit.
-	conn, err := connect(ctx, db, role.Name, request.Database, nil)
+	conn, err := connect(ctx, db, credentials, nil)
 	if err != nil {
 		return err
 	}
@@ -173,9 +169,12 @@ func (h *Handler) authorize(c *call) (*login, error) {
 	h.mu.Lock()
 	l := h.logins[sha256.Sum256([]byte(token))]
 	h.mu.Unlock()
+	if l != nil {
+		audit.Identify(c.r.Context(), l.role.Name, l.database)
+	}
 	// The rules for logins depend on the client's address and on TLS. A token must not carry what
 	// they have allowed to a connection for which they are stricter.
-	if !isBearer || l == nil || l.loopback && !clientOf(c.r).Addr().IsLoopback() || l.encrypted && !h.opts.IsEncrypted(c.r) {
+	if !isBearer || l == nil || l.loopback && !admin.ClientOf(c.r).Addr().IsLoopback() || l.encrypted && !h.opts.IsEncrypted(c.r) {
 		return nil, errLoggedOut()
 	}
 	if err := l.checkHost(c.r); err != nil {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dejaq/fasti/server/audit"
+	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -93,7 +95,7 @@ func (h *Handler) query(c *call, l *login) error {
 	}
 	var response *queryResponse
 	if request.Session == "" {
-		response, err = runStateless(ctx, db, l, &request)
+		response, err = runStateless(ctx, db, l, h.credentials(c, db, l.role.Name, request.Database), &request)
 	} else {
 		response, err = h.runInSession(ctx, l, &request)
 	}
@@ -104,13 +106,13 @@ func (h *Handler) query(c *call, l *login) error {
 	return nil
 }
 
-func runStateless(ctx context.Context, db Database, l *login, request *queryRequest) (*queryResponse, error) {
+func runStateless(ctx context.Context, db Database, l *login, client pgwire.Credentials, request *queryRequest) (*queryResponse, error) {
 	// These settings override the role's defaults, because the pages parse the values that they get.
 	settings := map[string]string{"TimeZone": "UTC", "DateStyle": "ISO, MDY", "IntervalStyle": "postgres"}
 	if request.CatalogPath {
 		settings["search_path"] = "pg_catalog"
 	}
-	conn, err := connect(l.ctx, db, l.role.Name, request.Database, settings)
+	conn, err := connect(l.ctx, db, client, settings)
 	if err != nil {
 		return nil, err
 	}
@@ -129,6 +131,7 @@ func (h *Handler) runInSession(ctx context.Context, l *login, request *queryRequ
 		return nil, err
 	}
 	defer h.releaseSession(l, s)
+	audit.Identify(ctx, l.role.Name, s.conn.database)
 	return s.conn.run(ctx, request)
 }
 

@@ -55,7 +55,7 @@ func (h *Handler) open(c *call, l *login) error {
 		end()
 		return err
 	}
-	s.conn, err = connect(ctx, db, l.role.Name, request.Database, nil)
+	s.conn, err = connect(ctx, db, h.credentials(c, db, l.role.Name, request.Database), nil)
 	h.releaseSession(l, s)
 	if err != nil {
 		return err

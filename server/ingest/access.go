@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"net/netip"
 	"strings"
 
 	"github.com/dejaq/fasti/server/admin"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/prom/store"
 )
 
 // defaultUser is the role of a request without credentials.
@@ -21,25 +21,24 @@ func isFromBrowser(r *http.Request) bool {
 	return len(r.Header.Values("Origin")) > 0 || len(r.Header.Values("Sec-Fetch-Site")) > 0
 }
 
-// authenticate returns the role that a request has logged in as.
-func (h *Handler) authenticate(ctx context.Context, db Database, r *http.Request) (string, error) {
+// authenticate logs a request in to a database.
+func (h *Handler) authenticate(ctx context.Context, db Database, r *http.Request, database string) (attempt, error) {
 	user, password, err := credentials(r)
 	if err != nil {
-		return "", err
+		return attempt{}, err
 	}
-	// If the address does not parse, it is the zero value, which is not loopback.
-	client, _ := netip.ParseAddrPort(r.RemoteAddr)
-	c := pgwire.Credentials{User: cmp.Or(user, defaultUser), Password: password, Client: client, Encrypted: h.opts.IsEncrypted(r)}
+	client := admin.ClientOf(r)
+	c := pgwire.Credentials{User: cmp.Or(user, defaultUser), Password: password, Database: database, Client: client, Encrypted: h.opts.IsEncrypted(r)}
 	provedPassword, err := db.Authenticate(ctx, c)
 	if err != nil {
-		return "", err
+		return attempt{}, err
 	}
 	// A page can make its own domain resolve to a loopback address (DNS rebinding). Its requests
 	// then name that domain as their host.
 	if !provedPassword && client.Addr().IsLoopback() && !admin.IsOwnHost(r.Host) {
-		return "", refuse(http.StatusForbidden, "a request without a password must be addressed to localhost or an IP address, not to %.100q", r.Host)
+		return attempt{}, refuse(http.StatusForbidden, "a request without a password must be addressed to localhost or an IP address, not to %.100q", r.Host)
 	}
-	return c.User, nil
+	return attempt{db, store.Login{User: c.User, Database: database, Client: client}, db.View()}, nil
 }
 
 func credentials(r *http.Request) (user, password string, err error) {

@@ -138,22 +138,29 @@ func (h *Handler) observe(serve func(context.Context, http.ResponseWriter, *http
 	}
 }
 
-// admitWriter logs a write request in.
-func (h *Handler) admitWriter(ctx context.Context, r *http.Request) (attempt, error) {
+// databaseForWrite returns the node, unless a write request must be refused before its login.
+func (h *Handler) databaseForWrite(r *http.Request) (Database, error) {
 	if isFromBrowser(r) {
-		return attempt{}, refuse(http.StatusForbidden, "requests from web pages are not allowed")
+		return nil, refuse(http.StatusForbidden, "requests from web pages are not allowed")
 	}
-	db := h.opts.Database()
-	if db == nil {
-		return attempt{}, errNotReady()
+	if db := h.opts.Database(); db != nil {
+		return db, nil
 	}
-	user, err := h.authenticate(ctx, db, r)
-	return attempt{db, user, db.View()}, err
+	return nil, errNotReady()
 }
 
 // write stores the points of a request, and returns when they are durable.
 func (h *Handler) write(ctx context.Context, p protocol, w http.ResponseWriter, r *http.Request) error {
-	a, err := h.admitWriter(ctx, r)
+	db, err := h.databaseForWrite(r)
+	if err != nil {
+		return err
+	}
+	name, _ := destination(r)
+	database, namespace, err := load.Locate(ctx, db, name)
+	if err != nil {
+		return err
+	}
+	a, err := h.authenticate(ctx, db, r, database)
 	if err != nil {
 		return err
 	}
@@ -168,7 +175,7 @@ func (h *Handler) write(ctx context.Context, p protocol, w http.ResponseWriter, 
 		} else if err != nil {
 			return err
 		}
-		return h.writePoints(ctx, a, w, r, &buf.batch)
+		return h.writePoints(ctx, a, namespace, w, r, &buf.batch)
 	})
 }
 
@@ -201,8 +208,8 @@ func (h *Handler) withBody(ctx context.Context, r *http.Request, encoding string
 }
 
 // writePoints stores a batch, and returns a refusal if any of its points were rejected.
-func (h *Handler) writePoints(ctx context.Context, a attempt, w http.ResponseWriter, r *http.Request, batch *point.Batch) error {
-	result, err := h.store(ctx, a.db, a.user, r, batch)
+func (h *Handler) writePoints(ctx context.Context, a attempt, namespace string, w http.ResponseWriter, r *http.Request, batch *point.Batch) error {
+	result, err := h.store(ctx, a, namespace, r, batch)
 	if err != nil {
 		return a.refusePermanent(ctx, err)
 	}
@@ -222,21 +229,21 @@ func (h *Handler) writePoints(ctx context.Context, a attempt, w http.ResponseWri
 
 // store writes a batch to the database that its request names. Points for two unknown databases or
 // retention policies share their tables and can replace each other, so the operator is told.
-func (h *Handler) store(ctx context.Context, db Database, user string, r *http.Request, batch *point.Batch) (load.Result, error) {
-	namespace, policy := destination(r)
+func (h *Handler) store(ctx context.Context, a attempt, namespace string, r *http.Request, batch *point.Batch) (load.Result, error) {
+	name, policy := destination(r)
 	isUnknownPolicy := policy != "" && policy != "autogen" && policy != "default"
 	if isUnknownPolicy && h.opts.Strict {
 		return load.Result{}, refuse(http.StatusNotFound, "retention policy not found: %.100q", policy)
 	}
-	result, err := load.Write(ctx, db, user, load.Namespace{Name: namespace, MustExist: h.opts.Strict}, batch)
+	result, err := load.Write(ctx, a.db, a.login, load.Namespace{Name: namespace, MustExist: h.opts.Strict}, batch)
 	if errors.Is(err, load.ErrUnknownNamespace) {
-		return result, refuse(http.StatusNotFound, "database not found: %.100q", namespace)
+		return result, refuse(http.StatusNotFound, "database not found: %.100q", name)
 	}
 	if err == nil && (isUnknownPolicy || result.IgnoredNamespace) {
 		h.fallbacks.Inc()
 		if minute := time.Now().Unix() / 60; h.lastFallback.Swap(minute) != minute {
 			h.opts.Logger.Warn("ignored an unknown database or retention policy of a write request", slog.String("client", r.RemoteAddr),
-				slog.String("db", fmt.Sprintf("%.100s", namespace)), slog.String("rp", fmt.Sprintf("%.100s", policy)))
+				slog.String("db", fmt.Sprintf("%.100s", name)), slog.String("rp", fmt.Sprintf("%.100s", policy)))
 		}
 	}
 	return result, err

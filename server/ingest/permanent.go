@@ -10,13 +10,14 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/backup"
 	"github.com/dejaq/fasti/server/ingest/load"
+	"github.com/dejaq/fasti/server/prom/store"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // attempt is a request that has logged in.
 type attempt struct {
-	db   Database
-	user string
+	db    Database
+	login store.Login
 	// before is the catalog at the start of the request.
 	before *catalog.View
 }
@@ -48,7 +49,7 @@ func (a attempt) refusePermanent(ctx context.Context, err error) error {
 
 // allowsNoSessions reports whether the role, or the database that a message names, has CONNECTION LIMIT 0.
 func (a attempt) allowsNoSessions(message string) bool {
-	if role := a.before.Object(schema.RoleObject, "", a.user); role != nil && role.Role.Limit == 0 && !role.Role.Superuser {
+	if role := a.before.Object(schema.RoleObject, "", a.login.User); role != nil && role.Role.Limit == 0 && !role.Role.Superuser {
 		return true
 	}
 	_, name, _ := strings.Cut(strings.TrimSuffix(message, `"`), `for database "`)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"mime"
 	"net/http"
-	"net/netip"
 	"strconv"
 	"strings"
 
@@ -32,13 +31,12 @@ type outcome struct {
 
 func (o *outcome) stored() int { return o.Numbers + o.Histograms }
 
-func loginOf(user string, r *http.Request) store.Login {
-	client, _ := netip.ParseAddrPort(r.RemoteAddr)
-	return store.Login{User: user, Database: cmp.Or(r.URL.Query().Get("db"), catalog.DefaultDatabase), Client: client}
-}
-
 func (h *Handler) writeSamples(ctx context.Context, w http.ResponseWriter, r *http.Request, encoding string, decode func(*sample.Batch, []byte) error) (o outcome, err error) {
-	a, err := h.admitWriter(ctx, r)
+	db, err := h.databaseForWrite(r)
+	if err != nil {
+		return o, err
+	}
+	a, err := h.authenticate(ctx, db, r, cmp.Or(r.URL.Query().Get("db"), catalog.DefaultDatabase))
 	if err != nil {
 		return o, err
 	}
@@ -53,7 +51,7 @@ func (h *Handler) writeSamples(ctx context.Context, w http.ResponseWriter, r *ht
 		} else if err != nil {
 			return err
 		}
-		stored, err := a.db.Samples().Write(ctx, loginOf(a.user, r), batch)
+		stored, err := a.db.Samples().Write(ctx, a.login, batch)
 		if err != nil {
 			return a.refusePermanent(ctx, err)
 		}

@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/server/prom/readapi"
 	"github.com/dejaq/fasti/server/prom/store"
 )
@@ -79,23 +82,23 @@ func (h *Handler) query(ctx context.Context, r *http.Request, memory *reservatio
 	if db == nil {
 		return nil, errNotReady()
 	}
-	user, err := h.authenticate(ctx, db, r)
+	// The form is read first, because it may name the database.
+	formErr := r.ParseForm()
+	a, err := h.authenticate(ctx, db, r, cmp.Or(r.Form.Get("db"), r.URL.Query().Get("db"), catalog.DefaultDatabase))
 	if err != nil {
 		return nil, err
 	}
-	if err := r.ParseForm(); err != nil {
-		return nil, refuse(http.StatusBadRequest, "the parameters are invalid or exceed the limit of %d KiB: %v", maxFormBytes>>10, err)
+	if formErr != nil {
+		return nil, refuse(http.StatusBadRequest, "the parameters are invalid or exceed the limit of %d KiB: %v", maxFormBytes>>10, formErr)
 	}
+	audit.SetQuery(ctx, cmp.Or(r.Form.Get("query"), strings.Join(r.Form["match[]"], " or ")))
 	select {
 	case h.queries <- struct{}{}:
 		defer func() { <-h.queries }()
 	case <-ctx.Done():
 		return nil, fmt.Errorf("the node is at its limit of %d concurrent queries: %w", maxQueries, context.Cause(ctx))
 	}
-	login := loginOf(user, r)
-	login.Database = cmp.Or(r.Form.Get("db"), login.Database)
-	a := attempt{db, user, db.View()}
-	err = db.Samples().Read(ctx, login, func(ctx context.Context, reader *store.Reader) error {
+	err = db.Samples().Read(ctx, a.login, func(ctx context.Context, reader *store.Reader) error {
 		answer, err = h.opts.PromQL.Answer(ctx, Query{Route: r.PathValue("route"), Params: r.Form, Reader: reader, Reserve: memory.grow, MaxMemory: memory.maxBytes()})
 		return err
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/policy"
+	"github.com/dejaq/fasti/sql/redact"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -297,7 +298,7 @@ func (s *Scheduler) run(ctx context.Context, id schema.JobID) {
 	// A table that is being written is no news, and neither is the same error as last time.
 	if failure != nil && failure.Code != sqlerr.LockNotAvailable && run.Message != e.logged {
 		s.opts.Logger.Warn("failed to run a job", slog.String("job", j.Title()), slog.String("table", cmp.Or(j.Table, &schema.Table{}).Name),
-			slog.String("error", failure.Message), slog.String("hint", failure.Hint))
+			slog.String("sqlstate", failure.Code), slog.String("error", redact.Message(failure)), slog.String("hint", redact.Text(failure.Hint)))
 	}
 	e.logged = run.Message
 }

@@ -47,6 +47,8 @@ type Options struct {
 	KeepStatistics func(encoded []byte) error
 	// Warnings describes the faults and repairs of this node's replicas.
 	Warnings func() []string
+	// Reload makes this node read its configuration again.
+	Reload func(context.Context, ReloadRequest) error
 }
 
 // Monitor is one node's window on the cluster. It is safe for concurrent use.
@@ -63,6 +65,7 @@ type Monitor struct {
 	history  *question[struct{}, NodeHistory]
 	report   *question[struct{}, int64]
 	samples  *question[[]byte, struct{}]
+	reload   *question[ReloadRequest, struct{}]
 
 	counters   *question[struct{}, Counters]
 	statements *question[struct{}, stats.Statements]
@@ -80,6 +83,9 @@ func New(o Options) *Monitor {
 	m.report = serve(m, "monitor.report", m.localReport)
 	m.samples = serve(m, "monitor.samples", func(_ context.Context, encoded []byte) (struct{}, error) {
 		return struct{}{}, o.KeepStatistics(encoded)
+	})
+	m.reload = serve(m, "monitor.reload", func(ctx context.Context, request ReloadRequest) (struct{}, error) {
+		return struct{}{}, o.Reload(ctx, request)
 	})
 	m.health = serve(m, "monitor.health", m.localHealth)
 	m.history = serve(m, "monitor.history", m.localHistory)
@@ -106,6 +112,15 @@ func (m *Monitor) ShareStatistics(ctx context.Context, encoded []byte) {
 	if len(m.nodes()) > 1 {
 		m.samples.askAll(ctx, viewTimeout, encoded)
 	}
+}
+
+// ReloadRequest asks a node to catch up with ALTER SYSTEM.
+type ReloadRequest struct{}
+
+// Reload passes a request to all nodes, and returns why some have not fulfilled it.
+func (m *Monitor) Reload(ctx context.Context, request ReloadRequest) []*NodeError {
+	_, failed := m.reload.askAll(ctx, commandTimeout, request)
+	return failed
 }
 
 // question is a request of type Q that each node answers with an A.

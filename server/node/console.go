@@ -34,6 +34,10 @@ func (d consoleDatabase) Role(name string) *schema.Object {
 	return d.View().Object(schema.RoleObject, "", name)
 }
 
+func (d consoleDatabase) ResolveDatabase(name, user string) string {
+	return d.c.engine.ResolveDatabase(name, user)
+}
+
 func (d consoleDatabase) Account(user string) auth.Account { return d.c.engine.Account(user) }
 func (d consoleDatabase) Cancel(pid, secret uint32)        { d.c.wire.Cancel(pid, secret) }
 func (d consoleDatabase) Node() int                        { return d.node }

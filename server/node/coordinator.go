@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/tick"
+	"github.com/dejaq/fasti/server/admin"
 	"github.com/dejaq/fasti/server/datadir"
 	"github.com/dejaq/fasti/server/expiry"
 	"github.com/dejaq/fasti/server/internal/statement"
@@ -119,7 +121,13 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 	if err := n.sweepTemporary(ctx, c, n.self.Node); err != nil {
 		return fmt.Errorf("drop old temporary tables: %w", err)
 	}
-	n.openEngine(c)
+	registry := n.newSettings()
+	system, err := settings.OpenSystem(ctx, n.meta, registry)
+	if err != nil {
+		return fmt.Errorf("read the values of ALTER SYSTEM: %w", err)
+	}
+	c.onClose(func(context.Context) error { system.Close(); return nil })
+	n.openEngine(c, registry, system)
 	cleaner := &janitor{n: n, c: c}
 	if c.alone.Load() {
 		if err := cleaner.pass(ctx); err != nil {
@@ -255,7 +263,17 @@ func (n *Node) statisticsDir() string {
 	return n.dir.Sub(datadir.StatisticsFolder)
 }
 
-func (n *Node) openEngine(c *coordinator) {
+// newSettings returns the run-time parameters, with the defaults that the node's flags give them.
+func (n *Node) newSettings() *settings.Registry {
+	registry := settings.NewRegistry(Version, n.files.Sessions, settings.SharedBuffers(n.opts.Config.Cache), settings.SlotLimit(n.slotLimit()))
+	registry.SetAuditDefaults(n.configuredAudit())
+	if d := n.opts.Config.LogMinDuration; d != nil {
+		registry.LogStatementsFrom(*d)
+	}
+	return registry
+}
+
+func (n *Node) openEngine(c *coordinator, registry *settings.Registry, system *settings.System) {
 	activity := monitor.NewActivity()
 	samples := statistics.New(c.db, c.catalog, n.cluster, n.statisticsDir(), n.log.With(slog.String("component", "statistics")))
 	watcher := monitor.New(monitor.Options{
@@ -265,6 +283,7 @@ func (n *Node) openEngine(c *coordinator) {
 		Vitals:         &n.vitals,
 		Warnings:       n.healer.Warnings,
 		KeepStatistics: samples.Receive,
+		Reload:         func(ctx context.Context, _ monitor.ReloadRequest) error { return system.CatchUp(ctx) },
 		NodeOf:         func(pid uint32) schema.NodeID { return schema.NodeID(pgwire.NodeOfPID(pid)) },
 	})
 	c.onClose(func(context.Context) error { watcher.Close(); return nil })
@@ -272,15 +291,12 @@ func (n *Node) openEngine(c *coordinator) {
 		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, System: syscat.New(c.catalog, n.cluster, n.routing.oracle, watcher, samples, n.meta, n.began),
 		Activity: activity, Monitor: watcher, Statistics: samples, Sequences: n.routing.sequences,
 		Notifications: n.notifications, Epoch: c.registration.Epoch, Stats: n.stats, Feeds: n.feeds,
-		Settings: settings.NewRegistry(Version, n.files.Sessions, settings.SharedBuffers(n.opts.Config.Cache), settings.SlotLimit(n.slotLimit())), Skeletons: skel.NewCache(skeletonBytes),
+		Settings: registry, SystemSettings: system, Skeletons: skel.NewCache(skeletonBytes),
 		Memory: op.NewAccount(nil, n.memory.Statements), Spool: n.spool,
 		StateMemory: op.NewAccount(nil, n.memory.Statements), PlanMemory: op.NewAccount(nil, n.memory.Statements/2),
 		Workers: n.opts.Workers, Version: Version, Clock: n.clock.Now, ConfirmedClock: n.clock.Confirmed,
-		Logger: n.log.With(slog.String("component", "session")),
+		Logger: n.log.With(slog.String("component", "session")), Audit: n.audit,
 	}}
-	if d := n.opts.Config.LogMinDuration; d != nil {
-		c.engine.Settings.LogStatementsFrom(*d)
-	}
 	c.engine.System.RotateSecret, c.engine.System.Feeds = n.rotateSecret, n.feeds
 	c.engine.System.RecoverGroups = func(ctx context.Context, lost []schema.NodeID, dryRun bool) (string, error) {
 		return n.recoverGroups(ctx, c, lost, dryRun)
@@ -306,7 +322,7 @@ func (n *Node) openSessions(c *coordinator) {
 		MaxConnections: n.files.Sessions, MessageMemory: n.memory.Statements, Account: c.engine.Account, DecoyKey: n.self.DecoyKey(),
 		Node: uint16(n.self.Node), BeforeLogin: c.engine.CatchUp, ForwardCancel: c.engine.Monitor.ForwardCancel,
 		TLS: n.tls, Guard: !n.opts.Config.Insecure, LoginWarning: n.opts.Config.Warning,
-		Logger: n.log.With(slog.String("component", "pgwire")),
+		Logger: n.log.With(slog.String("component", "pgwire")), Audit: n.audit, ResolveDatabase: c.engine.ResolveDatabase,
 	})
 	c.onClose(func(ctx context.Context) error { c.wire.Close(ctx); return nil })
 }
@@ -318,11 +334,12 @@ func (n *Node) cancelStatement(pid, secret uint32) {
 	}
 }
 
-// isSuperuser checks a login for profiles (admin.Login) by the rules for SQL clients of other
+// isSuperuser checks a login for profiles (admin.Access) by the rules for SQL clients of other
 // machines. It refuses everybody while the node has no coordinator.
-func (n *Node) isSuperuser(user, password, client string) bool {
+func (n *Node) isSuperuser(r *http.Request) bool {
 	c := n.coordinator.Load()
-	return c != nil && c.wire.CheckSuperuser(user, password, client)
+	user, password, ok := r.BasicAuth()
+	return ok && c != nil && c.wire.CheckSuperuser(r.Context(), pgwire.Credentials{User: user, Password: password, Database: catalog.DefaultDatabase, Client: admin.ClientOf(r)})
 }
 
 // haltAfter is how long a coordinator that stops waits for running statements and for commits of

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"net"
 	"sync"
 	"time"
@@ -42,7 +43,7 @@ func (n *Node) openDoor() {
 		}
 		return nil, sqlerr.New(sqlerr.CannotConnectNow, "this node cannot reach a majority of the cluster").
 			WithHint("A majority of the nodes must be running and able to reach each other.")
-	}, pgwire.Options{TLS: n.tls, Logger: n.log.With("component", "pgwire")})
+	}, pgwire.Options{TLS: n.tls, Logger: n.log.With(slog.String("component", "pgwire")), Audit: n.audit})
 	n.onClose(d.close)
 	for _, l := range n.doors() {
 		d.wg.Go(func() { peer.Accept(l, func(c net.Conn) { d.serve(client{Conn: c}) }) })

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"net/netip"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -60,11 +61,11 @@ func (d ingestDatabase) RunDirect(ctx context.Context, st pgwire.Startup, use fu
 	return session.RunDirect(ctx, d.c.wire, st, use)
 }
 
-func (d ingestDatabase) Connect(user string) (net.Conn, error) {
+func (d ingestDatabase) Connect(user string, address netip.AddrPort) (net.Conn, error) {
 	client, server, err := socketPair()
 	if err != nil {
 		return nil, err
 	}
-	d.c.wire.ServeAuthenticated(server, user)
+	d.c.wire.ServeAuthenticated(server, user, address)
 	return client, nil
 }

@@ -34,6 +34,7 @@ import (
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/admin"
+	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/server/backup/schedule"
 	"github.com/dejaq/fasti/server/clock"
 	"github.com/dejaq/fasti/server/config"
@@ -98,6 +99,7 @@ type Testing struct {
 type Node struct {
 	opts  Options
 	log   *slog.Logger
+	audit *audit.Log
 	began time.Time
 	clock *clock.Clock
 	files config.FileLimits
@@ -184,7 +186,8 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 		o.OnStop = o.OnFatal
 	}
 	o.Workers = cmp.Or(o.Workers, runtime.GOMAXPROCS(0))
-	n := &Node{opts: o, memory: o.Config.MemoryBudget(), log: o.Logger, began: time.Now(), files: config.ProcessFileLimits(), ready: make(chan struct{})}
+	n := &Node{opts: o, memory: o.Config.MemoryBudget(), began: time.Now(), files: config.ProcessFileLimits(), ready: make(chan struct{})}
+	n.openLog()
 	n.opts.OnFatal = func(err error) { o.OnFatal(n.explainFatal(err)) }
 	n.stats = stats.New(func(id schema.TableID) bool { return n.catalog.View().TableByID(id) != nil })
 	n.closing, n.close = context.WithCancel(context.Background())
@@ -213,7 +216,7 @@ func (n *Node) start(ctx context.Context) error {
 	n.registerHealthMetrics(exported)
 	if n.http != nil {
 		l := admin.WithConnectionLimit(admin.WithOptionalTLS(n.http, n.tls), n.maxHTTPConnections())
-		a := admin.Serve(l, withProcessMetrics(exported), n.takesClients, n.troubles, n.isSuperuser,
+		a := admin.Serve(l, withProcessMetrics(exported), n.takesClients, n.troubles, admin.Access{IsSuperuser: n.isSuperuser, Audit: n.auditRequests},
 			admin.Probe("/caughtupz", n.newCatchUpProbe()), n.newIngest(exported).Register, n.newConsole().Register)
 		n.onClose(a.Close)
 	}

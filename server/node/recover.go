@@ -62,7 +62,7 @@ func withoutInspected(err error) error {
 }
 
 func (n *Node) runRepair(ctx context.Context, c *coordinator, repair func(context.Context, *recovery.Node) error) error {
-	sessions := pgwire.NewServer(c.engine.Open, pgwire.Options{Account: c.engine.Account, Node: uint16(n.self.Node), Logger: n.log})
+	sessions := pgwire.NewServer(c.engine.Open, pgwire.Options{Account: c.engine.Account, ResolveDatabase: c.engine.ResolveDatabase, Node: uint16(n.self.Node), Logger: n.log})
 	defer sessions.Close(ctx)
 	if err := n.feeds.Invalidate(ctx, "fasti recover may have lost changes", feed.AnySlot); err != nil {
 		return err

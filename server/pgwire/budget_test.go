@@ -68,7 +68,8 @@ func TestPoolPatience(t *testing.T) {
 func TestCopyLineMemory(t *testing.T) {
 	s := NewServer(nil, Options{MessageMemory: 8 << 20, MemoryWait: time.Millisecond})
 	defer s.Close(t.Context())
-	first, second := newConn(s, nil), newConn(s, nil)
+	unused, _ := net.Pipe()
+	first, second := newConn(s, unused), newConn(s, unused)
 	hold := func(c *conn, bytes int) error { return (&CopyIn{w: &c.writer, ctx: t.Context()}).Hold(bytes) }
 	require.NoError(t, hold(first, 2<<20))
 	require.NoError(t, hold(first, 64<<20), "a line that is alone always fits")

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"net/netip"
 	"os"
 	"runtime/debug"
 	"strings"
@@ -35,6 +36,11 @@ type conn struct {
 	message, portal, line charge
 
 	pid, secret uint32
+	// client is the address of the client, or zero if it has none. The client of a connection with
+	// authenticated set is not the other end of net.
+	client netip.AddrPort
+	// endCause is the result of Startup.EndCause.
+	endCause error
 	// authenticated, unless empty, is a role that needs no password on this connection.
 	authenticated string
 	// isBackground becomes Startup.IsBackground if that role logs in.
@@ -71,12 +77,15 @@ type conn struct {
 }
 
 func newConn(s *Server, n net.Conn) *conn {
-	c := &conn{server: s, net: n}
+	c := &conn{server: s, net: n, client: end(n.RemoteAddr()), endCause: errPanicked}
 	c.frames.r, c.frames.reserve = n, refuseLarge
 	c.out.w = n
 	c.writer.c = c
 	return c
 }
+
+// errPanicked is the cause of a session's end until another one is known.
+var errPanicked = errors.New("the connection has panicked")
 
 // serve runs the connection to its end. A panic ends this connection alone.
 func (c *conn) serve() {
@@ -99,7 +108,11 @@ func (c *conn) serve() {
 	defer c.handler.Close()
 	defer c.running.close()
 	c.frames.reserve = c.reserve
-	c.end(c.loop())
+	err := c.loop()
+	if c.endCause = err; err != nil && !errors.As(err, new(*sqlerr.Error)) {
+		c.endCause = sqlerr.New(sqlerr.ConnectionFailure, "connection to client lost")
+	}
+	c.end(err)
 }
 
 // begin does everything up to the first ReadyForQuery.
@@ -119,12 +132,15 @@ func (c *conn) begin() error {
 	}()
 	startup, err := c.startup()
 	if err != nil {
+		if startup.User != "" {
+			c.logRefusal(&startup, err, "")
+		}
 		return err
 	}
 	if s.closing.Load() {
 		return fatal(sqlerr.CannotConnectNow, "the database system is shutting down")
 	}
-	if err := c.login(startup); err != nil {
+	if err := c.login(&startup); err != nil {
 		return err
 	}
 	started = true

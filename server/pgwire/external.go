@@ -6,13 +6,14 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // Credentials is a login that has arrived by another protocol.
 type Credentials struct {
-	User, Password string
-	Client         netip.AddrPort
+	User, Password, Database string
+	Client                   netip.AddrPort
 	// Encrypted says that the client has used TLS.
 	Encrypted bool
 }
@@ -21,11 +22,10 @@ type Credentials struct {
 // is false if the client is trusted without a password. Opening a session checks the rest, such as
 // the role's LOGIN attribute.
 func (s *Server) Authenticate(ctx context.Context, c Credentials) (provedPassword bool, err error) {
+	audit.Identify(ctx, c.User, c.Database)
 	guarded := s.opts.Guard && !c.Client.Addr().IsLoopback()
 	if guarded && !c.Encrypted {
-		err := errPlain()
-		s.logRefusal(c.User, c.Client.String(), asError(err).Message)
-		return false, err
+		return false, s.refuse(c, asError(errPlain()), "")
 	}
 	if s.opts.BeforeLogin != nil {
 		if err := s.opts.BeforeLogin(ctx); err != nil {
@@ -34,10 +34,32 @@ func (s *Server) Authenticate(ctx context.Context, c Credentials) (provedPasswor
 	}
 	verifier, refusal := s.opts.Account(c.User).Challenge(c.User, guarded, s.opts.DecoyKey)
 	if verifier != nil && !s.passwords.Matches(verifier, c.Password) {
-		s.logRefusal(c.User, c.Client.String(), cmp.Or(refusal, "wrong password"))
-		return false, fatal(sqlerr.InvalidPassword, "password authentication failed for user \"%.63s\"", c.User)
+		return false, s.refuse(c, errPassword(c.User), cmp.Or(refusal, "wrong password"))
 	}
 	return verifier != nil, nil
+}
+
+// CheckSuperuser reports whether a client on another machine could log in as a superuser with
+// this password. It logs a failure.
+func (s *Server) CheckSuperuser(ctx context.Context, c Credentials) bool {
+	audit.Identify(ctx, c.User, c.Database)
+	account := s.opts.Account(c.User)
+	verifier, refusal := account.Challenge(c.User, s.opts.Guard, s.opts.DecoyKey)
+	switch {
+	case verifier != nil && !verifier.Matches(c.Password):
+		_ = s.refuse(c, errPassword(c.User), cmp.Or(refusal, "wrong password"))
+	case !account.Superuser:
+		_ = s.refuse(c, fatal(sqlerr.InsufficientPrivilege, "the role is not a superuser"), "")
+	default:
+		return true
+	}
+	return false
+}
+
+// refuse logs a failed login and returns its error. reason is empty if the error says all.
+func (s *Server) refuse(c Credentials, e *sqlerr.Error, reason string) error {
+	s.opts.Audit.LoginFailed(audit.Actor{User: c.User, Database: c.Database, Client: c.Client.String()}, e, cmp.Or(reason, e.Message))
+	return e
 }
 
 // ServeProgram is ServeConn for a connection of the program that embeds the node, which logs in like
@@ -49,13 +71,17 @@ func (s *Server) ServeProgram(c net.Conn, reword func(string) string) {
 }
 
 // ServeAuthenticated is ServeConn for an in-process connection on which user, whom Authenticate has
-// accepted, logs in without a password.
-func (s *Server) ServeAuthenticated(c net.Conn, user string) { s.serveInProcess(c, user, false) }
+// accepted, logs in without a password. The session belongs to the client with the given address.
+func (s *Server) ServeAuthenticated(c net.Conn, user string, client netip.AddrPort) {
+	s.serveInProcess(c, user, client, false)
+}
 
 // ServeBackground is ServeAuthenticated for the server's own work; see Startup.IsBackground.
-func (s *Server) ServeBackground(c net.Conn, user string) { s.serveInProcess(c, user, true) }
+func (s *Server) ServeBackground(c net.Conn, user string) {
+	s.serveInProcess(c, user, netip.AddrPort{}, true)
+}
 
-func (s *Server) serveInProcess(c net.Conn, user string, isBackground bool) {
+func (s *Server) serveInProcess(c net.Conn, user string, client netip.AddrPort, isBackground bool) {
 	s.accepting.Lock()
 	defer s.accepting.Unlock()
 	if s.closing.Load() { // Close may have stopped waiting for connections already
@@ -63,6 +89,6 @@ func (s *Server) serveInProcess(c net.Conn, user string, isBackground bool) {
 		return
 	}
 	conn := newConn(s, c)
-	conn.authenticated, conn.isBackground = user, isBackground
+	conn.authenticated, conn.client, conn.isBackground = user, client, isBackground
 	s.conns.Go(conn.serve)
 }

@@ -29,15 +29,15 @@ func TestAuthenticate(t *testing.T) {
 			require.Equal(t, wantCode, sqlerr.Code(err))
 		}
 	}
-	check(Credentials{"open", "", local, false}, false, "")
-	check(Credentials{"open", "", remote, true}, false, sqlerr.InvalidPassword)
-	check(Credentials{"missing", "", local, false}, false, sqlerr.InvalidPassword)
-	check(Credentials{"closed", "secret", local, false}, true, "")
-	check(Credentials{"closed", "secret", remote, true}, true, "")
-	check(Credentials{"closed", "secret", remote, false}, false, sqlerr.InvalidAuthorization)
-	check(Credentials{"closed", "wrong", local, false}, false, sqlerr.InvalidPassword)
+	check(Credentials{"open", "", "d", local, false}, false, "")
+	check(Credentials{"open", "", "d", remote, true}, false, sqlerr.InvalidPassword)
+	check(Credentials{"missing", "", "d", local, false}, false, sqlerr.InvalidPassword)
+	check(Credentials{"closed", "secret", "d", local, false}, true, "")
+	check(Credentials{"closed", "secret", "d", remote, true}, true, "")
+	check(Credentials{"closed", "secret", "d", remote, false}, false, sqlerr.InvalidAuthorization)
+	check(Credentials{"closed", "wrong", "d", local, false}, false, sqlerr.InvalidPassword)
 
 	// The cache does not keep an expired password alive.
 	accounts["closed"] = auth.Account{Exists: true, Password: verifier, Expired: true}
-	check(Credentials{"closed", "secret", local, false}, false, sqlerr.InvalidPassword)
+	check(Credentials{"closed", "secret", "d", local, false}, false, sqlerr.InvalidPassword)
 }

@@ -91,6 +91,11 @@ type Startup struct {
 	PID uint32
 	// Client and Server are the ends of the connection, zero for a Unix socket.
 	Client, Server netip.AddrPort
+	// Origin is the client as the audit trail names it. Method is how it has authenticated, or "" if it
+	// has done so by another protocol or had no need to.
+	Origin, Method string
+	// EndCause returns why the session ends, or nil if its client has asked for that. It is for Handler.Close.
+	EndCause func() error
 	// Interrupt cancels the running statement, or ends the connection. It may be called by
 	// any goroutine.
 	Interrupt func(end bool)

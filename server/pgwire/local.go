@@ -33,7 +33,7 @@ func (s *Server) RunLocal(ctx context.Context, startup Startup, use func(context
 	unused, _ := net.Pipe()
 	_ = unused.Close()
 	c := newConn(s, unused)
-	c.out.w = io.Discard
+	c.out.w, c.client, c.isBackground = io.Discard, startup.Client, !startup.Client.IsValid()
 	if err := s.registry.add(c); err != nil {
 		return err
 	}
@@ -46,11 +46,17 @@ func (s *Server) RunLocal(ctx context.Context, startup Startup, use func(context
 	return c.run(func(running context.Context) error {
 		defer context.AfterFunc(ctx, func() { c.interrupt(context.Cause(ctx)) })()
 		startup.PID, startup.Interrupt, startup.Terminate, startup.Wake = c.pid, c.signal, c.terminate, c.wake
+		startup.Origin, startup.EndCause = c.origin(), func() error { return c.endCause }
 		handler, err := s.open(running, startup, func(string, string) {})
 		if err != nil {
+			// A write request tries to open further sessions, and does without them.
+			if sqlerr.Code(err) != sqlerr.TooManyConnections {
+				c.logRefusal(&startup, err, "")
+			}
 			return err
 		}
 		defer handler.Close()
-		return use(running, handler, &c.writer)
+		c.endCause = use(running, handler, &c.writer)
+		return c.endCause
 	})
 }

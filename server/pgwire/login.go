@@ -5,12 +5,11 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
-	"fmt"
-	"log/slog"
 	"slices"
 
 	"github.com/jackc/pgproto3/v2"
 
+	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/server/auth"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -20,52 +19,40 @@ const saslMax = 1024
 
 // login authenticates the client, takes a connection slot and opens the session. It logs why a
 // login failed, which the client is not always told.
-func (c *conn) login(startup Startup) error {
+func (c *conn) login(startup *Startup) error {
 	refusal, err := c.admit(startup)
-	var e *sqlerr.Error
-	if refusal == "" && errors.As(err, &e) {
-		refusal = e.Message
-	}
-	// A client that hangs up when it is asked for a password is not logged: psql does so before
-	// it prompts for one.
-	if refusal != "" {
-		c.server.logRefusal(startup.User, c.client(), refusal)
-	}
+	c.logRefusal(startup, err, refusal)
 	return err
 }
 
-// CheckSuperuser reports whether a client on another machine could log in as a superuser with
-// this password. It serves logins outside this protocol, and logs those that fail.
-func (s *Server) CheckSuperuser(user, password, client string) bool {
-	account := s.opts.Account(user)
-	verifier, refusal := account.Challenge(user, s.opts.Guard, s.opts.DecoyKey)
+// logRefusal logs a failed login. A client that hangs up when it is asked for a password is not logged
+// without a reason, because psql does so before it prompts for one.
+func (c *conn) logRefusal(startup *Startup, err error, reason string) {
+	if e, ok := errors.AsType[*sqlerr.Error](err); ok {
+		reason = cmp.Or(reason, e.Message)
+	} else {
+		err = sqlerr.New(sqlerr.InvalidAuthorization, "the client has left")
+	}
+	if reason != "" {
+		c.server.opts.Audit.LoginFailed(audit.Actor{User: startup.User, Database: startup.Database, Client: c.origin()}, err, reason)
+	}
+}
+
+// origin returns Startup.Origin.
+func (c *conn) origin() string {
 	switch {
-	case verifier != nil && !verifier.Matches(password):
-		s.logRefusal(user, client, cmp.Or(refusal, "wrong password"))
-	case !account.Superuser:
-		s.logRefusal(user, client, "the role is not a superuser")
-	default:
-		return true
+	case c.client.IsValid():
+		return c.client.String()
+	case c.isBackground:
+		return audit.Background
+	case c.isInProcess:
+		return audit.InProcess
 	}
-	return false
-}
-
-func (s *Server) logRefusal(user, client, reason string) {
-	// The client chooses the name, so it could fill the log with long ones.
-	s.opts.Logger.Warn("login failed", slog.String("user", fmt.Sprintf("%.63s", user)),
-		slog.String("client", client), slog.String("reason", fmt.Sprintf("%.200s", reason)))
-}
-
-// client returns the client's address for the log.
-func (c *conn) client() string {
-	if a := end(c.net.RemoteAddr()); a.IsValid() {
-		return a.String()
-	}
-	return "local"
+	return audit.UnixSocket
 }
 
 // admit does the work of login. refusal is set if the client was given a decoy to prove.
-func (c *conn) admit(startup Startup) (refusal string, err error) {
+func (c *conn) admit(startup *Startup) (refusal string, err error) {
 	s := c.server
 	guarded := c.guarded()
 	if guarded && c.tls == nil {
@@ -76,9 +63,15 @@ func (c *conn) admit(startup Startup) (refusal string, err error) {
 			return "", err
 		}
 	}
+	startup.Database = s.opts.ResolveDatabase(startup.Database, startup.User)
 	account := s.opts.Account(startup.User)
 	verifier, refusal := account.Challenge(startup.User, guarded, s.opts.DecoyKey)
-	if verifier != nil && startup.User != c.authenticated {
+	switch {
+	case startup.User == c.authenticated:
+	case verifier == nil:
+		startup.Method = "trust"
+	default:
+		startup.Method = "scram-sha-256"
 		if err := c.authenticate(startup.User, verifier); err != nil {
 			return refusal, err
 		}
@@ -90,7 +83,7 @@ func (c *conn) admit(startup Startup) (refusal string, err error) {
 	c.out.message(&pgproto3.AuthenticationOk{})
 	startup.IsInProcess = c.isInProcess
 	startup.IsBackground = c.isBackground && startup.User == c.authenticated
-	if c.handler, err = s.open(s.ctx, startup, c.out.status); err != nil {
+	if c.handler, err = s.open(s.ctx, *startup, c.out.status); err != nil {
 		s.sessions.Add(-1)
 		e := asError(err)
 		e.Severity = "FATAL"
@@ -171,9 +164,13 @@ func saslInitial(body []byte, offered []string) (mechanism string, data []byte, 
 func saslError(err error, user string) error {
 	switch {
 	case err == nil, errors.Is(err, auth.ErrFailed):
-		return fatal(sqlerr.InvalidPassword, "password authentication failed for user \"%s\"", user)
+		return errPassword(user)
 	case errors.Is(err, auth.ErrChannelBinding):
 		return fatal(sqlerr.InvalidAuthorization, "SCRAM channel binding check failed")
 	}
 	return fatal(sqlerr.ProtocolViolation, "malformed SCRAM message")
+}
+
+func errPassword(user string) *sqlerr.Error {
+	return fatal(sqlerr.InvalidPassword, "password authentication failed for user \"%.63s\"", user)
 }

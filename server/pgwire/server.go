@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/server/auth"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -41,6 +42,8 @@ type Options struct {
 	// Account looks up the role that a client asks for. Default: every name is a superuser
 	// without a password.
 	Account func(user string) auth.Account
+	// ResolveDatabase returns the database that a client gets when it asks for name. Default: that one.
+	ResolveDatabase func(name, user string) string
 	// BeforeLogin, unless nil, is called before Account. An error refuses the client.
 	BeforeLogin func(context.Context) error
 	// Node keeps the process ids of this server apart from those of other nodes. Default 1.
@@ -56,8 +59,10 @@ type Options struct {
 	Guard bool
 	// LoginWarning, unless empty, is sent as a warning to each client that has logged in.
 	LoginWarning string
-	// Logger gets one line per failed login or lost connection. Default: none.
+	// Logger gets one line per lost connection. Default: none.
 	Logger *slog.Logger
+	// Audit gets one line per failed login. Default: Logger does.
+	Audit *audit.Log
 }
 
 func (o *Options) ensureDefaults() {
@@ -79,6 +84,12 @@ func (o *Options) ensureDefaults() {
 	o.MessageMemory, o.MemoryWait = cmp.Or(o.MessageMemory, 1<<30), cmp.Or(o.MemoryWait, 20*time.Second)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Audit == nil {
+		o.Audit = audit.New(o.Logger)
+	}
+	if o.ResolveDatabase == nil {
+		o.ResolveDatabase = func(name, _ string) string { return name }
 	}
 }
 

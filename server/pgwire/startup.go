@@ -85,7 +85,8 @@ func (c *conn) startupPacket() ([]byte, error) {
 // end returns the address of one end of a connection, zero unless it is one of TCP.
 func end(a net.Addr) netip.AddrPort {
 	if t, ok := a.(*net.TCPAddr); ok {
-		return t.AddrPort()
+		// A listener on all addresses sees an IPv4 client as ::ffff:a.b.c.d.
+		return netip.AddrPortFrom(t.AddrPort().Addr().Unmap(), t.AddrPort().Port())
 	}
 	return netip.AddrPort{}
 }
@@ -94,8 +95,8 @@ func end(a net.Addr) netip.AddrPort {
 // versions and options that we do not know (NegotiateProtocolVersion).
 func (c *conn) startupMessage(packet []byte) (Startup, error) {
 	minor := binary.BigEndian.Uint32(packet) & 0xffff
-	s := Startup{Parameters: map[string]string{}, PID: c.pid, Interrupt: c.signal, Client: end(c.net.RemoteAddr()), Server: end(c.net.LocalAddr())}
-	s.Terminate, s.Wake = c.terminate, c.wake
+	s := Startup{Parameters: map[string]string{}, PID: c.pid, Interrupt: c.signal, Client: c.client, Server: end(c.net.LocalAddr())}
+	s.Terminate, s.Wake, s.Origin, s.EndCause = c.terminate, c.wake, c.origin(), func() error { return c.endCause }
 	if !bytes.Equal(packet[4:], []byte{0}) {
 		if len(packet) < 6 || packet[len(packet)-1] != 0 || packet[len(packet)-2] != 0 {
 			return s, fatal(sqlerr.ProtocolViolation, "invalid startup packet layout: expected terminator as last byte")

@@ -107,7 +107,7 @@ func TestCheckSuperuser(t *testing.T) {
 	}
 	s, _ := serve(t, Options{Guard: true, Account: func(user string) auth.Account { return accounts[user] }})
 	for user := range accounts {
-		require.Equal(t, user == "admin", s.CheckSuperuser(user, "secret", "client"), user)
-		require.False(t, s.CheckSuperuser(user, "", "client"), user)
+		require.Equal(t, user == "admin", s.CheckSuperuser(t.Context(), Credentials{User: user, Password: "secret"}), user)
+		require.False(t, s.CheckSuperuser(t.Context(), Credentials{User: user}), user)
 	}
 }

@@ -20,6 +20,10 @@
 // functions.go has the built-in functions that need the session. routine_statement.go runs the
 // statements of user-defined functions, and procedure.go has CALL and DO.
 //
+// # Statistics and the audit trail
+//
+// Every statement of a client ends in record.go, which counts it and has audit.go log it.
+//
 // # Concurrency
 //
 // A Session belongs to the goroutine of its connection. All sessions of a node share one Engine.

@@ -9,7 +9,6 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/auth"
-	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -67,18 +66,14 @@ func (e *Engine) admit(ctx context.Context, user string) (*schema.Object, error)
 	return o, nil
 }
 
-// findDatabase returns the database for a connection.
-func (e *Engine) findDatabase(name, user string) (*schema.Object, error) {
+// ResolveDatabase is pgwire.Options.ResolveDatabase.
+func (e *Engine) ResolveDatabase(name, user string) string {
 	view := e.Catalog.View()
-	o := view.DatabaseNamed(name)
 	// Clients send the user's name if they are given no database, and tools connect to postgres.
-	if o == nil && (name == user || name == catalog.PostgresDatabase) {
-		o = view.DatabaseNamed(DefaultDatabase)
+	if (name == user || name == catalog.PostgresDatabase) && view.DatabaseNamed(name) == nil && view.DatabaseNamed(DefaultDatabase) != nil {
+		return DefaultDatabase
 	}
-	if o == nil {
-		return nil, statement.ErrNoDatabase(name)
-	}
-	return o, nil
+	return name
 }
 
 // checkMayConnect applies the options and the privileges of a database to a role that logs in.

@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/rowenc"
+	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/server/stats"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/parse"
@@ -35,7 +36,11 @@ type portal struct {
 	// measured is what its runs have taken so far. isUnrecorded says that the statistics lack it.
 	measured     stats.Execution
 	isUnrecorded bool
-	charged      int64 // its part of the session's memory
+	// settings are those with which its last run began. isAudited says that they ask for a line in the
+	// audit trail, and isLogged that it has been written.
+	settings            *settings.Values
+	isAudited, isLogged bool
+	charged             int64 // its part of the session's memory
 	// direct, unless nil, runs the statement for a Direct.
 	direct func(context.Context, *portal) error
 }
@@ -83,6 +88,7 @@ func (s *Session) columns(st *statement.Statement) ([]pgwire.Column, error) {
 
 // Parse makes a prepared statement.
 func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) error {
+	s.runner.Vars.Refresh()
 	if s.runner.Prepared.Lookup(name) != nil && name != "" {
 		return s.runner.Fail(sqlerr.New(sqlerr.DuplicatePreparedStatement, "prepared statement %q already exists", name), "")
 	}
@@ -91,12 +97,12 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 	defer scope.End()
 	list, err := parse.Parse(text, s.runner.ParseOptions())
 	if err != nil {
-		return s.runner.Fail(err, text)
+		return s.failParse(err, text)
 	}
 	if len(list) > 1 {
-		return s.runner.Fail(sqlerr.New(sqlerr.SyntaxError, "cannot insert multiple commands into a prepared statement"), text)
+		return s.failParse(sqlerr.New(sqlerr.SyntaxError, "cannot insert multiple commands into a prepared statement"), text)
 	}
-	st := &statement.Statement{Text: text}
+	st := &statement.Statement{Text: text, IsWholeText: true}
 	for _, oid := range oids {
 		t, ok := types.ByOID(oid)
 		if !ok {
@@ -114,7 +120,7 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 		st.AST, st.Described = list[0].AST, describeForStats(&list[0])
 		st.Start, st.End = list[0].Pos, list[0].Pos+len(list[0].Source)
 		if err := s.runner.CheckAllowed(st.AST); err != nil {
-			return s.runner.Fail(err, text)
+			return s.failBeforeRun(st, err, text)
 		}
 		s.runner.BeginImplicit() // literals may be now, the start of the transaction
 		// The client is told the result columns, which must not be those of an outdated table.
@@ -124,7 +130,7 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 			}
 		}
 		if err := s.runner.ResolveParameters(st); err != nil {
-			return s.runner.Fail(err, text)
+			return s.failBeforeRun(st, err, text)
 		}
 	} else {
 		st.ParamTypes = nil
@@ -148,6 +154,7 @@ func (s *Session) statement(name string) (*statement.Statement, error) {
 
 // Bind makes a portal.
 func (s *Session) Bind(ctx context.Context, b pgwire.Bind) error {
+	s.runner.Vars.Refresh()
 	st, err := s.statement(b.Statement)
 	if err != nil {
 		return s.runner.Fail(err, "")
@@ -155,12 +162,12 @@ func (s *Session) Bind(ctx context.Context, b pgwire.Bind) error {
 	_, scope := s.runner.WithStatementTimeout(ctx)
 	defer scope.End()
 	if err := s.runner.CheckAllowed(st.AST); err != nil || (st.AST == nil && s.runner.Status() == statement.Failed) {
-		return s.runner.Fail(statement.ErrAborted(), "")
+		return s.failBeforeRun(st, statement.ErrAborted(), "")
 	}
 	s.runner.BeginImplicit() // parameters may be now, the start of the transaction
 	p := &portal{name: b.Portal, statement: st, at: s.runner.Engine.Clock()}
 	if err := s.bind(p, b); err != nil {
-		return s.runner.Fail(err, st.Text)
+		return s.failBeforeRun(st, err, st.Text)
 	}
 	if old, taken := s.portals[b.Portal]; taken {
 		if b.Portal != "" {

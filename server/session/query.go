@@ -18,6 +18,7 @@ import (
 
 // Query runs a simple query string.
 func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) error {
+	s.runner.Vars.Refresh()
 	s.runner.Prepared.Remove("")
 	s.ClosePortal("")
 	if s.slots.EndExport(); s.runner.Backend.IsReplication && replication.IsCommand(text) {
@@ -28,7 +29,7 @@ func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) erro
 	}
 	script, err := s.read(ctx, text)
 	if err != nil {
-		return s.runner.Fail(err, text)
+		return s.failParse(err, text)
 	}
 	if script.Len == 0 {
 		w.Empty()
@@ -45,7 +46,7 @@ func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) erro
 			return s.runner.Fail(err, text)
 		}
 		p := &portal{statement: s.simpleStatement(text, next.AST)}
-		p.statement.Described = describeForStats(&next)
+		p.statement.Described, p.statement.IsWholeText = describeForStats(&next), script.Len == 1
 		p.statement.Start, p.statement.End = next.Pos, next.Pos+len(next.Source)
 		last := i == script.Len-1
 		if err := s.execute(ctx, p, 0, last, w); err != nil {
@@ -83,6 +84,7 @@ func (s *Session) Execute(ctx context.Context, name string, limit uint32, w *pgw
 // CommandComplete. After an error, or a panic, the portal's cursor is closed.
 func (s *Session) execute(ctx context.Context, p *portal, limit uint32, last bool, w *pgwire.Writer) error {
 	if err := s.runner.CheckAllowed(p.statement.AST); err != nil {
+		s.logUnrun(p.statement, err)
 		return err
 	}
 	if p.done {
@@ -95,8 +97,14 @@ func (s *Session) execute(ctx context.Context, p *portal, limit uint32, last boo
 	defer scope.End()
 	defer s.runner.Backend.Task.Finish()
 	s.current = p
-	defer func() { s.current = nil }()
+	hasReturned := false
+	defer func() {
+		if s.current = nil; !hasReturned && p.isAudited {
+			s.logRun(p, measured, sqlerr.New(sqlerr.InternalError, "the statement has panicked"), false)
+		}
+	}()
 	err := s.runner.WithCause(ctx, s.dispatch(ctx, p, limit, last, w))
+	hasReturned = true
 	s.endExecution(p, measured, began, err)
 	if p.done {
 		s.runner.ResetTimeout()

@@ -1,16 +1,11 @@
 package session
 
 import (
-	"context"
-	"log/slog"
-	"strings"
 	"time"
 
-	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/stats"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/parse"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // describeForStats returns what the statistics need to know of a parsed statement.
@@ -43,7 +38,8 @@ func kindOf(stmt ast.Stmt) stats.Kind {
 func (s *Session) beginExecution(p *portal) stats.Execution {
 	x := p.measured
 	p.isUnrecorded, s.taggedRows = false, 0
-	// The role is read now, because the statement may change it.
+	// The role and the settings are read now, because the statement may change them.
+	p.settings, p.isAudited = s.runner.Vars.Values(), s.isAudited(p.statement.AST)
 	if a, err := s.runner.Authority(); err == nil && x.Role == 0 {
 		x.Role = a.Current.ID
 	}
@@ -66,21 +62,25 @@ func (s *Session) endExecution(p *portal, x stats.Execution, began time.Time, er
 	if isSuspended {
 		x.Examined += s.runner.Recorder.Rows.TakeExamined() // or they would count for the next statement
 		p.measured, p.isUnrecorded = x, true
+		if p.isAudited && !p.isLogged { // the client has rows already, and may never ask for the rest
+			s.logRun(p, x, nil, false)
+		}
 		return
 	}
-	s.record(p.statement, x, err)
+	s.record(p, x, err)
 }
 
 // recordSuspended records a portal that is closed before its last row.
 func (s *Session) recordSuspended(p *portal) {
 	if p.isUnrecorded {
 		p.isUnrecorded = false
-		s.record(p.statement, p.measured, nil)
+		s.record(p, p.measured, nil)
 	}
 }
 
-// record passes an execution to the statistics and, if it was slow, to the log.
-func (s *Session) record(st *statement.Statement, x stats.Execution, err error) {
+// record passes an execution to the statistics and to the audit trail.
+func (s *Session) record(p *portal, x stats.Execution, err error) {
+	st := p.statement
 	described := &st.Described
 	// As in PostgreSQL, pg_stat_statements shows EXECUTE as the statement that it runs, and leaves
 	// out PREPARE and DEALLOCATE.
@@ -94,27 +94,8 @@ func (s *Session) record(st *statement.Statement, x stats.Execution, err error) 
 	}
 	x.Failed = err != nil
 	s.runner.Recorder.Record(described, x)
-	if limit := s.runner.Vars.Values().LogMinDuration; limit >= 0 && x.Duration >= limit {
-		s.logSlow(described, x, err)
+	limit := s.runner.Vars.Values().LogMinDuration
+	if isSlow := limit >= 0 && x.Duration >= limit; isSlow || p.isAudited && (!p.isLogged || err != nil) {
+		s.logRun(p, x, err, isSlow)
 	}
-}
-
-// logSlow logs a statement that took at least log_min_duration_statement.
-func (s *Session) logSlow(st *stats.Statement, x stats.Execution, err error) {
-	text := st.Source
-	switch {
-	case st.Kind == stats.Other: // its strings may be passwords
-		text = st.Normalized()
-	case len(text) > stats.MaxText:
-		text = strings.ToValidUTF8(text[:stats.MaxText], "") + "..."
-	}
-	attrs := []slog.Attr{
-		slog.Float64("duration_ms", float64(x.Duration.Microseconds())/1000), slog.String("statement", text), slog.Int64("rows", x.Rows),
-		slog.String("user", s.runner.Backend.User), slog.String("application", s.runner.Vars.Values().ApplicationName),
-		slog.Uint64("pid", uint64(s.runner.Backend.PID)), slog.Int64("queryid", int64(st.Fingerprint)),
-	}
-	if err != nil {
-		attrs = append(attrs, slog.String("sqlstate", sqlerr.Code(s.runner.Translate(err))))
-	}
-	s.runner.Engine.Logger.LogAttrs(context.Background(), slog.LevelWarn, "slow statement", attrs...)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // replicate runs a command of a replication connection. As in PostgreSQL, statement_timeout does not apply.
-func (s *Session) replicate(ctx context.Context, text string, w *pgwire.Writer) error {
+func (s *Session) replicate(ctx context.Context, text string, w *pgwire.Writer) (err error) {
 	command, err := replication.Parse(text)
 	switch {
 	case err != nil:
@@ -19,7 +19,8 @@ func (s *Session) replicate(ctx context.Context, text string, w *pgwire.Writer) 
 	case s.runner.Status() == statement.Failed:
 		return statement.ErrAborted()
 	}
-	s.runner.EnterStatement(text, true, w)
+	began := s.runner.EnterStatement(text, true, w)
+	defer func() { s.logReplication(text, began, err) }()
 	defer s.runner.LeaveStatement()
 	if err := s.slots.Run(ctx, command, w); err != nil {
 		if e, ok := errors.AsType[*sqlerr.Error](err); ok && e.Severity == "FATAL" {

@@ -59,6 +59,9 @@ type Session struct {
 	told   map[string]string
 	toldOf *settings.Values
 
+	// endCause is pgwire.Startup.EndCause.
+	endCause func() error
+
 	indexes *maintenance.LeftIndexes
 	slots   *replication.Session
 	dump    *dump.Session // nil until the first COPY of a backup or a dump
@@ -68,10 +71,11 @@ var _ pgwire.Handler = (*Session)(nil)
 
 // Open makes the session of a connection; status tells the client a setting.
 func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, value string)) (pgwire.Handler, error) {
-	database, err := e.findDatabase(st.Database, st.User)
-	if err != nil {
-		return nil, err
+	database := e.Catalog.View().DatabaseNamed(st.Database)
+	if database == nil {
+		return nil, statement.ErrNoDatabase(st.Database)
 	}
+	var err error
 	role := e.Catalog.View().Object(schema.RoleObject, "", st.User)
 	if role == nil || !st.IsBackground {
 		if role, err = e.admit(ctx, st.User); err == nil {
@@ -84,7 +88,7 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 	if st.IsReplication && !replication.MayReplicate(role) {
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "must be superuser or replication role to start walsender")
 	}
-	s := &Session{portals: map[string]*portal{}, indexes: &e.indexes}
+	s := &Session{portals: map[string]*portal{}, indexes: &e.indexes, endCause: st.EndCause}
 	if s.runner, err = statement.NewRunner(&e.Engine, sessionHost{s}, st, database, role); err != nil {
 		return nil, err
 	}
@@ -94,11 +98,19 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 	for _, name := range slices.Sorted(maps.Keys(s.told)) {
 		status(name, s.told[name])
 	}
+	if values := s.runner.Vars.Values(); values.Audit.Connections {
+		s.trail(values).Connected(st.Method)
+	}
 	return s, nil
 }
 
 // Close closes the portals and rolls back what is open.
 func (s *Session) Close() {
+	defer func() {
+		if values := s.runner.Vars.Values(); values.Audit.Disconnections {
+			s.trail(values).Disconnected(s.runner.Engine.Clock().Sub(s.runner.Backend.Start), s.endCause())
+		}
+	}()
 	defer s.runner.Close()
 	defer s.slots.Close()
 	s.closeAllPortals()

@@ -29,6 +29,13 @@ func (s *Session) utility(ctx context.Context, p *portal, last bool, w *pgwire.W
 		tag, err = "DO", s.doStatement(ctx, p, st, last)
 	case *ast.SetVar:
 		tag, err = s.set(ctx, p, st)
+	case *ast.AlterSystem:
+		if err = s.runner.SyncCatalog(ctx); err == nil {
+			tag, err = "ALTER SYSTEM", s.runner.AlterSystem(ctx, st)
+		}
+		if err == nil && !st.Set.Default {
+			s.noteNoEffect(st.Set.Name)
+		}
 	case *ast.Show:
 		tag, err = "", s.show(st, p, w)
 	case *ast.Discard:
@@ -125,7 +132,7 @@ func (s *Session) set(ctx context.Context, p *portal, st *ast.SetVar) (string, e
 	}
 	switch {
 	case st.Default && st.Name == "":
-		s.runner.Vars.ResetAll()
+		s.runner.ResetAll()
 		return "RESET", nil
 	case st.Default:
 		tag := "SET"
@@ -138,11 +145,17 @@ func (s *Session) set(ctx context.Context, p *portal, st *ast.SetVar) (string, e
 	if err != nil {
 		return "", err
 	}
-	err = s.runner.Set(scope, st.Name, text)
-	if name := strings.ToLower(st.Name); err == nil && s.runner.Engine.Settings.HasNoEffect(name) {
-		s.runner.Notice(&sqlerr.Error{Severity: "NOTICE", Code: sqlerr.SuccessfulCompletion, Message: "parameter \"" + name + "\" has no effect"})
+	if err = s.runner.Set(scope, st.Name, text); err == nil {
+		s.noteNoEffect(st.Name)
 	}
 	return "SET", err
+}
+
+// noteNoEffect tells the client if a parameter that it has set is ignored.
+func (s *Session) noteNoEffect(name string) {
+	if name = strings.ToLower(name); s.runner.Engine.Settings.HasNoEffect(name) {
+		s.runner.Notice(&sqlerr.Error{Severity: "NOTICE", Code: sqlerr.SuccessfulCompletion, Message: "parameter \"" + name + "\" has no effect"})
+	}
 }
 
 func (s *Session) show(st *ast.Show, p *portal, w *pgwire.Writer) error {
@@ -207,8 +220,8 @@ func (s *Session) discard(ctx context.Context, st *ast.Discard) (string, error) 
 		if err := errors.Join(s.runner.Advisory.UnlockAll(), s.runner.Notifications.Unlisten("")); err != nil {
 			return "", err
 		}
-		s.runner.Vars.ResetAll()
 		s.runner.Vars.ResetRoles()
+		s.runner.ResetAll()
 	}
 	if what == "ALL" || what == "TEMP" || what == "TEMPORARY" {
 		if err := s.runner.DiscardTemporary(ctx); err != nil {

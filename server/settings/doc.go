@@ -8,9 +8,9 @@
 //	Session   SET
 //	Startup   the role's defaults and the client's start-up message; RESET returns to these
 //
-// The first scope that has a value wins, and the default applies if none has. Statements do not
-// read the texts. They read Values, which holds the parameters that affect them in typed form
-// and is rebuilt whenever a parameter changes.
+// The first scope that has a value wins. If none has, the value of ALTER SYSTEM applies (see
+// System), or else the default. Statements do not read the texts. They read Values, which holds the
+// parameters that affect them in typed form and is rebuilt whenever a parameter changes.
 //
 // This package does not check privileges. The session does that before it calls Set.
 package settings

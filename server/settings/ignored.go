@@ -65,7 +65,6 @@ func ignoredSettings() (list []Definition) {
 	add(among("pglz lz4"), "default_toast_compression=pglz")
 	add(among("copy clone"), "file_copy_method=copy")
 	add(among("terse default verbose"), "log_error_verbosity=default")
-	add(among("none ddl mod all"), "log_statement=none")
 	add(among("md5 scram-sha-256"), "password_encryption=scram-sha-256")
 	add(among("none cache snapshot"), "stats_fetch_consistency=cache")
 	add(among("none pl all"), "track_functions=none")

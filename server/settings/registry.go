@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/kv/vector"
@@ -29,8 +30,17 @@ type Definition struct {
 	Description string
 }
 
-// LogMinDurationName is the parameter that turns on the log of slow statements.
-const LogMinDurationName = "log_min_duration_statement"
+// normalize checks a value and returns it as SHOW prints it. current supplies the parts that it leaves out.
+func (d *Definition) normalize(text, current string) (string, error) {
+	if d.check == nil {
+		return text, nil
+	}
+	text, err := d.check(text)
+	if err == nil && d.Name == "DateStyle" {
+		text = completed(text, current)
+	}
+	return text, err
+}
 
 // settingList holds every parameter, by name. What Fasti cannot do differently
 // accepts the one value that is true.
@@ -60,7 +70,6 @@ func settingList(version string, maxConnections int, zones *value.Zones) []Defin
 		{"lc_collate", "C", false, true, nil, "Shows the collation order locale."},
 		{"lc_ctype", "C.UTF-8", false, true, nil, "Shows the character classification and case conversion locale."},
 		{"lock_timeout", "0", false, false, milliseconds("lock_timeout"), "Sets the maximum allowed duration of any wait for a lock."},
-		{LogMinDurationName, "-1", false, false, millisecondsFrom(LogMinDurationName, -1), "Sets the minimum execution time above which all statements will be logged."},
 		{"max_connections", strconv.Itoa(maxConnections), false, true, nil, "Sets the maximum number of concurrent connections."},
 		{"max_identifier_length", "63", false, true, nil, "Shows the maximum identifier length."},
 		{"max_query_memory", "1GB", false, false, size("max_query_memory"), "Sets the memory one statement may use for sorting, joining and grouping."},
@@ -85,12 +94,13 @@ func settingList(version string, maxConnections int, zones *value.Zones) []Defin
 	}
 }
 
-// Registry holds the definitions of all parameters. It is immutable, and all sessions share it.
+// Registry holds the definitions of all parameters. All sessions share it, and only a System changes it.
 type Registry struct {
 	byName map[string]*Definition // by lower-case name
 	sorted []*Definition
 	tuning map[string]bool // the parameters that have no effect, by lower-case name
 	zones  *value.Zones
+	system atomic.Pointer[systemValues]
 }
 
 // NewRegistry returns the parameters of a server with this version and connection limit.
@@ -100,7 +110,7 @@ func NewRegistry(version string, maxConnections int, more ...Definition) *Regist
 	for _, d := range tuning {
 		r.tuning[d.Name] = true
 	}
-	for _, d := range slices.Concat(settingList(version, maxConnections, r.zones), clientSettings(), tuning, more) {
+	for _, d := range slices.Concat(settingList(version, maxConnections, r.zones), auditSettings(), clientSettings(), tuning, more) {
 		r.byName[strings.ToLower(d.Name)] = &d
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.byName)) {
@@ -134,5 +144,5 @@ func IsRole(name string) bool {
 
 // IsForSuperusers reports whether a parameter guards the data or the node, so that only a superuser may change it.
 func IsForSuperusers(name string) bool {
-	return slices.Contains([]string{"session_replication_role", "temp_file_limit", LogMinDurationName}, strings.ToLower(name))
+	return IsForAudit(name) || slices.Contains([]string{"session_replication_role", "temp_file_limit"}, strings.ToLower(name))
 }

@@ -180,7 +180,7 @@ func TestValues(t *testing.T) {
 		require.Equal(t, defaults.WorkMem, v.Values().WorkMem)
 		require.Equal(t, "256MB", v.text("work_mem"))
 	}
-	v.ResetAll()
+	v.ResetAll(true)
 	defaults.allocated = v.Values().allocated // a running total, which nothing resets
 	require.Equal(t, defaults, *v.Values())
 }

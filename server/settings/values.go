@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/sql/charset"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -43,12 +44,15 @@ type Values struct {
 
 	// LogMinDuration is the duration from which statements are logged. It is negative for none.
 	LogMinDuration time.Duration
+	Audit          audit.Policy
 
 	// MaxQueryMemory, WorkMem and TempFileLimit are in bytes. TempFileLimit is -1 for no limit.
 	MaxQueryMemory, WorkMem, TempFileLimit int64
 	BatchRows                              int
 
 	searchPath []string
+	// system is what these values have taken from ALTER SYSTEM.
+	system *systemValues
 	// bytes and allocated are size and allocated of the Variables.
 	bytes, allocated int64
 }
@@ -118,12 +122,13 @@ func (v *Variables) rebuild() {
 		IdleSessionTimeout:       v.duration("idle_session_timeout"),
 		IdleInTransactionTimeout: v.duration("idle_in_transaction_session_timeout"),
 		LogMinDuration:           v.duration(LogMinDurationName),
+		Audit:                    policyOf(v.text),
 		MaxQueryMemory:           v.bytes("max_query_memory"),
 		WorkMem:                  v.bytes("work_mem"),
 		TempFileLimit:            v.bytes("temp_file_limit"),
 		BatchRows:                checked(strconv.Atoi(v.text("fasti.batch_rows"))),
 	}
-	values.bytes, values.allocated = v.size, v.allocated
+	values.bytes, values.allocated, values.system = v.size, v.allocated, v.system
 	values.searchPath, _ = splitIdentifiers(v.text("search_path"))
 	if role := v.text("role"); role != "none" {
 		values.Role = role

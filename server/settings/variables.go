@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"strings"
@@ -27,6 +28,8 @@ type Variables struct {
 	registry *Registry
 	// The maps are keyed by lower-case name.
 	startup, session, local map[string]string
+	// system has the values of ALTER SYSTEM as of the last Refresh, and systemAtLogin as of the session's start.
+	system, systemAtLogin *systemValues
 	// shared says that a Snapshot refers to session and local, so they are copied before a
 	// change. Every transaction takes a snapshot, and few change a parameter.
 	shared bool
@@ -40,8 +43,18 @@ type Variables struct {
 // NewVariables returns the parameters of a new session, all at their defaults.
 func (r *Registry) NewVariables() *Variables {
 	v := &Variables{registry: r, startup: map[string]string{}, session: map[string]string{}, local: map[string]string{}}
+	v.system = r.system.Load()
+	v.systemAtLogin = v.system
 	v.rebuild()
 	return v
+}
+
+// Refresh adopts what ALTER SYSTEM has changed. A session calls it between statements.
+func (v *Variables) Refresh() {
+	if system := v.registry.system.Load(); system != v.system {
+		v.system = system
+		v.rebuild()
+	}
 }
 
 // Values returns the current values in typed form. The caller must not change them. The pointer
@@ -50,7 +63,9 @@ func (r *Registry) NewVariables() *Variables {
 func (v *Variables) Values() *Values { return v.values.Load() }
 
 // Fingerprint returns a text that is equal for two sessions only if all their parameters are.
-func (v *Variables) Fingerprint() string { return fmt.Sprintf("%q%q%q", v.startup, v.session, v.local) }
+func (v *Variables) Fingerprint() string {
+	return fmt.Sprintf("%q%q%q%q", cmp.Or(v.system, &systemValues{}).texts, v.startup, v.session, v.local)
+}
 
 // Watch calls watcher with the current values, and again after each change.
 func (v *Variables) Watch(watcher func(*Values)) {
@@ -74,7 +89,9 @@ func (v *Variables) Get(name string) (text string, ok bool) { return v.get(strin
 // get is Get for a name in lower case.
 func (v *Variables) get(key string) (text string, ok bool) {
 	for _, scope := range []map[string]string{v.local, v.session} {
-		if text, ok := scope[key]; ok {
+		if text, ok := scope[key]; text == wasReset {
+			break
+		} else if ok {
 			return text, true
 		}
 	}
@@ -90,10 +107,14 @@ func (v *Variables) resetValue(key string) (text string, ok bool) {
 	if text, ok := v.startup[key]; ok {
 		return text, true
 	}
-	if d := v.registry.byName[key]; d != nil {
-		return d.Default, true
+	switch d := v.registry.byName[key]; {
+	case d == nil:
+		return "", false
+	case IsFixedAtLogin(key):
+		return v.systemAtLogin.valueOf(key, d), true
+	default:
+		return v.system.valueOf(key, d), true
 	}
-	return "", false
 }
 
 // IsChanged reports whether a parameter has been set since the session began.
@@ -107,29 +128,33 @@ func (v *Variables) IsChanged(name string) bool {
 // Set checks a value and stores it. A name with a dot that is not defined is a placeholder for
 // an application's own parameter, and accepts any text.
 func (v *Variables) Set(scope Scope, name, text string) error {
-	d, err := v.changeable(name)
+	d, err := v.changeable(scope, name)
 	if err != nil {
 		return err
 	}
-	if d != nil && d.check != nil {
-		if text, err = d.check(text); err != nil {
+	if d != nil {
+		if text, err = d.normalize(text, v.text(strings.ToLower(name))); err != nil {
 			return err
-		}
-		if d.Name == "DateStyle" {
-			text = completed(text, v.text("datestyle"))
 		}
 	}
 	v.store(scope, name, text)
 	return nil
 }
 
+// wasReset is what RESET stores for a parameter that is defined. A copy of the value would hide a later
+// ALTER SYSTEM. No other value can have a zero byte.
+const wasReset = "\x00"
+
 // Reset returns a parameter to its value at the start of the session.
 func (v *Variables) Reset(scope Scope, name string) error {
-	if _, err := v.changeable(name); err != nil {
+	d, err := v.changeable(scope, name)
+	if err != nil {
 		return err
 	}
 	// A placeholder that was never set stays unknown. One that was set becomes the empty string.
-	if _, known := v.Get(name); known {
+	if d != nil {
+		v.store(scope, name, wasReset)
+	} else if _, known := v.Get(name); known {
 		text, _ := v.ResetValue(name)
 		v.store(scope, name, text)
 	}
@@ -137,13 +162,15 @@ func (v *Variables) Reset(scope Scope, name string) error {
 }
 
 // changeable returns the definition of a parameter that may be changed, or nil for a placeholder.
-func (v *Variables) changeable(name string) (*Definition, error) {
+func (v *Variables) changeable(scope Scope, name string) (*Definition, error) {
 	d := v.registry.Lookup(name)
 	switch {
 	case d == nil && !strings.Contains(name, "."):
 		return nil, Unknown(name)
 	case d != nil && d.Fixed:
 		return nil, sqlerr.New(sqlerr.CantChangeRuntimeParam, "parameter %q cannot be changed", d.Name)
+	case IsFixedAtLogin(name) && (scope == Session || scope == Local):
+		return nil, sqlerr.New(sqlerr.CantChangeRuntimeParam, "parameter %q cannot be set after connection start", d.Name)
 	}
 	return d, nil
 }
@@ -197,12 +224,13 @@ func (v *Variables) recount() {
 	v.rebuild()
 }
 
-// ResetAll is RESET ALL: it resets all parameters except those that name the session's roles.
-func (v *Variables) ResetAll() {
+// ResetAll is RESET ALL: it resets all parameters except those that name the session's roles. It
+// resets those of the audit trail only for a superuser.
+func (v *Variables) ResetAll(isSuperuser bool) {
 	v.unshare()
 	for _, scope := range []map[string]string{v.local, v.session} {
 		for key := range scope {
-			if IsRole(key) {
+			if IsRole(key) || !isSuperuser && IsForAudit(key) {
 				continue
 			}
 			delete(scope, key)
@@ -250,6 +278,10 @@ func (v *Variables) Save() Snapshot {
 func (v *Variables) Restore(s Snapshot) bool {
 	v.session, v.local, v.shared = s.session, s.local, true
 	v.size = s.values.bytes
+	if s.values.system != v.system { // a rollback does not undo ALTER SYSTEM
+		v.rebuild()
+		return true
+	}
 	return v.publish(s.values)
 }
 

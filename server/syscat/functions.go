@@ -151,8 +151,9 @@ func functionNamed(name string) code {
 		return (*call).replicaIdentity
 	case "row_security_active":
 		return (*call).rowSecurityActive
-	case "pg_jit_available", "pg_is_wal_replay_paused",
-		"pg_reload_conf", "pg_rotate_logfile": // the last two: nothing has been done
+	case "pg_reload_conf":
+		return (*call).reloadConfiguration
+	case "pg_jit_available", "pg_is_wal_replay_paused", "pg_rotate_logfile": // the last: nothing has been done
 		return always(vector.BoolDatum(false))
 	case "pg_my_temp_schema":
 		return func(c *call) (vector.Datum, error) { return vector.IntDatum(int64(int32(c.temporaryOID()))), nil }

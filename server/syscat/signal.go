@@ -89,6 +89,17 @@ func (c *call) terminateBackend() (vector.Datum, error) {
 	return vector.BoolDatum(true), nil
 }
 
+// reloadConfiguration is pg_reload_conf, for all nodes. As in PostgreSQL, a bad file does not make it fail.
+func (c *call) reloadConfiguration() (vector.Datum, error) {
+	if err := c.checkOperator(0); err != nil {
+		return vector.NullDatum, err
+	}
+	for _, failure := range c.monitor.Reload(c.q.Go, monitor.ReloadRequest{}) {
+		c.warn("could not reload the configuration of %v", failure)
+	}
+	return vector.BoolDatum(true), nil
+}
+
 func (r *Reader) warn(format string, args ...any) {
 	if r.q.Notice != nil {
 		w := sqlerr.New(sqlerr.Warning, format, args...)

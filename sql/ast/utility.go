@@ -51,6 +51,12 @@ type SetVar struct {
 	Default bool
 }
 
+// AlterSystem is ALTER SYSTEM SET or RESET.
+type AlterSystem struct {
+	Pos int
+	Set *SetVar
+}
+
 // SetTransaction is SET TRANSACTION, or with Session SET SESSION
 // CHARACTERISTICS AS TRANSACTION.
 type SetTransaction struct {
@@ -328,3 +334,5 @@ func (*Unlisten) stmt()       {}
 func (*Notify) stmt()         {}
 func (*NoOp) stmt()           {}
 func (*Unsupported) stmt()    {}
+
+func (*AlterSystem) stmt() {}

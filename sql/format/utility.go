@@ -27,6 +27,8 @@ func appendUtility(dst []byte, s ast.Stmt) []byte {
 		return AppendIdent(append(dst, "RELEASE SAVEPOINT "...), s.Name)
 	case *ast.SetVar:
 		return appendSetVar(dst, s)
+	case *ast.AlterSystem:
+		return appendSetVar(append(dst, "ALTER SYSTEM "...), s.Set)
 	case *ast.SetTransaction:
 		if s.Session {
 			return appendModes(append(dst, "SET SESSION CHARACTERISTICS AS TRANSACTION"...), s.Modes)

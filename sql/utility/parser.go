@@ -46,6 +46,10 @@ func (p *parser) statement() ast.Stmt {
 		return p.set()
 	case lex.KwReset:
 		return p.reset()
+	case lex.KwAlter:
+		if p.WordAhead(1, lex.KwSystem) {
+			return p.alterSystem()
+		}
 	case lex.KwShow:
 		return p.show()
 	case lex.KwDiscard:

@@ -215,6 +215,22 @@ func (p *parser) reset() ast.Stmt {
 	return s
 }
 
+// alterSystem reads ALTER SYSTEM, which has none of the special forms of SET and RESET.
+func (p *parser) alterSystem() ast.Stmt {
+	s := &ast.AlterSystem{Pos: p.Pos()}
+	p.ExpectWord(lex.KwAlter, lex.KwSystem)
+	s.Set = &ast.SetVar{Pos: p.Pos()}
+	if p.AcceptWord(lex.KwSet) {
+		p.setGeneric(s.Set)
+		return s
+	}
+	p.ExpectWord(lex.KwReset)
+	if s.Set.Default = true; !p.AcceptWord(lex.KwAll) {
+		s.Set.Name = p.variable()
+	}
+	return s
+}
+
 // show reads SHOW of a setting. Cockroach shows objects too, which is refused.
 func (p *parser) show() ast.Stmt {
 	s := &ast.Show{Pos: p.Pos()}

@@ -48,7 +48,7 @@ type Result struct {
 	IgnoredNamespace bool
 }
 
-// Namespace is the schema or database that a request names.
+// Namespace is the schema that Locate has found for a request.
 type Namespace struct {
 	// Name may be empty.
 	Name string
@@ -70,7 +70,7 @@ type loader struct {
 	database  *schema.Object
 	namespace string
 	role      schema.ObjectID
-	user      string
+	login     store.Login
 	// rowSplits counts the transactions that were split in order to find a bad row.
 	rowSplits atomic.Int64
 
@@ -79,19 +79,17 @@ type loader struct {
 	result Result
 }
 
-// Write stores a batch as the role user, whom the caller has authenticated. The tables are in the
-// default database's schema namespace if that exists, or else in the database of that name. Without
-// such a schema they are in the role's current schema.
+// Write stores a batch for a client whom the caller has authenticated. The tables are in the schema
+// namespace, or in the role's current schema if there is no such schema.
 //
 // Points that cannot be stored are added to the rejections of the batch. After an error, any part of
 // the batch may be stored. An error of the SQL session, such as a refused login, is a *sqlerr.Error.
-func Write(ctx context.Context, db Database, user string, namespace Namespace, batch *point.Batch) (Result, error) {
-	l := &loader{db: db, user: user, batch: batch, namespace: namespace.Name}
-	err := l.chooseDatabase(ctx)
-	if err != nil {
-		return Result{}, err
+func Write(ctx context.Context, db Database, login store.Login, namespace Namespace, batch *point.Batch) (Result, error) {
+	l := &loader{db: db, login: login, database: db.View().DatabaseNamed(login.Database), batch: batch, namespace: namespace.Name}
+	if l.database == nil {
+		return Result{}, sqlerr.New(sqlerr.InvalidCatalogName, "database \"%s\" does not exist", login.Database)
 	}
-	err = db.RunDirect(ctx, l.startup(), func(ctx context.Context, s *session.Direct) error {
+	err := db.RunDirect(ctx, l.startup(), func(ctx context.Context, s *session.Direct) error {
 		l.session = s
 		return l.load(ctx, namespace.MustExist)
 	})
@@ -103,28 +101,27 @@ func Write(ctx context.Context, db Database, user string, namespace Namespace, b
 
 // startup overrides the role's defaults, on which the statements must not depend.
 func (l *loader) startup() pgwire.Startup {
-	return pgwire.Startup{User: l.user, Database: l.database.Name, Parameters: map[string]string{
+	return pgwire.Startup{User: l.login.User, Database: l.login.Database, Client: l.login.Client, Parameters: map[string]string{
 		"application_name": "fasti ingest", "client_min_messages": "error", "default_transaction_isolation": "read committed", "lock_timeout": "10s",
 	}}
 }
 
-// chooseDatabase sets l.database. A schema takes precedence over a database, so that creating a
-// database does not redirect the senders that have been naming the schema.
-func (l *loader) chooseDatabase(ctx context.Context) error {
-	if l.namespace != "" {
-		if err := l.db.CatchUp(ctx); err != nil {
-			return err
-		}
+// Locate returns the database and the schema that a request means by a name, which may be empty. A schema
+// of the default database takes precedence over a database, so that creating a database does not redirect
+// the senders that have been naming the schema.
+func Locate(ctx context.Context, db Database, name string) (database, namespace string, err error) {
+	if name == "" {
+		return catalog.DefaultDatabase, "", nil
 	}
-	view := l.db.View()
-	l.database = view.DatabaseNamed(catalog.DefaultDatabase)
-	if named := view.DatabaseNamed(l.namespace); named != nil && (l.database == nil || !isDestination(l.view(), l.namespace)) {
-		l.database, l.namespace = named, ""
+	if err := db.CatchUp(ctx); err != nil {
+		return "", "", err
 	}
-	if l.database == nil {
-		return sqlerr.New(sqlerr.InvalidCatalogName, "database \"%s\" does not exist", catalog.DefaultDatabase)
+	view := db.View()
+	standard := view.DatabaseNamed(catalog.DefaultDatabase)
+	if view.DatabaseNamed(name) != nil && (standard == nil || !isDestination(view.In(standard.ID), name)) {
+		return name, "", nil
 	}
-	return nil
+	return catalog.DefaultDatabase, name, nil
 }
 
 // isDestination reports whether a request can name a schema. Senders often call their database

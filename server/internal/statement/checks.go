@@ -134,6 +134,8 @@ func (r *Runner) alone(stmt ast.Stmt) error {
 		if stmt.Concurrently {
 			what = "CREATE INDEX CONCURRENTLY"
 		}
+	case *ast.AlterSystem:
+		what = "ALTER SYSTEM"
 	case *ast.CreateDatabase:
 		what = "CREATE DATABASE"
 	case *ast.Drop:

@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/server/jobs"
 	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/server/notify"
@@ -37,6 +38,8 @@ type Engine struct {
 	Monitor   *monitor.Monitor
 	Sequences *sequence.Service
 	Settings  *settings.Registry
+	// SystemSettings stores the values of ALTER SYSTEM.
+	SystemSettings *settings.System
 	// Feeds has the replication slots.
 	Feeds *feed.Service
 	// Statistics holds the samples of tables that the planner uses.
@@ -67,6 +70,7 @@ type Engine struct {
 	Version string
 	Clock   func() time.Time
 	Logger  *slog.Logger
+	Audit   *audit.Log
 }
 
 // rows estimates the rows of a table from the last report of the leaders.

@@ -44,6 +44,9 @@ type Statement struct {
 	call       *ddl.Call       // instead of AST: a function call that runs as a statement
 	inner      bool            // the server's own: it needs no privileges, and names everything in full
 	Described  stats.Statement
+	// IsWholeText says that Text has no other statement. Redacted is the text for the log, or "" until that is needed.
+	IsWholeText bool
+	Redacted    string
 	// Variables are those of the function that runs the statement, if HasVariables is set.
 	Variables    udf.Variables
 	HasVariables bool

@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/server/foreignkey"
 	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/server/notify"
@@ -39,6 +40,7 @@ type Runner struct {
 	Advisory      *txn.Advisory
 	Recorder      *stats.Recorder
 	Slots         Slots
+	Audit         audit.Session
 	// Backend is what others see of the session.
 	Backend *monitor.Backend
 	// Prepared has the statements that the client has prepared.
@@ -140,6 +142,7 @@ func NewRunner(e *Engine, h Host, st pgwire.Startup, database, role *schema.Obje
 		Engine: e, host: h, user: st.User, pid: st.PID, server: st.Server, database: database.Name, databaseID: database.ID,
 		assumed: map[string]schema.ObjectID{role.Name: role.ID},
 		Vars:    e.Settings.NewVariables(),
+		Audit:   e.Audit.Session(audit.Actor{User: st.User, Database: database.Name, Client: st.Origin}, st.PID),
 		memory:  stateMemory{quota: quota.New(e.StateMemory)},
 		plans:   quota.NewCache(e.PlanMemory),
 	}

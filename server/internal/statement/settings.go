@@ -1,6 +1,7 @@
 package statement
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/server/syscat"
 	"github.com/dejaq/fasti/sql/ast"
@@ -77,6 +79,12 @@ func settingsOf(database, role *schema.Object) []string {
 	return slices.Concat(all, role.Role.Settings, own)
 }
 
+// AuditPolicy returns what a new session of a role in a database would log. Either may be missing.
+func (e *Engine) AuditPolicy(user, database string) audit.Policy {
+	view, none := e.Catalog.View(), &schema.Object{Role: &schema.Role{}}
+	return e.Settings.AuditPolicy(settingsOf(cmp.Or(view.DatabaseNamed(database), none), cmp.Or(view.Object(schema.RoleObject, "", user), none)))
+}
+
 // checkMaySet refuses to let an ordinary role change a parameter that is reserved for superusers.
 func (r *Runner) checkMaySet(name string) error {
 	if !settings.IsForSuperusers(name) {
@@ -84,9 +92,36 @@ func (r *Runner) checkMaySet(name string) error {
 	}
 	a, err := r.Authority()
 	if err == nil && !a.IsSuperuser {
-		err = sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set parameter \"%s\"", name)
+		err = errMayNotSet(name)
 	}
 	return err
+}
+
+func errMayNotSet(name string) error {
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set parameter \"%s\"", name)
+}
+
+// checkMayChange is checkMaySet for the session's own parameters. If isIgnored is set, the caller must
+// succeed without storing the value.
+func (r *Runner) checkMayChange(scope settings.Scope, name, text string) (isIgnored bool, err error) {
+	if settings.IsFixedAtLogin(name) && scope != settings.Startup {
+		return false, nil // Variables refuses it for every role
+	}
+	if err = r.checkMaySet(name); err == nil || !strings.EqualFold(name, settings.LogStatementName) {
+		return false, err
+	}
+	// Earlier releases let every role set log_statement, so programs may set the value that it has.
+	// Storing that value would hide a later ALTER SYSTEM.
+	if current, _ := r.Vars.Get(name); strings.EqualFold(text, current) {
+		return true, nil
+	}
+	return false, err
+}
+
+// ResetAll is RESET ALL.
+func (r *Runner) ResetAll() {
+	a, err := r.Authority()
+	r.Vars.ResetAll(err == nil && a.IsSuperuser)
 }
 
 // Set gives a parameter a value, if the current role may.
@@ -94,7 +129,7 @@ func (r *Runner) Set(scope settings.Scope, name, text string) error {
 	if settings.IsRole(name) {
 		return r.assume(scope, strings.ToLower(name), text)
 	}
-	if err := r.checkMaySet(name); err != nil {
+	if isIgnored, err := r.checkMayChange(scope, name, text); isIgnored || err != nil {
 		return err
 	}
 	// The value is charged before it is stored. Afterwards the charge is corrected, because the value
@@ -109,14 +144,14 @@ func (r *Runner) Set(scope settings.Scope, name, text string) error {
 
 // Reset gives a parameter the value that it had at the start.
 func (r *Runner) Reset(scope settings.Scope, name string) error {
-	if err := r.checkMaySet(name); err != nil {
+	text, _ := r.Vars.ResetValue(name)
+	if isIgnored, err := r.checkMayChange(scope, name, text); isIgnored || err != nil {
 		return err
 	}
 	if !settings.IsRole(name) {
 		return r.Vars.Reset(scope, name)
 	}
-	role, _ := r.Vars.ResetValue(name)
-	return r.assume(scope, strings.ToLower(name), role)
+	return r.assume(scope, strings.ToLower(name), text)
 }
 
 // SettingText joins the values of SET; a list is stored as SHOW prints it.

@@ -56,6 +56,8 @@ type transaction struct {
 	asOf time.Time
 	// expiry is when the current snapshot was taken; see expiryTime.
 	expiry time.Time
+	// isAudited says that the audit trail shows statements of it as successful.
+	isAudited bool
 	// statements counts what was executed in it, ran what read or wrote data.
 	statements, ran int
 	// wrote: one of them changed rows.
@@ -307,6 +309,9 @@ func (r *Runner) abandon() {
 func (r *Runner) rollback() {
 	if r.tx.status != NoTransaction {
 		r.Recorder.CountRollback()
+		if r.tx.isAudited {
+			r.Audit.RolledBack()
+		}
 		r.discardTransaction()
 	}
 }

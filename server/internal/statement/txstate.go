@@ -85,3 +85,6 @@ func (r *Runner) LockEagerly() { r.tx.alone, r.tx.txn.Early = false, true }
 // CommitLate tells an autocommit statement that its rows or its plan's output are sent before the
 // commit. That is too late to hear of conflicts, so the statement locks rows as it writes them.
 func (r *Runner) CommitLate() { r.tx.alone, r.tx.again = false, false }
+
+// AuditRollback makes the audit trail record it if the open transaction, if there is one, is rolled back.
+func (r *Runner) AuditRollback() { r.tx.isAudited = r.tx.status != NoTransaction }

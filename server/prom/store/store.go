@@ -118,12 +118,8 @@ func (l Login) startup(writes bool) pgwire.Startup {
 	return pgwire.Startup{User: l.User, Database: l.Database, Client: l.Client, Parameters: parameters}
 }
 
-// run calls use in a new session. Unlike an SQL login, it does not fall back to the default
-// database if the missing one has the name of the role.
+// run calls use in a new session.
 func (s *Store) run(ctx context.Context, startup pgwire.Startup, use func(context.Context, *session.Direct) error) error {
-	if s.opts.Engine.Catalog.View().DatabaseNamed(startup.Database) == nil {
-		return sqlerr.New(sqlerr.InvalidCatalogName, "database \"%s\" does not exist", startup.Database)
-	}
 	return session.RunDirect(ctx, s.opts.Server, startup, func(ctx context.Context, conn *session.Direct) error {
 		conn.SharePlans(&s.plans)
 		return use(ctx, conn)
