@@ -144,3 +144,19 @@ func damage(t *testing.T, dir string, content []byte, n int) (name string) {
 	require.NotEmpty(t, name)
 	return name
 }
+
+// The storage that a rewrite has replaced stays for the table's history. fasti check must not take it for damage.
+func TestCheckAfterRewrite(t *testing.T) {
+	dir := t.TempDir()
+	s := fastitest.Start(t, "--data", dir)
+	c := s.Connect(t)
+	for _, sql := range []string{
+		"CREATE TABLE t (id int PRIMARY KEY) WITH (gc_ttl = '1 hour')", "INSERT INTO t VALUES (1), (2)", "ALTER TABLE t SET (partitions = 2)",
+	} {
+		_, err := c.Exec(t.Context(), sql)
+		require.NoError(t, err, sql)
+	}
+	s.Stop(t)
+	out, err := fastitest.Run(t, "check", "--data", dir)
+	require.NoError(t, err, out)
+}

@@ -151,7 +151,12 @@ func (k *check) tables(ctx context.Context, _ *Node, c *coordinator) error {
 			k.say("table %s: %d rows, %d indexes", name, rows, len(t.Indexes))
 		}
 	}
-	return errors.Join(errInspected, db.CheckStorages(view.Stores, k.report))
+	// The storage that a rewrite has replaced stays for as long as the table's history needs it.
+	isOwned := func(storage schema.TableID) bool {
+		successor, _ := view.Former(storage)
+		return view.Stores(storage) || successor != nil
+	}
+	return errors.Join(errInspected, db.CheckStorages(isOwned, k.report))
 }
 
 // deriveOf returns what computes the expressions of a table's indexes, nil if it has none, and
