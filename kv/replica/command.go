@@ -36,14 +36,16 @@ const (
 	cmdForget        command = 19 // ends the history of a table whose emptied shards are about to go
 	cmdResolveStep   command = 20 // turns some chunks of a committed PREP into versions
 	cmdTrimFeed      command = 21 // deletes the records for change feeds up to a timestamp
+	// cmdResolveAndRecord is a cmdResolve after which every participant has a record of a commit.
+	cmdResolveAndRecord command = 22
 )
 
 func (c command) String() string {
-	if c >= cmdCommit && c <= cmdTrimFeed {
+	if c >= cmdCommit && c <= cmdResolveAndRecord {
 		return [...]string{
 			"commit", "stage", "prepare", "decide", "resolve", "open shards",
 			"drop table", "drop records", "bound", "drop shards", "collect", "piece", "rewrite", "drop index",
-			"fenced rewrite", "move", "checkpoint", "rebuild", "forget", "resolve step", "trim feed",
+			"fenced rewrite", "move", "checkpoint", "rebuild", "forget", "resolve step", "trim feed", "resolve and record",
 		}[c-1]
 	}
 	return fmt.Sprintf("command %d", byte(c))

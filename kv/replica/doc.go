@@ -103,6 +103,8 @@
 //	19 forget        storage u32, timestamp u64 (from cluster level 12)
 //	20 resolve step  transaction 16, and its new record of kind 0x0b (from cluster level 12)
 //	21 trim feed     timestamp u64 (from cluster level 12)
+//	22 resolve and   as 5; a commit leaves an outcome record (from cluster level 13)
+//	   record
 //
 // # Recovery
 //

@@ -65,6 +65,8 @@ type machine struct {
 
 	mu sync.Mutex
 	replicated
+	// resolved is not stored, and must outlast the reload after a snapshot. It is guarded by mu.
+	resolved resolvedSet
 	// toldHorizons are those of the last cmdCollect: what commits at or below them is applied.
 	toldHorizons Horizons
 
@@ -110,7 +112,7 @@ type pack struct {
 }
 
 // decision is the record of a two-phase transaction. The anchor has one from its decision on. Each other
-// participant has one from the moment that it resolves a commit, without the list of participants.
+// participant has one from its cmdResolveAndRecord of a commit on, without the list of participants.
 type decision struct {
 	Outcome
 	// decided is the commit timestamp or, of an abort, a timestamp above every
@@ -347,8 +349,8 @@ func (m *machine) command(index uint64, cmd command, body []byte, res *result) (
 		return m.prepare(body, res)
 	case cmdDecide:
 		return m.decide(body, res)
-	case cmdResolve:
-		return m.resolve(body, res)
+	case cmdResolve, cmdResolveAndRecord:
+		return m.resolve(body, cmd == cmdResolveAndRecord, res)
 	case cmdResolveStep:
 		return m.resolveStep(body)
 	case cmdTrimFeed:

@@ -64,6 +64,9 @@ func (e *entryGen) entry() (data []byte, term uint64) {
 		eval--
 	}
 	cmd := command(rapid.IntRange(int(cmdCommit), int(cmdBound)).Draw(e.t, "command"))
+	if cmd == cmdResolve && rapid.Bool().Draw(e.t, "record") {
+		cmd = cmdResolveAndRecord
+	}
 	b := appendHeader(nil, cmd, eval, e.index)
 	attempt := schema.Timestamp(rapid.IntRange(0, int(e.ts)).Draw(e.t, "attempt"))
 	staged := uint32(rapid.IntRange(0, 2).Draw(e.t, "staged"))
@@ -82,7 +85,7 @@ func (e *entryGen) entry() (data []byte, term uint64) {
 	case cmdPrepare:
 		p := &prep{txn: e.txn(), readTS: e.ts, attemptTS: attempt, anchor: 1, participants: []schema.GroupID{1, 2}, staged: staged}
 		b = appendPrep(b, p, e.writes())
-	case cmdDecide, cmdResolve:
+	case cmdDecide, cmdResolve, cmdResolveAndRecord:
 		o := Outcome{Committed: rapid.Bool().Draw(e.t, "commit"), TS: e.now()}
 		b = appendOutcome(b, e.txn(), o)
 	case cmdOpenShards:

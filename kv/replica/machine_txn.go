@@ -189,7 +189,7 @@ func (m *machine) decide(body []byte, res *result) (func(), error) {
 
 // resolve applies a cmdResolve. The versions come first, part by part; the PREP,
 // the chunks and the applied index go with the last part (I2).
-func (m *machine) resolve(body []byte, res *result) (func(), error) {
+func (m *machine) resolve(body []byte, storesRecord bool, res *result) (func(), error) {
 	txn, o, err := decodeOutcome(body)
 	if err != nil {
 		return nil, err
@@ -234,10 +234,8 @@ func (m *machine) resolve(body []byte, res *result) (func(), error) {
 	if err := m.batch.Delete(m.prepKey(txn), nil); err != nil {
 		return nil, err
 	}
-	// Without a record, a late duplicate of the prepare request would pass if its writes need no check,
-	// and would be applied a second time.
 	var d *decision
-	if o.Committed && !isRecorded {
+	if o.Committed && !isRecorded && storesRecord {
 		d = &decision{Outcome: o, decided: o.TS}
 		if err := m.putDecision(txn, d); err != nil {
 			return nil, err
@@ -248,6 +246,8 @@ func (m *machine) resolve(body []byte, res *result) (func(), error) {
 		m.dropPrep(txn)
 		if d != nil {
 			m.two[txn], m.newest = d, max(m.newest, d.decided)
+		} else if o.Committed && !isRecorded {
+			m.resolved.add(txn)
 		}
 	}, nil
 }

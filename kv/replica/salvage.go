@@ -233,14 +233,14 @@ func (s *Salvage) Replay(ctx context.Context) (*SalvagedState, error) {
 }
 
 // EachResolved calls f with the outcomes that the retained log has carried out. A participant keeps
-// no other record of an abort, and none of a commit if an earlier release has resolved it.
+// no other record of an abort, and none of a commit that a plain cmdResolve has resolved.
 func (s *Salvage) EachResolved(ctx context.Context, f func(TxnID, Outcome)) error {
 	return s.eachEntry(ctx, s.log.First(), func(e *pb.Entry) error {
 		if e.GetType() != pb.EntryNormal || len(e.Data) == 0 {
 			return nil
 		}
 		cmd, _, _, body, err := decodeHeader(e.Data)
-		if err != nil || cmd != cmdResolve {
+		if err != nil || cmd != cmdResolve && cmd != cmdResolveAndRecord {
 			return err
 		}
 		txn, o, err := decodeOutcome(body)
@@ -327,7 +327,8 @@ func (r *Refounding) write(ctx context.Context, log *raftlog.Store, data *store.
 	// The following changes are applied as entries of a new term, and the new log begins after them.
 	term := m.appliedTerm + 1
 	for txn := range m.preps {
-		command := appendOutcome(appendHeader(nil, cmdResolve, term, 0), txn, r.Outcomes[txn])
+		// This entry is not logged, and at any level the other replicas get its record with a snapshot.
+		command := appendOutcome(appendHeader(nil, cmdResolveAndRecord, term, 0), txn, r.Outcomes[txn])
 		if err := m.apply(m.applied+1, term, command, func(*result) {}); err != nil {
 			return err
 		}

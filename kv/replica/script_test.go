@@ -105,7 +105,7 @@ func (s *scriptEntry) encode() []byte {
 	case "decide":
 		return appendOutcome(head(cmdDecide), txn, Outcome{!s.d.HasArg("abort"), ts})
 	case "resolve":
-		return appendOutcome(head(cmdResolve), txn, Outcome{!s.d.HasArg("abort"), ts})
+		return appendOutcome(head(cmdResolveAndRecord), txn, Outcome{!s.d.HasArg("abort"), ts})
 	case "drop-records":
 		d := &dropRecords{one: schema.Timestamp(s.num("one")), two: schema.Timestamp(s.num("two"))}
 		if n := s.num("resolved"); n != 0 {

@@ -27,7 +27,7 @@ func (g *Group) Prepare(ctx context.Context, r PrepareRequest) error {
 		return err
 	}
 	_, err, known := g.fate(r.Txn, r.AttemptTS, true)
-	if known || g.isPrepared(r.Txn) {
+	if known || g.isPrepared(r.Txn) || g.wasResolved(r.Txn) {
 		g.leave(leave)
 		return err
 	}
@@ -249,7 +249,7 @@ func (g *Group) Resolve(ctx context.Context, txn TxnID, o Outcome) error {
 		}
 	}
 	ch := make(chan error, 1)
-	err = l.propose(ctx, cmdResolve, 32, func(b []byte) []byte { return appendOutcome(b, txn, o) },
+	err = l.propose(ctx, g.h.resolveCommand(), 32, func(b []byte) []byte { return appendOutcome(b, txn, o) },
 		func(r *result) {
 			if r.err == nil && !o.Committed {
 				l.unreserve(txn)
