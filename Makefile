@@ -51,7 +51,7 @@ clean: ## remove bin/, dist/ and the linked test binaries, but no data
 # Lint and the tests compile everything only twice: with the race detector, and without cgo as the binary is shipped.
 # Debug information is left out because it slows the compiler and the linker; stack traces do not need it.
 # GOGC lets the Go tools and the tests trade memory for time. fastitest.Main removes it for the servers, whose memory is measured.
-CHECKS = lint test test-slow test-console test-binary test-race test-rest test-deferred test-oracle sql-histories hidden-rows
+CHECKS = lint test test-slow test-console test-binary test-race test-rest test-deferred test-oracle sql-histories hidden-rows rollback
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -ldflags=-w -gcflags=all=-dwarf=false
 $(CHECKS): export GOFLAGS := $(CHECK_FLAGS)
 $(CHECKS): export CGO_ENABLED = 0
@@ -245,6 +245,17 @@ SCALE ?= 1
 ABSENCE ?= 1m
 large-data: ## three nodes with SCALE times 3 GB are upgraded from OLD_BINARY, restarted, backed up and replaced: a queue hardly pauses
 	$(GO) test ./e2e/cluster -run TestLargeDatabase -large $(SCALE) -large-old '$(abspath $(OLD_BINARY))' -large-absence $(ABSENCE) -count 1 -v -timeout 6h
+
+# The previous release is built from the history, with the flags of the tests so that its dependencies are cached.
+.PHONY: rollback
+PREVIOUS_RELEASE = 169bd909
+bin/fasti-$(PREVIOUS_RELEASE):
+	rm -rf $@.src && mkdir -p $@.src && git archive $(PREVIOUS_RELEASE) | tar -x -C $@.src
+	$(GO) build -C $@.src -buildvcs=false -o '$(abspath $@)' ./cmd/fasti
+	rm -rf $@.src
+
+rollback: test-binary $(if $(OLD_BINARY),,bin/fasti-$(PREVIOUS_RELEASE)) ## under load, one node and three go from the previous release (or OLD_BINARY) to this one and back
+	$(GO) test -vet=off ./e2e/cluster -run TestRollBack -previous '$(abspath $(or $(OLD_BINARY),bin/fasti-$(PREVIOUS_RELEASE)))' -count 1 -v -timeout 1h
 
 cluster-storm: ## for LENGTH, nodes are killed, frozen, cut off, added, removed, and get sick disks and clocks while clients work: nothing lost, no stale read
 	$(GO) test ./server/node -run Fault -faults -count 1 -v

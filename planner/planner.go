@@ -72,6 +72,8 @@ type Options struct {
 	HasShards func(*schema.Table) bool
 	// Level is the cluster's level (see meta/cluster). 0 allows every feature.
 	Level uint32
+	// UntilLevelRises ends the message that refuses a feature of a higher level; see cluster.View.
+	UntilLevelRises string
 	// RawLocators makes ctid the whole locator, for a caller that feeds it into a write.
 	RawLocators bool
 	// Placeholders names the literals that are bound as parameters. It may be nil.
@@ -239,7 +241,7 @@ func bindStatement(stmt ast.Stmt, o Options) (*bound.Statement, error) {
 // surroundings are the options that the binder takes.
 func surroundings(o Options) resolve.Options {
 	return resolve.Options{
-		HasShards: o.HasShards, Level: o.Level, RawLocators: o.RawLocators, Placeholders: o.Placeholders,
+		HasShards: o.HasShards, Level: o.Level, UntilLevelRises: o.UntilLevelRises, RawLocators: o.RawLocators, Placeholders: o.Placeholders,
 		Catalog: o.Catalog, SearchPath: o.SearchPath, Database: o.Database, Params: o.Params, Values: o.Values,
 		View: o.View, User: o.User, SessionUser: o.SessionUser, Accounts: o.Accounts, Temporary: o.Temporary,
 		Check: o.Check, Setting: o.Setting, Evaluate: o.Evaluate, EvaluateNow: o.EvaluateNow, Variables: o.Variables,

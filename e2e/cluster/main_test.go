@@ -11,6 +11,8 @@
 //
 // make large-data OLD_BINARY=FILE does an operator's routine work on 3 GB beside a queue. FILE is a build of
 // commit 23a4e031. SCALE=0.033 ABSENCE=3s makes a short trial.
+//
+// make rollback upgrades from the previous release with --hold-level, and lets that release take over again.
 package cluster
 
 import (

@@ -31,7 +31,7 @@ type Options struct {
 	// Groups is how many groups for data the first boot creates, besides the
 	// system group. Default 8.
 	Groups int
-	// Info is what this node tells about itself: Name, Zone, Version, SQL,
+	// Info is what this node tells about itself: Name, Zone, Version, HoldsLevel, SQL,
 	// RPC, Data, Meta. The rest is filled in.
 	Info Node
 	// Now is the clock. Default time.Now.
@@ -166,7 +166,11 @@ func (c *Cluster) bootTxn(ctx context.Context) (etcd.Txn, error) {
 		}
 		return txn, c.opts.Levels.check(level)
 	}
-	txn.Then = append(txn.Then, etcd.Put(clusterKey, encodeCluster(c.opts.NewID(), c.opts.Levels.Max)))
+	level := c.opts.Levels.Max
+	if n.HoldsLevel {
+		level = min(level, PreviousLevel)
+	}
+	txn.Then = append(txn.Then, etcd.Put(clusterKey, encodeCluster(c.opts.NewID(), level)))
 	for id := range schema.GroupID(c.opts.Groups + 1) {
 		g := Group{ID: id, Generation: 1, Replicas: []Replica{{ID: 1, Node: n.ID}}}
 		if id == schema.SystemGroup {

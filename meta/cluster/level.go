@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
@@ -13,6 +14,7 @@ import (
 // range of levels, and only runs in a cluster whose level is in that range. The level rises when
 // the programs of all nodes support a higher one, so nodes can be upgraded one at a time. Code that
 // introduces a new message or format raises MaxLevel, and uses it only once View.Level has got there.
+// A node can hold the level (Node.HoldsLevel), so that the previous release can still take over again.
 //
 // Level 1 stands for the releases before levels existed, which cannot run beside later ones. Every
 // later release supports MinLevel, so the first node that boots takes a lower cluster there at once.
@@ -21,6 +23,8 @@ const (
 	MinLevel = 5
 	// MaxLevel is the highest.
 	MaxLevel = 13
+	// PreviousLevel is the MaxLevel of the previous release. A node that holds the level founds a cluster there.
+	PreviousLevel = 12
 
 	// LevelOutcomeRecords lets every participant of a two-phase commit store its outcome. An earlier release
 	// would stop at that log entry.
@@ -132,13 +136,34 @@ func (l Levels) check(level uint32) error {
 // Level returns the cluster's level.
 func (v *View) Level() uint32 { return v.level }
 
-// RaiseLevel raises the cluster's level to the highest that all live nodes support, as the manager.
+// IsLevelHeld reports whether a node keeps the level from rising. It does so even while it is down.
+func (v *View) IsLevelHeld() bool { return slices.ContainsFunc(v.nodes, isHolder) }
+
+func isHolder(n *Node) bool { return n.HoldsLevel && n.State != NodeDead }
+
+// UntilUpgraded is the result of View.UntilLevelRises if no node holds the level.
+const UntilUpgraded = "until every node of the cluster has been upgraded"
+
+// UntilLevelRises says what an operator must do to get the features of a higher level. The text
+// completes a message such as "UNLOGGED has no effect".
+func (v *View) UntilLevelRises() string {
+	switch {
+	case !v.IsLevelHeld():
+		return UntilUpgraded
+	case slices.ContainsFunc(v.nodes, func(n *Node) bool { return n.Level < MaxLevel && n.State != NodeDead }):
+		return UntilUpgraded + ", and none runs with --hold-level"
+	}
+	return "until every node that runs with --hold-level has been restarted without it"
+}
+
+// RaiseLevel raises the cluster's level to the highest that all live nodes support, unless one of
+// them holds it. Only the manager may call it.
 func (c *Cluster) RaiseLevel(ctx context.Context) error {
 	if v := c.View(); commonLevel(v.Nodes()) <= v.level {
 		return nil
 	}
 	_, err := c.update(ctx, func(ctx context.Context, v *View) ([]etcd.Txn, error) {
-		// A node may boot with an older release meanwhile. Then the conditions fail.
+		// A node may boot with an older release or with a hold meanwhile. Then the conditions fail.
 		nodes, unchanged, err := c.readNodes(ctx)
 		level := commonLevel(nodes)
 		if err != nil || level <= v.level {
@@ -152,7 +177,8 @@ func (c *Cluster) RaiseLevel(ctx context.Context) error {
 	return nil
 }
 
-// commonLevel returns the highest level that all live nodes support, or 0 if there are none.
+// commonLevel returns the highest level that all live nodes support. It returns 0 if there are none,
+// or if one of them holds the level.
 func commonLevel(nodes []*Node) uint32 {
 	level, found := uint32(math.MaxUint32), false
 	for _, n := range nodes {
@@ -160,7 +186,7 @@ func commonLevel(nodes []*Node) uint32 {
 			level, found = min(level, n.Level), true
 		}
 	}
-	if !found {
+	if !found || slices.ContainsFunc(nodes, isHolder) {
 		return 0
 	}
 	return level

@@ -32,6 +32,9 @@ type Applicant struct {
 	Data, Meta bool
 	// Levels are those that its program supports.
 	Levels Levels
+	// HoldsLevel is Node.HoldsLevel. It counts before the first boot, because the applicant may replace
+	// the only other node that kept the level from rising.
+	HoldsLevel bool
 	// Replace is a node that is lost for good and is to be marked dead, or 0. The caller has
 	// checked that this node does not run.
 	Replace schema.NodeID
@@ -85,7 +88,7 @@ func (c *Cluster) AddNode(ctx context.Context, a Applicant, maxNodes int) (id sc
 			return nil, refuse("all %d node IDs have been used", maxNode)
 		}
 		id = last + 1
-		return append(changed, &Node{ID: id, RPC: a.RPC, Data: a.Data, Meta: a.Meta, Ephemeral: a.Ephemeral, Level: a.Levels.Max}), nil
+		return append(changed, &Node{ID: id, RPC: a.RPC, Data: a.Data, Meta: a.Meta, Ephemeral: a.Ephemeral, Level: a.Levels.Max, HoldsLevel: a.HoldsLevel}), nil
 	})
 	return id, err
 }
@@ -103,7 +106,7 @@ func inherit(nodes []*Node, a Applicant) *Node {
 	if i < 0 || !nodes[i].Ephemeral {
 		return nil
 	}
-	return &Node{ID: nodes[i].ID, Name: nodes[i].Name, Epoch: nodes[i].Epoch, RPC: a.RPC, Ephemeral: true, Level: a.Levels.Max}
+	return &Node{ID: nodes[i].ID, Name: nodes[i].Name, Epoch: nodes[i].Epoch, RPC: a.RPC, Ephemeral: true, Level: a.Levels.Max, HoldsLevel: a.HoldsLevel}
 }
 
 // Retire marks an ephemeral node dead, because its process has ended. It does nothing if the descriptor

@@ -160,6 +160,38 @@ func TestRollingUpgrade(t *testing.T) {
 	requireRefusal(t, err, "upgrade the node")
 }
 
+// One node holds the level for all, from its admission until it boots without the hold or is dead.
+func TestHoldLevel(t *testing.T) {
+	f := newFleet(t)
+	boot := func(id schema.NodeID, highest uint32, holds bool) {
+		_, err := f.boot(id, Levels{MinLevel, highest}, Node{Version: "0.1", HoldsLevel: holds})
+		require.NoError(t, err)
+	}
+	requireLevel := func(want uint32, until string) {
+		t.Helper()
+		f.view()
+		require.NoError(t, f.first.RaiseLevel(t.Context()))
+		require.Equal(t, want, f.view().Level())
+		require.Contains(t, f.view().UntilLevelRises(), until)
+	}
+	id, err := f.first.AddNode(t.Context(), Applicant{RPC: "host:2", Levels: Levels{MinLevel, MaxLevel + 2}, HoldsLevel: true}, 100)
+	require.NoError(t, err)
+	boot(1, MaxLevel+1, false)
+	requireLevel(MaxLevel, "--hold-level")
+	boot(id, MaxLevel+2, true)
+	requireLevel(MaxLevel, "--hold-level")
+	require.Equal(t, "0.1", f.view().Node(id).Version)
+	boot(id, MaxLevel+2, false)
+	requireLevel(MaxLevel+1, "upgraded")
+
+	boot(id, MaxLevel+2, true)
+	boot(1, MaxLevel+2, false)
+	requireLevel(MaxLevel+1, "--hold-level")
+	_, err = f.first.AddNode(t.Context(), Applicant{RPC: "host:3", Levels: Levels{MinLevel, MaxLevel + 2}, Replace: id}, 100)
+	require.NoError(t, err)
+	requireLevel(MaxLevel+2, "upgraded")
+}
+
 // The first boot rewrites a cluster record of version 1, which makes older releases refuse it.
 func TestUpgradeClusterRecord(t *testing.T) {
 	f := newFleet(t)

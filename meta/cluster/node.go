@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"math"
+	"strings"
 
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -55,6 +56,8 @@ type Node struct {
 	Version string
 	// Level is the highest cluster level that its program supports.
 	Level uint32
+	// HoldsLevel keeps the cluster's level from rising.
+	HoldsLevel bool
 	// SQL and RPC are its addresses, as HOST:PORT; "" when unknown.
 	SQL, RPC string
 	// Data and Meta are its roles. A data node holds replicas of the data groups. A meta node may
@@ -103,15 +106,23 @@ func (v *View) MetaMembers() []*Node {
 // version 1. Version 3 has the same fields, and is used only for an Ephemeral node.
 const nodeVersion, ephemeralNodeVersion = 2, 3
 
+// holdSuffix follows the Version of a node that holds the level. The hold cannot have a field of its own,
+// because the previous release must read the record, and keep the hold when it changes other fields.
+const holdSuffix = "+hold-level"
+
 // appendNode appends the record of n. Numbers are uvarints; a string is its length and its bytes.
 func appendNode(dst []byte, n *Node) []byte {
 	version := byte(nodeVersion)
 	if n.Ephemeral {
 		version = ephemeralNodeVersion
 	}
+	program := n.Version
+	if n.HoldsLevel {
+		program += holdSuffix
+	}
 	return schema.AppendRecord(dst, version, func(b []byte) []byte {
 		b = appendUvarints(b, uint64(n.State), n.Epoch, uint64(n.StartedUs), bit(n.Data), bit(n.Meta))
-		for _, s := range []string{n.Name, n.Zone, n.Version, n.SQL, n.RPC} {
+		for _, s := range []string{n.Name, n.Zone, program, n.SQL, n.RPC} {
 			b = append(appendUvarints(b, uint64(len(s))), s...)
 		}
 		b = appendUvarints(b, uint64(n.Level), uint64(n.StateSinceUs), uint64(n.StateWork))
@@ -131,6 +142,7 @@ func decodeNode(id schema.NodeID, src []byte) (*Node, error) {
 	for _, s := range []*string{&n.Name, &n.Zone, &n.Version, &n.SQL, &n.RPC} {
 		*s = r.string()
 	}
+	n.Version, n.HoldsLevel = strings.CutSuffix(n.Version, holdSuffix)
 	if version == 1 {
 		// In version 1 every node of the cluster ran a member of the metadata store.
 		n.Level, n.MetaMember = 1, n.State != NodeDead

@@ -228,7 +228,7 @@ const levelUnlogged = 13
 // setUnlogged says whether a table is kept out of publications.
 func (b *binder) setUnlogged(st *bound.Statement, t *schema.Table, isUnlogged bool) {
 	if isUnlogged && b.RequireLevel(levelUnlogged, "UNLOGGED") != nil {
-		st.Notice("UNLOGGED has no effect until every node of the cluster has been upgraded")
+		st.Notice("UNLOGGED has no effect %s", b.UntilLevelRises())
 		return
 	}
 	t.Feed.IsUnlogged = isUnlogged

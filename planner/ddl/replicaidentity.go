@@ -14,7 +14,7 @@ import (
 // setReplicaIdentity binds ALTER TABLE … REPLICA IDENTITY.
 func (b *binder) setReplicaIdentity(st *bound.Statement, t *schema.Table, a *ast.AlterAction) error {
 	if b.RequireLevel(cluster.LevelChangeFeeds, a.Kind) != nil {
-		st.Notice("%s has no effect until every node of the cluster has been upgraded", a.Kind) // earlier releases accept it
+		st.Notice("%s has no effect %s", a.Kind, b.UntilLevelRises()) // earlier releases accept it
 		return nil
 	}
 	kinds := map[string]schema.ReplicaIdentity{"DEFAULT": schema.ReplicaDefault, "FULL": schema.ReplicaFull, "NOTHING": schema.ReplicaNothing, "": schema.ReplicaIndex}

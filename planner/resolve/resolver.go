@@ -1,8 +1,11 @@
 package resolve
 
 import (
+	"cmp"
+
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/privilege"
@@ -58,6 +61,8 @@ type Options struct {
 	HasShards func(*schema.Table) bool
 	// Level is the cluster's level (see meta/cluster). 0 allows every feature.
 	Level uint32
+	// UntilLevelRises ends the message that refuses a feature of a higher level; see cluster.View.
+	UntilLevelRises string
 	// RawLocators makes ctid the whole locator, for a caller that feeds it into a write.
 	RawLocators bool
 	// Placeholders names the literals that are bound as parameters. It may be nil.
@@ -113,10 +118,15 @@ type Accounts interface {
 	Setting(s *ast.SetVar) (name, value string, err error)
 }
 
-// RequireLevel refuses a feature until every node of the cluster runs a release that knows it.
+// RequireLevel refuses a feature until the cluster has reached the feature's level.
 func (r *Resolver) RequireLevel(level uint32, feature string) error {
 	if have := r.Options.Level; have == 0 || have >= level {
 		return nil
 	}
-	return sqlerr.New(sqlerr.FeatureNotSupported, "%s is not supported until every node of the cluster has been upgraded", feature)
+	return sqlerr.New(sqlerr.FeatureNotSupported, "%s is not supported %s", feature, r.UntilLevelRises())
+}
+
+// UntilLevelRises returns the option of that name, or its default.
+func (r *Resolver) UntilLevelRises() string {
+	return cmp.Or(r.Options.UntilLevelRises, cluster.UntilUpgraded)
 }

@@ -21,7 +21,7 @@ import (
 // Rehearse plans the restore of an encoded Catalog into a new cluster of this release. It needs no server.
 func Rehearse(encoded json.RawMessage) (*Restore, error) {
 	return PlanRestore(Definition{Catalog: encoded}, Target{
-		Catalog: (&catalog.View{}).In(schema.FirstDatabase), Level: cluster.MaxLevel,
+		Catalog: (&catalog.View{}).In(schema.FirstDatabase), Level: cluster.MaxLevel, UntilLevelRises: cluster.UntilUpgraded,
 		ReserveIDs: func(int) (schema.ObjectID, error) { return schema.ObjectID(catalog.FirstTableID), nil },
 	})
 }

@@ -20,6 +20,8 @@ type Target struct {
 	// Catalog is the view of the session's database, which receives a single restored table.
 	Catalog *catalog.View
 	Level   uint32
+	// UntilLevelRises is that of the cluster's view.
+	UntilLevelRises string
 	// User is the current role. It owns a single restored table whose owner does not exist.
 	User schema.ObjectID
 	// ReserveIDs returns the first of n unused IDs.
@@ -77,7 +79,7 @@ func PlanRestore(def Definition, target Target) (*Restore, error) {
 	}
 	if c.Level > target.Level {
 		return nil, sqlerr.NotSupported("restoring a backup of level %d into a cluster of level %d", c.Level, target.Level).
-			WithHint("Upgrade all nodes first.")
+			WithHint("The cluster keeps its level %s.", target.UntilLevelRises)
 	}
 	p := &planner{
 		Target: target, home: target.Catalog, def: def, wanted: all, saved: indexByID(all), ids: map[schema.ObjectID]schema.ObjectID{},

@@ -102,6 +102,9 @@ type Config struct {
 	// FastFailover makes followers keep busy queues in memory. That costs CPU time, but a new leader need
 	// not replay their journals first.
 	FastFailover bool
+	// HoldLevel keeps the cluster's level from rising, so that the previous release can take over again.
+	// A new cluster begins at that release's level.
+	HoldLevel bool
 	// Groups is how many replication groups a new node creates. Default 8.
 	Groups int
 	// MaxTxnBytes bounds what one transaction writes. Default 1 GiB.

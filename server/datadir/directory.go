@@ -147,10 +147,13 @@ func (d *Dir) checkFormat() error {
 	return nil
 }
 
+// NeedsUpgrade reports whether the directory has the format of an earlier release.
+func (d *Dir) NeedsUpgrade() bool { return d.format != formatVersion }
+
 // Upgrade marks the directory as having the current format, so that older releases refuse it. It
 // must be called before anything else is written.
 func (d *Dir) Upgrade() error {
-	if d.format == formatVersion {
+	if !d.NeedsUpgrade() {
 		return nil
 	}
 	d.format = formatVersion

@@ -26,6 +26,9 @@ type ClusterState struct {
 	Unreachable []schema.NodeID
 	// IsManager is true on the node that is the cluster's manager.
 	IsManager bool
+	// Level is the cluster's level, and IsLevelHeld says that a node keeps it from rising.
+	Level       uint32
+	IsLevelHeld bool
 }
 
 // stateOf returns the state that fasti.nodes shows, or "unreachable" for a node that is not known
@@ -51,6 +54,8 @@ func (c *Collector) addCluster(read func() ClusterState) {
 	up := c.gauge("fasti_cluster_node_up", "0 if a member of the cluster is down or unreachable from this node, otherwise 1.", "peer")
 	groups := c.gauge("fasti_cluster_groups", "Replication groups of the cluster by state, as this node sees them.", "state")
 	manager := c.gauge("fasti_manager", "1 on the node that is the cluster's manager.")
+	level := c.gauge("fasti_cluster_level", "The cluster's level, which says which formats its nodes may use.")
+	held := c.gauge("fasti_cluster_level_held", "1 while a node of the cluster runs with --hold-level.")
 	c.addReader(func(s *samples) {
 		state := read()
 		// Every state has a series from the start, so that a change from zero is visible.
@@ -75,6 +80,8 @@ func (c *Collector) addCluster(read func() ClusterState) {
 		s.add(groups, float64(len(short)), "under_replicated")
 		s.add(groups, float64(len(lost)), "unavailable")
 		s.add(manager, oneIf(state.IsManager))
+		s.add(level, float64(state.Level))
+		s.add(held, oneIf(state.IsLevelHeld))
 	})
 }
 

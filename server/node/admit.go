@@ -73,7 +73,7 @@ func (n *Node) admit(ctx context.Context, a application) (*joinGrant, error) {
 	if n.self.Secrets().Next != nil {
 		return nil, errors.New("the cluster's secret is being rotated; if that was interrupted, repeat fasti node rotate-secret")
 	}
-	applicant := cluster.Applicant{RPC: a.Address, Data: a.Data, Meta: a.Meta, Levels: a.Levels, Replace: a.Replace}
+	applicant := cluster.Applicant{RPC: a.Address, Data: a.Data, Meta: a.Meta, Levels: a.Levels, HoldsLevel: a.HoldsLevel, Replace: a.Replace}
 	if a.Ephemeral {
 		applicant.Ephemeral, applicant.IsBanned = true, n.registry.Banned
 		if err := n.checkVacated(ctx, a.Address); err != nil {

@@ -106,7 +106,7 @@ func (n *Node) survey(ctx context.Context) (others []surveyed, listed bool) {
 func (n *Node) tryJoin(ctx context.Context) error {
 	c := &n.opts.Config
 	request := application{
-		Levels: cluster.Levels{Min: cluster.MinLevel, Max: cluster.MaxLevel}, Address: n.advertised(),
+		Levels: cluster.Levels{Min: cluster.MinLevel, Max: cluster.MaxLevel}, HoldsLevel: c.HoldLevel, Address: n.advertised(),
 		Data: c.HasRole(config.RoleData), Meta: c.HasRole(config.RoleMeta), Replace: schema.NodeID(c.Replace), ReplaceSelf: c.ReplaceSelf,
 	}
 	if n.isEphemeral() {

@@ -53,6 +53,8 @@ type application struct {
 	ReplaceSelf bool `json:"replace_self,omitempty"`
 	// Ephemeral marks a gateway without a data directory.
 	Ephemeral bool `json:"ephemeral,omitempty"`
+	// HoldsLevel says that the node runs with --hold-level.
+	HoldsLevel bool `json:"holds_level,omitempty"`
 }
 
 // joinGrant is the answer to an application.

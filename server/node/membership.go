@@ -46,7 +46,7 @@ type membershipManager struct {
 }
 
 func (m *membershipManager) run(ctx context.Context) {
-	err := m.n.cluster.RaiseLevel(ctx)
+	err := m.n.raiseLevel(ctx)
 	if err == nil {
 		err = errors.Join(m.reconcile(ctx), m.retireLostGateways(ctx))
 	}

@@ -38,7 +38,7 @@ func (n *Node) openMetadata(ctx context.Context, raft *raftlog.Store) (err error
 	boot := cluster.Options{
 		Node: n.self.Node, Groups: c.Groups,
 		Info: cluster.Node{
-			Name: name, Version: Version, SQL: address(n.sql), RPC: n.advertised(),
+			Name: name, Version: Version, HoldsLevel: c.HoldLevel, SQL: address(n.sql), RPC: n.advertised(),
 			Zone: c.Zone, Data: c.HasRole(config.RoleData), Meta: c.HasRole(config.RoleMeta), Ephemeral: n.isEphemeral(),
 		},
 	}
@@ -52,6 +52,7 @@ func (n *Node) openMetadata(ctx context.Context, raft *raftlog.Store) (err error
 		return fmt.Errorf("open cluster metadata: %w", err)
 	}
 	n.onClose(func(context.Context) error { return n.cluster.Close() })
+	n.logHold()
 	if n.isEphemeral() {
 		n.onClose(n.retireSelf)
 	}

@@ -227,8 +227,8 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	n.dir = dir
 	n.onClose(func(context.Context) error { return dir.Close() })
-	if err := dir.Upgrade(); err != nil {
-		return fmt.Errorf("upgrade data directory %s: %w", dir.Path(), err)
+	if err := n.upgradeDirectory(); err != nil {
+		return err
 	}
 	if n.self, err = n.identify(dir); err != nil {
 		return err

@@ -65,6 +65,7 @@ func (n *Node) clusterState() metrics.ClusterState {
 	state := metrics.ClusterState{
 		Nodes: view.Nodes(), Groups: view.Groups(), Moves: view.Moves(), Replicas: view.Replicas(),
 		Unreachable: n.unreachable(), IsManager: n.managerTerm.Load() != 0, CatchingUp: placement.CatchingUp(view),
+		Level: view.Level(), IsLevelHeld: view.IsLevelHeld(),
 	}
 	if n.reachesMajority(state.Nodes, state.Unreachable) {
 		return state

@@ -115,7 +115,7 @@ func (c *call) scheduleBackups() error {
 	}
 	if !c.args[5].Null {
 		if c.cluster.View().Level() < schedule.LevelThinning {
-			return sqlerr.New(sqlerr.FeatureNotSupported, "thin_after is not supported until all nodes have been upgraded")
+			return sqlerr.New(sqlerr.FeatureNotSupported, "thin_after is not supported %s", c.cluster.View().UntilLevelRises())
 		}
 		s.ThinAfter = new(interval(5))
 	}

@@ -13,7 +13,8 @@ import (
 )
 
 const nodeColumns = "node_id int4, name text, state text, version text, sql text, rpc text, roles text, boot_epoch int8, groups_led int4, " +
-	"zone text, replicas int4, metadata text, disk_full bool, level int4, health text, moves_in int4, moves_out int4, safe_to_stop bool"
+	"zone text, replicas int4, metadata text, disk_full bool, level int4, health text, moves_in int4, moves_out int4, safe_to_stop bool, " +
+	"holds_level bool, cluster_level int4"
 
 func (r *Reader) nodeRows() [][]vector.Datum {
 	groups, health := r.monitor.Groups(r.q.Go), r.monitor.Health(r.q.Go)
@@ -58,7 +59,7 @@ func (r *Reader) nodeRows() [][]vector.Datum {
 			text(roleNames(n)), number(n.Epoch), number(led[n.ID]),
 			orNull(n.Zone == "", text(n.Zone)), number(replicas[n.ID]), text(metadataRole(n)), vector.BoolDatum(n.Full), number(n.Level),
 			orNull(health[n.ID] == "", text(health[n.ID])), number(movesIn[n.ID]), number(movesOut[n.ID]),
-			vector.BoolDatum(needFor(n, view, groups) == need{}),
+			vector.BoolDatum(needFor(n, view, groups) == need{}), vector.BoolDatum(n.HoldsLevel && n.State != cluster.NodeDead), number(view.Level()),
 		})
 	}
 	return rows
@@ -137,7 +138,7 @@ func (c *call) checkOperator(level uint32) error {
 	case !me.ok() || !me.bool("rolsuper"):
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", c.sig.Name)
 	case c.cluster.View().Level() < level:
-		return sqlerr.New(sqlerr.FeatureNotSupported, "%s is not supported until all nodes have been upgraded", c.sig.Name)
+		return sqlerr.New(sqlerr.FeatureNotSupported, "%s is not supported %s", c.sig.Name, c.cluster.View().UntilLevelRises())
 	}
 	return nil
 }

@@ -59,9 +59,9 @@ func (s *Session) planRestore(ctx context.Context, user schema.ObjectID, w *pgwi
 	if json.Unmarshal(data, &def) != nil {
 		return errBackupProtocol("the definition is malformed")
 	}
-	view := s.View()
+	view, nodes := s.View(), s.Engine.Cluster.View()
 	s.restorePlan, err = backup.PlanRestore(def, backup.Target{
-		Catalog: view, Level: s.Engine.Cluster.View().Level(), User: user,
+		Catalog: view, Level: nodes.Level(), UntilLevelRises: nodes.UntilLevelRises(), User: user,
 		ReserveIDs: func(n int) (schema.ObjectID, error) { return s.Engine.Catalog.ReserveIDs(ctx, n) },
 	})
 	return err

@@ -171,6 +171,7 @@ func (st *Statement) reading(now *value.Settings) *value.Settings {
 
 // PlanOptions returns the options for planning over view, with the given types of parameters.
 func (r *Runner) PlanOptions(view *catalog.View, given []types.Type, values *value.Settings) planner.Options {
+	nodes := r.Engine.Cluster.View()
 	return planner.Options{
 		Catalog: tables{r.Engine, view, r.snapshot()}, SearchPath: r.SearchPath(), Database: r.database,
 		Params: given, Values: values, Rows: r.Engine.rows, Statistics: r.statisticsOf, View: view,
@@ -181,7 +182,7 @@ func (r *Runner) PlanOptions(view *catalog.View, given []types.Type, values *val
 		HasShards:   r.Engine.hasShards,
 		Evaluate:    r.Engine.evaluateConstant,
 		EvaluateNow: func(x expr.Expr) (vector.Datum, error) { return r.evaluateStable(x) },
-		Level:       r.Engine.Cluster.View().Level(),
+		Level:       nodes.Level(), UntilLevelRises: nodes.UntilLevelRises(),
 	}
 }
 

@@ -50,8 +50,8 @@ func (r *Runner) storeSystemValue(ctx context.Context, st *ast.SetVar) error {
 }
 
 func (r *Runner) checkSystemLevel(feature string) error {
-	if r.Engine.Cluster.View().Level() < settings.SystemLevel {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "%s is not supported until all nodes have been upgraded", feature)
+	if nodes := r.Engine.Cluster.View(); nodes.Level() < settings.SystemLevel {
+		return sqlerr.New(sqlerr.FeatureNotSupported, "%s is not supported %s", feature, nodes.UntilLevelRises())
 	}
 	return nil
 }

@@ -1,0 +1,78 @@
+package cluster
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+const levelQuery = "SELECT string_agg(DISTINCT cluster_level || ' ' || holds_level, ', ') FROM fasti.nodes"
+
+// tryUnlogged creates a table with a feature of level 13, and returns its relpersistence and the notices.
+func tryUnlogged(t *testing.T, s *fastitest.Server) (persistence, notices string) {
+	t.Helper()
+	options, err := pgx.ParseConfig(s.DSN())
+	require.NoError(t, err)
+	options.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices += n.Message }
+	c, err := pgx.ConnectConfig(t.Context(), options)
+	require.NoError(t, err)
+	_, err = c.Exec(t.Context(), "CREATE UNLOGGED TABLE trial (n int)")
+	require.NoError(t, err)
+	require.NoError(t, c.QueryRow(t.Context(), "SELECT relpersistence::text FROM pg_class WHERE relname = 'trial'").Scan(&persistence))
+	_, err = c.Exec(t.Context(), "DROP TABLE trial")
+	require.NoError(t, err)
+	require.NoError(t, c.Close(t.Context()))
+	return persistence, notices
+}
+
+// requireHeld checks that a single node is at the previous release's level, and tells the operator why.
+func requireHeld(t *testing.T, s *fastitest.Server) {
+	t.Helper()
+	persistence, notices := tryUnlogged(t, s)
+	require.Equal(t, "p", persistence)
+	require.Equal(t, "UNLOGGED has no effect until every node that runs with --hold-level has been restarted without it", notices)
+	_, err := s.Connect(t).Exec(t.Context(), "ALTER ROLE postgres SET log_connections = on") // the previous release would refuse its logins
+	require.Equal(t, "0A000", sqlstate(err))
+	require.ErrorContains(t, err, "--hold-level")
+	require.EqualValues(t, 12, s.Metric(t, "fasti_cluster_level"))
+	require.EqualValues(t, 1, s.Metric(t, "fasti_cluster_level_held"))
+	fastitest.AwaitValue(t, s.DSN(), levelQuery, "12 true")
+	require.Contains(t, s.Log(), "holding the cluster's level")
+}
+
+// --hold-level keeps the level and the format of what the previous release has stored. TestRollBack
+// runs that release itself.
+func TestHoldLevel(t *testing.T) {
+	fastitest.Parallel(t)
+	t.Run("upgrade", func(t *testing.T) {
+		dir := filepath.Join(unpack(t, release12, "single.tar.gz"), "single")
+		format := readFile(t, dir, "FASTI")
+		s := fastitest.Start(t, "--data", dir, "--hold-level")
+		requireOldAnswers(t, release12, s)
+		level12.requireWorks(t, s)
+		level12.requireUnreadChanges(t, s)
+		requireHeld(t, s)
+		s.Kill()
+		require.Equal(t, format, readFile(t, dir, "FASTI"))
+
+		s = fastitest.Start(t, "--data", dir)
+		awaitLog(t, s, "raised the cluster's level")
+		persistence, notices := tryUnlogged(t, s)
+		require.Equal(t, "u", persistence, notices)
+		require.Zero(t, s.Metric(t, "fasti_cluster_level_held"))
+		s.Kill()
+		awaitLog(t, fastitest.Start(t, "--data", dir, "--hold-level"), "--hold-level comes too late")
+	})
+	t.Run("new store", func(t *testing.T) { requireHeld(t, fastitest.Start(t, "--in-memory", "--hold-level")) })
+	t.Run("older format", func(t *testing.T) {
+		dir := filepath.Join(unpack(t, format1, "single.tar.gz"), "single")
+		_, err := fastitest.TryStart(t, "--data", dir, "--hold-level")
+		require.ErrorContains(t, err, "this upgrade cannot be rolled back")
+		require.Equal(t, "fasti 1\n", readFile(t, dir, "FASTI"))
+	})
+}
