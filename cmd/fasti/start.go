@@ -17,6 +17,7 @@ import (
 
 	"github.com/dejaq/fasti/cmd/internal/gcpace"
 	"github.com/dejaq/fasti/server/config"
+	"github.com/dejaq/fasti/server/hba"
 	"github.com/dejaq/fasti/server/node"
 	"github.com/dejaq/fasti/server/prom/query"
 )
@@ -47,6 +48,8 @@ func start(flags *config.Flags) int {
 	// Signals first: one that comes during start-up is not lost.
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
+	reloads := make(chan os.Signal, 1)
+	signal.Notify(reloads, syscall.SIGHUP)
 
 	c, err := flags.Load(os.LookupEnv)
 	logger := startLogging(&c)
@@ -100,10 +103,20 @@ func start(flags *config.Flags) int {
 		if ctx.Err() != nil {
 			return code
 		}
+		if errors.Is(err, hba.ErrInvalid) {
+			return failStart(&c, exitUsage, err)
+		}
 		return failStart(&c, exitFailure, err)
 	}
 	fmt.Println(n.ReadyLine())
-	<-stop
+	for isRunning := true; isRunning; {
+		select {
+		case <-reloads:
+			_ = n.Reload() // it logs the error
+		case <-stop:
+			isRunning = false
+		}
+	}
 	if err := n.Close(context.Background()); err != nil {
 		logger.Error("failed to shut down cleanly", slog.Any("error", err))
 		return 1

@@ -41,7 +41,7 @@ var order = []string{
 	"executor/window", "executor/gapfill", "executor/limit", "executor/lock", "executor/values", "executor/trigger", "executor/write", "executor/ddl",
 	"executor/sqlfunc", "executor/plpgsql", "executor/exchange", "executor/fragment", "executor", "executor/delegate",
 
-	"server/config", "server/logsummary", "server/audit", "server/clock", "server/notify", "server/due", "server/auth", "server/rowenc", "server/pgoutput", "server/copyio", "server/pgwire", "server/stats", "server/vitals", "server/monitor", "server/statistics", "server/jobs", "server/backup/schedule", "server/syscat",
+	"server/config", "server/logsummary", "server/audit", "server/clock", "server/notify", "server/due", "server/auth", "server/hba", "server/rowenc", "server/pgoutput", "server/copyio", "server/pgwire", "server/stats", "server/vitals", "server/monitor", "server/statistics", "server/jobs", "server/backup/schedule", "server/syscat",
 	"server/settings", "server/expiry", "server/rollup", "server/backup", "server/backup/place", "server/backup/archive", "server/foreignkey", "server/sequence", "server/quota", "server/udf",
 	"server/internal/statement", "server/internal/maintenance", "server/internal/timescale", "server/internal/dump", "server/internal/replication", "server/session", "server/admin",
 	"server/point", "server/prom/sample/sampletest", "server/prom/sample", "server/prom/store", "server/prom/readapi", "server/ingest/load", "server/ingest", "server/console", "server/disk", "server/metrics", "server/socket", "server/peer", "server/datadir", "server/recovery", "server/node", "server/embedded",

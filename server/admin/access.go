@@ -10,6 +10,8 @@ import (
 type Access struct {
 	// IsSuperuser reports whether a request has the login of a superuser.
 	IsSuperuser func(*http.Request) bool
+	// ChecksLoopback asks clients on this machine for that login too.
+	ChecksLoopback bool
 	// Audit, unless nil, wraps the handler of all requests but health checks, which would fill the log.
 	Audit func(http.Handler) http.Handler
 }
@@ -21,10 +23,19 @@ func ClientOf(r *http.Request) netip.AddrPort {
 	return client
 }
 
-// protect lets requests from other machines through to next only with a superuser's login.
+// DefaultUser returns the role of a request that names none: the common name of its certificate, or else fasti.
+// The name is not verified, like any other that a client sends.
+func DefaultUser(r *http.Request) string {
+	if chain := CertificatesOf(r); len(chain) > 0 && chain[0].Subject.CommonName != "" {
+		return chain[0].Subject.CommonName
+	}
+	return "fasti"
+}
+
+// protect lets requests through to next only with a superuser's login, or from loopback.
 func (a Access) protect(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !ClientOf(r).Addr().IsLoopback() && !a.IsSuperuser(r) {
+		if (a.ChecksLoopback || !ClientOf(r).Addr().IsLoopback()) && !a.IsSuperuser(r) {
 			w.Header().Set("WWW-Authenticate", `Basic realm="fasti", charset="UTF-8"`)
 			http.Error(w, "profiles require the login of a superuser", http.StatusUnauthorized)
 			return

@@ -3,6 +3,7 @@ package admin
 import (
 	"bytes"
 	"crypto/tls"
+	"crypto/x509"
 	"io"
 	"net"
 	"net/http"
@@ -19,6 +20,14 @@ type connKey struct{}
 func IsEncrypted(r *http.Request) bool {
 	c, ok := r.Context().Value(connKey{}).(*optionalTLSConn)
 	return ok && c.encrypted.Load() != nil
+}
+
+// CertificatesOf returns the chain that the client of a request to a Server has shown, which nobody has verified.
+func CertificatesOf(r *http.Request) []*x509.Certificate {
+	if c, ok := r.Context().Value(connKey{}).(*optionalTLSConn); ok && c.encrypted.Load() != nil {
+		return c.encrypted.Load().ConnectionState().PeerCertificates
+	}
+	return nil
 }
 
 // optionalTLSListener accepts both HTTP and HTTPS on one port. Health checks and scrapers can then

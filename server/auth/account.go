@@ -31,7 +31,7 @@ func (a Account) Challenge(user string, needPassword bool, decoyKey []byte) (v *
 	case !a.Exists:
 		refusal = "the role does not exist"
 	case a.Password == nil && needPassword:
-		refusal = "the role has no password, which clients on other machines need; set one with ALTER ROLE"
+		refusal = "the role has no password, which this client needs; set one with ALTER ROLE"
 	case a.Password != nil && a.Expired:
 		return decoy(a.Password.keys.KeyFactors), "the password has expired"
 	default:

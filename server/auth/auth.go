@@ -1,5 +1,6 @@
 // Package auth proves passwords: SCRAM-SHA-256 (RFC 7677) over verifiers, from which
-// no password can be read. It is the door of xdg-go/scram.
+// no password can be read. It is the door of xdg-go/scram. It also verifies the certificates
+// of clients, and slows down those that guess passwords.
 //
 // A verifier is text in PostgreSQL's form, so that dumps of roles go both ways:
 //
@@ -8,10 +9,10 @@
 // # Why a role without a password is trusted locally
 //
 // A first start must work without configuration, and a password must protect a role once it is set.
-// The login method therefore depends only on the role and on whether the client is local, and there
-// is no file like pg_hba.conf. Requiring passwords from all roles once any role has one would lock
-// out the superuser. This choice is provisional: on a shared machine both initial superusers need
-// passwords, and a local user can find the roles without one by trying each.
+// Without a file of rules (package hba), the login method therefore depends only on the role and on
+// whether the client is local. Requiring passwords from all roles once any role has one would lock
+// out the superuser. The price is that on a shared machine both initial superusers need passwords,
+// and a local user can find the roles without one by trying each.
 package auth
 
 import (

@@ -94,6 +94,9 @@ type Config struct {
 	// TLSCert and TLSKey are PEM files of the certificate that SQL clients see. Default: when
 	// SQL or RPC is off loopback, one that the node makes and that nobody vouches for.
 	TLSCert, TLSKey string
+	// HBAFile is a pg_hba.conf that replaces the built-in rules for who may connect. It does not apply to
+	// in-process connections. TLSClientCA is a PEM file with the authorities of the certificates that it asks for.
+	HBAFile, TLSClientCA string
 	// Insecure lets SQL clients of other machines come without TLS and without passwords.
 	Insecure bool
 	// IngestStrict refuses line protocol and remote write for an unknown database or retention
@@ -185,6 +188,9 @@ func (c *Config) Validate() error {
 	}
 	if (c.TLSCert == "") != (c.TLSKey == "") {
 		complain("--tls-cert and --tls-key must be given together")
+	}
+	if c.Insecure && c.HBAFile != "" {
+		complain("--insecure and --hba-file cannot be used together; write a rule with the method trust instead")
 	}
 	if !slices.Contains([]string{"", "none", "ddl", "mod", "all"}, c.LogStatement) {
 		complain("--log-statement=%q: must be none, ddl, mod or all", c.LogStatement)

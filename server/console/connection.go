@@ -35,7 +35,6 @@ const (
 // that cannot limit the rows of a portal and takes settings from the process's environment.
 type connection struct {
 	db       Database
-	database string
 	conn     net.Conn
 	frontend *pgproto3.Frontend
 	// life ends with the connection's session or login.
@@ -63,7 +62,7 @@ func connect(ctx context.Context, db Database, client pgwire.Credentials, settin
 	if err != nil {
 		return nil, err
 	}
-	c := &connection{db: db, database: client.Database, conn: conn, life: ctx, frontend: pgproto3.NewFrontend(conn, conn)}
+	c := &connection{db: db, conn: conn, life: ctx, frontend: pgproto3.NewFrontend(conn, conn)}
 	c.frontend.SetMaxBodyLen(maxMessageBytes)
 	c.stopWatching = context.AfterFunc(ctx, func() {
 		// The server does not notice a closed connection while it runs a statement, so run must

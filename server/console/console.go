@@ -35,8 +35,9 @@ const (
 
 // Database is a node that can run statements.
 type Database interface {
-	// Authenticate is pgwire.Server.Authenticate.
-	Authenticate(context.Context, pgwire.Credentials) (provedPassword bool, err error)
+	// Authenticate and Recheck are the methods of pgwire.Server.
+	Authenticate(context.Context, pgwire.Credentials) (pgwire.Proof, error)
+	Recheck(context.Context, pgwire.Credentials, pgwire.Proof) error
 	// Account returns what a login needs to know about a role.
 	Account(user string) auth.Account
 	// Connect returns a connection on which user logs in without a password, for the client with an address.
@@ -149,7 +150,7 @@ func serveAPI(serve func(*call) error) http.Handler {
 func (h *Handler) credentials(c *call, db Database, user, database string) pgwire.Credentials {
 	database = db.ResolveDatabase(cmp.Or(database, catalog.DefaultDatabase), user)
 	audit.Identify(c.r.Context(), user, database)
-	return pgwire.Credentials{User: user, Database: database, Client: admin.ClientOf(c.r), Encrypted: h.opts.IsEncrypted(c.r)}
+	return pgwire.Credentials{User: user, Database: database, Client: admin.ClientOf(c.r), Encrypted: h.opts.IsEncrypted(c.r), Certificates: admin.CertificatesOf(c.r)}
 }
 
 // checkOrigin refuses a request that a page of another origin has sent, or could have sent.

@@ -15,8 +15,8 @@
 // The console has no privileges of its own. It runs each query on an in-process SQL connection of the
 // role that has logged in. An editor session keeps its connection between requests, and with it
 // settings and an open transaction. A query without a session gets a new connection. A login is
-// valid for all databases, because each connection checks the CONNECT privilege. The default
-// database is fasti.
+// valid for all databases, because each call checks the rules for connections again, and each
+// connection the CONNECT privilege. The default database is fasti.
 //
 // # Other web pages
 //

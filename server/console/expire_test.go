@@ -13,6 +13,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/auth"
+	"github.com/dejaq/fasti/server/pgwire"
 )
 
 // roles is a Database that has only roles.
@@ -23,6 +24,14 @@ type roles struct {
 
 func (r roles) Role(name string) *schema.Object { return r.byName[name] }
 func (roles) Account(string) auth.Account       { return auth.Account{Exists: true} }
+
+// Recheck refuses only the database named closed.
+func (roles) Recheck(_ context.Context, c pgwire.Credentials, _ pgwire.Proof) error {
+	if c.Database == "closed" {
+		return errLoggedOut()
+	}
+	return nil
+}
 
 // newHandler returns a Handler that expires nothing by itself.
 func newHandler(t *testing.T) (*Handler, roles) {
@@ -36,6 +45,21 @@ func (r roles) newLogin() *login {
 	role := &schema.Object{ID: schema.ObjectID(n), Name: strconv.Itoa(n), Role: &schema.Role{Login: true}}
 	r.byName[role.Name] = role
 	return &login{key: tokenHash{byte(n), byte(n >> 8)}, role: role, sessions: map[string]*session{}}
+}
+
+// TestExpireAppliesRules ends a busy session and a login whose databases the rules have closed.
+func TestExpireAppliesRules(t *testing.T) {
+	h, db := newHandler(t)
+	l, refused := db.newLogin(), db.newLogin()
+	refused.client.Database = "closed"
+	require.NoError(t, h.addLogin(l))
+	require.NoError(t, h.addLogin(refused))
+	for _, name := range []string{"open", "closed"} {
+		require.NoError(t, h.addSession(l, &session{id: name, client: pgwire.Credentials{Database: name}, busy: true, end: func() {}}))
+	}
+	h.expire(time.Now())
+	require.Error(t, refused.ctx.Err())
+	require.Equal(t, []string{"open"}, slices.Collect(maps.Keys(l.sessions)))
 }
 
 func TestExpire(t *testing.T) {

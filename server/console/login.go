@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/admin"
 	"github.com/dejaq/fasti/server/audit"
+	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -31,10 +32,9 @@ type login struct {
 	key tokenHash
 	// role is the role as it was at the login.
 	role *schema.Object
-	// database is the one that the login has named.
-	database string
-	// provedPassword, loopback and encrypted are the conditions under which the login was accepted.
-	provedPassword, loopback, encrypted bool
+	// client and proof are the conditions under which the login was accepted.
+	client pgwire.Credentials
+	proof  pgwire.Proof
 	// running holds one element for each of the login's running queries.
 	running chan struct{}
 	// ctx ends with the login. That cancels its queries and closes its sessions.
@@ -85,8 +85,9 @@ func (h *Handler) login(c *call) error {
 	// is tied to the old one and ends at once.
 	role := db.Role(request.User)
 	credentials := h.credentials(c, db, request.User, request.Database)
-	credentials.Password = request.Password
-	provedPassword, err := db.Authenticate(ctx, credentials)
+	withPassword := credentials
+	withPassword.Password = request.Password
+	proof, err := db.Authenticate(ctx, withPassword)
 	if err != nil {
 		return err
 	}
@@ -95,8 +96,7 @@ func (h *Handler) login(c *call) error {
 	}
 	token := rand.Text()
 	l := &login{
-		key: sha256.Sum256([]byte(token)), role: role, database: credentials.Database,
-		provedPassword: provedPassword, loopback: credentials.Client.Addr().IsLoopback(), encrypted: credentials.Encrypted,
+		key: sha256.Sum256([]byte(token)), role: role, client: credentials, proof: proof,
 		running: make(chan struct{}, maxRunningPerLogin), sessions: map[string]*session{}, queries: map[string]context.CancelFunc{},
 	}
 	if err := l.checkHost(c.r); err != nil {
@@ -149,7 +149,7 @@ func (h *Handler) endLoginLocked(l *login) {
 
 // checkHost protects a login without a password against DNS rebinding.
 func (l *login) checkHost(r *http.Request) error {
-	if l.provedPassword || admin.IsOwnHost(r.Host) {
+	if l.proof != pgwire.NoProof || admin.IsOwnHost(r.Host) {
 		return nil
 	}
 	return refuse(http.StatusForbidden, sqlerr.InsufficientPrivilege,
@@ -170,11 +170,11 @@ func (h *Handler) authorize(c *call) (*login, error) {
 	l := h.logins[sha256.Sum256([]byte(token))]
 	h.mu.Unlock()
 	if l != nil {
-		audit.Identify(c.r.Context(), l.role.Name, l.database)
+		audit.Identify(c.r.Context(), l.role.Name, l.client.Database)
 	}
 	// The rules for logins depend on the client's address and on TLS. A token must not carry what
 	// they have allowed to a connection for which they are stricter.
-	if !isBearer || l == nil || l.loopback && !admin.ClientOf(c.r).Addr().IsLoopback() || l.encrypted && !h.opts.IsEncrypted(c.r) {
+	if !isBearer || l == nil || l.client.Client.Addr().IsLoopback() && !admin.ClientOf(c.r).Addr().IsLoopback() || l.client.Encrypted && !h.opts.IsEncrypted(c.r) {
 		return nil, errLoggedOut()
 	}
 	if err := l.checkHost(c.r); err != nil {
@@ -186,9 +186,10 @@ func (h *Handler) authorize(c *call) (*login, error) {
 	return l, nil
 }
 
-// databaseFor returns the database after checking that no node has revoked the login. Calls that
-// only end something skip this check, so that they work while the cluster has no majority.
-func (h *Handler) databaseFor(ctx context.Context, l *login) (Database, error) {
+// databaseFor returns the database after checking that no node has revoked the login, and that the
+// rules would accept it from the client of this call. Calls that only end something skip these checks, so
+// that they work while the cluster has no majority.
+func (h *Handler) databaseFor(ctx context.Context, c *call, l *login) (Database, error) {
 	db, err := h.database()
 	if err != nil {
 		return nil, err
@@ -202,7 +203,22 @@ func (h *Handler) databaseFor(ctx context.Context, l *login) (Database, error) {
 		h.endLoginLocked(l)
 		return nil, errLoggedOut()
 	}
+	if db.Recheck(ctx, h.credentials(c, db, l.role.Name, l.client.Database), l.proof) != nil {
+		return nil, errLoggedOut()
+	}
 	return db, nil
+}
+
+// admit returns the client of a call, if the rules let it use a database. A refusal does not end the login,
+// which may be good for other databases.
+func (h *Handler) admit(c *call, db Database, l *login, database string) (pgwire.Credentials, error) {
+	client := h.credentials(c, db, l.role.Name, database)
+	if err := db.Recheck(c.r.Context(), client, l.proof); err != nil {
+		refused := asRefusal(err)
+		refused.status = http.StatusForbidden
+		return client, refused
+	}
+	return client, nil
 }
 
 func (h *Handler) identify(db Database, l *login) identity {
@@ -210,7 +226,7 @@ func (h *Handler) identify(db Database, l *login) identity {
 }
 
 func (h *Handler) whoami(c *call, l *login) error {
-	db, err := h.databaseFor(c.r.Context(), l)
+	db, err := h.databaseFor(c.r.Context(), c, l)
 	if err != nil {
 		return err
 	}
@@ -226,18 +242,19 @@ func (h *Handler) logout(c *call, l *login) error {
 	return nil
 }
 
-// expire ends the logins that are idle or revoked, and the sessions that are idle.
+// expire ends the logins and the sessions that are idle or revoked.
 func (h *Handler) expire(now time.Time) {
 	db := h.opts.Database()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, l := range h.logins {
-		if len(l.running) == 0 && now.Sub(l.lastUsed) > loginIdleTimeout || db != nil && !l.isCurrent(db) {
+		isRefused := func(client pgwire.Credentials) bool { return db != nil && db.Recheck(h.ctx, client, l.proof) != nil }
+		if len(l.running) == 0 && now.Sub(l.lastUsed) > loginIdleTimeout || db != nil && !l.isCurrent(db) || isRefused(l.client) {
 			h.endLoginLocked(l)
 			continue
 		}
 		for _, s := range l.sessions {
-			if !s.busy && now.After(s.idleUntil) {
+			if !s.busy && now.After(s.idleUntil) || isRefused(s.client) {
 				l.endSessionLocked(s)
 			}
 		}

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dejaq/fasti/server/audit"
-	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -89,15 +87,15 @@ func (h *Handler) query(c *call, l *login) error {
 			return refuse(http.StatusConflict, sqlerr.QueryCanceled, "the query was cancelled before it started")
 		}
 	}
-	db, err := h.databaseFor(ctx, l)
+	db, err := h.databaseFor(ctx, c, l)
 	if err != nil {
 		return err
 	}
 	var response *queryResponse
 	if request.Session == "" {
-		response, err = runStateless(ctx, db, l, h.credentials(c, db, l.role.Name, request.Database), &request)
+		response, err = h.runStateless(ctx, c, db, l, &request)
 	} else {
-		response, err = h.runInSession(ctx, l, &request)
+		response, err = h.runInSession(ctx, c, db, l, &request)
 	}
 	if err != nil {
 		return err
@@ -106,7 +104,11 @@ func (h *Handler) query(c *call, l *login) error {
 	return nil
 }
 
-func runStateless(ctx context.Context, db Database, l *login, client pgwire.Credentials, request *queryRequest) (*queryResponse, error) {
+func (h *Handler) runStateless(ctx context.Context, c *call, db Database, l *login, request *queryRequest) (*queryResponse, error) {
+	client, err := h.admit(c, db, l, request.Database)
+	if err != nil {
+		return nil, err
+	}
 	// These settings override the role's defaults, because the pages parse the values that they get.
 	settings := map[string]string{"TimeZone": "UTC", "DateStyle": "ISO, MDY", "IntervalStyle": "postgres"}
 	if request.CatalogPath {
@@ -125,13 +127,15 @@ func runStateless(ctx context.Context, db Database, l *login, client pgwire.Cred
 	return response, err
 }
 
-func (h *Handler) runInSession(ctx context.Context, l *login, request *queryRequest) (*queryResponse, error) {
+func (h *Handler) runInSession(ctx context.Context, c *call, db Database, l *login, request *queryRequest) (*queryResponse, error) {
 	s, err := h.acquireSession(l, request.Session)
 	if err != nil {
 		return nil, err
 	}
 	defer h.releaseSession(l, s)
-	audit.Identify(ctx, l.role.Name, s.conn.database)
+	if _, err := h.admit(c, db, l, s.client.Database); err != nil {
+		return nil, err
+	}
 	return s.conn.run(ctx, request)
 }
 

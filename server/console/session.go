@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -22,6 +23,8 @@ const (
 // session is an SQL connection that outlives a request.
 type session struct {
 	id string
+	// client has opened it.
+	client pgwire.Credentials
 	// conn belongs to the request that has set busy.
 	conn *connection
 	// end cancels the running statement and closes the connection, which rolls back its transaction.
@@ -44,18 +47,22 @@ func (h *Handler) open(c *call, l *login) error {
 			return err
 		}
 	}
-	db, err := h.databaseFor(c.r.Context(), l)
+	db, err := h.databaseFor(c.r.Context(), c, l)
+	if err != nil {
+		return err
+	}
+	client, err := h.admit(c, db, l, request.Database)
 	if err != nil {
 		return err
 	}
 	ctx, end := context.WithCancel(l.ctx)
-	s := &session{id: rand.Text(), end: end, busy: true}
+	s := &session{id: rand.Text(), client: client, end: end, busy: true}
 	// The session is counted before it connects, so that concurrent calls cannot exceed the limits.
 	if err := h.addSession(l, s); err != nil {
 		end()
 		return err
 	}
-	s.conn, err = connect(ctx, db, h.credentials(c, db, l.role.Name, request.Database), nil)
+	s.conn, err = connect(ctx, db, client, nil)
 	h.releaseSession(l, s)
 	if err != nil {
 		return err

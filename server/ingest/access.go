@@ -11,9 +11,6 @@ import (
 	"github.com/dejaq/fasti/server/prom/store"
 )
 
-// defaultUser is the role of a request without credentials.
-const defaultUser = "fasti"
-
 // isFromBrowser reports whether a web page has caused a request. Any page may POST to a loopback
 // port, where roles without a password are trusted. Browsers add these headers to such a request,
 // and the page cannot remove them.
@@ -28,14 +25,17 @@ func (h *Handler) authenticate(ctx context.Context, db Database, r *http.Request
 		return attempt{}, err
 	}
 	client := admin.ClientOf(r)
-	c := pgwire.Credentials{User: cmp.Or(user, defaultUser), Password: password, Database: database, Client: client, Encrypted: h.opts.IsEncrypted(r)}
-	provedPassword, err := db.Authenticate(ctx, c)
+	c := pgwire.Credentials{
+		User: cmp.Or(user, admin.DefaultUser(r)), Password: password, Database: database,
+		Client: client, Encrypted: h.opts.IsEncrypted(r), Certificates: admin.CertificatesOf(r),
+	}
+	proof, err := db.Authenticate(ctx, c)
 	if err != nil {
 		return attempt{}, err
 	}
 	// A page can make its own domain resolve to a loopback address (DNS rebinding). Its requests
 	// then name that domain as their host.
-	if !provedPassword && client.Addr().IsLoopback() && !admin.IsOwnHost(r.Host) {
+	if proof == pgwire.NoProof && client.Addr().IsLoopback() && !admin.IsOwnHost(r.Host) {
 		return attempt{}, refuse(http.StatusForbidden, "a request without a password must be addressed to localhost or an IP address, not to %.100q", r.Host)
 	}
 	return attempt{db, store.Login{User: c.User, Database: database, Client: client}, db.View()}, nil

@@ -33,7 +33,7 @@ type Database interface {
 	// Samples returns the storage of the routes under /prometheus.
 	Samples() *store.Store
 	// Authenticate is pgwire.Server.Authenticate.
-	Authenticate(context.Context, pgwire.Credentials) (provedPassword bool, err error)
+	Authenticate(context.Context, pgwire.Credentials) (pgwire.Proof, error)
 }
 
 // Options configures a Handler. All fields but PromQL are required.

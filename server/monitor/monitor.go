@@ -115,7 +115,10 @@ func (m *Monitor) ShareStatistics(ctx context.Context, encoded []byte) {
 }
 
 // ReloadRequest asks a node to catch up with ALTER SYSTEM.
-type ReloadRequest struct{}
+type ReloadRequest struct {
+	// Files also makes it read its rules for connections again.
+	Files bool
+}
 
 // Reload passes a request to all nodes, and returns why some have not fulfilled it.
 func (m *Monitor) Reload(ctx context.Context, request ReloadRequest) []*NodeError {

@@ -29,7 +29,7 @@ func clientTLS(c *config.Config, log *slog.Logger) (*tls.Config, error) {
 			return nil, fmt.Errorf("certificate for SQL clients: %w", err)
 		}
 		t.GetCertificate = f.get
-	case !c.Insecure && (c.Public() || c.RPC != "" && !config.Loopback(c.RPC) || c.HTTP != "" && !config.Loopback(c.HTTP)):
+	case c.TLSClientCA != "", !c.Insecure && (c.Public() || c.RPC != "" && !config.Loopback(c.RPC) || c.HTTP != "" && !config.Loopback(c.HTTP)):
 		made, err := makeCertificate()
 		if err != nil {
 			return nil, fmt.Errorf("make a certificate for SQL clients: %w", err)

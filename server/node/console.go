@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/server/admin"
 	"github.com/dejaq/fasti/server/auth"
 	"github.com/dejaq/fasti/server/console"
+	"github.com/dejaq/fasti/server/pgwire"
 )
 
 // newConsole returns the handler of the web console, which ends when the node closes.
@@ -32,6 +33,10 @@ type consoleDatabase struct {
 
 func (d consoleDatabase) Role(name string) *schema.Object {
 	return d.View().Object(schema.RoleObject, "", name)
+}
+
+func (d consoleDatabase) Recheck(ctx context.Context, c pgwire.Credentials, proof pgwire.Proof) error {
+	return d.c.wire.Recheck(ctx, c, proof)
 }
 
 func (d consoleDatabase) ResolveDatabase(name, user string) string {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,7 +16,6 @@ import (
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/tick"
-	"github.com/dejaq/fasti/server/admin"
 	"github.com/dejaq/fasti/server/datadir"
 	"github.com/dejaq/fasti/server/expiry"
 	"github.com/dejaq/fasti/server/internal/statement"
@@ -265,7 +263,7 @@ func (n *Node) statisticsDir() string {
 
 // newSettings returns the run-time parameters, with the defaults that the node's flags give them.
 func (n *Node) newSettings() *settings.Registry {
-	registry := settings.NewRegistry(Version, n.files.Sessions, settings.SharedBuffers(n.opts.Config.Cache), settings.SlotLimit(n.slotLimit()))
+	registry := settings.NewRegistry(Version, n.files.Sessions, settings.SharedBuffers(n.opts.Config.Cache), settings.SlotLimit(n.slotLimit()), settings.HBAFile(n.opts.Config.HBAFile))
 	registry.SetAuditDefaults(n.configuredAudit())
 	if d := n.opts.Config.LogMinDuration; d != nil {
 		registry.LogStatementsFrom(*d)
@@ -283,8 +281,13 @@ func (n *Node) openEngine(c *coordinator, registry *settings.Registry, system *s
 		Vitals:         &n.vitals,
 		Warnings:       n.healer.Warnings,
 		KeepStatistics: samples.Receive,
-		Reload:         func(ctx context.Context, _ monitor.ReloadRequest) error { return system.CatchUp(ctx) },
-		NodeOf:         func(pid uint32) schema.NodeID { return schema.NodeID(pgwire.NodeOfPID(pid)) },
+		Reload: func(ctx context.Context, request monitor.ReloadRequest) (err error) {
+			if request.Files {
+				err = n.Reload()
+			}
+			return errors.Join(err, system.CatchUp(ctx))
+		},
+		NodeOf: func(pid uint32) schema.NodeID { return schema.NodeID(pgwire.NodeOfPID(pid)) },
 	})
 	c.onClose(func(context.Context) error { watcher.Close(); return nil })
 	c.engine = &session.Engine{Engine: statement.Engine{
@@ -297,7 +300,7 @@ func (n *Node) openEngine(c *coordinator, registry *settings.Registry, system *s
 		Workers: n.opts.Workers, Version: Version, Clock: n.clock.Now, ConfirmedClock: n.clock.Confirmed,
 		Logger: n.log.With(slog.String("component", "session")), Audit: n.audit,
 	}}
-	c.engine.System.RotateSecret, c.engine.System.Feeds = n.rotateSecret, n.feeds
+	c.engine.System.RotateSecret, c.engine.System.Feeds, c.engine.System.Rules = n.rotateSecret, n.feeds, n.access.rules
 	c.engine.System.RecoverGroups = func(ctx context.Context, lost []schema.NodeID, dryRun bool) (string, error) {
 		return n.recoverGroups(ctx, c, lost, dryRun)
 	}
@@ -322,6 +325,7 @@ func (n *Node) openSessions(c *coordinator) {
 		MaxConnections: n.files.Sessions, MessageMemory: n.memory.Statements, Account: c.engine.Account, DecoyKey: n.self.DecoyKey(),
 		Node: uint16(n.self.Node), BeforeLogin: c.engine.CatchUp, ForwardCancel: c.engine.Monitor.ForwardCancel,
 		TLS: n.tls, Guard: !n.opts.Config.Insecure, LoginWarning: n.opts.Config.Warning,
+		Rules: n.access.rules, IsMember: c.engine.IsMember, Authority: n.access.authority, Throttle: n.access.throttle,
 		Logger: n.log.With(slog.String("component", "pgwire")), Audit: n.audit, ResolveDatabase: c.engine.ResolveDatabase,
 	})
 	c.onClose(func(ctx context.Context) error { c.wire.Close(ctx); return nil })
@@ -332,14 +336,6 @@ func (n *Node) cancelStatement(pid, secret uint32) {
 	if c := n.coordinator.Load(); c != nil && c.wire != nil {
 		c.wire.Cancel(pid, secret)
 	}
-}
-
-// isSuperuser checks a login for profiles (admin.Access) by the rules for SQL clients of other
-// machines. It refuses everybody while the node has no coordinator.
-func (n *Node) isSuperuser(r *http.Request) bool {
-	c := n.coordinator.Load()
-	user, password, ok := r.BasicAuth()
-	return ok && c != nil && c.wire.CheckSuperuser(r.Context(), pgwire.Credentials{User: user, Password: password, Database: catalog.DefaultDatabase, Client: admin.ClientOf(r)})
 }
 
 // haltAfter is how long a coordinator that stops waits for running statements and for commits of

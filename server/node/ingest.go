@@ -53,7 +53,7 @@ func (d ingestDatabase) Samples() *store.Store             { return d.c.samples 
 func (d ingestDatabase) View() *catalog.View               { return d.c.catalog.View() }
 func (d ingestDatabase) CatchUp(ctx context.Context) error { return d.c.engine.CatchUp(ctx) }
 
-func (d ingestDatabase) Authenticate(ctx context.Context, c pgwire.Credentials) (bool, error) {
+func (d ingestDatabase) Authenticate(ctx context.Context, c pgwire.Credentials) (pgwire.Proof, error) {
 	return d.c.wire.Authenticate(ctx, c)
 }
 

@@ -110,6 +110,7 @@ type Node struct {
 	dir            *datadir.Dir
 	self           *datadir.Identity
 	tls            *tls.Config // of SQL and HTTP clients, nil for none
+	access         access
 	door           door
 	port           *peer.Port // nil without rpc
 	peers          *rpc.Peers
@@ -211,12 +212,15 @@ func (n *Node) start(ctx context.Context) error {
 	if n.tls, err = clientTLS(c, n.log); err != nil {
 		return err
 	}
+	if err := n.openAccess(); err != nil {
+		return err
+	}
 	n.counters = metrics.NewCounters()
 	exported := prometheus.NewRegistry()
 	n.registerHealthMetrics(exported)
 	if n.http != nil {
 		l := admin.WithConnectionLimit(admin.WithOptionalTLS(n.http, n.tls), n.maxHTTPConnections())
-		a := admin.Serve(l, withProcessMetrics(exported), n.takesClients, n.troubles, admin.Access{IsSuperuser: n.isSuperuser, Audit: n.auditRequests},
+		a := admin.Serve(l, withProcessMetrics(exported), n.takesClients, n.troubles, n.httpAccess(),
 			admin.Probe("/caughtupz", n.newCatchUpProbe()), n.newIngest(exported).Register, n.newConsole().Register)
 		n.onClose(a.Close)
 	}

@@ -20,6 +20,9 @@ func (n *Node) troubles() []string {
 	if warning := n.opts.Config.Warning; warning != "" {
 		lines = append(lines, warning)
 	}
+	if rules := n.access.rules; rules != nil && rules.IsRefused() {
+		lines = append(lines, "the --hba-file is invalid: the old rules apply, and this node would not start again; see its log")
+	}
 	if !n.started() {
 		return append(lines, "this node is starting; in a cluster it waits until a majority of the nodes that store the metadata is running")
 	}

@@ -133,7 +133,7 @@ func (c *conn) begin() error {
 	startup, err := c.startup()
 	if err != nil {
 		if startup.User != "" {
-			c.logRefusal(&startup, err, "")
+			c.reportRefusal(&startup, err)
 		}
 		return err
 	}
@@ -141,6 +141,7 @@ func (c *conn) begin() error {
 		return fatal(sqlerr.CannotConnectNow, "the database system is shutting down")
 	}
 	if err := c.login(&startup); err != nil {
+		c.reportRefusal(&startup, err)
 		return err
 	}
 	started = true

@@ -7,63 +7,87 @@ import (
 	"net/netip"
 
 	"github.com/dejaq/fasti/server/audit"
+	"github.com/dejaq/fasti/server/auth"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// Credentials is a login that has arrived by another protocol.
-type Credentials struct {
-	User, Password, Database string
-	Client                   netip.AddrPort
-	// Encrypted says that the client has used TLS.
-	Encrypted bool
-}
+// Proof is the strongest evidence that a client of another protocol has given.
+type Proof uint8
 
-// Authenticate checks a login by the rules for SQL clients, and logs it if it fails. provedPassword
-// is false if the client is trusted without a password. Opening a session checks the rest, such as
-// the role's LOGIN attribute.
-func (s *Server) Authenticate(ctx context.Context, c Credentials) (provedPassword bool, err error) {
+// The proofs.
+const (
+	NoProof Proof = iota // the client is trusted
+	CertificateProof
+	PasswordProof
+)
+
+// Authenticate checks a login that has arrived by another protocol, by the rules for SQL clients. It logs a
+// failure, and may delay it. Opening a session checks the rest, such as the role's LOGIN attribute.
+func (s *Server) Authenticate(ctx context.Context, c Credentials) (Proof, error) {
 	audit.Identify(ctx, c.User, c.Database)
-	guarded := s.opts.Guard && !c.Client.Addr().IsLoopback()
-	if guarded && !c.Encrypted {
-		return false, s.refuse(c, asError(errPlain()), "")
-	}
 	if s.opts.BeforeLogin != nil {
 		if err := s.opts.BeforeLogin(ctx); err != nil {
-			return false, err
+			return NoProof, err
 		}
 	}
-	verifier, refusal := s.opts.Account(c.User).Challenge(c.User, guarded, s.opts.DecoyKey)
-	if verifier != nil && !s.passwords.Matches(verifier, c.Password) {
-		return false, s.refuse(c, errPassword(c.User), cmp.Or(refusal, "wrong password"))
-	}
-	return verifier != nil, nil
+	proof, err := s.prove(&c, s.opts.Account(c.User))
+	return proof, s.reportExternal(ctx, &c, err)
 }
 
-// CheckSuperuser reports whether a client on another machine could log in as a superuser with
-// this password. It logs a failure.
+// Recheck returns an error unless the present rules admit a client on the proof that it has given earlier.
+func (s *Server) Recheck(ctx context.Context, c Credentials, proof Proof) error {
+	t, err := s.termsFor(&c, s.opts.Account(c.User))
+	if err == nil && t.verifier != nil && proof != PasswordProof {
+		err = fatal(sqlerr.InvalidAuthorization, "database \"%.63s\" requires a login with a password", c.Database)
+	}
+	return s.reportExternal(ctx, &c, err)
+}
+
+// CheckSuperuser is Authenticate for a superuser who wants to inspect the node. It works without a majority of
+// the cluster, and the built-in rules do not ask it for TLS.
 func (s *Server) CheckSuperuser(ctx context.Context, c Credentials) bool {
 	audit.Identify(ctx, c.User, c.Database)
+	c.Encrypted = c.Encrypted || s.opts.Rules == nil
 	account := s.opts.Account(c.User)
-	verifier, refusal := account.Challenge(c.User, s.opts.Guard, s.opts.DecoyKey)
-	switch {
-	case verifier != nil && !verifier.Matches(c.Password):
-		_ = s.refuse(c, errPassword(c.User), cmp.Or(refusal, "wrong password"))
-	case !account.Superuser:
-		_ = s.refuse(c, fatal(sqlerr.InsufficientPrivilege, "the role is not a superuser"), "")
-	default:
-		return true
+	_, err := s.prove(&c, account)
+	if err == nil && !account.Superuser {
+		err = fatal(sqlerr.InsufficientPrivilege, "the role is not a superuser")
 	}
-	return false
+	return s.reportExternal(ctx, &c, err) == nil
 }
 
-// refuse logs a failed login and returns its error. reason is empty if the error says all.
-func (s *Server) refuse(c Credentials, e *sqlerr.Error, reason string) error {
-	s.opts.Audit.LoginFailed(audit.Actor{User: c.User, Database: c.Database, Client: c.Client.String()}, e, cmp.Or(reason, e.Message))
-	return e
+// prove checks the credentials of a client that has sent its password.
+func (s *Server) prove(c *Credentials, account auth.Account) (Proof, error) {
+	t, err := s.termsFor(c, account)
+	switch {
+	case !c.Client.IsValid(): // it would pass for a client of the Unix socket
+		return NoProof, fatal(sqlerr.InvalidAuthorization, "the address of the client is unknown")
+	case err != nil:
+		return NoProof, err
+	case t.verifier == nil && t.hasCertificate:
+		return CertificateProof, nil
+	case t.verifier == nil:
+		return NoProof, nil
+	case c.Password == "":
+		// This is no guess. Many HTTP clients send their password only after they have been refused without it.
+		return NoProof, &refusal{err: errPassword(c.User), reason: cmp.Or(t.whyDecoy, "the client has sent no password")}
+	}
+	if err := checkPassword(s.opts.Throttle, c, t, func() (bool, error) { return s.passwords.Matches(t.verifier, c.Password), nil }); err != nil {
+		return NoProof, err
+	}
+	return PasswordProof, nil
 }
 
-// ServeProgram is ServeConn for a connection of the program that embeds the node, which logs in like
-// any local client. reword, unless nil, changes the hints that advise raising one of the node's limits.
+// reportExternal is report for the result of a login, which it returns.
+func (s *Server) reportExternal(ctx context.Context, c *Credentials, err error) error {
+	if err != nil {
+		s.report(ctx, audit.Actor{User: c.User, Database: c.Database, Client: c.Client.String()}, err)
+	}
+	return err
+}
+
+// ServeProgram is ServeConn for a connection of the program that embeds the node, which logs in by the
+// built-in rules for local clients. reword, unless nil, changes the hints that advise raising one of the node's limits.
 func (s *Server) ServeProgram(c net.Conn, reword func(string) string) {
 	conn := newConn(s, c)
 	conn.isInProcess, conn.out.reword = true, reword

@@ -22,22 +22,22 @@ func TestAuthenticate(t *testing.T) {
 	check := func(c Credentials, wantProved bool, wantCode string) {
 		t.Helper()
 		proved, err := s.Authenticate(t.Context(), c)
-		require.Equal(t, wantProved, proved)
+		require.Equal(t, wantProved, proved == PasswordProof)
 		if wantCode == "" {
 			require.NoError(t, err)
 		} else {
 			require.Equal(t, wantCode, sqlerr.Code(err))
 		}
 	}
-	check(Credentials{"open", "", "d", local, false}, false, "")
-	check(Credentials{"open", "", "d", remote, true}, false, sqlerr.InvalidPassword)
-	check(Credentials{"missing", "", "d", local, false}, false, sqlerr.InvalidPassword)
-	check(Credentials{"closed", "secret", "d", local, false}, true, "")
-	check(Credentials{"closed", "secret", "d", remote, true}, true, "")
-	check(Credentials{"closed", "secret", "d", remote, false}, false, sqlerr.InvalidAuthorization)
-	check(Credentials{"closed", "wrong", "d", local, false}, false, sqlerr.InvalidPassword)
+	check(Credentials{"open", "", "d", local, false, nil}, false, "")
+	check(Credentials{"open", "", "d", remote, true, nil}, false, sqlerr.InvalidPassword)
+	check(Credentials{"missing", "", "d", local, false, nil}, false, sqlerr.InvalidPassword)
+	check(Credentials{"closed", "secret", "d", local, false, nil}, true, "")
+	check(Credentials{"closed", "secret", "d", remote, true, nil}, true, "")
+	check(Credentials{"closed", "secret", "d", remote, false, nil}, false, sqlerr.InvalidAuthorization)
+	check(Credentials{"closed", "wrong", "d", local, false, nil}, false, sqlerr.InvalidPassword)
 
 	// The cache does not keep an expired password alive.
 	accounts["closed"] = auth.Account{Exists: true, Password: verifier, Expired: true}
-	check(Credentials{"closed", "secret", "d", local, false}, false, sqlerr.InvalidPassword)
+	check(Credentials{"closed", "secret", "d", local, false, nil}, false, sqlerr.InvalidPassword)
 }

@@ -2,6 +2,7 @@ package pgwire
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
@@ -51,12 +52,15 @@ func (s *Server) RunLocal(ctx context.Context, startup Startup, use func(context
 		if err != nil {
 			// A write request tries to open further sessions, and does without them.
 			if sqlerr.Code(err) != sqlerr.TooManyConnections {
-				c.logRefusal(&startup, err, "")
+				c.reportRefusal(&startup, err)
 			}
 			return err
 		}
 		defer handler.Close()
-		c.endCause = use(running, handler, &c.writer)
-		return c.endCause
+		err = use(running, handler, &c.writer)
+		if c.endCause = nil; errors.As(err, new(*sqlerr.Error)) { // other errors are the caller's own
+			c.endCause = err
+		}
+		return err
 	})
 }

@@ -2,7 +2,6 @@ package pgwire
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -17,25 +16,49 @@ import (
 // saslMax is PostgreSQL's PG_MAX_SASL_MESSAGE_LENGTH.
 const saslMax = 1024
 
-// login authenticates the client, takes a connection slot and opens the session. It logs why a
-// login failed, which the client is not always told.
+// login authenticates the client, takes a connection slot and opens the session.
 func (c *conn) login(startup *Startup) error {
-	refusal, err := c.admit(startup)
-	c.logRefusal(startup, err, refusal)
-	return err
+	s := c.server
+	if s.opts.BeforeLogin != nil {
+		if err := s.opts.BeforeLogin(s.ctx); err != nil {
+			return err
+		}
+	}
+	// The rules must see the database that the session will really use. For a client that has authenticated
+	// elsewhere, they have seen it already.
+	if c.authenticated == "" || c.isBackground {
+		startup.Database = s.opts.ResolveDatabase(startup.Database, startup.User)
+	}
+	account := s.opts.Account(startup.User)
+	var err error
+	if startup.User != c.authenticated {
+		if startup.Method, err = c.authenticate(startup, account); err != nil {
+			return err
+		}
+	}
+	// The slot is taken after the proof, so that clients without a password cannot use them up.
+	if err := s.takeSlot(account.Superuser); err != nil {
+		return err
+	}
+	c.out.message(&pgproto3.AuthenticationOk{})
+	startup.IsInProcess = c.isInProcess
+	startup.IsBackground = c.isBackground && startup.User == c.authenticated
+	if c.handler, err = s.open(s.ctx, *startup, c.out.status); err != nil {
+		s.sessions.Add(-1)
+		e := asError(err)
+		e.Severity = "FATAL"
+		return e
+	}
+	c.out.encoding = c.handler.Encoding
+	if text := s.opts.LoginWarning; text != "" {
+		c.out.notice(&sqlerr.Error{Severity: "WARNING", Code: sqlerr.Warning, Message: text})
+	}
+	return nil
 }
 
-// logRefusal logs a failed login. A client that hangs up when it is asked for a password is not logged
-// without a reason, because psql does so before it prompts for one.
-func (c *conn) logRefusal(startup *Startup, err error, reason string) {
-	if e, ok := errors.AsType[*sqlerr.Error](err); ok {
-		reason = cmp.Or(reason, e.Message)
-	} else {
-		err = sqlerr.New(sqlerr.InvalidAuthorization, "the client has left")
-	}
-	if reason != "" {
-		c.server.opts.Audit.LoginFailed(audit.Actor{User: startup.User, Database: startup.Database, Client: c.origin()}, err, reason)
-	}
+// reportRefusal is Server.report for this connection.
+func (c *conn) reportRefusal(startup *Startup, err error) {
+	c.server.report(c.server.ctx, audit.Actor{User: startup.User, Database: startup.Database, Client: c.origin()}, err)
 }
 
 // origin returns Startup.Origin.
@@ -51,81 +74,58 @@ func (c *conn) origin() string {
 	return audit.UnixSocket
 }
 
-// admit does the work of login. refusal is set if the client was given a decoy to prove.
-func (c *conn) admit(startup *Startup) (refusal string, err error) {
+// authenticate has the client prove what the rules ask for, and returns Startup.Method.
+func (c *conn) authenticate(startup *Startup, account auth.Account) (method string, err error) {
 	s := c.server
-	guarded := c.guarded()
-	if guarded && c.tls == nil {
-		return "", errPlain()
+	client := &Credentials{User: startup.User, Database: startup.Database, Client: c.client, Encrypted: c.tls != nil}
+	if c.tls != nil {
+		client.Certificates = c.tls.ConnectionState().PeerCertificates
 	}
-	if s.opts.BeforeLogin != nil {
-		if err := s.opts.BeforeLogin(s.ctx); err != nil {
-			return "", err
-		}
+	termsFor, throttle := s.termsFor, s.opts.Throttle
+	if c.isInProcess { // neither a file nor other clients may lock a program out of its own database
+		termsFor, throttle = s.builtinTerms, auth.NewThrottle(0)
 	}
-	startup.Database = s.opts.ResolveDatabase(startup.Database, startup.User)
-	account := s.opts.Account(startup.User)
-	verifier, refusal := account.Challenge(startup.User, guarded, s.opts.DecoyKey)
-	switch {
-	case startup.User == c.authenticated:
-	case verifier == nil:
-		startup.Method = "trust"
-	default:
-		startup.Method = "scram-sha-256"
-		if err := c.authenticate(startup.User, verifier); err != nil {
-			return refusal, err
-		}
+	t, err := termsFor(client, account)
+	if err != nil || t.verifier == nil {
+		return t.method, err
 	}
-	// The slot is taken after the proof, so that clients without a password cannot use them up.
-	if err := s.takeSlot(account.Superuser); err != nil {
-		return "", err
+	var final string
+	err = checkPassword(throttle, client, t, func() (isCorrect bool, err error) {
+		final, isCorrect, err = c.exchangeProof(t.verifier)
+		return isCorrect, err
+	})
+	if err == nil {
+		c.out.message(&pgproto3.AuthenticationSASLFinal{Data: []byte(final)})
 	}
-	c.out.message(&pgproto3.AuthenticationOk{})
-	startup.IsInProcess = c.isInProcess
-	startup.IsBackground = c.isBackground && startup.User == c.authenticated
-	if c.handler, err = s.open(s.ctx, *startup, c.out.status); err != nil {
-		s.sessions.Add(-1)
-		e := asError(err)
-		e.Severity = "FATAL"
-		return "", e
-	}
-	c.out.encoding = c.handler.Encoding
-	if text := s.opts.LoginWarning; text != "" {
-		c.out.notice(&sqlerr.Error{Severity: "WARNING", Code: sqlerr.Warning, Message: text})
-	}
-	return "", nil
+	return t.method, err
 }
 
-// authenticate runs the SCRAM exchange in which the client proves its password.
-func (c *conn) authenticate(user string, verifier *auth.Verifier) error {
+// exchangeProof runs SCRAM up to the server's final message, which it returns without sending it.
+func (c *conn) exchangeProof(verifier *auth.Verifier) (final string, isCorrect bool, err error) {
 	offered := c.binding.Mechanisms()
 	c.out.message(&pgproto3.AuthenticationSASL{AuthMechanisms: offered})
 	body, err := c.sasl()
 	if err != nil {
-		return err
+		return "", false, err
 	}
 	mechanism, first, err := saslInitial(body, offered)
 	if err != nil {
-		return err
+		return "", false, err
 	}
 	proof, err := verifier.Begin(mechanism, c.binding)
 	if err != nil {
-		return err
+		return "", false, err
 	}
 	reply, _, err := proof.Step(string(first))
 	if err != nil {
-		return saslError(err, user)
+		return "", false, saslError(err)
 	}
 	c.out.message(&pgproto3.AuthenticationSASLContinue{Data: []byte(reply)})
 	if body, err = c.sasl(); err != nil {
-		return err
+		return "", false, err
 	}
-	reply, proved, err := proof.Step(string(body))
-	if err != nil || !proved {
-		return saslError(err, user)
-	}
-	c.out.message(&pgproto3.AuthenticationSASLFinal{Data: []byte(reply)})
-	return nil
+	final, isCorrect, err = proof.Step(string(body))
+	return final, isCorrect, saslError(err)
 }
 
 // sasl sends what is due and returns the body of the client's next message.
@@ -161,16 +161,13 @@ func saslInitial(body []byte, offered []string) (mechanism string, data []byte, 
 	return mechanism, data, nil
 }
 
-func saslError(err error, user string) error {
+// saslError returns the error for a step of SCRAM. A wrong password is none.
+func saslError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, auth.ErrFailed):
-		return errPassword(user)
+		return nil
 	case errors.Is(err, auth.ErrChannelBinding):
 		return fatal(sqlerr.InvalidAuthorization, "SCRAM channel binding check failed")
 	}
 	return fatal(sqlerr.ProtocolViolation, "malformed SCRAM message")
-}
-
-func errPassword(user string) *sqlerr.Error {
-	return fatal(sqlerr.InvalidPassword, "password authentication failed for user \"%.63s\"", user)
 }

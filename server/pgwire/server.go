@@ -13,6 +13,7 @@ import (
 
 	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/server/auth"
+	"github.com/dejaq/fasti/server/hba"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -55,8 +56,15 @@ type Options struct {
 	DecoyKey []byte
 	// TLS has the certificate for clients that ask for encryption. Default: none gets it.
 	TLS *tls.Config
-	// Guard has clients that are not on this machine come by TLS and with a password.
+	// Guard makes the built-in rules ask clients that are not on this machine for TLS and a password.
 	Guard bool
+	// Rules, unless nil, replace the built-in rules. They need IsMember, which reports whether a user is a role or
+	// belongs to it, and Authority if any of them asks for a certificate.
+	Rules     *hba.File
+	IsMember  func(user, role string) bool
+	Authority *auth.Authority
+	// Throttle limits wrong passwords. Default: one of the server's own, which delays no answer.
+	Throttle *auth.Throttle
 	// LoginWarning, unless empty, is sent as a warning to each client that has logged in.
 	LoginWarning string
 	// Logger gets one line per lost connection. Default: none.
@@ -88,6 +96,9 @@ func (o *Options) ensureDefaults() {
 	if o.Audit == nil {
 		o.Audit = audit.New(o.Logger)
 	}
+	if o.Throttle == nil {
+		o.Throttle = auth.NewThrottle(0)
+	}
 	if o.ResolveDatabase == nil {
 		o.ResolveDatabase = func(name, _ string) string { return name }
 	}
@@ -112,6 +123,9 @@ type Server struct {
 	conns    sync.WaitGroup
 	sessions atomic.Int64
 	closing  atomic.Bool
+	// takingClients ends when Close begins.
+	takingClients context.Context
+	stopTaking    context.CancelFunc
 	// accepting orders ServeAuthenticated before or after the start of Close.
 	accepting sync.Mutex
 }
@@ -122,6 +136,7 @@ func NewServer(open Open, o Options) *Server {
 	s := &Server{open: open, opts: o, registry: registry{node: o.Node, conns: map[uint32]*conn{}}}
 	s.mediumMessages, s.largeMessages = newPool(o.MessageMemory/2), newPool(o.MessageMemory)
 	s.ctx, s.stop = context.WithCancelCause(context.Background())
+	s.takingClients, s.stopTaking = context.WithCancel(context.Background())
 	return s
 }
 
@@ -167,6 +182,7 @@ func (s *Server) Close(ctx context.Context) {
 	s.accepting.Lock()
 	s.closing.Store(true)
 	s.accepting.Unlock()
+	s.stopTaking()
 	for _, c := range s.registry.all() {
 		c.drain()
 	}

@@ -3,11 +3,9 @@ package pgwire
 import (
 	"crypto/tls"
 	"errors"
-	"net"
 	"time"
 
 	"github.com/dejaq/fasti/server/auth"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // beginTLS says yes to a client that asks for encryption. What is read and written from
@@ -49,17 +47,4 @@ func (c *conn) endTLS() {
 		_ = c.net.SetWriteDeadline(time.Now().Add(time.Second))
 		_ = c.tls.CloseWrite()
 	}
-}
-
-// guarded reports whether the client must come by TLS and with a password.
-func (c *conn) guarded() bool {
-	if !c.server.opts.Guard {
-		return false
-	}
-	a, ok := c.net.RemoteAddr().(*net.TCPAddr)
-	return ok && !a.IP.IsLoopback()
-}
-
-func errPlain() error {
-	return fatal(sqlerr.InvalidAuthorization, "connections from other machines must use TLS").WithHint("Connect with sslmode=require.")
 }

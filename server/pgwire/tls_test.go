@@ -106,8 +106,9 @@ func TestCheckSuperuser(t *testing.T) {
 		"missing":     {},
 	}
 	s, _ := serve(t, Options{Guard: true, Account: func(user string) auth.Account { return accounts[user] }})
+	remote := end(distant{}.RemoteAddr())
 	for user := range accounts {
-		require.Equal(t, user == "admin", s.CheckSuperuser(t.Context(), Credentials{User: user, Password: "secret"}), user)
-		require.False(t, s.CheckSuperuser(t.Context(), Credentials{User: user}), user)
+		require.Equal(t, user == "admin", s.CheckSuperuser(t.Context(), Credentials{User: user, Password: "secret", Client: remote}), user)
+		require.False(t, s.CheckSuperuser(t.Context(), Credentials{User: user, Client: remote}), user)
 	}
 }

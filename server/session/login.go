@@ -42,6 +42,13 @@ func (e *Engine) Account(user string) auth.Account {
 	return a
 }
 
+// IsMember is pgwire.Options.IsMember.
+func (e *Engine) IsMember(user, role string) bool {
+	view := e.Catalog.View()
+	member, group := view.Object(schema.RoleObject, "", user), view.Object(schema.RoleObject, "", role)
+	return member != nil && group != nil && privilege.Belongs(view, member.ID, group.ID)
+}
+
 // expired reports whether a time of VALID UNTIL is over.
 func (e *Engine) expired(until string) bool {
 	if until == "" {

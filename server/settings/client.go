@@ -78,3 +78,8 @@ func SharedBuffers(bytes int64) Definition {
 func SlotLimit(bytes int64) Definition {
 	return Definition{Name: "max_slot_wal_keep_size", Default: strconv.FormatInt(bytes>>20, 10) + "MB", Fixed: true, Description: "Shows the size at which a replication slot is lost."}
 }
+
+// HBAFile returns the parameter that shows the path of the rules for connections, which may be empty.
+func HBAFile(path string) Definition {
+	return Definition{Name: "hba_file", Default: path, Fixed: true, Description: "Shows the file with the rules for connections."}
+}

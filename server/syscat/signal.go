@@ -94,7 +94,7 @@ func (c *call) reloadConfiguration() (vector.Datum, error) {
 	if err := c.checkOperator(0); err != nil {
 		return vector.NullDatum, err
 	}
-	for _, failure := range c.monitor.Reload(c.q.Go, monitor.ReloadRequest{}) {
+	for _, failure := range c.monitor.Reload(c.q.Go, monitor.ReloadRequest{Files: true}) {
 		c.warn("could not reload the configuration of %v", failure)
 	}
 	return vector.BoolDatum(true), nil

@@ -18,6 +18,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/backup/schedule"
+	"github.com/dejaq/fasti/server/hba"
 	"github.com/dejaq/fasti/server/jobs"
 	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/server/statistics"
@@ -37,6 +38,8 @@ type Tables struct {
 	Backups *schedule.Service
 	// Feeds has the replication slots. The node sets it too.
 	Feeds *feed.Service
+	// Rules is the file of --hba-file, or nil. The node sets it too.
+	Rules *hba.File
 
 	catalog *catalog.Catalog
 	cluster *cluster.Cluster
@@ -100,6 +103,7 @@ func New(c *catalog.Catalog, cl *cluster.Cluster, o replica.Oracle, m *monitor.M
 	t.register(pgCatalog, rowPolicySources())
 	t.register(pgCatalog, extensionSources())
 	t.register(pgCatalog, sessionSources())
+	t.register(pgCatalog, hbaSources())
 	t.register(pgCatalog, statisticSources())
 	t.register(pgCatalog, counterSources())
 	t.register(pgCatalog, blockSources())
