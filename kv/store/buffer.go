@@ -2,7 +2,6 @@ package store
 
 import (
 	"errors"
-	"strings"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -18,7 +17,7 @@ var tableBuffers = sync.Pool{New: func() any { return new([tableBufferBytes]byte
 // Create implements FS.
 func (g guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := g.FS.Create(name, category)
-	if err != nil || !strings.HasSuffix(name, ".sst") {
+	if err != nil || !hasBlocks(name) {
 		return f, err
 	}
 	return &bufferedTable{File: f, buffer: tableBuffers.Get().(*[tableBufferBytes]byte)}, nil //nolint:errcheck // the pool holds only these

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
@@ -13,32 +14,24 @@ import (
 // with each that is damaged. If none is, it verifies that the levels agree with each other.
 // progress hears of each table that is read, and of the bytes of all.
 func (s *Store) Check(ctx context.Context, progress func(read, all uint64), report func(error)) error {
-	levels, err := s.db.SSTables()
+	files, err := s.tableFiles()
 	if err != nil {
 		return err
 	}
 	var all, read uint64
-	files := map[string]uint64{} // name to bytes; several tables may be parts of one file
-	for _, tables := range levels {
-		for _, t := range tables {
-			name := fmt.Sprintf("%s.sst", t.BackingSSTNum)
-			if _, ok := files[name]; !ok {
-				files[name] = t.Size
-				all += t.Size
-			}
-		}
+	for _, f := range files {
+		all += f.bytes
 	}
 	sound := true
-	for name, size := range files {
+	for path, f := range files {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		path := s.fs.PathJoin(s.opts.Dir, name)
-		if err := s.readTable(ctx, path, (*sstable.Reader).ValidateBlockChecksums); err != nil {
+		if err := s.validateFile(ctx, path); err != nil {
 			sound = false
 			report(damageAt(path, err))
 		}
-		read += size
+		read += f.bytes
 		progress(read, all)
 	}
 	if !sound {
@@ -48,6 +41,14 @@ func (s *Store) Check(ctx context.Context, progress func(read, all uint64), repo
 		report(fmt.Errorf("%s: levels do not agree: %w", s.opts.Dir, err))
 	}
 	return nil
+}
+
+// validateFile reads all blocks of a table or a blob file from the disk.
+func (s *Store) validateFile(ctx context.Context, path string) error {
+	if strings.HasSuffix(path, blobExtension) {
+		return s.validateBlobFile(ctx, path)
+	}
+	return s.readTable(ctx, path, (*sstable.Reader).ValidateBlockChecksums)
 }
 
 // readTable calls read with a reader of a file that bypasses the cache.

@@ -28,10 +28,45 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Open implements FS.
 func (g guardedFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
-	if !strings.HasSuffix(name, ".sst") {
+	if !hasBlocks(name) {
 		return g.FS.Open(name, opts...)
 	}
-	return openTable(g.FS, name, opts...)
+	f, err := openTable(g.FS, name, opts...)
+	if !strings.HasSuffix(name, blobExtension) {
+		return f, err
+	}
+	checked := checkedBlobFile{f, name, g.s}
+	if err != nil {
+		return nil, checked.report(err)
+	}
+	return checked, nil
+}
+
+// checkedBlobFile reports the corruption that reads meet in a blob file. Pebble does that only for tables.
+type checkedBlobFile struct {
+	vfs.File
+	path string
+	s    *Store
+}
+
+// ReadAt implements vfs.File.
+func (f checkedBlobFile) ReadAt(block []byte, offset int64) (int, error) {
+	n, err := f.File.ReadAt(block, offset)
+	return n, f.report(err)
+}
+
+func (f checkedBlobFile) report(err error) error {
+	if Damage(err) == nil {
+		return err
+	}
+	d := damageAt(f.path, err)
+	f.s.noteDamage(d)
+	return Corruption(d)
+}
+
+// hasBlocks reports whether a file is a table or a blob file. Both consist of blocks with checksums, and a footer.
+func hasBlocks(name string) bool {
+	return strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, blobExtension)
 }
 
 // openTable opens a table's file as a checkedTable.

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -32,6 +33,11 @@ func (e *DamageError) Error() string {
 func Damage(err error) *DamageError {
 	if err == nil || !pebble.IsCorruptionError(err) {
 		return nil
+	}
+	if c, ok := errors.AsType[corruptValueError](err); ok {
+		if d, ok := errors.AsType[*DamageError](c.error); ok {
+			return d
+		}
 	}
 	if i := pebble.ExtractDataCorruptionInfo(err); i != nil {
 		return damageAt(i.Path, i.Details)

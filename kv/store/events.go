@@ -73,6 +73,8 @@ func (s *Store) listener() *pebble.EventListener {
 			s.opts.OnFlush()
 		}
 	}
+	l.CompactionBegin = s.noteCompaction
+	l.CompactionEnd = func(i pebble.CompactionInfo) { s.compacting.Delete(i.JobID) }
 	l.DiskSlow = s.slow
 	l.WriteStallBegin = func(i pebble.WriteStallBeginInfo) {
 		if s.opts.Logger != nil {

@@ -11,7 +11,8 @@ import (
 
 // A long value makes a block of its own size, too large to stay in the cache. A search that ends just before
 // it loads that block, and keeps it as long as its iterator lives. So a table with long values gets files of
-// its own, which the searches in other tables leave out by their bounds.
+// its own, which the searches in other tables leave out by their bounds. The same list has the tables whose
+// rows are separated (separate.go), because Pebble decides that for whole files.
 
 const (
 	// longValue is the size from which a value counts as long.
@@ -68,12 +69,23 @@ func (l *longTables) note(key, value []byte) bool {
 	if len(value) < longValue || len(key) <= tablePrefixLen || key[4] < firstTableKind || key[4] > lastTableKind {
 		return false
 	}
+	l.add(tablePrefix(key))
+	return true
+}
+
+func (l *longTables) has(table tablePrefix) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if slices.Contains(l.prefixes, tablePrefix(key)) {
-		return true
+	return slices.Contains(l.prefixes, table)
+}
+
+func (l *longTables) add(table tablePrefix) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if slices.Contains(l.prefixes, table) {
+		return
 	}
-	l.prefixes = append(l.prefixes[max(0, len(l.prefixes)+1-maxLongTables):], tablePrefix(key))
+	l.prefixes = append(l.prefixes[max(0, len(l.prefixes)+1-maxLongTables):], table)
 	var stored []byte
 	for _, p := range l.prefixes {
 		stored = append(stored, p[:]...)
@@ -82,7 +94,6 @@ func (l *longTables) note(key, value []byte) bool {
 		_, _ = f.Write(stored) // a full disk only costs the hint
 		_ = f.Close()
 	}
-	return true
 }
 
 // nextBound returns the first key after start at which a table with long values begins or ends, or nil.

@@ -12,7 +12,6 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/sstable"
 
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -32,20 +31,30 @@ type tableFile struct {
 	number uint64
 }
 
-// tableFiles returns the store's files by their paths.
+// tableFiles returns the store's tables and blob files by their paths.
 func (s *Store) tableFiles() (map[string]tableFile, error) {
 	levels, err := s.db.SSTables()
+	blobs, blobErr := s.blobFiles()
 	files := map[string]tableFile{}
-	for _, t := range slices.Concat(levels...) {
-		groups := GroupRange{groupOfBound(t.Smallest.UserKey), groupOfBound(t.Largest.UserKey)}
-		path := s.fs.PathJoin(s.opts.Dir, fmt.Sprintf("%s.sst", t.BackingSSTNum))
+	// A file has several users if an excision has split it into tables, or if it is a blob file.
+	use := func(number uint64, extension string, groups GroupRange, bytes func(before uint64) uint64) {
+		path := s.fs.PathJoin(s.opts.Dir, fmt.Sprintf("%06d%s", number, extension))
 		f, seen := files[path]
-		if seen { // an excision has split the file into several tables
+		if seen {
 			groups = GroupRange{min(groups.First, f.groups.First), max(groups.Last, f.groups.Last)}
 		}
-		files[path] = tableFile{groups, f.bytes + t.Size, uint64(t.BackingSSTNum)}
+		files[path] = tableFile{groups, bytes(f.bytes), number}
 	}
-	return files, err
+	for _, t := range slices.Concat(levels...) {
+		groups := GroupRange{groupOfBound(t.Smallest.UserKey), groupOfBound(t.Largest.UserKey)}
+		use(uint64(t.BackingSSTNum), ".sst", groups, func(before uint64) uint64 { return before + t.Size })
+		for _, id := range t.GetBlobReferenceFiles() {
+			if f, ok := blobs[uint64(id)]; ok { // else a compaction has just replaced the table
+				use(f.number, blobExtension, groups, func(uint64) uint64 { return f.bytes })
+			}
+		}
+	}
+	return files, errors.Join(err, blobErr)
 }
 
 // groupOfBound returns the group of a file's bound, which may be shorter than a key.
@@ -96,7 +105,7 @@ func (s *Store) Verify(ctx context.Context, groups GroupRange) error {
 
 // verifyFile records a file as damaged if its checksums are wrong. It returns only other failures.
 func (s *Store) verifyFile(ctx context.Context, path string) error {
-	switch err := s.readTable(ctx, path, (*sstable.Reader).ValidateBlockChecksums); {
+	switch err := s.validateFile(ctx, path); {
 	case pebble.IsCorruptionError(err):
 		s.noteDamage(damageAt(path, err))
 	case !errors.Is(err, os.ErrNotExist): // else a compaction has read and replaced it

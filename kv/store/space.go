@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// compactionCategory is what Pebble calls the output files of compactions, but not of flushes.
-	compactionCategory = "pebble-compaction"
+	// These are what Pebble calls the output files of compactions, but not of flushes.
+	compactionCategory, blobRewriteCategory = "pebble-compaction", "pebble-blob-file-rewrite"
 	// spaceCheckBytes is how much of a file a compaction writes before each check of the free space.
 	// A compaction that keeps less than that always succeeds, so deleted data can always be dropped.
 	spaceCheckBytes = 1 << 20
@@ -103,7 +103,7 @@ type compactionFS struct {
 // Create implements FS.
 func (c compactionFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := c.FS.Create(name, category)
-	if err != nil || category != compactionCategory {
+	if err != nil || category != compactionCategory && category != blobRewriteCategory {
 		return f, err
 	}
 	return &compactionFile{File: f, s: c.s, rested: time.Now()}, nil

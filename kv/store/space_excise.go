@@ -60,6 +60,8 @@ func (s *Store) exciseDeletedRanges(ctx context.Context) error {
 		size, err := s.db.EstimateDiskUsage(r.Start, r.End)
 		if err == nil && size >= minExciseBytes {
 			err = s.exciseIfEmpty(ctx, r)
+			// Files that also hold other data stay on the disk until that data has been compacted.
+			wake(s.compactions.stuck)
 		}
 		if err := errors.Join(err, ctx.Err()); err != nil {
 			return err
@@ -115,32 +117,11 @@ func wholePrefixes(start, end []byte) pebble.KeyRange {
 func (s *Store) exciseIfEmpty(ctx context.Context, r pebble.KeyRange) error {
 	s.writes.Lock()
 	defer s.writes.Unlock()
-	if empty, err := s.isEmptyForAll(r); !empty || err != nil {
+	if empty, err := s.emptyStart(r); err != nil || !bytes.Equal(empty.End, r.End) {
 		return err
 	}
 	if err := s.usable(); err != nil {
 		return err
 	}
-	// Files that also hold other data stay on the disk until that data has been compacted.
-	wake(s.compactions.stuck)
 	return s.excise(ctx, r)
-}
-
-func (s *Store) isEmptyForAll(r pebble.KeyRange) (empty bool, err error) {
-	isEmpty := func(reader Reader, durable bool) bool {
-		var it *Iterator
-		if it, err = reader.NewIter(&IterOptions{LowerBound: r.Start, UpperBound: r.End, OnlyReadGuaranteedDurable: durable}); err != nil {
-			return false
-		}
-		found := it.First()
-		err = it.Close()
-		return !found && err == nil
-	}
-	empty = isEmpty(s.db, false) && isEmpty(s.db, true)
-	s.snapshots.mu.Lock()
-	defer s.snapshots.mu.Unlock()
-	for snapshot := range s.snapshots.open {
-		empty = empty && isEmpty(snapshot, false)
-	}
-	return empty, err
 }

@@ -29,12 +29,14 @@ type busyTables struct {
 
 	mu      sync.Mutex
 	samples [2 * samplesPerMemTable][tablePrefixLen]byte
+	isWide  [2 * samplesPerMemTable]bool // the sample is a wide row
 	next    int
 }
 
 // sample records the table of every key that covers a multiple of interval in the stream of all
-// written bytes. Most small batches contain no such byte and are not read.
-func (t *busyTables) sample(b *Batch, interval uint64) {
+// written bytes. Most small batches contain no such byte and are not read. It calls onWide for a table
+// that its wide rows alone make busy.
+func (t *busyTables) sample(b *Batch, interval uint64, onWide func(tablePrefix)) {
 	end := t.written.Add(uint64(b.Len()))
 	wanted := ((end-uint64(b.Len()))/interval + 1) * interval
 	if wanted > end {
@@ -43,21 +45,35 @@ func (t *busyTables) sample(b *Batch, interval uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for r := b.Reader(); wanted <= end; {
-		_, key, _, ok, err := r.Next()
+		_, key, value, ok, err := r.Next()
 		if !ok || err != nil {
 			return
 		}
 		for ; wanted <= end-uint64(len(r)); wanted += interval {
 			t.samples[t.next] = [tablePrefixLen]byte{}
 			copy(t.samples[t.next][:], key)
-			t.next = (t.next + 1) % len(t.samples)
+			isWide := isRowKey(key) && len(value) >= wideRow
+			t.isWide[t.next], t.next = isWide, (t.next+1)%len(t.samples)
+			if isWide && t.countWide(tablePrefix(key)) >= busySamples {
+				onWide(tablePrefix(key))
+			}
 		}
 	}
 }
 
+func (t *busyTables) countWide(table tablePrefix) (count int) {
+	for i := range t.samples {
+		if t.isWide[i] && t.samples[i] == table {
+			count++
+		}
+	}
+	return count
+}
+
 // fileEnd implements pebble.SpanPolicyFunc.
 func (s *Store) fileEnd(start []byte) (pebble.SpanPolicy, []byte, error) {
-	return pebble.SpanPolicy{}, earlier(s.busy.nextBound(start), s.long.nextBound(start)), nil
+	policy := pebble.SpanPolicy{ValueStoragePolicy: s.valueStorage(start)}
+	return policy, earlier(s.busy.nextBound(start), s.long.nextBound(start)), nil
 }
 
 // nextBound returns the next bound of a busy table after a key, or nil.
@@ -80,8 +96,8 @@ func (t *busyTables) nextBound(start []byte) []byte {
 	return nil
 }
 
-// The keys of a journal's pages and bodies have these kinds (package keys), and a position after the shard.
-const kindPage, kindBody, positionOffset = 0x14, 0x15, 21
+// Rows, and a journal's pages and bodies, have these kinds (package keys). The latter have a position after the shard.
+const kindRow, kindPage, kindBody, positionOffset = 0x10, 0x14, 0x15, 21
 
 func isJournalKey(key []byte) bool {
 	return len(key) > positionOffset+8 && (key[4] == kindPage || key[4] == kindBody)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -75,6 +77,11 @@ type Store struct {
 	writes sync.RWMutex
 	busy   busyTables
 	long   longTables
+	// maySeparate is the argument of AllowBlobFiles. hadBlobFiles says that an earlier process was allowed to.
+	maySeparate  atomic.Pointer[func() bool]
+	hadBlobFiles bool
+	// compacting has the fileRange of each running compaction, by its job.
+	compacting sync.Map
 	// compactions keeps compactions from filling the disk.
 	compactions compactionGuard
 	// level0Runs is the number of overlapping runs in level 0 at the last call of Metrics.
@@ -108,6 +115,8 @@ func Open(o Options) (*Store, error) {
 		s.fs = vfs.Default
 	}
 	s.long.load(s.fs, o.Dir)
+	names, _ := s.fs.List(o.Dir) // a new store has no directory yet
+	s.hadBlobFiles = slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, blobExtension) })
 	if !InMemory(s.fs) {
 		p.FS = guardedFS{s.fs, s}
 		p.WithFSDefaults() // tells of operations that take long
@@ -155,7 +164,7 @@ func (s *Store) Apply(b *Batch) error {
 
 // write hands a batch to Pebble.
 func (s *Store) write(b *Batch) error {
-	s.busy.sample(b, max(s.opts.MemTableSize/samplesPerMemTable, minSampleBytes))
+	s.busy.sample(b, max(s.opts.MemTableSize/samplesPerMemTable, minSampleBytes), s.long.add)
 	s.long.noteBatch(b)
 	s.writes.RLock()
 	defer s.writes.RUnlock()

@@ -23,7 +23,7 @@ const (
 	statsDelay = time.Second
 )
 
-// compactTombstones looks for files to compact early, at the start and after flushes, until ctx ends.
+// compactTombstones looks for files to excise (consumed.go) or to compact early, at the start and after flushes, until ctx ends.
 func (s *Store) compactTombstones(ctx context.Context) {
 	for {
 		select {
@@ -34,6 +34,10 @@ func (s *Store) compactTombstones(ctx context.Context) {
 		// After an error, the next round tries again. The event listener hears of serious ones.
 		levels, err := s.db.SSTables()
 		if err == nil && s.Failed() == nil && len(s.Damaged()) == 0 {
+			sortByFirstKey(levels[0])
+			if excised, err := s.exciseConsumed(ctx, levels[0]); excised && err == nil {
+				continue
+			}
 			if r, ok := worthCompacting(levels); ok && s.Compact(ctx, r.first, r.last) == nil {
 				continue
 			}
@@ -66,7 +70,7 @@ func (r fileRange) union(other fileRange) fileRange {
 // worthCompacting returns a range whose tombstones pay for its compaction. It tries each file that is full
 // of them, and also its run of such files, because several may be needed to pay for one large file below.
 func worthCompacting(levels [][]pebble.SSTableInfo) (_ fileRange, ok bool) {
-	slices.SortFunc(levels[0], func(a, b pebble.SSTableInfo) int { return compareKeys(a.Smallest.UserKey, b.Smallest.UserKey) })
+	sortByFirstKey(levels[0])
 	// Pebble itself removes the tombstones of the last level.
 	for _, files := range levels[:len(levels)-1] {
 		var run fileRange

@@ -292,6 +292,7 @@ func New(o Options) (*DB, error) {
 	o.Host.Rows().AllowJournals(db.mayJournal)
 	o.Host.AllowCheckpoints(func() bool { return db.opts.Cluster.View().Level() >= cluster.LevelCheckpoints })
 	o.Host.AllowOutcomeRecords(func() bool { return db.opts.Cluster.View().Level() >= cluster.LevelOutcomeRecords })
+	o.Data.AllowBlobFiles(func() bool { return db.opts.Cluster.View().Level() >= cluster.LevelBlobFiles })
 	o.Host.AllowSteps(db.resolvesInSteps)
 	o.Host.TrackRows(db.isTracked)
 	if o.Peers != nil {

@@ -34,6 +34,8 @@ const (
 	// LevelDueSubstitutes lets a due index store nothing, because timers read another index. Those of an
 	// earlier release would announce no row.
 	LevelDueSubstitutes = 13
+	// LevelBlobFiles: a store may keep the values of wide rows in files of their own.
+	LevelBlobFiles = 13
 	// LevelShardMoves lets shards move between groups.
 	LevelShardMoves = 8
 	// LevelMerges allows merged and closed shards, in which an earlier release would not find rows.

@@ -1,0 +1,110 @@
+package store
+
+import (
+	"context"
+	"errors"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/sstable/blob"
+	"github.com/cockroachdb/pebble/v2/sstable/block"
+	"github.com/cockroachdb/pebble/v2/sstable/colblk"
+)
+
+// Compactions rewrite a row about ten times if the keys are scattered, and for wide rows that costs more than
+// all else. So the tables that are busy with wide rows have those values in blob files, which compactions only
+// refer to. Other values stay with their keys: pages die soon, and parts and segments are seldom rewritten.
+
+const (
+	// wideRow is the size from which a row's value is separated.
+	wideRow = 1 << 10
+	// blobDepth is how many blob files may have the values of one range of keys before a compaction merges them.
+	// A scan of that range reads from all of them in turn.
+	blobDepth = 64
+	// Pebble rewrites the emptiest blob files while more than blobGarbage of all their values are deleted.
+	blobGarbage   = 0.25
+	blobExtension = ".blob"
+)
+
+// AllowBlobFiles sets the function that says whether the store may separate values. Earlier releases neither
+// check nor repair such files, so it must return false while one of them may open the store.
+func (s *Store) AllowBlobFiles(allowed func() bool) { s.maySeparate.Store(&allowed) }
+
+// separationPolicy is what Pebble does wherever the pebble.SpanPolicy lets it.
+func separationPolicy() pebble.ValueSeparationPolicy {
+	return pebble.ValueSeparationPolicy{Enabled: true, MinimumSize: wideRow, MaxBlobReferenceDepth: blobDepth, TargetGarbageRatio: blobGarbage}
+}
+
+// valueStorage says whether the file that begins with a key may have its values separated.
+func (s *Store) valueStorage(start []byte) pebble.ValueStoragePolicy {
+	if isRowKey(start) && s.long.has(tablePrefix(start)) {
+		// Until the node knows its level again after a start, it must not undo the separation.
+		if allowed := s.maySeparate.Load(); s.hadBlobFiles || allowed != nil && (*allowed)() {
+			return pebble.ValueStorageDefault
+		}
+	}
+	return pebble.ValueStorageLowReadLatency
+}
+
+func isRowKey(key []byte) bool { return len(key) > tablePrefixLen && key[kindOffset] == kindRow }
+
+// blobFile is a blob file on the disk. Tables refer to it by an ID, which stays when the file is rewritten.
+type blobFile struct{ number, bytes uint64 }
+
+// blobFiles returns the blob files by their IDs.
+func (s *Store) blobFiles() (map[uint64]blobFile, error) {
+	for {
+		// Only Pebble's list of files has them. An iterator keeps that list from being freed while it is read.
+		version := s.db.DebugCurrentVersion()
+		it, err := s.db.NewIter(nil)
+		if err != nil {
+			return nil, err
+		}
+		var files map[uint64]blobFile
+		if version == s.db.DebugCurrentVersion() {
+			files = map[uint64]blobFile{}
+			for f := range version.BlobFiles.All() {
+				files[uint64(f.FileID)] = blobFile{uint64(f.Physical.FileNum), f.Physical.Size}
+			}
+		}
+		if err := it.Close(); files != nil || err != nil {
+			return files, err
+		}
+	}
+}
+
+// validateBlobFile reads all blocks of a blob file from the disk, which checks their checksums.
+func (s *Store) validateBlobFile(ctx context.Context, path string) (err error) {
+	f, err := openTable(s.fs, path)
+	if err != nil {
+		return err
+	}
+	readable, err := sstable.NewSimpleReadable(f)
+	if err != nil {
+		return errors.Join(err, f.Close())
+	}
+	r, err := blob.NewFileReader(ctx, readable, blob.FileReaderOptions{})
+	if err != nil {
+		return errors.Join(err, readable.Close())
+	}
+	defer func() { err = errors.Join(err, r.Close()) }()
+	index, err := r.ReadIndexBlock(ctx, block.NoReadEnv, nil)
+	if err != nil {
+		return err
+	}
+	defer index.Release()
+	// Pebble exports no way to list the blocks. Its index has a count of 4 bytes, a column that does not
+	// matter here, and a column with the offsets at which the blocks begin and the last one ends.
+	const headerLen, offsetColumn = 4, 1
+	var columns colblk.BlockDecoder
+	columns.Init(index.BlockData(), headerLen)
+	offsets := colblk.DecodeColumn(&columns, offsetColumn, columns.Rows()+1, colblk.DataTypeUint, colblk.DecodeUnsafeUints)
+	for i := range columns.Rows() {
+		values, err := r.ReadValueBlock(ctx, block.NoReadEnv, nil, block.Handle{Offset: offsets.At(i), Length: offsets.At(i+1) - offsets.At(i) - trailerLen})
+		if err != nil {
+			return err
+		}
+		values.Release()
+	}
+	return nil
+}
