@@ -46,11 +46,12 @@ type header struct {
 type flags byte
 
 const (
-	stored       flags = 1 << iota // the store has this version under its own key
-	coversStored                   // the store may have other versions of the key, at or below this one
-	hasBody                        // the value ends with a reference to a body
-	listed                         // it is in Shard.untrimmed
-	knowsStored                    // it has no older record, and that field has the timestamp of the newest stored version
+	stored         flags = 1 << iota // the store has this version under its own key
+	coversStored                     // the store may have other versions of the key, at or below this one
+	hasBody                          // the value ends with a reference to a body
+	listed                           // it is in Shard.untrimmed
+	knowsStored                      // it has no older record, and that field has the timestamp of the newest stored version
+	defersDeletion                   // the stored versions below it are garbage, which the next sweep deletes (deferred.go)
 )
 
 // state is the stage that a record has reached.
@@ -277,7 +278,11 @@ func (a *arena) evacuate(id uint32, moved func(key []byte, to ref)) {
 	for data, offset := a.chunks[id].data, 0; offset < len(data); {
 		r := record(data[offset:])
 		if r.state() == newest {
-			moved(r.key(), a.add(firstVersions, r.storeKey(), r.value(), header{r.older(), r.position(), r.flags()}))
+			to := a.add(firstVersions, r.storeKey(), r.value(), header{r.older(), r.position(), r.flags()})
+			if ts, ok := r.storedBelow(); ok {
+				a.record(to).setStoredBelow(ts)
+			}
+			moved(r.key(), to)
 			a.free(ref(id)<<32 | ref(offset))
 		}
 		offset += r.size()

@@ -19,6 +19,7 @@
 //
 //   - Trimming removes the versions that are garbage at the horizon, and their stored copies (trim.go).
 //     If an old snapshot holds the horizon back, they are stored after a while instead (history.go).
+//     A large shard leaves the stored copies of its rows to the next sweep (deferred.go).
 //   - A sweep visits all keys of a shard, and then deletes the oldest pages (sweep.go). The cleaner
 //     copies the live versions of those pages forward. Settling stores them, and eviction also
 //     removes them from memory.
@@ -110,6 +111,8 @@
 //     in memory therefore needs no search in the store.
 //   - J9: an append-only shard gets its commits in the order of their timestamps, so J2 holds without a
 //     look at memory. It deletes pages only after it has applied all pieces of one checkpoint.
+//   - J10: a deferred deletion is carried out before any page of the versions that made the garbage is deleted.
+//     Until then the replica does not count that garbage as collected, so a replay finds it again.
 //
 // # Concurrency
 //

@@ -109,7 +109,7 @@ func (s *Shard) planFilters() {
 		if s.complete || k.building != nil || fruitless < minFruitless {
 			continue
 		}
-		size := s.j.replica.Size(s.id.Shard)
+		size := s.size()
 		s.searchedRows.Store(size.Rows)
 		keyCount := int64(float64(size.Rows)*max(k.keysPerRow, 1)) + 1
 		if fruitless < keyCount/keysPerSearch+size.Bytes/bytesPerSearch {
@@ -207,9 +207,12 @@ func (s *Shard) buildSome() bool {
 	if err != nil { // a shard that cannot be read goes on with the filter that it has
 		s.j.d.opts.Logger.Warn("failed to read the keys of a shard", slog.Any("shard", s.id.Shard), slog.Any("error", err))
 	} else {
+		if s.id.Shard.Index() {
+			s.uncounted = max(s.uncounted, b.keys)
+		}
 		// A queue that has just been drained has few rows and much garbage. Its ratio would prevent all further filters.
 		const maxKeysPerRow = 16
-		k.keysPerRow = min(float64(b.keys)/float64(s.j.replica.Size(s.id.Shard).Rows+1), maxKeysPerRow)
+		k.keysPerRow = min(float64(b.keys)/float64(s.size().Rows+1), maxKeysPerRow)
 		s.mu.Lock()
 		unused, k.filter = k.filter, b.filter
 		s.mu.Unlock()

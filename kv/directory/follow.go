@@ -61,6 +61,8 @@ func (s *Shard) canApply(c *Checkpoint) bool {
 	switch {
 	case s.damage != nil || a != nil && a.isRebuilding:
 		return false
+	case s.deferred.oldest != 0:
+		return false // only memory knows of that garbage
 	case s.newestStored > c.Cut:
 		return false // no later piece would know that such a version has to be collected
 	case !bytes.Equal(c.From, firstBound):

@@ -134,7 +134,11 @@ func (s *Shard) Add(w *Write) (ok bool, err error) {
 	if len(s.page.data) == 0 {
 		j.written = append(j.written, s)
 	}
-	j.added++
+	if j.added++; w.Insert && s.id.Shard.Index() {
+		s.uncounted++
+	} else if len(w.Value) == 0 && s.uncounted > 0 {
+		s.uncounted--
+	}
 	long := !w.Index && len(w.Value) >= longRow
 	var top ref
 	if s.appendOnly != nil {

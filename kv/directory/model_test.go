@@ -167,11 +167,7 @@ func (m *model) collect(at schema.Timestamp) {
 		}
 	}
 	require.NoError(m.t, m.data.Apply(b))
-	clean := m.horizon
-	for _, left := range m.journal.Garbage() {
-		clean = min(clean, left.Oldest-1)
-	}
-	m.clean = max(m.clean, clean)
+	m.clean = max(m.clean, m.journal.CleanUpTo(m.horizon))
 }
 
 // count returns the number of keys of a kind in the store.
@@ -272,6 +268,9 @@ func runHistory(t *testing.T, seed int) {
 	}
 	limit := func() int64 { return []int64{int64(size) << 9, all, all}[r.IntN(3)] }
 	m := newModel(t, limit())
+	if seed%2 == 1 {
+		m.size = largeShard
+	}
 	past := func() schema.Timestamp { return m.horizon + schema.Timestamp(r.Uint64N(uint64(m.now-m.horizon)+1)) }
 	var scans []func(int) bool
 	advance := func(n int) { scans = slices.DeleteFunc(scans, func(scan func(int) bool) bool { return scan(n) }) }

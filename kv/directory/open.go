@@ -152,10 +152,12 @@ func (s *Shard) shrinkReplayed(r *replay) (err error) {
 	if full {
 		s.sortUntrimmed()
 	}
+	how := collecting
 	if !r.marked {
-		err = s.trimAll(r.clean, replaying)
+		// The mark goes when the replay ends, so nothing at or below clean may be deferred.
+		how, err = s.usualTrimming(), s.trimAll(r.clean, replaying)
 	}
-	if err = errors.Join(err, s.trimAll(max(r.clean, r.unreadable), collecting)); err != nil {
+	if err = errors.Join(err, s.trimAll(max(r.clean, r.unreadable), how)); err != nil {
 		return err
 	}
 	for more := true; more; {

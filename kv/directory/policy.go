@@ -54,6 +54,8 @@ type policy struct {
 	unusedTicks, unwrittenTicks int
 	loadWork                    int64 // at which Shard.missed justifies a load, after one has failed
 	loadedBytes                 int64 // since the last eviction
+	// promptTicks is for how many more ticks no deletion is deferred.
+	promptTicks int
 	// markedSize is the bytes of the shard's rows as of its last mark.
 	markedSize int64
 	// The remaining fields are positions in the journal. The last checkpoint was considered at attemptedAt,
@@ -134,7 +136,7 @@ func (s *Shard) worthLoading() bool {
 	if s.complete || work < max(minWork, s.policy.loadWork) {
 		return false
 	}
-	size := s.j.replica.Size(s.id.Shard)
+	size := s.size()
 	return work >= rowWork*size.Rows && s.seemsToFit(size)
 }
 
@@ -166,6 +168,7 @@ func (s *Shard) plan() {
 	if limit, kept := s.journalLimits(); s.sweep == nil && s.next-s.first > limit {
 		s.beginSweep(cleaning, s.next-kept)
 	}
+	s.planDeferred()
 	if s.sweep == nil && s.loading == nil && s.worthLoading() {
 		s.loading = new(cursor)
 	}
@@ -281,6 +284,9 @@ func (s *Shard) tick() error {
 	p := &s.policy
 	if p.unusedTicks, p.unwrittenTicks = p.unusedTicks+1, p.unwrittenTicks+1; s.used.Swap(false) {
 		p.unusedTicks = 0
+	}
+	if p.promptTicks = max(p.promptTicks-1, 0); s.deferred.oldest != 0 {
+		s.deferred.ticks++
 	}
 	switch {
 	case s.appendOnly != nil:

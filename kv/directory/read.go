@@ -291,6 +291,9 @@ func (r *Reader) Read(dst []Version, x *Range, q *Query, n int) (_ []Version, st
 		last, steps = top, steps+1
 		return n > 0 && steps < lockedSteps
 	})
+	if t == s.rows && deleted > 0 {
+		s.skippedRows.Add(int64(deleted))
+	}
 	if s.noteSkipped(deleted); !x.Done {
 		x.stopAfter(s.arena.record(last).key())
 	}

@@ -37,6 +37,8 @@ type Shard struct {
 	stored       [2]storedKeys // of the spans
 	// skipped counts the versions that readers have stepped over, less those that storeHistory has made up for.
 	skipped atomic.Int64
+	// skippedRows counts the tombstones of rows that scans have stepped over while deletions were deferred.
+	skippedRows atomic.Int64
 	// busy says that step has something to do.
 	busy atomic.Bool
 
@@ -60,6 +62,9 @@ type Shard struct {
 	// untrimmed lists the versions that make others garbage, or are tombstones. They are pinned.
 	untrimmed []untrimmed
 	unsorted  bool // untrimmed is not in the order of its timestamps
+	deferred  deferrals
+	// uncounted estimates the keys of a shard that only checks keys for uniqueness. The replica counts only rows.
+	uncounted int64
 	sweep     *sweep
 	loading   *cursor
 	policy    policy
@@ -101,7 +106,15 @@ func newShard(j *Journal, id schema.ShardID, newest schema.Timestamp) *Shard {
 func (s *Shard) clear() {
 	s.dropFilters()
 	s.arena = newArena()
-	s.rows, s.entries, s.untrimmed = newTree(s.arena), newTree(s.arena), nil
+	s.rows, s.entries, s.untrimmed, s.deferred = newTree(s.arena), newTree(s.arena), nil, deferrals{}
+}
+
+// size describes the shard. The keys of a shard without rows count as rows. The Journal is locked.
+func (s *Shard) size() Size {
+	const forwardingBytes = 80 // with a key like a UUID
+	size := s.j.replica.Size(s.id.Shard)
+	size.Rows, size.Bytes = size.Rows+s.uncounted, max(size.Bytes, s.uncounted*forwardingBytes)
+	return size
 }
 
 func (s *Shard) treeOf(key []byte) *tree {

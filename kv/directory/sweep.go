@@ -38,12 +38,20 @@ func (s *Shard) walkFrom(c *cursor, visit func(top ref) bool) {
 	}
 }
 
+// hasKeysFrom reports whether a span has keys from a cursor on.
+func (s *Shard) hasKeysFrom(c *cursor) bool {
+	t := s.treeOf(s.spans[c.span].from)
+	return !t.walk(t.root, c.from, nil, false, func(ref) bool { return false })
+}
+
 // sweep visits the keys of a shard in order, in short steps, so that no version depends on the pages
 // before cut any more. It then deletes those pages. A sweep can be abandoned at any step.
 type sweep struct {
 	cursor
 	mode sweepMode
 	cut  uint64
+	// deferred has the deletions that were deferred since the sweep began. It carries out all earlier ones.
+	deferred deferrals
 }
 
 func (s *Shard) beginSweep(mode sweepMode, cut uint64) {
@@ -66,7 +74,13 @@ func (s *Shard) sweepSome() (err error) {
 	if w.span == len(s.spans) {
 		return s.finishSweep()
 	}
-	visited, copied := 0, 0
+	visited, maxVisited, copied := 0, 8*stepKeys, 0
+	if s.deferred.oldest != 0 && s.treeOf(s.spans[w.span].from) == s.rows {
+		// No deferred deletion may outlive the pages of its version (J10).
+		if maxVisited, err = s.deleteDeferred(w.cursor); maxVisited == 0 && s.hasKeysFrom(&w.cursor) || err != nil {
+			return err
+		}
+	}
 	j.refs = j.refs[:0]
 	s.walkFrom(&w.cursor, func(top ref) bool {
 		visited++
@@ -77,7 +91,7 @@ func (s *Shard) sweepSome() (err error) {
 		default:
 			j.refs, err = append(j.refs, top), s.storeChain(top, s.evicts(w, top))
 		}
-		return err == nil && copied+len(j.refs) < stepKeys && visited < 8*stepKeys && (j.batch == nil || j.batch.Len() < stepBytes)
+		return err == nil && copied+len(j.refs) < stepKeys && visited < maxVisited && (j.batch == nil || j.batch.Len() < stepBytes)
 	})
 	if err != nil {
 		return err
@@ -170,7 +184,8 @@ func (s *Shard) markStored(w *sweep, tops []ref) {
 // finishSweep deletes the pages and bodies that nothing depends on any more.
 func (s *Shard) finishSweep() error {
 	w := s.sweep
-	if s.sweep = nil; w.mode == evicting {
+	s.skippedRows.Store(0)
+	if s.sweep, s.deferred = nil, w.deferred; w.mode == evicting {
 		s.releaseEvicted()
 	}
 	return s.deletePages(w.cut)

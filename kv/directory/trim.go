@@ -24,6 +24,8 @@ type trimming int
 const (
 	// collecting deletes them from the store too, because nobody can read them.
 	collecting trimming = iota
+	// deferring is collecting, but leaves the deletion of stored rows to the next sweep (deferred.go).
+	deferring
 	// replaying leaves the store alone, because they have been collected before.
 	replaying
 	// storingHistory stores them, because an old snapshot may read them.
@@ -42,14 +44,23 @@ func (j *Journal) Garbage() (all []Garbage) {
 	j.Lock()
 	defer j.Unlock()
 	for id, s := range j.shards {
-		if s.appendOnly != nil {
-			all = append(all, Garbage{id, s.appendOnly.uncollected})
-		} else if s.sortUntrimmed(); len(s.untrimmed) > 0 {
-			all = append(all, Garbage{id, s.untrimmed[0].ts})
+		if oldest := s.oldestUntrimmed(); oldest != 0 {
+			all = append(all, Garbage{id, oldest})
 		}
 	}
 	slices.SortFunc(all, func(a, b Garbage) int { return a.Shard.Compare(b.Shard) })
 	return all
+}
+
+// oldestUntrimmed returns Garbage.Oldest, or 0 if nothing waits for Trim.
+func (s *Shard) oldestUntrimmed() schema.Timestamp {
+	if s.appendOnly != nil {
+		return s.appendOnly.uncollected
+	}
+	if s.sortUntrimmed(); len(s.untrimmed) == 0 {
+		return 0
+	}
+	return s.untrimmed[0].ts
 }
 
 func (s *Shard) sortUntrimmed() {
@@ -74,7 +85,7 @@ func (j *Journal) Trim(id schema.ShardID, horizon, clean schema.Timestamp) (remo
 		} else if more {
 			s.clean = clean
 			s.sortUntrimmed()
-			n, more, err = s.trimSome(horizon, collecting)
+			n, more, err = s.trimSome(horizon, s.usualTrimming())
 			more = more || s.compactSome()
 			removed, err = removed+n, s.survive(err)
 			s.plan()
@@ -111,15 +122,17 @@ func (s *Shard) trimSome(horizon schema.Timestamp, how trimming) (removed int, m
 		case a.record(x).state() == dead:
 		case how == storingHistory:
 			j.refs, err = append(j.refs, x), s.storeChain(x, true)
+		case how == deferring && s.canDefer(x):
 		case s.chainHas(x, stored|coversStored):
 			j.refs = append(j.refs, x)
 		}
 	}
-	if err == nil && how == collecting {
+	collects := how == collecting || how == deferring
+	if err == nil && collects {
 		removed, err = s.deleteAllStored(j.refs)
 	}
 	if err != nil {
-		if j.discard(); how == collecting && store.Damage(err) != nil {
+		if j.discard(); collects && store.Damage(err) != nil {
 			// The versions must leave memory although a block of the store is corrupt.
 			return s.trimSome(horizon, storingHistory)
 		}
@@ -258,7 +271,7 @@ func (s *Shard) deleteStored(top ref) (deleted int, err error) {
 func (s *Shard) storeChain(x ref, leaving bool) error {
 	for j := s.j; x != 0; x = s.arena.record(x).older() {
 		r := s.arena.record(x)
-		if j.replica.Storing(r.storeKey(), leaving && r.is(listed)); r.is(stored) {
+		if j.replica.Storing(r.storeKey(), leaving && r.is(listed|defersDeletion)); r.is(stored) {
 			continue
 		}
 		value, err := s.wholeValue(r)
@@ -292,9 +305,12 @@ func (s *Shard) trimBelow(u untrimmed, how trimming) (removed int) {
 	if r.state() == dead {
 		return 0
 	}
-	f := r.flags() &^ listed
+	if how == deferring && s.canDefer(u.ref) {
+		return s.deferBelow(u)
+	}
+	f := r.flags() &^ (listed | defersDeletion)
 	switch how {
-	case collecting:
+	case collecting, deferring:
 		f &^= coversStored
 	case replaying:
 		if !s.complete {

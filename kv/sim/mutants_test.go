@@ -59,6 +59,21 @@ var allMutants = []struct {
 	{"trimming trusts a scan that an eviction has overtaken", [2]string{"kv/directory", "TestTrimAfterOvertakenScan"}, []edit{
 		{"kv/directory/found.go", "seenAt < max(set.storedAt, f.createdAt)", "false"},
 	}},
+	{"a deferred deletion counts as collected (J10)", [2]string{"kv/directory", "TestRestartWithDeferredDeletions"}, []edit{
+		{"kv/directory/deferred.go", "s.oldestUntrimmed(), s.deferred.oldest}", "s.oldestUntrimmed()}"},
+	}},
+	{"a sweep leaves a deferred deletion behind (J10)", [2]string{"kv/directory", "TestSweepDeletesDeferredGarbage"}, []edit{
+		{"kv/directory/deferred.go", "s.deleteAllStored(j.refs)", "s.deleteAllStored(j.refs[1:])"},
+	}},
+	{"history is stored above garbage that nobody collects", [2]string{"kv/directory", "TestHistoryAboveDeferredDeletion"}, []edit{
+		{"kv/directory/trim.go", "r.is(listed|defersDeletion)", "r.is(listed)"},
+	}},
+	{"pages are excised that a crash would bring back", [2]string{"kv/store", "TestExciseConsumed"}, []edit{
+		{"kv/store/consumed.go", "shorten(s.db, true)", ""},
+	}},
+	{"pages are excised that a snapshot sees", [2]string{"kv/store", "TestExciseConsumed"}, []edit{
+		{"kv/store/consumed.go", "shorten(snapshot, false)", "_ = snapshot"},
+	}},
 	{"the filter misses a stored key", directoryModel, []edit{
 		{"kv/directory/filter.go", "if k.filter.add(key); k.building", "if k.building"},
 	}},
@@ -124,7 +139,7 @@ var allMutants = []struct {
 		{"kv/directory/journal.go", "if err := s.rebuildAll(); err != nil || s.damage", "if err := j.Flush(); err != nil || s.damage"},
 	}},
 	{"the garbage of an append-only shard counts as collected", appendOnlyEvents, []edit{
-		{"kv/directory/trim.go", "all = append(all, Garbage{id, s.appendOnly.uncollected})", "continue"},
+		{"kv/directory/trim.go", "return s.appendOnly.uncollected", "return 0"},
 	}},
 	{"a shard becomes append-only with garbage whose pages are gone", [2]string{"kv/directory", "TestCheckpointWithLostPiece"}, []edit{
 		{"kv/directory/appendonly.go", "s.trimAll(horizon, collecting)", "s.trimAll(0, collecting)"},

@@ -101,10 +101,7 @@ func (g *Group) Collect(ctx context.Context) (removed int, err error) {
 			return err
 		}
 		// Garbage moves from the directory to the list, so the directory is asked first.
-		clean := r.All
-		for _, garbage := range g.journal.Garbage() {
-			clean = min(clean, garbage.Oldest-1)
-		}
+		clean := g.journal.CleanUpTo(r.All)
 		if g.journal.Corrupt() {
 			clean = 0 // its garbage is unknown, and a later replay must not take it for collected
 		}

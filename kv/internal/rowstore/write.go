@@ -82,9 +82,10 @@ func isNewKey(w *mvcc.Write) bool {
 	return w.Kind == mvcc.Insert || w.Kind == mvcc.Replace && w.Check == mvcc.Absent
 }
 
-// isNewPrimaryKey reports whether the leader has searched for the key of a write, in a regular table.
+// isNewPrimaryKey reports whether the leader has searched for the key of a write, in a regular table or
+// in a shard that only checks keys for uniqueness.
 func isNewPrimaryKey(w *mvcc.Write) bool {
-	return w.Check == mvcc.Absent && !w.Index && w.Shard.Start == 0
+	return w.Check == mvcc.Absent && !w.Index && (w.Shard.Start == 0 || w.Shard.Index())
 }
 
 // addToJournal journals a write if its shard is in the directory, and stays there.
