@@ -59,6 +59,10 @@ func (p *sealPass) summarize(ctx context.Context, t *schema.Table, id segment.ID
 		return false, err
 	}
 	var due []dueSummary
+	var newest schema.Timestamp
+	for _, sh := range shards {
+		newest = max(newest, sh.LastTS)
+	}
 	done = true
 	for _, index := range summarizedKeys(t) {
 		for _, sh := range shards {
@@ -67,11 +71,15 @@ func (p *sealPass) summarize(ctx context.Context, t *schema.Table, id segment.ID
 			if delete(stored, of); old != nil {
 				pause = p.quiet * time.Duration(1+sh.Rows/rowsPerQuiet)
 			}
+			written := sh.LastTS
+			if awaitsItsTime(t, sh.ID) {
+				written = newest // messages arrive for all future slices, so one of them is idle only by chance
+			}
 			switch {
 			case sh.ID.Index() || sh.LastTS == 0 || old != nil && old.Commit == sh.LastTS:
 			case len(shards) == 1 && sh.Rows < int64(p.opts.PackRows): // finding the summary would cost as much as the seek
 			// The end of a move may delete the keys at any moment, and they may come back with the same commit.
-			case p.group.Moves().Of(sh.ID) != nil, p.quiet >= 0 && sh.LastTS > ago(pause):
+			case p.group.Moves().Of(sh.ID) != nil, p.quiet >= 0 && written > ago(pause):
 				done = false
 			default:
 				due = append(due, dueSummary{of, sh.LastTS, old})

@@ -2,6 +2,7 @@ package due
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/dejaq/fasti/meta/schema"
@@ -53,12 +54,20 @@ func (r *reader) oldestDue(ctx context.Context) (oldest time.Duration, err error
 	now := r.opts.Clock().UnixMicro()
 	reached := r.index.clock.Reached(now)
 	err = r.read(ctx, func(s *snapshot) error {
+		due, _ := s.table.Due()
+		isSlicedByDue, end := s.table.Sliced() && s.table.Time == due.Column, int64(math.MaxInt64)
 		for _, shard := range r.group.OwnShards(r.index.storage) {
-			at, err := s.earliest(shard.ID, reached+1)
+			if shard.ID.Start > end {
+				break // an earlier slice has an entry
+			}
+			at, err := s.earliest(shard.ID, never)
 			if err != nil {
 				return err
 			}
-			if at != never {
+			if at != never && isSlicedByDue {
+				end = min(end, s.table.ShardEnd(shard.ID))
+			}
+			if at <= reached {
 				oldest = max(oldest, time.Duration(now-r.index.clock.UnixMicros(at))*time.Microsecond)
 			}
 		}
