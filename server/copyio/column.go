@@ -3,6 +3,7 @@ package copyio
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 	"sync"
 	"unsafe"
 
@@ -212,7 +213,12 @@ func (c *column) putBool(row int, b bool) {
 }
 
 func (c *column) putBytes(row int, text []byte) {
+	const maxGrowth = 4 << 20
 	at := len(c.v.Arena)
+	if len(text) > cap(c.v.Arena)-at {
+		// append grows a large slice by a quarter, and would copy a batch of long texts five times over.
+		c.v.Arena = slices.Grow(c.v.Arena, len(text)+min(at, maxGrowth))
+	}
 	c.v.Arena = append(c.v.Arena, text...)
 	c.v.Spans[row] = vector.Span{Off: uint32(at), Len: uint32(len(text))}
 }

@@ -23,6 +23,9 @@ const (
 	// gain little, while the sample's snapshot holds garbage collection back. Its rows outside segments
 	// therefore count largeTableWeight times, which allows 65,536.
 	maxReadBytes, largeTableWeight = 1 << 30, 16
+	// Rows wider than 1 KiB count once for each bytesPerWeight, so that a visit reads about 64 MiB, but
+	// at least 4,096 rows.
+	bytesPerWeight, maxWeight = 64, 256
 	// maxWindows is the number of time or key ranges over which the visits to a large table are spread.
 	maxWindows = 16
 )
@@ -37,7 +40,7 @@ func collect(ctx context.Context, db *txn.DB, x *txn.Txn, t *schema.Table, repor
 	windows, weight := []window{allTimes}, 1
 	var starts []int64
 	if reported > maxVisitedRows || bytes > maxReadBytes {
-		weight = largeTableWeight
+		weight = int(min(max(largeTableWeight, bytes/max(reported, 1)/bytesPerWeight), maxWeight))
 	}
 	if t.Sliced() && weight > 1 {
 		for _, shard := range db.Slices(t, math.MinInt64, math.MaxInt64) {
