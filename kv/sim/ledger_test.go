@@ -152,7 +152,7 @@ func (l *ledger) transact(n *node, isolation txn.Isolation, early bool, f func(*
 	l.notes.Lock()
 	t := &ledgerTxn{l, ctx, c.db.Begin(isolation), maps.Clone(l.known), map[byte]string{}, func() bool { return !b.dead.Load() }}
 	l.notes.Unlock()
-	t.x.Locking = txn.Locking{Early: early, Again: !early, Timeout: 2 * time.Second}
+	t.x.Locking = txn.Locking{Early: early, CallerRetries: !early, Keys: txn.FirstKeysAtCommit, Timeout: 2 * time.Second}
 	err := t.x.Statement(ctx)
 	if err == nil {
 		err = f(t)

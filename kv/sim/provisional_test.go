@@ -126,7 +126,7 @@ func (w *world) autocommitFailing(n *node, a action, row byte, fail func() error
 			return r.rollBack(txn.ErrClosed)
 		}
 		ctx, x, j := r.ctx, r.x, b.roles.newJob(a, row, r.t.n)
-		x.Again, r.t.provisional = true, true
+		x.CallerRetries, x.Keys, r.t.provisional = true, txn.FirstKeysAtCommit, true
 		if a == write || a == insert {
 			r.t.writes = []key{{row: row}}
 		}

@@ -379,7 +379,7 @@ func (e *env) insertReadings(b *testing.B, tbl *schema.Table, batches []*vector.
 					now.I64[j] = int64(i) * 10e6
 				}
 				batch.Cols[0] = now
-				tx.Again = true // as a statement that is alone
+				tx.setRetried(true) // as a statement that is alone
 				if err := tx.Insert(bg, tbl, batch); err != nil {
 					b.Error(err)
 				}

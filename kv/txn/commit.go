@@ -206,7 +206,7 @@ func (t *Txn) finish() ([]participant, error) {
 func (t *Txn) write(p participant, attempt schema.Timestamp) replica.Write {
 	w := replica.Write{
 		Txn: t.id, ReadTS: t.readTS, AttemptTS: attempt, Staged: p.staged, WriteSet: p.rest, Tables: t.versions(),
-		Session: t.Session, LockTimeout: t.Timeout, Again: t.Again,
+		Session: t.Session, LockTimeout: t.Timeout, Again: t.CallerRetries,
 	}
 	for _, l := range t.locked {
 		if l.group == p.list.Group {

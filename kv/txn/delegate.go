@@ -303,7 +303,7 @@ func (db *DB) runDelegated(ctx context.Context, request []byte, pipe wire.Pipe, 
 	r := wire.NewReader(request)
 	id, witness := route.ReadTarget(r)
 	t := &Txn{db: db, id: route.ReadTxnID(r)}
-	t.Locking = Locking{Session: replica.SessionID(r.Uint()), Again: true, Timeout: siteLockWait}
+	t.Locking = Locking{Session: replica.SessionID(r.Uint()), CallerRetries: true, Keys: FirstKeysAtCommit, Timeout: siteLockWait}
 	p := &provisional{t: t, group: db.leader(id), attempt: route.ReadTimestamp(r)}
 	definitions, shardsRev, encoded := r.Int(), r.Int(), r.Rest()
 	if r.Err() != nil || p.attempt == 0 {

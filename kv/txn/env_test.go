@@ -538,6 +538,13 @@ func (e *env) begin(i Isolation) *Txn {
 	return tx
 }
 
+// setRetried gives a transaction the mode of an autocommit statement, or takes it away.
+func (t *Txn) setRetried(isRetried bool) {
+	if t.CallerRetries, t.Keys = isRetried, KeysAtInsert; isRetried {
+		t.Keys = FirstKeysAtCommit
+	}
+}
+
 // must is require.NoError where benchmarks go: that costs as much as a row.
 func (e *env) must(err error) {
 	if err != nil {

@@ -175,7 +175,7 @@ func (b *builder) apart(ctx context.Context, r read.Reader, cols []vector.Vector
 		return false, err
 	}
 	if b.concurrent { // it locks rows as the scan has them, and waits for nobody while it has the locks
-		tx.readTS, tx.Again = b.t.readTS, true
+		tx.readTS, tx.CallerRetries = b.t.readTS, true
 	}
 	if more, err = b.some(ctx, w, r, cols, false); err != nil {
 		return false, err

@@ -54,7 +54,7 @@ func (t *Txn) insertBatch(ctx context.Context, tbl *schema.Table, b *vector.Batc
 		}
 	}
 	w.load(b, rows)
-	w.inserting, w.unseen = true, !t.Early && (t.OnlyInserts || t.Again && t.buffered.Bytes() == 0) || w.leaveKeysToCommit(rows)
+	w.inserting, w.unseen = true, w.leavesKeysToCommit(rows)
 	if !w.unseen {
 		err = t.provisional.beforeRead(ctx)
 	}

@@ -37,7 +37,7 @@ func TestKeysAtOnce(t *testing.T) {
 				}
 				r := row{rng.Int64N(times) * 600_000, rng.Int64N(ids), "a", n}
 				tx := e.db.Begin(Isolation(rng.IntN(2)))
-				tx.Again = rng.IntN(2) == 0
+				tx.setRetried(rng.IntN(2) == 0)
 				err := tx.Statement(bg)
 				add := int64(0)
 				if op := rng.IntN(4); err == nil && op < 2 {

@@ -70,7 +70,9 @@ func (l *Load) Expect(ctx context.Context, tbl *schema.Table, batches iter.Seq[*
 // Insert is like Txn.Insert. All calls must name the same table.
 func (l *Load) Insert(ctx context.Context, tbl *schema.Table, b *vector.Batch) error {
 	return l.t.db.inPieces(tbl, b, func(piece *vector.Batch) error {
-		l.t.onlyInsert = l.t.onlyInsert && piece == b // ExpectOnlyInsert spoke of the whole batch
+		if piece != b && l.t.Keys == LastKeysAtCommit {
+			l.t.Keys = KeysAtInsert // more pieces follow
+		}
 		return l.insertPiece(ctx, tbl, piece)
 	})
 }

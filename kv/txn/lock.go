@@ -21,20 +21,17 @@ import (
 
 // Locking says how a transaction locks. It may change between statements.
 type Locking struct {
-	// OnlyInserts says that the transaction does nothing but insert, and that its caller does not
-	// need to know which row is a duplicate. Unless Early is set, only Commit then looks up the keys.
-	OnlyInserts bool
 	// Session waits for the locks and holds them; 0 for a transaction by itself.
 	Session replica.SessionID
 	// Early makes each write lock its keys at once, waiting for other transactions, as
 	// one of several statements needs. Without it Commit does so, in the same request as
 	// everything else, but for rows whose keys change in a table with a unique index, and what Lock is asked for.
 	Early bool
-	// Again: whoever runs the transaction runs it anew, and Early, after a conflict. Then
-	// Commit takes a key that is locked for one, and the waiting is done only once. It also is
-	// what tells of taken keys among the first rows that the transaction inserts: what follows
-	// these is a load, which fails early.
-	Again bool
+	// CallerRetries means that the caller reruns the transaction, with Early, after a conflict. Commit then
+	// reports a locked key as a conflict instead of waiting for it, so the transaction waits only in the retry.
+	CallerRetries bool
+	// Keys says when the keys of new rows are checked. With Early, Insert always checks them.
+	Keys KeyTiming
 	// Timeout bounds each wait for a lock; 0 is for ever.
 	Timeout time.Duration
 	// Advisory has the session's advisory locks, or is nil. Commit fails if they have been lost.

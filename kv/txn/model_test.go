@@ -590,16 +590,16 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 		case op <= 3:
 			var batch []row
 			var want error
-			x.tx.Again = x.tx.buffered.Bytes() == 0 && len(x.points) == 0 && rapid.Bool().Draw(t, "alone")
+			x.tx.setRetried(x.tx.buffered.Bytes() == 0 && len(x.points) == 0 && rapid.Bool().Draw(t, "alone"))
 			for range rapid.IntRange(1, 7).Draw(t, "rows") {
 				r := drawRow()
 				batch = append(batch, r)
-				want = errors.Join(want, add(x, r, x.tx.Again))
+				want = errors.Join(want, add(x, r, x.tx.CallerRetries))
 			}
 			if rapid.Bool().Draw(t, "expect") {
 				require.NoError(t, x.tx.Expect(bg, tbl, slices.Values([]*vector.Batch{batchOf(batch[:1]), batchOf(batch)})))
 			}
-			if wrote(x, want, x.tx.Insert(bg, tbl, batchOf(batch))); want == nil && x.tx.Again {
+			if wrote(x, want, x.tx.Insert(bg, tbl, batchOf(batch))); want == nil && x.tx.CallerRetries {
 				finish(x, true)
 			}
 		case op <= 5 && len(rows) > 0:

@@ -186,7 +186,7 @@ func (t *Txn) updateBatch(ctx context.Context, tbl *schema.Table, locators *vect
 		return t.fail(err)
 	}
 	// Commit could not tell that another key of a unique index, to which rows may refer, needs more than any other change.
-	referred := (t.Again || tbl.MayBeReferenced()) && slices.ContainsFunc(w.entries.list, func(x indexkey.Index) bool { return x.Referable() })
+	referred := (t.CallerRetries || tbl.MayBeReferenced()) && slices.ContainsFunc(w.entries.list, func(x indexkey.Index) bool { return x.Referable() })
 	locked := t.Early || referred && strength == replica.Update
 	if locked {
 		if ok, err := w.lockWritten(ctx, locators, rows, strength); !ok || err != nil {

@@ -55,8 +55,6 @@ type Txn struct {
 	// restores allows rows up to writebuf.MaxRestoredRow.
 	restores bool
 	locks    tablelock.Holder
-	// onlyInsert is set by ExpectOnlyInsert.
-	onlyInsert bool
 	// kept are the storages whose locks outlast the transaction; see KeepTables.
 	kept []schema.TableID
 	// barred are the storages of overdue decisions; see awaitDecisions.
@@ -386,7 +384,7 @@ type table struct {
 	inserting bool
 	// unseen: nobody looks whether their keys are taken before Commit does.
 	unseen bool
-	// uncheckedRows are the loaded rows whose keys leaveKeysToCommit has let pass.
+	// uncheckedRows are the loaded rows whose keys noteUnchecked has let pass.
 	uncheckedRows []uint16
 	// keysDropped means that keysForDelete has made keys stale once.
 	keysDropped bool

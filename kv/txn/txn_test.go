@@ -119,7 +119,7 @@ func TestOverflow(t *testing.T) {
 						rows = append(rows, row{1, id, "h", int64(s)})
 					}
 					tx := e.db.Begin(ReadCommitted)
-					tx.Again = b%2 == 0
+					tx.setRetried(b%2 == 0)
 					err := tx.Statement(bg)
 					if err == nil {
 						err = tx.Insert(bg, tbl, batchOf(rows))
@@ -415,7 +415,7 @@ func TestInsertAlone(t *testing.T) {
 		e.insert(tbl, row{0, 1, "a", 1}, row{0, 2, "b", 2})
 		alone := func(rows ...row) (*Txn, error) {
 			tx := e.begin(ReadCommitted)
-			tx.Again = true
+			tx.setRetried(true)
 			return tx, tx.Insert(bg, tbl, batchOf(rows))
 		}
 		tx, err := alone(row{0, 3, "c", 3}, row{0, 2, "c", 3})

@@ -132,7 +132,7 @@ func (r *Remover) removeBatch(ctx context.Context, id schema.TableID) (removed i
 	}()
 	tx := r.DB.Begin(txn.ReadCommitted)
 	// The remover never waits for a client's row lock, so it cannot be part of a deadlock.
-	tx.Locking = txn.Locking{Again: true, Timeout: lockTimeout}
+	tx.Locking = txn.Locking{CallerRetries: true, Timeout: lockTimeout}
 	defer func() { err = errors.Join(err, tx.Rollback(context.WithoutCancel(ctx))) }()
 	// The descriptor is read after the snapshot, which brings this node's catalog up to date.
 	if err := tx.Statement(ctx); err != nil {

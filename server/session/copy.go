@@ -8,7 +8,6 @@ import (
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/write"
-	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
@@ -162,8 +161,8 @@ func (s *Session) copyPiece(ctx context.Context, p *statement.Plan, source *copy
 			}
 		}
 		// Triggers and foreign keys act before the commit, so their errors would hide a duplicate key.
-		if t := p.Copy.Table; s.runner.IsAutocommit() && !source.inPieces && !p.Routines && len(t.Triggers)+len(t.ForeignKeys) == 0 && t.Partitioning == nil && t.PartitionOf == nil {
-			source.autocommit = s.runner.CurrentTxn()
+		if t := p.Copy.Table; !source.inPieces && !p.Routines && len(t.Triggers)+len(t.ForeignKeys) == 0 && t.Partitioning == nil && t.PartitionOf == nil {
+			source.runner = s.runner
 		}
 		if load != nil {
 			err = load.Run(e)
@@ -190,7 +189,7 @@ func (s *copySource) withLine(err error) error {
 
 // withCommitLine is withLine for an error of the commit.
 func (s *copySource) withCommitLine(err error) error {
-	if err == nil || s.autocommit == nil {
+	if err == nil || !s.isUnchecked {
 		return err // a failing row would be one that a deferred trigger has written
 	}
 	return s.withLine(err)
@@ -233,8 +232,10 @@ type copySource struct {
 	// size estimates the stored size of this piece's rows, and maxSize ends the piece. Each row
 	// counts rowSize in addition to its values of variable length.
 	size, maxSize, rowSize int
-	// autocommit is the transaction, if nothing happens between the last batch and its commit.
-	autocommit *txn.Txn
+	// runner is set if the statement does nothing after it has inserted the last batch.
+	runner *statement.Runner
+	// isUnchecked says that the commit may be the first to check the keys of that batch.
+	isUnchecked bool
 }
 
 // fitPieces ends pieces early enough for a transaction to hold them. The client's bytes are no
@@ -272,8 +273,8 @@ func (s *copySource) Next() (*vector.Batch, error) {
 	}
 	b, err := s.reader.Next()
 	if b != nil {
-		if s.autocommit != nil && s.reader.AtEnd() {
-			s.autocommit.ExpectOnlyInsert()
+		if s.runner != nil && s.reader.AtEnd() {
+			s.isUnchecked = s.runner.ExpectLastBatch()
 		}
 		s.size += b.Len * s.rowSize
 		for _, column := range b.Cols {

@@ -64,7 +64,7 @@ var withoutOperators = &statement.Plan{Prepared: &planner.Prepared{Tag: "COPY", 
 
 func (d *Direct) insertEach(q *op.Context, tables iter.Seq[TableRows]) error {
 	s, t := d.s, d.s.runner.CurrentTxn()
-	t.OnlyInserts = s.runner.IsAutocommit()
+	s.runner.ExpectOnlyInserts()
 	store, source := executor.Over(t), new(vectorSource)
 	for rows := range tables {
 		if err := d.checkInsert(rows); err != nil {

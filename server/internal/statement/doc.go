@@ -19,6 +19,9 @@
 // A new check is a row in the first table, and a new kind of state that a restart must undo is a row in
 // the second.
 //
+// Where the snapshot comes from, when rows are locked, when keys are checked and where the plan runs is the
+// statement's mode. One function, chooseMode, derives it from facts about the transaction, the sink and the plan (mode.go).
+//
 // In a cluster, an autocommit statement may skip the snapshot of step 1, and may run on the leader of
 // its group. Retry then has it confirmed before the client hears of an error (provisional.go).
 //

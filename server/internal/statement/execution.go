@@ -159,11 +159,10 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 	if e.load != nil {
 		e.load.begin(q, from == FromClient && how.Lifetime == WithinRun, true)
 	}
-	if t.Early && mayLockAsRead(req, how) {
-		if k := r.keyLockOf(e.Plan); k != nil {
-			t.LockAsRead(&k.KeyLock)
-			defer t.LockAsRead(nil) // a key that is NULL opens no scan
-		}
+	isOwnStatement := from&(FromClient|FromFunction) != 0 && req.Plan == nil && !req.KeepsSnapshot
+	if r.modeOf(e.Plan, ownsSnapshot.when(isOwnStatement && how.Lifetime == WithinRun && how.ReplaceTxn == nil)).locks == lockAsRead {
+		t.LockAsRead(&e.Plan.keyLock.KeyLock)
+		defer t.LockAsRead(nil) // a key that is NULL opens no scan
 	}
 	return e.root.Open(q)
 }

@@ -28,8 +28,10 @@ type frame struct {
 	// delivery is that of the sink, and isDelegated says that the plan has to run on its group's leader.
 	delivery    Delivery
 	isDelegated bool
-	// mayLockAhead is set while Run takes the snapshot of a client's statement, which has these params.
-	mayLockAhead bool
+	// promised is what the sink has said about its rows since.
+	promised facts
+	// isFromClient is set while Run takes the snapshot of a client's statement, which has these params.
+	isFromClient bool
 	params       []vector.Datum
 
 	// caller is the running plan if it may call functions that change tables. During such a call it

@@ -5,7 +5,6 @@ import (
 
 	"github.com/dejaq/fasti/executor/lock"
 	"github.com/dejaq/fasti/kv/txn"
-	"github.com/dejaq/fasti/kv/vector"
 )
 
 // keyLock is what a plan keeps if it locks one row by its key. Such a statement does not restart when
@@ -34,31 +33,20 @@ func (r *Runner) keyLockOf(p *Plan) *keyLock {
 	return p.keyLock
 }
 
-// mayLockAsRead reports whether the scan of a statement may replace the statement's snapshot. Only a
-// statement that could restart at a snapshot of its own allows that.
-func mayLockAsRead(req Request, how *Opening) bool {
-	isOwnStatement := req.Origin&(FromClient|FromFunction) != 0 && req.Plan == nil && !req.KeepsSnapshot
-	return isOwnStatement && how.Lifetime == WithinRun && how.ReplaceTxn == nil
-}
-
-// keyToLockAhead returns the key of the row that a statement may lock while it takes its snapshot, or nil.
-func (r *Runner) keyToLockAhead(t *txn.Txn, p *Plan) []vector.Datum {
-	f := &r.tx.frame
+// keyLockFacts returns which of locksOneRow and mayLockAhead hold for a plan.
+func (r *Runner) keyLockFacts(p *Plan) facts {
+	if r.keyLockOf(p) == nil {
+		return 0
+	}
 	// Other nodes know nothing of the tables that this transaction has created or changed.
-	if !f.mayLockAhead || !t.Early || !f.runsToEnd(p) || r.tx.catalog != nil || !r.Engine.DB.AllowsLockAhead() {
-		return nil
-	}
+	isKnown := r.tx.frame.isFromClient && r.tx.catalog == nil && r.Engine.DB.AllowsLockAhead()
 	// Run repeats these checks with the catalog of the snapshot. If they fail only then, the error releases the lock.
-	k := r.keyLockOf(p)
-	if k == nil || r.KeepsSnapshot() || r.IsReadOnly() || r.Authorize(p.Prepared) != nil {
-		return nil
-	}
-	return k.plan.Key(f.params, r.ValuesNow().Zone)
+	return locksOneRow | mayLockAhead.when(isKnown && !r.KeepsSnapshot() && !r.IsReadOnly() && r.Authorize(p.Prepared) == nil)
 }
 
-// nextPlanned is nextStatement for a statement with a plan.
-func (r *Runner) nextPlanned(ctx context.Context, t *txn.Txn, p *Plan) error {
-	key := r.keyToLockAhead(t, p)
+// nextStatementByKey is nextStatement for the mode snapshotWithLock.
+func (r *Runner) nextStatementByKey(ctx context.Context, t *txn.Txn, p *Plan) error {
+	key := p.keyLock.plan.Key(r.tx.frame.params, r.ValuesNow().Zone)
 	if key == nil {
 		return r.nextStatement(ctx, t)
 	}

@@ -28,14 +28,14 @@ const (
 )
 
 // runsToEnd reports whether the sink promises to read all rows of a plan.
-func (f *frame) runsToEnd(p *Plan) bool {
-	return f.delivery == WholeDelivery || f.delivery == PartialDelivery && p.Fields == nil
+func (d Delivery) runsToEnd(p *Plan) bool {
+	return d == WholeDelivery || d == PartialDelivery && p.Fields == nil
 }
 
-// provisionalPlan returns nil unless the plan can run provisionally in the current statement.
-func (r *Runner) provisionalPlan(p *Plan) *delegate.Plan {
-	if !r.tx.alone || !r.Engine.DB.AllowsProvisional() {
-		return nil
+// provisionalFacts returns which of repeatable and portable hold for a plan.
+func (r *Runner) provisionalFacts(p *Plan) facts {
+	if !r.Engine.DB.AllowsProvisional() {
+		return 0
 	}
 	if !p.isAnalyzed {
 		p.isAnalyzed = true
@@ -44,30 +44,19 @@ func (r *Runner) provisionalPlan(p *Plan) *delegate.Plan {
 			p.provisional = delegate.Analyze(p.Plan)
 		}
 	}
-	if p.provisional != nil && p.provisional.UsesRandom && r.random.IsRepeatable() {
-		return nil
+	x, settings := p.provisional, r.Vars.Values()
+	if x == nil || x.UsesRandom && r.random.IsRepeatable() {
+		return 0
 	}
-	return p.provisional
+	// The site commits before this node has encoded the rows, so a conversion must not be able to fail.
+	mayFailLate := p.Writes && p.Fields != nil && settings.ClientEncoding != nil
+	isUnderstood := !x.SendsSession || r.Engine.Cluster.View().Level() >= cluster.LevelDelegatedSession
+	return repeatable | portable.when(x.MayDelegate() && settings.Pushdown && isUnderstood && !mayFailLate)
 }
 
 // needsSession reports whether running a plan takes more than opening its operators at a new snapshot.
 func (p *Plan) needsSession() bool {
 	return p.DDL || p.Calls || p.Routines || p.Procedure != nil || p.Explain != nil || p.AsOf != nil || p.RunAs != 0
-}
-
-// beginAutocommit takes the snapshot of a statement that is alone in its transaction, or does without one.
-func (r *Runner) beginAutocommit(ctx context.Context, t *txn.Txn, p *Plan) (err error) {
-	f := &r.tx.frame
-	if f.runsToEnd(p) {
-		if x := r.provisionalPlan(p); x != nil {
-			// The site commits before this node has encoded the rows, so a conversion must not be able to fail.
-			mayDelegate := x.MayDelegate() && r.Vars.Values().Pushdown && (!p.Writes || p.Fields == nil || r.Vars.Values().ClientEncoding == nil)
-			mayDelegate = mayDelegate && (!x.SendsSession || r.Engine.Cluster.View().Level() >= cluster.LevelDelegatedSession)
-			f.isDelegated, err = t.BeginProvisional(ctx, p.definitions, x.FootprintOf(f.params), mayDelegate)
-			return err
-		}
-	}
-	return t.AutocommitStatement(ctx, p.definitions)
 }
 
 // prepareNextval lets a provisional statement call nextval, although it may have to run again.
@@ -95,7 +84,7 @@ func (r *Runner) ConfirmFailure(ctx context.Context, err error) error {
 // MayCopyProvisionally reports whether a COPY FROM can do without SyncCatalog, judging by its last plan.
 // The caller must then be able to repeat it: see BeginCopy and RepeatCopy.
 func (r *Runner) MayCopyProvisionally(st *Statement) bool {
-	return st.LastPlan != nil && r.provisionalPlan(st.LastPlan) != nil
+	return st.LastPlan != nil && r.modeOf(st.LastPlan, runsToEnd).snapshot == provisionalSnapshot
 }
 
 // BeginCopy begins a COPY FROM whose plan was made without SyncCatalog.

@@ -142,8 +142,8 @@ func (r *Runner) planRequest(ctx context.Context, req Request) (*Plan, error) {
 	}
 	if !req.KeepsSnapshot {
 		f := &r.tx.frame
-		f.mayLockAhead, f.params = req.Origin == FromClient, req.Params
-		defer func() { f.mayLockAhead, f.params = false, nil }()
+		f.isFromClient, f.params = req.Origin == FromClient, req.Params
+		defer func() { f.isFromClient, f.params = false, nil }()
 		return r.beginWithoutExpired(ctx, req.Statement)
 	}
 	p, err := r.ready(ctx, req.Statement)

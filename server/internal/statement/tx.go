@@ -192,9 +192,10 @@ func (r *Runner) Txn() *txn.Txn {
 	if r.tx.txn == nil {
 		r.tx.txn = r.Engine.DB.Begin(r.isolation())
 	}
+	m := chooseMode(r.txFacts())
 	r.tx.txn.Locking = txn.Locking{
-		Session: replica.SessionID(r.pid), Advisory: r.Advisory,
-		Early: !r.tx.alone, Again: r.tx.again, Timeout: r.Vars.Values().LockTimeout,
+		Session: replica.SessionID(r.pid), Advisory: r.Advisory, Timeout: r.Vars.Values().LockTimeout,
+		Early: m.locks != lockAtCommit, CallerRetries: m.isRetried, Keys: m.keys,
 	}
 	return r.tx.txn
 }
@@ -214,22 +215,32 @@ func (r *Runner) TxnAtSnapshot(ctx context.Context) (*txn.Txn, error) {
 // holds: rows that have been committed with a change of the catalog are not to be read
 // without it.
 func (r *Runner) take(ctx context.Context, p *Plan) (bool, error) {
-	t := r.Txn()
-	r.tx.frame.isDelegated = false
-	var err error
-	if r.tx.alone && (!p.Writes || !p.Routines) && p.AsOf == nil && t.ReadTS() == 0 {
-		// No cursor reads in a transaction that has had no statement, so nextStatement has nothing to do.
-		err = r.beginAutocommit(ctx, t, p)
-		r.advanceExpiry()
-	} else {
-		err = r.nextPlanned(ctx, t, p)
-	}
+	err := r.takeSnapshot(ctx, p)
 	view := r.Engine.Catalog.View()
 	r.tx.frame.hasSnapshot = err == nil && view.DefinitionsRev() == p.definitions
 	if r.tx.frame.hasSnapshot {
 		r.tx.frame.shown = view.In(r.databaseID)
 	}
 	return r.tx.frame.hasSnapshot, err
+}
+
+// takeSnapshot takes the snapshot of a plan from the source that its mode names.
+func (r *Runner) takeSnapshot(ctx context.Context, p *Plan) (err error) {
+	t, f := r.Txn(), &r.tx.frame
+	f.isDelegated = false
+	// The first two cases are those of a transaction without earlier statements, and so without cursors.
+	switch m := r.modeOf(p, 0); m.snapshot {
+	case recentSnapshot:
+		err = t.AutocommitStatement(ctx, p.definitions)
+	case provisionalSnapshot:
+		f.isDelegated, err = t.BeginProvisional(ctx, p.definitions, p.provisional.FootprintOf(f.params), m.onLeader)
+	case snapshotWithLock:
+		return r.nextStatementByKey(ctx, t, p)
+	case newSnapshot:
+		return r.nextStatement(ctx, t)
+	}
+	r.advanceExpiry()
+	return err
 }
 
 // EndImplicit commits the implicit transaction when the client has no more statements for it, or rolls it

@@ -1,0 +1,145 @@
+package statement
+
+import "github.com/dejaq/fasti/kv/txn"
+
+// mode says how a statement runs. The zero value takes no shortcut, and is right for every statement.
+type mode struct {
+	snapshot snapshotSource
+	locks    lockTiming
+	keys     txn.KeyTiming
+	// onLeader lets the leader of the statement's group run it, if that is another node.
+	onLeader bool
+	// isRetried is txn.Locking.CallerRetries.
+	isRetried bool
+}
+
+// snapshotSource says where the snapshot of a statement comes from. Package txn falls back on a new
+// timestamp whenever the state of the cluster rules another source out.
+type snapshotSource uint8
+
+const (
+	// newSnapshot is a new timestamp, or the one that the transaction keeps; see Txn.Statement.
+	newSnapshot snapshotSource = iota
+	// recentSnapshot lies below the commits that wait for the disk; see Txn.AutocommitStatement.
+	recentSnapshot
+	// provisionalSnapshot needs no timestamp, and is confirmed later; see Txn.BeginProvisional.
+	provisionalSnapshot
+	// snapshotWithLock is requested together with the lock of the only row; see Txn.StatementByKey.
+	snapshotWithLock
+)
+
+// lockTiming says when a statement locks the rows that it changes.
+type lockTiming uint8
+
+const (
+	lockAsWritten lockTiming = iota
+	// lockAsRead locks the only row when its scan opens; see txn.KeyLock.
+	lockAsRead
+	// lockAtCommit locks in the same request as the commit.
+	lockAtCommit
+)
+
+// facts is the set of circumstances on which a mode depends.
+type facts uint16
+
+const (
+	// alone means that the statement is the only one of its transaction, and can hear of conflicts at the commit.
+	alone facts = 1 << iota
+	// retried means that Retry runs the statement again in a new transaction after a conflict.
+	retried
+	// hasRead means that the transaction has taken a snapshot before.
+	hasRead
+
+	// runsToEnd means that the sink reads all rows, and holds those of a write until the commit.
+	runsToEnd
+	// ownsSnapshot means that the statement could restart at another snapshot, so its scan may move it to one.
+	ownsSnapshot
+	// onlyInserts and lastBatch are set by ExpectOnlyInserts and ExpectLastBatch.
+	onlyInserts
+	lastBatch
+
+	// needsTimestamp means that the plan reads the past, or that it writes and calls user-defined functions.
+	needsTimestamp
+	// repeatable means that the cluster can run the plan provisionally, because a second run leaves no trace.
+	repeatable
+	// portable means that another node can run the plan for this session.
+	portable
+	// locksOneRow means that the plan is lock.Keyed.
+	locksOneRow
+	// mayLockAhead means that another node may be asked for that lock before the plan has passed its checks.
+	mayLockAhead
+)
+
+func (f facts) has(all facts) bool { return f&all == all }
+
+// when returns f if a condition holds, and no fact otherwise.
+func (f facts) when(condition bool) facts {
+	if condition {
+		return f
+	}
+	return 0
+}
+
+// chooseMode is the only place that decides how a statement runs. A fact that is missing never makes the
+// mode unsafe, except for hasRead and needsTimestamp, which matter only for the snapshot.
+func chooseMode(f facts) mode {
+	m := mode{isRetried: f.has(retried)}
+	if !f.has(alone) {
+		// Later statements build on this one, so it has to know at once that its rows and keys are its own.
+		if f.has(locksOneRow | ownsSnapshot) {
+			m.locks = lockAsRead
+		}
+		if f.has(locksOneRow | mayLockAhead | runsToEnd) {
+			m.snapshot = snapshotWithLock
+		}
+		return m
+	}
+	m.locks = lockAtCommit
+	switch {
+	case f.has(onlyInserts):
+		m.keys = txn.AllKeysAtCommit
+	case f.has(retried):
+		m.keys = txn.FirstKeysAtCommit
+	case f.has(lastBatch):
+		m.keys = txn.LastKeysAtCommit
+	}
+	switch {
+	case f.has(hasRead) || f.has(needsTimestamp):
+	case f.has(repeatable | runsToEnd):
+		m.snapshot, m.onLeader = provisionalSnapshot, f.has(portable)
+	default:
+		m.snapshot = recentSnapshot
+	}
+	return m
+}
+
+// txFacts returns the facts that do not depend on a plan.
+func (r *Runner) txFacts() facts {
+	return alone.when(r.tx.alone) | retried.when(r.tx.again) | r.tx.frame.promised
+}
+
+// modeOf returns the mode of a plan in the running statement. known is what only the caller can tell.
+func (r *Runner) modeOf(p *Plan, known facts) mode {
+	f := known | r.txFacts() | runsToEnd.when(r.tx.frame.delivery.runsToEnd(p)) |
+		hasRead.when(r.tx.txn != nil && r.tx.txn.ReadTS() != 0) | needsTimestamp.when(p.AsOf != nil || p.Writes && p.Routines)
+	// The other facts take a walk through the plan, so they are gathered only where they can matter.
+	if !f.has(alone) {
+		f |= r.keyLockFacts(p)
+	} else if !f.has(hasRead) {
+		f |= r.provisionalFacts(p)
+	}
+	return chooseMode(f)
+}
+
+// ExpectOnlyInserts promises that the running statement does nothing but insert, and that its caller does
+// not need to know which row has a duplicate key.
+func (r *Runner) ExpectOnlyInserts() { r.promise(onlyInserts) }
+
+// ExpectLastBatch promises that the running statement ends with the batch that it inserts next. It reports
+// whether a duplicate key of that batch may be left for the commit to find.
+func (r *Runner) ExpectLastBatch() bool { return r.promise(lastBatch) == txn.LastKeysAtCommit }
+
+func (r *Runner) promise(f facts) txn.KeyTiming {
+	r.tx.frame.promised |= f
+	return r.Txn().Keys
+}
