@@ -33,7 +33,7 @@ var order = []string{
 	"planner/privilege", "planner/policy", "planner/partition", "planner/keytype", "planner/physical", "planner/logical", "planner/span", "planner/resolve", "planner/stored", "planner/bound", "planner/acl", "planner/bind",
 	"planner/ddl", "planner/joingraph", "planner/estimate", "planner/path", "planner/lower", "planner/rules", "planner", "planner/reuse",
 
-	"executor/spool", "executor/op", "executor/op/optest", "executor/sketch", "executor/kernel",
+	"executor/shortcut", "executor/spool", "executor/op", "executor/op/optest", "executor/sketch", "executor/kernel",
 	"executor/builtin/compare", "executor/builtin/numeric", "executor/builtin/datetime", "executor/builtin/text", "executor/builtin/array",
 	"executor/builtin/json", "executor/builtin/inet", "executor/builtin/ranges", "executor/builtin/series", "executor/builtin/system", "executor/builtin/cast", "executor/builtin/toolkit", "executor/builtin/search",
 	"executor/builtin", "executor/compute", "executor/hash", "executor/keyfilter", "executor/demand", "executor/filter",

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/executor/fragment"
+	"github.com/dejaq/fasti/executor/shortcut"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -106,8 +107,7 @@ func (p *Plan) add(n physical.Node, isLimited bool) bool {
 		ok = !slices.ContainsFunc(n.Rows, func(l physical.RowLock) bool { return !p.writes(l.Table, nil) })
 	case *physical.Insert:
 		// An insert looks for an expired row with its key, and takes row IDs together with its timestamp.
-		_, expires := n.Table.TTL()
-		p.Footprint.Reads = p.Footprint.Reads || expires
+		p.Footprint.Reads = p.Footprint.Reads || shortcut.Expiry.AnyIn(n.Table)
 		ok = len(n.Table.Key) > 0 && p.writes(n.Table, n.Triggers)
 	case *physical.Conflict:
 		ok = p.reads(n.Table, nil) && p.writes(n.Table, n.Triggers)
@@ -127,11 +127,11 @@ func (p *Plan) reads(t *schema.Table, columns []int) bool {
 	p.Footprint.Reads = true
 	p.Footprint.Add(t, false)
 	p.tables = append(p.tables, t)
-	return t.Temporary == 0 && !slices.ContainsFunc(columns, func(c int) bool { return c < physical.LocatorColumn })
+	return !shortcut.OwnNode.AnyIn(t) && !slices.ContainsFunc(columns, func(c int) bool { return c < physical.LocatorColumn })
 }
 
 func (p *Plan) writes(t *schema.Table, triggers *physical.Triggers) bool {
 	p.Footprint.Add(t, true)
 	p.tables = append(p.tables, t)
-	return t.Temporary == 0 && triggers == nil && len(t.Triggers)+len(t.ForeignKeys) == 0 && !t.MayBeReferenced() && t.Partitioning == nil
+	return triggers == nil && shortcut.Provisional.Allows(t)
 }

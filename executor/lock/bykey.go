@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/executor/shortcut"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
@@ -75,7 +76,7 @@ func belowProjects(n physical.Node) physical.Node {
 // hasOnlyKey reports whether a scan fixes the whole primary key, and has no other condition.
 func hasOnlyKey(n *physical.Scan) bool {
 	columns := len(n.Table.Key)
-	if _, expires := n.Table.TTL(); expires || n.Sample != nil || n.Index != 0 || len(n.KeySpans) != 1 {
+	if n.Sample != nil || n.Index != 0 || len(n.KeySpans) != 1 || !shortcut.LockAsRead.Allows(n.Table) {
 		return false
 	}
 	conds := n.KeySpans[0]

@@ -23,7 +23,7 @@ import (
 // the rows still appear all at once or not at all.
 //
 // Nothing else in the transaction may read or write the table between the first Insert and Finish,
-// except as HasQuery allows.
+// except as HasQuery allows. The table must not be published, because the switch undoes the change records.
 type Load struct {
 	// HasQuery says that the statement's own scans produce the rows. Copying the table's rows replaces
 	// their snapshot, so it is left to Finish, before which the caller closes them.
@@ -79,7 +79,7 @@ func (l *Load) Insert(ctx context.Context, tbl *schema.Table, b *vector.Batch) e
 
 func (l *Load) insertPiece(ctx context.Context, tbl *schema.Table, b *vector.Batch) error {
 	written := l.t.buffered.Bytes()
-	if l.filler == nil && written >= l.nextTry && l.needsDraft(tbl, written) {
+	if l.filler == nil && written >= l.nextTry && l.needsDraft(written) {
 		if err := l.trySwitch(ctx, tbl); err != nil {
 			return err
 		}
@@ -94,10 +94,7 @@ func (l *Load) insertPiece(ctx context.Context, tbl *schema.Table, b *vector.Bat
 
 // needsDraft reports whether the Load should switch. It does so late, because a draft takes stronger locks, and
 // waiting for its packing makes a load about 1.6 times slower.
-func (l *Load) needsDraft(tbl *schema.Table, written int64) bool {
-	if tbl.Feed.Records(schema.OpInsert) { // the switch would undo the records
-		return false
-	}
+func (l *Load) needsDraft(written int64) bool {
 	if limit := l.t.db.opts.MaxTxnBytes; written >= max(limit/2, limit-fillBytes-2*l.largest) {
 		return true
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/shortcut"
 	"github.com/dejaq/fasti/executor/write"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -160,8 +161,7 @@ func (s *Session) copyPiece(ctx context.Context, p *statement.Plan, source *copy
 				return err
 			}
 		}
-		// Triggers and foreign keys act before the commit, so their errors would hide a duplicate key.
-		if t := p.Copy.Table; !source.inPieces && !p.Routines && len(t.Triggers)+len(t.ForeignKeys) == 0 && t.Partitioning == nil && t.PartitionOf == nil {
+		if !source.inPieces && !p.Routines && shortcut.LateKeyCheck.Allows(p.Copy.Table) {
 			source.runner = s.runner
 		}
 		if load != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/executor"
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/shortcut"
 	"github.com/dejaq/fasti/executor/write"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
@@ -32,17 +33,20 @@ type TableRows struct {
 // that the planner derives, such as a default, a cast, a policy or a trigger.
 func (d *Direct) NeedsPlan(t *schema.Table, ordinals []int) bool {
 	a, err := d.s.runner.Authority()
-	if err != nil || len(t.Checks)+len(t.ForeignKeys)+len(t.Triggers)+len(t.Derived()) > 0 || t.Materialized != nil || t.Partitioning != nil || t.PartitionOf != nil ||
-		t.Temporary != 0 || t.Namespace == schema.RollupNamespace || privilege.RowSecurityApplies(a.View, a.Current.ID, t) {
+	if err != nil {
 		return true
 	}
+	// Two more demands are met if they ask nothing of this role and these columns.
+	met := shortcut.DirectInsert | shortcut.Defaults
+	if !privilege.RowSecurityApplies(a.View, a.Current.ID, t) {
+		met |= shortcut.Policies
+	}
 	for i := range t.Columns {
-		c := &t.Columns[i]
-		if c.Type.Mod != -1 || c.Type.Domain != nil || c.Generated || c.Sequence != 0 || c.Default != "" && !slices.Contains(ordinals, i) {
-			return true
+		if t.Columns[i].Default != "" && !slices.Contains(ordinals, i) {
+			met &^= shortcut.Defaults
 		}
 	}
-	return false
+	return !met.Allows(t)
 }
 
 // InsertAll inserts into tables that need no plan, in one statement. It keeps nothing of an element

@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/executor"
 	"github.com/dejaq/fasti/executor/ddl"
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/shortcut"
 	"github.com/dejaq/fasti/executor/write"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
@@ -28,12 +29,10 @@ type Load struct {
 
 // NewLoad returns nil if the definitions keep the table's rows from moving to another storage.
 func NewLoad(r *Runner, p *Plan) *Load {
-	// Functions, triggers, foreign keys and cursors could look for the rows in the old storage. Reads of the
-	// past need that storage, and so does an index that is being built concurrently.
+	// Functions could look for the rows in the old storage, and so would the foreign keys of an ancestor.
 	insert, ok := p.Plan.(*physical.Insert)
-	if !ok || p.Routines || insert.Triggers != nil || len(insert.Table.Triggers) > 0 || insert.Routing != nil || insert.Table.History > 0 ||
-		slices.ContainsFunc(insert.Table.Indexes, func(x schema.Index) bool { return x.State == schema.IndexBuilding }) ||
-		slices.ContainsFunc(r.View().Lineage(insert.Table), func(t *schema.Table) bool { return len(t.ForeignKeys) > 0 }) {
+	if !ok || p.Routines || insert.Triggers != nil || insert.Routing != nil || !shortcut.DraftLoad.Allows(insert.Table) ||
+		slices.ContainsFunc(r.View().Lineage(insert.Table), shortcut.References.AnyIn) {
 		return nil
 	}
 	return &Load{r: r, insert: insert}
