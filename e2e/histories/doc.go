@@ -13,6 +13,9 @@
 // Tables have all layouts, and some get enough old slices to merge. Every second history also connects to
 // a gateway. DDL and drop_chunks are cancelled at random moments (cancel_test.go).
 //
+// Each history runs twice, once with fasti.shortcuts = off. Both runs must agree with PostgreSQL, so a
+// shortcut that skips a feature of a table fails only the first.
+//
 // Each history has its own schemas and roles, so a batch of histories can share a server. The batch
 // ends with the backup and the dump of package roundtrip.
 //

@@ -30,13 +30,15 @@ func TestMain(m *testing.M) { fastitest.Main(m) }
 func TestHistories(t *testing.T) {
 	// The servers run one small statement at a time, so further threads would only spin.
 	require.NoError(t, os.Setenv("GOMAXPROCS", "1")) //nolint:usetesting // t.Setenv forbids parallel subtests
-	oracle := startOracle(t)
-	end := *firstSeed + *count
-	for first := *firstSeed; first < end; first += *batchSize {
-		t.Run(fmt.Sprint(first), func(t *testing.T) {
-			fastitest.Parallel(t)
-			runBatch(t, oracle, first, min(first+*batchSize, end))
-		})
+	for _, shortcuts := range []string{"on", "off"} {
+		oracle := startOracle(t) // a history leaves its roles behind, so it can run only once on each
+		end := *firstSeed + *count
+		for first := *firstSeed; first < end; first += *batchSize {
+			t.Run(fmt.Sprintf("%d,shortcuts=%s", first, shortcuts), func(t *testing.T) {
+				fastitest.Parallel(t)
+				runBatch(t, oracle, shortcuts, first, min(first+*batchSize, end))
+			})
+		}
 	}
 }
 
@@ -62,22 +64,23 @@ func startOracle(t *testing.T) (dsn string) {
 
 // runBatch runs the seeds from first up to end on a new server. The odd seeds come last, after a gateway
 // has joined, so a single node is also tested while it is alone.
-func runBatch(t *testing.T, oracle string, first, end uint64) {
+func runBatch(t *testing.T, oracle, shortcuts string, first, end uint64) {
 	cluster := fastitest.StartNodes(t, make([]fastitest.NodeSpec, *nodeCount)...)
 	if *nodeCount > 1 {
 		fastitest.AwaitLeaders(t, cluster.DSN(), *nodeCount)
 	}
 	var nodes []string
 	for _, node := range cluster.Nodes {
-		nodes = append(nodes, node.DSN())
+		nodes = append(nodes, node.DSN()+"&fasti.shortcuts="+shortcuts)
 	}
 	mustRun(t, nodes[0], "fasti", "CREATE DATABASE shop")
+	mustRun(t, nodes[0], "fasti", "DO $$ BEGIN ASSERT current_setting('fasti.shortcuts') = '"+shortcuts+"'; END $$")
 	var batch []*history
 	compared, cancelled := 0, 0
 	for parity := range uint64(2) {
 		for seed := first + (first+parity)%2; seed < end; seed += 2 {
 			if parity == 1 && len(nodes) == *nodeCount {
-				nodes = append(nodes, cluster.Add(t, fastitest.NodeSpec{Roles: "gateway"}).DSN())
+				nodes = append(nodes, cluster.Add(t, fastitest.NodeSpec{Roles: "gateway"}).DSN()+"&fasti.shortcuts="+shortcuts)
 			}
 			h := &history{generator: newGenerator(seed), t: t, seed: seed, nodes: nodes, oracle: oracle, script: []string{"CREATE DATABASE shop;"}}
 			h.run(*steps)
@@ -87,7 +90,10 @@ func runBatch(t *testing.T, oracle string, first, end uint64) {
 	t.Logf("%d statements, %d of them cancelled once, and %v merged shards", compared, cancelled, cluster.Metric(t, "fasti_merged_shards_total"))
 
 	// Most problems name a schema or a role, and thereby their history.
-	problems := roundtrip.Check(t, nodes[0], roundtrip.Options{ReadView: func(string) bool { return true }})
+	var problems []string
+	if shortcuts == "on" { // the same data needs no second round trip
+		problems = roundtrip.Check(t, cluster.Nodes[0].DSN(), roundtrip.Options{ReadView: func(string) bool { return true }})
+	}
 	for _, h := range batch {
 		isOwn := func(problem string) bool { return strings.Contains(problem, h.prefix) }
 		own := slices.DeleteFunc(slices.Clone(problems), func(problem string) bool { return !isOwn(problem) })

@@ -33,7 +33,7 @@ type TableRows struct {
 // that the planner derives, such as a default, a cast, a policy or a trigger.
 func (d *Direct) NeedsPlan(t *schema.Table, ordinals []int) bool {
 	a, err := d.s.runner.Authority()
-	if err != nil {
+	if err != nil || !d.s.runner.Vars.Values().Shortcuts {
 		return true
 	}
 	// Two more demands are met if they ask nothing of this role and these columns.

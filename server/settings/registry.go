@@ -59,6 +59,7 @@ func settingList(version string, maxConnections int, zones *value.Zones) []Defin
 		{"fasti.count_hidden_rows", "off", false, false, boolean("fasti.count_hidden_rows"), "Shows all counts of a plan under row security, if the session user is a superuser."},
 		{"fasti.reuse_plans", "on", false, false, boolean("fasti.reuse_plans"), "Reuses the plan of a query that comes again with other literals."},
 		{"fasti.pushdown", "on", false, false, boolean("fasti.pushdown"), "Runs parts of a query on the nodes that hold its rows."},
+		{"fasti.shortcuts", "on", false, false, boolean("fasti.shortcuts"), "Lets statements take shortcuts for their snapshots, locks and writes; off is for tests."},
 		{"fasti.spill", "off", false, false, boolean("fasti.spill"), "Makes every operation that can use temporary files use them; for tests."},
 		{"extra_float_digits", "1", false, false, integer("extra_float_digits", -15, 3), "Sets the number of digits displayed for floating-point values."},
 		{"idle_in_transaction_session_timeout", "0", false, false, milliseconds("idle_in_transaction_session_timeout"), "Sets the maximum allowed idle time between queries, when in a transaction."},

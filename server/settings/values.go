@@ -38,6 +38,8 @@ type Values struct {
 	Pushdown bool
 	// ReusePlans lets queries that differ only in literals share the work of planning.
 	ReusePlans bool
+	// Shortcuts is off in tests that compare the shortcuts of statements with the ordinary way.
+	Shortcuts bool
 
 	// The timeouts are 0 if there is none.
 	StatementTimeout, LockTimeout, IdleSessionTimeout, IdleInTransactionTimeout, TransactionTimeout, WALSenderTimeout time.Duration
@@ -114,6 +116,7 @@ func (v *Variables) rebuild() {
 		CopyFromAtomic:           v.text("copy_from_atomic") == "on",
 		ReusePlans:               v.text("fasti.reuse_plans") == "on",
 		CountHiddenRows:          v.text("fasti.count_hidden_rows") == "on",
+		Shortcuts:                v.text("fasti.shortcuts") == "on",
 		Pushdown:                 v.text("fasti.pushdown") == "on",
 		StatementTimeout:         v.duration("statement_timeout"),
 		TransactionTimeout:       v.duration("transaction_timeout"),

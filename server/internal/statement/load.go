@@ -31,7 +31,7 @@ type Load struct {
 func NewLoad(r *Runner, p *Plan) *Load {
 	// Functions could look for the rows in the old storage, and so would the foreign keys of an ancestor.
 	insert, ok := p.Plan.(*physical.Insert)
-	if !ok || p.Routines || insert.Triggers != nil || insert.Routing != nil || !shortcut.DraftLoad.Allows(insert.Table) ||
+	if !ok || !r.Vars.Values().Shortcuts || p.Routines || insert.Triggers != nil || insert.Routing != nil || !shortcut.DraftLoad.Allows(insert.Table) ||
 		slices.ContainsFunc(r.View().Lineage(insert.Table), shortcut.References.AnyIn) {
 		return nil
 	}

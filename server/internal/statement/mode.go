@@ -49,6 +49,8 @@ const (
 	retried
 	// hasRead means that the transaction has taken a snapshot before.
 	hasRead
+	// noShortcuts means that the setting fasti.shortcuts is off.
+	noShortcuts
 
 	// runsToEnd means that the sink reads all rows, and holds those of a write until the commit.
 	runsToEnd
@@ -83,6 +85,9 @@ func (f facts) when(condition bool) facts {
 // chooseMode is the only place that decides how a statement runs. A fact that is missing never makes the
 // mode unsafe, except for hasRead and needsTimestamp, which matter only for the snapshot.
 func chooseMode(f facts) mode {
+	if f.has(noShortcuts) {
+		return mode{}
+	}
 	m := mode{isRetried: f.has(retried)}
 	if !f.has(alone) {
 		// Later statements build on this one, so it has to know at once that its rows and keys are its own.
@@ -115,7 +120,7 @@ func chooseMode(f facts) mode {
 
 // txFacts returns the facts that do not depend on a plan.
 func (r *Runner) txFacts() facts {
-	return alone.when(r.tx.alone) | retried.when(r.tx.again) | r.tx.frame.promised
+	return alone.when(r.tx.alone) | retried.when(r.tx.again) | noShortcuts.when(!r.Vars.Values().Shortcuts) | r.tx.frame.promised
 }
 
 // modeOf returns the mode of a plan in the running statement. known is what only the caller can tell.

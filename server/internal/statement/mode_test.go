@@ -50,6 +50,7 @@ func TestModesAreSafe(t *testing.T) {
 	for f := range mayLockAhead << 1 {
 		m := chooseMode(f)
 		for rule, isBroken := range map[string]bool{
+			"the switch turns every shortcut off":              f.has(noShortcuts) && m != mode{},
 			"only a lone statement leaves locks to the commit": m.locks == lockAtCommit && !f.has(alone),
 			"keys are checked no later than they are locked":   m.keys != txn.KeysAtInsert && m.locks != lockAtCommit,
 			"an unchecked first batch can be retried":          m.keys == txn.FirstKeysAtCommit && !m.isRetried,
