@@ -425,7 +425,7 @@ func (c *checker) compare(ctx context.Context) (err error) {
 	if len(wrong) == 0 {
 		return nil
 	}
-	seek := mvcc.NewSeeker(c.t.db.opts.Host.Rows().Live())
+	seek := c.t.db.opts.Host.Rows().NewLookupIn(c.t.db.opts.Host.Rows().Live())
 	defer func() { err = errors.Join(err, seek.Close()) }()
 	name := func(id schema.TableID, format string, args ...any) {
 		if wrong[id]--; wrong[id] >= 0 {

@@ -314,6 +314,12 @@ func New(o Options) (*DB, error) {
 	return db, nil
 }
 
+// mayJournal reports whether the shards of a table may enter the directory.
+func (db *DB) mayJournal(storage schema.TableID) bool {
+	tbl := db.opts.Table(storage)
+	return tbl != nil && len(tbl.Key) > 0 && db.opts.Cluster.View().Level() >= cluster.LevelJournal
+}
+
 // Halt says that this coordinator is about to end: what waits for groups gives up, and their
 // leaders finish what it has begun. Close follows.
 func (db *DB) Halt() { db.halt() }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"math"
 
-	"github.com/dejaq/fasti/kv/internal/localscan"
 	"github.com/dejaq/fasti/kv/internal/remotescan"
 	"github.com/dejaq/fasti/kv/internal/rowstore"
 	"github.com/dejaq/fasti/kv/internal/txnerr"
@@ -423,8 +422,9 @@ func (w *table) insertKeyedRun(ctx context.Context, own *keySet, seek *remotesca
 	}
 	own.reserve(len(u.rows))
 	for i, row := range u.rows {
-		if i%localscan.PrefetchRows == 0 && !empty && !seek.Remote() && w.route.KeyCheck == layout.InRowPlace {
-			w.prefetchKeys(tg.keyList.Group.ID(), tg.keyShard, u.rows[i:min(i+localscan.PrefetchRows, len(u.rows))])
+		if i%rowstore.MaxExpected == 0 && !empty && !seek.Remote() && w.route.KeyCheck == layout.InRowPlace {
+			next := u.rows[i:min(i+rowstore.MaxExpected, len(u.rows))]
+			seek.Lookup().Expect(tg.keyList.Group.ID(), tg.keyShard, len(next), func(k int) []byte { return w.enc.Key(int(next[k])) })
 		}
 		key := w.enc.Key(int(row))
 		c := mvcc.Absent

@@ -69,7 +69,7 @@ func (r *reader) read(ctx context.Context, f func(*snapshot) error) error {
 			return errors.Join(err, stored.Close())
 		}
 		scanner.ExpectDeletions()
-		err = f(&snapshot{ctx: ctx, index: &r.index, group: r.group.ID(), scanner: scanner, table: table, stored: stored, at: ts})
+		err = f(&snapshot{ctx: ctx, index: &r.index, group: r.group.ID(), scanner: scanner, table: table, stored: stored, host: r.opts.Host, at: ts})
 		return errors.Join(err, scanner.Close(), stored.Close())
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -29,6 +30,7 @@ type snapshot struct {
 	// The remaining fields serve the lookup of rows.
 	table  *schema.Table
 	stored *mvcc.View
+	host   *replica.Host
 	at     schema.Timestamp
 }
 
@@ -189,7 +191,7 @@ func (s *snapshot) eachRow(rows []lockedRow, visit func(at int64, by []byte) err
 	if err != nil {
 		return false, err
 	}
-	seeker := mvcc.NewSeeker(s.stored)
+	seeker := s.host.Rows().NewLookupIn(s.stored)
 	defer func() { err = errors.Join(err, seeker.Close()) }()
 	d, _ := s.table.Deadline(s.index.purpose)
 	for _, row := range rows {

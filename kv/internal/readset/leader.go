@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/kv/internal/indexkey"
 	"github.com/dejaq/fasti/kv/internal/localscan"
 	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/rowstore"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
@@ -69,7 +70,7 @@ func (e *Env) validateHere(ctx context.Context, g *replica.Group, q *readQuery) 
 	}
 	c := spanChecker{
 		rows: g.Rows().Live(), group: g.ID(), since: q.point.Present, until: q.point.At,
-		seeker: mvcc.NewSeeker(g.Rows().Live()), view: view.PlacedAt(q.point.Storage, q.point.Placement),
+		seeker: g.Rows().NewLookupIn(g.Rows().Live()), view: view.PlacedAt(q.point.Storage, q.point.Placement),
 	}
 	c.answer.changed, err = c.checkGroup(g, c.view, q)
 	if err = errors.Join(err, c.close()); err != nil {
@@ -93,7 +94,7 @@ type spanChecker struct {
 	group        schema.GroupID
 	view         *cluster.View
 	since, until schema.Timestamp
-	seeker       *mvcc.Seeker
+	seeker       *rowstore.Lookup
 	it           *mvcc.Scanner // nil until a range needs it
 	steps        int
 	answer       readAnswer

@@ -87,14 +87,19 @@ func (e *Env) probeAll(ctx context.Context, point read.Point, wanted map[schema.
 	return nil
 }
 
+// Lookup returns what Newest asks on a single node.
+func (p *Prober) Lookup() *rowstore.Lookup {
+	if p.lookup == nil {
+		p.lookup = p.env.Local.Host.Rows().NewLookup(p.Access)
+	}
+	return p.lookup
+}
+
 // Newest is mvcc.Seeker.Get at the prober's timestamp.
 func (p *Prober) Newest(key []byte) (ts schema.Timestamp, value []byte, ok bool, err error) {
 	v := p.found[string(key)]
 	if !p.Remote() {
-		if p.lookup == nil {
-			p.lookup = p.env.Local.Host.Rows().NewLookup(p.Access)
-		}
-		v, err = p.lookup.Get(key, mvcc.Query{At: p.point.At, Since: p.since})
+		v, err = p.Lookup().Get(key, mvcc.Query{At: p.point.At, Since: p.since})
 	}
 	return v.TS, v.Value, v.Found, err
 }

@@ -22,6 +22,8 @@ const (
 	One
 	// Bulk lookups are those of a load or a check, and leave no trace.
 	Bulk
+	// uncached lookups are those of NewLookupIn.
+	uncached
 )
 
 // Lookup finds single keys of any group in the live store. It sees at least the entries that were published
@@ -50,6 +52,32 @@ func (s *Store) NewLookup(access Access) *Lookup {
 	l := lookups.Get().(*Lookup) //nolint:errcheck // the pool holds only *Lookup
 	l.s, l.access, l.hasSought, l.prefix = s, access, false, [keys.RowOffset]byte{}
 	return l
+}
+
+// NewLookupIn returns a Lookup that reads only what a view has stored. It neither asks nor fills the caches.
+func (s *Store) NewLookupIn(v *mvcc.View) *Lookup {
+	l := s.NewLookup(uncached)
+	l.hasSought = true
+	l.seeker.Open(v)
+	return l
+}
+
+// MaxExpected bounds the keys of one call of Expect. They must stay in the processor's cache until they are used.
+const MaxExpected = 64
+
+// Expect announces that n row keys of a shard will be looked up next, which can make that faster.
+func (l *Lookup) Expect(group schema.GroupID, shard schema.ShardID, n int, rowKey func(i int) []byte) {
+	if n < 2 || !l.s.IsBusy(group, shard) {
+		return
+	}
+	var wanted [MaxExpected][]byte
+	l.key = l.key[:0]
+	for i := range n {
+		from := len(l.key)
+		l.key = append(keys.AppendRowPrefix(l.key, group, shard), rowKey(i)...)
+		wanted[i] = l.key[from:]
+	}
+	l.s.Prefetch(wanted[:n])
 }
 
 // Close releases the Lookup, which may be nil.
@@ -94,7 +122,7 @@ func (l *Lookup) isAboveTop(rowKey []byte) bool { return l.hasTop && bytes.Compa
 
 // Get is mvcc.Seeker.Get, but asks the caches first, and fills them.
 func (l *Lookup) Get(key []byte, q mvcc.Query) (mvcc.Version, error) {
-	isRow, isFirst := keys.Kind(key[kindOffset]) == keys.KindRow, !l.hasSought
+	isRow, isFirst := l.access != uncached && keys.Kind(key[kindOffset]) == keys.KindRow, !l.hasSought
 	if isRow {
 		if v, ok := l.cached(key, q.At); ok {
 			if invariants.Enabled {
