@@ -2,15 +2,11 @@ package txn
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 
-	"github.com/dejaq/fasti/kv/internal/indexkey"
+	"github.com/dejaq/fasti/kv/internal/check"
 	"github.com/dejaq/fasti/kv/internal/remotescan"
 	"github.com/dejaq/fasti/kv/internal/txnerr"
-	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/layout"
-	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/wire"
@@ -29,12 +25,9 @@ func (db *DB) KeysAgree(ctx context.Context, tbl *schema.Table, derive Derive) (
 	if err := errors.Join(err, t.Statement(ctx)); err != nil {
 		return false, err
 	}
-	var want, have uint64
-	c := checker{t: t, w: t.table(tbl, codec), derive: derive}
-	if err := c.scan(ctx, func(i uint16, at *located) error {
-		c.entriesOf(i, at, func(schema.TableID) { want += c.entryHash() })
-		return nil
-	}); err != nil {
+	var have uint64
+	want, err := check.HashRequired(ctx, &checkedRows{w: t.table(tbl, codec), derive: derive})
+	if err != nil {
 		return false, err
 	}
 	for _, id := range t.view.AllGroups(tbl.Storage()) {
@@ -68,36 +61,11 @@ func (db *DB) serveHashKeys(ctx context.Context, g *replica.Group, in *wire.Read
 		return err
 	}
 	reads := func(id schema.GroupID) bool { return id == g.ID() }
-	snapshot, homes := db.opts.Host.Rows().Snapshot(mark, reads, storage, at), layout.Of(tbl)
+	snapshot := db.opts.Host.Rows().Snapshot(mark, reads, storage, at)
 	defer func() { err = errors.Join(err, snapshot.Close()) }()
-	var hash uint64
-	addStub := func(key, value []byte) error {
-		if mvcc.IsStub(value) {
-			hash += entryHash(key, currentStub(view, value))
-		}
-		return ctx.Err()
-	}
-	addEntry := func(key, value []byte) error {
-		if len(key) < keys.RowOffset+4 {
-			return mvcc.ErrCorrupt
-		}
-		if x := tbl.Index(schema.TableID(binary.BigEndian.Uint32(key[keys.RowOffset:]))); x != nil && x.State == schema.IndexReady {
-			hash += entryHash(key, indexkey.CurrentValue(view, value))
-		}
-		return ctx.Err()
-	}
-	for _, s := range view.AllShards(storage) {
-		if s.Group != g.ID() || !s.State.Live() {
-			continue
-		}
-		from, to := keys.Bounds(keys.AppendIndexPrefix(nil, s.Group, s.ID))
-		if err = eachVisible(snapshot, at, from, to, addEntry); err == nil && homes.MayForward(view, s.ID) {
-			from, to = keys.ShardBounds(s.Group, s.ID)
-			err = eachVisible(snapshot, at, from, to, addStub)
-		}
-		if err != nil {
-			return err
-		}
+	hash, err := check.HashStored(ctx, snapshot, at, view, tbl, g.ID())
+	if err != nil {
+		return err
 	}
 	out.Uint(hash)
 	return mark.Check(reads)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/internal/check"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
@@ -81,7 +82,7 @@ func TestCheck(t *testing.T) {
 
 // lastKey returns the last pair of a range that readers see.
 func (e *env) lastKey(from, to []byte) (key, value []byte) {
-	require.NoError(e.t, eachVisible(e.host.Rows().Live(), mvcc.MaxTimestamp, from, to, func(k, v []byte) error {
+	require.NoError(e.t, check.EachVisible(e.host.Rows().Live(), mvcc.MaxTimestamp, from, to, func(k, v []byte) error {
 		key, value = append([]byte(nil), k...), append([]byte(nil), v...)
 		return nil
 	}))

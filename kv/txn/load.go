@@ -250,8 +250,17 @@ func (db *DB) hasRows(ctx context.Context, tbl *schema.Table) (found bool, err e
 
 // EachBatch calls f with all rows of a table that the current statement of t sees. A batch has at
 // least one row, and is valid until f returns.
-func (t *Txn) EachBatch(ctx context.Context, tbl *schema.Table, f func(*vector.Batch) error) (err error) {
-	scan, err := t.Scan(ctx, read.Spec{Table: tbl, Columns: allColumns(tbl), Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true})
+func (t *Txn) EachBatch(ctx context.Context, tbl *schema.Table, f func(*vector.Batch) error) error {
+	return t.eachBatch(ctx, tbl, false, f)
+}
+
+// eachBatch is EachBatch, optionally with the locators as a last column.
+func (t *Txn) eachBatch(ctx context.Context, tbl *schema.Table, withLocators bool, f func(*vector.Batch) error) (err error) {
+	spec := read.Spec{Table: tbl, Columns: allColumns(tbl), Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
+	if withLocators {
+		spec.Columns = append(spec.Columns, read.Locator)
+	}
+	scan, err := t.Scan(ctx, spec)
 	if err != nil {
 		return err
 	}
@@ -261,9 +270,9 @@ func (t *Txn) EachBatch(ctx context.Context, tbl *schema.Table, f func(*vector.B
 		return err
 	}
 	defer func() { err = errors.Join(err, reader.Close()) }()
-	columns := make([]vector.Vector, len(tbl.Columns))
+	columns := make([]vector.Vector, len(spec.Columns))
 	for {
-		if err := admission.Pace(ctx); err != nil {
+		if err := cmp.Or(admission.Pace(ctx), ctx.Err()); err != nil {
 			return err
 		}
 		morsel, err := reader.Next()
