@@ -37,22 +37,30 @@ func (db *DB) packsDraft(t *schema.Table) bool {
 	return err == nil && c.Packs() && db.opts.packRows > 0 && db.opts.Cluster.View().Level() >= cluster.LevelTableHorizons
 }
 
+// draftPacker packs one draft.
+type draftPacker struct {
+	db        *DB
+	table     *schema.Table
+	closeFull DraftCloser // or nil
+	// packedUntil is the timestamp of the last round that has packed all of its shards.
+	packedUntil schema.Timestamp
+}
+
 // endRound closes and packs the shards that have changed since the last round. No transaction may be writing the
 // draft. Packing only saves space, so a failure leaves the shards to the next round.
-func (f *filler) endRound(ctx context.Context, jobs int) error {
-	f.roundStart = f.written
+func (f *draftPacker) endRound(ctx context.Context, rows int64, jobs int) error {
 	if f.closeFull != nil {
 		if err := f.closeFull(ctx); err != nil {
 			return txnerr.FromGroup(err)
 		}
 	}
-	if err := f.pack(ctx, jobs); err != nil && ctx.Err() == nil {
+	if err := f.pack(ctx, rows, jobs); err != nil && ctx.Err() == nil {
 		f.db.opts.Logger.Warn("failed to pack a table that is being filled", slog.String("table", f.table.Name), slog.Any("error", err))
 	}
 	return nil
 }
 
-func (f *filler) pack(ctx context.Context, jobs int) error {
+func (f *draftPacker) pack(ctx context.Context, rows int64, jobs int) error {
 	db, t := f.db, f.table
 	until, err := db.Now(ctx)
 	if err != nil {
@@ -79,7 +87,7 @@ func (f *filler) pack(ctx context.Context, jobs int) error {
 		return err
 	}
 	// Compacting the parts rewrites all of them. That pays only if rows out of order have replaced many.
-	return errors.Join(err, db.compactDraft(ctx, t.Storage(), packed.Load() > f.rows/4))
+	return errors.Join(err, db.compactDraft(ctx, t.Storage(), packed.Load() > rows/4))
 }
 
 func (db *DB) servePackDraft(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {

@@ -8,6 +8,7 @@ import (
 	"math"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/internal/fill"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/tablelock"
@@ -35,8 +36,9 @@ type Load struct {
 	largest int64
 	// nextTry is the size of the transaction below which the Load does not try to switch to a draft.
 	nextTry int64
-	// filler is nil until the Load has switched.
-	filler *filler
+	// filler and draft are nil until the Load has switched.
+	filler *fill.Filler
+	draft  *schema.Table
 	// moveLater is the copying that is left to Finish, or nil.
 	moveLater func(context.Context) error
 }
@@ -62,14 +64,14 @@ func (l *Load) HasDraft() bool { return l.filler != nil }
 // Expect is like Txn.Expect.
 func (l *Load) Expect(ctx context.Context, tbl *schema.Table, batches iter.Seq[*vector.Batch]) error {
 	if l.filler != nil {
-		return l.filler.current().Expect(ctx, l.filler.table, batches)
+		return l.filler.Expect(ctx, batches)
 	}
 	return l.t.Expect(ctx, tbl, batches)
 }
 
 // Insert is like Txn.Insert. All calls must name the same table.
 func (l *Load) Insert(ctx context.Context, tbl *schema.Table, b *vector.Batch) error {
-	return l.t.db.inPieces(tbl, b, func(piece *vector.Batch) error {
+	return fill.InPieces(tbl, l.t.db.opts.MaxTxnBytes, b, func(piece *vector.Batch) error {
 		if piece != b && l.t.Keys == LastKeysAtCommit {
 			l.t.Keys = KeysAtInsert // more pieces follow
 		}
@@ -85,7 +87,7 @@ func (l *Load) insertPiece(ctx context.Context, tbl *schema.Table, b *vector.Bat
 		}
 	}
 	if l.filler != nil {
-		return l.filler.insert(ctx, b)
+		return l.filler.Insert(ctx, b)
 	}
 	err := l.t.Insert(ctx, tbl, b)
 	l.largest = max(l.largest, l.t.buffered.Bytes()-written)
@@ -95,7 +97,7 @@ func (l *Load) insertPiece(ctx context.Context, tbl *schema.Table, b *vector.Bat
 // needsDraft reports whether the Load should switch. It does so late, because a draft takes stronger locks, and
 // waiting for its packing makes a load about 1.6 times slower.
 func (l *Load) needsDraft(written int64) bool {
-	if limit := l.t.db.opts.MaxTxnBytes; written >= max(limit/2, limit-fillBytes-2*l.largest) {
+	if limit := l.t.db.opts.MaxTxnBytes; written >= max(limit/2, limit-fill.MaxBytes-2*l.largest) {
 		return true
 	}
 	// Keys count from half of their limit, because the draft's transactions need memory too.
@@ -125,7 +127,7 @@ func (l *Load) trySwitch(ctx context.Context, tbl *schema.Table) error {
 	if err := l.t.Own(ctx, draft.Storage()); err != nil {
 		return err
 	}
-	l.filler = l.t.db.newFiller(draft)
+	l.filler, l.draft = l.t.db.newFiller(draft, false), draft
 	if !l.HasQuery {
 		return l.moveRows(ctx, tbl, derive)
 	}
@@ -150,7 +152,7 @@ func (l *Load) moveRows(ctx context.Context, tbl *schema.Table, derive Derive) e
 		if err != nil {
 			return err
 		}
-		return l.filler.insert(ctx, b)
+		return l.filler.Insert(ctx, b)
 	}
 	if w := l.t.tables[tbl.Storage()]; w != nil {
 		if err := l.eachLoaded(ctx, w, insert); err != nil {
@@ -221,7 +223,7 @@ func (l *Load) Finish(ctx context.Context) (*schema.Table, error) {
 			return nil, err
 		}
 	}
-	return l.filler.table, l.filler.commit(ctx)
+	return l.draft, l.filler.Commit(ctx)
 }
 
 // Close releases what an unfinished Load holds. Whoever has created the draft drops it.
@@ -229,7 +231,7 @@ func (l *Load) Close(ctx context.Context) error {
 	if l.filler == nil {
 		return nil
 	}
-	return l.filler.rollback(ctx)
+	return l.filler.Rollback(ctx)
 }
 
 var errFoundRow = errors.New("found a row")
