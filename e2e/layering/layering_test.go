@@ -25,7 +25,7 @@ var order = []string{
 	"kv/mvcc", "kv/wire", "kv/batch", "kv/hashtable", "kv/keysort", "kv/internal/rowstore", "kv/txnid", "kv/rowlock", "kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
 	"kv/layout", "kv/tablelock", "kv/seal", "kv/writeindex",
 	"kv/read", "kv/internal/txnerr", "kv/internal/indexkey", "kv/internal/writebuf", "kv/internal/colscan", "kv/internal/localscan", "kv/internal/remotescan", "kv/internal/readset",
-	"kv/internal/check", "kv/internal/fill",
+	"kv/internal/check", "kv/internal/fill", "kv/internal/upkeep",
 	"kv/txn", "kv/feed", "kv/move", "kv/balancer", "kv/heal", "kv/rescue", "kv/sim",
 
 	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/ranges", "sql/json", "sql/json/path", "sql/textsearch", "sql/trigram", "sql/inverted", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",

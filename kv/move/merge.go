@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dejaq/fasti/kv/internal/upkeep"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/txn"
@@ -23,7 +24,7 @@ type merge struct {
 	record cluster.Merge
 	table  *schema.Table
 	// sizes describes the sources as they were when the merge was planned.
-	sizes map[schema.ShardID]txn.ShardSize
+	sizes map[schema.ShardID]upkeep.ShardSize
 	// pages counts what each group has received, and copies describes its finished targets.
 	pages  map[schema.GroupID]uint64
 	copies map[schema.GroupID][]replica.ShardStat
@@ -32,7 +33,7 @@ type merge struct {
 }
 
 // merge carries out a planned merge of t. After an error, Reopen and Finish undo or complete it.
-func (m *Mover) merge(ctx context.Context, t *schema.Table, record cluster.Merge, sizes map[schema.ShardID]txn.ShardSize) (err error) {
+func (m *Mover) merge(ctx context.Context, t *schema.Table, record cluster.Merge, sizes map[schema.ShardID]upkeep.ShardSize) (err error) {
 	end, err := m.takeTurn(ctx)
 	if err != nil {
 		return err

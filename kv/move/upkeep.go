@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/upkeep"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
@@ -133,7 +134,7 @@ type visit struct {
 	table        *schema.Table
 	draft        []byte // as for Mover.measureKeys
 	isBackground bool
-	census       *txn.Census
+	census       *upkeep.Census
 	// hasProgressed says that another visit may find more work.
 	hasProgressed bool
 }
@@ -155,7 +156,7 @@ func (v *visit) run(ctx context.Context) error {
 func (v *visit) count(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	census, err := v.opts.DB.Census(ctx, v.table)
+	census, err := v.opts.DB.Shards.Census(ctx, v.table)
 	if err == nil {
 		v.census = census
 	}
@@ -210,7 +211,7 @@ func (v *visit) dropEmptied(ctx context.Context) error {
 	}
 	limited, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	if err := v.opts.DB.DropEmptied(limited, v.table, ids, v.idleSince()); err != nil {
+	if err := v.opts.DB.Shards.DropEmptied(limited, v.table, ids, v.idleSince()); err != nil {
 		v.waiting += len(ids)
 		return err
 	}

@@ -335,7 +335,7 @@ func (l *ledger) unwrittenOpenShard() {
 	require.NoError(l.t, l.tidy())
 	require.Equal(l.t, 2, l.closed())
 	l.withCoordinator(func(c *coordinator) error {
-		_, err := c.db.DropUnwrittenShards(c.ctx, l.table)
+		_, err := c.db.Shards.DropUnwrittenShards(c.ctx, l.table)
 		return err
 	})
 	require.Len(l.t, l.shards(), 3)

@@ -523,7 +523,7 @@ var allMutants = []struct {
 		{"kv/txn/closed.go", "err == nil && w.t.Early {", "err == nil && false {"},
 	}},
 	{"the open shard after closed ones is removed", closeScenarios, []edit{
-		{"kv/txn/unwritten.go", "ids[len(ids)-1].Compare(next) <= 0", "false"},
+		{"kv/internal/upkeep/unwritten.go", "ids[len(ids)-1].Compare(next) <= 0", "false"},
 	}},
 	{"shards are closed without the table lock", closeScenarios, []edit{
 		{"kv/move/close.go", "cluster.OnBehalfOf(limited, m.opts.Coordinator.Alive())", "limited"},

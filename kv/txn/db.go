@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/kv/internal/readset"
 	"github.com/dejaq/fasti/kv/internal/remotescan"
 	"github.com/dejaq/fasti/kv/internal/txnerr"
+	"github.com/dejaq/fasti/kv/internal/upkeep"
 	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/manager"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -218,12 +219,15 @@ func (o *Options) setDefaults() error {
 
 // DB runs transactions. It may be used by any number of goroutines.
 type DB struct {
+	// Shards measures the shards of tables, and removes those without rows.
+	Shards *upkeep.Shards
+
 	opts   Options
 	router *route.Router
 	peers  peerState
 	claims claims
 	// blockers remembers who has kept upkeep from locking each table.
-	blockers blockerLog
+	blockers upkeep.Blockers
 	ids      *replica.TxnIDs
 	closed   atomic.Bool
 	// beforeDrop is the function that OnDrop has set, or nil.
@@ -282,6 +286,7 @@ func New(o Options) (*DB, error) {
 	}
 	db := &DB{opts: o, ids: replica.NewTxnIDs(o.Node, o.Epoch), trimming: make(chan struct{}, 1)}
 	db.halted, db.halt = context.WithCancel(context.Background())
+	db.Shards = upkeep.NewShards(upkeepCoordinator{db})
 	db.readers.open = make(map[*Txn]struct{})
 	if db.opts.TableWaits == nil {
 		db.opts.TableWaits = new(replica.WaitCounter)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/internal/remotescan"
 	"github.com/dejaq/fasti/kv/internal/txnerr"
+	"github.com/dejaq/fasti/kv/internal/upkeep"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
@@ -93,7 +94,7 @@ func (db *DB) maintain(ctx context.Context, groups []*route.Group, t task) (coun
 
 func (db *DB) serveMaintenance() []func() {
 	mux := db.router.Mux()
-	return []func(){
+	return append(upkeep.Serve(db.router),
 		db.router.Handle(maintenance(), func(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
 			t := readTask(in)
 			if err := in.Done(); err != nil {
@@ -103,11 +104,8 @@ func (db *DB) serveMaintenance() []func() {
 			out.Int(int64(count))
 			return err
 		}),
-		db.router.Handle(remotescan.Method(methodUnwritten), serveUnwritten),
 		db.router.Handle(remotescan.Method(methodStoredIndexes), db.serveStoredIndexes),
-		db.router.Handle(remotescan.Method(methodCensus), serveCensus),
 		db.router.Handle(remotescan.Method(methodForgotten), serveForgotten),
-		db.router.Handle(remotescan.Method(methodForget), serveForget),
 		db.router.Handle(remotescan.Method(methodHashKeys), db.serveHashKeys),
 		db.router.Handle(remotescan.Method(methodPackDraft), db.servePackDraft),
 		mux.Handle(methodCompactDraft, db.serveCompactDraft),
@@ -125,7 +123,7 @@ func (db *DB) serveMaintenance() []func() {
 			}
 			return nil, Errors().Encode(db.beat(ctx, db.peers.heartbeat.Send))
 		}),
-	}
+	)
 }
 
 func (db *DB) runTask(ctx context.Context, g *replica.Group, t *task) (count int, err error) {

@@ -135,12 +135,12 @@ func TestDropUnwrittenShards(t *testing.T) {
 	require.NoError(t, load.Insert(bg, tbl, batchOf(append(rows, rows[9]))))
 	kept := []row{rows[5], rows[9], rows[200]} // the load has reserved all of slice 9, so it overflows
 	e.insert(tbl, kept...)
-	_, err := e.db.DropUnwrittenShards(bg, tbl)
+	_, err := e.db.Shards.DropUnwrittenShards(bg, tbl)
 	require.ErrorIs(t, err, ErrBusy)
 
 	require.NoError(t, load.Rollback(bg))
 	require.Eventually(t, func() bool {
-		_, err = e.db.DropUnwrittenShards(bg, tbl)
+		_, err = e.db.Shards.DropUnwrittenShards(bg, tbl)
 		return !errors.Is(err, ErrBusy)
 	}, time.Minute, time.Millisecond)
 	require.NoError(t, err)
@@ -154,7 +154,7 @@ func TestDropUnwrittenShards(t *testing.T) {
 
 	// Right after a commit in several groups, none of its shards counts as unwritten.
 	e.insert(tbl, rows...)
-	if removed, err := e.db.DropUnwrittenShards(bg, tbl); !errors.Is(err, ErrBusy) {
+	if removed, err := e.db.Shards.DropUnwrittenShards(bg, tbl); !errors.Is(err, ErrBusy) {
 		require.NoError(t, err)
 		require.LessOrEqual(t, removed, 1)
 	}

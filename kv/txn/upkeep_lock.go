@@ -2,7 +2,6 @@ package txn
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -13,23 +12,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// This file locks tables for upkeep, which is work that can be tried again later.
-//
-// New writers queue behind a request for a strong lock. Upkeep therefore makes none while a transaction
-// that has held the table for a while is in its way. But a table can also have an unbroken series of such
-// transactions, as under a continuous load. Upkeep then has to queue, because it would never get its turn.
-
-const (
-	methodOldestBlocker = "table.oldest-blocker"
-	// briefLock is the age up to which a holder is expected to end soon, and how long upkeep waits for it.
-	briefLock = 50 * time.Millisecond
-	// blockerPoll is the pause between two looks at a table's holders.
-	blockerPoll = 20 * time.Millisecond
-	// seriesLength is from how many different blockers in a row on upkeep queues behind them.
-	seriesLength = 3
-	// maxBlockedTables bounds a blockerLog, which forgets all tables when it is full.
-	maxBlockedTables = 4096
-)
+const methodOldestBlocker = "table.oldest-blocker"
 
 // LockForUpkeep is LockTable for work that can be tried again later. It looks for a quiet moment for the
 // time limit, and never keeps writers waiting for longer. It returns since when they have been waiting,
@@ -52,36 +35,9 @@ func (db *DB) lockForUpkeep(ctx context.Context, o *tablelock.Holder, storage sc
 	})
 }
 
-// lockWhenQuiet calls lock at the moments at which that is likely to succeed, until it does or limit has passed.
 func (db *DB) lockWhenQuiet(ctx context.Context, storage schema.TableID, m tablelock.Mode, limit time.Duration, lock func(lockWait) error) error {
-	for began := time.Now(); ; {
-		var wait time.Duration
-		switch blocker, age := db.oldestBlocker(ctx, storage, m); {
-		case age < briefLock:
-			wait = min(limit, briefLock)
-		case db.blockers.note(storage, blocker):
-			wait = limit
-		case age >= tablelock.YieldTime:
-			return ErrBusy // a holder of this age is unlikely to end within the limit
-		}
-		if wait != 0 {
-			err := lock(lockWait{wait, ErrBusy})
-			if err == nil {
-				db.blockers.forget(storage)
-			}
-			if !errors.Is(err, ErrBusy) {
-				return err
-			}
-		}
-		if time.Since(began) >= limit {
-			return ErrBusy
-		}
-		select {
-		case <-time.After(blockerPoll):
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
+	oldest := func() (replica.TxnID, time.Duration) { return db.oldestBlocker(ctx, storage, m) }
+	return db.blockers.LockWhenQuiet(ctx, storage, limit, oldest, func(wait time.Duration) error { return lock(lockWait{wait, ErrBusy}) })
 }
 
 // oldestBlocker is tablelock.Manager.OldestBlocker for all nodes.
@@ -125,36 +81,4 @@ func (db *DB) serveOldestBlocker(_ context.Context, request []byte) ([]byte, err
 	w.Bytes(blocker[:])
 	w.Int(int64(age))
 	return w.B, nil
-}
-
-// blockerLog has, for each table, the transactions that upkeep has met since it last got the lock.
-type blockerLog struct {
-	mu     sync.Mutex
-	tables map[schema.TableID]blockerSeries
-}
-
-type blockerSeries struct {
-	last   replica.TxnID
-	length int
-}
-
-// note records a blocker, and reports whether upkeep should queue behind it. That is so only once for each.
-func (l *blockerLog) note(storage schema.TableID, blocker replica.TxnID) (shouldQueue bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	series := l.tables[storage]
-	if series.length > 0 && series.last == blocker {
-		return false
-	}
-	if l.tables == nil || len(l.tables) >= maxBlockedTables {
-		l.tables = map[schema.TableID]blockerSeries{}
-	}
-	l.tables[storage] = blockerSeries{blocker, series.length + 1}
-	return series.length+1 >= seriesLength
-}
-
-func (l *blockerLog) forget(storage schema.TableID) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	delete(l.tables, storage)
 }

@@ -57,7 +57,7 @@ func (e *expirer) dropUnwrittenShards(ctx context.Context) {
 			e.checked[t.Storage()] = shards
 			continue
 		}
-		removed, err := e.db.DropUnwrittenShards(ctx, t)
+		removed, err := e.db.Shards.DropUnwrittenShards(ctx, t)
 		switch {
 		case err == nil && removed == 0:
 			e.checked[t.Storage()] = shards

@@ -61,7 +61,7 @@ func Vacuum(ctx context.Context, r Session, st *ast.Vacuum) (tag string, err err
 		return t == nil || !a.IsSuperuser && !privilege.Owns(a.View, a.Current.ID, t.Owner)
 	})
 	for _, t := range expire {
-		if _, err := r.Engine.DB.DropUnwrittenShards(ctx, t); err != nil && !errors.Is(err, txn.ErrBusy) {
+		if _, err := r.Engine.DB.Shards.DropUnwrittenShards(ctx, t); err != nil && !errors.Is(err, txn.ErrBusy) {
 			return "", r.Translate(err)
 		}
 		if t.RetentionSuspended() {

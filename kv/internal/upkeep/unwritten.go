@@ -1,4 +1,4 @@
-package txn
+package upkeep
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
-	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
@@ -20,40 +19,41 @@ import (
 //
 // It never waits for the table's lock, because writers would have to wait behind it. It returns
 // ErrBusy when a transaction may still write to such a shard.
-func (db *DB) DropUnwrittenShards(ctx context.Context, t *schema.Table) (removed int, err error) {
-	if db.closed.Load() {
-		return 0, ErrClosed
-	}
+func (u *Shards) DropUnwrittenShards(ctx context.Context, t *schema.Table) (removed int, err error) {
 	if !t.Sliced() {
 		return 0, nil
 	}
 	storage := t.Storage()
 	// A first look without the lock, since most tables have no such shard.
-	if ids, err := db.unwrittenShards(ctx, storage); len(ids) == 0 || err != nil {
+	if ids, err := u.unwrittenShards(ctx, storage); len(ids) == 0 || err != nil {
 		return 0, err
 	}
-	locks := db.newHolder()
-	if db.lockForUpkeep(ctx, locks, storage, -1) != nil {
-		return 0, ErrBusy
+	unlock, err := u.node.Lock(ctx, storage, -1)
+	if err != nil {
+		return 0, txnerr.ErrBusy
 	}
-	defer db.unlockTables(locks, tablelock.All)
+	defer unlock()
 	// A commit releases the lock before all of its groups have applied it. Until they have, a shard
 	// with committed rows looks unwritten.
-	if err := db.settleStorage(ctx, db.groupsOf(storage), storage); err != nil {
+	if err := u.node.AwaitCommits(ctx, storage); err != nil {
 		return 0, err
 	}
-	ids, err := db.unwrittenShards(ctx, storage)
+	ids, err := u.unwrittenShards(ctx, storage)
 	if len(ids) == 0 || err != nil {
 		return 0, err
 	}
-	return len(ids), db.removeShards(ctx, storage, ids)
+	return len(ids), u.node.RemoveShards(ctx, storage, ids)
 }
 
 // unwrittenShards returns the shards of a storage whose groups report that they have no commit. A
 // shard that its group does not report stays.
-func (db *DB) unwrittenShards(ctx context.Context, storage schema.TableID) ([]schema.ShardID, error) {
+func (u *Shards) unwrittenShards(ctx context.Context, storage schema.TableID) ([]schema.ShardID, error) {
 	unwritten := make(map[schema.ShardID]bool)
-	for _, g := range db.groupsOf(storage) {
+	groups, err := u.node.GroupsOf(storage)
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range groups {
 		var ids []schema.ShardID
 		err := g.Call(ctx, remotescan.Method(methodUnwritten),
 			func(w *wire.Writer) { w.Uint(uint64(storage)) },
@@ -63,12 +63,12 @@ func (db *DB) unwrittenShards(ctx context.Context, storage schema.TableID) ([]sc
 		}
 		for _, id := range ids {
 			// The empty copy that a move has left behind says nothing about the shard.
-			if s, _ := db.opts.Cluster.View().Shard(id); s.Group == g.ID() {
+			if s, _ := u.node.View().Shard(id); s.Group == g.ID() {
 				unwritten[id] = true
 			}
 		}
 	}
-	return removable(db.opts.Cluster.View(), storage, unwritten), nil
+	return removable(u.node.View(), storage, unwritten), nil
 }
 
 // removable returns those of a table's empty shards that may be removed. The overflow numbers of a slice
@@ -115,13 +115,10 @@ func serveUnwritten(ctx context.Context, g *replica.Group, in *wire.Reader, out 
 			continue
 		}
 		if prepared || s.Reserved > 0 {
-			return ErrBusy
+			return txnerr.ErrBusy
 		}
 		ids = append(ids, s.ID)
 	}
 	route.WriteShardIDs(out, ids)
 	return nil
 }
-
-// ShardCount returns how many shards a table has for its rows.
-func (db *DB) ShardCount(t *schema.Table) int { return db.opts.Cluster.View().ShardCount(t.Storage()) }

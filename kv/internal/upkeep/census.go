@@ -1,4 +1,4 @@
-package txn
+package upkeep
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/internal/remotescan"
 	"github.com/dejaq/fasti/kv/internal/txnerr"
-	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/wire"
@@ -40,23 +39,19 @@ type Census struct {
 }
 
 // Census asks the leaders about the shards of a table. It needs cluster.LevelMerges.
-func (db *DB) Census(ctx context.Context, t *schema.Table) (*Census, error) {
-	tx := db.Begin(ReadCommitted) // it keeps the horizon from passing the barriers' timestamp
-	defer func() { _ = tx.Rollback(ctx) }()
-	if err := tx.Statement(ctx); err != nil {
+func (u *Shards) Census(ctx context.Context, t *schema.Table) (*Census, error) {
+	c, end, err := u.node.BeginCensus(ctx, t)
+	if err != nil {
 		return nil, err
 	}
-	horizon := min(db.horizon(), tx.readTS)
-	c := &Census{At: tx.readTS, Horizon: horizon, Settled: layout.HistoryStart(t, horizon), View: tx.view, Sizes: map[schema.ShardID]ShardSize{}}
-	if db.isTracked(t.Storage()) {
-		c.Settled = min(c.Settled, layout.TrackedStart(horizon))
-	}
+	defer end()
+	c.Sizes = map[schema.ShardID]ShardSize{}
 	var mu sync.Mutex
 	groups := c.View.AllGroups(t.Storage())
-	err := remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) (err error) {
+	err = remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) (err error) {
 		from := schema.ShardID{Table: t.Storage(), Start: math.MinInt64}
 		for count := censusPage; count == censusPage && err == nil; {
-			err = db.leader(groups[i]).Call(ctx, remotescan.Method(methodCensus), func(w *wire.Writer) {
+			err = u.node.Leader(groups[i]).Call(ctx, remotescan.Method(methodCensus), func(w *wire.Writer) {
 				route.WriteShardID(w, from)
 				w.Uint(uint64(c.At))
 			}, func(r *wire.Reader) {

@@ -1,4 +1,4 @@
-package txn
+package upkeep
 
 import (
 	"context"
@@ -10,9 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
-	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/wire"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -22,26 +20,26 @@ const emptiedLockWait = 100 * time.Millisecond
 // DropEmptied removes those of some shards whose rows have all been deleted at or below settled, which
 // comes from a Census. It returns ErrBusy if it cannot lock the table soon. ChangedSince no longer
 // reports those deletions afterwards, so no continuous aggregate may depend on the table.
-func (db *DB) DropEmptied(ctx context.Context, t *schema.Table, candidates []schema.ShardID, settled schema.Timestamp) error {
-	locks := db.newHolder()
-	if db.lockForUpkeep(ctx, locks, t.Storage(), emptiedLockWait) != nil {
-		return ErrBusy
+func (u *Shards) DropEmptied(ctx context.Context, t *schema.Table, candidates []schema.ShardID, settled schema.Timestamp) error {
+	unlock, err := u.node.Lock(ctx, t.Storage(), emptiedLockWait)
+	if err != nil {
+		return txnerr.ErrBusy
 	}
-	err := db.removeIfEmptied(ctx, t, candidates, settled)
-	if db.unlockTables(locks, tablelock.All); err != nil {
+	err = u.removeIfEmptied(ctx, t, candidates, settled)
+	if unlock(); err != nil {
 		return err
 	}
-	return db.clearSegments(ctx, t.Storage())
+	return u.node.ClearSegments(ctx, t.Storage())
 }
 
 // removeIfEmptied is DropEmptied under the table's lock.
-func (db *DB) removeIfEmptied(ctx context.Context, t *schema.Table, candidates []schema.ShardID, settled schema.Timestamp) error {
+func (u *Shards) removeIfEmptied(ctx context.Context, t *schema.Table, candidates []schema.ShardID, settled schema.Timestamp) error {
 	storage := t.Storage()
 	// A commit releases the lock before all of its groups have applied it.
-	if err := db.settleStorage(ctx, db.groupsOf(storage), storage); err != nil {
+	if err := u.node.AwaitCommits(ctx, storage); err != nil {
 		return err
 	}
-	c, err := db.Census(ctx, t)
+	c, err := u.Census(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -54,10 +52,10 @@ func (db *DB) removeIfEmptied(ctx context.Context, t *schema.Table, candidates [
 	if len(ids) == 0 {
 		return nil
 	}
-	if err := db.forgetPast(ctx, c, ids); err != nil {
+	if err := u.forgetPast(ctx, c, ids); err != nil {
 		return err
 	}
-	return db.removeShards(ctx, storage, ids)
+	return u.node.RemoveShards(ctx, storage, ids)
 }
 
 // Removable returns those of a table's emptied shards that may be removed. The written shards of a slice
@@ -79,10 +77,10 @@ func (c *Census) Removable(storage schema.TableID, isEmptied map[schema.ShardID]
 	return slices.DeleteFunc(ids, func(id schema.ShardID) bool { return staying[id.Start] > 0 })
 }
 
-const methodForget, methodForgotten = "site.forget", "site.forgotten"
+const methodForget = "site.forget"
 
 // forgetPast makes the groups of emptied shards refuse the reads of the past that need those shards.
-func (db *DB) forgetPast(ctx context.Context, c *Census, ids []schema.ShardID) error {
+func (u *Shards) forgetPast(ctx context.Context, c *Census, ids []schema.ShardID) error {
 	newest := map[schema.GroupID]schema.Timestamp{}
 	for _, id := range ids {
 		s, _ := c.View.Shard(id)
@@ -90,7 +88,7 @@ func (db *DB) forgetPast(ctx context.Context, c *Census, ids []schema.ShardID) e
 	}
 	groups := slices.Collect(maps.Keys(newest))
 	return txnerr.FromGroup(remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
-		return db.leader(groups[i]).Call(ctx, remotescan.Method(methodForget), func(w *wire.Writer) {
+		return u.node.Leader(groups[i]).Call(ctx, remotescan.Method(methodForget), func(w *wire.Writer) {
 			w.Uint(uint64(ids[0].Table))
 			w.Uint(uint64(newest[groups[i]]))
 		}, nil)
@@ -103,41 +101,4 @@ func serveForget(ctx context.Context, g *replica.Group, in *wire.Reader, _ *wire
 		return err
 	}
 	return g.ForgetPast(ctx, storage, below)
-}
-
-// checkPastOfAllGroups refuses a read of the past if any group has discarded versions that it may need.
-// In a cluster, a scan asks only the groups that have shards for it, and so would miss an emptied shard.
-func (s statement) checkPastOfAllGroups(ctx context.Context, tbl *schema.Table) error {
-	t := s.t
-	if !t.past || !tbl.Sliced() || !t.db.shared() || t.view.Level() < cluster.LevelMerges {
-		return nil
-	}
-	storage := tbl.Storage()
-	rev := t.view.TableShardsRev(storage)
-	if checked, ok := t.pastChecked.Load(storage); ok && checked == rev {
-		return nil
-	}
-	groups := t.db.allGroups()
-	err := remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
-		var forgotten schema.Timestamp
-		err := groups[i].Call(ctx, remotescan.Method(methodForgotten),
-			func(w *wire.Writer) { w.Uint(uint64(storage)) }, func(r *wire.Reader) { forgotten = route.ReadTimestamp(r) })
-		if err == nil && forgotten > t.readTS {
-			return txnerr.ErrForgotten
-		}
-		return txnerr.FromGroup(err)
-	})
-	if err == nil {
-		t.pastChecked.Store(storage, rev)
-	}
-	return err
-}
-
-func serveForgotten(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
-	storage := route.ReadTableID(in)
-	if err := in.Done(); err != nil {
-		return err
-	}
-	out.Uint(uint64(g.Forgot(storage)))
-	return g.Confirm(ctx, g.Serving())
 }

@@ -1,0 +1,52 @@
+package txn
+
+import (
+	"context"
+
+	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/txnerr"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+const methodForgotten = "site.forgotten"
+
+// checkPastOfAllGroups refuses a read of the past if any group has discarded versions that it may need.
+// In a cluster, a scan asks only the groups that have shards for it, and so would miss an emptied shard.
+func (s statement) checkPastOfAllGroups(ctx context.Context, tbl *schema.Table) error {
+	t := s.t
+	if !t.past || !tbl.Sliced() || !t.db.shared() || t.view.Level() < cluster.LevelMerges {
+		return nil
+	}
+	storage := tbl.Storage()
+	rev := t.view.TableShardsRev(storage)
+	if checked, ok := t.pastChecked.Load(storage); ok && checked == rev {
+		return nil
+	}
+	groups := t.db.allGroups()
+	err := remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
+		var forgotten schema.Timestamp
+		err := groups[i].Call(ctx, remotescan.Method(methodForgotten),
+			func(w *wire.Writer) { w.Uint(uint64(storage)) }, func(r *wire.Reader) { forgotten = route.ReadTimestamp(r) })
+		if err == nil && forgotten > t.readTS {
+			return txnerr.ErrForgotten
+		}
+		return txnerr.FromGroup(err)
+	})
+	if err == nil {
+		t.pastChecked.Store(storage, rev)
+	}
+	return err
+}
+
+func serveForgotten(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
+	storage := route.ReadTableID(in)
+	if err := in.Done(); err != nil {
+		return err
+	}
+	out.Uint(uint64(g.Forgot(storage)))
+	return g.Confirm(ctx, g.Serving())
+}
