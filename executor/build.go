@@ -119,7 +119,7 @@ func (b *builder) build(n physical.Node) (op.Operator, error) {
 	if b.env.Profile != nil {
 		o = op.Measure(o, b.env.Profile.stats(n))
 	}
-	if repeats(n) {
+	if n.Traits().Has(physical.RepeatsValues) && slices.ContainsFunc(n.Fields(), func(f physical.Field) bool { return vector.KindOf(f.Type) == vector.Bytes }) {
 		o = op.Cut(o, apart)
 	}
 	if invariants.Enabled {
@@ -127,20 +127,6 @@ func (b *builder) build(n physical.Node) (op.Operator, error) {
 	}
 	b.keep(n, o)
 	return o, nil
-}
-
-// repeats reports whether the batches of n may have much more text than those of its
-// inputs: a row of them in many rows, or rows from elsewhere.
-func repeats(n physical.Node) bool {
-	if a, ok := n.(*physical.Apply); ok && a.RightOnly {
-		return false // it passes batches on as they are
-	}
-	switch n.(type) {
-	case *physical.Scan, *physical.VirtualScan, *physical.Values, *physical.CTEScan, *physical.WorkTable, *physical.Project, *physical.Fetch,
-		*physical.ProjectSet, *physical.Join, *physical.Apply, *physical.Sort, *physical.Window, *physical.GapFill, *physical.Aggregate:
-		return slices.ContainsFunc(n.Fields(), func(f physical.Field) bool { return vector.KindOf(f.Type) == vector.Bytes })
-	}
-	return false
 }
 
 // apart is op.Cut's, of the operator o of n; nil when it cannot tell.
@@ -516,12 +502,7 @@ func (b *builder) with(n *physical.With) (op.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	writes := false
-	switch n.Query.(type) {
-	case *physical.Insert, *physical.Upsert, *physical.Update, *physical.Delete:
-		writes = true
-	}
-	return values.NewWith(c, input, writes), nil
+	return values.NewWith(c, input, n.Query.Traits().Has(physical.Writes)), nil
 }
 
 func (b *builder) recursive(n *physical.Recursive) (op.Operator, error) {
@@ -551,16 +532,7 @@ func (b *builder) recursive(n *physical.Recursive) (op.Operator, error) {
 
 // joins reports whether a row of a table below n may come more than once.
 func joins(n physical.Node) bool {
-	switch n.(type) {
-	case *physical.Join, *physical.Apply, *physical.ProjectSet:
-		return true
-	}
-	for _, in := range n.Inputs() {
-		if joins(in) {
-			return true
-		}
-	}
-	return false
+	return n.Traits().Has(physical.MultipliesRows) || slices.ContainsFunc(n.Inputs(), joins)
 }
 
 // made keeps a nil operator of a failed constructor out of the interface.
@@ -673,11 +645,11 @@ func ties(in op.Operator, ts []types.Type, n *physical.Limit) op.Operator {
 
 // fetchOf returns the Fetch whose rows n, which has just been built, passes on one batch at a time, or nil.
 func (b *builder) fetchOf(n physical.Node) *write.Fetch {
-	switch n.(type) {
-	case *physical.Fetch:
-		return b.fetch
-	case *physical.Project, *physical.Filter:
+	if n.Traits().Has(physical.Rowwise) {
 		return b.fetchOf(n.Inputs()[0])
+	}
+	if _, ok := n.(*physical.Fetch); ok {
+		return b.fetch
 	}
 	return nil
 }

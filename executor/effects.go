@@ -21,8 +21,7 @@ func (b *builder) paced(n physical.Node, input op.Operator) op.Operator {
 	if d == nil || physical.OwnEffect(n) < expr.Raises {
 		return input
 	}
-	switch n.(type) {
-	case *physical.ProjectSet, *physical.Join:
+	if n.Traits().Has(physical.MultipliesRows) {
 		d = new(op.Demand) // a single input row may satisfy the whole demand
 	}
 	return demand.Pace(input, d)

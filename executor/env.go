@@ -81,12 +81,10 @@ func (t *Bound) ScansLeft(plan physical.Node) bool {
 	scans, again := int64(0), false
 	var walk func(n physical.Node)
 	walk = func(n physical.Node) {
-		switch n.(type) {
-		case *physical.Scan:
+		if _, ok := n.(*physical.Scan); ok {
 			scans++
-		case *physical.Apply, *physical.Recursive, *physical.Chunked:
-			again = true
 		}
+		again = again || n.Traits().Has(physical.RerunsInput)
 		for _, in := range n.Inputs() {
 			walk(in)
 		}

@@ -44,31 +44,17 @@ func (b *builder) alone() *builder {
 // divisible reports whether workers that share the scans of n give, together,
 // the rows that one gives.
 func divisible(n physical.Node) bool {
-	switch n := n.(type) {
-	case *physical.Scan:
-		return true
-	case *physical.Choose:
-		return n.Feed == nil && !slices.ContainsFunc(n.Branches, func(in physical.Node) bool { return !divisible(in) })
-	case *physical.Filter:
-		return divisible(n.Input)
-	case *physical.Project:
-		return divisible(n.Input)
-	case *physical.Aggregate:
-		return n.Mode == physical.Partial && divisible(n.Input)
-	case *physical.Sort:
-		return n.Limit >= 0 && divisible(n.Input) // one of the same keys stands above
-	case *physical.Join:
-		// The right rows of the others remember whether they found a partner.
-		return n.Merge == physical.NotMerged && n.Kind != physical.Right && n.Kind != physical.Full && divisible(n.Left)
-	case *physical.Append:
-		for _, in := range n.All {
-			if !divisible(in) {
-				return false
-			}
-		}
-		return n.Order == nil
+	if !n.Traits().Has(physical.Divisible) {
+		return false
 	}
-	return false
+	inputs := n.Inputs()
+	switch n := n.(type) { // the other inputs of these nodes are read once for all workers
+	case *physical.Choose:
+		inputs = n.Branches
+	case *physical.Join:
+		inputs = inputs[:1]
+	}
+	return !slices.ContainsFunc(inputs, func(in physical.Node) bool { return !divisible(in) })
 }
 
 // chain is what the workers of one Gather run and share.

@@ -82,14 +82,10 @@ func (p *Plan) MayDelegate() bool { return !p.staysHere }
 func (p *Plan) add(n physical.Node, isLimited bool) bool {
 	ok := true
 	switch n := n.(type) {
-	case *physical.Values, *physical.Filter, *physical.Project, *physical.Sort, *physical.Join, *physical.Apply, *physical.Choose,
-		*physical.Chunked, *physical.Chunk, *physical.With, *physical.CTEScan, *physical.SingleRow, *physical.DistinctOn, *physical.Gather:
 	case *physical.Limit:
 		isLimited = isLimited || n.Count != nil
 	case *physical.Input:
 		p.staysHere = true // the rows of a COPY
-	case *physical.Append:
-		ok = n.Pruning == nil
 	case *physical.Aggregate:
 		ok = !slices.ContainsFunc(n.Aggs, func(a physical.Agg) bool { return !fragment.IsPortableCall(a.Func, a.Args, a.T) })
 	case *physical.ProjectSet:
@@ -118,7 +114,7 @@ func (p *Plan) add(n physical.Node, isLimited bool) bool {
 	case *physical.Delete:
 		ok = p.writes(n.Table, n.Triggers)
 	default:
-		return false
+		ok = n.Traits().Has(physical.Delegable)
 	}
 	return ok && !slices.ContainsFunc(n.Inputs(), func(in physical.Node) bool { return !p.add(in, isLimited) })
 }

@@ -96,19 +96,13 @@ func (a *Analysis) assign(n physical.Node, d *op.Demand) {
 	case *physical.Join:
 		a.assign(n.Left, newIf(partial))
 		a.assign(n.Right, newIf(partial && n.Merge != physical.NotMerged))
-	case *physical.Filter, *physical.Project, *physical.Lock, *physical.Fetch, *physical.Gather, *physical.Append, *physical.Choose, *physical.DistinctOn,
-		*physical.Precompute:
-		a.assignInputs(n, d)
-	case *physical.ProjectSet, *physical.Recursive:
-		a.assignInputs(n, newIf(partial))
 	default:
-		a.assignInputs(n, nil)
-	}
-}
-
-func (a *Analysis) assignInputs(n physical.Node, d *op.Demand) {
-	for _, in := range n.Inputs() {
-		a.assign(in, d)
+		if !n.Traits().Has(physical.PassesDemand) {
+			d = newIf(partial && n.Traits().Has(physical.ReadsOnDemand))
+		}
+		for _, in := range n.Inputs() {
+			a.assign(in, d)
+		}
 	}
 }
 

@@ -361,13 +361,7 @@ func Branches(g *physical.Gather, copied func(rewritten, original physical.Node)
 		return nil
 	}
 	nodes := spine(g)
-	depth := 2 + slices.IndexFunc(nodes[2:], func(n physical.Node) bool {
-		switch n.(type) {
-		case *physical.Filter, *physical.Project:
-			return false
-		}
-		return true
-	})
+	depth := 2 + slices.IndexFunc(nodes[2:], func(n physical.Node) bool { return !n.Traits().Has(physical.Rowwise) })
 	union, ok := nodes[depth].(*physical.Append)
 	if !ok || union.Order != nil {
 		return nil

@@ -20,6 +20,8 @@ type Node interface {
 	Fields() []Field
 	// Inputs returns the children, left first.
 	Inputs() []Node
+	// Traits returns the properties of the node itself, without those of its inputs.
+	Traits() Traits
 }
 
 // LocatorColumn, in Scan.Columns, asks for the row's locator: a bytea that
