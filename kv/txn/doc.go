@@ -4,6 +4,9 @@
 // and how data is changed (kv/replica). docs/commit-protocol.md describes the commit protocol, and
 // ARCHITECTURE.md defines the terms slice, shard, part and segment.
 //
+// Three internal packages do work for it through small interfaces: fill writes drafts, check compares a
+// table with its indexes, and upkeep removes shards without rows.
+//
 // # In a cluster
 //
 // Every node has one DB, which coordinates the transactions of that node's clients. It calls the
