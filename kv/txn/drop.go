@@ -153,13 +153,23 @@ func (db *DB) readBarriers(ctx context.Context, groups []*route.Group, storage s
 // finds no shards of them, which must not pass for a table without rows. A later one may
 // take the place of an earlier, but not before hundreds of others were dropped while a
 // statement was about to begin.
-type gone [1024]atomic.Uint32
+type gone [1024]atomic.Uint64
 
-func (g *gone) at(id schema.TableID) *atomic.Uint32 { return &g[uint(id)%uint(len(g))] }
+func (g *gone) at(id schema.TableID) *atomic.Uint64 { return &g[uint(id)%uint(len(g))] }
 
-func (g *gone) note(id schema.TableID) { g.at(id).Store(uint32(id)) }
+func (g *gone) note(id schema.TableID) { g.at(id).Store(uint64(id)) }
 
-func (g *gone) has(id schema.TableID) bool { return g.at(id).Load() == uint32(id) }
+func (g *gone) has(id schema.TableID) bool { return g.at(id).Load() == uint64(id) }
+
+// noteIndex remembers an index together with its storage. After TRUNCATE or a rewrite, the kept storage
+// loses its indexes, while the table's new storage has them under the same IDs.
+func (g *gone) noteIndex(storage, index schema.TableID) {
+	g.at(index).Store(uint64(storage)<<32 | uint64(index))
+}
+
+func (g *gone) hasIndex(storage, index schema.TableID) bool {
+	return g.at(index).Load() == uint64(storage)<<32|uint64(index)
+}
 
 // Recover finishes what dead coordinators have left halfway: it removes the shards of storages for
 // which exists is false, and those that were being dropped or had expired. It returns ErrBusy for

@@ -32,7 +32,7 @@ func (db *DB) initReadPath() {
 	}
 	db.local = localscan.Env{
 		Host: o.Host, Data: o.Data, View: o.Cluster.View, Table: o.Table, Codec: db.codec,
-		Dropped: db.gone.has, IsFormerAt: db.isFormerAt, Shared: db.shared, UnitShards: o.UnitShards, LookupRows: o.lookupRows,
+		Dropped: db.gone.has, IsIndexDropped: db.gone.hasIndex, IsFormerAt: db.isFormerAt, Shared: db.shared, UnitShards: o.UnitShards, LookupRows: o.lookupRows,
 		Columns: colscan.Env{
 			Group: db.local.Group, Changes: colscan.NewChangeCache(o.Data), SearchRows: o.searchRows,
 		},

@@ -32,7 +32,7 @@ func (db *DB) disuse(list []tableIndex) {
 		if tbl := db.opts.Table(x.storage); tbl == nil || tbl.Index(x.index) != nil {
 			continue // all of the table goes, or the index stays
 		}
-		db.gone.note(x.index)
+		db.gone.noteIndex(x.storage, x.index)
 		at := db.readers.last()
 		db.unused.mu.Lock()
 		db.unused.list = append(db.unused.list, unusedIndex{x, at})

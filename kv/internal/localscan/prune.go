@@ -261,7 +261,7 @@ func (sn *Snapshot) IndexShards(s *read.Spec) (x *indexkey.Index, rows, homes Sh
 		return nil, rows, homes, err
 	}
 	x = &all[i]
-	if sn.Env.Dropped(x.ID) { // the plan is older than the end of the index
+	if sn.Env.IsIndexDropped(tbl.Storage(), x.ID) { // the plan is older than the end of the index
 		return nil, rows, homes, txnerr.ErrTableGone
 	}
 	// A fragment's plan still names an index that the coordinator has decided against. The site then

@@ -26,8 +26,9 @@ type Env struct {
 	Table func(storage schema.TableID) *schema.Table
 	// Codec returns the codec of a descriptor.
 	Codec func(*schema.Table) (*mvcc.Codec, error)
-	// Dropped reports whether a storage or an index has been dropped.
-	Dropped func(schema.TableID) bool
+	// Dropped reports whether a storage has been dropped, and IsIndexDropped whether it has lost an index.
+	Dropped        func(schema.TableID) bool
+	IsIndexDropped func(storage, index schema.TableID) bool
 	// IsFormerAt reports whether a dropped storage has been kept for a read at a timestamp; see CheckTable for past.
 	IsFormerAt func(storage schema.TableID, at schema.Timestamp, past bool) bool
 	// Shared reports whether groups may be led by other nodes.
