@@ -200,6 +200,9 @@ func prepare(st *bound.Statement, asOf ast.Expr, o Options) (*Prepared, error) {
 		st.Into.Input = p.Plan
 		p.Plan, p.DDL = st.Into, true
 	}
+	if err := protectKeptTables(p, o.View); err != nil {
+		return nil, err
+	}
 	return p, nil
 }
 

@@ -27,7 +27,8 @@ type twins struct {
 // newTwins creates the tables from their columns, and the options of each.
 func newTwins(t *testing.T, conn *pgx.Conn, columns, aged, plain string) *twins {
 	w := &twins{t, conn}
-	w.must(fmt.Sprintf(`DROP SCHEMA IF EXISTS aged, plain CASCADE; CREATE SCHEMA aged; CREATE SCHEMA plain;
+	w.must(fmt.Sprintf(`SET fasti.keep_dropped = 0; DROP SCHEMA IF EXISTS aged, plain CASCADE; RESET fasti.keep_dropped;
+		CREATE SCHEMA aged; CREATE SCHEMA plain;
 		CREATE TABLE aged.t (%[1]s) WITH (origin = '2020-01-01', %[2]s); CREATE TABLE plain.t (%[1]s) WITH (origin = '2020-01-01', %[3]s)`, columns, aged, plain))
 	return w
 }

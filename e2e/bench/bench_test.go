@@ -75,6 +75,7 @@ func start(t *testing.T, args ...string) (*fastitest.Server, string, []*system) 
 	_, port, err := net.SplitHostPort(server.SQL)
 	require.NoError(t, err)
 	fasti := newSystem(t, "Fasti", fmt.Sprintf("host=%s port=%s user=postgres dbname=fasti", socket, port))
+	fasti.exec(t, "SET fasti.keep_dropped = 0") // the size of the data directory must not include earlier loads
 	return server, data, []*system{fasti, newSystem(t, "PostgreSQL", fastitest.StartPostgres(t))}
 }
 

@@ -43,8 +43,8 @@ var order = []string{
 	"executor/sqlfunc", "executor/plpgsql", "executor/exchange", "executor/fragment", "executor", "executor/delegate",
 
 	"server/config", "server/logsummary", "server/audit", "server/clock", "server/notify", "server/due", "server/auth", "server/hba", "server/rowenc", "server/pgoutput", "server/copyio", "server/pgwire", "server/stats", "server/vitals", "server/monitor", "server/statistics", "server/jobs", "server/backup/schedule", "server/syscat",
-	"server/settings", "server/expiry", "server/rollup", "server/backup", "server/backup/place", "server/backup/archive", "server/foreignkey", "server/sequence", "server/quota", "server/udf",
-	"server/internal/statement", "server/internal/maintenance", "server/internal/timescale", "server/internal/dump", "server/internal/replication", "server/session", "server/admin",
+	"server/settings", "server/expiry", "server/rollup", "server/backup", "server/backup/place", "server/backup/archive", "server/kept", "server/foreignkey", "server/sequence", "server/quota", "server/udf",
+	"server/internal/statement", "server/internal/maintenance", "server/internal/timescale", "server/internal/undo", "server/internal/dump", "server/internal/replication", "server/session", "server/admin",
 	"server/point", "server/prom/sample/sampletest", "server/prom/sample", "server/prom/store", "server/prom/readapi", "server/ingest/load", "server/ingest", "server/console", "server/disk", "server/metrics", "server/socket", "server/peer", "server/datadir", "server/recovery", "server/node", "server/embedded",
 	"server/prom/query", // after the node, so that programs that embed one do not depend on Prometheus
 
@@ -52,7 +52,7 @@ var order = []string{
 	"cmd/internal/connstring", "cmd/internal/demo", "cmd/internal/migrate", "cmd/internal/gcpace",
 	"cmd/fasti", "cmd/broker",
 
-	"e2e/layering", "e2e/fastitest", "e2e/sicknode", "e2e/roundtrip", "e2e/logictest", "e2e/isolation", "e2e/differential", "e2e/hiddenrows", "e2e/clients", "e2e/manual", "e2e/ingest", "e2e/promql", "e2e/install", "e2e/recovery", "e2e/rollup", "e2e/aging", "e2e/histories", "e2e/backup", "e2e/databases", "e2e/access", "e2e/migrate", "e2e/feeds", "e2e/cluster", "e2e/bench",
+	"e2e/layering", "e2e/fastitest", "e2e/sicknode", "e2e/roundtrip", "e2e/logictest", "e2e/isolation", "e2e/differential", "e2e/hiddenrows", "e2e/clients", "e2e/manual", "e2e/ingest", "e2e/promql", "e2e/install", "e2e/recovery", "e2e/rollup", "e2e/aging", "e2e/histories", "e2e/backup", "e2e/undo", "e2e/databases", "e2e/access", "e2e/migrate", "e2e/feeds", "e2e/cluster", "e2e/bench",
 }
 
 // doors names, for each large dependency, the one package that imports it. Raft has a second one,

@@ -73,6 +73,8 @@ const leftovers = `SELECT concat_ws(' ', 'database', datname, datdba, datacl, da
 // drops all schemas, because dropping one alone could cascade to a key column of a table in another,
 // which Fasti does not support.
 var cleaning = []string{
+	`SELECT 'SET fasti.keep_dropped = 0'`,
+	`SELECT 'DROP TABLE ' || string_agg(name, ', ') FROM fasti.kept_tables HAVING count(*) > 0`,
 	`SELECT 'DROP SCHEMA ' || string_agg(quote_ident(nspname), ', ') || ' CASCADE' FROM pg_namespace
 		WHERE nspname !~ '^(pg_|fasti$|information_schema$|_?timescaledb)' HAVING count(*) > 0`,
 	`SELECT format('DROP OWNED BY %1$I; DROP ROLE %1$I', rolname) FROM pg_roles WHERE rolname !~ '^(pg_|fasti$|postgres$)'`,

@@ -116,6 +116,33 @@ func TestFullDisk(t *testing.T) {
 	s.Stop(t)
 }
 
+// TestKeptTablesGiveWay takes the space of a disk until it is short of twice the mark at which writes are
+// refused. Kept tables must then be dropped, and no further ones kept.
+func TestKeptTablesGiveWay(t *testing.T) {
+	fastitest.Parallel(t)
+	dir := t.TempDir()
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1g"); err != nil {
+		t.Skipf("no disk of its own: %v", err)
+	}
+	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
+	s := fastitest.Start(t, "--data", filepath.Join(dir, "data"))
+	c := s.Connect(t)
+	keptAfterDrop := func() int64 {
+		for _, sql := range []string{"CREATE TABLE t AS SELECT 1 AS n", "DROP TABLE t"} {
+			_, err := c.Exec(t.Context(), sql)
+			require.NoError(t, err)
+		}
+		return count(t, c, "SELECT count(*) FROM fasti.kept_tables")
+	}
+	require.EqualValues(t, 1, keptAfterDrop())
+	hog := newHog(t, dir)
+	hog.leave(400 << 20) // writes are refused below 256 MiB
+	fastitest.AwaitValue(t, s.DSN(), "SELECT count(*)::text FROM fasti.kept_tables", "0")
+	require.Zero(t, keptAfterDrop())
+	hog.release()
+	require.Eventually(t, func() bool { return keptAfterDrop() > 0 }, 30*time.Second, 100*time.Millisecond)
+}
+
 // TestFullDiskOfAnother fills the disk of one node. It pauses its replicas before it has to stop, writes
 // go on without it, and it catches up when it has room again.
 func TestFullDiskOfAnother(t *testing.T) {

@@ -22,7 +22,8 @@ func TestKillDuringRewrite(t *testing.T) {
 	dir := t.TempDir()
 	s := fastitest.Start(t, "--data", dir)
 	const rows = 100000 // enough for the rewrite to be staged in chunks and ingested as files
-	_, err := s.Connect(t).Exec(t.Context(), `CREATE TABLE big (id int PRIMARY KEY, v int);
+	_, err := s.Connect(t).Exec(t.Context(), `ALTER ROLE CURRENT_USER SET fasti.keep_dropped = 0;
+		CREATE TABLE big (id int PRIMARY KEY, v int);
 		CREATE INDEX ON big (v);
 		INSERT INTO big SELECT g, g FROM generate_series(1, 100000) g`)
 	require.NoError(t, err)

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
@@ -115,4 +117,18 @@ func copyByDump(ctx context.Context, source, target string) (problems []string) 
 		}
 	}
 	return problems
+}
+
+// Remember reads the definitions, privileges and rows of the server at dsn. It returns a function that lists
+// how a server differs from that state, in all that a backup would restore.
+func Remember(t testing.TB, dsn string) (differences func(dsn string) []string) {
+	t.Helper()
+	original, err := readFacts(t.Context(), dsn, Options{})
+	require.NoError(t, err)
+	return func(dsn string) []string {
+		t.Helper()
+		now, err := readFacts(t.Context(), dsn, Options{})
+		require.NoError(t, err)
+		return compare(original, now, backup)
+	}
 }

@@ -66,6 +66,7 @@ type feature struct {
 var features = []feature{
 	{"Checks", Planning, func(t *schema.Table) bool { return len(t.Checks) > 0 }},
 	{"Materialized", Planning, func(t *schema.Table) bool { return t.Materialized != nil }},
+	{"Kept", Planning, func(t *schema.Table) bool { return t.Kept != nil }},
 	{"Namespace", Planning, func(t *schema.Table) bool { return t.Namespace == schema.RollupNamespace }},
 	{"Index.Keys Index.Predicate Index.Unbuilt", Planning, func(t *schema.Table) bool { return len(t.Derived()) > 0 }},
 	{"Column.Type Column.Generated Column.Identity Column.Sequence", Planning, inColumn(func(c *schema.Column) bool {

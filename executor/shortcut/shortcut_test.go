@@ -35,6 +35,7 @@ func TestRefusedShortcuts(t *testing.T) {
 		{func(*table) {}, ""},
 		{func(t *table) { t.Checks = []schema.Check{{}} }, "direct"},
 		{func(t *table) { t.Materialized = &schema.Materialized{} }, "direct"},
+		{func(t *table) { t.Kept = &schema.Kept{} }, "direct"},
 		{func(t *table) { t.Namespace = schema.RollupNamespace }, "direct"},
 		{func(t *table) { t.Indexes[0].Predicate = "a > 0" }, "direct"},
 		{func(t *table) { t.Columns[0].Type.Mod = 5 }, "direct"},

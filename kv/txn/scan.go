@@ -140,9 +140,16 @@ func (t *Txn) scanError(tbl *schema.Table, err error) error {
 }
 
 // recordsReads reports whether reads of a table have to be validated. No other transaction can write
-// a storage that this one has created.
+// a kept table, or a storage that this one has created or taken from a kept table.
 func (t *Txn) recordsReads(tbl *schema.Table) bool {
-	return t.reads != nil && (!t.locks.Has(tbl.Storage(), tablelock.AccessExclusive) || t.db.opts.Table(tbl.Storage()) != nil)
+	if t.reads == nil || tbl.Kept != nil {
+		return false
+	}
+	if !t.locks.Has(tbl.Storage(), tablelock.AccessExclusive) {
+		return true
+	}
+	committed := t.db.opts.Table(tbl.Storage())
+	return committed != nil && committed.Kept == nil
 }
 
 // noteScan records the rows that a Spec asks for, if the transaction is serializable.

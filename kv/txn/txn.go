@@ -529,7 +529,22 @@ func (t *Txn) LockTable(ctx context.Context, storage schema.TableID, m tablelock
 	if err := t.usable(); err != nil {
 		return err
 	}
-	return t.lockTable(ctx, storage, m, t.level, t.lockWait(wait))
+	isOwn := t.locks.Has(storage, tablelock.AccessExclusive)
+	err := t.lockTable(ctx, storage, m, t.level, t.lockWait(wait))
+	if tbl := t.db.opts.Table(storage); err == nil && !isOwn && tbl != nil && tbl.Kept != nil {
+		// The caller means the table that had this storage before.
+		t.db.unlockTables(&t.locks, func(h tablelock.Held) bool { return h.Storage == storage })
+		return ErrTableGone
+	}
+	return err
+}
+
+// LockKeptTable takes the storage of a kept table in AccessExclusive, after which LockTable accepts it.
+func (t *Txn) LockKeptTable(ctx context.Context, storage schema.TableID, wait bool) error {
+	if err := t.usable(); err != nil {
+		return err
+	}
+	return t.lockTable(ctx, storage, tablelock.AccessExclusive, t.level, t.lockWait(wait))
 }
 
 // UnlockRead releases the weak locks of a storage early, unless the transaction may have written it.

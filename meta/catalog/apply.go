@@ -128,7 +128,7 @@ func (c *Catalog) transaction(ctx context.Context, v *View, change *schema.Chang
 			}
 			txn.If = append(txn.If, etcd.Cond{Key: shards, Prefix: true})
 		}
-		if !v.HoldsTables(t.Namespace) && !namespaces[nameKey(t.Database, t.Namespace, "")] && t.RollupID() == 0 {
+		if !v.HoldsTables(t.Namespace) && !namespaces[nameKey(t.Database, t.Namespace, "")] && t.RollupID() == 0 && t.Kept == nil {
 			return txn, fmt.Errorf("namespace %q: %w", t.Namespace, ErrNoNamespace)
 		}
 		set(Key(t.ID), etcd.Put(Key(t.ID), schema.AppendTable(nil, t)))

@@ -151,8 +151,8 @@ func (v *View) lists(o *schema.Object) bool {
 
 // listTables returns a function that lists the tables of the wanted databases. Few views are ever asked
 // for that list, and so it is made at the first call.
-func listTables(byName sortedList[*schema.Table], isWanted func(database schema.ObjectID) bool) func() []*schema.Table {
-	return sync.OnceValue(func() []*schema.Table {
+func listTables(byName sortedList[*schema.Table], isWanted func(database schema.ObjectID) bool) func() tableLists {
+	return sync.OnceValue(func() tableLists {
 		all := slices.AppendSeq(make([]*schema.Table, 0, byName.length), byName.all)
 		var list []*schema.Table
 		for rest := all; len(rest) > 0; {
@@ -160,13 +160,13 @@ func listTables(byName sortedList[*schema.Table], isWanted func(database schema.
 			n := sort.Search(len(rest), func(i int) bool { return rest[i].Database > database })
 			if isWanted(database) {
 				if n == len(all) {
-					return slices.Clip(all)
+					return listsOf(slices.Clip(all))
 				}
 				list = append(list, rest[:n]...)
 			}
 			rest = rest[n:]
 		}
-		return slices.Clip(list)
+		return listsOf(slices.Clip(list))
 	})
 }
 

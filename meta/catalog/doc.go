@@ -63,6 +63,9 @@
 //   - I9: a table's descriptor lists the publications that cover it, so a writer with an older list fails
 //     the check of the table's version. Tx.Apply updates the lists. A change fails with ErrChanged if a
 //     concurrent one has outdated them.
+//   - I10: a kept table (schema.Kept) takes over a storage in the change that ends it, so a storage never
+//     has two tables. It needs no other object. It can be found by its name, its ID and its storage,
+//     but View.Tables leaves it out, so that catalogs, dumps and jobs need not know of it.
 //
 // # Concurrency
 //

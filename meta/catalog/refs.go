@@ -45,7 +45,11 @@ func references(id schema.ObjectID, keys []uint32, needs func(func(schema.Depend
 
 func tableRefs(t *schema.Table) []reference {
 	var keys []uint32
-	if len(t.PrimaryKey()) > 0 {
+	if t.Kept != nil { // it needs no type, but it has to be linked again when one is dropped
+		for _, d := range t.Kept.Types {
+			keys = append(keys, d.OID)
+		}
+	} else if len(t.PrimaryKey()) > 0 {
 		keys = append(keys, hashOf(t.KeyName))
 	}
 	for i := range t.Indexes {
@@ -150,7 +154,7 @@ func (v *View) TablesNeeding(ids ...schema.ObjectID) (list []*schema.Table) {
 	for _, id := range ids {
 		list = slices.AppendSeq(list, v.tablesUnder(uint32(id)))
 	}
-	return InOrder(list)
+	return InOrder(slices.DeleteFunc(list, func(t *schema.Table) bool { return t.Kept != nil }))
 }
 
 // TablesMentioning returns the tables whose stored SQL has one of some words (schema.Words), and perhaps a

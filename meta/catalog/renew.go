@@ -48,6 +48,9 @@ func (v *View) concerns(change *schema.Change, on *View) bool {
 
 // tableNeeds returns the objects that a table depends on.
 func tableNeeds(t *schema.Table) []schema.ObjectID {
+	if t.Kept != nil {
+		return nil
+	}
 	needs := objectIDs(t.Depends)
 	for i := range t.Columns {
 		c := &t.Columns[i]

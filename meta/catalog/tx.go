@@ -248,6 +248,7 @@ func (t *Tx) Commit(ctx context.Context, rows Rows) (gone []schema.TableID, err 
 			gone = append(gone, old.Storage())
 		}
 	}
+	gone = slices.DeleteFunc(gone, func(id schema.TableID) bool { return used[id] }) // by a kept table
 	for id, draft := range t.drafts {
 		if draft != nil && !used[schema.TableID(id)] {
 			gone = append(gone, schema.TableID(id))
@@ -377,7 +378,7 @@ func (t *Tx) Rollback(ctx context.Context) (gone []schema.TableID, err error) {
 func (c *Catalog) Settle(ctx context.Context, since, committed schema.Timestamp) error {
 	for {
 		t := c.Begin()
-		for _, x := range t.on.Tables() {
+		for _, x := range t.on.TablesWithKept() {
 			isNew := func(index schema.Index) bool { return index.Since == since }
 			if x.Since != since && x.Changed != since && !slices.ContainsFunc(x.Indexes, isNew) {
 				continue // without the cost of a copy

@@ -18,7 +18,7 @@ func (v *View) TypeDef(namespace, name string) *types.Def {
 	if o := v.Object(schema.TypeObject, namespace, name); o != nil {
 		return v.TypeDefByID(o.ID)
 	}
-	if t := v.Table(namespace, name); t != nil {
+	if t := v.Table(namespace, name); t != nil && t.Kept == nil {
 		return v.TypeDefByID(schema.ObjectID(t.ID))
 	}
 	if o := v.Object(schema.ViewObject, namespace, name); o != nil {
@@ -98,7 +98,9 @@ func (b *definer) define(id schema.ObjectID) *types.Def {
 	}
 	b.defs[id] = nil // DDL refuses a type that contains itself, but a corrupt one must not loop.
 	var d *types.Def
-	if t := b.view.TableByID(schema.TableID(id)); t != nil {
+	if t := b.view.TableByID(schema.TableID(id)); t != nil && t.Kept != nil {
+		d = b.defineKeptRow(t)
+	} else if t != nil {
 		d = b.defineRow(id, t.Namespace, t.Name, t.Columns)
 	} else if e, ok := b.view.findObject(id); ok && !e.object.Dropped {
 		switch o := e.object; {
@@ -200,6 +202,10 @@ func (v *View) linkChanged(old *View, events []etcd.Event) bool {
 
 // linkTable puts the view's definitions into one of its tables.
 func (v *View) linkTable(e entry) {
+	if e.table.Kept != nil {
+		v.linkKept(e)
+		return
+	}
 	if !v.unlinked(e.table.Columns) {
 		return
 	}

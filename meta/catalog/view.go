@@ -47,8 +47,8 @@ type View struct {
 	// definitionsKeyRev is the revision of revisionKey's last change, 0 for none.
 	definitionsKeyRev int64
 
-	// listed returns the result of Tables, which it computes at its first call. It is nil in the zero view.
-	listed func() []*schema.Table
+	// listed returns the lists of tables, which it computes at its first call. It is nil in the zero view.
+	listed func() tableLists
 	// listedObjects caches the results of Objects by kind. It is nil in the zero view.
 	listedObjects *sync.Map
 	// hasPostgres says that postgresKey exists.
@@ -195,10 +195,12 @@ func (v *View) Former(id schema.TableID) (*schema.Table, schema.Timestamp) {
 
 // ownerOf returns the only table that can have a storage as its present or a former one, or nil.
 func (v *View) ownerOf(storage schema.TableID) *schema.Table {
-	if t := v.TableByID(storage); t != nil {
+	t := v.TableByID(storage)
+	if t != nil && t.Storage() == storage {
 		return t
 	}
-	return v.TableByID(v.rewritten.find(seekStorage(storage)).table)
+	// A kept table may have the first storage of t, whose ID is that of t.
+	return cmp.Or(v.TableByID(v.rewritten.find(seekStorage(storage)).table), t)
 }
 
 // HasChangedSince reports whether a committed change after a revision has created or altered a table or
@@ -212,14 +214,9 @@ func (v *View) HasChangedSince(id schema.ObjectID, rev int64) bool {
 // Stores reports whether the rows of a table are stored under the id.
 func (v *View) Stores(id schema.TableID) bool { return v.Stored(id) != nil }
 
-// Tables returns all tables in order of database, namespace and name. The slice belongs
+// Tables returns all tables but the kept ones, in order of database, namespace and name. The slice belongs
 // to the view and must not be changed.
-func (v *View) Tables() []*schema.Table {
-	if v.listed == nil {
-		return nil
-	}
-	return v.listed()
-}
+func (v *View) Tables() []*schema.Table { return v.tableLists().live }
 
 // reset makes the view of all descriptors; see etcd.Feed.
 func reset(kvs []etcd.KV, rev int64) (*View, error) {

@@ -150,6 +150,9 @@ func (c *Change) Renumber(id func(placeholder ObjectID) ObjectID) {
 
 // Needs calls f with all that t cannot be without.
 func (t *Table) Needs(f func(Dependency)) {
+	if t.Kept != nil {
+		return // it has its own copies of its types
+	}
 	f(Dependency{ID: t.Owner})
 	for _, g := range t.ACL {
 		f(Dependency{ID: g.Grantee})

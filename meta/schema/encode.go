@@ -177,6 +177,7 @@ func AppendTable(dst []byte, t *Table) []byte {
 			alone.Former = nil
 			b = appendMessage(b, tableFormer, AppendTable(nil, &alone))
 		}
+		b = t.Kept.append(b)
 		b = appendUint(b, tableOrderSource, uint64(t.OrderSource))
 		b = appendUint(b, tableOrderWithin, uint64(t.OrderWithin))
 		return appendBool(b, tableMicrosNamed, t.TimeUnit == 1 && !t.UnitUnknown)
@@ -308,6 +309,9 @@ func decodeTable(src []byte, formers int) (*Table, error) {
 				*nextFormer, nextFormer = former, &former.Former
 			}
 			return err
+		case tableKept:
+			t.Kept = &Kept{}
+			return f.message(t.Kept.field)
 		case tableOrderSource:
 			return setUint(&t.OrderSource, f)
 		case tableOrderWithin:

@@ -244,7 +244,9 @@ func TestClone(t *testing.T) {
 // FuzzDecodeTable feeds any body behind a right checksum: it is refused, or it is
 // a valid table that survives a round trip.
 func FuzzDecodeTable(f *testing.F) {
-	for _, t := range examples() {
+	seeds := examples()
+	seeds["kept"] = keptExample()
+	for _, t := range seeds {
 		_, body, err := OpenRecord(AppendTable(nil, t), tableVersion)
 		require.NoError(f, err)
 		f.Add(body)

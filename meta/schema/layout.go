@@ -17,8 +17,11 @@ func (t *Table) SameLayout(o *Table) bool {
 		t.TimeUnit != o.TimeUnit || t.Origin != o.Origin || t.Width != o.Width) {
 		return false
 	}
+	// A kept table may come back with other types for which CanReadAs holds.
+	isKept := t.Kept != nil || o.Kept != nil
 	for i := range t.Columns {
-		if k := o.ColumnByID(t.Columns[i].ID); k >= 0 && !StoredAlike(t.Columns[i].Type, o.Columns[k].Type) {
+		c, k := &t.Columns[i], o.ColumnByID(t.Columns[i].ID)
+		if k >= 0 && !StoredAlike(c.Type, o.Columns[k].Type) && (!isKept || c.Type.ID != o.Columns[k].Type.ID) {
 			return false
 		}
 	}

@@ -17,7 +17,7 @@ type Publication struct {
 
 // IsPublishable reports whether a publication can cover the table.
 func (t *Table) IsPublishable() bool {
-	return t.Materialized == nil && t.RollupID() == 0 && !TemporaryNamespace(t.Namespace) && !t.Feed.IsUnlogged
+	return t.Materialized == nil && t.RollupID() == 0 && t.Kept == nil && !TemporaryNamespace(t.Namespace) && !t.Feed.IsUnlogged
 }
 
 // IsListedIn reports whether a publication names the table.

@@ -231,6 +231,8 @@ type Table struct {
 	// MergeAfter is the option merge_after in µs, NeverMerge, or 0 for the default. MergeAge applies it.
 	MergeAfter int64
 	Feed       Feed
+	// Kept is set if the table only keeps the rows that DDL has taken from another; see kept.go.
+	Kept *Kept
 }
 
 // KeyOrder returns the ordinals that lead the row key: none in a table whose rows have ids alone.

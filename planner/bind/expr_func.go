@@ -29,7 +29,7 @@ func (b *Binder) functionName(e *ast.FuncCall, sc *scope) (string, error) {
 	switch ns := n.Parts[len(n.Parts)-2]; {
 	case ns == "pg_catalog", ns == "public",
 		ns == "information_schema" && strings.HasPrefix(name, "_pg_"),
-		ns == "fasti" && (name == "compact" || function.ManagesNodes(name)):
+		ns == "fasti" && (name == "compact" || function.ManagesNodes(name) || function.Undoes(name)):
 		return name, nil
 	case !b.NamespaceExists(ns):
 		return "", sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", ns).At(n.Pos)
@@ -210,8 +210,8 @@ func (b *Binder) resolveBound(name string, e *ast.FuncCall, args []expr.Expr, na
 		return nil, nil, err
 	}
 	b.changesTables = b.changesTables || sig.ChangesTables
-	// These two call the time partitioning function of a hypertable that has one.
-	b.callsRoutines = b.callsRoutines || (sig.Name == "show_chunks" || sig.Name == "drop_chunks") && !b.onlyAnalyzing()
+	// The first two call the time partitioning function of a hypertable that has one, and undrop runs statements.
+	b.callsRoutines = b.callsRoutines || (sig.Name == "show_chunks" || sig.Name == "drop_chunks" || sig.Name == "undrop") && !b.onlyAnalyzing()
 	args, err = b.order(sig, args, order, e.Pos)
 	return sig, args, err
 }

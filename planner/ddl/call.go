@@ -111,7 +111,7 @@ func (c *Call) Table(view *catalog.View, name string) (*schema.Table, error) {
 		return nil, sqlerr.New(sqlerr.InvalidParameterValue, "%s cannot be NULL", name)
 	}
 	id := uint32(c.Int(name))
-	if t := view.TableByID(schema.TableID(id)); t != nil {
+	if t := view.TableByID(schema.TableID(id)); t != nil && t.Kept == nil {
 		return t, nil
 	}
 	o := view.ObjectByID(schema.ObjectID(id))

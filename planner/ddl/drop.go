@@ -95,6 +95,18 @@ func (d *dropper) add(id schema.ObjectID, what string) {
 			for _, child := range d.View.PartitionsOf(t) {
 				d.add(schema.ObjectID(child.ID), d.b.DescribeTable(child)) // without a word: it is a part of the table
 			}
+			if t.Kept != nil {
+				d.addKeptPartitions(t)
+			}
+		}
+	}
+}
+
+// addKeptPartitions takes along the partitions that were dropped with the table that t keeps.
+func (d *dropper) addKeptPartitions(t *schema.Table) {
+	for _, child := range d.View.KeptTables() {
+		if child.Kept.Parent == t.ID {
+			d.add(schema.ObjectID(child.ID), d.b.DescribeTable(child))
 		}
 	}
 }

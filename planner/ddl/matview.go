@@ -47,6 +47,9 @@ func (b *binder) createMaterializedView(s *ast.CreateMaterializedView) (*bound.S
 	if t.Temporary != 0 {
 		return nil, sqlerr.NotSupported("a materialized view in a temporary schema").At(s.Name.Pos)
 	}
+	if !slices.ContainsFunc(s.Options, func(o ast.Option) bool { return o.Name == "gc_ttl" }) {
+		t.History = 0 // fasti.default_gc_ttl is not for rows that can be computed again
+	}
 	definition.View.Columns = nil
 	t.Materialized, t.Depends = &schema.Materialized{Query: *definition.View, Populated: s.WithData}, definition.Depends
 	return st, nil

@@ -147,7 +147,23 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 	if t.RetentionSuspended() { // a dump of such a table must restore
 		st.Notices = append(st.Notices, SuspendedRetention(t))
 	}
-	return b.setDeadlines(t, deadlines, false)
+	if err := b.setDeadlines(t, deadlines, false); err != nil || seen["gc_ttl"] {
+		return err
+	}
+	return b.defaultHistory(t)
+}
+
+// defaultHistory applies fasti.default_gc_ttl to a new table. It leaves out queues and time-partitioned
+// tables, which old row versions would slow down.
+func (b *binder) defaultHistory(t *schema.Table) error {
+	_, isQueue := t.Due()
+	if b.Options.Setting == nil || isQueue || t.Sliced() || t.Partitioning != nil || schema.TemporaryNamespace(t.Namespace) {
+		return nil
+	}
+	if text, ok := b.Options.Setting("fasti.default_gc_ttl"); ok {
+		return b.history(t, &option{text: text, pos: -1})
+	}
+	return nil
 }
 
 // tunesHeap reports whether an option tunes PostgreSQL's storage or its vacuum, and

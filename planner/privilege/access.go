@@ -24,6 +24,8 @@ type Access struct {
 	Any  bool
 	// Unpopulated marks a materialized view that has no data, so that the statement cannot run.
 	Unpopulated bool
+	// IsKept marks a kept table.
+	IsKept bool
 	// Read, Inserted and Updated are the columns for which Select, Insert and Update
 	// are enough; none: any one column.
 	Read, Inserted, Updated []schema.ColumnID
@@ -90,6 +92,9 @@ func (a *Access) allowed(v *catalog.View, role schema.ObjectID) bool {
 	var target Target
 	var columns []schema.Column
 	if t := v.TableByID(schema.TableID(a.Relation)); t != nil {
+		if t.Kept != nil {
+			return false // it has lost the grants and policies that protected its rows
+		}
 		target, columns = Table(t), t.Columns
 	} else if o := v.ObjectByID(a.Relation); o != nil {
 		target = Object(o)

@@ -27,7 +27,7 @@ func (r *Resolver) RequireTable(t *schema.Table, virtual bool, need schema.Privi
 		return nil
 	}
 	a := &privilege.Access{Relation: schema.ObjectID(t.ID), Kind: t.Kind(), Name: t.Name, As: r.ViewOwner, Need: need}
-	a.Unpopulated = t.Materialized != nil && !t.Materialized.Populated
+	a.Unpopulated, a.IsKept = t.Materialized != nil && !t.Materialized.Populated, t.Kept != nil
 	r.Access = append(r.Access, a)
 	return a
 }
@@ -70,6 +70,9 @@ func (r *Resolver) CheckSchemaUsage(n ast.Name) error {
 
 // CheckSchemaPrivilege checks a privilege on a schema. It accepts a schema that does not exist.
 func (r *Resolver) CheckSchemaPrivilege(name string, p schema.Privilege) error {
+	if name == schema.KeptNamespace && !r.IsSuperuser() {
+		return privilege.Denied("schema", name)
+	}
 	o := r.View().Object(schema.NamespaceObject, "", name)
 	if o == nil || schema.TemporaryNamespace(name) {
 		return nil

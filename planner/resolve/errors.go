@@ -35,3 +35,9 @@ func PermissionError(format string, args ...any) *sqlerr.Error {
 
 // JoinName joins the parts of a qualified name with dots, without quoting them.
 func JoinName(parts []string) string { return strings.Join(parts, ".") }
+
+// KeptTableError refuses to change a kept table.
+func KeptTableError(name string) error {
+	return sqlerr.New(sqlerr.WrongObjectType, "kept table \"%s\" can only be read or dropped", name).
+		WithHint("Bring it back with fasti.undrop, or copy its rows.")
+}

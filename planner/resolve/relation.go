@@ -181,7 +181,7 @@ func (r *Resolver) LookupTable(n ast.Name) (t *schema.Table, virtual bool, err e
 			path = append([]string{"pg_catalog"}, path...)
 		}
 		for _, ns := range path {
-			if t, virtual = r.Options.Catalog.Table(ns, parts[0]); t != nil {
+			if t, virtual = r.Options.Catalog.Table(ns, parts[0]); t != nil && t.Kept == nil { // pg_kept is on no search path
 				return t, virtual, nil
 			}
 		}

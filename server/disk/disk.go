@@ -252,6 +252,13 @@ func (w *Watcher) Spare() int64 {
 	return int64(min(free, math.MaxInt64)) - int64(MarksOf(total).Low)
 }
 
+// Shortage returns how many bytes are missing until twice Marks.Low are free. It is not positive if that many
+// are. Data that is only kept as a precaution has to go then, well before writes are refused.
+func (w *Watcher) Shortage() int64 {
+	free, total := w.Space()
+	return int64(2*MarksOf(total).Low) - int64(min(free, math.MaxInt64))
+}
+
 // Space returns the free bytes of the disk and all that it has, 0 when there is none.
 func (w *Watcher) Space() (free, total uint64) {
 	if w == nil {

@@ -132,7 +132,7 @@ func (k *check) progress(done, all uint64) {
 // tables is the inspector that verifies all tables.
 func (k *check) tables(ctx context.Context, _ *Node, c *coordinator) error {
 	view, db := c.catalog.View(), c.db
-	for _, t := range view.Tables() {
+	for _, t := range view.TablesWithKept() {
 		name := t.Namespace + "." + t.Name
 		report := func(err error) { k.report(fmt.Errorf("table %s: %w", name, err)) }
 		derive, end, err := deriveOf(ctx, view, t)

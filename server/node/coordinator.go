@@ -141,6 +141,7 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 	c.onClose(every(janitorEvery, n.asManager(cleaner.run)))
 	c.onClose(every(expireEvery, (&expirer{catalog: c.catalog, db: c.db, log: n.log, inCharge: n.expires, state: n.tableState}).dropUnwrittenShards))
 	c.onClose(every(expireEvery, (&indexSweeper{n: n, c: c}).run))
+	n.startPurging(c)
 	n.openJobs(c)
 	n.startMover(c)
 	remover := &expiry.Remover{
@@ -310,6 +311,7 @@ func (n *Node) openEngine(c *coordinator, registry *settings.Registry, system *s
 		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, Memory: c.engine.Memory, Spool: n.spool, Values: values,
 		Workers: c.engine.Workers, Version: Version, Clock: c.engine.Clock, Statistics: samples.Of,
 	}
+	c.engine.Kept = n.newKeptService(c)
 	c.db.OnDrop(c.engine.Rollups.BeforeDrop)
 	c.db.FilterExpiry(c.engine.Rollups.Droppable)
 }

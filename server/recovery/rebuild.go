@@ -25,7 +25,11 @@ func (r *repair) verifyIndexes(ctx context.Context, view *catalog.View, t *schem
 		name := describeTable(view, t)
 		r.say("verifying the indexes of %s", name)
 		agree, err := r.indexesAgree(ctx, view, t)
-		if err == nil && !agree {
+		if err == nil && !agree && t.Kept != nil {
+			// A kept table has no schema for the rows that a rebuild sets aside.
+			r.say("WARNING: dropping %s, which is only kept, because its keys disagree with the surviving rows", name)
+			_, err = r.query(ctx, t, "DROP TABLE "+quoteTable(t))
+		} else if err == nil && !agree {
 			r.say("rebuilding %s, because its indexes disagree with the surviving rows", name)
 			err = r.rebuild(ctx, t)
 		}

@@ -90,7 +90,7 @@ func (r *repair) repairTables(ctx context.Context) error {
 // writes come first.
 func (r *repair) eachTable(ctx context.Context, verify func(context.Context, *catalog.View, *schema.Table) error) error {
 	var failures []error
-	tables, shards := r.node.Catalog.View().Tables(), r.node.Cluster.View()
+	tables, shards := r.node.Catalog.View().TablesWithKept(), r.node.Cluster.View()
 	for _, refusesWrites := range []bool{true, false} {
 		for _, t := range tables {
 			if t.Temporary != 0 || shards.IsUnverified(t.Storage()) != refusesWrites || ctx.Err() != nil {
@@ -208,7 +208,7 @@ func (r *repair) adoptOrDropShards(ctx context.Context) error {
 // Otherwise writes to them would fail.
 func (r *repair) openMissingShards(ctx context.Context) error {
 	view := r.node.Cluster.View()
-	for _, t := range r.node.Catalog.View().Tables() {
+	for _, t := range r.node.Catalog.View().TablesWithKept() {
 		byGroup := map[schema.GroupID][]replica.ShardOpen{}
 		for _, s := range view.AllShards(t.Storage()) {
 			open := replica.ShardOpen{ID: s.ID, MaxRows: t.MaxRows}

@@ -100,7 +100,7 @@ func (p *plan) reportLosses() {
 func (p *plan) reportTables(rangesOf func(*schema.Table) []timeRange) {
 	p.say("A transaction that wrote to several groups may have survived only in part.")
 	intact := 0
-	for _, t := range p.catalog.Tables() {
+	for _, t := range p.catalog.TablesWithKept() {
 		if t.Temporary != 0 {
 			continue
 		}

@@ -236,7 +236,7 @@ func (p *plan) chooseMetadata() (err error) {
 	if p.catalog, err = catalog.SalvagedView(p.metadata.metadata); err != nil {
 		return fmt.Errorf("cannot use the metadata in %s: %w", p.metadata.path, err)
 	}
-	for _, t := range p.catalog.Tables() {
+	for _, t := range p.catalog.TablesWithKept() {
 		p.lastTimestamp = max(p.lastTimestamp, t.Since, t.Changed)
 		for i := range t.Indexes {
 			p.lastTimestamp = max(p.lastTimestamp, t.Indexes[i].Since)

@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/server/internal/maintenance"
 	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/internal/timescale"
+	"github.com/dejaq/fasti/server/internal/undo"
 	"github.com/dejaq/fasti/server/rollup"
 	"github.com/dejaq/fasti/server/syscat"
 	"github.com/dejaq/fasti/sql/function"
@@ -149,5 +150,8 @@ var _ system.TableManager = functions{}
 
 // Manage is system.TableManager's.
 func (f functions) Manage(q *op.Context, sig *function.Signature, argTypes []types.Type, args []vector.Datum) ([][]vector.Datum, error) {
+	if function.Undoes(sig.Name) {
+		return undo.Call(f.s.forUndo(), q, sig, argTypes, args)
+	}
 	return timescale.Call(f.s.forTimescale(), q, sig, argTypes, args)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/server/internal/maintenance"
 	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/internal/timescale"
+	"github.com/dejaq/fasti/server/internal/undo"
 	"github.com/dejaq/fasti/server/syscat"
 	"github.com/dejaq/fasti/server/udf"
 )
@@ -18,6 +19,11 @@ func (s *Session) forMaintenance() maintenance.Session {
 
 func (s *Session) forTimescale() timescale.Session {
 	return timescale.Session{Runner: s.runner, Engine: s.runner.Engine, Routines: s.runner.Routines}
+}
+
+func (s *Session) forUndo() undo.Session {
+	r := s.runner
+	return undo.Session{Runner: r, Engine: r.Engine, Vars: r.Vars, Sequences: r.Sequences, Routines: r.Routines}
 }
 
 func (s *Session) forDump() *dump.Session {

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/charset"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
@@ -167,12 +169,35 @@ func millisecondsFrom(name string, least int64) func(string) (string, error) {
 		case ms < 0:
 			return strconv.FormatInt(ms, 10), nil
 		}
-		for _, u := range timeUnits {
-			if unit := int64(u.ms); ms != 0 && unit != 0 && ms%unit == 0 {
-				return strconv.FormatInt(ms/unit, 10) + u.name, nil
-			}
+		return formatMilliseconds(ms), nil
+	}
+}
+
+// formatMilliseconds writes a duration that is not negative with the largest unit that is exact.
+func formatMilliseconds(ms int64) string {
+	for _, u := range timeUnits {
+		if unit := int64(u.ms); ms != 0 && unit != 0 && ms%unit == 0 {
+			return strconv.FormatInt(ms/unit, 10) + u.name
 		}
-		return "0", nil
+	}
+	return "0"
+}
+
+// period checks a duration that is written as an interval, as the options of tables are: '1h' or '1 hour'.
+// A number without a unit means seconds, and a month has 30 days.
+func period(name string) func(string) (string, error) {
+	return func(text string) (string, error) {
+		d, err := value.Parse(types.Of(types.Interval), text, value.Default())
+		if err != nil {
+			return "", Invalid(name, text).WithHint("Write an interval, such as '1 hour'.")
+		}
+		const day, maxMilliseconds = 86400e3, 100 * 366 * 86400e3
+		iv := vector.IntervalOf(d.W)
+		ms := (float64(iv.Months)*30+float64(iv.Days))*day + float64(iv.Micros)/1e3
+		if ms < 0 || ms > maxMilliseconds {
+			return "", Invalid(name, text).WithHint("The interval must be between 0 and 100 years.")
+		}
+		return formatMilliseconds(int64(math.Ceil(ms))), nil
 	}
 }
 

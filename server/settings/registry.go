@@ -57,6 +57,8 @@ func settingList(version string, maxConnections int, zones *value.Zones) []Defin
 		{"default_transaction_read_only", "off", true, false, boolean("default_transaction_read_only"), "Sets the default read-only status of new transactions."},
 		{"fasti.batch_rows", "4096", false, false, integer("fasti.batch_rows", 1, vector.MaxRows), "Sets the most rows that operators pass on at once; for tests."},
 		{"fasti.count_hidden_rows", "off", false, false, boolean("fasti.count_hidden_rows"), "Shows all counts of a plan under row security, if the session user is a superuser."},
+		{"fasti.default_gc_ttl", "0", false, false, period("fasti.default_gc_ttl"), "Sets the gc_ttl of new regular tables that have no due_column."},
+		{"fasti.keep_dropped", "1h", false, false, period("fasti.keep_dropped"), "Sets how long the rows of dropped and truncated tables are kept; 0 erases them at once."},
 		{"fasti.reuse_plans", "on", false, false, boolean("fasti.reuse_plans"), "Reuses the plan of a query that comes again with other literals."},
 		{"fasti.pushdown", "on", false, false, boolean("fasti.pushdown"), "Runs parts of a query on the nodes that hold its rows."},
 		{"fasti.shortcuts", "on", false, false, boolean("fasti.shortcuts"), "Lets statements take shortcuts for their snapshots, locks and writes; off is for tests."},
@@ -145,5 +147,5 @@ func IsRole(name string) bool {
 
 // IsForSuperusers reports whether a parameter guards the data or the node, so that only a superuser may change it.
 func IsForSuperusers(name string) bool {
-	return IsForAudit(name) || slices.Contains([]string{"session_replication_role", "temp_file_limit"}, strings.ToLower(name))
+	return IsForAudit(name) || slices.Contains([]string{"session_replication_role", "temp_file_limit", "fasti.keep_dropped"}, strings.ToLower(name))
 }

@@ -44,6 +44,9 @@ type Values struct {
 	// The timeouts are 0 if there is none.
 	StatementTimeout, LockTimeout, IdleSessionTimeout, IdleInTransactionTimeout, TransactionTimeout, WALSenderTimeout time.Duration
 
+	// KeepDropped is how long the rows that DDL takes from a table are kept, or 0.
+	KeepDropped time.Duration
+
 	// LogMinDuration is the duration from which statements are logged. It is negative for none.
 	LogMinDuration time.Duration
 	Audit          audit.Policy
@@ -129,6 +132,7 @@ func (v *Variables) rebuild() {
 		MaxQueryMemory:           v.bytes("max_query_memory"),
 		WorkMem:                  v.bytes("work_mem"),
 		TempFileLimit:            v.bytes("temp_file_limit"),
+		KeepDropped:              v.duration("fasti.keep_dropped"),
 		BatchRows:                checked(strconv.Atoi(v.text("fasti.batch_rows"))),
 	}
 	values.bytes, values.allocated, values.system = v.size, v.allocated, v.system

@@ -54,7 +54,7 @@ func (r *Reader) chunkByOID(oid uint32) (name string, ok bool) {
 
 // chunkByName returns the OID of a chunk that is named as by show_chunks, or with quotation marks.
 func (r *Reader) chunkByName(name string) (oid uint32, ok bool) {
-	if parts, err := splitName(name); err == nil {
+	if parts, err := SplitName(name); err == nil {
 		name = strings.Join(parts, ".")
 	}
 	if !strings.Contains(name, " ") {

@@ -251,7 +251,7 @@ func (c *call) viewDefinition() (vector.Datum, error) {
 
 // regclass finds a relation by its name as SQL writes it.
 func (r *Reader) regclass(text string) (uint32, error) {
-	parts, err := splitName(text)
+	parts, err := SplitName(text)
 	if err != nil {
 		return 0, err
 	}
@@ -268,8 +268,8 @@ func (r *Reader) regclass(text string) (uint32, error) {
 	return 0, sqlerr.New(sqlerr.UndefinedTable, "relation \"%s\" does not exist", strings.Join(parts, "."))
 }
 
-// splitName reads a qualified name as SQL writes it.
-func splitName(text string) ([]string, error) {
+// SplitName reads a qualified name as SQL writes it.
+func SplitName(text string) ([]string, error) {
 	var parts []string
 	rest := strings.TrimSpace(text)
 	for {

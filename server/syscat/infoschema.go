@@ -564,7 +564,7 @@ func (r *Reader) grants(w row, owner, list, letters string, f func(grantor, gran
 	for _, item := range acl {
 		grantee, privileges := splitACL(item)
 		grantor := item[strings.LastIndexByte(item, '/')+1:]
-		if parts, err := splitName(grantor); err == nil {
+		if parts, err := SplitName(grantor); err == nil {
 			grantor = parts[0]
 		}
 		own := owner != "" && grantee == r.roleName(w.oid(owner))

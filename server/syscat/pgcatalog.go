@@ -353,7 +353,7 @@ func (r *Reader) attributeRows(e *emitter) error {
 // function's, else "expr".
 func expressionName(sql string) string {
 	if isCall(sql) {
-		parts, err := splitName(sql[:strings.IndexByte(sql, '(')])
+		parts, err := SplitName(sql[:strings.IndexByte(sql, '(')])
 		if err == nil {
 			return parts[len(parts)-1]
 		}

@@ -129,7 +129,7 @@ func (c *call) objectNamed(kind privileged, text string) (row, error) {
 	if kind.class.namespace != "" {
 		name, _, _ := strings.Cut(text, "(")
 		var err error
-		if parts, err = splitName(name); err != nil {
+		if parts, err = SplitName(name); err != nil {
 			return row{}, err
 		}
 	}
@@ -277,7 +277,7 @@ func (r *Reader) may(role row, word string, object row, column string, wanted []
 func (r *Reader) has(role, id schema.ObjectID, word, column string, wanted []wish) (yes, known bool) {
 	var target privilege.Target
 	var columns []schema.Column
-	if t := r.view.TableByID(schema.TableID(id)); t != nil {
+	if t := r.view.TableByID(schema.TableID(id)); t != nil && t.Kept == nil {
 		target, columns = privilege.Table(t), t.Columns
 	} else if o := r.view.ObjectByID(id); o != nil && o.Kind != schema.RoleObject {
 		target = privilege.Object(o)
@@ -333,7 +333,7 @@ func splitACL(item string) (grantee, privileges string) {
 		return "", ""
 	}
 	grantee = item[:at]
-	if parts, err := splitName(grantee); err == nil && grantee != "" {
+	if parts, err := SplitName(grantee); err == nil && grantee != "" {
 		grantee = parts[0]
 	}
 	return grantee, item[at+1:]

@@ -168,7 +168,7 @@ func (r *Reader) catalogOIDOf(t types.ID, text string) (uint32, error) {
 		parts = operatorParts(text)
 	} else {
 		var err error
-		if parts, err = splitName(text); err != nil {
+		if parts, err = SplitName(text); err != nil {
 			return 0, err
 		}
 	}
@@ -205,7 +205,7 @@ func (r *Reader) catalogOIDOf(t types.ID, text string) (uint32, error) {
 func operatorParts(text string) []string {
 	text = strings.TrimSpace(text)
 	if i := strings.LastIndexByte(text, '.'); i > 0 {
-		if parts, err := splitName(text[:i]); err == nil {
+		if parts, err := SplitName(text[:i]); err == nil {
 			return append(parts, text[i+1:])
 		}
 	}
@@ -237,7 +237,7 @@ func (r *Reader) signatureOID(reg, text string) (uint32, error) {
 	parts := operatorParts(head)
 	if reg == "regprocedure" {
 		var err error
-		if parts, err = splitName(head); err != nil {
+		if parts, err = SplitName(head); err != nil {
 			return 0, err
 		}
 	}
@@ -314,9 +314,9 @@ func (r *Reader) elementOID(text string) (uint32, error) {
 	}[plain]; ok {
 		return r.named(classType, pgCatalog, alias)[0].oid("oid"), nil
 	}
-	parts, err := splitName(plain)
+	parts, err := SplitName(plain)
 	if strings.Contains(text, `"`) {
-		parts, err = splitName(text)
+		parts, err = SplitName(text)
 	}
 	if err != nil {
 		return 0, err

@@ -121,7 +121,7 @@ func (v *Validator) validateTable(ctx context.Context, view *cluster.View, reads
 		// The catalog is read after the rows, because a table or an index loses them only after the
 		// catalog has changed. TRUNCATE and rewrites also give a table another storage ID.
 		tbl := v.env.Sites.Local.Table(reads.storage)
-		if tbl == nil {
+		if tbl == nil || tbl.Kept != nil {
 			return ErrChanged
 		}
 		if slices.ContainsFunc(q.spans, func(s readSpan) bool { return s.index != 0 && tbl.Index(s.index) == nil }) {

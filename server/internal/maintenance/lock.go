@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -83,6 +84,9 @@ func lockable(r Session, name ast.Name, m tablelock.Mode) (storages []schema.Tab
 		if t := a.View.TableByID(schema.TableID(id)); t != nil {
 			if t.Materialized != nil {
 				return nil // as in PostgreSQL, locking a view leaves out the materialized views below it
+			}
+			if t.Kept != nil {
+				return cmp.Or(privilege.Check(a.View, a.Current.ID, []*privilege.Access{&access}), resolve.KeptTableError(t.Name))
 			}
 			access.Name = t.Name
 			for _, each := range a.View.WithPartitions(t) {

@@ -169,6 +169,9 @@ func namedTable(r Session, n ast.Name) (*schema.Table, error) {
 		}
 		return t != nil || found != nil
 	})
+	if found != nil && found.Kept != nil {
+		return nil, resolve.KeptTableError(found.Name)
+	}
 	return found, err
 }
 
@@ -183,7 +186,7 @@ func find(r Session, n ast.Name, has func(namespace, name string) bool) error {
 			return err
 		}
 		namespaces = []string{names.CanonicalNamespace(n.Parts[k-2])}
-		if _, ok := r.View().Namespace(namespaces[0]); !ok {
+		if _, ok := r.View().Namespace(namespaces[0]); !ok && namespaces[0] != schema.KeptNamespace {
 			return sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", namespaces[0])
 		}
 	}

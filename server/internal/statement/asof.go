@@ -32,26 +32,34 @@ func (r *Runner) readsPast(ctx context.Context, asOf ast.Expr) error {
 
 // readPast lets the transaction, which has not begun to read, read at a past time only.
 func (r *Runner) readPast(ctx context.Context, asOf ast.Expr) error {
-	now, err := r.Engine.DB.Now(ctx)
-	if err != nil {
-		return r.Translate(err)
-	}
-	t, err := r.systemTime(asOf, timeOf(now))
+	t, at, err := r.PastTime(ctx, asOf)
 	if err != nil {
 		return err
 	}
-	if t.After(timeOf(now).Add(time.Millisecond)) {
-		return sqlerr.New(sqlerr.InvalidParameterValue, "AS OF SYSTEM TIME: cannot specify timestamp in the future (%s > %s)",
-			t.UTC().Format(time.RFC3339Nano), timeOf(now).UTC().Format(time.RFC3339Nano)).At(ast.Start(asOf))
-	}
-	// What was committed within the millisecond is seen: its client may have asked for the
-	// time after that.
-	at := schema.Timestamp(max(0, t.UnixMilli())+1)<<schema.LogicalBits - 1
-	if err := r.Txn().ReadAt(ctx, min(at, now)); err != nil {
+	if err := r.Txn().ReadAt(ctx, at); err != nil {
 		return r.Translate(err)
 	}
 	r.tx.asOf = t
 	return nil
+}
+
+// PastTime returns the time that the expression of an AS OF SYSTEM TIME means, and the timestamp to read at.
+func (r *Runner) PastTime(ctx context.Context, asOf ast.Expr) (t time.Time, at schema.Timestamp, err error) {
+	now, err := r.Engine.DB.Now(ctx)
+	if err != nil {
+		return t, 0, r.Translate(err)
+	}
+	if t, err = r.systemTime(asOf, timeOf(now)); err != nil {
+		return t, 0, err
+	}
+	if t.After(timeOf(now).Add(time.Millisecond)) {
+		return t, 0, sqlerr.New(sqlerr.InvalidParameterValue, "AS OF SYSTEM TIME: cannot specify timestamp in the future (%s > %s)",
+			t.UTC().Format(time.RFC3339Nano), timeOf(now).UTC().Format(time.RFC3339Nano)).At(ast.Start(asOf))
+	}
+	// What was committed within the millisecond is seen: its client may have asked for the
+	// time after that.
+	at = schema.Timestamp(max(0, t.UnixMilli())+1)<<schema.LogicalBits - 1
+	return t, min(at, now), nil
 }
 
 // timeOf returns the time that a timestamp of the oracle was taken at.

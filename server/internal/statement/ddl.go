@@ -113,6 +113,11 @@ func (r *Runner) lockForDDL(ctx context.Context, st *Statement, plan *Plan, held
 		held.isSynced, held.storages = true, map[schema.TableID]bool{}
 	}
 	for _, id := range storages {
+		if x := r.View().Stored(id); x != nil && x.Kept != nil {
+			if err := t.LockKeptTable(ctx, id, true); err != nil && !errors.Is(err, txn.ErrTableGone) {
+				return false, r.Translate(err)
+			}
+		}
 		// A transaction that has changed the table in the meantime has also changed the catalog.
 		if err := change(ctx, id); err != nil && !errors.Is(err, txn.ErrTableGone) {
 			return false, r.Translate(err)
@@ -123,15 +128,21 @@ func (r *Runner) lockForDDL(ctx context.Context, st *Statement, plan *Plan, held
 }
 
 // definitions is the catalog of the session's transaction, as DDL operators change it.
-type definitions struct{ runner *Runner }
+type definitions struct {
+	runner *Runner
+	// tag is that of the statement, or "" for a change without a plan.
+	tag string
+}
 
 // Apply makes a change, and then checks what can be judged only by the resulting catalog. After an
 // error the caller's rollback undoes the change.
 func (d definitions) Apply(ctx context.Context, c *schema.Change) (*schema.Change, error) {
 	r := d.runner
 	before := r.PlanOptions(r.View(), nil, r.ValuesNow())
+	endings := r.endingsAfter(ctx, c, d.tag)
 	made, err := r.tx.catalog.Apply(ctx, c)
 	if err == nil {
+		r.tx.endings = endings
 		err = r.memory.chargeChange(&r.tx, made, before.View, r.Engine.Catalog.View())
 	}
 	if err != nil {
@@ -221,6 +232,7 @@ func (r *Runner) commitRows(ctx context.Context, t *txn.Txn, c *catalog.Tx) erro
 		r.giveUp(c)
 		return err
 	}
+	r.keepEnded(ctx, t, c)
 	var gone []schema.TableID
 	err := t.CommitWith(ctx, func(ctx context.Context, with txn.With) (err error) {
 		gone, err = c.Commit(ctx, catalog.Rows(with))
@@ -274,7 +286,7 @@ func (r *Runner) RemoveStorages(storages []schema.TableID) {
 
 // ApplyChange makes a change of the catalog for which there is no plan. The caller has locked its tables.
 func (r *Runner) ApplyChange(ctx context.Context, c *schema.Change) (*schema.Change, error) {
-	return definitions{r}.Apply(ctx, c)
+	return definitions{runner: r}.Apply(ctx, c)
 }
 
 // ConcurrentIndex returns the plan of CREATE INDEX CONCURRENTLY, nil for another.

@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/server/jobs"
+	"github.com/dejaq/fasti/server/kept"
 	"github.com/dejaq/fasti/server/monitor"
 	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/server/rollup"
@@ -55,6 +56,8 @@ type Engine struct {
 	ConfirmedClock func() (time.Time, error)
 	// Rollups refreshes continuous aggregates.
 	Rollups *rollup.Service
+	// Kept keeps the rows of dropped tables. If it is nil, none are kept.
+	Kept *kept.Service
 	// Skeletons caches parsed statement shapes.
 	Skeletons *skel.Cache
 	// Memory is the node's budget for running statements.

@@ -48,6 +48,9 @@ func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (o
 	o := operators{txn: executor.Over(t)}
 	env := r.Env(o.txn)
 	env.Input, env.Profile = how.Input, how.Profile
+	if p.DDL {
+		env.Catalog = definitions{runner: r, tag: p.Tag}
+	}
 	if how.ReplaceTxn != nil {
 		env.Txn = how.ReplaceTxn.Replace(o.txn)
 	} else if o.load = newQueryLoad(r, e.Plan); o.load != nil {
@@ -73,7 +76,7 @@ func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (o
 
 // Env returns the surroundings of operators that run in t.
 func (r *Runner) Env(t *executor.Bound) *executor.Env {
-	env := &executor.Env{Txn: t, DB: t.Txn, Catalog: definitions{r}, Virtual: r.virtualTables(), Keys: r.foreign.Watch, Triggers: r.triggers}
+	env := &executor.Env{Txn: t, DB: t.Txn, Catalog: definitions{runner: r}, Virtual: r.virtualTables(), Keys: r.foreign.Watch, Triggers: r.triggers}
 	// A single node does not even look for parts of a plan that could run elsewhere.
 	if e := r.Engine; r.Vars.Values().Pushdown && len(e.Cluster.View().Nodes()) > 1 {
 		env.Pushdown = &fragment.Coordinator{Router: t, Network: e.DB.Network(), Version: e.Version}

@@ -114,6 +114,12 @@ func (rs routineSession) Try(ctx context.Context, body func() error) (caught *sq
 	return caught, nil
 }
 
+// Try runs body as the block of an exception handler does. It undoes the body after an error that such a
+// handler could catch, and returns that error as caught.
+func (r *Runner) Try(ctx context.Context, body func() error) (caught *sqlerr.Error, err error) {
+	return routineSession{r}.Try(ctx, body)
+}
+
 // mayCatch reports whether an exception handler may see e. It may not see the errors that have no
 // counterpart in PostgreSQL and that the session or the client answers with a retry. WHEN OTHERS
 // would otherwise turn a change of leader into a silently skipped statement.

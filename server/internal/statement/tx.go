@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/server/backup"
 	"github.com/dejaq/fasti/server/foreignkey"
+	"github.com/dejaq/fasti/server/kept"
 	"github.com/dejaq/fasti/server/notify"
 	"github.com/dejaq/fasti/server/quota"
 	"github.com/dejaq/fasti/server/settings"
@@ -77,8 +78,10 @@ type transaction struct {
 	saved      settings.Snapshot // settings at its beginning
 	points     []savepoint
 	// drops are the slices that the commit will remove.
-	drops  []pendingDrop
-	backup BackupState
+	drops []pendingDrop
+	// endings are the storages that the commit may keep.
+	endings kept.Endings
+	backup  BackupState
 }
 
 // BackupState is what the steps of a backup or a restore keep until their transaction ends.
@@ -98,6 +101,7 @@ type savepoint struct {
 	events  trigger.Deferred
 	notify  notify.Mark
 	drops   []pendingDrop
+	endings kept.Endings
 	samples *statistics.Pending
 	// statement is the number of the one that made it, in its transaction.
 	statement int
@@ -365,7 +369,7 @@ func (r *Runner) newSavepoint() savepoint {
 	p := savepoint{
 		saved: r.Vars.Save(), keys: r.foreign.Save(), events: r.triggers.Save(), notify: r.Notifications.Mark(), statement: r.tx.statements,
 		readOnly: r.tx.readOnly, drops: slices.Clone(r.tx.drops), cursors: r.host.DeclaredCursors(), definitions: r.memory.definitions,
-		samples: r.tx.samples,
+		samples: r.tx.samples, endings: r.tx.endings,
 	}
 	if r.tx.catalog != nil {
 		p.catalog = r.tx.catalog.Point
@@ -388,7 +392,7 @@ func (r *Runner) undoSince(p *savepoint) (catalogChanged bool) {
 	r.Vars.Restore(p.saved)
 	r.foreign.Restore(p.keys)
 	r.triggers.Restore(p.events)
-	r.tx.drops, r.tx.samples = slices.Clone(p.drops), p.samples
+	r.tx.drops, r.tx.samples, r.tx.endings = slices.Clone(p.drops), p.samples, p.endings
 	r.Notifications.RollbackTo(p.notify)
 	return catalogChanged
 }
