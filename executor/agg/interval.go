@@ -98,7 +98,7 @@ func divide(iv vector.Interval, by float64) vector.Interval {
 	if math.Abs(restSeconds) >= day {
 		whole := int32(restSeconds / day)
 		out.Days += whole
-		restSeconds -= float64(whole) * day
+		restSeconds -= float64(float64(whole) * day)
 	}
 	out.Days += int32(restDays)
 	out.Micros = int64(math.RoundToEven(float64(float64(iv.Micros)/by) + float64(restSeconds*1e6)))

@@ -91,7 +91,7 @@ func (p *percentile) want(f float64, n int) error {
 // place returns the position of the fraction f among n rows, which may lie between two of them.
 func (p *percentile) place(f float64, n int) float64 {
 	if p.between {
-		return f * float64(n-1)
+		return float64(f * float64(n-1))
 	}
 	return max(math.Ceil(f*float64(n)), 1) - 1
 }
@@ -153,7 +153,7 @@ func (p *percentile) at(f float64, n, i int, out *column) error {
 	if p.kind == vector.Float64 {
 		a, b := v.F64[lo], v.F64[hi]
 		if lo != hi {
-			a += part * (b - a)
+			a += float64(part * (b - a))
 		}
 		out.v.F64[i] = a
 		return nil

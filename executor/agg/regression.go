@@ -82,7 +82,7 @@ func (a *regressionAcc) merge(b regressionAcc) error {
 	by := a.n * b.n / n
 	c := regressionAcc{
 		n: n, sx: a.sx + b.sx, sy: a.sy + b.sy,
-		sxx: a.sxx + b.sxx + tx*tx*by, syy: a.syy + b.syy + ty*ty*by, sxy: a.sxy + b.sxy + tx*ty*by,
+		sxx: a.sxx + b.sxx + float64(tx*tx*by), syy: a.syy + b.syy + float64(ty*ty*by), sxy: a.sxy + b.sxy + float64(tx*ty*by),
 	}
 	for _, p := range [][3]float64{{c.sx, a.sx, b.sx}, {c.sy, a.sy, b.sy}, {c.sxx, a.sxx, b.sxx}, {c.syy, a.syy, b.syy}, {c.sxy, a.sxy, b.sxy}} {
 		if math.IsInf(p[0], 0) && !math.IsInf(p[1], 0) && !math.IsInf(p[2], 0) {

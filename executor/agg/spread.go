@@ -79,7 +79,7 @@ func squareRoot(d decimal.Decimal) (decimal.Decimal, error) {
 
 // roundedRoot returns the square root of hi·2^64 + lo, which is below 2^124, rounded to the nearest integer.
 func roundedRoot(hi, lo uint64) int64 {
-	r := uint64(math.Sqrt(float64(hi)*(1<<64) + float64(lo)))
+	r := uint64(math.Sqrt(float64(float64(hi)*(1<<64)) + float64(lo)))
 	if r == 0 {
 		return 0
 	}

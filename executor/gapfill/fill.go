@@ -100,7 +100,7 @@ func (f *filler) row(g *GapFill, src, first, end uint32, t int64) {
 	t = min(max(t, from.t), to.t)
 	p := point{at: len(f.rows) - 1, x: from.x, n: between(from.n, to.n, from.t, to.t, t)}
 	if from.x != to.x { // else the same in every digit
-		p.x = (from.x*float64(to.t-t) + to.x*float64(t-from.t)) / float64(to.t-from.t)
+		p.x = (float64(from.x*float64(to.t-t)) + float64(to.x*float64(t-from.t))) / float64(to.t-from.t)
 	}
 	f.points = append(f.points, p)
 }

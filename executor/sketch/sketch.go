@@ -244,7 +244,7 @@ func (s *Sketch) Rank(v float64) float64 {
 	add := func(b bucket, under, own bool) {
 		switch {
 		case own:
-			below += float64(b.n) / 2
+			below += float64(float64(b.n) / 2)
 		case under:
 			below += float64(b.n)
 		}

@@ -114,7 +114,7 @@ func (d Decimal) powerInt(e int64, scale int) (Decimal, error) {
 		return Decimal{scale: uint16(scale)}, nil
 	}
 	digits, weight := d.Abs().leading(4)
-	size := float64(e) * (math.Log10(digits) + float64(weight)) // of the result, in digits
+	size := float64(float64(e) * (float64(math.Log10(digits)) + float64(weight))) // of the result, in digits
 	switch {
 	case size > 3*math.MaxInt16*4:
 		return Decimal{}, ErrOverflow

@@ -112,7 +112,7 @@ func (d Decimal) lnWeight() int {
 		return weight*4 + int(math.Log10(float64(first)))
 	}
 	digits, weight := d.leading(2)
-	l := math.Abs(math.Log(digits) + float64(weight)*2.302585092994046)
+	l := math.Abs(math.Log(digits) + float64(float64(weight)*2.302585092994046))
 	return int(math.Log10(l))
 }
 
@@ -131,7 +131,7 @@ func (d Decimal) leading(n int) (digits float64, weight int) {
 				group += int(text[i] - '0')
 			}
 		}
-		digits = digits*10000 + float64(group)
+		digits = float64(digits*10000) + float64(group)
 		text = text[min(size, len(text)):]
 		if n--; n == 0 || len(text) == 0 {
 			return digits, weight

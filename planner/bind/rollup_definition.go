@@ -249,7 +249,7 @@ func checkBucket(bucket schema.Bucket, t types.ID) error {
 	switch {
 	case w.Months != 0 && (w.Days != 0 || w.Micros != 0):
 		return sqlerr.New(sqlerr.FeatureNotSupported, "month intervals cannot have day or time component")
-	case w.Months < 0, w.Months == 0 && float64(w.Days)*day+float64(w.Micros) <= 0:
+	case w.Months < 0, w.Months == 0 && float64(float64(w.Days)*day)+float64(w.Micros) <= 0:
 		return sqlerr.New(sqlerr.InvalidParameterValue, "period must be greater than 0")
 	case infinite:
 		return sqlerr.New(sqlerr.InvalidParameterValue, "invalid origin value: infinity")

@@ -333,7 +333,7 @@ func storedInterval(d vector.Datum) schema.Interval {
 
 // nominalLength returns the µs of an interval, with months of 30 days.
 func nominalLength(iv schema.Interval) float64 {
-	return (float64(iv.Months)*30+float64(iv.Days))*(schema.NominalMonth/30) + float64(iv.Micros)
+	return float64((float64(float64(iv.Months)*30)+float64(iv.Days))*(schema.NominalMonth/30)) + float64(iv.Micros)
 }
 
 // configText returns a schema.Policy.Config. Its keys are sorted, so equal configs have equal texts.

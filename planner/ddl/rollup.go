@@ -161,7 +161,7 @@ func (b *binder) rollupRows(o *schema.Object, def bind.RollupDefinition) (*schem
 		nameRollupColumns(t, o.View)
 	}
 	w := def.Bucket.Width
-	bucket := float64(w.Months)*schema.NominalMonth + float64(w.Days)*schema.NominalMonth/30 + float64(w.Micros)
+	bucket := float64(float64(w.Months)*schema.NominalMonth) + float64(w.Days)*schema.NominalMonth/30 + float64(w.Micros)
 	if t.TimeUnit != 0 {
 		bucket = float64(t.IntegerTime(w.Micros))
 	}

@@ -393,7 +393,7 @@ func completed(dateStyle, before string) string {
 func timeZone(zones *value.Zones) func(string) (string, error) {
 	return func(text string) (string, error) {
 		if hours, err := strconv.ParseFloat(text, 64); err == nil {
-			if math.Abs(hours) >= 168 {
+			if math.IsNaN(hours) || math.Abs(hours) >= 168 {
 				return "", Invalid("TimeZone", text).WithDetail("UTC timezone offset is out of range.")
 			}
 			text = value.FixedZone(int(hours * 3600)).String()

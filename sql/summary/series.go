@@ -25,7 +25,7 @@ func Seconds(a, b Point) float64 { return Micros(a.Time, b.Time) / 1e6 }
 
 // between returns the point at a time on the straight line from a to b.
 func between(a, b Point, time int64) Point {
-	return Point{time, a.Value + (b.Value-a.Value)*(Micros(a.Time, time)/Micros(a.Time, b.Time))}
+	return Point{time, a.Value + float64((b.Value-a.Value)*(Micros(a.Time, time)/Micros(a.Time, b.Time)))}
 }
 
 // Series is the summary of N points at different times. The zero Series is empty and has no
@@ -69,9 +69,9 @@ func (s *Series) extend(o *Series) {
 		*s = *o
 		return
 	case s.Kind == LOCF:
-		s.Area += s.Last.Value*Micros(s.Last.Time, o.First.Time) + o.Area
+		s.Area += float64(s.Last.Value*Micros(s.Last.Time, o.First.Time)) + o.Area
 	case s.Kind == Linear:
-		s.Area += (s.Last.Value+o.First.Value)/2*Micros(s.Last.Time, o.First.Time) + o.Area
+		s.Area += float64((s.Last.Value+o.First.Value)/2*Micros(s.Last.Time, o.First.Time)) + o.Area
 	default:
 		s.extendCounter(o)
 	}

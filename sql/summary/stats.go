@@ -16,11 +16,13 @@ func (m *Moments) merge(na float64, o Moments, nb float64) {
 	n := na + nb
 	d := o.Mean - m.Mean
 	step := d / n
-	cross := d * step * na * nb
-	m.M4 += o.M4 + cross*step*step*(na*na-na*nb+nb*nb) + 6*step*step*(na*na*o.M2+nb*nb*m.M2) + 4*step*(na*o.M3-nb*m.M3)
-	m.M3 += o.M3 + cross*step*(na-nb) + 3*step*(na*o.M2-nb*m.M2)
+	cross := float64(d * step * na * nb)
+	// The conversions round each product, so that arm64 does not fuse it with the addition.
+	m.M4 += o.M4 + float64(cross*step*step*(float64(na*na)-float64(na*nb)+float64(nb*nb))) +
+		float64(6*step*step*(float64(na*na*o.M2)+float64(nb*nb*m.M2))) + float64(4*step*(float64(na*o.M3)-float64(nb*m.M3)))
+	m.M3 += o.M3 + float64(cross*step*(na-nb)) + float64(3*step*(float64(na*o.M2)-float64(nb*m.M2)))
 	m.M2 += o.M2 + cross
-	m.Mean += step * nb
+	m.Mean += float64(step * nb)
 	m.Sum += o.Sum
 }
 
@@ -49,7 +51,7 @@ func (s *Stats) Merge(o *Stats) {
 	case o.N > 0:
 		na, nb := float64(s.N), float64(o.N)
 		if s.Kind == Stats2D {
-			s.Sxy += o.Sxy + (o.X.Mean-s.X.Mean)*(o.Y.Mean-s.Y.Mean)*(na*nb/(na+nb))
+			s.Sxy += o.Sxy + float64((o.X.Mean-s.X.Mean)*(o.Y.Mean-s.Y.Mean)*(na*nb/(na+nb)))
 			s.Y.merge(na, o.Y, nb)
 		}
 		s.X.merge(na, o.X, nb)
@@ -97,11 +99,11 @@ type Line struct{ MeanX, MeanY, Sxx, Syy, Sxy float64 }
 func (l *Line) merge(na float64, o Line, nb float64) {
 	dx, dy := o.MeanX-l.MeanX, o.MeanY-l.MeanY
 	share := nb / (na + nb)
-	l.Sxx += o.Sxx + dx*dx*na*share
-	l.Syy += o.Syy + dy*dy*na*share
-	l.Sxy += o.Sxy + dx*dy*na*share
-	l.MeanX += dx * share
-	l.MeanY += dy * share
+	l.Sxx += o.Sxx + float64(dx*dx*na*share)
+	l.Syy += o.Syy + float64(dy*dy*na*share)
+	l.Sxy += o.Sxy + float64(dx*dy*na*share)
+	l.MeanX += float64(dx * share)
+	l.MeanY += float64(dy * share)
 }
 
 // Slope returns the growth of y for one unit of x.

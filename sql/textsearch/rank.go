@@ -100,13 +100,13 @@ func (r Ranking) addPairs(rank float32, a, b Lexeme) float32 {
 			}
 			closeness := float32(1e-30)
 			if distance > 0 && distance <= 100 {
-				closeness = float32(1 / (1.005 + 0.05*math.Exp(float64(distance)/1.5-2)))
+				closeness = float32(1 / (1.005 + float64(0.05*math.Exp(float64(distance)/1.5-2))))
 			}
 			pair := float32(math.Sqrt(float64(r.Weights[p.weight()] * r.Weights[other.weight()] * closeness)))
 			if rank < 0 {
 				rank = pair
 			} else {
-				rank = float32(1 - (1-float64(rank))*(1-float64(pair)))
+				rank = float32(1 - float64((1-float64(rank))*(1-float64(pair))))
 			}
 		}
 	}
@@ -185,7 +185,7 @@ func (r Ranking) CoverDensity(v Vector, q *Query, work Work) (float32, error) {
 		}
 		otherWords := all[last].place() - all[first].place() - (last - first)
 		rank += float64(last-first+1) / inverseSum / float64(1+otherWords)
-		middle := float64(all[first].place()+all[last].place()) / 2
+		middle := float64(float64(all[first].place()+all[last].place()) / 2)
 		if count > 0 && middle > previousMiddle {
 			closeness += 1 / (middle - previousMiddle)
 		}

@@ -141,7 +141,7 @@ func (v *intervalSum) addMicros(n int64, frac float64, scale int64) bool {
 	if n != 0 && (product/scale != n) {
 		return false
 	}
-	frac *= float64(scale)
+	frac = float64(frac * float64(scale))
 	whole := int64(frac)
 	switch rest := frac - float64(whole); {
 	case rest > 0.5:
@@ -153,7 +153,7 @@ func (v *intervalSum) addMicros(n int64, frac float64, scale int64) bool {
 }
 
 func (v *intervalSum) addDays(frac, scale float64) bool {
-	frac *= scale
+	frac = float64(frac * scale)
 	whole := int64(frac)
 	return addScaled(&v.days, whole, 1) && v.addMicros(0, frac-float64(whole), Day)
 }

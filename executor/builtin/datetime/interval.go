@@ -62,10 +62,10 @@ func scaleInterval(a vector.Interval, scale func(f float64) float64, checked boo
 	if math.Abs(sec) >= 86400 {
 		whole := math.Trunc(sec / 86400)
 		r.Days += int32(whole)
-		sec -= whole * 86400
+		sec -= float64(whole * 86400)
 	}
 	r.Days += int32(monthDays)
-	us := math.RoundToEven(scale(float64(a.Micros)) + sec*1e6)
+	us := math.RoundToEven(scale(float64(a.Micros)) + float64(sec*1e6))
 	if us != us || us < -1<<63 || us >= 1<<63 {
 		return r, intervalOutOfRange()
 	}
@@ -76,7 +76,7 @@ func scaleInterval(a vector.Interval, scale func(f float64) float64, checked boo
 func fitsInt32(f float64) bool { return f >= math.MinInt32 && f < math.MaxInt32+1 }
 
 func mulInterval(a vector.Interval, by float64) (vector.Interval, error) {
-	return scaleInterval(a, func(f float64) float64 { return f * by }, true)
+	return scaleInterval(a, func(f float64) float64 { return float64(f * by) }, true)
 }
 
 func divInterval(a vector.Interval, by float64) (vector.Interval, error) {

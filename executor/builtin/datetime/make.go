@@ -177,7 +177,12 @@ func makeInterval(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows
 			return intervalOutOfRange()
 		}
 		// Sums of months and of days wrap around, as PostgreSQL 15's do.
-		us := int64(f[4])*value.Hour + int64(f[5])*value.Minute + int64(math.RoundToEven(sec*1e6))
+		// Go leaves the conversion of too many seconds to the processor, so the result of amd64 is spelled out.
+		us := int64(math.MinInt64)
+		if micros := math.RoundToEven(sec * 1e6); math.Abs(micros) < 1<<63 {
+			us = int64(micros)
+		}
+		us += int64(f[4])*value.Hour + int64(f[5])*value.Minute
 		out.W128[i] = vector.Interval{Months: f[0]*12 + f[1], Days: f[2]*7 + f[3], Micros: us}.Word()
 	}
 	return nil

@@ -45,7 +45,7 @@ func timeField(u timeUnit, local, utc, off int64, zoned bool) (f fieldValue, ok 
 	case unitMicrosecond:
 		return whole(second*1e6 + frac)
 	case unitMillisecond:
-		return fieldValue{n: second*1e6 + frac, scale: 3, float: float64(second)*1000 + float64(frac)/1000, clock: -1}, true
+		return fieldValue{n: second*1e6 + frac, scale: 3, float: float64(float64(second)*1000) + float64(frac)/1000, clock: -1}, true
 	case unitSecond:
 		return fieldValue{n: second*1e6 + frac, scale: 6, float: float64(second) + float64(frac)/1e6, clock: -1}, true
 	case unitMinute:
@@ -327,7 +327,7 @@ func intervalField(u timeUnit, iv vector.Interval) (f fieldValue, ok bool) {
 	case unitMicrosecond:
 		return whole(inMinute)
 	case unitMillisecond:
-		return fieldValue{n: inMinute, scale: 3, float: float64(second)*1000 + float64(frac)/1000, clock: -1}, true
+		return fieldValue{n: inMinute, scale: 3, float: float64(float64(second)*1000) + float64(frac)/1000, clock: -1}, true
 	case unitSecond:
 		return fieldValue{n: inMinute, scale: 6, float: float64(second) + float64(frac)/1e6, clock: -1}, true
 	case unitMinute:
@@ -352,9 +352,9 @@ func intervalField(u timeUnit, iv vector.Interval) (f fieldValue, ok bool) {
 		// A year has 365.25 days here, a month of the rest 30: quarters of days.
 		secs := (1461*year + 120*month + 4*int64(iv.Days)) * 21600
 		x := float64(iv.Micros) / 1e6
-		x += 365.25 * 86400 * float64(year)
-		x += 30 * 86400 * float64(month)
-		x += 86400 * float64(iv.Days)
+		x += float64(365.25 * 86400 * float64(year))
+		x += float64(30 * 86400 * float64(month))
+		x += float64(86400 * float64(iv.Days))
 		if math.Abs(x) >= math.MaxInt64/2e6 { // the µs may not fit into 64 bits
 			return fieldValue{n: iv.Micros, seconds: secs, scale: 6, float: x, clock: -1}, true
 		}

@@ -21,7 +21,7 @@ var degree = struct{ sin30, oneMinusCos60, asinHalf, acosHalf, atanOne float64 }
 func sin0To30(x float64) float64 { return math.Sin(x*degreeRadians) / degree.sin30 / 2 }
 
 func cos0To60(x float64) float64 {
-	return 1 - (1-math.Cos(x*degreeRadians))/degree.oneMinusCos60/2
+	return 1 - float64((1-math.Cos(x*degreeRadians))/degree.oneMinusCos60/2)
 }
 
 // sinQ1 and cosQ1 take angles of the first quadrant.
@@ -85,9 +85,9 @@ func noMinus(x float64) float64 {
 
 func asinQ1(x float64) float64 {
 	if x <= 0.5 {
-		return math.Asin(x) / degree.asinHalf * 30
+		return float64(math.Asin(x) / degree.asinHalf * 30)
 	}
-	return 90 - math.Acos(x)/degree.acosHalf*60
+	return 90 - float64(math.Acos(x)/degree.acosHalf*60)
 }
 
 func asinDegrees(x float64) float64 {
@@ -102,7 +102,7 @@ func acosDegrees(x float64) float64 {
 	case x < 0:
 		return 90 + asinQ1(-x)
 	case x <= 0.5:
-		return 90 - math.Asin(x)/degree.asinHalf*30
+		return 90 - float64(math.Asin(x)/degree.asinHalf*30)
 	}
 	return math.Acos(x) / degree.acosHalf * 60
 }

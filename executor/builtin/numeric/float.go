@@ -94,6 +94,9 @@ func expFloat(x float64) (float64, error) {
 	switch {
 	case math.IsInf(r, 1) && !math.IsInf(x, 1):
 		return 0, floatOverflow()
+	case r == 0 && x > -1075*math.Ln2:
+		// On arm64, math.Exp returns 0 for some results that round up to the smallest float.
+		return math.SmallestNonzeroFloat64, nil
 	case r == 0 && !math.IsInf(x, -1):
 		return 0, floatUnderflow()
 	}
@@ -203,7 +206,7 @@ func WidthBucket(x, lo, hi float64, n int32) (int32, error) {
 		return n + 1, nil
 	}
 	// Halves keep the difference finite.
-	b := int64(float64(n) * ((x/2 - lo/2) / (hi/2 - lo/2)))
+	b := int64(float64(n) * ((float64(x/2) - float64(lo/2)) / (float64(hi/2) - float64(lo/2))))
 	return int32(min(b, int64(n)-1)) + 1, nil
 }
 

@@ -22,7 +22,7 @@ func randomEntries() kernel.Table {
 		"random(int8,int8)":       kernel.OfDatums(randomInteger),
 		"random(numeric,numeric)": kernel.OfDatums(randomNumeric),
 		"random_normal(float8,float8)": kernel.OfDatums(func(e *kernel.Env, args []vector.Datum) (vector.Datum, error) {
-			return vector.FloatDatum(args[0].F + args[1].F*e.Random().NormFloat64()), nil
+			return vector.FloatDatum(args[0].F + float64(args[1].F*e.Random().NormFloat64())), nil
 		}),
 	}
 }

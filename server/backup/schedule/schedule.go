@@ -84,7 +84,7 @@ type Schedule struct {
 
 // seconds returns the length of an interval whose months have 30 days.
 func seconds(iv schema.Interval) float64 {
-	return (float64(iv.Months)*30+float64(iv.Days))*86400 + float64(iv.Micros)/1e6
+	return float64((float64(float64(iv.Months)*30)+float64(iv.Days))*86400) + float64(iv.Micros)/1e6
 }
 
 func checkInterval(name string, iv schema.Interval) error {
