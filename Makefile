@@ -51,7 +51,7 @@ clean: ## remove bin/, dist/ and the linked test binaries, but no data
 # Lint and the tests compile everything only twice: with the race detector, and without cgo as the binary is shipped.
 # Debug information is left out because it slows the compiler and the linker; stack traces do not need it.
 # GOGC lets the Go tools and the tests trade memory for time. fastitest.Main removes it for the servers, whose memory is measured.
-CHECKS = lint test test-slow test-console test-binary test-race test-rest test-deferred test-oracle sql-histories hidden-rows rollback
+CHECKS = lint test test-slow test-console test-binary test-race test-rest test-deferred test-oracle sql-histories hidden-rows rollback test-arm64 vet-darwin
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -ldflags=-w -gcflags=all=-dwarf=false
 $(CHECKS): export GOFLAGS := $(CHECK_FLAGS)
 $(CHECKS): export CGO_ENABLED = 0
@@ -140,8 +140,9 @@ test-oracle: ## compare the grammar, values and COPY with a temporary PostgreSQL
 	@set -- $(ORACLES); [ $$# = 0 ] || bash e2e/with-postgres.sh $(GOTEST) -p 1 -run '^TestOracle' "$$@"
 
 # The server of the end-to-end suites, built once for all of them. It checks its plans; see planner/barriers.go.
+CHECKS_PLANS = -ldflags '-w -X github.com/dejaq/fasti/planner.checksPlans=on'
 test-binary:
-	$(GO) build -ldflags '-w -X github.com/dejaq/fasti/planner.checksPlans=on' -o bin/test/fasti ./cmd/fasti
+	$(GO) build $(CHECKS_PLANS) -o bin/test/fasti ./cmd/fasti
 
 check: lint test-all ## what a push needs
 
@@ -270,6 +271,30 @@ full-caches: ## a node whose caches are all in use stays within 1.1 times a --ca
 
 soak: ## a server under mixed work for LENGTH keeps its bounds of memory and disk
 	$(GO) test ./e2e/recovery -run Soak -soak $(LENGTH) -count 1 -v -timeout 24h
+
+##@ Other platforms
+
+# Unit tests run under the emulator. End-to-end tests run natively, and start the emulated server through a script.
+.PHONY: test-arm64 vet-darwin
+ARM64_UNITS ?= ./kv/decimal ./kv/vector ./kv/nested ./kv/encoding ./kv/keys ./kv/segment ./kv/mvcc ./kv/wal ./kv/raftlog ./meta/schema \
+	./sql/value ./sql/summary ./sql/pghash ./sql/tochar ./sql/textsearch ./planner/physical \
+	./executor/sketch ./executor/builtin/... ./executor/compute ./executor/hash ./executor/agg
+# Patterns for the names of the logic test files, and for the tests that open what earlier releases have stored.
+ARM64_FILES ?= *
+ARM64_FIXTURES ?= ^TestUpgrade|^TestRelease|^TestFixtures$$|^TestAwkwardBackup$$|Earlier(Release|Bodies)$$
+ARM64_TEST = $(GO) test -vet=off -count 1 -p 1 -timeout 3h
+ON_ARM64 = FASTI_BINARY='$(CURDIR)/e2e/arm64/fasti.sh' $(ARM64_TEST)
+test-arm64: export FASTI_ARM64 = $(CURDIR)/bin/arm64/fasti
+test-arm64: test-binary ## under QEMU, which it installs: encodings, values, functions, logic tests, fixtures, and data shared with amd64
+	@bash e2e/deps.sh qemu
+	GOARCH=arm64 $(GO) build $(CHECKS_PLANS) -o '$(FASTI_ARM64)' ./cmd/fasti
+	$(ARM64_TEST) ./e2e/arm64
+	$(ON_ARM64) -parallel 1 ./e2e/cluster ./e2e/backup -run '$(ARM64_FIXTURES)'
+	GOARCH=arm64 $(ARM64_TEST) -exec qemu-aarch64-static -short $(ARM64_UNITS)
+	$(ON_ARM64) -short ./e2e/logictest -run '^TestFiles$$' -files '$(ARM64_FILES)'
+
+vet-darwin: ## check that all code and tests compile for macOS
+	GOOS=darwin GOARCH=arm64 $(GO) vet $(PKG)
 
 ##@ Compare SQL with PostgreSQL
 

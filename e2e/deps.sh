@@ -2,7 +2,23 @@
 # Installs what make test-all needs besides Go, when it is missing: psql, PostgreSQL 15
 # as the oracle, Python drivers and Django, postgres_exporter, Node.js and Chromium for the web console,
 # and a C compiler for the race detector (Debian or Ubuntu).
+# With the argument "qemu", it installs only the emulator of make test-arm64.
 set -euo pipefail
+want=()
+unpack=()
+sudo=(); [ "$(id -u)" = 0 ] || sudo=(sudo)
+# apt_install updates the lists of packages, and installs those in want.
+apt_install() {
+  command -v apt-get >/dev/null || { echo "please install: ${want[*]} ${unpack[*]}" >&2; exit 1; }
+  echo "Installing with apt-get, as root: ${want[*]} ${unpack[*]}"
+  export DEBIAN_FRONTEND=noninteractive
+  "${sudo[@]}" apt-get update -q
+  [ ${#want[@]} -eq 0 ] || "${sudo[@]}" apt-get install -q -y --no-install-recommends "${want[@]}"
+}
+if [ "${1-}" = qemu ]; then
+  command -v qemu-aarch64-static >/dev/null || { want+=(qemu-user-static); apt_install; }
+  exit 0
+fi
 # The S3 server of e2e/backup. Debian's rclone is too old to have "serve s3".
 tools=$(cd "$(dirname "$0")/.." && pwd)/bin/tools
 if [ ! -x "$tools/bin/rclone" ] && [[ $(rclone serve s3 --help 2>/dev/null) != *--auth-key* ]]; then
@@ -19,7 +35,6 @@ if [ ! -x "$postgres18/bin/postgres" ] && command -v micromamba >/dev/null; then
   echo "Installing PostgreSQL 18 into $postgres18."
   micromamba create -q -y -p "$postgres18" -c conda-forge postgresql=18
 fi
-want=()
 command -v psql >/dev/null || want+=(postgresql-client)
 [ -x /usr/lib/postgresql/15/bin/postgres ] || want+=(postgresql-15)
 /usr/bin/python3 -c 'import asyncpg' 2>/dev/null || want+=(python3-asyncpg)
@@ -33,15 +48,9 @@ command -v ip >/dev/null || [ -x /usr/sbin/ip ] || want+=(iproute2)
 command -v curl >/dev/null || want+=(curl)
 command -v adduser >/dev/null || [ -x /usr/sbin/adduser ] || want+=(adduser)
 # These packages would start a service, so only their programs are installed.
-unpack=()
 command -v prometheus-postgres-exporter >/dev/null || unpack+=(prometheus-postgres-exporter)
 [ $((${#want[@]} + ${#unpack[@]})) -eq 0 ] && exit 0
-command -v apt-get >/dev/null || { echo "please install: ${want[*]} ${unpack[*]}" >&2; exit 1; }
-sudo=(); [ "$(id -u)" = 0 ] || sudo=(sudo)
-echo "Installing with apt-get, as root: ${want[*]} ${unpack[*]}"
-export DEBIAN_FRONTEND=noninteractive
-"${sudo[@]}" apt-get update -q
-[ ${#want[@]} -eq 0 ] || "${sudo[@]}" apt-get install -q -y --no-install-recommends "${want[@]}"
+apt_install
 for package in "${unpack[@]}"; do
   dir=$(mktemp -d)
   (cd "$dir" && apt-get download -q "$package" && dpkg-deb -x ./*.deb root)
