@@ -240,6 +240,8 @@ type Range struct {
 	Filter *TailFilter
 	// Done is set when the range is exhausted.
 	Done bool
+	// StoredAsOf identifies the iterator that Read has returned. It changes when the iterator is replaced.
+	StoredAsOf uint64
 
 	// edges is the memory of the bound that moves. The previous bound stays valid during one Read.
 	edges [2][]byte
@@ -265,7 +267,7 @@ func (r *Reader) Read(dst []Version, x *Range, q *Query, n int) (_ []Version, st
 		if err := r.refresh(&r.versions, s); err != nil {
 			return dst, nil, err
 		}
-		stored = r.versions.it
+		stored, x.StoredAsOf = r.versions.it, r.versions.openedAt
 	}
 	var to []byte // nil if the range ends with the shard
 	if bytes.HasPrefix(x.To, x.From[:keys.RowOffset]) {

@@ -132,10 +132,16 @@ type mergedCursor struct {
 
 	below   *Scanner // reads the stored versions, with an iterator that it does not own
 	merging bool     // below has not reached the end of the window
-	onStore bool     // the cursor is at the version of below
-	steps   int      // of below in this window
-	passed  int      // the stored keys of the whole range
-	key     []byte   // that version's store key, when reading backward
+	// Going forward, below reads on to the end of the shard's range, because a seek for each window would search
+	// all levels of the store again. windowEnd is nil in the last window. belowAsOf is the Range.StoredAsOf
+	// with which below can go on, or 0.
+	windowEnd []byte
+	belowAsOf uint64
+
+	onStore bool   // the cursor is at the version of below
+	steps   int    // of below in this window
+	passed  int    // the stored keys of the whole range
+	key     []byte // that version's store key, when reading backward
 	err     error
 }
 
@@ -180,7 +186,10 @@ func (c *mergedCursor) peekStored() []byte {
 		}
 	} else if c.merging, c.err = b.nextRow(); c.merging {
 		key := b.stored.Key()
-		return key[:len(key)-keys.VersionLen]
+		key = key[:len(key)-keys.VersionLen]
+		if c.merging = c.windowEnd == nil || bytes.Compare(key, c.windowEnd) < 0; c.merging {
+			return key
+		}
 	}
 	return nil
 }
@@ -210,7 +219,8 @@ func (c *mergedCursor) reportWork(work int) {
 // nextWindow reports false at the end of the range.
 func (c *mergedCursor) nextWindow() bool {
 	s, r := c.scanner, &c.rest
-	if c.batch, c.next = c.batch[:0], 0; r.Done {
+	if c.batch, c.next, c.windowEnd = c.batch[:0], 0, nil; r.Done {
+		c.belowAsOf = 0
 		if bytes.Compare(c.from, c.to) >= 0 {
 			return false
 		}
@@ -225,13 +235,19 @@ func (c *mergedCursor) nextWindow() bool {
 	var stored *store.Iterator
 	c.batch, stored, c.err = s.dir.Read(c.batch, r, &s.query, c.size)
 	if c.size = min(2*c.size, largestBatch); stored == nil || c.err != nil {
+		c.belowAsOf = 0
 		return true
 	}
 	if !r.Done && r.Backward {
 		from = r.To
 	} else if !r.Done {
-		to = r.From
+		c.windowEnd = r.From[:len(r.From)-1]
 	}
+	if !r.Backward && c.belowAsOf == r.StoredAsOf {
+		c.merging = true
+		return true
+	}
+	c.belowAsOf = r.StoredAsOf
 	c.reportWork(directory.SeekWork)
 	c.mergeStored(stored, from, to)
 	return true

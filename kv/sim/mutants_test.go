@@ -50,6 +50,9 @@ var allMutants = []struct {
 	{"a reader keeps an iterator from before an eviction", directoryModel, []edit{
 		{"kv/directory/read.go", " && t.openedAt >= s.changedAt {", " {"},
 	}},
+	{"a scan goes on with an iterator that has been replaced", directoryModel, []edit{
+		{"kv/mvcc/journaled.go", "c.belowAsOf == r.StoredAsOf", "c.belowAsOf != 0"},
+	}},
 	{"a tombstone is trimmed above a stored version", directoryModel, []edit{
 		{"kv/directory/trim.go", "covers = covers || oldest.is(coversStored)", "covers = false"},
 	}},
