@@ -46,6 +46,7 @@ command -v gcc >/dev/null || want+=(gcc libc6-dev)
 # The sandboxes of e2e/install.
 command -v ip >/dev/null || [ -x /usr/sbin/ip ] || want+=(iproute2)
 command -v curl >/dev/null || want+=(curl)
+command -v openssl >/dev/null || want+=(openssl)
 command -v adduser >/dev/null || [ -x /usr/sbin/adduser ] || want+=(adduser)
 # These packages would start a service, so only their programs are installed.
 command -v prometheus-postgres-exporter >/dev/null || unpack+=(prometheus-postgres-exporter)
