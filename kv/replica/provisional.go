@@ -7,7 +7,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// This file has what lets a read skip the confirmation of its leader. docs/commit-protocol.md
+// This file has what lets a read skip the confirmation of its leader. kv/txn/doc_statements.go
 // explains it under "Statements without a timestamp".
 
 // Vouched lists the leaders on this node for which the reader answers: each has been confirmed in

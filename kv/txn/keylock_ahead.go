@@ -23,7 +23,7 @@ import (
 // If another node leads the row of a KeyLock, the statement would need three round trips in sequence: for
 // its timestamp, the row and the lock. A locked row cannot change, so its newest version can be read without
 // a timestamp. One request therefore locks and reads the row while the oracle answers.
-// docs/commit-protocol.md has the proof, under "Locking a row by its key".
+// doc_statements.go has the proof, under "Locking a row by its key".
 
 // rowAhead is a row that was locked and read before its statement's scan.
 type rowAhead struct {

@@ -19,7 +19,7 @@ import (
 // A provisional statement is an autocommit statement that begins without asking the oracle. It uses this
 // node's metadata, and reads what its group's leader has applied. Both may be out of date, so its
 // client must learn nothing of it before a confirmation. Usually the commit is that confirmation.
-// docs/commit-protocol.md has the proof.
+// doc_statements.go has the proof.
 
 const (
 	// MaxProvisionalBytes is how much a statement writes before it is confirmed. It bounds the work that

@@ -34,4 +34,24 @@
 // A route for each page would need its own privilege checks. The price is that the console needs a
 // majority of the cluster, as every SQL login does. A login is valid only on the node that issued
 // it.
+//
+// # Changing the console
+//
+// The sources are TypeScript in server/console/web, on Preact, CodeMirror and uPlot. The built
+// bundle is committed in server/console/dist, so building Fasti needs only Go. The libraries'
+// licences are served at /console/licenses.txt. The following commands need Node.js 20.10 or later.
+//
+//   - make console: Formats the sources and rebuilds the bundle. Commit both.
+//   - make lint-console: Checks types, lints with Biome, and fails if the bundle is out of date.
+//     make lint includes it.
+//   - make test-console: Runs the tests, most of them in headless Chromium against real nodes. make
+//     test-all includes it. CHROMIUM names the browser if it is not chromium on the PATH.
+//
+// The folders of web/src are:
+//
+//   - api: The client of the JSON API above.
+//   - lib: Functions without a view: quoting, CSV, series, plans and formats.
+//   - hooks, components: What several pages share.
+//   - pages: One folder for each page, with the SQL that it runs.
+//   - styles: The CSS. base.css has the colours of both themes.
 package console

@@ -3,4 +3,31 @@
 //
 // A Set holds spans of keys with time bounds (set.go). A Validator sends them to the leaders of the
 // groups (validator.go), which look for versions that are newer than the snapshot (leader.go).
+//
+// Below, R is the read timestamp and C the commit timestamp.
+//
+// Validation takes two phases, even in one group:
+//
+//  1. The anchor marks the transaction as deciding and gets C, as always. It then calls the
+//     coordinator back (DecideRequest.Validate).
+//  2. The coordinator takes a timestamp, so that it knows every shard written before C. It sends
+//     the spans to the leaders of the groups that may store them.
+//  3. Each leader passes the read barrier at C − 1, for the transactions that write the table or
+//     the keys. It skips the shards and times that have not changed since R, and looks for versions
+//     in the rest. It also checks the row of each index entry. If that row is in another group, the
+//     coordinator asks there in a second round.
+//  4. If nothing has changed, the anchor writes the outcome record. Otherwise, or after 5 seconds,
+//     it refuses the commit.
+//
+// Validating before C would not be enough. Another transaction could then change a validated row
+// and commit below C.
+//
+// Two validators cannot wait for each other. The barrier of step 3 asks anchors with StatusAt,
+// which does not wait for a transaction whose C is higher, so every wait leads to a lower
+// timestamp.
+//
+// There are two exceptions. If a transaction has read only rows that it also changes, I6 already
+// covers its reads, and it can commit in one phase. A transaction with DDL has its commit point
+// before C, so it takes SHARE locks on the tables that it has read and validates before it
+// prepares.
 package readset

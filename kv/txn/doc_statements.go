@@ -1,0 +1,161 @@
+package txn
+
+// This file describes the statements that depart from the plain commit protocol. R is a read timestamp
+// and C a commit timestamp. The steps of the read barrier and the invariants, such as I6, are those of
+// docs/commit-protocol.md.
+//
+// # Transactions with DDL
+//
+// The catalog is in etcd and the rows are in groups, so a transaction that changes both always uses
+// two phases (Txn.CommitWith):
+//
+//  1. All groups prepare.
+//  2. One etcd transaction stores the catalog change and a *decision*, which names the transaction,
+//     its anchor and its tables. That write succeeds only while the coordinator is alive, and it is
+//     the commit point.
+//  3. The coordinator announces the change, so that statements on all nodes see it.
+//  4. It calls Decide. The anchor finds the decision in etcd and skips its checks.
+//  5. It records C in the catalog, deletes the decision and answers the client.
+//
+// No statement may see the new catalog without the rows. The coordinator's own node takes no
+// snapshot during steps 2 to 5. Any other node that finds a decision performs steps 4 and 5 itself
+// before it takes a snapshot (Txn.awaitDecisions). The manager does the same regularly, and a
+// single node when it starts, so the commit completes even if its coordinator dies.
+//
+// Step 4 needs a majority of the anchor. A decision that a node has waited 4 s for is *overdue*,
+// and the node takes snapshots without it. Those transactions cannot read, write or lock the
+// decision's tables, which are all that its transaction has written or has locked in a mode above
+// ACCESS SHARE. A decision that names no tables holds up all statements.
+//
+// The commit point precedes C here, so the anchor cannot refuse the commit for a lost row lock. In
+// a cluster, the transaction therefore first takes a SHARE lock on each table in which it has
+// locked rows without writing them. Such a table lock is stored in etcd and survives a change of
+// leader.
+//
+// If the coordinator cannot learn whether the etcd write succeeded, it reports an unknown outcome
+// and ends, with all its sessions. Once it is fenced the write can no longer succeed, so the
+// presence of the decision settles the transaction.
+//
+// # Autocommit statements on a single node
+//
+// During a load, some commit is nearly always waiting for its fsync, and a new R lies above it. On
+// a single node, an autocommit statement therefore reads at the highest C that a client may know of
+// (Txn.AutocommitStatement). The node raises that mark before it applies a one-phase commit, and
+// when it takes the timestamp of a two-phase commit. The query sees every acknowledged commit, and
+// all that an earlier query has seen. R never goes below the horizon, or below the first R after
+// the last change of the catalog. Its writes are validated under their locks as usual, and after a
+// conflict it restarts at a new R. COPY FROM cannot restart, so it always takes a new R, and so do
+// writes that call functions or fire triggers.
+//
+// # Statements without a timestamp
+//
+// In a cluster, a short autocommit statement under READ COMMITTED is *provisional*: it begins
+// without asking the oracle, and is confirmed once, usually by its commit (Txn.BeginProvisional).
+// executor/delegate says which plans qualify. A statement that reads needs all shards of its tables
+// in one group. Of a regular table with partitions, only one partition counts if the statement's
+// constants and parameters confine all rows that it reads and writes to that partition. A plain
+// INSERT or COPY reads nothing, and leaves its keys to the commit.
+//
+// The statement uses its node's copy of the metadata, which is its *basis*. It runs on the group's
+// leader, in a term t, and R is the highest of:
+//
+//   - the highest commit timestamp that the leader has applied (Group.HighestCommit);
+//   - a timestamp that the node has taken in term t, which is above the commits of earlier terms;
+//   - a timestamp that it has taken since the last change of the catalog and the last move of
+//     shards;
+//   - the horizon that it has reported, and the newest timestamp that it knew a moment ago. Without
+//     the latter, overlapping statements would hold the horizon back for ever.
+//
+// If one of these is missing, or a prepare record writes one of its tables, the statement takes a
+// timestamp like any other. Otherwise it passes the read barrier without step 2.
+//
+// The client learns nothing of the statement, not even an error, before a confirmation that began
+// after the statement did. That confirmation proves that term t has not ended, and that neither the
+// catalog nor the shards of the statement's tables have changed.
+//
+//   - If the statement commits in one phase, the term is confirmed by its log entry; the request
+//     names t as LockTerm. The basis is checked against the revision of C (Guard.CheckBasis).
+//   - If the statement writes nothing, fails, needs two phases or a new shard, or has written 1
+//     MiB, the term is confirmed by a witness that comes with a new timestamp, or step 2. The basis
+//     is checked against the revision of that timestamp (Txn.Confirm).
+//
+// If the confirmation fails, the statement runs again as an ordinary one, with the same values of
+// nextval. A COPY keeps its first 256 KiB of data for that, and is confirmed when it receives more.
+// Two errors need no confirmation, because they say nothing about rows: a conflict, and an
+// unavailable group.
+//
+// This is correct because a one-phase commit is applied before it is acknowledged, and a two-phase
+// commit is applied or prepared. A leader whose term outlasts the beginning of the statement thus
+// has every commit that was acknowledged before, at or below R. R came from the oracle, so the
+// barrier's proof holds with the later confirmation in place of step 2. Writes are validated under
+// their locks as always (I6). DDL such as REVOKE, new shards and moves are announced before they
+// take effect, so the revision has them.
+//
+// # Delegated statements
+//
+// If another node leads the group, the coordinator sends it the whole statement (Txn.Delegate).
+// That node, the site, runs it provisionally and commits it under the coordinator's transaction ID
+// and attempt timestamp. The coordinator holds the table locks, and tells sweepers that the
+// transaction is open. The site commits only in one phase, waits at most 100 ms for a row lock, and
+// declines the statement after any error.
+//
+//   - A statement that writes. The site sends the result before it proposes the commit, and the
+//     outcome afterwards. If the outcome does not arrive, the coordinator asks the group to record
+//     an abort, and the first decision stands. Only then may it run the statement again. If the
+//     commit stands but the result is lost, the client gets 08007 (transaction_resolution_unknown).
+//   - A statement with a predictable result. The coordinator may predict that the statement changes
+//     exactly one row. The site then skips the message with the result and sends only the outcome.
+//     It declines to commit any other result, so the coordinator knows the result even if the reply
+//     is lost.
+//   - A statement that writes nothing. No log entry proves that the site still leads the group, so
+//     the coordinator's request carries a witness that confirms the term. Meanwhile the coordinator
+//     takes a timestamp, and checks its basis against that timestamp's revision. The site returns R
+//     with the result.
+//   - R is rarely above the coordinator's timestamp. The rows may then have come with DDL that
+//     neither node has heard of, so the coordinator checks the basis again with a new timestamp.
+//   - The site may lose its leadership after the witness was taken, and R may then be above the new
+//     leader's first commits. The result is still correct. The site has applied none of those
+//     commits, and all of its own are below them. So it returns the state at one timestamp within
+//     the statement.
+//   - Short queries travel in batches (Txn.DelegateQuery). A coordinator has one batch on its way
+//     to each site, and the queries that arrive meanwhile form the next one (kv/batch). A second
+//     batch leaves with 4 queries, and any further one with 16. The batch takes one timestamp as it
+//     leaves, when all its queries have begun. If the coordinator or the site is the manager, that
+//     timestamp needs no messages of its own (Oracle.NowWithCall). A query that has not finished
+//     after 100 ms is sent again by itself, so that it delays the others no longer.
+//
+// docs/cluster-queries.md counts the resulting round trips.
+//
+// # Locking a row by its key
+//
+// Under READ COMMITTED, a statement in a transaction block reads its rows at R, locks them, and
+// restarts if one has changed since R. An UPDATE, DELETE or SELECT … FOR UPDATE whose only
+// condition is the whole primary key avoids the restart (txn.KeyLock). lock.ByKey says which plans
+// qualify. They read nothing else, and are certain to lock the row if it exists.
+//
+// The scan of such a statement finds the row at R and locks it at once. If the row has changed, the
+// scan takes a new R and reads the row again. The statement has used nothing of the old snapshot,
+// so this equals a restart. If the catalog has changed too, it does restart.
+//
+// If another node leads the row of a regular table, the coordinator does not wait for R
+// (Txn.StatementByKey):
+//
+//  1. It locks the table, and sends one request to the row's leader while it asks the oracle for R.
+//  2. The leader passes the read barrier of the key, for all timestamps. The request's witness
+//     confirms its term.
+//  3. If the row exists, the leader locks it and then reads its newest version. It returns that
+//     version and the lock's term.
+//  4. If the version is above R, the coordinator takes another R. It then checks the plan and the
+//     privileges against R's revision, as for any statement.
+//  5. The scan uses the version without a request. If there was no row, it reads at R as usual.
+//
+// The version stays the newest while the lock lasts, so it is the one at R. The exception is a lock
+// that is lost before R is reserved. The statement then still sees every commit that was
+// acknowledged before it began, because of step 2. Its commit fails, because it names the term that
+// has ended, or because its coordinator has been fenced. I6 does not rest on the lock either. The
+// write is validated not against R, but against the version's own timestamp or one from before the
+// request, whichever is higher.
+//
+// Such a statement takes one round trip through any node, and two if the row is missing or changes
+// meanwhile. With three voters, TPC-B in one group takes 7 on the leader's node and 8 through
+// another.
