@@ -1,10 +1,12 @@
 package store
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io/fs"
 	"math/bits"
 	"runtime"
 	"strings"
@@ -31,18 +33,28 @@ func (g guardedFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	if !hasBlocks(name) {
 		return g.FS.Open(name, opts...)
 	}
-	f, err := openTable(g.FS, name, opts...)
 	if !strings.HasSuffix(name, blobExtension) {
-		return f, err
+		return openTable(g.FS, name, opts...)
 	}
-	checked := checkedBlobFile{f, name, g.s}
+	checked := checkedBlobFile{path: name, s: g.s}
+	r, err := g.s.openBlobFile(context.Background(), name) // Pebble must not find a corrupt footer itself
+	if err == nil {
+		err = r.Close()
+	}
+	if err == nil {
+		checked.File, err = openTable(g.FS, name, opts...)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = Corruption(err)
+	}
 	if err != nil {
 		return nil, checked.report(err)
 	}
 	return checked, nil
 }
 
-// checkedBlobFile reports the corruption that reads meet in a blob file. Pebble does that only for tables.
+// checkedBlobFile reports the corruption that reads meet in a blob file. Pebble 2.1.7 does that only for tables,
+// and panics at some of its own corruption errors for blob files. So these errors are of another type.
 type checkedBlobFile struct {
 	vfs.File
 	path string
@@ -61,7 +73,7 @@ func (f checkedBlobFile) report(err error) error {
 	}
 	d := damageAt(f.path, err)
 	f.s.noteDamage(d)
-	return Corruption(d)
+	return d
 }
 
 // hasBlocks reports whether a file is a table or a blob file. Both consist of blocks with checksums, and a footer.
@@ -70,8 +82,8 @@ func hasBlocks(name string) bool {
 }
 
 // openTable opens a table's file as a checkedTable.
-func openTable(fs FS, name string, opts ...vfs.OpenOption) (vfs.File, error) {
-	f, err := fs.Open(name, opts...)
+func openTable(files FS, name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	f, err := files.Open(name, opts...)
 	if isUnreadable(err) {
 		return nil, Corruption(err)
 	} else if err != nil {

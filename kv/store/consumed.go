@@ -24,7 +24,7 @@ const (
 	sparedFiles = 2
 )
 
-// sequenceOf returns the beginning that a key shares with the rest of its journal or of its node's staged
+// sequenceOf returns the prefix that a key shares with the rest of its journal or of its node's staged
 // write sets, or nil for other keys.
 func sequenceOf(key []byte) []byte {
 	switch {
@@ -36,7 +36,7 @@ func sequenceOf(key []byte) []byte {
 	return nil
 }
 
-// exciseConsumed removes the files of level 0 that lie before the first live key of their sequence. It reports
+// exciseConsumed removes the files of level 0 that precede the first live key of their sequence. It reports
 // whether it has removed any. The files are sorted by their first keys.
 func (s *Store) exciseConsumed(ctx context.Context, level0 []pebble.SSTableInfo) (excised bool, err error) {
 	for len(level0) > 0 && err == nil {

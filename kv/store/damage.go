@@ -31,13 +31,11 @@ func (e *DamageError) Error() string {
 // Damage returns what err of a read says about damaged bytes, nil when it is about something
 // else.
 func Damage(err error) *DamageError {
+	if d, ok := errors.AsType[*DamageError](err); ok {
+		return d
+	}
 	if err == nil || !pebble.IsCorruptionError(err) {
 		return nil
-	}
-	if c, ok := errors.AsType[corruptValueError](err); ok {
-		if d, ok := errors.AsType[*DamageError](c.error); ok {
-			return d
-		}
 	}
 	if i := pebble.ExtractDataCorruptionInfo(err); i != nil {
 		return damageAt(i.Path, i.Details)

@@ -48,7 +48,7 @@ func (s *Store) failInBackground(err error) {
 func (s *Store) listener() *pebble.EventListener {
 	l := &pebble.EventListener{}
 	l.BackgroundError = func(err error) {
-		if pebble.IsCorruptionError(err) {
+		if Damage(err) != nil {
 			return // a compaction has met what DataCorruption tells of: its tables stay
 		}
 		// A compaction gives way to an excise, a Close or a full disk; that is no failure.

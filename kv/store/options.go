@@ -130,7 +130,7 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 	p.LBaseMaxBytes = int64(min(max(o.MemTableSize*baseLevelMemTables, baseLevelLeast), baseLevelMost))
 	p.Experimental.TombstoneDenseCompactionThreshold = -1 // tombstones.go replaces this rule
 	p.Experimental.SpanPolicyFunc = s.fileEnd
-	p.Experimental.ValueSeparationPolicy = separationPolicy
+	p.Experimental.ValueSeparationPolicy = s.separationPolicy
 	p.Comparer = &cockroachkvs.Comparer
 	p.BlockPropertyCollectors = cockroachkvs.BlockPropertyCollectors // for NewerThan
 	p.KeySchema = cockroachkvs.KeySchema.Name

@@ -48,10 +48,11 @@ func (s *Store) tableFiles() (map[string]tableFile, error) {
 	for _, t := range slices.Concat(levels...) {
 		groups := GroupRange{groupOfBound(t.Smallest.UserKey), groupOfBound(t.Largest.UserKey)}
 		use(uint64(t.BackingSSTNum), ".sst", groups, func(before uint64) uint64 { return before + t.Size })
-		for _, id := range t.GetBlobReferenceFiles() {
-			if f, ok := blobs[uint64(id)]; ok { // else a compaction has just replaced the table
-				use(f.number, blobExtension, groups, func(uint64) uint64 { return f.bytes })
-			}
+	}
+	for _, f := range blobs {
+		for _, u := range f.users {
+			groups := GroupRange{groupOfBound(u.keys.first), groupOfBound(u.keys.last)}
+			use(f.number, blobExtension, groups, func(uint64) uint64 { return f.bytes })
 		}
 	}
 	return files, errors.Join(err, blobErr)

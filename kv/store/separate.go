@@ -11,8 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable/colblk"
 )
 
-// Compactions rewrite a row about ten times if the keys are scattered, and for wide rows that costs more than
-// all else. So the tables that are busy with wide rows have those values in blob files, which compactions only
+// Compactions rewrite a row about ten times if the keys are scattered, and for wide rows that dominates the
+// cost of writing. So the tables that are busy with wide rows have those values in blob files, which compactions only
 // refer to. Other values stay with their keys: pages die soon, and parts and segments are seldom rewritten.
 
 const (
@@ -20,20 +20,13 @@ const (
 	wideRow = 1 << 10
 	// blobDepth is how many blob files may have the values of one range of keys before a compaction merges them.
 	// A scan of that range reads from all of them in turn.
-	blobDepth = 64
-	// Pebble rewrites the emptiest blob files while more than blobGarbage of all their values are deleted.
-	blobGarbage   = 0.25
+	blobDepth     = 64
 	blobExtension = ".blob"
 )
 
 // AllowBlobFiles sets the function that says whether the store may separate values. Earlier releases neither
 // check nor repair such files, so it must return false while one of them may open the store.
 func (s *Store) AllowBlobFiles(allowed func() bool) { s.maySeparate.Store(&allowed) }
-
-// separationPolicy is what Pebble does wherever the pebble.SpanPolicy lets it.
-func separationPolicy() pebble.ValueSeparationPolicy {
-	return pebble.ValueSeparationPolicy{Enabled: true, MinimumSize: wideRow, MaxBlobReferenceDepth: blobDepth, TargetGarbageRatio: blobGarbage}
-}
 
 // valueStorage says whether the file that begins with a key may have its values separated.
 func (s *Store) valueStorage(start []byte) pebble.ValueStoragePolicy {
@@ -48,11 +41,22 @@ func (s *Store) valueStorage(start []byte) pebble.ValueStoragePolicy {
 
 func isRowKey(key []byte) bool { return len(key) > tablePrefixLen && key[kindOffset] == kindRow }
 
-// blobFile is a blob file on the disk. Tables refer to it by an ID, which stays when the file is rewritten.
-type blobFile struct{ number, bytes uint64 }
+// blobFile describes a blob file.
+type blobFile struct {
+	number, bytes uint64
+	// garbage is the share of its values that no table refers to.
+	garbage float64
+	users   []blobUser
+}
+
+// blobUser is a table that refers to a blob file.
+type blobUser struct {
+	number uint64
+	keys   fileRange
+}
 
 // blobFiles returns the blob files by their IDs.
-func (s *Store) blobFiles() (map[uint64]blobFile, error) {
+func (s *Store) blobFiles() (map[uint64]*blobFile, error) {
 	for {
 		// Only Pebble's list of files has them. An iterator keeps that list from being freed while it is read.
 		version := s.db.DebugCurrentVersion()
@@ -60,11 +64,22 @@ func (s *Store) blobFiles() (map[uint64]blobFile, error) {
 		if err != nil {
 			return nil, err
 		}
-		var files map[uint64]blobFile
+		var files map[uint64]*blobFile
 		if version == s.db.DebugCurrentVersion() {
-			files = map[uint64]blobFile{}
+			files = map[uint64]*blobFile{}
+			valueBytes := map[uint64]float64{}
 			for f := range version.BlobFiles.All() {
-				files[uint64(f.FileID)] = blobFile{uint64(f.Physical.FileNum), f.Physical.Size}
+				files[uint64(f.FileID)] = &blobFile{number: uint64(f.Physical.FileNum), bytes: f.Physical.Size, garbage: 1}
+				valueBytes[uint64(f.FileID)] = float64(f.Physical.ValueSize)
+			}
+			for level := range version.Levels {
+				for t := range version.Levels[level].All() {
+					for _, ref := range t.BlobReferences {
+						f := files[uint64(ref.FileID)]
+						f.garbage -= float64(ref.ValueSize) / valueBytes[uint64(ref.FileID)]
+						f.users = append(f.users, blobUser{uint64(t.TableNum), fileRange{t.Smallest().UserKey, t.Largest().UserKey}})
+					}
+				}
 			}
 		}
 		if err := it.Close(); files != nil || err != nil {
@@ -73,19 +88,28 @@ func (s *Store) blobFiles() (map[uint64]blobFile, error) {
 	}
 }
 
-// validateBlobFile reads all blocks of a blob file from the disk, which checks their checksums.
-func (s *Store) validateBlobFile(ctx context.Context, path string) (err error) {
+// openBlobFile returns a reader that bypasses the cache. It has checked the file's footer.
+func (s *Store) openBlobFile(ctx context.Context, path string) (*blob.FileReader, error) {
 	f, err := openTable(s.fs, path)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	readable, err := sstable.NewSimpleReadable(f)
 	if err != nil {
-		return errors.Join(err, f.Close())
+		return nil, errors.Join(err, f.Close())
 	}
 	r, err := blob.NewFileReader(ctx, readable, blob.FileReaderOptions{})
 	if err != nil {
-		return errors.Join(err, readable.Close())
+		return nil, errors.Join(err, readable.Close())
+	}
+	return r, nil
+}
+
+// validateBlobFile reads all blocks of a blob file from the disk, which checks their checksums.
+func (s *Store) validateBlobFile(ctx context.Context, path string) (err error) {
+	r, err := s.openBlobFile(ctx, path)
+	if err != nil {
+		return err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
 	index, err := r.ReadIndexBlock(ctx, block.NoReadEnv, nil)

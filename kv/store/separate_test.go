@@ -2,9 +2,11 @@ package store
 
 import (
 	"encoding/binary"
+	"errors"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -67,7 +69,7 @@ func TestWideRowsAreSeparated(t *testing.T) {
 	require.Greater(t, separated, uint64(wideRows*4000*3/4))
 	changeWideRows(t, s, 3, kindRow, true, 10)
 	require.NoError(t, s.Compact(t.Context(), wideKey(3, kindRow, 0), wideKey(3, kindRow, wideRows)))
-	require.Eventually(t, func() bool { return s.Metrics().BlobFiles.LiveSize < separated/4 }, time.Minute, 10*time.Millisecond)
+	require.Less(t, s.Metrics().BlobFiles.LiveSize, separated/4)
 	require.NotZero(t, s.Metrics().BlobFiles.LiveSize)
 	for n := 0; n < wideRows; n += 10 {
 		value, closer, err := s.Get(wideKey(3, kindRow, n))
@@ -75,15 +77,39 @@ func TestWideRowsAreSeparated(t *testing.T) {
 		require.Equal(t, wideValue(n), value)
 		require.NoError(t, closer.Close())
 	}
-	files, err := s.tableFiles()
-	require.NoError(t, err)
-	for path := range files {
-		require.FileExists(t, path, "a rewritten blob file has another number")
-	}
 }
 
-// A flipped bit in a blob file fails the reads of its block, is found by Check and Verify, and goes with its group.
+// A compaction that is abandoned for lack of space leaves no blob file behind.
+func TestAbandonedBlobFileIsRemoved(t *testing.T) {
+	var isFull atomic.Bool
+	o := Options{Dir: t.TempDir(), MemTableSize: 4 << 20, CheckCompactionSpace: func() error {
+		if isFull.Load() {
+			return errors.New("full")
+		}
+		return nil
+	}}
+	s, err := Open(o)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, s.Close()) }()
+	s.AllowBlobFiles(func() bool { return true })
+	changeWideRows(t, s, 3, kindRow, false, 0)
+	isFull.Store(true)
+	require.Error(t, s.rewriteValues(t.Context(), fileRange{wideKey(3, kindRow, 0), wideKey(3, kindRow, wideRows)}))
+	require.Eventually(t, func() bool { return uint64(len(blobPaths(t, o.Dir))) == s.Metrics().BlobFiles.LiveCount }, 30*time.Second, 10*time.Millisecond)
+}
+
+// A flipped bit in a blob file fails the reads that need it, is found by Check and Verify, and goes with its group.
 func TestCorruptBlobFile(t *testing.T) {
+	t.Run("block", func(t *testing.T) {
+		require.InDelta(t, 2, failedReadsAfterFlip(t, func(size int) int { return size / 2 }), 1)
+	})
+	t.Run("footer", func(t *testing.T) {
+		require.Greater(t, failedReadsAfterFlip(t, func(size int) int { return size - 20 }), 100)
+	})
+}
+
+func failedReadsAfterFlip(t *testing.T, offset func(size int) int) (failed int) {
+	t.Helper()
 	o := Options{Dir: t.TempDir(), MemTableSize: 4 << 20}
 	s, err := Open(o)
 	require.NoError(t, err)
@@ -93,7 +119,7 @@ func TestCorruptBlobFile(t *testing.T) {
 	path := blobPaths(t, o.Dir)[0]
 	content, err := os.ReadFile(path)
 	require.NoError(t, err)
-	content[len(content)/2] ^= 1
+	content[offset(len(content))] ^= 1
 	require.NoError(t, os.WriteFile(path, content, 0o600))
 
 	s, err = Open(o)
@@ -106,7 +132,6 @@ func TestCorruptBlobFile(t *testing.T) {
 	require.NoError(t, s.Verify(t.Context(), GroupRange{3, 3}))
 	require.Equal(t, []GroupRange{{3, 3}}, s.DamagedGroups())
 
-	failed := 0
 	for n := range wideRows {
 		it, err := s.NewIter(nil)
 		require.NoError(t, err)
@@ -119,7 +144,9 @@ func TestCorruptBlobFile(t *testing.T) {
 		}
 		_ = it.Close() // it repeats the error
 	}
-	require.InDelta(t, 2, failed, 1)
+	require.NotNil(t, Damage(s.rewriteValues(t.Context(), fileRange{wideKey(3, kindRow, 0), wideKey(3, kindRow, wideRows)})))
+	require.NoError(t, s.Failed(), "a compaction that meets the corruption does not stop the store")
 	require.NoError(t, s.ClearGroups(GroupRange{3, 3}))
 	require.Empty(t, s.DamagedGroups())
+	return failed
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,8 +15,8 @@ import (
 )
 
 const (
-	// These are what Pebble calls the output files of compactions, but not of flushes.
-	compactionCategory, blobRewriteCategory = "pebble-compaction", "pebble-blob-file-rewrite"
+	// compactionCategory is what Pebble calls the output files of compactions, but not of flushes.
+	compactionCategory = "pebble-compaction"
 	// spaceCheckBytes is how much of a file a compaction writes before each check of the free space.
 	// A compaction that keeps less than that always succeeds, so deleted data can always be dropped.
 	spaceCheckBytes = 1 << 20
@@ -103,10 +104,10 @@ type compactionFS struct {
 // Create implements FS.
 func (c compactionFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := c.FS.Create(name, category)
-	if err != nil || category != compactionCategory && category != blobRewriteCategory {
+	if err != nil || category != compactionCategory {
 		return f, err
 	}
-	return &compactionFile{File: f, s: c.s, rested: time.Now()}, nil
+	return &compactionFile{File: f, s: c.s, name: name, rested: time.Now()}, nil
 }
 
 // Unwrap implements FS.
@@ -116,6 +117,8 @@ func (c compactionFS) Unwrap() FS { return c.FS }
 type compactionFile struct {
 	vfs.File
 	s         *Store
+	name      string
+	isRefused bool      // a write has failed for lack of space
 	unchecked int       // bytes written since the last check of the free space
 	rested    time.Time // when the compaction last had the chance to rest
 }
@@ -124,12 +127,22 @@ type compactionFile struct {
 func (f *compactionFile) Write(p []byte) (int, error) {
 	if f.unchecked += len(p); f.unchecked > spaceCheckBytes {
 		if err := f.s.admitCompaction(); err != nil {
+			f.isRefused = true
 			return 0, err
 		}
 		f.s.restAfter(time.Since(f.rested))
 		f.unchecked, f.rested = 0, time.Now()
 	}
 	return f.File.Write(p)
+}
+
+// Close implements vfs.File.
+func (f *compactionFile) Close() error {
+	err := f.File.Close()
+	if f.isRefused && strings.HasSuffix(f.name, blobExtension) {
+		_ = f.s.fs.Remove(f.name) // Pebble would leave it until its next start, which also makes up for an error here
+	}
+	return err
 }
 
 // admitCompaction returns nil if a compaction may write more. Its usual error is Pebble's own for a

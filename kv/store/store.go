@@ -80,6 +80,8 @@ type Store struct {
 	// maySeparate is the argument of AllowBlobFiles. hadBlobFiles says that an earlier process was allowed to.
 	maySeparate  atomic.Pointer[func() bool]
 	hadBlobFiles bool
+	// valueRewrites counts the running calls of rewriteValues.
+	valueRewrites atomic.Int32
 	// compacting has the fileRange of each running compaction, by its job.
 	compacting sync.Map
 	// compactions keeps compactions from filling the disk.
@@ -207,6 +209,13 @@ func (s *Store) FlushAsync() (<-chan struct{}, error) {
 // Compact compacts [from, to) to the last level. It fails with the error of
 // Options.CheckCompactionSpace if any compaction is abandoned meanwhile.
 func (s *Store) Compact(ctx context.Context, from, to []byte) error {
+	if err := s.compact(ctx, from, to); err != nil {
+		return err
+	}
+	return s.dropBlobGarbage(ctx, &fileRange{from, to})
+}
+
+func (s *Store) compact(ctx context.Context, from, to []byte) error {
 	s.snapshots.closeLingering()
 	return s.compactions.runManual(ctx, func(ctx context.Context) error { return s.db.Compact(ctx, from, to, false) })
 }

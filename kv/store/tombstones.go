@@ -23,7 +23,8 @@ const (
 	statsDelay = time.Second
 )
 
-// compactTombstones looks for files to excise (consumed.go) or to compact early, at the start and after flushes, until ctx ends.
+// compactTombstones looks for files to excise (consumed.go) or to compact early, at the start and
+// after flushes, until ctx ends.
 func (s *Store) compactTombstones(ctx context.Context) {
 	for {
 		select {
@@ -38,9 +39,10 @@ func (s *Store) compactTombstones(ctx context.Context) {
 			if excised, err := s.exciseConsumed(ctx, levels[0]); excised && err == nil {
 				continue
 			}
-			if r, ok := worthCompacting(levels); ok && s.Compact(ctx, r.first, r.last) == nil {
+			if r, ok := worthCompacting(levels); ok && s.compact(ctx, r.first, r.last) == nil {
 				continue
 			}
+			_ = s.dropBlobGarbage(ctx, nil)
 		}
 		select {
 		case <-s.flushed:
