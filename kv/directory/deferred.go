@@ -20,7 +20,8 @@ const (
 	// A scan steps over the tombstones of deferred deletions. Once scans have done so stepsPerDeferral times for
 	// each, the rows are evidently consumed in key order, and the shard defers nothing for deferTicks.
 	stepsPerDeferral = 8
-	// A shard defers deletions if it is larger than 1/deferShare of Options.Limit. A regular table has that many shards.
+	// A shard defers deletions if it is larger than 1/deferShare of Options.Limit. A regular table
+	// has eight shards, so that is when the table exceeds the limit.
 	deferShare = 8
 )
 
@@ -41,6 +42,9 @@ func (d *deferrals) add(ts schema.Timestamp) {
 func (j *Journal) CleanUpTo(horizon schema.Timestamp) schema.Timestamp {
 	j.Lock()
 	defer j.Unlock()
+	if j.closed {
+		return 0 // the shards have forgotten their garbage
+	}
 	for _, s := range j.shards {
 		// A replay does not look for garbage below the result, so deferred deletions count too (J10).
 		for _, oldest := range []schema.Timestamp{s.oldestUntrimmed(), s.deferred.oldest} {
@@ -65,7 +69,9 @@ func (s *Shard) usualTrimming() trimming {
 func (s *Shard) canDefer(x ref) bool {
 	// Index entries are left out, because a queue's readers would have to step over their tombstones. A stored
 	// version may have no page, so that neither a sweep nor a replay would come across it.
-	return s.treeOf(s.arena.record(x).key()) == s.rows && s.chainHas(x, coversStored) && !s.chainHas(x, stored)
+	// The cleaner's copies have been trimmed before, and deferring them again would never end.
+	r := s.arena.record(x)
+	return s.treeOf(r.key()) == s.rows && r.ts() > s.trimmedTS && s.chainHas(x, coversStored) && !s.chainHas(x, stored)
 }
 
 // deferBelow removes the versions that a record has superseded, and returns their number. The record takes over
@@ -77,7 +83,8 @@ func (s *Shard) deferBelow(u untrimmed) (removed int) {
 	for oldest.older() != 0 {
 		knows = knows && !oldest.is(coversStored)
 		oldest = a.record(oldest.older())
-		// The record may be an insert, which hides nothing in a replay without the earlier pages (J10).
+		// A replay takes an insert to have no stored predecessor, so the record must depend on the pages
+		// of the versions that it replaces (J10).
 		position = min(position, oldest.position())
 	}
 	storedTS, isKnown := oldest.storedBelow()

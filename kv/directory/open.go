@@ -154,7 +154,7 @@ func (s *Shard) shrinkReplayed(r *replay) (err error) {
 	}
 	how := collecting
 	if !r.marked {
-		// The mark goes when the replay ends, so nothing at or below clean may be deferred.
+		// The marker is deleted after the replay, so a marked replay must delete its garbage at once.
 		how, err = s.usualTrimming(), s.trimAll(r.clean, replaying)
 	}
 	if err = errors.Join(err, s.trimAll(max(r.clean, r.unreadable), how)); err != nil {

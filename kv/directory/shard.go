@@ -63,6 +63,7 @@ type Shard struct {
 	untrimmed []untrimmed
 	unsorted  bool // untrimmed is not in the order of its timestamps
 	deferred  deferrals
+	trimmedTS schema.Timestamp // the horizon of the last Trim that has ended
 	// uncounted estimates the keys of a shard that only checks keys for uniqueness. The replica counts only rows.
 	uncounted int64
 	sweep     *sweep

@@ -86,6 +86,9 @@ func (j *Journal) Trim(id schema.ShardID, horizon, clean schema.Timestamp) (remo
 			s.clean = clean
 			s.sortUntrimmed()
 			n, more, err = s.trimSome(horizon, s.usualTrimming())
+			if !more {
+				s.trimmedTS = horizon
+			}
 			more = more || s.compactSome()
 			removed, err = removed+n, s.survive(err)
 			s.plan()
