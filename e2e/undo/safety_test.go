@@ -153,11 +153,11 @@ func testIsolation(c client) {
 func testWhatIsKept(c client) {
 	c.run("CREATE TABLE never (n int); CREATE TABLE emptied AS SELECT 1 AS n; CREATE TABLE t (id int PRIMARY KEY, price numeric); INSERT INTO t VALUES (1, 1.5)",
 		"DELETE FROM emptied", "DROP TABLE never, emptied", "BEGIN; CREATE TABLE scratch AS SELECT 1 AS n; DROP TABLE scratch; COMMIT",
-		"ALTER TABLE t SET (partitions = 2)", "ALTER TABLE t ADD r float8 DEFAULT random()")
+		"ALTER TABLE t SET (partitions = 2)", "ALTER TABLE t ADD note text DEFAULT 'no rewrite'")
 	c.expect("", listKept)
 	c.run("ALTER TABLE t ALTER price TYPE int")
 	c.expect("1.5", "SELECT price FROM "+c.newestKept("t"))
-	c.run("ALTER TABLE t ALTER price TYPE int USING 0")
+	c.run("ALTER TABLE t ADD r float8 DEFAULT random(), ALTER price TYPE int USING 0")
 	c.expect("2", "SELECT price FROM "+c.newestKept("t"))
 	c.run("TRUNCATE t RESTART IDENTITY")
 	c.expect("alter|1|t|01:00:00 alter|1|t|01:00:00 truncate|1|t|01:00:00", "SELECT cause, rows, bytes > 0, kept_until - kept_at FROM fasti.kept_tables")

@@ -67,7 +67,7 @@ func (e Endings) With(s Statement) Endings {
 	}
 	for _, t := range s.Change.Tables {
 		if old := s.Before.TableByID(t.ID); old != nil && old.Storage() != t.Storage() {
-			end(old, causeOfRewrite(s.Tag, old, t))
+			end(old, causeOfRewrite(s.Tag, t))
 		}
 	}
 	return e
@@ -88,26 +88,15 @@ func isKeepable(t *schema.Table, cause schema.KeepCause) bool {
 }
 
 // causeOfRewrite returns why a table gets another storage, or "" if that loses nothing.
-func causeOfRewrite(tag string, old, t *schema.Table) schema.KeepCause {
+func causeOfRewrite(tag string, t *schema.Table) schema.KeepCause {
 	switch {
 	case tag == "TRUNCATE TABLE":
 		return schema.KeptByTruncate
 	case tag != "ALTER TABLE" || t.Former != nil:
 		return ""
 	}
-	// The rewrite has computed values. Those of an added column replace none, but USING can change a
-	// column without changing its type.
-	addsColumn := false
-	for _, c := range t.Columns {
-		if i := old.ColumnByID(c.ID); i < 0 {
-			addsColumn = true
-		} else if was := old.Columns[i].Type; was.OID() != c.Type.OID() || was.Mod != c.Type.Mod {
-			return schema.KeptByAlter
-		}
-	}
-	if addsColumn {
-		return ""
-	}
+	// The rewrite has computed values. Even if it only seems to add a column, a USING beside that may
+	// have changed another one without changing its type.
 	return schema.KeptByAlter
 }
 

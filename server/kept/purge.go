@@ -102,10 +102,12 @@ func (s *Service) Purge(ctx context.Context, isManager bool) error {
 	if l.shortage > 0 || l.excess > 0 {
 		var err error
 		if usage, err = s.Monitor.Usage(ctx, monitor.Query{Disk: l.shortage > 0, Partial: true}); err != nil || len(usage.Missing) > 0 {
-			l.excess = 0 // a large table could pass for a small one
+			// Without sizes, a large table could pass for a small one, and all of them would seem to free
+			// too little. So only the oldest goes, and the next call looks at the disk again.
+			l.excess, l.shortage = 0, min(l.shortage, 1)
 		}
 	}
-	doomed := l.choose(familiesOf(tables, func(storage schema.TableID) int64 { return usage.Tables[storage].Size() }))
+	doomed := l.choose(familiesOf(tables, func(storage schema.TableID) int64 { return max(1, usage.Tables[storage].Size()) }))
 	for len(doomed) > 0 {
 		n := 0
 		for count := 0; n < len(doomed) && count < purgeBatch; n++ {

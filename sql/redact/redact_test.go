@@ -26,6 +26,7 @@ func TestStatement(t *testing.T) {
 		"ALTER ROLE a/* x */PASSWORD 'x'\n'y'":                             "ALTER ROLE a PASSWORD $1",
 		"UPDATE u SET password = crypt('x', $2) WHERE id = $1":             "UPDATE u SET password = crypt($3, $2) WHERE id = $1",
 		`UPDATE "u" SET "password" = "x"`:                                  `UPDATE "u" SET "password" = $1`,
+		"SET app.api_token = 'x'":                                          "SET app.api_token = $1",
 		"SET app.secret TO x":                                              "SET app.secret TO $1",
 		"ALTER ROLE a SET app.pwd = 1234":                                  "ALTER ROLE a SET app.pwd = $1",
 		"SELECT fasti.schedule_backups('s' || '3:/' || '/k:x@b')":          "SELECT fasti.schedule_backups($1 || $2 || $3)",
