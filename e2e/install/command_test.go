@@ -104,7 +104,7 @@ func TestCompletion(t *testing.T) {
 	for line, want := range map[string]string{
 		"sta":                 "start\n:4\n",
 		"node dec":            "decommission\n:4\n",
-		"start --tls":         "--tls-cert\n--tls-key\n:4\n",
+		"start --tls":         "--tls-cert\n--tls-client-ca\n--tls-key\n:4\n",
 		"start --data d":      ":16\n",
 		"start --config f":    ":0\n",
 		"start --sql 1":       ":4\n",
