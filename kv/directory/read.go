@@ -242,6 +242,8 @@ type Range struct {
 	Done bool
 	// StoredAsOf identifies the iterator that Read has returned. It changes when the iterator is replaced.
 	StoredAsOf uint64
+	// HasLeft says that the shard has left the directory, so that the iterator shows the store of that moment.
+	HasLeft bool
 
 	// edges is the memory of the bound that moves. The previous bound stays valid during one Read.
 	edges [2][]byte
@@ -267,7 +269,7 @@ func (r *Reader) Read(dst []Version, x *Range, q *Query, n int) (_ []Version, st
 		if err := r.refresh(&r.versions, s); err != nil {
 			return dst, nil, err
 		}
-		stored, x.StoredAsOf = r.versions.it, r.versions.openedAt
+		stored, x.StoredAsOf, x.HasLeft = r.versions.it, r.versions.openedAt, s.removed
 	}
 	var to []byte // nil if the range ends with the shard
 	if bytes.HasPrefix(x.To, x.From[:keys.RowOffset]) {

@@ -277,6 +277,11 @@ func (c *mergedCursor) mergeStored(it *store.Iterator, from, to []byte) {
 		c.below = &Scanner{at: c.scanner.at}
 	}
 	c.below.stored, c.below.gaps, c.below.deleted, c.merging = it, c.scanner.gaps, c.scanner.deleted, true
+	if c.rest.Shard != nil && c.rest.HasLeft {
+		// Its rows were stored after the reader's snapshot, and may have been packed since. The gaps from
+		// before and from now could then both cover them.
+		c.below.gaps, c.below.deleted = knownGaps{}, knownGaps{}
+	}
 	if c.rest.Backward {
 		c.below.SeekLast(from, to, nil)
 	} else {

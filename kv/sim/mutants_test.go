@@ -53,6 +53,9 @@ var allMutants = []struct {
 	{"a scan goes on with an iterator that has been replaced", directoryModel, []edit{
 		{"kv/mvcc/journaled.go", "c.belowAsOf == r.StoredAsOf", "c.belowAsOf != 0"},
 	}},
+	{"gaps hide the rows of a shard that has left the directory", [2]string{"kv/internal/rowstore", "TestSnapshotBetweenTwoGaps"}, []edit{
+		{"kv/mvcc/journaled.go", " && c.rest.HasLeft {", " && c.rest.HasLeft && false {"},
+	}},
 	{"a tombstone is trimmed above a stored version", directoryModel, []edit{
 		{"kv/directory/trim.go", "covers = covers || oldest.is(coversStored)", "covers = false"},
 	}},

@@ -46,19 +46,46 @@ type model struct {
 	checkpoints *int
 }
 
-func TestModel(t *testing.T) {
+func newModel(t *testing.T, seed uint64, checkpoints *int) *model {
+	t.Helper()
 	codec, err := mvcc.NewCodec(&schema.Table{ID: table, Time: 1, Width: 1e6, Partitions: 1, Key: []int{0, 1}, Columns: []schema.Column{
 		{ID: 1, Type: types.Of(types.Int8), NotNull: true}, {ID: 2, Type: types.Of(types.Timestamp), NotNull: true}, {ID: 3, Type: types.Of(types.Text)},
 	}})
 	require.NoError(t, err)
+	m := &model{
+		Rand: rand.New(rand.NewPCG(seed, 0)), t: t, codec: codec, checkpoints: checkpoints,
+		infos: map[schema.ShardID]ShardInfo{}, history: []map[cell]string{{}, {}}, oldest: 1,
+	}
+	m.replicas = [2]*testOwner{m.open(store.NewCrashableMem()), m.open(store.NewCrashableMem())}
+	return m
+}
+
+// A range is a gap while its rows are journaled, and again when they have been packed and dropped. A snapshot
+// from before the packing reads the store as it was in between.
+func TestSnapshotBetweenTwoGaps(t *testing.T) {
+	for seed := range uint64(12) {
+		m, id := newModel(t, seed, new(int)), schema.ShardID{Table: table, Start: 1e6}
+		m.replicas[0].s.noGaps = false
+		m.findGaps(id)
+		m.current(0).makeBusy(id)
+		m.commit(id, m.tick(), nil)
+		m.oldest = m.now()
+		check := m.snapshot(m.current(0), id)
+		m.pack(id)
+		m.drop(id)
+		m.current(0).s.source.Replaced(keys.GroupBounds(group)) // or what is left of the first gap hides the new tombstones
+		m.findGaps(id)
+		check()
+		m.replicas[0].close()
+		m.replicas[1].close()
+	}
+}
+
+func TestModel(t *testing.T) {
 	checkpoints := 0
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			m := &model{
-				Rand: rand.New(rand.NewPCG(seed, 0)), t: t, codec: codec, checkpoints: &checkpoints,
-				infos: map[schema.ShardID]ShardInfo{}, history: []map[cell]string{{}, {}}, oldest: 1,
-			}
-			m.replicas = [2]*testOwner{m.open(store.NewCrashableMem()), m.open(store.NewCrashableMem())}
+			m := newModel(t, seed, &checkpoints)
 			for range 300 {
 				m.step(schema.ShardID{Table: table, Start: 1e6 * (1 + m.Int64N(2))})
 			}
@@ -314,9 +341,12 @@ func (m *model) drop(id schema.ShardID) {
 // mayFindGaps sometimes lets both replicas learn that nothing precedes a shard's first row and first entry.
 // A scan notices a gap only after passing far more removed keys than the model has, so this adds some.
 func (m *model) mayFindGaps(id schema.ShardID) {
-	if m.IntN(2) == 0 {
-		return
+	if m.IntN(2) != 0 {
+		m.findGaps(id)
 	}
+}
+
+func (m *model) findGaps(id schema.ShardID) {
 	for i := range m.replicas {
 		o := m.current(i)
 		for _, prefix := range [][]byte{keys.AppendRowPrefix(nil, group, id), keys.AppendIndexPrefix(nil, group, id)} {
