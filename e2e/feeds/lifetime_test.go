@@ -86,6 +86,7 @@ func TestAbandonedSlot(t *testing.T) {
 	db := connect(t, server.DSN())
 	db.publishAll("abandoned")
 	db.createSlot("current")
+	db.run("SET fasti.keep_dropped = 0") // so that only the feed takes space after a TRUNCATE
 	db.run("CREATE TABLE t (id int PRIMARY KEY, s text)")
 	write := func() { // about 6 MB that do not compress
 		db.run("INSERT INTO t SELECT i % 100, string_agg(encode(sha512(i::text::bytea), 'base64'), '') FROM generate_series(1, 66000) i GROUP BY 1",
