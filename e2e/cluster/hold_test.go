@@ -39,8 +39,8 @@ func requireHeld(t *testing.T, s *fastitest.Server) {
 	_, err := s.Connect(t).Exec(t.Context(), "ALTER ROLE postgres SET log_connections = on") // the previous release would refuse its logins
 	require.Equal(t, "0A000", sqlstate(err))
 	require.ErrorContains(t, err, "--hold-level")
-	require.EqualValues(t, 12, s.Metric(t, "fasti_cluster_level"))
-	require.EqualValues(t, 1, s.Metric(t, "fasti_cluster_level_held"))
+	require.InDelta(t, 12, s.Metric(t, "fasti_cluster_level"), 0)
+	require.InDelta(t, 1, s.Metric(t, "fasti_cluster_level_held"), 0)
 	fastitest.AwaitValue(t, s.DSN(), levelQuery, "12 true")
 	require.Contains(t, s.Log(), "holding the cluster's level")
 }

@@ -59,7 +59,7 @@ func TestRollBack(t *testing.T) {
 			for i, m := range r.load.members {
 				r.restart(m, "", "--hold-level="+strconv.FormatBool(i == 0))
 			}
-			require.EqualValues(t, 12, c.Nodes[size-1].Metric(t, "fasti_cluster_level"))
+			require.InDelta(t, 12, c.Nodes[size-1].Metric(t, "fasti_cluster_level"), 0)
 			r.restart(r.load.members[0], "", "--hold-level=false")
 			fastitest.AwaitValue(t, c.DSN(), levelQuery, "13 false")
 			r.write(c.Nodes[0])

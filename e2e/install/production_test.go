@@ -25,10 +25,7 @@ func newProductionMachine(t *testing.T, network *sandbox, index int, shared stri
 	t.Helper()
 	s := newSandbox(t)
 	network.connect(s, index)
-	hosts := "127.0.0.1 localhost\n"
-	for i := range 3 {
-		hosts += fmt.Sprintf("%s db%d\n", hostAddress(i), i+1)
-	}
+	hosts := fmt.Sprintf("127.0.0.1 localhost\n%s db1\n%s db2\n%s db3\n", hostAddress(0), hostAddress(1), hostAddress(2))
 	s.shell(`umask 022; mkdir /run/bin /etc/fasti; touch /run/bin/fasti; mount --bind -o ro "$1" /run/bin/fasti
 		hostname "$2"; rm -f /etc/hosts /etc/resolv.conf; printf %s "$3" >/etc/hosts; touch /etc/resolv.conf
 		useradd --system --user-group fasti
@@ -53,19 +50,19 @@ func TestGoingToProduction(t *testing.T) {
 	places := map[string][]*sandbox{"each node": machines[:3], "db1": machines[:1], "db3": machines[2:3], "the administrator's machine": {admin}}
 
 	var stops []func()
-	printed := ""
+	var printed []string
 	for _, block := range shellBlock.FindAllStringSubmatch(read(t, root+"/docs/production.md"), -1) {
 		script, startsService := strings.CutSuffix(strings.ReplaceAll("\n"+block[3], "\n"+block[1], "\n"), startService)
 		require.NotEmpty(t, places[block[2]], "where does this run: %s", block[0])
 		for _, s := range places[block[2]] {
-			printed += s.run("timeout", fmt.Sprint(waitLimit.Seconds()), "env", "--chdir="+shared, "sh", "-ec", "umask 022"+script) + "\n"
+			printed = append(printed, s.run("timeout", fmt.Sprint(waitLimit.Seconds()), "env", "--chdir="+shared, "sh", "-ec", "umask 022"+script))
 			if startsService {
 				stops = append(stops, s.start(asUser("fasti", "fasti", "sh", "-c", "exec fasti start --config /etc/fasti/fasti.yaml 2>/var/lib/fasti/log")...))
 			}
 		}
 	}
 	require.Len(t, stops, 3)
-	require.Contains(t, printed, "9.90", "the scratch node has the order")
+	require.Contains(t, strings.Join(printed, "\n"), "9.90", "the scratch node has the order")
 
 	log := machines[0].run("cat", "/var/lib/fasti/log")
 	require.Contains(t, log, "CREATE DATABASE shop")

@@ -82,8 +82,14 @@ func (c client) expect(want string, statements ...string) {
 	require.Equal(c.t, want, c.run(statements...), statements)
 }
 
-// fails runs a statement that must fail with an SQLSTATE, and returns the error.
-func (c client) fails(code, sql string) *pgconn.PgError {
+// fails runs a statement that must fail with an SQLSTATE.
+func (c client) fails(code, sql string) {
+	c.t.Helper()
+	require.NotEmpty(c.t, c.failure(code, sql).Message)
+}
+
+// failure is fails, and returns the error.
+func (c client) failure(code, sql string) *pgconn.PgError {
 	c.t.Helper()
 	_, err := c.try(sql)
 	var failure *pgconn.PgError

@@ -86,7 +86,7 @@ func testReadOnly(c client) {
 		c.fails("42809", strings.ReplaceAll(sql, "@", kept))
 	}
 	c.expect("1|1", "CREATE TABLE copy AS TABLE "+kept, "TABLE copy")
-	require.Contains(c.t, c.fails("42P01", "SELECT fasti.undrop('t')").Hint, kept)
+	require.Contains(c.t, c.failure("42P01", "SELECT fasti.undrop('t')").Hint, kept)
 	c.expect("", "DROP TABLE "+kept, listKept)
 }
 
@@ -177,7 +177,7 @@ func TestHeldLevel(t *testing.T) {
 	require.Empty(t, c.noticesOf("CREATE TABLE t AS SELECT 1 AS n; CREATE TABLE u AS SELECT 2 AS n", "DROP TABLE t"))
 	c.expect("", listKept)
 	for _, call := range []string{"undrop('t')", "keep_table('u', '-1s')"} {
-		require.Contains(t, c.fails("0A000", "SELECT fasti."+call).Message, "--hold-level")
+		require.Contains(t, c.failure("0A000", "SELECT fasti."+call).Message, "--hold-level")
 	}
 	server.Stop(t)
 

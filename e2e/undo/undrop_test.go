@@ -255,7 +255,7 @@ func testMissingObjects(c client) {
 		CREATE TRIGGER lost BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION lost();
 		CREATE TRIGGER kept BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION kept()`,
 		"DROP TABLE t", "DROP FUNCTION gone, lost, kept, visible", trigger)
-	require.Contains(c.t, c.fails("42704", "SELECT fasti.undrop('t')").Detail, "function public.visible")
+	require.Contains(c.t, c.failure("42704", "SELECT fasti.undrop('t')").Detail, "function public.visible")
 	c.run(visible, "BEGIN; ALTER TABLE members DROP m")
 	c.fails("42704", "SELECT fasti.undrop('t')")
 	notices := c.noticesOf("ROLLBACK", "SELECT fasti.undrop('t')")

@@ -40,7 +40,7 @@ func TestTextCannotForgeLines(t *testing.T) {
 
 // TestStatementDoesNotAllocate measures the usual line of log_statement.
 func TestStatementDoesNotAllocate(t *testing.T) {
-	s := New(slog.New(slog.NewTextHandler(io.Discard, nil))).Session(Actor{User: "u"}, 1)
+	s := New(slog.New(slog.NewTextHandler(io.Discard, nil))).Session(Actor{User: "u"}, 1) //nolint:sloglint // the formatting is what is measured
 	// The race detector makes the handler's pool drop some of its buffers.
 	require.LessOrEqual(t, testing.AllocsPerRun(100, func() {
 		s.ActAs("u", "psql")

@@ -67,7 +67,7 @@ func (l limits) choose(families []family) (doomed []family) {
 	var rest []family
 	for _, f := range families {
 		if f.tables[0].Kept.Until <= l.expiredAt || l.shortage > 0 {
-			doomed, l.shortage, l.excess = append(doomed, f), l.shortage-f.bytes, l.excess-len(f.tables)
+			doomed, l.shortage, l.excess = append(doomed, f), l.shortage-max(1, f.bytes), l.excess-len(f.tables)
 		} else {
 			rest = append(rest, f)
 		}
@@ -107,7 +107,7 @@ func (s *Service) Purge(ctx context.Context, isManager bool) error {
 			l.excess, l.shortage = 0, min(l.shortage, 1)
 		}
 	}
-	doomed := l.choose(familiesOf(tables, func(storage schema.TableID) int64 { return max(1, usage.Tables[storage].Size()) }))
+	doomed := l.choose(familiesOf(tables, func(storage schema.TableID) int64 { return usage.Tables[storage].Size() }))
 	for len(doomed) > 0 {
 		n := 0
 		for count := 0; n < len(doomed) && count < purgeBatch; n++ {

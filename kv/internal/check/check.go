@@ -91,7 +91,8 @@ func Table(ctx context.Context, n Node, t *schema.Table, codec *mvcc.Codec, sour
 	for _, n := range c.rowCounts {
 		rows += n
 	}
-	if err := errors.Join(c.checkShards(), c.checkChunks(), c.checkCopies(ctx), c.readStubs(), c.readEntries()); err != nil {
+	c.checkShards()
+	if err := errors.Join(c.checkChunks(), c.checkCopies(ctx), c.readStubs(), c.readEntries()); err != nil {
 		return rows, err
 	}
 	return rows, c.compare(ctx)
@@ -155,7 +156,7 @@ func (r *Row) hash() uint64 {
 }
 
 // checkShards compares the numbers of rows with those that the groups keep.
-func (c *checker) checkShards() error {
+func (c *checker) checkShards() {
 	id := c.table.Storage()
 	for _, g := range c.Groups {
 		for _, s := range g.Shards(id) {
@@ -169,7 +170,6 @@ func (c *checker) checkShards() error {
 			}
 		}
 	}
-	return nil
 }
 
 // isSpareCopy reports whether a group has a shard only because a move or a merge is unfinished.

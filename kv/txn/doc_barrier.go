@@ -1,0 +1,44 @@
+package txn
+
+// This file has the proofs for the read barrier of docs/commit-protocol.md. R is a read timestamp,
+// and C a commit timestamp.
+//
+// # Why an undecided transaction can be ignored
+//
+// Suppose that transaction T commits with C ≤ R. We show that the barrier cannot miss T.
+//
+// Timestamps increase, so C was reserved before R. By the commit rule, some leader L′ had marked T
+// as deciding before that, in a term t′. Let L be the leader of the same group that the reader
+// asks, in term t. L confirms its leadership after R was reserved. There are three cases:
+//
+//   - t′ = t. L is L′. The mark was set, and T had left the queue, before the reader arrived. The
+//     mark is removed only when T's entry has been applied. L therefore sees T as deciding or as
+//     committed.
+//   - t′ > t. A majority had elected L′ before C was reserved, and so before R was. L cannot
+//     confirm its leadership after that, and the read fails instead of returning.
+//   - t′ < t. T's entry takes effect only in term t′, so it precedes L's first entry in the log. L
+//     serves nothing until it has applied its first entry, so it sees T as committed.
+//
+// In no case does L answer and see T as undecided. That settles one-phase commits, and the anchor's
+// answer for two-phase commits.
+//
+// It remains to show that the reader asks the anchor at all. Every participant had applied T's
+// prepare record before the coordinator called Decide, and so before C and R were reserved. A
+// confirmed leader of any participant therefore has either the prepare record or the resolved
+// versions.
+//
+// # Why a reader knows every shard
+//
+// A reader prunes shards with its in-memory copy of the metadata, which can lag behind etcd. To
+// prevent it from missing a shard, a writer has the manager create the shard in etcd, announces
+// that revision (Oracle.Announce), opens the shard in its group, and only then writes rows. A
+// writer that finds the shard created but not yet open also announces it, because the creator may
+// not have done so yet.
+//
+// The oracle returns the newest announced revision with each timestamp, and the reader waits until
+// its copy has reached that revision. If a row was committed at C ≤ R, its shard was announced
+// before C was reserved, so the reader's copy contains the shard. Announcements are kept only in
+// memory, so the oracle of a new manager starts from etcd's newest revision.
+//
+// A shard can also change its group. kv/move describes that protocol, and why a reader may use the
+// old group for a while.
