@@ -7,6 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -81,6 +82,8 @@ func TestHistoryAboveDeferredDeletion(t *testing.T) {
 	m.commit(0, 1, "")
 	m.now += 40_000 * millisecond
 	m.commit(1, 2, "this commit stores the history")
+	w := mvcc.Write{Shard: shards[0], Key: []byte("00000")}
+	require.Contains(t, m.superseding, string(w.AppendKey(nil, group, leased)))
 	s.Begin(1, 1)
 	m.steps(s, all)
 	m.collect(leased)

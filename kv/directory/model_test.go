@@ -38,6 +38,7 @@ type model struct {
 	now, horizon, clean schema.Timestamp
 	garbage             map[string]schema.Timestamp // keys to collect in the store, with their newest commit
 	size                directory.Size              // what the replica says of each shard
+	superseding         []string                    // the stored versions that may have garbage below them
 	slack               int64                       // of the directory, unless 0
 }
 
@@ -62,6 +63,7 @@ func (m *model) Size(schema.ShardID) directory.Size {
 func (m *model) Storing(storeKey []byte, supersedes bool) {
 	if supersedes {
 		m.garbage[string(storeKey[:len(storeKey)-keys.VersionLen])] = m.now
+		m.superseding = append(m.superseding, string(storeKey))
 	}
 }
 

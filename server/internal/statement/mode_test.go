@@ -18,7 +18,7 @@ func TestChooseMode(t *testing.T) {
 		facts facts
 		want  mode
 	}{
-		{"in a block", runsToEnd | hasRead | ownsSnapshot, mode{}},
+		{"in a block", runsToEnd | hasRead | ownsSnapshot, mode{locks: lockAsWritten}},
 		{"in a block, with a plan that could be delegated", runsToEnd | repeatable | portable, mode{}},
 		{"in a block, by key", byKey | ownsSnapshot, mode{locks: lockAsRead}},
 		{"in a block, by key, at the caller's snapshot", byKey, mode{}},
