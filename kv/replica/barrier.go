@@ -17,7 +17,7 @@ import (
 // of them. ts must come from the oracle.
 //
 // What is neither deciding nor prepared here when it looks commits above ts (the
-// proof is in docs/commit-protocol.md). It never waits for a transaction that nobody has
+// proof is in kv/txn/doc_barrier.go). It never waits for a transaction that nobody has
 // decided.
 func (g *Group) ReadBarrier(ctx context.Context, ts schema.Timestamp) error {
 	return g.barrier(ctx, ts, &barrierScope{})
