@@ -276,7 +276,7 @@ soak: ## a server under mixed work for LENGTH keeps its bounds of memory and dis
 
 # Unit tests run under the emulator. End-to-end tests run natively, and start the emulated server through a script.
 .PHONY: test-arm64 vet-darwin
-ARM64_UNITS ?= ./kv/decimal ./kv/vector ./kv/nested ./kv/encoding ./kv/keys ./kv/segment ./kv/mvcc ./kv/wal ./kv/raftlog ./meta/schema \
+ARM64_UNITS ?= ./kv/portable ./kv/decimal ./kv/vector ./kv/nested ./kv/encoding ./kv/keys ./kv/segment ./kv/mvcc ./kv/wal ./kv/raftlog ./meta/schema \
 	./sql/value ./sql/summary ./sql/pghash ./sql/tochar ./sql/textsearch ./planner/physical \
 	./executor/sketch ./executor/builtin/... ./executor/compute ./executor/hash ./executor/agg
 # Patterns for the names of the logic test files, and for the tests that open what earlier releases have stored.

@@ -20,6 +20,8 @@ var mayFuse = []string{
 	"meta/placement.", "kv/move.",
 	// These multiply by zero, which is exact.
 	"executor/builtin/numeric.addFloats", "executor/builtin/numeric.infinite",
+	// This calls math.FMA, which rounds once on every processor. The checksums of its package test that.
+	"kv/portable.Exp",
 }
 
 // No code of ours, apart from mayFuse, has a fused multiply-add, which rounds once where amd64 rounds twice.

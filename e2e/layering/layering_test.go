@@ -21,7 +21,7 @@ const module = "github.com/dejaq/fasti/"
 var order = []string{
 	"meta/tick", "meta/types", "meta/schema", "meta/etcd", "meta/live", "meta/catalog", "meta/cluster", "meta/placement",
 
-	"kv/invariants", "kv/admission", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/store", "kv/directory", "kv/segment",
+	"kv/invariants", "kv/admission", "kv/portable", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/store", "kv/directory", "kv/segment",
 	"kv/mvcc", "kv/wire", "kv/batch", "kv/hashtable", "kv/keysort", "kv/internal/rowstore", "kv/txnid", "kv/rowlock", "kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
 	"kv/layout", "kv/tablelock", "kv/seal", "kv/writeindex",
 	"kv/read", "kv/internal/txnerr", "kv/internal/indexkey", "kv/internal/writebuf", "kv/internal/colscan", "kv/internal/localscan", "kv/internal/remotescan", "kv/internal/readset",

@@ -24,6 +24,8 @@ import (
 	"errors"
 	"math"
 	"slices"
+
+	"github.com/dejaq/fasti/kv/portable"
 )
 
 const (
@@ -41,7 +43,7 @@ const (
 var ErrCorrupt = errors.New("sketch: not an encoded sketch")
 
 // logGamma is ln γ of level 0, γ = (1+e)/(1-e).
-var logGamma = math.Log((1 + relativeError) / (1 - relativeError))
+var logGamma = portable.Log((1 + relativeError) / (1 - relativeError))
 
 // Sketch is a summary; the zero value is empty.
 type Sketch struct {
@@ -84,7 +86,7 @@ func (s *Sketch) Add(v float64) {
 
 // key returns the bucket of v > 0 at the level of s.
 func (s *Sketch) key(v float64) int32 {
-	k := math.Ceil(math.Log(v) / logGamma)
+	k := math.Ceil(portable.Log(v) / logGamma)
 	if math.IsInf(v, 1) {
 		k = math.MaxInt32
 	}
@@ -198,7 +200,7 @@ func (s *Sketch) Error() float64 {
 }
 
 // base returns γ at the level of s.
-func (s *Sketch) base() float64 { return math.Exp(logGamma * math.Ldexp(1, int(s.level))) }
+func (s *Sketch) base() float64 { return portable.Exp(logGamma * math.Ldexp(1, int(s.level))) }
 
 // value returns the middle of bucket key, relatively seen.
 func (s *Sketch) value(key int32) float64 {
@@ -206,7 +208,7 @@ func (s *Sketch) value(key int32) float64 {
 	if math.IsInf(g, 1) {
 		return math.Inf(1)
 	}
-	return math.Exp(logGamma*math.Ldexp(float64(key), int(s.level))) * 2 / (g + 1)
+	return portable.Exp(logGamma*math.Ldexp(float64(key), int(s.level))) * 2 / (g + 1)
 }
 
 // Percentile returns an estimate of the value below which the fraction p, in

@@ -138,7 +138,7 @@ func (d Decimal) digits() int {
 	}
 	// The digits of the least number of this bit length; the largest has at most
 	// one more.
-	n := int(float64(d.big.BitLen()-1)*math.Log10(2)) + 1
+	n := int(float64(d.big.BitLen()-1)*(math.Ln2/math.Ln10)) + 1
 	if d.big.CmpAbs(bigPow10(n)) >= 0 {
 		n++
 	}

@@ -3,6 +3,8 @@ package decimal
 import (
 	"math"
 	"math/big"
+
+	"github.com/dejaq/fasti/kv/portable"
 )
 
 // Power returns d^e at the scale that shows at least 16 significant digits. It
@@ -114,14 +116,14 @@ func (d Decimal) powerInt(e int64, scale int) (Decimal, error) {
 		return Decimal{scale: uint16(scale)}, nil
 	}
 	digits, weight := d.Abs().leading(4)
-	size := float64(float64(e) * (float64(math.Log10(digits)) + float64(weight))) // of the result, in digits
+	size := float64(float64(e) * (float64(portable.Log10(digits)) + float64(weight))) // of the result, in digits
 	switch {
 	case size > 3*math.MaxInt16*4:
 		return Decimal{}, ErrOverflow
 	case size+1 < -float64(scale):
 		return Decimal{scale: uint16(scale)}, nil
 	}
-	significant := 1 + scale + int(size) + int(math.Log(math.Abs(float64(e)))) + 8 + guard
+	significant := 1 + scale + int(size) + int(portable.Log(math.Abs(float64(e)))) + 8 + guard
 	n := uint64(max(e, -e))
 	result := scaled{big.NewInt(1), 0}
 	for square := (scaled{d.coef(), -int(d.scale)}); ; square = square.mul(square, significant) {

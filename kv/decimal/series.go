@@ -4,6 +4,8 @@ import (
 	"math"
 	"math/big"
 	"sync"
+
+	"github.com/dejaq/fasti/kv/portable"
 )
 
 // fixed is x / 2^p. Exponentials and logarithms are computed with such numbers: every operation is
@@ -14,7 +16,7 @@ type fixed struct {
 }
 
 // bitsOf returns how many bits behind the point are as good as so many digits.
-func bitsOf(digits int) uint { return uint(float64(max(digits, 0))*math.Log2(10)) + 4 }
+func bitsOf(digits int) uint { return uint(float64(max(digits, 0))*(math.Ln10/math.Ln2)) + 4 }
 
 // fixed returns d with p bits behind the point.
 func (d Decimal) fixed(p uint) *big.Int {
@@ -74,7 +76,7 @@ func expBits(x *big.Int, p uint) (m *big.Int, k int) {
 // Halley's iteration z + 2(m-e^z)/(m+e^z) makes three bits of each that is right. Only the last
 // step is done at the whole precision.
 func lnBits(m *big.Int, p uint) *big.Int {
-	const first, lost = 48, 8 // bits of math.Log that are right, and what a step may spoil
+	const first, lost = 48, 8 // bits of portable.Log that are right, and what a step may spoil
 	if p <= first {
 		z := lnBits(new(big.Int).Lsh(m, first+1-p), first+1)
 		return z.Rsh(z, first+1-p)
@@ -87,7 +89,7 @@ func lnBits(m *big.Int, p uint) *big.Int {
 	if p > 900 { // beyond float64
 		f, _ = new(big.Float).SetInt(new(big.Int).Rsh(m, p-900)).Float64()
 	}
-	z, at := big.NewInt(int64(math.Log(math.Ldexp(f, -int(min(p, 900))))*(1<<first))), uint(first)
+	z, at := big.NewInt(int64(portable.Log(math.Ldexp(f, -int(min(p, 900))))*(1<<first))), uint(first)
 	for i := len(steps) - 1; i >= 0; i-- {
 		q := steps[i] + lost
 		z.Lsh(z, q-at)

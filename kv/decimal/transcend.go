@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"math"
 	"math/big"
+
+	"github.com/dejaq/fasti/kv/portable"
 )
 
 // guard is how many digits more than shown are computed, so that the last one is
@@ -54,7 +56,7 @@ func (d Decimal) expAt(scale int) (Decimal, error) {
 	}
 	digits := scale + int(math.Max(val*log10e, 0))
 	if size := math.Abs(val); size < 1 { // 1 + d may lie halfway between two results, and d²/2 decides
-		digits += int(math.Min(-math.Log10(size), float64(scale)))
+		digits += int(math.Min(-portable.Log10(size), float64(scale)))
 	}
 	p := bitsOf(digits + guard)
 	m, k := expBits(d.fixed(p), p)
@@ -109,11 +111,11 @@ func (d Decimal) lnWeight() int {
 			return 0
 		}
 		weight, first := x.nbase()
-		return weight*4 + int(math.Log10(float64(first)))
+		return weight*4 + int(portable.Log10(float64(first)))
 	}
 	digits, weight := d.leading(2)
-	l := math.Abs(math.Log(digits) + float64(float64(weight)*2.302585092994046))
-	return int(math.Log10(l))
+	l := math.Abs(portable.Log(digits) + float64(float64(weight)*2.302585092994046))
+	return int(portable.Log10(l))
 }
 
 // leading returns the first base-10000 digits of d > 0, at most n and none of the

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sort"
 	"strings"
+
+	"github.com/dejaq/fasti/kv/portable"
 )
 
 // Ranking has the optional arguments of ts_rank and ts_rank_cd.
@@ -40,7 +42,7 @@ func (r Ranking) Rank(v Vector, q *Query, work Work) (float32, error) {
 		by = r.byProximity
 	}
 	rank, err := by(v, operands, work)
-	return float32(r.normalize(float64(rank), v, math.Log2, func(x float64) float64 { return float64(float32(x)) })), err
+	return float32(r.normalize(float64(rank), v, portable.Log2, func(x float64) float64 { return float64(float32(x)) })), err
 }
 
 // byFrequency adds up the occurrences of each operand, of which the later ones count less and less.
@@ -100,7 +102,7 @@ func (r Ranking) addPairs(rank float32, a, b Lexeme) float32 {
 			}
 			closeness := float32(1e-30)
 			if distance > 0 && distance <= 100 {
-				closeness = float32(1 / (1.005 + float64(0.05*math.Exp(float64(distance)/1.5-2))))
+				closeness = float32(1 / (1.005 + float64(0.05*portable.Exp(float64(distance)/1.5-2))))
 			}
 			pair := float32(math.Sqrt(float64(r.Weights[p.weight()] * r.Weights[other.weight()] * closeness)))
 			if rank < 0 {
@@ -136,7 +138,7 @@ func (r Ranking) normalize(rank float64, v Vector, logOfLength, round func(float
 	divide(byLogLength, logOfLength(length+1))
 	divide(byLength, length)
 	divide(byUniqueWords, float64(len(v)))
-	divide(byLogUniqueWords, math.Log2(float64(len(v)+1)))
+	divide(byLogUniqueWords, portable.Log2(float64(len(v)+1)))
 	divide(byRankPlusOne, round(rank+1))
 	return rank
 }
@@ -194,5 +196,5 @@ func (r Ranking) CoverDensity(v Vector, q *Query, work Work) (float32, error) {
 	if r.Normalization&byCoverDistance != 0 && closeness > 0 {
 		rank /= count / closeness
 	}
-	return float32(r.normalize(rank, v, math.Log, func(x float64) float64 { return x })), m.err
+	return float32(r.normalize(rank, v, portable.Log, func(x float64) float64 { return x })), m.err
 }

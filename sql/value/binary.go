@@ -184,9 +184,9 @@ func AppendBinary(dst []byte, t types.Type, d vector.Datum) []byte {
 	case types.Int8, types.Timestamp, types.Timestamptz, types.Time:
 		return binary.BigEndian.AppendUint64(dst, uint64(d.I))
 	case types.Float4:
-		return binary.BigEndian.AppendUint32(dst, math.Float32bits(float32(d.F)))
+		return binary.BigEndian.AppendUint32(dst, math.Float32bits(float32(plainNaN(d.F))))
 	case types.Float8:
-		return binary.BigEndian.AppendUint64(dst, math.Float64bits(d.F))
+		return binary.BigEndian.AppendUint64(dst, math.Float64bits(plainNaN(d.F)))
 	case types.Numeric:
 		return AppendNumericBinary(dst, d.S)
 	case types.Interval:
@@ -237,4 +237,13 @@ func AppendIntervalBinary(dst []byte, w [2]uint64) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, uint64(iv.Micros))
 	dst = binary.BigEndian.AppendUint32(dst, uint32(iv.Days))
 	return binary.BigEndian.AppendUint32(dst, uint32(iv.Months))
+}
+
+// plainNaN returns x, or PostgreSQL's 'NaN' in place of any NaN. Processors give the NaN of
+// Infinity - Infinity different signs, which the immutable function float8send must not show.
+func plainNaN(x float64) float64 {
+	if math.IsNaN(x) {
+		return math.Float64frombits(0x7ff8 << 48)
+	}
+	return x
 }

@@ -20,6 +20,7 @@ INSERT INTO hashed SELECT 'é' || id, id FROM series WHERE id <= 300
 CREATE TABLE computed (id int PRIMARY KEY, x float8, y float8, span interval GENERATED ALWAYS AS (interval '1 mon 3 days 0.7 s' * x) STORED, tags text[])
 CREATE UNIQUE INDEX ON computed ((x * y + x))
 CREATE INDEX ON computed ((interval '5 mons 1 s' * y))
+CREATE INDEX ON computed ((sin(x) + exp(y) + ln(y) + y ^ 1.7::float8))
 CREATE INDEX ON computed USING gin (tags)
 INSERT INTO computed (id, x, y, tags) SELECT id, x, y, ARRAY[host] FROM series WHERE id <= 300
 CREATE TABLE summaries AS SELECT host, stats_agg(y, x) AS stats, counter_agg(ts, y) AS counter, time_weight('Linear', ts, x) AS linear, time_weight('LOCF', ts, y) AS locf FROM series GROUP BY host

@@ -33,6 +33,8 @@ SELECT time_bucket_gapfill(1, id, 0, 100) AS t, interpolate(max(x)) FROM reading
 SELECT (y || ' months')::interval, (y || ' weeks')::interval, (y || ' hours')::interval, ('0.' || id || '5 ms')::interval FROM readings WHERE id BETWEEN 1 AND 100 ORDER BY id
 SELECT ln(amount), exp(amount), power(amount, 1.7), power(amount, 13), log(amount), sqrt(amount) FROM readings WHERE id <= 30 ORDER BY id
 SELECT ln(1.1), ln(1.01), ln(1.001), ln(1.0001), ln(0.9), exp(-745::float8), sind(30), cosd(60), tand(45), asind(0.5), acosd(0.5), atand(1)
+SELECT sin(x), cos(x), tan(x), asin(y), acos(y), atan2(y, x), sinh(y), cosh(x), tanh(y), asinh(x), acosh(x), atanh(y), sind(x), acosd(y), exp(x), ln(x), log(x), x ^ y, cbrt(x), erf(y), gamma(x), lgamma(x) FROM series WHERE id <= 300 ORDER BY id
+SELECT approx_percentile(0.9, percentile_agg(x)), float8send(max(mixed - mixed)) FROM series
 SELECT ts_rank(to_tsvector('simple', 'a b ' || repeat('c a ', id) || 'b'), 'a & b'), ts_rank_cd(to_tsvector('simple', 'a b ' || repeat('c a ', id) || 'b'), 'a & b', 4) FROM readings WHERE id <= 20 ORDER BY id
 
 -- Floats that fit no integer.

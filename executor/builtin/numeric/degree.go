@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/dejaq/fasti/executor/kernel"
+	"github.com/dejaq/fasti/kv/portable"
 	"github.com/dejaq/fasti/kv/vector"
 )
 
@@ -15,13 +16,13 @@ const degreeRadians float64 = math.Pi / 180
 
 // degree has these values.
 var degree = struct{ sin30, oneMinusCos60, asinHalf, acosHalf, atanOne float64 }{
-	math.Sin(30 * degreeRadians), 1 - math.Cos(60*degreeRadians), math.Asin(0.5), math.Acos(0.5), math.Atan(1),
+	portable.Sin(30 * degreeRadians), 1 - portable.Cos(60*degreeRadians), portable.Asin(0.5), portable.Acos(0.5), portable.Atan(1),
 }
 
-func sin0To30(x float64) float64 { return math.Sin(x*degreeRadians) / degree.sin30 / 2 }
+func sin0To30(x float64) float64 { return portable.Sin(x*degreeRadians) / degree.sin30 / 2 }
 
 func cos0To60(x float64) float64 {
-	return 1 - float64((1-math.Cos(x*degreeRadians))/degree.oneMinusCos60/2)
+	return 1 - float64((1-portable.Cos(x*degreeRadians))/degree.oneMinusCos60/2)
 }
 
 // sinQ1 and cosQ1 take angles of the first quadrant.
@@ -85,9 +86,9 @@ func noMinus(x float64) float64 {
 
 func asinQ1(x float64) float64 {
 	if x <= 0.5 {
-		return float64(math.Asin(x) / degree.asinHalf * 30)
+		return float64(portable.Asin(x) / degree.asinHalf * 30)
 	}
-	return 90 - float64(math.Acos(x)/degree.acosHalf*60)
+	return 90 - float64(portable.Acos(x)/degree.acosHalf*60)
 }
 
 func asinDegrees(x float64) float64 {
@@ -102,12 +103,12 @@ func acosDegrees(x float64) float64 {
 	case x < 0:
 		return 90 + asinQ1(-x)
 	case x <= 0.5:
-		return 90 - float64(math.Asin(x)/degree.asinHalf*30)
+		return 90 - float64(portable.Asin(x)/degree.asinHalf*30)
 	}
-	return math.Acos(x) / degree.acosHalf * 60
+	return portable.Acos(x) / degree.acosHalf * 60
 }
 
-func atanDegrees(x float64) float64 { return math.Atan(x) / degree.atanOne * 45 }
+func atanDegrees(x float64) float64 { return portable.Atan(x) / degree.atanOne * 45 }
 
 // degrees is a row kernel of f, which takes finite numbers only, or of an
 // inverse, which takes those of [-1, 1].
@@ -124,7 +125,7 @@ func degrees(f func(float64) float64, inverse bool) kernel.Func {
 func atan2Degrees(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, rows vector.Rows) error {
 	m, n := kernel.Mask(args[0]), kernel.Mask(args[1])
 	for _, i := range rows.Selection() {
-		out.F64[i] = math.Atan2(args[0].F64[int(i)&m], args[1].F64[int(i)&n]) / degree.atanOne * 45
+		out.F64[i] = portable.Atan2(args[0].F64[int(i)&m], args[1].F64[int(i)&n]) / degree.atanOne * 45
 	}
 	return nil
 }

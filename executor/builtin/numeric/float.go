@@ -5,6 +5,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/kernel"
 	"github.com/dejaq/fasti/kv/decimal"
+	"github.com/dejaq/fasti/kv/portable"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -57,7 +58,7 @@ func trig(f func(float64) float64, infinite bool) kernel.Func {
 	})
 }
 
-func cot(x float64) float64 { return 1 / math.Tan(x) }
+func cot(x float64) float64 { return 1 / portable.Tan(x) }
 
 func signFloat(x float64) float64 {
 	switch {
@@ -90,13 +91,10 @@ func logFloat(f func(float64) float64) kernel.Func {
 }
 
 func expFloat(x float64) (float64, error) {
-	r := math.Exp(x)
+	r := portable.Exp(x)
 	switch {
 	case math.IsInf(r, 1) && !math.IsInf(x, 1):
 		return 0, floatOverflow()
-	case r == 0 && x > -1075*math.Ln2:
-		// On arm64, math.Exp returns 0 for some results that round up to the smallest float.
-		return math.SmallestNonzeroFloat64, nil
 	case r == 0 && !math.IsInf(x, -1):
 		return 0, floatUnderflow()
 	}
@@ -128,7 +126,7 @@ func powFloat(x, y float64) (float64, error) {
 	case x < 0 && !math.IsNaN(y) && y != math.Floor(y):
 		return 0, sqlerr.New(sqlerr.InvalidArgumentForPower, "a negative number raised to a non-integer power yields a complex result")
 	}
-	r := math.Pow(x, y)
+	r := portable.Pow(x, y)
 	finite := !math.IsInf(x, 0) && !math.IsInf(y, 0)
 	switch {
 	case math.IsInf(r, 0) && finite:
@@ -154,7 +152,7 @@ func floatFunc2(f func(x, y float64) (float64, error)) kernel.Func {
 	}
 }
 
-func atan2(y, x float64) (float64, error) { return math.Atan2(y, x), nil }
+func atan2(y, x float64) (float64, error) { return portable.Atan2(y, x), nil }
 
 func pi(_ *kernel.Env, out *vector.Vector, _ []*vector.Vector, _ vector.Rows) error {
 	out.F64[0] = math.Pi

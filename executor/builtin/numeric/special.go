@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/dejaq/fasti/executor/kernel"
+	"github.com/dejaq/fasti/kv/portable"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -12,10 +13,10 @@ import (
 // SpecialEntries returns the error and gamma functions, and the binary and octal forms of integers.
 func SpecialEntries() kernel.Table {
 	return kernel.Table{
-		"erf(float8)":    special(math.Erf),
-		"erfc(float8)":   special(math.Erfc),
-		"gamma(float8)":  special(math.Gamma),
-		"lgamma(float8)": special(func(x float64) float64 { y, _ := math.Lgamma(x); return y }),
+		"erf(float8)":    special(portable.Erf),
+		"erfc(float8)":   special(portable.Erfc),
+		"gamma(float8)":  special(portable.Gamma),
+		"lgamma(float8)": special(portable.Lgamma),
 		"to_bin(int4)":   inBase(2, math.MaxUint32),
 		"to_bin(int8)":   inBase(2, math.MaxUint64),
 		"to_oct(int4)":   inBase(8, math.MaxUint32),
