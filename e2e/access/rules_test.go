@@ -134,9 +134,9 @@ func TestReload(t *testing.T) {
 	// The console may have closed the session by itself already.
 	require.Contains(t, []int{http.StatusForbidden, http.StatusGone}, c.console("query", token, query).Status)
 
-	replace(t, path, open+"local all all peer\n")
+	replace(t, path, open+"host all all all ident\n")
 	require.NoError(t, c.server.Signal(syscall.SIGHUP))
-	c.awaitLog(`line 2: authentication method \"peer\" is not supported`)
+	c.awaitLog(`line 2: authentication method \"ident\" is not supported`)
 	require.Equal(t, "28000", c.login("dbname=d"))
 	_, health := c.request("/healthz", "")
 	require.Contains(t, health, "--hba-file is invalid")
@@ -145,7 +145,7 @@ func TestReload(t *testing.T) {
 	replace(t, path, "")
 	root.run("SELECT pg_reload_conf()")
 	require.Empty(t, c.login(""))
-	replace(t, path, "host all ann all reject\n"+open)
+	replace(t, path, "local all all peer\nhost all ann all reject\n"+open) // the node has no socket
 	root.run("SELECT pg_reload_conf()")
 	require.Empty(t, c.login("dbname=d"))
 	require.Equal(t, http.StatusUnauthorized, c.console("whoami", token, "{}").Status)

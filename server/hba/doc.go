@@ -8,7 +8,8 @@
 //
 // A line that Fasti skipped could be the one that rejects a client, or that asks for more than a later
 // line does. So one such line makes the whole file invalid. That includes the regular expressions of
-// PostgreSQL 16, which PostgreSQL 15 would take for plain names.
+// PostgreSQL 16, which PostgreSQL 15 would take for plain names. The exception is a local line on a node
+// without a Unix socket. It matches no client, so it may have any of PostgreSQL's methods.
 //
 // # Limits
 //

@@ -24,7 +24,9 @@ type Options struct {
 	Path string
 	// HasTLS says that clients can use TLS, and HasAuthority that their certificates can be verified.
 	HasTLS, HasAuthority bool
-	Logger               *slog.Logger
+	// HasSocket says that clients can come through a Unix socket.
+	HasSocket bool
+	Logger    *slog.Logger
 }
 
 // File holds the last valid rules of a file. It is safe for concurrent use.
@@ -60,7 +62,7 @@ func (f *File) read() version {
 	lines, err := t.lines(f.opts.Path, 0)
 	v := version{err: err}
 	for _, l := range lines {
-		r := parseRule(l)
+		r := parseRule(l, f.opts.HasSocket)
 		if r.ClientCert != "" && !f.opts.HasAuthority {
 			r = Rule{Line: r.Line, Err: errors.New("client certificates can only be checked with --tls-client-ca")}
 		}

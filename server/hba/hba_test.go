@@ -30,7 +30,7 @@ func parse(text string) (rules []Rule) {
 		return []Rule{{Err: err}}
 	}
 	for _, l := range lines {
-		rules = append(rules, parseRule(l))
+		rules = append(rules, parseRule(l, true))
 	}
 	return rules
 }
@@ -207,4 +207,27 @@ func TestPoll(t *testing.T) {
 	require.False(t, f.IsRefused())
 	write("banned", "bob")
 	require.Equal(t, Trust, methodAfter(2))
+}
+
+// The file that Debian installs for PostgreSQL loads on a node without a Unix socket, where its peer lines
+// match no client. With a socket they would decide logins, so the file is refused.
+func TestDebianFile(t *testing.T) {
+	options := Options{Path: filepath.Join(t.TempDir(), "pg_hba.conf"), Logger: slog.New(slog.DiscardHandler)}
+	require.NoError(t, os.WriteFile(options.Path, []byte(`
+local   all             postgres                                peer
+local   all             all                                     peer map=staff
+host    all             all             127.0.0.1/32            scram-sha-256
+host    all             all             ::1/128                 scram-sha-256
+local   replication     all                                     peer
+host    replication     all             127.0.0.1/32            scram-sha-256
+`), 0o600))
+	f, err := Open(options)
+	require.NoError(t, err)
+	require.Equal(t, 4, f.Match(client("postgres d 127.0.0.1")).Line)
+	require.Nil(t, f.Match(client("postgres d 10.0.0.1")))
+	require.Equal(t, Reject, f.Match(client("postgres d socket")).Method)
+
+	options.HasSocket = true
+	_, err = Open(options)
+	require.ErrorContains(t, err, `line 2: authentication method "peer" is not supported`)
 }

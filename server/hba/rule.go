@@ -35,17 +35,21 @@ type Rule struct {
 	Host          string
 	Address, Mask netip.Addr
 	// WrittenMethod differs from Method for md5 and password. Those become SCRAM, because only its verifiers
-	// are stored and it never reveals the password.
+	// are stored and it never reveals the password. An unsupported method on a line that cannot match becomes Reject.
 	Method, WrittenMethod string
 	// ClientCert is empty if the client needs no certificate. It is VerifyFull for the method Cert.
 	ClientCert string
 }
 
 // ruleParser holds the fields of a line that have not been read yet.
-type ruleParser struct{ fields [][]Token }
+type ruleParser struct {
+	fields [][]Token
+	// hasSocket says that the node has a Unix socket, without which no client matches a local line.
+	hasSocket bool
+}
 
-func parseRule(l line) Rule {
-	r, p := Rule{Line: l.number}, &ruleParser{l.fields}
+func parseRule(l line, hasSocket bool) Rule {
+	r, p := Rule{Line: l.number}, &ruleParser{fields: l.fields, hasSocket: hasSocket}
 	err := l.err
 	for _, step := range []func(*Rule) error{p.connectionType, p.names, p.address, p.method, p.options} {
 		if err == nil {
@@ -167,7 +171,14 @@ func (p *ruleParser) method(r *Rule) error {
 			return errors.New("cert authentication is only supported on hostssl connections")
 		}
 	case "ident", "peer", "gss", "sspi", "pam", "bsd", "ldap", "radius", "oauth":
-		return fmt.Errorf("authentication method \"%s\" is not supported", t.Text)
+		if r.Type != "local" {
+			return fmt.Errorf("authentication method \"%s\" is not supported", t.Text)
+		}
+		if p.hasSocket {
+			return fmt.Errorf("authentication method \"%s\" is not supported; choose another, or start without --socket", t.Text)
+		}
+		// Debian's stock file has such lines. Their options, such as map, belong to the method.
+		r.Method, p.fields = Reject, nil
 	default:
 		return fmt.Errorf("invalid authentication method \"%s\"", t.Text)
 	}

@@ -43,7 +43,10 @@ func (n *Node) openAccess() (err error) {
 	if c.HBAFile == "" {
 		return nil
 	}
-	rules, err := hba.Open(hba.Options{Path: c.HBAFile, HasTLS: n.tls != nil, HasAuthority: c.TLSClientCA != "", Logger: n.log.With(slog.String("component", "hba"))})
+	rules, err := hba.Open(hba.Options{
+		Path: c.HBAFile, HasTLS: n.tls != nil, HasAuthority: c.TLSClientCA != "", HasSocket: c.Socket != "",
+		Logger: n.log.With(slog.String("component", "hba")),
+	})
 	if err != nil {
 		return err
 	}
