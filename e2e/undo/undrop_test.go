@@ -127,7 +127,7 @@ func TestUndrop(t *testing.T) {
 	for name, test := range map[string]func(client){
 		"spellings": testSpellings, "name is taken": testNameIsTaken, "transactions": testTransactions, "foreign keys": testForeignKeys,
 		"partitions": testPartitions, "missing objects": testMissingObjects, "renamed objects": testRenamedObjects, "types": testTypes,
-		"continuous aggregate": testContinuousAggregate, "publications": testPublications,
+		"continuous aggregate": testContinuousAggregate, "publications": testPublications, "old snapshot": testOldSnapshot,
 	} {
 		t.Run(name, func(t *testing.T) { test(inNewDatabase(t, server)) })
 	}
@@ -204,6 +204,18 @@ func testTransactions(c client) {
 		"BEGIN; ALTER TABLE t SET (partitions = 2); TRUNCATE t; DROP TABLE t; COMMIT", "SELECT fasti.undrop('t')")
 	c.expect("1| 2|2 3| 4| 5|", "SELECT * FROM t ORDER BY 1")
 	c.expect("", listKept)
+}
+
+// A snapshot that lacks some of the kept rows must not build the indexes, which would lack them too.
+func testOldSnapshot(c client) {
+	c.run("CREATE TABLE t (id int PRIMARY KEY, code int UNIQUE); CREATE TABLE other AS SELECT 1 AS n")
+	for i, isolation := range []string{"REPEATABLE READ", "SERIALIZABLE"} {
+		c.run("BEGIN ISOLATION LEVEL "+isolation, "TABLE other")
+		c.another().run(fmt.Sprintf("INSERT INTO t VALUES (%d, %[1]d)", i), "DROP TABLE t")
+		c.fails("40001", "SELECT fasti.undrop('t')")
+		c.run("ROLLBACK", "BEGIN ISOLATION LEVEL "+isolation, "TABLE other", "SELECT fasti.undrop('t')", "COMMIT")
+		c.fails("23505", fmt.Sprintf("INSERT INTO t VALUES (-1, %d)", i))
+	}
 }
 
 func testForeignKeys(c client) {

@@ -34,6 +34,7 @@ CREATE TABLE orders_other PARTITION OF orders DEFAULT
 INSERT INTO orders SELECT id, kind FROM series
 CREATE INDEX ON orders (id)
 CREATE TABLE scratch AS TABLE orders
+CREATE TABLE undone AS SELECT id, kind FROM series
 CREATE TABLE log (n int PRIMARY KEY, note text)
 ALTER PUBLICATION everything ADD TABLE log, queue
 

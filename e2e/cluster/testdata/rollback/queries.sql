@@ -9,6 +9,7 @@ SELECT md5(string_agg(t::text, '' ORDER BY id)) FROM readings t
 SELECT md5(string_agg(t::text, '' ORDER BY hour)) FROM hourly t
 SELECT md5(string_agg(t::text, '' ORDER BY id)) FROM orders t
 SELECT md5(string_agg(t::text, '' ORDER BY id)) FROM scratch t
+SELECT md5(string_agg(t::text, '' ORDER BY id)) FROM undone t
 SELECT md5(string_agg(t::text, '' ORDER BY n)) FROM log t
 SELECT note FROM filled WHERE id = 199
 SELECT sum(id) FROM rewritten WHERE kind = 1
@@ -18,3 +19,5 @@ SELECT count(*) FROM past WHERE id IN (1, 5, 45, 199)
 SELECT count(*) FROM future WHERE at BETWEEN '2124-02-01 05:00' AND '2124-02-01 09:00'
 SELECT count(*) FROM show_chunks('past')
 SET ROLE @; SELECT sum(id) FROM filled WHERE at > now() - interval '100 years' AND id % 2 = 0; RESET ROLE
+-- The previous release would list a table that had been kept in spite of the held level.
+SELECT count(*) FROM fasti.shards WHERE table_schema = 'pg_kept'
