@@ -59,8 +59,10 @@ type Directory struct {
 	appended    atomic.Int64 // the bytes in the journals of append-only shards
 	// clock orders the changes of the store and the creation of iterators (J3).
 	clock atomic.Uint64
-	// wake asks Run to look for work, and wakeBuilder for filters to build.
-	wake, wakeBuilder chan struct{}
+	// ranges counts the loaded ranges of all shards.
+	ranges atomic.Int64
+	// wake asks Run to look for work, wakeBuilder for filters to build, and wakeLoader for ranges to load.
+	wake, wakeBuilder, wakeLoader chan struct{}
 
 	mu   sync.Mutex // also held while view is replaced
 	pins map[*Pin]struct{}
@@ -81,7 +83,8 @@ func New(data *store.Store, o Options) *Directory {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	d := &Directory{
 		opts: o, data: data, share: data.Cache().Share(store.BusyShards, nil, nil), pins: map[*Pin]struct{}{},
-		wake: make(chan struct{}, 1), wakeBuilder: make(chan struct{}, 1), longChain: defaultLongChain, maxSlack: defaultMaxSlack,
+		wake: make(chan struct{}, 1), wakeBuilder: make(chan struct{}, 1), wakeLoader: make(chan struct{}, 1),
+		longChain: defaultLongChain, maxSlack: defaultMaxSlack,
 	}
 	d.view.Store(noShards)
 	return d
@@ -217,6 +220,7 @@ func (d *Directory) remove(s *Shard, b *store.Batch) error {
 		}
 	}
 	s.dropFilters()
+	s.dropAllRanges()
 	s.removed, s.changedAt = true, d.clock.Add(1)
 	d.view.Store(newView(slices.DeleteFunc(slices.Clone(d.view.Load().shards), func(x *Shard) bool { return x == s })))
 	d.grow(-s.bytes.Swap(0))

@@ -24,7 +24,8 @@
 //     copies the live versions of those pages forward. Settling stores them, and eviction also
 //     removes them from memory.
 //   - Loading copies the stored rows into memory, which makes the shard complete (load.go).
-//     A shard that does not fit gets a Bloom filter of its stored keys instead (filter.go).
+//     A shard that does not fit gets a Bloom filter of its stored keys instead (filter.go), and loads
+//     only the ranges of its index entries that are read most (ranges.go).
 //
 // policy.go decides which shards enter the directory, and when each of these runs:
 //
@@ -36,6 +37,9 @@
 //     shard: it gets a Bloom filter of its stored keys, with 4 to 16 bits for each. Checking a new
 //     key then needs no search. The filter is built again when new and deleted keys have worn it
 //     out. All filters take at most a third of the directory.
+//   - The rows do not fit, and two scans of an index have begun at the same key: the next entries are
+//     loaded, and more whenever a scan runs past them. The leases of a large queue then read their
+//     entries from memory. A range that has not been read for ten seconds is forgotten.
 //   - A row of 1 KiB or more is written: only its first 128 bytes stay in memory. The rest gets a
 //     key of its own, which an update of the first bytes does not write again. A statement that
 //     needs only those bytes does not read it.
@@ -113,6 +117,8 @@
 //     look at memory. It deletes pages only after it has applied all pieces of one checkpoint.
 //   - J10: a deferred deletion is carried out before any page of the versions that made the garbage is deleted.
 //     Until then the replica does not count that garbage as collected, so a replay finds it again.
+//   - J11: memory has the newest version of every live key in a loaded range. An eviction ends the range at the
+//     evicted key. A load leaves out the keys that have been deleted or evicted since it began.
 //
 // # Concurrency
 //

@@ -1,6 +1,10 @@
 package directory
 
-import "github.com/dejaq/fasti/kv/keys"
+import (
+	"bytes"
+
+	"github.com/dejaq/fasti/kv/keys"
+)
 
 // These methods let tests choose the maintenance that the policy would otherwise choose.
 
@@ -19,6 +23,7 @@ func (s *Shard) Step() (bool, error) {
 	if s.appendOnly != nil {
 		return s.appendOnly.isRebuilding, err
 	}
+	s.LoadWantedRanges()
 	isBuilding := s.buildSome()
 	return s.sweep != nil || s.loading != nil || isBuilding, err
 }
@@ -70,3 +75,30 @@ func (s *Shard) EndPauses() { s.policy.inMemoryUntil, s.policy.lateUntil = 0, 0 
 
 // IsSweeping reports whether pages are about to be deleted.
 func (s *Shard) IsSweeping() bool { return s.sweep != nil }
+
+// BeginRangeLoad reads about count entries from a key on, or from the end of the loaded range that has that key. The
+// result adds them to memory.
+func (s *Shard) BeginRangeLoad(from []byte, count int) (end func()) {
+	if i, isInside := s.rangeAfter(from); isInside {
+		from = s.ranges[i].to
+	}
+	if s.rangeLoad != nil || !bytes.HasPrefix(from, s.spans[1].from[:keys.RowOffset]) {
+		return func() {}
+	}
+	l, to, _ := s.beginRangeLoad(from)
+	if l == nil {
+		return func() {}
+	}
+	reached := s.readRange(l, to, count)
+	return func() { s.endRangeLoad(l, reached) }
+}
+
+// LoadWantedRanges serves the requests of readers.
+func (s *Shard) LoadWantedRanges() {
+	for more := true; more; {
+		more = s.loadWantedRange()
+	}
+}
+
+// Ranges returns the number of loaded ranges.
+func (d *Directory) Ranges() int { return int(d.ranges.Load()) }

@@ -1,11 +1,9 @@
 package directory
 
 import (
-	"context"
 	"errors"
 	"log/slog"
 	"math/bits"
-	"runtime"
 	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
@@ -159,22 +157,6 @@ func (s *Shard) dropFilters() {
 		}
 		if k.filter, k.building = nil, nil; size > 0 {
 			s.j.d.accountFilter(-size)
-		}
-	}
-}
-
-// buildFilters is the goroutine that builds all filters, until ctx ends.
-func (d *Directory) buildFilters(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-d.wakeBuilder:
-		}
-		for _, s := range d.view.Load().shards {
-			for ctx.Err() == nil && s.buildSome() {
-				runtime.Gosched()
-			}
 		}
 	}
 }

@@ -288,6 +288,7 @@ func (s *Shard) tick() error {
 	if p.promptTicks = max(p.promptTicks-1, 0); s.deferred.oldest != 0 {
 		s.deferred.ticks++
 	}
+	s.dropUnusedRanges()
 	switch {
 	case s.appendOnly != nil:
 		// A shard with so few writes saves little time, and its garbage would stay for long.
@@ -307,9 +308,10 @@ func (s *Shard) tick() error {
 // Run maintains the shards until ctx ends or the store fails.
 func (d *Directory) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
-	var builder sync.WaitGroup
-	builder.Go(func() { d.buildFilters(ctx) })
-	defer builder.Wait()
+	var readers sync.WaitGroup
+	readers.Go(func() { d.serve(ctx, d.wakeBuilder, (*Shard).buildSome) })
+	readers.Go(func() { d.serve(ctx, d.wakeLoader, (*Shard).loadWantedRange) })
+	defer readers.Wait()
 	defer cancel()
 	ticker := time.NewTicker(tickEvery)
 	defer ticker.Stop()
@@ -340,6 +342,23 @@ func (d *Directory) Run(ctx context.Context) error {
 					return err
 				}
 				runtime.Gosched() // a commit that has waited for the lock goes first
+			}
+		}
+	}
+}
+
+// serve does one kind of work that reads the store without a lock, until ctx ends. After each signal, it calls
+// step for every shard until that reports false.
+func (d *Directory) serve(ctx context.Context, wake <-chan struct{}, step func(*Shard) bool) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-wake:
+		}
+		for _, s := range d.view.Load().shards {
+			for ctx.Err() == nil && step(s) {
+				runtime.Gosched()
 			}
 		}
 	}

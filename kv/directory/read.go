@@ -240,6 +240,8 @@ type Range struct {
 	Filter *TailFilter
 	// Done is set when the range is exhausted.
 	Done bool
+	// IsResumed is set once the range has been shortened. The caller clears it for a new range.
+	IsResumed bool
 	// StoredAsOf identifies the iterator that Read has returned. It changes when the iterator is replaced.
 	StoredAsOf uint64
 	// HasLeft says that the shard has left the directory, so that the iterator shows the store of that moment.
@@ -265,17 +267,24 @@ func (r *Reader) Read(dst []Version, x *Range, q *Query, n int) (_ []Version, st
 		return dst, nil, s.damage
 	}
 	r.lookedIn, r.scansNewest = nil, s.newestStored <= q.At && !s.removed
-	if s.needsStore(q) {
+	t, needsStore := s.treeOf(x.From), s.needsStore(q)
+	var to []byte // nil if the range ends with the shard
+	if bytes.HasPrefix(x.To, x.From[:keys.RowOffset]) {
+		to = x.To[:len(x.To)-1]
+	}
+	if needsStore && t == s.entries && !x.Backward {
+		end := s.loadedUpTo(x, q)
+		if needsStore = end == nil; !needsStore && bytes.Compare(end, x.To[:len(x.To)-1]) < 0 {
+			to = end
+			defer x.resumeAt(end)
+		}
+	}
+	if needsStore {
 		if err := r.refresh(&r.versions, s); err != nil {
 			return dst, nil, err
 		}
 		stored, x.StoredAsOf, x.HasLeft = r.versions.it, r.versions.openedAt, s.removed
 	}
-	var to []byte // nil if the range ends with the shard
-	if bytes.HasPrefix(x.To, x.From[:keys.RowOffset]) {
-		to = x.To[:len(x.To)-1]
-	}
-	t := s.treeOf(x.From)
 	if t == s.rows && !s.rowsScanned.Load() {
 		s.rowsScanned.Store(true)
 	}
@@ -316,5 +325,13 @@ func (r *Range) stopAfter(key []byte) {
 		edge = keys.AppendEnd(edge) // the key followed by a zero byte is its successor
 		r.From = edge
 	}
-	r.edges[0], r.edges[1] = edge, r.edges[0]
+	r.edges[0], r.edges[1], r.IsResumed = edge, r.edges[0], true
+}
+
+// resumeAt lets a forward range go on at a key, if the part before that key is exhausted.
+func (r *Range) resumeAt(key []byte) {
+	if r.Done {
+		r.From = keys.AppendEnd(append(r.edges[1][:0], key...))
+		r.edges[0], r.edges[1], r.IsResumed, r.Done = r.From, r.edges[0], true, false
+	}
 }

@@ -40,7 +40,8 @@ type Shard struct {
 	// skippedRows counts the tombstones of rows that scans have stepped over while deletions were deferred.
 	skippedRows atomic.Int64
 	// busy says that step has something to do.
-	busy atomic.Bool
+	busy   atomic.Bool
+	demand rangeDemand
 
 	// These fields need only the Journal's lock.
 	first, next uint64 // the positions of the oldest page and of the next one
@@ -68,12 +69,14 @@ type Shard struct {
 	uncounted int64
 	sweep     *sweep
 	loading   *cursor
+	rangeLoad *rangeLoad
 	policy    policy
 
 	mu sync.RWMutex
 	// rows and entries have the newest version of each key, which begins a chain of the older ones.
 	rows, entries *tree
 	arena         *arena
+	ranges        []*loadedRange // ascending and disjoint
 	complete      bool
 	floor         schema.Timestamp
 	newestStored  schema.Timestamp // at or above all stored versions
@@ -106,6 +109,7 @@ func newShard(j *Journal, id schema.ShardID, newest schema.Timestamp) *Shard {
 // clear empties the shard's memory. mu is held.
 func (s *Shard) clear() {
 	s.dropFilters()
+	s.dropAllRanges()
 	s.arena = newArena()
 	s.rows, s.entries, s.untrimmed, s.deferred = newTree(s.arena), newTree(s.arena), nil, deferrals{}
 }
@@ -320,6 +324,7 @@ func (s *Shard) evict(key []byte) {
 	t := s.treeOf(key)
 	if top := t.get(key); top != nil {
 		x := *top
+		s.noteEvicted(key)
 		t.remove(key, nil)
 		s.arena.freeChain(x)
 	}

@@ -169,6 +169,7 @@ func (s *Shard) markStored(w *sweep, tops []ref) {
 		s.newestStored = max(s.newestStored, r.ts())
 		if s.evicts(w, top) {
 			s.complete, s.loading = false, nil
+			s.noteEvicted(r.key())
 			s.treeOf(r.key()).remove(r.key(), nil)
 			s.arena.freeChain(top)
 			continue

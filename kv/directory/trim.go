@@ -326,6 +326,7 @@ func (s *Shard) trimBelow(u untrimmed, how trimming) (removed int) {
 	r.setFlags(f)
 	removed = a.freeChain(r.older())
 	if r.setOlder(0); r.state() == newest && r.valueLen() == 0 {
+		s.noteDeleted(r.key())
 		s.treeOf(r.key()).remove(r.key(), u.leaf)
 		removed += a.freeChain(u.ref)
 	}

@@ -257,6 +257,7 @@ func (c *mergedCursor) nextWindow() bool {
 func (c *mergedCursor) nextShard() {
 	s, r := c.scanner, &c.rest
 	r.Shard, r.From, r.To = s.dir.Overlap(c.from, c.to, r.Backward)
+	r.IsResumed = false
 	switch s.dropStaleIterators(); {
 	case r.Shard == nil:
 		r.From, r.To = c.from, c.to

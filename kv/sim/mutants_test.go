@@ -65,6 +65,21 @@ var allMutants = []struct {
 	{"trimming trusts a scan that an eviction has overtaken", [2]string{"kv/directory", "TestTrimAfterOvertakenScan"}, []edit{
 		{"kv/directory/found.go", "seenAt < max(set.storedAt, f.createdAt)", "false"},
 	}},
+	{"a load of a range brings back a deleted entry (J11)", [2]string{"kv/directory", "TestRangesAgainstModel"}, []edit{
+		{"kv/directory/ranges.go", " && !l.deleted[string(key)]", ""},
+	}},
+	{"a load of a range misses an evicted entry (J11)", [2]string{"kv/directory", "TestRangesAgainstModel"}, []edit{
+		{"kv/directory/ranges.go", "l.to = bytes.Clone(key)", "_ = l.to"},
+	}},
+	{"a loaded range outlasts an eviction (J11)", [2]string{"kv/directory", "TestRangesAgainstModel"}, []edit{
+		{"kv/directory/ranges.go", "s.ranges[i].to = bytes.Clone(key)", "_ = i"},
+	}},
+	{"a loaded range serves a read below its floor", [2]string{"kv/directory", "TestRangesAgainstModel"}, []edit{
+		{"kv/directory/ranges.go", "max(r.floor, s.floor)", "s.floor"},
+	}},
+	{"a loaded range serves a read of stored history", [2]string{"kv/directory", "TestRangesAgainstModel"}, []edit{
+		{"kv/directory/ranges.go", "max(r.floor, s.floor)", "r.floor"},
+	}},
 	{"a deferred deletion counts as collected (J10)", [2]string{"kv/directory", "TestRestartWithDeferredDeletions"}, []edit{
 		{"kv/directory/deferred.go", "s.oldestUntrimmed(), s.deferred.oldest}", "s.oldestUntrimmed()}"},
 	}},
