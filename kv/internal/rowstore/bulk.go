@@ -21,6 +21,9 @@ const (
 	fileWriters = 2
 	// A transaction bypasses the journals if it is larger than one part in bypassPart of their memory.
 	bypassPart = 8
+	// A file needs minBytesPerShard for each of its shards. Rows that are scattered more thinly would make a run over
+	// the whole table for each transaction, and compactions would rewrite the table after a dozen of those.
+	minBytesPerShard = 16 << 10
 )
 
 // bulkVersions sorts the versions of a staged transaction and hands them to the store as finished
@@ -165,7 +168,7 @@ func planFiles(buckets []*keysort.Bucket, minBytes int) (files [][]*keysort.Buck
 			halfSize += table[half].Bytes
 		}
 		switch {
-		case size < minBytes:
+		case size < max(minBytes, n*minBytesPerShard):
 			rest = append(rest, table...)
 		case min(halfSize, size-halfSize) < minBytes:
 			files = append(files, table)
