@@ -221,3 +221,15 @@ func TestDescendingOrder(t *testing.T) {
 	n := &logical.Sort{Input: scan(1), Keys: []physical.SortKey{{Expr: column(1 + id), Desc: true}}, Limit: 10}
 	require.Equal(t, physical.ScanOrder{By: physical.KeyOrder, Desc: true, Wanted: 10}, pathOf(n).Order)
 }
+
+// Whole primary keys are looked up, although an index that begins with the key has all the columns.
+func TestWholeKeysBeforeCoveringIndex(t *testing.T) {
+	const byKey = 13
+	covered := *table
+	covered.Indexes = []schema.Index{{ID: byKey, State: schema.IndexReady, Keys: []schema.IndexKey{{Column: id}, {Column: owner}, {Column: state}}}}
+	list := expr.In{X: column(1 + id), List: []expr.Expr{number(1), number(2)}, Eq: "=(int8,int8)"}
+	n := scan(1, list)
+	n.Table = &covered
+	require.Zero(t, pathOf(n).Index)
+	require.Len(t, pathOf(n).KeySpans, 1)
+}

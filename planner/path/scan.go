@@ -595,7 +595,7 @@ func (s *scanner) unordered(primary, indexes []option) choice {
 	}
 	for i := range indexes {
 		o := &indexes[i]
-		if !o.isRestricted() || !s.findsSingleRows(o) {
+		if !o.isRestricted() || !s.findsSingleRows(o) || s.isServedByWholeKeys(o, best.primary) {
 			continue
 		}
 		if o.probe == nil {
@@ -617,6 +617,13 @@ func (s *scanner) unordered(primary, indexes []option) choice {
 	}
 	best.most = 1 << bits.Len(uint(best.most-1)) // so that slightly different estimates give equal plans
 	return best
+}
+
+// isServedByWholeKeys reports whether an index has only conditions that also fix the whole primary key, which may be
+// nil. A lookup of a whole key uses Bloom filters and recent rows in memory. A seek in an index has to search every
+// level of the store, which costs more than the narrower entries save.
+func (s *scanner) isServedByWholeKeys(o, primary *option) bool {
+	return primary != nil && primary.spans[0].Fixed() == len(s.n.Table.Key) && o.index.Predicate == "" && primary.uses(o)
 }
 
 // isWorthTrying reports whether a scan should count the entries of an index that seems to cost more than
