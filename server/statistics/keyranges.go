@@ -38,7 +38,19 @@ func collectByKey(ctx context.Context, x *txn.Txn, t *schema.Table, rows float64
 	if budget > maxVisitedRows*7/8 {
 		return nil, nil
 	}
-	return s.summarize(rows), nil
+	stats := s.summarize(rows)
+	// Strings fill their ranges very unevenly, and only the beginning of each range was visited. A histogram
+	// of the divided column would call most other values rare, so the planner had better guess.
+	if c := &t.Columns[t.Key[len(ranges[0].Equal)]]; isString(c.Type) {
+		v := stats.Columns[c.ID]
+		v.Histogram = nil
+		stats.Columns[c.ID] = v
+	}
+	return stats, nil
+}
+
+func isString(t types.Type) bool {
+	return t.ID == types.Text || t.ID == types.Varchar || t.ID == types.Bytea
 }
 
 // DivideKeys returns up to 16 ascending ranges of equal width that cover the keys of a regular table.
