@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"flag"
 	"strconv"
 	"strings"
@@ -24,6 +25,8 @@ var (
 	timelineBeside  = flag.Bool("timeline-beside", false, "also measure leases beside a load")
 	timelineNodes   = flag.Int("timeline-nodes", 1, "1, or 3 beside a PostgreSQL with two standbys")
 	timelinePeer    = flag.Bool("timeline-postgres", true, "measure PostgreSQL too")
+	timelineSorted  = flag.Float64("timeline-sorted", 0, "load so many millions first, in the order of their IDs and without an index, which is much faster")
+	timelineData    = flag.String("timeline-data", "", "keep the data of Fasti's one node in this directory, and go on with the backlog that is there")
 	timelineLate    = flag.Bool("timeline-lateness", true, "on one node, also measure lateness and a restart")
 )
 
@@ -98,7 +101,7 @@ func (b *broker) measure(size int64, cpu func() time.Duration) (r timelineRates)
 }
 
 func measureFastiTimeline(t *testing.T, sizes []int64) (rates []timelineRates) {
-	dir, args := t.TempDir(), []string{"--max-memory", *timelineMemory}
+	dir, args := cmp.Or(*timelineData, t.TempDir()), []string{"--max-memory", *timelineMemory}
 	var server *fastitest.Server
 	if *timelineNodes > 1 {
 		spec := fastitest.NodeSpec{Args: args}
@@ -116,9 +119,10 @@ func measureFastiTimeline(t *testing.T, sizes []int64) (rates []timelineRates) {
 	if *timelineOptions != "" {
 		options = append(options, *timelineOptions)
 	}
-	b := newBroker(t, newSystem(t, "Fasti", server.DSN()), " WITH ("+strings.Join(options, ", ")+")")
+	b := newBroker(t, newSystem(t, "Fasti", server.DSN()), strings.Join(options, ", "))
+	b.saveProgress()
 	isAlone := *timelineNodes == 1 && *timelineLate && !*timelineRanges
-	if isAlone {
+	if isAlone && b.waiting.Load() == 0 {
 		printf(t, "Nothing waits: %s\n", b.lateness(0))
 	}
 	for _, size := range sizes {
@@ -140,6 +144,7 @@ func measureFastiTimeline(t *testing.T, sizes []int64) (rates []timelineRates) {
 		require.NoError(t, err)
 		printf(t, "  the first messages are handled %.1f s after kill -9\n", time.Since(began).Seconds())
 	}
+	b.saveProgress()
 	b.checkCount()
 	return rates
 }
