@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/dejaq/fasti/kv/txn"
@@ -24,12 +25,14 @@ const (
 	// probeTimeout bounds the search for rows in the tables of one commit. A table that has not been
 	// searched by then counts as having rows.
 	probeTimeout = 2 * time.Second
+	// recountAfter is how old the result of recentCount can be.
+	recountAfter = 200 * time.Millisecond
 )
 
 // ErrNoSpace means that nothing is kept because of U4.
 var ErrNoSpace = errors.New("a node is short of disk space")
 
-// Service keeps and purges tables for one coordinator. All fields are required. It is safe for concurrent use.
+// Service keeps and purges tables for one coordinator. All exported fields are required. It is safe for concurrent use.
 type Service struct {
 	Catalog *catalog.Catalog
 	Cluster *cluster.Cluster
@@ -41,6 +44,11 @@ type Service struct {
 	// Shortage returns how many bytes this node's disk lacks for keeping tables. It is not positive if
 	// the disk has enough.
 	Shortage func() int64
+
+	// mu guards count, the number of kept tables at the time countedAt.
+	mu        sync.Mutex
+	count     int
+	countedAt time.Time
 }
 
 // IsAvailable reports whether all nodes know kept tables.
@@ -92,7 +100,7 @@ func (s *Service) fit(all []*schema.Table, room catalog.Room) (tables []*schema.
 		return bytes
 	})
 	slices.SortStableFunc(families, func(a, b family) int { return cmp.Compare(b.bytes, a.bytes) })
-	isCrowded := len(s.Catalog.View().KeptTables()) >= 2*MaxTables
+	isCrowded := s.recentCount() >= 2*MaxTables
 	for _, f := range families {
 		switch {
 		case isCrowded && f.bytes < largeBytes:
@@ -106,6 +114,17 @@ func (s *Service) fit(all []*schema.Table, room catalog.Room) (tables []*schema.
 		left = append(left, f.tables[0].Kept.Name)
 	}
 	return tables, left, reason
+}
+
+// recentCount returns about how many tables are kept. Counting lists all tables of a new catalog, so doing
+// it for every DROP would make dropping many tables take quadratic time.
+func (s *Service) recentCount() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.countedAt) > recountAfter {
+		s.count, s.countedAt = len(s.Catalog.View().KeptTables()), time.Now()
+	}
+	return s.count
 }
 
 // tables returns the kept tables for the endings, with consecutive IDs.
