@@ -109,7 +109,7 @@ func (c *compiler) isTruth(e expr.IsTruth, s *scope) (*val, error) {
 	case e.Want && !e.Not:
 		return c.unary(e.X, s, "is true", kernelIsTrue, false)
 	case e.Want:
-		return c.unary(e.X, s, "is not true", kernelIsNotTrue, false)
+		return c.unary(e.X, s, "is not true", kernelNot, false)
 	case !e.Not:
 		return c.unary(e.X, s, "is false", kernelIsFalse, false)
 	}
@@ -291,15 +291,6 @@ func kernelIsTrue(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, _ ve
 	w := kernel.BoolWordsOf(args[0])
 	for k := range out.Bits {
 		out.Bits[k], _ = w.Get(k)
-	}
-	return nil
-}
-
-func kernelIsNotTrue(_ *kernel.Env, out *vector.Vector, args []*vector.Vector, _ vector.Rows) error {
-	w := kernel.BoolWordsOf(args[0])
-	for k := range out.Bits {
-		t, _ := w.Get(k)
-		out.Bits[k] = ^t
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ type Node struct {
 	// Full is set by the manager while the node's disk is nearly full.
 	Full bool
 	// MetaMember is set while the node runs, or is about to run, a member of the metadata store.
-	// The system group belongs on the same nodes: see View.MetaMembers.
+	// The system group belongs on the same nodes.
 	MetaMember bool
 	// MetaVoter is set while that member votes. It only reports what the metadata store says.
 	MetaVoter bool
@@ -88,19 +88,6 @@ type Node struct {
 
 // Leaving reports whether the node is being decommissioned or is dead already.
 func (n *Node) Leaving() bool { return n.State == NodeDecommissioning || n.State == NodeDead }
-
-// MetaMembers returns the nodes on which the metadata store and the system group belong, in the
-// order of their IDs. They are at most five, and have booted at least once. Nodes that are leaving
-// are left out. When there are only two, the second must not vote: two voters tolerate no failure.
-func (v *View) MetaMembers() []*Node {
-	var members []*Node
-	for _, n := range v.Nodes() {
-		if n.MetaMember && n.Epoch > 0 && !n.Leaving() {
-			members = append(members, n)
-		}
-	}
-	return members
-}
 
 // nodeVersion 2 appends Level, StateSinceUs, StateWork, Down, Full, MetaMember and MetaVoter to
 // version 1. Version 3 has the same fields, and is used only for an Ephemeral node.

@@ -1,10 +1,6 @@
 package schema
 
-import (
-	"cmp"
-
-	"google.golang.org/protobuf/encoding/protowire"
-)
+import "cmp"
 
 // The IDs of the databases that a new cluster has in addition to FirstDatabase, and of their
 // schemas public.
@@ -53,39 +49,3 @@ func (t *Table) DatabaseID() ObjectID { return cmp.Or(t.Database, FirstDatabase)
 
 // DatabaseID returns the ID of the object's database. The kind must not be Shared.
 func (o *Object) DatabaseID() ObjectID { return cmp.Or(o.Database, FirstDatabase) }
-
-// Fields of the records of tables and objects.
-const (
-	tableDatabase = 90 // varint
-
-	objectDatabase           = 90 // varint
-	objectRefusesConnections = 91 // varint, 1
-	objectIsTemplate         = 92 // varint, 1
-	objectIsLimited          = 93 // varint, 1
-	objectMaxSessions        = 94 // zigzag
-)
-
-func appendDatabaseFields(b []byte, o *Object) []byte {
-	b = appendUint(b, objectDatabase, uint64(o.Database))
-	b = appendBool(b, objectRefusesConnections, o.Options.RefusesConnections)
-	b = appendBool(b, objectIsTemplate, o.Options.IsTemplate)
-	b = appendBool(b, objectIsLimited, o.Options.IsLimited)
-	return appendInt(b, objectMaxSessions, int64(o.Options.MaxSessions))
-}
-
-func (o *Object) setDatabaseField(num protowire.Number, f field) error {
-	switch num {
-	case objectDatabase:
-		return setUint(&o.Database, f)
-	case objectRefusesConnections:
-		o.Options.RefusesConnections = f.num != 0
-	case objectIsTemplate:
-		o.Options.IsTemplate = f.num != 0
-	case objectIsLimited:
-		o.Options.IsLimited = f.num != 0
-	case objectMaxSessions:
-		return setInt(&o.Options.MaxSessions, f)
-	default: // a field of a later release
-	}
-	return nil
-}

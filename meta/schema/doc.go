@@ -12,6 +12,5 @@
 //
 // Generated structs also could not replace the descriptors, which have typed IDs and fields that
 // are stored in another form, such as Time, OrderedKeys and UnitUnknown. Each field would still be
-// copied and range-checked by hand. The constants next to each encoder list its field numbers and
-// types.
+// copied and range-checked by hand.
 package schema

@@ -1,238 +1,23 @@
 package schema
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
+	"math"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/dejaq/fasti/meta/types"
 )
 
-// The body of a table's record, version 1, is a message in protobuf's wire
-// format: a field that a reader does not know is skipped, a missing one is zero.
-// Numbers are append only and never reused.
-const (
-	tableVersion = 1
+// This file lists the stored fields of all descriptors, in the order in which they are written. codec.go
+// says how to read the lists. The number of a field never changes, and is never used again in its message.
 
-	tableID          = 1  // varint
-	tableNamespace   = 2  // string
-	tableName        = 3  // string
-	tableRevision    = 4  // varint: Table.Version
-	tableColumn      = 5  // message, repeated, in table order
-	tableKey         = 6  // packed varints: ordinals
-	tableKeyName     = 7  // string
-	tableTime        = 8  // varint: Table.Time + 1
-	tableTimeUnit    = 9  // zigzag
-	tableOrigin      = 10 // zigzag
-	tableWidth       = 11 // zigzag
-	tableMaxRows     = 12 // zigzag
-	tablePartitions  = 13 // varint
-	tablePartitionBy = 14 // packed varints: ordinals
-	tableOrderBy     = 15 // packed varints: ordinals, which lead the row key too
-	tableReplicas    = 16 // varint
-	tableRetention   = 17 // zigzag
-	tableIndex       = 18 // message, repeated, in order; index.go says of what
-	tableOwner       = 40 // varint
-	tableGrant       = 41 // message, repeated
-	tableComment     = 42 // string
-	tableKeyComment  = 43 // string
-	tableCheck       = 44 // message, repeated
-	tableDropped     = 45 // message, repeated: a column
-	tableDepends     = 46 // message, repeated
-	tableTemporary   = 47 // varint
-	tableLastColumn  = 48 // varint
-	tableStorage     = 49 // varint: Table.StorageID
-	tableSince       = 50 // varint
-	tableChanged     = 51 // varint
-	tableHistory     = 52 // zigzag
-	tableSortBy      = 53 // packed varints: ordinals, instead of tableOrderBy
-	tableForeignKey  = 54 // message, repeated; foreignkey.go says of what
-	tableReferrers   = 55 // packed varints
-	// The first release stored an unknown unit as microseconds. So microseconds count as named
-	// only with this field.
-	tableMicrosNamed   = 56  // varint, 1
-	tableOrderSource   = 60  // varint
-	tableOrderWithin   = 61  // varint
-	tableFixedOrigin   = 75  // varint, 1
-	tableTimeChoice    = 76  // varint
-	tableStripe        = 130 // zigzag
-	tableStripesNarrow = 156 // varint, 1
-
-	tableMergeAfter = 190 // zigzag
-
-	tableRetentionMonths = 80 // zigzag
-	tablePolicy          = 81 // message, repeated; job.go says of what
-	tableMaterialized    = 65 // message; materialized.go says of what
-
-	// A table has a DeclaredLayout if it has either of these.
-	tableDeclaredKey   = 200 // packed varints: ordinals
-	tableDeclaredOrder = 201 // packed varints: ordinals
-
-	tableFormer = 230 // bytes, repeated, the newest first: the record of a table without this field
-
-	columnID      = 1 // varint
-	columnName    = 2 // string
-	columnType    = 3 // varint: types.ID
-	columnMod     = 4 // zigzag: types.Type.Mod
-	columnNotNull = 5 // varint, 1
-	columnDefault = 6 // string
-	columnTypeOID = 7 // varint: Def.OID of a user's type
-
-	columnGenerated   = 20 // varint, 1
-	columnIdentity    = 21 // varint
-	columnSequence    = 22 // varint
-	columnDepends     = 23 // message, repeated
-	columnMissing     = 24 // bytes; absent for NULL
-	columnComment     = 25 // string
-	columnGrant       = 26 // message, repeated
-	columnCollation   = 27 // string
-	columnNotNullName = 28 // string
-
-	columnDomain = 105 // varint: Domain.OID of the type
-
-	checkName     = 1 // string
-	checkText     = 2 // string
-	checkColumns  = 3 // packed varints
-	checkNotValid = 4 // varint, 1
-	checkComment  = 5 // string
-)
+// The versions of the records.
+const tableVersion, objectVersion, changeVersion = 1, 1, 1
 
 // AppendTable appends the record of t, which must be valid.
 func AppendTable(dst []byte, t *Table) []byte {
-	return AppendRecord(dst, tableVersion, func(b []byte) []byte {
-		b = appendUint(b, tableID, uint64(t.ID))
-		b = appendString(b, tableNamespace, t.Namespace)
-		b = appendString(b, tableName, t.Name)
-		b = appendUint(b, tableRevision, uint64(t.Version))
-		for i := range t.Columns {
-			b = protowire.AppendTag(b, tableColumn, protowire.BytesType)
-			b = protowire.AppendBytes(b, appendColumn(nil, &t.Columns[i]))
-		}
-		b = appendOrdinals(b, tableKey, t.Key)
-		b = appendString(b, tableKeyName, t.KeyName)
-		b = appendUint(b, tableTime, uint64(t.Time+1))
-		b = appendInt(b, tableTimeUnit, t.TimeUnit)
-		b = appendInt(b, tableOrigin, t.Origin)
-		b = appendInt(b, tableWidth, t.Width)
-		b = appendBool(b, tableFixedOrigin, t.FixedOrigin)
-		b = appendUint(b, tableTimeChoice, uint64(t.TimeChoice))
-		b = appendInt(b, tableMaxRows, t.MaxRows)
-		b = appendUint(b, tablePartitions, uint64(t.Partitions))
-		b = appendOrdinals(b, tablePartitionBy, t.PartitionBy)
-		if t.OrderedKeys {
-			b = appendOrdinals(b, tableOrderBy, t.OrderBy)
-		}
-		b = appendUint(b, tableReplicas, uint64(t.Replicas))
-		b = appendInt(b, tableRetention, t.Retention)
-		for i := range t.Indexes {
-			b = protowire.AppendTag(b, tableIndex, protowire.BytesType)
-			b = protowire.AppendBytes(b, appendIndex(nil, &t.Indexes[i]))
-		}
-		b = appendUint(b, tableOwner, uint64(t.Owner))
-		b = appendGrants(b, tableGrant, t.ACL)
-		b = appendString(b, tableComment, t.Comment)
-		b = appendString(b, tableKeyComment, t.KeyComment)
-		b = appendUint(b, tableDatabase, uint64(t.Database))
-		for i := range t.Checks {
-			b = appendMessage(b, tableCheck, appendCheck(nil, &t.Checks[i]))
-		}
-		for i := range t.Dropped {
-			b = appendMessage(b, tableDropped, appendColumn(nil, &t.Dropped[i]))
-		}
-		b = appendDepends(b, tableDepends, t.Depends)
-		b = appendMaterialized(b, tableMaterialized, t.Materialized)
-		b = appendPartitionFields(b, t)
-		b = appendUint(b, tableTemporary, t.Temporary)
-		b = appendUint(b, tableLastColumn, uint64(t.LastColumn))
-		b = appendUint(b, tableStorage, uint64(t.StorageID))
-		b = appendUint(b, tableSince, uint64(t.Since))
-		b = appendUint(b, tableChanged, uint64(t.Changed))
-		b = appendInt(b, tableHistory, t.History)
-		b = appendInt(b, tableMergeAfter, t.MergeAfter)
-		b = t.Feed.append(b)
-		b = appendInt(b, tableStripe, t.PartitionStripe)
-		if t.StripesNarrow {
-			b = appendUint(b, tableStripesNarrow, 1)
-		}
-		if !t.OrderedKeys {
-			b = appendOrdinals(b, tableSortBy, t.OrderBy)
-		}
-		for i := range t.ForeignKeys {
-			b = appendMessage(b, tableForeignKey, appendForeignKey(nil, &t.ForeignKeys[i]))
-		}
-		b = appendOrdinals(b, tableReferrers, t.Referrers)
-		b = appendTriggers(b, tableTrigger, t.Triggers)
-		b = appendRowSecurity(b, &t.RowSecurity)
-		b = appendInt(b, tableRetentionMonths, int64(t.RetentionMonths))
-		for i := range t.Policies {
-			b = appendMessage(b, tablePolicy, appendPolicy(nil, &t.Policies[i]))
-		}
-		if d := t.Declared; d != nil {
-			b = appendOrdinals(appendOrdinals(b, tableDeclaredKey, d.Key), tableDeclaredOrder, d.OrderBy)
-		}
-		for f := t.Former; f != nil; f = f.Former {
-			alone := *f
-			alone.Former = nil
-			b = appendMessage(b, tableFormer, AppendTable(nil, &alone))
-		}
-		b = t.Kept.append(b)
-		b = appendUint(b, tableOrderSource, uint64(t.OrderSource))
-		b = appendUint(b, tableOrderWithin, uint64(t.OrderWithin))
-		return appendBool(b, tableMicrosNamed, t.TimeUnit == 1 && !t.UnitUnknown)
-	})
-}
-
-// setDeclared decodes a field of t.Declared.
-func (t *Table) setDeclared(num protowire.Number, f field) error {
-	var ordinals []int
-	if err := setOrdinals(&ordinals, f); err != nil || len(ordinals) == 0 {
-		return err
-	}
-	if t.Declared = cmp.Or(t.Declared, &DeclaredLayout{}); num == tableDeclaredKey {
-		t.Declared.Key = ordinals
-	} else {
-		t.Declared.OrderBy = ordinals
-	}
-	return nil
-}
-
-func appendColumn(b []byte, c *Column) []byte {
-	b = appendUint(b, columnID, uint64(c.ID))
-	b = appendString(b, columnName, c.Name)
-	b = appendUint(b, columnType, uint64(c.Type.ID))
-	b = appendInt(b, columnMod, int64(c.Type.Mod))
-	if c.NotNull {
-		b = appendUint(b, columnNotNull, 1)
-	}
-	b = appendString(b, columnDefault, c.Default)
-	if c.Type.Def != nil {
-		b = appendUint(b, columnTypeOID, uint64(c.Type.Def.OID))
-	}
-	if c.Type.Domain != nil {
-		b = appendUint(b, columnDomain, uint64(c.Type.Domain.OID))
-	}
-	b = appendBool(b, columnGenerated, c.Generated)
-	b = appendUint(b, columnIdentity, uint64(c.Identity))
-	b = appendUint(b, columnSequence, uint64(c.Sequence))
-	b = appendDepends(b, columnDepends, c.Depends)
-	if c.Missing != nil {
-		b = appendMessage(b, columnMissing, c.Missing)
-	}
-	b = appendString(b, columnComment, c.Comment)
-	b = appendGrants(b, columnGrant, c.ACL)
-	b = appendString(b, columnNotNullName, c.NotNullName)
-	return appendString(b, columnCollation, c.Collation)
-}
-
-func appendCheck(b []byte, c *Check) []byte {
-	b = appendString(b, checkName, c.Name)
-	b = appendString(b, checkText, c.Text)
-	b = appendOrdinals(b, checkColumns, c.Columns)
-	b = appendBool(b, checkNotValid, c.NotValid)
-	b = appendDepends(b, checkDepends, c.Depends)
-	return appendString(b, checkComment, c.Comment)
+	return encodeRecord(dst, tableVersion, func(c *codec) { t.fields(c, 0) })
 }
 
 // DecodeTable returns the table of a record. It returns ErrNewer, or ErrCorrupt
@@ -243,405 +28,544 @@ func DecodeTable(src []byte) (*Table, error) { return decodeTable(src, maxFormer
 
 // decodeTable is DecodeTable for a record with at most so many former storages.
 func decodeTable(src []byte, formers int) (*Table, error) {
-	_, body, err := OpenRecord(src, tableVersion)
-	if err != nil {
+	t := &Table{Time: -1, UnitUnknown: true}
+	if err := decodeRecord(src, tableVersion, func(c *codec) { t.fields(c, formers) }); err != nil {
 		return nil, fmt.Errorf("table: %w", err)
 	}
-	t := &Table{Time: -1}
-	microsNamed, nextFormer := false, &t.Former
-	err = eachField(body, func(num protowire.Number, f field) error {
-		switch num {
-		case tableID:
-			return setUint(&t.ID, f)
-		case tableDatabase:
-			return setUint(&t.Database, f)
-		case tableNamespace:
-			return setString(&t.Namespace, f)
-		case tableName:
-			return setString(&t.Name, f)
-		case tableRevision:
-			return setUint(&t.Version, f)
-		case tableColumn:
-			c, err := decodeColumn(f)
-			t.Columns = append(t.Columns, c)
-			return err
-		case tableKey:
-			return setOrdinals(&t.Key, f)
-		case tableKeyName:
-			return setString(&t.KeyName, f)
-		case tableTime:
-			err := setOrdinal(&t.Time, f)
-			t.Time--
-			return err
-		case tableTimeUnit:
-			return setInt(&t.TimeUnit, f)
-		case tableOrigin:
-			return setInt(&t.Origin, f)
-		case tableTimeChoice:
-			return setUint(&t.TimeChoice, f)
-		case tableFixedOrigin:
-			t.FixedOrigin = f.num != 0
-		case tableWidth:
-			return setInt(&t.Width, f)
-		case tableStripe:
-			return setInt(&t.PartitionStripe, f)
-		case tableStripesNarrow:
-			t.StripesNarrow = f.num != 0
-		case tableMaxRows:
-			return setInt(&t.MaxRows, f)
-		case tablePartitions:
-			return setOrdinal(&t.Partitions, f)
-		case tablePartitionBy:
-			return setOrdinals(&t.PartitionBy, f)
-		case tableOrderBy:
-			t.OrderedKeys = true
-			return setOrdinals(&t.OrderBy, f)
-		case tableSortBy:
-			return setOrdinals(&t.OrderBy, f)
-		case tableDeclaredKey, tableDeclaredOrder:
-			return t.setDeclared(num, f)
-		case tableFormer:
-			if formers--; formers < 0 {
-				return fmt.Errorf("%w: too many former storages", ErrCorrupt)
-			}
-			former, err := decodeTable(f.bytes, 0)
-			if err == nil {
-				*nextFormer, nextFormer = former, &former.Former
-			}
-			return err
-		case tableKept:
-			t.Kept = &Kept{}
-			return f.message(t.Kept.field)
-		case tableOrderSource:
-			return setUint(&t.OrderSource, f)
-		case tableOrderWithin:
-			return setUint(&t.OrderWithin, f)
-		case tableReplicas:
-			return setOrdinal(&t.Replicas, f)
-		case tableRetention:
-			return setInt(&t.Retention, f)
-		case tableRetentionMonths:
-			return setInt(&t.RetentionMonths, f)
-		case tablePolicy:
-			p, err := decodePolicy(f)
-			t.Policies = append(t.Policies, p)
-			return err
-		case tableIndex:
-			x, err := decodeIndex(f)
-			t.Indexes = append(t.Indexes, x)
-			return err
-		case tableOwner:
-			return setUint(&t.Owner, f)
-		case tableGrant:
-			return addGrant(&t.ACL, f)
-		case tableComment:
-			return setString(&t.Comment, f)
-		case tableKeyComment:
-			return setString(&t.KeyComment, f)
-		case tableCheck:
-			c, err := decodeCheck(f)
-			t.Checks = append(t.Checks, c)
-			return err
-		case tableDropped:
-			c, err := decodeColumn(f)
-			t.Dropped = append(t.Dropped, c)
-			return err
-		case tableDepends:
-			return addDependency(&t.Depends, f)
-		case tableMaterialized:
-			t.Materialized = &Materialized{}
-			return f.message(t.Materialized.field)
-		case tablePartitioning:
-			t.Partitioning = &Partitioning{}
-			return f.message(t.Partitioning.field)
-		case tablePartitionOf:
-			t.PartitionOf = &PartitionBound{}
-			return f.message(t.PartitionOf.field)
-		case tableTemporary:
-			t.Temporary = f.num
-		case tableLastColumn:
-			return setUint(&t.LastColumn, f)
-		case tableStorage:
-			return setUint(&t.StorageID, f)
-		case tableSince:
-			t.Since = Timestamp(f.num)
-		case tableChanged:
-			t.Changed = Timestamp(f.num)
-		case tablePublication, tableReplicaIdentity, tableIdentityKey, tableUnlogged:
-			return t.Feed.decode(num, f)
-		case tableMergeAfter:
-			return setInt(&t.MergeAfter, f)
-		case tableHistory:
-			return setInt(&t.History, f)
-		case tableForeignKey:
-			k, err := decodeForeignKey(f)
-			t.ForeignKeys = append(t.ForeignKeys, k)
-			return err
-		case tableRowSecurity:
-			t.RowSecurity.Enabled = f.num != 0
-		case tableForceRowSecurity:
-			t.RowSecurity.Forced = f.num != 0
-		case tableRowPolicy:
-			return t.RowSecurity.addPolicy(f)
-		case tableTrigger:
-			return addTrigger(&t.Triggers, f)
-		case tableReferrers:
-			return setIDs(&t.Referrers, f)
-		case tableMicrosNamed:
-			microsNamed = f.num != 0
+	for i := range t.Policies {
+		if !t.Policies[i].hasKind() {
+			return nil, fmt.Errorf("table: %w: policy of kind %d", ErrCorrupt, t.Policies[i].Kind)
 		}
-		return nil
-	})
-	if err != nil {
-		return nil, fmt.Errorf("table: %w", err)
 	}
-	t.UnitUnknown = t.TimeUnit == 1 && !microsNamed
+	t.UnitUnknown = t.UnitUnknown && t.TimeUnit == 1
 	if err := t.Validate(); err != nil {
 		return nil, fmt.Errorf("table: %w: %w", ErrCorrupt, err)
 	}
 	return t, nil
 }
 
-func decodeColumn(f field) (Column, error) {
-	c := Column{}
-	if f.typ != protowire.BytesType {
-		return c, f.mismatch()
+// AppendObject appends the record of o, which must be valid.
+func AppendObject(dst []byte, o *Object) []byte { return encodeRecord(dst, objectVersion, o.fields) }
+
+// DecodeObject returns the object of a record. It returns ErrNewer, or ErrCorrupt
+// for what AppendObject cannot have written.
+func DecodeObject(src []byte) (*Object, error) {
+	o := &Object{}
+	if err := decodeRecord(src, objectVersion, o.fields); err != nil {
+		return nil, fmt.Errorf("object: %w", err)
 	}
-	err := eachField(f.bytes, func(num protowire.Number, f field) error {
-		switch num {
-		case columnID:
-			return setUint(&c.ID, f)
-		case columnName:
-			return setString(&c.Name, f)
-		case columnType:
-			var id uint16
-			err := setUint(&id, f)
-			c.Type.ID = types.ID(id)
-			return err
-		case columnMod:
-			return setInt(&c.Type.Mod, f)
-		case columnNotNull:
-			c.NotNull = f.num != 0
-		case columnDefault:
-			return setString(&c.Default, f)
-		case columnTypeOID:
-			c.Type.Def = &types.Def{}
-			return setUint(&c.Type.Def.OID, f)
-		case columnDomain:
-			c.Type.Domain = &types.Def{}
-			return setUint(&c.Type.Domain.OID, f)
-		case columnGenerated:
-			c.Generated = f.num != 0
-		case columnIdentity:
-			return setUint(&c.Identity, f)
-		case columnSequence:
-			return setUint(&c.Sequence, f)
-		case columnDepends:
-			return addDependency(&c.Depends, f)
-		case columnMissing:
-			c.Missing = append([]byte{}, f.bytes...)
-		case columnComment:
-			return setString(&c.Comment, f)
-		case columnGrant:
-			return addGrant(&c.ACL, f)
-		case columnNotNullName:
-			return setString(&c.NotNullName, f)
-		case columnCollation:
-			return setString(&c.Collation, f)
-		}
-		return nil
-	})
-	return c, err
+	if err := o.Validate(); err != nil {
+		return nil, fmt.Errorf("object: %w: %w", ErrCorrupt, err)
+	}
+	return o, nil
 }
 
-func decodeCheck(f field) (Check, error) {
-	c := Check{}
-	err := f.message(func(num protowire.Number, f field) error {
-		switch num {
-		case checkName:
-			return setString(&c.Name, f)
-		case checkText:
-			return setString(&c.Text, f)
-		case checkColumns:
-			return setIDs(&c.Columns, f)
-		case checkNotValid:
-			c.NotValid = f.num != 0
-		case checkDepends:
-			return addDependency(&c.Depends, f)
-		case checkComment:
-			return setString(&c.Comment, f)
-		}
-		return nil
-	})
-	return c, err
+// AppendChange appends the record of c, whose tables and objects must be valid.
+func AppendChange(dst []byte, c *Change) []byte { return encodeRecord(dst, changeVersion, c.fields) }
+
+// DecodeChange returns the change of a record, or ErrNewer or ErrCorrupt.
+func DecodeChange(src []byte) (*Change, error) {
+	c := &Change{}
+	if err := decodeRecord(src, changeVersion, c.fields); err != nil {
+		return nil, fmt.Errorf("change: %w", err)
+	}
+	return c, nil
 }
 
-// field is one field of a message: num of a varint, bytes of everything else.
-type field struct {
-	typ   protowire.Type
-	num   uint64
-	bytes []byte
+// formers is how many former storages a decoded table may have.
+func (t *Table) fields(c *codec, formers int) {
+	unsigned(c, 1, &t.ID)
+	c.text(2, &t.Namespace)
+	c.text(3, &t.Name)
+	unsigned(c, 4, &t.Version)
+	repeated(c, 5, &t.Columns, (*Column).fields)
+	c.ordinals(6, &t.Key)
+	c.text(7, &t.KeyName)
+	c.ordinal(8, &t.Time, -1)
+	signed(c, 9, &t.TimeUnit)
+	signed(c, 10, &t.Origin)
+	signed(c, 11, &t.Width)
+	c.flag(75, &t.FixedOrigin)
+	unsigned(c, 76, &t.TimeChoice)
+	signed(c, 12, &t.MaxRows)
+	c.ordinal(13, &t.Partitions, 0)
+	c.ordinals(14, &t.PartitionBy)
+	// OrderBy is stored in field 15 if it leads the row key too, and otherwise in field 53.
+	if (t.OrderedKeys || !c.isEncoding()) && c.ordinals(15, &t.OrderBy) {
+		t.OrderedKeys = true
+	}
+	c.ordinal(16, &t.Replicas, 0)
+	signed(c, 17, &t.Retention)
+	repeated(c, 18, &t.Indexes, (*Index).fields)
+	unsigned(c, 40, &t.Owner)
+	repeated(c, 41, &t.ACL, (*Grant).fields)
+	c.text(42, &t.Comment)
+	c.text(43, &t.KeyComment)
+	unsigned(c, 90, &t.Database)
+	repeated(c, 44, &t.Checks, (*Check).fields)
+	repeated(c, 45, &t.Dropped, (*Column).fields)
+	repeated(c, 46, &t.Depends, (*Dependency).fields)
+	optional(c, 65, &t.Materialized, (*Materialized).fields)
+	optional(c, 120, &t.Partitioning, (*Partitioning).fields)
+	optional(c, 121, &t.PartitionOf, (*PartitionBound).fields)
+	unsigned(c, 47, &t.Temporary)
+	unsigned(c, 48, &t.LastColumn)
+	unsigned(c, 49, &t.StorageID)
+	unsigned(c, 50, &t.Since)
+	unsigned(c, 51, &t.Changed)
+	signed(c, 52, &t.History)
+	signed(c, 190, &t.MergeAfter)
+	repeated(c, 210, &t.Feed.Publications, (*Published).fields)
+	if unsigned(c, 211, &t.Feed.Identity) {
+		c.require(t.Feed.Identity <= ReplicaIndex)
+	}
+	ids(c, 212, &t.Feed.IdentityKey)
+	c.flag(213, &t.Feed.IsUnlogged)
+	signed(c, 130, &t.PartitionStripe)
+	c.flag(156, &t.StripesNarrow)
+	if !t.OrderedKeys || !c.isEncoding() {
+		c.ordinals(53, &t.OrderBy)
+	}
+	repeated(c, 54, &t.ForeignKeys, (*ForeignKey).fields)
+	ids(c, 55, &t.Referrers)
+	repeated(c, 100, &t.Triggers, (*Trigger).fields)
+	c.flag(115, &t.RowSecurity.Enabled)
+	c.flag(116, &t.RowSecurity.Forced)
+	repeated(c, 117, &t.RowSecurity.Policies, (*RowPolicy).fields)
+	signed(c, 80, &t.RetentionMonths)
+	repeated(c, 81, &t.Policies, (*Policy).fields)
+	// A table has a DeclaredLayout if it has either of its fields.
+	var declared DeclaredLayout
+	if t.Declared != nil {
+		declared = *t.Declared
+	}
+	if c.ordinals(200, &declared.Key) && len(declared.Key) > 0 || c.ordinals(201, &declared.OrderBy) && len(declared.OrderBy) > 0 {
+		t.Declared = new(declared)
+	}
+	t.formerField(c, 230, formers)
+	optional(c, 240, &t.Kept, (*Kept).fields)
+	unsigned(c, 60, &t.OrderSource)
+	unsigned(c, 61, &t.OrderWithin)
+	// The first release stored an unknown unit as microseconds. So microseconds count as named
+	// only with this field.
+	if isNamed := t.TimeUnit == 1 && !t.UnitUnknown; c.flag(56, &isNamed) {
+		t.UnitUnknown = !isNamed
+	}
 }
 
-func (f field) mismatch() error { return fmt.Errorf("%w: field of wire type %d", ErrCorrupt, f.typ) }
-
-// eachField calls f for every varint and length-delimited field of a message;
-// fields of other types belong to a future version and are skipped.
-func eachField(b []byte, f func(protowire.Number, field) error) error {
-	for len(b) > 0 {
-		num, typ, n := protowire.ConsumeTag(b)
-		if n < 0 {
-			return fmt.Errorf("%w: %w", ErrCorrupt, protowire.ParseError(n))
-		}
-		b = b[n:]
-		v := field{typ: typ}
-		switch typ {
-		case protowire.VarintType:
-			v.num, n = protowire.ConsumeVarint(b)
-		case protowire.BytesType:
-			v.bytes, n = protowire.ConsumeBytes(b)
-		default:
-			n = protowire.ConsumeFieldValue(num, typ, b)
-		}
-		if n < 0 {
-			return fmt.Errorf("%w: %w", ErrCorrupt, protowire.ParseError(n))
-		}
-		b = b[n:]
-		if typ != protowire.VarintType && typ != protowire.BytesType {
-			continue
-		}
-		if err := f(num, v); err != nil {
-			return fmt.Errorf("field %d: %w", num, err)
-		}
+// formerField is one field for each former storage, the newest first. It holds the record of a table
+// without such fields.
+func (t *Table) formerField(c *codec, num protowire.Number, limit int) {
+	for f := t.Former; f != nil && c.isEncoding(); f = f.Former {
+		alone := *f
+		alone.Former = nil
+		c.putBytes(num, AppendTable(nil, &alone))
 	}
-	return nil
+	if !c.hasBytes(num) {
+		return
+	}
+	for ; t.Former != nil; t = t.Former {
+		limit--
+	}
+	if c.require(limit > 0) {
+		t.Former, c.err = decodeTable(c.in.bytes, 0)
+	}
 }
 
-func appendUint(b []byte, num protowire.Number, v uint64) []byte {
-	if v == 0 {
-		return b
+func (col *Column) fields(c *codec) {
+	unsigned(c, 1, &col.ID)
+	c.text(2, &col.Name)
+	unsigned(c, 3, &col.Type.ID)
+	signed(c, 4, &col.Type.Mod)
+	c.flag(5, &col.NotNull)
+	c.text(6, &col.Default)
+	c.typeOID(7, &col.Type.Def)
+	c.typeOID(105, &col.Type.Domain)
+	c.flag(20, &col.Generated)
+	unsigned(c, 21, &col.Identity)
+	unsigned(c, 22, &col.Sequence)
+	repeated(c, 23, &col.Depends, (*Dependency).fields)
+	// The field is missing for NULL, and present for an empty value.
+	if c.isEncoding() && col.Missing != nil {
+		c.putBytes(24, col.Missing)
+	} else if c.hasBytes(24) {
+		col.Missing = append([]byte{}, c.in.bytes...)
 	}
-	return protowire.AppendVarint(protowire.AppendTag(b, num, protowire.VarintType), v)
+	c.text(25, &col.Comment)
+	repeated(c, 26, &col.ACL, (*Grant).fields)
+	c.text(28, &col.NotNullName)
+	c.text(27, &col.Collation)
 }
 
-func appendInt(b []byte, num protowire.Number, v int64) []byte {
-	return appendUint(b, num, protowire.EncodeZigZag(v))
+// typeOID is the OID of a user's type or domain, if there is one.
+func (c *codec) typeOID(num protowire.Number, def **types.Def) {
+	var only types.Def
+	if *def != nil {
+		only.OID = (*def).OID
+	}
+	if unsigned(c, num, &only.OID) {
+		*def = new(only)
+	}
 }
 
-func appendString(b []byte, num protowire.Number, v string) []byte {
-	if v == "" {
-		return b
-	}
-	return protowire.AppendString(protowire.AppendTag(b, num, protowire.BytesType), v)
+func (k *Check) fields(c *codec) {
+	c.text(1, &k.Name)
+	c.text(2, &k.Text)
+	ids(c, 3, &k.Columns)
+	c.flag(4, &k.NotValid)
+	repeated(c, 95, &k.Depends, (*Dependency).fields)
+	c.text(5, &k.Comment)
 }
 
-// appendOrdinals packs ordinals or ids.
-func appendOrdinals[T ~int | ~uint16 | ~uint32](b []byte, num protowire.Number, v []T) []byte {
-	if len(v) == 0 {
-		return b
-	}
-	var packed []byte
-	for _, o := range v {
-		packed = protowire.AppendVarint(packed, uint64(o))
-	}
-	return protowire.AppendBytes(protowire.AppendTag(b, num, protowire.BytesType), packed)
+func (x *Index) fields(c *codec) {
+	unsigned(c, 1, &x.ID)
+	c.text(2, &x.Name)
+	c.flag(3, &x.Unique)
+	c.flag(4, &x.NullsNotDistinct)
+	c.flag(5, &x.Constraint)
+	repeated(c, 6, &x.Keys, (*IndexKey).fields, IndexKey{Column: -1})
+	c.ordinals(7, &x.Include)
+	c.text(8, &x.Predicate)
+	repeated(c, 95, &x.Depends, (*Dependency).fields)
+	unsigned(c, 9, &x.State)
+	unsigned(c, 10, &x.Since)
+	c.text(11, &x.Comment)
+	c.text(12, &x.ConstraintComment)
+	c.flag(13, &x.Hash)
+	c.flag(115, &x.Inverted)
+	c.texts(116, &x.Options)
+	c.text(130, &x.Unbuilt)
+	unsigned(c, 14, &x.Purpose)
+	signed(c, 15, &x.Unit)
 }
 
-func setUint[T ~uint8 | ~uint16 | ~uint32](dst *T, f field) error {
-	*dst = T(f.num)
-	if f.typ != protowire.VarintType || uint64(*dst) != f.num {
-		return f.mismatch()
-	}
-	return nil
+func (k *IndexKey) fields(c *codec) {
+	c.ordinal(1, &k.Column, -1)
+	c.text(2, &k.Expr)
+	unsigned(c, 3, &k.Type.ID)
+	signed(c, 4, &k.Type.Mod)
+	c.flag(5, &k.Desc)
+	c.flag(6, &k.NullsFirst)
+	c.text(7, &k.Class)
+	c.text(8, &k.Collation)
 }
 
-func setInt[T ~int32 | ~int64](dst *T, f field) error {
-	v := protowire.DecodeZigZag(f.num)
-	*dst = T(v)
-	if f.typ != protowire.VarintType || int64(*dst) != v {
-		return f.mismatch()
-	}
-	return nil
+func (k *ForeignKey) fields(c *codec) {
+	c.text(1, &k.Name)
+	ids(c, 2, &k.Columns)
+	unsigned(c, 3, &k.Table)
+	ids(c, 4, &k.Referenced)
+	unsigned(c, 5, &k.OnDelete)
+	unsigned(c, 6, &k.OnUpdate)
+	ids(c, 7, &k.Sets)
+	c.flag(8, &k.Full)
+	c.flag(9, &k.Deferrable)
+	c.flag(10, &k.Deferred)
+	c.flag(11, &k.NotValid)
+	c.text(12, &k.Comment)
+	c.flag(14, &k.ChecksDisabled)
+	c.flag(15, &k.ActionsDisabled)
+	unsigned(c, 13, &k.ID)
 }
 
-func setString(dst *string, f field) error {
-	if f.typ != protowire.BytesType {
-		return f.mismatch()
-	}
-	*dst = string(f.bytes)
-	return nil
+func (t *Trigger) fields(c *codec) {
+	unsigned(c, 1, &t.ID)
+	c.text(2, &t.Name)
+	unsigned(c, 3, &t.Timing)
+	unsigned(c, 4, &t.Events)
+	c.flag(5, &t.ForEachRow)
+	ids(c, 6, &t.UpdateOf)
+	c.text(7, &t.When)
+	ids(c, 8, &t.WhenColumns)
+	repeated(c, 9, &t.Depends, (*Dependency).fields)
+	unsigned(c, 10, &t.Function)
+	c.texts(11, &t.Args)
+	c.text(12, &t.OldTable)
+	c.text(13, &t.NewTable)
+	unsigned(c, 14, &t.Firing)
+	c.flag(15, &t.Constraint)
+	c.flag(16, &t.Deferrable)
+	c.flag(17, &t.Deferred)
+	c.text(18, &t.Comment)
 }
 
-// maxOrdinal bounds counts and ordinals, so that they fit an int anywhere.
-const maxOrdinal = 1 << 20
-
-func setOrdinal(dst *int, f field) error {
-	if f.typ != protowire.VarintType || f.num > maxOrdinal {
-		return f.mismatch()
-	}
-	*dst = int(f.num)
-	return nil
+func (p *RowPolicy) fields(c *codec) {
+	unsigned(c, 1, &p.ID)
+	c.text(2, &p.Name)
+	c.flag(3, &p.Restrictive)
+	unsigned(c, 4, &p.Command)
+	ids(c, 5, &p.Roles)
+	c.message(6, p.Using.fields)
+	repeated(c, 7, &p.Using.Depends, (*Dependency).fields)
+	c.message(8, p.Check.fields)
+	repeated(c, 9, &p.Check.Depends, (*Dependency).fields)
+	c.text(10, &p.Comment)
 }
 
-func setOrdinals(dst *[]int, f field) error {
-	if f.typ != protowire.BytesType {
-		return f.mismatch()
-	}
-	for b := f.bytes; len(b) > 0; {
-		v, n := protowire.ConsumeVarint(b)
-		if n < 0 || v > maxOrdinal {
-			return f.mismatch()
-		}
-		*dst, b = append(*dst, int(v)), b[n:]
-	}
-	return nil
+// A condition is stored as a View with its text and references.
+func (r *RowCondition) fields(c *codec) {
+	c.text(1, &r.Text)
+	repeated(c, 5, &r.Refs, (*ViewRef).fields)
 }
 
-func setIDs[T ~uint16 | ~uint32](dst *[]T, f field) error {
-	if f.typ != protowire.BytesType {
-		return f.mismatch()
-	}
-	for b := f.bytes; len(b) > 0; {
-		v, n := protowire.ConsumeVarint(b)
-		if n < 0 || uint64(T(v)) != v {
-			return f.mismatch()
-		}
-		*dst, b = append(*dst, T(v)), b[n:]
-	}
-	return nil
+func (p *Policy) fields(c *codec) {
+	unsigned(c, 1, &p.Kind)
+	c.text(2, &p.Name)
+	c.message(3, p.Every.fields)
+	c.flag(4, &p.Fixed)
+	signed(c, 5, &p.InitialStart)
+	c.text(6, &p.Timezone)
+	signed(c, 7, &p.NextStart)
+	signed(c, 8, &p.NextStartSet)
+	c.flag(9, &p.Paused)
+	c.message(10, p.MaxRuntime.fields)
+	c.message(11, p.RetryPeriod.fields)
+	signed(c, 12, &p.MaxRetries)
+	c.text(13, &p.Config)
 }
 
-// Clone returns a copy of t that shares nothing with it, to be changed and then
-// handed to the catalog.
-func (t *Table) Clone() *Table {
-	c := *t
-	c.Columns = slices.Clone(t.Columns)
-	for i := range c.Columns {
-		col := &c.Columns[i]
-		col.Depends, col.ACL = slices.Clone(col.Depends), slices.Clone(col.ACL)
+// hasKind reports whether a decoded policy has a kind that can be stored.
+func (p *Policy) hasKind() bool { return p.Kind != 0 && p.Kind <= 9 }
+
+func (iv *Interval) fields(c *codec) {
+	signed(c, 1, &iv.Months)
+	signed(c, 2, &iv.Days)
+	signed(c, 3, &iv.Micros)
+}
+
+func (m *Materialized) fields(c *codec) {
+	c.message(1, m.Query.fields)
+	c.flag(2, &m.Populated)
+}
+
+func (p *Partitioning) fields(c *codec) {
+	unsigned(c, 1, &p.Strategy)
+	repeated(c, 2, &p.Keys, (*PartitionKey).fields)
+}
+
+func (k *PartitionKey) fields(c *codec) {
+	unsigned(c, 1, &k.Column)
+	c.text(2, &k.Expr)
+	unsigned(c, 3, &k.Type)
+}
+
+func (p *PartitionBound) fields(c *codec) {
+	unsigned(c, 1, &p.Parent)
+	c.flag(2, &p.IsDefault)
+	c.texts(3, &p.Values)
+	unsigned(c, 4, &p.Modulus)
+	unsigned(c, 5, &p.Remainder)
+}
+
+func (p *Published) fields(c *codec) {
+	unsigned(c, 1, &p.ID)
+	c.text(2, &p.Name)
+	unsigned(c, 3, &p.Operations)
+	c.flag(4, &p.IsListed)
+}
+
+func (k *Kept) fields(c *codec) {
+	c.text(1, (*string)(&k.Cause))
+	c.text(2, &k.Namespace)
+	c.text(3, &k.Name)
+	unsigned(c, 4, &k.Owner)
+	signed(c, 5, &k.At)
+	signed(c, 6, &k.Until)
+	// Each type is the record of an object.
+	for i := 0; c.isEncoding() && i < len(k.Types); i++ {
+		c.putBytes(7, AppendObject(nil, objectOfType(k.Types[i])))
 	}
-	c.ACL, c.Checks, c.Dropped = slices.Clone(t.ACL), slices.Clone(t.Checks), slices.Clone(t.Dropped)
-	c.Depends, c.Materialized = slices.Clone(t.Depends), t.Materialized.clone()
-	c.Referrers, c.ForeignKeys = slices.Clone(t.Referrers), slices.Clone(t.ForeignKeys)
-	for i := range c.ForeignKeys {
-		c.ForeignKeys[i] = t.ForeignKeys[i].clone()
+	if c.hasBytes(7) {
+		c.err = k.addType(c.in.bytes)
 	}
-	for i := range c.Checks {
-		c.Checks[i].Depends = slices.Clone(c.Checks[i].Depends)
+	if c.isEncoding() && len(k.Definition) > 0 {
+		c.putBytes(8, k.Definition)
+	} else if c.hasBytes(8) {
+		k.Definition = append([]byte(nil), c.in.bytes...)
 	}
-	c.Triggers, c.RowSecurity = cloneTriggers(t.Triggers), t.RowSecurity.clone()
-	c.clonePartitionFields()
-	c.Key, c.Feed.Publications, c.Feed.IdentityKey = slices.Clone(t.Key), slices.Clone(t.Feed.Publications), slices.Clone(t.Feed.IdentityKey)
-	if d := t.Declared; d != nil {
-		c.Declared = &DeclaredLayout{Key: slices.Clone(d.Key), OrderBy: slices.Clone(d.OrderBy)}
+	repeated(c, 9, &k.Positions, (*SequencePosition).fields)
+	unsigned(c, 10, &k.Parent)
+	// Each successor is a packed list of its two IDs.
+	for i := 0; c.isEncoding() && i < len(k.Successors); i++ {
+		ids(c, 11, &[]TableID{k.Successors[i].Dropped, k.Successors[i].Kept})
 	}
-	c.Policies = slices.Clone(t.Policies)
-	c.PartitionBy = slices.Clone(t.PartitionBy)
-	c.OrderBy = slices.Clone(t.OrderBy)
-	c.Indexes = slices.Clone(t.Indexes)
-	for i := range c.Indexes {
-		c.Indexes[i] = t.Indexes[i].clone()
-		c.Indexes[i].Depends = slices.Clone(t.Indexes[i].Depends)
+	if pair := []TableID(nil); ids(c, 11, &pair) && c.require(len(pair) == 2) {
+		k.Successors = append(k.Successors, Successor{pair[0], pair[1]})
 	}
-	return &c
+}
+
+func (p *SequencePosition) fields(c *codec) {
+	unsigned(c, 1, &p.ID)
+	signed(c, 2, &p.Last)
+	c.flag(3, &p.Called)
+}
+
+func (o *Object) fields(c *codec) {
+	unsigned(c, 1, &o.ID)
+	unsigned(c, 2, &o.Kind)
+	c.text(3, &o.Namespace)
+	c.text(4, &o.Name)
+	unsigned(c, 5, &o.Version)
+	unsigned(c, 6, &o.Owner)
+	repeated(c, 7, &o.ACL, (*Grant).fields)
+	c.text(8, &o.Comment)
+	c.flag(9, &o.Dropped)
+	unsigned(c, 90, &o.Database)
+	c.flag(91, &o.Options.RefusesConnections)
+	c.flag(92, &o.Options.IsTemplate)
+	c.flag(93, &o.Options.IsLimited)
+	signed(c, 94, &o.Options.MaxSessions)
+	repeated(c, 10, &o.Depends, (*Dependency).fields)
+	repeated(c, 100, &o.Triggers, (*Trigger).fields)
+	optional(c, 11, &o.View, (*View).fields)
+	optional(c, 12, &o.Sequence, (*Sequence).fields)
+	optional(c, 95, &o.Function, (*Function).fields)
+	optional(c, 13, &o.Role, (*Role).fields)
+	if optional(c, 130, &o.Job, (*Policy).fields) {
+		c.require(o.Job.hasKind())
+	}
+	optional(c, 105, &o.Composite, (*Composite).fields)
+	optional(c, 106, &o.Domain, (*Domain).fields)
+	optional(c, 210, &o.Publication, (*Publication).fields)
+	c.texts(14, &o.Labels)
+	packed(c, 15, &o.Numbers, func(n int32) uint64 { return protowire.EncodeZigZag(int64(n)) },
+		func(v uint64) (int32, bool) { return int32(protowire.DecodeZigZag(v)), v <= math.MaxUint32 })
+	repeated(c, 16, &o.Settings, (*Setting).fields)
+}
+
+func (d *Dependency) fields(c *codec) {
+	unsigned(c, 1, &d.ID)
+	unsigned(c, 2, &d.Column)
+}
+
+func (g *Grant) fields(c *codec) {
+	unsigned(c, 1, &g.Grantee)
+	unsigned(c, 2, &g.Grantor)
+	unsigned(c, 3, &g.Privileges)
+	unsigned(c, 4, &g.GrantOption)
+}
+
+func (s *Setting) fields(c *codec) {
+	unsigned(c, 1, &s.Role)
+	c.text(2, &s.Text)
+}
+
+func (v *View) fields(c *codec) {
+	c.text(1, &v.Text)
+	repeated(c, 2, &v.Columns, (*Column).fields)
+	c.texts(3, &v.Options)
+	c.text(4, &v.Check)
+	repeated(c, 5, &v.Refs, (*ViewRef).fields)
+	optional(c, 10, &v.Rollup, (*Rollup).fields)
+	ids(c, 6, &v.GroupedKeys)
+}
+
+func (r *ViewRef) fields(c *codec) {
+	if pos := uint32(r.Pos); unsigned(c, 1, &pos) {
+		r.Pos = int(pos)
+	}
+	unsigned(c, 2, &r.ID)
+	c.text(4, &r.Namespace)
+	repeated(c, 3, &r.Columns, (*ViewColumn).fields)
+}
+
+func (col *ViewColumn) fields(c *codec) {
+	unsigned(c, 2, &col.ID)
+	c.text(3, &col.Name)
+}
+
+func (r *Rollup) fields(c *codec) {
+	unsigned(c, 1, &r.Source)
+	unsigned(c, 2, &r.Rows)
+	unsigned(c, 3, &r.State)
+	c.message(4, r.Bucket.Width.fields)
+	c.message(5, r.Bucket.Offset.fields)
+	signed(c, 6, &r.Bucket.Origin)
+	c.flag(7, &r.Bucket.HasOrigin)
+	c.text(8, &r.Bucket.Zone)
+	c.flag(9, &r.MaterializedOnly)
+}
+
+func (s *Sequence) fields(c *codec) {
+	c.text(1, &s.Type)
+	signed(c, 2, &s.Start)
+	signed(c, 3, &s.Increment)
+	signed(c, 4, &s.Min)
+	signed(c, 5, &s.Max)
+	signed(c, 6, &s.Cache)
+	c.flag(7, &s.Cycle)
+	unsigned(c, 8, &s.OwnerTable)
+	unsigned(c, 9, &s.OwnerColumn)
+	c.flag(10, &s.Identity)
+	unsigned(c, 11, &s.Epoch)
+	signed(c, 12, &s.Restart)
+}
+
+func (r *Role) fields(c *codec) {
+	flags := r.flags()
+	c.bits(1, flags[:])
+	if limit := int32(r.Limit); signed(c, 2, &limit) {
+		r.Limit = int(limit)
+	}
+	c.text(3, &r.Password)
+	c.text(4, &r.ValidUntil)
+	repeated(c, 5, &r.Members, (*Member).fields)
+	c.texts(6, &r.Settings)
+}
+
+func (m *Member) fields(c *codec) {
+	unsigned(c, 1, &m.Role)
+	unsigned(c, 2, &m.Grantor)
+	c.flag(3, &m.Admin)
+}
+
+func (f *Function) fields(c *codec) {
+	flags := f.flags()
+	c.bits(1, flags[:])
+	c.text(2, &f.Language)
+	repeated(c, 3, &f.Params, (*Param).fields)
+	if result := (Column{Type: f.Result}); c.message(4, result.fields) {
+		f.Result = result.Type
+	}
+	c.text(5, &f.Body)
+	unsigned(c, 6, &f.Volatility)
+	unsigned(c, 7, &f.Parallel)
+	if cost := math.Float32bits(f.Cost); unsigned(c, 8, &cost) {
+		f.Cost = math.Float32frombits(cost)
+	}
+	if rows := math.Float32bits(f.Rows); unsigned(c, 9, &rows) {
+		f.Rows = math.Float32frombits(rows)
+	}
+	c.texts(10, &f.Settings)
+}
+
+// A parameter is stored as a Column with one more field.
+func (p *Param) fields(c *codec) {
+	col := Column{Name: p.Name, Type: p.Type, Default: p.Default}
+	if col.fields(c); !c.isEncoding() {
+		p.Name, p.Type, p.Default = col.Name, col.Type, col.Default
+	}
+	unsigned(c, 95, &p.Mode)
+}
+
+func (t *Composite) fields(c *codec) {
+	repeated(c, 1, &t.Columns, (*Column).fields)
+}
+
+func (d *Domain) fields(c *codec) {
+	c.message(1, d.Value.fields)
+	repeated(c, 2, &d.Checks, (*Check).fields)
+}
+
+func (p *Publication) fields(c *codec) {
+	unsigned(c, 1, &p.Operations)
+	c.flag(2, &p.AllTables)
+	ids(c, 3, &p.Namespaces)
+}
+
+func (change *Change) fields(c *codec) {
+	signed(c, 1, &change.At)
+	records(c, 2, &change.Tables, AppendTable, DecodeTable)
+	records(c, 3, &change.Objects, AppendObject, DecodeObject)
+	repeated(c, 4, &change.Drop, func(id *ObjectID, c *codec) { unsigned(c, 1, id) })
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/encoding/protowire"
 	"pgregory.net/rapid"
 
 	"github.com/dejaq/fasti/meta/types"
@@ -119,9 +120,9 @@ func TestForeignRecords(t *testing.T) {
 	_, old, err := OpenRecord(AppendTable(nil, want), tableVersion)
 	require.NoError(t, err)
 	got, err := DecodeTable(AppendRecord(nil, tableVersion, func(b []byte) []byte {
-		b = appendString(b, 1000, "from the future")
+		b = protowire.AppendString(protowire.AppendTag(b, 1000, protowire.BytesType), "from the future")
 		b = append(b, old...)
-		return appendUint(b, 1001, 42)
+		return protowire.AppendVarint(protowire.AppendTag(b, 1001, protowire.VarintType), 42)
 	}))
 	require.NoError(t, err)
 	require.Equal(t, want, got)
@@ -281,7 +282,7 @@ func TestUnitOfOldRecord(t *testing.T) {
 
 	_, body, err := OpenRecord(record, tableVersion)
 	require.NoError(t, err)
-	body = bytes.TrimSuffix(body, appendBool(nil, tableMicrosNamed, true))
+	body = bytes.TrimSuffix(body, protowire.AppendVarint(protowire.AppendTag(nil, 56, protowire.VarintType), 1))
 	decoded, err = DecodeTable(AppendRecord(nil, tableVersion, func(b []byte) []byte { return append(b, body...) }))
 	require.NoError(t, err)
 	require.True(t, decoded.RetentionSuspended())

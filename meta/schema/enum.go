@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"math"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
 	"github.com/dejaq/fasti/meta/types"
 )
 
@@ -76,33 +74,6 @@ func (o *Object) validateLabels() error {
 		if o.Numbers[i-1] >= o.Numbers[i] {
 			return fmt.Errorf("number %d of label %q is not behind that of the one before", o.Numbers[i], o.Labels[i])
 		}
-	}
-	return nil
-}
-
-func appendNumbers(b []byte, num protowire.Number, list []int32) []byte {
-	if len(list) == 0 {
-		return b
-	}
-	var packed []byte
-	for _, n := range list {
-		packed = protowire.AppendVarint(packed, protowire.EncodeZigZag(int64(n)))
-	}
-	return protowire.AppendBytes(protowire.AppendTag(b, num, protowire.BytesType), packed)
-}
-
-func setNumbers(dst *[]int32, f field) error {
-	if f.typ != protowire.BytesType {
-		return f.mismatch()
-	}
-	for b := f.bytes; len(b) > 0; {
-		u, n := protowire.ConsumeVarint(b)
-		v := protowire.DecodeZigZag(u)
-		if n < 0 || v != int64(int32(v)) {
-			return f.mismatch()
-		}
-		*dst = append(*dst, int32(v))
-		b = b[n:]
 	}
 	return nil
 }

@@ -1,10 +1,6 @@
 package schema
 
-import (
-	"slices"
-
-	"google.golang.org/protobuf/encoding/protowire"
-)
+import "slices"
 
 // Operations is a set of the kinds of changes that a publication can send.
 type Operations uint8
@@ -98,57 +94,4 @@ func (t *Table) RecordedColumns() []int {
 	}
 	_, ordinals := t.IdentityColumns()
 	return slices.Concat(ordinals, t.Key)
-}
-
-// The fields of a table's descriptor.
-const (
-	tablePublication     = 210 // message, repeated
-	tableReplicaIdentity = 211 // varint
-	tableIdentityKey     = 212 // packed varints
-	tableUnlogged        = 213 // varint, 1
-
-	publishedID         = 1 // varint
-	publishedName       = 2 // string
-	publishedOperations = 3 // varint
-	publishedIsListed   = 4 // varint, 1
-)
-
-func (f *Feed) append(b []byte) []byte {
-	for _, p := range f.Publications {
-		m := appendString(appendUint(nil, publishedID, uint64(p.ID)), publishedName, p.Name)
-		b = appendMessage(b, tablePublication, appendBool(appendUint(m, publishedOperations, uint64(p.Operations)), publishedIsListed, p.IsListed))
-	}
-	b = appendOrdinals(appendUint(b, tableReplicaIdentity, uint64(f.Identity)), tableIdentityKey, f.IdentityKey)
-	return appendBool(b, tableUnlogged, f.IsUnlogged)
-}
-
-func (f *Feed) decode(num protowire.Number, x field) error {
-	switch {
-	case num == tablePublication:
-		f.Publications = append(f.Publications, Published{})
-		return x.message(f.Publications[len(f.Publications)-1].field)
-	case num == tableIdentityKey:
-		return setIDs(&f.IdentityKey, x)
-	case num == tableUnlogged:
-		f.IsUnlogged = x.num != 0
-		return nil
-	case x.num > uint64(ReplicaIndex):
-		return x.mismatch()
-	}
-	return setUint(&f.Identity, x)
-}
-
-func (p *Published) field(num protowire.Number, f field) error {
-	switch num {
-	case publishedID:
-		return setUint(&p.ID, f)
-	case publishedName:
-		return setString(&p.Name, f)
-	case publishedOperations:
-		return setUint(&p.Operations, f)
-	case publishedIsListed:
-		p.IsListed = f.num != 0
-	default: // a field of a later release
-	}
-	return nil
 }

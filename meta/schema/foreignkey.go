@@ -1,10 +1,6 @@
 package schema
 
-import (
-	"slices"
-
-	"google.golang.org/protobuf/encoding/protowire"
-)
+import "slices"
 
 // ForeignKey is a FOREIGN KEY constraint: what a row has in Columns, unless one of them is
 // NULL, some row of Table has in Referenced.
@@ -50,82 +46,6 @@ const (
 // String returns the action as SQL has it.
 func (a Action) String() string {
 	return [...]string{"NO ACTION", "RESTRICT", "CASCADE", "SET NULL", "SET DEFAULT"}[a]
-}
-
-const (
-	foreignName       = 1  // string
-	foreignColumns    = 2  // packed varints
-	foreignTable      = 3  // varint
-	foreignReferenced = 4  // packed varints
-	foreignOnDelete   = 5  // varint
-	foreignOnUpdate   = 6  // varint
-	foreignSets       = 7  // packed varints
-	foreignFull       = 8  // varint, 1
-	foreignDeferrable = 9  // varint, 1
-	foreignDeferred   = 10 // varint, 1
-	foreignNotValid   = 11 // varint, 1
-	foreignComment    = 12 // string
-	foreignID         = 13 // varint
-	foreignNoChecks   = 14 // varint, 1
-	foreignNoActions  = 15 // varint, 1
-)
-
-func appendForeignKey(b []byte, k *ForeignKey) []byte {
-	b = appendString(b, foreignName, k.Name)
-	b = appendOrdinals(b, foreignColumns, k.Columns)
-	b = appendUint(b, foreignTable, uint64(k.Table))
-	b = appendOrdinals(b, foreignReferenced, k.Referenced)
-	b = appendUint(b, foreignOnDelete, uint64(k.OnDelete))
-	b = appendUint(b, foreignOnUpdate, uint64(k.OnUpdate))
-	b = appendOrdinals(b, foreignSets, k.Sets)
-	b = appendBool(b, foreignFull, k.Full)
-	b = appendBool(b, foreignDeferrable, k.Deferrable)
-	b = appendBool(b, foreignDeferred, k.Deferred)
-	b = appendBool(b, foreignNotValid, k.NotValid)
-	b = appendString(b, foreignComment, k.Comment)
-	b = appendBool(b, foreignNoChecks, k.ChecksDisabled)
-	b = appendBool(b, foreignNoActions, k.ActionsDisabled)
-	return appendUint(b, foreignID, uint64(k.ID))
-}
-
-func decodeForeignKey(f field) (ForeignKey, error) {
-	k := ForeignKey{}
-	err := f.message(func(num protowire.Number, f field) error {
-		switch num {
-		case foreignName:
-			return setString(&k.Name, f)
-		case foreignColumns:
-			return setIDs(&k.Columns, f)
-		case foreignTable:
-			return setUint(&k.Table, f)
-		case foreignReferenced:
-			return setIDs(&k.Referenced, f)
-		case foreignOnDelete:
-			return setUint(&k.OnDelete, f)
-		case foreignOnUpdate:
-			return setUint(&k.OnUpdate, f)
-		case foreignSets:
-			return setIDs(&k.Sets, f)
-		case foreignFull:
-			k.Full = f.num != 0
-		case foreignDeferrable:
-			k.Deferrable = f.num != 0
-		case foreignDeferred:
-			k.Deferred = f.num != 0
-		case foreignNotValid:
-			k.NotValid = f.num != 0
-		case foreignComment:
-			return setString(&k.Comment, f)
-		case foreignNoChecks:
-			k.ChecksDisabled = f.num != 0
-		case foreignNoActions:
-			k.ActionsDisabled = f.num != 0
-		case foreignID:
-			return setUint(&k.ID, f)
-		}
-		return nil
-	})
-	return k, err
 }
 
 // ForeignKey returns the foreign key of t with an id, nil if there is none.

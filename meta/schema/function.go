@@ -2,12 +2,9 @@ package schema
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
-
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/dejaq/fasti/meta/types"
 )
@@ -121,96 +118,6 @@ func (f *Function) needs(need func(Dependency)) {
 	f.EachType(func(t *types.Type) { needsOfColumns([]Column{{Type: *t}}, need) })
 }
 
-// The fields that functions add to the stored records.
-const (
-	objectFunction = 95 // message
-	checkDepends   = 95 // message, repeated
-	indexDepends   = 95 // message, repeated
-
-	functionFlags      = 1  // varint: bits in the order of Function.flags
-	functionLanguage   = 2  // string
-	functionParam      = 3  // message, repeated: a column with a name, a type, a default and paramMode
-	functionResult     = 4  // message: a column with a type
-	functionBody       = 5  // string
-	functionVolatility = 6  // varint
-	functionParallel   = 7  // varint
-	functionCost       = 8  // varint: the bits of a float32
-	functionRows       = 9  // varint: the bits of a float32
-	functionSetting    = 10 // string, repeated
-
-	paramMode = 95 // varint
-)
-
 func (f *Function) flags() []*bool {
 	return []*bool{&f.Procedure, &f.ReturnsSet, &f.Standard, &f.Strict, &f.SecurityDefiner, &f.Leakproof}
-}
-
-func appendFunction(b []byte, f *Function) []byte {
-	var flags uint64
-	for i, set := range f.flags() {
-		if *set {
-			flags |= 1 << i
-		}
-	}
-	b = appendUint(b, functionFlags, flags)
-	b = appendString(b, functionLanguage, f.Language)
-	for _, p := range f.Params {
-		column := appendColumn(nil, &Column{Name: p.Name, Type: p.Type, Default: p.Default})
-		b = appendMessage(b, functionParam, appendUint(column, paramMode, uint64(p.Mode)))
-	}
-	b = appendMessage(b, functionResult, appendColumn(nil, &Column{Type: f.Result}))
-	b = appendString(b, functionBody, f.Body)
-	b = appendUint(b, functionVolatility, uint64(f.Volatility))
-	b = appendUint(b, functionParallel, uint64(f.Parallel))
-	b = appendUint(b, functionCost, uint64(math.Float32bits(f.Cost)))
-	b = appendUint(b, functionRows, uint64(math.Float32bits(f.Rows)))
-	return appendStrings(b, functionSetting, f.Settings)
-}
-
-func (f *Function) field(num protowire.Number, x field) error {
-	switch num {
-	case functionFlags:
-		for i, flag := range f.flags() {
-			*flag = x.num>>i&1 == 1
-		}
-	case functionLanguage:
-		return setString(&f.Language, x)
-	case functionParam:
-		p, err := decodeParam(x)
-		f.Params = append(f.Params, p)
-		return err
-	case functionResult:
-		c, err := decodeColumn(x)
-		f.Result = c.Type
-		return err
-	case functionBody:
-		return setString(&f.Body, x)
-	case functionVolatility:
-		return setUint(&f.Volatility, x)
-	case functionParallel:
-		return setUint(&f.Parallel, x)
-	case functionCost:
-		f.Cost = math.Float32frombits(uint32(x.num))
-	case functionRows:
-		f.Rows = math.Float32frombits(uint32(x.num))
-	case functionSetting:
-		return addString(&f.Settings, x)
-	default: // a field of a later release
-	}
-	return nil
-}
-
-func decodeParam(x field) (Param, error) {
-	c, err := decodeColumn(x)
-	if err != nil {
-		return Param{}, err
-	}
-	p := Param{Name: c.Name, Type: c.Type, Default: c.Default}
-	err = x.message(func(num protowire.Number, x field) error {
-		if num == paramMode {
-			return setUint(&p.Mode, x)
-		}
-		return nil
-	})
-	return p, err
 }

@@ -2,12 +2,9 @@ package schema
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 	"time"
-
-	"google.golang.org/protobuf/encoding/protowire"
 )
 
 // JobKind says what a background job does with its table. A table has at most one job of each kind.
@@ -114,102 +111,4 @@ func (t *Table) RetainedFrom(now time.Time) int64 {
 	month := time.Date(now.Year(), now.Month()-time.Month(t.RetentionMonths), 1, now.Hour(), now.Minute(), now.Second(), now.Nanosecond(), time.UTC)
 	day := min(now.Day(), month.AddDate(0, 1, -1).Day())
 	return month.AddDate(0, 0, day-1).UnixMicro() - (t.Retention - int64(t.RetentionMonths)*NominalMonth)
-}
-
-// The fields of a policy's message, and of an interval's.
-const (
-	policyKind         = 1  // varint
-	policyName         = 2  // string
-	policyEvery        = 3  // message: an interval
-	policyFixed        = 4  // varint, 1
-	policyInitialStart = 5  // zigzag
-	policyTimezone     = 6  // string
-	policyNextStart    = 7  // zigzag
-	policyNextStartSet = 8  // zigzag
-	policyPaused       = 9  // varint, 1
-	policyMaxRuntime   = 10 // message: an interval
-	policyRetryPeriod  = 11 // message: an interval
-	policyMaxRetries   = 12 // zigzag
-	policyConfig       = 13 // string
-
-	intervalMonths = 1 // zigzag
-	intervalDays   = 2 // zigzag
-	intervalMicros = 3 // zigzag
-)
-
-func appendPolicy(b []byte, p *Policy) []byte {
-	b = appendUint(b, policyKind, uint64(p.Kind))
-	b = appendString(b, policyName, p.Name)
-	b = appendInterval(b, policyEvery, p.Every)
-	b = appendBool(b, policyFixed, p.Fixed)
-	b = appendInt(b, policyInitialStart, p.InitialStart)
-	b = appendString(b, policyTimezone, p.Timezone)
-	b = appendInt(b, policyNextStart, p.NextStart)
-	b = appendInt(b, policyNextStartSet, p.NextStartSet)
-	b = appendBool(b, policyPaused, p.Paused)
-	b = appendInterval(b, policyMaxRuntime, p.MaxRuntime)
-	b = appendInterval(b, policyRetryPeriod, p.RetryPeriod)
-	b = appendInt(b, policyMaxRetries, int64(p.MaxRetries))
-	return appendString(b, policyConfig, p.Config)
-}
-
-func appendInterval(b []byte, num protowire.Number, iv Interval) []byte {
-	m := appendInt(nil, intervalMonths, int64(iv.Months))
-	m = appendInt(m, intervalDays, int64(iv.Days))
-	return appendMessage(b, num, appendInt(m, intervalMicros, iv.Micros))
-}
-
-func decodePolicy(f field) (Policy, error) {
-	p := Policy{}
-	err := f.message(func(num protowire.Number, f field) error {
-		switch num {
-		case policyKind:
-			return setUint(&p.Kind, f)
-		case policyName:
-			return setString(&p.Name, f)
-		case policyEvery:
-			return setInterval(&p.Every, f)
-		case policyFixed:
-			p.Fixed = f.num != 0
-		case policyInitialStart:
-			return setInt(&p.InitialStart, f)
-		case policyTimezone:
-			return setString(&p.Timezone, f)
-		case policyNextStart:
-			return setInt(&p.NextStart, f)
-		case policyNextStartSet:
-			return setInt(&p.NextStartSet, f)
-		case policyPaused:
-			p.Paused = f.num != 0
-		case policyMaxRuntime:
-			return setInterval(&p.MaxRuntime, f)
-		case policyRetryPeriod:
-			return setInterval(&p.RetryPeriod, f)
-		case policyMaxRetries:
-			return setInt(&p.MaxRetries, f)
-		case policyConfig:
-			return setString(&p.Config, f)
-		default: // a field of a later release
-		}
-		return nil
-	})
-	if err == nil && (p.Kind == 0 || p.Kind > 9) {
-		err = fmt.Errorf("%w: policy of kind %d", ErrCorrupt, p.Kind)
-	}
-	return p, err
-}
-
-func setInterval(iv *Interval, f field) error {
-	return f.message(func(num protowire.Number, f field) error {
-		switch num {
-		case intervalMonths:
-			return setInt(&iv.Months, f)
-		case intervalDays:
-			return setInt(&iv.Days, f)
-		case intervalMicros:
-			return setInt(&iv.Micros, f)
-		default: // a field of a later release
-		}
-		return nil
-	})
 }

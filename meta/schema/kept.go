@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
 	"github.com/dejaq/fasti/meta/types"
 )
 
@@ -146,49 +144,6 @@ func CanReadAs(old, now *types.Def) bool {
 	return compare(old, now)
 }
 
-const (
-	tableKept = 240 // message
-
-	keptCause      = 1  // string
-	keptNamespace  = 2  // string
-	keptName       = 3  // string
-	keptOwner      = 4  // varint
-	keptAt         = 5  // zigzag
-	keptUntil      = 6  // zigzag
-	keptType       = 7  // record of an object, repeated
-	keptDefinition = 8  // bytes
-	keptPosition   = 9  // message, repeated
-	keptParent     = 10 // varint
-	keptSuccessor  = 11 // packed varints, repeated: the two IDs
-
-	positionID     = 1 // varint
-	positionLast   = 2 // zigzag
-	positionCalled = 3 // varint, 1
-)
-
-func (k *Kept) append(dst []byte) []byte {
-	if k == nil {
-		return dst
-	}
-	b := appendString(nil, keptCause, string(k.Cause))
-	b = appendString(appendString(b, keptNamespace, k.Namespace), keptName, k.Name)
-	b = appendUint(b, keptOwner, uint64(k.Owner))
-	b = appendInt(appendInt(b, keptAt, k.At), keptUntil, k.Until)
-	for _, d := range k.Types {
-		b = appendMessage(b, keptType, AppendObject(nil, objectOfType(d)))
-	}
-	b = appendString(b, keptDefinition, string(k.Definition))
-	for _, p := range k.Positions {
-		m := appendInt(appendUint(nil, positionID, uint64(p.ID)), positionLast, p.Last)
-		b = appendMessage(b, keptPosition, appendBool(m, positionCalled, p.Called))
-	}
-	b = appendUint(b, keptParent, uint64(k.Parent))
-	for _, s := range k.Successors {
-		b = appendOrdinals(b, keptSuccessor, []TableID{s.Dropped, s.Kept})
-	}
-	return appendMessage(dst, tableKept, b)
-}
-
 // objectOfType returns a descriptor that defines an enum or a composite type.
 func objectOfType(d *types.Def) *Object {
 	o := &Object{ID: ObjectID(d.OID), Kind: TypeObject, Namespace: KeptNamespace, Name: d.Name}
@@ -223,52 +178,5 @@ func (k *Kept) addType(record []byte) error {
 		}
 	}
 	k.Types = append(k.Types, d)
-	return nil
-}
-
-func (k *Kept) field(num protowire.Number, f field) error {
-	switch num {
-	case keptCause:
-		return setString((*string)(&k.Cause), f)
-	case keptNamespace:
-		return setString(&k.Namespace, f)
-	case keptName:
-		return setString(&k.Name, f)
-	case keptOwner:
-		return setUint(&k.Owner, f)
-	case keptAt:
-		return setInt(&k.At, f)
-	case keptUntil:
-		return setInt(&k.Until, f)
-	case keptType:
-		return k.addType(f.bytes)
-	case keptDefinition:
-		k.Definition = append([]byte(nil), f.bytes...)
-	case keptPosition:
-		k.Positions = append(k.Positions, SequencePosition{})
-		return f.message(k.Positions[len(k.Positions)-1].field)
-	case keptParent:
-		return setUint(&k.Parent, f)
-	case keptSuccessor:
-		var ids []TableID
-		if err := setIDs(&ids, f); err != nil || len(ids) != 2 {
-			return f.mismatch()
-		}
-		k.Successors = append(k.Successors, Successor{ids[0], ids[1]})
-	default: // a field of a later release
-	}
-	return nil
-}
-
-func (p *SequencePosition) field(num protowire.Number, f field) error {
-	switch num {
-	case positionID:
-		return setUint(&p.ID, f)
-	case positionLast:
-		return setInt(&p.Last, f)
-	case positionCalled:
-		p.Called = f.num != 0
-	default: // a field of a later release
-	}
 	return nil
 }

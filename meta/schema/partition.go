@@ -4,8 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
 	"github.com/dejaq/fasti/meta/types"
 )
 
@@ -80,87 +78,6 @@ func (t *Table) OrdinalsIn(other *Table) []int {
 // MayBeReferenced reports whether a foreign key may refer to rows of t. The descriptor of a
 // partition does not list the foreign keys that refer to its parent.
 func (t *Table) MayBeReferenced() bool { return len(t.Referrers) > 0 || t.PartitionOf != nil }
-
-const (
-	tablePartitioning = 120 // message
-	tablePartitionOf  = 121 // message
-
-	partitioningStrategy = 1 // varint
-	partitioningKey      = 2 // message, repeated
-
-	partitionKeyColumn = 1 // varint
-	partitionKeyExpr   = 2 // string
-	partitionKeyType   = 3 // varint
-
-	boundParent    = 1 // varint
-	boundDefault   = 2 // varint, 1
-	boundValue     = 3 // string, repeated
-	boundModulus   = 4 // varint
-	boundRemainder = 5 // varint
-)
-
-func appendPartitionFields(b []byte, t *Table) []byte {
-	if p := t.Partitioning; p != nil {
-		body := appendUint(nil, partitioningStrategy, uint64(p.Strategy))
-		for _, k := range p.Keys {
-			key := appendUint(nil, partitionKeyColumn, uint64(k.Column))
-			key = appendString(key, partitionKeyExpr, k.Expr)
-			body = appendMessage(body, partitioningKey, appendUint(key, partitionKeyType, uint64(k.Type)))
-		}
-		b = appendMessage(b, tablePartitioning, body)
-	}
-	if p := t.PartitionOf; p != nil {
-		body := appendBool(appendUint(nil, boundParent, uint64(p.Parent)), boundDefault, p.IsDefault)
-		for _, v := range p.Values {
-			body = appendMessage(body, boundValue, []byte(v))
-		}
-		body = appendUint(body, boundModulus, uint64(p.Modulus))
-		b = appendMessage(b, tablePartitionOf, appendUint(body, boundRemainder, uint64(p.Remainder)))
-	}
-	return b
-}
-
-func (p *Partitioning) field(num protowire.Number, f field) error {
-	switch num {
-	case partitioningStrategy:
-		return setUint(&p.Strategy, f)
-	case partitioningKey:
-		p.Keys = append(p.Keys, PartitionKey{})
-		return f.message(p.Keys[len(p.Keys)-1].field)
-	default: // a field of a later release
-		return nil
-	}
-}
-
-func (k *PartitionKey) field(num protowire.Number, f field) error {
-	switch num {
-	case partitionKeyColumn:
-		return setUint(&k.Column, f)
-	case partitionKeyExpr:
-		return setString(&k.Expr, f)
-	case partitionKeyType:
-		return setUint(&k.Type, f)
-	default: // a field of a later release
-		return nil
-	}
-}
-
-func (p *PartitionBound) field(num protowire.Number, f field) error {
-	switch num {
-	case boundParent:
-		return setUint(&p.Parent, f)
-	case boundDefault:
-		p.IsDefault = f.num != 0
-	case boundValue:
-		p.Values = append(p.Values, string(f.bytes))
-	case boundModulus:
-		return setUint(&p.Modulus, f)
-	case boundRemainder:
-		return setUint(&p.Remainder, f)
-	default: // a field of a later release
-	}
-	return nil
-}
 
 // clonePartitionFields gives a shallow copy of a table its own Partitioning and PartitionOf.
 func (t *Table) clonePartitionFields() {

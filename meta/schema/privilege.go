@@ -42,25 +42,6 @@ const (
 	TypePrivileges      = Usage
 )
 
-// AllPrivileges returns every privilege that an object of the kind can have.
-func (k ObjectKind) AllPrivileges() Privilege {
-	switch k {
-	case NamespaceObject:
-		return NamespacePrivileges
-	case ViewObject:
-		return TablePrivileges
-	case SequenceObject:
-		return SequencePrivileges
-	case TypeObject:
-		return TypePrivileges
-	case FunctionObject:
-		return Execute
-	case DatabaseObject:
-		return DatabasePrivileges
-	}
-	return 0
-}
-
 // PrivilegeOf returns the privilege of a letter of aclitem, 0 for any other letter.
 func PrivilegeOf(letter byte) Privilege {
 	for i := range len(letters) {

@@ -1,10 +1,6 @@
 package schema
 
-import (
-	"fmt"
-
-	"google.golang.org/protobuf/encoding/protowire"
-)
+import "fmt"
 
 // RollupNamespace holds the tables in which continuous aggregates (rollups) store their rows and
 // their state. It is not a schema, so statements cannot name these tables.
@@ -64,54 +60,4 @@ func (t *Table) nameRollupTable() {
 	default:
 		t.Name = fmt.Sprintf("rollup_%d_state", id)
 	}
-}
-
-// The fields of a Rollup's message.
-const (
-	rollupSource           = 1 // varint
-	rollupRows             = 2 // varint
-	rollupState            = 3 // varint
-	rollupWidth            = 4 // message: an interval
-	rollupOffset           = 5 // message: an interval
-	rollupOrigin           = 6 // zigzag
-	rollupHasOrigin        = 7 // varint, 1
-	rollupZone             = 8 // string
-	rollupMaterializedOnly = 9 // varint, 1
-)
-
-func appendRollup(b []byte, r *Rollup) []byte {
-	b = appendUint(b, rollupSource, uint64(r.Source))
-	b = appendUint(b, rollupRows, uint64(r.Rows))
-	b = appendUint(b, rollupState, uint64(r.State))
-	b = appendInterval(b, rollupWidth, r.Bucket.Width)
-	b = appendInterval(b, rollupOffset, r.Bucket.Offset)
-	b = appendInt(b, rollupOrigin, r.Bucket.Origin)
-	b = appendBool(b, rollupHasOrigin, r.Bucket.HasOrigin)
-	b = appendString(b, rollupZone, r.Bucket.Zone)
-	return appendBool(b, rollupMaterializedOnly, r.MaterializedOnly)
-}
-
-func (r *Rollup) field(num protowire.Number, f field) error {
-	switch num {
-	case rollupSource:
-		return setUint(&r.Source, f)
-	case rollupRows:
-		return setUint(&r.Rows, f)
-	case rollupState:
-		return setUint(&r.State, f)
-	case rollupWidth:
-		return setInterval(&r.Bucket.Width, f)
-	case rollupOffset:
-		return setInterval(&r.Bucket.Offset, f)
-	case rollupOrigin:
-		return setInt(&r.Bucket.Origin, f)
-	case rollupHasOrigin:
-		r.Bucket.HasOrigin = f.num != 0
-	case rollupZone:
-		return setString(&r.Bucket.Zone, f)
-	case rollupMaterializedOnly:
-		r.MaterializedOnly = f.num != 0
-	default: // a field of a later release
-	}
-	return nil
 }

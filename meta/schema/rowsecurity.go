@@ -3,8 +3,6 @@ package schema
 import (
 	"fmt"
 	"slices"
-
-	"google.golang.org/protobuf/encoding/protowire"
 )
 
 // RowSecurity is a table's row level security: which rows a role may read and write.
@@ -108,80 +106,4 @@ func (s *RowSecurity) validate() error {
 		}
 	}
 	return nil
-}
-
-const (
-	tableRowSecurity      = 115 // varint, 1
-	tableForceRowSecurity = 116 // varint, 1
-	tableRowPolicy        = 117 // message, repeated, ordered by name
-
-	rowPolicyID           = 1 // varint
-	rowPolicyName         = 2 // string
-	rowPolicyRestrictive  = 3 // varint, 1
-	rowPolicyCommand      = 4 // varint
-	rowPolicyRoles        = 5 // packed varints
-	rowPolicyUsing        = 6 // message: a view with its text and references
-	rowPolicyUsingDepends = 7 // message, repeated
-	rowPolicyCheck        = 8 // message, like rowPolicyUsing
-	rowPolicyCheckDepends = 9 // message, repeated
-	rowPolicyComment      = 10
-)
-
-func appendRowSecurity(dst []byte, s *RowSecurity) []byte {
-	dst = appendBool(dst, tableRowSecurity, s.Enabled)
-	dst = appendBool(dst, tableForceRowSecurity, s.Forced)
-	for i := range s.Policies {
-		p := &s.Policies[i]
-		b := appendUint(nil, rowPolicyID, uint64(p.ID))
-		b = appendString(b, rowPolicyName, p.Name)
-		b = appendBool(b, rowPolicyRestrictive, p.Restrictive)
-		b = appendUint(b, rowPolicyCommand, uint64(p.Command))
-		b = appendOrdinals(b, rowPolicyRoles, p.Roles)
-		b = appendMessage(b, rowPolicyUsing, appendView(nil, &View{Text: p.Using.Text, Refs: p.Using.Refs}))
-		b = appendDepends(b, rowPolicyUsingDepends, p.Using.Depends)
-		b = appendMessage(b, rowPolicyCheck, appendView(nil, &View{Text: p.Check.Text, Refs: p.Check.Refs}))
-		b = appendDepends(b, rowPolicyCheckDepends, p.Check.Depends)
-		dst = appendMessage(dst, tableRowPolicy, appendString(b, rowPolicyComment, p.Comment))
-	}
-	return dst
-}
-
-// addPolicy decodes a policy and appends it.
-func (s *RowSecurity) addPolicy(f field) error {
-	var p RowPolicy
-	err := f.message(func(num protowire.Number, f field) error {
-		switch num {
-		case rowPolicyID:
-			return setUint(&p.ID, f)
-		case rowPolicyName:
-			return setString(&p.Name, f)
-		case rowPolicyRestrictive:
-			p.Restrictive = f.num != 0
-		case rowPolicyCommand:
-			return setUint(&p.Command, f)
-		case rowPolicyRoles:
-			return setIDs(&p.Roles, f)
-		case rowPolicyUsing:
-			return p.Using.decodeQuery(f)
-		case rowPolicyUsingDepends:
-			return addDependency(&p.Using.Depends, f)
-		case rowPolicyCheck:
-			return p.Check.decodeQuery(f)
-		case rowPolicyCheckDepends:
-			return addDependency(&p.Check.Depends, f)
-		case rowPolicyComment:
-			return setString(&p.Comment, f)
-		default: // a field of a later release
-		}
-		return nil
-	})
-	s.Policies = append(s.Policies, p)
-	return err
-}
-
-func (c *RowCondition) decodeQuery(f field) error {
-	var v View
-	err := f.message(v.field)
-	c.Text, c.Refs = v.Text, v.Refs
-	return err
 }

@@ -3,6 +3,7 @@ package schema
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"github.com/dejaq/fasti/meta/types"
 )
@@ -358,3 +359,38 @@ type Timestamp uint64
 
 // LogicalBits is how many low bits of a Timestamp count inside a millisecond.
 const LogicalBits = 18
+
+// Clone returns a copy of t that shares nothing with it, to be changed and then
+// handed to the catalog.
+func (t *Table) Clone() *Table {
+	c := *t
+	c.Columns = slices.Clone(t.Columns)
+	for i := range c.Columns {
+		col := &c.Columns[i]
+		col.Depends, col.ACL = slices.Clone(col.Depends), slices.Clone(col.ACL)
+	}
+	c.ACL, c.Checks, c.Dropped = slices.Clone(t.ACL), slices.Clone(t.Checks), slices.Clone(t.Dropped)
+	c.Depends, c.Materialized = slices.Clone(t.Depends), t.Materialized.clone()
+	c.Referrers, c.ForeignKeys = slices.Clone(t.Referrers), slices.Clone(t.ForeignKeys)
+	for i := range c.ForeignKeys {
+		c.ForeignKeys[i] = t.ForeignKeys[i].clone()
+	}
+	for i := range c.Checks {
+		c.Checks[i].Depends = slices.Clone(c.Checks[i].Depends)
+	}
+	c.Triggers, c.RowSecurity = cloneTriggers(t.Triggers), t.RowSecurity.clone()
+	c.clonePartitionFields()
+	c.Key, c.Feed.Publications, c.Feed.IdentityKey = slices.Clone(t.Key), slices.Clone(t.Feed.Publications), slices.Clone(t.Feed.IdentityKey)
+	if d := t.Declared; d != nil {
+		c.Declared = &DeclaredLayout{Key: slices.Clone(d.Key), OrderBy: slices.Clone(d.OrderBy)}
+	}
+	c.Policies = slices.Clone(t.Policies)
+	c.PartitionBy = slices.Clone(t.PartitionBy)
+	c.OrderBy = slices.Clone(t.OrderBy)
+	c.Indexes = slices.Clone(t.Indexes)
+	for i := range c.Indexes {
+		c.Indexes[i] = t.Indexes[i].clone()
+		c.Indexes[i].Depends = slices.Clone(t.Indexes[i].Depends)
+	}
+	return &c
+}

@@ -3,8 +3,6 @@ package schema
 import (
 	"fmt"
 	"slices"
-
-	"google.golang.org/protobuf/encoding/protowire"
 )
 
 // Trigger names a function that is called when rows of a table or view change.
@@ -108,107 +106,6 @@ func TriggerNamed(list []Trigger, name string) *Trigger {
 		}
 	}
 	return nil
-}
-
-const (
-	tableTrigger  = 100 // message, repeated, ordered by name
-	objectTrigger = 100 // the same, of a view
-
-	triggerID          = 1  // varint
-	triggerName        = 2  // string
-	triggerTiming      = 3  // varint
-	triggerEvents      = 4  // varint
-	triggerForEachRow  = 5  // varint, 1
-	triggerUpdateOf    = 6  // packed varints
-	triggerWhen        = 7  // string
-	triggerWhenColumns = 8  // packed varints
-	triggerDepends     = 9  // message, repeated
-	triggerFunction    = 10 // varint
-	triggerArg         = 11 // string, repeated; may be empty
-	triggerOldTable    = 12 // string
-	triggerNewTable    = 13 // string
-	triggerFiring      = 14 // varint
-	triggerConstraint  = 15 // varint, 1
-	triggerDeferrable  = 16 // varint, 1
-	triggerDeferred    = 17 // varint, 1
-	triggerComment     = 18 // string
-)
-
-func appendTriggers(dst []byte, num protowire.Number, list []Trigger) []byte {
-	for i := range list {
-		t := &list[i]
-		b := appendUint(nil, triggerID, uint64(t.ID))
-		b = appendString(b, triggerName, t.Name)
-		b = appendUint(b, triggerTiming, uint64(t.Timing))
-		b = appendUint(b, triggerEvents, uint64(t.Events))
-		b = appendBool(b, triggerForEachRow, t.ForEachRow)
-		b = appendOrdinals(b, triggerUpdateOf, t.UpdateOf)
-		b = appendString(b, triggerWhen, t.When)
-		b = appendOrdinals(b, triggerWhenColumns, t.WhenColumns)
-		b = appendDepends(b, triggerDepends, t.Depends)
-		b = appendUint(b, triggerFunction, uint64(t.Function))
-		for _, arg := range t.Args {
-			b = appendMessage(b, triggerArg, []byte(arg))
-		}
-		b = appendString(b, triggerOldTable, t.OldTable)
-		b = appendString(b, triggerNewTable, t.NewTable)
-		b = appendUint(b, triggerFiring, uint64(t.Firing))
-		b = appendBool(b, triggerConstraint, t.Constraint)
-		b = appendBool(b, triggerDeferrable, t.Deferrable)
-		b = appendBool(b, triggerDeferred, t.Deferred)
-		dst = appendMessage(dst, num, appendString(b, triggerComment, t.Comment))
-	}
-	return dst
-}
-
-// addTrigger decodes a trigger and appends it to list.
-func addTrigger(list *[]Trigger, f field) error {
-	var t Trigger
-	err := f.message(func(num protowire.Number, f field) error {
-		switch num {
-		case triggerID:
-			return setUint(&t.ID, f)
-		case triggerName:
-			return setString(&t.Name, f)
-		case triggerTiming:
-			return setUint(&t.Timing, f)
-		case triggerEvents:
-			return setUint(&t.Events, f)
-		case triggerForEachRow:
-			t.ForEachRow = f.num != 0
-		case triggerUpdateOf:
-			return setIDs(&t.UpdateOf, f)
-		case triggerWhen:
-			return setString(&t.When, f)
-		case triggerWhenColumns:
-			return setIDs(&t.WhenColumns, f)
-		case triggerDepends:
-			return addDependency(&t.Depends, f)
-		case triggerFunction:
-			return setUint(&t.Function, f)
-		case triggerArg:
-			t.Args = append(t.Args, "")
-			return setString(&t.Args[len(t.Args)-1], f)
-		case triggerOldTable:
-			return setString(&t.OldTable, f)
-		case triggerNewTable:
-			return setString(&t.NewTable, f)
-		case triggerFiring:
-			return setUint(&t.Firing, f)
-		case triggerConstraint:
-			t.Constraint = f.num != 0
-		case triggerDeferrable:
-			t.Deferrable = f.num != 0
-		case triggerDeferred:
-			t.Deferred = f.num != 0
-		case triggerComment:
-			return setString(&t.Comment, f)
-		default: // a field of a later release
-		}
-		return nil
-	})
-	*list = append(*list, t)
-	return err
 }
 
 func cloneTriggers(list []Trigger) []Trigger {

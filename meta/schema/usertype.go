@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
 	"github.com/dejaq/fasti/meta/types"
 )
 
@@ -24,16 +22,6 @@ type Domain struct {
 	// Checks are the CHECK constraints, in which the column "value" stands for the value.
 	Checks []Check
 }
-
-const (
-	objectComposite = 105 // message
-	objectDomain    = 106 // message
-
-	compositeColumn = 1 // message, repeated: a column of a table
-
-	domainValue = 1 // message: a column of a table
-	domainCheck = 2 // message, repeated: a check of a table
-)
 
 func (c *Composite) clone() *Composite {
 	if c == nil {
@@ -94,44 +82,4 @@ func (o *Object) validateUserType() error {
 		}
 	}
 	return nil
-}
-
-func appendUserType(b []byte, o *Object) []byte {
-	var m []byte
-	switch {
-	case o.Composite != nil:
-		for i := range o.Composite.Columns {
-			m = appendMessage(m, compositeColumn, appendColumn(nil, &o.Composite.Columns[i]))
-		}
-		return appendMessage(b, objectComposite, m)
-	case o.Domain != nil:
-		m = appendMessage(m, domainValue, appendColumn(nil, &o.Domain.Value))
-		for i := range o.Domain.Checks {
-			m = appendMessage(m, domainCheck, appendCheck(nil, &o.Domain.Checks[i]))
-		}
-		return appendMessage(b, objectDomain, m)
-	}
-	return b
-}
-
-func (c *Composite) field(num protowire.Number, f field) error {
-	if num != compositeColumn {
-		return nil
-	}
-	col, err := decodeColumn(f)
-	c.Columns = append(c.Columns, col)
-	return err
-}
-
-func (d *Domain) field(num protowire.Number, f field) (err error) {
-	switch num {
-	case domainValue:
-		d.Value, err = decodeColumn(f)
-	case domainCheck:
-		var c Check
-		c, err = decodeCheck(f)
-		d.Checks = append(d.Checks, c)
-	default: // a field of a later release
-	}
-	return err
 }

@@ -11,13 +11,6 @@ const (
 	pseudo     category = 'P'
 )
 
-// Category returns pg_type.typcategory and typispreferred of a type, 0 for a
-// pseudo type.
-func Category(t types.ID) (cat byte, preferred bool) {
-	c, preferred := categoryOf(t)
-	return byte(c), preferred
-}
-
 // categoryOf returns pg_type's typcategory and typispreferred.
 func categoryOf(t types.ID) (c category, preferred bool) {
 	if t.IsArray() {

@@ -17,7 +17,7 @@ import (
 
 // The loops below write one bit per row, 64 rows to a word. Each has its
 // operation in the body: a method of a type parameter would not be inlined. They
-// compare integers; those for floats stand apart for NaN.
+// compare integers, and some also floats with a constant that is not NaN.
 
 func eqVV[T kernel.Integer](d []uint64, a, b []T) {
 	b = b[:len(a)]
@@ -90,7 +90,7 @@ func ltVV[T kernel.Integer](d []uint64, a, b []T) {
 }
 
 // EqualsConst sets bit i of d to whether a[i] equals c.
-func EqualsConst[T kernel.Integer](d []uint64, a []T, c T) {
+func EqualsConst[T kernel.Integer | float64](d []uint64, a []T, c T) {
 	for len(a) >= 64 {
 		x := (*[64]T)(a)
 		var m uint64
@@ -124,7 +124,7 @@ func EqualsConst[T kernel.Integer](d []uint64, a []T, c T) {
 	}
 }
 
-func ltVC[T kernel.Integer](d []uint64, a []T, c T) {
+func ltVC[T kernel.Integer | float64](d []uint64, a []T, c T) {
 	for len(a) >= 64 {
 		x := (*[64]T)(a)
 		var m uint64
@@ -221,75 +221,6 @@ func fltVV(d []uint64, a, b []float64) {
 		}
 		d[k] = m
 		a, b = a[n:], b[n:]
-	}
-}
-
-// feqVC, fltVC and fgtVC compare with a constant that is not NaN.
-func feqVC(d []uint64, a []float64, c float64) {
-	for len(a) >= 64 {
-		x := (*[64]float64)(a)
-		var m uint64
-		for j := 0; j < 64; j += 4 {
-			var b0, b1, b2, b3 uint64
-			if x[j] == c {
-				b0 = 1
-			}
-			if x[j+1] == c {
-				b1 = 2
-			}
-			if x[j+2] == c {
-				b2 = 4
-			}
-			if x[j+3] == c {
-				b3 = 8
-			}
-			m |= (b0 | b1 | b2 | b3) << uint(j)
-		}
-		d[0] = m
-		a, d = a[64:], d[1:]
-	}
-	if len(a) > 0 {
-		var m uint64
-		for j, x := range a {
-			if x == c {
-				m |= 1 << uint(j)
-			}
-		}
-		d[0] = m
-	}
-}
-
-func fltVC(d []uint64, a []float64, c float64) {
-	for len(a) >= 64 {
-		x := (*[64]float64)(a)
-		var m uint64
-		for j := 0; j < 64; j += 4 {
-			var b0, b1, b2, b3 uint64
-			if x[j] < c {
-				b0 = 1
-			}
-			if x[j+1] < c {
-				b1 = 2
-			}
-			if x[j+2] < c {
-				b2 = 4
-			}
-			if x[j+3] < c {
-				b3 = 8
-			}
-			m |= (b0 | b1 | b2 | b3) << uint(j)
-		}
-		d[0] = m
-		a, d = a[64:], d[1:]
-	}
-	if len(a) > 0 {
-		var m uint64
-		for j, x := range a {
-			if x < c {
-				m |= 1 << uint(j)
-			}
-		}
-		d[0] = m
 	}
 }
 
@@ -424,9 +355,9 @@ func Floats(op Op) kernel.Func {
 		case b.Form == vector.Const:
 			switch op {
 			case EQ, NE:
-				feqVC(d, x, y[0])
+				EqualsConst(d, x, y[0])
 			case LT, GE:
-				fltVC(d, x, y[0])
+				ltVC(d, x, y[0])
 			default:
 				fleVC(d, x, y[0])
 				not = !not
