@@ -5,8 +5,10 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,8 +27,8 @@ var order = []string{
 	"kv/mvcc", "kv/wire", "kv/batch", "kv/hashtable", "kv/keysort", "kv/internal/rowstore", "kv/txnid", "kv/rowlock", "kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
 	"kv/layout", "kv/tablelock", "kv/seal", "kv/writeindex",
 	"kv/read", "kv/internal/txnerr", "kv/internal/indexkey", "kv/internal/writebuf", "kv/internal/colscan", "kv/internal/localscan", "kv/internal/remotescan", "kv/internal/readset",
-	"kv/internal/check", "kv/internal/fill", "kv/internal/upkeep",
-	"kv/txn", "kv/feed", "kv/move", "kv/balancer", "kv/heal", "kv/rescue", "kv/sim",
+	"kv/internal/check", "kv/internal/fill", "kv/internal/indexbuild", "kv/internal/maintain", "kv/internal/garbage", "kv/internal/upkeep", "kv/internal/retention",
+	"kv/txn", "kv/txn/txntest", "kv/feed", "kv/move", "kv/balancer", "kv/heal", "kv/rescue", "kv/sim",
 
 	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/ranges", "sql/json", "sql/json/path", "sql/textsearch", "sql/trigram", "sql/inverted", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
 	"sql/utility", "sql/parse", "sql/redact", "sql/plsyntax", "sql/format", "sql/summary", "sql/value", "sql/pghash", "sql/tochar", "sql/function", "sql/expr", "sql/routine",
@@ -73,6 +75,10 @@ var doors = map[string]string{
 	module + "kv/directory": "kv/directory kv/mvcc kv/internal/rowstore",
 }
 
+// journalNames are the names that tell of journals, or read around the row store. Only tests and the
+// packages that may import kv/directory use them.
+var journalNames = regexp.MustCompile(`\.(IsBusy|NewSeeker)\b`)
+
 // never lists imports that order would allow and the architecture does not.
 var never = map[string][]string{
 	"planner": {"kv/store", "kv/mvcc", "kv/replica", "kv/read", "kv/txn"}, // planning touches no stored data
@@ -104,7 +110,16 @@ func TestImportsPointDown(t *testing.T) {
 			t.Errorf("%s: package %s is missing from order", rel, pkg)
 		}
 		seen[pkg] = true
-		f, err := parser.ParseFile(fset, file, nil, parser.ImportsOnly)
+		source, err := os.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		if strings.HasPrefix(pkg, "kv/") && !strings.HasSuffix(file, "_test.go") && !slices.Contains(strings.Fields(doors[module+"kv/directory"]), pkg) {
+			if name := journalNames.Find(source); name != nil {
+				t.Errorf("%s: uses %s: only the row store may", rel, name)
+			}
+		}
+		f, err := parser.ParseFile(fset, file, source, parser.ImportsOnly)
 		if err != nil {
 			return err
 		}
@@ -145,7 +160,7 @@ func forbidden(pkg, imp string, test bool) string {
 	switch {
 	case slices.Index(order, local) > slices.Index(order, pkg) && !(test && strings.HasPrefix(local, folder+"/")):
 		return "imports point down; see order"
-	case slices.Contains(never[folder], local) && !test:
+	case slices.Contains(never[folder], local) && !test && !strings.HasSuffix(pkg, "test"): // only tests import such a helper
 		return "see never"
 	}
 	return ""

@@ -53,6 +53,20 @@
 //     of those rows is NULL.
 //   - A2: a group's state is created, empty, when the group gets its number.
 //
+// # A new aggregate
+//
+// Follow bit_xor, or corr for one with two arguments.
+//
+//  1. Declare its signatures in sql/function/aggregates.go. Add it to orderless there if its result
+//     does not depend on the order of the rows.
+//  2. Write a type that implements state in state.go, and return it from stateOf. The type holds
+//     the states of all groups. Its partial states travel between workers and nodes, so list their
+//     columns above.
+//  3. Add the plain row-by-row computation to reference_test.go, against which the operators are
+//     tested.
+//  4. Write a logic test, and record it with make slt-record. Try the aggregate with FILTER, as a
+//     window function and without rows.
+//
 // # Why there is no running sum
 //
 // With PostgreSQL's running sum of floats, the number of workers and the packing of rows would

@@ -111,7 +111,7 @@ func (m *Mover) closeSlices(ctx context.Context, ids []schema.ShardID) error {
 	limited, cancel := context.WithTimeout(ctx, switchTimeout)
 	defer cancel()
 	// No commit checks the closed shards. So a writer must find all their rows, even with an older timestamp.
-	if err := m.opts.DB.CatchUpWith(limited, storage); err != nil {
+	if err := m.opts.DB.Leaders.CatchUpWith(limited, storage); err != nil {
 		return err
 	}
 	m.opts.AtStage(Closed)

@@ -24,7 +24,7 @@ func closeDraftMethod() route.Method {
 	return route.Method{Name: "move.close-draft", Repeatable: true, Errors: manager.MetadataErrors}
 }
 
-// newDraftCloser is the function of txn.DB.CloseDraftsWith. It runs on the node that fills the draft.
+// newDraftCloser is the function of DB.Leaders.CloseDraftsWith. It runs on the node that fills the draft.
 func (m *Mover) newDraftCloser(t *schema.Table) txn.DraftCloser {
 	if !needsUpkeep(m.opts.Cluster.View(), t) || layout.Of(t).KeyCheck != layout.InRowPlace {
 		return nil
@@ -42,7 +42,7 @@ func (m *Mover) newDraftCloser(t *schema.Table) txn.DraftCloser {
 			shards := view.Slice(id.Table, id.Start, id.Partition)
 			request.shards = append(request.shards, shards[len(shards)-1].ID)
 		}
-		if err := m.opts.DB.CatchUpWith(ctx, t.Storage()); err != nil {
+		if err := m.opts.DB.Leaders.CatchUpWith(ctx, t.Storage()); err != nil {
 			return err
 		}
 		return m.opts.Router.Group(schema.SystemGroup).Call(ctx, closeDraftMethod(), request.write, nil)

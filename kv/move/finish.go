@@ -80,7 +80,7 @@ func (m *Mover) finish(ctx context.Context, record *cluster.Move) error {
 	if err := m.call(ctx, spare, methodEnd, &step{id: record.ID, at: horizon}, nil); err != nil {
 		return err
 	}
-	if err := m.opts.DB.ClearSegments(ctx, spare, record.Storage()); err != nil {
+	if err := m.opts.DB.Leaders.ClearSegmentsIn(ctx, spare, record.Storage()); err != nil {
 		return err
 	}
 	if err := m.opts.Cluster.RemoveMove(ctx, record.ID); err != nil {

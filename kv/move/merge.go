@@ -194,7 +194,7 @@ func (m *Mover) finishMerge(ctx context.Context, record *cluster.Merge) error {
 		if err := m.call(ctx, group, methodEnd, discard, nil); err != nil {
 			return err
 		}
-		return m.opts.DB.ClearSegments(ctx, group, record.Storage())
+		return m.opts.DB.Leaders.ClearSegmentsIn(ctx, group, record.Storage())
 	}); err != nil {
 		return err
 	}

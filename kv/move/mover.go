@@ -101,7 +101,7 @@ func New(o Options) *Mover {
 		o.Router.Handle(closeDraftMethod(), m.serveCloseDraft),
 		o.Router.Handle(requestMethod(methodBalancing), m.serveBalancing),
 		o.Router.Handle(route.Reading(methodSurvey), m.serveSurvey))
-	o.DB.CloseDraftsWith(m.newDraftCloser)
+	o.DB.Leaders.CloseDraftsWith(m.newDraftCloser)
 	return m
 }
 

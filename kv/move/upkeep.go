@@ -289,7 +289,7 @@ func (m *Mover) tidy(ctx context.Context, storage schema.TableID) error {
 		if more = v.hasProgressed; more {
 			// Removing the sources lets the targets merge further, and saves the sealer from packing both.
 			// The background repeats whatever fails here.
-			_ = errors.Join(m.Reopen(ctx), m.opts.DB.AdvanceSafepoint(ctx), m.Finish(ctx))
+			_ = errors.Join(m.Reopen(ctx), m.opts.DB.Leaders.AdvanceSafepoint(ctx), m.Finish(ctx))
 		}
 	}
 	return nil

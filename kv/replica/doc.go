@@ -183,7 +183,7 @@
 //
 // # Invariants
 //
-// The code cites the invariants I1 to I15 of docs/commit-protocol.md. rowstore ingests the files of
+// The code cites the invariants I1 to I15 of kv/txn/doc_commit.go. rowstore ingests the files of
 // I2. For I8, a lock taken by Lock belongs to the transaction until a request takes it over.
 //
 // # Concurrency

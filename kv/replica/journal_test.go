@@ -19,7 +19,7 @@ func (n *node) journalShard(g int) {
 	n.Rows().AllowJournals(func(schema.TableID) bool { return true })
 	eventually(n.t, "the shard is in the directory", func() bool {
 		n.Rows().CountSeeks(keys.AppendRowPrefix(nil, schema.GroupID(g), sh(1, 0)), 1<<14, true)
-		return n.g(g).IsBusy(sh(1, 0))
+		return n.Rows().IsBusy(schema.GroupID(g), sh(1, 0))
 	})
 }
 
@@ -54,7 +54,7 @@ func TestFollowerLoadsForInserts(t *testing.T) {
 	// This work is enough to admit the shard, but not to load it.
 	follower.Rows().AllowJournals(func(schema.TableID) bool { return true })
 	follower.Rows().CountSeeks(keys.AppendRowPrefix(nil, 1, sh(1, 0)), 16, true)
-	eventually(t, "the shard is in the directory", func() bool { return follower.g(1).IsBusy(sh(1, 0)) })
+	eventually(t, "the shard is in the directory", func() bool { return follower.Rows().IsBusy(1, sh(1, 0)) })
 	require.False(t, isLoaded())
 	add("new", storedRows/10)
 	eventually(t, "the follower has loaded the shard", isLoaded)

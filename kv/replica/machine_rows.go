@@ -20,9 +20,6 @@ func (h *Host) Rows() *rowstore.Store { return h.rows }
 // Rows returns Host.Rows.
 func (g *Group) Rows() *rowstore.Store { return g.h.rows }
 
-// IsBusy is rowstore.Store.IsBusy for a shard of the group.
-func (g *Group) IsBusy(id schema.ShardID) bool { return g.h.rows.IsBusy(g.id, id) }
-
 // Settle is rowstore.Group.Settle for the shards of a table, or of all tables for 0.
 func (g *Group) Settle(ctx context.Context, table schema.TableID) error {
 	return g.m.rows.Settle(ctx, func(id schema.ShardID) bool { return table == 0 || id.Table == table })

@@ -86,7 +86,7 @@ func (s *Sealer) dueInDraft(p *packer, d Draft) (due []replica.Exchange, err err
 		if !isNew || sh.Rows < int64(s.opts.PackRows) || sh.ID.Index() || !p.codec.PacksIn(sh.ID) || homes.MayForward(view, sh.ID) {
 			continue
 		}
-		if from, to := keys.ShardBounds(p.group.ID(), sh.ID); longer(it, from, to, sh.Rows/packGrowth) {
+		if from, to := keys.ShardBounds(p.group.ID(), sh.ID); p.group.Rows().HasMoreKeys(it, p.group.ID(), sh.ID, from, to, sh.Rows/packGrowth) {
 			due = append(due, replica.Exchange{ID: sh.ID, Last: sh.LastTS})
 		} else if it.Error() != nil {
 			break

@@ -2,7 +2,6 @@ package seal_test
 
 import (
 	"context"
-	"io"
 	"log/slog"
 	"math"
 	"slices"
@@ -14,19 +13,15 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/seal"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
-	"github.com/dejaq/fasti/kv/tso"
 	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/txn/txntest"
 	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
-	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/meta/types"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -57,45 +52,10 @@ type env struct {
 
 // newEnv creates the table (ts, host, n), and lets change give it a key or an order.
 func newEnv(t *testing.T, change func(*schema.Table)) *env {
-	e, ctx, fs := &env{t: t, horizon: math.MaxInt64}, t.Context(), store.MemFS()
-	closeLater := func(c io.Closer, err error) {
-		require.NoError(t, err)
-		t.Cleanup(func() { require.NoError(t, c.Close()) })
-	}
-	meta, err := etcd.Open(ctx, etcd.Options{Dir: t.TempDir(), NoSync: true})
-	closeLater(meta, err)
-	tables, err := catalog.Open(ctx, meta, catalog.Options{})
-	closeLater(tables, err)
-	e.cluster, err = cluster.Open(ctx, meta, cluster.Options{Groups: 1})
-	closeLater(e.cluster, err)
-	node, epoch := e.cluster.Node(), e.cluster.Epoch()
-	require.NoError(t, e.cluster.Lead(ctx, epoch))
-	log, err := raftlog.OpenStore(raftlog.Options{Dir: "log", FS: fs, FileSize: 1 << 20})
-	closeLater(log, err)
 	cache := store.NewCache(cacheBytes)
 	t.Cleanup(cache.Close)
-	e.data, err = store.Open(store.Options{Dir: "data", FS: fs, Cache: cache})
-	closeLater(e.data, err)
-	host, err := replica.Open(replica.Options{Log: log, Data: e.data, Node: node, Epoch: epoch, Groups: []schema.GroupID{schema.SystemGroup, 1}})
-	closeLater(host, err)
-	oracle := tso.New(host.Group(schema.SystemGroup), time.Now)
-	t.Cleanup(oracle.Close)
-	host.SetOracle(oracle)
-	e.db, err = txn.New(txn.Options{
-		Host: host, Oracle: oracle, Cluster: e.cluster, Table: tables.Stored, Data: e.data, Node: node, Epoch: epoch,
-		SealQuiet: -1, CollectInterval: -1,
-	})
-	closeLater(e.db, err)
-
-	table := schema.Table{Namespace: "public", Name: "t", Width: 1e6, Origin: 1e6, Partitions: 1, Replicas: 1, Columns: []schema.Column{
-		{ID: 1, Name: "ts", Type: types.Of(types.Timestamp), NotNull: true},
-		{ID: 2, Name: "host", Type: types.Of(types.Int8), NotNull: true},
-		{ID: 3, Name: "n", Type: types.Of(types.Int8)},
-	}}
-	change(&table)
-	e.table, err = tables.CreateTable(ctx, table)
-	require.NoError(t, err)
-	e.group = host.Group(1)
+	n := txntest.Start(t, cache)
+	e := &env{t: t, data: n.Data, cluster: n.Cluster, group: n.Group, db: n.DB, table: n.Table(change), horizon: math.MaxInt64}
 	e.sealer = seal.Start(e, seal.Options{
 		Data: e.data, Logger: slog.New(slog.DiscardHandler), Quiet: -1,
 		PackRows: 16, HotWrites: 2048, SegmentRows: sliceRows, AddRows: 1, GroupRows: segment.GroupRows,
@@ -144,7 +104,7 @@ func (e *env) insert(from, to int64) schema.Timestamp {
 	tx := e.db.Begin(txn.ReadCommitted)
 	require.NoError(e.t, tx.Insert(ctx, e.table, rows.Batch()))
 	require.NoError(e.t, tx.Commit(ctx))
-	require.NoError(e.t, e.db.CatchUp(ctx))
+	require.NoError(e.t, e.db.Leaders.CatchUp(ctx))
 	now, err := e.db.Now(ctx)
 	require.NoError(e.t, err)
 	return now

@@ -93,7 +93,7 @@ func (s *Sealer) worthPacking(p *packer, shards []schema.ShardID, last []schema.
 		st, _ := p.group.Shard(id)
 		few := st.Rows > 0 && st.Rows < int64(s.opts.PackRows) // their versions are smaller
 		isInSegment := sealed[id] != nil && sealed[id].LastTS == last[i]
-		if few || !p.group.IsBusy(id) && !loose(it, p.group.ID(), id, &st, isInSegment) {
+		if few || !loose(it, p.group, id, &st, isInSegment) {
 			if err := it.Error(); err != nil {
 				return nil, false, err
 			}
@@ -110,29 +110,19 @@ func (s *Sealer) worthPacking(p *packer, shards []schema.ShardID, last []schema.
 }
 
 // loose reports whether enough of a shard is not packed, or in very small parts; not when it fails.
-func loose(it *store.Iterator, g schema.GroupID, id schema.ShardID, st *replica.ShardStat, isInSegment bool) bool {
-	from, to := keys.ShardBounds(g, id)
+func loose(it *store.Iterator, g *replica.Group, id schema.ShardID, st *replica.ShardStat, isInSegment bool) bool {
+	from, to := keys.ShardBounds(g.ID(), id)
 	most := int64(0)
 	if st.Rows > PackAlways {
 		most = st.Rows / packGrowth
 	}
-	if longer(it, from, to, most) {
+	if g.Rows().HasMoreKeys(it, g.ID(), id, from, to, most) {
 		return true
 	}
 	// A full part of wide rows has few of them. Joining such parts gains nothing, and would copy
 	// a released shard out of its segment after every restart and change of leader.
 	mostParts := 4 + max(st.Rows/PackAlways*2, st.Bytes/largePartBytes)
-	return !isInSegment && it.Error() == nil && longer(it, mvcc.PartBound(from), mvcc.PartBound(to), mostParts)
-}
-
-// longer reports whether a range has more than so many keys.
-func longer(it *store.Iterator, from, to []byte, most int64) bool {
-	it.SetBounds(from, to)
-	n := int64(0)
-	for ok := it.First(); ok && n <= most; ok = it.Next() {
-		n++
-	}
-	return n > most
+	return !isInSegment && it.Error() == nil && g.Rows().HasMoreKeys(it, g.ID(), id, mvcc.PartBound(from), mvcc.PartBound(to), mostParts)
 }
 
 // morsels has the row buffers of packers, which are large.

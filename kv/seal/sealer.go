@@ -499,7 +499,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		if b := view.Closed(id.Table).Bounds(sh.ID); b != nil && !b.HoldAt(s.node.Horizon(id.Table)) {
 			rests = false // packing would stop at its first forwarding entry
 		}
-		if rests && quiet > 0 && (!t.Sliced() && sh.Changed || g.IsBusy(sh.ID)) {
+		if rests && quiet > 0 && (!t.Sliced() && sh.Changed || g.Rows().IsCostlyToPack(g.ID(), sh.ID)) {
 			rests = sh.LastTS <= ago(quiet+rewritePause(sh.Bytes))
 		}
 		// The first segment of a regular table is a copy that only scans need. Writing it on every replica

@@ -56,7 +56,7 @@
 // Each transaction reads keys of several groups at one timestamp and appends its own number to some
 // of the values. At the end all faults are healed. The versions of each key then give its whole
 // history, and every transaction is checked against that history. The invariants in parentheses are
-// defined in docs/commit-protocol.md and in package tso.
+// defined in kv/txn/doc_commit.go and in package tso.
 //
 //   - S1: every read returned the newest version at or below its timestamp (I13). A read that came with
 //     its lock, in a transaction that did not commit, may be older but has all writes that were

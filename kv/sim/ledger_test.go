@@ -115,7 +115,7 @@ func (l *ledger) tidy() error {
 		return errors.New("the manager has no coordinator")
 	}
 	defer c.users.Done()
-	return errors.Join(c.db.AdvanceSafepoint(c.ctx), c.mover.Tidy(c.ctx, l.table))
+	return errors.Join(c.db.Leaders.AdvanceSafepoint(c.ctx), c.mover.Tidy(c.ctx, l.table))
 }
 
 // learn notes a value that has certainly been committed.

@@ -199,7 +199,7 @@ func (l *ledger) dropBesideSources() {
 	require.NoError(l.t, l.try(false, func(*ledgerTxn) error {
 		l.mergeNow()
 		l.withCoordinator(func(c *coordinator) error {
-			_, err := c.db.DropSlices(c.ctx, l.table.ID, func(schema.TableID) *schema.Table { return l.table }, math.MinInt64, math.MaxInt64)
+			_, err := c.db.Retention.DropSlices(c.ctx, l.table.ID, func(schema.TableID) *schema.Table { return l.table }, math.MinInt64, math.MaxInt64)
 			return err
 		})
 		clear(l.known)
@@ -275,7 +275,7 @@ func (l *ledger) keysOfClosedShard() {
 func (l *ledger) readerAcrossClosing() {
 	require.NoError(l.t, l.try(false, func(t *ledgerTxn) error {
 		l.closeNow()
-		l.withCoordinator(func(c *coordinator) error { return c.db.Pack(c.ctx, l.table.Storage()) })
+		l.withCoordinator(func(c *coordinator) error { return c.db.Leaders.Pack(c.ctx, l.table.Storage()) })
 		_, _, err := t.find(38)
 		return err
 	}))

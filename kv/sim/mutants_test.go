@@ -523,7 +523,7 @@ var allMutants = []struct {
 		{"kv/txn/moved.go", "(now.Group != found || now.ID != id)", "now.Group != found"},
 	}},
 	{"a merged range is dropped beside its sources", mergeScenarios, []edit{
-		{"kv/txn/expire_merged.go", " && view.MergeOf(ids[0]) == nil", ""},
+		{"kv/internal/retention/trim.go", " && view.MergeOf(ids[0]) == nil", ""},
 	}},
 	{"an index entry points to the source of a merge", [2]string{"kv/sim", "TestMergedLayouts"}, []edit{
 		{"kv/internal/indexkey/index.go", "view.CurrentShard(", "view.Shard("},

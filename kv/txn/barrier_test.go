@@ -83,7 +83,9 @@ func TestSettleHolds(t *testing.T) {
 	tx := e.begin(ReadCommitted)
 	require.NoError(t, tx.Insert(bg, tbl, batchOf([]row{{1, 2, "b", 1}})))
 	go func() { done <- tx.Commit(bg) }()
-	settle := func(ctx context.Context) error { return e.db.settle(ctx, e.db.groupsOf(tbl.Storage())) }
+	settle := func(ctx context.Context) error {
+		return e.db.Leaders.AwaitCommits(ctx, e.db.Leaders.GroupsOf(tbl.Storage()), 0)
+	}
 	require.Eventually(t, func() bool {
 		ctx, cancel := context.WithTimeout(bg, 100*time.Millisecond)
 		defer cancel()

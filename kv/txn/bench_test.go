@@ -182,7 +182,7 @@ func BenchmarkLoad(b *testing.B) {
 				require.NoError(b, tx.Commit(bg))
 				took += time.Since(start)
 				e.read(tbl, nil, func(read.Morsel) {}) // when all groups have the commit
-				require.NoError(b, e.db.Seal(bg, tbl.ID))
+				require.NoError(b, e.db.Leaders.Seal(bg, tbl.ID))
 				require.NoError(b, e.data.Flush())
 			}
 			b.ReportMetric(float64(rows)/took.Seconds()/1e6, "Mrows/s")
@@ -229,7 +229,7 @@ func BenchmarkScan(b *testing.B) {
 		prepare func()
 	}{
 		{"parts", func() {}},
-		{"segments", func() { require.NoError(b, e.db.Seal(bg, tbl.ID)) }},
+		{"segments", func() { require.NoError(b, e.db.Leaders.Seal(bg, tbl.ID)) }},
 		{"changed", func() { e.changeOne(tbl, 100) }},
 	} {
 		state.prepare()
@@ -353,7 +353,7 @@ func BenchmarkBatches(b *testing.B) {
 				for b.Loop() {
 					tbl := e.metrics(func(t *schema.Table) { t.Key = key.columns })
 					e.insertReadings(b, tbl, batches, commits, clients)
-					require.NoError(b, e.db.Seal(bg, tbl.ID))
+					require.NoError(b, e.db.Leaders.Seal(bg, tbl.ID))
 					require.NoError(b, e.data.Flush())
 				}
 				used := cpu(b) - began

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -18,7 +19,7 @@ func (db *DB) Check(ctx context.Context, tbl *schema.Table, derive Derive, repor
 	t := db.Begin(ReadCommitted)
 	defer func() { err = errors.Join(err, t.Rollback(context.WithoutCancel(ctx))) }()
 	// Entries are read as the groups have them, and may be where no row is.
-	if err := errors.Join(db.settle(ctx, db.groupsOf(tbl.Storage())), t.Statement(ctx)); err != nil {
+	if err := errors.Join(db.Leaders.AwaitCommits(ctx, db.Leaders.GroupsOf(tbl.Storage()), 0), t.Statement(ctx)); err != nil {
 		return 0, err
 	}
 	codec, err := db.codec(tbl)
@@ -45,20 +46,18 @@ type checkedRows struct {
 }
 
 func (c *checkedRows) EachStored(ctx context.Context, f func(*check.Row) error) error {
-	w, n := c.w, len(c.w.tbl.Columns)
+	w := c.w
 	var row check.Row
-	return w.t.eachBatch(ctx, w.tbl, true, func(b *vector.Batch) (err error) {
-		full := &vector.Batch{Len: b.Len, Cols: b.Cols[:n:n]}
-		if c.derive != nil {
-			if full, err = c.derive(full); err != nil {
-				return err
-			}
+	return read.EachBatch(ctx, w.t, read.Whole(w.tbl, read.Locator), func(b *vector.Batch) error {
+		full, locators, err := c.derive.Split(b)
+		if err != nil {
+			return err
 		}
 		rows := b.Rows().Selection()
 		w.load(full, rows)
 		c.at = located{}
 		for _, c.position = range rows {
-			if c.at, err = w.locate(b.Cols[n].Bytes(int(c.position)), &c.at); err != nil {
+			if c.at, err = w.locate(locators.Bytes(int(c.position)), &c.at); err != nil {
 				return err
 			}
 			row = check.Row{Columns: w.enc.Columns(), Position: int(c.position), Shard: c.at.shard, Key: c.at.rowKey}

@@ -54,7 +54,7 @@ func TestCheck(t *testing.T) {
 			old := batchOf(rowsOf(rows))
 			require.NoError(t, tx.Delete(bg, tbl, locatorsOf(rows), old.Rows(), old))
 			require.NoError(t, tx.Commit(bg))
-			require.NoError(t, e.db.Seal(bg, tbl.Storage()))
+			require.NoError(t, e.db.Leaders.Seal(bg, tbl.Storage()))
 			require.Empty(t, e.check(tbl))
 
 			for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex} {
@@ -105,7 +105,7 @@ func TestCheckChunk(t *testing.T) {
 	require.NoError(t, tx.Insert(bg, tbl, flightBatch(0, 1000)))
 	require.NoError(t, tx.Commit(bg))
 	e.read(tbl, nil, func(read.Morsel) {}) // when all groups have the commit
-	require.NoError(t, e.db.Seal(bg, tbl.Storage()))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.Storage()))
 	require.Empty(t, e.check(tbl))
 
 	b := e.data.NewBatch()

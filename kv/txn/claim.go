@@ -343,7 +343,7 @@ func (db *DB) tendClaims(ctx context.Context) {
 func (db *DB) applyClaims(v *live.View) {
 	db.tables.ApplyClaims(v, func(storage schema.TableID) {
 		if db.opts.Table(storage) == nil {
-			db.gone.note(storage)
+			db.Leaders.Gone.Add(storage)
 		}
 	})
 }

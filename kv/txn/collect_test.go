@@ -52,7 +52,7 @@ func TestCollect(t *testing.T) {
 		require.NoError(t, tx.Commit(bg))
 	}
 	collect := func() {
-		_, err := e.db.Collect(bg)
+		_, err := e.db.Garbage.Collect(bg)
 		require.NoError(t, err)
 	}
 	write(func(tx *Txn) { require.NoError(t, tx.Insert(bg, tbl, batchOf(rows))) })
@@ -131,7 +131,7 @@ func TestCollectParts(t *testing.T) {
 	collect := func(parts, versions int) {
 		t.Helper()
 		e.all(tbl) // reads later than all commits
-		_, err := e.db.Collect(bg)
+		_, err := e.db.Garbage.Collect(bg)
 		require.NoError(t, err)
 		require.Equal(t, parts, e.count(keys.KindPart))
 		require.Equal(t, versions, e.count(keys.KindRow))

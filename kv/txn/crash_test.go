@@ -99,7 +99,7 @@ func crash(t *testing.T, rng *rand.Rand, crashes int, cached bool) {
 		run(func(*rand.Rand) error {
 			slice++
 			at := time.UnixMicro(vector.EpochUnixMicro + slice*1e6)
-			_, err := e.db.Expire(bg, ids[2], e.catalog.Table, at)
+			_, err := e.db.Retention.Expire(bg, ids[2], e.catalog.Table, at)
 			return err
 		})
 		run(func(r *rand.Rand) error {

@@ -10,9 +10,13 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/internal/garbage"
+	"github.com/dejaq/fasti/kv/internal/indexbuild"
 	"github.com/dejaq/fasti/kv/internal/localscan"
+	"github.com/dejaq/fasti/kv/internal/maintain"
 	"github.com/dejaq/fasti/kv/internal/readset"
 	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/retention"
 	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/internal/upkeep"
 	"github.com/dejaq/fasti/kv/internal/writebuf"
@@ -20,7 +24,6 @@ import (
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
-	"github.com/dejaq/fasti/kv/seal"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/tablelock"
@@ -219,8 +222,15 @@ func (o *Options) setDefaults() error {
 
 // DB runs transactions. It may be used by any number of goroutines.
 type DB struct {
-	// Shards measures the shards of tables, and removes those without rows.
-	Shards *upkeep.Shards
+	// Leaders orders packing, compactions and other work from the leaders of groups.
+	Leaders maintain.Leaders
+	// Shards measures the shards of tables and removes them, and Retention removes old slices.
+	Shards    *upkeep.Shards
+	Retention *retention.Slices
+	// Garbage removes old versions and the entries of dropped indexes.
+	Garbage *garbage.Collector
+	// Builds has the indexes that are being built.
+	Builds indexbuild.Builds
 
 	opts   Options
 	router *route.Router
@@ -230,32 +240,16 @@ type DB struct {
 	blockers upkeep.Blockers
 	ids      *replica.TxnIDs
 	closed   atomic.Bool
-	// beforeDrop is the function that OnDrop has set, or nil.
-	beforeDrop atomic.Pointer[DropHook]
-	// expiryFilter is the function that FilterExpiry has set, or nil.
-	expiryFilter atomic.Pointer[DropFilter]
-	// newCloser is the function that CloseDraftsWith has set, or nil.
-	newCloser atomic.Pointer[func(*schema.Table) DraftCloser]
 	// halted ends by Halt.
 	halted context.Context
 	halt   context.CancelFunc
 	tables *tablelock.Manager
-	// emptied has when a table was about to lose its rows, its shards being out of sight:
-	// statements that began before may meet it half emptied.
-	emptied tablelock.EventClock
 	// publishing is held by a commit that is one with a change of the metadata, until both
 	// have happened: a statement that takes its timestamp before it sees neither, one that
 	// does after it both.
 	publishing sync.RWMutex
 	decisions  decisionDeadlines
-	gone       gone // indexes too, whose ids are no table's
-	unused     unused
-	formers    formers
-	builds     builds
 	codecs     sync.Map // schema.TableID → *mvcc.Codec of the newest version used
-
-	// trimming holds a token during trimExpired, so that waiting writers do not all repeat its work.
-	trimming chan struct{}
 
 	// These are what the packages of the read path know of the DB; see initReadPath.
 	buffers    writebuf.Env
@@ -267,13 +261,11 @@ type DB struct {
 	queryQueues sync.Map  // schema.NodeID → *queryQueue
 	resolver    resolver
 	states      stateKeeper
-	sealer      *seal.Sealer
 
-	exports   exports
-	xids      xids
-	readers   readers
-	baseline  baseline
-	collector collector
+	exports  exports
+	xids     xids
+	readers  readers
+	baseline baseline
 
 	// isInDoubt says that Options.Doubt was called, so the catalog may lack a committed change.
 	isInDoubt atomic.Bool
@@ -284,9 +276,8 @@ func New(o Options) (*DB, error) {
 	if err := o.setDefaults(); err != nil {
 		return nil, err
 	}
-	db := &DB{opts: o, ids: replica.NewTxnIDs(o.Node, o.Epoch), trimming: make(chan struct{}, 1)}
+	db := &DB{opts: o, ids: replica.NewTxnIDs(o.Node, o.Epoch)}
 	db.halted, db.halt = context.WithCancel(context.Background())
-	db.Shards = upkeep.NewShards(upkeepCoordinator{db})
 	db.readers.open = make(map[*Txn]struct{})
 	if db.opts.TableWaits == nil {
 		db.opts.TableWaits = new(replica.WaitCounter)
@@ -310,12 +301,14 @@ func New(o Options) (*DB, error) {
 		}
 	}
 	db.initReadPath()
+	db.initUpkeep()
+	db.Builds = indexbuild.Builds{MaxTxnBytes: o.MaxTxnBytes, Admission: db.Admission(), Cache: o.Data.Cache(), SurvivePanic: db.sites.SurvivePanic}
 	db.peers.shared.Store(o.Peers != nil && !o.Peers.Alone)
 	db.resolver.start(db)
 	db.states.start(db)
 	db.startSealer()
 	db.startPeers()
-	db.collector.start(db)
+	db.Garbage.Start()
 	return db, nil
 }
 
@@ -338,8 +331,8 @@ func (db *DB) Close() error {
 	if db.closed.Swap(true) {
 		return nil
 	}
-	db.collector.close()
-	db.sealer.Close()
+	db.Garbage.Close()
+	db.Leaders.Sealer.Close()
 	db.states.close()
 	db.resolver.close()
 	db.halt()

@@ -38,7 +38,7 @@ func cachedTable(t *testing.T, n int) (*env, *schema.Table, []row) {
 func (e *env) cachedShards() int {
 	shards := 0
 	for _, g := range e.host.Groups() {
-		shards += len(slices.DeleteFunc(g.Shards(0), func(s replica.ShardStat) bool { return !g.IsBusy(s.ID) }))
+		shards += len(slices.DeleteFunc(g.Shards(0), func(s replica.ShardStat) bool { return !g.Rows().IsBusy(g.ID(), s.ID) }))
 	}
 	return shards
 }
@@ -64,7 +64,7 @@ func (e *env) deleteAll(tx *Txn, tbl *schema.Table, all []found) {
 
 func (e *env) collectAll(tbl *schema.Table) {
 	e.all(tbl) // a later read moves the horizon past the last commit
-	_, err := e.db.Collect(bg)
+	_, err := e.db.Garbage.Collect(bg)
 	e.must(err)
 }
 
@@ -178,7 +178,7 @@ func TestLookupsPostponeTheSegment(t *testing.T) {
 			hasSegmentAfterPass := func(quiet time.Duration) bool {
 				time.Sleep(2 * time.Millisecond) // timestamps count milliseconds
 				for _, g := range e.host.Groups() {
-					e.must(e.db.sealer.Pass(bg, g, quiet, 0))
+					e.must(e.db.Leaders.Sealer.Pass(bg, g, quiet, 0))
 				}
 				return e.count(keys.KindSegment) > 0
 			}

@@ -4,8 +4,16 @@
 // and how data is changed (kv/replica). docs/commit-protocol.md describes the commit protocol, and
 // ARCHITECTURE.md defines the terms slice, shard, part and segment.
 //
-// Three internal packages do work for it through small interfaces: fill writes drafts, check compares a
-// table with its indexes, and upkeep removes shards without rows.
+// Work that is more than one transaction is in internal packages, most of which a caller reaches through
+// the fields of DB. This package gives them the transactions and locks that they need.
+//
+//	fill        loads and restores, which write drafts            load.go, fill.go
+//	indexbuild  the passes and transactions of an index build     index_build.go
+//	check       compares a table with its indexes                 check.go
+//	maintain    orders to the leaders: drop, pack, compact        upkeep.go
+//	garbage     removes old versions and unused index entries     upkeep.go
+//	upkeep      drops storages, and shards without rows           upkeep.go
+//	retention   drops old slices                                  expire.go
 //
 // # In a cluster
 //
@@ -73,9 +81,8 @@
 //
 // # Building an index
 //
-// BuildIndex writes the entries in transactions of a few MiB while the table is locked. The replicas
-// sort such transactions and ingest them as files. The entries of an index that is not unique are
-// sorted in longer runs first (index_sort.go). Unique entries are checked as they are made.
+// BuildIndex has package indexbuild commit the entries of the committed rows while the table is locked.
+// The transaction itself writes the entries of its own rows.
 //
 // # Building an index concurrently
 //
@@ -154,9 +161,8 @@
 //
 // # Garbage collection
 //
-// An open transaction pins the timestamp at which it reads. Once it has written, it also pins the
-// timestamp at which its first write was checked. Ten times a second, the garbage collector removes
-// the versions that no pinned timestamp can see. An idle transaction that has written, or that is
+// Package garbage removes the versions that no open transaction can see (readers.go). A transaction
+// holds the timestamp at which it reads, and that of its first write. An idle one that has written, or is
 // REPEATABLE READ, therefore retains every version replaced since it began. In a cluster, each DB
 // reports its oldest pinned timestamp to the manager and collects only below the minimum of all
 // reports, the safepoint. An open transaction on one node therefore retains versions on all nodes.
@@ -185,7 +191,7 @@
 //
 //   - X1: a shard is created in meta/cluster, then announced to the timestamp oracle, then opened
 //     in its group, and only then written. A reader therefore knows every shard that has rows at
-//     its timestamp (I11 in docs/commit-protocol.md).
+//     its timestamp (I11 in doc_commit.go).
 //   - X2: a statement sees exactly what was committed at its read timestamp and what earlier
 //     statements of its transaction wrote. It does not see its own writes.
 //   - X3: a transaction commits in all its groups or in none. Commit reports failure only when the
@@ -198,7 +204,8 @@
 //   - X6: no transaction writes a table while it is being dropped or truncated, because both need
 //     the table lock. Earlier commits are resolved first. A statement that began earlier scans all
 //     of the table or fails with ErrTableGone. Only slices older than the table's retention can
-//     disappear during a scan (Expire). A rewrite keeps the former storage for older snapshots (former.go).
+//     disappear during a scan (package retention). A rewrite keeps the former storage for older
+//     snapshots (package upkeep).
 //   - X7: at every timestamp from schema.Index.Since on, an index has one entry for each row of its
 //     table, or for each term of each row if it is inverted, and no other entries.
 //

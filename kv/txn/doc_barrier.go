@@ -1,7 +1,34 @@
 package txn
 
-// This file has the proofs for the read barrier of docs/commit-protocol.md. R is a read timestamp,
-// and C a commit timestamp.
+// This file has the details of the read barrier of docs/commit-protocol.md, and its proofs. R is a
+// read timestamp, and C a commit timestamp.
+//
+// # The steps of the barrier
+//
+//  1. The leader refuses the read if R is below the table's horizon.
+//  2. It confirms that it is still the leader, with Raft's ReadIndex. A group with one voter skips
+//     this. So does a group of up to three voters if the request comes from another voter in the
+//     same term, because those two are a majority (replica.Witness). For a request of its own node,
+//     the leader first tries to ask one follower for its term, which is the same proof without a
+//     pass through Raft. With five voters it needs two such statements, and asks for those that the
+//     request has not brought. The answer that brings R also brings a witness for each group that
+//     the statement's node leads, taken after R was reserved (route.Oracle.NowVouched). With three
+//     voters, a read on the leader's node therefore asks no more.
+//  3. It waits for each transaction that is deciding, unless that transaction already has a C above
+//     R, or asks for its timestamp after R was reserved.
+//  4. For each prepare record, it asks the anchor for the transaction's Status. The anchor also
+//     confirms its leadership first, and waits if the transaction is deciding there.
+//
+// What the barrier then does depends on the anchor's answer:
+//
+//   - committed with C ≤ R: resolves the transaction in this group and waits for that
+//   - committed with C > R: ignores it
+//   - aborted: resolves it as aborted
+//   - pending or unknown: ignores it and records nothing
+//
+// Scans use TableBarrier, which considers only the transactions that write their table, so an
+// unavailable anchor does not block other tables. KeyBarrier is the same barrier for one key: it
+// considers only the transactions that write that key.
 //
 // # Why an undecided transaction can be ignored
 //

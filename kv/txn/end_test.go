@@ -66,7 +66,7 @@ func TestTruncateLateResolve(t *testing.T) {
 	require.NoError(t, late.Insert(bg, tbl, batchOf(rows)))
 	late.Savepoint() // staged, so that the anchor resolves late too
 	require.NoError(t, late.Commit(bg))
-	require.NoError(t, e.db.Truncate(bg, tbl))
+	require.NoError(t, e.db.Shards.Truncate(bg, tbl))
 	e.insert2(jobs, tbl, rows...)
 	e.db.resolver.run(<-e.db.resolver.jobs)
 	e.db.resolver.jobs = jobs
@@ -92,7 +92,7 @@ func TestTruncateCancelled(t *testing.T) {
 		}
 		e.insert(tbl, rows...)
 		ctx, cancel := context.WithTimeout(bg, time.Duration(i)*300*time.Microsecond)
-		err := e.db.Truncate(ctx, tbl)
+		err := e.db.Shards.Truncate(ctx, tbl)
 		cancel()
 		tx := e.begin(ReadCommitted)
 		n := len(scan(t, tx, read.Spec{Table: tbl}))
@@ -113,7 +113,7 @@ func TestTruncateState(t *testing.T) {
 	tbl := e.table(nil)
 	e.insert(tbl, row{0, 1, "a", 1})
 	e.db.states.set(schema.ShardFull, schema.ShardID{Table: tbl.ID, Start: tbl.SliceStart(0)})
-	require.NoError(t, e.db.Truncate(bg, tbl))
+	require.NoError(t, e.db.Shards.Truncate(bg, tbl))
 	// The shard is made by somebody who has not opened it yet when the note is written.
 	_, err := e.cluster.CreateShards(bg, tbl, []schema.ShardID{{Table: tbl.ID, Start: tbl.SliceStart(0)}}, 0)
 	require.NoError(t, err)
@@ -131,7 +131,7 @@ func TestTruncateBesideReader(t *testing.T) {
 	e.insert(other, row{0, 1, "a", 1})
 	for _, i := range []Isolation{ReadCommitted, RepeatableRead} {
 		tx := e.begin(i)
-		require.NoError(t, e.db.Truncate(bg, tbl))
+		require.NoError(t, e.db.Shards.Truncate(bg, tbl))
 		_, err := tryScan(tx, read.Spec{Table: tbl})
 		require.ErrorIs(t, err, ErrTableGone)
 		require.Len(t, scan(t, tx, read.Spec{Table: other}), 1)

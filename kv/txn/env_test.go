@@ -154,7 +154,7 @@ func (e *env) now() time.Time {
 // the latest. Nothing from before waits for one: all commits are carried out in all groups. Nor do
 // timestamps run out meanwhile: the oracle would have to sync that it gives more.
 func (e *env) holdSyncs() (release func()) {
-	require.NoError(e.t, e.db.settle(bg, e.db.allGroups()))
+	require.NoError(e.t, e.db.Leaders.AwaitCommits(bg, e.db.Leaders.AllGroups(), 0))
 	e.still.Store(time.Now().UnixNano())
 	_, _, err := e.oracle.Now(bg, 1)
 	require.NoError(e.t, err)

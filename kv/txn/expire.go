@@ -3,46 +3,21 @@ package txn
 import (
 	"context"
 	"errors"
-	"fmt"
-	"math"
 	"slices"
-	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/dejaq/fasti/kv/internal/retention"
 	"github.com/dejaq/fasti/kv/internal/txnerr"
-	"github.com/dejaq/fasti/kv/read"
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/tablelock"
-	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// ErrBusy is returned by Expire when transactions write the table for longer than it waits.
+// This file has the part that transactions play in dropping slices; see package retention.
+
+// ErrBusy is returned by upkeep, such as Expire, when transactions write the table for longer than it waits.
 var ErrBusy = txnerr.ErrBusy
 
 // ErrWritten is returned by Txn.DropSlices when the slices have been written since they were selected.
 var ErrWritten = errors.New("txn: another transaction has written to the slices")
-
-// Expire removes the slices of a table that are older than its retention says, and returns
-// how many shards that were. Rows at the infinities and without a time stay. current returns
-// the table's newest descriptor, nil when it is gone.
-//
-// It waits for the transactions that write the table, but not longer than
-// others would have to wait behind it, and gives up with ErrBusy then. Statements that read
-// meanwhile may miss the rows that go.
-func (db *DB) Expire(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, now time.Time) (removed int, err error) {
-	ids, err := db.remove(ctx, id, current, removal{times: func(t *schema.Table) read.TimeRange { return expiredTimes(t, now) }, filter: db.expiryFilter.Load()})
-	return len(ids), err
-}
-
-// DropSlices removes the slices of a table that lie in [from, before), in µs as its time
-// column counts them, as Expire does, and returns their shards.
-func (db *DB) DropSlices(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, from, before int64) ([]schema.ShardID, error) {
-	return db.remove(ctx, id, current, removal{times: fixedTimes(from, before)})
-}
 
 // KeepTables makes the transaction's locks of some storages, which it has taken with ChangeTable,
 // outlast its end. The caller must call ReleaseTables after that end.
@@ -55,23 +30,19 @@ func (t *Txn) ReleaseTables() error {
 	if t.kept = nil; !t.done || kept == nil {
 		return nil
 	}
-	return t.db.trimAfter(&t.locks, kept, func() { t.db.unlockTables(&t.locks, tablelock.All) })
+	return t.db.trimAfter(&t.locks, kept)
 }
 
-// DropSlices is DB.DropSlices for a transaction that has committed. If it has kept the table's lock,
+// DropSlices is retention.Slices.DropSlices for a transaction that has committed. If it has kept the table's lock,
 // no writer can put rows into the slices between the commit and their removal. If it has not, the
 // slices stay and the result is ErrWritten when they may have changed after since. A since of 0
 // removes them regardless.
 func (t *Txn) DropSlices(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, from, before int64, since schema.Timestamp) ([]schema.ShardID, error) {
-	return t.db.remove(ctx, id, current, removal{
-		locked: t.kept,
-		times:  fixedTimes(from, before),
-		check: func(tbl *schema.Table) error {
-			if since == 0 || slices.Contains(t.kept, tbl.Storage()) {
-				return nil
-			}
-			return t.db.checkUnwritten(ctx, tbl, from, before, since)
-		},
+	return t.db.Retention.DropSlicesIf(ctx, id, current, from, before, t.kept, func(tbl *schema.Table) error {
+		if since == 0 || slices.Contains(t.kept, tbl.Storage()) {
+			return nil
+		}
+		return t.db.checkUnwritten(ctx, tbl, from, before, since)
 	})
 }
 
@@ -89,193 +60,91 @@ func (db *DB) checkUnwritten(ctx context.Context, tbl *schema.Table, from, befor
 	return err
 }
 
-// DropHook is told which shards of t Expire or DropSlices is about to remove, and can still read
-// them. It is called twice: first while the table can be written, so that slow work holds nobody up,
-// and then with locked set, while writers wait. If it fails, the shards stay.
-type DropHook func(ctx context.Context, t *schema.Table, shards []schema.ShardID, locked bool) error
+// lockForDrop is retention.Options.Lock.
+func (db *DB) lockForDrop(ctx context.Context, storage schema.TableID) (unlock func() error, _ error) {
+	locks := db.newHolder()
+	return func() error { return db.trimAfter(locks, []schema.TableID{storage}) }, db.lockForUpkeep(ctx, locks, storage, tablelock.YieldTime)
+}
 
-// OnDrop sets the DB's DropHook.
-func (db *DB) OnDrop(hook DropHook) { db.beforeDrop.Store(&hook) }
+// trimAfter gives up the locks of o, which include exclusive ones of some storages, and then deletes
+// the rows of their expired slices. The drop has been decided, so no caller can cancel that.
+func (db *DB) trimAfter(o *tablelock.Holder, storages []schema.TableID) (err error) {
+	// The locks of one transaction do not conflict, so no DDL can come between the two locks.
+	weak := &tablelock.Holder{Session: o.Session, Txn: o.Txn}
+	defer db.unlockTables(weak, tablelock.All)
+	for _, storage := range storages {
+		if db.Retention.HasExpired(storage) {
+			err = errors.Join(err, db.tables.Lock(db.halted, weak, storage, tablelock.RowExclusive, 0, false))
+		}
+	}
+	db.unlockTables(o, tablelock.All)
+	for _, storage := range weak.Storages(tablelock.RowExclusive) {
+		err = errors.Join(err, db.Retention.Trim(db.Admission().Ensure(db.halted), storage))
+	}
+	return err
+}
 
-// DropFilter returns those of the shards, whose slices lie in [from, before), that may be removed now.
-type DropFilter func(t *schema.Table, from, before int64, shards []schema.ShardID) []schema.ShardID
+// FinishDrop returns when a table has none of the rows that retention or drop_chunks has begun to remove.
+// It waits for the table's lock as long as locking allows.
+func (db *DB) FinishDrop(ctx context.Context, storage schema.TableID, locking Locking) (err error) {
+	tx := db.Begin(ReadCommitted)
+	tx.Locking = locking
+	defer func() { err = errors.Join(err, tx.Rollback(context.WithoutCancel(ctx))) }()
+	// The weakest lock is enough to wait for a drop that has not marked its slices yet.
+	if err := tx.LockTable(ctx, storage, tablelock.AccessShare, true); err != nil {
+		return err
+	}
+	if err := db.Sync(ctx); err != nil || !db.Retention.HasExpired(storage) {
+		return err
+	}
+	if err := tx.LockTable(ctx, storage, tablelock.RowExclusive, true); err != nil {
+		return err
+	}
+	return db.Retention.Trim(ctx, storage)
+}
 
-// FilterExpiry sets the DropFilter by which Expire holds slices back.
-func (db *DB) FilterExpiry(filter DropFilter) { db.expiryFilter.Store(&filter) }
+// awaitTrim completes the trim of the merged range at an instant, if there is one.
+func (w *table) awaitTrim(ctx context.Context, us int64) error {
+	if r := w.route.merged.At(us); r == nil || !r.HasExpired() || w.t.guarded {
+		return nil
+	}
+	if err := w.t.Confirm(ctx); err != nil { // as in resolve
+		return err
+	}
+	db, storage := w.t.db, w.tbl.Storage()
+	if err := db.Retention.Trim(ctx, storage); err != nil {
+		return err
+	}
+	w.route.merged = db.opts.Cluster.View().Merged(storage)
+	return nil
+}
 
-func (db *DB) callDropHook(ctx context.Context, t *schema.Table, shards []schema.ShardID, locked bool) error {
-	if hook := db.beforeDrop.Load(); hook != nil {
-		return (*hook)(ctx, t, shards, locked)
+// checkNotExpired is for a lookup of the keys of loaded rows. If one of them belongs in an expired slice, it
+// completes the trim and makes the statement restart, whose snapshot may have a dropped row with that key.
+func (w *table) checkNotExpired(ctx context.Context, rows []uint16) error {
+	if len(w.route.merged) == 0 {
+		return nil
+	}
+	for _, row := range rows {
+		us, ok := w.route.RowTime(w.enc.Columns()[w.tbl.Time], int(row))
+		if r := w.route.merged.At(us); ok && r != nil && r.IsExpired(us) {
+			if err := w.awaitTrim(ctx, us); err != nil {
+				return err
+			}
+			w.t.outdated = true
+			return ErrTableGone
+		}
 	}
 	return nil
 }
 
-// removal says which shards of a table are to be removed.
-type removal struct {
-	// times returns the range in which the slices lie. filter, if not nil, holds some of them back.
-	times  func(*schema.Table) read.TimeRange
-	filter *DropFilter
-	// locked are the storages whose locks the caller holds.
-	locked []schema.TableID
-	// check, if not nil, runs under the table's lock. Its error keeps the shards.
-	check func(*schema.Table) error
-}
+// trimReader implements retention.Reader.
+type trimReader struct{ *Txn }
 
-func fixedTimes(from, before int64) func(*schema.Table) read.TimeRange {
-	return func(*schema.Table) read.TimeRange { return read.TimeRange{Lo: from, Hi: before} }
-}
-
-// selectSlices returns the slices of a removal. t may be nil.
-func (db *DB) selectSlices(t *schema.Table, r removal) []schema.ShardID {
-	times := r.times(t)
-	ids := db.Slices(t, times.Lo, times.Hi)
-	if r.filter != nil && len(ids) > 0 {
-		return (*r.filter)(t, times.Lo, times.Hi, ids)
-	}
-	return ids
-}
-
-// remove removes shards of a table. It locks the table unless the caller has.
-func (db *DB) remove(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, r removal) (ids []schema.ShardID, err error) {
-	if db.closed.Load() {
-		return nil, ErrClosed
-	}
-	t := current(id)
-	if len(db.selectSlices(t, r)) == 0 {
-		return nil, nil
-	}
-	locked := slices.Contains(r.locked, t.Storage())
-	if !locked && slices.ContainsFunc(db.Builds(), func(b Build) bool { return b.Table.Storage() == t.Storage() }) {
-		return nil, ErrBusy // to wait would only hold writers up
-	}
-	if err := db.callDropHook(ctx, t, db.selectSlices(t, r), false); err != nil {
-		return nil, err
-	}
-	locks, storage := db.newHolder(), t.Storage()
-	if !locked {
-		err = db.lockForUpkeep(ctx, locks, storage, tablelock.YieldTime)
-	}
-	if err != nil {
-		if _, deadlock := errors.AsType[*replica.DeadlockError](err); deadlock {
-			err = ErrBusy
-		}
-		return nil, err
-	}
-	// It may have another retention by now, or another storage.
-	if t = current(id); t != nil && t.Storage() == storage {
-		if r.check != nil {
-			err = r.check(t)
-		}
-		if err == nil {
-			ids, err = db.expire(ctx, t, db.selectSlices(t, r), r.times(t))
-		}
-	}
-	if !locked {
-		err = errors.Join(err, db.trimAfter(locks, []schema.TableID{storage}, func() { db.unlockTables(locks, tablelock.All) }))
-	}
-	if len(ids) == 0 || err != nil {
-		return ids, err
-	}
-	// The slices are gone, so a cancellation comes too late.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), emptyTimeout)
-	defer cancel()
-	return ids, db.clearSegments(ctx, storage)
-}
-
-// clearSegments removes the segments of a table that have no shard any more.
-func (db *DB) clearSegments(ctx context.Context, storage schema.TableID) error {
-	_, err := db.maintain(ctx, db.allGroups(), task{kind: taskClearSegments, storage: storage})
-	return err
-}
-
-// expire removes shards of a table, with its lock.
-func (db *DB) expire(ctx context.Context, t *schema.Table, ids []schema.ShardID, times read.TimeRange) ([]schema.ShardID, error) {
-	if len(ids) == 0 {
-		return nil, nil
-	}
-	id := t.Storage()
-	if name := t.TimelessIndex(); name != "" { // it has entries of all slices together
-		return nil, fmt.Errorf("txn: table %s cannot expire: unique index %s does not include the time column", t.Name, name)
-	}
-	if err := db.settleStorage(ctx, db.groupsOf(id), id); err != nil {
-		return nil, err
-	}
-	if err := db.callDropHook(ctx, t, ids, true); err != nil {
-		return nil, err
-	}
-	view := db.opts.Cluster.View()
-	whole, trimmed := splitMerged(view, t, ids, times)
-	if len(trimmed) > 0 && view.Level() < cluster.LevelExpiredSlices { // only the lock keeps writers out of them
-		if err := db.trim(db.halted, id, func() ([]schema.ShardID, error) { return trimmed, nil }); err != nil {
-			return nil, err
-		}
-		trimmed = nil
-	}
-	return ids, db.removeShards(ctx, id, append(whole, trimmed...))
-}
-
-// removeShards removes shards of a storage, and marks slices of merged ranges as expired. The caller holds
-// the storage's lock and has waited until all earlier commits are applied.
-func (db *DB) removeShards(ctx context.Context, id schema.TableID, ids []schema.ShardID) error {
-	db.states.forget(id)
-	// What has begun goes on: rows of half-removed slices could not be written.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), emptyTimeout)
-	defer cancel()
-	rev, err := db.opts.Cluster.SetShardState(ctx, ids, schema.ShardExpired)
-	if err != nil {
-		return err
-	}
-	if err := db.announce(ctx, rev); err != nil {
-		return err
-	}
-	return db.removeExpired(ctx, id)
-}
-
-// expiredTimes returns the times of a table that are beyond its retention. An integer
-// time column counts from 1970.
-func expiredTimes(t *schema.Table, now time.Time) read.TimeRange {
-	if t == nil || t.Retention == 0 || t.RetentionSuspended() {
-		return read.TimeRange{Lo: math.MinInt64, Hi: math.MinInt64}
-	}
-	before := t.RetainedFrom(now)
-	if t.TimeUnit == 0 {
-		before -= vector.EpochUnixMicro
-	}
-	return read.TimeRange{Lo: math.MinInt64, Hi: before}
-}
-
-// Slices is cluster.View's of now.
-func (db *DB) Slices(t *schema.Table, from, before int64) []schema.ShardID {
-	if t == nil {
-		return nil
-	}
-	return db.opts.Cluster.View().Slices(t, from, before)
-}
-
-// removeExpired removes the shards in state expired: from their groups, then from the
-// metadata. Its steps may be repeated.
-func (db *DB) removeExpired(ctx context.Context, id schema.TableID) error {
-	groups := map[schema.GroupID][]schema.ShardID{}
-	var ids []schema.ShardID
-	view := db.opts.Cluster.View()
-	for _, s := range view.AllShards(id) {
-		if s.State == schema.ShardExpired {
-			groups[s.Group], ids = append(groups[s.Group], s.ID), append(ids, s.ID)
-		}
-	}
-	var all errgroup.Group
-	for gid, gone := range groups {
-		all.Go(func() error {
-			_, err := db.maintain(ctx, []*route.Group{db.leader(gid)}, task{kind: taskDropShards, rev: view.Rev(), storage: id, shards: gone})
-			return err
-		})
-	}
-	if err := all.Wait(); err != nil {
-		return err
-	}
-	rev, err := db.opts.Cluster.RemoveShards(ctx, ids)
-	if err != nil {
-		return err
-	}
-	return db.announce(ctx, rev)
+func (r trimReader) BeginDelete(ctx context.Context, tbl *schema.Table) (retention.Deleter, error) {
+	tx := r.db.Begin(ReadCommitted)
+	tx.guarded, tx.buffered.IsUnlimited = true, true // a slice cannot be divided, and the writes are staged
+	_, err := tx.writes(ctx, tbl)
+	tx.readTS = r.readTS
+	return tx, err
 }

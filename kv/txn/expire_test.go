@@ -34,7 +34,7 @@ func TestExpire(t *testing.T) {
 	rows = append(rows, row{ts: vector.TimeNegInfinity, id: 1}, row{ts: vector.TimeInfinity, id: 1})
 	e.insert(tbl, rows...)
 	require.Len(t, e.all(tbl), len(rows)) // from now on all groups have carried it out
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	segments := func() (n, rows int) {
 		for _, g := range e.host.Groups() {
 			require.NoError(t, segment.List(e.data.Reader(), g.ID(), tbl.ID, func(_ segment.ID, h *segment.Header) {
@@ -50,12 +50,12 @@ func TestExpire(t *testing.T) {
 	require.Greater(t, sealed, 2)
 	at := func(slice int64) time.Time { return time.UnixMicro(vector.EpochUnixMicro + (first+slice)*tbl.Width) }
 	current := func(schema.TableID) *schema.Table { return tbl }
-	n, err := e.db.Expire(bg, tbl.ID, current, at(slices))
+	n, err := e.db.Retention.Expire(bg, tbl.ID, current, at(slices))
 	require.NoError(t, err)
 	require.Zero(t, n, "a table without a retention")
 
 	tbl.Retention = 100 * tbl.Width
-	n, err = e.db.Expire(bg, tbl.ID, current, at(slices))
+	n, err = e.db.Retention.Expire(bg, tbl.ID, current, at(slices))
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, n, 198)
 	left := len(e.all(tbl)) // slices begin anywhere
@@ -63,7 +63,7 @@ func TestExpire(t *testing.T) {
 	fewer, _ := segments()
 	require.Less(t, fewer, sealed)
 	require.Zero(t, e.keysBefore(tbl, (first+198)*tbl.Width))
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	_, rowsSealed := segments()
 	require.Equal(t, left, rowsSealed, "a segment keeps nothing of the slices that are gone")
 	require.Len(t, e.all(tbl), left)
@@ -74,12 +74,12 @@ func TestExpire(t *testing.T) {
 	// A transaction that writes the table is not waited for long.
 	tx := e.begin(ReadCommitted)
 	require.NoError(t, tx.Insert(bg, tbl, batchOf([]row{{ts: 10 * tbl.Width, id: 9}})))
-	_, err = e.db.Expire(bg, tbl.ID, current, at(slices))
+	_, err = e.db.Retention.Expire(bg, tbl.ID, current, at(slices))
 	require.ErrorIs(t, err, ErrBusy)
 	require.NoError(t, tx.Commit(bg))
 	require.Len(t, e.all(tbl), left+2)
 
-	rev, err := e.cluster.SetShardState(bg, e.db.Slices(tbl, math.MinInt64, expiredTimes(tbl, at(100)).Hi), schema.ShardExpired)
+	rev, err := e.cluster.SetShardState(bg, e.db.Retention.List(tbl, math.MinInt64, tbl.RetainedFrom(at(100))-vector.EpochUnixMicro), schema.ShardExpired)
 	require.NoError(t, err)
 	e.oracle.AdvanceMeta(rev)
 	require.NoError(t, e.db.Recover(context.Background(), func(schema.TableID) bool { return true }))

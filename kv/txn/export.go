@@ -120,7 +120,7 @@ func (t *Txn) ImportSnapshot(ctx context.Context, text string) error {
 		return ErrNoSnapshot
 	}
 	t.readTS, t.present, t.readsSince = name.at, name.at, name.at
-	t.view, t.moment = view, t.db.emptied.Now()
+	t.view, t.moment = view, t.db.Leaders.Emptied.Now()
 	clear(t.barriers)
 	return nil
 }

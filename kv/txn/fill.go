@@ -4,13 +4,17 @@ import (
 	"context"
 
 	"github.com/dejaq/fasti/kv/internal/fill"
+	"github.com/dejaq/fasti/kv/internal/maintain"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
 // MaxFillJobs bounds the concurrent transactions of Restore.
-const MaxFillJobs = 8
+const MaxFillJobs = fill.MaxJobs
+
+// DraftCloser closes the full shards of a draft; see Leaders.CloseDraftsWith.
+type DraftCloser = maintain.DraftCloser
 
 // Fullness returns the share of MaxTxnBytes that an open transaction has written.
 func (t *Txn) Fullness() float64 { return float64(t.buffered.Bytes()) / float64(t.db.opts.MaxTxnBytes) }
@@ -79,12 +83,8 @@ func (db *DB) newFiller(t *schema.Table, restores bool) *fill.Filler {
 		tx.guarded, tx.restores = true, restores
 		return fillTxn{tx}
 	}}
-	if db.packsDraft(t) {
-		p := &draftPacker{db: db, table: t}
-		if newCloser := db.newCloser.Load(); newCloser != nil {
-			p.closeFull = (*newCloser)(t)
-		}
-		o.EndRound = p.endRound
+	if db.opts.packRows > 0 {
+		o.EndRound = db.Leaders.DraftPacker(t)
 	}
 	return fill.New(o)
 }

@@ -57,7 +57,7 @@ func TestFill(t *testing.T) {
 	for name, end := range map[string]func(*catalog.Tx) error{
 		"discard": func(change *catalog.Tx) error {
 			gone, err := change.Rollback(bg)
-			return errors.Join(err, e.db.DropTable(bg, gone[0]))
+			return errors.Join(err, e.db.Shards.DropTable(bg, gone[0]))
 		},
 		"sweep": func(*catalog.Tx) error {
 			exists := func(id schema.TableID) bool { return e.catalog.View().TableByID(id) != nil }
@@ -126,7 +126,7 @@ func TestNewStorage(t *testing.T) {
 	require.NoError(t, anew.CommitWith(bg, func(ctx context.Context, with With) error {
 		gone, err := change.Commit(ctx, catalog.Rows(with))
 		require.Equal(t, []schema.TableID{old.Storage()}, gone)
-		e.db.Retire(gone...)
+		e.db.Shards.Retire(gone...)
 		return err
 	}))
 	if err := <-waited; err == nil {

@@ -26,7 +26,7 @@ func TestFollow(t *testing.T) {
 	follow := func(parts, versions int) {
 		t.Helper()
 		time.Sleep(2 * seal.FollowInterval)
-		_, err := e.db.sealer.Follow(bg, e.host.Group(1), time.Hour)
+		_, err := e.db.Leaders.Sealer.Follow(bg, e.host.Group(1), time.Hour)
 		require.NoError(t, err)
 		require.Equal(t, []int{parts, versions}, []int{e.count(keys.KindPart), e.count(keys.KindRow)})
 		require.Equal(t, slices.SortedFunc(slices.Values(want), compareRows), e.all(tbl))

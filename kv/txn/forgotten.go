@@ -26,7 +26,7 @@ func (s statement) checkPastOfAllGroups(ctx context.Context, tbl *schema.Table) 
 	if checked, ok := t.pastChecked.Load(storage); ok && checked == rev {
 		return nil
 	}
-	groups := t.db.allGroups()
+	groups := t.db.Leaders.AllGroups()
 	err := remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
 		var forgotten schema.Timestamp
 		err := groups[i].Call(ctx, remotescan.Method(methodForgotten),

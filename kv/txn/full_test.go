@@ -30,8 +30,8 @@ func TestReleasedShardFull(t *testing.T) {
 		t.Helper()
 		g := e.host.Group(e.cluster.View().AllShards(tbl.ID)[0].Group)
 		require.Eventually(t, func() bool {
-			require.NoError(t, e.db.sealer.Pass(bg, g, 0, 0))
-			return e.db.sealer.Status().Settled[g.ID()] == g.Info().Applied
+			require.NoError(t, e.db.Leaders.Sealer.Pass(bg, g, 0, 0))
+			return e.db.Leaders.Sealer.Status().Settled[g.ID()] == g.Info().Applied
 		}, 10*time.Second, time.Millisecond)
 		for _, sh := range g.Shards(tbl.ID) {
 			sealed, err := mvcc.HasSealed(e.data.Reader(), g.ID(), sh.ID)

@@ -60,14 +60,14 @@ func TestHoldOnly(t *testing.T) {
 	}
 	collect := func() int {
 		e.all(held) // moves the horizon
-		removed, err := e.db.Collect(bg)
+		removed, err := e.db.Garbage.Collect(bg)
 		e.must(err)
 		return removed
 	}
 	require.Zero(t, collect())
 	reader.ReleaseHold(released.Storage())
 	require.Positive(t, collect())
-	e.must(e.db.Seal(bg, 0))
+	e.must(e.db.Leaders.Seal(bg, 0))
 	require.Zero(t, e.unpackedRows(released))
 	for _, tx := range []*Txn{reader, importer} {
 		require.Equal(t, risingRows(0), rowsOf(scan(t, tx, read.Spec{Table: held})))
@@ -87,7 +87,7 @@ func TestIndexBuildHoldsItsTable(t *testing.T) {
 		for first := 0; first < 10_000; first += 100 { // several morsels, each with its own transaction
 			e.insert(tbl, risingRows(first)...)
 		}
-		e.must(e.db.Seal(bg, 0))
+		e.must(e.db.Leaders.Seal(bg, 0))
 		tx := e.begin(ReadCommitted)
 		x := schema.Index{ID: 1000 + tbl.ID, Name: kind, Unique: kind == "unique", Keys: []schema.IndexKey{{Column: 1}}}
 		calls := 0
@@ -96,7 +96,7 @@ func TestIndexBuildHoldsItsTable(t *testing.T) {
 				e.all(other) // moves the horizon
 				require.Equal(t, tx.ReadTS(), e.db.tableHorizon().Of(tbl.Storage()), kind)
 				require.Greater(t, e.db.tableHorizon().Of(other.Storage()), tx.ReadTS(), kind)
-				e.must(e.db.Seal(bg, other.Storage()))
+				e.must(e.db.Leaders.Seal(bg, other.Storage()))
 				require.Zero(t, e.unpackedRows(other), kind)
 			}
 			if calls == 1 {

@@ -25,8 +25,8 @@ func hotTable(t *schema.Table) { t.OrderBy, t.Width = []int{2, 0}, 1e9 }
 
 // packHot lets the sealer work on the shards that are being written, as if none of them were idle.
 func (e *env) packHot() (err error) {
-	for _, g := range e.db.ledGroups() {
-		_, failed := e.db.sealer.Follow(bg, g, time.Hour)
+	for _, g := range e.db.Leaders.LedHere() {
+		_, failed := e.db.Leaders.Sealer.Follow(bg, g, time.Hour)
 		err = errors.Join(err, failed)
 	}
 	return err
@@ -66,10 +66,10 @@ func TestHotShardIsPacked(t *testing.T) {
 	expect(3, 0)
 
 	// Rows that are only in a segment stay there, and late rows are packed after them.
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	sealed := e.count(keys.KindPart)
 	e.crash(100, 1)
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	stream(10)
 	expect(sealed+1, 0)
 	require.Empty(t, e.check(tbl))
@@ -109,7 +109,7 @@ func TestModelOfHotShards(t *testing.T) {
 			}
 		})
 		runModel(t, e, tbl, rapid.IntRange(0, 3).Draw(t, "rows"))
-		require.NoError(t, errors.Join(e.catalog.DropTable(bg, tbl.ID), e.db.DropTable(bg, tbl.ID)))
+		require.NoError(t, errors.Join(e.catalog.DropTable(bg, tbl.ID), e.db.Shards.DropTable(bg, tbl.ID)))
 	})
 }
 
@@ -125,7 +125,7 @@ func TestHotShardUnderWrites(t *testing.T) {
 	background.Go(func() {
 		for !stop.Load() && !t.Failed() {
 			packErr := e.packHot()
-			if _, err := e.db.Collect(bg); err != nil || packErr != nil {
+			if _, err := e.db.Garbage.Collect(bg); err != nil || packErr != nil {
 				t.Error(errors.Join(packErr, err))
 			}
 			time.Sleep(50 * time.Microsecond)

@@ -64,7 +64,7 @@ func TestBuildIndexCancelled(t *testing.T) {
 			require.LessOrEqual(t, entries(), c.most)
 			require.NoError(t, tx.Rollback(bg))
 			require.Len(t, e.all(tbl), len(rows)) // nobody reads what was before any more
-			_, err = e.db.Collect(bg)
+			_, err = e.db.Garbage.Collect(bg)
 			require.NoError(t, err)
 			require.Zero(t, entries())
 		})
@@ -80,7 +80,7 @@ func TestDroppedIndex(t *testing.T) {
 	require.NoError(t, e.changeIndex(tbl.ID, x))
 	collect := func() int {
 		e.all(tbl)
-		_, err := e.db.Collect(bg)
+		_, err := e.db.Garbage.Collect(bg)
 		require.NoError(t, err)
 		return e.count(keys.KindIndex)
 	}
@@ -119,12 +119,12 @@ func TestOrphanedIndex(t *testing.T) {
 	e.start()
 	collect := func() int {
 		e.all(tbl)
-		_, err := e.db.Collect(bg)
-		require.NoError(t, errors.Join(err, e.db.Compact(bg, tbl.ID)))
+		_, err := e.db.Garbage.Collect(bg)
+		require.NoError(t, errors.Join(err, e.db.Leaders.Compact(bg, tbl.ID)))
 		return e.count(keys.KindIndex)
 	}
 	require.Equal(t, 4, collect())
-	require.NoError(t, e.db.ReleaseOrphanedIndexes(bg, tbl))
+	require.NoError(t, e.db.Garbage.ReleaseOrphanedIndexes(bg, tbl))
 	require.Equal(t, 2, collect())
 
 	tbl = e.catalog.Table(tbl.ID)
@@ -134,5 +134,5 @@ func TestOrphanedIndex(t *testing.T) {
 	_, err := tx.BuildIndex(bg, tbl, index(1002, "open"), func(b *vector.Batch) (*vector.Batch, error) { return b, nil })
 	require.NoError(t, err)
 	require.Equal(t, 4, collect())
-	require.ErrorIs(t, e.db.ReleaseOrphanedIndexes(bg, tbl), ErrBusy)
+	require.ErrorIs(t, e.db.Garbage.ReleaseOrphanedIndexes(bg, tbl), ErrBusy)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/indexbuild"
 	"github.com/dejaq/fasti/kv/internal/indexkey"
 	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/keys"
@@ -28,38 +29,47 @@ import (
 // When it returns nil, each row has its entry from then on. It goes on from wherever an earlier
 // call has come to, and waits for those who have locked a row without an entry. Errors are those of BuildIndex and Lock.
 func (t *Txn) CompleteIndex(ctx context.Context, tbl *schema.Table, derive Derive) error {
-	b := builder{t: t, tbl: tbl, derive: derive, concurrent: true}
-	defer b.announce()()
-	for ; ; b.validating.Store(true) {
-		b.missing, b.inTheWay = 0, nil
-		err := b.pass(ctx)
+	c := &completion{t: t}
+	b := t.startBuild(tbl, derive, c)
+	defer b.End()
+	for {
+		c.missing, c.inTheWay = 0, nil
+		err := c.pass(ctx, b)
 		t.db.readers.leave(t) // it may wait long from here on
-		if err != nil || b.missing == 0 {
+		if err != nil || c.missing == 0 {
 			return err
 		}
-		if b.inTheWay != nil {
-			if err := b.inTheWay.await(ctx, t); err != nil {
+		if c.inTheWay != nil {
+			if err := c.inTheWay.await(ctx, t); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// pass goes over the rows as they are now.
-func (b *builder) pass(ctx context.Context) error {
-	if err := b.t.Statement(ctx); err != nil {
-		return err
-	}
-	b.t.HoldOnly(b.tbl.Storage())
-	// Entries may be where no row is.
-	if err := b.t.db.readBarriers(ctx, b.t.db.groupsOf(b.tbl.Storage()), b.tbl.Storage(), b.t.present); err != nil {
-		return err
-	}
-	return b.entries(ctx, false)
+// completion is the state of a pass of CompleteIndex.
+type completion struct {
+	t *Txn
+	// missing counts the rows that had no entry, and inTheWay is the first lock that the pass did not get.
+	missing  int
+	inTheWay *wantedKey
 }
 
-// lacking returns those of the loaded rows that have no entry at the builder's snapshot.
-func (b *builder) lacking(ctx context.Context, w *table, locators *vector.Vector, rows []uint16, ids []uint64) (missing []uint16, err error) {
+// pass goes over the rows as they are now.
+func (c *completion) pass(ctx context.Context, b *indexbuild.Build) error {
+	if err := c.t.Statement(ctx); err != nil {
+		return err
+	}
+	c.t.HoldOnly(b.Table.Storage())
+	// Entries may be where no row is.
+	if err := c.t.db.Leaders.ReadBarriers(ctx, c.t.db.Leaders.GroupsOf(b.Table.Storage()), b.Table.Storage(), c.t.present); err != nil {
+		return err
+	}
+	return b.Commit(ctx, nil)
+}
+
+// lacking returns those of the loaded rows that have no entry at the pass's snapshot.
+func (c *completion) lacking(ctx context.Context, w *table, locators *vector.Vector, rows []uint16, ids []uint64) (missing []uint16, err error) {
 	var key []byte
 	// eachEntry sets key and w.entries.value to the entry that each row should have.
 	eachEntry := func(f func(r uint16) error) (err error) {
@@ -73,7 +83,7 @@ func (b *builder) lacking(ctx context.Context, w *table, locators *vector.Vector
 		}
 		return err
 	}
-	seek := b.t.statement().newProber(b.tbl.Storage(), b.t.db.shared())
+	seek := c.t.statement().newProber(w.tbl.Storage(), c.t.db.shared())
 	defer func() { err = errors.Join(err, seek.Close()) }()
 	if seek.Remote() {
 		err = eachEntry(func(uint16) error {
@@ -99,13 +109,13 @@ func (b *builder) lacking(ctx context.Context, w *table, locators *vector.Vector
 	if err != nil {
 		return nil, err
 	}
-	b.missing += len(missing)
+	c.missing += len(missing)
 	return missing, nil
 }
 
-// lock locks loaded rows as the builder's snapshot has them, and the keys of their entries where these must be theirs
+// lock locks loaded rows as the pass's snapshot has them, and the keys of their entries where these must be theirs
 // alone. It returns those for which it could without waiting. A row that has changed since has its entry from who changed it.
-func (b *builder) lock(ctx context.Context, w *table, locators *vector.Vector, rows []uint16) (_ []uint16, err error) {
+func (c *completion) lock(ctx context.Context, w *table, locators *vector.Vector, rows []uint16) (_ []uint16, err error) {
 	var at located
 	var wanted []wantedKey
 	for _, r := range rows {
@@ -141,9 +151,9 @@ func (b *builder) lock(ctx context.Context, w *table, locators *vector.Vector, r
 		if k.got[i] != replica.Held {
 			left[x.row] = true
 		}
-		if k.got[i] == replica.Skipped && b.inTheWay == nil {
+		if k.got[i] == replica.Skipped && c.inTheWay == nil {
 			x.key = bytes.Clone(x.key)
-			b.inTheWay = &x
+			c.inTheWay = &x
 		}
 	}
 	return slices.DeleteFunc(rows, func(r uint16) bool { return left[r] }), nil

@@ -85,7 +85,7 @@ func TestCompleteIndex(t *testing.T) {
 
 			passes := c.passes
 			err := e.completeIndex(tbl.ID, name, func(b *vector.Batch) (*vector.Batch, error) {
-				require.Len(t, e.db.Builds(), 1)
+				require.Len(t, e.db.Builds.List(), 1)
 				if len(passes) > 0 {
 					passes[0](tbl)
 					passes = passes[1:]
@@ -93,7 +93,7 @@ func TestCompleteIndex(t *testing.T) {
 				return b, nil
 			})
 			require.Empty(t, passes)
-			require.Empty(t, e.db.Builds())
+			require.Empty(t, e.db.Builds.List())
 			if c.duplicate {
 				require.ErrorAs(t, err, new(*DuplicateKeyError))
 				return

@@ -96,7 +96,7 @@ func TestKeysOfSealedRows(t *testing.T) {
 	}
 	e.insert(tbl, rows...)
 	for range 3 {
-		e.must(e.db.Seal(bg, tbl.ID))
+		e.must(e.db.Leaders.Seal(bg, tbl.ID))
 	}
 	key := func(r row) []vector.Datum { return []vector.Datum{vector.IntDatum(r.id), vector.IntDatum(r.ts)} }
 	gone := map[row]bool{rows[0]: true, rows[len(rows)-3]: true, rows[len(rows)/2+2]: true} // a first, a last, a middle one
@@ -156,10 +156,10 @@ func BenchmarkKeyed(b *testing.B) {
 		require.NoError(b, tx.Commit(bg))
 		e.read(tbl, nil, func(read.Morsel) {}) // when all groups have the commit
 		for range 3 {
-			require.NoError(b, e.db.Seal(bg, tbl.ID))
+			require.NoError(b, e.db.Leaders.Seal(bg, tbl.ID))
 		}
 		require.NoError(b, e.data.Flush())
-		require.NoError(b, e.db.Compact(bg, tbl.ID))
+		require.NoError(b, e.db.Leaders.Compact(bg, tbl.ID))
 		state := map[bool]string{false: "versions", true: "packed"}[packs]
 		run := func(name string, each int, f func(i int)) {
 			b.Run(state+"/"+name, func(b *testing.B) {

@@ -77,7 +77,7 @@ func TestPrefixesWorthLookingUp(t *testing.T) {
 		return describePath(t, tx, read.Spec{Table: tbl, Columns: []int{1}, KeyRanges: keyList(nil, intDatums(ids[:prefixes]...))})
 	}
 	require.Regexp(t, "^versions", path(300))
-	require.NoError(t, e.db.Seal(bg, tbl.Storage()))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.Storage()))
 	require.Contains(t, path(300), "from a segment")
 	require.Regexp(t, "^versions", path(10))
 	e.insert(tbl, row{id: -1})
@@ -107,7 +107,7 @@ func TestIndexBesideSegments(t *testing.T) {
 	old := e.begin(RepeatableRead)
 	e.insert(tbl, row{id: -2})
 	require.Regexp(t, "^index", path("1", 3))
-	require.NoError(t, e.db.Seal(bg, tbl.Storage()))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.Storage()))
 	require.Contains(t, path("1", 3), "from a segment")
 	require.Regexp(t, "^index", pathIn(old, "1", 3), "the segment is too new for this snapshot")
 	require.Regexp(t, "^index", path("absent", 3))

@@ -182,7 +182,7 @@ func TestModel(t *testing.T) {
 			}
 		})
 		runModel(t, e, tbl, filled)
-		require.NoError(t, errors.Join(e.catalog.DropTable(bg, tbl.ID), e.db.DropTable(bg, tbl.ID)))
+		require.NoError(t, errors.Join(e.catalog.DropTable(bg, tbl.ID), e.db.Shards.DropTable(bg, tbl.ID)))
 	})
 }
 
@@ -372,7 +372,7 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 		}
 		e.insert(tbl, slices.SortedFunc(maps.Values(m.rows), compareRows)...)
 		for range 2 {
-			require.NoError(t, e.db.Seal(bg, tbl.ID))
+			require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 		}
 	}
 	// chosen draws a few of many rows, and half of few.
@@ -574,11 +574,11 @@ func runModel(t *rapid.T, e *env, tbl *schema.Table, filled int) {
 			require.NoError(t, e.packHot())
 		}
 		if rapid.IntRange(0, 3).Draw(t, "collect") == 0 {
-			_, err := e.db.Collect(bg)
+			_, err := e.db.Garbage.Collect(bg)
 			require.NoError(t, err)
 		}
 		if rapid.IntRange(0, 7).Draw(t, "seal") == 0 {
-			require.NoError(t, e.db.Seal(bg, tbl.ID))
+			require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 		}
 		if d, c := x.refusals(m); (d || c) && x.iso == ReadCommitted {
 			// It cannot commit, and its own writes lie over rows of others.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/seal"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -59,12 +58,6 @@ func (w *table) locateToLock(locator []byte, last *located) (located, error) {
 
 // Safepoint returns a timestamp below which no transaction of the cluster reads. It is 0 on a single node.
 func (db *DB) Safepoint() schema.Timestamp { return schema.Timestamp(db.peers.safepoint.Load()) }
-
-// ClearSegments removes the segments of a table whose shards have all left a group.
-func (db *DB) ClearSegments(ctx context.Context, group schema.GroupID, storage schema.TableID) error {
-	_, err := db.maintain(ctx, []*route.Group{db.leader(group)}, task{kind: taskClearSegments, storage: storage})
-	return err
-}
 
 // Horizon returns a timestamp below which no transaction reads, on a single node too.
 func (db *DB) Horizon(ctx context.Context) (schema.Timestamp, error) {

@@ -122,7 +122,7 @@ func TestSliceOrder(t *testing.T) {
 				_, begun := inOrder(t, tx, read.Spec{Table: tbl, Columns: []int{0}, Lo: math.MinInt64, Hi: math.MaxInt64, Order: read.Order{By: read.SliceOrder, Desc: true, NullsFirst: true}}, 2)
 				require.LessOrEqual(t, begun, 16, "the first slice, the next two, and one morsel of the next four")
 				require.NoError(t, tx.Rollback(bg))
-				require.NoError(t, e.db.Seal(bg, tbl.ID))
+				require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 			}
 		})
 	}

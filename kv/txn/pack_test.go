@@ -47,14 +47,14 @@ func TestPackColumns(t *testing.T) {
 	}
 	insert()
 	use(without(2))
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	require.Equal(t, 1, e.count(keys.KindPart))
 	require.Equal(t, rows, e.all(tbl))
 
 	insert()
 	dropped := without(3)
 	require.NoError(t, e.catalog.UpdateTable(bg, dropped))
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	require.Equal(t, 1, e.count(keys.KindPart))
 	require.Equal(t, rows, e.all(tbl))
 
@@ -68,7 +68,7 @@ func TestPackColumns(t *testing.T) {
 		require.NoError(t, tx.Insert(bg, &wider, b))
 		require.NoError(t, tx.Commit(bg))
 	}
-	require.ErrorContains(t, e.db.Seal(bg, tbl.ID), "descriptor is too old")
+	require.ErrorContains(t, e.db.Leaders.Seal(bg, tbl.ID), "descriptor is too old")
 	require.Equal(t, 11, e.count(keys.KindPart))
 	require.Len(t, e.all(&wider), len(rows)+20)
 }
@@ -90,7 +90,7 @@ func TestPackInPieces(t *testing.T) {
 		}
 		e.insert(tbl, rows...)
 	}
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	pieces := 20 * 1500 * len(text) / seal.PackBytes
 	require.Greater(t, e.count(keys.KindPart), 20*1500/seal.PackAlways+pieces/2)
 	require.Len(t, e.all(tbl), 20*1500+1)
@@ -114,13 +114,13 @@ func TestPackWithoutRoom(t *testing.T) {
 	found := slices.DeleteFunc(scan(t, tx, read.Spec{Table: tbl}), func(f found) bool { return f.id%5 == 0 })
 	require.NoError(t, tx.Delete(bg, tbl, locatorsOf(found), vector.Rows{N: len(found)}, batchOf(rowsOf(found))))
 	require.NoError(t, tx.Commit(bg))
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	require.Zero(t, e.count(keys.KindRow))
 	require.Equal(t, 1, e.count(keys.KindPart))
 	require.Zero(t, e.count(keys.KindSegment))
 	require.Len(t, e.all(tbl), 1000)
 	full = nil
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	require.Equal(t, 1, e.count(keys.KindSegment))
 }
 
@@ -142,10 +142,10 @@ func TestSegmentFillsDisk(t *testing.T) {
 		e.insert(tbl, make([]row, vector.MaxRows)...)
 	}
 	checksLeft = batches / 2
-	require.ErrorIs(t, e.db.Seal(bg, tbl.ID), full)
+	require.ErrorIs(t, e.db.Leaders.Seal(bg, tbl.ID), full)
 	require.Zero(t, e.count(keys.KindSegment))
 	checksLeft = -1
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	require.Equal(t, 1, e.count(keys.KindSegment))
 	require.Len(t, e.all(tbl), batches*vector.MaxRows)
 }
@@ -158,14 +158,14 @@ func TestLongRows(t *testing.T) {
 	for i := range int64(rows) {
 		e.insert(tbl, row{1, i, strings.Repeat(string(rune('a'+i)), size), 0})
 	}
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	require.Equal(t, rows/4, e.count(keys.KindPart))
 	require.Equal(t, rows, e.read(tbl, []int{2}, func(m read.Morsel) { require.Equal(t, 4, m.Rows()) }))
 
-	e.db.sealer.Close()
+	e.db.Leaders.Sealer.Close()
 	e.db.opts.SealRows = 1
 	e.db.startSealer()
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	require.NotZero(t, e.count(keys.KindSegment))
 	require.Equal(t, rows/4, e.count(keys.KindPart))
 }

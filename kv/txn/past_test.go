@@ -81,11 +81,11 @@ func TestReadAt(t *testing.T) {
 			past = append(past, moment{now, slices.SortedFunc(maps.Values(rows), compareRows)})
 			require.NoError(t, e.begin(ReadCommitted).Commit(bg)) // what is older can be collected
 			if rapid.Bool().Draw(t, "collect") {
-				_, err := e.db.Collect(bg)
+				_, err := e.db.Garbage.Collect(bg)
 				require.NoError(t, err)
 			}
 			if rapid.Bool().Draw(t, "seal") {
-				require.NoError(t, e.db.Seal(bg, tbl.ID))
+				require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 			}
 			if rapid.IntRange(0, 19).Draw(t, "crash") == 0 {
 				e.crash(rapid.IntRange(0, 100).Draw(t, "unsynced"), uint64(next))
@@ -184,7 +184,7 @@ func TestReadAtKeeps(t *testing.T) {
 	tx := e.db.Begin(ReadCommitted)
 	require.NoError(t, tx.ReadAt(bg, at))
 	require.NoError(t, e.begin(ReadCommitted).Commit(bg))
-	_, err = e.db.Collect(bg)
+	_, err = e.db.Garbage.Collect(bg)
 	require.NoError(t, err)
 	require.Equal(t, 3+1, e.stored())
 	require.Equal(t, []row{{1, 1, "a", 0}}, rowsOf(scan(t, tx, read.Spec{Table: with})))

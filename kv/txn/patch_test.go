@@ -21,9 +21,9 @@ import (
 
 // release seals a table until its segments are the only copy of its rows.
 func (e *env) release(tbl *schema.Table) {
-	e.must(e.db.settle(bg, e.db.allGroups()))
+	e.must(e.db.Leaders.AwaitCommits(bg, e.db.Leaders.AllGroups(), 0))
 	for range 2 {
-		e.must(e.db.Seal(bg, tbl.ID))
+		e.must(e.db.Leaders.Seal(bg, tbl.ID))
 	}
 }
 
@@ -134,7 +134,7 @@ func TestPatchedShard(t *testing.T) {
 					e.checkSeeks(r, tx, tbl, rows)
 					e.checkSeeks(r, old, tbl, oldRows)
 					e.must(cmp.Or(tx.Commit(bg), old.Commit(bg)))
-					_, err := e.db.Collect(bg)
+					_, err := e.db.Garbage.Collect(bg)
 					if e.must(err); round == 6 {
 						e.release(tbl)
 					}
@@ -186,7 +186,7 @@ func TestRepackOnlyIfItRepays(t *testing.T) {
 		e.all(tbl)
 		g := e.host.Group(e.cluster.View().AllShards(tbl.ID)[0].Group)
 		require.Eventually(t, func() bool {
-			return e.db.sealer.Pass(bg, g, time.Millisecond, 0) == nil && e.db.sealer.Status().Settled[g.ID()] == g.Info().Applied
+			return e.db.Leaders.Sealer.Pass(bg, g, time.Millisecond, 0) == nil && e.db.Leaders.Sealer.Status().Settled[g.ID()] == g.Info().Applied
 		}, time.Minute, time.Millisecond)
 		return e.count(keys.KindRow)
 	}

@@ -66,7 +66,7 @@ func TestPaths(t *testing.T) {
 			tbl = e.pathsTable(d.HasArg("sliced"), ints("key"))
 			return ""
 		case "seal":
-			require.NoError(t, e.db.Seal(bg, tbl.Storage()))
+			require.NoError(t, e.db.Leaders.Seal(bg, tbl.Storage()))
 			return ""
 		}
 		s := read.Spec{

@@ -12,7 +12,6 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/etcd"
-	"github.com/dejaq/fasti/meta/schema"
 )
 
 // lockAdvisory returns a session that holds an advisory lock.
@@ -102,18 +101,4 @@ func TestRepeatableReadFinishesDecisions(t *testing.T) {
 	e.must(reader.Statement(bg))
 	require.Empty(t, e.registry.View().Decisions())
 	e.must(reader.Rollback(bg))
-}
-
-// An order to drop a shard that arrives late spares a newer shard of the same name, however far
-// the sender's metadata has advanced meanwhile.
-func TestLateDropSparesNewerShard(t *testing.T) {
-	e := newEnv(t, nil)
-	tbl := e.table(nil)
-	ordered := e.cluster.View().Rev()
-	e.insert(tbl, row{1, 1, "a", 1})
-	shard := e.cluster.View().AllShards(tbl.Storage())[0]
-	e.must(e.db.announce(bg, e.cluster.View().Rev()))
-	_, err := e.db.maintain(bg, e.db.groupsOf(tbl.Storage()), task{kind: taskDropShards, rev: ordered, shards: []schema.ShardID{shard.ID}})
-	e.must(err)
-	require.Len(t, e.all(tbl), 1)
 }

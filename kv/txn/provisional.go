@@ -239,7 +239,7 @@ func (p *provisional) begin(ctx context.Context, definitions int64, view *cluste
 		return err
 	}
 	t.nesting.beginStatement()
-	t.changes, t.moment, t.view = db.tables.Changed.Now(), db.emptied.Now(), view
+	t.changes, t.moment, t.view = db.tables.Changed.Now(), db.Leaders.Emptied.Now(), view
 	t.readTS = db.readers.holdFrom(t, at)
 	t.present, t.readsSince = t.readTS, t.readTS
 	t.lastStamp, t.stamped = db.readers.last(), time.Now() // for the commit's attempt

@@ -31,7 +31,7 @@ func BenchmarkReadings(b *testing.B) {
 			}
 			require.NoError(b, tx.Commit(bg))
 			e.read(tbl, nil, func(read.Morsel) {}) // when all groups have the commit
-			require.NoError(b, e.db.Seal(bg, tbl.ID))
+			require.NoError(b, e.db.Leaders.Seal(bg, tbl.ID))
 			require.NoError(b, e.data.Flush())
 			return tbl
 		}

@@ -35,7 +35,7 @@ func TestRelease(t *testing.T) {
 			seal := func() {
 				t.Helper()
 				for range 3 { // what has versions is packed first
-					require.NoError(t, e.db.Seal(bg, tbl.ID))
+					require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 				}
 				require.Zero(t, e.count(keys.KindRow))
 				for _, g := range e.host.Groups() {
@@ -165,7 +165,7 @@ func TestAppendToReleasedShard(t *testing.T) {
 				add(vector.MaxRows)
 			}
 			for range 3 {
-				require.NoError(t, e.db.Seal(bg, tbl.ID))
+				require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 			}
 			add(1)    // a version
 			add(2000) // a part
@@ -202,7 +202,7 @@ func TestSegmentsStay(t *testing.T) {
 	var others sync.WaitGroup
 	others.Go(func() {
 		for ctx.Err() == nil {
-			e.db.emptied.Record(tbl.Storage() + 256)
+			e.db.Leaders.Emptied.Record(tbl.Storage() + 256)
 			time.Sleep(200 * time.Microsecond)
 		}
 	})
@@ -211,7 +211,7 @@ func TestSegmentsStay(t *testing.T) {
 		some := []row{{i * 1e6, i, "a", i}, {i * 1e6, i, "b", i}}
 		e.insert(tbl, some...)
 		rows = append(rows, some...)
-		if err := e.db.Seal(bg, tbl.ID); !errors.Is(err, ErrTableGone) {
+		if err := e.db.Leaders.Seal(bg, tbl.ID); !errors.Is(err, ErrTableGone) {
 			require.NoError(t, err)
 		}
 	}
@@ -219,7 +219,7 @@ func TestSegmentsStay(t *testing.T) {
 	others.Wait()
 	require.Equal(t, rows, e.all(tbl))
 	for range 2 {
-		require.NoError(t, e.db.Seal(bg, tbl.ID))
+		require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	}
 
 	far := row{1000e6, 1, "far", 1} // in another block
@@ -244,7 +244,7 @@ func TestSegmentsStay(t *testing.T) {
 		require.NoError(t, b.Close())
 	}
 	put(func(v []byte) []byte { return append([]byte{0}, v...) })
-	_, err := e.db.DropSlices(bg, tbl.ID, e.catalog.Table, 900e6, 1100e6)
+	_, err := e.db.Retention.DropSlices(bg, tbl.ID, e.catalog.Table, 900e6, 1100e6)
 	require.NoError(t, err)
 	put(func(v []byte) []byte { return v })
 	require.Equal(t, rows, e.all(tbl))
@@ -256,7 +256,7 @@ func TestSegmentOfNothing(t *testing.T) {
 	tbl := e.table(nil)
 	e.insert(tbl, row{1, 1, "a", 1}, row{1, 2, "a", 2}, row{1, 3, "a", 3})
 	for range 2 {
-		require.NoError(t, e.db.Seal(bg, tbl.ID))
+		require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	}
 	require.NotZero(t, e.count(keys.KindSegment))
 	tx := e.begin(ReadCommitted)
@@ -264,7 +264,7 @@ func TestSegmentOfNothing(t *testing.T) {
 	require.NoError(t, tx.Delete(bg, tbl, locatorsOf(rows), vector.Rows{N: len(rows)}, batchOf(rowsOf(rows))))
 	require.NoError(t, tx.Commit(bg))
 	for range 2 {
-		require.NoError(t, e.db.Seal(bg, tbl.ID))
+		require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	}
 	require.Zero(t, e.count(keys.KindSegment))
 	require.Zero(t, e.count(keys.KindColumn))
@@ -283,7 +283,7 @@ func TestReleasedRowsRemoved(t *testing.T) {
 	e.insert(tbl, rows...)
 	seal := func() {
 		for range 3 {
-			require.NoError(t, e.db.Seal(bg, tbl.ID))
+			require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 		}
 	}
 	seal()
@@ -293,7 +293,7 @@ func TestReleasedRowsRemoved(t *testing.T) {
 	require.NoError(t, tx.Delete(bg, tbl, locatorsOf(all), vector.Rows{N: len(all)}, batchOf(rowsOf(all))))
 	require.NoError(t, tx.Commit(bg))
 	require.Empty(t, e.all(tbl))
-	_, err := e.db.Collect(bg)
+	_, err := e.db.Garbage.Collect(bg)
 	require.NoError(t, err)
 	require.Equal(t, 1, e.count(keys.KindPart))
 	require.Empty(t, e.all(tbl))

@@ -39,7 +39,7 @@ func TestReorderSealedRows(t *testing.T) {
 		rows = append(rows, row{i, i, string(rune('a' + i%7)), i})
 	}
 	e.insert(unsorted, rows...)
-	require.NoError(t, e.db.Seal(bg, unsorted.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, unsorted.ID))
 
 	sorted := unsorted.Clone()
 	sorted.OrderBy = []int{2, 0}
@@ -53,7 +53,7 @@ func TestReorderSealedRows(t *testing.T) {
 	e.insert(sorted, rows[3000])
 	require.Equal(t, rows, e.all(unsorted))
 	require.Equal(t, rows, e.all(sorted))
-	require.NoError(t, e.db.Seal(bg, sorted.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, sorted.ID))
 	require.Equal(t, rows, e.all(sorted))
 	require.Empty(t, e.check(sorted))
 }
@@ -78,7 +78,7 @@ func TestSortInSeveralPasses(t *testing.T) {
 	for some := range slices.Chunk(rows, 500) {
 		e.insert(tbl, some...)
 	}
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 
 	var got, want []int64
 	e.scan(read.Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m read.Morsel, out []vector.Vector) {
@@ -102,7 +102,7 @@ func TestReorderShardsLeftUnsorted(t *testing.T) {
 		rows = append(rows, row{i, i, string(rune('a' + i%7)), i})
 	}
 	e.insert(tbl, rows...)
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 
 	ids := map[segment.ID]bool{}
 	e.scan(read.Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m read.Morsel, _ []vector.Vector) {
@@ -124,9 +124,9 @@ func TestReorderShardsLeftUnsorted(t *testing.T) {
 	}
 	require.Zero(t, e.sortedRows(tbl))
 
-	e.db.sealer.Close()
+	e.db.Leaders.Sealer.Close()
 	e.db.startSealer() // the old one has cached the headers
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	require.Equal(t, len(rows), e.sortedRows(tbl))
 	require.ElementsMatch(t, rows, e.all(tbl))
 	require.Empty(t, e.check(tbl))
@@ -144,7 +144,7 @@ func TestSortedRowIDsAreCompact(t *testing.T) {
 	for some := range slices.Chunk(rows, 200) {
 		e.insert(tbl, some...)
 	}
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 
 	var id segment.ID
 	e.scan(read.Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m read.Morsel, _ []vector.Vector) { id, _ = m.Segment() })

@@ -2,9 +2,6 @@ package txn
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"time"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -17,21 +14,11 @@ import (
 // startSealer starts the background job that packs idle shards and writes their segments.
 func (db *DB) startSealer() {
 	o := &db.opts
-	db.sealer = seal.Start(sealCoordinator{db}, seal.Options{
+	db.Leaders.Sealer = seal.Start(sealCoordinator{db}, seal.Options{
 		Data: o.Data, Logger: o.Logger, Quiet: o.SealQuiet, PackRows: o.packRows, SegmentRows: o.SealRows,
 		AddRows: o.sealAdded, GroupRows: o.groupRows, CompactRows: o.freedRows,
 		HotWrites: o.hotWrites, Admission: db.Admission(), IsTracked: db.isTracked,
 	})
-}
-
-// sealNow seals all that has changed in a table of a group; 0 stands for every table. quiet is
-// negative; see seal.Sealer.Pass.
-func (db *DB) sealNow(ctx context.Context, g *replica.Group, storage schema.TableID, quiet time.Duration) error {
-	err := db.sealer.Pass(ctx, g, quiet, storage)
-	if errors.Is(err, seal.ErrTableGone) {
-		return fmt.Errorf("%w: %w", ErrTableGone, err)
-	}
-	return err
 }
 
 // sealCoordinator implements seal.Coordinator.
@@ -40,9 +27,11 @@ type sealCoordinator struct{ db *DB }
 func (c sealCoordinator) Table(storage schema.TableID) *schema.Table { return c.db.opts.Table(storage) }
 func (c sealCoordinator) Codec(t *schema.Table) (*mvcc.Codec, error) { return c.db.codec(t) }
 func (c sealCoordinator) View() *cluster.View                        { return c.db.opts.Cluster.View() }
-func (c sealCoordinator) LedGroups() []*replica.Group                { return c.db.ledGroups() }
-func (c sealCoordinator) Dropped(storage schema.TableID) bool        { return c.db.gone.has(storage) }
-func (c sealCoordinator) CheckDiskSpace(g schema.GroupID) error      { return c.db.opts.Room(g) }
+
+func (c sealCoordinator) LedGroups() []*replica.Group { return c.db.Leaders.LedHere() }
+
+func (c sealCoordinator) Dropped(storage schema.TableID) bool   { return c.db.Leaders.Gone.Has(storage) }
+func (c sealCoordinator) CheckDiskSpace(g schema.GroupID) error { return c.db.opts.Room(g) }
 
 func (c sealCoordinator) Horizon(storage schema.TableID) schema.Timestamp {
 	return c.db.tableHorizon().Of(storage)
@@ -53,7 +42,7 @@ func (c sealCoordinator) CompactRows(ctx context.Context, storage schema.TableID
 	if len(c.db.opts.Cluster.View().Merged(storage)) > 0 { // merges have replaced the index entries too
 		kinds = append(kinds, keys.KindIndex)
 	}
-	return c.db.compact(ctx, storage, kinds...)
+	return c.db.Leaders.CompactKinds(ctx, storage, kinds...)
 }
 
 func (c sealCoordinator) BeginRead(ctx context.Context, g schema.GroupID, storage schema.TableID) (_ *seal.Read, err error) {
@@ -81,26 +70,10 @@ func (c sealCoordinator) BeginRead(ctx context.Context, g schema.GroupID, storag
 	snap := db.opts.Host.Rows().Snapshot(mark, func(id schema.GroupID) bool { return id == g }, 0, t.readTS)
 	return &seal.Read{
 		Snapshot: snap, Timestamp: t.readTS, Horizon: horizon,
-		Emptied: func(storage schema.TableID) bool { return db.emptied.Since(storage, t.moment) },
+		Emptied: func(storage schema.TableID) bool { return db.Leaders.Emptied.Since(storage, t.moment) },
 		End: func() error {
 			defer rollback()
 			return snap.Close()
 		},
 	}, nil
-}
-
-// compact makes this node's store rewrite some kinds of keys of a storage; 0 stands for every storage.
-func (db *DB) compact(ctx context.Context, id schema.TableID, kinds ...keys.Kind) error {
-	for _, g := range db.opts.Host.Groups() {
-		for _, kind := range kinds {
-			from, to := keys.KindBounds(g.ID(), kind)
-			if id != 0 {
-				from, to = keys.TableBounds(g.ID(), kind, id)
-			}
-			if err := db.opts.Data.Compact(ctx, from, to); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }

@@ -56,7 +56,7 @@ func TestSegments(t *testing.T) {
 			want := rowsOf(scan(t, old, read.Spec{Table: tbl}))
 			require.Len(t, want, len(rows))
 			require.Zero(t, e.segments(old, tbl))
-			require.NoError(t, e.db.Seal(bg, tbl.ID))
+			require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 			all := e.segments(old, tbl)
 			require.Positive(t, all)
 			require.Equal(t, want, rowsOf(scan(t, old, read.Spec{Table: tbl})))
@@ -75,7 +75,7 @@ func TestSegments(t *testing.T) {
 			require.Contains(t, rowsOf(scan(t, now, read.Spec{Table: tbl})), changed)
 			require.Equal(t, all-1, e.segments(old, tbl))
 			require.Equal(t, want, rowsOf(scan(t, old, read.Spec{Table: tbl})))
-			require.NoError(t, e.db.Seal(bg, tbl.ID))
+			require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 			require.NoError(t, now.Statement(bg))
 			require.Equal(t, all, e.segments(now, tbl))
 			require.Equal(t, all-1, e.segments(old, tbl), "the segment is newer than the snapshot")
@@ -89,7 +89,7 @@ func TestSegments(t *testing.T) {
 			require.NoError(t, now.Rollback(bg))
 
 			// After TRUNCATE nothing of it is left, for new rows of the same places either.
-			require.NoError(t, e.db.Truncate(bg, tbl))
+			require.NoError(t, e.db.Shards.Truncate(bg, tbl))
 			e.insert(tbl, rows[:10]...)
 			require.Len(t, e.all(tbl), 10)
 		})
@@ -125,7 +125,7 @@ func TestSums(t *testing.T) {
 		return packed
 	}
 	require.Zero(t, compare())
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	require.Positive(t, compare())
 	e.changeOne(tbl, 3000)
 	compare() // from segments, or from what they become
@@ -141,7 +141,7 @@ func TestSortedShardsOfOneSlice(t *testing.T) {
 		rows = append(rows, row{i, i, "a", i})
 	}
 	e.insert(tbl, rows...)
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	tx := e.begin(ReadCommitted)
 	read, err := readInOrder(tx, read.Spec{Table: tbl, Order: read.Order{By: read.SliceOrder}})
 	require.NoError(t, err)
@@ -176,7 +176,7 @@ func TestSealSorts(t *testing.T) {
 			for some := range slices.Chunk(rows, 4000) {
 				e.insert(tbl, some...)
 			}
-			require.NoError(t, e.db.Seal(bg, tbl.ID))
+			require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 			var values []int64
 			e.scan(read.Spec{Table: tbl, Columns: []int{3}, Lo: math.MinInt64, Hi: math.MaxInt64}, func(m read.Morsel, out []vector.Vector) {
 				values = append(values, out[0].I64[:m.Rows()]...)
@@ -202,7 +202,7 @@ func TestChangesOfLargeShard(t *testing.T) {
 		require.NoError(t, tx.Insert(bg, tbl, batchOf(rows)))
 	}
 	require.NoError(t, tx.Commit(bg))
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	e.insert(tbl, row{1, 1, "b", 1})
 	tx = e.begin(ReadCommitted)
 	gone := scan(t, tx, read.Spec{Table: tbl})[:1]
@@ -219,7 +219,7 @@ func TestSegmentOfOlderColumns(t *testing.T) {
 	e := newEnv(t, func(o *Options) { o.SealQuiet = -1 })
 	tbl := e.table(nil)
 	e.insert(tbl, row{1, 1, "a", 1}, row{2, 2, "b", 2})
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	tx := e.begin(ReadCommitted)
 	read := func(tbl *schema.Table, column int) (segments int, values []vector.Datum) {
 		sc, err := tx.Scan(bg, read.Spec{Table: tbl, Columns: []int{column}, Lo: -1 << 62, Hi: 1 << 62})
@@ -283,23 +283,23 @@ func TestSealPastFailure(t *testing.T) {
 	require.NoError(t, e.data.Apply(batch))
 	require.NoError(t, batch.Close())
 
-	err = e.db.Seal(bg, 0)
+	err = e.db.Leaders.Seal(bg, 0)
 	require.ErrorContains(t, err, fmt.Sprintf("table %d: ", broken.ID))
 	tx := e.begin(ReadCommitted)
 	require.EqualValues(t, 1, e.segments(tx, sound))
 
 	// In the background it is left alone, for longer each time.
 	var wait time.Duration
-	for id, f := range e.db.sealer.Status().Failed {
+	for id, f := range e.db.Leaders.Sealer.Status().Failed {
 		require.Equal(t, broken.ID, id.Table)
 		wait = f
 	}
 	require.Equal(t, seal.FirstRetry, wait)
 	for _, g := range e.host.Groups() {
-		require.NoError(t, e.db.sealer.Pass(bg, g, 0, 0))
+		require.NoError(t, e.db.Leaders.Sealer.Pass(bg, g, 0, 0))
 	}
-	require.Error(t, e.db.Seal(bg, broken.ID))
-	for _, f := range e.db.sealer.Status().Failed {
+	require.Error(t, e.db.Leaders.Seal(bg, broken.ID))
+	for _, f := range e.db.Leaders.Sealer.Status().Failed {
 		require.Equal(t, 2*seal.FirstRetry, f)
 	}
 }
@@ -336,7 +336,7 @@ func TestRoomOfSealedRows(t *testing.T) {
 		require.NoError(t, tx.Insert(bg, tbl, flightBatch(at, 4000)))
 	}
 	require.NoError(t, tx.Commit(bg))
-	require.NoError(t, errors.Join(e.db.settle(bg, e.db.allGroups()), e.data.Flush()))
+	require.NoError(t, errors.Join(e.db.Leaders.AwaitCommits(bg, e.db.Leaders.AllGroups(), 0), e.data.Flush()))
 	loaded, err := e.host.Size(tbl.Storage())
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
@@ -364,17 +364,17 @@ func TestDropBesideSealer(t *testing.T) {
 		return it.SeekGE(from) && bytes.Compare(it.Key(), to) < 0
 	}
 	dropped := false
-	err := e.db.Seal(asked{bg, func() {
+	err := e.db.Leaders.Seal(asked{bg, func() {
 		if !dropped && written() {
 			dropped = true
-			require.NoError(t, errors.Join(e.catalog.DropTable(bg, tbl.ID), e.db.DropTable(bg, tbl.ID)))
+			require.NoError(t, errors.Join(e.catalog.DropTable(bg, tbl.ID), e.db.Shards.DropTable(bg, tbl.ID)))
 		}
 	}}, tbl.ID)
 	require.ErrorIs(t, err, ErrTableGone)
 	none := func(schema.TableID) bool { return false }
 	require.NoError(t, e.db.CheckStorages(none, func(err error) { t.Error(err) }))
-	require.NoError(t, e.db.Seal(bg, 0))
-	require.Zero(t, e.db.sealer.Status().CachedHeaders)
+	require.NoError(t, e.db.Leaders.Seal(bg, 0))
+	require.Zero(t, e.db.Leaders.Sealer.Status().CachedHeaders)
 }
 
 // asked is a context that calls f whenever it is asked whether it has ended.
@@ -397,7 +397,7 @@ func TestSegmentLimit(t *testing.T) {
 		e.insert(tbl, make([]row, vector.MaxRows)...)
 	}
 	e.insert(tbl, row{ts: tbl.Width})
-	require.NoError(t, e.db.Pack(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Pack(bg, tbl.ID))
 	tx := e.begin(ReadCommitted)
 	defer func() { require.NoError(t, tx.Rollback(bg)) }()
 	require.EqualValues(t, 1, e.segments(tx, tbl))
@@ -417,7 +417,7 @@ func TestFewChangesKeepSegment(t *testing.T) {
 		require.Len(t, e.all(tbl), to)
 		time.Sleep(2 * time.Millisecond) // timestamps count milliseconds
 		for _, g := range e.host.Groups() {
-			require.NoError(t, e.db.sealer.Pass(bg, g, 0, tbl.ID))
+			require.NoError(t, e.db.Leaders.Sealer.Pass(bg, g, 0, tbl.ID))
 			require.NoError(t, segment.List(e.data.Reader(), g.ID(), tbl.ID, func(_ segment.ID, h *segment.Header) { sealed += int(h.Shards[0].Rows) }))
 		}
 		return sealed

@@ -112,7 +112,7 @@ func TestSeekRuns(t *testing.T) {
 				e.insert(tbl, some...)
 			}
 			e.read(tbl, nil, func(read.Morsel) {}) // waits until all groups have the commits
-			require.NoError(t, e.db.Seal(bg, tbl.ID))
+			require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 
 			for range 100 {
 				s := read.Spec{Table: tbl, Columns: []int{3, 0}, Lo: r.Int64N(2e6) / 1e4 * 1e4}
@@ -163,7 +163,7 @@ func TestSeekRunsOfDistantSeries(t *testing.T) {
 		e.insert(tbl, some...)
 	}
 	e.read(tbl, nil, func(read.Morsel) {}) // waits until all groups have the commits
-	require.NoError(t, e.db.Seal(bg, tbl.ID))
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 
 	ids := []int{0, 4, 8}
 	s := read.Spec{Table: tbl, Columns: []int{3, 0, 1}, Lo: 100, Hi: 100 + colscan.OwnMorselRows}

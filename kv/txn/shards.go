@@ -17,8 +17,6 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/meta/cluster"
-	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -111,7 +109,7 @@ func (w *table) recordSlices(ctx context.Context) error {
 	db := w.t.db
 	rev, err := db.opts.Cluster.CreateShards(ctx, w.tbl, slices.Collect(maps.Keys(w.route.newSlices)), 0)
 	if err != nil {
-		return createError(err)
+		return txnerr.FromMetadata(err)
 	}
 	w.route.merged, w.route.newSlices = db.opts.Cluster.View().Merged(w.tbl.Storage()), nil
 	return db.announce(ctx, rev)
@@ -225,7 +223,7 @@ func (db *DB) openShards(ctx context.Context, tbl *schema.Table, ids []schema.Sh
 	}
 	if len(want) > 0 {
 		if _, err := db.opts.Cluster.CreateShards(ctx, tbl, want, beside); err != nil {
-			return nil, createError(err)
+			return nil, txnerr.FromMetadata(err)
 		}
 		view = db.opts.Cluster.View()
 	}
@@ -270,16 +268,6 @@ func (db *DB) openShards(ctx context.Context, tbl *schema.Table, ids []schema.Sh
 	}
 	db.states.set(schema.ShardOpen, fresh...)
 	return shards, nil
-}
-
-func createError(err error) error {
-	switch {
-	case errors.Is(err, cluster.ErrNoTable), errors.Is(err, cluster.ErrLayout), errors.Is(err, cluster.ErrDropping):
-		return errors.Join(ErrTableGone, err)
-	case errors.Is(err, cluster.ErrNoGroup), errors.Is(err, etcd.ErrNotManager), errors.Is(err, etcd.ErrUnavailable):
-		return errors.Join(ErrNoGroup, err)
-	}
-	return txnerr.FromGroup(err)
 }
 
 // stateKeeper tells the metadata which shards are open and full, a little later and

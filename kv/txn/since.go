@@ -51,7 +51,7 @@ func (c ChangeSet) Newest() schema.Timestamp {
 // The result may include unchanged times and commits that the statement does not see. It leaves out
 // two kinds of change, which the caller must detect by other means:
 //
-//   - TRUNCATE and rewrites give the table a new storage ID. Only DB.Truncate, which serves
+//   - TRUNCATE and rewrites give the table a new storage ID. Only DB.Shards.Truncate, which serves
 //     temporary tables, keeps the ID.
 //   - Expire and DropSlices remove whole slices; see StoredRanges. If a later write creates such a
 //     slice again, that write is reported like any other.

@@ -123,7 +123,7 @@ func TestChangedSinceIsFinerThanAShard(t *testing.T) {
 		}
 		e.insert(tbl, row{100, 1, "a", 1}, row{200, 2, "a", 2}, row{300, 3, "a", 3})
 		since := e.timestamp()
-		e.must(e.db.Seal(bg, tbl.ID))
+		e.must(e.db.Leaders.Seal(bg, tbl.ID))
 		require.Empty(t, e.changedSince(tbl, since), shape.name)
 
 		e.insert(tbl, row{400, 4, "a", 4})
@@ -231,7 +231,7 @@ func TestChangedRowsOutliveTheLog(t *testing.T) {
 	changes := func(of *schema.Table) read.RowChanges {
 		tx := e.begin(ReadCommitted)
 		defer func() { e.must(tx.Rollback(bg)) }()
-		_, err := e.db.Collect(bg)
+		_, err := e.db.Garbage.Collect(bg)
 		e.must(err)
 		c, err := tx.ChangedRows(bg, of, []int{1}, since)
 		e.must(err)

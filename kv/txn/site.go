@@ -32,7 +32,7 @@ func (db *DB) initReadPath() {
 	}
 	db.local = localscan.Env{
 		Host: o.Host, Data: o.Data, View: o.Cluster.View, Table: o.Table, Codec: db.codec,
-		Dropped: db.gone.has, IsIndexDropped: db.gone.hasIndex, IsFormerAt: db.isFormerAt, Shared: db.shared, UnitShards: o.UnitShards, LookupRows: o.lookupRows,
+		Dropped: db.Leaders.Gone.Has, IsIndexDropped: db.Leaders.Gone.HasIndex, Shared: db.shared, UnitShards: o.UnitShards, LookupRows: o.lookupRows,
 		Columns: colscan.Env{
 			Group: db.local.Group, Changes: colscan.NewChangeCache(o.Data), SearchRows: o.searchRows,
 		},
@@ -106,7 +106,7 @@ func (s site) Verify(ctx context.Context, p read.Point, mark store.Mark, groups 
 		return nil
 	}
 	switch t := db.opts.Table(p.Storage); {
-	case t == nil && !db.isFormerAt(p.Storage, p.At, p.Past), t != nil && p.Index != 0 && t.Index(p.Index) == nil:
+	case t == nil && !db.Shards.IsFormerAt(p.Storage, p.At, p.Past), t != nil && p.Index != 0 && t.Index(p.Index) == nil:
 		return ErrTableGone
 	}
 	return nil

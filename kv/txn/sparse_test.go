@@ -42,7 +42,7 @@ func TestSparseScan(t *testing.T) {
 			require.True(t, slices.Equal(rows, inOrder))
 			require.NoError(t, tx.Commit(bg))
 
-			require.NoError(t, e.db.Seal(bg, tbl.ID))
+			require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 			require.True(t, slices.Equal(rows, e.all(tbl)))
 
 			tx = e.begin(ReadCommitted)
@@ -68,7 +68,7 @@ func TestSparseScan(t *testing.T) {
 			}
 			more = append(more, row{vector.TimeNegInfinity, 1, "c", 1}, row{vector.TimeInfinity, 1, "c", 1})
 			e.insert(tbl, more...)
-			require.NoError(t, e.db.Seal(bg, tbl.ID))
+			require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 			late := []row{{rows[4].ts, 6000, "d", 1}, {rows[5].ts + tbl.Width, 6000, "d", 1}, {rows[900].ts, 6000, "d", 1}}
 			e.insert(tbl, late...)
 			want := slices.SortedFunc(slices.Values(slices.Concat(rows, more, late)), compareRows)
@@ -93,7 +93,7 @@ func TestSparseOrderAndIndex(t *testing.T) {
 	tbl := e.table(func(tbl *schema.Table) { tbl.Indexes = testIndexes()[:1] })
 	rows := sparseRows(2048)
 	e.insert(tbl, rows...)
-	require.NoError(t, e.db.CatchUp(bg))
+	require.NoError(t, e.db.Leaders.CatchUp(bg))
 	counts := []cluster.ShardCount{{ID: schema.ShardID{Table: tbl.ID}, Rows: int64(len(rows))}}
 	require.NoError(t, e.cluster.ReportGroup(bg, &cluster.GroupStatus{Group: 1, Leader: 1, Term: 1, Shards: counts}))
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/garbage"
 	"github.com/dejaq/fasti/kv/internal/localscan"
 	"github.com/dejaq/fasti/kv/internal/readset"
 	"github.com/dejaq/fasti/kv/internal/remotescan"
@@ -69,7 +70,7 @@ type Txn struct {
 	// for it; barriers are the groups that have all of it.
 	readTS schema.Timestamp
 	view   *cluster.View
-	// moment and changes are when the statement began, for DB.emptied and tablelock.Manager.Changed.
+	// moment and changes are when the statement began, for Leaders.Emptied and tablelock.Manager.Changed.
 	moment   uint64
 	changes  uint64
 	barriers localscan.Barriers
@@ -125,7 +126,7 @@ type Txn struct {
 
 	// indexes are those that the transaction has built, or whose table it may have changed: some may be
 	// in no descriptor when it is over.
-	indexes []tableIndex
+	indexes []garbage.Index
 
 	nesting nesting
 
@@ -187,7 +188,7 @@ func (t *Txn) Statement(ctx context.Context) error {
 		clear(w.arbiters)
 	}
 	t.changes = t.db.tables.Changed.Now()
-	moment := t.db.emptied.Now()
+	moment := t.db.Leaders.Emptied.Now()
 	if t.isolation == RepeatableRead && t.readTS != 0 {
 		// The snapshot may lie between another node's change of the catalog and the commit of its rows.
 		// Only a finished decision tells that those rows are too new; without it they seem to be missing.
@@ -288,7 +289,7 @@ func (t *Txn) ReadAt(ctx context.Context, at schema.Timestamp) error {
 	}
 	t.isolation, t.readTS, t.present, t.past = RepeatableRead, at, now, at != now
 	t.pastChecked = new(sync.Map)
-	t.view, t.moment = view, t.db.emptied.Now()
+	t.view, t.moment = view, t.db.Leaders.Emptied.Now()
 	return nil
 }
 
@@ -299,7 +300,7 @@ func (t *Txn) checkTable(tbl *schema.Table) error {
 		return errUndecided
 	}
 	err := t.db.local.CheckTable(tbl, t.readTS, t.past)
-	if err == nil && t.db.emptied.Since(id, t.moment) {
+	if err == nil && t.db.Leaders.Emptied.Since(id, t.moment) {
 		return ErrTableGone
 	}
 	return err
@@ -495,11 +496,11 @@ func (t *Txn) ChangeTable(ctx context.Context, storage schema.TableID) error {
 	err := t.LockTable(ctx, storage, tablelock.AccessExclusive, true)
 	if tbl := t.db.opts.Table(storage); err == nil && tbl != nil {
 		for i := range tbl.Indexes {
-			t.indexes = append(t.indexes, tableIndex{storage, tbl.Indexes[i].ID})
+			t.indexes = append(t.indexes, garbage.Index{Storage: storage, ID: tbl.Indexes[i].ID})
 		}
 		// A rewrite or a new index must not take over dropped rows. But a trim that fails must not keep the
 		// table from being dropped.
-		if failure := t.db.trimExpired(ctx, storage); failure != nil {
+		if failure := t.db.Retention.Trim(ctx, storage); failure != nil {
 			t.db.opts.Logger.Warn("failed to delete the rows of dropped slices", slog.String("table", tbl.Name), slog.Any("error", failure))
 			err = context.Cause(ctx)
 		}
@@ -507,8 +508,8 @@ func (t *Txn) ChangeTable(ctx context.Context, storage schema.TableID) error {
 	if err != nil || t.isolation == ReadCommitted || t.readTS == 0 {
 		return err
 	}
-	groups := t.db.groupsOf(storage)
-	if err := t.db.settleStorage(ctx, groups, storage); err != nil {
+	groups := t.db.Leaders.GroupsOf(storage)
+	if err := t.db.Leaders.AwaitCommits(ctx, groups, storage); err != nil {
 		return err
 	}
 	return remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
@@ -572,7 +573,7 @@ func (t *Txn) lockTable(ctx context.Context, storage schema.TableID, m tablelock
 		t.locks.Session = t.Session.Or(t.id)
 	}
 	err := t.db.lockEverywhere(ctx, &t.locks, storage, m, level, wait)
-	if err == nil && t.db.gone.has(storage) {
+	if err == nil && t.db.Leaders.Gone.Has(storage) {
 		t.db.unlockTables(&t.locks, func(h tablelock.Held) bool { return h.Storage == storage })
 		err = ErrTableGone
 	}
@@ -681,9 +682,12 @@ func (t *Txn) end() {
 	if t.registered {
 		t.db.unregister(t.id)
 	}
-	t.db.disuse(t.indexes)
+	t.db.Garbage.Release(t.indexes)
 	for _, w := range t.tables {
 		w.release()
 	}
 	t.tables, t.view, t.locked, t.indexes = nil, nil, nil, nil
 }
+
+// HasWritten reports whether the transaction may have written a storage.
+func (t *Txn) HasWritten(storage schema.TableID) bool { return t.tables[storage] != nil }

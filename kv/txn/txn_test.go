@@ -342,7 +342,7 @@ func TestTruncateDrop(t *testing.T) {
 	tx := e.begin(ReadCommitted)
 	require.NoError(t, tx.Insert(bg, tbl, batchOf([]row{{0, 3, "c", 3}})))
 	done := make(chan error, 1)
-	go func() { done <- e.db.Truncate(bg, tbl) }()
+	go func() { done <- e.db.Shards.Truncate(bg, tbl) }()
 	select {
 	case <-done:
 		t.Fatal("did not wait")
@@ -366,7 +366,7 @@ func TestTruncateDrop(t *testing.T) {
 	require.NoError(t, e.db.Recover(bg, func(schema.TableID) bool { return true }))
 	require.Empty(t, e.all(tbl))
 	e.insert(tbl, row{0, 4, "d", 4})
-	require.ErrorContains(t, e.db.DropTable(bg, tbl.ID), "refusing to drop", "the catalog names the storage")
+	require.ErrorContains(t, e.db.Shards.DropTable(bg, tbl.ID), "refusing to drop", "the catalog names the storage")
 	require.Len(t, e.all(tbl), 1)
 
 	require.NoError(t, e.catalog.DropTable(bg, tbl.ID))

@@ -2,31 +2,42 @@ package txn
 
 import (
 	"context"
+	"errors"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/garbage"
+	"github.com/dejaq/fasti/kv/internal/maintain"
+	"github.com/dejaq/fasti/kv/internal/retention"
 	"github.com/dejaq/fasti/kv/internal/upkeep"
 	"github.com/dejaq/fasti/kv/layout"
-	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/tablelock"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// ShardCount returns how many shards a table has for its rows.
-func (db *DB) ShardCount(t *schema.Table) int { return db.opts.Cluster.View().ShardCount(t.Storage()) }
+// This file connects the DB with the packages that maintain its tables.
+
+// initUpkeep gives those packages what they need of the DB. It follows initReadPath.
+func (db *DB) initUpkeep() {
+	o := &db.opts
+	db.Leaders = maintain.Leaders{
+		Sites: &db.sites, Snapshot: db.pinNow, Sync: db.Sync, NeededRev: db.neededRev, EachNode: db.eachNode, IsClosed: db.closed.Load,
+		Beat: func(ctx context.Context) error { return db.beat(ctx, db.peers.heartbeat.Send) },
+	}
+	db.Shards = upkeep.NewShards(upkeepCoordinator{db}, upkeep.Options{Leaders: &db.Leaders, Cluster: o.Cluster, Former: o.Former})
+	db.Retention = retention.New(retention.Options{
+		Shards: db.Shards, Lock: db.lockForDrop, IsIndexing: db.Builds.Has, Derive: o.Derive, Halted: db.halted,
+		Begin: func() retention.Reader { return trimReader{db.Begin(RepeatableRead)} },
+	})
+	db.Garbage = garbage.New(garbage.Options{
+		Leaders: &db.Leaders, Interval: o.CollectInterval, Horizon: db.tableHorizon, LastRead: db.readers.last,
+		Tables: o.Tables, Tracked: o.Tracked, RemoveFormers: db.Shards.RemoveFormers, WithoutDDL: db.withoutDDL,
+	})
+	db.Leaders.Horizons, db.local.IsFormerAt = db.Garbage.Horizons, db.Shards.IsFormerAt
+}
 
 // upkeepCoordinator implements upkeep.Coordinator.
 type upkeepCoordinator struct{ db *DB }
-
-func (c upkeepCoordinator) View() *cluster.View                   { return c.db.opts.Cluster.View() }
-func (c upkeepCoordinator) Leader(id schema.GroupID) *route.Group { return c.db.leader(id) }
-
-func (c upkeepCoordinator) GroupsOf(storage schema.TableID) ([]*route.Group, error) {
-	if c.db.closed.Load() {
-		return nil, ErrClosed
-	}
-	return c.db.groupsOf(storage), nil
-}
 
 func (c upkeepCoordinator) BeginCensus(ctx context.Context, t *schema.Table) (*upkeep.Census, func(), error) {
 	tx := c.db.Begin(ReadCommitted)
@@ -48,14 +59,84 @@ func (c upkeepCoordinator) Lock(ctx context.Context, storage schema.TableID, lim
 	return func() { c.db.unlockTables(locks, tablelock.All) }, c.db.lockForUpkeep(ctx, locks, storage, limit)
 }
 
-func (c upkeepCoordinator) AwaitCommits(ctx context.Context, storage schema.TableID) error {
-	return c.db.settleStorage(ctx, c.db.groupsOf(storage), storage)
+func (c upkeepCoordinator) LockHere(ctx context.Context, storage schema.TableID) (func(), error) {
+	locks := c.db.newHolder()
+	return func() { c.db.unlockTables(locks, tablelock.All) }, c.db.tables.Lock(ctx, locks, storage, tablelock.AccessExclusive, 0, true)
 }
 
-func (c upkeepCoordinator) RemoveShards(ctx context.Context, storage schema.TableID, ids []schema.ShardID) error {
-	return c.db.removeShards(ctx, storage, ids)
+func (c upkeepCoordinator) Announce(ctx context.Context, rev int64) error {
+	return c.db.announce(ctx, rev)
 }
 
-func (c upkeepCoordinator) ClearSegments(ctx context.Context, storage schema.TableID) error {
-	return c.db.clearSegments(ctx, storage)
+func (c upkeepCoordinator) Horizon(id schema.TableID) schema.Timestamp {
+	return c.db.tableHorizon().Of(id)
+}
+func (c upkeepCoordinator) LiftHorizon(ctx context.Context) { _, _ = c.db.Horizon(ctx) }
+func (c upkeepCoordinator) ForgetStates(id schema.TableID)  { c.db.states.forget(id) }
+func (c upkeepCoordinator) ForgetCodec(id schema.TableID)   { c.db.codecs.Delete(id) }
+
+// withoutDDL is garbage.Options.WithoutDDL. DDL keeps writers out, so it is enough to lock as a writer.
+func (db *DB) withoutDDL(ctx context.Context, storage schema.TableID, f func()) (err error) {
+	tx := db.Begin(ReadCommitted)
+	defer func() { err = errors.Join(err, tx.Rollback(ctx)) }()
+	if tx.LockTable(ctx, storage, tablelock.RowExclusive, false) != nil || db.isInDoubt.Load() {
+		return ErrBusy
+	}
+	if err := tx.Statement(ctx); err != nil {
+		return err
+	}
+	f()
+	return nil
+}
+
+// pinNow is maintain.Leaders.Snapshot.
+func (db *DB) pinNow(ctx context.Context) (schema.Timestamp, func(), error) {
+	var holder Txn
+	db.readers.enter(&holder)
+	ts, err := db.Now(ctx)
+	if err != nil {
+		db.readers.leave(&holder)
+	}
+	return ts, func() { db.readers.leave(&holder) }, err
+}
+
+// newHolder returns a holder of table locks for work outside any transaction.
+func (db *DB) newHolder() *tablelock.Holder {
+	id := db.ids.Next()
+	return &tablelock.Holder{Session: replica.SessionID(0).Or(id), Txn: id}
+}
+
+// Recover finishes what dead coordinators have left halfway: it removes the shards of storages for
+// which exists is false, and those that were being dropped or had expired. It returns ErrBusy for
+// the tables of an unfinished decision.
+func (db *DB) Recover(ctx context.Context, exists func(schema.TableID) bool) error {
+	view := db.opts.Cluster.View()
+	isUndecided, err := db.undecidedStorages(ctx)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, id := range view.Tables() {
+		switch {
+		case isUndecided(id):
+			errs = append(errs, ErrBusy)
+		case !exists(id):
+			errs = append(errs, db.Shards.DropTable(ctx, id))
+		case view.IsRemovingShards(id) && db.isPublic(id): // a temporary table is its session's business
+			errs = append(errs, db.Shards.FinishRemoval(ctx, id))
+		}
+		if !isUndecided(id) && db.isPublic(id) && db.Retention.HasExpired(id) {
+			errs = append(errs, db.finishTrim(ctx, id))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// finishTrim is FinishDrop for Recover, which must not wait long for a table.
+func (db *DB) finishTrim(ctx context.Context, id schema.TableID) error {
+	err := db.FinishDrop(ctx, id, Locking{Timeout: tablelock.YieldTime})
+	if errors.Is(err, replica.ErrLockTimeout) || errors.Is(err, ErrTableGone) {
+		return ErrBusy
+	}
+	return err
 }

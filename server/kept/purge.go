@@ -150,14 +150,14 @@ func (s *Service) drop(ctx context.Context, families []family) error {
 	var gone []schema.TableID
 	err := tx.CommitWith(ctx, func(ctx context.Context, with txn.With) (err error) {
 		gone, err = change.Commit(ctx, catalog.Rows(with))
-		s.DB.Retire(gone...)
+		s.DB.Shards.Retire(gone...)
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	for _, storage := range gone {
-		err = errors.Join(err, s.DB.DropTable(ctx, storage))
+		err = errors.Join(err, s.DB.Shards.DropTable(ctx, storage))
 	}
 	return err
 }

@@ -25,10 +25,11 @@ func (m *Monitor) Builds(ctx context.Context) (all []Build, silent []*NodeError)
 }
 
 func (m *Monitor) localBuilds(context.Context, struct{}) (list []Build, _ error) {
-	for _, b := range m.opts.DB.Builds() {
+	for _, b := range m.opts.DB.Builds.List() {
+		rows, isValidating := b.Progress()
 		list = append(list, Build{
 			PID: pidOf(b.Session), Table: b.Table.ID, Storage: b.Table.Storage(), Index: b.Table.Indexes[0].ID,
-			Concurrent: b.Concurrent, Validating: b.Validating, Rows: b.Rows,
+			Concurrent: b.Concurrent, Validating: isValidating, Rows: rows,
 		})
 	}
 	return list, nil

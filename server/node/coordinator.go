@@ -312,8 +312,8 @@ func (n *Node) openEngine(c *coordinator, registry *settings.Registry, system *s
 		Workers: c.engine.Workers, Version: Version, Clock: c.engine.Clock, Statistics: samples.Of,
 	}
 	c.engine.Kept = n.newKeptService(c)
-	c.db.OnDrop(c.engine.Rollups.BeforeDrop)
-	c.db.FilterExpiry(c.engine.Rollups.Droppable)
+	c.db.Retention.OnDrop(c.engine.Rollups.BeforeDrop)
+	c.db.Retention.FilterExpiry(c.engine.Rollups.Droppable)
 }
 
 func (n *Node) openSessions(c *coordinator) {

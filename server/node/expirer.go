@@ -52,7 +52,7 @@ func (e *expirer) dropUnwrittenShards(ctx context.Context) {
 	before, tables := e.checked, e.tables()
 	e.checked = map[schema.TableID]int{}
 	for _, t := range tables {
-		shards := e.db.ShardCount(t)
+		shards := e.db.Shards.Cluster.View().ShardCount(t.Storage())
 		if shards == before[t.Storage()] {
 			e.checked[t.Storage()] = shards
 			continue

@@ -44,7 +44,7 @@ func (s *indexSweeper) run(ctx context.Context) {
 		if t.Temporary != 0 {
 			return true // it is dropped with its coordinator, and its locks are unknown here
 		}
-		err := s.c.db.ReleaseOrphanedIndexes(ctx, t)
+		err := s.c.db.Garbage.ReleaseOrphanedIndexes(ctx, t)
 		if failure == nil && !errors.Is(err, txn.ErrBusy) {
 			failure = err
 		}

@@ -26,7 +26,7 @@ func (n *Node) openJobs(c *coordinator) {
 	})
 	s.Register(schema.JobRetention, func(ctx context.Context, t *schema.Table) error { return n.applyRetention(ctx, c, t) })
 	// Packing also sorts the rows by the table's order.
-	pack := func(ctx context.Context, t *schema.Table) error { return c.db.Pack(ctx, t.Storage()) }
+	pack := func(ctx context.Context, t *schema.Table) error { return c.db.Leaders.Pack(ctx, t.Storage()) }
 	s.Register(schema.JobCompression, pack)
 	s.Register(schema.JobReorder, pack)
 	s.Register(schema.JobRefresh, c.engine.Rollups.Maintain)
@@ -45,7 +45,7 @@ func (n *Node) applyRetention(ctx context.Context, c *coordinator, t *schema.Tab
 	if err != nil {
 		return err
 	}
-	dropped, err := c.db.Expire(ctx, t.ID, c.catalog.Table, now)
+	dropped, err := c.db.Retention.Expire(ctx, t.ID, c.catalog.Table, now)
 	if errors.Is(err, txn.ErrBusy) {
 		return sqlerr.New(sqlerr.LockNotAvailable, "could not drop old slices of \"%s\": it is being written", t.Name)
 	}

@@ -43,7 +43,7 @@ func (b bestCopies) consider(p *plan, group schema.GroupID, shards []replica.Sha
 func (r *repair) settleMoves(ctx context.Context) error {
 	view, best := r.node.Cluster.View(), bestCopies{}
 	// A transaction that is still prepared may be all that makes one copy newer than the other.
-	if err := r.node.DB.CatchUp(ctx); err != nil {
+	if err := r.node.DB.Leaders.CatchUp(ctx); err != nil {
 		return err
 	}
 	// The metadata may be from before the level rose, so only the groups know whether shards have moved.
@@ -75,7 +75,7 @@ func (r *repair) settleMoves(ctx context.Context) error {
 			return err
 		}
 		for _, id := range slices.Sorted(maps.Keys(tables)) {
-			if err := r.node.DB.ClearSegments(ctx, g.ID(), id); err != nil {
+			if err := r.node.DB.Leaders.ClearSegmentsIn(ctx, g.ID(), id); err != nil {
 				return err
 			}
 		}

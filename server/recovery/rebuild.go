@@ -50,7 +50,7 @@ func (r *repair) hasEntries(t *schema.Table) bool {
 }
 
 func (r *repair) indexesAgree(ctx context.Context, view *catalog.View, t *schema.Table) (agree bool, err error) {
-	if err := r.node.DB.CatchUpWith(ctx, t.Storage()); err != nil {
+	if err := r.node.DB.Leaders.CatchUpWith(ctx, t.Storage()); err != nil {
 		return false, err
 	}
 	derive, end, err := r.node.Derive(ctx, view, t)

@@ -273,14 +273,14 @@ func (r *repair) alter(ctx context.Context, table *schema.Table, edit func(*cata
 			unused, _ = change.Rollback(db.Halted()) // the janitor removes what this leaves
 		}
 		for _, id := range unused {
-			err = errors.Join(err, db.DropTable(db.Halted(), id))
+			err = errors.Join(err, db.Shards.DropTable(db.Halted(), id))
 		}
 	}()
 	tx.Timeout = lockTimeout
 	if err := tx.LockTable(ctx, table.Storage(), tablelock.Exclusive, true); err != nil {
 		return false, fmt.Errorf("wait for the transactions that write the table: %w", err)
 	}
-	if err := errors.Join(db.CatchUpWith(ctx, table.Storage()), change.Refresh(ctx)); err != nil {
+	if err := errors.Join(db.Leaders.CatchUpWith(ctx, table.Storage()), change.Refresh(ctx)); err != nil {
 		return false, err
 	}
 	t := change.View().Stored(table.Storage())
@@ -299,7 +299,7 @@ func (r *repair) alter(ctx context.Context, table *schema.Table, edit func(*cata
 	}
 	return true, tx.CommitWith(ctx, func(ctx context.Context, with txn.With) (err error) {
 		unused, err = change.Commit(ctx, catalog.Rows(with))
-		db.Retire(unused...)
+		db.Shards.Retire(unused...)
 		return err
 	})
 }

@@ -27,7 +27,7 @@ func Follows(view *catalog.View, t *schema.Table) bool {
 	return len(affectedBy(view, t)) > 0 || len(Joiners(view, t)) > 0
 }
 
-// Droppable is a txn.DropFilter. It holds back each slice that shares a bucket with times outside
+// Droppable is for DB.Retention.FilterExpiry. It holds back each slice that shares a bucket with times outside
 // [from, before), because freezing that bucket would hide changes of rows that stay.
 func (s *Service) Droppable(t *schema.Table, from, before int64, shards []schema.ShardID) []schema.ShardID {
 	view := s.Catalog.View()
@@ -69,18 +69,18 @@ func (s *Service) describeDrop(t *schema.Table, shards []schema.ShardID) *drop {
 			first, end = min(first, id.Start), max(end, t.SliceEnd(id.Start))
 		}
 	}
-	d.times, d.keepsOlder = d.times.union(), slices.ContainsFunc(s.DB.Slices(t, math.MinInt64, first), hasRows)
+	d.times, d.keepsOlder = d.times.union(), slices.ContainsFunc(s.DB.Retention.List(t, math.MinInt64, first), hasRows)
 	// A table that loses its oldest slices although they lie in the future does not go by the clock.
 	// It may hold a simulation, for example.
 	now := instantOf(t, s.Clock().UnixMicro())
-	hasOwnTime := t.UnitUnknown || first > now && !d.keepsOlder && slices.ContainsFunc(s.DB.Slices(t, end, math.MaxInt64), hasRows)
+	hasOwnTime := t.UnitUnknown || first > now && !d.keepsOlder && slices.ContainsFunc(s.DB.Retention.List(t, end, math.MaxInt64), hasRows)
 	if !hasOwnTime {
 		d.past = timesOf(t, math.MinInt64, now)
 	}
 	return d
 }
 
-// BeforeDrop is a txn.DropHook. It makes the stored rows final where slices of t are about to go.
+// BeforeDrop is for DB.Retention.OnDrop. It makes the stored rows final where slices of t are about to go.
 // The first call refreshes them. The second, while nobody writes t, catches up and freezes them.
 func (s *Service) BeforeDrop(ctx context.Context, t *schema.Table, shards []schema.ShardID, locked bool) error {
 	// Creating a continuous aggregate locks its source, so the locked call finds all of them.

@@ -43,7 +43,7 @@ func collect(ctx context.Context, db *txn.DB, x *txn.Txn, t *schema.Table, repor
 		weight = int(min(max(largeTableWeight, bytes/max(reported, 1)/bytesPerWeight), maxWeight))
 	}
 	if t.Sliced() && weight > 1 {
-		for _, shard := range db.Slices(t, math.MinInt64, math.MaxInt64) {
+		for _, shard := range db.Retention.List(t, math.MinInt64, math.MaxInt64) {
 			if shard.Start != math.MinInt64 && shard.Start != math.MaxInt64 { // the slices of ±infinity
 				starts = append(starts, shard.Start)
 			}

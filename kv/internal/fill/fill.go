@@ -16,6 +16,8 @@ import (
 const (
 	// MaxBytes is the most that a Filler writes in one transaction, unless MaxTxnBytes is lower.
 	MaxBytes = 64 << 20
+	// MaxJobs bounds the concurrent transactions of Fill.
+	MaxJobs = 8
 	// A draft is filled in rounds, after each of which it is packed. A round adds 1/roundShare to what has
 	// been written, but at least minRoundBytes. Its versions then take less space than the packed rows.
 	roundShare, minRoundBytes = 16, 4 << 20

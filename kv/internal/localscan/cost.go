@@ -7,10 +7,8 @@ import (
 
 	"github.com/dejaq/fasti/kv/internal/colscan"
 	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/segment"
-	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -260,27 +258,7 @@ func (sn *Snapshot) worthEntries(sc *Scan, set *ShardSet) (worth bool, err error
 
 // countEntries calls count for each entry of a unit, until it returns false.
 func (sn *Snapshot) countEntries(sc *Scan, u *read.Unit, count func() bool) error {
-	if !sn.Env.Host.Rows().IsBusy(u.Group, u.First) {
-		it, err := sn.Env.Data.NewIter(&store.IterOptions{LowerBound: u.From, UpperBound: u.To})
-		if err != nil {
-			return err
-		}
-		for ok := it.First(); ok && count(); {
-			ok = it.Next()
-		}
-		return it.Close()
-	}
-	s, err := mvcc.NewScanner(sn.Env.Host.Rows().Live(), sc.codec, sc.at, true)
-	if err != nil {
-		return err
-	}
-	s.Seek(u.From, u.To, nil)
-	for {
-		// An error only ends the count. The scan meets it again, and can say what is damaged.
-		if _, _, ok, err := s.NextEntry(); err != nil || !ok || !count() {
-			return s.Close()
-		}
-	}
+	return sn.Env.Host.Rows().CountEntries(sc.codec, sc.at, u.Group, u.First, u.From, u.To, count)
 }
 
 // worthTerms is worthEntries for an inverted index. It takes a rare term of each range for an

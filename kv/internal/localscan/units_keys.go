@@ -63,24 +63,24 @@ func (s *Scan) shardsOf(found *seeks, all []schema.Shard) []schema.Shard {
 	})
 }
 
-// joinRanges joins units, so that their rows share morsels: all of them, or else those whose shards are in
-// the directory. In a queue with the key (id, created) each range has one row, which is not worth a morsel.
+// joinRanges joins units, so that their rows share morsels: all of them, or else those whose shards
+// favor lookups. In a queue with the key (id, created) each range has one row, which is not worth a morsel.
 func (s *Scan) joinRanges(all bool) {
 	var joined []read.Unit
 	var shard schema.ShardID
-	inDirectory, unwritten := false, false
+	favorsLookups, unwritten := false, false
 	s.units = slices.DeleteFunc(s.units, func(u read.Unit) bool {
 		if !all && u.First != shard {
-			shard, inDirectory, unwritten = u.First, false, false
+			shard, favorsLookups, unwritten = u.First, false, false
 			if g := s.env.Host.Group(u.Group); g != nil {
 				st, ok := g.Shard(shard)
-				inDirectory, unwritten = g.IsBusy(shard), ok && st.LastTS == 0 && s.own[u.Group] == nil
+				favorsLookups, unwritten = g.Rows().FavorsLookups(u.Group, shard), ok && st.LastTS == 0 && s.own[u.Group] == nil
 			}
 		}
-		if all || inDirectory {
+		if all || favorsLookups {
 			joined = append(slices.Grow(joined, len(s.units)-len(joined)), u)
 		}
-		return all || inDirectory || unwritten
+		return all || favorsLookups || unwritten
 	})
 	for part := range slices.Chunk(joined, keysPerUnit) {
 		s.units = append(s.units, read.Unit{First: part[0].First, Last: part[len(part)-1].Last, Count: len(part), Ranges: part})

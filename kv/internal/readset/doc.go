@@ -1,6 +1,11 @@
 // Package readset records what a serializable transaction reads, and validates at commit that no
 // other transaction has changed it. docs/commit-protocol.md explains why that is correct.
 //
+// A serializable transaction reads at one timestamp and records its reads as spans: ranges of row
+// keys or index entries, with time bounds. The coordinator derives them from each scan's Spec, also
+// when another node runs the scan. A span names no shard, so it covers absent keys and shards that
+// do not exist yet.
+//
 // A Set holds spans of keys with time bounds (set.go). A Validator sends them to the leaders of the
 // groups (validator.go), which look for versions that are newer than the snapshot (leader.go).
 //

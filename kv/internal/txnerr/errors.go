@@ -6,6 +6,8 @@ import (
 
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -43,4 +45,15 @@ func FromGroup(err error) error {
 		return errors.Join(ErrTableGone, err)
 	}
 	return err
+}
+
+// FromMetadata is FromGroup for a change of the shards in the metadata.
+func FromMetadata(err error) error {
+	switch {
+	case errors.Is(err, cluster.ErrNoTable), errors.Is(err, cluster.ErrLayout), errors.Is(err, cluster.ErrDropping):
+		return errors.Join(ErrTableGone, err)
+	case errors.Is(err, cluster.ErrNoGroup), errors.Is(err, etcd.ErrNotManager), errors.Is(err, etcd.ErrUnavailable):
+		return errors.Join(ErrNoGroup, err)
+	}
+	return FromGroup(err)
 }

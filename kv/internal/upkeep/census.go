@@ -51,7 +51,7 @@ func (u *Shards) Census(ctx context.Context, t *schema.Table) (*Census, error) {
 	err = remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) (err error) {
 		from := schema.ShardID{Table: t.Storage(), Start: math.MinInt64}
 		for count := censusPage; count == censusPage && err == nil; {
-			err = u.node.Leader(groups[i]).Call(ctx, remotescan.Method(methodCensus), func(w *wire.Writer) {
+			err = u.Leaders.Sites.Router.Group(groups[i]).Call(ctx, remotescan.Method(methodCensus), func(w *wire.Writer) {
 				route.WriteShardID(w, from)
 				w.Uint(uint64(c.At))
 			}, func(r *wire.Reader) {

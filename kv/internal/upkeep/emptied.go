@@ -29,14 +29,14 @@ func (u *Shards) DropEmptied(ctx context.Context, t *schema.Table, candidates []
 	if unlock(); err != nil {
 		return err
 	}
-	return u.node.ClearSegments(ctx, t.Storage())
+	return u.Leaders.ClearSegments(ctx, t.Storage())
 }
 
 // removeIfEmptied is DropEmptied under the table's lock.
 func (u *Shards) removeIfEmptied(ctx context.Context, t *schema.Table, candidates []schema.ShardID, settled schema.Timestamp) error {
 	storage := t.Storage()
 	// A commit releases the lock before all of its groups have applied it.
-	if err := u.node.AwaitCommits(ctx, storage); err != nil {
+	if err := u.Leaders.AwaitCommits(ctx, u.Leaders.GroupsOf(storage), storage); err != nil {
 		return err
 	}
 	c, err := u.Census(ctx, t)
@@ -55,7 +55,7 @@ func (u *Shards) removeIfEmptied(ctx context.Context, t *schema.Table, candidate
 	if err := u.forgetPast(ctx, c, ids); err != nil {
 		return err
 	}
-	return u.node.RemoveShards(ctx, storage, ids)
+	return u.Remove(ctx, storage, ids)
 }
 
 // Removable returns those of a table's emptied shards that may be removed. The written shards of a slice
@@ -88,7 +88,7 @@ func (u *Shards) forgetPast(ctx context.Context, c *Census, ids []schema.ShardID
 	}
 	groups := slices.Collect(maps.Keys(newest))
 	return txnerr.FromGroup(remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
-		return u.node.Leader(groups[i]).Call(ctx, remotescan.Method(methodForget), func(w *wire.Writer) {
+		return u.Leaders.Sites.Router.Group(groups[i]).Call(ctx, remotescan.Method(methodForget), func(w *wire.Writer) {
 			w.Uint(uint64(ids[0].Table))
 			w.Uint(uint64(newest[groups[i]]))
 		}, nil)

@@ -35,24 +35,24 @@ func (u *Shards) DropUnwrittenShards(ctx context.Context, t *schema.Table) (remo
 	defer unlock()
 	// A commit releases the lock before all of its groups have applied it. Until they have, a shard
 	// with committed rows looks unwritten.
-	if err := u.node.AwaitCommits(ctx, storage); err != nil {
+	if err := u.Leaders.AwaitCommits(ctx, u.Leaders.GroupsOf(storage), storage); err != nil {
 		return 0, err
 	}
 	ids, err := u.unwrittenShards(ctx, storage)
 	if len(ids) == 0 || err != nil {
 		return 0, err
 	}
-	return len(ids), u.node.RemoveShards(ctx, storage, ids)
+	return len(ids), u.Remove(ctx, storage, ids)
 }
 
 // unwrittenShards returns the shards of a storage whose groups report that they have no commit. A
 // shard that its group does not report stays.
 func (u *Shards) unwrittenShards(ctx context.Context, storage schema.TableID) ([]schema.ShardID, error) {
 	unwritten := make(map[schema.ShardID]bool)
-	groups, err := u.node.GroupsOf(storage)
-	if err != nil {
-		return nil, err
+	if u.Leaders.IsClosed() {
+		return nil, txnerr.ErrClosed
 	}
+	groups := u.Leaders.GroupsOf(storage)
 	for _, g := range groups {
 		var ids []schema.ShardID
 		err := g.Call(ctx, remotescan.Method(methodUnwritten),
@@ -63,12 +63,12 @@ func (u *Shards) unwrittenShards(ctx context.Context, storage schema.TableID) ([
 		}
 		for _, id := range ids {
 			// The empty copy that a move has left behind says nothing about the shard.
-			if s, _ := u.node.View().Shard(id); s.Group == g.ID() {
+			if s, _ := u.Cluster.View().Shard(id); s.Group == g.ID() {
 				unwritten[id] = true
 			}
 		}
 	}
-	return removable(u.node.View(), storage, unwritten), nil
+	return removable(u.Cluster.View(), storage, unwritten), nil
 }
 
 // removable returns those of a table's empty shards that may be removed. The overflow numbers of a slice

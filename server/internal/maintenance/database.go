@@ -109,7 +109,7 @@ func purgeDroppedDatabase(r Session, database *schema.Object) {
 	late, _ := r.Engine.Monitor.SessionsIn(ctx, database.ID)
 	terminate(ctx, r, late)
 	storages, err := r.Engine.Catalog.PurgeDatabases(ctx)
-	r.Engine.DB.Retire(storages...)
+	r.Engine.DB.Shards.Retire(storages...)
 	if err != nil && !errors.Is(err, context.Canceled) {
 		r.Engine.Logger.Warn("failed to remove the contents of a dropped database; the manager will remove them",
 			slog.String("database", database.Name), slog.Any("error", err))

@@ -76,7 +76,7 @@ func Vacuum(ctx context.Context, r Session, st *ast.Vacuum) (tag string, err err
 			r.Notice(statement.Warning(sqlerr.Code(err), "old rows of \""+t.Name+"\" stay for now --- no other node confirms the time"))
 			continue
 		}
-		_, err = r.Engine.DB.Expire(ctx, t.ID, r.Engine.Catalog.Table, now)
+		_, err = r.Engine.DB.Retention.Expire(ctx, t.ID, r.Engine.Catalog.Table, now)
 		switch {
 		case errors.Is(err, txn.ErrBusy):
 			w := sqlerr.New(sqlerr.LockNotAvailable, "old rows of \"%s\" stay for now --- it is being written", t.Name)
@@ -86,7 +86,7 @@ func Vacuum(ctx context.Context, r Session, st *ast.Vacuum) (tag string, err err
 			return "", r.Translate(err)
 		}
 	}
-	if _, err := r.Engine.DB.Collect(ctx); err != nil {
+	if _, err := r.Engine.DB.Garbage.Collect(ctx); err != nil {
 		return "", r.Translate(err)
 	}
 	if err := tidyShards(ctx, r, expire); err != nil {
@@ -102,9 +102,9 @@ func Vacuum(ctx context.Context, r Session, st *ast.Vacuum) (tag string, err err
 		}
 	}
 	for _, id := range storages {
-		err := r.Engine.DB.Seal(ctx, id)
+		err := r.Engine.DB.Leaders.Seal(ctx, id)
 		if err == nil && slices.Contains(st.Options, "full") {
-			err = r.Engine.DB.Compact(ctx, id)
+			err = r.Engine.DB.Leaders.Compact(ctx, id)
 		}
 		if err != nil {
 			return "", r.Translate(err)
@@ -130,7 +130,7 @@ func tidyShards(ctx context.Context, r Session, tables []*schema.Table) error {
 
 // renewCounts has the planner know of the rows that are committed. That they cannot be told is no reason to fail.
 func renewCounts(ctx context.Context, r Session) error {
-	if err := r.Engine.DB.CatchUp(ctx); err != nil {
+	if err := r.Engine.DB.Leaders.CatchUp(ctx); err != nil {
 		return r.Translate(err)
 	}
 	if err := r.Engine.Monitor.Report(ctx); err != nil && ctx.Err() == nil {

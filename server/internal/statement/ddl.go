@@ -236,7 +236,7 @@ func (r *Runner) commitRows(ctx context.Context, t *txn.Txn, c *catalog.Tx) erro
 	var gone []schema.TableID
 	err := t.CommitWith(ctx, func(ctx context.Context, with txn.With) (err error) {
 		gone, err = c.Commit(ctx, catalog.Rows(with))
-		r.Engine.DB.Retire(gone...)
+		r.Engine.DB.Shards.Retire(gone...)
 		return err
 	})
 	if err != nil {
@@ -277,7 +277,7 @@ func (r *Runner) RemoveStorages(storages []schema.TableID) {
 	ctx, cancel := r.DetachedContext(EndTimeout)
 	defer cancel()
 	for _, id := range storages {
-		if err := r.Engine.DB.DropTable(ctx, id); err != nil {
+		if err := r.Engine.DB.Shards.DropTable(ctx, id); err != nil {
 			r.Engine.Logger.Warn("failed to delete the rows of a dropped table; the next start will delete them",
 				slog.Uint64("storage", uint64(id)), slog.Any("error", err))
 		}

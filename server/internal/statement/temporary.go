@@ -106,7 +106,7 @@ func (r *Runner) commitTemporary(ctx context.Context) error {
 			}
 		case p.onCommit == ast.DeleteRowsOnCommit:
 			keep = append(keep, p)
-			if err := r.Engine.DB.Truncate(ctx, t); err != nil {
+			if err := r.Engine.DB.Shards.Truncate(ctx, t); err != nil {
 				failed = err
 			}
 		}
@@ -135,11 +135,11 @@ func (r *Runner) dropTemporaries(ctx context.Context, which func(schema.ObjectID
 	}
 	for _, t := range before.Tables() { // an index may have called a temporary function
 		if r.Engine.Catalog.Table(t.ID) != t {
-			r.Engine.DB.ReleaseDroppedIndexes(t)
+			r.Engine.DB.Garbage.ReleaseDroppedIndexes(t)
 		}
 	}
 	for _, id := range tables {
-		if err := r.Engine.DB.DropTable(ctx, id); err != nil {
+		if err := r.Engine.DB.Shards.DropTable(ctx, id); err != nil {
 			return err
 		}
 	}

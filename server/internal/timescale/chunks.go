@@ -123,7 +123,7 @@ func selectChunks(r Session, q *op.Context, c *ddl.Call, t *schema.Table) (selec
 		return nil, err
 	}
 	for _, times := range ranges {
-		shards := r.Engine.DB.Slices(t, times.from, times.before)
+		shards := r.Engine.DB.Retention.List(t, times.from, times.before)
 		if all := len(shards); c.Sig.ChangesTables {
 			if shards = r.Engine.Rollups.Droppable(t, times.from, times.before, shards); len(shards) < all {
 				r.Notice(&sqlerr.Error{

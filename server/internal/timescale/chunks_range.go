@@ -51,7 +51,7 @@ func selectedRanges(r Session, q *op.Context, c *ddl.Call, t *schema.Table) ([]t
 	if err != nil {
 		return nil, err
 	}
-	shards := r.Engine.DB.Slices(t, math.MinInt64, math.MaxInt64)
+	shards := r.Engine.DB.Retention.List(t, math.MinInt64, math.MaxInt64)
 	times, err := r.Engine.Cluster.CreationTimes(q.Go, t)
 	if err != nil {
 		return nil, r.Translate(err)

@@ -82,7 +82,7 @@ func compressChunk(r Session, q *op.Context, c *ddl.Call) ([][]vector.Datum, err
 	}
 	figures, err := r.Engine.System.SliceFigures(q, t, false)
 	if err == nil && (!figures[start].Compressed() || c.Bool("recompress") || c.Sig.Name == "reorder_chunk") {
-		err = r.Engine.DB.Pack(q.Go, t.Storage())
+		err = r.Engine.DB.Leaders.Pack(q.Go, t.Storage())
 	}
 	return result, r.Translate(err)
 }
@@ -133,7 +133,7 @@ func findChunk(r Session, q *op.Context, name string) (named *schema.Table, star
 			continue
 		}
 		named = t
-		for _, id := range r.Engine.DB.Slices(t, math.MinInt64, math.MaxInt64) {
+		for _, id := range r.Engine.DB.Retention.List(t, math.MinInt64, math.MaxInt64) {
 			for _, v := range []*value.Settings{q.Values, value.Default()} { // regclass uses the latter
 				chunk := syscat.ChunkName(t, id.Start, v)
 				if name == t.Namespace+"."+chunk || name == sqlformat.Ident(t.Namespace)+"."+sqlformat.Ident(chunk) {

@@ -49,7 +49,7 @@ func (s *Store) removeExpired(ctx context.Context, db *database, samples *schema
 		return nil
 	}
 	oldest := int64(math.MaxInt64)
-	for _, slice := range s.opts.Engine.DB.Slices(samples, math.MinInt64, math.MaxInt64) {
+	for _, slice := range s.opts.Engine.DB.Retention.List(samples, math.MinInt64, math.MaxInt64) {
 		oldest = min(oldest, toMillis(slice.Start))
 	}
 	if oldest > w.oldest || time.Since(w.sweptAt) > sweepEvery {

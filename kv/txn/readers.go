@@ -2,18 +2,9 @@ package txn
 
 import (
 	"cmp"
-	"context"
-	"errors"
-	"log/slog"
-	"maps"
-	"slices"
 	"sync"
-	"time"
 
-	"github.com/dejaq/fasti/kv/internal/txnerr"
-	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/manager"
-	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -104,95 +95,6 @@ func (r *readers) horizon() manager.Horizon {
 	}
 	r.released, r.recent = max(r.released, h.All), [2]schema.Timestamp{r.recent[1], r.newest}
 	return h
-}
-
-// collector removes, in the background, the versions of rows that nobody can read any
-// more.
-type collector struct {
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-}
-
-func (c *collector) start(db *DB) {
-	ctx, cancel := context.WithCancel(context.Background())
-	c.cancel = cancel
-	if db.opts.CollectInterval < 0 {
-		return
-	}
-	c.wg.Go(func() {
-		tick := time.NewTicker(db.opts.CollectInterval)
-		defer tick.Stop()
-		var done manager.Horizon
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-tick.C:
-			}
-			at := db.tableHorizon()
-			if at.All == done.All && maps.Equal(at.Tables, done.Tables) {
-				continue // nobody has read anything since
-			}
-			if _, err := db.collectHere(ctx, (*replica.Group).Trim); err == nil {
-				done = at
-			} else if ctx.Err() == nil && !Misrouted(err) {
-				db.opts.Logger.Warn("failed to garbage-collect old row versions", slog.Any("error", err))
-			}
-		}
-	})
-}
-
-func (c *collector) close() {
-	c.cancel()
-	c.wg.Wait()
-}
-
-// Collect removes the versions of rows and index entries that no open or future
-// transaction can read and no table's history has, and returns how many; and the entries of indexes
-// that no table has any more.
-func (db *DB) Collect(ctx context.Context) (removed int, err error) {
-	if !db.shared() {
-		return db.collectHere(ctx, (*replica.Group).Collect)
-	}
-	if err := db.AdvanceSafepoint(ctx); err != nil {
-		return 0, err
-	}
-	removed, err = db.maintain(ctx, db.allGroups(), task{kind: taskCollect})
-	return removed, errors.Join(err, db.removeUnused(ctx), db.removeFormers(ctx))
-}
-
-// horizons returns what may be collected now.
-func (db *DB) horizons() replica.Horizons {
-	held := db.tableHorizon()
-	h := replica.Horizons{All: held.All, Kept: map[schema.TableID]schema.Timestamp{}}
-	maps.Copy(h.Kept, held.Tables)
-	for _, t := range db.opts.Tables() {
-		for s := t; s != nil && t.History > 0; s = s.Former {
-			h.Kept[s.Storage()] = layout.HistoryStart(t, held.Of(s.Storage()))
-		}
-	}
-	for id := range db.opts.Tracked() {
-		h.Kept[id] = min(h.Of(id), layout.TrackedStart(h.All))
-	}
-	return h
-}
-
-// collectHere is Collect for the groups that this node leads, and the indexes that it has dropped.
-func (db *DB) collectHere(ctx context.Context, collect func(*replica.Group, context.Context, replica.Horizons) (int, error)) (removed int, err error) {
-	h := db.horizons()
-	if h.All == 0 {
-		return 0, nil
-	}
-	for _, g := range db.ledGroups() {
-		n, e := collect(g, ctx, h)
-		removed, err = removed+n, errors.Join(err, txnerr.FromGroup(e))
-	}
-	return removed, errors.Join(err, db.removeUnused(ctx), db.removeFormers(ctx))
-}
-
-// ledGroups returns the groups that this node leads.
-func (db *DB) ledGroups() []*replica.Group {
-	return slices.DeleteFunc(db.opts.Host.Groups(), func(g *replica.Group) bool { return g.Serving() == 0 })
 }
 
 // holdFrom makes t hold a timestamp that is at or above ts and has not been released, and returns it.

@@ -1,4 +1,4 @@
-package txn
+package indexbuild
 
 import (
 	"cmp"
@@ -10,34 +10,30 @@ import (
 
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/internal/localscan"
-	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/keysort"
-	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/store"
-	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// buildBytes returns the size of an index build's transactions. They are large enough for the replicas
+// txnBytes returns the size of an index build's transactions. They are large enough for the replicas
 // to ingest them as files, but hold up the other commits of their group only briefly.
-func (db *DB) buildBytes() int64 { return min(4<<20, db.opts.MaxTxnBytes/8) }
+func (all *Builds) txnBytes() int64 { return min(4<<20, all.MaxTxnBytes/8) }
 
-// nextBuildBytes is buildBytes, but far less while small commits keep arriving, since those wait while a
+// nextTxnBytes is txnBytes, but far less while small commits keep arriving, since those wait while a
 // transaction is applied. It stays above the size at which the transaction would count as small itself.
-func (db *DB) nextBuildBytes() int64 {
-	if db.Admission().Contended() {
-		return min(80<<10, db.buildBytes())
+func (all *Builds) nextTxnBytes() int64 {
+	if all.Admission.Contended() {
+		return min(80<<10, all.txnBytes())
 	}
-	return db.buildBytes()
+	return all.txnBytes()
 }
 
 // entrySorter sorts the entries of a new index that is not unique, in runs that fit into memory. A
 // goroutine commits each run in key order while the scan collects the next one. The files that the
 // replicas ingest therefore overlap only if one shard has several runs; compactions merge those.
 type entrySorter struct {
-	db *DB
+	all *Builds
 
 	run keysort.Sorter
 	// maxRun bounds a run. Two runs exist at a time, and share takes their memory out of the cache.
@@ -51,24 +47,20 @@ type entrySorter struct {
 	out       entryWriter // belongs to the committer
 }
 
-// sortedEntries makes the entries of all rows of a reader through an entrySorter.
-func (b *builder) sortedEntries(ctx context.Context, r read.Reader, cols []vector.Vector) (err error) {
-	db := b.t.db
-	tx := db.Begin(ReadCommitted) // it only encodes the entries
-	tx.guarded = true
+// commitSorted is Commit through an entrySorter.
+func (b *Build) commitSorted(ctx context.Context, isWanted func(locator []byte) bool) (err error) {
+	tx, err := b.Begin(ctx) // it only encodes the entries
 	defer func() { err = errors.Join(err, tx.Rollback(ctx)) }()
-	w, err := tx.writes(ctx, b.tbl)
 	if err != nil {
 		return err
 	}
-	tx.HoldOnly(b.tbl.Storage())
-	share := db.opts.Data.Cache().Share(store.Sorting, nil, nil)
+	share := b.all.Cache.Share(store.Sorting, nil, nil)
 	defer share.Hold(0)
-	s := &entrySorter{db: db, out: entryWriter{db: db, tbl: b.tbl}, share: share, maxRun: int(min(32*db.buildBytes(), db.opts.MaxTxnBytes/8))}
-	w.entries.divert = func(group schema.GroupID, shard schema.ShardID, key, value []byte) error {
+	s := &entrySorter{all: b.all, out: entryWriter{build: b}, share: share, maxRun: int(min(32*b.all.txnBytes(), b.all.MaxTxnBytes/8))}
+	tx.Divert(func(group schema.GroupID, shard schema.ShardID, key, value []byte) error {
 		return s.add(ctx, group, shard, key, value)
-	}
-	if _, err = b.some(ctx, w, r, cols, false); err == nil {
+	})
+	if err = b.WriteIn(ctx, tx, isWanted); err == nil {
 		err = s.endRun(ctx)
 	}
 	if err = cmp.Or(err, s.committer.Wait(), s.out.previous.Wait()); s.out.tx != nil {
@@ -84,7 +76,7 @@ func (s *entrySorter) add(ctx context.Context, group schema.GroupID, shard schem
 	limit := min(s.maxRun, int(s.share.Limit()/2))
 	if shard != s.shard {
 		// Runs of different shards do not overlap, so a longer run would only delay the committer.
-		limit = min(limit, 2*int(s.db.buildBytes()))
+		limit = min(limit, 2*int(s.all.txnBytes()))
 		s.shard, s.prefix = shard, keys.AppendIndexPrefix(s.prefix[:0], group, shard)
 	}
 	if s.run.Bytes() >= limit {
@@ -104,7 +96,7 @@ func (s *entrySorter) endRun(ctx context.Context) error {
 	s.share.Hold(2 * int64(s.run.Bytes()))
 	run := s.run.Take()
 	s.committer.Go(func() (err error) {
-		defer s.db.sites.SurvivePanic(&err)
+		defer s.all.SurvivePanic(&err)
 		return s.commit(ctx, run)
 	})
 	return nil
@@ -116,13 +108,12 @@ func (s *entrySorter) commit(ctx context.Context, run []*keysort.Bucket) error {
 	for _, bucket := range run {
 		group, shard := schema.GroupID(binary.BigEndian.Uint32(bucket.Prefix)), localscan.ShardOfKey(bucket.Prefix)
 		for key, value := range bucket.Sorted() {
-			if out.tx == nil || out.list.Group.ID() != group || out.tx.buffered.Bytes() >= out.limit {
+			if out.tx == nil || out.group != group || out.tx.Bytes() >= out.limit {
 				if err := out.restart(ctx, group); err != nil {
 					return err
 				}
 			}
-			// The index is new, so the entry supersedes nothing that would have to be collected.
-			if err := out.table.putEntry(out.list, shard, mvcc.Insert, mvcc.None, key, value); err != nil {
+			if err := out.put(shard, key, value); err != nil {
 				return err
 			}
 		}
@@ -132,11 +123,10 @@ func (s *entrySorter) commit(ctx context.Context, run []*keysort.Bucket) error {
 
 // entryWriter is the current transaction of a run.
 type entryWriter struct {
-	db    *DB
-	tbl   *schema.Table
-	tx    *Txn // nil between two transactions
-	table *table
-	list  *writebuf.Buffer
+	build *Build
+	tx    Txn // nil between two transactions
+	group schema.GroupID
+	put   func(shard schema.ShardID, key, value []byte) error
 	limit int64 // of the bytes that tx writes
 	// previous commits the transaction before it, so that sorting goes on while the replicas write files.
 	previous errgroup.Group
@@ -150,13 +140,12 @@ func (w *entryWriter) restart(ctx context.Context, group schema.GroupID) (err er
 	if err := admission.Pace(ctx); err != nil {
 		return err
 	}
-	w.tx, w.limit = w.db.Begin(ReadCommitted), w.db.nextBuildBytes()
-	w.tx.guarded = true
-	if w.table, err = w.tx.writes(ctx, w.tbl); err != nil {
+	w.group, w.limit = group, w.build.all.nextTxnBytes()
+	if w.tx, err = w.build.Begin(ctx); err != nil {
 		return err
 	}
-	w.list = w.tx.buffer(group)
-	return w.tx.checkRoom()
+	w.put, err = w.tx.InGroup(group)
+	return err
 }
 
 // commit starts to commit the current transaction, as soon as the one before it is committed.
@@ -167,7 +156,7 @@ func (w *entryWriter) commit(ctx context.Context) error {
 	tx := w.tx
 	w.tx = nil
 	w.previous.Go(func() (err error) {
-		defer w.db.sites.SurvivePanic(&err)
+		defer w.build.all.SurvivePanic(&err)
 		return tx.Commit(ctx)
 	})
 	return nil

@@ -1,4 +1,4 @@
-package txn
+package upkeep
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 // This file keeps the storage that a rewrite has replaced (schema.Table.Former) for older snapshots.
 
 // formers has the former storages that DropTable has spared. The collector removes them later. The set
-// is lost with its coordinator, and Recover then finds them again.
+// is lost with its coordinator, and DB.Recover then finds them again.
 type formers struct {
 	mu     sync.Mutex
 	spared map[schema.TableID]bool
@@ -40,44 +40,41 @@ func (f *formers) take(condition func(schema.TableID) bool) []schema.TableID {
 	return taken
 }
 
-// isFormerAt reports whether a storage that no table has any more can still be read at a timestamp.
+// IsFormerAt reports whether a storage that no table has any more can still be read at a timestamp.
 // The horizon keeps it for an ordinary snapshot, but a reader of the past may have come too late.
-func (db *DB) isFormerAt(storage schema.TableID, at schema.Timestamp, past bool) bool {
-	t, until := db.opts.Former(storage)
-	view := db.opts.Cluster.View()
+func (u *Shards) IsFormerAt(storage schema.TableID, at schema.Timestamp, past bool) bool {
+	t, until := u.Former(storage)
+	view := u.Cluster.View()
 	return t != nil && at < until && (!past || view.ShardCount(storage) > 0 && !view.IsRemovingShards(storage))
 }
 
 // isFormerNeeded reports whether a snapshot or the history of a table may need a former storage.
-func (db *DB) isFormerNeeded(storage schema.TableID) bool {
-	t, until := db.opts.Former(storage)
-	return t != nil && db.opts.Cluster.View().ShardCount(storage) > 0 && layout.HistoryStart(t, db.tableHorizon().Of(storage)) < until
+func (u *Shards) isFormerNeeded(storage schema.TableID) bool {
+	t, until := u.Former(storage)
+	return t != nil && u.Cluster.View().ShardCount(storage) > 0 && layout.HistoryStart(t, u.node.Horizon(storage)) < until
 }
 
 // spareFormer reports whether DropTable has to leave a storage to the collector.
-func (db *DB) spareFormer(ctx context.Context, storage schema.TableID) bool {
-	if !db.isFormerNeeded(storage) {
+func (u *Shards) spareFormer(ctx context.Context, storage schema.TableID) bool {
+	if !u.isFormerNeeded(storage) {
 		return false
 	}
 	// On a single node this statement usually lifts the horizon far enough. If it fails, the storage stays.
-	_, _ = db.Horizon(ctx)
-	if !db.isFormerNeeded(storage) {
+	u.node.LiftHorizon(ctx)
+	if !u.isFormerNeeded(storage) {
 		return false
 	}
-	db.formers.add(storage)
+	u.formers.add(storage)
 	return true
 }
 
-// removeFormers removes the spared storages that are no longer needed.
-func (db *DB) removeFormers(ctx context.Context) (errs error) {
-	for _, storage := range db.formers.take(func(id schema.TableID) bool { return !db.isFormerNeeded(id) }) {
-		if err := db.DropTable(ctx, storage); err != nil {
-			db.formers.add(storage)
+// RemoveFormers removes the spared storages that are no longer needed.
+func (u *Shards) RemoveFormers(ctx context.Context) (errs error) {
+	for _, storage := range u.formers.take(func(id schema.TableID) bool { return !u.isFormerNeeded(id) }) {
+		if err := u.DropTable(ctx, storage); err != nil {
+			u.formers.add(storage)
 			errs = errors.Join(errs, err)
 		}
 	}
 	return errs
 }
-
-// HasWritten reports whether the transaction may have written a storage.
-func (t *Txn) HasWritten(storage schema.TableID) bool { return t.tables[storage] != nil }

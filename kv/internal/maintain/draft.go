@@ -1,4 +1,4 @@
-package txn
+package maintain
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	"github.com/dejaq/fasti/kv/internal/fill"
 	"github.com/dejaq/fasti/kv/internal/remotescan"
 	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/keys"
@@ -27,19 +28,25 @@ const methodPackDraft, methodCompactDraft = "site.pack-draft", "node.compact-dra
 type DraftCloser func(context.Context) error
 
 // CloseDraftsWith sets the function that returns the DraftCloser of a draft, or nil if it needs none.
-func (db *DB) CloseDraftsWith(newCloser func(*schema.Table) DraftCloser) {
-	db.newCloser.Store(&newCloser)
+func (l *Leaders) CloseDraftsWith(newCloser func(*schema.Table) DraftCloser) {
+	l.newCloser.Store(&newCloser)
 }
 
-// packsDraft reports whether the rows of a table can be packed while it is a draft.
-func (db *DB) packsDraft(t *schema.Table) bool {
-	c, err := db.codec(t)
-	return err == nil && c.Packs() && db.opts.packRows > 0 && db.opts.Cluster.View().Level() >= cluster.LevelTableHorizons
+// DraftPacker returns the fill.Options.EndRound that packs a draft, or nil if its rows cannot be packed yet.
+func (l *Leaders) DraftPacker(t *schema.Table) func(ctx context.Context, rows int64, jobs int) error {
+	if c, err := l.Sites.Local.Codec(t); err != nil || !c.Packs() || l.Sites.Local.View().Level() < cluster.LevelTableHorizons {
+		return nil
+	}
+	p := &draftPacker{leaders: l, table: t}
+	if newCloser := l.newCloser.Load(); newCloser != nil {
+		p.closeFull = (*newCloser)(t)
+	}
+	return p.endRound
 }
 
 // draftPacker packs one draft.
 type draftPacker struct {
-	db        *DB
+	leaders   *Leaders
 	table     *schema.Table
 	closeFull DraftCloser // or nil
 	// packedUntil is the timestamp of the last round that has packed all of its shards.
@@ -55,18 +62,19 @@ func (f *draftPacker) endRound(ctx context.Context, rows int64, jobs int) error 
 		}
 	}
 	if err := f.pack(ctx, rows, jobs); err != nil && ctx.Err() == nil {
-		f.db.opts.Logger.Warn("failed to pack a table that is being filled", slog.String("table", f.table.Name), slog.Any("error", err))
+		f.leaders.Sites.Logger.Warn("failed to pack a table that is being filled", slog.String("table", f.table.Name), slog.Any("error", err))
 	}
 	return nil
 }
 
 func (f *draftPacker) pack(ctx context.Context, rows int64, jobs int) error {
-	db, t := f.db, f.table
-	until, err := db.Now(ctx)
+	l, t := f.leaders, f.table
+	until, release, err := l.Snapshot(ctx)
 	if err != nil {
 		return err
 	}
-	groups := db.groupsOf(t.Storage())
+	release() // nobody collects the only versions of a draft's rows
+	groups := l.GroupsOf(t.Storage())
 	var packed, unfinished atomic.Int64
 	err = remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
 		return groups[i].Call(ctx, remotescan.Method(methodPackDraft), func(w *wire.Writer) {
@@ -87,16 +95,16 @@ func (f *draftPacker) pack(ctx context.Context, rows int64, jobs int) error {
 		return err
 	}
 	// Compacting the parts rewrites all of them. That pays only if rows out of order have replaced many.
-	return errors.Join(err, db.compactDraft(ctx, t.Storage(), packed.Load() > rows/4))
+	return errors.Join(err, l.compactDraft(ctx, t.Storage(), packed.Load() > rows/4))
 }
 
-func (db *DB) servePackDraft(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
+func (l *Leaders) servePackDraft(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
 	table, err := schema.DecodeTable(in.Bytes())
-	d := seal.Draft{Table: table, Since: route.ReadTimestamp(in), Until: route.ReadTimestamp(in), Jobs: max(1, int(in.UintMax(MaxFillJobs)))}
+	d := seal.Draft{Table: table, Since: route.ReadTimestamp(in), Until: route.ReadTimestamp(in), Jobs: max(1, int(in.UintMax(fill.MaxJobs)))}
 	if err := errors.Join(err, in.Done()); err != nil {
 		return err
 	}
-	packed, done, err := db.sealer.PackDraft(db.Admission().Ensure(ctx), g, d)
+	packed, done, err := l.Sealer.PackDraft(l.Sites.Local.Host.Admission().Ensure(ctx), g, d)
 	out.Int(packed)
 	out.Bool(done)
 	return err
@@ -104,35 +112,35 @@ func (db *DB) servePackDraft(ctx context.Context, g *replica.Group, in *wire.Rea
 
 // compactDraft frees the space of a draft's replaced versions on every node. A store would do that
 // by itself only after many more have arrived.
-func (db *DB) compactDraft(ctx context.Context, storage schema.TableID, withParts bool) error {
-	if !db.shared() {
-		return db.compactDraftHere(ctx, storage, withParts)
+func (l *Leaders) compactDraft(ctx context.Context, storage schema.TableID, withParts bool) error {
+	if !l.Sites.Local.Shared() {
+		return l.compactDraftHere(ctx, storage, withParts)
 	}
 	ctx, cancel := context.WithTimeout(ctx, route.RetryFor)
 	defer cancel()
 	var w wire.Writer
 	w.Uint(uint64(storage))
 	w.Bool(withParts)
-	if err := db.eachNode(ctx, methodCompactDraft, w.B); ctx.Err() == nil {
+	if err := l.EachNode(ctx, methodCompactDraft, w.B); ctx.Err() == nil {
 		return err
 	}
 	return nil // a slow or frozen node must not stop the filling
 }
 
-func (db *DB) serveCompactDraft(ctx context.Context, request []byte) ([]byte, error) {
+func (l *Leaders) serveCompactDraft(ctx context.Context, request []byte) ([]byte, error) {
 	r := wire.NewReader(request)
 	storage, withParts := route.ReadTableID(r), r.Bool()
 	if err := r.Done(); err != nil {
 		return nil, err
 	}
-	return nil, Errors().Encode(db.compactDraftHere(ctx, storage, withParts))
+	return nil, remotescan.Errors().Encode(l.compactDraftHere(ctx, storage, withParts))
 }
 
-func (db *DB) compactDraftHere(ctx context.Context, storage schema.TableID, withParts bool) error {
+func (l *Leaders) compactDraftHere(ctx context.Context, storage schema.TableID, withParts bool) error {
 	sizes := map[keys.Kind]uint64{}
-	for _, g := range db.opts.Host.Groups() {
+	for _, g := range l.Sites.Local.Host.Groups() {
 		for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart} {
-			size, err := db.opts.Data.DiskUsage(keys.TableBounds(g.ID(), kind, storage))
+			size, err := l.Sites.Local.Data.DiskUsage(keys.TableBounds(g.ID(), kind, storage))
 			if err != nil {
 				return err
 			}
@@ -147,5 +155,5 @@ func (db *DB) compactDraftHere(ctx context.Context, storage schema.TableID, with
 	if replaced < sizes[keys.KindIndex]/2 {
 		return nil
 	}
-	return db.compact(ctx, storage, kinds...)
+	return l.CompactKinds(ctx, storage, kinds...)
 }
