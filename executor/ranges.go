@@ -44,7 +44,7 @@ func (m missingBounds) isEmpty(n physical.Node) bool {
 		return (needsBoth || n.Kind == physical.Left) && m.isEmpty(n.Left) || (needsBoth || n.Kind == physical.Right) && m.isEmpty(n.Right)
 	case *physical.ProjectSet:
 		return len(n.Calls) == 1 && n.Calls[0].Func == function.RollupPatch && m.includesAny(n.Calls[0].Args)
-	case *physical.Filter, *physical.Project, *physical.Gather, *physical.Choose:
+	case *physical.Filter, *physical.Project, *physical.Gather, *physical.Choose, *physical.Sort, *physical.DistinctOn:
 		return m.isEmpty(n.Inputs()[0])
 	}
 	return false

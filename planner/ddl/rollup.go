@@ -169,7 +169,7 @@ func (b *binder) rollupRows(o *schema.Object, def bind.RollupDefinition) (*schem
 	t.Width = int64(min(sourceSlices, float64(schema.MaxWidth/source.Width/2+1))) * source.Width
 	// Sorting by series lets a query for one series skip the others.
 	for _, i := range def.GroupColumns {
-		if slices.Contains([]types.ID{types.Text, types.Varchar, types.Int2, types.Int4, types.Int8}, t.Columns[i].Type.ID) {
+		if slices.Contains([]types.ID{types.Text, types.Varchar, types.Int2, types.Int4, types.Int8, types.UUID}, t.Columns[i].Type.ID) {
 			t.OrderBy = append(t.OrderBy, i)
 		}
 	}

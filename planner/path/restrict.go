@@ -51,7 +51,7 @@ func restrict(n logical.Node, conds []expr.Expr, role logical.Role, apply atScan
 		})
 	case *logical.Join:
 		left, right := restrict(x.Left, covered(conds, logical.Columns(x.Left)), role, apply), x.Right
-		if !x.Lateral && !x.Filters() {
+		if (!x.Lateral || x.PerRange) && !x.Filters() {
 			right = restrict(right, covered(conds, logical.Columns(right)), role, apply)
 		}
 		if left != x.Left || right != x.Right {

@@ -17,12 +17,15 @@ import (
 //
 // The joins and the groups must use no column of the table but the series. All rows of a series then
 // have the same partners and belong to the same groups, so only its last row can be the last of a group.
+//
+// For the same reason it looks for those rows in each branch of a UNION ALL, in each partition, and in
+// each range of a continuous aggregate's stored rows.
 func LastRowsOfJoins(root logical.Node) logical.Node {
 	return rewriteUp(root, func(n logical.Node) logical.Node {
 		switch x := n.(type) {
 		case *logical.Aggregate:
 			if order, _, ok := chosenOrder(x); ok {
-				if in := thinSeries(x.Input, x.Keys, []physical.SortKey{order}, false); in != nil {
+				if in := thinSeries(x.Input, x.Keys, []physical.SortKey{order}, passed{}); in != nil {
 					return x.With([]logical.Node{in})
 				}
 			}
@@ -32,7 +35,7 @@ func LastRowsOfJoins(root logical.Node) logical.Node {
 				order := slices.DeleteFunc(slices.Clone(sort.Keys), func(k physical.SortKey) bool {
 					return slices.ContainsFunc(x.Keys, func(e expr.Expr) bool { return expr.Equal(e, k.Expr) })
 				})
-				if in := thinSeries(sort.Input, x.Keys, order, false); in != nil {
+				if in := thinSeries(sort.Input, x.Keys, order, passed{}); in != nil {
 					return x.With([]logical.Node{sort.With([]logical.Node{in})})
 				}
 			}
@@ -59,11 +62,13 @@ func chosenOrder(n *logical.Aggregate) (order physical.SortKey, values, ok bool)
 	return order, values, len(n.Aggs) > 0
 }
 
-// thinSeries returns n with a table below its joins reduced to the first row of each series in the
-// order, which must begin with that table's time. It returns nil if that could change the first row
-// of a group. deciding are the expressions above n that choose rows or form groups, and joined says
-// that a join is above n.
-func thinSeries(n logical.Node, deciding []expr.Expr, order []physical.SortKey, joined bool) logical.Node {
+// passed says which kinds of nodes thinSeries has descended through.
+type passed struct{ join, union bool }
+
+// thinSeries returns n with the tables below its joins and unions reduced to the first row of each series
+// in the order, which must begin with a table's time. It returns nil if that could change the first row
+// of a group. deciding are the expressions above n that choose rows or form groups.
+func thinSeries(n logical.Node, deciding []expr.Expr, order []physical.SortKey, above passed) logical.Node {
 	if len(order) == 0 || !mayComputeBelow(n, order) {
 		return nil
 	}
@@ -74,7 +79,11 @@ func thinSeries(n logical.Node, deciding []expr.Expr, order []physical.SortKey, 
 	switch x := n.(type) {
 	case *logical.Scan:
 		series, ok := leadColumn(x)
-		if !ok || !joined || !seeksSeries(x, series.Ref(), time) {
+		if !ok || !seeksSeries(x, series.Ref(), time) {
+			return nil
+		}
+		// Without groups, a union needs one row of each branch, which a scan in the order of time finds sooner.
+		if !above.join && (!above.union || !slices.Contains(expr.Columns(deciding...), series.ID)) {
 			return nil
 		}
 		own := logical.Columns(x)
@@ -92,7 +101,7 @@ func thinSeries(n logical.Node, deciding []expr.Expr, order []physical.SortKey, 
 		}
 		return firstOfEach(x, series.Ref(), order)
 	case *logical.Filter:
-		if in := thinSeries(x.Input, slices.Concat(deciding, x.Conds), order, joined); in != nil {
+		if in := thinSeries(x.Input, slices.Concat(deciding, x.Conds), order, above); in != nil {
 			return x.With([]logical.Node{in})
 		}
 	case *logical.Project:
@@ -107,14 +116,27 @@ func thinSeries(n logical.Node, deciding []expr.Expr, order []physical.SortKey, 
 			}
 			return below
 		}
-		deciding, order = each(deciding, inline), slices.Clone(order)
-		for i := range order {
-			order[i].Expr = inline(order[i].Expr)
-		}
-		if in := thinSeries(x.Input, deciding, order, joined); inlined && in != nil {
+		deciding, order = each(deciding, inline), mapKeys(order, inline)
+		if in := thinSeries(x.Input, deciding, order, above); inlined && in != nil {
 			return x.With([]logical.Node{in})
 		}
+	case *logical.Append:
+		branches := slices.Clone(x.All)
+		for i, in := range x.All {
+			rename := renamer(x, i)
+			if thin := thinSeries(in, each(deciding, rename), mapKeys(order, rename), passed{join: above.join, union: true}); thin != nil {
+				branches[i] = thin
+			}
+		}
+		if !slices.Equal(branches, x.All) {
+			return x.With(branches)
+		}
 	case *logical.Join:
+		if readsRollup(x) {
+			if in := thinSeries(x.Right, deciding, order, above); in != nil {
+				return x.With([]logical.Node{x.Left, in})
+			}
+		}
 		// A series keeps one row, so an outer or anti join still finds the same rows without a partner.
 		if x.Lateral || x.Asof {
 			return nil
@@ -124,7 +146,7 @@ func thinSeries(n logical.Node, deciding []expr.Expr, order []physical.SortKey, 
 		if logical.Columns(x.Left).Has(time.Index) {
 			side = &c.Left
 		}
-		if *side = thinSeries(*side, deciding, order, true); *side != nil {
+		if *side = thinSeries(*side, deciding, order, passed{join: true}); *side != nil {
 			return &c
 		}
 	}

@@ -92,6 +92,9 @@ func aggregateLastRows(n *logical.Aggregate) logical.Node {
 	}
 	// Package path handles min and max alone.
 	if time, ok := order.Expr.(expr.Column); !ok || !values || !inSlices(n.Input, time.Index) {
+		if in := limitRanges(n.Input, logical.Sort{Keys: keys, Limit: 1}); in != nil {
+			return n.With([]logical.Node{in})
+		}
 		return n
 	}
 	one := expr.Const{Value: vector.IntDatum(1), T: types.Of(types.Int8)}
@@ -127,9 +130,14 @@ func numberedLastRows(n logical.Node, column int) logical.Node {
 			}
 		}
 	case *logical.Window:
-		if len(x.Calls) == 1 && x.Out[0].ID == column && function.ByID(x.Calls[0].Func).Name == "row_number" &&
-			len(x.Partition) == 1 && len(x.Order) > 0 && seeksSeries(x.Input, x.Partition[0], x.Order[0].Expr) {
+		if len(x.Calls) != 1 || x.Out[0].ID != column || function.ByID(x.Calls[0].Func).Name != "row_number" || len(x.Order) == 0 {
+			break
+		}
+		if len(x.Partition) == 1 && seeksSeries(x.Input, x.Partition[0], x.Order[0].Expr) {
 			return x.With([]logical.Node{firstOfEach(x.Input, x.Partition[0], x.Order)})
+		}
+		if in := thinSeries(x.Input, x.Partition, x.Order, passed{}); in != nil {
+			return x.With([]logical.Node{in})
 		}
 	}
 	return n
@@ -163,11 +171,14 @@ type unbinder struct {
 }
 
 // rewrite returns n without the parameter and with the series as a further column. It returns nil
-// unless n is LIMIT 1 over a sort by time over a scan of one series, with projections in between
-// and filters above.
+// unless n is LIMIT 1 over a sort by time over one series of a table or a continuous aggregate, with
+// projections in between and filters above.
 func (u *unbinder) rewrite(n logical.Node) logical.Node {
 	if scan, ok := n.(*logical.Scan); ok {
 		return u.scan(scan)
+	}
+	if f, ok := n.(*logical.Filter); ok && u.sorted {
+		return u.rollup(f)
 	}
 	safe := true
 	logical.Exprs(n, func(e expr.Expr) { safe = safe && u.safe(n, e) })
@@ -203,7 +214,7 @@ func (u *unbinder) rewrite(n logical.Node) logical.Node {
 			return nil
 		}
 		u.sorted = true
-		if in := u.rewrite(x.Input); in != nil && seeksSeries(in, u.series.Ref(), x.Keys[0].Expr) {
+		if in := u.rewrite(x.Input); in != nil && seeksSeries(storedRows(in), u.series.Ref(), x.Keys[0].Expr) {
 			return firstOfEach(in, u.series.Ref(), x.Keys)
 		}
 	}
@@ -217,23 +228,48 @@ func (u *unbinder) scan(n *logical.Scan) logical.Node {
 		return nil
 	}
 	c := *n
-	c.Filter = nil
-	for _, cond := range n.Filter {
-		if call, ok := cond.(expr.Call); ok && u.on == nil && simpleComparison(cond) && function.ByID(call.Func).Name == "=" &&
-			call.Args[0].(expr.Column).Index == series.ID && u.isParam(call.Args[1]) { //nolint:errcheck // simpleComparison has checked it
-			call.Args = []expr.Expr{call.Args[0], u.bind.Col.Ref()}
-			u.series, u.on = series, call
-			continue
-		}
-		if !u.safe(n, cond) {
-			return nil
-		}
-		c.Filter = append(c.Filter, cond)
-	}
-	if u.on == nil {
+	if c.Filter, ok = u.takeCondition(n, n.Filter, []logical.Col{series}); !ok {
 		return nil
 	}
 	return &c
+}
+
+// rollup takes the condition series = parameter out of a filter above a continuous aggregate.
+func (u *unbinder) rollup(n *logical.Filter) logical.Node {
+	if storedRows(n.Input) == n.Input || u.uses(n.Input) {
+		return nil
+	}
+	rest, ok := u.takeCondition(n, n.Conds, n.Cols())
+	if !ok {
+		return nil
+	}
+	return filter(n.Input, rest)
+}
+
+// takeCondition returns the conditions of n without the one that compares one of some columns with the
+// parameter. That column becomes the series. ok is false if there is none, or if the rest is not safe.
+func (u *unbinder) takeCondition(n logical.Node, conds []expr.Expr, columns []logical.Col) (rest []expr.Expr, ok bool) {
+	for _, cond := range conds {
+		if call, ok := cond.(expr.Call); ok && u.on == nil && simpleComparison(cond) && function.ByID(call.Func).Name == "=" && u.isParam(call.Args[1]) {
+			id := call.Args[0].(expr.Column).Index //nolint:errcheck // simpleComparison has checked it
+			if i := slices.IndexFunc(columns, func(c logical.Col) bool { return c.ID == id }); i >= 0 {
+				call.Args = []expr.Expr{call.Args[0], u.bind.Col.Ref()}
+				u.series, u.on = columns[i], call
+				continue
+			}
+		}
+		if !u.safe(n, cond) {
+			return nil, false
+		}
+		rest = append(rest, cond)
+	}
+	return rest, u.on != nil
+}
+
+// uses reports whether the parameter occurs in n or below it.
+func (u *unbinder) uses(n logical.Node) (found bool) {
+	logical.Exprs(n, func(e expr.Expr) { found = found || expr.Any(e, u.isParam) })
+	return found || slices.ContainsFunc(n.Inputs(), u.uses)
 }
 
 func (u *unbinder) isParam(e expr.Expr) bool {

@@ -127,17 +127,18 @@ func pushAppend(n *logical.Append, conds []expr.Expr) logical.Node {
 	c := *n
 	c.All = make([]logical.Node, len(n.All))
 	for i, in := range n.All {
-		defs := make(map[int]expr.Expr, len(n.Out))
-		for k, out := range n.Out {
-			defs[out.ID] = expr.Column{Index: n.In[i][k], T: out.T}
-		}
-		var own []expr.Expr
-		for _, x := range below {
-			own = append(own, logical.Substitute(x, defs))
-		}
-		c.All[i] = push(in, own)
+		c.All[i] = push(in, each(below, renamer(n, i)))
 	}
 	return filter(&c, above)
+}
+
+// renamer returns a function that rewrites an expression over the columns of n to those of one of its branches.
+func renamer(n *logical.Append, branch int) func(expr.Expr) expr.Expr {
+	defs := make(map[int]expr.Expr, len(n.Out))
+	for k, out := range n.Out {
+		defs[out.ID] = expr.Column{Index: n.In[branch][k], T: out.T}
+	}
+	return func(e expr.Expr) expr.Expr { return logical.Substitute(e, defs) }
 }
 
 // pushJoin sends each condition to the side that it speaks of, as far as the

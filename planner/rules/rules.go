@@ -95,6 +95,7 @@ func (q *query) simplify(o Options) error {
 		Decorrelate,
 		func(n logical.Node) logical.Node { return Parametrize(n, &q.nextParam) },
 		Normalize,
+		LateralLastBuckets,
 		PushDown,
 		LateralsFirst,
 		partitions.expand,
@@ -116,6 +117,7 @@ func (q *query) optimize(o Options, tables estimate.Source) error {
 		LastRowsOfJoins,
 		FirstRows,
 		TopN,
+		FirstBuckets,
 		func(n logical.Node) logical.Node { return Prune(n, q.need) },
 	)
 }
