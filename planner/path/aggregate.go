@@ -17,7 +17,10 @@ import (
 func (c *chooser) aggregate(n *logical.Aggregate, g goal) plan {
 	isExtreme := hasOnlyExtremes(n) && !slices.ContainsFunc(n.Keys, func(k expr.Expr) bool { return !isFixed(n.Input, k) })
 	if !isExtreme && (len(n.Keys) == 0 || !g.isLimited()) {
-		return c.plan(n.Input, allRows()).below(n)
+		if p, ok := c.distinctSeries(n); ok {
+			return p
+		}
+		return c.plan(n.Input, allRows().readBy(n)).below(n)
 	}
 	usual := c.whole(n.Input).below(n)
 	if !isRepeatable(n.Input) || !c.mayTry() {
@@ -30,12 +33,65 @@ func (c *chooser) aggregate(n *logical.Aggregate, g goal) plan {
 		}
 		return usual
 	}
+	// A primary key has to unpack rows in every shard to find its next value. That takes as long as seeking so
+	// many series at once.
+	const seriesPerLeap = 400
+	series, seeks := c.distinctSeries(n)
+	if seeks && reads(n.Input, hasPrimaryKey) && c.rows(n) < seriesPerLeap*g.rows {
+		return series
+	}
 	// If the cost of reading all rows rests on a guess, the first groups of an order are the safer choice.
 	total := c.total(usual, n, g)
 	if p, ok := c.firstGroups(n, g); ok && (c.guessesGroups(n) || choosesOrder(p.node) || p.cost < max(total/margin, min(total, margin*smallCost), 2*smallCost)) {
 		return p
 	}
+	if seeks {
+		return series
+	}
 	return usual
+}
+
+func hasPrimaryKey(leaf logical.Node) bool {
+	s, ok := leaf.(*logical.Scan)
+	return ok && len(s.Table.Key) > 0
+}
+
+// distinctSeries plans SELECT DISTINCT of the column by which a time-partitioned table is sorted first. It asks
+// for the last row of each series, because such a scan skips the rows of the series that it has seen.
+func (c *chooser) distinctSeries(n *logical.Aggregate) (_ plan, ok bool) {
+	// Shorter series leave too little to skip, and a scan of all rows has several workers.
+	const longSeries = 256
+	if len(n.Aggs) > 0 || len(n.Keys) != 1 {
+		return plan{}, false
+	}
+	in, key := n.Input, n.Keys[0]
+	if p, ok := in.(*logical.Project); ok && !logical.Volatile(p) {
+		if below, ok := logical.NewInliner(p.Out, p.Exprs).InlineAll(key); ok {
+			in, key = p.Input, below
+		}
+	}
+	s, ok := in.(*logical.Scan)
+	if !ok || !s.Table.Sliced() || !isRepeatable(s) || len(s.Probes) > 0 {
+		return plan{}, false
+	}
+	t := s.Table
+	if lead, ok := leadColumn(s); !ok || !expr.Equal(lead.Expr, key) || t.SortedBy()[0] == t.Time || c.rowsPerSeries(s) < longSeries {
+		return plan{}, false
+	}
+	// A condition on another column would make the scan read all rows, and may have an index.
+	if slices.ContainsFunc(s.Ordinals, func(o int) bool { return o != t.Time && o != t.SortedBy()[0] }) {
+		return plan{}, false
+	}
+	if s.ColumnID(t.Time) == 0 {
+		s = new(*s)
+		s.Ordinals = append(slices.Clip(s.Ordinals), t.Time)
+		s.Out = append(slices.Clip(s.Out), logical.Col{ID: c.NextID, Name: t.Columns[t.Time].Name, T: t.Columns[t.Time].Type.Base()})
+		c.NextID++
+	}
+	newest := &logical.Sort{Input: s, Keys: []physical.SortKey{{Expr: keyColumn(s, t.Time), Desc: true}}, Limit: -1}
+	grouped := *n
+	grouped.Keys = []expr.Expr{key}
+	return c.plan(&logical.DistinctOn{Input: newest, Keys: grouped.Keys}, allRows()).unordered().below(&grouped), true
 }
 
 // guessesGroups reports whether nothing is known about the size of the groups.
@@ -85,7 +141,7 @@ func (c *chooser) extremes(n *logical.Aggregate) (_ plan, ok bool) {
 	var firsts []plan
 	mayLoseGroup := false
 	for i := range n.Aggs {
-		g := goal{keys: extremeOrder(&n.Aggs[i]), rows: 1}
+		g := goal{keys: extremeOrder(&n.Aggs[i]), rows: 1}.readBy(n)
 		if slices.ContainsFunc(orders, func(o []physical.SortKey) bool { return sharedKeys(o, g.keys) == 1 }) {
 			continue
 		}
@@ -149,9 +205,12 @@ func (c *chooser) firstGroups(n *logical.Aggregate, above goal) (_ plan, ok bool
 		g.rows = above.rows + 1
 	}
 	if len(n.Aggs) == 0 && len(g.keys) == len(n.Keys) { // DISTINCT needs one row of each group
-		g.groups = len(g.keys)
+		g.groups, g.wantedGroups = len(g.keys), above.rows+1
 	}
 	p := c.plan(n.Input, g)
+	if p.leaps { // the scan's first batch has one more row, which shows that the chunk is complete
+		g.rows = above.rows
+	}
 	if p.slices {
 		g.keys = g.keys[:1]
 		p = c.sorted(p, n.Input, g)
@@ -162,7 +221,7 @@ func (c *chooser) firstGroups(n *logical.Aggregate, above goal) (_ plan, ok bool
 		// All further keys can be sorted here if the chunks hold the groups that are equal in those before.
 		chunked.Body, p.keys = &logical.Sort{Input: chunked.Body, Keys: above.keys, Limit: -1}, len(above.keys)
 	}
-	p.node, p.cost = chunked, p.cost+chunkCost+g.rows*hashRowCost
+	p.node, p.cost, p.leaps = chunked, p.cost+chunkCost+g.rows*hashRowCost, false
 	return p, len(chunked.Groups) > 0 && len(keysOver(above.keys, logical.Columns(n))) == len(above.keys)
 }
 

@@ -52,6 +52,10 @@ type goal struct {
 	rows float64
 	// groups, if not 0, says that of rows that agree in so many of the keys only the first is wanted.
 	groups int
+	// wantedGroups is how many of those groups it is expected to read, or 0 if that is not known.
+	wantedGroups float64
+	// reads, if not nil, has the only columns that the consumer reads. Only scans look at it.
+	reads logical.Set
 	// isLocking says that the rows are locked as they come.
 	isLocking bool
 }
@@ -91,6 +95,8 @@ type plan struct {
 	// windows, in the order of the first key.
 	keys   int
 	slices bool
+	// leaps says that it returns only about one row of each of the goal's groups.
+	leaps bool
 	// rows is how many rows the keys and times of its scans leave, and zero if they have none. Where there are no
 	// statistics, Likely trusts a key more than the estimate of the node does. It is 0 if no key deserves that.
 	rows estimate.Range
@@ -184,9 +190,10 @@ func (c *chooser) plan(n logical.Node, g goal) plan {
 	}
 	// Any plan may sort an input by the keys of its goal, and so compute them for rows that n drops.
 	g = g.withKeys(logical.MovableKeys(n, g.keys))
+	g.reads = nil
 	switch n := n.(type) {
 	case *logical.Project:
-		return c.plan(n.Input, g.withKeys(n.KeysBelow(g.keys))).below(n)
+		return c.plan(n.Input, g.withKeys(n.KeysBelow(g.keys)).readBy(n)).below(n)
 	case *logical.Filter:
 		factor := 1.0
 		if g.isLimited() {
@@ -264,7 +271,7 @@ func (c *chooser) sort(n *logical.Sort, above goal) plan {
 	case n.Count != nil:
 		g.rows = limitGuess
 	case shared == len(above.keys):
-		g.groups = above.groups
+		g.groups, g.wantedGroups = above.groups, above.wantedGroups
 	}
 	if shared == len(above.keys) {
 		g.rows = min(g.rows, above.rows)
@@ -367,10 +374,10 @@ func (c *chooser) distinctOn(n *logical.DistinctOn, above goal) plan {
 	}
 	g, shared := goal{keys: sort.Keys, rows: math.Inf(1), groups: n.LeadingKeys(sort)}, sharedKeys(above.keys, sort.Keys)
 	if shared == len(above.keys) && above.isLimited() {
-		g.rows = above.rows * c.rows(n.Input) / c.rows(n)
+		g.rows, g.wantedGroups = above.rows*c.rows(n.Input)/c.rows(n), above.rows
 	}
 	p := c.plan(sort, g).below(n)
-	p.keys = shared
+	p.keys, p.leaps = shared, false
 	return p
 }
 

@@ -121,6 +121,7 @@ func (c *chooser) scan(n *logical.Scan, g goal) plan {
 	early, late := splitEffects(n)
 	if s.Filter = logical.CheapFirst(early); len(late) > 0 {
 		rest := &logical.Filter{Input: &s, Conds: late}
+		g.reads = nil
 		p := c.scan(&s, g.withKeys(logical.MovableKeys(rest, logical.MovableKeys(n, g.keys))).scaled(1)).below(rest)
 		if n.Barrier != nil { // the policies may be among the late conditions
 			p.node = &logical.Limit{Input: p.node, Barrier: n.Barrier}
@@ -184,6 +185,10 @@ func (c *chooser) assumingLarge(n *logical.Scan, g goal) plan {
 	original := *n
 	s := c.newScanner(n)
 	p := s.choose(g)
+	if entries, ok := c.partialEntries(&original, g, p); ok {
+		return entries
+	}
+	g.reads = nil // a union needs further columns of its branches
 	if union, ok := c.union(&original, g, p); ok {
 		return union
 	}
@@ -313,6 +318,9 @@ func (s *scanner) choose(g goal) plan {
 		best.keys = len(g.keys) // any order will do
 	default:
 		best = s.ordered(usual, g, options)
+		if p, ok := s.termsOrSlices(usual, best, g, options); ok {
+			return p
+		}
 		if p, ok := s.orderOrKey(usual, best, g, options); ok {
 			return p
 		}
@@ -595,7 +603,7 @@ func (s *scanner) unordered(primary, indexes []option) choice {
 	}
 	for i := range indexes {
 		o := &indexes[i]
-		if !o.isRestricted() || !s.findsSingleRows(o) || s.isServedByWholeKeys(o, best.primary) {
+		if !o.isRestricted() || !s.findsSingleRows(o) || s.isServedByLead(o) || s.isServedByWholeKeys(o, best.primary) {
 			continue
 		}
 		if o.probe == nil {
@@ -678,6 +686,28 @@ func (s *scanner) findsSingleRows(o *option) bool {
 	})
 }
 
+// isServedByLead reports whether an option looks up whole series, each of many rows, in a table that is sorted by
+// series. A search in the sorted rows decodes the neighbouring rows of a series together, and an index one by one.
+func (s *scanner) isServedByLead(o *option) bool {
+	// So many lookups of packed rows take about as long as the search.
+	const fewRows = 32
+	t := s.n.Table
+	if s.path.Lead == nil || !t.Sliced() || o.index.Predicate != "" || o.index.Inverted || o.rowCost == entryCost || s.n.ColumnID(physical.LocatorColumn) != 0 {
+		return false
+	}
+	return len(o.spans) == 1 && len(o.spans[0]) == 1 && o.index.Keys[0].Column == t.SortedBy()[0] && s.rowsPerSeries(s.n) > fewRows
+}
+
+// rowsPerSeries returns the average number of rows that have one value in the first column of a table's order.
+// It returns 0 if that is not known, or if the scan cannot seek by that column.
+func (c *chooser) rowsPerSeries(n *logical.Scan) float64 {
+	lead, ok := leadColumn(n)
+	if table := c.Tables.Table(n, 0); ok && table.IsSampled(lead.Expr) {
+		return table.Rows / table.Groups([]expr.Expr{lead.Expr})
+	}
+	return 0
+}
+
 // finish gives the scan the path of a choice.
 func (s *scanner) finish(c choice) plan {
 	n, path := s.n, &s.n.Path
@@ -694,7 +724,7 @@ func (s *scanner) finish(c choice) plan {
 	if len(path.KeySpans) == 1 && path.KeySpans[0].Single() > 1 { // a longer prefix of the primary key is more selective
 		path.Lead = nil
 	}
-	p := plan{node: n, cost: c.cost, keys: c.keys, slices: c.order.By == physical.SliceOrder}
+	p := plan{node: n, cost: c.cost, keys: c.keys, slices: c.order.By == physical.SliceOrder, leaps: c.order.Groups > 0}
 	p.rows = narrower(s.timed, narrower(c.primary.rows(s.rows), c.index.rows(s.rows)))
 	if len(n.Probes) > 0 {
 		path.Conds(func(cond *physical.KeyCond) {

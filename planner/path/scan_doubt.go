@@ -92,6 +92,22 @@ func (s *scanner) orderOrKey(usual, best choice, g goal, options []option) (_ pl
 	if narrow == nil || len(g.keys) == 0 || g.rows > maxCounted || !s.isDoubtful(narrow, best) {
 		return plan{}, false
 	}
+	return s.keyOrOrder(narrow, usual, best, g, options)
+}
+
+// termsOrSlices returns a plan that chooses between an inverted index and the order of the slices, if best is the
+// latter. Nothing is known about a term before its entries are counted. The slices have a frequent term in their
+// first rows, but for a rare one the scan would compute the terms of every row.
+func (s *scanner) termsOrSlices(usual, best choice, g goal, options []option) (_ plan, ok bool) {
+	terms := usual.index
+	if terms == nil || !terms.index.Inverted || !terms.keepsOrder() || best.order.By != physical.SliceOrder || !s.isLarge() {
+		return plan{}, false
+	}
+	return s.keyOrOrder(terms, usual, usual, g, options)
+}
+
+// keyOrOrder is orderOrKey once the option narrow of usual has been found worth counting.
+func (s *scanner) keyOrOrder(narrow *option, usual, best choice, g goal, options []option) (_ plan, ok bool) {
 	inOrder := best
 	if best.order.By == physical.NoOrder {
 		inOrder = s.ordered(choice{cost: math.Inf(1), most: usual.most}, g, options)

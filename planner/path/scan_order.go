@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/planner/estimate"
+	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/span"
 	"github.com/dejaq/fasti/sql/expr"
@@ -154,11 +155,16 @@ func (s *scanner) inOrderOf(o *option, g goal, matching float64, usual choice) (
 	read := min(o.entries.Likely, wanted/kept)
 	if order.groups > 0 {
 		canLeap := order.keys == len(g.keys) && order.skip == 0 && order.groups <= keys.FormatOf(t, x).Len() &&
-			decides(o.spans, s.n.Filter) && o.probe == nil && !physical.VisitsEach(o.spans) && s.n.Sample == nil && (!t.Sliced() || order.timed && x != nil)
-		if canLeap {
-			read = min(read, 2*math.Sqrt(o.entries.Likely)) // cheap for few groups, and a few times a scan for many
-		} else {
+			s.keepsWholeGroups(o, g) && o.probe == nil && !physical.VisitsEach(o.spans) && s.n.Sample == nil &&
+			(!t.Sliced() || order.timed && x != nil || !order.timed && g.wantedGroups > 0)
+		switch {
+		case !canLeap:
 			order.groups = 0
+		case g.wantedGroups > 0: // each group may need a seek in each shard
+			wanted = g.wantedGroups
+			read = min(read, 2*math.Sqrt(o.entries.Likely), wanted*o.seeks*seekCost/o.rowCost)
+		default:
+			read = min(read, 2*math.Sqrt(o.entries.Likely)) // cheap for few groups, and a few times a scan for many
 		}
 	}
 	// The first batch has just the wanted rows. The batches grow, and other conditions may well keep all.
@@ -175,6 +181,23 @@ func (s *scanner) inOrderOf(o *option, g goal, matching float64, usual choice) (
 		cost += read * kept * sortRowCost
 	}
 	return c, cost, true
+}
+
+// keepsWholeGroups reports whether the conditions of the scan keep either all or none of the entries that a
+// group of the goal has in the spans of an option. The group's first entry then speaks for the others.
+func (s *scanner) keepsWholeGroups(o *option, g goal) bool {
+	grouped := logical.Set{}
+	for _, k := range g.keys[:g.groups] {
+		if c, ok := k.Expr.(expr.Column); ok {
+			grouped.Add(c.Index)
+		}
+	}
+	for i, cond := range s.n.Filter {
+		if !decidesAt(o.spans, i) && (!grouped.Covers(cond) || isUnrepeatable(cond) || logical.TellsEqualsApart(cond)) {
+			return false
+		}
+	}
+	return true
 }
 
 // multipliesLists reports whether the lists for the first columns of a span may have too many combinations.
@@ -214,11 +237,16 @@ func (s *scanner) hasStatistics() bool {
 // decides reports whether spans let exactly the rows through that the conjuncts do, whatever the values are.
 func decides(spans []physical.Span, filter []expr.Expr) bool {
 	for i := range filter {
-		if len(spans) != 1 || !slices.ContainsFunc(spans[0], func(c physical.KeyCond) bool { return c.Cond == i && isExact(spans[0], &c) }) {
+		if !decidesAt(spans, i) {
 			return false
 		}
 	}
 	return true
+}
+
+// decidesAt is decides for the conjunct at one position.
+func decidesAt(spans []physical.Span, position int) bool {
+	return len(spans) == 1 && slices.ContainsFunc(spans[0], func(c physical.KeyCond) bool { return c.Cond == position && isExact(spans[0], &c) })
 }
 
 // isExact reports whether a condition of a span is certain to restrict the key just as its conjunct does.
