@@ -265,6 +265,11 @@ cluster-storm: ## for LENGTH, nodes are killed, frozen, cut off, added, removed,
 rollups: ## for LENGTH each, from SEED on: continuous aggregates equal their queries under random writes, kill -9 and failovers
 	$(GO) test ./e2e/rollup -length $(LENGTH) -seed $(SEED) -count 1 -v -timeout 24h
 
+.PHONY: follow-kills
+KILLS ?= 10
+follow-kills: deps ## fasti migrate --follow moves pgbench and River into a cluster, with KILLS kills each of the command and the manager
+	$(GO) test ./e2e/migrate -run TestFollowUnderKills -kills $(KILLS) -count 1 -v -timeout 1h
+
 .PHONY: full-caches
 full-caches: ## a node whose caches are all in use stays within 1.1 times a --cache of 64, 128 or 512 MiB
 	FASTI_BINARY= FASTI_BUILD=release $(GO) test ./e2e/recovery -run FullCaches -full-caches -count 1 -v
@@ -375,6 +380,8 @@ bench.rollup = $(report) -run TestRollup $(if $(READINGS),-rollup-rows $(READING
 bench.backup = $(report) -run TestBackupRate
 ### import: fasti import beside psql's \copy, and the importer's peak memory (FLIGHTS)
 bench.import = $(report) -run TestImportRate
+### follow: fasti migrate --follow beside pgbench's rate, and --finish with ten times the rows
+bench.follow = $(report) -run TestFollowRate
 ### slices: cost against slices: one row a day, and ten times the FLIGHTS
 bench.slices = $(report) -run 'DailySeries|TenTimes'
 ### year: short statements on one year and on three; the usual schemas; changes in DAYS of dense rows (365 are a billion rows)

@@ -29,7 +29,7 @@ if [ ! -x "$tools/bin/rclone" ] && [[ $(rclone serve s3 --help 2>/dev/null) != *
     GOBIN=$tools/bin go install github.com/rclone/rclone@v1.73.3
   fi
 fi
-# A second subscriber for e2e/feeds, which skips it if it is missing. Debian 12 has only PostgreSQL 15.
+# A second subscriber for e2e/feeds and a second source for e2e/migrate, which skip it if it is missing. Debian 12 has only PostgreSQL 15.
 postgres18=$(dirname "$tools")/postgres18
 if [ ! -x "$postgres18/bin/postgres" ] && command -v micromamba >/dev/null; then
   echo "Installing PostgreSQL 18 into $postgres18."

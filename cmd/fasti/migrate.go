@@ -22,6 +22,10 @@ func newMigrateCommand() *cobra.Command {
 	pieceMiB := 64
 	set.StringVar(&o.Source, "from", "", "connection `string` of the source (default: FASTI_SOURCE_URL)")
 	set.BoolVar(&o.Check, "check", false, "only list the objects that cannot move")
+	set.BoolVar(&o.Follow, "follow", false, "copy while the source's writers run, and apply their changes until interrupted")
+	set.BoolVar(&o.Finish, "finish", false, "complete a migration that --follow began, after the writers have stopped")
+	set.BoolVar(&o.Verify, "verify", false, "compare all rows of such a migration again")
+	set.BoolVar(&o.Abort, "abort", false, "remove the replication slot and the publication of --follow from the source")
 	set.BoolVar(&o.SkipUnsupported, "skip-unsupported", false, "leave out the objects that cannot move")
 	set.BoolVar(&o.FreezeBuckets, "freeze-buckets", false, "keep the stored buckets of continuous aggregates that differ from their raw rows")
 	set.StringVar(&o.PgDump, "pg-dump", "pg_dump", "the program `file` that reads the schema; at least as new as the source")
@@ -30,6 +34,14 @@ func newMigrateCommand() *cobra.Command {
 	cmd := newCommand("migrate", "Copy a database from PostgreSQL or TimescaleDB", set, func([]string) int {
 		if o.Source = cmp.Or(o.Source, os.Getenv("FASTI_SOURCE_URL")); o.Source == "" {
 			return fail(exitUsage, errors.New("name the source with --from or FASTI_SOURCE_URL"))
+		}
+		switch {
+		case o.Abort && (o.Follow || o.Finish || o.Verify || o.Check):
+			return fail(exitUsage, errors.New("--abort cannot be combined with --follow, --finish, --verify or --check"))
+		case o.Finish && o.Follow:
+			return fail(exitUsage, errors.New("run --follow first, and --finish after you have stopped the writers"))
+		case o.Check && (o.Finish || o.Verify):
+			return fail(exitUsage, errors.New("--check cannot be combined with --finish or --verify"))
 		}
 		client, err := newSQLClient(*dsn)
 		if err != nil { // its text may quote a password
@@ -40,7 +52,10 @@ func newMigrateCommand() *cobra.Command {
 	})
 	cmd.Long = `Copy one database from PostgreSQL or TimescaleDB into an empty database of Fasti, at one snapshot,
 and compare the count and checksum of each table. The source is only read.
-Run the same command again to resume an interrupted migration.`
+Run the same command again to resume an interrupted migration.
+
+With --follow, the source's writers may keep running. The command then creates a publication and
+a replication slot on the source, which stay until --finish or --abort removes them.`
 	return cmd
 }
 

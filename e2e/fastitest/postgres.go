@@ -37,6 +37,9 @@ func StartPostgres(t testing.TB, flags ...string) (dsn string) {
 // postgres18Bin returns where e2e/deps.sh puts the programs of PostgreSQL 18.
 func postgres18Bin() string { return filepath.Join(root(), "bin", "postgres18", "bin") + "/" }
 
+// Postgres18Program returns the path of a program of PostgreSQL 18.
+func Postgres18Program(name string) string { return postgres18Bin() + name }
+
 // CheckPostgres18 returns why StartPostgres18 cannot work on this machine, or nil.
 func CheckPostgres18() error {
 	path, err := filepath.EvalSymlinks(postgres18Bin() + "postgres")

@@ -52,21 +52,25 @@ func (d database) runFile(t *testing.T, path string) {
 	}
 }
 
-type pair struct{ source, target database }
+type pair struct {
+	source, target database
+	// pgDump is empty for the default.
+	pgDump string
+}
 
 // newPair creates a database on each server, with different names.
 func newPair(t *testing.T, postgres string, fasti *fastitest.Server, name string) pair {
 	t.Helper()
 	open(t, postgres).run(t, "CREATE DATABASE "+name)
 	open(t, fasti.DSN()).run(t, "CREATE DATABASE new_"+name)
-	return pair{open(t, postgres+" dbname="+name), open(t, fasti.DSN()+"&dbname=new_"+name)}
+	return pair{source: open(t, postgres+" dbname="+name), target: open(t, fasti.DSN()+"&dbname=new_"+name)}
 }
 
 func (p pair) command(t *testing.T, flags ...string) *exec.Cmd {
 	t.Helper()
 	binary, err := fastitest.Binary()
 	require.NoError(t, err)
-	pgDump := cmp.Or(os.Getenv("TEST_PG_DUMP"), fastitest.PostgresProgram("pg_dump"))
+	pgDump := cmp.Or(p.pgDump, os.Getenv("TEST_PG_DUMP"), fastitest.PostgresProgram("pg_dump"))
 	args := []string{"migrate", "--from", p.source.dsn, "--dsn", p.target.dsn, "--jobs=2", "--piece-size=1", "--pg-dump", pgDump}
 	return exec.CommandContext(t.Context(), binary, append(args, flags...)...)
 }
@@ -169,7 +173,7 @@ func testObjects(t *testing.T, p pair) {
 	p.source.runFile(t, "testdata/postgres.sql")
 	p.migrate(t, 0, "--check")
 	require.Equal(t, "||", p.target.run(t, "SELECT to_regrole('reader'), to_regclass('orders'), to_regnamespace('fasti_migration')"))
-	require.Contains(t, pair{p.target, p.source}.migrate(t, 1), "the target is not Fasti")
+	require.Contains(t, pair{source: p.target, target: p.source}.migrate(t, 1), "the target is not Fasti")
 
 	require.Contains(t, p.migrate(t, 0), "equal: public.kinds: 5 rows")
 	p.requireSame(t, "SET timezone = 'UTC'; SELECT k::text FROM kinds k ORDER BY 1", "TABLE total", "TABLE by_key ORDER BY 1",
@@ -192,7 +196,7 @@ func testUnsupported(t *testing.T, p pair) {
 	p.source.run(t, `CREATE TABLE shapes (c circle); CREATE VIEW round AS SELECT count(*) FROM shapes; SELECT lo_create(0); CREATE TABLE plain AS SELECT 1 AS n;
 		CREATE EXTENSION pgcrypto; CREATE TABLE member AS TABLE plain; ALTER EXTENSION pgcrypto ADD TABLE member;
 		CREATE FOREIGN DATA WRAPPER remote OPTIONS (password 'wrapper secret'); REVOKE ALL ON DATABASE unsupported FROM PUBLIC, CURRENT_USER`)
-	escaping := pair{database{dsn: p.source.dsn + " options='-c standard_conforming_strings=off'"}, p.target}
+	escaping := pair{source: database{dsn: p.source.dsn + " options='-c standard_conforming_strings=off'"}, target: p.target}
 	require.Contains(t, escaping.migrate(t, 1), "standard_conforming_strings=on")
 	for _, out := range []string{p.migrate(t, 1, "--check"), p.migrate(t, 1)} {
 		require.Regexp(t, "unsupported: table public.shapes: .*circle", out)

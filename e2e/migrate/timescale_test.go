@@ -222,7 +222,7 @@ func TestTimescaleWhileJobsRun(t *testing.T) {
 	for i := range 10 {
 		name := fmt.Sprint("copy_", i)
 		p.target.run(t, "CREATE DATABASE "+name)
-		copied := pair{p.source, open(t, p.target.dsn+"&dbname="+name)}
+		copied := pair{source: p.source, target: open(t, p.target.dsn+"&dbname="+name)}
 		copied.migrate(t, 0)
 		want := copied.target.run(t, "SELECT n, n FROM tally")
 		require.Equal(t, want, copied.target.run(t, "SELECT count(*), (SELECT sum(sum) FROM sums) FROM usage"))

@@ -40,6 +40,8 @@ func (p *planner) addRoles(ctx context.Context, isSuperuser map[string]bool) {
 		FROM `+catalog+` WHERE rolname !~ '^pg_' ORDER BY 1`) {
 		name, canLogIn, verifier, options := row[0], row[1] == "t", row[2], row[3]
 		switch isSuper, exists := isSuperuser[name]; {
+		case exists && p.journal.has(&step{label: "role " + name}): // an earlier run has created it
+			continue
 		case isSuper && !strings.HasPrefix(options, "SUPERUSER"):
 			p.notes = append(p.notes, fmt.Sprintf("role %s is a superuser only on the target, so its members, views, jobs and SECURITY DEFINER functions gain privileges", name))
 			fallthrough

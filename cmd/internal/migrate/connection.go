@@ -22,7 +22,7 @@ SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; SELECT p
 // TimescaleDB's settings off, a scan would silently leave out compressed or tiered rows.
 const sourceSettings = commonSettings + `SET default_transaction_read_only = on; SET lock_timeout = '1min';
 SET synchronize_seqscans = off; SET max_parallel_workers_per_gather = 0; SET jit = off;
-SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout';
+SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN ('transaction_timeout', 'idle_session_timeout');
 SELECT set_config(name, 'on', false) FROM pg_settings
 WHERE name ~ '^timescaledb\.enable_(optimizations|transparent_decompression|columnarscan|tiered_reads)$' AND setting = 'off'`
 
@@ -32,11 +32,13 @@ WHERE name ~ '^timescaledb\.enable_(optimizations|transparent_decompression|colu
 const targetSettings = commonSettings + `SET check_function_bodies = off; SET idle_session_timeout = 0; SET lock_timeout = 0;
 SET default_transaction_read_only = off; SET default_transaction_isolation = 'read committed'; SET search_path = public`
 
+const applicationName = "fasti migrate"
+
 type connection struct{ *pgconn.PgConn }
 
 func connect(ctx context.Context, config *pgconn.Config, settings string) (connection, error) {
 	config = config.Copy()
-	config.RuntimeParams["application_name"] = "fasti migrate"
+	config.RuntimeParams["application_name"] = applicationName
 	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, 30*time.Second)
 	conn, err := pgconn.ConnectConfig(ctx, config)
 	if err != nil {

@@ -13,4 +13,17 @@
 // The verification compares the target with the checksums of what was read, and with counts that
 // the source makes in another way. Anything that would lose or change data is a refused step, so it
 // needs the user's consent; a note never reports such a thing.
+//
+// # Following
+//
+// A migration that follows its source works in rounds. Each round connects anew and settles: it takes
+// a snapshot whose position in the source's log is known, applies the stream of changes exactly up to
+// that position, and then goes on like a resumed run for the tables that the stream does not cover.
+//
+//   - A followed table equals the source's table at the position in the journal. A batch of changes
+//     commits together with its position, and the source learns the position only afterwards.
+//   - Every other table is stale. Its changes are ignored, and the next round copies it.
+//   - A table becomes stale when the stream cannot vouch for it: the slot is lost, DDL may have changed
+//     its rows, a change does not fit the target's rows, or its checksum differs.
+//   - A table is published only while that cannot make a write on the source fail.
 package migrate

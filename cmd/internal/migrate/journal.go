@@ -18,6 +18,11 @@ CREATE TABLE fasti_migration.batches (relation text, piece_from int8, piece_to i
 // lockKey is the advisory lock that all target connections of a run share.
 const lockKey = "7377304443425352041"
 
+var (
+	errTargetBusy  = errors.New("another migration is connected to the target database")
+	errOtherSource = errors.New("the target database has an unfinished migration from another source")
+)
+
 // The journal records a migration's progress on the target, until the migration is complete.
 type journal struct {
 	target connection
@@ -42,7 +47,7 @@ func openJournal(ctx context.Context, target connection) (*journal, error) {
 	err = target.exec(ctx, fmt.Sprintf(`SET lock_timeout = '15s'; SELECT pg_advisory_lock(%[1]s); SELECT pg_advisory_lock_shared(%[1]s);
 		SELECT pg_advisory_unlock(%[1]s); SET lock_timeout = 0`, lockKey))
 	if hasState(err, sqlerr.LockNotAvailable) {
-		return nil, errors.New("another migration is connected to the target database")
+		return nil, errTargetBusy
 	} else if err != nil {
 		return nil, err
 	}
@@ -71,9 +76,9 @@ func recordOf(s *step) string {
 	return fmt.Sprintf("INSERT INTO fasti_migration.steps VALUES (%s, %s, %s) ON CONFLICT DO NOTHING;", literal(s.key()), literal(s.label), literal(s.refusal))
 }
 
-// create stores the source's identity and the result of the trial.
-func (j *journal) create(ctx context.Context, p *plan) error {
-	statements := []string{createJournal, recordOf(p.identity)}
+// create stores the source's identity and the result of the trial, together with further statements.
+func (j *journal) create(ctx context.Context, p *plan, further string) error {
+	statements := []string{createJournal, further, recordOf(p.identity)}
 	for _, s := range p.steps {
 		if s.refusal != "" {
 			statements = append(statements, recordOf(s))
@@ -85,7 +90,7 @@ func (j *journal) create(ctx context.Context, p *plan) error {
 // resume checks that the target's objects still match the source, and recalls the trial's result.
 func (j *journal) resume(p *plan) error {
 	if !j.has(p.identity) {
-		return errors.New("the target database has an unfinished migration from another source")
+		return errOtherSource
 	}
 	planned := map[string]bool{}
 	for _, s := range p.steps {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dejaq/fasti/cmd/internal/connstring"
@@ -22,6 +23,9 @@ type Options struct {
 	// Check only reports what would not move.
 	Check           bool
 	SkipUnsupported bool
+	// Follow copies the source and then applies its changes until the context ends. Finish completes
+	// such a migration, Verify compares all its rows again, and Abort removes its traces on the source.
+	Follow, Finish, Verify, Abort bool
 	// FreezeBuckets keeps the stored buckets that differ from their raw rows for an unknown reason.
 	FreezeBuckets bool
 	// Jobs is the number of connections to each server, at least 1.
@@ -34,6 +38,7 @@ type Options struct {
 
 type migration struct {
 	Options
+	source *pgconn.Config
 	// The first worker also does everything that is not parallel.
 	workers []*worker
 	// guard holds the locks on TimescaleDB's chunks. It is not connected for a plain PostgreSQL.
@@ -45,19 +50,38 @@ type migration struct {
 	refused         int
 	rows            int64
 	differs         bool
+	// If usesSlot is set, the snapshot comes from a replication slot. It then has exactly the
+	// transactions that commit before snapshotLSN.
+	usesSlot    bool
+	snapshotLSN pglogrepl.LSN
+	// noted holds the notes and refusals that have been printed.
+	noted map[string]bool
 }
 
 // Run starts a migration, or resumes the one that the target database holds.
 func Run(ctx context.Context, o Options) error {
-	m := &migration{Options: o}
-	defer func() {
-		m.guard.close(ctx)
-		for _, w := range m.workers {
-			w.source.close(ctx)
-			w.target.close(ctx)
-		}
-	}()
+	source, err := connstring.Parse(o.Source)
+	if errors.Is(err, connstring.ErrOption) {
+		return fmt.Errorf("source: %w", err)
+	}
+	if err != nil { // its text may quote a password
+		return errors.New("the source's connection string is invalid, or names a file that cannot be read")
+	}
+	switch {
+	case o.Abort:
+		return abort(ctx, source, o.Report)
+	case o.Follow || o.Finish || o.Verify:
+		return follow(ctx, o, source)
+	}
+	m := &migration{Options: o, source: source, noted: map[string]bool{}}
+	defer m.close(ctx)
 	if err := m.open(ctx); err != nil {
+		return err
+	}
+	if m.journal.has(following()) {
+		return errors.New("the target database follows a source; go on with --follow or --finish")
+	}
+	if err := m.readSource(ctx); err != nil {
 		return err
 	}
 	if err := m.check(ctx); err != nil {
@@ -91,15 +115,8 @@ func Run(ctx context.Context, o Options) error {
 // verification returns the journal's record that all rows have been copied and verified.
 func verification() *step { return &step{label: "verification"} }
 
-// open connects to both servers, and reads the journal and the plan.
-func (m *migration) open(ctx context.Context) error {
-	source, err := connstring.Parse(m.Source)
-	if errors.Is(err, connstring.ErrOption) {
-		return fmt.Errorf("source: %w", err)
-	}
-	if err != nil { // its text may quote a password
-		return errors.New("the source's connection string is invalid, or names a file that cannot be read")
-	}
+// open connects to both servers, and reads the journal.
+func (m *migration) open(ctx context.Context) (err error) {
 	for i := range m.Jobs {
 		w := &worker{}
 		m.workers = append(m.workers, w)
@@ -114,21 +131,33 @@ func (m *migration) open(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if w.source, err = connect(ctx, source, sourceSettings); err != nil {
+		if w.source, err = connect(ctx, m.source, sourceSettings); err != nil {
 			return fmt.Errorf("source: %w", err)
 		}
 	}
-	first := m.workers[0]
-	if shards, err := first.source.value(ctx, "SELECT to_regclass('fasti.shards')"); err != nil {
+	if shards, err := m.workers[0].source.value(ctx, "SELECT to_regclass('fasti.shards')"); err != nil {
 		return err
 	} else if shards != "" {
 		return errors.New("the source is Fasti; use fasti backup and fasti restore")
 	}
-	entries, err := m.takeSnapshot(ctx, source)
+	return nil
+}
+
+func (m *migration) close(ctx context.Context) {
+	m.guard.close(ctx)
+	for _, w := range m.workers {
+		w.source.close(ctx)
+		w.target.close(ctx)
+	}
+}
+
+// readSource takes the snapshot, and reads the plan.
+func (m *migration) readSource(ctx context.Context) error {
+	entries, err := m.takeSnapshot(ctx)
 	if err != nil {
 		return err
 	}
-	if m.plan, err = readPlan(ctx, first, entries, m.PieceBytes); err != nil {
+	if m.plan, err = readPlan(ctx, m.workers[0], m.journal, entries, m.PieceBytes); err != nil {
 		return err
 	}
 	for _, w := range m.workers {
@@ -140,20 +169,30 @@ func (m *migration) open(ctx context.Context) error {
 }
 
 // check lists the objects that will not move. It changes nothing.
-func (m *migration) check(ctx context.Context) (err error) {
-	if m.journal.isResumed {
-		err = m.journal.resume(m.plan)
-	} else {
-		err = m.try(ctx)
-	}
+func (m *migration) check(ctx context.Context) error {
+	err := m.checkObjects(ctx)
 	if err == nil && !m.journal.has(verification()) {
 		err = m.checkDerivedRows(ctx)
 	}
 	if err != nil {
 		return err
 	}
+	return m.reportPlan()
+}
+
+// checkObjects finds out which steps the target refuses.
+func (m *migration) checkObjects(ctx context.Context) error {
+	if m.journal.isResumed {
+		return m.journal.resume(m.plan)
+	}
+	return m.try(ctx)
+}
+
+// reportPlan prints the notes and the refusals, and fails if those lack the user's consent.
+func (m *migration) reportPlan() error {
+	m.refused = 0
 	for _, note := range m.plan.notes {
-		m.printf("note: %s", note)
+		m.printOnce("note: %s", note)
 	}
 	for _, s := range m.plan.steps {
 		if s.inheritRefusal(); s.refusal != "" {
@@ -182,7 +221,7 @@ func (m *migration) checkDerivedRows(ctx context.Context) error {
 
 func (m *migration) copyAndVerify(ctx context.Context) error {
 	if !m.journal.isResumed {
-		if err := m.journal.create(ctx, m.plan); err != nil {
+		if err := m.journal.create(ctx, m.plan, ""); err != nil {
 			return err
 		}
 	}
@@ -225,11 +264,22 @@ func (m *migration) copyAndVerify(ctx context.Context) error {
 
 func (m *migration) printf(format string, args ...any) { fmt.Fprintf(m.Report, format+"\n", args...) }
 
+// printOnce keeps a migration that reads the source again and again from repeating itself.
+func (m *migration) printOnce(format string, args ...any) {
+	if line := fmt.Sprintf(format, args...); !m.noted[line] {
+		m.noted[line] = true
+		m.printf("%s", line)
+	}
+}
+
 func (m *migration) printRefusal(s *step) {
+	if s.isPart && s.needs[0].refusal != "" {
+		return
+	}
 	if s.isOptional {
-		m.printf("note: the %s are left out: %s", s.label, s.refusal)
+		m.printOnce("note: the %s are left out: %s", s.label, s.refusal)
 		return
 	}
 	m.refused++
-	m.printf("unsupported: %s: %s", s.label, s.refusal)
+	m.printOnce("unsupported: %s: %s", s.label, s.refusal)
 }

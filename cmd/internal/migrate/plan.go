@@ -41,7 +41,10 @@ func (p *plan) refuse(label, reason string) {
 // A planner reads the source's catalogs. After an error its queries return no rows.
 type planner struct {
 	plan
-	source connection
+	source  connection
+	journal *journal
+	// byID holds the steps that pg_dump has written, by the IDs of their entries.
+	byID map[string]*step
 	// hypertables holds the step that declares the time dimension of a table, by the table's step.
 	hypertables map[*step]*step
 	err         error
@@ -65,9 +68,12 @@ func (p *planner) integer(text string) int64 {
 	return n
 }
 
-func readPlan(ctx context.Context, w *worker, entries []entry, pieceBytes int64) (*plan, error) {
-	p := &planner{source: w.source, plan: plan{objects: map[string]*step{}, sequences: map[*step]string{}, materialized: map[*step]string{}}}
-	for _, row := range p.query(ctx, "SELECT format('source %I with OID %s', datname, oid) FROM pg_database WHERE datname = current_database()") {
+// identityQuery returns the label of plan.identity.
+const identityQuery = "SELECT format('source %I with OID %s', datname, oid) FROM pg_database WHERE datname = current_database()"
+
+func readPlan(ctx context.Context, w *worker, j *journal, entries []entry, pieceBytes int64) (*plan, error) {
+	p := &planner{source: w.source, journal: j, plan: plan{objects: map[string]*step{}, sequences: map[*step]string{}, materialized: map[*step]string{}}}
+	for _, row := range p.query(ctx, identityQuery) {
 		p.identity = &step{label: row[0]}
 	}
 	if err := p.addAccess(ctx, w.target); err != nil {
@@ -80,7 +86,11 @@ func readPlan(ctx context.Context, w *worker, entries []entry, pieceBytes int64)
 		}
 		entries = p.withoutTimescaleInternals(ctx, entries)
 	}
+	entries = withoutOwnPublication(entries)
 	p.addEntries(entries)
+	if j.isResumed {
+		p.indexBeforeAttaching(entries)
+	}
 	p.separateDefaults(ctx)
 	p.addRelations(ctx, pieceBytes)
 	p.addTablesOfExtensions(ctx)
@@ -113,9 +123,11 @@ var (
 
 func (p *planner) addEntries(entries []entry) {
 	byID := map[string]*step{}
+	p.byID = byID
 	for _, e := range entries {
 		if s := stepOf(e); s != nil {
 			byID[e.id], p.objects[e.catalog+"/"+e.oid] = p.add(s), s
+			p.separateReplicaIdentity(e, s)
 		}
 	}
 	for _, e := range entries {
@@ -128,6 +140,41 @@ func (p *planner) addEntries(entries []entry) {
 		if s := byID[e.id]; s != nil && e.kind == "ACL" && !strings.Contains(e.create, " FROM PUBLIC;") {
 			isOwn := func(x *step) bool { return !x.isExtension && !strings.HasPrefix(x.label, "schema ") }
 			s.isOptional = e.namespace != "" && !slices.ContainsFunc(s.needs, isOwn)
+		}
+	}
+}
+
+// separateReplicaIdentity makes a table's replica identity a step of its own. It is then no part of
+// the definition, so a user can still set it for a table that has moved.
+func (p *planner) separateReplicaIdentity(e entry, table *step) {
+	name, isTable := strings.CutPrefix(strings.TrimSuffix(e.drop, ";\n"), "DROP TABLE ")
+	for _, identity := range []string{"FULL", "NOTHING"} {
+		sql := "\nALTER TABLE ONLY " + name + " REPLICA IDENTITY " + identity + ";\n"
+		if i := strings.LastIndex(table.sql, sql); isTable && i >= 0 {
+			table.sql = table.sql[:i] + table.sql[i+len(sql):]
+			p.add(&step{label: "replica identity " + identity + " of " + name, sql: sql, phase: afterRows, needs: []*step{table}, isPart: true})
+		}
+	}
+}
+
+// indexBeforeAttaching creates the indexes of a new partition before it is attached. Its parent may
+// have indexes from an earlier run. Attaching would copy those, and the partition's own steps would fail.
+func (p *planner) indexBeforeAttaching(entries []entry) {
+	isNew := map[string]bool{} // by the labels of tables
+	for _, e := range entries {
+		if e.kind == "TABLE ATTACH" && !p.journal.has(p.byID[e.id]) {
+			isNew["table "+e.namespace+"."+e.name] = true
+		}
+	}
+	for _, e := range entries {
+		if e.kind != "INDEX" && e.kind != "CONSTRAINT" {
+			continue
+		}
+		index := p.byID[e.id]
+		for _, table := range index.needs {
+			if isNew[table.label] {
+				index.phase, table.followers = beforeRows, append(table.followers, index)
+			}
 		}
 	}
 }
@@ -207,7 +254,7 @@ func (p *planner) addRelations(ctx context.Context, pieceBytes int64) {
 		case "m":
 			p.materialized[s] = name
 		case "r":
-			t := &table{step: s, name: name, columns: row[3], counts: []string{"SELECT count(*) FROM ONLY " + name}}
+			t := &table{step: s, oid: uint32(p.integer(row[0])), name: name, columns: row[3], counts: []string{"SELECT count(*) FROM ONLY " + name}}
 			size, pageSize := p.integer(row[5]), max(p.integer(row[6]), 1)
 			pages := max(pieceBytes/pageSize, 1)
 			bounds := []int64{0}

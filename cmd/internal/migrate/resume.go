@@ -30,11 +30,11 @@ func (m *migration) reconcile(ctx context.Context) error {
 				return fmt.Errorf("failed to remove the outdated rows of %s: %w", t.name, err)
 			}
 		}
-		for _, p := range t.pieces {
-			kept += p.copied.rows
-		}
+		kept += t.copied().rows
 	}
-	m.printf("resuming with %d rows already copied", kept)
+	if kept > 0 {
+		m.printf("resuming with %d rows already copied", kept)
+	}
 	return nil
 }
 
@@ -93,6 +93,14 @@ func recheck(ctx context.Context, w *worker, p *piece) error {
 func (m *migration) discard(ctx context.Context, t *table, stale []*piece) error {
 	target, ofTable := m.journal.target, " WHERE relation = "+literal(t.name)
 	if t.time == nil {
+		for _, p := range t.pieces {
+			*p = piece{table: t, span: p.span}
+		}
+		empty := "TRUNCATE ONLY " + t.name + "; DELETE FROM fasti_migration.batches" + ofTable
+		if err := target.exec(ctx, empty); refusalOf(err) == "" {
+			return err
+		}
+		// A foreign key refers to the table.
 		for _, s := range m.plan.steps {
 			if s.undo != "" && s.refusal == "" && m.journal.has(s) {
 				if err := m.journal.undo(ctx, s); err != nil {
@@ -100,10 +108,7 @@ func (m *migration) discard(ctx context.Context, t *table, stale []*piece) error
 				}
 			}
 		}
-		for _, p := range t.pieces {
-			*p = piece{table: t, span: p.span}
-		}
-		return target.exec(ctx, "TRUNCATE "+t.name+"; DELETE FROM fasti_migration.batches"+ofTable)
+		return target.exec(ctx, empty)
 	}
 	for _, p := range stale {
 		ofPiece := fmt.Sprintf("%s AND piece_from = '%d' AND piece_to = '%d'", ofTable, p.from, p.to)

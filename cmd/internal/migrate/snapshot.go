@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -23,10 +21,10 @@ const maxSnapshotAttempts = 10
 // A statement such as DROP TABLE may begin to wait for one of our connections. The next connection
 // then queues behind that statement, and the source cannot see this as a deadlock. So a failed
 // attempt releases all locks, which lets the statement finish.
-func (m *migration) takeSnapshot(ctx context.Context, source *pgconn.Config) ([]entry, error) {
+func (m *migration) takeSnapshot(ctx context.Context) ([]entry, error) {
 	extension, err := m.workers[0].source.value(ctx, "SELECT 1 FROM pg_extension WHERE extname = 'timescaledb'")
 	if err == nil && extension != "" {
-		m.guard, err = connect(ctx, source, sourceSettings)
+		m.guard, err = connect(ctx, m.source, sourceSettings)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("source: %w", err)
@@ -36,10 +34,9 @@ func (m *migration) takeSnapshot(ctx context.Context, source *pgconn.Config) ([]
 		patience := time.Duration(attempt) * time.Second
 		snapshot, err := m.lockAndExport(ctx, patience)
 		if err == nil {
-			entries, err = dumpSchema(ctx, m.PgDump, m.Source, source.Password, snapshot, patience)
+			entries, err = dumpSchema(ctx, m.PgDump, m.Source, m.source.Password, snapshot, patience)
 		}
-		isConflict := errors.Is(err, errDumpBlocked) || hasState(err, sqlerr.LockNotAvailable, sqlerr.DeadlockDetected, sqlerr.UndefinedTable)
-		if !isConflict || attempt == maxSnapshotAttempts {
+		if !isSnapshotConflict(err) || attempt == maxSnapshotAttempts {
 			return entries, err
 		}
 		fmt.Fprintln(m.Progress, "DDL or a policy is in the way on the source; taking the locks again")
@@ -49,19 +46,39 @@ func (m *migration) takeSnapshot(ctx context.Context, source *pgconn.Config) ([]
 	}
 }
 
+var errTableReplaced = errors.New("the source has truncated, rewritten or renamed a table since its snapshot")
+
+func isSnapshotConflict(err error) bool {
+	return errors.Is(err, errDumpBlocked) || errors.Is(err, errTableReplaced) ||
+		hasState(err, sqlerr.LockNotAvailable, sqlerr.DeadlockDetected, sqlerr.UndefinedTable)
+}
+
+// fromLockedTables lists the tables that the workers lock as c, with their schemas as n.
+const fromLockedTables = ` FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+	WHERE relkind IN ('r', 'p') AND nspname !~ '^(pg_|information_schema$|_timescaledb_(catalog|config|cache)$)'
+		AND has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') IS NOT FALSE`
+
 // lockAndExport gives all workers one snapshot, and returns its name.
 //
 // The locks come first, because TRUNCATE hides rows from older snapshots. Each worker takes them
 // all, or it could later queue behind DDL that waits for another worker.
+//
+// A slot's snapshot must precede the locks. Creating the slot waits for all open transactions, and
+// those might wait for our locks. So we check afterwards that no table has been replaced in between.
 func (m *migration) lockAndExport(ctx context.Context, patience time.Duration) (snapshot string, err error) {
+	if m.usesSlot {
+		slot, err := m.createTemporarySlot(ctx)
+		if err != nil {
+			return "", err
+		}
+		defer slot.drop(ctx)
+		snapshot, m.snapshotLSN = slot.snapshot, slot.lsn
+	}
 	// A running compression may take long, and waiting for it is safe while the workers hold no locks.
 	if err := m.lockChunks(ctx, "BEGIN ISOLATION LEVEL READ COMMITTED;", 0); err != nil {
 		return "", err
 	}
-	lock, err := m.workers[0].source.value(ctx, `SELECT 'LOCK TABLE ' || string_agg(c.oid::regclass::text, ', ' ORDER BY c.oid) || ' IN ACCESS SHARE MODE;'
-		FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-		WHERE relkind IN ('r', 'p') AND nspname !~ '^(pg_|information_schema$|_timescaledb_(catalog|config|cache)$)'
-			AND has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT')`)
+	lock, err := m.workers[0].source.value(ctx, `SELECT 'LOCK TABLE ' || string_agg(format('%I.%I', nspname, relname), ', ' ORDER BY c.oid) || ' IN ACCESS SHARE MODE;'`+fromLockedTables)
 	if err != nil {
 		return "", err
 	}
@@ -74,6 +91,20 @@ func (m *migration) lockAndExport(ctx context.Context, patience time.Duration) (
 			snapshot, err = w.source.value(ctx, "SELECT pg_export_snapshot()")
 		} else {
 			err = w.source.exec(ctx, "SET TRANSACTION SNAPSHOT "+literal(snapshot))
+		}
+		if err != nil {
+			return "", err
+		}
+	}
+	if m.usesSlot {
+		// The catalogs show the snapshot, whereas these functions look at the present.
+		name, err := m.workers[0].source.value(ctx, "SELECT relname"+fromLockedTables+
+			" AND (pg_relation_filenode(c.oid) <> relfilenode OR to_regclass(format('%I.%I', nspname, relname)) IS DISTINCT FROM c.oid) LIMIT 1")
+		if err == nil && name != "" {
+			err = fmt.Errorf("%w: %s", errTableReplaced, name)
+		}
+		if err == nil { // the slot's export ends with the slot
+			snapshot, err = m.workers[0].source.value(ctx, "SELECT pg_export_snapshot()")
 		}
 		if err != nil {
 			return "", err

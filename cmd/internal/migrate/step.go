@@ -37,6 +37,8 @@ type step struct {
 	name                              string
 	// isOptional means that leaving the step out loses no data and allows nobody more, so it needs no consent.
 	isOptional bool
+	// isPart means that the step only completes the object that it needs, and is not reported with it.
+	isPart bool
 	// refusal says why the object does not move, or is empty.
 	refusal string
 }

@@ -11,6 +11,8 @@ import (
 // A table is a relation whose rows are copied. Its names are quoted for SQL.
 type table struct {
 	step *step
+	// oid identifies the table on the source.
+	oid  uint32
 	name string
 	// columns lists all but the generated ones.
 	columns      string
@@ -23,6 +25,8 @@ type table struct {
 	// the pieces: they read each heap whole, and decompress nothing.
 	counts     []string
 	storedRows atomic.Int64
+	// isEqual means that the verification has found no difference.
+	isEqual bool
 }
 
 // A span is the half-open range [from, to).
@@ -49,6 +53,14 @@ func (t *table) divide(bounds []int64) {
 	for i := range len(bounds) - 1 {
 		t.pieces = append(t.pieces, &piece{table: t, span: span{bounds[i], bounds[i+1]}})
 	}
+}
+
+// copied returns the checksum of all pieces.
+func (t *table) copied() (sum checksum) {
+	for _, p := range t.pieces {
+		sum.add(p.copied)
+	}
+	return sum
 }
 
 // rowsIn returns the FROM and WHERE clauses for a span.

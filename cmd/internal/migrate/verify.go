@@ -35,10 +35,7 @@ func (m *migration) verifyTables(ctx context.Context) error {
 		return err
 	}
 	for _, t := range m.plan.tables {
-		var inSource, inTarget checksum
-		for _, p := range t.pieces {
-			inSource.add(p.copied)
-		}
+		inSource, inTarget := t.copied(), checksum{}
 		for ; len(reads) > 0 && reads[0].table == t; reads = reads[1:] {
 			inTarget.add(reads[0].copied)
 		}
@@ -47,6 +44,7 @@ func (m *migration) verifyTables(ctx context.Context) error {
 			m.differs = true
 		} else {
 			m.compare(t.name, inSource, inTarget)
+			t.isEqual = inSource == inTarget
 		}
 	}
 	return nil

@@ -1,0 +1,319 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+)
+
+// maxLockedLag is how many bytes of the source's log a round may apply while it holds its locks.
+const maxLockedLag = 64 << 20
+
+// A round is one connected stretch of a migration that follows its source.
+type round struct {
+	*migration
+	follower *follower
+	// control changes the publication and the slot. It is in no long transaction.
+	control connection
+	// state is nil until the journal exists.
+	state *followState
+	// applied counts the changes that this round has applied.
+	applied      atomic.Int64
+	stopWatching func()
+
+	// settle sets these. unpublished has the checksums of the copied tables that no stream covers.
+	snapshotTime                    time.Time
+	unpublished                     map[uint32]checksum
+	hasCopiedPublished, hasLostSlot bool
+
+	isComplete bool
+}
+
+// A scope says what a settle does besides copying the stale tables and comparing those.
+type scope struct{ comparesAll, includesUnlogged bool }
+
+// A staleError says that the stream cannot keep a table current any longer.
+type staleError struct {
+	table *followedTable
+	cause error
+	// isExpected means that the cause is no sign of damage, so the command goes on by itself.
+	isExpected bool
+}
+
+func (e *staleError) Error() string {
+	return fmt.Sprintf("failed to apply the changes of %s: %v; the next attempt copies that table again", e.table.Name, e.cause)
+}
+
+func (e *staleError) Unwrap() error { return e.cause }
+
+// inRound connects to both servers, and calls work.
+func (f *follower) inRound(ctx context.Context, work func(*round) error) (err error) {
+	r := &round{migration: &migration{Options: f.Options, source: f.source, noted: f.noted}, follower: f, stopWatching: func() {}}
+	defer func() {
+		r.stopWatching()
+		r.control.close(ctx)
+		r.close(ctx)
+		if r.state != nil && !r.isComplete && !f.Check {
+			f.summary = "the migration is not finished; " + r.state.describe(false)
+		}
+	}()
+	if err := r.open(ctx); err != nil {
+		return err
+	}
+	if r.control, err = connect(ctx, r.source, controlSettings); err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
+	f.hasConnected = true
+	if err := r.readState(ctx); err != nil {
+		return err
+	}
+	err = work(r)
+	if stale, ok := errors.AsType[*staleError](err); ok {
+		return cmp.Or(r.state.unfollow(ctx, stale.table.oid), err)
+	}
+	return err
+}
+
+// readState checks that the journal fits the command and the source, and reads the position.
+func (r *round) readState(ctx context.Context) error {
+	switch {
+	case !r.journal.isResumed && r.Follow:
+		return nil
+	case !r.journal.isResumed:
+		return errors.New("the target database follows no source; begin with fasti migrate --follow")
+	case !r.journal.has(following()):
+		return errors.New("the target database has an unfinished migration without --follow; resume that, or use a new database")
+	}
+	identity, err := r.control.value(ctx, identityQuery)
+	if err != nil {
+		return err
+	}
+	if !r.journal.has(&step{label: identity}) {
+		return errOtherSource
+	}
+	if r.state, err = readFollowState(ctx, r.journal); err != nil {
+		return err
+	}
+	r.follower.slot = r.state.slot
+	if r.journal.has(verification()) && !r.Finish {
+		return errors.New("the migration is almost finished; run fasti migrate --finish again")
+	}
+	return nil
+}
+
+// start checks the source and the schema, and creates the journal. It changes nothing on the source,
+// so the journal knows the slot's name before the slot exists.
+func (r *round) start(ctx context.Context) error {
+	if err := checkFollowable(ctx, r.control); err != nil {
+		return err
+	}
+	if err := r.readSource(ctx); err != nil {
+		return err
+	}
+	if err := r.checkObjects(ctx); err != nil {
+		return err
+	}
+	planErr := r.reportPlan()
+	if err := r.noteOutdatedViews(ctx); err != nil {
+		return err
+	}
+	if err := errors.Join(planErr, r.reportObstacles(ctx)); err != nil {
+		return err
+	}
+	if r.Check {
+		r.printf("%d objects can move, and %d cannot; the source can be followed", len(r.plan.steps)-r.refused, r.refused)
+		return nil
+	}
+	return r.journal.create(ctx, r.plan, createFollowState(newSlotName()))
+}
+
+// noteOutdatedViews warns of the materialized views that --finish would refuse. While writers run,
+// they differ from their queries most of the time, so that is no reason to stop.
+func (r *round) noteOutdatedViews(ctx context.Context) error {
+	n := len(r.plan.steps)
+	err := r.checkMaterializedViews(ctx)
+	for _, s := range r.plan.steps[n:] {
+		r.printOnce("note: --finish will need --skip-unsupported or a refresh on the source for the %s", s.label)
+	}
+	r.plan.steps = r.plan.steps[:n]
+	return err
+}
+
+// settle brings the schema and all tables to one new snapshot of the source, which it leaves open.
+func (r *round) settle(ctx context.Context, s scope) error {
+	if err := checkFollowable(ctx, r.control); err != nil {
+		return err
+	}
+	if err := r.prepareSlot(ctx); err != nil {
+		return err
+	}
+	if err := r.publish(ctx); err != nil {
+		return err
+	}
+	r.stopWatching = r.watch(ctx)
+	if err := r.catchUp(ctx); err != nil {
+		return err
+	}
+	r.usesSlot = true
+	if err := r.readSource(ctx); err != nil {
+		return err
+	}
+	r.snapshotTime = time.Now()
+	if err := r.checkObjects(ctx); err != nil {
+		return err
+	}
+	if err := r.reportPlan(); err != nil {
+		return err
+	}
+	sourceTables, err := r.unfollowChanged(ctx, r.workers[0].source)
+	if err != nil {
+		return err
+	}
+	if err := r.stream(ctx, r.snapshotLSN, time.Time{}); err != nil {
+		return err
+	}
+	if err := r.apply(ctx, beforeRows); err != nil {
+		return err
+	}
+	var stale, followed []*table
+	for _, t := range r.plan.tables {
+		switch f := r.state.tables[t.oid]; {
+		case t.step.refusal != "" || sourceTables[t.oid].isUnlogged && !s.includesUnlogged:
+		case f == nil:
+			stale = append(stale, t)
+		case s.comparesAll || f.compared == 0:
+			followed = append(followed, t)
+		}
+	}
+	if err := r.copyStale(ctx, stale, sourceTables); err != nil {
+		return err
+	}
+	if err := r.apply(ctx, afterRows); err != nil {
+		return err
+	}
+	return r.compareTables(ctx, stale, followed)
+}
+
+// catchUp applies a long backlog before the round locks the source's tables against DDL.
+func (r *round) catchUp(ctx context.Context) error {
+	if _, err := r.unfollowChanged(ctx, r.control); err != nil {
+		return err
+	}
+	for len(r.state.tables) > 0 {
+		end, err := endOfLog(ctx, r.control)
+		if err != nil || end <= r.state.position.lsn+maxLockedLag {
+			return err
+		}
+		if err := r.stream(ctx, end, time.Time{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unfollowChanged makes the tables stale whose rows may have changed without a word in the stream.
+// It returns the tables that the connection sees.
+func (r *round) unfollowChanged(ctx context.Context, source connection) (map[uint32]sourceTable, error) {
+	tables, err := readSourceTables(ctx, source, r.state.slot, true)
+	if err != nil {
+		return nil, err
+	}
+	for oid, t := range r.state.tables {
+		if tables[oid].definition != t.definition {
+			r.printf("note: the source has altered %s, so its changes are no longer applied", t.Name)
+			if err := r.state.unfollow(ctx, oid); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return tables, nil
+}
+
+// copyStale copies tables at the snapshot. A published table is followed as soon as it is complete, so
+// an interrupted first copy does not have to repeat it.
+func (r *round) copyStale(ctx context.Context, tables []*table, sourceTables map[uint32]sourceTable) error {
+	r.plan.tables = tables
+	if err := r.reconcile(ctx); err != nil {
+		return err
+	}
+	var pieces []*piece
+	remaining := map[*table]*atomic.Int64{}
+	for _, t := range tables {
+		pieces, remaining[t] = append(pieces, t.pieces...), new(atomic.Int64)
+		remaining[t].Store(int64(len(t.pieces)))
+	}
+	err := r.eachPiece(ctx, "copying", pieces, func(ctx context.Context, w *worker, p *piece) error {
+		t := sourceTables[p.table.oid]
+		if err := r.copyPiece(ctx, w, p); err != nil || remaining[p.table].Add(-1) > 0 || !t.isPublished {
+			return err
+		}
+		return r.state.follow(ctx, w.target, p.table.oid, t.definition)
+	})
+	r.unpublished = map[uint32]checksum{}
+	for _, t := range tables {
+		if sourceTables[t.oid].isPublished {
+			r.hasCopiedPublished = true
+		} else {
+			r.unpublished[t.oid] = t.copied()
+		}
+	}
+	return err
+}
+
+// compareTables verifies the tables that this round has copied, and those that the stream has kept current.
+func (r *round) compareTables(ctx context.Context, copied, followed []*table) error {
+	if r.plan.tables = slices.Concat(copied, followed); len(r.plan.tables) == 0 {
+		return nil
+	}
+	var pieces []*piece
+	for _, t := range followed {
+		pieces = append(pieces, t.pieces...)
+	}
+	err := r.eachPiece(ctx, "reading", pieces, func(ctx context.Context, w *worker, p *piece) error {
+		return w.readPiece(ctx, p, func(line []byte) error {
+			p.copied.addRow(line)
+			return nil
+		})
+	})
+	if err != nil {
+		return err
+	}
+	if err := r.verifyTables(ctx); err != nil {
+		return err
+	}
+	if err := r.state.recordComparison(ctx, r.plan.tables); err != nil {
+		return err
+	}
+	if r.differs {
+		return errors.New("the copy differs from the source; the next attempt copies the different tables again")
+	}
+	r.printf("verified %d rows of %d tables at position %s", r.rows, len(r.plan.tables), r.snapshotLSN)
+	return nil
+}
+
+// releaseSnapshot lets the source vacuum and run DDL again, and closes the connections that the stream does not need.
+func (r *round) releaseSnapshot(ctx context.Context) error {
+	err := r.releaseLocks(ctx)
+	r.guard.close(ctx)
+	for i, w := range r.workers {
+		w.source.close(ctx)
+		if w.batch = nil; i > 0 {
+			w.target.close(ctx)
+		}
+	}
+	return err
+}
+
+func endOfLog(ctx context.Context, source connection) (pglogrepl.LSN, error) {
+	text, err := source.value(ctx, "SELECT pg_current_wal_flush_lsn()")
+	if err != nil {
+		return 0, err
+	}
+	return pglogrepl.ParseLSN(text)
+}

@@ -1,0 +1,207 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/jackc/pglogrepl"
+)
+
+// This file holds the part of the journal that only a following migration has.
+
+// following is the journal's record that the migration follows its source.
+func following() *step { return &step{label: "following"} }
+
+// firstCopy is the record that the slot's first round has copied the tables.
+func firstCopy() *step { return &step{label: "first copy"} }
+
+// streamComparison is the record that all tables have been compared after the first copy had caught up.
+func streamComparison() *step { return &step{label: "comparison after catching up"} }
+
+// A position covers all transactions that commit before lsn, and the first changes of the one that commits at lsn.
+type position struct {
+	lsn     pglogrepl.LSN
+	changes int64
+}
+
+// A followedTable equals the source's table at the journal's position. The exported fields come
+// from its definition, which definitionQuery builds.
+type followedTable struct {
+	oid        uint32
+	definition string
+	// compared is where its checksum was last found equal, or 0.
+	compared pglogrepl.LSN
+
+	// Schema and Table are the names in the stream, and Name is quoted for SQL.
+	Schema, Table, Name string
+	// IsFull means that the stream has the whole old row of each update and delete.
+	IsFull bool
+	// Columns lists all but the generated ones, and Generated the names of those.
+	Columns   []column
+	Generated []string
+
+	// key has the indexes of the columns that identify a row. Without a unique key, those are all columns.
+	key      []int
+	isUnique bool
+}
+
+type column struct {
+	Name, TypeName string
+	Type           uint32
+	Modifier       int32
+	IsKey          bool
+}
+
+func newFollowedTable(oid uint32, definition string) (*followedTable, error) {
+	t := &followedTable{oid: oid, definition: definition}
+	if err := json.Unmarshal([]byte(definition), t); err != nil {
+		return nil, fmt.Errorf("failed to read the definition of a followed table: %w", err)
+	}
+	for _, c := range t.Columns {
+		t.isUnique = t.isUnique || c.IsKey
+	}
+	for i, c := range t.Columns {
+		if c.IsKey || !t.isUnique {
+			t.key = append(t.key, i)
+		}
+	}
+	return t, nil
+}
+
+// followState mirrors the journal's tables stream and followed.
+type followState struct {
+	journal *journal
+	// slot also names the publication.
+	slot     string
+	position position
+	// mu protects tables from the watcher and between workers. Otherwise only the round's goroutine changes it.
+	mu     sync.Mutex
+	tables map[uint32]*followedTable
+}
+
+func createFollowState(slot string) string {
+	return `CREATE TABLE fasti_migration.stream (slot text PRIMARY KEY, lsn int8, changes int8);
+		CREATE TABLE fasti_migration.followed (relation int8 PRIMARY KEY, definition text, compared int8);
+		INSERT INTO fasti_migration.stream VALUES (` + literal(slot) + ", 0, 0);" + recordOf(following())
+}
+
+func readFollowState(ctx context.Context, j *journal) (*followState, error) {
+	s := &followState{journal: j, tables: map[uint32]*followedTable{}}
+	stream, err := j.target.value(ctx, "SELECT pg_catalog.concat_ws(' ', slot, lsn, changes) FROM fasti_migration.stream")
+	if err != nil {
+		return nil, err
+	}
+	if _, err := fmt.Sscan(stream, &s.slot, (*uint64)(&s.position.lsn), &s.position.changes); err != nil || !slotName.MatchString(s.slot) {
+		return nil, fmt.Errorf("fasti_migration.stream has the invalid row %q", stream)
+	}
+	rows, err := j.target.query(ctx, "SELECT relation, definition, compared FROM fasti_migration.followed")
+	for _, row := range rows {
+		oid, oidErr := strconv.ParseUint(row[0], 10, 32)
+		compared, comparedErr := strconv.ParseUint(row[2], 10, 64)
+		t, err := newFollowedTable(uint32(oid), row[1])
+		if err := cmp.Or(err, oidErr, comparedErr); err != nil {
+			return nil, err
+		}
+		t.compared, s.tables[t.oid] = pglogrepl.LSN(compared), t
+	}
+	return s, err
+}
+
+// commit stores a new position, and commits the target's open transaction.
+func (s *followState) commit(ctx context.Context, to position) error {
+	slot, err := s.journal.target.value(ctx, fmt.Sprintf("UPDATE fasti_migration.stream SET lsn = %d, changes = %d WHERE lsn = %d AND changes = %d RETURNING slot",
+		to.lsn, to.changes, s.position.lsn, s.position.changes))
+	if err == nil && slot == "" {
+		err = errors.New("another command has changed the position in fasti_migration.stream")
+	}
+	if err == nil {
+		err = s.journal.target.exec(ctx, "COMMIT")
+	}
+	if err == nil {
+		s.position = to
+	}
+	return err
+}
+
+// markOutdated returns the statements that replace the records of a table's copy by one that no
+// snapshot matches. A round that copies the table then empties it first.
+func markOutdated(name string) string {
+	return fmt.Sprintf("DELETE FROM fasti_migration.batches WHERE relation = %[1]s; INSERT INTO fasti_migration.batches VALUES (%[1]s, 0, 0, 0, -1, 0);", literal(name))
+}
+
+// follow records that a table has been copied at the stored position.
+func (s *followState) follow(ctx context.Context, target connection, oid uint32, definition string) error {
+	t, err := newFollowedTable(oid, definition)
+	if err != nil {
+		return err
+	}
+	err = retryConflicts(func() error {
+		return target.exec(ctx, markOutdated(t.Name)+fmt.Sprintf("INSERT INTO fasti_migration.followed VALUES (%d, %s, 0)", oid, literal(definition)))
+	})
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.tables[oid] = t
+	return nil
+}
+
+func (s *followState) unfollow(ctx context.Context, oid uint32) error {
+	s.mu.Lock()
+	delete(s.tables, oid)
+	s.mu.Unlock()
+	return s.journal.target.exec(ctx, fmt.Sprint("DELETE FROM fasti_migration.followed WHERE relation = ", oid))
+}
+
+// reset makes all tables stale, and forgets the position.
+func (s *followState) reset(ctx context.Context) error {
+	clear(s.tables)
+	s.position = position{}
+	return s.journal.target.exec(ctx, fmt.Sprintf(`DELETE FROM fasti_migration.followed; UPDATE fasti_migration.stream SET lsn = 0, changes = 0;
+		DELETE FROM fasti_migration.steps WHERE key IN (%s, %s)`, literal(firstCopy().key()), literal(streamComparison().key())))
+}
+
+func (s *followState) isFollowed(oid uint32) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.tables[oid] != nil
+}
+
+// recordComparison stores which tables are equal at the stored position. The others become stale, so
+// that no later command can finish the migration with them.
+func (s *followState) recordComparison(ctx context.Context, tables []*table) error {
+	var equal []string
+	for _, t := range tables {
+		if !t.isEqual {
+			if err := cmp.Or(s.journal.target.exec(ctx, markOutdated(t.name)), s.unfollow(ctx, t.oid)); err != nil {
+				return err
+			}
+		} else if f := s.tables[t.oid]; f != nil {
+			f.compared, equal = s.position.lsn, append(equal, fmt.Sprint(t.oid))
+		}
+	}
+	return s.journal.target.exec(ctx, fmt.Sprintf("UPDATE fasti_migration.followed SET compared = %d WHERE relation = ANY ('{%s}'::int8[])", s.position.lsn, strings.Join(equal, ",")))
+}
+
+// describe says how far the followed tables have come, and how far all of them have been compared.
+// isUnchanged means that the caller knows of no change since that comparison.
+func (s *followState) describe(isUnchanged bool) string {
+	compared := s.position.lsn
+	for _, t := range s.tables {
+		compared = min(compared, t.compared)
+	}
+	switch {
+	case compared == 0 || len(s.tables) == 0:
+		return fmt.Sprintf("the target is at position %s", s.position.lsn)
+	case isUnchanged:
+		return fmt.Sprintf("the checksums of all tables were compared at position %s, and no change came later", compared)
+	}
+	return fmt.Sprintf("changes were applied up to position %s, and checksums compared up to %s", s.position.lsn, compared)
+}
