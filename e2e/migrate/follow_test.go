@@ -146,14 +146,16 @@ const copiedAgain = "that table again|has altered|has lost|has changed copied"
 func onBothVersions(t *testing.T, test func(t *testing.T, postgres, pgDump string)) {
 	t.Helper()
 	flags := []string{"-c", "wal_level=logical", "-c", "fsync=off"}
+	fastitest.Need(t, fastitest.PostgresProgram("postgres"))
 	t.Run("15", func(t *testing.T) {
+		fastitest.Parallel(t)
 		test(t, fastitest.StartPostgres(t, flags...), fastitest.PostgresProgram("pg_dump"))
 	})
 	t.Run("18", func(t *testing.T) {
-		fastitest.Need(t, fastitest.PostgresProgram("postgres"))
 		if err := fastitest.CheckPostgres18(); err != nil {
 			t.Skip(err)
 		}
+		fastitest.Parallel(t)
 		test(t, fastitest.StartPostgres18(t, flags...), fastitest.Postgres18Program("pg_dump"))
 	})
 }
