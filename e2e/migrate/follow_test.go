@@ -411,11 +411,16 @@ func testEncodingAndWayBack(t *testing.T, p pair) {
 	fastitest.AwaitValue(t, old.dsn, `TABLE "bücher"`, "back")
 }
 
-// TestFollowNeedsLogicalLog checks the advice for a source with default settings.
+// TestFollowNeedsLogicalLog checks the advice for a source with unfit settings, and the refusal of
+// hypertables. A table stands in for the catalog of TimescaleDB.
 func TestFollowNeedsLogicalLog(t *testing.T) {
 	postgres := fastitest.StartPostgres(t, "-c", "max_replication_slots=1", "-c", "synchronous_standby_names=*", "-c", "synchronous_commit=local")
-	out := newPair(t, postgres, fastitest.Start(t, "--in-memory"), "plain").migrate(t, 1, "--follow", "--check")
+	p := newPair(t, postgres, fastitest.Start(t, "--in-memory"), "plain")
+	out := p.migrate(t, 1, "--follow", "--check")
 	for _, setting := range []string{"wal_level", "max_replication_slots", "synchronous_standby_names"} {
 		require.Regexp(t, "cannot follow: .*"+setting, out)
 	}
+	p.source.run(t, `CREATE SCHEMA _timescaledb_catalog;
+		CREATE TABLE _timescaledb_catalog.hypertable AS SELECT 1 AS id, 'public' AS schema_name, 'cpu' AS table_name`)
+	require.Contains(t, p.migrate(t, 1, "--follow"), "the hypertable public.cpu cannot be followed")
 }
