@@ -23,14 +23,14 @@ func newImportCommand() *cobra.Command {
 	dsn := dsnFlag(set)
 	o := load.Options{Stdin: os.Stdin}
 	defineImportFlags(set, &o)
-	cmd := newCommand("import --table TABLE [flags] FILE...", "Load CSV, TSV, JSON Lines or Parquet files", set, func(files []string) int {
+	cmd := newCommand("import --table TABLE [flags] FILE...", "Load CSV, TSV, JSON, Excel or Parquet files", set, func(files []string) int {
 		if o.Files = files; o.Table == "" || len(files) == 0 {
 			set.Usage()
 			return exitUsage
 		}
 		return importFiles(*dsn, o)
 	})
-	cmd.Long = `Load CSV, TSV, JSON Lines and Parquet files, gzipped or not, in one transaction.
+	cmd.Long = `Load CSV, TSV, JSON, Excel and Parquet files, gzipped or not, in one transaction.
 The table is created if there is none. The file - is standard input,
 and a folder stands for the files below it.`
 	return cmd
@@ -39,7 +39,10 @@ and a folder stands for the files below it.`
 func defineImportFlags(set *flag.FlagSet, o *load.Options) {
 	tableFlag(set, &o.Table, "the `table` to load, as SQL writes it")
 	set.Func("type", "`COLUMN=TYPE` sets the type of a column of a new table; may be repeated", o.SetType)
-	choiceFlag(set, &o.Text.Format, "format", "the `format` of text files", map[string]string{"csv": "csv", "tsv": "tsv", "jsonl": "jsonl"})
+	choiceFlag(set, &o.Text.Format, "format", "the `format` of text files", map[string]string{"csv": "csv", "tsv": "tsv", "json": "json", "jsonl": "jsonl"})
+	set.StringVar(&o.Sheet, "sheet", "", "the `name` of the sheet to read from a workbook")
+	set.StringVar(&o.Text.JSONRows, "json-rows", "", "the `member` of a JSON document that has the rows, such as result.data, or . for the top")
+	set.BoolVar(&o.Text.ShortRows, "short-rows", false, "let rows end early, and read their missing fields as NULL")
 	set.Func("encoding", "the `encoding` of files without a byte order mark, such as windows-1250", func(s string) error {
 		o.Text.Encoding = s
 		_, err := textfile.LookupEncoding(s)

@@ -50,7 +50,7 @@ var order = []string{
 	"server/point", "server/prom/sample/sampletest", "server/prom/sample", "server/prom/store", "server/prom/readapi", "server/ingest/load", "server/ingest", "server/console", "server/disk", "server/metrics", "server/socket", "server/peer", "server/datadir", "server/recovery", "server/node", "server/embedded",
 	"server/prom/query", // after the node, so that programs that embed one do not depend on Prometheus
 
-	"cmd/internal/record", "cmd/internal/literal", "cmd/internal/textfile", "cmd/internal/parquetfile", "cmd/internal/load", "cmd/internal/export",
+	"cmd/internal/record", "cmd/internal/literal", "cmd/internal/textfile", "cmd/internal/parquetfile", "cmd/internal/workbook", "cmd/internal/load", "cmd/internal/export",
 	"cmd/internal/connstring", "cmd/internal/demo", "cmd/internal/migrate", "cmd/internal/gcpace",
 	"cmd/fasti", "cmd/broker",
 
@@ -66,6 +66,7 @@ var doors = map[string]string{
 	"github.com/pingcap/tidb/pkg/parser":  "sql/skel",
 	"github.com/jackc/pgproto3":           "server/pgwire",
 	"github.com/parquet-go/parquet-go":    "cmd/internal/parquetfile",
+	"github.com/xuri":                     "cmd/internal/workbook",
 	"github.com/blevesearch/snowballstem": "sql/textsearch",
 	"github.com/minio/minio-go":           "server/backup/place",
 	"github.com/prometheus/prometheus":    "server/prom/query e2e/promql",

@@ -68,3 +68,13 @@ func FromDigits(number []byte) (time.Time, bool) {
 	}
 	return p.Resolve(YMD, 0)
 }
+
+// FromSixDigits reads a date with a year of two digits and no separators, such as 240131.
+func FromSixDigits(number []byte, order Order, firstYear int) (time.Time, bool) {
+	p := timeParser{rest: number, Time: Time{NeedsOrder: true, HasShortYear: true}}
+	p.Month, _ = p.number(2)
+	p.Day, _ = p.number(2)
+	p.Year, _ = p.number(2)
+	t, ok := p.Resolve(order, firstYear)
+	return t, ok && len(number) == 6 && len(p.rest) == 0
+}

@@ -136,3 +136,19 @@ func FuzzTime(f *testing.F) {
 		}
 	})
 }
+
+// FuzzCutCurrency: an amount keeps all its digits, and its currency is a part of it.
+func FuzzCutCurrency(f *testing.F) {
+	for _, seed := range []string{"-$2.25", "(1.200,50 €)", "USD .5", "Rs.50"} {
+		f.Add(seed)
+	}
+	digits := func(s string) string {
+		return strings.Join(strings.FieldsFunc(s, func(r rune) bool { return r < '0' || r > '9' }), "")
+	}
+	f.Fuzz(func(t *testing.T, s string) {
+		if number, sign, ok := CutCurrency(nil, []byte(s)); ok {
+			require.Equal(t, digits(s), digits(string(number)))
+			require.Contains(t, s, string(sign))
+		}
+	})
+}

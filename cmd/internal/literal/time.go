@@ -214,14 +214,22 @@ func (p *timeParser) date() bool {
 	return p.numericDate(first, firstDigits)
 }
 
-// numericDate reads the rest of 2024-01-31, 31.01.2024 or 1/31/24.
+// numericDate reads the rest of 2024-01-31, 31.01.2024 or 1/31/24. In a date with points, some countries
+// put a space after each, or a third point at the end: 2024. 01. 31.
 func (p *timeParser) numericDate(first, firstDigits int) bool {
 	separator := p.skipOne("-/.")
+	isSpaced := separator == '.' && p.skipWord(" ")
 	second, secondDigits := p.number(2)
 	if separator == 0 || secondDigits == 0 || p.skipOne("-/.") != separator {
 		return false
 	}
+	if isSpaced && !p.skipWord(" ") {
+		return false
+	}
 	third, thirdDigits := p.number(4)
+	if separator == '.' && (string(p.rest) == "." || hasPrefix(p.rest, ". ")) {
+		p.rest = p.rest[1:]
+	}
 	if firstDigits == 4 {
 		p.Year, p.Month, p.Day = first, second, third
 		return thirdDigits == 1 || thirdDigits == 2

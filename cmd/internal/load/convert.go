@@ -36,7 +36,7 @@ func (o *Options) appendCell(dst []byte, cell record.Cell, v *value, r *rule) ([
 		return append(append(dst, v.text...), "-01"...), nil
 	case !v.traits.has(isNumber) && r.kind.isTime():
 		return nil, errors.New("is not a valid date or time; correct it, or read it as NULL with --null")
-	case !v.traits.has(isNumber):
+	case !v.traits.has(isNumber | isAmount):
 		return nil, errors.New("is not a number; correct it, or read it as NULL with --null")
 	}
 	number := v.point
@@ -86,6 +86,9 @@ func (o *Options) appendTime(dst []byte, v *value, r *rule) ([]byte, error) {
 func (o *Options) appendEpoch(dst, number []byte, r *rule) ([]byte, error) {
 	if r.unit == literal.DateDigits {
 		t, ok := literal.FromDigits(number)
+		if !ok && o.DateOrder != "" && o.FirstYear != 0 {
+			t, ok = literal.FromSixDigits(number, o.DateOrder, o.FirstYear)
+		}
 		if !ok {
 			return nil, errors.New("does not spell a date, as 20240131 and 202401312359 do")
 		}

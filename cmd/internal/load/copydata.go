@@ -106,6 +106,12 @@ func (d *copyData) appendRow() error {
 				}
 				return fmt.Errorf("%s, column %q: %.60q %w", d.reader.Position(), c.rule.target, cell.Text, err)
 			}
+			if c.rule.kind.isNumber() && d.value.traits.has(isAmount) && c.currency != string(d.value.currency) {
+				if c.currency != "" {
+					return fmt.Errorf("%s, column %q: %.60q is not in %s, as earlier amounts are; load the column as text", d.reader.Position(), c.rule.target, cell.Text, c.currency)
+				}
+				c.currency = string(d.value.currency)
+			}
 			if c.rule.kind == asTimestampTZ && d.im.localZone != nil {
 				c.clock.check(row[start:], d.im.localZone, d.reader)
 			}

@@ -34,6 +34,8 @@ type Options struct {
 	Files []string
 	Stdin io.Reader
 	Text  textfile.Options
+	// Sheet names the sheet of each workbook.
+	Sheet string
 	// Types maps names of columns to types. SetType adds an entry.
 	Types       map[string]string
 	DecimalMark byte
@@ -116,7 +118,7 @@ func Run(ctx context.Context, conn *pgconn.PgConn, o Options) (Result, error) {
 		return Result{}, err
 	}
 	for _, path := range files {
-		s, err := newSource(ctx, path, o.Stdin)
+		s, err := newSource(ctx, path, &o)
 		defer s.close()
 		if err != nil {
 			return Result{}, fmt.Errorf("%s: %w", s.name, err)

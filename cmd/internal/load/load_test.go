@@ -18,7 +18,7 @@ import (
 
 // convert returns the types that a file gets and its rows as COPY would receive them.
 func convert(ctx context.Context, file string, o Options, existing []Column) (types, rows string, _ error) {
-	s, err := newSource(ctx, "-", strings.NewReader(file))
+	s, err := newSource(ctx, "-", &Options{Stdin: strings.NewReader(file)})
 	defer s.close()
 	if err != nil {
 		return "", "", err
@@ -123,6 +123,19 @@ func TestColumns(t *testing.T) {
 		{cells: "n|2024-01-01T10:00+05:00", existing: "timestamp", want: "--timezone"},
 		{cells: "n|2024-01-01T10:00+05:00", existing: "timestamp", options: Options{Zone: berlin}, want: "timestamp: 2024-01-01 06:00:00"},
 		{cells: "n|2024-01-01 10:00:00", existing: "date", want: "has a time of day"},
+		{cells: "n|$12.50|-$2.25|$-1|($1,200.00)|$ (3)|7", existing: "numeric", want: "numeric: 12.50|-2.25|-1|-1200.00|-3|7"},
+		{cells: "n|1.200,50 €|-3\u00a0€", existing: "numeric", want: "numeric: 1200.50|-3"},
+		{cells: "n|USD 5|6 USD", existing: "integer", want: "integer: 5|6"},
+		{cells: "n|$5|€5", existing: "numeric", want: `"€5" is not in $`},
+		{cells: "n|$1,200", existing: "numeric", want: "is ambiguous"},
+		{cells: "n|$5k", existing: "numeric", want: "is not a number"},
+		{cells: "n|5 KWH", existing: "numeric", want: "is not a number"},
+		{cells: "n|$5|$6.50", want: "text: $5|$6.50"},
+		{cells: "d|2026.02.17.|2026. 2. 18.|19.02.2026.|20. 2. 2026", want: "date: 2026-02-17|2026-02-18|2026-02-19|2026-02-20"},
+		{cells: "d|2026.02.17. 14:05", want: "timestamp: 2026-02-17 14:05:00"},
+		{cells: "n|260318|050101", existing: "date", options: Options{DateOrder: literal.YMD, FirstYear: 1970}, want: "date: 2026-03-18|2005-01-01"},
+		{cells: "n|180399", existing: "date", options: Options{DateOrder: literal.DMY, FirstYear: 1970}, want: "date: 1999-03-18"},
+		{cells: "n|260318", existing: "date", want: "--date-order and --first-year"},
 		{cells: "n", want: "there are no rows"},
 	} {
 		var existing []Column
@@ -144,7 +157,7 @@ func TestNoteAboutPossibleCodes(t *testing.T) {
 		"7|12E3": "12E3", "1.2|1.10": "1.10", "1,2|1,10": "1,10", "1.5|2.100": "2.100",
 		"10|200": "", "1.0|2.5": "", "1.5e3|1e-5|1e+20": "", "1,000|2.5": "", "1.10|0.12345678901234567891": "",
 	} {
-		s, err := newSource(t.Context(), "-", strings.NewReader("n\n"+strings.ReplaceAll(cells, "|", "\n")))
+		s, err := newSource(t.Context(), "-", &Options{Stdin: strings.NewReader("n\n" + strings.ReplaceAll(cells, "|", "\n"))})
 		require.NoError(t, err)
 		defer s.close()
 		im := &importer{sources: []*source{s}}
@@ -192,7 +205,7 @@ func TestMarkFromOtherColumns(t *testing.T) {
 		}
 		require.NoError(t, err, file)
 		require.Equal(t, c.want, strings.Split(got, "\t")[0], file)
-		s, err := newSource(t.Context(), "-", strings.NewReader(file))
+		s, err := newSource(t.Context(), "-", &Options{Stdin: strings.NewReader(file)})
 		require.NoError(t, err)
 		t.Cleanup(s.close)
 		im := &importer{sources: []*source{s}}
@@ -250,7 +263,7 @@ func FuzzConvert(f *testing.F) {
 }
 
 func BenchmarkFlights(b *testing.B) {
-	s, err := newSource(b.Context(), "../../../e2e/testdata/flights-100k.csv.gz", nil)
+	s, err := newSource(b.Context(), "../../../e2e/testdata/flights-100k.csv.gz", &Options{})
 	require.NoError(b, err)
 	im := &importer{sources: []*source{s}}
 	require.NoError(b, im.planFromAllRows(b.Context()))
@@ -315,7 +328,7 @@ func TestOddCellsCostOnlyTheirOwnTime(t *testing.T) {
 				im.existing = existing
 			}
 			for _, file := range files {
-				s, err := newSource(t.Context(), "-", strings.NewReader(file))
+				s, err := newSource(t.Context(), "-", &Options{Stdin: strings.NewReader(file)})
 				require.NoError(t, err)
 				t.Cleanup(s.close)
 				im.sources = append(im.sources, s)

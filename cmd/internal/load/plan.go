@@ -260,6 +260,9 @@ func (p *planner) planColumn(c *Column, inputs []input) (err error) {
 	if in, ok := findInput(inputs, isMissing); ok && (k.isNumber() || k.isTime() || c.Type == "boolean") {
 		p.note("column %q: words such as %s were read as NULL", c.Name, in.describe(isMissing))
 	}
+	if in, ok := findInput(inputs, isAmount); ok && k.isNumber() {
+		p.note("column %q: amounts such as %s were loaded without their currency", c.Name, in.describe(isAmount))
+	}
 	if in, ok := findInput(inputs, hasNanos); ok && k.isTime() {
 		p.note("column %q: times such as %s were rounded to microseconds", c.Name, in.describe(hasNanos))
 	}
@@ -312,7 +315,9 @@ func (p *planner) chooseType(name string, inputs []input) (string, error) {
 		p.note("column %q is text, because it has no values; --type names another type", name)
 		return "text", nil
 	case !classes.has(isNumber | isTime):
-		if in, ok := findInput(inputs, isText); ok && quantity.MatchString(in.example(isText).text) {
+		if in, ok := findInput(inputs, isText); ok && in.example(isText).traits.has(isAmount) {
+			p.note("column %q is text, because %s has a unit; --type '%s=numeric' loads the amounts", name, in.describe(isText), name)
+		} else if ok && quantity.MatchString(in.example(isText).text) {
 			p.note("column %q is text, because %s has a unit", name, in.describe(isText))
 		} else if ok && partialTime.MatchString(in.example(isText).text) {
 			p.note("column %q is text, because %s is not a complete date in a known form; --type names another type", name, in.describe(isText))

@@ -14,14 +14,14 @@ import (
 	"github.com/dejaq/fasti/cmd/internal/parquetfile"
 	"github.com/dejaq/fasti/cmd/internal/record"
 	"github.com/dejaq/fasti/cmd/internal/textfile"
+	"github.com/dejaq/fasti/cmd/internal/workbook"
 )
 
 const gzipMagic = "\x1f\x8b"
 
 // otherFormats names the files that users mistake for supported ones, by their first bytes.
 var otherFormats = map[string]string{
-	"PK\x03\x04":       "a ZIP archive or an Excel workbook; unpack it, or save it as CSV",
-	"\xd0\xcf\x11\xe0": "an Excel workbook; save it as CSV",
+	"\xd0\xcf\x11\xe0": "an Excel workbook in the old format or with a password; save it as a plain .xlsx or as CSV",
 	"\x28\xb5\x2f\xfd": "compressed with Zstandard; unpack it, for example into standard input",
 	"\xfd7zXZ":         "compressed with xz; unpack it, for example into standard input",
 	"BZh91AY":          "compressed with bzip2; unpack it, for example into standard input",
@@ -35,6 +35,8 @@ type source struct {
 	copy      *os.File
 	size      int64
 	isParquet bool
+	// sheet is the name of the workbook's sheet that copy holds as text, or empty.
+	sheet string
 	// mayGroupWithPoints means that 1.234 could be 1234 in this file.
 	mayGroupWithPoints bool
 	columns            []*column
@@ -48,14 +50,14 @@ type source struct {
 }
 
 // newSource checks that a file can be read. The path "-" is standard input.
-func newSource(ctx context.Context, path string, stdin io.Reader) (*source, error) {
+func newSource(ctx context.Context, path string, o *Options) (*source, error) {
 	s := &source{name: path}
 	if path == "-" {
 		s.name = "standard input"
-		if err := s.copyFrom(ctx, stdin); err != nil {
+		if err := s.copyFrom(ctx, o.Stdin); err != nil {
 			return s, err
 		}
-		return s, s.detectParquet(ctx, s.copy)
+		return s, s.detectFormat(ctx, s.copy, o.Sheet)
 	}
 	f, err := os.Open(path)
 	if err != nil {
@@ -67,12 +69,12 @@ func newSource(ctx context.Context, path string, stdin io.Reader) (*source, erro
 		return s, err
 	}
 	if s.size = info.Size(); info.Mode().IsRegular() {
-		return s, s.detectParquet(ctx, f)
+		return s, s.detectFormat(ctx, f, o.Sheet)
 	}
 	if err := s.copyFrom(ctx, f); err != nil {
 		return s, err
 	}
-	return s, s.detectParquet(ctx, s.copy)
+	return s, s.detectFormat(ctx, s.copy, o.Sheet)
 }
 
 // copyFrom stores the contents in a temporary file without a name, which no crash can leave behind.
@@ -105,8 +107,8 @@ func (s *source) copyFrom(ctx context.Context, in io.Reader) error {
 	return nil
 }
 
-// detectParquet looks at the first bytes, and unpacks a gzipped Parquet file.
-func (s *source) detectParquet(ctx context.Context, f io.ReaderAt) error {
+// detectFormat looks at the first bytes. It unpacks a gzipped Parquet file, and the sheet of a workbook.
+func (s *source) detectFormat(ctx context.Context, f io.ReaderAt, sheet string) error {
 	in, isZipped, err := unzip(io.NewSectionReader(f, 0, s.size))
 	if err != nil {
 		return err
@@ -120,12 +122,37 @@ func (s *source) detectParquet(ctx context.Context, f io.ReaderAt) error {
 			return errors.New("the file is " + description)
 		}
 	}
+	if strings.HasPrefix(head.String(), workbook.Magic) {
+		if isZipped {
+			if err := s.copyFrom(ctx, io.MultiReader(&head, in)); err != nil {
+				return err
+			}
+			f = s.copy
+		}
+		return s.copySheet(ctx, f, sheet)
+	}
 	// The magic is followed by binary data, which tells it from a column named PAR1.
 	after, ok := strings.CutPrefix(head.String(), parquetfile.Magic)
 	if s.isParquet = ok && after != "" && !strings.ContainsAny(after[:1], ",;|\t\r\n _0123456789"); s.isParquet && isZipped {
 		return s.copyFrom(ctx, io.MultiReader(&head, in))
 	}
 	return nil
+}
+
+// copySheet stores a sheet as text, so that the workbook is unpacked once for all passes.
+func (s *source) copySheet(ctx context.Context, f io.ReaderAt, sheet string) error {
+	text, out := io.Pipe()
+	size, done := s.size, make(chan struct{})
+	go func() {
+		defer close(done)
+		var err error
+		s.sheet, err = workbook.Convert(out, watchedFile{ctx: ctx, file: f}, size, sheet)
+		out.CloseWithError(err)
+	}()
+	err := s.copyFrom(ctx, text)
+	text.CloseWithError(err)
+	<-done // Convert removes its temporary files
+	return err
 }
 
 func unzip(raw *io.SectionReader) (_ io.Reader, isZipped bool, _ error) {
@@ -185,6 +212,7 @@ func (s *source) read(ctx context.Context, o textfile.Options, onRead func(int),
 		r, err = parquetfile.Open(raw, s.size)
 	} else {
 		var in io.Reader
+		o.IsSheet = s.sheet != ""
 		if in, _, err = unzip(raw); err == nil {
 			r, err = textfile.Open(in, o)
 		}
@@ -200,7 +228,9 @@ func (s *source) read(ctx context.Context, o textfile.Options, onRead func(int),
 		r = &derivingReader{Reader: r, derivation: s.derived}
 	}
 	err = use(r)
-	s.notes = r.Notes()
+	if s.notes = r.Notes(); s.sheet != "" {
+		s.notes = append(s.notes, fmt.Sprintf("the sheet %q was read", s.sheet))
+	}
 	return err
 }
 

@@ -37,6 +37,9 @@ const (
 	isGrouped     // 1,234.5 or 1.234.567, which show how thousands are grouped
 	isQuantity    // its decimal mark cannot be that of a version or a list, as in 2.4 or 1,2
 
+	// isAmount marks text that is a number with a currency, such as $5. It has the traits of that number, but not isNumber.
+	isAmount
+
 	// The times that a number could stand for. 2024013123 has both inSeconds and isDigitDate.
 	inSeconds // it is a Unix time between 1973 and 2103 in this unit
 	inMillis
@@ -46,6 +49,7 @@ const (
 	isOnlyDigitDate // it is no Unix time as well
 	isNoDigitDate
 	isSerialDate
+	hasSixDigits  // 240131, which is a date if the user says so
 	isOtherNumber // it looks like no time
 
 	// Traits of times.
@@ -66,7 +70,7 @@ const (
 const (
 	isEpoch = inSeconds | inMillis | inMicros | inNanos
 	// timeReadings are the traits that a number has only for the case that it stands for a time.
-	timeReadings = isEpoch | isDigitDate | isOnlyDigitDate | isNoDigitDate | isSerialDate | isOtherNumber | hasClock
+	timeReadings = isEpoch | isDigitDate | isOnlyDigitDate | isNoDigitDate | isSerialDate | hasSixDigits | isOtherNumber | hasClock
 )
 
 func (t traits) has(some traits) bool { return t&some != 0 }
@@ -98,8 +102,10 @@ type column struct {
 	digitDates int64
 	// fractions has the first few different cells with needsPoint or needsComma.
 	fractions []string
-	rule      rule
-	clock     clockWatch
+	// currency is that of the first amount that was loaded as a number.
+	currency string
+	rule     rule
+	clock    clockWatch
 }
 
 // manyFractions is how many different values show that a column holds quantities, and not versions or lists.
@@ -143,6 +149,8 @@ type value struct {
 	point, comma             []byte
 	pointBuffer, commaBuffer []byte
 	time                     literal.Time
+	// currency is the sign of an amount.
+	currency, amountBuffer []byte
 }
 
 // classify fills in v for a cell that is not NULL.
@@ -151,7 +159,7 @@ func (v *value) classify(cell record.Cell) {
 	switch {
 	case cell.Kind == record.JSON:
 		v.traits = isJSON
-	case v.classifyNumber(cell.Kind):
+	case v.classifyNumber(v.text, cell.Kind):
 		v.traits |= v.timeTraitsOfNumber()
 	case v.classifyTime():
 	case literal.IsBool(v.text):
@@ -160,6 +168,7 @@ func (v *value) classify(cell record.Cell) {
 		v.traits = isMissing
 	case literal.IsNonFinite(v.text):
 		v.traits = isNonFinite
+	case v.classifyAmount():
 	default:
 		v.traits = isText
 	}
@@ -168,8 +177,16 @@ func (v *value) classify(cell record.Cell) {
 // ipAddress is also a number with points between groups of digits.
 var ipAddress = regexp.MustCompile(`^[12]?\d?\d(\.[12]\d\d){3}$`)
 
-func (v *value) classifyNumber(kind record.Kind) bool {
-	s := v.text
+// classifyAmount reads the number in text such as $5. Its column stays text unless the user or the table asks for numbers.
+func (v *value) classifyAmount() (ok bool) {
+	if v.amountBuffer, v.currency, ok = literal.CutCurrency(v.amountBuffer[:0], v.text); !ok || !v.classifyNumber(v.amountBuffer, record.Untyped) {
+		return false
+	}
+	v.traits = v.traits&^(isNumber|isCode|mayBeCode) | isText | isAmount
+	return true
+}
+
+func (v *value) classifyNumber(s []byte, kind record.Kind) bool {
 	unsigned := s
 	if len(s) > 1 && s[0] == '-' {
 		unsigned = s[1:]

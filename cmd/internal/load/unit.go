@@ -77,6 +77,8 @@ func (v *value) timeTraitsOfNumber() traits {
 		return isNoDigitDate | epoch
 	case len(number) >= 5 && literal.CountDigits(number) == 5 && number[0] >= '2' && number[0] <= '5': // 1954 to 2064
 		return isNoDigitDate | isSerialDate
+	case len(number) == 6 && literal.CountDigits(number) == 6:
+		return isNoDigitDate | isOtherNumber | hasSixDigits
 	}
 	return isNoDigitDate | isOtherNumber
 }
@@ -111,6 +113,11 @@ func (p *planner) chooseUnit(in input) (time.Duration, error) {
 	switch {
 	case !in.seen.has(isNumber):
 		return 0, nil
+	case in.seen.has(hasSixDigits) && (p.Epoch == 0 || p.Epoch == literal.DateDigits):
+		if p.DateOrder == "" || p.FirstYear == 0 {
+			return 0, in.errorAt(hasSixDigits, "is a number whose unit of time is unknown; "+flags+", or --date-order and --first-year if it spells a date")
+		}
+		return literal.DateDigits, nil
 	case p.Epoch == 0 && in.seen.has(isSerialDate|isOtherNumber):
 		return 0, in.errorAt(isSerialDate|isOtherNumber, "is a number whose unit of time is unknown; "+flags)
 	case in.seen.has(traitOfUnit(in.namedUnit)):

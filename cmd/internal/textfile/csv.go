@@ -9,6 +9,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"github.com/dejaq/fasti/cmd/internal/literal"
 	"github.com/dejaq/fasti/cmd/internal/record"
 )
 
@@ -40,6 +41,11 @@ type CSVReader struct {
 	isAnnotated bool
 	// unitRows counts the rows of units that are yet to be skipped.
 	unitRows int
+	// omitsEmptyEnds means that the first rows show a writer that leaves out empty last fields.
+	omitsEmptyEnds bool
+	// short is the first line that lacked fields.
+	short  int64
+	number []byte
 }
 
 func newCSVReader(lines *lineReader, o Options) (record.Reader, error) {
@@ -111,17 +117,31 @@ func (r *CSVReader) Next() ([]record.Cell, error) {
 	}
 	width := len(r.columns)
 	// A separator at the end of the header or of a row adds no field.
-	if len(fields) > width && !isBlank(fields[width:]) || len(fields) < width && (len(fields) < width-1 || r.columns[width-1].Name != "" || r.options.HeaderLine == NoHeader) {
+	isShort := len(fields) < width && (len(fields) < width-1 || r.columns[width-1].Name != "" || r.options.HeaderLine == NoHeader)
+	if len(fields) > width && !isBlank(fields[width:]) || isShort && !r.options.ShortRows && (!r.omitsEmptyEnds || r.mayBeRemark(fields)) {
+		hint := ""
+		if isShort {
+			hint = "; if only empty last fields are left out, use --short-rows"
+		}
 		return nil, atLine(r.firstLine, fmt.Errorf("the row has %d field(s), but the file has %d column(s) separated by %q; "+
-			"if the header or the delimiter is another one, use --header-line or --delimiter", len(fields), width, r.delimiter))
+			"if the header or the delimiter is another one, use --header-line or --delimiter%s", len(fields), width, r.delimiter, hint))
 	}
-	r.cells[width-1] = record.Cell{}
+	if isShort && r.short == 0 {
+		r.short = r.firstLine
+	}
+	clear(r.cells[min(width, len(fields)):])
 	for i, f := range fields[:min(width, len(fields))] {
 		text := r.clean(f)
 		if !f.isQuoted && (len(text) == 0 || string(text) == nullMarker) || isOneOf(text, r.options.Nulls) {
 			r.cells[i] = record.Cell{}
 		} else {
 			r.cells[i] = record.Cell{Text: text, Kind: record.Untyped}
+			if r.options.IsSheet && !f.isQuoted {
+				var isNumber bool
+				if r.number, isNumber = literal.AppendNumber(r.number[:0], text, '.'); isNumber {
+					r.cells[i].Kind = record.Number
+				}
+			}
 		}
 	}
 	if r.options.TotalRow != "keep" && r.isTotalRow(fields) {
@@ -153,7 +173,7 @@ func (r *CSVReader) clean(f field) []byte {
 	switch {
 	case len(text) == 0 || r.options.Verbatim:
 	case f.isQuoted:
-		if text[0] == '\'' && needsGuard(text) {
+		if text[0] == '\'' && needsGuard(text) && !r.options.IsSheet {
 			if text = text[1:]; r.unguarded == 0 {
 				r.unguarded = r.firstLine
 			}
@@ -210,6 +230,9 @@ func (r *CSVReader) Notes() []string {
 	notes := append(r.lines.decoder.notes(), r.notes...)
 	if r.repeated > 0 {
 		notes = append(notes, fmt.Sprintf("repetitions of the header were skipped, first on line %d", r.repeated))
+	}
+	if r.short > 0 {
+		notes = append(notes, fmt.Sprintf("rows that end early got NULL in their last columns, first on line %d", r.short))
 	}
 	if r.trimmed > 0 {
 		notes = append(notes, fmt.Sprintf("spaces around fields were removed, first on line %d; --verbatim keeps them", r.trimmed))

@@ -1,7 +1,7 @@
-// Package textfile reads CSV, TSV and JSON Lines files as people save them, and writes CSV.
+// Package textfile reads CSV, TSV, JSON and JSON Lines files as people save them, and writes CSV.
 //
 //	bytes ─▶ encoding.go ─▶ UTF-8 ─▶ sniff.go ─▶ split.go ─▶ csv.go ─▶ cells
-//	                          └────▶ jsonl.go ────────────────────────▶ cells
+//	                          └────▶ jsondoc.go ─▶ jsonl.go ──────────▶ cells
 //
 // sniff.go finds the delimiter and the header in the first lines, and header.go the rows of units
 // and repeated headers below it. split.go cuts records into fields.

@@ -79,6 +79,40 @@ func (r *CSVReader) examineRows(header []field, rows [][]field) {
 	} else if r.unitRows = r.countUnitRows(rows); r.unitRows > 0 {
 		r.notes = append(r.notes, fmt.Sprintf("%d row(s) of units below the header were skipped; --unit-rows 0 keeps them", r.unitRows))
 	}
+	r.omitsEmptyEnds = r.showsOmittedEnds(rows[min(r.unitRows, len(rows)):])
+}
+
+// showsOmittedEnds reports whether the short rows of a sample lack only empty last fields. A short row could
+// also be damaged, or belong to another table. So its values must be of the kinds that the full rows have in
+// those columns, and a single short row may lack only remarks.
+func (r *CSVReader) showsOmittedEnds(rows [][]field) bool {
+	columns := make([]content, len(r.columns))
+	var short [][]field
+	for _, row := range rows {
+		if len(row) < len(columns) {
+			short = append(short, row)
+		} else if !r.equalsHeader(row) {
+			for i := range columns {
+				columns[i] |= r.contentOf(row[i])
+			}
+		}
+	}
+	if len(short) == 0 || len(short) == len(rows) {
+		return false
+	}
+	for _, row := range short {
+		for i, f := range row {
+			if c := r.contentOf(f); c != 0 && columns[i] != 0 && c&columns[i] == 0 {
+				return false
+			}
+		}
+	}
+	return len(short) > 1 || !slices.ContainsFunc(columns[len(short[0]):], func(c content) bool { return c&^hasWords != 0 })
+}
+
+// mayBeRemark reports whether a row has a single field that is not a time, as a line below a table has.
+func (r *CSVReader) mayBeRemark(row []field) bool {
+	return len(row) == 1 && r.contentOf(row[0]) != hasTimes
 }
 
 // countUnitRows returns how many of the first rows hold units. Such a row has only words, one of

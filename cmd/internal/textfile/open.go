@@ -18,7 +18,7 @@ const NoHeader = -1
 
 // Options override what a reader would detect. The zero value detects everything.
 type Options struct {
-	// Format is "csv", "tsv" or "jsonl".
+	// Format is "csv", "tsv", "json" or "jsonl".
 	Format    string
 	Encoding  string
 	Delimiter byte
@@ -36,13 +36,20 @@ type Options struct {
 	Nulls []string
 	// TotalRow is "skip" or "keep", for a last row that is labelled as a total.
 	TotalRow string
+	// ShortRows lets any row lack its last fields.
+	ShortRows bool
+	// JSONRows is the path to the array of rows in a JSON document, such as "result.data", or "." for the top.
+	JSONRows string
+	// IsSheet means that the text comes from a workbook. It is CSV in UTF-8 in which "\r" ends each row and occurs
+	// nowhere else, so that lines are rows. A number without quotes was a number in the sheet.
+	IsSheet bool
 }
 
 var (
 	// jsonObject allows remarks above the first object. They are then reported as invalid JSON,
 	// which is better than loading the file as one column of text.
 	jsonObject = regexp.MustCompile(`^\s*(?:(?:#|//|\x60{3}).*\s+)*\{\s*["}]`)
-	jsonArray  = regexp.MustCompile(`^\s*\[\s*[{\]]`)
+	jsonArray  = regexp.MustCompile(`^\s*\[\s*[{\[\]]`)
 	// linePoint matches a point of InfluxDB's line protocol, below optional comments.
 	linePoint = regexp.MustCompile(`^\s*(?:#.*\s+)*(?:[^\s,;"=\\]|\\.)+(?:,` + lineName + `=` + lineName + `)* ` + lineField + `(?:,` + lineField + `)*(?: -?\d+)? *(?:[\r\n]|$)`)
 )
@@ -54,6 +61,9 @@ const (
 
 // Open detects the encoding and the format of a file, and returns a reader of its rows.
 func Open(r io.Reader, o Options) (record.Reader, error) {
+	if o.IsSheet {
+		o.Format, o.Encoding, o.Delimiter, o.Aligned, o.NoQuotes = "csv", "utf-8", ',', false, false
+	}
 	d, err := newDecoder(r, o.Encoding)
 	if err != nil {
 		return nil, err
@@ -65,15 +75,16 @@ func Open(r io.Reader, o Options) (record.Reader, error) {
 		return nil, err
 	case err != nil && len(bytes.TrimSpace(sample)) == 0:
 		return nil, errors.New("the file is empty")
-	case o.Format != "csv" && o.Format != "tsv" && jsonArray.Match(sample):
-		return nil, errors.New("the file is one JSON array; convert it to JSON Lines, for example with jq -c '.[]'")
 	case o.Format == "" && o.Delimiter == 0 && !o.Aligned && linePoint.Match(sample):
 		return nil, errors.New("the file is in InfluxDB's line protocol; send it to the server's HTTP port, as in " +
 			"curl http://127.0.0.1:8433/write --data-binary @FILE, or read it as a table with --format csv")
 	}
 	lines := &lineReader{in: in, end: lineEnd(sample), decoder: d}
-	if o.Format == "jsonl" || o.Format == "" && jsonObject.Match(sample) {
-		return &jsonReader{lines: lines, index: map[string]int{}, nulls: o.Nulls}, nil
+	if o.IsSheet {
+		lines.end = '\r'
+	}
+	if o.Format == "json" || o.Format == "jsonl" || o.Format == "" && (jsonObject.Match(sample) || jsonArray.Match(sample)) {
+		return newJSONReader(lines, sample, o), nil
 	}
 	if o.Format == "tsv" && o.Delimiter == 0 {
 		o.Delimiter = '\t'

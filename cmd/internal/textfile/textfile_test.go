@@ -168,7 +168,24 @@ func TestFiles(t *testing.T) {
 		"JSON":                      {file: "{\"b\":1}\n\n{\"a\":[1, 2],\"b\":\"\\u00e9\"}\n", want: "b|a é|[1, 2]"},
 		"JSON with a remark":        {file: "// exported\n{\"a\":1}\n", want: "line 1: invalid JSON"},
 		"JSON key twice":            {file: "{\"a\":1}\n{\"a\":1,\"a\":2}\n", want: `line 2: the key "a" occurs twice`},
-		"JSON array":                {file: `[{"a":1}]`, want: "one JSON array"},
+		"JSON array":                {file: `[{"a":1},{"a":"],\"","b":NaN}]`, want: `a|b ],"|NaN`},
+		"JSON arrays":               {file: "[\n {\"a\": 1}\n]\n[]\n[{\"a\": 2}]", want: "a 2"},
+		"JSON array cut short":      {file: "[\n{\"a\":1},\n{\"a\":2}\n", want: "line 4: invalid JSON: the file ends"},
+		"JSON array of arrays":      {file: `[[1,2]]`, want: "line 1: the row is not a JSON object"},
+		"JSON array in a line":      {file: `[{"a":1},{"a":1,"a":2}]`, want: `row 2: the key "a" occurs twice`},
+		"JSON comma at the end":     {file: `[{"a":1},]`, want: "invalid JSON"},
+		"indented objects":          {file: "{\n \"a\": [{}]\n}\n{\n \"a\": 2\n}\n", want: "a 2"},
+		"rows in a member":          {file: "{\n\"n\": [1], \"r\": {\"d\": [" + strings.Repeat(`{"a":1},`, sampleBytes/4) + "{\"a\":2}], \"x\": 1}\n}", want: "a 2"},
+		"rows in two members":       {file: "{\n\"d\": [{\"a\":1}],\n\"e\": [{\"a\":2}]}", want: `line 3: both "d" and "e" could have the rows`},
+		"rows by flag":              {file: `{"d":[{"a":1}],"e":[{"a":2}]}`, options: Options{JSONRows: "e"}, want: "a 2"},
+		"rows by a wrong flag":      {file: `{"d":[{"a":1}]}`, options: Options{JSONRows: "e"}, want: `no member "e"`},
+		"one line is one row":       {file: `{"d":[{"a":1}]}`, want: `d [{"a":1}]`},
+		"omitted ends":              {file: "d,a,b\n2024-01-01,1,2\n2024-01-02,3\n2024-01-03\n", want: "d|a|b 2024-01-03|<NULL>|<NULL>"},
+		"omitted remark":            {file: "a,b,c\n1,2,ok\n3,4\n", want: "a|b|c 3|4|<NULL>"},
+		"one lost number":           {file: "a,b,c\n1,2,3\n4,5\n", want: "use --short-rows"},
+		"short rows by flag":        {file: "a,b,c\n1,2,3\n4\n", options: Options{ShortRows: true}, want: "a|b|c 4|<NULL>|<NULL>"},
+		"legend beside rows":        {file: "Station;No\nX;7\n\nd;t;;Key:\n2025-01-10;1.5;;G = good\n" + strings.Repeat("2025-01-11;2\n", 5), want: "d|t||Key: 2025-01-11|2|<NULL>|<NULL>"},
+		"rows of a sheet":           {file: "\"A\ntitle\",\r\ra,b\rx,1\rTotal,1\r", options: Options{IsSheet: true}, want: "line 5: the last row seems to be a total"},
 		"empty":                     {file: "\xef\xbb\xbf\n", want: "the file is empty"},
 	} {
 		rows, err := readAll(strings.NewReader(c.file), c.options)
@@ -229,7 +246,7 @@ func TestRowsThatAreNoData(t *testing.T) {
 
 // FuzzOpen: any bytes give an error or valid text, however they are cut into reads.
 func FuzzOpen(f *testing.F) {
-	for _, seed := range []string{"t\n\na;b\r\n\"x\"\"\n\";1,5\n", "{\"a\":{\"b\":1}}\n{\"c\":null}", "\xff\xfea\x00,\x00b\x00", "a,b\n\xe9,1\nTotal,1"} {
+	for _, seed := range []string{`[{"a":"\"]"},{}]`, "{\n\"n\":1,\"d\":[{\"a\":1}],\"e\":{}}", "t\n\na;b\r\n\"x\"\"\n\";1,5\n", "{\"a\":{\"b\":1}}\n{\"c\":null}", "\xff\xfea\x00,\x00b\x00", "a,b\n\xe9,1\nTotal,1"} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, file []byte) {

@@ -1,0 +1,268 @@
+package textfile
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/dejaq/fasti/cmd/internal/record"
+)
+
+// This file finds the rows of JSON that is not written with one object on each line. It does not use
+// json.Decoder, because that refuses Python's NaN, counts no lines and buffers a value of any size.
+
+// maxRowsDepth is how deep in a document the array of rows is sought.
+const maxRowsDepth = 3
+
+// jsonDocument yields the objects of a file: those at the top, the elements of arrays at the top, or the
+// elements of the array that path leads to.
+type jsonDocument struct {
+	lines *lineReader
+	path  []string
+	// isGuessed means that the user has not named the path, so that other rows must not be passed over.
+	isGuessed bool
+	// isInArray means that the next token is an element, a comma or the closing bracket. hasElement means a comma is due.
+	isInArray, hasElement bool
+	hasEntered            bool
+	// skipped is the first member that was left out.
+	skipped string
+	// firstLine is the line on which the last value began.
+	firstLine int64
+	value     []byte
+}
+
+// newJSONDocument takes the path from the option, or else from a sample that starts the only object of the file.
+func newJSONDocument(lines *lineReader, sample []byte, option string) *jsonDocument {
+	d := &jsonDocument{lines: lines}
+	switch sample = bytes.TrimSpace(sample); {
+	case option == ".":
+	case option != "":
+		d.path = strings.Split(strings.TrimPrefix(option, "."), ".")
+	case bytes.HasPrefix(sample, []byte("{")):
+		first := &jsonDocument{lines: &lineReader{in: bufio.NewReader(bytes.NewReader(sample)), end: lines.end}}
+		if object, err := first.cutValue(); err != nil || len(object) == len(sample) {
+			d.path, d.isGuessed = findRows(gjson.ParseBytes(sample), maxRowsDepth)
+		}
+	}
+	lines.number = 1
+	return d
+}
+
+// findRows returns the path to the first array of objects in a value.
+func findRows(value gjson.Result, depth int) (path []string, ok bool) {
+	if value.IsArray() {
+		return nil, strings.HasPrefix(strings.TrimSpace(value.Raw[1:]), "{")
+	}
+	if value.IsObject() && depth > 0 {
+		value.ForEach(func(key, member gjson.Result) bool {
+			if path, ok = findRows(member, depth-1); ok {
+				path = slices.Insert(path, 0, key.Str)
+			}
+			return !ok
+		})
+	}
+	return path, ok
+}
+
+// next returns the next row, which is not validated yet.
+func (d *jsonDocument) next() ([]byte, error) {
+	for {
+		c, err := d.peek()
+		switch {
+		case errors.Is(err, io.EOF) && d.isInArray:
+			return nil, d.expect(']')
+		case err != nil:
+			return nil, err
+		case d.isInArray && c == ']':
+			d.isInArray = false
+			if err = d.expect(']'); err == nil {
+				err = d.leave()
+			}
+		case d.isInArray:
+			if d.hasElement {
+				if err := d.expect(','); err != nil {
+					return nil, err
+				}
+			}
+			d.hasElement = true
+			return d.cutValue()
+		case d.isGuessed && d.hasEntered:
+			err = atLine(d.lines.number, errors.New("a second document begins; use --json-rows with the member that has the rows, or with . if each document is a row"))
+		case c == '[' || d.path != nil:
+			err = d.enter()
+		default:
+			return d.cutValue()
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// enter reads up to the first element of the array of rows.
+func (d *jsonDocument) enter() error {
+	for _, wanted := range d.path {
+		for separator := byte('{'); ; separator = ',' {
+			if c, _ := d.peek(); c == '}' {
+				return atLine(d.lines.number, fmt.Errorf("the document has no member %q", wanted))
+			}
+			key, err := d.readKey(separator)
+			if err == nil && key == wanted {
+				break
+			}
+			if err == nil {
+				err = d.skipMember(key)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	d.isInArray, d.hasElement, d.hasEntered = true, false, true
+	return d.expect('[')
+}
+
+// leave reads the rest of the objects around the array of rows.
+func (d *jsonDocument) leave() error {
+	for range d.path {
+		for c, _ := d.peek(); c == ','; c, _ = d.peek() {
+			key, err := d.readKey(',')
+			if err == nil {
+				err = d.skipMember(key)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		if err := d.expect('}'); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readKey reads a separator, the key of a member and its colon.
+func (d *jsonDocument) readKey(separator byte) (key string, _ error) {
+	if err := d.expect(separator); err != nil {
+		return "", err
+	}
+	text, err := d.cutValue()
+	if err != nil {
+		return "", err
+	}
+	if err := json.Unmarshal(text, &key); err != nil {
+		return "", atLine(d.firstLine, fmt.Errorf("invalid JSON: %w", err))
+	}
+	return key, d.expect(':')
+}
+
+func (d *jsonDocument) skipMember(key string) error {
+	text, err := d.cutValue()
+	if err != nil {
+		return err
+	}
+	if text, err = validJSON(text); err != nil {
+		return atLine(d.firstLine, err)
+	}
+	if _, hasRows := findRows(gjson.ParseBytes(text), maxRowsDepth-1); hasRows && d.isGuessed {
+		return atLine(d.firstLine, fmt.Errorf("both %q and %q could have the rows; name the member with --json-rows", strings.Join(d.path, "."), key))
+	}
+	if d.skipped == "" {
+		d.skipped = key
+	}
+	return nil
+}
+
+// peek skips white space, and returns the next byte without consuming it.
+func (d *jsonDocument) peek() (byte, error) {
+	for {
+		c, err := d.lines.in.ReadByte()
+		switch {
+		case err != nil:
+			return 0, err
+		case c == d.lines.end:
+			d.lines.number++
+		case !isJSONSpace(c):
+			return c, d.lines.in.UnreadByte()
+		}
+	}
+}
+
+func isJSONSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\r' || c == '\n' }
+
+var errJSONCutShort = errors.New("invalid JSON: the file ends inside a value")
+
+func (d *jsonDocument) expect(wanted byte) error {
+	switch c, err := d.peek(); {
+	case errors.Is(err, io.EOF):
+		return atLine(d.lines.number, errJSONCutShort)
+	case err != nil:
+		return err
+	case c != wanted:
+		return atLine(d.lines.number, fmt.Errorf("invalid JSON, or no array of rows: %q stands where %q is expected", c, wanted))
+	}
+	_, err := d.lines.in.Discard(1)
+	return err
+}
+
+// cutValue returns the next value, which is valid until the next call. It only matches brackets and quotes.
+func (d *jsonDocument) cutValue() ([]byte, error) {
+	_, err := d.peek()
+	d.firstLine, d.value = d.lines.number, d.value[:0]
+	depth, isInString, isEscaped := 0, false, false
+	for err == nil {
+		var c byte
+		if c, err = d.lines.in.ReadByte(); err != nil {
+			break
+		}
+		endsValue := false
+		switch {
+		case isInString && c == d.lines.end:
+			return nil, atLine(d.lines.number, errors.New("invalid JSON: a string is not closed"))
+		case isEscaped:
+			isEscaped = false
+		case c == '"':
+			isInString = !isInString
+			endsValue = !isInString && depth == 0
+		case isInString:
+			isEscaped = c == '\\'
+		case c == '{' || c == '[':
+			depth++
+		case depth == 0 && (c == ',' || c == '}' || c == ']' || isJSONSpace(c)): // the end of a number or a word
+			return d.value, d.lines.in.UnreadByte()
+		case c == '}' || c == ']':
+			depth--
+			endsValue = depth == 0
+		case c == d.lines.end:
+			d.lines.number++
+		}
+		if d.value = append(d.value, c); endsValue {
+			return d.value, nil
+		}
+		if len(d.value) > record.MaxRowBytes {
+			return nil, atLine(d.firstLine, fmt.Errorf("the value is longer than %d MiB; if it has the rows, name it with --json-rows", record.MaxRowBytes>>20))
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		err = atLine(d.firstLine, errJSONCutShort)
+	}
+	return nil, err
+}
+
+func (d *jsonDocument) notes() []string {
+	if d.path == nil {
+		return nil
+	}
+	note := fmt.Sprintf("the rows are those of the member %q", strings.Join(d.path, "."))
+	if d.skipped != "" {
+		note += fmt.Sprintf("; other members, such as %q, were left out", d.skipped)
+	}
+	return []string{note}
+}
