@@ -191,9 +191,14 @@ func (b *Batch) endSeries() error {
 		b.keys, b.Samples = b.keys[:start], b.Samples[:b.first]
 		return nil
 	}
+	return b.endKey(len(b.keys) - start)
+}
+
+// endKey adds a series whose key has been appended to keys.
+func (b *Batch) endKey(size int) error {
 	b.keyEnds = append(b.keyEnds, len(b.keys))
 	// A new series is copied into the cache, into jsonb and into its row.
-	return b.grow(seriesBytes + 4*(len(b.keys)-start))
+	return b.grow(seriesBytes + 4*size)
 }
 
 func (b *Batch) appendKey() error {
@@ -222,10 +227,14 @@ func (b *Batch) appendKey() error {
 		keys = append(append(keys, b.labels[i].value...), 0)
 	}
 	b.keys = keys
-	if key := keys[len(keys)-size:]; !utf8.Valid(key) || bytes.Count(key, []byte{0}) != 2*len(b.labels) {
+	if !isValidKey(keys[len(keys)-size:], len(b.labels)) {
 		return errors.New("a label is not valid UTF-8, or has a zero byte")
 	}
 	return nil
+}
+
+func isValidKey(key []byte, labels int) bool {
+	return utf8.Valid(key) && bytes.Count(key, []byte{0}) == 2*labels
 }
 
 func namesIncrease(labels []label) bool {

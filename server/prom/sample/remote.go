@@ -66,6 +66,49 @@ func (b *Batch) DecodeWrite1(body []byte) error {
 
 func (b *Batch) decodeSeries1(message []byte) error {
 	b.beginSeries()
+	if isDone, err := b.decodeUsualSeries1(message); isDone {
+		return err
+	}
+	return b.decodeAnySeries1(message)
+}
+
+// decodeUsualSeries1 is a shortcut for a series as Prometheus sends it: short labels in the order of their
+// names, followed by one sample. It writes the key in one pass. For any other message it changes nothing.
+func (b *Batch) decodeUsualSeries1(m []byte) (isDone bool, err error) {
+	if len(m) > MaxKeyBytes {
+		return false, nil
+	}
+	keys, labels, hasName := b.keys, 0, false
+	var previous []byte
+	for ; len(m) > 2 && m[0] == byte(v1Label); labels++ {
+		// A label is its tag and size, and then the tag, the size and the bytes of its name and of its value.
+		size := int(m[1])
+		if size >= 0x80 || size < 6 || size > len(m)-2 || m[2] != byte(v1Name) {
+			return false, nil
+		}
+		label, n := m[4:2+size], int(m[3])
+		if n+3 > len(label) || label[n] != byte(v1Value) || int(label[n+1]) != len(label)-n-2 {
+			return false, nil
+		}
+		name := label[:n]
+		if n == 0 || labels > 0 && name[0] <= previous[0] && string(name) <= string(previous) {
+			return false, nil
+		}
+		keys = append(append(append(append(keys, name...), 0), label[n+2:]...), 0)
+		previous, hasName, m = name, hasName || string(name) == NameLabel, m[2+size:]
+	}
+	key := keys[len(b.keys):]
+	if !hasName || labels > MaxLabels || len(m) < 2 || m[0] != byte(seriesSample) || m[1] >= 0x80 || int(m[1]) != len(m)-2 || !isValidKey(key, labels) {
+		return false, nil
+	}
+	if err := b.decodeSample(m[2:]); err != nil || len(b.Samples) == b.first {
+		return true, err
+	}
+	b.keys = keys
+	return true, b.endKey(len(key))
+}
+
+func (b *Batch) decodeAnySeries1(message []byte) error {
 	f := fields{rest: message}
 	for f.next() {
 		switch f.tag {

@@ -118,3 +118,32 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+// compareDecoders checks that the shortcut for usual series changes nothing in what a message gives.
+func compareDecoders(t *testing.T, message []byte) {
+	var quick, general Batch
+	require.Equal(t, general.decodeAnySeries1(message), quick.decodeSeries1(message), "%q", message)
+	require.Equal(t, []any{lines(&general), general.Reasons, general.unreserved}, []any{lines(&quick), quick.Reasons, quick.unreserved}, "%q", message)
+}
+
+var usualSeries = sampletest.Series(1000, 2, "A", "x", NameLabel, "m", "aa", "é", "ab", "1")[2:]
+
+// TestUsualSeries cuts a usual series at each byte, and gives each byte some other values.
+func TestUsualSeries(t *testing.T) {
+	isDone, err := new(Batch).decodeUsualSeries1([]byte(usualSeries))
+	require.NoError(t, err)
+	require.True(t, isDone)
+	for i := range len(usualSeries) {
+		compareDecoders(t, []byte(usualSeries[:i]))
+		for _, b := range []byte{0, 1, 2, 10, 18, 'a', 0x80, 0xff, usualSeries[i] + 1, usualSeries[i] - 1} {
+			message := []byte(usualSeries)
+			message[i] = b
+			compareDecoders(t, message)
+		}
+	}
+}
+
+func FuzzUsualSeries(f *testing.F) {
+	f.Add([]byte(usualSeries))
+	f.Fuzz(compareDecoders)
+}

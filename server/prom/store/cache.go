@@ -11,7 +11,7 @@ import (
 
 const (
 	// entryBytes is the memory of an entry and its slot in the map, without the key.
-	entryBytes = 96
+	entryBytes = 128
 	// idlePeriod is how long a series without new samples stays cached at least, if there is room.
 	idlePeriod = 30 * time.Minute
 )
@@ -27,6 +27,9 @@ type facts struct {
 
 type entry struct {
 	facts
+	// key is empty once the entry has been evicted. next followed this series in its last request.
+	key  string
+	next *entry
 	// holder is the number of the claim that has the entry, or 0. slot is its place in that claim.
 	holder uint64
 	slot   int32
@@ -82,14 +85,19 @@ func (c *cache) tryAcquire(db schema.ObjectID, b *sample.Batch, held *claim) <-c
 	}
 	series := c.series[db]
 	c.lastClaim++
+	previous := new(entry)
 	for i := range b.Series() {
-		key := b.Key(i)
-		e := series[string(key)]
-		if e == nil {
-			e = new(entry)
-			series[string(key)] = e
-			c.bytes += entryBytes + int64(len(key))
+		// Each scrape lists a target's series in the same order, so a guess saves most lookups in the large map.
+		key, e := b.Key(i), previous.next
+		if e == nil || e.key != string(key) {
+			if e = series[string(key)]; e == nil {
+				e = &entry{key: string(key)}
+				series[e.key] = e
+				c.bytes += entryBytes + int64(len(key))
+			}
+			previous.next = e
 		}
+		previous = e
 		if e.holder == 0 {
 			e.holder, e.slot, e.isIdle = c.lastClaim, int32(len(held.entries)), false
 			held.entries, held.keys = append(held.entries, e), append(held.keys, key)
@@ -148,6 +156,7 @@ func (c *cache) evict(target int64, choose func(*entry) bool) {
 			}
 			if e.holder == 0 && choose(e) {
 				delete(series, key)
+				e.key, e.next = "", nil
 				c.bytes -= entryBytes + int64(len(key))
 			}
 		}
