@@ -102,7 +102,10 @@ func TestEndpointReads(t *testing.T) {
 	require.Contains(t, c.get(400, instant(strings.Repeat("-", 20000)+"1", 0)), "limit of 16384")
 	require.Contains(t, c.get(422, instant("up[10y:1ms]", 0)), "limit of 5000000")
 	c.get(422, instant("up + on() up", 10))
-	c.get(404, "rules")
+	c.get(404, "targets")
+	c.expectData("rules?type=alert", `{"groups":[]}`)
+	c.expectData("alerts", `{"alerts":[]}`)
+	c.expectData("query_exemplars?query=up", `[]`)
 	c.post(415, api+"write", "", "Content-Type", "application/x-protobuf;proto=other")
 
 	// A view gains columns and keeps its options. Names stay text, and a user's view is not replaced.

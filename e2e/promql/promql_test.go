@@ -4,6 +4,7 @@ package promql
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,12 +12,15 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/golang/snappy"
 	"github.com/jackc/pgx/v5"
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/prompb"
+	"github.com/prometheus/prometheus/promql"
+	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/prometheus/prometheus/promql/promqltest"
 	"github.com/prometheus/prometheus/storage"
 	"github.com/stretchr/testify/require"
@@ -28,20 +32,32 @@ import (
 	"github.com/dejaq/fasti/server/prom/sample/sampletest"
 )
 
-// TestSuite writes the samples of the suite to a node, by remote write, and reads them from there.
-func TestSuite(t *testing.T) {
+// testNode is a node whose read requests lend their Query to the test.
+type testNode struct {
+	*node.Node
+	url string
+	api lender
+}
+
+func startNode(t *testing.T) testNode {
 	c, api := config.Default(), make(lender)
 	c.Memory, c.SQL, c.HTTP, c.RPC = true, "127.0.0.1:0", "127.0.0.1:0", ""
 	n, err := node.Start(t.Context(), node.Options{Config: c, PromQL: api})
 	require.NoError(t, err)
-	defer func() { require.NoError(t, n.Close(t.Context())) }()
+	t.Cleanup(func() { require.NoError(t, n.Close(context.Background())) })
+	url := "http://" + n.HTTP() + "/prometheus/api/v1/"
+	require.NoError(t, post(url+"write", snappy.Encode(nil, nil)))
+	return testNode{n, url, api}
+}
+
+// TestSuite writes the samples of the suite to a node, by remote write, and reads them from there.
+func TestSuite(t *testing.T) {
+	n := startNode(t)
 	conn, err := pgx.Connect(t.Context(), n.DSN())
 	require.NoError(t, err)
 	defer func() { _ = conn.Close(t.Context()) }()
-	url := "http://" + n.HTTP() + "/prometheus/api/v1/"
-	require.NoError(t, post(url+"write", snappy.Encode(nil, nil)))
 
-	engine := promqltest.NewTestEngine(t, false, 0, promqltest.DefaultMaxSamplesPerQuery)
+	engine := &precomputingEngine{Engine: promqltest.NewTestEngine(t, false, 0, promqltest.DefaultMaxSamplesPerQuery)}
 	promqltest.RunBuiltinTestsWithStorage(t, engine, func(file testing.TB) storage.Storage {
 		_, err := conn.Exec(t.Context(), "DELETE FROM prometheus.samples; DELETE FROM prometheus.series")
 		require.NoError(file, err)
@@ -49,8 +65,63 @@ func TestSuite(t *testing.T) {
 		if strings.HasSuffix(file.Name(), "/start_timestamps.test") {
 			return own // Fasti stores no start timestamps, which are an experimental feature
 		}
-		return nodeStorage{own, url, api}
+		// That file tests the delayed removal of names, which is experimental too.
+		return nodeStorage{own, n, !strings.HasSuffix(file.Name(), "/name_label_dropping.test")}
 	})
+	require.Greater(t, engine.changed, 500)
+}
+
+// precomputingEngine runs queries on a nodeStorage as the node's own routes do.
+type precomputingEngine struct {
+	*promql.Engine
+	// changed counts the statements in which Precompute has replaced an expression.
+	changed int
+}
+
+func (e *precomputingEngine) NewInstantQuery(ctx context.Context, s storage.Queryable, o promql.QueryOpts, text string, at time.Time) (promql.Query, error) {
+	return e.prepare(s, func(s storage.Queryable) (promql.Query, error) { return e.Engine.NewInstantQuery(ctx, s, o, text, at) })
+}
+
+func (e *precomputingEngine) NewRangeQuery(ctx context.Context, s storage.Queryable, o promql.QueryOpts, text string, start, end time.Time, step time.Duration) (promql.Query, error) {
+	return e.prepare(s, func(s storage.Queryable) (promql.Query, error) {
+		return e.Engine.NewRangeQuery(ctx, s, o, text, start, end, step)
+	})
+}
+
+func (e *precomputingEngine) prepare(s storage.Queryable, parse func(storage.Queryable) (promql.Query, error)) (_ promql.Query, err error) {
+	stored, ok := s.(nodeStorage)
+	if !ok {
+		return parse(s)
+	}
+	q := &nodeQuery{engine: e, stored: stored}
+	q.Query, err = parse(storage.QueryableFunc(func(from, to int64) (storage.Querier, error) { return q.source.Querier(from, to) }))
+	return q, err
+}
+
+// nodeQuery has its source only while it runs.
+type nodeQuery struct {
+	promql.Query
+	engine *precomputingEngine
+	stored nodeStorage
+	source *query.Storage
+}
+
+func (q *nodeQuery) Exec(ctx context.Context) *promql.Result {
+	result := new(promql.Result)
+	err := q.stored.node.borrow(func(request ingest.Query) {
+		q.source = query.NewStorage(request)
+		if statement := q.Statement().(*parser.EvalStmt); q.stored.precomputes {
+			before := statement.String()
+			if result.Err = q.source.Precompute(ctx, statement); statement.String() != before {
+				q.engine.changed++
+			}
+		}
+		if result.Err == nil {
+			result = q.Query.Exec(ctx)
+		}
+	})
+	result.Err = cmp.Or(result.Err, err)
+	return result
 }
 
 func post(url string, body []byte) error {
@@ -66,49 +137,51 @@ func post(url string, body []byte) error {
 	return err
 }
 
-// lender lends the storage of each read request to the test.
-type lender chan *loan
+// lender passes each read request to the test, and waits until that has used it.
+type lender chan loan
 
 type loan struct {
-	storage.Querier
-	source   storage.Queryable
+	query    ingest.Query
 	returned chan struct{}
 }
 
 func (l lender) Answer(_ context.Context, q ingest.Query) (ingest.Answer, error) {
-	lent := &loan{source: query.NewQueryable(q.Reader, q.Reserve), returned: make(chan struct{})}
+	lent := loan{q, make(chan struct{})}
 	l <- lent
 	<-lent.returned
 	return func(io.Writer) error { return nil }, nil
 }
 
-func (l *loan) Close() error {
-	close(l.returned)
-	return nil
+// borrow calls use during a read request.
+func (n testNode) borrow(use func(ingest.Query)) (err error) {
+	ended := make(chan error, 1)
+	go func() { ended <- post(n.url+"query", nil) }()
+	select {
+	case err = <-ended:
+	case lent := <-n.api:
+		defer func() {
+			close(lent.returned)
+			err = <-ended
+		}()
+		use(lent.query)
+	}
+	return err
 }
 
-// nodeStorage uses Prometheus's own storage only for what the suite asks besides samples.
+// nodeStorage uses Prometheus's own storage only for what the suite asks besides samples. Queries read
+// it through a precomputingEngine.
 type nodeStorage struct {
 	storage.Storage
-	url string
-	api lender
+	node        testNode
+	precomputes bool
 }
 
-func (s nodeStorage) Querier(from, to int64) (storage.Querier, error) {
-	failed := make(chan error, 1)
-	go func() { failed <- post(s.url+"query", nil) }()
-	select {
-	case err := <-failed:
-		return nil, err
-	case lent := <-s.api:
-		var err error
-		lent.Querier, err = lent.source.Querier(from, to)
-		return lent, err
-	}
+func (s nodeStorage) Querier(int64, int64) (storage.Querier, error) {
+	return nil, errors.New("the query has bypassed the node")
 }
 
 func (s nodeStorage) AppenderV2(ctx context.Context) storage.AppenderV2 {
-	return &appender{AppenderV2: s.Storage.AppenderV2(ctx), url: s.url}
+	return &appender{AppenderV2: s.Storage.AppenderV2(ctx), url: s.node.url}
 }
 
 type appender struct {

@@ -20,7 +20,6 @@ import (
 
 	"github.com/dejaq/fasti/server/prom/readapi"
 	"github.com/dejaq/fasti/server/prom/sample"
-	"github.com/dejaq/fasti/server/prom/store"
 )
 
 const (
@@ -58,15 +57,14 @@ func (a *API) engineFor(maxMemory int64) *engine {
 type request struct {
 	params
 	answer
-	engine  *engine
-	reader  *store.Reader
-	now     time.Time
-	reserve func(bytes int) error
+	*Storage
+	engine *engine
+	now    time.Time
 }
 
 // Answer implements readapi.API.
 func (a *API) Answer(ctx context.Context, q readapi.Query) (readapi.Answer, error) {
-	r := &request{params: params{Values: q.Params}, engine: a.engineFor(q.MaxMemory), reader: q.Reader, now: time.Now(), reserve: q.Reserve}
+	r := &request{params: params{Values: q.Params}, Storage: NewStorage(q), engine: a.engineFor(q.MaxMemory), now: time.Now()}
 	timeout := min(r.duration("timeout", readapi.Timeout), readapi.Timeout)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -101,6 +99,16 @@ func (r *request) route(ctx context.Context, route string) error {
 		return r.listLabels(ctx, "")
 	case "metadata":
 		return r.listMetadata(ctx)
+	// Fasti has no rules, alerts or exemplars, but Grafana asks for them and would show an error.
+	case "rules":
+		r.data = map[string][]any{"groups": {}}
+		return nil
+	case "alerts":
+		r.data = map[string][]any{"alerts": {}}
+		return nil
+	case "query_exemplars":
+		r.data = []any{}
+		return nil
 	case "status/buildinfo":
 		r.data = map[string]string{"version": engineVersion, "revision": "fasti", "branch": "", "buildUser": "", "buildDate": "", "goVersion": runtime.Version()}
 		return nil
@@ -152,7 +160,7 @@ func (r *request) evaluateWith(ctx context.Context, e *promql.Engine, meter *lab
 	limit := r.limit()
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	meter.source, meter.reserve, meter.abort, meter.results.engine = NewQueryable(r.reader, r.reserve), r.reserve, abort, r.engine
+	meter.source, meter.reserve, meter.abort, meter.results.engine = r.Storage, r.reserve, abort, r.engine
 	defer meter.results.release()
 	// The query is not closed, because that would recycle its result before it is sent.
 	query := r.prepare(ctx, e, meter, isRange)
@@ -162,6 +170,9 @@ func (r *request) evaluateWith(ctx context.Context, e *promql.Engine, meter *lab
 	if s, ok := query.Statement().(*parser.EvalStmt); ok {
 		if err := checkSubqueries(s.Expr, s.End.Sub(s.Start).Seconds()); err != nil {
 			return err
+		}
+		if err := r.Precompute(ctx, s); err != nil {
+			return readapi.Refuse(http.StatusUnprocessableEntity, cmp.Or(context.Cause(ctx), err))
 		}
 		meter.begin(ctx, s)
 	}
@@ -206,7 +217,7 @@ func checkSubqueries(node parser.Node, seconds float64) error {
 
 func (r *request) querier() *querier {
 	start, end := r.timeRange()
-	return &querier{r.reader, r.reserve, start.UnixMilli(), end.UnixMilli()}
+	return &querier{r.Storage, start.UnixMilli(), end.UnixMilli()}
 }
 
 func (r *request) listSeries(ctx context.Context) error {

@@ -2,6 +2,11 @@
 // engine over a store.Reader, and is the only package that imports that engine. The command passes
 // it to the node in node.Options, so programs that embed a node do not depend on Prometheus.
 //
-// A selector finds its series through the index on their labels, and then loads their samples in the
-// selected time range. Everything that a request loads counts against its memory budget.
+// A selector finds its series through the index on their labels. Storage.Precompute then reads their
+// samples in batches, and keeps only what the engine needs: the results of range functions, of simple
+// aggregations, or the samples that the steps select. The selectors that it leaves to the engine load
+// all samples of their time range. Everything that a request holds counts against its memory budget.
+//
+// Rejected: another engine, which would have its own copy of each function and still read sample by
+// sample; a cache of results, which leaves first queries slow and would have to respect policies.
 package query

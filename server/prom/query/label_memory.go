@@ -36,7 +36,7 @@ type labelMeter struct {
 	// selected has the series of each selector that has run, by its first matcher.
 	selected map[*labels.Matcher][]*series
 	// loaded has the same in the order in which the selectors run. It may come from an earlier attempt.
-	loaded [][]*series
+	loaded []seriesSet
 	// runs counts the selectors that have run.
 	selectors, runs int
 	// isWatchful means that the engine can be canceled within a series.
@@ -72,13 +72,13 @@ func (q meteredQuerier) Select(ctx context.Context, sorted bool, hints *storage.
 			m.abort(set.Err())
 			return set
 		}
-		m.loaded = append(m.loaded, found.rest)
+		m.loaded = append(m.loaded, *found)
 	}
 	found := m.loaded[m.runs]
-	m.selected[matchers[0]] = found // the parser refuses a selector without matchers
+	m.selected[matchers[0]] = found.rest // the parser refuses a selector without matchers
 	m.runs++
 	m.reserveIfComplete(ctx)
-	return &seriesSet{rest: found}
+	return &found
 }
 
 func (m *labelMeter) reserveIfComplete(ctx context.Context) {

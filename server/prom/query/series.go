@@ -28,6 +28,7 @@ func (p *point) Copy() chunks.Sample           { return &point{p.time, p.value} 
 
 // series is a storage.Series in memory.
 type series struct {
+	id     int64 // 0 for the result of an expression
 	labels labels.Labels
 	points []point
 	// histograms has the points that are native histograms, by their times. mostBuckets is the size of the largest.
@@ -63,13 +64,14 @@ func (s *series) sort() {
 }
 
 type seriesSet struct {
-	current *series
-	rest    []*series
+	current  *series
+	rest     []*series
+	warnings annotations.Annotations
 }
 
 func (s *seriesSet) At() storage.Series                { return s.current }
 func (s *seriesSet) Err() error                        { return nil }
-func (s *seriesSet) Warnings() annotations.Annotations { return nil }
+func (s *seriesSet) Warnings() annotations.Annotations { return s.warnings }
 
 func (s *seriesSet) Next() bool {
 	if len(s.rest) == 0 {

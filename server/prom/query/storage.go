@@ -9,9 +9,11 @@ import (
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/promql/parser/posrange"
 	"github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/util/annotations"
 
+	"github.com/dejaq/fasti/server/prom/readapi"
 	"github.com/dejaq/fasti/server/prom/sample"
 	"github.com/dejaq/fasti/server/prom/store"
 )
@@ -21,8 +23,8 @@ const (
 	maxSeries = 500_000
 	// maxAlternatives is the most values of a matcher such as a=~"x|y" that are looked up one by one.
 	maxAlternatives = 64
-	// Up to fewSeries series start with room for firstPoints each, which is cheaper than growing.
-	fewSeries, firstPoints = 128, 512
+	// Precompute plans batches of maxBatchSamples, or of 1/batchShare of a smaller memory limit.
+	maxBatchSamples, batchShare = 1 << 19, 32
 	// These estimate the memory of an element, without its texts.
 	seriesBytes, labelBytes, pointBytes = 256, 48, 16
 )
@@ -32,14 +34,36 @@ type limitError string
 
 func (e limitError) Error() string { return string(e) }
 
-// NewQueryable returns the storage for one request. reserve is told about the memory that it loads.
-func NewQueryable(r *store.Reader, reserve func(bytes int) error) storage.Queryable {
-	return storage.QueryableFunc(func(from, to int64) (storage.Querier, error) { return &querier{r, reserve, from, to}, nil })
+// Storage is the storage.Queryable of one request. It is not safe for concurrent use.
+type Storage struct {
+	reader       *store.Reader
+	reserve      func(bytes int) error
+	batchSamples int
+
+	// results has the outcome of Precompute for the selector at each position, which is nil if the engine
+	// has to do the work.
+	results map[posrange.PositionRange]*precomputed
+	// selections has the series of the selectors that Precompute has served, and unused has those that it
+	// has only found. A selector is known by its first matcher.
+	selections map[*labels.Matcher]seriesSet
+	unused     map[*labels.Matcher]map[int64]*series
 }
 
+// NewStorage returns the storage for a request, whose Reserve is told about the memory that it loads.
+func NewStorage(q readapi.Query) *Storage {
+	return &Storage{
+		reader: q.Reader, reserve: q.Reserve,
+		batchSamples: int(min(max(cmp.Or(q.MaxMemory, defaultMaxMemory)/batchShare/pointBytes, 1), maxBatchSamples)),
+		results:      map[posrange.PositionRange]*precomputed{},
+		selections:   map[*labels.Matcher]seriesSet{}, unused: map[*labels.Matcher]map[int64]*series{},
+	}
+}
+
+// Querier implements storage.Queryable.
+func (s *Storage) Querier(from, to int64) (storage.Querier, error) { return &querier{s, from, to}, nil }
+
 type querier struct {
-	reader   *store.Reader
-	reserve  func(bytes int) error
+	*Storage
 	from, to int64
 }
 
@@ -47,6 +71,11 @@ func (q *querier) Close() error { return nil }
 
 // Select always sorts, because the last digits of a sum depend on the order of the series.
 func (q *querier) Select(ctx context.Context, _ bool, hints *storage.SelectHints, matchers ...*labels.Matcher) storage.SeriesSet {
+	if len(matchers) > 0 {
+		if set, ok := q.selections[matchers[0]]; ok {
+			return &set
+		}
+	}
 	if hints == nil {
 		hints = &storage.SelectHints{Start: q.from, End: q.to}
 	}
@@ -61,7 +90,11 @@ func (q *querier) Select(ctx context.Context, _ bool, hints *storage.SelectHints
 	if err != nil {
 		return storage.ErrSeriesSet(err)
 	}
-	return &seriesSet{rest: slices.SortedFunc(maps.Values(found), func(a, b *series) int { return labels.Compare(a.labels, b.labels) })}
+	return &seriesSet{rest: sortedSeries(found)}
+}
+
+func sortedSeries(found map[int64]*series) []*series {
+	return slices.SortedFunc(maps.Values(found), func(a, b *series) int { return labels.Compare(a.labels, b.labels) })
 }
 
 // lookups returns sets of labels for the index. Each matching series has one of the sets.
@@ -96,7 +129,11 @@ func lookups(matchers []*labels.Matcher) []map[string]string {
 	return sets
 }
 
-func (q *querier) findSeries(ctx context.Context, matchers []*labels.Matcher) (map[int64]*series, error) {
+func (s *Storage) findSeries(ctx context.Context, matchers []*labels.Matcher) (map[int64]*series, error) {
+	if len(matchers) > 0 && s.unused[matchers[0]] != nil {
+		defer delete(s.unused, matchers[0])
+		return s.unused[matchers[0]], nil
+	}
 	found := map[int64]*series{}
 	builder := labels.NewScratchBuilder(16)
 	visit := func(id int64, stored store.Labels) error {
@@ -117,12 +154,12 @@ func (q *querier) findSeries(ctx context.Context, matchers []*labels.Matcher) (m
 			builder.Add(string(name), string(value))
 		}
 		builder.Sort()
-		s := &series{labels: builder.Labels()}
-		found[id] = s
-		return q.reserve(seriesBytes + labelBytes*s.labels.Len() + len(stored))
+		match := &series{id: id, labels: builder.Labels()}
+		found[id] = match
+		return s.reserve(seriesBytes + labelBytes*match.labels.Len() + len(stored))
 	}
 	for _, having := range lookups(matchers) {
-		if err := q.reader.Series(ctx, having, visit); err != nil {
+		if err := s.reader.Series(ctx, having, visit); err != nil {
 			return nil, err
 		}
 	}
@@ -141,22 +178,18 @@ func (q *querier) keepActive(ctx context.Context, found map[int64]*series, hints
 
 // loadSamples is keepActive that also reads the samples.
 func (q *querier) loadSamples(ctx context.Context, found map[int64]*series, hints *storage.SelectHints) error {
-	var s *series
-	var current int64
-	err := q.reader.Samples(ctx, slices.Sorted(maps.Keys(found)), hints.Start, hints.End, func(id, time int64, value float64, histogram []byte) error {
-		if s == nil || id != current {
-			s, current = found[id], id
-		}
-		if histogram != nil {
-			if err := cmp.Or(q.reserve(histogramBytes+len(histogram)), s.addHistogram(time, histogram)); err != nil {
-				return err
-			}
-		}
+	err := q.reader.Samples(ctx, slices.Sorted(maps.Keys(found)), hints.Start, hints.End, func(run *store.Run) error {
+		s := found[run.Series]
 		before := cap(s.points)
-		if before == 0 && len(found) <= fewSeries {
-			s.points = make([]point, 0, firstPoints)
+		for i, time := range run.Times {
+			if histogram := run.Histogram(i); histogram != nil {
+				if err := cmp.Or(q.reserve(histogramBytes+len(histogram)), s.addHistogram(time, histogram)); err != nil {
+					return err
+				}
+			}
+			s.points = append(s.points, point{time, run.Values[i]})
 		}
-		if s.points = append(s.points, point{time, value}); cap(s.points) > before {
+		if cap(s.points) > before {
 			return q.reserve((cap(s.points) - before) * pointBytes)
 		}
 		return nil

@@ -24,6 +24,9 @@ func (l *layout) hasHistograms() bool {
 	return l != nil && slices.ContainsFunc(l.samples.Columns, func(c schema.Column) bool { return c.Name == "histogram" && c.Type.ID == types.Bytea })
 }
 
+// histogramColumn is the position of the histogram in sampleColumns.
+const histogramColumn = 3
+
 // sampleColumns returns the select list for reading samples; see histogramAt.
 func sampleColumns(hasHistograms bool) string {
 	if hasHistograms {
@@ -34,10 +37,10 @@ func sampleColumns(hasHistograms bool) string {
 
 // histogramAt returns the histogram in a row of sampleColumns, or nil for a number.
 func histogramAt(columns []*vector.Vector, row int) []byte {
-	if len(columns) < 4 || columns[3].IsNull(row) {
+	if len(columns) <= histogramColumn || columns[histogramColumn].IsNull(row) {
 		return nil
 	}
-	return columns[3].Bytes(row)
+	return columns[histogramColumn].Bytes(row)
 }
 
 // ensureHistograms adds the column if the batch needs it and the cluster can have it. Only the owner may

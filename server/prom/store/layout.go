@@ -29,10 +29,14 @@ const (
 //go:embed layout.sql
 var layoutSQL string
 
-// stripeSQL gives a series one shard in each slice. Without it, a large fleet fills several shards in a
+// stripeOptions gives a series one shard in each slice. Without it, a large fleet fills several shards in a
 // slice, and each has a few samples of every series. Hashing would split each request over all
 // partitions, while the series of one target have neighbouring IDs and so share a stripe.
-const stripeSQL = "ALTER TABLE prometheus.samples SET (partitions = 16, partition_by = 'series_id', partition_stripe = 8192)"
+const stripeOptions = "partitions = 16, partition_by = 'series_id', partition_stripe = 8192"
+
+// sliceOptions gives a series long runs of samples. A query opens several chunks for each run, which with
+// the default slices would take most of its time. docs/prometheus.md has the same options.
+const sliceOptions = "slice = '2 hours', merge_after = '1 day'"
 
 // HasCreated reports whether a schema exists only because of this package.
 func HasCreated(view *catalog.View, name string) bool {
@@ -79,8 +83,10 @@ func (s *Store) ensureLayout(ctx context.Context, conn *session.Direct) error {
 		return err
 	}
 	script := layoutSQL
-	if s.opts.Engine.Cluster.View().Level() >= cluster.LevelStripes {
-		script += stripeSQL
+	if level := s.opts.Engine.Cluster.View().Level(); level >= cluster.LevelMerges {
+		script += "ALTER TABLE prometheus.samples SET (" + stripeOptions + ", " + sliceOptions + ")"
+	} else if level >= cluster.LevelStripes {
+		script += "ALTER TABLE prometheus.samples SET (" + stripeOptions + ")"
 	}
 	// CREATE SCHEMA IF NOT EXISTS would need the privilege even if the schema exists.
 	for _, name := range []string{tableSchema, viewSchema} {

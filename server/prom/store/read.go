@@ -4,6 +4,8 @@ import (
 	"context"
 	"maps"
 	"math"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/dejaq/fasti/kv/vector"
@@ -92,9 +94,35 @@ func (r *Reader) SeriesPage(ctx context.Context, last int64, limit int, visit fu
 	})
 }
 
-// Samples visits the samples of some series in no particular order, including staleness markers.
-// histogram is nil for a number, and otherwise valid during the visit; see sample.DecodeHistogram.
-func (r *Reader) Samples(ctx context.Context, ids []int64, from, to int64, visit func(id, time int64, value float64, histogram []byte) error) error {
+// Run is some samples of one series, whose times increase.
+type Run struct {
+	Series int64
+	Times  []int64
+	// Values has staleness markers as sample.StaleBits.
+	Values []float64
+	// The run begins at the row first of columns.
+	columns []*vector.Vector
+	first   int
+}
+
+// Histogram returns sample i in the form of sample.DecodeHistogram, or nil if it is a number.
+func (r *Run) Histogram(i int) []byte { return histogramAt(r.columns, r.first+i) }
+
+// HasHistograms reports whether a sample is a native histogram.
+func (r *Run) HasHistograms() bool {
+	for i := 0; len(r.columns) > histogramColumn && i < len(r.Times); i++ {
+		if r.Histogram(i) != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// Samples visits the samples of some series, in runs of no particular order. A Run is valid during its visit.
+func (r *Reader) Samples(ctx context.Context, ids []int64, from, to int64, visit func(*Run) error) error {
+	if r.isEmpty {
+		return nil
+	}
 	// The executor goes by the size of the shards, and would start workers for a few rows of each.
 	if float64(len(ids))*(float64(to)-float64(from)) <= float64(serialSpan.Milliseconds()) {
 		r.conn.SetWorkers(1)
@@ -104,9 +132,47 @@ func (r *Reader) Samples(ctx context.Context, ids []int64, from, to int64, visit
 	if len(ids) == 1 { // an equality is cheaper to test
 		query, params[0] = sampleColumns(r.hasHistograms)+` FROM prometheus.samples WHERE series_id = $1::int8`+inTimes, vector.IntDatum(ids[0])
 	}
-	return r.scan(ctx, query, params, func(c []*vector.Vector, row int) error {
-		return visit(c[0].I64[row], toMillis(c[1].I64[row]), valueAt(c[2], row), histogramAt(c, row))
-	})
+	cutter := spareCutters.Get().(*runCutter) //nolint:errcheck // the pool holds only this type
+	defer func() {
+		cutter.run = Run{}
+		spareCutters.Put(cutter)
+	}()
+	return r.conn.Scan(ctx, query, params, func(columns []*vector.Vector) error { return cutter.cut(columns, visit) })
+}
+
+// runCutter divides batches of samples into runs.
+type runCutter struct {
+	times  []int64
+	values []float64
+	run    Run
+}
+
+var spareCutters = sync.Pool{New: func() any { return new(runCutter) }}
+
+func (c *runCutter) cut(columns []*vector.Vector, visit func(*Run) error) error {
+	n := columns[0].Len
+	c.times = slices.Grow(c.times[:0], n)
+	ids, stored, times, values := columns[0].I64[:n], columns[1].I64[:n], c.times[:n], columns[2].F64
+	for i, t := range stored {
+		times[i] = toMillis(t)
+	}
+	if columns[2].Nulls != nil {
+		c.values = c.values[:0]
+		for row := range n {
+			c.values = append(c.values, valueAt(columns[2], row))
+		}
+		values = c.values
+	}
+	for from, to := 0, 0; from < n; from = to {
+		for to++; to < n && ids[to] == ids[from] && times[to] > times[to-1]; {
+			to++
+		}
+		c.run = Run{ids[from], times[from:to], values[from:to], columns, from}
+		if err := visit(&c.run); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // valueAt reads the column samples.value, in which NULL is a staleness marker.
