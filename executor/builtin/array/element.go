@@ -207,6 +207,10 @@ func (s *elementSet) load(e *kernel.Env, enc []byte, a *nested.Array) error {
 
 // test computes x IN (the set), or NOT IN. The array must not be empty.
 func (s *elementSet) test(out, x *vector.Vector, rows vector.Rows, negate bool) {
+	if x.Kind == vector.Int64 && x.Form == vector.Flat && x.Nulls == nil && !s.null {
+		s.testRuns(out, x.I64, rows, negate)
+		return
+	}
 	var last vector.Datum
 	found, hasLast := false, false
 	for _, r := range rows.Selection() {
@@ -226,5 +230,26 @@ func (s *elementSet) test(out, x *vector.Vector, rows vector.Rows, negate bool) 
 		} else {
 			kernel.SetBit(out, i, found != negate)
 		}
+	}
+}
+
+// testRuns is test for integers without NULLs. It looks up each run of equal values once.
+func (s *elementSet) testRuns(out *vector.Vector, values []int64, rows vector.Rows, negate bool) {
+	for selected := rows.Selection(); len(selected) > 0; {
+		first, value, n := int(selected[0]), values[selected[0]], 1
+		for n < len(selected) && values[selected[n]] == value {
+			n++
+		}
+		s.buf = appendDatumKey(s.buf[:0], s.t, vector.IntDatum(value))
+		switch _, found := s.in[string(s.buf)]; {
+		case found == negate:
+		case int(selected[n-1]) == first+n-1:
+			vector.SetBits(out.Bits, first, first+n)
+		default:
+			for _, row := range selected[:n] {
+				kernel.SetBit(out, int(row), true)
+			}
+		}
+		selected = selected[n:]
 	}
 }
