@@ -25,7 +25,7 @@ var order = []string{
 
 	"kv/invariants", "kv/admission", "kv/portable", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/store", "kv/directory", "kv/segment",
 	"kv/mvcc", "kv/wire", "kv/batch", "kv/hashtable", "kv/keysort", "kv/internal/rowstore", "kv/txnid", "kv/rowlock", "kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
-	"kv/layout", "kv/tablelock", "kv/seal", "kv/writeindex",
+	"kv/layout", "kv/tablelock", "kv/internal/sortcache", "kv/seal", "kv/writeindex",
 	"kv/read", "kv/internal/txnerr", "kv/internal/indexkey", "kv/internal/writebuf", "kv/internal/colscan", "kv/internal/localscan", "kv/internal/remotescan", "kv/internal/readset",
 	"kv/internal/check", "kv/internal/fill", "kv/internal/indexbuild", "kv/internal/maintain", "kv/internal/garbage", "kv/internal/upkeep", "kv/internal/retention",
 	"kv/txn", "kv/txn/txntest", "kv/feed", "kv/move", "kv/balancer", "kv/heal", "kv/rescue", "kv/sim",

@@ -20,9 +20,10 @@ type Preview struct {
 }
 
 // Preview shows the part that Next would return, in v, which is valid until p moves. The range must
-// consist of whole shards. ok is false at the end, and for parts that are sealed or have a primary key.
+// end with a whole shard. ok is false at the end, for a part that begins before the range, and for parts
+// that are sealed or have a primary key.
 func (p *Parts) Preview(v *Preview) (ok bool, err error) {
-	for ; p.valid && p.after == nil; p.valid = p.it.Next() {
+	for ; p.valid; p.valid = p.it.Next() {
 		b, err := p.it.ValueAndErr()
 		if err != nil || len(b) <= partValueLen || b[partValueLen] != partFormat {
 			return false, err
@@ -37,7 +38,17 @@ func (p *Parts) Preview(v *Preview) (ok bool, err error) {
 		if part.rows = partRows(part.buf); part.rows == 0 {
 			return false, &CorruptError{0, "no part"}
 		}
-		return true, part.listColumns(part.buf, partHeader)
+		if err := part.listColumns(part.buf, partHeader); err != nil {
+			return false, err
+		}
+		if p.after == nil || bytes.Compare(part.Locator, p.after) >= 0 {
+			p.after = nil
+			return true, nil
+		}
+		// This part begins before the range. It is skipped if it also ends there.
+		if err := v.findEnd(); err != nil || bytes.Compare(v.end[:len(v.end)-1], p.after) > 0 {
+			return false, err
+		}
 	}
 	return false, nil
 }

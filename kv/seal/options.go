@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/internal/sortcache"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/segment"
@@ -69,6 +70,8 @@ type Options struct {
 	// HotWrites is how many versions a shard of a sorted table receives before its older rows are
 	// packed although it is not idle. A part counts as replica.PartWrites versions.
 	HotWrites int
+	// Sorted is the cache that SortFresh fills. It may be nil.
+	Sorted *sortcache.Cache
 	// SegmentRows is the fewest rows of a slice group that get a segment.
 	SegmentRows int64
 	// AddRows is the fewest rows of new shards for which a segment is rewritten.

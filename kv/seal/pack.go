@@ -26,8 +26,8 @@ const (
 	packGrowth = 8
 	// PackBytes is how many bytes of new parts are collected before they replace the old ones.
 	PackBytes = 1 << 20
-	// largePartBytes is the size from which parts are not worth joining.
-	largePartBytes = 128 << 10
+	// Parts that have largePartBytes or largePartRows on average are not worth joining.
+	largePartBytes, largePartRows = 128 << 10, 1024
 	// packShards bounds the small shards that are packed together: the group applies nothing else meanwhile.
 	packShards = 256
 	// packedMax bounds what is remembered of packed shards.
@@ -121,7 +121,7 @@ func loose(it *store.Iterator, g *replica.Group, id schema.ShardID, st *replica.
 	}
 	// A full part of wide rows has few of them. Joining such parts gains nothing, and would copy
 	// a released shard out of its segment after every restart and change of leader.
-	mostParts := 4 + max(st.Rows/PackAlways*2, st.Bytes/largePartBytes)
+	mostParts := 4 + max(st.Rows/largePartRows, st.Bytes/largePartBytes)
 	return !isInSegment && it.Error() == nil && g.Rows().HasMoreKeys(it, g.ID(), id, mvcc.PartBound(from), mvcc.PartBound(to), mostParts)
 }
 

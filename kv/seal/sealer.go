@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/sortcache"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -179,6 +180,9 @@ func (s *Sealer) run(ctx context.Context, quiet time.Duration) {
 				s.opts.Logger.Warn("failed to write columnar segments",
 					slog.Uint64("group", uint64(g.ID())), slog.Any("error", err))
 			}
+		}
+		if err := s.SortFresh(ctx); err != nil && ctx.Err() == nil {
+			s.opts.Logger.Warn("failed to sort fresh rows", slog.Any("error", err))
 		}
 		for _, id := range s.worthCompacting(quiet) {
 			if err := s.node.CompactRows(ctx, id); err != nil && ctx.Err() == nil {
@@ -594,6 +598,9 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		for _, sh := range all {
 			if whole && sh.rests {
 				g.ResetChurn(sh.id, sh.last)
+			}
+			if sh.rests && s.opts.Sorted != nil {
+				s.opts.Sorted.Forget(sortcache.Key{Group: g.ID(), Shard: sh.id})
 			}
 		}
 		if reorder {

@@ -23,6 +23,8 @@ type Cache struct {
 	headers map[ID]*cachedHeader
 	chunks  map[storedChunk]cachedChunk
 	size    int
+	// refused counts the calls of Admits that have found no room.
+	refused int
 
 	// fullSince is when a summary first found no room.
 	summaries    map[blockIndex]BlockSummaries
@@ -73,9 +75,6 @@ func (c *Cache) clear() {
 	c.headers, c.chunks, c.size = map[ID]*cachedHeader{}, map[storedChunk]cachedChunk{}, 0
 }
 
-// Capacity returns how many bytes the cache may hold.
-func (c *Cache) Capacity() int { return c.most }
-
 // Close gives the share back.
 func (c *Cache) Close() {
 	c.share.Close()
@@ -116,6 +115,22 @@ func (c *Cache) Find(r *Reader, id ID) (*Header, error) {
 
 // headerSize returns what a header takes in memory, about.
 func headerSize(v []byte) int { return 3 * len(v) }
+
+// admitEvery is how many chunks find the cache full for each one that displaces another.
+const admitEvery = 16
+
+// Admits reports whether a chunk is worth taking through the cache, because it is there or there is room.
+// Caching a chunk costs a copy and a checksum, which is wasted if scans read more than fits. A full cache
+// therefore admits only a few, by which it still follows the scans. The caller reads the others in place.
+func (c *Cache) Admits(id ID, h *Header, col schema.ColumnID, g int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if most := min(c.most, int(c.share.Limit())); c.size < most-most/8 || c.chunks[storedChunk{id, h.Groups[g], col}].Chunk != nil {
+		return true
+	}
+	c.refused++
+	return c.refused%admitEvery == 0
+}
 
 // Chunk makes dst the chunk of a column in row group g of a segment that Find has returned.
 func (c *Cache) Chunk(r *Reader, id ID, h *Header, col schema.ColumnID, g int, dst *encoding.Chunk) error {

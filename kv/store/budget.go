@@ -19,6 +19,7 @@ const (
 	SegmentColumns
 	SegmentChanges
 	KeySummaries
+	SortedRows
 	Sorting
 	LargeCommits
 	WriteIndexes
@@ -52,6 +53,7 @@ func Budgets() [users]Budget {
 		SegmentColumns: {"segment_columns", 16, 512, "node", "evicts"},
 		SegmentChanges: {"segment_changes", 8, 64, "node", "evicts"},
 		KeySummaries:   {"key_summaries", 32, 256, "node", "evicts"},
+		SortedRows:     {"sorted_rows", 4, 0, "node", "evicts"},
 		Sorting:        {"sorting", 8, 0, "job", "flushes"},
 		LargeCommits:   {"large_commits", 8, 32, "group", "flushes"},
 		WriteIndexes:   {"write_indexes", 16, 0, "node", "spills"},

@@ -17,6 +17,7 @@ import (
 	"github.com/dejaq/fasti/kv/internal/readset"
 	"github.com/dejaq/fasti/kv/internal/remotescan"
 	"github.com/dejaq/fasti/kv/internal/retention"
+	"github.com/dejaq/fasti/kv/internal/sortcache"
 	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/internal/upkeep"
 	"github.com/dejaq/fasti/kv/internal/writebuf"
@@ -122,6 +123,8 @@ type Options struct {
 	packRows int
 	// hotWrites is seal.Options.HotWrites. Default 2048.
 	hotWrites int
+	// sorting says when the rows of a shard that is being written are sorted. Default: 8 parts, a second.
+	sorting sortcache.Options
 	// sortWalks is how often scans walk through the writes of their own transaction before these are sorted.
 	// Default 16: most transactions have fewer statements.
 	sortWalks int
@@ -180,6 +183,9 @@ func (o *Options) setDefaults() error {
 	}
 	if o.hotWrites == 0 {
 		o.hotWrites = 2048
+	}
+	if o.sorting.MinParts == 0 {
+		o.sorting = sortcache.Options{MinParts: 8, Patience: time.Second}
 	}
 	if o.groupRows == 0 {
 		o.groupRows = segment.GroupRows
@@ -338,6 +344,7 @@ func (db *DB) Close() error {
 	db.halt()
 	db.peers.close()
 	db.local.Columns.Changes.Close()
+	db.local.Columns.Sorted.Close()
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/kv/internal/localscan"
 	"github.com/dejaq/fasti/kv/internal/readset"
 	"github.com/dejaq/fasti/kv/internal/remotescan"
+	"github.com/dejaq/fasti/kv/internal/sortcache"
 	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/read"
@@ -35,6 +36,7 @@ func (db *DB) initReadPath() {
 		Dropped: db.Leaders.Gone.Has, IsIndexDropped: db.Leaders.Gone.HasIndex, Shared: db.shared, UnitShards: o.UnitShards, LookupRows: o.lookupRows,
 		Columns: colscan.Env{
 			Group: db.local.Group, Changes: colscan.NewChangeCache(o.Data), SearchRows: o.searchRows,
+			Sorted: sortcache.New(o.Data, o.sorting),
 		},
 	}
 	db.sites = remotescan.Env{Node: site{db}, Local: &db.local, Writes: &db.buffers, Router: db.router, Logger: o.Logger}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/internal/sortcache"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
@@ -22,6 +23,7 @@ type extent struct {
 	header   *segment.Header
 	changes  *changes
 	patch    *patch           // if not nil, the extent is one shard of a segment
+	run      *sortcache.Run   // if not nil, it is the segment
 	added    []*vector.Vector // by column of the table
 	at, end  int              // rows, of a segment or of what was added to it
 	shard    sealed           // of a segment: the one that has row at, or one before it
@@ -58,6 +60,7 @@ type sealed struct{ number, row int }
 // extents says where the rows of u are: in their order, but for those that were added to
 // segments, and those that have versions beside parts, which come last.
 func (c *Source) extents(u *read.Unit, dst []extent) ([]extent, error) {
+	c.beginSorted(u.Group)
 	if c.own != nil && (c.parts == nil || c.scan.Spec.HasKeys()) {
 		return append(dst, extent{kind: fromRows, from: u.From, to: u.To}), nil
 	}
@@ -94,7 +97,7 @@ func (c *Source) stored(u *read.Unit, dst []extent) ([]extent, error) {
 		return nil, err
 	}
 	if found.header == nil {
-		return c.unsealed(dst, u.Group, u.Shards[0], u.Shards[len(u.Shards)-1]), nil
+		return c.unsealedShards(dst, u.Group, u.Shards), nil
 	}
 	return c.fromSegment(found, u.Shards, dst)
 }
@@ -133,7 +136,7 @@ func (c *Source) fromSegment(found *foundSegment, shards []schema.ShardID, dst [
 	}
 	c.added = c.added[:0]
 	rows, served := 0, 0
-	for i, sh := range shards {
+	for i := range shards {
 		p := c.places[i]
 		prev := len(dst) - 1
 		if patch := c.patches[p.number]; patch != nil {
@@ -142,7 +145,7 @@ func (c *Source) fromSegment(found *foundSegment, shards []schema.ShardID, dst [
 			continue
 		}
 		if p.number < 0 || c.last[i] > c.scan.At || c.last[i] != x.last(h, p.number) {
-			dst = c.unsealed(dst, id.Group, sh, sh)
+			dst = c.unsealedShards(dst, id.Group, shards[i:i+1])
 			continue
 		}
 		served++
@@ -179,7 +182,7 @@ func (c *Source) patched(dst []extent, e extent) []extent {
 		dst = append(dst, extent{kind: fromAdded, added: p.added, end: p.addedRows})
 	}
 	if p.hasTail {
-		dst = append(dst, extent{kind: fromParts, from: p.end, to: to})
+		dst = c.appendTail(dst, sortcache.Key{Group: e.id.Group, Shard: e.header.Shards[e.shard.number].ID}, p.end, to)
 	}
 	return dst
 }

@@ -18,7 +18,9 @@ func (m *morsel) Sorted() bool { return m.window.sorted }
 
 func (m *morsel) inSegment() bool { return m.window.extent.kind == fromSegment }
 
-func (m *morsel) Segment() (id segment.ID, ok bool) { return m.window.extent.id, m.inSegment() }
+func (m *morsel) Segment() (id segment.ID, ok bool) {
+	return m.window.extent.id, m.inSegment() && m.window.extent.run == nil
+}
 
 func (m *morsel) Times() (lo, hi int64, ok bool) {
 	if w := &m.window; m.inSegment() {

@@ -1,6 +1,7 @@
 package colscan
 
 import (
+	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
@@ -39,6 +40,7 @@ func (c *Source) takeParts(src *extent) (rows int, err error) {
 			c.ahead = true
 			return rows, nil
 		}
+		c.countPart(keys.Shard(next.Locator[keys.RowOffset-keys.ShardLen:]))
 		from, to, err := next.Within(src.from, src.to)
 		if err != nil {
 			return 0, err

@@ -99,7 +99,8 @@ func (c *Source) findWanted() (few bool, err error) {
 	k, s, t := c.picker, &c.seeker, c.scan.Spec.Table
 	n := k.part.Rows()
 	k.rows = k.rows[:0]
-	if shard := k.part.Shard(); shard.Partition != schema.NullPartition && c.times.cuts(t, shard) {
+	shard := k.part.Shard()
+	if c.countPart(shard); shard.Partition != schema.NullPartition && c.times.cuts(t, shard) {
 		lo, hi, ok, err := k.part.Bounds(t.Columns[t.Time].ID, 0, n)
 		if err != nil || ok && (hi < c.times.lo || lo > c.times.hi) {
 			return true, err

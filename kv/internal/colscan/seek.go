@@ -26,10 +26,8 @@ const (
 	skippedGroups = 4
 	// guessSteps is how many neighbours of a guessed row group are tried before the binary search.
 	guessSteps = 2
-	// seekChunks is how many chunks a Source that seeks takes through the cache. It reads so few rows
-	// of each that opening the chunk would otherwise dominate.
-	// A large cache allows one chunk for each seekChunkBytes of its size.
-	seekChunks, seekChunkBytes = 2048, 32 << 10
+	// manyRanges is from how many wanted ranges on those before a row are skipped by a binary search.
+	manyRanges = 4
 )
 
 // leadRange is a range of lead values that includes both ends.
@@ -44,7 +42,6 @@ type seeker struct {
 	// ranges[next:] can still occur in shard number shard of the segment with this header.
 	header      *segment.Header
 	shard, next int
-	chunks      int // taken through the cache so far
 	values      vector.Vector
 	// firstShare is about which fraction of the last searched shard preceded its first wanted row, or 0.
 	firstShare float64
@@ -212,6 +209,9 @@ func (s *seeker) search(ch *segment.Chunk, from, to int) (first, end int, ok boo
 	if !ok {
 		return 0, 0, false
 	}
+	if rest := s.ranges[s.next:]; len(rest) >= manyRanges && from < to {
+		s.next += sort.Search(len(rest), func(i int) bool { return leads.compare(from, &rest[i].hi) <= 0 })
+	}
 	first, end = to, to
 	for i := s.next; i < len(s.ranges); i++ {
 		r := &s.ranges[i]
@@ -317,13 +317,4 @@ func (s *seeker) overlaps(lo, hi int64) bool {
 	}
 	at := sort.Search(len(s.ranges), func(k int) bool { return s.ranges[k].hi.I >= lo })
 	return s.ranges[at].lo.I <= hi
-}
-
-// caches reports whether the next chunk is to be taken through the cache.
-func (c *Source) caches() bool {
-	if c.seeker.chunks >= max(seekChunks, c.cache.Capacity()/seekChunkBytes) || !c.seeksFew() {
-		return false
-	}
-	c.seeker.chunks++
-	return true
 }

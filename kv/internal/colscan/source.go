@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/dejaq/fasti/kv/internal/sortcache"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
@@ -19,6 +20,8 @@ type Env struct {
 	// Group returns a group that has a replica on this node.
 	Group   func(schema.GroupID) (*replica.Group, error)
 	Changes *ChangeCache
+	// Sorted has copies of shards that are being written. It may be nil.
+	Sorted *sortcache.Cache
 	// SearchRows is the size of a shard from which its wanted series are found by searching. Smaller
 	// shards are read several at a time.
 	SearchRows int
@@ -119,6 +122,7 @@ type Source struct {
 	packs  []pack
 	ahead  bool
 	picker *partPicker // nil until it is used
+	sorted sortedReads
 	// gone are the rows of packs that have versions: those of packs[i] end at goneEnd[i].
 	gone    []uint16
 	goneEnd []int

@@ -138,7 +138,9 @@ func (w *window) place(i int) (at, hidden int) {
 // the row group.
 func (w *window) dictionary(col int) (*vector.Dictionary, error) {
 	s := &w.source.slots[col]
-	if s.domainOf != w.extent.header {
+	if w.extent.run != nil { // it has no domain
+		s.values, s.domainOf = nil, nil
+	} else if s.domainOf != w.extent.header {
 		r, err := w.source.readerOf(s)
 		if err != nil {
 			return nil, err
@@ -200,7 +202,10 @@ func (w *window) chunk(col int) (*segment.Chunk, error) {
 		return &s.chunk, nil
 	}
 	s.header = nil
-	if c.first || c.caches() {
+	if run := w.extent.run; run != nil {
+		s.shared = true
+		run.Chunk(c.scan.columnID(col), w.group, &s.chunk.Chunk)
+	} else if c.first || c.seeksFew() && c.cache.Admits(w.extent.id, w.extent.header, c.scan.columnID(col), w.group) {
 		s.shared = true
 		if err := c.cache.Chunk(c.reader, w.extent.id, w.extent.header, c.scan.columnID(col), w.group, &s.chunk.Chunk); err != nil {
 			return nil, err

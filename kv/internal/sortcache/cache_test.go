@@ -1,0 +1,55 @@
+package sortcache
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+)
+
+// TestDemand checks that a shard is due only after scans have asked for it for a while, and only once for
+// each request, and that the number of shards is bounded. Package txn tests the runs under real writes.
+func TestDemand(t *testing.T) {
+	c := &Cache{Options: Options{Patience: time.Hour}, shards: map[Key]*entry{}, tables: map[schema.TableID]int{}}
+	key := Key{Group: 1, Shard: schema.ShardID{Table: 5}}
+	c.Want(key, []byte{1}, []schema.ColumnID{2, 1})
+	require.Empty(t, c.Due())
+	c.shards[key].dueAt = time.Now()
+	require.Empty(t, c.Due())
+	c.Want(key, []byte{1}, []schema.ColumnID{3, 1})
+	require.Equal(t, []Key{key}, c.Due())
+	require.Empty(t, c.Due())
+	require.Equal(t, []schema.ColumnID{1, 2, 3}, c.shards[key].columns)
+
+	require.True(t, c.Has(5))
+	c.shards[key].usedAt = time.Now().Add(-keepFor - time.Second)
+	c.Due()
+	require.False(t, c.Has(5))
+	for key.Shard.Start = range int64(maxShards + 1) {
+		c.Want(key, nil, nil)
+	}
+	require.Len(t, c.shards, maxShards)
+}
+
+// TestRunIsSorted writes rows in the order of time, and reads them back by series, across row groups.
+func TestRunIsSorted(t *testing.T) {
+	table := &schema.Table{OrderBy: []int{1, 0}, Columns: []schema.Column{{ID: 1, Type: types.Of(types.Timestamptz)}, {ID: 2, Type: types.Of(types.Text)}}}
+	w := runWriter{table: table, ordinals: []int{0, 1}, groupRows: 4}
+	rows := vector.NewBuilder(w.kinds()...)
+	for i, host := range []string{"b", "a", "c", "a", "b", "a"} {
+		require.NoError(t, rows.AppendDatums([]vector.Datum{vector.IntDatum(int64(10 + i)), vector.StringDatum(host)}))
+	}
+	run, err := w.write(schema.ShardID{}, rows)
+	require.NoError(t, err)
+	require.Len(t, run.Header.Groups, 2)
+	times := run.Header.Shards[0].Times
+	require.Equal(t, []any{int64(10), int64(15), true}, []any{times.Min, times.Max, times.IsKnown})
+	rows.Reset()
+	require.NoError(t, run.appendTo(rows))
+	require.Equal(t, []int64{11, 13, 15, 10, 14, 12}, rows.Columns()[0].I64[:6])
+	require.Equal(t, "c", string(rows.Columns()[1].Bytes(5)))
+}
