@@ -223,7 +223,7 @@ prometheus: ## a real Prometheus (the binary PROMETHEUS) writes through restarts
 	$(GO) test ./e2e/ingest -run TestPrometheus -prometheus $(PROMETHEUS) -node-exporter $(NODE_EXPORTER) -count 1 -v
 
 # -mod=mod lets the nested module follow the versions in our go.mod.
-promql: ## Prometheus's own PromQL test suite on Fasti's storage
+promql: ## Prometheus's own PromQL test suite on Fasti's storage, and generated queries with and without precomputing
 	$(GO) test -C e2e/promql -mod=mod -count 1 .
 
 sim: ## SEEDS simulated clusters from SEED on, with crashes and bad networks; a seed replays its world
@@ -336,7 +336,7 @@ doubled-costs: deps ## short statements still examine few rows with any one of t
 NAME     = all
 SERIES  ?= 100000
 SCRAPES ?= 240
-CACHE   ?= 256MiB
+CACHE   ?= 1GiB
 BACKLOG ?= 1000000
 SPAN    ?= 8s
 MILLIONS ?= 10
@@ -360,9 +360,9 @@ bench.writes = $(report) -run 'TestTransactions|TestTPCB|TestKeyedWrites'
 bench.planner-costs = ./e2e/bench -run '^$$' -bench PlannerCosts
 ### beside: small commits beside queries, backups and loads of the FLIGHTS
 bench.beside = $(report) -run TestCommitsBesideLongWork
-### prometheus: remote write and PromQL for SERIES and SCRAPES, beside the binaries PROMETHEUS and VICTORIA_METRICS (empty to leave one out)
+### prometheus: remote write and PromQL for SERIES and SCRAPES, beside the binaries PROMETHEUS and VICTORIA_METRICS (empty to leave one out); HISTORY has further flags
 bench.prometheus = ./e2e/bench -run TestPrometheusRates -fleet-series $(SERIES) -fleet-scrapes $(SCRAPES) -fleet-cache $(CACHE) \
-	-prometheus '$(PROMETHEUS)' -victoria-metrics '$(VICTORIA_METRICS)'
+	-prometheus '$(PROMETHEUS)' -victoria-metrics '$(VICTORIA_METRICS)' $(HISTORY)
 ### queue: a broker's statements on BACKLOG messages, each workload for SPAN
 bench.queue = $(report) -run 'TestBroker|TestQueueCliffs|TestReplicatedQueue' -queue-cliffs -queue-rows $(BACKLOG) -queue-span $(SPAN)
 ### cycle: Fasti alone produces, leases and deletes messages for LENGTH; prints each minute's rate, memory and disk

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -8,23 +9,40 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 var (
-	seriesFlag     = flag.Int("fleet-series", 0, "run TestPrometheusRates with so many series, a multiple of 2,000")
-	scrapesFlag    = flag.Int("fleet-scrapes", 240, "how many scrapes TestPrometheusRates sends")
-	fleetCacheFlag = flag.String("fleet-cache", "256MiB", "Fasti's --cache in TestPrometheusRates")
-	prometheusFlag = flag.String("prometheus", "", "the Prometheus binary that TestPrometheusRates compares with, if any")
-	victoriaFlag   = flag.String("victoria-metrics", "", "the VictoriaMetrics binary that TestPrometheusRates compares with, if any")
+	seriesFlag        = flag.Int("fleet-series", 0, "run TestPrometheusRates with so many series, a multiple of 2,000")
+	scrapesFlag       = flag.Int("fleet-scrapes", 240, "how many scrapes TestPrometheusRates sends")
+	historySeriesFlag = flag.Int("history-series", 2000, "the series of the long ranges, at least 200, or 0 to leave those out")
+	historyDaysFlag   = flag.Int("history-days", 30, "the days of the longest range")
+	historyEveryFlag  = flag.Duration("history-interval", 2*time.Minute, "the time between scrapes before the last day, from 15s to 2m")
+	fleetSpanFlag     = flag.Duration("fleet-span", time.Second, "for how long each query is timed")
+	fleetCacheFlag    = flag.String("fleet-cache", "1GiB", "Fasti's --cache in TestPrometheusRates")
+	prometheusFlag    = flag.String("prometheus", "", "the Prometheus binary that TestPrometheusRates compares with, if any")
+	victoriaFlag      = flag.String("victoria-metrics", "", "the VictoriaMetrics binary that TestPrometheusRates compares with, if any")
 )
+
+// fleetQueries are the timed queries. X and Y stand for random counters.
+var fleetQueries = []struct{ name, text string }{
+	{"rate", "sum by (mode) (rate(X[5m]))"},
+	{"increase", "sum by (mode) (increase(X[5m]))"},
+	{"max_over_time", "sum by (mode) (max_over_time(X[5m]))"},
+	{"Quantile", "histogram_quantile(0.3, sum by (le) (rate(X[5m])))"},
+	{"Ratio", "sum by (mode) (rate(X[5m])) / sum by (mode) (rate(Y[5m]))"},
+	{"One series", `X{instance="host-0:9100",mode="mode0"}`},
+}
 
 // metricStore is a server with Prometheus's HTTP API.
 type metricStore struct {
@@ -32,70 +50,230 @@ type metricStore struct {
 	// api is the URL that ends in /api/v1.
 	api string
 	pid int
-	// flush is a URL that makes all written samples visible. It is empty if they are visible at once.
-	flush string
+	// flush makes all written samples visible, and pack brings them into the form in which they stay.
+	// Either may be nil.
+	flush, pack func()
+}
+
+// fleetRange is the steps of a query, in scrapes.
+type fleetRange struct {
+	first, last, step int
+	// newest, unless nil, has the scrape at which an instant query runs instead.
+	newest *atomic.Int64
+}
+
+// fleetBench collects the results of TestPrometheusRates.
+type fleetBench struct {
+	writes, reads strings.Builder
+	// answers has the first server's answer for each range and query.
+	answers map[string]model.Matrix
 }
 
 // TestPrometheusRates sends a fleet's metrics to Fasti and to the peers that the flags name, one after
-// the other. It prints the rates of the writes and the times of range queries, whose answers must agree.
+// the other. It prints the rates of the writes and the times of queries. Fasti's answers must be Prometheus's.
 func TestPrometheusRates(t *testing.T) {
 	if *seriesFlag == 0 {
 		t.Skip("make bench NAME=prometheus runs it")
 	}
-	f := newFleet(*seriesFlag, *scrapesFlag)
-	printf(t, "\n%d series, %d scrapes\n\n| | Samples/s | First scrape | Peak memory | One series | Sum of a metric |\n| --- | ---: | ---: | ---: | ---: | ---: |\n",
-		*seriesFlag, *scrapesFlag)
-
-	var want model.Matrix
-	measure := func(t *testing.T, s metricStore) {
-		first, rate := f.send(t, s.api+"/write", *scrapesFlag)
-		peak := fastitest.MaxRSS(t, s.pid)
-		if s.flush != "" {
-			_, err := fetch(t.Context(), s.flush, nil)
-			require.NoError(t, err)
+	b := &fleetBench{answers: map[string]model.Matrix{}}
+	for _, server := range []struct {
+		name, program string
+		start         func(*testing.T) metricStore
+	}{{"Fasti", "fasti", startFastiStore}, {"Prometheus", *prometheusFlag, startPrometheus}, {"VictoriaMetrics", *victoriaFlag, startVictoria}} {
+		if server.program == "" {
+			continue
 		}
-		one, sum := timeRangeQueries(t, s, f)
-		printf(t, "| %s | %.0f | %.1f s | %.0f MiB | %.1f ms | %.1f ms |\n", s.name, rate, first.Seconds(), mib(peak), millis(one), millis(sum))
-
-		// The metric is a counter of whole numbers, so the order of the additions does not matter.
-		got, _ := queryRange(t, s, f, "sum(metric_1)")
-		require.Len(t, got, 1)
-		require.Len(t, got[0].Values, *scrapesFlag)
-		if want == nil {
-			want = got
+		t.Run(server.name+"/fleet", func(t *testing.T) { b.measureFleet(t, server.start(t)) })
+		if *historySeriesFlag > 0 {
+			t.Run(server.name+"/history", func(t *testing.T) { b.measureHistory(t, server.start(t)) })
 		}
-		require.Equal(t, want[0].Values, got[0].Values)
 	}
+	printf(t, "\n%d series, %d scrapes\n\n| | Samples/s | With packing | First scrape | Peak memory |\n| --- | ---: | ---: | ---: | ---: |\n%s\n| Median ms |",
+		*seriesFlag, *scrapesFlag, &b.writes)
+	for _, q := range fleetQueries {
+		printf(t, " %s |", q.name)
+	}
+	printf(t, "\n| --- |%s\n%s\n", strings.Repeat(" ---: |", len(fleetQueries)), &b.reads)
+}
 
-	var bytesPerSample float64
-	t.Run("Fasti", func(t *testing.T) {
-		server := fastitest.Start(t, "--data", t.TempDir(), "--cache", *fleetCacheFlag)
-		measure(t, metricStore{name: "Fasti", api: "http://" + server.HTTP + "/prometheus/api/v1", pid: server.PID()})
-		w := workload{t: t, s: newSystem(t, "Fasti", server.DSN())}
-		samples := int64(*seriesFlag) * int64(*scrapesFlag)
-		require.Equal(t, samples, w.count("SELECT count(*) FROM prometheus.samples"))
-		w.s.exec(t, "VACUUM FULL prometheus.samples")
-		bytesPerSample = float64(w.count("SELECT bytes FROM fasti.tables WHERE table_name = 'samples'")) / float64(samples)
+// measureFleet times the writes, alerts beside further writes, and the range of all scrapes.
+func (b *fleetBench) measureFleet(t *testing.T, s metricStore) {
+	scrapes := *scrapesFlag
+	f := newFleet(*seriesFlag, time.Now().Add(-time.Duration(scrapes+40)*scrapeInterval))
+	if s.name == "Fasti" {
+		// The scrapes are sent faster than they were taken. They must lie in the current slice, which begins
+		// with the table, because older slices are packed within seconds.
+		f.first = time.Now().Add(time.Minute).Truncate(time.Second)
+	}
+	first, others := f.send(t, s.api+"/write", scrapes)
+	peak, flushing := fastitest.MaxRSS(t, s.pid), timeCall(s.flush)
+	b.measureAlerts(t, s, f, scrapes)
+	all := fleetRange{last: scrapes - 1, step: 1}
+	b.measureQueries(t, s, f, "hour", all)
+	packing := timeCall(s.pack)
+	if s.pack != nil {
+		b.measureQueries(t, s, f, "hour, packed", all)
+	}
+	samples := int64((scrapes - 1) * len(f.labels))
+	fmt.Fprintf(&b.writes, "| %s | %.0f | %.0f | %.1f s | %.0f MiB |\n",
+		s.name, perSecond(samples, others), perSecond(samples, others+flushing+packing), first.Seconds(), mib(peak))
+}
+
+// timeCall returns how long a function takes, which may be nil.
+func timeCall(f func()) time.Duration {
+	began := time.Now()
+	if f != nil {
+		f()
+	}
+	return time.Since(began)
+}
+
+// measureAlerts times instant queries at the newest complete scrape, while the scrapes from next on
+// arrive at five times their real rate.
+func (b *fleetBench) measureAlerts(t *testing.T, s metricStore, f fleet, next int) {
+	var newest atomic.Int64
+	newest.Store(int64(next - 1))
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	var sender errgroup.Group
+	sender.Go(func() error {
+		ticker := time.NewTicker(scrapeInterval / 5 * fleetBatch / time.Duration(len(f.labels)))
+		defer ticker.Stop()
+		for scrape := next; ctx.Err() == nil; scrape++ {
+			for from := 0; from < len(f.labels) && ctx.Err() == nil; from += fleetBatch {
+				if _, err := fetch(t.Context(), s.api+"/write", f.request(from, scrape)); err != nil {
+					return err
+				}
+				<-ticker.C
+			}
+			newest.Store(int64(scrape))
+		}
+		return nil
 	})
-	if *prometheusFlag != "" {
-		t.Run("Prometheus", func(t *testing.T) {
-			dir, address := t.TempDir(), fastitest.FreeAddress(t)
-			config := filepath.Join(dir, "prometheus.yml")
-			require.NoError(t, os.WriteFile(config, nil, 0o600))
-			measure(t, startPeer(t, "Prometheus", address, *prometheusFlag, "--web.listen-address", address,
-				"--config.file", config, "--storage.tsdb.path", filepath.Join(dir, "data"), "--web.enable-remote-write-receiver"))
-		})
+	b.measureQueries(t, s, f, "alert", fleetRange{newest: &newest})
+	stop()
+	require.NoError(t, sender.Wait())
+}
+
+// measureHistory times the last day and all days of a smaller fleet, each in 1,440 steps.
+func (b *fleetBench) measureHistory(t *testing.T, s metricStore) {
+	const day, steps = int(24 * time.Hour / scrapeInterval), 1440
+	end := *historyDaysFlag * day
+	f := newFleet(*historySeriesFlag, time.Now().Add(-time.Duration(end)*scrapeInterval))
+	f.sendHistory(t, s.api+"/write", 0, end-day, int(*historyEveryFlag/scrapeInterval))
+	f.sendHistory(t, s.api+"/write", end-day, end, 1)
+	timeCall(s.flush)
+	timeCall(s.pack)
+	awaitIdle(t, s.pid)
+	b.measureQueries(t, s, f, "day", fleetRange{first: end - day, last: end - 1, step: day / steps})
+	b.measureQueries(t, s, f, fmt.Sprint(*historyDaysFlag, " days"), fleetRange{last: end - 1, step: end / steps})
+}
+
+// awaitIdle waits until a process has finished its background work. It needs Linux's /proc.
+func awaitIdle(t *testing.T, pid int) {
+	const userTicks, systemTicks, idleTicks = 13, 14, 10
+	for before := -idleTicks; ; time.Sleep(time.Second) {
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+		if err != nil {
+			return
+		}
+		var user, system int
+		fields := strings.Fields(string(stat))
+		_, err = fmt.Sscan(fields[userTicks]+" "+fields[systemTicks], &user, &system)
+		require.NoError(t, err)
+		if user+system-before < idleTicks {
+			return
+		}
+		before = user + system
 	}
-	if *victoriaFlag != "" {
-		t.Run("VictoriaMetrics", func(t *testing.T) {
-			address := fastitest.FreeAddress(t)
-			s := startPeer(t, "VictoriaMetrics", address, *victoriaFlag, "-httpListenAddr", address,
-				"-storageDataPath", t.TempDir(), "-search.disableCache", "-search.latencyOffset", "1s")
-			s.flush = "http://" + address + "/internal/force_flush"
-			measure(t, s)
-		})
+}
+
+// measureQueries adds a row with the median time of each query, after three spans of warming up.
+func (b *fleetBench) measureQueries(t *testing.T, s metricStore, f fleet, name string, r fleetRange) {
+	random := rand.New(rand.NewPCG(1, 1))
+	repeat := func(text string, span time.Duration) (took []time.Duration) {
+		for began := time.Now(); time.Since(began) < span || len(took) < 3; {
+			_, d := fleetQuery(t, s, f, strings.NewReplacer("X", f.counter(random.Int()), "Y", f.counter(random.Int())).Replace(text), r)
+			took = append(took, d)
+		}
+		return took
 	}
-	printf(t, "\nFasti's table of samples takes %.1f bytes for each, after VACUUM FULL.\n\n", bytesPerSample)
+	repeat(fleetQueries[0].text, 3**fleetSpanFlag)
+	fmt.Fprintf(&b.reads, "| %s, %s |", s.name, name)
+	for _, q := range fleetQueries {
+		fmt.Fprintf(&b.reads, " %.1f |", millis(median(repeat(q.text, *fleetSpanFlag))))
+		if s.name != "VictoriaMetrics" { // its rate does not extrapolate
+			b.checkAnswer(t, s, f, q.text, r)
+		}
+	}
+	b.reads.WriteString("\n")
+}
+
+// checkAnswer compares the values of an answer with those of the first server.
+func (b *fleetBench) checkAnswer(t *testing.T, s metricStore, f fleet, text string, r fleetRange) {
+	if r.newest != nil {
+		r = fleetRange{first: *scrapesFlag - 1, last: *scrapesFlag - 1, step: 1}
+	}
+	body, _ := fleetQuery(t, s, f, strings.NewReplacer("X", f.counter(0), "Y", f.counter(1)).Replace(text), r)
+	var answer struct{ Data struct{ Result model.Matrix } }
+	require.NoError(t, json.Unmarshal(body, &answer))
+	got, key := answer.Data.Result, fmt.Sprint(text, r)
+	require.NotEmpty(t, got, key)
+	if b.answers[key] == nil {
+		b.answers[key] = got
+	}
+	require.Len(t, got, len(b.answers[key]), key)
+	for i, want := range b.answers[key] {
+		require.Len(t, got[i].Values, len(want.Values), key)
+		for k, p := range want.Values {
+			require.InDelta(t, float64(p.Value), float64(got[i].Values[k].Value), 1e-9*float64(p.Value), key)
+		}
+	}
+}
+
+// fleetQuery returns the body of an answer that has series, and how long it took.
+func fleetQuery(t *testing.T, s metricStore, f fleet, query string, r fleetRange) ([]byte, time.Duration) {
+	at := func(scrape int) []string { return []string{fmt.Sprint(f.timeOf(scrape).Unix())} }
+	route := "/query_range?" + url.Values{
+		"query": {query}, "start": at(r.first), "end": at(r.last), "step": {fmt.Sprint(float64(r.step) * scrapeInterval.Seconds())},
+	}.Encode()
+	if r.newest != nil {
+		route = "/query?" + url.Values{"query": {query}, "time": at(int(r.newest.Load()))}.Encode()
+	}
+	began := time.Now()
+	body, err := fetch(t.Context(), s.api+route, nil)
+	took := time.Since(began)
+	require.NoError(t, err)
+	require.Contains(t, string(body), `"metric"`, query)
+	return body, took
+}
+
+func startFastiStore(t *testing.T) metricStore {
+	server := fastitest.Start(t, "--data", t.TempDir(), "--cache", *fleetCacheFlag)
+	sql := newSystem(t, "Fasti", server.DSN())
+	return metricStore{
+		name: "Fasti", api: "http://" + server.HTTP + "/prometheus/api/v1", pid: server.PID(),
+		pack: func() { sql.exec(t, "VACUUM prometheus.samples") },
+	}
+}
+
+func startPrometheus(t *testing.T) metricStore {
+	dir, address := t.TempDir(), fastitest.FreeAddress(t)
+	config := filepath.Join(dir, "prometheus.yml")
+	require.NoError(t, os.WriteFile(config, nil, 0o600))
+	return startPeer(t, "Prometheus", address, *prometheusFlag, "--web.listen-address", address, "--config.file", config,
+		"--storage.tsdb.path", filepath.Join(dir, "data"), "--storage.tsdb.retention.time", "1y", "--web.enable-remote-write-receiver")
+}
+
+func startVictoria(t *testing.T) metricStore {
+	address := fastitest.FreeAddress(t)
+	s := startPeer(t, "VictoriaMetrics", address, *victoriaFlag, "-httpListenAddr", address,
+		"-storageDataPath", t.TempDir(), "-retentionPeriod", "1y", "-search.disableCache", "-search.latencyOffset", "1s")
+	s.flush = func() {
+		_, err := fetch(t.Context(), "http://"+address+"/internal/force_flush", nil)
+		require.NoError(t, err)
+	}
+	return s
 }
 
 // startPeer runs a program until the test ends, and waits until it serves on the address.
@@ -110,38 +288,4 @@ func startPeer(t *testing.T, name, address, program string, args ...string) metr
 		return err == nil
 	}, time.Minute, 100*time.Millisecond, "%s does not answer", name)
 	return s
-}
-
-// timeRangeQueries returns the median times of queries for one series and for the sum of a metric's
-// rates. Each query is for a random metric.
-func timeRangeQueries(t *testing.T, s metricStore, f fleet) (one, sum time.Duration) {
-	const warmUp, span = 8 * time.Second, 4 * time.Second
-	random := rand.New(rand.NewPCG(1, 1))
-	var ones, sums []time.Duration
-	for began := time.Now(); time.Since(began) < warmUp+span || len(ones) == 0; {
-		isWarm := time.Since(began) > warmUp
-		oneResult, oneTook := queryRange(t, s, f, fmt.Sprintf(`metric_%d{instance="host-0:9100",mode="mode0"}`, random.IntN(fleetMetrics)))
-		sumResult, sumTook := queryRange(t, s, f, fmt.Sprintf("sum by (mode) (rate(metric_%d[5m]))", random.IntN(fleetMetrics)))
-		require.Len(t, oneResult, 1)
-		require.Len(t, sumResult, 2)
-		if isWarm {
-			ones, sums = append(ones, oneTook), append(sums, sumTook)
-		}
-	}
-	return median(ones), median(sums)
-}
-
-// queryRange evaluates a query at the time of every scrape. The duration leaves out decoding the answer.
-func queryRange(t *testing.T, s metricStore, f fleet, query string) (model.Matrix, time.Duration) {
-	last := f.first.Add(time.Duration(*scrapesFlag-1) * scrapeInterval)
-	parameters := url.Values{
-		"query": {query}, "step": {scrapeInterval.String()}, "start": {fmt.Sprint(f.first.Unix())}, "end": {fmt.Sprint(last.Unix())},
-	}
-	began := time.Now()
-	body, err := fetch(t.Context(), s.api+"/query_range?"+parameters.Encode(), nil)
-	took := time.Since(began)
-	require.NoError(t, err)
-	var answer struct{ Data struct{ Result model.Matrix } }
-	require.NoError(t, json.Unmarshal(body, &answer))
-	return answer.Data.Result, took
 }
