@@ -21,11 +21,9 @@ type broker struct {
 	made, waiting atomic.Int64
 	// clock is the simulated time in µs. It begins a day ahead, so that the backlog is never due by the real clock.
 	clock atomic.Int64
-	// sorted is the number of first messages whose IDs ascend.
-	sorted int64
 }
 
-// newBroker creates the table with some options, which may be empty, unless an earlier run has left it.
+// newBroker creates the table, unless an earlier run has left it.
 func newBroker(t *testing.T, s *system, options string) *broker {
 	b := &broker{workload: workload{t: t, noise: make([]byte, 1<<26), bodyBytes: *timelineBody}}
 	for i := range b.noise {
@@ -33,19 +31,14 @@ func newBroker(t *testing.T, s *system, options string) *broker {
 	}
 	b.connectTo(s)
 	if b.count("SELECT count(*) FROM pg_tables WHERE tablename = 'progress'") > 0 {
-		b.sorted = b.count("SELECT sorted FROM progress")
 		b.made.Store(b.count("SELECT made FROM progress"))
 		b.waiting.Store(b.count("SELECT waiting FROM progress"))
 		b.clock.Store(b.count("SELECT clock FROM progress"))
 		return b
 	}
 	b.clock.Store(time.Now().Add(24 * time.Hour).UnixMicro())
-	create := "CREATE TABLE messages (id " + *timelineID + " PRIMARY KEY, bucket int NOT NULL, at timestamptz NOT NULL, version int NOT NULL DEFAULT 0, body text)"
-	if options != "" && *timelineSorted == 0 {
-		create, options = create+" WITH ("+options+")", ""
-	}
-	s.exec(t, create)
-	b.loadSorted(int64(*timelineSorted * 1e6))
+	s.exec(t, "CREATE TABLE messages (id "+*timelineID+" PRIMARY KEY, bucket int NOT NULL, at timestamptz NOT NULL, "+
+		"version int NOT NULL DEFAULT 0, body text)"+options)
 	if *timelineRanges {
 		s.exec(t, "CREATE INDEX ON messages (id, at)")
 	} else {
@@ -54,27 +47,14 @@ func newBroker(t *testing.T, s *system, options string) *broker {
 	if *timelineRanges && !s.isFasti() {
 		s.exec(t, "CREATE INDEX ON messages (at)") // as due_column does
 	}
-	if options != "" {
-		s.exec(t, "ALTER TABLE messages SET ("+options+")")
-	}
 	return b
-}
-
-// loadSorted schedules the first messages in the order of their IDs. They are then spread like random ones
-// after all compactions have ended.
-func (b *broker) loadSorted(count int64) {
-	const batch = 250_000
-	require.False(b.t, count > 0 && *timelineRanges, "the IDs of a range are random")
-	for b.sorted = count; b.made.Load() < count; {
-		require.NoError(b.t, b.schedule(b.conns[0], min(batch, count-b.made.Load()), b.future))
-	}
 }
 
 // saveProgress lets a later run go on with the backlog.
 func (b *broker) saveProgress() {
 	b.s.exec(b.t, "DROP TABLE IF EXISTS progress")
-	b.s.exec(b.t, fmt.Sprintf("CREATE TABLE progress AS SELECT %d::int8 AS sorted, %d::int8 AS made, %d::int8 AS waiting, %d::int8 AS clock",
-		b.sorted, b.made.Load(), b.waiting.Load(), b.clock.Load()))
+	b.s.exec(b.t, fmt.Sprintf("CREATE TABLE progress AS SELECT %d::int8 AS made, %d::int8 AS waiting, %d::int8 AS clock",
+		b.made.Load(), b.waiting.Load(), b.clock.Load()))
 }
 
 func (b *broker) connectTo(s *system) {
@@ -96,10 +76,7 @@ func bucketOf(n int64) int64 {
 func rangeStart(bucket int64) string { return fmt.Sprintf("%04d", bucket) }
 
 // idOf returns the ID of the nth message.
-func (b *broker) idOf(n int64) string {
-	if n < b.sorted {
-		return fmt.Sprintf("%08x", n<<32/b.sorted) + randomID(n)[8:]
-	}
+func idOf(n int64) string {
 	if *timelineRanges {
 		return rangeStart(bucketOf(n)) + randomID(n)[4:]
 	}
@@ -122,7 +99,7 @@ func (b *broker) schedule(c *pgx.Conn, count int64, due func() time.Time) error 
 	first := b.made.Add(count) - count
 	_, err := c.CopyFrom(b.t.Context(), pgx.Identifier{"messages"}, []string{"id", "bucket", "at", "body"},
 		pgx.CopyFromSlice(int(count), func(i int) ([]any, error) {
-			return []any{b.idOf(first + int64(i)), bucketOf(first + int64(i)), due(), string(b.body())}, nil
+			return []any{idOf(first + int64(i)), bucketOf(first + int64(i)), due(), string(b.body())}, nil
 		}))
 	b.waiting.Add(count)
 	return err
@@ -201,7 +178,7 @@ func (b *broker) handle(c *pgx.Conn, bucket int64) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	other := b.idOf(rand.Int64N(b.made.Load()))
+	other := idOf(rand.Int64N(b.made.Load()))
 	if bucket%2 == 1 {
 		_, err = c.Exec(b.t.Context(), "UPDATE messages SET at = $2 WHERE id = $1", other, b.future())
 		return int64(len(ids)), err

@@ -25,7 +25,6 @@ var (
 	timelineBeside  = flag.Bool("timeline-beside", false, "also measure leases beside a load")
 	timelineNodes   = flag.Int("timeline-nodes", 1, "1, or 3 beside a PostgreSQL with two standbys")
 	timelinePeer    = flag.Bool("timeline-postgres", true, "measure PostgreSQL too")
-	timelineSorted  = flag.Float64("timeline-sorted", 0, "load so many millions first, in the order of their IDs and without an index, which is much faster")
 	timelineData    = flag.String("timeline-data", "", "keep the data of Fasti's one node in this directory, and go on with the backlog that is there")
 	timelineLate    = flag.Bool("timeline-lateness", true, "on one node, also measure lateness and a restart")
 )
@@ -119,8 +118,7 @@ func measureFastiTimeline(t *testing.T, sizes []int64) (rates []timelineRates) {
 	if *timelineOptions != "" {
 		options = append(options, *timelineOptions)
 	}
-	b := newBroker(t, newSystem(t, "Fasti", server.DSN()), strings.Join(options, ", "))
-	b.saveProgress()
+	b := newBroker(t, newSystem(t, "Fasti", server.DSN()), " WITH ("+strings.Join(options, ", ")+")")
 	isAlone := *timelineNodes == 1 && *timelineLate && !*timelineRanges
 	if isAlone && b.waiting.Load() == 0 {
 		printf(t, "Nothing waits: %s\n", b.lateness(0))
@@ -128,6 +126,7 @@ func measureFastiTimeline(t *testing.T, sizes []int64) (rates []timelineRates) {
 	for _, size := range sizes {
 		r := b.measure(size, func() time.Duration { return server.CPU(t) })
 		rates = append(rates, r)
+		b.saveProgress()
 		printf(t, "%d wait: load %.0f/s, cycle %.0f/s with %.0f µs of CPU time each, peak memory %d MiB\n",
 			size, r.load, r.cycle.rate, r.cycle.micros, server.MaxRSS(t)>>20)
 		if !isAlone {
