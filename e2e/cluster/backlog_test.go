@@ -10,12 +10,13 @@ import (
 	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
+var smallNode = fastitest.NodeSpec{Args: []string{"--cache", "8MiB"}}
+
 // A queue that has outgrown the cache delivers each message once, in order and as it was
 // last written, also after a move to another group and after the loss of its leader.
 func TestBacklogBeyondTheCache(t *testing.T) {
 	fastitest.Parallel(t)
-	small := fastitest.NodeSpec{Args: []string{"--cache", "8MiB"}}
-	c := fastitest.StartNodes(t, small, small, small)
+	c := fastitest.StartNodes(t, smallNode, smallNode, smallNode)
 	conn := c.Connect(t)
 	exec := func(sql string, args ...any) int64 {
 		tag, err := conn.Exec(t.Context(), sql, args...)

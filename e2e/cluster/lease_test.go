@@ -248,18 +248,17 @@ func (b *broker) work(messages int) {
 // Workers on three nodes lease messages when they are notified, while nodes are killed. No two leases of
 // a message overlap, and every message whose INSERT was acknowledged is delivered.
 //
-// The target "make leases" runs it with 500 workers.
+// The target "make leases" runs it with 500 workers, and a backlog of ten times the cache.
 func TestLeasesUnderKill(t *testing.T) {
 	fastitest.Parallel(t)
-	workers, messages, kills := 24, 600, 1
+	workers, messages, kills, backlog, node := 24, 600, 1, 0, fastitest.NodeSpec{}
 	if *leasesFlag {
-		workers, messages, kills = 500, 20000, 6
+		workers, messages, kills, backlog, node = 500, 20000, 6, largeBacklog, smallNode
 	}
-	c := fastitest.StartCluster(t)
-	if *leasesFlag {
-		fastitest.AwaitLeaders(t, c.DSN(), len(c.Nodes))
-	}
+	c := fastitest.StartNodes(t, node, node, node)
+	fastitest.AwaitLeaders(t, c.DSN(), len(c.Nodes))
 	b := newBroker(t, c)
+	timeline{start: time.Now().Add(24 * time.Hour), step: time.Second}.load(t, c, backlog)
 	t.Cleanup(b.stop)
 	for _, n := range c.Nodes {
 		b.run(n.DSN(), b.produce)
@@ -276,13 +275,18 @@ func TestLeasesUnderKill(t *testing.T) {
 		c.Await(t)
 	}
 	b.awaitDelivery(c.Connect(t))
-	fastitest.AwaitValue(t, c.DSN(), "SELECT count(*)::text FROM messages", "0")
+	fastitest.AwaitValue(t, c.DSN(), "SELECT count(*)::text FROM messages", strconv.Itoa(backlog))
 	b.stop()
+	t.Logf("%d workers, %d kills", workers, kills)
+	b.checkLeases()
+}
 
-	repeated := 0
+// checkLeases checks that no two leases of a message overlap. The clients have stopped.
+func (b *broker) checkLeases() {
+	t, repeated := b.t, 0
 	for id, all := range b.leases {
 		slices.SortFunc(all, func(a, b lease) int { return cmp.Compare(a.Version, b.Version) })
-		require.Equal(t, "body of "+id, all[0].Body)
+		require.Equal(t, "body of "+id, strings.TrimRight(all[0].Body, "."))
 		for i, l := range all[1:] {
 			require.Greater(t, l.Version, all[i].Version, "two workers got the same lease of %s", id)
 			require.False(t, l.From.Before(all[i].Until), "leases overlap: %v and %v", all[i], l)
@@ -290,7 +294,7 @@ func TestLeasesUnderKill(t *testing.T) {
 		}
 	}
 	require.Positive(t, repeated, "no message was leased twice, so no overlap was possible")
-	t.Logf("%d workers, %d kills: %d messages acknowledged, %d delivered, %d repeated leases", workers, kills, len(b.produced), len(b.leases), repeated)
+	t.Logf("%d messages acknowledged, %d delivered, %d repeated leases", len(b.produced), len(b.leases), repeated)
 }
 
 // A lease through a gateway needs a few requests for each group, however many rows it takes and
