@@ -131,3 +131,16 @@ func TestFilterOfKeyShard(t *testing.T) {
 	require.Zero(t, m.lookUpRows(50000, 54000))
 	require.Less(t, s.Searches(), 100)
 }
+
+// A shard without a filter, as after a restart, gets one after far fewer searches than it has rows.
+func TestFirstFilterComesSoon(t *testing.T) {
+	m := newModel(t, all)
+	m.commit(0, 10, "waiting")
+	m.size = directory.Size{Rows: 200_000, Bytes: 1 << 30}
+	s := m.admit(shards[0])
+	m.lookUpRows(50000, 53000)
+	m.steps(s, all)
+	s.Searches()
+	m.lookUpRows(50000, 53000)
+	require.Less(t, s.Searches(), 100)
+}

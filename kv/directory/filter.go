@@ -28,6 +28,9 @@ const (
 	filterShare = 3
 	// Each fruitless search pays for reading keysPerSearch keys in order, or bytesPerSearch of rows.
 	keysPerSearch, bytesPerSearch = 48, 32 << 10
+	// After a restart or a failover there is no filter, so every new key is searched for, and in a very large shard
+	// that reads a block from the disk. The first filter is therefore built this many times sooner.
+	firstFilterHaste = 16
 	// minFruitless is the number of fruitless searches below which no filter is built.
 	minFruitless = 256
 )
@@ -110,6 +113,9 @@ func (s *Shard) planFilters() {
 		size := s.size()
 		s.searchedRows.Store(size.Rows)
 		keyCount := int64(float64(size.Rows)*max(k.keysPerRow, 1)) + 1
+		if len(k.filter) == 0 {
+			fruitless *= firstFilterHaste
+		}
 		if fruitless < keyCount/keysPerSearch+size.Bytes/bytesPerSearch {
 			continue
 		}
