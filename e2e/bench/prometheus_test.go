@@ -133,6 +133,11 @@ func timeCall(f func()) time.Duration {
 func (b *fleetBench) measureAlerts(t *testing.T, s metricStore, f fleet, next int) {
 	var newest atomic.Int64
 	newest.Store(int64(next - 1))
+	// A real alert would have run all the time, and Fasti would have sorted the samples as they came.
+	for began := time.Now(); time.Since(began) < 2*time.Second; {
+		fleetQuery(t, s, f, "sum("+f.counter(0)+")", fleetRange{newest: &newest})
+	}
+	awaitIdle(t, s.pid)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var sender errgroup.Group
