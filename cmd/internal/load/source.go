@@ -35,8 +35,8 @@ type source struct {
 	copy      *os.File
 	size      int64
 	isParquet bool
-	// sheet is the name of the workbook's sheet that copy holds as text, or empty.
-	sheet string
+	// sheetNote says which sheet of a workbook copy holds as text. It is empty for other files.
+	sheetNote string
 	// mayGroupWithPoints means that 1.234 could be 1234 in this file.
 	mayGroupWithPoints bool
 	columns            []*column
@@ -146,7 +146,7 @@ func (s *source) copySheet(ctx context.Context, f io.ReaderAt, sheet string) err
 	go func() {
 		defer close(done)
 		var err error
-		s.sheet, err = workbook.Convert(out, watchedFile{ctx: ctx, file: f}, size, sheet)
+		s.sheetNote, err = workbook.Convert(out, watchedFile{ctx: ctx, file: f}, size, sheet)
 		out.CloseWithError(err)
 	}()
 	err := s.copyFrom(ctx, text)
@@ -212,7 +212,7 @@ func (s *source) read(ctx context.Context, o textfile.Options, onRead func(int),
 		r, err = parquetfile.Open(raw, s.size)
 	} else {
 		var in io.Reader
-		o.IsSheet = s.sheet != ""
+		o.IsSheet = s.sheetNote != ""
 		if in, _, err = unzip(raw); err == nil {
 			r, err = textfile.Open(in, o)
 		}
@@ -228,8 +228,8 @@ func (s *source) read(ctx context.Context, o textfile.Options, onRead func(int),
 		r = &derivingReader{Reader: r, derivation: s.derived}
 	}
 	err = use(r)
-	if s.notes = r.Notes(); s.sheet != "" {
-		s.notes = append(s.notes, fmt.Sprintf("the sheet %q was read", s.sheet))
+	if s.notes = r.Notes(); o.IsSheet {
+		s.notes = append(s.notes, s.sheetNote)
 	}
 	return err
 }

@@ -7,58 +7,69 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/xuri/excelize/v2"
 )
 
-// Convert writes the sheet with a name as text, and returns the name as the workbook spells it. An empty name
-// stands for the only visible sheet that has values.
-func Convert(out io.Writer, in io.ReaderAt, size int64, name string) (string, error) {
+// Convert writes the sheet with a name as text, and returns a note that says what was read. An empty name stands
+// for the only visible sheet that has a table.
+func Convert(out io.Writer, in io.ReaderAt, size int64, name string) (note string, _ error) {
 	a, err := openArchive(in, size)
 	if err != nil {
 		return "", err
 	}
-	s, err := a.chooseSheet(name)
+	sheets, err := a.sheets()
+	if err != nil {
+		return "", err
+	}
+	s, err := a.chooseSheet(sheets, name)
 	if err != nil {
 		return "", err
 	}
 	if err := a.convert(out, s); err != nil {
 		return "", fmt.Errorf("sheet %q: %w", s.Name, err)
 	}
-	return s.Name, nil
+	if note = fmt.Sprintf("the sheet %q was read", s.Name); len(sheets) > 1 && name == "" {
+		note += fmt.Sprintf("; --sheet names another of %q", namesOf(sheets))
+	}
+	return note, nil
 }
 
-func (a archive) chooseSheet(name string) (sheet, error) {
-	sheets, err := a.sheets()
-	if err != nil {
-		return sheet{}, err
-	}
-	var names []string
-	var chosen sheet
+func namesOf(sheets []sheet) (names []string) {
 	for _, s := range sheets {
-		isCandidate := name != ""
-		if isCandidate && strings.EqualFold(s.Name, name) {
-			return s, nil
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+func (a archive) chooseSheet(sheets []sheet, name string) (sheet, error) {
+	if name != "" {
+		if i := slices.IndexFunc(sheets, func(s sheet) bool { return strings.EqualFold(s.Name, name) }); i >= 0 {
+			return sheets[i], nil
 		}
-		if !isCandidate && (s.State == "" || s.State == "visible") {
-			if isCandidate, err = a.hasValues(s); err != nil {
+		return sheet{}, fmt.Errorf("the workbook has no sheet %q, only %q", name, namesOf(sheets))
+	}
+	var byWidth [tableWidth + 1][]sheet
+	for _, s := range sheets {
+		if s.State == "" || s.State == "visible" {
+			width, err := a.measureWidth(s)
+			if err != nil {
 				return sheet{}, err
 			}
-		}
-		if isCandidate {
-			chosen, names = s, append(names, s.Name)
+			byWidth[width] = append(byWidth[width], s)
 		}
 	}
-	switch {
-	case name != "":
-		return sheet{}, fmt.Errorf("the workbook has no sheet %q, only %q", name, names)
-	case len(names) == 0:
-		return sheet{}, errors.New("no visible sheet of the workbook has values")
-	case len(names) > 1:
-		return sheet{}, fmt.Errorf("the workbook has the sheets %q; choose one with --sheet", names)
+	// Beside a table, a sheet of one column is a title page or has remarks.
+	for _, candidates := range slices.Backward(byWidth[1:]) {
+		if len(candidates) > 1 {
+			return sheet{}, fmt.Errorf("the workbook has the sheets %q; choose one with --sheet", namesOf(candidates))
+		} else if len(candidates) == 1 {
+			return candidates[0], nil
+		}
 	}
-	return chosen, nil
+	return sheet{}, errors.New("no visible sheet of the workbook has values")
 }
 
 func (a archive) convert(out io.Writer, s sheet) (err error) {

@@ -95,16 +95,25 @@ func (a archive) walk(name string, visit func(xml.Token) error) error {
 	}
 }
 
-// hasValues reports whether any cell of a sheet has a value.
-func (a archive) hasValues(s sheet) (found bool, err error) {
+// tableWidth is the number of values in a row that tells a table from a sheet of remarks.
+const tableWidth = 2
+
+// measureWidth returns the largest number of values in a row of a sheet, up to tableWidth.
+func (a archive) measureWidth(s sheet) (width int, err error) {
+	inRow := 0
 	err = a.walk(s.part, func(token xml.Token) error {
-		if start, ok := token.(xml.StartElement); ok && (start.Name.Local == "v" || start.Name.Local == "is") {
-			found = true
+		switch start, _ := token.(xml.StartElement); start.Name.Local {
+		case "row":
+			inRow = 0
+		case "v", "is":
+			inRow++
+		}
+		if width = max(width, inRow); width == tableWidth {
 			return errStop
 		}
 		return nil
 	})
-	return found, err
+	return width, err
 }
 
 // countStrings checks the shared strings, and returns their number.

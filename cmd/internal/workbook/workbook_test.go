@@ -70,6 +70,7 @@ func TestSheets(t *testing.T) {
 		"1904":           {parts: book(`<workbookPr date1904="1"/>`, `<row><c s="1"><v>43830</v></c></row>`), want: "2024-01-01\r"},
 		"gaps":           {parts: book("", `<row r="2"><c r="C2"><v>1</v></c><c r="Z2" s="1"/></row><row r="3"/><row r="5"><c r="A5"><v>2</v></c></row>`), want: "\r,,1\r\r\r2,,\r"},
 		"empty sheets":   {parts: book("", "", two, `<row><c s="1"/></row>`), want: "2\r"},
+		"title page":     {parts: book("", one, `<row><c><v>3</v></c><c><v>4</v></c></row>`), want: "3,4\r"},
 		"named sheet":    {parts: book("", one, two), sheet: "s2", want: "2\r"},
 		"two sheets":     {parts: book("", one, two), fails: `the sheets ["S1" "S2"]; choose one with --sheet`},
 		"unknown sheet":  {parts: book("", one), sheet: "x", fails: `no sheet "x"`},
