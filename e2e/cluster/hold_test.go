@@ -39,6 +39,13 @@ func requireHeld(t *testing.T, s *fastitest.Server) {
 	_, err := s.Connect(t).Exec(t.Context(), "ALTER ROLE postgres SET log_connections = on") // the previous release would refuse its logins
 	require.Equal(t, "0A000", sqlstate(err))
 	require.ErrorContains(t, err, "--hold-level")
+	for _, sql := range []string{
+		"SELECT pg_logical_emit_message(true, 'a', 'b')", "CREATE PUBLICATION held WITH (publish_via_partition_root)",
+		"CREATE VIEW held AS SELECT 1 AS n; ALTER VIEW held ALTER n SET DEFAULT 2", "CREATE TABLE held (n int PRIMARY KEY); COMMENT ON INDEX held_pkey IS 'x'",
+	} {
+		_, err := s.Connect(t).Exec(t.Context(), sql)
+		require.ErrorContains(t, err, "--hold-level", sql)
+	}
 	require.InDelta(t, 12, s.Metric(t, "fasti_cluster_level"), 0)
 	require.InDelta(t, 1, s.Metric(t, "fasti_cluster_level_held"), 0)
 	fastitest.AwaitValue(t, s.DSN(), levelQuery, "12 true")

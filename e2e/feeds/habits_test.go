@@ -26,6 +26,7 @@ func habits() map[string]func(*testing.T, fixture) {
 		"position_plus_length": testPositionPlusLength, "restart_lsn": testRestartLSN, "transaction_ids": testTransactionIDs,
 		"expired_rows": testExpiredRows, "filled_table": testFilledTable, "ranges_of_blocks": testRangesOfBlocks,
 		"styles": testStyles, "unlogged": testUnlogged, "slot_limit": testSlotLimit,
+		"messages": testMessages, "copied_slot": testCopiedSlot, "partition_roots": testPartitionRoots,
 	}
 }
 

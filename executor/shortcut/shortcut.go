@@ -94,7 +94,7 @@ var features = []feature{
 	// Every statement checks its privileges before it chooses a shortcut.
 	{fields: "Owner ACL Column.ACL"},
 	// These only describe the table, or concern reads, DDL and background jobs.
-	{fields: "Database Name KeyName Comment KeyComment Depends Changed LastColumn TimeChoice UnitUnknown FixedOrigin OrderSource OrderWithin"},
+	{fields: "Database Name KeyName Comment KeyComment KeyIndexComment Depends Changed LastColumn TimeChoice UnitUnknown FixedOrigin OrderSource OrderWithin"},
 	{fields: "Retention RetentionMonths Policies MergeAfter Column.Name Column.NotNullName Column.Collation Column.Depends Column.Comment"},
 	{fields: "Index.Name Index.Constraint Index.Include Index.Depends Index.Since Index.Comment Index.ConstraintComment Index.Hash Index.Options"},
 }

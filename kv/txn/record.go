@@ -40,9 +40,13 @@ func (t *Txn) RecordInserts(tbl *schema.Table, b *vector.Batch) error {
 	return t.record(tbl, schema.OpInsert, b.Rows(), b, nil)
 }
 
-// RecordTruncate records the truncation of those among some tables that are published and have rows of their own.
+// RecordTruncate records the truncation of those among some tables that are published. A partitioned table
+// counts only if a publication sends changes under its name.
 func (t *Txn) RecordTruncate(tables []*schema.Table, cascade, restartIdentity bool) error {
-	tables = slices.DeleteFunc(slices.Clone(tables), func(t *schema.Table) bool { return t.Partitioning != nil || !t.Feed.Records(schema.OpTruncate) })
+	tables = slices.DeleteFunc(slices.Clone(tables), func(t *schema.Table) bool {
+		isViaRoot := slices.ContainsFunc(t.Feed.Publications, func(p schema.Published) bool { return p.IsViaRoot })
+		return t.Partitioning != nil && !isViaRoot || !t.Feed.Records(schema.OpTruncate)
+	})
 	if len(tables) == 0 {
 		return nil
 	}

@@ -15,11 +15,19 @@ func (v *View) PublicationsOf(t *schema.Table) (list []schema.Published) {
 	}
 	v = v.In(t.Database)
 	for _, o := range v.Objects(schema.PublicationObject) {
-		if o.Publication.AllTables || slices.ContainsFunc(v.Lineage(t), func(x *schema.Table) bool {
+		p := schema.Published{ID: o.ID, Name: o.Name, Operations: o.Publication.Operations, IsListed: t.IsListedIn(o), IsViaRoot: o.Publication.IsViaRoot}
+		isCovered := false
+		for height, x := range v.Lineage(t) { // from t up to its root
 			namespace := v.Object(schema.NamespaceObject, "", x.Namespace)
-			return x.IsListedIn(o) || namespace != nil && slices.Contains(o.Publication.Namespaces, namespace.ID)
-		}) {
-			list = append(list, schema.Published{ID: o.ID, Name: o.Name, Operations: o.Publication.Operations, IsListed: t.IsListedIn(o)})
+			if !o.Publication.AllTables && !x.IsListedIn(o) && (namespace == nil || !slices.Contains(o.Publication.Namespaces, namespace.ID)) {
+				continue
+			}
+			if isCovered = true; p.IsViaRoot && height > 0 {
+				p.Root = schema.PublishedRoot{Height: uint32(height), ID: uint32(x.ID), Namespace: x.Namespace, Name: x.Name}
+			}
+		}
+		if isCovered {
+			list = append(list, p)
 		}
 	}
 	return list

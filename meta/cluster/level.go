@@ -36,6 +36,13 @@ const (
 	LevelDueSubstitutes = 13
 	// LevelBlobFiles: a store may keep the values of wide rows in files of their own.
 	LevelBlobFiles = 13
+	// LevelLogicalMessages allows the records of pg_logical_emit_message, which an earlier release takes for corrupt.
+	LevelLogicalMessages = 13
+	// LevelPartitionRoots allows publish_via_partition_root, which an earlier release would ignore.
+	LevelPartitionRoots = 13
+	// LevelDumpDetails allows the defaults of a view's columns, which an earlier release would ignore, and a comment
+	// on the index of a primary key, which it would drop.
+	LevelDumpDetails = 13
 	// LevelShardMoves lets shards move between groups.
 	LevelShardMoves = 8
 	// LevelMerges allows merged and closed shards, in which an earlier release would not find rows.

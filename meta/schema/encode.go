@@ -121,6 +121,7 @@ func (t *Table) fields(c *codec, formers int) {
 	}
 	ids(c, 212, &t.Feed.IdentityKey)
 	c.flag(213, &t.Feed.IsUnlogged)
+	c.text(214, &t.KeyIndexComment)
 	signed(c, 130, &t.PartitionStripe)
 	c.flag(156, &t.StripesNarrow)
 	if !t.OrderedKeys || !c.isEncoding() {
@@ -362,6 +363,11 @@ func (p *Published) fields(c *codec) {
 	c.text(2, &p.Name)
 	unsigned(c, 3, &p.Operations)
 	c.flag(4, &p.IsListed)
+	c.flag(5, &p.IsViaRoot)
+	unsigned(c, 6, &p.Root.Height)
+	unsigned(c, 7, &p.Root.ID)
+	c.text(8, &p.Root.Namespace)
+	c.text(9, &p.Root.Name)
 }
 
 func (k *Kept) fields(c *codec) {
@@ -499,6 +505,7 @@ func (s *Sequence) fields(c *codec) {
 	c.flag(10, &s.Identity)
 	unsigned(c, 11, &s.Epoch)
 	signed(c, 12, &s.Restart)
+	c.flag(13, &s.IsUnlogged)
 }
 
 func (r *Role) fields(c *codec) {
@@ -561,6 +568,7 @@ func (p *Publication) fields(c *codec) {
 	unsigned(c, 1, &p.Operations)
 	c.flag(2, &p.AllTables)
 	ids(c, 3, &p.Namespaces)
+	c.flag(4, &p.IsViaRoot)
 }
 
 func (change *Change) fields(c *codec) {

@@ -22,6 +22,18 @@ type Published struct {
 	Operations Operations
 	// IsListed says that the publication names this very table. All else follows from the publications.
 	IsListed bool
+	// IsViaRoot is that of the publication. Root is then the highest ancestor that it covers, if there is one.
+	IsViaRoot bool
+	Root      PublishedRoot
+}
+
+// PublishedRoot is the partitioned table under whose name a partition's changes are sent.
+type PublishedRoot struct {
+	// Height counts the levels above the partition, and is 0 if there is no such table.
+	Height uint32
+	// ID is not a TableID, because a restore computes it again instead of renumbering it.
+	ID              uint32
+	Namespace, Name string
 }
 
 // Is reports whether p stands for a publication.

@@ -200,6 +200,7 @@ type Sequence struct {
 	Identity         bool   // it belongs to an identity column and goes with it
 	Epoch            uint32 // another with each RESTART: a new counter begins
 	Restart          int64  // first value of the counter of this epoch
+	IsUnlogged       bool   // shown in the catalogs, and without another effect
 }
 
 // Role is the body of a role.
@@ -245,7 +246,7 @@ func (o *Object) Clone() *Object {
 	}
 	c.Function = o.Function.clone()
 	if p := o.Publication; p != nil {
-		c.Publication = &Publication{p.Operations, p.AllTables, slices.Clone(p.Namespaces)}
+		c.Publication = &Publication{p.Operations, p.AllTables, p.IsViaRoot, slices.Clone(p.Namespaces)}
 	}
 	if o.Job != nil {
 		c.Job = new(*o.Job)

@@ -7,6 +7,8 @@ import "slices"
 type Publication struct {
 	Operations Operations
 	AllTables  bool
+	// IsViaRoot is the option publish_via_partition_root.
+	IsViaRoot bool
 	// Namespaces are those of FOR TABLES IN SCHEMA. Some may have been dropped since.
 	Namespaces []ObjectID
 }

@@ -191,7 +191,9 @@ type Table struct {
 	ACL        []Grant
 	Comment    string
 	KeyComment string // of the primary key's constraint
-	Checks     []Check
+	// KeyIndexComment is the comment on the primary key's index.
+	KeyIndexComment string
+	Checks          []Check
 	// ForeignKeys are those of this table, Referrers the tables with one that refers to it.
 	ForeignKeys []ForeignKey
 	Referrers   []TableID

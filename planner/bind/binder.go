@@ -51,6 +51,8 @@ type statementState struct {
 	origins []scanColumns
 	// sources holds the column IDs that stand for columns of views or of written rows.
 	sources map[int]bound.Source
+	// merged has the value of each column of USING that is computed, such as the wider of two integers.
+	merged map[int]expr.Expr
 	// defaults are the column defaults bound so far.
 	defaults map[defaultKey]expr.Expr
 	paramPos map[int]paramUse

@@ -85,6 +85,13 @@ func (b *Binder) insert(s *ast.Insert) (*bound.Statement, error) {
 	if onConflict != nil && !onConflict.Nothing {
 		proposed = b.rowItem(t, "")
 	}
+	for i := range source {
+		if shown, k := v.findDefault(i); shown != nil && source[i] == nil {
+			if source[i], err = b.defaultThrough(t, i, shown, k); err != nil {
+				return nil, err
+			}
+		}
+	}
 	node, ids, err := b.tableRow(node, t, source, proposed)
 	if err != nil {
 		return nil, err
@@ -281,6 +288,8 @@ func (b *Binder) insertValues(t *schema.Table, view *through, v *ast.Values, col
 				err = sqlerr.New(sqlerr.FeatureNotSupported, "cannot set a subfield to DEFAULT").At(pos[k])
 			} else if ok && partOf(s, k) != nil {
 				err = sqlerr.New(sqlerr.FeatureNotSupported, "cannot set an array element to DEFAULT").At(pos[k])
+			} else if shown, column := view.findDefault(cols[k]); ok && shown != nil {
+				rows[i][k], err = b.defaultThrough(t, cols[k], shown, column)
 			} else if ok || s.Overriding == "USER" && c.Identity != schema.NoIdentity {
 				rows[i][k], err = b.defaultOf(t, cols[k])
 			} else if err = explicit(c, s.Overriding); err == nil {

@@ -205,17 +205,52 @@ func (v *through) names(list []ast.Name, verb string) ([]ast.Name, error) {
 	return out, nil
 }
 
-// assignments is names for the items of SET. DEFAULT is that of the view's columns there, which
-// have none.
+// findDefault returns the highest view with a default for a column of the table, and the view's column.
+func (v *through) findDefault(ordinal int) (*schema.Object, int) {
+	for ; v != nil; v = v.below {
+		for i := range v.view.View.Columns {
+			if v.view.View.Columns[i].Default == "" {
+				continue
+			}
+			if o, err := v.column(i, ""); err == nil && o == ordinal {
+				return v.view, i
+			}
+		}
+	}
+	return nil, 0
+}
+
+// defaultThrough binds the result of findDefault. As in PostgreSQL, it counts as a value that the statement gives.
+func (b *Binder) defaultThrough(t *schema.Table, ordinal int, view *schema.Object, column int) (expr.Expr, error) {
+	if err := explicit(t.Columns[ordinal], ""); err != nil {
+		return nil, err
+	}
+	e, err := b.defaultOf(ViewAsTable(view), column)
+	if err != nil {
+		return nil, err
+	}
+	return b.AssignTo(e, t, ordinal, -1)
+}
+
+// assignments is names for the items of SET. DEFAULT is that of the view's column there, and not the table's.
 func (v *through) assignments(list []ast.Assignment) ([]ast.Assignment, error) {
 	if v == nil {
 		return list, nil
 	}
-	value := func(e ast.Expr) ast.Expr {
-		if d, ok := e.(*ast.Default); ok {
-			return &ast.Const{Node: d.Node, Kind: ast.Null}
+	value := func(e ast.Expr, names []ast.Name, k int) ast.Expr {
+		d, ok := e.(*ast.Default)
+		if !ok || k >= len(names) {
+			return e
 		}
-		return e
+		shown := ViewAsTable(v.view)
+		if text := shown.Columns[shown.Column(names[k].Parts[0])].Default; text != "" {
+			if parsed, err := parse.Parse("SELECT "+text, parse.Options{}); err == nil {
+				if q, ok := parsed[0].AST.(*ast.Select); ok {
+					return q.Targets[0].Expr
+				}
+			}
+		}
+		return &ast.Const{Node: d.Node, Kind: ast.Null}
 	}
 	out := slices.Clone(list)
 	for i := range out {
@@ -223,12 +258,12 @@ func (v *through) assignments(list []ast.Assignment) ([]ast.Assignment, error) {
 		if out[i].Cols, err = v.names(out[i].Cols, "update"); err != nil {
 			return nil, err
 		}
-		out[i].Value = value(out[i].Value)
+		out[i].Value = value(out[i].Value, list[i].Cols, 0)
 		if r, ok := out[i].Value.(*ast.Row); ok {
 			row := *r
 			row.Elems = slices.Clone(r.Elems)
 			for k, e := range row.Elems {
-				row.Elems[k] = value(e)
+				row.Elems[k] = value(e, list[i].Cols, k)
 			}
 			out[i].Value = &row
 		}

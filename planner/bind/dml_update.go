@@ -199,6 +199,9 @@ func (b *Binder) update(s *ast.Update) (*bound.Statement, error) {
 	if c.node, err = attach(c.node, subs, sc, nil); err != nil {
 		return nil, err
 	}
+	if len(s.Tail.OrderBy) == 0 && c.old == nil {
+		b.orderShift(c, values)
+	}
 	p := &logical.Project{Input: c.node, Exprs: []expr.Expr{c.locator.Ref()}, Out: []logical.Col{c.locator}}
 	for i, col := range row.cols {
 		p.Exprs = append(p.Exprs, values[i])

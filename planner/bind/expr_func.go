@@ -92,6 +92,10 @@ func (b *Binder) function(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 		return b.timeBucketGapfill(e, sc)
 	case "locf", "interpolate":
 		return b.fill(name, e, sc)
+	case "_pg_truetypid":
+		return b.trueType(e, "atttypid", "typbasetype", sc)
+	case "_pg_truetypmod":
+		return b.trueType(e, "atttypmod", "typtypmod", sc)
 	case "pg_collation_for":
 		if len(e.Args) == 1 && e.Over == nil && e.Filter == nil && !e.Distinct {
 			return b.collationFor(e.Args[0].Expr, sc)
@@ -211,7 +215,9 @@ func (b *Binder) resolveBound(name string, e *ast.FuncCall, args []expr.Expr, na
 	}
 	b.changesTables = b.changesTables || sig.ChangesTables
 	// The first two call the time partitioning function of a hypertable that has one, and undrop runs statements.
-	b.callsRoutines = b.callsRoutines || (sig.Name == "show_chunks" || sig.Name == "drop_chunks" || sig.Name == "undrop") && !b.onlyAnalyzing()
+	// A logical message is a write in the session's transaction, as those of a user's function are.
+	actsLikeRoutine := slices.Contains([]string{"show_chunks", "drop_chunks", "undrop", "pg_logical_emit_message"}, sig.Name)
+	b.callsRoutines = b.callsRoutines || actsLikeRoutine && !b.onlyAnalyzing()
 	args, err = b.order(sig, args, order, e.Pos)
 	return sig, args, err
 }

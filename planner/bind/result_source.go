@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 )
@@ -31,6 +32,16 @@ func (b *Binder) resultSources(s *bound.Statement) []bound.Source {
 		sources[i] = t.trace(c.ID)
 	}
 	return sources
+}
+
+// ViewSources returns the column of a relation that each column of a view shows unchanged, or the zero Source.
+func ViewSources(options resolve.Options, o *schema.Object) []bound.Source {
+	b := New(options)
+	r, err := b.viewQuery(o, nil, &scope{})
+	if err != nil || len(r.cols) != len(o.View.Columns) { // whoever reads the view gets the error
+		return make([]bound.Source, len(o.View.Columns))
+	}
+	return b.resultSources(&bound.Statement{Root: b.placeCTEs(r.node), Out: r.cols})
 }
 
 // sourceTracer follows columns down a logical plan.

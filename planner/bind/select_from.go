@@ -471,6 +471,10 @@ func (b *Binder) using(j *logical.Join, names []string, left, right []*item, mer
 		c, ok := value.(expr.Column)
 		if !ok {
 			nc := b.col(name, ts)
+			if b.merged == nil {
+				b.merged = map[int]expr.Expr{}
+			}
+			b.merged[nc.ID] = value
 			extra, extraCols = append(extra, value), append(extraCols, nc)
 			c = expr.Column{Index: nc.ID, T: ts}
 		}

@@ -178,10 +178,37 @@ func (g *groupCheck) fix(e expr.Expr) (expr.Expr, error) {
 		if pos < 0 || level < min(g.sc.level, tagLevels-1) || g.depends(id, c.T) {
 			return plain, true
 		}
+		if value, ok := g.mergedValue(id); ok {
+			return value, true
+		}
 		err = sqlerr.New(sqlerr.GroupingError, "column \"%s\" must appear in the GROUP BY clause or be used in an aggregate function", g.name(id)).At(pos)
 		return x, true
 	})
 	return e, err
+}
+
+// mergedValue computes a column of USING from the grouping columns, if the columns that it merges are among them.
+func (g *groupCheck) mergedValue(id int) (_ expr.Expr, ok bool) {
+	value, ok := g.b.merged[id]
+	if !ok {
+		return nil, false
+	}
+	value = logical.Rewrite(value, func(x expr.Expr) (expr.Expr, bool) {
+		key := expr.Key(logical.Uncast(x))
+		if i := slices.IndexFunc(g.keys, func(k groupKey) bool { return k.key == key && k.col.T == x.Type() }); i >= 0 {
+			return g.keys[i].col.Ref(), true
+		}
+		c, isColumn := x.(expr.Column)
+		if !isColumn {
+			return nil, false
+		}
+		if inner, isMerged := g.mergedValue(c.Index); isMerged {
+			return inner, true
+		}
+		ok = ok && g.depends(c.Index, c.T)
+		return x, true
+	})
+	return value, ok
 }
 
 // outer is fix for the conditions of a correlated subquery.

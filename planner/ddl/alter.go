@@ -32,6 +32,9 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 	}
 	a := &s.Actions[0]
 	rename := a.Kind == "RENAME" || a.Kind == "RENAME COLUMN" || a.Kind == "OWNER" || a.Kind == "SET SCHEMA"
+	// pg_dump writes these with ALTER TABLE, whatever the relation is.
+	fitsObject := r.Object != nil && r.Object.Rollup() == nil &&
+		slices.Contains([]string{"SET DEFAULT", "DROP DEFAULT", "SET LOGGED", "SET UNLOGGED"}, a.Kind)
 	switch want := strings.ToLower(s.Kind); {
 	case r.Virtual:
 		return nil, resolve.SystemTableError(r.Name())
@@ -41,14 +44,14 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 		if err := checkMaterializedActions(r.Table, s.Actions); err != nil {
 			return nil, err
 		}
-	case !r.Is(want) && (s.Kind != "TABLE" || !rename):
+	case !r.Is(want) && (s.Kind != "TABLE" || !rename && !fitsObject):
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not a %s", r.Name(), want)
 	}
 	if r.Object.Rollup() != nil {
 		return st, b.alterRollup(c, st, r.Object, s.Actions)
 	}
 	if r.Object != nil {
-		return st, b.alterOther(c, r.Object, s.Actions)
+		return st, b.alterOther(c, st, r.Object, s.Actions)
 	}
 	if a.Partition != nil {
 		return st, b.alterPartition(c, st, r.Table, a)
@@ -91,7 +94,7 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 }
 
 // alterOther applies actions to a view or a sequence.
-func (b *binder) alterOther(c *bound.Change, o *schema.Object, actions []ast.AlterAction) error {
+func (b *binder) alterOther(c *bound.Change, st *bound.Statement, o *schema.Object, actions []ast.AlterAction) error {
 	n := c.Object(o)
 	for _, a := range actions {
 		switch a.Kind {
@@ -133,6 +136,15 @@ func (b *binder) alterOther(c *bound.Change, o *schema.Object, actions []ast.Alt
 			if err := b.alterViewOptions(n, &a); err != nil {
 				return err
 			}
+		case "SET DEFAULT", "DROP DEFAULT":
+			if err := b.alterViewDefault(n, &a); err != nil {
+				return err
+			}
+		case "SET LOGGED", "SET UNLOGGED":
+			if n.Sequence == nil {
+				return sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not a table or sequence", o.Name)
+			}
+			n.Sequence.IsUnlogged = b.allowUnlogged(st, a.Kind == "SET UNLOGGED")
 		case "SEQUENCE":
 			return b.alterSequence(c, o, a.Sequence)
 		default:
@@ -364,7 +376,7 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 		}
 		st.Notice("%s has no effect", a.Kind)
 	case "SET LOGGED", "SET UNLOGGED":
-		return b.alterUnlogged(st, t, a.Kind == "SET UNLOGGED")
+		return b.alterUnlogged(c, st, t, a.Kind == "SET UNLOGGED")
 	case "SET WITHOUT OIDS", "SET WITHOUT CLUSTER", "SET TABLESPACE", "SET ACCESS METHOD":
 		// Every table is so.
 	case "ENABLE ROW LEVEL SECURITY", "DISABLE ROW LEVEL SECURITY", "FORCE ROW LEVEL SECURITY", "NO FORCE ROW LEVEL SECURITY":
@@ -498,7 +510,7 @@ func keyFits(t *schema.Table, key []int) error {
 }
 
 // dropKey takes the primary key from t.
-func dropKey(t *schema.Table) { t.Key, t.KeyName, t.KeyComment = nil, "", "" }
+func dropKey(t *schema.Table) { t.Key, t.KeyName, t.KeyComment, t.KeyIndexComment = nil, "", "", "" }
 
 // addColumn adds a column at the end. Stored rows, which do not have it, give the value of
 // its default, as it is now, for ever; where each needs a value of its own, they are

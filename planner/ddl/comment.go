@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/resolve"
@@ -137,7 +138,8 @@ func (b *binder) commentIndex(c *bound.Change, s *ast.Comment, text string) erro
 		return resolve.PermissionError("must be owner of index %s", s.Name.Parts[len(s.Name.Parts)-1])
 	}
 	if x == nil {
-		return sqlerr.NotSupported("COMMENT ON INDEX of a primary key").WithHint("COMMENT ON CONSTRAINT describes the key.")
+		c.Table(t).KeyIndexComment = text
+		return b.RequireLevel(cluster.LevelDumpDetails, "COMMENT ON INDEX of a primary key")
 	}
 	c.Table(t).Index(x.ID).Comment = text
 	return nil

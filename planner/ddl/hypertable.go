@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -223,4 +224,18 @@ func CheckHypertable(t *schema.Table) error {
 	}
 	return sqlerr.New(codeNoHypertable, "table \"%s\" is not a hypertable", t.Name).
 		WithHint("Only a table with a time column has chunks.")
+}
+
+// namesDefaultIndex reports whether TimescaleDB would have given this name to an index of a hypertable that the
+// user may change: the one on the time column, or one on a hash dimension and the time column.
+func (b *binder) namesDefaultIndex(n ast.Name) bool {
+	name, namespaces := n.Parts[len(n.Parts)-1], b.SearchedNamespaces(n.Parts)
+	return slices.ContainsFunc(b.View().Tables(), func(t *schema.Table) bool {
+		if !t.Sliced() || !t.FixedOrigin || !slices.Contains(namespaces, t.Namespace) || b.CheckDrop("index", name, t.Namespace, t.Owner) != nil {
+			return false
+		}
+		timeColumn := t.Columns[t.Time].Name
+		return name == joinNames(t.Name, timeColumn, "idx") ||
+			slices.ContainsFunc(t.PartitionBy, func(o int) bool { return name == joinNames(t.Name, t.Columns[o].Name+"_"+timeColumn, "idx") })
+	})
 }

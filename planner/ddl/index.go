@@ -531,6 +531,9 @@ func (b *binder) dropIndex(s *ast.DropIndex) (*bound.Statement, error) {
 		switch {
 		case err != nil:
 			return nil, err
+		case t == nil && !s.IfExists && b.namesDefaultIndex(n):
+			st.Notice("index \"%s\" is a default index of a hypertable, which Fasti does not create, skipping", resolve.JoinName(n.Parts))
+			continue
 		case t == nil && s.IfExists:
 			st.Notice("index \"%s\" does not exist, skipping", resolve.JoinName(n.Parts))
 			continue
@@ -574,7 +577,7 @@ func (b *binder) renameIndex(s *ast.RenameIndex) (*bound.Statement, error) {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation \"%s\" does not exist", resolve.JoinName(s.Name.Parts))
 	case b.CheckOwner("index", s.Name.Parts[len(s.Name.Parts)-1], t.Owner) != nil:
 		return nil, b.CheckOwner("index", s.Name.Parts[len(s.Name.Parts)-1], t.Owner)
-	case s.To == "": // SET TABLESPACE, which has no effect
+	case s.To == "": // SET TABLESPACE or SET STATISTICS, which have no effect
 		return st, nil
 	case b.CheckSchemaPrivilege(t.Namespace, schema.Create) != nil:
 		return nil, b.CheckSchemaPrivilege(t.Namespace, schema.Create)

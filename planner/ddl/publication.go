@@ -72,7 +72,7 @@ func (b *binder) createPublication(c *bound.Change, s *ast.Publication) error {
 		Kind: schema.PublicationObject, Name: s.Name, Owner: b.User(), Database: schema.StoredDatabase(c.View.DatabaseID()),
 		Publication: &schema.Publication{Operations: schema.AllOperations, AllTables: s.AllTables},
 	})
-	return cmp.Or(setPublicationOptions(o.Publication, s.Options), b.publishTables(c, o, s), b.publishSchemas(o, s))
+	return cmp.Or(b.setPublicationOptions(o.Publication, s.Options), b.publishTables(c, o, s), b.publishSchemas(o, s))
 }
 
 func (b *binder) alterPublication(c *bound.Change, s *ast.Publication) error {
@@ -91,7 +91,7 @@ func (b *binder) alterPublication(c *bound.Change, s *ast.Publication) error {
 		o.Owner, err = b.NewOwner(s.To, "")
 		return cmp.Or(err, b.checkPublicationOwner(o))
 	case s.Action == "OPTIONS":
-		return setPublicationOptions(o.Publication, s.Options)
+		return b.setPublicationOptions(o.Publication, s.Options)
 	case len(s.Schemas) > 0 && s.Action != "DROP" && !b.IsSuperuser():
 		return resolve.PermissionError("must be superuser to add or set schemas")
 	case o.Publication.AllTables:
@@ -176,7 +176,7 @@ func (b *binder) publishSchemas(o *schema.Object, s *ast.Publication) error {
 	return nil
 }
 
-func setPublicationOptions(p *schema.Publication, options []ast.Option) error {
+func (b *binder) setPublicationOptions(p *schema.Publication, options []ast.Option) error {
 	for i, w := range options {
 		v, err := optionValue(w)
 		switch {
@@ -188,8 +188,8 @@ func setPublicationOptions(p *schema.Publication, options []ast.Option) error {
 		case w.Name == "publish_via_partition_root":
 			if isOn, invalid := v.boolean(w.Name); invalid != nil {
 				err = sqlerr.New(sqlerr.SyntaxError, "%s requires a Boolean value", w.Name)
-			} else if isOn {
-				err = sqlerr.NotSupported("%s", w.Name).WithHint("A hypertable is published as one table without this option.")
+			} else if p.IsViaRoot = isOn; isOn {
+				err = b.RequireLevel(cluster.LevelPartitionRoots, w.Name)
 			}
 		case w.Name == "publish_generated_columns":
 			if v == nil || !strings.EqualFold(v.text, "none") {
@@ -227,21 +227,31 @@ const levelUnlogged = 13
 
 // setUnlogged says whether a table is kept out of publications.
 func (b *binder) setUnlogged(st *bound.Statement, t *schema.Table, isUnlogged bool) {
+	t.Feed.IsUnlogged = b.allowUnlogged(st, isUnlogged)
+}
+
+// allowUnlogged returns isUnlogged if the cluster can record that, and otherwise false with a notice.
+func (b *binder) allowUnlogged(st *bound.Statement, isUnlogged bool) bool {
 	if isUnlogged && b.RequireLevel(levelUnlogged, "UNLOGGED") != nil {
 		st.Notice("UNLOGGED has no effect %s", b.UntilLevelRises())
-		return
+		return false
 	}
-	t.Feed.IsUnlogged = isUnlogged
+	return isUnlogged
 }
 
 // alterUnlogged applies SET LOGGED or SET UNLOGGED. As in PostgreSQL 15, they do nothing to a partitioned table.
-func (b *binder) alterUnlogged(st *bound.Statement, t *schema.Table, isUnlogged bool) error {
+func (b *binder) alterUnlogged(c *bound.Change, st *bound.Statement, t *schema.Table, isUnlogged bool) error {
 	if isUnlogged && slices.ContainsFunc(t.Feed.Publications, func(p schema.Published) bool { return p.IsListed }) {
 		return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "cannot change table \"%s\" to unlogged because it is part of a publication", t.Name).
 			WithDetail("Unlogged relations cannot be replicated.")
 	}
 	if t.Partitioning == nil {
 		b.setUnlogged(st, t, isUnlogged)
+	}
+	for _, o := range b.View().Objects(schema.SequenceObject) {
+		if o.Sequence.OwnerTable == schema.ObjectID(t.ID) && o.Sequence.IsUnlogged != t.Feed.IsUnlogged {
+			c.Object(o).Sequence.IsUnlogged = t.Feed.IsUnlogged
+		}
 	}
 	return nil
 }

@@ -228,10 +228,6 @@ func (b *binder) ownedBy(s *schema.Sequence, options []ast.SequenceOption, names
 
 // createSequence binds CREATE SEQUENCE.
 func (b *binder) createSequence(s *ast.CreateSequence) (*bound.Statement, error) {
-	switch {
-	case s.Unlogged:
-		return nil, sqlerr.NotSupported("UNLOGGED sequence")
-	}
 	ns, name, err := b.TargetName(s.Name, s.Temp)
 	if err != nil {
 		return nil, err
@@ -248,6 +244,7 @@ func (b *binder) createSequence(s *ast.CreateSequence) (*bound.Statement, error)
 		return st, nil
 	}
 	o := &schema.Object{Kind: schema.SequenceObject, Namespace: ns, Name: name, Owner: b.User(), ACL: acl.Default(b.Resolver, "SEQUENCES", b.User(), ns), Sequence: &schema.Sequence{}}
+	o.Sequence.IsUnlogged = b.allowUnlogged(st, s.Unlogged)
 	if err := sequenceOptions(o.Sequence, s.Options, types.Int8, true); err != nil {
 		return nil, err
 	}
@@ -274,7 +271,7 @@ func (b *binder) ownSequence(c *bound.Change, t *schema.Table, i int, options []
 		return false
 	})
 	o := &schema.Object{Kind: schema.SequenceObject, Namespace: t.Namespace, Name: name, Owner: t.Owner, ACL: acl.Default(b.Resolver, "SEQUENCES", t.Owner, t.Namespace), Sequence: &schema.Sequence{
-		OwnerTable: schema.ObjectID(t.ID), OwnerColumn: col.ID, Identity: identity,
+		OwnerTable: schema.ObjectID(t.ID), OwnerColumn: col.ID, Identity: identity, IsUnlogged: t.Feed.IsUnlogged,
 	}}
 	for _, x := range options {
 		if x.Kind == "SEQUENCE NAME" {

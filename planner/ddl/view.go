@@ -223,8 +223,9 @@ func replaceView(old, o *schema.Object) error {
 		if n.Type != c.Type {
 			return sqlerr.New(sqlerr.InvalidTableDefinition, "cannot change data type of view column \"%s\" from %s to %s", c.Name, c.Type, n.Type)
 		}
-		n.Comment, n.ACL = c.Comment, c.ACL
+		n.Comment, n.ACL, n.Default, n.Depends = c.Comment, c.ACL, c.Default, c.Depends
 	}
 	old.View, old.Depends = o.View, o.Depends
+	dependOnDefaults(old)
 	return nil
 }

@@ -148,6 +148,11 @@ func OfObject(o *schema.Object) (list []Text) {
 	switch {
 	case o.View != nil:
 		list = append(list, OfView(o))
+		for i := range o.View.Columns {
+			if o.View.Columns[i].Default != "" {
+				list = append(list, OfColumn(&schema.Table{ID: schema.TableID(o.ID), Namespace: o.Namespace, Name: o.Name, Columns: o.View.Columns}, i))
+			}
+		}
 		for i := range o.Triggers {
 			list = append(list, OfTrigger(&schema.Table{ID: schema.TableID(o.ID), Name: o.Name, Columns: o.View.Columns}, &o.Triggers[i]))
 		}

@@ -13,6 +13,11 @@
 //	database     its ID
 //	tables       a list; for each its ID, the list of the IDs and names of the publications that want the change,
 //	             and the list of its Type and Relation messages
-//	truncation   0, or 1 plus the options of a Truncate message, which is one change for all the tables
-//	messages     the rest: Insert, Update and Delete messages of the only table, each after its length, u32 BE
+//	kind         0 for rows; 1 plus the options of a Truncate message, which is one change for all the tables;
+//	             5 or 6 for a logical message that is transactional or not, which has no tables
+//	messages     the rest: Insert, Update and Delete messages of the only table, each after its length, u32 BE;
+//	             or the prefix of a logical message, a zero byte and its content
+//
+// The name of a publication with publish_via_partition_root may be followed by a zero byte, the height and the ID
+// of the root as u32 BE, and its schema and name, each with a zero byte. That and logical messages need level 13.
 package pgoutput

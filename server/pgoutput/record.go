@@ -101,10 +101,12 @@ func RecordTruncate(tables []*schema.Table, cascade, restartIdentity bool, add t
 
 func writeTable(w *wire.Writer, t *schema.Table, op schema.Operations, description [][]byte) {
 	w.Uint(uint64(t.ID))
-	wanting := slices.DeleteFunc(slices.Clone(t.Feed.Publications), func(p schema.Published) bool { return p.Operations&op == 0 })
+	wanting := slices.DeleteFunc(slices.Clone(t.Feed.Publications), func(p schema.Published) bool {
+		return p.Operations&op == 0 || op == schema.OpTruncate && !publishesTruncation(p, t)
+	})
 	wire.WriteList(w, wanting, func(p schema.Published) {
 		w.Uint(uint64(p.ID))
-		w.String(p.Name)
+		w.Bytes(encodePublication(p))
 	})
 	wire.WriteList(w, description, w.Bytes)
 }

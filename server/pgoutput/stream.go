@@ -1,6 +1,7 @@
 package pgoutput
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"math"
@@ -28,6 +29,9 @@ type Send func(position schema.Timestamp, message []byte) error
 
 // Stream turns the records of a feed.Reader into the messages for one consumer.
 type Stream struct {
+	// WantsMessages is the option "messages".
+	WantsMessages bool
+
 	database     schema.ObjectID
 	publications []*schema.Object
 	send         Send
@@ -101,37 +105,56 @@ func (s *Stream) writeChanges(r *feed.Record) error {
 	var tables []byte // the IDs of the wanted ones
 	for range in.Len() {
 		id, isWanted := uint32(in.UintMax(math.MaxUint32)), false
+		var root []byte // the highest among the consumer's publications
 		for range in.Len() {
 			// Since the change, the publication may have been renamed, or dropped and created again.
-			publication, name := in.Uint(), in.Bytes()
-			isWanted = isWanted || slices.ContainsFunc(s.publications, func(o *schema.Object) bool { return uint64(o.ID) == publication || o.Name == string(name) })
+			publication := in.Uint()
+			name, via, _ := bytes.Cut(in.Bytes(), []byte{0})
+			if slices.ContainsFunc(s.publications, func(o *schema.Object) bool { return uint64(o.ID) == publication || o.Name == string(name) }) {
+				if isWanted = true; bytes.Compare(via, root) > 0 {
+					root = via
+				}
+			}
 		}
 		if messages := wire.ReadList(in, in.Bytes); isOwn && isWanted && len(messages) > 0 && in.Err() == nil {
+			if root != nil {
+				if id, messages, err = renameRelation(messages, root); err != nil {
+					return err
+				}
+			}
 			tables = binary.BigEndian.AppendUint32(tables, id)
 			if err := s.introduce(r, id, messages); err != nil {
 				return err
 			}
 		}
 	}
-	switch truncation := in.UintMax(4); {
+	switch kind := in.UintMax(kindImmediate); {
 	case in.Err() != nil:
 		return ErrCorrupt
-	case tables == nil:
+	case kind >= kindTransactional && isOwn && s.WantsMessages:
+		return s.sendMessage(r, kind == kindTransactional, in.Rest())
+	case kind >= kindTransactional || tables == nil:
 		return nil
-	case truncation > 0:
-		head := append(binary.BigEndian.AppendUint32([]byte{'T'}, uint32(len(tables)/4)), byte(truncation-1))
+	case kind > 0:
+		head := append(binary.BigEndian.AppendUint32([]byte{'T'}, uint32(len(tables)/4)), byte(kind-1))
 		return s.send(r.Last, append(head, tables...))
 	}
-	return s.sendRows(r.Last, in.Rest(), s.described[binary.BigEndian.Uint32(tables)].restyled)
+	return s.sendRows(r.Last, in.Rest(), binary.BigEndian.Uint32(tables))
+}
+
+// begin sends the Begin message of a record's transaction, unless that has happened.
+func (s *Stream) begin(r *feed.Record) error {
+	if s.hasBegun {
+		return nil
+	}
+	s.hasBegun, s.message = true, binary.BigEndian.AppendUint64(append(s.message[:0], 'B'), uint64(r.End-1))
+	s.message = binary.BigEndian.AppendUint32(AppendTime(s.message, feed.TimeOf(r.End)), XID(r.End))
+	return s.send(r.Begin, s.message)
 }
 
 // introduce sends what has to precede a change of a table.
-func (s *Stream) introduce(r *feed.Record, id uint32, messages [][]byte) (err error) {
-	if !s.hasBegun {
-		s.hasBegun, s.message = true, binary.BigEndian.AppendUint64(append(s.message[:0], 'B'), uint64(r.End-1))
-		s.message = binary.BigEndian.AppendUint32(AppendTime(s.message, feed.TimeOf(r.End)), XID(r.End))
-		err = s.send(r.Begin, s.message)
-	}
+func (s *Stream) introduce(r *feed.Record, id uint32, messages [][]byte) error {
+	err := s.begin(r)
 	if relation := messages[len(messages)-1]; s.described[id].relation != string(relation) {
 		if len(s.described) == maxDescribed {
 			clear(s.described)
@@ -144,8 +167,9 @@ func (s *Stream) introduce(r *feed.Record, id uint32, messages [][]byte) (err er
 	return err
 }
 
-// sendRows sends the messages of a record, the last of which has a position.
-func (s *Stream) sendRows(position schema.Timestamp, rows []byte, restyled []types.Type) (err error) {
+// sendRows sends the messages of a record as those of a table. The last of them has the position.
+func (s *Stream) sendRows(position schema.Timestamp, rows []byte, table uint32) (err error) {
+	restyled := s.described[table].restyled
 	for rest := rows; len(rest) > 0; position-- {
 		if len(rest) < 4 || int(binary.BigEndian.Uint32(rest)) > len(rest)-4 {
 			return ErrCorrupt
@@ -156,6 +180,10 @@ func (s *Stream) sendRows(position schema.Timestamp, rows []byte, restyled []typ
 		end := 4 + binary.BigEndian.Uint32(rows)
 		position++
 		message := rows[4:end]
+		if len(message) >= relationHeadLen && binary.BigEndian.Uint32(message[1:]) != table { // a partition's row, sent via its root
+			message = slices.Clone(message)
+			binary.BigEndian.PutUint32(message[1:], table)
+		}
 		if restyled != nil {
 			if message, err = s.style.restyle(s.message[:0], message, restyled); err != nil {
 				return err

@@ -131,7 +131,13 @@ func (c *cursor) nextBatch() (err error) {
 	}
 	c.batch, err = c.Next()
 	if c.past != nil && c.batch != nil && err == nil {
-		c.batch, err = c.past.add(c.batch)
+		var kept *vector.Batch
+		if kept, err = c.past.add(c.batch); c.past.isOptional && (err != nil || c.past.bytes > maxOptionalPast) {
+			memory := c.past.memory
+			c.past = nil
+			return memory.Set(0)
+		}
+		c.batch = kept
 	}
 	return err
 }

@@ -57,8 +57,9 @@ func (s *Session) declare(ctx context.Context, p *portal, st *ast.Declare, keeps
 	}
 	drain := func(e *statement.Execution) error {
 		c := opened.attach(e)
-		if c.columns = e.Plan.Columns(); st.Scroll || st.Hold {
-			c.past = &past{memory: c.ResultMemory("cursor")}
+		isImplicit := !st.Scroll && !st.NoScroll && e.Plan.Locks == ""
+		if c.columns = e.Plan.Columns(); st.Scroll || st.Hold || isImplicit {
+			c.past = &past{memory: c.ResultMemory("cursor"), isImplicit: isImplicit, isOptional: isImplicit && !st.Hold}
 		}
 		if !c.IsOnDemand() && (e.Plan.Locks != "" || e.Plan.Routines || s.runner.Routines.InCall()) {
 			return c.keepAll(ctx)
@@ -313,7 +314,7 @@ func (f fetching) ahead(count int64) (rows int64, err error) {
 // back gives the rows before the one that the cursor is on, the nearest first.
 func (f fetching) back(count int64) (rows int64, err error) {
 	c := f.cursor
-	if !f.scroll {
+	if !f.canGoBack() {
 		return 0, forwardOnly()
 	}
 	if !c.begun || count <= 0 {
@@ -347,12 +348,16 @@ func (f fetching) rewind() error {
 	if !c.begun && !c.atEnd {
 		return nil
 	}
-	if !f.scroll {
+	if !f.canGoBack() {
 		return forwardOnly()
 	}
 	c.begun, c.atEnd = false, false
 	c.place(0)
 	return nil
+}
+
+func (f fetching) canGoBack() bool {
+	return f.scroll || f.cursor.past != nil && f.cursor.past.isImplicit
 }
 
 func forwardOnly() error {
@@ -371,6 +376,7 @@ func (c *cursor) keepAll(ctx context.Context) (err error) {
 			}
 		}
 	}
+	c.past.isOptional = false
 	row, begun, atEnd := c.row, c.begun, c.atEnd
 	if _, err := (fetching{cursor: c}).ahead(math.MaxInt64); err != nil {
 		return err

@@ -15,7 +15,14 @@ type past struct {
 	before  int64   // rows that the cursor had given when it began to keep them
 	bytes   int64
 	memory  *op.Account
+	// isImplicit means that the cursor has neither SCROLL nor NO SCROLL, and goes back as long as it has its rows.
+	// isOptional means that it keeps them for nothing else, and so gives them up instead of failing.
+	isImplicit, isOptional bool
 }
+
+// maxOptionalPast bounds the rows that a cursor keeps without being asked to. Programs use plain cursors to read
+// results that do not fit in memory.
+const maxOptionalPast = 8 << 20
 
 // rows returns how many rows there are up to the last that is kept.
 func (p *past) rows() int64 {

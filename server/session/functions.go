@@ -65,6 +65,8 @@ func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (v
 		return func(q *op.Context, args []vector.Datum) (vector.Datum, error) {
 			return vector.StringDatum(""), f.s.slots.Set(sig.Name)(q, args, nil)
 		}
+	case sig != nil && sig.Name == "pg_logical_emit_message":
+		return f.s.slots.EmitMessage
 	case sig != nil && sig.Name == "pg_notify":
 		return f.s.pgNotify
 	case sig != nil && sig.Name == "pg_notification_queue_usage":

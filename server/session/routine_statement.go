@@ -49,7 +49,7 @@ func (r *routineStatement) OpenCursor(f *udf.Frame, vars udf.Variables, name str
 			name, r.s.unnamed = free, n
 		}
 	}
-	return name, frameRunner{f, r.s}.declare(r.statement, &ast.Declare{Name: name, Scroll: scroll}, vars)
+	return name, frameRunner{f, r.s}.declare(r.statement, &ast.Declare{Name: name, Scroll: scroll, NoScroll: !scroll}, vars)
 }
 
 // takeVariables gives a portal the parameters of st's plan, if a function runs st.

@@ -2,8 +2,10 @@ package settings
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/dejaq/fasti/kv/feed"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // clientSettings are parameters that clients and the scripts of pg_dump set,
@@ -19,6 +21,17 @@ func clientSettings() []Definition {
 	shown := func(name, value, describe string) Definition {
 		return Definition{Name: name, Default: value, Fixed: true, Description: describe}
 	}
+	// Fasti writes English, with a decimal point. Only the currency symbol of en_US differs from that of C.
+	locale := func(name, describe string) Definition {
+		return Definition{Name: name, Default: "C.UTF-8", Description: describe, check: func(text string) (string, error) {
+			language, _, _ := strings.Cut(text, ".")
+			isEnglish := language == "en_US" && name != "lc_monetary" || strings.HasPrefix(language, "en_") && name == "lc_messages"
+			if language != "" && language != "C" && language != "POSIX" && !isEnglish {
+				return "", sqlerr.NotSupported("setting parameter %q to %q", name, text)
+			}
+			return text, nil
+		}}
+	}
 	return []Definition{
 		shown("archive_mode", "off", "Allows archiving of WAL files using archive_command."),
 		shown("archive_timeout", "0", "Sets the amount of time to wait before forcing a switch to the next WAL file."),
@@ -30,13 +43,14 @@ func clientSettings() []Definition {
 		either("check_function_bodies", "on", "Check routine bodies during CREATE FUNCTION and CREATE PROCEDURE."),
 		one("default_table_access_method", "heap", "Sets the default table access method for new tables."),
 		either("default_transaction_deferrable", "off", "Sets the default deferrable status of new transactions."),
+		one("default_with_oids", "off", "WITH OIDS is no longer supported; this can only be false."),
 		either("escape_string_warning", "on", "Warn about backslash escapes in ordinary string literals."),
 		shown("hot_standby", "on", "Allows connections and queries during recovery."),
 		either("jit", "off", "Allow JIT compilation."),
-		shown("lc_messages", "C.UTF-8", "Sets the language in which messages are displayed."),
-		shown("lc_monetary", "C.UTF-8", "Sets the locale for formatting monetary amounts."),
-		shown("lc_numeric", "C.UTF-8", "Sets the locale for formatting numbers."),
-		shown("lc_time", "C.UTF-8", "Sets the locale for formatting date and time values."),
+		locale("lc_messages", "Sets the language in which messages are displayed."),
+		locale("lc_monetary", "Sets the locale for formatting monetary amounts."),
+		locale("lc_numeric", "Sets the locale for formatting numbers."),
+		locale("lc_time", "Sets the locale for formatting date and time values."),
 		shown("max_function_args", "100", "Shows the maximum number of function arguments."),
 		shown("max_index_keys", "32", "Shows the maximum number of index keys."),
 		shown("max_prepared_transactions", "0", "Sets the maximum number of simultaneously prepared transactions."),

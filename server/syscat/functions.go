@@ -19,6 +19,9 @@ func functionNamed(name string) code {
 	if f := lsnFunction(name); f != nil {
 		return f
 	}
+	if f := lengthFunction(name); f != nil {
+		return f
+	}
 	if f := transactionFunction(name); f != nil {
 		return f
 	}

@@ -1,9 +1,11 @@
 package syscat
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bind"
@@ -196,6 +198,23 @@ func lengths(oid uint32, mod int) []any {
 		}
 	}
 	return v
+}
+
+// lengthFunction returns the code of the function of information_schema for one of lengthColumns, or nil.
+func lengthFunction(name string) code {
+	i := slices.Index([]string{
+		"_pg_char_max_length", "_pg_char_octet_length", "_pg_numeric_precision", "_pg_numeric_precision_radix", "_pg_numeric_scale",
+		"_pg_datetime_precision", "_pg_interval_type",
+	}, name)
+	if i < 0 {
+		return nil
+	}
+	return func(c *call) (vector.Datum, error) {
+		if length := lengths(c.oid(0), int(c.number(1)))[i]; length != nil {
+			return c.result(fmt.Sprint(length))
+		}
+		return vector.NullDatum, nil
+	}
 }
 
 // dataType is the data_type of a type: its name, ARRAY or USER-DEFINED.

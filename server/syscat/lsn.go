@@ -19,10 +19,10 @@ func lsnFunction(name string) code {
 			now, _, err := c.oracle.Now(c.q.Go, 1)
 			return value.LSNDatum(now), err
 		}
-	case "pg_walfile_name": // for the first timeline and files of 16 MiB
+	case "pg_walfile_name":
 		return func(c *call) (vector.Datum, error) {
 			n, err := c.lsn(0)
-			return vector.StringDatum(fmt.Sprintf("%08X%08X%08X", 1, n>>32, n>>24&0xff)), err
+			return vector.StringDatum(walFileName(n)), err
 		}
 	case "pg_lsn":
 		return func(c *call) (vector.Datum, error) {
@@ -33,6 +33,11 @@ func lsnFunction(name string) code {
 		return (*call).computeWithLSN
 	}
 	return nil
+}
+
+// walFileName names the file of a position, for the first timeline and files of 16 MiB.
+func walFileName(position uint64) string {
+	return fmt.Sprintf("%08X%08X%08X", 1, position>>32, position>>24&0xff)
 }
 
 // lsn reads an argument. Earlier releases had text in the place of pg_lsn, so their functions still take that.

@@ -172,6 +172,9 @@ func (r *Reader) sequencePersistence(o *schema.Object) string {
 	if t := r.view.TableByID(schema.TableID(o.Sequence.OwnerTable)); t != nil && o.Sequence.Identity {
 		return tablePersistence(t)
 	}
+	if o.Sequence.IsUnlogged && !schema.TemporaryNamespace(o.Namespace) {
+		return "u"
+	}
 	return persistence(o.Namespace)
 }
 
@@ -333,7 +336,7 @@ func (r *Reader) attributeRows(e *emitter) error {
 	}
 	for _, o := range r.view.Objects(schema.ViewObject) {
 		for i, c := range o.View.Columns {
-			add(uint32(o.ID), column{number: i + 1, name: c.Name, typ: c.Type, acl: c.ACL, collation: c.Collation})
+			add(uint32(o.ID), column{number: i + 1, name: c.Name, typ: c.Type, hasDefault: c.Default != "", acl: c.ACL, collation: c.Collation})
 		}
 	}
 	for _, o := range r.compositeTypes() {
@@ -373,6 +376,13 @@ func defaultText(r *Reader, c *schema.Column) string {
 }
 
 func (r *Reader) defaultRows(e *emitter) error {
+	for _, o := range r.view.Objects(schema.ViewObject) {
+		for i, c := range o.View.Columns {
+			if c.Default != "" {
+				e.add(derived(uint32(o.ID), partDefault, i+1), uint32(o.ID), i+1, c.Default)
+			}
+		}
+	}
 	for _, t := range r.userTables() {
 		for _, c := range t.Columns {
 			if d := defaultText(r, &c); d != "" {

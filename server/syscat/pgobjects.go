@@ -1,6 +1,7 @@
 package syscat
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -163,6 +164,7 @@ func (r *Reader) descriptionRows(e *emitter) error {
 			add(id, relations, int(c.ID), c.Comment)
 		}
 		add(derived(id, partConstraint, 0), constraints, 0, t.KeyComment)
+		add(derived(id, partKeyIndex, 0), relations, 0, t.KeyIndexComment)
 		for _, p := range t.RowSecurity.Policies {
 			add(rowPolicyOID(t, &p), r.catalogOID("pg_policy"), 0, p.Comment)
 		}
@@ -225,12 +227,26 @@ func sequenceType(name string) uint32 {
 	return map[string]uint32{"smallint": 21, "integer": 23, "bigint": 20}[name]
 }
 
-// ruleRows has the rule that PostgreSQL keeps for each view; a tree is the SQL.
+// ruleRows has the rule that PostgreSQL keeps for each view.
 func (r *Reader) ruleRows(e *emitter) error {
 	for _, o := range bind.StoredQueries(r.view) {
-		e.add(derived(uint32(o.ID), partRule, 0), "_RETURN", uint32(o.ID), "1", "O", true, "<>", o.View.Text)
+		e.add(derived(uint32(o.ID), partRule, 0), "_RETURN", uint32(o.ID), "1", "O", true, "<>", r.ruleTree(o))
 	}
 	return nil
+}
+
+// ruleTree returns as much of PostgreSQL's node tree as says where the columns of a view come from. PostgREST turns
+// the tree into JSON by replacing text, and so finds the foreign keys of views.
+func (r *Reader) ruleTree(o *schema.Object) string {
+	var entries []string
+	for i, source := range bind.ViewSources(r.storedOptions(), o) {
+		entries = append(entries, fmt.Sprintf("{TARGETENTRY :resno %d :resorigtbl %d :resorigcol %d :resjunk false}", i+1, source.Relation, source.Column))
+	}
+	list := "<>"
+	if entries != nil {
+		list = "(" + strings.Join(entries, " ") + ")"
+	}
+	return "({QUERY :commandType 1 :targetList " + list + " :stmt_len 0})"
 }
 
 // dependRows has what clients look for: which sequence belongs to which column,

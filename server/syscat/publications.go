@@ -22,7 +22,7 @@ func publicationSources() map[string]source {
 	return map[string]source{
 		"pg_publication": each(func(_ *Reader, e *emitter, o *schema.Object) {
 			has := func(op schema.Operations) bool { return o.Publication.Operations&op != 0 }
-			e.add(uint32(o.ID), o.Name, owner(o.Owner), o.Publication.AllTables, has(schema.OpInsert), has(schema.OpUpdate), has(schema.OpDelete), has(schema.OpTruncate), false)
+			e.add(uint32(o.ID), o.Name, owner(o.Owner), o.Publication.AllTables, has(schema.OpInsert), has(schema.OpUpdate), has(schema.OpDelete), has(schema.OpTruncate), o.Publication.IsViaRoot)
 		}),
 		"pg_publication_rel": each(func(r *Reader, e *emitter, o *schema.Object) {
 			for _, t := range r.view.Tables() {
@@ -50,9 +50,12 @@ func publicationSources() map[string]source {
 	}
 }
 
-// publishedTables returns the tables whose rows a publication sends.
+// publishedTables returns the tables under whose names a publication sends rows.
 func (r *Reader) publishedTables(o *schema.Object) []*schema.Table {
-	return slices.DeleteFunc(r.userTables(), func(t *schema.Table) bool { return t.Partitioning != nil || t.Feed.Find(o) < 0 })
+	return slices.DeleteFunc(r.userTables(), func(t *schema.Table) bool {
+		i := t.Feed.Find(o)
+		return i < 0 || t.Feed.Publications[i].Root.Height > 0 || t.Partitioning != nil && !o.Publication.IsViaRoot
+	})
 }
 
 // tablesOfPublication is pg_get_publication_tables.

@@ -2,10 +2,12 @@ package syscat
 
 import (
 	"hash/fnv"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/feed"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/function"
@@ -28,6 +30,8 @@ func (r *Reader) Set(id function.ID) func(*op.Context, []vector.Datum, func([]ve
 		return r.tablesOfPublication
 	case "pg_control_system":
 		return r.controlSystem
+	case "pg_control_checkpoint":
+		return r.controlCheckpoint
 	case "pg_control_recovery": // as on a PostgreSQL that is no standby
 		return func(_ *op.Context, _ []vector.Datum, add func([]vector.Datum) error) error {
 			start := value.LSNDatum(uint64(0))
@@ -182,6 +186,20 @@ func keywords(_ *op.Context, _ []vector.Datum, add func([]vector.Datum) error) e
 func (r *Reader) controlSystem(_ *op.Context, _ []vector.Datum, add func([]vector.Datum) error) error {
 	const controlVersion, catalogVersion = 1300, 202209061
 	return add([]vector.Datum{number(controlVersion), number(catalogVersion), number(r.SystemID()), timestamp(r.started)})
+}
+
+// controlCheckpoint is pg_control_checkpoint, from which consumers of feeds read the timeline. Every commit is
+// durable, so the checkpoint is the present. The counters of PostgreSQL's transactions and OIDs are 0.
+func (r *Reader) controlCheckpoint(q *op.Context, _ []vector.Datum, add func([]vector.Datum) error) error {
+	const counters = 10
+	now, _, err := r.oracle.Now(q.Go, 1)
+	if err != nil {
+		return err
+	}
+	position, timeline := value.LSNDatum(now), vector.IntDatum(1)
+	row := []vector.Datum{position, position, vector.StringDatum(walFileName(uint64(now))), timeline, timeline, vector.BoolDatum(true), vector.StringDatum("0:0")}
+	row = append(row, slices.Repeat([]vector.Datum{vector.IntDatum(0)}, counters)...)
+	return add(append(row, timestamp(feed.TimeOf(now))))
 }
 
 // SystemID identifies the cluster to clients.

@@ -227,6 +227,15 @@ pg_current_wal_lsn() pg_lsn v
 pg_current_wal_flush_lsn() pg_lsn v
 pg_current_wal_insert_lsn() pg_lsn v
 pg_drop_replication_slot(name) void v
+pg_logical_emit_message(bool,text,text) pg_lsn v
+pg_logical_emit_message(bool,text,bytea) pg_lsn v
+_pg_char_max_length(oid,int4) int4
+_pg_char_octet_length(oid,int4) int4
+_pg_numeric_precision(oid,int4) int4
+_pg_numeric_precision_radix(oid,int4) int4
+_pg_numeric_scale(oid,int4) int4
+_pg_datetime_precision(oid,int4) int4
+_pg_interval_type(oid,int4) text
 pg_lsn(text) pg_lsn s
 -(pg_lsn,pg_lsn) numeric
 -(pg_lsn,numeric) pg_lsn
@@ -334,6 +343,10 @@ pg_config() name:text,setting:text s
 pg_show_all_settings() name:text,setting:text,unit:text,category:text,short_desc:text,extra_desc:text,context:text,vartype:text,source:text,min_val:text,max_val:text,enumvals:_text,boot_val:text,reset_val:text,sourcefile:text,sourceline:int4,pending_restart:bool s
 pg_control_system() pg_control_version:int4,catalog_version_no:int4,system_identifier:int8,pg_control_last_modified:timestamptz v
 pg_control_recovery() min_recovery_end_lsn:pg_lsn,min_recovery_end_timeline:int4,backup_start_lsn:pg_lsn,backup_end_lsn:pg_lsn,end_of_backup_record_required:bool v
+pg_control_checkpoint() checkpoint_lsn:pg_lsn,redo_lsn:pg_lsn,redo_wal_file:text,timeline_id:int4,prev_timeline_id:int4,full_page_writes:bool,next_xid:text,next_oid:oid,next_multixact_id:xid,next_multi_offset:xid,oldest_xid:xid,oldest_xid_dbid:oid,oldest_active_xid:xid,oldest_multi_xid:xid,oldest_multi_dbid:oid,oldest_commit_ts_xid:xid,newest_commit_ts_xid:xid,checkpoint_time:timestamptz v
+pg_copy_logical_replication_slot(name,name) slot_name:name,lsn:pg_lsn v
+pg_copy_logical_replication_slot(name,name,bool) slot_name:name,lsn:pg_lsn v
+pg_copy_logical_replication_slot(name,name,bool,name) slot_name:name,lsn:pg_lsn v
 pg_get_publication_tables(text) relid:oid,attrs:_int2,qual:text s
 pg_create_logical_replication_slot(name,name,bool,bool) slot_name:name,lsn:pg_lsn v
 pg_create_physical_replication_slot(name,bool,bool) slot_name:name,lsn:pg_lsn v

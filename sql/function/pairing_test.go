@@ -63,7 +63,7 @@ ORDER BY 1`
 var reasons = []struct{ why, pattern string }{
 	{"Files of the server: rows are not in files that SQL could name.", `^pg_(ls|read|filenode|tablespace)_`},
 	{"Write-ahead log, backup and standbys: Raft has their place, and nobody steers it from SQL.", `^pg_(backup|control|create_restore_point|promote|switch_wal|wal)`},
-	{"Logical decoding as text, and its messages: a change feed has only rows, in the binary format of pgoutput.", `^pg_logical_(emit_message|slot_(get|peek)_changes)`},
+	{"Logical decoding as text: a change feed has only the binary format of pgoutput.", `^pg_logical_slot_(get|peek)_changes`},
 	{"Not implemented: a log position from a number, and the part of a tsquery that an index can search.", `^(pg_lsn|querytree)\(`},
 	{
 		"Numbers, snapshots and commit times of transactions: a commit has a timestamp, and AS OF SYSTEM TIME reads as of one.",

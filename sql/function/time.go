@@ -88,6 +88,9 @@ time_bucket(int8,int8,int8) int8
 const namedArguments = `
 pg_terminate_backend(int4,int8) pid timeout=0
 pg_create_logical_replication_slot(name,name,bool,bool) slot_name plugin temporary=false twophase=false
+pg_copy_logical_replication_slot(name,name) src_slot_name dst_slot_name
+pg_copy_logical_replication_slot(name,name,bool) src_slot_name dst_slot_name temporary
+pg_copy_logical_replication_slot(name,name,bool,name) src_slot_name dst_slot_name temporary plugin
 pg_create_physical_replication_slot(name,bool,bool) slot_name immediately_reserve=false temporary=false
 pg_replication_slot_advance(name,pg_lsn) slot_name upto_lsn
 schedule_backups(text,interval,interval,timestamptz,text,interval) place schedule_interval keep initial_start=NULL timezone=NULL thin_after=NULL

@@ -164,7 +164,7 @@ func (p *parser) dropIndex(pos int) ast.Stmt {
 	return d
 }
 
-// renameIndex reads ALTER INDEX … RENAME TO, SET TABLESPACE and ATTACH PARTITION; nil for its other forms.
+// renameIndex reads ALTER INDEX … RENAME TO, SET TABLESPACE, SET STATISTICS and ATTACH PARTITION; nil for its other forms.
 func (p *parser) renameIndex(pos int) ast.Stmt {
 	r := &ast.RenameIndex{Pos: pos}
 	if p.IsWord(lex.KwAll) {
@@ -177,6 +177,21 @@ func (p *parser) renameIndex(pos int) ast.Stmt {
 	}
 	if p.AcceptWord(lex.KwSet, lex.KwTablespace) {
 		p.tablespace()
+		r.Source = p.source(pos)
+		return r
+	}
+	if p.AcceptWord(lex.KwAlter) {
+		if p.AcceptWord(lex.KwColumn); p.Is(lex.Integer) {
+			p.number()
+		} else {
+			p.ColID()
+		}
+		if !p.AcceptWord(lex.KwSet, lex.KwStatistics) {
+			return nil
+		}
+		if !p.AcceptWord(lex.KwDefault) {
+			p.number()
+		}
 		r.Source = p.source(pos)
 		return r
 	}

@@ -2,6 +2,8 @@ package replication
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -20,6 +22,8 @@ func (s *Session) Set(name string) func(*op.Context, []vector.Datum, func([]vect
 	switch name {
 	case "pg_create_logical_replication_slot":
 		run = s.createByFunction
+	case "pg_copy_logical_replication_slot":
+		run = s.copySlot
 	case "pg_drop_replication_slot":
 		run = func(c *call) error { return s.drop(c.q.Go, &c.Command, c.role) }
 	case "pg_replication_slot_advance":
@@ -65,6 +69,50 @@ func (s *Session) createByFunction(c *call) error {
 	return c.addPosition(s.create(c.q.Go, &c.Command, s.engine.Feeds.Now))
 }
 
+// copySlot makes a slot at the position of another, which a consumer may be using.
+func (s *Session) copySlot(c *call) error {
+	source, err := s.findCopyable(c.q.Go, c.slot)
+	if err != nil {
+		return err
+	}
+	c.slot, c.plugin, c.isTemporary = strings.Clone(c.args[1].S), "pgoutput", source.IsTemporary
+	if len(c.args) > 2 {
+		c.isTemporary = c.args[2].I != 0
+	}
+	if len(c.args) > 3 {
+		c.plugin = c.args[3].S
+	}
+	if _, err := s.create(c.q.Go, &c.Command, func(context.Context) (schema.Timestamp, error) { return source.Position, nil }); err != nil {
+		return slotError(c.slot, err)
+	}
+	// Until the copy was stored, only the source kept the records. It may have moved meanwhile, and freed some.
+	if source, err = s.findCopyable(c.q.Go, source.Name); err == nil {
+		err = s.withSlot(c.q.Go, &c.Command, false, func(h *feed.Handle) error { return h.Confirm(c.q.Go, source.Position) })
+	}
+	if err != nil {
+		return errors.Join(slotError(c.slot, err), s.drop(context.WithoutCancel(c.q.Go), &c.Command, c.role))
+	}
+	return c.addPosition(source.Position, nil)
+}
+
+// findCopyable returns a valid slot of the session's database, without taking it.
+func (s *Session) findCopyable(ctx context.Context, name string) (feed.Slot, error) {
+	slots, err := s.engine.Feeds.List(ctx)
+	i := slices.IndexFunc(slots, func(slot feed.Slot) bool { return slot.Name == name })
+	switch {
+	case err != nil:
+	case i < 0:
+		err = feed.ErrNoSlot
+	case slots[i].LostBecause != "":
+		err = &feed.LostError{Because: slots[i].LostBecause}
+	case slots[i].Database != s.backend.DatabaseID:
+		err = sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "replication slot \"%s\" was not created in this database", name)
+	default:
+		return slots[i], nil
+	}
+	return feed.Slot{}, slotError(name, err)
+}
+
 // upTo returns the position in a call's second argument, but no future one.
 func (s *Session) upTo(c *call) (schema.Timestamp, error) {
 	now, err := s.engine.Feeds.Now(c.q.Go)
@@ -100,7 +148,11 @@ func (s *Session) listChanges(c *call) error {
 	var rows int64
 	output, _, err := s.openOutput(options, func(position schema.Timestamp, message []byte) error {
 		rows++
-		return c.add([]vector.Datum{value.LSNDatum(cmp.Or(position, current.Begin)), vector.IntDatum(int64(pgoutput.XID(current.End))), vector.StringDatum(string(message))})
+		xid := pgoutput.XID(current.End)
+		if len(message) > 1 && message[0] == 'M' && message[1] == 0 { // it belongs to no transaction
+			xid = 0
+		}
+		return c.add([]vector.Datum{value.LSNDatum(cmp.Or(position, current.Begin)), vector.IntDatum(int64(xid)), vector.StringDatum(string(message))})
 	})
 	end, failure := s.upTo(c)
 	if err = cmp.Or(err, failure); err != nil {

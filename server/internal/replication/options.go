@@ -21,7 +21,7 @@ func publicationsOf(options map[string]string) (names []string, err error) {
 	for _, name := range slices.Sorted(maps.Keys(options)) {
 		switch text := options[name]; {
 		case name == "proto_version", name == "publication_names":
-		// No change has an origin, and there are no logical messages or unfinished transactions to send.
+		// No change has an origin, and there are no unfinished transactions to send.
 		case name == "origin" && (text == "any" || text == "none"), name == "streaming" && text == "parallel":
 		case name == "streaming", name == "messages":
 			_, err = boolOption(name, text)

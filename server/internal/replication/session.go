@@ -43,12 +43,14 @@ type Session struct {
 
 // runner is the part of statement.Runner that this package uses.
 type runner interface {
+	CurrentTxn() *txn.Txn
 	DetachedContext(limit time.Duration) (context.Context, context.CancelFunc)
 	KeepsSnapshot() bool
 	SetTransaction(ctx context.Context, st *ast.SetTransaction) error
 	Status() statement.Status
 	SyncCatalog(ctx context.Context) error
 	Translate(err error) error
+	Txn() *txn.Txn
 	View() *catalog.View
 }
 
@@ -171,5 +173,7 @@ func (s *Session) openOutput(options map[string]string, send pgoutput.Send) (*pg
 	style := pgoutput.Style{Settings: &s.vars.Values().Format, UserType: func(oid uint32) (types.Type, bool) {
 		return s.engine.Catalog.View().In(s.backend.DatabaseID).TypeByOID(oid)
 	}}
-	return pgoutput.NewStream(s.backend.DatabaseID, publications, style, send), names, err
+	output := pgoutput.NewStream(s.backend.DatabaseID, publications, style, send)
+	output.WantsMessages, _ = value.ParseBool(cmp.Or(options["messages"], "false")) // publicationsOf has checked it
+	return output, names, err
 }

@@ -15,6 +15,10 @@ import (
 
 // writable refuses a statement that changes something where that cannot be.
 func (r *Runner) writable(plan *Plan) error {
+	if (plan.Writes || plan.Locks != "") && r.IsReadOnly() && r.writesOnlyTemporary(plan) {
+		r.tx.wrote = true
+		return nil
+	}
 	if plan.Locks != "" && !plan.Writes && r.IsReadOnly() {
 		return sqlerr.New(sqlerr.ReadOnlySQLTransaction, "cannot execute %s in a read-only transaction", plan.Locks)
 	}
@@ -22,6 +26,23 @@ func (r *Runner) writable(plan *Plan) error {
 		return nil
 	}
 	return r.BeginWrite(plan.Tag)
+}
+
+// writesOnlyTemporary reports whether all rows that a plan changes or locks are those of temporary tables, which a
+// read-only transaction may write. One that reads the past cannot write at all.
+func (r *Runner) writesOnlyTemporary(plan *Plan) (found bool) {
+	if plan.DDL || plan.Calls || plan.AsOf != nil || !r.tx.asOf.IsZero() {
+		return false
+	}
+	for _, a := range plan.Access {
+		// A sequence is checked by each call, and a view by the access to its table.
+		if t := r.View().TableByID(schema.TableID(a.Relation)); t != nil && writesRows(a) {
+			if found = schema.TemporaryNamespace(t.Namespace); !found {
+				return false
+			}
+		}
+	}
+	return found
 }
 
 // checkNestedDDL refuses DDL that a function must not run, or that the suspended statements do not allow.
