@@ -320,6 +320,9 @@ func testDamage(t *testing.T, p pair) {
 
 	require.Contains(t, p.migrate(t, 1, "--abort"), "stop the other fasti migrate first")
 	f.stop(t)
+	unreachable := p
+	unreachable.target.dsn = "host=" + t.TempDir()
+	require.Contains(t, unreachable.migrate(t, 1, "--follow"), "keeps WAL for the replication slot fasti_migrate_")
 	require.Contains(t, p.migrate(t, 0, "--abort"), "removed the replication slot")
 	p.requireNoTraces(t)
 	p.source.run(t, "DELETE FROM accounts WHERE id = 7")
@@ -412,7 +415,7 @@ func testEncodingAndWayBack(t *testing.T, p pair) {
 }
 
 // TestFollowNeedsLogicalLog checks the advice for a source with unfit settings, and the refusal of
-// hypertables. A table stands in for the catalog of TimescaleDB.
+// tiered chunks. A table stands in for the catalog of TimescaleDB.
 func TestFollowNeedsLogicalLog(t *testing.T) {
 	postgres := fastitest.StartPostgres(t, "-c", "max_replication_slots=1", "-c", "synchronous_standby_names=*", "-c", "synchronous_commit=local")
 	p := newPair(t, postgres, fastitest.Start(t, "--in-memory"), "plain")
@@ -420,7 +423,8 @@ func TestFollowNeedsLogicalLog(t *testing.T) {
 	for _, setting := range []string{"wal_level", "max_replication_slots", "synchronous_standby_names"} {
 		require.Regexp(t, "cannot follow: .*"+setting, out)
 	}
-	p.source.run(t, `CREATE SCHEMA _timescaledb_catalog;
+	p.source.run(t, `CREATE FOREIGN DATA WRAPPER tiers; CREATE SERVER cold FOREIGN DATA WRAPPER tiers;
+		CREATE TABLE cpu (n int); CREATE FOREIGN TABLE tiered () INHERITS (cpu) SERVER cold; CREATE SCHEMA _timescaledb_catalog;
 		CREATE TABLE _timescaledb_catalog.hypertable AS SELECT 1 AS id, 'public' AS schema_name, 'cpu' AS table_name`)
 	require.Contains(t, p.migrate(t, 1, "--follow"), "the hypertable public.cpu cannot be followed")
 }

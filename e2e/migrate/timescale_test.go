@@ -16,13 +16,13 @@ import (
 )
 
 // timescale starts a node, and returns a function that creates a database on it and on TimescaleDB.
-func timescale(t *testing.T) (newDatabases func() pair) {
+func timescale(t *testing.T, flags ...string) (newDatabases func() pair) {
 	t.Helper()
 	server := os.Getenv("TEST_TIMESCALEDB")
 	if server == "" {
 		t.Skip("TEST_TIMESCALEDB names no server")
 	}
-	fasti := fastitest.Start(t, "--data", t.TempDir())
+	fasti := fastitest.Start(t, append(flags, "--data", t.TempDir())...)
 	return func() pair {
 		name := "migrate_" + strings.ToLower(rand.Text())
 		admin := open(t, server)
@@ -116,7 +116,7 @@ func TestTimescaleMissesRows(t *testing.T) {
 	cmd.Stdout = &out
 	require.NoError(t, cmd.Start())
 	p.awaitGate(t)
-	p.source.run(t, `SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'SET LOCAL lock_timeout%';
+	p.source.run(t, `SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'SELECT id FROM _timescaledb_catalog.chunk%';
 		SELECT compress_chunk(c) FROM show_chunks('usage') c`)
 	p.target.run(t, "SELECT pg_advisory_unlock(1)")
 	require.Error(t, cmd.Wait())

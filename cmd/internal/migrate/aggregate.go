@@ -101,6 +101,19 @@ func (p *planner) invalidationsQuery(ctx context.Context, a *aggregate) string {
 	return strings.Join(logs, " UNION ALL ")
 }
 
+// copyHistories copies the buckets that checkDerivedRows has found to be expired.
+func (m *migration) copyHistories(ctx context.Context) error {
+	for _, a := range m.plan.aggregates {
+		if a.history.refusal != "" {
+			continue
+		}
+		if err := m.workers[0].inSavepoint(ctx, func() error { return m.copyHistory(ctx, a) }); err != nil {
+			return fmt.Errorf("failed to copy the %s: %w", a.history.label, err)
+		}
+	}
+	return nil
+}
+
 // copyHistory copies the expired buckets, and compares them with what the target's view then shows.
 func (m *migration) copyHistory(ctx context.Context, a *aggregate) error {
 	w := m.workers[0]

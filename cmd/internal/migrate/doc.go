@@ -25,5 +25,6 @@
 //   - Every other table is stale. Its changes are ignored, and the next round copies it.
 //   - A table becomes stale when the stream cannot vouch for it: the slot is lost, DDL may have changed
 //     its rows, a change does not fit the target's rows, or its checksum differs.
+//   - A hypertable is followed or stale for each range of time, as chunks.go explains.
 //   - A table is published only while that cannot make a write on the source fail.
 package migrate

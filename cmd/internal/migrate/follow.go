@@ -41,6 +41,9 @@ type follower struct {
 func follow(ctx context.Context, o Options, source *pgconn.Config) error {
 	f := &follower{Options: o, source: source, noted: map[string]bool{}}
 	err := f.retry(ctx)
+	if err != nil && !f.hasConnected {
+		f.slot = findSlots(ctx, source)
+	}
 	if f.slot != "" {
 		fmt.Fprintf(f.Report, "note: the source keeps WAL for the replication slot %s until you run fasti migrate --finish or --abort\n", f.slot)
 	}
@@ -137,7 +140,7 @@ func (f *follower) finish(ctx context.Context) error {
 		if err := r.settle(ctx, scope{includesUnlogged: true}); err != nil {
 			return err
 		}
-		if r.applied.Load() > 0 || r.hasCopiedPublished || !maps.Equal(copied, r.unpublished) {
+		if r.applied.Load() > 0 || r.hasFoundChanges || !maps.Equal(copied, r.unpublished) {
 			return errors.New("the source is still changing; stop its writers, and run fasti migrate --finish again")
 		}
 		if err := r.checkDerivedRows(ctx); err != nil {
@@ -145,6 +148,12 @@ func (f *follower) finish(ctx context.Context) error {
 		}
 		if err := r.reportPlan(); err != nil {
 			return err
+		}
+		if err := r.copyHistories(ctx); err != nil {
+			return err
+		}
+		if r.differs {
+			return errors.New("the expired buckets differ from the source's, so the migration is not finished")
 		}
 		if err := r.fillOthers(ctx); err != nil {
 			return err
@@ -191,7 +200,8 @@ func (r *round) complete(ctx context.Context, hasComparedAll bool) error {
 // isTransient reports whether a new round may succeed without the user's help.
 func isTransient(err error) bool {
 	if stale, ok := errors.AsType[*staleError](err); ok {
-		return stale.isExpected
+		// Compression takes rows out of a chunk in silence, and a later update inserts them again.
+		return stale.isExpected || stale.table.isChunk()
 	}
 	if errors.Is(err, errStream) { // unless the source cannot print a value, or has taken our privileges
 		return !hasState(err, "22", "42501")

@@ -241,13 +241,8 @@ func (m *migration) copyAndVerify(ctx context.Context) error {
 	if err := m.apply(ctx, afterRows); err != nil {
 		return err
 	}
-	for _, a := range m.plan.aggregates {
-		if a.history.refusal != "" {
-			continue
-		}
-		if err := m.workers[0].inSavepoint(ctx, func() error { return m.copyHistory(ctx, a) }); err != nil {
-			return fmt.Errorf("failed to copy the %s: %w", a.history.label, err)
-		}
+	if err := m.copyHistories(ctx); err != nil {
+		return err
 	}
 	if err := m.fillOthers(ctx); err != nil {
 		return err

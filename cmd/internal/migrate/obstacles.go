@@ -22,10 +22,11 @@ func checkFollowable(ctx context.Context, source connection) error {
 	if rows[0][1] != "t" {
 		return nil
 	}
-	name, err := source.value(ctx, "SELECT format('%I.%I', schema_name, table_name) FROM _timescaledb_catalog.hypertable ORDER BY id LIMIT 1")
+	// The rows of a tiered chunk have no versions that would show a change.
+	name, err := source.value(ctx, "SELECT parent.oid::regclass"+fromChunks+" WHERE c.relam <> (SELECT oid FROM pg_am WHERE amname = 'heap') LIMIT 1")
 	if name != "" {
-		return fmt.Errorf("the hypertable %s cannot be followed, because TimescaleDB's compression and retention change rows "+
-			"without telling a subscriber; stop the writers, and migrate without --follow", name)
+		return fmt.Errorf("the hypertable %s cannot be followed, because it has tiered chunks or chunks with another access method than heap; "+
+			"stop the writers, and migrate without --follow", name)
 	}
 	return err
 }

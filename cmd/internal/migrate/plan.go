@@ -79,8 +79,8 @@ func readPlan(ctx context.Context, w *worker, j *journal, entries []entry, piece
 	if err := p.addAccess(ctx, w.target); err != nil {
 		return nil, err
 	}
-	hasTimescale := len(p.query(ctx, "SELECT 1 FROM pg_extension WHERE extname = 'timescaledb'")) > 0
-	if hasTimescale {
+	isTimescale, err := hasTimescale(ctx, p.source)
+	if p.err = cmp.Or(p.err, err); isTimescale {
 		if err := p.checkChunksAreReadable(ctx); err != nil {
 			return nil, err
 		}
@@ -97,7 +97,7 @@ func readPlan(ctx context.Context, w *worker, j *journal, entries []entry, piece
 	if err := p.noteOtherStems(ctx, w.target); err != nil {
 		return nil, err
 	}
-	if hasTimescale {
+	if isTimescale {
 		p.addHypertables(ctx)
 		p.addAggregates(ctx)
 		p.addJobs(ctx)

@@ -15,7 +15,7 @@ import (
 // A sourceTable is a table of the source that stores rows.
 type sourceTable struct {
 	name string
-	// label is that of its step.
+	// label is that of its step, or of its hypertable's step.
 	label string
 	// estimatedRows comes from the source's statistics.
 	estimatedRows                    int64
@@ -26,6 +26,8 @@ type sourceTable struct {
 	hasIdentity bool
 	// hasVirtual means that it has a virtual generated column, which REPLICA IDENTITY FULL cannot publish.
 	hasVirtual bool
+	// A hypertable stores no rows itself, so only its chunks are published.
+	isHypertable, isChunk bool
 	// definition is that of a followedTable, if it was asked for.
 	definition string
 }
@@ -35,17 +37,32 @@ func (t sourceTable) canPublish() bool { return t.hasIdentity && t.isOwned && !t
 // sourceTablesQuery finds the key by which the target looks rows up: the replica identity's index, or
 // the primary key if whole rows are sent. A deferrable key is not unique within a transaction, and
 // the stream may lack generated columns, so those keys do not count.
-const sourceTablesQuery = `SELECT c.oid, quote_ident(nspname) || '.' || quote_ident(relname), 'table ' || nspname || '.' || relname, greatest(reltuples, 0)::int8,
-	relpersistence = 'u', pg_has_role(relowner, 'USAGE'), member.oid IS NOT NULL, row_security_active(c.oid),
-	CASE relreplident WHEN 'f' THEN NOT has_virtual ELSE key IS NOT NULL END, has_virtual, %s
+const sourceTablesQuery = `SELECT c.oid, quote_ident(nspname) || '.' || quote_ident(relname), coalesce(part.label, 'table ' || nspname || '.' || relname),
+	greatest(reltuples, 0)::int8, relpersistence = 'u', pg_has_role(relowner, 'USAGE'), member.oid IS NOT NULL, row_security_active(c.oid),
+	CASE relreplident WHEN 'f' THEN NOT has_virtual ELSE key IS NOT NULL END, has_virtual, %s, part.is_chunk
 FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
 	LEFT JOIN pg_publication p ON pubname = %s LEFT JOIN pg_publication_rel member ON (prpubid, prrelid) = (p.oid, c.oid)
+	LEFT JOIN (%s) part (oid, label, is_chunk) ON part.oid = c.oid
 	LEFT JOIN LATERAL (SELECT key FROM pg_index, LATERAL (SELECT (indkey::int2[])[0:indnkeyatts - 1]) k (key)
 		WHERE indrelid = c.oid AND indisvalid AND indimmediate AND CASE relreplident WHEN 'i' THEN indisreplident WHEN 'n' THEN false ELSE indisprimary END
 			AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (key) AND attgenerated <> '')) k ON true,
 	LATERAL (SELECT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND attgenerated = 'v')) v (has_virtual)
-WHERE relkind = 'r' AND relpersistence <> 't' AND c.oid >= 16384 AND nspname !~ '^(information_schema|` + timescaleSchemas + `)$'
+WHERE relkind = 'r' AND relpersistence <> 't' AND c.oid >= 16384 AND (part.is_chunk OR nspname !~ '^(information_schema|` + timescaleSchemas + `)$')
 	AND NOT EXISTS (SELECT FROM pg_depend WHERE (classid, objid, deptype) = (c.tableoid, c.oid, 'e'))`
+
+// hypertablePartsQuery lists the users' hypertables and their chunks, and noPartsQuery replaces it without TimescaleDB.
+const (
+	hypertablePartsQuery = `SELECT part.oid, 'table ' || nspname || '.' || relname, part.oid <> root.oid
+		FROM _timescaledb_catalog.hypertable JOIN pg_namespace n ON nspname = schema_name JOIN pg_class root ON (relnamespace, relname) = (n.oid, table_name),
+			LATERAL (SELECT root.oid UNION ALL SELECT inhrelid FROM pg_inherits WHERE inhparent = root.oid) part (oid)
+		WHERE nspname !~ '^` + timescaleSchemas + `$'`
+	noPartsQuery = "SELECT 0::oid, '', false"
+)
+
+func hasTimescale(ctx context.Context, source connection) (bool, error) {
+	found, err := source.value(ctx, "SELECT 1 FROM pg_extension WHERE extname = 'timescaledb'")
+	return found != "", err
+}
 
 // definitionQuery describes a table as JSON. Its Version changes with whatever can change rows behind
 // the stream's back: a time outside the publication, a change of that, or an altered column. For
@@ -63,7 +80,13 @@ func readSourceTables(ctx context.Context, source connection, publication string
 	if withDefinitions {
 		definition = definitionQuery
 	}
-	rows, err := source.query(ctx, fmt.Sprintf(sourceTablesQuery, definition, literal(publication)))
+	parts := noPartsQuery
+	if found, err := hasTimescale(ctx, source); err != nil {
+		return nil, err
+	} else if found {
+		parts = hypertablePartsQuery
+	}
+	rows, err := source.query(ctx, fmt.Sprintf(sourceTablesQuery, definition, literal(publication), parts))
 	tables := map[uint32]sourceTable{}
 	for _, row := range rows {
 		oid, oidErr := strconv.ParseUint(row[0], 10, 32)
@@ -72,6 +95,7 @@ func readSourceTables(ctx context.Context, source connection, publication string
 		tables[uint32(oid)] = sourceTable{
 			name: row[1], label: row[2], estimatedRows: estimate, isUnlogged: row[4] == "t", isOwned: row[5] == "t", isPublished: row[6] == "t",
 			hidesRows: row[7] == "t", hasIdentity: row[8] == "t", hasVirtual: row[9] == "t", definition: row[10],
+			isHypertable: row[11] == "f", isChunk: row[11] == "t",
 		}
 	}
 	if err != nil {
@@ -112,12 +136,13 @@ func (r *round) publish(ctx context.Context) error {
 	isRefused := r.journal.refusedLabels()
 	for oid, t := range tables {
 		switch {
-		case t.isPublished || isRefused[t.label]:
+		case t.isPublished || isRefused[t.label] || t.isHypertable && t.canPublish():
 		case t.canPublish():
 			// A table that has been dropped meanwhile is missing from the snapshot too.
 			if err := r.publishTable(ctx, oid, t.name); err != nil && !hasState(err, "42P01") {
 				return fmt.Errorf("failed to publish %s: %w", t.name, err)
 			}
+		case t.isChunk: // the note names its hypertable
 		case t.isUnlogged:
 			r.printOnce("note: %s is unlogged, so only --finish copies it", t.name)
 		default:
@@ -133,7 +158,9 @@ func (r *round) publishTable(ctx context.Context, oid uint32, name string) error
 	err := r.control.exec(ctx, "BEGIN; ALTER PUBLICATION "+identifier(r.state.slot)+" ADD TABLE ONLY "+name)
 	var rows [][]string
 	if err == nil { // the table may have lost its key before we got the lock
-		rows, err = r.control.query(ctx, fmt.Sprintf(sourceTablesQuery+" AND c.oid = %d", "NULL", literal(r.state.slot), oid))
+		// Listing the table as a chunk keeps it in the result if it is in one of TimescaleDB's schemas.
+		asChunk := fmt.Sprintf("SELECT %d::oid, '', true", oid)
+		rows, err = r.control.query(ctx, fmt.Sprintf(sourceTablesQuery+" AND c.oid = %d", "NULL", literal(r.state.slot), asChunk, oid))
 	}
 	if err == nil && len(rows) == 1 && rows[0][6] == "t" && rows[0][8] == "t" {
 		return r.control.exec(ctx, "COMMIT")

@@ -2,8 +2,10 @@ package migrate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 )
 
 // reconcile compares the rows that earlier runs have copied with the new snapshot, and removes
@@ -130,8 +132,25 @@ func (m *migration) discard(ctx context.Context, t *table, stale []*piece) error
 // deleteSpan halves a range of time until its rows fit into the limits of a transaction.
 func deleteSpan(ctx context.Context, target connection, t *table, s span) error {
 	err := target.exec(ctx, ignoreForeignKeys+"DELETE"+t.rowsIn(s))
+	if !hasState(err, "53", "54") {
+		return err
+	}
 	middle := s.from/2 + s.to/2
-	if !hasState(err, "53", "54") || middle <= s.from || middle >= s.to || !t.time.canPrint(middle) {
+	// An open range has no useful middle, so it is cut at its first or last row.
+	if s.from == noStart || s.to == noEnd {
+		edge := "pg_catalog.max(" + t.time.name + ")"
+		if s.from == noStart {
+			edge = "pg_catalog.min(" + t.time.name + ")"
+		}
+		text, edgeErr := target.value(ctx, "SELECT "+t.time.number(edge)+t.rowsIn(s))
+		if edgeErr == nil {
+			middle, edgeErr = strconv.ParseInt(text, 10, 64)
+		}
+		if edgeErr != nil {
+			return errors.Join(err, edgeErr)
+		}
+	}
+	if middle <= s.from || middle >= s.to || !t.time.canPrint(middle) {
 		return err
 	}
 	if err := deleteSpan(ctx, target, t, span{s.from, middle}); err != nil {

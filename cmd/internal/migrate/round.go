@@ -28,9 +28,10 @@ type round struct {
 	stopWatching func()
 
 	// settle sets these. unpublished has the checksums of the copied tables that no stream covers.
-	snapshotTime                    time.Time
-	unpublished                     map[uint32]checksum
-	hasCopiedPublished, hasLostSlot bool
+	// hasFoundChanges means that a published table or a hypertable was stale.
+	snapshotTime                 time.Time
+	unpublished                  map[uint32]checksum
+	hasFoundChanges, hasLostSlot bool
 
 	isComplete bool
 }
@@ -47,7 +48,11 @@ type staleError struct {
 }
 
 func (e *staleError) Error() string {
-	return fmt.Sprintf("failed to apply the changes of %s: %v; the next attempt copies that table again", e.table.Name, e.cause)
+	part := "that table"
+	if e.table.isChunk() {
+		part = "that time range"
+	}
+	return fmt.Sprintf("failed to apply the changes of %s: %v; the next attempt copies %s again", e.table.Name, e.cause, part)
 }
 
 func (e *staleError) Unwrap() error { return e.cause }
@@ -133,13 +138,13 @@ func (r *round) start(ctx context.Context) error {
 	return r.journal.create(ctx, r.plan, createFollowState(newSlotName()))
 }
 
-// noteOutdatedViews warns of the materialized views that --finish would refuse. While writers run,
-// they differ from their queries most of the time, so that is no reason to stop.
+// noteOutdatedViews warns of the materialized views and buckets that --finish would refuse. While
+// writers run, they differ from their queries most of the time, so that is no reason to stop.
 func (r *round) noteOutdatedViews(ctx context.Context) error {
 	n := len(r.plan.steps)
-	err := r.checkMaterializedViews(ctx)
+	err := r.checkDerivedRows(ctx)
 	for _, s := range r.plan.steps[n:] {
-		r.printOnce("note: --finish will need --skip-unsupported or a refresh on the source for the %s", s.label)
+		r.printOnce("note: --finish would refuse the %s: %s", s.label, s.refusal)
 	}
 	r.plan.steps = r.plan.steps[:n]
 	return err
@@ -175,20 +180,35 @@ func (r *round) settle(ctx context.Context, s scope) error {
 	if err != nil {
 		return err
 	}
+	isLeftOut := func(t *table) bool {
+		return t.step.refusal != "" || sourceTables[t.oid].isUnlogged && !s.includesUnlogged
+	}
+	hypertables := slices.DeleteFunc(slices.Clone(r.plan.tables), func(t *table) bool { return !t.isHypertable || isLeftOut(t) })
+	if err := r.readRanges(ctx, hypertables, sourceTables); err != nil {
+		return err
+	}
+	if err := r.unfollowChangedRanges(ctx, hypertables, sourceTables); err != nil {
+		return err
+	}
 	if err := r.stream(ctx, r.snapshotLSN, time.Time{}); err != nil {
 		return err
 	}
 	if err := r.apply(ctx, beforeRows); err != nil {
 		return err
 	}
+	// The target may have refused a new table just now.
+	hypertables, unread, err := r.copyStaleRanges(ctx, slices.DeleteFunc(hypertables, isLeftOut), s.comparesAll)
+	if err != nil {
+		return err
+	}
 	var stale, followed []*table
 	for _, t := range r.plan.tables {
 		switch f := r.state.tables[t.oid]; {
-		case t.step.refusal != "" || sourceTables[t.oid].isUnlogged && !s.includesUnlogged:
+		case t.isHypertable || isLeftOut(t):
 		case f == nil:
 			stale = append(stale, t)
 		case s.comparesAll || f.compared == 0:
-			followed = append(followed, t)
+			followed, unread = append(followed, t), append(unread, t.pieces...)
 		}
 	}
 	if err := r.copyStale(ctx, stale, sourceTables); err != nil {
@@ -197,7 +217,7 @@ func (r *round) settle(ctx context.Context, s scope) error {
 	if err := r.apply(ctx, afterRows); err != nil {
 		return err
 	}
-	return r.compareTables(ctx, stale, followed)
+	return r.compareTables(ctx, slices.Concat(stale, followed, hypertables), unread)
 }
 
 // catchUp applies a long backlog before the round locks the source's tables against DDL.
@@ -218,14 +238,14 @@ func (r *round) catchUp(ctx context.Context) error {
 }
 
 // unfollowChanged makes the tables stale whose rows may have changed without a word in the stream.
-// It returns the tables that the connection sees.
+// It returns the tables that the connection sees. Chunks are left to unfollowChangedRanges.
 func (r *round) unfollowChanged(ctx context.Context, source connection) (map[uint32]sourceTable, error) {
 	tables, err := readSourceTables(ctx, source, r.state.slot, true)
 	if err != nil {
 		return nil, err
 	}
 	for oid, t := range r.state.tables {
-		if tables[oid].definition != t.definition {
+		if !t.isChunk() && (tables[oid].definition != t.definition || tables[oid].isHypertable) {
 			r.printf("note: the source has altered %s, so its changes are no longer applied", t.Name)
 			if err := r.state.unfollow(ctx, oid); err != nil {
 				return nil, err
@@ -253,12 +273,16 @@ func (r *round) copyStale(ctx context.Context, tables []*table, sourceTables map
 		if err := r.copyPiece(ctx, w, p); err != nil || remaining[p.table].Add(-1) > 0 || !t.isPublished {
 			return err
 		}
-		return r.state.follow(ctx, w.target, p.table.oid, t.definition)
+		entry, err := newFollowedTable(p.table.oid, t.definition)
+		if err != nil {
+			return err
+		}
+		return r.state.follow(ctx, w.target, entry)
 	})
 	r.unpublished = map[uint32]checksum{}
 	for _, t := range tables {
 		if sourceTables[t.oid].isPublished {
-			r.hasCopiedPublished = true
+			r.hasFoundChanges = true
 		} else {
 			r.unpublished[t.oid] = t.copied()
 		}
@@ -266,16 +290,13 @@ func (r *round) copyStale(ctx context.Context, tables []*table, sourceTables map
 	return err
 }
 
-// compareTables verifies the tables that this round has copied, and those that the stream has kept current.
-func (r *round) compareTables(ctx context.Context, copied, followed []*table) error {
-	if r.plan.tables = slices.Concat(copied, followed); len(r.plan.tables) == 0 {
+// compareTables verifies tables. unread lists their pieces that the stream has kept current, whose
+// checksums no copy has computed.
+func (r *round) compareTables(ctx context.Context, tables []*table, unread []*piece) error {
+	if r.plan.tables = tables; len(tables) == 0 {
 		return nil
 	}
-	var pieces []*piece
-	for _, t := range followed {
-		pieces = append(pieces, t.pieces...)
-	}
-	err := r.eachPiece(ctx, "reading", pieces, func(ctx context.Context, w *worker, p *piece) error {
+	err := r.eachPiece(ctx, "reading", unread, func(ctx context.Context, w *worker, p *piece) error {
 		return w.readPiece(ctx, p, func(line []byte) error {
 			p.copied.addRow(line)
 			return nil

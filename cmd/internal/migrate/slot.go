@@ -161,6 +161,18 @@ func listSlots(ctx context.Context, source connection) (names []string, err erro
 	return names, err
 }
 
+// findSlots names the slots of earlier runs for a command that cannot read its journal. It returns ""
+// if the source cannot be reached either.
+func findSlots(ctx context.Context, config *pgconn.Config) string {
+	source, err := connect(ctx, config, sourceSettings)
+	defer source.close(ctx)
+	if err != nil {
+		return ""
+	}
+	names, _ := listSlots(ctx, source) // the caller reports its own error
+	return strings.Join(names, ", ")
+}
+
 // abort removes what --follow has created on the source. It does not need the target, which may be gone.
 func abort(ctx context.Context, config *pgconn.Config, report io.Writer) error {
 	source, err := connect(ctx, config, controlSettings)

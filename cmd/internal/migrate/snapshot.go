@@ -22,8 +22,8 @@ const maxSnapshotAttempts = 10
 // then queues behind that statement, and the source cannot see this as a deadlock. So a failed
 // attempt releases all locks, which lets the statement finish.
 func (m *migration) takeSnapshot(ctx context.Context) ([]entry, error) {
-	extension, err := m.workers[0].source.value(ctx, "SELECT 1 FROM pg_extension WHERE extname = 'timescaledb'")
-	if err == nil && extension != "" {
+	needsGuard, err := hasTimescale(ctx, m.workers[0].source)
+	if needsGuard {
 		m.guard, err = connect(ctx, m.source, sourceSettings)
 	}
 	if err != nil {
@@ -111,7 +111,28 @@ func (m *migration) lockAndExport(ctx context.Context, patience time.Duration) (
 		}
 	}
 	// Writers may have created chunks between the first locks and the snapshot.
-	return snapshot, m.lockChunks(ctx, "", patience)
+	if err := m.lockChunks(ctx, "", patience); err != nil {
+		return "", err
+	}
+	return snapshot, m.checkChunkStatuses(ctx)
+}
+
+// checkChunkStatuses fails if TimescaleDB has compressed rows between the snapshot and the guard's
+// locks, because a query at the snapshot would miss them. In a status, 1 means that the chunk has
+// compressed rows, and 8 that it has other rows too.
+func (m *migration) checkChunkStatuses(ctx context.Context) error {
+	if m.guard.PgConn == nil {
+		return nil
+	}
+	ids, err := m.workers[0].source.value(ctx, "SELECT array_agg(id) FROM _timescaledb_catalog.chunk WHERE status & 9 <> 1")
+	if err != nil || ids == "" {
+		return err
+	}
+	id, err := m.guard.value(ctx, "SELECT id FROM _timescaledb_catalog.chunk WHERE status & 9 = 1 AND id = ANY ("+literal(ids)+") LIMIT 1")
+	if id != "" {
+		return fmt.Errorf("%w: chunk %s", errTableReplaced, id)
+	}
+	return err
 }
 
 // lockChunks runs begin on the guard, and then locks all chunks in ROW SHARE mode.

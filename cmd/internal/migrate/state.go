@@ -45,11 +45,17 @@ type followedTable struct {
 	// Columns lists all but the generated ones, and Generated the names of those.
 	Columns   []column
 	Generated []string
+	// Signature is set for a chunk, whose Name is that of its hypertable. IgnoresStream means that the
+	// chunk's rows stay as they were copied, and that its signature changes if the source's rows do.
+	Signature     string `json:",omitempty"`
+	IgnoresStream bool   `json:",omitempty"`
 
 	// key has the indexes of the columns that identify a row. Without a unique key, those are all columns.
 	key      []int
 	isUnique bool
 }
+
+func (t *followedTable) isChunk() bool { return t.Signature != "" }
 
 type column struct {
 	Name, TypeName string
@@ -135,29 +141,44 @@ func markOutdated(name string) string {
 	return fmt.Sprintf("DELETE FROM fasti_migration.batches WHERE relation = %[1]s; INSERT INTO fasti_migration.batches VALUES (%[1]s, 0, 0, 0, -1, 0);", literal(name))
 }
 
-// follow records that a table has been copied at the stored position.
-func (s *followState) follow(ctx context.Context, target connection, oid uint32, definition string) error {
-	t, err := newFollowedTable(oid, definition)
-	if err != nil {
-		return err
+// follow records that a table, or all chunks of a time range, have been copied at the stored position.
+func (s *followState) follow(ctx context.Context, target connection, tables ...*followedTable) error {
+	var sql strings.Builder
+	for _, t := range tables {
+		if !t.isChunk() { // a stale range is emptied in any case
+			sql.WriteString(markOutdated(t.Name))
+		}
+		fmt.Fprintf(&sql, "INSERT INTO fasti_migration.followed VALUES (%d, %s, 0);", t.oid, literal(t.definition))
 	}
-	err = retryConflicts(func() error {
-		return target.exec(ctx, markOutdated(t.Name)+fmt.Sprintf("INSERT INTO fasti_migration.followed VALUES (%d, %s, 0)", oid, literal(definition)))
-	})
-	if err != nil {
+	if err := retryConflicts(func() error { return target.exec(ctx, sql.String()) }); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.tables[oid] = t
+	for _, t := range tables {
+		s.tables[t.oid] = t
+	}
 	return nil
 }
 
-func (s *followState) unfollow(ctx context.Context, oid uint32) error {
+func (s *followState) unfollow(ctx context.Context, oids ...uint32) error {
+	if len(oids) == 0 {
+		return nil
+	}
 	s.mu.Lock()
-	delete(s.tables, oid)
+	for _, oid := range oids {
+		delete(s.tables, oid)
+	}
 	s.mu.Unlock()
-	return s.journal.target.exec(ctx, fmt.Sprint("DELETE FROM fasti_migration.followed WHERE relation = ", oid))
+	return s.journal.target.exec(ctx, "DELETE FROM fasti_migration.followed"+whereRelationIn(oids))
+}
+
+func whereRelationIn(oids []uint32) string {
+	var texts []string
+	for _, oid := range oids {
+		texts = append(texts, fmt.Sprint(oid))
+	}
+	return " WHERE relation = ANY ('{" + strings.Join(texts, ",") + "}'::int8[])"
 }
 
 // reset makes all tables stale, and forgets the position.
@@ -177,17 +198,22 @@ func (s *followState) isFollowed(oid uint32) bool {
 // recordComparison stores which tables are equal at the stored position. The others become stale, so
 // that no later command can finish the migration with them.
 func (s *followState) recordComparison(ctx context.Context, tables []*table) error {
-	var equal []string
+	var equal []uint32
 	for _, t := range tables {
+		oids := t.followedOIDs()
 		if !t.isEqual {
-			if err := cmp.Or(s.journal.target.exec(ctx, markOutdated(t.name)), s.unfollow(ctx, t.oid)); err != nil {
+			if err := cmp.Or(s.journal.target.exec(ctx, markOutdated(t.name)), s.unfollow(ctx, oids...)); err != nil {
 				return err
 			}
-		} else if f := s.tables[t.oid]; f != nil {
-			f.compared, equal = s.position.lsn, append(equal, fmt.Sprint(t.oid))
+			continue
+		}
+		for _, oid := range oids {
+			if f := s.tables[oid]; f != nil {
+				f.compared, equal = s.position.lsn, append(equal, oid)
+			}
 		}
 	}
-	return s.journal.target.exec(ctx, fmt.Sprintf("UPDATE fasti_migration.followed SET compared = %d WHERE relation = ANY ('{%s}'::int8[])", s.position.lsn, strings.Join(equal, ",")))
+	return s.journal.target.exec(ctx, fmt.Sprintf("UPDATE fasti_migration.followed SET compared = %d", s.position.lsn)+whereRelationIn(equal))
 }
 
 // describe says how far the followed tables have come, and how far all of them have been compared.

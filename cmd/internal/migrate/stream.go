@@ -261,7 +261,7 @@ func (in *receiver) handle(message pglogrepl.Message, size int) error {
 // describe checks that the stream's table is still the one that was copied.
 func (in *receiver) describe(message *pglogrepl.RelationMessage) error {
 	t := in.tables[message.RelationID]
-	if in.relations[message.RelationID] = nil; t == nil {
+	if in.relations[message.RelationID] = nil; t == nil || t.IgnoresStream {
 		return nil
 	}
 	r := &relation{table: t, width: len(message.Columns)}
@@ -291,6 +291,10 @@ func (in *receiver) add(oid uint32, kind pglogrepl.MessageType, before, after *p
 	}
 	in.current.changes++
 	if r == nil || in.current.lsn == in.start.lsn && in.current.changes <= in.start.changes {
+		return nil
+	}
+	// Truncating the target's table would remove the rows of other chunks. The next settle sees the chunk's new file.
+	if kind == pglogrepl.MessageTypeTruncate && r.table.isChunk() {
 		return nil
 	}
 	c := change{table: r.table, kind: kind, end: in.current}

@@ -25,6 +25,11 @@ type table struct {
 	// the pieces: they read each heap whole, and decompress nothing.
 	counts     []string
 	storedRows atomic.Int64
+	// chunks is set for a hypertable, and a settle groups them into ranges.
+	chunks []*chunk
+	ranges []*timeRange
+	// extent follows the name in the verification's report if the pieces are only a part of the table.
+	extent string
 	// isEqual means that the verification has found no difference.
 	isEqual bool
 }
@@ -61,6 +66,17 @@ func (t *table) copied() (sum checksum) {
 		sum.add(p.copied)
 	}
 	return sum
+}
+
+// followedOIDs returns the OIDs under which the journal of a following migration has the table's pieces.
+func (t *table) followedOIDs() (oids []uint32) {
+	if !t.isHypertable {
+		return []uint32{t.oid}
+	}
+	for _, c := range t.chunks {
+		oids = append(oids, c.oid)
+	}
+	return oids
 }
 
 // rowsIn returns the FROM and WHERE clauses for a span.
@@ -129,6 +145,14 @@ func newTimeColumn(name, typeName string) *timeColumn {
 func (c *timeColumn) canPrint(n int64) bool {
 	year := time.UnixMicro(n).UTC().Year()
 	return n != noStart && n != noEnd && (c.layout == "" || year >= 1 && year <= 9999)
+}
+
+// number returns SQL that converts a value of the column into a bound.
+func (c *timeColumn) number(value string) string {
+	if c.layout == "" {
+		return value
+	}
+	return "(extract(epoch FROM " + value + ") * 1000000)::int8"
 }
 
 func (c *timeColumn) literal(n int64) string {

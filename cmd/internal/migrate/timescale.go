@@ -107,7 +107,7 @@ func (p *planner) addHypertables(ctx context.Context) {
 			follow(t, "integer_now function of", fmt.Sprintf("SELECT pg_catalog.set_integer_now_func(%s, %s)", literal(t.name), literal(row[6])), row[7])
 		}
 	}
-	p.addChunkCounts(ctx, tables)
+	p.addChunks(ctx, tables)
 	for _, row := range p.query(ctx, `SELECT to_regclass(format('%I.%I', hypertable_schema, hypertable_name))::oid,
 			string_agg(quote_ident(attname), ', ' ORDER BY segmentby_column_index) FILTER (WHERE segmentby_column_index IS NOT NULL),
 			string_agg(quote_ident(attname), ', ' ORDER BY orderby_column_index) FILTER (WHERE orderby_column_index IS NOT NULL)
@@ -120,25 +120,26 @@ func (p *planner) addHypertables(ctx context.Context) {
 	}
 }
 
-// addChunkCounts counts the rows of hypertables where they are stored. With ONLY, a query of a chunk
+// addChunks lists the chunks, and counts their rows where they are stored. With ONLY, a query of a chunk
 // returns just its uncompressed rows. The others are in a second table, in batches that know their sizes.
-func (p *planner) addChunkCounts(ctx context.Context, tables map[*step]*table) {
+func (p *planner) addChunks(ctx context.Context, tables map[*step]*table) {
 	// Older versions list that table as another chunk, and newer ones name it in the chunk's settings.
 	batches := `SELECT to_regclass(format('%I.%I', k.schema_name, k.table_name)), format('%I.%I', b.schema_name, b.table_name)
 		FROM _timescaledb_catalog.chunk k JOIN _timescaledb_catalog.chunk b ON b.id = k.compressed_chunk_id`
 	if p.hasCatalogColumn(ctx, "compression_settings", "compress_relid") {
 		batches = "SELECT relid, compress_relid FROM _timescaledb_catalog.compression_settings"
 	}
-	for _, row := range p.query(ctx, "SELECT parent.oid, c.oid::regclass, batches.name"+fromChunks+`
+	for _, row := range p.query(ctx, "SELECT parent.oid, c.oid::regclass, batches.name, c.oid, c.relfilenode"+fromChunks+`
 		LEFT JOIN (`+batches+`) batches (chunk, name) ON batches.chunk = c.oid AND c.relam = (SELECT oid FROM pg_am WHERE amname = 'heap')`) {
 		t := tables[p.objects[relationClass+row[0]]]
 		if t == nil {
 			continue
 		}
-		t.counts = append(t.counts, "SELECT count(*) FROM ONLY "+row[1])
+		c := &chunk{oid: uint32(p.integer(row[3])), file: row[4], heaps: []string{row[1]}, counts: []string{"SELECT count(*) FROM ONLY " + row[1]}}
 		if row[2] != "" {
-			t.counts = append(t.counts, "SELECT coalesce(sum(_ts_meta_count), 0) FROM ONLY "+row[2])
+			c.heaps, c.counts = append(c.heaps, row[2]), append(c.counts, "SELECT coalesce(sum(_ts_meta_count), 0) FROM ONLY "+row[2])
 		}
+		t.chunks, t.counts = append(t.chunks, c), append(t.counts, c.counts...)
 	}
 }
 

@@ -40,10 +40,10 @@ func (m *migration) verifyTables(ctx context.Context) error {
 			inTarget.add(reads[0].copied)
 		}
 		if stored := t.storedRows.Load(); stored != inSource.rows {
-			m.printf("DIFFERENT: %s: the source stores %d rows, but its queries have returned %d; the target has %s", t.name, stored, inSource.rows, &inTarget)
+			m.printf("DIFFERENT: %s: the source stores %d rows, but its queries have returned %d; the target has %s", t.name+t.extent, stored, inSource.rows, &inTarget)
 			m.differs = true
 		} else {
-			m.compare(t.name, inSource, inTarget)
+			m.compare(t.name+t.extent, inSource, inTarget)
 			t.isEqual = inSource == inTarget
 		}
 	}

@@ -50,7 +50,7 @@ func (r *round) watch(ctx context.Context) (stop func()) {
 func (r *round) printStatus(ctx context.Context, source connection, tables map[uint32]sourceTable, isRefused map[string]bool) error {
 	var staleTables, staleRows int64
 	for oid, t := range tables {
-		if !isRefused[t.label] && (!t.isPublished || !r.state.isFollowed(oid)) {
+		if !isRefused[t.label] && !t.isHypertable && (!t.isPublished && !t.isChunk || !r.state.isFollowed(oid)) {
 			staleTables, staleRows = staleTables+1, staleRows+t.estimatedRows
 		}
 	}
