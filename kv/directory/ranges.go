@@ -35,6 +35,8 @@ type loadedRange struct {
 	floor    schema.Timestamp
 	// isUsed says that the range has been read since the last tick.
 	isUsed atomic.Bool
+	// isFull says that an extension was refused, and that no entry has left the range since.
+	isFull atomic.Bool
 }
 
 // rangeDemand finds out which ranges the readers of a shard want. It is safe for concurrent use.
@@ -73,7 +75,9 @@ func (s *Shard) loadedUpTo(x *Range, q *Query) []byte {
 		}
 	case s.complete || s.removed:
 	case i > 0 && bytes.Equal(s.ranges[i-1].to, from):
-		s.wantRange(from)
+		if !s.ranges[i-1].isFull.Load() { // each request takes the lock that commits need
+			s.wantRange(from)
+		}
 	case !x.IsResumed:
 		hash := hashKey(from)
 		if s.demand.starts[hash%uint64(len(s.demand.starts))].Swap(uint32(hash>>32)) == uint32(hash>>32) {
@@ -132,6 +136,7 @@ func (s *Shard) beginRangeLoad(from []byte) (l *rangeLoad, to []byte, count int)
 	count = int(d.opts.Limit / rangeShare / rangeEntryBytes / (d.ranges.Load() + 1))
 	if i > 0 && bytes.Equal(s.ranges[i-1].to, from) {
 		if count = min(max(count, minRangeLoad), maxRangeLoad); s.hasLiveEntries(s.ranges[i-1], maxLoadsPerRange*count) {
+			s.ranges[i-1].isFull.Store(true)
 			return nil, nil, 0
 		}
 	} else if count = min(count, minRangeLoad); count < minRangeLoad && d.ranges.Load() > 0 {
@@ -209,6 +214,9 @@ func (s *Shard) noteDeleted(key []byte) {
 	if l := s.rangeLoad; l != nil && l.has(key) {
 		l.deleted[string(key)] = true
 	}
+	if i, isInside := s.rangeAfter(key); isInside {
+		s.ranges[i].isFull.Store(false)
+	}
 }
 
 func (l *rangeLoad) has(key []byte) bool {
@@ -223,6 +231,7 @@ func (s *Shard) noteEvicted(key []byte) {
 	}
 	if i, isInside := s.rangeAfter(key); isInside {
 		s.ranges[i].to = bytes.Clone(key)
+		s.ranges[i].isFull.Store(false)
 		s.dropRanges(func(r *loadedRange) bool { return bytes.Equal(r.from, r.to) })
 	}
 }
