@@ -15,7 +15,7 @@ const (
 	maxShards = 4096
 	// A shard that no scan has read for keepFor is forgotten. After yieldAfter, it makes room for others.
 	keepFor, yieldAfter = 15 * time.Minute, time.Minute
-	// brokenPatience is how many times as long a shard waits after a write has made runs useless.
+	// brokenPatience is how many times as long a shard waits after it has lost runs.
 	brokenPatience = 10
 )
 
@@ -179,7 +179,7 @@ func (c *Cache) truncate(e *entry, n int) {
 	e.runs = slices.Clone(e.runs[:n])
 }
 
-// makeRoom removes the least recently used shards, of those that have been unused for at least idle,
+// makeRoom removes runs of the least recently used shards, of those that have been unused for at least idle,
 // until so many more bytes fit. It reports whether they do; mu is held.
 func (c *Cache) makeRoom(more int64, idle time.Duration) bool {
 	for c.share.Bytes()+more > c.share.Limit() {
@@ -193,7 +193,13 @@ func (c *Cache) makeRoom(more int64, idle time.Duration) bool {
 		if oldest == nil || time.Since(oldest.usedAt) < idle {
 			return false
 		}
-		c.remove(oldestKey)
+		if time.Since(oldest.usedAt) >= yieldAfter {
+			c.remove(oldestKey)
+			continue
+		}
+		// Queries still read this shard. If it lost all its runs, it would be sorted from the start again and again.
+		c.truncate(oldest, len(oldest.runs)-1)
+		oldest.isDue, oldest.dueAt = false, time.Now().Add(brokenPatience*c.Patience)
 	}
 	return true
 }
