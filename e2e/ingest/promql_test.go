@@ -52,7 +52,7 @@ func TestPromQLStops(t *testing.T) {
 	}
 	c.expectScalar("max_over_time(count_over_time(dense[1h] @ 1000)[3d:1s])", 1, "1000")
 	// These ranges overlap so much that the query changes to the watchful engine, with the series of both selectors.
-	overlapping := url.QueryEscape("sum(count_over_time(dense[1h])) - 2 * count(last_over_time(long{i='7'}[1h]))")
+	overlapping := url.QueryEscape("sum(count_over_time(dense[1h])) - 2 * count(quantile_over_time(time() * 0, long{i='7'}[1h]))")
 	require.Equal(t, 2001, strings.Count(c.get(200, "query_range?start=1000&end=3000&step=1&query="+overlapping), `,"998"]`))
 
 	const running = "SELECT count(*)::text FROM pg_stat_activity WHERE application_name = 'fasti prometheus' AND state = 'idle in transaction'"

@@ -84,7 +84,7 @@ func (w *windows) run(ctx context.Context, s *Storage, samples *sampleBuffer) er
 	for pending := []batch{{0, len(w.inputs), 0, w.steps}}; len(pending) > 0; {
 		b := pending[len(pending)-1]
 		from, to := w.timeOf(b.firstStep)-w.offset-w.width+1, w.timeOf(b.endStep-1)-w.offset
-		seriesTime := float64(b.end-b.first) * float64(to-from+1)
+		seriesTime := float64(b.end-b.first) * float64(max(to-from+1, 1))
 		left, right, canSplit := w.split(b)
 		limit := math.MaxInt
 		if canSplit {
