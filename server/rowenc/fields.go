@@ -379,8 +379,14 @@ func (f *Fields) append(dst []byte, c *column, i int) []byte {
 	case binary8:
 		return binary.BigEndian.AppendUint64(dst, uint64(c.i64[i]))
 	case binaryFloat4:
+		if math.IsNaN(c.f64[i]) {
+			return value.AppendBinary(dst, types.Type{ID: types.Float4}, vector.FloatDatum(c.f64[i]))
+		}
 		return binary.BigEndian.AppendUint32(dst, math.Float32bits(float32(c.f64[i])))
 	case binaryFloat8:
+		if math.IsNaN(c.f64[i]) { // all are sent alike, because their signs depend on the processor
+			return value.AppendBinary(dst, types.Type{ID: types.Float8}, vector.FloatDatum(c.f64[i]))
+		}
 		return binary.BigEndian.AppendUint64(dst, math.Float64bits(c.f64[i]))
 	case binaryNumeric:
 		if c.scaled {
