@@ -3,11 +3,9 @@ package differential
 import (
 	"encoding/json"
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -58,8 +56,8 @@ func (p searchPair) compare(searches []search, isBounded bool) {
 			rows[i], err = pgx.CollectRows(result, pgx.RowTo[string])
 			require.NoError(t, err, s.sql)
 		}
-		assert.NotEmpty(t, rows[0], s.sql)
-		assert.ElementsMatch(t, rows[0], rows[1], s.sql)
+		require.NotEmpty(t, rows[0], s.sql)
+		require.ElementsMatch(t, rows[0], rows[1], s.sql)
 		if !isBounded {
 			continue
 		}
@@ -70,9 +68,9 @@ func (p searchPair) compare(searches []search, isBounded bool) {
 		require.NoError(t, p.fasti.QueryRow(t.Context(), "EXPLAIN (ANALYZE, FORMAT json) "+s.sql, s.args...).Scan(&document), s.sql)
 		require.NoError(t, json.Unmarshal(document, &plans))
 		if s.most > 0 {
-			assert.LessOrEqual(t, plans[0].Examined, s.most, s.sql)
+			require.LessOrEqual(t, plans[0].Examined, s.most, s.sql)
 		}
-		assert.True(t, strings.Contains(string(document), s.node), "the plan of %s lacks %s", s.sql, s.node)
+		require.Contains(t, string(document), s.node, s.sql)
 	}
 }
 

@@ -200,11 +200,11 @@ func testRandomTransactions(t *testing.T, p pair) {
 	statements, random := strings.Split(lines, "\n")[1:], rand.New(rand.NewPCG(1, 2))
 	transact := func(n int) {
 		for range n {
-			sql := "BEGIN;"
+			sql := []string{"BEGIN"}
 			for range 1 + random.IntN(5) {
-				sql += statements[random.IntN(len(statements))] + ";"
+				sql = append(sql, statements[random.IntN(len(statements))])
 			}
-			p.source.run(t, regexp.MustCompile(`\$N`).ReplaceAllStringFunc(sql+"COMMIT", func(string) string { return strconv.Itoa(1 + random.IntN(20)) }))
+			p.source.run(t, regexp.MustCompile(`\$N`).ReplaceAllStringFunc(strings.Join(sql, ";")+";COMMIT", func(string) string { return strconv.Itoa(1 + random.IntN(20)) }))
 		}
 	}
 	f := p.launch(t)

@@ -184,15 +184,13 @@ func (c *codec) bits(num protowire.Number, flags []*bool) {
 }
 
 // text is a string, which is left out if it is empty.
-func (c *codec) text(num protowire.Number, v *string) bool {
+func (c *codec) text(num protowire.Number, v *string) {
 	if c.isEncoding() && *v != "" {
 		c.out = protowire.AppendString(protowire.AppendTag(c.out, num, protowire.BytesType), *v)
 	}
-	if !c.hasBytes(num) {
-		return false
+	if c.hasBytes(num) {
+		*v = string(c.in.bytes)
 	}
-	*v = string(c.in.bytes)
-	return true
 }
 
 // texts is one field for each string, even for an empty one.

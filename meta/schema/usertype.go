@@ -23,11 +23,11 @@ type Domain struct {
 	Checks []Check
 }
 
-func (c *Composite) clone() *Composite {
-	if c == nil {
+func (t *Composite) clone() *Composite {
+	if t == nil {
 		return nil
 	}
-	return &Composite{Columns: slices.Clone(c.Columns)}
+	return &Composite{Columns: slices.Clone(t.Columns)}
 }
 
 func (d *Domain) clone() *Domain {

@@ -381,11 +381,12 @@ func indexable(t types.Type) error {
 		types.Bytea, types.Inet, types.Cidr, types.Bit, types.Varbit, types.Int4Range, types.Int8Range, types.TsRange, types.TstzRange, types.DateRange,
 		types.OID, types.Xid8, types.LSN, types.Enum, types.Citext, types.TSVector, types.TSQuery:
 		return nil
+	default:
+		if err := bind.CheckKeyType(t); err != nil {
+			return err
+		}
+		return sqlerr.NotSupported("index on a column of type %s", t)
 	}
-	if err := bind.CheckKeyType(t); err != nil {
-		return err
-	}
-	return sqlerr.NotSupported("index on a column of type %s", t)
 }
 
 // freeName is ChooseRelationName: table_columns_label, with a number behind it when

@@ -16,13 +16,13 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // The entries of a dropped index stay until its last reader has ended, however the Collector learns of it.
 func TestUnusedIndex(t *testing.T) {
-	for name, release := range map[string]func(n *txntest.Node, before, after *schema.Table) error{
-		"told": func(n *txntest.Node, before, _ *schema.Table) error {
+	for name, release := range map[string]func(t *testing.T, n *txntest.Node, before, after *schema.Table){
+		"told": func(_ *testing.T, n *txntest.Node, before, _ *schema.Table) {
 			n.DB.Garbage.ReleaseDroppedIndexes(before)
-			return nil
 		},
-		"found": func(n *txntest.Node, _, after *schema.Table) error {
-			return n.DB.Garbage.ReleaseOrphanedIndexes(t.Context(), after)
+		"found": func(t *testing.T, n *txntest.Node, _, after *schema.Table) {
+			t.Helper()
+			require.NoError(t, n.DB.Garbage.ReleaseOrphanedIndexes(t.Context(), after))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -45,7 +45,7 @@ func TestUnusedIndex(t *testing.T) {
 				require.NoError(t, err)
 				return n.Keys(keys.KindIndex)
 			}
-			require.NoError(t, release(n, before, after))
+			release(t, n, before, after)
 			require.Equal(t, 4, entries())
 			require.NoError(t, reader.Rollback(ctx))
 			require.Equal(t, 2, entries())
