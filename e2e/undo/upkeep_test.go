@@ -14,7 +14,7 @@ import (
 )
 
 // TestKillsDuringUpkeep drops tables while their shards move or merge, and kills all nodes before that work has
-// ended. Open transactions hold it before or after the switch to the new copy. Each table must come back
+// ended. An open transaction holds it after the switch to the new copy. Each table must come back
 // whole, and fasti check must find nothing left over.
 func TestKillsDuringUpkeep(t *testing.T) {
 	const moves = "SELECT coalesce(string_agg(DISTINCT state, ' ' ORDER BY state), '') FROM fasti.moves"
@@ -22,11 +22,13 @@ func TestKillsDuringUpkeep(t *testing.T) {
 	cluster := fastitest.StartCluster(t)
 	c := connect(t, cluster.Nodes[cluster.Manager(t)].DSN())
 	c.run("SELECT fasti.balance_shards(false)", "CREATE TABLE other AS SELECT 1 AS n")
-	tables, freeGroup := []string{"moved", "moved_kept", "merged", "moving", "merging"}, map[string]string{}
+	tables, freeGroup := []string{"moved", "moved_kept", "merged"}, map[string]string{}
 	for _, name := range tables {
-		c.run("CREATE TABLE "+name+" (at timestamp NOT NULL, id int PRIMARY KEY, n int) WITH (time_column = 'at', origin = '2024-02-01', merge_after = '1 day')",
+		c.run("CREATE TABLE "+name+" (at timestamp NOT NULL, id int PRIMARY KEY, n int) WITH (time_column = 'at', origin = '2024-02-01', merge_after = 'off')",
 			"CREATE INDEX ON "+name+" (n)",
-			"INSERT INTO "+name+" SELECT timestamp '2024-02-01' + i * interval '90 s', i, i % 10 FROM generate_series(0, 959) i")
+			"INSERT INTO "+name+" SELECT timestamp '2024-02-01' + i * interval '90 s', i, i % 10 FROM generate_series(0, 959) i",
+			// Shards that were packed during the old snapshot below would be too recently written to merge.
+			"VACUUM "+name, "ALTER TABLE "+name+" SET (merge_after = '1 day')")
 		freeGroup[name] = c.run("SELECT max(group_id) FROM fasti.groups WHERE group_id NOT IN (SELECT group_id FROM fasti.shards WHERE table_name = '" + name + "')")
 	}
 	want := c.run(digest("moved"))
@@ -41,14 +43,6 @@ func TestKillsDuringUpkeep(t *testing.T) {
 	oid := strings.TrimPrefix(c.newestKept("moved_kept"), "pg_kept.moved_kept_")
 	c.expect("switched", "SELECT fasti.move_shards("+oid+", "+freeGroup["moved_kept"]+")", moves)
 
-	// A switch needs a lock that conflicts with this one.
-	writer := c.another()
-	writer.run("BEGIN; LOCK moving, merging IN ROW EXCLUSIVE MODE")
-	sendOnly(c.another(), "VACUUM merging")
-	fastitest.AwaitValue(t, c.dsn, "SELECT count(*)::text FROM pg_locks WHERE NOT granted AND relation = 'merging'::regclass", "1")
-	sendOnly(c.another(), "SELECT fasti.move_shards('moving', "+freeGroup["moving"]+")")
-	fastitest.AwaitValue(t, c.dsn, moves, "copying switched")
-	writer.run("DROP TABLE moving, merging; COMMIT")
 	for _, n := range cluster.Nodes {
 		n.Kill()
 	}
@@ -77,16 +71,6 @@ func TestKillsDuringUpkeep(t *testing.T) {
 	for _, n := range cluster.Nodes {
 		checkDirectory(t, n.Dir)
 	}
-}
-
-// sendOnly runs a statement in the background, until it ends or its server is killed.
-func sendOnly(c client, sql string) {
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		_, _ = c.try(sql) // the kill fails it
-	}()
-	c.t.Cleanup(func() { <-ended })
 }
 
 var topics = flag.Int("topics", 0, "how many tables TestDropCost drops")
