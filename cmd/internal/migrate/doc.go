@@ -16,9 +16,10 @@
 //
 // # Following
 //
-// A migration that follows its source works in rounds. Each round connects anew and settles: it takes
-// a snapshot whose position in the source's log is known, applies the stream of changes exactly up to
-// that position, and then goes on like a resumed run for the tables that the stream does not cover.
+// A migration that follows its source works in rounds. Each round opens new connections and takes a
+// snapshot at a known position in the source's log. It applies the stream of changes exactly up to that
+// position. It then copies the tables that the stream does not cover, as a resumed run does. The code
+// calls these steps settling.
 //
 //   - A followed table equals the source's table at the position in the journal. A batch of changes
 //     commits together with its position, and the source learns the position only afterwards.
