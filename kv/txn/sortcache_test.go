@@ -96,6 +96,16 @@ func TestFreshRowsAreSorted(t *testing.T) {
 	require.NoError(t, e.packHot())
 	sortAll()
 
+	// An open transaction holds the end of the runs back, so that committed rows follow them.
+	write(1)
+	open := e.begin(ReadCommitted)
+	require.NoError(t, open.Insert(bg, tbl, batchOf(scrape())))
+	write(1)
+	check(nil, want)
+	require.NoError(t, e.db.Leaders.Sealer.SortFresh(bg))
+	check(nil, want)
+	require.NoError(t, open.Rollback(bg))
+
 	// An older snapshot does not see a row whose ID is older than the snapshot, but whose commit is not.
 	late, rows := e.begin(ReadCommitted), scrape()
 	require.NoError(t, late.Insert(bg, tbl, batchOf(rows)))

@@ -52,11 +52,9 @@ func (c *Source) unsealedShards(dst []extent, g schema.GroupID, shards []schema.
 	}
 	for _, sh := range shards {
 		from, to := keys.ShardBounds(g, sh)
-		var rest []byte
-		if dst, rest = c.appendRuns(dst, sortcache.Key{Group: g, Shard: sh}, from); rest == nil {
+		var hasRuns bool
+		if dst, hasRuns = c.appendRuns(dst, sortcache.Key{Group: g, Shard: sh}, from, to); !hasRuns {
 			dst = c.unsealed(dst, g, sh, sh)
-		} else {
-			dst = append(dst, extent{kind: fromParts, from: rest, to: to})
 		}
 	}
 	return dst
@@ -66,27 +64,43 @@ func (c *Source) unsealedShards(dst []extent, g schema.GroupID, shards []schema.
 func (c *Source) appendTail(dst []extent, key sortcache.Key, from, to []byte) []extent {
 	if c.sorted.isAllowed {
 		c.sorted.tails = append(c.sorted.tails, shardTail{key.Shard, from})
-		var rest []byte
-		if dst, rest = c.appendRuns(dst, key, from); rest != nil {
-			from = rest
+		if withRuns, hasRuns := c.appendRuns(dst, key, from, to); hasRuns {
+			return withRuns
 		}
 	}
 	return append(dst, extent{kind: fromParts, from: from, to: to})
 }
 
-// appendRuns adds an extent for each run of a shard that may have wanted times. rest is the bound of row
-// keys after the runs, or nil if there are none.
-func (c *Source) appendRuns(dst []extent, key sortcache.Key, from []byte) (_ []extent, rest []byte) {
+// appendRuns adds the extents of a shard's rows in [from, to): one for each run that may have wanted times,
+// and one for the rows after the runs. It adds nothing if there are no runs.
+func (c *Source) appendRuns(dst []extent, key sortcache.Key, from, to []byte) (_ []extent, hasRuns bool) {
+	var last *sortcache.Run
 	for _, run := range c.scan.Env.Sorted.Runs(key, from, c.sorted.columns, c.scan.At) {
 		if !c.scan.has(run.Header, c.scan.Spec.Columns) {
 			break
 		}
-		if rest = run.End; !run.Header.Shards[0].Times.Miss(c.times.lo, c.times.hi) {
+		if last = run; !run.Header.Shards[0].Times.Miss(c.times.lo, c.times.hi) {
 			id := segment.ID{Group: key.Group, Table: key.Shard.Table}
 			dst = append(dst, extent{kind: fromSegment, id: id, header: run.Header, run: run, end: run.Rows()})
 		}
 	}
-	return dst, rest
+	if last != nil && !c.isFinal(key, last) {
+		dst = append(dst, extent{kind: fromParts, from: last.End, to: to})
+	}
+	return dst, last != nil
+}
+
+// isFinal reports whether a shard has no rows after a run. Finding that out in the store takes two seeks,
+// which a query for recent rows would pay for each full shard of its slice.
+func (c *Source) isFinal(key sortcache.Key, run *sortcache.Run) bool {
+	if !run.IsFinal {
+		return false
+	}
+	var newest [1]schema.Timestamp
+	if g, err := c.scan.Env.Group(key.Group); err == nil {
+		g.LastTS([]schema.ShardID{key.Shard}, newest[:])
+	}
+	return newest[0] == run.AsOf
 }
 
 // countPart notes that the scan opens a part of a shard.

@@ -89,7 +89,7 @@ func (c *Cache) Runs(key Key, from []byte, columns []schema.ColumnID, at schema.
 		runs, e.usedAt = e.runs, time.Now()
 	}
 	c.mu.Unlock()
-	for len(runs) > 0 && runs[len(runs)-1].watch.AsOf > at {
+	for len(runs) > 0 && runs[len(runs)-1].AsOf > at {
 		runs = runs[:len(runs)-1]
 	}
 	return intact(runs)

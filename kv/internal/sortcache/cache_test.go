@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -33,6 +34,48 @@ func TestDemand(t *testing.T) {
 		c.Want(key, nil, nil)
 	}
 	require.Len(t, c.shards, maxShards)
+}
+
+type fakeWatch struct{ isClosed bool }
+
+func (w *fakeWatch) IsIntact() bool { return !w.isClosed }
+func (w *fakeWatch) Close()         { w.isClosed = true }
+
+// TestMakeRoom checks that an unused shard is dropped whole, and that a shard in use loses only its
+// last runs and then waits before it is sorted again.
+func TestMakeRoom(t *testing.T) {
+	s, err := store.Open(store.Options{Dir: "data", FS: store.MemFS()})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, s.Close()) }()
+	c := New(s, Options{Patience: time.Hour})
+	defer c.Close()
+	c.mu.Lock() // the store's cache may call makeRoom too
+	defer c.mu.Unlock()
+	eighth := c.share.Limit() / 8
+	add := func(table schema.TableID, idle time.Duration) *entry {
+		e := &entry{usedAt: time.Now().Add(-idle), isDue: true}
+		for range 4 {
+			e.runs = append(e.runs, &Run{bytes: eighth, watch: new(fakeWatch)})
+			c.share.Add(eighth)
+		}
+		c.shards[Key{Shard: schema.ShardID{Table: table}}], c.tables[table] = e, 1
+		return e
+	}
+	unused, used := add(1, yieldAfter), add(2, 0)
+	require.True(t, c.makeRoom(eighth, yieldAfter))
+	require.Empty(t, unused.runs)
+	require.Len(t, c.shards, 1)
+
+	require.False(t, c.makeRoom(5*eighth, yieldAfter), "a new run must not displace one that is in use")
+	require.Len(t, used.runs, 4)
+
+	last := used.runs[3]
+	require.True(t, c.makeRoom(5*eighth, 0))
+	require.Len(t, used.runs, 3)
+	require.False(t, last.watch.IsIntact())
+	require.Equal(t, 3*eighth, c.share.Bytes())
+	require.False(t, used.isDue)
+	require.Greater(t, time.Until(used.dueAt), c.Patience)
 }
 
 // TestRunIsSorted writes rows in the order of time, and reads them back by series, across row groups.

@@ -78,12 +78,17 @@ func (c *Cache) Extend(key Key, src *Source) (isCut bool, err error) {
 	if next == nil || err != nil {
 		return false, err
 	}
+	// The snapshot has passed a barrier above AsOf, so any row that it lacks will raise the shard's newest commit.
+	_, shardEnd := keys.ShardBounds(key.Group, key.Shard)
+	if next.IsFinal, err = src.isEmpty(next.End, shardEnd); err != nil {
+		return false, err
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.shards[key] != e || len(e.runs) != len(state.runs) { // a scan or a lack of memory has replaced them
 		return false, nil
 	}
-	run, next.watch = next, src.Watch
+	run, next.watch, next.AsOf = next, src.Watch, src.Watch.AsOf
 	c.truncate(e, kept)
 	e.runs = append(e.runs, run)
 	c.share.Add(run.bytes)
@@ -142,6 +147,16 @@ func (c *Cache) nextRun(key Key, e *entry, w *runWriter, src *Source) (run *Run,
 	}
 	run.End = end
 	return run, kept, isCut, nil
+}
+
+// isEmpty reports whether the key range [from, to) has neither versions nor parts.
+func (s *Source) isEmpty(from, to []byte) (bool, error) {
+	if hasOnlyParts, err := s.Parts.Alone(from, to); !hasOnlyParts || err != nil {
+		return false, err
+	}
+	s.Parts.Seek(from, to)
+	part, err := s.Parts.NextRange()
+	return part == nil, err
 }
 
 // visitor takes the next rows, the last of which has the row ID lastID.

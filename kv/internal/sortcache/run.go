@@ -8,7 +8,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/encoding"
 	"github.com/dejaq/fasti/kv/layout"
-	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -21,12 +20,22 @@ type Run struct {
 	Header *segment.Header
 	// End is the bound of row keys after the range.
 	End []byte
+	// AsOf was the shard's newest commit when the run was made, and IsFinal says that the shard then had
+	// no rows from End on. A scan need not look for such rows until the shard has a newer commit.
+	AsOf    schema.Timestamp
+	IsFinal bool
 
 	// chunks is indexed by row group, and then like Header.Columns.
 	chunks [][]encoding.Chunk
-	watch  *replica.Watch
+	watch  watch
 	// bytes is the run's memory, and plainBytes that of its rows while they are sorted.
 	bytes, plainBytes int64
+}
+
+// watch is a replica.Watch, or a fake in tests.
+type watch interface {
+	IsIntact() bool
+	Close()
 }
 
 // Rows returns the number of rows.
