@@ -2,6 +2,7 @@ package segment
 
 import (
 	"bytes"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,8 +49,8 @@ type storedChunk struct {
 }
 
 type cachedHeader struct {
-	*Header
-	raw []byte // as it was stored
+	*Header        // nil if the store had no such segment
+	raw     []byte // as it was stored
 	// version is a store.HeaderVersion at which the store had this header.
 	version atomic.Uint64
 }
@@ -87,14 +88,29 @@ func (c *Cache) Find(r *Reader, id ID) (*Header, error) {
 	h := c.headers[id]
 	c.mu.Unlock()
 	if h != nil && r.version != 0 && h.version.Load() == r.version {
+		if h.Header == nil {
+			return nil, ErrCorrupt
+		}
 		return h.Header, nil
 	}
 	v, err := r.header(id)
+	if errors.Is(err, ErrCorrupt) && r.version != 0 {
+		// Each scan of fresh rows asks for a segment that does not exist yet, in each group.
+		c.mu.Lock()
+		if c.headers[id] == nil {
+			c.grow(absentSize)
+			c.headers[id] = new(cachedHeader)
+		}
+		if h := c.headers[id]; h.Header == nil {
+			h.version.Store(max(r.version, h.version.Load()))
+		}
+		c.mu.Unlock()
+	}
 	if err != nil {
 		return nil, err
 	}
 	// Another one may have had its place in an older state of the store.
-	if h != nil && bytes.Equal(h.raw, v) {
+	if h != nil && h.Header != nil && bytes.Equal(h.raw, v) {
 		if r.version > h.version.Load() {
 			h.version.Store(r.version)
 		}
@@ -106,12 +122,15 @@ func (c *Cache) Find(r *Reader, id ID) (*Header, error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.headers[id] == nil {
+	if old := c.headers[id]; old == nil || old.Header == nil {
 		c.grow(headerSize(v))
 	}
 	c.headers[id] = n
 	return n.Header, nil
 }
+
+// absentSize is about the memory that remembering a missing segment takes.
+const absentSize = 128
 
 // headerSize returns what a header takes in memory, about.
 func headerSize(v []byte) int { return 3 * len(v) }

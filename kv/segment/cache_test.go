@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"errors"
 	"math/rand/v2"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/encoding"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
 )
 
 // Whoever reads through the cache finds what is in the state of the store that he sees, though others
@@ -55,6 +57,55 @@ func TestCache(t *testing.T) {
 	for _, x := range states {
 		require.NoError(t, x.snap.Close())
 	}
+}
+
+// TestCacheRemembersMissingSegment checks that each snapshot gets its own answer, in any order.
+func TestCacheRemembersMissingSegment(t *testing.T) {
+	s, id := openStore(t), ID{3, 7, 0}
+	c, before := NewCache(s), s.NewSnapshot()
+	find := func(snap *store.Snapshot) error {
+		reader, err := NewReader(snap)
+		require.NoError(t, err)
+		defer func() { require.NoError(t, reader.Close()) }()
+		_, err = c.Find(reader, id)
+		return err
+	}
+	require.ErrorIs(t, find(before), ErrCorrupt)
+	require.Equal(t, absentSize, c.size)
+	require.ErrorIs(t, find(before), ErrCorrupt)
+	require.Nil(t, c.LastSeen(id, schema.ShardID{}))
+	write(t, s, id, rand.New(rand.NewPCG(5, 1)), 10)
+	after := s.NewSnapshot()
+	require.NoError(t, find(after))
+	require.ErrorIs(t, find(before), ErrCorrupt)
+	require.NoError(t, find(after))
+	require.NoError(t, errors.Join(before.Close(), after.Close()))
+}
+
+// TestFullCacheAdmitsFew checks that a full cache still serves the chunks that it has, and takes in
+// one in admitEvery of the others.
+func TestFullCacheAdmitsFew(t *testing.T) {
+	s, id := openStore(t), ID{3, 7, 0}
+	write(t, s, id, rand.New(rand.NewPCG(5, 1)), 1000)
+	c, cached, other := NewCache(s), table.Columns[0].ID, table.Columns[1].ID
+	reader, err := NewReader(s.Reader())
+	require.NoError(t, err)
+	defer func() { require.NoError(t, reader.Close()) }()
+	h, err := c.Find(reader, id)
+	require.NoError(t, err)
+	require.NoError(t, c.Chunk(reader, id, h, cached, 0, new(encoding.Chunk)))
+	countAdmitted := func(col schema.ColumnID) (n int) {
+		for range 2 * admitEvery {
+			if c.Admits(id, h, col, 0) {
+				n++
+			}
+		}
+		return n
+	}
+	require.Equal(t, 2*admitEvery, countAdmitted(other))
+	c.most = c.size + 1 // evictions never leave a cache exactly full
+	require.Equal(t, 2*admitEvery, countAdmitted(cached))
+	require.Equal(t, 2, countAdmitted(other))
 }
 
 // TestCacheKeepsChunksOnce reads a chunk under new copies of its header, as scans do while a segment

@@ -86,7 +86,7 @@ func (c *Cache) LastSeen(id ID, shard schema.ShardID) *Shard {
 	c.mu.Lock()
 	h := c.headers[id]
 	c.mu.Unlock()
-	if h != nil {
+	if h != nil && h.Header != nil {
 		if i, ok := slices.BinarySearchFunc(h.Shards, shard, func(s Shard, id schema.ShardID) int { return s.ID.Compare(id) }); ok {
 			return &h.Shards[i]
 		}
