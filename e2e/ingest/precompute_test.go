@@ -6,10 +6,12 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/e2e/roundtrip"
 )
 
 // TestQueriesHoldOnlyResults gives a query less memory than its samples would take. A subquery still
@@ -34,5 +36,53 @@ func TestQueriesHoldOnlyResults(t *testing.T) {
 		require.Equal(t, seconds/1000, strings.Count(string(answer.Data.Result), `,"`+want+`"]`), text)
 	}
 	c.expectScalar("sum(count_over_time(work_total[2d]))", seconds, fmt.Sprint(series*(seconds+1)))
+	// The first step is a batch whose windows have no length. The others have too many samples for one batch.
+	c.expectData("query_range?start=-150000&end=150000&step=150000&timeout=30s&query="+url.QueryEscape("count_over_time(work_total[0.0001])"),
+		`{"resultType":"matrix","result":[]}`)
 	require.Contains(t, c.get(422, instant("count(count_over_time(work_total[2d:1h]))", seconds)), "memory")
+}
+
+// TestQueriesOfSortedRows reads fresh samples from their sorted copy, as a role that policies restrict.
+// It does so through a gateway, and in a restored backup.
+func TestQueriesOfSortedRows(t *testing.T) {
+	nodes := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"}).Nodes
+	// Later times are in the table's current slice, which stays fresh.
+	first, next := time.Now().Unix()+60, int64(0)
+	scrape := func(c client) {
+		var series []string
+		for i := range 300 {
+			series = append(series, at(first+next, float64(next), "m", "i", fmt.Sprint(i)))
+		}
+		c.push(series...)
+		next++
+	}
+	// The value of a sample is the number of its scrape. The viewer sees two of the three series, from scrape 5 on.
+	check := func(c client) {
+		route := instant(`sum(sum_over_time(m{i=~"7|8|9"}[1h]))`, first+100)
+		all := next * (next - 1) / 2
+		require.Contains(t, c.get(200, route, "Authorization", "Token viewer:v"), fmt.Sprintf(`,"%d"]`, 2*(all-10)))
+	}
+	checkSorted := func(c client, leader *fastitest.Server) {
+		for range 10 {
+			scrape(c)
+		}
+		leader.AwaitScrape(t, "a sorted copy", func(metrics map[string]float64) bool {
+			check(c)
+			return metrics[`fasti_cache_held_bytes{user="sorted_rows"}`] > 0
+		})
+		check(c)
+		scrape(c)
+		check(c)
+	}
+	c := connect(t, nodes[1].Server)
+	scrape(c)
+	c.exec(`CREATE ROLE viewer LOGIN PASSWORD 'v'; GRANT USAGE ON SCHEMA prometheus TO viewer;
+		GRANT SELECT ON prometheus.state, prometheus.series, prometheus.samples TO viewer;
+		ALTER TABLE prometheus.series ENABLE ROW LEVEL SECURITY; CREATE POLICY two ON prometheus.series USING (labels ->> 'i' <> '8');
+		ALTER TABLE prometheus.samples ENABLE ROW LEVEL SECURITY; CREATE POLICY late ON prometheus.samples USING (value >= 5)`)
+	checkSorted(c, nodes[0].Server)
+	fastitest.AwaitValue(t, nodes[0].DSN(), "SELECT max(value)::text FROM metrics.m", "11") // the backup needs a quiet server
+	require.Empty(t, roundtrip.Check(t, nodes[0].DSN(), roundtrip.Options{SkipDump: true, Use: func(copied *fastitest.Server) {
+		checkSorted(connect(t, copied), copied)
+	}}))
 }

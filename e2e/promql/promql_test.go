@@ -68,7 +68,8 @@ func TestSuite(t *testing.T) {
 		// That file tests the delayed removal of names, which is experimental too.
 		return nodeStorage{own, n, !strings.HasSuffix(file.Name(), "/name_label_dropping.test")}
 	})
-	require.Greater(t, engine.changed, 500)
+	// The suite is fixed, and about 750 of its statements have an expression that Precompute replaces.
+	require.Greater(t, engine.changed, 700)
 }
 
 // precomputingEngine runs queries on a nodeStorage as the node's own routes do.

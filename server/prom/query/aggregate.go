@@ -2,10 +2,11 @@ package query
 
 import (
 	"math"
+	"slices"
 
+	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql/parser"
-	"github.com/prometheus/prometheus/schema"
 	"github.com/prometheus/prometheus/util/kahansum"
 )
 
@@ -42,19 +43,23 @@ type cell struct {
 func newAggregator(e *parser.AggregateExpr, inputs []*series, steps int, reserve func(bytes int) error) (*aggregator, error) {
 	a := &aggregator{op: e.Op, steps: max(steps, 0), groupOf: make([]int, len(inputs))}
 	builder, known := labels.NewBuilder(labels.EmptyLabels()), map[string]int{}
+	names, keyOf := slices.Clone(e.Grouping), labels.Labels.BytesWithLabels
+	if e.Without {
+		names, keyOf = append(names, model.MetricNameLabel, model.MetricTypeLabel, model.MetricUnitLabel), labels.Labels.BytesWithoutLabels
+	}
+	slices.Sort(names)
 	var key []byte
 	for i, input := range inputs {
-		if builder.Reset(input.labels); e.Without {
-			schema.Metadata{}.SetToLabels(builder.Del(e.Grouping...))
-		} else {
-			builder.Keep(e.Grouping...)
-		}
-		kept := builder.Labels()
-		key = kept.Bytes(key)
+		key = keyOf(input.labels, key, names...)
 		group, ok := known[string(key)]
 		if !ok {
+			if builder.Reset(input.labels); e.Without {
+				builder.Del(names...)
+			} else {
+				builder.Keep(names...)
+			}
 			group, known[string(key)] = len(a.groups), len(a.groups)
-			if a.groups = append(a.groups, &series{labels: kept}); len(a.groups)*a.steps > maxCells {
+			if a.groups = append(a.groups, &series{labels: builder.Labels()}); len(a.groups)*a.steps > maxCells {
 				return nil, nil
 			}
 		}

@@ -3,12 +3,19 @@ package query
 import (
 	"context"
 	"fmt"
+	"math"
+	"math/rand/v2"
 	"net/url"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/sql/json"
 )
 
 // TestLookups checks which matchers use the index. One that accepts a missing label must not.
@@ -21,6 +28,53 @@ func TestLookups(t *testing.T) {
 		matchers, err := parser.NewParser(parser.Options{}).ParseMetricSelector(selector)
 		require.NoError(t, err)
 		require.Equal(t, want, fmt.Sprint(lookups(matchers)), selector)
+	}
+}
+
+// TestCounterRange compares the shortcut for rate and increase with Prometheus's functions, in every bit.
+func TestCounterRange(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for _, text := range []string{"rate(m[5m])", "increase(m[70s] offset 1m)", "rate(m[100.0005] offset -0.0007)"} {
+		expr, err := parser.NewParser(parser.Options{}).ParseExpr(text)
+		require.NoError(t, err)
+		statement := &parser.EvalStmt{Start: time.Unix(0, 0), End: time.Unix(3000, 0), Interval: 7 * time.Second}
+		for range 50 {
+			var samples []promql.FPoint
+			for at, value := r.Int64N(1e6), r.NormFloat64()*100; at < 2e6; at += 15_000 + r.Int64N(3000) {
+				if value += r.Float64() * 100; r.IntN(30) == 0 {
+					value, at = [...]float64{0, 0, 5, -5, math.NaN(), math.Inf(1)}[r.IntN(6)], at+r.Int64N(100_000)
+				}
+				samples = append(samples, promql.FPoint{T: at, F: value})
+			}
+			var results [2]string
+			for i := range results {
+				w := (&precomputer{statement: statement}).match(expr)
+				if require.NotNil(t, w.counter); i == 0 {
+					w.counter = nil
+				}
+				w.inputs, w.emit = []*series{{}}, func(_ int, points []point) error { results[i] = fmt.Sprint(points); return nil }
+				require.NoError(t, w.evaluate(t.Context(), 0, samples, batch{endStep: w.steps}))
+			}
+			require.NotEmpty(t, results[0])
+			require.Equal(t, results[0], results[1], text)
+		}
+	}
+}
+
+// TestLabelDecoder decodes series whose names differ from those of the previous series in each way.
+func TestLabelDecoder(t *testing.T) {
+	var d labelDecoder
+	for _, pairs := range [][]string{{"b", "1", "aa", "2"}, {"b", "1", "aa", "3"}, {"b", "1", "cc", "3"}, {"b", "1"}, {"b", "2", "aa", "2", "aaa", "4"}, {}} {
+		var b json.Builder
+		b.BeginObject()
+		for pair := range slices.Chunk(pairs, 2) {
+			b.Key([]byte(pair[0]))
+			b.String([]byte(pair[1]))
+		}
+		b.End()
+		stored, err := b.Append(nil)
+		require.NoError(t, err)
+		require.Equal(t, labels.FromStrings(pairs...).String(), d.decode(stored).String())
 	}
 }
 

@@ -135,7 +135,7 @@ func (s *Storage) findSeries(ctx context.Context, matchers []*labels.Matcher) (m
 		return s.unused[matchers[0]], nil
 	}
 	found := map[int64]*series{}
-	builder := labels.NewScratchBuilder(16)
+	var decoder labelDecoder
 	visit := func(id int64, stored store.Labels) error {
 		for _, m := range matchers {
 			// The scan looks at the context only between batches, and a regular expression can be slow.
@@ -149,14 +149,8 @@ func (s *Storage) findSeries(ctx context.Context, matchers []*labels.Matcher) (m
 		if len(found) == maxSeries {
 			return limitError(fmt.Sprintf("a selector exceeds the limit of %d series", maxSeries))
 		}
-		builder.Reset()
-		for name, value := range stored.All() {
-			builder.Add(string(name), string(value))
-		}
-		builder.Sort()
-		match := &series{id: id, labels: builder.Labels()}
-		found[id] = match
-		return s.reserve(seriesBytes + labelBytes*match.labels.Len() + len(stored))
+		found[id] = &series{id: id, labels: decoder.decode(stored)}
+		return s.reserve(seriesBytes + labelBytes*len(decoder.pairs) + len(stored))
 	}
 	for _, having := range lookups(matchers) {
 		if err := s.reader.Series(ctx, having, visit); err != nil {

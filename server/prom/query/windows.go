@@ -46,6 +46,8 @@ type windows struct {
 
 	function  promql.FunctionCall
 	constants []promql.Vector
+	// counter is nil unless the function is rate or increase.
+	counter *counterRange
 	// density estimates the samples of one series in a millisecond.
 	density float64
 	// points, matrix and helper are reused for each series.
@@ -66,6 +68,7 @@ func newWindows(s *parser.EvalStmt, selector *parser.VectorSelector) *windows {
 
 func (w *windows) setFunction(call *parser.Call, width time.Duration, constants []float64) {
 	w.call, w.function, w.width, w.matrix = call, promql.FunctionCalls[call.Func.Name], width.Milliseconds(), make(promql.Matrix, 1)
+	w.counter = newCounterRange(call.Func.Name, width, w.selector.Offset)
 	for _, c := range constants {
 		w.constants = append(w.constants, promql.Vector{{F: c}})
 	}
@@ -141,17 +144,22 @@ func (w *windows) evaluate(ctx context.Context, input int, samples []promql.FPoi
 		w.matrix[0].Metric = w.inputs[input].labels
 	}
 	w.points = w.points[:0]
-	lo, hi, work := 0, 0, 0
+	// The window is samples[lo:hi]. lastReset is the last sample so far that is below its predecessor.
+	lo, hi, lastReset, work := 0, 0, 0, 0
 	for step := b.firstStep; step < b.endStep && lo < len(samples); step++ {
 		end := w.timeOf(step) - w.offset
-		for hi < len(samples) && samples[hi].T <= end {
-			hi++
+		for ; hi < len(samples) && samples[hi].T <= end; hi++ {
+			if hi > 0 && samples[hi].F < samples[hi-1].F {
+				lastReset = hi
+			}
 		}
 		for lo < hi && samples[lo].T <= end-w.width {
 			lo++
 		}
 		switch {
 		case lo == hi:
+		case w.counter != nil && lastReset <= lo && hi-lo > 1:
+			w.points = append(w.points, point{int64(step), w.counter.extrapolate(samples[lo:hi], w.timeOf(step))})
 		case w.call != nil:
 			w.apply(step, samples[lo:hi])
 			if work += hi - lo; work >= checkedSamples {
