@@ -30,6 +30,7 @@ var (
 	historyEveryFlag  = flag.Duration("history-interval", 2*time.Minute, "the time between scrapes before the last day, from 15s to 2m")
 	fleetSpanFlag     = flag.Duration("fleet-span", time.Second, "for how long each query is timed")
 	fleetCacheFlag    = flag.String("fleet-cache", "1GiB", "Fasti's --cache in TestPrometheusRates")
+	fleetClusterFlag  = flag.Bool("fleet-cluster", false, "run Fasti on three nodes in TestPrometheusRates, and send all requests to the first")
 	prometheusFlag    = flag.String("prometheus", "", "the Prometheus binary that TestPrometheusRates compares with, if any")
 	victoriaFlag      = flag.String("victoria-metrics", "", "the VictoriaMetrics binary that TestPrometheusRates compares with, if any")
 )
@@ -49,7 +50,8 @@ type metricStore struct {
 	name string
 	// api is the URL that ends in /api/v1.
 	api string
-	pid int
+	// pids has the server's processes. The first serves the API.
+	pids []int
 	// flush makes all written samples visible, and pack brings them into the form in which they stay.
 	// Either may be nil.
 	flush, pack func()
@@ -106,7 +108,7 @@ func (b *fleetBench) measureFleet(t *testing.T, s metricStore) {
 		f.first = time.Now().Add(time.Minute).Truncate(time.Second)
 	}
 	first, others := f.send(t, s.api+"/write", scrapes)
-	peak, flushing := fastitest.MaxRSS(t, s.pid), timeCall(s.flush)
+	peak, flushing := fastitest.MaxRSS(t, s.pids[0]), timeCall(s.flush)
 	b.measureAlerts(t, s, f, scrapes)
 	all := fleetRange{last: scrapes - 1, step: 1}
 	b.measureQueries(t, s, f, "hour", all)
@@ -137,7 +139,7 @@ func (b *fleetBench) measureAlerts(t *testing.T, s metricStore, f fleet, next in
 	for began := time.Now(); time.Since(began) < 2*time.Second; {
 		fleetQuery(t, s, f, "sum("+f.counter(0)+")", fleetRange{newest: &newest})
 	}
-	awaitIdle(t, s.pid)
+	s.awaitIdle(t)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var sender errgroup.Group
@@ -169,13 +171,19 @@ func (b *fleetBench) measureHistory(t *testing.T, s metricStore) {
 	f.sendHistory(t, s.api+"/write", end-day, end, 1)
 	timeCall(s.flush)
 	timeCall(s.pack)
-	awaitIdle(t, s.pid)
+	s.awaitIdle(t)
 	b.measureQueries(t, s, f, "day", fleetRange{first: end - day, last: end - 1, step: day / steps})
 	b.measureQueries(t, s, f, fmt.Sprint(*historyDaysFlag, " days"), fleetRange{last: end - 1, step: end / steps})
 }
 
-// awaitIdle waits until a process has finished its background work. It needs Linux's /proc.
-func awaitIdle(t *testing.T, pid int) {
+// awaitIdle waits until the server has finished its background work. It needs Linux's /proc.
+func (s metricStore) awaitIdle(t *testing.T) {
+	for _, pid := range s.pids {
+		awaitIdleProcess(t, pid)
+	}
+}
+
+func awaitIdleProcess(t *testing.T, pid int) {
 	const userTicks, systemTicks, idleTicks = 13, 14, 10
 	for before := -idleTicks; ; time.Sleep(time.Second) {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
@@ -204,6 +212,7 @@ func (b *fleetBench) measureQueries(t *testing.T, s metricStore, f fleet, name s
 		return took
 	}
 	repeat(fleetQueries[0].text, 3**fleetSpanFlag)
+	rowStart := b.reads.Len()
 	fmt.Fprintf(&b.reads, "| %s, %s |", s.name, name)
 	for _, q := range fleetQueries {
 		fmt.Fprintf(&b.reads, " %.1f |", millis(median(repeat(q.text, *fleetSpanFlag))))
@@ -211,6 +220,7 @@ func (b *fleetBench) measureQueries(t *testing.T, s metricStore, f fleet, name s
 			b.checkAnswer(t, s, f, q.text, r)
 		}
 	}
+	t.Log(b.reads.String()[rowStart:]) // a run that is stopped early never prints the table
 	b.reads.WriteString("\n")
 }
 
@@ -254,12 +264,23 @@ func fleetQuery(t *testing.T, s metricStore, f fleet, query string, r fleetRange
 }
 
 func startFastiStore(t *testing.T) metricStore {
-	server := fastitest.Start(t, "--data", t.TempDir(), "--cache", *fleetCacheFlag)
-	sql := newSystem(t, "Fasti", server.DSN())
-	return metricStore{
-		name: "Fasti", api: "http://" + server.HTTP + "/prometheus/api/v1", pid: server.PID(),
-		pack: func() { sql.exec(t, "VACUUM prometheus.samples") },
+	var servers []*fastitest.Server
+	if *fleetClusterFlag {
+		spec := fastitest.NodeSpec{Args: []string{"--cache", *fleetCacheFlag}}
+		cluster := fastitest.StartNodes(t, spec, spec, spec)
+		fastitest.AwaitLeaders(t, cluster.DSN(), len(cluster.Nodes))
+		for _, node := range cluster.Nodes {
+			servers = append(servers, node.Server)
+		}
+	} else {
+		servers = append(servers, fastitest.Start(t, "--data", t.TempDir(), "--cache", *fleetCacheFlag))
 	}
+	sql := newSystem(t, "Fasti", servers[0].DSN())
+	s := metricStore{name: "Fasti", api: "http://" + servers[0].HTTP + "/prometheus/api/v1", pack: func() { sql.exec(t, "VACUUM prometheus.samples") }}
+	for _, server := range servers {
+		s.pids = append(s.pids, server.PID())
+	}
+	return s
 }
 
 func startPrometheus(t *testing.T) metricStore {
@@ -287,7 +308,7 @@ func startPeer(t *testing.T, name, address, program string, args ...string) metr
 	cmd.SysProcAttr = fastitest.EndWithParent(syscall.SIGKILL)
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() })
-	s := metricStore{name: name, api: "http://" + address + "/api/v1", pid: cmd.Process.Pid}
+	s := metricStore{name: name, api: "http://" + address + "/api/v1", pids: []int{cmd.Process.Pid}}
 	require.Eventually(t, func() bool {
 		_, err := fetch(t.Context(), s.api+"/labels", nil)
 		return err == nil
