@@ -95,15 +95,16 @@ func (b *Binder) generate(p *logical.Project, t *schema.Table, row *item) (logic
 // explicit refuses a value that is written for a column which gives its own;
 // overriding is the clause of INSERT.
 func explicit(c schema.Column, overriding string) error {
-	e := sqlerr.New(sqlerr.GeneratedAlways, "cannot insert a non-DEFAULT value into column \"%s\"", c.Name)
-	switch {
-	case c.Generated:
-		return e.WithDetail("Column \"%s\" is a generated column.", c.Name)
-	case c.Identity == schema.IdentityAlways && overriding == "":
-		return e.WithDetail("Column \"%s\" is an identity column defined as GENERATED ALWAYS.", c.Name).
-			WithHint("Use OVERRIDING SYSTEM VALUE to override.")
+	// This runs for each value of an INSERT, so the error is built only if it is needed.
+	if !c.Generated && (c.Identity != schema.IdentityAlways || overriding != "") {
+		return nil
 	}
-	return nil
+	e := sqlerr.New(sqlerr.GeneratedAlways, "cannot insert a non-DEFAULT value into column \"%s\"", c.Name)
+	if c.Generated {
+		return e.WithDetail("Column \"%s\" is a generated column.", c.Name)
+	}
+	return e.WithDetail("Column \"%s\" is an identity column defined as GENERATED ALWAYS.", c.Name).
+		WithHint("Use OVERRIDING SYSTEM VALUE to override.")
 }
 
 // updatable refuses SET of a column which gives its own value.
