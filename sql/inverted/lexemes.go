@@ -11,10 +11,9 @@ import (
 const prefixBytes = 3
 
 func (k Key) appendLexemes(dst []int64, value []byte) []int64 {
-	v, _ := textsearch.ParseVector(string(value)) // every operator fails on a malformed vector, and reports it
-	for _, l := range v {
-		if dst = append(dst, extend(k.root(), stepLexeme, []byte(l.Text))); len(l.Text) >= prefixBytes {
-			dst = append(dst, k.prefixTerm(l.Text))
+	for word := range textsearch.Words(string(value)) { // every operator fails on a malformed vector, and reports it
+		if dst = append(dst, extend(k.root(), stepLexeme, []byte(word))); len(word) >= prefixBytes {
+			dst = append(dst, k.prefixTerm(word))
 		}
 	}
 	return dst

@@ -99,22 +99,21 @@ func (c Config) eachLexeme(text string, work Work, f func(lexeme string, place i
 // them keeps a phrase from matching across two.
 func (c Config) ToVector(work Work, texts ...string) (Vector, error) {
 	// Repeated words are merged at once, so that the memory is bounded by the size of a vector.
-	var lexemes []Lexeme
-	numbers, size, offset := map[string]int{}, 0, 0
+	var set lexemeSet
+	size, offset := 0, 0
 	for _, text := range texts {
 		found := false
 		places, err := c.eachLexeme(text, work, func(lexeme string, place int) error {
-			n, seen := numbers[lexeme]
-			if !seen {
+			l := set.find(lexeme)
+			if l == nil {
 				if size += len(lexeme); size > maxVectorBytes {
 					return sqlerr.New(sqlerr.ProgramLimitExceeded, "string is too long for tsvector (%d bytes, max %d bytes)", size, maxVectorBytes)
 				}
-				n, numbers[lexeme] = len(lexemes), len(lexemes)
-				lexemes = append(lexemes, Lexeme{Text: lexeme})
+				l = set.add(lexeme)
 			}
 			// PostgreSQL keeps one position fewer here than the type allows.
-			if found = true; len(lexemes[n].Positions) < maxPositions-1 {
-				lexemes[n].Positions = append(lexemes[n].Positions, positionAt(offset+place, 0))
+			if found = true; len(l.Positions) < maxPositions-1 {
+				l.Positions = append(l.Positions, positionAt(offset+place, 0))
 			}
 			return nil
 		})
@@ -125,5 +124,44 @@ func (c Config) ToVector(work Work, texts ...string) (Vector, error) {
 			offset++
 		}
 	}
-	return NewVector(lexemes)
+	return NewVector(set.lexemes)
+}
+
+// fewLexemes is up to how many lexemes a linear search is faster than a map.
+const fewLexemes = 12
+
+// lexemeSet collects distinct lexemes. It needs only two allocations for a short text, such as a log line.
+type lexemeSet struct {
+	lexemes []Lexeme
+	numbers map[string]int // the index in lexemes, of those after the first fewLexemes
+	spare   []Position     // memory for the first positions of further lexemes
+}
+
+// find returns the lexeme with a text, or nil. It is valid until the next add.
+func (s *lexemeSet) find(text string) *Lexeme {
+	for i := range min(len(s.lexemes), fewLexemes) {
+		if s.lexemes[i].Text == text {
+			return &s.lexemes[i]
+		}
+	}
+	if i, ok := s.numbers[text]; ok {
+		return &s.lexemes[i]
+	}
+	return nil
+}
+
+// add returns a new lexeme without positions.
+func (s *lexemeSet) add(text string) *Lexeme {
+	n := len(s.lexemes)
+	if n == fewLexemes {
+		s.numbers = map[string]int{}
+	}
+	if n >= fewLexemes {
+		s.numbers[text] = n
+	}
+	if len(s.spare) == 0 {
+		s.lexemes, s.spare = slices.Grow(s.lexemes, fewLexemes), make([]Position, fewLexemes)
+	}
+	s.lexemes, s.spare = append(s.lexemes, Lexeme{text, s.spare[:0:1]}), s.spare[1:]
+	return &s.lexemes[n]
 }

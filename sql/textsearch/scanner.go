@@ -13,7 +13,7 @@ type scanner struct {
 	typeName string // for errors
 }
 
-func isBlank(c byte) bool { return strings.IndexByte(blanks, c) >= 0 }
+func isBlank(c byte) bool { return c == ' ' || '\t' <= c && c <= '\r' }
 func isDigit(c byte) bool { return c-'0' < 10 }
 
 func (s *scanner) atEnd() bool { return s.at >= len(s.text) }
@@ -51,7 +51,7 @@ func (s *scanner) lexeme(delimiters string) (string, error) {
 	var unescaped []byte // the word before start
 	for ; !s.atEnd(); s.at++ {
 		c := s.peek()
-		if c == '\\' || quoted && strings.HasPrefix(s.text[s.at:], "''") {
+		if c == '\\' || quoted && c == '\'' && byteAt(s.text, s.at+1) == c {
 			unescaped = append(unescaped, s.text[start:s.at]...)
 			if s.at++; s.atEnd() {
 				return "", sqlerr.New(sqlerr.SyntaxError, "there is no escaped character: \"%s\"", s.text)
@@ -60,8 +60,7 @@ func (s *scanner) lexeme(delimiters string) (string, error) {
 			continue
 		}
 		// As in PostgreSQL, a plain word may begin with a colon.
-		ends := isBlank(c) || strings.IndexByte(delimiters, c) >= 0 && (c != ':' || s.at > start)
-		if quoted && c == '\'' || !quoted && ends {
+		if quoted && c == '\'' || !quoted && (isBlank(c) || strings.IndexByte(delimiters, c) >= 0 && (c != ':' || s.at > start)) {
 			break
 		}
 	}

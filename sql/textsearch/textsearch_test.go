@@ -18,6 +18,7 @@ func unlimited(int) error { return nil }
 
 // checkAll gives a text to every parser and decoder. Whatever they accept must survive both stored forms.
 func checkAll(t require.TestingT, text string) {
+	checkShortcuts(t, text)
 	var vectors []Vector
 	for _, read := range []func(string) (Vector, error){
 		ParseVector,
@@ -31,6 +32,11 @@ func checkAll(t require.TestingT, text string) {
 			require.NoError(t, err)
 			require.Equal(t, v.String(), again.String())
 			vectors = append(vectors, v)
+			var words []string
+			for _, l := range v {
+				words = append(words, l.Text)
+			}
+			require.Equal(t, words, slices.Collect(Words(v.String())))
 		}
 	}
 	for _, read := range []func(string, Work) (*Query, error){
@@ -55,6 +61,32 @@ func checkAll(t require.TestingT, text string) {
 			_, err = DefaultRanking().CoverDensity(v, q, unlimited)
 			require.NoError(t, err)
 		}
+	}
+}
+
+// checkShortcuts checks that nextTokens agrees with the parser's rules at each character of a text.
+func checkShortcuts(t require.TestingT, text string) {
+	read := func(next func(string, func(string, bool) bool) (int, bool), s string) (all []any) {
+		n, _ := next(s, func(token string, isWord bool) bool {
+			all = append(all, token, isWord)
+			return true
+		})
+		return append(all, n)
+	}
+	for at := range text {
+		require.Equal(t, read(nextTokensByRules, text[at:]), read(nextTokens, text[at:]), text[at:])
+	}
+}
+
+// Each word of a long text has its own positions, whether it is among the first lexemes or not.
+func TestRepeatedWords(t *testing.T) {
+	const words = "a b c d e f g h i j k l m n o p q r s t u v w x y z "
+	v, err := Simple.ToVector(unlimited, strings.Repeat(words, maxPositions+1))
+	require.NoError(t, err)
+	require.Len(t, v, 26)
+	for i, l := range v {
+		require.Len(t, l.Positions, maxPositions-1, l.Text)
+		require.Equal(t, []Position{Position(i + 1), Position(i + 27)}, l.Positions[:2], l.Text)
 	}
 }
 
@@ -89,7 +121,7 @@ func FuzzParsers(f *testing.F) {
 
 // The same as FuzzParsers, on random sequences of the pieces that the grammars know.
 func TestRandomTexts(t *testing.T) {
-	pieces := strings.Split(`a,the,cats,é,1,e,com, ,:,*,A,',\,&,|,!,(,),<->,<2>,<,>,-,.,..,/,~,@,_,",or,;,=,StartSel=,://,a-b`, ",")
+	pieces := strings.Split(`a,the,cats,é,1,e,com, ,:,*,A,',\,&,|,!,(,),<->,<2>,<,>,-,.,..,/,~,@,_,",or,;,=,StartSel=,://,a-b,1e5x`, ",")
 	rapid.Check(t, func(t *rapid.T) {
 		for _, words := range rapid.SliceOfN(rapid.SliceOfN(rapid.SampledFrom(pieces), 0, 10), 20, 20).Draw(t, "texts") {
 			checkAll(t, strings.Join(words, ""))

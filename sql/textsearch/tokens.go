@@ -36,6 +36,32 @@ func tokens(text string) iter.Seq2[string, bool] {
 
 // nextTokens yields the token at the start of s and its parts, and returns how many bytes it has read.
 func nextTokens(s string, yield func(string, bool) bool) (n int, more bool) {
+	if n, hasDigit := plainToken(s); n > 0 {
+		return n, yield(s[:n], !hasDigit)
+	}
+	if s[0] == ' ' && isASCIIAlphanumeric(byteAt(s, 1)) {
+		return 1, yield("", false)
+	}
+	return nextTokensByRules(s, yield)
+}
+
+// plainToken reads an ASCII word or an integer that a space or the end follows. Most tokens are like
+// that, and none of the rules for longer tokens can apply to them.
+func plainToken(s string) (n int, hasDigit bool) {
+	digits := 0
+	for ; n < len(s) && isASCIIAlphanumeric(s[n]); n++ {
+		if isDigit(s[n]) {
+			digits++
+		}
+	}
+	if n < len(s) && s[n] != ' ' || isDigit(s[0]) && digits < n { // 1e5x is a number and a word
+		return 0, false
+	}
+	return n, digits > 0
+}
+
+// nextTokensByRules is nextTokens for any text.
+func nextTokensByRules(s string, yield func(string, bool) bool) (n int, more bool) {
 	n = word(s)
 	if n == 0 {
 		if n = max(signedNumber(s), path(s)); n > 0 {
@@ -306,6 +332,8 @@ func isASCIILetter(r rune) bool { return uint32(r|0x20-'a') < 26 }
 func isASCIIDigit(r rune) bool  { return uint32(r-'0') < 10 }
 func isNameStart(c byte) bool   { return isASCIILetter(rune(c)) || isDigit(c) || c == '_' }
 func isInName(r rune) bool      { return r == '-' || r < utf8.RuneSelf && isNameStart(byte(r)) }
+
+func isASCIIAlphanumeric(c byte) bool { return isASCIILetter(rune(c)) || isDigit(c) }
 
 func isAlphanumeric(r rune) bool {
 	if r < utf8.RuneSelf {

@@ -2,6 +2,7 @@ package textsearch
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -83,6 +84,9 @@ func NewVector(lexemes []Lexeme) (Vector, error) {
 
 // sortPositions sorts by place, and keeps the highest weight of each place.
 func sortPositions(p []Position) []Position {
+	if len(p) <= 1 {
+		return p
+	}
 	slices.SortFunc(p, func(a, b Position) int { return cmp.Or(cmp.Compare(a.place(), b.place()), cmp.Compare(b, a)) })
 	return slices.CompactFunc(p, func(a, b Position) bool { return a.place() == b.place() })
 }
@@ -113,9 +117,26 @@ func ParseVector(text string) (Vector, error) {
 	return NewVector(lexemes)
 }
 
+// Words returns the lexemes in the text of a valid tsvector, without parsing their positions.
+func Words(text string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		s := scanner{text: text, typeName: "tsvector"}
+		for s.skipBlanks(); !s.atEnd(); s.skipBlanks() {
+			if word, err := s.lexeme(":"); err != nil || !yield(word) {
+				return
+			}
+			if s.accept(':') {
+				for !s.atEnd() && !isBlank(s.peek()) {
+					s.at++
+				}
+			}
+		}
+	}
+}
+
 // String returns the canonical text of v.
 func (v Vector) String() string {
-	var text []byte
+	text := make([]byte, 0, 256) // on the stack
 	for i, l := range v {
 		if i > 0 {
 			text = append(text, ' ')
