@@ -3,6 +3,7 @@ package differential
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -187,4 +188,44 @@ func TestSearchesInAYear(t *testing.T) {
 		DELETE FROM telemetry WHERE sensor = md5('1')::uuid; INSERT INTO telemetry VALUES ('2025-01-05', md5('new')::uuid, 1), ('2025-01-05', NULL, 1);
 		UPDATE logs SET done = NOT done, level = 4 - level WHERE due < 20; UPDATE logs SET message = 'r123' WHERE due = 77;
 		DELETE FROM logs WHERE ctid IN (SELECT ctid FROM logs ORDER BY at LIMIT 100)`)
+}
+
+// Packed rows that are looked up together equal PostgreSQL's, in each kind of sealed part. That also holds
+// beside changed, deleted and unpacked rows, and under row security.
+func TestNeighbouringLookups(t *testing.T) {
+	p := startSearchPair(t)
+	p.both("CREATE ROLE reader")
+	var searches []search
+	var changes, deletes string
+	for _, table := range []struct{ name, key, index string }{
+		{name: "in_order", index: "at"},
+		{name: "scattered", index: "host, at"},
+		{name: "keyed", key: ", PRIMARY KEY (host, at)", index: "at"},
+	} {
+		of := strings.NewReplacer("%t", table.name).Replace
+		p.both(of("CREATE TABLE %t (at timestamptz NOT NULL, host int, n int, note text, price numeric" + table.key + ")"))
+		p.exec(p.fasti, of("SELECT create_hypertable('%t', 'at', create_default_indexes => false)"))
+		p.both(of(`CREATE INDEX ON %t (` + table.index + `); CREATE INDEX ON %t (n);
+			ALTER TABLE %t ENABLE ROW LEVEL SECURITY; CREATE POLICY odd ON %t USING (host % 2 = 1); GRANT SELECT ON %t TO reader;
+			INSERT INTO %t SELECT timestamptz '2025-01-03' + g * interval '1 s', g % 7, g, nullif('n' || g % 500, 'n3'), g / 8.0 FROM generate_series(1, 9000) g`))
+		for _, sql := range []string{
+			"SELECT * FROM %t WHERE n > 4000 ORDER BY n LIMIT 300", // these rows are in two parts
+			"SELECT note FROM %t WHERE n < 700 ORDER BY n DESC LIMIT 300",
+			"SELECT n, price FROM %t WHERE n = ANY (ARRAY(SELECT generate_series(50, 9000, 200)))",
+			"SELECT * FROM %t WHERE n BETWEEN 8940 AND 9100",
+			"SELECT * FROM %t WHERE ctid = ANY (ARRAY(SELECT ctid FROM %t WHERE n % 3 = 0 AND n < 2000))",
+		} {
+			searches = append(searches, search{sql: of(sql)})
+		}
+		changes += of(`UPDATE %t SET note = 'changed' WHERE n IN (600, 4050, 8990); DELETE FROM %t WHERE n IN (603, 4201, 8970);
+			INSERT INTO %t SELECT timestamptz '2025-01-03' - g * interval '1 s', 1, g * 9, 'late', 0 FROM generate_series(998, 1005) g;`)
+		deletes += of("DELETE FROM %t WHERE ctid IN (SELECT ctid FROM %t WHERE n > 1000 ORDER BY n LIMIT 200);")
+	}
+	p.exec(p.fasti, "VACUUM FULL")
+	p.compare(searches, false)
+	p.both("ALTER TABLE scattered ADD COLUMN added int DEFAULT 5")
+	p.compareChanged(searches, deletes)
+	p.compareChanged(searches, changes)
+	p.both("SET ROLE reader")
+	p.compare(searches, false)
 }

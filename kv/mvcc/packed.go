@@ -187,7 +187,7 @@ func (s *Scanner) seekPacked(key []byte) {
 		s.fail(err)
 		return
 	}
-	part, row, err := s.parts.parts.Find(key)
+	part, row, err := s.parts.parts.findToRead(key)
 	if err != nil {
 		s.fail(err)
 		return

@@ -467,6 +467,7 @@ type Parts struct {
 	at     schema.Timestamp
 	valid  bool
 	part   Part
+	picked Part // the result of pick
 	key    []byte
 	// segments is opened when a sealed part is met.
 	segments segments
@@ -477,6 +478,8 @@ type Parts struct {
 	group []byte
 	bare  []bare
 	met   met
+	// seeksLeft is for how many more parts stepTo does not try.
+	seeksLeft int
 	// No part has a row in [gapFrom, gapTo). A queue leaves such gaps when whole parts have been consumed.
 	gapFrom, gapTo []byte
 
@@ -530,7 +533,7 @@ func partsBeside(r *View, at schema.Timestamp) (*Parts, error) {
 func (p *Parts) open(r *View, at schema.Timestamp) error {
 	it, err := r.NewIter(nil)
 	p.reader, p.it, p.at, p.valid, p.after = r, it, at, false, nil
-	p.group, p.bare = p.group[:0], p.bare[:0]
+	p.group, p.bare, p.seeksLeft = p.group[:0], p.bare[:0], 0
 	return err
 }
 
@@ -742,14 +745,19 @@ func (p *Parts) Find(locator []byte) (*Part, int, error) {
 	if q == nil || err != nil {
 		return nil, 0, err
 	}
-	if err := q.locate(); err != nil {
+	return q.find(locator)
+}
+
+// find is Parts.Find in the part whose range of keys includes the locator.
+func (p *Part) find(locator []byte) (*Part, int, error) {
+	if err := p.locate(); err != nil {
 		return nil, 0, err
 	}
-	row, ok, err := q.lower(locator[keys.RowOffset:])
+	row, ok, err := p.lower(locator[keys.RowOffset:])
 	if !ok || err != nil {
 		return nil, 0, err
 	}
-	return q, row, nil
+	return p, row, nil
 }
 
 // around returns the part whose range of keys includes a locator, or nil. It does not locate the rows.
@@ -789,6 +797,9 @@ func (p *Parts) moveTo(locator []byte) (ok bool, err error) {
 		if p.key[kindOffset] = byte(keys.KindPart); p.it.SeekGE(p.key) && bytes.Equal(p.it.Key(), p.key) {
 			return p.load(false)
 		}
+	}
+	if p.stepTo(locator) {
+		return true, nil
 	}
 	// Parts do not overlap: no other than the last that begins at or before the row can have it.
 	p.key = keys.AppendAfter(p.key[:0], locator)

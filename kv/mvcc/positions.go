@@ -28,14 +28,23 @@ func encodePositions(ids, positions []int64) []byte {
 	return e.AppendIDs(b, &vector.Vector{Kind: vector.Int64, Len: len(positions), I64: positions})
 }
 
-// decodePositions is the inverse of encodePositions. It reuses the memory of both slices.
-func decodePositions(b []byte, ids, positions []int64) (_, _ []int64, err error) {
+// splitPositions returns the two chunks of Sealed.Positions.
+func splitPositions(b []byte) (ids, positions []byte, err error) {
 	if len(b) < 4 || uint64(binary.LittleEndian.Uint32(b)) > uint64(len(b)-4) {
 		return nil, nil, &CorruptError{sealedLen, "short positions of a sealed part"}
 	}
 	end := 4 + int(binary.LittleEndian.Uint32(b))
-	if ids, err = encoding.DecodeIDs(ids, b[4:end]); err == nil {
-		positions, err = encoding.DecodeIDs(positions, b[end:])
+	return b[4:end], b[end:], nil
+}
+
+// decodePositions is the inverse of encodePositions. It reuses the memory of both slices.
+func decodePositions(b []byte, ids, positions []int64) (_, _ []int64, err error) {
+	first, second, err := splitPositions(b)
+	if err != nil {
+		return nil, nil, err
+	}
+	if ids, err = encoding.DecodeIDs(ids, first); err == nil {
+		positions, err = encoding.DecodeIDs(positions, second)
 	}
 	if err != nil || len(ids) != len(positions) {
 		return nil, nil, &CorruptError{sealedLen, "damaged positions of a sealed part"}

@@ -1,11 +1,14 @@
 package mvcc
 
 import (
+	"encoding/binary"
 	"math"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"github.com/dejaq/fasti/kv/keys"
 )
 
 // Any IDs and positions survive their encoding in a sealed part.
@@ -31,5 +34,14 @@ func FuzzPositions(f *testing.F) {
 			require.ErrorIs(t, err, ErrCorrupt)
 		}
 		require.Len(t, positions, len(ids))
+
+		// A lookup reads the same bytes without decoding the IDs.
+		first := binary.BigEndian.AppendUint64(make([]byte, keys.RowOffset), 5)
+		part := Part{Locator: first, rows: 3, sealed: sealedRows{segments: new(segments), ref: Sealed{Last: 9, Positions: b}, shardRows: 3}}
+		row, _, err := part.storedPosition(first[keys.RowOffset:])
+		if err != nil {
+			require.ErrorIs(t, err, ErrCorrupt)
+		}
+		require.Less(t, int(row), part.rows)
 	})
 }

@@ -53,6 +53,9 @@ type Scanner struct {
 	reader *View
 	failed error // of Seek or SeekKey, for the next call
 	stubs  bool  // Fill has passed some
+
+	// singleLookups is how many more calls of FillNeighbours do nothing.
+	singleLookups int
 }
 
 // NewScanner returns a Scanner over r at a timestamp; keys says whether morsels need

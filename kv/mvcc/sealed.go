@@ -144,6 +144,7 @@ type sealedRows struct {
 	shardRow, shardRows int    // where the segment has the part's shard
 	isLocated           bool   // Part.ids and the fields above are set
 	isUnverified        bool   // rows comes from stored positions, which may be out of date
+	hasOpenPositions    bool   // segments.stored describes this part
 }
 
 // segments reads sealed parts. It belongs to a Parts.
@@ -159,6 +160,7 @@ type segments struct {
 	// shard is the number of the shard that was found last, and row its first row.
 	shard, row int
 	byID       idIndex
+	stored     storedPositions
 	ids        vector.Vector
 	part       vector.Vector
 	near       segment.Cursor
@@ -286,6 +288,7 @@ func (s *segments) close() error {
 		return nil
 	}
 	s.reader, s.header, s.byID.header = nil, nil, nil
+	s.stored.ids = s.stored.ids.Spare()
 	clear(s.headers)
 	for _, c := range s.chunks {
 		*c = chunkOf{Chunk: c.Spare()}

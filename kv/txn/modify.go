@@ -38,11 +38,14 @@ func (w *table) locate(l []byte, last *located) (r located, err error) {
 	if err != nil || shard.Table != w.tbl.Storage() {
 		return r, fmt.Errorf("%w: %x", errLocator, l)
 	}
-	if err := w.t.statement().checkGroup(shard, g); err != nil {
-		return r, err
+	isInLastGroup := last.list != nil && last.list.Group.ID() == g
+	if !isInLastGroup || last.shard != shard {
+		if err := w.t.statement().checkGroup(shard, g); err != nil {
+			return r, err
+		}
 	}
 	r.shard, r.rowKey = shard, key
-	if last.list != nil && last.list.Group.ID() == g {
+	if isInLastGroup {
 		r.list = last.list
 		return r, nil
 	}

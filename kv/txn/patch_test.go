@@ -220,6 +220,12 @@ func TestSealedPositions(t *testing.T) {
 			one := []read.IndexRange{{Equal: []vector.Datum{vector.IntDatum(int64(v))}}}
 			require.Equal(t, rows[v:v+1], rowsOf(scan(t, tx, read.Spec{Table: tbl, Index: index.ID, Ranges: one})))
 		}
+		// Neighbouring entries have their rows in one part, which are looked up together.
+		inOrder := read.Spec{Table: tbl, Index: index.ID, Ranges: []read.IndexRange{{}}, Order: read.Order{By: read.IndexOrder}}
+		all, err := readAll(tx, inOrder, true, false)
+		e.must(err)
+		slices.SortFunc(all, func(a, b found) int { return cmp.Compare(a.v, b.v) })
+		require.Equal(t, rows, slices.DeleteFunc(rowsOf(all), func(r row) bool { return r.v < 0 }))
 		e.must(tx.Commit(bg))
 		require.Empty(t, e.check(tbl))
 	}

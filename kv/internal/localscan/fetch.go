@@ -95,22 +95,31 @@ func (sn *Snapshot) Fetch(ctx context.Context, codec *mvcc.Codec, columns []int,
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+	var memory [PrefetchRows][]byte
+	var ahead [][]byte // the prefetched locators, from that of sel[count] on
 	for count < len(sel) && (all || count == 0) {
-		for f.Reset(); count < len(sel) && !f.Full(); count++ {
-			if count%PrefetchRows == 0 && len(sel) > 1 {
-				var ahead [PrefetchRows][]byte
-				n := min(PrefetchRows, len(sel)-count)
-				for i := range n {
+		for f.Reset(); count < len(sel) && !f.Full(); {
+			if len(ahead) == 0 {
+				ahead = memory[:min(PrefetchRows, len(sel)-count)]
+				for i := range ahead {
 					ahead[i] = locators.Bytes(int(sel[count+i]))
 				}
-				sn.Env.Host.Rows().Prefetch(ahead[:n])
+				if len(sel) > 1 {
+					sn.Env.Host.Rows().Prefetch(ahead)
+				}
 			}
-			l := locators.Bytes(int(sel[count]))
-			if exists, err := f.Add(l, own.Get(count)); err != nil {
+			if exists, err := f.Add(ahead[0], own.Get(count)); err != nil {
 				return 0, err
 			} else if !exists {
-				return 0, fmt.Errorf("txn: table %s has no row %x", tbl.Name, l)
+				return 0, fmt.Errorf("txn: table %s has no row %x", tbl.Name, ahead[0])
 			}
+			neighbours := 0
+			if len(written) == 0 {
+				if neighbours, err = f.scanner.FillNeighbours(&f.morsel.rows, ahead[1:]); err != nil {
+					return 0, err
+				}
+			}
+			count, ahead = count+1+neighbours, ahead[1+neighbours:]
 		}
 		b, err := f.Batch()
 		if err == nil {

@@ -110,17 +110,24 @@ type rowLookup struct {
 	own  writebuf.RowFinder
 }
 
-// lookUp is rowReader.add with the scan's own writes.
-func (r *rowLookup) lookUp(locator []byte) error {
+// lookUp is rowReader.add with the scan's own writes. It deals with the first locator, and with those after
+// it whose rows are cheaper to read together. It returns their number.
+func (r *rowLookup) lookUp(locators [][]byte) (n int, err error) {
+	s, locator := r.scan, locators[0]
 	group, _, _, err := mvcc.SplitLocator(locator)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	var own writebuf.Version
-	if s := r.scan; s.own != nil {
-		if own, err = r.own.Find(s.own[group], &s.cache, s.snap, locator); err != nil {
-			return err
+	if written := s.own[group]; written != nil {
+		own, err := r.own.Find(written, &s.cache, s.snap, locator)
+		if err != nil {
+			return 0, err
 		}
+		return 1, r.add(locator, own)
 	}
-	return r.add(locator, own)
+	if err := r.add(locator, writebuf.Version{}); err != nil {
+		return 0, err
+	}
+	n, err = r.scanner.FillNeighbours(&r.morsel.rows, locators[1:])
+	return 1 + n, err
 }

@@ -45,8 +45,8 @@ func (x *indexSource) Next() (_ read.Morsel, err error) {
 		if x.done == len(x.locators) {
 			err = x.readBatch()
 		}
-		for ; x.done < len(x.locators) && !rows.Full() && err == nil; x.done++ {
-			err = x.lookUp(x.locators[x.done])
+		for n := 0; x.done < len(x.locators) && !rows.Full() && err == nil; x.done += n {
+			n, err = x.lookUp(x.locators[x.done:])
 		}
 	}
 	return x.morsel.orNil(err)

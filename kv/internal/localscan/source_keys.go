@@ -32,11 +32,12 @@ func (k *keySource) Seek(units []read.Unit) error {
 func (k *keySource) Next() (_ read.Morsel, err error) {
 	rows := &k.morsel.rows
 	rows.Reset()
-	for i := 0; len(k.pending) > 0 && !rows.Full() && err == nil; i, k.pending = i+1, k.pending[1:] {
-		if i%PrefetchRows == 0 {
-			k.scan.env.Host.Rows().Prefetch(k.pending[:min(PrefetchRows, len(k.pending))])
+	for n, prefetched := 0, 0; len(k.pending) > 0 && !rows.Full() && err == nil; k.pending, prefetched = k.pending[n:], prefetched-n {
+		if prefetched <= 0 {
+			prefetched = min(PrefetchRows, len(k.pending))
+			k.scan.env.Host.Rows().Prefetch(k.pending[:prefetched])
 		}
-		err = k.lookUp(k.pending[0])
+		n, err = k.lookUp(k.pending)
 	}
 	return k.morsel.orNil(err)
 }
