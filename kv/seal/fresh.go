@@ -3,6 +3,7 @@ package seal
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -17,13 +18,37 @@ import (
 const sortLag = time.Second
 
 // SortFresh copies the new rows of the shards that scans have asked for into Options.Sorted.
-func (s *Sealer) SortFresh(ctx context.Context) (err error) {
+func (s *Sealer) SortFresh(ctx context.Context) error {
 	if s.opts.Sorted == nil {
 		return nil
 	}
 	s.turn <- struct{}{}
 	defer func() { <-s.turn }()
-	due := s.opts.Sorted.Due()
+	return s.sortShards(ctx, s.opts.Sorted.Due()...)
+}
+
+// sortUrgentFor waits for a duration, and meanwhile sorts the shards that become urgent. It returns
+// false if ctx has ended.
+func (s *Sealer) sortUrgentFor(ctx context.Context, d time.Duration) bool {
+	for over := time.After(d); ; {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-over:
+			return true
+		case key := <-s.opts.Sorted.Urgent():
+			s.turn <- struct{}{}
+			err := s.sortShards(ctx, key)
+			<-s.turn
+			if err != nil && ctx.Err() == nil {
+				s.opts.Logger.Debug("failed to sort fresh rows", slog.Any("error", err)) // SortFresh warns less often
+			}
+		}
+	}
+}
+
+// sortShards sorts the new rows of those shards whose groups this node leads. The caller has the turn.
+func (s *Sealer) sortShards(ctx context.Context, due ...sortcache.Key) (err error) {
 	if len(due) == 0 {
 		return nil
 	}

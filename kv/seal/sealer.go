@@ -155,12 +155,7 @@ func Start(node Coordinator, o Options) *Sealer {
 // run makes a pass over all groups now and then, and follows loads in between.
 func (s *Sealer) run(ctx context.Context, quiet time.Duration) {
 	interval := min(sealInterval, max(quiet, time.Millisecond))
-	for pause, last := interval, time.Now(); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause):
-		}
+	for pause, last := interval, time.Now(); s.sortUrgentFor(ctx, pause); {
 		pause = min(2*pause, interval)
 		due := time.Since(last) >= max(interval, time.Duration(s.listed.Load())*intervalPerShard)
 		if due {

@@ -40,7 +40,7 @@ func (c *Source) takeParts(src *extent) (rows int, err error) {
 			c.ahead = true
 			return rows, nil
 		}
-		c.countPart(keys.Shard(next.Locator[keys.RowOffset-keys.ShardLen:]))
+		c.countPart(keys.Shard(next.Locator[keys.RowOffset-keys.ShardLen:]), next.Rows())
 		from, to, err := next.Within(src.from, src.to)
 		if err != nil {
 			return 0, err

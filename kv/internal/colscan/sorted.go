@@ -19,10 +19,14 @@ type sortedReads struct {
 	columns   []schema.ColumnID
 	// tails lists the shards of which a segment has the first rows.
 	tails []shardTail
-	// parts counts the parts of the shard counted that the scan has opened.
-	counted sortcache.Key
-	parts   int
+	// parts counts the parts of the shard counted that the scan has opened, and smallParts the small ones
+	// among them.
+	counted           sortcache.Key
+	parts, smallParts int
 }
+
+// notedParts is how many small parts a scan reports at a time, which takes the cache's lock.
+const notedParts = 32
 
 // shardTail has the bound of row keys at which the rows begin that a shard's segment lacks.
 type shardTail struct {
@@ -34,7 +38,7 @@ type shardTail struct {
 // the transaction's own writes.
 func (c *Source) beginSorted(g schema.GroupID) {
 	s, spec := &c.sorted, c.scan.Spec
-	s.tails, s.counted, s.parts = s.tails[:0], sortcache.Key{Group: g}, 0
+	s.tails, s.counted, s.parts, s.smallParts = s.tails[:0], sortcache.Key{Group: g}, 0, 0
 	s.isAllowed = c.scan.Env.Sorted != nil && c.parts != nil && c.seeker.ranges != nil && !c.locators && c.own == nil &&
 		c.scan.Codec.RowID() && spec.Table.Sliced() && !spec.HasKeys()
 	if s.isAllowed && len(s.columns) == 0 {
@@ -103,14 +107,19 @@ func (c *Source) isFinal(key sortcache.Key, run *sortcache.Run) bool {
 	return newest[0] == run.AsOf
 }
 
-// countPart notes that the scan opens a part of a shard.
-func (c *Source) countPart(shard schema.ShardID) {
+// countPart notes that the scan opens a part of a shard, which has so many rows.
+func (c *Source) countPart(shard schema.ShardID, rows int) {
 	s := &c.sorted
 	if !s.isAllowed || !shard.HasTimedRows() {
 		return
 	}
 	if s.counted.Shard != shard {
-		s.counted.Shard, s.parts = shard, 0
+		s.counted.Shard, s.parts, s.smallParts = shard, 0, 0
+	}
+	if rows < sortcache.SmallPartRows {
+		if s.smallParts++; s.smallParts%notedParts == 0 {
+			c.scan.Env.Sorted.NoteSmallParts(s.counted, notedParts)
+		}
 	}
 	if s.parts++; s.parts != c.scan.Env.Sorted.MinParts {
 		return

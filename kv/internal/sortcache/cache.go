@@ -17,6 +17,13 @@ const (
 	keepFor, yieldAfter = 15 * time.Minute, time.Minute
 	// brokenPatience is how many times as long a shard waits after it has lost runs.
 	brokenPatience = 10
+	// SmallPartRows is the size below which opening a part costs a scan more than sorting its rows does.
+	SmallPartRows = 512
+	// urgentParts is how many small parts of a shard scans open, all together, before the shard is urgent.
+	// That takes about as long as adding a small run.
+	urgentParts = 256
+	// urgentPause is the least time before a shard is urgent again, and maxUrgent bounds the waiting ones.
+	urgentPause, maxUrgent = 50 * time.Millisecond, 16
 )
 
 // Key names a group's copy of a shard.
@@ -37,8 +44,9 @@ type Options struct {
 // Cache has the runs of a node. It is safe for concurrent use.
 type Cache struct {
 	Options
-	store *store.Store
-	share *store.Share
+	store  *store.Store
+	share  *store.Share
+	urgent chan Key
 
 	mu     sync.Mutex
 	shards map[Key]*entry
@@ -55,11 +63,14 @@ type entry struct {
 	// isDue says that a scan has asked for the shard at or after dueAt.
 	isDue         bool
 	dueAt, usedAt time.Time
+	// smallParts counts the small parts that scans have opened since urgentAt, when the shard was last urgent.
+	smallParts int
+	urgentAt   time.Time
 }
 
 // New returns an empty cache that takes its memory from a store's. The caller closes it.
 func New(s *store.Store, o Options) *Cache {
-	c := &Cache{Options: o, store: s, shards: map[Key]*entry{}, tables: map[schema.TableID]int{}}
+	c := &Cache{Options: o, store: s, urgent: make(chan Key, maxUrgent), shards: map[Key]*entry{}, tables: map[schema.TableID]int{}}
 	c.share = s.Cache().Share(store.SortedRows, &c.mu, func() { c.makeRoom(0, 0) })
 	return c
 }
@@ -128,6 +139,33 @@ func (c *Cache) Want(key Key, from []byte, columns []schema.ColumnID) {
 		c.tables[key.Shard.Table]++
 	}
 	e.usedAt, e.isDue = now, e.isDue || !now.Before(e.dueAt)
+}
+
+// NoteSmallParts reports that a scan has opened so many small parts of a shard for which it has called Want.
+func (c *Cache) NoteSmallParts(key Key, parts int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e, now := c.shards[key], time.Now()
+	if e == nil {
+		return
+	}
+	if e.smallParts += parts; e.smallParts < urgentParts || now.Before(e.dueAt) || now.Sub(e.urgentAt) < urgentPause {
+		return
+	}
+	select {
+	case c.urgent <- key:
+		e.smallParts, e.urgentAt = 0, now
+	default: // the sealer is behind, and Due will return the shard
+	}
+}
+
+// Urgent delivers the shards that should be sorted without waiting for the next call of Due. Small inserts
+// leave a thousand parts within a second. It returns nil for a nil Cache.
+func (c *Cache) Urgent() <-chan Key {
+	if c == nil {
+		return nil
+	}
+	return c.urgent
 }
 
 // Forget drops the runs of a shard.

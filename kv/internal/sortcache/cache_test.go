@@ -78,6 +78,27 @@ func TestMakeRoom(t *testing.T) {
 	require.Greater(t, time.Until(used.dueAt), c.Patience)
 }
 
+// A shard is urgent after scans have opened enough small parts, but not at first, and not again at once.
+func TestUrgency(t *testing.T) {
+	c := &Cache{Options: Options{Patience: time.Hour}, urgent: make(chan Key, 2), shards: map[Key]*entry{}, tables: map[schema.TableID]int{}}
+	key := Key{Group: 1, Shard: schema.ShardID{Table: 5}}
+	isUrgentAfter := func(parts int) bool {
+		c.NoteSmallParts(key, parts)
+		return len(c.Urgent()) > 0 && <-c.Urgent() == key
+	}
+	require.False(t, isUrgentAfter(urgentParts), "no scan has asked for the shard")
+	c.Want(key, []byte{1}, nil)
+	require.False(t, isUrgentAfter(urgentParts))
+	e := c.shards[key]
+	e.dueAt = time.Now()
+	require.True(t, isUrgentAfter(1))
+	e.urgentAt = time.Time{}
+	require.False(t, isUrgentAfter(urgentParts-1))
+	require.True(t, isUrgentAfter(1))
+	e.urgentAt = time.Now().Add(time.Hour)
+	require.False(t, isUrgentAfter(urgentParts))
+}
+
 // TestRunIsSorted writes rows in the order of time, and reads them back by series, across row groups.
 func TestRunIsSorted(t *testing.T) {
 	table := &schema.Table{OrderBy: []int{1, 0}, Columns: []schema.Column{{ID: 1, Type: types.Of(types.Timestamptz)}, {ID: 2, Type: types.Of(types.Text)}}}

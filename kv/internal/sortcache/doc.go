@@ -6,6 +6,7 @@
 // has the rows of one range of row IDs, sorted by the table's order, in compressed chunks. Scans search
 // the runs as they search segments, and read only the newer rows from the store.
 //
+// The sealer adds a run about once a second, and sooner if scans keep opening small parts (Cache.Urgent).
 // A new run takes in the runs before it that are no larger than itself, up to the sorter's memory. A
 // shard therefore has few runs, and each row is sorted a few times.
 //
