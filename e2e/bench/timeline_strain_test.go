@@ -53,3 +53,21 @@ func (b *broker) leaseBesideLoad() time.Duration {
 	slices.Sort(times)
 	return times[len(times)*99/100]
 }
+
+// cycleBesideMove moves the queue to another group. It returns the rate of the cycle meanwhile, and how long the move took.
+func (b *broker) cycleBesideMove() (rate float64, took time.Duration) {
+	moved := make(chan error, 1)
+	go func() {
+		_, err := b.s.conn.Exec(b.t.Context(), `SELECT fasti.move_shards('messages', (SELECT min(group_id) FROM fasti.groups
+			WHERE group_id > 0 AND group_id NOT IN (SELECT group_id FROM fasti.shards WHERE table_name = 'messages')))`)
+		moved <- err
+	}()
+	count, took := b.run(b.conns, untilExhausted, func(c *pgx.Conn, n int64) (int64, error) {
+		if len(moved) > 0 {
+			return 0, errExhausted
+		}
+		return b.handle(c, n%int64(*timelineBuckets))
+	})
+	require.NoError(b.t, <-moved)
+	return perSecond(count, took), took
+}

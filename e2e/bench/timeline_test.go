@@ -23,6 +23,7 @@ var (
 	timelineRanges  = flag.Bool("timeline-ranges", false, "use DejaQ's statements, which lease from a range of keys")
 	timelineBurst   = flag.Int64("timeline-burst", 0, "also measure so many messages that fall due in the same second")
 	timelineBeside  = flag.Bool("timeline-beside", false, "also measure leases beside a load")
+	timelineMove    = flag.Bool("timeline-move", false, "also measure Fasti's cycle while the queue moves to another group")
 	timelineNodes   = flag.Int("timeline-nodes", 1, "1, or 3 beside a PostgreSQL with two standbys")
 	timelinePeer    = flag.Bool("timeline-postgres", true, "measure PostgreSQL too")
 	timelineData    = flag.String("timeline-data", "", "keep the data of Fasti's one node in this directory, and go on with the backlog that is there")
@@ -129,6 +130,11 @@ func measureFastiTimeline(t *testing.T, sizes []int64) (rates []timelineRates) {
 		b.saveProgress()
 		printf(t, "%d wait: load %.0f/s, cycle %.0f/s with %.0f µs of CPU time each, peak memory %d MiB\n",
 			size, r.load, r.cycle.rate, r.cycle.micros, server.MaxRSS(t)>>20)
+		printf(t, "  stored in %d of the groups\n", b.count("SELECT count(DISTINCT group_id) FROM fasti.shards WHERE table_name = 'messages'"))
+		if *timelineMove {
+			rate, took := b.cycleBesideMove()
+			printf(t, "  during a move of %.0f s, the cycle keeps %.2f of its rate\n", took.Seconds(), rate/r.cycle.rate)
+		}
 		if !isAlone {
 			continue
 		}
