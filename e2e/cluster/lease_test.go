@@ -253,7 +253,9 @@ func TestLeasesUnderKill(t *testing.T) {
 	fastitest.Parallel(t)
 	workers, messages, kills, backlog, node := 24, 600, 1, 0, fastitest.NodeSpec{}
 	if *leasesFlag {
-		workers, messages, kills, backlog, node = 500, 20000, 6, largeBacklog, smallNode
+		// The cache is eight times that of a smallNode, so that the messages which 500 workers hold fit into it.
+		workers, messages, kills, backlog = 500, 20000, 6, 8*largeBacklog
+		node.Args = []string{"--cache", "64MiB"}
 	}
 	c := fastitest.StartNodes(t, node, node, node)
 	fastitest.AwaitLeaders(t, c.DSN(), len(c.Nodes))
