@@ -63,7 +63,8 @@ func TestQueriesOfSortedRows(t *testing.T) {
 		require.Contains(t, c.get(200, route, "Authorization", "Token viewer:v"), fmt.Sprintf(`,"%d"]`, 2*(all-10)))
 	}
 	checkSorted := func(c client, leader *fastitest.Server) {
-		for range 10 {
+		// A shard is sorted once it has eight parts. One has so many even if a slice ends among the scrapes.
+		for range 16 {
 			scrape(c)
 		}
 		leader.AwaitScrape(t, "a sorted copy", func(metrics map[string]float64) bool {
@@ -81,7 +82,7 @@ func TestQueriesOfSortedRows(t *testing.T) {
 		ALTER TABLE prometheus.series ENABLE ROW LEVEL SECURITY; CREATE POLICY two ON prometheus.series USING (labels ->> 'i' <> '8');
 		ALTER TABLE prometheus.samples ENABLE ROW LEVEL SECURITY; CREATE POLICY late ON prometheus.samples USING (value >= 5)`)
 	checkSorted(c, nodes[0].Server)
-	fastitest.AwaitValue(t, nodes[0].DSN(), "SELECT max(value)::text FROM metrics.m", "11") // the backup needs a quiet server
+	fastitest.AwaitValue(t, nodes[0].DSN(), "SELECT max(value)::text FROM metrics.m", "17") // the backup needs a quiet server
 	require.Empty(t, roundtrip.Check(t, nodes[0].DSN(), roundtrip.Options{SkipDump: true, Use: func(copied *fastitest.Server) {
 		checkSorted(connect(t, copied), copied)
 	}}))
