@@ -18,6 +18,40 @@ import (
 // sortsAtOnce makes each scan for some series ask for the shards whose parts it opens.
 var sortsAtOnce = sortcache.Options{MinParts: 1}
 
+func sortedByTime(rows []row) []row {
+	return slices.SortedFunc(slices.Values(rows), func(a, b row) int { return int(a.ts - b.ts) })
+}
+
+// scanSeries returns the rows of some series by time, how many of them were in sorted morsels, and the number of morsels.
+func scanSeries(t *testing.T, tx *Txn, tbl *schema.Table, series ...int64) (got []row, sorted, morsels int) {
+	spec := read.Spec{Table: tbl, Columns: []int{0, 1, 2, 3}, Lo: math.MinInt64, Hi: math.MaxInt64}
+	for _, s := range series {
+		spec.Leads = append(spec.Leads, vector.IntDatum(s))
+	}
+	sc, err := tx.Scan(bg, spec)
+	require.NoError(t, err)
+	r, err := sc.Open()
+	require.NoError(t, err)
+	for m, err := r.Next(); m != nil || err != nil; m, err = r.Next() {
+		require.NoError(t, err)
+		morsels++
+		var out [4]vector.Vector
+		for col := range out {
+			require.NoError(t, m.Decode(col, 0, m.Rows(), &out[col]))
+		}
+		for i := range m.Rows() {
+			if slices.Contains(series, out[1].Int(i)) {
+				if got = append(got, row{out[0].Int(i), out[1].Int(i), string(out[2].Bytes(i)), out[3].Int(i)}); m.Sorted() {
+					sorted++
+				}
+			}
+		}
+	}
+	require.NoError(t, r.Close())
+	require.NoError(t, sc.Close())
+	return sortedByTime(got), sorted, morsels
+}
+
 // A scan for one series of a shard that is being written reads the sorted copy. Whatever happens to the
 // shard afterwards, each transaction sees exactly the rows that the test has committed before its snapshot.
 func TestFreshRowsAreSorted(t *testing.T) {
@@ -47,29 +81,8 @@ func TestFreshRowsAreSorted(t *testing.T) {
 			tx = e.begin(RepeatableRead)
 			defer func() { require.NoError(t, tx.Commit(bg)) }()
 		}
-		sc, err := tx.Scan(bg, read.Spec{Table: tbl, Columns: []int{0, 1, 2, 3}, Lo: math.MinInt64, Hi: math.MaxInt64, Leads: []vector.Datum{vector.IntDatum(7)}})
-		require.NoError(t, err)
-		r, err := sc.Open()
-		require.NoError(t, err)
-		var got []row
-		for m, err := r.Next(); m != nil || err != nil; m, err = r.Next() {
-			require.NoError(t, err)
-			var out [4]vector.Vector
-			for col := range out {
-				require.NoError(t, m.Decode(col, 0, m.Rows(), &out[col]))
-			}
-			for i := range m.Rows() {
-				if out[1].Int(i) == 7 {
-					if got = append(got, row{out[0].Int(i), 7, string(out[2].Bytes(i)), out[3].Int(i)}); m.Sorted() {
-						sorted++
-					}
-				}
-			}
-		}
-		require.NoError(t, r.Close())
-		require.NoError(t, sc.Close())
-		byTime := func(a, b row) int { return int(a.ts - b.ts) }
-		require.Equal(t, slices.SortedFunc(slices.Values(want), byTime), slices.SortedFunc(slices.Values(got), byTime))
+		got, sorted, _ := scanSeries(t, tx, tbl, 7)
+		require.Equal(t, sortedByTime(want), got)
 		return sorted
 	}
 	sortAll := func() {
@@ -140,4 +153,38 @@ func TestFreshRowsAreSorted(t *testing.T) {
 	require.Positive(t, held())
 	e.crash(100, 1)
 	sortAll()
+}
+
+// Scattered series are copied out of all sorted runs into one morsel, unless they have many rows.
+func TestSeriesArePickedFromRuns(t *testing.T) {
+	e := newEnvOf(t, 1, func(o *Options) { o.SealQuiet, o.sorting, o.searchRows, o.groupRows = -1, sortsAtOnce, 1, 256 })
+	tbl := e.table(func(t *schema.Table) { t.OrderBy, t.Width = []int{1, 0}, 1e9 })
+	var all []row
+	check := func(series ...int64) (morsels int) {
+		t.Helper()
+		tx := e.begin(RepeatableRead)
+		got, _, morsels := scanSeries(t, tx, tbl, series...)
+		require.NoError(t, tx.Commit(bg))
+		require.Equal(t, slices.DeleteFunc(slices.Clone(all), func(r row) bool { return !slices.Contains(series, r.id) }), got)
+		return morsels
+	}
+	// Each step makes a run that is too small to be merged with the one before, except for the last.
+	for _, scrapes := range []int{50, 9, 1, 150} {
+		for range scrapes {
+			before := len(all)
+			for s := int64(-5); s < 60; s++ {
+				if ts := int64(len(all)); s%10 != 3 && (s+ts)%7 != 0 {
+					all = append(all, row{ts, s, fmt.Sprint("h", s), ts})
+				}
+			}
+			e.insert(tbl, all[before:]...)
+		}
+		check(0, 20)
+		require.NoError(t, e.db.Leaders.Sealer.SortFresh(bg))
+		for first := int64(-7); first < 20; first++ {
+			if morsels := check(math.MinInt64, first, first+1, first+20, first+42, math.MaxInt64); scrapes < 150 {
+				require.Equal(t, 1, morsels)
+			}
+		}
+	}
 }

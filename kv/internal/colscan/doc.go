@@ -19,7 +19,7 @@
 // or takes only the run's first or last row (Source.KeepEnds), and gathers those rows (seek_runs.go).
 //
 // The older rows of a shard that is still being written may have a sorted copy in memory, which a scan
-// with Spec.Leads reads like a segment (sorted.go).
+// with Spec.Leads reads like a segment (sorted.go), or from which it copies scattered series (sorted_pick.go).
 //
 // A Morsel also reports what is known about its rows without decoding
 // them (Times, Dictionary, Sorted), which lets the executor skip most work.

@@ -25,7 +25,7 @@ const (
 	FilterBits = 1 << 12
 )
 
-// partPicker holds the memory for picking rows out of parts.
+// partPicker holds the memory for picking rows out of parts and sorted runs.
 type partPicker struct {
 	part   mvcc.Preview
 	rows   []uint16 // the wanted rows of part
@@ -35,19 +35,26 @@ type partPicker struct {
 	// It is faster to test than the ranges.
 	filter [FilterBits / 64]uint64
 	codes  []bool // says which values of a dictionary are wanted
+	// spans has the wanted rows of a sorted run, and ids has the series of each of those rows.
+	spans []rowSpan
+	ids   []int64
 }
 
 // pickers holds the partPickers of closed Sources.
 var pickers = sync.Pool{New: func() any { return new(partPicker) }}
 
+func (c *Source) usePicker() *partPicker {
+	if c.picker == nil {
+		c.picker = pickers.Get().(*partPicker) //nolint:errcheck // the pool holds only *partPicker
+	}
+	return c.picker
+}
+
 // pickParts skips the next parts while they have no wanted rows. If the parts that follow have only a
 // few, it copies these rows into the columns of the window and returns their number. It returns 0 if
 // the next part has to be loaded, or if there is none.
 func (c *Source) pickParts() (rows int, err error) {
-	if c.picker == nil {
-		c.picker = pickers.Get().(*partPicker) //nolint:errcheck // the pool holds only *partPicker
-	}
-	k := c.picker
+	k := c.usePicker()
 	k.setFilter(c.seeker.ranges)
 	for bytes := int64(0); bytes < mvcc.MorselBytes; c.parts.Skip(&k.part) {
 		if ok, err := c.parts.Preview(&k.part); !ok || err != nil {

@@ -19,6 +19,8 @@ type sortedReads struct {
 	columns   []schema.ColumnID
 	// tails lists the shards of which a segment has the first rows.
 	tails []shardTail
+	// growing lists the shards that may have rows after their runs.
+	growing []schema.ShardID
 	// parts counts the parts of the shard counted that the scan has opened, and smallParts the small ones
 	// among them.
 	counted           sortcache.Key
@@ -38,7 +40,7 @@ type shardTail struct {
 // the transaction's own writes.
 func (c *Source) beginSorted(g schema.GroupID) {
 	s, spec := &c.sorted, c.scan.Spec
-	s.tails, s.counted, s.parts, s.smallParts = s.tails[:0], sortcache.Key{Group: g}, 0, 0
+	s.tails, s.growing, s.counted, s.parts, s.smallParts = s.tails[:0], s.growing[:0], sortcache.Key{Group: g}, 0, 0
 	s.isAllowed = c.scan.Env.Sorted != nil && c.parts != nil && c.seeker.ranges != nil && !c.locators && c.own == nil &&
 		c.scan.Codec.RowID() && spec.Table.Sliced() && !spec.HasKeys()
 	if s.isAllowed && len(s.columns) == 0 {
@@ -90,6 +92,10 @@ func (c *Source) appendRuns(dst []extent, key sortcache.Key, from, to []byte) (_
 	}
 	if last != nil && !c.isFinal(key, last) {
 		dst = append(dst, extent{kind: fromParts, from: last.End, to: to})
+		c.sorted.growing = append(c.sorted.growing, key.Shard)
+	} else if last != nil && len(dst) > 0 && dst[len(dst)-1].kind == fromParts {
+		// This empty extent keeps the parts before the shard from being joined with those after it.
+		dst = append(dst, extent{kind: fromAdded})
 	}
 	return dst, last != nil
 }
@@ -121,7 +127,8 @@ func (c *Source) countPart(shard schema.ShardID, rows int) {
 			c.scan.Env.Sorted.NoteSmallParts(s.counted, notedParts)
 		}
 	}
-	if s.parts++; s.parts != c.scan.Env.Sorted.MinParts {
+	// A shard with runs is worth keeping sorted to its end, because a scan then needs no seek in the store.
+	if s.parts++; s.parts != c.scan.Env.Sorted.MinParts && (s.parts > 1 || !slices.Contains(s.growing, shard)) {
 		return
 	}
 	from, _ := keys.ShardBounds(s.counted.Group, shard)

@@ -76,10 +76,11 @@ type Source struct {
 	scan Scan
 	// pending has the extents of the unit that are left. inVersions means that versions is reading
 	// the one before them.
-	pending    []extent
-	versions   Versions
-	inVersions bool
-	morsel     morsel
+	pending     []extent
+	unitExtents []extent // the memory of pending
+	versions    Versions
+	inVersions  bool
+	morsel      morsel
 
 	reader *segment.Reader
 	// cache has the headers, and the chunks of the first cachedRows that a scan comes to: who reads
@@ -234,7 +235,8 @@ func (c *Source) String() string { return "columns" }
 func (c *Source) Seek(units []read.Unit) (err error) {
 	c.pending, c.inVersions, c.runs.long = c.pending[:0], units[0].Ranges != nil, rowSpan{}
 	if c.own, err = c.versions.Begin(&units[0]); !c.inVersions && err == nil {
-		c.pending, err = c.extents(&units[0], c.pending)
+		c.unitExtents, err = c.extents(&units[0], c.unitExtents[:0])
+		c.pending = c.unitExtents
 	}
 	return err
 }
@@ -247,6 +249,11 @@ func (c *Source) Next() (read.Morsel, error) {
 				return m, err
 			}
 			c.inVersions = false
+		}
+		if ok, err := c.pickRuns(); err != nil {
+			return nil, err
+		} else if ok {
+			return &c.morsel, nil
 		}
 		if len(c.pending) == 0 {
 			return nil, nil

@@ -34,7 +34,7 @@ type Key struct {
 
 // Options configures a Cache.
 type Options struct {
-	// MinParts is how many parts of a shard a scan opens before it calls Want.
+	// MinParts is how many parts of a shard without runs a scan opens before it calls Want.
 	MinParts int
 	// Patience is for how long scans must have asked for a shard before it is sorted. A single query, or a
 	// load that soon moves on to another shard, would not repay the work.

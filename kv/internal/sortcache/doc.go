@@ -7,7 +7,7 @@
 // the runs as they search segments, and read only the newer rows from the store.
 //
 // The sealer adds a run about once a second, and sooner if scans keep opening small parts (Cache.Urgent).
-// A new run takes in the runs before it that are no larger than itself, up to the sorter's memory. A
+// A new run takes in the runs before it that are not much larger, up to the sorter's memory. A
 // shard therefore has few runs, and each row is sorted a few times.
 //
 // # Why a run is right

@@ -16,6 +16,9 @@ import (
 const (
 	// maxRunRows bounds a run, and with it the time for which one merge occupies the sealer.
 	maxRunRows = 256 << 10
+	// A new run takes in the one before it unless that is over mergeFactor times as large. Sorting a row
+	// again costs far less than the visits of many queries to one more run.
+	mergeFactor = 4
 	// sortBytes is the memory that sorting takes for each row, in addition to its values.
 	sortBytes = 48
 	// minRoom is how many bytes must be free before rows are read. A run that then does not fit is kept until
@@ -125,9 +128,8 @@ func (c *Cache) nextRun(key Key, e *entry, w *runWriter, src *Source) (run *Run,
 
 	n, plainBytes := rows.Len(), rows.Used()
 	for kept = len(e.runs); kept > 0; kept-- {
-		// Runs of about equal size merge too. Otherwise slightly shrinking runs would pile up.
 		last := e.runs[kept-1]
-		if last.Rows() > n+n/2 || !fits(n+last.Rows(), plainBytes+last.plainBytes) {
+		if last.Rows() > mergeFactor*n || !fits(n+last.Rows(), plainBytes+last.plainBytes) {
 			break
 		}
 		n, plainBytes = n+last.Rows(), plainBytes+last.plainBytes

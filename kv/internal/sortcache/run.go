@@ -24,6 +24,8 @@ type Run struct {
 	// no rows from End on. A scan need not look for such rows until the shard has a newer commit.
 	AsOf    schema.Timestamp
 	IsFinal bool
+	// Series is nil if the run has no index.
+	Series *SeriesIndex
 
 	// chunks is indexed by row group, and then like Header.Columns.
 	chunks [][]encoding.Chunk
@@ -40,6 +42,9 @@ type watch interface {
 
 // Rows returns the number of rows.
 func (r *Run) Rows() int { return int(r.Header.Shards[0].Rows) }
+
+// RowBytes returns the average size of a decoded row, rounded up.
+func (r *Run) RowBytes() int { return int(r.plainBytes)/max(r.Rows(), 1) + 1 }
 
 // Chunk makes dst the chunk of one of the run's columns in a row group.
 func (r *Run) Chunk(column schema.ColumnID, group int, dst *encoding.Chunk) {
@@ -120,6 +125,9 @@ func (w *runWriter) write(shard schema.ShardID, rows *vector.Builder) (*Run, err
 	}
 	run, group := &Run{Header: h, bytes: runBytes, plainBytes: rows.Used()}, vector.RecycledBuilder(w.kinds()...)
 	defer group.Recycle()
+	if run.Series = newSeriesIndex(all[by[0]], w.order); run.Series != nil {
+		run.bytes += int64(seriesBytes * cap(run.Series.ids))
+	}
 	for picked := range slices.Chunk(w.order, w.groupRows) {
 		group.Reset()
 		for some := range slices.Chunk(picked, vector.MaxRows) {
