@@ -39,6 +39,17 @@ func (d *Directory) Prefetch(wanted [][]byte) {
 	}
 }
 
+// IsEvicted reports whether the shard of a key is in the directory, but only the store can have the key.
+func (d *Directory) IsEvicted(key []byte) bool {
+	s := d.view.Load().shard(key)
+	if s == nil {
+		return false
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return !s.complete && s.treeOf(key).get(key) == nil
+}
+
 // probe is the search for one key.
 type probe struct {
 	tree *tree

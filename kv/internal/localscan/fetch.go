@@ -11,6 +11,9 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
+// readAheadRows is how many rows Fetch reads ahead at a time. It covers the usual lease of a queue.
+const readAheadRows = 2 * PrefetchRows
+
 // Fetcher collects rows by their locators, from the live store. The caller passes the barriers first.
 type Fetcher struct{ rowReader }
 
@@ -95,17 +98,26 @@ func (sn *Snapshot) Fetch(ctx context.Context, codec *mvcc.Codec, columns []int,
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	var memory [PrefetchRows][]byte
-	var ahead [][]byte // the prefetched locators, from that of sel[count] on
+	var memory [readAheadRows][]byte
+	// ahead has the prefetched locators, from that of sel[count] on. values is nil, or ends with their values.
+	var ahead, values [][]byte
 	for count < len(sel) && (all || count == 0) {
 		for f.Reset(); count < len(sel) && !f.Full(); {
 			if len(ahead) == 0 {
-				ahead = memory[:min(PrefetchRows, len(sel)-count)]
+				ahead = memory[:min(readAheadRows, len(sel)-count)]
 				for i := range ahead {
 					ahead[i] = locators.Bytes(int(sel[count+i]))
 				}
-				if len(sel) > 1 {
-					sn.Env.Host.Rows().Prefetch(ahead)
+				values = sn.Env.Host.Rows().ReadAhead(ahead, sn.At)
+			}
+			if i := len(values) - len(ahead); values != nil && len(values[i]) > 0 && !own.Get(count).Found {
+				before := f.morsel.Rows()
+				if err := f.AddValue(ahead[0], values[i]); err != nil {
+					return 0, err
+				}
+				if f.morsel.Rows() > before { // otherwise the value is a forwarding entry
+					count, ahead = count+1, ahead[1:]
+					continue
 				}
 			}
 			if exists, err := f.Add(ahead[0], own.Get(count)); err != nil {

@@ -23,6 +23,8 @@
 //     for its shards.
 //  4. The stored versions, and then the parts and their segments (package mvcc).
 //
+// A statement that fetches many rows of a large queue reads them concurrently (readahead.go).
+//
 // Scans read an mvcc.View, which joins the store, the directory and the ranges of deleted keys.
 //
 // # Garbage collection
