@@ -144,3 +144,28 @@ func TestFirstFilterComesSoon(t *testing.T) {
 	m.lookUpRows(50000, 53000)
 	require.Less(t, s.Searches(), 100)
 }
+
+// The filter of a shard that keeps growing leaves room for the keys to come.
+func TestFilterOfGrowingShard(t *testing.T) {
+	m := newModel(t, all)
+	m.commit(0, 1000, "waiting")
+	m.size = directory.Size{Rows: 1000, Bytes: 1 << 30}
+	s := m.admit(shards[0])
+	growTo := func(rows int) {
+		m.commit(int(m.size.Rows), rows, "waiting")
+		m.size.Rows = int64(rows)
+		s.Evict()
+		m.steps(s, all)
+	}
+	m.lookUpRows(50000, 53000)
+	m.steps(s, all)
+	growTo(10000)
+	for range 2 { // these searches pay for the second filter
+		m.lookUpRows(50000, 90000)
+	}
+	m.steps(s, all)
+	growTo(30000)
+	s.Searches()
+	require.Zero(t, m.lookUpRows(50000, 54000))
+	require.Less(t, s.Searches(), 100)
+}

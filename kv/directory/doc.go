@@ -34,9 +34,9 @@
 //   - Searching the store has cost about as much as reading the whole shard: its stored rows are
 //     loaded into memory, if they fit. From then on, current reads do not search the store.
 //   - The rows do not fit, and searches for missing keys have cost about as much as reading the
-//     shard: it gets a Bloom filter of its stored keys, with 4 to 16 bits for each. Checking a new
-//     key then needs no search. The filter is built again when new and deleted keys have worn it
-//     out. All filters take at most a third of the directory.
+//     shard: it gets a Bloom filter of its stored keys, with 4 to 16 bits for each and room for
+//     growth. Checking a new key then needs no search. The filter is built again when new and
+//     deleted keys have worn it out. All filters take at most a third of the directory.
 //   - The rows do not fit, and two scans of an index have begun at the same key: the next entries are
 //     loaded, and more whenever a scan runs past them. The leases of a large queue then read their
 //     entries from memory. A range that has not been read for ten seconds is forgotten.

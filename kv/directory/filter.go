@@ -31,6 +31,9 @@ const (
 	// After a restart or a failover there is no filter, so every new key is searched for, and in a very large shard
 	// that reads a block from the disk. The first filter is therefore built this many times sooner.
 	firstFilterHaste = 16
+	// A shard that has doubled since its last filter gets room for growthFactor times its keys. Otherwise a
+	// load would wear each filter out soon after it was built.
+	growthFactor = 3
 	// minFruitless is the number of fruitless searches below which no filter is built.
 	minFruitless = 256
 )
@@ -70,9 +73,10 @@ type storedKeys struct {
 	fruitless atomic.Int64
 	// filter has every key with a stored version (J7). It changes under the Journal's lock and Shard.mu.
 	filter keyFilter
-	// The remaining fields need only the Journal's lock. keysPerRow is as of the last build.
+	// The remaining fields need only the Journal's lock. keysPerRow and rows are as of the last build.
 	building   *filterBuild
 	keysPerRow float64
+	rows       int64
 }
 
 // filterBuild is a filter that has the stored keys before its cursor, and all that were stored since it began.
@@ -123,7 +127,11 @@ func (s *Shard) planFilters() {
 		room := d.opts.Limit/filterShare - d.filterBytes.Load() + k.filter.bytes()
 		// The partitions of a table grow together, so the first one must not take the room of the others.
 		room = min(room, int64(float64(d.opts.Limit/filterShare)*s.shareOfSearchedRows(size.Rows)))
-		if length := min(keyCount*filterBits/8, room); length >= keyCount*minFilterBits/8 && length > 0 {
+		length := keyCount * filterBits / 8
+		if len(k.filter) > 0 && size.Rows >= 2*k.rows {
+			length = max(length, min(growthFactor*length, room/2)) // the rows need the memory too
+		}
+		if length = min(length, room); length >= keyCount*minFilterBits/8 && length > 0 {
 			s.beginFilter(span, int(length+7)/8)
 		}
 	}
@@ -200,7 +208,8 @@ func (s *Shard) buildSome() bool {
 		}
 		// A queue that has just been drained has few rows and much garbage. Its ratio would prevent all further filters.
 		const maxKeysPerRow = 16
-		k.keysPerRow = min(float64(b.keys)/float64(s.size().Rows+1), maxKeysPerRow)
+		k.rows = s.size().Rows
+		k.keysPerRow = min(float64(b.keys)/float64(k.rows+1), maxKeysPerRow)
 		s.mu.Lock()
 		unused, k.filter = k.filter, b.filter
 		s.mu.Unlock()
