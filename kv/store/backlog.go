@@ -16,8 +16,11 @@ const (
 	// A load leaves compactions behind it, which would take half of a small node from the statements that
 	// follow. So while small commits are frequent, a compaction rests restPerWork times as long as it works.
 	// Its rests get shorter over the last hurryRuns before urgentRuns, and end there.
-	restPerWork, maxRest  = 2, 100 * time.Millisecond
-	urgentRuns, hurryRuns = 2 * backlogRuns, 12
+	restPerWork, maxRest  = 4, 25 * time.Millisecond
+	urgentRuns, hurryRuns = 2 * backlogRuns, 2*backlogRuns - l0Compact/2
+	// bytesPerRest is how much a compaction writes between two rests. That takes a few milliseconds at most, for
+	// which a commit may have to wait for a core.
+	bytesPerRest = 128 << 10
 	// The pause is bounded, because on a full disk only a large DELETE can end the backlog.
 	pausePerRun, maxBulkPause = 20 * time.Millisecond, 200 * time.Millisecond
 )
@@ -28,8 +31,9 @@ func BulkPause(runs int32) time.Duration {
 	return min(time.Duration(max(runs-backlogRuns, 0))*pausePerRun, maxBulkPause)
 }
 
-// restAfter pauses a compaction that has worked for some time, if small commits need the processors more.
-func (s *Store) restAfter(work time.Duration) {
+// RestAfter pauses a compaction, or similar background work, that has run for some time,
+// if small commits need the processors more.
+func (s *Store) RestAfter(work time.Duration) {
 	if s.opts.IsContended == nil || !s.opts.IsContended() || s.compactions.isAwaited() || s.closed.Load() {
 		return
 	}

@@ -39,6 +39,7 @@ func TestCompactionsGiveWayToCommits(t *testing.T) {
 	}
 	require.Greater(t, timeToCompact(true), 2*timeToCompact(false))
 
-	require.Equal(t, work, compactionRest(work, urgentRuns-hurryRuns/2))
+	require.Equal(t, 4*time.Millisecond, compactionRest(time.Millisecond, 0))
+	require.Equal(t, 2*time.Millisecond, compactionRest(time.Millisecond, urgentRuns-hurryRuns/2))
 	require.Zero(t, compactionRest(work, urgentRuns))
 }

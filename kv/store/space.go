@@ -121,6 +121,7 @@ type compactionFile struct {
 	isRefused bool      // a write has failed for lack of space
 	unchecked int       // bytes written since the last check of the free space
 	rested    time.Time // when the compaction last had the chance to rest
+	unrested  int       // bytes written since then
 }
 
 // Write implements vfs.File.
@@ -130,8 +131,11 @@ func (f *compactionFile) Write(p []byte) (int, error) {
 			f.isRefused = true
 			return 0, err
 		}
-		f.s.restAfter(time.Since(f.rested))
-		f.unchecked, f.rested = 0, time.Now()
+		f.unchecked = 0
+	}
+	if f.unrested += len(p); f.unrested >= bytesPerRest {
+		f.s.RestAfter(time.Since(f.rested))
+		f.unrested, f.rested = 0, time.Now()
 	}
 	return f.File.Write(p)
 }

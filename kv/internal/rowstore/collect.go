@@ -353,9 +353,12 @@ func (r *collection) shard(id schema.ShardID, from, to []byte, after, at schema.
 		}
 		from = next
 		if from != nil {
+			work := time.Since(began)
 			select {
 			case <-r.ctx.Done():
-			case <-time.After(time.Since(began)):
+			case <-time.After(work):
+				// After a restart, this scan of a large queue would otherwise delay its leases for minutes.
+				r.g.s.data.RestAfter(work)
 			}
 			if err := r.listedMeanwhile(); err != nil {
 				return err
