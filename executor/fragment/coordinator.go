@@ -56,7 +56,8 @@ func (c *Coordinator) Start(q *op.Context, f *Fragment, spec read.Spec, sides []
 		plan: f.plan, fileLimit: q.Spool.Limit(), profiled: profiled,
 		paced: profiled || f.split.Scan.Order.By != physical.NoOrder && f.rows == math.MaxInt64,
 		options: op.Options{
-			Params: f.params, Now: q.Now, Clock: q.Clock, Expiry: q.Expiry, Values: q.Values,
+			SiteWorkers: q.SiteWorkers,
+			Params:      f.params, Now: q.Now, Clock: q.Clock, Expiry: q.Expiry, Values: q.Values,
 			BatchRows: q.BatchRows, MemoryLimit: q.Memory.Limit(), WorkMem: q.WorkMem,
 		},
 	}

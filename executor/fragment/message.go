@@ -18,7 +18,7 @@ import (
 const Method = "fragment"
 
 // protocol is the version of the messages in this file, including the plans that they carry.
-const protocol = 6
+const protocol = 7
 
 // messageBytes is the size at which a message of rows is full. Its last block may exceed it.
 const messageBytes = 64 << 10
@@ -98,6 +98,7 @@ func (m *request) encode(version string) []byte {
 	w.Int(m.fileLimit)
 	w.Bool(m.paced)
 	w.Bool(m.profiled)
+	w.Len(m.options.SiteWorkers)
 	return w.B
 }
 
@@ -112,6 +113,7 @@ func decodeRequest(b []byte, version string, zones *value.Zones) (m *request, re
 	m.chunks = wire.ReadList(r, func() int { return int(r.UintMax(MaxSideBytes/messageBytes + 1)) })
 	m.options = ReadOptions(r, zones)
 	m.fileLimit, m.paced, m.profiled = r.Int(), r.Bool(), r.Bool()
+	m.options.SiteWorkers = int(r.UintMax(math.MaxInt32))
 	if read = r.Rest(); r.Err() != nil {
 		return nil, nil, r.Err()
 	}

@@ -30,8 +30,9 @@ func sampleRequest() *request {
 	return &request{
 		plan: &physical.Project{Input: scan, Exprs: []expr.Expr{expr.Column{T: integer}}, Out: scan.Out},
 		options: op.Options{
-			Params: []vector.Datum{vector.NullDatum, vector.IntDatum(-3), vector.FloatDatum(0.5), vector.StringDatum("text")},
-			Now:    time.Unix(1e9, 1).UTC(), Clock: time.Unix(1e9, 2).UTC(), Values: value.Default(),
+			SiteWorkers: 3,
+			Params:      []vector.Datum{vector.NullDatum, vector.IntDatum(-3), vector.FloatDatum(0.5), vector.StringDatum("text")},
+			Now:         time.Unix(1e9, 1).UTC(), Clock: time.Unix(1e9, 2).UTC(), Values: value.Default(),
 			BatchRows: 3, MemoryLimit: 1 << 30, WorkMem: 1 << 20,
 		},
 		fileLimit: -1, paced: true,
@@ -129,5 +130,5 @@ func FuzzAnswer(f *testing.F) {
 // coordinators run a fragment themselves, instead of failing the query. So the two numbers must rise together.
 func TestProtocolFollowsPlanEncoding(t *testing.T) {
 	encoding := int(physical.Encode(sampleRequest().plan)[0])
-	require.Equal(t, [2]int{6, 7}, [2]int{protocol, encoding})
+	require.Equal(t, [2]int{7, 7}, [2]int{protocol, encoding})
 }

@@ -1,6 +1,7 @@
 package fragment
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -91,7 +92,7 @@ func (s *Site) Serve(ctx context.Context, message []byte, pipe wire.Pipe) (err e
 	}
 	out := &sender{pipe: pipe, paced: m.paced, counts: &op.RowCounts{Node: s.Rows}}
 	o := m.options
-	o.Memory, o.Spool, o.Workers, o.Notice = s.Memory, s.Spool.Space(m.fileLimit), s.Workers, out.notice
+	o.Memory, o.Spool, o.Workers, o.Notice = s.Memory, s.Spool.Space(m.fileLimit), min(s.Workers, cmp.Or(o.SiteWorkers, s.Workers)), out.notice
 	q := op.NewContext(s.Admission.Ensure(ctx), o)
 	q.Rows = out.counts
 	defer q.Close()

@@ -62,6 +62,8 @@ type Context struct {
 	// CallsRoutines says that the statement may call user-defined functions, which can read and
 	// write tables between any two rows. Workers is 1 then.
 	CallsRoutines bool
+	// SiteWorkers is as in Options.
+	SiteWorkers int
 	// Task makes Check wait while long work has to give way. It comes from Go, and may be nil.
 	Task *admission.Task
 	// Scalars is the *compute.ScalarCache of the plan, or nil. That package imports this one.
@@ -123,6 +125,8 @@ type Options struct {
 	BatchRows int
 	// Workers is the most goroutines of one Gather. Default GOMAXPROCS.
 	Workers int
+	// SiteWorkers, unless 0, bounds the workers on each node that runs a part of the statement.
+	SiteWorkers int
 	// MemoryLimit in bytes. Default DefaultMemoryLimit.
 	MemoryLimit int64
 	// Memory is the account of the node, which bounds all statements together;
@@ -165,7 +169,8 @@ func NewContext(ctx context.Context, o Options) *Context {
 	}
 	q := &Context{
 		Go: ctx, BatchRows: o.BatchRows, Workers: o.Workers, Memory: NewAccount(o.Memory, o.MemoryLimit), WorkMem: o.WorkMem, Spool: o.Spool, Pool: new(Pool),
-		Values: o.Values, Now: o.Now, Clock: o.Clock, Expiry: o.Expiry, Params: o.Params, Session: o.Session, System: o.System, Notice: o.Notice,
+		SiteWorkers: o.SiteWorkers,
+		Values:      o.Values, Now: o.Now, Clock: o.Clock, Expiry: o.Expiry, Params: o.Params, Session: o.Session, System: o.System, Notice: o.Notice,
 	}
 	q.Task = admission.TaskOf(ctx)
 	q.Memory.statement = true
@@ -179,7 +184,8 @@ func NewContext(ctx context.Context, o Options) *Context {
 func (q *Context) Child(ctx context.Context) *Context {
 	return &Context{
 		Go: ctx, Task: q.Task, BatchRows: q.BatchRows, Workers: q.Workers, Memory: q.Memory, WorkMem: q.WorkMem, Spool: q.Spool, Pool: q.Pool,
-		Values: q.Values, Now: q.Now, Clock: q.Clock, Expiry: q.Expiry, Params: q.Params, Session: q.Session, System: q.System, Notice: q.Notice,
+		SiteWorkers: q.SiteWorkers,
+		Values:      q.Values, Now: q.Now, Clock: q.Clock, Expiry: q.Expiry, Params: q.Params, Session: q.Session, System: q.System, Notice: q.Notice,
 		Text: NewAccount(q.Memory, math.MaxInt64), TextBudget: q.TextBudget, Rows: q.Rows, CallsRoutines: q.CallsRoutines,
 	}
 }

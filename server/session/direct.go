@@ -38,7 +38,7 @@ func RunDirect(ctx context.Context, server *pgwire.Server, startup pgwire.Startu
 // View returns the catalog of the session's database.
 func (d *Direct) View() *catalog.View { return d.s.runner.View() }
 
-// SetWorkers sets how many goroutines each later statement may use. 0 restores the default.
+// SetWorkers sets how many goroutines each later statement may use on a node. 0 restores the default.
 func (d *Direct) SetWorkers(n int) { d.s.runner.SetWorkers(n) }
 
 // PlanPool holds the plans that Direct sessions of one Engine pass on to each other.

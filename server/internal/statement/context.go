@@ -37,7 +37,8 @@ func (r *Runner) newContext(ctx context.Context, params []vector.Datum, batchRow
 		clock = r.statementTime()
 	}
 	q := op.NewContext(ctx, op.Options{
-		BatchRows: cmp.Or(batchRows, limits.BatchRows), Workers: cmp.Or(r.workers, r.Engine.Workers), Memory: memory, MemoryLimit: limits.MaxQueryMemory,
+		BatchRows: cmp.Or(batchRows, limits.BatchRows), Workers: cmp.Or(r.workers, r.Engine.Workers), SiteWorkers: r.workers,
+		Memory: memory, MemoryLimit: limits.MaxQueryMemory,
 		WorkMem: limits.WorkMem, Spool: r.Engine.Spool.Space(limits.TempFileLimit), Values: values,
 		Now: r.tx.now(), Clock: clock, Expiry: r.expiryTime(), Params: params, Notice: r.Notice,
 		Session: op.Session{

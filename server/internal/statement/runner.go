@@ -188,7 +188,7 @@ func (r *Runner) Close() {
 	r.Engine.Activity.Remove(r.Backend)
 }
 
-// SetWorkers sets how many goroutines each later statement may use. 0 restores the default.
+// SetWorkers sets how many goroutines each later statement may use on a node. 0 restores the default.
 func (r *Runner) SetWorkers(n int) { r.workers = n }
 
 // SetScript says whether the following statements are among several of one query string.
