@@ -28,7 +28,7 @@ var (
 	historySeriesFlag = flag.Int("history-series", 2000, "the series of the long ranges, at least 200, or 0 to leave those out")
 	historyDaysFlag   = flag.Int("history-days", 30, "the days of the longest range")
 	historyEveryFlag  = flag.Duration("history-interval", 2*time.Minute, "the time between scrapes before the last day, from 15s to 2m")
-	fleetSpanFlag     = flag.Duration("fleet-span", time.Second, "for how long each query is timed")
+	fleetSpanFlag     = flag.Duration("fleet-span", time.Second/2, "for how long each query is timed in a round")
 	fleetCacheFlag    = flag.String("fleet-cache", "1GiB", "Fasti's --cache in TestPrometheusRates")
 	fleetClusterFlag  = flag.Bool("fleet-cluster", false, "run Fasti on three nodes in TestPrometheusRates, and send all requests to the first")
 	prometheusFlag    = flag.String("prometheus", "", "the Prometheus binary that TestPrometheusRates compares with, if any")
@@ -64,6 +64,10 @@ type fleetRange struct {
 	newest *atomic.Int64
 }
 
+// fleetRounds is how often the servers take turns with each range. The machine's speed changes within
+// minutes, so only times that were taken close together can be compared.
+const fleetRounds = 3
+
 // fleetBench collects the results of TestPrometheusRates.
 type fleetBench struct {
 	writes, reads strings.Builder
@@ -71,24 +75,32 @@ type fleetBench struct {
 	answers map[string]model.Matrix
 }
 
-// TestPrometheusRates sends a fleet's metrics to Fasti and to the peers that the flags name, one after
+// loadedStore is a server that has received the scrapes of a fleet before next.
+type loadedStore struct {
+	metricStore
+	fleet fleet
+	next  int
+}
+
+// TestPrometheusRates sends a fleet's metrics to the peers that the flags name and to Fasti, one after
 // the other. It prints the rates of the writes and the times of queries. Fasti's answers must be Prometheus's.
 func TestPrometheusRates(t *testing.T) {
 	if *seriesFlag == 0 {
 		t.Skip("make bench NAME=prometheus runs it")
 	}
+	var starters []func(*testing.T) metricStore
+	if *victoriaFlag != "" {
+		starters = append(starters, startVictoria)
+	}
+	if *prometheusFlag != "" {
+		starters = append(starters, startPrometheus)
+	}
+	// Fasti comes last, because it would pack its fresh rows while the others are loaded.
+	starters = append(starters, startFastiStore)
 	b := &fleetBench{answers: map[string]model.Matrix{}}
-	for _, server := range []struct {
-		name, program string
-		start         func(*testing.T) metricStore
-	}{{"Fasti", "fasti", startFastiStore}, {"Prometheus", *prometheusFlag, startPrometheus}, {"VictoriaMetrics", *victoriaFlag, startVictoria}} {
-		if server.program == "" {
-			continue
-		}
-		t.Run(server.name+"/fleet", func(t *testing.T) { b.measureFleet(t, server.start(t)) })
-		if *historySeriesFlag > 0 {
-			t.Run(server.name+"/history", func(t *testing.T) { b.measureHistory(t, server.start(t)) })
-		}
+	t.Run("fleet", func(t *testing.T) { b.measureFleet(t, starters) })
+	if *historySeriesFlag > 0 {
+		t.Run("history", func(t *testing.T) { b.measureHistory(t, starters) })
 	}
 	printf(t, "\n%d series, %d scrapes\n\n| | Samples/s | With packing | First scrape | Peak memory |\n| --- | ---: | ---: | ---: | ---: |\n%s\n| Median ms |",
 		*seriesFlag, *scrapesFlag, &b.writes)
@@ -99,26 +111,64 @@ func TestPrometheusRates(t *testing.T) {
 }
 
 // measureFleet times the writes, alerts beside further writes, and the range of all scrapes.
-func (b *fleetBench) measureFleet(t *testing.T, s metricStore) {
+func (b *fleetBench) measureFleet(t *testing.T, starters []func(*testing.T) metricStore) {
 	scrapes := *scrapesFlag
-	f := newFleet(*seriesFlag, time.Now().Add(-time.Duration(scrapes+40)*scrapeInterval))
-	if s.name == "Fasti" {
-		// The scrapes are sent faster than they were taken. They must lie in the current slice, which begins
-		// with the table, because older slices are packed within seconds.
-		f.first = time.Now().Add(time.Minute).Truncate(time.Second)
+	var stores []*loadedStore
+	var packers []func()
+	for _, start := range starters {
+		s := start(t)
+		f := newFleet(*seriesFlag, time.Now().Add(-time.Duration(scrapes+40)*scrapeInterval))
+		if s.name == "Fasti" {
+			// The scrapes are sent faster than they were taken. They must lie in the current slice, which begins
+			// with the table, because older slices are packed within seconds.
+			f.first = time.Now().Add(time.Minute).Truncate(time.Second)
+		}
+		first, others := f.send(t, s.api+"/write", scrapes)
+		peak, flushing := fastitest.MaxRSS(t, s.pids[0]), timeCall(s.flush)
+		// A real alert would have run all the time, and Fasti would have sorted the samples as they came.
+		for began := time.Now(); time.Since(began) < 2*time.Second; {
+			fleetQuery(t, s, f, "sum("+f.counter(0)+")", fleetRange{first: scrapes - 1, last: scrapes - 1, step: 1})
+		}
+		s.awaitIdle(t)
+		stores, packers = append(stores, &loadedStore{s, f, scrapes}), append(packers, func() {
+			samples, packing := int64((scrapes-1)*len(f.labels)), timeCall(s.pack)
+			fmt.Fprintf(&b.writes, "| %s | %.0f | %.0f | %.1f s | %.0f MiB |\n",
+				s.name, perSecond(samples, others), perSecond(samples, others+flushing+packing), first.Seconds(), mib(peak))
+		})
 	}
-	first, others := f.send(t, s.api+"/write", scrapes)
-	peak, flushing := fastitest.MaxRSS(t, s.pids[0]), timeCall(s.flush)
-	b.measureAlerts(t, s, f, scrapes)
+	b.takeTurns(t, stores, "alert", func(s *loadedStore) []time.Duration { return b.timeAlerts(t, s) })
 	all := fleetRange{last: scrapes - 1, step: 1}
-	b.measureQueries(t, s, f, "hour", all)
-	packing := timeCall(s.pack)
-	if s.pack != nil {
-		b.measureQueries(t, s, f, "hour, packed", all)
+	b.measureRange(t, stores, "hour", all)
+	for _, pack := range packers {
+		pack()
 	}
-	samples := int64((scrapes - 1) * len(f.labels))
-	fmt.Fprintf(&b.writes, "| %s | %.0f | %.0f | %.1f s | %.0f MiB |\n",
-		s.name, perSecond(samples, others), perSecond(samples, others+flushing+packing), first.Seconds(), mib(peak))
+	b.measureRange(t, stores, "hour, packed", all)
+}
+
+func (b *fleetBench) measureRange(t *testing.T, stores []*loadedStore, name string, r fleetRange) {
+	b.takeTurns(t, stores, name, func(s *loadedStore) []time.Duration { return b.timeQueries(t, s.metricStore, s.fleet, r) })
+}
+
+// takeTurns adds a row for each server, with the median over the rounds of each query's time.
+func (b *fleetBench) takeTurns(t *testing.T, stores []*loadedStore, name string, timeAll func(*loadedStore) []time.Duration) {
+	rounds := map[*loadedStore][][]time.Duration{}
+	for range fleetRounds {
+		for _, s := range stores {
+			rounds[s] = append(rounds[s], timeAll(s))
+		}
+	}
+	for _, s := range stores {
+		cells := []string{s.name + ", " + name}
+		for query := range fleetQueries {
+			var times []time.Duration
+			for _, round := range rounds[s] {
+				times = append(times, round[query])
+			}
+			cells = append(cells, fmt.Sprintf("%.2f", millis(median(times))))
+		}
+		t.Log(cells) // a run that is stopped early never prints the table
+		fmt.Fprintf(&b.reads, "| %s |\n", strings.Join(cells, " | "))
+	}
 }
 
 // timeCall returns how long a function takes, which may be nil.
@@ -130,50 +180,54 @@ func timeCall(f func()) time.Duration {
 	return time.Since(began)
 }
 
-// measureAlerts times instant queries at the newest complete scrape, while the scrapes from next on
+// timeAlerts times instant queries at the newest complete scrape, while further scrapes
 // arrive at five times their real rate.
-func (b *fleetBench) measureAlerts(t *testing.T, s metricStore, f fleet, next int) {
+func (b *fleetBench) timeAlerts(t *testing.T, s *loadedStore) []time.Duration {
+	f := s.fleet
 	var newest atomic.Int64
-	newest.Store(int64(next - 1))
-	// A real alert would have run all the time, and Fasti would have sorted the samples as they came.
-	for began := time.Now(); time.Since(began) < 2*time.Second; {
-		fleetQuery(t, s, f, "sum("+f.counter(0)+")", fleetRange{newest: &newest})
-	}
-	s.awaitIdle(t)
+	newest.Store(int64(s.next - 1))
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var sender errgroup.Group
 	sender.Go(func() error {
 		ticker := time.NewTicker(scrapeInterval / 5 * fleetBatch / time.Duration(len(f.labels)))
 		defer ticker.Stop()
-		for scrape := next; ctx.Err() == nil; scrape++ {
-			for from := 0; from < len(f.labels) && ctx.Err() == nil; from += fleetBatch {
-				if _, err := fetch(t.Context(), s.api+"/write", f.request(from, scrape)); err != nil {
+		for ; ctx.Err() == nil; s.next++ {
+			for from := 0; from < len(f.labels); from += fleetBatch {
+				if _, err := fetch(t.Context(), s.api+"/write", f.request(from, s.next)); err != nil {
 					return err
 				}
-				<-ticker.C
+				if ctx.Err() == nil { // otherwise the scrape is only completed for the next round
+					<-ticker.C
+				}
 			}
-			newest.Store(int64(scrape))
+			newest.Store(int64(s.next))
 		}
 		return nil
 	})
-	b.measureQueries(t, s, f, "alert", fleetRange{newest: &newest})
+	times := b.timeQueries(t, s.metricStore, f, fleetRange{newest: &newest})
 	stop()
 	require.NoError(t, sender.Wait())
+	return times
 }
 
 // measureHistory times the last day and all days of a smaller fleet, each in 1,440 steps.
-func (b *fleetBench) measureHistory(t *testing.T, s metricStore) {
+func (b *fleetBench) measureHistory(t *testing.T, starters []func(*testing.T) metricStore) {
 	const day, steps = int(24 * time.Hour / scrapeInterval), 1440
 	end := *historyDaysFlag * day
 	f := newFleet(*historySeriesFlag, time.Now().Add(-time.Duration(end)*scrapeInterval))
-	f.sendHistory(t, s.api+"/write", 0, end-day, int(*historyEveryFlag/scrapeInterval))
-	f.sendHistory(t, s.api+"/write", end-day, end, 1)
-	timeCall(s.flush)
-	timeCall(s.pack)
-	s.awaitIdle(t)
-	b.measureQueries(t, s, f, "day", fleetRange{first: end - day, last: end - 1, step: day / steps})
-	b.measureQueries(t, s, f, fmt.Sprint(*historyDaysFlag, " days"), fleetRange{last: end - 1, step: end / steps})
+	var stores []*loadedStore
+	for _, start := range starters {
+		s := start(t)
+		f.sendHistory(t, s.api+"/write", 0, end-day, int(*historyEveryFlag/scrapeInterval))
+		f.sendHistory(t, s.api+"/write", end-day, end, 1)
+		timeCall(s.flush)
+		timeCall(s.pack)
+		s.awaitIdle(t)
+		stores = append(stores, &loadedStore{s, f, end})
+	}
+	b.measureRange(t, stores, "day", fleetRange{first: end - day, last: end - 1, step: day / steps})
+	b.measureRange(t, stores, fmt.Sprint(*historyDaysFlag, " days"), fleetRange{last: end - 1, step: end / steps})
 }
 
 // awaitIdle waits until the server has finished its background work. It needs Linux's /proc.
@@ -201,8 +255,8 @@ func awaitIdleProcess(t *testing.T, pid int) {
 	}
 }
 
-// measureQueries adds a row with the median time of each query, after three spans of warming up.
-func (b *fleetBench) measureQueries(t *testing.T, s metricStore, f fleet, name string, r fleetRange) {
+// timeQueries returns the median time of each query, after three spans of warming up.
+func (b *fleetBench) timeQueries(t *testing.T, s metricStore, f fleet, r fleetRange) (times []time.Duration) {
 	random := rand.New(rand.NewPCG(1, 1))
 	repeat := func(text string, span time.Duration) (took []time.Duration) {
 		for began := time.Now(); time.Since(began) < span || len(took) < 3; {
@@ -212,16 +266,13 @@ func (b *fleetBench) measureQueries(t *testing.T, s metricStore, f fleet, name s
 		return took
 	}
 	repeat(fleetQueries[0].text, 3**fleetSpanFlag)
-	rowStart := b.reads.Len()
-	fmt.Fprintf(&b.reads, "| %s, %s |", s.name, name)
 	for _, q := range fleetQueries {
-		fmt.Fprintf(&b.reads, " %.1f |", millis(median(repeat(q.text, *fleetSpanFlag))))
+		times = append(times, median(repeat(q.text, *fleetSpanFlag)))
 		if s.name != "VictoriaMetrics" { // its rate does not extrapolate
 			b.checkAnswer(t, s, f, q.text, r)
 		}
 	}
-	t.Log(b.reads.String()[rowStart:]) // a run that is stopped early never prints the table
-	b.reads.WriteString("\n")
+	return times
 }
 
 // checkAnswer compares the values of an answer with those of the first server.
