@@ -127,6 +127,14 @@ func runBacklogUnderFaults(t *testing.T, c *fastitest.Cluster) {
 		c.Await(t)
 	}
 	dueCount := int(time.Since(s.start) / s.step)
+	// These checks also run after the wait has failed, because they tell lost messages from slow consumers.
+	defer func() {
+		b.stop()
+		t.Logf("%d faults, %d of %d due messages leased, %d cancellations, %d messages in doubt",
+			faultCount, len(b.leases), dueCount, len(s.isCancelled), len(s.isDoubtful))
+		b.checkLeases()
+		s.checkMessages(b, c.Connect(t))
+	}()
 	b.await("every message that is due is delivered", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -137,10 +145,6 @@ func runBacklogUnderFaults(t *testing.T, c *fastitest.Cluster) {
 		}
 		return true
 	})
-	b.stop()
-	t.Logf("%d faults, %d cancellations, %d messages in doubt", faultCount, len(s.isCancelled), len(s.isDoubtful))
-	b.checkLeases()
-	s.checkMessages(b, c.Connect(t))
 }
 
 // checkMessages compares the table and the leases with what was scheduled. The clients have stopped.
