@@ -87,7 +87,8 @@ func TestFragments(t *testing.T) {
 	c.gateway = c.Nodes[3]
 	fastitest.AwaitLeaders(t, c.gateway.DSN(), 3)
 	c.conn = c.gateway.Connect(t)
-	c.lines(t, `CREATE TABLE reading (ts timestamptz NOT NULL, host text, n int, load float8);
+	// Merging would soon leave about five shards of readings, and a node might then lead none of them.
+	c.lines(t, `CREATE TABLE reading (ts timestamptz NOT NULL, host text, n int, load float8) WITH (merge_after = 'off');
 		CREATE TABLE host (host text PRIMARY KEY, rack int);
 		CREATE TABLE job (id int PRIMARY KEY, queue int, due int) WITH (partitions = 8);
 		CREATE INDEX ON job (queue, due)`)
