@@ -150,16 +150,18 @@ func (q *queue) add(at int64, topic string) (remove func()) {
 }
 
 // await returns when a topic is announced. Only the topics that were due before may precede it.
-func (q *queue) await(topic string, due ...string) {
-	for timeout := time.After(time.Minute); ; {
+func (q *queue) await(topic string, due ...string) { q.awaitAll([]string{topic}, due...) }
+
+// awaitAll is await for topics that fall due at the same time, and may therefore come in any order.
+func (q *queue) awaitAll(topics []string, due ...string) {
+	missing := slices.Clone(topics)
+	for timeout := time.After(time.Minute); len(missing) > 0; {
 		select {
 		case got := <-q.heard:
-			if got == topic {
-				return
-			}
-			require.Contains(q.t, due, got)
+			require.Contains(q.t, slices.Concat(topics, due), got)
+			missing = slices.DeleteFunc(missing, func(topic string) bool { return topic == got })
 		case <-timeout:
-			require.FailNow(q.t, "not announced", topic)
+			require.FailNow(q.t, "not announced", missing)
 		}
 	}
 }
@@ -182,8 +184,7 @@ func announceDueRows(t *testing.T, q *queue) {
 	q.add(900, "overdue")
 	q.await("overdue")
 	q.seconds.Store(2000)
-	q.await("many", "overdue")
-	q.await("next", "overdue", "many")
+	q.awaitAll([]string{"many", "next"}, "overdue")
 	q.add(800, "late")
 	q.await("late", "overdue", "many", "next")
 
