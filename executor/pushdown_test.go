@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -325,6 +326,43 @@ func (p filteredPipe) Send(message []byte) error {
 // Whichever message is a site's last, the statement has its whole result or fails with ErrLost.
 func TestPushdownNeverLacksRows(t *testing.T) {
 	d := readings(t)
+	checkCutStreams(t, d, 3) // before opened, the rows and the end
+
+	d.cluster.serve = func(ctx context.Context, request []byte, pipe wire.Pipe) error {
+		sent := 0
+		return d.cluster.site.Serve(ctx, request, filteredPipe{pipe, func(m []byte) ([]byte, error) {
+			if sent++; sent == 2 {
+				return nil, nil
+			}
+			return m, nil
+		}})
+	}
+	_, _, _, err := d.run(t, "SELECT count(*) FROM r")
+	require.ErrorIs(t, err, wire.ErrCorrupt, "a message of rows was dropped")
+}
+
+// A brief fragment gives the usual results, and sends few rows in a single message.
+func TestBriefPushdown(t *testing.T) {
+	d := readings(t)
+	d.ctx, d.options.Params = wire.Brief(t.Context()), []vector.Datum{vector.IntDatum(5)}
+	for _, c := range pushdownCases() {
+		require.Equal(t, c[1], d.pushed(t, c[0]), c[0])
+	}
+	checkCutStreams(t, d, 2) // before the rows and the end
+
+	var messages atomic.Int32
+	d.cluster.serve = func(ctx context.Context, request []byte, pipe wire.Pipe) error {
+		return d.cluster.site.Serve(ctx, request, filteredPipe{pipe, func(m []byte) ([]byte, error) {
+			messages.Add(1)
+			return m, nil
+		}})
+	}
+	d.pushed(t, "SELECT n + 1 FROM r")
+	require.EqualValues(t, 3*2, messages.Load(), "three sites send their rows and their end")
+}
+
+// checkCutStreams ends one site's stream after each possible message. At least so many cuts must fail a statement.
+func checkCutStreams(t *testing.T, d *database, leastFailures int) {
 	for _, sql := range append(readingWays(), "SELECT count(*) FROM r") {
 		d.cluster.serve = nil
 		want, failures := d.text(t, sql), 0
@@ -346,20 +384,8 @@ func TestPushdownNeverLacksRows(t *testing.T) {
 				require.Equal(t, want, got)
 			}
 		}
-		require.GreaterOrEqual(t, failures, 3, "before opened, the rows and the end")
+		require.GreaterOrEqual(t, failures, leastFailures)
 	}
-
-	d.cluster.serve = func(ctx context.Context, request []byte, pipe wire.Pipe) error {
-		sent := 0
-		return d.cluster.site.Serve(ctx, request, filteredPipe{pipe, func(m []byte) ([]byte, error) {
-			if sent++; sent == 2 {
-				return nil, nil
-			}
-			return m, nil
-		}})
-	}
-	_, _, _, err := d.run(t, "SELECT count(*) FROM r")
-	require.ErrorIs(t, err, wire.ErrCorrupt, "a message of rows was dropped")
 }
 
 // scripted is a coordinator that sends some messages and ignores the answers.

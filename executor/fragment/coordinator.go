@@ -46,6 +46,7 @@ type Running struct {
 	readers  []*reader
 	counts   *op.RowCounts // of the statement
 	profiled bool
+	brief    bool
 	union    *union // nil unless the sites' rows are read by one
 }
 
@@ -53,7 +54,7 @@ type Running struct {
 // which are not needed afterwards. The sites measure their operators if profiled is set.
 func (c *Coordinator) Start(q *op.Context, f *Fragment, spec read.Spec, sides []*Side, profiled bool) (*Running, error) {
 	m := request{
-		plan: f.plan, fileLimit: q.Spool.Limit(), profiled: profiled,
+		plan: f.plan, fileLimit: q.Spool.Limit(), profiled: profiled, brief: wire.IsBrief(q.Go),
 		paced: profiled || f.split.Scan.Order.By != physical.NoOrder && f.rows == math.MaxInt64,
 		options: op.Options{
 			SiteWorkers: q.SiteWorkers,
@@ -66,7 +67,7 @@ func (c *Coordinator) Start(q *op.Context, f *Fragment, spec read.Spec, sides []
 	}
 	common, kinds := m.encode(c.Version), values.Kinds(resultTypes(f.plan))
 	ctx, cancel := context.WithCancel(q.Go)
-	r := &Running{fragment: f, cancel: cancel, counts: q.Rows, profiled: profiled}
+	r := &Running{fragment: f, cancel: cancel, counts: q.Rows, profiled: profiled, brief: m.brief}
 	var mu sync.Mutex
 	err := c.Router.AtSites(ctx, spec, func(ctx context.Context, node schema.NodeID, read []byte) (err error) {
 		message := slices.Concat(common, read)
@@ -74,7 +75,7 @@ func (c *Coordinator) Start(q *op.Context, f *Fragment, spec read.Spec, sides []
 		if s.pipe, err = c.Network.Stream(ctx, node, Method, message); err != nil {
 			return err
 		}
-		if err := s.open(sides); err != nil {
+		if err := s.open(sides, m.brief); err != nil {
 			s.close()
 			return err
 		}
@@ -98,18 +99,19 @@ func (r *Running) Sites() int { return len(r.readers) }
 
 // Operator returns the operator that stands for Split.At. It may be called once.
 func (r *Running) Operator() (rows op.Operator, err error) {
-	f := r.fragment
+	f, inputs := r.fragment, make([]op.Operator, len(r.readers))
+	for i, reader := range r.readers {
+		inputs[i] = reader
+	}
 	switch {
 	case len(r.readers) == 1:
 		rows = r.readers[0]
 	case f.split.merge != nil && len(r.readers) > 0:
-		inputs := make([]op.Operator, len(r.readers))
-		for i, reader := range r.readers {
-			inputs[i] = reader
-		}
 		if rows, err = sort.NewMerger(inputs, resultTypes(f.plan), f.split.merge); err != nil {
 			return nil, err
 		}
+	case r.brief:
+		rows = values.NewAppend(inputs) // most rows have arrived already, so receivers would only add delay
 	default:
 		r.union = &union{readers: r.readers}
 		rows = r.union

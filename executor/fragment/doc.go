@@ -29,6 +29,10 @@
 // rows. That keeps an ordered scan from reading far ahead of a consumer that may want only a few
 // rows, and lets EXPLAIN ANALYZE collect the statistics of a fragment that it stops early.
 //
+// A caller that expects few rows marks its context with wire.Brief. Waking goroutines would then take
+// longer than the rows do. So the site leaves out "opened" and sends only full messages before its
+// last ones, and the coordinator reads the sites one after the other.
+//
 // # Limits
 //
 //   - The right sides of a fragment's joins have at most MaxSideBytes in all.

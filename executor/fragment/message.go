@@ -86,6 +86,8 @@ type request struct {
 	fileLimit int64
 	paced     bool
 	profiled  bool
+	// brief says that the caller expects few rows, and wants them in as few messages as possible.
+	brief bool
 }
 
 func (m *request) encode(version string) []byte {
@@ -98,6 +100,7 @@ func (m *request) encode(version string) []byte {
 	w.Int(m.fileLimit)
 	w.Bool(m.paced)
 	w.Bool(m.profiled)
+	w.Bool(m.brief)
 	w.Len(m.options.SiteWorkers)
 	return w.B
 }
@@ -112,7 +115,7 @@ func decodeRequest(b []byte, version string, zones *value.Zones) (m *request, re
 	plan := r.Bytes()
 	m.chunks = wire.ReadList(r, func() int { return int(r.UintMax(MaxSideBytes/messageBytes + 1)) })
 	m.options = ReadOptions(r, zones)
-	m.fileLimit, m.paced, m.profiled = r.Int(), r.Bool(), r.Bool()
+	m.fileLimit, m.paced, m.profiled, m.brief = r.Int(), r.Bool(), r.Bool(), r.Bool()
 	m.options.SiteWorkers = int(r.UintMax(math.MaxInt32))
 	if read = r.Rest(); r.Err() != nil {
 		return nil, nil, r.Err()

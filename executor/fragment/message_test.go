@@ -35,7 +35,7 @@ func sampleRequest() *request {
 			Now:         time.Unix(1e9, 1).UTC(), Clock: time.Unix(1e9, 2).UTC(), Values: value.Default(),
 			BatchRows: 3, MemoryLimit: 1 << 30, WorkMem: 1 << 20,
 		},
-		fileLimit: -1, paced: true,
+		fileLimit: -1, paced: true, brief: true,
 	}
 }
 

@@ -90,7 +90,7 @@ func (s *Site) Serve(ctx context.Context, message []byte, pipe wire.Pipe) (err e
 	if err != nil {
 		return err
 	}
-	out := &sender{pipe: pipe, paced: m.paced, counts: &op.RowCounts{Node: s.Rows}}
+	out := &sender{pipe: pipe, paced: m.paced, brief: m.brief, counts: &op.RowCounts{Node: s.Rows}}
 	o := m.options
 	o.Memory, o.Spool, o.Workers, o.Notice = s.Memory, s.Spool.Space(m.fileLimit), min(s.Workers, cmp.Or(o.SiteWorkers, s.Workers)), out.notice
 	q := op.NewContext(s.Admission.Ensure(ctx), o)
@@ -177,7 +177,7 @@ func (s *Site) run(q *op.Context, task Task, out *sender) (busy time.Duration, e
 	if err := root.Open(q); err != nil {
 		return 0, err
 	}
-	if err := out.pipe.Send([]byte{kindOpened}); err != nil {
+	if err := out.sendOpened(); err != nil {
 		return 0, err
 	}
 	account := q.Memory.Child("fragment")
@@ -210,6 +210,7 @@ func (s *Site) run(q *op.Context, task Task, out *sender) (busy time.Duration, e
 type sender struct {
 	pipe     wire.Pipe
 	paced    bool
+	brief    bool
 	stopped  bool // the coordinator wants no more rows
 	encoder  vector.BlockEncoder
 	rows     []byte // the message that is being filled
@@ -222,6 +223,13 @@ type sender struct {
 	noticed int
 }
 
+func (s *sender) sendOpened() error {
+	if s.brief {
+		return nil // the first message says as much
+	}
+	return s.pipe.Send([]byte{kindOpened})
+}
+
 func (s *sender) add(b *vector.Batch) error {
 	if len(s.rows) == 0 {
 		s.rows = binary.BigEndian.AppendUint64(append(s.rows, kindRows), 0) // flush fills in the count
@@ -229,7 +237,7 @@ func (s *sender) add(b *vector.Batch) error {
 	s.rows = s.encoder.Append(s.rows, b)
 	// A scan examines thousands of rows within flushAfter, where a paced consumer may lack just one.
 	isAhead := s.paced && s.messages < pacedMessages && s.counts.Read() >= pacedRows<<(2*s.messages)
-	if !isAhead && len(s.rows) < messageBytes && time.Since(s.sent) < flushAfter {
+	if !isAhead && len(s.rows) < messageBytes && (s.brief || time.Since(s.sent) < flushAfter) {
 		return nil
 	}
 	return s.flush()

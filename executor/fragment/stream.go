@@ -25,6 +25,8 @@ type stream struct {
 	profiled bool
 	owed     bool // the site waits for a reply
 	stopping bool
+	// first is the message with which a brief fragment has opened, until it is read.
+	first []byte
 
 	messages, notices int
 	bytes, examined   int64
@@ -40,7 +42,7 @@ type delivery struct {
 
 // open sends the right sides, and waits until the site has opened its scan. It returns errors of
 // the transport as they are, so that the fragment is routed again.
-func (s *stream) open(sides []*Side) error {
+func (s *stream) open(sides []*Side, brief bool) error {
 	for _, side := range sides {
 		for _, chunk := range side.chunks {
 			if err := s.send(chunk); err != nil {
@@ -49,7 +51,9 @@ func (s *stream) open(sides []*Side) error {
 		}
 	}
 	message, err := s.recv()
-	if err == nil && (len(message) != 1 || message[0] != kindOpened) {
+	if brief {
+		s.first = message
+	} else if err == nil && (len(message) != 1 || message[0] != kindOpened) {
 		return s.corrupt("no opened message")
 	}
 	return err
@@ -69,6 +73,10 @@ func (s *stream) send(message []byte) error {
 
 // recv returns a message that must come.
 func (s *stream) recv() ([]byte, error) {
+	if message := s.first; message != nil {
+		s.first = nil
+		return message, nil
+	}
 	message, err := s.pipe.Recv()
 	switch {
 	case errors.Is(err, io.EOF):

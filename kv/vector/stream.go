@@ -96,6 +96,7 @@ func (e *BlockEncoder) column(dst []byte, v *Vector, n int) []byte {
 	case Int64:
 		return appendIntegers(dst, v.I64[:n])
 	case Float64:
+		dst = slices.Grow(dst, 8*n)
 		for _, f := range v.F64[:n] {
 			dst = binary.LittleEndian.AppendUint64(dst, math.Float64bits(f))
 		}
@@ -145,6 +146,7 @@ func appendIntegers[T int32 | int64](dst []byte, vals []T) []byte {
 		width = 4
 	}
 	dst = binary.LittleEndian.AppendUint64(append(dst, width), uint64(lo))
+	dst = slices.Grow(dst, int(width)*len(vals))
 	switch width {
 	case 1:
 		for _, x := range vals {

@@ -3,6 +3,7 @@ package query
 import (
 	"slices"
 	"strings"
+	"unsafe"
 
 	"github.com/prometheus/prometheus/model/labels"
 
@@ -10,7 +11,7 @@ import (
 )
 
 // labelDecoder converts stored labels to Prometheus's form. The series of a selector mostly have the same
-// names and share many values, so it reuses the strings and the order of the previous series.
+// names, so it reuses the names and their order from the previous series.
 // The zero value is ready to use.
 type labelDecoder struct {
 	// pairs has the labels of the last series in their stored order, and order has their indexes by name.
@@ -29,9 +30,7 @@ func (d *labelDecoder) decode(stored store.Labels) labels.Labels {
 		if pair.Name != string(name) {
 			pair.Name, hasSameNames = string(name), false
 		}
-		if pair.Value != string(value) {
-			pair.Value = string(value)
-		}
+		pair.Value = unsafe.String(unsafe.SliceData(value), len(value)) // the builder copies it below
 		n++
 	}
 	if d.pairs = d.pairs[:n]; !hasSameNames || n != len(d.order) {
@@ -42,6 +41,7 @@ func (d *labelDecoder) decode(stored store.Labels) labels.Labels {
 		slices.SortFunc(d.order, func(a, b int) int { return strings.Compare(d.pairs[a].Name, d.pairs[b].Name) })
 	}
 	d.builder.Reset()
+	d.builder.SetUnsafeAdd(true)
 	for _, i := range d.order {
 		d.builder.Add(d.pairs[i].Name, d.pairs[i].Value)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/server/prom/sample"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/sql/json"
@@ -81,6 +82,7 @@ func (r *Reader) Series(ctx context.Context, having map[string]string, visit fun
 		if err != nil {
 			return err
 		}
+		ctx = wire.Brief(ctx) // the index usually finds few series
 		query, params = query+" WHERE labels @> $1::jsonb", []vector.Datum{vector.StringDatum(string(object))}
 	}
 	return r.scan(ctx, query, params, func(c []*vector.Vector, row int) error { return visit(c[0].I64[row], c[1].Bytes(row)) })
@@ -125,6 +127,7 @@ func (r *Reader) Samples(ctx context.Context, ids []int64, from, to int64, visit
 	}
 	// The executor goes by the size of the shards, and would start workers for a few rows of each.
 	if float64(len(ids))*(float64(to)-float64(from)) <= float64(serialSpan.Milliseconds()) {
+		ctx = wire.Brief(ctx)
 		r.conn.SetWorkers(1)
 		defer r.conn.SetWorkers(0)
 	}
