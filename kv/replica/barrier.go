@@ -32,14 +32,15 @@ func (g *Group) TableBarrier(ctx context.Context, ts schema.Timestamp, storage s
 	return !scope.skipped, err
 }
 
-// Settled reports whether ReadBarrier would return at once: nothing is being committed, and no other
-// replica could lead.
-func (g *Group) Settled(ts schema.Timestamp) bool {
+// Settled reports whether ReadBarrier would return at once: nothing is being committed, and no follower
+// has to be asked whether this replica still leads.
+func (g *Group) Settled(ctx context.Context, ts schema.Timestamp) bool {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
 	l := g.leader
-	return l != nil && l.ready && g.h.ctx.Err() == nil && g.sole.Load() && g.serving.Load() == l.term &&
-		ts >= g.Horizon() && len(l.deciding) == 0 && len(g.m.preps) == 0
+	return l != nil && l.ready && g.h.ctx.Err() == nil && g.serving.Load() == l.term &&
+		ts >= g.Horizon() && len(l.deciding) == 0 && len(g.m.preps) == 0 &&
+		(g.sole.Load() || l.alive() && (l.isVouchedFor(ctx, ts) || l.witnessed(ctx)))
 }
 
 // KeyBarrier is ReadBarrier for the versions of one key, which key names as a write of it
@@ -61,7 +62,7 @@ type barrierScope struct {
 
 // barrier waits for the transactions within a scope that may commit at or below ts.
 func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, scope *barrierScope) error {
-	if g.Settled(ts) {
+	if g.Settled(ctx, ts) {
 		return nil
 	}
 	l, err := g.current(ctx)

@@ -78,6 +78,7 @@ func (sn *Snapshot) KeyBarrier(ctx context.Context, group schema.GroupID, shard 
 // catchUp is Barrier for the groups of some shards of one storage, at once.
 func (sn *Snapshot) catchUp(ctx context.Context, shards []schema.Shard) error {
 	var missing []*replica.Group
+	ctx = replica.WithVouched(ctx, sn.Vouched)
 	for i := range shards {
 		id := shards[i].Group
 		if i > 0 && id == shards[i-1].Group {
@@ -90,7 +91,7 @@ func (sn *Snapshot) catchUp(ctx context.Context, shards []schema.Shard) error {
 		if err != nil {
 			return err
 		}
-		if g.Settled(sn.Present) {
+		if g.Settled(ctx, sn.Present) {
 			sn.passed(id, 0, true)
 			continue
 		}
@@ -102,7 +103,7 @@ func (sn *Snapshot) catchUp(ctx context.Context, shards []schema.Shard) error {
 	case 1:
 		return sn.Barrier(ctx, missing[0].ID(), shards[0].ID.Table)
 	}
-	all, waiting := errgroup.WithContext(replica.WithVouched(ctx, sn.Vouched))
+	all, waiting := errgroup.WithContext(ctx)
 	present := sn.Present // capturing sn would move it to the heap
 	storage, whole := shards[0].ID.Table, make([]bool, len(missing))
 	for i, g := range missing {

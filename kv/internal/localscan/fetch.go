@@ -11,11 +11,17 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// readAheadRows is how many rows Fetch reads ahead at a time. It covers the usual lease of a queue.
-const readAheadRows = 2 * PrefetchRows
+// ReadAheadRows is how many rows are read ahead at a time. It covers the usual lease of a queue.
+const ReadAheadRows = 2 * PrefetchRows
 
 // Fetcher collects rows by their locators, from the live store. The caller passes the barriers first.
-type Fetcher struct{ rowReader }
+type Fetcher struct {
+	rowReader
+	env *Env
+	at  schema.Timestamp
+	// values has what ReadAhead has found for the next calls of Add. An empty one has yet to be read.
+	values [][]byte
+}
 
 // NewFetcher returns a Fetcher of some columns, which the caller closes.
 func (e *Env) NewFetcher(codec *mvcc.Codec, at schema.Timestamp, columns []int) (Fetcher, error) {
@@ -24,17 +30,30 @@ func (e *Env) NewFetcher(codec *mvcc.Codec, at schema.Timestamp, columns []int) 
 		return Fetcher{}, err
 	}
 	rows.ReadOnly(columns)
-	return Fetcher{rowReader{rows, newMorsel(nil, columns)}}, nil
+	return Fetcher{rowReader: rowReader{rows, newMorsel(nil, columns)}, env: e, at: at}, nil
 }
 
 // Full reports whether the caller must not add more rows before a Reset.
 func (f *Fetcher) Full() bool { return f.morsel.rows.Full() }
 
+// ReadAhead announces the locators of the next calls of Add, in their order.
+func (f *Fetcher) ReadAhead(locators [][]byte) {
+	f.values = f.env.Host.Rows().ReadAhead(locators, f.at)
+}
+
 // Add adds the row with a locator, and reports whether it exists. own is what the transaction has
 // written there.
 func (f *Fetcher) Add(locator []byte, own writebuf.Version) (exists bool, err error) {
 	before := f.morsel.Rows()
-	err = f.add(locator, own)
+	if len(f.values) > 0 {
+		if len(f.values[0]) > 0 && !own.Found {
+			err = f.AddValue(locator, f.values[0]) // a forwarding entry adds no row
+		}
+		f.values = f.values[1:]
+	}
+	if err == nil && f.morsel.Rows() == before {
+		err = f.add(locator, own)
+	}
 	return f.morsel.Rows() > before, err
 }
 
@@ -98,35 +117,26 @@ func (sn *Snapshot) Fetch(ctx context.Context, codec *mvcc.Codec, columns []int,
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	var memory [readAheadRows][]byte
-	// ahead has the prefetched locators, from that of sel[count] on. values is nil, or ends with their values.
-	var ahead, values [][]byte
+	var memory [ReadAheadRows][]byte
+	// ahead has the prefetched locators, from that of sel[count] on.
+	var ahead [][]byte
 	for count < len(sel) && (all || count == 0) {
 		for f.Reset(); count < len(sel) && !f.Full(); {
 			if len(ahead) == 0 {
-				ahead = memory[:min(readAheadRows, len(sel)-count)]
+				ahead = memory[:min(ReadAheadRows, len(sel)-count)]
 				for i := range ahead {
 					ahead[i] = locators.Bytes(int(sel[count+i]))
 				}
-				values = sn.Env.Host.Rows().ReadAhead(ahead, sn.At)
+				f.ReadAhead(ahead)
 			}
-			if i := len(values) - len(ahead); values != nil && len(values[i]) > 0 && !own.Get(count).Found {
-				before := f.morsel.Rows()
-				if err := f.AddValue(ahead[0], values[i]); err != nil {
-					return 0, err
-				}
-				if f.morsel.Rows() > before { // otherwise the value is a forwarding entry
-					count, ahead = count+1, ahead[1:]
-					continue
-				}
-			}
+			hasValues := len(f.values) > 0
 			if exists, err := f.Add(ahead[0], own.Get(count)); err != nil {
 				return 0, err
 			} else if !exists {
 				return 0, fmt.Errorf("txn: table %s has no row %x", tbl.Name, ahead[0])
 			}
 			neighbours := 0
-			if len(written) == 0 {
+			if len(written) == 0 && !hasValues {
 				if neighbours, err = f.scanner.FillNeighbours(&f.morsel.rows, ahead[1:]); err != nil {
 					return 0, err
 				}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/internal/localscan"
 	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
@@ -240,6 +241,9 @@ func (f *rowFetcher) fetchHere(ctx context.Context, g *replica.Group, locators [
 	}
 	defer func() { err = errors.Join(err, rows.Close()) }()
 	for i := 0; i < len(locators) && !rows.Full(); i++ {
+		if i%localscan.ReadAheadRows == 0 {
+			rows.ReadAhead(locators[i:min(i+localscan.ReadAheadRows, len(locators))])
+		}
 		found, err := rows.Add(locators[i], own[i])
 		if err != nil {
 			return nil, err

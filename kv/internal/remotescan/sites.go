@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/kv/internal/txnerr"
 	"github.com/dejaq/fasti/kv/internal/writebuf"
 	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/cluster"
@@ -95,6 +96,8 @@ func (st *Statement) openSites(ctx context.Context, point *read.Point, nodes []s
 		}
 	}
 	errs = make([]error, len(nodes))
+	// Only the site on this node gets the context's values. It has no witness, and would ask one for each group.
+	ctx = replica.WithVouched(ctx, point.Vouched)
 	openOne := func(i int) {
 		// On success the context stays with what open has started, and ends with its parent.
 		ctx, cancel := context.WithCancelCause(ctx)
