@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"math/bits"
 	"sync/atomic"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -184,13 +185,17 @@ func (s *Shard) buildSome() bool {
 		span++
 	}
 	k := &s.stored[span]
-	b := k.building
+	b, isRenewal := k.building, len(k.filter) > 0
 	s.j.Unlock()
 	if b == nil {
 		return false
 	}
+	began := time.Now()
 	err := s.addStoredKeys(b)
 	if err == nil && b.span == span {
+		if isRenewal { // the old filter still saves most searches, so leases go first
+			s.j.d.data.RestAfter(time.Since(began))
+		}
 		return true
 	}
 
@@ -223,7 +228,7 @@ func (s *Shard) buildSome() bool {
 // addStoredKeys adds the next stored keys to a filter. Deleted keys count too, because old snapshots
 // read their versions, and the validation of a write needs their tombstones.
 func (s *Shard) addStoredKeys(b *filterBuild) (err error) {
-	const bytesPerStep = 8 << 20
+	const bytesPerStep = 4 << 20
 	it, err := s.iterAt(&b.cursor)
 	if err != nil {
 		return err

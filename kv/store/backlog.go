@@ -16,8 +16,9 @@ const (
 	// A load leaves compactions behind it, which would take half of a small node from the statements that
 	// follow. So while small commits are frequent, a compaction rests restPerWork times as long as it works.
 	// Its rests get shorter over the last hurryRuns before urgentRuns, and end there.
-	restPerWork, maxRest  = 4, 25 * time.Millisecond
-	urgentRuns, hurryRuns = 2 * backlogRuns, 2*backlogRuns - l0Compact/2
+	// A load at full speed ends with about four runs more than backlogRuns, which must not count as a hurry yet.
+	restPerWork, maxRest  = 7, 40 * time.Millisecond
+	urgentRuns, hurryRuns = backlogRuns + 12, 8
 	// bytesPerRest is how much a compaction writes between two rests. That takes a few milliseconds at most, for
 	// which a commit may have to wait for a core.
 	bytesPerRest = 128 << 10

@@ -39,7 +39,7 @@ func TestCompactionsGiveWayToCommits(t *testing.T) {
 	}
 	require.Greater(t, timeToCompact(true), 2*timeToCompact(false))
 
-	require.Equal(t, 4*time.Millisecond, compactionRest(time.Millisecond, 0))
-	require.Equal(t, 2*time.Millisecond, compactionRest(time.Millisecond, urgentRuns-hurryRuns/2))
+	require.Equal(t, 7*time.Millisecond, compactionRest(time.Millisecond, 0))
+	require.Equal(t, 7*time.Millisecond, compactionRest(2*time.Millisecond, urgentRuns-hurryRuns/2))
 	require.Zero(t, compactionRest(work, urgentRuns))
 }
