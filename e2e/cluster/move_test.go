@@ -90,6 +90,26 @@ func TestMoveShards(t *testing.T) {
 		admin.await("0", "SELECT count(*) FROM fasti.moves")
 		require.Equal(t, "20200", reader.run("SELECT sum(n) FROM ledger"))
 	})
+	run("the request holds no snapshot", func(t *testing.T, a, b client) {
+		a.run("CREATE TABLE unheld (id int PRIMARY KEY); INSERT INTO unheld VALUES (1)")
+		to, ended := a.run(freeGroup, "unheld"), make(chan error, 1)
+		// The lock keeps the statement running after its move. The old copy goes only when no snapshot needs it.
+		b.run("SELECT pg_advisory_lock(1)")
+		go func() {
+			var err error
+			for range 10 { // on a busy machine an attempt can run out of time
+				if _, err = a.try("SELECT pg_advisory_xact_lock(least(fasti.move_shards('unheld', %s) + 1, 1))", to); err == nil {
+					break
+				}
+			}
+			ended <- err
+		}()
+		b.await(to, "SELECT DISTINCT group_id FROM fasti.shards WHERE table_name = 'unheld'")
+		b.await("0", "SELECT count(*) FROM fasti.moves")
+		require.Empty(t, ended)
+		b.run("SELECT pg_advisory_unlock(1)")
+		require.NoError(t, <-ended)
+	})
 	run("serializable", func(_ *testing.T, a, b client) {
 		a.run("CREATE TABLE seat (id int PRIMARY KEY, code text UNIQUE, n int); INSERT INTO seat SELECT i, i::text, 0 FROM generate_series(1, 500) i")
 		b.run("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT n FROM seat WHERE code = '1'")

@@ -63,6 +63,7 @@ func (c *call) moveShards() (vector.Datum, error) {
 		units := c.cluster.View().Units(t.Storage())
 		return c.Mover.Request(c.q.Go, slices.DeleteFunc(units, func(u cluster.Unit) bool { return !slices.ContainsFunc(u.Shards, wanted) }), to)
 	}
+	c.session.ReleaseSnapshot() // a queue whose garbage stays for the whole move gets slower and slower
 	moved, err := request()
 	if err == nil { // once more, for the shards that were created meanwhile
 		var more int

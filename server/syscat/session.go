@@ -34,6 +34,8 @@ type Session interface {
 	DescribeSnapshot(ctx context.Context, snapshot txn.StatementSnapshot) (vector.Datum, error)
 	// ExportSnapshot returns a name under which other transactions can import the current snapshot.
 	ExportSnapshot() (string, error)
+	// ReleaseSnapshot is called before a long wait. It lets old row versions go, unless the transaction may read them.
+	ReleaseSnapshot()
 	// HasFrozenRows reports whether a continuous aggregate has buckets whose source has been dropped.
 	HasFrozenRows(ctx context.Context) (bool, error)
 	// PendingSamples returns the results of ANALYZE that only the current transaction sees, or nil.

@@ -120,6 +120,9 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 	if e.Context, err = r.newContext(ctx, how.Params, batchRows); err != nil {
 		return err
 	}
+	if r.tx.frame.clientPlan = nil; from == FromClient {
+		r.tx.frame.clientPlan = p
+	}
 	q := e.Context
 	if r.HidesCounts(p) {
 		q.Rows = q.Rows.WithoutExamined()

@@ -18,6 +18,8 @@ type frame struct {
 	outer *frame
 	// plan is set while the operators of a statement that may run other statements are at work.
 	plan *planner.Prepared
+	// clientPlan is the plan that was opened last, if it is that of a client's statement.
+	clientPlan *planner.Prepared
 
 	// hasSnapshot says that the statement's snapshot has been taken, and its plan not opened yet.
 	hasSnapshot bool

@@ -105,6 +105,18 @@ func (r *Runner) ExportSnapshot() (string, error) {
 	return name, err
 }
 
+// ReleaseSnapshot is syscat.Session's. It acts only for a client's query that reads no table and is alone in its transaction.
+func (r *Runner) ReleaseSnapshot() {
+	p := r.tx.frame.clientPlan
+	if p == nil || p.Plan == nil || p.Writes || p.Calls || p.Routines || p.Procedure != nil || r.HasOtherStatements() {
+		return
+	}
+	// In a pipeline, further statements may follow unannounced. They must not depend on this snapshot.
+	if r.tx.txn != nil && r.tx.txn.Snapshot() == 0 && countScans(p.Plan) == 0 {
+		r.tx.txn.HoldOnly()
+	}
+}
+
 // levelSnapshotExpiry is the cluster level from which every node can read the name of a snapshot with an expiry time.
 const levelSnapshotExpiry = 13
 
