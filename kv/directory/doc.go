@@ -77,6 +77,9 @@
 //     failover. The limits are lower with a cache below 128 MiB.
 //   - The shard is written so little that no checkpoint has come for a minute.
 //
+// If the shard does not fit in its memory, the leader instead names the stored versions that have been
+// replaced, so that followers can delete them without a search (predecessors.go).
+//
 // # Format 1
 //
 // A page's key is keys.KindPage, the shard, and its position, u64 BE. Positions count the bytes of
@@ -119,6 +122,8 @@
 //     Until then the replica does not count that garbage as collected, so a replay finds it again.
 //   - J11: memory has the newest version of every live key in a loaded range. An eviction ends the range at the
 //     evicted key. A load leaves out the keys that have been deleted or evicted since it began.
+//   - J12: a stored version is deleted without a search only if all older ones have been collected, and the
+//     store has no copy of the version that has replaced it.
 //
 // # Concurrency
 //

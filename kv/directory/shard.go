@@ -65,6 +65,7 @@ type Shard struct {
 	unsorted  bool // untrimmed is not in the order of its timestamps
 	deferred  deferrals
 	trimmedTS schema.Timestamp // the horizon of the last Trim that has ended
+	namedTS   schema.Timestamp // of the last version that NamePredecessors has considered
 	// uncounted estimates the keys of a shard that only checks keys for uniqueness. The replica counts only rows.
 	uncounted int64
 	sweep     *sweep

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/invariants"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -239,6 +240,9 @@ func (s *Shard) deleteStored(top ref) (deleted int, err error) {
 	}
 	// Below a version at or before s.clean, the older ones have been collected.
 	if ts, ok := oldest.storedBelow(); ok && !storedSince && ts <= s.clean && ts < oldest.ts() {
+		if invariants.Enabled {
+			s.checkOnlyStored(newest, ts)
+		}
 		j.key = keys.AppendVersion(append(j.key[:0], newest.key()...), ts)
 		return 1, j.pending().Delete(j.key, nil)
 	}
@@ -251,7 +255,8 @@ func (s *Shard) deleteStored(top ref) (deleted int, err error) {
 		return 0, err
 	}
 	ok := it.SeekPrefixGE(newest.storeKey())
-	if !ok {
+	// The rows of a load are searched for only until their eviction, which is not worth reading the shard for a filter.
+	if !ok && oldest.ts() > s.maybeStoredTS {
 		s.searchedInVain(newest.key())
 	}
 	for ; ok; ok = it.Next() {

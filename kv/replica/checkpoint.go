@@ -29,12 +29,18 @@ func (g *Group) checkpointSender(ctx context.Context) func([]byte) bool {
 	if l == nil || !g.followed.Load() || g.h.opts.FastFailover || allowed == nil || !(*allowed)() {
 		return nil
 	}
+	return l.optionalSender(ctx, cmdCheckpoint)
+}
+
+// optionalSender returns a function that logs commands which only save the followers work, and reports whether it
+// has. It gives up checkpointTicks after its first call.
+func (l *leader) optionalSender(ctx context.Context, cmd command) func([]byte) bool {
 	var deadline time.Time
 	return func(piece []byte) bool {
-		deadline = cmp.Or(deadline, time.Now().Add(checkpointTicks*g.h.opts.Tick))
+		deadline = cmp.Or(deadline, time.Now().Add(checkpointTicks*l.g.h.opts.Tick))
 		ctx, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
-		_, err := l.submit(ctx, cmdCheckpoint, len(piece), func(b []byte) []byte { return append(b, piece...) })
+		_, err := l.submit(ctx, cmd, len(piece), func(b []byte) []byte { return append(b, piece...) })
 		return err == nil
 	}
 }

@@ -38,14 +38,16 @@ const (
 	cmdTrimFeed      command = 21 // deletes the records for change feeds up to a timestamp
 	// cmdResolveAndRecord is a cmdResolve after which every participant has a record of a commit.
 	cmdResolveAndRecord command = 22
+	cmdPredecessors     command = 23 // tells followers which stored versions have been replaced
 )
 
 func (c command) String() string {
-	if c >= cmdCommit && c <= cmdResolveAndRecord {
+	if c >= cmdCommit && c <= cmdPredecessors {
 		return [...]string{
 			"commit", "stage", "prepare", "decide", "resolve", "open shards",
 			"drop table", "drop records", "bound", "drop shards", "collect", "piece", "rewrite", "drop index",
 			"fenced rewrite", "move", "checkpoint", "rebuild", "forget", "resolve step", "trim feed", "resolve and record",
+			"predecessors",
 		}[c-1]
 	}
 	return fmt.Sprintf("command %d", byte(c))

@@ -105,6 +105,7 @@
 //	21 trim feed     timestamp u64 (from cluster level 12)
 //	22 resolve and   as 5; a commit leaves an outcome record (from cluster level 13)
 //	   record
+//	23 predecessors  a list from directory.Journal.NamePredecessors (from cluster level 13)
 //
 // # Recovery
 //

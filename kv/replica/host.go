@@ -203,6 +203,8 @@ type Host struct {
 	rows      *rowstore.Store
 	// checkpointsAllowed is the argument of AllowCheckpoints.
 	checkpointsAllowed atomic.Pointer[func() bool]
+	// predecessorsAllowed is the argument of AllowPredecessors.
+	predecessorsAllowed atomic.Pointer[func() bool]
 	// outcomeRecordsAllowed is the argument of AllowOutcomeRecords.
 	outcomeRecordsAllowed atomic.Pointer[func() bool]
 	// stepsAllowed is the argument of AllowSteps.

@@ -379,6 +379,8 @@ func (m *machine) command(index uint64, cmd command, body []byte, res *result) (
 		return nil, m.forgetPast(body)
 	case cmdCheckpoint:
 		return nil, m.applyCheckpoint(body)
+	case cmdPredecessors:
+		return nil, m.applyPredecessors(body)
 	case cmdRebuild:
 		m.rows.BeginRebuild()
 		return nil, nil

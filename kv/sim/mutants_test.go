@@ -86,6 +86,12 @@ var allMutants = []struct {
 	{"a sweep leaves a deferred deletion behind (J10)", [2]string{"kv/directory", "TestSweepDeletesDeferredGarbage"}, []edit{
 		{"kv/directory/deferred.go", "s.deleteAllStored(j.refs)", "s.deleteAllStored(j.refs[1:])"},
 	}},
+	{"a name hides the stored copy of its version (J12)", [2]string{"kv/directory", "TestNameOfRepeatedVersion"}, []edit{
+		{"kv/directory/predecessors.go", "w.TS <= max(s.newestStored, s.maybeStoredTS)", "w.TS == 0"},
+	}},
+	{"a name is given to another version (J12)", [2]string{"kv/directory", "TestPredecessorModel"}, []edit{
+		{"kv/directory/predecessors.go", " && r.ts() == w.TS", ""},
+	}},
 	{"history is stored above garbage that nobody collects", [2]string{"kv/directory", "TestHistoryAboveDeferredDeletion"}, []edit{
 		{"kv/directory/trim.go", "r.is(listed|defersDeletion)", "r.is(listed)"},
 	}},

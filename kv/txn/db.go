@@ -293,6 +293,7 @@ func New(o Options) (*DB, error) {
 	})
 	o.Host.Rows().AllowJournals(db.mayJournal)
 	o.Host.AllowCheckpoints(func() bool { return db.opts.Cluster.View().Level() >= cluster.LevelCheckpoints })
+	o.Host.AllowPredecessors(func() bool { return db.opts.Cluster.View().Level() >= cluster.LevelPredecessors })
 	o.Host.AllowOutcomeRecords(func() bool { return db.opts.Cluster.View().Level() >= cluster.LevelOutcomeRecords })
 	o.Data.AllowBlobFiles(func() bool { return db.opts.Cluster.View().Level() >= cluster.LevelBlobFiles })
 	o.Host.AllowSteps(db.resolvesInSteps)

@@ -29,6 +29,8 @@ const (
 	// LevelOutcomeRecords lets every participant of a two-phase commit store its outcome. An earlier release
 	// would stop at that log entry.
 	LevelOutcomeRecords = 13
+	// LevelPredecessors lets a leader name replaced versions in the log. An earlier release would stop at that entry.
+	LevelPredecessors = 13
 	// LevelMoveProofs lets a move ask both of its groups to count the rows. An earlier release lacks that call.
 	LevelMoveProofs = 13
 	// LevelDueSubstitutes lets a due index store nothing, because timers read another index. Those of an

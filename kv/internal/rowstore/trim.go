@@ -90,3 +90,12 @@ func (g *Group) Resume() {
 	<-g.collector.trimTurn
 	<-g.collector.turn
 }
+
+// NamePredecessors calls send with lists that save the followers a search for each stored version that they
+// trim, until send returns false. All commits up to h.All must have been applied.
+func (g *Group) NamePredecessors(h *Horizons, send func(list []byte) bool) {
+	g.journal.NamePredecessors(h.Of, send)
+}
+
+// ApplyPredecessors applies such a list. The caller holds Lock.
+func (g *Group) ApplyPredecessors(list []byte) error { return g.journal.ApplyPredecessors(list) }
