@@ -202,8 +202,8 @@ func (b *Balancer) plan(view *cluster.View, groups []placement.WeighedGroup) (ba
 		for _, u := range slices.DeleteFunc(view.Units(storage), func(u cluster.Unit) bool { return !isListed(u.Group) }) {
 			weighed.units = append(weighed.units, bundle{placement.Bundle{Group: u.Group, Weight: b.surveys.weighUnit(u)}, []cluster.Unit{u}})
 		}
-		if weighed.together && storesAllEverywhere(view) {
-			weighed.units = withoutSize(weighed.units)
+		if storesAllEverywhere(view) {
+			weighed.ignoreSizes(timeOf(t, schema.Timestamp(time.Now().UnixMilli())<<schema.LogicalBits))
 		}
 		tables = append(tables, weighed)
 	}

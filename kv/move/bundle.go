@@ -101,6 +101,25 @@ func halves(units []bundle) (bundles []bundle) {
 	return bundles
 }
 
+// ignoreSizes is for a table that every node stores anyway. It lets the units whose move would cost their
+// users too much move only for their load. now comes from timeOf.
+func (t *weighedTable) ignoreSizes(now int64) {
+	if t.together {
+		t.units = withoutSize(t.units)
+		return
+	}
+	if !t.Sliced() || len(t.OrderBy) == 0 {
+		return
+	}
+	// Alerts read an unfinished slice from its leader's sorted copy, which a move loses. Such a slice can also
+	// seem idle between two scrapes, and would then have to move back for its writes.
+	for i, u := range t.units {
+		if slices.ContainsFunc(u.units[0].Shards, func(id schema.ShardID) bool { return id.HasTimedRows() && t.ShardEnd(id) > now }) {
+			t.units[i].Weight[placement.Bytes], t.units[i].Weight[placement.Rows] = 0, 0
+		}
+	}
+}
+
 // withoutSize returns the units of a large table as if they took no space, so that they move only for their load.
 func withoutSize(units []bundle) []bundle {
 	bytes := 0.0

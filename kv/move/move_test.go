@@ -110,3 +110,22 @@ func TestLargeQueueSpreadsLate(t *testing.T) {
 	require.Equal(t, []int{4, 4}, sizes(queue(maxTogetherBytes+8)))
 	require.Equal(t, []int{8}, sizes(withoutSize(queue(10*maxTogetherBytes))))
 }
+
+// Of a sorted table, only the slices that have ended move for their size.
+func TestUnfinishedSlicesMoveOnlyForLoad(t *testing.T) {
+	whole, load := placement.Weight{placement.Bytes: 9, placement.Rows: 8, placement.Writes: 7}, placement.Weight{placement.Writes: 7}
+	weights := func(orderBy ...int) (all []placement.Weight) {
+		table := weighedTable{Table: &schema.Table{ID: 1, Width: 100, OrderBy: orderBy}}
+		for _, start := range []int64{100, 200, 300} {
+			unit := cluster.Unit{Shards: []schema.ShardID{{Table: 1, Start: start}}}
+			table.units = append(table.units, bundle{placement.Bundle{Weight: whole}, []cluster.Unit{unit}})
+		}
+		table.ignoreSizes(250)
+		for _, u := range table.units {
+			all = append(all, u.Weight)
+		}
+		return all
+	}
+	require.Equal(t, []placement.Weight{whole, load, load}, weights(1, 0))
+	require.Equal(t, []placement.Weight{whole, whole, whole}, weights())
+}
