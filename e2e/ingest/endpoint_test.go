@@ -168,6 +168,7 @@ func TestEndpointSeries(t *testing.T) {
 	}
 	c.exec("ALTER TABLE prometheus.series ADD CHECK ((labels ->> 'port')::int > 0)")
 	c.post(400, api+"write", compress(at(now, 1, "m", "port", "none")))
+	c.get(200, "labels")
 	c.exec("UPDATE prometheus.state SET version = 2")
 	require.Contains(t, c.post(503, api+"write", compress(at(now, 1, "m"))), "version 2")
 	require.Contains(t, c.get(503, "labels"), "version 2")
@@ -203,6 +204,10 @@ func TestEndpointPrivileges(t *testing.T) {
 		ALTER TABLE prometheus.series ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON prometheus.series USING (labels ->> 'team' = 'x')`)
 	require.Contains(t, c.get(200, teams, viewer...), `["x"]`)
 	c.get(403, "query?query=m&db=second", viewer...)
+	c.exec("REVOKE SELECT ON prometheus.state FROM viewer")
+	c.get(403, teams, viewer...)
+	c.get(200, teams, agent...)
+	c.get(403, teams, viewer...)
 
 	// The owner of the tables gets the views, even if another role writes and the owner cannot log in.
 	c.exec("ALTER ROLE agent NOLOGIN")

@@ -25,8 +25,6 @@ type Reader struct {
 	conn *session.Direct
 	// isEmpty says that nothing was ever written to the database.
 	isEmpty bool
-	// hasHistograms says that the samples have the column for native histograms.
-	hasHistograms bool
 }
 
 // Read calls use with a Reader, which is valid until use returns.
@@ -40,17 +38,41 @@ func (s *Store) Read(ctx context.Context, login Login, use func(context.Context,
 			err = conn.Exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
 		}
 		if err == nil && l != nil {
-			_, err = readState(ctx, conn, "")
+			err = s.checkVersion(ctx, conn, login)
 		}
 		if err == nil {
-			now, _ := findLayout(conn.View()) // the snapshot may show the first histogram
-			err = use(ctx, &Reader{conn, l == nil, now.hasHistograms()})
+			err = use(ctx, &Reader{conn, l == nil})
 		}
 		if err != nil {
 			return err
 		}
 		return conn.Exec(ctx, "COMMIT")
 	})
+}
+
+// versionCheck says that a role could read the layout's version in a database, at a revision of the catalog.
+type versionCheck struct {
+	user, database string
+	rev            int64
+	at             time.Time
+}
+
+// recheckAfter bounds how long readers can miss a version that was changed without changing the catalog.
+const recheckAfter = time.Second
+
+// checkVersion refuses a layout that this release does not know. In a cluster that takes a round trip, so
+// the queries of one dashboard or group of rules share a check.
+func (s *Store) checkVersion(ctx context.Context, conn *session.Direct, login Login) error {
+	check := versionCheck{login.User, login.Database, conn.View().TablesRev(), time.Now()}
+	if last := s.lastCheck.Load(); last != nil && last.user == check.user && last.database == check.database &&
+		last.rev == check.rev && check.at.Sub(last.at) < recheckAfter {
+		return nil
+	}
+	_, err := readState(ctx, conn, "")
+	if err == nil {
+		s.lastCheck.Store(&check)
+	}
+	return err
 }
 
 // StopReads cancels all present and future calls of Read. A node that stops lets writes finish, but
@@ -82,7 +104,9 @@ func (r *Reader) Series(ctx context.Context, having map[string]string, visit fun
 		if err != nil {
 			return err
 		}
-		ctx = wire.Brief(ctx) // the index usually finds few series
+		if having[sample.NameLabel] != "" { // one metric usually has few series, unlike one job
+			ctx = wire.Brief(ctx)
+		}
 		query, params = query+" WHERE labels @> $1::jsonb", []vector.Datum{vector.StringDatum(string(object))}
 	}
 	return r.scan(ctx, query, params, func(c []*vector.Vector, row int) error { return visit(c[0].I64[row], c[1].Bytes(row)) })
@@ -120,7 +144,8 @@ func (r *Run) HasHistograms() bool {
 	return false
 }
 
-// Samples visits the samples of some series, in runs of no particular order. A Run is valid during its visit.
+// Samples visits the samples of some series that r has found, in runs of no particular order.
+// A Run is valid during its visit.
 func (r *Reader) Samples(ctx context.Context, ids []int64, from, to int64, visit func(*Run) error) error {
 	if r.isEmpty {
 		return nil
@@ -131,9 +156,12 @@ func (r *Reader) Samples(ctx context.Context, ids []int64, from, to int64, visit
 		r.conn.SetWorkers(1)
 		defer r.conn.SetWorkers(0)
 	}
-	query, params := sampleColumns(r.hasHistograms)+inRange, rangeParams(ids, from, to)
+	// Finding the series has taken the snapshot, which may show the first histogram.
+	l, _ := findLayout(r.conn.View())
+	selected := sampleColumns(l.hasHistograms())
+	query, params := selected+inRange, rangeParams(ids, from, to)
 	if len(ids) == 1 { // an equality is cheaper to test
-		query, params[0] = sampleColumns(r.hasHistograms)+` FROM prometheus.samples WHERE series_id = $1::int8`+inTimes, vector.IntDatum(ids[0])
+		query, params[0] = selected+` FROM prometheus.samples WHERE series_id = $1::int8`+inTimes, vector.IntDatum(ids[0])
 	}
 	cutter := spareCutters.Get().(*runCutter) //nolint:errcheck // the pool holds only this type
 	defer func() {

@@ -49,6 +49,8 @@ type Store struct {
 	plans session.PlanPool
 	seed  maphash.Seed
 
+	// lastCheck is the last check of checkVersion that has passed, or nil.
+	lastCheck atomic.Pointer[versionCheck]
 	// reads is canceled by StopReads.
 	reads     context.Context
 	stopReads context.CancelCauseFunc

@@ -139,6 +139,9 @@ func (w *writer) lock(ctx context.Context) error {
 		if err = w.conn.Exec(ctx, begin); err == nil {
 			st, err = readState(ctx, w.conn, locking)
 		}
+		if err != nil {
+			w.store.lastCheck.Store(nil) // the version may be the reason
+		}
 		return st.writer != 0 && st.writer == w.db.token.Load(), err
 	}
 	isOwn, err := try("BEGIN", "FOR SHARE")
