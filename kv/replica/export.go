@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,6 +98,27 @@ func (t *tap) take(size int) (pairs []byte, all bool, err error) {
 	return pairs, len(r.b) == 0, t.err
 }
 
+// sortPairs returns pairs in the order of their keys, in which each replica of the target stores them
+// faster. Pairs with equal keys keep their order, because the later one counts.
+func sortPairs(pairs []byte) []byte {
+	type pair struct {
+		key      []byte
+		from, to int
+	}
+	var all []pair
+	for r := (reader{b: pairs}); len(r.b) > 0; {
+		from := len(pairs) - len(r.b)
+		key, _ := r.blob(), r.blob()
+		all = append(all, pair{key, from, len(pairs) - len(r.b)})
+	}
+	slices.SortFunc(all, func(a, b pair) int { return cmp.Or(bytes.Compare(a.key, b.key), a.from-b.from) })
+	sorted := make([]byte, 0, len(pairs))
+	for _, p := range all {
+		sorted = append(sorted, pairs[p.from:p.to]...)
+	}
+	return sorted
+}
+
 func (t *tap) fail(why string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -182,6 +205,7 @@ func (x *Export) Next(codec *mvcc.Codec, size int) (p Page, err error) {
 	if p.Pairs, p.CaughtUp, err = x.tap.take(size / 2); err != nil {
 		return p, err
 	}
+	p.Pairs = sortPairs(p.Pairs)
 	p.KeepsUp = p.CaughtUp && len(p.Pairs) > 0
 	shards := x.tap.move.Shards
 	for x.seek() && len(p.Pairs) < size {

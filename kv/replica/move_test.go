@@ -235,3 +235,13 @@ func FuzzMove(f *testing.F) {
 		}
 	})
 }
+
+// A transaction can write a key twice with one timestamp, and the target must end up with the later value.
+func TestSortPairsKeepsLastWriteLast(t *testing.T) {
+	var mixed, first, second []byte
+	for i := range byte(100) {
+		mixed = AppendPair(AppendPair(mixed, []byte("....b"), []byte{i}), []byte("....a"), []byte{^i})
+		first, second = AppendPair(first, []byte("....a"), []byte{^i}), AppendPair(second, []byte("....b"), []byte{i})
+	}
+	require.Equal(t, append(first, second...), sortPairs(mixed))
+}
