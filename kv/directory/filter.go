@@ -185,7 +185,7 @@ func (s *Shard) buildSome() bool {
 		span++
 	}
 	k := &s.stored[span]
-	b, isRenewal := k.building, len(k.filter) > 0
+	b := k.building
 	s.j.Unlock()
 	if b == nil {
 		return false
@@ -193,9 +193,7 @@ func (s *Shard) buildSome() bool {
 	began := time.Now()
 	err := s.addStoredKeys(b)
 	if err == nil && b.span == span {
-		if isRenewal { // the old filter still saves most searches, so leases go first
-			s.j.d.data.RestAfter(time.Since(began))
-		}
+		s.j.d.data.RestAfter(time.Since(began)) // reading takes a whole core, far more than the searches of small commits do
 		return true
 	}
 

@@ -123,7 +123,8 @@ func (s *Shard) notePredecessors(page []byte) error {
 		if w.TS <= max(s.newestStored, s.maybeStoredTS) {
 			continue // the store may have a copy of this version too, which only a search would find (J12)
 		}
-		if r := s.oldestInMemory(&w); r != nil && r.ts() == w.TS && r.is(coversStored) {
+		// A record with a deferred deletion stands for its trimmed predecessors too, so the name does not fit it.
+		if r := s.oldestInMemory(&w); r != nil && r.ts() == w.TS && r.is(coversStored) && !r.is(defersDeletion) {
 			r.setStoredBelow(schema.Timestamp(binary.LittleEndian.Uint64(w.Value)))
 		}
 	}
@@ -146,7 +147,8 @@ func (s *Shard) oldestInMemory(w *Write) (r record) {
 }
 
 // checkOnlyStored is an invariant check. It searches the store for the versions at or below a record, and panics
-// if deleting only the one at ts would uncover another. The replica collects a tombstone with all that it hides.
+// if deleting only the one at ts would uncover another. A tombstone is allowed, because the replica collects it
+// together with the versions below it.
 func (s *Shard) checkOnlyStored(r record, ts schema.Timestamp) {
 	it, err := s.j.iter()
 	if err != nil {

@@ -255,7 +255,7 @@ func (s *Shard) deleteStored(top ref) (deleted int, err error) {
 		return 0, err
 	}
 	ok := it.SeekPrefixGE(newest.storeKey())
-	// The rows of a load are searched for only until their eviction, which is not worth reading the shard for a filter.
+	// Rows of a bulk write cause such searches only until they are evicted, so a filter would not pay off.
 	if !ok && oldest.ts() > s.maybeStoredTS {
 		s.searchedInVain(newest.key())
 	}

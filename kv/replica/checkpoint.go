@@ -15,7 +15,8 @@ import (
 const (
 	// rebuildTicks bounds how long PrepareTransfer waits.
 	rebuildTicks = 50
-	// checkpointTicks bounds the checkpoints of one trimming, because the node's other groups wait for it.
+	// checkpointTicks bounds the checkpoints of one trimming, and again its lists of predecessors,
+	// because the node's other groups wait for it.
 	checkpointTicks = 10
 )
 

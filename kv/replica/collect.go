@@ -48,7 +48,7 @@ func (g *Group) trimAsLeader(ctx context.Context, h Horizons) (removed int, err 
 // AllowPredecessors sets the function that says whether all nodes know cmdPredecessors. Until then none is sent.
 func (h *Host) AllowPredecessors(allowed func() bool) { h.predecessorsAllowed.Store(&allowed) }
 
-// applyPredecessors applies a cmdPredecessors, unless this replica has made it.
+// applyPredecessors applies a cmdPredecessors, unless this replica leads.
 func (m *machine) applyPredecessors(list []byte) error {
 	if !m.IsFollower() {
 		return nil

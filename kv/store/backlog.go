@@ -16,7 +16,7 @@ const (
 	// A load leaves compactions behind it, which would take half of a small node from the statements that
 	// follow. So while small commits are frequent, a compaction rests restPerWork times as long as it works.
 	// Its rests get shorter over the last hurryRuns before urgentRuns, and end there.
-	// A load at full speed ends with about four runs more than backlogRuns, which must not count as a hurry yet.
+	// A load at full speed ends with about four runs more than backlogRuns, which must not shorten the rests yet.
 	restPerWork, maxRest  = 7, 40 * time.Millisecond
 	urgentRuns, hurryRuns = backlogRuns + 12, 8
 	// bytesPerRest is how much a compaction writes between two rests. That takes a few milliseconds at most, for

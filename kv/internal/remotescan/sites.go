@@ -96,7 +96,7 @@ func (st *Statement) openSites(ctx context.Context, point *read.Point, nodes []s
 		}
 	}
 	errs = make([]error, len(nodes))
-	// Only the site on this node gets the context's values. It has no witness, and would ask one for each group.
+	// Without this, the site on this node would ask a follower to confirm each group's leader.
 	ctx = replica.WithVouched(ctx, point.Vouched)
 	openOne := func(i int) {
 		// On success the context stays with what open has started, and ends with its parent.
