@@ -89,8 +89,8 @@ var allMutants = []struct {
 	{"a name hides the stored copy of its version (J12)", [2]string{"kv/directory", "TestNameOfRepeatedVersion"}, []edit{
 		{"kv/directory/predecessors.go", "w.TS <= max(s.newestStored, s.maybeStoredTS)", "w.TS == 0"},
 	}},
-	{"a name is given to another version (J12)", [2]string{"kv/directory", "TestPredecessorModel"}, []edit{
-		{"kv/directory/predecessors.go", " && r.ts() == w.TS", ""},
+	{"the leader names a wrong predecessor", [2]string{"kv/directory", "TestPredecessorModel"}, []edit{
+		{"kv/directory/predecessors.go", "uint64(ts)), false", "uint64(ts-1)), false"},
 	}},
 	{"history is stored above garbage that nobody collects", [2]string{"kv/directory", "TestHistoryAboveDeferredDeletion"}, []edit{
 		{"kv/directory/trim.go", "r.is(listed|defersDeletion)", "r.is(listed)"},
