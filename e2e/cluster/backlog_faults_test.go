@@ -125,6 +125,9 @@ func runBacklogUnderFaults(t *testing.T, c *fastitest.Cluster) {
 			victim.Restart(t)
 		}
 		c.Await(t)
+		b.mu.Lock()
+		t.Logf("after fault %d, %d messages have been leased and %d have fallen due", faultCount, len(b.leases), time.Since(s.start)/s.step)
+		b.mu.Unlock()
 	}
 	dueCount := int(time.Since(s.start) / s.step)
 	// These checks also run after the wait has failed, because they tell lost messages from slow consumers.
@@ -135,16 +138,26 @@ func runBacklogUnderFaults(t *testing.T, c *fastitest.Cluster) {
 		b.checkLeases()
 		s.checkMessages(b, c.Connect(t))
 	}()
+	// The consumers wait for b.mu during each poll, so a poll must neither begin anew nor wait for the scheduler.
+	awaited := s.mustBeDelivered(dueCount)
 	b.await("every message that is due is delivered", func() bool {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		for n := range dueCount {
-			if len(b.leases[waitingID(n)]) == 0 && !s.isCancelled[n] && !s.isDoubtful[n] {
-				return false
-			}
+		for len(awaited) > 0 && len(b.leases[awaited[0]]) > 0 {
+			awaited = awaited[1:]
 		}
-		return true
+		return len(awaited) == 0
 	})
+}
+
+// mustBeDelivered returns the IDs of the first messages, except for those that may not exist.
+func (s *scheduler) mustBeDelivered(count int) (ids []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for n := range count {
+		if !s.isCancelled[n] && !s.isDoubtful[n] {
+			ids = append(ids, waitingID(n))
+		}
+	}
+	return ids
 }
 
 // checkMessages compares the table and the leases with what was scheduled. The clients have stopped.
