@@ -18,18 +18,17 @@ import (
 func testSerialQueue(t *testing.T, c *fastitest.Cluster) {
 	s := connectAll(t, c)
 	gateway, node := s[len(s)-1], c.Nodes[len(s)-1]
-	requests := func() float64 {
-		return node.Metric(t, fastitest.Streams) + node.Metric(t, `fasti_rpc_requests_total{kind="call"}`)
-	}
+	const calls = `fasti_rpc_requests_total{kind="call"}`
 	bound := func(most float64, sql string) {
 		for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeSimpleProtocol, pgx.QueryExecModeCacheStatement} {
 			fewest := math.Inf(1) // the first runs take timestamps, and heartbeats count too
 			for try := 0; try < 50 && fewest > most; try++ {
-				before := requests()
+				// Calls are read closest to the statement, so that fewer heartbeats fall between the readings.
+				before := node.Metric(t, fastitest.Streams) + node.Metric(t, calls)
 				tag, err := gateway.Exec(t.Context(), sql, mode, "x")
 				require.NoError(t, err, sql)
 				require.Positive(t, tag.RowsAffected(), sql)
-				fewest = min(fewest, requests()-before)
+				fewest = min(fewest, node.Metric(t, calls)+node.Metric(t, fastitest.Streams)-before)
 			}
 			require.LessOrEqual(t, fewest, most, sql)
 		}
