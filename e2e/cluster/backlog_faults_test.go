@@ -138,7 +138,7 @@ func runBacklogUnderFaults(t *testing.T, c *fastitest.Cluster) {
 		b.checkLeases()
 		s.checkMessages(b, c.Connect(t))
 	}()
-	// The consumers wait for b.mu during each poll, so a poll must neither begin anew nor wait for the scheduler.
+	// Each poll holds b.mu and so blocks the consumers. To keep it short, it continues where the last one stopped.
 	awaited := s.mustBeDelivered(dueCount)
 	b.await("every message that is due is delivered", func() bool {
 		for len(awaited) > 0 && len(b.leases[awaited[0]]) > 0 {
