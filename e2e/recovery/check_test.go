@@ -82,13 +82,16 @@ func TestCheck(t *testing.T) {
 	c = s.Connect(t)
 	bodies := make([]byte, 128)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(bodies)
+	// A node cannot start if a block with a group's own state is corrupt, and that state can share
+	// the first or last block of a table. So each row that will be damaged is written in the middle
+	// of many blocks of its own table.
 	for _, sql := range []string{
 		`CREATE TABLE sealed (ts timestamp, body bytea)`,
-		fmt.Sprintf(`INSERT INTO sealed SELECT '2026-01-01', CASE g WHEN 2500 THEN '\x%x' ELSE md5(g::text)::bytea END FROM generate_series(1, 5000) g`, bodies[64:]),
+		fmt.Sprintf(`INSERT INTO sealed SELECT '2026-01-01', CASE g WHEN 25000 THEN '\x%x' ELSE md5(g::text)::bytea END FROM generate_series(1, 50000) g`, bodies[64:]),
 		`VACUUM FULL sealed`,
 		`CREATE TABLE notes (id int PRIMARY KEY, body bytea, pad text)`,
 		`INSERT INTO notes SELECT g, '', repeat(md5(g::text), 4) FROM generate_series(1, 5000) g`,
-		fmt.Sprintf(`UPDATE notes SET body = '\x%x' WHERE id = 2500`, bodies[:64]), // its old version is yet to be removed
+		fmt.Sprintf(`UPDATE notes SET body = CASE id WHEN 2500 THEN '\x%x' ELSE body END`, bodies[:64]), // the old versions are yet to be removed
 	} {
 		_, err := c.Exec(t.Context(), sql)
 		require.NoError(t, err, sql)
