@@ -151,3 +151,34 @@ func FuzzPredecessors(f *testing.F) {
 		m.lookUp(m.now)
 	})
 }
+
+// A record with a deferred deletion knows which version the follower has stored. A late name must not replace that.
+func TestNameOfDeferredVersion(t *testing.T) {
+	p := newLargePair(t, 1)
+	for _, m := range p.both() {
+		m.commit(0, 1, "leased")
+	}
+	m := p.follower
+	m.applyNames(p.name(m.now))
+
+	// Only the leader stores the lease, so it names the lease as the tombstone's predecessor.
+	led := p.leader.journal.Shard(shards[0])
+	led.Begin(1, 1)
+	p.leader.steps(led, all)
+	for _, m := range p.both() {
+		m.commit(0, 1, "")
+	}
+	lists := p.name(m.now)
+	require.Len(t, lists, 1)
+
+	m.collect(m.now)
+	require.Equal(t, 1, m.count(keys.KindRow), "the deletion is deferred")
+	m.applyNames(lists)
+	s := m.journal.Shard(shards[0])
+	s.Searches()
+	s.Begin(1, 1)
+	m.steps(s, all)
+	require.Zero(t, s.Searches())
+	require.Zero(t, m.count(keys.KindRow))
+	m.checkNothingIsLeft()
+}
