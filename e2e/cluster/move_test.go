@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
@@ -97,15 +98,18 @@ func TestMoveShards(t *testing.T) {
 		b.run("SELECT pg_advisory_lock(1)")
 		go func() {
 			var err error
-			for range 10 { // on a busy machine an attempt can run out of time
+			// On a busy machine an attempt can run out of time.
+			for began := time.Now(); time.Since(began) < fastitest.AwaitLimit && t.Context().Err() == nil; fastitest.PollPause(began) {
 				if _, err = a.try("SELECT pg_advisory_xact_lock(least(fasti.move_shards('unheld', %s) + 1, 1))", to); err == nil {
 					break
 				}
 			}
 			ended <- err
 		}()
-		b.await(to, "SELECT DISTINCT group_id FROM fasti.shards WHERE table_name = 'unheld'")
-		b.await("0", "SELECT count(*) FROM fasti.moves")
+		retry(t, func(r require.TestingT) {
+			require.Equal(r, to, b.run("SELECT DISTINCT group_id FROM fasti.shards WHERE table_name = 'unheld'"))
+			require.Equal(r, "0", b.run("SELECT count(*) FROM fasti.moves"))
+		})
 		require.Empty(t, ended)
 		b.run("SELECT pg_advisory_unlock(1)")
 		require.NoError(t, <-ended)

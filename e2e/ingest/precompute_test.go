@@ -46,8 +46,8 @@ func TestQueriesHoldOnlyResults(t *testing.T) {
 // It does so through a gateway, and in a restored backup.
 func TestQueriesOfSortedRows(t *testing.T) {
 	nodes := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"}).Nodes
-	// Later times are in the table's current slice, which stays fresh.
-	first, next := time.Now().Unix()+60, int64(0)
+	// A slice stays fresh until its end, which must not pass while the test runs.
+	first, next := time.Now().Unix()+1200, int64(0)
 	scrape := func(c client) {
 		var series []string
 		for i := range 300 {

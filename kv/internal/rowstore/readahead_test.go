@@ -15,6 +15,8 @@ import (
 func TestReadAhead(t *testing.T) {
 	const rows, deleted, changed, journaled = 100, 10, 20, 30
 	o := newOwner(t)
+	o.stopRun() // the background work would load the busy shard's rows into memory
+	o.stopRun = func() {}
 	var locators, want [][]byte
 	name := func(i int) string { return fmt.Sprintf("%02d", i*37%rows) }
 	for i := range rows {
