@@ -158,6 +158,8 @@ func TestSearchesInAYear(t *testing.T) {
 	const entriesOnly, word = "Index Only Scan", "SELECT message FROM logs WHERE to_tsvector('simple', message) @@ to_tsquery('simple', $1)"
 	searches := []search{
 		{sql: "SELECT DISTINCT symbol FROM trades WHERE symbol > $1 ORDER BY 1 LIMIT 10", args: []any{"S15"}, most: 20},
+		{sql: "SELECT DISTINCT symbol FROM trades WHERE symbol > $1 ORDER BY 1 LIMIT $2", args: []any{"S15", 10}, most: 20},
+		{sql: "SELECT DISTINCT symbol FROM trades ORDER BY 1 LIMIT $1", args: []any{45}, most: 100},
 		{sql: "SELECT symbol FROM trades WHERE symbol < 'S' || $1::int % 100 GROUP BY 1 ORDER BY 1 DESC LIMIT 10", args: []any{150}, most: 100},
 		{sql: "SELECT DISTINCT symbol FROM trades WHERE symbol LIKE 'S1%5' ORDER BY 1 LIMIT 3", most: 200},
 		{sql: "SELECT DISTINCT meter FROM meter WHERE meter > $1 ORDER BY 1 LIMIT 10", args: []any{40}, most: 10_000},

@@ -205,11 +205,11 @@ func (c *chooser) firstGroups(n *logical.Aggregate, above goal) (_ plan, ok bool
 		g.rows = above.rows + 1
 	}
 	if len(n.Aggs) == 0 && len(g.keys) == len(n.Keys) { // DISTINCT needs one row of each group
-		g.groups, g.wantedGroups = len(g.keys), above.rows+1
+		g.groups, g.wantedGroups = len(g.keys), above.firstLeaps()+1
 	}
 	p := c.plan(n.Input, g)
 	if p.leaps { // the scan's first batch has one more row, which shows that the chunk is complete
-		g.rows = above.rows
+		g.rows = above.firstLeaps()
 	}
 	if p.slices {
 		g.keys = g.keys[:1]

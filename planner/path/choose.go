@@ -50,6 +50,8 @@ type goal struct {
 	isPrefix bool
 	// rows is how many rows it is expected to read, or +Inf.
 	rows float64
+	// isGuess says that rows comes from a LIMIT that is not a constant.
+	isGuess bool
 	// groups, if not 0, says that of rows that agree in so many of the keys only the first is wanted.
 	groups int
 	// wantedGroups is how many of those groups it is expected to read, or 0 if that is not known.
@@ -65,6 +67,16 @@ func allRows() goal { return goal{rows: math.Inf(1)} }
 func (g goal) isLimited() bool { return !math.IsInf(g.rows, 1) }
 
 func (g goal) isAllRows() bool { return len(g.keys) == 0 && !g.isLimited() }
+
+// firstLeaps returns how many groups a scan that seeks each group should read at first. Such a seek
+// costs as much as a hundred rows, so a guess should be too low rather than too high.
+func (g goal) firstLeaps() float64 {
+	const guessedLeaps = 10
+	if g.isGuess {
+		return min(g.rows, guessedLeaps)
+	}
+	return g.rows
+}
 
 // withKeys returns the goal for an input, which can be asked for a prefix of the keys. If that prefix is
 // empty, the consumer is going to sort all rows.
@@ -269,7 +281,7 @@ func (c *chooser) sort(n *logical.Sort, above goal) plan {
 	case n.Limit >= 0:
 		g.rows = float64(n.Limit)
 	case n.Count != nil:
-		g.rows = limitGuess
+		g.rows, g.isGuess = limitGuess, true
 	case shared == len(above.keys):
 		g.groups, g.wantedGroups = above.groups, above.wantedGroups
 	}
@@ -298,7 +310,7 @@ func (c *chooser) limit(n *logical.Limit, above goal) plan {
 	if count, isKnown := n.Count.(expr.Const); isKnown && !count.Value.Null {
 		g.rows = float64(max(count.Value.I, 0))
 	} else if n.Count != nil && !isKnown {
-		g.rows = limitGuess
+		g.rows, g.isGuess = limitGuess, true
 	}
 	if offset, isKnown := n.Offset.(expr.Const); isKnown {
 		g.rows += float64(max(offset.Value.I, 0))
@@ -374,7 +386,7 @@ func (c *chooser) distinctOn(n *logical.DistinctOn, above goal) plan {
 	}
 	g, shared := goal{keys: sort.Keys, rows: math.Inf(1), groups: n.LeadingKeys(sort)}, sharedKeys(above.keys, sort.Keys)
 	if shared == len(above.keys) && above.isLimited() {
-		g.rows, g.wantedGroups = above.rows*c.rows(n.Input)/c.rows(n), above.rows
+		g.rows, g.wantedGroups = above.rows*c.rows(n.Input)/c.rows(n), above.firstLeaps()
 	}
 	p := c.plan(sort, g).below(n)
 	p.keys, p.leaps = shared, false
