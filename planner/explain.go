@@ -596,6 +596,13 @@ func (x *explainer) scan(n *physical.Scan) *block {
 	if l := n.BucketLimit; l != nil {
 		b.add("Stops After", "%d values of %s", l.Count, x.d.text(l.Bucket, n))
 	}
+	if l := n.SeriesLimit; l != nil {
+		label := "Seeks Least"
+		if l.Desc {
+			label = "Seeks Greatest"
+		}
+		b.add(label, "%s", x.d.name(n.Alias, n.Table.Columns[n.Table.SortedBy()[0]].Name))
+	}
 	if len(n.FirstOf) > 0 {
 		var keys []string
 		for _, c := range n.FirstOf {

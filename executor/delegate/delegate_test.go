@@ -186,3 +186,9 @@ func FuzzMessages(f *testing.F) {
 		_, _ = newSite().Open(message)
 	})
 }
+
+// Builds with the same release number can differ in their encoding of plans. Only a new protocol makes a site
+// decline such a plan, instead of failing the statement. So the two numbers must rise together.
+func TestProtocolFollowsPlanEncoding(t *testing.T) {
+	require.Equal(t, [2]int{4, 8}, [2]int{protocol, int(physical.Encode(&physical.Values{})[0])})
+}

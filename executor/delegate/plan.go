@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	protocol       = 3
+	protocol       = 4
 	maxPlanBytes   = 64 << 10
 	maxResultBytes = 1 << 20
 	maxKeptResult  = 1 << 10

@@ -63,6 +63,7 @@ func validScan(s *physical.Scan) bool {
 		allBelow(slices.Concat(s.Unread, s.Decimals, s.Runs, s.FirstOf), len(s.Out)) && allBelow(s.Implied, len(s.Filter)) &&
 		(s.BucketLimit == nil || s.BucketLimit.Count > 0) &&
 		(len(s.FirstOf) == 0 && s.BucketLimit == nil || t.Sliced() && slices.Contains(s.Columns, t.Time)) &&
+		(s.SeriesLimit == nil || t.Searched() && slices.Contains(s.Columns, t.SortedBy()[0])) &&
 		(s.Sample == nil || slices.Contains(s.Columns, physical.LocatorColumn)) &&
 		(len(s.Bounds) == 0 && len(s.Times) == 0 && len(s.Coarse) == 0 || t.Sliced())
 }

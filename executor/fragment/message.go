@@ -18,7 +18,7 @@ import (
 const Method = "fragment"
 
 // protocol is the version of the messages in this file, including the plans that they carry.
-const protocol = 7
+const protocol = 8
 
 // messageBytes is the size at which a message of rows is full. Its last block may exceed it.
 const messageBytes = 64 << 10

@@ -130,5 +130,5 @@ func FuzzAnswer(f *testing.F) {
 // coordinators run a fragment themselves, instead of failing the query. So the two numbers must rise together.
 func TestProtocolFollowsPlanEncoding(t *testing.T) {
 	encoding := int(physical.Encode(sampleRequest().plan)[0])
-	require.Equal(t, [2]int{7, 7}, [2]int{protocol, encoding})
+	require.Equal(t, [2]int{8, 8}, [2]int{protocol, encoding})
 }

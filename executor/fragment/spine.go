@@ -117,6 +117,12 @@ func (f exprMap) scan(s *physical.Scan) {
 	if s.BucketLimit != nil {
 		s.BucketLimit = edited(s.BucketLimit, func(l *physical.BucketLimit) { f.one(&l.Bucket, s.Out) })
 	}
+	if s.SeriesLimit != nil {
+		s.SeriesLimit = edited(s.SeriesLimit, func(l *physical.SeriesLimit) {
+			f.one(&l.Count, nil)
+			f.one(&l.Offset, nil)
+		})
+	}
 	if s.Sample != nil {
 		s.Sample = edited(s.Sample, func(c *physical.Sample) {
 			f.one(&c.Percent, nil)

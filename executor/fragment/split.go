@@ -334,7 +334,7 @@ func withoutConditions(s *physical.Scan, positions []int) *physical.Scan {
 		c.Path = s.Clone()
 		c.Filter, c.Implied, c.Unread, c.Coarse = nil, nil, nil, nil
 		c.Conds(func(k *physical.KeyCond) { k.Cond = -1 }) // the positions change
-		c.BucketLimit = nil                                // it would count the buckets of rows that are dropped later
+		c.BucketLimit, c.SeriesLimit = nil, nil            // they would count rows that are dropped later
 		for i, e := range s.Filter {
 			if slices.Contains(positions, i) {
 				continue

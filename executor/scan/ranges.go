@@ -167,7 +167,8 @@ func (r *request) restrictLeads() bool {
 }
 
 // boundLeads passes on a range of the first column of the table's order, such as the addresses of a network.
-// Only some types need that. The stored bounds and dictionaries of the others serve the filter as well.
+// Only some types need that. The stored bounds and dictionaries of the others serve the filter as well,
+// unless the scan needs so few series that testing those would take most of its time.
 func (r *request) boundLeads() {
 	n := r.node
 	if len(n.Filter) == 0 || !n.Table.Searched() {
@@ -175,10 +176,13 @@ func (r *request) boundLeads() {
 	}
 	lead := n.Table.SortedBy()[0]
 	t, at := n.Table.Columns[lead].Type, slices.Index(n.Columns, lead)
-	if at < 0 || !slices.Contains([]types.ID{types.UUID, types.Inet, types.Cidr, types.Numeric, types.Interval}, t.ID) {
+	if at < 0 || n.SeriesLimit == nil && !slices.Contains([]types.ID{types.UUID, types.Inet, types.Cidr, types.Numeric, types.Interval}, t.ID) {
 		return
 	}
 	for _, c := range (span.Conditions{Filter: n.Filter}).On(span.Column{Expr: expr.Column{Index: at, T: n.Out[at].Type}, Type: t}, 0) {
+		if c.Op.IsPattern() {
+			r.boundLeadsByPrefix(&c)
+		}
 		if c.Op > physical.KeyGreater || c.Op == physical.KeyEqual {
 			continue
 		}
@@ -189,6 +193,21 @@ func (r *request) boundLeads() {
 		default:
 			r.MinLead = &b.Value
 		}
+	}
+}
+
+// boundLeadsByPrefix is boundLeads for a pattern, such as LIKE 'web%'.
+func (r *request) boundLeadsByPrefix(c *physical.KeyCond) {
+	pattern, isKnown := r.eval.Operand(c, 0)
+	if !isKnown || pattern.Null {
+		return
+	}
+	prefix := c.Op.Prefix(pattern.S)
+	if r.MinLead == nil {
+		r.MinLead = new(vector.StringDatum(prefix))
+	}
+	if next, ok := physical.AfterPrefix(prefix); ok && r.MaxLead == nil {
+		r.MaxLead = new(vector.StringDatum(next))
 	}
 }
 

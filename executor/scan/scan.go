@@ -149,6 +149,8 @@ type Scan struct {
 	lookedUp, unlisted *reading
 	// buckets is nil unless the scan has a physical.BucketLimit.
 	buckets *bucketCounter
+	// series is nil unless the open scan uses a physical.SeriesLimit.
+	series *seriesCounter
 	// keep tells which of the rows that pass the filter are wanted, by column by; nil for all.
 	keep op.Keep
 	by   int
@@ -378,6 +380,7 @@ func (s *Scan) Open(q *op.Context) (err error) {
 	}
 	s.known = openZones(q, s.known[:0], s.zones)
 	s.reader, err = s.source.rows.Open()
+	s.series = newSeriesCounter(q, s.source.node, s.reader)
 	if seeker, ok := s.reader.(endSeeker); ok && err == nil && s.wantsEnds() {
 		seeker.KeepEnds(s.source.node.Order.Desc)
 	}
@@ -446,6 +449,9 @@ func (s *Scan) Next() (*vector.Batch, error) {
 			s.widestGiven = max(s.widestGiven, b.Len)
 			if s.buckets != nil && err == nil {
 				err = s.buckets.count(s, b)
+			}
+			if s.series != nil && err == nil && s.morsel.Sorted() {
+				s.series.count(b)
 			}
 		}
 		if b != nil || err != nil {
@@ -712,7 +718,7 @@ func (s *Scan) Close() error {
 	if s.owned {
 		err = errors.Join(err, s.source.Close())
 	}
-	s.keyFilters = nil
+	s.keyFilters, s.series = nil, nil
 	s.pooled.release()
 	for i := range s.own {
 		if s.own[i].Kind == vector.Bytes { // its text is the reader's

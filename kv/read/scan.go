@@ -35,6 +35,9 @@ type Narrower interface {
 	// SkipLeads allows leaving out the rows that have one of these lead values, which must be
 	// like those of Spec.Leads and must not change afterwards. It is for scans without Spec.Leads.
 	SkipLeads(values []vector.Datum)
+	// BoundLeads allows leaving out the rows whose lead value is NULL, below lo or above hi. Either end
+	// may be nil. The bounds of Spec and of earlier calls stay in force.
+	BoundLeads(lo, hi *vector.Datum)
 	// KeepEnds allows leaving out a row if another row of the same series is returned that is within
 	// the bounds of Spec and is not later. If last is set, that row is not earlier instead. A series
 	// is the rows with one value in the first column of Table.SortedBy.

@@ -50,8 +50,8 @@ type Spec struct {
 	// Rows with other values may be left out. The values are distinct, not NULL,
 	// and sorted by CompareLeads.
 	Leads []vector.Datum
-	// MinLead and MaxLead, unless nil, bound the wanted values of that column instead. It must not be an
-	// integer. They include their values, and are not sent to other nodes.
+	// MinLead and MaxLead, unless nil, bound the wanted values of that column instead.
+	// They include their values, and are not sent to other nodes.
 	MinLead, MaxLead *vector.Datum
 	// Series estimates how many values that column has, or is 0. It is not sent to sites.
 	Series int

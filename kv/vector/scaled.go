@@ -124,3 +124,15 @@ func appendNumerics[I uint16 | uint32](v, src *Vector, rows []I) {
 		v.Spans = append(v.Spans, Span{uint32(at), uint32(len(v.Arena) - at)})
 	}
 }
+
+// RunValues returns a view of v that has one row for each run. If the form of v is not Runs, it returns v.
+func (v *Vector) RunValues() *Vector {
+	if v.Form != Runs {
+		return v
+	}
+	values := &Vector{Kind: v.Kind, Len: len(v.Ends), I32: v.I32, I64: v.I64, Codes: v.Codes, Dict: v.Dict}
+	if v.Dict != nil {
+		values.Form = Dict
+	}
+	return values
+}

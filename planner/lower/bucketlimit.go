@@ -13,45 +13,23 @@ import (
 const maxBucketLimit = 2000
 
 // limitBuckets lets the scan of `GROUP BY bucket … ORDER BY bucket LIMIT n` stop early. Each bucket
-// makes at least one group, so the first n rows of the sort come from the first n buckets. Nothing
-// between the scan and the sort may drop rows, which rules out HAVING and joins.
-func limitBuckets(sort *physical.Sort) {
+// makes at least one group, so the first n rows of the sort come from the first n buckets. It reports
+// whether the scan does.
+func limitBuckets(sort *physical.Sort) bool {
 	if sort.Limit <= 0 || sort.Limit > maxBucketLimit {
-		return
+		return false
 	}
-	key, grouped := sort.Keys[0].Expr, false
-	for n := sort.Input; ; n = n.Inputs()[0] {
-		column, isColumn := key.(expr.Column)
-		switch n := n.(type) {
-		case *physical.Gather:
-		case *physical.Project:
-			if !isColumn {
-				return
-			}
-			key = n.Exprs[column.Index]
-		case *physical.Aggregate:
-			if !isColumn || column.Index >= len(n.Keys) {
-				return
-			}
-			key, grouped = n.Keys[column.Index], true
-		case *physical.Scan:
-			if grouped {
-				stopAfterBuckets(n, key, sort)
-			}
-			return
-		default:
-			return
-		}
+	source, ok := traceKey(sort)
+	if !ok || !source.isAggregated || source.isDistinct {
+		return false
 	}
-}
-
-func stopAfterBuckets(s *physical.Scan, bucket expr.Expr, sort *physical.Sort) {
+	s, bucket := source.scan, source.key
 	if !s.Table.Sliced() || s.Index != 0 && !s.IsForMoments || s.KeySpans != nil || s.Locators != nil || s.Order.By != physical.NoOrder {
-		return
+		return false
 	}
 	if !buckets(bucket, slices.Index(s.Columns, s.Table.Time)) || !span.Instants(s.Table.Columns[s.Table.Time].Type.ID) ||
 		expr.VolatilityOf(bucket) == function.Volatile {
-		return
+		return false
 	}
 	// A bucket is complete once a later one has begun. Where a time zone sets its clocks back, two
 	// neighbouring buckets can alternate, so a function that depends on the zone needs one more.
@@ -62,4 +40,5 @@ func stopAfterBuckets(s *physical.Scan, bucket expr.Expr, sort *physical.Sort) {
 	s.Index, s.IndexSpans, s.IsForMoments = 0, nil, false
 	s.Order = physical.ScanOrder{By: physical.SliceOrder, Desc: sort.Keys[0].Desc, NullsFirst: sort.Keys[0].NullsFirst}
 	s.BucketLimit = &physical.BucketLimit{Bucket: bucket, Count: count}
+	return true
 }

@@ -101,6 +101,7 @@ func lower(n logical.Node, need logical.Set) rel {
 		if l, ok := r.node.(*physical.Lock); ok && n.Foreseen() {
 			l.Count, l.Offset = n.Count, n.Offset
 		}
+		limitDistinctSeries(r.node, n)
 		return rel{node: &physical.Limit{Input: r.node, Count: n.Count, Offset: n.Offset, Ties: r.exprs(n.Ties)}, pos: r.pos}
 	case *logical.Append:
 		a := &physical.Append{Out: fields(n.Out), Pruning: n.Pruning}
@@ -350,11 +351,13 @@ func lowerAggregate(n *logical.Aggregate) rel {
 	in := lower(n.Input, need)
 	if splittable && in.chain {
 		half := partialOver(n, in)
+		limitToExtreme(half)
 		return finalize(n, half, &physical.Gather{Input: half})
 	}
 	agg := aggregateOver(n, gather(in, need))
 	computeOnce(agg)
 	loosen(agg)
+	limitToExtreme(agg)
 	return newRel(agg, n.Cols())
 }
 
@@ -431,6 +434,9 @@ func lowerSort(n *logical.Sort, need logical.Set) rel {
 		r = narrow(r, need)
 		return rel{node: sortOf(r, n), pos: r.pos}
 	}
+	if n.Limit >= 0 || n.Count != nil {
+		limitScan(sortOf(r, n))
+	}
 	if r.chain && n.Limit >= 0 {
 		r = narrow(r, need)
 		r.node = sortOf(r, n)
@@ -443,7 +449,6 @@ func lowerSort(n *logical.Sort, need logical.Set) rel {
 	if sortedBy(physical.Ordering(r.node), s.Keys) {
 		return r // a window's sort did it
 	}
-	limitBuckets(s)
 	return rel{node: s, pos: r.pos}
 }
 

@@ -24,7 +24,7 @@ import (
 // its number, from 1 in the order of first use, and so is the definition of a
 // user's type; behind a table come the types of its columns that have one. The
 // transport has the checksum.
-const encodeVersion = 7
+const encodeVersion = 8
 
 // ErrCorrupt is wrapped by the errors of Decode.
 var ErrCorrupt = errors.New("physical: malformed plan")

@@ -117,6 +117,12 @@ func (c *coder) node(v *Node) {
 			c.expr(&l.Bucket)
 			small(c, &l.Count)
 		})
+		maybe(c, &n.SeriesLimit, func(l *SeriesLimit) {
+			c.expr(&l.Count)
+			c.optional(&l.Offset)
+			c.bool(&l.Desc)
+			c.bool(&l.IsDistinct)
+		})
 		c.ints(&n.FirstOf)
 		c.bool(&n.OnePerRun)
 		maybe(c, &n.Sample, c.sample)

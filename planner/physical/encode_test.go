@@ -353,6 +353,8 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 				*x = []WindowCall{{"sum(int4)", []expr.Expr{one}, one, f, types.Of(types.Int8)}}
 			case **BucketLimit:
 				*x = &BucketLimit{one, 2}
+			case **SeriesLimit:
+				*x = &SeriesLimit{one, one, true, true}
 			case **Sample:
 				*x = &Sample{true, one, one}
 			case **KeyCond:

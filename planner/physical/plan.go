@@ -38,6 +38,9 @@ const XminColumn = -3
 // CTIDColumn asks the logical scan of a partitioned table for ctid, which each partition computes in its own way.
 const CTIDColumn = -4
 
+// MaxSeriesLimit is the largest SeriesLimit that a scan uses. It keeps that many values in a sorted list.
+const MaxSeriesLimit = 256
+
 type (
 	// Scan reads a table. Output: Columns in order.
 	Scan struct {
@@ -62,6 +65,8 @@ type (
 		Coarse []expr.Expr
 		// BucketLimit, if not nil, ends a scan in SliceOrder early.
 		BucketLimit *BucketLimit
+		// SeriesLimit, if not nil, lets the scan skip most series.
+		SeriesLimit *SeriesLimit
 		// FirstOf, positions of columns, says that in SliceOrder a row is not wanted when
 		// an earlier stretch has given one that is equal in them.
 		FirstOf []int
@@ -79,6 +84,15 @@ type (
 	BucketLimit struct {
 		Bucket expr.Expr
 		Count  int
+	}
+	// SeriesLimit says that only the series of the first Count + Offset rows are needed, in the order of the
+	// first column of Table.SortedBy with NULLs last. The scan may return any rows of later series too.
+	SeriesLimit struct {
+		// Count and Offset are as in Limit, but Count is not nil.
+		Count, Offset expr.Expr
+		Desc          bool
+		// IsDistinct says that each series counts as one row.
+		IsDistinct bool
 	}
 	// Sample is TABLESAMPLE: each row (BERNOULLI), or all rows of each shard (SYSTEM),
 	// with a probability of Percent, a real without columns. Rows that stay where they

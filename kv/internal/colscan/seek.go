@@ -39,6 +39,7 @@ type seeker struct {
 	column int         // position of the lead column in Spec.Columns
 	ranges []leadRange // disjoint and in order; nil if all rows are wanted
 	nulls  bool        // rows whose lead value is NULL are wanted too
+	bounds *leadRange  // of BoundLeads, or nil; all ranges lie within them
 	// ranges[next:] can still occur in shard number shard of the segment with this header.
 	header      *segment.Header
 	shard, next int
@@ -73,22 +74,56 @@ func (c *Source) KeepLeads(values []vector.Datum) {
 }
 
 func (s *seeker) want(ranges []leadRange, nulls bool) {
-	if s.column >= 0 {
-		s.ranges, s.nulls, s.header = ranges, nulls, nil
+	if s.column < 0 {
+		return
 	}
+	if s.bounds != nil {
+		ranges, nulls = s.bounds.clip(ranges), false
+	}
+	s.ranges, s.nulls, s.header = ranges, nulls, nil
 }
 
-// wantBetween looks for one range of values that are no integers. Either end may be nil.
-func (s *seeker) wantBetween(lo, hi *vector.Datum) {
+// BoundLeads implements read.Narrower.
+func (c *Source) BoundLeads(lo, hi *vector.Datum) {
 	const longestRun = 32 // no value begins with so many bytes 0xff
-	r := leadRange{hi: vector.Datum{S: strings.Repeat("\xff", longestRun), W: [2]uint64{math.MaxUint64, math.MaxUint64}}}
+	s := &c.seeker
+	r := leadRange{vector.IntDatum(math.MinInt64), vector.IntDatum(math.MaxInt64)}
+	if s.class != integerLeads {
+		r = leadRange{hi: vector.Datum{S: strings.Repeat("\xff", longestRun), W: [2]uint64{math.MaxUint64, math.MaxUint64}}}
+	}
 	if lo != nil {
 		r.lo = s.normalize([]vector.Datum{*lo})[0]
 	}
 	if hi != nil {
 		r.hi = s.normalize([]vector.Datum{*hi})[0]
 	}
-	s.want([]leadRange{r}, false)
+	if s.bounds != nil {
+		r = s.bounds.clip([]leadRange{r})[0]
+	}
+	s.bounds = &r
+	s.want(s.ranges, false)
+}
+
+// clip returns the parts of some ranges that lie within b. Nil stands for all values.
+func (b *leadRange) clip(ranges []leadRange) (within []leadRange) {
+	if ranges == nil {
+		ranges = []leadRange{*b}
+	}
+	for _, r := range ranges {
+		if read.CompareLeads(r.lo, b.lo) < 0 {
+			r.lo = b.lo
+		}
+		if read.CompareLeads(r.hi, b.hi) > 0 {
+			r.hi = b.hi
+		}
+		if read.CompareLeads(r.lo, r.hi) <= 0 {
+			within = append(within, r)
+		}
+	}
+	if within == nil { // the searches need a range, and may return unwanted rows
+		return []leadRange{{b.lo, b.lo}}
+	}
+	return within
 }
 
 // leadColumn returns the position of the lead column in Columns, or -1 if it cannot be searched.
@@ -267,13 +302,7 @@ func (c *Source) trimPart(p *mvcc.Part, from, to int) (first, end int, err error
 // trim returns the rows of v from its first wanted value to its last. If there are none, first and
 // end are v.Len.
 func (s *seeker) trim(v *vector.Vector) (first, end int) {
-	values := v
-	if v.Form == vector.Runs {
-		values = &vector.Vector{Kind: v.Kind, Len: len(v.Ends), I32: v.I32, I64: v.I64, Codes: v.Codes, Dict: v.Dict}
-		if v.Dict != nil {
-			values.Form = vector.Dict
-		}
-	}
+	values := v.RunValues()
 	for first < values.Len && !s.wants(values, first) {
 		first++
 	}

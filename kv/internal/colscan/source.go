@@ -182,7 +182,7 @@ func New(s Scan, versions Versions, origin *read.Origin) (read.Source, error) {
 	}
 	c.KeepLeads(spec.Leads)
 	if spec.MinLead != nil || spec.MaxLead != nil {
-		c.seeker.wantBetween(spec.MinLead, spec.MaxLead)
+		c.BoundLeads(spec.MinLead, spec.MaxLead)
 	}
 	for _, i := range spec.Decimals {
 		c.slots[i].decimals = true

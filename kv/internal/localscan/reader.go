@@ -131,8 +131,9 @@ func (r *Reader) StopAfterWindow() { r.stopping = true }
 // ignoredHints is the read.Narrower of a source that cannot skip rows.
 type ignoredHints struct{}
 
-func (ignoredHints) KeepLeads([]vector.Datum) {}
-func (ignoredHints) SkipLeads([]vector.Datum) {}
-func (ignoredHints) KeepEnds(bool)            {}
-func (ignoredHints) KeepTimes(_, _ int64)     {}
-func (ignoredHints) BestFirst()               {}
+func (ignoredHints) KeepLeads([]vector.Datum)      {}
+func (ignoredHints) SkipLeads([]vector.Datum)      {}
+func (ignoredHints) BoundLeads(_, _ *vector.Datum) {}
+func (ignoredHints) KeepEnds(bool)                 {}
+func (ignoredHints) KeepTimes(_, _ int64)          {}
+func (ignoredHints) BestFirst()                    {}
