@@ -43,7 +43,7 @@ func (s seriesTable) firstSeries() (searches []search) {
 		texts = append(texts, "SELECT min(s) FROM %t WHERE s > %v AND n > $1")
 	}
 	if s.name == "by_name" {
-		texts = append(texts, "SELECT s, count(*) FROM %t WHERE s LIKE 'h4%' GROUP BY 1 ORDER BY 1 LIMIT $1")
+		texts = append(texts, "SELECT s, count(*) FROM %t WHERE s LIKE 'h4%' GROUP BY 1 ORDER BY 1 LIMIT $1", "SELECT min(s::text) FROM %t WHERE n > $1")
 	}
 	for _, text := range texts {
 		searches = append(searches, search{sql: s.sql(text, 119), args: []any{5}, most: 40_000, node: "Seeks Least"})
@@ -54,7 +54,7 @@ func (s seriesTable) firstSeries() (searches []search) {
 // randomSearch combines a query for the first series with conditions, orders and limits.
 func (s seriesTable) randomSearch(r *rand.Rand) search {
 	pick := func(all ...string) string { return all[r.IntN(len(all))] }
-	from := " FROM %t WHERE " + pick("true", "true", "s > %v", "s <= %v", "s IS NOT NULL", "(s < %v OR s IS NULL)", "s > %v AND s < %v") +
+	from := " FROM %t WHERE " + pick("true", "true", "s > %v", "s <= %v", "s IS NOT NULL", "(s < %v OR s IS NULL)", s.sql("s > %v", r.IntN(250))+" AND s < %v") +
 		pick("", "", " AND n % 211 = 1", " AND at > '2025-06-10'")
 	order := " ORDER BY s" + pick("", "", " DESC", " NULLS FIRST", " DESC NULLS LAST")
 	limit := pick(" LIMIT 1", " LIMIT 7", " LIMIT 3 OFFSET 20", " LIMIT 256", " LIMIT length(current_setting('timezone')) OFFSET 2")
@@ -79,6 +79,7 @@ func (s seriesTable) randomSearch(r *rand.Rand) search {
 
 // A query for the first few series skips the others, although the index on the series has no entries.
 func TestFirstSeries(t *testing.T) {
+	t.Setenv("GOMAXPROCS", "2") // each worker of the server reads one whole batch before it skips rows
 	p := startSearchPair(t)
 	p.both("CREATE ROLE reader")
 	var bounded []search
@@ -89,16 +90,14 @@ func TestFirstSeries(t *testing.T) {
 		// A slice has two row groups. Some series begin only in the later slices.
 		p.both(s.sql(`INSERT INTO %t SELECT timestamptz '2025-01-01' + g * interval '4 minutes', CASE WHEN g % 499 > 0 THEN %v END, g
 			FROM generate_series(1, 90000) g WHERE g % 4 > 0 OR g > 30000;
-			ALTER TABLE %t ENABLE ROW LEVEL SECURITY; CREATE POLICY few ON %t USING (n % 5 = 1); GRANT SELECT ON %t TO reader`, "g % 500"))
+			ALTER TABLE %t ENABLE ROW LEVEL SECURITY; CREATE POLICY few ON %t USING (n % 7 = 1); GRANT SELECT ON %t TO reader`, "g % 500"))
 		bounded = append(bounded, s.firstSeries()...)
 		changes += s.sql(`DELETE FROM %t WHERE s IN (SELECT DISTINCT s FROM %t ORDER BY 1 LIMIT 3); UPDATE %t SET s = %v WHERE n % 997 = 0;
 			INSERT INTO %t SELECT timestamptz '2026-03-01' + n * interval '1 s', %v, n FROM generate_series(100001, 103000) n;`, "n % 520 - 10")
 	}
 	p.exec(p.fasti, "VACUUM FULL")
-	p.exec(p.fasti, "SET max_parallel_workers_per_gather = 0") // each worker reads one whole batch first
 	p.both("ANALYZE")
-	p.compare(bounded, true)
-	p.exec(p.fasti, "RESET max_parallel_workers_per_gather")
+	p.compare(bounded, fastitest.SuiteNodes() == 0) // a scan of remote rows cannot skip them
 
 	r := rand.New(rand.NewPCG(1, 1))
 	random := func(n int) (searches []search) {
@@ -133,6 +132,8 @@ func TestIncompleteBuckets(t *testing.T) {
 		{sql: hours + "ORDER BY 1 LIMIT 3", node: "Stops After"},
 		{sql: hours + "ORDER BY 1 DESC, count(*) LIMIT 3 OFFSET 2", node: "Stops After"},
 		{sql: hours + "ORDER BY 1, 2 LIMIT 3"},
+		{sql: `SELECT h, array_dims(array_agg(a)) FROM (
+			SELECT date_trunc('hour', at) h, array_agg(host) a FROM load GROUP BY 1, extract(epoch FROM at) % 72) q GROUP BY 1 ORDER BY 1 LIMIT 3`},
 		{sql: "SELECT h, sum(1 / (n / 100)) FROM (SELECT date_trunc('hour', at) h, count(*) n FROM load GROUP BY 1) q GROUP BY 1 ORDER BY 1 LIMIT 3"},
 	}, true)
 }

@@ -40,7 +40,7 @@ var order = []string{
 	"executor/builtin/compare", "executor/builtin/numeric", "executor/builtin/datetime", "executor/builtin/text", "executor/builtin/array",
 	"executor/builtin/json", "executor/builtin/inet", "executor/builtin/ranges", "executor/builtin/series", "executor/builtin/system", "executor/builtin/cast", "executor/builtin/toolkit", "executor/builtin/search",
 	"executor/builtin", "executor/compute", "executor/hash", "executor/keyfilter", "executor/demand", "executor/filter",
-	"executor/project", "executor/limit", "executor/scan", "executor/scan/scantest", "executor/sort", "executor/agg", "executor/join", "executor/chunk",
+	"executor/project", "executor/sort", "executor/limit", "executor/scan", "executor/scan/scantest", "executor/agg", "executor/join", "executor/chunk",
 	"executor/window", "executor/gapfill", "executor/lock", "executor/values", "executor/trigger", "executor/write", "executor/ddl",
 	"executor/sqlfunc", "executor/plpgsql", "executor/exchange", "executor/fragment", "executor", "executor/delegate",
 

@@ -3,7 +3,6 @@ package lower
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
@@ -56,7 +55,7 @@ func traceKey(sort *physical.Sort) (s keySource, ok bool) {
 	s.key = sort.Keys[0].Expr
 	mayFail := keysMayFail(sort)
 	for n := sort.Input; ; n = n.Inputs()[0] {
-		column, isColumn := logical.Uncast(s.key).(expr.Column)
+		column, isColumn := sortedColumn(s.key)
 		switch n := n.(type) {
 		case *physical.Scan:
 			s.scan = n
@@ -71,7 +70,7 @@ func traceKey(sort *physical.Sort) (s keySource, ok bool) {
 			}
 		case *physical.Aggregate:
 			if ok = isColumn && !mayFail && column.Index < len(n.Keys); ok {
-				s.key, s.isAggregated, mayFail = n.Keys[column.Index], true, argumentsMayFail(n)
+				s.key, s.isAggregated, mayFail = n.Keys[column.Index], true, aggregationMayFail(n)
 			}
 		case *physical.DistinctOn:
 			ok = !mayFail && slices.ContainsFunc(n.Keys, func(k expr.Expr) bool { return expr.Equal(k, s.key) })
@@ -85,18 +84,30 @@ func traceKey(sort *physical.Sort) (s keySource, ok bool) {
 	}
 }
 
+// sortedColumn returns the column that has the same order as e.
+func sortedColumn(e expr.Expr) (column expr.Column, ok bool) {
+	if call, isCall := e.(expr.Call); isCall && call.Func == "cast(varchar,text)" {
+		e = call.Args[0]
+	}
+	column, ok = e.(expr.Column)
+	return column, ok
+}
+
 func canFail(e expr.Expr) bool { return e != nil && !expr.IsTotal(e) }
 
 func keysMayFail(sort *physical.Sort) bool { return slices.ContainsFunc(sort.Keys, keyCanFail) }
 
 func keyCanFail(k physical.SortKey) bool { return canFail(k.Expr) }
 
-// argumentsMayFail reports whether an aggregation computes something of its input rows that can fail.
-func argumentsMayFail(a *physical.Aggregate) bool {
+// aggregationMayFail reports whether an aggregation can reject its input rows. For example, array_agg rejects
+// arrays of different lengths.
+func aggregationMayFail(a *physical.Aggregate) bool {
 	if a.Mode == physical.Final { // it reads only states
 		return false
 	}
 	return slices.ContainsFunc(a.Keys, canFail) || slices.ContainsFunc(a.Aggs, func(g physical.Agg) bool {
-		return canFail(g.Filter) || slices.ContainsFunc(g.Args, canFail) || slices.ContainsFunc(g.Order, keyCanFail)
+		sig := function.ByID(g.Func)
+		isPlain := sig != nil && sig.Routine == 0 && slices.Contains([]string{"count", "min", "max", "sum", "avg", "first", "last"}, sig.Name)
+		return !isPlain || canFail(g.Filter) || slices.ContainsFunc(g.Args, canFail) || slices.ContainsFunc(g.Order, keyCanFail)
 	})
 }

@@ -25,7 +25,7 @@ func limitSeries(sort *physical.Sort) bool {
 	if !ok || limit.Count == nil {
 		return false
 	}
-	column, ok := logical.Uncast(source.key).(expr.Column)
+	column, ok := sortedColumn(source.key)
 	if !ok || !seeksSeries(source.scan, column.Index) || sort.Keys[0].NullsFirst && !lacksNulls(source.scan, column.Index) {
 		return false
 	}
