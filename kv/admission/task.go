@@ -11,6 +11,8 @@ import (
 const (
 	stepLength = 500 * time.Microsecond
 	freeSteps  = 20
+	// pollingSteps is after how many steps a call of KeepPolling is a small part of the task's cost.
+	pollingSteps = 4
 )
 
 // Task is a statement or a background job. All its goroutines may use it at once. A nil Task never waits.
@@ -48,7 +50,11 @@ func (t *Task) Pace(ctx context.Context) {
 	if int64(now) < t.runUntil.Load() {
 		return
 	}
-	if t.steps.Add(1) <= freeSteps {
+	steps := t.steps.Add(1)
+	if steps == pollingSteps {
+		KeepPolling()
+	}
+	if steps <= freeSteps {
 		t.runUntil.Store(int64(now + stepLength))
 		return
 	}

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+
+	"github.com/dejaq/fasti/kv/admission"
 )
 
 // The bounds of a frame's body in bytes, by message type.
@@ -19,6 +21,10 @@ const (
 	bufferKeep   = bufferCopy // a larger buffer is dropped after its frame, in COPY
 	bufferIdle   = 16 << 10   // and outside COPY, where a connection may idle with it
 )
+
+// largeRead is about how much SQL text takes a millisecond to parse and plan. Other connections would wait
+// for that long; see admission.KeepPolling.
+const largeRead = 4 << 10
 
 // Errors of frames.advance besides those of the connection.
 var (
@@ -134,7 +140,7 @@ func (f *frames) copyData() ([]byte, error) {
 			f.small, f.buf = f.buf, borrowBuffer()
 		}
 		f.start, f.end = 0, 0
-		n, err := f.r.Read(f.buf)
+		n, err := f.read(f.buf)
 		if n == 0 && err != nil {
 			return nil, unexpected(err)
 		}
@@ -163,6 +169,15 @@ func (f *frames) next() byte {
 // hasInput reports whether any part of the next frame has been read.
 func (f *frames) hasInput() bool { return f.start < f.end || f.data > 0 }
 
+// read reads input that the connection's goroutine is going to work on.
+func (f *frames) read(b []byte) (int, error) {
+	n, err := f.r.Read(b)
+	if n >= largeRead {
+		admission.KeepPolling()
+	}
+	return n, err
+}
+
 // fill makes at least n unread bytes available. The buffer grows by doubling as
 // the bytes arrive, so that an announced length alone costs nothing.
 func (f *frames) fill(n int) error {
@@ -183,7 +198,7 @@ func (f *frames) fill(n int) error {
 			copy(grown, f.buf[:f.end])
 			f.buf = grown
 		}
-		m, err := f.r.Read(f.buf[f.end:])
+		m, err := f.read(f.buf[f.end:])
 		f.end += m
 		if err != nil && f.end < n {
 			if f.end > 0 {
