@@ -148,8 +148,11 @@ func (p *Part) view(b []byte) error {
 		b = b[:len(b)-encoding.Padding]
 	}
 	p.buf = b[:len(b)+encoding.Padding]
-	if err := p.listColumns(b, at); err != nil {
-		return err
+	for at < len(b) {
+		var err error
+		if at, err = p.listColumn(b, at); err != nil {
+			return err
+		}
 	}
 	if len(p.keyed.Columns) > 0 {
 		return nil
@@ -165,25 +168,22 @@ func (p *Part) view(b []byte) error {
 	return p.checkIDs()
 }
 
-// listColumns finds the columns of the encoded part b, the first of which begins at an offset.
-func (p *Part) listColumns(b []byte, at int) error {
-	for at < len(b) {
-		if len(b)-at < partColumn {
-			return &CorruptError{at, "short column of a part"}
-		}
-		id, size := schema.ColumnID(binary.LittleEndian.Uint16(b[at:])), int(binary.LittleEndian.Uint32(b[at+2:]))
-		if at += partColumn; size > len(b)-at {
-			return &CorruptError{at, "column longer than its part"}
-		}
-		if p.n == len(p.cols) {
-			p.cols = append(p.cols, partChunk{})
-		}
-		c := &p.cols[p.n]
-		c.id, c.from, c.to, c.open = id, at, at+size, false
-		p.n++
-		at += size
+// listColumn adds the column that begins at an offset of the encoded part b, and returns its end.
+func (p *Part) listColumn(b []byte, at int) (end int, err error) {
+	if len(b)-at < partColumn {
+		return 0, &CorruptError{at, "short column of a part"}
 	}
-	return nil
+	id, size := schema.ColumnID(binary.LittleEndian.Uint16(b[at:])), int(binary.LittleEndian.Uint32(b[at+2:]))
+	if at += partColumn; size > len(b)-at {
+		return 0, &CorruptError{at, "column longer than its part"}
+	}
+	if p.n == len(p.cols) {
+		p.cols = append(p.cols, partChunk{})
+	}
+	c := &p.cols[p.n]
+	c.id, c.from, c.to, c.open = id, at, at+size, false
+	p.n++
+	return c.to, nil
 }
 
 func (p *Part) checkIDs() error {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 
+	"github.com/dejaq/fasti/kv/encoding"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -38,7 +39,7 @@ func (p *Parts) Preview(v *Preview) (ok bool, err error) {
 		if part.rows = partRows(part.buf); part.rows == 0 {
 			return false, &CorruptError{0, "no part"}
 		}
-		if err := part.listColumns(part.buf, partHeader); err != nil {
+		if _, err := part.listColumn(part.buf, partHeader); err != nil {
 			return false, err
 		}
 		if p.after == nil || bytes.Compare(part.Locator, p.after) >= 0 {
@@ -51,6 +52,21 @@ func (p *Parts) Preview(v *Preview) (ok bool, err error) {
 		}
 	}
 	return false, nil
+}
+
+// column is Part.column. It lists the columns only as far as the wanted one, because each of their
+// headers costs a cache miss, and most parts are skipped after a look at their times.
+func (v *Preview) column(id schema.ColumnID) (*encoding.Chunk, error) {
+	p := &v.part
+	for i := 0; p.cols[i].id != id && p.cols[i].to < len(p.buf); i++ {
+		if i+1 < p.n {
+			continue
+		}
+		if _, err := p.listColumn(p.buf, p.cols[i].to); err != nil {
+			return nil, err
+		}
+	}
+	return p.column(id)
 }
 
 // Skip moves past the part that Preview has shown.
@@ -81,7 +97,7 @@ func (p *Parts) Unchanged(v *Preview) (bool, error) {
 // findEnd sets end to the bound of row keys after the part's last row.
 func (v *Preview) findEnd() error {
 	part := &v.part
-	ids, err := part.column(0)
+	ids, err := v.column(0)
 	if err != nil {
 		return err
 	}
@@ -118,7 +134,7 @@ func (v *Preview) Shard() schema.ShardID {
 // Bounds returns limits, both inclusive, of an integer column's values in rows [from, to). They say
 // nothing about NULLs. ok is false if the column's encoding has no bounds.
 func (v *Preview) Bounds(id schema.ColumnID, from, to int) (lo, hi int64, ok bool, err error) {
-	chunk, err := v.part.column(id)
+	chunk, err := v.column(id)
 	if chunk == nil || chunk.Kind() != vector.Int32 && chunk.Kind() != vector.Int64 {
 		return 0, 0, false, err
 	}
@@ -128,12 +144,15 @@ func (v *Preview) Bounds(id schema.ColumnID, from, to int) (lo, hi int64, ok boo
 
 // Decode is Part.Decode for a column of the table; it does not take pseudo-columns.
 func (v *Preview) Decode(c *Codec, ordinal, from, to int, out *vector.Vector) error {
+	if _, err := v.column(c.table.Columns[ordinal].ID); err != nil {
+		return err
+	}
 	return v.part.Decode(c, ordinal, from, to, out)
 }
 
 // DecodeRows decodes single rows, which ascend. ok is false if Decode of their whole range is cheaper.
 func (v *Preview) DecodeRows(c *Codec, ordinal int, rows []uint16, out *vector.Vector) (ok bool, err error) {
-	chunk, err := v.part.column(c.table.Columns[ordinal].ID)
+	chunk, err := v.column(c.table.Columns[ordinal].ID)
 	if chunk == nil || chunk.Kind() != c.cols[ordinal].kind { // Decode handles both
 		return false, err
 	}

@@ -22,6 +22,9 @@ const (
 	// urgentParts is how many small parts of a shard scans open, all together, before the shard is urgent.
 	// That takes about as long as adding a small run.
 	urgentParts = 256
+	// impatientParts is how many end the Patience for a new shard, because opening them has cost more than
+	// sorting the shard. A fast load fills a shard within seconds, and would leave it unsorted for much of that time.
+	impatientParts = 16 * urgentParts
 	// urgentPause is the least time before a shard is urgent again, and maxUrgent bounds the waiting ones.
 	urgentPause, maxUrgent = 50 * time.Millisecond, 16
 )
@@ -63,6 +66,8 @@ type entry struct {
 	// isDue says that a scan has asked for the shard at or after dueAt.
 	isDue         bool
 	dueAt, usedAt time.Time
+	// hasLostRuns says that sorting the shard has been in vain before.
+	hasLostRuns bool
 	// smallParts counts the small parts that scans have opened since urgentAt, when the shard was last urgent.
 	smallParts int
 	urgentAt   time.Time
@@ -130,7 +135,7 @@ func (c *Cache) Want(key Key, from []byte, columns []schema.ColumnID) {
 		// The columns of earlier scans stay, so that two queries do not replace each other's runs.
 		next := &entry{from: bytes.Clone(from), columns: slices.Clone(columns), dueAt: now.Add(c.Patience)}
 		if e != nil {
-			next.columns, next.dueAt = append(next.columns, e.columns...), e.dueAt
+			next.columns, next.dueAt, next.hasLostRuns = append(next.columns, e.columns...), e.dueAt, e.hasLostRuns
 			c.remove(key)
 		}
 		slices.Sort(next.columns)
@@ -149,7 +154,10 @@ func (c *Cache) NoteSmallParts(key Key, parts int) {
 	if e == nil {
 		return
 	}
-	if e.smallParts += parts; e.smallParts < urgentParts || now.Before(e.dueAt) || now.Sub(e.urgentAt) < urgentPause {
+	if e.smallParts += parts; e.smallParts >= impatientParts && !e.hasLostRuns {
+		e.dueAt = now
+	}
+	if e.smallParts < urgentParts || now.Before(e.dueAt) || now.Sub(e.urgentAt) < urgentPause {
 		return
 	}
 	select {
@@ -166,6 +174,11 @@ func (c *Cache) Urgent() <-chan Key {
 		return nil
 	}
 	return c.urgent
+}
+
+// backOff delays the next sorting of a shard that has lost runs.
+func (c *Cache) backOff(e *entry) {
+	e.isDue, e.hasLostRuns, e.dueAt = false, true, time.Now().Add(brokenPatience*c.Patience)
 }
 
 // Forget drops the runs of a shard.
@@ -190,7 +203,7 @@ func (c *Cache) Due() (due []Key) {
 		}
 		if n := len(intact(e.runs)); n < len(e.runs) {
 			c.truncate(e, n)
-			e.isDue, e.dueAt = false, now.Add(brokenPatience*c.Patience)
+			c.backOff(e)
 		}
 		if e.isDue {
 			due, e.isDue = append(due, key), false
@@ -237,7 +250,7 @@ func (c *Cache) makeRoom(more int64, idle time.Duration) bool {
 		}
 		// Queries still read this shard. If it lost all its runs, it would be sorted from the start again and again.
 		c.truncate(oldest, len(oldest.runs)-1)
-		oldest.isDue, oldest.dueAt = false, time.Now().Add(brokenPatience*c.Patience)
+		c.backOff(oldest)
 	}
 	return true
 }

@@ -97,6 +97,15 @@ func TestUrgency(t *testing.T) {
 	require.True(t, isUrgentAfter(1))
 	e.urgentAt = time.Now().Add(time.Hour)
 	require.False(t, isUrgentAfter(urgentParts))
+
+	// Many more parts end the patience for a new shard, but not for one that was sorted in vain.
+	key.Shard.Sequence++
+	c.Want(key, []byte{1}, nil)
+	require.False(t, isUrgentAfter(impatientParts-1))
+	require.True(t, isUrgentAfter(1))
+	c.backOff(c.shards[key])
+	c.Want(key, []byte{2}, nil)
+	require.False(t, isUrgentAfter(impatientParts))
 }
 
 // TestRunIsSorted writes rows in the order of time, and reads them back by series, across row groups.
