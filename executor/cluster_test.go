@@ -45,14 +45,23 @@ func newClusterDatabase(sites int) *database {
 	d.ShardRows, d.MorselRows = 7, 5
 	c := &cluster{store: d.Mem, sites: sites, memory: op.NewAccount(nil, 1<<30)}
 	c.site = &fragment.Site{Build: c.build, Memory: c.memory, Workers: 2, Version: "test", Logger: slog.New(slog.DiscardHandler)}
-	c.mux.HandleStream(fragment.Method, func(ctx context.Context, request []byte, pipe wire.Pipe) error {
+	c.mux.HandleExchange(fragment.Method, func(ctx context.Context, request []byte, pipe wire.Pipe) ([]byte, error) {
 		if c.serve != nil {
-			return c.serve(ctx, request, pipe)
+			return nil, c.serve(ctx, request, pipe)
 		}
 		return c.site.Serve(ctx, request, pipe)
 	})
 	d.cluster = c
 	return d
+}
+
+// serveThrough runs a fragment, and sends its last message through the pipe too, where a test can change it.
+func (c *cluster) serveThrough(ctx context.Context, request []byte, pipe wire.Pipe) error {
+	last, err := c.site.Serve(ctx, request, pipe)
+	if err != nil {
+		return err
+	}
+	return pipe.Send(last)
 }
 
 func (c *cluster) coordinator() *fragment.Coordinator {

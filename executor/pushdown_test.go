@@ -330,7 +330,7 @@ func TestPushdownNeverLacksRows(t *testing.T) {
 
 	d.cluster.serve = func(ctx context.Context, request []byte, pipe wire.Pipe) error {
 		sent := 0
-		return d.cluster.site.Serve(ctx, request, filteredPipe{pipe, func(m []byte) ([]byte, error) {
+		return d.cluster.serveThrough(ctx, request, filteredPipe{pipe, func(m []byte) ([]byte, error) {
 			if sent++; sent == 2 {
 				return nil, nil
 			}
@@ -348,17 +348,17 @@ func TestBriefPushdown(t *testing.T) {
 	for _, c := range pushdownCases() {
 		require.Equal(t, c[1], d.pushed(t, c[0]), c[0])
 	}
-	checkCutStreams(t, d, 2) // before the rows and the end
+	checkCutStreams(t, d, 1) // before the only message
 
 	var messages atomic.Int32
 	d.cluster.serve = func(ctx context.Context, request []byte, pipe wire.Pipe) error {
-		return d.cluster.site.Serve(ctx, request, filteredPipe{pipe, func(m []byte) ([]byte, error) {
+		return d.cluster.serveThrough(ctx, request, filteredPipe{pipe, func(m []byte) ([]byte, error) {
 			messages.Add(1)
 			return m, nil
 		}})
 	}
 	d.pushed(t, "SELECT n + 1 FROM r")
-	require.EqualValues(t, 3*2, messages.Load(), "three sites send their rows and their end")
+	require.EqualValues(t, 3, messages.Load(), "three sites send their rows together with their end")
 }
 
 // checkCutStreams ends one site's stream after each possible message. At least so many cuts must fail a statement.
@@ -369,7 +369,7 @@ func checkCutStreams(t *testing.T, d *database, leastFailures int) {
 		for allowed := 0; failures == allowed; allowed++ {
 			d.cluster.serve = func(ctx context.Context, request []byte, pipe wire.Pipe) error {
 				left := allowed
-				_ = d.cluster.site.Serve(ctx, request, filteredPipe{pipe, func(m []byte) ([]byte, error) {
+				_ = d.cluster.serveThrough(ctx, request, filteredPipe{pipe, func(m []byte) ([]byte, error) {
 					if left--; left < 0 && request[len(request)-1] == 1 {
 						return nil, io.ErrClosedPipe
 					}
@@ -422,7 +422,7 @@ func recordedRequests(t testing.TB, d *database) (all [][2][]byte) {
 	var mu sync.Mutex
 	d.cluster.serve = func(ctx context.Context, request []byte, pipe wire.Pipe) error {
 		r := &recorder{Pipe: pipe}
-		err := d.cluster.site.Serve(ctx, request, r)
+		err := d.cluster.serveThrough(ctx, request, r)
 		if request[len(request)-1] == 0 {
 			mu.Lock()
 			defer mu.Unlock()
@@ -440,7 +440,7 @@ func recordedRequests(t testing.TB, d *database) (all [][2][]byte) {
 func serveAnything(t *testing.T, d *database, request, next []byte) error {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	err := d.cluster.site.Serve(ctx, request, &scripted{next})
+	err := d.cluster.serveThrough(ctx, request, &scripted{next})
 	require.Zero(t, d.cluster.visits.Load())
 	require.Zero(t, d.cluster.memory.Used())
 	return err
@@ -476,7 +476,7 @@ func FuzzFragmentAnswer(f *testing.F) {
 	const sql = "SELECT n, host FROM r WHERE n < 4"
 	var answer [][]byte
 	d.cluster.serve = func(ctx context.Context, request []byte, pipe wire.Pipe) error {
-		return d.cluster.site.Serve(ctx, request, filteredPipe{pipe, func(m []byte) ([]byte, error) {
+		return d.cluster.serveThrough(ctx, request, filteredPipe{pipe, func(m []byte) ([]byte, error) {
 			if request[len(request)-1] == 0 {
 				answer = append(answer, bytes.Clone(m))
 			}
@@ -485,6 +485,15 @@ func FuzzFragmentAnswer(f *testing.F) {
 	}
 	d.text(f, sql)
 	require.Len(f, answer, 3)
+	// A brief fragment sends its rows and its end as one message.
+	usual := d.ctx
+	d.ctx = wire.Brief(f.Context())
+	d.text(f, sql)
+	d.ctx = usual
+	require.Len(f, answer, 4)
+	for end := range answer[3] {
+		f.Add(answer[3][:end+1], answer[2])
+	}
 	f.Add(answer[1], answer[2])
 	f.Add(answer[2], answer[1])
 	f.Add(answer[1][:len(answer[1])-1], answer[2])

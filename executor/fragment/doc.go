@@ -30,8 +30,8 @@
 // rows, and lets EXPLAIN ANALYZE collect the statistics of a fragment that it stops early.
 //
 // A caller that expects few rows marks its context with wire.Brief. Waking goroutines would then take
-// longer than the rows do. So the site leaves out "opened" and does not flush its rows by the
-// clock, and the coordinator reads the sites one after the other.
+// longer than the rows do. So the site leaves out "opened", does not flush its rows by the clock, and
+// sends the last rows together with "end". The coordinator reads the sites one after the other.
 //
 // # Limits
 //

@@ -33,6 +33,7 @@ const (
 	kindRows        // then the rows examined so far, and blocks of the column stream
 	kindNotice      // then an error
 	kindEnd         // then a summary
+	kindPair        // then two other messages, each with its length: the last rows and the end
 )
 
 // The coordinator's replies to the rows of a paced fragment, one byte each.

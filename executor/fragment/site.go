@@ -71,8 +71,8 @@ type Task struct {
 	Stats map[physical.Node]*op.Stats
 }
 
-// Serve is the wire.StreamHandler of Method.
-func (s *Site) Serve(ctx context.Context, message []byte, pipe wire.Pipe) (err error) {
+// Serve is the handler of Method, for wire.Mux.HandleExchange. It returns the last message.
+func (s *Site) Serve(ctx context.Context, message []byte, pipe wire.Pipe) (last []byte, err error) {
 	if c := s.Counters; c != nil {
 		c.Total.Add(1)
 		c.Running.Add(1)
@@ -88,7 +88,7 @@ func (s *Site) Serve(ctx context.Context, message []byte, pipe wire.Pipe) (err e
 	}()
 	m, read, err := decodeRequest(message, s.Version, s.Zones)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	out := &sender{pipe: pipe, paced: m.paced, brief: m.brief, counts: &op.RowCounts{Node: s.Rows}}
 	o := m.options
@@ -110,7 +110,7 @@ func (s *Site) Serve(ctx context.Context, message []byte, pipe wire.Pipe) (err e
 			side := newSide(q, j.Right.Fields())
 			sides = append(sides, side)
 			if err := side.receive(pipe, chunks[0], budget); err != nil {
-				return err
+				return nil, err
 			}
 			input, _ := j.Right.(*physical.Input) // checkPlan has seen to it
 			task.Inputs[input], chunks, budget = side.Reader(), chunks[1:], budget-side.bytes
@@ -126,12 +126,12 @@ func (s *Site) Serve(ctx context.Context, message []byte, pipe wire.Pipe) (err e
 	}
 	busy, err := s.run(q, task, out)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := out.sendNotices(); err != nil {
-		return err
+		return nil, err
 	}
-	return pipe.Send((&summary{messages: out.messages, examined: out.counts.Read(), time: busy, stats: stats}).encode())
+	return out.lastMessage(summary{time: busy, stats: stats}), nil
 }
 
 // receive reads the chunks of a right side.
@@ -192,6 +192,9 @@ func (s *Site) run(q *op.Context, task Task, out *sender) (busy time.Duration, e
 				_ = out.sendNotices()
 			}
 			return 0, err
+		}
+		if b == nil && out.brief && !out.paced {
+			return 0, nil // the last message takes the remaining rows along
 		}
 		if b == nil {
 			return 0, out.flush()
@@ -266,6 +269,19 @@ func (s *sender) flush() error {
 	}
 	s.sent = time.Now()
 	return nil
+}
+
+// lastMessage completes and encodes the summary, together with the rows that have not been sent.
+func (s *sender) lastMessage(end summary) []byte {
+	if end.messages, end.examined = s.messages, s.counts.Read(); len(s.rows) == 0 {
+		return end.encode()
+	}
+	end.messages++
+	binary.BigEndian.PutUint64(s.rows[1:], uint64(end.examined))
+	w := wire.Writer{B: []byte{kindPair}}
+	w.Bytes(s.rows)
+	w.Bytes(end.encode())
+	return w.B
 }
 
 func (s *sender) notice(e *sqlerr.Error) {

@@ -25,8 +25,8 @@ type stream struct {
 	profiled bool
 	owed     bool // the site waits for a reply
 	stopping bool
-	// first is the message with which a brief fragment has opened, until it is read.
-	first []byte
+	// unread is the message with which a brief fragment has opened, or the second of a pair.
+	unread []byte
 
 	messages, notices int
 	bytes, examined   int64
@@ -52,7 +52,7 @@ func (s *stream) open(sides []*Side, brief bool) error {
 	}
 	message, err := s.recv()
 	if brief {
-		s.first = message
+		s.unread = message
 	} else if err == nil && (len(message) != 1 || message[0] != kindOpened) {
 		return s.corrupt("no opened message")
 	}
@@ -73,8 +73,8 @@ func (s *stream) send(message []byte) error {
 
 // recv returns a message that must come.
 func (s *stream) recv() ([]byte, error) {
-	if message := s.first; message != nil {
-		s.first = nil
+	if message := s.unread; message != nil {
+		s.unread = nil
 		return message, nil
 	}
 	message, err := s.pipe.Recv()
@@ -126,6 +126,12 @@ func (s *stream) read() (d delivery, err error) {
 	message, err := s.recv()
 	if err != nil {
 		return d, err
+	}
+	if message[0] == kindPair {
+		pair := wire.NewReader(message[1:])
+		if message, s.unread = pair.Bytes(), pair.Bytes(); pair.Done() != nil || len(message) == 0 || len(s.unread) == 0 {
+			return d, s.corrupt("invalid pair of messages")
+		}
 	}
 	r := wire.NewReader(message[1:])
 	switch message[0] {

@@ -21,7 +21,7 @@ func (n *Node) serveFragments(e *session.Engine) (stop func()) {
 		Zones: value.NewZones(), Version: e.Version, Counters: &n.fragments, Rows: &n.stats.Fragments,
 		Logger: n.log.With(slog.String("component", "fragment")),
 	}
-	stopFragments := n.mux.HandleStream(fragment.Method, site.Serve)
+	stopFragments := n.mux.HandleExchange(fragment.Method, site.Serve)
 	stopStatements := e.DB.ServeDelegated((&delegate.Site{Resources: site}).Open)
 	return func() {
 		stopStatements()
