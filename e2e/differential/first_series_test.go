@@ -83,7 +83,7 @@ func TestFirstSeries(t *testing.T) {
 	p := startSearchPair(t)
 	p.both("CREATE ROLE reader")
 	var bounded []search
-	var changes string
+	var changes strings.Builder
 	for _, s := range seriesTables {
 		p.both(s.sql("CREATE TABLE %t (at timestamptz NOT NULL, s "+s.typ+", n int); CREATE INDEX ON %t (s, at DESC)", 0))
 		p.exec(p.fasti, s.sql("SELECT create_hypertable('%t', 'at', chunk_time_interval => interval '60 days')", 0))
@@ -92,8 +92,8 @@ func TestFirstSeries(t *testing.T) {
 			FROM generate_series(1, 90000) g WHERE g % 4 > 0 OR g > 30000;
 			ALTER TABLE %t ENABLE ROW LEVEL SECURITY; CREATE POLICY few ON %t USING (n % 7 = 1); GRANT SELECT ON %t TO reader`, "g % 500"))
 		bounded = append(bounded, s.firstSeries()...)
-		changes += s.sql(`DELETE FROM %t WHERE s IN (SELECT DISTINCT s FROM %t ORDER BY 1 LIMIT 3); UPDATE %t SET s = %v WHERE n % 997 = 0;
-			INSERT INTO %t SELECT timestamptz '2026-03-01' + n * interval '1 s', %v, n FROM generate_series(100001, 103000) n;`, "n % 520 - 10")
+		changes.WriteString(s.sql(`DELETE FROM %t WHERE s IN (SELECT DISTINCT s FROM %t ORDER BY 1 LIMIT 3); UPDATE %t SET s = %v WHERE n % 997 = 0;
+			INSERT INTO %t SELECT timestamptz '2026-03-01' + n * interval '1 s', %v, n FROM generate_series(100001, 103000) n;`, "n % 520 - 10"))
 	}
 	p.exec(p.fasti, "VACUUM FULL")
 	p.both("ANALYZE")
@@ -107,7 +107,7 @@ func TestFirstSeries(t *testing.T) {
 		return searches
 	}
 	p.compare(random(300), false)
-	p.compareChanged(random(100), changes)
+	p.compareChanged(random(100), changes.String())
 	p.both("SET ROLE reader")
 	p.compare(random(100), false)
 	p.both("RESET ROLE")
