@@ -6,6 +6,7 @@ import (
 	"math"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -22,6 +23,7 @@ func TestLogStaysForAbsentReplica(t *testing.T) {
 	n, oracle := &network{nodes: map[uint64]*node{}, apart: map[uint64]bool{}, edit: func(o *Options) {
 		o.SpareBytes, o.Laggards = spare.Load, func(schema.GroupID) []uint64 { return []uint64{reported.Load()} }
 	}}, newTestOracle()
+	n.tick = 100 * time.Millisecond // the leader must stay while the large writes slow a busy machine down
 	for id := uint64(1); id <= 3; id++ {
 		n.start(t, store.MemFS(), oracle, id, 1, 2, 3)
 		defer n.stop(id)
@@ -47,7 +49,11 @@ func TestLogStaysForAbsentReplica(t *testing.T) {
 	n.equal(t)
 	reported.Store(l.g(1).Applied())
 	n.setApart(absent, true)
-	eventually(t, "an absence", func() bool { return !l.g(1).Info().Replicas[absent-1].Active })
+	eventually(t, "an absence", func() bool {
+		_, l = n.leader(t) // only a leader lists the replicas
+		list := l.g(1).Info().Replicas
+		return len(list) > 0 && !list[absent-1].Active
+	})
 	write("missed", 1)
 	eventually(t, "a lag", isBehind)
 	for _, g := range present {
