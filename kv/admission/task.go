@@ -11,7 +11,7 @@ import (
 const (
 	stepLength = 500 * time.Microsecond
 	freeSteps  = 20
-	// pollingSteps is after how many steps a call of KeepPolling is a small part of the task's cost.
+	// A task calls KeepPolling after pollingSteps steps. For a shorter task, the call would cost too much.
 	pollingSteps = 4
 )
 

@@ -14,7 +14,7 @@ const maxBucketLimit = 2000
 
 // limitBuckets lets the scan of `GROUP BY bucket … ORDER BY bucket LIMIT n` stop early. Each bucket
 // makes at least one group, so the first n rows of the sort come from the first n buckets. It reports
-// whether the scan does.
+// whether it has limited the scan.
 func limitBuckets(sort *physical.Sort) bool {
 	if sort.Limit <= 0 || sort.Limit > maxBucketLimit {
 		return false

@@ -22,8 +22,8 @@ const (
 	// urgentParts is how many small parts of a shard scans open, all together, before the shard is urgent.
 	// That takes about as long as adding a small run.
 	urgentParts = 256
-	// impatientParts is how many end the Patience for a new shard, because opening them has cost more than
-	// sorting the shard. A fast load fills a shard within seconds, and would leave it unsorted for much of that time.
+	// Once scans have opened impatientParts small parts of a new shard, it is sorted without waiting for
+	// Options.Patience. A fast load fills a shard within seconds, so the wait would cover much of that time.
 	impatientParts = 16 * urgentParts
 	// urgentPause is the least time before a shard is urgent again, and maxUrgent bounds the waiting ones.
 	urgentPause, maxUrgent = 50 * time.Millisecond, 16
@@ -40,7 +40,7 @@ type Options struct {
 	// MinParts is how many parts of a shard without runs a scan opens before it calls Want.
 	MinParts int
 	// Patience is for how long scans must have asked for a shard before it is sorted. A single query, or a
-	// load that soon moves on to another shard, would not repay the work.
+	// load that soon moves on to another shard, would not repay the work. See impatientParts for the exception.
 	Patience time.Duration
 }
 
