@@ -22,9 +22,9 @@ const (
 	// MinLevel is the lowest level that this program supports.
 	MinLevel = 5
 	// MaxLevel is the highest.
-	MaxLevel = 13
+	MaxLevel = 14
 	// PreviousLevel is the MaxLevel of the previous release. A node that holds the level founds a cluster there.
-	PreviousLevel = 12
+	PreviousLevel = 13
 
 	// LevelOutcomeRecords lets every participant of a two-phase commit store its outcome. An earlier release
 	// would stop at that log entry.
