@@ -37,6 +37,11 @@ func Build(n physical.Node, env *Env) (op.Operator, error) {
 	own := *env
 	own.analysis = demand.Analyze(n, env.Demand)
 	b := &builder{env: &own, ctes: map[int]*values.CTE{}}
+	return b.root(n)
+}
+
+// root is build for a tree that shares no writer with another.
+func (b *builder) root(n physical.Node) (op.Operator, error) {
 	root, err := b.build(n)
 	for _, t := range b.written {
 		if err == nil {
@@ -244,11 +249,7 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 	case *physical.With:
 		return b.with(n)
 	case *physical.Precompute:
-		in, err := b.build(n.Input)
-		if err != nil {
-			return nil, err
-		}
-		return values.NewPrecompute(in, n), nil
+		return values.NewPrecompute(n, func(in physical.Node) (op.Operator, error) { return new(*b).root(in) }), nil
 	case *physical.CTEScan:
 		return values.NewCTEScan(b.ctes[n.ID]), nil
 	case *physical.WorkTable:
@@ -601,6 +602,9 @@ func (b *builder) scan(n *physical.Scan) (op.Operator, error) {
 	s, err := scan.New(scan.NewSource(b.env.Txn, n), true)
 	if err == nil {
 		s.Steer(b.pace, b.floors[n])
+		if n.Order.Skip > 0 && physical.VisitsEach(n.IndexSpans) {
+			return &dueOrder{Scan: s, node: n, store: b.env.Txn}, nil
+		}
 	}
 	return made(s, err)
 }

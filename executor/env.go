@@ -78,6 +78,9 @@ func (t *Bound) Rebind(to *txn.Txn) {
 // ScansLeft reports whether the plan that runs over t may begin more scans. They would see what the
 // transaction's statement does then, which need not be the plan's.
 func (t *Bound) ScansLeft(plan physical.Node) bool {
+	if n, ok := plan.(*physical.Precompute); ok {
+		return t.ScansLeft(n.Input) || t.ScansLeft(n.Otherwise)
+	}
 	scans, again := int64(0), false
 	var walk func(n physical.Node)
 	walk = func(n physical.Node) {

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/dejaq/fasti/planner/logical"
@@ -19,8 +20,8 @@ type deparser struct {
 	expanded int
 	// chunks has the node whose rows each Chunk returns.
 	chunks map[*physical.Chunk]physical.Node
-	// precomputed is nil unless the plan has such a node. Its parameters are printed as their definitions.
-	precomputed *physical.Precompute
+	// precomputed has the nodes of that kind that were met so far. Their parameters are printed as their definitions.
+	precomputed []*physical.Precompute
 }
 
 // maxText bounds one printed expression; nesting beyond maxTextDepth is cut.
@@ -63,13 +64,14 @@ func (d *deparser) text(e expr.Expr, in ...physical.Node) string {
 
 // asWritten replaces the precomputed parameters in e by their definitions.
 func (d *deparser) asWritten(e expr.Expr) expr.Expr {
-	n := d.precomputed
-	if n == nil {
+	if d.precomputed == nil {
 		return e
 	}
 	return logical.Rewrite(e, func(x expr.Expr) (expr.Expr, bool) {
-		if p, ok := x.(expr.Param); ok && p.N >= n.First && p.N < n.First+len(n.Values) {
-			return n.Values[p.N-n.First], true
+		for _, n := range slices.Backward(d.precomputed) {
+			if p, ok := x.(expr.Param); ok && p.N >= n.First && p.N < n.First+len(n.Values) {
+				return n.Values[p.N-n.First], true
+			}
 		}
 		return nil, false
 	})
@@ -191,7 +193,8 @@ func (d *deparser) column(n physical.Node, i int) string {
 			return d.column(n.Right, i-w)
 		}
 		return d.column(n.Left, i)
-	case *physical.Filter, *physical.Sort, *physical.Limit, *physical.Gather, *physical.DistinctOn, *physical.SingleRow, *physical.Lock, *physical.Choose:
+	case *physical.Filter, *physical.Sort, *physical.Limit, *physical.Gather, *physical.DistinctOn, *physical.SingleRow, *physical.Lock, *physical.Choose,
+		*physical.Precompute:
 		return d.column(n.Inputs()[0], i)
 	}
 	if f := n.Fields(); i < len(f) {

@@ -102,9 +102,6 @@ func Explain(plan physical.Node, o ExplainOptions) ([]string, error) {
 		return nil, nil
 	}
 	x := &explainer{o: o, d: deparser{qualify: scans(plan) > 1 || o.Verbose, chunks: map[*physical.Chunk]physical.Node{}}}
-	if n, ok := plan.(*physical.Precompute); ok {
-		x.d.precomputed, plan = n, n.Input
-	}
 	if o.HidesRows {
 		x.o.Actual, x.o.Shards = nil, nil
 	}
@@ -260,6 +257,14 @@ type explainer struct {
 
 // node makes the block of n and of what is below it.
 func (x *explainer) node(n physical.Node) *block {
+	if p, ok := n.(*physical.Precompute); ok {
+		x.d.precomputed = append(x.d.precomputed, p)
+		if x.o.Actual != nil && x.o.Actual(p.Input) == nil && x.o.Actual(p.Otherwise) != nil {
+			x.d.findChunks(p.Otherwise, nil)
+			return x.node(p.Otherwise)
+		}
+		return x.node(p.Input)
+	}
 	if w, ok := n.(*physical.With); ok {
 		b, q := x.node(w.Input), x.node(w.Query)
 		q.subplan = "CTE " + w.Name

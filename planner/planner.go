@@ -121,6 +121,10 @@ type Prepared struct {
 	Validate []bound.ForeignKey
 	// Populate is the schema and name of a new continuous aggregate to refresh after the commit.
 	Populate []string
+	// Reindex lists the indexes to rebuild after the commit.
+	Reindex []bound.Index
+	// MissedDueIndexes lists the queues whose due index the plan would use if that index had entries.
+	MissedDueIndexes []schema.TableID
 	// Copy is set for COPY.
 	Copy *bound.Copy
 	// Explain is set for EXPLAIN; Plan is then that of the explained statement,
@@ -173,7 +177,7 @@ func PlanCall(c *ddl.Call, o Options) (*Prepared, error) {
 func prepare(st *bound.Statement, asOf ast.Expr, o Options) (*Prepared, error) {
 	p := &Prepared{
 		Routines: st.Routines, Procedure: st.Procedure,
-		Calls: st.Calls, AsOf: asOf, RunAs: st.RunAs, Sources: st.Sources, Populate: st.Populate,
+		Calls: st.Calls, AsOf: asOf, RunAs: st.RunAs, Sources: st.Sources, Populate: st.Populate, Reindex: st.Reindex,
 		Plan: st.Plan, Params: st.Params, Tag: st.Tag, Writes: st.Writes, Copy: st.Copy, Notices: st.Notices, Access: st.Access,
 		DDL: st.Plan != nil && st.Writes, Temporary: st.Temporary, Locks: st.Locks, Validate: st.Validate,
 	}
@@ -251,45 +255,55 @@ func surroundings(o Options) resolve.Options {
 	}
 }
 
-// optimize sets the plan of a statement with a logical tree. It applies the rules, and chooses the access paths.
-func (p *Prepared) optimize(st *bound.Statement, o Options) error {
-	need := logical.Set{}
-	for _, c := range st.Out {
-		need.Add(c.ID)
-	}
+// optimize sets the plan of a statement with a logical tree.
+func (p *Prepared) optimize(st *bound.Statement, o Options) (err error) {
 	options := rules.Options{Rows: o.Rows, Statistics: o.Statistics, NextID: st.NextID, Params: len(st.Params), Check: o.Check, Evaluate: o.Evaluate}
 	options.Partitions = func() rules.Partitions { return bind.NewPartitions(bind.New(surroundings(o))) }
-	root := st.Root
-	var precomputed []expr.Expr
-	if p.HidesRows = logical.HasBarrier(root); p.HidesRows {
-		if isChecking() {
-			noteOwnCalls(root)
-		}
-		root, precomputed = rules.Precompute(root, &options)
+	if p.HidesRows = logical.HasBarrier(st.Root); p.HidesRows && isChecking() {
+		noteOwnCalls(st.Root)
+	}
+	if p.Plan, err = p.planTree(st.Root, st.Out, options, o); err != nil || !p.HidesRows {
+		return err
+	}
+	if root, values := rules.Precompute(st.Root, &options); values != nil {
+		n := &physical.Precompute{Otherwise: p.Plan, First: len(st.Params) + 1, Values: values}
+		n.Input, err = p.planTree(root, st.Out, options, o)
+		p.Plan = n
+	}
+	return err
+}
+
+// planTree applies the rules to a tree, and chooses its access paths.
+func (p *Prepared) planTree(root logical.Node, out []logical.Col, options rules.Options, o Options) (physical.Node, error) {
+	need := logical.Set{}
+	for _, c := range out {
+		need.Add(c.ID)
 	}
 	root, err := rules.Apply(root, need, options)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	root = rules.KeepSmallTables(root, options)
+	if p.HidesRows {
+		root = rules.PrecomputePerRow(root, &options)
+	}
 	if o.Placeholders != nil {
 		findDecisive(root, o.Placeholders)
 	}
-	root = path.Choose(root, path.Options{
+	paths := path.Options{
 		Tables: estimate.Source{Rows: o.Rows, Statistics: o.Statistics, Evaluate: o.Evaluate},
 		NextID: options.NextID, Params: options.Params, MergesSlices: o.Level == 0 || o.Level >= cluster.LevelKeyRanges,
-	})
+	}
+	chosen := path.Choose(root, paths)
+	p.MissedDueIndexes = path.MissedDueIndexes(root, chosen, paths)
 	if isChecking() {
-		if err := checkBarriers(root, nil); err != nil {
-			return err
+		if err := checkBarriers(chosen, nil); err != nil {
+			return nil, err
 		}
 	}
-	root = withoutBarriers(root)
-	p.Plan, p.Effect = lower.Plan(root, st.Out), logical.EffectOf(root)
-	if precomputed != nil {
-		p.Plan = &physical.Precompute{Input: p.Plan, First: len(st.Params) + 1, Values: precomputed}
-	}
-	return nil
+	chosen = withoutBarriers(chosen)
+	p.Effect = logical.EffectOf(chosen)
+	return lower.Plan(chosen, out), nil
 }
 
 func planExplain(e *ast.Explain, o Options) (*Prepared, error) {

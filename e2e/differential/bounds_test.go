@@ -50,9 +50,12 @@ func TestBoundedWork(t *testing.T) {
 		// Either of two keys may be the shorter one for the values of subqueries.
 		"SELECT id FROM hits WHERE grp = (SELECT weight FROM tags WHERE id = 1) AND lower(name) = (SELECT 'n' || id FROM tags WHERE id = 7) FOR UPDATE": 100,
 		// An operand that can fail does not keep a condition from its index, although a policy hides rows.
-		"SELECT id FROM events WHERE ts > now() - interval '10 minutes'":                                        300,
-		"SELECT id FROM events WHERE id = seven() OR id = current_setting('extra_float_digits')::int":           10,
-		"SELECT e.id FROM tags t, LATERAL (SELECT id FROM events WHERE id = t.id + 1 LIMIT 1) e WHERE t.id = 2": 10,
+		"SELECT id FROM events WHERE ts > now() - interval '10 minutes'":                                              300,
+		"SELECT id FROM events WHERE id = seven() OR id = current_setting('extra_float_digits')::int":                 10,
+		"SELECT e.id FROM tags t, LATERAL (SELECT id FROM events WHERE id = t.id + 1 LIMIT 1) e WHERE t.id = 2":       10,
+		"SELECT (SELECT ts FROM events WHERE id = (t.id || '')::int AND t.id::text ~ '3') FROM tags t WHERE t.id < 5": 10,
+		"SELECT (SELECT max(ts) FROM events WHERE id BETWEEN t.id - 1 AND t.id + seven()) FROM tags t WHERE t.id = 2": 10,
+		"SELECT id FROM tags t WHERE t.id = 2 AND EXISTS (SELECT FROM events WHERE id = t.id + 1)":                    10,
 	} {
 		checkWork(t, c, sql, most)
 	}

@@ -2,7 +2,9 @@ package differential
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -42,4 +44,43 @@ func TestSearchByDueTime(t *testing.T) {
 			mustRun(t, "ROLLBACK", c)
 		}
 	}
+}
+
+// Searches by the due time alone succeed among more buckets than the statistics know, and then make the
+// due index store its entries again. Cheap searches and leases within a bucket do not.
+func TestSearchAmongManyBuckets(t *testing.T) {
+	servers := fastitest.StartSuite(t, "--memory")
+	c := connect(t, servers.DSN())
+	mustRun(t, "SET statement_timeout = 0", c)
+	for _, table := range []string{"few", "grown", "leased"} {
+		mustRun(t, fmt.Sprintf(`CREATE TABLE %[1]s (id int PRIMARY KEY, bucket int, at int) WITH (due_column = 'at', due_by = 'bucket', due_unit = 's');
+			CREATE INDEX ON %[1]s (bucket, at); INSERT INTO %[1]s SELECT i, i %% 4, i / 2 FROM generate_series(1, 2000) i`, table), c)
+	}
+	mustRun(t, "INSERT INTO leased SELECT i, i % 1000, i FROM generate_series(2001, 20000) i", c)
+	mustRun(t, "ANALYZE", c)
+	lease := func(from string) string {
+		return "SELECT id FROM " + from + " at <= 100000 ORDER BY at LIMIT 10 FOR UPDATE SKIP LOCKED"
+	}
+	hasEntries := func(table string) bool {
+		return strings.Contains(run(t, c, "EXPLAIN SELECT min(at) FROM "+table).String(), "_due_idx")
+	}
+	for range 5 {
+		mustRun(t, lease("few WHERE")+"; "+lease("leased WHERE bucket = 1 AND"), c)
+	}
+
+	mustRun(t, "BEGIN; INSERT INTO grown SELECT i, i, nullif(i / 2, 9000) FROM generate_series(2001, 70000) i", c)
+	for order, want := range map[string]string{"at, id": "[[1] [2] [3]]", "at DESC, id DESC": "[[18001] [18000] [70000]]", "at, id OFFSET 3": "[[4] [5] [6]]"} {
+		got := run(t, c, "SELECT id FROM grown ORDER BY "+order+" LIMIT 3")
+		require.Equal(t, want, fmt.Sprint(got.rows), got.message)
+	}
+	mustRun(t, "ROLLBACK", c)
+	require.Eventually(t, func() bool { return hasEntries("grown") }, fastitest.AwaitLimit, 20*time.Millisecond)
+	require.False(t, hasEntries("few") || hasEntries("leased"))
+
+	require.Eventually(t, func() bool {
+		return len(run(t, c, lease("leased WHERE")).rows) == 10 && hasEntries("leased")
+	}, fastitest.AwaitLimit, 20*time.Millisecond)
+	mustRun(t, "ALTER TABLE leased ADD body text", c)
+	require.True(t, hasEntries("leased"))
+	checkWork(t, c, lease("leased WHERE"), 50)
 }

@@ -8,7 +8,7 @@ import (
 
 // A queue has an index for its leases, on its bucket and its due time. The index of the option due_column
 // would repeat it, and nearly double the cost of each message. So that one stores its entries only while
-// the table has no substitute.
+// the table has no substitute, or once it has been searched by the due time alone (KeepsEntries).
 
 // NeedsDueSettled reports whether t's due index stores entries that it need not, or lacks them.
 func NeedsDueSettled(t *schema.Table, level uint32) bool {
@@ -16,8 +16,15 @@ func NeedsDueSettled(t *schema.Table, level uint32) bool {
 	if !ok {
 		return false
 	}
-	isSpare := t.DueSubstitute() != nil && level >= cluster.LevelDueSubstitutes
+	isSpare := t.DueSubstitute() != nil && !d.Index.KeepsEntries && level >= cluster.LevelDueSubstitutes
 	return isSpare != (d.Index.Unbuilt != "")
+}
+
+// ReconsiderDue lets the due index of t give up its entries again if the new index x has become its substitute.
+func ReconsiderDue(t *schema.Table, x *schema.Index) {
+	if d, ok := t.Due(); ok && t.DueSubstitute() == x {
+		d.Index.KeepsEntries = false
+	}
 }
 
 // settleDue gives up or builds the entries of t's due index, if NeedsDueSettled. It updates t.

@@ -39,6 +39,7 @@ func buildIndex(q *op.Context, c Catalog, db DB, t *schema.Table, derived []expr
 	if err := fillIndex(q, db, nt, x, derived); err != nil {
 		return err
 	}
+	ReconsiderDue(nt, x)
 	if err := settleDue(q, c, db, nt); err != nil {
 		return err
 	}
@@ -51,6 +52,12 @@ func buildNewIndexes(q *op.Context, c Catalog, db DB, made *schema.Change, list 
 	for _, n := range list {
 		t := newest[n.Table].Clone()
 		x := t.IndexNamed(n.Name)
+		if n.IsRebuilt {
+			var err error
+			if x.ID, err = c.NewIndexID(q.Go); err != nil {
+				return err
+			}
+		}
 		if x.Purpose == schema.DueIndex { // it may need no entries
 			if err := settleDue(q, c, db, t); err != nil {
 				return err

@@ -51,6 +51,8 @@ func (a *Analysis) findEffects(n physical.Node, inWithQuery bool) expr.Effect {
 	case *physical.With:
 		put(&a.queries, n.ID, n.Query)
 		effect = max(a.findEffects(n.Query, true), a.findEffects(n.Input, false))
+	case *physical.Precompute:
+		effect = max(a.findEffects(n.Input, inWithQuery), a.findEffects(n.Otherwise, inWithQuery))
 	case *physical.CTEScan:
 		effect = a.effects[a.queries[n.ID]]
 	case *physical.Input:
@@ -85,6 +87,9 @@ func (a *Analysis) assign(n physical.Node, d *op.Demand) {
 		if partial {
 			put(&a.partlyRead, n.ID, true)
 		}
+	case *physical.Precompute:
+		a.assign(n.Input, d)
+		a.assign(n.Otherwise, d)
 	case *physical.Limit:
 		a.assign(n.Input, newIf(partial || n.Count != nil))
 	case *physical.Apply:

@@ -18,7 +18,9 @@ import (
 // Resumable reports whether a plan can go on locking rows after its first rows have been sent.
 func Resumable(plan physical.Node) bool {
 	switch n := plan.(type) {
-	case *physical.Project, *physical.Limit, *physical.Filter, *physical.Precompute:
+	case *physical.Precompute:
+		return Resumable(n.Input) && Resumable(n.Otherwise)
+	case *physical.Project, *physical.Limit, *physical.Filter:
 		return Resumable(n.Inputs()[0])
 	case *physical.Lock:
 		if repeatable(n.Input) && identifyingScans(n.Input, 0) == len(n.Rows) {

@@ -20,6 +20,8 @@ type RowCounts struct {
 	// read has the rows that this node has examined. examined adds those of other nodes, which have
 	// them in their own totals.
 	read, examined atomic.Int64
+	// buckets only grows.
+	buckets atomic.Int64
 
 	mu      sync.Mutex
 	changes []TableChanges // one for each table that was written since the last Take
@@ -43,6 +45,18 @@ func (c *RowCounts) AddRead(rows int) {
 		c.Node.AddRead(rows)
 	}
 }
+
+// AddBuckets counts the values of due_by that a search by the due time alone has visited. Finding each has
+// examined an index entry.
+func (c *RowCounts) AddBuckets(n int) {
+	if c != nil {
+		c.AddRead(n)
+		c.buckets.Add(int64(n))
+	}
+}
+
+// Buckets returns the sum of all calls of AddBuckets.
+func (c *RowCounts) Buckets() int64 { return c.buckets.Load() }
 
 // AddRemote counts rows that a fragment has examined for this statement.
 func (c *RowCounts) AddRemote(rows int64) {

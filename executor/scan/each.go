@@ -11,12 +11,11 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/span"
-	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// maxMergedKeys bounds the values of a physical.KeyEach whose ranges a scan merges, because each range takes
-// memory in every shard. The planner expects at most span.MaxRanges, but its statistics may be out of date.
-const maxMergedKeys = 4 * span.MaxRanges
+// ErrTooManyRanges says that a scan in an order would have to merge more than span.MaxRanges values of a
+// physical.KeyEach. The planner expects fewer, but its statistics may be out of date.
+var ErrTooManyRanges = errors.New("scan: too many ranges to merge")
 
 // firstKeys returns the values of a scan's physical.KeyEach. It returns nil if the scan has none, or if it
 // can do without them and had better read all rows.
@@ -24,18 +23,13 @@ func firstKeys(q *op.Context, store Store, n *physical.Scan) ([]vector.Datum, er
 	if !physical.VisitsEach(n.IndexSpans) {
 		return nil, nil
 	}
-	limit, isNeeded := span.MaxRanges, n.Order.Skip > 0
-	if isNeeded {
-		limit = maxMergedKeys
-	}
-	values, err := readFirstKeys(q, store, n, limit+1)
-	switch isTooMany := len(values) > limit; {
-	case !isNeeded && (isTooMany || errors.Is(err, txn.ErrIndexNewer)):
+	values, err := readFirstKeys(q, store, n, span.MaxRanges+1)
+	q.Rows.AddBuckets(len(values))
+	switch isTooMany := len(values) > span.MaxRanges; {
+	case n.Order.Skip == 0 && (isTooMany || errors.Is(err, txn.ErrIndexNewer)):
 		return nil, nil
 	case isTooMany:
-		x := n.Table.Index(n.Index)
-		return nil, sqlerr.New(sqlerr.ProgramLimitExceeded, "index \"%s\" has more than %d values in its first column", x.Name, limit).
-			WithHint("Run ANALYZE, or create an index that begins with \"%s\".", n.Table.Columns[x.Keys[1].Column].Name)
+		return nil, ErrTooManyRanges
 	}
 	return values, err
 }

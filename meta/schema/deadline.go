@@ -15,7 +15,7 @@ const (
 	// UserIndex was created by CREATE INDEX or by a constraint.
 	UserIndex IndexPurpose = iota
 	// DueIndex has the due_column as its first key, and the due_by column, if any, as its second. It is
-	// Unbuilt while the table has a DueSubstitute.
+	// Unbuilt while the table has a DueSubstitute, unless it KeepsEntries.
 	DueIndex
 	// TTLIndex has the ttl_column as its only key.
 	TTLIndex
@@ -58,6 +58,18 @@ func (t *Table) DueSubstitute() (found *Index) {
 		}
 	}
 	return found
+}
+
+// dueIndexFromRewrite returns the due index if the transaction that last rewrote the table has also built
+// that index, and otherwise nil. The release of level 13 gave such an index no entries for the rewritten rows.
+func (t *Table) dueIndexFromRewrite() *Index {
+	for i := range t.Indexes {
+		// Storages and indexes take their IDs from one counter.
+		if x := &t.Indexes[i]; x.Purpose == DueIndex && x.State == IndexReady && t.Storage() != t.ID && x.ID > t.Storage() && x.Since <= t.Since {
+			return x
+		}
+	}
+	return nil
 }
 
 // TTL returns the table's ttl_column, if it has that option.

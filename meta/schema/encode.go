@@ -15,9 +15,15 @@ import (
 // The versions of the records.
 const tableVersion, objectVersion, changeVersion = 1, 1, 1
 
+// dueIsCompleteField is the field of a table that vouches for Table.dueIndexFromRewrite.
+const dueIsCompleteField = 231
+
 // AppendTable appends the record of t, which must be valid.
 func AppendTable(dst []byte, t *Table) []byte {
-	return encodeRecord(dst, tableVersion, func(c *codec) { t.fields(c, 0) })
+	return encodeRecord(dst, tableVersion, func(c *codec) {
+		t.fields(c, 0)
+		c.flag(dueIsCompleteField, new(t.dueIndexFromRewrite() != nil))
+	})
 }
 
 // DecodeTable returns the table of a record. It returns ErrNewer, or ErrCorrupt
@@ -29,7 +35,12 @@ func DecodeTable(src []byte) (*Table, error) { return decodeTable(src, maxFormer
 // decodeTable is DecodeTable for a record with at most so many former storages.
 func decodeTable(src []byte, formers int) (*Table, error) {
 	t := &Table{Time: -1, UnitUnknown: true}
-	if err := decodeRecord(src, tableVersion, func(c *codec) { t.fields(c, formers) }); err != nil {
+	dueIsComplete := false
+	err := decodeRecord(src, tableVersion, func(c *codec) {
+		t.fields(c, formers)
+		c.flag(dueIsCompleteField, &dueIsComplete)
+	})
+	if err != nil {
 		return nil, fmt.Errorf("table: %w", err)
 	}
 	for i := range t.Policies {
@@ -40,6 +51,9 @@ func decodeTable(src []byte, formers int) (*Table, error) {
 	t.UnitUnknown = t.UnitUnknown && t.TimeUnit == 1
 	if err := t.Validate(); err != nil {
 		return nil, fmt.Errorf("table: %w: %w", ErrCorrupt, err)
+	}
+	if x := t.dueIndexFromRewrite(); x != nil && !dueIsComplete {
+		x.State = IndexBuilding // no query uses it until the manager has added the missing entries
 	}
 	return t, nil
 }
@@ -238,6 +252,8 @@ func (x *Index) fields(c *codec) {
 	c.text(130, &x.Unbuilt)
 	unsigned(c, 14, &x.Purpose)
 	signed(c, 15, &x.Unit)
+	c.flag(16, &x.KeepsEntries)
+	unsigned(c, 17, &x.Replaces)
 }
 
 func (k *IndexKey) fields(c *codec) {

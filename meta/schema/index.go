@@ -47,6 +47,12 @@ type Index struct {
 	// Purpose names the table option that owns the index, and Unit is that option's Deadline.Unit.
 	Purpose IndexPurpose
 	Unit    int64
+	// KeepsEntries makes a due index store its entries although the table has a DueSubstitute. A release
+	// that ignores this field gives the entries up, which costs only speed.
+	KeepsEntries bool
+	// Replaces is the ID of the index that takes over this one's entries when they are complete, or 0.
+	// REINDEX CONCURRENTLY sets it. A release that ignores this field keeps both indexes.
+	Replaces uint32
 }
 
 // Referable reports whether a foreign key could refer to the keys of the index.
@@ -152,7 +158,24 @@ func (t *Table) SettleIndexes() {
 			x.State = IndexImplied
 		}
 	}
+	// A new layout can leave a queue without a substitute. The due index is then written with the rows.
+	if d, ok := t.Due(); ok && t.DueSubstitute() == nil {
+		d.Index.Unbuilt, d.Index.State = "", IndexReady
+	}
 }
+
+// DropUnfinishedIndexes prepares the descriptor of a table whose entries are about to be written again.
+// An unfinished CREATE INDEX CONCURRENTLY may yet fail on duplicates, so its index is left out. The index
+// of an option cannot fail, and must stay because it stores the option.
+func (t *Table) DropUnfinishedIndexes() {
+	t.Indexes = slices.DeleteFunc(t.Indexes, func(x Index) bool { return x.IsUnfinished() && x.Purpose == UserIndex })
+	if d, ok := t.Due(); ok && d.Index.IsUnfinished() {
+		d.Index.State = IndexReady
+	}
+}
+
+// IsUnfinished reports whether a concurrent build has yet to complete or to drop the index.
+func (x *Index) IsUnfinished() bool { return x.State == IndexBuilding || x.Replaces != 0 }
 
 // KeyType returns the type of key i of an index of t.
 func (t *Table) KeyType(x *Index, i int) types.Type {

@@ -52,6 +52,8 @@ type Statement struct {
 	Validate []ForeignKey
 	// Populate is the schema and name of a new continuous aggregate to refresh after the commit.
 	Populate []string
+	// Reindex lists the indexes to rebuild after the commit.
+	Reindex []Index
 	// Access is what the statement does with relations: to be checked when it runs.
 	Access []*privilege.Access
 	// Notices are for the client, whether or not the statement then succeeds.
@@ -114,3 +116,6 @@ type Source struct {
 	Relation uint32
 	Column   int16
 }
+
+// Index names an index of a table.
+type Index struct{ Table, ID schema.TableID }

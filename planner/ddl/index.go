@@ -595,34 +595,3 @@ func (b *binder) renameIndex(s *ast.RenameIndex) (*bound.Statement, error) {
 	}
 	return st, nil
 }
-
-// reindex binds REINDEX. Entries change with their rows in one transaction, so there
-// is nothing that a rebuilt index would have and the old one has not.
-func (b *binder) reindex(s *ast.Reindex) (*bound.Statement, error) {
-	switch s.Kind {
-	case "INDEX":
-		t, _, err := b.lookupIndex(s.Name)
-		if err != nil {
-			return nil, err
-		}
-		if t == nil {
-			return nil, sqlerr.New(sqlerr.UndefinedTable, "relation \"%s\" does not exist", resolve.JoinName(s.Name.Parts))
-		}
-		if err := b.CheckOwner("index", s.Name.Parts[len(s.Name.Parts)-1], t.Owner); err != nil {
-			return nil, err
-		}
-	case "TABLE":
-		t, virtual, err := b.LookupTable(s.Name)
-		if err == nil && !virtual {
-			err = b.CheckOwner(t.Kind(), t.Name, t.Owner)
-		}
-		if err != nil {
-			return nil, resolve.WithoutPosition(err)
-		}
-	case "SCHEMA":
-		if _, err := b.LookupNamespace(s.Name.Parts[0], -1); err != nil {
-			return nil, resolve.WithoutPosition(err)
-		}
-	}
-	return bound.NewChange(b.View()).Statement("REINDEX"), nil
-}

@@ -122,7 +122,7 @@ func (b *binder) likeValue(c *bound.Change, t *schema.Table, i int, l *likeColum
 func (b *binder) likeIndexes(t, src *schema.Table) {
 	ordinal := func(o int) int { return t.Column(src.Columns[o].Name) }
 	for _, x := range src.Indexes {
-		if x.Purpose != schema.UserIndex {
+		if x.Purpose != schema.UserIndex || x.Replaces != 0 {
 			continue // it belongs to a table option, and LIKE copies no options
 		}
 		n := x

@@ -53,6 +53,8 @@ func (e *Estimator) compute(n logical.Node) Relation {
 			}
 		}
 		return Relation{Rows: cteRows}
+	case *logical.Precompute:
+		return e.Of(n.Input)
 	case *logical.With:
 		return e.Of(n.Input)
 	case *logical.ProjectSet:

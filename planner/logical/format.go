@@ -143,6 +143,8 @@ func (f *formatter) node(n Node, d int) {
 		return
 	case *Choose:
 		f.line(d, "choose probes=%d most=%d", len(n.Probes), n.Most)
+	case *Precompute:
+		f.line(d, "precompute $%d=[%s]", n.First, f.list(n.Values))
 	case *Chunked:
 		f.line(d, "chunked rows=%d groups=[%s]", n.Rows, f.list(n.Groups))
 	case *Chunk:

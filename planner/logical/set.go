@@ -112,6 +112,8 @@ func Exprs(n Node, f func(expr.Expr)) {
 		opt(n.Count)
 		opt(n.Offset)
 		all(n.Ties)
+	case *Precompute:
+		all(n.Values)
 	case *Chunked:
 		all(n.Groups)
 	case *Fetch:

@@ -13,10 +13,7 @@ func lowerChoose(n *logical.Choose, need logical.Set) rel {
 	for _, k := range n.Order {
 		need.AddExpr(k.Expr)
 	}
-	cols := slices.DeleteFunc(slices.Clone(n.Cols()), func(c logical.Col) bool { return !need.Has(c.ID) })
-	if len(cols) == 0 && len(n.Cols()) > 0 { // a projection needs a column
-		cols, need = n.Cols()[:1], plus(nil, n.Cols()[0].Ref())
-	}
+	cols, need := commonColumns(n, need)
 	c := &physical.Choose{Most: n.Most, Otherwise: n.Otherwise}
 	r := newRel(c, cols)
 	c.Order = r.sortKeys(n.Order)
@@ -42,6 +39,20 @@ func lowerChoose(n *logical.Choose, need logical.Set) rel {
 		c.Probes, c.Feed = append(c.Probes, in.node), in.feed(n.Feed)
 	}
 	return r
+}
+
+// commonColumns returns the columns that each alternative below n must return, also as a set.
+func commonColumns(n logical.Node, need logical.Set) ([]logical.Col, logical.Set) {
+	cols := slices.DeleteFunc(slices.Clone(n.Cols()), func(c logical.Col) bool { return !need.Has(c.ID) })
+	if len(cols) == 0 && len(n.Cols()) > 0 { // a projection needs a column
+		return n.Cols()[:1], plus(nil, n.Cols()[0].Ref())
+	}
+	return cols, need
+}
+
+func lowerPrecompute(n *logical.Precompute, need logical.Set) rel {
+	cols, _ := commonColumns(n, need)
+	return newRel(&physical.Precompute{Input: Plan(n.Input, cols), Otherwise: Plan(n.Otherwise, cols), First: n.First, Values: n.Values}, cols)
 }
 
 // intoBranches moves an aggregation or a top-n into the branches of a choice directly below it. Next to a scan,

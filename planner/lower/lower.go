@@ -48,6 +48,8 @@ func lower(n logical.Node, need logical.Set) rel {
 	switch n := intoBranches(n).(type) {
 	case *logical.Choose:
 		return lowerChoose(n, need)
+	case *logical.Precompute:
+		return lowerPrecompute(n, need)
 	case *logical.Scan:
 		return lowerScan(n)
 	case *logical.Chunked:

@@ -24,7 +24,7 @@ type Options struct {
 // Choose returns root with a path for each scan and a method for each join.
 func Choose(root logical.Node, o Options) logical.Node {
 	c := &chooser{Options: o, est: estimate.Estimator{Source: o.Tables}}
-	c.reserveParams(root)
+	c.Params = max(c.Params, logical.LastBoundParam(root))
 	return c.plan(root, allRows()).node
 }
 
@@ -144,18 +144,6 @@ func combined(n logical.Node, cost float64, inputs ...plan) plan {
 	return p
 }
 
-// reserveParams raises Params beyond the parameters of lateral joins.
-func (c *chooser) reserveParams(n logical.Node) {
-	if j, ok := n.(*logical.Join); ok {
-		for _, b := range j.Binds {
-			c.Params = max(c.Params, b.N)
-		}
-	}
-	for _, in := range n.Inputs() {
-		c.reserveParams(in)
-	}
-}
-
 func (c *chooser) rows(n logical.Node) float64 { return c.est.Of(n).Rows }
 
 // hopedRows returns the number of rows of n for a choice whose worst case is bounded.
@@ -228,6 +216,10 @@ func (c *chooser) plan(n logical.Node, g goal) plan {
 		return c.append(n, g)
 	case *logical.Join:
 		return c.join(n, g)
+	case *logical.Precompute:
+		p := c.plan(n.Input, g).unordered()
+		p.node = n.With([]logical.Node{p.node, c.plan(n.Otherwise, g).node})
+		return p
 	case *logical.With:
 		c.est.Queries = append(slices.Clip(c.est.Queries), n)
 	}

@@ -1,6 +1,7 @@
 package path
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dejaq/fasti/meta/schema"
@@ -57,4 +58,49 @@ func dueColumns(n *logical.Scan, x *schema.Index) []span.Column {
 	by, _ := tableColumn(n, x.Keys[0].Column)
 	at, _ := tableColumn(n, x.Keys[1].Column)
 	return []span.Column{by, at}
+}
+
+// MissedDueIndexes returns the queues whose due index a plan would use if that index had entries. chosen is
+// the result of Choose for root.
+func MissedDueIndexes(root, chosen logical.Node, o Options) (tables []schema.TableID) {
+	// A lease within one bucket, or a statement by key, is not planned a second time.
+	built := map[schema.TableID]*schema.Table{}
+	mapScans(chosen, func(n *logical.Scan) *logical.Scan {
+		isFixed := func(spans []physical.Span) bool {
+			return len(spans) > 0 && spans[0].Fixed() > 0 && !physical.VisitsEach(spans)
+		}
+		due, isQueue := n.Table.Due()
+		if !isQueue || due.Index.Unbuilt == "" || n.ColumnID(due.Column) == 0 || isFixed(n.Path.KeySpans) || isFixed(n.Path.IndexSpans) {
+			return n
+		}
+		if x := n.Table.DueSubstitute(); x != nil && x.Keys[0].Column == due.By {
+			built[n.Table.ID] = n.Table.Clone()
+			due, _ = built[n.Table.ID].Due()
+			due.Index.Unbuilt, due.Index.State = "", schema.IndexReady
+		}
+		return n
+	})
+	if len(built) == 0 {
+		return nil
+	}
+	root = mapScans(root, func(n *logical.Scan) *logical.Scan {
+		c := *n
+		c.Table = cmp.Or(built[n.Table.ID], n.Table)
+		return &c
+	})
+	mapScans(Choose(root, o), func(n *logical.Scan) *logical.Scan {
+		if x := n.Table.Index(n.Path.Index); x != nil && x.Purpose == schema.DueIndex && !n.Path.IsForMoments && built[n.Table.ID] != nil {
+			tables = append(tables, n.Table.ID)
+			delete(built, n.Table.ID)
+		}
+		return n
+	})
+	return tables
+}
+
+func mapScans(n logical.Node, f func(*logical.Scan) *logical.Scan) logical.Node {
+	if s, ok := n.(*logical.Scan); ok {
+		return f(s)
+	}
+	return logical.MapInputs(n, func(in logical.Node) logical.Node { return mapScans(in, f) })
 }

@@ -75,6 +75,10 @@ func (s *scanner) ordered(usual choice, g goal, options []option) choice {
 		if ok && o.probe != nil {
 			probed = o
 		}
+		// Either way opens a range for each bucket of a queue, but only this one need not read the whole backlog.
+		if x := usual.index; ok && x != nil && physical.VisitsEach(x.spans) && physical.VisitsEach(o.spans) && g.isLimited() && best.keys == 0 {
+			cost = min(cost, limit)
+		}
 		if ok && (cost < limit || cost == limit && best.keys == 0) {
 			best, limit = c, cost
 		}

@@ -310,6 +310,7 @@ func (c *coder) node(v *Node) {
 		c.node(&n.Query)
 		c.node(&n.Input)
 	case *Precompute:
+		c.node(&n.Otherwise)
 		c.node(&n.Input)
 		small(c, &n.First)
 		c.exprs(&n.Values)
@@ -378,6 +379,7 @@ func (c *coder) node(v *Node) {
 			}
 		})
 		list(c, &n.Builds, func(x *NewIndex) {
+			c.bool(&x.IsRebuilt)
 			small(c, &x.Table)
 			c.string(&x.Name)
 			c.exprs(&x.Derived)

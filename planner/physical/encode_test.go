@@ -195,7 +195,7 @@ func (g *gen) node(depth int) Node {
 	case kindChunked:
 		return &Chunked{Input: in(), Body: in(), Rows: g.int(0, 9), Groups: g.exprs(1)}
 	case kindPrecompute:
-		return &Precompute{Input: in(), First: g.int(1, 9), Values: []expr.Expr{g.expr(1)}}
+		return &Precompute{Input: in(), Otherwise: in(), First: g.int(1, 9), Values: []expr.Expr{g.expr(1)}}
 	case kindChoose:
 		return &Choose{Branches: []Node{in(), in()}, Probes: []Node{in()}, Most: g.int(0, 9), Otherwise: g.int(0, 1), Order: []SortKey{{Expr: g.expr(1), Desc: g.bool()}}}
 	case kindChunk:
@@ -319,7 +319,7 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 			case *[]TableTriggers:
 				*x = []TableTriggers{{testTables()[0], &Triggers{List: []Trigger{{2, schema.OnTruncate, nil}}}}}
 			case *[]NewIndex:
-				*x = []NewIndex{{0, "x", []expr.Expr{one}}}
+				*x = []NewIndex{{true, 0, "x", []expr.Expr{one}}}
 			case *[]MissingValue:
 				*x = []MissingValue{{0, 0, one}}
 			case *[]Check:

@@ -300,11 +300,13 @@ type (
 		Query, Input Node
 	}
 	// Precompute gives the rows of Input. It first computes Values, which have no columns, as the parameters from
-	// the number First on. It stands above all other nodes of a query, and never travels to another node.
+	// the number First on. If that fails, it gives the rows of Otherwise, which is the same query without those
+	// parameters and is not among its Inputs. The node stands at the top of a statement or of the right side of
+	// an Apply, and never travels to another node.
 	Precompute struct {
-		Input  Node
-		First  int
-		Values []expr.Expr
+		Input, Otherwise Node
+		First            int
+		Values           []expr.Expr
 	}
 	// CTEScan reads the rows of the With with its ID.
 	CTEScan struct {
@@ -502,9 +504,11 @@ type (
 	}
 	// NewIndex is the index with a name in table number Table of a change.
 	NewIndex struct {
-		Table   int
-		Name    string
-		Derived []expr.Expr // what schema.Table.Derived lists for it, over ordinals
+		// IsRebuilt says that the index exists already, and needs another ID for its new entries.
+		IsRebuilt bool
+		Table     int
+		Name      string
+		Derived   []expr.Expr // what schema.Table.Derived lists for it, over ordinals
 	}
 	// NewRowCheck fails with an error when a row of a Rewrite fulfils Cond, whose columns
 	// are those of the table, by ordinal.

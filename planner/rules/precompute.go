@@ -1,7 +1,6 @@
 package rules
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/vector"
@@ -17,13 +16,13 @@ const maxGuards = 8
 // prune shards. The subtraction can fail. Below the barrier, it would fail only if some hidden row had
 // passed the other conditions, and so reveal that row.
 //
-// Precompute therefore takes such operands out of the conditions above barriers. It returns those that have one
-// value for the whole statement. They must be computed before the plan is opened, as the parameters that follow
-// o.Params. An operand that depends on the outer row of a subquery becomes a column of that row.
-// The function advances o.Params and o.NextID, and must run before Apply.
+// Precompute therefore takes such operands out of the conditions above barriers, and returns them. They must be
+// computed before the plan is opened, as the parameters that follow o.Params. If one of them fails, a plan of
+// the unchanged tree must run instead, which raises the error only if a visible row needs the value.
+// The function advances o.Params, and must run before Apply.
 func Precompute(root logical.Node, o *Options) (_ logical.Node, values []expr.Expr) {
 	p := precomputer{Options: o}
-	root = p.visit(root, nil)
+	root = p.visit(root)
 	return root, p.values
 }
 
@@ -32,37 +31,58 @@ type precomputer struct {
 	values []expr.Expr
 }
 
-// outerRow describes the innermost lateral join whose right side is being visited.
-type outerRow struct {
-	// columns has the left columns of this join and of the lateral joins around it.
-	columns logical.Set
-	// isGuarded says that the right side may never run, so that nothing in it may fail when the statement begins.
-	isGuarded bool
-	// added collects the columns that the left side has to compute.
-	added logical.Project
-}
-
-func (p *precomputer) visit(n logical.Node, outer *outerRow) logical.Node {
+func (p *precomputer) visit(n logical.Node) logical.Node {
 	if !mayHideRows(n) {
 		return n
 	}
 	switch n := n.(type) {
 	case *logical.Filter:
-		return &logical.Filter{Input: p.visit(n.Input, outer), Conds: p.conditions(n.Conds, outer)}
+		return &logical.Filter{Input: p.visit(n.Input), Conds: p.conditions(n.Conds)}
 	case *logical.Join:
 		j := *n
-		j.Left = p.visit(n.Left, outer)
-		if n.Guard.ID == 0 {
-			j.On = p.conditions(n.On, outer)
-		}
-		if n.Lateral {
-			p.lateral(&j, outer)
-		} else {
-			j.Right = p.visit(n.Right, outer)
+		// A guarded subquery may never run, so its functions must not be called when the statement begins.
+		if j.Left = p.visit(n.Left); n.Guard.ID == 0 {
+			if j.On = p.conditions(n.On); !n.PerRange {
+				j.Right = p.visit(n.Right)
+			}
 		}
 		return &j
 	}
-	return logical.MapInputs(n, func(in logical.Node) logical.Node { return p.visit(in, outer) })
+	return logical.MapInputs(n, p.visit)
+}
+
+// PrecomputePerRow is Precompute for the operands that depend on the outer row of a lateral join. It runs after
+// Apply, which has turned the columns of that row into parameters, and adds logical.Precompute nodes.
+func PrecomputePerRow(root logical.Node, o *Options) logical.Node {
+	o.Params = max(o.Params, logical.LastBoundParam(root))
+	return precomputePerRow(root, o, 0)
+}
+
+func precomputePerRow(n logical.Node, o *Options, nesting int) logical.Node {
+	const maxNesting = 4 // each level doubles the plan below it
+	if j, ok := n.(*logical.Join); ok && j.Lateral && !j.PerRange && nesting < maxNesting {
+		p, first := precomputer{Options: o}, o.Params+1
+		if right := p.passBarriers(j.Right); p.values != nil {
+			both := &logical.Precompute{Input: right, Otherwise: j.Right, First: first, Values: p.values}
+			return j.With([]logical.Node{precomputePerRow(j.Left, o, nesting), precomputePerRow(both, o, nesting+1)})
+		}
+	}
+	return logical.MapInputs(n, func(in logical.Node) logical.Node { return precomputePerRow(in, o, nesting) })
+}
+
+// passBarriers rewrites the conditions that PushDown has left just above a barrier, and pushes them again.
+func (p *precomputer) passBarriers(n logical.Node) logical.Node {
+	if j, ok := n.(*logical.Join); ok && j.Lateral { // the parameters of its right side have no values yet
+		return j.With([]logical.Node{p.passBarriers(j.Left), j.Right})
+	}
+	n = logical.MapInputs(n, p.passBarriers)
+	if f, ok := n.(*logical.Filter); ok && logical.BarrierOf(f.Input) != nil {
+		before := len(p.values)
+		if conds := p.conditions(f.Conds); len(p.values) > before {
+			return push(f.Input, conds)
+		}
+	}
+	return n
 }
 
 // mayHideRows reports whether n has a barrier, or reads a WITH query, which may have one.
@@ -71,68 +91,41 @@ func mayHideRows(n logical.Node) bool {
 	return isQuery || logical.BarrierOf(n) != nil || slices.ContainsFunc(n.Inputs(), mayHideRows)
 }
 
-// lateral visits the right side of j, and adds the values that it needs to the left side.
-func (p *precomputer) lateral(j *logical.Join, around *outerRow) {
-	isGuarded := j.Guard.ID != 0
-	// A volatile subquery that reads no left column runs once. With such a column it would run for each row.
-	if j.PerRange || isGuarded && logical.Volatile(j.Right) {
-		return
-	}
-	row := &outerRow{columns: logical.Columns(j.Left), isGuarded: isGuarded}
-	if around != nil {
-		maps.Copy(row.columns, around.columns)
-		row.isGuarded = isGuarded || around.isGuarded
-	}
-	if j.Right = p.visit(j.Right, row); row.added.Out == nil {
-		return
-	}
-	if isGuarded {
-		for i, e := range row.added.Exprs {
-			row.added.Exprs[i] = nullIfAny([]expr.Expr{expr.IsTruth{X: j.On[0], Want: true, Not: true}}, e)
-		}
-	}
-	j.Left = above(j.Left, &row.added)
-}
-
 // conditions rewrites those conjuncts that become harmless by it.
-func (p *precomputer) conditions(conds []expr.Expr, outer *outerRow) (rewritten []expr.Expr) {
+func (p *precomputer) conditions(conds []expr.Expr) (rewritten []expr.Expr) {
 	if len(conds) == 0 {
 		return nil
 	}
 	// A trial with placeholders comes first, so that nothing is computed for a condition that stays above the barrier.
 	placeholder := func(e expr.Expr, _ []expr.Expr) expr.Expr { return expr.Const{T: e.Type()} }
+	// As in PostgreSQL, a condition without columns guards all others, wherever it stands.
+	known, others := split(logical.Conjuncts(nil, logical.Conjunction(conds)), isKnown)
 	var skips []expr.Expr
-	for _, c := range logical.Conjuncts(nil, logical.Conjunction(conds)) {
-		if !logical.IsHarmless(c) && logical.IsHarmless(outer.replaceKnown(c, skips, placeholder)) {
-			rewritten = append(rewritten, outer.replaceKnown(c, skips, func(e expr.Expr, skips []expr.Expr) expr.Expr {
-				return p.compute(nullIfAny(skips, e), outer)
-			}))
+	for i, c := range slices.Concat(known, others) {
+		if !logical.IsHarmless(c) && logical.IsHarmless(replaceKnown(c, skips, placeholder)) {
+			rewritten = append(rewritten, replaceKnown(c, skips, p.compute))
 		} else {
 			rewritten = append(rewritten, c)
 		}
-		if outer.knows(c) {
+		if i < len(known) {
 			skips = append(skips, expr.IsTruth{X: c, Want: true, Not: true})
 		}
 	}
 	return rewritten
 }
 
-// knows reports whether e has one value for each outer row. o is nil outside lateral joins.
-func (o *outerRow) knows(e expr.Expr) bool {
-	var columns logical.Set
-	if o != nil {
-		columns = o.columns
-	}
-	return columns.Covers(e) && expr.VolatilityOf(e) != function.Volatile
+// isKnown reports whether e has one value for all rows.
+func isKnown(e expr.Expr) bool {
+	return logical.Constant(e) && expr.VolatilityOf(e) != function.Volatile
 }
 
 // replaceKnown applies replace to the largest parts of e that are known and not harmless. If one of skips is true,
 // the statement would not have evaluated e: in $1 = 'all' OR id = $1::int, the cast must not fail for 'all'.
-func (o *outerRow) replaceKnown(e expr.Expr, skips []expr.Expr, replace func(e expr.Expr, skips []expr.Expr) expr.Expr) expr.Expr {
+func replaceKnown(e expr.Expr, skips []expr.Expr, replace func(e expr.Expr, skips []expr.Expr) expr.Expr) expr.Expr {
 	switch {
 	case len(skips) > maxGuards || logical.IsHarmless(e):
 		return e
-	case o.knows(e):
+	case isKnown(e):
 		return replace(e, skips)
 	case !logical.IsHarmlessNode(e):
 		return e
@@ -145,7 +138,7 @@ func (o *outerRow) replaceKnown(e expr.Expr, skips []expr.Expr, replace func(e e
 	}
 	operands := slices.Clone(expr.Children(e))
 	for i, x := range operands {
-		if operands[i] = o.replaceKnown(x, skips, replace); (isAnd || isOr) && o.knows(x) {
+		if operands[i] = replaceKnown(x, skips, replace); (isAnd || isOr) && isKnown(x) {
 			skips = append(slices.Clip(skips), expr.IsTruth{X: x, Want: isOr})
 		}
 	}
@@ -164,15 +157,9 @@ func nullIfAny(skips []expr.Expr, e expr.Expr) expr.Expr {
 	return guarded
 }
 
-// compute returns the parameter or the outer column that has the value of e.
-func (p *precomputer) compute(e expr.Expr, outer *outerRow) expr.Expr {
-	if outer == nil || !outer.isGuarded && logical.Constant(e) {
-		p.Params++
-		p.values = append(p.values, e)
-		return expr.Param{N: p.Params, T: e.Type()}
-	}
-	col := logical.Col{ID: p.NextID, Name: "operand", T: e.Type()}
-	p.NextID++
-	outer.added.Exprs, outer.added.Out = append(outer.added.Exprs, e), append(outer.added.Out, col)
-	return col.Ref()
+// compute returns the parameter that has the value of e, or NULL if one of skips is true.
+func (p *precomputer) compute(e expr.Expr, skips []expr.Expr) expr.Expr {
+	p.Params++
+	p.values = append(p.values, nullIfAny(skips, e))
+	return expr.Param{N: p.Params, T: e.Type()}
 }

@@ -223,8 +223,7 @@ func forgetStorage(d descriptor) {
 	for i := range t.Policies {
 		t.Policies[i].NextStartSet = jobs.Restored
 	}
-	// An unfinished CREATE INDEX CONCURRENTLY may yet fail on duplicates.
-	t.Indexes = slices.DeleteFunc(t.Indexes, func(x schema.Index) bool { return x.State == schema.IndexBuilding })
+	t.DropUnfinishedIndexes()
 	for i := range t.Indexes {
 		t.Indexes[i].Since = 0
 	}

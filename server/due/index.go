@@ -45,7 +45,7 @@ func indexOf(t *schema.Table, purpose schema.IndexPurpose) (dueIndex, bool) {
 		return dueIndex{}, false
 	}
 	stored := d.Index
-	if stored.State == schema.IndexImplied {
+	if stored.State != schema.IndexReady {
 		stored = t.DueSubstitute()
 	}
 	if stored == nil {

@@ -292,6 +292,8 @@ func (n *Node) openEngine(c *coordinator, registry *settings.Registry, system *s
 	})
 	c.onClose(func(context.Context) error { watcher.Close(); return nil })
 	c.engine = &session.Engine{Engine: statement.Engine{
+		DueSearches: make(chan statement.DueSearch, statement.DueSearchesBuffer),
+
 		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, System: syscat.New(c.catalog, n.cluster, n.routing.oracle, watcher, samples, n.meta, n.began),
 		Activity: activity, Monitor: watcher, Statistics: samples, Sequences: n.routing.sequences,
 		Notifications: n.notifications, Epoch: c.registration.Epoch, Stats: n.stats, Feeds: n.feeds,
@@ -320,6 +322,7 @@ func (n *Node) openSessions(c *coordinator) {
 	stopFragments := n.serveFragments(c.engine)
 	c.onClose(func(context.Context) error { stopFragments(); return nil })
 	c.onClose(every(indexesEvery, c.engine.FinishIndexes))
+	c.onClose(every(indexesEvery, c.engine.ServeDueSearches))
 	c.onClose(every(expireEvery, n.asManager(func(ctx context.Context) { c.engine.SettleDueIndexes(ctx, n.cluster.View().Level()) })))
 	c.onClose(every(statistics.RefreshEvery, c.engine.Statistics.Refresh))
 	c.onClose(func(ctx context.Context) error { n.notifications.Retire(ctx); return nil })

@@ -98,7 +98,7 @@ func (r *repair) rebuild(ctx context.Context, t *schema.Table) error {
 func (c *copier) copyTable(ctx context.Context, change *catalog.Tx, t *schema.Table) error {
 	old := t.Clone()
 	// An unfinished index was never promised to be unique, so no row is set aside because of it.
-	t.Indexes = slices.DeleteFunc(t.Indexes, func(x schema.Index) bool { return x.State == schema.IndexBuilding })
+	t.DropUnfinishedIndexes()
 	draft, err := change.Draft(ctx, t)
 	if err != nil {
 		return err

@@ -156,6 +156,15 @@ func (s *Session) again(p *portal, w *pgwire.Writer) error {
 
 // query runs a planned statement.
 func (s *Session) query(ctx context.Context, p *portal, limit uint32, last bool, w *pgwire.Writer) error {
+	if statement.DropsConcurrently(p.statement.AST) {
+		plan, err := s.runner.PlanWithoutLocks(ctx, p.statement)
+		if err == nil {
+			err = maintenance.PrepareDrop(ctx, s.forMaintenance(), plan.Plan)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	return s.retryPortal(ctx, p, func() error { return s.attempt(ctx, p, limit, last, w) })
 }
 
@@ -284,6 +293,9 @@ func (s *Session) beginResult(ctx context.Context, c *cursor, columns []pgwire.C
 func (s *Session) commitPlanned(ctx context.Context, plan *statement.Plan, last bool) error {
 	if n := statement.ConcurrentIndex(plan.Plan); n != nil {
 		return maintenance.BuildConcurrently(ctx, s.forMaintenance(), s.indexes, n)
+	}
+	if plan.Reindex != nil {
+		return maintenance.Reindex(ctx, s.forMaintenance(), s.indexes, plan.Reindex)
 	}
 	if !last || s.runner.Status() != statement.Implicit {
 		return nil

@@ -4,27 +4,85 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/executor/ddl"
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/internal/statement"
 )
 
-// SettleDueIndexes does for all tables what ddl.SettleDue does in a statement. It finds work after an
-// upgrade or a restore. A table that is busy is left to the next call.
+// SettleDueIndexes gives up the due indexes that are spare, and builds those that lack entries. It finds work
+// after an upgrade, a restore or a crash. A table that is busy is left to the next call.
 func SettleDueIndexes(ctx context.Context, e *statement.Engine, level uint32) {
 	for _, t := range e.Catalog.View().Tables() {
-		if !ddl.NeedsDueSettled(t, level) {
-			continue
+		var err error
+		patience := txn.Locking{Timeout: dueLockPatience}
+		switch d, isQueue := t.Due(); {
+		case !isQueue:
+		case d.Index.IsUnfinished():
+			err = finishLeft(ctx, e, patience, indexWork{table: t.ID, index: d.Index.ID})
+		case !ddl.NeedsDueSettled(t, level):
+		case d.Index.Unbuilt != "":
+			err = buildDueIndex(ctx, e, patience, t.ID)
+		default:
+			err = settleDueIndex(ctx, e, t)
 		}
-		if err := settleDueIndex(ctx, e, t); err != nil && ctx.Err() == nil && !errors.Is(err, txn.ErrBusy) && !errors.Is(err, txn.ErrTableGone) {
-			e.Logger.Warn("failed to adjust the index of a due_column", slog.String("table", t.Name), slog.Any("error", err))
+		warnOfDueIndex(ctx, e, t, err)
+	}
+}
+
+// dueLockPatience bounds each wait for a lock in the background, so that one table does not hold up the others.
+const dueLockPatience = 10 * time.Second
+
+// warnOfDueIndex logs an error of background work, unless the table was only busy or gone.
+func warnOfDueIndex(ctx context.Context, e *statement.Engine, t *schema.Table, err error) {
+	expected := []error{nil, txn.ErrBusy, txn.ErrTableGone, replica.ErrLockTimeout, errIndexGone}
+	if ctx.Err() == nil && !slices.ContainsFunc(expected, func(target error) bool { return errors.Is(err, target) }) {
+		e.Logger.Warn("failed to adjust the index of a due_column", slog.String("table", t.Name), slog.Any("error", err))
+	}
+}
+
+// buildDueIndex gives a due index its entries beside the table's writers, and makes it keep them.
+func buildDueIndex(ctx context.Context, e *statement.Engine, locking txn.Locking, table schema.TableID) error {
+	tbl, err := beginBuild(ctx, e, locking, table, func(t *schema.Table) {
+		if d, ok := t.Due(); ok {
+			if d.Index.KeepsEntries = true; d.Index.Unbuilt != "" {
+				d.Index.ID, d.Index.Unbuilt, d.Index.State = 0, "", schema.IndexBuilding
+			}
+		}
+	})
+	if tbl == nil || err != nil {
+		return err
+	}
+	d, ok := tbl.Due()
+	if !ok {
+		return nil
+	}
+	return finishLeft(ctx, e, locking, indexWork{table: table, index: d.Index.ID})
+}
+
+// PrepareDrop precedes DROP INDEX CONCURRENTLY, whose plan is given. If the index stands in for a due index,
+// PrepareDrop builds that one first. The statement would otherwise do so while it has the table locked.
+func PrepareDrop(ctx context.Context, r Session, plan physical.Node) error {
+	drop, ok := plan.(*physical.Change)
+	if !ok {
+		return nil
+	}
+	for _, after := range drop.Change.Tables {
+		if d, ok := after.Due(); ok && d.Index.State != schema.IndexReady && after.DueSubstitute() == nil {
+			if err := buildDueIndex(ctx, r.Engine, r.Txn().Locking, after.ID); err != nil {
+				return r.Translate(err)
+			}
 		}
 	}
+	return nil
 }
 
 func settleDueIndex(ctx context.Context, e *statement.Engine, tbl *schema.Table) error {

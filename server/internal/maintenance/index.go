@@ -63,16 +63,20 @@ func BuildConcurrently(ctx context.Context, r Session, left *LeftIndexes, n *phy
 	if err = r.Commit(ctx); err == nil {
 		err = finishIndex(r.Engine, q, locking, work)
 	}
-	if err == nil {
-		return nil
+	if err != nil {
+		left.abandon(r, locking, work)
 	}
+	return err
+}
+
+// abandon drops an index whose build has failed, or else leaves that to Finish.
+func (l *LeftIndexes) abandon(r Session, locking txn.Locking, work indexWork) {
 	work.drop = true
 	ctx, cancel := r.DetachedContext(statement.EndTimeout)
 	defer cancel()
 	if finishLeft(ctx, r.Engine, locking, work) != nil {
-		left.add(work)
+		l.add(work)
 	}
-	return err
 }
 
 // Find leaves all half-built indexes to Finish. Call it when a coordinator has died. An
@@ -80,7 +84,7 @@ func BuildConcurrently(ctx context.Context, r Session, left *LeftIndexes, n *phy
 func (l *LeftIndexes) Find(e *statement.Engine) {
 	for _, t := range e.Catalog.View().Tables() {
 		for i := range t.Indexes {
-			if x := &t.Indexes[i]; x.State == schema.IndexBuilding {
+			if x := &t.Indexes[i]; x.IsUnfinished() && x.Purpose == schema.UserIndex { // SettleDueIndexes has the others
 				l.add(indexWork{table: t.ID, index: x.ID})
 			}
 		}
@@ -143,8 +147,10 @@ func finishIndex(e *statement.Engine, q *op.Context, locking txn.Locking, work i
 		gone := sqlerr.New(sqlerr.UndefinedObject, "%v", errIndexGone)
 		gone.Cause = errIndexGone
 		return gone
-	case tbl.Index(work.index).State != schema.IndexBuilding:
+	case !tbl.Index(work.index).IsUnfinished():
 		return nil // it needs no entries, or the rows were written anew with them
+	case tbl.Index(work.index).State != schema.IndexBuilding:
+		work.drop = true // a rewrite has rebuilt the index that this one was to replace
 	}
 	if !work.drop {
 		only := tbl.WithOnlyIndex(*tbl.Index(work.index))
@@ -157,20 +163,48 @@ func finishIndex(e *statement.Engine, q *op.Context, locking txn.Locking, work i
 			return err
 		}
 	}
+	_, err = changeIndexes(ctx, e, t, tbl, func(tbl *schema.Table) {
+		x := tbl.Index(work.index)
+		if !work.drop && x.Replaces == 0 {
+			x.State = schema.IndexReady
+			ddl.ReconsiderDue(tbl, x)
+			return
+		}
+		replaced := schema.TableID(x.Replaces)
+		tbl.Indexes = slices.DeleteFunc(tbl.Indexes, func(x schema.Index) bool { return x.ID == work.index })
+		if old := tbl.Index(replaced); old != nil && old.State == schema.IndexReady && !work.drop {
+			old.ID = work.index
+		}
+	})
+	return err
+}
+
+// changeIndexes edits the descriptor of a result of keepTable, commits t, and returns the new descriptor.
+// An index without an ID gets one. Writers wait only for a moment.
+func changeIndexes(ctx context.Context, e *statement.Engine, t *txn.Txn, tbl *schema.Table, edit func(*schema.Table)) (*schema.Table, error) {
 	if err := t.ChangeTableYielding(ctx, tbl.Storage()); err != nil {
-		return err
+		return nil, err
 	}
 	c := e.Catalog.Begin()
-	tbl = c.View().TableByID(work.table).Clone()
-	if work.drop {
-		tbl.Indexes = slices.DeleteFunc(tbl.Indexes, func(x schema.Index) bool { return x.ID == work.index })
-	} else {
-		tbl.Index(work.index).State = schema.IndexReady
+	tbl = c.View().TableByID(tbl.ID).Clone()
+	edit(tbl)
+	made, err := c.Apply(ctx, &schema.Change{At: schema.ByVersions, Tables: []*schema.Table{tbl}})
+	if err != nil {
+		return nil, ddl.Error(err, tbl)
 	}
-	if _, err := c.Apply(ctx, &schema.Change{At: schema.ByVersions, Tables: []*schema.Table{tbl}}); err != nil {
-		return ddl.Error(err, tbl)
+	return made.Tables[0], commitChange(ctx, t, c)
+}
+
+// beginBuild is changeIndexes in a transaction of its own. It returns nil if the table is gone.
+func beginBuild(ctx context.Context, e *statement.Engine, locking txn.Locking, id schema.TableID, edit func(*schema.Table)) (*schema.Table, error) {
+	t := e.DB.Begin(txn.ReadCommitted)
+	t.Locking = locking
+	defer func() { _ = t.Rollback(context.WithoutCancel(ctx)) }() // it writes no rows
+	tbl, err := keepTable(ctx, e, t, id)
+	if tbl == nil || err != nil {
+		return nil, err
 	}
-	return commitChange(ctx, t, c)
+	return changeIndexes(ctx, e, t, tbl, edit)
 }
 
 // keepTable returns a table, which nobody changes until t ends, nil when it is gone. Others may write it.

@@ -1,6 +1,7 @@
 package statement
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -13,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/ast"
 )
 
 // EndTimeout bounds the removal of rows that no statement waits for; what it leaves is
@@ -106,7 +108,7 @@ func (r *Runner) lockForDDL(ctx context.Context, st *Statement, plan *Plan, held
 	}
 	r.CatalogTx()
 	change := t.ChangeTable
-	if ConcurrentIndex(plan.Plan) != nil {
+	if ConcurrentIndex(plan.Plan) != nil || DropsConcurrently(st.AST) {
 		change = t.ChangeTableYielding
 	}
 	if !held.isSynced {
@@ -295,4 +297,22 @@ func ConcurrentIndex(p physical.Node) *physical.CreateIndex {
 		return n
 	}
 	return nil
+}
+
+// DropsConcurrently reports whether a statement is DROP INDEX CONCURRENTLY.
+func DropsConcurrently(stmt ast.Stmt) bool {
+	drop, ok := stmt.(*ast.DropIndex)
+	return ok && drop.Concurrently
+}
+
+// PlanWithoutLocks shows what a DDL statement is about to change. It fails if the session may not run it.
+func (r *Runner) PlanWithoutLocks(ctx context.Context, st *Statement) (*Plan, error) {
+	if err := cmp.Or(r.alone(st.AST), r.SyncCatalog(ctx)); err != nil {
+		return nil, err
+	}
+	p, err := r.Plan(st)
+	if err != nil {
+		return nil, err
+	}
+	return p, r.writable(p)
 }

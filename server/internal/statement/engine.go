@@ -58,6 +58,9 @@ type Engine struct {
 	Rollups *rollup.Service
 	// Kept keeps the rows of dropped tables. If it is nil, none are kept.
 	Kept *kept.Service
+	// DueSearches gets the queues that a statement has searched at a high cost, because their due index
+	// stores nothing. A report that finds no room is dropped.
+	DueSearches chan DueSearch
 	// Skeletons caches parsed statement shapes.
 	Skeletons *skel.Cache
 	// Memory is the node's budget for running statements.

@@ -62,6 +62,8 @@ type Execution struct {
 	onDemand *onDemand
 	// result is the memory of the rows that the sink keeps, or nil.
 	result *op.Account
+	// dueSearch is nil unless the plan misses a due index.
+	dueSearch *dueSearch
 	// OpenedBy is the number of the client's statement that opened it, in its transaction.
 	OpenedBy int
 	// isRunning is set during Next, which may call functions. hasEnded says that the operators are closed.
@@ -127,6 +129,7 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 	if r.HidesCounts(p) {
 		q.Rows = q.Rows.WithoutExamined()
 	}
+	e.dueSearch = r.beginDueSearch(e.Plan, q.Rows)
 	if p.RunAs != 0 {
 		q.Session.User = r.View().ObjectByID(p.RunAs).Name
 		q.Session.Sequences = r.Sequences.As(p.RunAs)
@@ -286,6 +289,7 @@ func (e *Execution) End() error {
 		return nil
 	}
 	e.hasEnded = true
+	defer e.dueSearch.end()
 	e.onDemand.close()
 	root := e.root
 	if e.cancel != nil {

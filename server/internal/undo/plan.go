@@ -170,8 +170,7 @@ func (p *plan) restore(m member) *schema.Table {
 		}
 	}
 	p.removeInheritedTriggers(t)
-	// An unfinished CREATE INDEX CONCURRENTLY may yet fail on duplicates.
-	t.Indexes = slices.DeleteFunc(t.Indexes, func(x schema.Index) bool { return x.State == schema.IndexBuilding })
+	t.DropUnfinishedIndexes()
 	for i := range t.Policies {
 		t.Policies[i].NextStartSet = policy.Restored
 	}
