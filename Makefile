@@ -249,7 +249,7 @@ large-data: ## three nodes with SCALE times 3 GB are upgraded from OLD_BINARY, r
 
 # The previous release is built from the history, with the flags of the tests so that its dependencies are cached.
 .PHONY: rollback
-PREVIOUS_RELEASE = 169bd909
+PREVIOUS_RELEASE = 42e0a24a
 bin/fasti-$(PREVIOUS_RELEASE):
 	rm -rf $@.src && mkdir -p $@.src && git archive $(PREVIOUS_RELEASE) | tar -x -C $@.src
 	$(GO) build -C $@.src -buildvcs=false -o '$(abspath $@)' ./cmd/fasti

@@ -30,7 +30,7 @@ func tryUnlogged(t *testing.T, s *fastitest.Server) (persistence, notices string
 	return persistence, notices
 }
 
-// requireHeld checks that a single node is at the previous release's level, and tells the operator why.
+// requireHeld checks that a single node is at level 12, and tells the operator why.
 func requireHeld(t *testing.T, s *fastitest.Server) {
 	t.Helper()
 	persistence, notices := tryUnlogged(t, s)
@@ -75,7 +75,9 @@ func TestHoldLevel(t *testing.T) {
 		s.Kill()
 		awaitLog(t, fastitest.Start(t, "--data", dir, "--hold-level"), "--hold-level comes too late")
 	})
-	t.Run("new store", func(t *testing.T) { requireHeld(t, fastitest.Start(t, "--in-memory", "--hold-level")) })
+	t.Run("new store", func(t *testing.T) {
+		fastitest.AwaitValue(t, fastitest.Start(t, "--in-memory", "--hold-level").DSN(), levelQuery, "13 true")
+	})
 	t.Run("older format", func(t *testing.T) {
 		dir := filepath.Join(unpack(t, format1, "single.tar.gz"), "single")
 		_, err := fastitest.TryStart(t, "--data", dir, "--hold-level")

@@ -27,6 +27,10 @@ const release11 = "testdata/release11"
 // unique indexes, two queues, and a replication slot with unread changes.
 const release12 = "testdata/release12"
 
+// release13 is the same for commit 42e0a24a. It adds to release12 wide rows, merged slices of the future, a kept
+// table, and two rewritten queues whose due indexes lack entries.
+const release13 = "testdata/release13"
+
 // A release is a fixture with the addresses of its cluster, and a check that may write.
 type release struct {
 	fixture, addressFormat string
@@ -39,6 +43,7 @@ var (
 	level10 = release{release10, "127.83.11.%d:24999", requireRelease10Works, false}
 	level11 = release{release11, "127.83.12.%d:22999", requireRelease11Works, false}
 	level12 = release{release12, "127.83.14.%d:21999", requireRelease12Works, true}
+	level13 = release{release13, "127.83.15.%d:20999", requireRelease13Works, true}
 )
 
 func TestRelease10Node(t *testing.T)    { level10.testNode(t) }
@@ -50,6 +55,23 @@ func TestRelease11Backups(t *testing.T) { level11.testBackups(t) }
 func TestRelease12Node(t *testing.T)    { level12.testNode(t) }
 func TestRelease12Cluster(t *testing.T) { level12.testCluster(t) }
 func TestRelease12Backups(t *testing.T) { level12.testBackups(t) }
+func TestRelease13Node(t *testing.T)    { level13.testNode(t) }
+func TestRelease13Cluster(t *testing.T) { level13.testCluster(t) }
+func TestRelease13Backups(t *testing.T) { level13.testBackups(t) }
+
+// A table that the release of level 13 has kept comes back, and the repaired due indexes pass fasti check.
+func TestRelease13Repairs(t *testing.T) {
+	fastitest.Parallel(t)
+	dir := filepath.Join(unpack(t, release13, "single.tar.gz"), "single")
+	s := fastitest.Start(t, "--data", dir)
+	_, err := s.Connect(t).Exec(t.Context(), "SELECT fasti.undrop('dropped')")
+	require.NoError(t, err)
+	fastitest.AwaitValue(t, s.DSN(), "SELECT count(*) FROM dropped", "200")
+	fastitest.AwaitValue(t, s.DSN(), "SELECT count(*) FROM pg_index WHERE NOT indisvalid", "0")
+	s.Stop(t)
+	out, err := fastitest.Run(t, "check", "--data", dir)
+	require.NoError(t, err, out)
+}
 
 // addSecret gives the data directories below dir a new secret, if their fixture was stored without one.
 func addSecret(t *testing.T, dir string) {
@@ -170,6 +192,29 @@ func requireRelease12Works(t *testing.T, s *fastitest.Server) {
 		require.EqualValues(t, 66, leased.RowsAffected(), queue)
 	}
 	requireRelease10Works(t, s)
+}
+
+// requireRelease13Works checks that the messages of the rewritten queues are found at once, and announced.
+func requireRelease13Works(t *testing.T, s *fastitest.Server) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	for _, queue := range []string{"rekeyed", "converted"} {
+		c := s.Connect(t)
+		requireDue := func() {
+			found, err := c.Exec(ctx, "SELECT id FROM "+queue+" WHERE at <= now() ORDER BY at LIMIT 100")
+			require.NoError(t, err, queue)
+			require.EqualValues(t, 66, found.RowsAffected(), queue)
+		}
+		requireDue()
+		_, err := c.Exec(ctx, "LISTEN "+queue+"_due")
+		require.NoError(t, err)
+		due, err := c.WaitForNotification(ctx)
+		require.NoError(t, err, queue)
+		require.Equal(t, "2", due.Payload, queue)
+		requireDue() // now through the repaired index
+	}
+	requireRelease12Works(t, s)
 }
 
 // requireUnreadChanges checks that the slot has the old release's three transactions, and then a new one.

@@ -34,8 +34,6 @@ func TestRollBack(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint("nodes=", size), func(t *testing.T) {
 			reference := fastitest.Start(t, "--in-memory")
-			// The previous release would refuse the flag, but it ignores the variable.
-			t.Setenv("FASTI_HOLD_LEVEL", "true")
 			c := &fastitest.Cluster{Program: *previousRelease}
 			for range size {
 				c.Add(t, fastitest.NodeSpec{})
@@ -49,8 +47,10 @@ func TestRollBack(t *testing.T) {
 			r.exec(first, "SELECT pg_create_logical_replication_slot('unread', 'pgoutput')")
 			r.write(c.Nodes[0])
 
+			// With this variable, the previous release would have founded the cluster at the level before its own.
+			t.Setenv("FASTI_HOLD_LEVEL", "true")
 			r.restartEach("")
-			fastitest.AwaitValue(t, c.DSN(), levelQuery, "12 true")
+			fastitest.AwaitValue(t, c.DSN(), levelQuery, "13 true")
 			r.restoreIntoPreviousRelease()
 			r.restartEach(*previousRelease)
 
@@ -59,9 +59,9 @@ func TestRollBack(t *testing.T) {
 			for i, m := range r.load.members {
 				r.restart(m, "", "--hold-level="+strconv.FormatBool(i == 0))
 			}
-			require.InDelta(t, 12, c.Nodes[size-1].Metric(t, "fasti_cluster_level"), 0)
+			require.InDelta(t, 13, c.Nodes[size-1].Metric(t, "fasti_cluster_level"), 0)
 			r.restart(r.load.members[0], "", "--hold-level=false")
-			fastitest.AwaitValue(t, c.DSN(), levelQuery, "13 false")
+			fastitest.AwaitValue(t, c.DSN(), levelQuery, "14 false")
 			r.write(c.Nodes[0])
 			r.compareAll()
 			r.load.audit()

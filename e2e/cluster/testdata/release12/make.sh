@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Writes the archives and answers.txt of this folder, with the data of release10 and more.
 # Usage: make.sh BINARY, where BINARY is fasti as built from commit 169bd909.
-net=127.83.14 ports=2199
+net=${net:-127.83.14} ports=${ports:-2199}
 
 # finish waits until the old slices have merged and a shard has closed, and then drops a part of a merged shard.
 finish() {

@@ -15,10 +15,11 @@ UPDATE orders SET kind = 0 WHERE id % 20 = #
 TRUNCATE scratch
 DROP TABLE scratch
 CREATE TABLE scratch AS SELECT * FROM orders WHERE kind = 0
--- Only level 13 brings a table back. The previous release lacks the function, and a held level refuses it. A copy then stands in.
 DELETE FROM undone WHERE id % 20 = #
-CREATE TABLE spare AS TABLE undone
 DROP TABLE undone
-DO $$ BEGIN EXECUTE 'SELECT fasti.undrop(''undone'')'; EXCEPTION WHEN undefined_function OR feature_not_supported THEN NULL; END $$
-CREATE TABLE IF NOT EXISTS undone AS TABLE spare
-DROP TABLE spare
+SELECT FROM fasti.undrop('undone')
+REINDEX TABLE rewritten
+REINDEX TABLE CONCURRENTLY past
+-- This release makes the due index keep its entries, with a field that the previous one ignores.
+DROP INDEX CONCURRENTLY queue_bucket_at_idx
+CREATE INDEX ON queue (bucket, at)

@@ -5,14 +5,14 @@ ALTER TABLE filled ADD UNIQUE (id)
 CREATE UNLOGGED TABLE unlogged (id int PRIMARY KEY, body text)
 INSERT INTO unlogged VALUES (1, repeat('long', 600000)), (2, 'short')
 
--- A rewrite, whose former storage level 13 would keep.
+-- A rewrite, whose former storage is kept.
 CREATE TABLE rewritten (id int PRIMARY KEY, kind int, tags text[]) WITH (gc_ttl = '1 hour')
 INSERT INTO rewritten SELECT id, kind, ARRAY['t' || kind] FROM series
 ALTER TABLE rewritten SET (partitions = 2)
 CREATE INDEX CONCURRENTLY ON rewritten (kind)
 CREATE INDEX ON rewritten USING gin (tags)
 
--- A queue, whose due index would store nothing at level 13.
+-- A queue, whose due index stores nothing.
 CREATE TABLE queue (id int PRIMARY KEY, bucket int NOT NULL, at timestamp NOT NULL) WITH (due_column = 'at', due_by = 'bucket')
 CREATE INDEX ON queue (bucket, at)
 INSERT INTO queue SELECT id, kind, at FROM series

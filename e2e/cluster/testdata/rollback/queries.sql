@@ -19,5 +19,3 @@ SELECT count(*) FROM past WHERE id IN (1, 5, 45, 199)
 SELECT count(*) FROM future WHERE at BETWEEN '2124-02-01 05:00' AND '2124-02-01 09:00'
 SELECT count(*) FROM show_chunks('past')
 SET ROLE @; SELECT sum(id) FROM filled WHERE at > now() - interval '100 years' AND id % 2 = 0; RESET ROLE
--- The previous release would list a table that had been kept in spite of the held level.
-SELECT count(*) FROM fasti.shards WHERE table_schema = 'pg_kept'
