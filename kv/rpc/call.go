@@ -36,7 +36,7 @@ func (p *Peers) Traffic() Traffic {
 // opening one costs more than the call itself.
 type pool struct {
 	remote  *remote
-	conn    *grpc.ClientConn
+	conn    *link
 	traffic *traffic
 
 	mu   sync.Mutex
@@ -175,7 +175,11 @@ func (p *pool) open(ctx context.Context, on *path) (*channel, error) {
 		cancel()
 		return nil, err
 	}
-	return &channel{stream: stream, path: on, cancel: cancel}, nil
+	ch := &channel{stream: stream, path: on, cancel: cancel}
+	if on.via == 0 { // a refusal that comes through a relay is about the relay's own link
+		ch.stream = redialingStream{stream, conn}
+	}
+	return ch, nil
 }
 
 // call is the calling side of a call or stream.

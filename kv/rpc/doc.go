@@ -15,7 +15,7 @@
 //	/fasti.Raft/Snapshot   one stream for each snapshot
 //
 // The metadata of a stream names the cluster and the destination node. A node refuses a stream that
-// is meant for another cluster or node. The frames are:
+// is meant for another cluster or node, and the caller then dials again (link.go). The frames are:
 //
 //	Urgent, Log   repeated: uvarint group │ uvarint length │ replica.Message as protobuf
 //	Snapshot      one such message, then the snapshot's data in pieces; replica.Host writes the

@@ -90,7 +90,7 @@ var _ replica.Transport = (*Peers)(nil)
 type remote struct {
 	p              *Peers
 	id             schema.NodeID
-	conn           *grpc.ClientConn
+	conn           *link
 	urgent, log    *lane
 	calls, streams pool
 	direct         directPool
@@ -134,7 +134,7 @@ func (p *Peers) remote(id schema.NodeID) (*remote, error) {
 	r.calls.remote, r.calls.traffic = r, &p.calls
 	r.direct.remote, r.direct.wanted = r, make(chan struct{}, 1)
 	r.streams.remote, r.streams.traffic = r, &p.streams
-	for _, conn := range []**grpc.ClientConn{&r.conn, &r.calls.conn, &r.streams.conn} {
+	for _, conn := range []**link{&r.conn, &r.calls.conn, &r.streams.conn} {
 		var err error
 		if *conn, err = p.newConn(id); err != nil {
 			return nil, err
@@ -151,14 +151,14 @@ func (p *Peers) remote(id schema.NodeID) (*remote, error) {
 }
 
 // newConn returns a connection to a node, which is established when it is first used.
-func (p *Peers) newConn(id schema.NodeID) (*grpc.ClientConn, error) {
+func (p *Peers) newConn(id schema.NodeID) (*link, error) {
 	creds := insecure.NewCredentials()
 	if p.opts.Secure != nil {
 		creds = securedBy{creds, p.opts.Secure}
 	} else if p.opts.TLS != nil {
 		creds = credentials.NewTLS(p.opts.TLS)
 	}
-	return grpc.NewClient(fmt.Sprintf("passthrough:///node-%d", id),
+	return newLink(id,
 		grpc.WithTransportCredentials(creds),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return p.dial(ctx, id) }),
 		grpc.WithDefaultCallOptions(grpc.ForceCodecV2(newCodec())),
@@ -307,6 +307,7 @@ func (r *remote) open(ctx context.Context, method string, wait grpc.CallOption) 
 	if md, err := st.Header(); err != nil {
 		return nil, err
 	} else if len(md.Get(keyTo)) == 0 {
+		r.conn.redial()
 		err := st.RecvMsg(&frame{})
 		if err == nil || errors.Is(err, io.EOF) {
 			err = errors.New("rpc: the peer is not a node of this cluster")

@@ -52,7 +52,7 @@ func newPath(ctx context.Context, via schema.NodeID) *path {
 }
 
 // firstHop returns the connection on which a channel of a path begins, and the channel's metadata.
-func (p *pool) firstHop(via schema.NodeID) (*grpc.ClientConn, []string, error) {
+func (p *pool) firstHop(via schema.NodeID) (*link, []string, error) {
 	r := p.remote
 	if via == 0 {
 		return p.conn, r.greeting(), nil

@@ -64,7 +64,7 @@ func (s *Server) serveCall(ctx context.Context, stream packetStream, hangUp func
 		head.String(failure.Text)
 		return sendMessage(stream, kindFailure, head.B, failure.Data)
 	case err != nil:
-		return sendMessage(stream, kindRefusal, nil, []byte("it does not serve "+method+" now"))
+		return sendMessage(stream, kindRefusal, nil, []byte(notServed+method+" now"))
 	}
 	return sendMessage(stream, kindResponse, nil, response)
 }

@@ -21,7 +21,13 @@ type Handler struct{ to atomic.Pointer[apis] }
 // ServeHTTP answers another member. Some of the answers are endless streams, so the HTTP server
 // must not have a write timeout.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if a := h.running(); a != nil {
+	a := h.running()
+	// The sender may have meant another node, whose address leads here for now. It would reuse the connection
+	// for ever. etcd itself closes the connections of its other misdirected requests.
+	if a == nil || r.URL.Path == "/raft/snapshot" {
+		w.Header().Set("Connection", "close")
+	}
+	if a != nil {
 		a.peers.ServeHTTP(w, r)
 		return
 	}
