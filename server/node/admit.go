@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
@@ -79,9 +80,10 @@ func (n *Node) admit(ctx context.Context, a application) (*joinGrant, error) {
 		if err := n.checkVacated(ctx, a.Address); err != nil {
 			return nil, err
 		}
-	} else if a.ReplaceSelf && a.Replace == 0 {
+	}
+	if a.Replace == 0 {
 		var err error
-		if applicant.Replace, err = n.formerSelf(ctx, a.Address); err != nil {
+		if applicant.Replace, err = n.formerSelf(ctx, a); err != nil {
 			return nil, err
 		}
 		applicant.Unattended = true
@@ -107,22 +109,35 @@ func (n *Node) admit(ctx context.Context, a application) (*joinGrant, error) {
 	return admitted, err
 }
 
-// formerSelf returns the node that has run at the address of an applicant, or 0.
-func (n *Node) formerSelf(ctx context.Context, address string) (schema.NodeID, error) {
+// formerSelf returns the node that has run at the address of an applicant if the applicant may replace it,
+// and otherwise 0. Replacing a gateway needs no permission, because nothing is lost with it.
+func (n *Node) formerSelf(ctx context.Context, a application) (schema.NodeID, error) {
 	view, err := n.cluster.Newest(ctx)
 	if err != nil {
 		return 0, err
 	}
 	for _, old := range view.Nodes() {
-		if old.RPC == address && old.Epoch > 0 && old.State != cluster.NodeDead {
+		// AddNode passes the ID of one ephemeral gateway on to the next.
+		if old.RPC != a.Address || old.Epoch == 0 || old.State == cluster.NodeDead || old.Ephemeral && a.Ephemeral {
+			continue
+		}
+		if a.ReplaceSelf && !a.Ephemeral || storesNothing(view, old) {
 			// Silence is not enough: an applicant with a wrong --advertise would replace a node that restarts.
-			if _, err := askStatus(ctx, n.port.ClientTLS(), address); err != nil {
-				return 0, fmt.Errorf("it does not answer at %s yet: %s", address, err.Error())
+			if _, err := askStatus(ctx, n.port.ClientTLS(), a.Address); err != nil {
+				return 0, fmt.Errorf("it does not answer at %s yet: %s", a.Address, err.Error())
 			}
 			return old.ID, nil
 		}
 	}
 	return 0, nil
+}
+
+// storesNothing reports whether a node is a gateway, and has no replica left from an earlier role.
+func storesNothing(view *cluster.View, x *cluster.Node) bool {
+	return !x.Data && !x.MetaMember && !x.MetaVoter && !slices.ContainsFunc(view.Groups(), func(g *cluster.Group) bool {
+		_, has := g.ReplicaOn(x.ID)
+		return has
+	})
 }
 
 // refuse returns an error after which the other side does not try again.
