@@ -10,7 +10,7 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// protectKeptTables refuses a plan that does anything with a kept table but read or drop it. It looks at
+// protectKeptTables refuses a plan that does anything with a kept table but read, drop or reassign it. It looks at
 // the finished plan, so that no kind of statement can be forgotten.
 func protectKeptTables(p *Prepared, view *catalog.View) (err error) {
 	for _, a := range p.Access {
@@ -38,6 +38,9 @@ func protectKeptTables(p *Prepared, view *catalog.View) (err error) {
 	change := definedBy(p.Plan)
 	for _, t := range change.Tables {
 		if t.Kept != nil {
+			if old := view.TableByID(t.ID); old != nil && old.Kept != nil && old.Kept.Owner != t.Kept.Owner {
+				continue // only REASSIGN OWNED changes that field
+			}
 			return resolve.KeptTableError(t.Name)
 		}
 		t.Needs(checkNeed)

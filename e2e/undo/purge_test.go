@@ -21,20 +21,24 @@ func TestPurge(t *testing.T) {
 	fastitest.AwaitValue(t, c.dsn, "SELECT string_agg(former_name, ' ') FROM fasti.kept_tables", "large")
 	c.fails("42P01", "SELECT fasti.undrop('brief')")
 
-	// Empty partitions are the cheapest tables that are kept. The smallest family has to go, as a whole.
-	for i, rows := range []int{3, 1, 2} {
-		c.run(fmt.Sprintf(`CREATE TABLE p%[1]d (n int) PARTITION BY LIST (n);
-			DO $$ BEGIN FOR k IN 1..340 LOOP EXECUTE format('CREATE TABLE p%[1]d_%%s PARTITION OF p%[1]d FOR VALUES IN (%%s)', k, k); END LOOP; END $$;
-			INSERT INTO p%[1]d SELECT 1 FROM generate_series(1, %d)`, i, rows), fmt.Sprint("DROP TABLE p", i))
+	// Empty tables are the cheapest that are kept. The partitions of p count as no tables, so 3 have to go.
+	c.run(`CREATE TABLE p (n int) PARTITION BY LIST (n);
+		DO $$ BEGIN FOR k IN 1..20 LOOP EXECUTE format('CREATE TABLE p%s PARTITION OF p FOR VALUES IN (%s)', k, k); END LOOP; END $$;
+		INSERT INTO p VALUES (1)`, "DROP TABLE p")
+	for range 7 {
+		c.run(`CREATE SCHEMA s; CREATE TABLE s.small AS SELECT 1 AS n;
+			DO $$ BEGIN FOR k IN 1..142 LOOP EXECUTE format('CREATE TABLE s.empty%s ()', k); END LOOP; END $$`, "DROP SCHEMA s CASCADE")
 	}
-	fastitest.AwaitValue(t, c.dsn, "SELECT count(*)::text FROM fasti.kept_tables", "683")
-	c.expect("large p0 p2", "SELECT former_name FROM fasti.kept_tables WHERE partition_of IS NULL")
+	fastitest.AwaitValue(t, c.dsn, "SELECT count(*)::text FROM fasti.kept_tables", "1020")
+	c.expect("large|1 p|1 small|7", "SELECT former_name, count(*) FROM fasti.kept_tables WHERE former_name !~ '[0-9]' GROUP BY 1 ORDER BY 1")
 
 	other := inNewDatabase(t, server)
-	other.run("CREATE TABLE t AS SELECT 1 AS n", "DROP TABLE t")
+	other.run("CREATE TABLE t AS SELECT 1 AS n")
+	c.run("DROP TABLE " + c.newestKept("small")) // makes room
+	other.run("DROP TABLE t")
 	c.run("DROP DATABASE " + other.run("SELECT current_database()") + " WITH (FORCE)")
 	server.Stop(t)
-	require.Equal(t, 683, strings.Count(checkDirectory(t, dir), "table pg_kept."))
+	require.Equal(t, 1019, strings.Count(checkDirectory(t, dir), "table pg_kept."))
 }
 
 // TestTooManyToKeep drops so many tables and indexes that their kept tables do not all fit into the commit.

@@ -168,20 +168,20 @@ func testWhatIsKept(c client) {
 	c.another().expect("3", "DROP TABLE t", "SELECT count(*) FROM fasti.kept_tables")
 }
 
-// TestHeldLevel checks that nothing is kept as long as the previous release may take over again.
+// TestHeldLevel checks that a kept table stores no list of losses as long as the previous release may take over again.
 func TestHeldLevel(t *testing.T) {
 	fastitest.Parallel(t)
 	dir := t.TempDir()
 	server := fastitest.Start(t, "--data", dir, "--hold-level")
-	c := connect(t, server.DSN())
-	require.Empty(t, c.noticesOf("CREATE TABLE t AS SELECT 1 AS n; CREATE TABLE u AS SELECT 2 AS n", "DROP TABLE t"))
-	c.expect("", listKept)
-	for _, call := range []string{"undrop('t')", "keep_table('u', '-1s')"} {
-		require.Contains(t, c.failure("0A000", "SELECT fasti."+call).Message, "--hold-level")
+	dropAndUndrop := func() (notices string) {
+		c := connect(t, server.DSN())
+		c.run("CREATE TABLE IF NOT EXISTS t AS SELECT 1 AS n; CREATE VIEW v AS TABLE t", "DROP TABLE t CASCADE")
+		return c.noticesOf("SELECT fasti.undrop('t')")
 	}
+	require.Empty(t, dropAndUndrop())
 	server.Stop(t)
 
 	server = fastitest.Start(t, "--data", dir)
 	require.Eventually(t, func() bool { return strings.Contains(server.Log(), "raised the cluster's level") }, time.Minute, 20*time.Millisecond)
-	connect(t, server.DSN()).expect("2", "DROP TABLE u", "SELECT fasti.undrop('u')", "TABLE u")
+	require.Contains(t, dropAndUndrop(), "view public.v")
 }

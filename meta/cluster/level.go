@@ -31,6 +31,8 @@ const (
 	LevelOutcomeRecords = 13
 	// LevelPredecessors lets a leader name replaced versions in the log. An earlier release would stop at that entry.
 	LevelPredecessors = 13
+	// LevelKeptLosses lets a kept table list what its drop has taken from others. An earlier release would not report that.
+	LevelKeptLosses = 14
 	// LevelMoveProofs lets a move ask both of its groups to count the rows. An earlier release lacks that call.
 	LevelMoveProofs = 13
 	// LevelDueSubstitutes lets a due index store nothing, because timers read another index. Those of an

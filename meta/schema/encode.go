@@ -414,6 +414,7 @@ func (k *Kept) fields(c *codec) {
 	if pair := []TableID(nil); ids(c, 11, &pair) && c.require(len(pair) == 2) {
 		k.Successors = append(k.Successors, Successor{pair[0], pair[1]})
 	}
+	c.texts(12, &k.Losses)
 }
 
 func (p *SequencePosition) fields(c *codec) {

@@ -29,7 +29,7 @@ const (
 // share it. The objects that it names by their IDs may have been dropped.
 type Kept struct {
 	Cause KeepCause
-	// Namespace, Name and Owner are those of the table that had the rows.
+	// Namespace, Name and Owner are those of the table that had the rows. REASSIGN OWNED stores a copy with another Owner.
 	Namespace, Name string
 	Owner           ObjectID
 	// At and Until are µs since the Unix epoch.
@@ -49,6 +49,8 @@ type Kept struct {
 	Parent TableID
 	// Successors has the other tables of Definition that were kept by the same transaction.
 	Successors []Successor
+	// Losses names what the dropping statement has removed besides, such as the policies of other tables.
+	Losses []string
 }
 
 // SequencePosition holds the arguments of setval for a sequence.

@@ -31,6 +31,7 @@ func keptExample() *Table {
 	k.SetKeptID(20002)
 	k.Kept.Owner, k.Kept.At, k.Kept.Until, k.Kept.Definition, k.Kept.Parent = 7, 1, 2, []byte{1}, 20003
 	k.Kept.Positions, k.Kept.Successors = []SequencePosition{{20004, -5, true}}, []Successor{{16400, 20003}}
+	k.Kept.Losses = []string{"view public.v"}
 	return k
 }
 

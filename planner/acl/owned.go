@@ -145,6 +145,14 @@ func (b *binder) reassignOwned(s *ast.Owned) (*bound.Statement, error) {
 			st.Notices = append(st.Notices, warning)
 		}
 	}
+	// The right to bring a dropped table back passes on too.
+	for _, t := range b.View().KeptTables() {
+		if slices.Contains(roles, t.Kept.Owner) {
+			reassigned := *t.Kept
+			reassigned.Owner = to.ID
+			c.Table(t).Kept = &reassigned
+		}
+	}
 	return st, nil
 }
 

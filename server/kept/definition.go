@@ -9,26 +9,33 @@ import (
 // define returns the contents of schema.Kept.Definition for a table of view.
 //
 // The table, its schema, its sequences and its types are complete, because fasti.undrop may create them.
+// So are the functions that are dropped with it and need no other object, such as those of triggers.
 // Other tables, views and functions are outlines, which only serve to find them again by name. Roles,
 // databases and publications are known only by their IDs.
-func define(view *catalog.View, t *schema.Table) *schema.Change {
+func define(view *catalog.View, t *schema.Table, isDropped map[schema.ObjectID]bool) *schema.Change {
 	t = t.Clone()
 	t.StorageID, t.Since, t.Changed, t.Former, t.Dropped = 0, 0, 0, nil, nil // the kept table has these
-	d := definition{view: view, table: t, seen: map[schema.ObjectID]bool{schema.ObjectID(t.ID): true}}
+	d := definition{view: view, table: t, isDropped: isDropped, seen: map[schema.ObjectID]bool{schema.ObjectID(t.ID): true}}
 	d.Tables = append(d.Tables, t)
 	d.addSchema(t.Namespace)
 	backup.EachID(t, nil, d.add)
 	for _, o := range view.OwnedSequences(schema.ObjectID(t.ID)) {
 		d.add(o.ID)
+		// Another user of the sequence brings it back if that user returns first.
+		for _, user := range view.TablesNeeding(o.ID) {
+			if id := schema.ObjectID(user.ID); isDropped[id] && user.PartitionOf == nil {
+				d.add(id)
+			}
+		}
 	}
 	return &d.Change
 }
 
 type definition struct {
 	schema.Change
-	view  *catalog.View
-	table *schema.Table
-	seen  map[schema.ObjectID]bool
+	view            *catalog.View
+	table           *schema.Table
+	seen, isDropped map[schema.ObjectID]bool
 }
 
 func (d *definition) addSchema(name string) {
@@ -62,12 +69,26 @@ func (d *definition) add(id schema.ObjectID) {
 		outline.View = &schema.View{Columns: outlineColumns(o.View.Columns)}
 		d.Objects = append(d.Objects, outline)
 	case schema.FunctionObject:
+		if d.isDropped[id] && d.needsOnlyRoles(o) {
+			d.Objects = append(d.Objects, o)
+			d.addSchema(o.Namespace)
+			return
+		}
 		f := o.Function
 		outline.Function = &schema.Function{Language: f.Language, Params: f.Params, Result: f.Result, Volatility: f.Volatility, Parallel: f.Parallel}
 		d.Objects = append(d.Objects, outline)
 		backup.EachID(nil, outline, d.add) // a function is found by the types of its parameters
 	default:
 	}
+}
+
+func (d *definition) needsOnlyRoles(o *schema.Object) bool {
+	needsMore := false
+	o.Needs(func(on schema.Dependency) {
+		needed := d.view.ObjectByID(on.ID)
+		needsMore = needsMore || on.ID != 0 && (needed == nil || needed.Role == nil)
+	})
+	return !needsMore
 }
 
 // outline returns the name and the columns of another table, with its foreign keys to the dropped one.

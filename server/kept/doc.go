@@ -20,7 +20,7 @@
 //   - U3: keeping never fails a statement. What cannot be kept is erased, with a warning.
 //   - U4: DROP still frees a full disk. While a node is short of space, nothing is kept, and the kept
 //     tables are dropped, oldest first.
-//   - U5: beyond MaxTables, the smallest kept tables are dropped, so that test suites and short-lived
+//   - U5: beyond MaxTables or MaxPartitions, the smallest kept tables are dropped, so that test suites and short-lived
 //     topics cannot push out a large one.
 //   - U6: a partitioned table and the partitions that were dropped with it form a family, which is kept
 //     and purged as a whole. Otherwise the table could come back with only some of its rows.

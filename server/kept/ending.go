@@ -3,6 +3,7 @@ package kept
 import (
 	"cmp"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/dejaq/fasti/meta/catalog"
@@ -20,6 +21,8 @@ type Ending struct {
 	related []schema.TableID
 	// parent is the partitioned table that the same statement has dropped, or 0.
 	parent schema.TableID
+	// firstDropped is the first table that the same statement has dropped, or 0.
+	firstDropped schema.TableID
 }
 
 // Endings are those of one transaction. A value never changes, so savepoints can share it.
@@ -33,6 +36,8 @@ type Statement struct {
 	// Tag is the command tag, or "" if the server makes the change itself.
 	Tag     string
 	KeepFor time.Duration
+	// MayStoreLosses says that the cluster has reached LevelKeptLosses.
+	MayStoreLosses bool
 	// Position returns where a sequence of Before stands.
 	Position func(*schema.Object) (schema.SequencePosition, error)
 }
@@ -44,6 +49,8 @@ func (e Endings) With(s Statement) Endings {
 		r.isDropped[id] = true
 	}
 	isCopy, earlier := false, e
+	var firstDropped schema.TableID
+	losses := sync.OnceValue(func() []string { return lossesOf(s.Before, s.Change) })
 	end := func(old *schema.Table, cause schema.KeepCause) {
 		if !isKeepable(old, cause) {
 			return
@@ -54,10 +61,16 @@ func (e Endings) With(s Statement) Endings {
 		i := earlier.index(old.ID)
 		switch {
 		case i < 0 && s.Committed.Stores(old.Storage()):
-			e = append(e, r.newEnding(old, cause, earlier))
+			i, e = len(e), append(e, r.newEnding(old, cause, earlier))
 		case i >= 0 && (cause == schema.KeptByDrop || e[i].table.Kept.Cause == ""):
 			e[i].table, e[i].keepFor = e[i].copyTable(), s.KeepFor
 			e[i].table.Kept.Cause = cause
+		}
+		if i >= 0 && cause == schema.KeptByDrop {
+			firstDropped = cmp.Or(firstDropped, old.ID)
+			if e[i].firstDropped = firstDropped; s.MayStoreLosses && e[i].parent == 0 {
+				e[i].table.Kept.Losses = losses()
+			}
 		}
 	}
 	for _, id := range s.Change.Drop {
@@ -127,7 +140,7 @@ func (r *recorder) newEnding(old *schema.Table, cause schema.KeepCause, earlier 
 	if p := old.PartitionOf; p != nil && r.isDropped[schema.ObjectID(p.Parent)] && earlier.index(p.Parent) < 0 {
 		e.parent = p.Parent
 	}
-	d := define(r.Before, old)
+	d := define(r.Before, old, r.isDropped)
 	for _, t := range d.Tables[1:] {
 		e.related = append(e.related, t.ID)
 	}

@@ -18,14 +18,15 @@ import (
 )
 
 const (
-	// MaxTables is the number of kept tables to which Purge reduces those of the cluster.
-	MaxTables = 1000
-	// While Purge lags behind by another MaxTables, only tables of at least largeBytes are kept.
+	// Purge reduces the cluster's kept tables to MaxTables families, with MaxPartitions partitions in all.
+	// The limits are separate so that one table with many partitions pushes no other out.
+	MaxTables, MaxPartitions = 1000, 10_000
+	// While Purge lags behind by as many again, only tables of at least largeBytes are kept.
 	largeBytes = 1 << 20
 	// probeTimeout bounds the search for rows in the tables of one commit. A table that has not been
 	// searched by then counts as having rows.
 	probeTimeout = 2 * time.Second
-	// recountAfter is how old the result of recentCount can be.
+	// recountAfter is how old the result of isCrowded can be.
 	recountAfter = 200 * time.Millisecond
 )
 
@@ -45,9 +46,9 @@ type Service struct {
 	// the disk has enough.
 	Shortage func() int64
 
-	// mu guards count, the number of kept tables at the time countedAt.
+	// mu guards counted, which was measured at countedAt.
 	mu        sync.Mutex
-	count     int
+	counted   limits
 	countedAt time.Time
 }
 
@@ -100,11 +101,11 @@ func (s *Service) fit(all []*schema.Table, room catalog.Room) (tables []*schema.
 		return bytes
 	})
 	slices.SortStableFunc(families, func(a, b family) int { return cmp.Compare(b.bytes, a.bytes) })
-	isCrowded := s.recentCount() >= 2*MaxTables
+	isCrowded := s.isCrowded()
 	for _, f := range families {
 		switch {
 		case isCrowded && f.bytes < largeBytes:
-			reason = fmt.Errorf("the cluster has more than %d kept tables", MaxTables)
+			reason = fmt.Errorf("the cluster has more than %d kept tables or %d kept partitions", MaxTables, MaxPartitions)
 		case !room.Take(f.tables):
 			reason = errors.New("the transaction changes too many catalog objects")
 		default:
@@ -116,15 +117,16 @@ func (s *Service) fit(all []*schema.Table, room catalog.Room) (tables []*schema.
 	return tables, left, reason
 }
 
-// recentCount returns about how many tables are kept. Counting lists all tables of a new catalog, so doing
+// isCrowded reports whether Purge has recently lagged far behind. Counting lists all tables of a new catalog, so doing
 // it for every DROP would make dropping many tables take quadratic time.
-func (s *Service) recentCount() int {
+func (s *Service) isCrowded() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if time.Since(s.countedAt) > recountAfter {
-		s.count, s.countedAt = len(s.Catalog.View().KeptTables()), time.Now()
+		s.counted.count(s.Catalog.View().KeptTables())
+		s.countedAt = time.Now()
 	}
-	return s.count
+	return s.counted.excess >= MaxTables || s.counted.excessPartitions >= MaxPartitions
 }
 
 // tables returns the kept tables for the endings, with consecutive IDs.
@@ -153,8 +155,8 @@ func (e Endings) tables(first schema.TableID, now time.Time) (tables []*schema.T
 	return tables
 }
 
-// withRows returns the endings whose storages have rows. It adds the empty tables that were dropped with
-// those and are connected to them, such as a partitioned table or the target of a foreign key.
+// withRows returns the endings whose storages have rows. It adds the empty tables that the same statement
+// has dropped, because a schema is of little use without them, and those that are connected to a kept one.
 func (s *Service) withRows(ctx context.Context, endings Endings, tx *txn.Txn) Endings {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -175,7 +177,7 @@ func (e Endings) connectedTo(isWanted map[schema.TableID]bool) Endings {
 	}
 	var queue []schema.TableID
 	for _, x := range e {
-		for _, id := range x.related {
+		for _, id := range append(slices.Clip(x.related), x.firstDropped) {
 			if isDropped[x.former] && isDropped[id] {
 				neighbours[id], neighbours[x.former] = append(neighbours[id], x.former), append(neighbours[x.former], id)
 			}

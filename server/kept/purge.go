@@ -57,27 +57,41 @@ func familiesOf(tables []*schema.Table, size func(storage schema.TableID) int64)
 type limits struct {
 	// expiredAt is the present time in µs since the Unix epoch.
 	expiredAt int64
-	// shortage is the number of bytes to free, and excess the number of tables to drop.
+	// shortage is the number of bytes to free.
 	shortage int64
-	excess   int
+	// excess and excessPartitions are the numbers of families and of partitions to drop.
+	excess, excessPartitions int
+}
+
+// count sets the excesses for the kept tables of a cluster.
+func (l *limits) count(tables []*schema.Table) {
+	l.excess, l.excessPartitions = -MaxTables, -MaxPartitions
+	for _, t := range tables {
+		if t.Kept.Parent == 0 {
+			l.excess++
+		} else {
+			l.excessPartitions++
+		}
+	}
 }
 
 // choose returns those of the families, which come oldest first, that have to go.
 func (l limits) choose(families []family) (doomed []family) {
-	var rest []family
-	for _, f := range families {
-		if f.tables[0].Kept.Until <= l.expiredAt || l.shortage > 0 {
-			doomed, l.shortage, l.excess = append(doomed, f), l.shortage-max(1, f.bytes), l.excess-len(f.tables)
-		} else {
-			rest = append(rest, f)
-		}
+	rest := slices.Clone(families)
+	doom := func(mustGo func(family) bool) {
+		rest = slices.DeleteFunc(rest, func(f family) bool {
+			if !mustGo(f) {
+				return false
+			}
+			doomed = append(doomed, f)
+			l.shortage, l.excess, l.excessPartitions = l.shortage-max(1, f.bytes), l.excess-1, l.excessPartitions-len(f.tables[1:])
+			return true
+		})
 	}
+	doom(func(f family) bool { return f.tables[0].Kept.Until <= l.expiredAt || l.shortage > 0 })
 	slices.SortStableFunc(rest, func(a, b family) int { return cmp.Compare(a.bytes, b.bytes) })
-	for _, f := range rest {
-		if l.excess > 0 {
-			doomed, l.excess = append(doomed, f), l.excess-len(f.tables)
-		}
-	}
+	doom(func(f family) bool { return l.excessPartitions > 0 && len(f.tables) > 1 })
+	doom(func(family) bool { return l.excess > 0 })
 	return doomed
 }
 
@@ -96,15 +110,15 @@ func (s *Service) Purge(ctx context.Context, isManager bool) error {
 		if now, err := s.ConfirmedClock(); err == nil { // package clock reports a time that is uncertain
 			l.expiredAt = now.UnixMicro()
 		}
-		l.excess = len(tables) - MaxTables
+		l.count(tables)
 	}
 	var usage monitor.Usage
-	if l.shortage > 0 || l.excess > 0 {
+	if l.shortage > 0 || l.excess > 0 || l.excessPartitions > 0 {
 		var err error
 		if usage, err = s.Monitor.Usage(ctx, monitor.Query{Disk: l.shortage > 0, Partial: true}); err != nil || len(usage.Missing) > 0 {
 			// Without sizes, a large table could pass for a small one, and all of them would seem to free
 			// too little. So only the oldest goes, and the next call looks at the disk again.
-			l.excess, l.shortage = 0, min(l.shortage, 1)
+			l.excess, l.excessPartitions, l.shortage = 0, 0, min(l.shortage, 1)
 		}
 	}
 	doomed := l.choose(familiesOf(tables, func(storage schema.TableID) int64 { return usage.Tables[storage].Size() }))

@@ -21,12 +21,13 @@ func TestChoose(t *testing.T) {
 		limits
 		want []schema.TableID
 	}{
-		"no limit":                     {},
-		"expired":                      {limits{expiredAt: 94}, []schema.TableID{6, 7}},
-		"oldest free the disk":         {limits{shortage: 501}, []schema.TableID{1, 3, 4, 2}},
-		"smallest, then oldest":        {limits{excess: 1}, []schema.TableID{5}},
-		"a family goes as a whole":     {limits{excess: 3}, []schema.TableID{5, 6, 3, 4, 2}},
-		"expired ones make room first": {limits{expiredAt: 93, excess: 1}, []schema.TableID{7}},
+		"no limit":                           {},
+		"expired":                            {limits{expiredAt: 94}, []schema.TableID{6, 7}},
+		"oldest free the disk":               {limits{shortage: 501}, []schema.TableID{1, 3, 4, 2}},
+		"smallest, then oldest":              {limits{excess: 1}, []schema.TableID{5}},
+		"a family goes as a whole":           {limits{excess: 3}, []schema.TableID{5, 6, 3, 4, 2}},
+		"partitions push out no other table": {limits{excessPartitions: 1}, []schema.TableID{3, 4, 2}},
+		"expired ones make room first":       {limits{expiredAt: 93, excess: 1}, []schema.TableID{7}},
 	} {
 		var got []schema.TableID
 		for _, f := range c.choose(families) {

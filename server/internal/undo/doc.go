@@ -10,7 +10,7 @@
 //  1. It finds and locks the kept table, with those of its partitions (find.go).
 //  2. It translates the IDs in the saved definitions (plan.go, references.go). An ID stands for the object
 //     that still has it, or else for one that has been created again under the same name. Missing schemas,
-//     types and sequences are created. Any other part that needs a missing object is left out.
+//     types, sequences and self-contained functions are created. Any other part that needs a missing object is left out.
 //  3. It chooses free names, and rewrites the stored SQL for whatever has been renamed (names.go).
 //  4. It builds the indexes, applies the change and sets the sequences (undrop.go).
 //  5. It adds foreign keys and attaches a lone partition (links.go). These concern other tables, whose

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
@@ -34,7 +36,7 @@ func parseName(view *catalog.View, text string) (tableName, error) {
 	return tableName{shorten(parts[len(parts)-2], ""), shorten(parts[len(parts)-1], "")}, nil
 }
 
-// lockFamily returns the kept table that a name means, followed by those of its partitions. They are locked
+// lockFamily returns the kept table that a name means, followed by those that must return with it. They are locked
 // then, so nobody else drops them or brings them back.
 func (s Session) lockFamily(ctx context.Context, name tableName) ([]*schema.Table, error) {
 	s.CatalogTx()
@@ -47,7 +49,11 @@ func (s Session) lockFamily(ctx context.Context, name tableName) ([]*schema.Tabl
 		if err != nil {
 			return nil, err
 		}
-		family := withKeptPartitions(s.View(), root)
+		a, err := s.Authority()
+		if err != nil {
+			return nil, err
+		}
+		family := withPolicyCycle(a.View, a.Current.ID, root)
 		if !slices.ContainsFunc(family, func(t *schema.Table) bool { return !isLocked[t.ID] }) {
 			return family, nil
 		}
@@ -62,6 +68,51 @@ func (s Session) lockFamily(ctx context.Context, name tableName) ([]*schema.Tabl
 			return nil, err
 		}
 	}
+}
+
+// withPolicyCycle returns a kept table with its partitions. If its policies lead back to it through those of
+// other kept tables, none of them could return first. It then adds all of the caller's tables that they lead to.
+func withPolicyCycle(view *catalog.View, caller schema.ObjectID, root *schema.Table) []*schema.Table {
+	tables := withKeptPartitions(view, root)
+	own, isCycle := len(tables), false
+	for i := 0; i < len(tables); i++ {
+		k := tables[i].Kept
+		d, err := definitionOf(tables[i])
+		if err != nil || k.Parent == 0 && d.Tables[0].PartitionOf != nil {
+			return tables[:own] // a lone partition has to be attached, so it returns only by its own call
+		}
+		isRead := map[schema.ObjectID]bool{}
+		for _, rule := range d.Tables[0].RowSecurity.Policies {
+			rule.Needs(func(on schema.Dependency) { isRead[on.ID] = true })
+		}
+		for _, successor := range k.Successors {
+			switch t := view.TableByID(successor.Kept); {
+			case !isRead[schema.ObjectID(successor.Dropped)] || t == nil || t.Kept == nil:
+			case slices.Contains(tables, t):
+				isCycle = isCycle || i >= own && slices.Index(tables, t) < own
+			case privilege.Owns(view, caller, t.Kept.Owner) && checkReturnable(view, t) == nil:
+				tables = append(tables, withKeptPartitions(view, t)...)
+			}
+		}
+	}
+	if !isCycle {
+		return tables[:own]
+	}
+	return tables
+}
+
+// returnedAs returns the table that a kept table has become, or nil. A loop over fasti.kept_tables also names
+// the tables that have meanwhile returned with another.
+func returnedAs(view *catalog.View, name tableName) *schema.Table {
+	end := strings.LastIndexByte(name.name, '_')
+	id, err := strconv.ParseUint(name.name[end+1:], 10, 32)
+	if err != nil || end < 0 || name.namespace != schema.KeptNamespace {
+		return nil
+	}
+	if t := view.TableByID(schema.TableID(id)); t != nil && t.Kept == nil && strings.HasPrefix(t.Name, name.name[:end]) {
+		return t
+	}
+	return nil
 }
 
 func withKeptPartitions(view *catalog.View, root *schema.Table) []*schema.Table {

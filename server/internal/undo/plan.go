@@ -49,6 +49,8 @@ type plan struct {
 	namespaces map[string]string
 	// change has the members and the objects that come back with them.
 	change schema.Change
+	// reclaimed are the existing sequences that belong to a member again.
+	reclaimed []*schema.Object
 	// formerNames has the existing objects that were renamed after the drop, under their former names.
 	formerNames schema.Change
 	// missing describes the saved objects that are gone.
@@ -68,9 +70,9 @@ func newPlan(view *catalog.View, caller schema.ObjectID, family []*schema.Table)
 	}
 	var outlines []*schema.Table
 	for _, kept := range family {
-		d, err := schema.DecodeChange(kept.Kept.Definition)
-		if err != nil || len(d.Tables) == 0 {
-			return nil, sqlerr.New(sqlerr.DataCorrupted, "the definition in kept table \"%s\" is damaged", kept.Name)
+		d, err := definitionOf(kept)
+		if err != nil {
+			return nil, err
 		}
 		saved := d.Tables[0]
 		p.members, outlines = append(p.members, member{kept, saved}), append(outlines, d.Tables[1:]...)
@@ -86,6 +88,29 @@ func newPlan(view *catalog.View, caller schema.ObjectID, family []*schema.Table)
 		}
 	}
 	return p, nil
+}
+
+// definitionOf decodes the definition in a kept table, and applies any REASSIGN OWNED since the drop to it.
+func definitionOf(kept *schema.Table) (*schema.Change, error) {
+	d, err := schema.DecodeChange(kept.Kept.Definition)
+	if err != nil || len(d.Tables) == 0 {
+		return nil, sqlerr.New(sqlerr.DataCorrupted, "the definition in kept table \"%s\" is damaged", kept.Name)
+	}
+	t := d.Tables[0]
+	from, to := t.Owner, kept.Kept.Owner
+	if from == to {
+		return d, nil
+	}
+	t.Owner, t.ACL = to, privilege.Reowned(t.ACL, from, to)
+	for i, c := range t.Columns {
+		t.Columns[i].ACL = privilege.Reowned(c.ACL, from, to)
+	}
+	for _, o := range d.Objects {
+		if o.Owner == from {
+			o.Owner, o.ACL = to, privilege.Reowned(o.ACL, from, to)
+		}
+	}
+	return d, nil
 }
 
 func (p *plan) addSaved(k *schema.Kept, objects []*schema.Object) {
@@ -137,7 +162,7 @@ func (p *plan) translate(reserved schema.ObjectID) error {
 	}
 	// A sequence that belongs to a column comes back even if no default uses it.
 	for _, id := range sortedKeys(p.objects) {
-		if s := p.objects[id].Sequence; s != nil && p.isMember(s.OwnerTable) {
+		if s := p.objects[id].Sequence; s != nil && p.isMember(s.OwnerTable) && !p.reclaim(p.objects[id]) {
 			p.ids[id] = p.create(p.objects[id])
 		}
 	}

@@ -23,7 +23,8 @@ func (p *plan) resolve(id schema.ObjectID) schema.ObjectID {
 	o, isStored := p.objects[id], p.storedTypes[id] != nil
 	_, hasPosition := p.positions[id]
 	switch {
-	case o != nil && o.Kind == schema.TypeObject && p.view.TypeDef(p.namespace(o.Namespace), o.Name) == nil, o != nil && hasPosition:
+	case o != nil && o.Kind == schema.TypeObject && p.view.TypeDef(p.namespace(o.Namespace), o.Name) == nil, o != nil && hasPosition,
+		o != nil && p.canCreateFunction(o):
 		p.ids[id] = p.create(o)
 		return p.ids[id]
 	case isStored && o != nil && o.Kind == schema.TypeObject:
@@ -37,6 +38,29 @@ func (p *plan) resolve(id schema.ObjectID) schema.ObjectID {
 	}
 	p.ids[id] = missingID
 	return missingID
+}
+
+// canCreateFunction reports whether a saved object is a whole function that can come back. Its code must not
+// pass to another owner, with whose privileges it might run.
+func (p *plan) canCreateFunction(o *schema.Object) bool {
+	return o.Function != nil && o.Function.Body != "" && !p.isGone(o.Owner) && privilege.Owns(p.view, p.caller, o.Owner) && p.view.Namesake(o) == nil
+}
+
+// reclaim gives a member its sequence back if another table of the same drop has returned first, and has
+// brought that sequence with it. A second copy would hand out the same values again.
+func (p *plan) reclaim(saved *schema.Object) bool {
+	o := p.view.Object(schema.SequenceObject, p.namespace(saved.Namespace), saved.Name)
+	returned := slices.Collect(maps.Values(p.successors))
+	if o == nil || o.Sequence.OwnerTable != 0 || !privilege.Owns(p.view, p.caller, o.Owner) ||
+		!slices.ContainsFunc(p.view.TablesNeeding(o.ID), func(t *schema.Table) bool { return slices.Contains(returned, t.ID) }) {
+		return false
+	}
+	p.noteRename(saved, o)
+	o = o.Clone()
+	was, s := saved.Sequence, o.Sequence
+	s.OwnerTable, s.OwnerColumn, s.Identity = p.ids[was.OwnerTable], was.OwnerColumn, was.Identity
+	p.ids[saved.ID], p.reclaimed = o.ID, append(p.reclaimed, o)
+	return true
 }
 
 // existing returns the ID of the present object for a saved one, or 0 if there is none that fits.
@@ -196,7 +220,7 @@ func (p *plan) namespace(name string) string {
 	return p.namespaces[name]
 }
 
-// create adds a saved schema, type or sequence to the change, and returns its new ID.
+// create adds a saved schema, type, function or sequence to the change, and returns its new ID.
 func (p *plan) create(saved *schema.Object) schema.ObjectID {
 	o := saved.Clone()
 	if o.Namespace != "" {

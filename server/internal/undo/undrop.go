@@ -31,6 +31,10 @@ func (s Session) undrop(q *op.Context, c *ddl.Call) (*schema.Table, error) {
 	if err != nil {
 		return nil, err
 	}
+	if t := returnedAs(s.View(), name); t != nil && newName.name == "" {
+		s.Notice(notice("table %s is back already", qualified(t)))
+		return t, nil
+	}
 	var p *plan
 	// The indexes are built at a snapshot of their own, which the calling query must not get.
 	if err := s.Nested(func() (err error) {
@@ -43,6 +47,15 @@ func (s Session) undrop(q *op.Context, c *ddl.Call) (*schema.Table, error) {
 	}
 	for _, note := range p.notes {
 		s.Notice(notice("%s", note))
+	}
+	for i, m := range p.members {
+		if i > 0 && m.kept.Kept.Parent == 0 {
+			s.Notice(notice("table %s was brought back too, because the policies of these tables need each other", qualified(p.change.Tables[i])))
+		}
+	}
+	if losses := p.members[0].kept.Kept.Losses; len(losses) > 0 {
+		s.Notice(statement.Warning(sqlerr.Warning, "these were dropped with the table, and were not brought back: "+join(losses)).
+			WithHint("Create them again, unless you already have."))
 	}
 	root := p.change.Tables[0]
 	return root, s.relink(q.Go, p, root.Name != p.members[0].saved.Name)
@@ -98,7 +111,9 @@ func (s Session) bringBack(q *op.Context, p *plan) error {
 			return err
 		}
 	}
-	if _, err := s.ApplyChange(q.Go, &p.change); err != nil {
+	change := p.change
+	change.Objects = slices.Concat(change.Objects, p.reclaimed)
+	if _, err := s.ApplyChange(q.Go, &change); err != nil {
 		return err
 	}
 	if err := s.OpenDrafts(q.Go); err != nil {
