@@ -11,8 +11,7 @@ import (
 )
 
 // SystemLevel is the cluster level that ALTER SYSTEM needs, because an earlier release would ignore its
-// values. Roles and databases need it for the parameters of IsFixedAtLogin, which that release does not
-// know: it would refuse their logins.
+// values.
 const SystemLevel = 13
 
 const (

@@ -188,13 +188,12 @@ func (a accounts) Setting(st *ast.SetVar) (name, text string, err error) {
 		return name, "", sqlerr.NotSupported("ALTER ROLE … SET %s", name)
 	case st.Default:
 		return name, "", a.runner.Vars.Reset(settings.DryRun, name)
-	case settings.IsFixedAtLogin(name):
-		if err := a.runner.checkSystemLevel("a stored value of " + name); err != nil {
-			return name, "", err
-		}
 	}
 	if text, err = a.runner.SettingText(st); err != nil {
 		return name, "", err
 	}
-	return name, text, a.runner.Vars.Set(settings.DryRun, name, text)
+	if err := a.runner.Vars.Set(settings.DryRun, name, text); err != nil {
+		return name, "", err
+	}
+	return name, text, a.runner.checkLevel(settings.StorableFrom(name), "a stored value of "+name)
 }

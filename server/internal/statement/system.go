@@ -25,7 +25,7 @@ func (r *Runner) AlterSystem(ctx context.Context, st *ast.AlterSystem) error {
 	case !a.IsSuperuser:
 		return errMayNotSet(st.Set.Name)
 	}
-	if err := r.checkSystemLevel("ALTER SYSTEM"); err != nil {
+	if err := r.checkLevel(settings.SystemLevel, "ALTER SYSTEM"); err != nil {
 		return err
 	}
 	if err := r.storeSystemValue(ctx, st.Set); err != nil {
@@ -49,8 +49,8 @@ func (r *Runner) storeSystemValue(ctx context.Context, st *ast.SetVar) error {
 	return r.Engine.SystemSettings.Set(ctx, st.Name, text)
 }
 
-func (r *Runner) checkSystemLevel(feature string) error {
-	if nodes := r.Engine.Cluster.View(); nodes.Level() < settings.SystemLevel {
+func (r *Runner) checkLevel(level uint32, feature string) error {
+	if nodes := r.Engine.Cluster.View(); nodes.Level() < level {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "%s is not supported %s", feature, nodes.UntilLevelRises())
 	}
 	return nil
