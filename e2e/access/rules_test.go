@@ -172,6 +172,10 @@ func TestViewOfPostgreSQL(t *testing.T) {
 			hostnossl samerole all \
 				10.0.0.0 255.0.255.0 password
 			host all all ::ffff:10.0.0.0/104 reject
+			host all all 0/0 reject
+			host all all 10.1/16 reject
+			host all all 012.0x1.258 0xffff0000 reject
+			hostgssenc all all all trust
 			hostnogssenc all all FD00:0::1/64 scram-sha-256
 			"host" a"b c"d "" samenet trust
 			hostssl all all samehost cert

@@ -2,6 +2,7 @@ package hba
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
@@ -56,7 +57,10 @@ func TestMatch(t *testing.T) {
 		"host all all 10.0.0.7 255.0.0.255 trust":                "a d 10.9.9.7 | a d 10.0.0.8",
 		"host all all 0.0.0.0/0 trust":                           "a d 10.0.0.1 | a d ::1",
 		"host all all ::/0 trust":                                "a d fe80::1%eth0 | a d 10.0.0.1, a d ::ffff:10.0.0.1",
-		"host all all ::ffff:10.0.0.0/104 trust":                 "a d 10.0.0.1 | a d 11.0.0.1",
+		"host all all ::ffff:10.0.0.0/95 trust":                  "a d ::fffe:0:1 | a d 10.0.0.1, a d ::ffff:10.0.0.1",
+		"host all all 0/0 trust":                                 "a d 10.0.0.1 | a d ::1",
+		"host all all 10/8 trust":                                "a d 0.1.2.3 | a d 10.0.0.1",
+		"host all all 012.0x1.258 0xffffffff trust":              "a d 10.1.1.2 | a d 12.1.1.2",
 		"host all all fd00::%eth0 ffff:: trust":                  "a d fd00:1::1 | a d fd01::1",
 		"host all all samehost trust":                            "a d 10.1.0.5 | a d 10.1.0.6",
 		"host all all samenet trust":                             "a d 10.1.0.6 | a d 10.2.0.5",
@@ -80,13 +84,19 @@ func TestMatch(t *testing.T) {
 	}
 }
 
+// TestGSSEncryption checks that such lines are valid, and match no client, because none has that encryption.
+func TestGSSEncryption(t *testing.T) {
+	rules := parse("hostgssenc all all all trust\nhostgssenc all all 0/0 gss include_realm=0\nhost all all all reject")
+	require.NoError(t, errors.Join(rules[0].Err, rules[1].Err))
+	require.Equal(t, 3, firstMatch(rules, client("a d 10.0.0.1 tls"), nil).Line)
+}
+
 // TestUnsupported checks the errors that PostgreSQL does not have. e2e/access compares the others with it.
 func TestUnsupported(t *testing.T) {
 	for text, want := range map[string]string{
 		"local all all peer":                         `method "peer" is not supported`,
 		"host all all all ldap ldapbindpasswd=x":     `method "ldap" is not supported`,
 		"host all all .example.com reject":           `host name ".example.com" is not supported`,
-		"hostgssenc all all all trust":               `"hostgssenc" is not supported`,
 		"include other.conf":                         `"include" is not supported`,
 		`local all "/^a" reject`:                     `regular expression "/^a" is not supported`,
 		"hostssl all all all cert map=m":             `option "map=m" is not supported`,

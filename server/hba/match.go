@@ -32,7 +32,7 @@ func (r *Rule) matchesOrigin(c *Client, own []netip.Prefix) bool {
 	switch {
 	case r.Type == "local" || !c.Address.IsValid():
 		return r.Type == "local" && !c.Address.IsValid()
-	case r.Type == "hostssl" && !c.IsEncrypted, r.Type == "hostnossl" && c.IsEncrypted:
+	case r.Type == "hostssl" && !c.IsEncrypted, r.Type == "hostnossl" && c.IsEncrypted, r.Type == "hostgssenc":
 		return false
 	}
 	switch r.Host {
@@ -45,8 +45,8 @@ func (r *Rule) matchesOrigin(c *Client, own []netip.Prefix) bool {
 	case "samenet":
 		return slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Contains(c.Address) })
 	}
-	// An IPv4 client matches IPv4 ranges, also in the form ::ffff:a.b.c.d, but not a range such as ::/0.
-	if c.Address.Is4() != r.Address.Unmap().Is4() {
+	// An IPv4 client matches no IPv6 range, not even ::ffff:a.b.c.d, as in PostgreSQL.
+	if c.Address.Is4() != r.Address.Is4() {
 		return false
 	}
 	client, address, mask := c.Address.As16(), r.Address.As16(), r.Mask.As16()

@@ -1,6 +1,7 @@
 package hba
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -28,7 +29,7 @@ const (
 type Rule struct {
 	Line int
 	Err  error
-	// Type is local, host, hostssl, hostnossl or hostnogssenc.
+	// Type is local, host, hostssl, hostnossl, hostgssenc or hostnogssenc.
 	Type             string
 	Databases, Users []Token
 	// Host is all, samehost, samenet or localhost. If it is empty and Type is not local, Address and Mask are set.
@@ -87,9 +88,9 @@ func (p *ruleParser) single(ifMissing, ifSeveral string) (Token, error) {
 func (p *ruleParser) connectionType(r *Rule) error {
 	t, err := p.single("connection type", "connection type")
 	switch r.Type = t.Text; r.Type {
-	case "local", "host", "hostssl", "hostnossl", "hostnogssenc":
+	case "local", "host", "hostssl", "hostnossl", "hostgssenc", "hostnogssenc":
 		return nil
-	case "hostgssenc", "include", "include_if_exists", "include_dir":
+	case "include", "include_if_exists", "include_dir":
 		return fmt.Errorf("\"%s\" is not supported", r.Type)
 	}
 	if err != nil {
@@ -126,7 +127,7 @@ func (p *ruleParser) address(r *Rule) error {
 		return nil
 	}
 	host, bits, hasBits := strings.Cut(t.Text, "/")
-	address, err := netip.ParseAddr(host)
+	address, err := parseAddress(host)
 	switch r.Address = address.WithZone(""); {
 	case err != nil && hasBits:
 		return fmt.Errorf("specifying both host name and CIDR mask is invalid: \"%s\"", t.Text)
@@ -143,12 +144,39 @@ func (p *ruleParser) address(r *Rule) error {
 	return nil
 }
 
+// parseAddress also reads the forms of inet_aton, as PostgreSQL does: numbers can be octal or hexadecimal,
+// and the last one fills the remaining bytes. So 0 is 0.0.0.0, and 127.1 is 127.0.0.1.
+func parseAddress(text string) (netip.Addr, error) {
+	parts := strings.Split(text, ".")
+	if len(parts) > 4 || strings.Contains(text, ":") {
+		return netip.ParseAddr(text)
+	}
+	var address uint64
+	for i, part := range parts {
+		bits, base := 8, 10
+		if i == len(parts)-1 {
+			bits = 32 - 8*i
+		}
+		if digits, ok := strings.CutPrefix(strings.ToLower(part), "0x"); ok {
+			part, base = digits, 16
+		} else if strings.HasPrefix(part, "0") {
+			base = 8
+		}
+		n, err := strconv.ParseUint(part, base, bits)
+		if err != nil {
+			return netip.Addr{}, err
+		}
+		address = address<<bits | n
+	}
+	return netip.AddrFrom4([4]byte(binary.BigEndian.AppendUint32(nil, uint32(address)))), nil
+}
+
 func (p *ruleParser) mask(r *Rule) error {
 	t, err := p.single("netmask specification", "netmask")
 	if err != nil {
 		return err
 	}
-	if r.Mask, err = netip.ParseAddr(t.Text); err != nil {
+	if r.Mask, err = parseAddress(t.Text); err != nil {
 		return fmt.Errorf("invalid IP mask \"%s\": Name or service not known", t.Text)
 	}
 	if r.Mask = r.Mask.WithZone(""); r.Mask.BitLen() != r.Address.BitLen() {
@@ -171,10 +199,10 @@ func (p *ruleParser) method(r *Rule) error {
 			return errors.New("cert authentication is only supported on hostssl connections")
 		}
 	case "ident", "peer", "gss", "sspi", "pam", "bsd", "ldap", "radius", "oauth":
-		if r.Type != "local" {
+		if r.Type != "local" && r.Type != "hostgssenc" {
 			return fmt.Errorf("authentication method \"%s\" is not supported", t.Text)
 		}
-		if p.hasSocket {
+		if r.Type == "local" && p.hasSocket {
 			return fmt.Errorf("authentication method \"%s\" is not supported; choose another, or start without --socket", t.Text)
 		}
 		// Debian's stock file has such lines. Their options, such as map, belong to the method.
