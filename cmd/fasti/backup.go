@@ -141,24 +141,41 @@ func newRestoreCommand() *cobra.Command {
 	var where placeFlags
 	where.define(set, "from")
 	var o archive.RestoreOptions
-	nameFlag := func(target *archive.Name, name, usage string) {
-		set.Func(name, usage, func(s string) (err error) {
-			target.Schema, target.Table, err = load.SplitTable(s)
-			return err
+	set.Func("table", "restore only this `table`, as SQL writes it", func(s string) (err error) {
+		o.Table.Schema, o.Table.Table, err = load.SplitTable(s)
+		return err
+	})
+	// An empty name, as from a shell variable that is not set, must not widen what is overwritten.
+	nameFlag := func(target *string, name, usage string) {
+		set.Func(name, usage, func(s string) error {
+			if *target = s; s == "" {
+				return errors.New("the name is empty")
+			}
+			return nil
 		})
 	}
-	nameFlag(&o.Table, "table", "restore only this `table`, as SQL writes it")
-	nameFlag(&o.As, "as", "the new `name` of that table")
+	var newName string
+	nameFlag(&o.Database, "database", "restore only this `database`, or take --table from it")
+	nameFlag(&newName, "as", "the new `name` of that table or database")
+	set.BoolVar(&o.DryRun, "dry-run", false, "only list what would be replaced")
 	set.BoolVar(&o.Overwrite, "overwrite", false, "replace the tables, roles and other objects that exist")
 	set.IntVar(&o.Jobs, "jobs", 1, "`number` of transactions in which the server writes each table concurrently")
-	cmd := newCommand("restore", "Restore a backup, or one table of it", set, func([]string) int {
+	cmd := newCommand("restore", "Restore a backup, or one database or table of it", set, func([]string) int {
 		switch {
 		case where.location == "":
 			return fail(exitUsage, errors.New("--from is required"))
 		case o.Jobs < 1 || o.Jobs > txn.MaxFillJobs:
 			return fail(exitUsage, fmt.Errorf("--jobs must be between 1 and %d", txn.MaxFillJobs))
-		case o.As.Table != "" && o.Table.Table == "":
-			return fail(exitUsage, errors.New("--as needs --table"))
+		case newName == "":
+		case o.Table.Table != "":
+			var err error
+			if o.As.Schema, o.As.Table, err = load.SplitTable(newName); err != nil {
+				return fail(exitUsage, fmt.Errorf("--as: %w", err))
+			}
+		case o.Database != "":
+			o.AsDatabase = newName
+		default:
+			return fail(exitUsage, errors.New("--as needs --table or --database"))
 		}
 		o.SkipRows = where.skipRows
 		return where.run(func(p place.Place) int { return restoreBackup(*dsn, p, where.selection, o) })
@@ -171,6 +188,9 @@ nothing that exists is replaced without --overwrite.`
 func restoreBackup(dsn string, p place.Place, selection archive.Selection, o archive.RestoreOptions) int {
 	var bar phases
 	o.Progress = bar.begin
+	if o.Overwrite || o.DryRun {
+		o.Announce = announceReplaced
+	}
 	var m archive.Choice
 	var done archive.Restored
 	err := withConnection(dsn, "fasti restore", func(ctx context.Context, conn *pgconn.PgConn) (err error) {
@@ -187,6 +207,10 @@ func restoreBackup(dsn string, p place.Place, selection archive.Selection, o arc
 	bar.clear()
 	for _, note := range done.Notes {
 		fmt.Fprintln(os.Stderr, "note:", note)
+	}
+	if err == nil && o.DryRun {
+		fmt.Fprintf(os.Stdout, "backup %s can be restored; nothing was changed\n", m.ID)
+		return 0
 	}
 	if err == nil {
 		fmt.Fprintf(os.Stdout, "restored %s with %s from backup %s\n", countTables(done.Tables), countRows(done.Rows), m.ID)
@@ -205,6 +229,17 @@ func restoreBackup(dsn string, p place.Place, selection archive.Selection, o arc
 			countTables(done.Tables), protocol.IncompleteSchema))
 	}
 	return fail(exitFailure, errors.New("nothing was restored"))
+}
+
+func announceReplaced(replaced []string) {
+	if len(replaced) == 0 {
+		fmt.Fprintln(os.Stderr, "the restore will replace nothing")
+		return
+	}
+	fmt.Fprintln(os.Stderr, "the restore will replace these objects, and erase their changes since the backup:")
+	for _, name := range replaced {
+		fmt.Fprintln(os.Stderr, " ", name)
+	}
 }
 
 func listBackups(p place.Place) int {

@@ -365,3 +365,33 @@ func TestSecretsAndForgery(t *testing.T) {
 		}
 	}
 }
+
+// TestEffectsOfDDL checks that log_statement = ddl records what changes tables without a statement of DDL.
+func TestEffectsOfDDL(t *testing.T) {
+	c, place := start(t, "--log-statement", "ddl"), t.TempDir()
+	s := c.connect("")
+	s.run("CREATE TABLE t (ts timestamptz NOT NULL) WITH (time_column = 'ts'); INSERT INTO t VALUES ('2020-01-01')", "DROP TABLE t")
+	changes := []string{
+		"SELECT fasti.undrop('t')", "SELECT * FROM drop_chunks('t', now())", "DO $$ BEGIN PERFORM add_retention_policy('t', interval '1 day'); END $$",
+		"SELECT fasti.balance_shards(false)",
+	}
+	require.Equal(t, changes, c.logged("statement", func() {
+		s.run(changes...)
+		s.run("SELECT show_chunks('t')", "SELECT fasti.balance_shards()")
+	}))
+	require.Equal(t, []string{`restore drop database "fasti": table public.t`, `restore store database "fasti": table public.t`}, c.logged("msg action object", func() {
+		for _, args := range [][]string{{"backup", "--to", place}, {"restore", "--overwrite", "--from", place}} {
+			out, err := fastitest.Run(t, append(args, "--dsn", c.server.DSN())...)
+			require.NoError(t, err, out)
+		}
+	}))
+}
+
+// TestFailedJobKeepsItsValues lets a job fail with a message that quotes a secret, and has no word that says so.
+func TestFailedJobKeepsItsValues(t *testing.T) {
+	c := start(t)
+	c.connect("").run("CREATE PROCEDURE p(id int, config jsonb) LANGUAGE plpgsql AS $$ BEGIN EXECUTE 'SELECT ' || (config->>'k'); END $$",
+		`SELECT add_job('p', '1h', '{"k": "sesame"}', initial_start => now())`)
+	c.awaitLog("failed to run a job")
+	require.NotContains(t, c.server.Log(), "sesame")
+}

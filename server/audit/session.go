@@ -88,3 +88,11 @@ func (s *Session) RolledBack() {
 	r.AddAttrs(slog.String("outcome", "rollback"))
 	s.write(&r)
 }
+
+// Restored records that a restore has dropped or stored an object in the current transaction.
+func (s *Session) Restored(action, object string) {
+	r := slog.NewRecord(time.Now(), slog.LevelInfo, "restore", 0)
+	addOutcome(&r, nil)
+	r.AddAttrs(slog.String("action", action), slog.String("object", object))
+	s.write(&r)
+}

@@ -174,6 +174,14 @@ func (d descriptor) String() string {
 	return d.object.Kind.String() + " " + qualified(d.object.Namespace, d.object.Name)
 }
 
+// fullName is String with the database, whose name it finds in view.
+func (d descriptor) fullName(view *catalog.View) string {
+	if database := view.ObjectByID(d.database()); database != nil {
+		return fmt.Sprintf("database %q: %s", database.Name, d)
+	}
+	return d.String()
+}
+
 // walk calls visit with a pointer to each exported value in d, outer values first. It does not enter
 // the definitions of types, because a descriptor stores only their OIDs.
 func (d descriptor) walk(visit func(pointer any)) {

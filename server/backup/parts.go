@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -111,17 +112,27 @@ func (p *planner) divide(s *schedule, c *Catalog, final *catalog.View) (parts []
 // A complete restore also drops the schema that an earlier attempt has left.
 func (p *planner) markIncomplete(parts []*Part) {
 	first, last := &parts[0].Change, &parts[len(parts)-1].Change
-	marker := p.home.Object(schema.NamespaceObject, "", IncompleteSchema)
+	home := p.home.DatabaseID()
+	if p.database != 0 {
+		// Only that database is incomplete. It can be marked as soon as it exists.
+		home = p.ids[p.database]
+		for _, part := range slices.Backward(parts) {
+			if p.Catalog.ObjectByID(home) == nil && slices.ContainsFunc(part.Change.Objects, func(o *schema.Object) bool { return o.ID == home }) {
+				first = &part.Change
+			}
+		}
+	}
+	marker := p.Catalog.In(home).Object(schema.NamespaceObject, "", IncompleteSchema)
 	inMarker := func(d descriptor) bool { return d.namespace() == IncompleteSchema }
 	isMarker := func(o *schema.Object) bool { return o.Kind == schema.NamespaceObject && o.Name == IncompleteSchema }
 	switch {
 	case p.def.Table != 0, slices.ContainsFunc(parts, func(part *Part) bool { return slices.ContainsFunc(part.Change.Objects, isMarker) }):
 		return
-	case marker == nil && len(parts) == 1:
+	case marker == nil && first == last:
 		return
 	case marker == nil:
 		marker = &schema.Object{
-			ID: p.ids[markerID], Database: schema.StoredDatabase(p.home.DatabaseID()), Kind: schema.NamespaceObject, Name: IncompleteSchema,
+			ID: p.ids[markerID], Database: schema.StoredDatabase(home), Kind: schema.NamespaceObject, Name: IncompleteSchema,
 			Comment: "fasti restore has not finished, so tables are missing",
 		}
 		first.Objects = append(first.Objects, marker)
@@ -156,4 +167,20 @@ func (p *Part) Rebase(now *catalog.View) (err error) {
 		})
 	}
 	return err
+}
+
+// Changes yields "drop" or "store" with the name of each table and object that the part changes in a catalog.
+func (p *Part) Changes(before *catalog.View) iter.Seq2[string, string] {
+	return func(yield func(action, object string) bool) {
+		for _, id := range p.Change.Drop {
+			if d := lookUp(before, id); d.exists() && !yield("drop", d.fullName(before)) {
+				return
+			}
+		}
+		for _, d := range descriptorsOf(p.Change.Tables, p.Change.Objects) {
+			if !yield("store", d.fullName(p.Final)) {
+				return
+			}
+		}
+	}
 }

@@ -31,6 +31,8 @@ const (
 
 	// StepPlan reads a Definition, and checks that it can be restored. It changes nothing.
 	StepPlan Step = "plan"
+	// StepDescribe returns a Planned. Releases that lack this step also ignore Definition.Database.
+	StepDescribe Step = "describe"
 	// StepDefine adds the next part of the plan to the transaction, and returns a Defined.
 	StepDefine Step = "define"
 	// StepLoad reads the rows of one table of that part.
@@ -142,10 +144,18 @@ type Definition struct {
 	Catalog json.RawMessage `json:"catalog"`
 	// Table is the only table to restore, or 0 for everything.
 	Table schema.TableID `json:"table,omitzero"`
-	// AsSchema and AsName replace the schema and the name of that table, unless they are "".
+	// Database is the only database to restore, unless it is "" or Table is set.
+	Database string `json:"database,omitzero"`
+	// AsSchema and AsName replace the schema and the name of that table or database, unless they are "".
 	AsSchema  string `json:"as_schema,omitzero"`
 	AsName    string `json:"as_name,omitzero"`
 	Overwrite bool   `json:"overwrite,omitzero"`
+}
+
+// Planned is the result of StepDescribe.
+type Planned struct {
+	// Replaced is Restore.Replaced.
+	Replaced []string `json:"replaced"`
 }
 
 // Defined is the result of StepDefine.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -35,6 +36,8 @@ type Restore struct {
 	// LateIndexes are built after the last part.
 	LateIndexes []LateIndex
 	Notes       []string
+	// Replaced names the existing tables and objects that the restore drops or changes.
+	Replaced []string
 }
 
 // Part is what one transaction restores. All IDs are those of the target, unless stated otherwise.
@@ -54,8 +57,10 @@ type Part struct {
 type planner struct {
 	Target
 	def Definition
-	// home is the view of the session's database. For a whole backup, Catalog shows all databases.
+	// home is the view of the session's database. Except for a single table, Catalog shows all databases.
 	home *catalog.View
+	// database is the ID in the backup of the only database to restore, or 0.
+	database schema.ObjectID
 	// saved has all descriptors of the backup.
 	saved map[schema.ObjectID]descriptor
 	// wanted are the descriptors to restore. They are decoded copies, which the planner changes.
@@ -88,11 +93,15 @@ func PlanRestore(def Definition, target Target) (*Restore, error) {
 	for _, d := range all {
 		forgetStorage(d)
 	}
-	if def.Table == 0 {
+	switch {
+	case def.Table != 0:
+		err = p.selectTable()
+	case def.Database != "":
+		p.Catalog = p.home.All()
+		err = p.selectDatabase()
+	default:
 		p.Catalog = p.home.All()
 		p.wanted, p.notes, err = repair(all, func(schema.ObjectID) bool { return false })
-	} else {
-		err = p.selectTable()
 	}
 	if err != nil {
 		return nil, err
@@ -120,7 +129,24 @@ func PlanRestore(def Definition, target Target) (*Restore, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Restore{Parts: p.divide(p.arrange(stored, survivors), c, final), LateIndexes: late, Notes: p.notes}, nil
+	return &Restore{Parts: p.divide(p.arrange(stored, survivors), c, final), LateIndexes: late, Notes: p.notes, Replaced: p.listReplaced(stored)}, nil
+}
+
+// listReplaced names the existing tables and objects that the restore drops or changes, in sorted order.
+func (p *planner) listReplaced(stored []descriptor) (names []string) {
+	ids := slices.Collect(maps.Keys(p.dropped))
+	for _, d := range stored {
+		ids = append(ids, d.id())
+	}
+	for _, id := range ids {
+		old := lookUp(p.Catalog, id)
+		if !old.exists() || old.partOf() != 0 && p.dropped[old.partOf()] != 0 {
+			continue
+		}
+		names = append(names, old.fullName(p.Catalog))
+	}
+	slices.Sort(names)
+	return names
 }
 
 // lockLeftoverSuperusers returns the built-in superusers that must no longer log in. They have no
@@ -129,7 +155,7 @@ func PlanRestore(def Definition, target Target) (*Restore, error) {
 func (p *planner) lockLeftoverSuperusers() (locked []descriptor) {
 	for _, id := range []schema.ObjectID{schema.BootstrapRole, schema.FastiRole} {
 		o := p.Catalog.ObjectByID(id)
-		if p.def.Table != 0 || o == nil || !o.Role.Login || o.Role.Password != "" ||
+		if p.def.Table != 0 || p.database != 0 || o == nil || !o.Role.Login || o.Role.Password != "" ||
 			slices.ContainsFunc(p.wanted, func(d descriptor) bool { return d.is(schema.RoleObject) && d.name() == o.Name }) {
 			continue
 		}
@@ -307,7 +333,8 @@ func (p *planner) matchNames() error {
 	if len(conflicts) == 0 {
 		return nil
 	}
-	err := sqlerr.New(sqlerr.DuplicateObject, "%s already exists", conflicts[0]).WithHint("Use --overwrite to replace what exists, or --table with --as.")
+	err := sqlerr.New(sqlerr.DuplicateObject, "%s already exists", conflicts[0]).
+		WithHint("Restore only what you need with --database or --table, and rename it with --as. --overwrite replaces what exists, and erases its newer rows.")
 	if len(conflicts) > 1 {
 		err.Detail = fmt.Sprintf("%d names are taken, among them %s.", len(conflicts), strings.Join(conflicts[:min(len(conflicts), maxListed)], ", "))
 	}

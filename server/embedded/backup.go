@@ -60,6 +60,9 @@ type RestoreOptions struct {
 	// SkipRows and Conn are as in BackupOptions.
 	SkipRows []string
 	Conn     *pgx.ConnConfig
+	// Database, unless it is empty, is the only database to restore, and AsDatabase its new name. With Table,
+	// Database only says where the backup has that table.
+	Database, AsDatabase string
 }
 
 // Backup writes a consistent backup of the whole cluster while it is in use, as fasti backup does. The
@@ -88,12 +91,16 @@ func (db *DB) Restore(ctx context.Context, location string, o RestoreOptions) (r
 	if o.As != (TableName{}) && o.Table == (TableName{}) {
 		return restored, errors.New("fasti: RestoreOptions.As needs RestoreOptions.Table")
 	}
+	if o.AsDatabase != "" && (o.Database == "" || o.Table != (TableName{})) {
+		return restored, errors.New("fasti: RestoreOptions.AsDatabase needs RestoreOptions.Database without RestoreOptions.Table")
+	}
 	err = db.withPlace(ctx, location, o.Conn, func(conn *pgconn.PgConn, p place.Place) error {
 		chosen, err := archive.Choose(ctx, p, archive.Selection{ID: o.Backup, Cluster: o.Cluster})
 		if err = cmp.Or(err, chosen.Ambiguity()); err != nil {
 			return err
 		}
 		done, err := archive.Restore(ctx, conn, p, chosen.Manifest, archive.RestoreOptions{
+			Database: o.Database, AsDatabase: o.AsDatabase,
 			Table: archive.Name(o.Table), As: archive.Name(o.As), Overwrite: o.Overwrite, SkipRows: o.SkipRows, Progress: ignoreProgress,
 		})
 		if err != nil {

@@ -22,6 +22,7 @@ var optionOfFlag = map[string]string{
 	"--socket": "Config.Socket", "--tls-cert": "Config.TLSCert", "--tls-key": "Config.TLSKey",
 	"--full": "BackupOptions.Full", "--skip-rows": "SkipRows", "--list": "ListBackups", "--overwrite": "RestoreOptions.Overwrite",
 	"--backup": "RestoreOptions.Backup", "--cluster": "RestoreOptions.Cluster", "--table": "RestoreOptions.Table", "--as": "RestoreOptions.As",
+	"--database": "RestoreOptions.Database",
 }
 
 // phrases covers the commands, and the flags that have no option of their own.

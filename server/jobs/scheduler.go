@@ -297,8 +297,14 @@ func (s *Scheduler) run(ctx context.Context, id schema.JobID) {
 	e.changes++
 	// A table that is being written is no news, and neither is the same error as last time.
 	if failure != nil && failure.Code != sqlerr.LockNotAvailable && run.Message != e.logged {
+		message, hint := redact.Message(failure), redact.Text(failure.Hint)
+		// A procedure's error can quote any value, such as a password. So can the classes of bad data,
+		// violated constraints and RAISE in other jobs.
+		if j.Kind == schema.JobProcedure || slices.Contains([]string{"22", "23", "P0"}, failure.Code[:2]) {
+			message, hint = "see timescaledb_information.job_errors", ""
+		}
 		s.opts.Logger.Warn("failed to run a job", slog.String("job", j.Title()), slog.String("table", cmp.Or(j.Table, &schema.Table{}).Name),
-			slog.String("sqlstate", failure.Code), slog.String("error", redact.Message(failure)), slog.String("hint", redact.Text(failure.Hint)))
+			slog.String("sqlstate", failure.Code), slog.String("error", message), slog.String("hint", hint))
 	}
 	e.logged = run.Message
 }

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"iter"
 	"strings"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/server/stats"
 	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/redact"
 )
 
@@ -19,6 +21,24 @@ import (
 func (s *Session) isAudited(stmt ast.Stmt) bool {
 	level := s.runner.Vars.Values().Audit.Statements
 	return level != audit.None && (level == audit.All || level >= s.levelOf(stmt))
+}
+
+// auditCall has the running statement logged as DDL if it calls a built-in function that has the effects of DDL.
+// The syntax tree cannot tell, because the call can be inside a view or another function.
+func (s *Session) auditCall(sig *function.Signature) {
+	if sig.Administers() {
+		s.hasAdministered.Store(true)
+	}
+}
+
+// auditRestore logs the objects that one transaction of a restore drops and stores.
+func (s *Session) auditRestore(changes iter.Seq2[string, string]) {
+	if values := s.runner.Vars.Values(); values.Audit.Statements != audit.None {
+		for action, object := range changes {
+			s.trail(values).Restored(action, object)
+		}
+		s.runner.AuditRollback()
+	}
 }
 
 // levelOf returns the lowest log_statement that logs a statement. It follows PostgreSQL's

@@ -64,6 +64,7 @@ func (s *Session) copyRows(ctx context.Context, st *statement.Statement, tree *a
 	if dump.Handles(tree) {
 		if s.dump == nil {
 			s.dump = s.forDump()
+			s.dump.AuditRestore = s.auditRestore
 		}
 		rows, err = s.dump.Copy(ctx, tree, w)
 	} else {

@@ -57,6 +57,11 @@ func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (v
 		return func(q *op.Context, args []vector.Datum) (vector.Datum, error) {
 			return f.blockers(q.Go, replica.SessionID(args[0].I), types.Of(sig.Result))
 		}
+	case sig != nil && sig.Administers() && f.Reader.Function(id) != nil:
+		return func(q *op.Context, args []vector.Datum) (vector.Datum, error) {
+			f.s.auditCall(sig)
+			return f.Reader.Function(id)(q, args)
+		}
 	case sig != nil && sig.Name == "compact":
 		return func(q *op.Context, args []vector.Datum) (vector.Datum, error) {
 			return maintenance.Compact(f.s.forMaintenance(), q, args)
@@ -152,6 +157,7 @@ var _ system.TableManager = functions{}
 
 // Manage is system.TableManager's.
 func (f functions) Manage(q *op.Context, sig *function.Signature, argTypes []types.Type, args []vector.Datum) ([][]vector.Datum, error) {
+	f.s.auditCall(sig)
 	if function.Undoes(sig.Name) {
 		return undo.Call(f.s.forUndo(), q, sig, argTypes, args)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/server/internal/timescale"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/function"
 )
 
 // This file has CALL and DO. No plan is running while their bodies run, so they can end the
@@ -65,5 +66,6 @@ func callProcedure(ctx context.Context, s *Session, p *planner.Prepared, inputs 
 	if p.Procedure.Builtin == "" {
 		return s.runner.Routines.CallProcedure(ctx, p, inputs, mayCommit)
 	}
+	s.auditCall(function.ByID(p.Procedure.Builtin))
 	return nil, timescale.CallProcedure(ctx, s.forTimescale(), p, inputs, mayCommit)
 }

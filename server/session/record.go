@@ -3,6 +3,7 @@ package session
 import (
 	"time"
 
+	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/server/stats"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/parse"
@@ -49,6 +50,9 @@ func (s *Session) beginExecution(p *portal) stats.Execution {
 // endExecution records a statement that has ended. A suspended portal is recorded once, when it has
 // sent its last row or is closed.
 func (s *Session) endExecution(p *portal, x stats.Execution, began time.Time, err error) {
+	if s.hasAdministered.Swap(false) && p.settings.Audit.Statements != audit.None {
+		p.isAudited = true
+	}
 	x.Duration += time.Since(began)
 	x.Rows += s.taggedRows
 	isSuspended := err == nil && !p.done

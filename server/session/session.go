@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/meta/catalog"
@@ -46,6 +47,9 @@ func (e *Engine) FinishIndexes(ctx context.Context) { e.indexes.Finish(ctx, &e.E
 
 // Session is the state behind one connection.
 type Session struct {
+	// hasAdministered is set by auditCall, which any goroutine of the running statement may call.
+	hasAdministered atomic.Bool
+
 	runner  *statement.Runner
 	catalog catalogSession
 	portals map[string]*portal

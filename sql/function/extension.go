@@ -38,6 +38,17 @@ func ManagesNodes(name string) bool {
 	return false
 }
 
+// Administers reports whether a built-in function changes definitions, jobs or nodes, or drops rows as DDL does.
+func (s *Signature) Administers() bool {
+	switch s.Name {
+	case "leader_node", "recovery_report":
+		return false
+	case "balance_shards", "group_replicas": // without an argument, they return the setting
+		return len(s.Args) > 0
+	}
+	return s.ChangesTables || s.Name == "run_job" || ManagesNodes(s.Name)
+}
+
 // cryptoFunctions are those of pgcrypto and uuid-ossp, and PostgreSQL's own uuid_send.
 const cryptoFunctions = `
 digest(text,text) bytea

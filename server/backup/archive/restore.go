@@ -24,7 +24,13 @@ type Name struct{ Schema, Table string }
 type RestoreOptions struct {
 	// Table is the only table to restore, unless it is zero. As is its new name.
 	Table, As Name
-	Overwrite bool
+	// Database is the only database to restore, unless it is "". AsDatabase is its new name. With Table,
+	// Database only says where the backup has that table.
+	Database, AsDatabase string
+	Overwrite            bool
+	// Announce, unless nil, learns what the restore will replace before anything changes. DryRun stops after that.
+	Announce func(replaced []string)
+	DryRun   bool
 	// SkipRows lists tables, as DATABASE.SCHEMA.TABLE, that are restored without their rows.
 	SkipRows []string
 	// Jobs is how many transactions of the server write a table concurrently. 0 means 1.
@@ -49,12 +55,17 @@ func Restore(ctx context.Context, conn *pgconn.PgConn, p place.Place, m *Manifes
 		return done, err
 	}
 	def := protocol.Definition{AsSchema: o.As.Schema, AsName: o.As.Table, Overwrite: o.Overwrite}
-	if o.Table != (Name{}) {
+	if o.Database != "" {
+		m.Tables = slices.DeleteFunc(m.Tables, func(t Table) bool { return t.Database != o.Database })
+	}
+	if o.Table == (Name{}) {
+		def.Database, def.AsName = o.Database, o.AsDatabase
+	} else {
 		current := conn.ExecParams(ctx, "SELECT pg_catalog.current_database()", nil, nil, nil, nil).Read()
 		if current.Err != nil {
 			return done, current.Err
 		}
-		t, err := m.find(string(current.Rows[0][0]), o.Table)
+		t, err := m.find(cmp.Or(o.Database, string(current.Rows[0][0])), o.Table)
 		if err != nil {
 			return done, err
 		}
@@ -68,6 +79,13 @@ func Restore(ctx context.Context, conn *pgconn.PgConn, p place.Place, m *Manifes
 	s := server{conn}
 	// The server plans first, so that a taken name is reported before all files have been read.
 	if err := planRestore(ctx, s, d, m, def); err != nil {
+		return done, err
+	}
+	planned, err := describePlan(ctx, s, def.Database != "" || o.DryRun)
+	if err == nil && o.Announce != nil {
+		o.Announce(planned.Replaced)
+	}
+	if err != nil || o.DryRun {
 		return done, err
 	}
 	if err := d.check(ctx, m.files(), o.Progress("checking", m.Size())); err != nil {
@@ -138,6 +156,22 @@ func planRestore(ctx context.Context, s server, d *downloader, m *Manifest, def 
 		return err
 	}
 	return s.exec(ctx, "COMMIT")
+}
+
+// describePlan asks what the planned restore will replace. A server of an earlier release cannot tell, and has
+// planned to restore all databases. That is an error if isRequired is set.
+func describePlan(ctx context.Context, s server, isRequired bool) (planned protocol.Planned, err error) {
+	if err := s.exec(ctx, beginRestore); err != nil {
+		return planned, err
+	}
+	err = s.ask(ctx, protocol.Request{Step: protocol.StepDescribe}, &planned)
+	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.Code == sqlerr.FeatureNotSupported {
+		if isRequired {
+			return planned, errors.New("the server's release supports neither --database nor --dry-run; upgrade it first")
+		}
+		planned.Replaced, err = []string{"everything that has the name of a restored object; the server's release cannot list it"}, nil
+	}
+	return planned, cmp.Or(err, s.exec(ctx, "COMMIT"))
 }
 
 // restorePart runs one transaction, and reports whether another must follow.

@@ -74,6 +74,11 @@ func (s *Session) backupStep(ctx context.Context, st *ast.Copy, w *pgwire.Writer
 		}
 	case backup.StepPlan:
 		err = s.planRestore(ctx, a.Current.ID, w)
+	case backup.StepDescribe:
+		if s.restorePlan == nil {
+			return 0, errBackupProtocol("there is no plan")
+		}
+		answer = backup.Planned{Replaced: s.restorePlan.Replaced}
 	case backup.StepDefine:
 		answer, err = s.defineRestored(ctx)
 	case backup.StepLoad:

@@ -128,6 +128,7 @@ func (s *Session) defineRestored(ctx context.Context) (*backup.Defined, error) {
 		}
 	}
 	s.BackupState().Restoring = part
+	s.AuditRestore(part.Changes(before))
 	return answer, nil
 }
 

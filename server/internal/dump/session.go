@@ -2,6 +2,7 @@ package dump
 
 import (
 	"context"
+	"iter"
 	"time"
 
 	"github.com/dejaq/fasti/executor/op"
@@ -41,6 +42,8 @@ type Session struct {
 	// Indexes gets the indexes that a restore fails to complete.
 	Indexes  *maintenance.LeftIndexes
 	SendRows RowSender
+	// AuditRestore gets the result of backup.Part.Changes.
+	AuditRestore func(iter.Seq2[string, string])
 	// restorePlan is the plan of fasti restore, which may take several transactions.
 	restorePlan *backup.Restore
 	// followed has the databases whose change feeds get the rows of the current part.
