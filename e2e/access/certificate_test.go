@@ -1,9 +1,11 @@
 package access
 
 import (
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -12,6 +14,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -30,11 +33,16 @@ type identity struct {
 func issue(t *testing.T, issuer *identity, name string, validFor time.Duration) *identity {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
+	return issueFor(t, key, issuer, name, validFor, func(*x509.Certificate) {})
+}
+
+// issueFor is issue for a given key. edit may change the certificate before it is signed.
+func issueFor(t *testing.T, key crypto.Signer, issuer *identity, name string, validFor time.Duration, edit func(*x509.Certificate)) *identity {
 	c := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-24 * time.Hour), NotAfter: time.Now().Add(validFor),
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: issuer == nil, BasicConstraintsValid: true,
 	}
-	if issuer == nil {
+	if edit(c); issuer == nil {
 		issuer = &identity{Certificate: tls.Certificate{Leaf: c, PrivateKey: key}}
 	}
 	der, err := x509.CreateCertificate(rand.Reader, c, issuer.Leaf, key.Public(), issuer.PrivateKey)
@@ -80,6 +88,17 @@ func TestCertificates(t *testing.T) {
 	c, authority := startWithAuthority(t)
 	other := issue(t, nil, "authority", time.Hour)
 	ann, bob, foreign, expired := issue(t, authority, "ann", time.Hour), issue(t, authority, "bob", time.Hour), issue(t, other, "ann", time.Hour), issue(t, authority, "ann", -time.Hour)
+	weakKey, err := rsa.GenerateKey(rand.Reader, 1024)
+	require.NoError(t, err)
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	require.NoError(t, err)
+	named := func(names ...string) *identity {
+		return issueFor(t, key, authority, "", time.Hour, func(c *x509.Certificate) {
+			for _, name := range names {
+				c.Subject.ExtraNames = append(c.Subject.ExtraNames, pkix.AttributeTypeAndValue{Type: []int{2, 5, 4, 3}, Value: name})
+			}
+		})
+	}
 	const invalid = "connection requires a valid client certificate (SQLSTATE 28000)"
 	for _, x := range []struct {
 		from           string
@@ -91,6 +110,10 @@ func TestCertificates(t *testing.T) {
 		{"1", nil, "pw", invalid},
 		{"1", foreign, "pw", invalid},
 		{"1", expired, "pw", invalid},
+		{"1", named("ann", "bob"), "", ""},
+		{"1", named("bob", "ann"), "", "certificate authentication failed"},
+		{"1", issueFor(t, weakKey, authority, "ann", time.Hour, func(*x509.Certificate) {}), "", invalid},
+		{"1", issueFor(t, key, authority, "ann", time.Hour, func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageKeyEncipherment }), "", invalid},
 		{"2", bob, "", ""},
 		{"2", foreign, "", invalid},
 		{"3", ann, "pw", ""},
@@ -112,7 +135,7 @@ func TestCertificates(t *testing.T) {
 	}
 
 	// The certificate names the role of a request, and a console's token is worthless without it.
-	require.Equal(t, http.StatusOK, c.showing(ann).status("/debug/pprof/", ""))
+	require.Equal(t, http.StatusOK, c.showing(named("ann", "bob")).status("/debug/pprof/", ""))
 	require.Equal(t, http.StatusUnauthorized, c.status("/debug/pprof/", ""))
 	token := c.showing(ann).console("login", "", `{"user": "ann"}`).Token
 	require.Equal(t, http.StatusOK, c.showing(ann).console("whoami", token, "{}").Status)
@@ -147,4 +170,38 @@ func TestRealClients(t *testing.T) {
 
 	text, err := fastitest.Run(t, "backup", "--dsn", withCertificate, "--to", t.TempDir())
 	require.NoError(t, err, text)
+}
+
+// TestStatSSL reads pg_stat_ssl with a client certificate, and without TLS.
+func TestStatSSL(t *testing.T) {
+	c, authority := startWithAuthority(t)
+	ann := issue(t, authority, "ann", time.Hour)
+	const own = "SELECT concat_ws(' ', ssl, version, cipher, bits, client_dn, issuer_dn, client_serial) FROM pg_stat_ssl WHERE pid = pg_backend_pid()"
+	c.tls.MaxVersion, c.tls.CipherSuites = tls.VersionTLS12, []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256}
+	require.Equal(t, "t TLSv1.2 ECDHE-ECDSA-AES128-GCM-SHA256 128 /CN=ann /CN=authority "+ann.Leaf.SerialNumber.String(), c.showing(ann).connect("user=ann").value(own))
+	c.tls = nil
+	require.Equal(t, "f", c.connect("").value(own))
+}
+
+// TestRenewal replaces the server's certificate long before its key. The node must report that until both fit.
+func TestRenewal(t *testing.T) {
+	fastitest.Parallel(t)
+	old, renewed := issue(t, nil, "server", time.Hour), issue(t, nil, "server", 2*time.Hour)
+	c := start(t, "--tls-cert", old.certFile, "--tls-key", old.keyFile)
+	for _, step := range []struct {
+		from, to string
+		inUse    *identity
+	}{{renewed.certFile, old.certFile, old}, {renewed.keyFile, old.keyFile, renewed}} {
+		require.NoError(t, os.Rename(step.from, step.to))
+		require.Eventually(t, func() bool {
+			_, health := c.request("/healthz", "")
+			return strings.Contains(health, "--tls-cert") == (step.inUse == old)
+		}, patience, 10*time.Millisecond)
+		c.server.AwaitMetrics(t, map[string]float64{`fasti_certificate_expiry_timestamp_seconds{certificate="server"}`: float64(step.inUse.Leaf.NotAfter.Unix())})
+		encrypted := c
+		encrypted.tls = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}
+		encrypted.tls.RootCAs.AddCert(step.inUse.Leaf)
+		require.Empty(t, encrypted.login(""))
+	}
+	c.awaitLog("failed to reload a certificate")
 }

@@ -126,7 +126,7 @@ func (w watched) checkLocks() {
 }
 
 func (w watched) checkQueues() {
-	const lateness, hour = `fasti_queue_lateness_seconds{schema="public",table="q"}`, 3600
+	const lateness, hour = `fasti_queue_lateness_seconds{database="fasti",schema="public",table="q"}`, 3600
 	w.exec(w.first, "CREATE TABLE q (id int PRIMARY KEY, at timestamptz) WITH (due_column = 'at')")
 	w.exec(w.first, "INSERT INTO q VALUES (1, now() - interval '5h'), (2, now() - interval '1h'), (3, now() + interval '1h'), (4, NULL)")
 	w.await(lateness, 5*hour, 6*hour)

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+
+	"github.com/dejaq/fasti/server/auth"
 )
 
 // Access says who may read profiles, and how requests are logged.
@@ -26,8 +28,8 @@ func ClientOf(r *http.Request) netip.AddrPort {
 // DefaultUser returns the role of a request that names none: the common name of its certificate, or else fasti.
 // The name is not verified, like any other that a client sends.
 func DefaultUser(r *http.Request) string {
-	if chain := CertificatesOf(r); len(chain) > 0 && chain[0].Subject.CommonName != "" {
-		return chain[0].Subject.CommonName
+	if chain := CertificatesOf(r); len(chain) > 0 && auth.CommonName(chain[0]) != "" {
+		return auth.CommonName(chain[0])
 	}
 	return "fasti"
 }

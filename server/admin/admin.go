@@ -54,7 +54,8 @@ func Serve(l net.Listener, metrics prometheus.Gatherer, ready func() bool, troub
 		_, _ = w.Write([]byte(strings.Join(lines, "\n") + "\n"))
 	})
 	Probe("/readyz", ready)(mux)
-	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
+	// One faulty metric must not hide all others, and with them all alerts.
+	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}))
 	mux.Handle("GET /debug/pprof/", access.protect(profiles()))
 	s := &Server{
 		http: http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: maxHeaderBytes},

@@ -1,11 +1,14 @@
 package auth
 
 import (
+	"crypto/rsa"
 	"crypto/x509"
+	"encoding/asn1"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
-	"sync"
+	"slices"
 	"time"
 )
 
@@ -14,40 +17,31 @@ import (
 //
 // Certificates are verified at the login instead of in the TLS handshake. A refusal can then be logged with
 // its role, and a change of the file also applies to HTTP connections that are open.
-type Authority struct {
-	path string
+type Authority struct{ Renewable[*x509.CertPool] }
 
-	mu sync.Mutex
-	// roots is the last valid content of the file, which was written at modified.
-	roots    *x509.CertPool
-	modified time.Time
-}
-
-// OpenAuthority reads the certificates in a file.
+// OpenAuthority reads the certificates in a file. The Authority expires with the last of them, because
+// a file often keeps an old authority beside its successor.
 func OpenAuthority(path string) (*Authority, error) {
-	a := &Authority{path: path}
-	_, err := a.load()
-	return a, err
-}
-
-// load returns the current certificates. If the file is missing or invalid, those are the previous ones.
-func (a *Authority) load() (*x509.CertPool, error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	info, err := os.Stat(a.path)
-	if err != nil || a.roots != nil && info.ModTime().Equal(a.modified) {
-		return a.roots, err
+	a := &Authority{}
+	a.paths, a.read = []string{path}, func() (*x509.CertPool, time.Time, error) {
+		content, err := os.ReadFile(path)
+		if err != nil {
+			return nil, time.Time{}, err
+		}
+		roots := x509.NewCertPool()
+		var all []*x509.Certificate
+		for block, rest := pem.Decode(content); block != nil; block, rest = pem.Decode(rest) {
+			if c, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" {
+				roots.AddCert(c)
+				all = append(all, c)
+			}
+		}
+		if len(all) == 0 {
+			return nil, time.Time{}, fmt.Errorf("%s has no certificate in PEM format", path)
+		}
+		return roots, slices.MaxFunc(all, compareExpiry).NotAfter, nil
 	}
-	content, err := os.ReadFile(a.path)
-	if err != nil {
-		return a.roots, err
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(content) {
-		return a.roots, fmt.Errorf("%s has no certificate in PEM format", a.path)
-	}
-	a.roots, a.modified = roots, info.ModTime()
-	return roots, nil
+	return a, a.Refresh()
 }
 
 // Verify checks the chain that a client has shown in a handshake, and returns the common name of its certificate.
@@ -55,13 +49,40 @@ func (a *Authority) Verify(chain []*x509.Certificate) (commonName string, err er
 	if len(chain) == 0 {
 		return "", errors.New("the client has shown no certificate")
 	}
-	roots, _ := a.load() // never nil, which would stand for the machine's authorities
+	roots := a.Get() // never nil, which would stand for the machine's authorities
 	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
 	for _, c := range chain[1:] {
 		options.Intermediates.AddCert(c)
 	}
-	if _, err := chain[0].Verify(options); err != nil {
+	leaf := chain[0]
+	verified, err := leaf.Verify(options)
+	// OpenSSL makes these further checks for PostgreSQL, and Go does not.
+	switch {
+	case err != nil:
 		return "", err
+	case !slices.ContainsFunc(verified, func(path []*x509.Certificate) bool { return !slices.ContainsFunc(path, hasWeakKey) }):
+		return "", fmt.Errorf("the certificate or its issuer has an RSA key of fewer than %d bits", minRSABits)
+	case leaf.KeyUsage != 0 && leaf.KeyUsage&(x509.KeyUsageDigitalSignature|x509.KeyUsageKeyAgreement) == 0,
+		len(leaf.ExtKeyUsage) > 0 && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageClientAuth):
+		return "", errors.New("the key usage of the certificate does not allow a client to log in")
 	}
-	return chain[0].Subject.CommonName, nil
+	return CommonName(leaf), nil
+}
+
+const minRSABits = 2048
+
+func hasWeakKey(c *x509.Certificate) bool {
+	key, ok := c.PublicKey.(*rsa.PublicKey)
+	return ok && key.N.BitLen() < minRSABits
+}
+
+// CommonName returns the first common name of a certificate's subject, as PostgreSQL does. Subject.CommonName
+// is the last one, which an authority that checks only the first would let the applicant choose.
+func CommonName(c *x509.Certificate) string {
+	for _, attribute := range c.Subject.Names {
+		if attribute.Type.Equal(asn1.ObjectIdentifier{2, 5, 4, 3}) {
+			return fmt.Sprint(attribute.Value)
+		}
+	}
+	return ""
 }

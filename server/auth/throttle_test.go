@@ -51,15 +51,28 @@ func TestImpatientClient(t *testing.T) {
 				checked++
 			}
 		}
-		require.InDelta(t, 44, checked, 2)
+		require.InDelta(t, map[int]int{1: 44, 1000: 1000 + 29}[roles], checked, 2, "one for each role, and one every two seconds")
 		same, other := netip.MustParseAddr("2001:db8::1"), netip.MustParseAddr("2001:db8:0:1::1")
 		_, isAdmitted := throttle.Record(same, "0", true)
 		require.False(t, isAdmitted, "the right password must get the same answer")
-		require.Equal(t, roles == 1, throttle.Admits(same, "another role"))
+		require.True(t, throttle.Admits(same, "another role"))
 		require.True(t, throttle.Admits(other, "0"))
 		*now = now.Add(maxStep)
 		require.True(t, throttle.Admits(same, "0"))
 	}
+}
+
+// TestTypoBehindBusyProxy mistypes a password at an address from which twenty other roles keep failing.
+func TestTypoBehindBusyProxy(t *testing.T) {
+	throttle, now := newTestThrottle()
+	proxy := netip.MustParseAddr("10.0.0.1")
+	throttle.Record(proxy, "ann", false)
+	for i := range 610 {
+		*now = now.Add(100 * time.Millisecond)
+		throttle.Record(proxy, strconv.Itoa(i%20), false)
+		require.True(t, throttle.Admits(proxy, "bob"))
+	}
+	require.True(t, throttle.Admits(proxy, "ann"))
 }
 
 // TestThrottleIsBounded fails from many addresses, and waits with more clients than are allowed to.
@@ -68,7 +81,7 @@ func TestThrottleIsBounded(t *testing.T) {
 	for i := range 5 * maxAddresses {
 		throttle.Record(netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), "ann", false)
 	}
-	require.LessOrEqual(t, len(throttle.recent)+len(throttle.older), 2*maxAddresses)
+	require.LessOrEqual(t, len(throttle.addresses.recent)+len(throttle.addresses.older), 2*maxAddresses)
 
 	ctx, cancel := context.WithCancel(t.Context())
 	returned := make(chan struct{})

@@ -10,7 +10,8 @@ import (
 
 // Lateness says how far the consumers of a table are behind.
 type Lateness struct {
-	Table *schema.Table
+	Database string
+	Table    *schema.Table
 	// Oldest is how long ago the earliest due row fell due, or 0 if no row is due.
 	Oldest time.Duration
 }
@@ -20,12 +21,14 @@ type Lateness struct {
 // due_by value in it. After an error it returns what it could measure.
 func (s *Service) Lateness(ctx context.Context) (list []Lateness, err error) {
 	groups := s.opts.Host.Groups()
-	for _, table := range s.opts.Catalog.View().Tables() {
+	view := s.opts.Catalog.View()
+	for _, table := range view.Tables() {
 		index, ok := indexOf(table, schema.DueIndex)
-		if !ok || table.Temporary != 0 {
+		database := view.ObjectByID(table.DatabaseID()) // nil while it is being dropped
+		if !ok || table.Temporary != 0 || database == nil {
 			continue
 		}
-		late, measured := Lateness{Table: table}, false
+		late, measured := Lateness{Database: database.Name, Table: table}, false
 		for _, g := range groups {
 			if g.Serving() == 0 || len(g.OwnTables(index.storage)) == 0 {
 				continue

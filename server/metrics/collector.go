@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"time"
 
@@ -55,7 +56,15 @@ func (c *Collector) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c *Collector) Collect(out chan<- prometheus.Metric) {
+	// A repeated series would fail the scrape of a program that has this Collector in its own registry.
+	seen := map[series]bool{}
 	for _, m := range c.scrape() {
+		if s, ok := m.(labelled); ok {
+			if seen[s.series] {
+				continue
+			}
+			seen[s.series] = true
+		}
 		out <- m
 	}
 }
@@ -160,10 +169,22 @@ func (c *Collector) addProbe(name string, measure func(context.Context, *samples
 // samples are the values of one scrape.
 type samples []prometheus.Metric
 
+// series identifies a metric with the values of its labels.
+type series struct {
+	desc   *prometheus.Desc
+	labels string
+}
+
+// labelled is a value that knows its series.
+type labelled struct {
+	prometheus.Metric
+	series series
+}
+
 // add appends a value. It leaves out a value whose label is not UTF-8, which would fail the scrape.
 func (s *samples) add(f family, value float64, labels ...string) {
 	if m, err := prometheus.NewConstMetric(f.desc, f.valueType, value, labels...); err == nil {
-		*s = append(*s, m)
+		*s = append(*s, labelled{m, series{f.desc, strings.Join(labels, "\x00")}})
 	}
 }
 

@@ -74,12 +74,24 @@ func TestQueuesAreBounded(t *testing.T) {
 	c.addQueues(func(context.Context) (list []due.Lateness, _ error) {
 		for i := range 3 * maxQueues {
 			table := &schema.Table{ID: schema.TableID(i), Namespace: "public", Name: fmt.Sprintf("q\"%d", i)}
-			list = append(list, due.Lateness{Table: table, Oldest: time.Duration(i) * time.Second})
+			list = append(list, due.Lateness{Database: "db", Table: table, Oldest: time.Duration(i) * time.Second})
 		}
 		return list, nil
 	}, NewCounters().dueDelay)
 	values := gather(t, c)
 	require.Len(t, values, maxQueues+2) // with the histogram and fasti_probe_failed
-	require.InDelta(t, 299, values[`fasti_queue_lateness_seconds public q"299`], 0)
-	require.Contains(t, values, `fasti_queue_lateness_seconds public q"200`)
+	require.InDelta(t, 299, values[`fasti_queue_lateness_seconds db public q"299`], 0)
+	require.Contains(t, values, `fasti_queue_lateness_seconds db public q"200`)
+}
+
+// Queues of one name in two databases are two series, and a repeated series does not fail the scrape.
+func TestQueuesOfOneName(t *testing.T) {
+	c := newCollector()
+	defer c.Close()
+	c.wait = time.Hour
+	table := &schema.Table{Namespace: "public", Name: "q"}
+	c.addQueues(func(context.Context) ([]due.Lateness, error) {
+		return []due.Lateness{{Database: "a", Table: table}, {Database: "b", Table: table}, {Database: "b", Table: table, Oldest: time.Second}}, nil
+	}, NewCounters().dueDelay)
+	require.Subset(t, gather(t, c), map[string]float64{"fasti_queue_lateness_seconds a public q": 0, "fasti_queue_lateness_seconds b public q": 1})
 }

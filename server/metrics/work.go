@@ -52,7 +52,7 @@ func (c *Collector) addQueues(measure func(context.Context) ([]due.Lateness, err
 	c.descs = append(c.descs, delay.Desc())
 	c.addReader(func(s *samples) { *s = append(*s, delay) })
 
-	lateness := c.gauge("fasti_queue_lateness_seconds", "How long ago the earliest due row of a table fell due; 0 if no row is due.", "schema", "table")
+	lateness := c.gauge("fasti_queue_lateness_seconds", "How long ago the earliest due row of a table fell due; 0 if no row is due.", "database", "schema", "table")
 	c.addProbe("queues", func(ctx context.Context, s *samples) error {
 		list, err := measure(ctx)
 		// The latest tables are kept, so that the limit hides no problem. The order of the others is
@@ -61,7 +61,7 @@ func (c *Collector) addQueues(measure func(context.Context) ([]due.Lateness, err
 			return cmp.Or(cmp.Compare(b.Oldest, a.Oldest), cmp.Compare(a.Table.ID, b.Table.ID))
 		})
 		for _, q := range list[:min(len(list), maxQueues)] {
-			s.add(lateness, q.Oldest.Seconds(), q.Table.Namespace, q.Table.Name)
+			s.add(lateness, q.Oldest.Seconds(), q.Database, q.Table.Namespace, q.Table.Name)
 		}
 		return err
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/auth"
 )
 
 // Activity lists the sessions of this node. It is safe for concurrent use, and its size is bounded
@@ -33,6 +34,8 @@ type Identity struct {
 	IsJob bool
 	// IsReplication marks a connection with replication=database.
 	IsReplication bool `json:",omitzero"`
+	// Encryption is zero from nodes of earlier releases, which also ignore it.
+	Encryption auth.Encryption `json:",omitzero"`
 }
 
 // Backend is one session's entry. Only that session calls Set and SetApplication.

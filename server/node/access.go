@@ -23,6 +23,8 @@ type access struct {
 	rules     *hba.File       // nil for the built-in rules
 	authority *auth.Authority // nil without --tls-client-ca
 	throttle  *auth.Throttle
+	// serverFiles describes --tls-cert, and authorityFile --tls-client-ca.
+	serverFiles, authorityFile renewalState
 }
 
 // openAccess reads the rules and the clients' authority. n.tls must have been set.
@@ -34,6 +36,7 @@ func (n *Node) openAccess() (err error) {
 		if n.access.authority, err = auth.OpenAuthority(c.TLSClientCA); err != nil {
 			return fmt.Errorf("--tls-client-ca: %w", err)
 		}
+		n.watchRenewals("--tls-client-ca", n.access.authority, &n.access.authorityFile)
 		if c.HBAFile == "" {
 			n.log.Warn("--tls-client-ca has no effect without a rule in --hba-file that asks for a certificate")
 		} else {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -11,61 +12,73 @@ import (
 	"log/slog"
 	"math/big"
 	"os"
-	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/server/auth"
 	"github.com/dejaq/fasti/server/config"
 )
 
 // clientTLS returns what SQL and HTTP clients are encrypted with, nil for nothing: the operator's
 // certificate or, where clients of other machines come in, here or by other nodes, one that the
 // node makes for as long as it runs.
-func clientTLS(c *config.Config, log *slog.Logger) (*tls.Config, error) {
+func (n *Node) clientTLS() (*tls.Config, error) {
+	c := &n.opts.Config
 	t := &tls.Config{MinVersion: tls.VersionTLS12}
 	switch {
 	case c.TLSCert != "":
-		f := &certificateFiles{cert: c.TLSCert, key: c.TLSKey}
-		if _, err := f.get(nil); err != nil {
+		pair, err := auth.OpenKeyPair(c.TLSCert, c.TLSKey)
+		if err != nil {
 			return nil, fmt.Errorf("certificate for SQL clients: %w", err)
 		}
-		t.GetCertificate = f.get
+		t.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return pair.Get(), nil }
+		n.watchRenewals("--tls-cert", pair, &n.access.serverFiles)
 	case c.TLSClientCA != "", !c.Insecure && (c.Public() || c.RPC != "" && !config.Loopback(c.RPC) || c.HTTP != "" && !config.Loopback(c.HTTP)):
 		made, err := makeCertificate()
 		if err != nil {
 			return nil, fmt.Errorf("make a certificate for SQL clients: %w", err)
 		}
 		t.Certificates = []tls.Certificate{made}
-		log.Info("using a self-signed certificate for SQL clients; set --tls-cert and --tls-key to use your own")
+		n.log.Info("using a self-signed certificate for SQL clients; set --tls-cert and --tls-key to use your own")
 	default:
 		return nil, nil
 	}
 	return t, nil
 }
 
-// certificateFiles is a certificate whose files are read again when they have changed.
-type certificateFiles struct {
-	cert, key string
-
-	mu   sync.Mutex
-	read time.Time // when cert was written that is in pair
-	pair *tls.Certificate
+// renewable is an auth.Renewable of any content.
+type renewable interface {
+	Refresh() error
+	Expires() time.Time
 }
 
-// get is tls.Config.GetCertificate. Files that are wrong leave the certificate as it is.
-func (f *certificateFiles) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	info, err := os.Stat(f.cert)
-	if err == nil && (f.pair == nil || !info.ModTime().Equal(f.read)) {
-		var pair tls.Certificate
-		if pair, err = tls.LoadX509KeyPair(f.cert, f.key); err == nil {
-			f.pair, f.read = &pair, info.ModTime()
+// renewalState is what /healthz and the metrics know of certificate files, so that they never wait for the disk.
+type renewalState struct {
+	// expires is in seconds since 1970, and 0 without files.
+	expires atomic.Int64
+	trouble atomic.Pointer[string]
+}
+
+// watchRenewals keeps state up to date until the node closes, and logs a renewal that has failed.
+func (n *Node) watchRenewals(flag string, files renewable, state *renewalState) {
+	var failure repeatedFailure
+	poll := func(ctx context.Context) {
+		err := files.Refresh()
+		if failure.isNew(ctx, err) {
+			n.log.Error("failed to reload a certificate; the old one stays in use", slog.String("flag", flag), slog.Any("error", err))
+		}
+		state.expires.Store(files.Expires().Unix())
+		switch {
+		case err != nil:
+			state.trouble.Store(new("the certificate of " + flag + " cannot be loaded: the old one is in use, and this node would not start again; see its log"))
+		case time.Now().After(files.Expires()):
+			state.trouble.Store(new("the certificate of " + flag + " has expired"))
+		default:
+			state.trouble.Store(nil)
 		}
 	}
-	if f.pair == nil {
-		return nil, err
-	}
-	return f.pair, nil
+	poll(context.Background())
+	n.onClose(every(time.Second, poll))
 }
 
 // makeCertificate returns a certificate that signs itself.

@@ -75,6 +75,10 @@ func (n *Node) registerHealthMetrics(reg *prometheus.Registry) {
 	gauge("fasti_troubles", "Number of warnings in /healthz.", nil, func() float64 { return float64(len(n.troubles())) })
 	gauge("fasti_ready", "1 while the node takes new SQL clients, as /readyz says.", nil, oneIf(n.takesClients))
 	gauge("fasti_quorum", "1 while the node reaches a majority of the nodes that store the metadata.", nil, oneIf(n.hasQuorum))
+	for name, state := range map[string]*renewalState{"server": &n.access.serverFiles, "client_ca": &n.access.authorityFile} {
+		gauge("fasti_certificate_expiry_timestamp_seconds", "When the certificate in use expires, in seconds since 1970; 0 without its file.",
+			prometheus.Labels{"certificate": name}, func() float64 { return float64(state.expires.Load()) })
+	}
 }
 
 // registerMetrics registers the metrics of the node's layers, which must all have started.

@@ -209,7 +209,7 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 	var err error
-	if n.tls, err = clientTLS(c, n.log); err != nil {
+	if n.tls, err = n.clientTLS(); err != nil {
 		return err
 	}
 	if err := n.openAccess(); err != nil {

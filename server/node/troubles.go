@@ -23,6 +23,11 @@ func (n *Node) troubles() []string {
 	if rules := n.access.rules; rules != nil && rules.IsRefused() {
 		lines = append(lines, "the --hba-file is invalid: the old rules apply, and this node would not start again; see its log")
 	}
+	for _, line := range []*string{n.access.serverFiles.trouble.Load(), n.access.authorityFile.trouble.Load()} {
+		if line != nil {
+			lines = append(lines, *line)
+		}
+	}
 	if !n.started() {
 		return append(lines, "this node is starting; in a cluster it waits until a majority of the nodes that store the metadata is running")
 	}

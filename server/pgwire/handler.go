@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/server/auth"
 	"github.com/dejaq/fasti/sql/charset"
 )
 
@@ -91,6 +92,8 @@ type Startup struct {
 	PID uint32
 	// Client and Server are the ends of the connection, zero for a Unix socket.
 	Client, Server netip.AddrPort
+	// Encryption is zero without TLS, and for the sessions of other protocols.
+	Encryption auth.Encryption
 	// Origin is the client as the audit trail names it. Method is how it has authenticated, or "" if it
 	// has done so by another protocol or had no need to.
 	Origin, Method string

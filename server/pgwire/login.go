@@ -41,6 +41,9 @@ func (c *conn) login(startup *Startup) error {
 		return err
 	}
 	c.out.message(&pgproto3.AuthenticationOk{})
+	if c.tls != nil {
+		startup.Encryption = auth.DescribeEncryption(new(c.tls.ConnectionState()), s.opts.Authority)
+	}
 	startup.IsInProcess = c.isInProcess
 	startup.IsBackground = c.isBackground && startup.User == c.authenticated
 	if c.handler, err = s.open(s.ctx, *startup, c.out.status); err != nil {

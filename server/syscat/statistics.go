@@ -6,7 +6,9 @@ import (
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/monitor"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // statisticSources are the relations of figures that change all the time, and of
@@ -22,7 +24,7 @@ func statisticSources() map[string]source {
 		},
 		"pg_stats":       {columns: sampleColumns, rows: (*Reader).sampleRows, live: true},
 		"pg_locks":       {columns: lockColumns, rows: (*Reader).lockRows, live: true},
-		"pg_stat_ssl":    {columns: "pid ssl", rows: (*Reader).sslRows, live: true},
+		"pg_stat_ssl":    {columns: "pid ssl version cipher bits client_dn client_serial issuer_dn", rows: (*Reader).sslRows, live: true},
 		"pg_stat_gssapi": {columns: "pid gss_authenticated encrypted", rows: (*Reader).gssRows, live: true},
 		"pg_config": {
 			rows: func(r *Reader, e *emitter) error { // the paths and flags of a build are not those of Fasti
@@ -128,7 +130,19 @@ func (r *Reader) liveRows(storage schema.TableID) (int64, error) {
 
 func (r *Reader) sslRows(e *emitter) error {
 	for _, b := range r.sessions() {
-		e.add(b.PID, false)
+		switch x := b.Encryption; {
+		case !r.watches(b.User): // PostgreSQL leaves these sessions out too
+		case x.Version == "":
+			e.add(b.PID, false, nil, nil, nil, nil, nil, nil)
+		case x.ClientSerial == "":
+			e.add(b.PID, true, x.Version, x.Cipher, x.Bits, nil, nil, nil)
+		default:
+			serial, err := value.Parse(types.Of(types.Numeric), x.ClientSerial, value.Default())
+			if err != nil {
+				return err
+			}
+			e.add(b.PID, true, x.Version, x.Cipher, x.Bits, x.ClientDN, serial, x.IssuerDN)
+		}
 	}
 	return nil
 }

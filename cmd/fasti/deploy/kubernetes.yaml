@@ -46,8 +46,6 @@ spec:
   replicas: 3
   # No node becomes ready alone, so the pods must not wait for each other.
   podManagementPolicy: Parallel
-  # During a rolling update, a restarted node gets time to take leaders back before the next one stops.
-  minReadySeconds: 30
   selector:
     matchLabels: {app.kubernetes.io/name: fasti}
   template:
@@ -94,6 +92,9 @@ spec:
           readinessProbe:
             httpGet: {path: /caughtupz, port: http}
             periodSeconds: 5
+            # A restarted node gets time to take leaders back before the next one stops. minReadySeconds
+            # would not do, because some releases of Kubernetes ignore it under the policy Parallel.
+            successThreshold: 6
             timeoutSeconds: 5
           # /healthz answers 200 whenever the process runs, also while it waits for other nodes.
           livenessProbe:

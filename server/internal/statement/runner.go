@@ -163,7 +163,7 @@ func NewRunner(e *Engine, h Host, st pgwire.Startup, database, role *schema.Obje
 		return nil, err
 	}
 	r.Backend = &monitor.Backend{
-		Identity:  monitor.Identity{PID: r.pid, User: r.user, Database: r.database, DatabaseID: r.databaseID, Client: st.Client, Start: e.Clock(), IsReplication: st.IsReplication},
+		Identity:  monitor.Identity{PID: r.pid, User: r.user, Database: r.database, DatabaseID: r.databaseID, Client: st.Client, Start: e.Clock(), IsReplication: st.IsReplication, Encryption: st.Encryption},
 		Interrupt: st.Interrupt, Advisory: r.Advisory, Task: e.DB.Admission().NewTask(),
 	}
 	r.Vars.Watch(func(v *settings.Values) {

@@ -184,13 +184,22 @@ groups:
           summary: "Transactions in {{ $labels.job }} often deadlock"
           description: "Let all transactions lock their rows and tables in the same order."
 
-      - alert: FastiQueueLate
-        expr: max by (job, schema, table) (fasti_queue_lateness_seconds) > 300
+      - alert: FastiCertificateExpiring
+        expr: (fasti_certificate_expiry_timestamp_seconds > 0) - time() < 7 * 86400
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "A row of {{ $labels.schema }}.{{ $labels.table }} has been due for {{ $value | humanizeDuration }}"
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within a week"
+          description: "Renew its files. If you have, /healthz and the log say why the node cannot load them."
+
+      - alert: FastiQueueLate
+        expr: max by (job, database, schema, table) (fasti_queue_lateness_seconds) > 300
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A row of {{ $labels.database }}.{{ $labels.schema }}.{{ $labels.table }} has been due for {{ $value | humanizeDuration }}"
           description: "The consumers are too slow or have stopped."
 
       - alert: FastiJobFailing
