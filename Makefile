@@ -265,6 +265,10 @@ cluster-storm: ## for LENGTH, nodes are killed, frozen, cut off, added, removed,
 rollups: ## for LENGTH each, from SEED on: continuous aggregates equal their queries under random writes, kill -9 and failovers
 	$(GO) test ./e2e/rollup -length $(LENGTH) -seed $(SEED) -count 1 -v -timeout 24h
 
+.PHONY: migrate-model
+migrate-model: deps ## fasti migrate is interrupted at each step under random DDL, and the source may wait 2 s at most; keep the machine idle
+	$(GO) test ./e2e/migrate -run TestModel -seed 0 -max-wait 2s -count 5 -timeout 1h
+
 .PHONY: follow-kills
 KILLS ?= 10
 follow-kills: deps ## fasti migrate --follow moves pgbench and River into a cluster, with KILLS kills each of the command and the manager

@@ -19,7 +19,7 @@ import (
 	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
-// A follower is a fasti migrate --follow in the background.
+// A follower is a fasti migrate in the background.
 type follower struct {
 	cmd    *exec.Cmd
 	exited chan struct{}
@@ -41,7 +41,12 @@ func (f *follower) String() string {
 
 func (p pair) launch(t *testing.T, flags ...string) *follower {
 	t.Helper()
-	f := &follower{cmd: p.command(t, append(flags, "--follow")...), exited: make(chan struct{})}
+	return p.spawn(t, append(flags, "--follow")...)
+}
+
+func (p pair) spawn(t *testing.T, flags ...string) *follower {
+	t.Helper()
+	f := &follower{cmd: p.command(t, flags...), exited: make(chan struct{})}
 	f.cmd.Stdout, f.cmd.Stderr = f, f
 	require.NoError(t, f.cmd.Start())
 	go func() {
@@ -50,7 +55,7 @@ func (p pair) launch(t *testing.T, flags ...string) *follower {
 	}()
 	t.Cleanup(func() {
 		if f.kill(); t.Failed() {
-			t.Logf("the output of --follow:\n%s", f)
+			t.Logf("the output of %v:\n%s", flags, f)
 		}
 	})
 	return f
@@ -97,6 +102,15 @@ func (f *follower) stop(t *testing.T) string {
 	t.Helper()
 	require.NoError(t, f.cmd.Process.Signal(syscall.SIGINT))
 	return f.awaitExit(t, 0)
+}
+
+func (f *follower) hasExited() bool {
+	select {
+	case <-f.exited:
+		return true
+	default:
+		return false
+	}
 }
 
 func (f *follower) kill() {
@@ -175,6 +189,10 @@ func TestFollow(t *testing.T) {
 			{"damaged", testDamage, false},
 			{"large", testLargeTransactions, false},
 			{"obstacles", testObstacles, false},
+			{"cutover", testFailedCutover, false},
+			{"fenced", testStoppedWriters, true},
+			{"copying", testDDLDuringCopy, false},
+			{"stray", testStrayByte, false},
 			{"encoded", testEncodingAndWayBack, false},
 		} {
 			if c.isVersioned || pgDump == fastitest.PostgresProgram("pg_dump") {
@@ -256,7 +274,9 @@ func testDDL(t *testing.T, p pair) {
 	p.source.run(t, "UPDATE unkeyed SET id = 2")
 
 	p.source.run(t, "ALTER TABLE renamed RENAME id TO key; INSERT INTO renamed VALUES (1)")
-	require.Regexp(t, "(?s)keeps WAL for the replication slot fasti_migrate_.*the source has changed or dropped .*renamed", f.awaitExit(t, 1))
+	f.awaitOutput(t, "equal: public.renamed: 1 rows")
+	p.requireSame(t, "SELECT key FROM renamed")
+	f.stop(t)
 	p.source.run(t, "ALTER TABLE renamed RENAME key TO id")
 
 	f = p.follow(t)

@@ -137,6 +137,7 @@ func TestFromPostgres(t *testing.T) {
 		{"stale", testMaterialized},
 		{"details", testDetails},
 		{"queued", testQueuedDDL},
+		{"yielding", testPlainGivesWay},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.test(t, newPair(t, postgres, fasti, c.name)) })
 	}
@@ -219,15 +220,13 @@ func testResume(t *testing.T, p pair) {
 	p.killAtGate(t)
 	require.Equal(t, "t", p.target.run(t, "SELECT count(*) BETWEEN 2000 AND 2999 FROM log"))
 
-	p.source.run(t, "ALTER TABLE accounts RENAME balance TO debt")
-	require.Contains(t, p.migrate(t, 1), "the source has changed or dropped table public.accounts")
-	p.source.run(t, `ALTER TABLE accounts RENAME debt TO balance; DELETE FROM log WHERE n = 3000; UPDATE accounts SET balance = 5 WHERE id = 1;
+	p.source.run(t, `ALTER TABLE accounts RENAME balance TO debt; DELETE FROM log WHERE n = 3000; UPDATE accounts SET debt = 5 WHERE id = 1;
 		CREATE MATERIALIZED VIEW late AS SELECT gate()`)
 	p.killAtGate(t)
 
 	p.source.run(t, "DELETE FROM accounts WHERE id = 2; INSERT INTO accounts VALUES (3, 3); INSERT INTO log VALUES (5001, 3, repeat('y', 600))")
 	require.Contains(t, p.migrate(t, 0), "resuming with 4999 rows already copied")
-	p.requireSame(t, "TABLE accounts ORDER BY 1", "SELECT count(*), md5(string_agg(log::text, '' ORDER BY n)) FROM log", "TABLE late",
+	p.requireSame(t, "SELECT id, debt FROM accounts ORDER BY 1", "SELECT count(*), md5(string_agg(log::text, '' ORDER BY n)) FROM log", "TABLE late",
 		"SELECT conname FROM pg_constraint WHERE contype = 'f'")
 }
 
@@ -253,19 +252,15 @@ func testMaterialized(t *testing.T, p pair) {
 	require.Equal(t, "2|2024-01-02", p.target.run(t, "SELECT * FROM yesterday, local_today"))
 }
 
-// testQueuedDDL lets DDL wait for the command's first connection, so that its second one queues
-// behind the DDL. The command must give way and start again.
+// testQueuedDDL lets DDL wait for a table that the command has locked, while the command waits for
+// another that the same transaction holds. The command must give way and start again.
 func testQueuedDDL(t *testing.T, p pair) {
 	p.source.run(t, "CREATE TABLE first AS SELECT 1 AS n; CREATE TABLE second AS SELECT 2 AS n")
 	p.source.run(t, "BEGIN; LOCK second")
 	wait := p.start(t)
 	const waiting = "SELECT count(*)::text FROM pg_locks WHERE NOT granted AND relation = "
 	fastitest.AwaitValue(t, p.source.dsn, waiting+"'second'::regclass", "1")
-	altering := open(t, p.source.dsn).conn.Exec(t.Context(), "ALTER TABLE first ADD added int DEFAULT 3")
-	// The command may have given way already, and then the DDL is done.
-	fastitest.AwaitValue(t, p.source.dsn, "SELECT (("+waiting+"'first'::regclass) = '1' OR EXISTS (SELECT FROM pg_attribute WHERE attname = 'added'))::text", "true")
-	p.source.run(t, "COMMIT")
-	require.NoError(t, altering.Close())
+	p.source.run(t, "SET deadlock_timeout = '20s'; ALTER TABLE first ALTER n TYPE bigint USING n + 2; COMMIT")
 	wait()
 	p.requireSame(t, "TABLE first", "TABLE second")
 }

@@ -11,15 +11,15 @@ import (
 // addAccess adds what pg_dump leaves out or ties to the database's name: roles, memberships, and the
 // database's owner, privileges and settings.
 func (p *planner) addAccess(ctx context.Context, target connection) error {
-	rows, err := target.query(ctx, "SELECT rolname, current_database(), rolsuper FROM pg_roles")
+	rows, err := target.query(ctx, "SELECT rolname, current_database(), "+rolePowers+" FROM pg_roles")
 	if err != nil {
 		return err
 	}
-	isSuperuser := map[string]bool{}
+	powers := map[string][]string{}
 	for _, row := range rows {
-		isSuperuser[row[0]] = row[2] == "t"
+		powers[row[0]] = strings.Fields(row[2])
 	}
-	p.addRoles(ctx, isSuperuser)
+	p.addRoles(ctx, powers)
 	p.addMemberships(ctx)
 	p.findSearchPath(ctx)
 	database := identifier(rows[0][1])
@@ -28,43 +28,12 @@ func (p *planner) addAccess(ctx context.Context, target connection) error {
 	return nil
 }
 
-// addRoles adds the roles that the target lacks. isSuperuser has an entry for each role of the target.
-func (p *planner) addRoles(ctx context.Context, isSuperuser map[string]bool) {
-	catalog := "pg_roles" // it hides the passwords
-	if len(p.query(ctx, "SELECT 1 WHERE has_table_privilege('pg_authid', 'SELECT')")) > 0 {
-		catalog = "pg_authid"
-	}
-	for _, row := range p.query(ctx, `SELECT rolname, rolcanlogin, rolpassword, concat_ws(' ', CASE WHEN rolsuper THEN 'SUPERUSER' END,
-			CASE WHEN NOT rolinherit THEN 'NOINHERIT' END, CASE WHEN rolcreaterole THEN 'CREATEROLE' END, CASE WHEN rolcreatedb THEN 'CREATEDB' END,
-			CASE WHEN rolbypassrls THEN 'BYPASSRLS' END, 'CONNECTION LIMIT ' || rolconnlimit, 'VALID UNTIL ' || quote_literal(rolvaliduntil))
-		FROM `+catalog+` WHERE rolname !~ '^pg_' ORDER BY 1`) {
-		name, canLogIn, verifier, options := row[0], row[1] == "t", row[2], row[3]
-		switch isSuper, exists := isSuperuser[name]; {
-		case exists && p.journal.has(&step{label: "role " + name}): // an earlier run has created it
-			continue
-		case isSuper && !strings.HasPrefix(options, "SUPERUSER"):
-			p.notes = append(p.notes, fmt.Sprintf("role %s is a superuser only on the target, so its members, views, jobs and SECURITY DEFINER functions gain privileges", name))
-			fallthrough
-		case exists:
-			p.notes = append(p.notes, fmt.Sprintf("role %s exists on the target, and keeps its attributes and password", name))
-			continue
-		case strings.HasPrefix(verifier, "SCRAM-SHA-256$"):
-			options += " PASSWORD " + literal(verifier)
-			if canLogIn {
-				options += " LOGIN"
-			}
-		case canLogIn: // Fasti would let every local client in as this role
-			p.notes = append(p.notes, fmt.Sprintf("role %s has no readable SCRAM password, so it cannot log in until you run ALTER ROLE with LOGIN PASSWORD", name))
-		}
-		p.add(&step{label: "role " + name, sql: "CREATE ROLE " + identifier(name) + " " + options})
-	}
-}
-
 // addMemberships names the options of PostgreSQL 16 where they matter, so that the target refuses
 // such a membership instead of widening it. Several grants of one role to one member count together.
 func (p *planner) addMemberships(ctx context.Context) {
 	for _, row := range p.query(ctx, `SELECT role, format('%I TO %I', role, member), can_set OR inherits, concat_ws(', ',
-			CASE WHEN is_admin THEN 'ADMIN OPTION' END, CASE WHEN NOT can_set THEN 'SET FALSE' END, 'INHERIT ' || nullif(inherits, rolinherit))
+			CASE WHEN is_admin THEN 'ADMIN OPTION' END, CASE WHEN NOT can_set THEN 'SET FALSE' END, 'INHERIT ' || nullif(inherits, rolinherit)),
+			format('REVOKE %I FROM %I', role, member)
 		FROM (SELECT r.rolname AS role, u.rolname AS member, u.rolinherit, bool_or(admin_option) AS is_admin,
 				bool_or(coalesce((to_jsonb(m)->>'set_option')::bool, true)) AS can_set,
 				bool_or(coalesce((to_jsonb(m)->>'inherit_option')::bool, u.rolinherit)) AS inherits
@@ -79,9 +48,9 @@ func (p *planner) addMemberships(ctx context.Context) {
 			p.notes = append(p.notes, fmt.Sprintf("the grant of %s is left out, because it gives no privileges; "+
 				"in Fasti, a role with CREATEROLE administers all roles but superusers", row[1]))
 		case strings.HasPrefix(role, "pg_"): // Fasti cannot grant all of the predefined roles
-			p.add(&step{label: "privileges from the grant of " + grant, sql: "GRANT " + grant, isOptional: true})
+			p.add(&step{label: "privileges from the " + membershipPrefix + grant, sql: "GRANT " + grant, undo: row[4], isOptional: true})
 		default:
-			p.add(&step{label: "grant of " + grant, sql: "GRANT " + grant})
+			p.add(&step{label: membershipPrefix + grant, sql: "GRANT " + grant, undo: row[4]})
 		}
 	}
 }
@@ -118,12 +87,17 @@ func pathLiterals(path string) (literals []string) {
 
 func (p *planner) addDatabase(ctx context.Context, database string) {
 	for _, row := range p.query(ctx, `SELECT format('ALTER DATABASE %s OWNER TO %s;', target, datdba::regrole),
-			(SELECT format('REVOKE ALL ON DATABASE %s FROM PUBLIC;', target) || concat(string_agg(format('GRANT %s ON DATABASE %s TO %s %s', privilege_type, target,
-				CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END, CASE WHEN is_grantable THEN 'WITH GRANT OPTION' END), ';'))
+			(SELECT format('REVOKE CONNECT, TEMPORARY ON DATABASE %s FROM PUBLIC;', target)
+				|| CASE WHEN cardinality(datacl) > 0 THEN format('REVOKE ALL ON DATABASE %s FROM %s;', target, datdba::regrole) ELSE '' END
+				|| concat(string_agg(format('GRANT %s ON DATABASE %s TO %s%s;', privilege_type, target,
+				CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END, CASE WHEN is_grantable THEN ' WITH GRANT OPTION' END), ''))
 				FROM aclexplode(CASE WHEN cardinality(datacl) > 0 THEN datacl END) HAVING datacl IS NOT NULL),
 			CASE WHEN datcollate !~ '^(C|POSIX)($|\.)' THEN datcollate END
 		FROM pg_database, (VALUES (`+literal(database)+`)) v (target) WHERE datname = current_database()`) {
-		p.add(&step{label: "owner and privileges of the database", sql: row[0] + row[1]})
+		s := p.add(&step{label: "owner and privileges of the database", sql: row[0], isDefinition: true})
+		if s.undo, s.grants = invertGrants(row[1]); row[1] != "" { // CREATE is no default, so the undo must not grant it
+			s.sql += "REVOKE CREATE ON DATABASE " + database + " FROM PUBLIC;" + row[1]
+		}
 		if row[2] != "" {
 			p.notes = append(p.notes, fmt.Sprintf("the source sorts text by the collation %s, but Fasti sorts it by bytes", row[2]))
 		}
@@ -148,9 +122,22 @@ func (p *planner) addSettings(ctx context.Context, database string) {
 		if row[0] != "" {
 			holder, object = "role "+row[0], "ROLE "+row[0]+" IN "+object
 		}
-		p.add(&step{
+		s := &step{
 			label: "setting " + name + " of " + holder, phase: afterVerification,
-			sql: fmt.Sprintf("ALTER %s SET %s TO %s", object, identifier(name), strings.Join(values, ", ")),
-		})
+			sql:  fmt.Sprintf("ALTER %s SET %s TO %s", object, identifier(name), strings.Join(values, ", ")),
+			undo: fmt.Sprintf("ALTER %s RESET %s", object, identifier(name)),
+		}
+		// For a whole database, this setting is how writers are stopped. For a role, it may be meant to last.
+		if name == "default_transaction_read_only" && isOn.MatchString(value) {
+			if row[0] == "" {
+				p.notes = append(p.notes, "the "+s.label+" is left out, so that the target takes writes")
+				continue
+			}
+			p.notes = append(p.notes, "the "+s.label+" moves too; if it was only to stop the writers, run on the target afterwards: "+s.undo)
+		}
+		p.add(s)
 	}
 }
+
+// isOn matches the spellings of true in a setting.
+var isOn = regexp.MustCompile(`(?i)^(on|[ty1])`)

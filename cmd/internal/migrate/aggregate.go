@@ -75,7 +75,7 @@ func (p *planner) addAggregates(ctx context.Context) {
 			id: row[16], rawID: row[12], integerNow: row[17],
 		}
 		a.invalidations = p.invalidationsQuery(ctx, a)
-		s.label, s.sql = "continuous aggregate "+a.name, row[13]
+		s.label, s.sql, s.undo, s.amendment = "continuous aggregate "+a.name, row[13], "DROP MATERIALIZED VIEW "+a.name, ""
 		for object := range strings.FieldsSeq(row[14]) {
 			if needed := p.objects[object]; needed != nil {
 				s.needs = append(s.needs, p.timeSeries(needed))
@@ -122,7 +122,7 @@ func (m *migration) copyHistory(ctx context.Context, a *aggregate) error {
 	if m.journal.has(begun) { // discard the buckets of the earlier snapshot
 		err = w.target.exec(ctx, "CALL pg_catalog.refresh_continuous_aggregate("+literal(a.name)+", NULL, NULL, force => true)")
 	} else {
-		err = m.journal.run(ctx, begun)
+		err = m.journal.mark(ctx, begun)
 	}
 	if err != nil {
 		return err

@@ -94,7 +94,8 @@ func (a *applier) write(ctx context.Context, tables []*netTable) error {
 // blame makes a table stale for an error that every later attempt would meet too.
 func blame(t *netTable, err error) error {
 	if errors.Is(err, errInconsistent) || errors.Is(err, errTooLarge) || hasState(err, "23") || refusalOf(err) != "" {
-		return &staleError{table: t.followedTable, cause: err, isExpected: errors.Is(err, errTooLarge)}
+		// The source may since have corrected a value that the target rejects, or dropped the constraint.
+		return &staleError{table: t.followedTable, cause: err, isExpected: errors.Is(err, errTooLarge) || hasState(err, "22", "23")}
 	}
 	return fmt.Errorf("failed to apply the changes of %s: %w", t.Name, err)
 }

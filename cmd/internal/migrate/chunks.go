@@ -183,6 +183,23 @@ func (r *round) unfollowChangedRanges(ctx context.Context, hypertables []*table,
 	return r.state.unfollow(ctx, changed...)
 }
 
+// emptyStaleRanges removes the rows of the stale ranges from the hypertables that the target has.
+func (r *round) emptyStaleRanges(ctx context.Context, hypertables []*table) error {
+	for _, t := range hypertables {
+		stale := slices.DeleteFunc(slices.Clone(t.pieces), func(p *piece) bool { return !p.isStale })
+		if len(stale) == 0 || !r.journal.has(t.step) {
+			continue
+		}
+		if err := r.discard(ctx, t, stale); err != nil {
+			return fmt.Errorf("failed to remove the outdated rows of %s: %w", t.name, err)
+		}
+		for _, p := range stale {
+			p.isStale = true // discard has reset the piece, which must still be copied
+		}
+	}
+	return nil
+}
+
 // copyStaleRanges copies the stale ranges at the snapshot, and follows each as soon as it is complete.
 //
 // It narrows the hypertables to the ranges that must be compared, and returns those that have any.
@@ -191,12 +208,10 @@ func (r *round) copyStaleRanges(ctx context.Context, hypertables []*table, compa
 	var pieces []*piece
 	chunksOf := map[*piece][]*chunk{}
 	for _, t := range hypertables {
-		var stale []*piece
 		var selected []*timeRange
 		for _, timeRange := range t.ranges {
 			switch {
 			case timeRange.isStale:
-				stale = append(stale, timeRange.piece)
 				if len(timeRange.chunks) > 0 {
 					pieces, chunksOf[timeRange.piece] = append(pieces, timeRange.piece), timeRange.chunks
 				}
@@ -206,11 +221,6 @@ func (r *round) copyStaleRanges(ctx context.Context, hypertables []*table, compa
 				continue
 			}
 			selected = append(selected, timeRange)
-		}
-		if len(stale) > 0 {
-			if err := r.discard(ctx, t, stale); err != nil {
-				return nil, nil, fmt.Errorf("failed to remove the outdated rows of %s: %w", t.name, err)
-			}
 		}
 		if t.narrowTo(selected); comparesAll || len(t.chunks) > 0 {
 			compared = append(compared, t)

@@ -20,9 +20,11 @@ SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; SELECT p
 
 // sourceSettings also make a scan return its rows in the same order each time. With one of
 // TimescaleDB's settings off, a scan would silently leave out compressed or tiered rows.
+// The check of the connection releases our locks soon after the command is killed.
 const sourceSettings = commonSettings + `SET default_transaction_read_only = on; SET lock_timeout = '1min';
 SET synchronize_seqscans = off; SET max_parallel_workers_per_gather = 0; SET jit = off;
 SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN ('transaction_timeout', 'idle_session_timeout');
+SELECT set_config(name, '200', false) FROM pg_settings WHERE name = 'client_connection_check_interval' AND version() ~ 'linux';
 SELECT set_config(name, 'on', false) FROM pg_settings
 WHERE name ~ '^timescaledb\.enable_(optimizations|transparent_decompression|columnarscan|tiered_reads)$' AND setting = 'off'`
 
@@ -32,13 +34,16 @@ WHERE name ~ '^timescaledb\.enable_(optimizations|transparent_decompression|colu
 const targetSettings = commonSettings + `SET check_function_bodies = off; SET idle_session_timeout = 0; SET lock_timeout = 0;
 SET default_transaction_read_only = off; SET default_transaction_isolation = 'read committed'; SET search_path = public`
 
+// applicationName gets a random suffix on the source, by which a command knows its own sessions.
 const applicationName = "fasti migrate"
 
 type connection struct{ *pgconn.PgConn }
 
 func connect(ctx context.Context, config *pgconn.Config, settings string) (connection, error) {
 	config = config.Copy()
-	config.RuntimeParams["application_name"] = applicationName
+	if !strings.HasPrefix(config.RuntimeParams["application_name"], applicationName) {
+		config.RuntimeParams["application_name"] = applicationName
+	}
 	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, 30*time.Second)
 	conn, err := pgconn.ConnectConfig(ctx, config)
 	if err != nil {
@@ -56,6 +61,19 @@ func (c connection) close(ctx context.Context) {
 
 // exec runs statements. Outside a transaction block, they commit together.
 func (c connection) exec(ctx context.Context, sql string) error { return c.Exec(ctx, sql).Close() }
+
+// attempt runs statements in an open transaction, which stays usable if the server refuses them.
+func (c connection) attempt(ctx context.Context, sql string) error {
+	// The savepoint is sent alone, because a syntax error would reject it together with the statements.
+	if err := c.exec(ctx, "SAVEPOINT step"); err != nil {
+		return err
+	}
+	err := c.exec(ctx, sql+"\n;RELEASE step")
+	if refusalOf(err) != "" {
+		return cmp.Or(c.exec(ctx, "ROLLBACK TO step; RELEASE step"), err)
+	}
+	return err
+}
 
 // query returns rows as text, with "" for NULL.
 func (c connection) query(ctx context.Context, sql string) ([][]string, error) {

@@ -22,7 +22,7 @@ func (m *migration) eachPiece(ctx context.Context, activity string, pieces []*pi
 	var done, rows int64
 	reported := time.Now()
 	return inParallel(ctx, m.workers, pieces, func(ctx context.Context, w *worker, p *piece) error {
-		if err := do(ctx, w, p); err != nil {
+		if err := m.unlessPostponed(p.table, func() error { return do(ctx, w, p) }); err != nil {
 			return fmt.Errorf("failed while %s %s: %w", activity, p.table.name, err)
 		}
 		mu.Lock()

@@ -26,7 +26,8 @@ func (p *planner) separateDefaults(ctx context.Context) {
 		}
 		s := p.add(&step{
 			label: "default of " + name + "." + column, phase: afterRows, isDefinition: true, needs: []*step{table},
-			sql: "ALTER TABLE ONLY " + name + " ALTER COLUMN " + column + " SET DEFAULT " + expression,
+			sql:  "ALTER TABLE ONLY " + name + " ALTER COLUMN " + column + " SET DEFAULT " + expression,
+			undo: "ALTER TABLE ONLY " + name + " ALTER COLUMN " + column + " DROP DEFAULT",
 		})
 		table.sql = rest
 		for object := range strings.FieldsSeq(row[5]) {

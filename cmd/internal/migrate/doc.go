@@ -14,6 +14,10 @@
 // the source makes in another way. Anything that would lose or change data is a refused step, so it
 // needs the user's consent; a note never reports such a thing.
 //
+// The journal also says how to take each step back, for the objects that the source changes or drops
+// (undo.go). stage.go lists the states of a migration and their transitions. Whenever a statement of the
+// source waits for us, we give way and resume (giveway.go).
+//
 // # Following
 //
 // A migration that follows its source works in rounds. Each round opens new connections and takes a

@@ -2,8 +2,10 @@ package migrate
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -11,7 +13,7 @@ import (
 
 // The key of batches makes it impossible to commit the same rows of a piece twice.
 const createJournal = `CREATE SCHEMA fasti_migration;
-CREATE TABLE fasti_migration.steps (key text PRIMARY KEY, label text, refusal text);
+CREATE TABLE fasti_migration.steps (key text PRIMARY KEY, label text, refusal text, details text);
 CREATE TABLE fasti_migration.batches (relation text, piece_from int8, piece_to int8, first_row int8, row_count int8, checksum int8,
 	PRIMARY KEY (relation, piece_from, piece_to, first_row));`
 
@@ -29,7 +31,18 @@ type journal struct {
 	// isResumed means that an earlier run has created the journal.
 	isResumed bool
 	// steps holds the steps that are done or refused, by key.
-	steps map[string]step
+	steps map[string]record
+	// lacksDetails means that an earlier release has created the journal, without that column.
+	lacksDetails bool
+}
+
+// A record is a row of the journal's table steps. Its exported fields are stored as JSON in the column details.
+type record struct {
+	key, label, refusal string
+	// Reversal is nil for a refusal, for a mark of progress, and in the records of earlier releases.
+	Reversal *reversal `json:",omitempty"`
+	// Amendment is the digest of the step's amendment.
+	Amendment string `json:",omitempty"`
 }
 
 // openJournal checks that the target can take a migration, and reads what earlier runs have done.
@@ -51,14 +64,20 @@ func openJournal(ctx context.Context, target connection) (*journal, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	j := &journal{target: target, steps: map[string]step{}}
-	rows, err = target.query(ctx, "SELECT key, label, refusal FROM fasti_migration.steps")
+	j := &journal{target: target, steps: map[string]record{}}
+	rows, err = target.query(ctx, "SELECT * FROM fasti_migration.steps")
 	if hasState(err, sqlerr.UndefinedTable, sqlerr.InvalidSchemaName) {
 		return j, checkEmpty(ctx, target)
 	}
 	j.isResumed = true
 	for _, row := range rows {
-		j.steps[row[0]] = step{label: row[1], refusal: row[2]}
+		r := record{key: row[0], label: row[1], refusal: row[2]}
+		if j.lacksDetails = len(row) < 4; !j.lacksDetails && row[3] != "" {
+			if err := json.Unmarshal([]byte(row[3]), &r); err != nil {
+				return nil, fmt.Errorf("fasti_migration.steps has invalid details for %s: %w", r.label, err)
+			}
+		}
+		j.steps[r.key] = r
 	}
 	return j, err
 }
@@ -72,8 +91,23 @@ func checkEmpty(ctx context.Context, target connection) error {
 	return err
 }
 
+// upgrade makes the journal of an earlier release fit for writing.
+func (j *journal) upgrade(ctx context.Context) error {
+	if !j.lacksDetails {
+		return nil
+	}
+	return j.target.exec(ctx, "ALTER TABLE fasti_migration.steps ADD details text")
+}
+
+// recordOf returns the statement that stores a refusal or a mark of progress.
 func recordOf(s *step) string {
-	return fmt.Sprintf("INSERT INTO fasti_migration.steps VALUES (%s, %s, %s) ON CONFLICT DO NOTHING;", literal(s.key()), literal(s.label), literal(s.refusal))
+	return record{key: s.key(), label: s.label, refusal: s.refusal}.upsert()
+}
+
+func (r record) upsert() string {
+	details, _ := json.Marshal(r) // it has only strings and booleans
+	return fmt.Sprintf("INSERT INTO fasti_migration.steps VALUES (%s, %s, %s, %s) ON CONFLICT (key) DO UPDATE SET details = excluded.details;",
+		literal(r.key), literal(r.label), literal(r.refusal), literal(string(details)))
 }
 
 // create stores the source's identity and the result of the trial, together with further statements.
@@ -84,27 +118,38 @@ func (j *journal) create(ctx context.Context, p *plan, further string) error {
 			statements = append(statements, recordOf(s))
 		}
 	}
+	for _, s := range p.marks {
+		statements = append(statements, recordOf(s))
+	}
 	return j.target.exec(ctx, strings.Join(statements, ""))
 }
 
-// resume checks that the target's objects still match the source, and recalls the trial's result.
+// resume recalls the trial's result, and checks that the target can be brought to the plan.
 func (j *journal) resume(p *plan) error {
-	if !j.has(p.identity) {
-		return errOtherSource
-	}
-	planned := map[string]bool{}
 	for _, s := range p.steps {
-		planned[s.key()] = true
+		if r, ok := j.steps[s.formerKey()]; ok {
+			delete(j.steps, s.formerKey())
+			j.steps[s.key()] = r
+		}
 		if j.has(s) {
 			s.refusal = j.steps[s.key()].refusal
 		}
 	}
-	for key, s := range j.steps {
-		if strings.HasPrefix(key, definitionPrefix) && s.refusal == "" && !planned[key] {
-			return fmt.Errorf("the source has changed or dropped %s since the migration began; start again with a new target database", s.label)
+	_, err := j.outdated(p)
+	return err
+}
+
+// refresh stores the current reversals of the steps that are done, because an object can gain dependencies.
+func (j *journal) refresh(ctx context.Context, p *plan) error {
+	for _, s := range p.steps {
+		if r, ok := j.steps[s.key()]; ok && r.refusal == "" && !reflect.DeepEqual(r.Reversal, s.reversal()) {
+			r.key, r.Reversal = s.key(), s.reversal()
+			if err := j.commit(ctx, j.forget(r.key), r); err != nil {
+				return err
+			}
 		}
 	}
-	return nil
+	return j.mark(ctx, p.marks...)
 }
 
 func (j *journal) has(s *step) bool {
@@ -113,14 +158,46 @@ func (j *journal) has(s *step) bool {
 }
 
 // run commits a step together with its record.
-func (j *journal) run(ctx context.Context, s *step) error {
-	return retryConflicts(func() error { return j.target.exec(ctx, s.sql+"\n;"+recordOf(s)) })
+func (j *journal) run(ctx context.Context, s *step) error { return j.commit(ctx, s.sql, s.done()) }
+
+// amend brings the object of an earlier run up to date.
+func (j *journal) amend(ctx context.Context, s *step) error {
+	if s.amendment == "" || j.steps[s.key()].Amendment == digest(s.amendment) {
+		return nil
+	}
+	return j.commit(ctx, s.amendment, s.done())
 }
 
-// undo reverts a step of an earlier run, so that it runs again in its phase.
-func (j *journal) undo(ctx context.Context, s *step) error {
-	delete(j.steps, s.key())
-	return j.target.exec(ctx, s.undo+";DELETE FROM fasti_migration.steps WHERE key = "+literal(s.key()))
+func (s *step) done() record {
+	return record{key: s.key(), label: s.label, Reversal: s.reversal(), Amendment: digest(s.amendment)}
+}
+
+// mark stores records that stand for no object.
+func (j *journal) mark(ctx context.Context, marks ...*step) error {
+	for _, s := range marks {
+		if !j.has(s) {
+			if err := j.commit(ctx, "", record{key: s.key(), label: s.label}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (j *journal) commit(ctx context.Context, sql string, r record) error {
+	err := retryConflicts(func() error { return j.target.exec(ctx, sql+"\n;"+r.upsert()) })
+	if err == nil {
+		j.steps[r.key] = r
+	}
+	return err
+}
+
+// forget removes a record from memory, and returns the statement that deletes it. The caller must
+// commit that statement, or stop using the journal.
+func (j *journal) forget(key string) string {
+	stored := j.steps[key].key
+	delete(j.steps, key)
+	return "DELETE FROM fasti_migration.steps WHERE key = " + literal(stored) + ";"
 }
 
 func (j *journal) drop(ctx context.Context) error {

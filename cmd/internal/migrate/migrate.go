@@ -1,13 +1,15 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"sync/atomic"
 
-	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dejaq/fasti/cmd/internal/connstring"
@@ -36,6 +38,8 @@ type Options struct {
 	Report, Progress io.Writer
 }
 
+func (o Options) usesStream() bool { return o.Follow || o.Finish || o.Verify }
+
 type migration struct {
 	Options
 	source *pgconn.Config
@@ -44,18 +48,25 @@ type migration struct {
 	// guard holds the locks on TimescaleDB's chunks. It is not connected for a plain PostgreSQL.
 	guard   connection
 	journal *journal
+	entries []entry
 	plan    *plan
 	// refreshSettings precede the query of a materialized view.
 	refreshSettings string
 	refused         int
 	rows            int64
 	differs         bool
-	// If usesSlot is set, the snapshot comes from a replication slot. It then has exactly the
-	// transactions that commit before snapshotLSN.
-	usesSlot    bool
-	snapshotLSN pglogrepl.LSN
 	// noted holds the notes and refusals that have been printed.
 	noted map[string]bool
+
+	// Only a migration that follows its source has the remaining fields.
+	// control changes the publication and the slot. It is in no long transaction.
+	control connection
+	// state is nil until the journal exists.
+	state *followState
+	// If usesSlot is set, a stream that ends at snapshotEnd has exactly the transactions of the snapshot.
+	usesSlot, usesTemporarySlot bool
+	snapshotEnd                 streamEnd
+	hasPostponed                atomic.Bool
 }
 
 // Run starts a migration, or resumes the one that the target database holds.
@@ -67,19 +78,28 @@ func Run(ctx context.Context, o Options) error {
 	if err != nil { // its text may quote a password
 		return errors.New("the source's connection string is invalid, or names a file that cannot be read")
 	}
+	source.RuntimeParams["application_name"] = applicationName + " " + rand.Text()[:8]
 	switch {
 	case o.Abort:
 		return abort(ctx, source, o.Report)
-	case o.Follow || o.Finish || o.Verify:
+	case o.usesStream():
 		return follow(ctx, o, source)
 	}
-	m := &migration{Options: o, source: source, noted: map[string]bool{}}
-	defer m.close(ctx)
-	if err := m.open(ctx); err != nil {
+	noted := map[string]bool{}
+	return o.retry(ctx, isSnapshotConflict, func() error {
+		m := &migration{Options: o, source: source, noted: noted}
+		defer m.close(ctx)
+		if err := m.open(ctx); err != nil {
+			return err
+		}
+		return m.givingWay(ctx, m.moveSnapshot)
+	})
+}
+
+// moveSnapshot does a whole migration that does not follow its source.
+func (m *migration) moveSnapshot(ctx context.Context) error {
+	if err := m.enter(ctx); err != nil {
 		return err
-	}
-	if m.journal.has(following()) {
-		return errors.New("the target database follows a source; go on with --follow or --finish")
 	}
 	if err := m.readSource(ctx); err != nil {
 		return err
@@ -91,29 +111,54 @@ func Run(ctx context.Context, o Options) error {
 		m.printf("%d objects can move, and %d cannot", len(m.plan.steps)-m.refused, m.refused)
 		return nil
 	}
-	// Once retention may have run, the rows can no longer be compared.
-	if m.journal.has(verification()) {
-		m.printf("note: an earlier run has copied and verified the rows, so later changes of the source are not copied")
-	} else {
-		if err := m.copyAndVerify(ctx); err != nil {
-			return err
-		}
-		if err := m.journal.run(ctx, verification()); err != nil {
-			return err
-		}
+	if err := m.copyAndVerify(ctx); err != nil {
+		return err
 	}
-	if err := m.apply(ctx, afterVerification); err != nil {
+	if err := m.createLastObjects(ctx); err != nil {
 		return err
 	}
 	if err := m.journal.drop(ctx); err != nil {
 		return err
 	}
+	m.reportWithdrawals()
 	m.printf("the migration is complete; objects left out: %d", m.refused)
 	return nil
 }
 
-// verification returns the journal's record that all rows have been copied and verified.
-func verification() *step { return &step{label: "verification"} }
+// enter checks that the journal fits the command and the source, and takes an unfinished completion back.
+func (m *migration) enter(ctx context.Context) error {
+	if err := m.journal.stage().admit(m.Options); err != nil || !m.journal.isResumed {
+		return err
+	}
+	identity, err := m.workers[0].source.value(ctx, identityQuery)
+	if err != nil {
+		return err
+	}
+	if !m.journal.has(&step{label: identity}) {
+		return errOtherSource
+	}
+	if m.usesStream() {
+		m.state, err = readFollowState(ctx, m.journal)
+	}
+	if err != nil || m.Check {
+		return err
+	}
+	if err := m.journal.upgrade(ctx); err != nil {
+		return err
+	}
+	return m.reopen(ctx)
+}
+
+// createLastObjects releases the snapshot, and runs the last phase.
+func (m *migration) createLastObjects(ctx context.Context) error {
+	if err := m.releaseLocks(ctx); err != nil {
+		return err
+	}
+	if err := m.journal.mark(ctx, completion()); err != nil {
+		return err
+	}
+	return m.apply(ctx, afterVerification)
+}
 
 // open connects to both servers, and reads the journal.
 func (m *migration) open(ctx context.Context) (err error) {
@@ -145,6 +190,7 @@ func (m *migration) open(ctx context.Context) (err error) {
 
 func (m *migration) close(ctx context.Context) {
 	m.guard.close(ctx)
+	m.control.close(ctx)
 	for _, w := range m.workers {
 		w.source.close(ctx)
 		w.target.close(ctx)
@@ -152,12 +198,21 @@ func (m *migration) close(ctx context.Context) {
 }
 
 // readSource takes the snapshot, and reads the plan.
-func (m *migration) readSource(ctx context.Context) error {
-	entries, err := m.takeSnapshot(ctx)
-	if err != nil {
+func (m *migration) readSource(ctx context.Context) (err error) {
+	if m.entries, err = m.takeSnapshot(ctx); err != nil {
 		return err
 	}
-	if m.plan, err = readPlan(ctx, m.workers[0], m.journal, entries, m.PieceBytes); err != nil {
+	return m.makePlan(ctx)
+}
+
+func (m *migration) makePlan(ctx context.Context) error {
+	first := m.workers[0]
+	err := first.inSavepoint(ctx, func() (err error) {
+		m.plan, err = readPlan(ctx, first, m.journal, m.entries, m.PieceBytes)
+		return err
+	})
+	// The source prints the present names, so a plan that was read during DDL may mix two schemas.
+	if err := cmp.Or(first.failIfAnyTable(ctx, isRenamed), err); err != nil {
 		return err
 	}
 	for _, w := range m.workers {
@@ -168,10 +223,15 @@ func (m *migration) readSource(ctx context.Context) error {
 	return nil
 }
 
-// check lists the objects that will not move. It changes nothing.
+// check lists the objects that will not move. Unless those stop it, a resumed run also removes the outdated ones.
 func (m *migration) check(ctx context.Context) error {
 	err := m.checkObjects(ctx)
-	if err == nil && !m.journal.has(verification()) {
+	if err == nil && m.journal.isResumed && !m.Check {
+		if err = m.reportPlan(); err == nil {
+			err = m.undoOutdated(ctx)
+		}
+	}
+	if err == nil {
 		err = m.checkDerivedRows(ctx)
 	}
 	if err != nil {
@@ -220,20 +280,19 @@ func (m *migration) checkDerivedRows(ctx context.Context) error {
 }
 
 func (m *migration) copyAndVerify(ctx context.Context) error {
-	if !m.journal.isResumed {
-		if err := m.journal.create(ctx, m.plan, ""); err != nil {
-			return err
-		}
+	var err error
+	if m.journal.isResumed {
+		err = m.reconcile(ctx)
+	} else {
+		err = m.journal.create(ctx, m.plan, "")
+	}
+	if err != nil {
+		return err
 	}
 	if err := m.apply(ctx, beforeRows); err != nil {
 		return err
 	}
 	m.plan.tables = slices.DeleteFunc(m.plan.tables, func(t *table) bool { return t.step.refusal != "" })
-	if m.journal.isResumed {
-		if err := m.reconcile(ctx); err != nil {
-			return err
-		}
-	}
 	if err := m.copyTables(ctx); err != nil {
 		return err
 	}

@@ -103,3 +103,18 @@ func FuzzWithoutPassword(f *testing.F) {
 		require.ErrorContains(t, err, "service file")
 	})
 }
+
+// FuzzInvertGrants puts any name into each place of a script of privileges, and expects its exact inverse.
+func FuzzInvertGrants(f *testing.F) {
+	for _, seed := range []string{"plain", `a" TO b; GRANT`, " FROM x WITH GRANT OPTION;\n", " IS '"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, name string) {
+		named := strings.NewReplacer("@", identifier(name)).Replace
+		undo, _ := invertGrants(named("REVOKE ALL ON TABLE @ FROM @;\nSET SESSION AUTHORIZATION @;\nGRANT SELECT(@) ON TABLE @ TO @ WITH GRANT OPTION;\n" +
+			"RESET SESSION AUTHORIZATION;\nALTER DEFAULT PRIVILEGES FOR ROLE @ GRANT ALL ON TABLES  TO @;\n"))
+		require.Equal(t, named("ALTER DEFAULT PRIVILEGES FOR ROLE @ REVOKE ALL ON TABLES  FROM @ CASCADE;SET SESSION AUTHORIZATION @;\n"+
+			"REVOKE SELECT(@) ON TABLE @ FROM @ CASCADE;RESET SESSION AUTHORIZATION;GRANT ALL ON TABLE @ TO @;;"), undo)
+		require.Equal(t, named("COMMENT ON TABLE @ IS NULL"), stepOf(entry{kind: "COMMENT", create: named("COMMENT ON TABLE @ IS ") + literal(name) + ";"}).undo)
+	})
+}

@@ -19,21 +19,33 @@ const timescaleSchemas = "(_timescaledb_(internal|catalog|config|cache|functions
 
 var errDumpBlocked = errors.New("pg_dump cannot lock a table of the source")
 
+// concurrentDDL matches the complaints about an object that is locked, or has been dropped since the snapshot.
+var concurrentDDL = regexp.MustCompile(`LOCK TABLE|cache lookup failed|could not open relation|appears to be empty|ERROR: .* does not exist`)
+
 // dumpSchema runs pg_dump at a snapshot. The password travels in the environment, because every
 // user of the machine can read a command line.
-func dumpSchema(ctx context.Context, program, dsn, password, snapshot string, lockWait time.Duration) ([]entry, error) {
-	dsn, err := withoutPassword(dsn)
+func (m *migration) dumpSchema(ctx context.Context, snapshot string, patience time.Duration) ([]entry, error) {
+	dsn, err := withoutPassword(m.Source)
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.CommandContext(ctx, program, "--format=custom", "--schema-only", "--no-password", "--encoding=UTF8", "--no-subscriptions",
-		fmt.Sprint("--lock-wait-timeout=", lockWait.Milliseconds()), "--exclude-schema="+timescaleSchemas, "--snapshot="+snapshot, "--dbname="+dsn)
+	// With our name, pg_dump gives way like our own sessions. The last value of an option counts.
+	switch name := m.source.RuntimeParams["application_name"]; {
+	case !dsnURL.MatchString(dsn):
+		dsn += " application_name='" + name + "'"
+	case strings.Contains(dsn, "?"):
+		dsn += "&application_name=" + url.PathEscape(name)
+	default:
+		dsn += "?application_name=" + url.PathEscape(name)
+	}
+	cmd := exec.CommandContext(ctx, m.PgDump, "--format=custom", "--schema-only", "--no-password", "--encoding=UTF8", "--no-subscriptions",
+		fmt.Sprint("--lock-wait-timeout=", patience.Milliseconds()), "--exclude-schema="+timescaleSchemas, "--snapshot="+snapshot, "--dbname="+dsn)
 	// The text of a definition must be the same in each run, and mean the same on the target.
-	cmd.Env = append(os.Environ(), "PGPASSWORD="+password, "PGTZ=UTC", "PGOPTIONS="+os.Getenv("PGOPTIONS")+" -c standard_conforming_strings=on")
+	cmd.Env = append(os.Environ(), "PGPASSWORD="+m.source.Password, "PGTZ=UTC", "PGOPTIONS="+os.Getenv("PGOPTIONS")+" -c standard_conforming_strings=on")
 	var complaints bytes.Buffer
 	cmd.Stderr = &complaints
 	archive, err := cmd.Output()
-	if err != nil && strings.Contains(complaints.String(), "LOCK TABLE") && !strings.Contains(complaints.String(), "permission denied") {
+	if err != nil && concurrentDDL.Match(complaints.Bytes()) && !strings.Contains(complaints.String(), "permission denied") {
 		return nil, fmt.Errorf("%w:\n%s", errDumpBlocked, &complaints)
 	}
 	if err != nil {

@@ -22,6 +22,8 @@ type plan struct {
 	// identity is a record that tells this source from others.
 	identity *step
 	steps    []*step
+	// marks are facts about the source that later runs must know.
+	marks []*step
 	// objects holds the steps that pg_dump has written, by "catalog/oid".
 	objects    map[string]*step
 	tables     []*table
@@ -36,6 +38,14 @@ type plan struct {
 // refuse adds something that cannot move, and that no other step needs.
 func (p *plan) refuse(label, reason string) {
 	p.steps = append(p.steps, &step{label: label, refusal: reason})
+}
+
+func (p *plan) keys() map[string]bool {
+	keys := map[string]bool{}
+	for _, s := range p.steps {
+		keys[s.key()] = true
+	}
+	return keys
 }
 
 // A planner reads the source's catalogs. After an error its queries return no rows.
@@ -86,7 +96,7 @@ func readPlan(ctx context.Context, w *worker, j *journal, entries []entry, piece
 		}
 		entries = p.withoutTimescaleInternals(ctx, entries)
 	}
-	entries = withoutOwnPublication(entries)
+	entries = withoutOwnPublication(slices.Clone(entries))
 	p.addEntries(entries)
 	if j.isResumed {
 		p.indexBeforeAttaching(entries)
@@ -136,12 +146,35 @@ func (p *planner) addEntries(entries []entry) {
 				s.needs = append(s.needs, byID[id])
 			}
 		}
+		if s := byID[e.id]; s != nil {
+			s.holder = holderOf(e, s.needs)
+		}
 		// A hosted service grants its own roles the use of built-in objects and of those of extensions.
 		if s := byID[e.id]; s != nil && e.kind == "ACL" && !strings.Contains(e.create, " FROM PUBLIC;") {
 			isOwn := func(x *step) bool { return !x.isExtension && !strings.HasPrefix(x.label, "schema ") }
 			s.isOptional = e.namespace != "" && !slices.ContainsFunc(s.needs, isOwn)
 		}
 	}
+}
+
+// holderOf returns the needed object that an entry only modifies or is a part of, or nil.
+func holderOf(e entry, needs []*step) *step {
+	for _, needed := range needs {
+		isTable := strings.HasPrefix(needed.undo, "DROP TABLE ")
+		switch e.kind {
+		case "TABLE ATTACH", "INDEX ATTACH", "SEQUENCE OWNED BY":
+			// These have the name of their object. The label of a constraint also names its table.
+			if strings.HasSuffix(needed.label, " "+e.namespace+"."+e.name) ||
+				strings.HasPrefix(needed.label, "constraint "+e.namespace+".") && strings.HasSuffix(needed.label, " "+e.name) {
+				return needed
+			}
+		case "CONSTRAINT", "CHECK CONSTRAINT", "INDEX", "SEQUENCE", "DEFAULT", "ACL":
+			if isTable {
+				return needed
+			}
+		}
+	}
+	return nil
 }
 
 // separateReplicaIdentity makes a table's replica identity a step of its own. It is then no part of
@@ -152,7 +185,10 @@ func (p *planner) separateReplicaIdentity(e entry, table *step) {
 		sql := "\nALTER TABLE ONLY " + name + " REPLICA IDENTITY " + identity + ";\n"
 		if i := strings.LastIndex(table.sql, sql); isTable && i >= 0 {
 			table.sql = table.sql[:i] + table.sql[i+len(sql):]
-			p.add(&step{label: "replica identity " + identity + " of " + name, sql: sql, phase: afterRows, needs: []*step{table}, isPart: true})
+			p.add(&step{
+				label: "replica identity " + identity + " of " + name, sql: sql, phase: afterRows, needs: []*step{table}, isPart: true,
+				undo: "ALTER TABLE ONLY " + name + " REPLICA IDENTITY DEFAULT",
+			})
 		}
 	}
 }
@@ -172,7 +208,7 @@ func (p *planner) indexBeforeAttaching(entries []entry) {
 		}
 		index := p.byID[e.id]
 		for _, table := range index.needs {
-			if isNew[table.label] {
+			if isNew[table.label] && index.phase != afterVerification {
 				index.phase, table.followers = beforeRows, append(table.followers, index)
 			}
 		}
@@ -181,7 +217,7 @@ func (p *planner) indexBeforeAttaching(entries []entry) {
 
 // stepOf returns nil for an entry that describes the dump, the database or an extension's contents.
 func stepOf(e entry) *step {
-	s := &step{label: strings.ToLower(e.kind) + " " + strings.TrimPrefix(e.namespace+"."+e.name, "."), sql: e.create, phase: afterRows, isDefinition: true}
+	s := &step{label: strings.ToLower(e.kind) + " " + strings.TrimPrefix(e.namespace+"."+e.name, "."), sql: e.create, undo: e.drop, phase: afterRows, isDefinition: true}
 	if e.isBeforeData {
 		s.phase = beforeRows
 	}
@@ -197,9 +233,11 @@ func stepOf(e entry) *step {
 		if strings.HasPrefix(e.name, "DATABASE ") || strings.HasPrefix(e.name, "EXTENSION ") {
 			return nil
 		}
-		s.label = "comment on " + e.name
+		s.label, s.undo = "comment on "+e.name, commentTarget.FindString(s.sql)+"NULL"
 		if e.kind == "ACL" {
 			s.label, s.sql = "privileges on "+e.name, maintainPrivilege.ReplaceAllString(onlyMaintain.ReplaceAllString(s.sql, ""), "$1$2")
+			s.undo, s.grants = invertGrants(s.sql)
+			s.owner = e.owner
 		}
 		if e.namespace != "" {
 			s.label += " in " + e.namespace
@@ -208,21 +246,30 @@ func stepOf(e entry) *step {
 		s.sql, s.refusal = "", notCopied
 	case "DEFAULT ACL":
 		s.sql = maintainPrivilege.ReplaceAllString(onlyMaintain.ReplaceAllString(s.sql, ""), "$1$2")
+		s.undo, _ = invertGrants(s.sql)
+		s.phase = afterVerification
+	case "CHECK CONSTRAINT", "CONSTRAINT":
+		if strings.HasSuffix(s.sql, " NOT VALID;\n") { // it would reject the old rows that it exempts
+			s.phase = afterVerification
+		}
+	case "ROW SECURITY":
+		s.undo = strings.TrimSuffix(strings.TrimSpace(s.sql), "ENABLE ROW LEVEL SECURITY;") + "DISABLE ROW LEVEL SECURITY"
 	case "TRIGGER":
 		s.phase = afterVerification
 	case "PUBLICATION": // while it exists, a resumed run could not delete rows without a replica identity
 		s.phase = afterVerification
-		s.sql += fmt.Sprintf("ALTER PUBLICATION %s OWNER TO %s", identifier(e.name), identifier(e.owner))
+		s.amendment = fmt.Sprintf("ALTER PUBLICATION %s OWNER TO %s", identifier(e.name), identifier(e.owner))
 	case "FK CONSTRAINT":
-		s.undo = e.drop
+		s.isForeignKey = true
 	case "SCHEMA":
-		s.sql += fmt.Sprintf("ALTER SCHEMA %s OWNER TO %s", identifier(e.name), identifier(e.owner))
+		s.amendment = fmt.Sprintf("ALTER SCHEMA %s OWNER TO %s", identifier(e.name), identifier(e.owner))
 	case "TABLE", "VIEW", "MATERIALIZED VIEW", "SEQUENCE", "TYPE", "DOMAIN", "FUNCTION", "PROCEDURE", "AGGREGATE":
 		// Only DROP has a function's full signature. An identity's sequence has none, and follows its table.
 		if object, ok := strings.CutPrefix(strings.TrimSuffix(e.drop, ";\n"), "DROP "); ok {
-			s.sql += fmt.Sprintf("ALTER %s OWNER TO %s", object, identifier(e.owner))
+			s.amendment = fmt.Sprintf("ALTER %s OWNER TO %s", object, identifier(e.owner))
 		}
 	}
+	s.sql += s.amendment
 	return s
 }
 
@@ -254,6 +301,7 @@ func (p *planner) addRelations(ctx context.Context, pieceBytes int64) {
 		case "m":
 			p.materialized[s] = name
 		case "r":
+			s.table = name
 			t := &table{step: s, oid: uint32(p.integer(row[0])), name: name, columns: row[3], counts: []string{"SELECT count(*) FROM ONLY " + name}}
 			size, pageSize := p.integer(row[5]), max(p.integer(row[6]), 1)
 			pages := max(pieceBytes/pageSize, 1)

@@ -103,7 +103,7 @@ func TestReduceRefusesImpossibleChanges(t *testing.T) {
 // TestReceiverPositions resumes within a transaction, and stops before the first one at the limit.
 func TestReceiverPositions(t *testing.T) {
 	start := position{lsn: 100, changes: 2}
-	in := &receiver{tables: map[uint32]*followedTable{1: keyedTable(t)}, start: start, until: 200, relations: map[uint32]*relation{}, pending: batch{end: start}}
+	in := &receiver{tables: map[uint32]*followedTable{1: keyedTable(t)}, start: start, end: streamEnd{lsn: 200}, relations: map[uint32]*relation{}, pending: batch{end: start}}
 	described := &pglogrepl.RelationMessage{RelationID: 1, Namespace: "s", RelationName: "t", Columns: []*pglogrepl.RelationMessageColumn{{Name: "k", Flags: 1}, {Name: "v"}}}
 	insert := func(oid uint32, key string) pglogrepl.Message {
 		return &pglogrepl.InsertMessage{RelationID: oid, Tuple: &pglogrepl.TupleData{Columns: rowOf(key, "1")}}
@@ -130,4 +130,20 @@ func TestReceiverPositions(t *testing.T) {
 	require.ErrorIs(t, in.handleData([]byte("x")), errUnknownData)
 	described.Columns[1].DataType++
 	require.ErrorIs(t, in.handle(described, 0), errRedefined)
+}
+
+// TestReceiverStopsAtSnapshot ends the batches at the first transaction that the snapshot does not see,
+// and fails if it sees a later one. The IDs wrap around.
+func TestReceiverStopsAtSnapshot(t *testing.T) {
+	const beforeWrap = 1<<32 - 1
+	in := &receiver{end: streamEnd{lsn: 200, snapshot: &visibility{Next: 9, Open: []uint32{5}}}}
+	for _, message := range []pglogrepl.Message{
+		&pglogrepl.BeginMessage{FinalLSN: 100, Xid: beforeWrap}, &pglogrepl.CommitMessage{TransactionEndLSN: 110},
+		&pglogrepl.BeginMessage{FinalLSN: 120, Xid: 5}, &pglogrepl.InsertMessage{}, &pglogrepl.CommitMessage{TransactionEndLSN: 130},
+		&pglogrepl.BeginMessage{FinalLSN: 140, Xid: 9},
+	} {
+		require.NoError(t, in.handle(message, 0))
+	}
+	require.Equal(t, batch{end: position{lsn: 120}}, in.pending)
+	require.ErrorIs(t, in.handle(&pglogrepl.BeginMessage{FinalLSN: 160, Xid: 6}, 0), errCommitOrder)
 }

@@ -10,7 +10,8 @@ import (
 
 // reconcile compares the rows that earlier runs have copied with the new snapshot, and removes
 // those that the source has changed. All removals precede the copying, because an updated row may
-// have moved to another piece, where its key would collide with the old version.
+// have moved to another piece, where its key would collide with the old version. They also
+// precede the new steps, because the outdated rows may violate a new key.
 func (m *migration) reconcile(ctx context.Context) error {
 	var all []*piece
 	begun := map[*table][]*piece{}
@@ -103,12 +104,8 @@ func (m *migration) discard(ctx context.Context, t *table, stale []*piece) error
 			return err
 		}
 		// A foreign key refers to the table.
-		for _, s := range m.plan.steps {
-			if s.undo != "" && s.refusal == "" && m.journal.has(s) {
-				if err := m.journal.undo(ctx, s); err != nil {
-					return err
-				}
-			}
+		if err := m.undo(ctx, m.journal.foreignKeys()); err != nil {
+			return err
 		}
 		return target.exec(ctx, empty)
 	}

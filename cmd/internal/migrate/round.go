@@ -8,30 +8,25 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
-
-	"github.com/jackc/pglogrepl"
 )
 
-// maxLockedLag is how many bytes of the source's log a round may apply while it holds its locks.
+// maxLockedLag is how many bytes of the source's log a round may apply while it holds its snapshot.
 const maxLockedLag = 64 << 20
 
 // A round is one connected stretch of a migration that follows its source.
 type round struct {
 	*migration
 	follower *follower
-	// control changes the publication and the slot. It is in no long transaction.
-	control connection
-	// state is nil until the journal exists.
-	state *followState
 	// applied counts the changes that this round has applied.
 	applied      atomic.Int64
 	stopWatching func()
 
 	// settle sets these. unpublished has the checksums of the copied tables that no stream covers.
 	// hasFoundChanges means that a published table or a hypertable was stale.
-	snapshotTime                 time.Time
-	unpublished                  map[uint32]checksum
-	hasFoundChanges, hasLostSlot bool
+	snapshotTime    time.Time
+	unpublished     map[uint32]checksum
+	sourceTables    map[uint32]sourceTable
+	hasFoundChanges bool
 
 	isComplete bool
 }
@@ -58,11 +53,10 @@ func (e *staleError) Error() string {
 func (e *staleError) Unwrap() error { return e.cause }
 
 // inRound connects to both servers, and calls work.
-func (f *follower) inRound(ctx context.Context, work func(*round) error) (err error) {
+func (f *follower) inRound(ctx context.Context, work func(context.Context, *round) error) (err error) {
 	r := &round{migration: &migration{Options: f.Options, source: f.source, noted: f.noted}, follower: f, stopWatching: func() {}}
 	defer func() {
 		r.stopWatching()
-		r.control.close(ctx)
 		r.close(ctx)
 		if r.state != nil && !r.isComplete && !f.Check {
 			f.summary = "the migration is not finished; " + r.state.describe(false)
@@ -74,42 +68,24 @@ func (f *follower) inRound(ctx context.Context, work func(*round) error) (err er
 	if r.control, err = connect(ctx, r.source, controlSettings); err != nil {
 		return fmt.Errorf("source: %w", err)
 	}
-	f.hasConnected = true
-	if err := r.readState(ctx); err != nil {
-		return err
+	f.hasConnected, r.usesTemporarySlot = true, f.needsTemporarySlots
+	if err = r.enter(ctx); r.state != nil {
+		f.slot = r.state.slot
 	}
-	err = work(r)
-	if stale, ok := errors.AsType[*staleError](err); ok {
-		return cmp.Or(r.state.unfollow(ctx, stale.table.oid), err)
-	}
-	return err
-}
-
-// readState checks that the journal fits the command and the source, and reads the position.
-func (r *round) readState(ctx context.Context) error {
-	switch {
-	case !r.journal.isResumed && r.Follow:
-		return nil
-	case !r.journal.isResumed:
-		return errors.New("the target database follows no source; begin with fasti migrate --follow")
-	case !r.journal.has(following()):
-		return errors.New("the target database has an unfinished migration without --follow; resume that, or use a new database")
-	}
-	identity, err := r.control.value(ctx, identityQuery)
 	if err != nil {
 		return err
 	}
-	if !r.journal.has(&step{label: identity}) {
-		return errOtherSource
+	err = r.givingWay(ctx, func(ctx context.Context) error { return work(ctx, r) })
+	switch stale, isStale := errors.AsType[*staleError](err); {
+	case isStale:
+		return cmp.Or(r.state.unfollow(ctx, stale.table.oid), err)
+	case errors.Is(err, errCommitOrder):
+		f.needsTemporarySlots = true
+	case errors.Is(err, errStream) && hasState(err, "22"):
+		r.printf("note: the source cannot send one of its changes in UTF-8, so all tables are copied again")
+		return cmp.Or(r.state.reset(ctx), err)
 	}
-	if r.state, err = readFollowState(ctx, r.journal); err != nil {
-		return err
-	}
-	r.follower.slot = r.state.slot
-	if r.journal.has(verification()) && !r.Finish {
-		return errors.New("the migration is almost finished; run fasti migrate --finish again")
-	}
-	return nil
+	return err
 }
 
 // start checks the source and the schema, and creates the journal. It changes nothing on the source,
@@ -176,10 +152,19 @@ func (r *round) settle(ctx context.Context, s scope) error {
 	if err := r.reportPlan(); err != nil {
 		return err
 	}
+	if err := r.undoOutdated(ctx); err != nil {
+		return err
+	}
+	return r.settleRows(ctx, s)
+}
+
+// settleRows brings the tables to the snapshot, and creates the new objects around them.
+func (r *round) settleRows(ctx context.Context, s scope) error {
 	sourceTables, err := r.unfollowChanged(ctx, r.workers[0].source)
 	if err != nil {
 		return err
 	}
+	r.sourceTables = sourceTables
 	isLeftOut := func(t *table) bool {
 		return t.step.refusal != "" || sourceTables[t.oid].isUnlogged && !s.includesUnlogged
 	}
@@ -190,18 +175,11 @@ func (r *round) settle(ctx context.Context, s scope) error {
 	if err := r.unfollowChangedRanges(ctx, hypertables, sourceTables); err != nil {
 		return err
 	}
-	if err := r.stream(ctx, r.snapshotLSN, time.Time{}); err != nil {
-		return err
-	}
-	if err := r.apply(ctx, beforeRows); err != nil {
-		return err
-	}
-	// The target may have refused a new table just now.
-	hypertables, unread, err := r.copyStaleRanges(ctx, slices.DeleteFunc(hypertables, isLeftOut), s.comparesAll)
-	if err != nil {
+	if err := r.stream(ctx, r.snapshotEnd); err != nil {
 		return err
 	}
 	var stale, followed []*table
+	var unread []*piece
 	for _, t := range r.plan.tables {
 		switch f := r.state.tables[t.oid]; {
 		case t.isHypertable || isLeftOut(t):
@@ -211,26 +189,46 @@ func (r *round) settle(ctx context.Context, s scope) error {
 			followed, unread = append(followed, t), append(unread, t.pieces...)
 		}
 	}
+	r.plan.tables = stale
+	if err := r.reconcile(ctx); err != nil {
+		return err
+	}
+	if err := r.emptyStaleRanges(ctx, hypertables); err != nil {
+		return err
+	}
+	if err := r.apply(ctx, beforeRows); err != nil {
+		return err
+	}
+	// The target may have refused a new table just now.
+	stale = slices.DeleteFunc(stale, isLeftOut)
+	hypertables, unreadRanges, err := r.copyStaleRanges(ctx, slices.DeleteFunc(hypertables, isLeftOut), s.comparesAll)
+	if err != nil {
+		return err
+	}
 	if err := r.copyStale(ctx, stale, sourceTables); err != nil {
 		return err
 	}
 	if err := r.apply(ctx, afterRows); err != nil {
 		return err
 	}
-	return r.compareTables(ctx, slices.Concat(stale, followed, hypertables), unread)
+	compared := slices.Concat(stale, followed, hypertables)
+	if len(compared) == 0 && s.comparesAll && r.Verify {
+		return errors.New("--verify has found no table to compare")
+	}
+	return r.compareTables(ctx, compared, append(unread, unreadRanges...))
 }
 
-// catchUp applies a long backlog before the round locks the source's tables against DDL.
+// catchUp applies a long backlog before the round takes its snapshot.
 func (r *round) catchUp(ctx context.Context) error {
 	if _, err := r.unfollowChanged(ctx, r.control); err != nil {
 		return err
 	}
 	for len(r.state.tables) > 0 {
-		end, err := endOfLog(ctx, r.control)
+		end, err := queryPosition(ctx, r.control, "pg_current_wal_flush_lsn()")
 		if err != nil || end <= r.state.position.lsn+maxLockedLag {
 			return err
 		}
-		if err := r.stream(ctx, end, time.Time{}); err != nil {
+		if err := r.stream(ctx, streamEnd{lsn: end}); err != nil {
 			return err
 		}
 	}
@@ -258,10 +256,6 @@ func (r *round) unfollowChanged(ctx context.Context, source connection) (map[uin
 // copyStale copies tables at the snapshot. A published table is followed as soon as it is complete, so
 // an interrupted first copy does not have to repeat it.
 func (r *round) copyStale(ctx context.Context, tables []*table, sourceTables map[uint32]sourceTable) error {
-	r.plan.tables = tables
-	if err := r.reconcile(ctx); err != nil {
-		return err
-	}
 	var pieces []*piece
 	remaining := map[*table]*atomic.Int64{}
 	for _, t := range tables {
@@ -314,7 +308,7 @@ func (r *round) compareTables(ctx context.Context, tables []*table, unread []*pi
 	if r.differs {
 		return errors.New("the copy differs from the source; the next attempt copies the different tables again")
 	}
-	r.printf("verified %d rows of %d tables at position %s", r.rows, len(r.plan.tables), r.snapshotLSN)
+	r.printf("verified %d rows of %d tables at position %s", r.rows, len(r.plan.tables), r.state.position.lsn)
 	return nil
 }
 
@@ -329,12 +323,4 @@ func (r *round) releaseSnapshot(ctx context.Context) error {
 		}
 	}
 	return err
-}
-
-func endOfLog(ctx context.Context, source connection) (pglogrepl.LSN, error) {
-	text, err := source.value(ctx, "SELECT pg_current_wal_flush_lsn()")
-	if err != nil {
-		return 0, err
-	}
-	return pglogrepl.ParseLSN(text)
 }

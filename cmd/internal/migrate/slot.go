@@ -34,6 +34,10 @@ func connectForReplication(ctx context.Context, source *pgconn.Config) (connecti
 	source = source.Copy()
 	source.RuntimeParams["replication"] = "database"
 	c, err := connect(ctx, source, controlSettings+"; SET lock_timeout = 0")
+	// One byte that is no UTF-8 would end the whole stream. If the target rejects it, only its table becomes stale.
+	if err == nil && c.ParameterStatus("server_encoding") == "SQL_ASCII" {
+		err = c.exec(ctx, "SET client_encoding = 'SQL_ASCII'")
+	}
 	if err != nil {
 		c.close(ctx)
 		return connection{}, fmt.Errorf("failed to open a replication connection to the source: %w", err)
@@ -53,10 +57,7 @@ func (m *migration) createSlot(ctx context.Context, name string, isTemporary boo
 	if err != nil {
 		return nil, err
 	}
-	waiting := time.AfterFunc(5*time.Second, func() {
-		fmt.Fprintln(m.Progress, "waiting for the source's open write transactions to end; see pg_stat_activity and pg_prepared_xacts")
-	})
-	defer waiting.Stop()
+	defer m.announceWaiting().Stop()
 	created, err := pglogrepl.CreateReplicationSlot(ctx, conn.PgConn, name, "pgoutput",
 		pglogrepl.CreateReplicationSlotOptions{Temporary: isTemporary, Mode: pglogrepl.LogicalReplication, SnapshotAction: "EXPORT_SNAPSHOT"})
 	slot := &newSlot{conn: conn, name: name, snapshot: created.SnapshotName}
@@ -68,10 +69,6 @@ func (m *migration) createSlot(ctx context.Context, name string, isTemporary boo
 		return nil, fmt.Errorf("failed to create a replication slot on the source: %w", err)
 	}
 	return slot, nil
-}
-
-func (m *migration) createTemporarySlot(ctx context.Context) (*newSlot, error) {
-	return m.createSlot(ctx, newSlotName()+"_snapshot", true)
 }
 
 // drop frees a temporary slot at once. If that fails, the end of its connection frees it.
@@ -96,7 +93,7 @@ func (r *round) prepareSlot(ctx context.Context) error {
 	if err != nil || isIntact != "" {
 		return err
 	}
-	if r.hasLostSlot = r.state.position.lsn != 0; r.hasLostSlot {
+	if r.state.position.lsn != 0 {
 		r.printf("note: the source has lost the replication slot or the publication %s, so all tables are copied again", name)
 	}
 	// The journal comes first. Otherwise a kill could leave it with a slot that lacks some changes.
@@ -204,7 +201,7 @@ func abort(ctx context.Context, config *pgconn.Config, report io.Writer) error {
 func awaitOtherCommands(ctx context.Context, source connection) error {
 	for began := time.Now(); ; {
 		processes, err := source.value(ctx, `SELECT string_agg(pid::text, ', ') FROM pg_stat_activity
-			WHERE datname = current_database() AND pid <> pg_backend_pid() AND application_name = `+literal(applicationName))
+			WHERE datname = current_database() AND pid <> pg_backend_pid() AND application_name ^@ `+literal(applicationName))
 		if err != nil || processes == "" {
 			return err
 		}

@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,16 +10,18 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// This file takes the snapshot of the source, and the locks without which rows could vanish from it.
+// This file takes the snapshot of the source, and the locks without which the rows of hypertables
+// could vanish from it.
 
-// maxSnapshotAttempts bounds the attempts to take the locks. Attempt n waits n seconds for each lock.
-const maxSnapshotAttempts = 10
+// maxSnapshotAttempts bounds the attempts to take the locks. Attempt n waits n times lockWait for each
+// lock. That starts below the usual deadlock_timeout, because pg_dump outlives a killed command.
+const (
+	maxSnapshotAttempts = 10
+	lockWait            = 500 * time.Millisecond
+)
 
 // takeSnapshot starts the source's transactions, and returns the schema at their snapshot.
-//
-// A statement such as DROP TABLE may begin to wait for one of our connections. The next connection
-// then queues behind that statement, and the source cannot see this as a deadlock. So a failed
-// attempt releases all locks, which lets the statement finish.
+// A failed attempt releases all locks, which lets the DDL finish that was in its way.
 func (m *migration) takeSnapshot(ctx context.Context) ([]entry, error) {
 	needsGuard, err := hasTimescale(ctx, m.workers[0].source)
 	if needsGuard {
@@ -31,10 +32,10 @@ func (m *migration) takeSnapshot(ctx context.Context) ([]entry, error) {
 	}
 	for attempt := 1; ; attempt++ {
 		var entries []entry
-		patience := time.Duration(attempt) * time.Second
+		patience := time.Duration(attempt) * lockWait
 		snapshot, err := m.lockAndExport(ctx, patience)
 		if err == nil {
-			entries, err = dumpSchema(ctx, m.PgDump, m.Source, m.source.Password, snapshot, patience)
+			entries, err = m.dumpSchema(ctx, snapshot, patience)
 		}
 		if !isSnapshotConflict(err) || attempt == maxSnapshotAttempts {
 			return entries, err
@@ -46,39 +47,45 @@ func (m *migration) takeSnapshot(ctx context.Context) ([]entry, error) {
 	}
 }
 
-var errTableReplaced = errors.New("the source has truncated, rewritten or renamed a table since its snapshot")
-
 func isSnapshotConflict(err error) bool {
-	return errors.Is(err, errDumpBlocked) || errors.Is(err, errTableReplaced) ||
+	return errors.Is(err, errDumpBlocked) || errors.Is(err, errTableReplaced) || errors.Is(err, errGaveWay) ||
 		hasState(err, sqlerr.LockNotAvailable, sqlerr.DeadlockDetected, sqlerr.UndefinedTable)
 }
 
-// fromLockedTables lists the tables that the workers lock as c, with their schemas as n.
-const fromLockedTables = ` FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+// fromTables lists the tables that we may read as c, with their schemas as n.
+const fromTables = ` FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
 	WHERE relkind IN ('r', 'p') AND nspname !~ '^(pg_|information_schema$|_timescaledb_(catalog|config|cache)$)'
 		AND has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') IS NOT FALSE`
 
+// isTimescaleTable holds for hypertables, their chunks and their compressed batches.
+const isTimescaleTable = `(nspname = '_timescaledb_internal' OR (nspname, relname) IN (SELECT schema_name, table_name FROM _timescaledb_catalog.hypertable)
+	OR c.oid IN (SELECT c.oid` + fromChunks + "))"
+
 // lockAndExport gives all workers one snapshot, and returns its name.
 //
-// The locks come first, because TRUNCATE hides rows from older snapshots. Each worker takes them
-// all, or it could later queue behind DDL that waits for another worker.
+// Hypertables are locked first, because compression hides rows from older snapshots. Each worker takes
+// those locks, or it could later queue behind a job that waits for another worker.
 //
-// A slot's snapshot must precede the locks. Creating the slot waits for all open transactions, and
-// those might wait for our locks. So we check afterwards that no table has been replaced in between.
+// The snapshot of a stream must precede the locks. It waits for open transactions, and those might
+// wait for our locks. So we check afterwards that no chunk has been replaced in between.
 func (m *migration) lockAndExport(ctx context.Context, patience time.Duration) (snapshot string, err error) {
 	if m.usesSlot {
-		slot, err := m.createTemporarySlot(ctx)
-		if err != nil {
+		var release func()
+		if snapshot, release, err = m.exportSnapshot(ctx); err != nil {
 			return "", err
 		}
-		defer slot.drop(ctx)
-		snapshot, m.snapshotLSN = slot.snapshot, slot.lsn
+		defer release()
+	}
+	isLocked := "false"
+	if m.guard.PgConn != nil {
+		isLocked = isTimescaleTable
 	}
 	// A running compression may take long, and waiting for it is safe while the workers hold no locks.
 	if err := m.lockChunks(ctx, "BEGIN ISOLATION LEVEL READ COMMITTED;", 0); err != nil {
 		return "", err
 	}
-	lock, err := m.workers[0].source.value(ctx, `SELECT 'LOCK TABLE ' || string_agg(format('%I.%I', nspname, relname), ', ' ORDER BY c.oid) || ' IN ACCESS SHARE MODE;'`+fromLockedTables)
+	lock, err := m.workers[0].source.value(ctx, `SELECT 'LOCK TABLE ' || string_agg(format('%I.%I', nspname, relname), ', ' ORDER BY c.oid) || ' IN ACCESS SHARE MODE;'`+
+		fromTables+" AND "+isLocked)
 	if err != nil {
 		return "", err
 	}
@@ -97,13 +104,8 @@ func (m *migration) lockAndExport(ctx context.Context, patience time.Duration) (
 		}
 	}
 	if m.usesSlot {
-		// The catalogs show the snapshot, whereas these functions look at the present.
-		name, err := m.workers[0].source.value(ctx, "SELECT relname"+fromLockedTables+
-			" AND (pg_relation_filenode(c.oid) <> relfilenode OR to_regclass(format('%I.%I', nspname, relname)) IS DISTINCT FROM c.oid) LIMIT 1")
-		if err == nil && name != "" {
-			err = fmt.Errorf("%w: %s", errTableReplaced, name)
-		}
-		if err == nil { // the slot's export ends with the slot
+		err := m.workers[0].failIfAnyTable(ctx, isLocked+" AND "+isReplaced)
+		if err == nil { // the first export is about to end
 			snapshot, err = m.workers[0].source.value(ctx, "SELECT pg_export_snapshot()")
 		}
 		if err != nil {
@@ -174,22 +176,4 @@ func (m *migration) releaseLocks(ctx context.Context) (err error) {
 		err = errors.Join(err, m.guard.exec(ctx, "ROLLBACK"))
 	}
 	return err
-}
-
-// inSavepoint calls read, and then releases the locks and settings that it has taken on the source.
-//
-// A query of a hypertable also locks the chunks that are newer than the snapshot. If it kept those
-// locks, their compression would wait for this connection, and the other workers behind it.
-func (w *worker) inSavepoint(ctx context.Context, read func() error) error {
-	if err := w.source.exec(ctx, "SAVEPOINT read"); err != nil {
-		return err
-	}
-	err := read()
-	undoErr := w.source.exec(ctx, "ROLLBACK TO read; RELEASE read")
-	return cmp.Or(err, undoErr)
-}
-
-// readPiece calls visit with each row that the source has in a piece.
-func (w *worker) readPiece(ctx context.Context, p *piece, visit func(line []byte) error) error {
-	return w.inSavepoint(ctx, func() error { return w.source.eachRow(ctx, p.sourceQuery(), visit) })
 }

@@ -15,15 +15,6 @@ import (
 
 // This file holds the part of the journal that only a following migration has.
 
-// following is the journal's record that the migration follows its source.
-func following() *step { return &step{label: "following"} }
-
-// firstCopy is the record that the slot's first round has copied the tables.
-func firstCopy() *step { return &step{label: "first copy"} }
-
-// streamComparison is the record that all tables have been compared after the first copy had caught up.
-func streamComparison() *step { return &step{label: "comparison after catching up"} }
-
 // A position covers all transactions that commit before lsn, and the first changes of the one that commits at lsn.
 type position struct {
 	lsn     pglogrepl.LSN
@@ -173,6 +164,17 @@ func (s *followState) unfollow(ctx context.Context, oids ...uint32) error {
 	return s.journal.target.exec(ctx, "DELETE FROM fasti_migration.followed"+whereRelationIn(oids))
 }
 
+// unfollowTable makes a table of the target stale, with all its chunks.
+func (s *followState) unfollowTable(ctx context.Context, name string) error {
+	var oids []uint32
+	for oid, t := range s.tables {
+		if t.Name == name {
+			oids = append(oids, oid)
+		}
+	}
+	return s.unfollow(ctx, oids...)
+}
+
 func whereRelationIn(oids []uint32) string {
 	var texts []string
 	for _, oid := range oids {
@@ -183,10 +185,12 @@ func whereRelationIn(oids []uint32) string {
 
 // reset makes all tables stale, and forgets the position.
 func (s *followState) reset(ctx context.Context) error {
+	s.mu.Lock()
 	clear(s.tables)
+	s.mu.Unlock()
 	s.position = position{}
-	return s.journal.target.exec(ctx, fmt.Sprintf(`DELETE FROM fasti_migration.followed; UPDATE fasti_migration.stream SET lsn = 0, changes = 0;
-		DELETE FROM fasti_migration.steps WHERE key IN (%s, %s)`, literal(firstCopy().key()), literal(streamComparison().key())))
+	return s.journal.target.exec(ctx, "DELETE FROM fasti_migration.followed; UPDATE fasti_migration.stream SET lsn = 0, changes = 0;"+
+		s.journal.forget(firstCopy().key())+s.journal.forget(streamComparison().key()))
 }
 
 func (s *followState) isFollowed(oid uint32) bool {

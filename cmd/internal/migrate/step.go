@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 )
@@ -15,7 +16,8 @@ type phase int
 const (
 	beforeRows phase = iota
 	afterRows
-	// afterVerification is for whatever changes rows by itself: retention, jobs and triggers.
+	// afterVerification is for whatever would change or reject the rows and objects that still arrive:
+	// jobs, triggers, unvalidated checks and default privileges.
 	afterVerification
 )
 
@@ -25,12 +27,21 @@ type step struct {
 	phase phase
 	// sql may hold a password's verifier, so it is never printed or stored.
 	sql string
-	// undo drops a foreign key, which would prevent a TRUNCATE. It is empty for other steps.
-	undo  string
+	// amendment sets what can change without making it another object: its owner, or a role's attributes.
+	// It runs if the target has the object already, but with another amendment.
+	amendment string
+	// owner is set for privileges, whose statements mean something else for another owner.
+	owner string
+	// These become the step's reversal.
+	undo, table  string
+	holder       *step
+	grants       []string
+	isForeignKey bool
+
 	needs []*step
 	// followers run right after this step, because they decide how a table stores its rows.
 	followers []*step
-	// isDefinition means that a migration cannot resume if the source has changed the object.
+	// isDefinition means that the step is identified by its statements, and not only by its label.
 	isDefinition bool
 	// These tell some kinds of objects apart, and name is that of a function without its arguments.
 	isFunction, isDomain, isExtension bool
@@ -48,8 +59,13 @@ func (s *step) key() string {
 	if !s.isDefinition {
 		return s.label
 	}
-	return fmt.Sprintf("%s%x", definitionPrefix, sha256.Sum256([]byte(s.label+"\x00"+s.sql)))
+	return definitionPrefix + digest(s.label+"\x00"+strings.TrimSuffix(s.sql, s.amendment)+s.owner)
 }
+
+// formerKey is the key of a definition in a journal that an earlier release has begun.
+func (s *step) formerKey() string { return definitionPrefix + digest(s.label+"\x00"+s.sql) }
+
+func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 
 const definitionPrefix = "definition "
 
@@ -74,7 +90,13 @@ func refusalOf(err error) string {
 // apply runs the steps of a phase that no earlier run has completed.
 func (m *migration) apply(ctx context.Context, p phase) error {
 	for _, s := range m.plan.steps {
-		if s.phase != p || s.refusal != "" || m.journal.has(s) {
+		if s.phase != p || s.refusal != "" {
+			continue
+		}
+		if m.journal.has(s) {
+			if err := m.journal.amend(ctx, s); err != nil {
+				return fmt.Errorf("failed to alter %s: %w", s.label, err)
+			}
 			continue
 		}
 		if s.inheritRefusal(); s.refusal == "" {
@@ -82,12 +104,21 @@ func (m *migration) apply(ctx context.Context, p phase) error {
 			if err == nil {
 				continue
 			}
+			if hasState(err, "23") && m.hasPostponed.Load() { // a constraint has met a table that is not current
+				if p == afterRows {
+					return nil // the next round goes on from here
+				}
+				return fmt.Errorf("%w: %w", errTableReplaced, err)
+			}
 			// The trial had no rows, and has not seen the objects that the source has gained since.
 			if s.refusal = refusalOf(err); s.refusal == "" || !m.SkipUnsupported && !s.isOptional {
 				return fmt.Errorf("failed to create %s: %w", s.label, err)
 			}
 		}
 		m.printRefusal(s)
+	}
+	if p == afterRows {
+		return m.dropRoles(ctx)
 	}
 	return nil
 }

@@ -59,12 +59,8 @@ type batch struct {
 	bytes int
 }
 
-// stream applies the transactions that commit before until. With a deadline, it also returns after
-// the first transaction that ends later than that.
-func (r *round) stream(ctx context.Context, until pglogrepl.LSN, deadline time.Time) error {
-	if len(r.state.tables) == 0 && until != noLimit {
-		return r.applyBatch(ctx, batch{end: position{lsn: until}})
-	}
+// stream applies the source's transactions from the stored position to an end.
+func (r *round) stream(ctx context.Context, end streamEnd) error {
 	conn, err := r.startReplication(ctx)
 	if err != nil {
 		return err
@@ -79,12 +75,12 @@ func (r *round) stream(ctx context.Context, until pglogrepl.LSN, deadline time.T
 	var stored atomic.Uint64
 	stored.Store(uint64(r.state.position.lsn))
 	batches := make(chan batch)
-	in := &receiver{tables: r.state.tables, start: r.state.position, until: until, relations: map[uint32]*relation{}, pending: batch{end: r.state.position}}
+	in := &receiver{tables: r.state.tables, start: r.state.position, end: end, relations: map[uint32]*relation{}, pending: batch{end: r.state.position}}
 	var receiveErr error
 	var group sync.WaitGroup
 	group.Go(func() {
 		defer close(batches)
-		receiveErr = in.run(receiving, conn, deadline, batches)
+		receiveErr = in.run(receiving, conn, batches)
 	})
 	group.Go(func() {
 		// If a heartbeat fails, the receiver learns the reason.
@@ -125,7 +121,11 @@ func (r *round) startReplication(ctx context.Context) (conn connection, err erro
 type receiver struct {
 	tables map[uint32]*followedTable
 	start  position
-	until  pglogrepl.LSN
+	end    streamEnd
+	// received is how far the stream has come. After the first transaction that the snapshot does not
+	// see, isPastSnapshot is set, and the batches stay at that position.
+	received       pglogrepl.LSN
+	isPastSnapshot bool
 	// relations has an entry for each table that the stream has described. That of a stale table is nil.
 	relations map[uint32]*relation
 	// current is the position within the open transaction. Its lsn is 0 between transactions.
@@ -141,7 +141,7 @@ type relation struct {
 }
 
 // run sends batches until it has reached the limit or the deadline.
-func (in *receiver) run(ctx context.Context, conn connection, deadline time.Time, batches chan<- batch) error {
+func (in *receiver) run(ctx context.Context, conn connection, batches chan<- batch) error {
 	sent, sentAt := in.start, time.Now()
 	for {
 		if err := in.receive(conn); err != nil {
@@ -151,7 +151,7 @@ func (in *receiver) run(ctx context.Context, conn connection, deadline time.Time
 			continue
 		}
 		now := time.Now()
-		isLast := in.current.lsn == 0 && (in.pending.end.lsn >= in.until || !deadline.IsZero() && now.After(deadline))
+		isLast := in.current.lsn == 0 && (in.received >= in.end.lsn || !in.end.deadline.IsZero() && now.After(in.end.deadline))
 		switch age := now.Sub(sentAt); {
 		case isLast || in.pending.bytes >= maxChangeBytes/2:
 			select {
@@ -223,17 +223,34 @@ func (in *receiver) handleData(data []byte) error {
 
 // advance notes that all transactions which commit before lsn have arrived.
 func (in *receiver) advance(lsn pglogrepl.LSN) {
-	if lsn = min(lsn, in.until); lsn > in.pending.end.lsn {
+	in.received = max(in.received, lsn)
+	if lsn = min(lsn, in.end.lsn); lsn > in.pending.end.lsn && !in.isPastSnapshot {
 		in.pending.end = position{lsn: lsn}
 	}
 }
 
+func (in *receiver) begin(message *pglogrepl.BeginMessage) error {
+	in.advance(message.FinalLSN)
+	switch {
+	case message.FinalLSN >= in.end.lsn:
+	case in.end.snapshot != nil && !in.end.snapshot.sees(message.Xid):
+		in.isPastSnapshot = true
+	case in.isPastSnapshot:
+		return errCommitOrder
+	default:
+		in.current = position{lsn: message.FinalLSN}
+	}
+	return nil
+}
+
 func (in *receiver) handle(message pglogrepl.Message, size int) error {
+	if begin, ok := message.(*pglogrepl.BeginMessage); ok {
+		return in.begin(begin)
+	}
+	if in.isPastSnapshot {
+		return nil
+	}
 	switch message := message.(type) {
-	case *pglogrepl.BeginMessage:
-		if in.advance(message.FinalLSN); message.FinalLSN < in.until {
-			in.current = position{lsn: message.FinalLSN}
-		}
 	case *pglogrepl.CommitMessage:
 		in.current = position{}
 		in.advance(message.TransactionEndLSN)
@@ -276,7 +293,7 @@ func (in *receiver) describe(message *pglogrepl.RelationMessage) error {
 			return c.Name == want.Name && c.DataType == want.Type && c.TypeModifier == want.Modifier && (t.IsFull || (c.Flags&1 != 0) == want.IsKey)
 		})
 	if !isSame {
-		// The next round compares the schema, and stops if the table's definition has changed for good.
+		// The next round compares the schema, and creates the table anew if it has changed for good.
 		return &staleError{table: t, cause: errRedefined, isExpected: true}
 	}
 	in.relations[message.RelationID] = r
@@ -288,6 +305,9 @@ func (in *receiver) add(oid uint32, kind pglogrepl.MessageType, before, after *p
 	r, isDescribed := in.relations[oid]
 	if !isDescribed || in.current.lsn == 0 {
 		return fmt.Errorf("%w: a change without its table or its transaction", errUnknownData)
+	}
+	if in.end.isEmpty {
+		return errStillChanging
 	}
 	in.current.changes++
 	if r == nil || in.current.lsn == in.start.lsn && in.current.changes <= in.start.changes {

@@ -32,6 +32,8 @@ type table struct {
 	extent string
 	// isEqual means that the verification has found no difference.
 	isEqual bool
+	// isPostponed means that DDL has kept this round from reading the table.
+	isPostponed atomic.Bool
 }
 
 // A span is the half-open range [from, to).

@@ -62,7 +62,7 @@ func (p *planner) addHypertables(ctx context.Context) {
 	}
 	p.hypertables = map[*step]*step{}
 	follow := func(t *table, label, sql string, functionOIDs ...string) *step {
-		s := p.add(&step{label: label + " " + t.name, sql: sql, needs: []*step{p.timeSeries(t.step)}, isDefinition: true})
+		s := p.add(&step{label: label + " " + t.name, sql: sql, needs: []*step{p.timeSeries(t.step)}, holder: t.step, isDefinition: true})
 		t.step.followers = append(t.step.followers, s)
 		for _, oid := range functionOIDs {
 			if function := p.objects[functionClass+oid]; function != nil {

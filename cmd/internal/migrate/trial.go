@@ -32,17 +32,8 @@ func (m *migration) try(ctx context.Context) error {
 		if s.inheritRefusal(); s.refusal != "" {
 			continue
 		}
-		// The savepoint is sent alone, because a syntax error would reject it together with the step.
-		if err := target.exec(ctx, "SAVEPOINT step"); err != nil {
-			return err
-		}
-		err := target.exec(ctx, s.sql)
-		if s.refusal = refusalOf(err); s.refusal != "" {
-			err = target.exec(ctx, "ROLLBACK TO step; RELEASE step")
-		} else if err == nil {
-			err = target.exec(ctx, "RELEASE step")
-		}
-		if err != nil {
+		err := target.attempt(ctx, s.sql)
+		if s.refusal = refusalOf(err); s.refusal == "" && err != nil {
 			return fmt.Errorf("failed to try %s: %w", s.label, err)
 		}
 	}

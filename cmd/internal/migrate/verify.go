@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
-	"sync/atomic"
 )
 
 // verifyTables reads all rows back from the target, and compares them with those that were read
@@ -14,6 +14,7 @@ func (m *migration) verifyTables(ctx context.Context) error {
 	if err := m.countStoredRows(ctx); err != nil {
 		return err
 	}
+	m.plan.tables = slices.DeleteFunc(m.plan.tables, func(t *table) bool { return t.isPostponed.Load() })
 	var reads []*piece
 	for _, t := range m.plan.tables {
 		if t.time == nil {
@@ -54,22 +55,25 @@ func (m *migration) verifyTables(ctx context.Context) error {
 func (m *migration) countStoredRows(ctx context.Context) error {
 	type count struct {
 		query string
-		total *atomic.Int64
+		table *table
 	}
 	var counts []count
 	for _, t := range m.plan.tables {
 		for _, query := range t.counts {
-			counts = append(counts, count{query, &t.storedRows})
+			counts = append(counts, count{query, t})
 		}
 	}
 	return inParallel(ctx, m.workers, counts, func(ctx context.Context, w *worker, c count) error {
-		text, err := w.source.value(ctx, c.query)
-		if err != nil {
-			return fmt.Errorf("failed to count the source's rows: %w", err)
+		add := func() error {
+			text, err := w.source.value(ctx, c.query)
+			if err != nil {
+				return fmt.Errorf("failed to count the source's rows: %w", err)
+			}
+			n, err := strconv.ParseInt(text, 10, 64)
+			c.table.storedRows.Add(n)
+			return err
 		}
-		n, err := strconv.ParseInt(text, 10, 64)
-		c.total.Add(n)
-		return err
+		return m.unlessPostponed(c.table, func() error { return w.readTable(ctx, c.table, add) })
 	})
 }
 
