@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/cmd/internal/literal"
 	"github.com/dejaq/fasti/cmd/internal/load"
 	"github.com/dejaq/fasti/cmd/internal/textfile"
+	"github.com/dejaq/fasti/cmd/internal/workbook"
 )
 
 func newImportCommand() *cobra.Command {
@@ -40,7 +41,13 @@ func defineImportFlags(set *flag.FlagSet, o *load.Options) {
 	tableFlag(set, &o.Table, "the `table` to load, as SQL writes it")
 	set.Func("type", "`COLUMN=TYPE` sets the type of a column of a new table; may be repeated", o.SetType)
 	choiceFlag(set, &o.Text.Format, "format", "the `format` of text files", map[string]string{"csv": "csv", "tsv": "tsv", "json": "json", "jsonl": "jsonl"})
-	set.StringVar(&o.Sheet, "sheet", "", "the `name` of the sheet to read from a workbook")
+	set.StringVar(&o.Workbook.Sheet, "sheet", "", "the `name` of the sheet to read from a workbook")
+	set.Func("range", "the `cells` of a sheet that hold the table with its header, such as B3:F20 or B3:F", func(s string) (err error) {
+		o.Workbook.Range, err = workbook.ParseRange(s)
+		return err
+	})
+	choiceFlag(set, &o.Workbook.MergedCells, "merged-cells", "the `action` for the value of merged cells", map[string]string{"fill": "fill", "first": "first"})
+	set.BoolVar(&o.Workbook.StoredResults, "stored-results", false, "load the stored results of formulas, even if they may never have been computed")
 	set.StringVar(&o.Text.JSONRows, "json-rows", "", "the `member` of a JSON document that has the rows, such as result.data, or . for the top")
 	set.BoolVar(&o.Text.ShortRows, "short-rows", false, "let rows end early, and read their missing fields as NULL")
 	set.Func("encoding", "the `encoding` of files without a byte order mark, such as windows-1250", func(s string) error {
@@ -83,7 +90,9 @@ func defineImportFlags(set *flag.FlagSet, o *load.Options) {
 		o.Text.Nulls = append(o.Text.Nulls, s)
 		return nil
 	})
-	choiceFlag(set, &o.Text.TotalRow, "total-row", "the `action` for a last row that is labelled as a total", map[string]string{"skip": "skip", "keep": "keep"})
+	actions := map[string]string{"skip": "skip", "keep": "keep"}
+	choiceFlag(set, &o.Text.TotalRow, "total-row", "the `action` for rows that seem to be totals", actions)
+	choiceFlag(set, &o.Text.Footnotes, "footnotes", "the `action` for last rows that have a single text", actions)
 	choiceFlag(set, &o.DecimalMark, "decimal", "the decimal `mark`", map[string]byte{"point": '.', "comma": ','})
 	choiceFlag(set, &o.DateOrder, "date-order", "the `order` of fields in dates such as 03/04/2024",
 		map[string]literal.Order{"dmy": literal.DMY, "mdy": literal.MDY, "ymd": literal.YMD})
@@ -126,6 +135,9 @@ func importFiles(dsn string, o load.Options) int {
 	}
 	if result.Created != "" {
 		fmt.Println(result.Created + ";")
+	}
+	if len(result.Omissions) > 0 {
+		fmt.Fprintln(os.Stderr, "not loaded:", result.Omissions)
 	}
 	verb := "loaded"
 	if o.DryRun {

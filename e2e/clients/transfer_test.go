@@ -131,6 +131,18 @@ func TestImportForms(t *testing.T) {
 	require.Empty(t, x.columns("none"))
 }
 
+// TestImportCountsOmissions checks the summary over several files, and that their currencies must agree.
+func TestImportCountsOmissions(t *testing.T) {
+	x := newTransfer(t)
+	x.sql("CREATE TABLE t (site text, price numeric)")
+	report := x.file("a.csv", "Prices\n\nsite,price,more\nx,$1,a\ny,$2,\nTotal,$3,\n\nSource: the shop\n")
+	require.Contains(t, x.run("import", "--table", "t", "--total-row", "skip", "--skip-extra-columns", report, x.file("b.jsonl", "{\"more\":1,\"price\":4}\n\n")),
+		"not loaded: 2 cells of skipped columns, 2 empty lines, 1 footnote, 2 lines above the table, 1 total\nloaded 3 rows")
+	x.refuse(`"€6" is not in $`, "import", "--table", "t", x.file("c.csv", "price\n$5\n"), x.file("d.csv", "price\n€6\n"))
+	x.refuse("--range needs a workbook", "import", "--table", "t", "--range", "A3:B5", report)
+	require.Equal(t, "7", x.sql("SELECT sum(price) FROM t"))
+}
+
 // TestImportExplainsTimes checks the choice of the time column, and the notes about times.
 func TestImportExplainsTimes(t *testing.T) {
 	x := newTransfer(t)

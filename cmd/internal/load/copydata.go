@@ -91,6 +91,9 @@ func (d *copyData) appendRow() error {
 		}
 		switch {
 		case c.rule.target == "":
+			if cell.Kind != record.Null && !c.isFromPath {
+				d.source.omissions.Add("cell(s) of skipped columns", 1)
+			}
 			continue
 		case cell.Kind == record.Null:
 			row = append(row, copyNull...)
@@ -106,11 +109,12 @@ func (d *copyData) appendRow() error {
 				}
 				return fmt.Errorf("%s, column %q: %.60q %w", d.reader.Position(), c.rule.target, cell.Text, err)
 			}
-			if c.rule.kind.isNumber() && d.value.traits.has(isAmount) && c.currency != string(d.value.currency) {
-				if c.currency != "" {
-					return fmt.Errorf("%s, column %q: %.60q is not in %s, as earlier amounts are; load the column as text", d.reader.Position(), c.rule.target, cell.Text, c.currency)
+			if c.rule.kind.isNumber() && d.value.traits.has(isAmount) {
+				if earlier := d.im.currencies[c.rule.target]; earlier == "" {
+					d.im.currencies[c.rule.target] = string(d.value.currency)
+				} else if earlier != string(d.value.currency) {
+					return fmt.Errorf("%s, column %q: %.60q is not in %s, as earlier amounts are; load the column as text", d.reader.Position(), c.rule.target, cell.Text, earlier)
 				}
-				c.currency = string(d.value.currency)
 			}
 			if c.rule.kind == asTimestampTZ && d.im.localZone != nil {
 				c.clock.check(row[start:], d.im.localZone, d.reader)

@@ -17,6 +17,7 @@ import (
 	"github.com/dejaq/fasti/cmd/internal/literal"
 	"github.com/dejaq/fasti/cmd/internal/record"
 	"github.com/dejaq/fasti/cmd/internal/textfile"
+	"github.com/dejaq/fasti/cmd/internal/workbook"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -31,11 +32,10 @@ type Options struct {
 	// Table is a result of QuoteTable.
 	Table string
 	// Files are paths of files or folders, or "-" for Stdin.
-	Files []string
-	Stdin io.Reader
-	Text  textfile.Options
-	// Sheet names the sheet of each workbook.
-	Sheet string
+	Files    []string
+	Stdin    io.Reader
+	Text     textfile.Options
+	Workbook workbook.Options
 	// Types maps names of columns to types. SetType adds an entry.
 	Types       map[string]string
 	DecimalMark byte
@@ -76,6 +76,8 @@ type Result struct {
 	Created string
 	// Notes tell what the importer has assumed, changed or left out.
 	Notes []string
+	// Omissions counts the lines and cells that were not loaded.
+	Omissions record.Omissions
 }
 
 // ErrMaybeLoaded marks a failure after which the table may hold rows of the import.
@@ -90,6 +92,8 @@ type importer struct {
 	existing []Column
 	sources  []*source
 	plan     *plan
+	// currencies has the currency of the first amount in each column of the table, from any file.
+	currencies map[string]string
 	// isProbed means that findTimes has run.
 	isProbed bool
 	// localZone is the zone in which the server reads times without an offset. It is nil for UTC,
@@ -140,6 +144,7 @@ func Run(ctx context.Context, conn *pgconn.PgConn, o Options) (Result, error) {
 		result.Notes = append(result.Notes, im.plan.describeTimeColumn())
 	}
 	for _, s := range im.sources {
+		result.Omissions.AddAll(s.omissions)
 		if s.doubt != "" && im.existing == nil {
 			s.notes = append(s.notes, s.doubt)
 		}
@@ -274,6 +279,7 @@ func (im *importer) replan() (err error) {
 	if im.plan, err = makePlan(&im.Options, im.existing, im.sources); err != nil {
 		return err
 	}
+	im.currencies = map[string]string{}
 	for i, s := range im.sources {
 		for j, c := range s.columns {
 			c.rule, c.clock = im.plan.rules[i][j], clockWatch{}

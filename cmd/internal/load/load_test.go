@@ -18,7 +18,7 @@ import (
 
 // convert returns the types that a file gets and its rows as COPY would receive them.
 func convert(ctx context.Context, file string, o Options, existing []Column) (types, rows string, _ error) {
-	s, err := newSource(ctx, "-", &Options{Stdin: strings.NewReader(file)})
+	s, err := newSource(ctx, "-", &Options{Stdin: strings.NewReader(file), Workbook: o.Workbook})
 	defer s.close()
 	if err != nil {
 		return "", "", err

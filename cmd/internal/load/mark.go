@@ -1,5 +1,11 @@
 package load
 
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/cmd/internal/record"
+)
+
 // This file chooses the decimal mark. A wrong choice changes 1,234 or 1.234 by a factor of 1,000 without any
 // error, so the importer refuses to guess from weak evidence.
 
@@ -26,17 +32,21 @@ func (in input) markWitness() (witness input, ok bool) {
 	}
 	// Such a file may still have coordinates with points. Only a number such as 1,234.5 shows that its commas group.
 	isDoubtful := marks == needsPoint && in.source.mayGroupWithPoints && in.seen.has(hasLoneComma) && !witness.seen.has(isGrouped)
+	// Amounts rarely have three decimals, and are often formatted for people while the other columns are not.
+	givesDecimals := marks == needsPoint && in.seen.has(hasLonePoint) || marks == needsComma && in.seen.has(hasLoneComma)
+	isDoubtful = isDoubtful || in.seen.has(isAmount) && givesDecimals && !witness.seen.has(isGrouped)
 	return witness, ok && marks != eitherMark && !isDoubtful
 }
 
 // chooseMark returns the decimal mark. isInteger means that the user or the table says so.
 func (p *planner) chooseMark(in input, isInteger bool) (byte, error) {
-	const flags = "use --decimal point or --decimal comma"
 	var evidence traits
 	if witness, ok := in.markWitness(); ok {
 		evidence = witness.seen & eitherMark
 	}
 	switch {
+	case p.DecimalMark != 0 && in.seen&(eitherMark|loneMark|isAmount) == needsPoint && slices.ContainsFunc(in.source.columns, hasDoubtfulAmounts):
+		return '.', nil // the flag is meant for amounts such as Rp20.000, and this column has only one reading
 	case p.DecimalMark != 0:
 		return p.DecimalMark, nil
 	case in.seen&eitherMark == eitherMark:
@@ -48,11 +58,20 @@ func (p *planner) chooseMark(in input, isInteger bool) (byte, error) {
 	case isInteger && in.seen&loneMark == hasLoneComma && !in.source.mayGroupWithPoints:
 		return '.', nil
 	case in.seen.has(hasLoneComma):
-		return 0, in.errorAt(hasLoneComma, "is ambiguous: the comma could group thousands or be the decimal mark; "+flags)
-	case in.seen.has(hasLonePoint) && (in.source.mayGroupWithPoints || in.evidence(eitherMark) == needsComma):
-		return 0, in.errorAt(hasLonePoint, "is ambiguous: the point could group thousands or be the decimal mark; "+flags)
+		return 0, in.undecidedMark(hasLoneComma, "comma")
+	case in.seen.has(hasLonePoint) && (in.source.mayGroupWithPoints || in.seen.has(isAmount) || in.evidence(eitherMark) == needsComma):
+		return 0, in.undecidedMark(hasLonePoint, "point")
 	}
 	return '.', nil
+}
+
+func hasDoubtfulAmounts(c *column) bool { return c.seen.has(isAmount) && c.seen.has(hasLonePoint) }
+
+func (in input) undecidedMark(lone traits, name string) error {
+	var v value
+	v.classify(in.example(lone).cell)
+	return in.undecided(lone, "the "+name+" could group thousands or be the decimal mark",
+		record.Reading{Flag: "--decimal point", Value: string(v.point)}, record.Reading{Flag: "--decimal comma", Value: string(v.comma)})
 }
 
 // noteMark says which decimal mark was chosen for a column with numbers that have two readings.

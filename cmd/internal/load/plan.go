@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/cmd/internal/literal"
+	"github.com/dejaq/fasti/cmd/internal/record"
 	"github.com/dejaq/fasti/cmd/internal/textfile"
 )
 
@@ -53,6 +54,29 @@ func (in input) isAdded() bool { return in.source.derived != nil && in.column ==
 func (in input) errorAt(some traits, format string, arguments ...any) error {
 	e := in.example(some)
 	return fmt.Errorf("%s: %s, column %q: %s %s", in.source.name, e.position, in.rule.target, e.text, fmt.Sprintf(format, arguments...))
+}
+
+// undecided returns the error about the first cell that had one of some traits, which give it several readings.
+func (in input) undecided(some traits, doubt string, readings ...record.Reading) error {
+	return in.errorAt(some, "%v", record.Undecided("is ambiguous: "+doubt, readings...))
+}
+
+// timeReading shows the time that a rule makes of the first cell with one of some traits.
+func (p *planner) timeReading(in input, some traits, flag string, r rule) record.Reading {
+	var v value
+	cell := in.example(some).cell
+	v.classify(cell)
+	r.kind = asTimestamp
+	text, err := p.appendCell(nil, cell, &v, &r)
+	if err != nil {
+		return record.Reading{Flag: flag, Value: "it " + err.Error()}
+	}
+	return record.Reading{Flag: flag, Value: strings.TrimSuffix(string(text), " 00:00:00")}
+}
+
+func (p *planner) undecidedOrder(in input, some traits, doubt string) error {
+	return in.undecided(some, doubt,
+		p.timeReading(in, some, "--date-order dmy", rule{order: literal.DMY}), p.timeReading(in, some, "--date-order mdy", rule{order: literal.MDY}))
 }
 
 // describe names the first cell that had one of some traits.
@@ -235,7 +259,7 @@ func (p *planner) applyTypes() error {
 func (p *planner) planColumn(c *Column, inputs []input) (err error) {
 	alternative, isGiven := "", c.Type != ""
 	if !isGiven {
-		alternative = fmt.Sprintf(", or keep the text with --type '%s=text'", c.Name)
+		alternative = fmt.Sprintf("\n  or keep the text with --type '%s=text'", c.Name)
 		if c.Type, err = p.chooseType(c.Name, inputs); err != nil {
 			return err
 		}
@@ -352,7 +376,8 @@ func (p *planner) chooseNumberType(name string, seen traits, inputs []input) (st
 		return p.chooseTimeType(seen, inputs)
 	}
 	if in, ok := findInput(inputs, isSerialDate); ok && in.mayBeTime && in.namedUnit == 0 && !seen.has(isOtherNumber) {
-		return "", in.errorAt(isSerialDate, "could be a spreadsheet's date or a number; use --epoch excel or --type '%s=numeric'", name)
+		return "", in.undecided(isSerialDate, "it could be a spreadsheet's date or a number",
+			p.timeReading(in, isSerialDate, "--epoch excel", rule{unit: literal.SpreadsheetDays}), record.Reading{Flag: "--type '" + name + "=numeric'", Value: "the number"})
 	}
 	if in, ok := findInput(inputs, isEpoch|isDigitDate); ok && in.mayBeTime && in.namedUnit == 0 {
 		p.note("column %q holds numbers, because only some of them look like times, such as %s; --epoch names their unit", name, in.describe(isEpoch|isDigitDate))
@@ -380,7 +405,7 @@ func (p *planner) chooseTimeType(seen traits, inputs []input) (string, error) {
 	for _, in := range inputs {
 		unit, err := p.chooseUnit(in)
 		if err != nil {
-			return "", fmt.Errorf("%w, or keep the numbers with --type '%s=numeric'", err, in.rule.target)
+			return "", fmt.Errorf("%w\n  or keep the numbers with --type '%s=numeric'", err, in.rule.target)
 		}
 		isSerial, isInstant = isSerial || unit == literal.SpreadsheetDays, isInstant || traitOfUnit(unit) != 0
 	}
@@ -434,13 +459,13 @@ func (p *planner) planTimes(in input) (err error) {
 	case in.seen.has(needsDMY) && in.seen.has(needsMDY):
 		return in.errorAt(needsDMY, "has the day first, but %s has the month first; correct one of them", in.describe(needsMDY))
 	case evidence == needsMDY && in.seen&(isDotted|needsMDY) == isDotted:
-		return in.errorAt(isDotted, "is ambiguous: such dates have the day first, but another column has the month first; use --date-order dmy or --date-order mdy")
+		return p.undecidedOrder(in, isDotted, "such dates have the day first, but another column has the month first")
 	case evidence == needsMDY:
 		in.rule.order = literal.MDY
 	case evidence == needsDMY || !in.seen.has(hasTwoOrders):
 		in.rule.order = literal.DMY
 	default:
-		return in.errorAt(hasTwoOrders, "is ambiguous: the day or the month could be first; use --date-order dmy or --date-order mdy")
+		return p.undecidedOrder(in, hasTwoOrders, "the day or the month could be first")
 	}
 	return nil
 }

@@ -35,8 +35,10 @@ type source struct {
 	copy      *os.File
 	size      int64
 	isParquet bool
-	// sheetNote says which sheet of a workbook copy holds as text. It is empty for other files.
-	sheetNote string
+	// sheet is set if copy holds the sheet of a workbook as text.
+	sheet *workbook.Report
+	// omissions counts what the last pass has left out.
+	omissions record.Omissions
 	// mayGroupWithPoints means that 1.234 could be 1234 in this file.
 	mayGroupWithPoints bool
 	columns            []*column
@@ -57,7 +59,7 @@ func newSource(ctx context.Context, path string, o *Options) (*source, error) {
 		if err := s.copyFrom(ctx, o.Stdin); err != nil {
 			return s, err
 		}
-		return s, s.detectFormat(ctx, s.copy, o.Sheet)
+		return s, s.detectFormat(ctx, s.copy, o.Workbook)
 	}
 	f, err := os.Open(path)
 	if err != nil {
@@ -69,12 +71,12 @@ func newSource(ctx context.Context, path string, o *Options) (*source, error) {
 		return s, err
 	}
 	if s.size = info.Size(); info.Mode().IsRegular() {
-		return s, s.detectFormat(ctx, f, o.Sheet)
+		return s, s.detectFormat(ctx, f, o.Workbook)
 	}
 	if err := s.copyFrom(ctx, f); err != nil {
 		return s, err
 	}
-	return s, s.detectFormat(ctx, s.copy, o.Sheet)
+	return s, s.detectFormat(ctx, s.copy, o.Workbook)
 }
 
 // copyFrom stores the contents in a temporary file without a name, which no crash can leave behind.
@@ -108,7 +110,7 @@ func (s *source) copyFrom(ctx context.Context, in io.Reader) error {
 }
 
 // detectFormat looks at the first bytes. It unpacks a gzipped Parquet file, and the sheet of a workbook.
-func (s *source) detectFormat(ctx context.Context, f io.ReaderAt, sheet string) error {
+func (s *source) detectFormat(ctx context.Context, f io.ReaderAt, sheet workbook.Options) error {
 	in, isZipped, err := unzip(io.NewSectionReader(f, 0, s.size))
 	if err != nil {
 		return err
@@ -131,6 +133,9 @@ func (s *source) detectFormat(ctx context.Context, f io.ReaderAt, sheet string) 
 		}
 		return s.copySheet(ctx, f, sheet)
 	}
+	if sheet.Range != (workbook.Range{}) {
+		return errors.New("--range needs a workbook; for a text file, use --header-line")
+	}
 	// The magic is followed by binary data, which tells it from a column named PAR1.
 	after, ok := strings.CutPrefix(head.String(), parquetfile.Magic)
 	if s.isParquet = ok && after != "" && !strings.ContainsAny(after[:1], ",;|\t\r\n _0123456789"); s.isParquet && isZipped {
@@ -140,13 +145,13 @@ func (s *source) detectFormat(ctx context.Context, f io.ReaderAt, sheet string) 
 }
 
 // copySheet stores a sheet as text, so that the workbook is unpacked once for all passes.
-func (s *source) copySheet(ctx context.Context, f io.ReaderAt, sheet string) error {
+func (s *source) copySheet(ctx context.Context, f io.ReaderAt, sheet workbook.Options) error {
 	text, out := io.Pipe()
 	size, done := s.size, make(chan struct{})
 	go func() {
 		defer close(done)
 		var err error
-		s.sheetNote, err = workbook.Convert(out, watchedFile{ctx: ctx, file: f}, size, sheet)
+		s.sheet, err = workbook.Convert(out, watchedFile{ctx: ctx, file: f}, size, sheet)
 		out.CloseWithError(err)
 	}()
 	err := s.copyFrom(ctx, text)
@@ -212,7 +217,7 @@ func (s *source) read(ctx context.Context, o textfile.Options, onRead func(int),
 		r, err = parquetfile.Open(raw, s.size)
 	} else {
 		var in io.Reader
-		o.IsSheet = s.sheetNote != ""
+		o.IsSheet = s.sheet != nil
 		if in, _, err = unzip(raw); err == nil {
 			r, err = textfile.Open(in, o)
 		}
@@ -223,13 +228,18 @@ func (s *source) read(ctx context.Context, o textfile.Options, onRead func(int),
 	if csv, ok := r.(*textfile.CSVReader); ok {
 		s.mayGroupWithPoints = csv.MayGroupWithPoints()
 	}
+	counter, skipsLines := r.(interface{ Omissions() record.Omissions })
 	r = withPartitions(r, s.name)
 	if s.derived != nil {
 		r = &derivingReader{Reader: r, derivation: s.derived}
 	}
-	err = use(r)
+	s.omissions = nil
+	if err = use(r); skipsLines {
+		s.omissions.AddAll(counter.Omissions())
+	}
 	if s.notes = r.Notes(); o.IsSheet {
-		s.notes = append(s.notes, s.sheetNote)
+		s.notes = append(s.notes, s.sheet.Notes...)
+		s.omissions.AddAll(s.sheet.Omissions)
 	}
 	return err
 }

@@ -102,10 +102,8 @@ type column struct {
 	digitDates int64
 	// fractions has the first few different cells with needsPoint or needsComma.
 	fractions []string
-	// currency is that of the first amount that was loaded as a number.
-	currency string
-	rule     rule
-	clock    clockWatch
+	rule      rule
+	clock     clockWatch
 }
 
 // manyFractions is how many different values show that a column holds quantities, and not versions or lists.

@@ -129,7 +129,8 @@ func (p *planner) chooseUnit(in input) (time.Duration, error) {
 	case isMostlyDigits && in.seen.has(isNoDigitDate):
 		return 0, in.errorAt(isNoDigitDate, "does not spell a date, as %s does; correct it, or "+flags, in.describe(isDigitDate))
 	case isMostlyDigits && in.seen.has(inSeconds):
-		return 0, in.errorAt(inSeconds, "is ambiguous: it could be a date with an hour, or a Unix time; use --epoch digits or --epoch s")
+		return 0, in.undecided(inSeconds, "it could be a date with an hour, or a Unix time",
+			p.timeReading(in, inSeconds, "--epoch digits", rule{unit: literal.DateDigits}), p.timeReading(in, inSeconds, "--epoch s", rule{unit: time.Second}))
 	case isMostlyDigits: // as milliseconds, twelve such digits would all be in 1976
 		return literal.DateDigits, nil
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"unicode/utf8"
 
@@ -17,7 +16,7 @@ import (
 // skipped.
 const nullMarker = `\N`
 
-var totalLabel = regexp.MustCompile(`(?i)^(grand total|totals?|sum|summe|gesamt):?$`)
+const emptyLines = "empty line(s)"
 
 // CSVReader reads a file of delimited fields.
 type CSVReader struct {
@@ -29,7 +28,9 @@ type CSVReader struct {
 	pending []field
 	// quotesAll means that the file's writer quotes fields without need, so that "" can be NULL.
 	quotesAll bool
-	notes     []string
+	// quotesMarkText means that the writer quotes only some fields without need, so that "1,5" is no number.
+	quotesMarkText bool
+	notes          []string
 	// trimmed and unguarded are the first lines on which a field was changed in that way.
 	trimmed, unguarded int64
 	// header is the record with the names, and repeated is the first line on which it came again.
@@ -41,11 +42,16 @@ type CSVReader struct {
 	isAnnotated bool
 	// unitRows counts the rows of units that are yet to be skipped.
 	unitRows int
-	// omitsEmptyEnds means that the first rows show a writer that leaves out empty last fields.
-	omitsEmptyEnds bool
-	// short is the first line that lacked fields.
-	short  int64
-	number []byte
+	// namedColumns is the width of the table without its empty margins.
+	namedColumns int
+	profiles     []profile
+	short        shortRows
+	footer       footer
+	// sums is nil after maxSummedCells.
+	sums        []columnSums
+	summedCells int
+	omissions   record.Omissions
+	number      []byte
 }
 
 func newCSVReader(lines *lineReader, o Options) (record.Reader, error) {
@@ -61,6 +67,9 @@ func newCSVReader(lines *lineReader, o Options) (record.Reader, error) {
 	// Reading lines invalidates the sample, so everything is taken from it now.
 	r.isAnnotated = o.HeaderLine != NoHeader && annotation.Match(sample)
 	rows := sampleRows(newSampleSplitter(sample, lines.end, delimiter, headerLine-1, o))
+	r.quotesMarkText = slices.ContainsFunc(slices.Concat(rows...), func(f field) bool {
+		return f.isQuoted && !bytes.ContainsAny(f.text, "\"\r\n"+string(rune(delimiter)))
+	})
 	headerLine += lines.number
 	for lines.number < headerLine-1 && err == nil {
 		_, err = lines.next()
@@ -75,8 +84,12 @@ func newCSVReader(lines *lineReader, o Options) (record.Reader, error) {
 		return nil, err
 	}
 	r.columns, r.cells = make([]record.Column, len(header)), make([]record.Cell, len(header))
+	r.sums = make([]columnSums, len(header))
+	r.namedColumns, _ = filledFields(header)
+	r.omissions.Add("line(s) above the table", r.firstLine-1)
 	if o.HeaderLine == NoHeader {
 		r.pending = header
+		r.profileColumns(r.withoutFootnotes(rows))
 		return r, nil
 	}
 	if r.firstLine > 1 {
@@ -87,11 +100,13 @@ func newCSVReader(lines *lineReader, o Options) (record.Reader, error) {
 			return nil, atLine(r.firstLine, errors.New("the header has a zero byte; the file is not text, or needs --encoding"))
 		}
 		if r.columns[i].Name = string(r.clean(f)); f.isQuoted && !nameNeedsQuotes(f.text) {
-			r.quotesAll = true
+			r.quotesAll, r.quotesMarkText = true, false
 		}
 	}
 	r.trimmed = 0
-	r.examineRows(header, rows[min(1, len(rows)):])
+	if err := r.examineRows(header, rows[min(1, len(rows)):]); err != nil {
+		return nil, atLine(r.firstLine, err)
+	}
 	return r, nil
 }
 
@@ -105,30 +120,47 @@ func isBlank(fields []field) bool {
 	return true
 }
 
-// Next implements record.Reader.
-func (r *CSVReader) Next() ([]record.Cell, error) {
-	fields := r.pending
-	r.pending = nil
-	for r.dropNeedlessQuotes(fields); isBlank(fields); r.dropNeedlessQuotes(fields) {
-		var err error
-		if fields, err = r.nextRow(); err != nil {
+// nextData returns the next record that is a row of the table.
+func (r *CSVReader) nextData() ([]field, error) {
+	for r.footer.followsBlank = false; ; {
+		fields, err := r.nextRow()
+		if err != nil {
 			return nil, err
 		}
+		if r.dropNeedlessQuotes(fields); isBlank(fields) {
+			r.footer.followsBlank = true
+			r.omissions.Add(emptyLines, 1)
+			continue
+		}
+		isTotal := false
+		if r.footer.followsNote, err = r.isFootnote(fields); err == nil && !r.footer.followsNote {
+			isTotal, err = r.isSkippedTotal(fields)
+		}
+		switch {
+		case err != nil:
+		case r.footer.followsNote:
+			r.omissions.Add("footnote(s)", 1)
+			continue
+		case isTotal:
+			r.omissions.Add("total(s)", 1)
+			continue
+		default:
+			err = r.checkLength(fields)
+		}
+		if err != nil {
+			return nil, atLine(r.firstLine, err)
+		}
+		return fields, nil
+	}
+}
+
+// Next implements record.Reader.
+func (r *CSVReader) Next() ([]record.Cell, error) {
+	fields, err := r.nextData()
+	if err != nil {
+		return nil, err
 	}
 	width := len(r.columns)
-	// A separator at the end of the header or of a row adds no field.
-	isShort := len(fields) < width && (len(fields) < width-1 || r.columns[width-1].Name != "" || r.options.HeaderLine == NoHeader)
-	if len(fields) > width && !isBlank(fields[width:]) || isShort && !r.options.ShortRows && (!r.omitsEmptyEnds || r.mayBeRemark(fields)) {
-		hint := ""
-		if isShort {
-			hint = "; if only empty last fields are left out, use --short-rows"
-		}
-		return nil, atLine(r.firstLine, fmt.Errorf("the row has %d field(s), but the file has %d column(s) separated by %q; "+
-			"if the header or the delimiter is another one, use --header-line or --delimiter%s", len(fields), width, r.delimiter, hint))
-	}
-	if isShort && r.short == 0 {
-		r.short = r.firstLine
-	}
 	clear(r.cells[min(width, len(fields)):])
 	for i, f := range fields[:min(width, len(fields))] {
 		text := r.clean(f)
@@ -143,12 +175,6 @@ func (r *CSVReader) Next() ([]record.Cell, error) {
 				}
 			}
 		}
-	}
-	if r.options.TotalRow != "keep" && r.isTotalRow(fields) {
-		if r.options.TotalRow != "skip" {
-			return nil, atLine(r.firstLine, errors.New("the last row seems to be a total; use --total-row skip or --total-row keep"))
-		}
-		return nil, io.EOF
 	}
 	return r.cells, nil
 }
@@ -188,29 +214,6 @@ func (r *CSVReader) clean(f field) []byte {
 
 func isVisibleASCII(c byte) bool { return c > ' ' && c < utf8.RuneSelf }
 
-// isTotalRow reports whether fields are the last record, and are labelled as a total.
-func (r *CSVReader) isTotalRow(fields []field) bool {
-	label := r.cells[0].Text
-	if len(label) < 3 || label[0] < 'A' || len(fields) < 2 || fields[0].isQuoted && !r.quotesAll {
-		return false
-	}
-	// Look only at buffered input, because reading more would overwrite the fields.
-	rest, _ := r.lines.in.Peek(r.lines.in.Buffered())
-	for _, c := range rest {
-		if c > ' ' && c != r.delimiter {
-			return false
-		}
-	}
-	if !totalLabel.Match(label) {
-		return false
-	}
-	for i := range r.cells {
-		r.cells[i].Text = bytes.Clone(r.cells[i].Text)
-	}
-	rest, err := r.lines.in.Peek(sampleBytes)
-	return err == io.EOF && len(bytes.Trim(rest, " \r\n"+string(rune(r.delimiter)))) == 0
-}
-
 // MayGroupWithPoints reports whether the file could come from a spreadsheet that writes 1.234 for
 // 1234. Such spreadsheets separate fields with semicolons, or with tabs when they save UTF-16.
 func (r *CSVReader) MayGroupWithPoints() bool {
@@ -225,14 +228,17 @@ func (r *CSVReader) Position() record.Position {
 	return record.Position{Unit: "line", Number: r.firstLine}
 }
 
+// Omissions counts the lines that have been skipped so far.
+func (r *CSVReader) Omissions() record.Omissions { return r.omissions }
+
 // Notes implements record.Reader.
 func (r *CSVReader) Notes() []string {
 	notes := append(r.lines.decoder.notes(), r.notes...)
 	if r.repeated > 0 {
 		notes = append(notes, fmt.Sprintf("repetitions of the header were skipped, first on line %d", r.repeated))
 	}
-	if r.short > 0 {
-		notes = append(notes, fmt.Sprintf("rows that end early got NULL in their last columns, first on line %d", r.short))
+	if r.short.first > 0 {
+		notes = append(notes, fmt.Sprintf("rows that end early got NULL in their last columns, first on line %d", r.short.first))
 	}
 	if r.trimmed > 0 {
 		notes = append(notes, fmt.Sprintf("spaces around fields were removed, first on line %d; --verbatim keeps them", r.trimmed))

@@ -4,7 +4,8 @@
 //	                          └────▶ jsondoc.go ─▶ jsonl.go ──────────▶ cells
 //
 // sniff.go finds the delimiter and the header in the first lines, and header.go the rows of units
-// and repeated headers below it. split.go cuts records into fields.
+// and repeated headers below it. total.go, footer.go and short.go judge unusual rows by what profile.go
+// has seen in the first ones. split.go cuts records into fields.
 // It does not use encoding/csv, because that package hides whether a field was quoted, and the
 // quotes are what tells empty text from NULL.
 //

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/cmd/internal/literal"
+	"github.com/dejaq/fasti/cmd/internal/record"
 )
 
 // This file recognizes the rows below the header that are no data: units, and the header again.
@@ -59,7 +60,7 @@ func (r *CSVReader) contentOf(fields ...field) (all content) {
 		case literal.IsMissing(text) || string(text) == nullMarker || isOneOf(text, r.options.Nulls):
 		case isTime:
 			all |= hasTimes
-		case (!f.isQuoted || r.quotesAll) && (looksLikeData(text) || literal.IsNonFinite(text)):
+		case (!f.isQuoted || !r.quotesMarkText) && (looksLikeData(withoutCurrency(text)) || literal.IsNonFinite(text)):
 			all |= hasNumbers
 		default:
 			all |= hasWords
@@ -68,51 +69,34 @@ func (r *CSVReader) contentOf(fields ...field) (all content) {
 	return all
 }
 
+func withoutCurrency(text []byte) []byte {
+	if amount, _, ok := literal.CutCurrency(nil, text); ok {
+		return amount
+	}
+	return text
+}
+
 // examineRows decides from a sample of the rows below the header what nextRow skips.
-func (r *CSVReader) examineRows(header []field, rows [][]field) {
+func (r *CSVReader) examineRows(header []field, rows [][]field) error {
+	totals, _ := r.findFooter(rows)
 	r.header = cloneFields(header)
 	// In a table of nothing but text, a row may equal the header by chance.
 	r.mayRepeatHeader = r.isAnnotated || len(header) > 1 && r.contentOf(header...) == hasWords &&
 		slices.ContainsFunc(rows, func(row []field) bool { return r.contentOf(row...)&hasNumbers != 0 })
 	if r.options.UnitRows != nil {
 		r.unitRows = *r.options.UnitRows
-	} else if r.unitRows = r.countUnitRows(rows); r.unitRows > 0 {
+	} else if r.unitRows = r.countUnitRows(rows[:totals]); r.unitRows > 0 {
+		if filled, _ := filledFields(rows[0]); filled > r.namedColumns && r.options.HeaderLine == 0 {
+			return record.Undecided("the line could be a title above the header, or the header above a row of units",
+				record.Reading{Flag: "--header-line with the next line that is not empty", Value: "the columns " + r.showRow(rows[0])},
+				record.Reading{Flag: fmt.Sprint("--unit-rows ", r.unitRows), Value: "the columns " + r.showRow(header)})
+		}
 		r.notes = append(r.notes, fmt.Sprintf("%d row(s) of units below the header were skipped; --unit-rows 0 keeps them", r.unitRows))
 	}
-	r.omitsEmptyEnds = r.showsOmittedEnds(rows[min(r.unitRows, len(rows)):])
-}
-
-// showsOmittedEnds reports whether the short rows of a sample lack only empty last fields. A short row could
-// also be damaged, or belong to another table. So its values must be of the kinds that the full rows have in
-// those columns, and a single short row may lack only remarks.
-func (r *CSVReader) showsOmittedEnds(rows [][]field) bool {
-	columns := make([]content, len(r.columns))
-	var short [][]field
-	for _, row := range rows {
-		if len(row) < len(columns) {
-			short = append(short, row)
-		} else if !r.equalsHeader(row) {
-			for i := range columns {
-				columns[i] |= r.contentOf(row[i])
-			}
-		}
-	}
-	if len(short) == 0 || len(short) == len(rows) {
-		return false
-	}
-	for _, row := range short {
-		for i, f := range row {
-			if c := r.contentOf(f); c != 0 && columns[i] != 0 && c&columns[i] == 0 {
-				return false
-			}
-		}
-	}
-	return len(short) > 1 || !slices.ContainsFunc(columns[len(short[0]):], func(c content) bool { return c&^hasWords != 0 })
-}
-
-// mayBeRemark reports whether a row has a single field that is not a time, as a line below a table has.
-func (r *CSVReader) mayBeRemark(row []field) bool {
-	return len(row) == 1 && r.contentOf(row[0]) != hasTimes
+	rows = r.withoutFootnotes(rows[min(r.unitRows, len(rows)):])
+	r.profileColumns(rows)
+	r.examineShortRows(rows)
+	return nil
 }
 
 // countUnitRows returns how many of the first rows hold units. Such a row has only words, one of
@@ -151,22 +135,32 @@ func (r *CSVReader) equalsHeader(fields []field) bool {
 
 // nextRow returns the next record that is not part of a header.
 func (r *CSVReader) nextRow() ([]field, error) {
+	if first := r.pending; first != nil {
+		r.pending = nil
+		return first, nil
+	}
 	for needsHeader := false; ; {
+		if err := r.lookAhead(); err != nil {
+			return nil, err
+		}
 		fields, err := r.next()
 		switch {
 		case err != nil:
 			return nil, err
 		case r.isAnnotated && annotation.Match(fields[0].text):
 			needsHeader = true
+			r.omissions.Add("annotation(s)", 1)
 		case r.mayRepeatHeader && r.equalsHeader(fields):
+			r.omissions.Add("repeated header(s)", 1)
 			if needsHeader = false; r.repeated == 0 {
 				r.repeated = r.firstLine
 			}
 		case needsHeader:
 			return nil, atLine(r.firstLine, errors.New("a table with other columns begins; split the file here, and import the parts together"))
-		case r.unitRows == 0:
+		case r.unitRows == 0 || isBlank(fields):
 			return fields, nil
-		case !isBlank(fields):
+		default:
+			r.omissions.Add("row(s) of units", 1)
 			r.unitRows--
 		}
 	}

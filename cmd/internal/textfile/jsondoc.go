@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -26,13 +27,16 @@ const maxRowsDepth = 3
 type jsonDocument struct {
 	lines *lineReader
 	path  []string
+	// depth is the length of the path to the object whose members are being skipped.
+	depth int
 	// isGuessed means that the user has not named the path, so that other rows must not be passed over.
 	isGuessed bool
 	// isInArray means that the next token is an element, a comma or the closing bracket. hasElement means a comma is due.
 	isInArray, hasElement bool
 	hasEntered            bool
 	// skipped is the first member that was left out.
-	skipped string
+	skipped      string
+	skippedCount int64
 	// firstLine is the line on which the last value began.
 	firstLine int64
 	value     []byte
@@ -55,14 +59,26 @@ func newJSONDocument(lines *lineReader, sample []byte, option string) *jsonDocum
 	return d
 }
 
+var (
+	arrayOfObjects = regexp.MustCompile(`^\[\s*\{`)
+	arrayOfRows    = regexp.MustCompile(`^\[\s*[{\[]`)
+	anyArray       = regexp.MustCompile(`^\[`)
+	// describesColumns matches the names under which services list the columns of a result.
+	describesColumns = regexp.MustCompile(`(?i)column|^(cols|fields|headers?|schema|meta(data)?)$`)
+)
+
 // findRows returns the path to the first array of objects in a value.
 func findRows(value gjson.Result, depth int) (path []string, ok bool) {
+	return findArray(value, depth, arrayOfObjects)
+}
+
+func findArray(value gjson.Result, depth int, start *regexp.Regexp) (path []string, ok bool) {
 	if value.IsArray() {
-		return nil, strings.HasPrefix(strings.TrimSpace(value.Raw[1:]), "{")
+		return nil, start.MatchString(value.Raw)
 	}
 	if value.IsObject() && depth > 0 {
 		value.ForEach(func(key, member gjson.Result) bool {
-			if path, ok = findRows(member, depth-1); ok {
+			if path, ok = findArray(member, depth-1, start); ok {
 				path = slices.Insert(path, 0, key.Str)
 			}
 			return !ok
@@ -108,7 +124,8 @@ func (d *jsonDocument) next() ([]byte, error) {
 
 // enter reads up to the first element of the array of rows.
 func (d *jsonDocument) enter() error {
-	for _, wanted := range d.path {
+	for depth, wanted := range d.path {
+		d.depth = depth
 		for separator := byte('{'); ; separator = ',' {
 			if c, _ := d.peek(); c == '}' {
 				return atLine(d.lines.number, fmt.Errorf("the document has no member %q", wanted))
@@ -131,7 +148,7 @@ func (d *jsonDocument) enter() error {
 
 // leave reads the rest of the objects around the array of rows.
 func (d *jsonDocument) leave() error {
-	for range d.path {
+	for d.depth = len(d.path) - 1; d.depth >= 0; d.depth-- {
 		for c, _ := d.peek(); c == ','; c, _ = d.peek() {
 			key, err := d.readKey(',')
 			if err == nil {
@@ -171,13 +188,32 @@ func (d *jsonDocument) skipMember(key string) error {
 	if text, err = validJSON(text); err != nil {
 		return atLine(d.firstLine, err)
 	}
-	if _, hasRows := findRows(gjson.ParseBytes(text), maxRowsDepth-1); hasRows && d.isGuessed {
-		return atLine(d.firstLine, fmt.Errorf("both %q and %q could have the rows; name the member with --json-rows", strings.Join(d.path, "."), key))
+	if err := d.checkIsNoRival(key, gjson.ParseBytes(text)); err != nil {
+		return atLine(d.firstLine, err)
 	}
-	if d.skipped == "" {
+	if d.skippedCount++; d.skipped == "" {
 		d.skipped = key
 	}
 	return nil
+}
+
+// checkIsNoRival fails if a member could have the rows as well as the one that was guessed.
+func (d *jsonDocument) checkIsNoRival(key string, member gjson.Result) error {
+	rival := arrayOfRows
+	if slices.ContainsFunc(d.path, describesColumns.MatchString) {
+		rival = anyArray
+	}
+	if _, isRival := findArray(member, maxRowsDepth, rival); !isRival || !d.isGuessed {
+		return nil
+	}
+	guess := strings.Join(d.path, ".")
+	other := record.Reading{Value: fmt.Sprintf("the rows are in %q, and must be turned into objects first", key)}
+	if inner, ok := findRows(member, maxRowsDepth); ok {
+		path := strings.Join(slices.Concat(d.path[:d.depth], []string{key}, inner), ".")
+		other = record.Reading{Flag: fmt.Sprintf("--json-rows %q", path), Value: "a row for each object in " + path}
+	}
+	return record.Undecided(fmt.Sprintf("both %q and %q could have the rows", guess, key),
+		record.Reading{Flag: fmt.Sprintf("--json-rows %q", guess), Value: "a row for each object in " + guess}, other)
 }
 
 // peek skips white space, and returns the next byte without consuming it.

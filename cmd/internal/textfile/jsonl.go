@@ -29,8 +29,9 @@ type jsonReader struct {
 	line       int64
 	sharesLine bool
 	// innerRows is the path to an array of objects in the first line of JSON Lines.
-	innerRows []string
-	text      []byte
+	innerRows  []string
+	text       []byte
+	emptyLines int64
 }
 
 func newJSONReader(lines *lineReader, sample []byte, o Options) *jsonReader {
@@ -63,7 +64,9 @@ func (r *jsonReader) nextValue() (text []byte, err error) {
 	if r.document == nil {
 		for len(text) == 0 && err == nil {
 			text, err = r.lines.next()
-			text = bytes.TrimSpace(text)
+			if text = bytes.TrimSpace(text); len(text) == 0 && err == nil {
+				r.emptyLines++
+			}
 		}
 		if r.line = r.lines.number; errors.Is(err, errRowTooLong) && r.innerRows != nil {
 			err = fmt.Errorf("%w; --json-rows %q reads the objects in that member as rows", err, strings.Join(r.innerRows, "."))
@@ -170,4 +173,12 @@ func (r *jsonReader) Notes() []string {
 		notes = append(notes, fmt.Sprintf("the file's only line is one row; --json-rows %q reads the objects in that member as rows", strings.Join(r.innerRows, ".")))
 	}
 	return notes
+}
+
+func (r *jsonReader) Omissions() (o record.Omissions) {
+	o.Add(emptyLines, r.emptyLines)
+	if r.document != nil {
+		o.Add("JSON member(s) beside the rows", r.document.skippedCount)
+	}
+	return o
 }

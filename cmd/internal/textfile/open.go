@@ -34,8 +34,8 @@ type Options struct {
 	Verbatim bool
 	// Nulls are further texts that stand for NULL.
 	Nulls []string
-	// TotalRow is "skip" or "keep", for a last row that is labelled as a total.
-	TotalRow string
+	// TotalRow is "skip" or "keep", for the rows that may be totals. Footnotes is the same for single texts below the table.
+	TotalRow, Footnotes string
 	// ShortRows lets any row lack its last fields.
 	ShortRows bool
 	// JSONRows is the path to the array of rows in a JSON document, such as "result.data", or "." for the top.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/cmd/internal/literal"
+	"github.com/dejaq/fasti/cmd/internal/record"
 )
 
 // sampleRecords is how many records decide the delimiter and the header.
@@ -43,6 +44,11 @@ type shape struct {
 	hasOtherDelimiter, hidesData bool
 }
 
+// isHeaderOf reports whether the record consists of plain names for a table of some width.
+func (sh shape) isHeaderOf(width int) bool {
+	return sh.fields == width && sh.filled > 1 && !sh.hasData && !sh.hasOtherDelimiter
+}
+
 // usualDelimiters are those that are detected.
 const usualDelimiters = ",;\t|"
 
@@ -56,6 +62,10 @@ type layout struct {
 	score int
 	// cutsRows means that the records, including the supposed header, seem to have another delimiter.
 	cutsRows bool
+}
+
+func (l layout) reading() record.Reading {
+	return record.Reading{Flag: fmt.Sprintf("--delimiter %q", l.delimiter), Value: fmt.Sprint(l.width, " columns")}
 }
 
 // comment matches the start of a line that cannot be a row, as "#ff0000,red" could.
@@ -117,7 +127,7 @@ func sniff(sample []byte, lines *lineReader, o Options) (delimiter byte, headerL
 		}
 	}
 	// If each row has a decimal comma, the commas are as regular as the real delimiter, and may even score higher.
-	if slices.ContainsFunc(tables, func(l layout) bool { return !l.cutsRows && l.score > 0 }) {
+	if slices.ContainsFunc(tables, func(l layout) bool { return !l.cutsRows && (l.score > 0 || l.header.isHeaderOf(l.width)) }) {
 		tables = slices.DeleteFunc(tables, func(l layout) bool { return l.cutsRows })
 	}
 	// Only a file in which no delimiter is usual has a single column.
@@ -128,7 +138,7 @@ func sniff(sample []byte, lines *lineReader, o Options) (delimiter byte, headerL
 	slices.SortStableFunc(best, func(a, b layout) int { return b.score - a.score })
 	switch {
 	case len(tables) > 1 && tables[0].score == tables[1].score:
-		return 0, 0, fmt.Errorf("both %q and %q could separate the fields; choose one with --delimiter", tables[0].delimiter, tables[1].delimiter)
+		return 0, 0, record.Undecided("two characters could separate the fields", tables[0].reading(), tables[1].reading())
 	case len(tables) == 0 && o.Delimiter == 0 && seemsAligned(newSampleSplitter(sample, lines.end, best[0].delimiter, max(skip, best[0].header.line-1), o)):
 		return 0, 0, errors.New("spaces seem to separate the fields; use --delimiter spaces, with --no-header if the header is missing, " +
 			"or --delimiter tab if the file has one column")
@@ -166,8 +176,8 @@ func sampleShapes(s *splitter) []shape {
 				sh.hasOtherDelimiter, sh.hidesData = true, sh.hidesData || hidesData(text)
 			}
 			sh.hasStrayQuote = sh.hasStrayQuote || !f.isQuoted && bytes.IndexByte(text, '"') >= 0
-			sh.hasData = sh.hasData || (!f.isQuoted || allQuoted) && looksLikeData(text)
-			sh.isRemark = sh.isRemark || i == 0 && !f.isQuoted && looksLikeRemark(text)
+			sh.hasData = sh.hasData || (!f.isQuoted || allQuoted || bytes.IndexByte(text, s.delimiter) >= 0) && looksLikeData(text)
+			sh.isRemark = sh.isRemark || sh.filled == 1 && !f.isQuoted && looksLikeRemark(text)
 		}
 		if sh.filled > 0 || err != nil {
 			if shapes = append(shapes, sh); sh.isRemark || sh.fields == 1 {
@@ -226,7 +236,7 @@ func looksLikeData(text []byte) bool {
 // chooseHeader finds the width of the table and its header. If isFirst is set, the header is known
 // to be the first record.
 func chooseHeader(shapes []shape, isFirst bool) layout {
-	if !isFirst {
+	if shapes = withoutTrailingProse(shapes); !isFirst {
 		shapes = shapes[findTable(shapes):]
 	}
 	var l layout
@@ -248,8 +258,9 @@ func chooseHeader(shapes []shape, isFirst bool) layout {
 	}
 	start := 0
 	if !isFirst {
+		span := min(l.width, slices.MaxFunc(shapes, func(a, b shape) int { return a.filled - b.filled }).filled)
 		for i := range shapes {
-			if !isPreamble(shapes[i:], l.width) {
+			if !isPreamble(shapes[i:], l.width, span) {
 				start = i
 				break
 			}
@@ -275,11 +286,32 @@ func chooseHeader(shapes []shape, isFirst bool) layout {
 			l.score += 2
 		}
 	}
-	l.cutsRows = l.header.hidesData || l.header.hasOtherDelimiter && 2*hiding > len(shapes[start:])
+	// If a title with this delimiter was taken for the header, the real one is a record of another width.
+	isCutHeader := func(sh shape) bool {
+		return sh.hasOtherDelimiter && !sh.hidesData && !sh.hasData && sh.fields != l.width
+	}
+	l.cutsRows = l.header.hidesData || (l.header.hasOtherDelimiter || slices.ContainsFunc(shapes[start:], isCutHeader)) && 2*hiding > len(shapes[start:])
 	if l.header.hasData && !isFirst {
 		l.score -= 2
 	}
 	return l
+}
+
+// withoutTrailingProse keeps the footnotes below an evident table from counting against its delimiter.
+func withoutTrailingProse(shapes []shape) []shape {
+	end := len(shapes)
+	for end > 0 && !shapes[end-1].hasData {
+		end--
+	}
+	if end < 3 || !shapes[end-2].hasData && !shapes[end-3].hasData {
+		return shapes
+	}
+	width := slices.MaxFunc(shapes[end-3:end], func(a, b shape) int { return a.fields - b.fields }).fields
+	isHeader := func(sh shape) bool { return sh.isHeaderOf(width) }
+	if !slices.ContainsFunc(shapes[:end], isHeader) || slices.ContainsFunc(shapes[end:], func(sh shape) bool { return sh.fields >= width && sh.filled > 1 }) {
+		return shapes
+	}
+	return shapes[:end]
 }
 
 // findTable returns the start of an evident table that extends to the end of the sample, or 0. What
@@ -320,17 +352,18 @@ func findTable(shapes []shape) int {
 
 // isPreamble reports whether the first of shapes is a title or a remark above the header. When in
 // doubt it says no, because a wrong header fails loudly while a skipped row would be lost.
-func isPreamble(shapes []shape, width int) bool {
+// span is the width without the empty columns beside the table.
+func isPreamble(shapes []shape, width, span int) bool {
 	sh := shapes[0]
 	if len(shapes) == 1 || sh.fields == 0 {
 		return false
 	}
 	next := shapes[1]
-	if width == 1 {
+	if width == 1 || span == 1 && sh.fields > 1 && !sh.isRemark {
 		return len(shapes) > 2 && !sh.hasData && (sh.isRemark || sh.beforeBlank) && !next.hasData && shapes[2].hasData
 	}
 	// A later record must look like the header.
-	i := slices.IndexFunc(shapes[1:], func(later shape) bool { return later.filled*2 > width && !later.isRemark && later.filled > sh.filled })
+	i := slices.IndexFunc(shapes[1:], func(later shape) bool { return later.filled*2 > span && !later.isRemark && later.filled > sh.filled })
 	switch {
 	case sh.fields == 1:
 		return true

@@ -20,6 +20,8 @@ type lineReader struct {
 	decoder *decoder
 	number  int64
 	long    []byte
+	// isUnfinished means that the last line had no ending.
+	isUnfinished bool
 }
 
 // next returns a line with its ending. The line is valid until the next call.
@@ -41,6 +43,7 @@ func (l *lineReader) next() ([]byte, error) {
 	if err != nil && (err != io.EOF || len(line) == 0) {
 		return nil, err
 	}
+	l.isUnfinished = err != nil
 	if l.decoder != nil {
 		if err := l.decoder.checkText(line); err != nil {
 			return nil, atLine(l.number, err)

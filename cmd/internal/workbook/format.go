@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -55,7 +56,19 @@ func builtInType(id int) cellType {
 	return numberCell
 }
 
+var (
+	// notDigits matches the parts of a format in which a 0 stands for no digit of the number: literals,
+	// conditions, fractions of seconds, a fixed minute, and all sections but the first.
+	notDigits        = regexp.MustCompile(`(?i)"[^"]*"|[\\_*].|(\bs|ss|\[s+\])\\?[.,]0+|\[[^\]]*\]|:00|;.*`)
+	digitPlaceholder = regexp.MustCompile(`(?i)[0#?]|general`)
+	surelyDate       = regexp.MustCompile(`(?i)yy|mmm|hh`)
+)
+
 func customType(code string) cellType {
+	// Beside digits, letters are a unit that lacks its quotes, as in 0.0 kWh.
+	if bare := notDigits.ReplaceAllString(code, ""); digitPlaceholder.MatchString(bare) && !surelyDate.MatchString(bare) {
+		return numberCell
+	}
 	parser := nfp.NumberFormatParser()
 	sections := parser.Parse(code)
 	if len(sections) == 0 {
@@ -89,7 +102,7 @@ func appendValue(dst []byte, value string, typ cellType, epoch1904 bool) []byte 
 	if typ == boolCell {
 		return strconv.AppendBool(dst, trimmed == "1" || trimmed == "true")
 	}
-	if typ == textCell {
+	if typ == textCell || typ == sharedTextCell {
 		return appendText(dst, value)
 	}
 	number, err := strconv.ParseFloat(trimmed, 64)

@@ -24,6 +24,8 @@ const (
 	maxCells = 64 << 20
 	// maxStrings bounds the shared strings, for each of which excelize keeps 40 bytes.
 	maxStrings = 4 << 20
+	// maxMerged bounds the merged ranges, each of which takes 32 bytes.
+	maxMerged = 1 << 20
 )
 
 // The names of parts, in lower case.
@@ -44,6 +46,8 @@ type sheet struct {
 	State string `xml:"state,attr"`
 	Link  string `xml:"id,attr"`
 	part  string
+	// isUncomputed means that the workbook's writer has left the formulas to the next program that opens it.
+	isUncomputed bool
 }
 
 func partName(name string) string { return strings.ToLower(strings.ReplaceAll(name, `\`, "/")) }
@@ -100,7 +104,11 @@ func (a archive) decode(name string, into any) error {
 // sheets lists the worksheets, without the sheets that are charts.
 func (a archive) sheets() ([]sheet, error) {
 	var book struct {
-		Sheets []sheet `xml:"sheets>sheet"`
+		Sheets      []sheet `xml:"sheets>sheet"`
+		Calculation struct {
+			OnLoad bool  `xml:"fullCalcOnLoad,attr"`
+			OnSave *bool `xml:"calcOnSave,attr"`
+		} `xml:"calcPr"`
 	}
 	var links struct {
 		All []struct {
@@ -124,6 +132,7 @@ func (a archive) sheets() ([]sheet, error) {
 	}
 	var sheets []sheet
 	for _, s := range book.Sheets {
+		s.isUncomputed = book.Calculation.OnLoad || book.Calculation.OnSave != nil && !*book.Calculation.OnSave
 		if s.part = parts[s.Link]; s.part != "" {
 			sheets = append(sheets, s)
 		}

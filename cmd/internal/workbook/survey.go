@@ -2,11 +2,13 @@ package workbook
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
 	"strconv"
+	"strings"
 
 	"github.com/xuri/excelize/v2"
 
@@ -19,6 +21,7 @@ type cellType uint8
 const (
 	emptyCell cellType = iota
 	textCell
+	sharedTextCell
 	boolCell
 	numberCell
 	// The other types are numbers with a format.
@@ -35,6 +38,9 @@ type survey struct {
 	ends  []int32
 	// width is the length of the longest row.
 	width int
+	// sharedBytes has the least length of all shared strings in each row.
+	sharedBytes []int
+	merged      []Range
 }
 
 // row returns the types of the row with an index from 0.
@@ -116,20 +122,31 @@ func (a archive) measureWidth(s sheet) (width int, err error) {
 	return width, err
 }
 
-// countStrings checks the shared strings, and returns their number.
-func (a archive) countStrings() (count int, err error) {
+// measureStrings checks the shared strings, and returns the least length of each.
+func (a archive) measureStrings() (lengths []int32, err error) {
 	if a[stringsPart] == nil {
-		return 0, nil
+		return nil, nil
 	}
+	var isText, isPhonetic bool
 	err = a.walk(stringsPart, func(token xml.Token) error {
-		if start, ok := token.(xml.StartElement); ok && start.Name.Local == "si" {
-			if count++; count > maxStrings {
-				return fmt.Errorf("the workbook has more than %d different texts; save the sheet as CSV", maxStrings)
+		switch t := token.(type) {
+		case xml.StartElement:
+			if isText, isPhonetic = t.Name.Local == "t", isPhonetic || t.Name.Local == "rPh"; t.Name.Local == "si" {
+				lengths = append(lengths, 0)
 			}
+		case xml.EndElement:
+			isText, isPhonetic = false, isPhonetic && t.Name.Local != "rPh"
+		case xml.CharData:
+			if isText && !isPhonetic && len(lengths) > 0 { // an escape such as _x000D_ stands for fewer bytes
+				lengths[len(lengths)-1] += int32(max(len(t)-len("_x000D_")*bytes.Count(t, []byte("_x")), 0))
+			}
+		}
+		if len(lengths) > maxStrings {
+			return fmt.Errorf("the workbook has more than %d different texts; save the sheet as CSV", maxStrings)
 		}
 		return nil
 	})
-	return count, err
+	return lengths, err
 }
 
 // surveyor makes a survey from the tokens of a sheet.
@@ -137,16 +154,18 @@ type surveyor struct {
 	survey
 	// styles has the type of a number in each style.
 	styles        []cellType
-	sharedStrings int
+	stringLengths []int32
+	options       Options
+	isUncomputed  bool
 	// filledRows counts the rows that have a value.
 	filledRows int
 
 	// The other fields describe the current cell. column counts from 1.
-	column                                  int
-	storedType                              string
-	style                                   int
-	value                                   []byte
-	isInCell, isInValue, hasText, isFormula bool
+	column                                            int
+	storedType                                        string
+	style                                             int
+	value                                             []byte
+	isInCell, isInValue, hasValue, hasText, isFormula bool
 }
 
 func attribute(start xml.StartElement, name string) string {
@@ -167,7 +186,9 @@ func (s *surveyor) visit(token xml.Token) error {
 		case "c":
 			return s.startCell(t)
 		case "v":
-			s.isInValue = true
+			s.isInValue, s.hasValue = true, true
+		case "mergeCell":
+			return s.addMerged(attribute(t, "ref"))
 		case "is":
 			s.hasText = true
 		case "f":
@@ -185,6 +206,16 @@ func (s *surveyor) visit(token xml.Token) error {
 	return nil
 }
 
+func (s *surveyor) addMerged(reference string) error {
+	if r, err := ParseRange(reference); err == nil { // otherwise it is a single cell
+		s.merged = append(s.merged, r)
+	}
+	if len(s.merged) > maxMerged {
+		return fmt.Errorf("the sheet has more than %d ranges of merged cells", maxMerged)
+	}
+	return nil
+}
+
 func (s *surveyor) startRow(reference string) error {
 	number := len(s.ends) + 1
 	if reference != "" {
@@ -194,7 +225,7 @@ func (s *surveyor) startRow(reference string) error {
 		return fmt.Errorf("the sheet is damaged: row %.20q follows row %d", reference, len(s.ends))
 	}
 	for s.column = 0; len(s.ends) < number; {
-		s.ends = append(s.ends, int32(len(s.types)))
+		s.ends, s.sharedBytes = append(s.ends, int32(len(s.types))), append(s.sharedBytes, 0)
 	}
 	return nil
 }
@@ -213,7 +244,7 @@ func (s *surveyor) startCell(start xml.StartElement) error {
 		return fmt.Errorf("the sheet is damaged: row %d has an invalid cell %.20q", len(s.ends), reference)
 	}
 	s.column, s.storedType, s.value = column, attribute(start, "t"), s.value[:0]
-	s.isInCell, s.hasText, s.isFormula = true, false, false
+	s.isInCell, s.hasValue, s.hasText, s.isFormula = true, false, false, false
 	return nil
 }
 
@@ -221,8 +252,7 @@ func (s *surveyor) endCell() error {
 	s.isInCell = false
 	typ, err := s.classifyCell()
 	if err != nil {
-		name, _ := excelize.CoordinatesToCellName(s.column, len(s.ends))
-		return fmt.Errorf("cell %s %w", name, err)
+		return fmt.Errorf("cell %s %w", cellName(s.column, len(s.ends)), err)
 	}
 	if typ == emptyCell {
 		return nil
@@ -243,16 +273,21 @@ func (s *surveyor) endCell() error {
 // classifyCell returns the type of the current cell. An error completes a sentence that starts with the cell.
 func (s *surveyor) classifyCell() (cellType, error) {
 	value := bytes.TrimSpace(s.value)
-	switch isEmpty := len(value) == 0 && !s.hasText; {
-	case isEmpty && s.isFormula && s.storedType != "str":
-		return 0, errors.New("has a formula without its result; open the workbook in a spreadsheet, and save it again")
-	case isEmpty:
+	if s.isFormula && !s.hasText && s.options.Range.contains(s.column, len(s.ends)) {
+		if err := s.checkResult(string(value)); err != nil {
+			return 0, err
+		}
+	}
+	switch {
+	case len(value) == 0 && !s.hasText:
 		return emptyCell, nil
 	case s.storedType == "s":
-		if i, err := strconv.Atoi(string(value)); err != nil || i < 0 || i >= s.sharedStrings {
+		i, err := strconv.Atoi(string(value))
+		if err != nil || i < 0 || i >= len(s.stringLengths) {
 			return 0, errors.New("names a text that the workbook lacks")
 		}
-		return textCell, nil
+		s.sharedBytes[len(s.ends)-1] += int(s.stringLengths[i])
+		return sharedTextCell, nil
 	case s.storedType == "b":
 		return boolCell, nil
 	case s.storedType != "" && s.storedType != "n":
@@ -261,4 +296,14 @@ func (s *surveyor) classifyCell() (cellType, error) {
 		return s.styles[s.style], nil
 	}
 	return numberCell, nil
+}
+
+// checkResult doubts the stored result of a formula. Libraries that compute nothing store 0 or no result.
+func (s *surveyor) checkResult(result string) error {
+	isMissing := result == "" && (s.storedType != "str" || !s.hasValue)
+	mayBePlaceholder := s.isUncomputed && strings.Trim(result, "0.") == ""
+	_, err := record.Choose("has a formula without its result, or with a placeholder for it",
+		record.Reading{Flag: "--stored-results", Value: cmp.Or(result, "NULL"), IsChosen: s.options.StoredResults},
+		record.Reading{Value: "open the workbook in a spreadsheet, recalculate it, and save it again", IsRuledOut: !isMissing && !mayBePlaceholder})
+	return err
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -39,18 +40,18 @@ func book(properties string, sheets ...string) map[string]string {
 	return parts
 }
 
-func convertParts(t require.TestingT, parts map[string]string, name string) (string, error) {
+func convertParts(t require.TestingT, parts map[string]string, o Options) (string, error) {
 	var file bytes.Buffer
 	z := zip.NewWriter(&file)
 	for name, text := range parts {
-		w, err := z.CreateHeader(&zip.FileHeader{Name: name})
+		w, err := z.Create(name)
 		require.NoError(t, err)
 		_, err = io.WriteString(w, text)
 		require.NoError(t, err)
 	}
 	require.NoError(t, z.Close())
 	var out strings.Builder
-	_, err := Convert(&out, bytes.NewReader(file.Bytes()), int64(file.Len()), name)
+	_, err := Convert(&out, bytes.NewReader(file.Bytes()), int64(file.Len()), o)
 	return out.String(), err
 }
 
@@ -83,7 +84,7 @@ func TestSheets(t *testing.T) {
 		"no workbook":    {parts: map[string]string{"a.csv": "a"}, fails: "no .xlsx workbook"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, err := convertParts(t, c.parts, c.sheet)
+			got, err := convertParts(t, c.parts, Options{Sheet: c.sheet})
 			if c.fails != "" {
 				require.ErrorContains(t, err, c.fails)
 				return
@@ -98,7 +99,7 @@ func TestSheets(t *testing.T) {
 func TestHugeSheet(t *testing.T) {
 	const part = "xl/worksheets/sheet1.xml"
 	a := archive{part: {FileHeader: zip.FileHeader{UncompressedSize64: maxSheetBytes + 1}}}
-	require.ErrorContains(t, a.convert(io.Discard, sheet{part: part}), "unpacks to more than 1024 MiB")
+	require.ErrorContains(t, a.convert(io.Discard, sheet{part: part}, Options{}, &Report{}), "unpacks to more than 1024 MiB")
 }
 
 // TestWrittenValues: random times and numbers come back as a program has written them.
@@ -111,7 +112,7 @@ func TestWrittenValues(t *testing.T) {
 		file, err := f.WriteToBuffer()
 		require.NoError(t, err)
 		var out strings.Builder
-		_, err = Convert(&out, bytes.NewReader(file.Bytes()), int64(file.Len()), "")
+		_, err = Convert(&out, bytes.NewReader(file.Bytes()), int64(file.Len()), Options{})
 		require.NoError(t, err)
 		want := at.Format(time.DateTime) + "," + strconv.FormatFloat(number, 'f', -1, 64) + "\r"
 		require.Equal(t, strings.Replace(want, " 00:00:00", "", 1), strings.Replace(out.String(), " 00:00:00", "", 1))
@@ -123,11 +124,61 @@ func FuzzSheet(f *testing.F) {
 	f.Add(`<row r="2"><c r="B2" s="2"><v>45292.5</v></c><c t="s"><v>1</v></c></row><row><c t="inlineStr"><is><t>x</t></is></c></row>`)
 	f.Add(`<c><v>1</v></c><row><c><c/></c></row>`)
 	f.Fuzz(func(t *testing.T, rows string) {
-		text, err := convertParts(t, book("", rows), "S1")
+		text, err := convertParts(t, book("", rows), Options{Sheet: "S1"})
 		if err != nil {
 			require.NotContains(t, err.Error(), "runtime error")
 			return
 		}
 		require.True(t, text == "" || strings.HasSuffix(text, "\r"))
 	})
+}
+
+// TestFormatsWithLetters tells the units of numbers from the letters of times.
+func TestFormatsWithLetters(t *testing.T) {
+	for want, codes := range map[cellType][]string{
+		numberCell:   {"0.0 kWh", "#,##0 mm", "0 days", "0.00 m/s", "Rs.0.00", "USD #,##0;[Red]-0", "General h", "0s"},
+		dateCell:     {`[$-F800]dddd\,\ mmmm\ d`, "yyyy-mm-01", `d "of 30"`},
+		clockCell:    {"mm:ss.000", "h:mm:ss,0", "h:00"},
+		durationCell: {"[s].00", "[h]:mm;0"},
+	} {
+		for _, code := range codes {
+			require.Equal(t, want, customType(code), code)
+		}
+	}
+}
+
+// TestSharedTextsWithEscapes checks that escapes and phonetic hints do not look like lost text.
+func TestSharedTextsWithEscapes(t *testing.T) {
+	parts := book("", `<row><c t="s"><v>0</v></c><c t="s"><v>1</v></c></row>`)
+	parts["xl/sharedStrings.xml"] = `<sst xmlns="` + schemas + `spreadsheetml/2006/main"><si><t>a_x0041_&amp;</t></si><si> <t> b </t><rPh><t>long hint</t></rPh></si></sst>`
+	got, err := convertParts(t, parts, Options{})
+	require.NoError(t, err)
+	require.Equal(t, "aA&, b \r", got)
+}
+
+// FuzzParseRange checks that a valid range is not empty, and equals the range between its corners.
+func FuzzParseRange(f *testing.F) {
+	for _, seed := range []string{"B3:F20", "$b$3:f", "A:XFD", "C1:A2", "A0:B1", "A1"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if r, err := ParseRange(text); err == nil {
+			require.True(t, r.contains(r.left, r.top))
+			again, err := ParseRange(cellName(r.left, r.top) + ":" + cellName(r.right, r.bottom))
+			require.NoError(t, err)
+			require.Equal(t, r, again)
+		}
+	})
+}
+
+// TestFullTemporaryDisk limits the size of files, so that the library cannot unpack all shared texts.
+func TestFullTemporaryDisk(t *testing.T) {
+	parts := book("", `<row><c t="s"><v>16</v></c></row>`)
+	parts["xl/sharedStrings.xml"] = `<sst xmlns="` + schemas + `spreadsheetml/2006/main">` + strings.Repeat("<si><t>"+strings.Repeat("x", 1<<20)+"</t></si>", 17) + "</sst>"
+	var before syscall.Rlimit
+	require.NoError(t, syscall.Getrlimit(syscall.RLIMIT_FSIZE, &before))
+	require.NoError(t, syscall.Setrlimit(syscall.RLIMIT_FSIZE, &syscall.Rlimit{Cur: 4 << 20, Max: before.Max}))
+	_, err := convertParts(t, parts, Options{})
+	require.NoError(t, syscall.Setrlimit(syscall.RLIMIT_FSIZE, &before))
+	require.ErrorIs(t, err, errLostValues)
 }

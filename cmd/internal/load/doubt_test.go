@@ -1,0 +1,88 @@
+package load
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/cmd/internal/textfile"
+	"github.com/dejaq/fasti/cmd/internal/workbook"
+)
+
+// sheetOf saves rows that "|" separates. A cell that starts with = is a formula that was never computed.
+func sheetOf(t *testing.T, text string, merged ...string) string {
+	t.Helper()
+	var rows [][]savedCell
+	for line := range strings.SplitSeq(text, "|") {
+		row := textCells(strings.Split(line, ",")...)
+		for i, c := range row {
+			if _, err := strconv.Atoi(c.text); err == nil {
+				row[i].xml = numberXML(plainStyle, c.text)
+			} else if formula, ok := strings.CutPrefix(c.text, "="); ok {
+				row[i].xml = "><f>" + formula + "</f><v>0</v>"
+			}
+		}
+		rows = append(rows, row)
+	}
+	return saveSheet(t, rows, merged...)
+}
+
+// TestDoubts checks that a file with two readings is refused with both, that the flag settles it, and
+// that a file which only resembles it loads without a flag.
+func TestDoubts(t *testing.T) {
+	area, err := workbook.ParseRange("B2:C4")
+	require.NoError(t, err)
+	price := map[string]string{"price": "numeric"}
+	skipTotals, shortRows := Options{Text: textfile.Options{TotalRow: "skip"}}, Options{Text: textfile.Options{ShortRows: true}}
+	for name, c := range map[string]struct {
+		file string
+		// refusal is a pattern for the error without flags, and want has the rows with them.
+		refusal, want string
+		flags         Options
+	}{
+		"rupiah":          {"price,rating\nRp20.000,104.8\nRp500,4.9\n", "point: 20.000\n.*comma: 20000", "", Options{Types: price}},
+		"euros":           {"price\n1.250 €\n", "point: 1.250\n.*comma: 1250", "1250", Options{Types: price, DecimalMark: ','}},
+		"rupiah, decided": {"price,rating\nRp20.000,4.8\nRp500,4.9\n", "--decimal", "20000 4.8|500 4.9", Options{Types: price, DecimalMark: ','}},
+		"fuel":            {"price\n$1.259\n$1.3\n", "", "1.259|1.3", Options{Types: price}},
+		"date order":      {"d\n03/04/2024\n", "dmy: 2024-04-03\n.*mdy: 2024-03-04", "", Options{}},
+		"cut":             {"s,kwh,state\nx,125.75,ok\ny,225.75,ok\nz,4", `line 4(?s).*"z", "4", NULL.*cut off`, `x 125.75 ok|y 225.75 ok|z 4 \N`, shortRows},
+		"cut at the end":  {"s,kwh\nw,1.25\nx,5.75\ny,2.75\nz,4", "line 5(?s).*cut off", "w 1.25|x 5.75|y 2.75|z 4", shortRows},
+		"no line end":     {"s,kwh\nw,1.5\nx,5.5\ny,2.5\nz,4", "", "w 1.5|x 5.5|y 2.5|z 4", Options{}},
+		"line break":      {"a,b,c\nx,,p\ny,big,q\nw,big,q\nz,very\nbig,r\n", "line 6(?s).*stray line break", "", Options{}},
+		"lost middle":     {"s,low,high\nx,1,5\ny,6\nz,7\n", `line 3(?s).*"y", "6", NULL.*"y", NULL, "6"`, `x 1 5|y 6 \N|z 7 \N`, shortRows},
+		"subtotals": {
+			"area,site,n\na,x,1\na,y,2\na Total,,3\nb,x,4\nb,y,5\nSubtotal,,9\nTotal,,12\nAverage,,3\n", "line 4: the row seems to be a total",
+			"a x 1|a y 2|b x 4|b y 5", skipTotals,
+		},
+		"total on top":      {"site,n\nTotal,30\nx,10\ny,20\n", "line 2", "x 10|y 20", skipTotals},
+		"total as category": {"sex,n\nTotal,3\nf,1\nm,2\nTotal,7\nf,3\nm,4\n", "", "Total 3|f 1|m 2|Total 7|f 3|m 4", Options{}},
+		"total in a name":   {"film,n\nHeat,1\nUp,5\nTotal Recall,2\n", "", "Heat 1|Up 5|Total Recall 2", Options{}},
+		"sum by chance":     {"id,s\n1,a\n2,b\n3,\n", "", `1 a|2 b|3 \N`, Options{}},
+		"lone value":        {"name,a,b\nann,1,2\nbob,,\n", "", `ann 1 2|bob \N \N`, Options{}},
+		"footnote":          {"site,n\nx,1\nread by the owner,\n", "line 3.*--footnotes", "x 1", Options{Text: textfile.Options{Footnotes: "skip"}}},
+		"title or units":    {"Report,,March\nday,site,n\n2026-03-01,x,1\n", "--header-line", "2026-03-01 x 1", Options{Text: textfile.Options{HeaderLine: 2}}},
+		"list of columns":   {"{\n\"columns\": [{\"name\": \"n\"}], \"rows\": [[5], [6]]}", `both "columns" and "rows"`, "", Options{}},
+		"nested rivals":     {"{\n\"r\": {\"fields\": [{\"id\": 1}], \"records\": [{\"n\": 5}]}}", `--json-rows "r.records"`, "5", Options{Text: textfile.Options{JSONRows: "r.records"}}},
+		"indented":          {sheetOf(t, ",,,Report||,,,site,day,n|,,,x,2026-03-01,10"), "", "x 2026-03-01 10", Options{}},
+		"merged total":      {sheetOf(t, ",Report|,site,kind,n|,x,a,10|,y,b,20|,All,,30|Read in May", "B1:D1", "B5:C5"), "line 5", "x a 10|y b 20", skipTotals},
+		"merged number":     {sheetOf(t, "site,n,m|x,7,1|y,,2", "B2:B3"), "B2:B3.*--merged-cells", "x 7 1|y 7 2", Options{Workbook: workbook.Options{MergedCells: "fill"}}},
+		"merged amount":     {sheetOf(t, "site,n,m|x,7,|y,1,2", "B2:C2"), "B2:C2", `x 7 \N|y 1 2`, Options{Workbook: workbook.Options{MergedCells: "first"}}},
+		"formula":           {sheetOf(t, "n,twice|2,=A2*2"), "B2 has a formula", "2 0", Options{Workbook: workbook.Options{StoredResults: true}}},
+		"range":             {sheetOf(t, "a,b,c,d|e,site,n,=A1|,x,1,9|,y,2|,z,3"), "formula", "x 1|y 2", Options{Workbook: workbook.Options{Range: area}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if c.refusal != "" {
+				_, _, err := convert(t.Context(), c.file, Options{Types: c.flags.Types}, nil)
+				require.Error(t, err)
+				require.Regexp(t, c.refusal, err.Error())
+			}
+			if c.want != "" {
+				_, rows, err := convert(t.Context(), c.file, c.flags, nil)
+				require.NoError(t, err)
+				require.Equal(t, c.want, strings.NewReplacer("\t", " ", "\n", "|").Replace(rows))
+			}
+		})
+	}
+}
