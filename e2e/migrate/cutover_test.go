@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 // testFailedCutover lets --finish fail at a trigger, and then lets a writer return during its last step.
@@ -56,7 +58,7 @@ func testDDLDuringCopy(t *testing.T, p pair) {
 	p.target.run(t, "SELECT pg_advisory_unlock(1)")
 	f.awaitOutput(t, "following the source")
 	require.NotContains(t, f.stop(t), "trying again")
-	p.finish(t)
+	require.NotContains(t, p.finish(t), "public.archive", "a dropped partition must cost no other copy")
 }
 
 // testPlainGivesWay builds an index concurrently while a run without --follow is held up. Then it swaps
@@ -91,4 +93,27 @@ func testStrayByte(t *testing.T, p pair) {
 		p.source.run(t, "UPDATE shops SET name = 'cafe'")
 		p.finish(t)
 	}
+}
+
+// TestCommitsOutOfOrder lets a commit wait for a missing standby, so that a snapshot sees only a later
+// one. No position of the log matches that snapshot, and the command must take another.
+func TestCommitsOutOfOrder(t *testing.T) {
+	postgres := fastitest.StartPostgres(t, "-c", "wal_level=logical", "-c", "synchronous_standby_names=missing", "-c", "synchronous_commit=local")
+	p := newPair(t, postgres, fastitest.Start(t, "--in-memory"), "reordered")
+	p.source.run(t, "CREATE TABLE orders (id int PRIMARY KEY)")
+	p.follow(t).stop(t)
+
+	// The command waits for this transaction, but not for the one that begins meanwhile.
+	p.source.run(t, "BEGIN; INSERT INTO orders VALUES (2)")
+	f := p.spawn(t, "--verify")
+	const sessions = " FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND "
+	fastitest.AwaitValue(t, p.source.dsn, "SELECT count(*)::text"+sessions+"query LIKE '%xid = ANY%'", "1")
+	invisible := open(t, p.source.dsn).conn.Exec(t.Context(), "SET synchronous_commit = on; INSERT INTO orders VALUES (1)")
+	fastitest.AwaitValue(t, p.source.dsn, "SELECT count(*)::text"+sessions+"wait_event = 'SyncRep'", "1")
+	p.source.run(t, "COMMIT")
+	f.awaitOutput(t, "concurrent commits")
+	p.source.run(t, "SELECT pg_cancel_backend(pid)"+sessions+"wait_event = 'SyncRep'")
+	require.NoError(t, invisible.Close())
+	require.Contains(t, f.awaitExit(t, 0), "verified 2 rows")
+	p.requireSameTables(t)
 }

@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -212,7 +211,10 @@ func (m *migration) makePlan(ctx context.Context) error {
 		return err
 	})
 	// The source prints the present names, so a plan that was read during DDL may mix two schemas.
-	if err := cmp.Or(first.failIfAnyTable(ctx, isRenamed), err); err != nil {
+	if renamed := first.failIfAnyTable(ctx, "("+isRenamed+" OR "+hasRenamedColumn+")"); err == nil || errors.Is(renamed, errTableReplaced) {
+		err = renamed
+	}
+	if err != nil {
 		return err
 	}
 	for _, w := range m.workers {

@@ -56,6 +56,10 @@ func (m *migration) dumpSchema(ctx context.Context, snapshot string, patience ti
 	if slices.ContainsFunc(entries, func(e entry) bool { return e.kind == "STDSTRINGS" && strings.Contains(e.create, "'off'") }) {
 		return nil, errors.New("add -c standard_conforming_strings=on to the options of the source's connection string")
 	}
+	// For an index or a trigger that has been dropped since the snapshot, pg_dump writes an empty statement.
+	if i := slices.IndexFunc(entries, func(e entry) bool { return strings.HasPrefix(e.create, ";") }); i >= 0 {
+		return nil, fmt.Errorf("%w: %s", errTableReplaced, entries[i].name)
+	}
 	return entries, err
 }
 
