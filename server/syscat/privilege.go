@@ -236,10 +236,8 @@ func (r *Reader) may(role row, word string, object row, column string, wanted []
 	if role.ok() && role.bool("rolsuper") {
 		return true
 	}
-	if id := schema.ObjectID(object.oid("oid")); role.ok() {
-		if yes, known := r.has(schema.ObjectID(role.oid("oid")), id, word, column, wanted); known {
-			return yes
-		}
+	if yes, known := r.has(role, schema.ObjectID(object.oid("oid")), word, column, wanted); known {
+		return yes
 	}
 	owner, acl := ownerOf(object), aclOf(object)
 	if role.ok() && owner != 0 && r.isMember(role, owner, false, map[uint32]bool{}) {
@@ -274,7 +272,7 @@ func (r *Reader) may(role row, word string, object row, column string, wanted []
 // has is may for what the catalog stores, by its own lists; known is false for
 // anything else. Of any_column the privilege on one column is enough, of column the
 // one on that column.
-func (r *Reader) has(role, id schema.ObjectID, word, column string, wanted []wish) (yes, known bool) {
+func (r *Reader) has(role row, id schema.ObjectID, word, column string, wanted []wish) (yes, known bool) {
 	var target privilege.Target
 	var columns []schema.Column
 	if t := r.view.TableByID(schema.TableID(id)); t != nil && t.Kept == nil {
@@ -287,10 +285,16 @@ func (r *Reader) has(role, id schema.ObjectID, word, column string, wanted []wis
 	} else {
 		return false, false
 	}
-	have, option := privilege.Rights(r.view, role, target)
+	rights := func(t privilege.Target) (have, option schema.Privilege) {
+		if !role.ok() {
+			return publicRights(t), 0
+		}
+		return privilege.Rights(r.view, schema.ObjectID(role.oid("oid")), t)
+	}
+	have, option := rights(target)
 	for i := range columns {
 		if word == "any_column" || word == "column" && columns[i].Name == column {
-			h, o := privilege.Rights(r.view, role, privilege.Column(&columns[i], target.Owner))
+			h, o := rights(privilege.Column(&columns[i], target.Owner))
 			have, option = have|h, option|o
 		}
 	}
@@ -301,6 +305,16 @@ func (r *Reader) has(role, id schema.ObjectID, word, column string, wanted []wis
 		}
 	}
 	return false, true
+}
+
+// publicRights returns what has been granted to PUBLIC.
+func publicRights(t privilege.Target) (have schema.Privilege) {
+	for _, g := range t.List() {
+		if g.Grantee == 0 {
+			have |= g.Privileges
+		}
+	}
+	return have
 }
 
 // ownerOf and aclOf read the columns that every catalog names after itself.
