@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -91,6 +92,9 @@ func withMissing(q *op.Context, n *physical.Change) (*schema.Change, error) {
 
 // checkRows returns the error of a check whose input gives a row.
 func checkRows(q *op.Context, build Build, k *physical.RowCheck) (err error) {
+	if isNeverTrue(q, k.Input) {
+		return nil
+	}
 	in, err := build(k.Input)
 	if err != nil {
 		return err
@@ -112,6 +116,19 @@ func checkRows(q *op.Context, build Build, k *physical.RowCheck) (err error) {
 			return rowError(&k.RowError)
 		}
 	}
+}
+
+// isNeverTrue reports whether a scan has a constant condition that no row can fulfil, such as that the
+// default of a new column is NULL. It leaves errors to the scan, because an empty table raises none.
+func isNeverTrue(q *op.Context, n physical.Node) bool {
+	scan, ok := n.(*physical.Scan)
+	return ok && slices.ContainsFunc(scan.Filter, func(cond expr.Expr) bool {
+		if !expr.IsConstant(cond) {
+			return false
+		}
+		value, err := compute.Eval(q, cond)
+		return err == nil && (value.Null || value.I == 0)
+	})
 }
 
 func rowError(e *physical.RowError) error {

@@ -339,8 +339,10 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 		f := slices.IndexFunc(t.ForeignKeys, func(k schema.ForeignKey) bool { return k.Name == a.Name })
 		switch {
 		case f >= 0:
-			t.ForeignKeys[f].NotValid = false
-			st.ValidateLater(t, &t.ForeignKeys[f])
+			if k := &t.ForeignKeys[f]; k.NotValid {
+				k.NotValid = false
+				st.ValidateLater(t, k)
+			}
 		case i < 0 && HasConstraint(t, a.Name):
 			return sqlerr.New(sqlerr.WrongObjectType, "constraint \"%s\" of relation \"%s\" is not a foreign key or check constraint", a.Name, t.Name)
 		case i < 0:
@@ -414,7 +416,10 @@ func (b *binder) addTableConstraint(c *bound.Change, st *bound.Statement, t *sch
 			return err
 		}
 		n.NotValid = k.NotValid
-		st.ValidateLater(t, n)
+		// A new column without a default is NULL in all rows, and so refers to nothing.
+		if col == "" || b.altered.anew || b.altered.values[n.Columns[0]] != nil {
+			st.ValidateLater(t, n)
+		}
 	case "UNIQUE":
 		if k.Name == "" { // with one it is made even if another constraint says the same
 			k.Name = b.freeName(t, slices.Concat(k.Cols, k.Include), "key")
@@ -569,7 +574,7 @@ func (b *binder) addedValue(r *alterRows, i int, d ast.ColumnDef) (err error) {
 		// Each row is checked, so that an empty table accepts a default that the domain refuses.
 		e, err = b.TypeDefault(r.table, i)
 		_, constant := e.(expr.Const)
-		r.anew = r.anew || !constant
+		r.anew = r.anew || !constant && b.hasDomainConstraints(col.Type)
 	default:
 		return nil
 	}

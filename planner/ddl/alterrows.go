@@ -6,6 +6,7 @@ import (
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
@@ -141,6 +142,9 @@ func (b *binder) alterRows(c *bound.Change, r *alterRows) error {
 		}
 	}
 	for _, k := range r.rules {
+		if cond, ok := ordinalColumns(r.old, k.cond); ok && k.err.Code == sqlerr.NotNullViolation && b.isRuledOut(r.old, cond) {
+			continue
+		}
 		cond, ok := ordinalColumns(t, logical.Rewrite(k.cond, func(x expr.Expr) (expr.Expr, bool) {
 			if c, ok := x.(expr.Column); ok {
 				v := r.values[schema.ColumnID(c.Index)]
@@ -166,6 +170,24 @@ func (b *binder) alterRows(c *bound.Change, r *alterRows) error {
 		c.Plan.Builds = append(c.Plan.Builds, physical.NewIndex{Table: at, Name: x.Name, Derived: derived})
 	}
 	return nil
+}
+
+// isRuledOut reports whether the valid constraints of t prove that none of its rows fulfils a condition.
+func (b *binder) isRuledOut(t *schema.Table, cond expr.Expr) bool {
+	needed := b.Access // the constraints are not evaluated, so they need no privileges
+	defer func() { b.Access = needed }()
+	var known expr.And
+	for i, col := range t.Columns {
+		if col.NotNull {
+			known.Args = append(known.Args, expr.IsNull{X: expr.Column{Index: i, T: col.Type}, Not: true})
+		}
+	}
+	for _, k := range t.Checks {
+		if e, err := b.StoredCheck(t, &k); err == nil && !k.NotValid && bind.IsImmutable(e) {
+			known.Args = append(known.Args, e)
+		}
+	}
+	return logical.Refutes(cond, known)
 }
 
 // keepFormer lets older snapshots go on reading the present storage, if a rewrite changes no value.

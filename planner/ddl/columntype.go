@@ -46,11 +46,12 @@ func (b *binder) alterColumnType(c *bound.Change, t *schema.Table, i int, a *ast
 	if err := b.retypable(c, t, i); err != nil {
 		return err
 	}
-	from := col.Type
+	// Without USING, a column of a domain has passed that domain's checks already.
+	keepsRows := a.Expr == nil && col.Type == def.Type || keepsValues(col.Type, def.Type) && isUnchangedColumn(value, was)
 	if err := b.retypeValue(c, t, i, def.Type); err != nil {
 		return err
 	}
-	if t.Time == i {
+	if t.Time == i && !keepsRows {
 		var unit int64
 		err = b.layOut(b.altered, func() {
 			// The unit is unknown if the column had none before, or an unknown one.
@@ -68,7 +69,7 @@ func (b *binder) alterColumnType(c *bound.Change, t *schema.Table, i int, a *ast
 	if err := b.rebind(t, i); err != nil {
 		return err
 	}
-	if a.Expr != nil || !readsSame(from, col.Type) || narrower(from, col.Type) {
+	if !keepsRows {
 		b.altered.values[col.ID], b.altered.anew = idColumns(old, value), true
 	}
 	return nil
@@ -274,31 +275,47 @@ func (b *binder) retypeKeys(t *schema.Table) error {
 	return nil
 }
 
-// readsSame reports whether stored values of one type, and entries of indexes over
-// them, are those of the other, if no value is too long.
-func readsSame(from, to types.Type) bool {
-	if !schema.StoredAlike(from, to) || from.Def != to.Def || to.Domain != nil && to.Domain != from.Domain {
-		return false // for another domain, the rewrite checks the values
+// isUnchangedColumn reports whether e is a column under casts that can neither fail nor change a value.
+func isUnchangedColumn(e expr.Expr, ordinal int) bool {
+	if call, ok := e.(expr.Call); ok {
+		sig := function.ByID(call.Func)
+		return sig != nil && sig.Kind == function.Cast && len(call.Args) == 1 &&
+			keepsValues(call.Args[0].Type(), call.T) && isUnchangedColumn(call.Args[0], ordinal)
 	}
-	from, to = from.Base(), to.Base()
-	_, scale, limited := from.PrecisionScale()
-	_, newScale, willBe := to.PrecisionScale()
-	switch from.ID {
-	case types.Text, types.Varchar:
-		return true
-	case types.Numeric:
-		return !willBe || limited && scale == newScale
-	}
-	return from == to || to.Mod == -1 && from.ID != types.Bpchar && from.ID != types.Bit && from.ID != types.Interval
+	column, ok := e.(expr.Column)
+	return ok && column.Index == ordinal
 }
 
-// narrower reports whether values of one type may not fit the other.
-func narrower(from, to types.Type) bool {
-	n, limited := from.MaxLen()
-	m, willBe := to.MaxLen()
-	if from.ID == types.Numeric {
-		n, _, limited = from.PrecisionScale()
-		m, _, willBe = to.PrecisionScale()
+// hasDomainConstraints reports whether a value of a domain's base type may not fit the domain.
+func (b *binder) hasDomainConstraints(t types.Type) bool {
+	e, _, _ := b.Coerce(expr.Column{T: t.Base()}, t, function.Assignment, -1)
+	return !isUnchangedColumn(e, 0)
+}
+
+// keepsValues reports whether all stored values of one type, and the index entries over them, are
+// also those of another. It ignores the constraints of domains.
+func keepsValues(from, to types.Type) bool {
+	const maxFractionDigits, precisionBits = 6, 0xffff
+	switch from, to = from.Base(), to.Base(); {
+	case !schema.StoredAlike(from, to) || from.Def != to.Def:
+		return false
+	case from == to:
+		return true
+	case to.Mod < 0:
+		return from.ID != types.Bpchar && from.ID != types.Bit
 	}
-	return willBe && (!limited || m < n)
+	switch to.ID {
+	case types.Varchar, types.Varbit:
+		return from.Mod >= 0 && from.Mod <= to.Mod
+	case types.Timestamp, types.Timestamptz, types.Time, types.Timetz:
+		return from.Mod >= 0 && from.Mod <= to.Mod || to.Mod == maxFractionDigits
+	case types.Interval: // the other bits list the fields
+		return from.Mod&^precisionBits == to.Mod&^precisionBits && from.Mod <= to.Mod
+	case types.Numeric:
+		digits, scale, isLimited := from.PrecisionScale()
+		newDigits, newScale, _ := to.PrecisionScale()
+		return isLimited && scale == newScale && digits <= newDigits
+	default:
+		return false
+	}
 }

@@ -325,7 +325,9 @@ func (b *binder) retyped(c *bound.Change, st *bound.Statement, t *schema.Table, 
 		if e := b.implementable(from, to, k); e != nil && err == nil {
 			err = e
 		}
-		st.ValidateLater(from, k)
+		if b.altered.values[id] != nil { // otherwise no value changes
+			st.ValidateLater(from, k)
+		}
 	}
 	for i := range t.ForeignKeys {
 		k := &t.ForeignKeys[i]

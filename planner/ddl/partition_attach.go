@@ -120,6 +120,9 @@ func (b *binder) checkStoredRows(c *bound.Change, t, of *schema.Table, belong bo
 		if belong {
 			offends = expr.Not{X: offends}
 		}
+		if b.isRuledOut(leaf, offends) {
+			continue
+		}
 		scan := scanAll(leaf)
 		scan.Filter = []expr.Expr{offends}
 		c.Plan.Checks = append(c.Plan.Checks, physical.RowCheck{Input: scan, RowError: physical.RowError{

@@ -240,19 +240,20 @@ func (r *repair) verifyForeignKeys(ctx context.Context, view *catalog.View, t *s
 		if key.NotValid || !r.mayDisagree(tables...) {
 			continue
 		}
-		_, err := r.query(ctx, t, "ALTER TABLE "+quoteTable(t)+" VALIDATE CONSTRAINT "+lex.QuoteIdent(key.Name))
-		if err == nil {
-			continue
-		}
-		if failure, ok := errors.AsType[*pgconn.PgError](err); !ok || failure.Code != string(sqlerr.ForeignKeyViolation) {
-			return err
-		}
+		// The mark comes first, because VALIDATE CONSTRAINT reads no rows for a valid key.
 		if _, err := r.alter(ctx, t, func(_ *catalog.Tx, changed *schema.Table) error {
 			if i := slices.IndexFunc(changed.ForeignKeys, func(k schema.ForeignKey) bool { return k.Name == key.Name }); i >= 0 {
 				changed.ForeignKeys[i].NotValid = true
 			}
 			return nil
 		}); err != nil {
+			return err
+		}
+		_, err := r.query(ctx, t, "ALTER TABLE "+quoteTable(t)+" VALIDATE CONSTRAINT "+lex.QuoteIdent(key.Name))
+		if err == nil {
+			continue
+		}
+		if failure, ok := errors.AsType[*pgconn.PgError](err); !ok || failure.Code != string(sqlerr.ForeignKeyViolation) {
 			return err
 		}
 		r.say("WARNING: %s has rows whose referenced rows are lost; its foreign key %s is now NOT VALID",

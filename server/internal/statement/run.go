@@ -124,10 +124,8 @@ func (r *Runner) Run(ctx context.Context, req Request, to Sink) (p *Plan, err er
 	if err := r.endStatement(ctx); err != nil {
 		return nil, err
 	}
-	for _, k := range p.Validate {
-		if err := r.foreign.Validate(ctx, k); err != nil {
-			return nil, err
-		}
+	if err := r.validateForeignKeys(ctx, p); err != nil {
+		return nil, err
 	}
 	return p, nil
 }
@@ -141,6 +139,10 @@ func (r *Runner) planRequest(ctx context.Context, req Request) (*Plan, error) {
 		return nil, err
 	}
 	if !req.KeepsSnapshot {
+		// At a higher level, any write during the scan would fail the transaction (txn.Txn.ChangeTable).
+		if req.Origin == FromClient && onlyValidates(req.Statement.AST) && r.isolation() == txn.ReadCommitted {
+			return r.planValidation(ctx, req.Statement)
+		}
 		f := &r.tx.frame
 		f.isFromClient, f.params = req.Origin == FromClient, req.Params
 		defer func() { f.isFromClient, f.params = false, nil }()

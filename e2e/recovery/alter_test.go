@@ -1,0 +1,126 @@
+package recovery
+
+import (
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+const alteredTables = `CREATE DOMAIN label AS text; CREATE DOMAIN moment AS timestamptz DEFAULT now();
+	CREATE DOMAIN short AS text CHECK (length(VALUE) < 2);
+	CREATE TABLE parent (code varchar(10) PRIMARY KEY);
+	CREATE TABLE t (ts timestamptz(3) NOT NULL, n int, maybe int, code varchar(10) REFERENCES parent, price numeric(6, 2),
+		pause interval(2), bits varbit(4)) WITH (time_column = 'ts');
+	INSERT INTO parent SELECT generate_series(1, 100);
+	INSERT INTO t SELECT '2024-05-05 12:00+00', g, nullif(g, 7), g, g, '1.25 s', '1010' FROM generate_series(1, 100) g;`
+
+func execAll(t *testing.T, c *pgx.Conn, sql string) {
+	t.Helper()
+	_, err := c.Exec(t.Context(), sql)
+	require.NoError(t, err, sql)
+}
+
+// ALTER TABLE reads no rows where the definitions prove its outcome, by the server's count of examined
+// rows. Similar statements that have no such proof still find the row that is wrong.
+func TestAlterTableReadsNoRows(t *testing.T) {
+	fastitest.Parallel(t)
+	c := fastitest.Start(t, "--memory").Connect(t)
+	const rowsRead = "SELECT sum(tup_returned)::int8 FROM pg_stat_database"
+	check := func(cond string) string { return "ALTER TABLE t ADD CONSTRAINT k CHECK (" + cond + ")" }
+	by := func(key, cond string) string {
+		return "CREATE TABLE p (LIKE t) PARTITION BY " + key + ";" + check(cond)
+	}
+	const attach, asDefault = "p ATTACH PARTITION t FOR VALUES ", "; ALTER TABLE p ATTACH PARTITION t DEFAULT; CREATE TABLE u (LIKE t)"
+	for _, x := range []struct{ before, alter, code string }{
+		{"", "t ADD x int NOT NULL DEFAULT 0", ""},
+		{"", "t ADD x timestamptz NOT NULL DEFAULT now(), ADD y label NOT NULL DEFAULT 'a'", ""},
+		{"", "t ADD x moment NOT NULL, ADD y label", ""},
+		{"", "t ADD x varchar REFERENCES parent", ""},
+		{"", "t ADD x int NOT NULL DEFAULT nullif(1, 1)", "23502"},
+		{"", "t ADD x int DEFAULT 0 CHECK (x > 0)", "23514"},
+		{"", "t ADD x varchar DEFAULT 'none' REFERENCES parent", "23503"},
+		{"", "t ADD x varchar GENERATED ALWAYS AS (code || 'x') STORED REFERENCES parent", "23503"},
+
+		{check("n IS NOT NULL AND price > 0"), "t ALTER n SET NOT NULL", ""},
+		{check("NOT n IS NULL"), "t ALTER n SET NOT NULL", ""},
+		{check("maybe > 0"), "t ALTER maybe SET NOT NULL", "23502"},
+		{check("maybe IS NOT NULL OR n = 7"), "t ALTER maybe SET NOT NULL", "23502"},
+		{check("maybe IS NOT NULL") + " NOT VALID", "t ALTER maybe SET NOT NULL", "23502"},
+		{check("n IS NOT NULL"), "t ALTER n TYPE int USING maybe, ALTER n SET NOT NULL", "23502"},
+		{check("n > 0"), "t VALIDATE CONSTRAINT k, VALIDATE CONSTRAINT t_code_fkey", ""},
+		{check("n > 1") + " NOT VALID", "t VALIDATE CONSTRAINT k", "23514"},
+		{
+			"ALTER TABLE t ADD x text DEFAULT '', ADD CONSTRAINT k FOREIGN KEY (x) REFERENCES parent NOT VALID",
+			"t VALIDATE CONSTRAINT k", "23503",
+		},
+
+		{by("RANGE (ts)", "ts >= '2024-05-01' AND ts < '2024-06-01'"), attach + "FROM ('2024-05-01') TO ('2024-06-01')", ""},
+		{by("RANGE (n)", "n IS NOT NULL AND n BETWEEN 1 AND 100"), attach + "FROM (MINVALUE) TO (101)", ""},
+		{by("RANGE (n)", "n IS NOT NULL AND n BETWEEN 1 AND 100"), attach + "FROM (1) TO (100)", "23514"},
+		{by("RANGE (maybe)", "maybe BETWEEN 1 AND 100"), attach + "FROM (1) TO (101)", "23514"},
+		{"UPDATE t SET n = n % 2;" + by("LIST (n)", "n = ANY (ARRAY[0, 1])"), attach + "IN (0, 1, 2, NULL)", ""},
+		{"UPDATE t SET n = n % 2;" + by("LIST (n)", "n IN (0, 1)"), attach + "IN (1, 2, NULL)", "23514"},
+		{by("RANGE (n)", "n < 200 OR 300 <= n") + asDefault, "p ATTACH PARTITION u FOR VALUES FROM (200) TO (300)", ""},
+		{by("RANGE (n)", "n <= 100") + asDefault, "p ATTACH PARTITION u FOR VALUES FROM (100) TO (300)", "23514"},
+		{by("RANGE (n)", "true") + asDefault, "p ADD x int NOT NULL DEFAULT 0", ""},
+
+		{"", "t ALTER code TYPE varchar(20) USING code::varchar(20), ALTER n TYPE int USING n", ""},
+		{"", "t ALTER code TYPE label", ""},
+		{"", "parent ALTER code TYPE text USING code::text", ""},
+		{"", "t ALTER ts TYPE timestamptz(5)", ""},
+		{"", "t ALTER price TYPE numeric(9, 2), ALTER pause TYPE interval(4), ALTER bits TYPE varbit(8)", ""},
+		{"", "t ALTER code TYPE short", "23514"},
+		{"", "t ALTER code TYPE varchar(2)", "22001"},
+		{"", "t ALTER bits TYPE varbit(3)", "22001"},
+		{"", "t ALTER price TYPE numeric(4, 2)", "22003"},
+		{"", "parent ALTER code TYPE text USING code::varchar(1)", "23505"},
+		{"", "t ALTER code TYPE text USING code || 'x'", "23503"},
+
+		{"CREATE UNIQUE INDEX i ON t (n)", "t ADD UNIQUE USING INDEX i", ""},
+		{"", "t DROP price, ALTER n SET DEFAULT 1, DROP CONSTRAINT t_code_fkey, ADD CHECK (n < 0) NOT VALID, REPLICA IDENTITY FULL", ""},
+	} {
+		t.Run(x.alter, func(t *testing.T) {
+			execAll(t, c, "DROP SCHEMA public CASCADE; CREATE SCHEMA public;"+alteredTables)
+			execAll(t, c, x.before+";")
+			before := count(t, c, rowsRead)
+			_, err := c.Exec(t.Context(), "ALTER TABLE "+x.alter)
+			if x.code != "" {
+				require.Equal(t, x.code, sqlstate(err), "%v", err)
+				return
+			}
+			require.NoError(t, err)
+			require.Equal(t, before, count(t, c, rowsRead))
+			require.EqualValues(t, 100, count(t, c, "SELECT count(*) FROM t JOIN parent USING (code) WHERE ts = '2024-05-05 12:00+00' AND pause = '1.25 s'"))
+		})
+	}
+}
+
+// VALIDATE CONSTRAINT reads the rows beside an open writer, and does not read them again under its lock.
+func TestValidateBesideWriters(t *testing.T) {
+	fastitest.Parallel(t)
+	s := fastitest.Start(t, "--memory")
+	c, writer := s.Connect(t), s.Connect(t)
+	execAll(t, c, alteredTables+`CREATE TABLE few (n int PRIMARY KEY); INSERT INTO few SELECT generate_series(2, 100); CREATE SEQUENCE calls;
+		ALTER TABLE t ADD CONSTRAINT k CHECK (n + 0 * nextval('calls') > 1) NOT VALID, ADD CONSTRAINT f FOREIGN KEY (n) REFERENCES few NOT VALID;
+		SET lock_timeout = '20s'`)
+	execAll(t, writer, "BEGIN; INSERT INTO t (ts, n) VALUES (now(), 5)")
+	for name, code := range map[string]string{"k": "23514", "f": "23503"} {
+		_, err := c.Exec(t.Context(), "ALTER TABLE t VALIDATE CONSTRAINT "+name)
+		require.Equal(t, code, sqlstate(err), "%v", err)
+	}
+	execAll(t, writer, "DELETE FROM t WHERE n = 1; COMMIT")
+	before := count(t, c, "SELECT nextval('calls')")
+	execAll(t, c, "ALTER TABLE t VALIDATE CONSTRAINT k, VALIDATE CONSTRAINT f")
+	require.Equal(t, before+100, count(t, c, "SELECT currval('calls')"))
+	require.Zero(t, count(t, c, "SELECT count(*) FROM pg_constraint WHERE NOT convalidated"))
+
+	// The transaction's own table and rows count, but expired rows do not.
+	const own = `CREATE TABLE own (n int PRIMARY KEY, until timestamptz) WITH (ttl_column = 'until'); INSERT INTO own VALUES (0, `
+	const validate = "); ALTER TABLE own ADD CONSTRAINT k CHECK (n > 0) NOT VALID; ALTER TABLE own VALIDATE CONSTRAINT k"
+	_, err := c.Exec(t.Context(), own+"NULL"+validate)
+	require.Equal(t, "23514", sqlstate(err), "%v", err)
+	execAll(t, c, own+"'2000-01-01'"+validate)
+}
