@@ -237,7 +237,7 @@ mutants: ## the simulation catches each broken rule within SEEDS clusters
 	$(GO) test ./kv/sim -run TestMutants -count 1 -v -timeout 24h -mutants $(SEEDS)
 
 storm: ## each test that kills the server while clients work, for LENGTH: nothing lost, snapshots whole, one order
-	$(GO) test ./e2e/recovery -run 'Transfers|Rivals|Linearizable|Isolation|Serializable|Inserts|Migrations|Variety' -storm $(LENGTH) -count 1 -v -timeout 24h
+	$(GO) test ./e2e/recovery -run 'Transfers|Rivals|Linearizable|Isolation|Serializable|Inserts|Migrations|Variety' -storm $(LENGTH) -storm-clocks -count 1 -v -timeout 24h
 
 cluster-growth: ## 100 queues and a year of slices spread from one node to five, and busy tables spread by their load
 	$(GO) test ./e2e/cluster -run Growth -growth -count 1 -v -timeout 1h
@@ -374,6 +374,8 @@ bench.cycle = ./e2e/bench -run TestLongCycle -queue-rows $(BACKLOG) -queue-cycle
 ### timeline: a broker with MILLIONS of messages that wait for a month: rates, lateness, memory and a restart; TIMELINE has further flags
 bench.timeline = ./e2e/bench -run '^TestTimeline$$' -timeline $(MILLIONS) -queue-span $(SPAN) $(TIMELINE)
 bench.due = $(bench.timeline)
+### workday: the waits of a broker and a dashboard during large chores, on one node and three; WORKDAY has further flags
+bench.workday = ./e2e/bench -run TestWorkday -workday $(WORKDAY)
 ### river: the job queue River inserts and works 100,000 jobs
 bench.river = $(report) -run TestRiverRate
 ### fresh: a one-host query during a load and on the idle server

@@ -62,15 +62,15 @@ func StartPostgres18(t testing.TB, flags ...string) (dsn string) {
 
 // StartReplicatedPostgres is StartPostgres with two standbys, one of which must confirm each commit.
 // All connections use loopback TCP, like those of a cluster.
-func StartReplicatedPostgres(t testing.TB) (dsn string) {
+func StartReplicatedPostgres(t testing.TB, flags ...string) (dsn string) {
 	t.Helper()
 	host, port, err := net.SplitHostPort(FreeAddress(t))
 	require.NoError(t, err)
-	startPostgres(t, postgresBin, initdb(), port, "-c", "listen_addresses="+host, "-c", "synchronous_standby_names=ANY 1 (one, two)")
+	startPostgres(t, postgresBin, initdb(), port, append([]string{"-c", "listen_addresses=" + host, "-c", "synchronous_standby_names=ANY 1 (one, two)"}, flags...)...)
 	dsn = "host=" + host + " port=" + port + " user=postgres dbname=postgres sslmode=disable"
 	for _, name := range []string{"one", "two"} {
 		backup := []string{"pg_basebackup", "-d", dsn + " application_name=" + name, "--write-recovery-conf", "--checkpoint=fast", "--no-sync"}
-		startPostgres(t, postgresBin, backup, defaultPort)
+		startPostgres(t, postgresBin, backup, defaultPort, flags...)
 	}
 	AwaitValue(t, dsn, "SELECT count(*)::text FROM pg_stat_replication WHERE sync_state = 'quorum'", "2")
 	return dsn
