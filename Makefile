@@ -51,7 +51,7 @@ clean: ## remove bin/, dist/ and the linked test binaries, but no data
 # Lint and the tests compile everything only twice: with the race detector, and without cgo as the binary is shipped.
 # Debug information is left out because it slows the compiler and the linker; stack traces do not need it.
 # GOGC lets the Go tools and the tests trade memory for time. fastitest.Main removes it for the servers, whose memory is measured.
-CHECKS = lint test test-slow test-console test-binary test-race test-rest test-deferred test-oracle sql-histories hidden-rows rollback test-arm64 vet-darwin
+CHECKS = lint test test-slow test-console test-binary test-race test-rest test-deferred test-oracle sql-histories hidden-rows rollback previous test-arm64 vet-darwin
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -ldflags=-w -gcflags=all=-dwarf=false
 $(CHECKS): export GOFLAGS := $(CHECK_FLAGS)
 $(CHECKS): export CGO_ENABLED = 0
@@ -209,7 +209,7 @@ NODES ?= 1
 # The servers keep their files in memory where that is possible. Without SEED, the clock chooses the first seed.
 sql-histories: deps test-binary ## HISTORIES fresh random histories across features on NODES nodes, against PostgreSQL 15 and through backups
 	$(GO) test -vet=off -count 1 -timeout 24h -exec 'env $(if $(wildcard /dev/shm),TMPDIR=/dev/shm)' ./e2e/histories \
-	  -histories $(HISTORIES) -nodes $(NODES) -seed $(if $(filter file,$(origin SEED)),$(shell date +%s)000,$(SEED))
+	  -check-each -histories $(HISTORIES) -nodes $(NODES) -seed $(if $(filter file,$(origin SEED)),$(shell date +%s)000,$(SEED))
 
 claims: ## 64 connections take 100,000 jobs by SKIP LOCKED
 	$(GO) test ./e2e/isolation -run TestClaims -full -count 1 -v
@@ -250,10 +250,22 @@ large-data: ## three nodes with SCALE times 3 GB are upgraded from OLD_BINARY, r
 # The previous release is built from the history, with the flags of the tests so that its dependencies are cached.
 .PHONY: rollback
 PREVIOUS_RELEASE = 42e0a24a
-bin/fasti-$(PREVIOUS_RELEASE):
-	rm -rf $@.src && mkdir -p $@.src && git archive $(PREVIOUS_RELEASE) | tar -x -C $@.src
+bin/fasti-%:
+	rm -rf $@.src && mkdir -p $@.src && git archive $* | tar -x -C $@.src
 	$(GO) build -C $@.src -buildvcs=false -o '$(abspath $@)' ./cmd/fasti
 	rm -rf $@.src
+
+.PHONY: previous
+RELEASES ?= acabede d92d46a8 b78e1b5f 23a4e031 169bd909 $(PREVIOUS_RELEASE)
+BUILT_RELEASES ?= 169bd909 $(PREVIOUS_RELEASE)
+previous: test-binary $(addprefix bin/fasti-,$(BUILT_RELEASES)) ## the logic tests and examples of RELEASES still pass, and generated statements do as well as on BUILT_RELEASES; needs psql
+	@status=0; for release in $(RELEASES); do \
+	  echo "the files of $$release"; sources=$$(mktemp -d); git archive $$release | tar -x -C "$$sources"; \
+	  TEST_EARLIER_SOURCES=$$sources $(GOTEST) ./e2e/logictest ./e2e/manual -run '^TestEarlier' || status=1; rm -rf "$$sources"; \
+	done; for release in $(BUILT_RELEASES); do \
+	  echo "the binary of $$release"; \
+	  TEST_EARLIER_BINARY='$(CURDIR)'/bin/fasti-$$release $(GOTEST) ./e2e/differential -run '^TestEarlier' -seed $(SEED) || status=1; \
+	done; exit $$status
 
 rollback: test-binary $(if $(OLD_BINARY),,bin/fasti-$(PREVIOUS_RELEASE)) ## under load, one node and three go from the previous release (or OLD_BINARY) to this one and back
 	$(GO) test -vet=off ./e2e/cluster -run TestRollBack -previous '$(abspath $(or $(OLD_BINARY),bin/fasti-$(PREVIOUS_RELEASE)))' -count 1 -v -timeout 1h

@@ -112,6 +112,9 @@ func (g *workGenerator) slack(plan []string) int {
 func mustRun(t *testing.T, sql string, servers ...*pgconn.PgConn) {
 	t.Helper()
 	for _, c := range servers {
+		if c == nil { // the test does without PostgreSQL
+			continue
+		}
 		_, err := c.Exec(t.Context(), sql).ReadAll()
 		require.NoError(t, err, sql)
 	}
