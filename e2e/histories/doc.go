@@ -16,6 +16,10 @@
 // Each history runs twice, once with fasti.shortcuts = off. Both runs must agree with PostgreSQL, so a
 // shortcut that skips a feature of a table fails only the first.
 //
+// After each DDL statement, LISTEN must announce the queues that have due rows. While a node is alone, fasti check
+// verifies a copy of its directory after each history, and in make sql-histories after each such statement.
+// TestQueueHistories always does both, for the statements that rewrite a queue or change its indexes.
+//
 // Each history has its own schemas and roles, so a batch of histories can share a server. The batch
 // ends with the backup and the dump of package roundtrip.
 //

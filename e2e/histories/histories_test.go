@@ -83,6 +83,9 @@ func runBatch(t *testing.T, oracle, shortcuts string, first, end uint64) {
 				nodes = append(nodes, cluster.Add(t, fastitest.NodeSpec{Roles: "gateway"}).DSN()+"&fasti.shortcuts="+shortcuts)
 			}
 			h := &history{generator: newGenerator(seed), t: t, seed: seed, nodes: nodes, oracle: oracle, script: []string{"CREATE DATABASE shop;"}}
+			if len(nodes) == 1 {
+				h.alone = cluster.Nodes[0]
+			}
 			h.run(*steps)
 			batch, compared, cancelled = append(batch, h), compared+h.compared, cancelled+h.cancelled
 		}

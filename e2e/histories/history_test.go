@@ -12,6 +12,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
 var databases = []string{"fasti", "shop"}
@@ -35,6 +37,8 @@ type history struct {
 	// nodes and oracle are the connection strings of Fasti and PostgreSQL.
 	nodes  []string
 	oracle string
+	// alone is the node if it is the only one, and otherwise nil. fasti check verifies tables only there.
+	alone *fastitest.ClusterNode
 	// sessions counts the connections, which go to the nodes in turn.
 	sessions int
 	database string
@@ -89,6 +93,9 @@ func (h *history) run(steps int) {
 		}
 	}
 	h.close(ctx)
+	if h.alone != nil && h.failure == "" {
+		h.failure = checkStored(h.t, h.alone)
+	}
 	h.report(h.failure)
 	if h.failure != "" {
 		h.dropObjects()
@@ -227,6 +234,9 @@ func (h *history) exec(statements string) bool {
 		}
 		if !ok {
 			return false
+		}
+		if changesTables.MatchString(sql) && !h.inTransaction() {
+			h.checkAfterDDL()
 		}
 	}
 	return true
