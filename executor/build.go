@@ -36,7 +36,7 @@ import (
 func Build(n physical.Node, env *Env) (op.Operator, error) {
 	own := *env
 	own.analysis = demand.Analyze(n, env.Demand)
-	b := &builder{env: &own, ctes: map[int]*values.CTE{}}
+	b := &builder{env: &own, serial: env.ChangesSettings, ctes: map[int]*values.CTE{}}
 	return b.root(n)
 }
 
@@ -388,7 +388,7 @@ func (b *builder) join(n *physical.Join) (op.Operator, error) {
 		if err != nil {
 			return nil, err
 		}
-		if build, err = b.newBuild(right, n); err != nil {
+		if build, err = b.newBuild(b.openedLate(right), n); err != nil {
 			return nil, err
 		}
 	}
@@ -396,6 +396,7 @@ func (b *builder) join(n *physical.Join) (op.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
+	left = b.openedLate(refuseTidPairs(left, n.Left, n.LeftKeys, n.Right))
 	j, err := join.New(b.paced(n, left), build, !shared, n)
 	if err == nil && b.awaitsLeftRow(n) {
 		j.AwaitLeftRow()
@@ -435,7 +436,7 @@ func (b *builder) mergeJoin(n *physical.Join) (op.Operator, error) {
 
 // newBuild returns the right side of the hash join n.
 func (b *builder) newBuild(right op.Operator, n *physical.Join) (*join.Build, error) {
-	build, err := join.NewBuild(right, n)
+	build, err := join.NewBuild(refuseTidPairs(right, n.Right, n.RightKeys, n.Left), n)
 	if err == nil && b.env.analysis.Effect(n) < expr.Raises {
 		build.FilterScans()
 	}
@@ -456,7 +457,11 @@ func (b *builder) apply(n *physical.Apply) (op.Operator, error) {
 		}, n), nil
 	}
 	right.kept = map[physical.Node]op.Operator{}
-	a, err := join.NewApply(left, func() (op.Operator, error) { return right.build(n.Right) }, n)
+	plan := *n
+	if b.env.ChangesSettings && len(n.Params) > 0 {
+		plan.Memo = false // equal parameters may give other rows under another setting
+	}
+	a, err := join.NewApply(left, func() (op.Operator, error) { return right.build(n.Right) }, &plan)
 	if err == nil {
 		a.Follow(b.env.analysis.On(n), b.env.analysis.On(n.Right))
 	}
@@ -497,7 +502,7 @@ func (b *builder) with(n *physical.With) (op.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := values.NewCTE(query, values.Kinds(typesOf(n.Query.Fields())))
+	c := values.NewCTE(b.openedLate(query), values.Kinds(typesOf(n.Query.Fields())))
 	b.ctes[n.ID] = c
 	input, err := b.build(n.Input)
 	if err != nil {

@@ -68,12 +68,25 @@ func (b *builder) project(n *physical.Project) (op.Operator, error) {
 // a row. Either side can make the other unnecessary, so the side with the lesser effect goes first.
 func (b *builder) awaitsLeftRow(n *physical.Join) bool {
 	right := b.env.analysis.Effect(n.Right)
-	if right < expr.Raises || n.Feed != nil || n.Kind == physical.Right || n.Kind == physical.Full {
+	mayConfigure := b.env.ChangesSettings && b.env.analysis.Effect(n.Left) == expr.Acts
+	if b.env.ChangesSettings && right == expr.Acts && !mayConfigure {
+		return false // the left side has to see what the right one sets
+	}
+	if right < expr.Raises && !mayConfigure || n.Feed != nil || n.Kind == physical.Right || n.Kind == physical.Full {
 		return false
 	}
 	// PostgreSQL tests an uncorrelated EXISTS before it reads the rest of the query.
 	isUncorrelatedTest := n.Kind >= physical.Semi && len(n.LeftKeys)+len(n.Residual) == 0
-	return !isUncorrelatedTest && right >= b.env.analysis.Effect(n.Left)
+	return !isUncorrelatedTest && (mayConfigure || right >= b.env.analysis.Effect(n.Left))
+}
+
+// openedLate delays the opening of an operator if the plan changes settings, because a scan computes
+// its bounds when it opens.
+func (b *builder) openedLate(o op.Operator) op.Operator {
+	if !b.env.ChangesSettings {
+		return o
+	}
+	return demand.OpenLate(o)
 }
 
 // withCheck builds a With whose query belongs to a physical.Check, and reads the new rows from rows.

@@ -34,6 +34,9 @@ type Env struct {
 	Keys func(t, below *schema.Table) write.Keys
 	// Triggers takes the events of triggers. If it is nil, no trigger fires.
 	Triggers *trigger.Queue
+	// ChangesSettings says that the plan may read a setting which it has changed. Each side of a join then begins
+	// only when its rows are needed.
+	ChangesSettings bool
 	// Input is what physical.Input stands for.
 	Input op.Operator
 	// Profile collects what the operators of each node do; nil for nobody.

@@ -112,6 +112,8 @@ type Prepared struct {
 	HidesRows bool
 	// Effect is the greatest effect of computing its rows.
 	Effect expr.Effect
+	// ChangesSettings and ChangesSettingsPerRow are the results of logical.ChangesSettings.
+	ChangesSettings, ChangesSettingsPerRow bool
 	// Procedure is set for a CALL of a user-defined procedure. Plan then returns one row with the
 	// input arguments, and Fields are the output parameters.
 	Procedure *bound.Procedure
@@ -259,6 +261,8 @@ func surroundings(o Options) resolve.Options {
 func (p *Prepared) optimize(st *bound.Statement, o Options) (err error) {
 	options := rules.Options{Rows: o.Rows, Statistics: o.Statistics, NextID: st.NextID, Params: len(st.Params), Check: o.Check, Evaluate: o.Evaluate}
 	options.Partitions = func() rules.Partitions { return bind.NewPartitions(bind.New(surroundings(o))) }
+	p.ChangesSettings, p.ChangesSettingsPerRow = logical.ChangesSettings(st.Root)
+	options.ChangesSettings = p.ChangesSettings
 	if p.HidesRows = logical.HasBarrier(st.Root); p.HidesRows && isChecking() {
 		noteOwnCalls(st.Root)
 	}
@@ -283,7 +287,9 @@ func (p *Prepared) planTree(root logical.Node, out []logical.Col, options rules.
 	if err != nil {
 		return nil, err
 	}
-	root = rules.KeepSmallTables(root, options)
+	if !p.ChangesSettingsPerRow { // a kept table would keep the rows of the first setting
+		root = rules.KeepSmallTables(root, options)
+	}
 	if p.HidesRows {
 		root = rules.PrecomputePerRow(root, &options)
 	}
@@ -293,6 +299,7 @@ func (p *Prepared) planTree(root logical.Node, out []logical.Col, options rules.
 	paths := path.Options{
 		Tables: estimate.Source{Rows: o.Rows, Statistics: o.Statistics, Evaluate: o.Evaluate},
 		NextID: options.NextID, Params: options.Params, MergesSlices: o.Level == 0 || o.Level >= cluster.LevelKeyRanges,
+		ChangesSettings: options.ChangesSettings,
 	}
 	chosen := path.Choose(root, paths)
 	p.MissedDueIndexes = path.MissedDueIndexes(root, chosen, paths)

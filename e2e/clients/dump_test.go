@@ -51,6 +51,17 @@ func TestDump(t *testing.T) {
 	}
 }
 
+// The script of pg_dump --clean restores over a queue, although it drops the indexes of the table's options.
+func TestCleanDumpOfQueue(t *testing.T) {
+	dsn := fastitest.Start(t, "--memory").DSN()
+	restore(t, dsn, `CREATE TABLE jobs (id int PRIMARY KEY, bucket int, at timestamptz) WITH (due_column = 'at', due_by = 'bucket', ttl_column = 'at');
+		CREATE INDEX ON jobs (bucket, at); INSERT INTO jobs VALUES (1, 1, 'infinity')`)
+	before := printed(t, "", "pg_dump", "--clean", dsn)
+	restore(t, dsn, "DELETE FROM jobs")
+	restore(t, dsn, before)
+	require.Equal(t, lines(before), lines(printed(t, "", "pg_dump", "--clean", dsn)))
+}
+
 // TestDumpRetention: a restore keeps the pause of a retention, and the unit in which it counts.
 func TestDumpRetention(t *testing.T) {
 	first, second := fastitest.Start(t, "--memory").DSN(), fastitest.Start(t, "--memory").DSN()

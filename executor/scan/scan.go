@@ -18,6 +18,7 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // Source is the scan of one plan node in one execution. Its methods may be
@@ -75,6 +76,11 @@ func (s *Source) Open(q *op.Context) error {
 	}
 	if !isPossible {
 		return nil
+	}
+	for _, locator := range r.Locators {
+		if s.err = value.CheckRowTid(string(locator)); s.err != nil {
+			return s.err
+		}
 	}
 	r.Hints.OnSkip = s.onSkip
 	s.rows, s.err = s.store.Scan(q.Go, r.Spec)

@@ -33,7 +33,11 @@ type Binder struct {
 type statementState struct {
 	params []types.Type // by number; Invalid when $n was not seen, Unknown when not resolved
 	nextID int
-	depth  int
+	// readsCTID says that the statement names the column ctid.
+	readsCTID bool
+	// setsPerRow says that a call of set_config reads columns. A correlated subquery must then run for each row.
+	setsPerRow bool
+	depth      int
 	// collations has, by id, the explicit collations of the columns of tables and subqueries.
 	collations map[int]string
 	// domains has, by id, the declared types of the columns that have a domain.
@@ -133,6 +137,9 @@ func (b *Binder) Finish(s *bound.Statement) error {
 		return err
 	}
 	s.Params, s.NextID, s.Access, s.Locks = b.params, b.nextID, b.Access, b.locks
+	if b.readsCTID && s.Root != nil {
+		return logical.CheckCTIDs(s.Root)
+	}
 	return nil
 }
 

@@ -84,7 +84,7 @@ func (b *Binder) merge(s *ast.Merge) (*bound.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	u, err := m.write(when)
+	u, err := m.write(s.Whens, when)
 	if err == nil {
 		u.Input, err = m.target.security.checkNewRows(u.Input, u.Row, &u.Checks, newRows...)
 	}
@@ -303,7 +303,7 @@ func (m *merging) inserted(i int, w *ast.MergeWhen, sc *scope, values []expr.Exp
 }
 
 // write makes the node that stores the rows; when has the number of each row's WHEN.
-func (m *merging) write(when logical.Col) (*logical.Upsert, error) {
+func (m *merging) write(whens []ast.MergeWhen, when logical.Col) (*logical.Upsert, error) {
 	n, err := attach(m.node, m.subs, m.matched, nil)
 	if err != nil {
 		return nil, err
@@ -316,6 +316,9 @@ func (m *merging) write(when logical.Col) (*logical.Upsert, error) {
 			return nil, err
 		}
 		removed = expr.Case{Whens: []expr.When{{Cond: cond, Then: expr.Const{Value: vector.BoolDatum(true), T: expr.Bool}}}, Else: removed, T: expr.Bool}
+	}
+	if n, err = m.orderShift(n, whens, when, removed); err != nil {
+		return nil, err
 	}
 	p := &logical.Project{Input: n, Exprs: []expr.Expr{m.target.locator.Ref(), removed}, Out: []logical.Col{m.target.locator, gone}}
 	u := &logical.Upsert{Table: m.target.table, Locator: m.target.locator.ID, Gone: gone.ID}

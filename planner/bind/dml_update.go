@@ -200,7 +200,9 @@ func (b *Binder) update(s *ast.Update) (*bound.Statement, error) {
 		return nil, err
 	}
 	if len(s.Tail.OrderBy) == 0 && c.old == nil {
-		b.orderShift(c, values)
+		if keys := b.shiftOrder(c, c.node, values); keys != nil {
+			c.node = &logical.Sort{Input: c.node, Keys: keys, Limit: -1}
+		}
 	}
 	p := &logical.Project{Input: c.node, Exprs: []expr.Expr{c.locator.Ref()}, Out: []logical.Col{c.locator}}
 	for i, col := range row.cols {

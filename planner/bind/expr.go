@@ -247,6 +247,7 @@ func (b *Binder) apply(sig *function.Signature, args []expr.Expr, pos int) (expr
 	if err != nil {
 		return nil, err
 	}
+	b.setsPerRow = b.setsPerRow || sig.Name == "set_config" && len(expr.Columns(args...)) > 0
 	if populatesRow(sig) {
 		return b.CheckDomains(expr.Call{Func: sig.ID, Args: args, T: t}, t)
 	}

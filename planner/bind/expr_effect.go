@@ -52,6 +52,24 @@ func (b *Binder) pinVolatile(x expr.Expr, sc *scope, later ...ast.Expr) expr.Exp
 	return col.Ref()
 }
 
+// pinSetConfig is pinVolatile for an item of a select list that calls set_config. The subqueries of the later
+// items must see the new value.
+func (b *Binder) pinSetConfig(x expr.Expr, sc *scope, later []ast.Target) expr.Expr {
+	// A user's function may call it too. In a query with FROM, that is not worth an operator for each call.
+	maySet := func(e expr.Expr) bool {
+		call, ok := e.(expr.Call)
+		return logical.IsSetConfig(e) || ok && len(sc.items) == 0 && call.Func.IsRoutine()
+	}
+	if !expr.Any(x, maySet) {
+		return x
+	}
+	exprs := make([]ast.Expr, len(later))
+	for i, t := range later {
+		exprs[i] = t.Expr
+	}
+	return b.pinVolatile(x, sc, exprs...)
+}
+
 // runOnce turns an uncorrelated subquery that acts into a WITH query, for a caller that reads its rows
 // again for each outer row. It returns other subqueries unchanged.
 func (b *Binder) runOnce(r result) result {

@@ -127,7 +127,7 @@ func attach(n logical.Node, subs []attachment, sc *scope, fix func(expr.Expr) (e
 		fix = func(e expr.Expr) (expr.Expr, error) { return clean(e, sc.level), nil }
 	}
 	for _, s := range subs {
-		j := &logical.Join{Kind: physical.Inner, Left: n, Right: s.node, Lateral: s.perRow, PerRow: s.perRow}
+		j := &logical.Join{Kind: physical.Inner, Left: n, Right: s.node, Lateral: s.perRow, PerRow: s.perRow, IsSubquery: true}
 		if len(logical.Free(s.node)) > 0 {
 			right, err := logical.MapExprs(s.node, fix)
 			if err != nil {
@@ -323,7 +323,7 @@ func (b *Binder) correlated(r result, free logical.Set, sc *scope, pos int) (x e
 	}
 	n, conds := logical.Pull(n, free, logical.OrderMatters)
 	keys, on, ok := b.correlation(conds, logical.Columns(n), free)
-	if !ok {
+	if !ok || b.setsPerRow {
 		return nil, false, nil
 	}
 	a := attachment{on: on}
@@ -443,7 +443,7 @@ func (b *Binder) existsValue(e *ast.Exists, sc *scope) (expr.Expr, error) {
 	if free := logical.Free(r.node); len(free) > 0 {
 		in, conds := logical.Pull(r.node, free, logical.AnyMatters)
 		keys, on, ok := b.correlation(conds, logical.Columns(in), free)
-		if ok && !logical.Free(in).Meets(free) && !logical.Volatile(in) {
+		if ok && !b.setsPerRow && !logical.Free(in).Meets(free) && !logical.Volatile(in) {
 			a := attachment{node: &logical.Aggregate{Input: in, Keys: keys.exprs, KeyCols: keys.cols}, on: on}
 			found := b.marked(&a)
 			return found, b.scalar(a, sc, e.Pos)

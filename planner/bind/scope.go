@@ -375,6 +375,7 @@ func (b *Binder) reference(s *scope, c itemCol, pos int) expr.Expr {
 		id, timeID = tag(id, pos, s.level), tag(timeID, pos, s.level)
 	}
 	if c.locatorOf != nil && !b.Options.RawLocators {
+		b.readsCTID = true
 		return logical.CTID(c.locatorOf, id, timeID)
 	}
 	return expr.Column{Index: id, T: c.t}

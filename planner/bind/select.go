@@ -403,7 +403,7 @@ func distinct(p logical.Node) logical.Node {
 // targets binds a select list, with * and t.* expanded.
 func (b *Binder) targets(list []ast.Target, sc *scope) ([]target, error) {
 	var out []target
-	for _, t := range list {
+	for i, t := range list {
 		if star, ok := t.Expr.(*ast.Star); ok {
 			all, err := b.expand(star, sc)
 			if err != nil {
@@ -417,6 +417,7 @@ func (b *Binder) targets(list []ast.Target, sc *scope) ([]target, error) {
 		if err != nil {
 			return nil, err
 		}
+		e = b.pinSetConfig(e, sc, list[i+1:])
 		name := t.Alias
 		if name == "" {
 			name = outputName(t.Expr)

@@ -94,6 +94,7 @@ func (b *Binder) funcRef(t *ast.FuncRef, sc *scope) (logical.Node, []*item, erro
 		return inlined, []*item{it}, nil
 	}
 	if c := set.Calls[0]; len(set.Calls) == 1 && c.Func == "" && !t.Ordinality && len(logical.Free(set)) == 0 {
+		c.Out[0].IsFromFunction = true
 		return &logical.Project{Input: set.Input, Exprs: c.Args, Out: c.Out}, []*item{it}, nil
 	}
 	node, err := b.checkPopulated(set)

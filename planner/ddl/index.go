@@ -546,6 +546,10 @@ func (b *binder) dropIndex(s *ast.DropIndex) (*bound.Statement, error) {
 			name := format.Ident(n.Parts[len(n.Parts)-1])
 			return nil, sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot drop index %s because constraint %s on table %s requires it", name, n.Parts[len(n.Parts)-1], t.Name).
 				WithHint("You can drop constraint %s on table %s instead.", n.Parts[len(n.Parts)-1], t.Name)
+		case x.Purpose != schema.UserIndex && b.Options.SearchPath != nil && len(b.Options.SearchPath) == 0:
+			// The script of pg_dump --clean, which runs without a search path, drops each index before its table.
+			st.Notice("index \"%s\" belongs to option %s_column and is dropped with its table, skipping", x.Name, optionPrefix(x.Purpose))
+			continue
 		case x.Purpose != schema.UserIndex:
 			name := optionPrefix(x.Purpose) + "_column"
 			return nil, sqlerr.New(sqlerr.DependentObjectsStillExist, "cannot drop index %s because option %s of table %s requires it", format.Ident(x.Name), name, format.Ident(t.Name)).

@@ -24,3 +24,9 @@ func EffectOf(n Node) expr.Effect {
 	}
 	return effect
 }
+
+// MustCompute reports whether column i has to be computed even if nothing reads it. As in PostgreSQL, that holds for
+// a volatile call, and for a function in FROM, with which programs raise errors.
+func (n *Project) MustCompute(i int) bool {
+	return isVolatile(n.Exprs[i]) || n.Out[i].IsFromFunction && !expr.IsTotal(n.Exprs[i])
+}

@@ -15,6 +15,8 @@ type Col struct {
 	ID   int
 	Name string
 	T    types.Type
+	// IsFromFunction marks the result of a function in FROM; see MustCompute.
+	IsFromFunction bool
 }
 
 // Ref returns the expression that reads c.
@@ -129,6 +131,8 @@ type (
 		PerRange bool
 		// PerRow says that Right is evaluated for each left row even if it reads no left column.
 		PerRow bool
+		// IsSubquery says that Right comes from an expression, and not from FROM.
+		IsSubquery bool
 		// IsLimited is as in physical.Apply.
 		IsLimited bool
 		// BuildLeft says that a Semi or Anti join should keep its left side in memory, as the smaller one.

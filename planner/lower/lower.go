@@ -305,7 +305,7 @@ func lowerProject(n *logical.Project, need logical.Set) rel {
 	var es []expr.Expr
 	read := logical.Set{}
 	for i, c := range n.Out {
-		if need.Has(c.ID) || expr.VolatilityOf(n.Exprs[i]) == function.Volatile {
+		if need.Has(c.ID) || n.MustCompute(i) {
 			read.Add(c.ID)
 			es = append(es, n.Exprs[i])
 		}

@@ -19,6 +19,8 @@ type Options struct {
 	NextID, Params int
 	// MergesSlices says that all nodes can read a time-partitioned table in the order of its primary key.
 	MergesSlices bool
+	// ChangesSettings is the result of logical.ChangesSettings.
+	ChangesSettings bool
 }
 
 // Choose returns root with a path for each scan and a method for each join.

@@ -131,6 +131,9 @@ type feedUse struct{ param, most int }
 // the side outer. It returns inner itself if no scan has a use for them.
 func (c *chooser) probe(on []expr.Expr, outer, inner logical.Node, rows float64) (logical.Node, *feed) {
 	f := &feed{probe: logical.Probe{First: c.Params + 1, Rows: rows, IsSingle: logical.IsOneRow(outer)}}
+	if c.ChangesSettings && logical.EffectOf(inner) == expr.Acts && logical.EffectOf(outer) != expr.Acts {
+		return inner, f // a Feed would read the outer side before the setting has changed
+	}
 	outerColumns, innerColumns := logical.Columns(outer), logical.Columns(inner)
 	var conds []expr.Expr
 	for _, cond := range on {

@@ -47,6 +47,9 @@ func decorrelate(j *logical.Join) logical.Node {
 	if logical.Volatile(j.Right) { // each left row gets values of its own
 		return j
 	}
+	if _, isPerRow := logical.ChangesSettings(j); isPerRow {
+		return j
+	}
 	matter := logical.OrderMatters
 	if j.Kind == physical.Semi || j.Kind == physical.Anti {
 		if matter = logical.AnyMatters; len(j.On) > 0 {

@@ -3,7 +3,6 @@ package rules
 import (
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/function"
 )
 
 // MergeProjects makes one of two projections that follow each other, when that
@@ -30,7 +29,7 @@ func MergeProjects(n logical.Node) logical.Node {
 	defs := make(map[int]expr.Expr, len(inner.Out))
 	for i, c := range inner.Out {
 		e := inner.Exprs[i]
-		if len(expr.Children(e)) > 0 && uses[c.ID] > 1 || expr.VolatilityOf(e) == function.Volatile {
+		if len(expr.Children(e)) > 0 && uses[c.ID] > 1 || inner.MustCompute(i) {
 			return n
 		}
 		if have, ok := e.(expr.Column); ok {

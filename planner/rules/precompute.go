@@ -100,14 +100,15 @@ func (p *precomputer) conditions(conds []expr.Expr) (rewritten []expr.Expr) {
 	placeholder := func(e expr.Expr, _ []expr.Expr) expr.Expr { return expr.Const{T: e.Type()} }
 	// As in PostgreSQL, a condition without columns guards all others, wherever it stands.
 	known, others := split(logical.Conjuncts(nil, logical.Conjunction(conds)), isKnown)
+	isTooEarly := func(c expr.Expr) bool { return p.ChangesSettings && expr.Any(c, logical.ReadsSetting) }
 	var skips []expr.Expr
 	for i, c := range slices.Concat(known, others) {
-		if !logical.IsHarmless(c) && logical.IsHarmless(replaceKnown(c, skips, placeholder)) {
+		if !logical.IsHarmless(c) && !isTooEarly(c) && logical.IsHarmless(replaceKnown(c, skips, placeholder)) {
 			rewritten = append(rewritten, replaceKnown(c, skips, p.compute))
 		} else {
 			rewritten = append(rewritten, c)
 		}
-		if i < len(known) {
+		if i < len(known) && !isTooEarly(c) {
 			skips = append(skips, expr.IsTruth{X: c, Want: true, Not: true})
 		}
 	}

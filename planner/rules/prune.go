@@ -7,7 +7,6 @@ import (
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/function"
 )
 
 // Prune drops columns, aggregates and subqueries that nobody reads, unless a volatile function makes
@@ -23,7 +22,7 @@ func Prune(n logical.Node, need logical.Set) logical.Node {
 		c.Exprs, c.Out = nil, nil
 		below := logical.Set{}
 		for i, o := range n.Out {
-			if need.Has(o.ID) || expr.VolatilityOf(n.Exprs[i]) == function.Volatile {
+			if need.Has(o.ID) || n.MustCompute(i) {
 				c.Exprs, c.Out = append(c.Exprs, n.Exprs[i]), append(c.Out, o)
 				below.AddExpr(n.Exprs[i])
 			}
@@ -37,7 +36,7 @@ func Prune(n logical.Node, need logical.Set) logical.Node {
 		c := *n
 		c.Aggs, c.AggCols = nil, nil
 		for i, o := range n.AggCols {
-			if need.Has(o.ID) {
+			if need.Has(o.ID) || isVolatile(&logical.Aggregate{Aggs: n.Aggs[i : i+1]}) {
 				c.Aggs, c.AggCols = append(c.Aggs, n.Aggs[i]), append(c.AggCols, o)
 			}
 		}
@@ -170,7 +169,7 @@ func pruneScan(n *logical.Scan, need logical.Set) logical.Node {
 func pruneValues(n *logical.Values, need logical.Set) logical.Node {
 	var keep []int
 	for i, o := range n.Out {
-		if need.Has(o.ID) {
+		if need.Has(o.ID) || slices.ContainsFunc(n.Rows, func(row []expr.Expr) bool { return volatileExpr(row[i]) }) {
 			keep = append(keep, i)
 		}
 	}

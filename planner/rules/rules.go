@@ -21,6 +21,8 @@ type Options struct {
 	NextID int
 	// Params is the number of the statement's parameters.
 	Params int
+	// ChangesSettings is the result of logical.ChangesSettings.
+	ChangesSettings bool
 	// Check is asked between two rules; its error ends them. nil: nothing does.
 	Check func() error
 	// Partitions is called for each scan of a partitioned table.

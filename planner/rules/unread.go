@@ -1,6 +1,8 @@
 package rules
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
@@ -37,5 +39,23 @@ func onlyAddsColumns(j *logical.Join) bool {
 // isUnread reports whether j may be replaced by its left side if only some columns are needed. As in PostgreSQL,
 // a subquery that locks rows or calls a volatile function still runs.
 func isUnread(j *logical.Join, need logical.Set) bool {
-	return !j.Filters() && !logical.Columns(j.Right).Meets(need) && onlyAddsColumns(j) && !isVolatile(j) && logical.EffectOf(j.Right) < expr.Acts
+	return !j.Filters() && !logical.Columns(j.Right).Meets(need) && onlyAddsColumns(j) && !isVolatile(j) &&
+		logical.EffectOf(j.Right) < expr.Acts && (j.IsSubquery || !callsInFrom(j.Right))
+}
+
+// callsInFrom reports whether n has a function in FROM that may raise an error.
+func callsInFrom(n logical.Node) bool {
+	switch n := n.(type) {
+	case *logical.ProjectSet:
+		if logical.EffectOf(n) >= expr.Raises {
+			return true
+		}
+	case *logical.Project:
+		for i := range n.Out {
+			if n.Out[i].IsFromFunction && n.MustCompute(i) {
+				return true
+			}
+		}
+	}
+	return slices.ContainsFunc(n.Inputs(), callsInFrom)
 }

@@ -4,7 +4,7 @@ import (
 	"github.com/dejaq/fasti/planner/logical"
 )
 
-// pruneWindow drops the calls that nobody reads.
+// pruneWindow drops the calls that nobody reads, unless their arguments or their window are volatile.
 func pruneWindow(n *logical.Window, need logical.Set) logical.Node {
 	c := *n
 	c.Calls, c.Out = nil, nil
@@ -14,7 +14,7 @@ func pruneWindow(n *logical.Window, need logical.Set) logical.Node {
 	}
 	for i, o := range n.Out {
 		delete(below, o.ID)
-		if need.Has(o.ID) {
+		if need.Has(o.ID) || isVolatile(&logical.Window{Partition: n.Partition, Order: n.Order, Calls: n.Calls[i : i+1]}) {
 			c.Calls, c.Out = append(c.Calls, n.Calls[i]), append(c.Out, o)
 		}
 	}

@@ -102,6 +102,14 @@ func (c *cursor) took(n int) {
 	c.at += n
 	c.row += int64(n)
 	c.begun = true
+	if c.past != nil && c.past.isOptional && c.past.returnedBytes(c.row) > maxOptionalPast {
+		c.forgetPast()
+	}
+}
+
+func (c *cursor) forgetPast() {
+	c.past.memory.Shrink(c.past.memory.Used())
+	c.past = nil
 }
 
 // advance returns how many of at most limit rows (below 0: any number) stand in
@@ -132,10 +140,9 @@ func (c *cursor) nextBatch() (err error) {
 	c.batch, err = c.Next()
 	if c.past != nil && c.batch != nil && err == nil {
 		var kept *vector.Batch
-		if kept, err = c.past.add(c.batch); c.past.isOptional && (err != nil || c.past.bytes > maxOptionalPast) {
-			memory := c.past.memory
-			c.past = nil
-			return memory.Set(0)
+		if kept, err = c.past.add(c.batch); c.past.isOptional && err != nil {
+			c.forgetPast()
+			return nil
 		}
 		c.batch = kept
 	}

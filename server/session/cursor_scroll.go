@@ -10,11 +10,12 @@ import (
 // past keeps the rows of a cursor that can go back, or that outlives its
 // transaction.
 type past struct {
-	batches []*vector.Batch
-	ends    []int64 // how many rows there are up to the end of each batch
-	before  int64   // rows that the cursor had given when it began to keep them
-	bytes   int64
-	memory  *op.Account
+	batches   []*vector.Batch
+	ends      []int64 // how many rows there are up to the end of each batch
+	before    int64   // rows that the cursor had given when it began to keep them
+	bytes     int64
+	memory    *op.Account
+	lastBytes int64 // of the last batch
 	// isImplicit means that the cursor has neither SCROLL nor NO SCROLL, and goes back as long as it has its rows.
 	// isOptional means that it keeps them for nothing else, and so gives them up instead of failing.
 	isImplicit, isOptional bool
@@ -32,10 +33,31 @@ func (p *past) rows() int64 {
 	return p.ends[len(p.ends)-1]
 }
 
+// returnedBytes estimates the size of the rows up to one in the last batch. It returns 0 for an earlier row.
+func (p *past) returnedBytes(row int64) int64 {
+	if len(p.batches) == 0 {
+		return 0
+	}
+	count, ahead := int64(p.batches[len(p.batches)-1].Count()), p.rows()-row
+	if ahead >= count {
+		return 0
+	}
+	return p.bytes - p.lastBytes*ahead/count
+}
+
 // add keeps a copy of a batch behind the others, and returns it. Over the memory
 // limit it returns 53200.
 func (p *past) add(b *vector.Batch) (*vector.Batch, error) {
-	b = vector.Copy(b)
+	// The vectors of b may also hold the text of rows that were filtered out, or of a whole sorted result.
+	kinds := make([]vector.Kind, len(b.Cols))
+	for i, v := range b.Cols {
+		kinds[i] = v.Kind
+	}
+	own := vector.NewBuilder(kinds...)
+	if err := own.Append(b); err != nil {
+		return nil, err
+	}
+	b = vector.Copy(own.Batch()) // without the builder's spare capacity
 	size := int64(2 * cap(b.Sel))
 	for _, v := range b.Cols {
 		size += v.Memory()
@@ -43,7 +65,7 @@ func (p *past) add(b *vector.Batch) (*vector.Batch, error) {
 	if err := p.memory.Set(p.bytes + size); err != nil {
 		return nil, err
 	}
-	p.bytes += size
+	p.bytes, p.lastBytes = p.bytes+size, size
 	p.ends = append(p.ends, p.rows()+int64(b.Count()))
 	p.batches = append(p.batches, b)
 	return b, nil

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // A tid is a string of bytes, and is compared as one. The ctid of a row is its locator, which begins with four
@@ -24,6 +25,16 @@ const (
 
 // TidFollowsRows reports whether a tid is above the ctid of every row.
 func TidFollowsRows(place string) bool { return place >= afterRows }
+
+// CheckRowTid refuses a tid that is tested for equality with a ctid, if it is a pair at which PostgreSQL could
+// have a row. A program that enumerates such pairs would otherwise find no rows, and take the table for empty.
+func CheckRowTid(place string) error {
+	if pair := tidBinary(place); len(pair) != tidPairLen || pair[tidBlockLen:] == "\x00\x00" { // items count from 1
+		return nil
+	}
+	return sqlerr.NotSupported("finding a row by the block and item of a ctid").
+		WithHint("Use a ctid that a query has returned, or a range such as ctid >= '(0,0)' AND ctid < '(100,0)'.")
+}
 
 // parseTidBinary reads the binary form of a pair or of a locator.
 func parseTidBinary(b []byte) string {

@@ -119,6 +119,9 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 	if how.Limit > 0 && !p.Writes && (p.Locks != "" || p.Routines) {
 		batchRows = int(min(how.Limit, vector.MaxRows)) // no row beyond the limit is locked or computed
 	}
+	if p.ChangesSettingsPerRow {
+		batchRows = 1
+	}
 	if e.Context, err = r.newContext(ctx, how.Params, batchRows); err != nil {
 		return err
 	}
@@ -148,7 +151,7 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 	}
 	// Functions, later statements and the body of a loop use the transaction between two rows. A worker
 	// that began a scan meanwhile, as for the right side of a join, would race with them and see their writes.
-	isSerial := p.Routines || e.onDemand != nil || how.IsStreamed && countScans(p.Plan) > 1
+	isSerial := p.Routines || p.ChangesSettings || e.onDemand != nil || how.IsStreamed && countScans(p.Plan) > 1
 	if isSerial {
 		q.Workers = 1
 	}

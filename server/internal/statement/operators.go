@@ -47,7 +47,7 @@ func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (o
 	}
 	o := operators{txn: executor.Over(t)}
 	env := r.Env(o.txn)
-	env.Input, env.Profile = how.Input, how.Profile
+	env.Input, env.Profile, env.ChangesSettings = how.Input, how.Profile, p.ChangesSettings
 	if p.DDL {
 		env.Catalog = definitions{runner: r, tag: p.Tag}
 	}

@@ -74,6 +74,7 @@ var planChecks = []struct {
 	{whenPlanned, fromUser, (*Runner).checkPopulated},
 	{whenPlanned, fromUser, (*Runner).checkNotFetched},
 	{whenReadable, fromUser, (*Runner).checkPartitions},
+	{whenReadable, fromUser, (*Runner).checkNotReplaced},
 }
 
 func (r *Runner) checkPlan(now phase, from Origin, p *Plan) error {

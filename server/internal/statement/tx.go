@@ -70,6 +70,7 @@ type transaction struct {
 	// behind: a plan wanted an index that is newer than the snapshot; statements are
 	// planned without such from then on.
 	behind bool
+	first  firstCatalog
 	// isolation and readOnly start as the session's defaults. A later change of the defaults
 	// concerns only later transactions.
 	isolation  string
@@ -352,6 +353,7 @@ func (r *Runner) release() {
 	r.memory.endTransaction()
 	r.handOverXID(nil)
 	r.tx.txn, r.tx.catalog, r.tx.frame.hasSnapshot, r.tx.behind = nil, nil, false, false
+	r.tx.first = firstCatalog{}
 	if t != nil {
 		ctx, cancel := r.DetachedContext(10 * time.Second)
 		defer cancel()
