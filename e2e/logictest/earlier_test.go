@@ -3,6 +3,7 @@ package logictest
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -26,8 +27,9 @@ func TestEarlierFiles(t *testing.T) {
 			defer server.Kill()
 			c := connect(t, server.DSN(), nil)
 			for _, r := range records {
-				// What was not supported may succeed now, and would change the outcomes of the later records.
-				if r.line == 0 || r.expect.code == "0A000" && r.fastiOnly && c.TxStatus() == 'I' {
+				// What was refused may succeed now, and would change the outcomes of the later records.
+				mayWorkNow := r.expect.code == "0A000" || r.expect.code != "" && previous.IsCorrected(r.sql)
+				if r.line == 0 || mayWorkNow && c.TxStatus() == 'I' {
 					continue
 				}
 				got, err := run(t.Context(), c, &r)
@@ -40,10 +42,17 @@ func TestEarlierFiles(t *testing.T) {
 	}
 }
 
-// keepsPromise is outcome.same, but ignores the wording of errors and the output of EXPLAIN.
+// objectID matches the ID of one of the first tables or jobs of a database.
+var objectID = regexp.MustCompile(`\b16[3-9]\d{2,3}\b`)
+
+// keepsPromise is outcome.same, but ignores the wording of errors, the output of EXPLAIN, and the IDs that
+// TimescaleDB's functions return.
 func keepsPromise(r *record, got outcome) bool {
 	if r.expect.code != "" || strings.HasPrefix(strings.ToUpper(r.sql), "EXPLAIN") {
 		return got.code == r.expect.code
+	}
+	if strings.Contains(r.sql, "create_hypertable(") || strings.Contains(r.sql, "add_retention_policy(") {
+		return objectID.ReplaceAllString(r.expect.String(), "id") == objectID.ReplaceAllString(got.String(), "id")
 	}
 	return r.expect.same(got)
 }
