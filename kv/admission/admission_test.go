@@ -196,3 +196,23 @@ func TestSlowCommitsWithoutPauses(t *testing.T) {
 		})
 	}
 }
+
+// Bulk writes rest longer the more small commits are delayed. Clients that pause between commits tolerate more.
+func TestRestsFollowTheDelay(t *testing.T) {
+	const ms = time.Millisecond
+	for _, x := range []struct {
+		took, pause, rest time.Duration
+		isDelayed         bool
+	}{{ms, 0, 0, false}, {5 * ms, 0, 0, true}, {5 * ms, 3 * ms, 0, false}, {20 * ms, 3 * ms, 2 * ms, true}, {200 * ms, 0, maxRests * ms, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := New(2)
+			c.NoteCommitTime(ms)
+			for range 300 {
+				time.Sleep(x.pause + x.took)
+				c.NoteCommitTime(x.took)
+			}
+			require.Equal(t, x.isDelayed, c.commitsAreDelayed(), "%+v", x)
+			require.Equal(t, x.rest, c.RestFor(ms), "%+v", x)
+		})
+	}
+}

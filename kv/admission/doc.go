@@ -39,9 +39,13 @@
 //     after the groups that the node leads have got ten small one-phase commits with pauses under
 //     10 ms, however long each of them took.
 //   - Meanwhile, the store's compactions rest up to seven eighths of the time, and less the further
-//     they are behind. Scans for garbage and the building of Bloom filters rest too.
+//     they are behind. Scans for garbage and the building of Bloom filters rest too. Compactions
+//     do not rest while a bulk writer waits for them.
 //   - If those commits still take more than twice as long as the fastest recent ones, plus 1 ms,
-//     long work rests half of the time, and loads send only 1 MiB at a time.
+//     long work rests half of the time, and loads send only 1 MiB at a time. The margin is 5 ms if
+//     there are pauses between the commits.
+//   - Once the delay exceeds 8 ms, the chunks and steps of large transactions rest too, for up to four
+//     fifths of the time.
 //   - Bulk writes may have 4 MiB in flight in each replication group, so a small commit never
 //     queues behind more than that.
 package admission

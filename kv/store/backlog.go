@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"time"
 )
 
@@ -22,6 +23,8 @@ const (
 	// bytesPerRest is how much a compaction writes between two rests. That takes a few milliseconds at most, for
 	// which a commit may have to wait for a core.
 	bytesPerRest = 128 << 10
+	// hurryFor is longer than the longest pause of a bulk writer.
+	hurryFor = 1500 * time.Millisecond
 	// The pause is bounded, because on a full disk only a large DELETE can end the backlog.
 	pausePerRun, maxBulkPause = 20 * time.Millisecond, 200 * time.Millisecond
 )
@@ -35,7 +38,7 @@ func BulkPause(runs int32) time.Duration {
 // RestAfter pauses a compaction, or similar background work, that has run for some time,
 // if small commits need the processors more.
 func (s *Store) RestAfter(work time.Duration) {
-	if s.opts.IsContended == nil || !s.opts.IsContended() || s.compactions.isAwaited() || s.closed.Load() {
+	if s.opts.IsContended == nil || !s.opts.IsContended() || s.compactions.isAwaited() || s.isHurried() || s.closed.Load() {
 		return
 	}
 	select {
@@ -47,4 +50,25 @@ func (s *Store) RestAfter(work time.Duration) {
 // compactionRest returns the length of a rest at so many overlapping runs in level 0.
 func compactionRest(work time.Duration, runs int32) time.Duration {
 	return min(work*restPerWork, maxRest) * time.Duration(min(max(urgentRuns-runs, 0), hurryRuns)) / hurryRuns
+}
+
+// Hurry ends the rests of compactions for a moment, because a bulk writer is waiting for them.
+func (s *Store) Hurry() { s.hurriedUntil.Store(new(time.Now().Add(hurryFor))) }
+
+func (s *Store) isHurried() bool {
+	until := s.hurriedUntil.Load()
+	return until != nil && time.Now().Before(*until)
+}
+
+// GiveWay pauses garbage collection after it has run for some time, if small commits need the processors
+// more. Unlike RestAfter, it also does so while compactions are behind, to which collecting only adds.
+func (s *Store) GiveWay(ctx context.Context, work time.Duration) {
+	const restsPerWork, longest = 4, 250 * time.Millisecond
+	if s.opts.IsContended == nil || !s.opts.IsContended() || s.compactions.isAwaited() {
+		return
+	}
+	select {
+	case <-time.After(min(restsPerWork*work, longest)):
+	case <-ctx.Done():
+	}
 }

@@ -62,7 +62,9 @@ func (s *Store) listener() *pebble.EventListener {
 		// Who reads gets it as an error; what other files hold is as good as ever.
 		s.noteDamage(d)
 	}
+	l.FlushBegin = func(pebble.FlushInfo) { s.flush.begin() }
 	l.FlushEnd = func(i pebble.FlushInfo) {
+		s.flush.isRunning.Store(false)
 		// A queued excision or ingestion reads existing files when it is flushed. Pebble retries it for
 		// ever and flushes nothing behind it, so this damage stops the whole store.
 		if d := Damage(i.Err); d != nil && !s.closed.Load() {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/cockroachkvs"
@@ -88,6 +89,9 @@ type Store struct {
 	compactions compactionGuard
 	// level0Runs is the number of overlapping runs in level 0 at the last call of Metrics.
 	level0Runs atomic.Int32
+	flush      flushWatch
+	// hurriedUntil is set by Hurry.
+	hurriedUntil atomic.Pointer[time.Time]
 	// flushed wakes compactTombstones.
 	flushed chan struct{}
 	// skipsLastFilters says that the Bloom filters of the last level do not fit in the cache (filters.go).
@@ -168,6 +172,7 @@ func (s *Store) Apply(b *Batch) error {
 func (s *Store) write(b *Batch) error {
 	s.busy.sample(b, max(s.opts.MemTableSize/samplesPerMemTable, minSampleBytes), s.long.add)
 	s.long.noteBatch(b)
+	s.flush.noteBatch(b)
 	s.writes.RLock()
 	defer s.writes.RUnlock()
 	if writesHeaders(b) {
