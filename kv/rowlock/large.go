@@ -26,27 +26,29 @@ func (t *Table) findLarge(h uint64, f func(*Owner) bool) *Owner {
 	return nil
 }
 
-// takeLarge is Take for a large request.
+// takeLarge is Take for a large request. The transaction's lasting locks stay until its Unlock, which
+// removes them many times faster than taking them over one by one would.
 func (t *Table) takeLarge(o *Owner, w *Waiter) (blocked uint64, ok bool) {
-	contended := t.contended(o)
-	for _, h := range contended {
+	for _, h := range t.contended(o) {
 		if !t.Free(o, h, w) {
 			return h, false
 		}
-	}
-	for _, h := range contended {
-		t.takeOver(o, h)
 	}
 	t.large = append(t.large, o)
 	return 0, true
 }
 
-// contended returns, in order, a subset of a request's hashes that includes all that are held or awaited.
+// contended returns, in order, a subset of a request's hashes that includes all that others hold or await.
 func (t *Table) contended(o *Owner) (hashes []uint64) {
-	if t.holders.Len() > len(o.Hashes)/8 {
+	if t.holders.Len()-t.KeptBy(o.Txn) > len(o.Hashes)/8 {
 		return o.Hashes // searching for each of the other locks would take longer
 	}
-	for h := range t.holders.All() {
+	for h, holder := range t.holders.All() {
+		if !o.passes(holder) && o.has(h) {
+			hashes = append(hashes, h)
+		}
+	}
+	for h := range t.sharers {
 		if o.has(h) {
 			hashes = append(hashes, h)
 		}

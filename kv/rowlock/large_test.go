@@ -31,8 +31,8 @@ func TestLargeRequests(t *testing.T) {
 	require.EqualValues(t, 7, blockedBy(first, nil))
 	table.Release(small)
 	require.Zero(t, blockedBy(first, nil))
-	require.Zero(t, table.holders.Len())
 	table.Unlock(first.Txn, 0)
+	require.Zero(t, table.holders.Len())
 	require.Equal(t, largeLocks, table.Held())
 
 	require.EqualValues(t, 7, blockedBy(small, nil))
