@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"log/slog"
+	"maps"
 	"slices"
 	"sort"
 	"sync"
@@ -153,7 +154,7 @@ type view struct {
 	tables   map[schema.TableID]bool
 }
 
-var noShards = new(view)
+var noShards = &view{byPrefix: map[[keys.RowOffset]byte]*Shard{}, tables: map[schema.TableID]bool{}}
 
 // span is the range of a shard's rows, or of its index entries.
 type span struct {
@@ -161,16 +162,32 @@ type span struct {
 	shard    *Shard
 }
 
-func newView(shards []*Shard) *view {
-	v := &view{shards: shards, byPrefix: make(map[[keys.RowOffset]byte]*Shard, 2*len(shards)), tables: map[schema.TableID]bool{}}
-	for _, s := range shards {
-		v.tables[s.id.Shard.Table] = true
-		for _, x := range s.spans {
-			v.spans, v.byPrefix[[keys.RowOffset]byte(x.from)] = append(v.spans, x), s
-		}
+// clone is far cheaper than building a view, which matters because the group's commits wait for it.
+func (v *view) clone() *view {
+	return &view{slices.Clone(v.shards), maps.Clone(v.byPrefix), slices.Clone(v.spans), maps.Clone(v.tables)}
+}
+
+// with returns a view that also has a shard.
+func (v *view) with(s *Shard) *view {
+	next := v.clone()
+	next.shards, next.tables[s.id.Shard.Table] = append(next.shards, s), true
+	for _, x := range s.spans {
+		i, _ := slices.BinarySearchFunc(next.spans, x, func(a, b span) int { return bytes.Compare(a.from, b.from) })
+		next.spans, next.byPrefix[[keys.RowOffset]byte(x.from)] = slices.Insert(next.spans, i, x), s
 	}
-	slices.SortFunc(v.spans, func(a, b span) int { return bytes.Compare(a.from, b.from) })
-	return v
+	return next
+}
+
+// without returns a view that lacks a shard.
+func (v *view) without(s *Shard) *view {
+	next := v.clone()
+	next.shards = slices.DeleteFunc(next.shards, func(x *Shard) bool { return x == s })
+	next.spans = slices.DeleteFunc(next.spans, func(x span) bool { return x.shard == s })
+	maps.DeleteFunc(next.byPrefix, func(_ [keys.RowOffset]byte, x *Shard) bool { return x == s })
+	if !slices.ContainsFunc(next.shards, func(x *Shard) bool { return x.id.Shard.Table == s.id.Shard.Table }) {
+		delete(next.tables, s.id.Shard.Table)
+	}
+	return next
 }
 
 // shard returns the shard of a row key or an index key, or nil.
@@ -201,7 +218,7 @@ func (d *Directory) add(s *Shard) {
 	defer d.mu.Unlock()
 	s.storeChanged()
 	s.addedAt = s.changedAt
-	d.view.Store(newView(append(slices.Clone(d.view.Load().shards), s)))
+	d.view.Store(d.view.Load().with(s))
 }
 
 // remove takes a shard out of the directory, and applies a batch unless it is nil. Readers see both
@@ -222,7 +239,7 @@ func (d *Directory) remove(s *Shard, b *store.Batch) error {
 	s.dropFilters()
 	s.dropAllRanges()
 	s.removed, s.changedAt = true, d.clock.Add(1)
-	d.view.Store(newView(slices.DeleteFunc(slices.Clone(d.view.Load().shards), func(x *Shard) bool { return x == s })))
+	d.view.Store(d.view.Load().without(s))
 	d.grow(-s.bytes.Swap(0))
 	return nil
 }

@@ -51,6 +51,8 @@
 //   - The shard has not been written for a minute, or VACUUM FULL runs: it settles: its versions
 //     get their own keys, and its pages are deleted. With long rows, it settles by itself only
 //     after ten minutes without any use.
+//   - A transaction is too large for memory: the shard leaves the directory until that has been
+//     applied, and keeps only its filters (bypass.go).
 //   - The shard has not been used for ten minutes: it leaves the directory.
 //   - The directory has used seven eighths of its memory: a large shard, preferably an unused one,
 //     settles and frees its memory. Its newest versions stay if they are about to be collected. At

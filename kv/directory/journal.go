@@ -49,6 +49,7 @@ type Journal struct {
 	group   schema.GroupID
 	replica Replica
 	shards  map[schema.ShardID]*Shard
+	kept    map[schema.ShardID]*keptFilters
 	written []*Shard // those with an unfinished page
 	added   int      // versions since the last Flush
 	closed  bool
@@ -68,7 +69,7 @@ type Journal struct {
 
 // NewJournal returns an empty Journal. The caller calls Open before it applies an entry.
 func (d *Directory) NewJournal(group schema.GroupID, replica Replica) *Journal {
-	return &Journal{d: d, group: group, replica: replica, shards: map[schema.ShardID]*Shard{}}
+	return &Journal{d: d, group: group, replica: replica, shards: map[schema.ShardID]*Shard{}, kept: map[schema.ShardID]*keptFilters{}}
 }
 
 // Shard returns a shard if it is in the directory, and otherwise nil.
@@ -305,6 +306,7 @@ func (j *Journal) writePages(shards ...*Shard) error {
 func (j *Journal) Remove(id schema.ShardID) error {
 	s := j.shards[id]
 	if s == nil {
+		j.dropKeptFilters(id)
 		return nil
 	}
 	if err := s.rebuildAll(); err != nil || s.damage != nil {
@@ -337,6 +339,7 @@ func (j *Journal) remove(s *Shard, b *store.Batch) error {
 func (j *Journal) Drop(id schema.ShardID) error {
 	s := j.shards[id]
 	if s == nil {
+		j.dropKeptFilters(id)
 		return nil
 	}
 	defer j.discard()
@@ -354,6 +357,7 @@ func (j *Journal) Drop(id schema.ShardID) error {
 
 // Forget takes all shards out of the directory, after the group's keys in the store have been replaced.
 func (j *Journal) Forget() (err error) {
+	j.dropAllKeptFilters()
 	for _, s := range j.shards {
 		err = errors.Join(err, j.remove(s, nil))
 	}
@@ -378,6 +382,7 @@ func (j *Journal) Close() {
 	j.Lock()
 	defer j.Unlock()
 	j.closed = true
+	j.dropAllKeptFilters()
 	j.discard()
 	for _, s := range j.shards {
 		s.makeUnreadable(store.ErrReplaced)

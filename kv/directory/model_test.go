@@ -134,6 +134,7 @@ func (m *model) write(id schema.ShardID, index bool, n int, value string, ts sch
 		}
 	}
 	m.garbage[key] = m.now
+	m.journal.NoteStored(id, []byte(key))
 	m.set(w.AppendKey(nil, group, ts), w.Value)
 }
 

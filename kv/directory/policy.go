@@ -54,6 +54,8 @@ type policy struct {
 	unusedTicks, unwrittenTicks int
 	loadWork                    int64 // at which Shard.missed justifies a load, after one has failed
 	loadedBytes                 int64 // since the last eviction
+	// leavingSweeps counts the sweeps that LeaveGradually has begun.
+	leavingSweeps int
 	// promptTicks is for how many more ticks no deletion is deferred.
 	promptTicks int
 	// markedSize is the bytes of the shard's rows as of its last mark.
@@ -121,6 +123,7 @@ func (j *Journal) Admit(id schema.ShardID) {
 	d.demand.mu.Lock()
 	delete(d.demand.shards, s.id)
 	d.demand.mu.Unlock()
+	s.takeKeptFilters()
 	j.shards[id] = s
 	d.add(s)
 	s.plan()

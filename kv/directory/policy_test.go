@@ -443,3 +443,25 @@ func (m *model) hasFirstRow() (bool, error) {
 	v, err := s.Get(append(keys.AppendRowPrefix(nil, group, shards[0]), "00000"...), mvcc.Query{At: mvcc.MaxTimestamp})
 	return v.Found, err
 }
+
+// A shard that leaves for a large transaction returns with its filter, which has all rows stored by then.
+func TestFilterSurvivesBypass(t *testing.T) {
+	const limit = 256 << 10
+	m := newModel(t, limit)
+	m.size = directory.Size{Rows: 1000, Bytes: limit}
+	s := m.admit(shards[0])
+	s.BeginFilter()
+	m.steps(s, all)
+	m.commit(0, 100, "journaled")
+	for m.journal.Shard(shards[0]) != nil {
+		_, err := s.LeaveGradually()
+		require.NoError(t, err)
+	}
+	m.commit(100, 200, "stored")
+
+	s = m.admit(shards[0])
+	require.Equal(t, 200, m.lookUpRows(0, 200))
+	s.Searches()
+	require.Zero(t, m.lookUpRows(5000, 6000))
+	require.Less(t, s.Searches(), 50)
+}

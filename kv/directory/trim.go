@@ -44,6 +44,7 @@ type Garbage struct {
 func (j *Journal) Garbage() (all []Garbage) {
 	j.Lock()
 	defer j.Unlock()
+	j.expireKeptFilters() // the replica asks regularly, even if the directory is empty
 	for id, s := range j.shards {
 		if oldest := s.oldestUntrimmed(); oldest != 0 {
 			all = append(all, Garbage{id, oldest})
