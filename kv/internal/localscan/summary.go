@@ -1,6 +1,7 @@
 package localscan
 
 import (
+	"github.com/dejaq/fasti/kv/internal/indexkey"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -48,6 +49,10 @@ func (s *Scan) summariesOf(shards []schema.Shard) []*summary {
 			id, block, hint, isRefreshed = next, cache.Summaries(next, index, false), 0, false
 		}
 		m := block.Find(sh.ID, commit, &hint)
+		if m == nil && s.isDrained(sh) {
+			all[i] = new(summary)
+			continue
+		}
 		if m == nil && !isRefreshed {
 			block, isRefreshed = cache.Summaries(id, index, true), true
 			m = block.Find(sh.ID, commit, &hint)
@@ -55,6 +60,17 @@ func (s *Scan) summariesOf(shards []schema.Shard) []*summary {
 		all[i] = (*summary)(m)
 	}
 	return all
+}
+
+// isDrained reports whether a shard has no entries for the scan because it has no rows. The leases of a queue
+// that is sliced by its due time would otherwise search each consumed slice until that gets its summary.
+func (s *Scan) isDrained(sh *schema.Shard) bool {
+	g := s.env.Host.Group(sh.Group)
+	if g == nil || s.index == nil || s.index.index.Placement != indexkey.WithRow {
+		return false
+	}
+	stat, ok := g.Shard(sh.ID)
+	return ok && stat.Rows == 0 && stat.LastTS <= s.at
 }
 
 // newestCommits returns the timestamp of the newest commit in each shard, or 0 if it is not known.
