@@ -28,7 +28,7 @@ func (s *Sealer) Follow(ctx context.Context, g *replica.Group, quiet time.Durati
 		return false, nil
 	}
 	var hotErr error
-	for shards := g.Written(ago(quiet)); len(shards) > 0 && err == nil; {
+	for shards := g.Written(s.ago(quiet)); len(shards) > 0 && err == nil; {
 		n := 1
 		for n < len(shards) && shards[n].ID.Table == shards[0].ID.Table {
 			n++
@@ -58,7 +58,7 @@ func (s *Sealer) passed(g *replica.Group, shards []replica.ShardStat) (passed []
 	front := slices.MaxFunc(shards, func(a, b replica.ShardStat) int {
 		return cmp.Or(cmp.Compare(a.LastTS, b.LastTS), cmp.Compare(a.ID.Start, b.ID.Start))
 	})
-	limit := min(ago(FollowInterval), s.node.Horizon(t.Storage()))
+	limit := min(s.ago(FollowInterval), s.node.Horizon(t.Storage()))
 	for _, sh := range shards {
 		filled := sh.Rows >= s.opts.SegmentRows && !sh.Changed && s.packed[shardIn{g.ID(), sh.ID}] == 0
 		left := sh.LastTS <= limit && sh.ID.Start < front.ID.Start
@@ -67,9 +67,4 @@ func (s *Sealer) passed(g *replica.Group, shards []replica.ShardStat) (passed []
 		}
 	}
 	return passed
-}
-
-// ago returns the timestamp of so long ago.
-func ago(d time.Duration) schema.Timestamp {
-	return schema.Timestamp(time.Now().Add(-d).UnixMilli()) << schema.LogicalBits
 }

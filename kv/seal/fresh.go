@@ -56,7 +56,7 @@ func (s *Sealer) sortShards(ctx context.Context, due ...sortcache.Key) (err erro
 	for _, key := range due {
 		i := slices.IndexFunc(groups, func(g *replica.Group) bool { return g.ID() == key.Group })
 		// The bound is fixed here, so that a fast load cannot keep the loop going.
-		to := uint64(max(s.node.Horizon(key.Shard.Table), ago(sortLag)))
+		to := uint64(max(s.node.Horizon(key.Shard.Table), s.ago(sortLag)))
 		for more := i >= 0; more; {
 			var failure error
 			if more, failure = s.sortShard(ctx, groups[i], key, to); groups[i].Serving() != 0 {

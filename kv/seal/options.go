@@ -80,6 +80,8 @@ type Options struct {
 	GroupRows int
 	// CompactRows is the fewest released rows of a table for which the store is compacted.
 	CompactRows int64
+	// NewestTimestamp returns the newest timestamp that the node has seen. It may be nil.
+	NewestTimestamp func() schema.Timestamp
 	// IsTracked reports whether background packing leaves a table's versions for layout.TrackedHistory. It may be nil.
 	IsTracked func(storage schema.TableID) bool
 }

@@ -41,6 +41,7 @@ const Everything time.Duration = -2
 // Sealer packs idle shards and writes their segments. In the background it works at most half of the
 // time. It is safe for concurrent use.
 type Sealer struct {
+	clock  timestampClock
 	node   Coordinator
 	opts   Options
 	cancel context.CancelFunc
@@ -477,7 +478,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		}
 	}
 	room := segment.MaxRows(s.opts.GroupRows) - dropped // which still counts all of the segment's rows
-	limit := ago(quiet)
+	limit := s.ago(quiet)
 	var all []sealShard
 	packs := s.mayPack(c) && s.opts.PackRows > 0
 	homes, view := layout.Of(t), s.node.View()
@@ -499,7 +500,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 			rests = false // packing would stop at its first forwarding entry
 		}
 		if rests && quiet > 0 && (!t.Sliced() && sh.Changed || g.Rows().IsCostlyToPack(g.ID(), sh.ID)) {
-			rests = sh.LastTS <= ago(quiet+rewritePause(sh.Bytes))
+			rests = sh.LastTS <= s.ago(quiet+rewritePause(sh.Bytes))
 		}
 		// The first segment of a regular table is a copy that only scans need. Writing it on every replica
 		// would slow the lookups down.
@@ -507,7 +508,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 			rests = false
 		}
 		if rests && quiet > 0 && t.Stripe() > 0 && isCurrent(t, sh.ID) {
-			rests = sh.LastTS <= ago(quiet*stripePatience)
+			rests = sh.LastTS <= s.ago(quiet*stripePatience)
 		}
 		done = done && rests
 		full := packs && homes.MayForward(view, sh.ID)
@@ -519,7 +520,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 				return true, false, err
 			}
 			delay, repays := repackDelay(quiet, int64(has.Rows), count)
-			rests = repays && sh.LastTS <= ago(delay)
+			rests = repays && sh.LastTS <= s.ago(delay)
 			done = done && (rests || !repays)
 		}
 		if full && rests && isStale {

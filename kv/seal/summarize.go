@@ -79,7 +79,7 @@ func (p *sealPass) summarize(ctx context.Context, t *schema.Table, id segment.ID
 			case sh.ID.Index() || sh.LastTS == 0 || old != nil && old.Commit == sh.LastTS:
 			case len(shards) == 1 && sh.Rows < int64(p.opts.PackRows): // finding the summary would cost as much as the seek
 			// The end of a move may delete the keys at any moment, and they may come back with the same commit.
-			case p.group.Moves().Of(sh.ID) != nil, p.quiet >= 0 && written > ago(pause):
+			case p.group.Moves().Of(sh.ID) != nil, p.quiet >= 0 && written > p.ago(pause):
 				done = false
 			default:
 				due = append(due, dueSummary{of, sh.LastTS, old})

@@ -31,7 +31,7 @@ func (s *Sealer) awaitsScans(g *replica.Group, t *schema.Table, shards []replica
 	if bytes <= s.opts.Data.CacheBytes() {
 		return false
 	}
-	if newest > ago(quiet) {
+	if newest > s.ago(quiet) {
 		g.Rows().ForgetScans(g.ID(), t.Storage())
 	}
 	return g.Rows().ScannedRows(g.ID(), t.Storage()) < scansForCopy*rows
