@@ -96,9 +96,12 @@
 // holds no row locks, it waits for the first locked row. The index is complete when a pass finds
 // nothing missing.
 //
-// One pass is not enough. Two rows can have the same value in a unique index while one of them has
+// The first pass of an index that is not unique writes all entries without looking for them, and the
+// later ones consider only the rows that it has found locked.
+//
+// A unique index needs at least two passes. Two rows can have the same value while one of them has
 // no entry yet, and deleting that row removes the other row's entry. The next pass writes the entry
-// again, or finds both rows and fails. Passes keep no state, so a build can resume after a crash.
+// again, or finds both rows and fails. Passes store no state, so a build can resume after a crash.
 //
 // # Buffered writes
 //
@@ -221,7 +224,7 @@
 //
 // A crash would lose a side log of concurrent changes, and checkpoints would only save some
 // lookups. A failed build drops its index, because an invalid one as in PostgreSQL slows every
-// writer until someone notices it. The price is at least two passes and two changes of the
+// writer until someone notices it. The price is the passes and two changes of the
 // descriptor, each of which makes new writers wait briefly. Even NOWAIT and SKIP LOCKED wait for
 // the build's short row locks.
 package txn

@@ -64,6 +64,9 @@ func (t *Txn) startBuild(tbl *schema.Table, derive Derive, pass *completion) *in
 	return t.db.Builds.Start(indexbuild.Options{
 		Session: t.Session, Table: tbl, Derive: derive, Source: t, Concurrent: pass != nil,
 		Begin: func(ctx context.Context) (_ indexbuild.Txn, err error) {
+			if pass != nil {
+				t.db.opts.Data.AwaitMemTable(ctx) // before it locks any row
+			}
 			tx := indexTxn{Txn: t.db.Begin(ReadCommitted), pass: pass}
 			tx.guarded = true
 			if tx.w, err = tx.writes(ctx, tbl); pass != nil {
@@ -98,6 +101,14 @@ type indexTxn struct {
 
 func (t indexTxn) Bytes() int64 { return t.buffered.Bytes() }
 
+func (t indexTxn) Commit(ctx context.Context) error {
+	err := t.Txn.Commit(ctx)
+	if err != nil && t.pass != nil {
+		t.pass.isIncomplete.Store(true)
+	}
+	return err
+}
+
 func (t indexTxn) Divert(f func(group schema.GroupID, shard schema.ShardID, key, value []byte) error) {
 	t.HoldOnly(t.w.tbl.Storage())
 	t.w.entries.divert = f
@@ -122,10 +133,7 @@ func (t indexTxn) AddRows(ctx context.Context, full *vector.Batch, locators *vec
 		}
 	}
 	if t.pass != nil {
-		if rows, err = t.pass.lacking(ctx, w, locators, rows, ids); err == nil {
-			rows, err = t.pass.lock(ctx, w, locators, rows)
-		}
-		if len(rows) == 0 || err != nil {
+		if rows, err = t.pass.choose(ctx, w, locators, rows, ids); len(rows) == 0 || err != nil {
 			return err
 		}
 	}

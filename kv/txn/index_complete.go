@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/kv/internal/indexbuild"
@@ -26,17 +27,23 @@ import (
 // the only one in tbl, and what derive gives is for it alone. The transaction is ReadCommitted,
 // has written nothing, and holds the table in ShareUpdateExclusive.
 //
-// When it returns nil, each row has its entry from then on. It goes on from wherever an earlier
-// call has come to, and waits for those who have locked a row without an entry. Errors are those of BuildIndex and Lock.
+// When it returns nil, each row has its entry from then on. It may be called again after a
+// failure, and waits for those who have locked a row without an entry. Errors are those of BuildIndex and Lock.
 func (t *Txn) CompleteIndex(ctx context.Context, tbl *schema.Table, derive Derive) error {
-	c := &completion{t: t}
+	c := &completion{t: t, isBlind: !tbl.Indexes[0].Unique}
+	if c.isBlind {
+		c.skipped = newKeySet()
+	}
 	b := t.startBuild(tbl, derive, c)
 	defer b.End()
 	for {
 		c.missing, c.inTheWay = 0, nil
 		err := c.pass(ctx, b)
 		t.db.readers.leave(t) // it may wait long from here on
-		if err != nil || c.missing == 0 {
+		if c.isBlind && c.isIncomplete.Load() {
+			c.missing, c.skipped = c.missing+1, nil
+		}
+		if c.isBlind = false; err != nil || c.missing == 0 {
 			return err
 		}
 		if c.inTheWay != nil {
@@ -53,6 +60,42 @@ type completion struct {
 	// missing counts the rows that had no entry, and inTheWay is the first lock that the pass did not get.
 	missing  int
 	inTheWay *wantedKey
+	// isBlind says that the pass writes the entry of each row without looking whether it is there. Only the
+	// first pass of an index that is not unique does so.
+	isBlind bool
+	// skipped has the keys of the rows that the blind pass could not lock. It is nil if any row may lack its entry.
+	skipped *keySet
+	// isIncomplete is set if skipped lacks some rows, because they were too many or their commit has failed.
+	isIncomplete atomic.Bool
+}
+
+// maxSkipped bounds completion.skipped.
+const maxSkipped = 1 << 18
+
+// choose locks and returns those of the loaded rows whose entries the pass writes.
+func (c *completion) choose(ctx context.Context, w *table, locators *vector.Vector, rows []uint16, ids []uint64) (_ []uint16, err error) {
+	if c.isBlind {
+		rows = slices.DeleteFunc(slices.Clone(rows), func(r uint16) bool { return !w.entries.state[0].todo[r] })
+	} else if rows, err = c.lacking(ctx, w, locators, rows, ids); err != nil {
+		return nil, err
+	}
+	return c.lock(ctx, w, locators, rows)
+}
+
+// noteSkipped remembers a key that another transaction has locked.
+func (c *completion) noteSkipped(x wantedKey) {
+	if c.inTheWay == nil {
+		x.key = bytes.Clone(x.key)
+		c.inTheWay = &x
+	}
+	if !c.isBlind {
+		return
+	}
+	if c.missing++; c.missing > maxSkipped {
+		c.isIncomplete.Store(true)
+	} else {
+		c.skipped.set(x.key, true)
+	}
 }
 
 // pass goes over the rows as they are now.
@@ -65,7 +108,10 @@ func (c *completion) pass(ctx context.Context, b *indexbuild.Build) error {
 	if err := c.t.db.Leaders.ReadBarriers(ctx, c.t.db.Leaders.GroupsOf(b.Table.Storage()), b.Table.Storage(), c.t.present); err != nil {
 		return err
 	}
-	return b.Commit(ctx, nil)
+	if c.isBlind || c.skipped == nil {
+		return b.Commit(ctx, nil)
+	}
+	return b.Commit(ctx, func(locator []byte) bool { return c.skipped.has(locator[keys.RowOffset:]) })
 }
 
 // lacking returns those of the loaded rows that have no entry at the pass's snapshot.
@@ -117,7 +163,7 @@ func (c *completion) lacking(ctx context.Context, w *table, locators *vector.Vec
 // alone. It returns those for which it could without waiting. A row that has changed since has its entry from who changed it.
 func (c *completion) lock(ctx context.Context, w *table, locators *vector.Vector, rows []uint16) (_ []uint16, err error) {
 	var at located
-	var wanted []wantedKey
+	wanted := make([]wantedKey, 0, len(rows))
 	for _, r := range rows {
 		if at, err = w.locate(locators.Bytes(int(r)), &at); err != nil {
 			return nil, err
@@ -151,9 +197,8 @@ func (c *completion) lock(ctx context.Context, w *table, locators *vector.Vector
 		if k.got[i] != replica.Held {
 			left[x.row] = true
 		}
-		if k.got[i] == replica.Skipped && c.inTheWay == nil {
-			x.key = bytes.Clone(x.key)
-			c.inTheWay = &x
+		if k.got[i] == replica.Skipped {
+			c.noteSkipped(x)
 		}
 	}
 	return slices.DeleteFunc(rows, func(r uint16) bool { return left[r] }), nil

@@ -7,11 +7,14 @@
 package indexbuild
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/internal/indexkey"
@@ -120,19 +123,32 @@ func (b *Build) Commit(ctx context.Context, isWanted func(locator []byte) bool) 
 		return b.commitSorted(ctx, isWanted)
 	}
 	var tx Txn // nil between two transactions
+	// Entries that need no check are committed while the next batches are being encoded.
+	var commits errgroup.Group
+	var hasFailed atomic.Bool
+	commits.SetLimit(overlappingCommits)
 	defer func() {
 		if tx != nil {
 			err = errors.Join(err, tx.Rollback(ctx))
 		}
+		err = cmp.Or(err, commits.Wait())
 	}()
 	commit := func() error {
 		ending := tx
-		tx = nil
-		err := ending.Commit(ctx)
-		if b.Concurrent && errors.Is(err, txnerr.ErrConflict) {
-			err = nil // the next pass finds these rows again
+		if tx = nil; b.Table.Indexes[0].Unique {
+			return b.end(ctx, ending)
 		}
-		return errors.Join(err, ending.Rollback(ctx))
+		commits.Go(func() (err error) {
+			defer b.all.SurvivePanic(&err)
+			if err = b.end(ctx, ending); err != nil {
+				hasFailed.Store(true)
+			}
+			return err
+		})
+		if hasFailed.Load() {
+			return commits.Wait()
+		}
+		return nil
 	}
 	err = b.eachBatch(ctx, isWanted, func(batch *vector.Batch) (err error) {
 		if tx == nil {
@@ -150,6 +166,18 @@ func (b *Build) Commit(ctx context.Context, isWanted func(locator []byte) bool) 
 		return err
 	}
 	return commit()
+}
+
+// overlappingCommits lets one transaction wait for the log while another is applied.
+const overlappingCommits = 2
+
+// end commits a transaction of a pass.
+func (b *Build) end(ctx context.Context, tx Txn) error {
+	err := tx.Commit(ctx)
+	if b.Concurrent && errors.Is(err, txnerr.ErrConflict) {
+		err = nil // the next pass finds these rows again
+	}
+	return errors.Join(err, tx.Rollback(ctx))
 }
 
 // eachBatch makes a pass. The batches select the wanted rows, and end with the column of locators.
