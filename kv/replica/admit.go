@@ -46,6 +46,9 @@ func (l *leader) lockAndValidate(ctx context.Context, r *Write) (*admitted, erro
 	if r.LockTerm != 0 && r.LockTerm != l.term {
 		return nil, ErrLocksLost
 	}
+	if err := l.endEarlierBookings(ctx); err != nil {
+		return nil, err
+	}
 	var w writes
 	add := func(ws []byte) error {
 		err := w.add(l, ws)
@@ -132,11 +135,11 @@ func (l *leader) validate(r *Write, w *writes) error {
 	l.g.m.mu.Lock()
 	for i := range w.shards {
 		if s := l.g.m.shards.use(w.shards[i].id); s != nil {
-			w.shards[i].lastTS = s.lastTS
+			w.shards[i].changes = l.g.m.rows.ChangesOf(&s.stored, s.lastTS)
 		}
 	}
 	l.g.m.mu.Unlock()
-	if !slices.ContainsFunc(w.shards, func(u shardUse) bool { return u.lastTS > w.oldestCheck }) {
+	if !slices.ContainsFunc(w.shards, func(u shardUse) bool { return u.changes.HasAnyAfter(w.oldestCheck) }) {
 		return nil // this saves reading the staged chunks again
 	}
 	access := rowstore.Some
@@ -163,7 +166,7 @@ func (l *leader) validateSet(k *rowstore.Lookup, of *writes, ws []byte) error {
 			shard = w.Shard
 			u = of.use(shard)
 		}
-		if u.lastTS <= w.CheckTS {
+		if !u.changes.MayInclude(w) {
 			continue
 		}
 		v, err := k.GetWritten(l.g.id, it)

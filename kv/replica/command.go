@@ -114,6 +114,7 @@ type prep struct {
 	tables       []TableVersion // checked when the anchor decides
 	staged       uint32
 	inline       bool // there are writes in the PREP itself
+	isScheduled  bool // see PrepareRequest
 }
 
 func appendPrep(dst []byte, p *prep, ws []byte) []byte {
@@ -128,7 +129,10 @@ func appendPrep(dst []byte, p *prep, ws []byte) []byte {
 		dst = binary.AppendUvarint(dst, uint64(t.Version))
 	}
 	dst = binary.LittleEndian.AppendUint32(dst, p.staged)
-	return appendBlob(dst, ws)
+	if dst = appendBlob(dst, ws); p.isScheduled {
+		dst = append(dst, 1)
+	}
+	return dst
 }
 
 func decodePrep(b []byte) (p *prep, ws []byte, err error) {
@@ -141,6 +145,9 @@ func decodePrep(b []byte) (p *prep, ws []byte, err error) {
 	}
 	p.staged, ws = r.uint32(), r.blob()
 	p.inline = len(ws) > 0
+	if p.isScheduled = len(r.b) > 0; p.isScheduled && r.byte() != 1 {
+		r.fail("unknown kind of prepare record")
+	}
 	return p, ws, r.done()
 }
 

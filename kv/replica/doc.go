@@ -49,6 +49,8 @@
 //	                                   chunk u32 LE
 //	0x0c                               change records: the timestamp up to which they are deleted,
 //	                                   the newest one, and the bytes of all so far, 3 × u64 LE
+//	0x0d   transaction │ shard         what a scheduled commit has not published yet: the fields of
+//	                                   withheldChange, 8 × u64 LE (from cluster level 14)
 //	0x10   shard │ row key │ version   row version (package mvcc)
 //	0x20   shard │ row ID              part: rows stored by column (package mvcc)
 //	'f'    commit timestamp u64 BE │   a piece of a change record (package feed), after the bytes of
@@ -74,7 +76,8 @@
 //	2 stage          transaction 16, chunk u32, write set
 //	3 prepare        transaction 16, read and attempt timestamp u64, anchor uvarint, participants
 //	                 (uvarint count, uvarints), tables (count, pairs of id and version), chunks
-//	                 u32, write set (length before it)
+//	                 u32, write set (length before it); then the byte 1 if the commit is scheduled
+//	                 (from cluster level 14)
 //	4 decide         transaction 16, 1 = commit u8, timestamp u64
 //	5 resolve        the same
 //	6 open shards    revision u64, uvarint count, then for each: shard 16, row cap u64

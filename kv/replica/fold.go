@@ -77,9 +77,10 @@ func unfoldStates(dst []shardState, first schema.ShardID, folded string) []shard
 	return dst
 }
 
-// fold folds a page, unless a transaction has reserved rows in it. It runs between two log entries.
+// fold folds a page, unless a transaction has reserved rows or unpublished versions in it.
+// It runs between two log entries.
 func (set *shardSet) fold(p *shardPage) bool {
-	if slices.ContainsFunc(p.shards, func(s *shard) bool { return s.reserved != 0 }) {
+	if slices.ContainsFunc(p.shards, func(s *shard) bool { return s.reserved != 0 || s.isWrittenAhead() }) {
 		return false
 	}
 	for _, s := range p.shards {
@@ -128,7 +129,8 @@ func (set *shardSet) load(state shardState) {
 // start would otherwise allocate and discard a shard for each.
 func (set *shardSet) endPage() {
 	r := pageReader{states: set.loading}
-	if set.loading = set.loading[:0]; r.len() == 0 || len(set.inUse) < loadedInUse || isRegular(r) {
+	isWrittenAhead := slices.ContainsFunc(r.states, func(s shardState) bool { return s.isWrittenAhead() })
+	if set.loading = set.loading[:0]; r.len() == 0 || len(set.inUse) < loadedInUse || isRegular(r) || isWrittenAhead {
 		set.add(r.states...)
 		return
 	}

@@ -222,12 +222,21 @@ func (g *Group) Stage(ctx context.Context, txn TxnID, chunk uint32, ws []byte) e
 	if len(ws) > MaxChunk || chunk >= maxChunks {
 		return ErrTooLarge
 	}
+	if g.h.bulk.pause.Load() > 0 {
+		g.h.opts.Data.Hurry()
+	}
 	if err := g.h.bulk.wait(ctx, len(ws)); err != nil {
 		return err
 	}
 	l, err := g.current(ctx)
 	if err != nil {
 		return err
+	}
+	g.m.mu.Lock()
+	isBusy := l.isBusy()
+	g.m.mu.Unlock()
+	if isBusy {
+		g.h.opts.Data.AwaitMemTable(ctx)
 	}
 	_, err = l.submit(ctx, cmdStage, keys.TxnLen+4+len(ws), func(b []byte) []byte {
 		b = append(b, txn[:]...)

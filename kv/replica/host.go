@@ -209,6 +209,8 @@ type Host struct {
 	outcomeRecordsAllowed atomic.Pointer[func() bool]
 	// stepsAllowed is the argument of AllowSteps.
 	stepsAllowed atomic.Pointer[func() bool]
+	// endBookings is the argument of SetEndBookings.
+	endBookings atomic.Pointer[func(context.Context, schema.GroupID) error]
 	// rowsTracked is the function that TrackRows has set, or nil.
 	rowsTracked atomic.Pointer[func(schema.TableID) bool]
 	oracle      atomic.Pointer[Oracle]

@@ -26,8 +26,8 @@ type IndexWatch struct {
 	// with a later timestamp to find it. The same transaction may remove an entry again. Entries that
 	// arrive in a snapshot are not reported, but a leader never receives one.
 	Added, Removed func(index schema.TableID, shard schema.ShardID, key []byte)
-	// Moved is called when a move has changed the OwnShards of a storage. The entries of moving shards
-	// are not reported.
+	// Moved is called when a move has changed the OwnShards of a storage, or a scheduled commit has changed
+	// its rows. The entries of neither are reported, so the watch has to read the indexes again.
 	Moved func(storage schema.TableID)
 	// Locks is called when a request has locked a row of a storage. It returns the function that
 	// wants to know the rows, or nil.

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/rowstore"
 	"github.com/dejaq/fasti/kv/invariants"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/rowlock"
@@ -44,10 +46,14 @@ type leader struct {
 	writing map[TxnID][]shardUse
 	// positions has writes.positions for the PREPs.
 	positions map[TxnID]int
+	// scheduled has the commit timestamps of scheduled PREPs, as far as their anchors have told them.
+	scheduled map[TxnID]schema.Timestamp
 	// jointCommits is what Group.JointCommits returns.
 	jointCommits map[TablePair]int64
 	// smallCommitAt is when the last small transaction was admitted.
 	smallCommitAt time.Time
+	// hasEndedBookings is set by endEarlierBookings. It needs no lock.
+	hasEndedBookings atomic.Bool
 	// fence guards the rows that are being repacked; nil if there are none.
 	fence *Fence
 	// repacked is the horizon that the rewrites of idle shards will have set once they are applied.
@@ -98,7 +104,7 @@ func (g *Group) elected(term uint64) {
 		locks: rowlock.NewTable(), active: map[TxnID]chan struct{}{}, deciding: map[*deciding]struct{}{},
 		prepared: map[TxnID]*rowlock.Owner{}, reserved: map[TxnID]map[*shard]int64{}, proposals: map[uint64]*proposal{},
 		resolving: map[TxnID]chan struct{}{}, resolved: map[TxnID]struct{}{}, seen: map[TxnID]struct{}{},
-		writing: map[TxnID][]shardUse{}, positions: map[TxnID]int{},
+		writing: map[TxnID][]shardUse{}, positions: map[TxnID]int{}, scheduled: map[TxnID]schema.Timestamp{},
 	}
 	g.leaderTerm = term
 	g.m.mu.Lock()
@@ -305,6 +311,7 @@ func (g *Group) prepGone(txn TxnID) {
 	if o := l.prepared[txn]; o != nil {
 		delete(l.prepared, txn)
 		delete(l.positions, txn)
+		delete(l.scheduled, txn)
 		delete(l.writing, txn)
 		l.locks.Release(o)
 	}
@@ -329,8 +336,8 @@ type shardUse struct {
 	inserts int64
 	blind   bool // it writes keys there that need not be locked
 	ids     idSpan
-	// lastTS is the shard's newest commit when it was validated.
-	lastTS schema.Timestamp
+	// changes is taken when the writes are validated.
+	changes rowstore.Changes
 }
 
 // add takes a write set in; an error means that it is damaged.
@@ -414,7 +421,17 @@ func (w *writes) blind() (shards []schema.ShardID) {
 
 // use returns what is done to a shard.
 func (w *writes) use(id schema.ShardID) *shardUse {
-	i, ok := slices.BinarySearchFunc(w.shards, id, func(u shardUse, id schema.ShardID) int { return u.id.Compare(id) })
+	i, ok := w.search(id)
 	invariants.Check(ok, "replica: shard %v is not among the writes", id)
 	return &w.shards[i]
+}
+
+// has reports whether a shard is written.
+func (w *writes) has(id schema.ShardID) bool {
+	_, ok := w.search(id)
+	return ok
+}
+
+func (w *writes) search(id schema.ShardID) (int, bool) {
+	return slices.BinarySearchFunc(w.shards, id, func(u shardUse, id schema.ShardID) int { return u.id.Compare(id) })
 }

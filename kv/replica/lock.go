@@ -69,6 +69,9 @@ const (
 // data store taken afterwards has its newest version.
 func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locked, uint64, error) {
 	l, err := g.current(ctx)
+	if err == nil {
+		err = l.endEarlierBookings(ctx)
+	}
 	if err != nil {
 		return dst, 0, err
 	}
@@ -202,7 +205,7 @@ func (l *leader) look(r *LockRequest, o *rowlock.Owner, got []Locked) (err error
 	k := l.g.h.rows.NewLookup(rowstore.Some)
 	defer func() { err = errors.Join(err, k.Close()) }()
 	var shard schema.ShardID
-	newest, first := schema.Timestamp(0), true
+	changes, first := rowstore.Changes{}, true
 	it := mvcc.ReadWrites(r.Keys)
 	for i := 0; i < len(got) && it.Next(); i++ {
 		w := &it.Write
@@ -211,10 +214,11 @@ func (l *leader) look(r *LockRequest, o *rowlock.Owner, got []Locked) (err error
 		}
 		if first || shard != w.Shard {
 			shard, first = w.Shard, false
-			s, _ := l.g.Shard(shard)
-			newest = s.LastTS
+			l.g.m.mu.Lock()
+			changes = l.g.m.changesOf(shard)
+			l.g.m.mu.Unlock()
 		}
-		if newest <= w.CheckTS {
+		if !changes.MayInclude(w) {
 			continue
 		}
 		v, err := k.GetWritten(l.g.id, it)

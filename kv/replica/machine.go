@@ -28,6 +28,7 @@ const (
 	kindLastMove  keys.Kind = 0x0a
 	kindProgress  keys.Kind = 0x0b
 	kindFeedState keys.Kind = 0x0c
+	kindWithheld  keys.Kind = 0x0d
 	kindFeed      keys.Kind = 'f'
 	kindPrep      keys.Kind = 'q'
 	kindPack      keys.Kind = 'y'
@@ -74,7 +75,9 @@ type machine struct {
 	nextFeed feedState // feed with the current entry
 	batch    *store.Batch
 	key      []byte
-	touched  []*shard // with a delta not yet published
+	// isWritingAhead is set during a step of a scheduled commit.
+	isWritingAhead bool
+	touched        []*shard // with a delta not yet published
 
 	logged loggedShards
 	rowLog rowLog
@@ -92,6 +95,7 @@ type replicated struct {
 	preps       map[TxnID]*prep
 	staged      map[TxnID]*chunkSet
 	progress    map[TxnID]progress         // of the PREPs that are partly resolved
+	withheld    map[TxnID]withheld         // of the scheduled ones among them
 	one         map[TxnID]schema.Timestamp // records of one-phase commits
 	packs       []pack                     // where they are stored, by rising index
 	two         map[TxnID]*decision        // records of two-phase transactions
@@ -159,9 +163,9 @@ func newMachine(gid schema.GroupID, data *store.Store, index, term uint64) (*mac
 	m := &machine{gid: gid, data: data, prepGone: func(TxnID) {}, told: func() {}, clock: new(commitClock), replicated: replicated{
 		applied: index, appliedTerm: term,
 		shards: newShardSet(), preps: map[TxnID]*prep{}, staged: map[TxnID]*chunkSet{}, progress: map[TxnID]progress{},
-		one: map[TxnID]schema.Timestamp{}, two: map[TxnID]*decision{},
+		one: map[TxnID]schema.Timestamp{}, two: map[TxnID]*decision{}, withheld: map[TxnID]withheld{},
 	}}
-	for _, kind := range []keys.Kind{keys.KindApplied, kindMembers, kindBound, kindFloors, kindAlike, kindMove, kindLastMove, kindProgress, kindFeedState, keys.KindChunk, keys.KindShard, kindPrep, keys.KindTxn, kindPack} {
+	for _, kind := range []keys.Kind{keys.KindApplied, kindMembers, kindBound, kindFloors, kindAlike, kindMove, kindLastMove, kindProgress, kindWithheld, kindFeedState, keys.KindChunk, keys.KindShard, kindPrep, keys.KindTxn, kindPack} {
 		if err := m.load(kind); err != nil {
 			return nil, fmt.Errorf("load group %d: %w", gid, err)
 		}
@@ -224,6 +228,8 @@ func (m *machine) loadKey(kind keys.Kind, key, v []byte) error {
 		m.lastMove = r.ts()
 	case kindProgress:
 		return m.loadProgress(key, &r)
+	case kindWithheld:
+		return m.loadWithheld(key, &r)
 	case kindFeedState:
 		m.feed = feedState{r.ts(), r.ts(), r.uint64()}
 		m.nextFeed = m.feed
@@ -240,6 +246,7 @@ func (m *machine) loadKey(kind keys.Kind, key, v []byte) error {
 			return errors.New("length of a shard's key")
 		}
 		s, err := decodeShard(keys.Shard(key), v)
+		s.aheadTS = m.newestWithheld(s.id)
 		m.shards.load(s)
 		return err
 	case kindPrep:

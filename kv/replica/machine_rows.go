@@ -37,7 +37,7 @@ func (m *machine) openRows(rows *rowstore.Store) (err error) {
 
 func (m *machine) Describe(id schema.ShardID) (rowstore.ShardInfo, bool) {
 	s, ok := m.shardState(id)
-	return rowstore.ShardInfo{Rows: s.rows, Bytes: s.bytes, Newest: s.lastTS, Superseded: s.supersededTS}, ok
+	return rowstore.ShardInfo{Rows: s.rows, Bytes: s.bytes, Newest: s.newestStored(), Superseded: s.supersededTS}, ok
 }
 
 func (m *machine) EachShard(visit func(schema.ShardID, rowstore.ShardInfo)) {
@@ -63,6 +63,12 @@ func (m *machine) BetweenEntries(f func()) {
 
 func (m *machine) IsFollower() bool { return m.group != nil && m.group.serving.Load() == 0 }
 
+// changesOf returns what may have changed in a shard. The caller holds mu.
+func (m *machine) changesOf(id schema.ShardID) rowstore.Changes {
+	s, _ := m.shards.state(id)
+	return m.rows.ChangesOf(m.InUse(id), s.lastTS)
+}
+
 // shardOf returns the shard of a store key.
 func shardOf(key []byte) schema.ShardID { return keys.Shard(key[keys.RowOffset-keys.ShardLen:]) }
 
@@ -78,7 +84,10 @@ func (m *machine) putVersions(ws []byte, ts schema.Timestamp) error {
 // that are gone vanish.
 func (m *machine) takeVersions(ws []byte, ts schema.Timestamp) (err error) {
 	var s *shard
-	raise(&m.highest, ts)
+	if !m.isWritingAhead {
+		raise(&m.highest, ts)
+	}
+	m.rows.BeginSet(ws)
 	it, export := mvcc.ReadWrites(ws), m.tap.Load()
 	for err == nil && it.Next() {
 		w := &it.Write
@@ -96,7 +105,9 @@ func (m *machine) takeVersions(ws []byte, ts schema.Timestamp) (err error) {
 		if export != nil {
 			export.add(w, ts)
 		}
-		m.watches.report(w)
+		if !m.isWritingAhead {
+			m.watches.report(w)
+		}
 		m.touch(s, w, ts)
 		err = m.rows.Apply(&s.stored, w, ts, len(ws))
 	}

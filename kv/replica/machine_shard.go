@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/internal/rowstore"
@@ -20,7 +21,15 @@ type shardState struct {
 	// supersededTS is the newest commit that gave a key a newer version, or removed it.
 	supersededTS schema.Timestamp
 	openRev      int64
+	// aheadTS is the newest commit whose versions were stored before it was published. It is not stored.
+	aheadTS schema.Timestamp
 }
+
+// newestStored returns a timestamp at or above all versions of the shard, also the unpublished ones.
+func (s *shardState) newestStored() schema.Timestamp { return max(s.lastTS, s.aheadTS) }
+
+// isWrittenAhead reports whether the shard has versions above its newest commit.
+func (s *shardState) isWrittenAhead() bool { return s.aheadTS > s.lastTS }
 
 // shard is a shard that is in use. All but its shardState is lost when it is folded or the node stops.
 type shard struct {
@@ -52,6 +61,7 @@ type shard struct {
 	addChurn          int64
 	deleted           int64 // rows
 	addTS, addOver    schema.Timestamp
+	addAheadTS        schema.Timestamp
 	addChange         loggedChange
 	addUnknownTS      schema.Timestamp // for changeLog.unknownTS
 	addLogged         bool             // rowLog has all rows of the entry so far
@@ -199,7 +209,7 @@ func (m *machine) dropTable(body []byte) (func(), error) {
 	return func() {
 		m.shards.remove(gone)
 		publish()
-	}, err
+	}, cmp.Or(err, m.dropWithheld(gone))
 }
 
 // dropShards removes shards with their rows and entries: body is their ids.
@@ -225,7 +235,7 @@ func (m *machine) deleteShards(gone []schema.ShardID) error {
 			return err
 		}
 	}
-	return m.rows.Drop(gone, m.spans(gone, exportedKinds[:]...))
+	return cmp.Or(m.dropWithheld(gone), m.rows.Drop(gone, m.spans(gone, exportedKinds[:]...)))
 }
 
 func shardRange(g schema.GroupID, kind keys.Kind, id schema.ShardID) (from, to []byte) {
@@ -273,12 +283,7 @@ func (m *machine) putShard(s *shardState) error {
 // touch notes what a write adds to its shard; putShards stores it and
 // publishShards makes it visible.
 func (m *machine) touch(s *shard, w *mvcc.Write, ts schema.Timestamp) {
-	if !s.touched {
-		s.touched = true
-		m.touched = append(m.touched, s)
-		s.addLogged = m.rowLog.tracked != nil && m.rowLog.tracked(s.id.Table)
-	}
-	if s.addLogged {
+	if m.markTouched(s); s.addLogged {
 		m.rowLog.note(s, w, ts)
 	}
 	s.addRows += w.Delta()
@@ -301,6 +306,15 @@ func (m *machine) touch(s *shard, w *mvcc.Write, ts schema.Timestamp) {
 	}
 }
 
+// markTouched lists a shard as changed by the current entry.
+func (m *machine) markTouched(s *shard) {
+	if !s.touched {
+		s.touched = true
+		m.touched = append(m.touched, s)
+		s.addLogged = !m.isWritingAhead && m.rowLog.tracked != nil && m.rowLog.tracked(s.id.Table)
+	}
+}
+
 // liveBytes returns the size of a shard after deletes, which take the mean of its rows.
 func liveBytes(bytes, rows, deleted int64) int64 {
 	if all := rows + deleted; deleted > 0 && all > 0 {
@@ -314,6 +328,7 @@ func (s *shard) after() shardState {
 	n := shardState{
 		id: s.id, full: s.full, maxRows: s.maxRows, rows: s.rows + s.addRows,
 		lastTS: max(s.lastTS, s.addTS), supersededTS: max(s.supersededTS, s.addOver), openRev: s.openRev,
+		aheadTS: max(s.aheadTS, s.addAheadTS),
 	}
 	n.bytes = liveBytes(s.bytes+s.addBytes, n.rows, s.deleted)
 	if n.maxRows > 0 && n.rows >= n.maxRows {

@@ -137,7 +137,7 @@ func (m *machine) prepare(body []byte, res *result) (func(), error) {
 
 // decide applies a cmdDecide at the anchor: the first decision in the log stands.
 // Writes that lie in the PREP become versions at once; staged ones, which may be
-// many, wait for a cmdResolve.
+// many, wait for a cmdResolve. So do all writes of a scheduled commit.
 func (m *machine) decide(body []byte, res *result) (func(), error) {
 	txn, o, err := decodeOutcome(body)
 	if err != nil {
@@ -160,7 +160,7 @@ func (m *machine) decide(body []byte, res *result) (func(), error) {
 	if p != nil {
 		d.participants = p.participants
 	}
-	done := p == nil || p.staged == 0
+	done := p == nil || p.staged == 0 && !p.isScheduled
 	if done && p != nil && o.Committed {
 		ws, closer, err := m.prepWrites(p)
 		if err != nil {
@@ -224,6 +224,9 @@ func (m *machine) resolve(body []byte, storesRecord bool, res *result) (func(), 
 		}
 	}
 	if hasBegun {
+		if err := m.releaseWithheld(txn, o.TS); err != nil {
+			return nil, err
+		}
 		if err := m.batch.Delete(appendTxnKey(nil, m.gid, kindProgress, txn), nil); err != nil {
 			return nil, err
 		}
@@ -243,6 +246,7 @@ func (m *machine) resolve(body []byte, storesRecord bool, res *result) (func(), 
 	}
 	return func() {
 		delete(m.staged, txn)
+		m.rows.Reveal(o.TS)
 		m.dropPrep(txn)
 		if d != nil {
 			m.two[txn], m.newest = d, max(m.newest, d.decided)

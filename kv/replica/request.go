@@ -89,6 +89,8 @@ type PrepareRequest struct {
 	// Participants lists all groups of the transaction in ascending order, Anchor
 	// included. At most 256.
 	Participants []schema.GroupID
+	// IsScheduled says that the commit timestamp may lie in the future. It needs cluster.LevelScheduledCommits.
+	IsScheduled bool
 }
 
 // Outcome is the fate of a transaction; the zero value is an abort.

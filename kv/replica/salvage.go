@@ -228,6 +228,7 @@ func (s *Salvage) Replay(ctx context.Context) (*SalvagedState, error) {
 	}
 	for txn, done := range m.progress {
 		state.Decided[txn] = Outcome{Committed: true, TS: done.ts}
+		state.Newest = max(state.Newest, done.ts)
 	}
 	return state, m.close()
 }

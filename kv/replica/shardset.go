@@ -250,7 +250,7 @@ func (set *shardSet) add(states ...shardState) {
 	slices.SortFunc(states, func(a, b shardState) int { return a.id.Compare(b.id) })
 	for _, state := range states {
 		p := set.pageWithRoom(state.id)
-		r, s := set.read(p), &shard{shardState: state, page: p, stored: rowstore.NewShard(state.lastTS)}
+		r, s := set.read(p), &shard{shardState: state, page: p, stored: rowstore.NewShard(state.newestStored())}
 		i, _ := r.search(s.id)
 		p.shards, set.inUse[s.id] = slices.Insert(p.shards, i, s), s
 		p.first = p.shards[0].id

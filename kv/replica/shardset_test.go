@@ -31,7 +31,7 @@ func TestShardSetMatchesMap(t *testing.T) {
 			n := rapid.Int64().Draw(t, "value")
 			for i, id := range someIDs.Draw(t, "written") {
 				v := n * int64(i/2)
-				state := shardState{id, v%2 == 0, v, v + 1, v + 2, schema.Timestamp(v + 3), schema.Timestamp(v + 4), v + 5}
+				state := shardState{id, v%2 == 0, v, v + 1, v + 2, schema.Timestamp(v + 3), schema.Timestamp(v + 4), v + 5, 0}
 				if s := m.shardToWrite(id); s != nil {
 					m.shards.update(s, &state)
 				} else {

@@ -4,14 +4,17 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"math"
+	"runtime"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/rowstore"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
 // This file resolves a large prepared transaction in steps of a few chunks, so that other commits can
 // get into the log between them. The PREP stays until the last step. It keeps the locks, and makes the
-// readers of those rows wait, so nobody sees a part of the transaction.
+// readers at or above the commit timestamp wait, so nobody sees a part of the transaction.
 
 const (
 	// LargeChunks is the number of chunks above which a commit is resolved in steps. A coordinator must use
@@ -20,8 +23,10 @@ const (
 	// A step has idleStepChunks, which are enough to be ingested as files. It has only one chunk if the group
 	// has admitted a small commit within busyFor.
 	idleStepChunks, busyFor = 12, 5 * time.Second
-	// maxStepPause bounds the pause after a step in a busy group.
-	maxStepPause = 200 * time.Millisecond
+	// untilDone is the limit of a caller of takeSteps that waits for the whole transaction.
+	untilDone time.Duration = math.MaxInt64
+	// A client that has fallen behind sends its next commit within catchUpPause.
+	catchUpPause = time.Millisecond
 )
 
 // AllowSteps sets the function that says whether all nodes can apply such steps. Until then none is sent.
@@ -39,34 +44,83 @@ func appendProgress(dst []byte, p progress) []byte {
 
 func (r *reader) progress() progress { return progress{r.ts(), r.uint32()} }
 
-// resolveInSteps applies all chunks of a committed transaction if it is large. The caller has entered it
-// in l.resolving. After an error, the next caller continues.
-func (l *leader) resolveInSteps(ctx context.Context, txn TxnID, ts schema.Timestamp) error {
+// takeSteps applies the chunks of a committed transaction if it is large or scheduled, for about a
+// duration. It returns how many chunks are left. Several callers may take the same step, which does no harm.
+func (l *leader) takeSteps(ctx context.Context, txn TxnID, ts schema.Timestamp, limit time.Duration) (left uint32, err error) {
 	m, allowed := l.g.m, l.g.h.stepsAllowed.Load()
-	for {
+	for began := time.Now(); err == nil; {
 		m.mu.Lock()
-		p, next, isBusy := m.preps[txn], m.progress[txn].next, time.Since(l.smallCommitAt) < busyFor
+		p, next, isBusy := m.preps[txn], m.progress[txn].next, l.isBusy()
 		m.mu.Unlock()
-		if p == nil || p.staged <= LargeChunks || next == p.staged || allowed == nil || !(*allowed)() {
-			return nil
+		if p == nil || !p.isScheduled && (p.staged <= LargeChunks || allowed == nil || !(*allowed)()) {
+			return 0, nil
 		}
-		step := progress{ts, min(next+idleStepChunks, p.staged)}
+		if left = p.staged - next; left > 0 && next == 0 {
+			err = l.makeWay(ctx, p, limit-time.Since(began))
+		}
+		if left == 0 || err != nil || time.Since(began) >= limit {
+			break
+		}
 		if isBusy {
-			step.next = next + 1
-		}
-		began := time.Now()
-		_, err := l.submit(ctx, cmdResolveStep, 32, func(b []byte) []byte { return appendProgress(append(b, txn[:]...), step) })
-		if err != nil {
-			return err
-		}
-		if isBusy { // without a pause, each client would get only one commit in between two steps
-			select {
-			case <-time.After(min(time.Since(began), maxStepPause)):
-			case <-ctx.Done():
-				return ctx.Err()
-			}
+			err = l.stepBetweenCommits(ctx, txn, progress{ts, next + 1}, limit != untilDone)
+		} else {
+			err = l.step(ctx, txn, progress{ts, next + min(idleStepChunks, left)})
 		}
 	}
+	return left, err
+}
+
+// isBusy reports whether small commits are likely to arrive during a step. The caller holds mu.
+func (l *leader) isBusy() bool {
+	// Ingesting files can make the store flush, which holds up the commits of other groups too.
+	return time.Since(l.smallCommitAt) < busyFor || l.g.h.opts.Admission.Contended()
+}
+
+func (l *leader) step(ctx context.Context, txn TxnID, to progress) error {
+	_, err := l.submit(ctx, cmdResolveStep, 32, func(b []byte) []byte { return appendProgress(append(b, txn[:]...), to) })
+	return err
+}
+
+// stepBetweenCommits takes a step, and then lets the clients catch up that it has delayed. Without
+// that, each of them would get only one commit in between two steps. They get at most half of the time,
+// unless the step is ahead of its commit timestamp, so that no reader waits for it.
+func (l *leader) stepBetweenCommits(ctx context.Context, txn TxnID, to progress, isAhead bool) error {
+	l.g.h.opts.Data.AwaitMemTable(ctx)
+	began := time.Now()
+	err := l.step(ctx, txn, to)
+	if rest := l.g.h.opts.Admission.RestFor(time.Since(began)); err == nil && isAhead && rest > 0 {
+		return l.sleep(ctx, rest)
+	}
+	for end := time.Now().Add(time.Since(began)); err == nil && time.Now().Before(end); {
+		l.g.m.mu.Lock()
+		hasCommits := len(l.deciding) > 0 || l.smallCommitAt.After(began)
+		l.g.m.mu.Unlock()
+		if !hasCommits {
+			break
+		}
+		began = time.Now()
+		err = l.sleep(ctx, catchUpPause)
+	}
+	return err
+}
+
+// makeWay takes the shards of a transaction out of the directory if its versions will bypass their
+// journals. It stops early after a duration.
+func (l *leader) makeWay(ctx context.Context, p *prep, limit time.Duration) error {
+	m, began := l.g.m, time.Now()
+	m.mu.Lock()
+	written := writes{shards: l.writing[p.txn]}
+	m.mu.Unlock()
+	var size int64
+	err := m.eachChunk(p.txn, 0, 1, func(chunk []byte) error {
+		size = int64(p.staged) * rowstore.JournaledBytes(chunk)
+		return nil
+	})
+	for more := true; more && err == nil && ctx.Err() == nil && time.Since(began) < limit; runtime.Gosched() {
+		l.g.h.opts.Data.AwaitMemTable(ctx)
+		more, err = m.rows.MakeWay(size, written.has)
+	}
+	return err
 }
 
 // resolveStep applies a cmdResolveStep: the transaction, and its progress after the step.
@@ -77,7 +131,13 @@ func (m *machine) resolveStep(body []byte) (func(), error) {
 	if err := r.done(); err != nil || m.preps[txn] == nil || step.next <= from {
 		return nil, err
 	}
-	if err := m.putStaged(txn, from, step.next, nil, step.ts); err != nil {
+	var err error
+	if m.preps[txn].isScheduled {
+		err = m.writeAhead(txn, from, step)
+	} else {
+		err = m.putStaged(txn, from, step.next, nil, step.ts)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return func() { m.progress[txn] = step }, m.batch.Set(appendTxnKey(nil, m.gid, kindProgress, txn), appendProgress(nil, step), nil)

@@ -154,7 +154,7 @@ func (g *Group) find() (*leader, *findings) {
 		}
 	}
 	for txn, d := range g.m.two {
-		if _, ok := l.resolved[txn]; !ok && d.isAwaited() {
+		if _, ok := l.resolved[txn]; !ok && d.isAwaited() && g.m.preps[txn] == nil { // this group resolves first
 			if _, before := l.seen[txn]; before {
 				f.commits[txn] = d
 			}

@@ -39,7 +39,7 @@ func (g *Group) Prepare(ctx context.Context, r PrepareRequest) error {
 	defer a.releaseBudget()
 	p := prep{
 		txn: r.Txn, readTS: r.ReadTS, attemptTS: r.AttemptTS, anchor: r.Anchor,
-		participants: r.Participants, tables: r.Tables, staged: r.Staged,
+		participants: r.Participants, tables: r.Tables, staged: r.Staged, isScheduled: r.IsScheduled,
 	}
 	ch := make(chan error, 1)
 	err = l.propose(ctx, cmdPrepare, prepOverhead(&p)+len(r.WriteSet), func(b []byte) []byte {
@@ -97,6 +97,9 @@ type DecideRequest struct {
 	// Held lists locks that must still be valid after the commit has its timestamp. Prepare
 	// records only the locks of written keys, so all others end with their leader's term.
 	Held []HeldLocks
+	// Booked, unless it is 0, is the commit timestamp if the oracle has not passed it yet. All
+	// participants must have been prepared with IsScheduled.
+	Booked schema.Timestamp
 	// Doubted says that the request aborts a commit whose answer was lost, so that a delayed copy
 	// cannot succeed later. It returns ErrExpired if the record of that commit may have been dropped.
 	Doubted bool
@@ -171,12 +174,10 @@ func (g *Group) DecideWith(ctx context.Context, r DecideRequest) (Outcome, error
 // stamp takes the timestamp of a decision and has the Guard check a commit at it.
 // An abort gets one too: it tells when its record may be dropped.
 func (l *leader) stamp(ctx context.Context, d *deciding, p *prep, r *DecideRequest) error {
-	ts, rev, err := l.g.h.now(ctx, d.positions+1)
+	ts, rev, err := l.commitTimestamp(ctx, d.positions, r.Booked)
 	if err != nil {
 		return err
 	}
-	ts += schema.Timestamp(d.positions)
-	raise(&l.g.h.commits.visible, ts)
 	l.g.m.mu.Lock()
 	d.ts = ts
 	l.notify()
@@ -196,6 +197,24 @@ func (l *leader) stamp(ctx context.Context, d *deciding, p *prep, r *DecideReque
 		return fmt.Errorf("%w: %s", ErrAborted, err.Error())
 	}
 	return nil
+}
+
+// commitTimestamp returns the timestamp of a decision, and the metadata revision at which to check it.
+func (l *leader) commitTimestamp(ctx context.Context, positions int, booked schema.Timestamp) (schema.Timestamp, int64, error) {
+	if booked != 0 {
+		// A reader above the booked timestamp may have found the transaction undecided. There is
+		// none if the oracle is still below it now that the transaction is marked as deciding (B1).
+		if now, rev, err := l.g.h.now(ctx, 1); err != nil || now < booked {
+			return booked, rev, err
+		}
+	}
+	ts, rev, err := l.g.h.now(ctx, positions+1)
+	if err != nil {
+		return 0, 0, err
+	}
+	ts += schema.Timestamp(positions)
+	raise(&l.g.h.commits.visible, ts)
+	return ts, rev, nil
 }
 
 // validateTimeout bounds DecideRequest.Validate, and so the time for which it keeps readers waiting.
@@ -243,10 +262,14 @@ func (g *Group) Resolve(ctx context.Context, txn TxnID, o Outcome) error {
 		close(busy)
 	}
 	if o.Committed {
-		if err := l.resolveInSteps(ctx, txn, o.TS); err != nil {
-			g.leave(end)
-			return err
-		}
+		_, err = l.takeSteps(ctx, txn, o.TS, untilDone)
+	}
+	if err == nil {
+		err = l.awaitCommitTime(ctx, txn, o)
+	}
+	if err != nil {
+		g.leave(end)
+		return err
 	}
 	ch := make(chan error, 1)
 	err = l.propose(ctx, g.h.resolveCommand(), 32, func(b []byte) []byte { return appendOutcome(b, txn, o) },
@@ -340,10 +363,28 @@ func (l *leader) waitFor(ctx context.Context, ch <-chan struct{}) error {
 	}
 }
 
+// sleep waits for a duration, the end of the term, or ctx.
+func (l *leader) sleep(ctx context.Context, d time.Duration) error {
+	over := make(chan struct{})
+	defer time.AfterFunc(d, func() { close(over) }).Stop()
+	return l.waitFor(ctx, over)
+}
+
 // push asks the anchor of a PREP for its fate. A transaction that is decided, as
 // far as it matters at ts, is resolved here. A validator uses StatusAt, which
 // nodes of earlier releases do not have.
 func (l *leader) push(ctx context.Context, p *prep, ts schema.Timestamp, validating bool) (err error) {
+	if p.isScheduled {
+		// The caller wants all commits that a client may know of. Those are below a new timestamp (B4).
+		if ts == mvcc.MaxTimestamp {
+			if ts, _, err = l.g.h.now(ctx, 1); err != nil {
+				return err
+			}
+		}
+		if at, _ := l.scheduledAt(p.txn); at > ts {
+			return nil
+		}
+	}
 	anchor := l.g.h.participant(p.anchor)
 	if anchor == nil {
 		return errors.New("replica: anchor on another node")
@@ -360,6 +401,8 @@ func (l *leader) push(ctx context.Context, p *prep, ts schema.Timestamp, validat
 		return err
 	case st == StatusCommitted && c <= ts:
 		return l.g.Resolve(ctx, p.txn, Outcome{Committed: true, TS: c})
+	case st == StatusCommitted && p.isScheduled:
+		l.noteScheduled(p.txn, c)
 	case st == StatusAborted:
 		return l.g.Resolve(ctx, p.txn, Outcome{})
 	}

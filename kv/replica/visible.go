@@ -27,3 +27,6 @@ func (h *Host) Visible() (ts schema.Timestamp, pending bool) {
 	visible := h.commits.visible.Load()
 	return schema.Timestamp(visible), h.commits.stamped.Load() > visible
 }
+
+// NoteVisible raises Visible to the timestamp of a scheduled commit that the oracle has passed.
+func (h *Host) NoteVisible(ts schema.Timestamp) { raise(&h.commits.visible, ts) }

@@ -203,11 +203,18 @@ func writeDecide(w *wire.Writer, x *replica.DecideRequest) {
 		w.Uint(uint64(h.Group))
 		w.Uint(h.Term)
 	})
+	if x.Booked != 0 { // earlier releases refuse this field
+		w.Uint(uint64(x.Booked))
+	}
 }
 
 func readDecide(r *wire.Reader) replica.DecideRequest {
-	return replica.DecideRequest{
+	x := replica.DecideRequest{
 		Txn: ReadTxnID(r), AttemptTS: ReadTimestamp(r), Commit: r.Bool(), Doubted: r.Bool(),
 		Held: wire.ReadList(r, func() replica.HeldLocks { return replica.HeldLocks{Group: ReadGroupID(r), Term: r.Uint()} }),
 	}
+	if r.HasMore() {
+		x.Booked = ReadTimestamp(r)
+	}
+	return x
 }

@@ -83,6 +83,9 @@ func (g *Group) Prepare(ctx context.Context, r replica.PrepareRequest) error {
 		writeWrite(w, &r.Write)
 		w.Uint(uint64(r.Anchor))
 		wire.WriteList(w, r.Participants, func(id schema.GroupID) { w.Uint(uint64(id)) })
+		if r.IsScheduled { // earlier releases refuse this field
+			w.Bool(true)
+		}
 	}, nil)
 }
 

@@ -31,6 +31,8 @@ type OracleOptions struct {
 	// this node has seen. Every call announces it, so that nothing this node does because of such
 	// a change can be ordered before the change.
 	Seen func() int64
+	// IsAlive is the argument of tso.Oracle.WatchFencing.
+	IsAlive func(ctx context.Context, rev int64, txn replica.TxnID) bool
 }
 
 // Oracle is the timestamp oracle, wherever the system group is led. It runs the real one when this
@@ -80,6 +82,8 @@ func (r *Router) NewOracle(o OracleOptions) *Oracle {
 	oracle.remove = []func(){
 		r.Handle(Reading(methodStamp), oracle.serve),
 		r.Handle(Reading(methodStampWitnessed), oracle.serveWitnessed),
+		r.Handle(repeatable(methodBook), oracle.serveBook),
+		r.Handle(Reading(methodUpdateBooking), oracle.serveUpdateBooking),
 		r.opts.Mux.Handle(methodWitnesses, oracle.serveWitnesses),
 		r.opts.Mux.Handle(methodCallWithStamp, oracle.serveCallWithStamp),
 		r.opts.Mux.Handle(methodCallWithWitness, oracle.serveCallWithWitness),
@@ -114,6 +118,7 @@ func (o *Oracle) On(g *replica.Group) *tso.Oracle {
 	}
 	l := &localOracle{tso.New(g, o.opts.Clock), g}
 	l.StartFrom(o.opts.Revision)
+	l.WatchFencing(o.opts.IsAlive)
 	o.local.Store(l)
 	return l.Oracle
 }

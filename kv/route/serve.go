@@ -20,6 +20,7 @@ func (r *Router) serve() {
 		r.opts.Mux.Handle(methodValidate, r.serveValidate),
 		r.Handle(Reading(methodStatusAt), serveStatusAt),
 		r.Handle(repeatable(methodResolve), serveResolve),
+		r.Handle(repeatable(methodWriteAhead), serveWriteAhead),
 		r.Handle(Reading(methodStatus), serveStatus),
 		r.Handle(once(methodForget), serveForget),
 		r.Handle(once(methodStage), serveStage),
@@ -70,6 +71,7 @@ func servePrepare(ctx context.Context, g *replica.Group, in *wire.Reader, _ *wir
 	r := replica.PrepareRequest{
 		Write: readWrite(in), Anchor: ReadGroupID(in),
 		Participants: wire.ReadList(in, func() schema.GroupID { return ReadGroupID(in) }),
+		IsScheduled:  in.HasMore() && in.Bool(),
 	}
 	if err := in.Done(); err != nil {
 		return err

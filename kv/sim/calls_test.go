@@ -126,6 +126,9 @@ func (l link) exchange(ctx context.Context, to schema.NodeID, method string, ser
 		sleep(ctx, 10*time.Millisecond) // or its retries would keep time from passing
 		return errReset
 	}
+	if p := l.paused.Load(); p != nil && p.method == method && l.paused.CompareAndSwap(p, nil) {
+		p.run()
+	}
 	t := l.plan(l.from.id, to, method)
 	// The handler hears only after a while that the caller has gone.
 	handler, cancel := context.WithCancel(l.open)

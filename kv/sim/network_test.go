@@ -19,6 +19,8 @@ import (
 
 // network carries messages late, twice, in another order, or not at all.
 type network struct {
+	paused atomic.Pointer[pausedCall]
+
 	w *world
 
 	mu   sync.Mutex

@@ -131,7 +131,7 @@ func (r *roles) start(clock func() time.Time) {
 	b := r.b
 	r.router = route.New(route.Options{Host: b.host, Self: b.id, Mux: &b.mux, Network: peers{link{r.w.net, b}}, Replicas: r.nodesOf, Banned: r.registry.Banned})
 	r.oracle = r.router.NewOracle(route.OracleOptions{
-		Clock: clock, Revision: r.store.Revision,
+		Clock: clock, Revision: r.store.Revision, IsAlive: liveness.IsAlive(r.registry),
 		Seen: func() int64 { return max(r.catalog.View().DefinitionsRev(), r.registry.View().ChangedRev()) },
 	})
 	r.judge = liveness.New(liveness.Options{
@@ -141,6 +141,7 @@ func (r *roles) start(clock func() time.Time) {
 	})
 	r.manager = manager.NewClient(r.router, r.registry)
 	b.host.SetGuard(r.judge)
+	b.host.SetEndBookings(r.judge.EndBookings(r.oracle))
 	b.host.SetOracle(r.oracle)
 	close(r.ready)
 	b.started.Store(true)
@@ -347,6 +348,9 @@ func (r *roles) options(self live.Coordinator) txn.Options {
 	}
 	if r.w.packs {
 		o.SealQuiet = 20 * time.Millisecond
+	}
+	if r.w.schedules {
+		o.LargeChunks = 1
 	}
 	if r.w.noSealer {
 		o.SealQuiet = -1

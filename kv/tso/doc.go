@@ -23,8 +23,12 @@
 //   - T2: a call that begins after another call has returned gets greater timestamps.
 //   - T3: if AdvanceMeta(rev) returned before some timestamp was reserved, every greater timestamp
 //     comes with a revision of at least rev.
+//   - T4: Now never returns a booked timestamp (booking.go), and a new term starts above all bookings.
+//   - T5: a call that begins after the fencing of a coordinator was announced gets timestamps above that
+//     coordinator's bookings.
 //
 // # Concurrency
 //
-// An Oracle is safe for concurrent use. On a single node, Now is one compare-and-swap.
+// An Oracle is safe for concurrent use. On a single node, Now is one compare-and-swap
+// unless there are bookings.
 package tso

@@ -31,6 +31,8 @@ type Oracle struct {
 	metaRev atomic.Int64
 	// revision returns the metadata revision from which a new term starts; nil for none.
 	revision func(context.Context) (int64, error)
+	// isAlive is the argument of WatchFencing, or nil.
+	isAlive func(context.Context, int64, replica.TxnID) bool
 	// lease is what the present term may hand out, nil before the first.
 	lease atomic.Pointer[lease]
 
@@ -48,6 +50,11 @@ type lease struct {
 	next atomic.Uint64
 	// bound is the first one that may not be: it is in the group's state.
 	bound atomic.Uint64
+
+	// While hasBookings is set, next changes only under mu. The bookings ascend, and are at or above next.
+	hasBookings atomic.Bool
+	mu          sync.Mutex
+	bookings    []*booking
 }
 
 var _ replica.Oracle = (*Oracle)(nil)
@@ -142,6 +149,9 @@ func (o *Oracle) reserve(ctx context.Context, n uint64) (l *lease, first uint64,
 				return nil, 0, err
 			}
 		}
+		if l.hasBookings.Load() && o.isAlive != nil {
+			o.endFencedBookings(ctx, l)
+		}
 		if first, ok := l.reserve(n, o.wall()); ok {
 			return l, first, nil
 		}
@@ -160,6 +170,9 @@ func stamp(t time.Time) uint64 { return uint64(max(0, t.UnixMilli())) << schema.
 func (l *lease) reserve(n, wall uint64) (uint64, bool) {
 	for {
 		next := l.next.Load()
+		if l.hasBookings.Load() { // read after next; see book
+			return l.reserveAroundBookings(n, wall)
+		}
 		first := max(next, wall)
 		if first+n > l.bound.Load() {
 			return 0, false

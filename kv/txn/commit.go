@@ -308,9 +308,16 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 	if records := t.buffered.RecordBuffer(); records != nil {
 		anchor = records.Group // only this group knows how many timestamps the commit needs
 	}
+	// DDL and the validation of reads both need a commit timestamp that has already come.
+	// Nobody reads what a guarded transaction writes.
+	isScheduled := publish == nil && reads == nil && !t.guarded && slices.ContainsFunc(parts, t.db.isLarge) && t.db.mayScheduleCommits()
 	attempt, err := t.attempt(ctx)
 	if err == nil {
-		err = t.prepare(ctx, parts, ids, anchor.ID(), attempt)
+		err = t.prepare(ctx, parts, replica.PrepareRequest{Anchor: anchor.ID(), Participants: ids, IsScheduled: isScheduled}, attempt)
+	}
+	var scheduled *scheduledCommit
+	if err == nil && isScheduled {
+		scheduled, err = t.book(ctx, parts)
 	}
 	if err != nil {
 		// Nobody but this coordinator could commit it, and it never will.
@@ -330,10 +337,16 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 	if reads != nil {
 		request.Validate = reads.Validate
 	}
+	if isScheduled {
+		request.Booked = scheduled.ts
+	}
 	decide := func(ctx context.Context) (replica.Outcome, error) { return anchor.DecideWith(ctx, request) }
 	o, err := decide(ctx)
 	if errors.Is(err, replica.ErrUnknown) {
 		o, err = t.learn(anchor, attempt, decide)
+	}
+	if isScheduled {
+		err = scheduled.finish(o, err)
 	}
 	switch {
 	case errors.Is(err, ErrUnknown):
@@ -346,7 +359,7 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 		return ErrConflict
 	}
 	t.committedAt = o.TS
-	if j := (resolution{t.id, o, anchor, groups, others}); len(parts) == 1 && t.db.isLarge(parts[0]) {
+	if j := (resolution{t.id, o, anchor, groups, others}); isScheduled || len(parts) == 1 && t.db.isLarge(parts[0]) {
 		t.db.resolver.run(j) // as in one phase, the time counts for this statement and not for the next
 	} else {
 		t.db.resolver.add(j)
@@ -355,12 +368,13 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 }
 
 // prepare asks all groups for their promise, and returns the first refusal.
-func (t *Txn) prepare(ctx context.Context, parts []participant, ids []schema.GroupID, anchor schema.GroupID, attempt schema.Timestamp) error {
+func (t *Txn) prepare(ctx context.Context, parts []participant, common replica.PrepareRequest, attempt schema.Timestamp) error {
 	errs := make([]error, len(parts))
 	var wg sync.WaitGroup
 	for i, p := range parts {
 		wg.Go(func() {
-			r := replica.PrepareRequest{Write: t.write(p, attempt), Anchor: anchor, Participants: ids}
+			r := common
+			r.Write = t.write(p, attempt)
 			errs[i] = p.list.Group.Prepare(ctx, r)
 		})
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/tablelock"
+	"github.com/dejaq/fasti/kv/tso"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -42,6 +43,9 @@ type Oracle interface {
 	replica.Oracle
 	// Announce returns when every later timestamp comes with a metadata revision of at least rev.
 	Announce(ctx context.Context, rev int64) error
+	// Book and UpdateBooking are those of tso.Oracle.
+	Book(context.Context, tso.BookingRequest) (schema.Timestamp, error)
+	UpdateBooking(context.Context, tso.BookingUpdate) (schema.Timestamp, error)
 }
 
 // Options says what a DB stands on, all of which outlives it. Host, Oracle, Cluster,
@@ -68,6 +72,9 @@ type Options struct {
 	// StageBytes is how much of a transaction's writes in one group stays in memory
 	// before it is staged. Default 4 MiB.
 	StageBytes int
+	// LargeChunks is the number of chunks in one group from which a commit is large, and so takes two
+	// phases and is scheduled. Tests lower it. Default: one more than replica.LargeChunks.
+	LargeChunks uint32
 	// StageCalls is how many chunks of a group are on their way into the log at once.
 	// Default 4.
 	StageCalls int

@@ -12,7 +12,8 @@ package txn
 //
 // A large transaction first stages its writes in the log, in entries of up to 1 MiB. The commit
 // entry then only says how many such entries there are. With more than four, it takes two phases
-// and is resolved in steps (replica/steps.go), between which other transactions commit.
+// and is resolved in steps (replica/steps.go), between which other transactions commit. It is
+// usually scheduled too, so that readers do not wait for those steps (scheduled.go).
 //
 // # Locks without writes
 //
@@ -76,7 +77,8 @@ package txn
 //     can survive a crash that earlier entries do not. The read barrier hides them until the entry
 //     is published, and applying the entry again writes the same data.
 //   - I3: A transaction has one outcome, the first decision in the log, and it never changes. C is
-//     taken after the transaction holds all its locks and is marked as deciding.
+//     taken after the transaction holds all its locks and is marked as deciding. A booked C is
+//     passed by the oracle only after that.
 //   - I4: An entry takes effect only in the term in which the leader evaluated it.
 //   - I5: A group's state is a function of its log. Applying an entry does not depend on a clock,
 //     randomness, map order or the leader's memory.

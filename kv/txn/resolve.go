@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -155,5 +156,5 @@ func (db *DB) resolvesInSteps() bool {
 
 // isLarge reports whether a participant's writes are resolved in steps.
 func (db *DB) isLarge(p participant) bool {
-	return p.staged > replica.LargeChunks && db.resolvesInSteps()
+	return p.staged >= cmp.Or(db.opts.LargeChunks, replica.LargeChunks+1) && db.resolvesInSteps()
 }

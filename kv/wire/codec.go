@@ -128,6 +128,9 @@ func (r *Reader) Raw(n int) []byte {
 // Rest reads all remaining bytes.
 func (r *Reader) Rest() []byte { return r.Raw(len(r.b)) }
 
+// HasMore reports whether unread bytes are left, such as those of an optional last field.
+func (r *Reader) HasMore() bool { return len(r.b) > 0 }
+
 // Err returns the first error.
 func (r *Reader) Err() error { return r.err }
 

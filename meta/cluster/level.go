@@ -26,6 +26,10 @@ const (
 	// PreviousLevel is the MaxLevel of the previous release. A node that holds the level founds a cluster there.
 	PreviousLevel = 13
 
+	// LevelScheduledCommits lets a large transaction commit at a timestamp in the near future. An earlier
+	// release would stop at its prepare record, and lacks the calls.
+	LevelScheduledCommits = 14
+
 	// LevelOutcomeRecords lets every participant of a two-phase commit store its outcome. An earlier release
 	// would stop at that log entry.
 	LevelOutcomeRecords = 13

@@ -88,7 +88,7 @@ func (n *Node) openRouting() {
 	}
 	r.router = route.New(options)
 	r.oracle = r.router.NewOracle(route.OracleOptions{
-		Clock: n.clock.Cautious, Revision: n.meta.Revision,
+		Clock: n.clock.Cautious, Revision: n.meta.Revision, IsAlive: liveness.IsAlive(n.registry),
 		Seen: func() int64 { return max(n.catalog.View().DefinitionsRev(), n.registry.View().ChangedRev()) },
 	})
 	r.judge = liveness.New(liveness.Options{
@@ -104,6 +104,7 @@ func (n *Node) openRouting() {
 	r.manager = manager.NewClient(r.router, n.registry)
 	r.sequences = sequence.NewService(r.router)
 	n.host.SetGuard(r.judge)
+	n.host.SetEndBookings(r.judge.EndBookings(r.oracle))
 	n.host.SetOracle(r.oracle)
 	close(r.ready)
 }

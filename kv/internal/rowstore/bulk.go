@@ -21,6 +21,8 @@ const (
 	fileWriters = 2
 	// A transaction bypasses the journals if it is larger than one part in bypassPart of their memory.
 	bypassPart = 8
+	// A tombstone is short in a write set, but in memory it takes tombstoneBytes more.
+	tombstoneBytes = 128
 	// A file needs minBytesPerShard for each of its shards. Rows that are scattered more thinly would make a run over
 	// the whole table for each transaction, and compactions would rewrite the table after a dozen of those.
 	minBytesPerShard = 16 << 10
@@ -40,7 +42,7 @@ type bulkVersions struct {
 	ts       schema.Timestamp
 	sorter   keysort.Sorter
 	key      []byte
-	size     int64 // an estimate of bytesWithoutBodies for the whole transaction
+	size     int64 // an estimate of JournaledBytes for the whole transaction
 	listed   int   // the bytes of the keys that it has superseded
 	// isShort is set for a single chunk. Hundreds of such steps would leave as many overlapping files.
 	isShort bool
@@ -60,7 +62,7 @@ func (g *Group) BeginBulk(ts schema.Timestamp, first, end, chunks uint32) {
 func (g *Group) NextChunk(chunk []byte) error {
 	b := g.bulk
 	if len(chunk) > 2*b.measured { // the chunks are alike, unless a savepoint has left a short one
-		b.measured, b.size = len(chunk), max(b.size, b.chunks*bytesWithoutBodies(chunk))
+		b.measured, b.size = len(chunk), max(b.size, b.chunks*JournaledBytes(chunk))
 	}
 	size := int64(b.sorter.Bytes())
 	if b.share.Hold(size); size >= min(b.share.Limit(), int64(g.s.data.MemTableBytes()/2)) {
@@ -73,6 +75,9 @@ func (g *Group) NextChunk(chunk []byte) error {
 func (g *Group) EndBulk(err error) error {
 	b := g.bulk
 	defer b.share.Close()
+	if b.bypassesJournal(0) {
+		g.bypassed.prolong()
+	}
 	if g.bulk = nil; err == nil {
 		err = b.flush()
 	}
@@ -93,12 +98,14 @@ func (b *bulkVersions) bypassesJournal(journalBytes int64) bool {
 	return b != nil && b.size > max(journalBytes, b.g.s.data.Cache().Limit(store.BusyShards)/bypassPart)
 }
 
-// bytesWithoutBodies returns how much of a write set the directory would keep in memory.
-func bytesWithoutBodies(ws []byte) int64 {
+// JournaledBytes returns how much of a write set the directory would keep in memory.
+func JournaledBytes(ws []byte) int64 {
 	size := len(ws)
 	for it := mvcc.ReadWrites(ws); it.Next(); {
 		if it.Write.Kind == mvcc.Record {
 			size -= len(it.Write.Value)
+		} else if it.Write.Kind.Tombstone() {
+			size += tombstoneBytes
 		} else if !it.Write.Index && it.Write.Kind != mvcc.Pack {
 			size -= directory.BodyBytes(it.Write.Value)
 		}

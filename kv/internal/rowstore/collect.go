@@ -201,6 +201,8 @@ func (r *collection) listed() error {
 	// Seeks go in key order, so that neighbours find their blocks in the cache.
 	slices.SortFunc(due, func(a, b supersededKey) int { return bytes.Compare(all.key(a), all.key(b)) })
 	for len(due) > 0 {
+		r.g.s.data.AwaitMemTable(r.ctx)
+		began := time.Now()
 		at, n := r.Of(shardOf(all.key(due[0])).Table), 1
 		for n < min(len(due), collectStep/4) && r.Of(shardOf(all.key(due[n])).Table) == at {
 			n++
@@ -219,7 +221,13 @@ func (r *collection) listed() error {
 			mu.Unlock()
 			return err
 		}
-		due = due[n:]
+		// The garbage of one large change can wait. That of steady traffic cannot, and shows in the next list.
+		mu.Lock()
+		isKeepingUp := len(c.list.items) < collectStep
+		mu.Unlock()
+		if due = due[n:]; len(due) > 0 && isKeepingUp {
+			r.g.s.data.GiveWay(r.ctx, time.Since(began))
+		}
 	}
 	return nil
 }
@@ -328,6 +336,7 @@ func (r *collection) scan() error {
 func (r *collection) shard(id schema.ShardID, from, to []byte, after, at schema.Timestamp) error {
 	info, _ := r.g.owner.Describe(id)
 	for seeksLeft := info.Rows/mvcc.StepsPerSeek + 1; from != nil; {
+		r.g.s.data.AwaitMemTable(r.ctx)
 		began := time.Now()
 		var next []byte
 		err := r.step(func() (removed int, err error) {
@@ -358,7 +367,7 @@ func (r *collection) shard(id schema.ShardID, from, to []byte, after, at schema.
 			case <-r.ctx.Done():
 			case <-time.After(work):
 				// After a restart, this scan of a large queue would otherwise delay its leases for minutes.
-				r.g.s.data.RestAfter(work)
+				r.g.s.data.GiveWay(r.ctx, work)
 			}
 			if err := r.listedMeanwhile(); err != nil {
 				return err

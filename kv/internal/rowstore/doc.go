@@ -10,7 +10,8 @@
 //
 // The versions of a busy shard go to its journal instead of their own keys (package directory). Each
 // replica decides that by itself. A shard leaves the directory before its keys change in any other way.
-// The versions of a large transaction are sorted and ingested as files (bulk.go).
+// The versions of a large transaction are sorted and ingested as files (bulk.go), past the journals
+// (bypass.go). Those of a scheduled commit are stored before anybody may see them (withheld.go).
 //
 // # Reading
 //
@@ -23,7 +24,8 @@
 //     for its shards.
 //  4. The stored versions, and then the parts and their segments (package mvcc).
 //
-// A statement that fetches many rows of a large queue reads them concurrently (readahead.go).
+// A statement that fetches many rows of a large queue reads them concurrently (readahead.go). A leader
+// that validates writes looks up only the rows that may have changed (recent.go).
 //
 // Scans read an mvcc.View, which joins the store, the directory and the ranges of deleted keys.
 //

@@ -25,12 +25,14 @@ type Owner interface {
 	BetweenEntries(f func())
 	// IsFollower reports whether another replica serves the reads.
 	IsFollower() bool
+	// Withheld lists the commits whose versions are stored but not published. It is called after loading.
+	Withheld() []schema.Timestamp
 }
 
 // ShardInfo describes a shard.
 type ShardInfo struct {
 	Rows, Bytes int64
-	// Newest is the newest commit, and Superseded the newest that has left garbage.
+	// Newest is the newest commit, even if it is withheld, and Superseded the newest that has left garbage.
 	Newest, Superseded schema.Timestamp
 	// MayBeImported says that the shard may have come from another group, and IsMoving that its move has not
 	// ended. Only EachShard sets them.
@@ -45,6 +47,8 @@ type Shard struct {
 	top    []byte
 	hasTop bool
 	ends   shardEnds
+	// unnoted is the newest commit whose rows are not in Store.recent.
+	unnoted schema.Timestamp
 	// rowEpoch rises when the shard has had writes that the row cache has not seen.
 	rowEpoch uint64
 	// changes rises before an entry writes the shard, and again when the entry is published.
@@ -57,14 +61,19 @@ type Shard struct {
 
 // pendingWrites describes what the current entry has written to a shard.
 type pendingWrites struct {
-	newest schema.Timestamp
-	top    []byte
+	newest, unnoted schema.Timestamp
+	top             []byte
+	// builtEntries encloses the entries of an index build, and builtAt is the oldest of their commits.
+	builtEntries keyHulls
+	builtAt      schema.Timestamp
 	// isInside says that a key is not above Shard.top. The others say who has not seen all of the writes.
 	isInside, skipsRows, skipsEnds, skipsTop bool
 }
 
 // NewShard returns a Shard whose newest commit is given, or 0 if it has never been written.
-func NewShard(newest schema.Timestamp) Shard { return Shard{newest: newest, hasTop: newest == 0} }
+func NewShard(newest schema.Timestamp) Shard {
+	return Shard{newest: newest, unnoted: newest, hasTop: newest == 0}
+}
 
 // Group has the rows of one replica.
 type Group struct {
@@ -73,6 +82,8 @@ type Group struct {
 	owner   Owner
 	journal *directory.Journal
 	hasJob  atomic.Bool
+	// withheld lists the arguments of Withhold. The writer replaces the list instead of changing it.
+	withheld atomic.Pointer[[]schema.Timestamp]
 	// running ends with Stop.
 	running context.Context
 	stop    context.CancelFunc
@@ -93,6 +104,7 @@ func (s *Store) Open(id schema.GroupID, owner Owner, mu *sync.Mutex, batch *stor
 	g.rows.share, g.ends.share = s.data.Cache().Share(store.Rows, mu, g.rows.age), s.data.Cache().Share(store.GreatestKeys, mu, g.ends.reset)
 	g.collector.trimTurn, g.collector.turn = make(chan struct{}, 1), make(chan struct{}, 1)
 	g.journal = s.dir.NewJournal(id, journalOwner{g})
+	g.withheld.Store(new([]schema.Timestamp))
 	s.groups.Store(id, g)
 	g.Lock()
 	defer g.Unlock()
@@ -102,6 +114,7 @@ func (s *Store) Open(id schema.GroupID, owner Owner, mu *sync.Mutex, batch *stor
 // load reads the collector's state and replays the journals. The caller holds Lock.
 func (g *Group) load() error {
 	g.isFirstEntry = true
+	g.withheld.Store(new(g.owner.Withheld()))
 	if err := g.loadCollector(); err != nil {
 		return err
 	}

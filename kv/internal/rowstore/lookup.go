@@ -50,7 +50,7 @@ var lookups = sync.Pool{New: func() any { return new(Lookup) }}
 // NewLookup returns a Lookup.
 func (s *Store) NewLookup(access Access) *Lookup {
 	l := lookups.Get().(*Lookup) //nolint:errcheck // the pool holds only *Lookup
-	l.s, l.access, l.hasSought, l.prefix = s, access, false, [keys.RowOffset]byte{}
+	l.s, l.g, l.access, l.hasSought, l.prefix = s, nil, access, false, [keys.RowOffset]byte{}
 	return l
 }
 
@@ -122,6 +122,14 @@ func (l *Lookup) isAboveTop(rowKey []byte) bool { return l.hasTop && bytes.Compa
 
 // Get is mvcc.Seeker.Get, but asks the caches first, and fills them.
 func (l *Lookup) Get(key []byte, q mvcc.Query) (mvcc.Version, error) {
+	if q.At == mvcc.MaxTimestamp {
+		return l.newestPublished(key, q)
+	}
+	return l.find(key, q)
+}
+
+// find is Get, but also returns withheld versions.
+func (l *Lookup) find(key []byte, q mvcc.Query) (mvcc.Version, error) {
 	isRow, isFirst := l.access != uncached && keys.Kind(key[kindOffset]) == keys.KindRow, !l.hasSought
 	if isRow {
 		if v, ok := l.cached(key, q.At); ok {

@@ -100,6 +100,8 @@ func (o *testOwner) InUse(id schema.ShardID) *Shard {
 	return o.inUse[id]
 }
 
+func (o *testOwner) Withheld() []schema.Timestamp { return nil }
+
 func (o *testOwner) IsFollower() bool { return false }
 
 func (o *testOwner) BetweenEntries(f func()) {

@@ -24,13 +24,14 @@ type Store struct {
 	mayJournal atomic.Pointer[func(schema.TableID) bool]
 	jobs       sync.WaitGroup
 	scanned    scanCounts
+	recent     recentWrites
 	// Tests switch caches off with these.
 	noRowCache, noEnds, noTop, noGaps bool
 }
 
 // New returns a Store without groups. memoryBytes bounds the memory of the busy shards, unless it is 0.
 func New(data *store.Store, memoryBytes int64, logger *slog.Logger) *Store {
-	s := &Store{data: data, logger: logger}
+	s := &Store{data: data, logger: logger, recent: newRecentWrites(data.CacheBytes())}
 	s.dir = directory.New(data, directory.Options{Limit: memoryBytes, Wanted: s.admit, Logger: logger})
 	s.source = mvcc.NewSource(data, s.dir, s.schedule)
 	return s
@@ -105,7 +106,9 @@ func (s *Store) admit(id directory.ID) {
 			if _, ok := g.owner.Describe(id.Shard); ok && (*allowed)(id.Shard.Table) {
 				g.Lock()
 				defer g.Unlock()
-				g.journal.Admit(id.Shard)
+				if !g.bypassed.has(id.Shard) {
+					g.journal.Admit(id.Shard)
+				}
 			}
 		})
 	}

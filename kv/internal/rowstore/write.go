@@ -2,6 +2,7 @@ package rowstore
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 
 	"github.com/dejaq/fasti/kv/directory"
@@ -22,15 +23,17 @@ const (
 
 // writer is the state of the goroutine that holds Group.Lock.
 type writer struct {
-	batch   *store.Batch
-	taken   versions
-	bulk    *bulkVersions // replaces taken between BeginBulk and EndBulk
-	touched []*Shard
-	over    superseded // keys that are not in the collector's list yet
+	batch    *store.Batch
+	taken    versions
+	bulk     *bulkVersions // replaces taken between BeginBulk and EndBulk
+	bypassed bypassedShards
+	touched  []*Shard
+	over     superseded // keys that are not in the collector's list yet
 	// target is the journal of the shard current, or nil if its writes go to the store.
-	current    *Shard
-	target     *directory.Shard
-	holdsForms bool // see holdCollector
+	current      *Shard
+	target       *directory.Shard
+	holdsForms   bool // see holdCollector
+	isIndexBuild bool // see BeginSet
 	// isFirstEntry says that no entry has been applied since the state was loaded. A part of the next one may be
 	// in the store already, because a long entry takes several batches.
 	isFirstEntry bool
@@ -48,6 +51,17 @@ func (g *Group) Unlock() {
 	g.journal.Unlock()
 }
 
+// BeginSet announces the write set whose writes are applied next.
+//
+// A concurrent index build writes each entry as if it replaced one, which hardly any does. The collector
+// therefore scans their range once, instead of seeking each of them.
+func (g *Group) BeginSet(ws []byte) {
+	g.isIndexBuild = len(ws) > smallSet
+	for it := mvcc.ReadWrites(ws); g.isIndexBuild && it.Next(); {
+		g.isIndexBuild = it.Write.Index && it.Write.Kind == mvcc.Replace && it.Write.Check == mvcc.None
+	}
+}
+
 // Apply adds a write that has committed at ts, from a write set of setBytes. Its key and value must stay
 // unchanged until Flush. Of two writes of one key at one timestamp, the later one counts.
 func (g *Group) Apply(s *Shard, w *mvcc.Write, ts schema.Timestamp, setBytes int) (err error) {
@@ -55,6 +69,9 @@ func (g *Group) Apply(s *Shard, w *mvcc.Write, ts schema.Timestamp, setBytes int
 	if s.changes.Load()%2 == 0 {
 		s.changes.Add(1)
 		g.touched = append(g.touched, s)
+	}
+	if !w.Index {
+		g.noteRecent(s, w, ts, setBytes)
 	}
 	if p.newest = max(p.newest, ts); w.Kind == mvcc.Pack {
 		g.current, p.skipsRows, p.skipsTop = nil, true, true // the key is only that of the part's first row
@@ -92,7 +109,8 @@ func isNewPrimaryKey(w *mvcc.Write) bool {
 func (g *Group) addToJournal(s *Shard, w *mvcc.Write, ts schema.Timestamp) (ok bool, err error) {
 	if g.current != s {
 		if j := g.journal.Shard(w.Shard); j != nil && g.bulk.bypassesJournal(j.JournalBytes()) {
-			err = g.journal.Remove(w.Shard)
+			g.bypassed.add(w.Shard)
+			err = j.Leave()
 		} else if j != nil && (g.bulk != nil || g.isFirstEntry) {
 			j.MayBeStored(ts) // the store may have got some of its versions before a crash, or with a snapshot
 		}
@@ -124,6 +142,7 @@ func (g *Group) addToStore(s *Shard, w *mvcc.Write, ts schema.Timestamp, isSmall
 	}
 	key := storeKey[:len(storeKey)-keys.VersionLen]
 	g.s.source.Storing(storeKey)
+	g.journal.NoteStored(w.Shard, key)
 	if !w.Index {
 		if g.ends.note(s, key); isSmall && !g.s.noRowCache {
 			g.rows.note(s, w, ts, key)
@@ -131,7 +150,10 @@ func (g *Group) addToStore(s *Shard, w *mvcc.Write, ts schema.Timestamp, isSmall
 			s.pending.skipsRows = true
 		}
 	}
-	if !isNewKey(w) && (g.bulk == nil || g.bulk.lists(s, key)) {
+	if p := &s.pending; g.isIndexBuild {
+		p.builtEntries.add(key)
+		p.builtAt = min(cmp.Or(p.builtAt, ts), ts)
+	} else if !isNewKey(w) && (g.bulk == nil || g.bulk.lists(s, key)) {
 		if g.over.append(supersededKey{by: ts}, key); g.over.size() >= supersededPart {
 			g.mu.Lock()
 			g.collector.take(&g.over)
@@ -175,6 +197,11 @@ func (g *Group) Publish() {
 		if s.hasTop = s.hasTop && !p.skipsTop; s.hasTop && bytes.Compare(p.top, s.top) > 0 {
 			s.top, p.top = p.top, s.top
 		}
+		for _, h := range p.builtEntries {
+			g.collector.miss(p.builtAt, p.newest, h.least)
+			g.collector.miss(p.newest, p.newest, h.greatest)
+		}
+		s.unnoted = max(s.unnoted, p.unnoted)
 		s.newest, *p = max(s.newest, p.newest), pendingWrites{top: p.top[:0]}
 		s.changes.Add(1)
 	}

@@ -20,6 +20,8 @@ import (
 const (
 	// maxChunks bounds the chunks of one group, as package replica requires.
 	maxChunks = 1<<16 - 1
+	// A chunk ends after about maxChunkWrites, because its group's commits wait while it is applied.
+	maxChunkWrites = 16 << 10
 	// MaxRow bounds the bytes of a row as it is written: a value of 16 MiB and what usually stands beside
 	// it. One that does not fit into a chunk with others has its own, which is always staged.
 	MaxRow = 16<<20 + 64<<10 - BlockRoom
@@ -92,7 +94,7 @@ func (buf *Buffer) Room(need int) (*mvcc.WriteSet, error) {
 	if buf.open {
 		p := buf.chunks[len(buf.chunks)-1]
 		filled = p.ws.Len() >= replica.MaxInline/2
-		if p.ws.Len()+BlockRoom+need <= replica.MaxInline {
+		if p.ws.Len()+BlockRoom+need <= replica.MaxInline && (p.ws.Count() < maxChunkWrites || buf.set.IsUnlimited) {
 			return &p.ws, nil
 		}
 		if err := buf.seal(); err != nil {

@@ -24,6 +24,9 @@ func (s *Set) RecordBuffer() *Buffer {
 	return s.recordBuffer
 }
 
+// Changes returns the highest number that a change record has got so far.
+func (s *Set) Changes() int { return s.changes }
+
 // AddRecord appends a record of some changes. The first one goes to a group that the transaction has written,
 // and so adds no participant. If there is none, fallback returns a buffer. gap is for EndRecords.
 func (s *Set) AddRecord(changes, gap int, data []byte, fallback func() *Buffer) error {

@@ -49,12 +49,17 @@ func (r *Runner) PastTime(ctx context.Context, asOf ast.Expr) (t time.Time, at s
 	if err != nil {
 		return t, 0, r.Translate(err)
 	}
-	if t, err = r.systemTime(asOf, timeOf(now)); err != nil {
+	// Timestamps lag behind the clock while they wait for a large commit.
+	present := timeOf(now)
+	if clock := r.Engine.Clock(); clock.After(present) {
+		present = clock
+	}
+	if t, err = r.systemTime(asOf, present); err != nil {
 		return t, 0, err
 	}
-	if t.After(timeOf(now).Add(time.Millisecond)) {
+	if t.After(present.Add(time.Millisecond)) {
 		return t, 0, sqlerr.New(sqlerr.InvalidParameterValue, "AS OF SYSTEM TIME: cannot specify timestamp in the future (%s > %s)",
-			t.UTC().Format(time.RFC3339Nano), timeOf(now).UTC().Format(time.RFC3339Nano)).At(ast.Start(asOf))
+			t.UTC().Format(time.RFC3339Nano), present.UTC().Format(time.RFC3339Nano)).At(ast.Start(asOf))
 	}
 	// What was committed within the millisecond is seen: its client may have asked for the
 	// time after that.

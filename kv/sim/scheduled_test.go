@@ -1,0 +1,108 @@
+package sim
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/tso"
+	"github.com/dejaq/fasti/kv/txn"
+)
+
+// TestScheduledScenarios pauses a scheduled commit at its calls, and lets others act meanwhile. The rules
+// B1 to B6 are those of docs/commit-protocol.md.
+func TestScheduledScenarios(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		defer w.stop()
+		w.zombies, w.schedules, w.recordAge = true, true, time.Minute
+		w.startWithRows()
+		for _, scenario := range []func(cast){
+			cast.readBesideSteps, cast.bookingEndsBeforeDecision, cast.bookingEndsBeforeSteps,
+			cast.newLeaderDuringSteps, cast.deathDuringSteps,
+		} {
+			scenario(w.newCast())
+		}
+		w.settle()
+		w.check()
+	})
+}
+
+// pausedCall is a function that runs before the next call of a method is sent.
+type pausedCall struct {
+	method string
+	run    func()
+}
+
+// commitScheduled runs the cast's transaction with a staged write, and calls meanwhile before a method.
+func (c cast) commitScheduled(method string, meanwhile func()) fate {
+	c.net.paused.Store(&pausedCall{method, meanwhile})
+	f := c.transactAt(c.home, txn.ReadCommitted, false, func(r *runner) (fate, error) {
+		require.NoError(c.t, r.statement(c.locked, lock))
+		require.NoError(c.t, r.statement(c.written, write))
+		r.x.Savepoint()
+		return end(r.x.Commit(r.ctx))
+	})
+	require.Nil(c.t, c.net.paused.Load(), "%s was not called", method)
+	return f
+}
+
+// readWritten returns the value of the written row.
+func (c cast) readWritten() (value string) {
+	c.transactAt(c.lockLeader, txn.ReadCommitted, false, func(r *runner) (fate, error) {
+		require.NoError(c.t, r.statement(c.written, readOne))
+		value = r.t.reads[key{row: c.written}].value
+		return r.rollBack(nil)
+	})
+	return value
+}
+
+func (c cast) endBooking() {
+	_, err := c.lockLeader.up().roles.oracle.UpdateBooking(c.t.Context(), tso.BookingUpdate{Action: tso.EndInGroup, Group: c.lockedIn})
+	require.NoError(c.t, err)
+}
+
+// Readers stay below a decided commit however late it is, and see it once it is acknowledged (B4).
+func (c cast) readBesideSteps() {
+	old := c.readWritten()
+	require.Equal(c.t, committed, c.commitScheduled("group.write-ahead", func() {
+		time.Sleep(time.Second)
+		require.Equal(c.t, old, c.readWritten())
+		require.Equal(c.t, refused, c.rival(), "the lock was released (S6)")
+		// Resolve waits for the oracle too, but the acknowledgement must not depend on that call.
+		c.net.paused.Store(&pausedCall{"group.resolve", func() { require.NotEqual(c.t, old, c.readWritten()) }})
+	}))
+}
+
+// A reader above the booked timestamp finds the transaction undecided, so it must commit later (B1).
+func (c cast) bookingEndsBeforeDecision() {
+	require.Equal(c.t, committed, c.commitScheduled("group.decide", func() {
+		c.endBooking()
+		c.readWritten()
+	}))
+}
+
+// A reader above the timestamp of a decided commit takes its steps itself.
+func (c cast) bookingEndsBeforeSteps() {
+	old := c.readWritten()
+	require.Equal(c.t, committed, c.commitScheduled("group.write-ahead", func() {
+		c.endBooking()
+		require.NotEqual(c.t, old, c.readWritten())
+	}))
+}
+
+// A rival that gets the lock from a new leader commits above the scheduled transaction (B5, S6).
+func (c cast) newLeaderDuringSteps() {
+	require.Equal(c.t, committed, c.commitScheduled("group.write-ahead", c.loseLock))
+}
+
+// So does a rival that gets the lock because the coordinator was fenced.
+func (c cast) deathDuringSteps() {
+	c.commitScheduled("group.write-ahead", func() {
+		c.declareDead(c.home)
+		require.Equal(c.t, committed, c.rival())
+	})
+	time.Sleep(zombieFor + 200*time.Millisecond) // until the node has a new coordinator
+}
