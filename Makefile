@@ -13,7 +13,7 @@ FLIGHTS  ?=
 .PHONY: help run cluster build test test-short check lint fmt fuzz crashes histories sim mutants claims leases storm cluster-growth cluster-storm large-data rollups soak slt slt-record bench sql-cluster differential deps
 .PHONY: demo prometheus promql test-slow test-all test-rest test-binary test-race test-deferred test-oracle
 help:
-	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 } \
+	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 } \
 	  sub(/^### /, "") { printf "    %-15s %s\n", substr($$0, 1, index($$0, ":") - 1), substr($$0, index($$0, ":") + 2) }' $(MAKEFILE_LIST)
 
 ##@ Run and build

@@ -3,7 +3,6 @@ package store
 import (
 	"fmt"
 	"os"
-	"strings"
 	"sync"
 	"testing"
 
@@ -21,7 +20,7 @@ func TestManualListsBudgets(t *testing.T) {
 		if b.Each != "node" {
 			limit += " per " + b.Each
 		}
-		require.Contains(t, strings.Split(string(manual), "\n"), fmt.Sprintf("| `%s` | %s | %s |", b.Name, limit, b.Release))
+		require.Contains(t, string(manual), fmt.Sprintf("\n| `%s` | %s | %s |", b.Name, limit, b.Release))
 	}
 }
 
