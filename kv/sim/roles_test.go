@@ -349,7 +349,7 @@ func (r *roles) options(self live.Coordinator) txn.Options {
 	if r.w.packs {
 		o.SealQuiet = 20 * time.Millisecond
 	}
-	if r.w.schedules {
+	if self.Node <= r.w.scheduling {
 		o.LargeChunks = 1
 	}
 	if r.w.noSealer {

@@ -192,6 +192,11 @@ func (c cast) lateUnlock() {
 // loseLock moves the leader of the locked row to a node other than home, which could notice that
 // by itself, and lets the rival change the row.
 func (c cast) loseLock() {
+	c.moveLockLeader()
+	require.Equal(c.t, committed, c.rival())
+}
+
+func (c cast) moveLockLeader() {
 	g := c.lockLeader.up().host.Group(c.lockedIn)
 	for _, r := range g.Info().Replicas {
 		if r.ID != g.Replica() && schema.ReplicaNode(r.ID) != c.home.id {
@@ -199,7 +204,6 @@ func (c cast) loseLock() {
 			break
 		}
 	}
-	require.Equal(c.t, committed, c.rival())
 }
 
 func (c cast) newLeaderInOtherGroup() {

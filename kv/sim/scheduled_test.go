@@ -17,7 +17,7 @@ func TestScheduledScenarios(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1)
 		defer w.stop()
-		w.zombies, w.schedules, w.recordAge = true, true, time.Minute
+		w.zombies, w.scheduling, w.recordAge = true, 4, time.Minute
 		w.startWithRows()
 		for _, scenario := range []func(cast){
 			cast.readBesideSteps, cast.bookingEndsBeforeDecision, cast.bookingEndsBeforeSteps,
@@ -93,16 +93,26 @@ func (c cast) bookingEndsBeforeSteps() {
 	}))
 }
 
-// A rival that gets the lock from a new leader commits above the scheduled transaction (B5, S6).
-func (c cast) newLeaderDuringSteps() {
-	require.Equal(c.t, committed, c.commitScheduled("group.write-ahead", c.loseLock))
+// loseLockDuringSteps checks that the next holder of the lock sees the scheduled commit (B5), as the
+// deletion of a row must see the rows that refer to it.
+func (c cast) loseLockDuringSteps(lose func()) fate {
+	old := c.readWritten()
+	return c.commitScheduled("group.write-ahead", func() {
+		require.Equal(c.t, old, c.readWritten())
+		lose()
+		c.transactAt(c.lockLeader, txn.ReadCommitted, true, func(r *runner) (fate, error) {
+			require.NoError(c.t, r.statement(c.locked, scribble))
+			require.NotEqual(c.t, old, c.readWritten(), "the lock has ended before the commit (S6)")
+			return r.rollBack(nil)
+		})
+	})
 }
 
-// So does a rival that gets the lock because the coordinator was fenced.
+func (c cast) newLeaderDuringSteps() {
+	require.Equal(c.t, committed, c.loseLockDuringSteps(c.moveLockLeader))
+}
+
 func (c cast) deathDuringSteps() {
-	c.commitScheduled("group.write-ahead", func() {
-		c.declareDead(c.home)
-		require.Equal(c.t, committed, c.rival())
-	})
+	c.loseLockDuringSteps(func() { c.declareDead(c.home) })
 	time.Sleep(zombieFor + 200*time.Millisecond) // until the node has a new coordinator
 }

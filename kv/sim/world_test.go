@@ -77,8 +77,8 @@ type world struct {
 	packs     bool      // rows lie in parts and segments alone whenever clients pause, which they do together
 	noSealer  bool      // no coordinator packs rows
 	zombies   bool      // every coordinator serves on after its death
-	// schedules makes every commit with staged writes a scheduled one.
-	schedules bool
+	// The nodes up to scheduling schedule every commit with staged writes. The others commit below those.
+	scheduling schema.NodeID
 	// queues says that the clients use each group as a queue (queue_test.go).
 	queues bool
 	// inOneGroup gives the table a single shard, so that statements which read it can be provisional.
@@ -141,7 +141,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	}
 	if withTxn(seed) {
 		w.meta, w.groups = newMetadata(t), schema.GroupID(len(w.nodes))
-		w.schedules = seed%3 != 1
+		w.scheduling = []schema.NodeID{2, 0, 3}[seed%3]
 		kind := w.net.pick(5)
 		w.packs, w.collects = kind < 2, kind < 3
 		w.net.unlucky = unluckyMethods[w.net.pick(len(unluckyMethods))]
