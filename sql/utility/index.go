@@ -206,8 +206,17 @@ func (p *parser) renameIndex(pos int) ast.Stmt {
 
 func (p *parser) reindex(pos int) ast.Stmt {
 	r := &ast.Reindex{Pos: pos}
-	if p.Is(lex.LParen) {
-		p.brackets()
+	if p.Accept(lex.LParen) {
+		for more := true; more; more = p.Accept(lex.Comma) {
+			o := ast.Option{Pos: p.Pos(), Name: p.nonReserved()}
+			if !p.Is(lex.Comma) && !p.Is(lex.RParen) {
+				o.Value = p.value()
+			}
+			if o.Name == "concurrently" { // VERBOSE and TABLESPACE have no effect
+				r.Concurrently = p.boolean(o)
+			}
+		}
+		p.Expect(lex.RParen)
 	}
 	switch p.Tok().Word {
 	case lex.KwIndex, lex.KwTable, lex.KwSchema, lex.KwDatabase, lex.KwSystem:
@@ -215,7 +224,7 @@ func (p *parser) reindex(pos int) ast.Stmt {
 	default:
 		p.Fail()
 	}
-	r.Concurrently = p.AcceptWord(lex.KwConcurrently)
+	r.Concurrently = p.AcceptWord(lex.KwConcurrently) || r.Concurrently
 	if !p.atEnd() || r.Kind != "DATABASE" && r.Kind != "SYSTEM" {
 		r.Name = p.name()
 	}
