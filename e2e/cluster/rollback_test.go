@@ -208,7 +208,7 @@ func (r *rollback) restoreIntoPreviousRelease() {
 	place := r.t.TempDir()
 	out, err := fastitest.Run(r.t, "backup", "--dsn", r.cluster.Nodes[0].DSN(), "--to", place)
 	require.NoError(r.t, err, out)
-	n := (&fastitest.Cluster{Program: *previousRelease}).Add(r.t, fastitest.NodeSpec{})
+	n := (&fastitest.Cluster{Program: *previousRelease}).Add(r.t, fastitest.NodeSpec{Args: []string{"--hold-level=false"}})
 	defer n.Kill()
 	restored, err := exec.CommandContext(r.t.Context(), *previousRelease, "restore", "--dsn", n.DSN(), "--from", place).CombinedOutput()
 	require.NoError(r.t, err, "%s", restored)
