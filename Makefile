@@ -286,6 +286,11 @@ KILLS ?= 10
 follow-kills: deps ## fasti migrate --follow moves pgbench and River into a cluster, with KILLS kills each of the command and the manager
 	$(GO) test ./e2e/migrate -run TestFollowUnderKills -kills $(KILLS) -count 1 -v -timeout 1h
 
+.PHONY: flips
+FLIPS ?= 100
+flips: ## a single node gets FLIPS flipped bits and as many bad sectors, and loses no row without a report
+	$(GO) test ./e2e/recovery -run TestRandomDamage -damage-trials $(FLIPS) -damage-seed $(SEED) -count 1 -v -timeout 2h
+
 .PHONY: full-caches
 full-caches: ## a node whose caches are all in use stays within 1.1 times a --cache of 64, 128 or 512 MiB
 	FASTI_BINARY= FASTI_BUILD=release $(GO) test ./e2e/recovery -run FullCaches -full-caches -count 1 -v

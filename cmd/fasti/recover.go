@@ -29,7 +29,7 @@ func newRecoverCommand() *cobra.Command {
 	})
 	set.BoolVar(&o.DryRun, "dry-run", false, "only say what may be missing")
 	yes := set.Bool("yes", false, "do not ask for confirmation")
-	cmd := newCommand("recover", "Turn the survivors of a cluster into a new cluster", set, func([]string) int {
+	cmd := newCommand("recover", "Repair a damaged single node, or turn the survivors of a cluster into a new cluster", set, func([]string) int {
 		if o.Data == "" {
 			return fail(exitUsage, errors.New("name the data directory of a surviving node with --data"))
 		}
@@ -38,7 +38,10 @@ func newRecoverCommand() *cobra.Command {
 	cmd.Long = `Turn a stopped node into a new cluster of one node, after the majority of its cluster is
 lost for good or all addresses have changed. Name every other surviving data directory with --from.
 The command first says which tables and time ranges may lack writes or have no replica, and asks.
-It can be run again after an interruption.`
+It can be run again after an interruption.
+
+On a single node, it saves all that is readable from damaged files, and keeps those files. It first
+names the tables and keys that may be lost or outdated, and asks.`
 	return cmd
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dejaq/fasti/cmd/internal/gcpace"
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/hba"
 	"github.com/dejaq/fasti/server/node"
@@ -102,6 +103,9 @@ func start(flags *config.Flags) int {
 	if err != nil {
 		if ctx.Err() != nil {
 			return code
+		}
+		if store.Damage(err) != nil {
+			err = fmt.Errorf("%w; on a single node, fasti recover saves all that is readable", err)
 		}
 		if errors.Is(err, hba.ErrInvalid) {
 			return failStart(&c, exitUsage, err)

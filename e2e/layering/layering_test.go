@@ -28,7 +28,7 @@ var order = []string{
 	"kv/layout", "kv/tablelock", "kv/internal/sortcache", "kv/seal", "kv/writeindex",
 	"kv/read", "kv/internal/txnerr", "kv/internal/indexkey", "kv/internal/writebuf", "kv/internal/colscan", "kv/internal/localscan", "kv/internal/remotescan", "kv/internal/readset",
 	"kv/internal/check", "kv/internal/fill", "kv/internal/indexbuild", "kv/internal/maintain", "kv/internal/garbage", "kv/internal/upkeep", "kv/internal/retention",
-	"kv/txn", "kv/txn/txntest", "kv/feed", "kv/move", "kv/balancer", "kv/heal", "kv/rescue", "kv/sim",
+	"kv/txn", "kv/txn/txntest", "kv/feed", "kv/move", "kv/balancer", "kv/heal", "kv/rescue", "kv/salvage", "kv/sim",
 
 	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/ranges", "sql/json", "sql/json/path", "sql/textsearch", "sql/trigram", "sql/inverted", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
 	"sql/utility", "sql/parse", "sql/redact", "sql/plsyntax", "sql/format", "sql/summary", "sql/value", "sql/pghash", "sql/tochar", "sql/function", "sql/expr", "sql/routine",

@@ -129,11 +129,11 @@ func TestCheck(t *testing.T) {
 	fails(`SELECT sum(length(body)) FROM sealed`, "sealed", name)
 }
 
-// damage changes a bit in the first n places where a table file in dir has content, or in all of them if n is -1.
+// damage changes two bits in the first n places where a table file in dir has content, or in all of them if n is -1.
 // It returns the name of the last such file.
 func damage(t *testing.T, dir string, content []byte, n int) (name string) {
 	damaged := bytes.Clone(content)
-	damaged[0] ^= 1
+	damaged[0] ^= 3 // a read would correct a single bit
 	tables, err := filepath.Glob(filepath.Join(dir, "*.sst"))
 	require.NoError(t, err)
 	for _, path := range tables {

@@ -469,6 +469,11 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		}
 		s.headers[id] = h
 	}
+	if h != nil && quiet < 0 && !c.Packs() {
+		if h, err = s.dropDamagedCopy(g, id, h); err != nil {
+			return true, false, err
+		}
+	}
 	sealed := map[schema.ShardID]*segment.Shard{}
 	dropped := int64(0) // rows in the segment of shards that are gone
 	if h != nil {

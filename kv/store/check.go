@@ -27,7 +27,7 @@ func (s *Store) Check(ctx context.Context, progress func(read, all uint64), repo
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if err := s.validateFile(ctx, path); err != nil {
+		if err := s.validateFile(ctx, path, corrector{}); err != nil {
 			sound = false
 			report(damageAt(path, err))
 		}
@@ -44,16 +44,16 @@ func (s *Store) Check(ctx context.Context, progress func(read, all uint64), repo
 }
 
 // validateFile reads all blocks of a table or a blob file from the disk.
-func (s *Store) validateFile(ctx context.Context, path string) error {
+func (s *Store) validateFile(ctx context.Context, path string, fix corrector) error {
 	if strings.HasSuffix(path, blobExtension) {
-		return s.validateBlobFile(ctx, path)
+		return s.validateBlobFile(ctx, path, fix)
 	}
-	return s.readTable(ctx, path, (*sstable.Reader).ValidateBlockChecksums)
+	return s.readTable(ctx, path, fix, (*sstable.Reader).ValidateBlockChecksums)
 }
 
 // readTable calls read with a reader of a file that bypasses the cache.
-func (s *Store) readTable(ctx context.Context, path string, read func(*sstable.Reader) error) error {
-	f, err := openTable(s.fs, path)
+func (s *Store) readTable(ctx context.Context, path string, fix corrector, read func(*sstable.Reader) error) error {
+	f, err := openTable(s.fs, path, fix)
 	if err != nil {
 		return err
 	}

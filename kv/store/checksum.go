@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
-	"math/bits"
 	"runtime"
 	"strings"
 	"syscall"
@@ -34,15 +33,15 @@ func (g guardedFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 		return g.FS.Open(name, opts...)
 	}
 	if !strings.HasSuffix(name, blobExtension) {
-		return openTable(g.FS, name, opts...)
+		return openTable(g.FS, name, g.s.readCorrector(), opts...)
 	}
 	checked := checkedBlobFile{path: name, s: g.s}
-	r, err := g.s.openBlobFile(context.Background(), name) // Pebble must not find a corrupt footer itself
+	r, err := g.s.openBlobFile(context.Background(), name, g.s.readCorrector()) // Pebble must not find a corrupt footer itself
 	if err == nil {
 		err = r.Close()
 	}
 	if err == nil {
-		checked.File, err = openTable(g.FS, name, opts...)
+		checked.File, err = openTable(g.FS, name, g.s.readCorrector(), opts...)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		err = Corruption(err)
@@ -82,14 +81,14 @@ func hasBlocks(name string) bool {
 }
 
 // openTable opens a table's file as a checkedTable.
-func openTable(files FS, name string, opts ...vfs.OpenOption) (vfs.File, error) {
+func openTable(files FS, name string, fix corrector, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := files.Open(name, opts...)
 	if isUnreadable(err) {
 		return nil, Corruption(err)
 	} else if err != nil {
 		return nil, err
 	}
-	return checkedTable{f}, nil
+	return checkedTable{f, name, fix}, nil
 }
 
 // isUnreadable reports whether an error says that the disk cannot return the stored bytes. That is how
@@ -104,7 +103,11 @@ func isUnreadable(err error) bool {
 const errnoCorruptFileSystem = syscall.Errno(117)
 
 // checkedTable is a table's file. Pebble reads either exactly one block of it, or the footer at its end.
-type checkedTable struct{ vfs.File }
+type checkedTable struct {
+	vfs.File
+	path string
+	fix  corrector
+}
 
 // ReadAt implements vfs.File.
 func (t checkedTable) ReadAt(block []byte, offset int64) (int, error) {
@@ -116,12 +119,34 @@ func (t checkedTable) ReadAt(block []byte, offset int64) (int, error) {
 		return n, err
 	}
 	stored := binary.LittleEndian.Uint32(block[n-checksumLen:])
-	computed := bits.RotateLeft32(crc32.Checksum(block[:n-checksumLen], castagnoli), checksumRotation) + checksumOffset
+	computed := storedChecksum(block[:n-checksumLen])
 	if stored == computed {
 		return n, nil
 	}
-	if info, err := t.Stat(); err != nil || offset+int64(n) == info.Size() {
+	info, err := t.Stat()
+	if err != nil {
 		return n, err
 	}
+	// Pebble checks a footer itself.
+	if isFooter := offset+int64(n) == info.Size(); t.correct(block[:n], offset, isFooter) || isFooter {
+		return n, nil
+	}
 	return n, Corruption(fmt.Errorf("block %d/%d: crc32c checksum mismatch %x != %x", offset, n-trailerLen, stored, computed))
+}
+
+// correct reports whether it has corrected a flipped bit in what has been read.
+func (t checkedTable) correct(block []byte, offset int64, isFooter bool) (ok bool) {
+	var bit int
+	switch {
+	case len(block) > t.fix.maxBlock:
+	case isFooter:
+		bit, ok = correctFooter(block)
+	default:
+		bit, ok = correctBlock(block, offset)
+	}
+	if ok && !t.fix.accept(Flip{t.path, 8*offset + int64(bit)}) {
+		FlipBit(block, bit)
+		return false
+	}
+	return ok
 }

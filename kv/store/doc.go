@@ -16,7 +16,7 @@
 //     failed fsync is never retried. A disk operation that takes more than 30 s counts as failed.
 //     The process may go on after OnFatal; see Options.Park.
 //   - S5: corruption in the store fails only the reads that need the corrupt bytes, and Damage
-//     describes such an error.
+//     describes such an error. A damaged manifest fails Open, and leaves all files as they are.
 //
 // # Concurrency
 //

@@ -44,7 +44,12 @@ type Options struct {
 	// IsContended reports whether small commits need the processors, so that compactions should rest
 	// (backlog.go). It counts only together with CheckCompactionSpace. Default: they never rest.
 	IsContended func() bool
+	// IsOnlyCopy reports whether no other node has the data. Reads then correct a flipped bit instead of
+	// failing (flip.go). Default: they fail, because another copy is more certain.
+	IsOnlyCopy func() bool
 
+	// isSalvage opens a store whose files may be missing or have other sizes than its manifest says.
+	isSalvage bool
 	// memTables is how many memtables there may be.
 	memTables int
 }
@@ -126,6 +131,7 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 		p.TargetFileSizes[i] = min(tableSizeL0<<i, o.largestTable())
 	}
 	p.DisableWAL = true
+	p.DisableConsistencyCheck, p.DisableTableStats = o.isSalvage, o.isSalvage
 	p.L0CompactionThreshold = l0Compact
 	p.LBaseMaxBytes = int64(min(max(o.MemTableSize*baseLevelMemTables, baseLevelLeast), baseLevelMost))
 	p.Experimental.TombstoneDenseCompactionThreshold = -1 // tombstones.go replaces this rule

@@ -68,7 +68,7 @@ func groupOfBound(key []byte) schema.GroupID {
 // noteDamage records a damaged file, and logs it the first time.
 func (s *Store) noteDamage(d *DamageError) {
 	if _, known := s.damaged.LoadOrStore(d.Path, d); !known && s.opts.Logger != nil {
-		s.opts.Logger.Error("found a corrupt file; unless other nodes have copies to repair it from, stop the node and run fasti check",
+		s.opts.Logger.Error("found a corrupt file; unless other nodes have copies to repair it from, stop the node and run fasti recover",
 			slog.String("store", "data"), slog.Any("error", d))
 	}
 }
@@ -106,7 +106,7 @@ func (s *Store) Verify(ctx context.Context, groups GroupRange) error {
 
 // verifyFile records a file as damaged if its checksums are wrong. It returns only other failures.
 func (s *Store) verifyFile(ctx context.Context, path string) error {
-	switch err := s.validateFile(ctx, path); {
+	switch err := s.validateFile(ctx, path, corrector{}); {
 	case pebble.IsCorruptionError(err):
 		s.noteDamage(damageAt(path, err))
 	case !errors.Is(err, os.ErrNotExist): // else a compaction has read and replaced it

@@ -89,8 +89,8 @@ func (s *Store) blobFiles() (map[uint64]*blobFile, error) {
 }
 
 // openBlobFile returns a reader that bypasses the cache. It has checked the file's footer.
-func (s *Store) openBlobFile(ctx context.Context, path string) (*blob.FileReader, error) {
-	f, err := openTable(s.fs, path)
+func (s *Store) openBlobFile(ctx context.Context, path string, fix corrector) (*blob.FileReader, error) {
+	f, err := openTable(s.fs, path, fix)
 	if err != nil {
 		return nil, err
 	}
@@ -106,8 +106,8 @@ func (s *Store) openBlobFile(ctx context.Context, path string) (*blob.FileReader
 }
 
 // validateBlobFile reads all blocks of a blob file from the disk, which checks their checksums.
-func (s *Store) validateBlobFile(ctx context.Context, path string) (err error) {
-	r, err := s.openBlobFile(ctx, path)
+func (s *Store) validateBlobFile(ctx context.Context, path string, fix corrector) (err error) {
+	r, err := s.openBlobFile(ctx, path, fix)
 	if err != nil {
 		return err
 	}

@@ -136,7 +136,9 @@ func Open(o Options) (*Store, error) {
 		p.DisableAutomaticCompactions = true // they would bring all of it into memory
 	}
 	p.Cache, p.FileCache = o.Cache.blocks, o.Cache.files
-	s.db, err = pebble.Open(o.Dir, p)
+	if err = checkManifest(s.fs, o.Dir); err == nil {
+		s.db, err = pebble.Open(o.Dir, p)
+	}
 	if err != nil {
 		s.cache.Close()
 		return nil, fmt.Errorf("open data store %s: %w", o.Dir, err)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -50,7 +51,25 @@ func (s *Salvage) Compare(o *Salvage) int {
 
 // ReadSalvage reads the voter or learner in dir, which must not be running. It changes nothing in
 // dir and uses no network.
-func ReadSalvage(ctx context.Context, dir string) (s *Salvage, err error) {
+func ReadSalvage(ctx context.Context, dir string) (*Salvage, error) {
+	return ReadSalvageFrom(ctx, dir, DatabaseAndLog)
+}
+
+// Source names the files of a member that are read.
+type Source uint8
+
+const (
+	// DatabaseAndLog is what a member reads when it starts.
+	DatabaseAndLog Source = iota
+	// OnlyLog fails once the start of the log has been purged. It is wrong for a store that Create has made.
+	OnlyLog
+	// OnlyDatabase lacks the changes of the last moment before a crash.
+	OnlyDatabase
+)
+
+// ReadSalvageFrom is ReadSalvage for a member of which some files may be damaged.
+func ReadSalvageFrom(ctx context.Context, dir string, source Source) (s *Salvage, err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // a damaged database can point outside its mapping
 	scratch, err := os.MkdirTemp("", "fasti-salvage-")
 	if err != nil {
 		return nil, err
@@ -65,17 +84,29 @@ func ReadSalvage(ctx context.Context, dir string) (s *Salvage, err error) {
 		}
 	}()
 	logger := zap.NewNop().WithOptions(zap.WithFatalHook(zapcore.WriteThenPanic))
-	snapshots, err := wal.ValidSnapshotEntries(logger, datadir.ToWALDir(dir))
+	start, database := &walpb.Snapshot{}, datadir.ToBackendFileName(dir)
+	switch source {
+	case OnlyLog:
+		database = os.DevNull
+	case OnlyDatabase:
+		start = nil
+	case DatabaseAndLog:
+		snapshots, err := wal.ValidSnapshotEntries(logger, datadir.ToWALDir(dir))
+		if err != nil {
+			return nil, err
+		}
+		if len(snapshots) > 0 {
+			start = snapshots[len(snapshots)-1]
+		}
+	}
+	db, err := openBackendCopy(logger, database, filepath.Join(scratch, "db"))
 	if err != nil {
 		return nil, err
 	}
-	start := &walpb.Snapshot{}
-	if len(snapshots) > 0 {
-		start = snapshots[len(snapshots)-1]
-	}
-	db, err := openBackendCopy(logger, datadir.ToBackendFileName(dir), filepath.Join(scratch, "db"))
-	if err != nil {
-		return nil, err
+	if source == OnlyLog {
+		etcdschema.CreateMetaBucket(db.BatchTx())
+		etcdschema.NewMembershipBackend(logger, db).MustCreateBackendBuckets()
+		db.ForceCommit()
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 	if applied, _ := etcdschema.ReadConsistentIndex(db.ReadTx()); applied >= start.GetIndex() {
@@ -110,19 +141,10 @@ func openBackendCopy(logger *zap.Logger, from, to string) (backend.Backend, erro
 	return backend.New(c), nil
 }
 
-// replay applies to db all entries of the log in dir that it lacks, and lists the result.
+// replay applies to db all entries of the log in dir that it lacks, and lists the result. Without a
+// start, it reads no log.
 func replay(ctx context.Context, logger *zap.Logger, db backend.Backend, dir string, start *walpb.Snapshot) (_ *Salvage, err error) {
-	log, err := wal.OpenForRead(logger, datadir.ToWALDir(dir), start)
-	if err != nil {
-		return nil, err
-	}
-	header, _, entries, err := log.ReadAll()
-	_ = log.Close() // it was only read
-	var identity pb.Metadata
-	if err = errors.Join(err, proto.Unmarshal(header, &identity)); err != nil {
-		return nil, err
-	}
-	s := &Salvage{Member: identity.GetNodeID()}
+	s := &Salvage{}
 	s.lastIndex, s.lastTerm = etcdschema.ReadConsistentIndex(db.ReadTx())
 	members, _ := etcdschema.NewMembershipBackend(logger, db).MustReadMembersFromBackend()
 	for id, m := range members {
@@ -136,6 +158,35 @@ func replay(ctx context.Context, logger *zap.Logger, db backend.Backend, dir str
 	defer leases.Stop()
 	kv := mvcc.NewStore(logger, db, leases, mvcc.StoreConfig{})
 	defer func() { err = errors.Join(err, kv.Close()) }()
+	if start != nil {
+		if err := s.applyLog(ctx, logger, dir, start, kv, leases); err != nil {
+			return nil, err
+		}
+	}
+	all, _, err := txn.Range(ctx, logger, kv, &pb.RangeRequest{Key: []byte("/"), RangeEnd: []byte("0")}, false)
+	if err != nil {
+		return nil, err
+	}
+	s.Revision = all.Header.Revision
+	for _, found := range all.Kvs {
+		s.KVs = append(s.KVs, kvOf(found))
+	}
+	return s, nil
+}
+
+// applyLog applies the entries after s.lastIndex.
+func (s *Salvage) applyLog(ctx context.Context, logger *zap.Logger, dir string, start *walpb.Snapshot, kv mvcc.KV, leases lease.Lessor) error {
+	log, err := wal.OpenForRead(logger, datadir.ToWALDir(dir), start)
+	if err != nil {
+		return err
+	}
+	header, _, entries, err := log.ReadAll()
+	_ = log.Close() // it was only read
+	var identity pb.Metadata
+	if err = errors.Join(err, proto.Unmarshal(header, &identity)); err != nil {
+		return err
+	}
+	s.Member = identity.GetNodeID()
 	for _, e := range entries {
 		if e.GetIndex() <= s.lastIndex {
 			continue
@@ -147,7 +198,7 @@ func replay(ctx context.Context, logger *zap.Logger, db backend.Backend, dir str
 		}
 		var r pb.InternalRaftRequest
 		if err := proto.Unmarshal(e.Data, &r); err != nil {
-			return nil, fmt.Errorf("log entry %d: %w", e.GetIndex(), err)
+			return fmt.Errorf("log entry %d: %w", e.GetIndex(), err)
 		}
 		// A request that fails here has failed in the same way on every member.
 		switch {
@@ -163,18 +214,10 @@ func replay(ctx context.Context, logger *zap.Logger, db backend.Backend, dir str
 			_ = leases.Revoke(lease.LeaseID(r.LeaseRevoke.ID))
 		}
 		if err := ctx.Err(); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	all, _, err := txn.Range(ctx, logger, kv, &pb.RangeRequest{Key: []byte("/"), RangeEnd: []byte("0")}, false)
-	if err != nil {
-		return nil, err
-	}
-	s.Revision = all.Header.Revision
-	for _, found := range all.Kvs {
-		s.KVs = append(s.KVs, kvOf(found))
-	}
-	return s, nil
+	return nil
 }
 
 // Create makes a store with one member in o.Dir, which must be new. The store has the given keys,

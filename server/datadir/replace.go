@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 )
 
 // This file replaces the content of a data directory atomically, for a recovery. The new content is
@@ -17,6 +18,15 @@ const (
 
 // StatisticsFolder has the statistics of the planner.
 const StatisticsFolder = "statistics"
+
+// KeepFolder creates a folder for files that a recovery replaces, and lets fill put them there. When it
+// returns, they are durable.
+func (d *Dir) KeepFolder(fill func(path string) error) (path string, err error) {
+	if path, err = os.MkdirTemp(d.path, "damaged-"+time.Now().UTC().Format("20060102-")); err != nil {
+		return "", err
+	}
+	return path, errors.Join(fill(path), syncTree(path), syncPath(d.path))
+}
 
 // Stage creates an empty data directory for the new content, and returns it locked. It discards
 // what an interrupted recovery has staged.

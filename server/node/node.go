@@ -286,6 +286,7 @@ func (n *Node) start(ctx context.Context) error {
 		Dir: n.storePath(dir, "data"), FS: fs, Cache: cache,
 		Logger: n.log, OnFatal: n.opts.OnFatal, Park: n.parks(),
 		CheckCompactionSpace: n.health.disk.Load().CheckCompactionSpace, IsContended: turns.Contended,
+		IsOnlyCopy: func() bool { return n.self.KnownMembers() == nil },
 	})
 	if err != nil {
 		return fmt.Errorf("open data store: %w", err)

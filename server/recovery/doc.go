@@ -32,6 +32,13 @@
 // RecoverGroups (groups.go) is for a cluster that has lost the majority of only some data groups.
 // Package rescue restarts those. The report and the repairs of tables are the same as above.
 //
+// # On a single node
+//
+// A node that runs alone is recovered from damaged files (single.go). Flipped bits are corrected in copies of
+// their files, and nothing else changes. After wider damage, all readable keys are copied into a new store, which
+// then passes through the steps above as the only survivor (holes.go). All that happens in the staged directory
+// before the operator is asked, because only then is it known what is lost.
+//
 // # Why the result is a new cluster
 //
 // etcd's forced new cluster drops acknowledged entries that the member does not know as committed,

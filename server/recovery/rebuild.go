@@ -21,6 +21,9 @@ const cleanupTimeout = 10 * time.Second
 // verifyIndexes rebuilds a table whose keys or indexes disagree with its rows. A unique key is
 // often stored in another group than its row, so either can survive without the other.
 func (r *repair) verifyIndexes(ctx context.Context, view *catalog.View, t *schema.Table) error {
+	if r.damaged[t.ID] {
+		return r.rebuildDamaged(ctx, t)
+	}
 	if r.mayDisagree(t) && r.hasEntries(t) {
 		name := describeTable(view, t)
 		r.say("verifying the indexes of %s", name)
@@ -38,6 +41,17 @@ func (r *repair) verifyIndexes(ctx context.Context, view *catalog.View, t *schem
 		}
 	}
 	return r.node.Cluster.MarkVerified(ctx, r.rescues, t.Storage())
+}
+
+// rebuildDamaged rebuilds a table that package salvage has made readable.
+func (r *repair) rebuildDamaged(ctx context.Context, t *schema.Table) error {
+	if t.Kept != nil {
+		r.say("WARNING: dropping %s, which is only kept, because it is damaged", describeTable(r.catalog, t))
+		_, err := r.query(ctx, t, "DROP TABLE "+quoteTable(t))
+		return err
+	}
+	r.say("rebuilding %s from its rows", describeTable(r.catalog, t))
+	return r.rebuild(ctx, t)
 }
 
 // hasEntries reports whether indexesAgree has anything to compare with the rows of a table.
@@ -113,6 +127,9 @@ func (c *copier) copyTable(ctx context.Context, change *catalog.Tx, t *schema.Ta
 		return err
 	}
 	ddl.UseDraft(t, draft)
+	if c.damaged[t.ID] {
+		t.Former = nil // it may lack rows
+	}
 	return nil
 }
 

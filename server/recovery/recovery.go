@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,8 +50,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		if len(o.From) > 0 {
 			return fmt.Errorf("%s holds a node that runs alone or was recovered already, so --from cannot add to it", o.Data)
 		}
-		o.say("There is nothing to recover: %s holds a node that runs alone. Start it with fasti start.", o.Data)
-		return nil
+		return recoverSingle(ctx, &o, target, self)
 	}
 
 	p := newPlan(&o)
@@ -59,14 +59,8 @@ func Run(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	p.report()
-	if o.DryRun {
-		o.say("This was a dry run. Nothing was changed.")
-		return nil
-	}
-	if confirmed, err := o.Confirm(); err != nil {
+	if goesOn, err := o.ask(); !goesOn {
 		return err
-	} else if !confirmed {
-		return ErrDeclined
 	}
 	if err := p.build(ctx, target); err != nil {
 		return errors.Join(fmt.Errorf("the recovery failed, and %s is unchanged: %w", o.Data, err), target.DiscardStaged())
@@ -75,6 +69,18 @@ func Run(ctx context.Context, o Options) (err error) {
 		return fmt.Errorf("the recovery was interrupted; run it again: %w", err)
 	}
 	return sayHowToGoOn(&o)
+}
+
+// ask reports whether the operator, who has seen the report, wants the recovery.
+func (o *Options) ask() (goesOn bool, err error) {
+	if o.DryRun {
+		o.say("This was a dry run. Nothing was changed.")
+		return false, nil
+	}
+	if confirmed, err := o.Confirm(); err != nil || !confirmed {
+		return false, cmp.Or(err, ErrDeclined)
+	}
+	return true, nil
 }
 
 // finishInterrupted completes a recovery that has passed its commit point.

@@ -63,6 +63,10 @@ type plan struct {
 	cache   *store.Cache
 	closers []func() error
 
+	// For a single node, mended replaces the metadata in its directory, and damaged has the tables to rebuild.
+	mended  *etcd.Salvage
+	damaged map[schema.TableID]bool
+
 	survivors []*survivor // the target first
 	// metadata is the survivor with the most recent copy of the metadata.
 	metadata         *survivor
@@ -146,8 +150,10 @@ func (p *plan) read(ctx context.Context, dir *datadir.Dir) (*survivor, error) {
 		return nil, err
 	}
 	s := &survivor{path: dir.Path(), identity: identity}
-	if etcd.HasStore(dir.Sub("etcd")) {
-		salvage, err := etcd.ReadSalvage(ctx, dir.Sub("etcd"))
+	if salvage := p.mended; salvage != nil || etcd.HasStore(dir.Sub("etcd")) {
+		if salvage == nil {
+			salvage, err = etcd.ReadSalvage(ctx, dir.Sub("etcd"))
+		}
 		if err == nil {
 			s.cluster, err = cluster.SalvagedView(salvage)
 		}
@@ -344,7 +350,7 @@ func (p *plan) isNewerThanMetadata(s *replica.ShardStat) bool {
 
 // lacksNothing reports whether the survivors certainly have every acknowledged write.
 func (p *plan) lacksNothing() bool {
-	return p.metadataComplete && !slices.ContainsFunc(p.sortedGroups(), func(g *group) bool {
+	return p.metadataComplete && len(p.damaged) == 0 && !slices.ContainsFunc(p.sortedGroups(), func(g *group) bool {
 		return g.id != schema.SystemGroup && g.condition != complete
 	})
 }
