@@ -113,8 +113,9 @@ func retimed(t *schema.Table, to types.Type, pos int) (unit int64, err error) {
 			return 0, sqlerr.NotSupported("type %s of the time column \"%s\" of a table with a retention", to, t.Columns[t.Time].Name).At(pos)
 		}
 		return cmp.Or(t.TimeUnit, 1), nil // 1 stands in for an unknown unit
+	default:
+		return 0, sqlerr.NotSupported("type %s of the time column \"%s\"", to, t.Columns[t.Time].Name).At(pos)
 	}
-	return 0, sqlerr.NotSupported("type %s of the time column \"%s\"", to, t.Columns[t.Time].Name).At(pos)
 }
 
 // retypable refuses a column whose type others rely on.

@@ -18,9 +18,10 @@ import (
 )
 
 const (
-	// Purge reduces the cluster's kept tables to MaxTables families, with MaxPartitions partitions in all.
-	// The limits are separate so that one table with many partitions pushes no other out.
-	MaxTables, MaxPartitions = 1000, 10_000
+	// MaxTables is the number of families to which Purge reduces the cluster's kept tables.
+	MaxTables = 1000
+	// MaxPartitions bounds their partitions. The limit is separate so that one table with many pushes no other out.
+	MaxPartitions = 10_000
 	// While Purge lags behind by as many again, only tables of at least largeBytes are kept.
 	largeBytes = 1 << 20
 	// probeTimeout bounds the search for rows in the tables of one commit. A table that has not been

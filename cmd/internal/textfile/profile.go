@@ -3,6 +3,7 @@ package textfile
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -62,8 +63,8 @@ func (f field) isEmpty() bool { return len(bytes.TrimSpace(f.text)) == 0 }
 
 // filledFields counts the fields that are not empty, and returns the index of the first.
 func filledFields(row []field) (count, first int) {
-	for i := len(row) - 1; i >= 0; i-- {
-		if !row[i].isEmpty() {
+	for i, f := range slices.Backward(row) {
+		if !f.isEmpty() {
 			count, first = count+1, i
 		}
 	}
