@@ -24,7 +24,7 @@ func TestBackupAndRestore(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, written.ID, restored.ID)
 	_, err = target.Restore(t.Context(), location, embedded.RestoreOptions{})
-	require.ErrorContains(t, err, "Use RestoreOptions.Overwrite")
+	require.ErrorContains(t, err, "RestoreOptions.Overwrite replaces what exists")
 	require.NotContains(t, err.Error(), " --")
 	_, err = target.Restore(t.Context(), location, embedded.RestoreOptions{
 		Backup: list[0].ID, Table: embedded.TableName{Table: "jobs"}, As: embedded.TableName{Table: "old_jobs"},
