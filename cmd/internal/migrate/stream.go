@@ -293,7 +293,7 @@ func (in *receiver) describe(message *pglogrepl.RelationMessage) error {
 			return c.Name == want.Name && c.DataType == want.Type && c.TypeModifier == want.Modifier && (t.IsFull || (c.Flags&1 != 0) == want.IsKey)
 		})
 	if !isSame {
-		// The next round compares the schema, and creates the table anew if it has changed for good.
+		// The next round compares the schema, and creates the table again if it has changed for good.
 		return &staleError{table: t, cause: errRedefined, isExpected: true}
 	}
 	in.relations[message.RelationID] = r

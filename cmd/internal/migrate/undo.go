@@ -10,7 +10,7 @@ import (
 )
 
 // This file takes steps back. If the source has changed or dropped an object, its step is missing from
-// the new plan. The target then drops that object and all that need it, and the plan creates them anew.
+// the new plan. The target then drops that object and all that need it, and the plan creates them again.
 
 // A reversal is what the journal must know to take a step back after the source has lost its object.
 type reversal struct {
