@@ -139,6 +139,7 @@ func (c *Controller) dequeue(i int) {
 	t := c.queue[i]
 	c.queue = slices.Delete(c.queue, i, i+1)
 	c.waited += c.now() - t.queuedAt
+	t.waited.Add(int64(c.now() - t.queuedAt))
 	close(t.admitted)
 	t.admitted = nil
 }

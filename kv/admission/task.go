@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"math"
 	"sync/atomic"
 	"time"
 )
@@ -18,6 +19,10 @@ const (
 // Task is a statement or a background job. All its goroutines may use it at once. A nil Task never waits.
 type Task struct {
 	controller *Controller
+	class      Class
+	// debt holds the bits of the latest argument of SetDebt.
+	debt   atomic.Uint64
+	waited atomic.Int64
 	// runUntil is the end of the current step or turn.
 	runUntil atomic.Int64
 	steps    atomic.Int64
@@ -40,10 +45,33 @@ func (c *Controller) NewTask() *Task {
 	return &Task{controller: c}
 }
 
+// NewJobTask returns a task for background work of a class.
+func (c *Controller) NewJobTask(class Class) *Task {
+	if c == nil {
+		return nil
+	}
+	return &Task{controller: c, class: class}
+}
+
+// SetDebt says how far owed work is behind: 0 means not at all, and 1 that users suffer.
+func (t *Task) SetDebt(debt float64) {
+	if t != nil {
+		t.debt.Store(math.Float64bits(debt))
+	}
+}
+
+// Waited returns the total duration of the task's finished waits for a turn.
+func (t *Task) Waited() time.Duration {
+	if t == nil {
+		return 0
+	}
+	return time.Duration(t.waited.Load())
+}
+
 // Pace returns when the task may go on, or when ctx ends. It usually costs one reading of the clock.
 // The caller must not hold a mutex that short statements need.
 func (t *Task) Pace(ctx context.Context) {
-	if t == nil {
+	if t == nil || t.class == Vital {
 		return
 	}
 	now := t.controller.now()
