@@ -15,7 +15,7 @@ const module = "github.com/dejaq/fasti/"
 // mayFuse has prefixes of the functions in which the last bit of a float changes no result and no stored row.
 var mayFuse = []string{
 	// Costs and estimates.
-	"planner/estimate.", "planner/path.", "planner/rules.", "server/statistics.", "server/prom/query.", "kv/internal/colscan.",
+	"planner/estimate.", "planner/path.", "planner/rules.", "server/statistics.", "server/prom/query.", "kv/internal/reading/colscan.",
 	// One node balances the load, and stores what it has decided.
 	"meta/placement.", "kv/move.",
 	// These multiply by zero, which is exact.

@@ -24,10 +24,10 @@ var order = []string{
 	"meta/tick", "meta/types", "meta/schema", "meta/etcd", "meta/live", "meta/catalog", "meta/cluster", "meta/placement",
 
 	"kv/invariants", "kv/admission", "kv/portable", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/store", "kv/directory", "kv/segment",
-	"kv/mvcc", "kv/wire", "kv/batch", "kv/hashtable", "kv/keysort", "kv/internal/rowstore", "kv/txnid", "kv/rowlock", "kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
-	"kv/layout", "kv/tablelock", "kv/internal/sortcache", "kv/seal", "kv/writeindex",
-	"kv/read", "kv/internal/txnerr", "kv/internal/indexkey", "kv/internal/writebuf", "kv/internal/colscan", "kv/internal/localscan", "kv/internal/remotescan", "kv/internal/readset",
-	"kv/internal/check", "kv/internal/fill", "kv/internal/indexbuild", "kv/internal/maintain", "kv/internal/garbage", "kv/internal/upkeep", "kv/internal/retention",
+	"kv/mvcc", "kv/wire", "kv/batch", "kv/hashtable", "kv/keysort", "kv/internal/storage/rowstore", "kv/txnid", "kv/rowlock", "kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
+	"kv/layout", "kv/tablelock", "kv/internal/reading/sortcache", "kv/seal", "kv/writeindex",
+	"kv/read", "kv/internal/transaction/txnerr", "kv/internal/storage/indexkey", "kv/internal/transaction/writebuf", "kv/internal/reading/colscan", "kv/internal/reading/localscan", "kv/internal/reading/remotescan", "kv/internal/transaction/readset",
+	"kv/internal/maintenance/check", "kv/internal/transaction/fill", "kv/internal/transaction/indexbuild", "kv/internal/maintenance/leadertask", "kv/internal/maintenance/cleanup",
 	"kv/txn", "kv/txn/txntest", "kv/feed", "kv/move", "kv/balancer", "kv/heal", "kv/rescue", "kv/salvage", "kv/sim",
 
 	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/ranges", "sql/json", "sql/json/path", "sql/textsearch", "sql/trigram", "sql/inverted", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
@@ -73,7 +73,7 @@ var doors = map[string]string{
 	"github.com/xdg-go/scram":             "server/auth",
 
 	// Journals are the business of the row store alone.
-	module + "kv/directory": "kv/directory kv/mvcc kv/internal/rowstore",
+	module + "kv/directory": "kv/directory kv/mvcc kv/internal/storage/rowstore",
 }
 
 // journalNames are the names that tell of journals, or read around the row store. Only tests and the

@@ -4,7 +4,7 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/dejaq/fasti/kv/internal/upkeep"
+	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/manager"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -32,7 +32,7 @@ func (m *Mover) newDraftCloser(t *schema.Table) txn.DraftCloser {
 	v := visit{Mover: m, tableUpkeep: newTableUpkeep(), table: t, draft: schema.AppendTable(nil, t)}
 	return func(ctx context.Context) error {
 		view := m.opts.Cluster.View()
-		v.census = &upkeep.Census{View: view}
+		v.census = &cleanup.Census{View: view}
 		due, err := v.dueForClosing(ctx)
 		if len(due) == 0 || err != nil {
 			return err

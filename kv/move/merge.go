@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/dejaq/fasti/kv/internal/upkeep"
+	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/txn"
@@ -24,7 +24,7 @@ type merge struct {
 	record cluster.Merge
 	table  *schema.Table
 	// sizes describes the sources as they were when the merge was planned.
-	sizes map[schema.ShardID]upkeep.ShardSize
+	sizes map[schema.ShardID]cleanup.ShardSize
 	// pages counts what each group has received, and copies describes its finished targets.
 	pages  map[schema.GroupID]uint64
 	copies map[schema.GroupID][]replica.ShardStat
@@ -33,7 +33,7 @@ type merge struct {
 }
 
 // merge carries out a planned merge of t. After an error, Reopen and Finish undo or complete it.
-func (m *Mover) merge(ctx context.Context, t *schema.Table, record cluster.Merge, sizes map[schema.ShardID]upkeep.ShardSize) (err error) {
+func (m *Mover) merge(ctx context.Context, t *schema.Table, record cluster.Merge, sizes map[schema.ShardID]cleanup.ShardSize) (err error) {
 	end, err := m.takeTurn(ctx)
 	if err != nil {
 		return err

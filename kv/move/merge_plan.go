@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/dejaq/fasti/kv/internal/upkeep"
+	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -25,7 +25,7 @@ const (
 // mergePolicy chooses the ranges to merge. It is a pure function of its fields.
 type mergePolicy struct {
 	table *schema.Table
-	sizes map[schema.ShardID]upkeep.ShardSize
+	sizes map[schema.ShardID]cleanup.ShardSize
 	// A range must have ended at the time before, or begin after the time after. The latter is 0 for never.
 	before, after int64
 	// idleSince is the newest commit that a source may have.
@@ -104,7 +104,7 @@ func (p *mergePolicy) isWorthMerging(shards []schema.Shard, tier schema.Tier) bo
 	if last.End > p.before {
 		share /= futureShare
 	}
-	sums := map[uint16]upkeep.ShardSize{}
+	sums := map[uint16]cleanup.ShardSize{}
 	for _, s := range shards {
 		// Overflow shards and shards of keys are found by their slice, so that slice must stay.
 		if s.ID.Sequence > 0 || !s.ID.HasTimedRows() {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/internal/upkeep"
+	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
@@ -18,14 +18,14 @@ func TestMergePolicy(t *testing.T) {
 	const day, days = 96, 3 * 365
 	for rowsInSlice, maxShards := range map[int64]int{1: 130, 30: 140, 300: 260} {
 		p := mergePolicy{
-			table: &schema.Table{ID: 1, Width: 1, Origin: 1}, sizes: map[schema.ShardID]upkeep.ShardSize{},
+			table: &schema.Table{ID: 1, Width: 1, Origin: 1}, sizes: map[schema.ShardID]cleanup.ShardSize{},
 			maxRows: maxMergedRows, isBusy: func(schema.ShardID) bool { return false },
 		}
 		var shards []schema.Shard
 		copied := int64(0)
 		for now := int64(1); now <= days*day; now++ {
 			id := schema.ShardID{Table: 1, Start: now}
-			shards, p.sizes[id] = append(shards, schema.Shard{ID: id, End: now + 1, State: schema.ShardOpen}), upkeep.ShardSize{Rows: rowsInSlice}
+			shards, p.sizes[id] = append(shards, schema.Shard{ID: id, End: now + 1, State: schema.ShardOpen}), cleanup.ShardSize{Rows: rowsInSlice}
 			if p.before = now - day; now%40 != 0 {
 				continue
 			}
@@ -33,7 +33,7 @@ func TestMergePolicy(t *testing.T) {
 			for _, r := range ranges {
 				at := slices.Index(shards, r.sources[0])
 				shards = slices.Replace(shards, at, at+len(r.sources), r.targets...)
-				p.sizes[r.targets[0].ID], copied = upkeep.ShardSize{Rows: r.rows}, copied+r.rows
+				p.sizes[r.targets[0].ID], copied = cleanup.ShardSize{Rows: r.rows}, copied+r.rows
 				require.LessOrEqual(t, r.rows, int64(maxMergedRows))
 			}
 		}
@@ -83,7 +83,7 @@ func TestMergeProvesItsCopy(t *testing.T) {
 	a, b := schema.ShardID{Table: 1, Start: 1}, schema.ShardID{Table: 1, Start: 2}
 	x := merge{
 		record: cluster.Merge{Sources: []schema.Shard{{ID: a}, {ID: b}}},
-		sizes:  map[schema.ShardID]upkeep.ShardSize{a: {Rows: 5}, b: {Rows: 1}}, copiedRows: 5,
+		sizes:  map[schema.ShardID]cleanup.ShardSize{a: {Rows: 5}, b: {Rows: 1}}, copiedRows: 5,
 	}
 	require.ErrorIs(t, x.proveCopy(), errWrongCopy)
 	x.copiedRows++

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dejaq/fasti/kv/internal/upkeep"
+	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
@@ -134,7 +134,7 @@ type visit struct {
 	table        *schema.Table
 	draft        []byte // as for Mover.measureKeys
 	isBackground bool
-	census       *upkeep.Census
+	census       *cleanup.Census
 	// hasProgressed says that another visit may find more work.
 	hasProgressed bool
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dejaq/fasti/kv/internal/rowstore"
+	"github.com/dejaq/fasti/kv/internal/storage/rowstore"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/rowlock"
 	"github.com/dejaq/fasti/meta/schema"

@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/dejaq/fasti/kv/internal/rowstore"
+	"github.com/dejaq/fasti/kv/internal/storage/rowstore"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

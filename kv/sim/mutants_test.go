@@ -18,7 +18,7 @@ var checkpointModel = [2]string{"kv/directory", "TestCheckpointModel"}
 
 var appendOnlyEvents = [2]string{"kv/directory", "TestEventsWhileAppendOnly"}
 
-var rowModel = [2]string{"kv/internal/rowstore", "TestModel"}
+var rowModel = [2]string{"kv/internal/storage/rowstore", "TestModel"}
 
 var queueWorld = [2]string{"kv/sim", "TestQueues"}
 
@@ -57,7 +57,7 @@ var allMutants = []struct {
 	{"a scan goes on with an iterator that has been replaced", directoryModel, []edit{
 		{"kv/mvcc/journaled.go", "c.belowAsOf == r.StoredAsOf", "c.belowAsOf != 0"},
 	}},
-	{"gaps hide the rows of a shard that has left the directory", [2]string{"kv/internal/rowstore", "TestSnapshotBetweenTwoGaps"}, []edit{
+	{"gaps hide the rows of a shard that has left the directory", [2]string{"kv/internal/storage/rowstore", "TestSnapshotBetweenTwoGaps"}, []edit{
 		{"kv/mvcc/journaled.go", " && c.rest.HasLeft {", " && c.rest.HasLeft && false {"},
 	}},
 	{"a tombstone is trimmed above a stored version", directoryModel, []edit{
@@ -182,19 +182,19 @@ var allMutants = []struct {
 		{"kv/directory/follow.go", "case len(s.marksUpTo(c.Cut)) == 0:", "case len(s.marksUpTo(c.Cut)) < 0:"},
 	}},
 	{"a follower takes a checkpoint below its horizon", [2]string{"kv/replica", "TestCheckpointBelowFollowersHorizon"}, []edit{
-		{"kv/internal/rowstore/checkpoint.go", " || g.Forgot(c.Shard.Table) > c.Horizon", ""},
+		{"kv/internal/storage/rowstore/checkpoint.go", " || g.Forgot(c.Shard.Table) > c.Horizon", ""},
 	}},
-	{"a leader sends a checkpoint below its horizon", [2]string{"kv/internal/rowstore", "TestCheckpointBelowLeadersHorizon"}, []edit{
-		{"kv/internal/rowstore/checkpoint.go", " || horizon < g.Forgot(s.Shard.Table)", ""},
+	{"a leader sends a checkpoint below its horizon", [2]string{"kv/internal/storage/rowstore", "TestCheckpointBelowLeadersHorizon"}, []edit{
+		{"kv/internal/storage/rowstore/checkpoint.go", " || horizon < g.Forgot(s.Shard.Table)", ""},
 	}},
 	{"a checkpoint ignores a snapshot", [2]string{"kv/replica", "TestCheckpointBesideSnapshot"}, []edit{
-		{"kv/internal/rowstore/checkpoint.go", "return 0, r.forgetShard(c.Shard)", "return 0, nil"},
+		{"kv/internal/storage/rowstore/checkpoint.go", "return 0, r.forgetShard(c.Shard)", "return 0, nil"},
 	}},
 	{"a checkpoint is sent to an earlier release", [2]string{"kv/replica", "TestCheckpointsNeedTheirLevel"}, []edit{
 		{"kv/replica/checkpoint.go", " || !(*allowed)()", ""},
 	}},
-	{"a collection ignores a snapshot of the directory", [2]string{"kv/internal/rowstore", "TestSnapshotDuringCollection"}, []edit{
-		{"kv/internal/rowstore/horizon.go", "; pinned {", "; pinned && below == 0 {"},
+	{"a collection ignores a snapshot of the directory", [2]string{"kv/internal/storage/rowstore", "TestSnapshotDuringCollection"}, []edit{
+		{"kv/internal/storage/rowstore/horizon.go", "; pinned {", "; pinned && below == 0 {"},
 	}},
 	{"an early lock escapes an overdue decision", [2]string{"kv/sim", "TestOverdueDecision"}, []edit{
 		{"kv/txn/overdue.go", "return t.locks.Has(", "return id == 0 && t.locks.Has("},
@@ -280,67 +280,67 @@ var allMutants = []struct {
 		{"kv/mvcc/scan.go", "s.reader.empty, s.reader.deleted", "s.reader.source.empty.soFar(), s.reader.source.deleted.soFar()"},
 	}},
 	{"rows: a commit cuts no gap", rowModel, []edit{
-		{"kv/internal/rowstore/write.go", "g.s.source.Storing(storeKey)", ""},
+		{"kv/internal/storage/rowstore/write.go", "g.s.source.Storing(storeKey)", ""},
 	}},
 	{"rows: a settled version cuts no gap", rowModel, []edit{
-		{"kv/internal/rowstore/group.go", "o.g.s.source.Storing(storeKey); ", ""},
+		{"kv/internal/storage/rowstore/group.go", "o.g.s.source.Storing(storeKey); ", ""},
 	}},
 	{"rows: an imported version cuts no gap", rowModel, []edit{
-		{"kv/internal/rowstore/replace.go", "g.s.source.Storing(storeKey)", ""},
+		{"kv/internal/storage/rowstore/replace.go", "g.s.source.Storing(storeKey)", ""},
 	}},
 	{"rows: gaps outlive a Raft snapshot", rowModel, []edit{
-		{"kv/internal/rowstore/replace.go", "g.s.source.Replaced(keys.GroupBounds(g.id))", ""},
+		{"kv/internal/storage/rowstore/replace.go", "g.s.source.Replaced(keys.GroupBounds(g.id))", ""},
 	}},
 	{"rows: gaps outlive their replica", rowModel, []edit{
-		{"kv/internal/rowstore/store.go", "s.source.Replaced(keys.GroupBounds(id))", "keys.GroupBounds(id)"},
+		{"kv/internal/storage/rowstore/store.go", "s.source.Replaced(keys.GroupBounds(id))", "keys.GroupBounds(id)"},
 	}},
 	{"rows: journals outlive a Raft snapshot", rowModel, []edit{
-		{"kv/internal/rowstore/replace.go", "g.journal.Forget(), ", ""},
+		{"kv/internal/storage/rowstore/replace.go", "g.journal.Forget(), ", ""},
 	}},
 	{"rows: the row cache misses a large commit", rowModel, []edit{
-		{"kv/internal/rowstore/write.go", "s.pending.skipsRows = true", ""},
+		{"kv/internal/storage/rowstore/write.go", "s.pending.skipsRows = true", ""},
 	}},
 	{"rows: the row cache misses a journaled commit", rowModel, []edit{
-		{"kv/internal/rowstore/write.go", "skipsEnds = true, true", "skipsEnds = false, true"},
+		{"kv/internal/storage/rowstore/write.go", "skipsEnds = true, true", "skipsEnds = false, true"},
 	}},
 	{"rows: the series miss a journaled commit", rowModel, []edit{
-		{"kv/internal/rowstore/write.go", "skipsEnds = true, true", "skipsEnds = true, false"},
+		{"kv/internal/storage/rowstore/write.go", "skipsEnds = true, true", "skipsEnds = true, false"},
 	}},
 	{"rows: the row cache misses a part", rowModel, []edit{
-		{"kv/internal/rowstore/write.go", "nil, true, true", "nil, false, true"},
+		{"kv/internal/storage/rowstore/write.go", "nil, true, true", "nil, false, true"},
 	}},
 	{"rows: the greatest key misses a part", rowModel, []edit{
-		{"kv/internal/rowstore/write.go", "nil, true, true", "nil, true, false"},
+		{"kv/internal/storage/rowstore/write.go", "nil, true, true", "nil, true, false"},
 	}},
 	{"rows: a part enters a journaled shard", rowModel, []edit{
-		{"kv/internal/rowstore/write.go", ", g.journal.Remove(w.Shard))", ")"},
+		{"kv/internal/storage/rowstore/write.go", ", g.journal.Remove(w.Shard))", ")"},
 	}},
 	{"rows: the row cache keeps a row that has grown", rowModel, []edit{
-		{"kv/internal/rowstore/rowcache.go", "r.shard = nil", ""},
+		{"kv/internal/storage/rowstore/rowcache.go", "r.shard = nil", ""},
 	}},
 	{"rows: the row cache outlives a shard", rowModel, []edit{
-		{"kv/internal/rowstore/rowcache.go", " && r.shard == s", ""},
+		{"kv/internal/storage/rowstore/rowcache.go", " && r.shard == s", ""},
 	}},
 	{"rows: the row cache takes a late commit", rowModel, []edit{
-		{"kv/internal/rowstore/rowcache.go", " && w.ts >= r.ts", ""},
+		{"kv/internal/storage/rowstore/rowcache.go", " && w.ts >= r.ts", ""},
 	}},
 	{"rows: the row cache takes a read of the past", rowModel, []edit{
-		{"kv/internal/rowstore/lookup.go", " && l.shard.newest <= q.At", ""},
+		{"kv/internal/storage/rowstore/lookup.go", " && l.shard.newest <= q.At", ""},
 	}},
 	{"rows: forgotten series count as new", rowModel, []edit{
-		{"kv/internal/rowstore/ends.go", "e.epoch++", ""},
+		{"kv/internal/storage/rowstore/ends.go", "e.epoch++", ""},
 	}},
 	{"rows: packing leaves the journal", rowModel, []edit{
-		{"kv/internal/rowstore/replace.go", "each(shards, g.journal.Remove)", "each(nil, g.journal.Remove)"},
+		{"kv/internal/storage/rowstore/replace.go", "each(shards, g.journal.Remove)", "each(nil, g.journal.Remove)"},
 	}},
 	{"rows: a drop leaves the journal", rowModel, []edit{
-		{"kv/internal/rowstore/replace.go", "each(shards, g.journal.Drop), ", ""},
+		{"kv/internal/storage/rowstore/replace.go", "each(shards, g.journal.Drop), ", ""},
 	}},
 	{"rows: a dropped index stays in the journal", rowModel, []edit{
-		{"kv/internal/rowstore/replace.go", "errors.Join(g.journal.Remove(id), ", "errors.Join("},
+		{"kv/internal/storage/rowstore/replace.go", "errors.Join(g.journal.Remove(id), ", "errors.Join("},
 	}},
-	{"rows: a lookup caches what a commit has overtaken", [2]string{"kv/internal/rowstore", "TestOvertakenLookup"}, []edit{
-		{"kv/internal/rowstore/lookup.go", "l.isUnchanged() && l.shard", "l.shard"},
+	{"rows: a lookup caches what a commit has overtaken", [2]string{"kv/internal/storage/rowstore", "TestOvertakenLookup"}, []edit{
+		{"kv/internal/storage/rowstore/lookup.go", "l.isUnchanged() && l.shard", "l.shard"},
 	}},
 
 	// The rules of the log files.
@@ -452,10 +452,10 @@ var allMutants = []struct {
 		{"kv/move/finish.go", "m.opts.Cluster.View().PlacementRev()", "0"},
 	}},
 	{"a site places moved shards by its own view", moveScenarios, []edit{
-		{"kv/internal/remotescan/visit.go", "v.point.Placement)", "v.view.PlacementRev())"},
+		{"kv/internal/reading/remotescan/visit.go", "v.point.Placement)", "v.view.PlacementRev())"},
 	}},
-	{"a scan reads both copies of a moving shard", [2]string{"kv/internal/localscan", "TestUnitsAvoidMovingShards"}, []edit{
-		{"kv/internal/localscan/units.go", "s.moves.Between(a, b) {", "s.moves.Between(a, b) && false {"},
+	{"a scan reads both copies of a moving shard", [2]string{"kv/internal/reading/localscan", "TestUnitsAvoidMovingShards"}, []edit{
+		{"kv/internal/reading/localscan/units.go", "s.moves.Between(a, b) {", "s.moves.Between(a, b) && false {"},
 	}},
 	{"a move ends before the safepoint", moveScenarios, []edit{
 		{"kv/move/finish.go", "Safepoint() < horizon", "Safepoint() < horizon && false"},
@@ -500,7 +500,7 @@ var allMutants = []struct {
 		{"kv/replica/machine_shard.go", "error {\n\tm.failExport(gone)", "error {"},
 	}},
 	{"the garbage of a moved shard counts as collected", [2]string{"kv/replica", "TestMoveBringsGarbage"}, []edit{
-		{"kv/internal/rowstore/collect.go", ".imported == 0 {", ".imported == 0 || true {"},
+		{"kv/internal/storage/rowstore/collect.go", ".imported == 0 {", ".imported == 0 || true {"},
 	}},
 	{"a restart forgets the garbage of a moved shard", [2]string{"kv/replica", "TestMoveBringsGarbage"}, []edit{
 		{"kv/replica/machine_move.go", "s.supersededTS, at+1)", "s.supersededTS, at&0)"},
@@ -533,13 +533,13 @@ var allMutants = []struct {
 		{"kv/txn/moved.go", "(now.Group != found || now.ID != id)", "now.Group != found"},
 	}},
 	{"a merged range is dropped beside its sources", mergeScenarios, []edit{
-		{"kv/internal/retention/trim.go", " && view.MergeOf(ids[0]) == nil", ""},
+		{"kv/internal/maintenance/cleanup/trim.go", " && view.MergeOf(ids[0]) == nil", ""},
 	}},
 	{"an index entry points to the source of a merge", [2]string{"kv/sim", "TestMergedLayouts"}, []edit{
-		{"kv/internal/indexkey/index.go", "view.CurrentShard(", "view.Shard("},
+		{"kv/internal/storage/indexkey/index.go", "view.CurrentShard(", "view.Shard("},
 	}},
 	{"a forwarding entry points to the source of a merge", [2]string{"kv/sim", "TestMergedLayouts"}, []edit{
-		{"kv/internal/localscan/prune.go", "sn.View.CurrentShard(id)", "sn.View.Shard(id)"},
+		{"kv/internal/reading/localscan/prune.go", "sn.View.CurrentShard(id)", "sn.View.Shard(id)"},
 	}},
 	{"an insert ignores the keys of closed shards", closeScenarios, []edit{
 		{"kv/txn/insert.go", "if inClosed[row] != nil {", "if false {"},
@@ -554,7 +554,7 @@ var allMutants = []struct {
 		{"kv/txn/closed.go", "err == nil && w.t.Early {", "err == nil && false {"},
 	}},
 	{"the open shard after closed ones is removed", closeScenarios, []edit{
-		{"kv/internal/upkeep/unwritten.go", "ids[len(ids)-1].Compare(next) <= 0", "false"},
+		{"kv/internal/maintenance/cleanup/unwritten.go", "ids[len(ids)-1].Compare(next) <= 0", "false"},
 	}},
 	{"shards are closed without the table lock", closeScenarios, []edit{
 		{"kv/move/close.go", "cluster.OnBehalfOf(limited, m.opts.Coordinator.Alive())", "limited"},
@@ -570,7 +570,7 @@ var allMutants = []struct {
 		{"kv/move/prove.go", "if source.rows != target.rows {", "if false {"},
 	}},
 	{"half of a moving shard is collected", [2]string{"kv/replica", "TestMoveIsNotCollectedHalfway"}, []edit{
-		{"kv/internal/rowstore/collect.go", "return clean, ok", "return clean, true"},
+		{"kv/internal/storage/rowstore/collect.go", "return clean, ok", "return clean, true"},
 	}},
 
 	// The rules of a rescue.
@@ -700,17 +700,17 @@ var allMutants = []struct {
 		{"kv/txn/keylock.go", "if !lock.IsPlanCurrent() {\n\t\tt.outdated", "if lock == nil {\n\t\tt.outdated"},
 	}},
 	{"a scan locks a key that has no row", provisionalScenarios, []edit{
-		{"kv/internal/localscan/scan_row.go", "if len(s.value) == 0 {", "if s.locator == nil {"},
+		{"kv/internal/reading/localscan/scan_row.go", "if len(s.value) == 0 {", "if s.locator == nil {"},
 	}},
 	{"a site locks a key that has no row", provisionalScenarios, []edit{
-		{"kv/internal/remotescan/lock.go", "len(before.Value) == 0 || err != nil", "len(before.Value) < 0 || err != nil"},
+		{"kv/internal/reading/remotescan/lock.go", "len(before.Value) == 0 || err != nil", "len(before.Value) < 0 || err != nil"},
 	}},
 	{"a site returns the version from before its lock", provisionalScenarios, []edit{
-		{"kv/internal/remotescan/lock.go", "_, term, err := g.Lock(", "v, _ := e.newestRow(l.Locator)\n_, term, err := g.Lock("},
-		{"kv/internal/remotescan/lock.go", "v, err := e.newestRow(l.Locator)", ""},
+		{"kv/internal/reading/remotescan/lock.go", "_, term, err := g.Lock(", "v, _ := e.newestRow(l.Locator)\n_, term, err := g.Lock("},
+		{"kv/internal/reading/remotescan/lock.go", "v, err := e.newestRow(l.Locator)", ""},
 	}},
 	{"a site locks and reads a row without confirming its term", provisionalScenarios, []edit{
-		{"kv/internal/remotescan/lock.go", "e.barrierFor(replica.WithWitness(ctx, id, witness), g, &point, list)", "replica.WithWitness(ctx, id, witness).Err()"},
+		{"kv/internal/reading/remotescan/lock.go", "e.barrierFor(replica.WithWitness(ctx, id, witness), g, &point, list)", "replica.WithWitness(ctx, id, witness).Err()"},
 	}},
 	{"a statement uses a locked row that is above its timestamp", provisionalScenarios, []edit{
 		{"kv/txn/keylock_ahead.go", "row.TS > t.readTS {", "row.TS > t.readTS && false {"},
@@ -745,7 +745,7 @@ var allMutants = []struct {
 		{"kv/replica/machine_withheld.go", "s.addAheadTS = 0, step.ts", "s.addAheadTS = step.ts, step.ts"},
 	}},
 	{"scheduled: a lookup returns an unpublished version (B3)", scheduledCommit, []edit{
-		{"kv/internal/rowstore/withheld.go", "v.Found && slices.Contains(*commits, v.TS)", "false"},
+		{"kv/internal/storage/rowstore/withheld.go", "v.Found && slices.Contains(*commits, v.TS)", "false"},
 	}},
 	{"scheduled: the coordinator does not wait for the oracle (B4)", scheduledScenarios, []edit{
 		{"kv/txn/scheduled.go", "hasEnded, err := c.update(tso.Release, 0)", "hasEnded, err := true, error(nil)"},
@@ -808,7 +808,7 @@ var allMutants = []struct {
 		{"kv/replica/admit.go", "r.LockTerm != l.term {", "r.LockTerm != l.term && false {"},
 	}},
 	{"a chunk number is used again while a delayed Stage may arrive", [2]string{"kv/sim", "TestScenarios"}, []edit{
-		{"kv/internal/writebuf/buffer.go", "if buf.delayed && n < buf.high", "if buf.delayed && false && n < buf.high"},
+		{"kv/internal/transaction/writebuf/buffer.go", "if buf.delayed && n < buf.high", "if buf.delayed && false && n < buf.high"},
 	}},
 	{"a transaction goes on while a delayed Unlock may arrive", [2]string{"kv/sim", "TestScenarios"}, []edit{
 		{"kv/txn/lock.go", "errors.Join(errs...); err != nil {", "errors.Join(errs...); err != nil && false {"},
@@ -820,7 +820,7 @@ var allMutants = []struct {
 		{"kv/liveness/liveness.go", "|| isOpen(txn)", "|| isOpen(txn) && false"},
 	}},
 	{"a remote scan that breaks off counts as complete", [2]string{}, []edit{
-		{"kv/internal/remotescan/stream.go", "if errors.Is(err, io.EOF) {", "if errors.Is(err, io.EOF) || true && Misrouted(err) {"},
+		{"kv/internal/reading/remotescan/stream.go", "if errors.Is(err, io.EOF) {", "if errors.Is(err, io.EOF) || true && Misrouted(err) {"},
 	}},
 	{"a caller shares timestamps that were requested before it came", [2]string{}, []edit{
 		{"kv/batch/queue.go", "\tif q.next == b {\n\t\tq.next = nil\n\t}\n", ""},

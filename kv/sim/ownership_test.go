@@ -15,7 +15,7 @@ import (
 func TestRowStoreHidesItsCaches(t *testing.T) {
 	hidden := regexp.MustCompile(`kv/directory\.|mvcc\.\w*[gG]ap|rowstore\.(rowCache|cachedRow|\w*[eE]nds)\b|\bany\b|interface\{\}`)
 	checker := newTypeChecker(t)
-	for _, name := range []string{"internal/rowstore", "mvcc"} {
+	for _, name := range []string{"internal/storage/rowstore", "mvcc"} {
 		dir, err := filepath.Abs("../" + name)
 		require.NoError(t, err)
 		pkg, err := checker.importer.Import(checker.packages[dir].ImportPath)

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"math"
 
-	"github.com/dejaq/fasti/kv/internal/check"
+	"github.com/dejaq/fasti/kv/internal/maintenance/check"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"

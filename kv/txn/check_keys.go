@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/dejaq/fasti/kv/internal/check"
-	"github.com/dejaq/fasti/kv/internal/remotescan"
-	"github.com/dejaq/fasti/kv/internal/txnerr"
+	"github.com/dejaq/fasti/kv/internal/maintenance/check"
+	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
+	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/wire"

@@ -10,17 +10,15 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/admission"
-	"github.com/dejaq/fasti/kv/internal/garbage"
-	"github.com/dejaq/fasti/kv/internal/indexbuild"
-	"github.com/dejaq/fasti/kv/internal/localscan"
-	"github.com/dejaq/fasti/kv/internal/maintain"
-	"github.com/dejaq/fasti/kv/internal/readset"
-	"github.com/dejaq/fasti/kv/internal/remotescan"
-	"github.com/dejaq/fasti/kv/internal/retention"
-	"github.com/dejaq/fasti/kv/internal/sortcache"
-	"github.com/dejaq/fasti/kv/internal/txnerr"
-	"github.com/dejaq/fasti/kv/internal/upkeep"
-	"github.com/dejaq/fasti/kv/internal/writebuf"
+	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
+	"github.com/dejaq/fasti/kv/internal/maintenance/leadertask"
+	"github.com/dejaq/fasti/kv/internal/reading/localscan"
+	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
+	"github.com/dejaq/fasti/kv/internal/reading/sortcache"
+	"github.com/dejaq/fasti/kv/internal/transaction/indexbuild"
+	"github.com/dejaq/fasti/kv/internal/transaction/readset"
+	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
+	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
 	"github.com/dejaq/fasti/kv/manager"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -236,12 +234,12 @@ func (o *Options) setDefaults() error {
 // DB runs transactions. It may be used by any number of goroutines.
 type DB struct {
 	// Leaders orders packing, compactions and other work from the leaders of groups.
-	Leaders maintain.Leaders
+	Leaders leadertask.Leaders
 	// Shards measures the shards of tables and removes them, and Retention removes old slices.
-	Shards    *upkeep.Shards
-	Retention *retention.Slices
+	Shards    *cleanup.Shards
+	Retention *cleanup.Slices
 	// Garbage removes old versions and the entries of dropped indexes.
-	Garbage *garbage.Collector
+	Garbage *cleanup.Collector
 	// Builds has the indexes that are being built.
 	Builds indexbuild.Builds
 
@@ -250,7 +248,7 @@ type DB struct {
 	peers  peerState
 	claims claims
 	// blockers remembers who has kept upkeep from locking each table.
-	blockers upkeep.Blockers
+	blockers cleanup.Blockers
 	ids      *replica.TxnIDs
 	closed   atomic.Bool
 	// halted ends by Halt.

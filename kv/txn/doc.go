@@ -164,7 +164,7 @@
 //
 // # Garbage collection
 //
-// Package garbage removes the versions that no open transaction can see (readers.go). A transaction
+// Package cleanup removes the versions that no open transaction can see (readers.go). A transaction
 // holds the timestamp at which it reads, and that of its first write. An idle one that has written, or is
 // REPEATABLE READ, therefore retains every version replaced since it began. In a cluster, each DB
 // reports its oldest pinned timestamp to the manager and collects only below the minimum of all
@@ -207,8 +207,8 @@
 //   - X6: no transaction writes a table while it is being dropped or truncated, because both need
 //     the table lock. Earlier commits are resolved first. A statement that began earlier scans all
 //     of the table or fails with ErrTableGone. Only slices older than the table's retention can
-//     disappear during a scan (package retention). A rewrite keeps the former storage for older
-//     snapshots (package upkeep).
+//     disappear during a scan (package cleanup). A rewrite keeps the former storage for older
+//     snapshots (package cleanup).
 //   - X7: at every timestamp from schema.Index.Since on, an index has one entry for each row of its
 //     table, or for each term of each row if it is inverted, and no other entries.
 //

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/dejaq/fasti/kv/internal/retention"
-	"github.com/dejaq/fasti/kv/internal/txnerr"
+	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
+	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
 	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// This file has the part that transactions play in dropping slices; see package retention.
+// This file has the part that transactions play in dropping slices; see package cleanup.
 
 // ErrBusy is returned by upkeep, such as Expire, when transactions write the table for longer than it waits.
 var ErrBusy = txnerr.ErrBusy
@@ -33,7 +33,7 @@ func (t *Txn) ReleaseTables() error {
 	return t.db.trimAfter(&t.locks, kept)
 }
 
-// DropSlices is retention.Slices.DropSlices for a transaction that has committed. If it has kept the table's lock,
+// DropSlices is cleanup.Slices.DropSlices for a transaction that has committed. If it has kept the table's lock,
 // no writer can put rows into the slices between the commit and their removal. If it has not, the
 // slices stay and the result is ErrWritten when they may have changed after since. A since of 0
 // removes them regardless.
@@ -60,7 +60,7 @@ func (db *DB) checkUnwritten(ctx context.Context, tbl *schema.Table, from, befor
 	return err
 }
 
-// lockForDrop is retention.Options.Lock.
+// lockForDrop is cleanup.SlicesOptions.Lock.
 func (db *DB) lockForDrop(ctx context.Context, storage schema.TableID) (unlock func() error, _ error) {
 	locks := db.newHolder()
 	return func() error { return db.trimAfter(locks, []schema.TableID{storage}) }, db.lockForUpkeep(ctx, locks, storage, tablelock.YieldTime)
@@ -138,10 +138,10 @@ func (w *table) checkNotExpired(ctx context.Context, rows []uint16) error {
 	return nil
 }
 
-// trimReader implements retention.Reader.
+// trimReader implements cleanup.Reader.
 type trimReader struct{ *Txn }
 
-func (r trimReader) BeginDelete(ctx context.Context, tbl *schema.Table) (retention.Deleter, error) {
+func (r trimReader) BeginDelete(ctx context.Context, tbl *schema.Table) (cleanup.Deleter, error) {
 	tx := r.db.Begin(ReadCommitted)
 	tx.guarded, tx.buffered.IsUnlimited = true, true // a slice cannot be divided, and the writes are staged
 	_, err := tx.writes(ctx, tbl)

@@ -3,8 +3,8 @@ package txn
 import (
 	"context"
 
-	"github.com/dejaq/fasti/kv/internal/fill"
-	"github.com/dejaq/fasti/kv/internal/maintain"
+	"github.com/dejaq/fasti/kv/internal/maintenance/leadertask"
+	"github.com/dejaq/fasti/kv/internal/transaction/fill"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
@@ -14,7 +14,7 @@ import (
 const MaxFillJobs = fill.MaxJobs
 
 // DraftCloser closes the full shards of a draft; see Leaders.CloseDraftsWith.
-type DraftCloser = maintain.DraftCloser
+type DraftCloser = leadertask.DraftCloser
 
 // Fullness returns the share of MaxTxnBytes that an open transaction has written.
 func (t *Txn) Fullness() float64 { return float64(t.buffered.Bytes()) / float64(t.db.opts.MaxTxnBytes) }

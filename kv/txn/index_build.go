@@ -3,9 +3,9 @@ package txn
 import (
 	"context"
 
-	"github.com/dejaq/fasti/kv/internal/garbage"
-	"github.com/dejaq/fasti/kv/internal/indexbuild"
-	"github.com/dejaq/fasti/kv/internal/indexkey"
+	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
+	"github.com/dejaq/fasti/kv/internal/storage/indexkey"
+	"github.com/dejaq/fasti/kv/internal/transaction/indexbuild"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -20,7 +20,7 @@ type Derive = indexkey.Derive
 // is for the transaction. If the index is in no descriptor when that is over, the collector
 // removes its entries. Of two rows with equal keys in a unique index it returns a *DuplicateKeyError.
 func (t *Txn) BuildIndex(ctx context.Context, tbl *schema.Table, x schema.Index, derive Derive) (since schema.Timestamp, err error) {
-	t.indexes = append(t.indexes, garbage.Index{Storage: tbl.Storage(), ID: x.ID})
+	t.indexes = append(t.indexes, cleanup.Index{Storage: tbl.Storage(), ID: x.ID})
 	x.State = schema.IndexReady
 	b := t.startBuild(tbl.WithOnlyIndex(x), derive, nil)
 	defer b.End()

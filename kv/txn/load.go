@@ -6,7 +6,7 @@ import (
 	"errors"
 
 	"github.com/dejaq/fasti/kv/admission"
-	"github.com/dejaq/fasti/kv/internal/fill"
+	"github.com/dejaq/fasti/kv/internal/transaction/fill"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"

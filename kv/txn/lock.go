@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dejaq/fasti/kv/internal/remotescan"
-	"github.com/dejaq/fasti/kv/internal/txnerr"
-	"github.com/dejaq/fasti/kv/internal/writebuf"
+	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
+	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
+	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"

@@ -3,8 +3,8 @@ package txn
 import (
 	"maps"
 
-	"github.com/dejaq/fasti/kv/internal/localscan"
-	"github.com/dejaq/fasti/kv/internal/writebuf"
+	"github.com/dejaq/fasti/kv/internal/reading/localscan"
+	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )

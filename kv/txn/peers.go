@@ -10,10 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dejaq/fasti/kv/internal/remotescan"
-	"github.com/dejaq/fasti/kv/internal/txnerr"
-	"github.com/dejaq/fasti/kv/internal/upkeep"
-	"github.com/dejaq/fasti/kv/internal/writebuf"
+	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
+	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
+	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
+	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
 	"github.com/dejaq/fasti/kv/liveness"
 	"github.com/dejaq/fasti/kv/manager"
 	"github.com/dejaq/fasti/kv/replica"
@@ -91,7 +91,7 @@ func (db *DB) Network() wire.Network { return db.router.Network() }
 func (db *DB) startPeers() {
 	p, o := &db.peers, db.opts.Peers
 	ctx, stop := context.WithCancel(db.halted)
-	p.stop, p.remove = stop, slices.Concat(db.Leaders.Serve(), upkeep.Serve(db.router), []func(){
+	p.stop, p.remove = stop, slices.Concat(db.Leaders.Serve(), cleanup.Serve(db.router), []func(){
 		db.Garbage.Serve(),
 		db.router.Handle(remotescan.Method(methodForgotten), serveForgotten),
 		db.router.Handle(remotescan.Method(methodHashKeys), db.serveHashKeys),

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/dejaq/fasti/kv/internal/localscan"
-	"github.com/dejaq/fasti/kv/internal/remotescan"
-	"github.com/dejaq/fasti/kv/internal/writebuf"
+	"github.com/dejaq/fasti/kv/internal/reading/localscan"
+	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
+	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"

@@ -9,12 +9,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dejaq/fasti/kv/internal/garbage"
-	"github.com/dejaq/fasti/kv/internal/localscan"
-	"github.com/dejaq/fasti/kv/internal/readset"
-	"github.com/dejaq/fasti/kv/internal/remotescan"
-	"github.com/dejaq/fasti/kv/internal/txnerr"
-	"github.com/dejaq/fasti/kv/internal/writebuf"
+	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
+	"github.com/dejaq/fasti/kv/internal/reading/localscan"
+	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
+	"github.com/dejaq/fasti/kv/internal/transaction/readset"
+	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
+	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -126,7 +126,7 @@ type Txn struct {
 
 	// indexes are those that the transaction has built, or whose table it may have changed: some may be
 	// in no descriptor when it is over.
-	indexes []garbage.Index
+	indexes []cleanup.Index
 
 	nesting nesting
 
@@ -496,7 +496,7 @@ func (t *Txn) ChangeTable(ctx context.Context, storage schema.TableID) error {
 	err := t.LockTable(ctx, storage, tablelock.AccessExclusive, true)
 	if tbl := t.db.opts.Table(storage); err == nil && tbl != nil {
 		for i := range tbl.Indexes {
-			t.indexes = append(t.indexes, garbage.Index{Storage: storage, ID: tbl.Indexes[i].ID})
+			t.indexes = append(t.indexes, cleanup.Index{Storage: storage, ID: tbl.Indexes[i].ID})
 		}
 		// A rewrite or a new index must not take over dropped rows. But a trim that fails must not keep the
 		// table from being dropped.

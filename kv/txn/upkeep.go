@@ -5,10 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/dejaq/fasti/kv/internal/garbage"
-	"github.com/dejaq/fasti/kv/internal/maintain"
-	"github.com/dejaq/fasti/kv/internal/retention"
-	"github.com/dejaq/fasti/kv/internal/upkeep"
+	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
+	"github.com/dejaq/fasti/kv/internal/maintenance/leadertask"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/tablelock"
@@ -20,26 +18,26 @@ import (
 // initUpkeep gives those packages what they need of the DB. It follows initReadPath.
 func (db *DB) initUpkeep() {
 	o := &db.opts
-	db.Leaders = maintain.Leaders{
+	db.Leaders = leadertask.Leaders{
 		Sites: &db.sites, Snapshot: db.pinNow, Sync: db.Sync, NeededRev: db.neededRev, EachNode: db.eachNode, IsClosed: db.closed.Load,
 		Beat: func(ctx context.Context) error { return db.beat(ctx, db.peers.heartbeat.Send) },
 	}
-	db.Shards = upkeep.NewShards(upkeepCoordinator{db}, upkeep.Options{Leaders: &db.Leaders, Cluster: o.Cluster, Former: o.Former})
-	db.Retention = retention.New(retention.Options{
+	db.Shards = cleanup.NewShards(upkeepCoordinator{db}, cleanup.ShardsOptions{Leaders: &db.Leaders, Cluster: o.Cluster, Former: o.Former})
+	db.Retention = cleanup.NewSlices(cleanup.SlicesOptions{
 		Shards: db.Shards, Lock: db.lockForDrop, IsIndexing: db.Builds.Has, Derive: o.Derive, Halted: db.halted,
-		Begin: func() retention.Reader { return trimReader{db.Begin(RepeatableRead)} },
+		Begin: func() cleanup.Reader { return trimReader{db.Begin(RepeatableRead)} },
 	})
-	db.Garbage = garbage.New(garbage.Options{
+	db.Garbage = cleanup.NewCollector(cleanup.CollectorOptions{
 		Leaders: &db.Leaders, Interval: o.CollectInterval, Horizon: db.tableHorizon, LastRead: db.readers.last,
 		Tables: o.Tables, Tracked: o.Tracked, RemoveFormers: db.Shards.RemoveFormers, WithoutDDL: db.withoutDDL,
 	})
 	db.Leaders.Horizons, db.local.IsFormerAt = db.Garbage.Horizons, db.Shards.IsFormerAt
 }
 
-// upkeepCoordinator implements upkeep.Coordinator.
+// upkeepCoordinator implements cleanup.Coordinator.
 type upkeepCoordinator struct{ db *DB }
 
-func (c upkeepCoordinator) BeginCensus(ctx context.Context, t *schema.Table) (*upkeep.Census, func(), error) {
+func (c upkeepCoordinator) BeginCensus(ctx context.Context, t *schema.Table) (*cleanup.Census, func(), error) {
 	tx := c.db.Begin(ReadCommitted)
 	end := func() { _ = tx.Rollback(ctx) } // it has written nothing
 	if err := tx.Statement(ctx); err != nil {
@@ -47,7 +45,7 @@ func (c upkeepCoordinator) BeginCensus(ctx context.Context, t *schema.Table) (*u
 		return nil, nil, err
 	}
 	horizon := min(c.db.horizon(), tx.readTS)
-	census := &upkeep.Census{At: tx.readTS, Horizon: horizon, Settled: layout.HistoryStart(t, horizon), View: tx.view}
+	census := &cleanup.Census{At: tx.readTS, Horizon: horizon, Settled: layout.HistoryStart(t, horizon), View: tx.view}
 	if c.db.isTracked(t.Storage()) {
 		census.Settled = min(census.Settled, layout.TrackedStart(horizon))
 	}
@@ -75,7 +73,7 @@ func (c upkeepCoordinator) LiftHorizon(ctx context.Context) { _, _ = c.db.Horizo
 func (c upkeepCoordinator) ForgetStates(id schema.TableID)  { c.db.states.forget(id) }
 func (c upkeepCoordinator) ForgetCodec(id schema.TableID)   { c.db.codecs.Delete(id) }
 
-// withoutDDL is garbage.Options.WithoutDDL. DDL keeps writers out, so it is enough to lock as a writer.
+// withoutDDL is cleanup.CollectorOptions.WithoutDDL. DDL keeps writers out, so it is enough to lock as a writer.
 func (db *DB) withoutDDL(ctx context.Context, storage schema.TableID, f func()) (err error) {
 	tx := db.Begin(ReadCommitted)
 	defer func() { err = errors.Join(err, tx.Rollback(ctx)) }()
@@ -89,7 +87,7 @@ func (db *DB) withoutDDL(ctx context.Context, storage schema.TableID, f func()) 
 	return nil
 }
 
-// pinNow is maintain.Leaders.Snapshot.
+// pinNow is leadertask.Leaders.Snapshot.
 func (db *DB) pinNow(ctx context.Context) (schema.Timestamp, func(), error) {
 	var holder Txn
 	db.readers.enter(&holder)

@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/dejaq/fasti/kv/internal/readset"
+	"github.com/dejaq/fasti/kv/internal/transaction/readset"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/tablelock"

@@ -1,0 +1,91 @@
+package localscan
+
+import (
+	"github.com/dejaq/fasti/kv/internal/storage/indexkey"
+	"github.com/dejaq/fasti/kv/segment"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// summary describes the keys of a shard. The sealer stores it.
+type summary segment.Summary
+
+func (m *summary) isEmpty() bool { return m.Columns == nil }
+
+// mayHave reports whether the shard may have a key in the range.
+func (m *summary) mayHave(k *keyRange) bool {
+	return m.meets(k) && (len(k.ends) < 2 || (*segment.Summary)(m).PassesFilter(k.from[k.ends[0]:k.ends[1]]))
+}
+
+// meets is mayHave by the bounds alone, which is several times faster.
+func (m *summary) meets(k *keyRange) bool {
+	for i := range min(len(k.ends), len(m.Columns)) {
+		if c := &m.Columns[i]; c.Min != nil && (k.endsBefore(i, c.Min) || k.beginsAfter(i, c.Max)) {
+			return false
+		}
+	}
+	return !m.isEmpty()
+}
+
+// summariesOf returns the valid summary of each shard, or nil for it. The result is nil if the scan uses
+// no summaries. The scan must have passed the barriers of the shards.
+func (s *Scan) summariesOf(shards []schema.Shard) []*summary {
+	t, index := s.spec.Table, schema.TableID(0)
+	if !t.Sliced() || s.known < segment.MinSummarizedShards || s.index != nil && s.index.index.Inverted {
+		return nil
+	}
+	if s.index != nil {
+		index = s.index.index.ID
+	}
+	cache, all := s.env.Host.Rows().Live().Segments(), make([]*summary, len(shards))
+	var id segment.ID
+	var block segment.BlockSummaries
+	hint, isRefreshed := 0, false
+	for i, commit := range s.newestCommits(shards) {
+		sh := &shards[i]
+		if commit == 0 || commit > s.at { // the shard is elsewhere, or the scan sees older keys
+			continue
+		}
+		if next := (segment.ID{Group: sh.Group, Table: sh.ID.Table, Block: segment.Block(t, sh.ID.Start)}); next != id {
+			id, block, hint, isRefreshed = next, cache.Summaries(next, index, false), 0, false
+		}
+		m := block.Find(sh.ID, commit, &hint)
+		if m == nil && s.isDrained(sh) {
+			all[i] = new(summary)
+			continue
+		}
+		if m == nil && !isRefreshed {
+			block, isRefreshed = cache.Summaries(id, index, true), true
+			m = block.Find(sh.ID, commit, &hint)
+		}
+		all[i] = (*summary)(m)
+	}
+	return all
+}
+
+// isDrained reports whether a shard has no entries for the scan because it has no rows. The leases of a queue
+// that is sliced by its due time would otherwise search each consumed slice until that gets its summary.
+func (s *Scan) isDrained(sh *schema.Shard) bool {
+	g := s.env.Host.Group(sh.Group)
+	if g == nil || s.index == nil || s.index.index.Placement != indexkey.WithRow {
+		return false
+	}
+	stat, ok := g.Shard(sh.ID)
+	return ok && stat.Rows == 0 && stat.LastTS <= s.at
+}
+
+// newestCommits returns the timestamp of the newest commit in each shard, or 0 if it is not known.
+func (s *Scan) newestCommits(shards []schema.Shard) []schema.Timestamp {
+	commits := make([]schema.Timestamp, len(shards))
+	var buffer [128]schema.ShardID
+	for from := 0; from < len(shards); {
+		ids := buffer[:0]
+		for i := from; i < len(shards) && len(ids) < len(buffer) && shards[i].Group == shards[from].Group; i++ {
+			ids = append(ids, shards[i].ID)
+		}
+		if g := s.env.Host.Group(shards[from].Group); g != nil {
+			g.LastTS(ids, commits[from:from+len(ids)])
+		}
+		from += len(ids)
+	}
+	return commits
+}

@@ -1,0 +1,284 @@
+package readset
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/internal/reading/localscan"
+	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
+	"github.com/dejaq/fasti/kv/internal/storage/indexkey"
+	"github.com/dejaq/fasti/kv/internal/storage/rowstore"
+	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+const (
+	methodValidateReads = "site.validate"
+	// maxValidationSteps bounds the keys that one group looks at for one table, because readers may be
+	// waiting for the commit. If a changed shard needs more steps, the read counts as changed.
+	maxValidationSteps = 1 << 20
+	// maxForeignRows bounds the rows of other groups in an answer.
+	maxForeignRows = 2048
+	// maxBarrierKeys is up to how many row keys the barrier ignores the writers of other keys.
+	maxBarrierKeys = 64
+)
+
+// readQuery asks a leader whether spans of a table have a version in (point.present, point.at].
+type readQuery struct {
+	point read.Point
+	spans []readSpan
+}
+
+// readAnswer is a leader's answer to a readQuery.
+type readAnswer struct {
+	changed bool
+	// rows has the locators of rows in other groups that index entries in the spans name. If there
+	// are more than maxForeignRows, tooManyRows is set.
+	rows        [][]byte
+	tooManyRows bool
+}
+
+// barrierReads describes the query to the barrier.
+func (q *readQuery) barrierReads() replica.Reads {
+	reads := replica.Reads{Table: q.point.Storage}
+	if len(q.spans) <= maxBarrierKeys && !slices.ContainsFunc(q.spans, func(s readSpan) bool { return !s.point }) {
+		for i := range q.spans {
+			reads.Keys = append(reads.Keys, q.spans[i].rowKey())
+		}
+	}
+	return reads
+}
+
+// validateHere answers a query at the leader of a group.
+func (e *Env) validateHere(ctx context.Context, g *replica.Group, q *readQuery) (readAnswer, error) {
+	local, node := e.Sites.Local, e.Sites.Node
+	mark := local.Data.Mark()
+	view, err := node.AwaitViews(ctx, q.point.Rev)
+	if err == nil {
+		err = g.ValidationBarrier(ctx, q.point.At, q.barrierReads())
+	}
+	if err != nil {
+		return readAnswer{}, err
+	}
+	c := spanChecker{
+		rows: g.Rows().Live(), group: g.ID(), since: q.point.Present, until: q.point.At,
+		seeker: g.Rows().NewLookupIn(g.Rows().Live()), view: view.PlacedAt(q.point.Storage, q.point.Placement),
+	}
+	c.answer.changed, err = c.checkGroup(g, c.view, q)
+	if err = errors.Join(err, c.close()); err != nil {
+		return readAnswer{}, err
+	}
+	// The check relies on the tombstones and versions since the snapshot not having been collected.
+	if local.Shared() {
+		return c.answer, node.VerifyGroup(ctx, q.point, mark, g)
+	}
+	if q.point.Present < g.Horizon() {
+		return readAnswer{}, replica.ErrTooOld
+	}
+	return c.answer, nil
+}
+
+// spanChecker looks for versions in (since, until] in one group. Rows are packed into parts only
+// below the horizon, so each such change is a version. The exception is a part that an insert into a
+// table without a primary key has written, which no span of row keys can contain.
+type spanChecker struct {
+	rows         *mvcc.View
+	group        schema.GroupID
+	view         *cluster.View
+	since, until schema.Timestamp
+	seeker       *rowstore.Lookup
+	it           *mvcc.Scanner // nil until a range needs it
+	steps        int
+	answer       readAnswer
+}
+
+func (c *spanChecker) close() error {
+	if c.it == nil {
+		return c.seeker.Close()
+	}
+	return errors.Join(c.it.Close(), c.seeker.Close())
+}
+
+func (c *spanChecker) checkGroup(g *replica.Group, view *cluster.View, q *readQuery) (changed bool, err error) {
+	// The leader knows which times of which shards have changed. Most spans need no further look.
+	changes := map[schema.ShardID][]mvcc.TimeSpan{}
+	var changedShards []schema.Shard
+	for _, change := range g.Changes(nil, q.point.Storage, c.since) {
+		// The view has every shard with commits up to until (X1).
+		if s, ok := view.Shard(change.Shard); ok && !s.ID.Index() {
+			if changes[s.ID] = append(changes[s.ID], change.Times); len(changes[s.ID]) == 1 {
+				changedShards = append(changedShards, s)
+			}
+		}
+	}
+	var allShards []replica.ShardStat
+	for i := range q.spans {
+		span := &q.spans[i]
+		if span.apart {
+			// The rows of these entries may have changed even if their own shard has not.
+			if allShards == nil {
+				allShards = g.Shards(q.point.Storage)
+			}
+			for j := range allShards {
+				if changed, err = c.checkSpan(span, allShards[j].ID); changed || err != nil {
+					return changed, err
+				}
+			}
+			continue
+		}
+		for j := range changedShards {
+			if s := &changedShards[j]; span.meets(s, changes[s.ID]) {
+				if changed, err = c.checkSpan(span, s.ID); changed || err != nil {
+					return changed, err
+				}
+			}
+		}
+	}
+	return false, nil
+}
+
+// meets reports whether the span includes one of the times at which a shard has changed.
+func (s *readSpan) meets(shard *schema.Shard, changed []mvcc.TimeSpan) bool {
+	if shard.ID.Partition == schema.NullPartition {
+		return s.nulls
+	}
+	inShard := s.times.Clip(read.SliceTimes(shard))
+	return slices.ContainsFunc(changed, func(times mvcc.TimeSpan) bool {
+		r := inShard.Clip(times)
+		return r.Lo < r.Hi
+	})
+}
+
+// checkSpan reports whether a span has changed in a shard.
+func (c *spanChecker) checkSpan(span *readSpan, shard schema.ShardID) (changed bool, err error) {
+	prefix := slices.Clip(keys.AppendRowPrefix(nil, c.group, shard))
+	switch c.steps++; {
+	case c.steps > maxValidationSteps:
+		return true, nil
+	case span.point:
+		return c.checkRow(append(prefix, span.rowKey()...))
+	case span.index != 0:
+		prefix = slices.Clip(keys.AppendIndexPrefix(nil, c.group, shard))
+	case span.from == "" && span.to == "":
+		return true, nil // the caller has seen a change at the span's times
+	}
+	from, to := keys.Bounds(prefix)
+	if span.from != "" {
+		from = append(prefix, span.from...)
+	}
+	if span.to != "" {
+		to = append(prefix, span.to...)
+	}
+	if bytes.Compare(from, to) >= 0 {
+		return false, nil
+	}
+	if c.it == nil {
+		if c.it, err = mvcc.NewKeyScanner(c.rows, c.until, c.since); err != nil {
+			return false, err
+		}
+	}
+	for c.it.SeekVersions(from, to); ; {
+		key, value, ts, ok, err := c.it.NextKey()
+		if !ok {
+			return false, err
+		}
+		if c.steps++; c.steps > maxValidationSteps || ts > c.since {
+			return true, nil
+		}
+		if span.index != 0 && len(value) > 0 {
+			if changed, err = c.checkRowOfEntry(key, value); changed || err != nil {
+				return changed, err
+			}
+		}
+	}
+}
+
+// checkRowOfEntry checks the row that an index entry names. An update of columns outside the index
+// does not write the entry.
+func (c *spanChecker) checkRowOfEntry(key, value []byte) (changed bool, err error) {
+	locator, err := indexkey.AppendLocator(nil, c.view, key, value)
+	if err != nil {
+		return false, err
+	}
+	switch group, _, _, err := mvcc.SplitLocator(locator); {
+	case err != nil:
+		return false, err
+	case group == c.group:
+		return c.checkRow(locator)
+	case len(c.answer.rows) == maxForeignRows:
+		c.answer.tooManyRows = true
+	default:
+		c.answer.rows = append(c.answer.rows, locator)
+	}
+	return false, nil
+}
+
+func (c *spanChecker) checkRow(locator []byte) (changed bool, err error) {
+	v, err := c.seeker.Get(locator, mvcc.Query{At: c.until, Since: c.since})
+	return v.TS > c.since, err
+}
+
+// Serve registers the handler of a leader. It returns the function that removes it.
+func (e *Env) Serve() func() {
+	return e.Sites.Router.Handle(remotescan.Method(methodValidateReads), e.serveValidateReads)
+}
+
+func (e *Env) serveValidateReads(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) (err error) {
+	defer e.Sites.SurvivePanic(&err)
+	q := decodeReadQuery(in)
+	if err := in.Done(); err != nil {
+		return err
+	}
+	answer, err := e.validateHere(ctx, g, &q)
+	answer.write(out)
+	return err
+}
+
+func (q *readQuery) write(w *wire.Writer) {
+	q.point.Write(w)
+	wire.WriteList(w, q.spans, func(s readSpan) {
+		w.Uint(uint64(s.index))
+		w.Bool(s.apart)
+		w.String(s.from)
+		w.String(s.to)
+		w.Bool(s.point)
+		w.Int(s.times.Lo)
+		w.Int(s.times.Hi)
+		w.Bool(s.nulls)
+	})
+}
+
+func decodeReadQuery(r *wire.Reader) readQuery {
+	isBound := func(key string) bool { return key == "" || key[len(key)-1] == 0 }
+	return readQuery{read.DecodePoint(r), wire.ReadList(r, func() readSpan {
+		s := readSpan{route.ReadTableID(r), r.Bool(), r.String(), r.String(), r.Bool(), read.TimeRange{Lo: r.Int(), Hi: r.Int()}, r.Bool()}
+		if !isBound(s.from) || !isBound(s.to) || s.point && len(s.from) < 2 {
+			r.Fail("invalid bounds of a span")
+		}
+		return s
+	})}
+}
+
+func (a *readAnswer) write(w *wire.Writer) {
+	w.Bool(a.changed)
+	wire.WriteList(w, a.rows, w.Bytes)
+	w.Bool(a.tooManyRows)
+}
+
+func decodeReadAnswer(r *wire.Reader) readAnswer {
+	return readAnswer{r.Bool(), wire.ReadList(r, func() []byte {
+		locator := r.Bytes()
+		if len(locator) <= keys.RowOffset || !localscan.IsRowKey(locator) {
+			r.Fail("invalid locator")
+		}
+		return locator
+	}), r.Bool()}
+}
