@@ -69,7 +69,7 @@ var documented = regexp.MustCompile(strings.Join([]string{
 	`^0A000 a policy of a permanent table that reads a temporary one`,
 	// From docs/compatibility.md.
 	`^0A000 writing through view .* which has a subquery`,
-	// From docs/tables.md and docs/time-series.md.
+	// From docs/tables.md and docs/hypertables.md.
 	`^0A000 (drop_chunks|retention) of a table with the unique index`,
 	// From docs/rollups.md and docs/security.md.
 	`^0A000 .*continuous aggregate.* row level security`,

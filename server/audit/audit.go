@@ -1,5 +1,5 @@
 // Package audit writes the lines of the log that say who did what: logins, statements and HTTP
-// requests. docs/monitoring.md lists them.
+// requests. docs/system-views.md lists them.
 //
 // Every line has the keys user, client, database and outcome. Text that a client has chosen is only
 // ever the value of an attribute, which slog's handlers quote, so it cannot begin a line of its own.
