@@ -43,6 +43,8 @@ func worthGap(steps int) bool { return steps >= gapSteps || invariants.Enabled &
 type gapSet struct {
 	known atomic.Pointer[[]gap] // in order, disjoint; never changed
 	watch atomic.Int32          // how many are in watched
+	// lastAsked is the position in known at which the last search of covers has ended.
+	lastAsked atomic.Int32
 
 	mu      sync.Mutex // guards what follows, and is held while known is replaced
 	watched []gap
@@ -213,10 +215,8 @@ func (g *gapSet) add(n gap) {
 func (g *gapSet) cut(key []byte) {
 	at := key[:len(key)-keys.VersionLen+1] // a version begins as a bound ends
 	// In this order: what is no longer watched is known already.
-	if g.watch.Load() == 0 {
-		if _, hit := holds(g.list(), at); !hit {
-			return
-		}
+	if g.watch.Load() == 0 && !g.covers(at) {
+		return
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -226,6 +226,18 @@ func (g *gapSet) cut(key []byte) {
 	}
 	g.watched = cut(g.watched, at)
 	g.watch.Store(int32(len(g.watched)))
+}
+
+// covers reports whether a bound lies in a known gap. A large commit asks for its keys in order, so most of them
+// lie between the same two gaps as the key before.
+func (g *gapSet) covers(at []byte) bool {
+	list, i := g.list(), int(g.lastAsked.Load())
+	if i <= len(list) && (i == 0 || bytes.Compare(list[i-1].to, at) <= 0) && (i == len(list) || bytes.Compare(at, list[i].from) < 0) {
+		return false
+	}
+	i, hit := holds(list, at)
+	g.lastAsked.Store(int32(i))
+	return hit
 }
 
 // cut takes a key, which ends as a bound does, out of the gaps.

@@ -95,7 +95,7 @@ func (g *Group) EndBulk(err error) error {
 // bypassesJournal reports whether the writes would only pass through the directory's memory, so that it is
 // worth settling a journal of so many bytes. b may be nil.
 func (b *bulkVersions) bypassesJournal(journalBytes int64) bool {
-	return b != nil && b.size > max(journalBytes, b.g.s.data.Cache().Limit(store.BusyShards)/bypassPart)
+	return b != nil && b.size > max(journalBytes, b.g.s.bypassBytes)
 }
 
 // JournaledBytes returns how much of a write set the directory would keep in memory.
@@ -213,6 +213,7 @@ func (b *bulkVersions) write(buckets []*keysort.Bucket, set func(key, value []by
 		storeKey = append(storeKey[:0], bucket.Prefix...)
 		for key, value := range bucket.Sorted() {
 			storeKey = keys.AppendVersion(append(storeKey[:keys.RowOffset], key...), b.ts)
+			b.g.s.source.Storing(storeKey)
 			if err := set(storeKey, value); err != nil {
 				return err
 			}

@@ -25,6 +25,8 @@ type Store struct {
 	jobs       sync.WaitGroup
 	scanned    scanCounts
 	recent     recentWrites
+	// bypassBytes is the size from which a transaction bypasses the journals.
+	bypassBytes int64
 	// Tests switch caches off with these.
 	noRowCache, noEnds, noTop, noGaps bool
 }
@@ -32,6 +34,7 @@ type Store struct {
 // New returns a Store without groups. memoryBytes bounds the memory of the busy shards, unless it is 0.
 func New(data *store.Store, memoryBytes int64, logger *slog.Logger) *Store {
 	s := &Store{data: data, logger: logger, recent: newRecentWrites(data.CacheBytes())}
+	s.bypassBytes = data.Cache().Limit(store.BusyShards) / bypassPart
 	s.dir = directory.New(data, directory.Options{Limit: memoryBytes, Wanted: s.admit, Logger: logger})
 	s.source = mvcc.NewSource(data, s.dir, s.schedule)
 	return s

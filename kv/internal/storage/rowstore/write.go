@@ -139,9 +139,9 @@ func (g *Group) addToStore(s *Shard, w *mvcc.Write, ts schema.Timestamp, isSmall
 		storeKey = g.bulk.add(w)
 	} else {
 		storeKey = g.taken.add(g.id, w, ts)
+		g.s.source.Storing(storeKey)
 	}
 	key := storeKey[:len(storeKey)-keys.VersionLen]
-	g.s.source.Storing(storeKey)
 	g.journal.NoteStored(w.Shard, key)
 	if !w.Index {
 		if g.ends.note(s, key); isSmall && !g.s.noRowCache {
