@@ -28,6 +28,9 @@ const (
 	ChangesTwice = 64 << 10
 	// changesSorted bounds the rows of a shard that are sorted by their ids to be compared.
 	changesSorted = 1 << 20
+	// maxFinders is how many scans may look for the changes of one segment at once. After a large commit, a
+	// scan of one shard thus need not wait for a scan of all. More would mostly repeat each other's work.
+	maxFinders = 2
 )
 
 // changes are what has become of the rows of a segment since it was written: which of them
@@ -155,7 +158,10 @@ type changedBlock struct {
 	size int64
 	used uint64
 
-	mu     sync.Mutex // held while changes are looked for
+	// finders holds a token for each scan that is looking for changes.
+	finders chan struct{}
+
+	mu     sync.Mutex
 	now    *changes
 	wanted map[schema.ShardID]schema.Timestamp // large shards that were asked for once
 	// tooMany are shards with more changes than are kept, as of their commits.
@@ -168,6 +174,7 @@ func (c *ChangeCache) block(id segment.ID) *changedBlock {
 	b := c.blocks[id]
 	if b == nil {
 		b = &changedBlock{wanted: map[schema.ShardID]schema.Timestamp{}, tooMany: map[schema.ShardID]schema.Timestamp{}}
+		b.finders = make(chan struct{}, maxFinders)
 		c.blocks[id] = b
 	}
 	c.clock++
@@ -262,12 +269,8 @@ func (c *Source) changes(id segment.ID, h *segment.Header, numbers []int, last [
 	if len(renew) == 0 {
 		return old, nil
 	}
-	f, err := newChangeFinder(c, id, old)
-	if err != nil {
-		return nil, err
-	}
-	x, err := f.find(numbers, last, renew)
-	if err = errors.Join(err, f.close()); err != nil && !errors.Is(err, errTooMany) {
+	x, err := c.findChanges(id, b, old, numbers, last, renew)
+	if err != nil && !errors.Is(err, errTooMany) {
 		return nil, err
 	}
 	size := int64(0)
@@ -283,6 +286,27 @@ func (c *Source) changes(id segment.ID, h *segment.Header, numbers []int, last [
 	b.now = x
 	s.Env.Changes.grew(id, b, size)
 	return x, nil
+}
+
+// findChanges calls changeFinder.find. The caller holds b.mu, which is released meanwhile.
+func (c *Source) findChanges(id segment.ID, b *changedBlock, old *changes, numbers []int, last []schema.Timestamp, renew []int) (*changes, error) {
+	b.mu.Unlock()
+	defer b.mu.Lock()
+	b.finders <- struct{}{}
+	defer func() { <-b.finders }()
+	// Another scan may have done the work while this one has waited.
+	b.mu.Lock()
+	if b.now.of(old.codec, old.header) && !slices.ContainsFunc(renew, func(i int) bool { return b.now.shards[numbers[i]].last != last[i] }) {
+		defer b.mu.Unlock()
+		return b.now, nil
+	}
+	b.mu.Unlock()
+	f, err := newChangeFinder(c, id, old)
+	if err != nil {
+		return nil, err
+	}
+	x, err := f.find(numbers, last, renew)
+	return x, errors.Join(err, f.close())
 }
 
 // changeFinder compares the rows of a segment's shards with their versions, both in the order of
