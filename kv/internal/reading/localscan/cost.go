@@ -208,6 +208,10 @@ func (sn *Snapshot) worthEntries(sc *Scan, set *ShardSet) (worth bool, err error
 	x, units, cost := sc.index.index, int64(len(sc.units)), 2*sn.Env.LookupRows // of an entry and its row
 	if sc.index.cover != nil {
 		cost /= coveredShare
+		// A queue is not packed, and even its entries for all rows are read faster than the rows themselves.
+		if _, isQueue := sc.spec.Table.Due(); isQueue && slices.Contains(sc.spec.Columns, read.Locator) {
+			return true, nil
+		}
 	}
 	if n := len(sc.spec.Ranges); n < sampledEntries && x.Unique && len(sc.spec.Ranges[0].Equal) == len(x.Fields) {
 		sc.index.work = int64(n) * cost // as many rows at most
