@@ -50,24 +50,20 @@ func simulate(t *testing.T, blocked bool, other func(*Controller)) (total, least
 	return total, least
 }
 
-// Long tasks share the cores evenly, and leave one free while small commits arrive. Those never wait.
+// Long tasks share the cores evenly, also beside 200 commits a second that do not suffer. Short tasks never wait.
 func TestLongTasksTakeTurns(t *testing.T) {
-	total, least := simulate(t, false, func(*Controller) {})
-	require.InDelta(t, 4, total, 0.3)
-	require.InDelta(t, 0.5, least, 0.05)
-
 	var waited time.Duration
-	total, least = simulate(t, false, func(c *Controller) {
+	total, least := simulate(t, false, func(c *Controller) {
 		began, short := time.Now(), c.NewTask()
 		for range 1000 {
 			short.Pace(context.WithoutCancel(t.Context()))
 		}
 		waited += time.Since(began)
-		c.NoteSmallCommit()
+		c.NoteCommitTime(10 * time.Millisecond) // a disk that is always slow
 	})
 	require.Zero(t, waited)
-	require.InDelta(t, 3, total, 0.3)
-	require.InDelta(t, 0.375, least, 0.05)
+	require.InDelta(t, 4, total, 0.3)
+	require.InDelta(t, 0.5, least, 0.05)
 }
 
 // Tasks that mostly wait for a disk or a client do not hold each other up.
@@ -98,42 +94,22 @@ func TestTurnExpires(t *testing.T) {
 	})
 }
 
-// A second worker starts at once after a single commit, and after a burst only when its credit has run down.
+// A second worker starts at once after a single commit, and after a burst only when that is over.
 func TestWorkerWaitsForCore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := New(2)
 		delayAfter := func(commits int) (delay time.Duration) {
 			for range commits {
-				c.NoteSmallCommit()
+				time.Sleep(time.Millisecond)
+				c.NoteCommitTime(time.Millisecond)
 			}
 			began := time.Now()
 			c.NewTask().RunWorker(1, nil, func() { delay = time.Since(began) })
 			return delay
 		}
 		require.Zero(t, delayAfter(1))
-		require.Equal(t, contendedFor, delayAfter(100))
+		require.Equal(t, pressureLasts, delayAfter(100))
 	})
-}
-
-// Long work rests half of the time while commits are slower than they have been, but not on a disk that is always slow.
-func TestSlowCommitsCauseRests(t *testing.T) {
-	for _, x := range []struct {
-		fastest time.Duration
-		blocked bool
-		want    float64
-	}{{10 * time.Millisecond, false, 3}, {time.Millisecond, false, 1.5}, {time.Millisecond, true, 3.5}} {
-		commits := 0
-		total, least := simulate(t, x.blocked, func(c *Controller) {
-			c.NoteSmallCommit()
-			if commits++; commits%10 == 1 {
-				c.NoteCommitTime(x.fastest)
-			} else {
-				c.NoteCommitTime(10 * time.Millisecond)
-			}
-		})
-		require.InDelta(t, x.want, total, 0.5)
-		require.InDelta(t, x.want/8, least, 0.1)
-	}
 }
 
 func TestShortStatementsThatContinue(t *testing.T) {
@@ -148,71 +124,6 @@ func TestShortStatementsThatContinue(t *testing.T) {
 				task.Finish()
 			}
 			require.Equal(t, continues, task.served > 0)
-		})
-	}
-}
-
-// Beside delayed commits, bulk writes go one at a time, but one that never ends delays the next only briefly.
-func TestBulkWritesTakeTurns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := New(4)
-		admit := func(wantWait time.Duration) (done func()) {
-			began := time.Now()
-			done, err := c.AdmitBulk(t.Context())
-			require.NoError(t, err)
-			require.Equal(t, wantWait, time.Since(began))
-			return done
-		}
-		admit(0)
-		admit(0)
-		for i := range 20 {
-			c.NoteSmallCommit()
-			c.NoteCommitTime(time.Duration(1+10*i) * time.Millisecond)
-		}
-		time.Sleep(maxCredit) // a stall of the commits does not end the contention
-		admit(0)()
-		stuck := admit(0)
-		admit(bulkTurn)
-		stuck() // it must not end the turn of its successor
-		admit(bulkTurn)()
-	})
-}
-
-// Clients that wait for each commit cannot reach 100 commits a second once long work has slowed them
-// down. Long work must give way to them all the same, but not to slow commits that are far apart.
-func TestSlowCommitsWithoutPauses(t *testing.T) {
-	const took = 150 * time.Millisecond
-	for pause, want := range map[time.Duration]bool{time.Millisecond: true, 50 * time.Millisecond: false} {
-		synctest.Test(t, func(t *testing.T) {
-			c := New(2)
-			for range 20 {
-				time.Sleep(pause + took)
-				c.NoteSmallCommit()
-				c.NoteCommitTime(took)
-			}
-			require.Equal(t, want, c.Contended(), "pauses of %v", pause)
-			time.Sleep(contendedFor)
-			require.False(t, c.Contended())
-		})
-	}
-}
-
-// Bulk writes rest longer the more small commits are delayed. Clients that pause between commits tolerate more.
-func TestRestsFollowTheDelay(t *testing.T) {
-	const ms = time.Millisecond
-	for _, x := range []struct {
-		took, pause, rest time.Duration
-		isDelayed         bool
-	}{{ms, 0, 0, false}, {5 * ms, 0, 0, true}, {5 * ms, 3 * ms, 0, false}, {20 * ms, 3 * ms, 2 * ms, true}, {200 * ms, 0, maxRests * ms, true}} {
-		synctest.Test(t, func(t *testing.T) {
-			c := New(2)
-			c.NoteCommitTime(ms)
-			for range 300 {
-				time.Sleep(x.pause + x.took)
-				c.NoteCommitTime(x.took)
-			}
-			require.Equal(t, x.isDelayed, c.commitsAreDelayed(), "%+v", x)
-			require.Equal(t, x.rest, c.RestFor(ms), "%+v", x)
 		})
 	}
 }

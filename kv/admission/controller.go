@@ -11,15 +11,12 @@ import (
 const (
 	// turnLength is long enough that changing tasks costs little in cache misses.
 	turnLength = 20 * time.Millisecond
-	// maxHandicap bounds how far a task's earlier turns move it back in the queue.
+	// A fraction of a core is the first part of each cycle. Cycles follow the wall clock, so that all tasks and
+	// all nodes rest together. A commit needs several nodes, and is fast only if none of them is occupied.
+	cycle = 2 * turnLength
+	// maxHandicap bounds how far a task's earlier turns move it back in the queue. Background work stands up to
+	// as much further back, so it gets one turn for ten of a statement.
 	maxHandicap = 200 * time.Millisecond
-	// Each small commit adds commitCredit to a credit that runs down with the clock. Cores are kept
-	// free while the credit is above half of maxCredit, which takes over 100 commits a second. An
-	// occasional commit thus does not slow long work down. NoteCommitTime has a second rule for slow commits.
-	commitCredit, maxCredit = 10 * time.Millisecond, 200 * time.Millisecond
-	// contendedFor is how long that state outlasts the credit. Otherwise long work that has stalled the
-	// commits once would conclude that there are none, and stall them again.
-	contendedFor = 500 * time.Millisecond
 	// pollEvery is how often the Controller looks for expired turns and idle cores while tasks wait.
 	pollEvery = 2 * time.Millisecond
 )
@@ -27,18 +24,16 @@ const (
 // Controller admits the long work of one node. It is safe for concurrent use. A nil Controller admits
 // everything at once.
 type Controller struct {
-	cores int
 	start time.Time // times are measured from here
 	// busy returns how many other goroutines of the process are running or want to. mu is held.
-	busy func() int
-	// creditUntil is when the credit of small commits runs out.
-	creditUntil    atomic.Int64
-	contendedUntil atomic.Int64
-	commitTimes    commitTimes
-	// bulk holds a token while a bulk write has its turn.
-	bulk chan struct{}
+	busy        func() int
+	commitTimes commitTimes
+	// judgeAt is when commitTimes has covered a period.
+	judgeAt atomic.Int64
 
 	mu      sync.Mutex
+	share   share
+	bulk    bulkWrites
 	running []*Task // have turns, which may have expired
 	// queue is ordered by Task.rank. It has at most one entry for each statement and job.
 	queue   []*Task
@@ -49,7 +44,7 @@ type Controller struct {
 // New returns a Controller for a process that may use so many cores.
 func New(cores int) *Controller {
 	samples := []metrics.Sample{{Name: "/sched/goroutines/running:goroutines"}, {Name: "/sched/goroutines/runnable:goroutines"}}
-	return &Controller{cores: cores, start: time.Now(), bulk: make(chan struct{}, 1), busy: func() int {
+	return &Controller{share: share{cores: float64(cores), now: float64(cores)}, start: time.Now(), busy: func() int {
 		metrics.Read(samples)
 		return max(0, int(samples[0].Value.Uint64()+samples[1].Value.Uint64())-1)
 	}}
@@ -57,33 +52,13 @@ func New(cores int) *Controller {
 
 func (c *Controller) now() time.Duration { return time.Since(c.start) }
 
-// NoteSmallCommit counts a small commit. While those are frequent, long work leaves a quarter of the
-// cores free, and at least one of several.
-func (c *Controller) NoteSmallCommit() {
-	if c == nil {
-		return
+// maxWorkers returns how many parallel workers a statement may have. A worker that has started cannot give
+// its core back, so some cores stay free for frequent commits even before those suffer.
+func (c *Controller) maxWorkers() int {
+	if c.IsBusy() {
+		return int(c.share.target(Crowded))
 	}
-	// Concurrent calls may lose some credit, which matters only when there is plenty.
-	now := c.now()
-	if until := max(time.Duration(c.creditUntil.Load()), now) + commitCredit; until <= now+maxCredit {
-		if c.creditUntil.Store(int64(until)); until > now+maxCredit/2 {
-			c.contendedUntil.Store(int64(now + contendedFor))
-		}
-	}
-}
-
-// Contended reports whether small commits are frequent or follow each other without a pause, so that long
-// work should hold them up as little as it can.
-func (c *Controller) Contended() bool {
-	return c != nil && int64(c.now()) < c.contendedUntil.Load()
-}
-
-// capacity returns how many goroutines of long tasks should run now.
-func (c *Controller) capacity() int {
-	if c.Contended() {
-		return max(1, c.cores*3/4)
-	}
-	return c.cores
+	return int(c.share.cores)
 }
 
 // Stats returns how many tasks are waiting, and the total duration of the finished waits.
@@ -96,37 +71,73 @@ func (c *Controller) Stats() (waiting int, waited time.Duration) {
 // request queues a task whose turn has ended. It returns a channel that is closed when the next turn
 // begins, or nil if it has begun. All goroutines of a task share one place in the queue.
 func (c *Controller) request(t *Task) <-chan struct{} {
-	c.mu.Lock()
+	now := c.lock()
 	defer c.mu.Unlock()
-	if now := c.now(); t.admitted == nil && int64(now) >= t.runUntil.Load() {
-		t.admitted, t.queuedAt = make(chan struct{}), now
-		t.rank = now + min(t.served, maxHandicap)
-		i := len(c.queue)
-		for i > 0 && c.queue[i-1].rank > t.rank {
-			i--
-		}
-		c.queue = slices.Insert(c.queue, i, t)
-		c.dispatch(0)
+	if t.admitted != nil || int64(now) < t.runUntil.Load() {
+		return t.admitted
+	}
+	// Owed work costs the same whenever it runs, so it waits only for the sake of small commits.
+	if t.class == Owed && c.share.allowance(Owed, t.currentDebt()) >= c.share.cores {
+		t.runUntil.Store(int64(now + turnLength))
+		return nil
+	}
+	t.admitted, t.queuedAt = make(chan struct{}), now
+	if !t.isPreempted {
+		t.rank = now + t.handicap()
+	}
+	t.isPreempted = false
+	i := len(c.queue)
+	for i > 0 && c.queue[i-1].rank > t.rank {
+		i--
+	}
+	c.queue = slices.Insert(c.queue, i, t)
+	if c.dispatch(now, -1); t.admitted != nil && t.class == Awaited && c.preemptFor(t) {
+		c.dispatch(now, -1)
 	}
 	return t.admitted
 }
 
-// dispatch gives turns to waiting tasks while the tasks with turns leave cores free, or while the
-// caller has found cores idle. mu is held.
-func (c *Controller) dispatch(idle int) {
-	now, free := c.now(), c.capacity()
-	length := c.nextTurn(now)
-	c.running = slices.DeleteFunc(c.running, func(t *Task) bool { return t.runUntil.Load() <= int64(now) })
-	for _, t := range c.running {
-		free -= t.width()
+// preemptFor ends the turns of the background tasks that stand behind t, and reports whether there were any.
+// Otherwise a statement would lose a whole turn each time that it has waited for the log. mu is held.
+func (c *Controller) preemptFor(t *Task) (found bool) {
+	for _, other := range c.running {
+		if other.class != Awaited && other.rank > t.rank {
+			other.runUntil.Store(0)
+			other.isPreempted, found = true, true
+		}
 	}
-	for free = max(free, idle); length > 0 && free > 0 && len(c.queue) > 0; {
-		t := c.queue[0]
-		t.runUntil.Store(int64(now + length))
-		t.served += length
-		c.running = append(c.running, t)
-		c.dequeue(0)
-		free -= t.width()
+	return found
+}
+
+// dispatch gives turns to the waiting tasks for which the share has room. busy is the number of goroutines
+// that want a core, or -1 if the caller has not counted them. mu is held.
+func (c *Controller) dispatch(now time.Duration, busy int) {
+	c.forgetExpired(now)
+	used := 0
+	for _, t := range c.running {
+		used += t.width()
+	}
+	if busy >= 0 {
+		used = min(used, busy)
+	}
+	phase := time.Duration(time.Now().UnixNano()) % cycle
+	for i := 0; i < len(c.queue) && float64(used) < c.share.cores; {
+		t, length := c.queue[i], turnLength
+		allowed := c.share.allowance(t.class, t.currentDebt())
+		room := allowed - float64(used)
+		if t.class != Awaited && now-t.queuedAt > 2*maxHandicap {
+			room = allowed // statements may use more than the share, and must not keep it from the jobs for ever (A2)
+		}
+		if part := room / float64(t.width()); part < 1 && allowed < c.share.cores {
+			length = min(length, time.Duration(part*float64(cycle))-phase)
+		}
+		if length <= 0 {
+			i++
+			continue
+		}
+		c.begin(t, now, length)
+		c.dequeue(i)
+		used += t.width()
 	}
 	if len(c.queue) > 0 && !c.polling {
 		c.polling = true
@@ -134,32 +145,45 @@ func (c *Controller) dispatch(idle int) {
 	}
 }
 
+func (c *Controller) forgetExpired(now time.Duration) {
+	c.running = slices.DeleteFunc(c.running, func(t *Task) bool { return t.runUntil.Load() <= int64(now) })
+}
+
+// begin gives a task a turn. mu is held.
+func (c *Controller) begin(t *Task, now, length time.Duration) {
+	c.forgetExpired(now)
+	t.runUntil.Store(int64(now + length))
+	t.served += length
+	c.running = append(c.running, t)
+}
+
 // dequeue removes a task from the queue and wakes its goroutines. mu is held.
 func (c *Controller) dequeue(i int) {
 	t := c.queue[i]
 	c.queue = slices.Delete(c.queue, i, i+1)
-	c.waited += c.now() - t.queuedAt
-	t.waited.Add(int64(c.now() - t.queuedAt))
+	waited := c.now() - t.queuedAt
+	c.waited += waited
+	t.waited.Add(int64(waited))
 	close(t.admitted)
 	t.admitted = nil
 }
 
 // poll upholds A1 and A3, because a task that blocks does not say so.
 func (c *Controller) poll() {
-	c.mu.Lock()
+	now := c.lock()
 	defer c.mu.Unlock()
 	c.polling = false
-	c.dispatch(c.capacity() - c.busy())
+	c.dispatch(now, c.busy())
 }
 
 // remove ends the turn or the wait of a task.
 func (c *Controller) remove(t *Task) {
-	c.mu.Lock()
+	now := c.lock()
 	defer c.mu.Unlock()
 	if i := slices.Index(c.queue, t); i >= 0 {
 		c.dequeue(i)
 	}
 	t.runUntil.Store(0)
-	t.served = 0
-	c.dispatch(0)
+	t.served, t.isPreempted = 0, false
+	c.dispatch(now, -1)
 }

@@ -2,20 +2,45 @@
 //
 // Go's scheduler has no priorities. If long work keeps all its processors busy, a small commit waits
 // up to 10 ms at each of its hand-overs between goroutines. A Controller therefore bounds the long
-// work that runs at once to the number of cores, and to fewer while small commits are arriving.
+// work that runs at once.
 //
 // Each statement and each background job is a Task, and calls Pace wherever it checks for
 // cancellation. A task runs freely for its first 10 ms of work. After that it is long, and runs in turns
-// of 20 ms. Between two turns it waits behind the other long tasks. If small commits are slow all the
-// same, long work rests half of the time (delay.go).
+// of 20 ms. Between two turns it waits behind the other long tasks. No other code decides when to rest.
+//
+// # The share
+//
+// One number, the share, says how many cores long work may use. It can be a fraction. Ten times a second
+// it falls by a quarter or rises by a twentieth of the cores, towards a target that depends on the
+// Pressure on small commits (pressure.go). Followers get the pressure from their leaders.
+//
+//	pressure     small commits                                      target
+//	Idle, Busy   are as fast as usual                               all cores
+//	Crowded      together lose a third of a second each second      3/4, and one core stays free
+//	Delayed      and a third take twice their best time plus 1 ms   1/8
+//	Stalled      and lose 15 ms each, or 5 s each second            1/16
+//
+// The Class of a task says how the share applies to it:
+//
+//   - Vital work never waits.
+//   - Awaited work may use four times the share, up to half of the cores, and goes before background work.
+//   - Owed work moves forward in the queue as its debt grows. From debt 0.5 it may use more than the
+//     share, and from 0.7 it no longer waits.
+//   - Optional work gets the remainder, but at least two turns a second.
+//
+// Large log entries wait in PaceWrite. While commits are delayed, they go one at a time, and while those
+// are stalled, they rest up to three quarters of the time. From a debt of compactions of 0.5, their bytes
+// are slowed down until that debt stops growing.
+//
+// Never call Pace in an applier, under a lock that commits need, or in work that a short statement waits for.
 //
 // # Invariants
 //
 //   - A1: a turn ends by the clock, whatever its task does. A task that waits for a lock, a client
 //     or the disk therefore never blocks the queue, and admission cannot cause a deadlock.
 //   - A2: no task starves. Tasks that have had few turns go first, but only tasks that arrive within
-//     maxHandicap can overtake a waiting one.
-//   - A3: cores do not stay idle, except for those rests. If the tasks that have turns are blocked, more
+//     twice maxHandicap can overtake a waiting one.
+//   - A3: the cores of the share do not stay idle. If the tasks that have turns are blocked, more
 //     tasks are admitted.
 //
 // The package changes no setting of the Go runtime, so it also works in an embedded node.
@@ -27,25 +52,4 @@
 // raises GOMAXPROCS by two. That doubles the rate of small statements during one large scan, and
 // costs a tenth when only two connections are active. It does not help against several large
 // statements at once. Profile-guided builds gained at most 6 %, and need a build cache of their own.
-//
-// # Thresholds
-//
-// This package and its callers together apply these rules:
-//
-//   - Long statements, backups, index builds, packing, refreshes of continuous aggregates and
-//     outgoing Raft snapshots take turns.
-//   - While a node applies more than 100 small commits a second, long work leaves a quarter of the
-//     cores free, and at least one of two. Index builds then commit in small pieces. The same holds
-//     after the groups that the node leads have got ten small one-phase commits with pauses under
-//     10 ms, however long each of them took.
-//   - Meanwhile, the store's compactions rest up to seven eighths of the time, and less the further
-//     they are behind. Scans for garbage and the building of Bloom filters rest too. Compactions
-//     do not rest while a bulk writer waits for them.
-//   - If those commits still take more than twice as long as the fastest recent ones, plus 1 ms,
-//     long work rests half of the time, and loads send only 1 MiB at a time. The margin is 5 ms if
-//     there are pauses between the commits.
-//   - Once the delay exceeds 8 ms, the chunks and steps of large transactions rest too, for up to four
-//     fifths of the time.
-//   - Bulk writes may have 4 MiB in flight in each replication group, so a small commit never
-//     queues behind more than that.
 package admission

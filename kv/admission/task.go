@@ -35,6 +35,8 @@ type Task struct {
 	admitted       chan struct{} // nil unless the task is in the queue
 	queuedAt, rank time.Duration
 	served         time.Duration // the length of its turns so far
+	// isPreempted says that the last turn was cut short, so that the task keeps its rank.
+	isPreempted bool
 }
 
 // NewTask returns a task that has done no work yet.
@@ -125,9 +127,9 @@ func (t *Task) RunWorker(number int, finishing <-chan struct{}, work func()) {
 		work()
 		return
 	}
-	for waiting := true; waiting && number >= t.controller.capacity(); {
+	for waiting := true; waiting && number >= t.controller.maxWorkers(); {
 		select {
-		case <-time.After(commitCredit):
+		case <-time.After(busyInterval):
 		case <-finishing:
 			waiting = false
 		}
@@ -135,6 +137,31 @@ func (t *Task) RunWorker(number int, finishing <-chan struct{}, work func()) {
 	t.extraWorkers.Add(1)
 	defer t.extraWorkers.Add(-1)
 	work()
+}
+
+// SetWorkers says how many goroutines a task has that does not use RunWorker.
+func (t *Task) SetWorkers(n int) {
+	if t != nil {
+		t.extraWorkers.Store(int64(max(n-1, 0)))
+	}
+}
+
+// IsAwaited reports whether a client may be waiting for the task.
+func (t *Task) IsAwaited() bool { return t == nil || t.class == Awaited }
+
+func (t *Task) currentDebt() float64 { return math.Float64frombits(t.debt.Load()) }
+
+// handicap returns for how long later arrivals go before the task in the queue.
+func (t *Task) handicap() time.Duration {
+	behind := 0.0
+	switch t.class {
+	case Owed: // it equals a statement at PressingDebt, and then goes first
+		behind = PressingDebt - min(t.currentDebt(), 1)
+	case Optional:
+		behind = 1
+	default:
+	}
+	return min(t.served, maxHandicap) + time.Duration(behind*float64(maxHandicap))
 }
 
 func (t *Task) width() int { return 1 + int(t.extraWorkers.Load()) }

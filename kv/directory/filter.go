@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"math/bits"
 	"sync/atomic"
-	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -190,10 +189,8 @@ func (s *Shard) buildSome() bool {
 	if b == nil {
 		return false
 	}
-	began := time.Now()
 	err := s.addStoredKeys(b)
 	if err == nil && b.span == span {
-		s.j.d.data.RestAfter(time.Since(began)) // reading takes a whole core, far more than the searches of small commits do
 		return true
 	}
 
@@ -226,7 +223,7 @@ func (s *Shard) buildSome() bool {
 // addStoredKeys adds the next stored keys to a filter. Deleted keys count too, because old snapshots
 // read their versions, and the validation of a write needs their tombstones.
 func (s *Shard) addStoredKeys(b *filterBuild) (err error) {
-	const bytesPerStep = 4 << 20
+	const bytesPerStep = 1 << 20
 	it, err := s.iterAt(&b.cursor)
 	if err != nil {
 		return err

@@ -174,7 +174,7 @@ func (c *targetCopy) sendVersions(ctx context.Context) error {
 func (c *targetCopy) send(ctx context.Context, key, value []byte) error {
 	// The group's other commits wait while it applies a page, so pages are small while there are such commits.
 	c.page = replica.AppendPair(c.page, key, value)
-	if size := len(c.page); size >= c.opts.PageBytes || size >= c.opts.PageBytes/8 && c.opts.DB.Admission().Contended() {
+	if size := len(c.page); size >= c.opts.PageBytes || size >= c.opts.PageBytes/8 && c.opts.DB.Admission().IsBusy() {
 		return c.sendPage(ctx)
 	}
 	return nil

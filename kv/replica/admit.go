@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/dejaq/fasti/kv/internal/storage/rowstore"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -89,9 +88,6 @@ func (l *leader) lockAndValidate(ctx context.Context, r *Write) (*admitted, erro
 	}
 	l.writing[r.Txn] = w.shards
 	l.countJointCommit(r.Tables)
-	if r.Staged == 0 && len(r.WriteSet) <= bulkBytes {
-		l.smallCommitAt = time.Now()
-	}
 	return a, nil
 }
 

@@ -180,10 +180,6 @@ func (g *Group) apply(e *pb.Entry) error {
 		return g.applyMembers(e)
 	}
 	if len(e.Data) > 0 {
-		// Commits are counted here because they need a free core on the followers too.
-		if cmd, _, _, _, err := decodeHeader(e.Data); err == nil && len(e.Data) <= bulkBytes && (cmd == cmdCommit || cmd == cmdPrepare) {
-			g.h.opts.Admission.NoteSmallCommit()
-		}
 		return g.m.apply(index, term, e.Data, g.applied)
 	}
 	// The empty entry of a new leader: what earlier terms left is applied now, and

@@ -65,8 +65,6 @@ type flushes struct {
 func (f *flushes) check() error {
 	h := f.h
 	metrics := h.opts.Data.Metrics()
-	h.bulk.pause.Store(int64(store.BulkPause(metrics.Levels[0].Sublevels)))
-	h.bulk.rest.Store(int64(h.opts.Admission.RestFor(chunkWork)))
 	if n := metrics.Flush.Count; n != f.seen {
 		f.seen = n
 		if err := h.readDurable(); err != nil {

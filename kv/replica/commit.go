@@ -63,8 +63,8 @@ func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, 
 		return 0, l.refuse(ctx, err)
 	}
 	defer a.releaseBudget()
-	if r.Staged == 0 && len(r.WriteSet) <= bulkBytes {
-		defer func(began time.Time) { g.h.opts.Admission.NoteCommitTime(time.Since(began)) }(time.Now())
+	if r.isSmall() {
+		defer g.noteSmallCommit(time.Now())
 	}
 	c := &commitRequest{l: l, w: &r.Write, basis: r.Basis, a: a, d: &deciding{txn: r.Txn, locks: a.o, queued: true}, leave: leave, done: make(chan commitResult, 1)}
 	g.m.mu.Lock()
@@ -75,7 +75,7 @@ func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, 
 	}
 	l.deciding[c.d] = struct{}{}
 	g.commits = append(g.commits, c)
-	due, alone := g.commitsDue(), g.sole.Load() && len(l.deciding) == 1 && r.Staged == 0 && len(r.WriteSet) <= bulkBytes
+	due, alone := g.commitsDue(), g.sole.Load() && len(l.deciding) == 1 && r.isSmall()
 	g.m.mu.Unlock()
 	if due {
 		g.driveCommits(ctx, alone)

@@ -93,6 +93,10 @@ type Group struct {
 	committing chan struct{} // holds a token while somebody turns commits into entries
 	inflight   int           // commit entries not applied yet; under the machine's mu, as commits are
 	delay      commitDelay
+
+	// smallCommitAt is when the last small commit began here, in ns since the Unix epoch.
+	smallCommitAt atomic.Int64
+	debts         followerDebts
 }
 
 // openGroup recovers a group: its state from the data store, its log behind it.
@@ -222,21 +226,9 @@ func (g *Group) Stage(ctx context.Context, txn TxnID, chunk uint32, ws []byte) e
 	if len(ws) > MaxChunk || chunk >= maxChunks {
 		return ErrTooLarge
 	}
-	if g.h.bulk.pause.Load() > 0 {
-		g.h.opts.Data.Hurry()
-	}
-	if err := g.h.bulk.wait(ctx, len(ws)); err != nil {
-		return err
-	}
 	l, err := g.current(ctx)
 	if err != nil {
 		return err
-	}
-	g.m.mu.Lock()
-	isBusy := l.isBusy()
-	g.m.mu.Unlock()
-	if isBusy {
-		g.h.opts.Data.AwaitMemTable(ctx)
 	}
 	_, err = l.submit(ctx, cmdStage, keys.TxnLen+4+len(ws), func(b []byte) []byte {
 		b = append(b, txn[:]...)

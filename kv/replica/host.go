@@ -194,7 +194,6 @@ type Host struct {
 	hasLogRoom atomic.Bool
 	// These shares have the memory of the logs.
 	logEntries, logPositions *store.Share
-	bulk                     bulkThrottle
 
 	workers []*worker
 	// proposals numbers what needs a number unique in this process.

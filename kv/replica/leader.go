@@ -50,8 +50,6 @@ type leader struct {
 	scheduled map[TxnID]schema.Timestamp
 	// jointCommits is what Group.JointCommits returns.
 	jointCommits map[TablePair]int64
-	// smallCommitAt is when the last small transaction was admitted.
-	smallCommitAt time.Time
 	// hasEndedBookings is set by endEarlierBookings. It needs no lock.
 	hasEndedBookings atomic.Bool
 	// fence guards the rows that are being repacked; nil if there are none.

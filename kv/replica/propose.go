@@ -77,12 +77,12 @@ func (l *leader) submit(ctx context.Context, cmd command, size int, encode func(
 		return nil, err
 	}
 	defer done()
-	if size > bulkBytes { // a staged chunk or a piece of a segment; commits do not come here
-		endTurn, err := l.g.h.opts.Admission.AdmitBulk(ctx)
-		if err != nil {
-			return nil, err
-		}
-		defer endTurn()
+	switch { // commits do not come here
+	case size <= bulkBytes:
+	case cmd == cmdStage:
+		defer l.g.paceWrite(ctx, size)()
+	case cmd != cmdCheckpoint && cmd != cmdPredecessors: // those hold up the trimming on which a queue depends
+		defer l.g.paceWrite(ctx, 0)() // packing removes more than it adds
 	}
 	ch := make(chan *result, 1)
 	if err := l.propose(ctx, cmd, size, encode, func(r *result) { ch <- r }); err != nil {

@@ -21,12 +21,10 @@ const (
 	// two phases for that, even in a single group.
 	LargeChunks = 4
 	// A step has idleStepChunks, which are enough to be ingested as files. It has only one chunk if the group
-	// has admitted a small commit within busyFor.
-	idleStepChunks, busyFor = 12, 5 * time.Second
+	// is busy.
+	idleStepChunks = 12
 	// untilDone is the limit of a caller of takeSteps that waits for the whole transaction.
 	untilDone time.Duration = math.MaxInt64
-	// A client that has fallen behind sends its next commit within catchUpPause.
-	catchUpPause = time.Millisecond
 )
 
 // AllowSteps sets the function that says whether all nodes can apply such steps. Until then none is sent.
@@ -50,7 +48,7 @@ func (l *leader) takeSteps(ctx context.Context, txn TxnID, ts schema.Timestamp, 
 	m, allowed := l.g.m, l.g.h.stepsAllowed.Load()
 	for began := time.Now(); err == nil; {
 		m.mu.Lock()
-		p, next, isBusy := m.preps[txn], m.progress[txn].next, l.isBusy()
+		p, next := m.preps[txn], m.progress[txn].next
 		m.mu.Unlock()
 		if p == nil || !p.isScheduled && (p.staged <= LargeChunks || allowed == nil || !(*allowed)()) {
 			return 0, nil
@@ -61,46 +59,23 @@ func (l *leader) takeSteps(ctx context.Context, txn TxnID, ts schema.Timestamp, 
 		if left == 0 || err != nil || time.Since(began) >= limit {
 			break
 		}
-		if isBusy {
-			err = l.stepBetweenCommits(ctx, txn, progress{ts, next + 1}, limit != untilDone)
-		} else {
-			err = l.step(ctx, txn, progress{ts, next + min(idleStepChunks, left)})
+		chunks := min(idleStepChunks, left)
+		if l.g.isBusy() {
+			chunks = 1
 		}
+		err = l.step(ctx, txn, progress{ts, next + chunks}, limit != untilDone)
 	}
 	return left, err
 }
 
-// isBusy reports whether small commits are likely to arrive during a step. The caller holds mu.
-func (l *leader) isBusy() bool {
-	// Ingesting files can make the store flush, which holds up the commits of other groups too.
-	return time.Since(l.smallCommitAt) < busyFor || l.g.h.opts.Admission.Contended()
-}
-
-func (l *leader) step(ctx context.Context, txn TxnID, to progress) error {
+// step takes one step. It is paced only if it is ahead of its commit timestamp, because readers wait for any other.
+func (l *leader) step(ctx context.Context, txn TxnID, to progress, isAhead bool) error {
+	if isAhead {
+		defer l.g.paceWrite(ctx, 0)() // its bytes have been counted as chunks
+	} else if l.g.isBusy() {
+		l.g.h.opts.Data.AwaitMemTable(ctx)
+	}
 	_, err := l.submit(ctx, cmdResolveStep, 32, func(b []byte) []byte { return appendProgress(append(b, txn[:]...), to) })
-	return err
-}
-
-// stepBetweenCommits takes a step, and then lets the clients catch up that it has delayed. Without
-// that, each of them would get only one commit in between two steps. They get at most half of the time,
-// unless the step is ahead of its commit timestamp, so that no reader waits for it.
-func (l *leader) stepBetweenCommits(ctx context.Context, txn TxnID, to progress, isAhead bool) error {
-	l.g.h.opts.Data.AwaitMemTable(ctx)
-	began := time.Now()
-	err := l.step(ctx, txn, to)
-	if rest := l.g.h.opts.Admission.RestFor(time.Since(began)); err == nil && isAhead && rest > 0 {
-		return l.sleep(ctx, rest)
-	}
-	for end := time.Now().Add(time.Since(began)); err == nil && time.Now().Before(end); {
-		l.g.m.mu.Lock()
-		hasCommits := len(l.deciding) > 0 || l.smallCommitAt.After(began)
-		l.g.m.mu.Unlock()
-		if !hasCommits {
-			break
-		}
-		began = time.Now()
-		err = l.sleep(ctx, catchUpPause)
-	}
 	return err
 }
 

@@ -83,6 +83,7 @@ func (h *Host) receive(gid schema.GroupID, m *Message, mayRun bool) {
 	if g == nil || g.silent.Load() || m.GetTo() != g.log.Replica || m.GetType() == pb.MsgProp || m.GetType() == pb.MsgSnap || raft.IsLocalMsg(m.GetType()) {
 		return
 	}
+	g.notePressure(m)
 	add := func(in *letters) {
 		if len(in.msgs) < inboxMax {
 			in.msgs = append(in.msgs, m)
@@ -109,6 +110,7 @@ func (g *Group) Silent() bool { return g.silent.Load() }
 // send passes a message on to where it belongs.
 func (g *Group) send(m *Message) {
 	g.reportAppendOnly(m)
+	g.reportPressure(m)
 	switch {
 	case m.GetTo() == g.log.Replica:
 		g.postMessage(m)

@@ -37,6 +37,9 @@ func (g *Group) Prepare(ctx context.Context, r PrepareRequest) error {
 		return l.refuse(ctx, err)
 	}
 	defer a.releaseBudget()
+	if r.isSmall() {
+		defer g.noteSmallCommit(time.Now())
+	}
 	p := prep{
 		txn: r.Txn, readTS: r.ReadTS, attemptTS: r.AttemptTS, anchor: r.Anchor,
 		participants: r.Participants, tables: r.Tables, staged: r.Staged, isScheduled: r.IsScheduled,

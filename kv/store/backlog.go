@@ -2,73 +2,131 @@ package store
 
 import (
 	"context"
-	"time"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/dejaq/fasti/kv/admission"
 )
 
-// This file keeps compactions in step with the writers.
+// This file makes compactions take turns with the other long work of the node.
 
 // maxCompactions returns how many compactions may run at once. Pebble uses more than one only under a backlog.
 func maxCompactions(processors int) int { return min(max(processors/2, 2), 16) }
 
 const (
-	// backlogRuns is the number of overlapping runs in level 0 from which bulk writers pause. It is a third more
-	// than start a compaction. Every lookup searches each run, so small commits get slower with each.
-	backlogRuns = l0Compact * 2 / 3
-	// A load leaves compactions behind it, which would take half of a small node from the statements that
-	// follow. So while small commits are frequent, a compaction rests restPerWork times as long as it works.
-	// Its rests get shorter over the last hurryRuns before urgentRuns, and end there.
-	// A load at full speed ends with about four runs more than backlogRuns, which must not shorten the rests yet.
-	restPerWork, maxRest  = 7, 40 * time.Millisecond
-	urgentRuns, hurryRuns = backlogRuns + 12, 8
-	// bytesPerRest is how much a compaction writes between two rests. That takes a few milliseconds at most, for
-	// which a commit may have to wait for a core.
-	bytesPerRest = 128 << 10
-	// hurryFor is longer than the longest pause of a bulk writer.
-	hurryFor = 1500 * time.Millisecond
-	// The pause is bounded, because on a full disk only a large DELETE can end the backlog.
-	pausePerRun, maxBulkPause = 20 * time.Millisecond, 200 * time.Millisecond
+	// sufferingRuns is the number of overlapping runs in level 0 at which the debt of compactions is 1. Every
+	// lookup searches each run, so small commits get slower with each. A compaction begins at 12 runs.
+	sufferingRuns = 40
+	// awaitedDebt gives compactions about the cores of a long statement, while a client waits for them.
+	awaitedDebt = admission.PressingDebt + 0.1
 )
 
-// BulkPause returns how long a bulk writer should wait before each MiB, given the number of overlapping
-// runs (sublevels) in level 0.
-func BulkPause(runs int32) time.Duration {
-	return min(time.Duration(max(runs-backlogRuns, 0))*pausePerRun, maxBulkPause)
+// CompactionDebt says how far compactions are behind, as of the last call of Metrics. At 1, users suffer.
+func (s *Store) CompactionDebt() float64 { return float64(s.level0Runs.Load()) / sufferingRuns }
+
+// CompactionTask returns the task of all compactions, which may be nil.
+func (s *Store) CompactionTask() *admission.Task { return s.scheduler.task }
+
+// compactionScheduler starts compactions whenever Pebble allows, and paces them while they run. Flushes and
+// compactions that only delete files do not come here.
+type compactionScheduler struct {
+	s    *Store
+	db   pebble.DBForCompaction
+	task *admission.Task
+	// ctx ends when Pebble closes, which waits for the running compactions.
+	ctx  context.Context
+	stop context.CancelFunc
+	// changed wakes grant, which closes stopped at its end.
+	changed, stopped chan struct{}
+	// running counts the compactions, and awaited the clients that wait in Store.Compact.
+	running, awaited atomic.Int32
 }
 
-// RestAfter pauses a compaction, or similar background work, that has run for some time,
-// if small commits need the processors more.
-func (s *Store) RestAfter(work time.Duration) {
-	if s.opts.IsContended == nil || !s.opts.IsContended() || s.compactions.isAwaited() || s.isHurried() || s.closed.Load() {
-		return
-	}
-	select {
-	case <-time.After(compactionRest(work, s.level0Runs.Load())):
-	case <-s.closing:
+func newCompactionScheduler(s *Store, turns *admission.Controller) *compactionScheduler {
+	c := &compactionScheduler{s: s, task: turns.NewJobTask(admission.Owed), changed: make(chan struct{}, 1), stopped: make(chan struct{})}
+	c.ctx, c.stop = context.WithCancel(context.Background())
+	return c
+}
+
+// Register implements pebble.CompactionScheduler.
+func (c *compactionScheduler) Register(_ int, db pebble.DBForCompaction) {
+	c.db = db
+	go c.grant()
+}
+
+// Unregister implements pebble.CompactionScheduler.
+func (c *compactionScheduler) Unregister() {
+	if c.stop(); c.db != nil {
+		<-c.stopped
 	}
 }
 
-// compactionRest returns the length of a rest at so many overlapping runs in level 0.
-func compactionRest(work time.Duration, runs int32) time.Duration {
-	return min(work*restPerWork, maxRest) * time.Duration(min(max(urgentRuns-runs, 0), hurryRuns)) / hurryRuns
+// grant starts the compactions that TrySchedule has refused, because Pebble does not ask a second time.
+func (c *compactionScheduler) grant() {
+	defer close(c.stopped)
+	for {
+		select {
+		case <-c.changed:
+		case <-c.ctx.Done():
+			return
+		}
+		for {
+			if isWaiting, _ := c.db.GetWaitingCompaction(); !isWaiting || !c.reserve() {
+				break
+			}
+			if !c.db.Schedule(c) {
+				c.running.Add(-1)
+			}
+		}
+	}
 }
 
-// Hurry ends the rests of compactions for a moment, because a bulk writer is waiting for them.
-func (s *Store) Hurry() { s.hurriedUntil.Store(new(time.Now().Add(hurryFor))) }
-
-func (s *Store) isHurried() bool {
-	until := s.hurriedUntil.Load()
-	return until != nil && time.Now().Before(*until)
+// reserve counts one more compaction, unless enough are running.
+func (c *compactionScheduler) reserve() bool {
+	for c.db != nil && c.ctx.Err() == nil {
+		n := c.running.Load()
+		if int(n) >= c.db.GetAllowedWithoutPermission() {
+			break
+		}
+		if c.running.CompareAndSwap(n, n+1) {
+			return true
+		}
+	}
+	return false
 }
 
-// GiveWay pauses garbage collection after it has run for some time, if small commits need the processors
-// more. Unlike RestAfter, it also does so while compactions are behind, to which collecting only adds.
-func (s *Store) GiveWay(ctx context.Context, work time.Duration) {
-	const restsPerWork, longest = 4, 250 * time.Millisecond
-	if s.opts.IsContended == nil || !s.opts.IsContended() || s.compactions.isAwaited() {
-		return
+// TrySchedule implements pebble.CompactionScheduler. It runs under Pebble's mutex, and so must not wait.
+func (c *compactionScheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
+	return c.reserve(), c
+}
+
+// UpdateGetAllowedWithoutPermission implements pebble.CompactionScheduler.
+func (c *compactionScheduler) UpdateGetAllowedWithoutPermission() { wake(c.changed) }
+
+// Started implements pebble.CompactionGrantHandle.
+func (c *compactionScheduler) Started() { c.task.SetWorkers(int(c.running.Load())) }
+
+// MeasureCPU implements pebble.CompactionGrantHandle.
+func (*compactionScheduler) MeasureCPU(pebble.CompactionGoroutineKind) {}
+
+// CumulativeStats implements pebble.CompactionGrantHandle. Pebble calls it after every 128 keys.
+func (c *compactionScheduler) CumulativeStats(pebble.CompactionGrantHandleStats) { c.pace() }
+
+// Done implements pebble.CompactionGrantHandle.
+func (c *compactionScheduler) Done() {
+	c.task.SetWorkers(int(c.running.Add(-1)))
+	wake(c.changed)
+}
+
+func (c *compactionScheduler) pace() {
+	if c.s.compactions.applyingDeletions.Load() {
+		return // the disk is full
 	}
-	select {
-	case <-time.After(min(restsPerWork*work, longest)):
-	case <-ctx.Done():
+	debt := c.s.CompactionDebt()
+	if c.awaited.Load() > 0 {
+		debt = max(debt, awaitedDebt)
 	}
+	c.task.SetDebt(debt)
+	c.task.Pace(c.ctx)
 }

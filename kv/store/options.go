@@ -9,6 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/cockroachkvs"
 	"github.com/cockroachdb/pebble/v2/sstable"
+
+	"github.com/dejaq/fasti/kv/admission"
 )
 
 // logName tells this store from the Raft log in log messages.
@@ -41,9 +43,8 @@ type Options struct {
 	// CheckCompactionSpace is called while a compaction writes. If it returns an error, the store
 	// abandons the compaction and tries again later (space.go). Default: no limit.
 	CheckCompactionSpace func() error
-	// IsContended reports whether small commits need the processors, so that compactions should rest
-	// (backlog.go). It counts only together with CheckCompactionSpace. Default: they never rest.
-	IsContended func() bool
+	// Admission paces compactions (backlog.go). Default: they never wait.
+	Admission *admission.Controller
 	// IsOnlyCopy reports whether no other node has the data. Reads then correct a flipped bit instead of
 	// failing (flip.go). Default: they fail, because another copy is more certain.
 	IsOnlyCopy func() bool
@@ -131,6 +132,8 @@ func (o *Options) pebbleOptions(s *Store) (*pebble.Options, error) {
 		p.TargetFileSizes[i] = min(tableSizeL0<<i, o.largestTable())
 	}
 	p.DisableWAL = true
+	s.scheduler = newCompactionScheduler(s, o.Admission)
+	p.Experimental.CompactionScheduler = s.scheduler
 	p.DisableConsistencyCheck, p.DisableTableStats = o.isSalvage, o.isSalvage
 	p.L0CompactionThreshold = l0Compact
 	p.LBaseMaxBytes = int64(min(max(o.MemTableSize*baseLevelMemTables, baseLevelLeast), baseLevelMost))

@@ -8,19 +8,29 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/admission"
 )
 
 // On a fake clock, each check of the free space stands for the work of a compaction.
 func TestCompactionsGiveWayToCommits(t *testing.T) {
 	const work = 10 * time.Millisecond
-	timeToCompact := func(isContended bool) (elapsed time.Duration) {
+	timeToCompact := func(pressure admission.Pressure) (elapsed time.Duration) {
 		synctest.Test(t, func(t *testing.T) {
+			turns := admission.New(2)
 			s, err := Open(Options{
-				Dir: "data", FS: MemFS(), IsContended: func() bool { return isContended },
+				Dir: "data", FS: MemFS(), Admission: turns,
 				CheckCompactionSpace: func() error { time.Sleep(work); return nil },
 			})
 			require.NoError(t, err)
 			defer func() { require.NoError(t, s.Close()) }()
+			wait := func() {
+				turns.NotePressure(pressure)
+				time.Sleep(work)
+			}
+			for range 200 { // the share needs some time to follow
+				wait()
+			}
 			value, random, began := make([]byte, 64<<10), rand.NewChaCha8([32]byte{}), time.Now()
 			for file := range byte(overlappingFiles) {
 				b := s.NewBatch()
@@ -31,15 +41,13 @@ func TestCompactionsGiveWayToCommits(t *testing.T) {
 				require.NoError(t, errors.Join(s.Apply(b), b.Close(), s.Flush()))
 			}
 			for s.Metrics().Compact.Count == 0 {
-				time.Sleep(work)
+				wait()
 			}
 			elapsed = time.Since(began)
 		})
 		return elapsed
 	}
-	require.Greater(t, timeToCompact(true), 2*timeToCompact(false))
-
-	require.Equal(t, 7*time.Millisecond, compactionRest(time.Millisecond, 0))
-	require.Equal(t, 7*time.Millisecond, compactionRest(2*time.Millisecond, urgentRuns-hurryRuns/2))
-	require.Zero(t, compactionRest(work, urgentRuns))
+	idle := timeToCompact(admission.Idle)
+	require.Greater(t, timeToCompact(admission.Stalled), 2*idle)
+	require.Less(t, timeToCompact(admission.Busy), idle*3/2)
 }

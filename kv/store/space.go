@@ -66,13 +66,6 @@ func (g *compactionGuard) remainingPause() time.Duration {
 	return time.Until(g.resumeAt)
 }
 
-// isAwaited reports whether a caller of Store.Compact, or a full disk, is waiting for compactions.
-func (g *compactionGuard) isAwaited() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return len(g.manual) > 0 || g.applyingDeletions.Load()
-}
-
 // runManual calls compact with a context that ends when a compaction is abandoned.
 func (g *compactionGuard) runManual(ctx context.Context, compact func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -107,7 +100,7 @@ func (c compactionFS) Create(name string, category vfs.DiskWriteCategory) (vfs.F
 	if err != nil || category != compactionCategory {
 		return f, err
 	}
-	return &compactionFile{File: f, s: c.s, name: name, rested: time.Now()}, nil
+	return &compactionFile{File: f, s: c.s, name: name}, nil
 }
 
 // Unwrap implements FS.
@@ -118,10 +111,8 @@ type compactionFile struct {
 	vfs.File
 	s         *Store
 	name      string
-	isRefused bool      // a write has failed for lack of space
-	unchecked int       // bytes written since the last check of the free space
-	rested    time.Time // when the compaction last had the chance to rest
-	unrested  int       // bytes written since then
+	isRefused bool // a write has failed for lack of space
+	unchecked int  // bytes written since the last check of the free space
 }
 
 // Write implements vfs.File.
@@ -133,10 +124,8 @@ func (f *compactionFile) Write(p []byte) (int, error) {
 		}
 		f.unchecked = 0
 	}
-	if f.unrested += len(p); f.unrested >= bytesPerRest {
-		f.s.RestAfter(time.Since(f.rested))
-		f.unrested, f.rested = 0, time.Now()
-	}
+	// Pebble counts keys between its own calls, which is too rare for parts and long rows.
+	f.s.scheduler.pace()
 	return f.File.Write(p)
 }
 

@@ -10,13 +10,13 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/cockroachkvs"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -90,8 +90,7 @@ type Store struct {
 	// level0Runs is the number of overlapping runs in level 0 at the last call of Metrics.
 	level0Runs atomic.Int32
 	flush      flushWatch
-	// hurriedUntil is set by Hurry.
-	hurriedUntil atomic.Pointer[time.Time]
+	scheduler  *compactionScheduler
 	// flushed wakes compactTombstones.
 	flushed chan struct{}
 	// skipsLastFilters says that the Bloom filters of the last level do not fit in the cache (filters.go).
@@ -140,6 +139,7 @@ func Open(o Options) (*Store, error) {
 		s.db, err = pebble.Open(o.Dir, p)
 	}
 	if err != nil {
+		s.scheduler.stop()
 		s.cache.Close()
 		return nil, fmt.Errorf("open data store %s: %w", o.Dir, err)
 	}
@@ -216,6 +216,10 @@ func (s *Store) FlushAsync() (<-chan struct{}, error) {
 // Compact compacts [from, to) to the last level. It fails with the error of
 // Options.CheckCompactionSpace if any compaction is abandoned meanwhile.
 func (s *Store) Compact(ctx context.Context, from, to []byte) error {
+	if admission.TaskOf(ctx).IsAwaited() {
+		s.scheduler.awaited.Add(1)
+		defer s.scheduler.awaited.Add(-1)
+	}
 	if err := s.compact(ctx, from, to); err != nil {
 		return err
 	}

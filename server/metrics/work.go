@@ -104,7 +104,9 @@ func (c *Collector) addBackups(read func() schedule.Health) {
 func (c *Collector) addAdmission(controller *admission.Controller) {
 	waiting := c.gauge("fasti_admission_waiting", "Long statements and background jobs that wait for their turn.")
 	waited := c.counter("fasti_admission_wait_seconds_total", "Time that long work has waited for its turns.")
+	share := c.gauge("fasti_admission_share_cores", "Cores that long work may use now. It is below the node's cores only while small commits suffer.")
 	c.addReader(func(s *samples) {
+		s.add(share, controller.Share())
 		tasks, total := controller.Stats()
 		s.add(waiting, float64(tasks))
 		s.add(waited, total.Seconds())

@@ -285,7 +285,7 @@ func (n *Node) start(ctx context.Context) error {
 	n.data, err = store.Open(store.Options{
 		Dir: n.storePath(dir, "data"), FS: fs, Cache: cache,
 		Logger: n.log, OnFatal: n.opts.OnFatal, Park: n.parks(),
-		CheckCompactionSpace: n.health.disk.Load().CheckCompactionSpace, IsContended: turns.Contended,
+		CheckCompactionSpace: n.health.disk.Load().CheckCompactionSpace, Admission: turns,
 		IsOnlyCopy: func() bool { return n.self.KnownMembers() == nil },
 	})
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -24,7 +24,9 @@ const (
 	supersededPart = 64 << 10
 	// collectStep is how many versions are looked at between two looks at the context
 	// and two batches: some milliseconds of work.
-	collectStep = 16 << 10
+	collectStep = 8 << 10
+	// listedStep is the same for listed keys, each of which takes a seek.
+	listedStep = 1 << 10
 	// A shard of missed is scanned again when its horizon has moved on by rescanPause, or by
 	// one part of rescanParts of the time for which its versions are kept.
 	rescanPause = schema.Timestamp(10_000) << schema.LogicalBits
@@ -202,9 +204,8 @@ func (r *collection) listed() error {
 	slices.SortFunc(due, func(a, b supersededKey) int { return bytes.Compare(all.key(a), all.key(b)) })
 	for len(due) > 0 {
 		r.g.s.data.AwaitMemTable(r.ctx)
-		began := time.Now()
 		at, n := r.Of(shardOf(all.key(due[0])).Table), 1
-		for n < min(len(due), collectStep/4) && r.Of(shardOf(all.key(due[n])).Table) == at {
+		for n < min(len(due), listedStep) && r.Of(shardOf(all.key(due[n])).Table) == at {
 			n++
 		}
 		if err := r.step(func() (int, error) { return r.keys(&all, due[:n], at) }); damaged(err) {
@@ -223,10 +224,10 @@ func (r *collection) listed() error {
 		}
 		// The garbage of one large change can wait. That of steady traffic cannot, and shows in the next list.
 		mu.Lock()
-		isKeepingUp := len(c.list.items) < collectStep
+		isKeepingUp := len(c.list.items) < 16*listedStep
 		mu.Unlock()
 		if due = due[n:]; len(due) > 0 && isKeepingUp {
-			r.g.s.data.GiveWay(r.ctx, time.Since(began))
+			admission.TaskOf(r.ctx).Pace(r.ctx)
 		}
 	}
 	return nil
@@ -331,13 +332,12 @@ func (r *collection) scan() error {
 	return nil
 }
 
-// shard collects in a range of a shard's keys, for at most half of the time. Unless after is 0, it looks only
+// shard collects in a range of a shard's keys. Unless after is 0, it looks only
 // at the keys with newer versions, as long as those are so few that this beats reading all.
 func (r *collection) shard(id schema.ShardID, from, to []byte, after, at schema.Timestamp) error {
 	info, _ := r.g.owner.Describe(id)
 	for seeksLeft := info.Rows/mvcc.StepsPerSeek + 1; from != nil; {
 		r.g.s.data.AwaitMemTable(r.ctx)
-		began := time.Now()
 		var next []byte
 		err := r.step(func() (removed int, err error) {
 			if _, ok := r.g.cleanOf(id); !ok {
@@ -362,13 +362,7 @@ func (r *collection) shard(id schema.ShardID, from, to []byte, after, at schema.
 		}
 		from = next
 		if from != nil {
-			work := time.Since(began)
-			select {
-			case <-r.ctx.Done():
-			case <-time.After(work):
-				// After a restart, this scan of a large queue would otherwise delay its leases for minutes.
-				r.g.s.data.GiveWay(r.ctx, work)
-			}
+			admission.TaskOf(r.ctx).Pace(r.ctx)
 			if err := r.listedMeanwhile(); err != nil {
 				return err
 			}

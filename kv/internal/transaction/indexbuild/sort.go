@@ -23,7 +23,7 @@ func (all *Builds) txnBytes() int64 { return min(4<<20, all.MaxTxnBytes/8) }
 // nextTxnBytes is txnBytes, but far less while small commits keep arriving, since those wait while a
 // transaction is applied. It stays above the size at which the transaction would count as small itself.
 func (all *Builds) nextTxnBytes() int64 {
-	if all.Admission.Contended() {
+	if all.Admission.IsBusy() {
 		return min(80<<10, all.txnBytes())
 	}
 	return all.txnBytes()
