@@ -34,7 +34,7 @@ func TestCompactionsGiveWayToCommits(t *testing.T) {
 			value, random, began := make([]byte, 64<<10), rand.NewChaCha8([32]byte{}), time.Now()
 			for file := range byte(overlappingFiles) {
 				b := s.NewBatch()
-				for i := range byte(32) {
+				for i := range byte(96) {
 					_, _ = random.Read(value)
 					require.NoError(t, b.Set(tableKey(i, file), value, nil))
 				}
