@@ -8,12 +8,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/placement"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/meta/tick"
 )
 
 const (
@@ -42,10 +43,10 @@ type AgentOptions struct {
 
 // Agent carries out the descriptors on one node.
 type Agent struct {
-	opts   AgentOptions
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-	remove []func() // of the handlers
+	opts     AgentOptions
+	stopJobs func()
+	wg       sync.WaitGroup
+	remove   []func() // of the handlers
 
 	mu    sync.Mutex
 	leads map[schema.GroupID]*leadership
@@ -54,10 +55,8 @@ type Agent struct {
 // StartAgent starts the agent of a node. From then on the manager gives the node replicas and
 // leaders, so the node must be able to serve them.
 func StartAgent(o AgentOptions) *Agent {
-	ctx, cancel := context.WithCancel(context.Background())
-	a := &Agent{opts: o, cancel: cancel, leads: map[schema.GroupID]*leadership{}}
-	a.wg.Go(func() { repeat(ctx, o.Logger, "create and delete replicas", a.syncReplicas) })
-	a.wg.Go(func() { repeat(ctx, o.Logger, "change members and leaders", a.syncLeaders) })
+	a := &Agent{opts: o, leads: map[schema.GroupID]*leadership{}}
+	a.stopJobs = o.Host.Background().Start(context.Background(), job("replicas", a.syncReplicas), job("leaders", a.syncLeaders))
 	a.remove = []func(){o.Mux.Handle(methodReport, a.serveReport), o.Mux.Handle(methodHandOver, a.serveHandOver)}
 	return a
 }
@@ -68,19 +67,13 @@ func (a *Agent) Close() {
 	for _, remove := range a.remove {
 		remove()
 	}
-	a.cancel()
+	a.stopJobs()
 	a.wg.Wait()
 }
 
-// repeat calls step every lookEvery until ctx ends. It logs a failure and pauses after it.
-func repeat(ctx context.Context, log *slog.Logger, job string, step func(context.Context) error) {
-	for pause := time.Duration(0); sleep(ctx, pause); {
-		err := step(ctx)
-		if pause = tick.Until(lookEvery); err != nil && ctx.Err() == nil {
-			log.Warn("failed to run a background job; trying again", slog.String("job", job), slog.Any("error", err))
-			pause = retryPause
-		}
-	}
+// job returns a background job that calls step every lookEvery.
+func job(name string, step func(context.Context) error) background.Job {
+	return background.Job{Name: name, Class: admission.Vital, Every: lookEvery, Retry: retryPause, Run: background.Step(step)}
 }
 
 // sleep waits, and returns false if ctx ends first.

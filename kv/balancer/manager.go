@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/placement"
@@ -27,14 +28,15 @@ const (
 	storeTimeout = 10 * time.Second
 )
 
-// ManagerOptions configures Manage. All fields but Policy are required.
+// ManagerOptions configures Manage. All fields but Policy and Background are required.
 type ManagerOptions struct {
 	// Cluster must have been made the manager by its Lead method.
 	Cluster *cluster.Cluster
 	// Network reaches all nodes, including this one.
-	Network wire.Network
-	Policy  placement.Policy
-	Logger  *slog.Logger
+	Network    wire.Network
+	Policy     placement.Policy
+	Logger     *slog.Logger
+	Background *background.Registry
 }
 
 type manager struct {
@@ -61,7 +63,7 @@ type poll struct {
 func Manage(ctx context.Context, o ManagerOptions) {
 	m := &manager{ManagerOptions: o, polls: map[schema.NodeID]*poll{}}
 	defer m.polling.Wait()
-	repeat(ctx, o.Logger, "place replicas and leaders", m.step)
+	o.Background.Serve(ctx, job("placement", m.step))
 }
 
 // step runs a round if one is due.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
@@ -49,13 +50,13 @@ func NewReporter(c *cluster.Cluster, h *replica.Host, log *slog.Logger) *Reporte
 // returns when ctx ends.
 func (r *Reporter) Run(ctx context.Context) {
 	counted := time.Now()
-	repeat(ctx, r.log, "publish the status of groups", func(ctx context.Context) error {
-		due := time.Since(counted) >= countsEvery
+	r.host.Background().Serve(ctx, job("group_status", func(ctx context.Context) error {
+		due := time.Since(counted) >= countsEvery || background.IsRequested(ctx)
 		if due {
 			counted = time.Now()
 		}
 		return r.report(ctx, due)
-	})
+	}))
 }
 
 // ReportAll reports every group that is led here and has changed since its last report.

@@ -3,6 +3,7 @@ package directory
 import (
 	"fmt"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -130,7 +131,7 @@ func (j *Journal) BeginRebuild() {
 func (s *Shard) beginRebuild() {
 	if s.appendOnly != nil {
 		s.appendOnly.isRebuilding = true
-		s.wake()
+		background.Signal(s.j.d.wakeRebuilder)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -213,7 +214,7 @@ func BenchmarkBacklog(b *testing.B) {
 	}
 	ctx, cancel := context.WithCancel(b.Context())
 	var background sync.WaitGroup
-	background.Go(func() { err = q.dir.Run(ctx) })
+	background.Go(func() { err = q.dir.Run(ctx, nil) })
 
 	began, before := processCPU(), data.Metrics()
 	for cycle := 1; b.Loop(); cycle++ {

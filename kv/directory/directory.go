@@ -62,8 +62,8 @@ type Directory struct {
 	clock atomic.Uint64
 	// ranges counts the loaded ranges of all shards.
 	ranges atomic.Int64
-	// wake asks Run to look for work, wakeBuilder for filters to build, and wakeLoader for ranges to load.
-	wake, wakeBuilder, wakeLoader chan struct{}
+	// These channels wake the jobs in jobs.go.
+	wake, wakeBuilder, wakeLoader, wakeRebuilder chan struct{}
 
 	mu   sync.Mutex // also held while view is replaced
 	pins map[*Pin]struct{}
@@ -85,7 +85,8 @@ func New(data *store.Store, o Options) *Directory {
 	d := &Directory{
 		opts: o, data: data, share: data.Cache().Share(store.BusyShards, nil, nil), pins: map[*Pin]struct{}{},
 		wake: make(chan struct{}, 1), wakeBuilder: make(chan struct{}, 1), wakeLoader: make(chan struct{}, 1),
-		longChain: defaultLongChain, maxSlack: defaultMaxSlack,
+		wakeRebuilder: make(chan struct{}, 1),
+		longChain:     defaultLongChain, maxSlack: defaultMaxSlack,
 	}
 	d.view.Store(noShards)
 	return d

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/keys"
 )
 
@@ -152,7 +153,7 @@ func (s *Shard) beginFilter(span, words int) {
 	b := &filterBuild{filter: make(keyFilter, words), cursor: cursor{span: span}}
 	s.stored[span].building = b
 	s.j.d.accountFilter(b.filter.bytes())
-	signal(s.j.d.wakeBuilder)
+	background.Signal(s.j.d.wakeBuilder)
 }
 
 func (d *Directory) accountFilter(bytes int64) {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -163,7 +164,7 @@ func (d *Directory) slack() int64 { return min(d.maxSlack, d.opts.Limit/8) }
 // plan starts the maintenance that a shard needs.
 func (s *Shard) plan() {
 	if a := s.appendOnly; a != nil && a.isRebuilding {
-		s.wake()
+		background.Signal(s.j.d.wakeRebuilder)
 	}
 	if s.damage != nil || s.appendOnly != nil {
 		return
@@ -185,15 +186,7 @@ func (s *Shard) plan() {
 
 func (s *Shard) wake() {
 	if !s.busy.Swap(true) {
-		signal(s.j.d.wake)
-	}
-}
-
-// signal wakes the goroutine that waits on a channel of capacity 1.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+		background.Signal(s.j.d.wake)
 	}
 }
 
@@ -306,65 +299,6 @@ func (s *Shard) tick() error {
 	}
 	s.plan()
 	return nil
-}
-
-// Run maintains the shards until ctx ends or the store fails.
-func (d *Directory) Run(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	var readers sync.WaitGroup
-	readers.Go(func() { d.serve(ctx, d.wakeBuilder, (*Shard).buildSome) })
-	readers.Go(func() { d.serve(ctx, d.wakeLoader, (*Shard).loadWantedRange) })
-	defer readers.Wait()
-	defer cancel()
-	ticker := time.NewTicker(tickEvery)
-	defer ticker.Stop()
-	var victim *Shard
-	for {
-		ticked := false
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-			ticked = true
-		case <-d.wake:
-		}
-		shards := d.view.Load().shards
-		if d.bytes.Load() > d.evictLimit() && len(shards) > 0 {
-			victim = evictOne(shards, victim)
-		} else {
-			victim = nil
-		}
-		for _, s := range shards {
-			if ticked {
-				if err := s.maintain(s.tick); err != nil {
-					return err
-				}
-			}
-			if s.busy.Swap(false) {
-				if err := s.maintain(s.step); err != nil {
-					return err
-				}
-				runtime.Gosched() // a commit that has waited for the lock goes first
-			}
-		}
-	}
-}
-
-// serve does one kind of work that reads the store without a lock, until ctx ends. After each signal, it calls
-// step for every shard until that reports false.
-func (d *Directory) serve(ctx context.Context, wake <-chan struct{}, step func(*Shard) bool) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-wake:
-		}
-		for _, s := range d.view.Load().shards {
-			for ctx.Err() == nil && step(s) {
-				runtime.Gosched()
-			}
-		}
-	}
 }
 
 // evictOne begins to evict a shard, unless the previous victim is still being evicted. It prefers

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -95,7 +96,7 @@ func (s *Shard) wantRange(from []byte) {
 	if len(w.wanted) < maxWantedRanges && !slices.ContainsFunc(w.wanted, func(key []byte) bool { return bytes.Equal(key, from) }) {
 		w.wanted = append(w.wanted, bytes.Clone(from))
 		w.hasWanted.Store(true)
-		signal(s.j.d.wakeLoader)
+		background.Signal(s.j.d.wakeLoader)
 	}
 }
 

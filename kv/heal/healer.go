@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/wire"
@@ -78,33 +80,22 @@ func New(o Options) *Healer { return &Healer{opts: o, soundCopies: map[schema.Gr
 func (h *Healer) Run(ctx context.Context) {
 	defer h.opts.Mux.Handle(methodCondition, func(context.Context, []byte) ([]byte, error) { return json.Marshal(h.condition()) })()
 	defer h.opts.Mux.Handle(methodVerify, h.serveVerify)()
-	repeat := func(pause time.Duration, step func(context.Context)) {
-		h.workers.Go(func() {
-			for step(ctx); sleep(ctx, tick.Until(pause)); {
-				step(ctx)
+	// A single node has nobody to turn to, and should otherwise leave its disk alone when it is idle.
+	inCluster := func(name string, every time.Duration, step func(context.Context)) background.Job {
+		return background.Job{Name: name, Class: admission.Vital, Every: every, Run: background.Do(func(ctx context.Context) {
+			if len(h.opts.Cluster.View().Nodes()) == 1 {
+				background.RunAgainIn(ctx, tick.Until(time.Second))
+				return
 			}
-		})
+			step(ctx)
+		})}
 	}
 	defer h.workers.Wait()
-	repeat(scrubEvery, h.scrub)
-	// A single node has nobody to turn to, and should otherwise leave its disk alone when it is idle.
-	for len(h.opts.Cluster.View().Nodes()) == 1 {
-		if !sleep(ctx, tick.Until(time.Second)) {
-			return
-		}
-	}
-	repeat(probeEvery, func(context.Context) { h.latency.measure(h.opts.SyncDisk) })
-	repeat(checkEvery, h.check)
-	repeat(findCopiesEvery, h.findSoundCopies)
-}
-
-// sleep waits, and returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
+	h.opts.Host.Background().Serve(ctx,
+		background.Job{Name: "scrub", Class: admission.Optional, Every: scrubEvery, Run: background.Step(h.scrub)},
+		inCluster("disk_health", probeEvery, func(context.Context) { h.latency.measure(h.opts.SyncDisk) }),
+		inCluster("disk_health", checkEvery, h.check),
+		inCluster("disk_health", findCopiesEvery, h.findSoundCopies))
 }
 
 func (h *Healer) condition() condition {
@@ -190,7 +181,10 @@ func (h *Healer) handOver(ctx context.Context, g *replica.Group, fit func(replic
 		transfer, cancel := context.WithTimeout(ctx, transferTimeout)
 		defer cancel()
 		if heir := g.Successor(fit); heir != 0 && g.Transfer(transfer, heir) != nil {
-			sleep(ctx, transferPause)
+			select {
+			case <-time.After(transferPause):
+			case <-ctx.Done():
+			}
 		}
 	})
 }

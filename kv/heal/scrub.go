@@ -2,23 +2,27 @@ package heal
 
 import (
 	"context"
-	"log/slog"
 	"os"
 	"strconv"
 	"time"
+
+	"github.com/dejaq/fasti/kv/background"
 )
 
 const (
-	// scrubEvery is the pause between two passes over all files, which read scrubRate bytes a second.
-	scrubEvery, scrubRate = 24 * time.Hour, 8 << 20
+	// scrubEvery is the pause between two passes over all files.
+	scrubEvery = 24 * time.Hour
 	// scrubSaveBytes is how much a pass reads before it stores its position.
 	scrubSaveBytes = 256 << 20
 )
 
 // scrub verifies the checksums of all files, because nothing else reads cold data. A pass over a large
-// store takes days, so it resumes where the last one was. Every position leads to a whole pass, so
+// store takes hours, so it resumes where the last one was. Every position leads to a whole pass, so
 // a position that is lost or garbled does no harm.
-func (h *Healer) scrub(ctx context.Context) {
+func (h *Healer) scrub(ctx context.Context) error {
+	background.RunAgainIn(ctx, scrubEvery)
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
 	var position, unsaved uint64
 	if h.opts.ScrubFile != "" {
 		stored, _ := os.ReadFile(h.opts.ScrubFile)
@@ -29,9 +33,12 @@ func (h *Healer) scrub(ctx context.Context) {
 			unsaved = 0
 			_ = os.WriteFile(h.opts.ScrubFile, strconv.AppendUint(nil, number, 10), 0o600)
 		}
-		sleep(ctx, time.Duration(float64(bytes)/scrubRate*float64(time.Second)))
+		if background.ShouldStop(ctx) {
+			stop()
+		}
 	})
-	if err != nil && ctx.Err() == nil {
-		h.opts.Logger.Warn("failed to verify the data files", slog.Any("error", err))
+	if ctx.Err() != nil {
+		return nil // a hold is no failure
 	}
+	return err
 }

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
@@ -68,7 +69,8 @@ func (x *merge) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	switchErr := x.switchOver(ctx, tx)
+	// The table's writers are waiting, so the last step takes no turns.
+	switchErr := x.switchOver(admission.WithTask(ctx, nil), tx)
 
 	// One of the copies should take writes before the lock is released, even if the caller has gone.
 	ctx, cancel := context.WithTimeout(x.opts.DB.Halted(), switchTimeout)

@@ -40,9 +40,6 @@ const (
 // exportIdle is how long a node keeps an export that nobody reads. Its snapshot holds disk space.
 const exportIdle = 30 * time.Second
 
-// maxRestAfterPage bounds the pause by which a copy gives way to the writers of its shards.
-const maxRestAfterPage = 100 * time.Millisecond
-
 var errNoExport = fmt.Errorf("%w: the source's leader has changed", replica.ErrMoveStep)
 
 func method(name string) route.Method { return route.Method{Name: name, Repeatable: true} }
@@ -65,8 +62,6 @@ type export struct {
 	pages uint64
 	last  replica.Page
 	idle  *time.Timer
-	// answered is when the last page was returned.
-	answered time.Time
 }
 
 // step is the request of a method. Each method uses some of the fields.
@@ -237,12 +232,7 @@ func (s *server) read(x *export, page uint64, out *wire.Writer) (err error) {
 			s.dropExport()
 			return err
 		}
-		// Storing a page costs every replica of the target more than the source. So while the shards are in
-		// use, the copy rests twice as long as the last page took, unless it has to catch up with the writers.
-		if x.pages++; x.last.KeepsUp && !x.last.CaughtUp && x.pages > 1 {
-			time.Sleep(min(2*time.Since(x.answered), maxRestAfterPage))
-		}
-		x.answered = time.Now()
+		x.pages++
 	}
 	if page+1 != x.pages {
 		return fmt.Errorf("%w: page %d is not the current one", replica.ErrMoveStep, page)

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/txn"
@@ -48,6 +49,7 @@ type transfer struct {
 }
 
 func (t *transfer) run(ctx context.Context) error {
+	ctx = t.opts.DB.Admission().Ensure(ctx)
 	if err := t.begin(ctx); err != nil {
 		return err
 	}
@@ -68,7 +70,8 @@ func (t *transfer) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	switchErr := t.switchOver(ctx, tx)
+	// The table's writers are waiting, so the last step takes no turns.
+	switchErr := t.switchOver(admission.WithTask(ctx, nil), tx)
 
 	// One of the groups should take writes before the lock is released, even if the caller has gone.
 	ctx, cancel := context.WithTimeout(t.opts.DB.Halted(), switchTimeout)
@@ -139,6 +142,7 @@ func (t *transfer) catchUp(ctx context.Context) error {
 		if caughtUp, err := t.copyPage(ctx); caughtUp || err != nil {
 			return err
 		}
+		admission.TaskOf(ctx).Pace(ctx)
 		if time.Since(t.reported) >= progressEvery {
 			if _, err := t.opts.Cluster.UpdateMove(ctx, &t.record); err != nil {
 				return err

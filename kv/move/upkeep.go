@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
@@ -69,11 +70,15 @@ func NewUpkeep(m *Mover) *Upkeep { return &Upkeep{mover: m, tables: map[schema.T
 // Round visits the tables that may have work.
 func (u *Upkeep) Round(ctx context.Context) (errs error) {
 	o, waiting := &u.mover.opts, 0
-	ctx, view := o.DB.Admission().Ensure(ctx), o.Cluster.View()
+	view := o.Cluster.View()
 	maps.DeleteFunc(u.tables, func(id schema.TableID, _ *tableUpkeep) bool { return view.ShardCount(id) == 0 })
 	for _, storage := range view.Tables() {
 		t := o.Table(storage)
-		if !needsUpkeep(view, t) || view.ShardCount(storage) < 2 && len(view.Merged(storage)) == 0 || ctx.Err() != nil {
+		if !needsUpkeep(view, t) || view.ShardCount(storage) < 2 && len(view.Merged(storage)) == 0 || background.ShouldStop(ctx) {
+			continue
+		}
+		if background.IsRequested(ctx) {
+			errs = errors.Join(errs, u.mover.tidy(ctx, storage))
 			continue
 		}
 		if u.tables[storage] == nil {
@@ -246,7 +251,6 @@ func (v *visit) mergeOld(ctx context.Context) (err error) {
 	}
 	for began := time.Now(); len(ranges) > 0 && (!v.isBackground || time.Since(began) < visitTime); {
 		record, rest := nextBatch(ranges, v.batchRows)
-		started := time.Now()
 		if err = v.checkRoom(record.Targets[0].Group); err == nil {
 			err = v.merge(ctx, v.table, record, v.census.Sizes)
 		}
@@ -254,11 +258,9 @@ func (v *visit) mergeOld(ctx context.Context) (err error) {
 			break
 		}
 		ranges, v.batchRows, v.hasProgressed = rest, min(2*v.batchRows, maxBatchRows), true
-		if v.isBackground { // like the sealer, it works at most half of the time
-			select {
-			case <-ctx.Done():
-			case <-time.After(time.Since(started)):
-			}
+		if background.ShouldStop(ctx) {
+			err = ctx.Err()
+			break
 		}
 	}
 	for _, r := range ranges {
@@ -277,7 +279,7 @@ func (v *visit) mergeOld(ctx context.Context) (err error) {
 // tidy does all upkeep of a table that is possible now, without waiting for its shards to become idle.
 func (m *Mover) tidy(ctx context.Context, storage schema.TableID) error {
 	state := newTableUpkeep()
-	for more := true; more; {
+	for more := true; more; more = more && !background.ShouldStop(ctx) {
 		t := m.opts.Table(storage)
 		if !needsUpkeep(m.opts.Cluster.View(), t) {
 			return nil
@@ -292,5 +294,5 @@ func (m *Mover) tidy(ctx context.Context, storage schema.TableID) error {
 			_ = errors.Join(m.Reopen(ctx), m.opts.DB.Leaders.AdvanceSafepoint(ctx), m.Finish(ctx))
 		}
 	}
-	return nil
+	return context.Cause(ctx)
 }

@@ -2,8 +2,11 @@ package replica
 
 import (
 	"context"
-	"log/slog"
+	"errors"
+	"fmt"
 
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/internal/storage/rowstore"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -68,20 +71,20 @@ func (g *Group) trimAsFollower(ctx context.Context) (removed int, err error) {
 	return g.m.rows.Trim(ctx, told, func() error { return nil }, nil)
 }
 
-// runCollector is a goroutine that runs one phase of garbage collection in all groups whenever it is woken.
-func (h *Host) runCollector(wake <-chan struct{}, phase func(*Group, context.Context) (int, error)) {
-	for {
-		select {
-		case <-h.ctx.Done():
-			return
-		case <-wake:
-		}
+// GarbageJob is the name of the jobs that remove old row versions.
+const GarbageJob = "garbage"
+
+// collectorJob returns the job that runs one phase of garbage collection in all groups whenever it is woken.
+func (h *Host) collectorJob(wake chan struct{}, phase func(*Group, context.Context) (int, error)) background.Job {
+	run := func(ctx context.Context) (failures error) {
 		for _, g := range h.list() {
-			if _, err := phase(g, h.ctx); err != nil && g.ctx.Err() == nil {
-				h.logger.Warn("failed to garbage-collect old row versions", slog.Uint64("group", uint64(g.id)), slog.Any("error", err))
+			if _, err := phase(g, ctx); err != nil && g.ctx.Err() == nil {
+				failures = errors.Join(failures, fmt.Errorf("group %d: %w", g.id, err))
 			}
 		}
+		return failures
 	}
+	return background.Job{Name: GarbageJob, Class: admission.Owed, Wake: wake, Debt: h.rows.GarbageDebt, Run: background.Step(run)}
 }
 
 // Collect removes from this replica the versions that no read needs at or above the horizons,

@@ -52,8 +52,6 @@ type Page struct {
 	Shards int
 	// CaughtUp means that the pages so far have everything that was applied before this one was asked for.
 	CaughtUp bool
-	// KeepsUp says that the shards are being written, and that the page has all their new writes.
-	KeepsUp bool
 }
 
 // tap collects the writes that the applier makes to the shards of a move.
@@ -206,7 +204,6 @@ func (x *Export) Next(codec *mvcc.Codec, size int) (p Page, err error) {
 		return p, err
 	}
 	p.Pairs = sortPairs(p.Pairs)
-	p.KeepsUp = p.CaughtUp && len(p.Pairs) > 0
 	shards := x.tap.move.Shards
 	for x.seek() && len(p.Pairs) < size {
 		value, err := x.it.ValueAndErr()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/internal/storage/rowstore"
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
@@ -27,6 +28,8 @@ type Options struct {
 	Data *store.Store
 	// Admission is told of small commits, and paces snapshots. Default: nothing gives way.
 	Admission *admission.Controller
+	// Background runs the jobs of the Host and of the layers above it. Default: a registry of its own.
+	Background *background.Registry
 	// Node is this node, Epoch its boot: above that of every earlier boot.
 	Node  schema.NodeID
 	Epoch uint64
@@ -173,6 +176,9 @@ func (o *Options) setDefaults() error {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	if o.Background == nil {
+		o.Background = background.New(o.Admission, o.Logger)
+	}
 	if o.OnFatal == nil {
 		o.OnFatal = func(err error) { panic(err) }
 	}
@@ -314,13 +320,15 @@ func (h *Host) run() {
 		g.run()
 	}
 	h.wg.Go(h.runClock)
-	h.wg.Go(h.runReclaimer)
-	h.wg.Go(h.runLogCleaner)
-	h.wg.Go(h.runSweeper)
-	h.wg.Go(func() { h.runCollector(h.collectable, (*Group).trimAsFollower) })
-	h.wg.Go(func() { h.runCollector(h.trimmed, (*Group).collectStored) })
+	stopJobs := h.opts.Background.Start(h.ctx,
+		background.Job{Name: "log_shrinking", Class: admission.Vital, Every: h.quietCheckInterval(), Delay: h.quietCheckInterval(), Run: background.Step(h.newReclaimer())},
+		background.Job{Name: "log_truncation", Class: admission.Vital, Every: 2 * h.opts.Tick, Run: background.Do(h.cleanLog)},
+		background.Job{Name: "transaction_sweeps", Class: admission.Vital, Every: h.opts.SweepInterval, Wake: h.sweepNow, Run: background.Step(h.sweep)},
+		h.collectorJob(h.trimmed, (*Group).collectStored),
+		h.collectorJob(h.collectable, (*Group).trimAsFollower))
 	h.wg.Go(func() {
-		if err := h.rows.Run(h.ctx); err != nil {
+		defer stopJobs()
+		if err := h.rows.Run(h.ctx, h.opts.Background); err != nil {
 			h.fatal(fmt.Errorf("maintain the journals: %w", err))
 		}
 	})
@@ -444,6 +452,9 @@ func (h *Host) closeMachines() (err error) {
 	}
 	return err
 }
+
+// Background returns the registry of the node's background jobs.
+func (h *Host) Background() *background.Registry { return h.opts.Background }
 
 // Admission returns the controller of the node's long work, which may be nil.
 func (h *Host) Admission() *admission.Controller { return h.opts.Admission }

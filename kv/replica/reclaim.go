@@ -1,8 +1,8 @@
 package replica
 
 import (
+	"context"
 	"fmt"
-	"log/slog"
 	"time"
 )
 
@@ -17,18 +17,15 @@ const (
 	quietLogKeep = 1 << 20
 )
 
-// runReclaimer is the goroutine that gives the disk space of the logs back once writes have ended.
-func (h *Host) runReclaimer() {
-	t := time.NewTicker(max(h.opts.FlushIdle/quietChecks, h.opts.Tick))
-	defer t.Stop()
+func (h *Host) quietCheckInterval() time.Duration {
+	return max(h.opts.FlushIdle/quietChecks, h.opts.Tick)
+}
+
+// newReclaimer returns the job that gives the disk space of the logs back once writes have ended.
+func (h *Host) newReclaimer() func(context.Context) error {
 	var written int64
 	quietFor, shrunkAt := 0, int64(-1)
-	for {
-		select {
-		case <-h.ctx.Done():
-			return
-		case <-t.C:
-		}
+	return func(context.Context) error {
 		before := written
 		written = h.opts.Log.Written()
 		if quietFor++; written-before >= quietBytes {
@@ -36,40 +33,27 @@ func (h *Host) runReclaimer() {
 		}
 		h.quiet.Store(quietFor >= quietChecks)
 		if quietFor < quietChecks {
-			continue
+			return nil
 		}
 		var live, unflushed int64
 		for _, g := range h.list() {
 			live += g.log.Bytes()
 			unflushed += g.log.Unflushed()
 		}
-		var err error
 		switch {
 		case unflushed >= truncateBytes:
-			err = h.opts.Data.Flush() // the workers truncate the logs before the next check
+			return h.opts.Data.Flush() // the workers truncate the logs before the next check
 		case shrunkAt < 0 || max(live-shrunkAt, shrunkAt-live) >= truncateBytes:
 			shrunkAt = live
 			h.opts.Log.Shrink()
 		}
-		if err != nil && h.ctx.Err() == nil {
-			h.logger.Warn("failed to reclaim the disk space of the logs", slog.Any("error", err))
-		}
+		return nil
 	}
 }
 
-// runLogCleaner is the goroutine that releases the log files that truncations have emptied.
-func (h *Host) runLogCleaner() {
-	t := time.NewTicker(2 * h.opts.Tick)
-	defer t.Stop()
-	for {
-		select {
-		case <-h.ctx.Done():
-			return
-		case <-t.C:
-		}
-		if err := h.opts.Log.Clean(h.ctx); err != nil {
-			h.fatal(fmt.Errorf("release log files: %w", err))
-			return
-		}
+// cleanLog releases the log files that truncations have emptied.
+func (h *Host) cleanLog(ctx context.Context) {
+	if err := h.opts.Log.Clean(ctx); err != nil {
+		h.fatal(fmt.Errorf("release log files: %w", err))
 	}
 }

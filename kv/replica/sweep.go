@@ -3,66 +3,48 @@ package replica
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
-	"log/slog"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// runSweeper is the goroutine that clears up after coordinators: transactions that
-// a boot which is over left prepared or staged are aborted, decisions that a
-// participant has not heard of are carried out there, and records that nobody can
-// ask for any more are dropped.
-func (h *Host) runSweeper() {
-	select {
-	case <-h.oracleSet:
-	case <-h.ctx.Done():
-		return
-	}
-	t := time.NewTicker(h.opts.SweepInterval)
-	defer t.Stop()
-	for {
-		h.sweep()
-		select {
-		case <-h.ctx.Done():
-			return
-		case <-t.C:
-		case <-h.sweepNow:
-		}
-	}
-}
-
 // Sweep starts a sweep without waiting for the interval. It is for when a coordinator has died.
-func (h *Host) Sweep() {
-	select {
-	case h.sweepNow <- struct{}{}:
-	default:
-	}
-}
+func (h *Host) Sweep() { background.Signal(h.sweepNow) }
 
 // sweepTimeout bounds one sweep, so that an unavailable group cannot stop the sweeper.
 const sweepTimeout = 30 * time.Second
 
-// sweep sweeps all groups concurrently, because each may have to wait for other nodes.
-func (h *Host) sweep() {
-	ctx, cancel := context.WithTimeout(h.ctx, sweepTimeout)
+// sweep is the job that cleans up after coordinators. It aborts the transactions that dead ones have left
+// prepared or staged, passes decisions on to the participants that have missed them, and drops the records
+// that nobody can ask for. It sweeps all groups concurrently, because each may have to wait for other nodes.
+func (h *Host) sweep(ctx context.Context) error {
+	select {
+	case <-h.oracleSet:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
-	var all sync.WaitGroup
+	var all errgroup.Group
 	for _, g := range h.list() {
 		if g.Serving() == 0 {
 			continue
 		}
-		all.Go(func() {
-			if err := g.sweep(ctx); err != nil && h.ctx.Err() == nil && !errors.Is(err, ErrNotLeader) {
-				h.logger.Warn("failed to clean up after transactions", slog.Uint64("group", uint64(g.id)), slog.Any("error", err))
+		all.Go(func() error {
+			if err := g.sweep(ctx); err != nil && !errors.Is(err, ErrNotLeader) {
+				return fmt.Errorf("group %d: %w", g.id, err)
 			}
+			return nil
 		})
 	}
-	all.Wait()
+	return all.Wait()
 }
 
 // findings is what a sweep has to deal with.

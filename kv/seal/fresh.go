@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/internal/reading/sortcache"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -27,24 +28,31 @@ func (s *Sealer) SortFresh(ctx context.Context) error {
 	return s.sortShards(ctx, s.opts.Sorted.Due()...)
 }
 
-// sortUrgentFor waits for a duration, and meanwhile sorts the shards that become urgent. It returns
-// false if ctx has ended.
-func (s *Sealer) sortUrgentFor(ctx context.Context, d time.Duration) bool {
-	for over := time.After(d); ; {
+// urgentSortJob sorts the shards that become urgent between two runs of the packingJob.
+func (s *Sealer) urgentSortJob() background.Job {
+	urgent := make(chan sortcache.Key, 1)
+	watch := func(ctx context.Context) error {
 		select {
-		case <-ctx.Done():
-			return false
-		case <-over:
-			return true
 		case key := <-s.opts.Sorted.Urgent():
-			s.turn <- struct{}{}
-			err := s.sortShards(ctx, key)
-			<-s.turn
-			if err != nil && ctx.Err() == nil {
-				s.opts.Logger.Debug("failed to sort fresh rows", slog.Any("error", err)) // SortFresh warns less often
+			select {
+			case urgent <- key:
+			case <-ctx.Done():
 			}
+		case <-ctx.Done():
+		}
+		return ctx.Err()
+	}
+	run := func(ctx context.Context) {
+		if len(urgent) == 0 {
+			return
+		}
+		s.turn <- struct{}{}
+		defer func() { <-s.turn }()
+		if err := s.sortShards(ctx, <-urgent); err != nil && ctx.Err() == nil {
+			s.opts.Logger.Debug("failed to sort fresh rows", slog.Any("error", err)) // SortFresh warns less often
 		}
 	}
+	return background.Job{Name: JobName, Class: admission.Optional, Watch: watch, Run: background.Do(run)}
 }
 
 // sortShards sorts the new rows of those shards whose groups this node leads. The caller has the turn.

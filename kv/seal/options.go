@@ -7,7 +7,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/internal/reading/sortcache"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -60,8 +60,8 @@ type Read struct {
 type Options struct {
 	Data   *store.Store
 	Logger *slog.Logger
-	// Admission makes the background work give way to short statements. It may be nil.
-	Admission *admission.Controller
+	// Background runs the background work. It may be nil.
+	Background *background.Registry
 	// Quiet is how long a shard must be unchanged to count as idle. If it is negative, nothing runs
 	// in the background.
 	Quiet time.Duration

@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/internal/reading/sortcache"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -38,14 +39,12 @@ const (
 // Everything is the quiet time with which Pass also writes segments of slice groups with few rows.
 const Everything time.Duration = -2
 
-// Sealer packs idle shards and writes their segments. In the background it works at most half of the
-// time. It is safe for concurrent use.
+// Sealer packs idle shards and writes their segments. It is safe for concurrent use.
 type Sealer struct {
-	clock  timestampClock
-	node   Coordinator
-	opts   Options
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	clock    timestampClock
+	node     Coordinator
+	opts     Options
+	stopJobs func()
 
 	// drafts has a tableIn for each running PackDraft, which does not take the turn.
 	drafts sync.Map
@@ -139,8 +138,7 @@ type failure struct {
 
 // Start returns a running Sealer. The caller closes it.
 func Start(node Coordinator, o Options) *Sealer {
-	ctx, cancel := context.WithCancel(context.Background())
-	s := &Sealer{node: node, opts: o, cancel: cancel, turn: make(chan struct{}, 1), state: map[schema.GroupID]replica.Local{}}
+	s := &Sealer{node: node, opts: o, stopJobs: func() {}, turn: make(chan struct{}, 1), state: map[schema.GroupID]replica.Local{}}
 	s.headers, s.settled, s.failed = map[segment.ID]*segment.Header{}, map[schema.GroupID]uint64{}, map[segment.ID]failure{}
 	s.packed, s.released = map[shardIn]schema.Timestamp{}, map[shardIn]schema.Timestamp{}
 	s.freed, s.progress = map[schema.TableID]freedRows{}, map[tableIn]*tableProgress{}
@@ -148,45 +146,54 @@ func Start(node Coordinator, o Options) *Sealer {
 	s.reordered, s.resorted = map[segment.ID]bool{}, map[shardIn]bool{}
 	s.changed = map[shardIn]changeCount{}
 	if o.Quiet >= 0 {
-		s.wg.Go(func() { s.run(o.Admission.Ensure(ctx), o.Quiet) })
+		s.stopJobs = o.Background.Start(context.Background(), s.urgentSortJob(), s.packingJob())
 	}
 	return s
 }
 
-// run makes a pass over all groups now and then, and follows loads in between.
-func (s *Sealer) run(ctx context.Context, quiet time.Duration) {
-	interval := min(sealInterval, max(quiet, time.Millisecond))
-	for pause, last := interval, time.Now(); s.sortUrgentFor(ctx, pause); {
+// JobName is the name of the Sealer's background jobs.
+const JobName = "packing"
+
+// packingJob makes a pass over all groups now and then, and follows loads in between.
+func (s *Sealer) packingJob() background.Job {
+	interval := min(sealInterval, max(s.opts.Quiet, time.Millisecond))
+	pause, last := interval, time.Now()
+	run := func(ctx context.Context) (failures error) {
+		quiet := s.opts.Quiet
+		if background.IsRequested(ctx) {
+			quiet = -1
+		}
 		pause = min(2*pause, interval)
-		due := time.Since(last) >= max(interval, time.Duration(s.listed.Load())*intervalPerShard)
+		due := background.IsAwaited(ctx) || time.Since(last) >= max(interval, time.Duration(s.listed.Load())*intervalPerShard)
 		if due {
 			last = time.Now()
 			s.listed.Store(0)
 			s.noticeTableChanges()
 		}
 		for _, g := range s.node.LedGroups() {
-			found, err := s.Follow(ctx, g, quiet)
+			found, err := s.Follow(ctx, g, s.opts.Quiet)
 			if found && err == nil {
 				pause = min(FollowInterval, interval)
 			}
 			if due {
 				err = errors.Join(err, s.Pass(ctx, g, quiet, 0))
 			}
-			if err != nil && ctx.Err() == nil && g.Serving() != 0 {
-				s.opts.Logger.Warn("failed to write columnar segments",
-					slog.Uint64("group", uint64(g.ID())), slog.Any("error", err))
+			if err != nil && g.Serving() != 0 {
+				failures = errors.Join(failures, fmt.Errorf("write columnar segments in group %d: %w", g.ID(), err))
 			}
 		}
-		if err := s.SortFresh(ctx); err != nil && ctx.Err() == nil {
-			s.opts.Logger.Warn("failed to sort fresh rows", slog.Any("error", err))
+		if err := s.SortFresh(ctx); err != nil {
+			failures = errors.Join(failures, fmt.Errorf("sort fresh rows: %w", err))
 		}
 		for _, id := range s.worthCompacting(quiet) {
-			if err := s.node.CompactRows(ctx, id); err != nil && ctx.Err() == nil {
-				s.opts.Logger.Warn("failed to compact sealed rows",
-					slog.Uint64("storage", uint64(id)), slog.Any("error", err))
+			if err := s.node.CompactRows(ctx, id); err != nil {
+				failures = errors.Join(failures, fmt.Errorf("compact the packed rows of storage %d: %w", id, err))
 			}
 		}
+		background.RunAgainIn(ctx, pause)
+		return failures
 	}
+	return background.Job{Name: JobName, Class: admission.Optional, Every: interval, Delay: interval, Run: background.Step(run)}
 }
 
 // noticeTableChanges makes the next passes look at all groups if a sliced table's descriptor or
@@ -232,10 +239,7 @@ func (s *Sealer) worthCompacting(quiet time.Duration) (storages []schema.TableID
 }
 
 // Close stops the background work and waits for it.
-func (s *Sealer) Close() {
-	s.cancel()
-	s.wg.Wait()
-}
+func (s *Sealer) Close() { s.stopJobs() }
 
 // Pass seals the shards of a group that have been unchanged for quiet, in the table only, or in every
 // table if only is 0. A negative quiet selects all that has changed. A slice group that fails does not
@@ -331,24 +335,23 @@ func (p *sealPass) table(ctx context.Context, t *schema.Table, shards []replica.
 
 // seal seals one block, unless it is finished or has failed lately.
 func (p *sealPass) seal(ctx context.Context, t *schema.Table, id segment.ID, shards []replica.ShardStat) {
-	state, background := stateOfBlock(t, p.node.View().Closed(id.Table), shards), p.quiet >= 0
+	state, isBackground := stateOfBlock(t, p.node.View().Closed(id.Table), shards), p.quiet >= 0
 	state.hasSummaries = hasSummaries(p.node.View(), t)
-	if background && p.finished[id.Block] == state {
+	if isBackground && p.finished[id.Block] == state {
 		return
 	}
-	if background && time.Now().Before(p.failed[id].at) {
+	if isBackground && time.Now().Before(p.failed[id].at) || background.ShouldStop(ctx) {
 		p.settled = false
 		return
 	}
-	started := time.Now()
 	// In the background, summaries come first, because searches gain the most from them. VACUUM makes them
 	// last, when the keys are cheaper to read.
 	isSummarized, summaryErr := true, error(nil)
-	if state.hasSummaries && background {
+	if state.hasSummaries && isBackground {
 		isSummarized, summaryErr = p.summarize(ctx, t, id, shards)
 	}
 	worked, done, err := p.block(ctx, p.group, t, id, shards, p.quiet)
-	if state.hasSummaries && !background {
+	if state.hasSummaries && !isBackground {
 		isSummarized, summaryErr = p.summarize(ctx, t, id, shards)
 	}
 	done, err = done && isSummarized, errors.Join(err, summaryErr)
@@ -368,12 +371,6 @@ func (p *sealPass) seal(ctx context.Context, t *schema.Table, id segment.ID, sha
 	} else {
 		delete(p.finished, id.Block)
 		p.settled = false
-	}
-	if worked && background {
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Since(started)):
-		}
 	}
 }
 

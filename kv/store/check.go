@@ -8,6 +8,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
+
+	"github.com/dejaq/fasti/kv/admission"
 )
 
 // Check reads all tables of the store from its disk, whatever is cached, and calls report
@@ -57,7 +59,7 @@ func (s *Store) readTable(ctx context.Context, path string, fix corrector, read 
 	if err != nil {
 		return err
 	}
-	readable, err := sstable.NewSimpleReadable(f)
+	readable, err := sstable.NewSimpleReadable(pacedFile{f, func() { admission.TaskOf(ctx).Pace(ctx) }})
 	if err != nil {
 		return errors.Join(err, f.Close())
 	}
@@ -66,4 +68,16 @@ func (s *Store) readTable(ctx context.Context, path string, fix corrector, read 
 		return errors.Join(err, readable.Close())
 	}
 	return errors.Join(read(r), r.Close())
+}
+
+// pacedFile lets a job take turns while Pebble reads a whole file for it in one call.
+type pacedFile struct {
+	sstable.ReadableFile
+	pace func()
+}
+
+// ReadAt implements io.ReaderAt.
+func (f pacedFile) ReadAt(p []byte, offset int64) (int, error) {
+	f.pace()
+	return f.ReadableFile.ReadAt(p, offset)
 }

@@ -1,9 +1,12 @@
 package store
 
 import (
+	"context"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/dejaq/fasti/kv/background"
 )
 
 // A table's Bloom filter is one block of up to a few megabytes. It saves reading a data block of 8 KiB,
@@ -13,19 +16,12 @@ import (
 // filterCheckInterval is the least time between two measurements of the filters.
 const filterCheckInterval = time.Minute
 
-// watchFilters keeps skipsLastFilters current until the store closes.
-func (s *Store) watchFilters() {
-	for pause := filterCheckInterval; ; {
-		select {
-		case <-time.After(pause):
-		case <-s.closing:
-			return
-		}
-		began := time.Now()
-		s.measureFilters()
-		// A measurement opens every table, which takes long in a large store.
-		pause = max(filterCheckInterval, 1000*time.Since(began))
-	}
+// checkFilters is the job that keeps skipsLastFilters current.
+func (s *Store) checkFilters(ctx context.Context) {
+	began := time.Now()
+	s.measureFilters()
+	// A measurement opens every table, which takes long in a large store.
+	background.RunAgainIn(ctx, max(filterCheckInterval, 1000*time.Since(began)))
 }
 
 func (s *Store) measureFilters() {

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 )
 
 // logName tells this store from the Raft log in log messages.
@@ -48,6 +49,8 @@ type Options struct {
 	// IsOnlyCopy reports whether no other node has the data. Reads then correct a flipped bit instead of
 	// failing (flip.go). Default: they fail, because another copy is more certain.
 	IsOnlyCopy func() bool
+	// Background runs the store's jobs. Default: they run on their own.
+	Background *background.Registry
 
 	// isSalvage opens a store whose files may be missing or have other sizes than its manifest says.
 	isSalvage bool

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -122,7 +123,7 @@ func (s *Store) Scrub(ctx context.Context, after uint64, done func(number, bytes
 	// The unsigned difference wraps around too.
 	byTurn := func(a, b string) int { return cmp.Compare(files[a].number-after-1, files[b].number-after-1) }
 	for _, path := range slices.SortedFunc(maps.Keys(files), byTurn) {
-		if failed = cmp.Or(failed, s.verifyFile(ctx, path)); ctx.Err() != nil {
+		if failed = cmp.Or(failed, s.verifyFile(ctx, path)); admission.Pace(ctx) != nil {
 			return ctx.Err()
 		}
 		done(files[path].number, files[path].bytes)

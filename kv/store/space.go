@@ -41,9 +41,8 @@ type compactionGuard struct {
 	// manual has the cancel function of each running call of Store.Compact.
 	manual map[context.Context]context.CancelCauseFunc
 
-	// stuck wakes applyDeletionsWhenFull, and reclaim wakes serveReclaim. background waits for both.
+	// stuck wakes Store.applyDeletions, and reclaim wakes Store.reclaim.
 	stuck, reclaim chan struct{}
-	background     sync.WaitGroup
 	// applyingDeletions is set while Store.applyDeletions runs.
 	applyingDeletions atomic.Bool
 }

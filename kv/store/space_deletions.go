@@ -4,43 +4,9 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 )
-
-// startReclaiming starts the goroutines that free the space of deleted data. They end with the store.
-func (s *Store) startReclaiming(p *pebble.Options) {
-	ctx, cancel := context.WithCancel(context.Background())
-	s.compactions.background.Go(func() {
-		<-s.closing
-		cancel()
-	})
-	if !p.DisableAutomaticCompactions {
-		s.compactions.background.Go(func() { s.compactTombstones(ctx) })
-	}
-	if s.opts.CheckCompactionSpace != nil {
-		s.compactions.background.Go(func() { s.applyDeletionsWhenFull(ctx, p.Comparer) })
-		s.compactions.background.Go(func() { s.serveReclaim(ctx) })
-	}
-}
-
-// applyDeletionsWhenFull calls applyDeletions a pause after each abandoned compaction and each excision.
-func (s *Store) applyDeletionsWhenFull(ctx context.Context, comparer *pebble.Comparer) {
-	for {
-		select {
-		case <-s.compactions.stuck:
-		case <-ctx.Done():
-			return
-		}
-		select {
-		case <-time.After(compactionPause):
-		case <-ctx.Done():
-			return
-		}
-		s.applyDeletions(ctx, comparer)
-	}
-}
 
 // applyDeletions compacts the files of level 0 that have deletions, together with the data that they
 // delete. An automatic compaction may take only older files of that level. It then has to keep their

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -32,23 +31,13 @@ func wake(c chan<- struct{}) {
 	}
 }
 
-// serveReclaim does the work of Reclaim until ctx ends.
-func (s *Store) serveReclaim(ctx context.Context) {
-	for {
-		select {
-		case <-s.compactions.reclaim:
-		case <-ctx.Done():
-			return
-		}
-		// The flush puts the deletions into files. It also lets the Raft logs be truncated.
-		err := s.Flush()
-		if err == nil {
-			err = s.exciseDeletedRanges(ctx)
-		}
-		if err != nil && ctx.Err() == nil && s.opts.Logger != nil {
-			s.opts.Logger.Warn("failed to free the space of deleted data", slog.String("store", logName), slog.Any("error", err))
-		}
+// reclaim does the work of Reclaim.
+func (s *Store) reclaim(ctx context.Context) error {
+	// The flush puts the deletions into files. It also lets the Raft logs be truncated.
+	if err := s.Flush(); err != nil {
+		return err
 	}
+	return s.exciseDeletedRanges(ctx)
 }
 
 func (s *Store) exciseDeletedRanges(ctx context.Context) error {

@@ -96,7 +96,9 @@ type Store struct {
 	// skipsLastFilters says that the Bloom filters of the last level do not fit in the cache (filters.go).
 	skipsLastFilters atomic.Bool
 	live             liveReader
-	filterWatch      sync.WaitGroup
+
+	// stopJobs is nil until the store is open.
+	stopJobs func()
 	// damaged has the files of the store that cannot be read in whole: path to *DamageError.
 	damaged sync.Map
 }
@@ -148,8 +150,7 @@ func Open(o Options) (*Store, error) {
 	if err := errors.Join(s.Failed(), s.fs.RemoveAll(s.fs.PathJoin(o.Dir, importDir))); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
-	s.startReclaiming(p)
-	s.filterWatch.Go(s.watchFilters)
+	s.stopJobs = s.startJobs(p)
 	return s, nil
 }
 
@@ -283,8 +284,9 @@ func (s *Store) Close() error {
 		return nil
 	}
 	close(s.closing)
-	s.compactions.background.Wait()
-	s.filterWatch.Wait()
+	if s.stopJobs != nil {
+		s.stopJobs()
+	}
 	s.snapshots.closeLingering()
 	var err error
 	if s.Failed() == nil {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/dejaq/fasti/kv/background"
 )
 
 // A store that gets few writes would keep Pebble's tombstones, and the data that they delete, for a long
@@ -23,34 +25,25 @@ const (
 	statsDelay = time.Second
 )
 
-// compactTombstones looks for files to excise (consumed.go) or to compact early, at the start and
-// after flushes, until ctx ends.
+// compactTombstones looks for files to excise (consumed.go) or to compact early.
 func (s *Store) compactTombstones(ctx context.Context) {
-	for {
-		select {
-		case <-time.After(statsDelay):
-		case <-ctx.Done():
-			return
-		}
-		// After an error, the next round tries again. The event listener hears of serious ones.
-		levels, err := s.db.SSTables()
-		if err == nil && s.Failed() == nil && len(s.Damaged()) == 0 {
-			sortByFirstKey(levels[0])
-			if excised, err := s.exciseConsumed(ctx, levels[0]); excised && err == nil {
-				continue
-			}
-			if r, ok := worthCompacting(levels); ok && s.compact(ctx, r.first, r.last) == nil {
-				continue
-			}
-			_ = s.dropBlobGarbage(ctx, nil)
-		}
-		select {
-		case <-s.flushed:
-		case <-time.After(time.Minute): // the counting may have taken longer
-		case <-ctx.Done():
-			return
-		}
+	// After an error, the next run tries again. The event listener hears of serious ones.
+	levels, err := s.db.SSTables()
+	if err != nil || s.Failed() != nil || len(s.Damaged()) > 0 {
+		return
 	}
+	sortByFirstKey(levels[0])
+	excised, err := s.exciseConsumed(ctx, levels[0])
+	hasWorked := excised && err == nil
+	if !hasWorked {
+		r, ok := worthCompacting(levels)
+		hasWorked = ok && s.compact(ctx, r.first, r.last) == nil
+	}
+	if hasWorked {
+		background.Signal(s.flushed) // the new files have to be counted too
+		return
+	}
+	_ = s.dropBlobGarbage(ctx, nil)
 }
 
 // fileRange is a range of keys that includes both ends.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
 	"github.com/dejaq/fasti/kv/internal/maintenance/leadertask"
 	"github.com/dejaq/fasti/kv/internal/reading/localscan"
@@ -249,6 +250,7 @@ type DB struct {
 	claims claims
 	// blockers remembers who has kept upkeep from locking each table.
 	blockers cleanup.Blockers
+	stopJobs func()
 	ids      *replica.TxnIDs
 	closed   atomic.Bool
 	// halted ends by Halt.
@@ -317,10 +319,10 @@ func New(o Options) (*DB, error) {
 	db.Builds = indexbuild.Builds{MaxTxnBytes: o.MaxTxnBytes, Admission: db.Admission(), Cache: o.Data.Cache(), SurvivePanic: db.sites.SurvivePanic}
 	db.peers.shared.Store(o.Peers != nil && !o.Peers.Alone)
 	db.resolver.start(db)
-	db.states.start(db)
+	db.states.db, db.states.wake = db, make(chan struct{}, 1)
 	db.startSealer()
 	db.startPeers()
-	db.Garbage.Start()
+	db.stopJobs = db.startJobs()
 	return db, nil
 }
 
@@ -343,9 +345,9 @@ func (db *DB) Close() error {
 	if db.closed.Swap(true) {
 		return nil
 	}
-	db.Garbage.Close()
+	db.stopJobs()
 	db.Leaders.Sealer.Close()
-	db.states.close()
+	db.states.flush()
 	db.resolver.close()
 	db.halt()
 	db.peers.close()
@@ -418,6 +420,9 @@ func (db *DB) stampForReader(ctx context.Context, n int) (s readerStamp, err err
 	s.view, err = db.awaitViews(ctx, s.rev)
 	return s, err
 }
+
+// Background returns the registry of the node's background jobs.
+func (db *DB) Background() *background.Registry { return db.opts.Host.Background() }
 
 // Admission returns the controller of the node's long work, which may be nil.
 func (db *DB) Admission() *admission.Controller { return db.opts.Host.Admission() }

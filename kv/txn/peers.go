@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
 	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
 	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
@@ -22,7 +24,6 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/meta/tick"
 )
 
 // Registry is the part of *live.Registry that a DB uses.
@@ -115,39 +116,37 @@ func (db *DB) startPeers() {
 			_, changed := o.Catalog()
 			return changed
 		}))
-	p.loops.Go(func() { db.whileShared(ctx, manager.BeatEvery, func() { _ = db.beat(ctx, p.heartbeat.Tick) }) })
-	p.loops.Go(func() {
-		db.whileShared(ctx, claimsEvery, func() {
-			seen := o.Registry.View().Rev()
-			db.tendClaims(ctx)
-			// Only a change of the metadata brings new work. The timeout repeats what has failed.
-			idle, cancel := context.WithTimeout(ctx, tick.Until(claimsRetry))
-			defer cancel()
-			_, _ = o.Registry.WaitRev(idle, seen+1)
-		})
-	})
-	p.loops.Go(func() {
-		db.whileShared(ctx, time.Second, func() { db.buffers.EvictSiteIndexes(writebuf.SiteIndexIdle) })
-		db.buffers.EvictSiteIndexes(0)
-	})
+	seen := o.Registry.View().Rev()
+	awaitChange := func(ctx context.Context) error {
+		view, err := o.Registry.WaitRev(ctx, seen+1)
+		if err == nil {
+			seen = view.Rev()
+		}
+		return err
+	}
+	stopJobs := db.Background().Start(ctx,
+		background.Job{Name: "heartbeats", Class: admission.Vital, Every: manager.BeatEvery, Run: db.ifShared(func(ctx context.Context) {
+			_ = db.beat(ctx, p.heartbeat.Tick) // Connected tells of lasting failures
+		})},
+		// Only a change of the metadata brings new work. The periodic runs repeat what has failed.
+		background.Job{Name: "table_locks", Class: admission.Vital, Watch: awaitChange, Every: claimsRetry, Run: db.ifShared(db.tendClaims)},
+		background.Job{Name: "remote_write_sets", Class: admission.Vital, Every: time.Second, Run: db.ifShared(func(context.Context) {
+			db.buffers.EvictSiteIndexes(writebuf.SiteIndexIdle)
+		})})
+	p.remove = append(p.remove, stopJobs, func() { db.buffers.EvictSiteIndexes(0) })
 }
 
-func (db *DB) whileShared(ctx context.Context, interval time.Duration, f func()) {
-	for {
-		pause := manager.BeatEvery // an idle single node should hardly wake up
-		if db.shared() {
-			if now := time.Now(); db.peers.answered.Load() == nil {
-				db.peers.answered.CompareAndSwap(nil, &now) // the first heartbeat gets its time too
-			}
-			f()
-			pause = interval
-		}
-		select {
-		case <-tick.After(pause):
-		case <-ctx.Done():
+// ifShared makes a job's run of a function that has no work while this node is alone.
+func (db *DB) ifShared(f func(context.Context)) func(context.Context) (bool, error) {
+	return background.Do(func(ctx context.Context) {
+		if !db.shared() {
 			return
 		}
-	}
+		if now := time.Now(); db.peers.answered.Load() == nil {
+			db.peers.answered.CompareAndSwap(nil, &now) // the first heartbeat gets its time too
+		}
+		f(ctx)
+	})
 }
 
 func (p *peerState) close() {

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
 	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
 	"github.com/dejaq/fasti/kv/replica"
@@ -279,19 +280,12 @@ type stateKeeper struct {
 	mu       sync.Mutex
 	todo     [2]map[schema.ShardID]struct{} // open, full; of at most stateMax shards
 	wake     chan struct{}
-	stop     chan struct{}
-	done     chan struct{}
 }
 
 const (
 	stateMax   = 1 << 16
 	stateDelay = 200 * time.Millisecond
 )
-
-func (k *stateKeeper) start(db *DB) {
-	k.db, k.wake, k.stop, k.done = db, make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
-	go k.run()
-}
 
 // set notes that shards have reached a state: open or full.
 func (k *stateKeeper) set(state schema.ShardState, ids ...schema.ShardID) {
@@ -306,27 +300,7 @@ func (k *stateKeeper) set(state schema.ShardState, ids ...schema.ShardID) {
 		}
 	}
 	k.mu.Unlock()
-	select {
-	case k.wake <- struct{}{}:
-	default:
-	}
-}
-
-func (k *stateKeeper) run() {
-	defer close(k.done)
-	for {
-		select {
-		case <-k.wake:
-		case <-k.stop:
-			k.flush()
-			return
-		}
-		select {
-		case <-time.After(stateDelay):
-		case <-k.stop:
-		}
-		k.flush()
-	}
+	background.Signal(k.wake)
 }
 
 // flush writes what has been noted; what fails stays as it is.
@@ -366,9 +340,4 @@ func (k *stateKeeper) forget(id schema.TableID) {
 	for _, m := range k.todo {
 		maps.DeleteFunc(m, func(s schema.ShardID, _ struct{}) bool { return s.Table == id })
 	}
-}
-
-func (k *stateKeeper) close() {
-	close(k.stop)
-	<-k.done
 }

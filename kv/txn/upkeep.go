@@ -5,6 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
 	"github.com/dejaq/fasti/kv/internal/maintenance/leadertask"
 	"github.com/dejaq/fasti/kv/layout"
@@ -28,7 +30,7 @@ func (db *DB) initUpkeep() {
 		Begin: func() cleanup.Reader { return trimReader{db.Begin(RepeatableRead)} },
 	})
 	db.Garbage = cleanup.NewCollector(cleanup.CollectorOptions{
-		Leaders: &db.Leaders, Interval: o.CollectInterval, Horizon: db.tableHorizon, LastRead: db.readers.last,
+		Leaders: &db.Leaders, Horizon: db.tableHorizon, LastRead: db.readers.last,
 		Tables: o.Tables, Tracked: o.Tracked, RemoveFormers: db.Shards.RemoveFormers, WithoutDDL: db.withoutDDL,
 	})
 	db.Leaders.Horizons, db.local.IsFormerAt = db.Garbage.Horizons, db.Shards.IsFormerAt
@@ -137,4 +139,19 @@ func (db *DB) finishTrim(ctx context.Context, id schema.TableID) error {
 		return ErrBusy
 	}
 	return err
+}
+
+// startJobs registers the background work that does not depend on other nodes.
+func (db *DB) startJobs() (stop func()) {
+	jobs := []background.Job{{
+		Name: "shard_states", Class: admission.Vital, Wake: db.states.wake, Delay: stateDelay,
+		Run: background.Do(func(context.Context) { db.states.flush() }),
+	}}
+	if every := db.opts.CollectInterval; every > 0 {
+		jobs = append(jobs, background.Job{
+			Name: replica.GarbageJob, Class: admission.Owed, Every: every, Delay: every,
+			Debt: db.opts.Host.Rows().GarbageDebt, Run: background.Step(db.Garbage.Trim),
+		})
+	}
+	return db.Background().Start(context.Background(), jobs...)
 }

@@ -3,11 +3,9 @@ package cleanup
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"maps"
-	"sync"
-	"time"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/internal/maintenance/leadertask"
 	"github.com/dejaq/fasti/kv/internal/reading/localscan"
 	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
@@ -21,8 +19,6 @@ import (
 // CollectorOptions says what a Collector needs of its coordinator.
 type CollectorOptions struct {
 	Leaders *leadertask.Leaders
-	// Interval is the time between two runs in the background. Below 0, only Collect removes anything.
-	Interval time.Duration
 	// Horizon returns the timestamps below which no transaction of any node reads.
 	Horizon func() manager.Horizon
 	// LastRead returns the highest timestamp at which this node has read.
@@ -42,49 +38,28 @@ type Collector struct {
 	CollectorOptions
 	local  *localscan.Env
 	unused unused
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	// done is the horizon of the last successful run in the background.
+	done manager.Horizon
 }
 
-// NewCollector returns a Collector. The caller starts and closes it.
+// NewCollector returns a Collector.
 func NewCollector(o CollectorOptions) *Collector {
 	return &Collector{CollectorOptions: o, local: o.Leaders.Sites.Local}
 }
 
-// Start begins the work in the background.
-func (c *Collector) Start() {
-	ctx, cancel := context.WithCancel(context.Background())
-	c.cancel = cancel
-	if c.Interval < 0 {
-		return
+// Trim is a run of the background job. It leaves the garbage in the store to the job of the Host.
+func (c *Collector) Trim(ctx context.Context) error {
+	at := c.Horizon()
+	if at.All == c.done.All && maps.Equal(at.Tables, c.done.Tables) && !background.IsRequested(ctx) {
+		return nil // nobody has read anything since
 	}
-	c.wg.Go(func() {
-		tick := time.NewTicker(c.Interval)
-		defer tick.Stop()
-		var done manager.Horizon
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-tick.C:
-			}
-			at := c.Horizon()
-			if at.All == done.All && maps.Equal(at.Tables, done.Tables) {
-				continue // nobody has read anything since
-			}
-			if _, err := c.collectHere(ctx, (*replica.Group).Trim); err == nil {
-				done = at
-			} else if ctx.Err() == nil && !remotescan.Misrouted(err) {
-				c.Leaders.Sites.Logger.Warn("failed to garbage-collect old row versions", slog.Any("error", err))
-			}
-		}
-	})
-}
-
-// Close waits for the work in the background.
-func (c *Collector) Close() {
-	c.cancel()
-	c.wg.Wait()
+	_, err := c.collectHere(ctx, (*replica.Group).Trim)
+	if err == nil {
+		c.done = at
+	} else if remotescan.Misrouted(err) {
+		return nil // the new leader collects
+	}
+	return err
 }
 
 // Collect removes the versions of rows and index entries that no open or future

@@ -57,7 +57,7 @@ func openOwner(t *testing.T, fs *store.CrashableFS, memoryBytes int64, infosAt f
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
-	go func() { done <- s.Run(ctx) }()
+	go func() { done <- s.Run(ctx, nil) }()
 	o.stopRun = func() {
 		cancel()
 		require.NoError(t, <-done)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -41,7 +42,22 @@ func New(data *store.Store, memoryBytes int64, logger *slog.Logger) *Store {
 }
 
 // Run maintains the busy shards until ctx ends or the data store fails.
-func (s *Store) Run(ctx context.Context) error { return s.dir.Run(ctx) }
+func (s *Store) Run(ctx context.Context, jobs *background.Registry) error {
+	return s.dir.Run(ctx, jobs)
+}
+
+// GarbageDebt says how full the longest list of superseded keys is. At 1 that list overflows, and
+// finding its garbage takes a scan of whole shards.
+func (s *Store) GarbageDebt() (debt float64) {
+	for _, found := range s.groups.Range {
+		if g, ok := found.(*Group); ok {
+			g.mu.Lock()
+			debt = max(debt, float64(g.collector.list.size())/supersededMax)
+			g.mu.Unlock()
+		}
+	}
+	return debt
+}
 
 // Close releases the Store after its groups have been closed.
 func (s *Store) Close() {
