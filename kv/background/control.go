@@ -74,13 +74,6 @@ func (r *Registry) Hold(ctx context.Context, name string, length time.Duration) 
 	})
 }
 
-// IsHeld reports whether a job has a hold, whatever its debt. It does not block.
-func (r *Registry) IsHeld(name string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return time.Now().Before(r.heldUntil(name))
-}
-
 func (r *Registry) heldUntil(name string) time.Time { return cmp.Or(r.holds[name], r.holds[All]) }
 
 // runners returns all jobs in the order of their names. mu is held.

@@ -41,10 +41,12 @@ type compactionScheduler struct {
 	changed, stopped chan struct{}
 	// running counts the compactions, and awaited the clients that wait in Store.Compact.
 	running, awaited atomic.Int32
+	job              compactionJob
 }
 
 func newCompactionScheduler(s *Store, turns *admission.Controller) *compactionScheduler {
 	c := &compactionScheduler{s: s, task: turns.NewJobTask(admission.Owed), changed: make(chan struct{}, 1), stopped: make(chan struct{})}
+	c.job.wanted, c.job.progress = make(chan struct{}, 1), make(chan struct{}, 1)
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	return c
 }
@@ -79,12 +81,13 @@ func (c *compactionScheduler) grant() {
 				c.running.Add(-1)
 			}
 		}
+		wake(c.job.progress)
 	}
 }
 
 // reserve counts one more compaction, unless enough are running.
 func (c *compactionScheduler) reserve() bool {
-	for c.db != nil && c.ctx.Err() == nil {
+	for c.db != nil && c.ctx.Err() == nil && c.job.allowsStart() {
 		n := c.running.Load()
 		if int(n) >= c.db.GetAllowedWithoutPermission() {
 			break

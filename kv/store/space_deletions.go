@@ -35,7 +35,7 @@ func (s *Store) applyDeletions(ctx context.Context, comparer *pebble.Comparer) {
 		// its input. A wider range would also rewrite much of the lower levels.
 		from := tables[i].Smallest.UserKey
 		to := comparer.ImmediateSuccessor(nil, from[:comparer.Split(from)])
-		if s.db.Compact(ctx, from, to, false) != nil {
+		if s.compactDespiteHold(ctx, from, to) != nil {
 			return // a failure of the store itself has reached the event listener
 		}
 	}

@@ -229,7 +229,7 @@ func (s *Store) Compact(ctx context.Context, from, to []byte) error {
 
 func (s *Store) compact(ctx context.Context, from, to []byte) error {
 	s.snapshots.closeLingering()
-	return s.compactions.runManual(ctx, func(ctx context.Context) error { return s.db.Compact(ctx, from, to, false) })
+	return s.compactions.runManual(ctx, func(ctx context.Context) error { return s.compactDespiteHold(ctx, from, to) })
 }
 
 // Clear durably removes the keys in [from, to) of one group and frees their space. Readers of
