@@ -54,7 +54,7 @@ var order = []string{
 	"cmd/internal/connstring", "cmd/internal/demo", "cmd/internal/migrate", "cmd/internal/gcpace",
 	"cmd/fasti", "cmd/broker",
 
-	"e2e/layering", "e2e/fastitest", "e2e/sicknode", "e2e/roundtrip", "e2e/previous", "e2e/logictest", "e2e/isolation", "e2e/differential", "e2e/hiddenrows", "e2e/clients", "e2e/manual", "e2e/ingest", "e2e/promql", "e2e/install", "e2e/recovery", "e2e/rollup", "e2e/aging", "e2e/histories", "e2e/backup", "e2e/undo", "e2e/databases", "e2e/access", "e2e/migrate", "e2e/feeds", "e2e/cluster", "e2e/arm64", "e2e/bench",
+	"e2e/layering", "e2e/fastitest", "e2e/sicknode", "e2e/roundtrip", "e2e/previous", "e2e/logictest", "e2e/isolation", "e2e/differential", "e2e/hiddenrows", "e2e/clients", "e2e/manual", "e2e/ingest", "e2e/promql", "e2e/install", "e2e/recovery", "e2e/rollup", "e2e/aging", "e2e/background", "e2e/histories", "e2e/backup", "e2e/undo", "e2e/databases", "e2e/access", "e2e/migrate", "e2e/feeds", "e2e/cluster", "e2e/arm64", "e2e/bench",
 }
 
 // doors names, for each large dependency, the one package that imports it. Raft has a second one,

@@ -108,6 +108,8 @@ type Config struct {
 	// HoldLevel keeps the cluster's level from rising, so that the previous release can take over again.
 	// A new cluster begins at that release's level.
 	HoldLevel bool
+	// HoldWork names the background jobs that do not run on this node until fasti.hold_work releases them.
+	HoldWork []string
 	// Groups is how many replication groups a new node creates. Default 8.
 	Groups int
 	// MaxTxnBytes bounds what one transaction writes. Default 1 GiB.

@@ -43,6 +43,7 @@ func StartFlags() *Flags {
 	set.StringVar(&c.RPC, "rpc", c.RPC, "`address` to listen on for other nodes")
 	set.BoolVar(&c.FastFailover, "fast-failover", false, "keep busy queues in memory on followers too, so that a new leader serves them at once")
 	set.BoolVar(&c.HoldLevel, "hold-level", false, "keep the cluster's level from rising, so that the previous release can take over again")
+	set.Func("hold-work", "comma-separated `names` of background jobs that wait until fasti.hold_work releases them, or all", list(&c.HoldWork))
 	set.StringVar(&c.Advertise, "advertise", "", "`address` at which other nodes reach this one (default the --rpc address)")
 	set.Func("join", "comma-separated --rpc `addresses` of the cluster to join; may include this node's own", list(&c.Join))
 	set.UintVar(&c.Replace, "replace", 0, "with --join: the `id` of a lost node that this node replaces")

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/admin"
@@ -62,6 +64,8 @@ type Options struct {
 	IsEncrypted func(*http.Request) bool
 	// Version is Fasti's version.
 	Version string
+	// Background runs the job that ends idle logins. It may be nil.
+	Background *background.Registry
 }
 
 // Handler serves the console. It is safe for concurrent use.
@@ -77,24 +81,15 @@ type Handler struct {
 	// ctx ends with Close.
 	ctx     context.Context
 	stop    context.CancelFunc
-	expirer sync.WaitGroup
+	stopJob func()
 }
 
 // New returns a Handler, which the caller must close.
 func New(o Options) *Handler {
 	h := &Handler{opts: o, running: make(chan struct{}, maxRunning), logins: map[tokenHash]*login{}}
 	h.ctx, h.stop = context.WithCancel(context.Background())
-	h.expirer.Go(func() {
-		ticker := time.NewTicker(expireEvery)
-		defer ticker.Stop()
-		for {
-			select {
-			case now := <-ticker.C:
-				h.expire(now)
-			case <-h.ctx.Done():
-				return
-			}
-		}
+	h.stopJob = o.Background.Start(h.ctx, background.Job{
+		Name: "console_logins", Class: admission.Vital, Every: expireEvery, Run: background.Do(func(context.Context) { h.expire(time.Now()) }),
 	})
 	return h
 }
@@ -102,7 +97,7 @@ func New(o Options) *Handler {
 // Close ends all logins, which cancels their queries and closes their sessions.
 func (h *Handler) Close() {
 	h.stop()
-	h.expirer.Wait()
+	h.stopJob()
 }
 
 // Register adds the routes to mux.

@@ -17,13 +17,15 @@ package disk
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"log/slog"
 	"math"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -80,6 +82,8 @@ type Options struct {
 	Reclaim func()
 	// Logger hears when marks are passed. Default: nothing.
 	Logger *slog.Logger
+	// Background runs the watch. It may be nil.
+	Background *background.Registry
 }
 
 // Watcher watches the free space. Its methods may be called by any number of goroutines;
@@ -92,8 +96,7 @@ type Watcher struct {
 	lowered     atomic.Uint64 // replaces Marks.Last after a start on a full disk, else 0
 	warned      bool          // Options.Ballast was reported not to fit; of the goroutine
 	stopped     bool          // Stop was called; of the goroutine
-	quit        chan struct{}
-	wg          sync.WaitGroup
+	stopJob     func()
 }
 
 // Watch looks at the disk, which must have room for a start, and watches it until Close.
@@ -107,27 +110,24 @@ func Watch(o Options) (*Watcher, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	w := &Watcher{opts: o, quit: make(chan struct{})}
+	w := &Watcher{opts: o}
 	if err := w.start(); err != nil {
 		return nil, err
 	}
-	w.wg.Go(func() {
-		var reclaimUntil time.Time
-		for i := 0; ; i++ {
-			select {
-			case <-tick.After(interval):
-			case <-w.quit:
-				return
-			}
-			w.look(i%resizeEvery == 0)
-			if w.full.Load() {
-				reclaimUntil = time.Now().Add(reclaimAfter)
-			}
-			if time.Now().Before(reclaimUntil) && i%reclaimEvery == 0 {
-				w.opts.Reclaim()
-			}
+	var reclaimUntil time.Time
+	runs := 0
+	watch := func(context.Context) {
+		w.look(runs%resizeEvery == 0)
+		if w.full.Load() {
+			reclaimUntil = time.Now().Add(reclaimAfter)
 		}
-	})
+		if time.Now().Before(reclaimUntil) && runs%reclaimEvery == 0 {
+			w.opts.Reclaim()
+		}
+		runs++
+	}
+	w.stopJob = o.Background.Start(context.Background(),
+		background.Job{Name: "disk_space", Class: admission.Vital, Every: interval, Delay: tick.Until(interval), Run: background.Do(watch)})
 	return w, nil
 }
 
@@ -269,8 +269,7 @@ func (w *Watcher) Space() (free, total uint64) {
 
 // Close ends the watching.
 func (w *Watcher) Close() {
-	close(w.quit)
-	w.wg.Wait()
+	w.stopJob()
 }
 
 func size(bytes uint64) string {

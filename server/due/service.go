@@ -7,11 +7,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/meta/tick"
 )
 
 const (
@@ -83,11 +84,18 @@ type trackedIndex struct {
 // Start starts a Service. The caller closes it before anything in the options.
 func Start(o Options) *Service {
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &Service{opts: o, cancel: cancel, wake: make(chan struct{}, 1), changed: map[string]bool{}, led: map[*replica.Group]*leadership{}}
+	s := &Service{opts: o, wake: make(chan struct{}, 1), changed: map[string]bool{}, led: map[*replica.Group]*leadership{}}
 	s.byChannel.Store(new(map[string][]*trackedIndex))
 	s.indexes.Store(new(map[schema.TableID]*trackedIndex))
 	s.byStorage.Store(new(map[schema.TableID]*trackedIndex))
-	s.wg.Go(func() { s.supervise(ctx) })
+	stop := o.Host.Background().Start(ctx, background.Job{
+		Name: "due_timers", Class: admission.Vital, Every: superviseEvery, Wake: s.wake, Run: background.Do(s.newSupervisor()),
+	})
+	s.cancel = func() {
+		cancel()
+		stop()
+		s.followLeaders(ctx) // stops all timers, because ctx has ended
+	}
 	return s
 }
 
@@ -106,27 +114,17 @@ func (s *Service) ListenersChanged(channel string) {
 	s.wakeUp()
 }
 
-func (s *Service) wakeUp() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
+func (s *Service) wakeUp() { background.Signal(s.wake) }
 
 // Announces reports whether a channel is that of a table with a due_column. It does not block.
 func (s *Service) Announces(channel string) bool { return (*s.byChannel.Load())[channel] != nil }
 
-func (s *Service) supervise(ctx context.Context) {
-	defer s.followLeaders(ctx) // stops all timers, because ctx has ended
+// newSupervisor returns the job that keeps the timers in line with the leaders, the listeners and the catalog.
+func (s *Service) newSupervisor() func(context.Context) {
 	var clocks clockWatch
 	var notBefore time.Time
-	for rev := int64(-1); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.wake:
-		case <-tick.After(superviseEvery):
-		}
+	rev := int64(-1)
+	return func(ctx context.Context) {
 		s.followLeaders(ctx)
 		s.followListeners()
 		for _, l := range s.led {

@@ -1,16 +1,19 @@
 package expiry
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/executor"
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
@@ -24,8 +27,10 @@ import (
 )
 
 const (
-	// Interval is how often a node should call Remover.Run.
-	Interval = time.Second
+	// interval is how often a node looks for expired rows.
+	interval = time.Second
+	// sufferingAfter is how long the removal may lag behind without a break until its debt is 1.
+	sufferingAfter = 10 * time.Minute
 	// batchRows bounds the rows that one transaction removes.
 	batchRows = 1000
 	// lockTimeout bounds the wait for a table that DDL has locked, since other tables wait too.
@@ -57,35 +62,57 @@ type Remover struct {
 	Memory *op.Account
 	// Clock returns the present, or an error if it is too uncertain to delete by.
 	Clock func() (time.Time, error)
-	Log   *slog.Logger
 	// Expired returns the permanent tables that have expired rows in the groups led by this node. If
 	// several nodes work on one table, they skip each other's rows.
 	Expired func(ctx context.Context, now time.Time) []schema.TableID
 	// InCharge reports whether a temporary table belongs to this node. Only that node can lock it.
 	InCharge func(*schema.Table) bool
 
-	// failing has the tables whose last batch failed, so that a lasting failure is logged once.
-	failing map[schema.TableID]bool
+	// behindSince is nil unless a batch has left expired rows behind.
+	behindSince atomic.Pointer[time.Time]
 	// temporary has this node's temporary tables with a ttl_column, as of the revision listedRev.
 	temporary []schema.TableID
 	listedRev int64
 }
 
-// Run removes expired rows until none is left that it can lock. Tables take turns batch by batch,
-// and all are looked at again after each Interval, so one table's backlog does not delay the others.
-func (r *Remover) Run(ctx context.Context) {
-	var pending []schema.TableID
-	for listed := (time.Time{}); ctx.Err() == nil; {
-		if time.Since(listed) >= Interval {
-			pending, listed = r.tables(ctx), time.Now()
-		}
-		if pending = slices.DeleteFunc(pending, func(id schema.TableID) bool { return !r.removeSome(ctx, id) }); len(pending) == 0 {
-			return
-		}
-	}
+// Job returns the background job that removes expired rows.
+func (r *Remover) Job() background.Job {
+	return background.Job{Name: "expiry", Class: admission.Owed, Every: interval, Debt: r.debt, Run: background.Step(r.run)}
 }
 
-// tables lists the tables to look at, and forgets the failures of all others.
+func (r *Remover) debt() float64 {
+	if since := r.behindSince.Load(); since != nil {
+		return time.Since(*since).Seconds() / sufferingAfter.Seconds()
+	}
+	return 0
+}
+
+// run removes expired rows until none is left that it can lock. Tables take turns batch by batch,
+// and all are looked at again after each interval, so one table's backlog does not delay the others.
+func (r *Remover) run(ctx context.Context) (failure error) {
+	var pending []schema.TableID
+	isFinished := func(id schema.TableID) bool {
+		removed, err := r.removeBatch(ctx, id)
+		contended := errors.Is(err, txn.ErrConflict) || errors.Is(err, txn.ErrTableGone) || errors.Is(err, replica.ErrLockTimeout)
+		if err != nil && !contended {
+			failure = cmp.Or(failure, fmt.Errorf("remove the expired rows of table %d: %w", id, err))
+		}
+		return err != nil || removed < batchRows
+	}
+	for listed := (time.Time{}); admission.Pace(ctx) == nil && !background.ShouldStop(ctx); {
+		if time.Since(listed) >= interval {
+			pending, listed = r.tables(ctx), time.Now()
+		}
+		if pending = slices.DeleteFunc(pending, isFinished); len(pending) == 0 {
+			r.behindSince.Store(nil)
+			break
+		}
+		r.behindSince.CompareAndSwap(nil, new(time.Now()))
+	}
+	return failure
+}
+
+// tables lists the tables to look at.
 func (r *Remover) tables(ctx context.Context) (ids []schema.TableID) {
 	now, err := r.Clock()
 	if err != nil {
@@ -100,25 +127,7 @@ func (r *Remover) tables(ctx context.Context) (ids []schema.TableID) {
 			}
 		}
 	}
-	ids = append(ids, r.temporary...)
-	failed := r.failing
-	r.failing = map[schema.TableID]bool{}
-	for _, id := range ids {
-		r.failing[id] = failed[id]
-	}
-	return ids
-}
-
-// removeSome removes one batch of a table, and reports whether more rows may be waiting.
-func (r *Remover) removeSome(ctx context.Context, id schema.TableID) (more bool) {
-	removed, err := r.removeBatch(ctx, id)
-	contended := errors.Is(err, txn.ErrConflict) || errors.Is(err, txn.ErrTableGone) || errors.Is(err, replica.ErrLockTimeout)
-	failed := err != nil && !contended && ctx.Err() == nil
-	if failed && !r.failing[id] {
-		r.Log.Warn("failed to remove expired rows", slog.Any("table", uint32(id)), slog.Any("error", err))
-	}
-	r.failing[id] = failed
-	return err == nil && removed == batchRows
+	return append(ids, r.temporary...)
 }
 
 // removeBatch deletes up to batchRows expired rows in one transaction.
@@ -158,8 +167,9 @@ func (r *Remover) removeBatch(ctx context.Context, id schema.TableID) (removed i
 	if err != nil {
 		return 0, err
 	}
-	// The context has no Expiry, so the scan returns expired rows.
-	q := op.NewContext(ctx, op.Options{Memory: r.Memory, Workers: 1})
+	// The context has no Expiry, so the scan returns expired rows. It has no task either, because
+	// an insert of the same key waits for the locks of this batch.
+	q := op.NewContext(admission.WithTask(ctx, nil), op.Options{Memory: r.Memory, Workers: 1})
 	defer q.Close()
 	if err := executor.Run(q, root, func(*vector.Batch) error { return nil }); err != nil {
 		return 0, err

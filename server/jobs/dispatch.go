@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -56,21 +58,25 @@ func (s *Scheduler) start() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for kind := range s.lanes {
-		s.startNext(s.runs, &s.lanes[kind])
+		if len(s.lanes[kind].waiting) > 0 {
+			background.Signal(s.gates[kind].wake)
+			s.startNext(schema.JobKind(kind))
+		}
 	}
 }
 
 // startNext starts a job of the lane if one may run. When it ends, the next one follows without
 // waiting for a Tick. The caller holds s.mu.
-func (s *Scheduler) startNext(term context.Context, l *lane) {
-	if term.Err() != nil {
+func (s *Scheduler) startNext(kind schema.JobKind) {
+	l, g := &s.lanes[kind], &s.gates[kind]
+	if len(l.waiting) == 0 || s.runs.Err() != nil || g.run == nil || background.ShouldStop(g.run) {
 		return
 	}
 	t := l.next(time.Now())
 	if t == nil {
 		return
 	}
-	ctx, cancel := context.WithCancel(term)
+	ctx, cancel := context.WithCancel(admission.WithTask(s.runs, admission.TaskOf(g.run)))
 	t.cancel = cancel
 	s.workers.Go(func() {
 		defer cancel()
@@ -79,6 +85,7 @@ func (s *Scheduler) startNext(term context.Context, l *lane) {
 		defer s.mu.Unlock()
 		l.running = slices.DeleteFunc(l.running, func(other *task) bool { return other == t })
 		delete(s.tasks, t.id)
-		s.startNext(term, l)
+		s.startNext(kind)
+		background.Signal(g.ended)
 	})
 }

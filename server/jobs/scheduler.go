@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/policy"
@@ -54,6 +55,8 @@ type Options struct {
 	// Supervise, unless nil, is called before each scheduled run for a table, and its result afterwards. In between,
 	// cancel makes the run fail with the given error.
 	Supervise func(j *policy.Job, cancel context.CancelCauseFunc) (end func())
+	// Background runs the lanes. It may be nil.
+	Background *background.Registry
 }
 
 // all returns every job.
@@ -83,10 +86,11 @@ func (o *Options) find(id schema.JobID) (policy.Job, bool) {
 
 // Scheduler runs the jobs that are due. It is safe for concurrent use after the calls of Register.
 type Scheduler struct {
-	opts    Options
-	zones   *value.Zones
-	funcs   map[schema.JobKind]Func
-	workers sync.WaitGroup
+	opts      Options
+	zones     *value.Zones
+	funcs     map[schema.JobKind]Func
+	workers   sync.WaitGroup
+	stopLanes func()
 	// old has the jobs that existed before the Scheduler. Their first run is not delayed.
 	old map[schema.JobID]bool
 
@@ -97,6 +101,7 @@ type Scheduler struct {
 	endRuns context.CancelFunc
 	entries map[schema.JobID]*entry // one for each job that this node is in charge of
 	lanes   [numKinds]lane
+	gates   [numKinds]gate
 	tasks   map[schema.JobID]*task // those of all lanes
 }
 
@@ -121,7 +126,9 @@ func New(o Options) *Scheduler {
 	for _, j := range o.all() {
 		old[j.ID] = true
 	}
-	return &Scheduler{opts: o, old: old, zones: value.NewZones(), funcs: map[schema.JobKind]Func{}}
+	s := &Scheduler{opts: o, old: old, zones: value.NewZones(), funcs: map[schema.JobKind]Func{}}
+	s.stopLanes = o.Background.Start(context.Background(), s.laneJobs()...)
+	return s
 }
 
 // Register sets the function that runs the jobs of a kind.
@@ -129,6 +136,11 @@ func (s *Scheduler) Register(kind schema.JobKind, f Func) { s.funcs[kind] = f }
 
 // Close cancels the running jobs and waits for them. No Tick may be running or follow.
 func (s *Scheduler) Close() {
+	s.stopLanes()
+	s.endTerm()
+}
+
+func (s *Scheduler) endTerm() {
 	if s.endRuns != nil {
 		s.endRuns()
 	}
@@ -175,7 +187,7 @@ func (s *Scheduler) followTerm(ctx context.Context) error {
 	if term == s.term && s.entries != nil {
 		return nil
 	}
-	s.Close()
+	s.endTerm()
 	entries := map[schema.JobID]*entry{}
 	if term != 0 {
 		statuses, err := Load(ctx, s.opts.Store)
@@ -192,9 +204,11 @@ func (s *Scheduler) followTerm(ctx context.Context) error {
 			entries[id] = e
 		}
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.term, s.entries = term, entries
 	s.lanes, s.tasks = [numKinds]lane{}, map[schema.JobID]*task{}
-	s.runs, s.endRuns = context.WithCancel(context.WithoutCancel(ctx))
+	s.runs, s.endRuns = context.WithCancel(context.Background())
 	return nil
 }
 

@@ -76,6 +76,7 @@ func New(o Options) *Collector {
 	c := newCollector()
 	c.addStatements(o.Statements)
 	c.addClients(o.Clients)
+	c.addBackgroundWork(o.Host.Background())
 	c.addAdmission(o.Host.Admission())
 	c.addLocks(o.Host, &o.Counters.TableWaits)
 	c.addQueues(o.Queues, o.Counters.dueDelay)

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/backup/schedule"
@@ -110,5 +111,29 @@ func (c *Collector) addAdmission(controller *admission.Controller) {
 		tasks, total := controller.Stats()
 		s.add(waiting, float64(tasks))
 		s.add(waited, total.Seconds())
+	})
+}
+
+func (c *Collector) addBackgroundWork(jobs *background.Registry) {
+	// Prometheus itself sets the label job.
+	state := c.gauge("fasti_background_state", "1 for the current state of a background job.", "name", "class", "state", "waiting_for")
+	debt := c.gauge("fasti_background_debt", "How far an owed background job is behind. At 1, users suffer.", "name")
+	worked := c.counter("fasti_background_work_seconds_total", "Time that a background job has worked.", "name")
+	waited := c.counter("fasti_background_wait_seconds_total", "Time that a background job has waited for its turns.", "name")
+	failures := c.counter("fasti_background_failures_total", "Failed runs of a background job.", "name")
+	success := c.gauge("fasti_background_last_success_timestamp_seconds", "When a run of a background job last succeeded, or 0.", "name")
+	// Reading a debt takes the mutexes of groups.
+	c.addProbe("background", func(_ context.Context, s *samples) error {
+		for _, j := range jobs.Statuses() {
+			s.add(state, 1, j.Name, j.Class, j.State, j.WaitingFor)
+			if j.Class == admission.Owed.String() {
+				s.add(debt, j.Debt, j.Name)
+			}
+			s.add(worked, j.Worked.Seconds(), j.Name)
+			s.add(waited, j.Waited.Seconds(), j.Name)
+			s.add(failures, float64(j.Failures), j.Name)
+			s.add(success, float64(max(j.LastSuccess.Unix(), 0)), j.Name)
+		}
+		return nil
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/txn"
@@ -32,6 +33,7 @@ type Options struct {
 	Cluster  *cluster.Cluster
 	DB       *txn.DB
 	Data     *store.Store
+	Host     *replica.Host
 	Activity *Activity
 	Stats    *stats.Node
 	Vitals   *vitals.History
@@ -55,6 +57,7 @@ type Options struct {
 type Monitor struct {
 	opts   Options
 	remove []func()
+	work   workQuestions
 
 	sessions *question[filter, []Session]
 	signal   *question[signal, struct{}]
@@ -75,6 +78,7 @@ type Monitor struct {
 // New returns a monitor that answers other nodes until Close.
 func New(o Options) *Monitor {
 	m := &Monitor{opts: o}
+	m.serveWork()
 	m.sessions = serve(m, "monitor.sessions", m.localSessions)
 	m.signal = serve(m, "monitor.signal", m.localSignal)
 	m.cancel = serve(m, "monitor.cancel", m.localCancel)

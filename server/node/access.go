@@ -54,7 +54,7 @@ func (n *Node) openAccess() (err error) {
 		return err
 	}
 	n.access.rules = rules
-	n.onClose(every(hba.PollEvery, func(context.Context) { rules.Poll() }))
+	n.startJobs(&n.closers, vital("connection_rules", hba.PollEvery, func(context.Context) { rules.Poll() }))
 	return nil
 }
 

@@ -8,8 +8,10 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/server/backup/archive"
 	"github.com/dejaq/fasti/server/backup/place"
 	"github.com/dejaq/fasti/server/backup/schedule"
@@ -30,14 +32,21 @@ func (n *Node) startBackups(c *coordinator) {
 	})
 	c.engine.System.Backups = s
 	c.onClose(func(context.Context) error { s.Close(); return nil })
-	var failure repeatedFailure
-	c.onClose(every(jobs.TickEvery, func(ctx context.Context) {
-		stored, err := s.Tick(ctx)
-		if err == nil {
-			n.backupSchedule.Store(stored)
-		}
-		if failure.isNew(ctx, err) {
-			log.Warn("failed to read the backup schedule", slog.Any("error", err))
+	n.startJobs(&c.closers, periodic("backups", admission.Awaited, jobs.TickEvery, func(ctx context.Context) error {
+		// The run lasts as long as its backup. Meanwhile it follows the schedule, which may cancel that backup.
+		for {
+			stored, err := s.Tick(ctx)
+			if err == nil {
+				n.backupSchedule.Store(stored)
+			}
+			if s.Done() == nil {
+				return err
+			}
+			select {
+			case <-s.Done():
+				return nil
+			case <-tick.After(jobs.TickEvery):
+			}
 		}
 	}))
 }

@@ -78,7 +78,7 @@ func (n *Node) watchRenewals(flag string, files renewable, state *renewalState) 
 		}
 	}
 	poll(context.Background())
-	n.onClose(every(time.Second, poll))
+	n.startJobs(&n.closers, vital("certificates", time.Second, poll))
 }
 
 // makeCertificate returns a certificate that signs itself.

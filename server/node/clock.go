@@ -27,7 +27,7 @@ func (n *Node) openClock(ctx context.Context) {
 	n.onClose(func(context.Context) error { remove(); return nil })
 	n.clock.Compare(ctx)
 	wasWrong := false
-	n.onClose(every(clock.CompareEvery, func(ctx context.Context) {
+	n.startJobs(&n.closers, vital("clocks", clock.CompareEvery, func(ctx context.Context) {
 		n.clock.Compare(ctx)
 		skew := n.clock.Skew()
 		if skew != 0 && !wasWrong {

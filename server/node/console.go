@@ -12,7 +12,7 @@ import (
 
 // newConsole returns the handler of the web console, which ends when the node closes.
 func (n *Node) newConsole() *console.Handler {
-	h := console.New(console.Options{Database: n.consoleDatabase, IsEncrypted: admin.IsEncrypted, Version: Version})
+	h := console.New(console.Options{Database: n.consoleDatabase, IsEncrypted: admin.IsEncrypted, Version: Version, Background: n.jobs})
 	n.onClose(func(context.Context) error { h.Close(); return nil })
 	return h
 }

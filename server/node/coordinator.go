@@ -10,14 +10,16 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/server/datadir"
 	"github.com/dejaq/fasti/server/expiry"
+	"github.com/dejaq/fasti/server/internal/maintenance"
 	"github.com/dejaq/fasti/server/internal/statement"
 	"github.com/dejaq/fasti/server/jobs"
 	"github.com/dejaq/fasti/server/monitor"
@@ -53,11 +55,10 @@ type coordinator struct {
 // isAlone reports whether no other node has ever joined.
 func (n *Node) isAlone() bool { return len(n.cluster.View().Nodes()) == 1 }
 
-// keepCoordinator replaces the coordinator whenever it has ended, until ctx ends.
-func (n *Node) keepCoordinator(ctx context.Context) {
+// keepCoordinator returns the job that replaces the coordinator whenever it has ended.
+func (n *Node) keepCoordinator() func(context.Context) {
 	var failure repeatedFailure
-	for pause := time.Duration(0); sleep(ctx, pause); {
-		pause = tick.Until(pollEvery)
+	return func(ctx context.Context) {
 		if c := n.coordinator.Load(); c != nil && n.hasEnded(c) {
 			n.log.Warn("this node lost contact with the cluster for too long; closing its sessions")
 			if err := n.stopCoordinator(ctx); err != nil {
@@ -65,7 +66,7 @@ func (n *Node) keepCoordinator(ctx context.Context) {
 			}
 		}
 		if n.coordinator.Load() != nil {
-			continue
+			return
 		}
 		attempt, cancel := context.WithTimeout(ctx, openTimeout)
 		err := n.startCoordinator(attempt)
@@ -74,7 +75,9 @@ func (n *Node) keepCoordinator(ctx context.Context) {
 			n.log.Warn("this node cannot take clients yet; trying again", slog.Any("error", err))
 		}
 		if err != nil {
-			pause = retryPause
+			background.RunAgainIn(ctx, retryPause)
+		} else if err := n.checkHeldWork(); err != nil {
+			n.log.Warn("failed to hold a background job", slog.Any("error", err))
 		}
 	}
 }
@@ -136,24 +139,26 @@ func (n *Node) openCoordinator(ctx context.Context, c *coordinator) error {
 		return n.opts.inspect(ctx, n, c)
 	}
 	if c.alone.Load() && n.port != nil {
-		c.onClose(n.onMetadataChange(func(ctx context.Context) { n.stopBeingAlone(ctx, c) }))
+		n.startJobs(&c.closers, n.onMetadataChange("first_join", func(ctx context.Context) { n.stopBeingAlone(ctx, c) }))
 	}
-	c.onClose(every(janitorEvery, n.asManager(cleaner.run)))
-	c.onClose(every(expireEvery, (&expirer{catalog: c.catalog, db: c.db, log: n.log, inCharge: n.expires, state: n.tableState}).dropUnwrittenShards))
-	c.onClose(every(expireEvery, (&indexSweeper{n: n, c: c}).run))
+	emptyShards := &expirer{catalog: c.catalog, db: c.db, inCharge: n.expires, state: n.tableState}
+	n.startJobs(&c.closers,
+		periodic("coordinator_cleanup", admission.Vital, janitorEvery, n.asManager(cleaner.run)),
+		periodic("empty_shards", admission.Optional, expireEvery, emptyShards.dropUnwrittenShards),
+		periodic("orphaned_indexes", admission.Optional, expireEvery, (&indexSweeper{n: n, c: c}).run))
 	n.startPurging(c)
 	n.openJobs(c)
 	n.startMover(c)
 	remover := &expiry.Remover{
-		Catalog: c.catalog, DB: c.db, Memory: c.engine.Memory, Clock: n.clock.Confirmed, Log: n.log,
+		Catalog: c.catalog, DB: c.db, Memory: c.engine.Memory, Clock: n.clock.Confirmed,
 		Expired: n.dueTimers.Expired, InCharge: n.expires,
 	}
-	c.onClose(every(expiry.Interval, remover.Run))
+	n.startJobs(&c.closers, remover.Job())
 	n.openSessions(c)
 	n.openSamples(c)
 	n.startBackups(c)
 	// The scheduler starts last, because a job of add_job runs any SQL in a session of its own.
-	c.onClose(every(jobs.TickEvery, c.engine.Jobs.Tick))
+	n.startJobs(&c.closers, vital("job_schedules", jobs.TickEvery, c.engine.Jobs.Tick))
 	return nil
 }
 
@@ -173,7 +178,7 @@ func (n *Node) register(ctx context.Context, c *coordinator) (err error) {
 		_, _ = n.registry.Expire(ctx, c.registration.Coordinator)
 		return nil
 	})
-	c.onClose(every(live.RenewEvery, func(ctx context.Context) {
+	n.startJobs(&c.closers, vital("heartbeats", live.RenewEvery, func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, 2*live.RenewEvery)
 		defer cancel()
 		_ = c.registration.Renew(ctx) // hasEnded tells whether it was too late
@@ -278,6 +283,7 @@ func (n *Node) openEngine(c *coordinator, registry *settings.Registry, system *s
 	watcher := monitor.New(monitor.Options{
 		Router: n.routing.router, Cluster: n.cluster, DB: c.db, Data: n.data, Activity: activity, Report: n.reporter.ReportAll, Cancel: n.cancelStatement,
 		Coordinators:   func() []live.Coordinator { return n.registry.View().Coordinators() },
+		Host:           n.host,
 		Stats:          n.stats,
 		Vitals:         &n.vitals,
 		Warnings:       n.healer.Warnings,
@@ -321,10 +327,14 @@ func (n *Node) openEngine(c *coordinator, registry *settings.Registry, system *s
 func (n *Node) openSessions(c *coordinator) {
 	stopFragments := n.serveFragments(c.engine)
 	c.onClose(func(context.Context) error { stopFragments(); return nil })
-	c.onClose(every(indexesEvery, c.engine.FinishIndexes))
-	c.onClose(every(indexesEvery, c.engine.ServeDueSearches))
-	c.onClose(every(expireEvery, n.asManager(func(ctx context.Context) { c.engine.SettleDueIndexes(ctx, n.cluster.View().Level()) })))
-	c.onClose(every(statistics.RefreshEvery, c.engine.Statistics.Refresh))
+	n.startJobs(&c.closers,
+		maintenance.DueSearchJob(&c.engine.Engine),
+		background.Job{Name: maintenance.IndexJob, Class: admission.Awaited, Every: indexesEvery, Run: background.Do(c.engine.FinishIndexes)},
+		periodic(maintenance.IndexJob, admission.Awaited, expireEvery, n.asManager(func(ctx context.Context) error {
+			c.engine.SettleDueIndexes(ctx, n.cluster.View().Level())
+			return nil
+		})),
+		background.Job{Name: "statistics", Class: admission.Optional, Every: statistics.RefreshEvery, Run: background.Do(c.engine.Statistics.Refresh)})
 	c.onClose(func(ctx context.Context) error { n.notifications.Retire(ctx); return nil })
 	c.wire = pgwire.NewServer(n.unlessDraining(c.engine.Open), pgwire.Options{
 		MaxConnections: n.files.Sessions, MessageMemory: n.memory.Statements, Account: c.engine.Account, DecoyKey: n.self.DecoyKey(),

@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 	"errors"
-	"log/slog"
+	"fmt"
 	"slices"
 	"time"
 
@@ -20,7 +20,6 @@ const expireEvery = 5 * time.Second
 type expirer struct {
 	catalog *catalog.Catalog
 	db      *txn.DB
-	log     *slog.Logger
 	// inCharge reports whether this node looks after a table.
 	inCharge func(*schema.Table) bool
 	// checked holds how many shards each storage had when none of them was unwritten.
@@ -44,10 +43,10 @@ func (e *expirer) tables() []*schema.Table {
 }
 
 // dropUnwrittenShards looks at the tables whose number of shards has changed.
-func (e *expirer) dropUnwrittenShards(ctx context.Context) {
+func (e *expirer) dropUnwrittenShards(ctx context.Context) (failures error) {
 	state := e.state()
 	if state == e.clean {
-		return
+		return nil
 	}
 	before, tables := e.checked, e.tables()
 	e.checked = map[schema.TableID]int{}
@@ -61,11 +60,12 @@ func (e *expirer) dropUnwrittenShards(ctx context.Context) {
 		switch {
 		case err == nil && removed == 0:
 			e.checked[t.Storage()] = shards
-		case err != nil && !errors.Is(err, txn.ErrBusy) && ctx.Err() == nil:
-			e.log.Warn("failed to remove empty shards", slog.String("table", t.Name), slog.Any("error", err))
+		case err != nil && !errors.Is(err, txn.ErrBusy):
+			failures = errors.Join(failures, fmt.Errorf("table %s: %w", t.Name, err))
 		}
 	}
 	if len(e.checked) == len(tables) {
 		e.clean = state
 	}
+	return failures
 }

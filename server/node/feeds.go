@@ -3,8 +3,8 @@ package node
 import (
 	"cmp"
 	"context"
-	"log/slog"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/feed"
 )
 
@@ -22,12 +22,7 @@ func (n *Node) startFeeds() {
 	if n.opts.inspect != nil {
 		return
 	}
-	var failure repeatedFailure
-	n.onClose(every(feed.MaintainEvery, func(ctx context.Context) {
-		if err := n.feeds.Maintain(ctx); failure.isNew(ctx, err) {
-			n.log.Warn("failed to delete old change records; trying again", slog.Any("error", err))
-		}
-	}))
+	n.startJobs(&n.closers, periodic("change_records", admission.Vital, feed.MaintainEvery, n.feeds.Maintain))
 }
 
 // slotLimit returns how many bytes a replication slot may keep on this node now.

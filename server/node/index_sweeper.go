@@ -3,10 +3,10 @@ package node
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
@@ -19,9 +19,8 @@ const sweepIndexesEvery = 24 * time.Hour
 // indexSweeper is the manager's job that finds the entries of dropped and unfinished indexes whose
 // coordinator has stopped before it could remove them.
 type indexSweeper struct {
-	n       *Node
-	c       *coordinator
-	failure repeatedFailure
+	n *Node
+	c *coordinator
 	// term and living are the manager's term and the coordinators at the last run.
 	term   uint64
 	living []live.Coordinator
@@ -30,12 +29,12 @@ type indexSweeper struct {
 	pending []*schema.Table
 }
 
-func (s *indexSweeper) run(ctx context.Context) {
+func (s *indexSweeper) run(ctx context.Context) error {
 	registry, term := s.n.registry.View(), s.n.managerTerm.Load()
 	if term == 0 {
-		return
+		return nil
 	}
-	if term != s.term || slices.ContainsFunc(s.living, registry.Dead) || time.Since(s.began) > sweepIndexesEvery {
+	if term != s.term || slices.ContainsFunc(s.living, registry.Dead) || time.Since(s.began) > sweepIndexesEvery || background.IsRequested(ctx) {
 		s.began, s.pending = time.Now(), slices.Clone(s.c.catalog.View().Tables())
 	}
 	s.term, s.living = term, registry.Coordinators()
@@ -50,7 +49,5 @@ func (s *indexSweeper) run(ctx context.Context) {
 		}
 		return err == nil
 	})
-	if s.failure.isNew(ctx, failure) {
-		s.n.log.Warn("failed to search for the entries of dropped indexes; trying again", slog.Any("error", failure))
-	}
+	return failure
 }

@@ -41,8 +41,7 @@ func (n *Node) openSamples(c *coordinator) {
 	c.samples = store.New(store.Options{
 		Engine: c.engine, Server: c.wire, CacheBytes: n.memory.Ingest, Logger: n.log.With(slog.String("component", "prometheus")),
 	})
-	c.onClose(every(store.MaintainEvery, c.samples.MaintainViews))
-	c.onClose(every(store.MaintainEvery, c.samples.MaintainSeries))
+	n.startJobs(&c.closers, c.samples.Jobs()...)
 	c.onClose(func(context.Context) error { c.samples.StopReads(); return nil })
 }
 

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"slices"
 	"time"
 
@@ -18,9 +17,8 @@ const janitorEvery = 2 * time.Second
 
 // janitor is the manager's job that finishes or removes what dead coordinators have left halfway.
 type janitor struct {
-	n       *Node
-	c       *coordinator
-	failure repeatedFailure
+	n *Node
+	c *coordinator
 	// term and living are the manager's term and the coordinators at the last pass.
 	term   uint64
 	living []live.Coordinator
@@ -41,13 +39,11 @@ func (n *Node) tableState() tableState {
 	return tableState{n.catalog.View().TablesRev(), n.cluster.View().ShardsRev(), n.managerTerm.Load()}
 }
 
-func (j *janitor) run(ctx context.Context) {
+func (j *janitor) run(ctx context.Context) error {
 	if j.c.alone.Load() {
-		return // the only earlier coordinator was cleaned up after at the start
+		return nil // the only earlier coordinator was cleaned up after at the start
 	}
-	if err := j.pass(ctx); j.failure.isNew(ctx, err) {
-		j.n.log.Warn("failed to clean up after a stopped node; trying again", slog.Any("error", err))
-	}
+	return j.pass(ctx)
 }
 
 func (j *janitor) pass(ctx context.Context) error {

@@ -53,7 +53,7 @@ func (s *jobSupervisor) supervise(j *policy.Job, cancel context.CancelCauseFunc)
 
 	// Like PostgreSQL's autovacuum, a long run gives way to DDL. Otherwise a continuous aggregate
 	// with an endless query could not be dropped.
-	stop := background(func(ctx context.Context) {
+	stop := spawn(func(ctx context.Context) {
 		for wanted := false; sleep(ctx, yieldEvery); {
 			before := wanted
 			if wanted = s.isAwaited(j); wanted && before {

@@ -21,7 +21,7 @@ func (n *Node) openJobs(c *coordinator) {
 	s := jobs.New(jobs.Options{
 		Store: n.meta, Tables: c.catalog.Select(func(t *schema.Table) bool { return len(policy.Of(t)) > 0 }), Table: c.catalog.Table,
 		InCharge: n.expires, Term: n.managerTerm.Load, Clock: n.clock.Now, Logger: n.log.With(slog.String("component", "jobs")),
-		Counters: &n.counters.Jobs, Supervise: newJobSupervisor(n, c).supervise,
+		Background: n.jobs, Counters: &n.counters.Jobs, Supervise: newJobSupervisor(n, c).supervise,
 		Procedures: func() []policy.Job { return policy.Procedures(c.catalog.View()) }, Call: c.callJob,
 	})
 	s.Register(schema.JobRetention, func(ctx context.Context, t *schema.Table) error { return n.applyRetention(ctx, c, t) })

@@ -2,8 +2,8 @@ package node
 
 import (
 	"context"
-	"log/slog"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/server/kept"
 )
 
@@ -22,10 +22,10 @@ func (n *Node) newKeptService(c *coordinator) *kept.Service {
 
 // startPurging drops the kept tables that have to go.
 func (n *Node) startPurging(c *coordinator) {
-	var failure repeatedFailure
-	c.onClose(every(kept.PurgeEvery, func(ctx context.Context) {
-		if err := c.engine.Kept.Purge(ctx, n.managerTerm.Load() != 0); failure.isNew(ctx, err) {
-			n.log.Warn("failed to drop kept tables; trying again", slog.Any("error", err))
-		}
-	}))
+	job := periodic("kept_tables", admission.Owed, kept.PurgeEvery, func(ctx context.Context) error {
+		return c.engine.Kept.Purge(ctx, n.managerTerm.Load() != 0)
+	})
+	// Kept tables harm nobody until the disk needs their space.
+	job.Debt = func() float64 { return float64(min(c.engine.Kept.Shortage(), 1)) }
+	n.startJobs(&c.closers, job)
 }

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/server/logsummary"
 )
@@ -13,8 +14,9 @@ import (
 func (n *Node) openLog() {
 	summary := logsummary.New(n.opts.Logger.Handler())
 	n.log, n.audit = slog.New(summary), audit.New(n.opts.Logger)
+	n.jobs = background.New(n.turns, n.log) // here, because each of the two needs the other
 	n.onClose(func(ctx context.Context) error { summary.Flush(ctx); return nil })
-	n.onClose(every(logsummary.FlushEvery, summary.Flush))
+	n.startJobs(&n.closers, vital("log_summaries", logsummary.FlushEvery, summary.Flush))
 }
 
 // configuredAudit returns what the node's flags ask it to log.

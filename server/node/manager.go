@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/manager"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -85,9 +86,9 @@ func (m *managerRole) start(ctx context.Context, term uint64) error {
 	stopBroker := n.notifications.Manage(term)
 	m.onClose(func(context.Context) error { stopBroker(); return nil })
 	if n.opts.inspect == nil {
-		m.onClose(every(2*manager.BeatEvery, server.ExpireSilent))
-		m.onClose(every(manageMembersEvery, (&membershipManager{n: n}).run))
-		m.onClose(background(n.balance))
+		n.startJobs(&m.closers, vital("coordinator_deaths", 2*manager.BeatEvery, server.ExpireSilent))
+		n.startJobs(&m.closers, periodic("membership", admission.Vital, manageMembersEvery, (&membershipManager{n: n}).run))
+		m.onClose(spawn(n.balance))
 	}
 	m.term = term
 	n.managerTerm.Store(term)
@@ -106,10 +107,11 @@ func (m *managerRole) stop(ctx context.Context) error {
 
 // asManager wraps a periodic job so that it runs only on the manager. The job must stay correct if
 // an old manager still runs it beside a new one.
-func (n *Node) asManager(job func(context.Context)) func(context.Context) {
-	return func(ctx context.Context) {
-		if n.managerTerm.Load() != 0 {
-			job(ctx)
+func (n *Node) asManager(job func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if n.managerTerm.Load() == 0 {
+			return nil
 		}
+		return job(ctx)
 	}
 }

@@ -39,20 +39,17 @@ func (r *repeatedFailure) isNew(ctx context.Context, err error) bool {
 // membershipManager is the manager's job that chooses the voters of the metadata store, and raises
 // the cluster's level after an upgrade. cluster.NextMetaStep makes the decisions.
 type membershipManager struct {
-	n       *Node
-	failure repeatedFailure
+	n *Node
 	// downSince is when this manager first saw each node down. A new manager restarts the wait.
 	downSince map[schema.NodeID]time.Time
 }
 
-func (m *membershipManager) run(ctx context.Context) {
+func (m *membershipManager) run(ctx context.Context) error {
 	err := m.n.raiseLevel(ctx)
 	if err == nil {
 		err = errors.Join(m.reconcile(ctx), m.retireLostGateways(ctx))
 	}
-	if m.failure.isNew(ctx, err) {
-		m.n.log.Warn("failed to update the cluster's membership; trying again", slog.Any("error", err))
-	}
+	return err
 }
 
 // reconcile takes steps until none is left or one fails.
@@ -124,11 +121,10 @@ func (m *membershipManager) take(ctx context.Context, step cluster.MetaStep) (er
 // of the metadata store when the node is appointed, and stops the node when it is dead.
 type membershipFollower struct {
 	n       *Node
-	failure repeatedFailure
 	stopped bool
 }
 
-func (f *membershipFollower) run(ctx context.Context) {
+func (f *membershipFollower) run(ctx context.Context) error {
 	n := f.n
 	switch self := n.cluster.View().Node(n.self.Node); {
 	case f.stopped:
@@ -145,8 +141,7 @@ func (f *membershipFollower) run(ctx context.Context) {
 		if err == nil {
 			n.log.Info("this node stores the metadata from now on")
 		}
-		if f.failure.isNew(ctx, err) {
-			n.log.Warn("failed to become a member of the metadata store; trying again", slog.Any("error", err))
-		}
+		return err
 	}
+	return nil
 }

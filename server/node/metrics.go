@@ -98,7 +98,7 @@ func (n *Node) registerMetrics(reg *prometheus.Registry, raft *raftlog.Store) {
 // recordVitals samples the node for fasti.node_history until the node closes.
 func (n *Node) recordVitals() {
 	sources := vitals.Sources{Statements: n.stats.Totals, Disk: n.health.disk.Load().Space}
-	n.onClose(background(func(ctx context.Context) { n.vitals.Record(ctx, sources) }))
+	n.startJobs(&n.closers, n.vitals.Job(sources))
 }
 
 func (n *Node) clients() metrics.Clients {

@@ -3,8 +3,8 @@ package node
 import (
 	"context"
 	"log/slog"
-	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/move"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/rollup"
@@ -20,16 +20,9 @@ func (n *Node) startMover(c *coordinator) {
 	})
 	c.onClose(func(context.Context) error { mover.Close(); return nil })
 	c.engine.System.Mover = mover
-	repeat := func(interval time.Duration, name string, job func(context.Context) error) {
-		var failure repeatedFailure
-		c.onClose(every(interval, n.asManager(func(ctx context.Context) {
-			if err := job(ctx); failure.isNew(ctx, err) {
-				log.Warn("failed to run a background job; trying again", slog.String("job", name), slog.Any("error", err))
-			}
-		})))
-	}
-	repeat(move.FinishEvery, "reopen the shards of interrupted moves", mover.Reopen)
-	repeat(move.FinishEvery, "finish moves of shards", mover.Finish)
-	repeat(move.BalanceEvery, "balance shards", move.NewBalancer(mover).Round)
-	repeat(move.UpkeepEvery, "merge old shards", move.NewUpkeep(mover).Round)
+	n.startJobs(&c.closers,
+		periodic("move_recovery", admission.Vital, move.FinishEvery, n.asManager(mover.Reopen)),
+		periodic("move_cleanup", admission.Optional, move.FinishEvery, n.asManager(mover.Finish)),
+		periodic("moves", admission.Optional, move.BalanceEvery, n.asManager(move.NewBalancer(mover).Round)),
+		periodic("merges", admission.Optional, move.UpkeepEvery, n.asManager(move.NewUpkeep(mover).Round)))
 }

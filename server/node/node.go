@@ -19,6 +19,7 @@ import (
 	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/executor/spool"
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/balancer"
 	"github.com/dejaq/fasti/kv/feed"
 	"github.com/dejaq/fasti/kv/heal"
@@ -103,6 +104,8 @@ type Node struct {
 	began time.Time
 	clock *clock.Clock
 	files config.FileLimits
+	turns *admission.Controller
+	jobs  *background.Registry
 	closers
 
 	sql, http, rpc net.Listener
@@ -188,6 +191,7 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	}
 	o.Workers = cmp.Or(o.Workers, runtime.GOMAXPROCS(0))
 	n := &Node{opts: o, memory: o.Config.MemoryBudget(), began: time.Now(), files: config.ProcessFileLimits(), ready: make(chan struct{})}
+	n.turns = admission.New(o.Workers)
 	n.openLog()
 	n.opts.OnFatal = func(err error) { o.OnFatal(n.explainFatal(err)) }
 	n.stats = stats.New(func(id schema.TableID) bool { return n.catalog.View().TableByID(id) != nil })
@@ -204,6 +208,11 @@ func (n *Node) start(ctx context.Context) error {
 	c := &n.opts.Config
 	if c.Warning != "" {
 		n.log.Warn("the configuration is probably a mistake", slog.String("warning", c.Warning), slog.String("data", c.Data))
+	}
+	for _, name := range c.HoldWork {
+		if err := n.jobs.Hold(ctx, name, background.Forever); err != nil {
+			return err
+		}
 	}
 	if err := n.listen(); err != nil {
 		return err
@@ -257,7 +266,7 @@ func (n *Node) start(ctx context.Context) error {
 
 	if !c.Memory && n.opts.inspect == nil {
 		w, err := disk.Watch(disk.Options{
-			Dir: dir.Path(), FS: fs, Stop: n.opts.OnStop, Reclaim: n.health.reclaim, Logger: n.log,
+			Dir: dir.Path(), FS: fs, Stop: n.opts.OnStop, Reclaim: n.health.reclaim, Logger: n.log, Background: n.jobs,
 			Ballast: c.Reserve, Stores: []string{dir.Sub("raft"), dir.Sub("data")},
 		})
 		if err != nil {
@@ -271,7 +280,7 @@ func (n *Node) start(ctx context.Context) error {
 		if err := n.catchUpSecret(ctx); err != nil {
 			return err
 		}
-		n.onClose(every(followSecretEvery, n.followRotation()))
+		n.startJobs(&n.closers, vital("secret_rotation", followSecretEvery, n.followRotation()))
 	}
 
 	cache := store.NewCacheWithFiles(c.Cache, n.files.StoreFiles)
@@ -281,11 +290,10 @@ func (n *Node) start(ctx context.Context) error {
 		return fmt.Errorf("open raft store: %w", err)
 	}
 	n.onClose(func(context.Context) error { return raft.Close() })
-	turns := admission.New(n.opts.Workers)
 	n.data, err = store.Open(store.Options{
 		Dir: n.storePath(dir, "data"), FS: fs, Cache: cache,
 		Logger: n.log, OnFatal: n.opts.OnFatal, Park: n.parks(),
-		CheckCompactionSpace: n.health.disk.Load().CheckCompactionSpace, Admission: turns,
+		CheckCompactionSpace: n.health.disk.Load().CheckCompactionSpace, Admission: n.turns, Background: n.jobs,
 		IsOnlyCopy: func() bool { return n.self.KnownMembers() == nil },
 	})
 	if err != nil {
@@ -305,7 +313,7 @@ func (n *Node) start(ctx context.Context) error {
 
 	host := replica.Options{
 		Log: raft, Data: n.data, Node: n.cluster.Node(), Epoch: n.cluster.Epoch(), DirectoryBytes: n.opts.Testing.DirectoryBytes,
-		Room: n.health.disk.Load().Reserve, Admission: turns, HasOtherVoters: n.hasOtherVoters,
+		Room: n.health.disk.Load().Reserve, Admission: n.turns, Background: n.jobs, HasOtherVoters: n.hasOtherVoters,
 		Logger: n.log.With(slog.String("component", "replica")), OnFatal: n.opts.OnFatal, Banned: n.registry.Banned, FastFailover: n.opts.Config.FastFailover,
 		SpareBytes: n.health.disk.Load().Spare, Laggards: n.laggards,
 		CommitLocksMax: 2 * n.memory.TransactionKeys(), // a lock takes half as much as a key
@@ -347,7 +355,7 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 	if n.port != nil && (!c.Memory || n.isEphemeral()) {
-		n.onClose(every(followEvery, (&membershipFollower{n: n}).run))
+		n.startJobs(&n.closers, periodic("membership", admission.Vital, followEvery, (&membershipFollower{n: n}).run))
 	}
 	n.registerMetrics(exported, raft)
 	n.recordVitals()
@@ -383,16 +391,19 @@ func (n *Node) startRoles(ctx context.Context) error {
 			return err
 		}
 	}
-	n.onClose(every(pollEvery, role.run))
-	n.onClose(n.onMetadataChange(n.noticeDeaths))
+	n.startJobs(&n.closers, vital("manager_role", pollEvery, role.run))
+	n.startJobs(&n.closers, n.onMetadataChange("coordinator_deaths", n.noticeDeaths))
 	n.onClose(n.stopCoordinator)
 	if alone {
 		if err := n.awaitMetadata(ctx, n.startCoordinator); err != nil {
 			return err
 		}
+		if err := n.checkHeldWork(); err != nil && n.opts.inspect == nil {
+			return err
+		}
 	}
 	if n.opts.inspect == nil {
-		n.onClose(background(n.keepCoordinator))
+		n.startJobs(&n.closers, vital("coordinator_role", pollEvery, n.keepCoordinator()))
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func (n *Node) openPort() (*rpc.Server, error) {
 	n.keyring.SetNotices(n.self.Notices)
 	n.port = peer.Serve(n.closing, n.rpc, n.keyring, n.metaHandler.ServeClient)
 	n.onClose(func(context.Context) error { n.port.Close(); return nil })
-	n.onClose(every(supersededEvery, n.watchSuperseded()))
+	n.startJobs(&n.closers, vital("cluster_identity", supersededEvery, n.watchSuperseded()))
 
 	mux := http.NewServeMux()
 	n.handleJoining(mux)

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"log/slog"
-	"time"
 
 	"github.com/dejaq/fasti/kv/balancer"
 	"github.com/dejaq/fasti/kv/wire"
@@ -21,8 +20,8 @@ func (n *Node) startAgent() {
 		return
 	}
 	n.startRescues()
-	n.onClose(background(n.reporter.Run))
-	n.onClose(background(n.healer.Run))
+	n.onClose(spawn(n.reporter.Run))
+	n.onClose(spawn(n.healer.Run))
 	agent := balancer.StartAgent(balancer.AgentOptions{
 		Cluster: n.cluster, Host: n.host, Mux: &n.mux, Room: n.health.disk.Load().Spare, Health: n.healer.Health, Logger: log,
 	})
@@ -38,11 +37,6 @@ func (n *Node) balance(ctx context.Context) {
 	balancer.Manage(ctx, balancer.ManagerOptions{
 		Cluster: n.cluster, Network: wire.WithSelf(n.self.Node, &n.mux, others),
 		Logger: n.log.With(slog.String("component", "balancer")),
-		Policy: placement.Policy{RepairAfter: n.opts.Config.RepairAfter},
+		Policy: placement.Policy{RepairAfter: n.opts.Config.RepairAfter}, Background: n.jobs,
 	})
-}
-
-// background runs f in a goroutine until the returned function is called, which waits for it.
-func background(f func(context.Context)) (end func(context.Context) error) {
-	return every(time.Hour, f)
 }

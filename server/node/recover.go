@@ -8,6 +8,7 @@ import (
 	"net"
 	"strings"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/feed"
 	"github.com/dejaq/fasti/kv/rescue"
 	"github.com/dejaq/fasti/meta/schema"
@@ -89,12 +90,7 @@ func (n *Node) startRescues() {
 		Cluster: n.cluster, Registry: n.registry, Host: n.host, Router: n.routing.router, Oracle: n.routing.oracle, Table: n.catalog.Stored,
 	})
 	n.onClose(func(context.Context) error { n.rescues.Close(); return nil })
-	var failure repeatedFailure
-	n.onClose(every(rescue.RestartEvery, func(ctx context.Context) {
-		if err := n.rescues.Restart(ctx); failure.isNew(ctx, err) {
-			n.log.Warn("failed to restart a group that has lost its majority; trying again", slog.Any("error", err))
-		}
-	}))
+	n.startJobs(&n.closers, periodic("group_recovery", admission.Vital, rescue.RestartEvery, n.rescues.Restart))
 }
 
 func (n *Node) forRecovery(c *coordinator, sessions *pgwire.Server) *recovery.Node {

@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
@@ -25,16 +26,11 @@ const (
 	// quietTime is how long a bucket must be unchanged before the background job stores it.
 	// Refreshing a bucket that is being written would be wasted work.
 	quietTime = 3 * time.Second
-	// One run of the background job begins no new transaction after idleWork, or after busyWork if
-	// the source is being written. In that case the job then rests restFactor times as long as it
-	// has worked, so that it takes at most 4 % of one core from the load.
-	idleWork   = 4 * time.Second
-	busyWork   = 100 * time.Millisecond
-	restFactor = 24
-	// maxRest bounds the pause, so that one slow query does not stop the other jobs for hours.
-	maxRest = time.Minute
-	// maxTraceRest bounds the pause after following joined tables. It is well below layout.TrackedHistory.
-	maxTraceRest = 30 * time.Second
+	// One run of the background job begins no new transaction after runLength, so that the other
+	// continuous aggregates get their turn.
+	runLength = 4 * time.Second
+	// dropPatience is how long the job waits for a drop of the source's slices.
+	dropPatience = 100 * time.Millisecond
 )
 
 // Window is the times that a refresh covers, as values of the bucket's type. A nil end is open.
@@ -129,84 +125,60 @@ func (s *Service) refreshAll(ctx context.Context, id schema.ObjectID, times span
 // Maintain is the background job of the continuous aggregate whose rows t stores. It stores some of
 // the stale buckets that are no longer changing.
 func (s *Service) Maintain(ctx context.Context, t *schema.Table) (firstErr error) {
-	if isDue, err := s.catchUp(ctx, t.RollupID()); !isDue || err != nil {
+	if exists, err := s.catchUp(ctx, t.RollupID()); !exists || err != nil {
 		return err
 	}
-	began, budget := time.Now(), idleWork
-	busy, worked := false, false
+	began, quiet := time.Now(), quietTime
+	if background.IsRequested(ctx) {
+		quiet = 0
+	}
 	times := span{math.MinInt64, math.MaxInt64}
-	for !times.empty() && time.Since(began) < budget && ctx.Err() == nil {
+	for !times.empty() && (time.Since(began) < runLength || background.IsRequested(ctx)) && !background.ShouldStop(ctx) {
 		rest := noSpan()
 		err := s.update(ctx, t.RollupID(), 1, func(c *change) error {
 			if c.now.inputs == nil || len(c.staleIn(times)) == 0 {
 				return nil
 			}
-			recently := c.now.at - min(c.now.at, schema.Timestamp(quietTime.Milliseconds())<<schema.LogicalBits)
+			recently := c.now.at - min(c.now.at, schema.Timestamp(quiet.Milliseconds())<<schema.LogicalBits)
 			changing, err := c.changedSince(ctx, c.rollup, recently, c.staleIn(times))
-			if busy = len(changing.stale) > 0; err != nil || busy && s.isResting() {
+			if err != nil {
 				return err
 			}
 			var piece spans
 			if piece, rest = c.nextPiece(times, changing.stale); len(piece) == 0 {
 				return nil
 			}
-			if err := c.awaitDrop(ctx, busyWork); err != nil {
+			if err := c.awaitDrop(ctx, dropPatience); err != nil {
 				rest = noSpan() // the next run tries again
 				return err
 			}
-			worked = true
 			return c.repairAndSave(ctx, piece)
 		})
 		// The query may fail for one bucket. That must not keep the later ones stale.
 		if times = rest; firstErr == nil && !errors.Is(err, errDropped) {
 			firstErr = err
 		}
-		if busy {
-			budget = busyWork
-		}
-	}
-	if busy && worked {
-		s.rest(restFactor * time.Since(began))
 	}
 	return firstErr
 }
 
 // catchUp stores the effect of the changes in joined tables. It reports whether the job should go on.
 //
-// It cannot wait for a quiet time or for the shared pause, because the old versions of those tables would
-// be collected. Instead each continuous aggregate has a short pause of its own.
-func (s *Service) catchUp(ctx context.Context, id schema.ObjectID) (isDue bool, err error) {
-	began := time.Now()
+// It cannot wait for a quiet time, because the old versions of those tables would be collected.
+func (s *Service) catchUp(ctx context.Context, id schema.ObjectID) (exists bool, err error) {
 	if r, err := lookUp(s.Catalog.View(), id, s.Values.Zones); err != nil || len(r.joined) == 0 {
 		return true, nil // the job reports the error
-	}
-	if next := s.nextTrace.get(id); next != nil && began.Before(*next) {
-		return false, nil
 	}
 	err = s.update(ctx, id, 1, func(c *change) error {
 		if !c.isBehind {
 			return nil
 		}
-		defer func() { s.nextTrace.put(id, new(time.Now().Add(min(restFactor*time.Since(began), maxTraceRest))), 0) }()
 		return c.repairAndSave(ctx, nil)
 	})
 	if errors.Is(err, errDropped) {
 		return false, nil
 	}
 	return true, err
-}
-
-func (s *Service) isResting() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return time.Now().Before(s.restUntil)
-}
-
-// rest extends the pause by d. The jobs of all continuous aggregates share it, so their pauses add up.
-func (s *Service) rest(d time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.restUntil = time.Now().Add(min(max(0, time.Until(s.restUntil))+d, maxRest))
 }
 
 // staleIn returns the times in a span whose buckets are stale as a whole.

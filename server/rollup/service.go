@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/dejaq/fasti/executor/op"
@@ -62,14 +61,8 @@ type Service struct {
 
 	analyses cache[schema.ObjectID, analysis]
 	patches  cache[patchKey, patch]
-	// nextTrace is when the background job may next follow the joined tables of a continuous aggregate.
-	nextTrace cache[schema.ObjectID, time.Time]
 	// pieceWidths limits the time range of one transaction, in the units of the time column (width.go).
 	pieceWidths cache[schema.ObjectID, int64]
-
-	mu sync.Mutex
-	// restUntil is when the background job may next work beside a load.
-	restUntil time.Time
 }
 
 // change is a transaction that changes one continuous aggregate. All its statements read one

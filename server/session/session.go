@@ -39,9 +39,6 @@ func (e *Engine) SettleDueIndexes(ctx context.Context, level uint32) {
 	maintenance.SettleDueIndexes(ctx, &e.Engine, level)
 }
 
-// ServeDueSearches is maintenance.ServeDueSearches.
-func (e *Engine) ServeDueSearches(ctx context.Context) { maintenance.ServeDueSearches(ctx, &e.Engine) }
-
 // FinishIndexes completes or drops the indexes that no statement looks after.
 func (e *Engine) FinishIndexes(ctx context.Context) { e.indexes.Finish(ctx, &e.Engine) }
 

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
@@ -19,8 +20,6 @@ import (
 const (
 	// RefreshEvery is how often the owner of a Store should call Refresh.
 	RefreshEvery = 10 * time.Second
-	// refreshBudget is the time after which one Refresh starts no further sample.
-	refreshBudget = 200 * time.Millisecond
 	// sampleTimeout ends a background sample, which keeps old row versions from being removed.
 	sampleTimeout = 30 * time.Second
 
@@ -113,7 +112,7 @@ func (e *entry) isStale(now size, at time.Time) bool {
 	return change > changedRows+e.size.rows/10 || e.stats != nil && now != e.size && old
 }
 
-// Refresh samples the tables whose statistics are stale, for a limited time. It begins with those that
+// Refresh samples the tables whose statistics are stale. It begins with those that
 // queries have missed, and then takes the longest waiting. It also forgets the tables that no longer exist. Only one goroutine at a time may call it.
 func (s *Store) Refresh(ctx context.Context) {
 	began := time.Now()
@@ -145,7 +144,7 @@ func (s *Store) Refresh(ctx context.Context) {
 	stale = append(asked, slices.DeleteFunc(stale, func(t *schema.Table) bool { return slices.Contains(asked, t) })...)
 	s.asked.Clear()
 	for _, t := range stale {
-		if ctx.Err() != nil || time.Since(began) > refreshBudget {
+		if background.ShouldStop(ctx) {
 			return
 		}
 		if err := s.analyzeCommitted(ctx, t); err != nil {

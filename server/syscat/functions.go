@@ -86,6 +86,8 @@ func functionNamed(name string) code {
 		return (*call).recoverGroups
 	case "schedule_backups", "unschedule_backups", "request_backup":
 		return (*call).controlBackups
+	case "hold_work", "run_work", "await_idle":
+		return (*call).controlWork
 	case "rotate_secret":
 		return (*call).rotateSecret
 	case "undrain_node":

@@ -96,6 +96,7 @@ func New(c *catalog.Catalog, cl *cluster.Cluster, o replica.Oracle, m *monitor.M
 	t.addDumpedJobs()
 	t.addTimescaleCatalog()
 	t.addOwn(define(catalog.Fasti, "slots", slotColumns), eachSlot("", (*Reader).addSlot))
+	t.addOwn(define(catalog.Fasti, "background_work", workColumns), source{rows: (*Reader).workRows, live: true})
 	t.register(pgCatalog, slotSources())
 	t.register(pgCatalog, publicationSources())
 	t.register(pgCatalog, catalogSources())

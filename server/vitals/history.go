@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/server/stats"
 )
 
@@ -38,18 +40,17 @@ type History struct {
 	samples []Sample
 }
 
-// Record takes samples until ctx ends.
-func (h *History) Record(ctx context.Context, from Sources) {
-	for last := from.read(); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(sampleTime(last.at).Add(interval).Sub(last.at)):
-		}
+// Job returns the background job that takes the samples.
+func (h *History) Job(from Sources) background.Job {
+	last := from.read()
+	untilNext := func() time.Duration { return sampleTime(last.at).Add(interval).Sub(last.at) }
+	sample := func(ctx context.Context) {
 		next := from.read()
 		h.add(next.since(last))
 		last = next
+		background.RunAgainIn(ctx, untilNext())
 	}
+	return background.Job{Name: "node_history", Class: admission.Vital, Every: interval, Delay: untilNext(), Run: background.Do(sample)}
 }
 
 // sampleTime returns a multiple of interval, so that the samples of all nodes line up.

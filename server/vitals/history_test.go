@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/server/stats"
 )
 
@@ -32,7 +33,7 @@ func TestKeepsTheLastHour(t *testing.T) {
 		midnight := time.Now()
 		time.Sleep(3 * time.Second)
 		var h History
-		go h.Record(t.Context(), steadyLoad())
+		defer background.New(nil, nil).Start(t.Context(), h.Job(steadyLoad()))()
 		time.Sleep(2 * time.Hour)
 		samples := h.Samples()
 		require.Len(t, samples, 360)

@@ -142,6 +142,9 @@ recover_groups(_int4) text v
 schedule_backups(text,interval,interval,timestamptz,text,interval) void v n
 unschedule_backups() void v
 request_backup() void v
+hold_work(text,interval) void v
+run_work(text) void v
+await_idle(interval) void v
 leader_node(regclass) int4 v
 leader_node(regclass,text) int4 v
 leader_node(regclass,int8) int4 v

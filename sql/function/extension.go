@@ -32,7 +32,7 @@ func ManagesNodes(name string) bool {
 	switch name {
 	case "drain_node", "undrain_node", "decommission_node", "repair_node", "abandon_node", "rotate_secret",
 		"leader_node", "move_shards", "balance_shards", "group_replicas", "recovery_report", "recover_groups",
-		"schedule_backups", "unschedule_backups", "request_backup":
+		"schedule_backups", "unschedule_backups", "request_backup", "hold_work", "run_work", "await_idle":
 		return true
 	}
 	return false
@@ -41,7 +41,7 @@ func ManagesNodes(name string) bool {
 // Administers reports whether a built-in function changes definitions, jobs or nodes, or drops rows as DDL does.
 func (s *Signature) Administers() bool {
 	switch s.Name {
-	case "leader_node", "recovery_report":
+	case "leader_node", "recovery_report", "await_idle":
 		return false
 	case "balance_shards", "group_replicas": // without an argument, they return the setting
 		return len(s.Args) > 0

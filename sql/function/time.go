@@ -94,6 +94,9 @@ pg_copy_logical_replication_slot(name,name,bool,name) src_slot_name dst_slot_nam
 pg_create_physical_replication_slot(name,bool,bool) slot_name immediately_reserve=false temporary=false
 pg_replication_slot_advance(name,pg_lsn) slot_name upto_lsn
 schedule_backups(text,interval,interval,timestamptz,text,interval) place schedule_interval keep initial_start=NULL timezone=NULL thin_after=NULL
+hold_work(text,interval) name duration
+run_work(text) name
+await_idle(interval) timeout
 pg_stat_statements_reset(oid,oid,int8) userid=0 dbid=0 queryid=0
 normalize(text,text) text form=NFC
 is_normalized(text,text) text form=NFC

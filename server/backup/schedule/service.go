@@ -112,6 +112,15 @@ func (s *Service) Tick(ctx context.Context) (*Schedule, error) {
 	return stored, err
 }
 
+// Done returns a channel that is closed at the end of the run in progress, or nil if the last Tick has
+// found none. Only the caller of Tick may call it.
+func (s *Service) Done() <-chan struct{} {
+	if s.current == nil {
+		return nil
+	}
+	return s.current.done
+}
+
 func (r *run) belongsTo(s *Schedule) bool {
 	return s != nil && s.Place == r.due.Place && s.Status.First == r.due.Status.First
 }

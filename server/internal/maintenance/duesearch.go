@@ -3,8 +3,11 @@ package maintenance
 import (
 	"context"
 	"maps"
+	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/internal/statement"
@@ -18,23 +21,43 @@ const (
 	searchGap         = 5 * time.Minute
 )
 
-// ServeDueSearches builds the due indexes that this node's statements keep missing. It returns when ctx ends.
-func ServeDueSearches(ctx context.Context, e *statement.Engine) {
+// IndexJob is the name of the background jobs that build and drop indexes.
+const IndexJob = "index_builds"
+
+// DueSearchJob returns the job that builds the due indexes which this node's statements keep missing.
+func DueSearchJob(e *statement.Engine) background.Job {
 	recent := recentSearches{}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case search := <-e.DueSearches:
-			t := e.Catalog.Table(search.Table)
-			if t == nil {
-				continue
+	var wanted sync.Map // has the IDs of tables as its keys
+	watch := func(ctx context.Context) error {
+		for {
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case search := <-e.DueSearches:
+				if lacksDueIndex(e.Catalog.Table(search.Table)) && (search.IsLease || recent.recurs(search.Table, time.Now())) {
+					wanted.Store(search.Table, true)
+					return nil
+				}
 			}
-			if d, ok := t.Due(); ok && d.Index.Unbuilt != "" && (search.IsLease || recent.recurs(t.ID, time.Now())) {
+		}
+	}
+	build := func(ctx context.Context) {
+		for id := range wanted.Range {
+			wanted.Delete(id)
+			if t := e.Catalog.Table(id.(schema.TableID)); lacksDueIndex(t) { //nolint:errcheck // the map has only such keys
 				warnOfDueIndex(ctx, e, t, buildDueIndex(ctx, e, txn.Locking{Timeout: dueLockPatience}, t.ID))
 			}
 		}
 	}
+	return background.Job{Name: IndexJob, Class: admission.Awaited, Watch: watch, Run: background.Do(build)}
+}
+
+func lacksDueIndex(t *schema.Table) bool {
+	if t == nil {
+		return false
+	}
+	d, ok := t.Due()
+	return ok && d.Index.Unbuilt != ""
 }
 
 // recentSearches has the times of fewer than recurringSearches for each table that was searched within searchGap.

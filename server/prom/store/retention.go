@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/policy"
@@ -20,9 +22,6 @@ const (
 	// sweepEvery is the longest time between two sweeps. A slice of very late samples can come and
 	// go unnoticed.
 	sweepEvery = time.Hour
-	// sweepPause times the number of series is the shortest time between two sweeps, because
-	// the writers have to look all series up again after one.
-	sweepPause = 10 * time.Millisecond
 )
 
 // sweeper removes the series without samples. The ordinary retention job drops the samples.
@@ -45,14 +44,11 @@ func (s *Store) removeExpired(ctx context.Context, db *database, samples *schema
 	if w.storage != samples.Storage() {
 		*w = sweeper{storage: samples.Storage()}
 	}
-	if time.Since(w.sweptAt) < sweepPause*time.Duration(len(w.seen)) {
-		return nil
-	}
 	oldest := int64(math.MaxInt64)
 	for _, slice := range s.opts.Engine.DB.Retention.List(samples, math.MinInt64, math.MaxInt64) {
 		oldest = min(oldest, toMillis(slice.Start))
 	}
-	if oldest > w.oldest || time.Since(w.sweptAt) > sweepEvery {
+	if oldest > w.oldest || time.Since(w.sweptAt) > sweepEvery || background.IsRequested(ctx) {
 		// A continuous aggregate outlives the samples, and its series IDs mean nothing without labels.
 		if len(s.opts.Engine.Catalog.View().In(db.id).RollupsOn(schema.ObjectID(samples.ID))) > 0 {
 			return nil
@@ -94,6 +90,7 @@ func (w *sweeper) sweep(ctx context.Context, conn *session.Direct, oldest int64)
 // findEmpty returns the series that have no samples.
 func (w *sweeper) findEmpty(ctx context.Context, r *Reader, series []int64) (empty []int64, err error) {
 	for ids := range slices.Chunk(series, sweepSeries) {
+		admission.TaskOf(ctx).Pace(ctx)
 		newest, err := r.Newest(ctx, ids, math.MinInt64, math.MaxInt64)
 		if err != nil {
 			return nil, err
@@ -113,6 +110,7 @@ func (w *sweeper) findEmpty(ctx context.Context, r *Reader, series []int64) (emp
 func (w *sweeper) deleteEmpty(ctx context.Context, r *Reader, candidates []int64) error {
 	mark := vector.IntDatum(rand.Int64())
 	for ids := range slices.Chunk(candidates, sweepSeries) {
+		admission.TaskOf(ctx).Pace(ctx)
 		if _, err := r.conn.Rows(ctx, "UPDATE prometheus.series SET sweep = $2::int8 WHERE id = ANY ($1::int8[])", idArray(ids), mark); err != nil {
 			return err
 		}
@@ -126,6 +124,7 @@ func (w *sweeper) deleteEmpty(ctx context.Context, r *Reader, candidates []int64
 		return err
 	}
 	for ids := range slices.Chunk(empty, sweepSeries) {
+		admission.TaskOf(ctx).Pace(ctx)
 		// The lock waits for writers that have looked a series up and not yet cleared its mark.
 		if err := r.conn.Exec(ctx, "BEGIN; SET LOCAL prometheus.sweeping = 'on'; SELECT 1 FROM prometheus.state FOR UPDATE"); err != nil {
 			return err

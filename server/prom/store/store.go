@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/session"
@@ -20,8 +22,8 @@ import (
 )
 
 const (
-	// MaintainEvery is how often the node calls MaintainViews and MaintainSeries.
-	MaintainEvery = time.Second
+	// maintainEvery is how often the background jobs look for work.
+	maintainEvery = time.Second
 	// retryAfter is the pause in the maintenance after a failure.
 	retryAfter = 10 * time.Second
 )
@@ -163,15 +165,15 @@ func (s *Store) inBackground(ctx context.Context, role, database string, use fun
 
 // MaintainViews creates the views of new metrics, and repairs those that exist. It runs no statement
 // unless there is work. Only one goroutine may call it.
-func (s *Store) MaintainViews(ctx context.Context) {
+func (s *Store) MaintainViews(ctx context.Context) error {
 	repairErr := s.repairViews(ctx)
-	s.pauseAfter(ctx, errors.Join(repairErr, s.maintain(func(db *database, _ *schema.Table) error { return s.maintainViews(ctx, db) })))
+	return errors.Join(repairErr, s.maintain(func(db *database, _ *schema.Table) error { return s.maintainViews(ctx, db) }))
 }
 
 // MaintainSeries is like MaintainViews, but removes expired series, which can take minutes.
-func (s *Store) MaintainSeries(ctx context.Context) {
+func (s *Store) MaintainSeries(ctx context.Context) error {
 	s.cache.evictIdle(time.Now())
-	s.pauseAfter(ctx, s.maintain(func(db *database, samples *schema.Table) error { return s.removeExpired(ctx, db, samples) }))
+	return s.maintain(func(db *database, samples *schema.Table) error { return s.removeExpired(ctx, db, samples) })
 }
 
 // maintain calls work for each database to whose present tables the node has written.
@@ -189,15 +191,17 @@ func (s *Store) maintain(work func(db *database, samples *schema.Table) error) (
 	return err
 }
 
-// pauseAfter logs a failure of the maintenance, and waits before the next attempt.
-func (s *Store) pauseAfter(ctx context.Context, err error) {
-	// Several nodes may do the same work at once. The one that loses needs no pause.
-	if err == nil || ctx.Err() != nil || sqlerr.Code(err) == sqlerr.SerializationFailure {
-		return
+// Jobs returns the background jobs of the Store.
+func (s *Store) Jobs() []background.Job {
+	job := func(name string, maintain func(context.Context) error) background.Job {
+		run := func(ctx context.Context) error {
+			// Several nodes may do the same work at once. The one that loses has not failed.
+			if err := maintain(ctx); err != nil && sqlerr.Code(err) != sqlerr.SerializationFailure {
+				return err
+			}
+			return nil
+		}
+		return background.Job{Name: name, Class: admission.Optional, Every: maintainEvery, Retry: retryAfter, Run: background.Step(run)}
 	}
-	s.opts.Logger.Warn("failed to maintain the Prometheus tables", slog.Any("error", err))
-	select {
-	case <-ctx.Done():
-	case <-time.After(retryAfter):
-	}
+	return []background.Job{job("metric_views", s.MaintainViews), job("series_sweeps", s.MaintainSeries)}
 }
