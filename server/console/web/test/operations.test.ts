@@ -135,6 +135,7 @@ test("jobs, continuous aggregates and backups show what the role may see", async
     .waitFor();
   await c.row("Continuous aggregates", /^private.<u>daily<\/u> private.cpu .* 2 [\d.]+ k?B$/).waitFor();
   await c.row("Backups", /succeeded/).waitFor();
+  await c.row("Background work", /^compactions .* owed .* 0\.\d\d /).waitFor();
   await expectNoMarkupOrError(c);
 
   await c.page.goto(`${node.url}/#/jobs`);

@@ -1,4 +1,5 @@
 import { Aggregates } from "./Aggregates";
+import { BackgroundWork } from "./BackgroundWork";
 import { Backups } from "./Backups";
 import { FailedRuns, Jobs } from "./Jobs";
 import { Slots } from "./Slots";
@@ -12,6 +13,7 @@ export function JobsPage({ superuser }: { superuser: boolean }) {
       <Aggregates />
       <Backups superuser={superuser} />
       <Slots />
+      <BackgroundWork />
     </div>
   );
 }
