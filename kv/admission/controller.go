@@ -30,6 +30,9 @@ type Controller struct {
 	commitTimes commitTimes
 	// judgeAt is when commitTimes has covered a period.
 	judgeAt atomic.Int64
+	// busyUntil is when the last pressure above Idle expires.
+	busyUntil   atomic.Int64
+	yieldThread func()
 
 	mu      sync.Mutex
 	share   share
@@ -44,7 +47,7 @@ type Controller struct {
 // New returns a Controller for a process that may use so many cores.
 func New(cores int) *Controller {
 	samples := []metrics.Sample{{Name: "/sched/goroutines/running:goroutines"}, {Name: "/sched/goroutines/runnable:goroutines"}}
-	return &Controller{share: share{cores: float64(cores), now: float64(cores)}, start: time.Now(), busy: func() int {
+	return &Controller{share: share{cores: float64(cores), now: float64(cores)}, start: time.Now(), yieldThread: yieldThread, busy: func() int {
 		metrics.Read(samples)
 		return max(0, int(samples[0].Value.Uint64()+samples[1].Value.Uint64())-1)
 	}}

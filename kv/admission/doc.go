@@ -24,13 +24,15 @@
 //
 //   - Vital work never waits.
 //   - Awaited work may use four times the share, up to half of the cores, and goes before background work.
-//   - Owed work moves forward in the queue as its debt grows. From debt 0.5 it may use more than the
-//     share, and from 0.7 it no longer waits.
+//   - Owed work moves forward in the queue as its debt grows. It may use twice the share at debt 0.5,
+//     and no longer waits from 0.875.
 //   - Optional work gets the remainder, but at least two turns a second.
 //
 // Large log entries wait in PaceWrite. While commits are delayed, they go one at a time, and while those
 // are stalled, they rest up to three quarters of the time. From a debt of compactions of 0.5, their bytes
 // are slowed down until that debt stops growing.
+//
+// Within its turns, long work also offers its core to waiting threads (yield.go).
 //
 // Never call Pace in an applier, under a lock that commits need, or in work that a short statement waits for.
 //

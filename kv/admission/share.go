@@ -1,6 +1,9 @@
 package admission
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 const (
 	// Every adjustEvery, the share falls to shareDecay of itself, or rises by shareGrowth of the cores.
@@ -12,8 +15,9 @@ const (
 	// Awaited work may use awaitedFactor times the share, up to half of the cores. So background work gives
 	// way first, and a client's statement slows down further only if commits are stalled.
 	awaitedFactor = 4
-	// Owed work may use more than the share from PressingDebt on, and all cores from urgentDebt on.
-	PressingDebt, urgentDebt = 0.5, 0.7
+	// Owed work may use twice the share at PressingDebt, and twice as much again for each further debtPerDoubling.
+	// So it gets all cores before its debt is 1, however low the share is.
+	PressingDebt, debtPerDoubling = 0.5, 0.125
 )
 
 // share is the number of cores that long work may use. The Controller's mutex guards it.
@@ -76,7 +80,7 @@ func (s *share) allowance(class Class, debt float64) float64 {
 	case Awaited:
 		return max(s.now, min(awaitedFactor*s.now, max(s.cores/2, 1)))
 	case Owed:
-		return max(s.now, s.cores*min((debt-PressingDebt)/(urgentDebt-PressingDebt), 1))
+		return min(s.cores, s.now*max(1, 2*math.Exp2((debt-PressingDebt)/debtPerDoubling)))
 	default:
 		return s.now
 	}
@@ -103,6 +107,9 @@ func (c *Controller) NoteCommitTime(took time.Duration) {
 	c.lock()
 	defer c.mu.Unlock()
 	c.share.own, c.share.judgedAt = c.commitTimes.judge(max(now-c.share.judgedAt, adjustEvery)), now
+	if c.share.own != Idle {
+		c.busyUntil.Store(int64(now + pressureLasts))
+	}
 }
 
 // OwnPressure returns the pressure on the commits that this node leads.
@@ -121,19 +128,13 @@ func (c *Controller) NotePressure(p Pressure) {
 		now := c.lock()
 		defer c.mu.Unlock()
 		c.share.reportedUntil[min(p, Stalled)] = now + pressureLasts
+		c.busyUntil.Store(int64(now + pressureLasts))
 	}
 }
 
 // IsBusy reports whether small commits are frequent or suffer. Long work should then write short log entries,
 // because commits wait behind each of them. It is no reason to rest.
-func (c *Controller) IsBusy() bool {
-	if c == nil {
-		return false
-	}
-	now := c.lock()
-	defer c.mu.Unlock()
-	return c.share.pressure(now) != Idle
-}
+func (c *Controller) IsBusy() bool { return c != nil && int64(c.now()) < c.busyUntil.Load() }
 
 // Share returns the number of cores that long work may use now.
 func (c *Controller) Share() float64 {

@@ -93,7 +93,7 @@ func TestClassesFollowTheShare(t *testing.T) {
 		{Awaited, 0, 1, 1, 0.5},
 		{Optional, 0, 1, 0.25, 0.125},
 		{Owed, 0.3, 1, 0.25, 0.125},
-		{Owed, 0.55, 1, 0.5, 0.5},
+		{Owed, 0.5, 1, 0.5, 0.25},
 		{Owed, 1, 1, 1, 1},
 	} {
 		for p, want := range map[Pressure]float64{Busy: x.busy, Crowded: x.busy, Delayed: x.delayed, Stalled: x.stalled} {
@@ -142,4 +142,18 @@ func TestStuckBulkWrite(t *testing.T) {
 		c.PaceWrite(t.Context(), 0, 0)()
 		require.Equal(t, 2*bulkTurn, time.Since(began))
 	})
+}
+
+// Long work offers its core only beside frequent commits, and goes on even if another program always takes it.
+func TestYield(t *testing.T) {
+	for _, x := range []struct {
+		pressure   Pressure
+		debt, want float64
+	}{{Idle, 0, 1}, {Busy, 0, 1.0 / (1 + maxYieldRatio)}, {Busy, urgentDebt, 1}} {
+		got := coresOf(t, x.pressure, func(c *Controller) func(context.Context) {
+			c.yieldThread = func() { time.Sleep(12 * ms) }
+			return job(Owed, x.debt)(c)
+		})
+		require.InDelta(t, x.want, got[0], 0.05, "%+v", x)
+	}
 }

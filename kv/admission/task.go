@@ -26,6 +26,8 @@ type Task struct {
 	// runUntil is the end of the current step or turn.
 	runUntil atomic.Int64
 	steps    atomic.Int64
+	// yieldAt is when the task next offers its core.
+	yieldAt atomic.Int64
 	// continues is set by Continue.
 	continues atomic.Bool
 	// extraWorkers counts the task's parallel goroutines beyond the first.
@@ -78,6 +80,7 @@ func (t *Task) Pace(ctx context.Context) {
 	}
 	now := t.controller.now()
 	if int64(now) < t.runUntil.Load() {
+		t.yield(now)
 		return
 	}
 	steps := t.steps.Add(1)

@@ -15,6 +15,9 @@ import (
 // sees the store as it was when it was made. A tombstone over a row of a part stays until all
 // rows of the part have versions: then the part goes, with its tombstones, unless a segment has the rows.
 type Collector struct {
+	// Yield, unless nil, is called by Range after every yieldVersions.
+	Yield func()
+
 	at     schema.Timestamp
 	done   schema.Timestamp
 	reader *View
@@ -27,6 +30,9 @@ type Collector struct {
 	judged  []byte
 	changed []uint16
 }
+
+// yieldVersions take about a tenth of a millisecond.
+const yieldVersions = 128
 
 // NewCollector returns a Collector over r for reads at or above at; what such reads at or above
 // done do not need has gone before. The caller closes it.
@@ -168,7 +174,9 @@ func (c *Collector) Range(b *store.Batch, from, to []byte, versions int) (next [
 			}
 			c.last, decided = append(c.last[:0], key[:n]...), false
 		}
-		versions--
+		if versions--; versions%yieldVersions == 0 && c.Yield != nil {
+			c.Yield()
+		}
 		if binary.BigEndian.Uint64(key[n+1:]) > uint64(c.at) {
 			continue
 		}

@@ -150,6 +150,7 @@ func (p *packer) summaryOf(ctx context.Context, t *schema.Table, of segment.Summ
 	builder := segment.NewSummaryBuilder(t, x)
 	from, to := keys.Bounds(prefix)
 	p.rows.Seek(from, to, nil)
+	const keysPerPace = 256
 	for count := 0; err == nil; count++ {
 		var key []byte
 		var ok bool
@@ -161,7 +162,7 @@ func (p *packer) summaryOf(ctx context.Context, t *schema.Table, of segment.Summ
 		if !ok || err != nil {
 			break
 		}
-		if err = builder.Add(key[len(prefix):]); count%mvcc.PartRows == 0 {
+		if err = builder.Add(key[len(prefix):]); count%keysPerPace == 0 {
 			err = cmp.Or(err, admission.Pace(ctx))
 		}
 	}

@@ -19,7 +19,7 @@ const (
 	// lookup searches each run, so small commits get slower with each. A compaction begins at 12 runs.
 	sufferingRuns = 40
 	// awaitedDebt gives compactions about the cores of a long statement, while a client waits for them.
-	awaitedDebt = admission.PressingDebt + 0.1
+	awaitedDebt = admission.PressingDebt + 0.125
 )
 
 // CompactionDebt says how far compactions are behind, as of the last call of Metrics. At 1, users suffer.

@@ -4,6 +4,10 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/dejaq/fasti/kv/admission"
 )
 
 // When all memtables are full, Pebble stalls every writer until a flush has ended. This file lets bulk
@@ -38,9 +42,31 @@ func (f *flushWatch) noteBatch(b *Batch) {
 // AwaitMemTable waits while a flush is running and the next memtable is already half full.
 func (s *Store) AwaitMemTable(ctx context.Context) {
 	for range maxMemTableWait / memTablePoll {
-		if !s.flush.isRunning.Load() || s.flush.written.Load() < int64(s.opts.MemTableSize/2) || ctx.Err() != nil {
+		if !s.isFlushBehind() || ctx.Err() != nil {
 			return
 		}
 		time.Sleep(memTablePoll)
 	}
+}
+
+func (s *Store) isFlushBehind() bool {
+	return s.flush.isRunning.Load() && s.flush.written.Load() >= int64(s.opts.MemTableSize/2)
+}
+
+// flushCategory is what Pebble calls the output files of flushes.
+const flushCategory = "pebble-memtable-flush"
+
+// flushFile lets commits use the core of a flush, as long as no writer waits for that flush.
+type flushFile struct {
+	vfs.File
+	s    *Store
+	task *admission.Task
+}
+
+// Write implements vfs.File.
+func (f *flushFile) Write(p []byte) (int, error) {
+	if !f.s.isFlushBehind() {
+		f.task.Yield()
+	}
+	return f.File.Write(p)
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/dejaq/fasti/kv/admission"
 )
 
 const (
@@ -96,6 +98,9 @@ type compactionFS struct {
 // Create implements FS.
 func (c compactionFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := c.FS.Create(name, category)
+	if err == nil && category == flushCategory {
+		return &flushFile{File: f, s: c.s, task: c.s.opts.Admission.NewJobTask(admission.Vital)}, nil
+	}
 	if err != nil || category != compactionCategory {
 		return f, err
 	}

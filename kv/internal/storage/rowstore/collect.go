@@ -257,7 +257,9 @@ func (r *collection) keys(l *superseded, part []supersededKey, at schema.Timesta
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
 	var shard schema.ShardID
+	task := admission.TaskOf(r.ctx)
 	for i := range part {
+		task.Yield()
 		key := l.key(part[i])
 		if i > 0 && bytes.Equal(key, l.key(part[i-1])) {
 			continue
@@ -348,6 +350,7 @@ func (r *collection) shard(id schema.ShardID, from, to []byte, after, at schema.
 			if err != nil {
 				return 0, err
 			}
+			c.Yield = admission.TaskOf(r.ctx).Yield
 			if after != 0 && seeksLeft > 0 {
 				var sought int
 				next, removed, sought, err = c.Recent(r.batch, from, to, after, collectStep)

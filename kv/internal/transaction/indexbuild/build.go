@@ -173,11 +173,20 @@ const overlappingCommits = 2
 
 // end commits a transaction of a pass.
 func (b *Build) end(ctx context.Context, tx Txn) error {
-	err := tx.Commit(ctx)
+	err := b.commitPaced(ctx, tx)
 	if b.Concurrent && errors.Is(err, txnerr.ErrConflict) {
 		err = nil // the next pass finds these rows again
 	}
 	return errors.Join(err, tx.Rollback(ctx))
+}
+
+// commitPaced commits a transaction when the share allows. Most of a build's work is done by the replicas,
+// which the turns of its statement do not cover.
+func (b *Build) commitPaced(ctx context.Context, tx Txn) error {
+	if b.Concurrent { // the table's writers wait for any other build
+		defer b.all.Admission.PaceWrite(ctx, 0, 0)()
+	}
+	return tx.Commit(ctx)
 }
 
 // eachBatch makes a pass. The batches select the wanted rows, and end with the column of locators.
