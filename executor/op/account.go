@@ -24,6 +24,8 @@ type Account struct {
 	most     int64  // the most that used has been
 
 	limit     int64        // of a shared account, bytes
+	spare     int64        // bytes of the parent that a shared account leaves to the others
+	isNode    bool         // the parent of all budgets
 	statement bool         // a shared account of one statement
 	total     atomic.Int64 // what a shared account's children have taken
 	peak      atomic.Int64 // the most that total has been
@@ -32,6 +34,18 @@ type Account struct {
 // NewAccount returns a shared account that may use limit bytes, and these count
 // under parent too, which may be nil.
 func NewAccount(parent *Account, limit int64) *Account { return &Account{parent: parent, limit: limit} }
+
+// NewNodeAccounts returns the shared accounts of a node's statements and of all its other work for clients.
+// Together they may use total bytes. The other work leaves a quarter of the statements' limit free, so
+// that it cannot make short statements fail.
+func NewNodeAccounts(total, statementLimit int64) (statements, others *Account) {
+	node := &Account{limit: total, isNode: true}
+	return NewAccount(node, statementLimit), &Account{parent: node, limit: total, spare: statementLimit / 4}
+}
+
+// Take takes n bytes from a shared account, for an owner that keeps its own count. It returns false,
+// and takes nothing, if they do not fit. A nil account has no limit.
+func (a *Account) Take(n int64) bool { return a.take(n, 0) == nil }
 
 // Child returns the account of an operator beside or below a; operator is its
 // name in the error ("sort").
@@ -43,17 +57,17 @@ func (a *Account) Child(operator string) *Account {
 }
 
 // take takes n bytes from a shared account and those above; it returns the one
-// that has them not, nil when all have.
-func (a *Account) take(n int64) *Account {
+// that has them not, nil when all have. spare bytes of a must stay free.
+func (a *Account) take(n, spare int64) *Account {
 	if a == nil {
 		return nil
 	}
 	total := a.total.Add(n)
-	if total > a.limit {
+	if total > a.limit-spare {
 		a.total.Add(-n)
 		return a
 	}
-	if over := a.parent.take(n); over != nil {
+	if over := a.parent.take(n, a.spare); over != nil {
 		a.total.Add(-n)
 		return over
 	}
@@ -62,7 +76,8 @@ func (a *Account) take(n int64) *Account {
 	return nil
 }
 
-func (a *Account) release(n int64) {
+// Release gives back bytes that Take has taken.
+func (a *Account) Release(n int64) {
 	for ; a != nil; a = a.parent {
 		a.total.Add(-n)
 	}
@@ -71,7 +86,7 @@ func (a *Account) release(n int64) {
 // drain gives back what the children of a shared account have left in it.
 func (a *Account) drain() {
 	if n := a.total.Swap(0); a.parent != nil {
-		a.parent.release(n)
+		a.parent.Release(n)
 	}
 }
 
@@ -82,7 +97,7 @@ func (a *Account) Grow(n int64) bool { return a.grow(n) == nil }
 func (a *Account) grow(n int64) (over *Account) {
 	if a.used+n > a.reserved {
 		step := (a.used + n - a.reserved + accountStep - 1) / accountStep * accountStep
-		if over := a.parent.take(step); over != nil {
+		if over := a.parent.take(step, 0); over != nil {
 			return over
 		}
 		a.reserved += step
@@ -99,11 +114,20 @@ func (a *Account) grow(n int64) (over *Account) {
 // Operators report their size after they have grown, and their arrays and hash tables grow by doubling.
 // So there must be room for another n bytes.
 func (a *Account) crowdsNode(n int64) bool {
-	node := a
-	for node.parent != nil {
-		node = node.parent
+	statements := a
+	for statements.parent != nil && !statements.parent.isNode {
+		statements = statements.parent
 	}
-	return !node.statement && n > node.limit/64 && node.total.Load()+2*n-a.reserved > node.limit/4*3
+	if statements.statement || n <= statements.limit/64 {
+		return false
+	}
+	// The other kinds of work may have left less in the parent than the statements have in their own budget.
+	for shared := statements; shared != nil; shared = shared.parent {
+		if shared.total.Load()+2*n-a.reserved > shared.limit-statements.limit/4 {
+			return true
+		}
+	}
+	return false
 }
 
 // Overshoot counts memory that an operator goes on holding although Keep has refused it, n bytes in all,
@@ -124,7 +148,7 @@ func (a *Account) Shrink(n int64) {
 	invariants.Check(a.used >= 0, "account of %s below zero: %d", a.operator, a.used)
 	if spare := (a.reserved - a.used) / accountStep * accountStep; spare > 0 {
 		a.reserved -= spare
-		a.parent.release(spare)
+		a.parent.Release(spare)
 	}
 }
 
@@ -147,6 +171,10 @@ func (a *Account) exceeded(n int64, over *Account) error {
 		WithHint("Reduce the rows or groups that the statement keeps, or raise max_query_memory.")
 	if over.statement {
 		return e.WithDetail("The %s of this statement needs %s, and the statement may use %s in all.", a.operator, size(n), size(over.limit))
+	}
+	if over.isNode {
+		return e.WithDetail("The %s of this statement needs %s, and all statements, sessions and requests together may use %s.", a.operator, size(n), size(over.limit)).
+			WithHint("Try again when the node is less busy, or raise --max-memory.")
 	}
 	return e.WithDetail("The %s of this statement needs %s, and all statements together may use %s.", a.operator, size(n), size(over.limit))
 }
@@ -187,6 +215,6 @@ func (a *Account) Close() {
 	if a == nil || a.limit > 0 {
 		return
 	}
-	a.parent.release(a.reserved)
+	a.parent.Release(a.reserved)
 	a.used, a.reserved = 0, 0
 }

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"math"
 	"math/bits"
 	"os"
 	"path/filepath"
@@ -18,6 +19,9 @@ type MemoryBudget struct {
 	Runtime int64
 	// Statements bounds all running statements together, and Ingest all write requests over HTTP.
 	Statements, Ingest int64
+	// Clients bounds the sum of those two and of the budgets that follow from them: sessions, plans, large
+	// messages, PromQL and cached series.
+	Clients int64
 }
 
 // WriteChunks returns how many chunks of 1 MiB a transaction may buffer for each group, and how many
@@ -40,7 +44,7 @@ func (c *Config) MemoryBudget() MemoryBudget { return c.memoryBudget(AvailableMe
 
 func (c *Config) memoryBudget(available int64) MemoryBudget {
 	// The process is killed at the available memory, which also holds socket buffers and the page cache.
-	b := MemoryBudget{Runtime: available / 10 * 8, Statements: max(c.Cache, 256<<20), Ingest: 512 << 20}
+	b := MemoryBudget{Runtime: available / 10 * 8, Statements: max(c.Cache, 256<<20), Ingest: 512 << 20, Clients: math.MaxInt64}
 	limit := available
 	if c.MaxMemory > 0 && (available == 0 || c.MaxMemory < available) {
 		limit = c.MaxMemory
@@ -49,9 +53,10 @@ func (c *Config) memoryBudget(available int64) MemoryBudget {
 		}
 	}
 	if limit > 0 {
-		// The last third is for transactions, fixed buffers and garbage that is not collected yet.
 		third := max((limit-c.Cache)/3, 32<<20)
 		b.Statements, b.Ingest = min(b.Statements, third), min(b.Ingest, third)
+		// A quarter of what the cache leaves is for transactions, fixed buffers and garbage that is not collected yet.
+		b.Clients = third / 4 * 9
 	}
 	return b
 }

@@ -2,6 +2,7 @@ package config
 
 import (
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -75,9 +76,9 @@ func TestMemorySpellings(t *testing.T) {
 // The budgets follow the lower of the flag and the container's limit.
 func TestMemoryBudget(t *testing.T) {
 	c := Config{Cache: 100 << 20}
-	require.Equal(t, MemoryBudget{Statements: 256 << 20, Ingest: 512 << 20}, c.memoryBudget(0))
-	require.Equal(t, MemoryBudget{Runtime: 320 << 20, Statements: 100 << 20, Ingest: 100 << 20}, c.memoryBudget(400<<20))
+	require.Equal(t, MemoryBudget{Statements: 256 << 20, Ingest: 512 << 20, Clients: math.MaxInt64}, c.memoryBudget(0))
+	require.Equal(t, MemoryBudget{Runtime: 320 << 20, Statements: 100 << 20, Ingest: 100 << 20, Clients: 225 << 20}, c.memoryBudget(400<<20))
 	c.MaxMemory = 700 << 20
-	require.Equal(t, MemoryBudget{Runtime: 630 << 20, Statements: 200 << 20, Ingest: 200 << 20}, c.memoryBudget(8<<30))
-	require.Equal(t, MemoryBudget{Runtime: 320 << 20, Statements: 100 << 20, Ingest: 100 << 20}, c.memoryBudget(400<<20))
+	require.Equal(t, MemoryBudget{Runtime: 630 << 20, Statements: 200 << 20, Ingest: 200 << 20, Clients: 450 << 20}, c.memoryBudget(8<<30))
+	require.Equal(t, MemoryBudget{Runtime: 320 << 20, Statements: 100 << 20, Ingest: 100 << 20, Clients: 225 << 20}, c.memoryBudget(400<<20))
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/golang/snappy"
 
+	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/server/point"
 	"github.com/dejaq/fasti/server/prom/sample"
 )
@@ -32,6 +33,9 @@ type buffers struct {
 type reservation struct {
 	total        *atomic.Int64
 	bytes, limit int64
+	// charged is what the request has taken from node.
+	node    *op.Account
+	charged int64
 	// advice tells the client how to need less.
 	advice string
 }
@@ -49,10 +53,22 @@ func (r *reservation) grow(bytes int) error {
 	case total > r.limit:
 		return refuse(http.StatusServiceUnavailable, "too many large requests are in progress")
 	}
+	return r.chargeNode(int64(bytes))
+}
+
+// chargeNode takes memory from the budget that all kinds of work share.
+func (r *reservation) chargeNode(bytes int64) error {
+	if !r.node.Take(bytes) {
+		return refuse(http.StatusServiceUnavailable, "other work holds the node's memory; try again, or raise --max-memory")
+	}
+	r.charged += bytes
 	return nil
 }
 
-func (r *reservation) release() { r.total.Add(-r.bytes) }
+func (r *reservation) release() {
+	r.total.Add(-r.bytes)
+	r.node.Release(r.charged)
+}
 
 func errBodyTooLarge() error {
 	return refuse(http.StatusRequestEntityTooLarge, "the body is larger than %d MiB; send smaller batches", maxBody>>20)

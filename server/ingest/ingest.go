@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/server/ingest/load"
 	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/point"
@@ -47,6 +48,8 @@ type Options struct {
 	// MaxMemory bounds the bodies and the decoded points of all write requests together. The read
 	// requests have a budget of the same size.
 	MaxMemory int64
+	// NodeMemory returns the account that is also charged for all requests, or nil.
+	NodeMemory func() *op.Account
 	// PromQL answers the read requests.
 	PromQL QueryAPI
 	// IsEncrypted reports whether a request came over TLS.
@@ -181,7 +184,7 @@ func (h *Handler) write(ctx context.Context, p protocol, w http.ResponseWriter, 
 
 // withBody reads the body of a write request, waits for its turn, and calls use.
 func (h *Handler) withBody(ctx context.Context, r *http.Request, encoding string, use func(*buffers, *reservation) error) (err error) {
-	memory := reservation{total: &h.memory, limit: h.opts.MaxMemory, advice: "send smaller batches"}
+	memory := reservation{total: &h.memory, limit: h.opts.MaxMemory, node: h.opts.NodeMemory(), advice: "send smaller batches"}
 	defer memory.release()
 	buf, ok := h.buffers.Get().(*buffers)
 	if !ok {

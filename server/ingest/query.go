@@ -46,7 +46,7 @@ func (h *Handler) serveQuery(w http.ResponseWriter, r *http.Request) {
 	_ = controller.SetReadDeadline(time.Now().Add(2 * readapi.Timeout))
 	_ = controller.SetWriteDeadline(time.Now().Add(2 * readapi.Timeout))
 	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
-	memory := reservation{total: &h.queryMemory, limit: h.opts.MaxMemory, advice: "select fewer samples, or build shorter labels"}
+	memory := reservation{total: &h.queryMemory, limit: h.opts.MaxMemory, node: h.opts.NodeMemory(), advice: "select fewer samples, or build shorter labels"}
 	defer memory.release()
 	answer, err := h.query(ctx, r, &memory)
 	if err == nil {
@@ -99,7 +99,7 @@ func (h *Handler) query(ctx context.Context, r *http.Request, memory *reservatio
 		return nil, fmt.Errorf("the node is at its limit of %d concurrent queries: %w", maxQueries, context.Cause(ctx))
 	}
 	err = db.Samples().Read(ctx, a.login, func(ctx context.Context, reader *store.Reader) error {
-		answer, err = h.opts.PromQL.Answer(ctx, Query{Route: r.PathValue("route"), Params: r.Form, Reader: reader, Reserve: memory.grow, MaxMemory: memory.maxBytes()})
+		answer, err = h.opts.PromQL.Answer(ctx, Query{Route: r.PathValue("route"), Params: r.Form, Reader: reader, Reserve: memory.grow, ReserveResults: memory.chargeNode, MaxMemory: memory.maxBytes()})
 		return err
 	})
 	return answer, a.refusePermanent(ctx, err)

@@ -45,6 +45,8 @@ type coordinator struct {
 	engine       *session.Engine
 	wire         *pgwire.Server
 	samples      *store.Store
+	// statementMemory and otherMemory are the parents of all budgets for the work of clients.
+	statementMemory, otherMemory *op.Account
 	closers
 	// alone is set while it is registered as the only coordinator.
 	alone atomic.Bool
@@ -278,6 +280,7 @@ func (n *Node) newSettings() *settings.Registry {
 }
 
 func (n *Node) openEngine(c *coordinator, registry *settings.Registry, system *settings.System) {
+	c.statementMemory, c.otherMemory = op.NewNodeAccounts(n.memory.Clients, n.memory.Statements)
 	activity := monitor.NewActivity()
 	samples := statistics.New(c.db, c.catalog, n.cluster, n.statisticsDir(), n.log.With(slog.String("component", "statistics")))
 	watcher := monitor.New(monitor.Options{
@@ -304,8 +307,8 @@ func (n *Node) openEngine(c *coordinator, registry *settings.Registry, system *s
 		Activity: activity, Monitor: watcher, Statistics: samples, Sequences: n.routing.sequences,
 		Notifications: n.notifications, Epoch: c.registration.Epoch, Stats: n.stats, Feeds: n.feeds,
 		Settings: registry, SystemSettings: system, Skeletons: skel.NewCache(skeletonBytes),
-		Memory: op.NewAccount(nil, n.memory.Statements), Spool: n.spool,
-		StateMemory: op.NewAccount(nil, n.memory.Statements), PlanMemory: op.NewAccount(nil, n.memory.Statements/2),
+		Memory: c.statementMemory, Spool: n.spool,
+		StateMemory: op.NewAccount(c.otherMemory, n.memory.Statements), PlanMemory: op.NewAccount(c.otherMemory, n.memory.Statements/2),
 		Workers: n.opts.Workers, Version: Version, Clock: n.clock.Now, ConfirmedClock: n.clock.Confirmed,
 		Logger: n.log.With(slog.String("component", "session")), Audit: n.audit,
 	}}
@@ -339,7 +342,7 @@ func (n *Node) openSessions(c *coordinator) {
 	c.wire = pgwire.NewServer(n.unlessDraining(c.engine.Open), pgwire.Options{
 		MaxConnections: n.files.Sessions, MessageMemory: n.memory.Statements, Account: c.engine.Account, DecoyKey: n.self.DecoyKey(),
 		Node: uint16(n.self.Node), BeforeLogin: c.engine.CatchUp, ForwardCancel: c.engine.Monitor.ForwardCancel,
-		TLS: n.tls, Guard: !n.opts.Config.Insecure, LoginWarning: n.opts.Config.Warning,
+		NodeMemory: c.otherMemory, TLS: n.tls, Guard: !n.opts.Config.Insecure, LoginWarning: n.opts.Config.Warning,
 		Rules: n.access.rules, IsMember: c.engine.IsMember, Authority: n.access.authority, Throttle: n.access.throttle,
 		Logger: n.log.With(slog.String("component", "pgwire")), Audit: n.audit, ResolveDatabase: c.engine.ResolveDatabase,
 	})

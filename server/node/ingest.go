@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/server/admin"
 	"github.com/dejaq/fasti/server/ingest"
@@ -19,6 +20,12 @@ import (
 // newIngest returns the handler of line protocol and remote write.
 func (n *Node) newIngest(metrics prometheus.Registerer) *ingest.Handler {
 	return ingest.New(ingest.Options{
+		NodeMemory: func() *op.Account {
+			if c := n.coordinator.Load(); c != nil {
+				return c.otherMemory
+			}
+			return nil
+		},
 		Database: func() ingest.Database {
 			if c := n.coordinator.Load(); c != nil && c.wire != nil {
 				return ingestDatabase{c}
@@ -39,7 +46,7 @@ func (n *Node) maxHTTPConnections() int {
 // openSamples starts the storage of the Prometheus endpoint.
 func (n *Node) openSamples(c *coordinator) {
 	c.samples = store.New(store.Options{
-		Engine: c.engine, Server: c.wire, CacheBytes: n.memory.Ingest, Logger: n.log.With(slog.String("component", "prometheus")),
+		Engine: c.engine, Server: c.wire, CacheBytes: n.memory.Ingest, NodeMemory: c.otherMemory, Logger: n.log.With(slog.String("component", "prometheus")),
 	})
 	n.startJobs(&c.closers, c.samples.Jobs()...)
 	c.onClose(func(context.Context) error { c.samples.StopReads(); return nil })

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -28,12 +29,13 @@ const (
 type pool struct {
 	free *semaphore.Weighted
 	size int64
+	node *op.Account
 	// takenAt is when a connection last got some of the bytes.
 	takenAt atomic.Pointer[time.Time]
 }
 
-func newPool(size int64) *pool {
-	p := &pool{free: semaphore.NewWeighted(size), size: size}
+func newPool(node *op.Account, size int64) *pool {
+	p := &pool{free: semaphore.NewWeighted(size), size: size, node: node}
 	p.takenAt.Store(new(time.Now()))
 	return p
 }
@@ -53,6 +55,7 @@ type charge struct {
 // shrinkTo gives back all but the given bytes.
 func (c *charge) shrinkTo(bytes int64) {
 	if c.bytes > bytes {
+		c.pool.node.Release(c.bytes - bytes)
 		c.pool.free.Release(c.bytes - bytes)
 		c.bytes = bytes
 	}
@@ -104,6 +107,10 @@ func (c *conn) grow(ctx context.Context, of *charge, size, copies int) error {
 		if p.free.Acquire(ctx, more) != nil {
 			return context.Cause(ctx)
 		}
+	}
+	if !p.node.Take(more) {
+		p.free.Release(more)
+		return errNoMemory(size).WithDetail("There is no room for a message of %d kB, because other work holds the node's memory.", size>>10)
 	}
 	of.bytes += more
 	p.takenAt.Store(new(time.Now()))

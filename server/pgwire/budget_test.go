@@ -56,7 +56,7 @@ func TestMessageMemory(t *testing.T) {
 // A pool that has served nobody for a while lets messages wait only briefly.
 func TestPoolPatience(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPool(1)
+		p := newPool(nil, 1)
 		time.Sleep(5 * time.Second)
 		require.Equal(t, 15*time.Second, p.patience(20*time.Second))
 		time.Sleep(time.Hour)

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/server/auth"
 	"github.com/dejaq/fasti/server/hba"
@@ -38,6 +39,8 @@ type Options struct {
 	// MessageMemory bounds the bytes of all messages above 1 MiB that are being received or handled,
 	// including the parameters of unnamed portals. Those above 64 KiB share half as much again. Default 1 GiB.
 	MessageMemory int64
+	// NodeMemory, unless nil, is also charged for those messages.
+	NodeMemory *op.Account
 	// MemoryWait is the longest that a message waits for that memory before it is refused. Default 20 s.
 	MemoryWait time.Duration
 	// Account looks up the role that a client asks for. Default: every name is a superuser
@@ -134,7 +137,7 @@ type Server struct {
 func NewServer(open Open, o Options) *Server {
 	o.ensureDefaults()
 	s := &Server{open: open, opts: o, registry: registry{node: o.Node, conns: map[uint32]*conn{}}}
-	s.mediumMessages, s.largeMessages = newPool(o.MessageMemory/2), newPool(o.MessageMemory)
+	s.mediumMessages, s.largeMessages = newPool(o.NodeMemory, o.MessageMemory/2), newPool(o.NodeMemory, o.MessageMemory)
 	s.ctx, s.stop = context.WithCancelCause(context.Background())
 	s.takingClients, s.stopTaking = context.WithCancel(context.Background())
 	return s

@@ -60,11 +60,13 @@ type request struct {
 	*Storage
 	engine *engine
 	now    time.Time
+
+	reserveResults func(bytes int64) error
 }
 
 // Answer implements readapi.API.
 func (a *API) Answer(ctx context.Context, q readapi.Query) (readapi.Answer, error) {
-	r := &request{params: params{Values: q.Params}, Storage: NewStorage(q), engine: a.engineFor(q.MaxMemory), now: time.Now()}
+	r := &request{params: params{Values: q.Params}, Storage: NewStorage(q), engine: a.engineFor(q.MaxMemory), now: time.Now(), reserveResults: q.ReserveResults}
 	timeout := min(r.duration("timeout", readapi.Timeout), readapi.Timeout)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -161,6 +163,7 @@ func (r *request) evaluateWith(ctx context.Context, e *promql.Engine, meter *lab
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	meter.source, meter.reserve, meter.abort, meter.results.engine = r.Storage, r.reserve, abort, r.engine
+	meter.results.reserve = r.reserveResults
 	defer meter.results.release()
 	// The query is not closed, because that would recycle its result before it is sent.
 	query := r.prepare(ctx, e, meter, isRange)

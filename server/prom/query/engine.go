@@ -44,6 +44,8 @@ func newEngine(maxMemory int64) *engine {
 // resultShare is one query's part of an engine's budget.
 type resultShare struct {
 	engine *engine
+	// reserve, unless nil, charges the node for a large query.
+	reserve func(bytes int64) error
 	// expected estimates the samples of the query, and held is what it has taken from the budget.
 	expected float64
 	held     int64
@@ -57,8 +59,8 @@ func (s *resultShare) expect(points, buckets float64) {
 	s.expected += points
 }
 
-// acquire waits until the expected samples are free. The estimate can be far too high, so it never
-// refuses a query. The engine does that when it has counted too many samples.
+// acquire waits until the expected samples are free. The estimate can be far too high, so it refuses a
+// query only if other work holds the node's memory. The engine refuses one that has too many samples.
 func (s *resultShare) acquire(ctx context.Context) error {
 	samples := int64(min(s.expected, float64(s.engine.maxSamples)))
 	if s.held > 0 || samples <= s.engine.maxSamples/smallShare {
@@ -68,7 +70,10 @@ func (s *resultShare) acquire(ctx context.Context) error {
 		return err
 	}
 	s.held = samples
-	return nil
+	if s.reserve == nil {
+		return nil
+	}
+	return s.reserve(samples * pointBytes)
 }
 
 func (s *resultShare) release() { s.engine.free.Release(s.held) }

@@ -30,6 +30,8 @@ type Query struct {
 	Reader *store.Reader
 	// Reserve charges memory to the request until its answer is sent.
 	Reserve func(bytes int) error
+	// ReserveResults, unless nil, is Reserve for the engine's results. Those do not count towards MaxMemory.
+	ReserveResults func(bytes int64) error
 	// MaxMemory is the most bytes that Reserve grants to one request, or 0 if that is not known.
 	MaxMemory int64
 }

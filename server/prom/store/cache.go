@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/prom/sample"
 )
@@ -44,6 +45,9 @@ type cache struct {
 	series       map[schema.ObjectID]map[string]*entry
 	bytes, limit int64
 	lastClaim    uint64
+	// charged is the part of bytes that was taken from node.
+	node    *op.Account
+	charged int64
 	// released is closed when a claim ends. It is nil while no request waits.
 	released  chan struct{}
 	evictedAt time.Time
@@ -128,9 +132,12 @@ func (c *cache) release(held *claim) {
 		close(c.released)
 		c.released = nil
 	}
+	if growth := min(c.bytes, c.limit) - c.charged; growth > 0 && c.node.Take(growth) {
+		c.charged += growth
+	}
 	// Scrapes visit all series in turn, so evicting the least recently used would evict the next
 	// ones. The order of a map is random.
-	c.evict(c.limit, func(*entry) bool { return true })
+	c.evict(c.charged, func(*entry) bool { return true })
 }
 
 // evictIdle forgets the series that have ended.
@@ -145,6 +152,10 @@ func (c *cache) evictIdle(now time.Time) {
 		wasIdle, e.isIdle = e.isIdle, true
 		return wasIdle
 	})
+	if c.bytes < c.charged {
+		c.node.Release(c.charged - c.bytes)
+		c.charged = c.bytes
+	}
 }
 
 // evict removes unclaimed entries that choose accepts, until the cache has at most target bytes.

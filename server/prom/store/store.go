@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/meta/schema"
@@ -36,6 +37,8 @@ type Options struct {
 	// CacheBytes bounds the cache of series.
 	CacheBytes int64
 	Logger     *slog.Logger
+	// NodeMemory, unless nil, is also charged for the cached series.
+	NodeMemory *op.Account
 }
 
 // Login is an authenticated client.
@@ -95,7 +98,7 @@ type database struct {
 
 // New returns a Store. It creates no tables until the first write.
 func New(o Options) *Store {
-	s := &Store{opts: o, cache: cache{limit: o.CacheBytes}, seed: maphash.MakeSeed(), databases: map[schema.ObjectID]*database{}}
+	s := &Store{opts: o, cache: cache{limit: o.CacheBytes, node: o.NodeMemory}, seed: maphash.MakeSeed(), databases: map[schema.ObjectID]*database{}}
 	s.reads, s.stopReads = context.WithCancelCause(context.Background())
 	return s
 }
