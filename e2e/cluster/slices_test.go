@@ -3,7 +3,6 @@ package cluster
 import (
 	"flag"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -29,7 +28,7 @@ func TestManySlicesCost(t *testing.T) {
 		admin.run("CREATE TABLE t%d (ts timestamp NOT NULL, v float8) WITH (merge_after = 'off')", i)
 		admin.run("INSERT INTO t%d SELECT '2025-01-01'::timestamp + i * interval '15 minutes', 1 FROM generate_series(1, 96 * %d) i", i, *sliceDays)
 	}
-	time.Sleep(35 * time.Second) // until the rows are packed and their counts are published
+	admin.run("SELECT fasti.run_work('packing'), fasti.await_idle('1 hour')")
 	for i := range *sliceTables {
 		require.Equal(t, "t", admin.run("SELECT sum(v) = 96 * %d FROM t%d", *sliceDays, i))
 		admin.run("INSERT INTO t%d VALUES ('2025-01-02', 0)", i)

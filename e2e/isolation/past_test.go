@@ -59,7 +59,7 @@ func TestPast(t *testing.T) {
 		moments = append(moments, moment{at.Format(time.RFC3339Nano), contents(t, c, "SELECT k, v FROM p ORDER BY k")})
 		time.Sleep(2 * time.Millisecond) // a moment is a millisecond
 	}
-	time.Sleep(1500 * time.Millisecond) // the collector has had its turn
+	exec("SELECT fasti.run_work('garbage')")
 	for range 2 {
 		for _, m := range moments {
 			asOf := " AS OF SYSTEM TIME '" + m.at + "' "

@@ -33,7 +33,7 @@ func TestHistoryOutlivesNode(t *testing.T) {
 	}
 	exec("SELECT * FROM kept") // nobody reads before it any more
 	exec("VACUUM")
-	time.Sleep(2 * time.Second) // the others do it by themselves
+	exec("SELECT fasti.await_idle('5 min')") // the followers collect by themselves
 	for taken := range 2 {
 		for i, at := range then {
 			var rows, sum int

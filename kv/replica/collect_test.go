@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -124,7 +125,9 @@ func TestCollectedConflict(t *testing.T) {
 
 // A storage that keeps a history has all of it in each replica, since the leader's entry says from
 // when on. It goes when nobody keeps it any more.
-func TestHistory(t *testing.T) {
+func TestHistory(t *testing.T) { synctest.Test(t, testHistory) }
+
+func testHistory(t *testing.T) {
 	n, oracle := &network{nodes: map[uint64]*node{}, apart: map[uint64]bool{}}, newTestOracle()
 	disks := map[uint64]store.FS{}
 	for id := uint64(1); id <= 3; id++ {
@@ -222,7 +225,9 @@ func TestRepackPrepared(t *testing.T) {
 
 // A shard is not packed while a commit that writes it is on its way, also when nobody waits
 // for that any more.
-func TestRepackDeciding(t *testing.T) {
+func TestRepackDeciding(t *testing.T) { synctest.Test(t, testRepackDeciding) }
+
+func testRepackDeciding(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
 	defer n.close()
 	g := n.g(1)

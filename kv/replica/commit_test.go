@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -195,7 +196,9 @@ func TestCommitStaged(t *testing.T) {
 // A reader whose timestamp was taken after that of a commit waits for it to be
 // applied, also in the moment when the commit has its timestamp and does not know
 // it yet (I3).
-func TestReadBarrierWaitsForDeciding(t *testing.T) {
+func TestReadBarrierWaitsForDeciding(t *testing.T) { synctest.Test(t, testReadBarrierWaitsForDeciding) }
+
+func testReadBarrierWaitsForDeciding(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
 	defer n.close()
 	n.openShards(0, 1)
@@ -235,7 +238,9 @@ func TestReadBarrierOfLostTerm(t *testing.T) {
 
 // A request that gives up while it waits for a lock has done nothing; one that
 // gives up later does not know. The lock passes on in both cases.
-func TestCommitCancelled(t *testing.T) {
+func TestCommitCancelled(t *testing.T) { synctest.Test(t, testCommitCancelled) }
+
+func testCommitCancelled(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
 	defer n.close()
 	n.openShards(0, 1)
@@ -267,7 +272,9 @@ func TestCommitCancelled(t *testing.T) {
 }
 
 // Who gives up while it takes a timestamp leaves its commit, and those of others, to the committer.
-func TestCommitLeft(t *testing.T) {
+func TestCommitLeft(t *testing.T) { synctest.Test(t, testCommitLeft) }
+
+func testCommitLeft(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
 	defer n.close()
 	n.openShards(0, 1)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -31,7 +32,9 @@ func (n *node) removeShard(g int) {
 }
 
 // A follower loads a shard that only gets new rows, although it checks none of their keys.
-func TestFollowerLoadsForInserts(t *testing.T) {
+func TestFollowerLoadsForInserts(t *testing.T) { synctest.Test(t, testFollowerLoadsForInserts) }
+
+func testFollowerLoadsForInserts(t *testing.T) {
 	const storedRows, rowBytes = 2000, 500
 	n, oracle := &network{nodes: map[uint64]*node{}, apart: map[uint64]bool{}}, newTestOracle()
 	leader, follower := n.start(t, store.MemFS(), oracle, 1, 1), n.start(t, store.MemFS(), oracle, 2)

@@ -6,6 +6,7 @@ import (
 	"math"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -16,7 +17,9 @@ import (
 
 // The leader and the follower keep the entries that an absent replica lacks, until the disk gets full.
 // The leader reports that replica as behind until it has caught up.
-func TestLogStaysForAbsentReplica(t *testing.T) {
+func TestLogStaysForAbsentReplica(t *testing.T) { synctest.Test(t, testLogStaysForAbsentReplica) }
+
+func testLogStaysForAbsentReplica(t *testing.T) {
 	var spare atomic.Int64
 	var reported atomic.Uint64
 	spare.Store(math.MaxInt64)

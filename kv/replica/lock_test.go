@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -55,7 +56,9 @@ func (n *node) waiting(group int) (c int) {
 }
 
 // A request that has to wait for a lock has the transport watch its caller, and no other request does.
-func TestLockWaitWatchesCaller(t *testing.T) {
+func TestLockWaitWatchesCaller(t *testing.T) { synctest.Test(t, testLockWaitWatchesCaller) }
+
+func testLockWaitWatchesCaller(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
 	defer n.close()
 	n.openShards(0, 1)
@@ -76,7 +79,9 @@ func TestLockWaitWatchesCaller(t *testing.T) {
 // A transaction learns what happened to the rows it locks, keeps the locks over its
 // commit, which takes them over, and gives back what it took at a level. Others wait,
 // fail or skip, and commits without locks wait too.
-func TestLock(t *testing.T) {
+func TestLock(t *testing.T) { synctest.Test(t, testLock) }
+
+func testLock(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
 	defer n.close()
 	n.openShards(0, 1)
@@ -163,7 +168,9 @@ func TestLock(t *testing.T) {
 
 // Locks end with the term, and a commit that counts on them fails: somebody else may
 // have changed what they protected.
-func TestLocksLost(t *testing.T) {
+func TestLocksLost(t *testing.T) { synctest.Test(t, testLocksLost) }
+
+func testLocksLost(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
 	defer n.close()
 	n.openShards(0, 1)
@@ -267,7 +274,9 @@ func TestLockModel(t *testing.T) {
 
 // Of a circle of three over two groups exactly one is the victim, told by sessions, and
 // the others go on when it has let go.
-func TestDeadlockOfThree(t *testing.T) {
+func TestDeadlockOfThree(t *testing.T) { synctest.Test(t, testDeadlockOfThree) }
+
+func testDeadlockOfThree(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 2, edit: func(o *Options) { o.DeadlockTimeout = 50 * time.Millisecond }})
 	defer n.close()
 	n.openShards(0, 1, 2)
@@ -309,6 +318,10 @@ func TestDeadlockOfThree(t *testing.T) {
 // If a request to unlock is lost, the session's next transaction can wait for the locks of its last
 // one. That looks like a session that waits for itself, and must not be reported as a deadlock.
 func TestNoDeadlockWithEndedTransaction(t *testing.T) {
+	synctest.Test(t, testNoDeadlockWithEndedTransaction)
+}
+
+func testNoDeadlockWithEndedTransaction(t *testing.T) {
 	var ended atomic.Pointer[TxnID]
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 1, edit: func(o *Options) {
 		o.DeadlockTimeout, o.SweepInterval = time.Millisecond, time.Hour

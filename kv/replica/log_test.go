@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -17,7 +18,9 @@ import (
 // A log that outgrows its bound is flushed away: the data store is flushed, the log
 // truncated behind what is durable, and a restart has little to apply. When writes
 // end, the rest is flushed too.
-func TestTruncation(t *testing.T) {
+func TestTruncation(t *testing.T) { synctest.Test(t, testTruncation) }
+
+func testTruncation(t *testing.T) {
 	fs := store.MemFS()
 	n := openNode(t, fs, nodeOptions{groups: 2, edit: func(o *Options) {
 		o.LogBytesMax, o.FlushIdle = 1<<20, 50*time.Millisecond
@@ -49,7 +52,9 @@ func TestTruncation(t *testing.T) {
 
 // Stores of different nodes or ages do not pass for one: data ahead of the log and a
 // log that begins behind the data are refused.
-func TestOpenRefusesMismatch(t *testing.T) {
+func TestOpenRefusesMismatch(t *testing.T) { synctest.Test(t, testOpenRefusesMismatch) }
+
+func testOpenRefusesMismatch(t *testing.T) {
 	fs := store.MemFS()
 	n := openNode(t, fs, nodeOptions{groups: 1, edit: func(o *Options) { o.TruncateMin = 1; o.LogBytesMax = 1 }})
 	n.openShards(0, 1)
@@ -76,7 +81,9 @@ func TestOpenRefusesMismatch(t *testing.T) {
 
 // A change of members goes through the log into raft and the state: a learner that
 // nobody has heard of does not disturb the only voter, also after a restart.
-func TestMembers(t *testing.T) {
+func TestMembers(t *testing.T) { synctest.Test(t, testMembers) }
+
+func testMembers(t *testing.T) {
 	fs := store.MemFS()
 	n := openNode(t, fs, nodeOptions{groups: 1})
 	n.openShards(0, 1)

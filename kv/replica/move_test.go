@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -111,7 +112,9 @@ func TestMoveRefusesOlderTableReaders(t *testing.T) {
 }
 
 // Closing waits for a prepared transaction, whose writes then move too.
-func TestMoveWaitsForPrepared(t *testing.T) {
+func TestMoveWaitsForPrepared(t *testing.T) { synctest.Test(t, testMoveWaitsForPrepared) }
+
+func testMoveWaitsForPrepared(t *testing.T) {
 	m := newTestMove(t)
 	txn := m.ids.Next()
 	require.NoError(t, m.prepare(txn, 1, []int{1}, 1, insert("a", "1")))
@@ -127,7 +130,9 @@ func TestMoveWaitsForPrepared(t *testing.T) {
 }
 
 // A closed shard grants no lock, and refuses a commit that was waiting for one while it closed.
-func TestMoveClosesShards(t *testing.T) {
+func TestMoveClosesShards(t *testing.T) { synctest.Test(t, testMoveClosesShards) }
+
+func testMoveClosesShards(t *testing.T) {
 	m := newTestMove(t)
 	m.begin()
 	lock := &LockRequest{Txn: m.ids.Next(), Strength: Update, Keys: set(sh(1, 0), m.oracle.now(), write{kind: mvcc.Lock, key: "a"})}

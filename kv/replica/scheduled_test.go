@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -67,7 +68,9 @@ func (n *node) requireUnpublished(o Outcome) {
 }
 
 // The versions of a scheduled commit stay hidden until its time, also after a restart, and then count once.
-func TestScheduledCommit(t *testing.T) {
+func TestScheduledCommit(t *testing.T) { synctest.Test(t, testScheduledCommit) }
+
+func testScheduledCommit(t *testing.T) {
 	options := nodeOptions{groups: 2, edit: func(o *Options) { o.SweepInterval, o.Gone = 1<<50, func(schema.NodeID, uint64) bool { return false } }}
 	n := openNode(t, store.MemFS(), options)
 	txn, o := n.writeScheduled()

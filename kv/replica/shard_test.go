@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -87,7 +88,9 @@ func TestReserve(t *testing.T) {
 }
 
 // What a term has promised ends with it: requests of that term that end later give nothing back.
-func TestReserveLost(t *testing.T) {
+func TestReserveLost(t *testing.T) { synctest.Test(t, testReserveLost) }
+
+func testReserveLost(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
 	defer n.close()
 	n.openShards(10, 1)
@@ -213,7 +216,9 @@ func TestSpans(t *testing.T) {
 // Records do not grow for ever: above their number the older half is dropped, and a
 // transaction that may have had one is told that nobody knows, never that it failed
 // (I3). Records of two-phase commits stay until every participant has resolved.
-func TestDropRecords(t *testing.T) {
+func TestDropRecords(t *testing.T) { synctest.Test(t, testDropRecords) }
+
+func testDropRecords(t *testing.T) {
 	fs := store.MemFS()
 	edit := func(o *Options) {
 		o.RecordsMax, o.RecordAge, o.RecordAgeTwo = 50, time.Hour, time.Nanosecond
@@ -263,7 +268,9 @@ func TestDropRecords(t *testing.T) {
 }
 
 // The record of a commit stays while a participant cannot be reached, however old it gets.
-func TestUnresolvedCommitKeepsRecord(t *testing.T) {
+func TestUnresolvedCommitKeepsRecord(t *testing.T) { synctest.Test(t, testUnresolvedCommitKeepsRecord) }
+
+func testUnresolvedCommitKeepsRecord(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 2, edit: func(o *Options) {
 		o.RecordAgeTwo, o.Participant = time.Nanosecond, func(schema.GroupID) Participant { return nil }
 	}})
@@ -288,7 +295,9 @@ func TestUnresolvedCommitKeepsRecord(t *testing.T) {
 
 // A group that has told another that an old transaction is aborted, for want of a record, does not let
 // it be prepared any more, though the request was there before: it waited for a lock.
-func TestPrepareBehindFloor(t *testing.T) {
+func TestPrepareBehindFloor(t *testing.T) { synctest.Test(t, testPrepareBehindFloor) }
+
+func testPrepareBehindFloor(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 2, edit: func(o *Options) { o.RecordAgeTwo = time.Nanosecond }})
 	defer n.close()
 	n.openShards(0, 1, 2)

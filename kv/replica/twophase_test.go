@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -90,7 +91,9 @@ func TestTwoPhaseAbort(t *testing.T) {
 
 // Prepared keys are locked: a one-phase commit waits for the decision and then sees
 // a duplicate, a conflict, or a free key.
-func TestPreparedLocks(t *testing.T) {
+func TestPreparedLocks(t *testing.T) { synctest.Test(t, testPreparedLocks) }
+
+func testPreparedLocks(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 2})
 	defer n.close()
 	n.openShards(0, 1, 2)
@@ -122,7 +125,9 @@ func TestPreparedLocks(t *testing.T) {
 
 // Of two transactions that wait for each other in two groups one gives up, and the
 // other goes on.
-func TestDeadlock(t *testing.T) {
+func TestDeadlock(t *testing.T) { synctest.Test(t, testDeadlock) }
+
+func testDeadlock(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 2, edit: func(o *Options) { o.DeadlockTimeout = 50 * time.Millisecond }})
 	defer n.close()
 	n.openShards(0, 1, 2)
@@ -200,7 +205,9 @@ func TestTwoPhaseStaged(t *testing.T) {
 
 // What coordinators of an earlier boot left is cleared up after a restart:
 // undecided transactions are aborted, decided ones carried out, chunks dropped.
-func TestOrphans(t *testing.T) {
+func TestOrphans(t *testing.T) { synctest.Test(t, testOrphans) }
+
+func testOrphans(t *testing.T) {
 	fs := store.MemFS()
 	never := func(o *Options) { o.SweepInterval = time.Hour }
 	n := openNode(t, fs, nodeOptions{groups: 2, edit: never})

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -137,7 +138,9 @@ func (n *network) equal(t testing.TB) {
 
 // Three nodes go on when one is lost, whichever; it catches up, by the log or by a snapshot,
 // and every replica then holds the same.
-func TestVoters(t *testing.T) {
+func TestVoters(t *testing.T) { synctest.Test(t, testVoters) }
+
+func testVoters(t *testing.T) {
 	n, oracle := &network{nodes: map[uint64]*node{}, apart: map[uint64]bool{}}, newTestOracle()
 	disks := map[uint64]store.FS{}
 	for id := uint64(1); id <= 3; id++ {
@@ -340,7 +343,9 @@ func TestConfirmAfterTerm(t *testing.T) {
 }
 
 // When the leader collects old versions, the other replicas do so too.
-func TestFollowersCollect(t *testing.T) {
+func TestFollowersCollect(t *testing.T) { synctest.Test(t, testFollowersCollect) }
+
+func testFollowersCollect(t *testing.T) {
 	n, oracle := &network{nodes: map[uint64]*node{}, apart: map[uint64]bool{}}, newTestOracle()
 	for id := uint64(1); id <= 3; id++ {
 		n.start(t, store.MemFS(), oracle, id, 1, 2, 3)
@@ -364,7 +369,9 @@ func TestFollowersCollect(t *testing.T) {
 
 // A learner counts as a replica though it has no vote: it is told what to collect, and the log is kept
 // for it while it is away.
-func TestLearner(t *testing.T) {
+func TestLearner(t *testing.T) { synctest.Test(t, testLearner) }
+
+func testLearner(t *testing.T) {
 	n, oracle := &network{nodes: map[uint64]*node{}, apart: map[uint64]bool{}, keep: 1 << 20}, newTestOracle()
 	l, disk := n.start(t, store.MemFS(), oracle, 1, 1), store.MemFS()
 	x := n.start(t, disk, oracle, 2)

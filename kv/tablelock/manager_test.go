@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -16,15 +16,17 @@ var bg = context.Background()
 
 // Whoever waits for a table alone gets it although writers come one after another
 // without a gap, but those do not give way for ever.
-func TestTableLockTurn(t *testing.T) {
+func TestTableLockTurn(t *testing.T) { synctest.Test(t, testTableLockTurn) }
+
+func testTableLockTurn(t *testing.T) {
 	l := New(Options{RowWaits: func() map[replica.SessionID][]replica.SessionID { return map[replica.SessionID][]replica.SessionID{} }})
 	a, b, c := &Holder{Session: 1}, &Holder{Session: 2}, &Holder{Session: 3}
 	require.NoError(t, l.Lock(bg, a, 1, RowExclusive, 0, true))
 	alone, third := make(chan error, 1), make(chan error, 1)
 	go func() { alone <- l.Lock(bg, b, 1, AccessExclusive, 0, true) }()
-	time.Sleep(20 * time.Millisecond)
+	synctest.Wait()
 	go func() { third <- l.Lock(bg, c, 1, RowExclusive, 0, true) }()
-	time.Sleep(20 * time.Millisecond)
+	synctest.Wait()
 	l.ReleaseIf(a, All)
 	require.NoError(t, <-alone)
 	require.Empty(t, third)
@@ -33,7 +35,7 @@ func TestTableLockTurn(t *testing.T) {
 	require.NoError(t, <-third)
 	ctx, cancel := context.WithCancel(bg)
 	go func() { alone <- l.Lock(ctx, b, 1, AccessExclusive, 0, true) }()
-	time.Sleep(20 * time.Millisecond)
+	synctest.Wait()
 	require.NoError(t, l.Lock(bg, a, 1, RowExclusive, 0, true)) // after YieldTime
 	cancel()
 	require.ErrorIs(t, <-alone, context.Canceled)
@@ -44,7 +46,9 @@ func TestTableLockTurn(t *testing.T) {
 
 // A writer may upgrade to an exclusive table lock. If two upgrade at once, or three wait in a
 // cycle, one of them fails and the others proceed.
-func TestTableLockDeadlock(t *testing.T) {
+func TestTableLockDeadlock(t *testing.T) { synctest.Test(t, testTableLockDeadlock) }
+
+func testTableLockDeadlock(t *testing.T) {
 	l := New(Options{RowWaits: func() map[replica.SessionID][]replica.SessionID { return map[replica.SessionID][]replica.SessionID{} }})
 	a, b, c := &Holder{Session: 1}, &Holder{Session: 2}, &Holder{Session: 3}
 	require.NoError(t, l.Lock(bg, a, 1, RowExclusive, 0, true))
@@ -83,7 +87,8 @@ func TestTableLockDeadlock(t *testing.T) {
 		for range want[1:] {
 			require.NoError(t, <-ends)
 		}
-		require.Eventually(t, func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.m) == 0 }, time.Second, time.Millisecond)
+		synctest.Wait()
+		require.Empty(t, l.m)
 	}
 }
 

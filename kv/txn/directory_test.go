@@ -30,7 +30,7 @@ func cachedTable(t *testing.T, n int) (*env, *schema.Table, []row) {
 	e.insert(tbl, rows...)
 	for e.cachedShards() == 0 {
 		require.Len(t, e.all(tbl), n)
-		time.Sleep(time.Millisecond)
+		require.NoError(t, e.db.Background().Run(bg, "evictions"))
 	}
 	return e, tbl, rows
 }

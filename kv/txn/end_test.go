@@ -30,7 +30,9 @@ func (e *env) chunks() (n int) {
 
 // A transaction that is rolled back while its first chunks are on their way leaves
 // none behind, whether its caller waits or not.
-func TestRollbackWhileStaging(t *testing.T) {
+func TestRollbackWhileStaging(t *testing.T) { simulate(t, testRollbackWhileStaging) }
+
+func testRollbackWhileStaging(t *testing.T) {
 	e := newEnv(t, func(o *Options) { o.StageBytes = 1 })
 	tbl := e.table(nil)
 	e.insert(tbl, row{0, 1, "a", 1})

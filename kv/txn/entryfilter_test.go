@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -49,7 +48,7 @@ func testEntryComparisons(t *testing.T, desc, cached bool) {
 	e.insert(tbl, rows[:1400]...)
 	for cached && e.cachedShards() == 0 {
 		e.all(tbl)
-		time.Sleep(time.Millisecond)
+		require.NoError(t, e.db.Background().Run(bg, "evictions"))
 	}
 	tx := e.begin(ReadCommitted)
 	defer func() { require.NoError(t, tx.Rollback(bg)) }()

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -88,9 +89,35 @@ func newEnvAt(t testing.TB, groups int, levels cluster.Levels, tune func(*Option
 	return e
 }
 
+// simulated has the tests that simulate is running.
+var simulated sync.Map
+
+// simulate runs a test on a fake clock, which advances only while all goroutines are blocked. Its nodes
+// keep their metadata in memory. A wait for a mutex stops that clock, so the test cannot use holdSyncs.
+func simulate(t *testing.T, test func(*testing.T)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		simulated.Store(t, true)
+		defer simulated.Delete(t)
+		// The clock starts in 2000, where the rows of most tests would lie in current slices.
+		time.Sleep(25 * 365 * 24 * time.Hour)
+		test(t)
+	})
+}
+
+// directLink reaches the metadata in memory without delay or loss.
+type directLink struct{}
+
+func (directLink) Call(_ context.Context, apply func()) error { apply(); return nil }
+func (directLink) AwaitEvents(context.Context)                {}
+
 func (e *env) openMeta() {
 	var err error
-	e.meta, err = etcd.Open(bg, etcd.Options{Dir: e.dir, NoSync: true})
+	if _, ok := simulated.Load(e.t); ok {
+		e.meta, err = etcd.NewMemory().Connect(directLink{}, etcd.Options{})
+	} else {
+		e.meta, err = etcd.Open(bg, etcd.Options{Dir: e.dir, NoSync: true})
+	}
 	require.NoError(e.t, err)
 	e.catalog, err = catalog.Open(bg, e.meta, catalog.Options{})
 	require.NoError(e.t, err)

@@ -14,7 +14,9 @@ import (
 
 // Of three slices that were written one after the other the first two are packed before they rest; one that
 // gets rows after that waits for its rest.
-func TestFollow(t *testing.T) {
+func TestFollow(t *testing.T) { simulate(t, testFollow) }
+
+func testFollow(t *testing.T) {
 	e := newEnvOf(t, 1, func(o *Options) { o.SealQuiet = -1 })
 	tbl := e.table(func(t *schema.Table) { t.Key = []int{1, 0} })
 	var want []row

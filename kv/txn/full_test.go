@@ -12,7 +12,9 @@ import (
 
 // Over a full shard whose rows a segment alone has come stubs of rows that lie elsewhere. It stays as it
 // is, its neighbours are released, and the sealer comes to rest whatever else is written.
-func TestReleasedShardFull(t *testing.T) {
+func TestReleasedShardFull(t *testing.T) { simulate(t, testReleasedShardFull) }
+
+func testReleasedShardFull(t *testing.T) {
 	e := newEnvOf(t, 1, func(o *Options) { o.SealQuiet = -1 })
 	tbl, other := e.table(func(s *schema.Table) { s.Key, s.Origin, s.MaxRows = []int{1, 0}, 500_000, 20 }), e.table(nil)
 	var all []row

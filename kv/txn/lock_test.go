@@ -82,7 +82,9 @@ func blocked(t testing.TB, f func() error, then func()) error {
 // An update that meets an uncommitted one waits for it, then counts from what it left.
 // Under repeatable read it fails instead, and when the other rolls back nothing has
 // happened.
-func TestUpdateWaits(t *testing.T) {
+func TestUpdateWaits(t *testing.T) { simulate(t, testUpdateWaits) }
+
+func testUpdateWaits(t *testing.T) {
 	e := newEnv(t, nil)
 	for _, change := range []func(*schema.Table){nil, keyed} {
 		tbl := e.table(change)
@@ -118,7 +120,9 @@ func TestUpdateWaits(t *testing.T) {
 
 // An insert waits for whoever inserts or removes the same key, and goes by what becomes
 // of that; unique indexes count as primary keys do.
-func TestInsertWaits(t *testing.T) {
+func TestInsertWaits(t *testing.T) { simulate(t, testInsertWaits) }
+
+func testInsertWaits(t *testing.T) {
 	e := newEnv(t, nil)
 	byID := func(s *schema.Table) { s.Key = []int{1} } // judged in shards of homes
 	unique := func(s *schema.Table) {
@@ -176,7 +180,9 @@ func TestInsertWaits(t *testing.T) {
 
 // Lock gives the rows that are free, or waits; a savepoint gives back what was locked
 // after it; a restart undoes the statement alone, staged writes too.
-func TestLockRows(t *testing.T) {
+func TestLockRows(t *testing.T) { simulate(t, testLockRows) }
+
+func testLockRows(t *testing.T) {
 	e := newEnv(t, func(o *Options) { o.StageBytes = 1 })
 	tbl := e.table(nil)
 	e.insert(tbl, row{0, 1, "a", 1}, row{0, 2, "b", 2}, row{1e6, 3, "c", 3})

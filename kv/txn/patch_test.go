@@ -172,7 +172,9 @@ func TestBestFirst(t *testing.T) {
 }
 
 // The background sealer leaves a shard alone after a tiny change, and packs it again after a larger one.
-func TestRepackOnlyIfItRepays(t *testing.T) {
+func TestRepackOnlyIfItRepays(t *testing.T) { simulate(t, testRepackOnlyIfItRepays) }
+
+func testRepackOnlyIfItRepays(t *testing.T) {
 	e := newEnv(t, func(o *Options) { o.SealQuiet = -1 })
 	tbl := e.table(func(s *schema.Table) { s.OrderBy = []int{1, 0} })
 	e.insert(tbl, patchReadings(10, 400)...)

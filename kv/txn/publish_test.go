@@ -54,7 +54,9 @@ func TestCommitWith(t *testing.T) {
 
 // New statements begin as soon as it is decided whether a change of the metadata and its rows
 // are committed, while the commit still waits for its groups to carry that out.
-func TestCommitWithLetsOthersBegin(t *testing.T) {
+func TestCommitWithLetsOthersBegin(t *testing.T) { simulate(t, testCommitWithLetsOthersBegin) }
+
+func testCommitWithLetsOthersBegin(t *testing.T) {
 	e := newEnv(t, nil)
 	tx, tbl := e.begin(ReadCommitted), e.table(nil)
 	require.NoError(t, tx.Insert(bg, tbl, batchOf([]row{{1, 1, "a", 1}})))

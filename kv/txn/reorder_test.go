@@ -31,7 +31,9 @@ func (e *env) sortedRows(tbl *schema.Table) (n int) {
 
 // A table that gets an order after its rows were sealed is sorted in the background, without a
 // write. Sealed parts and older descriptors still find the rows that have moved.
-func TestReorderSealedRows(t *testing.T) {
+func TestReorderSealedRows(t *testing.T) { simulate(t, testReorderSealedRows) }
+
+func testReorderSealedRows(t *testing.T) {
 	e := newEnv(t, func(o *Options) { o.SealQuiet = time.Millisecond })
 	unsorted := e.table(nil)
 	var rows []row

@@ -251,7 +251,9 @@ func TestSegmentOfOlderColumns(t *testing.T) {
 }
 
 // The sealer finds by itself what has come to rest.
-func TestSealerSeals(t *testing.T) {
+func TestSealerSeals(t *testing.T) { simulate(t, testSealerSeals) }
+
+func testSealerSeals(t *testing.T) {
 	e := newEnv(t, nil)
 	tbl := e.table(nil)
 	e.insert(tbl, row{1, 1, "a", 1}, row{1e9, 2, "b", 2})
@@ -327,7 +329,9 @@ func TestSize(t *testing.T) {
 }
 
 // What the rows of a load took before they were in segments is given back by itself, also when nothing is written afterwards.
-func TestRoomOfSealedRows(t *testing.T) {
+func TestRoomOfSealedRows(t *testing.T) { simulate(t, testRoomOfSealedRows) }
+
+func testRoomOfSealedRows(t *testing.T) {
 	const rows = 100_000
 	e := newEnv(t, func(o *Options) { o.packRows, o.freedRows, o.SealQuiet = 0, rows/2, 200*time.Millisecond })
 	tbl := e.flights(nil)
@@ -405,7 +409,9 @@ func TestSegmentLimit(t *testing.T) {
 }
 
 // A regular table's segment is rewritten only when the changes have added up to a share of its rows.
-func TestFewChangesKeepSegment(t *testing.T) {
+func TestFewChangesKeepSegment(t *testing.T) { simulate(t, testFewChangesKeepSegment) }
+
+func testFewChangesKeepSegment(t *testing.T) {
 	e := newEnv(t, func(o *Options) { o.SealQuiet = -1 })
 	tbl := e.table(func(s *schema.Table) { s.Time, s.Width, s.Key, s.Partitions = -1, 0, []int{1}, 1 })
 	rows := make([]row, 4010)

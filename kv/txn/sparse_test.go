@@ -127,7 +127,9 @@ func countMorsels(t *testing.T, tx *Txn, s read.Spec) (morsels int) {
 
 // The shards that a failed load has created are removed, but not while it runs, and not those that
 // other transactions have written meanwhile or that an overflow shard follows.
-func TestDropUnwrittenShards(t *testing.T) {
+func TestDropUnwrittenShards(t *testing.T) { simulate(t, testDropUnwrittenShards) }
+
+func testDropUnwrittenShards(t *testing.T) {
 	e := newEnv(t, nil)
 	tbl := e.table(func(tbl *schema.Table) { tbl.MaxRows = 2 })
 	rows := sparseRows(300)

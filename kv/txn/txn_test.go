@@ -335,7 +335,9 @@ func TestLarge(t *testing.T) {
 
 // A table that was emptied takes rows again; one that was dropped leaves nothing, and
 // a transaction that had begun to write keeps both waiting.
-func TestTruncateDrop(t *testing.T) {
+func TestTruncateDrop(t *testing.T) { simulate(t, testTruncateDrop) }
+
+func testTruncateDrop(t *testing.T) {
 	e := newEnv(t, nil)
 	tbl := e.table(func(t *schema.Table) { t.Key = []int{1} })
 	e.insert(tbl, row{0, 1, "a", 1}, row{5e6, 2, "b", 2})
