@@ -83,7 +83,7 @@ func (s *Sealer) dueInDraft(p *packer, d Draft) (due []replica.Exchange, err err
 	homes, view := layout.Of(d.Table), s.node.View()
 	for _, sh := range p.group.Shards(d.Table.Storage()) {
 		isNew := d.Since < sh.LastTS && sh.LastTS <= d.Until
-		if !isNew || sh.Rows < int64(s.opts.PackRows) || sh.ID.Index() || !p.codec.PacksIn(sh.ID) || homes.MayForward(view, sh.ID) {
+		if !isNew || awaitsItsTime(d.Table, sh.ID) || sh.Rows < int64(s.opts.PackRows) || sh.ID.Index() || !p.codec.PacksIn(sh.ID) || homes.MayForward(view, sh.ID) {
 			continue
 		}
 		if from, to := keys.ShardBounds(p.group.ID(), sh.ID); p.group.Rows().HasMoreKeys(it, p.group.ID(), sh.ID, from, to, sh.Rows/packGrowth) {

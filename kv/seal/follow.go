@@ -61,7 +61,7 @@ func (s *Sealer) passed(g *replica.Group, shards []replica.ShardStat) (passed []
 	limit := min(s.ago(FollowInterval), s.node.Horizon(t.Storage()))
 	for _, sh := range shards {
 		filled := sh.Rows >= s.opts.SegmentRows && !sh.Changed && s.packed[shardIn{g.ID(), sh.ID}] == 0
-		left := sh.LastTS <= limit && sh.ID.Start < front.ID.Start
+		left := sh.LastTS <= limit && sh.ID.Start < front.ID.Start && !awaitsItsTime(t, sh.ID)
 		if filled && left && c.PacksIn(sh.ID) && !sh.ID.Index() && !homes.MayForward(view, sh.ID) {
 			passed = append(passed, sh.ID)
 		}

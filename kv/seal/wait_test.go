@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/seal"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -47,6 +48,11 @@ func TestQueueIsNotPackedBeforeItsTime(t *testing.T) {
 	tomorrow := (time.Now().Add(24*time.Hour).UnixMicro() - vector.EpochUnixMicro) / 1e6 * sliceRows
 	e.insert(0, sliceRows)
 	e.insert(tomorrow, tomorrow+sliceRows)
+	// A later slice makes it look as if a load had passed the one before.
+	e.insert(tomorrow+sliceRows, tomorrow+2*sliceRows)
+	time.Sleep(2 * seal.FollowInterval)
+	_, err := e.sealer.Follow(t.Context(), e.group, time.Hour)
+	require.NoError(t, err)
 	e.passWhenIdle()
-	require.Equal(t, forms{versions: sliceRows, inSegments: sliceRows, released: sliceRows}, e.forms())
+	require.Equal(t, forms{versions: 2 * sliceRows, inSegments: sliceRows, released: sliceRows}, e.forms())
 }
