@@ -63,14 +63,21 @@ func (l *leader) takeSteps(ctx context.Context, txn TxnID, ts schema.Timestamp, 
 		if l.g.isBusy() {
 			chunks = 1
 		}
-		err = l.step(ctx, txn, progress{ts, next + chunks}, limit != untilDone)
+		err = l.step(ctx, txn, progress{ts, next + chunks}, limit != untilDone && isOnSchedule(ts, next+chunks, p.staged))
 	}
 	return left, err
 }
 
-// step takes one step. It is paced only if it is ahead of its commit timestamp, because readers wait for any other.
-func (l *leader) step(ctx context.Context, txn TxnID, to progress, isAhead bool) error {
-	if isAhead {
+// isOnSchedule reports whether a scheduled commit can afford to rest before it has written so many chunks.
+func isOnSchedule(ts schema.Timestamp, written, chunks uint32) bool {
+	// Its booking ends after 90 seconds (package tso), and from then on readers would wait for all that is left.
+	const allowed = time.Minute
+	return time.Since(time.UnixMilli(int64(ts>>schema.LogicalBits))) < allowed*time.Duration(written)/time.Duration(chunks)
+}
+
+// step takes one step. Only one that is ahead of its commit timestamp may rest, because readers wait for any other.
+func (l *leader) step(ctx context.Context, txn TxnID, to progress, mayRest bool) error {
+	if mayRest {
 		defer l.g.paceWrite(ctx, 0)() // its bytes have been counted as chunks
 	} else if l.g.isBusy() {
 		l.g.h.opts.Data.AwaitMemTable(ctx)
