@@ -80,7 +80,7 @@ func (c *Controller) request(t *Task) <-chan struct{} {
 		return t.admitted
 	}
 	// Owed work costs the same whenever it runs, so it waits only for the sake of small commits.
-	if t.class == Owed && c.share.allowance(Owed, t.currentDebt()) >= c.share.cores {
+	if t.class == Owed && c.share.allowance(t) >= c.share.cores {
 		t.runUntil.Store(int64(now + turnLength))
 		return nil
 	}
@@ -126,7 +126,7 @@ func (c *Controller) dispatch(now time.Duration, busy int) {
 	phase := time.Duration(time.Now().UnixNano()) % cycle
 	for i := 0; i < len(c.queue) && float64(used) < c.share.cores; {
 		t, length := c.queue[i], turnLength
-		allowed := c.share.allowance(t.class, t.currentDebt())
+		allowed := c.share.allowance(t)
 		room := allowed - float64(used)
 		if t.class != Awaited && now-t.queuedAt > 2*maxHandicap {
 			room = allowed // statements may use more than the share, and must not keep it from the jobs for ever (A2)

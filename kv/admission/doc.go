@@ -35,6 +35,7 @@
 // Within its turns, long work also offers its core to waiting threads (yield.go).
 //
 // Never call Pace in an applier, under a lock that commits need, or in work that a short statement waits for.
+// A lock that long statements share with a job must be a Mutex.
 //
 // # Invariants
 //

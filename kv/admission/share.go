@@ -75,15 +75,15 @@ func (s *share) adjust(now time.Duration) {
 }
 
 // allowance returns how many cores all long work together may use while a task runs.
-func (s *share) allowance(class Class, debt float64) float64 {
-	switch class {
-	case Awaited:
-		return max(s.now, min(awaitedFactor*s.now, max(s.cores/2, 1)))
-	case Owed:
-		return min(s.cores, s.now*max(1, 2*math.Exp2((debt-PressingDebt)/debtPerDoubling)))
-	default:
-		return s.now
+func (s *share) allowance(t *Task) float64 {
+	cores := s.now
+	if t.IsAwaited() {
+		cores = max(cores, min(awaitedFactor*s.now, max(s.cores/2, 1)))
 	}
+	if t.class == Owed {
+		cores = max(cores, 2*s.now*math.Exp2((t.currentDebt()-PressingDebt)/debtPerDoubling))
+	}
+	return min(cores, s.cores)
 }
 
 // lock takes mu, and brings the share up to date. It returns the time.

@@ -157,3 +157,27 @@ func TestYield(t *testing.T) {
 		require.InDelta(t, x.want, got[0], 0.05, "%+v", x)
 	}
 }
+
+// A job is promoted exactly while a client waits for its lock.
+func TestMutexPromotesItsHolder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, m := New(2), NewMutex()
+		first, second := c.NewJobTask(Optional), c.NewJobTask(Optional)
+		m.Lock(WithTask(t.Context(), first))
+		go m.Lock(WithTask(t.Context(), second))
+		synctest.Wait()
+		require.False(t, first.IsAwaited())
+
+		giveUp := make(chan struct{})
+		go m.LockUnless(c.Ensure(t.Context()), giveUp)
+		synctest.Wait()
+		require.True(t, first.IsAwaited())
+		m.Unlock()
+		synctest.Wait()
+		require.False(t, first.IsAwaited())
+		require.True(t, second.IsAwaited())
+		close(giveUp)
+		synctest.Wait()
+		require.False(t, second.IsAwaited())
+	})
+}

@@ -26,6 +26,8 @@ type Task struct {
 	// runUntil is the end of the current step or turn.
 	runUntil atomic.Int64
 	steps    atomic.Int64
+	// promotions counts the calls of Promote that have not been undone.
+	promotions atomic.Int32
 	// yieldAt is when the task next offers its core.
 	yieldAt atomic.Int64
 	// continues is set by Continue.
@@ -150,7 +152,20 @@ func (t *Task) SetWorkers(n int) {
 }
 
 // IsAwaited reports whether a client may be waiting for the task.
-func (t *Task) IsAwaited() bool { return t == nil || t.class == Awaited }
+func (t *Task) IsAwaited() bool { return t == nil || t.class == Awaited || t.promotions.Load() > 0 }
+
+// Promote lets a job run at least as fast as awaited work, until the caller calls undo. It is for the
+// periods in which clients lose more by waiting for the job than by sharing the cores with it.
+func (t *Task) Promote() (undo func()) {
+	t.addPromotions(1)
+	return func() { t.addPromotions(-1) }
+}
+
+func (t *Task) addPromotions(n int32) {
+	if t != nil {
+		t.promotions.Add(n)
+	}
+}
 
 func (t *Task) currentDebt() float64 { return math.Float64frombits(t.debt.Load()) }
 
@@ -163,6 +178,9 @@ func (t *Task) handicap() time.Duration {
 	case Optional:
 		behind = 1
 	default:
+	}
+	if t.IsAwaited() {
+		behind = min(behind, 0)
 	}
 	return min(t.served, maxHandicap) + time.Duration(behind*float64(maxHandicap))
 }

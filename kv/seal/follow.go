@@ -22,8 +22,8 @@ const FollowInterval = 50 * time.Millisecond
 //
 // It also packs the older rows of the shards that are still being written (hot.go).
 func (s *Sealer) Follow(ctx context.Context, g *replica.Group, quiet time.Duration) (found bool, err error) {
-	s.turn <- struct{}{}
-	defer func() { <-s.turn }()
+	s.turn.Lock(ctx)
+	defer s.turn.Unlock()
 	if s.renew(g); g.Serving() == 0 {
 		return false, nil
 	}

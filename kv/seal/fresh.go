@@ -23,8 +23,8 @@ func (s *Sealer) SortFresh(ctx context.Context) error {
 	if s.opts.Sorted == nil {
 		return nil
 	}
-	s.turn <- struct{}{}
-	defer func() { <-s.turn }()
+	s.turn.Lock(ctx)
+	defer s.turn.Unlock()
 	return s.sortShards(ctx, s.opts.Sorted.Due()...)
 }
 
@@ -46,8 +46,8 @@ func (s *Sealer) urgentSortJob() background.Job {
 		if len(urgent) == 0 {
 			return
 		}
-		s.turn <- struct{}{}
-		defer func() { <-s.turn }()
+		s.turn.Lock(ctx)
+		defer s.turn.Unlock()
 		if err := s.sortShards(ctx, <-urgent); err != nil && ctx.Err() == nil {
 			s.opts.Logger.Debug("failed to sort fresh rows", slog.Any("error", err)) // SortFresh warns less often
 		}

@@ -98,8 +98,8 @@ type Status struct {
 
 // Status returns a copy of the sealer's state. It waits for a running pass.
 func (s *Sealer) Status() Status {
-	s.turn <- struct{}{}
-	defer func() { <-s.turn }()
+	s.turn.Lock(context.Background())
+	defer s.turn.Unlock()
 	status := Status{Settled: maps.Clone(s.settled), Failed: map[segment.ID]time.Duration{}, CachedHeaders: len(s.headers)}
 	for id, f := range s.failed {
 		status.Failed[id] = f.wait

@@ -49,7 +49,7 @@ type Sealer struct {
 	// drafts has a tableIn for each running PackDraft, which does not take the turn.
 	drafts sync.Map
 
-	turn    chan struct{}                    // holds a token while sealing
+	turn    *admission.Mutex                 // held while sealing
 	state   map[schema.GroupID]replica.Local // that the others are known of
 	headers map[segment.ID]*segment.Header   // of the blocks that are not finished
 	settled map[schema.GroupID]uint64        // applied index up to which there is nothing to do
@@ -138,7 +138,7 @@ type failure struct {
 
 // Start returns a running Sealer. The caller closes it.
 func Start(node Coordinator, o Options) *Sealer {
-	s := &Sealer{node: node, opts: o, stopJobs: func() {}, turn: make(chan struct{}, 1), state: map[schema.GroupID]replica.Local{}}
+	s := &Sealer{node: node, opts: o, stopJobs: func() {}, turn: admission.NewMutex(), state: map[schema.GroupID]replica.Local{}}
 	s.headers, s.settled, s.failed = map[segment.ID]*segment.Header{}, map[schema.GroupID]uint64{}, map[segment.ID]failure{}
 	s.packed, s.released = map[shardIn]schema.Timestamp{}, map[shardIn]schema.Timestamp{}
 	s.freed, s.progress = map[schema.TableID]freedRows{}, map[tableIn]*tableProgress{}
@@ -168,7 +168,7 @@ func (s *Sealer) packingJob() background.Job {
 		if due {
 			last = time.Now()
 			s.listed.Store(0)
-			s.noticeTableChanges()
+			s.noticeTableChanges(ctx)
 		}
 		for _, g := range s.node.LedGroups() {
 			found, err := s.Follow(ctx, g, s.opts.Quiet)
@@ -185,7 +185,7 @@ func (s *Sealer) packingJob() background.Job {
 		if err := s.SortFresh(ctx); err != nil {
 			failures = errors.Join(failures, fmt.Errorf("sort fresh rows: %w", err))
 		}
-		for _, id := range s.worthCompacting(quiet) {
+		for _, id := range s.worthCompacting(ctx, quiet) {
 			if err := s.node.CompactRows(ctx, id); err != nil {
 				failures = errors.Join(failures, fmt.Errorf("compact the packed rows of storage %d: %w", id, err))
 			}
@@ -198,9 +198,9 @@ func (s *Sealer) packingJob() background.Job {
 
 // noticeTableChanges makes the next passes look at all groups if a sliced table's descriptor or
 // the cluster's level has changed. Either can give the sealer work although nothing was written.
-func (s *Sealer) noticeTableChanges() {
-	s.turn <- struct{}{}
-	defer func() { <-s.turn }()
+func (s *Sealer) noticeTableChanges(ctx context.Context) {
+	s.turn.Lock(ctx)
+	defer s.turn.Unlock()
 	if placement := s.node.View().PlacementRev(); placement != s.placement { // shards may have closed
 		s.placement = placement
 		clear(s.settled)
@@ -222,9 +222,9 @@ func (s *Sealer) noticeTableChanges() {
 
 // worthCompacting returns the storages of which the store has many rows twice: as they were written, and in segments. By
 // itself it drops the former when enough new ones have come, which after a load may be never.
-func (s *Sealer) worthCompacting(quiet time.Duration) (storages []schema.TableID) {
-	s.turn <- struct{}{}
-	defer func() { <-s.turn }()
+func (s *Sealer) worthCompacting(ctx context.Context, quiet time.Duration) (storages []schema.TableID) {
+	s.turn.Lock(ctx)
+	defer s.turn.Unlock()
 	for id, freed := range s.freed {
 		all, _, _ := s.node.View().TableRows(id)
 		due := time.Since(freed.at) >= quiet && freed.rows >= s.opts.CompactRows && freed.rows*sealGrowth >= all
@@ -245,8 +245,8 @@ func (s *Sealer) Close() { s.stopJobs() }
 // table if only is 0. A negative quiet selects all that has changed. A slice group that fails does not
 // keep the others from being sealed; unless quiet is negative, it is skipped until its retry is due.
 func (s *Sealer) Pass(ctx context.Context, g *replica.Group, quiet time.Duration, only schema.TableID) error {
-	s.turn <- struct{}{}
-	defer func() { <-s.turn }()
+	s.turn.Lock(ctx)
+	defer s.turn.Unlock()
 	s.renew(g)
 	applied := g.Info().Applied
 	if quiet >= 0 && s.settled[g.ID()] == applied {
@@ -406,12 +406,10 @@ func (s *Sealer) renew(g *replica.Group) {
 
 // RemoveOrphans deletes the segments and summaries of a table in a group whose shards have all been dropped or moved.
 func (s *Sealer) RemoveOrphans(ctx context.Context, g *replica.Group, table schema.TableID) error {
-	select {
-	case s.turn <- struct{}{}:
-	case <-ctx.Done(): // a pass may take minutes
+	if !s.turn.LockUnless(ctx, nil) { // a pass may take minutes
 		return ctx.Err()
 	}
-	defer func() { <-s.turn }()
+	defer s.turn.Unlock()
 	// Blocks may have lost all their shards, and then no pass comes to them again.
 	delete(s.progress, tableIn{g.ID(), table})
 	// A shard that has moved away may come back in another form, with the same newest commit.

@@ -18,8 +18,6 @@ const (
 	// sufferingRuns is the number of overlapping runs in level 0 at which the debt of compactions is 1. Every
 	// lookup searches each run, so small commits get slower with each. A compaction begins at 12 runs.
 	sufferingRuns = 40
-	// awaitedDebt gives compactions about the cores of a long statement, while a client waits for them.
-	awaitedDebt = admission.PressingDebt + 0.125
 )
 
 // CompactionDebt says how far compactions are behind, as of the last call of Metrics. At 1, users suffer.
@@ -39,9 +37,9 @@ type compactionScheduler struct {
 	stop context.CancelFunc
 	// changed wakes grant, which closes stopped at its end.
 	changed, stopped chan struct{}
-	// running counts the compactions, and awaited the clients that wait in Store.Compact.
-	running, awaited atomic.Int32
-	job              compactionJob
+	// running counts the compactions.
+	running atomic.Int32
+	job     compactionJob
 }
 
 func newCompactionScheduler(s *Store, turns *admission.Controller) *compactionScheduler {
@@ -126,10 +124,6 @@ func (c *compactionScheduler) pace() {
 	if c.s.compactions.applyingDeletions.Load() {
 		return // the disk is full
 	}
-	debt := c.s.CompactionDebt()
-	if c.awaited.Load() > 0 {
-		debt = max(debt, awaitedDebt)
-	}
-	c.task.SetDebt(debt)
+	c.task.SetDebt(c.s.CompactionDebt())
 	c.task.Pace(c.ctx)
 }

@@ -218,8 +218,7 @@ func (s *Store) FlushAsync() (<-chan struct{}, error) {
 // Options.CheckCompactionSpace if any compaction is abandoned meanwhile.
 func (s *Store) Compact(ctx context.Context, from, to []byte) error {
 	if admission.TaskOf(ctx).IsAwaited() {
-		s.scheduler.awaited.Add(1)
-		defer s.scheduler.awaited.Add(-1)
+		defer s.scheduler.task.Promote()()
 	}
 	if err := s.compact(ctx, from, to); err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
@@ -156,6 +157,8 @@ func (s *Store) Refresh(ctx context.Context) {
 }
 
 func (s *Store) analyzeCommitted(ctx context.Context, t *schema.Table) error {
+	// The snapshot holds garbage collection back, which slows a queue more than the sample does.
+	defer admission.TaskOf(ctx).Promote()()
 	timed, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
 	x := s.db.Begin(txn.ReadCommitted)

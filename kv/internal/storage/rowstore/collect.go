@@ -39,8 +39,8 @@ const (
 // That is no part of the replicated state: replicas may differ in what they hold below
 // their horizon.
 type collector struct {
-	// trimTurn holds a token while somebody trims, and turn while somebody collects in the store.
-	trimTurn, turn chan struct{}
+	// trimTurn is held while somebody trims, and turn while somebody collects in the store.
+	trimTurn, turn *admission.Mutex
 
 	// horizon is the highest timestamp at which something was collected: reads and
 	// checks below it are refused. It is stored before anything goes.

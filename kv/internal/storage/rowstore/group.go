@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/store"
@@ -102,7 +103,7 @@ func (s *Store) Open(id schema.GroupID, owner Owner, mu *sync.Mutex, batch *stor
 	g := &Group{s: s, id: id, owner: owner, mu: mu, ends: ends{seed: maphash.MakeSeed(), epoch: 1}, writer: writer{batch: batch}}
 	g.running, g.stop = context.WithCancel(context.Background())
 	g.rows.share, g.ends.share = s.data.Cache().Share(store.Rows, mu, g.rows.age), s.data.Cache().Share(store.GreatestKeys, mu, g.ends.reset)
-	g.collector.trimTurn, g.collector.turn = make(chan struct{}, 1), make(chan struct{}, 1)
+	g.collector.trimTurn, g.collector.turn = admission.NewMutex(), admission.NewMutex()
 	g.journal = s.dir.NewJournal(id, journalOwner{g})
 	g.withheld.Store(new([]schema.Timestamp))
 	s.groups.Store(id, g)

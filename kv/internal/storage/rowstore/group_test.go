@@ -102,9 +102,9 @@ func TestTrimBesideCollection(t *testing.T) {
 	o.put(mvcc.Replace, "stored", "new")
 	o.makeBusy(regular)
 	o.put(mvcc.Insert, "journaled", "old")
-	o.collector.turn <- struct{}{}
+	o.collector.turn.Lock(t.Context())
 	trimmed, err := o.Trim(t.Context(), Horizons{All: o.put(mvcc.Replace, "journaled", "new")}, isReady, nil)
-	<-o.collector.turn
+	o.collector.turn.Unlock()
 	require.NoError(t, err)
 	collected, err := o.Collect(t.Context())
 	require.NoError(t, err)

@@ -1,10 +1,12 @@
 package rowstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/directory"
 )
 
@@ -34,16 +36,12 @@ func (g *Group) Trim(ctx context.Context, h Horizons, ready func() error, send f
 	})
 }
 
-// runPhase calls a phase of garbage collection while it holds the token of that phase.
-func (g *Group) runPhase(ctx context.Context, turn chan struct{}, phase func(*collection) error) (removed int, err error) {
-	select {
-	case turn <- struct{}{}:
-	case <-g.running.Done():
-		return 0, g.running.Err()
-	case <-ctx.Done():
-		return 0, ctx.Err()
+// runPhase calls a phase of garbage collection while it holds the lock of that phase.
+func (g *Group) runPhase(ctx context.Context, turn *admission.Mutex, phase func(*collection) error) (removed int, err error) {
+	if !turn.LockUnless(ctx, g.running.Done()) {
+		return 0, cmp.Or(g.running.Err(), ctx.Err())
 	}
-	defer func() { <-turn }()
+	defer turn.Unlock()
 	r := collection{ctx: ctx, g: g, batch: g.s.data.NewBatch()}
 	if err = phase(&r); errors.Is(err, errPinned) {
 		err = nil // the next collection holds that table back
@@ -75,20 +73,13 @@ func (r *collection) trimJournals() ([]directory.Garbage, error) {
 
 // Pause waits for running collections, and keeps others from beginning until Resume. It is false if done closes first.
 func (g *Group) Pause(done <-chan struct{}) bool {
-	for _, turn := range []chan struct{}{g.collector.turn, g.collector.trimTurn} {
-		select {
-		case turn <- struct{}{}:
-		case <-done:
-			return false
-		}
-	}
-	return true
+	return g.collector.turn.LockUnless(context.Background(), done) && g.collector.trimTurn.LockUnless(context.Background(), done)
 }
 
 // Resume ends Pause.
 func (g *Group) Resume() {
-	<-g.collector.trimTurn
-	<-g.collector.turn
+	g.collector.trimTurn.Unlock()
+	g.collector.turn.Unlock()
 }
 
 // NamePredecessors calls send with lists that save the followers a search for each stored version that they
