@@ -6,6 +6,8 @@ SEEDS    ?= 100
 QUERIES  ?= 50000
 SEED     ?= 1
 LENGTH   ?= 60s
+# a regular expression that selects some tests of make promql, rollback or mutants
+ONLY     ?=
 DATA     ?= fasti-data
 # the 3,000,000 flights, one gzipped csv; without it benchmarks use the 100,000 in testdata
 FLIGHTS  ?=
@@ -51,7 +53,7 @@ clean: ## remove bin/, dist/ and the linked test binaries, but no data
 # Lint and the tests compile everything only twice: with the race detector, and without cgo as the binary is shipped.
 # Debug information is left out because it slows the compiler and the linker; stack traces do not need it.
 # GOGC lets the Go tools and the tests trade memory for time. fastitest.Main removes it for the servers, whose memory is measured.
-CHECKS = lint test test-slow test-console test-binary test-race test-rest test-deferred test-oracle sql-histories hidden-rows rollback previous test-arm64 vet-darwin
+CHECKS = lint test test-slow test-console test-binary test-race test-rest test-deferred test-oracle sql-histories hidden-rows promql mutants rollback previous test-arm64 vet-darwin
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -ldflags=-w -gcflags=all=-dwarf=false
 $(CHECKS): export GOFLAGS := $(CHECK_FLAGS)
 $(CHECKS): export CGO_ENABLED = 0
@@ -76,7 +78,6 @@ longest_first = $(foreach p,$(LONGEST),$(filter $p,$1)) $(filter-out $(LONGEST),
 PACKAGES = $(call longest_first,$(shell $(GO) list $(PKG)))
 # The end-to-end suites are clients of separate server processes, so the race detector would see only the tests' own code.
 E2E = github.com/dejaq/fasti/e2e/%
-UNITS = $(filter-out $(E2E),$(PACKAGES))
 # make test and make test-slow list here the end-to-end tests that they leave to make test-rest; see fastitest.Need.
 DEFERRED = bin/test/deferred-quick bin/test/deferred-slow
 # packages_with returns patterns for the packages outside e2e whose tests contain a text.
@@ -124,9 +125,12 @@ test-all: ## make test and make test-slow, then the race detector, PostgreSQL 15
 test-rest: deps test-binary ## the last part of test-all, after make test and make test-slow
 	@$(MAKE) --no-print-directory --keep-going --jobs 2 test-race test-deferred test-oracle $(if $(filter ./... ./server/... ./server/console,$(PKG)),test-console)
 
+# RACE_HALF=quick or slow limits the race detector to the tests of make test or of make test-slow.
+RACE_PACKAGES = $(filter-out $(SEQUENTIAL) $(E2E),$(if $(filter slow,$(RACE_HALF)),$(SLOW_PACKAGES),$(PACKAGES)))
 test-race: test-binary
-	@set -- $(filter-out $(SEQUENTIAL),$(UNITS)); [ $$# = 0 ] || $(GOTEST_RACE) -p 2 -skip '$(NO_RACE)' "$$@"
-	@set -- $(filter %/kv/txn,$(PACKAGES)); [ $$# = 0 ] || $(GOTEST_RACE) "$$@" -run '$(MODELS)' -rapid.checks 8 # with it Pebble notes a stack for each iterator
+	@set -- $(RACE_PACKAGES); [ $$# = 0 ] || $(GOTEST_RACE) -p 2 -skip '$(NO_RACE)' \
+	  $(if $(RACE_HALF),-exec 'bash "$(CURDIR)/e2e/select-tests.sh" $(RACE_HALF)') "$$@"
+	@set -- $(if $(filter quick,$(RACE_HALF)),,$(filter %/kv/txn,$(PACKAGES))); [ $$# = 0 ] || $(GOTEST_RACE) "$$@" -run '$(MODELS)' -rapid.checks 8 # with it Pebble notes a stack for each iterator
 
 # e2e/clients gets the race detector, because it also embeds a node. Some programs, such as ip, are in /usr/sbin.
 test-deferred: test-binary
@@ -222,9 +226,11 @@ NODE_EXPORTER ?= prometheus-node-exporter
 prometheus: ## a real Prometheus (the binary PROMETHEUS) writes through restarts: no sample is lost or doubled, and the dashboard agrees
 	$(GO) test ./e2e/ingest -run TestPrometheus -prometheus $(PROMETHEUS) -node-exporter $(NODE_EXPORTER) -count 1 -v
 
-# -mod=mod lets the nested module follow the versions in our go.mod.
+# In a workspace, the nested module follows the versions in our go.mod, and finds our packages in the build cache.
+promql: export GOWORK = $(CURDIR)/bin/promql/go.work
 promql: ## Prometheus's own PromQL test suite on Fasti's storage, and generated queries with and without precomputing
-	$(GO) test -C e2e/promql -mod=mod -count 1 .
+	rm -rf bin/promql && mkdir -p bin/promql && $(GO) work init '$(CURDIR)' '$(CURDIR)/e2e/promql'
+	$(GO) test -C e2e/promql -vet=off -count 1 -timeout 1h -run '$(ONLY)' .
 
 sim: ## SEEDS simulated clusters from SEED on, with crashes and bad networks; a seed replays its world
 	$(GO) test ./kv/sim -run TestSeeds -count 1 -v -timeout 24h -seeds $(SEEDS) -seed $(SEED)
@@ -234,7 +240,7 @@ merges: ## SEEDS simulated clusters merge and close shards under faults, and und
 	$(GO) test ./kv/sim -run TestLedgers -count 1 -v -timeout 24h -ledgers $(SEEDS)
 
 mutants: ## the simulation catches each broken rule within SEEDS clusters
-	$(GO) test ./kv/sim -run TestMutants -count 1 -v -timeout 24h -mutants $(SEEDS)
+	$(GO) test -vet=off ./kv/sim -run 'TestMutants/$(ONLY)' -count 1 -v -timeout 24h -mutants $(SEEDS)
 
 storm: ## each test that kills the server while clients work, for LENGTH: nothing lost, snapshots whole, one order
 	$(GO) test ./e2e/recovery -run 'Transfers|Rivals|Linearizable|Isolation|Serializable|Inserts|Migrations|Variety' -storm $(LENGTH) -storm-clocks -count 1 -v -timeout 24h
@@ -268,7 +274,7 @@ previous: test-binary $(addprefix bin/fasti-,$(BUILT_RELEASES)) ## the logic tes
 	done; exit $$status
 
 rollback: test-binary $(if $(OLD_BINARY),,bin/fasti-$(PREVIOUS_RELEASE)) ## under load, one node and three go from the previous release (or OLD_BINARY) to this one and back
-	$(GO) test -vet=off ./e2e/cluster -run TestRollBack -previous '$(abspath $(or $(OLD_BINARY),bin/fasti-$(PREVIOUS_RELEASE)))' -count 1 -v -timeout 1h
+	$(GO) test -vet=off ./e2e/cluster -run 'TestRollBack/$(ONLY)' -previous '$(abspath $(or $(OLD_BINARY),bin/fasti-$(PREVIOUS_RELEASE)))' -count 1 -v -timeout 1h
 
 cluster-storm: ## for LENGTH, nodes are killed, frozen, cut off, added, removed, and get sick disks and clocks while clients work: nothing lost, no stale read
 	$(GO) test ./server/node -run Fault -faults -count 1 -v

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -68,6 +69,10 @@ func TestSuite(t *testing.T) {
 		// That file tests the delayed removal of names, which is experimental too.
 		return nodeStorage{own, n, !strings.HasSuffix(file.Name(), "/name_label_dropping.test")}
 	})
+	if strings.Contains(flag.Lookup("test.run").Value.String(), "/") { // only some files have run
+		require.Positive(t, engine.changed)
+		return
+	}
 	// The suite is fixed, and about 750 of its statements have an expression that Precompute replaces.
 	require.Greater(t, engine.changed, 700)
 }
