@@ -77,8 +77,8 @@ var doors = map[string]string{
 }
 
 // journalNames are the names that tell of journals, or read around the row store. Only tests and the
-// packages that may import kv/directory use them.
-var journalNames = regexp.MustCompile(`\.(IsBusy|NewSeeker)\b`)
+// packages that may import kv/directory use them. The IsBusy without arguments is that of kv/admission.
+var journalNames = regexp.MustCompile(`\.(IsBusy\b([^(]|\([^)])|NewSeeker\b)`)
 
 // never lists imports that order would allow and the architecture does not.
 var never = map[string][]string{
