@@ -12,12 +12,15 @@ import (
 const (
 	// scrubEvery is the pause between two passes over all files.
 	scrubEvery = 24 * time.Hour
+	// scrubRate bounds the bytes that a pass reads in a second. Turns divide only the cores, and a pass at
+	// the speed of the disk would also drive the data of queries out of the system's cache.
+	scrubRate = 8 << 20
 	// scrubSaveBytes is how much a pass reads before it stores its position.
 	scrubSaveBytes = 256 << 20
 )
 
 // scrub verifies the checksums of all files, because nothing else reads cold data. A pass over a large
-// store takes hours, so it resumes where the last one was. Every position leads to a whole pass, so
+// store takes days, so it resumes where the last one was. Every position leads to a whole pass, so
 // a position that is lost or garbled does no harm.
 func (h *Healer) scrub(ctx context.Context) error {
 	background.RunAgainIn(ctx, scrubEvery)
@@ -32,6 +35,12 @@ func (h *Healer) scrub(ctx context.Context) error {
 		if unsaved += bytes; unsaved >= scrubSaveBytes && h.opts.ScrubFile != "" {
 			unsaved = 0
 			_ = os.WriteFile(h.opts.ScrubFile, strconv.AppendUint(nil, number, 10), 0o600)
+		}
+		if !background.IsRequested(ctx) {
+			select {
+			case <-time.After(time.Duration(float64(bytes) / scrubRate * float64(time.Second))):
+			case <-ctx.Done():
+			}
 		}
 		if background.ShouldStop(ctx) {
 			stop()
