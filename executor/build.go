@@ -105,6 +105,12 @@ type builder struct {
 	pace scan.Pace
 	// floors come from the merge joins above the scans.
 	floors map[*physical.Scan]scan.Floor
+	// buckets is the Repartition whose tasks the workers of a Gather share, and task is set while the builder makes
+	// the operators of one task.
+	buckets *sharedBuckets
+	task    *bucketTask
+	// bypassed is the node whose rows go into buckets. If it is a partial aggregation, it need not reduce them.
+	bypassed physical.Node
 }
 
 // build makes the operators of n. In test builds every operator is watched: its
@@ -112,6 +118,9 @@ type builder struct {
 func (b *builder) build(n physical.Node) (op.Operator, error) {
 	if s := b.shared[n]; s != nil {
 		return s.rows.Reader(), nil // it is measured where it is computed
+	}
+	if b.buckets != nil && b.buckets.body == n {
+		return b.bucketWorker(), nil
 	}
 	if o := b.kept[n]; op.CanReuse(o) {
 		return o, nil
@@ -256,6 +265,14 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		return values.NewWorkScan(b.work[n.ID]), nil
 	case *physical.Gather:
 		return b.gather(n)
+	case *physical.Repartition:
+		return b.repartition(n)
+	case *physical.PartitionTop:
+		in, err := b.build(n.Input)
+		if err != nil {
+			return nil, err
+		}
+		return made(sort.NewPartitionTop(in, inputTypes(n), n))
 	case *physical.DistinctOn:
 		in, err := b.build(n.Input)
 		if err != nil {
@@ -270,7 +287,11 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		if n.Slices || n.Presorted > 0 {
 			return made(sort.NewIncremental(in, inputTypes(n), n))
 		}
-		return made(sort.New(in, inputTypes(n), n))
+		s, err := sort.New(in, inputTypes(n), n)
+		if err == nil && b.task != nil {
+			s.UseBuffers(b.task.buffers)
+		}
+		return made(s, err)
 	case *physical.GapFill:
 		in, err := b.build(n.Input)
 		if err != nil {
@@ -281,6 +302,9 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		in, err := b.build(n.Input)
 		if err != nil {
 			return nil, err
+		}
+		if b.task != nil {
+			return window.NewOverRange(in, inputTypes(n), n, b.task.Before, b.task.Total)
 		}
 		return made(window.New(in, inputTypes(n), n))
 	case *physical.Aggregate:
@@ -372,10 +396,17 @@ func (b *builder) aggregate(n *physical.Aggregate) (op.Operator, error) {
 	default:
 		a, err = agg.New(in, b.types(n.Input), n)
 	}
-	if err == nil {
-		a.UsePrimaryKeys()
+	if err != nil {
+		return nil, err
 	}
-	return made(a, err)
+	switch {
+	case n.Mode == physical.Partial && b.bypassed == n:
+		a.AllowBypass()
+	case n.Mode == physical.Final && b.task != nil:
+		a.ExpectGroups(b.task.store.Count(b.task.Task), b.task.store.MayHaveNulls(len(n.Keys)))
+	}
+	a.UsePrimaryKeys()
+	return a, nil
 }
 
 func (b *builder) join(n *physical.Join) (op.Operator, error) {
@@ -439,6 +470,7 @@ func (b *builder) newBuild(right op.Operator, n *physical.Join) (*join.Build, er
 	build, err := join.NewBuild(refuseTidPairs(right, n.Right, n.RightKeys, n.Left), n)
 	if err == nil && b.env.analysis.Effect(n) < expr.Raises {
 		build.FilterScans()
+		b.allowBuckets(build, n)
 	}
 	return build, err
 }
@@ -618,8 +650,8 @@ func (b *builder) scan(n *physical.Scan) (op.Operator, error) {
 // and behind them the states of a partial aggregation.
 func (b *builder) types(n physical.Node) []types.Type {
 	switch n := n.(type) {
-	case *physical.Gather:
-		return b.types(n.Input)
+	case *physical.Gather, *physical.Repartition:
+		return b.types(n.Inputs()[0])
 	case *physical.Aggregate:
 		if n.Mode == physical.Partial {
 			return agg.PartialTypes(n)

@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/physical"
 )
 
@@ -49,6 +50,10 @@ type Env struct {
 	// Cursor is set if the plan cannot restart after a conflict. The plan must be lock.Resumable.
 	Cursor lock.Snapshot
 
+	// Tables lets a large hash join estimate its left side, on any goroutine.
+	Tables interface{ Estimates() estimate.Source }
+	// ForcesBuckets divides even a few rows among workers, for tests.
+	ForcesBuckets bool
 	// analysis is that of the plan, in the copy of the Env that Build makes.
 	analysis demand.Analysis
 }

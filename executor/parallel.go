@@ -21,7 +21,7 @@ func (b *builder) gather(n *physical.Gather) (op.Operator, error) {
 	if branches := b.branches(n); branches != nil {
 		return b.union(branches)
 	}
-	if b.scans != nil || b.serial || !divisible(n.Input) {
+	if b.scans != nil || b.serial || !divisible(n.Input) && !readsBuckets(n.Input) {
 		return b.build(n.Input)
 	}
 	c := &chain{builder: b.alone(), node: n.Input}
@@ -33,12 +33,15 @@ func (b *builder) gather(n *physical.Gather) (op.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.builder.buckets != nil {
+		return exchange.New(bucketChain{c}, first), nil
+	}
 	return exchange.New(c, first), nil
 }
 
 // alone returns a builder for a part of b's plan that is built once and not shared by workers.
 func (b *builder) alone() *builder {
-	return &builder{env: b.env, work: b.work, ctes: b.ctes, placed: b.placed, inputs: b.inputs, chunk: b.chunk, floors: b.floors}
+	return &builder{env: b.env, work: b.work, ctes: b.ctes, placed: b.placed, inputs: b.inputs, chunk: b.chunk, floors: b.floors, bypassed: b.bypassed}
 }
 
 // divisible reports whether workers that share the scans of n give, together,
@@ -66,6 +69,9 @@ type chain struct {
 
 // share makes what the workers share below n.
 func (c *chain) share(n physical.Node) error {
+	if r := physical.BucketsOf(n); r != nil {
+		return c.shareBuckets(n, r)
+	}
 	if c.builder.split(n) != nil {
 		c.shareFragment(n)
 		return nil
@@ -116,6 +122,8 @@ func (c *chain) open(q *op.Context, n physical.Node) (shards int, err error) {
 		return s.source.sites(), err
 	}
 	switch n := n.(type) {
+	case *physical.Repartition:
+		return 0, c.builder.buckets.Open(q)
 	case *physical.Scan:
 		s := c.builder.scans[n]
 		s.Renew()
@@ -155,6 +163,9 @@ func (c *chain) Make() (op.Operator, error) { return c.builder.build(c.node) }
 // Close closes the scans and the right sides.
 func (c *chain) Close() error {
 	var errs []error
+	if c.builder.buckets != nil {
+		errs = append(errs, c.builder.buckets.Close())
+	}
 	for _, s := range c.builder.scans {
 		errs = append(errs, s.Close())
 	}

@@ -242,6 +242,9 @@ func (p *pushdown) sites() int {
 // Next returns the next rows.
 func (p *pushdown) Next() (*vector.Batch, error) { return p.root.Next() }
 
+// Divert implements op.Diverter.
+func (p *pushdown) Divert(to op.Sinks) { op.Divert(p.root, to) }
+
 // Figures implements op.Measured.
 func (p *pushdown) Figures() []op.Figure {
 	if m, ok := p.root.(op.Measured); ok && p.open {

@@ -45,6 +45,8 @@ type database struct {
 	cluster *cluster
 	profile *executor.Profile
 	ctx     context.Context // of statements; nil for one that never ends
+	// forcesBuckets is the setting fasti.buckets.
+	forcesBuckets bool
 }
 
 func (d *database) Table(ns, name string) (*schema.Table, bool) {
@@ -83,13 +85,13 @@ func (d *database) run(t testing.TB, sql string) (rows [][]vector.Datum, p *plan
 	if err != nil {
 		return nil, nil, 0, err
 	}
-	if p, err = planner.Plan(st[0].AST, planner.Options{Catalog: d, Values: d.options.Values}); err != nil {
+	if p, err = planner.Plan(st[0].AST, planner.Options{Catalog: d, Values: d.options.Values, ForcesBuckets: d.forcesBuckets}); err != nil {
 		return nil, nil, 0, err
 	}
 	q := op.NewContext(cmp.Or(d.ctx, context.Background()), d.options)
 	defer q.Close() // again, after an error
 	q.CancelAt(d.cancelAt)
-	root, err := executor.Build(p.Plan, &executor.Env{Txn: d.Mem, Catalog: d, DB: d.Mem, Pushdown: d.cluster.coordinator(), Profile: d.profile})
+	root, err := executor.Build(p.Plan, &executor.Env{Txn: d.Mem, Catalog: d, DB: d.Mem, Pushdown: d.cluster.coordinator(), Profile: d.profile, Tables: d, ForcesBuckets: d.forcesBuckets})
 	if err != nil {
 		return nil, nil, 0, err
 	}

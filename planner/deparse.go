@@ -194,7 +194,7 @@ func (d *deparser) column(n physical.Node, i int) string {
 		}
 		return d.column(n.Left, i)
 	case *physical.Filter, *physical.Sort, *physical.Limit, *physical.Gather, *physical.DistinctOn, *physical.SingleRow, *physical.Lock, *physical.Choose,
-		*physical.Precompute:
+		*physical.Precompute, *physical.Repartition, *physical.PartitionTop:
 		return d.column(n.Inputs()[0], i)
 	}
 	if f := n.Fields(); i < len(f) {
@@ -206,8 +206,8 @@ func (d *deparser) column(n physical.Node, i int) string {
 // partial finds the first half of an aggregation below its second half. Of several it returns the first.
 func partial(n physical.Node) *physical.Aggregate {
 	switch n := n.(type) {
-	case *physical.Gather:
-		return partial(n.Input)
+	case *physical.Gather, *physical.Repartition:
+		return partial(n.Inputs()[0])
 	case *physical.Apply:
 		return partial(n.Right)
 	case *physical.Append:

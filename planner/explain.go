@@ -487,6 +487,18 @@ func (x *explainer) describe(n physical.Node) *block {
 		return x.leaf("LockRows", "")
 	case *physical.SingleRow:
 		return x.leaf("Single Row", "")
+	case *physical.Repartition:
+		b := x.leaf("Repartition", "")
+		if n.Range != nil {
+			b.addList("Range Key", x.d.sortKeys([]physical.SortKey{*n.Range}, n.Input))
+		} else {
+			b.add("Hash Key", "%s", x.d.list(n.Keys, n.Input))
+		}
+		return b
+	case *physical.PartitionTop:
+		b := x.leaf("Partition Top", "")
+		b.add("Count", "%s", x.d.text(n.Count))
+		return b
 	case *physical.Gather:
 		return x.leaf("Gather", "")
 	case *physical.Insert:

@@ -74,6 +74,8 @@ type Options struct {
 	Level uint32
 	// UntilLevelRises ends the message that refuses a feature of a higher level; see cluster.View.
 	UntilLevelRises string
+	// ForcesBuckets plans every sort, window and aggregation as if its input were large, for tests.
+	ForcesBuckets bool
 	// RawLocators makes ctid the whole locator, for a caller that feeds it into a write.
 	RawLocators bool
 	// Placeholders names the literals that are bound as parameters. It may be nil.
@@ -287,6 +289,9 @@ func (p *Prepared) planTree(root logical.Node, out []logical.Col, options rules.
 	if err != nil {
 		return nil, err
 	}
+	if !p.ChangesSettings {
+		root = rules.BoundWindows(root, &options)
+	}
 	if !p.ChangesSettingsPerRow { // a kept table would keep the rows of the first setting
 		root = rules.KeepSmallTables(root, options)
 	}
@@ -310,7 +315,14 @@ func (p *Prepared) planTree(root logical.Node, out []logical.Col, options rules.
 	}
 	chosen = withoutBarriers(chosen)
 	p.Effect = logical.EffectOf(chosen)
-	return lower.Plan(chosen, out), nil
+	plan := lower.Plan(chosen, out)
+	if p.Effect >= expr.Raises || p.Routines || p.ChangesSettings || logical.Volatile(chosen) {
+		return plan, nil
+	}
+	return lower.Parallelize(plan, lower.ParallelOptions{
+		Tables: paths.Tables, IsTemplate: o.Placeholders != nil && len(o.Placeholders.Uses) > 0, IsForced: o.ForcesBuckets,
+		SitesReduce: o.Level == 0 || o.Level >= cluster.LevelPartialValues,
+	}), nil
 }
 
 func planExplain(e *ast.Explain, o Options) (*Prepared, error) {

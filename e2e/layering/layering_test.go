@@ -40,9 +40,10 @@ var order = []string{
 	"executor/builtin/compare", "executor/builtin/numeric", "executor/builtin/datetime", "executor/builtin/text", "executor/builtin/array",
 	"executor/builtin/json", "executor/builtin/inet", "executor/builtin/ranges", "executor/builtin/series", "executor/builtin/system", "executor/builtin/cast", "executor/builtin/toolkit", "executor/builtin/search",
 	"executor/builtin", "executor/compute", "executor/hash", "executor/keyfilter", "executor/demand", "executor/filter",
-	"executor/project", "executor/sort", "executor/limit", "executor/scan", "executor/scan/scantest", "executor/agg", "executor/join", "executor/chunk",
+	"executor/project", "executor/sort", "executor/limit", "executor/scan", "executor/scan/scantest", "executor/agg",
+	"executor/exchange", "executor/bucket", "executor/join", "executor/chunk",
 	"executor/window", "executor/gapfill", "executor/lock", "executor/values", "executor/trigger", "executor/write", "executor/ddl",
-	"executor/sqlfunc", "executor/plpgsql", "executor/exchange", "executor/fragment", "executor", "executor/delegate",
+	"executor/sqlfunc", "executor/plpgsql", "executor/fragment", "executor", "executor/delegate",
 
 	"server/config", "server/logsummary", "server/audit", "server/clock", "server/notify", "server/due", "server/auth", "server/hba", "server/rowenc", "server/pgoutput", "server/copyio", "server/pgwire", "server/stats", "server/vitals", "server/monitor", "server/statistics", "server/jobs", "server/backup/schedule", "server/syscat",
 	"server/settings", "server/expiry", "server/rollup", "server/backup", "server/backup/place", "server/backup/archive", "server/kept", "server/foreignkey", "server/sequence", "server/quota", "server/udf",

@@ -3,6 +3,7 @@ package agg
 import (
 	"cmp"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/dejaq/fasti/executor/compute"
@@ -39,6 +40,12 @@ type Aggregate struct {
 	frozen  *frozen // nil while there is memory
 	spilled int64   // bytes that DISTINCT calls have written to files
 
+	expected int // the argument of ExpectGroups
+	// isFull says that a Partial gives its groups early for lack of memory, and not to send collected values.
+	isFull        bool
+	bypass        *bypass     // nil if all rows go into the table
+	passedAccount *op.Account // of the states of rows that have bypassed it
+
 	given  int // groups
 	slices []vector.Scratch
 	cols   []column
@@ -73,11 +80,11 @@ func newAggregate(input op.Operator, in []types.Type, n *physical.Aggregate, giv
 	exprs := append([]expr.Expr(nil), n.Keys...)
 	columns := 0
 	for _, g := range n.Aggs {
-		c, err := newCall(g, in, n.Mode)
+		c, err := newCall(g, in, n.Mode, gives, a.calls)
 		if err != nil {
 			return nil, err
 		}
-		if c.filter == nil {
+		if c.filter == nil && !c.follows {
 			c.first = len(exprs)
 			exprs = append(exprs, inputs(g)...)
 		}
@@ -131,28 +138,41 @@ type call struct {
 	// These are for DISTINCT. pending replaces seen when that has become too large.
 	seen    *seen
 	pending *pendingRows
+	dense   *denseSeen // takes some rows before either of them; may be nil
 	inputs  []types.Type
+
+	agg physical.Agg
+	// quantile is the state of a percentile that selects, if the call gives results.
+	quantile *quantile
+	// follows says that the call takes no rows, because it shares the values of an earlier percentile.
+	follows bool
+	// collects says that the partial state is that of a collected.
+	collects bool
+	unpacker *unpacker
 }
 
-func newCall(g physical.Agg, in []types.Type, mode physical.AggMode) (*call, error) {
+// newCall returns the call of g, after some earlier calls. mode and gives are as in Aggregate.
+func newCall(g physical.Agg, in []types.Type, mode, gives physical.AggMode, earlier []*call) (*call, error) {
 	ts := make([]types.Type, len(g.Args))
 	for i, e := range g.Args {
 		ts[i] = e.Type()
 	}
 	all := inputs(g)
-	c := &call{kind: vector.KindOf(g.T), args: len(all)}
-	err := c.renew(g)
-	if err != nil || mode == physical.Final {
-		return c, err
-	}
-	if g.Distinct {
-		if mode == physical.Partial {
-			return nil, sqlerr.New(sqlerr.InternalError, "partial aggregate %s with DISTINCT", g.Func)
+	c := &call{agg: g, kind: vector.KindOf(g.T), args: len(all), collects: g.CollectsValues()}
+	if g.NeedsAllRows() {
+		if !c.collects && mode != physical.Single {
+			return nil, sqlerr.New(sqlerr.InternalError, "partial aggregate %s with DISTINCT or an order", g.Func)
 		}
-		c.seen = newSeen(ts)
 		for _, e := range all {
 			c.inputs = append(c.inputs, e.Type())
 		}
+	}
+	if g.Distinct {
+		c.seen, c.dense = newSeen(ts), newDenseSeen(g)
+	}
+	err := c.chooseState(gives, earlier)
+	if err != nil || mode == physical.Final || c.follows {
+		return c, err
 	}
 	if g.Filter == nil {
 		return c, nil
@@ -164,8 +184,31 @@ func newCall(g physical.Agg, in []types.Type, mode physical.AggMode) (*call, err
 	return c, err
 }
 
-// renew gives c, the call of g, states of no groups. It is not for DISTINCT.
-func (c *call) renew(g physical.Agg) (err error) {
+// chooseState gives a new call its state.
+func (c *call) chooseState(gives physical.AggMode, earlier []*call) error {
+	leader := slices.IndexFunc(earlier, func(e *call) bool { return c.collects && sharesValues(e.agg, c.agg) })
+	switch c.follows = leader >= 0; {
+	case c.collects && gives == physical.Partial:
+		c.state, c.must = new(collected), 1
+	case c.follows:
+		c.quantile = newQuantile(c.agg, earlier[leader].quantile.selection)
+		c.state = c.quantile
+	case c.agg.Selects():
+		c.quantile = newQuantile(c.agg, nil)
+		c.state, c.must = c.quantile, 1
+	default:
+		return c.renew()
+	}
+	return nil
+}
+
+// renew gives c states of no groups.
+func (c *call) renew() (err error) {
+	if s, ok := c.state.(*collected); ok {
+		s.values.reset()
+		return nil
+	}
+	g := c.agg
 	ts := make([]types.Type, len(g.Args))
 	for i, e := range g.Args {
 		ts[i] = e.Type()
@@ -194,10 +237,15 @@ func (c *call) renew(g physical.Agg) (err error) {
 
 // outputs returns the kinds of the columns that the call gives.
 func (c *call) outputs(mode physical.AggMode) []vector.Kind {
-	if mode == physical.Partial {
-		return c.state.partials()
+	switch {
+	case mode != physical.Partial:
+		return []vector.Kind{c.kind}
+	case c.follows:
+		return nil
+	case c.collects:
+		return []vector.Kind{vector.Bytes}
 	}
-	return []vector.Kind{c.kind}
+	return c.state.partials()
 }
 
 // PartialTypes returns the types of the columns of a Partial: the keys', and for
@@ -207,12 +255,14 @@ func PartialTypes(n *physical.Aggregate) []types.Type {
 	for _, k := range n.Keys {
 		ts = append(ts, k.Type())
 	}
+	var calls []*call
 	for _, g := range n.Aggs {
-		c, err := newCall(g, nil, physical.Final)
+		c, err := newCall(g, nil, physical.Final, physical.Partial, calls)
 		if err != nil {
 			return nil // New reports it
 		}
-		for _, k := range c.state.partials() {
+		calls = append(calls, c)
+		for _, k := range c.outputs(physical.Partial) {
 			ts = append(ts, typeOf[k])
 		}
 	}
@@ -227,6 +277,17 @@ var typeOf = [...]types.Type{
 
 // Open opens the input.
 func (a *Aggregate) Open(q *op.Context) error {
+	a.prepare(q)
+	// A table that is too large from the start would make the aggregation spill.
+	const bytesPerGroup = 128
+	if a.expected > 0 && int64(a.expected)*bytesPerGroup <= q.WorkMem {
+		a.table.Reserve(a.expected)
+	}
+	return a.input.Open(q)
+}
+
+// prepare connects the table and the states with a statement.
+func (a *Aggregate) prepare(q *op.Context) {
 	a.q, a.account = q, q.Memory.Child("aggregation")
 	if a.table != nil {
 		a.table.Watch(q.Check)
@@ -237,7 +298,6 @@ func (a *Aggregate) Open(q *op.Context) error {
 	for i := range a.cols {
 		a.cols[i].q, a.cols[i].mayScale = q, a.keys > 0
 	}
-	return a.input.Open(q)
 }
 
 // watch makes the states of c, which are new, ask grown, and whether the statement is over.
@@ -245,6 +305,12 @@ func (a *Aggregate) watch(c *call) {
 	s := c.state
 	if c.seen != nil {
 		c.seen.watch(a.q.Check)
+	}
+	if c.dense != nil {
+		c.dense.maxBytes = min(2*int64(a.q.TextBudget), cmp.Or(a.q.WorkMem, math.MaxInt64)/8)
+	}
+	if c.quantile != nil {
+		c.quantile.q = a.q
 	}
 	if c.sorted != nil {
 		c.sorted.q, c.sorted.grown = a.q, a.grown
@@ -273,23 +339,19 @@ func (a *Aggregate) grown() error {
 
 // Next returns the next groups, in order of first sight.
 func (a *Aggregate) Next() (*vector.Batch, error) {
-	if !a.built {
-		a.built = true
-		if err := a.build(); err != nil {
+	if a.given == a.groups && a.more {
+		if err := a.restart(); err != nil {
 			return nil, a.q.Explain(err)
 		}
+	}
+	if !a.built {
+		if passed, err := a.build(); passed != nil || err != nil {
+			return passed, a.q.Explain(err)
+		}
+		a.built = true
 	}
 	if err := a.q.Check(); err != nil {
 		return nil, err
-	}
-	if a.given == a.groups && a.more {
-		err := a.restart()
-		if err == nil {
-			err = a.build()
-		}
-		if err != nil {
-			return nil, a.q.Explain(err)
-		}
 	}
 	from := a.given
 	if from == a.groups {
@@ -303,21 +365,27 @@ func (a *Aggregate) Next() (*vector.Batch, error) {
 	return b, a.q.Explain(err)
 }
 
-func (a *Aggregate) build() error {
-	a.more = false
+// build reads the input until there are groups to return. It stops early with a batch that has bypassed the table.
+func (a *Aggregate) build() (passed *vector.Batch, _ error) {
 	for {
 		if err := a.q.Check(); err != nil {
-			return err
+			return nil, err
 		}
 		b, cols, err := a.next()
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if b == nil {
 			if err := a.addPending(); err != nil || a.frozen == nil {
-				return err
+				return nil, err
 			}
-			return a.frozen.parts.Finish()
+			return nil, a.frozen.parts.Finish()
+		}
+		switch bypasses, err := a.bypasses(cols, b.Rows()); {
+		case err != nil:
+			return nil, err
+		case bypasses:
+			return a.pass(b, cols)
 		}
 		if a.mode == physical.Final {
 			err = a.merge(b)
@@ -325,10 +393,11 @@ func (a *Aggregate) build() error {
 			err = a.addAll(b, cols)
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
-		if a.more, err = a.keep(); err != nil || a.more {
-			return err
+		a.isFull, err = a.keep()
+		if a.more = a.isFull || a.hasCollectedEnough(); err != nil || a.more {
+			return nil, err
 		}
 	}
 }
@@ -421,8 +490,16 @@ func (a *Aggregate) add(b *vector.Batch, cols []*vector.Vector) (err error) {
 	if err != nil {
 		return err
 	}
+	return a.update(gids, b, cols)
+}
+
+// update adds the rows of b to the states of their groups.
+func (a *Aggregate) update(gids []uint32, b *vector.Batch, cols []*vector.Vector) (err error) {
 	a.args.reset()
 	for _, c := range a.calls {
+		if c.follows {
+			continue
+		}
 		if c.filter != nil {
 			err = c.addFiltered(a.q, gids, a.runs, b)
 		} else {
@@ -461,16 +538,22 @@ func (c *call) addFiltered(q *op.Context, gids []uint32, runs hash.Runs, b *vect
 
 func (c *call) add(gids []uint32, runs hash.Runs, args []*vector.Vector, rows vector.Rows, cache *arguments) error {
 	sel, given := rows.Selection(), args
-	one := c.one != nil && (gids == nil || runs.Ends != nil)
 	var nulls []uint64 // of rows in sel that do not count
 	if len(args) > 0 {
 		must := c.must
-		if one && c.zeros && c.seen == nil && c.pending == nil && integers(args[0]) {
+		if c.addsRuns(gids, runs) && c.zeros && c.seen == nil && c.pending == nil && integers(args[0]) {
 			must = 0
 		}
 		args, sel = cache.flat(args, rows, must, c.scaled)
 		if must < c.must {
 			nulls = args[0].Nulls
+		}
+	}
+	if c.dense != nil && len(sel) > 0 {
+		var fresh []uint16
+		fresh, sel = c.dense.sieve(gids, args[0], sel)
+		if err := c.update(gids, runs, args, fresh, nil); err != nil {
+			return err
 		}
 	}
 	if c.seen != nil && len(sel) > 0 {
@@ -479,12 +562,23 @@ func (c *call) add(gids []uint32, runs hash.Runs, args []*vector.Vector, rows ve
 			return err
 		}
 	}
+	if c.pending != nil && len(sel) > 0 {
+		return c.pending.add(gids, args, vector.Rows{N: rows.N, Sel: sel}, false)
+	}
+	return c.update(gids, runs, args, sel, nulls)
+}
+
+// addsRuns reports whether the state takes the rows of one group at a time.
+func (c *call) addsRuns(gids []uint32, runs hash.Runs) bool {
+	return c.one != nil && (gids == nil || runs.Ends != nil)
+}
+
+// update passes the rows in sel to the state. nulls marks those of them that do not count.
+func (c *call) update(gids []uint32, runs hash.Runs, args []*vector.Vector, sel []uint16, nulls []uint64) error {
 	switch {
 	case len(sel) == 0:
 		return nil
-	case c.pending != nil:
-		return c.pending.add(gids, args, vector.Rows{N: rows.N, Sel: sel}, false)
-	case !one:
+	case !c.addsRuns(gids, runs):
 		return c.state.update(gids, args, sel)
 	case gids == nil:
 		return c.one.updateOne(0, args, sel, valued(nulls, sel))
@@ -540,10 +634,17 @@ func (a *Aggregate) merge(b *vector.Batch) (err error) {
 	a.args.reset()
 	at := a.keys
 	for _, c := range a.calls {
-		n := len(c.state.partials())
+		n := len(c.outputs(physical.Partial))
 		_, isNumeric := c.state.(*numericSum)
-		in, sel := a.args.flat(b.Cols[at:at+n], b.Rows(), 0, isNumeric && gids != nil)
-		if err := c.state.merge(gids, in, sel); err != nil {
+		in, sel := a.args.flat(b.Cols[at:at+n], b.Rows(), 0, isNumeric && gids != nil && !c.collects)
+		switch {
+		case c.follows:
+		case c.collects:
+			err = c.mergeValues(gids, in[0], sel)
+		default:
+			err = c.state.merge(gids, in, sel)
+		}
+		if err != nil {
 			return err
 		}
 		at += n
@@ -552,15 +653,23 @@ func (a *Aggregate) merge(b *vector.Batch) (err error) {
 }
 
 // results returns groups [from, to) as a batch.
-func (a *Aggregate) results(from, to int) (b *vector.Batch, err error) {
-	n := to - from
-	a.out.Len = n
+func (a *Aggregate) results(from, to int) (*vector.Batch, error) {
 	for i := range a.slices {
 		a.out.Cols[i] = a.slices[i].Slice(a.table.Keys()[i], from, to)
 	}
+	return a.withCalls(from, to)
+}
+
+// withCalls completes the batch of groups [from, to), which has their keys already.
+func (a *Aggregate) withCalls(from, to int) (_ *vector.Batch, err error) {
+	n := to - from
+	a.out.Len = n
 	at := 0
 	for _, c := range a.calls {
 		kinds := c.outputs(a.gives)
+		if len(kinds) == 0 {
+			continue
+		}
 		cols := a.cols[at : at+len(kinds)]
 		for i, k := range kinds {
 			cols[i].reset(k, n)
@@ -579,7 +688,10 @@ func (a *Aggregate) results(from, to int) (b *vector.Batch, err error) {
 		}
 		at += len(kinds)
 	}
-	return &a.out, a.charge()
+	if err := a.charge(); err != nil {
+		return nil, err
+	}
+	return &a.out, nil
 }
 
 // charge accounts for the text of the results, beside what a holds.
@@ -602,6 +714,9 @@ func (a *Aggregate) rows() int {
 		if c.sorted != nil && c.sorted.outside.file != nil {
 			width += c.sorted.outside.file.Size()
 		}
+		if c.quantile != nil {
+			width += 16 * int64(len(c.quantile.list)) * int64(a.groups)
+		}
 	}
 	width /= int64(a.groups)
 	return max(1, min(a.q.BatchRows, int(int64(a.q.TextBudget)/(width+1))))
@@ -616,6 +731,9 @@ func (a *Aggregate) bytes() int64 {
 		n += c.state.bytes()
 		if c.seen != nil {
 			n += c.seen.bytes()
+		}
+		if c.dense != nil {
+			n += size(c.dense.bits, 8)
 		}
 		if c.pending != nil {
 			n += c.pending.parts.Memory()
@@ -636,13 +754,14 @@ func (a *Aggregate) Figures() []op.Figure {
 
 // Close closes the input and forgets the groups.
 func (a *Aggregate) Close() error {
+	a.passedAccount.Close()
 	a.account.Close()
 	if a.gids != nil {
 		a.q.Pool.Put(a.gids)
 		a.gids = nil
 	}
 	err := a.closeFiles()
-	a.table, a.calls = nil, nil
+	a.table, a.calls, a.bypass = nil, nil, nil
 	a.given, a.groups = 0, 0
 	return errors.Join(err, a.frozen.close(), a.input.Close())
 }

@@ -47,6 +47,10 @@
 // cannot be split over workers. If memory runs short, the rows go to a file. They are then sorted
 // and fed to ordinary states, one group at a time (type outside).
 //
+// Percentiles of numbers and times keep only their values, and select from them (type selection). They and
+// some DISTINCT calls can be split: their partial state is one Bytes column with the values (type collected).
+// A Partial returns its groups whenever those lists reach an eighth of the text budget.
+//
 // # Invariants
 //
 //   - A1: update receives only Flat vectors and selected rows. For a strict aggregate, no argument

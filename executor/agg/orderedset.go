@@ -80,11 +80,18 @@ func (p *percentile) keepNext(rows *groupRows) (*vector.Batch, error) {
 
 // want notes which of n rows the fraction f needs.
 func (p *percentile) want(f float64, n int) error {
-	if f < 0 || f > 1 || math.IsNaN(f) {
-		return sqlerr.New(sqlerr.NumericValueOutOfRange, "percentile value %s is not between 0 and 1", strconv.FormatFloat(f, 'g', 6, 64))
+	if err := checkFraction(f); err != nil {
+		return err
 	}
 	place := p.place(f, n)
 	p.positions = append(p.positions, int(math.Floor(place)), int(math.Ceil(place)))
+	return nil
+}
+
+func checkFraction(f float64) error {
+	if f < 0 || f > 1 || math.IsNaN(f) {
+		return sqlerr.New(sqlerr.NumericValueOutOfRange, "percentile value %s is not between 0 and 1", strconv.FormatFloat(f, 'g', 6, 64))
+	}
 	return nil
 }
 

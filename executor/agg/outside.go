@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/executor/sort"
 	"github.com/dejaq/fasti/executor/spool"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 )
@@ -50,19 +51,23 @@ func (s *sorted) startOutside() error {
 	if err := s.spill(); err != nil {
 		return err
 	}
-	o := &s.outside
+	return s.outside.start(s.q, s.types, s.keys)
+}
+
+// start sorts the rows of the file, which has columns of these types.
+func (o *outside) start(q *op.Context, columns []types.Type, keys []sort.Key) error {
 	if err := o.file.Finish(); err != nil {
 		return err
 	}
 	n := &physical.Sort{Limit: -1}
-	for _, k := range s.keys {
+	for _, k := range keys {
 		n.Keys = append(n.Keys, physical.SortKey{Expr: expr.Column{Index: k.Column, T: k.T}, Desc: k.Desc, NullsFirst: k.NullsFirst})
 	}
 	var err error
-	if o.sort, err = sort.New(op.NewFile(o.file, true), s.types, n); err != nil {
+	if o.sort, err = sort.New(op.NewFile(o.file, true), columns, n); err != nil {
 		return err
 	}
-	if err := o.sort.Open(s.q); err != nil {
+	if err := o.sort.Open(q); err != nil {
 		return err
 	}
 	o.batch, err = o.sort.Next()

@@ -57,6 +57,8 @@ func originOf(n physical.Node, e expr.Expr) origin {
 		return originOf(n.Input, c)
 	case *physical.Gather:
 		return originOf(n.Input, c)
+	case *physical.Repartition:
+		return originOf(n.Input, c)
 	case *physical.Project:
 		return originOf(n.Input, n.Exprs[c.Index])
 	case *physical.Aggregate:

@@ -146,7 +146,7 @@ func (p *pendingRows) deduplicate(input op.Operator, overflow *pendingRows, give
 // addPending adds the rows that DISTINCT calls have put into files, at the end of the input.
 func (a *Aggregate) addPending() error {
 	for _, c := range a.calls {
-		c.seen = nil // the files need the memory
+		c.seen, c.dense = nil, nil // the files need the memory
 	}
 	for _, c := range a.calls {
 		pending := c.pending

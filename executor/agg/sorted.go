@@ -15,6 +15,9 @@ import (
 // its order that are none of these, the direct arguments.
 func inputs(g physical.Agg) []expr.Expr {
 	all := g.Args[:len(g.Args):len(g.Args)]
+	if g.Selects() {
+		return all
+	}
 	for _, k := range g.Order {
 		if at(all, k.Expr) < 0 {
 			all = append(all, k.Expr)

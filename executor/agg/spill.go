@@ -1,6 +1,7 @@
 package agg
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -59,6 +60,9 @@ func (a *Aggregate) sieve(b *vector.Batch, keys []*vector.Vector) (*vector.Batch
 // hasRows reports whether c has an order, and rows in memory.
 func (c *call) hasRows() bool { return c.sorted != nil && c.sorted.rows.Len() > 0 }
 
+// hasValues reports whether c is a percentile with values in memory.
+func (c *call) hasValues() bool { return c.quantile != nil && len(c.quantile.words.elements) > 0 }
+
 // hasSeenMuch reports whether c is a DISTINCT whose values take more memory than their files would.
 func (c *call) hasSeenMuch() bool {
 	return c.seen != nil && c.seen.bytes() > 2*hash.Parts*spool.PieceSize
@@ -66,7 +70,8 @@ func (c *call) hasSeenMuch() bool {
 
 // shed moves the rows of ordered calls and the values of DISTINCT calls to files when a holds too much.
 func (a *Aggregate) shed() error {
-	if a.q.Spool == nil || !slices.ContainsFunc(a.calls, func(c *call) bool { return c.hasRows() || c.hasSeenMuch() }) {
+	if a.q.Spool == nil || a.gives == physical.Partial ||
+		!slices.ContainsFunc(a.calls, func(c *call) bool { return c.hasRows() || c.hasValues() || c.hasSeenMuch() }) {
 		return nil
 	}
 	if spill, err := a.q.Keep(a.account, a.bytes()); err != nil || !spill {
@@ -75,6 +80,11 @@ func (a *Aggregate) shed() error {
 	for _, c := range a.calls {
 		if c.hasRows() {
 			if err := c.sorted.spill(); err != nil {
+				return err
+			}
+		}
+		if c.hasValues() {
+			if err := c.quantile.spill(); err != nil {
 				return err
 			}
 		}
@@ -94,6 +104,9 @@ func (a *Aggregate) closeFiles() error {
 		if c.sorted != nil {
 			err = errors.Join(err, c.sorted.outside.close())
 		}
+		if c.quantile != nil && !c.follows {
+			err = errors.Join(err, c.quantile.outside.close())
+		}
 		if c.pending != nil {
 			err = errors.Join(err, c.pending.parts.Close())
 		}
@@ -109,7 +122,7 @@ func (a *Aggregate) keep() (stop bool, err error) {
 	switch {
 	case a.frozen != nil:
 		return false, a.account.Set(max(0, a.bytes()-a.frozen.over) + a.frozen.parts.Memory())
-	case a.table == nil:
+	case a.table == nil && (a.gives != physical.Partial || !a.hasSeen()):
 		return false, a.account.Set(a.bytes())
 	}
 	spill, err := a.q.Keep(a.account, a.bytes())
@@ -124,18 +137,42 @@ func (a *Aggregate) keep() (stop bool, err error) {
 	return false, nil
 }
 
-// restart forgets the groups, which have been given.
+func (a *Aggregate) hasSeen() bool {
+	return slices.ContainsFunc(a.calls, func(c *call) bool { return c.seen != nil })
+}
+
+// restart forgets the states, which have been given. While there is memory, DISTINCT calls remember
+// which values they have given, and for that the groups must keep their numbers.
 func (a *Aggregate) restart() error {
-	a.table = hash.New(a.keyTypes())
-	a.table.Watch(a.q.Check)
-	a.groups, a.given = 0, 0
-	for i, c := range a.calls {
-		if err := c.renew(a.node.Aggs[i]); err != nil {
+	a.built, a.more, a.given = false, false, 0
+	if !a.isFull && a.hasSeen() {
+		return a.renewStates()
+	}
+	if a.table != nil {
+		a.table, a.groups = hash.New(a.keyTypes()), 0
+		a.table.Watch(a.q.Check)
+	}
+	for _, c := range a.calls {
+		if c.seen != nil {
+			c.seen, c.dense = newSeen(c.inputs), newDenseSeen(c.agg)
+		}
+		if c.collects && a.isFull {
+			c.state = new(collected) // without the memory of the old one
+		}
+	}
+	return cmp.Or(a.renewStates(), a.account.Set(0))
+}
+
+// renewStates gives each group empty states.
+func (a *Aggregate) renewStates() error {
+	for _, c := range a.calls {
+		if err := c.renew(); err != nil {
 			return err
 		}
 		a.watch(c)
 	}
-	return a.account.Set(0)
+	a.resize()
+	return nil
 }
 
 // nextFrozen is Next when the groups in memory have been given.
@@ -147,7 +184,7 @@ func (a *Aggregate) nextFrozen() (*vector.Batch, error) {
 			return nil, err
 		}
 		for _, c := range a.calls {
-			c.state, c.sorted, c.seen = nil, nil, nil
+			c.state, c.sorted, c.quantile, c.seen = nil, nil, nil, nil
 		}
 		if err := a.account.Set(0); err != nil {
 			return nil, err

@@ -26,6 +26,12 @@ type Chain interface {
 	Close() error
 }
 
+// Preparer is a Chain that has to read an input before it knows how many workers it can use. A Gather
+// calls Prepare and starts its workers only when it is first asked for rows.
+type Preparer interface {
+	Prepare() (workers int, err error)
+}
+
 // queueLen bounds the batches between workers and consumer, per worker.
 const queueLen = 2
 
@@ -45,6 +51,9 @@ type Gather struct {
 	spare   chan *parcel // empty ones
 	out     *parcel      // what Next gave last
 	all     []*parcel
+
+	unprepared Preparer                 // the chain, until the first Next
+	sinks      atomic.Pointer[op.Sinks] // nil unless the workers' batches are diverted
 
 	mu  sync.Mutex // guards err and bug
 	err error      // of the first worker that failed
@@ -82,6 +91,16 @@ func (g *Gather) Open(q *op.Context) error {
 	if err != nil {
 		return err
 	}
+	if p, ok := g.chain.(Preparer); ok {
+		g.unprepared = p
+		return nil
+	}
+	return g.start(n)
+}
+
+// start starts up to n workers.
+func (g *Gather) start(n int) error {
+	q := g.q
 	if n = min(n, q.Workers); n <= 1 {
 		return g.first.Open(q)
 	}
@@ -107,17 +126,7 @@ func (g *Gather) Open(q *op.Context) error {
 	}
 	g.left.Store(int32(n))
 	g.running.Add(n)
-	// Workers take their work from a shared source. So when the first has ended, those that are still
-	// waiting for a core have little left to do.
-	firstDone := make(chan struct{})
-	for i, o := range all {
-		go q.Task.RunWorker(i, firstDone, func() {
-			if i == 0 {
-				defer close(firstDone)
-			}
-			g.work(o)
-		})
-	}
+	q.StartWorkers(n, func(i int) { g.work(all[i]) })
 	return nil
 }
 
@@ -154,10 +163,22 @@ func (g *Gather) run(o op.Operator) error {
 		return err
 	}
 	done := g.workers.Go.Done()
+	var sink op.Sink
 	for {
 		b, err := o.Next()
 		if b == nil || err != nil {
 			return err
+		}
+		if sinks := g.sinks.Load(); sinks != nil && sink == nil {
+			if sink, err = (*sinks)(); err != nil {
+				return err
+			}
+		}
+		if sink != nil {
+			if err := sink(g.workers, b); err != nil {
+				return err
+			}
+			continue
 		}
 		var own *parcel
 		select {
@@ -194,8 +215,21 @@ func (g *Gather) fail(err error) {
 	g.cancel(err)
 }
 
+// Divert implements op.Diverter.
+func (g *Gather) Divert(to op.Sinks) { g.sinks.Store(&to) }
+
 // Next returns the next batch of any worker.
 func (g *Gather) Next() (*vector.Batch, error) {
+	if p := g.unprepared; p != nil {
+		g.unprepared = nil
+		n, err := p.Prepare()
+		if err == nil {
+			err = g.start(n)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
 	if g.queue == nil {
 		return g.first.Next()
 	}
@@ -237,5 +271,6 @@ func (g *Gather) Close() error {
 	} else {
 		err = g.first.Close()
 	}
+	g.sinks.Store(nil)
 	return errors.Join(err, g.chain.Close())
 }

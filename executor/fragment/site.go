@@ -159,7 +159,8 @@ func (s *Site) run(q *op.Context, task Task, out *sender) (busy time.Duration, e
 		return 0, err
 	}
 	defer release()
-	if a := partialOf(task.Plan); a != nil && a != task.Plan && q.Workers > 1 {
+	// Combining does not make the values of percentiles fewer.
+	if a := partialOf(task.Plan); a != nil && a != task.Plan && q.Workers > 1 && !slices.ContainsFunc(a.Aggs, physical.Agg.Selects) {
 		combined, err := agg.NewCombine(root, a)
 		if err != nil {
 			return 0, errors.Join(err, root.Close())

@@ -35,6 +35,8 @@ func withInput(n, input physical.Node) physical.Node {
 		return edited(n, func(c *physical.Limit) { c.Input = input })
 	case *physical.DistinctOn:
 		return edited(n, func(c *physical.DistinctOn) { c.Input = input })
+	case *physical.PartitionTop:
+		return edited(n, func(c *physical.PartitionTop) { c.Input = input })
 	case *physical.Gather:
 		return &physical.Gather{Input: input}
 	}
@@ -102,6 +104,12 @@ func mapExprs(n physical.Node, f exprMap) physical.Node {
 		})
 	case *physical.DistinctOn:
 		return edited(n, func(c *physical.DistinctOn) { f.list(&c.Keys, c.Input.Fields()) })
+	case *physical.PartitionTop:
+		return edited(n, func(c *physical.PartitionTop) {
+			f.list(&c.Partition, c.Input.Fields())
+			f.one(&c.Order.Expr, c.Input.Fields())
+			f.one(&c.Count, nil)
+		})
 	case *physical.Gather:
 		return &physical.Gather{Input: n.Input}
 	}

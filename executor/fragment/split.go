@@ -88,7 +88,15 @@ func (f finder) moves(n physical.Node) bool {
 // splittable reports whether the sites can compute partial states of all calls of a.
 func splittable(a *physical.Aggregate) bool {
 	return !slices.ContainsFunc(a.Aggs, func(g physical.Agg) bool {
-		return g.Distinct || len(g.Order) > 0 || !portableCall(g.Func, g.Args, g.T)
+		// Only the planner splits a call that collects values, because it knows the cluster's level.
+		if g.NeedsAllRows() && (a.Mode != physical.Partial || !g.CollectsValues()) {
+			return true
+		}
+		// Percentiles with equal arguments share a state, and folding could make them equal at the sites only.
+		if g.Selects() && (!portable(g.Args[0]) || g.Filter != nil && !portable(g.Filter)) {
+			return true
+		}
+		return !portableCall(g.Func, g.Args, g.T)
 	})
 }
 
@@ -107,7 +115,7 @@ func (f finder) rowwise(n physical.Node) *physical.Scan {
 		if f.readable(n) {
 			s = n
 		}
-	case *physical.Filter, *physical.Project, *physical.Gather:
+	case *physical.Filter, *physical.Project, *physical.Gather, *physical.PartitionTop:
 		s = f.rowwise(n.Inputs()[0])
 	case *physical.Join:
 		if joinsRowwise(n) {

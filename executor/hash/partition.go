@@ -1,7 +1,6 @@
 package hash
 
 import (
-	"encoding/binary"
 	"errors"
 
 	"github.com/dejaq/fasti/executor/spool"
@@ -15,14 +14,12 @@ const Parts = 16
 // Partitions keeps rows in files by the hash of their keys: equal keys, NULL
 // being one of them, are in one file. It belongs to one goroutine.
 type Partitions struct {
-	columns []column
-	seed    uint64
-	kinds   []vector.Kind
-	space   *spool.Space
-	files   [Parts]*spool.File
+	hasher *Hasher
+	kinds  []vector.Kind
+	space  *spool.Space
+	files  [Parts]*spool.File
 
 	written int64
-	hashes  []uint64
 	sel     [Parts][]uint16
 }
 
@@ -30,11 +27,7 @@ type Partitions struct {
 // seeds spread equal keys alike; rows that came from one file go apart under
 // another seed.
 func NewPartitions(space *spool.Space, kinds []vector.Kind, keys []types.Type, seed uint64) *Partitions {
-	p := &Partitions{columns: make([]column, len(keys)), seed: mix(seed, 0), kinds: kinds, space: space}
-	for i, k := range keys {
-		p.columns[i] = newColumn(k, true)
-	}
-	return p
+	return &Partitions{hasher: NewHasher(keys, seed), kinds: kinds, space: space}
 }
 
 // Append writes the named rows of b, which have these keys.
@@ -42,12 +35,12 @@ func (p *Partitions) Append(b *vector.Batch, keys []*vector.Vector, rows vector.
 	if rows.Count() == 0 {
 		return nil
 	}
-	p.hash(keys, rows)
+	p.hasher.hash(keys, rows)
 	for i := range p.sel {
 		p.sel[i] = p.sel[i][:0]
 	}
 	for _, r := range rows.Selection() {
-		i := p.hashes[r] % Parts
+		i := p.hasher.hashes[r] % Parts
 		p.sel[i] = append(p.sel[i], r)
 	}
 	for i, sel := range p.sel {
@@ -64,53 +57,6 @@ func (p *Partitions) Append(b *vector.Batch, keys []*vector.Vector, rows vector.
 	return nil
 }
 
-// hash sets the hashes of the keys of the rows that count.
-func (p *Partitions) hash(keys []*vector.Vector, rows vector.Rows) {
-	p.hashes = resize(p.hashes, rows.N)
-	sel := rows.Selection()
-	for _, r := range sel {
-		p.hashes[r] = p.seed
-	}
-	for i := range p.columns {
-		c := &p.columns[i]
-		if c.class == words {
-			c.words(keys[i], rows)
-			each(c.nulls, rows.N, func(r int) { c.value[r] = ^uint64(0) })
-			for _, r := range sel {
-				p.hashes[r] = mix(c.value[r], p.hashes[r])
-			}
-			continue
-		}
-		v := c.flat.Flatten(keys[i], rows)
-		if c.class == pairs {
-			vals := c.pairsOf(v)
-			for _, r := range sel {
-				if !v.IsNull(int(r)) {
-					p.hashes[r] = mix(vals[r][1], mix(vals[r][0], p.hashes[r]))
-				}
-			}
-			continue
-		}
-		arena, spans := c.textOf(v, sel)
-		for _, r := range sel {
-			if !v.IsNull(int(r)) {
-				p.hashes[r] = hashText(arena[spans[r].Off:spans[r].Off+spans[r].Len], p.hashes[r])
-			}
-		}
-	}
-}
-
-func hashText(b []byte, seed uint64) uint64 {
-	h := mix(uint64(len(b)), seed)
-	for ; len(b) >= 8; b = b[8:] {
-		h = mix(binary.LittleEndian.Uint64(b), h)
-	}
-	for _, c := range b {
-		h = mix(uint64(c), h)
-	}
-	return h
-}
-
 // Finish ends the writing.
 func (p *Partitions) Finish() error {
 	for _, f := range p.files {
@@ -125,10 +71,7 @@ func (p *Partitions) Finish() error {
 	return nil
 }
 
-// File returns file i < Parts, nil when it has no rows.
-func (p *Partitions) File(i int) *spool.File { return p.files[i] }
-
-// Take is File for who closes the file itself.
+// Take returns file i < Parts, or nil if it has no rows. The caller must close it.
 func (p *Partitions) Take(i int) *spool.File {
 	f := p.files[i]
 	p.files[i] = nil

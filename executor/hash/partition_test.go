@@ -30,12 +30,13 @@ func TestPartitions(t *testing.T) {
 		}
 		require.NoError(t, p.Finish())
 		for i := range files {
-			if f := p.File(i); f != nil {
+			if f := p.Take(i); f != nil {
 				in := f.Reader()
 				for b, err := in.Next(); b != nil; b, err = in.Next() {
 					require.NoError(t, err)
 					files[i] = append(files[i], vectortest.Rows(b)...)
 				}
+				require.NoError(t, f.Close())
 			}
 		}
 		require.NoError(t, p.Close())

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/dejaq/fasti/executor/bucket"
 	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/hash"
 	"github.com/dejaq/fasti/executor/keyfilter"
@@ -40,6 +41,8 @@ type Build struct {
 	account *op.Account
 	// reusable means that Close has prepared the Build for another run.
 	reusable bool
+	choice   bucketChoice
+	rounds   []*round
 
 	// What follows is constant once done.
 	table   *hash.Table
@@ -51,8 +54,8 @@ type Build struct {
 	count   int  // rows of the input
 	null    bool // some row has a NULL key
 	wild    *wild
-	ranges  *rangeIndex      // nil if all rows of a key are candidates
-	parts   *hash.Partitions // the rows, when they do not fit in memory
+	ranges  *rangeIndex   // nil if all rows of a key are candidates
+	parts   *bucket.Store // the rows, if they are not in one table
 }
 
 // NewBuild returns the right side of a join of n, which reads input.
@@ -134,7 +137,7 @@ func (b *Build) Read(q *op.Context) error {
 func (b *Build) read(q *op.Context) error {
 	ids := make([]uint32, vector.MaxRows)
 	var buf []uint16
-	for {
+	for b.parts == nil {
 		if err := q.Check(); err != nil {
 			return err
 		}
@@ -151,12 +154,6 @@ func (b *Build) read(q *op.Context) error {
 		if b.keys != nil {
 			if keys, err = b.keys.Run(q, in); err != nil {
 				return err
-			}
-			if b.parts != nil {
-				if err := b.append(in, keys, &buf); err != nil {
-					return err
-				}
-				continue
 			}
 		}
 		if b.times != nil {
@@ -183,6 +180,11 @@ func (b *Build) read(q *op.Context) error {
 		if err := b.fit(q); err != nil {
 			return err
 		}
+		if b.prefersBuckets(q, keys, rows.Selection()) {
+			if err := b.spill(q); err != nil {
+				return err
+			}
+		}
 	}
 	if b.late && b.parts == nil {
 		if err := b.numberAll(q, ids, &buf); err != nil {
@@ -190,7 +192,7 @@ func (b *Build) read(q *op.Context) error {
 		}
 	}
 	if b.parts != nil {
-		return b.parts.Finish()
+		return b.spillRest(q)
 	}
 	switch {
 	case b.times != nil:
@@ -380,11 +382,10 @@ func (b *Build) figures() []op.Figure {
 		return nil
 	}
 	b.told = true
-	disk := int64(0)
-	if b.parts != nil {
-		disk = b.parts.Written()
+	if b.parts != nil && b.err == nil {
+		return b.parts.Figures()
 	}
-	return op.MemoryFigures(b.account, disk)
+	return op.MemoryFigures(b.account, 0)
 }
 
 // Close closes the input and forgets the rows.
@@ -405,7 +406,12 @@ func (b *Build) Close() error {
 	}
 	b.ranges = nil
 	b.table, b.rows, b.numbers, b.starts, b.list, b.wild, b.times = nil, nil, nil, nil, nil, nil, nil
-	return errors.Join(b.parts.Close(), b.input.Close())
+	// The workers of the input may be writing to the buckets until it is closed.
+	err := errors.Join(b.input.Close(), b.parts.Close())
+	for _, r := range b.rounds {
+		err = errors.Join(err, r.left.Close())
+	}
+	return err
 }
 
 // notNull returns the rows that count in which no key is NULL; in buf, if not

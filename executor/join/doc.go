@@ -30,9 +30,9 @@
 // A NULL key matches nothing. NOT IN (AntiNull) is stricter: a left row passes only if it is
 // certain to differ from every right row.
 //
-// If the right side does not fit in memory, both sides are partitioned into files by the hash of
-// their keys (hash.Partitions). Each pair of files is then joined separately, and may be
-// partitioned again.
+// If the right side does not fit in memory, or both sides are large, they are divided into buckets by
+// the hash of their keys (package bucket). One worker then joins each pair of buckets, and may divide
+// it again.
 //
 // # Concurrency
 //

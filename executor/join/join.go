@@ -47,7 +47,8 @@ type Join struct {
 
 	paired int // how many rows of the result have a right side
 
-	parted *parted // nil when the right side is in memory
+	parted      op.Operator // joins buckets; nil if the right side is in one table
+	leftFigures []op.Figure // of the left buckets, in the Join that has finished them
 }
 
 // New returns the join of left, and the right side that build reads; owned says
@@ -132,7 +133,7 @@ func (j *Join) Next() (*vector.Batch, error) {
 		}
 	}
 	if j.parted != nil {
-		b, err := j.parted.step(j.q)
+		b, err := j.parted.Next()
 		return b, j.q.Explain(err)
 	}
 	return j.rest()
@@ -446,11 +447,7 @@ func (j *Join) rest() (*vector.Batch, error) {
 // Figures returns the memory and the disk that the right side took, and the disk
 // of the left one.
 func (j *Join) Figures() []op.Figure {
-	f := j.build.figures()
-	if j.parted != nil {
-		f = append(f, op.Figure{Name: "Disk Usage", Value: j.parted.left.Written(), Bytes: true})
-	}
-	return f
+	return append(j.build.figures(), j.leftFigures...)
 }
 
 // Close closes the left side, and the Build when it is owned.
@@ -459,7 +456,10 @@ func (j *Join) Close() error {
 		j.q.Pool.Put(j.ids)
 		j.ids, j.ready = nil, false
 	}
-	err := errors.Join(j.parted.close(), j.left.Close())
+	err := j.left.Close()
+	if j.parted != nil {
+		err = errors.Join(err, j.parted.Close())
+	}
 	j.rewind()
 	if j.owned {
 		err = errors.Join(err, j.build.Close())

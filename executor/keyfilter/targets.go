@@ -66,6 +66,8 @@ func (s *search) follow(n physical.Node, e expr.Expr, t Target) {
 		s.follow(n.Input, c, t)
 	case *physical.Gather:
 		s.follow(n.Input, c, t)
+	case *physical.Repartition:
+		s.follow(n.Input, c, t)
 	case *physical.Project:
 		s.follow(n.Input, n.Exprs[c.Index], t)
 	case *physical.Sort:

@@ -2,6 +2,7 @@ package op
 
 import (
 	"fmt"
+	"math"
 	"sync/atomic"
 
 	"github.com/dejaq/fasti/kv/invariants"
@@ -133,13 +134,19 @@ func (a *Account) crowdsNode(n int64) bool {
 // Overshoot counts memory that an operator goes on holding although Keep has refused it, n bytes in all,
 // so that other operators do not plan with it. It leaves a quarter of each budget free, and never fails.
 func (a *Account) Overshoot(n int64) {
-	extra := n - a.used
-	for shared := a.parent; shared != nil; shared = shared.parent {
-		extra = min(extra, shared.limit/4*3-shared.total.Load())
-	}
-	if extra > 0 {
+	if extra := min(n-a.used, a.parent.Room()); extra > 0 {
 		a.Grow(extra)
 	}
+}
+
+// Room returns how many bytes a shared account and those above it can spare if each keeps a quarter of its
+// budget free. The result may be negative.
+func (a *Account) Room() int64 {
+	room := int64(math.MaxInt64)
+	for ; a != nil; a = a.parent {
+		room = min(room, a.limit/4*3-a.total.Load())
+	}
+	return room
 }
 
 // Shrink gives n bytes back.

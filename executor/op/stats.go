@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/kv/vector"
@@ -56,6 +57,8 @@ type measured struct {
 	in  Operator
 	to  *Stats
 	own Stats
+	// diverted counts the rows that have gone to sinks.
+	diverted atomic.Int64
 }
 
 func (m *measured) Open(q *Context) error {
@@ -86,6 +89,7 @@ func (m *measured) Close() error {
 		m.own.Figures = k.Figures()
 	}
 	err := m.in.Close()
+	m.own.Rows += m.diverted.Swap(0)
 	m.to.Add(&m.own)
 	m.own = Stats{}
 	return err
@@ -120,6 +124,17 @@ func (s *Stats) Add(o *Stats) {
 
 // Choose passes the question on.
 func (m *measured) Choose(column int, keep Keep) { Choose(m.in, column, keep) }
+
+// Divert implements Diverter.
+func (m *measured) Divert(to Sinks) {
+	Divert(m.in, func() (Sink, error) {
+		sink, err := to()
+		return func(q *Context, b *vector.Batch) error {
+			m.diverted.Add(int64(b.Count()))
+			return sink(q, b)
+		}, err
+	})
+}
 
 // RowsAffected passes the operator's number on.
 func (m *measured) RowsAffected() int64 {

@@ -71,3 +71,6 @@ func (w *watched) RowsAffected() int64 {
 	}
 	return 0
 }
+
+// Divert implements Diverter.
+func (w *watched) Divert(to Sinks) { Divert(w.in, to) }

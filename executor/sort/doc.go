@@ -27,6 +27,8 @@
 // An Incremental sort handles partly sorted input, such as the scan windows of a time column or
 // rows that are already ordered by the first keys. It sorts each piece separately.
 //
+// PartitionTop applies a threshold to each partition, for conditions on row_number and rank.
+//
 // The package also has helpers that use the same order. The type Values and its Finders search
 // sorted values, and Ordered compares the keys of rows that are already sorted.
 package sort

@@ -1,6 +1,7 @@
 package sort
 
 import (
+	"cmp"
 	"errors"
 	"math"
 
@@ -38,10 +39,27 @@ type Sort struct {
 	merge   *merge // gives the rows when there are runs
 	merged  int64  // rows it has given
 
+	sorter  sorter
+	order   []uint32 // rows as they will be given
+	given   int
+	window  vector.Window
+	buffers *Buffers // nil without UseBuffers
+}
+
+// Buffers carries memory from one Sort to the next, for sorts of the same columns. The zero value is empty.
+type Buffers struct {
+	rows   *vector.Builder
 	sorter sorter
-	order  []uint32 // rows as they will be given
-	given  int
 	window vector.Window
+}
+
+// maxBufferBytes bounds the memory in Buffers.
+const maxBufferBytes = 16 << 20
+
+// UseBuffers makes s take its memory from b, and return it on Close. It must be called before Open.
+func (s *Sort) UseBuffers(b *Buffers) {
+	s.buffers, s.rows, s.sorter, s.window = b, cmp.Or(b.rows, s.rows), b.sorter, b.window
+	*b = Buffers{}
 }
 
 // New returns the operator of n over input, whose columns have the types in.
@@ -303,6 +321,10 @@ func (s *Sort) Reusable() bool { return s.reusable && op.CanReuse(s.input) }
 // Close closes the input and forgets the rows.
 func (s *Sort) Close() error {
 	s.account.Close()
+	if s.buffers != nil && s.runs.file == nil && s.bytes(s.rows.Len()) <= maxBufferBytes {
+		s.rows.Reset()
+		*s.buffers, s.rows = Buffers{s.rows, s.sorter, s.window}, nil
+	}
 	s.reusable = s.rows != nil && s.runs.file == nil && s.bytes(0) <= op.ReusedRowBytes && s.exprs.Text() <= op.ReusedBytes
 	if s.reusable {
 		s.resetRows()

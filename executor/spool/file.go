@@ -117,6 +117,7 @@ type Reader struct {
 	decoder *vector.BlockDecoder
 	at, end int64
 	block   []byte
+	ahead   []byte // the bytes from at to end, if they have been read already
 }
 
 // Reader returns a Reader of all batches.
@@ -128,7 +129,10 @@ func (f *File) Part(from, to int64) *Reader {
 }
 
 // Move makes r a Reader of the batches between two places that Size returned.
-func (r *Reader) Move(from, to int64) { r.at, r.end = from, to }
+func (r *Reader) Move(from, to int64) { r.MoveTo(r.file, from, to) }
+
+// MoveTo is Move for another File with the same kinds of columns.
+func (r *Reader) MoveTo(f *File, from, to int64) { r.file, r.at, r.end, r.ahead = f, from, to, nil }
 
 // Next returns the next batch, valid until the next call; nil at the end.
 func (r *Reader) Next() (*vector.Batch, error) {
@@ -153,12 +157,21 @@ func (r *Reader) read() ([]byte, error) {
 	if r.at >= r.end {
 		return nil, nil
 	}
-	if f.file == nil {
-		rest := f.piece[r.at:r.end]
+	switch {
+	case f.file == nil:
+		r.ahead = f.piece[r.at:r.end]
+	case r.ahead == nil && r.end-r.at <= PieceSize/2: // a short part needs only one system call
+		if err := r.readAt(r.fill(r.end-r.at), r.at); err != nil {
+			return nil, err
+		}
+		r.ahead = r.block
+	}
+	if rest := r.ahead; rest != nil {
 		size, err := vector.BlockSize(rest)
 		if err != nil || size > int64(len(rest)) {
 			return nil, damaged(vector.ErrBlock)
 		}
+		r.ahead = rest[size:]
 		return rest[:size:size], nil
 	}
 	head := r.fill(vector.BlockHeader)

@@ -16,6 +16,8 @@ type Append struct {
 	opened int // inputs opened; the last of them is being read
 	// wasClosed says that an earlier run has closed all inputs.
 	wasClosed bool
+	// sinks is the argument of Divert, for the inputs that are opened later.
+	sinks op.Sinks
 }
 
 // NewAppend returns an Append over inputs of equal columns.
@@ -23,7 +25,7 @@ func NewAppend(inputs []op.Operator) *Append { return &Append{inputs: inputs} }
 
 // Open remembers the context.
 func (a *Append) Open(q *op.Context) error {
-	a.q = q
+	a.q, a.sinks = q, nil
 	return nil
 }
 
@@ -43,6 +45,16 @@ func (a *Append) Next() (*vector.Batch, error) {
 		if err := a.inputs[a.opened-1].Open(a.q); err != nil {
 			return nil, err
 		}
+		if a.sinks != nil {
+			a.Divert(a.sinks)
+		}
+	}
+}
+
+// Divert implements op.Diverter.
+func (a *Append) Divert(to op.Sinks) {
+	if a.sinks = to; a.opened > 0 {
+		op.Divert(a.inputs[a.opened-1], to)
 	}
 }
 

@@ -1,9 +1,6 @@
 package window
 
-import (
-	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/sql/sqlerr"
-)
+import "github.com/dejaq/fasti/kv/vector"
 
 // column makes the results n values of a kind, none of them NULL.
 func (c *call) column(kind vector.Kind, n int) *vector.Vector {
@@ -108,7 +105,7 @@ func (c *call) ntile(k *chunk) (*result, error) {
 			c.nulls()[i>>6] |= 1 << (uint(i) & 63)
 		}
 		if i < to && buckets <= 0 && err == nil {
-			err = sqlerr.New(sqlerr.InvalidArgumentForNtile, "argument of ntile must be greater than zero")
+			err = invalidTiles()
 		}
 		if err != nil {
 			return

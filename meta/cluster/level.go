@@ -30,6 +30,10 @@ const (
 	// release would stop at its prepare record, and lacks the calls.
 	LevelScheduledCommits = 14
 
+	// LevelPartialValues lets sites collect the values of percentiles and DISTINCT calls, and drop the rows that
+	// cannot be among the first of their partition. An earlier release would refuse those plans as corrupt.
+	LevelPartialValues = 14
+
 	// LevelOutcomeRecords lets every participant of a two-phase commit store its outcome. An earlier release
 	// would stop at that log entry.
 	LevelOutcomeRecords = 13

@@ -141,7 +141,7 @@ func (p *planEstimator) output(n physical.Node, in []Node) Relation {
 			return in[0].withRows(min(in[0].Rows, float64(n.Limit)))
 		}
 		return in[0].Relation
-	case *physical.Gather, *physical.Lock, *physical.Precompute:
+	case *physical.Gather, *physical.Lock, *physical.Precompute, *physical.Repartition, *physical.PartitionTop:
 		return in[0].Relation
 	case *physical.Window:
 		return beside(n.Input, in[0].Relation, Relation{}).withRows(in[0].Rows)

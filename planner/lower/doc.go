@@ -15,4 +15,7 @@
 // (rel.chain) until it reaches an operator that must see all rows. There it adds a Gather, which
 // merges the workers' output. An aggregate or a top-n is split into a partial step below the Gather
 // and a final step above it.
+//
+// Parallelize then rewrites the plans over large tables. It puts a Repartition below a sort or a final
+// aggregate, which begins a new chain, and extends that chain upwards in the same way.
 package lower

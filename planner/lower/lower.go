@@ -395,11 +395,15 @@ func partialOver(n *logical.Aggregate, in rel) *physical.Aggregate {
 
 // finalize returns the second half of the aggregation n, over states that first halves such as half give.
 func finalize(n *logical.Aggregate, half *physical.Aggregate, states physical.Node) rel {
-	final := &physical.Aggregate{Input: states, Aggs: half.Aggs, Mode: physical.Final, Out: fields(n.Cols())}
+	return newRel(secondHalf(half, states, fields(n.Cols())), n.Cols())
+}
+
+func secondHalf(half *physical.Aggregate, states physical.Node, out []physical.Field) *physical.Aggregate {
+	final := &physical.Aggregate{Input: states, Aggs: half.Aggs, Mode: physical.Final, Out: out}
 	for i, k := range half.Keys {
 		final.Keys = append(final.Keys, expr.Column{Index: i, T: k.Type()})
 	}
-	return newRel(final, n.Cols())
+	return final
 }
 
 // computeOnce moves volatile keys and arguments below an aggregation, which computes them again for the rows that

@@ -49,6 +49,8 @@ const (
 	kindChunk
 	kindChoose
 	kindPrecompute
+	kindRepartition
+	kindPartitionTop
 	kindEnd
 )
 
@@ -63,7 +65,7 @@ var emptyNodes = [kindEnd]Node{
 	kindChunk: &Chunk{}, kindLock: &Lock{}, kindApply: &Apply{}, kindRecursive: &Recursive{},
 	kindWorkTable: &WorkTable{}, kindWith: &With{}, kindCTEScan: &CTEScan{}, kindWindow: &Window{},
 	kindGapFill: &GapFill{}, kindChange: &Change{}, kindConflict: &Conflict{}, kindUpsert: &Upsert{},
-	kindCreateIndex: &CreateIndex{}, kindPrecompute: &Precompute{},
+	kindCreateIndex: &CreateIndex{}, kindPrecompute: &Precompute{}, kindRepartition: &Repartition{}, kindPartitionTop: &PartitionTop{},
 }
 
 // newNode returns an empty node of a kind, nil for none.
@@ -345,6 +347,10 @@ func (c *coder) node(v *Node) {
 		c.node(&n.Input)
 		c.exprs(&n.Keys)
 		c.bool(&n.Sorted)
+	case *Repartition:
+		c.repartition(n)
+	case *PartitionTop:
+		c.partitionTop(n)
 	case *Window:
 		c.window(n)
 	case *GapFill:

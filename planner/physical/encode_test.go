@@ -244,6 +244,10 @@ func (g *gen) node(depth int) Node {
 				return Fill{g.bool(), g.expr(1), g.optional(1), g.optional(1), g.optional(1), g.optional(1), g.bool(), g.typ()}
 			}),
 		}
+	case kindRepartition:
+		return &Repartition{Input: in(), Keys: g.exprs(1), Range: &SortKey{g.expr(1), g.bool(), g.bool()}, IsOrdered: g.bool()}
+	case kindPartitionTop:
+		return &PartitionTop{Input: in(), Partition: g.exprs(1), Order: SortKey{g.expr(1), g.bool(), g.bool()}, Count: g.expr(1), IsDense: g.bool()}
 	case kindWindow:
 		bound := func() FrameBound { return FrameBound{BoundKind(g.int(0, 4)), g.optional(1)} }
 		return &Window{
@@ -359,6 +363,8 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 				*x = &Sample{true, one, one}
 			case **KeyCond:
 				*x = &KeyCond{1, KeyIn, []expr.Expr{one}, 2, true, true}
+			case **SortKey:
+				*x = &SortKey{one, true, true}
 			case **Feed:
 				*x = &Feed{[]FedValue{{1, one}}, 2}
 			case *Path:

@@ -148,7 +148,7 @@ type (
 		Filter   expr.Expr
 		T        types.Type
 		// Order says in which order the aggregate gets its rows, where that matters;
-		// never with Partial. Of an ordered-set aggregate it orders the Args.
+		// with Partial only if CollectsValues. Of an ordered-set aggregate it orders the Args.
 		Order []SortKey
 		// Direct are the direct arguments of an ordered-set aggregate: the same for
 		// all rows of a group.
@@ -362,7 +362,7 @@ type (
 		Out  []types.Type
 	}
 	// Gather runs Input on several workers, each with its own chain over the
-	// shared scan, and gives their batches in any order.
+	// shared scan, and gives their batches in any order, unless Repartition.IsOrdered says otherwise.
 	Gather struct{ Input Node }
 	// Insert stores the input's columns, which are all columns of the table, in
 	// order, defaults and casts done. Output: Returning over the stored row.

@@ -85,12 +85,12 @@ func (n *Window) Fields() []Field {
 // Inputs returns the input.
 func (n *Window) Inputs() []Node { return []Node{n.Input} }
 
-func (c *coder) sortKeys(v *[]SortKey) {
-	list(c, v, func(k *SortKey) {
-		c.expr(&k.Expr)
-		c.bool(&k.Desc)
-		c.bool(&k.NullsFirst)
-	})
+func (c *coder) sortKeys(v *[]SortKey) { list(c, v, c.sortKey) }
+
+func (c *coder) sortKey(k *SortKey) {
+	c.expr(&k.Expr)
+	c.bool(&k.Desc)
+	c.bool(&k.NullsFirst)
 }
 
 func (c *coder) window(n *Window) {

@@ -9,7 +9,6 @@ import (
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/function"
 )
 
 // LimitWindows gives a window without partitions only its first rows, if a LIMIT wants no others and its calls
@@ -53,14 +52,11 @@ func firstOfWindow(w *logical.Window, l *logical.Limit, order []physical.SortKey
 	if len(w.Partition) > 0 || len(w.Order) == 0 || !slices.EqualFunc(order[:shared], w.Order[:shared], isSame) || logical.Volatile(w) {
 		return w
 	}
-	ahead := int64(0)
-	for i := range w.Calls {
-		rows, ok := rowsAhead(&w.Calls[i])
-		if !ok {
-			return w
-		}
-		ahead = max(ahead, rows)
+	_, reach := w.Reach()
+	if reach.IsUnlimited || reach.Micros > 0 {
+		return w
 	}
+	ahead := reach.Rows
 	// The peers of the last row are kept too, because they belong to its frame.
 	first := &logical.Limit{Input: &logical.Sort{Input: w.Input, Keys: w.Order, Limit: -1}, Count: l.Count}
 	for _, k := range w.Order {
@@ -83,34 +79,4 @@ func firstOfWindow(w *logical.Window, l *logical.Limit, order []physical.SortKey
 	}
 	// The last rows lack those that follow them, so a sort above must not get to choose them.
 	return &logical.Limit{Input: w.With([]logical.Node{first}), Count: count(rows)}
-}
-
-// rowsAhead returns how many rows after the current one and its peers a call may read.
-func rowsAhead(c *logical.WindowCall) (rows int64, ok bool) {
-	known := func(e expr.Expr) (int64, bool) {
-		v, ok := e.(expr.Const)
-		return v.Value.I, ok && !v.Value.Null && v.Value.I >= 0 && v.Value.I <= math.MaxInt32
-	}
-	switch name := function.ByID(c.Func).Name; name {
-	case "row_number", "rank", "dense_rank":
-		return 0, true
-	case "percent_rank", "cume_dist", "ntile":
-		return 0, false
-	case "lag", "lead":
-		if rows, ok = 1, true; len(c.Args) > 1 {
-			rows, ok = known(c.Args[1])
-		}
-		if name == "lag" {
-			rows = 0
-		}
-		return rows, ok
-	}
-	if c.Frame.Mode == physical.RowsFrame && c.Frame.End.Kind == physical.Following {
-		return known(c.Frame.End.Offset)
-	}
-	// An interval such as '1 month -29 days' counts as positive, yet from some dates it leads forward.
-	if end := c.Frame.End; end.Kind == physical.Preceding && end.Offset.Type().ID == types.Interval {
-		return 0, false
-	}
-	return 0, c.Frame.End.Kind <= physical.CurrentRow
 }

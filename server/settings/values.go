@@ -40,6 +40,8 @@ type Values struct {
 	ReusePlans bool
 	// Shortcuts is off in tests that compare the shortcuts of statements with the ordinary way.
 	Shortcuts bool
+	// ForcesBuckets is on in tests of the plans for large inputs.
+	ForcesBuckets bool
 
 	// The timeouts are 0 if there is none.
 	StatementTimeout, LockTimeout, IdleSessionTimeout, IdleInTransactionTimeout, TransactionTimeout, WALSenderTimeout time.Duration
@@ -119,6 +121,7 @@ func (v *Variables) rebuild() {
 		CopyFromAtomic:           v.text("copy_from_atomic") == "on",
 		ReusePlans:               v.text("fasti.reuse_plans") == "on",
 		CountHiddenRows:          v.text("fasti.count_hidden_rows") == "on",
+		ForcesBuckets:            v.text("fasti.buckets") == "on",
 		Shortcuts:                v.text("fasti.shortcuts") == "on",
 		Pushdown:                 v.text("fasti.pushdown") == "on",
 		StatementTimeout:         v.duration("statement_timeout"),

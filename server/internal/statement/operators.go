@@ -77,6 +77,7 @@ func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (o
 // Env returns the surroundings of operators that run in t.
 func (r *Runner) Env(t *executor.Bound) *executor.Env {
 	env := &executor.Env{Txn: t, DB: t.Txn, Catalog: definitions{runner: r}, Virtual: r.virtualTables(), Keys: r.foreign.Watch, Triggers: r.triggers}
+	env.Tables, env.ForcesBuckets = r.Engine, r.Vars.Values().ForcesBuckets
 	// A single node does not even look for parts of a plan that could run elsewhere.
 	if e := r.Engine; r.Vars.Values().Pushdown && len(e.Cluster.View().Nodes()) > 1 {
 		env.Pushdown = &fragment.Coordinator{Router: t, Network: e.DB.Network(), Version: e.Version}

@@ -176,13 +176,14 @@ func (r *Runner) PlanOptions(view *catalog.View, given []types.Type, values *val
 		Catalog: tables{r.Engine, view, r.snapshot()}, SearchPath: r.SearchPath(), Database: r.database,
 		Params: given, Values: values, Rows: r.Engine.rows, Statistics: r.statisticsOf, View: view,
 		User: r.UserName(), SessionUser: r.Vars.Values().SessionUser, Accounts: accounts{r},
-		Temporary:   r.TemporaryOptions(),
-		Check:       r.CheckCanceled,
-		Setting:     r.Setting,
-		HasShards:   r.Engine.hasShards,
-		Evaluate:    r.Engine.evaluateConstant,
-		EvaluateNow: func(x expr.Expr) (vector.Datum, error) { return r.evaluateStable(x) },
-		Level:       nodes.Level(), UntilLevelRises: nodes.UntilLevelRises(),
+		Temporary:     r.TemporaryOptions(),
+		ForcesBuckets: r.Vars.Values().ForcesBuckets,
+		Check:         r.CheckCanceled,
+		Setting:       r.Setting,
+		HasShards:     r.Engine.hasShards,
+		Evaluate:      r.Engine.evaluateConstant,
+		EvaluateNow:   func(x expr.Expr) (vector.Datum, error) { return r.evaluateStable(x) },
+		Level:         nodes.Level(), UntilLevelRises: nodes.UntilLevelRises(),
 	}
 }
 

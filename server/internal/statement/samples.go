@@ -31,3 +31,8 @@ func (r *Runner) statisticsOf(t *schema.Table) *estimate.Statistics {
 func (r *Runner) Estimates() estimate.Source {
 	return estimate.Source{Rows: r.Engine.rows, Statistics: r.statisticsOf, Evaluate: r.Engine.evaluateConstant}
 }
+
+// Estimates is like Runner.Estimates, for operators. It needs no session, so workers may call it.
+func (e *Engine) Estimates() estimate.Source {
+	return estimate.Source{Rows: e.rows, Statistics: e.Statistics.Of, Evaluate: e.evaluateConstant}
+}

@@ -1,0 +1,328 @@
+package rules
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+)
+
+// BoundWindows passes the bounds of a window's first ORDER BY column below the window, so that one hour of
+// a view with lag reads little more than that hour. The conditions themselves stay above. What the input
+// gets on each side depends on how far the calls look to that side (logical.Reach):
+//
+//	not at all                                 the bound
+//	a duration                                 the bound, widened by that duration
+//	one row, in partitions by a table's series the bound, and the nearest row beyond it of each series
+//	some rows, without partitions              the bound, and that many rows beyond it
+//	anything else                              no bound
+//
+// It runs after Apply, which has removed the calls that nobody reads. It takes column IDs from o.
+func BoundWindows(root logical.Node, o *Options) logical.Node {
+	return windowBounder{root, o}.rewrite(root)
+}
+
+type windowBounder struct {
+	root    logical.Node
+	options *Options
+}
+
+func (b windowBounder) rewrite(n logical.Node) logical.Node {
+	if f, ok := n.(*logical.Filter); ok {
+		if w, ok := f.Input.(*logical.Window); ok {
+			if input, used := b.boundedInput(w, f.Conds); input != nil {
+				// The calls have wrong results outside the bounds, so no other condition may see those rows.
+				others := slices.DeleteFunc(slices.Clone(f.Conds), func(c expr.Expr) bool {
+					return slices.ContainsFunc(used, func(u expr.Expr) bool { return expr.Equal(u, c) })
+				})
+				return filter(filter(w.With([]logical.Node{b.rewrite(input)}), used), others)
+			}
+		}
+	}
+	return logical.MapInputs(n, b.rewrite)
+}
+
+// windowSide is the lower or the upper end of the values that a query wants of a window's order.
+type windowSide struct {
+	isUpper bool
+	reach   logical.Reach
+	bounds  []bound
+}
+
+// bound is the condition column op value.
+type bound struct {
+	column expr.Column
+	op     string
+	value  expr.Expr
+}
+
+func (b bound) cond() expr.Expr { return operate(b.column, b.op, b.value, expr.Bool) }
+
+func (b bound) negated() expr.Expr {
+	b.op = map[string]string{"<": ">=", "<=": ">", ">": "<=", ">=": "<"}[b.op]
+	return b.cond()
+}
+
+func operate(left expr.Expr, op string, right expr.Expr, result types.Type) expr.Expr {
+	return expr.Call{Func: function.MakeID(op, []types.ID{left.Type().ID, right.Type().ID}, false), Args: []expr.Expr{left, right}, T: result}
+}
+
+// sidesOf returns the bounds that some conditions set for the column by which w is ordered, and those conditions.
+func sidesOf(w *logical.Window, column expr.Column, conds []expr.Expr) (sides [2]windowSide, used []expr.Expr) {
+	lower, upper := &sides[0], &sides[1]
+	upper.isUpper = true
+	if lower.reach, upper.reach = w.Reach(); w.Order[0].Desc {
+		lower.reach, upper.reach = upper.reach, lower.reach
+	}
+	for _, cond := range conds {
+		call, _ := cond.(expr.Call)
+		if !simpleComparison(cond) || !expr.Equal(call.Args[0], column) || !isSteadyBound(column.T.ID, call.Args[1]) {
+			continue
+		}
+		switch op, value := function.ByID(call.Func).Name, call.Args[1]; op {
+		case ">", ">=":
+			lower.bounds = append(lower.bounds, bound{column, op, value})
+		case "<", "<=":
+			upper.bounds = append(upper.bounds, bound{column, op, value})
+		case "=":
+			lower.bounds, upper.bounds = append(lower.bounds, bound{column, ">=", value}), append(upper.bounds, bound{column, "<=", value})
+		default:
+			continue
+		}
+		used = append(used, cond)
+	}
+	return sides, used
+}
+
+// isSteadyBound reports whether a value divides the values of a column into two ranges, the same each time.
+// A timestamptz does not do that for local times, because those that summer time skips convert out of order.
+func isSteadyBound(column types.ID, value expr.Expr) bool {
+	times, t := []types.ID{types.Date, types.Timestamp, types.Timestamptz}, value.Type().ID
+	if !expr.IsConstant(value) || expr.EffectOf(value) >= expr.Raises || column == types.Timestamp && t == types.Timestamptz {
+		return false
+	}
+	return logical.IsInteger(column) && logical.IsInteger(t) || slices.Contains(times, column) && slices.Contains(times, t)
+}
+
+// boundedInput returns the input rows of w that matter to its rows within the bounds among some conditions, and
+// the conditions that are such bounds. input is nil if all rows may matter.
+func (b windowBounder) boundedInput(w *logical.Window, conds []expr.Expr) (input logical.Node, used []expr.Expr) {
+	if len(w.Order) == 0 || logical.Volatile(w) || logical.EffectOf(w) >= expr.Raises {
+		return nil, nil
+	}
+	column, ok := w.Order[0].Expr.(expr.Column)
+	if !ok {
+		return nil, nil
+	}
+	sides, used := sidesOf(w, column, conds)
+	var within []expr.Expr
+	var beyond []logical.Node
+	for _, s := range sides {
+		if len(s.bounds) == 0 || s.reach.IsUnlimited {
+			continue
+		}
+		if s.reach.Micros > 0 {
+			if s.bounds = b.widened(s); s.bounds == nil {
+				continue
+			}
+		}
+		if s.reach.Rows > 0 {
+			neighbours := b.neighbours(w, s, used)
+			if neighbours == nil {
+				continue
+			}
+			beyond = append(beyond, neighbours...)
+		}
+		for _, x := range s.bounds {
+			within = append(within, x.cond())
+		}
+	}
+	if within == nil {
+		return nil, nil
+	}
+	// NULLs stand at one end of the order, and are neighbours like any other rows.
+	nulls := sides[0].reach
+	if w.Order[0].NullsFirst == w.Order[0].Desc {
+		nulls = sides[1].reach
+	}
+	if (nulls.IsUnlimited || nulls.Rows > 0) && !isNeverNull(w.Input, column) {
+		if !inSlices(w.Input, column.Index) {
+			return nil, nil
+		}
+		beyond = append(beyond, restricted(w.Input, expr.IsNull{X: column}))
+	}
+	return unionOf(restricted(w.Input, within...), beyond), used
+}
+
+// restricted returns the rows of n that satisfy some conditions. Unlike push, it leaves alone the joins and the
+// conditions that earlier rules have placed.
+func restricted(n logical.Node, conds ...expr.Expr) logical.Node {
+	below, above := passing(n, conds)
+	if len(below) == 0 {
+		return filter(n, above)
+	}
+	inlined := func(cols []logical.Col, defs []expr.Expr) logical.Node {
+		inliner, input := logical.NewInliner(cols, defs), n.Inputs()[0]
+		var passed []expr.Expr
+		for _, c := range below {
+			if x, ok := inliner.InlineAll(c); ok && logical.SuitsAllRows(input, x) {
+				passed = append(passed, x)
+			} else {
+				above = append(above, c)
+			}
+		}
+		return filter(n.With([]logical.Node{restricted(input, passed...)}), above)
+	}
+	switch x := n.(type) {
+	case *logical.Scan:
+		return pushScan(x, conds)
+	case *logical.Project:
+		return inlined(x.Out, x.Exprs)
+	case *logical.Aggregate:
+		return inlined(x.KeyCols, x.Keys)
+	case *logical.Filter, *logical.Limit:
+		return filter(n.With([]logical.Node{restricted(n.Inputs()[0], below...)}), above)
+	case *logical.Append:
+		branches := make([]logical.Node, len(x.All))
+		for i, in := range x.All {
+			branches[i] = restricted(in, each(below, renamer(x, i))...)
+		}
+		return filter(x.With(branches), above)
+	case *logical.Join:
+		return filter(logical.MapInputs(x, func(side logical.Node) logical.Node {
+			own, _ := split(below, func(c expr.Expr) bool { return x.SideOf(c) == side })
+			return restricted(side, own...)
+		}), above)
+	}
+	return filter(n, conds)
+}
+
+// unionOf returns the rows of nodes that have the same columns.
+func unionOf(first logical.Node, others []logical.Node) logical.Node {
+	if len(others) == 0 {
+		return first
+	}
+	var ids []int
+	for _, c := range first.Cols() {
+		ids = append(ids, c.ID)
+	}
+	return &logical.Append{All: slices.Insert(others, 0, first), In: slices.Repeat([][]int{ids}, 1+len(others)), Out: first.Cols()}
+}
+
+// widened returns those bounds of a side that can be moved outwards by its duration.
+func (b windowBounder) widened(s windowSide) (bounds []bound) {
+	// Times within a thousand years of 2000 are far from overflowing. Others get no bound.
+	const day, millennium = int64(24 * time.Hour / time.Microsecond), 365_000
+	for _, x := range s.bounds {
+		t, by := types.Of(x.column.T.ID), s.reach.Micros
+		value := x.value
+		if value.Type().ID != t.ID || t.ID == types.Date {
+			continue
+		}
+		if s.reach.HasDays && t.ID == types.Timestamptz {
+			by += 2 * day // more than the offset of any zone has changed
+		}
+		none := int64(vector.TimeInfinity)
+		if x.op = "<="; !s.isUpper {
+			x.op, by, none = ">=", -by, vector.TimeNegInfinity
+		}
+		at := func(micros int64) expr.Expr { return expr.Const{Value: vector.IntDatum(micros), T: t} }
+		switch c, isConst := value.(expr.Const); {
+		case isConst && !c.Value.Null && c.Value.I > -millennium*day && c.Value.I < millennium*day:
+			x.value = at(c.Value.I + by)
+		case isConst || logical.HasBarrier(b.root): // nothing may be computed below a barrier
+			continue
+		default:
+			isOrdinary := expr.And{Args: []expr.Expr{operate(value, ">", at(-millennium*day), expr.Bool), operate(value, "<", at(millennium*day), expr.Bool)}}
+			duration := expr.Const{Value: vector.WordDatum(vector.Interval{Micros: by}.Word()), T: types.Of(types.Interval)}
+			x.value = expr.Case{Whens: []expr.When{{Cond: isOrdinary, Then: operate(value, "+", duration, t)}}, Else: at(none), T: t}
+		}
+		bounds = append(bounds, x)
+	}
+	return bounds
+}
+
+// neighbours returns the input rows beyond the bounds of a side that are within its reach of rows, or nil if
+// a scan cannot seek them. wanted are the conditions on the rows whose results count.
+func (b windowBounder) neighbours(w *logical.Window, s windowSide, wanted []expr.Expr) []logical.Node {
+	column := s.bounds[0].column
+	if !inSlices(w.Input, column.Index) {
+		return nil
+	}
+	outside := s.bounds[0].negated()
+	if len(s.bounds) > 1 {
+		var either expr.Or
+		for _, x := range s.bounds {
+			either.Args = append(either.Args, x.negated())
+		}
+		outside = either
+	}
+	outwards := slices.Clone(w.Order)
+	for i := 0; i < len(outwards) && s.isUpper == w.Order[0].Desc; i++ {
+		outwards[i].Desc, outwards[i].NullsFirst = !outwards[i].Desc, !outwards[i].NullsFirst
+	}
+	nearest := func(conds ...expr.Expr) logical.Node {
+		count := expr.Const{Value: vector.IntDatum(s.reach.Rows), T: types.Of(types.Int8)}
+		return &logical.Limit{Input: &logical.Sort{Input: restricted(w.Input, conds...), Keys: outwards, Limit: s.reach.Rows}, Count: count}
+	}
+	if len(w.Partition) == 0 {
+		return []logical.Node{nearest(outside)}
+	}
+	series := w.Partition[0]
+	if len(w.Partition) > 1 || s.reach.Rows > 1 || !seeksSeries(w.Input, series, column) {
+		return nil
+	}
+	// The search must know its series. Otherwise it would look for further ones in every slice.
+	present := func(conds ...expr.Expr) (logical.Node, expr.Expr) {
+		key := logical.Col{ID: b.options.NextID, Name: "series", T: series.Type()}
+		b.options.NextID++
+		groups := &logical.Aggregate{Input: restricted(w.Input, slices.Concat(wanted, conds)...), Keys: w.Partition, KeyCols: []logical.Col{key}}
+		return Prune(groups, logical.Columns(groups)), key.Ref()
+	}
+	all, key := present()
+	same := equalValues(series, key)
+	if same == nil {
+		return nil
+	}
+	found := []logical.Node{&logical.Join{Kind: physical.Semi, Left: firstOfEach(restricted(w.Input, outside), series, outwards), Right: all, On: []expr.Expr{same}}}
+	if isNull := (expr.IsNull{X: series}); !isNeverNull(w.Input, series) {
+		null, _ := present(isNull)
+		found = append(found, &logical.Join{Kind: physical.Semi, Left: nearest(outside, isNull), Right: null})
+	}
+	return found
+}
+
+// equalValues returns a = b for two values of one type, or nil if that needs more than a plain operator.
+func equalValues(a, b expr.Expr) expr.Expr {
+	t := a.Type().ID
+	if t == types.Varchar {
+		t = types.Text
+	}
+	if sig := function.Operator("=", t, t); sig != nil {
+		return expr.Call{Func: sig.ID, Args: []expr.Expr{a, b}, T: expr.Bool}
+	}
+	return nil
+}
+
+// isNeverNull reports whether e is a NOT NULL column of the table that n reads.
+func isNeverNull(n logical.Node, e expr.Expr) bool {
+	column, ok := e.(expr.Column)
+	at := slices.IndexFunc(n.Cols(), func(c logical.Col) bool { return c.ID == column.Index })
+	if !ok || at < 0 {
+		return false
+	}
+	switch n := n.(type) {
+	case *logical.Scan:
+		return n.Ordinals[at] >= 0 && n.Table.Columns[n.Ordinals[at]].NotNull
+	case *logical.Project:
+		return isNeverNull(n.Input, n.Exprs[at])
+	case *logical.Filter, *logical.Window:
+		return isNeverNull(n.Inputs()[0], e)
+	}
+	return false
+}
