@@ -347,7 +347,7 @@ sql-cluster: deps ## the logic, isolation, differential and aging tests on three
 	for pushdown in on off; do TEST_NODES=3 TEST_PUSHDOWN=$$pushdown $(GO) test ./e2e/logictest ./e2e/isolation ./e2e/differential ./e2e/aging -p 1 -count 1 -timeout 60m || exit 1; done
 
 differential: deps ## QUERIES random queries on Fasti and PostgreSQL 15, SEED chooses them
-	$(GO) test ./e2e/differential -count 1 -v -timeout 60m -queries $(QUERIES) -traps $(QUERIES) -seed $(SEED)
+	$(GO) test ./e2e/differential -count 1 -v -timeout 60m -queries $(QUERIES) -traps $(QUERIES) -bucket-queries $(QUERIES) -seed $(SEED)
 
 .PHONY: hidden-rows
 # Without SEED, the clock chooses it.
@@ -370,7 +370,7 @@ MILLIONS ?= 10
 VICTORIA_METRICS ?= victoria-metrics
 
 # The benchmarks measure the binary as it is shipped. Most compare it with PostgreSQL, which deps installs.
-bench: $(if $(filter prometheus idle-topics many-slices,$(NAME)),,deps) ## one benchmark, as in make bench NAME=queue (FLIGHTS=path of the full csv.gz). The names:
+bench: $(if $(filter prometheus operators idle-topics many-slices,$(NAME)),,deps) ## one benchmark, as in make bench NAME=queue (FLIGHTS=path of the full csv.gz). The names:
 	$(if $(bench.$(NAME)),,$(error no benchmark has the name $(NAME); make help lists them))
 	FASTI_BUILD=release FLIGHTS="$(FLIGHTS)" $(GO) test $(bench.$(NAME)) -v -count 1 -timeout 24h
 	$(if $(filter all,$(NAME)),$(GO) test -run '^$$' -bench . -benchtime 0.5s ./kv/... ./sql/... ./executor/... ./server/...)
@@ -409,6 +409,8 @@ bench.rollup = $(report) -run TestRollup $(if $(READINGS),-rollup-rows $(READING
 bench.backup = $(report) -run TestBackupRate
 ### import: fasti import beside psql's \copy, and the importer's peak memory (FLIGHTS)
 bench.import = $(report) -run TestImportRate
+### operators: windows, percentiles and large joins beside DuckDB, whose command must be installed (READINGS=3072000)
+bench.operators = ./e2e/bench -run TestOperators -operator-readings $(or $(READINGS),3072000)
 ### follow: fasti migrate --follow beside pgbench's rate, and --finish with ten times the rows
 bench.follow = $(report) -run TestFollowRate
 ### slices: cost against slices: one row a day, and ten times the FLIGHTS

@@ -19,6 +19,8 @@
 //     their rows.
 //   - TestPlans generates joins and subqueries over keys and indexes, on tables whose sizes the
 //     planner knows.
+//   - TestBuckets generates windows, percentiles, groups, sorts and joins, and forces the plans that divide
+//     large inputs among workers. The flag -bucket-queries enlarges it.
 //   - TestTraps generates statements over policies, barrier views, citext and sequences that an unsafe
 //     optimization would break. The flag -traps enlarges it.
 //   - TestWork generates short statements over large tables. It also bounds the rows that Fasti
