@@ -59,7 +59,7 @@ func TestBucketsOfManyRows(t *testing.T) {
 	} {
 		require.Contains(t, fmt.Sprint(run(t, b.ours, "EXPLAIN "+sql).rows), step, sql)
 		want := run(t, b.theirs, sql)
-		for _, memory := range []string{"SET work_mem = '1MB'", "RESET work_mem; SET max_query_memory = '24MB'", "RESET ALL"} {
+		for _, memory := range []string{"SET work_mem = '1MB'", "RESET work_mem; SET max_query_memory = '24MB'", "RESET max_query_memory"} {
 			b.own(memory)
 			require.Equal(t, want, run(t, b.ours, sql), "%s; %s", memory, sql)
 		}
@@ -84,6 +84,7 @@ type buckets struct{ plans }
 
 func newBuckets(t *testing.T) *buckets {
 	b := &buckets{plans{paths: paths{t: t, ours: connect(t, fastitest.StartSuite(t, "--memory").DSN()), theirs: connect(t, fastitest.StartPostgres(t))}}}
+	b.both("SET statement_timeout = '3min'") // only a statement that hangs takes this long
 	b.both("CREATE EXTENSION IF NOT EXISTS citext")
 	return b
 }

@@ -363,6 +363,8 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 				*x = &Sample{true, one, one}
 			case **KeyCond:
 				*x = &KeyCond{1, KeyIn, []expr.Expr{one}, 2, true, true}
+			case *SortKey:
+				*x = SortKey{one, true, true}
 			case **SortKey:
 				*x = &SortKey{one, true, true}
 			case **Feed:
