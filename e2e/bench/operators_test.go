@@ -53,14 +53,14 @@ func TestOperators(t *testing.T) {
 	for _, sql := range queries {
 		ours, theirs := math.Inf(1), math.Inf(1)
 		out := duck(".timer on\n" + strings.Repeat(sql+"\n", tries))
-		answer, _, _ := strings.Cut(out, "\nRun Time")
+		answer, _, _ := strings.Cut(out, "Run Time")
 		for _, timer := range regexp.MustCompile(`real (\S+)`).FindAllStringSubmatch(out, -1) {
 			seconds, err := strconv.ParseFloat(timer[1], 64)
 			require.NoError(t, err)
 			began := time.Now()
 			rows := fasti.rows(t, sql)
 			ours, theirs = min(ours, millis(time.Since(began))), min(theirs, 1000*seconds)
-			require.Equal(t, answer, strings.Join(rows[1:], "\n"), sql)
+			require.Equal(t, strings.TrimSuffix(answer, "\n"), strings.Join(rows[1:], "\n"), sql)
 		}
 		name, _, _ := strings.Cut(strings.TrimPrefix(sql, "-- "), "\n")
 		examined := regexp.MustCompile(`Rows Examined: \d+`).FindString(fmt.Sprint(fasti.rows(t, "EXPLAIN ANALYZE "+sql)))
