@@ -266,7 +266,8 @@ func (sn *Snapshot) countEntries(sc *Scan, u *read.Unit, count func() bool) erro
 }
 
 // worthTerms is worthEntries for an inverted index. It takes a rare term of each range for an
-// estimate of the range's rows, and counts that in a sample of the shards.
+// estimate of the range's rows, and counts that in a sample of the shards. If a range has no rare term, it
+// counts the rows that have all its terms.
 func (sn *Snapshot) worthTerms(sc *Scan, shards []schema.Shard) (bool, error) {
 	units, rows, cost := int64(len(sc.units)), sn.rowsIn(shards), sn.Env.LookupRows
 	if seeks := units * int64(len(sc.spec.Ranges)); seeks > sampledEntries && len(sc.own) == 0 && seeks*cost > rows {
@@ -277,10 +278,18 @@ func (sn *Snapshot) worthTerms(sc *Scan, shards []schema.Shard) (bool, error) {
 		return true, nil
 	}
 	budget := max(rows/(2*cost), sampledEntries) * samples / units
+	// Reading an entry takes about as long as testing a row, and the scan will read the entries again.
+	moves := rows / 3 / units / int64(len(sc.spec.Ranges))
+	left := samples * int64(len(sc.spec.Ranges))
 	for i := range samples {
 		u := sc.units[(2*i+1)*units/(2*samples)]
 		for _, r := range sc.spec.Ranges {
 			rarest, err := sn.countRareTerm(sc, u, r.Equal, budget+1)
+			// An estimate beyond the range's share of the budget would leave too little for the other ranges.
+			if err == nil && len(r.Equal) > 1 && rarest > budget/left {
+				rarest, err = sn.countCommonRows(sc, &u, r.Equal, rarest, moves)
+			}
+			left--
 			if budget -= rarest; err != nil || budget < 0 {
 				return false, err
 			}

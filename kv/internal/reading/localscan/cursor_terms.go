@@ -46,6 +46,8 @@ type termCursor struct {
 	prefix  []byte
 	// row is the row key of the current entry. It is valid until the cursor moves, and nil at the end.
 	row []byte
+	// moves counts the entries that the cursor has read.
+	moves int64
 }
 
 // termPrefix returns what the store keys of a term's entries in a unit begin with.
@@ -54,6 +56,7 @@ func termPrefix(x *indexkey.Index, u *read.Unit, term vector.Datum) []byte {
 }
 
 func (c *termCursor) advance() error {
+	c.moves++
 	key, _, ok, err := c.entries.NextEntry()
 	if c.row = nil; ok && err == nil {
 		c.row = key[len(c.prefix):]
@@ -139,20 +142,8 @@ func (t *termReader) intersect(terms []vector.Datum, after, limit []byte) error 
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		// Bring the other cursors to the first one's row. If one of them passes it, the first follows.
-		var ahead *termCursor
-		for i := 1; i < len(cursors) && ahead == nil; i++ {
-			c := &cursors[i]
-			if err := c.skipTo(lead.row); err != nil || c.row == nil {
-				return err
-			}
-			if !bytes.Equal(c.row, lead.row) {
-				ahead = c
-			}
-		}
-		if ahead != nil {
-			err = lead.skipTo(ahead.row)
-		} else {
+		isMatch, err := alignTerms(cursors)
+		if isMatch {
 			if !bytes.Equal(lead.row, after) {
 				t.rows = append(t.rows, bytes.Clone(lead.row))
 				found++
@@ -164,6 +155,23 @@ func (t *termReader) intersect(terms []vector.Datum, after, limit []byte) error 
 		}
 	}
 	return nil
+}
+
+// alignTerms brings the other cursors to the first one's row, and reports whether all have it. If one of them
+// passes that row or ends, the first follows.
+func alignTerms(cursors []termCursor) (isMatch bool, err error) {
+	lead := &cursors[0]
+	for i := 1; i < len(cursors); i++ {
+		c := &cursors[i]
+		if err := c.skipTo(lead.row); err != nil || c.row == nil {
+			lead.row = nil
+			return false, err
+		}
+		if !bytes.Equal(c.row, lead.row) {
+			return false, lead.skipTo(c.row)
+		}
+	}
+	return true, nil
 }
 
 // open returns a cursor for each term, at its first entry whose row key is not below from.
