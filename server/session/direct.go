@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/dejaq/fasti/executor/op"
@@ -73,6 +74,17 @@ func (d *Direct) Rows(ctx context.Context, text string, params ...vector.Datum) 
 	return rows, err
 }
 
+// ErrEnough ends a Scan early when its callback returns it. Unlike any other error, it is no failure, and so
+// does not abort the transaction.
+var ErrEnough = errors.New("session: no more rows are needed")
+
+func unlessEnough(err error) error {
+	if errors.Is(err, ErrEnough) {
+		return nil
+	}
+	return err
+}
+
 // Scan is Rows for a query with many rows. each gets flat vectors, which are valid until it returns.
 func (d *Direct) Scan(ctx context.Context, text string, params []vector.Datum, each func(columns []*vector.Vector) error) error {
 	var refusal error
@@ -85,7 +97,7 @@ func (d *Direct) Scan(ctx context.Context, text string, params []vector.Datum, e
 			})
 		})
 	})
-	if refusal != nil {
+	if unlessEnough(refusal) != nil {
 		return refusal // the session has turned it into an SQL error
 	}
 	return err
@@ -161,7 +173,7 @@ func (d *Direct) attempt(ctx context.Context, p *portal, each func([]*vector.Vec
 	}
 	_, err := d.s.runner.Run(ctx, statement.Request{Origin: statement.FromClient, Statement: p.statement}, statement.Sink{
 		Accept: func(*statement.Plan) (statement.Opening, error) { return statement.Opening{Params: p.params}, nil },
-		Drain:  func(e *statement.Execution) error { return e.Each(pass) },
+		Drain:  func(e *statement.Execution) error { return unlessEnough(e.Each(pass)) },
 	})
 	return err
 }

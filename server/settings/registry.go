@@ -105,6 +105,8 @@ type Registry struct {
 	tuning map[string]bool // the parameters that have no effect, by lower-case name
 	zones  *value.Zones
 	system atomic.Pointer[systemValues]
+	// defaults has the values of the last new session, before it changed any.
+	defaults atomic.Pointer[Values]
 }
 
 // NewRegistry returns the parameters of a server with this version and connection limit.
@@ -129,6 +131,7 @@ func (r *Registry) LogStatementsFrom(d time.Duration) {
 	ms := min(max(-1, math.Ceil(float64(d)/float64(time.Millisecond))), math.MaxInt32)
 	def := r.byName[LogMinDurationName]
 	def.Default = checked(def.check(strconv.Itoa(int(ms))))
+	r.defaults.Store(nil)
 }
 
 // Lookup returns the definition of a parameter, or nil. The name's case does not matter.

@@ -2,8 +2,9 @@ package settings
 
 import (
 	"cmp"
-	"fmt"
+	"encoding/binary"
 	"maps"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -36,6 +37,8 @@ type Variables struct {
 	values atomic.Pointer[Values]
 	// size is the bytes of session and local. allocated adds up all that was ever stored or copied.
 	size, allocated int64
+	// isChanging is set during Together.
+	isChanging bool
 	// watcher is the function of Watch, or nil.
 	watcher func(*Values)
 }
@@ -45,7 +48,12 @@ func (r *Registry) NewVariables() *Variables {
 	v := &Variables{registry: r, startup: map[string]string{}, session: map[string]string{}, local: map[string]string{}}
 	v.system = r.system.Load()
 	v.systemAtLogin = v.system
-	v.rebuild()
+	if defaults := r.defaults.Load(); defaults != nil && defaults.system == v.system {
+		v.publish(new(*defaults))
+	} else {
+		v.rebuild()
+		r.defaults.Store(v.Values())
+	}
 	return v
 }
 
@@ -64,7 +72,28 @@ func (v *Variables) Values() *Values { return v.values.Load() }
 
 // Fingerprint returns a text that is equal for two sessions only if all their parameters are.
 func (v *Variables) Fingerprint() string {
-	return fmt.Sprintf("%q%q%q%q", cmp.Or(v.system, &systemValues{}).texts, v.startup, v.session, v.local)
+	text, names := make([]byte, 0, 256), make([]string, 0, 8)
+	for _, scope := range []map[string]string{cmp.Or(v.system, &systemValues{}).texts, v.startup, v.session, v.local} {
+		names = slices.AppendSeq(names[:0], maps.Keys(scope))
+		slices.Sort(names)
+		text = binary.AppendUvarint(text, uint64(len(names)))
+		for _, name := range names {
+			for _, part := range [...]string{name, scope[name]} {
+				text = append(binary.AppendUvarint(text, uint64(len(part))), part...)
+			}
+		}
+	}
+	return string(text)
+}
+
+// Together calls change, and brings Values up to date only afterwards. That is much faster for several changes.
+func (v *Variables) Together(change func() error) error {
+	v.isChanging = true
+	defer func() {
+		v.isChanging = false
+		v.rebuild()
+	}()
+	return change()
 }
 
 // Watch calls watcher with the current values, and again after each change.
@@ -193,8 +222,14 @@ func (v *Variables) store(scope Scope, name, text string) {
 		delete(v.local, key)
 	}
 	v.size += v.sizeOf(key) - before
-	v.allocated += Size(key, text)
-	v.rebuild()
+	// The roles decide who may make the next change, so they never wait.
+	if v.allocated += Size(key, text); v.isChanging && key == "session_authorization" {
+		values := *v.Values()
+		values.SessionUser = v.text(key)
+		v.publish(&values)
+	} else if !v.isChanging || IsRole(key) {
+		v.rebuild()
+	}
 }
 
 // entryBytes is about what a map needs for one parameter.

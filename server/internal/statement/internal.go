@@ -83,6 +83,14 @@ func (r *Runner) runInternal(ctx context.Context, write func() foreignkey.Statem
 	})
 }
 
+// RunUnchecked runs a query that the server has written, without the client's privileges and policies.
+// The statement keeps such a plan, so it must never be run in another way.
+func (r *Runner) RunUnchecked(ctx context.Context, st *Statement, to Sink) error {
+	st.inner = true
+	_, err := r.Run(ctx, Request{Origin: fromServer, Statement: st}, to)
+	return err
+}
+
 // RunInternalNested is runInternal for a function that the running statement has called.
 func (r *Runner) RunInternalNested(ctx context.Context, write func() foreignkey.Statement, each func(*vector.Batch)) error {
 	return r.Nested(func() error {

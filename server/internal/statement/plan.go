@@ -54,6 +54,8 @@ type Statement struct {
 	Kind      quota.Kind
 	charged   int64
 	treeBytes int64 // see TreeSize
+	// pooled, unless nil, has the operators of LastPlan while the statement is in a PlanPool.
+	pooled *operators
 }
 
 // Plan is what the planner made of a statement, and when.

@@ -3,6 +3,7 @@ package statement
 import (
 	"sync"
 
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/settings"
 )
 
@@ -64,6 +65,7 @@ func (p *PlanPool) put(key pooledKey, st *Statement) {
 // PlanSharing connects a session to a PlanPool, for as long as its settings are values. The zero value
 // shares nothing.
 type PlanSharing struct {
+	runner                *Runner
 	pool                  *PlanPool
 	values                *settings.Values
 	database, fingerprint string
@@ -71,7 +73,7 @@ type PlanSharing struct {
 
 // SharePlans connects the session to a pool.
 func (r *Runner) SharePlans(pool *PlanPool) PlanSharing {
-	return PlanSharing{pool, r.Vars.Values(), r.database, r.Vars.Fingerprint()}
+	return PlanSharing{r, pool, r.Vars.Values(), r.database, r.Vars.Fingerprint()}
 }
 
 // Take returns a statement with the text that another session has planned, or nil.
@@ -81,7 +83,12 @@ func (sh *PlanSharing) Take(text string) *Statement {
 	}
 	st := sh.pool.take(pooledKey{sh.database, sh.fingerprint, text})
 	if st != nil {
-		st.LastPlan.key.settings, st.LastPlan.ran = sh.values, false
+		p := st.LastPlan
+		p.key.settings, p.ran = sh.values, !p.Routines && onlyScans(p.Plan)
+		if st.pooled != nil {
+			sh.runner.reuse(p, *st.pooled)
+			st.pooled = nil
+		}
 	}
 	return st
 }
@@ -90,6 +97,22 @@ func (sh *PlanSharing) Take(text string) *Statement {
 // created a temporary table, and later plans are then of no use to other sessions.
 func (sh *PlanSharing) Release(st *Statement) {
 	if p := st.LastPlan; sh.pool != nil && p != nil && p.key.settings == sh.values && !p.key.hasTemporary && p.size() <= idlePlan {
+		if o, ok := sh.runner.resting[p.Prepared]; ok && !p.Routines && onlyScans(p.Plan) {
+			delete(sh.runner.resting, p.Prepared)
+			st.pooled = &o
+		}
 		sh.pool.put(pooledKey{sh.database, sh.fingerprint, st.Text}, st)
 	}
+}
+
+// onlyScans reports whether a plan only reads one table. Its operators then use nothing of the session that
+// has built them, apart from the transaction, which each run replaces.
+func onlyScans(n physical.Node) bool {
+	switch n.(type) {
+	case *physical.Scan:
+		return true
+	case *physical.Gather, *physical.Project:
+		return onlyScans(n.Inputs()[0])
+	}
+	return false
 }

@@ -159,7 +159,7 @@ func NewRunner(e *Engine, h Host, st pgwire.Startup, database, role *schema.Obje
 			st.Terminate("terminating connection because it may have missed a notification", reason)
 		},
 	})
-	if err := r.applyStartupSettings(database, role, st.Parameters); err != nil {
+	if err := r.Vars.Together(func() error { return r.applyStartupSettings(database, role, st.Parameters) }); err != nil {
 		return nil, err
 	}
 	r.Backend = &monitor.Backend{

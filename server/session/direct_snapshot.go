@@ -1,0 +1,74 @@
+package session
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/server/internal/statement"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// This file serves callers that derive a cache from tables and share it between roles.
+
+// Snapshot returns the open transaction, which must be REPEATABLE READ, with its snapshot taken. The caller
+// may ask it what has changed, and passes its errors to Translate.
+func (d *Direct) Snapshot(ctx context.Context) (*txn.Txn, error) {
+	if t := d.s.runner.CurrentTxn(); t != nil && t.ReadTS() != 0 {
+		return t, nil
+	}
+	t, err := d.s.runner.TxnAtSnapshot(ctx)
+	return t, d.Translate(err)
+}
+
+// Translate gives an error of the storage layer its SQLSTATE.
+func (d *Direct) Translate(err error) error {
+	if err == nil {
+		return nil
+	}
+	return d.s.runner.Translate(err)
+}
+
+// MaySelect reports whether the session's role may name a table and read all its columns.
+func (d *Direct) MaySelect(t *schema.Table) bool {
+	a, err := d.s.runner.Authority()
+	if err != nil {
+		return false
+	}
+	namespace := a.View.Object(schema.NamespaceObject, "", t.Namespace)
+	if namespace == nil {
+		return false
+	}
+	onSchema, _ := privilege.Rights(a.View, a.Current.ID, privilege.Object(namespace))
+	onTable, _ := privilege.Rights(a.View, a.Current.ID, privilege.Table(t))
+	return onSchema&schema.Usage != 0 && onTable&schema.Select != 0
+}
+
+// IsRestricted reports whether the policies of a table apply to the session's role.
+func (d *Direct) IsRestricted(t *schema.Table) bool {
+	a, err := d.s.runner.Authority()
+	return err != nil || privilege.RowSecurityApplies(a.View, a.Current.ID, t)
+}
+
+// ScanUnchecked is Scan for a query of one table, without privileges and policies. The statistics do not
+// count its rows, because the role may not know their number. If the query's name no longer means that table
+// with its storage, it fails with 40001 (serialization_failure).
+func (d *Direct) ScanUnchecked(ctx context.Context, t *schema.Table, text string, params []vector.Datum, each func([]*vector.Vector) error) error {
+	accept := func(p *statement.Plan) (statement.Opening, error) {
+		now := d.View().TableByID(t.ID)
+		if now == nil || now.Storage() != t.Storage() || slices.ContainsFunc(p.Access, func(a *privilege.Access) bool { return a.Relation != schema.ObjectID(t.ID) }) {
+			return statement.Opening{}, sqlerr.New(sqlerr.SerializationFailure, "the table %s was replaced concurrently", t.Name)
+		}
+		return statement.Opening{Params: params}, nil
+	}
+	// The comment keeps the plan apart from that of the same query with checks, in the pool of plans.
+	return d.run(ctx, text+" /* unchecked */", params, func(ctx context.Context, p *portal) error {
+		var flattener flattener
+		return d.s.runner.RunUnchecked(ctx, p.statement, statement.Sink{Accept: accept, Drain: func(e *statement.Execution) error {
+			return unlessEnough(e.Each(func(b *vector.Batch) error { return each(flattener.flatten(b)) }))
+		}})
+	})
+}
