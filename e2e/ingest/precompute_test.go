@@ -14,8 +14,8 @@ import (
 	"github.com/dejaq/fasti/e2e/roundtrip"
 )
 
-// TestQueriesHoldOnlyResults gives a query less memory than its samples would take. A subquery still
-// loads them all, and so shows that the limit applies.
+// TestQueriesHoldOnlyResults gives a query less memory than its samples would take. A function with a
+// computed parameter still loads them all, and so shows that the limit applies.
 func TestQueriesHoldOnlyResults(t *testing.T) {
 	const series, seconds = 30, 100_000
 	c := connect(t, fastitest.Start(t, "--data", t.TempDir(), "--max-memory", "256MiB"))
@@ -39,7 +39,8 @@ func TestQueriesHoldOnlyResults(t *testing.T) {
 	// The first step is a batch whose windows have no length. The others have too many samples for one batch.
 	c.expectData("query_range?start=-150000&end=150000&step=150000&timeout=30s&query="+url.QueryEscape("count_over_time(work_total[0.0001])"),
 		`{"resultType":"matrix","result":[]}`)
-	require.Contains(t, c.get(422, instant("count(count_over_time(work_total[2d:1h]))", seconds)), "memory")
+	c.expectScalar("count(count_over_time(work_total[2d:1h]))", seconds, "30")
+	require.Contains(t, c.get(422, instant("count(quantile_over_time(time() * 0, work_total[2d]))", seconds)), "memory")
 }
 
 // TestQueriesOfSortedRows reads fresh samples from their sorted copy, as a role that policies restrict.

@@ -114,7 +114,7 @@ func randomSamples(r *rand.Rand) (bodies [2][]byte) {
 
 func randomSelector(r *rand.Rand, width string) string {
 	return pick(r, "work_total", "work_total", "load", "odd", "odd", `load{zone="z1"}`, `work_total{host="h2"}`, `{__name__=~"load|odd"}`, `none{a="b"}`) +
-		width + pick(r, "", "", "", "", "", "", "", " offset 7m", " offset -45s", " offset 1ms", " @ 4000")
+		width + pick(r, "", "", "", "", "", "", "", " offset 7m", " offset -45s", " offset 1ms", " @ 4000", " @ end() offset 1m")
 }
 
 func randomExpr(r *rand.Rand, depth int) string {
@@ -135,5 +135,6 @@ func randomExpr(r *rand.Rand, depth int) string {
 		return fmt.Sprintf("(%s) %s (%s)", inner(), pick(r, "/", "-", "> bool", "and", "or", "unless"), inner())
 	}
 	return fmt.Sprintf(pick(r, "absent(%s)", "timestamp(%s)", "-(%s)", "abs(%s)", "(%s) > 0", "max_over_time((%s)[5m:])",
+		"sum_over_time((%s)[100s:7s] offset 1m)", "rate((%s)[3m:20s] @ 5000)", "count_over_time((%s)[10s:1m] offset -3s)",
 		`label_replace(%s, "name", "$1", "__name__", "(.*)")`), inner())
 }

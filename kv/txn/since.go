@@ -79,6 +79,9 @@ func (t *Txn) ChangedSince(ctx context.Context, tbl *schema.Table, lo, hi int64,
 	return set, nil
 }
 
+// ShardsRev returns a number that differs between two statements if a table has gained or lost a shard.
+func (t *Txn) ShardsRev(tbl *schema.Table) int64 { return t.view.TableShardsRev(tbl.Storage()) }
+
 // StoredRanges returns the sorted, disjoint ranges in [lo, hi) in which a table has slices. The
 // statement finds no rows at other times.
 func (t *Txn) StoredRanges(ctx context.Context, tbl *schema.Table, lo, hi int64) (ranges []read.TimeRange, err error) {

@@ -37,9 +37,9 @@ func (v *View) JoinedBy(o *schema.Object) (joined []*schema.Table) {
 	return joined
 }
 
-// JoinedStorages returns a function that gives the storages of the tables that continuous aggregates
-// currently join. That function takes no lock, and its result must not be changed.
-func (c *Catalog) JoinedStorages() func() map[schema.TableID]bool {
+// TrackedStorages returns a function that gives the storages of the tables that continuous aggregates
+// currently join, and of those that others lists. That function takes no lock, and its result must not be changed.
+func (c *Catalog) TrackedStorages(others func(*View) []*schema.Table) func() map[schema.TableID]bool {
 	type result struct {
 		identity *byte
 		storages map[schema.TableID]bool
@@ -55,6 +55,9 @@ func (c *Catalog) JoinedStorages() func() map[schema.TableID]bool {
 			for _, t := range v.JoinedBy(o) {
 				storages[t.Storage()] = true
 			}
+		}
+		for _, t := range others(v) {
+			storages[t.Storage()] = true
 		}
 		last.Store(&result{v.identity, storages})
 		return storages

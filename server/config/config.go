@@ -102,6 +102,8 @@ type Config struct {
 	// IngestStrict refuses line protocol and remote write for an unknown database or retention
 	// policy. By default such points are stored as if the request had not named it.
 	IngestStrict bool
+	// OTLPPromote lists the attributes of OTLP resources that become labels, separated by commas. "*" means all.
+	OTLPPromote string
 	// FastFailover makes followers keep busy queues in memory. That costs CPU time, but a new leader need
 	// not replay their journals first.
 	FastFailover bool

@@ -74,6 +74,7 @@ func StartFlags() *Flags {
 	set.StringVar(&c.TLSClientCA, "tls-client-ca", "", "PEM `file` with the authorities of the client certificates that --hba-file asks for")
 	set.StringVar(&c.HBAFile, "hba-file", "", "pg_hba.conf `file` that says who may connect to the SQL and HTTP ports (default: built-in rules)")
 	set.BoolVar(&c.Insecure, "insecure", false, "let remote SQL clients connect without TLS, and to roles that have no password")
+	set.StringVar(&c.OTLPPromote, "otlp-promote-resource-attributes", "", "comma-separated `names` of the OTLP resource attributes that become labels, or * for all")
 	set.BoolVar(&c.IngestStrict, "ingest-strict", false, "answer 404 to HTTP writes that name an unknown database or retention policy")
 	addLogFlags(set, c)
 	return f

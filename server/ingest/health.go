@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"io"
 	"net/http"
 	"strconv"
 )
@@ -24,4 +25,18 @@ func (h *Handler) health(w http.ResponseWriter, _ *http.Request) {
 		code, status, message = http.StatusServiceUnavailable, "fail", errNotReady().Error()
 	}
 	respondJSON(w, code, map[string]any{"name": "fasti", "status": status, "message": message, "checks": []any{}, "version": influxVersion})
+}
+
+// ready is the readiness check of Prometheus.
+func (h *Handler) ready(w http.ResponseWriter, _ *http.Request) {
+	if !h.opts.IsReady() {
+		http.Error(w, errNotReady().Error(), http.StatusServiceUnavailable)
+		return
+	}
+	_, _ = io.WriteString(w, "Fasti is Ready.\n") // fails only if the client has left
+}
+
+// healthy is the liveness check of Prometheus.
+func healthy(w http.ResponseWriter, _ *http.Request) {
+	_, _ = io.WriteString(w, "Fasti is Healthy.\n") // fails only if the client has left
 }

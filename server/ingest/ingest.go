@@ -37,7 +37,7 @@ type Database interface {
 	Authenticate(context.Context, pgwire.Credentials) (pgwire.Proof, error)
 }
 
-// Options configures a Handler. All fields but PromQL are required.
+// Options configures a Handler. All fields but Promoted and PromQL are required.
 type Options struct {
 	// Database returns nil while the node cannot run statements.
 	Database func() Database
@@ -50,6 +50,8 @@ type Options struct {
 	MaxMemory int64
 	// NodeMemory returns the account that is also charged for all requests, or nil.
 	NodeMemory func() *op.Account
+	// Promoted is sample.Batch.Promoted.
+	Promoted []string
 	// PromQL answers the read requests.
 	PromQL QueryAPI
 	// IsEncrypted reports whether a request came over TLS.
@@ -77,8 +79,9 @@ type Handler struct {
 	fallbacks   prometheus.Counter
 	// lastFallback is the minute, in Unix time, of the last log line about a fallback.
 	lastFallback atomic.Int64
-	// lastDiscard is the same for discarded parts.
-	lastDiscard atomic.Int64
+	// lastDiscard and lastCollision are the same for discarded parts and for collisions.
+	lastDiscard, lastCollision atomic.Int64
+	collisions                 prometheus.Counter
 }
 
 // New returns a Handler and registers its metrics.
@@ -94,6 +97,9 @@ func New(o Options) *Handler {
 		discarded: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "fasti_ingest_discarded_total", Help: "Parts of write requests that were not stored, and did not make them fail.",
 		}, []string{"part"}),
+		collisions: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "fasti_ingest_collisions_total", Help: "OTLP samples whose series another sender is writing too.",
+		}),
 		fallbacks: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "fasti_ingest_fallbacks_total", Help: "Write requests whose unknown database or retention policy was ignored.",
 		}),
@@ -101,7 +107,14 @@ func New(o Options) *Handler {
 	for part := range len(point.Discarded{}) {
 		h.discarded.WithLabelValues(point.Part(part).String()) // an alert needs to see the first increase
 	}
-	o.Metrics.MustRegister(h.requests, h.points, h.discarded, h.fallbacks)
+	o.Metrics.MustRegister(h.requests, h.points, h.discarded, h.fallbacks, h.collisions, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "fasti_series_index_bytes", Help: "Memory of the index in which PromQL finds the series of a time range.",
+	}, func() float64 {
+		if db := o.Database(); db != nil && db.Samples() != nil {
+			return float64(db.Samples().IndexBytes())
+		}
+		return 0
+	}))
 	return h
 }
 
@@ -112,8 +125,11 @@ func (h *Handler) Register(mux *http.ServeMux) {
 	mux.HandleFunc("POST /api/v1/write", h.route(remoteWrite))
 	mux.HandleFunc("POST /prometheus/api/v1/write", h.observe(h.serveRemoteWrite))
 	mux.HandleFunc("POST /prometheus/api/v1/otlp/v1/metrics", h.observe(h.serveOTLP))
-	mux.HandleFunc("GET /prometheus/api/v1/{route...}", h.serveQuery)
-	mux.HandleFunc("POST /prometheus/api/v1/{route...}", h.serveQuery)
+	query := compressed(h.serveQuery)
+	mux.Handle("GET /prometheus/api/v1/{route...}", query)
+	mux.Handle("POST /prometheus/api/v1/{route...}", query)
+	mux.HandleFunc("GET /prometheus/-/ready", h.ready)
+	mux.HandleFunc("GET /prometheus/-/healthy", healthy)
 	mux.HandleFunc("GET /ping", h.ping)
 	mux.HandleFunc("GET /health", h.health)
 }

@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
 	"mime"
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -45,7 +48,7 @@ func (h *Handler) writeSamples(ctx context.Context, w http.ResponseWriter, r *ht
 	}
 	err = h.withBody(ctx, r, contentEncoding(r, encoding), func(buf *buffers, memory *reservation) error {
 		batch := &buf.samples
-		batch.Reserve = memory.grow
+		batch.Reserve, batch.Promoted = memory.grow, h.opts.Promoted
 		if err := decode(batch, buf.body); errors.Is(err, sample.ErrMalformed) {
 			return refuse(http.StatusBadRequest, "%v", err)
 		} else if err != nil {
@@ -101,11 +104,14 @@ func (h *Handler) serveOTLP(ctx context.Context, w http.ResponseWriter, r *http.
 		refused := asRefusal(err)
 		setRefusalHeaders(w.Header(), refused)
 		status, object["message"], message = refused.Status, refused.Message, field(nil, 2, refused.Message)
-	} else if o.rejected > 0 || o.discarded != "" {
+	} else if o.rejected > 0 || o.discarded != "" || o.Collisions > 0 {
 		// Without rejected points, OTLP's clients take the message as a warning.
 		text := o.reasons
 		if o.discarded != "" {
 			text = strings.TrimPrefix(text+"; discarded: "+o.discarded, "; ")
+		}
+		if o.Collisions > 0 {
+			text = strings.TrimPrefix(text+"; "+h.reportCollisions(r, o.Written), "; ")
 		}
 		object["partialSuccess"] = map[string]string{"rejectedDataPoints": strconv.Itoa(o.rejected), "errorMessage": text}
 		count := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), uint64(o.rejected))
@@ -122,4 +128,15 @@ func (h *Handler) serveOTLP(ctx context.Context, w http.ResponseWriter, r *http.
 	w.WriteHeader(status)
 	_, _ = w.Write(message) // fails only if the client has left
 	return status, err
+}
+
+// reportCollisions counts and logs the samples whose series have several senders, and returns a warning
+// for this sender.
+func (h *Handler) reportCollisions(r *http.Request, written store.Written) string {
+	const advice = "give each sender its own service.instance.id, or start Fasti with --otlp-promote-resource-attributes"
+	h.collisions.Add(float64(written.Collisions))
+	if minute := time.Now().Unix() / 60; h.lastCollision.Swap(minute) != minute {
+		h.opts.Logger.Warn("several OTLP senders write one series", slog.String("client", r.RemoteAddr), slog.String("series", written.Collided), slog.String("advice", advice))
+	}
+	return fmt.Sprintf("collisions=%d: another sender also writes the series %s; %s", written.Collisions, written.Collided, advice)
 }

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klauspost/compress/gzhttp"
+	"github.com/klauspost/compress/gzip"
+
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/server/prom/readapi"
@@ -37,6 +40,15 @@ const QueryTimeout = readapi.Timeout
 
 // Refuse is readapi.Refuse.
 func Refuse(status int, err error) error { return readapi.Refuse(status, err) }
+
+// compressed compresses the answers of at least 1 KiB for the clients that accept gzip.
+func compressed(serve http.HandlerFunc) http.Handler {
+	wrap, err := gzhttp.NewWrapper(gzhttp.CompressionLevel(gzip.BestSpeed), gzhttp.EnableZstd(false))
+	if err != nil {
+		panic(err) // the options are constants
+	}
+	return wrap(serve)
+}
 
 func (h *Handler) serveQuery(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), readapi.Timeout)

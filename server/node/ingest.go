@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -33,6 +34,7 @@ func (n *Node) newIngest(metrics prometheus.Registerer) *ingest.Handler {
 			return nil
 		},
 		IsReady: n.takesClients, Strict: n.opts.Config.IngestStrict, MaxMemory: n.memory.Ingest, PromQL: n.opts.PromQL,
+		Promoted:    strings.Fields(strings.ReplaceAll(n.opts.Config.OTLPPromote, ",", " ")),
 		IsEncrypted: admin.IsEncrypted, Metrics: metrics, Logger: n.log.With(slog.String("component", "ingest")),
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/promql"
 )
 
@@ -47,6 +48,8 @@ func (a *answer) write(w io.Writer) error {
 		out.matrix(data)
 	case promql.Vector:
 		out.vector(data)
+	case []labels.Labels:
+		out.series(data)
 	default:
 		out.value(data)
 	}
@@ -100,6 +103,42 @@ func (o *output) value(v any) {
 	o.bytes(b)
 }
 
+// labels is value without the map that encoding/json would build and sort.
+func (o *output) labels(all labels.Labels) {
+	o.text("{")
+	separator := ""
+	all.Range(func(l labels.Label) {
+		o.quoted(separator, l.Name)
+		o.quoted(":", l.Value)
+		separator = ","
+	})
+	o.text("}")
+}
+
+// quoted writes a prefix and a string, and leaves any escaping to encoding/json.
+func (o *output) quoted(prefix, s string) {
+	for i := range len(s) {
+		if c := s[i]; c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
+			o.text(prefix)
+			o.value(s)
+			return
+		}
+	}
+	b := append(append(o.w.AvailableBuffer(), prefix...), '"')
+	o.bytes(append(append(b, s...), '"'))
+}
+
+func (o *output) series(list []labels.Labels) {
+	o.text("[")
+	for i, l := range list {
+		if i > 0 {
+			o.text(",")
+		}
+		o.labels(l)
+	}
+	o.text("]")
+}
+
 // vector streams its samples, because their labels can be long.
 func (o *output) vector(v promql.Vector) {
 	o.text(`{"resultType":"vector","result":[`)
@@ -107,7 +146,14 @@ func (o *output) vector(v promql.Vector) {
 		if i > 0 {
 			o.text(",")
 		}
-		o.value(s)
+		if s.H != nil {
+			o.value(s)
+			continue
+		}
+		o.text(`{"metric":`)
+		o.labels(s.Metric)
+		b := appendNumber(append(o.w.AvailableBuffer(), `,"value":[`...), float64(s.T)/1000)
+		o.bytes(append(strconv.AppendFloat(append(b, `,"`...), s.F, 'f', -1, 64), `"]}`...))
 	}
 	o.text("]}")
 }
@@ -120,7 +166,7 @@ func (o *output) matrix(m promql.Matrix) {
 			o.text(",")
 		}
 		o.text(`{"metric":`)
-		o.value(s.Metric)
+		o.labels(s.Metric)
 		o.floats(s.Floats)
 		o.histograms(s.Histograms)
 		o.text("}")
@@ -133,13 +179,17 @@ func (o *output) floats(points []promql.FPoint) {
 		return
 	}
 	o.text(`,"values":[`)
+	number := make([]byte, 0, 32)
 	for k, p := range points {
 		b := o.w.AvailableBuffer()
 		if k > 0 {
 			b = append(b, ',')
 		}
 		b = appendNumber(append(b, '['), float64(p.T)/1000)
-		b = appendNumber(append(b, `,"`...), p.F)
+		if k == 0 || math.Float64bits(p.F) != math.Float64bits(points[k-1].F) { // many series are constant
+			number = appendNumber(number[:0], p.F)
+		}
+		b = append(append(b, `,"`...), number...)
 		o.bytes(append(b, `"]`...))
 	}
 	o.text("]")

@@ -99,6 +99,10 @@ func (r *request) route(ctx context.Context, route string) error {
 		return r.listSeries(ctx)
 	case "labels":
 		return r.listLabels(ctx, "")
+	case "format_query":
+		return r.formatQuery()
+	case "status/tsdb":
+		return r.describeSeries(ctx)
 	case "metadata":
 		return r.listMetadata(ctx)
 	// Fasti has no rules, alerts or exemplars, but Grafana asks for them and would show an error.
@@ -170,6 +174,7 @@ func (r *request) evaluateWith(ctx context.Context, e *promql.Engine, meter *lab
 	if query == nil {
 		return r.err
 	}
+	var result *promql.Result
 	if s, ok := query.Statement().(*parser.EvalStmt); ok {
 		if err := checkSubqueries(s.Expr, s.End.Sub(s.Start).Seconds()); err != nil {
 			return err
@@ -177,9 +182,13 @@ func (r *request) evaluateWith(ctx context.Context, e *promql.Engine, meter *lab
 		if err := r.Precompute(ctx, s); err != nil {
 			return readapi.Refuse(http.StatusUnprocessableEntity, cmp.Or(context.Cause(ctx), err))
 		}
-		meter.begin(ctx, s)
+		if result = r.finishedResult(s); result == nil {
+			meter.begin(ctx, s)
+		}
 	}
-	result := query.Exec(ctx)
+	if result == nil {
+		result = query.Exec(ctx)
+	}
 	if errors.Is(context.Cause(ctx), errLongSeries) {
 		return errLongSeries
 	}

@@ -57,11 +57,13 @@ func (b *sampleBuffer) load(ctx context.Context, s *Storage, inputs []*series, f
 		b.ids, b.last, b.places[input.id] = append(b.ids, input.id), append(b.last, 0), i
 	}
 	slices.Sort(b.ids)
-	// An error would abort the transaction, so the scan also runs to its end when its samples are not needed.
+	b.ids = slices.Compact(b.ids)
 	hasHistograms := false
 	err = s.reader.Samples(ctx, b.ids, from, to, func(run *store.Run) error {
-		hasHistograms = hasHistograms || run.HasHistograms()
-		if count += len(run.Times); count > limit || hasHistograms {
+		if hasHistograms = run.HasHistograms(); hasHistograms {
+			return store.ErrEnough
+		}
+		if count += len(run.Times); count > limit { // the whole count tells how to split the batch
 			return nil
 		}
 		if count > math.MaxInt32 {
@@ -96,9 +98,9 @@ func (b *sampleBuffer) append(run *store.Run) {
 }
 
 // of returns the samples of an input, with increasing times. They are valid until the next call.
-func (b *sampleBuffer) of(input int) []promql.FPoint {
+func (b *sampleBuffer) of(id int64) []promql.FPoint {
 	b.own = b.own[:0]
-	for run := b.last[input]; run > 0; run = b.runs[run-1].previous {
+	for run := b.last[b.places[id]]; run > 0; run = b.runs[run-1].previous {
 		b.own = append(b.own, b.runs[run-1])
 	}
 	if len(b.own) == 1 {

@@ -2,7 +2,7 @@
 // engine over a store.Reader, and is the only package that imports that engine. The command passes
 // it to the node in node.Options, so programs that embed a node do not depend on Prometheus.
 //
-// A selector finds its series through the index on their labels. Storage.Precompute then reads their
+// A selector finds its series by their labels and its time range. Storage.Precompute then reads their
 // samples in batches, and keeps only what the engine needs: the results of range functions, of simple
 // aggregations, or the samples that the steps select. The selectors that it leaves to the engine load
 // all samples of their time range. Everything that a request holds counts against its memory budget.

@@ -86,11 +86,12 @@ func (m *labelMeter) reserveIfComplete(ctx context.Context) {
 		return
 	}
 	s := m.statement
-	if !m.isWatchful && m.hasLongSeries(s.Expr) {
+	seconds, step := s.End.Sub(s.Start).Seconds(), cmp.Or(s.Interval, subqueryStep).Seconds()
+	if !m.isWatchful && m.hasLongSeries(s.Expr, seconds, step) {
 		m.abort(errLongSeries)
 		return
 	}
-	m.measure(s.Expr, s.End.Sub(s.Start).Seconds(), cmp.Or(s.Interval, subqueryStep).Seconds())
+	m.measure(s.Expr, seconds, step)
 	if err := m.reserve(int(min(m.bytes, hugeBytes, math.MaxInt/2))); err != nil {
 		m.abort(err)
 	} else if err := m.results.acquire(ctx); err != nil {

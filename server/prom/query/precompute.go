@@ -1,10 +1,12 @@
 package query
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
@@ -33,23 +35,38 @@ var errNeedsEngine = errors.New("the expression cannot be precomputed")
 // batch of samples at a time. The engine must then run the statement on s. Precompute may be called again
 // for another copy of the statement, and then reuses the results.
 //
-// Subqueries, the @ modifier and native histograms are left to the engine.
+// Native histograms, and the @ modifier inside a subquery, are left to the engine.
 func (s *Storage) Precompute(ctx context.Context, statement *parser.EvalStmt) error {
 	p := precomputer{Storage: s, statement: statement}
 	defer p.samples.release()
-	return p.visit(ctx, &statement.Expr)
+	p.visit(&statement.Expr)
+	if err := p.evaluateAll(ctx); err != nil {
+		return err
+	}
+	for _, w := range p.matched {
+		p.replace(w)
+	}
+	return nil
 }
 
 // precomputer is one call of Precompute.
 type precomputer struct {
 	*Storage
-	statement *parser.EvalStmt
-	samples   sampleBuffer
+	// statement has the steps at which the engine evaluates the expression that is being visited.
+	statement    *parser.EvalStmt
+	isInSubquery bool
+	// matched has the expressions that visit has found.
+	matched []*windows
+	samples sampleBuffer
 }
 
-func (p *precomputer) visit(ctx context.Context, e *parser.Expr) error {
+func (p *precomputer) visit(e *parser.Expr) {
+	if s, ok := (*e).(*parser.VectorSelector); ok && s.Timestamp != nil {
+		return // there is nothing to gain, and the function timestamp has its own rule for such a selector
+	}
 	if w := p.match(*e); w != nil {
-		return p.replace(ctx, e, w)
+		w.place, p.matched = e, append(p.matched, w)
+		return
 	}
 	var children []*parser.Expr
 	switch n := (*e).(type) {
@@ -57,31 +74,73 @@ func (p *precomputer) visit(ctx context.Context, e *parser.Expr) error {
 		children = append(children, &n.Expr, &n.Param)
 	case *parser.BinaryExpr:
 		children = append(children, &n.LHS, &n.RHS)
+	case *parser.SubqueryExpr:
+		p.visitSubquery(n)
+	case *parser.StepInvariantExpr:
+		once := *p.statement
+		once.End = once.Start
+		p.visitAt(&n.Expr, &once)
 	case *parser.ParenExpr:
 		children = append(children, &n.Expr)
 	case *parser.UnaryExpr:
 		children = append(children, &n.Expr)
 	case *parser.Call:
 		if n.Func.Name == "info" { // it makes a selection of its own from the syntax of its arguments
-			return nil
+			return
 		}
 		for i := range n.Args {
 			children = append(children, &n.Args[i])
 		}
 	}
 	for _, child := range children {
-		if err := p.visit(ctx, child); err != nil {
-			return err
-		}
+		p.visit(child)
 	}
-	return nil
+}
+
+// visitAt visits an expression that has other steps than its parent.
+func (p *precomputer) visitAt(e *parser.Expr, steps *parser.EvalStmt) {
+	defer func(outer *parser.EvalStmt) { p.statement = outer }(p.statement)
+	p.statement = steps
+	p.visit(e)
+}
+
+// visitSubquery visits the inside of a subquery. Its steps are the multiples of its interval that lie
+// between the start of the first outer step's range and the end of the last one's.
+func (p *precomputer) visitSubquery(s *parser.SubqueryExpr) {
+	inner := *p.statement
+	first, last := inner.Start.UnixMilli(), inner.End.UnixMilli()
+	last -= (last - first) % max(1, inner.Interval.Milliseconds())
+	if s.Timestamp != nil {
+		first, last = *s.Timestamp, *s.Timestamp
+	}
+	inner.Interval = cmp.Or(s.Step, subqueryStep)
+	interval, offset := inner.Interval.Milliseconds(), s.OriginalOffset.Milliseconds()
+	if interval <= 0 || s.Timestamp != nil && !p.canPin(*s.Timestamp, s.OriginalOffset) {
+		return
+	}
+	before := first - offset - s.Range.Milliseconds()
+	inner.Start, inner.End = time.UnixMilli(before-(before%interval+interval)%interval+interval), time.UnixMilli(last-offset)
+	if inner.Start.After(inner.End) {
+		return
+	}
+	defer func(was bool) { p.isInSubquery = was }(p.isInSubquery)
+	p.isInSubquery = true
+	p.visitAt(&s.Expr, &inner)
+}
+
+// canPin reports whether an @ modifier is simply another offset. The engine computes that offset in
+// nanoseconds, where it can overflow or be rounded, and adjusts it again for each subquery around it.
+func (p *precomputer) canPin(at int64, offset time.Duration) bool {
+	const century = 100 * 365 * 24 * time.Hour
+	return !p.isInSubquery && offset%time.Millisecond == 0 && offset.Abs() < century && p.statement.Start.Sub(time.UnixMilli(at)).Abs() < century
 }
 
 // match returns the evaluation of an expression, or nil if it has another form.
 func (p *precomputer) match(e parser.Expr) *windows {
 	switch n := e.(type) {
 	case *parser.VectorSelector:
-		if n.Timestamp == nil && !n.Anchored && !n.Smoothed {
+		hasOneOffset := n.Timestamp == nil || p.statement.Start.Equal(p.statement.End) && p.canPin(*n.Timestamp, n.OriginalOffset)
+		if hasOneOffset && !n.Anchored && !n.Smoothed {
 			return newWindows(p.statement, n)
 		}
 	case *parser.Call:
@@ -119,22 +178,15 @@ func (p *precomputer) matchCall(call *parser.Call) (w *windows) {
 	return w
 }
 
-// replace evaluates w, which stands for *e, and makes *e select the result.
-func (p *precomputer) replace(ctx context.Context, e *parser.Expr, w *windows) error {
-	result, isKnown := p.results[w.selector.PosRange]
-	if !isKnown {
-		var err error
-		if result, err = p.evaluate(ctx, w); err != nil && !errors.Is(err, errNeedsEngine) {
-			return err
-		}
-		p.results[w.selector.PosRange] = result
-	}
+// replace makes the expression for which w stands select its result.
+func (p *precomputer) replace(w *windows) {
+	e, result := w.place, p.results[w.selector.PosRange]
 	if result == nil {
-		return nil
+		return
 	}
 	if result.isAggregated {
 		*e = p.selectResult(result, *e)
-		return nil
+		return
 	}
 	if w.aggregation != nil {
 		e = &w.aggregation.Expr
@@ -144,7 +196,6 @@ func (p *precomputer) replace(ctx context.Context, e *parser.Expr, w *windows) e
 	} else { // the selector stays, and only has fewer samples
 		p.selections[w.selector.LabelMatchers[0]] = result.set
 	}
-	return nil
 }
 
 // precomputed is the result of an expression.
@@ -163,20 +214,48 @@ func (p *precomputer) selectResult(result *precomputed, replaced parser.Expr) pa
 	return &parser.ParenExpr{PosRange: position, Expr: &parser.VectorSelector{PosRange: position, LabelMatchers: []*labels.Matcher{matcher}}}
 }
 
-func (p *precomputer) evaluate(ctx context.Context, w *windows) (*precomputed, error) {
-	found, err := p.findSeries(ctx, w.selector.LabelMatchers)
-	if err != nil {
-		return nil, err
+// evaluateAll adds the results that p.results lacks. It finds all series first, so that selectors can share scans.
+func (p *precomputer) evaluateAll(ctx context.Context) error {
+	var pending []*windows
+	for _, w := range p.matched {
+		if _, isKnown := p.results[w.selector.PosRange]; isKnown {
+			continue
+		}
+		from, to := w.timesOf(batch{endStep: w.steps})
+		found, err := p.findSeries(ctx, w.selector.LabelMatchers, from, to)
+		if err != nil {
+			return err
+		}
+		p.unused[w.selector.LabelMatchers[0]], w.inputs = found, sortedSeries(found)
+		view := p.reader.KnownSeries(from, to)
+		if view != nil && len(w.inputs) > 0 && view.HasHistogram(w.inputs[0].id) {
+			p.results[w.selector.PosRange] = nil // a scan would only find out that it needs the engine
+			continue
+		}
+		w.findLastSamples(view)
+		pending = append(pending, w)
 	}
-	w.inputs = sortedSeries(found)
-	result, err := p.evaluateSeries(ctx, w)
-	if errors.Is(err, errNeedsEngine) {
-		p.unused[w.selector.LabelMatchers[0]] = found
+	for len(pending) > 0 {
+		next, err := p.shareScan(ctx, pending)
+		if err != nil {
+			return err
+		}
+		isLoaded := len(next) > 0
+		if !isLoaded {
+			next = []*windows{pending[0]}
+		}
+		for _, w := range next {
+			if p.results[w.selector.PosRange], err = p.evaluate(ctx, w, isLoaded); err != nil && !errors.Is(err, errNeedsEngine) {
+				return err
+			}
+		}
+		pending = slices.DeleteFunc(pending, func(w *windows) bool { return slices.Contains(next, w) })
 	}
-	return result, err
+	return nil
 }
 
-func (p *precomputer) evaluateSeries(ctx context.Context, w *windows) (*precomputed, error) {
+// evaluate computes one result. isLoaded says that p.samples has all its samples.
+func (p *precomputer) evaluate(ctx context.Context, w *windows, isLoaded bool) (*precomputed, error) {
 	outputs, err := p.outputsOf(w)
 	if err != nil {
 		return nil, err
@@ -197,7 +276,12 @@ func (p *precomputer) evaluateSeries(ctx context.Context, w *windows) (*precompu
 		return w.appendResult(outputs[input], points, p.reserve)
 	}
 	w.keepsSamples = w.call == nil && groups == nil
-	if err := w.run(ctx, p.Storage, &p.samples); err != nil {
+	if isLoaded || w.lastSamples != nil {
+		err = w.evaluateBatch(ctx, &p.samples, batch{end: len(w.inputs), endStep: w.steps})
+	} else {
+		err = w.run(ctx, p.Storage, &p.samples)
+	}
+	if err != nil {
 		return nil, err
 	}
 	result := &precomputed{isAggregated: groups != nil}

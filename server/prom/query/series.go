@@ -3,64 +3,83 @@ package query
 import (
 	"cmp"
 	"slices"
+	"sort"
 
-	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/storage"
-	"github.com/prometheus/prometheus/tsdb/chunkenc"
-	"github.com/prometheus/prometheus/tsdb/chunks"
 	"github.com/prometheus/prometheus/util/annotations"
+
+	"github.com/dejaq/fasti/server/prom/store"
 )
 
-// point is a loaded sample. A pointer to it is a chunks.Sample.
+// point is a loaded sample.
 type point struct {
 	time  int64
 	value float64
 }
-
-func (p *point) T() int64                      { return p.time }
-func (p *point) ST() int64                     { return 0 } // start timestamps are not stored
-func (p *point) F() float64                    { return p.value }
-func (p *point) H() *histogram.Histogram       { return nil }
-func (p *point) FH() *histogram.FloatHistogram { return nil }
-func (p *point) Type() chunkenc.ValueType      { return chunkenc.ValFloat }
-func (p *point) Copy() chunks.Sample           { return &point{p.time, p.value} }
 
 // series is a storage.Series in memory.
 type series struct {
 	id     int64 // 0 for the result of an expression
 	labels labels.Labels
 	points []point
-	// histograms has the points that are native histograms, by their times. mostBuckets is the size of the largest.
-	histograms  map[int64]*histogramPoint
+	// histograms has an element for each point, or is nil if all are numbers. mostBuckets is the size of the largest.
+	histograms  []histogramPoint
 	mostBuckets int
 }
 
 func (s *series) Labels() labels.Labels { return s.labels }
-func (s *series) Len() int              { return len(s.points) }
 
-func (s *series) Get(i int) chunks.Sample {
-	if s.histograms != nil {
-		if h := s.histograms[s.points[i].time]; h != nil {
-			return h
+// append adds the samples of a run, and returns the memory that they have taken.
+func (s *series) append(run *store.Run) (size int) {
+	before := cap(s.points)
+	if s.histograms != nil || run.HasHistograms() {
+		for i := range run.Times {
+			size += len(run.Histogram(i))
+		}
+		arena, first := make([]byte, 0, size), len(s.points)
+		added := first + len(run.Times) - len(s.histograms)
+		s.histograms, size = append(s.histograms, make([]histogramPoint, added)...), size+added*histogramBytes
+		for i := range run.Times {
+			if encoded := run.Histogram(i); encoded != nil {
+				arena = append(arena, encoded...)
+				s.histograms[first+i].encoded = arena[len(arena)-len(encoded):]
+			}
 		}
 	}
-	return &s.points[i]
-}
-
-func (s *series) Iterator(chunkenc.Iterator) chunkenc.Iterator {
-	if s.histograms != nil { // the engine passes histograms that it expects to be filled
-		return storage.NewListSeriesIteratorWithCopy(s)
+	s.points = slices.Grow(s.points, len(run.Times))
+	for i, t := range run.Times {
+		s.points = append(s.points, point{t, run.Values[i]})
 	}
-	return storage.NewListSeriesIterator(s)
+	return size + (cap(s.points)-before)*pointBytes
 }
 
 // sort makes the times increase, as the engine requires. Rows that were inserted with SQL can have
 // equal times.
 func (s *series) sort() {
 	// The points arrive in long sorted runs, which the stable sort merges quickly.
-	slices.SortStableFunc(s.points, func(a, b point) int { return cmp.Compare(a.time, b.time) })
-	s.points = slices.CompactFunc(s.points, func(a, b point) bool { return a.time == b.time })
+	if !slices.IsSortedFunc(s.points, func(a, b point) int { return cmp.Compare(a.time, b.time) }) {
+		sort.Stable(s)
+	}
+	kept := min(1, len(s.points))
+	for i := 1; i < len(s.points); i++ {
+		if s.points[i].time != s.points[kept-1].time {
+			s.Swap(kept, i)
+			kept++
+		}
+	}
+	if s.points = s.points[:kept]; s.histograms != nil {
+		s.histograms = s.histograms[:kept]
+	}
+}
+
+func (s *series) Len() int           { return len(s.points) }
+func (s *series) Less(i, k int) bool { return s.points[i].time < s.points[k].time }
+
+func (s *series) Swap(i, k int) {
+	if s.points[i], s.points[k] = s.points[k], s.points[i]; s.histograms != nil {
+		s.histograms[i], s.histograms[k] = s.histograms[k], s.histograms[i]
+	}
 }
 
 type seriesSet struct {

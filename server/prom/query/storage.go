@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"unsafe"
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
@@ -43,8 +44,9 @@ type Storage struct {
 	// results has the outcome of Precompute for the selector at each position, which is nil if the engine
 	// has to do the work.
 	results map[posrange.PositionRange]*precomputed
-	// selections has the series of the selectors that Precompute has served, and unused has those that it
-	// has only found. A selector is known by its first matcher.
+	// selections has the series of the selectors that Precompute has served, and unused has the series that
+	// it has found, for the selectors that it leaves to the engine.
+	// A selector is known by its first matcher.
 	selections map[*labels.Matcher]seriesSet
 	unused     map[*labels.Matcher]map[int64]*series
 }
@@ -79,7 +81,7 @@ func (q *querier) Select(ctx context.Context, _ bool, hints *storage.SelectHints
 	if hints == nil {
 		hints = &storage.SelectHints{Start: q.from, End: q.to}
 	}
-	found, err := q.findSeries(ctx, matchers)
+	found, err := q.findSeries(ctx, matchers, hints.Start, hints.End)
 	if err == nil && len(found) > 0 {
 		if hints.Func == "series" { // Prometheus's convention for a caller that needs no samples
 			err = q.keepActive(ctx, found, hints)
@@ -129,7 +131,25 @@ func lookups(matchers []*labels.Matcher) []map[string]string {
 	return sets
 }
 
-func (s *Storage) findSeries(ctx context.Context, matchers []*labels.Matcher) (map[int64]*series, error) {
+// acceptor returns a test for the matchers that the labels in having do not settle. A regular expression can
+// be slow, so the test fails at once when ctx has ended. The caller must therefore check ctx afterwards.
+func acceptor(ctx context.Context, matchers []*labels.Matcher, having map[string]string) func(store.Labels) bool {
+	matchers = slices.DeleteFunc(slices.Clone(matchers), func(m *labels.Matcher) bool {
+		return m.Type == labels.MatchEqual && m.Value != "" && having[m.Name] == m.Value
+	})
+	return func(stored store.Labels) bool {
+		for _, m := range matchers {
+			value := stored.Get([]byte(m.Name))
+			if ctx.Err() != nil || !m.Matches(unsafe.String(unsafe.SliceData(value), len(value))) {
+				return false
+			}
+		}
+		return true
+	}
+}
+
+// findSeries returns the matching series that have a sample in a range, and some that have none.
+func (s *Storage) findSeries(ctx context.Context, matchers []*labels.Matcher, from, to int64) (map[int64]*series, error) {
 	if len(matchers) > 0 && s.unused[matchers[0]] != nil {
 		defer delete(s.unused, matchers[0])
 		return s.unused[matchers[0]], nil
@@ -137,15 +157,6 @@ func (s *Storage) findSeries(ctx context.Context, matchers []*labels.Matcher) (m
 	found := map[int64]*series{}
 	var decoder labelDecoder
 	visit := func(id int64, stored store.Labels) error {
-		for _, m := range matchers {
-			// The scan looks at the context only between batches, and a regular expression can be slow.
-			if ctx.Err() != nil {
-				return context.Cause(ctx)
-			}
-			if !m.Matches(string(stored.Get([]byte(m.Name)))) {
-				return nil
-			}
-		}
 		if len(found) == maxSeries {
 			return limitError(fmt.Sprintf("a selector exceeds the limit of %d series", maxSeries))
 		}
@@ -153,71 +164,83 @@ func (s *Storage) findSeries(ctx context.Context, matchers []*labels.Matcher) (m
 		return s.reserve(seriesBytes + labelBytes*len(decoder.pairs) + len(stored))
 	}
 	for _, having := range lookups(matchers) {
-		if err := s.reader.Series(ctx, having, visit); err != nil {
+		if err := s.reader.Find(ctx, store.Search{From: from, To: to, Having: having, Accepts: acceptor(ctx, matchers, having), Reserve: s.reserve}, visit); err != nil {
 			return nil, err
 		}
 	}
-	return found, nil
+	return found, context.Cause(ctx)
 }
 
 // keepActive removes the series that have no sample in the range.
 func (q *querier) keepActive(ctx context.Context, found map[int64]*series, hints *storage.SelectHints) error {
-	newest, err := q.reader.Newest(ctx, slices.Sorted(maps.Keys(found)), hints.Start, hints.End)
-	maps.DeleteFunc(found, func(id int64, _ *series) bool {
-		_, isActive := newest[id]
-		return !isActive
-	})
+	doubtful := slices.Sorted(maps.Keys(found))
+	if view := q.reader.KnownSeries(hints.Start, hints.End); view != nil {
+		doubtful = slices.DeleteFunc(doubtful, view.Proves)
+	}
+	if len(doubtful) == 0 {
+		return nil
+	}
+	newest, err := q.reader.Newest(ctx, doubtful, hints.Start, hints.End)
+	for _, id := range doubtful {
+		if _, isActive := newest[id]; !isActive {
+			delete(found, id)
+		}
+	}
 	return err
 }
 
 // loadSamples is keepActive that also reads the samples.
 func (q *querier) loadSamples(ctx context.Context, found map[int64]*series, hints *storage.SelectHints) error {
 	err := q.reader.Samples(ctx, slices.Sorted(maps.Keys(found)), hints.Start, hints.End, func(run *store.Run) error {
-		s := found[run.Series]
-		before := cap(s.points)
-		for i, time := range run.Times {
-			if histogram := run.Histogram(i); histogram != nil {
-				if err := cmp.Or(q.reserve(histogramBytes+len(histogram)), s.addHistogram(time, histogram)); err != nil {
-					return err
-				}
-			}
-			s.points = append(s.points, point{time, run.Values[i]})
-		}
-		if cap(s.points) > before {
-			return q.reserve((cap(s.points) - before) * pointBytes)
-		}
-		return nil
+		return q.reserve(found[run.Series].append(run))
 	})
 	if err != nil {
 		return err
 	}
+	var checker histogramChecker
 	for id, s := range found {
 		if s.sort(); len(s.points) == 0 {
 			delete(found, id)
-		} else if s.histograms != nil {
-			s.findResets()
+		} else if err := checker.check(s); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
 func (q *querier) LabelNames(ctx context.Context, _ *storage.LabelHints, matchers ...*labels.Matcher) ([]string, annotations.Annotations, error) {
-	names, err := q.distinct(ctx, matchers, func(name, _ []byte) []byte { return name })
+	names, err := q.distinct(ctx, matchers, "")
 	return names, nil, err
 }
 
 func (q *querier) LabelValues(ctx context.Context, label string, _ *storage.LabelHints, matchers ...*labels.Matcher) ([]string, annotations.Annotations, error) {
-	values, err := q.distinct(ctx, matchers, func(name, value []byte) []byte {
-		if string(name) != label {
-			return nil
-		}
-		return value
-	})
+	values, err := q.distinct(ctx, matchers, label)
 	return values, nil, err
 }
 
-// distinct returns the sorted texts that pick returns for the labels of the matching series.
-func (q *querier) distinct(ctx context.Context, matchers []*labels.Matcher, pick func(name, value []byte) []byte) ([]string, error) {
+// distinct returns the sorted values of a label among the matching series, or their names if label is empty.
+func (q *querier) distinct(ctx context.Context, matchers []*labels.Matcher, label string) ([]string, error) {
+	hasRange := q.from > -sample.MaxTime || q.to < sample.MaxTime
+	if hasRange || len(matchers) > 0 {
+		expected := broadSeries
+		if lookups(matchers)[0][model.MetricNameLabel] != "" {
+			expected = metricSeries
+		}
+		if view, err := q.reader.Indexed(ctx, q.from, q.to, expected); err != nil {
+			return nil, err
+		} else if view != nil {
+			return q.indexedTexts(ctx, view, matchers, label)
+		}
+	}
+	pick := func(name, value []byte) []byte {
+		switch label {
+		case "":
+			return name
+		case string(name):
+			return value
+		}
+		return nil
+	}
 	texts := map[string]bool{}
 	if len(matchers) > 0 {
 		set := q.Select(ctx, false, &storage.SelectHints{Start: q.from, End: q.to, Func: "series"}, matchers...)
@@ -227,7 +250,7 @@ func (q *querier) distinct(ctx context.Context, matchers []*labels.Matcher, pick
 		delete(texts, "")
 		return slices.Sorted(maps.Keys(texts)), set.Err()
 	}
-	if q.from > -sample.MaxTime || q.to < sample.MaxTime {
+	if hasRange {
 		return q.activeTexts(ctx, pick)
 	}
 	err := q.reader.Series(ctx, nil, func(_ int64, stored store.Labels) error {

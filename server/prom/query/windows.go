@@ -30,6 +30,8 @@ type windows struct {
 	// call and aggregation surround the selector. Either may be nil.
 	call        *parser.Call
 	aggregation *parser.AggregateExpr
+	// place points to the outermost of these in the statement.
+	place *parser.Expr
 
 	// Step k is at start + k*interval. Its window has the length width, ends offset before the step, and
 	// includes only its end. All are in milliseconds.
@@ -37,6 +39,10 @@ type windows struct {
 	steps                          int
 
 	inputs []*series
+	// lastSamples, unless nil, has the only sample that is needed of each input.
+	lastSamples []promql.FPoint
+	// hasShared says that a shared scan has been tried.
+	hasShared bool
 	// emit takes the next results of an input, whose times are the numbers of their steps. For each step,
 	// the inputs come in their order, because the last digits of a sum depend on it.
 	emit func(input int, points []point) error
@@ -58,6 +64,9 @@ type windows struct {
 
 func newWindows(s *parser.EvalStmt, selector *parser.VectorSelector) *windows {
 	selector.Offset = selector.OriginalOffset // the functions read it, and the engine has not set it yet
+	if selector.Timestamp != nil {            // the statement has one step
+		selector.Offset += time.Duration(s.Start.UnixMilli()-*selector.Timestamp) * time.Millisecond
+	}
 	w := &windows{
 		selector: selector, start: s.Start.UnixMilli(), interval: max(1, s.Interval.Milliseconds()),
 		offset: selector.Offset.Milliseconds(), width: s.LookbackDelta.Milliseconds(), density: 1 / float64(usualInterval.Milliseconds()),
@@ -79,6 +88,11 @@ func (w *windows) timeOf(step int) int64 { return w.start + int64(step)*w.interv
 // batch is the steps [firstStep, endStep) of the inputs [first, end).
 type batch struct{ first, end, firstStep, endStep int }
 
+// timesOf returns the first and the last time in the windows of a batch.
+func (w *windows) timesOf(b batch) (from, to int64) {
+	return w.timeOf(b.firstStep) - w.offset - w.width + 1, w.timeOf(b.endStep-1) - w.offset
+}
+
 // run evaluates all inputs at all steps, in batches whose samples fit into memory.
 func (w *windows) run(ctx context.Context, s *Storage, samples *sampleBuffer) error {
 	if len(w.inputs) == 0 || w.steps <= 0 {
@@ -86,7 +100,7 @@ func (w *windows) run(ctx context.Context, s *Storage, samples *sampleBuffer) er
 	}
 	for pending := []batch{{0, len(w.inputs), 0, w.steps}}; len(pending) > 0; {
 		b := pending[len(pending)-1]
-		from, to := w.timeOf(b.firstStep)-w.offset-w.width+1, w.timeOf(b.endStep-1)-w.offset
+		from, to := w.timesOf(b)
 		seriesTime := float64(b.end-b.first) * float64(max(to-from+1, 1))
 		left, right, canSplit := w.split(b)
 		limit := math.MaxInt
@@ -105,13 +119,22 @@ func (w *windows) run(ctx context.Context, s *Storage, samples *sampleBuffer) er
 			continue // the new estimate splits the batch
 		}
 		pending = pending[:len(pending)-1]
-		for i := b.first; i < b.end; i++ {
-			if err := w.evaluate(ctx, i, samples.of(i-b.first), b); err != nil {
-				return err
-			}
+		if err := w.evaluateBatch(ctx, samples, b); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+func (w *windows) evaluateBatch(ctx context.Context, samples *sampleBuffer, b batch) (err error) {
+	for i := b.first; i < b.end && err == nil; i++ {
+		if w.lastSamples != nil {
+			err = w.evaluate(ctx, i, w.lastSamples[i:i+1], b)
+		} else {
+			err = w.evaluate(ctx, i, samples.of(w.inputs[i].id), b)
+		}
+	}
+	return err
 }
 
 // split halves a batch. It prefers halving the time, because neighbouring series share stored chunks.
@@ -131,7 +154,7 @@ func (w *windows) split(b batch) (left, right batch, ok bool) {
 	return left, right, true
 }
 
-// evaluate emits the results of one input for the steps of a batch. It may change samples.
+// evaluate emits the results of one input for the steps of a batch.
 func (w *windows) evaluate(ctx context.Context, input int, samples []promql.FPoint, b batch) error {
 	if len(samples) == 0 {
 		return nil
@@ -143,7 +166,7 @@ func (w *windows) evaluate(ctx context.Context, input int, samples []promql.FPoi
 		samples = withoutStale(samples)
 		w.matrix[0].Metric = w.inputs[input].labels
 	}
-	w.points = w.points[:0]
+	w.points = slices.Grow(w.points[:0], min(len(samples), b.endStep-b.firstStep))
 	// The window is samples[lo:hi]. lastReset is the last sample so far that is below its predecessor.
 	lo, hi, lastReset, work := 0, 0, 0, 0
 	for step := b.firstStep; step < b.endStep && lo < len(samples); step++ {
@@ -216,16 +239,12 @@ func (w *windows) appendResult(s *series, points []point, reserve func(bytes int
 
 func isStale(value float64) bool { return math.Float64bits(value) == sample.StaleBits }
 
-// withoutStale removes the staleness markers in place. slices.DeleteFunc takes several times as long.
+// withoutStale returns a copy if there are staleness markers, because other selectors may need those.
 func withoutStale(samples []promql.FPoint) []promql.FPoint {
-	n := 0
-	for n < len(samples) && !isStale(samples[n].F) {
-		n++
-	}
-	for _, p := range samples[n:] {
-		if !isStale(p.F) {
-			samples[n], n = p, n+1
+	for _, p := range samples {
+		if isStale(p.F) {
+			return slices.DeleteFunc(slices.Clone(samples), func(p promql.FPoint) bool { return isStale(p.F) })
 		}
 	}
-	return samples[:n]
+	return samples
 }

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"regexp/syntax"
 	"slices"
+	"time"
 
 	"github.com/prometheus/prometheus/promql/parser"
 )
@@ -24,22 +26,38 @@ const (
 
 var errLongSeries = errors.New("the query needs the watchful engine")
 
-// hasLongSeries reports whether one series below a node may take too long for the quick engine.
-func (m *labelMeter) hasLongSeries(node parser.Node) bool {
+// hasLongSeries reports whether one series below a node may take too long for the quick engine. The node is
+// evaluated over so many seconds with a step.
+func (m *labelMeter) hasLongSeries(node parser.Node, seconds, step float64) bool {
+	// A sample is read once for each step whose range includes it.
+	reads := func(width time.Duration, pinnedAt *int64) float64 {
+		if pinnedAt != nil {
+			return 1 + seconds/step
+		}
+		return 1 + math.Floor(min(width.Seconds(), seconds)/step)
+	}
 	switch n := node.(type) {
+	case *parser.StepInvariantExpr:
+		return m.hasLongSeries(n.Expr, 0, step)
 	case *parser.SubqueryExpr:
-		return true
+		innerSeconds, innerStep := seconds+n.Range.Seconds(), cmp.Or(n.Step, subqueryStep).Seconds()
+		return reads(n.Range, n.Timestamp)*innerSeconds/innerStep*m.mostBuckets() > maxQuickWork || m.hasLongSeries(n.Expr, innerSeconds, innerStep)
 	case *parser.MatrixSelector:
 		selector, ok := n.VectorSelector.(*parser.VectorSelector)
-		if !ok || selector.Timestamp != nil {
-			return true
-		}
-		// A sample is read once for each step whose range includes it.
-		s := m.statement
-		reads := 1 + float64(min(n.Range, s.End.Sub(s.Start))/max(s.Interval, 1))
-		return reads*m.mostSamples(selector) > maxQuickWork
+		return !ok || reads(n.Range, selector.Timestamp)*m.mostSamples(selector) > maxQuickWork
 	}
-	return slices.ContainsFunc(parser.Children(node), m.hasLongSeries)
+	return slices.ContainsFunc(parser.Children(node), func(child parser.Node) bool { return m.hasLongSeries(child, seconds, step) })
+}
+
+// mostBuckets returns the size of the query's largest sample, which is 1 for a number.
+func (m *labelMeter) mostBuckets() float64 {
+	most := 1
+	for _, selected := range m.selected {
+		for _, s := range selected {
+			most = max(most, s.mostBuckets)
+		}
+	}
+	return float64(most)
 }
 
 // mostSamples returns the size of a selector's largest series, in which each bucket counts as a sample.

@@ -96,6 +96,10 @@ type Batch struct {
 	Reasons  []string
 	// Discarded counts what is left out without a rejection.
 	Discarded point.Discarded
+	// Senders is indexed by series. It is zero or missing for a series that is not an OTLP point.
+	Senders []Sender
+	// Promoted lists the attributes of an OTLP resource that become labels of all its series.
+	Promoted []string
 	// Reserve, unless nil, is called as the batch grows. Its error ends the decoding.
 	Reserve func(bytes int) error
 

@@ -62,10 +62,15 @@ type Span struct {
 // DecodeHistogram reads what Batch.Histogram has returned. It refuses a histogram that is not safe to compute with.
 func DecodeHistogram(encoded []byte) (*Histogram, error) {
 	h := new(Histogram)
+	return h, h.Decode(encoded)
+}
+
+// Decode is DecodeHistogram that reuses the memory of h.
+func (h *Histogram) Decode(encoded []byte) error {
 	if _, _, err := h.decode(encoded); err != nil {
-		return nil, err
+		return err
 	}
-	return h, h.validate(maxSchema)
+	return h.validate(maxSchema)
 }
 
 // decode replaces h with a message of remote write. It returns ErrMalformed. It stops collecting a list
@@ -93,6 +98,8 @@ func (h *Histogram) decode(message []byte) (millis int64, hasIntegers bool, err 
 			h.IsGauge = f.number == gaugeHint
 		case fieldTime<<3 | varint:
 			millis = int64(f.number)
+		case (fieldPositive+1)<<3 | delimited:
+			f.err = h.Positive.decodeDeltas(f.bytes)
 		default:
 			h.Negative.decodeField(&f, fieldNegative)
 			h.Positive.decodeField(&f, fieldPositive)
@@ -110,6 +117,26 @@ func appendBounded[T any](list []T, x T) []T {
 }
 
 func (s *Buckets) emptied() Buckets { return Buckets{s.Spans[:0], s.Counts[:0]} }
+
+// decodeDeltas is a faster decodeField for packed integer counts, which are most of a stored histogram.
+func (s *Buckets) decodeDeltas(packed []byte) error {
+	counts, count := s.Counts, 0.0
+	if len(counts) > 0 {
+		count = counts[len(counts)-1]
+	}
+	for len(packed) > 0 {
+		delta, n := uint64(packed[0]), 1
+		if delta >= 0x80 {
+			if delta, n = protowire.ConsumeVarint(packed); n < 0 {
+				return ErrMalformed
+			}
+		}
+		count += float64(protowire.DecodeZigZag(delta))
+		counts, packed = appendBounded(counts, count), packed[n:]
+	}
+	s.Counts = counts
+	return nil
+}
 
 // decodeField takes the current field if it belongs to the side whose first field has the given number.
 func (s *Buckets) decodeField(f *fields, first uint64) {

@@ -52,6 +52,9 @@ func (b *Batch) DecodeOTLP(body []byte) error {
 		}
 		t := newTarget(b, &r)
 		err := eachNested(message, otlpScopes, func(scope []byte) error {
+			if err := t.beginScope(scope); err != nil {
+				return err
+			}
 			return eachNested(scope, otlpMetrics, func(m []byte) error {
 				var metric otlp.Metric
 				if err := unmarshal(m, &metric); err != nil {
@@ -86,6 +89,11 @@ type target struct {
 	// identity has the labels job and instance, and info has the resource's other attributes.
 	identity map[string][]byte
 	info     []*common.KeyValue
+	// promoted has the labels that Batch.Promoted asks for.
+	promoted map[string][]byte
+	// These are for the Sender of the current metric. Only a cumulative metric keeps its start time.
+	resourceHash, scopeHash uint64
+	isCumulative            bool
 	// periods has the times of the points in each infoPeriod that has any, by the number of the period.
 	periods map[int64]timeRange
 	// labels and point belong to the data point that is being added.
@@ -101,13 +109,18 @@ type timeRange struct{ first, last int64 }
 type dataPoint interface {
 	GetAttributes() []*common.KeyValue
 	GetTimeUnixNano() uint64
+	GetStartTimeUnixNano() uint64
 	GetFlags() uint32
 }
 
 func newTarget(b *Batch, r *resource.Resource) *target {
 	t := &target{batch: b, identity: map[string][]byte{}, periods: map[int64]timeRange{}}
 	var namespace string
+	var promoted []*common.KeyValue
 	for _, a := range r.GetAttributes() {
+		if b.promotes(a) {
+			promoted = append(promoted, a)
+		}
 		switch a.GetKey() {
 		case "service.name":
 			t.identity["job"] = []byte(attributeText(a.GetValue()))
@@ -122,7 +135,12 @@ func newTarget(b *Batch, r *resource.Resource) *target {
 	if job, ok := t.identity["job"]; ok && namespace != "" {
 		t.identity["job"] = append([]byte(namespace+"/"), job...)
 	}
+	t.promoted, t.resourceHash = labelsOf(promoted), hashAttributes(r.GetAttributes())
 	return t
+}
+
+func (b *Batch) promotes(a *common.KeyValue) bool {
+	return slices.Contains(b.Promoted, a.GetKey()) || slices.Contains(b.Promoted, PromoteAll)
 }
 
 // addInfo adds the series target_info, through which queries find the attributes of the resource.
@@ -130,12 +148,13 @@ func newTarget(b *Batch, r *resource.Resource) *target {
 // sees target_info. Unlike samples at fixed steps, those cannot outnumber the points.
 func (t *target) addInfo() error {
 	if len(t.identity) == 0 {
-		t.batch.Discarded[point.ResourceAttributes] += len(t.info)
+		t.batch.Discarded[point.ResourceAttributes] += len(slices.DeleteFunc(t.info, t.batch.promotes))
 		return t.err
 	}
 	if len(t.info) == 0 || t.err != nil {
 		return t.err
 	}
+	t.promoted = nil // target_info stays the same series
 	t.beginPoint(&otlp.NumberDataPoint{Attributes: t.info})
 	t.beginSeries("target_info")
 	for _, period := range slices.Sorted(maps.Keys(t.periods)) {
@@ -190,6 +209,7 @@ func (t *target) addMetric(m *otlp.Metric) error {
 		t.batch.Reject(points, "metric %.100q: %.200s", m.GetName(), err.Error())
 		return nil
 	}
+	t.isCumulative = m.GetGauge() == nil
 	for _, p := range numbers {
 		t.addNumber(name, p)
 	}
@@ -277,28 +297,37 @@ func (t *target) addExponential(name string, p *otlp.ExponentialHistogramDataPoi
 		ZeroThreshold: cmp.Or(p.GetZeroThreshold(), defaultZeroThreshold), ZeroCount: float64(p.GetZeroCount()),
 	}
 	t.beginSeries(name)
-	t.err = cmp.Or(t.batch.addHistogram(t.millis(), h, true), t.batch.endSeries())
+	t.err = cmp.Or(t.batch.addHistogram(t.millis(), h, true), t.endSeries())
 }
 
-func (t *target) beginPoint(p dataPoint) {
-	t.point, t.labels = p, map[string][]byte{}
-	t.noteTime()
+func labelsOf(attributes []*common.KeyValue) map[string][]byte {
+	labels := map[string][]byte{}
 	// Attributes such as a.b and a_b get one label, which lists their values in the order of the keys.
-	attributes := p.GetAttributes()
 	slices.SortStableFunc(attributes, func(a, b *common.KeyValue) int { return cmp.Compare(a.GetKey(), b.GetKey()) })
 	for _, a := range attributes {
 		text := attributeText(a.GetValue())
-		if text == "" || len(t.labels) > MaxLabels {
+		if text == "" || len(labels) > MaxLabels {
 			continue
 		}
 		name, err := (&otlptranslator.LabelNamer{PreserveMultipleUnderscores: true}).Build(a.GetKey())
 		if err != nil {
 			name = a.GetKey() // it has no ASCII letter or digit
 		}
-		if earlier, ok := t.labels[name]; ok {
-			t.labels[name] = append(earlier, ';')
+		if earlier, ok := labels[name]; ok {
+			labels[name] = append(earlier, ';')
 		}
-		t.labels[name] = append(t.labels[name], text...)
+		labels[name] = append(labels[name], text...)
+	}
+	return labels
+}
+
+func (t *target) beginPoint(p dataPoint) {
+	t.point, t.labels = p, labelsOf(p.GetAttributes())
+	t.noteTime()
+	for name, text := range t.promoted {
+		if t.labels[name] == nil { // as in Prometheus, the point's own attribute wins
+			t.labels[name] = text
+		}
 	}
 	for name := range t.identity {
 		// As in a scrape. Overwriting the attribute would merge the series that differ only in it.
@@ -321,7 +350,7 @@ func (t *target) add(metric string, value float64) {
 		value = math.Float64frombits(StaleBits)
 	}
 	t.beginSeries(metric)
-	t.err = cmp.Or(t.batch.addSample(t.millis(), value), t.batch.endSeries())
+	t.err = cmp.Or(t.batch.addSample(t.millis(), value), t.endSeries())
 }
 
 func (t *target) millis() int64 { return int64(t.point.GetTimeUnixNano() / 1e6) }

@@ -31,6 +31,8 @@ type entry struct {
 	// key is empty once the entry has been evicted. next followed this series in its last request.
 	key  string
 	next *entry
+	// sender is that of the last point, if it came by OTLP.
+	sender *sample.Sender
 	// holder is the number of the claim that has the entry, or 0. slot is its place in that claim.
 	holder uint64
 	slot   int32

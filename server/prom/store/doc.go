@@ -30,6 +30,11 @@
 // A transaction that has lost its row lock cannot commit (docs/commit-protocol.md), so the rules
 // hold through failovers. They also ensure that no series is created twice.
 //
+// # Finding series
+//
+// A Reader finds series in the node's index of live series (package seriesindex), or through the gin index
+// of the table while that is cheaper (find.go). Samples are always read with the client's own privileges.
+//
 // # Removing series
 //
 // A trigger raises state.generation when a user deletes or changes series.

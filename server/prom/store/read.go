@@ -10,21 +10,36 @@ import (
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/server/prom/sample"
+	"github.com/dejaq/fasti/server/prom/seriesindex"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/sql/json"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // serialSpan is up to how much time, summed over its series, one goroutine reads the samples of a selector.
-const serialSpan = 12 * time.Hour
+const serialSpan = 200 * time.Hour
+
+const beginRead = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY"
+
+// ErrEnough is what a visitor returns to end a scan without a failure.
+var ErrEnough = session.ErrEnough
 
 // Reader reads one snapshot of a database with the privileges of a client. It is not safe for
 // concurrent use. Times are Unix milliseconds, and ranges include both ends.
 type Reader struct {
-	conn *session.Direct
+	conn  *session.Direct
+	login Login
 	// isEmpty says that nothing was ever written to the database.
 	isEmpty bool
+
+	// store is nil in the maintenance, which finds no series. openIndex has derived the fields below from indexedView.
+	store       *Store
+	indexedView *catalog.View
+	index       *seriesindex.Snapshot
+	// These say that policies apply to the role.
+	hidesSeries, hidesSamples bool
 }
 
 // Read calls use with a Reader, which is valid until use returns.
@@ -33,21 +48,41 @@ func (s *Store) Read(ctx context.Context, login Login, use func(context.Context,
 	defer cancel(nil)
 	defer context.AfterFunc(s.reads, func() { cancel(context.Cause(s.reads)) })()
 	return s.run(ctx, login.startup(false), func(ctx context.Context, conn *session.Direct) error {
-		l, err := findLayout(conn.View())
+		r := &Reader{conn: conn, store: s, login: login}
+		l, err := r.findLayout()
 		if err == nil {
-			err = conn.Exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
+			err = conn.Exec(ctx, beginRead)
 		}
 		if err == nil && l != nil {
 			err = s.checkVersion(ctx, conn, login)
 		}
 		if err == nil {
-			err = use(ctx, &Reader{conn, l == nil})
+			r.isEmpty = l == nil
+			err = use(ctx, r)
 		}
 		if err != nil {
 			return err
 		}
 		return conn.Exec(ctx, "COMMIT")
 	})
+}
+
+// knownLayout is the result of findLayout for a view of the catalog.
+type knownLayout struct {
+	view   *catalog.View
+	layout *layout
+	err    error
+}
+
+// findLayout remembers its last result, because a short query would notice the checks of the columns.
+func (r *Reader) findLayout() (*layout, error) {
+	view, known := r.conn.View(), r.store.lastLayout.Load()
+	if known == nil || known.view != view {
+		known = &knownLayout{view: view}
+		known.layout, known.err = findLayout(view)
+		r.store.lastLayout.Store(known)
+	}
+	return known.layout, known.err
 }
 
 // versionCheck says that a role could read the layout's version in a database, at a revision of the catalog.
@@ -157,7 +192,7 @@ func (r *Reader) Samples(ctx context.Context, ids []int64, from, to int64, visit
 		defer r.conn.SetWorkers(0)
 	}
 	// Finding the series has taken the snapshot, which may show the first histogram.
-	l, _ := findLayout(r.conn.View())
+	l, _ := r.findLayout()
 	selected := sampleColumns(l.hasHistograms())
 	query, params := selected+inRange, rangeParams(ids, from, to)
 	if len(ids) == 1 { // an equality is cheaper to test

@@ -52,7 +52,7 @@ func (w *writer) lookUpSeries(ctx context.Context, slots []int) error {
 	err := w.conn.Scan(ctx, query, []vector.Datum{hashes}, func(columns []*vector.Vector) error {
 		for i := range columns[0].Len {
 			for _, slot := range byHash[columns[1].Int(i)] {
-				if Labels(columns[2].Bytes(i)).equal(w.keys[slot]) {
+				if hasKey(columns[2].Bytes(i), w.keys[slot]) {
 					w.facts[slot].id = columns[0].I64[i]
 					if !columns[3].IsNull(i) {
 						marked = append(marked, w.facts[slot].id)

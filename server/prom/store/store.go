@@ -18,6 +18,7 @@ import (
 	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/prom/seriesindex"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -34,7 +35,7 @@ type Options struct {
 	Engine *session.Engine
 	// Server opens the sessions of Engine.
 	Server *pgwire.Server
-	// CacheBytes bounds the cache of series.
+	// CacheBytes bounds the writers' cache of series. The readers' index takes up to half as much again.
 	CacheBytes int64
 	Logger     *slog.Logger
 	// NodeMemory, unless nil, is also charged for the cached series.
@@ -54,8 +55,12 @@ type Store struct {
 	plans session.PlanPool
 	seed  maphash.Seed
 
+	index     *seriesindex.Index
+	postponed chan postponedUpdate
+
 	// lastCheck is the last check of checkVersion that has passed, or nil.
-	lastCheck atomic.Pointer[versionCheck]
+	lastCheck  atomic.Pointer[versionCheck]
+	lastLayout atomic.Pointer[knownLayout]
 	// reads is canceled by StopReads.
 	reads     context.Context
 	stopReads context.CancelCauseFunc
@@ -99,9 +104,13 @@ type database struct {
 // New returns a Store. It creates no tables until the first write.
 func New(o Options) *Store {
 	s := &Store{opts: o, cache: cache{limit: o.CacheBytes, node: o.NodeMemory}, seed: maphash.MakeSeed(), databases: map[schema.ObjectID]*database{}}
+	s.index, s.postponed = seriesindex.New(o.CacheBytes/2), make(chan postponedUpdate, maxPostponed)
 	s.reads, s.stopReads = context.WithCancelCause(context.Background())
 	return s
 }
+
+// IndexBytes returns the memory of the index of live series.
+func (s *Store) IndexBytes() int64 { return s.index.Bytes() }
 
 func (s *Store) database(id schema.ObjectID) *database {
 	s.mu.Lock()
@@ -206,5 +215,7 @@ func (s *Store) Jobs() []background.Job {
 		}
 		return background.Job{Name: name, Class: admission.Optional, Every: maintainEvery, Retry: retryAfter, Run: background.Step(run)}
 	}
-	return []background.Job{job("metric_views", s.MaintainViews), job("series_sweeps", s.MaintainSeries)}
+	index := job("series_index", s.updateIndex)
+	index.Class = admission.Awaited // a selector with many series waits for an update that has begun
+	return []background.Job{job("metric_views", s.MaintainViews), job("series_sweeps", s.MaintainSeries), index}
 }

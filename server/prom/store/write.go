@@ -67,7 +67,12 @@ func compareRows(a, b row) int {
 }
 
 // Written counts the durable samples of a batch.
-type Written struct{ Numbers, Histograms int }
+type Written struct {
+	Numbers, Histograms int
+	// Collisions counts the samples whose series has several senders, and Collided is the first such series.
+	Collisions int
+	Collided   string
+}
 
 func (w *Written) count(s sample.Sample, n int) {
 	if s.WasSentAsHistogram() {
@@ -127,6 +132,7 @@ func (w *writer) write(ctx context.Context) error {
 		e.facts = w.facts[i]
 	}
 	w.addToFilter()
+	w.noteSenders()
 	w.db.rememberMetadata(described)
 	w.db.written.Store(uint64(w.layout.samples.ID))
 	return nil

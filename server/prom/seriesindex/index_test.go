@@ -1,0 +1,203 @@
+package seriesindex
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/sql/json"
+)
+
+type row struct {
+	id, time int64
+	value    float64
+}
+
+// state is a Source that finds its changes by comparing itself with earlier states.
+type state struct {
+	earlier []*state
+	rows    []row
+	// dropped has the rows that have vanished with their shards, without a reported change.
+	dropped []row
+	pods    map[int64]string
+	// forgets makes the changes of series unknown, and read counts the samples and series that were read.
+	forgets bool
+	read    int
+}
+
+func (s *state) next() *state {
+	return &state{earlier: append(slices.Clone(s.earlier), s), rows: slices.Clone(s.rows), dropped: slices.Clone(s.dropped), pods: maps.Clone(s.pods)}
+}
+
+func (s *state) Tables() Tables              { return Tables{} }
+func (s *state) Timestamp() schema.Timestamp { return schema.Timestamp(len(s.earlier) + 1) }
+func (s *state) Shards() int64               { return int64(len(s.dropped)) }
+
+func (s *state) StoredTimes(_ context.Context, r Range) ([]Range, error) { return []Range{r}, nil }
+
+func (s *state) ChangedTimes(_ context.Context, r Range, since schema.Timestamp) (changed []Range, _ error) {
+	if since == s.Timestamp() {
+		return nil, nil
+	}
+	old := s.earlier[since-1]
+	for _, x := range slices.Concat(old.rows, s.rows) {
+		if r.has(x.time) && slices.Contains(old.rows, x) != slices.Contains(s.rows, x) && !slices.Contains(s.dropped, x) {
+			changed = append(changed, Range{x.time, x.time})
+		}
+	}
+	return changed, nil
+}
+
+func (s *state) ChangedSeries(_ context.Context, since schema.Timestamp) (ids []int64, areKnown bool, _ error) {
+	for id := range int64(modelSeries) {
+		if since < s.Timestamp() && !s.forgets && s.earlier[since-1].pods[id] != s.pods[id] {
+			ids = append(ids, id)
+		}
+	}
+	return ids, !s.forgets, nil
+}
+
+func (s *state) ScanSamples(_ context.Context, r Range, visit func(Samples) bool) error {
+	var values []float64
+	batch := Samples{Value: func(i int) (float64, bool) { return values[i], true }}
+	for _, x := range s.rows {
+		if r.has(x.time) {
+			batch.IDs, batch.Times, values = append(batch.IDs, x.id), append(batch.Times, x.time), append(values, x.value)
+		}
+	}
+	s.read += len(values)
+	visit(batch)
+	return nil
+}
+
+func (s *state) ScanLabels(_ context.Context, ids []int64, visit func(int64, Labels) bool) error {
+	s.read += len(ids)
+	for _, id := range ids {
+		var b json.Builder
+		b.BeginObject()
+		b.Key([]byte("pod"))
+		b.String([]byte(s.pods[id]))
+		b.Key([]byte("zone"))
+		b.String(fmt.Append(nil, id%2))
+		b.End()
+		if labels, err := b.Append(nil); err != nil || s.pods[id] != "" && !visit(id, labels) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *state) view(t *testing.T, x *Index, r Range, series int) *View {
+	view, _, err := (&Snapshot{Index: x, Source: s}).View(t.Context(), r, series)
+	require.NoError(t, err)
+	return view
+}
+
+const modelSeries, manySeries = 30, 1 << 30
+
+// TestHidesNothing changes samples and series at random, and reads at present and older snapshots. Every
+// series with a sample must be found under its labels of that snapshot, and every proof must be true.
+func TestHidesNothing(t *testing.T) {
+	proofs := 0
+	for seed := range uint64(30) {
+		r, x, s := rand.New(rand.NewPCG(seed, 1)), New(1<<20), &state{pods: map[int64]string{}}
+		for id := range int64(modelSeries - 3) {
+			s.pods[id] = fmt.Sprint(id % 3)
+		}
+		for range 200 {
+			s = s.next()
+			s.forgets = r.IntN(10) == 0
+			switch id, kind := r.Int64N(modelSeries), r.IntN(20); {
+			case kind == 0:
+				s.pods[id] = []string{"", "0", "1"}[r.IntN(3)]
+			case kind < 6 && len(s.rows) > 0:
+				i := r.IntN(len(s.rows))
+				if kind == 1 {
+					s.dropped = append(s.dropped, s.rows[i])
+				}
+				s.rows = slices.Delete(s.rows, i, i+1)
+			default:
+				s.rows = append(s.rows, row{id, (r.Int64N(200) - 50) * minute, r.Float64()})
+			}
+			reader, first := s, (r.Int64N(200)-50)*minute+r.Int64N(2)
+			if r.IntN(3) == 0 {
+				reader = s.earlier[max(0, len(s.earlier)-1-r.IntN(8))]
+			}
+			proofs += checkView(t, reader, reader.view(t, x, Range{first, first + r.Int64N(140)*minute}, manySeries))
+		}
+	}
+	require.Greater(t, proofs, 1000)
+}
+
+func checkView(t *testing.T, s *state, view *View) (proofs int) {
+	found, listed, last := map[int64]bool{}, map[int64]string{}, map[int64]row{}
+	for _, x := range s.rows {
+		if l, ok := last[x.id]; view.times.has(x.time) && (!ok || x.time > l.time) {
+			last[x.id] = x
+		}
+	}
+	for series := range view.Having(map[string]string{"pod": "1", "zone": "0"}) {
+		found[series.ID] = true
+	}
+	view.EachText(nil, "pod", func(text string, series Series) bool { listed[series.ID] = text; return true })
+	for id := range int64(modelSeries) {
+		_, isAlive := last[id]
+		if isAlive || found[id] {
+			require.Equal(t, s.pods[id] == "1" && id%2 == 0, found[id])
+			require.Equal(t, s.pods[id], listed[id])
+		}
+		require.True(t, isAlive || !view.Proves(id))
+		if at, value, ok := view.LastSample(id); ok {
+			require.Equal(t, last[id], row{id, at, value})
+			proofs++
+		}
+	}
+	return proofs
+}
+
+// TestWorkAndMemory gives the index room for the live series only. It must read nothing of the ended ones,
+// refuse their range without trying it again, and wait with an update until small selectors have paid for it.
+func TestWorkAndMemory(t *testing.T) {
+	const live, limit = 10, 50_000
+	now, past := Range{1000 * minute, 1005 * minute}, Range{0, 5 * minute}
+	x, s := New(limit), &state{pods: map[int64]string{}}
+	for id := range int64(500) {
+		s.pods[id], s.rows = fmt.Sprint(id), append(s.rows, row{id: id})
+		if id < live {
+			s.rows[id].time = now.First
+		}
+	}
+	lookups, postponed := 0, 0
+	small := &Snapshot{Index: x, Source: s, Postpone: func(_ Range, series int) { postponed = series }}
+	for ; postponed == 0; lookups++ {
+		view, _, err := small.View(t.Context(), now, 0)
+		require.NoError(t, err)
+		require.Nil(t, view)
+		require.Less(t, lookups, 50)
+		small.Credit(now, 1)
+	}
+	require.Greater(t, lookups, 1)
+	require.Zero(t, s.read)
+	require.NotNil(t, s.view(t, x, now, postponed))
+	require.Equal(t, 2*live, s.read)
+
+	require.Nil(t, s.view(t, x, past, manySeries))
+	require.LessOrEqual(t, x.Bytes(), int64(limit))
+	s = s.next()
+	s.rows = append(s.rows, row{id: 1, time: now.Last})
+	require.Nil(t, s.view(t, x, past, manySeries))
+	require.Len(t, slices.Collect(s.view(t, x, now, 0).Having(nil)), live)
+	require.Equal(t, 1, s.read)
+
+	for _, w := range x.windows {
+		w.usedAt = w.usedAt.Add(-keepFor)
+	}
+	x.EvictIdle()
+	require.Zero(t, x.Bytes())
+}
