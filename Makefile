@@ -387,8 +387,8 @@ bench.writes = $(report) -run 'TestTransactions|TestTPCB|TestKeyedWrites'
 bench.planner-costs = ./e2e/bench -run '^$$' -bench PlannerCosts
 ### beside: small commits beside queries, backups and loads of the FLIGHTS
 bench.beside = $(report) -run TestCommitsBesideLongWork
-### prometheus: remote write and PromQL for SERIES and SCRAPES, beside the binaries PROMETHEUS and VICTORIA_METRICS (empty to leave one out); HISTORY has further flags
-bench.prometheus = ./e2e/bench -run TestPrometheusRates -fleet-series $(SERIES) -fleet-scrapes $(SCRAPES) -fleet-cache $(CACHE) \
+### prometheus: dashboards and alerts among ended series, and remote write and PromQL for SERIES and SCRAPES, beside the binaries PROMETHEUS and VICTORIA_METRICS (empty to leave one out); HISTORY has further flags
+bench.prometheus = ./e2e/bench -run 'TestPrometheus(Rates|Dashboards)' -fleet-series $(SERIES) -fleet-scrapes $(SCRAPES) -fleet-cache $(CACHE) \
 	-prometheus '$(PROMETHEUS)' -victoria-metrics '$(VICTORIA_METRICS)' $(HISTORY)
 ### queue: a broker's statements on BACKLOG messages, each workload for SPAN
 bench.queue = $(report) -run 'TestBroker|TestQueueCliffs|TestReplicatedQueue' -queue-cliffs -queue-rows $(BACKLOG) -queue-span $(SPAN)

@@ -339,7 +339,8 @@ func startPrometheus(t *testing.T) metricStore {
 	config := filepath.Join(dir, "prometheus.yml")
 	require.NoError(t, os.WriteFile(config, nil, 0o600))
 	return startPeer(t, "Prometheus", address, *prometheusFlag, "--web.listen-address", address, "--config.file", config,
-		"--storage.tsdb.path", filepath.Join(dir, "data"), "--storage.tsdb.retention.time", "1y", "--web.enable-remote-write-receiver")
+		"--storage.tsdb.path", filepath.Join(dir, "data"), "--storage.tsdb.retention.time", "1y", "--web.enable-remote-write-receiver",
+		"--enable-feature", "native-histograms")
 }
 
 func startVictoria(t *testing.T) metricStore {

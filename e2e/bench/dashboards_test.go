@@ -1,0 +1,152 @@
+package bench
+
+import (
+	"flag"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/golang/snappy"
+	"github.com/stretchr/testify/require"
+	"github.com/tidwall/gjson"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/dejaq/fasti/server/prom/sample/sampletest"
+)
+
+var endedFlag = flag.Int("ended-series", 50_000, "the series that have ended days before the queries of TestPrometheusDashboards")
+
+const dashboardSeries, dashboardScrapes = 24_000, 240
+
+// dashboardKind is queries that are timed together. X and Y stand for two neighbouring counters, and H for
+// the matchers of one host. All three change from one pass to the next.
+type dashboardKind struct {
+	name, route string
+	queries     []string
+}
+
+var dashboardKinds = []dashboardKind{
+	{"Panels of one host", "query_range", []string{
+		"X{H,mode='mode0'}", "Y{H}", "rate(X{H}[1m])", "irate(Y{H,mode='mode1'}[1m]) * 8", "X{H} - Y{H}",
+		"sum(rate(X{H}[1m])) / scalar(count(count by (mode) (X{H})))",
+	}},
+	{"Alerts on all hosts", "query", []string{
+		"X < 10", "X / Y > 2 and Y > 0", "rate(X[2m]) / rate(Y[2m]) > 1.2", "avg without (mode) (rate(X[5m])) > 10.1",
+		"predict_linear(X{mode!~'tmp.*|nfs'}[1h], 86400) <= 0 and X > 0",
+	}},
+	{"An alert on a metric with ended series", "query", []string{"sum(rate(metric_1[5m]))"}},
+	{"Variables", "label/instance/values", []string{"{job='shop'}", "X{job='shop'}", "metric_1"}},
+	{"Subqueries", "query_range", []string{"max_over_time(sum(rate(X[5m]))[10m:15s])", "avg_over_time(X{H}[10m:15s])"}},
+	{"`@`", "query_range", []string{"sum(rate(X[5m] @ end()))", "X{H} - X{H} @ start()"}},
+	{"Quantiles of native histograms", "query_range", []string{"histogram_quantile(0.9, sum(rate(latency[5m])))", "histogram_quantile(0.9, rate(latency{H}[5m]))"}},
+}
+
+// TestPrometheusDashboards times what dashboards and rulers ask, on an hour of samples and many ended
+// series. Fasti's answers must be Prometheus's.
+func TestPrometheusDashboards(t *testing.T) {
+	if *prometheusFlag == "" {
+		t.Skip("make bench NAME=prometheus runs it")
+	}
+	f := newFleet(dashboardSeries, time.Now().Add(-dashboardScrapes*scrapeInterval))
+	stores := [2]metricStore{startPrometheus(t), startFastiStore(t)}
+	for _, s := range stores {
+		loadDashboards(t, s, f)
+	}
+	printf(t, "\n| Mean ms | Fasti | Prometheus | Speed ÷ Prometheus's |\n| --- | ---: | ---: | ---: |\n")
+	// The servers take turns with each pass, because the machine's speed changes.
+	measure := func(k dashboardKind, passes int) (took [2]time.Duration) {
+		for pass := range passes {
+			var answers [2][][]byte
+			for i, s := range stores {
+				began := time.Now()
+				answers[i] = k.ask(t, s, f, pass)
+				took[i] += time.Since(began) / time.Duration(passes*len(k.queries))
+			}
+			for i := 0; pass == passes-1 && i < len(k.queries); i++ {
+				require.Equal(t, roundedAnswer(answers[0][i]), roundedAnswer(answers[1][i]), k.queries[i])
+			}
+		}
+		return took
+	}
+	report := func(k dashboardKind, took [2]time.Duration) {
+		printf(t, "| %s | %.2f | %.2f | %.2f |\n", k.name, millis(took[1]), millis(took[0]), float64(took[0])/float64(took[1]))
+	}
+	time.Sleep(30 * time.Second)
+	first := dashboardKind{"Panels of all hosts, each for the first time", "query_range", []string{"sum by (mode) (rate(X[5m]))"}}
+	report(first, measure(first, 70))
+	for _, k := range dashboardKinds {
+		pass := measure(k, 10)[0] * time.Duration(len(k.queries))
+		report(k, measure(k, 1+int(2**fleetSpanFlag/pass)))
+	}
+}
+
+func (k dashboardKind) ask(t *testing.T, s metricStore, f fleet, pass int) (answers [][]byte) {
+	names := strings.NewReplacer("X", f.counter(1+pass%70), "Y", f.counter(2+pass%70), "H", fmt.Sprintf("job='shop',instance='host-%d:9100'", pass%fleetHosts))
+	end, parameter := f.timeOf(dashboardScrapes-1).Unix(), "query"
+	if strings.HasPrefix(k.route, "label") {
+		parameter = "match[]"
+	}
+	for _, query := range k.queries {
+		body, err := fetch(t.Context(), fmt.Sprintf("%s/%s?start=%d&end=%d&time=%d&step=15&%s=%s",
+			s.api, k.route, f.first.Unix(), end, end, parameter, url.QueryEscape(names.Replace(query))), nil)
+		require.NoError(t, err)
+		answers = append(answers, body)
+	}
+	return answers
+}
+
+// roundedAnswer returns a line for each series or value of a label. The last digits of a sum depend on its order.
+func roundedAnswer(body []byte) (lines []string) {
+	data := gjson.GetBytes(body, "data")
+	if data.IsArray() {
+		return []string{data.Raw}
+	}
+	for _, series := range data.Get("result").Array() {
+		sum := series.Get("value.1").Float()
+		for _, value := range series.Get("values.#.1").Array() {
+			sum += value.Float()
+		}
+		lines = append(lines, fmt.Sprintf("%v %s %.8g", series.Get("metric").Value(), series.Get("values.#"), sum))
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+// loadDashboards writes the ended series of the first counter, and then the fleet with a histogram for each host.
+func loadDashboards(t *testing.T, s metricStore, f fleet) {
+	write := func(series []string) {
+		_, err := fetch(t.Context(), s.api+"/write", snappy.Encode(nil, []byte(strings.Join(series, ""))))
+		require.NoError(t, err)
+	}
+	for from := 0; from < *endedFlag; from += fleetBatch {
+		var series []string
+		for i := from; i < min(from+fleetBatch, *endedFlag); i++ {
+			series = append(series, sampletest.Series(f.first.AddDate(0, 0, -3).UnixMilli(), 1, "__name__", f.counter(0), "job", "shop", "pod", fmt.Sprint("ended-", i)))
+		}
+		write(series)
+	}
+	for scrape := range dashboardScrapes {
+		f.write(t, s.api+"/write", scrape)
+		var series []string
+		for host := range fleetHosts {
+			series = append(series, sampletest.HistogramSeries(latencyAt(f, host, scrape), "__name__", "latency", "instance", fmt.Sprintf("host-%d:9100", host), "job", "shop"))
+		}
+		write(series)
+	}
+}
+
+// latencyAt returns a message Histogram whose buckets grow at different rates.
+func latencyAt(f fleet, host, scrape int) string {
+	const buckets, countField, zeroCountField, spansField, lengthField, deltasField, timeField = 30, 1, 6, 11, 2, 12, 15
+	var deltas []byte
+	var total, previous int64
+	for bucket := range buckets {
+		count := int64((1 + scrape) * (1 + (host+bucket)%7))
+		deltas, total, previous = protowire.AppendVarint(deltas, protowire.EncodeZigZag(count-previous)), total+count, count
+	}
+	return sampletest.Number(countField, total) + sampletest.Number(zeroCountField, 0) + sampletest.Field(spansField, sampletest.Number(lengthField, buckets)) +
+		sampletest.Field(deltasField, string(deltas)) + sampletest.Number(timeField, f.timeOf(scrape).UnixMilli())
+}
