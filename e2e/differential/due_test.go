@@ -41,6 +41,8 @@ func TestSearchByDueTime(t *testing.T) {
 				checkWork(t, c, fmt.Sprintf(query, "waiting"), 500)
 			}
 			checkWork(t, c, "UPDATE waiting SET at = at + 30000 WHERE id >= 100 AND id < 19000 AND at <= 100 LIMIT 200", 500)
+			// A campaign is cancelled through the index even if it is a quarter of the queue.
+			checkWork(t, c, "DELETE FROM waiting WHERE at > 15000", 8000)
 			mustRun(t, "ROLLBACK", c)
 		}
 	}
