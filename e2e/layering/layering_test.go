@@ -23,7 +23,7 @@ const module = "github.com/dejaq/fasti/"
 var order = []string{
 	"meta/tick", "meta/types", "meta/schema", "meta/etcd", "meta/live", "meta/catalog", "meta/cluster", "meta/placement",
 
-	"kv/invariants", "kv/admission", "kv/background", "kv/portable", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/store", "kv/directory", "kv/segment",
+	"kv/invariants", "kv/portable", "kv/admission", "kv/background", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/store", "kv/directory", "kv/segment",
 	"kv/mvcc", "kv/wire", "kv/batch", "kv/hashtable", "kv/keysort", "kv/internal/storage/rowstore", "kv/txnid", "kv/rowlock", "kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
 	"kv/layout", "kv/tablelock", "kv/internal/reading/sortcache", "kv/seal", "kv/writeindex",
 	"kv/read", "kv/internal/transaction/txnerr", "kv/internal/storage/indexkey", "kv/internal/transaction/writebuf", "kv/internal/reading/colscan", "kv/internal/reading/localscan", "kv/internal/reading/remotescan", "kv/internal/transaction/readset",

@@ -1,8 +1,9 @@
 package admission
 
 import (
-	"math"
 	"time"
+
+	"github.com/dejaq/fasti/kv/portable"
 )
 
 const (
@@ -80,8 +81,8 @@ func (s *share) allowance(t *Task) float64 {
 	if t.IsAwaited() {
 		cores = max(cores, min(awaitedFactor*s.now, max(s.cores/2, 1)))
 	}
-	if t.class == Owed {
-		cores = max(cores, 2*s.now*math.Exp2((t.currentDebt()-PressingDebt)/debtPerDoubling))
+	if t.class == Owed && t.currentDebt() > PressingDebt-debtPerDoubling {
+		cores = max(cores, 2*s.now*portable.Pow(2, (t.currentDebt()-PressingDebt)/debtPerDoubling))
 	}
 	return min(cores, s.cores)
 }

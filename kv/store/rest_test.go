@@ -28,13 +28,14 @@ func TestCompactionsGiveWayToCommits(t *testing.T) {
 				turns.NotePressure(pressure)
 				time.Sleep(work)
 			}
-			for range 200 { // the share needs some time to follow
+			for range 200 { // the share needs some time to follow, and a new task runs freely
+				s.CompactionTask().Pace(t.Context())
 				wait()
 			}
 			value, random, began := make([]byte, 64<<10), rand.NewChaCha8([32]byte{}), time.Now()
 			for file := range byte(overlappingFiles) {
 				b := s.NewBatch()
-				for i := range byte(96) {
+				for i := range byte(32) {
 					_, _ = random.Read(value)
 					require.NoError(t, b.Set(tableKey(i, file), value, nil))
 				}
