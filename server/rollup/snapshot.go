@@ -28,6 +28,7 @@ type snapshot struct {
 func (s *snapshot) planOptions() planner.Options {
 	return planner.Options{
 		Catalog: storedTables{s.catalog}, View: s.catalog, Values: s.service.Values, Statistics: s.service.Statistics,
+		Level: s.service.Cluster.View().Level(),
 		Rows: func(t *schema.Table) (int64, bool) {
 			rows, _, known := s.service.Cluster.View().TableRows(t.Storage())
 			return rows, known
