@@ -16,6 +16,9 @@ const (
 	// The pause for each MiB grows by pausePerDebt from PressingDebt on, until the writers are no faster than
 	// the compactions. It is bounded, because on a full disk only a large DELETE can end the backlog.
 	pausePerDebt, maxPausePerMiB = 800 * time.Millisecond, 200 * time.Millisecond
+	// Up to maxBulkCredit of the time without large writes counts as such a pause. A short chore thus does not
+	// wait for the debt of the one before it.
+	maxBulkCredit = 4 * time.Second
 )
 
 // bulkWrites orders the large log entries of a node. The Controller's mutex guards it.
@@ -35,7 +38,7 @@ func (c *Controller) PaceWrite(ctx context.Context, bytes int, debt float64) (do
 	defer c.mu.Unlock()
 	earliest, latest := now, now+maxBulkWait
 	if perMiB := min(time.Duration((debt-PressingDebt)*float64(pausePerDebt)), maxPausePerMiB); perMiB > 0 && bytes > 0 {
-		b.retiredAt = min(max(b.retiredAt, now)+perMiB*time.Duration(bytes)>>20, latest)
+		b.retiredAt = min(max(b.retiredAt, now-maxBulkCredit)+perMiB*time.Duration(bytes)>>20, latest)
 		earliest = b.retiredAt
 	}
 	for ctx.Err() == nil && now < min(max(earliest, b.next), latest) {

@@ -111,12 +111,12 @@ func TestStatementsGoFirstButStarveNobody(t *testing.T) {
 	}
 }
 
-// Four writers send entries of a MiB, each of which takes 20 ms.
+// Four writers send entries of a MiB, each of which takes 20 ms. The two idle seconds before their ten count as a pause.
 func TestBulkWrites(t *testing.T) {
 	for _, x := range []struct {
 		pressure        Pressure
 		debt, perSecond float64
-	}{{Busy, 0.5, 200}, {Delayed, 0, 50}, {Stalled, 0, 12.5}, {Idle, 0.55, 25}, {Idle, 100, 5}} {
+	}{{Busy, 0.5, 200}, {Delayed, 0, 50}, {Stalled, 0, 12.5}, {Idle, 0.55, 30}, {Idle, 100, 6}} {
 		writer := func(c *Controller) func(context.Context) {
 			return func(ctx context.Context) {
 				defer c.PaceWrite(ctx, 1<<20, x.debt)()
