@@ -47,7 +47,7 @@ type runner struct {
 	countedWait time.Duration
 	// isUnconfirmed is set by AwaitIdle until the goroutine has looked at its state again.
 	isUnconfirmed bool
-	hasStopped  bool
+	hasStopped    bool
 }
 
 // loop is the job's goroutine.

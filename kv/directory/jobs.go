@@ -8,20 +8,27 @@ import (
 	"github.com/dejaq/fasti/kv/background"
 )
 
+// lockingSteps is how many steps a shard gets at a time from a job that has to lock each shard to find its work.
+const lockingSteps = 32
+
 // Run maintains the shards until ctx ends or the store fails. The registry may be nil.
 func (d *Directory) Run(ctx context.Context, jobs *background.Registry) error {
 	running, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	// each makes a job that calls step for all shards, and again while one of them reports more work.
-	each := func(step func(*Shard) (more bool, err error)) func(context.Context) (bool, error) {
+	each := func(stepsPerShard int, step func(*Shard) (more bool, err error)) func(context.Context) (bool, error) {
 		return func(ctx context.Context) (more bool, _ error) {
 			for _, s := range d.view.Load().shards {
-				hasMore, err := step(s)
-				if err != nil {
-					fail(err)
-					return false, err
-				}
-				if more = more || hasMore; hasMore {
+				for range stepsPerShard {
+					hasMore, err := step(s)
+					if err != nil {
+						fail(err)
+						return false, err
+					}
+					if !hasMore {
+						break
+					}
+					more = true
 					runtime.Gosched() // a commit that has waited for the lock goes first
 					admission.TaskOf(ctx).Pace(ctx)
 				}
@@ -30,7 +37,7 @@ func (d *Directory) Run(ctx context.Context, jobs *background.Registry) error {
 		}
 	}
 	var victim *Shard
-	stepAll := each((*Shard).stepIfBusy)
+	stepAll := each(1, (*Shard).stepIfBusy)
 	evict := func(ctx context.Context) (bool, error) {
 		if shards := d.view.Load().shards; d.bytes.Load() > d.evictLimit() && len(shards) > 0 {
 			victim = evictOne(shards, victim)
@@ -41,19 +48,19 @@ func (d *Directory) Run(ctx context.Context, jobs *background.Registry) error {
 	}
 	jobs.Serve(running,
 		background.Job{Name: "evictions", Class: admission.Owed, Wake: d.wake, Debt: d.evictionDebt, Run: evict},
-		background.Job{Name: "journal_rebuilds", Class: admission.Vital, Wake: d.wakeRebuilder, Run: each((*Shard).stepIfRebuilding)},
+		background.Job{Name: "journal_rebuilds", Class: admission.Vital, Wake: d.wakeRebuilder, Run: each(lockingSteps, (*Shard).stepIfRebuilding)},
 		background.Job{
 			Name: "journal_aging", Class: admission.Vital, Every: tickEvery, Delay: tickEvery,
-			Run: each(func(s *Shard) (bool, error) { return false, s.maintain(s.tick) }),
+			Run: each(1, func(s *Shard) (bool, error) { return false, s.maintain(s.tick) }),
 		},
 		background.Job{
 			Name: "key_filters", Class: admission.Owed, Wake: d.wakeBuilder, Debt: d.filterDebt,
-			Run: each(func(s *Shard) (bool, error) { return s.buildSome(), nil }),
+			Run: each(lockingSteps, func(s *Shard) (bool, error) { return s.buildSome(), nil }),
 		},
 		// Short statements search the store until their range is loaded, so this job takes no turns.
 		background.Job{
 			Name: "range_loads", Class: admission.Vital, Wake: d.wakeLoader,
-			Run: each(func(s *Shard) (bool, error) { return s.loadWantedRange(), nil }),
+			Run: each(lockingSteps, func(s *Shard) (bool, error) { return s.loadWantedRange(), nil }),
 		})
 	if ctx.Err() != nil {
 		return nil

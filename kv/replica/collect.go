@@ -78,6 +78,9 @@ const GarbageJob = "garbage"
 func (h *Host) collectorJob(wake chan struct{}, phase func(*Group, context.Context) (int, error)) background.Job {
 	run := func(ctx context.Context) (failures error) {
 		for _, g := range h.list() {
+			if background.ShouldStop(ctx) {
+				break
+			}
 			if _, err := phase(g, ctx); err != nil && g.ctx.Err() == nil {
 				failures = errors.Join(failures, fmt.Errorf("group %d: %w", g.id, err))
 			}
