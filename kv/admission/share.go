@@ -16,8 +16,8 @@ const (
 	// Awaited work may use awaitedFactor times the share, up to half of the cores. So background work gives
 	// way first, and a client's statement slows down further only if commits are stalled.
 	awaitedFactor = 4
-	// Owed work may use twice the share at PressingDebt, and twice as much again for each further debtPerDoubling.
-	// So it gets all cores before its debt is 1, however low the share is.
+	// PressingDebt is the debt at which owed work may use twice the share. Each further debtPerDoubling doubles that.
+	// So the work gets all cores before its debt is 1, however low the share is.
 	PressingDebt, debtPerDoubling = 0.5, 0.125
 )
 

@@ -154,7 +154,7 @@ func checkView(t *testing.T, s *state, view *View) (proofs int) {
 		}
 		require.True(t, isAlive || !view.Proves(id))
 		if at, value, ok := view.LastSample(id); ok {
-			require.Equal(t, last[id], row{id, at, value})
+			require.Equal(t, row{id, at, value}, last[id])
 			proofs++
 		}
 	}
