@@ -18,6 +18,7 @@ const (
 	KindPage    Kind = 0x14
 	KindBody    Kind = 0x15
 	KindPart    Kind = 0x20
+	KindList    Kind = 0x21
 	KindSegment Kind = 0x31
 	KindColumn  Kind = 0x32
 	KindSummary Kind = 0x33
@@ -27,12 +28,19 @@ const (
 	KindTxn     Kind = 'x'
 )
 
+// DataKinds returns the kinds that hold the data of tables. Their keys go on with the table's storage ID.
+func DataKinds() []Kind {
+	return []Kind{KindRow, KindIndex, KindPage, KindBody, KindPart, KindList, KindSegment, KindColumn, KindSummary, KindFilter}
+}
+
 // Sizes of the parts of a key, in bytes.
 const (
 	ShardLen = 16
 	TxnLen   = 16
 	// RowOffset is where the row key begins in a key of KindRow.
 	RowOffset = 4 + 1 + ShardLen
+	// EntryOffset is where the indexed values begin in a key of KindIndex or KindList.
+	EntryOffset = RowOffset + 4
 	// VersionLen is what AppendVersion appends: 00, timestamp, 09.
 	VersionLen = 1 + 8 + 1
 	suffixLen  = 9
@@ -75,6 +83,23 @@ func AppendRowPrefix(dst []byte, g schema.GroupID, s schema.ShardID) []byte {
 func AppendIndexPrefix(dst []byte, g schema.GroupID, s schema.ShardID) []byte {
 	return AppendShard(AppendPrefix(dst, g, KindIndex), s)
 }
+
+// AppendIndex appends what the keys of one index in a shard begin with. kind is KindIndex or KindList.
+func AppendIndex(dst []byte, g schema.GroupID, kind Kind, s schema.ShardID, index schema.TableID) []byte {
+	return binary.BigEndian.AppendUint32(AppendShard(AppendPrefix(dst, g, kind), s), uint32(index))
+}
+
+// AfterEntries is a byte above the first byte of all indexed values.
+const AfterEntries = 0xfe
+
+// AppendMark appends the key, without its version, which says that a shard does not store all entries of
+// an index (package packedindex).
+func AppendMark(dst []byte, g schema.GroupID, s schema.ShardID, index schema.TableID) []byte {
+	return append(AppendIndex(dst, g, KindIndex, s, index), AfterEntries)
+}
+
+// IsMark reports whether a key of KindIndex is a mark. The key begins with the index ID, and has no version.
+func IsMark(entry []byte) bool { return len(entry) == 5 && entry[4] == AfterEntries }
 
 // AppendVersion ends a key of KindRow or KindIndex with a timestamp, which is not 0. Seeking to
 // it finds the newest version at or below ts.
@@ -172,8 +197,8 @@ func AppendBlock(dst []byte, g schema.GroupID, k Kind, t schema.TableID, block i
 	return binary.BigEndian.AppendUint64(dst, uint64(block)^1<<63)
 }
 
-// TableBounds returns the half-open range of a table's keys of KindRow, KindIndex, KindPart,
-// KindShard, KindSegment or KindColumn in a group.
+// TableBounds returns the half-open range of a table's keys in a group, for KindShard or one of
+// DataKinds.
 func TableBounds(g schema.GroupID, k Kind, t schema.TableID) (from, to []byte) {
 	return Bounds(binary.BigEndian.AppendUint32(AppendPrefix(nil, g, k), uint32(t)))
 }
@@ -192,8 +217,8 @@ func ChunkBounds(g schema.GroupID, txn [TxnLen]byte) (from, to []byte) {
 type Key struct {
 	Group schema.GroupID
 	Kind  Kind
-	Shard schema.ShardID   // KindRow, KindIndex, KindPart, KindShard
-	Row   []byte           // KindRow and KindPart: the row key, KindIndex: the entry's; aliases the key
+	Shard schema.ShardID   // KindRow, KindIndex, KindPart, KindList, KindShard
+	Row   []byte           // KindRow and KindPart: the row key, KindIndex and KindList: the entry's; aliases the key
 	TS    schema.Timestamp // KindRow, KindIndex
 	Txn   [TxnLen]byte     // KindTxn, KindChunk
 	Chunk uint32           // KindChunk
@@ -242,6 +267,8 @@ func Decode(key []byte) (Key, error) {
 		want = ShardLen
 	case KindPart:
 		want = ShardLen + 8
+	case KindList:
+		want = max(len(body), ShardLen+4+1)
 	case KindTxn:
 		want = TxnLen
 	case KindChunk:
@@ -261,7 +288,7 @@ func Decode(key []byte) (Key, error) {
 	switch k.Kind {
 	case KindShard:
 		k.Shard = Shard(body)
-	case KindPart:
+	case KindPart, KindList:
 		k.Shard, k.Row = Shard(body), body[ShardLen:]
 	case KindSummary, KindFilter:
 		k.Index, k.Shard = schema.TableID(binary.BigEndian.Uint32(body[12:])), Shard(body[16:])

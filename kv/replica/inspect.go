@@ -14,7 +14,7 @@ func (g *Group) Size(t schema.TableID) (int64, error) {
 		return all, err
 	}
 	var sum int64
-	for _, k := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPage, keys.KindBody, keys.KindPart, keys.KindColumn, keys.KindSummary, keys.KindFilter} {
+	for _, k := range keys.DataKinds() {
 		n, err := g.h.size(keys.TableBounds(g.id, k, t))
 		if err != nil {
 			return 0, err

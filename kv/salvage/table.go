@@ -28,10 +28,7 @@ func (holes Holes) contain(key []byte) bool {
 
 // TouchStorage reports whether a hole may have any key of a storage in a group.
 func (holes Holes) TouchStorage(g schema.GroupID, storage schema.TableID) bool {
-	kinds := []keys.Kind{
-		keys.KindRow, keys.KindIndex, keys.KindPage, keys.KindBody, keys.KindPart, keys.KindSegment, keys.KindColumn,
-		keys.KindSummary, keys.KindFilter, keys.KindShard, mvcc.KindJournal,
-	}
+	kinds := append(keys.DataKinds(), keys.KindShard, mvcc.KindJournal)
 	return slices.ContainsFunc(kinds, func(kind keys.Kind) bool { return holes.Touch(keys.TableBounds(g, kind, storage)) })
 }
 

@@ -30,6 +30,12 @@ const (
 	// release would stop at its prepare record, and lacks the calls.
 	LevelScheduledCommits = 14
 
+	// LevelPackedIndexes lets position lists replace the entries of an index. An earlier release would miss those rows.
+	LevelPackedIndexes = 14
+
+	// LevelIndexSizes lets a node ask others how much space each index takes.
+	LevelIndexSizes = 14
+
 	// LevelPartialValues lets sites collect the values of percentiles and DISTINCT calls, and drop the rows that
 	// cannot be among the first of their partition. An earlier release would refuse those plans as corrupt.
 	LevelPartialValues = 14

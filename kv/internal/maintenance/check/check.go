@@ -377,7 +377,7 @@ func Storages(n Node, exists func(schema.TableID) bool, report func(error)) (err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
 	for _, g := range n.Groups {
-		for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPage, keys.KindBody, keys.KindPart, keys.KindSegment, keys.KindColumn, keys.KindSummary, keys.KindFilter} {
+		for _, kind := range keys.DataKinds() {
 			prefix := keys.AppendPrefix(nil, g.ID(), kind)
 			next, _ := keys.KindBounds(g.ID(), kind)
 			for it.SeekGE(next) && bytes.HasPrefix(it.Key(), prefix) {

@@ -36,7 +36,7 @@ func (l *Leaders) compactHere(ctx context.Context, storage schema.TableID) error
 			return err
 		}
 	}
-	return l.CompactKinds(ctx, storage, keys.KindRow, keys.KindIndex, keys.KindPage, keys.KindBody, keys.KindPart, keys.KindSegment, keys.KindColumn, keys.KindSummary, keys.KindFilter)
+	return l.CompactKinds(ctx, storage, keys.DataKinds()...)
 }
 
 // CompactKinds makes this node's store rewrite some kinds of keys of a storage; 0 stands for every storage.

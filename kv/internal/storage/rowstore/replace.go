@@ -116,7 +116,7 @@ func (g *Group) Drop(shards []schema.ShardID, ranges []Range) error {
 // DropTable deletes all shards of a table with their segments. The caller calls publish under the group's mutex.
 func (g *Group) DropTable(table schema.TableID, shards []schema.ShardID) (publish func(), err error) {
 	var ranges []Range
-	for _, kind := range []keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart, keys.KindShard, keys.KindSegment, keys.KindColumn, keys.KindSummary, keys.KindFilter, kindForgot} {
+	for _, kind := range append(keys.DataKinds(), keys.KindShard, kindForgot) {
 		from, to := keys.TableBounds(g.id, kind, table)
 		ranges = append(ranges, Range{from, to})
 	}
