@@ -122,7 +122,7 @@ type Prepared struct {
 	// Temporary is the temporary object that the statement makes, nil for none.
 	Temporary *bound.MadeTemporary
 	// Validate lists the foreign keys that stored rows must fulfil when the statement has run.
-	Validate []bound.ForeignKey
+	Validate []bound.Validation
 	// Populate is the schema and name of a new continuous aggregate to refresh after the commit.
 	Populate []string
 	// Reindex lists the indexes to rebuild after the commit.

@@ -17,6 +17,8 @@ const alteredTables = `CREATE DOMAIN label AS text; CREATE DOMAIN moment AS time
 	INSERT INTO parent SELECT generate_series(1, 100);
 	INSERT INTO t SELECT '2024-05-05 12:00+00', g, nullif(g, 7), g, g, '1.25 s', '1010' FROM generate_series(1, 100) g;`
 
+const rowsRead = "SELECT sum(tup_returned)::int8 FROM pg_stat_database"
+
 func execAll(t *testing.T, c *pgx.Conn, sql string) {
 	t.Helper()
 	_, err := c.Exec(t.Context(), sql)
@@ -28,12 +30,12 @@ func execAll(t *testing.T, c *pgx.Conn, sql string) {
 func TestAlterTableReadsNoRows(t *testing.T) {
 	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--memory").Connect(t)
-	const rowsRead = "SELECT sum(tup_returned)::int8 FROM pg_stat_database"
 	check := func(cond string) string { return "ALTER TABLE t ADD CONSTRAINT k CHECK (" + cond + ")" }
 	by := func(key, cond string) string {
 		return "CREATE TABLE p (LIKE t) PARTITION BY " + key + ";" + check(cond)
 	}
 	const attach, asDefault = "p ATTACH PARTITION t FOR VALUES ", "; ALTER TABLE p ATTACH PARTITION t DEFAULT; CREATE TABLE u (LIKE t)"
+	const padded = `ALTER TABLE t ADD c char(4), ADD b bit(4); UPDATE t SET c = code, b = bits; CREATE INDEX ON t (c)`
 	for _, x := range []struct{ before, alter, code string }{
 		{"", "t ADD x int NOT NULL DEFAULT 0", ""},
 		{"", "t ADD x timestamptz NOT NULL DEFAULT now(), ADD y label NOT NULL DEFAULT 'a'", ""},
@@ -79,6 +81,11 @@ func TestAlterTableReadsNoRows(t *testing.T) {
 		{"", "parent ALTER code TYPE text USING code::varchar(1)", "23505"},
 		{"", "t ALTER code TYPE text USING code || 'x'", "23503"},
 
+		{padded, "t ALTER c TYPE bpchar, ALTER b TYPE \"bit\"", ""},
+		{padded, "t ALTER c TYPE char", "22001"},
+		{padded, "t ALTER b TYPE bit", "22026"},
+
+		{"CREATE UNIQUE INDEX i ON t (maybe, ts)", "t ADD PRIMARY KEY USING INDEX i", "23502"},
 		{"CREATE UNIQUE INDEX i ON t (n)", "t ADD UNIQUE USING INDEX i", ""},
 		{"", "t DROP price, ALTER n SET DEFAULT 1, DROP CONSTRAINT t_code_fkey, ADD CHECK (n < 0) NOT VALID, REPLICA IDENTITY FULL", ""},
 	} {
@@ -95,6 +102,70 @@ func TestAlterTableReadsNoRows(t *testing.T) {
 			require.Equal(t, before, count(t, c, rowsRead))
 			require.EqualValues(t, 100, count(t, c, "SELECT count(*) FROM t JOIN parent USING (code) WHERE ts = '2024-05-05 12:00+00' AND pause = '1.25 s'"))
 		})
+	}
+}
+
+// A new primary key rewrites a table only if its rows or indexes must be stored otherwise.
+func TestPrimaryKeyKeepsRows(t *testing.T) {
+	fastitest.Parallel(t)
+	c := fastitest.Start(t, "--memory").Connect(t)
+	const unique, using = "CREATE UNIQUE INDEX i ON t ", "ADD PRIMARY KEY USING INDEX i"
+	for _, x := range []struct {
+		before, alter string
+		keepsRows     bool
+	}{
+		{unique + "(id, ts)", using, true},
+		{unique + "(ts, id)", using, true},
+		{unique + "(ts, id); CREATE INDEX ON t (id, ts)", using, true},
+		{"SELECT create_hypertable('t', 'ts', create_default_indexes => false);" + unique + "(id, ts)", using, true},
+		{"ALTER TABLE t ADD PRIMARY KEY (id);" + unique + "(id)", "DROP CONSTRAINT t_pkey, " + using, true},
+		{"ALTER TABLE t ADD PRIMARY KEY (id, ts);" + unique + "(id, ts)", "DROP CONSTRAINT t_pkey, " + using, true},
+		{"ALTER TABLE t ADD PRIMARY KEY (id, n);" + unique + "(n, id)", "DROP CONSTRAINT t_pkey, " + using, false},
+		{unique + "(id)", using, false},
+		{unique + "(id, ts); CREATE INDEX ON t (ts)", using, false},
+		{unique + "(id, ts)", using + ", ALTER n TYPE int8", false},
+	} {
+		t.Run(x.before, func(t *testing.T) {
+			execAll(t, c, "DROP TABLE IF EXISTS t; CREATE TABLE t (id int NOT NULL, ts timestamptz NOT NULL, n int); CREATE INDEX ON t (n)")
+			execAll(t, c, x.before)
+			execAll(t, c, "INSERT INTO t SELECT g, '2024-05-05', g FROM generate_series(1, 3000) g")
+			execAll(t, c, "VACUUM t")
+			before := count(t, c, rowsRead)
+			execAll(t, c, "ALTER TABLE t "+x.alter)
+			require.Equal(t, x.keepsRows, before == count(t, c, rowsRead))
+			const duplicate = "INSERT INTO t VALUES (7, '2024-05-05', 7)"
+			_, err := c.Exec(t.Context(), duplicate)
+			require.ErrorContains(t, err, `violates unique constraint "i"`)
+			execAll(t, c, duplicate+" ON CONFLICT ON CONSTRAINT i DO UPDATE SET n = 8")
+			require.EqualValues(t, 15, count(t, c, "SELECT sum(id) FROM t WHERE n = 8"))
+			execAll(t, c, "ALTER TABLE t DROP CONSTRAINT i;"+duplicate)
+			require.EqualValues(t, 3001, count(t, c, "SELECT count(*) FROM t"))
+		})
+	}
+}
+
+// ATTACH and DETACH PARTITION check foreign keys without reading the other partitions. Row security hides no violation.
+func TestPartitionChecksOnlyItsKeys(t *testing.T) {
+	fastitest.Parallel(t)
+	c := fastitest.Start(t, "--memory").Connect(t)
+	execAll(t, c, `CREATE ROLE app; GRANT ALL ON SCHEMA public TO app; SET ROLE app;
+		CREATE TABLE kinds (kind int PRIMARY KEY); INSERT INTO kinds VALUES (1);
+		CREATE TABLE p (id int PRIMARY KEY, kind int REFERENCES kinds) PARTITION BY RANGE (id);
+		CREATE TABLE large PARTITION OF p FOR VALUES FROM (1) TO (2000); INSERT INTO p SELECT generate_series(1, 1000), 1;
+		CREATE TABLE notes (id int REFERENCES p); INSERT INTO notes SELECT generate_series(1, 500);
+		CREATE TABLE small (kind int, id int PRIMARY KEY); INSERT INTO small VALUES (2, 2000), (NULL, 2001);
+		ALTER TABLE small ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY`)
+	for _, x := range []struct{ alter, repair, after string }{
+		{"ATTACH PARTITION small FOR VALUES FROM (2000) TO (3000)", "INSERT INTO kinds VALUES (2)", "INSERT INTO notes VALUES (2000)"},
+		{"DETACH PARTITION small", "DELETE FROM notes WHERE id = 2000", ";"},
+	} {
+		_, err := c.Exec(t.Context(), "ALTER TABLE p "+x.alter)
+		require.Equal(t, "23503", sqlstate(err), "%s: %v", x.alter, err)
+		execAll(t, c, x.repair)
+		before := count(t, c, rowsRead)
+		execAll(t, c, "ALTER TABLE p "+x.alter)
+		require.Less(t, int(count(t, c, rowsRead)-before), 1000, x.alter)
+		execAll(t, c, x.after)
 	}
 }
 

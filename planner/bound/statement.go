@@ -49,7 +49,7 @@ type Statement struct {
 	Temporary *MadeTemporary
 	// Validate lists the foreign keys that the rows of their tables must fulfil when the statement
 	// has run.
-	Validate []ForeignKey
+	Validate []Validation
 	// Populate is the schema and name of a new continuous aggregate to refresh after the commit.
 	Populate []string
 	// Reindex lists the indexes to rebuild after the commit.
@@ -94,10 +94,24 @@ type ForeignKey struct {
 	ID    uint32 // of schema.ForeignKey
 }
 
+// Validation asks for a check of stored rows against a foreign key.
+type Validation struct {
+	ForeignKey
+	// Attached, unless 0, limits the check to this new partition of the referring table.
+	Attached schema.TableID
+	// Detached, unless 0, limits it to the keys in this former partition of the referenced table.
+	Detached schema.TableID
+}
+
 // ValidateLater has the rows of t checked against a foreign key once the statement has run.
 func (st *Statement) ValidateLater(t *schema.Table, k *schema.ForeignKey) {
-	if n := (ForeignKey{t.ID, k.ID}); !k.NotValid && !slices.Contains(st.Validate, n) {
-		st.Validate = append(st.Validate, n)
+	st.ValidatePart(t, k, Validation{})
+}
+
+// ValidatePart is ValidateLater within the limits that v has.
+func (st *Statement) ValidatePart(t *schema.Table, k *schema.ForeignKey, v Validation) {
+	if v.ForeignKey = (ForeignKey{t.ID, k.ID}); !k.NotValid && !slices.Contains(st.Validate, v) {
+		st.Validate = append(st.Validate, v)
 	}
 }
 

@@ -300,10 +300,8 @@ func keepsValues(from, to types.Type) bool {
 	switch from, to = from.Base(), to.Base(); {
 	case !schema.StoredAlike(from, to) || from.Def != to.Def:
 		return false
-	case from == to:
+	case from == to, to.Mod < 0:
 		return true
-	case to.Mod < 0:
-		return from.ID != types.Bpchar && from.ID != types.Bit
 	}
 	switch to.ID {
 	case types.Varchar, types.Varbit:

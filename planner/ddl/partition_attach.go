@@ -168,7 +168,7 @@ func (b *binder) alterPartition(c *bound.Change, st *bound.Statement, parent *sc
 			if i := slices.IndexFunc(t.ForeignKeys, func(own schema.ForeignKey) bool { return sameForeignKey(own, copyForeignKey(k, ancestor, t)) }); i >= 0 {
 				t.ForeignKeys = slices.Delete(t.ForeignKeys, i, i+1)
 			} else {
-				st.ValidateLater(ancestor, &k)
+				st.ValidatePart(ancestor, &k, bound.Validation{Attached: t.ID})
 			}
 		}
 	}
@@ -207,7 +207,7 @@ func (b *binder) detach(c *bound.Change, st *bound.Statement, parent, stored *sc
 		// No row may refer to one that leaves.
 		eachReferrer(c, ancestor, func(from *schema.Table, k *schema.ForeignKey) bool {
 			storeWithPartitions(c, from)
-			st.ValidateLater(from, k)
+			st.ValidatePart(from, k, bound.Validation{Detached: t.ID})
 			return false
 		})
 		for _, k := range ancestor.ForeignKeys {

@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/resolve"
+	"github.com/dejaq/fasti/sql/ast"
 )
 
 // This file decides when a table gets another row key; schema.Table.BestRowKey says which. ALTER TABLE works
@@ -40,6 +41,20 @@ func (b *binder) settleRowKey(r *alterRows) {
 		return
 	}
 	r.table.UseRowKey(storedKey(r.old, r.table))
+}
+
+// spareKeyRewrite calls off the rewrite for a new primary key if that would store the rows and the indexes
+// as they are. The row key then enforces the primary key already, for a unique index or for the former key.
+func (b *binder) spareKeyRewrite(r *alterRows, actions []ast.AlterAction) {
+	mayNeedRewrite := func(a ast.AlterAction) bool { return a.Kind != "ADD CONSTRAINT" && a.Kind != "DROP CONSTRAINT" }
+	if !r.anew || len(r.table.Key) == 0 || slices.ContainsFunc(actions, mayNeedRewrite) {
+		return
+	}
+	rewritten := r.table.Clone()
+	b.chooseRowKey(rewritten)
+	rewritten.SettleIndexes()
+	keepsIndexes := slices.EqualFunc(rewritten.Indexes, r.table.Indexes, func(x, y schema.Index) bool { return x.State == y.State })
+	r.anew = !keepsIndexes || !rewritten.SameLayout(r.old) || rewritten.MaxRows != r.old.MaxRows
 }
 
 // storedKey returns the row key of old as ordinals of t, with -1 for a column that t has lost.

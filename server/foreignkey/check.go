@@ -218,11 +218,19 @@ func (f *Enforcer) actOn(ctx context.Context, set *keySet) error {
 	return f.checkReferrers(ctx, set)
 }
 
-// Validate checks all rows that are there against a foreign key.
-func (f *Enforcer) Validate(ctx context.Context, of bound.ForeignKey) error {
-	k, from, to := f.foreignKey(of)
+// Validate checks stored rows against a foreign key.
+func (f *Enforcer) Validate(ctx context.Context, v bound.Validation) error {
+	k, from, to := f.foreignKey(v.ForeignKey)
 	if k == nil {
 		return nil
+	}
+	// A partition has the column names of its parent, and no other partition has any of its keys.
+	checked, violates := from, "NOT EXISTS (SELECT FROM "+tableName(to)
+	if v.Attached != 0 {
+		checked = f.session.View().TableByID(v.Attached)
+	}
+	if v.Detached != 0 {
+		violates = "EXISTS (SELECT FROM " + tableName(f.session.View().TableByID(v.Detached))
 	}
 	columns, nulls := make([]string, len(k.Columns)), make([]string, len(k.Columns))
 	for i, id := range k.Columns {
@@ -237,8 +245,8 @@ func (f *Enforcer) Validate(ctx context.Context, of bound.ForeignKey) error {
 			}
 		})
 	}
-	text := "SELECT " + strings.Join(columns, ", ") + " FROM " + tableName(from) + " AS t WHERE "
-	if k.Full && len(columns) > 1 {
+	text := "SELECT " + strings.Join(columns, ", ") + " FROM " + tableName(checked) + " AS t WHERE "
+	if k.Full && len(columns) > 1 && v.Detached == 0 {
 		if err := first(text + "(" + strings.Join(nulls, " OR ") + ") AND NOT (" + strings.Join(nulls, " AND ") + ")"); err != nil {
 			return err
 		}
@@ -250,7 +258,7 @@ func (f *Enforcer) Validate(ctx context.Context, of bound.ForeignKey) error {
 	for i, id := range k.Referenced {
 		same[i] = "o." + columnName(to, id) + " = " + columns[i]
 	}
-	text += "NOT (" + strings.Join(nulls, " OR ") + ") AND NOT EXISTS (SELECT FROM " + tableName(to) + " AS o WHERE " + strings.Join(same, " AND ") + ")"
+	text += "NOT (" + strings.Join(nulls, " OR ") + ") AND " + violates + " AS o WHERE " + strings.Join(same, " AND ") + ")"
 	if err := first(text); err != nil || found == nil {
 		return err
 	}
