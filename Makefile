@@ -213,7 +213,7 @@ NODES ?= 1
 # The servers keep their files in memory where that is possible. Without SEED, the clock chooses the first seed.
 sql-histories: deps test-binary ## HISTORIES fresh random histories across features on NODES nodes, against PostgreSQL 15 and through backups
 	$(GO) test -vet=off -count 1 -timeout 24h -exec 'env $(if $(wildcard /dev/shm),TMPDIR=/dev/shm)' ./e2e/histories \
-	  -check-each -histories $(HISTORIES) -nodes $(NODES) -seed $(if $(filter file,$(origin SEED)),$(shell date +%s)000,$(SEED))
+	  -check-each -histories $(HISTORIES) -index-histories $(HISTORIES) -nodes $(NODES) -seed $(if $(filter file,$(origin SEED)),$(shell date +%s)000,$(SEED))
 
 claims: ## 64 connections take 100,000 jobs by SKIP LOCKED
 	$(GO) test ./e2e/isolation -run TestClaims -full -count 1 -v

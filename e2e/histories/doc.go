@@ -20,6 +20,9 @@
 // verifies a copy of its directory after each history, and in make sql-histories after each such statement.
 // TestQueueHistories always does both, for the statements that rewrite a queue or change its indexes.
 //
+// TestIndexHistories needs no PostgreSQL. It takes a table with enough rows to be packed through writes,
+// DDL, merges, moves, restores and kills. After each step it compares scans of every index with plain scans.
+//
 // Each history has its own schemas and roles, so a batch of histories can share a server. The batch
 // ends with the backup and the dump of package roundtrip.
 //
