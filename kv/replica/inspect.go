@@ -15,13 +15,18 @@ func (g *Group) Size(t schema.TableID) (int64, error) {
 	}
 	var sum int64
 	for _, k := range keys.DataKinds() {
-		n, err := g.h.size(keys.TableBounds(g.id, k, t))
+		n, err := g.KindSize(t, k)
 		if err != nil {
 			return 0, err
 		}
 		sum += n
 	}
 	return min(sum, all), nil // its kinds may share a block
+}
+
+// KindSize is Size for one kind of a table's keys.
+func (g *Group) KindSize(t schema.TableID, kind keys.Kind) (int64, error) {
+	return g.h.size(keys.TableBounds(g.id, kind, t))
 }
 
 // RowWaits returns one edge for each wait for a row in the groups that this node leads. It leaves

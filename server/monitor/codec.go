@@ -8,7 +8,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// This file encodes Query and Usage. They do not use JSON because a group can have many shards.
+// This file encodes Query, Usage and Shares. They do not use JSON because a group can have many shards.
 
 func (q Query) write(w *wire.Writer) {
 	w.Uint(uint64(q.Storage))
@@ -49,4 +49,21 @@ func readUsage(r *wire.Reader) Usage {
 		u.Shards[id] = Shard{schema.ShardState(r.UintMax(math.MaxUint8)), r.Int(), r.Int()}
 	}
 	return u
+}
+
+func (s Shares) write(w *wire.Writer) {
+	w.Len(len(s))
+	for id, n := range s {
+		w.Uint(uint64(id))
+		w.Int(n)
+	}
+}
+
+func readShares(r *wire.Reader) Shares {
+	s := Shares{}
+	for n := r.Len(); n > 0 && r.Err() == nil; n-- {
+		id := route.ReadTableID(r)
+		s[id] = r.Int()
+	}
+	return s
 }

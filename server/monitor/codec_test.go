@@ -42,3 +42,15 @@ func FuzzUsage(f *testing.F) {
 		}
 	})
 }
+
+func FuzzShares(f *testing.F) {
+	f.Add([]byte{2, 0, 8, 5, 6})
+	f.Fuzz(func(t *testing.T, message []byte) {
+		r := wire.NewReader(message)
+		if s := readShares(r); r.Done() == nil {
+			var w wire.Writer
+			s.write(&w)
+			require.Equal(t, s, readShares(wire.NewReader(w.B)))
+		}
+	})
+}

@@ -80,26 +80,35 @@ func newUsage() Usage {
 	return Usage{Tables: map[schema.TableID]Totals{}, Shards: map[schema.ShardID]Shard{}}
 }
 
-// Usage asks the leaders of the groups that store the selected tables.
-func (m *Monitor) Usage(ctx context.Context, q Query) (Usage, error) {
+// askGroups calls ask for each group concurrently, and returns all answers or the first error.
+func askGroups[A any](ctx context.Context, groups []schema.GroupID, ask func(context.Context, schema.GroupID) (A, error)) ([]A, error) {
 	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
-	groups := m.groupsOf(q.Storage)
-	parts := make([]Usage, len(groups))
+	answers := make([]A, len(groups))
 	calls, ctx := errgroup.WithContext(ctx)
 	calls.SetLimit(maxGroupCalls)
 	for i, id := range groups {
 		calls.Go(func() (err error) {
-			if parts[i], err = m.groupUsage(ctx, id, q); q.Partial && errors.Is(err, replica.ErrNotLeader) {
-				parts[i], err = Usage{Missing: []schema.GroupID{id}}, nil
-			}
+			answers[i], err = ask(ctx, id)
 			return err
 		})
 	}
-	all := newUsage()
 	if err := calls.Wait(); err != nil {
-		return all, err
+		return nil, err
 	}
+	return answers, nil
+}
+
+// Usage asks the leaders of the groups that store the selected tables.
+func (m *Monitor) Usage(ctx context.Context, q Query) (Usage, error) {
+	parts, err := askGroups(ctx, m.groupsOf(q.Storage), func(ctx context.Context, id schema.GroupID) (Usage, error) {
+		u, err := m.groupUsage(ctx, id, q)
+		if q.Partial && errors.Is(err, replica.ErrNotLeader) {
+			return Usage{Missing: []schema.GroupID{id}}, nil
+		}
+		return u, err
+	})
+	all := newUsage()
 	for _, part := range parts {
 		for id, t := range part.Tables {
 			all.Tables[id] = all.Tables[id].plus(t)
@@ -107,7 +116,7 @@ func (m *Monitor) Usage(ctx context.Context, q Query) (Usage, error) {
 		maps.Copy(all.Shards, part.Shards)
 		all.Missing = append(all.Missing, part.Missing...)
 	}
-	return all, nil
+	return all, err
 }
 
 // groupsOf returns the groups that have shards of a storage, or of any storage for 0. Groups without

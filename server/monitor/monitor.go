@@ -99,6 +99,7 @@ func New(o Options) *Monitor {
 	m.remove = append(m.remove,
 		o.Router.Handle(route.Reading(methodUsage), serveUsage),
 		o.Router.Handle(route.Reading(methodSlices), m.serveSlices),
+		o.Router.Handle(route.Reading(methodIndexes), m.serveShares),
 		o.Router.Handle(route.Reading(methodInfo), serveInfo))
 	return m
 }

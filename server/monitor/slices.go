@@ -5,8 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
@@ -45,19 +43,10 @@ func (s Slice) plus(o Slice) Slice {
 // Slices returns the figures of a storage's slices by their starts, with all commits up to after.
 // Packed is 0 unless sizes is set.
 func (m *Monitor) Slices(ctx context.Context, storage schema.TableID, after schema.Timestamp, sizes bool) (map[int64]Slice, error) {
-	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
-	defer cancel()
-	groups := m.groupsOf(storage)
-	parts := make([]map[int64]Slice, len(groups))
-	calls, ctx := errgroup.WithContext(ctx)
-	calls.SetLimit(maxGroupCalls)
-	for i, id := range groups {
-		calls.Go(func() (err error) {
-			parts[i], err = m.groupSlices(ctx, id, Query{Storage: storage, After: after, Disk: sizes})
-			return err
-		})
-	}
-	if err := calls.Wait(); err != nil {
+	parts, err := askGroups(ctx, m.groupsOf(storage), func(ctx context.Context, id schema.GroupID) (map[int64]Slice, error) {
+		return m.groupSlices(ctx, id, Query{Storage: storage, After: after, Disk: sizes})
+	})
+	if err != nil {
 		return nil, err
 	}
 	all := map[int64]Slice{}

@@ -143,6 +143,10 @@ func (r *Reader) chunkFigures(function string) func(*op.Context, []vector.Datum,
 			return nil
 		}
 		figures, err := r.SliceFigures(q, t, true)
+		var sizes map[int64]footprint
+		if err == nil && function == "chunks_detailed_size" {
+			sizes, err = r.chunkFootprints(t, figures)
+		}
 		if err != nil {
 			return err
 		}
@@ -153,8 +157,8 @@ func (r *Reader) chunkFigures(function string) func(*op.Context, []vector.Datum,
 			s := figures[start]
 			row := []vector.Datum{text(t.Namespace), text(ChunkName(t, start, q.Values))}
 			switch {
-			case function == "chunks_detailed_size":
-				row = appendSizes(row, s.Packed+s.Loose, true)
+			case sizes != nil:
+				row = appendFootprint(row, sizes[start])
 			case s.Compressed():
 				compressed, before, after = compressed+1, before+s.Written, after+s.Packed
 				row = appendSizes(appendSizes(append(row, text("Compressed")), s.Written, true), s.Packed, true)
@@ -176,8 +180,12 @@ func (r *Reader) chunkFigures(function string) func(*op.Context, []vector.Datum,
 	}
 }
 
-// appendSizes appends TimescaleDB's four columns of a size: table, indexes, TOAST and total. Fasti
-// counts index entries with the rows, and has no TOAST.
+// appendFootprint appends TimescaleDB's four columns of a size: table, indexes, TOAST and total. Fasti has no TOAST.
+func appendFootprint(row []vector.Datum, f footprint) []vector.Datum {
+	return append(row, number(f.total-f.indexes), number(f.indexes), number(0), number(f.total))
+}
+
+// appendSizes is appendFootprint for the statistics of compression, which do not tell indexes apart.
 func appendSizes(row []vector.Datum, size int64, known bool) []vector.Datum {
 	all, none := orNull(!known, number(size)), orNull(!known, number(0))
 	return append(row, all, none, none, all)
@@ -203,15 +211,4 @@ func (c *call) approximateRowCount() (vector.Datum, error) {
 		rows += usage.Tables[part.Storage()].Rows
 	}
 	return number(rows), nil
-}
-
-// hypertableIndexSize is hypertable_index_size. Like pg_relation_size it is 0 for an index, because
-// its entries count with the table. It is NULL for what is not an index of a hypertable.
-func (c *call) hypertableIndexSize() (vector.Datum, error) {
-	for _, index := range c.find("pg_index", "indexrelid", c.oid(0)) {
-		if c.slicedTable(index.oid("indrelid")) != nil {
-			return number(0), nil
-		}
-	}
-	return vector.NullDatum, nil
 }

@@ -72,11 +72,16 @@ func (r *Reader) Set(id function.ID) func(*op.Context, []vector.Datum, func([]ve
 		return r.chunkFigures(sig.Name)
 	case "hypertable_detailed_size", "hypertable_approximate_detailed_size":
 		return func(q *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
-			size, err := r.with(q).hypertableSize(uint32(args[0].I))
-			if err != nil || size.Null {
+			r := r.with(q)
+			t := r.slicedTable(uint32(args[0].I))
+			if t == nil {
+				return nil
+			}
+			size, err := r.tableFootprint(t, true)
+			if err != nil {
 				return err
 			}
-			row := appendSizes(nil, size.I, true)
+			row := appendFootprint(nil, size)
 			if sig.Name == "hypertable_detailed_size" {
 				row = append(row, vector.NullDatum) // node_name
 			}

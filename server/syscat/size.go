@@ -1,7 +1,6 @@
 package syscat
 
 import (
-	"math"
 	"strings"
 
 	"github.com/dejaq/fasti/kv/decimal"
@@ -111,59 +110,10 @@ func sizeBytes(c *call) (vector.Datum, error) {
 	return vector.IntDatum(n), nil
 }
 
-// blockSize is the parameter block_size.
-const blockSize = 8192
-
 // bytes returns what one copy of a storage's rows takes on disk, or of all storages for 0.
 func (r *Reader) bytes(id schema.TableID) (vector.Datum, error) {
 	usage, err := r.monitor.Usage(r.q.Go, monitor.Query{Storage: id, Disk: true})
 	return vector.IntDatum(usage.Tables[id].Size()), err
-}
-
-// tableBytes is bytes for one table, but at least a block if the table has a shard. Consumers of change feeds skip
-// the first copy of a table without blocks, and their snapshot may have rows that the counters do not.
-func (r *Reader) tableBytes(id schema.TableID) (vector.Datum, error) {
-	if _, err := r.catchUp(r.q.Go); err != nil {
-		return vector.NullDatum, err
-	}
-	size, err := r.bytes(id)
-	if groups, _ := r.cluster.View().ShardGroups(id, math.MinInt64, math.MaxInt64, true); len(groups) > 0 {
-		size.I = max(size.I, blockSize)
-	}
-	return size, err
-}
-
-// relationSize is pg_relation_size and its relatives: what the rows of a table or a chunk take,
-// compressed; indexes lie in the same store and are not counted apart.
-func (c *call) relationSize() (vector.Datum, error) {
-	w := c.byOID("pg_class", c.oid(0))
-	table, start, isChunk := c.findChunk(c.oid(0))
-	switch {
-	case !w.ok() && !isChunk:
-		return vector.NullDatum, nil
-	case c.sig.Name == "pg_indexes_size", w.ok() && (w.char("relkind") != 'r' && w.char("relkind") != 'm' || w.oid("oid") < firstUserOID):
-		return vector.IntDatum(0), nil
-	case len(c.args) > 1 && c.text(1) != "main":
-		switch c.text(1) {
-		case "fsm", "vm", "init":
-			return vector.IntDatum(0), nil
-		}
-		return vector.NullDatum, sqlerr.New(sqlerr.InvalidParameterValue, "invalid fork name").
-			WithHint("Valid fork names are \"main\", \"fsm\", \"vm\", and \"init\".")
-	case !w.ok():
-		figures, err := c.SliceFigures(c.q, table, true)
-		return vector.IntDatum(figures[start].Packed + figures[start].Loose), err
-	}
-	return c.tableBytes(schema.TableID(w.oid("relfilenode")))
-}
-
-// hypertableSize is TimescaleDB's hypertable_size: NULL for what has no time column.
-func (r *Reader) hypertableSize(oid uint32) (vector.Datum, error) {
-	t := r.slicedTable(oid)
-	if t == nil {
-		return vector.NullDatum, nil
-	}
-	return r.tableBytes(t.Storage())
 }
 
 func (c *call) databaseSize() (vector.Datum, error) {

@@ -81,6 +81,7 @@ test("tables show their indexes, their partitions, and a definition that can be 
   await c.visit("Tables");
   await c.visit(items);
   await expectTexts(c.card("Indexes").locator("td:first-child"), ["pk", "<b>lower</b>"]);
+  await expectTexts(c.card("Indexes").locator("td.number"), ["0 B", "0 B"]);
   await expectDefinition(/AS IDENTITY.*DEFAULT 'it''s'.*STORED.*PRIMARY KEY \(id\).*CHECK.*CREATE INDEX.*WHERE/s);
 
   await c.visit("Tables");
