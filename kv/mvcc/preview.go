@@ -24,12 +24,13 @@ type Preview struct {
 // end with a whole shard. ok is false at the end, for a part that begins before the range, and for parts
 // that are sealed or have a primary key.
 func (p *Parts) Preview(v *Preview) (ok bool, err error) {
-	for ; p.valid; p.valid = p.it.Next() {
+	for p.valid {
 		b, err := p.it.ValueAndErr()
 		if err != nil || len(b) <= partValueLen || b[partValueLen] != partFormat {
 			return false, err
 		}
 		if schema.Timestamp(binary.LittleEndian.Uint64(b)) > p.at {
+			p.valid = p.it.Next()
 			continue
 		}
 		key, part := p.it.Key(), &v.part
@@ -50,6 +51,9 @@ func (p *Parts) Preview(v *Preview) (ok bool, err error) {
 		if err := v.findEnd(); err != nil || bytes.Compare(v.end[:len(v.end)-1], p.after) > 0 {
 			return false, err
 		}
+		// Seek has found it backward, and Pebble can read many blocks to turn around for a Next.
+		v.end[kindOffset] = byte(keys.KindPart)
+		p.valid = p.it.SeekGE(v.end)
 	}
 	return false, nil
 }
@@ -156,5 +160,13 @@ func (v *Preview) DecodeRows(c *Codec, ordinal int, rows []uint16, out *vector.V
 	if chunk == nil || chunk.Kind() != c.cols[ordinal].kind { // Decode handles both
 		return false, err
 	}
-	return chunk.DecodeRows(0, rows, out), nil
+	if chunk.DecodeRows(0, rows, out) {
+		return true, nil
+	}
+	// Gather is slower for each row, but also takes raw floats, texts and NULLs.
+	const sparse = 16
+	if ok = len(rows) > 0 && sparse*len(rows) <= int(rows[len(rows)-1]-rows[0]); ok {
+		chunk.Gather(rows, out)
+	}
+	return ok, nil
 }

@@ -508,7 +508,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 			rests = false
 		}
 		if rests && quiet > 0 && t.Stripe() > 0 && isCurrent(t, sh.ID) {
-			rests = sh.LastTS <= s.ago(quiet*stripePatience)
+			rests = sh.LastTS <= s.ago(quiet*s.stripePatience(sh.ID))
 		}
 		done = done && rests
 		full := packs && homes.MayForward(view, sh.ID)
@@ -618,11 +618,6 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 	}
 	return worked, done, nil
 }
-
-// stripePatience is how many times as long a stripe of the current slice must be unchanged to count as
-// idle. Neighbouring series are written together, so their shard pauses from one reading to the next.
-// Sealing it in each pause would sort the same rows again and again.
-const stripePatience = 30
 
 // rewritePause returns how much longer a regular table's shard must be idle if its rows have been
 // changed or it is cached. Such a table, a queue for example, is likely to change again, and each

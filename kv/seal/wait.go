@@ -47,6 +47,18 @@ func awaitsItsTime(t *schema.Table, id schema.ShardID) bool {
 	return isFuture(t, id.Start) && layout.Of(t).KeyCheck == layout.InKeyShard
 }
 
+// stripePatience returns how many times as long a stripe of the current slice must be unchanged to count as
+// idle. Neighbouring series are written together, so their shard pauses from one reading to the next.
+// Sealing it in each pause would sort the same rows again and again. A full shard gets no further readings,
+// and waits only so that sealing does not compete with a burst of writes.
+func (s *Sealer) stripePatience(id schema.ShardID) time.Duration {
+	const open, full = 30, 7
+	if sh, ok := s.node.View().Shard(id); ok && sh.State == schema.ShardFull {
+		return full
+	}
+	return open
+}
+
 // isCurrent reports whether the last slice of a shard has not ended yet.
 func isCurrent(t *schema.Table, id schema.ShardID) bool {
 	return t.Sliced() && isFuture(t, t.ShardEnd(id))

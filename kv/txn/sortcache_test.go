@@ -188,3 +188,53 @@ func TestSeriesArePickedFromRuns(t *testing.T) {
 		}
 	}
 }
+
+// A scan for all series from some time on skips the parts that the sorted copy knows to be earlier. It must still
+// find the rows that have arrived before their time, and those after the copy.
+func TestRecentRowsBesideSortedCopy(t *testing.T) {
+	e := newEnvOf(t, 1, func(o *Options) { o.SealQuiet, o.sorting = -1, sortsAtOnce })
+	tbl := e.table(func(t *schema.Table) { t.OrderBy, t.Width = []int{1, 0}, 1e9 })
+	var times []int64
+	for step, time := range []int64{1, 2, 3, 4, 5, 6, 7, 8, 9, 14, 10, 11, 2, 12, 13, 15, 16, 17} {
+		var rows []row
+		for s := range int64(600) {
+			rows, times = append(rows, row{time, s, "h", 0}), append(times, time)
+		}
+		e.insert(tbl, rows...)
+		tx := e.begin(RepeatableRead)
+		scanSeries(t, tx, tbl, 7)
+		for lo := range int64(19) {
+			want := slices.DeleteFunc(slices.Clone(times), func(time int64) bool { return time < lo })
+			require.Equal(t, len(want), countFrom(t, tx, tbl, lo), "from %d at step %d", lo, step)
+		}
+		require.NoError(t, tx.Commit(bg))
+		if step == 7 || step > 8 && step%3 != 0 {
+			require.NoError(t, e.db.Leaders.Sealer.SortFresh(bg))
+		}
+		if step == 15 {
+			require.NoError(t, e.packHot())
+		}
+	}
+	require.Positive(t, e.db.opts.Data.Cache().Held(store.SortedRows))
+}
+
+// countFrom counts the rows from a time on.
+func countFrom(t *testing.T, tx *Txn, tbl *schema.Table, lo int64) (count int) {
+	sc, err := tx.Scan(bg, read.Spec{Table: tbl, Columns: []int{0}, Lo: lo, Hi: math.MaxInt64})
+	require.NoError(t, err)
+	r, err := sc.Open()
+	require.NoError(t, err)
+	for m, err := r.Next(); m != nil || err != nil; m, err = r.Next() {
+		require.NoError(t, err)
+		var times vector.Vector
+		require.NoError(t, m.Decode(0, 0, m.Rows(), &times))
+		for i := range m.Rows() {
+			if times.Int(i) >= lo {
+				count++
+			}
+		}
+	}
+	require.NoError(t, r.Close())
+	require.NoError(t, sc.Close())
+	return count
+}

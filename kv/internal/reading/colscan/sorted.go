@@ -1,6 +1,7 @@
 package colscan
 
 import (
+	"math"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/internal/reading/sortcache"
@@ -17,6 +18,8 @@ type sortedReads struct {
 	// isAllowed says that the unit may be read from runs, which must then have these columns.
 	isAllowed bool
 	columns   []schema.ColumnID
+	// skipsEarlier says that the scan wants all series from some time on, and uses runs only to skip parts.
+	skipsEarlier bool
 	// tails lists the shards of which a segment has the first rows.
 	tails []shardTail
 	// growing lists the shards that may have rows after their runs.
@@ -41,8 +44,10 @@ type shardTail struct {
 func (c *Source) beginSorted(g schema.GroupID) {
 	s, spec := &c.sorted, c.scan.Spec
 	s.tails, s.growing, s.counted, s.parts, s.smallParts = s.tails[:0], s.growing[:0], sortcache.Key{Group: g}, 0, 0
-	s.isAllowed = c.scan.Env.Sorted != nil && c.parts != nil && c.seeker.ranges != nil && !c.locators && c.own == nil &&
+	mayHaveRuns := c.scan.Env.Sorted != nil && c.parts != nil && !c.locators && c.own == nil &&
 		c.scan.Codec.RowID() && spec.Table.Sliced() && !spec.HasKeys()
+	s.isAllowed = mayHaveRuns && c.seeker.ranges != nil
+	s.skipsEarlier = mayHaveRuns && !s.isAllowed && c.times.column >= 0 && c.times.lo != math.MinInt64
 	if s.isAllowed && len(s.columns) == 0 {
 		s.columns = append(s.columns, c.order...)
 		for col := range spec.Columns {
@@ -53,7 +58,7 @@ func (c *Source) beginSorted(g schema.GroupID) {
 
 // unsealedShards is unsealed for neighbouring shards that may have runs.
 func (c *Source) unsealedShards(dst []extent, g schema.GroupID, shards []schema.ShardID) []extent {
-	if !c.sorted.isAllowed || !c.scan.Env.Sorted.Has(shards[0].Table) {
+	if !c.sorted.isAllowed && !c.sorted.skipsEarlier || !c.scan.Env.Sorted.Has(shards[0].Table) {
 		return c.unsealed(dst, g, shards[0], shards[len(shards)-1])
 	}
 	for _, sh := range shards {
@@ -68,7 +73,7 @@ func (c *Source) unsealedShards(dst []extent, g schema.GroupID, shards []schema.
 
 // appendTail adds the extents of the rows in [from, to), which follow a shard's rows in a segment.
 func (c *Source) appendTail(dst []extent, key sortcache.Key, from, to []byte) []extent {
-	if c.sorted.isAllowed {
+	if c.sorted.isAllowed || c.sorted.skipsEarlier {
 		c.sorted.tails = append(c.sorted.tails, shardTail{key.Shard, from})
 		if withRuns, hasRuns := c.appendRuns(dst, key, from, to); hasRuns {
 			return withRuns
@@ -80,6 +85,9 @@ func (c *Source) appendTail(dst []extent, key sortcache.Key, from, to []byte) []
 // appendRuns adds the extents of a shard's rows in [from, to): one for each run that may have wanted times,
 // and one for the rows after the runs. It adds nothing if there are no runs.
 func (c *Source) appendRuns(dst []extent, key sortcache.Key, from, to []byte) (_ []extent, hasRuns bool) {
+	if c.sorted.skipsEarlier {
+		return c.appendLaterParts(dst, key, from, to)
+	}
 	var last *sortcache.Run
 	for _, run := range c.scan.Env.Sorted.Runs(key, from, c.sorted.columns, c.scan.At) {
 		if !c.scan.has(run.Header, c.scan.Spec.Columns) {
@@ -98,6 +106,18 @@ func (c *Source) appendRuns(dst []extent, key sortcache.Key, from, to []byte) (_
 		dst = append(dst, extent{kind: fromAdded})
 	}
 	return dst, last != nil
+}
+
+// appendLaterParts adds the extent of a shard's rows in [from, to) without the first ones, if its runs show that
+// those are too early. Otherwise it adds nothing.
+func (c *Source) appendLaterParts(dst []extent, key sortcache.Key, from, to []byte) (_ []extent, hasSkipped bool) {
+	if c.times.lo <= key.Shard.Start {
+		return dst, false
+	}
+	if from = sortcache.SkipBefore(key, c.scan.Env.Sorted.Runs(key, from, nil, c.scan.At), c.times.lo); from == nil {
+		return dst, false
+	}
+	return append(dst, extent{kind: fromParts, from: from, to: to}), true
 }
 
 // isFinal reports whether a shard has no rows after a run. Finding that out in the store takes two seeks,
@@ -122,7 +142,8 @@ func (c *Source) countPart(shard schema.ShardID, rows int) {
 	if s.counted.Shard != shard {
 		s.counted.Shard, s.parts, s.smallParts = shard, 0, 0
 	}
-	if rows < sortcache.SmallPartRows {
+	// A stripe stays unpacked for so long that its first run repays sorting, however large the parts are.
+	if rows < sortcache.SmallPartRows || c.scan.Spec.Table.Stripe() > 0 && !slices.Contains(s.growing, shard) {
 		if s.smallParts++; s.smallParts%notedParts == 0 {
 			c.scan.Env.Sorted.NoteSmallParts(s.counted, notedParts)
 		}

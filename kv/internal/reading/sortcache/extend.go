@@ -113,10 +113,12 @@ func (c *Cache) nextRun(key Key, e *entry, w *runWriter, src *Source) (run *Run,
 	defer rows.Recycle()
 	fits := func(n int, plainBytes int64) bool { return n <= maxRunRows && plainBytes+int64(n)*sortBytes <= limit }
 
+	var marks []mark
 	err = src.read(from, end, w.ordinals, func(batch *vector.Batch, lastID uint64) (more bool, err error) {
 		if err := errors.Join(rows.Append(batch), src.Pace()); err != nil {
 			return false, err
 		}
+		marks = w.appendMark(marks, rows, batch.Len, lastID)
 		if isCut = !fits(rows.Len()+vector.MaxRows, rows.Used()); isCut {
 			end = boundOf(key, lastID+1)
 		}
@@ -148,6 +150,7 @@ func (c *Cache) nextRun(key Key, e *entry, w *runWriter, src *Source) (run *Run,
 		return nil, 0, false, err
 	}
 	run.End = end
+	run.setMarks(e.runs[kept:], marks)
 	return run, kept, isCut, nil
 }
 

@@ -29,6 +29,7 @@ type Run struct {
 
 	// chunks is indexed by row group, and then like Header.Columns.
 	chunks [][]encoding.Chunk
+	marks  []mark
 	watch  watch
 	// bytes is the run's memory, and plainBytes that of its rows while they are sorted.
 	bytes, plainBytes int64
@@ -148,13 +149,21 @@ func (w *runWriter) write(shard schema.ShardID, rows *vector.Builder) (*Run, err
 	return run, nil
 }
 
-// times returns the bounds of the rows' times, if those are finite timestamps.
-func (w *runWriter) times(rows *vector.Builder) segment.Times {
+// timeValues returns the rows' times, or nil if there are none or they are not timestamps.
+func (w *runWriter) timeValues(rows *vector.Builder) []int64 {
 	column, kind := slices.Index(w.ordinals, w.table.Time), w.table.Columns[w.table.Time].Type.ID
 	if column < 0 || rows.Len() == 0 || kind != types.Timestamp && kind != types.Timestamptz {
+		return nil
+	}
+	return rows.Columns()[column].I64[:rows.Len()]
+}
+
+// times returns the bounds of the rows' times, if those are finite timestamps.
+func (w *runWriter) times(rows *vector.Builder) segment.Times {
+	values := w.timeValues(rows)
+	if values == nil {
 		return segment.Times{}
 	}
-	values := rows.Columns()[column].I64[:rows.Len()]
 	last := slices.Max(values)
 	return segment.Times{Min: slices.Min(values), Max: last, IsKnown: last < math.MaxInt64}
 }
