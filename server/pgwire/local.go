@@ -48,7 +48,7 @@ func (s *Server) RunLocal(ctx context.Context, startup Startup, use func(context
 		defer context.AfterFunc(ctx, func() { c.interrupt(context.Cause(ctx)) })()
 		startup.PID, startup.Interrupt, startup.Terminate, startup.Wake = c.pid, c.signal, c.terminate, c.wake
 		startup.Origin, startup.EndCause = c.origin(), func() error { return c.endCause }
-		handler, err := s.open(running, startup, func(string, string) {})
+		handler, err := s.open(running, startup, nil)
 		if err != nil {
 			// A write request tries to open further sessions, and does without them.
 			if sqlerr.Code(err) != sqlerr.TooManyConnections {

@@ -107,8 +107,8 @@ func (o *Options) ensureDefaults() {
 	}
 }
 
-// Open makes the session of a new connection. status sends a ParameterStatus. An
-// error refuses the connection; it is sent as FATAL.
+// Open makes the session of a new connection. status sends a ParameterStatus, and is nil
+// for a session without a client. An error refuses the connection; it is sent as FATAL.
 type Open func(ctx context.Context, s Startup, status func(name, value string)) (Handler, error)
 
 // Server serves connections and owns their goroutines.

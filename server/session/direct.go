@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
@@ -163,7 +164,8 @@ func (d *Direct) sync(ctx context.Context, failure error) error {
 
 // attempt runs the statement of a portal once, and passes its rows to each.
 func (d *Direct) attempt(ctx context.Context, p *portal, each func([]*vector.Vector) error) error {
-	var flattener flattener
+	flattener := takeFlattener()
+	defer spareFlatteners.Put(flattener)
 	pass := func(b *vector.Batch) error {
 		if len(b.Cols) == 0 {
 			return nil
@@ -185,8 +187,14 @@ type flattener struct {
 	columns []*vector.Vector
 }
 
+var spareFlatteners = sync.Pool{New: func() any { return new(flattener) }}
+
+func takeFlattener() *flattener {
+	return spareFlatteners.Get().(*flattener) //nolint:errcheck // the pool holds only this type
+}
+
 func (f *flattener) flatten(b *vector.Batch) []*vector.Vector {
-	if f.columns == nil {
+	if len(f.scratch) < len(b.Cols) {
 		f.scratch, f.columns = make([]vector.Scratch, len(b.Cols)), make([]*vector.Vector, len(b.Cols))
 	}
 	if b.Sel != nil {
@@ -195,7 +203,7 @@ func (f *flattener) flatten(b *vector.Batch) []*vector.Vector {
 	for i, v := range b.Cols {
 		f.columns[i] = f.scratch[i].Flatten(v, b.Rows())
 	}
-	return f.columns
+	return f.columns[:len(b.Cols)]
 }
 
 // vectorSource is an operator that returns vectors of any length in batches.

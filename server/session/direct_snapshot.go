@@ -66,7 +66,8 @@ func (d *Direct) ScanUnchecked(ctx context.Context, t *schema.Table, text string
 	}
 	// The comment keeps the plan apart from that of the same query with checks, in the pool of plans.
 	return d.run(ctx, text+" /* unchecked */", params, func(ctx context.Context, p *portal) error {
-		var flattener flattener
+		flattener := takeFlattener()
+		defer spareFlatteners.Put(flattener)
 		return d.s.runner.RunUnchecked(ctx, p.statement, statement.Sink{Accept: accept, Drain: func(e *statement.Execution) error {
 			return unlessEnough(e.Each(func(b *vector.Batch) error { return each(flattener.flatten(b)) }))
 		}})

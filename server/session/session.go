@@ -60,6 +60,7 @@ type Session struct {
 	textRows [][]string
 	lastCopy *statement.Statement // see simpleStatement; nil for none
 	// told has the reported settings as the client knows them. It was last compared with toldOf.
+	// It is nil without a client.
 	told   map[string]string
 	toldOf *settings.Values
 
@@ -97,10 +98,12 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 		return nil, err
 	}
 	s.catalog = catalogSession{s.runner, s}
-	s.slots, s.told = replication.NewSession(s.runner, role.ID), s.reported()
-	s.runner.Slots = s.slots
-	for _, name := range slices.Sorted(maps.Keys(s.told)) {
-		status(name, s.told[name])
+	s.slots = replication.NewSession(s.runner, role.ID)
+	if s.runner.Slots = s.slots; status != nil {
+		s.told = s.reported()
+		for _, name := range slices.Sorted(maps.Keys(s.told)) {
+			status(name, s.told[name])
+		}
 	}
 	if values := s.runner.Vars.Values(); values.Audit.Connections {
 		s.trail(values).Connected(st.Method)
@@ -188,7 +191,7 @@ func (s *Session) completeRows(w *pgwire.Writer, tag string, rows int64) {
 
 // tell sends the reported settings that have changed since the last time.
 func (s *Session) tell(w *pgwire.Writer) {
-	if s.toldOf == s.runner.Vars.Values() {
+	if s.told == nil || s.toldOf == s.runner.Vars.Values() {
 		return
 	}
 	s.toldOf = s.runner.Vars.Values()
