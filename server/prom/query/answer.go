@@ -85,6 +85,9 @@ func (c *countingWriter) Write(b []byte) (int, error) {
 type output struct {
 	w   *bufio.Writer
 	err error
+	// thousands is the last time in thousands of seconds, and prefix has its digits.
+	thousands int64
+	prefix    []byte
 }
 
 func (o *output) text(s string) { o.bytes(append(o.w.AvailableBuffer(), s...)) }
@@ -185,7 +188,7 @@ func (o *output) floats(points []promql.FPoint) {
 		if k > 0 {
 			b = append(b, ',')
 		}
-		b = appendNumber(append(b, '['), float64(p.T)/1000)
+		b = o.appendTime(append(b, '['), p.T)
 		if k == 0 || math.Float64bits(p.F) != math.Float64bits(points[k-1].F) { // many series are constant
 			number = appendNumber(number[:0], p.F)
 		}
@@ -193,6 +196,19 @@ func (o *output) floats(points []promql.FPoint) {
 		o.bytes(append(b, `"]`...))
 	}
 	o.text("]")
+}
+
+// appendTime formats a time as seconds. Those of neighbouring steps mostly differ only in their last three digits.
+func (o *output) appendTime(b []byte, millis int64) []byte {
+	seconds := millis / 1000
+	if millis%1000 != 0 || seconds < 1000 || millis >= 1<<53 {
+		return appendNumber(b, float64(millis)/1000)
+	}
+	if thousands := seconds / 1000; thousands != o.thousands {
+		o.thousands, o.prefix = thousands, strconv.AppendInt(o.prefix[:0], thousands, 10)
+	}
+	rest := uint32(seconds % 1000)
+	return append(append(b, o.prefix...), byte('0'+rest/100), byte('0'+rest/10%10), byte('0'+rest%10))
 }
 
 func (o *output) histograms(points []promql.HPoint) {

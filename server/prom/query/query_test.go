@@ -106,3 +106,10 @@ func TestLargeQueriesTakeTurns(t *testing.T) {
 	huge.release()
 	require.NoError(t, large.acquire(t.Context()))
 }
+
+func TestTimesAreSeconds(t *testing.T) {
+	var o output
+	for _, millis := range []int64{0, -5000, 999_000, 1_000_000, 1_700_000_999_000, 1_700_001_007_000, 1_700_001_007_250, 1_700_000_040_000} {
+		require.Equal(t, string(appendNumber(nil, float64(millis)/1000)), string(o.appendTime(nil, millis)))
+	}
+}

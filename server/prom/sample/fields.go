@@ -1,6 +1,10 @@
 package sample
 
-import "google.golang.org/protobuf/encoding/protowire"
+import (
+	"encoding/binary"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
 
 // A protobuf tag is a field's number times 8, plus one of these wire types.
 const (
@@ -25,11 +29,20 @@ func (f *fields) next() bool {
 
 func (f *fields) read() bool {
 	m := f.rest
-	// Most fields are short strings with a small number.
-	if len(m) >= 2 && m[0]&0x87 == byte(delimited) && m[0] >= 8 && m[1] < 0x80 && int(m[1]) <= len(m)-2 {
-		end := 2 + int(m[1])
-		f.tag, f.bytes, f.rest = uint64(m[0]), m[2:end], m[end:]
-		return true
+	// Most fields have a small number, and are short strings, small integers or floats.
+	if len(m) >= 2 && m[0] >= 8 {
+		switch kind := uint64(m[0] & 0x87); {
+		case kind == delimited && m[1] < 0x80 && int(m[1]) <= len(m)-2:
+			end := 2 + int(m[1])
+			f.tag, f.bytes, f.rest = uint64(m[0]), m[2:end], m[end:]
+			return true
+		case kind == varint && m[1] < 0x80:
+			f.tag, f.number, f.rest = uint64(m[0]), uint64(m[1]), m[2:]
+			return true
+		case kind == fixed64 && len(m) >= 9:
+			f.tag, f.number, f.rest = uint64(m[0]), binary.LittleEndian.Uint64(m[1:]), m[9:]
+			return true
+		}
 	}
 	number, typ, n := protowire.ConsumeTag(m)
 	if n > 0 {

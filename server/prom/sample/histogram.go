@@ -98,6 +98,10 @@ func (h *Histogram) decode(message []byte) (millis int64, hasIntegers bool, err 
 			h.IsGauge = f.number == gaugeHint
 		case fieldTime<<3 | varint:
 			millis = int64(f.number)
+		case fieldPositive<<3 | delimited:
+			f.err = h.Positive.decodeSpan(f.bytes)
+		case fieldNegative<<3 | delimited:
+			f.err = h.Negative.decodeSpan(f.bytes)
 		case (fieldPositive+1)<<3 | delimited:
 			f.err = h.Positive.decodeDeltas(f.bytes)
 		default:
@@ -124,35 +128,41 @@ func (s *Buckets) decodeDeltas(packed []byte) error {
 	if len(counts) > 0 {
 		count = counts[len(counts)-1]
 	}
-	for len(packed) > 0 {
-		delta, n := uint64(packed[0]), 1
-		if delta >= 0x80 {
-			if delta, n = protowire.ConsumeVarint(packed); n < 0 {
+	for at := 0; at < len(packed); {
+		delta, n := uint64(packed[at]), 1
+		switch {
+		case delta < 0x80:
+		case at+1 < len(packed) && packed[at+1] < 0x80:
+			delta, n = delta&0x7f|uint64(packed[at+1])<<7, 2
+		default:
+			if delta, n = protowire.ConsumeVarint(packed[at:]); n < 0 {
 				return ErrMalformed
 			}
 		}
 		count += float64(protowire.DecodeZigZag(delta))
-		counts, packed = appendBounded(counts, count), packed[n:]
+		counts, at = appendBounded(counts, count), at+n
 	}
 	s.Counts = counts
 	return nil
 }
 
-// decodeField takes the current field if it belongs to the side whose first field has the given number.
-func (s *Buckets) decodeField(f *fields, first uint64) {
-	if f.tag == first<<3|delimited {
-		var span Span
-		inner := fields{rest: f.bytes}
-		for inner.next() {
-			switch inner.tag {
-			case fieldSpanOffset<<3 | varint:
-				span.Offset = int32(protowire.DecodeZigZag(inner.number & math.MaxUint32))
-			case fieldSpanLength<<3 | varint:
-				span.Length = uint32(inner.number)
-			}
+func (s *Buckets) decodeSpan(message []byte) error {
+	var span Span
+	f := fields{rest: message}
+	for f.next() {
+		switch f.tag {
+		case fieldSpanOffset<<3 | varint:
+			span.Offset = int32(protowire.DecodeZigZag(f.number & math.MaxUint32))
+		case fieldSpanLength<<3 | varint:
+			span.Length = uint32(f.number)
 		}
-		s.Spans, f.err = appendBounded(s.Spans, span), inner.err
 	}
+	s.Spans = appendBounded(s.Spans, span)
+	return f.err
+}
+
+// decodeField takes the current field if it has counts of the side whose first field has the given number.
+func (s *Buckets) decodeField(f *fields, first uint64) {
 	f.eachNumber(first+1, varint, func(delta uint64) {
 		count := float64(protowire.DecodeZigZag(delta))
 		if len(s.Counts) > 0 {

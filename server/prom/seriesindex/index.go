@@ -7,15 +7,17 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/dejaq/fasti/executor/op"
 )
 
 // Work is counted in samples that an update reads, each of which takes some nanoseconds.
 const (
 	// lookupWork is that of a search in the gin index, and seriesWork that of each series that it finds.
 	lookupWork, seriesWork = 20_000, 250
-	// reuse is how many times cheaper it is taken to be to add times to a window than to follow its changes.
-	// Dashboards and rules come back for hours, while a change is outdated by the next write.
-	reuse = 16
+	// Following a window's changes is taken to serve burst queries, because panels and rules come in groups.
+	// Adding times serves reuse queries, because the next write does not outdate that work.
+	burst, reuse = 4, 16
 	// maxSharedWork bounds the delay that a query takes on for the sake of others.
 	maxSharedWork = 500_000
 	// An update gives up when it has read overrun times the expected samples, and at least minRows.
@@ -26,6 +28,8 @@ const (
 	patientSeries = 2000
 	// refuseFor is how long a range that has had too many series is not tried again.
 	refuseFor = 2 * time.Minute
+	// yieldFor is the same for a range whose memory other work has held.
+	yieldFor = 10 * time.Second
 )
 
 // Never is the threshold of a range that cannot be indexed.
@@ -36,10 +40,14 @@ type Index struct {
 	mu           sync.Mutex
 	windows      map[windowKey]*window
 	bytes, limit int64
+	// node has been charged for bytes.
+	node *op.Account
 }
 
-// New returns an empty index that takes at most limit bytes.
-func New(limit int64) *Index { return &Index{windows: map[windowKey]*window{}, limit: limit} }
+// New returns an empty index that takes at most limit bytes, and only as many as node can spare. node may be nil.
+func New(limit int64, node *op.Account) *Index {
+	return &Index{windows: map[windowKey]*window{}, limit: limit, node: node}
+}
 
 // Bytes returns the memory that the index takes.
 func (x *Index) Bytes() int64 {
@@ -171,7 +179,7 @@ func (w *window) estimate(u *update) (price, work float64) {
 	if u.base == w.blank && adding > 0 {
 		adding += w.series * seriesWork
 	}
-	return following + adding/reuse, following + adding
+	return following/burst + adding/reuse, following + adding
 }
 
 // apply runs an update for the range r, and adds its version to the window. It returns nil if the update
@@ -186,12 +194,12 @@ func (x *Index) apply(ctx context.Context, w *window, u *update, r Range) (*vers
 		return nil, nil
 	}
 	u.witnessBefore = r.Last - min(r.length()/2, 5*minute)
-	u.grow = func(size int64) bool { return x.grow(w, size) }
+	u.grow = func(size int64) error { return x.grow(w, size) }
 	err := u.run(ctx)
 
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.resize(w, u.base.dictionary.bytes)
+	x.shrink(w, u.base.dictionary.bytes)
 	switch {
 	case err == nil:
 		w.versions = append(slices.Delete(w.versions, 0, max(0, len(w.versions)+1-maxVersions)), u.next)
@@ -199,6 +207,9 @@ func (x *Index) apply(ctx context.Context, w *window, u *update, r Range) (*vers
 		return u.next, nil
 	case errors.Is(err, errTooSlow):
 		w.series = float64(u.rows) / scrapes
+	case errors.Is(err, errNodeIsFull):
+		w.refusedLength, w.refusedUntil, w.credit = 0, time.Now().Add(yieldFor), 0
+		x.reset(w)
 	case errors.Is(err, errTooLarge) && wasEmpty:
 		w.refusedLength, w.refusedUntil, w.credit = r.length(), time.Now().Add(refuseFor), 0
 		x.reset(w)

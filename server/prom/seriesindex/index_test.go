@@ -7,9 +7,11 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/json"
 )
@@ -18,6 +20,8 @@ type row struct {
 	id, time int64
 	value    float64
 }
+
+func (r row) isHistogram() bool { return r.value > 0.9 }
 
 // state is a Source that finds its changes by comparing itself with earlier states.
 type state struct {
@@ -64,14 +68,16 @@ func (s *state) ChangedSeries(_ context.Context, since schema.Timestamp) (ids []
 }
 
 func (s *state) ScanSamples(_ context.Context, r Range, visit func(Samples) bool) error {
-	var values []float64
-	batch := Samples{Value: func(i int) (float64, bool) { return values[i], true }}
+	batch := Samples{Numbers: make([]uint64, 1+len(s.rows)/64)}
 	for _, x := range s.rows {
 		if r.has(x.time) {
-			batch.IDs, batch.Times, values = append(batch.IDs, x.id), append(batch.Times, x.time), append(values, x.value)
+			if n := len(batch.IDs); !x.isHistogram() {
+				batch.Numbers[n/64] |= 1 << (n % 64)
+			}
+			batch.IDs, batch.Times, batch.Values = append(batch.IDs, x.id), append(batch.Times, x.time), append(batch.Values, x.value)
 		}
 	}
-	s.read += len(values)
+	s.read += len(batch.IDs)
 	visit(batch)
 	return nil
 }
@@ -106,7 +112,7 @@ const modelSeries, manySeries = 30, 1 << 30
 func TestHidesNothing(t *testing.T) {
 	proofs := 0
 	for seed := range uint64(30) {
-		r, x, s := rand.New(rand.NewPCG(seed, 1)), New(1<<20), &state{pods: map[int64]string{}}
+		r, x, s := rand.New(rand.NewPCG(seed, 1)), New(1<<20, nil), &state{pods: map[int64]string{}}
 		for id := range int64(modelSeries - 3) {
 			s.pods[id] = fmt.Sprint(id % 3)
 		}
@@ -138,6 +144,7 @@ func TestHidesNothing(t *testing.T) {
 func checkView(t *testing.T, s *state, view *View) (proofs int) {
 	found, listed, last := map[int64]bool{}, map[int64]string{}, map[int64]row{}
 	for _, x := range s.rows {
+		require.True(t, !x.isHistogram() || !view.times.has(x.time) || view.MayHaveHistograms(x.id))
 		if l, ok := last[x.id]; view.times.has(x.time) && (!ok || x.time > l.time) {
 			last[x.id] = x
 		}
@@ -166,7 +173,7 @@ func checkView(t *testing.T, s *state, view *View) (proofs int) {
 func TestWorkAndMemory(t *testing.T) {
 	const live, limit = 10, 50_000
 	now, past := Range{1000 * minute, 1005 * minute}, Range{0, 5 * minute}
-	x, s := New(limit), &state{pods: map[int64]string{}}
+	x, s := New(limit, nil), &state{pods: map[int64]string{}}
 	for id := range int64(500) {
 		s.pods[id], s.rows = fmt.Sprint(id), append(s.rows, row{id: id})
 		if id < live {
@@ -200,4 +207,54 @@ func TestWorkAndMemory(t *testing.T) {
 	}
 	x.EvictIdle()
 	require.Zero(t, x.Bytes())
+}
+
+// withPods returns a state in which each of so many series has one sample, at the second of its ID.
+func withPods(count int64) *state {
+	s := &state{pods: map[int64]string{}}
+	for id := range count {
+		s.pods[id], s.rows = fmt.Sprint(id), append(s.rows, row{id: id, time: id * minute / 60})
+	}
+	return s
+}
+
+// TestVersionsSharePages changes two of many pages. The older version must keep its samples.
+func TestVersionsSharePages(t *testing.T) {
+	x, old, hour := New(1<<20, nil), withPods(4*pageLives), Range{0, 60 * minute}
+	before, s := old.view(t, x, hour, manySeries), old.next()
+	s.rows = append(slices.Delete(s.rows, 2*pageLives-1, 2*pageLives), row{3 * pageLives, 50 * minute, 0.5})
+	after := s.view(t, x, hour, manySeries)
+	require.Same(t, before.version.pages[0], after.version.pages[0])
+	require.True(t, before.Proves(2*pageLives-1))
+	require.False(t, after.Proves(2*pageLives-1))
+	for view, want := range map[*View]float64{before: 0, after: 0.5} {
+		_, value, ok := view.LastSample(3 * pageLives)
+		require.True(t, ok)
+		require.InDelta(t, want, value, 0)
+	}
+}
+
+// TestYieldsToTheNode lets other work hold the node's memory. Queries must do without the index instead of
+// failing, and the node must be charged for exactly what the index holds.
+func TestYieldsToTheNode(t *testing.T) {
+	const limit, others = 1 << 20, 800 << 10
+	node, hour := op.NewAccount(nil, limit), Range{0, 60 * minute}
+	x, s := New(limit, node), withPods(500)
+	age := func(by time.Duration) {
+		for _, w := range x.windows {
+			w.usedAt, w.refusedUntil = w.usedAt.Add(-by), w.refusedUntil.Add(-by)
+		}
+	}
+	require.True(t, node.Take(others))
+	require.Nil(t, s.view(t, x, hour, manySeries))
+	node.Release(others)
+	require.Zero(t, node.Used())
+
+	age(yieldFor)
+	require.NotNil(t, s.view(t, x, hour, manySeries))
+	require.Positive(t, x.Bytes())
+	require.Equal(t, x.Bytes(), node.Used())
+	age(keepFor)
+	x.EvictIdle()
+	require.Zero(t, node.Used())
 }

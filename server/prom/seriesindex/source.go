@@ -31,8 +31,13 @@ type Tables struct {
 // Samples is a batch of rows.
 type Samples struct {
 	IDs, Times []int64
-	// Value returns the number in a row, or false for a native histogram.
-	Value func(row int) (float64, bool)
+	Values     []float64
+	// Numbers has a bit for each row, which is clear for a native histogram. It may be nil if there is none.
+	Numbers []uint64
+}
+
+func (s *Samples) isNumber(row int) bool {
+	return s.Numbers == nil || s.Numbers[row>>6]>>(row&63)&1 != 0
 }
 
 // Source is a snapshot of the tables with all their rows, whichever role asks.

@@ -12,9 +12,10 @@ import (
 
 // These end an update, but not its query.
 var (
-	errTooLarge  = errors.New("the series do not fit into memory")
-	errTooSlow   = errors.New("the range has far more samples than expected")
-	errRelabeled = errors.New("a series has other labels than in the dictionary")
+	errTooLarge   = errors.New("the series do not fit into memory")
+	errNodeIsFull = errors.New("other work holds the memory of the node")
+	errTooSlow    = errors.New("the range has far more samples than expected")
+	errRelabeled  = errors.New("a series has other labels than in the dictionary")
 )
 
 // update derives the version for a query's snapshot from an earlier one.
@@ -33,14 +34,24 @@ type update struct {
 
 	// witnessBefore is a time shortly before the end of the query's range.
 	witnessBefore int64
-	// maxRows bounds the samples that run reads. grow reports whether the window may take so many bytes in all.
+	// maxRows bounds the samples that run reads. grow fails unless the window may take so many bytes in all.
 	maxRows int64
-	grow    func(size int64) bool
+	grow    func(size int64) error
 
 	rows int64
 	next *version
 	// joining has the lives of the series that are not members of base.
-	joining map[int64]*life
+	joining map[int64]*joiner
+	// lastJoiner is the one whose sample was read last.
+	lastJoiner *joiner
+}
+
+// joiner is a series that becomes a member.
+type joiner struct {
+	life
+	id int64
+	// next has followed it in the rows. Each scrape repeats that order, which saves most lookups.
+	next *joiner
 }
 
 // planUpdate finds the times that have to be read for a version that covers a range.
@@ -73,8 +84,8 @@ func planUpdate(ctx context.Context, source Source, base *version, wanted Range)
 // lastMinute returns the times in which the series that are still alive have their last samples.
 func (v *version) lastMinute() Range {
 	newest := v.covered.First
-	for i := range v.lives {
-		newest = max(newest, v.lives[i].Last)
+	for _, p := range v.pages {
+		newest = max(newest, p.newest)
 	}
 	return Range{max(newest-minute, v.covered.First), newest}
 }
@@ -108,8 +119,8 @@ func (u *update) isNeedless() bool {
 // run sets u.next. The caller must be the only one that updates the window.
 func (u *update) run(ctx context.Context) error {
 	d := u.base.dictionary
-	v := &version{dictionary: d, at: u.source.Timestamp(), shards: u.source.Shards(), covered: u.covered, lives: slices.Clone(u.base.lives)}
-	u.next, u.joining = v, map[int64]*life{}
+	v := &version{dictionary: d, at: u.source.Timestamp(), shards: u.source.Shards(), covered: u.covered, pages: slices.Clone(u.base.pages)}
+	u.next, u.joining, u.lastJoiner = v, map[int64]*joiner{}, new(joiner)
 	u.voidProofs()
 	for _, r := range slices.Concat(u.changed, u.added) {
 		var refusal error
@@ -124,30 +135,36 @@ func (u *update) run(ctx context.Context) error {
 	if err := u.loadLabels(ctx); err != nil {
 		return err
 	}
-	for v.ids, v.labels = d.ids, d.labels; len(v.lives) < len(v.ids); {
-		v.lives = append(v.lives, noLife)
+	for v.ids, v.labels = d.ids, d.labels; len(v.pages)*pageLives < len(v.ids); {
+		v.pages = append(v.pages, newLifePage())
 	}
 	for id, l := range u.joining {
-		v.lives[d.slots[id]] = *l
+		*u.changeLife(int(d.slots[id]), l.Last) = l.life
 	}
 	return nil
 }
 
 // voidProofs forgets the samples that may have changed. The scan proves them again if it meets them.
 func (u *update) voidProofs() {
-	// A witness follows its series in steps that keep it within the last hour.
-	const witnessStep = 30 * minute
+	if len(u.changed) == 0 {
+		return
+	}
 	mayHaveChanged := func(t int64) bool {
 		i := sort.Search(len(u.changed), func(i int) bool { return u.changed[i].Last >= t })
 		return u.mayHaveLost || i < len(u.changed) && u.changed[i].has(t)
 	}
-	for slot := range u.next.lives {
-		l := &u.next.lives[slot]
-		if l.hasLast = l.hasLast && !mayHaveChanged(l.Last); mayHaveChanged(l.witness) {
-			l.witness = noWitness
+	for n, p := range u.base.pages {
+		if p.newest < u.changed[0].First && !u.mayHaveLost {
+			continue
 		}
-		if l.hasLast && l.witness < l.Last-witnessStep {
-			l.witness = l.Last
+		for i := range p.lives {
+			l, slot := &p.lives[i], n*pageLives+i
+			if l.hasLast && mayHaveChanged(l.Last) {
+				u.changeLife(slot, l.Last).hasLast = false
+			}
+			if l.witness != noWitness && mayHaveChanged(l.witness) {
+				u.changeLife(slot, l.Last).witness = noWitness
+			}
 		}
 	}
 }
@@ -160,10 +177,23 @@ func (u *update) memberSlot(id int64, guess int) int {
 			return -1
 		}
 	}
-	if u.base.lives[guess].isEmpty() {
+	if u.base.life(guess).isEmpty() {
 		return -1
 	}
 	return guess
+}
+
+func (u *update) joiningLife(id int64) *life {
+	j := u.lastJoiner.next
+	if j == nil || j.id != id {
+		if j = u.joining[id]; j == nil {
+			j = &joiner{life: noLife, id: id}
+			u.joining[id] = j
+		}
+		u.lastJoiner.next = j
+	}
+	u.lastJoiner = j
+	return &j.life
 }
 
 func (u *update) addSamples(batch Samples) error {
@@ -176,33 +206,21 @@ func (u *update) addSamples(batch Samples) error {
 		// Both the rows and the slots are mostly in the order of the IDs.
 		var l *life
 		if slot = u.memberSlot(id, slot+1); slot >= 0 {
-			l = &u.next.lives[slot]
-		} else if l = u.joining[id]; l == nil {
-			l = new(noLife)
-			u.joining[id] = l
+			l = u.changeLife(slot, times[last])
+		} else {
+			l = u.joiningLife(id)
 		}
-		if n, _ := slices.BinarySearch(times[first:last+1], u.witnessBefore); n > 0 {
-			l.witness = max(l.witness, times[first+n-1])
-		}
-		if l.First = min(l.First, times[first]); times[last] >= l.Last {
-			// Of the rows that SQL has put into one millisecond, a scan takes the first.
-			l.isAmbiguous = l.hasLast && times[last] == l.Last || times[last]%1000 != 0
-			l.value, l.isNumber = batch.Value(last)
-			l.Last, l.hasLast = times[last], true
-		}
+		l.add(&batch, first, last, u.witnessBefore)
 	}
 	if u.rows += int64(len(ids)); u.rows > u.maxRows {
 		return errTooSlow
 	}
-	if !u.grow(u.size()) {
-		return errTooLarge
-	}
-	return nil
+	return u.grow(u.size())
 }
 
 // size returns the memory of the window during the update.
 func (u *update) size() int64 {
-	const joiningBytes = 64
+	const joiningBytes = 96
 	return u.base.dictionary.bytes + joiningBytes*int64(len(u.joining))
 }
 
@@ -222,21 +240,21 @@ func (u *update) loadLabels(ctx context.Context) error {
 	slices.Sort(ids)
 	for page := range slices.Chunk(slices.Compact(ids), pageSeries) {
 		found, size := make(map[int64]Labels, len(page)), u.size()
-		fits := true
+		var refusal error
 		err := u.source.ScanLabels(ctx, page, func(id int64, labels Labels) bool {
 			found[id], size = bytes.Clone(labels), size+int64(len(labels))
-			fits = u.grow(size)
-			return fits
+			refusal = u.grow(size)
+			return refusal == nil
 		})
-		if err != nil {
+		if err = cmp.Or(err, refusal); err != nil {
 			return err
 		}
 		for _, id := range page {
-			if !fits || !u.grow(u.size()) {
-				return errTooLarge
-			}
 			if !d.add(id, found[id]) {
 				return errRelabeled
+			}
+			if err := u.grow(u.size()); err != nil {
+				return err
 			}
 		}
 	}

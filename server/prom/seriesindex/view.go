@@ -3,7 +3,6 @@ package seriesindex
 import (
 	"cmp"
 	"iter"
-	"math"
 	"slices"
 
 	"github.com/dejaq/fasti/meta/schema"
@@ -18,25 +17,10 @@ type version struct {
 	// ids and labels are the dictionary's, as far as this version knows it.
 	ids    []int64
 	labels []Labels
-	// lives has an element for each slot. A series whose life is not empty is a member, and only the labels
+	// pages has a life for each slot. A series whose life is not empty is a member, and only the labels
 	// of members are known to be right at this snapshot.
-	lives []life
+	pages []*lifePage
 }
-
-// life is a range around the samples of a series.
-type life struct {
-	Range
-	// witness is the time of an earlier sample that certainly exists, or noWitness. It proves the series for
-	// a range that ends before Last.
-	witness int64
-	// hasLast says that the series still has the sample at Last, and isAmbiguous that it may have several.
-	hasLast, isAmbiguous, isNumber bool
-	value                          float64
-}
-
-const noWitness = math.MinInt64
-
-var noLife = life{Range: noTimes, witness: noWitness}
 
 // View is the series that may have samples in a range of time, at the snapshot of a query.
 type View struct {
@@ -67,12 +51,15 @@ func (v *View) HasHistogram(id int64) bool {
 	return v.hasLastOf(l) && !l.isNumber
 }
 
+// MayHaveHistograms returns false if all samples of a series in the view's range are numbers.
+func (v *View) MayHaveHistograms(id int64) bool { return v.lifeOf(id).mayHaveHistograms }
+
 func (v *View) lifeOf(id int64) *life {
 	d := v.version.dictionary
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	if slot, ok := d.slots[id]; ok && int(slot) < len(v.version.lives) {
-		return &v.version.lives[slot]
+	if slot, ok := d.slots[id]; ok && int(slot) < len(v.version.ids) {
+		return v.version.life(int(slot))
 	}
 	return &noLife
 }
@@ -99,37 +86,44 @@ func (v *View) postingsOf(labels map[string]string) [][]int32 {
 
 // intersect yields the series whose slots are in all lists. It walks the shortest and searches the others.
 func (v *View) intersect(lists [][]int32, yield func(Series) bool) {
-	all, shortest := v.version, -1
-	count := len(all.lives)
-	for i, list := range lists {
-		if len(list) <= count {
-			shortest, count = i, len(list)
-		}
+	all := v.version
+	offer := func(slot int) bool {
+		l := all.life(slot)
+		return !l.overlaps(v.times) || all.labels[slot] == nil || yield(Series{all.ids[slot], all.labels[slot], v.isProven(l)})
 	}
-candidates:
-	for position := range count {
-		slot := int32(position)
-		if shortest >= 0 {
-			slot = lists[shortest][position]
+	if len(lists) == 0 {
+		for slot := 0; slot < len(all.ids) && offer(slot); {
+			slot++
 		}
-		if int(slot) >= len(all.lives) {
+		return
+	}
+	// Short lists come first, because they exclude most. The label job often has nearly all series.
+	lists = append(make([][]int32, 0, 4), lists...)
+	slices.SortFunc(lists, func(a, b []int32) int { return len(a) - len(b) })
+candidates:
+	for _, slot := range lists[0] {
+		if int(slot) >= len(all.ids) {
 			return // later versions have added the rest
 		}
-		if !all.lives[slot].overlaps(v.times) || all.labels[slot] == nil {
-			continue
-		}
-		for i, list := range lists {
-			if i == shortest {
-				continue
-			}
-			if _, ok := slices.BinarySearch(list, slot); !ok {
+		for _, list := range lists[1:] {
+			if !hasSlot(list, slot) {
 				continue candidates
 			}
 		}
-		if !yield(Series{all.ids[slot], all.labels[slot], v.isProven(&all.lives[slot])}) {
+		if !offer(int(slot)) {
 			return
 		}
 	}
+}
+
+// hasSlot searches a list that is not empty. Slots are distinct, so in a dense list only a few positions can have one.
+func hasSlot(list []int32, slot int32) bool {
+	last := len(list) - 1
+	if slot < list[0] || slot > list[last] {
+		return false
+	}
+	_, ok := slices.BinarySearch(list[max(0, last-int(list[last]-slot)):min(last, int(slot-list[0]))+1], slot)
+	return ok
 }
 
 // EachText calls visit with each series that has the given labels, and with its value of the label name.

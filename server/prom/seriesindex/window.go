@@ -15,6 +15,8 @@ const (
 	reach = 5 * minute
 	// maxVersions lets a query whose snapshot is a little older than the last update find a version too.
 	maxVersions = 3
+	// The index grows only while 1/spareShare of its limit stays free in the node's memory.
+	spareShare = 8
 	// maxWindows bounds the windows of a node, and keepFor the time that an unused one stays.
 	maxWindows, keepFor = 256, 30 * time.Minute
 )
@@ -89,23 +91,40 @@ func (x *Index) window(key windowKey) *window {
 // reset makes a window forget its series; mu is held.
 func (x *Index) reset(w *window) {
 	w.blank, w.versions = &version{dictionary: newDictionary(), covered: noTimes}, nil
-	x.resize(w, 0)
+	x.shrink(w, 0)
 }
 
-func (x *Index) resize(w *window, size int64) { x.bytes, w.bytes = x.bytes+size-w.bytes, size }
+// shrink gives back the memory of a window beyond size; mu is held.
+func (x *Index) shrink(w *window, size int64) {
+	freed := max(w.bytes-size, 0)
+	x.node.Release(freed)
+	x.bytes, w.bytes = x.bytes-freed, w.bytes-freed
+}
 
-// grow reports whether a window that is being updated may take so many bytes. A window that is in use
+// grow lets a window that is being updated take so many bytes, or says why it may not. A window that is in use
 // does not make room, because two that replaced each other would be slower than no index.
-func (x *Index) grow(w *window, size int64) bool {
+func (x *Index) grow(w *window, size int64) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for x.bytes+size-w.bytes > x.limit {
+	more := size - w.bytes
+	if more <= 0 {
+		return nil
+	}
+	for x.bytes+more > x.limit {
 		if size > x.limit || !x.evictOldest(time.Minute) {
-			return false
+			return errTooLarge
 		}
 	}
-	x.resize(w, size)
-	return true
+	// Some memory must stay free, because the query would otherwise fail for the sake of its index.
+	spare := x.limit / spareShare
+	for !x.node.Take(more + spare) {
+		if !x.evictOldest(time.Minute) {
+			return errNodeIsFull
+		}
+	}
+	x.node.Release(spare)
+	x.bytes, w.bytes = x.bytes+more, size
+	return nil
 }
 
 // evictOldest removes the least recently used window, if that has been idle for so long; mu is held.

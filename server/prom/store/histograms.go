@@ -43,6 +43,17 @@ func histogramAt(columns []*vector.Vector, row int) []byte {
 	return columns[histogramColumn].Bytes(row)
 }
 
+// numberBits returns seriesindex.Samples.Numbers for a batch of sampleColumns.
+func numberBits(columns []*vector.Vector) []uint64 {
+	if len(columns) <= histogramColumn {
+		return nil
+	}
+	if nulls := columns[histogramColumn].Nulls; nulls != nil {
+		return nulls
+	}
+	return make([]uint64, (columns[0].Len+63)/64)
+}
+
 // ensureHistograms adds the column if the batch needs it and the cluster can have it. Only the owner may
 // alter the table, but any role that may add samples may also add histograms.
 func (w *writer) ensureHistograms(ctx context.Context) error {

@@ -106,9 +106,10 @@ func (s *indexSource) ScanSamples(ctx context.Context, r seriesindex.Range, visi
 	// Workers would spend as much time on copying the rows as on reading them.
 	s.conn.SetWorkers(1)
 	defer s.conn.SetWorkers(0)
+	var cutter runCutter
 	return s.conn.ScanUnchecked(ctx, s.samples, query, []vector.Datum{vector.IntDatum(r.First), vector.IntDatum(r.Last)}, func(c []*vector.Vector) error {
-		value := func(row int) (float64, bool) { return valueAt(c[2], row), histogramAt(c, row) == nil }
-		if n := c[0].Len; !visit(seriesindex.Samples{IDs: c[0].I64[:n], Times: c[1].I64[:n], Value: value}) {
+		n := c[0].Len
+		if !visit(seriesindex.Samples{IDs: c[0].I64[:n], Times: c[1].I64[:n], Values: cutter.valuesOf(c[2]), Numbers: numberBits(c)}) {
 			return session.ErrEnough
 		}
 		return nil

@@ -193,7 +193,8 @@ func (r *Reader) Samples(ctx context.Context, ids []int64, from, to int64, visit
 	}
 	// Finding the series has taken the snapshot, which may show the first histogram.
 	l, _ := r.findLayout()
-	selected := sampleColumns(l.hasHistograms())
+	view := r.KnownSeries(from, to)
+	selected := sampleColumns(l.hasHistograms() && (view == nil || slices.ContainsFunc(ids, view.MayHaveHistograms)))
 	query, params := selected+inRange, rangeParams(ids, from, to)
 	if len(ids) == 1 { // an equality is cheaper to test
 		query, params[0] = selected+` FROM prometheus.samples WHERE series_id = $1::int8`+inTimes, vector.IntDatum(ids[0])
@@ -218,16 +219,9 @@ var spareCutters = sync.Pool{New: func() any { return new(runCutter) }}
 func (c *runCutter) cut(columns []*vector.Vector, visit func(*Run) error) error {
 	n := columns[0].Len
 	c.times = slices.Grow(c.times[:0], n)
-	ids, stored, times, values := columns[0].I64[:n], columns[1].I64[:n], c.times[:n], columns[2].F64
+	ids, stored, times, values := columns[0].I64[:n], columns[1].I64[:n], c.times[:n], c.valuesOf(columns[2])
 	for i, t := range stored {
 		times[i] = toMillis(t)
-	}
-	if columns[2].Nulls != nil {
-		c.values = c.values[:0]
-		for row := range n {
-			c.values = append(c.values, valueAt(columns[2], row))
-		}
-		values = c.values
 	}
 	for from, to := 0, 0; from < n; from = to {
 		for to++; to < n && ids[to] == ids[from] && times[to] > times[to-1]; {
@@ -239,6 +233,18 @@ func (c *runCutter) cut(columns []*vector.Vector, visit func(*Run) error) error 
 		}
 	}
 	return nil
+}
+
+// valuesOf is valueAt for all rows. The result is valid until the next call.
+func (c *runCutter) valuesOf(column *vector.Vector) []float64 {
+	if column.Nulls == nil {
+		return column.F64
+	}
+	c.values = c.values[:0]
+	for row := range column.Len {
+		c.values = append(c.values, valueAt(column, row))
+	}
+	return c.values
 }
 
 // valueAt reads the column samples.value, in which NULL is a staleness marker.

@@ -38,7 +38,7 @@ type Options struct {
 	// CacheBytes bounds the writers' cache of series. The readers' index takes up to half as much again.
 	CacheBytes int64
 	Logger     *slog.Logger
-	// NodeMemory, unless nil, is also charged for the cached series.
+	// NodeMemory, unless nil, is also charged for both.
 	NodeMemory *op.Account
 }
 
@@ -104,7 +104,7 @@ type database struct {
 // New returns a Store. It creates no tables until the first write.
 func New(o Options) *Store {
 	s := &Store{opts: o, cache: cache{limit: o.CacheBytes, node: o.NodeMemory}, seed: maphash.MakeSeed(), databases: map[schema.ObjectID]*database{}}
-	s.index, s.postponed = seriesindex.New(o.CacheBytes/2), make(chan postponedUpdate, maxPostponed)
+	s.index, s.postponed = seriesindex.New(o.CacheBytes/2, o.NodeMemory), make(chan postponedUpdate, maxPostponed)
 	s.reads, s.stopReads = context.WithCancelCause(context.Background())
 	return s
 }
@@ -124,12 +124,9 @@ func (s *Store) database(id schema.ObjectID) *database {
 // startup overrides the defaults of the role on which the statements must not depend. A writer that
 // did not see all rows would store duplicates, so row-level security makes its statements fail.
 func (l Login) startup(writes bool) pgwire.Startup {
-	parameters := map[string]string{
-		"application_name": "fasti prometheus", "search_path": "pg_catalog",
-		"default_transaction_isolation": "read committed", "lock_timeout": "10s",
-	}
+	parameters := map[string]string{"application_name": "fasti prometheus", "search_path": "pg_catalog", "lock_timeout": "10s"}
 	if writes {
-		parameters["row_security"] = "off"
+		parameters["row_security"], parameters["default_transaction_isolation"] = "off", "read committed"
 	}
 	return pgwire.Startup{User: l.User, Database: l.Database, Client: l.Client, Parameters: parameters}
 }
