@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"net/url"
@@ -45,53 +46,93 @@ var dashboardKinds = []dashboardKind{
 }
 
 // TestPrometheusDashboards times what dashboards and rulers ask, on an hour of samples and many ended
-// series. Fasti's answers must be Prometheus's.
+// series, at rest and between further writes. Fasti's answers must be Prometheus's.
 func TestPrometheusDashboards(t *testing.T) {
 	if *prometheusFlag == "" {
 		t.Skip("make bench NAME=prometheus runs it")
 	}
-	f := newFleet(dashboardSeries, time.Now().Add(-dashboardScrapes*scrapeInterval))
-	stores := [2]metricStore{startPrometheus(t), startFastiStore(t)}
-	for _, s := range stores {
-		loadDashboards(t, s, f)
+	b := &dashboardBench{
+		fleet:  newFleet(dashboardSeries, time.Now().Add(-dashboardScrapes*scrapeInterval)),
+		stores: [2]metricStore{startPrometheus(t), startFastiStore(t)}, newest: dashboardScrapes - 1,
+	}
+	for _, s := range b.stores {
+		loadDashboards(t, s, b.fleet)
 	}
 	printf(t, "\n| Mean ms | Fasti | Prometheus | Speed ÷ Prometheus's |\n| --- | ---: | ---: | ---: |\n")
-	// The servers take turns with each pass, because the machine's speed changes.
-	measure := func(k dashboardKind, passes int) (took [2]time.Duration) {
-		for pass := range passes {
-			var answers [2][][]byte
-			for i, s := range stores {
-				began := time.Now()
-				answers[i] = k.ask(t, s, f, pass)
-				took[i] += time.Since(began) / time.Duration(passes*len(k.queries))
-			}
-			for i := 0; pass == passes-1 && i < len(k.queries); i++ {
-				require.Equal(t, roundedAnswer(answers[0][i]), roundedAnswer(answers[1][i]), k.queries[i])
-			}
-		}
-		return took
-	}
-	report := func(k dashboardKind, took [2]time.Duration) {
-		printf(t, "| %s | %.2f | %.2f | %.2f |\n", k.name, millis(took[1]), millis(took[0]), float64(took[0])/float64(took[1]))
+	report := func(name string, took dashboardTimes) {
+		printf(t, "| %s | %.2f | %.2f | %.2f |\n", name, millis(took[1]), millis(took[0]), took.ratio())
 	}
 	time.Sleep(30 * time.Second)
 	first := dashboardKind{"Panels of all hosts, each for the first time", "query_range", []string{"sum by (mode) (rate(X[5m]))"}}
-	report(first, measure(first, 70))
+	report(first.name, b.measure(t, first, 70, false))
 	for _, k := range dashboardKinds {
-		pass := measure(k, 10)[0] * time.Duration(len(k.queries))
-		report(k, measure(k, 1+int(2**fleetSpanFlag/pass)))
+		report(k.name, b.medianRound(t, k, false))
+	}
+	for _, k := range dashboardKinds {
+		report(k.name+", between writes", b.medianRound(t, k, true))
 	}
 }
 
-func (k dashboardKind) ask(t *testing.T, s metricStore, f fleet, pass int) (answers [][]byte) {
+// dashboardBench is Prometheus and Fasti with the same scrapes of a fleet, up to newest.
+type dashboardBench struct {
+	stores [2]metricStore
+	fleet  fleet
+	newest int
+}
+
+// dashboardTimes has the mean time of a query for each store.
+type dashboardTimes [2]time.Duration
+
+func (d dashboardTimes) ratio() float64 { return float64(d[0]) / float64(d[1]) }
+
+func (b *dashboardBench) medianRound(t *testing.T, k dashboardKind, writes bool) dashboardTimes {
+	pass := b.measure(t, k, 10, false)[0] * time.Duration(len(k.queries))
+	var rounds []dashboardTimes
+	for range fleetRounds {
+		rounds = append(rounds, b.measure(t, k, 1+int(*fleetSpanFlag/pass), writes))
+	}
+	slices.SortFunc(rounds, func(x, y dashboardTimes) int { return cmp.Compare(x.ratio(), y.ratio()) })
+	return rounds[fleetRounds/2]
+}
+
+// measure lets the servers take turns with each pass, because the machine's speed changes. With writes, the
+// requests of one more scrape are spread over the passes, and are not timed.
+func (b *dashboardBench) measure(t *testing.T, k dashboardKind, passes int, writes bool) (took dashboardTimes) {
+	var requests [][]byte
+	if writes {
+		b.newest++
+		requests = append(requests, latencyRequest(b.fleet, b.newest))
+		for from := 0; from < dashboardSeries; from += fleetBatch {
+			requests = append(requests, b.fleet.request(from, b.newest))
+		}
+	}
+	var answers [2][][]byte
+	for pass := range passes {
+		for i, s := range b.stores {
+			for _, request := range requests[pass*len(requests)/passes : (pass+1)*len(requests)/passes] {
+				s.write(t, request)
+			}
+			began := time.Now()
+			answers[i] = b.ask(t, s, k, pass)
+			took[i] += time.Since(began) / time.Duration(passes*len(k.queries))
+		}
+	}
+	for i, query := range k.queries {
+		require.Equal(t, roundedAnswer(answers[0][i]), roundedAnswer(answers[1][i]), query)
+	}
+	return took
+}
+
+func (b *dashboardBench) ask(t *testing.T, s metricStore, k dashboardKind, pass int) (answers [][]byte) {
+	f := b.fleet
 	names := strings.NewReplacer("X", f.counter(1+pass%70), "Y", f.counter(2+pass%70), "H", fmt.Sprintf("job='shop',instance='host-%d:9100'", pass%fleetHosts))
-	end, parameter := f.timeOf(dashboardScrapes-1).Unix(), "query"
+	start, end, parameter := f.timeOf(b.newest+1-dashboardScrapes).Unix(), f.timeOf(b.newest).Unix(), "query"
 	if strings.HasPrefix(k.route, "label") {
 		parameter = "match[]"
 	}
 	for _, query := range k.queries {
 		body, err := fetch(t.Context(), fmt.Sprintf("%s/%s?start=%d&end=%d&time=%d&step=15&%s=%s",
-			s.api, k.route, f.first.Unix(), end, end, parameter, url.QueryEscape(names.Replace(query))), nil)
+			s.api, k.route, start, end, end, parameter, url.QueryEscape(names.Replace(query))), nil)
 		require.NoError(t, err)
 		answers = append(answers, body)
 	}
@@ -117,25 +158,31 @@ func roundedAnswer(body []byte) (lines []string) {
 
 // loadDashboards writes the ended series of the first counter, and then the fleet with a histogram for each host.
 func loadDashboards(t *testing.T, s metricStore, f fleet) {
-	write := func(series []string) {
-		_, err := fetch(t.Context(), s.api+"/write", snappy.Encode(nil, []byte(strings.Join(series, ""))))
-		require.NoError(t, err)
-	}
 	for from := 0; from < *endedFlag; from += fleetBatch {
 		var series []string
 		for i := from; i < min(from+fleetBatch, *endedFlag); i++ {
 			series = append(series, sampletest.Series(f.first.AddDate(0, 0, -3).UnixMilli(), 1, "__name__", f.counter(0), "job", "shop", "pod", fmt.Sprint("ended-", i)))
 		}
-		write(series)
+		s.write(t, snappy.Encode(nil, []byte(strings.Join(series, ""))))
 	}
 	for scrape := range dashboardScrapes {
 		f.write(t, s.api+"/write", scrape)
-		var series []string
-		for host := range fleetHosts {
-			series = append(series, sampletest.HistogramSeries(latencyAt(f, host, scrape), "__name__", "latency", "instance", fmt.Sprintf("host-%d:9100", host), "job", "shop"))
-		}
-		write(series)
+		s.write(t, latencyRequest(f, scrape))
 	}
+}
+
+func (s metricStore) write(t *testing.T, request []byte) {
+	_, err := fetch(t.Context(), s.api+"/write", request)
+	require.NoError(t, err)
+}
+
+// latencyRequest returns a request with one scrape of each host's histogram.
+func latencyRequest(f fleet, scrape int) []byte {
+	var body []byte
+	for host := range fleetHosts {
+		body = append(body, sampletest.HistogramSeries(latencyAt(f, host, scrape), "__name__", "latency", "instance", fmt.Sprintf("host-%d:9100", host), "job", "shop")...)
+	}
+	return snappy.Encode(nil, body)
 }
 
 // latencyAt returns a message Histogram whose buckets grow at different rates.
