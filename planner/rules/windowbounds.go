@@ -2,7 +2,6 @@ package rules
 
 import (
 	"slices"
-	"time"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
@@ -99,11 +98,10 @@ func sidesOf(w *logical.Window, column expr.Column, conds []expr.Expr) (sides [2
 	return sides, used
 }
 
-// isSteadyBound reports whether a value divides the values of a column into two ranges, the same each time.
-// A timestamptz does not do that for local times, because those that summer time skips convert out of order.
+// isSteadyBound reports whether a value can bound a column, and is the same each time.
 func isSteadyBound(column types.ID, value expr.Expr) bool {
 	times, t := []types.ID{types.Date, types.Timestamp, types.Timestamptz}, value.Type().ID
-	if !expr.IsConstant(value) || expr.EffectOf(value) >= expr.Raises || column == types.Timestamp && t == types.Timestamptz {
+	if !expr.IsConstant(value) || expr.EffectOf(value) >= expr.Raises {
 		return false
 	}
 	return logical.IsInteger(column) && logical.IsInteger(t) || slices.Contains(times, column) && slices.Contains(times, t)
@@ -120,7 +118,13 @@ func (b windowBounder) boundedInput(w *logical.Window, conds []expr.Expr) (input
 		return nil, nil
 	}
 	sides, used := sidesOf(w, column, conds)
-	var within []expr.Expr
+	var wanted, within []expr.Expr
+	for i := range sides {
+		sides[i].bounds = b.inLocalTime(sides[i])
+		for _, x := range sides[i].bounds {
+			wanted = append(wanted, x.cond())
+		}
+	}
 	var beyond []logical.Node
 	for _, s := range sides {
 		if len(s.bounds) == 0 || s.reach.IsUnlimited {
@@ -132,7 +136,7 @@ func (b windowBounder) boundedInput(w *logical.Window, conds []expr.Expr) (input
 			}
 		}
 		if s.reach.Rows > 0 {
-			neighbours := b.neighbours(w, s, used)
+			neighbours := b.neighbours(w, s, wanted)
 			if neighbours == nil {
 				continue
 			}
@@ -212,39 +216,6 @@ func unionOf(first logical.Node, others []logical.Node) logical.Node {
 		ids = append(ids, c.ID)
 	}
 	return &logical.Append{All: slices.Insert(others, 0, first), In: slices.Repeat([][]int{ids}, 1+len(others)), Out: first.Cols()}
-}
-
-// widened returns those bounds of a side that can be moved outwards by its duration.
-func (b windowBounder) widened(s windowSide) (bounds []bound) {
-	// Times within a thousand years of 2000 are far from overflowing. Others get no bound.
-	const day, millennium = int64(24 * time.Hour / time.Microsecond), 365_000
-	for _, x := range s.bounds {
-		t, by := types.Of(x.column.T.ID), s.reach.Micros
-		value := x.value
-		if value.Type().ID != t.ID || t.ID == types.Date {
-			continue
-		}
-		if s.reach.HasDays && t.ID == types.Timestamptz {
-			by += 2 * day // more than the offset of any zone has changed
-		}
-		none := int64(vector.TimeInfinity)
-		if x.op = "<="; !s.isUpper {
-			x.op, by, none = ">=", -by, vector.TimeNegInfinity
-		}
-		at := func(micros int64) expr.Expr { return expr.Const{Value: vector.IntDatum(micros), T: t} }
-		switch c, isConst := value.(expr.Const); {
-		case isConst && !c.Value.Null && c.Value.I > -millennium*day && c.Value.I < millennium*day:
-			x.value = at(c.Value.I + by)
-		case isConst || logical.HasBarrier(b.root): // nothing may be computed below a barrier
-			continue
-		default:
-			isOrdinary := expr.And{Args: []expr.Expr{operate(value, ">", at(-millennium*day), expr.Bool), operate(value, "<", at(millennium*day), expr.Bool)}}
-			duration := expr.Const{Value: vector.WordDatum(vector.Interval{Micros: by}.Word()), T: types.Of(types.Interval)}
-			x.value = expr.Case{Whens: []expr.When{{Cond: isOrdinary, Then: operate(value, "+", duration, t)}}, Else: at(none), T: t}
-		}
-		bounds = append(bounds, x)
-	}
-	return bounds
 }
 
 // neighbours returns the input rows beyond the bounds of a side that are within its reach of rows, or nil if
