@@ -33,11 +33,18 @@ func (c *chain) shareBuckets(body physical.Node, n *physical.Repartition) error 
 	if g, ok := n.Input.(*physical.Gather); ok {
 		b.bypassed = g.Input
 	}
-	input, err := b.build(n.Input)
-	if err == nil {
-		c.builder.buckets = &sharedBuckets{bucket.NewRepartition(input, b.types(n), n, b.env.ForcesBuckets), n, body}
+	if results, ok := b.bypassed.(*physical.PieceResults); ok {
+		b.bypassed = results.Input
 	}
-	return err
+	input, err := b.build(n.Input)
+	if err != nil {
+		return err
+	}
+	c.builder.buckets = &sharedBuckets{bucket.NewRepartition(input, b.types(n), n, b.env.ForcesBuckets), n, body}
+	if p := physical.PiecesOf(n.Input); p != nil {
+		c.builder.buckets.ExpectResults(b.types(p.Input))
+	}
+	return nil
 }
 
 // Prepare implements exchange.Preparer.

@@ -20,10 +20,13 @@ func (d *database) Estimates() estimate.Source { return estimate.Source{} }
 // while the buckets are filled, and while they are read.
 func bucketCases() [][2]string {
 	return [][2]string{
-		{"SELECT sum(d * n) FROM (SELECT n, lag(n) OVER (PARTITION BY host ORDER BY ts) d FROM r) x", ""},
-		{"SELECT sum(d) FROM (SELECT lag(1 / (n - 300)) OVER (PARTITION BY host ORDER BY ts) d FROM r) x", "r/0"},
-		{"SELECT sum(1 / (d - 300)) FROM (SELECT lag(n) OVER (PARTITION BY host ORDER BY ts) d FROM r) x", ""},
+		{"SELECT sum(d * n) FROM (SELECT n, lag(n) OVER (PARTITION BY host ORDER BY f) d FROM r) x", ""},
+		{"SELECT sum(d) FROM (SELECT lag(1 / (n - 300)) OVER (PARTITION BY host ORDER BY f) d FROM r) x", "r/0"},
+		{"SELECT sum(1 / (d - 300)) FROM (SELECT lag(n) OVER (PARTITION BY host ORDER BY f) d FROM r) x", ""},
 		{"SELECT sum(d * n) FROM (SELECT n, ntile(7) OVER (ORDER BY m, n) d FROM r) x", ""},
+		{"SELECT sum(d * n) FROM (SELECT n, lag(n) OVER (PARTITION BY host ORDER BY ts) d FROM r) x", "Pieces Aggregate Window Sort r/0"},
+		{"SELECT sum(1 / (d - 300)) FROM (SELECT lag(n) OVER (PARTITION BY host ORDER BY ts) d FROM r) x", "Pieces Aggregate Window Sort r/0"},
+		{"SELECT host, n, m - lead(m) OVER (PARTITION BY host ORDER BY ts) FROM r ORDER BY 3, 2 LIMIT 3", "Pieces Sort Window Sort r/0"},
 		{"SELECT array_agg(n) FROM (SELECT n FROM r ORDER BY m, n) x", ""},
 		{"SELECT sum(n) FROM (SELECT n, rank() OVER (PARTITION BY host ORDER BY f) d FROM r) x WHERE d < 3", "PartitionTop r/0"},
 		{"SELECT host, percentile_cont(0.5) WITHIN GROUP (ORDER BY f), count(DISTINCT m), sum(n) FROM r GROUP BY 1 ORDER BY 1", "Aggregate r/0"},

@@ -129,6 +129,13 @@ func (b *builder) build(n physical.Node) (op.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
+	o = b.wrap(n, o)
+	b.keep(n, o)
+	return o, nil
+}
+
+// wrap adds the operators that measure, cut and watch the batches of o, the operator of n.
+func (b *builder) wrap(n physical.Node, o op.Operator) op.Operator {
 	apart := apart(n, o)
 	if b.env.Profile != nil {
 		o = op.Measure(o, b.env.Profile.stats(n))
@@ -139,8 +146,7 @@ func (b *builder) build(n physical.Node) (op.Operator, error) {
 	if invariants.Enabled {
 		o = op.Watch(o)
 	}
-	b.keep(n, o)
-	return o, nil
+	return o
 }
 
 // apart is op.Cut's, of the operator o of n; nil when it cannot tell.
@@ -267,6 +273,10 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		return b.gather(n)
 	case *physical.Repartition:
 		return b.repartition(n)
+	case *physical.Pieces:
+		return b.pieces(n)
+	case *physical.PieceResults:
+		return b.pieceResults(n)
 	case *physical.PartitionTop:
 		in, err := b.build(n.Input)
 		if err != nil {
@@ -289,7 +299,7 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		}
 		s, err := sort.New(in, inputTypes(n), n)
 		if err == nil && b.task != nil {
-			s.UseBuffers(b.task.buffers)
+			s.UseBuffers(b.task.buffers, b.task.store.Count(b.task.Task))
 		}
 		return made(s, err)
 	case *physical.GapFill:
@@ -650,7 +660,7 @@ func (b *builder) scan(n *physical.Scan) (op.Operator, error) {
 // and behind them the states of a partial aggregation.
 func (b *builder) types(n physical.Node) []types.Type {
 	switch n := n.(type) {
-	case *physical.Gather, *physical.Repartition:
+	case *physical.Gather, *physical.Repartition, *physical.PieceResults:
 		return b.types(n.Inputs()[0])
 	case *physical.Aggregate:
 		if n.Mode == physical.Partial {

@@ -56,6 +56,8 @@ func divisible(n physical.Node) bool {
 		inputs = n.Branches
 	case *physical.Join:
 		inputs = inputs[:1]
+	case *physical.Pieces: // each worker reads whole pieces
+		return true
 	}
 	return !slices.ContainsFunc(inputs, func(in physical.Node) bool { return !divisible(in) })
 }
@@ -122,6 +124,8 @@ func (c *chain) open(q *op.Context, n physical.Node) (shards int, err error) {
 		return s.source.sites(), err
 	}
 	switch n := n.(type) {
+	case *physical.Pieces:
+		c.askForPieces(q, n)
 	case *physical.Repartition:
 		return 0, c.builder.buckets.Open(q)
 	case *physical.Scan:

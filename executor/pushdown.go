@@ -25,7 +25,7 @@ type placement struct {
 	stays map[physical.Node]bool
 	// sides has the right sides of joins that were read in order to send them.
 	sides map[*physical.Join]*fragment.Side
-	// rows is the operator that stands for the node remote, which the sites compute.
+	// rows is the operator that stands for the node remote, which the sites or the time pieces compute.
 	remote physical.Node
 	rows   op.Operator
 }

@@ -166,6 +166,10 @@ func (d *deparser) column(n physical.Node, i int) string {
 			return d.windowCall(n, i-w)
 		}
 		return d.column(n.Input, i)
+	case *physical.Pieces:
+		if _, sort, _ := n.Parts(); i < len(sort.Fields()) {
+			return d.column(sort, i)
+		}
 	case *physical.Chunked:
 		return d.column(n.Body, i)
 	case *physical.Chunk:
@@ -194,7 +198,7 @@ func (d *deparser) column(n physical.Node, i int) string {
 		}
 		return d.column(n.Left, i)
 	case *physical.Filter, *physical.Sort, *physical.Limit, *physical.Gather, *physical.DistinctOn, *physical.SingleRow, *physical.Lock, *physical.Choose,
-		*physical.Precompute, *physical.Repartition, *physical.PartitionTop:
+		*physical.Precompute, *physical.Repartition, *physical.PartitionTop, *physical.PieceResults:
 		return d.column(n.Inputs()[0], i)
 	}
 	if f := n.Fields(); i < len(f) {
@@ -206,7 +210,7 @@ func (d *deparser) column(n physical.Node, i int) string {
 // partial finds the first half of an aggregation below its second half. Of several it returns the first.
 func partial(n physical.Node) *physical.Aggregate {
 	switch n := n.(type) {
-	case *physical.Gather, *physical.Repartition:
+	case *physical.Gather, *physical.Repartition, *physical.PieceResults:
 		return partial(n.Inputs()[0])
 	case *physical.Apply:
 		return partial(n.Right)

@@ -495,6 +495,12 @@ func (x *explainer) describe(n physical.Node) *block {
 			b.add("Hash Key", "%s", x.d.list(n.Keys, n.Input))
 		}
 		return b
+	case *physical.Pieces:
+		b := x.leaf("Time Pieces", "")
+		b.add("Reach", "%d preceding, %d following", n.Behind, n.Ahead)
+		return b
+	case *physical.PieceResults:
+		return x.leaf("Append Results of Pieces", "")
 	case *physical.PartitionTop:
 		b := x.leaf("Partition Top", "")
 		b.add("Count", "%s", x.d.text(n.Count))

@@ -46,11 +46,13 @@ func TestRowKeyWaitsForItsLevel(t *testing.T) {
 // A site of an earlier release would refuse a fragment with these steps.
 func TestSitesReduceFromTheirLevel(t *testing.T) {
 	for sql, step := range map[string]string{
-		"SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY usage) FROM cpu GROUP BY host":           "Partial",
-		"SELECT count(DISTINCT n), count(*) FROM cpu":                                                "Partial",
-		"SELECT * FROM (SELECT rank() OVER (PARTITION BY host ORDER BY n) r FROM cpu) x WHERE r < 4": "Partition Top",
+		"SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY usage) FROM cpu GROUP BY host":                 "Partial",
+		"SELECT count(DISTINCT n), count(*) FROM cpu":                                                      "Partial",
+		"SELECT * FROM (SELECT rank() OVER (PARTITION BY host ORDER BY n) r FROM cpu) x WHERE r < 4":       "Partition Top",
+		"SELECT sum(d) FROM (SELECT lag(delay) OVER (PARTITION BY origin ORDER BY date) d FROM flights) x": "Time Pieces",
 	} {
 		o := Options{Catalog: newCatalog(t), Rows: rowCounts, Level: cluster.LevelPartialValues}
+		o.ForcesBuckets = step == "Time Pieces" // no statistics show that the series are few
 		require.Contains(t, runPlan(t, "plan", sql, o), step)
 		o.Level--
 		require.NotContains(t, runPlan(t, "plan", sql, o), step)

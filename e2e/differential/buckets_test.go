@@ -19,16 +19,14 @@ var bucketQueries = flag.Int("bucket-queries", 600, "how many queries TestBucket
 // rows are divided into buckets. The tables differ in their NULLs, slices and storage, and some get little memory.
 func TestBuckets(t *testing.T) {
 	const queriesPerTable = 100
-	b := newBuckets(t)
+	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
 	b.own("SET fasti.buckets = on")
 	for n := range *bucketQueries / queriesPerTable {
 		b.r, b.made = rand.New(rand.NewPCG(*seed, 9<<32+uint64(n))), nil
-		b.table([]int{300, 40, 600, 150, 3}[n%5])
-		b.own("SET fasti.batch_rows = " + b.one("7", "64", "DEFAULT"))
-		b.own("SET fasti.spill = " + []string{"off", "on", "off"}[n%3])
-		b.own("SET work_mem = " + []string{"DEFAULT", "DEFAULT", "'64kB'"}[n%3])
+		b.table([]int{300, 40, 600, 150, 3}[n%5], "slice = "+b.one("'3 hours'", "'12 hours'", "'7 days'"))
+		b.limitMemory(n)
 		for range queriesPerTable {
-			b.check([]func() string{b.window, b.window, b.boundedWindow, b.boundedWindow, b.firstRows, b.groups, b.groups, b.join, b.sorted}[b.r.IntN(9)]())
+			b.check([]func() string{b.window, b.window, b.nearWindow, b.boundedWindow, b.boundedWindow, b.firstRows, b.groups, b.groups, b.join, b.sorted}[b.r.IntN(10)]())
 		}
 		b.both("DROP TABLE r")
 	}
@@ -38,14 +36,15 @@ func TestBuckets(t *testing.T) {
 // several blocks, for partial aggregates that give up or return early, and for joins that choose buckets.
 func TestBucketsOfManyRows(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "4")
-	b := newBuckets(t)
+	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
 	b.both("CREATE TABLE big (ts timestamp NOT NULL, id int NOT NULL, s int NOT NULL, v int, k bigint, name text)")
 	b.both("CREATE INDEX ON big (s, ts)")
 	b.both(`INSERT INTO big SELECT timestamp '2025-03-01' + i * interval '1 second', i, i % 100, nullif(i * 7919 % 100003, 5), i * 742938285 % 2147483647,
 		'n' || i % 70000 FROM generate_series(1::bigint, 200000) i`)
 	b.both("VACUUM ANALYZE big")
 	for sql, step := range map[string]string{
-		"SELECT sum(d::bigint * id) FROM (SELECT id, v - lag(v) OVER (PARTITION BY s ORDER BY ts) d FROM big) x":                                                               "Hash Key: s",
+		"SELECT sum(d::bigint * id) FROM (SELECT id, v - lag(v) OVER (PARTITION BY s ORDER BY ts) d FROM big) x":                                                               "Time Pieces",
+		"SELECT sum(d * id) FROM (SELECT id, sum(v) OVER (PARTITION BY s ORDER BY ts) d FROM big) x":                                                                           "Hash Key: s",
 		"SELECT sum(n::bigint * id) FROM (SELECT id, ntile(7) OVER (ORDER BY v DESC, id) n FROM big) x":                                                                        "Range Key: v DESC",
 		"SELECT md5(string_agg(id::text, '')) FROM (SELECT id FROM big ORDER BY name, id) x":                                                                                   "Range Key: name",
 		"SELECT sum(id) FROM (SELECT id, rank() OVER (PARTITION BY s ORDER BY v) n FROM big) x WHERE n <= 3":                                                                   "Partition Top",
@@ -65,11 +64,11 @@ func TestBucketsOfManyRows(t *testing.T) {
 		}
 	}
 	// One hour has 3,600 rows.
-	for _, call := range []string{
+	for i, call := range []string{
 		"lag(v) OVER (PARTITION BY s ORDER BY ts)", "lead(v) OVER (PARTITION BY s ORDER BY ts)", "lag(v, 5) OVER (ORDER BY ts DESC)",
 		"sum(v) OVER (PARTITION BY name ORDER BY ts RANGE '10 minutes' PRECEDING)",
 	} {
-		sql := "SELECT sum(x) FROM (SELECT ts, " + call + " x FROM big) v WHERE ts >= '2025-03-02 09:00' AND ts < '2025-03-02 10:00'"
+		sql := "SELECT sum(x) FROM (SELECT ts, " + call + " x FROM big) v WHERE ts >= " + []string{"timestamptz", ""}[i%2] + " '2025-03-02 09:00' AND ts < '2025-03-02 10:00'"
 		b.check(sql)
 		_, figure, _ := strings.Cut(fmt.Sprint(run(t, b.ours, "EXPLAIN ANALYZE "+sql).rows), "Rows Examined: ")
 		var examined int
@@ -79,14 +78,36 @@ func TestBucketsOfManyRows(t *testing.T) {
 	}
 }
 
+// TestWindowBoundsInLocalTime bounds a timestamp column by instants at which local times are skipped or repeated.
+func TestWindowBoundsInLocalTime(t *testing.T) {
+	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b.both("SET timezone = 'Europe/Berlin'")
+	b.both("CREATE TABLE r (ts timestamp, s int, id int, PRIMARY KEY (s, ts))")
+	b.both("INSERT INTO r SELECT d + i * interval '10 minutes', i % 2, i FROM unnest('{2025-03-30,2025-10-26}'::date[]) d, generate_series(0, 30) i")
+	for _, at := range []string{"2025-03-30 00:30Z", "2025-03-30 01:00Z", "2025-03-30 01:30Z", "2025-10-26 00:30Z", "2025-10-26 01:30Z", "infinity", "294276-12-31"} {
+		for _, op := range []string{"<", "<=", "=", ">=", ">"} {
+			for _, frame := range []string{"ROWS BETWEEN 1 PRECEDING AND 1 FOLLOWING", "RANGE '20 minutes' PRECEDING"} {
+				b.check("SELECT * FROM (SELECT ts, sum(id) OVER (PARTITION BY s ORDER BY ts " + frame + ") FROM r) q WHERE ts " + op + " timestamptz '" + at + "' ORDER BY 1")
+			}
+		}
+	}
+}
+
 // buckets generates queries over the table r. Each has one right answer, in one order.
 type buckets struct{ plans }
 
-func newBuckets(t *testing.T) *buckets {
-	b := &buckets{plans{paths: paths{t: t, ours: connect(t, fastitest.StartSuite(t, "--memory").DSN()), theirs: connect(t, fastitest.StartPostgres(t))}}}
+func newBuckets(t *testing.T, dsn string) *buckets {
+	b := &buckets{plans{paths: paths{t: t, ours: connect(t, dsn), theirs: connect(t, fastitest.StartPostgres(t))}}}
 	b.both("SET statement_timeout = '3min'") // only a statement that hangs takes this long
 	b.both("CREATE EXTENSION IF NOT EXISTS citext")
 	return b
+}
+
+// limitMemory chooses the sizes of batches and operators for the n-th table.
+func (b *buckets) limitMemory(n int) {
+	b.own("SET fasti.batch_rows = " + b.one("7", "64", "DEFAULT"))
+	b.own("SET fasti.spill = " + []string{"off", "on", "off"}[n%3])
+	b.own("SET work_mem = " + []string{"DEFAULT", "DEFAULT", "'64kB'"}[n%3])
 }
 
 func (b *buckets) check(sql string) {
@@ -100,7 +121,7 @@ func (b *buckets) check(sql string) {
 
 // table makes r. Its column id is unique, and s is its series. The columns from f on have values that are equal
 // but look different, so queries use them only as keys. Its times include the start of summer time.
-func (b *buckets) table(rows int) {
+func (b *buckets) table(rows int, options string) {
 	b.time = b.one("timestamp", "timestamptz")
 	b.both("SET timezone = " + b.one("'UTC'", "'Europe/Berlin'"))
 	time, series := fmt.Sprintf("%s '2025-03-29' + i * 37 %% %s * interval '10 minutes'", b.time, b.one("432", "431", "50")), "i * i % "+b.one("5", "23", "199")
@@ -114,7 +135,7 @@ func (b *buckets) table(rows int) {
 	create := "CREATE TABLE r (ts " + b.time + nullable(&time, "17") + ", s " + b.one("int", "bigint", "text", "varchar(9)") + nullable(&series, "13") +
 		", id int NOT NULL, v int, x float8, t text, u uuid, f float8, n numeric, c char(4), ci citext, iv interval, j jsonb, a numeric[])"
 	require.Empty(b.t, run(b.t, b.theirs, create).code)
-	b.own(create + " WITH (time_column = 'ts', order_by = 's, ts', slice = " + b.one("'3 hours'", "'12 hours'", "'7 days'") + ")")
+	b.own(create + " WITH (time_column = 'ts', order_by = 's, ts', " + options + ")")
 	insert := func(from, to int) {
 		b.both(fmt.Sprintf("INSERT INTO r SELECT %s, %s, %s FROM generate_series(%d, %d) i", time, series, `i, nullif(i * 7919 % 41 - 9, 3), nullif(i * 31 % 97 - 40, 8) * 0.25,
 			('{"",a,long prefix 1,long prefix 2,z}'::text[])[i % 6], md5((i % 9)::text)::uuid,

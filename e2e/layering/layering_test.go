@@ -42,7 +42,7 @@ var order = []string{
 	"executor/builtin", "executor/compute", "executor/hash", "executor/keyfilter", "executor/demand", "executor/filter",
 	"executor/project", "executor/sort", "executor/limit", "executor/scan", "executor/scan/scantest", "executor/agg",
 	"executor/exchange", "executor/bucket", "executor/join", "executor/chunk",
-	"executor/window", "executor/gapfill", "executor/lock", "executor/values", "executor/trigger", "executor/write", "executor/ddl",
+	"executor/window", "executor/piece", "executor/gapfill", "executor/lock", "executor/values", "executor/trigger", "executor/write", "executor/ddl",
 	"executor/sqlfunc", "executor/plpgsql", "executor/fragment", "executor", "executor/delegate",
 
 	"server/config", "server/logsummary", "server/audit", "server/clock", "server/notify", "server/due", "server/auth", "server/hba", "server/rowenc", "server/pgoutput", "server/copyio", "server/pgwire", "server/stats", "server/vitals", "server/monitor", "server/statistics", "server/jobs", "server/backup/schedule", "server/syscat",

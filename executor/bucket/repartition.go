@@ -25,6 +25,7 @@ type Repartition struct {
 	q       *op.Context
 	store   *Store
 	queue   Queue
+	results pieceResults
 	figures []op.Figure
 }
 
@@ -41,6 +42,9 @@ func (r *Repartition) Open(q *op.Context) error {
 
 // Fill reads the whole input into buckets, and returns how many workers can read them.
 func (r *Repartition) Fill() (workers int, err error) {
+	if physical.PiecesOf(r.node.Input) != nil {
+		r.results.store = NewStore(r.q, r.results.columns, resultShare)
+	}
 	r.store = NewStore(r.q, r.columns, storeShare)
 	if r.node.Range != nil {
 		err = r.fillByRange()
@@ -52,7 +56,10 @@ func (r *Repartition) Fill() (workers int, err error) {
 	}
 	r.queue.Init(r.q, r.store, Options{IsOrdered: r.node.IsOrdered, IsForced: r.isForced})
 	r.figures = r.store.Figures()
-	return r.queue.Workers(), nil
+	if r.results.store != nil {
+		r.figures = append(r.figures, r.results.store.Figures()...)
+	}
+	return max(r.queue.Workers(), r.results.queue.Workers()), nil
 }
 
 func (r *Repartition) fillByHash() error {
@@ -62,10 +69,14 @@ func (r *Repartition) fillByHash() error {
 	}
 	err := op.Drain(r.q, r.input, func() (op.Sink, error) {
 		w, hasher := r.store.Writer(), hash.NewHasher(keyTypes, 0)
-		return WithKeys(r.node.Keys, r.columns, func(q *op.Context, b *vector.Batch, keys []*vector.Vector) error {
+		sink, err := WithKeys(r.node.Keys, r.columns, func(q *op.Context, b *vector.Batch, keys []*vector.Vector) error {
 			return w.Add(q, b, hasher.Bytes(keys, b.Rows()))
 		})
+		return r.results.before(sink), err
 	})
+	if err == nil {
+		err = r.results.finish(r.q)
+	}
 	if err != nil {
 		return err
 	}
@@ -101,4 +112,6 @@ func (r *Repartition) Worker(body Body) op.Operator { return r.queue.Worker(body
 func (r *Repartition) Figures() []op.Figure { return r.figures }
 
 // Close closes the input, whose workers may still be writing, and then releases the rows.
-func (r *Repartition) Close() error { return errors.Join(r.input.Close(), r.store.Close()) }
+func (r *Repartition) Close() error {
+	return errors.Join(r.input.Close(), r.store.Close(), r.results.store.Close())
+}

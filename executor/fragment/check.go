@@ -18,7 +18,7 @@ import (
 func checkPlan(plan physical.Node, joins int) error {
 	nodes := spine(plan)
 	for i, n := range slices.Backward(nodes) {
-		if a, ok := n.(*physical.Aggregate); ok && a != partialOf(plan) || !validNode(n) {
+		if !validPlace(plan, n) || !validNode(n) {
 			return fmt.Errorf("%w: invalid %T at depth %d of a fragment", wire.ErrCorrupt, n, i)
 		}
 		if _, ok := n.(*physical.Join); ok {
@@ -29,6 +29,20 @@ func checkPlan(plan physical.Node, joins int) error {
 		return fmt.Errorf("%w: the joins and the right sides of a fragment differ in number", wire.ErrCorrupt)
 	}
 	return nil
+}
+
+// validPlace checks the nodes that may stand at only one place of a plan.
+func validPlace(plan, n physical.Node) bool {
+	pieces := physical.PiecesOf(plan)
+	switch n := n.(type) {
+	case *physical.Aggregate:
+		return n == partialOf(plan) || pieces != nil && n == pieces.Input
+	case *physical.Window:
+		return pieces != nil // which allows only one
+	case *physical.Pieces:
+		return n == pieces
+	}
+	return true
 }
 
 // validNode checks a node whose first input is valid.
@@ -47,6 +61,11 @@ func validNode(n physical.Node) bool {
 		return n.Mode == physical.Partial && splittable(n)
 	case *physical.Sort:
 		return len(n.Keys) > 0 && n.Presorted >= 0 && n.Presorted <= len(n.Keys)
+	case *physical.Window:
+		return portableWindow(n) && slices.EqualFunc(n.Calls, n.Out, func(c physical.WindowCall, f physical.Field) bool { return sameKind(c.T, f.Type) })
+	case *physical.Pieces:
+		_, sort, scan := n.Parts()
+		return scan != nil && sort.Limit < 0 && sort.Count == nil && n.Behind >= 0 && n.Ahead >= 0
 	}
 	return true
 }

@@ -4,6 +4,7 @@
 // shards of a scan is a site. A fragment is one scan and the operators above it that a site can run
 // on its own rows alone: filters, projections, joins with a small right side, and at the top a
 // partial aggregate, a top-n, a LIMIT or a DISTINCT ON. The coordinator combines the sites' results.
+// A fragment may also be a window over time pieces; see package piece.
 //
 // Plans know nothing of nodes. Find tells from the shape of a plan where it could be split, and the
 // executor decides when the plan is opened, because only then are the shards and the sizes of the

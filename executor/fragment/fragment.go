@@ -180,6 +180,9 @@ func partialOf(plan physical.Node) *physical.Aggregate {
 
 // resultTypes returns the types of the columns that a site sends.
 func resultTypes(plan physical.Node) []types.Type {
+	if p := physical.PiecesOf(plan); p != nil {
+		return append(typesOf(p.Fields()), types.Of(types.Bytea))
+	}
 	if a := partialOf(plan); a != nil {
 		return agg.PartialTypes(a)
 	}

@@ -37,6 +37,10 @@ func withInput(n, input physical.Node) physical.Node {
 		return edited(n, func(c *physical.DistinctOn) { c.Input = input })
 	case *physical.PartitionTop:
 		return edited(n, func(c *physical.PartitionTop) { c.Input = input })
+	case *physical.Window:
+		return edited(n, func(c *physical.Window) { c.Input = input })
+	case *physical.Pieces:
+		return edited(n, func(c *physical.Pieces) { c.Input = input })
 	case *physical.Gather:
 		return &physical.Gather{Input: input}
 	}
@@ -110,6 +114,10 @@ func mapExprs(n physical.Node, f exprMap) physical.Node {
 			f.one(&c.Order.Expr, c.Input.Fields())
 			f.one(&c.Count, nil)
 		})
+	case *physical.Window:
+		return edited(n, f.window)
+	case *physical.Pieces:
+		return new(*n)
 	case *physical.Gather:
 		return &physical.Gather{Input: n.Input}
 	}
@@ -165,6 +173,18 @@ func (f exprMap) aggregate(a *physical.Aggregate) {
 		f.list(&g.Direct, in)
 		f.one(&g.Filter, in)
 		f.keys(&g.Order, in)
+	})
+}
+
+func (f exprMap) window(w *physical.Window) {
+	in := w.Input.Fields()
+	f.list(&w.Partition, in)
+	f.keys(&w.Order, in)
+	w.Calls = editedAll(w.Calls, func(c *physical.WindowCall) {
+		f.list(&c.Args, in)
+		f.one(&c.Filter, in)
+		f.one(&c.Frame.Start.Offset, nil)
+		f.one(&c.Frame.End.Offset, nil)
 	})
 }
 

@@ -49,6 +49,9 @@ func (f finder) find(n physical.Node) *Split {
 	case *physical.Scan:
 		return f.scan(n)
 	case *physical.Gather:
+		if p := physical.PiecesOf(n); p != nil {
+			return f.pieces(n, p)
+		}
 		if s, ok := n.Input.(*physical.Scan); ok && len(localConditions(s)) > 0 {
 			return f.partlyFiltered(n, s)
 		}
@@ -75,6 +78,19 @@ func (f finder) find(n physical.Node) *Split {
 		return &Split{At: n, plan: n, Scan: s}
 	}
 	return nil
+}
+
+// pieces splits at the Gather above p, if sites can run everything below it.
+func (f finder) pieces(g *physical.Gather, p *physical.Pieces) *Split {
+	window, _, scan := p.Parts()
+	if !f.readable(scan) || !portableWindow(window) || slices.ContainsFunc(spine(g), func(n physical.Node) bool { return !f.moves(n) }) {
+		return nil
+	}
+	return &Split{At: g, plan: g, Scan: scan}
+}
+
+func portableWindow(w *physical.Window) bool {
+	return !slices.ContainsFunc(w.Calls, func(c physical.WindowCall) bool { return !portableCall(c.Func, c.Args, c.T) })
 }
 
 // moves reports whether a site may run n itself, whatever its inputs are.

@@ -45,6 +45,7 @@ type Source struct {
 	lastStretch atomic.Uint64
 	// onSkip is read.EntryHints.OnSkip.
 	onSkip func() error
+	pieces *read.PieceSize
 }
 
 // NewSource returns the scan of node from store.
@@ -82,7 +83,7 @@ func (s *Source) Open(q *op.Context) error {
 			return s.err
 		}
 	}
-	r.Hints.OnSkip = s.onSkip
+	r.Hints.OnSkip, r.Pieces = s.onSkip, s.pieces
 	s.rows, s.err = s.store.Scan(q.Go, r.Spec)
 	// The store may prefer reading all rows to looking many keys up.
 	rows, tells := s.rows.(interface{ LookedUp() bool })

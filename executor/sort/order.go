@@ -38,11 +38,12 @@ type place struct{ key, depth int }
 // the next call. It gives up the columns, some of which it may replace.
 func (s *sorter) order(n int) ([]uint32, error) {
 	if cap(s.rows) < n {
+		room := n + min(n/16, op.CheckRows) // the next bucket or piece may be a little larger
 		var err error
-		if s.rows, err = op.Zeros[uint32](n, s.q.Check); err != nil {
+		if s.rows, err = op.Zeros[uint32](room, s.q.Check); err != nil {
 			return nil, err
 		}
-		if s.words, err = op.Zeros[uint64](2*n, s.q.Check); err != nil {
+		if s.words, err = op.Zeros[uint64](2*room, s.q.Check); err != nil {
 			return nil, err
 		}
 	}

@@ -44,6 +44,8 @@ type Sort struct {
 	given   int
 	window  vector.Window
 	buffers *Buffers // nil without UseBuffers
+	// expected is the number of rows for which memory is yet to be reserved, or 0.
+	expected int64
 }
 
 // Buffers carries memory from one Sort to the next, for sorts of the same columns. The zero value is empty.
@@ -57,7 +59,9 @@ type Buffers struct {
 const maxBufferBytes = 16 << 20
 
 // UseBuffers makes s take its memory from b, and return it on Close. It must be called before Open.
-func (s *Sort) UseBuffers(b *Buffers) {
+// rows is about how many rows s will get, or 0.
+func (s *Sort) UseBuffers(b *Buffers, rows int64) {
+	s.expected = rows
 	s.buffers, s.rows, s.sorter, s.window = b, cmp.Or(b.rows, s.rows), b.sorter, b.window
 	*b = Buffers{}
 }
@@ -203,6 +207,7 @@ func (s *Sort) build() error {
 		if err := s.keep(b, values, rows); err != nil {
 			return err
 		}
+		s.reserve()
 		spill, err := s.q.Keep(s.account, s.bytes(s.rows.Len()))
 		switch {
 		case err != nil:
@@ -223,6 +228,17 @@ func (s *Sort) build() error {
 		return s.startMerge()
 	}
 	return s.sort()
+}
+
+// reserve makes room for the expected rows once the first ones have shown their size, unless s would spill then.
+func (s *Sort) reserve() {
+	if s.expected == 0 || s.rows.Len() < vector.MaxRows/4 {
+		return
+	}
+	if rowBytes := s.rows.Used()/int64(s.rows.Len()) + orderSize; s.expected*rowBytes <= min(s.q.WorkMem, maxBufferBytes) {
+		s.rows.Reserve(int(s.expected))
+	}
+	s.expected = 0
 }
 
 // keep appends the rows of b and their keys.

@@ -3,6 +3,7 @@ package window
 import (
 	"bytes"
 	"errors"
+	"slices"
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/sort"
@@ -110,6 +111,26 @@ func (w *Window) Next() (*vector.Batch, error) {
 	from, to := w.given, min(w.given+w.q.BatchRows, w.ready)
 	w.given = to
 	return w.batch(w.rows.Columns(), from, to), nil
+}
+
+// Partitions yields the rows [from, to) of each partition that has rows in the last batch. They are counted
+// from the batch's first row, so a partition may begin before 0 and end beyond the batch.
+func (w *Window) Partitions(yield func(from, to int) bool) {
+	if l := w.large; l != nil {
+		yield(-int(l.first), l.rows.rows-int(l.first))
+		return
+	}
+	first := w.given - w.out.Len
+	after, _ := slices.BinarySearch(w.parts, uint32(first+1))
+	for i := after - 1; i < len(w.parts) && int(w.parts[i]) < w.given; i++ {
+		end := w.ready
+		if i+1 < len(w.parts) {
+			end = int(w.parts[i+1])
+		}
+		if !yield(int(w.parts[i])-first, end-first) {
+			return
+		}
+	}
 }
 
 // batch returns rows [from, to) of cols and of the results.

@@ -12,6 +12,7 @@ type Morsel interface {
 	Rows() int
 	// Seq numbers the morsels of a scan in the order of shard and row key. If the table has several
 	// partitions, that holds within each group. In SliceOrder, Seq numbers the scan windows instead.
+	// See also PieceScan.
 	Seq() uint64
 	// Times returns bounds [lo, hi) of the time column in all rows, in µs since 2000-01-01 UTC.
 	// ok is false if none are known.

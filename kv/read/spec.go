@@ -68,6 +68,9 @@ type Spec struct {
 	Order Order
 	// Hints let a scan through Index leave rows out. They are not sent to sites.
 	Hints EntryHints
+	// Pieces, if not nil, asks a scan without an Order to be a PieceScan. The scan may ignore that. It is not
+	// sent to sites.
+	Pieces *PieceSize
 }
 
 // Times returns the time bounds of a scan as the view of the shards takes them.

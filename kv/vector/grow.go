@@ -63,6 +63,22 @@ func GrowLong[T any](s *[]T, k int, check func() error) error {
 	return nil
 }
 
+// Reserve makes room for so many rows in all, apart from their text. That saves growing in steps, which takes
+// up to four times the memory. Only the first rows show which form a column has, so b must not be empty.
+func (b *Builder) Reserve(rows int) {
+	for _, v := range b.cols {
+		v.I32, v.I64, v.F64 = reserveUsed(v.I32, rows), reserveUsed(v.I64, rows), reserveUsed(v.F64, rows)
+		v.W128, v.Codes, v.Spans = reserveUsed(v.W128, rows), reserveUsed(v.Codes, rows), reserveUsed(v.Spans, rows)
+	}
+}
+
+func reserveUsed[T any](s []T, total int) []T {
+	if len(s) == 0 {
+		return s
+	}
+	return reserve(s, total-len(s))
+}
+
 // reserve makes room for k more elements.
 func reserve[T any](s []T, k int) []T {
 	if len(s)+k <= cap(s) {

@@ -36,8 +36,9 @@ const (
 	// LevelIndexSizes lets a node ask others how much space each index takes.
 	LevelIndexSizes = 14
 
-	// LevelPartialValues lets sites collect the values of percentiles and DISTINCT calls, and drop the rows that
-	// cannot be among the first of their partition. An earlier release would refuse those plans as corrupt.
+	// LevelPartialValues lets sites collect the values of percentiles and DISTINCT calls, drop the rows that
+	// cannot be among the first of their partition, and run windows over time pieces. An earlier release would
+	// refuse those plans as corrupt.
 	LevelPartialValues = 14
 
 	// LevelOutcomeRecords lets every participant of a two-phase commit store its outcome. An earlier release

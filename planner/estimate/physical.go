@@ -33,6 +33,8 @@ type planEstimator struct {
 	nodes  map[physical.Node]Node
 	ctes   map[int]Relation // by the ID of their With
 	chunks []Relation       // the inputs of the Chunked nodes whose Chunk is still to come
+	// pieceResults is what the steps of the last Pieces would make of all rows.
+	pieceResults Relation
 }
 
 func (p *planEstimator) visit(n physical.Node) Node {
@@ -143,6 +145,13 @@ func (p *planEstimator) output(n physical.Node, in []Node) Relation {
 		return in[0].Relation
 	case *physical.Gather, *physical.Lock, *physical.Precompute, *physical.Repartition, *physical.PartitionTop:
 		return in[0].Relation
+	case *physical.Pieces:
+		_, sort, _ := n.Parts()
+		rows := p.nodes[sort].Relation
+		p.pieceResults = in[0].Relation
+		return beside(sort, rows, Relation{}).withRows(rows.Rows * min(1, float64(n.Edges)/float64(n.Rows())))
+	case *physical.PieceResults:
+		return p.pieceResults
 	case *physical.Window:
 		return beside(n.Input, in[0].Relation, Relation{}).withRows(in[0].Rows)
 	}

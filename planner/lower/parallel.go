@@ -21,7 +21,7 @@ type ParallelOptions struct {
 	IsTemplate bool
 	// IsForced takes every input for large, for tests.
 	IsForced bool
-	// SitesReduce says that all nodes know physical.PartitionTop and physical.Agg.CollectsValues.
+	// SitesReduce says that all nodes know physical.PartitionTop, physical.Pieces and physical.Agg.CollectsValues.
 	SitesReduce bool
 }
 
@@ -29,7 +29,11 @@ type ParallelOptions struct {
 // nor user-defined functions, and must lock no rows.
 func Parallelize(root physical.Node, o ParallelOptions) physical.Node {
 	p := parallelizer{ParallelOptions: o}
-	return p.rewrite(root, true)
+	root = p.rewrite(root, true)
+	for _, w := range p.piecewise {
+		w.cut()
+	}
+	return root
 }
 
 type parallelizer struct {
@@ -37,6 +41,8 @@ type parallelizer struct {
 	// extensible has the Gathers that this pass has added, and whose workers can run further nodes.
 	// ordered has those that return sorted rows.
 	extensible, ordered []*physical.Gather
+	// piecewise has the windows that can run over time pieces. They are cut last, when their steps are known.
+	piecewise []piecewiseWindow
 }
 
 // rewrite returns the replacement of n. keepsOrder says that the consumer may notice the order of its

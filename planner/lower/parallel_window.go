@@ -45,7 +45,11 @@ func (p *parallelizer) overSortedRows(top physical.Node, keepsOrder bool) physic
 	if s.Input = buckets; shared == 0 {
 		buckets.Range = new(s.Keys[0])
 	}
-	return p.gather(top)
+	g := p.gather(top)
+	if isWindow && isDirect {
+		p.considerPieces(g, w, s, buckets)
+	}
+	return g
 }
 
 // sharedSort descends from top through the nodes that keep the order of their rows, and returns the input

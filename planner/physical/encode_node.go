@@ -51,6 +51,8 @@ const (
 	kindPrecompute
 	kindRepartition
 	kindPartitionTop
+	kindPieces
+	kindPieceResults
 	kindEnd
 )
 
@@ -66,6 +68,7 @@ var emptyNodes = [kindEnd]Node{
 	kindWorkTable: &WorkTable{}, kindWith: &With{}, kindCTEScan: &CTEScan{}, kindWindow: &Window{},
 	kindGapFill: &GapFill{}, kindChange: &Change{}, kindConflict: &Conflict{}, kindUpsert: &Upsert{},
 	kindCreateIndex: &CreateIndex{}, kindPrecompute: &Precompute{}, kindRepartition: &Repartition{}, kindPartitionTop: &PartitionTop{},
+	kindPieces: &Pieces{}, kindPieceResults: &PieceResults{},
 }
 
 // newNode returns an empty node of a kind, nil for none.
@@ -351,6 +354,10 @@ func (c *coder) node(v *Node) {
 		c.repartition(n)
 	case *PartitionTop:
 		c.partitionTop(n)
+	case *Pieces:
+		c.pieces(n)
+	case *PieceResults:
+		c.node(&n.Input)
 	case *Window:
 		c.window(n)
 	case *GapFill:

@@ -246,6 +246,10 @@ func (g *gen) node(depth int) Node {
 		}
 	case kindRepartition:
 		return &Repartition{Input: in(), Keys: g.exprs(1), Range: &SortKey{g.expr(1), g.bool(), g.bool()}, IsOrdered: g.bool()}
+	case kindPieces:
+		return &Pieces{Input: in(), Behind: 12, Ahead: 1, Edges: 2600, IsForced: g.bool()}
+	case kindPieceResults:
+		return &PieceResults{Input: in()}
 	case kindPartitionTop:
 		return &PartitionTop{Input: in(), Partition: g.exprs(1), Order: SortKey{g.expr(1), g.bool(), g.bool()}, Count: g.expr(1), IsDense: g.bool()}
 	case kindWindow:

@@ -230,6 +230,9 @@ func (m *Mem) scanPart(s read.Spec, index, parts uint64) read.Scan {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.Specs = append(m.Specs, s)
+	if s.Pieces != nil {
+		return m.scanPieces(s, index, parts)
+	}
 	var rows []row
 	for _, r := range m.tables[s.Table.ID] {
 		if key := keyOf(s.Table, r.vals); r.id%parts == index && slices.Equal(key[:min(len(key), len(s.Key))], s.Key) {
@@ -258,6 +261,24 @@ func (m *Mem) scanPart(s read.Spec, index, parts uint64) read.Scan {
 		shards = slices.Collect(slices.Chunk(rows, n))
 	}
 	return &memScan{mem: m, spec: s, shards: shards}
+}
+
+// scanPieces deals ranges of time out to the parts.
+func (m *Mem) scanPieces(s read.Spec, index, parts uint64) read.Scan {
+	s.Order.By = read.SliceOrder // which numbers the morsels by their shards
+	scan := &memScan{mem: m, spec: s}
+	for i, times := range slices.Collect(slices.Chunk(slicesOf(s, slices.Clone(m.tables[s.Table.ID])), int(s.Pieces.Rows))) {
+		if uint64(i)%parts == index {
+			scan.shards = append(scan.shards, slices.Concat(times...))
+		}
+	}
+	m.Open.Add(1)
+	return scan
+}
+
+// Piece implements read.PieceScan. Every fourth range is no piece. Nor is any if it may have NULL times.
+func (s *memScan) Piece(seq uint64) (rows int64, ok bool) {
+	return 0, s.spec.Pieces != nil && seq%4 != 3 && s.spec.Table.Columns[s.spec.Table.Time].NotNull
 }
 
 // slicesOf cuts rows by their time, in the order that s asks for.

@@ -141,6 +141,10 @@ func (sn *Snapshot) useRows(ctx context.Context, sc *Scan) (err error) {
 	if s.Order.By == read.KeyOrder || s.HasKeys() {
 		return sn.cutKeys(sc, shards)
 	}
+	if s.Pieces != nil && s.Table.Sliced() && sc.storedRows(shards) >= s.Pieces.Rows {
+		sc.cutPieces(shards, sn.foreignSlices(sc))
+		return nil
+	}
 	sc.cutRows(shards)
 	return nil
 }

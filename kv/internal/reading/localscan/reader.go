@@ -86,7 +86,7 @@ func (r *Reader) Next() (read.Morsel, error) {
 		if r.reading {
 			// A morsel has rows of only one Seek, so this number orders the morsels of all Readers.
 			r.origin.Number = uint64(r.number-1)<<32 | uint64(r.morsels)
-			if r.scan.spec.Order.By == read.SliceOrder {
+			if r.scan.numbersWindows() {
 				r.origin.Number = uint64(r.task)
 			}
 			if m, err := r.source.Next(); m != nil || err != nil {

@@ -39,11 +39,13 @@ type Scan struct {
 
 	cutting sync.Mutex // guards the next three fields from the first Open on
 	units   []read.Unit
-	// windows has the first unit of each scan window. It is nil if the scan has no order.
+	// windows has the first unit of each scan window. It is nil if the scan has neither an order nor pieces.
 	windows []int
 	// cutNext adds a window, and reports false if none is left. It is nil once all have been added.
 	cutNext  func() bool
 	nextTask atomic.Int64
+	// pieceRows has the size of each window of a scan in pieces, or noPiece. It is nil for other scans.
+	pieceRows []int64
 
 	kept, known int
 	skipped     atomic.Int64 // index entries that an entryFilter has passed over
@@ -82,6 +84,9 @@ func (s *Scan) newSource(origin *read.Origin) (read.Source, error) {
 }
 
 func (s *Scan) readsColumns() bool { return colscan.Serves(&s.spec, s.codec) }
+
+// numbersWindows reports whether the caller tells the scan windows apart by Morsel.Seq.
+func (s *Scan) numbersWindows() bool { return s.spec.Order.By == read.SliceOrder || s.pieceRows != nil }
 
 // Open implements read.Scan.
 func (s *Scan) Open() (read.Reader, error) {

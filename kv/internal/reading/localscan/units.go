@@ -96,5 +96,5 @@ func (s *Scan) joins(a, b, null schema.ShardID) bool {
 	if s.moves.Between(a, b) {
 		return false
 	}
-	return s.spec.Nulls && s.spec.Order.By != read.SliceOrder || a.Compare(null) >= 0 || null.Compare(b) >= 0
+	return s.spec.Nulls && !s.numbersWindows() || a.Compare(null) >= 0 || null.Compare(b) >= 0
 }
