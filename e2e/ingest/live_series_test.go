@@ -148,3 +148,15 @@ func TestEndedSeriesCostNothing(t *testing.T) {
 	require.Contains(t, c.get(200, alert+"ruler"), `,"2"]`)
 	c.expect("SELECT sum(rows) BETWEEN 2 AND 10 FROM pg_stat_statements WHERE userid = 'ruler'::regrole", "t")
 }
+
+// TestPolicyUsesTheIndex asks once as a role that sees one series. Its policy could hide any number of ended
+// ones, so the query must not take itself for a small one.
+func TestPolicyUsesTheIndex(t *testing.T) {
+	s := fastitest.Start(t, "--memory")
+	c := connect(t, s)
+	c.push(at(1000, 1, "m", "pod", "a"), at(1000, 2, "m", "pod", "b"))
+	c.exec(`CREATE ROLE viewer LOGIN; GRANT USAGE ON SCHEMA prometheus TO viewer; GRANT SELECT ON ALL TABLES IN SCHEMA prometheus TO viewer;
+		CREATE POLICY own ON prometheus.series USING (labels ->> 'pod' = 'b'); ALTER TABLE prometheus.series ENABLE ROW LEVEL SECURITY`)
+	require.Contains(t, c.get(200, instant("sum(m)", 1000)+"&u=viewer"), `,"2"]`)
+	s.AwaitScrape(t, "an index", func(metrics map[string]float64) bool { return metrics["fasti_series_index_bytes"] > 0 })
+}

@@ -17,6 +17,8 @@ const (
 	pageSeries = 8192
 	// maxHeldBytes bounds the labels that a search holds before it knows which series have ended.
 	maxHeldBytes = 2 << 20
+	// A search under a policy cannot count the series that it passes over, and is assumed to pass hiddenSeries.
+	hiddenSeries = 20_000
 )
 
 // Search describes the series of a selector.
@@ -40,8 +42,12 @@ func (r *Reader) Find(ctx context.Context, s Search, visit func(id int64, labels
 		return err
 	}
 	times := timesOf(s.From, s.To)
+	known := 0
+	if r.hidesSeries {
+		known = hiddenSeries
+	}
 	// Only the table shows how many series a selector has. It is read until updating the index is cheaper.
-	for known := 0; ; {
+	for {
 		limit := seriesindex.Never
 		if r.index != nil {
 			view, threshold, err := r.index.View(ctx, times, known)
