@@ -178,9 +178,11 @@ const setEntry = 48
 
 // elementSet answers whether an array that stays the same holds a value.
 type elementSet struct {
-	t    types.Type
-	of   string // the array that in was made of
-	in   map[string]struct{}
+	t  types.Type
+	of string // the array that in was made of
+	in map[string]struct{}
+	// ints takes the place of in for 64-bit integers, which need no encoding.
+	ints map[int64]struct{}
 	null bool
 	buf  []byte
 }
@@ -188,26 +190,45 @@ type elementSet struct {
 // load fills the set, unless it has that array already. Finding that out reads the whole array, so
 // it is done once for a batch.
 func (s *elementSet) load(e *kernel.Env, enc []byte, a *nested.Array) error {
-	if s.in == nil || s.of != kernel.StringView(enc) {
-		s.in = nil
-		in := make(map[string]struct{}, min(a.Len(), 1<<16))
-		for k := range a.Len() {
-			if !a.IsNull(k) {
-				s.buf = appendDatumKey(s.buf[:0], s.t, a.Peek(k))
-				in[string(s.buf)] = struct{}{}
-			}
-			if err := e.CountElement(len(in) * setEntry); err != nil {
-				return err
-			}
-		}
-		s.of, s.in, s.null = string(enc), in, a.HasNulls()
+	if s.of != "" && s.of == kernel.StringView(enc) {
+		return nil
 	}
+	s.of = ""
+	if size := min(a.Len(), 1<<16); vector.KindOf(s.t) == vector.Int64 {
+		s.ints = make(map[int64]struct{}, size)
+	} else {
+		s.in = make(map[string]struct{}, size)
+	}
+	for k := range a.Len() {
+		switch {
+		case a.IsNull(k):
+		case s.ints != nil:
+			s.ints[a.Peek(k).I] = struct{}{}
+		default:
+			s.buf = appendDatumKey(s.buf[:0], s.t, a.Peek(k))
+			s.in[string(s.buf)] = struct{}{}
+		}
+		if err := e.CountElement((len(s.in) + len(s.ints)) * setEntry); err != nil {
+			return err
+		}
+	}
+	s.of, s.null = string(enc), a.HasNulls()
 	return nil
+}
+
+func (s *elementSet) has(d vector.Datum) (found bool) {
+	if s.ints != nil {
+		_, found = s.ints[d.I]
+		return found
+	}
+	s.buf = appendDatumKey(s.buf[:0], s.t, d)
+	_, found = s.in[string(s.buf)]
+	return found
 }
 
 // test computes x IN (the set), or NOT IN. The array must not be empty.
 func (s *elementSet) test(out, x *vector.Vector, rows vector.Rows, negate bool) {
-	if x.Kind == vector.Int64 && x.Form == vector.Flat && x.Nulls == nil && !s.null {
+	if s.ints != nil && x.Kind == vector.Int64 && x.Form == vector.Flat && x.Nulls == nil && !s.null {
 		s.testRuns(out, x.I64, rows, negate)
 		return
 	}
@@ -221,8 +242,7 @@ func (s *elementSet) test(out, x *vector.Vector, rows vector.Rows, negate bool) 
 		}
 		// The IDs in a sorted table come in runs.
 		if d := kernel.Peek(x, i); !hasLast || d.I != last.I {
-			s.buf = appendDatumKey(s.buf[:0], s.t, d)
-			_, found = s.in[string(s.buf)]
+			found = s.has(d)
 			last, hasLast = d, x.Kind == vector.Int32 || x.Kind == vector.Int64
 		}
 		if !found && s.null {
@@ -240,8 +260,7 @@ func (s *elementSet) testRuns(out *vector.Vector, values []int64, rows vector.Ro
 		for n < len(selected) && values[selected[n]] == value {
 			n++
 		}
-		s.buf = appendDatumKey(s.buf[:0], s.t, vector.IntDatum(value))
-		switch _, found := s.in[string(s.buf)]; {
+		switch _, found := s.ints[value]; {
 		case found == negate:
 		case int(selected[n-1]) == first+n-1:
 			vector.SetBits(out.Bits, first, first+n)
