@@ -26,17 +26,24 @@ const generatedSeconds = 3 * 3600
 // staleness markers, late samples and extreme values. The answers must agree in every bit, in their
 // order and in their annotations. The smaller batches make Precompute split its work in every way.
 func TestGenerated(t *testing.T) {
-	n, r := startNode(t), rand.New(rand.NewPCG(1, 2))
-	for _, body := range randomSamples(r) {
+	r := rand.New(rand.NewPCG(1, 2))
+	changed, answered := compareGenerated(t, r, randomSamples(r), 1500, func() string { return randomExpr(r, 3) })
+	require.Greater(t, changed, 800)
+	require.Greater(t, answered, 800)
+}
+
+// compareGenerated returns how many of the queries Precompute has changed, and how many have had series.
+func compareGenerated(t *testing.T, r *rand.Rand, bodies [2][]byte, queries int, nextQuery func() string) (changed, answered int) {
+	n := startNode(t)
+	for _, body := range bodies {
 		require.NoError(t, post(n.url+"write", snappy.Encode(nil, body)))
 	}
 	engine := promql.NewEngine(promql.EngineOpts{
 		MaxSamples: 1e8, Timeout: time.Minute, EnableAtModifier: true, EnableNegativeOffset: true,
 		NoStepSubqueryIntervalFn: func(int64) int64 { return 60_000 },
 	})
-	changed, answered := 0, 0
-	for range 1500 {
-		text, start := randomExpr(r, 3), time.UnixMilli(r.Int64N(generatedSeconds)*1000+pick(r, int64(0), 0, 1, 999))
+	for range queries {
+		text, start := nextQuery(), time.UnixMilli(r.Int64N(generatedSeconds)*1000+pick(r, int64(0), 0, 1, 999))
 		step := pick(r, 0, time.Second, 15*time.Second, 100*time.Second, 17*time.Minute)
 		end, lookback := start.Add(step*time.Duration(r.IntN(60))), pick(r, 0, 20*time.Second)
 		maxMemory := pick(r, int64(0), 1<<20, 1<<17, 1<<15)
@@ -66,8 +73,7 @@ func TestGenerated(t *testing.T) {
 			answered++
 		}
 	}
-	require.Greater(t, changed, 800)
-	require.Greater(t, answered, 800)
+	return changed, answered
 }
 
 // describe returns the series of a result with all their digits, and then its annotations.

@@ -9,8 +9,8 @@
 // until no transaction reads the table below the shard's newest commit. It does not wait for the shard to
 // become idle if a load of rows with a primary key has moved on to the next slice (follow.go). It
 // then packs after 50 ms, usually before the versions leave Pebble's memtable. A shard in the current
-// slice of a table with partition_stripe must be idle for 90 seconds unless it is full, because it pauses between the
-// readings of its series.
+// slice of a table with partition_stripe must be idle for 90 seconds unless it is full, because it pauses
+// between the readings of its series.
 //
 // In a sorted table without a primary key, the sealer also packs the older rows of a shard that is
 // still being written (hot.go). It takes the row IDs after the last packed part, up to the first row

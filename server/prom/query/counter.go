@@ -30,8 +30,13 @@ func newCounterRange(function string, width, offset time.Duration) *counterRange
 // extrapolate returns the result for the step at a time. The window has at least two samples.
 func (r *counterRange) extrapolate(window []promql.FPoint, at int64) float64 {
 	first, last := window[0], window[len(window)-1]
+	return (last.F - first.F) * r.factor(first, last, len(window), at)
+}
+
+// factor returns by what the growth between the ends of a window with so many samples is multiplied.
+func (r *counterRange) factor(first, last promql.FPoint, samples int, at int64) float64 {
 	growth, covered := last.F-first.F, secondsOf(last.T-first.T)
-	interval := covered / float64(len(window)-1)
+	interval := covered / float64(samples-1)
 	before, after := marginOf(first.T-(at-r.beginsBefore), interval), marginOf(at-r.endsBefore-last.T, interval)
 	// A counter is never negative, so it cannot have grown for longer than it took to rise from zero.
 	if growth > 0 && first.F >= 0 {
@@ -39,7 +44,7 @@ func (r *counterRange) extrapolate(window []promql.FPoint, at int64) float64 {
 			before = sinceZero
 		}
 	}
-	return growth * ((covered + before + after) / covered / r.divisor)
+	return (covered + before + after) / covered / r.divisor
 }
 
 // marginOf returns for how many seconds a series is assumed to go on between its outermost sample and the

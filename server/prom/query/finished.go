@@ -26,6 +26,9 @@ func (s *Storage) finishedResult(statement *parser.EvalStmt) *promql.Result {
 	}
 	matrix := make(promql.Matrix, 0, len(set.rest))
 	for _, input := range set.rest {
+		if input.histograms != nil {
+			return nil
+		}
 		floats, next := make([]promql.FPoint, 0, min(w.steps, len(input.points))), 0
 		for step := range w.steps {
 			end := w.timeOf(step) - w.offset

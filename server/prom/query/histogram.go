@@ -15,7 +15,9 @@ const histogramBytes = 64
 // histogramPoint is a loaded native histogram. It stays in its stored form, which takes a fraction of the
 // memory, until the engine asks for it.
 type histogramPoint struct {
-	encoded []byte // nil if the point is a number
+	// The result of an expression has computed instead of encoded. Both are nil if the point is a number.
+	encoded  []byte
+	computed *histogram.FloatHistogram
 	// continues means that the counters have not been reset since the point before.
 	continues bool
 }
@@ -29,6 +31,10 @@ type histogramDecoder struct {
 
 // decode overwrites dst. It checks the bytes, because SQL can change them.
 func (d *histogramDecoder) decode(p histogramPoint, dst *histogram.FloatHistogram) error {
+	if p.computed != nil {
+		p.computed.CopyTo(dst)
+		return nil
+	}
 	h := &d.stored
 	if err := h.Decode(p.encoded); err != nil {
 		return err
@@ -60,6 +66,16 @@ func appendSpans(dst []histogram.Span, spans []sample.Span) []histogram.Span {
 type histogramChecker struct {
 	decoder histogramDecoder
 	pair    [2]histogram.FloatHistogram
+}
+
+func checkHistograms(loaded []*series) error {
+	var checker histogramChecker
+	for _, s := range loaded {
+		if err := checker.check(s); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // check validates the histograms of a sorted series. It also compares each with the point before it, once,

@@ -44,7 +44,7 @@ func (it *iterator) valueType() chunkenc.ValueType {
 	switch {
 	case it.at >= len(it.points):
 		return chunkenc.ValNone
-	case it.histograms != nil && it.histograms[it.at].encoded != nil:
+	case it.histograms != nil && (it.histograms[it.at].encoded != nil || it.histograms[it.at].computed != nil):
 		return chunkenc.ValFloatHistogram
 	}
 	return chunkenc.ValFloat

@@ -35,7 +35,7 @@ var errNeedsEngine = errors.New("the expression cannot be precomputed")
 // batch of samples at a time. The engine must then run the statement on s. Precompute may be called again
 // for another copy of the statement, and then reuses the results.
 //
-// Native histograms, and the @ modifier inside a subquery, are left to the engine.
+// The @ modifier inside a subquery is left to the engine, and so are native histograms outside a sum of rates.
 func (s *Storage) Precompute(ctx context.Context, statement *parser.EvalStmt) error {
 	p := precomputer{Storage: s, statement: statement}
 	defer p.samples.release()
@@ -44,6 +44,12 @@ func (s *Storage) Precompute(ctx context.Context, statement *parser.EvalStmt) er
 		return err
 	}
 	for _, w := range p.matched {
+		if len(w.inputs) > 0 && p.results[w.selector.PosRange] == nil {
+			result, err := p.sumHistograms(ctx, w)
+			if p.results[w.selector.PosRange] = result; err != nil && !errors.Is(err, errNeedsEngine) {
+				return err
+			}
+		}
 		p.replace(w)
 	}
 	return nil
@@ -229,7 +235,7 @@ func (p *precomputer) evaluateAll(ctx context.Context) error {
 		p.unused[w.selector.LabelMatchers[0]], w.inputs = found, sortedSeries(found)
 		view := p.reader.KnownSeries(from, to)
 		if view != nil && len(w.inputs) > 0 && view.HasHistogram(w.inputs[0].id) {
-			p.results[w.selector.PosRange] = nil // a scan would only find out that it needs the engine
+			p.results[w.selector.PosRange] = nil // a scan would only find out that it has histograms
 			continue
 		}
 		w.findLastSamples(view)

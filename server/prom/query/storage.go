@@ -86,13 +86,17 @@ func (q *querier) Select(ctx context.Context, _ bool, hints *storage.SelectHints
 		if hints.Func == "series" { // Prometheus's convention for a caller that needs no samples
 			err = q.keepActive(ctx, found, hints)
 		} else {
-			err = q.loadSamples(ctx, found, hints)
+			err = q.loadSamples(ctx, found, hints.Start, hints.End)
 		}
 	}
 	if err != nil {
 		return storage.ErrSeriesSet(err)
 	}
-	return &seriesSet{rest: sortedSeries(found)}
+	sorted := sortedSeries(found)
+	if err := checkHistograms(sorted); err != nil {
+		return storage.ErrSeriesSet(err)
+	}
+	return &seriesSet{rest: sorted}
 }
 
 func sortedSeries(found map[int64]*series) []*series {
@@ -190,19 +194,16 @@ func (q *querier) keepActive(ctx context.Context, found map[int64]*series, hints
 }
 
 // loadSamples is keepActive that also reads the samples.
-func (q *querier) loadSamples(ctx context.Context, found map[int64]*series, hints *storage.SelectHints) error {
-	err := q.reader.Samples(ctx, slices.Sorted(maps.Keys(found)), hints.Start, hints.End, func(run *store.Run) error {
-		return q.reserve(found[run.Series].append(run))
+func (s *Storage) loadSamples(ctx context.Context, found map[int64]*series, from, to int64) error {
+	err := s.reader.Samples(ctx, slices.Sorted(maps.Keys(found)), from, to, func(run *store.Run) error {
+		return s.reserve(found[run.Series].append(run))
 	})
 	if err != nil {
 		return err
 	}
-	var checker histogramChecker
-	for id, s := range found {
-		if s.sort(); len(s.points) == 0 {
+	for id, loaded := range found {
+		if loaded.sort(); len(loaded.points) == 0 {
 			delete(found, id)
-		} else if err := checker.check(s); err != nil {
-			return err
 		}
 	}
 	return nil
