@@ -40,7 +40,11 @@ func (c *chain) shareBuckets(body physical.Node, n *physical.Repartition) error 
 	if err != nil {
 		return err
 	}
-	c.builder.buckets = &sharedBuckets{bucket.NewRepartition(input, b.types(n), n, b.env.ForcesBuckets), n, body}
+	options := bucket.Options{IsForced: b.env.ForcesBuckets}
+	if a, ok := body.(*physical.Aggregate); ok {
+		options.HasValues = a.Mode == physical.Final && a.CollectsValues()
+	}
+	c.builder.buckets = &sharedBuckets{bucket.NewRepartition(input, b.types(n), n, options), n, body}
 	if p := physical.PiecesOf(n.Input); p != nil {
 		c.builder.buckets.ExpectResults(b.types(p.Input))
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/dejaq/fasti/executor/limit"
 	"github.com/dejaq/fasti/executor/lock"
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/piece"
 	"github.com/dejaq/fasti/executor/project"
 	"github.com/dejaq/fasti/executor/scan"
 	"github.com/dejaq/fasti/executor/sort"
@@ -111,6 +112,8 @@ type builder struct {
 	task    *bucketTask
 	// bypassed is the node whose rows go into buckets. If it is a partial aggregation, it need not reduce them.
 	bypassed physical.Node
+	// pieceBudget is set when a chain over time pieces is opened.
+	pieceBudget piece.Budget
 }
 
 // build makes the operators of n. In test builds every operator is watched: its

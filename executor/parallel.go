@@ -125,7 +125,7 @@ func (c *chain) open(q *op.Context, n physical.Node) (shards int, err error) {
 	}
 	switch n := n.(type) {
 	case *physical.Pieces:
-		c.askForPieces(q, n)
+		return c.openPieces(q, n)
 	case *physical.Repartition:
 		return 0, c.builder.buckets.Open(q)
 	case *physical.Scan:

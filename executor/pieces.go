@@ -18,7 +18,7 @@ func (b *builder) pieces(n *physical.Pieces) (op.Operator, error) {
 		return nil, err
 	}
 	// b.scans lacks the scan if sites run it without the window. Its rows then come in no pieces.
-	plan := piece.Plan{Node: n, Input: input, Scan: b.scans[scan], Columns: inputTypes(order)}
+	plan := piece.Plan{Node: n, Budget: &b.pieceBudget, Input: input, Scan: b.scans[scan], Columns: inputTypes(order)}
 	buffers := new(sort.Buffers)
 	plan.Sort = func(rows op.Operator, expected int64) (op.Operator, error) {
 		s, err := sort.New(rows, plan.Columns, order)
@@ -35,11 +35,15 @@ func (b *builder) pieces(n *physical.Pieces) (op.Operator, error) {
 	return piece.New(plan), nil
 }
 
-// askForPieces tells the scan below n, before it is opened, how to cut its rows.
-func (c *chain) askForPieces(q *op.Context, n *physical.Pieces) {
-	if _, _, scan := n.Parts(); c.builder.scans[scan] != nil {
-		c.builder.scans[scan].AskForPieces(piece.Size(q, n))
+// openPieces is open for n. It first tells the scan how to cut its rows.
+func (c *chain) openPieces(q *op.Context, n *physical.Pieces) (workers int, err error) {
+	b := c.builder
+	b.pieceBudget = piece.NewBudget(q, n)
+	if _, _, scan := n.Parts(); b.scans[scan] != nil {
+		b.scans[scan].AskForPieces(b.pieceBudget.Size)
 	}
+	workers, err = c.open(q, n.Input)
+	return min(workers, b.pieceBudget.Workers), err
 }
 
 func (b *builder) pieceResults(n *physical.PieceResults) (op.Operator, error) {

@@ -74,5 +74,8 @@ func TestLargeTasksGetFewerWorkers(t *testing.T) {
 		queue.Init(q, s, Options{})
 		require.Equal(t, workers, queue.Workers())
 		require.Equal(t, q.WorkMem/int64(workers), queue.workMem)
+		// An int takes 4 bytes in a partial state, and up to 24 while a percentile selects.
+		queue.Init(q, s, Options{HasValues: true})
+		require.GreaterOrEqual(t, queue.workMem, min(6*largest, q.WorkMem))
 	}
 }

@@ -15,6 +15,8 @@ const (
 	taskRows, taskBytes = 32 << 10, 1 << 20
 	// overhead is about how many times the size of its rows an operator needs to sort or hash them.
 	overhead = 3
+	// valuesOverhead replaces it for the packed values of percentiles, which may double when they are unpacked.
+	valuesOverhead = 2*overhead + 1
 	// leastMemory is the share of work_mem below which a worker does not go, unless work_mem is smaller.
 	leastMemory = 256 << 10
 	// forcedTasks is the number of tasks for Options.IsForced.
@@ -35,6 +37,8 @@ type Options struct {
 	IsOrdered bool
 	// IsForced divides even a few rows into several tasks, for tests.
 	IsForced bool
+	// HasValues says that the rows are partial states with lists of values.
+	HasValues bool
 	// Streamed, if not nil, has further rows for each task, which its operator does not keep in memory.
 	Streamed *Store
 }
@@ -56,10 +60,14 @@ func (u *Queue) Init(q *op.Context, s *Store, o Options) {
 		free -= o.Streamed.account.Used()
 	}
 	free = max(min(free, q.Memory.Room()), 2*leastMemory)
-	u.tasks = formTasks(s, o, min(max(free/int64(q.Workers), leastMemory)/overhead, taskBytes))
+	factor := int64(overhead)
+	if o.HasValues {
+		factor = valuesOverhead
+	}
+	u.tasks = formTasks(s, o, min(max(free/int64(q.Workers), leastMemory)/factor, taskBytes))
 	largest := int64(leastMemory)
 	for _, t := range u.tasks {
-		largest = max(largest, overhead*t.size.bytes)
+		largest = max(largest, factor*t.size.bytes)
 	}
 	u.workers = max(min(q.Workers, len(u.tasks), int(free/largest)), 1)
 	u.workMem = min(free/int64(u.workers), workMem(q))

@@ -86,7 +86,7 @@ func (r *Repartition) fillByRange() (err error) {
 	if err := arrived.Finish(q); err != nil {
 		return err
 	}
-	if rows := arrived.sizes[0].rows; rows == 0 || rows <= 2*taskRows && !r.isForced {
+	if rows := arrived.sizes[0].rows; rows == 0 || rows <= 2*taskRows && !r.options.IsForced {
 		return nil
 	}
 	least := sampled.splitters()

@@ -17,10 +17,10 @@ const storeShare = 0.75
 
 // Repartition is what the workers above a physical.Repartition share. It can run once.
 type Repartition struct {
-	input    op.Operator
-	columns  []types.Type
-	node     *physical.Repartition
-	isForced bool
+	input   op.Operator
+	columns []types.Type
+	node    *physical.Repartition
+	options Options
 
 	q       *op.Context
 	store   *Store
@@ -29,9 +29,10 @@ type Repartition struct {
 	figures []op.Figure
 }
 
-// NewRepartition returns the state of n over input. isForced is as in Options.
-func NewRepartition(input op.Operator, columns []types.Type, n *physical.Repartition, isForced bool) *Repartition {
-	return &Repartition{input: input, columns: columns, node: n, isForced: isForced}
+// NewRepartition returns the state of n over input. n decides o.IsOrdered.
+func NewRepartition(input op.Operator, columns []types.Type, n *physical.Repartition, o Options) *Repartition {
+	o.IsOrdered = n.IsOrdered
+	return &Repartition{input: input, columns: columns, node: n, options: o}
 }
 
 // Open opens the input.
@@ -54,7 +55,7 @@ func (r *Repartition) Fill() (workers int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	r.queue.Init(r.q, r.store, Options{IsOrdered: r.node.IsOrdered, IsForced: r.isForced})
+	r.queue.Init(r.q, r.store, r.options)
 	r.figures = r.store.Figures()
 	if r.results.store != nil {
 		r.figures = append(r.figures, r.results.store.Figures()...)
@@ -80,7 +81,7 @@ func (r *Repartition) fillByHash() error {
 	if err != nil {
 		return err
 	}
-	if !r.isForced {
+	if !r.options.IsForced {
 		r.store.uniteFewRows()
 	}
 	return r.store.Finish(r.q)

@@ -1,9 +1,7 @@
 package piece
 
 import (
-	"cmp"
 	"errors"
-	"math"
 	"slices"
 
 	"github.com/dejaq/fasti/executor/op"
@@ -13,40 +11,11 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 )
 
-const (
-	// maxRows bounds the work that one worker may have to do while the others are idle.
-	maxRows = 1 << 20
-	// forcedRows is the size of a piece for physical.Pieces.IsForced.
-	forcedRows = 32
-)
-
-// sortMemory returns the work_mem of one worker's sort.
-func sortMemory(q *op.Context) int64 {
-	return max(min(cmp.Or(q.WorkMem, math.MaxInt64), q.Memory.Room()/2)/int64(q.Workers), 1)
-}
-
-// Size returns the size of pieces that the workers can probably sort in memory, or nil if those would not pay.
-func Size(q *op.Context, n *physical.Pieces) *read.PieceSize {
-	if n.IsForced {
-		return &read.PieceSize{Rows: forcedRows, MaxRows: 8 * forcedRows}
-	}
-	const valueBytes, textBytes = 12, 32 // with room to grow; the two columns of edge rows stand for the sort's own
-	rowBytes := int64(0)
-	for _, f := range n.Fields() {
-		if rowBytes += valueBytes; vector.KindOf(f.Type) == vector.Bytes {
-			rowBytes += textBytes
-		}
-	}
-	rows := sortMemory(q) / rowBytes
-	if !physical.PiecesPay(int64(n.Edges), rows) {
-		return nil
-	}
-	return &read.PieceSize{Rows: min(rows, n.Rows()), MaxRows: min(rows, maxRows)}
-}
-
 // Plan has the parts of one worker's physical.Pieces.
 type Plan struct {
 	Node *physical.Pieces
+	// Budget must be filled in before Open.
+	Budget *Budget
 	// Input has the rows below the sort, and Scan knows their pieces.
 	Input op.Operator
 	Scan  read.PieceScan
@@ -88,7 +57,7 @@ func New(p Plan) *Worker {
 func (w *Worker) Open(q *op.Context) error {
 	f := &w.finished
 	w.q, f.q, f.edges.account = q.Child(q.Go), q.Child(q.Go), q.Memory.Child("window functions")
-	f.q.WorkMem = sortMemory(q)
+	f.q.WorkMem = w.plan.Budget.sortMemory
 	return w.plan.Input.Open(q)
 }
 
