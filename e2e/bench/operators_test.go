@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -51,7 +52,7 @@ func TestOperators(t *testing.T) {
 	queries := strings.Split(read("operators.sql"), "\n\n")
 	product, worst := 1.0, 0.0
 	for _, sql := range queries {
-		ours, theirs := math.Inf(1), math.Inf(1)
+		var ourTimes, theirTimes []float64
 		out := duck(".timer on\n" + strings.Repeat(sql+"\n", tries))
 		answer, _, _ := strings.Cut(out, "Run Time")
 		for _, timer := range regexp.MustCompile(`real (\S+)`).FindAllStringSubmatch(out, -1) {
@@ -59,9 +60,12 @@ func TestOperators(t *testing.T) {
 			require.NoError(t, err)
 			began := time.Now()
 			rows := fasti.rows(t, sql)
-			ours, theirs = min(ours, millis(time.Since(began))), min(theirs, 1000*seconds)
+			ourTimes, theirTimes = append(ourTimes, millis(time.Since(began))), append(theirTimes, 1000*seconds)
 			require.Equal(t, strings.TrimSuffix(answer, "\n"), strings.Join(rows[1:], "\n"), sql)
 		}
+		slices.Sort(ourTimes)
+		slices.Sort(theirTimes)
+		ours, theirs := ourTimes[tries/2], theirTimes[tries/2]
 		name, _, _ := strings.Cut(strings.TrimPrefix(sql, "-- "), "\n")
 		examined := regexp.MustCompile(`Rows Examined: \d+`).FindString(fmt.Sprint(fasti.rows(t, "EXPLAIN ANALYZE "+sql)))
 		t.Logf("%-38s Fasti %6s ms, DuckDB %6s ms, quotient %.2f, %s", name, number(ours), number(theirs), ours/theirs, examined)
