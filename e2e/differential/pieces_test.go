@@ -79,7 +79,7 @@ func (b *buckets) nearWindow() string {
 			b.one("sum(id)", "count(*) FILTER (WHERE v > 4)", "first_value(id)", "last_value(id)", "nth_value(id, 2)")+" OVER ("+window+frame+")",
 			"length("+b.one("string_agg(t, ',')", "array_agg(id)", "max(t)")+" OVER ("+window+frame+")::text)")
 	}
-	calls := b.one(call(), call(), call(), call()+" - "+call(), call()+" - "+call(), call()+" + "+b.call(peers), 
+	calls := b.one(call(), call(), call(), call()+" - "+call(), call()+" - "+call(), call()+" + "+b.call(peers),
 		// These frames have no fixed number of rows.
 		"0 * lag(0, 1, 0) OVER ("+peers+") + sum(id) OVER ("+peers+b.one(" RANGE CURRENT ROW)", " RANGE '1 hour' PRECEDING)"))
 	rows := b.one("r", "r", "r WHERE ts > '2025-03-29 17:20' AND ts <= '2025-03-31 04:00'", "r WHERE pg_backend_pid() > 0 AND id % 5 > 0", b.rows())
