@@ -33,6 +33,10 @@ const (
 	// LevelPackedIndexes lets position lists replace the entries of an index. An earlier release would miss those rows.
 	LevelPackedIndexes = 14
 
+	// LevelZoneChanges lets a column change between timestamp and timestamptz without a rewrite. An earlier
+	// release would not read its packed rows.
+	LevelZoneChanges = 14
+
 	// LevelIndexSizes lets a node ask others how much space each index takes.
 	LevelIndexSizes = 14
 

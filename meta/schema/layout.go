@@ -47,7 +47,7 @@ func (t *Table) Stripe() int64 {
 func (t *Table) SameFace(o *Table) bool {
 	return t.Storage() == o.Storage() && t.Namespace == o.Namespace && t.Name == o.Name &&
 		slices.EqualFunc(t.Columns, o.Columns, func(a, b Column) bool {
-			return a.ID == b.ID && a.Name == b.Name && a.Type.Mod == b.Type.Mod && StoredAlike(a.Type, b.Type)
+			return a.ID == b.ID && a.Name == b.Name && a.Type.Mod == b.Type.Mod && StoredAlike(a.Type, b.Type) && !DiffersInZone(a.Type, b.Type)
 		})
 }
 
@@ -86,5 +86,11 @@ func StoredAlike(a, b types.Type) bool {
 	text := func(id types.ID) bool { return id == types.Text || id == types.Varchar }
 	// Definitions are interned by a view, and a descriptor on its way has others.
 	def := a.Def == nil || b.Def == nil || a.Def.OID == b.Def.OID
-	return a.ID == b.ID && def || text(a.ID) && text(b.ID)
+	return a.ID == b.ID && def || text(a.ID) && text(b.ID) || DiffersInZone(a, b)
+}
+
+// DiffersInZone reports whether one type is timestamp and the other timestamptz. A stored value then
+// means the same under both only in UTC.
+func DiffersInZone(a, b types.Type) bool {
+	return a.ID == types.Timestamp && b.ID == types.Timestamptz || a.ID == types.Timestamptz && b.ID == types.Timestamp
 }

@@ -46,8 +46,9 @@ func (b *binder) alterColumnType(c *bound.Change, t *schema.Table, i int, a *ast
 	if err := b.retypable(c, t, i); err != nil {
 		return err
 	}
+	change := b.retypingOf(t, i)
 	// Without USING, a column of a domain has passed that domain's checks already.
-	keepsRows := a.Expr == nil && col.Type == def.Type || keepsValues(col.Type, def.Type) && isUnchangedColumn(value, was)
+	keepsRows := a.Expr == nil && col.Type == def.Type || change.keepsValues(col.Type, def.Type) && change.isUnchangedColumn(value, was)
 	if err := b.retypeValue(c, t, i, def.Type); err != nil {
 		return err
 	}
@@ -274,47 +275,4 @@ func (b *binder) retypeKeys(t *schema.Table) error {
 		}
 	}
 	return nil
-}
-
-// isUnchangedColumn reports whether e is a column under casts that can neither fail nor change a value.
-func isUnchangedColumn(e expr.Expr, ordinal int) bool {
-	if call, ok := e.(expr.Call); ok {
-		sig := function.ByID(call.Func)
-		return sig != nil && sig.Kind == function.Cast && len(call.Args) == 1 &&
-			keepsValues(call.Args[0].Type(), call.T) && isUnchangedColumn(call.Args[0], ordinal)
-	}
-	column, ok := e.(expr.Column)
-	return ok && column.Index == ordinal
-}
-
-// hasDomainConstraints reports whether a value of a domain's base type may not fit the domain.
-func (b *binder) hasDomainConstraints(t types.Type) bool {
-	e, _, _ := b.Coerce(expr.Column{T: t.Base()}, t, function.Assignment, -1)
-	return !isUnchangedColumn(e, 0)
-}
-
-// keepsValues reports whether all stored values of one type, and the index entries over them, are
-// also those of another. It ignores the constraints of domains.
-func keepsValues(from, to types.Type) bool {
-	const maxFractionDigits, precisionBits = 6, 0xffff
-	switch from, to = from.Base(), to.Base(); {
-	case !schema.StoredAlike(from, to) || from.Def != to.Def:
-		return false
-	case from == to, to.Mod < 0:
-		return true
-	}
-	switch to.ID {
-	case types.Varchar, types.Varbit:
-		return from.Mod >= 0 && from.Mod <= to.Mod
-	case types.Timestamp, types.Timestamptz, types.Time, types.Timetz:
-		return from.Mod >= 0 && from.Mod <= to.Mod || to.Mod == maxFractionDigits
-	case types.Interval: // the other bits list the fields
-		return from.Mod&^precisionBits == to.Mod&^precisionBits && from.Mod <= to.Mod
-	case types.Numeric:
-		digits, scale, isLimited := from.PrecisionScale()
-		newDigits, newScale, _ := to.PrecisionScale()
-		return isLimited && scale == newScale && digits <= newDigits
-	default:
-		return false
-	}
 }

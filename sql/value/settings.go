@@ -62,3 +62,9 @@ func (s *Settings) progress() json.Progress {
 func Default() *Settings {
 	return &Settings{Zone: time.UTC, DateOrder: "MDY", IntervalStyle: "postgres", ExtraFloatDigits: 1}
 }
+
+// IsUTC reports whether the time zone has the offset 0 at all times.
+func (s *Settings) IsUTC() bool {
+	offset, from, to := bounds(s.Zone, 0)
+	return offset == 0 && from == minUnix && to == maxUnix
+}

@@ -291,12 +291,9 @@ func HasColumns(h *segment.Header, codec *mvcc.Codec, t *schema.Table, columns [
 			if !codec.Packs() || o == t.Time || slices.Index(t.SortedBy(), o) == 0 {
 				return false
 			}
-		case col.Missing != nil && !h.HasDefaults, stored.Type != col.Type.ID && (!isText(stored.Type) || !isText(col.Type.ID)):
+		case col.Missing != nil && !h.HasDefaults, !schema.StoredAlike(types.Type{ID: stored.Type}, col.Type):
 			return false
 		}
 	}
 	return true
 }
-
-// isText reports whether a type is one of those between which a column changes without a rewrite.
-func isText(id types.ID) bool { return id == types.Text || id == types.Varchar }
