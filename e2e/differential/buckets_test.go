@@ -93,6 +93,28 @@ func TestWindowBoundsInLocalTime(t *testing.T) {
 	}
 }
 
+// TestFramesOfUnevenLength bounds windows whose frames end earlier for a later row: across a change of
+// summer time, or at the end of a month. The rows before the bound then decide where a frame ends.
+func TestFramesOfUnevenLength(t *testing.T) {
+	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b.both("SET timezone = 'Europe/Berlin'")
+	for _, x := range []struct{ column, first, length string }{
+		{"timestamptz", "2025-03-29", "1 day"}, {"timestamptz", "2025-10-26", "1 day"}, {"timestamp", "2025-01-30", "1 month"},
+	} {
+		b.both("CREATE TABLE r (ts " + x.column + ", id int)")
+		b.both("INSERT INTO r SELECT " + x.column + " '" + x.first + "' + i * interval '20 minutes', i FROM generate_series(-200, 2400) i")
+		for _, hours := range []string{"2", "3", "24", "26"} {
+			for _, start := range []string{"CURRENT ROW", "'1 hour' PRECEDING", "'" + x.length + "' FOLLOWING"} {
+				for order, op := range map[string]string{"ASC": ">=", "DESC": "<="} {
+					b.check(fmt.Sprintf(`SELECT * FROM (SELECT ts, count(*) OVER (ORDER BY ts %s RANGE BETWEEN %s AND '%s' FOLLOWING) FROM r) q
+						WHERE ts %s %s '%s' + interval '%s hours' ORDER BY 1`, order, start, x.length, op, x.column, x.first, hours))
+				}
+			}
+		}
+		b.both("DROP TABLE r")
+	}
+}
+
 // buckets generates queries over the table r. Each has one right answer, in one order.
 type buckets struct{ plans }
 

@@ -62,7 +62,16 @@ func (c *WindowCall) Reach() (behind, ahead Reach) {
 			return unlimited, unlimited
 		}
 	}
-	return boundReach(c.Frame.Mode, c.Frame.Start, physical.Preceding), boundReach(c.Frame.Mode, c.Frame.End, physical.Following)
+	behind = boundReach(c.Frame.Mode, c.Frame.Start, physical.Preceding)
+	// As in PostgreSQL, the ends of a frame never move back from one row to the next. But adding months or local
+	// days can reverse the order of two times, so even a frame that lies ahead depends on the rows before it.
+	for _, b := range []physical.FrameBound{c.Frame.Start, c.Frame.End} {
+		if b.Offset != nil && b.Offset.Type().ID == types.Interval {
+			r := durationReach(b.Offset)
+			behind = behind.union(Reach{HasDays: r.HasDays, IsUnlimited: r.IsUnlimited})
+		}
+	}
+	return behind, boundReach(c.Frame.Mode, c.Frame.End, physical.Following)
 }
 
 // boundReach returns how far one end of a frame lies to the side that is its own.

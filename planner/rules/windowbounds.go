@@ -130,7 +130,7 @@ func (b windowBounder) boundedInput(w *logical.Window, conds []expr.Expr) (input
 		if len(s.bounds) == 0 || s.reach.IsUnlimited {
 			continue
 		}
-		if s.reach.Micros > 0 {
+		if s.reach.Micros > 0 || s.reach.HasDays && column.T.ID == types.Timestamptz {
 			if s.bounds = b.widened(s); s.bounds == nil {
 				continue
 			}
