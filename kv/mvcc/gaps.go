@@ -60,6 +60,8 @@ type gapSet struct {
 type gap struct {
 	from, to []byte
 	since    schema.Timestamp // of its newest tombstone, or 0
+	// splits counts the cuts since the range was found or watched. Its pieces share the counter, and mu guards it.
+	splits *int
 }
 
 func (g *gapSet) list() []gap {
@@ -158,7 +160,7 @@ func holds(list []gap, at []byte) (i int, ok bool) {
 func (g *gapSet) beginWatch(from, to []byte) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.watched = append(g.watched, gap{from: from, to: to})
+	g.watched = append(g.watched, gap{from: from, to: to, splits: new(int)})
 	g.watch.Store(int32(len(g.watched)))
 }
 
@@ -185,6 +187,7 @@ func (g *gapSet) endWatch(from, to, end []byte, since schema.Timestamp) {
 // add makes a gap known; mu is held. One that is forgotten for it will be found again.
 func (g *gapSet) add(n gap) {
 	old := g.list()
+	n.splits = new(int)
 	// The gaps in old[i:j] touch the new one.
 	i, _ := slices.BinarySearchFunc(old, n.from, func(x gap, at []byte) int { return bytes.Compare(x.to, at) })
 	j := i
@@ -220,11 +223,16 @@ func (g *gapSet) cut(key []byte) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if _, hit := holds(g.list(), at); hit {
-		list := cut(slices.Clone(g.list()), at)
-		g.known.Store(&list)
+	known := g.list()
+	if i, hit := holds(known, at); hit {
+		g.known.Store(new(slices.Concat(known[:i], known[i].without(at, len(known)), known[i+1:])))
 	}
-	g.watched = cut(g.watched, at)
+	// Watched ranges may overlap, so several can have the key.
+	for i, x := range slices.Backward(g.watched) {
+		if bytes.Compare(x.from, at) <= 0 && bytes.Compare(at, x.to) < 0 {
+			g.watched = slices.Replace(g.watched, i, i+1, x.without(at, len(g.watched))...)
+		}
+	}
 	g.watch.Store(int32(len(g.watched)))
 }
 
@@ -240,24 +248,22 @@ func (g *gapSet) covers(at []byte) bool {
 	return hit
 }
 
-// cut takes a key, which ends as a bound does, out of the gaps.
-func cut(list []gap, at []byte) []gap {
-	for i := 0; i < len(list); i++ {
-		x := list[i]
-		if bytes.Compare(x.from, at) > 0 || bytes.Compare(x.to, at) <= 0 {
-			continue
-		}
-		var parts []gap
-		if bytes.Compare(x.from, at) < 0 {
-			parts = append(parts, gap{x.from, bytes.Clone(at), x.since})
-		}
-		if next := keys.AppendAfter(nil, at[:len(at)-1]); bytes.Compare(next, x.to) < 0 && len(list) < gapsMax {
-			parts = append(parts, gap{next, x.to, x.since})
-		}
-		list = slices.Replace(list, i, i+1, parts...)
-		i += len(parts) - 1
+// without returns the pieces of x before and after a key, which ends as a bound does. x is one of so many gaps.
+//
+// Each cut copies the list of gaps, and the group's commits wait meanwhile. A large commit into a range that
+// was deleted before would cut it into thousands of pieces, which are too small to be of use. So a range is
+// forgotten after a number of cuts, which is the lower the longer the list is. Scanners find it again if it matters.
+func (x gap) without(at []byte, gaps int) (pieces []gap) {
+	if *x.splits++; *x.splits*gaps > gapsMax {
+		return nil
 	}
-	return list
+	if bytes.Compare(x.from, at) < 0 {
+		pieces = append(pieces, gap{x.from, bytes.Clone(at), x.since, x.splits})
+	}
+	if next := keys.AppendAfter(nil, at[:len(at)-1]); bytes.Compare(next, x.to) < 0 && gaps < gapsMax {
+		pieces = append(pieces, gap{next, x.to, x.since, x.splits})
+	}
+	return pieces
 }
 
 // forget drops what is known of a range whose keys were replaced.

@@ -75,3 +75,26 @@ func TestGapsSoFar(t *testing.T) {
 	g.cut(keys.AppendVersion([]byte{1, 15}, 1))
 	require.Equal(t, [][]byte{at(15), at(16)}, [][]byte{reader.after(at(10), 1), reader.before(at(20))})
 }
+
+// Many writes into known or watched ranges leave few pieces, because each further cut would copy them all.
+// No written key stays hidden, and a gap without writes is kept.
+func TestManyCuts(t *testing.T) {
+	const writes = 20_000
+	key := func(bucket, i int) []byte { return []byte{1, byte(bucket >> 8), byte(bucket), byte(i >> 8), byte(i)} }
+	at := func(bucket, i int) []byte { return keys.AppendEnd(key(bucket, i)) }
+	for _, x := range []struct{ buckets, stride, most int }{{1, 1, 200}, {1, 7919, 200}, {500, 1, gapsMax / 4}} {
+		g := new(gapSet)
+		for bucket := range x.buckets + 1 {
+			g.beginWatch(at(bucket, 0), at(bucket+1, 0))
+			g.endWatch(at(bucket, 0), at(bucket+1, 0), at(bucket, 2*writes), 0)
+		}
+		g.beginWatch(at(0, 0), at(1, 0))
+		for n := range writes {
+			bucket, i := n%x.buckets, 2*(n*x.stride%writes)
+			g.cut(keys.AppendVersion(key(bucket, i), 1))
+			require.Equal(t, at(bucket, i), g.soFar().after(at(bucket, i), 1))
+			require.Less(t, max(len(g.list()), len(g.watched)), x.most)
+		}
+		require.Equal(t, at(x.buckets, 2*writes), g.soFar().after(at(x.buckets, 0), 1))
+	}
+}
