@@ -73,6 +73,7 @@ func (l *Manager) addClaim(c *Claim) {
 	t := l.lockOf(c.storage)
 	t.claims = append(t.claims, c)
 	t.waiting[c.mode]++
+	t.askToGiveWay(&c.holder, c.mode)
 	t.grantClaims()
 }
 

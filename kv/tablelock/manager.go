@@ -64,6 +64,9 @@ type Holder struct {
 	Session replica.SessionID
 	// Txn is the transaction, or zero. Claims of the same transaction do not block the holder.
 	Txn replica.TxnID
+	// GiveWay, unless nil, is called when the holder's ShareUpdateExclusive blocks a request for a stronger
+	// mode. It must return at once, and must not call the Manager.
+	GiveWay func()
 
 	// claimRev is the revision of the claim that the holder stands for, or 0.
 	claimRev int64
@@ -73,6 +76,10 @@ type Holder struct {
 	// waits and mode are the table and the mode that a waiter wants.
 	waits schema.TableID
 	mode  Mode
+}
+
+func (o *Holder) isSameTxn(other *Holder) bool {
+	return o == other || o.Txn == other.Txn && o.Txn != replica.TxnID{}
 }
 
 // Has reports whether o holds a table in m or in a mode that covers m.
@@ -141,7 +148,7 @@ func (l *Manager) lockOf(id schema.TableID) *tableLock {
 // blockers returns the holders that keep o from taking the lock in mode m.
 func (t *tableLock) blockers(o *Holder, m Mode) (list []*Holder) {
 	for _, h := range t.holders {
-		if own := h.Holder == o || h.Txn == o.Txn && o.Txn != (replica.TxnID{}); !own && m.conflicts(h.mode) {
+		if !h.isSameTxn(o) && m.conflicts(h.mode) {
 			list = append(list, h.Holder)
 		}
 	}
@@ -156,6 +163,34 @@ func (t *tableLock) wanted(m Mode) bool {
 		}
 	}
 	return false
+}
+
+// mustYield reports whether a new request for m has to let waiters go first. Writers need not while a
+// concurrent index build or the like keeps those waiters out anyway, because that can take hours.
+func (l *Manager) mustYield(id schema.TableID, t *tableLock, m Mode) bool {
+	return t.wanted(m) && (m > RowExclusive || !l.isUnderMaintenance(id, t))
+}
+
+// isUnderMaintenance reports whether a transaction holds a table in ShareUpdateExclusive, and is not
+// itself waiting for a stronger mode.
+func (l *Manager) isUnderMaintenance(id schema.TableID, t *tableLock) bool {
+	i := slices.IndexFunc(t.holders, func(h tableHolder) bool { return h.mode == ShareUpdateExclusive })
+	if i < 0 {
+		return false
+	}
+	// The mode conflicts with itself, so all such holders are one transaction or its claim.
+	h := t.holders[i].Holder
+	_, isWaiting := l.waiters[h]
+	return (!isWaiting || h.waits != id) && !slices.ContainsFunc(t.claims, func(c *Claim) bool { return !c.isGranted && h.isSameTxn(&c.holder) })
+}
+
+// askToGiveWay calls GiveWay for the holders whose ShareUpdateExclusive blocks o's request for m.
+func (t *tableLock) askToGiveWay(o *Holder, m Mode) {
+	for _, h := range t.holders {
+		if h.GiveWay != nil && m > ShareUpdateExclusive && h.mode == ShareUpdateExclusive && !h.isSameTxn(o) {
+			h.GiveWay()
+		}
+	}
 }
 
 // Lock takes the lock of a table for o, at a savepoint level. It waits until ctx ends, and returns a
@@ -184,7 +219,7 @@ func (l *Manager) Lock(ctx context.Context, o *Holder, id schema.TableID, m Mode
 	var patience, deadlock <-chan time.Time
 	var waitBegan time.Time
 	defer func() { l.opts.Waits.End(waitBegan) }()
-	for wait && polite && t.wanted(m) || len(t.blockers(o, m)) > 0 {
+	for wait && polite && l.mustYield(id, t, m) || len(t.blockers(o, m)) > 0 {
 		if patience == nil {
 			timer, search := time.NewTimer(YieldTime), time.NewTicker(DeadlockAfter)
 			defer timer.Stop()
@@ -192,6 +227,7 @@ func (l *Manager) Lock(ctx context.Context, o *Holder, id schema.TableID, m Mode
 			patience, deadlock = timer.C, search.C
 			waitBegan = l.opts.Waits.Begin()
 		}
+		t.askToGiveWay(o, m)
 		o.waits, o.mode = id, m
 		l.waiters[o] = struct{}{}
 		if t.changed == nil {
@@ -232,7 +268,7 @@ func (l *Manager) LockIfFree(o *Holder, id schema.TableID, m Mode, level uint32)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t := l.lockOf(id)
-	if t.wanted(m) || slices.ContainsFunc(t.holders, func(h tableHolder) bool { return h.Holder == o || m.conflicts(h.mode) }) {
+	if l.mustYield(id, t, m) || slices.ContainsFunc(t.holders, func(h tableHolder) bool { return h.Holder == o || m.conflicts(h.mode) }) {
 		return false
 	}
 	t.grant(o, Held{Storage: id, mode: m, Level: level})
@@ -242,6 +278,12 @@ func (l *Manager) LockIfFree(o *Holder, id schema.TableID, m Mode, level uint32)
 func (t *tableLock) grant(o *Holder, h Held) {
 	t.holders = append(t.holders, tableHolder{o, h.mode, time.Now()})
 	o.held, o.strongest = append(o.held, h), max(o.strongest, h.mode)
+	// A claim may have arrived after o's own claim was granted, and before o has taken the lock here.
+	for _, c := range t.claims {
+		if o.GiveWay != nil && !c.isGranted {
+			t.askToGiveWay(&c.holder, c.mode)
+		}
+	}
 }
 
 // OldestBlocker returns the transaction that has kept others from locking a table in mode m

@@ -126,3 +126,39 @@ func TestLockIfFree(t *testing.T) {
 		}
 	}
 }
+
+// DDL that waits for a concurrent index build asks it to give way, and holds up no writer. Writers do
+// yield to the build's own request for the table, and to the DDL once the build has ended.
+func TestDDLBehindMaintenance(t *testing.T) { synctest.Test(t, testDDLBehindMaintenance) }
+
+func testDDLBehindMaintenance(t *testing.T) {
+	l := New(Options{RowWaits: func() map[replica.SessionID][]replica.SessionID { return map[replica.SessionID][]replica.SessionID{} }})
+	isAsked := false
+	build := &Holder{Session: 1, GiveWay: func() { isAsked = true }}
+	ddl, writer, next := &Holder{Session: 2}, &Holder{Session: 3}, &Holder{Session: 4}
+	require.NoError(t, l.Lock(bg, build, 1, ShareUpdateExclusive, 0, true))
+	require.NoError(t, l.Lock(bg, writer, 1, RowExclusive, 0, true))
+	done := make(chan error, 1)
+	request := func(ctx context.Context, o *Holder, m Mode) {
+		go func() { done <- l.Lock(ctx, o, 1, m, 0, true) }()
+		synctest.Wait()
+	}
+	for o, m := range map[*Holder]Mode{build: AccessExclusive, ddl: ShareUpdateExclusive} {
+		ctx, cancel := context.WithCancel(bg)
+		request(ctx, o, m)
+		require.False(t, isAsked)
+		require.Equal(t, o == ddl, l.LockIfFree(next, 1, RowExclusive, 0))
+		l.ReleaseIf(next, All)
+		cancel()
+		require.ErrorIs(t, <-done, context.Canceled)
+	}
+
+	request(bg, ddl, AccessExclusive)
+	require.True(t, isAsked)
+	require.True(t, l.LockIfFree(next, 1, RowExclusive, 0))
+	l.ReleaseIf(next, All)
+	l.ReleaseIf(build, All)
+	require.False(t, l.LockIfFree(next, 1, RowExclusive, 0))
+	l.ReleaseIf(writer, All)
+	require.NoError(t, <-done)
+}

@@ -34,6 +34,8 @@ type Locking struct {
 	Keys KeyTiming
 	// Timeout bounds each wait for a lock; 0 is for ever.
 	Timeout time.Duration
+	// GiveWay is that of tablelock.Holder. It must be set before the first table is locked.
+	GiveWay func()
 	// Advisory has the session's advisory locks, or is nil. Commit fails if they have been lost.
 	Advisory *Advisory
 }

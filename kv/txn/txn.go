@@ -570,7 +570,7 @@ func (t *Txn) lockTable(ctx context.Context, storage schema.TableID, m tablelock
 		return errUndecided
 	}
 	if t.locks.Session == 0 {
-		t.locks.Session = t.Session.Or(t.id)
+		t.locks.Session, t.locks.GiveWay = t.Session.Or(t.id), t.GiveWay
 	}
 	err := t.db.lockEverywhere(ctx, &t.locks, storage, m, level, wait)
 	if err == nil && t.db.Leaders.Gone.Has(storage) {

@@ -23,14 +23,15 @@ import (
 func SettleDueIndexes(ctx context.Context, e *statement.Engine, level uint32) {
 	for _, t := range e.Catalog.View().Tables() {
 		var err error
-		patience := txn.Locking{Timeout: dueLockPatience}
 		switch d, isQueue := t.Due(); {
 		case !isQueue:
 		case d.Index.IsUnfinished():
-			err = finishLeft(ctx, e, patience, indexWork{table: t.ID, index: d.Index.ID})
+			err = inBackground(ctx, func(ctx context.Context, locking txn.Locking) error {
+				return finishLeft(ctx, e, locking, indexWork{table: t.ID, index: d.Index.ID})
+			})
 		case !ddl.NeedsDueSettled(t, level):
 		case d.Index.Unbuilt != "":
-			err = buildDueIndex(ctx, e, patience, t.ID)
+			err = buildDueIndexInBackground(ctx, e, t.ID)
 		default:
 			err = settleDueIndex(ctx, e, t)
 		}
@@ -40,6 +41,22 @@ func SettleDueIndexes(ctx context.Context, e *statement.Engine, level uint32) {
 
 // dueLockPatience bounds each wait for a lock in the background, so that one table does not hold up the others.
 const dueLockPatience = 10 * time.Second
+
+// inBackground runs a build that no user has asked for. Like PostgreSQL's autovacuum, it gives way to DDL, and
+// then returns txn.ErrBusy. A later call of SettleDueIndexes finishes the index.
+func inBackground(ctx context.Context, build func(context.Context, txn.Locking) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	err := build(ctx, txn.Locking{Timeout: dueLockPatience, GiveWay: func() { cancel(txn.ErrBusy) }})
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+func buildDueIndexInBackground(ctx context.Context, e *statement.Engine, table schema.TableID) error {
+	return inBackground(ctx, func(ctx context.Context, locking txn.Locking) error { return buildDueIndex(ctx, e, locking, table) })
+}
 
 // warnOfDueIndex logs an error of background work, unless the table was only busy or gone.
 func warnOfDueIndex(ctx context.Context, e *statement.Engine, t *schema.Table, err error) {

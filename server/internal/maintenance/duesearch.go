@@ -8,7 +8,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/background"
-	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/internal/statement"
 )
@@ -45,7 +44,7 @@ func DueSearchJob(e *statement.Engine) background.Job {
 		for id := range wanted.Range {
 			wanted.Delete(id)
 			if t := e.Catalog.Table(id.(schema.TableID)); lacksDueIndex(t) { //nolint:errcheck // the map has only such keys
-				warnOfDueIndex(ctx, e, t, buildDueIndex(ctx, e, txn.Locking{Timeout: dueLockPatience}, t.ID))
+				warnOfDueIndex(ctx, e, t, buildDueIndexInBackground(ctx, e, t.ID))
 			}
 		}
 	}
