@@ -80,7 +80,7 @@ func (g *Group) notePressure(m *Message) {
 // isSmall reports whether a transaction's duration says something about the state of the node.
 func (w *Write) isSmall() bool { return w.Staged == 0 && len(w.WriteSet) <= bulkBytes }
 
-// noteSmallCommit is deferred by a small commit or prepare that has its locks.
+// noteSmallCommit is deferred by a small commit or prepare that has its locks, and by the decision of one.
 func (g *Group) noteSmallCommit(began time.Time) {
 	g.smallCommitAt.Store(began.UnixNano())
 	g.h.opts.Admission.NoteCommitTime(time.Since(began))

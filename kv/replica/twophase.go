@@ -145,6 +145,10 @@ func (g *Group) DecideWith(ctx context.Context, r DecideRequest) (Outcome, error
 		return o, l.refuse(ctx, err)
 	}
 	g.m.mu.Unlock()
+	// The client of a small transaction waits for this entry as it has for the prepare record.
+	if commit && p.staged == 0 {
+		defer g.noteSmallCommit(time.Now())
+	}
 
 	end := func() { // with mu held
 		delete(l.deciding, d)
