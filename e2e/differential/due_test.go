@@ -49,7 +49,7 @@ func TestSearchByDueTime(t *testing.T) {
 }
 
 // Searches by the due time alone succeed among more buckets than the statistics know, and then make the
-// due index store its entries again. Cheap searches and leases within a bucket do not.
+// due index store its entries again. Cheap searches, leases within a bucket and large changes do not.
 func TestSearchAmongManyBuckets(t *testing.T) {
 	servers := fastitest.StartSuite(t, "--memory")
 	c := connect(t, servers.DSN())
@@ -68,6 +68,7 @@ func TestSearchAmongManyBuckets(t *testing.T) {
 	}
 	for range 5 {
 		mustRun(t, lease("few WHERE")+"; "+lease("leased WHERE bucket = 1 AND"), c)
+		mustRun(t, "UPDATE leased SET at = at + 1 WHERE at > 5000", c)
 	}
 
 	mustRun(t, "BEGIN; INSERT INTO grown SELECT i, i, nullif(i / 2, 9000) FROM generate_series(2001, 70000) i", c)

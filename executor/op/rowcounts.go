@@ -20,8 +20,8 @@ type RowCounts struct {
 	// read has the rows that this node has examined. examined adds those of other nodes, which have
 	// them in their own totals.
 	read, examined atomic.Int64
-	// buckets only grows.
-	buckets atomic.Int64
+	// buckets and changed only grow.
+	buckets, changed atomic.Int64
 
 	mu      sync.Mutex
 	changes []TableChanges // one for each table that was written since the last Take
@@ -80,6 +80,7 @@ func (c *RowCounts) AddChanges(add TableChanges) {
 		return
 	}
 	c = cmp.Or(c.owner, c)
+	c.changed.Add(int64(add.Updated + add.Deleted))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range c.changes {
@@ -92,6 +93,9 @@ func (c *RowCounts) AddChanges(add TableChanges) {
 	}
 	c.changes = append(c.changes, add)
 }
+
+// Changed returns how many rows have been updated or deleted so far.
+func (c *RowCounts) Changed() int64 { return c.changed.Load() }
 
 // Take returns this node's counts and starts them again from zero. The slice is valid until the next AddChanges.
 func (c *RowCounts) Take() (read int64, changes []TableChanges) {

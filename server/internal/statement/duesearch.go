@@ -24,15 +24,15 @@ type dueSearch struct {
 	plan    *Plan
 	reports chan<- DueSearch
 	counts  *op.RowCounts
-	// examined and buckets are the counts when the execution began.
-	examined, buckets int64
+	// These are the counts when the execution began.
+	examined, buckets, changed int64
 }
 
 func (r *Runner) beginDueSearch(p *Plan, counts *op.RowCounts) *dueSearch {
 	if p.MissedDueIndexes == nil {
 		return nil
 	}
-	return &dueSearch{p, r.Engine.DueSearches, counts, counts.Examined(), counts.Buckets()}
+	return &dueSearch{p, r.Engine.DueSearches, counts, counts.Examined(), counts.Buckets(), counts.Changed()}
 }
 
 // end reports the tables if the search was costly.
@@ -43,7 +43,10 @@ func (s *dueSearch) end() {
 	examined, buckets := s.counts.Examined()-s.examined, s.counts.Buckets()-s.buckets
 	// Finding and opening a bucket costs about as much as reading this many rows through the index.
 	const rowsPerBucket = 8
-	if isCostly := buckets == 0 && examined > fewRows || buckets > fewBuckets && buckets*rowsPerBucket > examined || buckets > fewRows; !isCostly {
+	// Changing a row costs as much as scanning this many. An index would hardly speed up the change of a whole campaign.
+	const rowsPerChange = 32
+	isCostlyScan := buckets == 0 && examined > fewRows+rowsPerChange*(s.counts.Changed()-s.changed)
+	if isCostly := isCostlyScan || buckets > fewBuckets && buckets*rowsPerBucket > examined || buckets > fewRows; !isCostly {
 		return
 	}
 	for _, id := range s.plan.MissedDueIndexes {
