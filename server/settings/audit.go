@@ -41,7 +41,7 @@ func IsFixedAtLogin(name string) bool {
 func (r *Registry) SetAuditDefaults(p audit.Policy) {
 	r.byName[LogConnectionsName].Default, r.byName[LogDisconnectionsName].Default = OnOff(p.Connections), OnOff(p.Disconnections)
 	r.byName[LogStatementName].Default = audit.LevelNames()[p.Statements]
-	r.defaults.Store(nil)
+	r.forgetValues()
 }
 
 // AuditPolicy returns the policy of a new session whose database and role have these settings, name=value each.

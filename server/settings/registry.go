@@ -107,6 +107,8 @@ type Registry struct {
 	system atomic.Pointer[systemValues]
 	// defaults has the values of the last new session, before it changed any.
 	defaults atomic.Pointer[Values]
+	// lastLogin has the values of the last session that has applied its startup settings.
+	lastLogin atomic.Pointer[loginValues]
 }
 
 // NewRegistry returns the parameters of a server with this version and connection limit.
@@ -125,13 +127,19 @@ func NewRegistry(version string, maxConnections int, more ...Definition) *Regist
 	return r
 }
 
+// forgetValues drops the values that sessions have derived from the defaults.
+func (r *Registry) forgetValues() {
+	r.defaults.Store(nil)
+	r.lastLogin.Store(nil)
+}
+
 // LogStatementsFrom sets the default of log_min_duration_statement, rounded up to a millisecond.
 // It must be called before the registry is shared.
 func (r *Registry) LogStatementsFrom(d time.Duration) {
 	ms := min(max(-1, math.Ceil(float64(d)/float64(time.Millisecond))), math.MaxInt32)
 	def := r.byName[LogMinDurationName]
 	def.Default = checked(def.check(strconv.Itoa(int(ms))))
-	r.defaults.Store(nil)
+	r.forgetValues()
 }
 
 // Lookup returns the definition of a parameter, or nil. The name's case does not matter.

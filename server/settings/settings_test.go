@@ -184,3 +184,25 @@ func TestValues(t *testing.T) {
 	defaults.allocated = v.Values().allocated // a running total, which nothing resets
 	require.Equal(t, defaults, *v.Values())
 }
+
+// TestValuesOfLogins opens sessions with equal and with different startup settings. Each must have the values
+// that parsing its own settings gives, under a pointer of its own.
+func TestValuesOfLogins(t *testing.T) {
+	r := NewRegistry("test", 100)
+	var previous *Values
+	login := func(timeout string) {
+		v := r.NewVariables()
+		require.NoError(t, v.Together(func() error { return v.Set(Startup, "lock_timeout", timeout) }))
+		got := v.Values()
+		require.NotSame(t, previous, got)
+		v.rebuild()
+		require.Equal(t, v.Values(), got)
+		previous = got
+	}
+	for _, timeout := range []string{"1s", "1s", "2s", "1s"} {
+		login(timeout)
+	}
+	r.system.Store(&systemValues{texts: map[string]string{"statement_timeout": "5s"}})
+	login("1s")
+	require.Equal(t, 5*time.Second, previous.StatementTimeout)
+}

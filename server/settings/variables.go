@@ -91,9 +91,32 @@ func (v *Variables) Together(change func() error) error {
 	v.isChanging = true
 	defer func() {
 		v.isChanging = false
-		v.rebuild()
+		v.rebuildLikeLastLogin()
 	}()
 	return change()
+}
+
+// loginValues is the Values of a session that has only these startup settings.
+type loginValues struct {
+	startup map[string]string
+	values  *Values
+}
+
+// rebuildLikeLastLogin is rebuild, but copies the values of the last session if that had the same settings.
+// Each HTTP request has a session of its own, and a short one would notice the parsing of all parameters.
+func (v *Variables) rebuildLikeLastLogin() {
+	if len(v.session)+len(v.local) > 0 || v.system != v.systemAtLogin {
+		v.rebuild()
+		return
+	}
+	if last := v.registry.lastLogin.Load(); last != nil && last.values.system == v.system && maps.Equal(last.startup, v.startup) {
+		values := *last.values
+		values.bytes, values.allocated = v.size, v.allocated
+		v.publish(&values)
+		return
+	}
+	v.rebuild()
+	v.registry.lastLogin.Store(&loginValues{maps.Clone(v.startup), v.Values()})
 }
 
 // Watch calls watcher with the current values, and again after each change.
