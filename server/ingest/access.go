@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/dejaq/fasti/server/admin"
@@ -41,14 +42,27 @@ func (h *Handler) authenticate(ctx context.Context, db Database, r *http.Request
 	return attempt{db, store.Login{User: c.User, Database: database, Client: client}, db.View()}, nil
 }
 
+// urlParameter is r.URL.Query().Get without decoding the other parameters, which may be a long query.
+func urlParameter(r *http.Request, name string) string {
+	for pair := range strings.SplitSeq(r.URL.RawQuery, "&") {
+		key, value, _ := strings.Cut(pair, "=")
+		if key, err := url.QueryUnescape(key); err != nil || key != name || strings.Contains(value, ";") {
+			continue
+		}
+		if value, err := url.QueryUnescape(value); err == nil {
+			return value
+		}
+	}
+	return ""
+}
+
 func credentials(r *http.Request) (user, password string, err error) {
 	if user, password, ok := r.BasicAuth(); ok {
 		return user, password, nil
 	}
 	switch scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.ToLower(scheme) {
 	case "":
-		query := r.URL.Query()
-		return query.Get("u"), query.Get("p"), nil
+		return urlParameter(r, "u"), urlParameter(r, "p"), nil
 	case "token", "bearer":
 		user, password, hasPassword := strings.Cut(token, ":")
 		// Such a token is probably an InfluxDB secret. As the name of a role it would be logged.

@@ -96,7 +96,7 @@ func (h *Handler) query(ctx context.Context, r *http.Request, memory *reservatio
 	}
 	// The form is read first, because it may name the database.
 	formErr := r.ParseForm()
-	a, err := h.authenticate(ctx, db, r, cmp.Or(r.Form.Get("db"), r.URL.Query().Get("db"), catalog.DefaultDatabase))
+	a, err := h.authenticate(ctx, db, r, cmp.Or(r.Form.Get("db"), urlParameter(r, "db"), catalog.DefaultDatabase))
 	if err != nil {
 		return nil, err
 	}
