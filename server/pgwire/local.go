@@ -11,6 +11,13 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
+// closedPipe is the connection of all sessions without a client. It ignores the deadlines that signals set.
+var closedPipe = func() net.Conn {
+	pipe, _ := net.Pipe()
+	_ = pipe.Close()
+	return pipe
+}()
+
 // RunLocal opens a session without a client and calls use with it, on the caller's goroutine. The
 // caller has authenticated startup.User. The session takes a connection slot and a process ID, and
 // canceling or terminating it ends the context that use gets. Its replies are discarded.
@@ -30,10 +37,7 @@ func (s *Server) RunLocal(ctx context.Context, startup Startup, use func(context
 		}
 	}()
 
-	// Signals set deadlines on a connection, which a closed pipe ignores.
-	unused, _ := net.Pipe()
-	_ = unused.Close()
-	c := newConn(s, unused)
+	c := newConn(s, closedPipe)
 	c.out.w, c.client, c.isBackground = io.Discard, startup.Client, !startup.Client.IsValid()
 	if err := s.registry.add(c); err != nil {
 		return err

@@ -9,10 +9,36 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/internal/statement"
+	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // This file serves callers that derive a cache from tables and share it between roles.
+
+var beginSnapshot = &ast.Begin{Modes: ast.TxModes{Isolation: "REPEATABLE READ", ReadOnly: new(true)}}
+
+// InSnapshot calls use in a transaction that is REPEATABLE READ and READ ONLY. That is cheaper than running
+// BEGIN and COMMIT, which a request of one short query would notice. If use fails, the transaction stays open.
+func (d *Direct) InSnapshot(ctx context.Context, use func() error) error {
+	if err := d.control(ctx, "BEGIN", beginSnapshot); err != nil {
+		return err
+	}
+	if err := use(); err != nil {
+		return err
+	}
+	return d.control(ctx, "COMMIT", &ast.Commit{})
+}
+
+// control begins or ends a transaction, without an entry in the statistics of statements or in the log.
+func (d *Direct) control(ctx context.Context, text string, st ast.Stmt) error {
+	r := d.s.runner
+	r.EnterStatement(text, true, d.w)
+	_, err := r.Control(ctx, st)
+	if r.LeaveStatement(); err != nil {
+		err = r.Fail(err, text)
+	}
+	return d.sync(ctx, err)
+}
 
 // Snapshot returns the open transaction, which must be REPEATABLE READ, with its snapshot taken. The caller
 // may ask it what has changed, and passes its errors to Translate.
