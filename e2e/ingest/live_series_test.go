@@ -55,7 +55,6 @@ func checkLiveSeries(t *testing.T, writing, reading *fastitest.Server) {
 	c, reader := connect(t, writing), connect(t, reading)
 	expect := func(want ...string) {
 		t.Helper()
-		reader.exec("SELECT FROM prometheus.state") // it waits for the catalog
 		reader.expectPods("fasti", now, want...)
 	}
 	c.push(at(now-100, 1, "m", "pod", "a"), at(1, 2, "m", "pod", "b"), at(1, 3, "m", "pod", "c"), at(1, 4, "m", "pod", "d"))
@@ -82,7 +81,6 @@ func checkLiveSeries(t *testing.T, writing, reading *fastitest.Server) {
 		CREATE POLICY own ON prometheus.series USING (labels ->> 'pod' = 'b'); CREATE POLICY own ON prometheus.samples USING (value > 1)`)
 	for _, table := range []string{"series", "samples"} {
 		c.exec("ALTER TABLE prometheus." + table + " ENABLE ROW LEVEL SECURITY")
-		reader.exec("SELECT FROM prometheus.state")
 		for range 20 {
 			reader.expectPods("viewer", now, "b=9")
 		}
@@ -147,6 +145,21 @@ func TestEndedSeriesCostNothing(t *testing.T) {
 	require.Contains(t, c.get(200, alert+"fasti"), `,"2"]`)
 	require.Contains(t, c.get(200, alert+"ruler"), `,"2"]`)
 	c.expect("SELECT sum(rows) BETWEEN 2 AND 10 FROM pg_stat_statements WHERE userid = 'ruler'::regrole", "t")
+}
+
+// TestIndexFollowsWrites asks after a further scrape. The background job must have read its samples, so that the
+// alert runs no statement over the samples of all series.
+func TestIndexFollowsWrites(t *testing.T) {
+	c := start(t)
+	c.push(at(1000, 1, "m", "pod", "a"))
+	c.exec("CREATE ROLE ruler LOGIN SUPERUSER")
+	c.expectPods("ruler", 1010, "a=1")
+	const scans = `SELECT sum(calls) FROM pg_stat_statements WHERE userid = 'ruler'::regrole AND query LIKE '%samples WHERE "time"%'`
+	c.expect(scans, "1")
+	c.push(at(1015, 2, "m", "pod", "a"), at(1015, 3, "m", "pod", "b"))
+	c.exec("SELECT fasti.run_work('series_index')")
+	c.expectPods("ruler", 1020, "a=2", "b=3")
+	c.expect(scans, "1")
 }
 
 // TestPolicyUsesTheIndex asks once as a role that sees one series. Its policy could hide any number of ended

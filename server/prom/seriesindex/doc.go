@@ -24,6 +24,10 @@
 // query that finds enough credit makes the update, or leaves it to the background if it is long. A selector
 // with many series pays for it alone, and waits for it.
 //
+// An alert mostly comes alone, after one or more scrapes. A window that has had a query in the last minutes
+// therefore follows the writes in the background (follow.go). That only moves the work: the next query still
+// asks what has changed.
+//
 // Rejected: a table of series by day, or a time of last use in prometheus.series, which inserts through SQL
 // and nodes of earlier releases would bypass; a cache of selectors, whose first use reads all ended series.
 package seriesindex

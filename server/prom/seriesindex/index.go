@@ -112,6 +112,7 @@ func (s *Snapshot) attempt(ctx context.Context, r Range, series int) (_ *version
 	x := s.Index
 	x.mu.Lock()
 	w := x.window(keyOf(s.Source.Tables(), r))
+	w.asked = r
 	state, base := *w, w.baseFor(s.Source.Timestamp(), r)
 	x.mu.Unlock()
 	if state.usedAt.Before(state.refusedUntil) && r.length() >= state.refusedLength {

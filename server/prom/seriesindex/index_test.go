@@ -105,6 +105,10 @@ func (s *state) view(t *testing.T, x *Index, r Range, series int) *View {
 	return view
 }
 
+func (s *state) follow(t *testing.T, x *Index) {
+	require.NoError(t, (&Snapshot{Index: x, Source: s}).Follow(t.Context()))
+}
+
 const modelSeries, manySeries = 30, 1 << 30
 
 // TestHidesNothing changes samples and series at random, and reads at present and older snapshots. Every
@@ -134,6 +138,9 @@ func TestHidesNothing(t *testing.T) {
 			reader, first := s, (r.Int64N(200)-50)*minute+r.Int64N(2)
 			if r.IntN(3) == 0 {
 				reader = s.earlier[max(0, len(s.earlier)-1-r.IntN(8))]
+			}
+			if r.IntN(2) == 0 {
+				reader.follow(t, x)
 			}
 			proofs += checkView(t, reader, reader.view(t, x, Range{first, first + r.Int64N(140)*minute}, manySeries))
 		}
@@ -232,6 +239,47 @@ func TestVersionsSharePages(t *testing.T) {
 		require.True(t, ok)
 		require.InDelta(t, want, value, 0)
 	}
+}
+
+// TestFollowsWrites adds scrapes between the queries of an alert. After Follow, a query must read nothing, also
+// when its range has moved on. Follow must leave wide windows alone, and must not keep a window in use.
+func TestFollowsWrites(t *testing.T) {
+	const pods, start = 10, 10 * minute
+	x, s, now := New(1<<20, nil), withPods(pods), start
+	scrape := func() {
+		s, now = s.next(), now+usualInterval
+		for id := range int64(pods) {
+			s.rows = append(s.rows, row{id, now, 0.5})
+		}
+		s.follow(t, x)
+	}
+	require.NotNil(t, s.view(t, x, Range{0, 10 * narrowestWindow}, manySeries))
+	require.False(t, x.Follows(0))
+	require.NotNil(t, s.view(t, x, Range{now - 5*minute, now}, manySeries))
+	require.True(t, x.Follows(0))
+	require.False(t, x.Follows(1))
+	for range 12 {
+		for range 4 {
+			scrape()
+			require.LessOrEqual(t, s.read, 2*pods) // their samples, and at first their labels
+		}
+		s.read = 0
+		view := s.view(t, x, Range{now - 5*minute, now}, 0)
+		require.Zero(t, s.read)
+		require.Equal(t, pods, checkView(t, s, view))
+	}
+	usedAt := time.Now().Add(-followFor / 2)
+	for _, w := range x.windows {
+		w.usedAt = usedAt
+	}
+	scrape()
+	for _, w := range x.windows {
+		require.Equal(t, usedAt, w.usedAt)
+		w.usedAt = usedAt.Add(-followFor)
+	}
+	require.False(t, x.Follows(0))
+	scrape()
+	require.Zero(t, s.read)
 }
 
 // TestYieldsToTheNode lets other work hold the node's memory. Queries must do without the index instead of

@@ -45,7 +45,9 @@ type window struct {
 	blank    *version
 	versions []*version
 	bytes    int64
-	usedAt   time.Time
+	// usedAt is when a query has last used the window, and asked is the range of the last call of View.
+	usedAt time.Time
+	asked  Range
 	// credit is the work that the index could have saved since the last update.
 	credit float64
 	// series estimates the series that have a sample in each usualInterval.

@@ -21,8 +21,6 @@ import (
 // serialSpan is up to how much time, summed over its series, one goroutine reads the samples of a selector.
 const serialSpan = 200 * time.Hour
 
-const beginRead = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY"
-
 // ErrEnough is what a visitor returns to end a scan without a failure.
 var ErrEnough = session.ErrEnough
 
@@ -50,20 +48,17 @@ func (s *Store) Read(ctx context.Context, login Login, use func(context.Context,
 	return s.run(ctx, login.startup(false), func(ctx context.Context, conn *session.Direct) error {
 		r := &Reader{conn: conn, store: s, login: login}
 		l, err := r.findLayout()
-		if err == nil {
-			err = conn.Exec(ctx, beginRead)
-		}
-		if err == nil && l != nil {
-			err = s.checkVersion(ctx, conn, login)
-		}
-		if err == nil {
-			r.isEmpty = l == nil
-			err = use(ctx, r)
-		}
 		if err != nil {
 			return err
 		}
-		return conn.Exec(ctx, "COMMIT")
+		return conn.InSnapshot(ctx, func() error {
+			if r.isEmpty = l == nil; !r.isEmpty {
+				if err := s.checkVersion(ctx, conn, login); err != nil {
+					return err
+				}
+			}
+			return use(ctx, r)
+		})
 	})
 }
 

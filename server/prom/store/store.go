@@ -57,6 +57,9 @@ type Store struct {
 
 	index     *seriesindex.Index
 	postponed chan postponedUpdate
+	// indexWake wakes updateIndex, which alone uses followAfter: the end of its pause in following writes.
+	indexWake   chan struct{}
+	followAfter time.Time
 
 	// lastCheck is the last check of checkVersion that has passed, or nil.
 	lastCheck  atomic.Pointer[versionCheck]
@@ -82,8 +85,10 @@ type database struct {
 	token atomic.Int64
 	// written is the ID of the samples table to which this node has last committed a request.
 	written atomic.Uint64
-	filter  atomic.Pointer[hashFilter]
-	views   viewState
+	// unfollowed is the sender of the last request that the index has yet to follow, or nil.
+	unfollowed atomic.Pointer[Login]
+	filter     atomic.Pointer[hashFilter]
+	views      viewState
 	// sweeper belongs to MaintainSeries.
 	sweeper sweeper
 
@@ -105,6 +110,7 @@ type database struct {
 func New(o Options) *Store {
 	s := &Store{opts: o, cache: cache{limit: o.CacheBytes, node: o.NodeMemory}, seed: maphash.MakeSeed(), databases: map[schema.ObjectID]*database{}}
 	s.index, s.postponed = seriesindex.New(o.CacheBytes/2, o.NodeMemory), make(chan postponedUpdate, maxPostponed)
+	s.indexWake = make(chan struct{}, 1)
 	s.reads, s.stopReads = context.WithCancelCause(context.Background())
 	return s
 }
@@ -214,5 +220,6 @@ func (s *Store) Jobs() []background.Job {
 	}
 	index := job("series_index", s.updateIndex)
 	index.Class = admission.Awaited // a selector with many series waits for an update that has begun
+	index.Wake, index.Delay = s.indexWake, indexDelay
 	return []background.Job{job("metric_views", s.MaintainViews), job("series_sweeps", s.MaintainSeries), index}
 }

@@ -110,6 +110,7 @@ func (s *Store) Write(ctx context.Context, login Login, batch *sample.Batch) (Wr
 	if w.created > 0 {
 		s.announceSeries(ctx, w.db, w.firstID, w.created)
 	}
+	s.announceSamples(w.db, w.layout.samples, login)
 	return w.written, nil
 }
 
