@@ -26,11 +26,17 @@ type Preview struct {
 func (p *Parts) Preview(v *Preview) (ok bool, err error) {
 	for p.valid {
 		b, err := p.it.ValueAndErr()
-		if err != nil || len(b) <= partValueLen || b[partValueLen] != partFormat {
+		if err != nil || len(b) <= partValueLen {
 			return false, err
 		}
 		if schema.Timestamp(binary.LittleEndian.Uint64(b)) > p.at {
 			p.valid = p.it.Next()
+			continue
+		}
+		if b[partValueLen] != partFormat {
+			if hasSkipped, err := p.skipSealedBefore(b[partValueLen:]); !hasSkipped {
+				return false, err
+			}
 			continue
 		}
 		key, part := p.it.Key(), &v.part
@@ -56,6 +62,20 @@ func (p *Parts) Preview(v *Preview) (ok bool, err error) {
 		p.valid = p.it.SeekGE(v.end)
 	}
 	return false, nil
+}
+
+// skipSealedBefore moves past the part under the iterator if that is sealed and ends before the range. A scan of
+// the rows that follow a segment begins at such a part. If Next skipped it, Next would also load the part after it.
+func (p *Parts) skipSealedBefore(stored []byte) (hasSkipped bool, err error) {
+	if p.after == nil || !isSealed(stored) {
+		return false, nil
+	}
+	if ok, err := p.load(true); !ok || err != nil || bytes.Compare(p.part.last(), p.after) >= 0 {
+		return false, err
+	}
+	p.met.add(&p.part)
+	p.after, p.valid = nil, p.it.Next()
+	return true, nil
 }
 
 // column is Part.column. It lists the columns only as far as the wanted one, because each of their

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -216,6 +217,57 @@ func TestRecentRowsBesideSortedCopy(t *testing.T) {
 		}
 	}
 	require.Positive(t, e.db.opts.Data.Cache().Held(store.SortedRows))
+}
+
+// A scan for all series from some time on asks for no sorted copy, but has an existing one extended. The next
+// scan for one series then finds all its rows sorted.
+func TestRecentRowsExtendSortedCopy(t *testing.T) {
+	e := newEnvOf(t, 1, func(o *Options) { o.SealQuiet, o.sorting, o.searchRows, o.groupRows = -1, sortsAtOnce, 1, 256 })
+	tbl := e.table(func(t *schema.Table) { t.OrderBy, t.Width = []int{1, 0}, 1e9 })
+	for step, wantSorted := range []int{0, 2, 3} {
+		var rows []row
+		for s := range int64(40) {
+			rows = append(rows, row{int64(1 + step), s, "h", 0})
+		}
+		e.insert(tbl, rows...)
+		tx := e.begin(RepeatableRead)
+		require.Equal(t, len(rows), countFrom(t, tx, tbl, rows[0].ts))
+		require.NoError(t, e.db.Leaders.Sealer.SortFresh(bg))
+		_, sorted, _ := scanSeries(t, tx, tbl, 7)
+		require.Equal(t, wantSorted, sorted)
+		require.NoError(t, tx.Commit(bg))
+		require.NoError(t, e.db.Leaders.Sealer.SortFresh(bg))
+	}
+}
+
+// A shard is written again after it has been sealed. A scan for one series must pick its rows out of the new
+// parts, also out of the first, instead of returning those parts whole.
+func TestSeriesArePickedAfterSegment(t *testing.T) {
+	const series = 600
+	e := newEnvOf(t, 1, func(o *Options) { o.SealQuiet, o.searchRows = -1, 1 })
+	tbl := e.table(func(t *schema.Table) { t.OrderBy, t.Width = []int{1, 0}, 1e9 })
+	for step := range int64(12) {
+		var rows []row
+		for s := range int64(series) {
+			rows = append(rows, row{step, s, "h", 0})
+		}
+		if e.insert(tbl, rows...); step == 9 {
+			e.release(tbl)
+		}
+	}
+	tx := e.begin(RepeatableRead)
+	leads := []vector.Datum{vector.IntDatum(1), vector.IntDatum(series - 2)}
+	sc, err := tx.Scan(bg, read.Spec{Table: tbl, Columns: []int{0, 1}, Leads: leads, Lo: 10, Hi: math.MaxInt64})
+	require.NoError(t, err)
+	r, err := sc.Open()
+	require.NoError(t, err)
+	returned := 0
+	for m, err := r.Next(); m != nil || err != nil; m, err = r.Next() {
+		require.NoError(t, err)
+		returned += m.Rows()
+	}
+	require.NoError(t, errors.Join(r.Close(), sc.Close(), tx.Commit(bg)))
+	require.Equal(t, 4, returned)
 }
 
 // countFrom counts the rows from a time on.

@@ -114,7 +114,11 @@ func (c *Source) appendLaterParts(dst []extent, key sortcache.Key, from, to []by
 	if c.times.lo <= key.Shard.Start {
 		return dst, false
 	}
-	if from = sortcache.SkipBefore(key, c.scan.Env.Sorted.Runs(key, from, nil, c.scan.At), c.times.lo); from == nil {
+	runs := c.scan.Env.Sorted.Runs(key, from, nil, c.scan.At)
+	if len(runs) > 0 {
+		c.sorted.growing = append(c.sorted.growing, key.Shard)
+	}
+	if from = sortcache.SkipBefore(key, runs, c.times.lo); from == nil {
 		return dst, false
 	}
 	return append(dst, extent{kind: fromParts, from: from, to: to}), true
@@ -136,7 +140,8 @@ func (c *Source) isFinal(key sortcache.Key, run *sortcache.Run) bool {
 // countPart notes that the scan opens a part of a shard, which has so many rows.
 func (c *Source) countPart(shard schema.ShardID, rows int) {
 	s := &c.sorted
-	if !s.isAllowed || !shard.HasTimedRows() {
+	// A scan of all series asks for no first run, but has existing ones extended, because they let it skip parts.
+	if !s.isAllowed && !slices.Contains(s.growing, shard) || !shard.HasTimedRows() {
 		return
 	}
 	if s.counted.Shard != shard {
