@@ -150,7 +150,8 @@ func TestEndedSeriesCostNothing(t *testing.T) {
 // TestIndexFollowsWrites asks after a further scrape. The background job must have read its samples, so that the
 // alert runs no statement over the samples of all series.
 func TestIndexFollowsWrites(t *testing.T) {
-	c := start(t)
+	// Other jobs could change the shards, after which a query reads the last minute again.
+	c := connect(t, fastitest.Start(t, "--memory", "--hold-work", "all"))
 	c.push(at(1000, 1, "m", "pod", "a"))
 	c.exec("CREATE ROLE ruler LOGIN SUPERUSER")
 	c.expectPods("ruler", 1010, "a=1")
