@@ -114,7 +114,7 @@
 //   - J4: a tombstone leaves memory only when it is stored, or all stored versions below it are deleted.
 //   - J5: a snapshot reads the shards of the directory from the live store. It therefore holds back
 //     their garbage collection, and gets a snapshot of the store when one of them leaves.
-//   - J6: a shard in the directory has no parts.
+//   - J6: a shard in the directory has no parts, and no marks of package packedindex.
 //   - J7: a shard's filter has each key with a stored version. A key enters it before it leaves memory.
 //   - J8: a write is an insert only if its key has no value. Deleting such a version while it is still
 //     in memory therefore needs no search in the store.

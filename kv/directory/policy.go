@@ -118,7 +118,7 @@ func (j *Journal) Admit(id schema.ShardID) {
 	c := d.demand.shards[s.id]
 	d.demand.mu.Unlock()
 	s.missed.Store(c.work)
-	if !c.written && !s.worthLoading() || d.hasKeys(s.id, keys.KindPart) {
+	if !c.written && !s.worthLoading() || d.hasKeys(s.id, keys.KindPart, keys.KindList) {
 		return
 	}
 	d.demand.mu.Lock()

@@ -12,11 +12,11 @@
 //	u32 BE  0x01                                          00            applied state
 //	u32 BE  0x10    shard 16 │ row key                    00 ts u64 09  row version
 //	u32 BE  0x11    shard 16 │ index u32 BE │ entry       00 ts u64 09  index entry version
-//	u32 BE  0x11    shard 16 │ index u32 BE │ FE          00 ts u64 09  mark of a packed index
 //	u32 BE  0x14    shard 16 │ position u64 BE            00            journal page
 //	u32 BE  0x15    shard 16 │ position │ number u32 BE   00            body of a long row
 //	u32 BE  0x20    shard 16 │ first row key              00            part
 //	u32 BE  0x21    shard 16 │ index u32 BE │ last entry  00            page of a position list
+//	u32 BE  0x21    shard 16 │ index u32 BE │ FF          00            mark of a packed index
 //	u32 BE  0x31    table u32 BE │ block 8                00            segment header
 //	u32 BE  0x32    table │ block │ generation u32 BE
 //	                │ column u16 BE │ row group u16 BE    00            column chunk

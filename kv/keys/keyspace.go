@@ -92,14 +92,29 @@ func AppendIndex(dst []byte, g schema.GroupID, kind Kind, s schema.ShardID, inde
 // AfterEntries is a byte above the first byte of all indexed values.
 const AfterEntries = 0xfe
 
-// AppendMark appends the key, without its version, which says that a shard does not store all entries of
-// an index (package packedindex).
+// markByte ends the key of a mark, which thus follows all pages of its index.
+const markByte = 0xff
+
+// AppendMark appends the key which says that a shard does not store all entries of an index (package packedindex).
 func AppendMark(dst []byte, g schema.GroupID, s schema.ShardID, index schema.TableID) []byte {
-	return append(AppendIndex(dst, g, KindIndex, s, index), AfterEntries)
+	return AppendEnd(append(AppendIndex(dst, g, KindList, s, index), markByte))
 }
 
-// IsMark reports whether a key of KindIndex is a mark. The key begins with the index ID, and has no version.
-func IsMark(entry []byte) bool { return len(entry) == 5 && entry[4] == AfterEntries }
+// MarkValue returns the value of a mark, which is only its format.
+func MarkValue() []byte { return []byte{1} }
+
+// IsMark reports whether a store key is one that AppendMark makes.
+func IsMark(key []byte) bool {
+	return len(key) == EntryOffset+2 && Kind(key[4]) == KindList && key[EntryOffset] == markByte && key[EntryOffset+1] == 0
+}
+
+// Group returns the group of a store key.
+func Group(key []byte) schema.GroupID { return schema.GroupID(binary.BigEndian.Uint32(key)) }
+
+// Index returns the index of a store key of KindIndex or KindList.
+func Index(key []byte) schema.TableID {
+	return schema.TableID(binary.BigEndian.Uint32(key[RowOffset:]))
+}
 
 // AppendVersion ends a key of KindRow or KindIndex with a timestamp, which is not 0. Seeking to
 // it finds the newest version at or below ts.

@@ -39,15 +39,16 @@ const (
 	// cmdResolveAndRecord is a cmdResolve after which every participant has a record of a commit.
 	cmdResolveAndRecord command = 22
 	cmdPredecessors     command = 23 // tells followers which stored versions have been replaced
+	cmdPackIndexes      command = 24 // is a cmdRewrite that stores position lists
 )
 
 func (c command) String() string {
-	if c >= cmdCommit && c <= cmdPredecessors {
+	if c >= cmdCommit && c <= cmdPackIndexes {
 		return [...]string{
 			"commit", "stage", "prepare", "decide", "resolve", "open shards",
 			"drop table", "drop records", "bound", "drop shards", "collect", "piece", "rewrite", "drop index",
 			"fenced rewrite", "move", "checkpoint", "rebuild", "forget", "resolve step", "trim feed", "resolve and record",
-			"predecessors",
+			"predecessors", "pack indexes",
 		}[c-1]
 	}
 	return fmt.Sprintf("command %d", byte(c))

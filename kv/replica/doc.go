@@ -109,6 +109,10 @@
 //	22 resolve and   as 5; a commit leaves an outcome record (from cluster level 13)
 //	   record
 //	23 predecessors  a list from directory.Journal.NamePredecessors (from cluster level 13)
+//	24 pack indexes  in pieces as 13. Together: uvarint count of lists, for each: shard 16, newest commit u64,
+//	                 index u32, whether it replaces the entries u8, the bytes by which the shard grows as
+//	                 uvarint, then the pages and the entries that stay, each as a uvarint count of keys and
+//	                 values (lengths before them; from cluster level 14)
 //
 // # Recovery
 //

@@ -24,8 +24,8 @@ const (
 	drainPause = 2 * time.Millisecond
 )
 
-// exportedKinds are the keys of a shard that a move copies.
-var exportedKinds = [...]keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart}
+// exportedKinds are the keys of a shard that a move copies. Of keys.KindList, it copies only the marks.
+var exportedKinds = [...]keys.Kind{keys.KindRow, keys.KindIndex, keys.KindPart, keys.KindList}
 
 // Export reads the shards of a move at the source's leader, during one term. It returns a snapshot of
 // their keys, and every write that is applied after that snapshot. The two have no key in common, so
@@ -206,6 +206,10 @@ func (x *Export) Next(codec *mvcc.Codec, size int) (p Page, err error) {
 	p.Pairs = sortPairs(p.Pairs)
 	shards := x.tap.move.Shards
 	for x.seek() && len(p.Pairs) < size {
+		if key := x.it.Key(); keys.Kind(key[groupLen]) == keys.KindList && !keys.IsMark(key) {
+			x.valid = x.it.Next() // the page of a list is of no use without its segment
+			continue
+		}
 		value, err := x.it.ValueAndErr()
 		if err == nil && keys.Kind(x.it.Key()[groupLen]) == keys.KindPart {
 			value, err = x.parts.Unseal(codec, x.it.Key(), value)

@@ -376,8 +376,8 @@ func (m *machine) command(index uint64, cmd command, body []byte, res *result) (
 		return m.collectable(body)
 	case cmdPiece:
 		return nil, m.piece(body)
-	case cmdRewrite, cmdFencedRewrite:
-		return nil, m.rewrite(body, cmd == cmdFencedRewrite, res)
+	case cmdRewrite, cmdFencedRewrite, cmdPackIndexes:
+		return nil, m.rewrite(cmd, body, res)
 	case cmdMove:
 		return m.move(body, res)
 	case cmdDropIndex:

@@ -181,13 +181,13 @@ func (m *machine) receivePage(v Move, r *reader) (func(), error) {
 	return func() { m.publishMove(v.ID, &v) }, m.putMove(&v)
 }
 
-// isRowData reports whether a store key is that of a version or a part.
+// isRowData reports whether a store key is that of a version, a part or a mark.
 func isRowData(key []byte) bool {
 	if len(key) > keys.RowOffset && keys.Kind(key[groupLen]) == keys.KindPart {
 		return key[len(key)-1] == 0
 	}
 	k, err := keys.Decode(key)
-	return err == nil && (k.Kind == keys.KindRow || k.Kind == keys.KindIndex)
+	return err == nil && (k.Kind == keys.KindRow || k.Kind == keys.KindIndex || keys.IsMark(key))
 }
 
 func (m *machine) installMove(v *Move, r *reader) (func(), error) {

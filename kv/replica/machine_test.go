@@ -248,6 +248,7 @@ func FuzzDecode(f *testing.F) {
 		_, _ = decodeDropRecords(b)
 		_, _ = decodeHorizons(b)
 		_, _ = decodeRewrite(b)
+		_, _ = decodePackedIndexes(b)
 		_, _ = decodeShard(sh(1, 1), b)
 		_, _ = decodeDecision(b)
 		_, _, _, _, _ = decodeHeader(b)

@@ -89,6 +89,20 @@ type rewrite struct {
 	fenced  bool
 	openRev int64
 	isDraft bool // see Local.OfDraft
+	// lists makes it a cmdPackIndexes, which has neither shards nor a batch.
+	lists []*PackedIndex
+	// mustBeLogged sends it through the log even if the group has no other replica.
+	mustBeLogged bool
+}
+
+// setDone tells the caller for which of its shards or lists the rewrite has been carried out.
+func (w *rewrite) setDone(done []bool) {
+	for i, s := range w.shards {
+		*s.done = done[i]
+	}
+	for i, x := range w.lists {
+		x.Done = done[i]
+	}
 }
 
 // reshaped are rows of a shard in another form, as Local.Repack has them; without from all of it.
@@ -108,10 +122,8 @@ func (w *rewrite) add(l Local, s reshaped) {
 	}
 	l.g.m.mu.Lock()
 	defer l.g.m.mu.Unlock()
-	for _, shards := range l.writing {
-		if slices.ContainsFunc(shards, func(u shardUse) bool { return u.id == s.id }) {
-			return
-		}
+	if l.isWriting(s.id) {
+		return
 	}
 	if w.isDraft = l.isDraft; !w.isDraft {
 		l.repacked = max(l.repacked, s.last)
@@ -119,7 +131,20 @@ func (w *rewrite) add(l Local, s reshaped) {
 	w.shards = append(w.shards, s)
 }
 
+// isWriting reports whether a write to a shard is admitted but not yet applied. The caller holds the group's mutex.
+func (l Local) isWriting(id schema.ShardID) bool {
+	for _, shards := range l.writing {
+		if slices.ContainsFunc(shards, func(u shardUse) bool { return u.id == id }) {
+			return true
+		}
+	}
+	return false
+}
+
 func (w *rewrite) append(dst []byte) []byte {
+	if len(w.lists) > 0 {
+		return appendPackedIndexes(dst, w.lists)
+	}
 	dst = binary.AppendUvarint(dst, uint64(len(w.shards)))
 	for i := range w.shards {
 		s := &w.shards[i]
@@ -159,7 +184,7 @@ func (l Local) rewrite(ctx context.Context, w *rewrite) error {
 	switch {
 	case l.leader == nil:
 		return ErrNotLeader
-	case len(w.shards)+len(w.batch) == 0 || ctx.Err() != nil:
+	case len(w.shards)+len(w.batch)+len(w.lists) == 0 || ctx.Err() != nil:
 		return ctx.Err()
 	}
 	isRewritten := func(id schema.ShardID) bool {
@@ -168,7 +193,7 @@ func (l Local) rewrite(ctx context.Context, w *rewrite) error {
 	if err := l.g.m.rows.Settle(ctx, isRewritten); err != nil {
 		return err
 	}
-	if !l.g.shared.Load() {
+	if !l.g.shared.Load() && !w.mustBeLogged {
 		if err := l.alone(w); err != errShared {
 			return err
 		}
@@ -176,6 +201,8 @@ func (l Local) rewrite(ctx context.Context, w *rewrite) error {
 	cmd, body := cmdRewrite, []byte(nil)
 	if w.fenced {
 		cmd, body = cmdFencedRewrite, appendUint64s(nil, uint64(w.openRev))
+	} else if len(w.lists) > 0 {
+		cmd = cmdPackIndexes
 	}
 	body = w.append(body)
 	pieces := uint32(0)
@@ -197,9 +224,7 @@ func (l Local) rewrite(ctx context.Context, w *rewrite) error {
 	if err != nil {
 		return err
 	}
-	for i, s := range w.shards {
-		*s.done = res.reshaped[i]
-	}
+	w.setDone(res.reshaped)
 	return nil
 }
 
@@ -224,8 +249,8 @@ func (l Local) alone(w *rewrite) error {
 		if err == nil {
 			err = g.m.applyBatch()
 		}
-		for i, s := range w.shards {
-			*s.done = err == nil && ok[i]
+		if err == nil {
+			w.setDone(ok)
 		}
 		return err
 	})
@@ -258,8 +283,8 @@ func (m *machine) dropPieces() error {
 	return m.batch.DeleteRange(from, to, nil)
 }
 
-// rewrite applies a cmdRewrite or cmdFencedRewrite: body is how many pieces came before, and the last one.
-func (m *machine) rewrite(body []byte, fenced bool, res *result) error {
+// rewrite applies a cmdRewrite, cmdFencedRewrite or cmdPackIndexes: body is how many pieces came before, and the last one.
+func (m *machine) rewrite(cmd command, body []byte, res *result) error {
 	r := reader{b: body}
 	pieces := r.uint32()
 	isDraft := pieces&draftFlag != 0
@@ -277,7 +302,14 @@ func (m *machine) rewrite(body []byte, fenced bool, res *result) error {
 			return err
 		}
 	}
-	openRev := int64(0)
+	if cmd == cmdPackIndexes {
+		lists, err := decodePackedIndexes(r.b)
+		if err = errors.Join(r.err, err); err == nil {
+			res.reshaped, err = m.packIndexes(lists)
+		}
+		return err
+	}
+	openRev, fenced := int64(0), cmd == cmdFencedRewrite
 	if fenced {
 		openRev = int64(r.uint64())
 	}
@@ -292,6 +324,9 @@ func (m *machine) rewrite(body []byte, fenced bool, res *result) error {
 
 // reshape adds to the batch what a rewrite does, and returns for which of its shards that is something.
 func (m *machine) reshape(w *rewrite) (done []bool, err error) {
+	if len(w.lists) > 0 {
+		return m.packIndexes(w.lists)
+	}
 	if len(w.batch) > 0 {
 		from, to := keys.GroupBounds(m.gid)
 		if err := store.Replay(m.batch, w.batch, from, to); err != nil {

@@ -3,7 +3,6 @@ package rowstore
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -65,6 +64,10 @@ func (g *Group) Replace(shards []schema.ShardID, ranges []Range) error {
 // cost readers more.
 const singles = 16
 
+// singleEntries is singles for the entries that a list replaces. Those of neighbouring shards cannot
+// share a range, and thousands of small shards may get their lists at once.
+const singleEntries = 128
+
 // isLargeValue reports whether the key under an iterator is better removed by a range. Until a compaction,
 // a backward seek reads and copies every value that was removed singly, and lookups in parts seek backward.
 func isLargeValue(it *store.Iterator) bool {
@@ -75,26 +78,50 @@ func isLargeValue(it *store.Iterator) bool {
 
 // removeRows removes the versions and the parts in the half-open range [from, to) of row keys.
 func removeRows(b *store.Batch, it *store.Iterator, from, to []byte) error {
-	for _, r := range [][2][]byte{{from, to}, {mvcc.PartBound(from), mvcc.PartBound(to)}} {
-		it.SetBounds(r[0], r[1])
-		ok := it.First()
-		for n := 0; ok && n < singles && !isLargeValue(it); n++ {
-			if err := b.Delete(it.Key(), nil); err != nil {
-				return err
-			}
-			ok = it.Next()
-		}
-		err := it.Error()
-		if ok {
-			err = b.DeleteRange(it.Key(), r[1], nil)
-		} else if store.Damage(err) != nil { // the leader has read its own
-			err = b.DeleteRange(r[0], r[1], nil)
-		}
-		if err != nil {
+	if err := removeKeys(b, it, from, to, singles); err != nil {
+		return err
+	}
+	return removeKeys(b, it, mvcc.PartBound(from), mvcc.PartBound(to), singles)
+}
+
+// removeKeys removes the store keys in the half-open range [from, to): up to so many one by one, and the others as a range.
+func removeKeys(b *store.Batch, it *store.Iterator, from, to []byte, singly int) error {
+	it.SetBounds(from, to)
+	ok := it.First()
+	for n := 0; ok && n < singly && !isLargeValue(it); n++ {
+		if err := b.Delete(it.Key(), nil); err != nil {
 			return err
 		}
+		ok = it.Next()
 	}
-	return nil
+	err := it.Error()
+	if ok {
+		return b.DeleteRange(it.Key(), to, nil)
+	} else if store.Damage(err) != nil { // the leader has read its own
+		return b.DeleteRange(from, to, nil)
+	}
+	return err
+}
+
+// MarkIndex stores the mark of an index in a shard, and deletes its position list (package packedindex).
+// withoutEntries also deletes its entries, and the caller then calls ForgetPast.
+func (g *Group) MarkIndex(id schema.ShardID, index schema.TableID, withoutEntries bool) error {
+	g.holdCollector()
+	if err := g.journal.Remove(id); err != nil {
+		return err
+	}
+	it, err := g.s.data.NewIter(nil)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = it.Close() }() // removeKeys has dealt with its errors
+	mark := keys.AppendMark(nil, g.id, id, index)
+	err = removeKeys(g.batch, it, keys.AppendEnd(keys.AppendIndex(nil, g.id, keys.KindList, id, index)), mark, singles)
+	if withoutEntries {
+		from, to := keys.Bounds(keys.AppendIndex(nil, g.id, keys.KindIndex, id, index))
+		err = errors.Join(err, removeKeys(g.batch, it, from, to, singleEntries))
+	}
+	return errors.Join(err, g.batch.Set(mark, keys.MarkValue(), nil))
 }
 
 // ForgetPast raises the group's Horizon and a table's Forgot. Either timestamp may be 0.
@@ -123,11 +150,17 @@ func (g *Group) DropTable(table schema.TableID, shards []schema.ShardID) (publis
 	return func() { delete(g.collector.forgot, table) }, g.Drop(shards, ranges)
 }
 
-// DropIndex deletes the entries of an index in some shards.
+// DropIndex deletes the entries, marks and lists of an index in some shards.
 func (g *Group) DropIndex(shards []schema.ShardID, index uint32) error {
+	it, err := g.s.data.NewIter(nil)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = it.Close() }() // removeKeys has dealt with its errors
 	return each(shards, func(id schema.ShardID) error {
-		from, to := keys.Bounds(binary.BigEndian.AppendUint32(keys.AppendIndexPrefix(nil, g.id, id), index))
-		return errors.Join(g.journal.Remove(id), g.batch.DeleteRange(from, to, nil))
+		from, to := keys.Bounds(keys.AppendIndex(nil, g.id, keys.KindIndex, id, schema.TableID(index)))
+		listFrom, listTo := keys.Bounds(keys.AppendIndex(nil, g.id, keys.KindList, id, schema.TableID(index)))
+		return errors.Join(g.journal.Remove(id), g.batch.DeleteRange(from, to, nil), removeKeys(g.batch, it, listFrom, listTo, singles))
 	})
 }
 
@@ -145,9 +178,9 @@ func (g *Group) Export(shards []schema.ShardID) (*mvcc.View, error) {
 	return g.s.Snapshot(g.s.data.Mark(), func(id schema.GroupID) bool { return id == g.id }, shards[0].Table, mvcc.MaxTimestamp), nil
 }
 
-// Import stores an exported version or part, of a shard that the Owner does not have yet.
+// Import stores a version, a part or a mark as it is. Its shard must not be in the directory.
 func (g *Group) Import(storeKey, value []byte) error {
-	if keys.Kind(storeKey[kindOffset]) != keys.KindPart {
+	if kind := keys.Kind(storeKey[kindOffset]); kind != keys.KindPart && kind != keys.KindList {
 		g.s.source.Storing(storeKey)
 	}
 	return g.batch.Set(storeKey, value, nil)

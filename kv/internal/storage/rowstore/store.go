@@ -89,6 +89,9 @@ func (s *Store) IsBusy(g schema.GroupID, id schema.ShardID) bool {
 	return s.dir.Has(directory.ID{Group: g, Shard: id})
 }
 
+// MayBeMarked reports whether a shard can have marks of package packedindex. If not, readers need not look for them.
+func (s *Store) MayBeMarked(g schema.GroupID, id schema.ShardID) bool { return !s.IsBusy(g, id) }
+
 // IsOnlyLookedUp reports whether a busy shard has had many lookups since the last call, and no scan of its rows.
 func (s *Store) IsOnlyLookedUp(g schema.GroupID, id schema.ShardID) bool {
 	return s.dir.IsOnlyLookedUp(directory.ID{Group: g, Shard: id})
