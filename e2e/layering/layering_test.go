@@ -25,8 +25,8 @@ var order = []string{
 
 	"kv/invariants", "kv/portable", "kv/admission", "kv/background", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/store", "kv/directory", "kv/segment",
 	"kv/mvcc", "kv/wire", "kv/batch", "kv/hashtable", "kv/keysort", "kv/internal/storage/rowstore", "kv/txnid", "kv/rowlock", "kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
-	"kv/layout", "kv/tablelock", "kv/internal/reading/sortcache", "kv/seal", "kv/writeindex",
-	"kv/read", "kv/internal/transaction/txnerr", "kv/internal/storage/indexkey", "kv/internal/transaction/writebuf", "kv/internal/reading/colscan", "kv/internal/reading/localscan", "kv/internal/reading/remotescan", "kv/internal/transaction/readset",
+	"kv/layout", "kv/tablelock", "kv/internal/reading/sortcache", "kv/internal/storage/indexkey", "kv/packedindex", "kv/seal", "kv/writeindex",
+	"kv/read", "kv/internal/transaction/txnerr", "kv/internal/transaction/writebuf", "kv/internal/reading/colscan", "kv/internal/reading/localscan", "kv/internal/reading/remotescan", "kv/internal/transaction/readset",
 	"kv/internal/maintenance/check", "kv/internal/transaction/fill", "kv/internal/transaction/indexbuild", "kv/internal/maintenance/leadertask", "kv/internal/maintenance/cleanup",
 	"kv/txn", "kv/txn/txntest", "kv/feed", "kv/move", "kv/balancer", "kv/heal", "kv/rescue", "kv/salvage", "kv/sim",
 

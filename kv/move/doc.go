@@ -48,6 +48,7 @@
 //
 // A segment has all shards of a slice group that are in one group, and the target may have its own for
 // other partitions. So sealed rows travel as ordinary parts, and the target's sealer packs them again.
+// The position lists of indexes stay behind too, and only their marks travel (package packedindex).
 //
 // # Why an interrupted copy starts again
 //

@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/keysort"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/packedindex"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/seal"
 	"github.com/dejaq/fasti/kv/store"
@@ -43,6 +44,8 @@ type targetCopy struct {
 	target  schema.Shard
 	sources []schema.Shard
 	stat    replica.ShardStat
+	// marked has the indexes that are marked in a source.
+	marked []schema.TableID
 
 	sorter keysort.Sorter
 	// share takes the sorter's memory out of the node's cache.
@@ -108,6 +111,7 @@ func (c *targetCopy) copyRows(ctx context.Context) error {
 }
 
 // copyEntries copies the index entries. Sorting only makes them cheaper to store, so it may take several runs.
+// If a source lacks entries of an index, the target gets the mark of package packedindex and needs none either.
 func (c *targetCopy) copyEntries(ctx context.Context) error {
 	if !slices.ContainsFunc(c.table.Indexes, func(x schema.Index) bool { return x.State != schema.IndexImplied }) {
 		return nil
@@ -117,8 +121,13 @@ func (c *targetCopy) copyEntries(ctx context.Context) error {
 		if len(key) < 4 {
 			return mvcc.ErrCorrupt
 		}
-		if c.table.Index(schema.TableID(binary.BigEndian.Uint32(key))) == nil {
-			return nil // the index has been dropped
+		index := schema.TableID(binary.BigEndian.Uint32(key))
+		if c.table.Index(index) == nil || slices.Contains(c.marked, index) {
+			return nil // the index has been dropped, or is going to get a list
+		}
+		if len(key) == 4 {
+			c.marked = append(c.marked, index)
+			return c.send(ctx, keys.AppendMark(nil, c.target.Group, c.target.ID, index), value)
 		}
 		if c.sorter.Add(prefix, key, value); int64(c.sorter.Bytes()) > c.share.Limit() {
 			return c.sendVersions(ctx)
@@ -207,14 +216,20 @@ func (m *Mover) checkRoom(group schema.GroupID) error {
 // readSources answers with a page of the live rows or index entries of some shards, beginning after the
 // key r.data in the first. The page is followed by the number of shards that it has finished, and by the
 // last key of an unfinished one. Each page has a snapshot of its own, so any leader can serve the next.
-// That is safe because a merge fails if its sources change.
+// That is safe because a merge fails if its sources change. A key that is only an index ID stands for a mark.
 func (s *server) readSources(ctx context.Context, g *replica.Group, kind keys.Kind, r *step, out *wire.Writer) error {
 	return s.scan(ctx, g, r, nil, func(scanner *mvcc.Scanner, _ *mvcc.Codec, _ schema.Timestamp) (err error) {
 		var page wire.Writer
 		finished, after := 0, r.data
 		for finished < len(r.shards) && len(page.B) < s.opts.PageBytes {
 			seekAfter(scanner, keys.AppendShard(keys.AppendPrefix(nil, g.ID(), kind), r.shards[finished]), after)
-			if after, err = fillPage(&page, scanner, kind, s.opts.PageBytes); err != nil {
+			if kind == keys.KindIndex {
+				if err := addMarks(&page, g, r.shards[finished]); err != nil {
+					return err
+				}
+			}
+			// The marks may have filled the page, but it must get at least one more key.
+			if after, err = fillPage(&page, scanner, kind, max(s.opts.PageBytes, len(page.B)+1)); err != nil {
 				return err
 			}
 			if after == nil {
@@ -227,6 +242,21 @@ func (s *server) readSources(ctx context.Context, g *replica.Group, kind keys.Ki
 		out.Bytes(after)
 		return nil
 	})
+}
+
+// addMarks adds the marks of a shard to a page. They do not change while the shard is the source of a merge.
+func addMarks(page *wire.Writer, g *replica.Group, shard schema.ShardID) error {
+	pages, err := packedindex.OpenPages(g.Rows().Live())
+	if err != nil {
+		return err
+	}
+	marks, err := pages.MarksOfShard(g.ID(), shard)
+	for _, m := range marks {
+		page.Bool(true)
+		page.Bytes(binary.BigEndian.AppendUint32(nil, uint32(m.Index)))
+		page.Bytes(keys.MarkValue())
+	}
+	return errors.Join(err, pages.Close())
 }
 
 // fillPage adds pairs until the page has a size, and returns the last key. That is nil at the end of the range.

@@ -21,6 +21,7 @@
 //     up. All rows are read instead if the entries name more than a hundredth of them, or more than
 //     one in 2,400 of a regular table with current segments and an index on plain columns. That
 //     does not happen if the scan needs the index's order or finds fewer than 256 entries.
+//     In a packed shard, the entries of both kinds of index scan may come from a position list (package packedindex).
 //   - One key (localscan/scan_row.go, key.go): the whole primary key is given, and the row cannot
 //     be in a part. The lookup needs no snapshot of the store.
 //   - A list of keys (localscan/source_keys.go): there are at most 256 whole keys or a list of ctid

@@ -56,6 +56,10 @@
 // back (unseal), which waits until enough rows have changed (repay.go).
 // Shards that keep their versions store them in addition to the segment.
 //
+// A released shard that has been idle for a minute gets position lists in place of its index entries
+// (lists.go, package packedindex). So does a new index, at once. A shard that has lost its list is copied
+// into its segment without waiting for other shards, because searches read all its rows until then.
+//
 // When the sealer has released a quarter of a table and has no more work, it asks the store to
 // compact the freed key range.
 //

@@ -66,13 +66,13 @@ func newEnv(t *testing.T, change func(*schema.Table)) *env {
 
 func keyed(t *schema.Table) { t.Key, t.KeyName = []int{1, 0}, "t_pkey" }
 
-func (e *env) Codec(t *schema.Table) (*mvcc.Codec, error)        { return mvcc.NewCodec(t) }
-func (e *env) View() *cluster.View                               { return e.cluster.View() }
-func (e *env) LedGroups() []*replica.Group                       { return []*replica.Group{e.group} }
-func (e *env) Horizon(schema.TableID) schema.Timestamp           { return e.horizon }
-func (e *env) Dropped(schema.TableID) bool                       { return false }
-func (e *env) CheckDiskSpace(schema.GroupID) error               { return e.diskErr }
-func (e *env) CompactRows(context.Context, schema.TableID) error { return nil }
+func (e *env) Codec(t *schema.Table) (*mvcc.Codec, error)              { return mvcc.NewCodec(t) }
+func (e *env) View() *cluster.View                                     { return e.cluster.View() }
+func (e *env) LedGroups() []*replica.Group                             { return []*replica.Group{e.group} }
+func (e *env) Horizon(schema.TableID) schema.Timestamp                 { return e.horizon }
+func (e *env) Dropped(schema.TableID) bool                             { return false }
+func (e *env) CheckDiskSpace(schema.GroupID) error                     { return e.diskErr }
+func (e *env) CompactRows(context.Context, schema.TableID, bool) error { return nil }
 
 func (e *env) Table(schema.TableID) *schema.Table {
 	if e.isDraft {

@@ -36,8 +36,9 @@ type Coordinator interface {
 	Dropped(storage schema.TableID) bool
 	// CheckDiskSpace returns an error if the data of a group must not grow.
 	CheckDiskSpace(g schema.GroupID) error
-	// CompactRows makes this node's store drop the deleted versions and parts of a storage.
-	CompactRows(ctx context.Context, storage schema.TableID) error
+	// CompactRows makes this node's store drop the deleted versions and parts of a storage, and with
+	// withEntries also its deleted index entries.
+	CompactRows(ctx context.Context, storage schema.TableID, withEntries bool) error
 	// BeginRead begins a read of a storage in a group at a new timestamp. The caller calls its End.
 	BeginRead(ctx context.Context, g schema.GroupID, storage schema.TableID) (*Read, error)
 }

@@ -131,6 +131,7 @@ var morsels = sync.Pool{New: func() any { return new(mvcc.Morsel) }}
 // packer gives the rows of shards at rest another form: parts.
 type packer struct {
 	node    Coordinator
+	data    *store.Store
 	read    *Read
 	group   *replica.Group
 	local   replica.Local
@@ -174,7 +175,7 @@ func (s *Sealer) openPacker(ctx context.Context, g *replica.Group, table schema.
 	if err != nil {
 		return nil, err
 	}
-	p = &packer{node: s.node, read: read, group: g, snap: read.Snapshot, horizon: read.Horizon}
+	p = &packer{node: s.node, data: s.opts.Data, read: read, group: g, snap: read.Snapshot, horizon: read.Horizon}
 	p.m, _ = morsels.Get().(*mvcc.Morsel) // the pool has nothing else
 	ok := false
 	defer func() {
@@ -249,6 +250,9 @@ func (p *packer) pack(ctx context.Context, x *replica.Exchange) (small *replica.
 		if sealed, err := mvcc.HasSealed(p.snap, p.group.ID(), x.ID); sealed || err != nil {
 			return nil, err
 		}
+	}
+	if err := p.deleteLists(x.ID); err != nil {
+		return nil, err
 	}
 	delete(p.changed, shardIn{p.group.ID(), x.ID}) // packing may stop halfway, and must then go on
 	from, end := keys.ShardBounds(p.group.ID(), x.ID)

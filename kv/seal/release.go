@@ -69,7 +69,9 @@ func (s *Sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 		for i := range out {
 			if key := (shardIn{g.ID(), out[i].ID}); out[i].Done {
 				s.released[key] = out[i].Last
-				s.freed[id.Table] = freedRows{s.freed[id.Table].rows + int64(rows[i]), time.Now()}
+				freed := s.freed[id.Table]
+				freed.rows, freed.at = freed.rows+int64(rows[i]), time.Now()
+				s.freed[id.Table] = freed
 				delete(s.resorted, key)
 			}
 			done = done && out[i].Done

@@ -70,7 +70,9 @@ type Sealer struct {
 	packed, released map[shardIn]schema.Timestamp
 	changed          map[shardIn]changeCount
 	// resorted has the shards whose rows have moved in their segment since they were released.
-	resorted  map[shardIn]bool
+	resorted map[shardIn]bool
+	// unlisted has the states in which shards have turned out to be unfit for a list.
+	unlisted  map[indexIn]dueList
 	freed     map[schema.TableID]freedRows
 	hot       map[shardIn]hotShard
 	unflushed int // keys that packHotShard has replaced since it last flushed the store
@@ -124,10 +126,11 @@ func stateOfBlock(t *schema.Table, closed cluster.Closures, shards []replica.Sha
 	return state
 }
 
-// freedRows counts the rows of a storage that were left to segments since it was compacted; at is when the last were.
+// freedRows counts the rows of a storage that were left to segments since it was compacted, and the index
+// entries that lists have replaced; at is when the last were.
 type freedRows struct {
-	rows int64
-	at   time.Time
+	rows, entries int64
+	at            time.Time
 }
 
 // failure says when a block that could not be sealed is tried again.
@@ -144,7 +147,7 @@ func Start(node Coordinator, o Options) *Sealer {
 	s.freed, s.progress = map[schema.TableID]freedRows{}, map[tableIn]*tableProgress{}
 	s.storages, s.hot = map[schema.TableID]uint32{}, map[shardIn]hotShard{}
 	s.reordered, s.resorted = map[segment.ID]bool{}, map[shardIn]bool{}
-	s.changed = map[shardIn]changeCount{}
+	s.changed, s.unlisted = map[shardIn]changeCount{}, map[indexIn]dueList{}
 	if o.Quiet >= 0 {
 		s.stopJobs = o.Background.Start(context.Background(), s.urgentSortJob(), s.packingJob())
 	}
@@ -185,9 +188,9 @@ func (s *Sealer) packingJob() background.Job {
 		if err := s.SortFresh(ctx); err != nil {
 			failures = errors.Join(failures, fmt.Errorf("sort fresh rows: %w", err))
 		}
-		for _, id := range s.worthCompacting(ctx, quiet) {
-			if err := s.node.CompactRows(ctx, id); err != nil {
-				failures = errors.Join(failures, fmt.Errorf("compact the packed rows of storage %d: %w", id, err))
+		for _, x := range s.worthCompacting(ctx, quiet) {
+			if err := s.node.CompactRows(ctx, x.storage, x.withEntries); err != nil {
+				failures = errors.Join(failures, fmt.Errorf("compact the packed rows of storage %d: %w", x.storage, err))
 			}
 		}
 		background.RunAgainIn(ctx, pause)
@@ -220,16 +223,23 @@ func (s *Sealer) noticeTableChanges(ctx context.Context) {
 	}
 }
 
+// compaction has the arguments of Coordinator.CompactRows.
+type compaction struct {
+	storage     schema.TableID
+	withEntries bool
+}
+
 // worthCompacting returns the storages of which the store has many rows twice: as they were written, and in segments. By
 // itself it drops the former when enough new ones have come, which after a load may be never.
-func (s *Sealer) worthCompacting(ctx context.Context, quiet time.Duration) (storages []schema.TableID) {
+func (s *Sealer) worthCompacting(ctx context.Context, quiet time.Duration) (storages []compaction) {
 	s.turn.Lock(ctx)
 	defer s.turn.Unlock()
 	for id, freed := range s.freed {
 		all, _, _ := s.node.View().TableRows(id)
-		due := time.Since(freed.at) >= quiet && freed.rows >= s.opts.CompactRows && freed.rows*sealGrowth >= all
+		isMuch := func(n int64) bool { return n >= s.opts.CompactRows && n*sealGrowth >= all }
+		due := time.Since(freed.at) >= quiet && (isMuch(freed.rows) || isMuch(freed.entries))
 		if due {
-			storages = append(storages, id)
+			storages = append(storages, compaction{id, freed.entries > 0})
 		}
 		if due || s.node.Dropped(id) {
 			delete(s.freed, id)
@@ -354,7 +364,8 @@ func (p *sealPass) seal(ctx context.Context, t *schema.Table, id segment.ID, sha
 	if state.hasSummaries && !isBackground {
 		isSummarized, summaryErr = p.summarize(ctx, t, id, shards)
 	}
-	done, err = done && isSummarized, errors.Join(err, summaryErr)
+	isListed, listErr := p.packIndexes(ctx, t, id, shards)
+	done, err = done && isSummarized && isListed, errors.Join(err, summaryErr, listErr)
 	if ctx.Err() != nil {
 		return
 	}
@@ -399,6 +410,7 @@ func (s *Sealer) renew(g *replica.Group) {
 		maps.DeleteFunc(s.progress, func(k tableIn, _ *tableProgress) bool { return k.group == g.ID() })
 		clear(s.packed)
 		clear(s.hot)
+		clear(s.unlisted)
 		clear(s.changed)
 		clear(s.released)
 	}
@@ -580,6 +592,11 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 	}
 	rows, changed = rows+dropped, changed+dropped
 	whole := quiet < 0 || changed*sealGrowth >= rows || stale > 0 && stale >= s.opts.AddRows
+	if !whole && packs && changed > 0 {
+		if whole, err = s.awaitsList(g, t, sealed, all); err != nil {
+			return true, false, err
+		}
+	}
 	grown := changed > 0 && (quiet == Everything || rows >= s.opts.SegmentRows) && (whole || added >= s.opts.AddRows)
 	if reorder := s.needsReorder(c, id, h); grown || reorder {
 		if packs && whole {

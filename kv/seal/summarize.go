@@ -3,13 +3,13 @@ package seal
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"time"
 
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/packedindex"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
@@ -145,11 +145,22 @@ func (p *packer) summaryOf(ctx context.Context, t *schema.Table, of segment.Summ
 	var x *schema.Index
 	prefix := keys.AppendRowPrefix(nil, p.group.ID(), of.Shard)
 	if of.Index != 0 {
-		x, prefix = t.Index(of.Index), binary.BigEndian.AppendUint32(keys.AppendIndexPrefix(nil, p.group.ID(), of.Shard), uint32(of.Index))
+		x, prefix = t.Index(of.Index), keys.AppendIndex(nil, p.group.ID(), keys.KindIndex, of.Shard, of.Index)
 	}
 	builder := segment.NewSummaryBuilder(t, x)
 	from, to := keys.Bounds(prefix)
-	p.rows.Seek(from, to, nil)
+	var entries *packedindex.Scanner
+	if x == nil {
+		p.rows.Seek(from, to, nil)
+	} else {
+		// A summary of only the stored entries would hide the rows of a marked shard.
+		index := packedindex.Index{Table: t, Index: x, View: p.snap, At: p.read.Timestamp}
+		if entries, err = packedindex.Open(ctx, index); err != nil {
+			return nil, err
+		}
+		defer func() { err = errors.Join(err, entries.Close()) }()
+		entries.Seek(from, to, nil)
+	}
 	const keysPerPace = 256
 	for count := 0; err == nil; count++ {
 		var key []byte
@@ -157,7 +168,7 @@ func (p *packer) summaryOf(ctx context.Context, t *schema.Table, of segment.Summ
 		if x == nil {
 			key, _, _, ok, err = p.rows.NextVersion(mvcc.MaxTimestamp)
 		} else {
-			key, _, ok, err = p.rows.NextEntry()
+			key, _, ok, err = entries.NextEntry()
 		}
 		if !ok || err != nil {
 			break

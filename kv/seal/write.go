@@ -77,6 +77,7 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 		defer out.sorter.close()
 	}
 	old, reorder := kept{w: w}, s.needsReorder(p.codec, id, w.Old())
+	var resorted []schema.ShardID
 	for i, sh := range shards {
 		has := old.find(w.Old(), sh)
 		renew := all[i].rests && (whole || has == nil) && before[i] == after[i] && after[i] != 0 && after[i] <= p.read.Timestamp
@@ -99,6 +100,7 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 				return nil, err
 			}
 			w.Shard(moved)
+			resorted = append(resorted, sh)
 			s.resorted[shardIn{g.ID(), sh}] = true
 			delete(s.released, shardIn{g.ID(), sh})
 		case keep:
@@ -124,6 +126,9 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 	}
 	if p.read.Emptied(id.Table) {
 		return nil, ErrTableGone
+	}
+	if err := p.deleteLists(resorted...); err != nil {
+		return nil, err
 	}
 	h, err = w.Finish()
 	if err != nil || slices.ContainsFunc(h.Shards, func(sh segment.Shard) bool { _, ok := g.Shard(sh.ID); return ok }) {

@@ -88,6 +88,10 @@ func TestIndexBuildHoldsItsTable(t *testing.T) {
 			e.insert(tbl, risingRows(first)...)
 		}
 		e.must(e.db.Leaders.Seal(bg, 0))
+		// Without late rows, a plain build would make position lists and read no morsels.
+		for late := int64(0); late < 10 && kind == "plain"; late++ {
+			e.insert(tbl, row{ts: 5e6 + late*1e6, id: 10_000 + late})
+		}
 		tx := e.begin(ReadCommitted)
 		x := schema.Index{ID: 1000 + tbl.ID, Name: kind, Unique: kind == "unique", Keys: []schema.IndexKey{{Column: 1}}}
 		calls := 0

@@ -2,11 +2,13 @@ package txn
 
 import (
 	"context"
+	"math"
 
 	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
 	"github.com/dejaq/fasti/kv/internal/storage/indexkey"
 	"github.com/dejaq/fasti/kv/internal/transaction/indexbuild"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/packedindex"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -40,7 +42,15 @@ func (t *Txn) BuildIndex(ctx context.Context, tbl *schema.Table, x schema.Index,
 	// Rows that an old snapshot shows may have been changed since by others.
 	if t.isolation == ReadCommitted {
 		isNarrowed := t.HoldOnly(tbl.Storage())
-		err := b.Commit(ctx, isOthers)
+		var err error
+		// A list would have the old entries of the rows that the transaction has changed. The new index may
+		// be the one that makes the table a queue.
+		if len(written) == 0 && !packedindex.KeepsEntries(tbl) && !packedindex.KeepsEntries(b.Table) {
+			err = t.packNewIndex(ctx, b)
+		}
+		if err == nil {
+			err = b.Commit(ctx, isOthers)
+		}
 		if err == nil && isNarrowed { // the rest of the statement may read other tables
 			err = t.Statement(ctx)
 		}
@@ -57,6 +67,18 @@ func (t *Txn) BuildIndex(ctx context.Context, tbl *schema.Table, x schema.Index,
 		}
 	}
 	return t.db.Now(ctx)
+}
+
+// packNewIndex gives position lists to the shards that can have one, and takes those out of the build.
+func (t *Txn) packNewIndex(ctx context.Context, b *indexbuild.Build) error {
+	if t.readTS == 0 { // t.view must have all shards
+		return nil
+	}
+	packed, err := t.db.Leaders.PackNewIndex(ctx, t.view, b.Table)
+	if len(packed) > 0 && err == nil {
+		b.Skip(t.view.Shards(b.Table.Storage(), math.MinInt64, math.MaxInt64, false), packed)
+	}
+	return err
 }
 
 // startBuild registers the build of the only index of a table. pass is nil unless the build is concurrent.

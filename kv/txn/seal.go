@@ -38,9 +38,9 @@ func (c sealCoordinator) Horizon(storage schema.TableID) schema.Timestamp {
 	return c.db.tableHorizon().Of(storage)
 }
 
-func (c sealCoordinator) CompactRows(ctx context.Context, storage schema.TableID) error {
+func (c sealCoordinator) CompactRows(ctx context.Context, storage schema.TableID, withEntries bool) error {
 	kinds := []keys.Kind{keys.KindRow, keys.KindPart}
-	if len(c.db.opts.Cluster.View().Merged(storage)) > 0 { // merges have replaced the index entries too
+	if withEntries || len(c.db.opts.Cluster.View().Merged(storage)) > 0 { // merges have replaced the index entries too
 		kinds = append(kinds, keys.KindIndex)
 	}
 	return c.db.Leaders.CompactKinds(ctx, storage, kinds...)

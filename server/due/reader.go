@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/packedindex"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -64,11 +65,14 @@ func (r *reader) read(ctx context.Context, f func(*snapshot) error) error {
 			}
 			continue
 		}
-		scanner, err := mvcc.NewScanner(stored, r.codec.Load(), ts, false)
+		entries, err := mvcc.NewScanner(stored, r.codec.Load(), ts, false)
 		if err != nil {
 			return errors.Join(err, stored.Close())
 		}
-		scanner.ExpectDeletions()
+		entries.ExpectDeletions()
+		// The timers may use an index that was packed before the table became a queue.
+		scanner := packedindex.NewScanner(ctx, packedindex.Index{Table: table, Index: table.Index(r.index.id), View: stored, At: ts}, entries)
+		scanner.Host = r.opts.Host
 		err = f(&snapshot{ctx: ctx, index: &r.index, group: r.group.ID(), scanner: scanner, table: table, stored: stored, host: r.opts.Host, at: ts})
 		return errors.Join(err, scanner.Close(), stored.Close())
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/packedindex"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -24,7 +25,7 @@ type snapshot struct {
 	ctx     context.Context
 	index   *dueIndex
 	group   schema.GroupID
-	scanner *mvcc.Scanner
+	scanner *packedindex.Scanner
 	// seeks counts the ranges that the scanner has begun.
 	seeks int
 	// The remaining fields serve the lookup of rows.

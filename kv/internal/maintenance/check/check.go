@@ -1,5 +1,5 @@
 // Package check compares the rows of a table with everything that is derived from them: their shards and
-// row counts, forwarding entries, index entries and columnar copies.
+// row counts, forwarding entries, index entries, position lists and columnar copies.
 //
 // It compares sums of hashes, so its memory does not grow with the rows. Only if two sums differ does it
 // read the table again, to name some of the wrong entries.
@@ -21,6 +21,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/packedindex"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/segment"
@@ -71,6 +72,8 @@ type checker struct {
 	source Source
 	report func(error)
 
+	indexes  storedIndexes
+	isMarked map[packedindex.Mark]bool
 	// want has the entries that the rows require, and have those that are stored, by index.
 	want, have map[schema.TableID]*sum
 	rowCounts  map[schema.ShardID]int64
@@ -82,7 +85,7 @@ type checker struct {
 func Table(ctx context.Context, n Node, t *schema.Table, codec *mvcc.Codec, source Source, report func(error)) (rows int64, err error) {
 	c := checker{
 		Node: n, table: t, layout: layout.Of(t), codec: codec, source: source, report: report,
-		want: map[schema.TableID]*sum{}, have: map[schema.TableID]*sum{},
+		want: map[schema.TableID]*sum{}, have: map[schema.TableID]*sum{}, isMarked: map[packedindex.Mark]bool{},
 		rowCounts: map[schema.ShardID]int64{}, versions: map[int64]*sum{}, columns: map[int64]*sum{},
 	}
 	if err := source.EachStored(ctx, c.addRow); err != nil {
@@ -92,7 +95,16 @@ func Table(ctx context.Context, n Node, t *schema.Table, codec *mvcc.Codec, sour
 		rows += n
 	}
 	c.checkShards()
-	if err := errors.Join(c.checkChunks(), c.checkCopies(ctx), c.readStubs(), c.readEntries()); err != nil {
+	// The sealer may replace entries by lists meanwhile, so both are read from one snapshot.
+	c.indexes = storedIndexes{t, n.Rows.Snapshot(n.Data.Mark(), nil, t.Storage(), mvcc.MaxTimestamp), mvcc.MaxTimestamp}
+	defer func() { err = errors.Join(err, c.indexes.snapshot.Close()) }()
+	if err := errors.Join(c.checkChunks(), c.checkCopies(ctx), c.readStubs()); err != nil {
+		return rows, err
+	}
+	if areReadable, err := c.checkLists(); !areReadable || err != nil {
+		return rows, err
+	}
+	if err := c.readEntries(ctx); err != nil {
 		return rows, err
 	}
 	return rows, c.compare(ctx)
@@ -245,26 +257,41 @@ func (c *checker) readStubs() error {
 	return nil
 }
 
+// checkLists verifies what only searches use of the position lists. It reports whether the lists can be read.
+func (c *checker) checkLists() (areReadable bool, err error) {
+	areReadable = true
+	for _, g := range c.Groups {
+		marks, err := c.indexes.marks(keys.TableBounds(g.ID(), keys.KindList, c.table.Storage()))
+		if err != nil {
+			return false, err
+		}
+		for _, m := range marks {
+			c.isMarked[m] = true
+			x, _ := c.indexes.index(m.Index)
+			if err := packedindex.Verify(x, g.ID(), m.Shard); errors.Is(err, mvcc.ErrCorrupt) {
+				areReadable = false
+				c.report(fmt.Errorf("%s in %s: %w", c.name(m.Index), read.ShardText(c.table, m.Shard), err))
+			} else if err != nil {
+				return false, err
+			}
+		}
+	}
+	return areReadable, nil
+}
+
 // readEntries sums up the entries of the indexes.
-func (c *checker) readEntries() error {
-	return c.eachEntry(func(id schema.TableID, key, value []byte) error {
+func (c *checker) readEntries(ctx context.Context) error {
+	return c.eachEntry(ctx, func(id schema.TableID, key, value []byte) error {
 		count(c.have, id, entryHash(key, value))
 		return nil
 	})
 }
 
 // eachEntry calls f with the entries of indexes that are in use.
-func (c *checker) eachEntry(f func(id schema.TableID, key, value []byte) error) error {
+func (c *checker) eachEntry(ctx context.Context, f func(id schema.TableID, key, value []byte) error) error {
 	for _, g := range c.Groups {
-		from, to := keys.TableBounds(g.ID(), keys.KindIndex, c.table.Storage())
-		err := EachVisible(c.Rows.Live(), mvcc.MaxTimestamp, from, to, func(key, value []byte) error {
-			if len(key) < keys.RowOffset+4 {
-				return &keys.FormatError{Reason: "short entry", Bytes: key}
-			}
-			id := schema.TableID(binary.BigEndian.Uint32(key[keys.RowOffset:]))
-			if x := c.table.Index(id); x == nil || x.State != schema.IndexReady {
-				return nil // of one whose making was given up
-			}
+		bounds := func(kind keys.Kind) (from, to []byte) { return keys.TableBounds(g.ID(), kind, c.table.Storage()) }
+		err := c.indexes.each(ctx, g.ID(), bounds, func(id schema.TableID, key, value []byte) error {
 			if c.isSpareCopy(g.ID(), localscan.ShardOfKey(key)) {
 				return nil
 			}
@@ -329,7 +356,8 @@ func (c *checker) compare(ctx context.Context) (err error) {
 	err = c.source.EachStored(ctx, func(r *Row) error {
 		var failed error
 		c.source.EachEntry(func(id schema.TableID, key, value []byte) {
-			if wrong[id] <= 0 || failed != nil {
+			// A marked shard's entries are made of its rows. The sums show if one is missing.
+			if wrong[id] <= 0 || failed != nil || c.isMarked[packedindex.Mark{Shard: r.Shard, Index: id}] {
 				return
 			}
 			v, err := seek.Get(key, mvcc.Query{At: mvcc.MaxTimestamp})
@@ -351,7 +379,7 @@ func (c *checker) compare(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, rows.Close()) }()
 	var found mvcc.Morsel
-	return c.eachEntry(func(id schema.TableID, key, value []byte) error {
+	return c.eachEntry(ctx, func(id schema.TableID, key, value []byte) error {
 		if wrong[id] <= 0 {
 			return nil
 		}

@@ -2,7 +2,6 @@ package check
 
 import (
 	"context"
-	"encoding/binary"
 
 	"github.com/dejaq/fasti/kv/internal/storage/indexkey"
 	"github.com/dejaq/fasti/kv/keys"
@@ -30,22 +29,20 @@ func HashStored(ctx context.Context, snapshot *mvcc.View, at schema.Timestamp, v
 		}
 		return ctx.Err()
 	}
-	addEntry := func(key, value []byte) error {
-		if len(key) < keys.RowOffset+4 {
-			return mvcc.ErrCorrupt
-		}
-		if x := tbl.Index(schema.TableID(binary.BigEndian.Uint32(key[keys.RowOffset:]))); x != nil && x.State == schema.IndexReady {
-			hash += entryHash(key, indexkey.CurrentValue(view, value))
-		}
+	addEntry := func(_ schema.TableID, key, value []byte) error {
+		hash += entryHash(key, indexkey.CurrentValue(view, value))
 		return ctx.Err()
 	}
+	indexes := storedIndexes{tbl, snapshot, at}
 	for _, s := range view.AllShards(tbl.Storage()) {
 		if s.Group != group || !s.State.Live() {
 			continue
 		}
-		from, to := keys.Bounds(keys.AppendIndexPrefix(nil, s.Group, s.ID))
-		if err = EachVisible(snapshot, at, from, to, addEntry); err == nil && homes.MayForward(view, s.ID) {
-			from, to = keys.ShardBounds(s.Group, s.ID)
+		bounds := func(kind keys.Kind) (from, to []byte) {
+			return keys.Bounds(keys.AppendShard(keys.AppendPrefix(nil, group, kind), s.ID))
+		}
+		if err = indexes.each(ctx, group, bounds, addEntry); err == nil && homes.MayForward(view, s.ID) {
+			from, to := keys.ShardBounds(s.Group, s.ID)
 			err = EachVisible(snapshot, at, from, to, addStub)
 		}
 		if err != nil {

@@ -2,7 +2,6 @@ package cleanup
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"slices"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
-	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
@@ -54,27 +52,33 @@ func (c *Collector) Serve() func() {
 	return c.Leaders.Sites.Router.Handle(remotescan.Method(methodStoredIndexes), c.serveStoredIndexes)
 }
 
-// serveStoredIndexes lists the indexes of a storage that have entries in a group's store, followed by 0.
+// serveStoredIndexes lists the indexes of a storage that have entries or marks in a group's store, followed by 0.
 // It seeks once for each index of each shard.
 func (c *Collector) serveStoredIndexes(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) (err error) {
-	from, to := keys.TableBounds(g.ID(), keys.KindIndex, route.ReadTableID(in))
+	storage := route.ReadTableID(in)
 	if err := in.Done(); err != nil {
 		return err
 	}
-	it, err := c.local.Data.NewIter(&store.IterOptions{LowerBound: from, UpperBound: to})
+	it, err := c.local.Data.NewIter(nil)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
-	const idEnd = keys.RowOffset + 4
-	listed := map[uint32]bool{0: true}
-	for ctx = c.local.Host.Admission().Ensure(ctx); it.SeekGE(from) && len(it.Key()) > idEnd; {
-		if id := binary.BigEndian.Uint32(it.Key()[keys.RowOffset:]); !listed[id] {
-			listed[id] = true
-			out.Uint(uint64(id))
+	listed := map[schema.TableID]bool{0: true}
+	ctx = c.local.Host.Admission().Ensure(ctx)
+	for _, kind := range []keys.Kind{keys.KindIndex, keys.KindList} {
+		from, to := keys.TableBounds(g.ID(), kind, storage)
+		for it.SetBounds(from, to); it.SeekGE(from) && len(it.Key()) > keys.EntryOffset; {
+			if id := keys.Index(it.Key()); !listed[id] {
+				listed[id] = true
+				out.Uint(uint64(id))
+			}
+			from = keys.AppendAfter(nil, it.Key()[:keys.EntryOffset])
+			if err := admission.Pace(ctx); err != nil {
+				return err
+			}
 		}
-		_, from = keys.Bounds(slices.Clone(it.Key()[:idEnd]))
-		if err := admission.Pace(ctx); err != nil {
+		if err := it.Error(); err != nil {
 			return err
 		}
 	}

@@ -51,6 +51,7 @@ func (l *Leaders) Serve() []func() {
 	return []func(){
 		router.Handle(maintenance(), l.serveTask),
 		router.Handle(remotescan.Method(methodPackDraft), l.servePackDraft),
+		router.Handle(remotescan.Method(methodPackIndex), l.servePackIndex),
 		router.Mux().Handle(methodCompactDraft, l.serveCompactDraft),
 		router.Mux().Handle(methodCompact, l.serveCompact),
 		router.Mux().Handle(methodBeatNow, l.serveBeat),

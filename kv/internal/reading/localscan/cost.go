@@ -1,12 +1,14 @@
 package localscan
 
 import (
+	"errors"
 	"math"
 	"slices"
 	"sort"
 
 	"github.com/dejaq/fasti/kv/internal/reading/colscan"
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/packedindex"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/vector"
@@ -262,7 +264,34 @@ func (sn *Snapshot) worthEntries(sc *Scan, set *ShardSet) (worth bool, err error
 
 // countEntries calls count for each entry of a unit, until it returns false.
 func (sn *Snapshot) countEntries(sc *Scan, u *read.Unit, count func() bool) error {
-	return sn.Env.Host.Rows().CountEntries(sc.codec, sc.at, u.Group, u.First, u.From, u.To, count)
+	rows := sn.Env.Host.Rows()
+	if sc.index != nil && packedindex.CanPack(sc.spec.Table, sc.index.index.Index) && rows.MayBeMarked(u.Group, u.First) {
+		// The stored entries of a marked shard are too few to matter.
+		if listed, isMarked, err := sn.estimateListed(sc, u); isMarked || err != nil {
+			for listed > 0 && count() {
+				listed--
+			}
+			return err
+		}
+	}
+	return rows.CountEntries(sc.codec, sc.at, u.Group, u.First, u.From, u.To, count)
+}
+
+// estimateListed returns about how many entries a unit has, if its shard is marked (package packedindex).
+func (sn *Snapshot) estimateListed(sc *Scan, u *read.Unit) (entries int64, isMarked bool, err error) {
+	pages, err := packedindex.OpenPages(sn.Env.Data.Reader())
+	if err != nil {
+		return 0, false, err
+	}
+	defer func() { err = errors.Join(err, pages.Close()) }()
+	rows := sn.rowsIn([]schema.Shard{{ID: u.First, Group: u.Group}})
+	// With an eighth of the rows, a scan has long been the better choice.
+	entries, state, err := pages.Estimate(sc.spec.Index, u.From, u.To, max(rows/8, sampledEntries))
+	if state.IsMarked && state.Listed == 0 {
+		// The cursor will read all rows, which takes as long as some entries with their lookups.
+		entries = rows / max(sn.Env.LookupRows/coveredShare, 1) / int64(len(sc.spec.Ranges))
+	}
+	return entries, state.IsMarked, err
 }
 
 // worthTerms is worthEntries for an inverted index. It takes a rare term of each range for an

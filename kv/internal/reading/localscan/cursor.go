@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/packedindex"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 )
@@ -21,8 +22,20 @@ type cursor interface {
 	close() error
 }
 
-// newCursor returns a cursor over the scan's index. If it has none, the cursor merges its rows.
-func (s *Scan) newCursor() (cursor, error) {
+// keyScanner returns the keys of one range at a time, as mvcc.Scanner does.
+type keyScanner interface {
+	Seek(from, to []byte, own *mvcc.Overlay)
+	SeekLast(from, to []byte, own *mvcc.Overlay)
+	NextEntry() (key, value []byte, ok bool, err error)
+	PrevEntry() (key, value []byte, ok bool, err error)
+	SkipEntries(limit int, reject func(key []byte) bool) (skipped int)
+	SkipTo(from []byte)
+	Close() error
+}
+
+// newCursor returns a cursor over the scan's index. If it has none, the cursor merges its rows. Unless
+// needsRowKeys is set, it may cut the entries short after their values.
+func (s *Scan) newCursor(needsRowKeys bool) (cursor, error) {
 	switch {
 	case s.index == nil:
 		rows, err := s.newRowScanner()
@@ -33,12 +46,18 @@ func (s *Scan) newCursor() (cursor, error) {
 	case s.index.index.Inverted:
 		return &termReader{scan: s}, nil
 	}
-	entries, err := s.newEntryScanner()
+	stored, err := s.newEntryScanner()
 	if err != nil {
 		return nil, err
 	}
 	filter := newEntryFilter(s)
-	entries.FilterTails(filter.tailFilter())
+	stored.FilterTails(filter.tailFilter())
+	entries := keyScanner(stored)
+	if x := s.index.index.Index; packedindex.CanPack(s.spec.Table, x) {
+		all := packedindex.NewScanner(s.ctx, packedindex.Index{Table: s.spec.Table, Index: x, View: s.snap, At: s.at, Codec: s.codec}, stored)
+		all.Host, all.IsMerging, entries = s.env.Host, s.spec.Order.Merges(), all
+		all.WantsOnlyValues = !needsRowKeys && filter == nil && !all.IsMerging
+	}
 	if s.spec.Order.Merges() {
 		return new(newMerge(s, entries, filter)), nil
 	}
@@ -54,7 +73,7 @@ func (s *Scan) newEntryScanner() (*mvcc.Scanner, error) {
 }
 
 // seekEntries moves a scanner to the index entries of a unit, including the transaction's own.
-func (s *Scan) seekEntries(entries *mvcc.Scanner, u *read.Unit) error {
+func (s *Scan) seekEntries(entries keyScanner, u *read.Unit) error {
 	own, err := s.index.own[u.Group].Overlay(&s.cache, s.snap, u)
 	if err == nil {
 		entries.Seek(u.From, u.To, own)
@@ -65,7 +84,7 @@ func (s *Scan) seekEntries(entries *mvcc.Scanner, u *read.Unit) error {
 // rangeCursor reads the entries of one range at a time.
 type rangeCursor struct {
 	scan    *Scan
-	entries *mvcc.Scanner
+	entries keyScanner
 	filter  *entryFilter // nil for none
 }
 

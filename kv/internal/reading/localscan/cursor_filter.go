@@ -95,7 +95,7 @@ func (f *entryFilter) tailFilter() (tails *mvcc.TailFilter) {
 }
 
 // next returns the next entry of a scanner that passes the filter. A nil filter passes all.
-func (f *entryFilter) next(s *mvcc.Scanner, backward bool) (key, value []byte, ok bool, err error) {
+func (f *entryFilter) next(s keyScanner, backward bool) (key, value []byte, ok bool, err error) {
 	key, value, ok, err = f.search(s, backward)
 	if f != nil && f.skipped > 0 {
 		f.scan.skipped.Add(f.skipped)
@@ -104,7 +104,7 @@ func (f *entryFilter) next(s *mvcc.Scanner, backward bool) (key, value []byte, o
 	return key, value, ok, err
 }
 
-func (f *entryFilter) search(s *mvcc.Scanner, backward bool) (key, value []byte, ok bool, err error) {
+func (f *entryFilter) search(s keyScanner, backward bool) (key, value []byte, ok bool, err error) {
 	for stride, left := firstStride, firstStride; ; {
 		if backward {
 			key, value, ok, err = s.PrevEntry()
@@ -174,7 +174,7 @@ func (f *entryFilter) rejects(key []byte) bool {
 // seekPast implements a skip scan. Entries that agree in their leading keys are sorted by the next
 // key, so those that fail a comparison on it are neighbours. If two strides have ended among the same
 // leading keys, there are probably many more, and seekPast moves the scanner past the failing ones.
-func (f *entryFilter) seekPast(s *mvcc.Scanner, key []byte, failed *encodedComparison, at int) bool {
+func (f *entryFilter) seekPast(s keyScanner, key []byte, failed *encodedComparison, at int) bool {
 	if !bytes.Equal(f.prefix, key[:at]) {
 		f.prefix = append(f.prefix[:0], key[:at]...)
 		return false

@@ -30,7 +30,7 @@ const (
 // early has read little.
 type merge struct {
 	scan    *Scan
-	rows    *mvcc.Scanner
+	rows    keyScanner
 	filter  *entryFilter // nil for none
 	desc    bool
 	entries bool     // the keys are entries of an index; else rows, and stubs do not count
@@ -65,7 +65,7 @@ type stream struct {
 
 func (s *stream) isEmpty() bool { return s.at == len(s.ends) }
 
-func newMerge(s *Scan, rows *mvcc.Scanner, filter *entryFilter) merge {
+func newMerge(s *Scan, rows keyScanner, filter *entryFilter) merge {
 	return merge{scan: s, rows: rows, filter: filter, desc: s.spec.Order.Desc, entries: s.index != nil, group: s.groupEnds()}
 }
 

@@ -11,15 +11,16 @@ import (
 // its range, and own has the transaction's writes there. Parts can only be read forward, so it chooses a
 // short range at the near end, reads all of that, and reverses it for a descending merge.
 func (m *merge) readPacked(s *stream, from, to []byte, own *mvcc.Overlay) error {
-	from, to, err := m.rows.Edge(from, to, m.desc, min(s.want, vector.MaxRows))
+	rows := m.rows.(*mvcc.Scanner) //nolint:errcheck // only a merge of index entries has another one
+	from, to, err := rows.Edge(from, to, m.desc, min(s.want, vector.MaxRows))
 	if err != nil {
 		return err
 	}
 	morsel := newMorsel(nil, nil)
 	defer morsel.release()
-	m.rows.Seek(from, to, own.Within(from, to))
+	rows.Seek(from, to, own.Within(from, to))
 	for more := true; more; morsel.rows.Reset() {
-		if more, err = m.rows.Fill(&morsel.rows); err != nil {
+		if more, err = rows.Fill(&morsel.rows); err != nil {
 			return err
 		}
 		for i := range morsel.rows.Rows() {

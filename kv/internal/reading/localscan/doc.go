@@ -18,7 +18,8 @@
 // reading needs a file source_*.go and a case in Scan.newSource.
 //
 // The two index sources take their entries from a cursor (cursor*.go), which reads one range, merges
-// several ranges, or intersects the terms of an inverted index.
+// several ranges, or intersects the terms of an inverted index. Package packedindex supplies the entries of
+// the shards that store a position list instead.
 //
 // # Point lookups
 //

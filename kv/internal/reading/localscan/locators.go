@@ -20,7 +20,7 @@ func (s *Scan) OpenLocators() (*LocatorReader, error) {
 	if s.index == nil && !s.spec.Order.Merges() {
 		return nil, errors.New("txn: the scan has neither an index nor an order of keys")
 	}
-	c, err := s.newCursor()
+	c, err := s.newCursor(true)
 	if err != nil {
 		return nil, err
 	}

@@ -63,7 +63,7 @@ type coveringSource struct {
 }
 
 func newCoveringSource(s *Scan, origin *read.Origin) (read.Source, error) {
-	entries, err := s.newCursor()
+	entries, err := s.newCursor(slices.ContainsFunc(s.index.cover, func(c covered) bool { return c.in != inIndex }))
 	if err != nil {
 		return nil, err
 	}

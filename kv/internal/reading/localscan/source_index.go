@@ -25,7 +25,7 @@ func newIndexSource(s *Scan, origin *read.Origin) (read.Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	entries, err := s.newCursor()
+	entries, err := s.newCursor(true)
 	if err != nil {
 		return nil, errors.Join(err, rows.Close())
 	}

@@ -3,7 +3,7 @@
 //
 // While the table is locked, a transaction has a few MiB. The replicas sort such transactions and ingest
 // them as files. The entries of an index that is not unique are sorted in longer runs first (sort.go).
-// Unique entries are checked as they are made.
+// Unique entries are checked as they are made. Shards that have got a position list are left out (skip.go).
 package indexbuild
 
 import (
@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/internal/reading/localscan"
 	"github.com/dejaq/fasti/kv/internal/storage/indexkey"
 	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
 	"github.com/dejaq/fasti/kv/read"
@@ -77,6 +78,9 @@ type Build struct {
 	Options
 	all          *Builds
 	rows, passes atomic.Int64
+	// isPacked has the shards that need no entries, and skipped the times at which there are no others.
+	isPacked map[schema.ShardID]bool
+	skipped  []read.TimeRange
 }
 
 // Start returns a Build, which the caller ends.
@@ -194,13 +198,14 @@ func (b *Build) eachBatch(ctx context.Context, isWanted func(locator []byte) boo
 	b.rows.Store(0)
 	b.passes.Add(1)
 	var wanted []uint16
-	return read.EachBatch(ctx, b.Source, read.Whole(b.Table, read.Locator), func(batch *vector.Batch) error {
-		if b.rows.Add(int64(batch.Len)); isWanted == nil {
+	visit := func(batch *vector.Batch) error {
+		if b.rows.Add(int64(batch.Len)); isWanted == nil && len(b.isPacked) == 0 {
 			return f(batch)
 		}
 		wanted = wanted[:0]
 		for i := range batch.Len {
-			if isWanted(batch.Cols[len(batch.Cols)-1].Bytes(i)) {
+			locator := batch.Cols[len(batch.Cols)-1].Bytes(i)
+			if !b.isPacked[localscan.ShardOfKey(locator)] && (isWanted == nil || isWanted(locator)) {
 				wanted = append(wanted, uint16(i))
 			}
 		}
@@ -208,7 +213,13 @@ func (b *Build) eachBatch(ctx context.Context, isWanted func(locator []byte) boo
 			return nil
 		}
 		return f(batch)
-	})
+	}
+	for _, spec := range b.specs() {
+		if err := read.EachBatch(ctx, b.Source, spec, visit); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (b *Build) add(ctx context.Context, w Writer, batch *vector.Batch) error {

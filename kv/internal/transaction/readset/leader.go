@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/internal/storage/rowstore"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/packedindex"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
@@ -95,16 +96,20 @@ type spanChecker struct {
 	view         *cluster.View
 	since, until schema.Timestamp
 	seeker       *rowstore.Lookup
-	it           *mvcc.Scanner // nil until a range needs it
+	it           *mvcc.Scanner      // nil until a range needs it
+	pages        *packedindex.Pages // nil until a span of an index needs it
 	steps        int
 	answer       readAnswer
 }
 
-func (c *spanChecker) close() error {
-	if c.it == nil {
-		return c.seeker.Close()
+func (c *spanChecker) close() (err error) {
+	if c.it != nil {
+		err = c.it.Close()
 	}
-	return errors.Join(c.it.Close(), c.seeker.Close())
+	if c.pages != nil {
+		err = errors.Join(err, c.pages.Close())
+	}
+	return errors.Join(err, c.seeker.Close())
 }
 
 func (c *spanChecker) checkGroup(g *replica.Group, view *cluster.View, q *readQuery) (changed bool, err error) {
@@ -166,6 +171,10 @@ func (c *spanChecker) checkSpan(span *readSpan, shard schema.ShardID) (changed b
 	case span.point:
 		return c.checkRow(append(prefix, span.rowKey()...))
 	case span.index != 0:
+		// A change of other columns shows only in the row, and no stored entry leads to a listed row.
+		if isMarked, err := c.isMarked(span, shard); isMarked || err != nil {
+			return true, err
+		}
 		prefix = slices.Clip(keys.AppendIndexPrefix(nil, c.group, shard))
 	case span.from == "" && span.to == "":
 		return true, nil // the caller has seen a change at the span's times
@@ -199,6 +208,23 @@ func (c *spanChecker) checkSpan(span *readSpan, shard schema.ShardID) (changed b
 			}
 		}
 	}
+}
+
+// isMarked reports whether a shard lacks some entries of a span's index (package packedindex). A shard gets
+// no mark while a transaction can read the state before its last change, so the answer holds for the whole check.
+func (c *spanChecker) isMarked(span *readSpan, shard schema.ShardID) (_ bool, err error) {
+	if span.apart {
+		return false, nil
+	}
+	if c.pages == nil {
+		pages, err := packedindex.OpenPages(c.rows)
+		if err != nil {
+			return false, err
+		}
+		c.pages = pages
+	}
+	state, err := c.pages.State(c.group, shard, span.index)
+	return state.IsMarked, err
 }
 
 // checkRowOfEntry checks the row that an index entry names. An update of columns outside the index
