@@ -192,3 +192,15 @@ func TestDueRows(t *testing.T) {
 		l.await("c")
 	})
 }
+
+// A table that becomes a queue after its index has been packed announces the rows that have no stored entries.
+func TestDueRowsOfPackedIndex(t *testing.T) {
+	c := dueSession{fastitest.Start(t, "--in-memory").Connect(t), t}
+	c.do("CREATE TABLE q (id int, at timestamptz, bucket text) WITH (order_by = 'id')")
+	c.do("CREATE INDEX ON q (bucket, at)")
+	c.do("INSERT INTO q SELECT n, timestamptz '2024-01-01' + n * interval '1 ms', 'b' || n %% 3 FROM generate_series(1, 3000) AS g (n)")
+	c.do("VACUUM q")
+	c.do("ALTER TABLE q SET (due_column = 'at', due_by = 'bucket')")
+	c.do("LISTEN q_due")
+	c.await("b0", "b1", "b2")
+}

@@ -65,7 +65,7 @@ var indexSteps = []string{
 	`ALTER TABLE t DROP other && ALTER TABLE t ADD other int DEFAULT <number> && ` + writeRows,
 	`reorder {host, ts|id, ts} ++ VACUUM t`,
 	`ALTER TABLE t SET (merge_after = '1 day') && VACUUM t ++ ` + writeRows,
-	`SELECT drop_chunks('t', older_than => timestamptz '2024-01-01 0{1|2}:00') && ` + moreRows,
+	`expire 2024-01-01 0{1|2}:00 && ` + moreRows,
 	`move`,
 	`restore`,
 	`DROP TABLE t && SELECT fasti.undrop('t')`,

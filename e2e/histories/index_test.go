@@ -139,6 +139,11 @@ func (h *indexHistory) perform(sql string) {
 			series, _, _ := strings.Cut(rest, ",")
 			h.perform(h.statement("ALTER TABLE t SET ({order_by = '" + rest + "'|timescaledb.compress_segmentby = '" + series + "'})"))
 		}
+	case "expire":
+		// drop_chunks refuses a table whose primary key lacks the time.
+		if len(h.rows("SELECT 1 FROM pg_index WHERE indrelid = 't'::regclass AND indisprimary AND indnatts = 1")) == 0 {
+			h.perform("SELECT drop_chunks('t', older_than => timestamptz '" + rest + "')")
+		}
 	case "move":
 		h.move()
 	case "restore":

@@ -87,7 +87,7 @@
 //     match, and no spare copy stays. TestLedgers runs more such worlds with -ledgers.
 //
 // rescue_test.go checks G1 to G7 of package rescue, in worlds of five to seven nodes. feeds_test.go checks
-// F1 to F5 of package feed, and runs more worlds with -feeds.
+// F1 to F5 of package feed, and runs more worlds with -feeds. lists_test.go checks L5 of package packedindex.
 //
 // # Scenarios and mutants
 //

@@ -30,6 +30,8 @@ type ledger struct {
 	table *schema.Table
 	// spacing is the time between the rows of neighbouring keys.
 	spacing int64
+	// crowdedFrom, if not 0, is the key from which on all rows are in one slice.
+	crowdedFrom byte
 
 	notes sync.Mutex
 	// known has the longest value of each key that was acknowledged or read, and refusals the values
@@ -94,7 +96,12 @@ func (w *world) newLedger(spacing, maxRows int64, count int, change func(*schema
 	return l
 }
 
-func (l *ledger) timeOf(k byte) int64 { return (1-3*768)*ledgerWidth + int64(k)*l.spacing }
+func (l *ledger) timeOf(k byte) int64 {
+	if l.crowdedFrom != 0 && k > l.crowdedFrom {
+		return l.timeOf(l.crowdedFrom) + int64(k)
+	}
+	return (1-3*768)*ledgerWidth + int64(k)*l.spacing
+}
 
 func (l *ledger) row(k byte, value string) *vector.Batch {
 	b := vector.NewBuilder(vector.Int64, vector.Bytes, vector.Int64)

@@ -25,6 +25,13 @@ CREATE TABLE future (at timestamp NOT NULL, id int, kind int) WITH (origin = '21
 INSERT INTO future SELECT at + interval '100 years', id, kind FROM series
 VACUUM past, future, filled
 
+-- Indexes of packed slices, made before and after the packing. The previous release needs their entries.
+CREATE TABLE packed (at timestamp NOT NULL, id int, kind int) WITH (origin = '2024-02-01')
+CREATE INDEX ON packed (id)
+INSERT INTO packed SELECT timestamp '2024-02-01' + n * interval '100 ms', n, n % 500 FROM generate_series(1, 2500) AS g (n)
+VACUUM packed
+CREATE INDEX ON packed (kind)
+
 CREATE TABLE readings (id int PRIMARY KEY, at timestamp NOT NULL, kind int) WITH (time_column = 'at', slice = '1 day')
 INSERT INTO readings SELECT id, at, kind FROM series
 CREATE MATERIALIZED VIEW hourly WITH (timescaledb.continuous) AS SELECT time_bucket('1 hour', at) AS hour, sum(kind) AS kinds FROM readings GROUP BY 1

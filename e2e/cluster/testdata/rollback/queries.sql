@@ -15,6 +15,8 @@ SELECT note FROM filled WHERE id = 199
 SELECT sum(id) FROM rewritten WHERE kind = 1
 SELECT sum(id) FROM rewritten WHERE tags @> '{t1}'
 SELECT sum(id) FROM (SELECT id FROM queue WHERE at < '2025-01-01' ORDER BY at LIMIT 20) due
+SELECT sum(kind) FROM packed WHERE id IN (7, 2400)
+SELECT sum(id) FROM packed WHERE kind = 7
 SELECT count(*) FROM past WHERE id IN (1, 5, 45, 199)
 SELECT count(*) FROM future WHERE at BETWEEN '2124-02-01 05:00' AND '2124-02-01 09:00'
 SELECT count(*) FROM show_chunks('past')
