@@ -38,7 +38,8 @@ func checkBuildGivesWay(t *testing.T, first, second *pgx.Conn) {
 		fastitest.PollPause(began)
 	}
 	consumer.run("BEGIN", "LOCK TABLE jobs IN ROW SHARE MODE")
-	operator.run("BEGIN", "SET LOCAL lock_timeout = '1 min'", "LOCK TABLE jobs IN SHARE MODE", "COMMIT")
+	// A build that does not give way ends only when its own wait for the table times out, after 10 seconds.
+	operator.run("BEGIN", "SET LOCAL lock_timeout = '9 s'", "LOCK TABLE jobs IN SHARE MODE", "COMMIT")
 	consumer.run("COMMIT")
 	for began := time.Now(); !hasIndex(); consumer.run(lease, "SELECT fasti.run_work('index_builds')") {
 		require.Less(t, time.Since(began), fastitest.AwaitLimit, "the build has not been finished")
