@@ -16,12 +16,15 @@ func CanPack(t *schema.Table, x *schema.Index) bool {
 		!slices.ContainsFunc(x.Keys, func(k schema.IndexKey) bool { return k.Column < 0 })
 }
 
-// KeepsEntries reports whether a table's rows are found through its indexes in order to be changed or
-// deleted. Lists would slow that down, and would not last. Its shards get no new marks, but may have older ones.
+// KeepsEntries reports whether the shards of a table get no new marks. They may have older ones.
+//
+// The rows of a queue, and rows that expire, are found through their indexes in order to be changed or deleted.
+// Lists would slow that down, and would not last. With a gc_ttl, a shard that has lost its list after a
+// change could get no new one for that long, and each search would read all its rows.
 func KeepsEntries(t *schema.Table) bool {
 	_, isQueue := t.Due()
 	_, expires := t.TTL()
-	return isQueue || expires
+	return isQueue || expires || t.History > 0
 }
 
 // Index is an index as one snapshot shows it at one timestamp.
