@@ -3,6 +3,7 @@ package txn
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -100,8 +101,10 @@ func TestIndexBuildHoldsItsTable(t *testing.T) {
 				e.all(other) // moves the horizon
 				require.Equal(t, tx.ReadTS(), e.db.tableHorizon().Of(tbl.Storage()), kind)
 				require.Greater(t, e.db.tableHorizon().Of(other.Storage()), tx.ReadTS(), kind)
-				e.must(e.db.Leaders.Seal(bg, other.Storage()))
-				require.Zero(t, e.unpackedRows(other), kind)
+				// The transaction of an earlier morsel may still be committing, and holds all tables until then.
+				require.Eventually(t, func() bool {
+					return e.db.Leaders.Seal(bg, other.Storage()) == nil && e.unpackedRows(other) == 0
+				}, time.Minute, time.Millisecond, kind)
 			}
 			if calls == 1 {
 				e.insert(other, risingRows(0)...)
