@@ -31,7 +31,9 @@ func checkBuildGivesWay(t *testing.T, first, second *pgx.Conn) {
 		"CREATE INDEX ON jobs (bucket, at)", "INSERT INTO jobs SELECT i, i % 1000, i FROM generate_series(1, 100000) i", "ANALYZE jobs")
 	const lease = "SELECT id FROM jobs WHERE at <= 100000 ORDER BY at LIMIT 10 FOR UPDATE SKIP LOCKED"
 	const buildLocks = "SELECT count(*) FROM pg_locks WHERE mode = 'ShareUpdateExclusiveLock' AND granted"
-	hasIndex := func() bool { return strings.Contains(consumer.run("EXPLAIN (FORMAT json) SELECT min(at) FROM jobs"), "_due_idx") }
+	hasIndex := func() bool {
+		return strings.Contains(consumer.run("EXPLAIN (FORMAT json) SELECT min(at) FROM jobs"), "_due_idx")
+	}
 	consumer.run(lease) // a lease among many buckets asks for the index
 	for began := time.Now(); consumer.run(buildLocks) == "0" && !hasIndex(); {
 		require.Less(t, time.Since(began), fastitest.AwaitLimit, "the build has not begun")

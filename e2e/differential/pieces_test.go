@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -63,7 +62,7 @@ func (b *buckets) checkPolicy() {
 // requireFinishedRows checks that the window within the pieces returns rows. Without pieces all results would be right too.
 func (b *buckets) requireFinishedRows() {
 	plan := fmt.Sprint(run(b.t, b.ours, "EXPLAIN (ANALYZE, COSTS OFF, TIMING OFF) SELECT sum(w) FROM (SELECT lag(id) OVER (PARTITION BY s ORDER BY ts) w FROM r) q").rows)
-	require.Regexp(b.t, regexp.MustCompile(`(?s)Time Pieces.*WindowAgg \(actual rows=[1-9]`), plan)
+	require.Regexp(b.t, `(?s)Time Pieces.*WindowAgg \(actual rows=[1-9]`, plan)
 }
 
 // nearWindow returns a query with a window by time, whose calls mostly look a few rows far.
