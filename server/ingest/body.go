@@ -95,11 +95,15 @@ func readBody(r *http.Request, encoding string, dst []byte, memory *reservation)
 		return nil, refuse(http.StatusUnsupportedMediaType, "the content encoding %.20q is not supported", encoding)
 	}
 	_, tooLarge := errors.AsType[*http.MaxBytesError](err)
-	_, refused := errors.AsType[*refusal](err)
+	refused, isRefused := errors.AsType[*refusal](err)
 	switch {
 	case tooLarge:
 		return nil, errBodyTooLarge()
-	case err == nil || refused || body.failed:
+	case isRefused && refused.Status == http.StatusServiceUnavailable:
+		// A sender that is still writing would see a reset connection instead of the request to try again later.
+		_, _ = io.Copy(io.Discard, body) // the refusal stands either way
+		return dst, err
+	case err == nil || isRefused || body.failed:
 		return dst, err
 	}
 	return nil, refuse(http.StatusBadRequest, "failed to decompress the body: %v", err)
