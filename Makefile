@@ -370,7 +370,7 @@ MILLIONS ?= 10
 VICTORIA_METRICS ?= victoria-metrics
 
 # The benchmarks measure the binary as it is shipped. Most compare it with PostgreSQL, which deps installs.
-bench: $(if $(filter prometheus operators idle-topics many-slices,$(NAME)),,deps) ## one benchmark, as in make bench NAME=queue (FLIGHTS=path of the full csv.gz). The names:
+bench: $(if $(filter jobs prometheus operators idle-topics many-slices,$(NAME)),,deps) ## one benchmark, as in make bench NAME=queue (FLIGHTS=path of the full csv.gz). The names:
 	$(if $(bench.$(NAME)),,$(error no benchmark has the name $(NAME); make help lists them))
 	FASTI_BUILD=release FLIGHTS="$(FLIGHTS)" $(GO) test $(bench.$(NAME)) -v -count 1 -timeout 24h
 	$(if $(filter all,$(NAME)),$(GO) test -run '^$$' -bench . -benchtime 0.5s ./kv/... ./sql/... ./executor/... ./server/...)
@@ -387,6 +387,8 @@ bench.writes = $(report) -run 'TestTransactions|TestTPCB|TestKeyedWrites'
 bench.planner-costs = ./e2e/bench -run '^$$' -bench PlannerCosts
 ### beside: small commits beside queries, backups and loads of the FLIGHTS
 bench.beside = $(report) -run TestCommitsBesideLongWork
+### jobs: the speed of background jobs beside 200 commits a second
+bench.jobs = $(report) -run TestJobsBesideCommits
 ### prometheus: dashboards and alerts among ended series, and remote write and PromQL for SERIES and SCRAPES, beside the binaries PROMETHEUS and VICTORIA_METRICS (empty to leave one out); HISTORY has further flags
 bench.prometheus = ./e2e/bench -run 'TestPrometheus(Rates|Dashboards)' -fleet-series $(SERIES) -fleet-scrapes $(SCRAPES) -fleet-cache $(CACHE) \
 	-prometheus '$(PROMETHEUS)' -victoria-metrics '$(VICTORIA_METRICS)' $(HISTORY)

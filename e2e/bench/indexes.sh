@@ -61,6 +61,8 @@ before=$(cpu_ms)
 load indexed 'customer, ts' status trace
 echo "CPU time to load and pack with three indexes: $(($(cpu_ms) - before)) ms"
 echo "shards: $(sql -c "SELECT count(*) FROM fasti.shards WHERE table_name = 'indexed'"), bytes: $(size indexed)"
+# Compactions would slow the first searches down. Earlier releases cannot be asked for their end.
+sql -c "SELECT fasti.hold_work('scrub', '1 h'), fasti.await_idle('10 min')" >/dev/null 2>&1 || sleep 5
 searches
 CHANGE=1 searches
 
