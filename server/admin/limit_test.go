@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
@@ -19,7 +20,14 @@ func TestConnectionLimit(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	entered, release := make(chan struct{}), make(chan struct{})
-	s := Serve(WithConnectionLimit(l, limit), prometheus.NewRegistry(), func() bool { return true }, func() []string { return nil }, Access{},
+	limited, ok := WithConnectionLimit(l, limit).(*limiter)
+	require.True(t, ok)
+	countConnections := func() int {
+		limited.mu.Lock()
+		defer limited.mu.Unlock()
+		return len(limited.conns)
+	}
+	s := Serve(limited, prometheus.NewRegistry(), func() bool { return true }, func() []string { return nil }, Access{},
 		func(mux *http.ServeMux) {
 			mux.HandleFunc("/quick", func(http.ResponseWriter, *http.Request) {})
 			mux.HandleFunc("/slow", func(http.ResponseWriter, *http.Request) {
@@ -56,6 +64,9 @@ func TestConnectionLimit(t *testing.T) {
 		} else {
 			_, err := conn.Read(make([]byte, 1))
 			require.ErrorIs(t, err, io.EOF)
+			// net/http reports a connection as closed only after closing it. Two such connections
+			// would fill the server, and the next client would take the place of a kept one.
+			require.Eventually(t, func() bool { return countConnections() == regular }, time.Minute, time.Millisecond)
 		}
 	}
 	// New clients take the places of idle ones.
