@@ -21,8 +21,10 @@ const (
 // rowSource returns the entries of marked shards that have no valid list, by reading all their rows. It
 // keeps what it has sorted, because a scan may come to a shard for many ranges, or for one range many times.
 type rowSource struct {
-	*encoder
-	ctx context.Context
+	// readShard passes the entries of all visible rows of a shard to visit, in no order.
+	readShard func(at place, visit func(*batch)) error
+	// maxBytes is maxSortedBytes, except in tests.
+	maxBytes int
 	// keepsAllShards suits a scan that goes back and forth between shards. Others finish one shard at a time.
 	keepsAllShards bool
 	sorted         map[place]*sortedRange
@@ -31,7 +33,6 @@ type rowSource struct {
 	at         place
 	entryRange // what is left to return
 	want       int
-	read       batch
 }
 
 // sortedRange has all entries of a shard in a range, in ascending order.
@@ -104,28 +105,61 @@ func (r *rowSource) sort(old *sortedRange) (*sortedRange, error) {
 		} else {
 			w.high = afterEntries
 		}
-		w.maxBytes = max(firstSortedBytes, min(sortedGrowth*old.maxBytes, maxSortedBytes/2/len(r.sorted)))
-		r.sortedBytes -= old.bytes()
-		delete(r.sorted, r.at)
+		w.maxBytes = sortedGrowth * old.maxBytes
 	}
-	if err := r.eachBatch(func() { w.add(&r.read, 0) }); err != nil {
+	s := &sortedRange{}
+	r.put(r.at, s)
+	w.maxBytes = min(w.maxBytes, r.fairShare()/2) // a window holds up to twice its maxBytes
+	s.maxBytes = w.maxBytes
+	if err := r.readShard(r.at, func(b *batch) { w.add(b, 0) }); err != nil {
 		return nil, err
 	}
-	s := &sortedRange{entryRange: w.entryRange, maxBytes: w.maxBytes}
 	for x := range w.take() {
 		s.entries.add(x.entry, x.rowKeyLen)
 	}
-	if r.sorted == nil || r.sortedBytes > maxSortedBytes {
-		r.sorted, r.sortedBytes = map[place]*sortedRange{}, 0
+	s.entryRange = w.entryRange
+	if r.sortedBytes += s.bytes(); r.sortedBytes > r.maxBytes {
+		r.dropLargeRanges()
 	}
-	r.sorted[r.at], r.sortedBytes = s, r.sortedBytes+s.bytes()
 	return s, nil
 }
 
-// eachBatch puts the entries of all visible rows of the current shard into r.read, and calls visit after each batch.
-func (r *rowSource) eachBatch(visit func()) (err error) {
+// put replaces the range of a shard by one that has no entries yet.
+func (r *rowSource) put(at place, empty *sortedRange) {
+	if old := r.sorted[at]; old != nil {
+		r.sortedBytes -= old.bytes()
+	}
+	if r.sorted == nil {
+		r.sorted = map[place]*sortedRange{}
+	}
+	r.sorted[at] = empty
+}
+
+// fairShare returns the bytes that a shard may keep if all shards so far keep as many.
+func (r *rowSource) fairShare() int { return max(r.maxBytes/len(r.sorted), 2) }
+
+// dropLargeRanges frees the ranges that were sorted while the scan had come to fewer shards. Those shards
+// still count for the fair share. Otherwise they would displace each other for as long as the scan lasts.
+func (r *rowSource) dropLargeRanges() {
+	share := r.fairShare()
+	for at, s := range r.sorted {
+		if s.bytes() > share {
+			r.put(at, &sortedRange{maxBytes: s.maxBytes})
+		}
+	}
+}
+
+// rowReader makes entries of the visible rows of shards.
+type rowReader struct {
+	*encoder
+	ctx  context.Context
+	read batch
+}
+
+// readShard is rowSource.readShard.
+func (r *rowReader) readShard(at place, visit func(*batch)) (err error) {
 	clear(r.columns) // they may point into the parts of the last pass
-	from, to := keys.ShardBounds(r.at.group, r.at.shard)
+	from, to := keys.ShardBounds(at.group, at.shard)
 	parts, err := mvcc.NewParts(r.View, r.At)
 	if err != nil {
 		return err
@@ -139,7 +173,7 @@ func (r *rowSource) eachBatch(visit func()) (err error) {
 		return r.eachMorsel(from, to, visit)
 	}
 	// Parts are decoded by column, which is several times faster than a scanner of rows.
-	for parts.Seek(from, to); r.ctx.Err() == nil; visit() {
+	for parts.Seek(from, to); r.ctx.Err() == nil; visit(&r.read) {
 		p, err := parts.Next(false)
 		if p == nil || err != nil {
 			return err
@@ -152,7 +186,7 @@ func (r *rowSource) eachBatch(visit func()) (err error) {
 	return context.Cause(r.ctx)
 }
 
-func (r *rowSource) eachMorsel(from, to []byte, visit func()) (err error) {
+func (r *rowReader) eachMorsel(from, to []byte, visit func(*batch)) (err error) {
 	rows, err := mvcc.NewScanner(r.View, r.Codec, r.At, true)
 	if err != nil {
 		return err
@@ -160,7 +194,7 @@ func (r *rowSource) eachMorsel(from, to []byte, visit func()) (err error) {
 	defer func() { err = errors.Join(err, rows.Close()) }()
 	rows.ReadOnly(r.ordinals)
 	rows.Seek(from, to, nil)
-	for morsel, more := new(mvcc.Morsel), true; more; visit() {
+	for morsel, more := new(mvcc.Morsel), true; more; visit(&r.read) {
 		morsel.Reset()
 		if more, err = rows.Fill(morsel); err == nil {
 			err = r.encodeMorsel(&r.read, morsel)

@@ -219,9 +219,10 @@ func (s *Scanner) newMarkedShard() (*markedShard, error) {
 	if err != nil {
 		return nil, err
 	}
+	rows := &rowReader{encoder: c.fork(), ctx: s.ctx}
 	return &markedShard{
 		list: listSource{pages: s.pages, copy: c},
-		rows: rowSource{encoder: c.fork(), ctx: s.ctx, keepsAllShards: s.IsMerging},
+		rows: rowSource{readShard: rows.readShard, maxBytes: maxSortedBytes, keepsAllShards: s.IsMerging},
 	}, nil
 }
 
