@@ -262,7 +262,7 @@ func (s *Sealer) PackNewIndex(ctx context.Context, g *replica.Group, t *schema.T
 			}
 		}
 		if err == nil {
-			err = b.packer.local.PackNewIndex(ctx, b.lists)
+			err = b.storeNew(ctx)
 		}
 		if err := errors.Join(err, b.close()); err != nil {
 			return nil, err
@@ -274,6 +274,25 @@ func (s *Sealer) PackNewIndex(ctx context.Context, g *replica.Group, t *schema.T
 		}
 	}
 	return packed, nil
+}
+
+// storeNew stores the lists of a new index.
+func (b *listBuilder) storeNew(ctx context.Context) error {
+	pages, err := packedindex.OpenPages(b.packer.snap)
+	if err != nil {
+		return err
+	}
+	for _, list := range b.lists {
+		// A call is repeated if its answer was lost. The size of a marked shard already counts the entries.
+		state, stateErr := pages.State(b.packer.group.ID(), list.Shard, list.Index)
+		if err = errors.Join(err, stateErr); state.IsMarked {
+			list.EntryBytes = 0
+		}
+	}
+	if err := errors.Join(err, pages.Close()); err != nil {
+		return err
+	}
+	return b.packer.local.PackNewIndex(ctx, b.lists)
 }
 
 // awaitsList reports whether one of some idle shards is marked, and needs a new copy in the segment for its next list.

@@ -353,6 +353,19 @@ func TestCreatePackedIndex(t *testing.T) {
 	}
 }
 
+// The request for the lists of a new index may be repeated. The shard's size counts the entries only once.
+func TestRepeatedPackNewIndex(t *testing.T) {
+	l := newListed(t, cluster.Levels{}, nil, nil)
+	l.fill()
+	l.seal()
+	l.must(l.changeIndex(l.id, listedIndexes[0]))
+	before := l.firstShard()
+	packed, err := l.db.Leaders.Sealer.PackNewIndex(bg, l.group(), l.tbl(), 0)
+	require.NoError(t, err)
+	require.Contains(t, packed, before.ID)
+	require.Equal(t, before.Bytes, l.firstShard().Bytes)
+}
+
 // An index on a column that the segment lacks gets entries. Its shards lose them once they have been packed again.
 func TestIndexOnAddedColumn(t *testing.T) {
 	l := newListed(t, cluster.Levels{}, nil, nil)
@@ -495,14 +508,18 @@ func TestBusyMarkedShard(t *testing.T) {
 	})
 }
 
-// Queues keep their entries, and so does every table while an earlier release may have to read them.
+// Tables with a due_column, a ttl_column or a gc_ttl keep their entries. So does every table while an earlier release may have to read them.
 func TestEntriesThatStay(t *testing.T) {
 	held := cluster.Levels{Min: 1, Max: cluster.LevelPackedIndexes - 1}
-	for name, levels := range map[string]cluster.Levels{"level": held, "queue": {}} {
+	for name, levels := range map[string]cluster.Levels{"level": held, "queue": {}, "ttl": {}, "history": {}} {
 		t.Run(name, func(t *testing.T) {
-			l := newListed(t, levels, nil, nil)
-			if name == "queue" {
-				l.must(l.changeIndex(l.id, schema.Index{ID: 1000, Name: "due", Purpose: schema.DueIndex, Keys: []schema.IndexKey{{Column: 0}}}))
+			l := newListed(t, levels, nil, func(s *schema.Table) {
+				if name == "history" {
+					s.History = 1 // so short that it does not keep the rows from being packed
+				}
+			})
+			if purpose, ok := map[string]schema.IndexPurpose{"queue": schema.DueIndex, "ttl": schema.TTLIndex}[name]; ok {
+				l.must(l.changeIndex(l.id, schema.Index{ID: 1000, Name: name, Purpose: purpose, Keys: []schema.IndexKey{{Column: 0}}}))
 			}
 			l.fill()
 			l.seal()
