@@ -4,6 +4,7 @@ import (
 	"errors"
 	"flag"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -30,18 +31,18 @@ var mergeScenarios = [2]string{"kv/sim", "TestMergeScenarios"}
 
 var closeScenarios = [2]string{"kv/sim", "TestCloseScenarios"}
 
-var scheduledScenarios = [2]string{"kv/sim", "TestScheduledScenarios"}
-
-var scheduledCommit = [2]string{"kv/replica", "TestScheduledCommit"}
-
 // A mutant breaks one rule of the protocol. The simulation is as good as what it catches; what simulated
 // clients hardly meet has a test of its own.
-var allMutants = []struct {
+type mutant struct {
 	name string
 	// by is the package of that test and its name. If it is empty, random worlds catch the mutant.
 	by    [2]string
 	edits []edit
-}{
+}
+
+var allMutants = slices.Concat(protocolMutants, scheduledMutants, listMutants)
+
+var protocolMutants = []mutant{
 	{"a late commit hides a stored version", directoryModel, []edit{
 		{"kv/directory/journal.go", "s.damage == nil && s.hasNewerStored(w)", "s.damage != nil && s.hasNewerStored(w)"},
 	}},
@@ -732,101 +733,6 @@ var allMutants = []struct {
 	}},
 	{"SKIP LOCKED gives back a lock that it has not taken", [2]string{"kv/replica", "TestLock"}, []edit{
 		{"kv/replica/lock.go", "l.locks.GiveBack(o, h)", "l.locks.UnlockKey(o, h)"},
-	}},
-
-	// The rules of scheduled commits.
-	{"scheduled: the anchor uses a booking that has ended (B1)", scheduledScenarios, []edit{
-		{"kv/replica/twophase.go", "err != nil || now < booked {", "err != nil || now > 0 {"},
-	}},
-	{"scheduled: a commit is published before its time (B2)", scheduledCommit, []edit{
-		{"kv/replica/scheduled.go", "if now > ts {", "if now > 0 {"},
-	}},
-	{"scheduled: a step raises the newest commit of its shards (B3)", scheduledCommit, []edit{
-		{"kv/replica/machine_withheld.go", "s.addAheadTS = 0, step.ts", "s.addAheadTS = step.ts, step.ts"},
-	}},
-	{"scheduled: a lookup returns an unpublished version (B3)", scheduledCommit, []edit{
-		{"kv/internal/storage/rowstore/withheld.go", "v.Found && slices.Contains(*commits, v.TS)", "false"},
-	}},
-	{"scheduled: the coordinator does not wait for the oracle (B4)", scheduledScenarios, []edit{
-		{"kv/txn/scheduled.go", "hasEnded, err := c.update(tso.Release, 0)", "hasEnded, err := true, error(nil)"},
-	}},
-	{"scheduled: a new leader grants locks below a booking (B5)", scheduledScenarios, []edit{
-		{"kv/liveness/booking.go", "Action: tso.EndInGroup", "Action: tso.Renew"},
-	}},
-	{"scheduled: the booking of a fenced coordinator goes on (B5)", scheduledScenarios, []edit{
-		{"kv/liveness/booking.go", "!v.Dead(coordinatorOf(txn))", "v != nil"},
-	}},
-	{"scheduled: a new oracle starts below a booking (B5)", [2]string{"kv/tso", "TestBookedTimestampsAreUnique"}, []edit{
-		{"kv/tso/booking.go", "if b.last >= l.bound.Load() {", "if false {"},
-	}},
-	{"scheduled: a shard with unpublished versions is packed (B6)", scheduledCommit, []edit{
-		{"kv/replica/repack.go", "found := p.staged > 0", "found := false"},
-	}},
-	{"scheduled: a restart forgets that a shard has unpublished versions (B6)", scheduledCommit, []edit{
-		{"kv/replica/machine.go", "s.aheadTS = m.newestWithheld(s.id)", "s.aheadTS = 0"},
-	}},
-
-	// The rules of package packedindex.
-	{"lists: entries are deleted without a mark (L1)", [2]string{"kv/txn", "TestPackedIndexes"}, []edit{
-		{"kv/internal/storage/rowstore/replace.go", "errors.Join(err, g.batch.Set(mark, keys.MarkValue(), nil))", "err"},
-	}},
-	{"lists: the marks of a new index bypass the log (L1)", [2]string{"kv/txn", "TestCreatePackedIndex"}, []edit{
-		{"kv/replica/packindex.go", "w.mustBeLogged = true", "w.mustBeLogged = false"},
-	}},
-	{"lists: a new index gets a list in a changed shard (L1)", [2]string{"kv/txn", "TestCreatePackedIndex"}, []edit{
-		{"kv/packedindex/build.go", "purpose == CreateIndex && !isExact", "false"},
-	}},
-	{"lists: entries are deleted after a newer commit (L2)", [2]string{"kv/txn", "TestListOvertakenByCommit"}, []edit{
-		{"kv/replica/packindex.go", "m.rests(x.Shard, x.Last)", "true, nil"},
-	}},
-	{"lists: entries are deleted under an old snapshot (L2)", [2]string{"kv/txn", "TestListsWaitForOldSnapshots"}, []edit{
-		{"kv/seal/lists.go", "!state.IsMarked && d.last > horizon", "horizon == 1"},
-		{"kv/seal/lists.go", "d.last > b.packer.horizon", "false"},
-	}},
-	{"lists: replicas serve the states whose entries are gone (L2)", [2]string{"kv/txn", "TestIndexesShrinkInBackground"}, []edit{
-		{"kv/replica/packindex.go", "if newest == 0 {", "if newest != 1 {"},
-	}},
-	{"lists: a list is not compared with the entries (L3)", [2]string{"kv/txn", "TestListMustMatchEntries"}, []edit{
-		{"kv/packedindex/build.go", "if !p.isComplete {", "if true {"},
-	}},
-	{"lists: the entries of changed rows are deleted too (L3)", [2]string{"kv/txn", "TestIndexesShrinkInBackground"}, []edit{
-		{"kv/packedindex/build.go", "true, proof.kept", "true, nil"},
-	}},
-	{"lists: a list outlives the order of its segment (L4)", [2]string{"kv/txn", "TestListsOfResortedSegment"}, []edit{
-		{"kv/seal/write.go", "p.deleteLists(resorted...)", "p.deleteLists(resorted[:0]...)"},
-	}},
-	{"lists: a list outlives its sealed parts (L4)", [2]string{"kv/txn", "TestPackedIndexes"}, []edit{
-		{"kv/seal/pack.go", "p.deleteLists(x.ID)", "p.deleteLists()"},
-	}},
-	{"lists: a changed row keeps its listed entry (L4)", [2]string{"kv/txn", "TestPackedIndexes"}, []edit{
-		{"kv/packedindex/changes.go", "f.current.len() == 1 && bytes.Equal(f.current.entry(0), entry)", "f.current.len() == 1 && !bytes.Equal(nil, entry)"},
-	}},
-	{"lists: a move leaves the marks behind (L5)", [2]string{"kv/sim", "TestListScenarios"}, []edit{
-		{"kv/replica/export.go", " && !keys.IsMark(key)", ""},
-	}},
-	{"lists: a merge leaves the marks behind (L5)", [2]string{"kv/sim", "TestListScenarios"}, []edit{
-		{"kv/move/merge_copy.go", "for _, m := range marks {", "for _, m := range marks[:0] {"},
-	}},
-	{"lists: a shard is marked while it is copied (L5)", [2]string{"kv/sim", "TestListScenarios"}, []edit{
-		{"kv/replica/packindex.go", "v != nil && v.Phase != MoveActive", "v != nil && false"},
-	}},
-	{"lists: a marked shard enters the directory (L6)", [2]string{"kv/txn", "TestBusyMarkedShard"}, []edit{
-		{"kv/directory/policy.go", "keys.KindPart, keys.KindList", "keys.KindPart"},
-	}},
-	{"lists: a serializable read is validated by stored entries alone (L7)", [2]string{"kv/txn", "TestSerializableReadOfList"}, []edit{
-		{"kv/internal/transaction/readset/leader.go", "return state.IsMarked, err", "return state.IsMarked && false, err"},
-	}},
-	{"lists: a summary is made of stored entries alone (L7)", [2]string{"kv/txn", "TestCreatePackedIndex"}, []edit{
-		{"kv/seal/summarize.go", "Index: x, View", "Index: nil, View"},
-	}},
-	{"lists: a list ignores the transaction's own writes", [2]string{"kv/txn", "TestPackedIndexes"}, []edit{
-		{"kv/packedindex/scanner.go", "!isWritten {", "!isWritten || true {"},
-	}},
-	{"lists: a list is built without its column", [2]string{"kv/txn", "TestIndexOnAddedColumn"}, []edit{
-		{"kv/packedindex/copy.go", "err == nil && c.hasColumns(h)", "err == nil"},
-	}},
-	{"lists: shards are marked below the cluster level", [2]string{"kv/txn", "TestEntriesThatStay"}, []edit{
-		{"kv/seal/lists.go", ">= cluster.LevelPackedIndexes", ">= cluster.LevelPackedIndexes-1"},
 	}},
 
 	// The rules of change feeds.
