@@ -1,13 +1,14 @@
 package txn
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -16,8 +17,8 @@ import (
 // An index leads to few rows; where its entries name many of them, by one value or by a list as
 // long as that of a join, all rows are read instead.
 func TestIndexWorthReading(t *testing.T) {
-	e := newEnv(t, func(o *Options) { o.lookupRows = 50 })
-	defer e.close()
+	// Packing between two of the inserts would leave the shard with neither its entries nor a list.
+	e := pathsEnv(t)
 	tbl := e.table(func(t *schema.Table) {
 		t.Indexes = []schema.Index{{ID: 7, Name: "host", Keys: []schema.IndexKey{{Column: 2}}, State: schema.IndexReady}}
 	})
@@ -37,27 +38,28 @@ func TestIndexWorthReading(t *testing.T) {
 		}
 		return ranges
 	}
-	tx := e.begin(ReadCommitted)
-	for _, c := range []struct {
-		name   string
-		ranges []read.IndexRange
-		worth  bool
-	}{
-		{"one row", hosts(1), true},
-		{"some rows", hosts(200), true},
-		{"a quarter", hosts(4000), false},
-		{"most", []read.IndexRange{{Equal: []vector.Datum{vector.StringDatum("most")}}}, false},
-		{"all", []read.IndexRange{{NotNull: true}}, false},
-	} {
-		sc, err := tx.Scan(bg, read.Spec{Table: tbl, Columns: []int{1, 2, 3}, Lo: -1 << 62, Hi: 1 << 62, Index: 7, Ranges: c.ranges})
-		require.NoError(t, err, c.name)
-		r, err := sc.Open()
-		require.NoError(t, err, c.name)
-		require.Equal(t, c.worth, fmt.Sprint(r) == "index over ranges", c.name)
-		require.NoError(t, r.Close())
-		require.NoError(t, sc.Close())
+	requirePaths := func(form string) {
+		tx := e.begin(ReadCommitted)
+		for _, c := range []struct {
+			name   string
+			ranges []read.IndexRange
+			worth  bool
+		}{
+			{"one row", hosts(1), true},
+			{"some rows", hosts(200), true},
+			{"a quarter", hosts(4000), false},
+			{"most", []read.IndexRange{{Equal: []vector.Datum{vector.StringDatum("most")}}}, false},
+			{"all", []read.IndexRange{{NotNull: true}}, false},
+		} {
+			path := describePath(t, tx, read.Spec{Table: tbl, Columns: []int{1, 2, 3}, Lo: -1 << 62, Hi: 1 << 62, Index: 7, Ranges: c.ranges})
+			require.Equal(t, c.worth, strings.HasPrefix(path, "index over ranges,"), "%s, with %s: %s", c.name, form, path)
+		}
+		require.NoError(t, tx.Rollback(bg))
 	}
-	require.NoError(t, tx.Rollback(bg))
+	requirePaths("entries")
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.Storage()))
+	require.Zero(t, e.count(keys.KindIndex))
+	requirePaths("a position list")
 }
 
 // Many prefixes of a regular table's key are looked up, unless a current segment is read faster.
