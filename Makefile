@@ -89,9 +89,9 @@ SEQUENTIAL = $(shell for d in $$(find sql planner cmd/internal -type d); do grep
 
 # These tests measure how soon a statement stops, so they run after the others.
 TIMED = TestCancelWithin
-# Tests that the race detector makes ten times as long run in full only without it. So does TestMutants, which
-# would have to compile the server once more.
-NO_RACE = ^$(TIMED)|^TestMutants$$|^TestLargeRegularTableAwaitsScans$$|^TestManyTopics$$|^TestInterrupted(Moves|Merges)$$|^TestLedgers$$|^TestPickSeriesFromParts$$|^TestRelease$$/^(no_order|order|partitions)$$|$(MODELS)
+# Tests that the race detector makes ten times as long run in full only without it. So do TestMutants and
+# TestRowStoreHidesItsCaches, which check source code and would have to compile the server once more, with cgo.
+NO_RACE = ^$(TIMED)|^TestMutants$$|^TestRowStoreHidesItsCaches$$|^TestLargeRegularTableAwaitsScans$$|^TestManyTopics$$|^TestInterrupted(Moves|Merges)$$|^TestLedgers$$|^TestPickSeriesFromParts$$|^TestRelease$$/^(no_order|order|partitions)$$|$(MODELS)
 # These property tests also run with the race detector, on fewer cases.
 MODELS = ^TestModel(OfHotShards)?$$|^TestReadAt$$
 
