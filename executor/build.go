@@ -328,7 +328,7 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 			return nil, err
 		}
 		w, err := write.NewInsert(in, inputTypes(n), b.env.Txn, n.Table, n.Derived, n.Checks, n.Returning)
-		return b.writer(n.Table, n.Triggers, w, err)
+		return b.writer(n, n.Table, n.Triggers, w, err)
 	case *physical.Conflict:
 		in, err := b.build(n.Input)
 		if err != nil {
@@ -348,10 +348,10 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		}
 		if n.Merge {
 			w, err := write.NewMerge(in, inputTypes(n), b.env.Txn, n.Table, n.Derived, n.Checks, n.Returning)
-			return b.writer(n.Table, n.Triggers, w, err)
+			return b.writer(n, n.Table, n.Triggers, w, err)
 		}
 		w, err := write.NewUpsert(in, inputTypes(n), b.env.Txn, n.Table, n.Derived, n.Checks, n.Returning)
-		return b.writer(n.Table, n.Triggers, w, err)
+		return b.writer(n, n.Table, n.Triggers, w, err)
 	case *physical.Update:
 		in, err := b.build(n.Input)
 		if err != nil {
@@ -362,7 +362,7 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 			w.UseStored(n.Old)
 			w.ReturnInOrderOf(b.fetchOf(n.Input))
 		}
-		return b.writer(n.Table, n.Triggers, w, err)
+		return b.writer(n, n.Table, n.Triggers, w, err)
 	case *physical.Delete:
 		in, err := b.build(n.Input)
 		if err != nil {
@@ -373,7 +373,7 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 			w.UseStored(n.Old)
 			w.ReturnInOrderOf(b.fetchOf(n.Input))
 		}
-		return b.writer(n.Table, n.Triggers, w, err)
+		return b.writer(n, n.Table, n.Triggers, w, err)
 	case *physical.CreateTable:
 		return ddl.CreateTable(b.env.Catalog, n), nil
 	case *physical.CreateTableAs:
@@ -616,7 +616,7 @@ func (b *builder) truncating(o op.Operator, tables []physical.TableTriggers) (op
 }
 
 // writer connects a write operator with the foreign keys and triggers of its table.
-func (b *builder) writer(t *schema.Table, triggers *physical.Triggers, w writer, err error) (op.Operator, error) {
+func (b *builder) writer(n physical.Node, t *schema.Table, triggers *physical.Triggers, w writer, err error) (op.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -628,7 +628,7 @@ func (b *builder) writer(t *schema.Table, triggers *physical.Triggers, w writer,
 		return w, nil
 	}
 	b.writes(t, w).writers++
-	if b.env.Keys != nil && (len(t.ForeignKeys) > 0 || t.MayBeReferenced()) {
+	if b.env.Keys != nil && (len(t.ForeignKeys) > 0 && physical.MayAddReferences(n) || t.MayBeReferenced()) {
 		w.Watch(b.env.Keys(t, nil))
 	}
 	return w, nil

@@ -49,6 +49,13 @@ func TestAnalyze(t *testing.T) {
 	require.ElementsMatch(t, []schema.TableID{1, 2}, copied.Footprint.Storages)
 	require.False(t, Analyze(&physical.Insert{Table: t1, Input: &physical.Input{}}).MayDelegate())
 
+	// Rows that refer to others may be leased and deleted, because that leaves no key to check.
+	referring := keyedTable(5)
+	referring.ForeignKeys = []schema.ForeignKey{{Columns: []schema.ColumnID{1}, Table: 1}}
+	locked := &physical.Lock{Input: lookup(referring), Rows: []physical.RowLock{{Table: referring}}}
+	require.NotNil(t, Analyze(&physical.Update{Table: referring, Input: locked, KeepsReferences: true}))
+	require.NotNil(t, Analyze(&physical.Delete{Table: referring, Input: lookup(referring)}))
+
 	referenced, temporary := keyedTable(3), keyedTable(4)
 	referenced.PartitionOf, temporary.Temporary = &schema.PartitionBound{}, 1
 	for name, n := range map[string]physical.Node{
@@ -57,6 +64,8 @@ func TestAnalyze(t *testing.T) {
 		"a system table":    &physical.Insert{Table: t1, Input: &physical.VirtualScan{}},
 		"a temporary table": lookup(temporary),
 		"a foreign key":     &physical.Delete{Table: referenced, Input: lookup(referenced)},
+		"a new reference":   &physical.Update{Table: referring, Input: locked},
+		"a referring row":   &physical.Insert{Table: referring, Input: lookup(t1)},
 		"a trigger":         &physical.Delete{Table: t1, Input: lookup(t1), Triggers: &physical.Triggers{}},
 		"the session":       calling("current_database()"),
 		"a side effect":     calling("pg_sleep(float8)"),

@@ -42,6 +42,8 @@ type Plan struct {
 	UsesRandom bool
 	// SendsSession means that delegating the plan needs cluster.LevelDelegatedSession.
 	SendsSession bool
+	// KeepsReferences means that it needs cluster.LevelKeptReferences.
+	KeepsReferences bool
 
 	node  physical.Node
 	ahead certainCalls
@@ -98,21 +100,22 @@ func (p *Plan) add(n physical.Node, isLimited bool) bool {
 		picksRows := isLimited && slices.ContainsFunc(p.Footprint.Written, func(t *schema.Table) bool { return t.ID == n.Table.ID })
 		ok = (len(n.KeySpans) > 0 || n.Index != 0 && !n.IsForMoments || n.Locators != nil || picksRows) && n.Sample == nil && p.reads(n.Table, n.Columns)
 	case *physical.Fetch:
-		ok = p.reads(n.Table, n.Columns) && p.writes(n.Table, nil)
+		ok = p.reads(n.Table, n.Columns) && p.writes(n, n.Table, nil)
 	case *physical.Lock:
-		ok = !slices.ContainsFunc(n.Rows, func(l physical.RowLock) bool { return !p.writes(l.Table, nil) })
+		ok = !slices.ContainsFunc(n.Rows, func(l physical.RowLock) bool { return !p.writes(n, l.Table, nil) })
 	case *physical.Insert:
 		// An insert looks for an expired row with its key, and takes row IDs together with its timestamp.
 		p.Footprint.Reads = p.Footprint.Reads || shortcut.Expiry.AnyIn(n.Table)
-		ok = len(n.Table.Key) > 0 && p.writes(n.Table, n.Triggers)
+		ok = len(n.Table.Key) > 0 && p.writes(n, n.Table, n.Triggers)
 	case *physical.Conflict:
-		ok = p.reads(n.Table, nil) && p.writes(n.Table, n.Triggers)
+		ok = p.reads(n.Table, nil) && p.writes(n, n.Table, n.Triggers)
 	case *physical.Upsert:
-		ok = p.writes(n.Table, n.Triggers)
+		ok = p.writes(n, n.Table, n.Triggers)
 	case *physical.Update:
-		ok = p.writes(n.Table, n.Triggers)
+		p.KeepsReferences = p.KeepsReferences || n.KeepsReferences
+		ok = p.writes(n, n.Table, n.Triggers)
 	case *physical.Delete:
-		ok = p.writes(n.Table, n.Triggers)
+		ok = p.writes(n, n.Table, n.Triggers)
 	default:
 		ok = n.Traits().Has(physical.Delegable)
 	}
@@ -126,8 +129,12 @@ func (p *Plan) reads(t *schema.Table, columns []int) bool {
 	return !shortcut.OwnNode.AnyIn(t) && !slices.ContainsFunc(columns, func(c int) bool { return c < physical.LocatorColumn })
 }
 
-func (p *Plan) writes(t *schema.Table, triggers *physical.Triggers) bool {
+func (p *Plan) writes(n physical.Node, t *schema.Table, triggers *physical.Triggers) bool {
 	p.Footprint.Add(t, true)
 	p.tables = append(p.tables, t)
-	return triggers == nil && shortcut.Provisional.Allows(t)
+	met := shortcut.Provisional
+	if !physical.MayAddReferences(n) { // so a consumer's lease and its acknowledgement qualify
+		met |= shortcut.References
+	}
+	return triggers == nil && met.Allows(t)
 }

@@ -37,6 +37,10 @@ const (
 	// release would not read its packed rows.
 	LevelZoneChanges = 14
 
+	// LevelKeptReferences lets a node delegate an update of a table with foreign keys. An earlier release would
+	// refuse its plan as corrupt.
+	LevelKeptReferences = 14
+
 	// LevelIndexSizes lets a node ask others how much space each index takes.
 	LevelIndexSizes = 14
 

@@ -251,6 +251,8 @@ type (
 		Out       []Col
 		Triggers  *physical.Triggers
 		Routing   *physical.Routing // nil unless Table is partitioned
+		// KeepsReferences is as in physical.Update.
+		KeepsReferences bool
 	}
 	// Delete removes the rows that Locator names.
 	Delete struct {

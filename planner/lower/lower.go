@@ -535,7 +535,10 @@ func lowerUpdate(n *logical.Update) physical.Node {
 	}
 	cols, old := withStored(cols, n.Table, n.Old)
 	return lowerChange(n.Input, cols, n.Returning, func(in physical.Node, returning []expr.Expr) physical.Node {
-		return &physical.Update{Input: in, Old: old, Table: n.Table, Triggers: n.Triggers, Routing: n.Routing, Derived: n.Derived, Checks: n.Checks, Returning: returning, Out: fields(n.Out)}
+		return &physical.Update{
+			Input: in, Old: old, Table: n.Table, Triggers: n.Triggers, Routing: n.Routing, Derived: n.Derived, Checks: n.Checks,
+			Returning: returning, Out: fields(n.Out), KeepsReferences: n.KeepsReferences,
+		}
 	})
 }
 

@@ -260,6 +260,9 @@ func (c *coder) node(v *Node) {
 		c.checks(&n.Checks)
 		c.exprs(&n.Returning)
 		c.fields(&n.Out)
+		if n.Table != nil && len(n.Table.ForeignKeys) > 0 { // earlier releases are sent no such update, and read all others
+			c.bool(&n.KeepsReferences)
+		}
 	case *Fetch:
 		c.node(&n.Input)
 		c.table(&n.Table)

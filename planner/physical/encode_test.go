@@ -420,6 +420,9 @@ func TestEncodeKnowsEveryField(t *testing.T) {
 		}
 		n := newNode(k)
 		fill(reflect.ValueOf(n).Elem(), true)
+		if update, ok := n.(*Update); ok { // KeepsReferences is only for such tables
+			update.Table.ForeignKeys = []schema.ForeignKey{{ID: 1, Name: "f", Table: 1, Columns: []schema.ColumnID{1}, Referenced: []schema.ColumnID{1}}}
+		}
 		back, err := Decode(Encode(n))
 		require.NoError(t, err, "%T", n)
 		require.Equal(t, n, back)

@@ -427,6 +427,8 @@ type (
 		Out       []Field
 		Triggers  *Triggers
 		Routing   *Routing // nil unless Table is partitioned
+		// KeepsReferences means that Table has foreign keys whose columns cannot change, so they need no check.
+		KeepsReferences bool
 	}
 	// Delete removes rows. The input's columns are the locator, then what
 	// Returning needs.

@@ -93,3 +93,15 @@ func (n *Join) Traits() Traits {
 	// In a right or full join, no worker would know whether another has found a partner for a right row.
 	return MultipliesRows | RepeatsValues | Delegable | Divisible.when(n.Merge == NotMerged && n.Kind != Right && n.Kind != Full)
 }
+
+// MayAddReferences reports whether a node that writes or locks rows can give them new values in the columns of
+// a foreign key. Only then do the rows to which they refer have to be looked up.
+func MayAddReferences(n Node) bool {
+	switch n := n.(type) {
+	case *Update:
+		return !n.KeepsReferences
+	case *Delete, *Fetch, *Lock:
+		return false
+	}
+	return true
+}

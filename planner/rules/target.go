@@ -25,6 +25,7 @@ func ReadTargetOnce(root logical.Node) logical.Node {
 				assigned = append(assigned, ordinal)
 			}
 		}
+		c.KeepsReferences = keepsReferences(n)
 		c.Input, c.Old = readOnce(n.Input, n.Locator, n.Derived, assigned, n.OldTime, n.Triggers != nil)
 		return &c
 	case *logical.Delete:
@@ -36,6 +37,23 @@ func ReadTargetOnce(root logical.Node) logical.Node {
 		return &c
 	}
 	return root
+}
+
+// keepsReferences reports whether an update copies the columns of its table's foreign keys from the row that it replaces.
+func keepsReferences(n *logical.Update) bool {
+	target, _ := sourceOf(n.Input, n.Locator)
+	if len(n.Table.ForeignKeys) == 0 || target == nil || n.Triggers != nil { // a trigger may assign any column
+		return false
+	}
+	for _, k := range n.Table.ForeignKeys {
+		for _, ordinal := range n.Table.Ordinals(k.Columns) {
+			// The same column of another scan of the table belongs to another row.
+			if s, from := sourceOf(n.Input, n.Row[ordinal]); s != target || from != ordinal {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // readOnce returns the rewritten input of a write, and the write's Old. Triggers need the whole row.

@@ -50,7 +50,8 @@ func (r *Runner) provisionalFacts(p *Plan) facts {
 	}
 	// The site commits before this node has encoded the rows, so a conversion must not be able to fail.
 	mayFailLate := p.Writes && p.Fields != nil && settings.ClientEncoding != nil
-	isUnderstood := !x.SendsSession || r.Engine.Cluster.View().Level() >= cluster.LevelDelegatedSession
+	level := r.Engine.Cluster.View().Level()
+	isUnderstood := (!x.SendsSession || level >= cluster.LevelDelegatedSession) && (!x.KeepsReferences || level >= cluster.LevelKeptReferences)
 	return repeatable | portable.when(x.MayDelegate() && settings.Pushdown && isUnderstood && !mayFailLate)
 }
 
