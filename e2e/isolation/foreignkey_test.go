@@ -46,6 +46,55 @@ func TestNoOrphans(t *testing.T) {
 	}
 }
 
+// Statements that skip the check of a foreign key, or lock the referenced row with one request, still refuse every orphan.
+func TestReferenceShortcuts(t *testing.T) {
+	fastitest.Parallel(t)
+	inBothPlaces(t, func(t *testing.T, dsn func() string) {
+		owner := dial(t, dsn())
+		require.NotContains(t, owner(`CREATE TABLE parent (id int PRIMARY KEY, code int UNIQUE);
+			CREATE TABLE pair (a int, b int, PRIMARY KEY (a, b));
+			CREATE TABLE stranger (id int PRIMARY KEY, parent int);
+			CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES parent, n int, code int REFERENCES parent (code),
+				a int, b int, FOREIGN KEY (a, b) REFERENCES pair (b, a));
+			CREATE TABLE computed (id int PRIMARY KEY, n int, parent int GENERATED ALWAYS AS (n + 1) STORED REFERENCES parent);
+			CREATE TABLE triggered (id int PRIMARY KEY, n int, parent int REFERENCES parent);
+			CREATE FUNCTION orphan() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.parent = 99; RETURN NEW; END';
+			CREATE TRIGGER orphan BEFORE UPDATE ON triggered FOR EACH ROW EXECUTE FUNCTION orphan()`), "ERROR")
+		require.NotContains(t, owner(`INSERT INTO parent VALUES (1, 11), (2, 12); INSERT INTO pair VALUES (1, 2);
+			INSERT INTO stranger VALUES (1, 99); INSERT INTO child VALUES (1, 1);
+			INSERT INTO computed VALUES (1, 0); INSERT INTO triggered VALUES (1, 0, 1)`), "ERROR")
+		const orphan = "ERROR 23503"
+		for range 3 { // so that some sessions are not on the leader's node
+			run := dial(t, dsn())
+			for _, sql := range []string{
+				"INSERT INTO child VALUES (2, 99)",
+				"INSERT INTO child (id, code) VALUES (2, 1)",
+				"INSERT INTO child (id, a, b) VALUES (2, 1, 2)",
+				"WITH gone AS (DELETE FROM parent WHERE id = 2) INSERT INTO child VALUES (2, 2)",
+				"DELETE FROM parent WHERE id = 2; INSERT INTO child VALUES (2, 2)",
+				"UPDATE child SET parent = 99 WHERE id = 1",
+				"UPDATE child SET parent = stranger.parent FROM stranger WHERE child.id = 1 AND stranger.id = 1",
+				"UPDATE child SET code = parent WHERE id = 1",
+				"UPDATE computed SET n = 98 WHERE id = 1",
+				"UPDATE triggered SET n = 1 WHERE id = 1",
+			} {
+				require.Contains(t, run("%s", sql), orphan, sql)
+			}
+			require.NotContains(t, run("BEGIN; INSERT INTO child VALUES (2, 2)"), "ERROR")
+			require.Contains(t, owner("SET LOCAL lock_timeout = 20; DELETE FROM parent WHERE id = 2"), "ERROR 55P03")
+			require.Equal(t, "UPDATE 1", owner("UPDATE parent SET id = id WHERE id = 2"))
+			require.Equal(t, "COMMIT", run("COMMIT"))
+			require.Equal(t, "UPDATE 1", run("UPDATE child SET n = 1 WHERE id = 2"))
+			require.Contains(t, owner("DELETE FROM parent WHERE id = 2"), orphan)
+			require.Equal(t, "DELETE 1", run("DELETE FROM child WHERE id = 2"))
+
+			require.NotContains(t, owner("BEGIN; DELETE FROM parent WHERE id = 2"), "ERROR")
+			require.Contains(t, run("SET LOCAL lock_timeout = 20; INSERT INTO child VALUES (2, 2)"), "ERROR 55P03")
+			require.Equal(t, "ROLLBACK", owner("ROLLBACK"))
+		}
+	})
+}
+
 // oneOfFamily changes something of a parent or a child. That a foreign key or another transaction is in the way is
 // no error.
 func oneOfFamily(ctx context.Context, c *pgx.Conn, client, child, parent, what int) error {

@@ -158,6 +158,25 @@ func (c troupe) lockedInEarlierTerm() {
 	})
 }
 
+// The same holds for the lock with which a foreign key keeps the row that it refers to.
+func (c troupe) keyLockedInEarlierTerm() {
+	isLocked := false
+	f := c.transactAt(c.follower, txn.ReadCommitted, true, func(r *runner) (_ fate, err error) {
+		if err = r.x.Statement(r.ctx); err == nil {
+			isLocked, err = r.x.TryLockKey(r.ctx, r.table, []vector.Datum{vector.IntDatum(1)})
+		}
+		if err != nil {
+			return r.rollBack(err)
+		}
+		require.NoError(c.t, c.group.Transfer(r.ctx, c.heirID))
+		return writeRow(2)(r)
+	})
+	if c.isUndisturbed() {
+		require.True(c.t, isLocked)
+		require.NotEqual(c.t, committed, f)
+	}
+}
+
 // A deposed leader returns no row to a node that still sends its requests there (S1).
 func (c troupe) deposedLocker() {
 	outsider := c.outsider()

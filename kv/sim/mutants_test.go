@@ -719,6 +719,9 @@ var protocolMutants = []mutant{
 	{"a commit does not name the term of a lock that was taken ahead", provisionalScenarios, []edit{
 		{"kv/txn/keylock.go", "lockAnswer{term: k.ahead.Term}", "lockAnswer{}"},
 	}},
+	{"a commit does not name the term of a referenced row's lock", provisionalScenarios, []edit{
+		{"kv/txn/keylock_share.go", "lockAnswer{term: row.Term}", "lockAnswer{}"},
+	}},
 	{"a row that was read ahead is validated against the statement's timestamp", provisionalScenarios, []edit{
 		{"kv/txn/keylock_ahead.go", "max(before.hold, row.TS)", "t.readTS"},
 	}},

@@ -186,6 +186,7 @@ func TestProvisionalScenarios(t *testing.T) {
 			troupe.sharedBatches, troupe.deposedLeader, troupe.deposedSite, troupe.deposedManager, troupe.changedCatalog,
 			troupe.lateQuery, troupe.busyRow, troupe.busyRowAndCatalog, troupe.missingRow, troupe.lockLostBeforeTimestamp,
 			troupe.lockedInEarlierTerm, troupe.deposedLocker, troupe.lockedTable, troupe.lateLockRequest, troupe.movingRow,
+			troupe.keyLockedInEarlierTerm,
 			troupe.wrongPrediction, troupe.changedShards,
 		} {
 			scenario(w.newTroupe())

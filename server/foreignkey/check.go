@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/server/expiry"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -35,6 +36,11 @@ func (f *Enforcer) checkReferred(ctx context.Context, set *keySet, late bool) er
 	if err := f.mayLookUp(to, k.Referenced); err != nil {
 		return err
 	}
+	if f.isOnePrimaryKey(set, k, to) {
+		if isLocked, err := f.session.Txn().TryLockKey(ctx, to, rowOf(set.keys.Keys(), 0)); isLocked || err != nil {
+			return err
+		}
+	}
 	locks := set.keys.Len() <= lockKeysMost
 	if !locks {
 		if err := f.session.BlockWriters(ctx, to); err != nil {
@@ -55,6 +61,14 @@ func (f *Enforcer) checkReferred(ctx context.Context, set *keySet, late bool) er
 		k, from, to := f.foreignKey(set.of)
 		return f.notPresent(from, to, k, rowOf(set.keys.Keys(), row))
 	})
+}
+
+// isOnePrimaryKey reports whether a set has a single key, which needs no cast or reordering to be a primary key
+// of the referenced table. That is the usual case of a one-row INSERT.
+func (f *Enforcer) isOnePrimaryKey(set *keySet, k *schema.ForeignKey, to *schema.Table) bool {
+	isSameType := func(ordinal int, t types.Type) bool { return to.Columns[ordinal].Type.ID == t.ID }
+	return set.keys.Len() == 1 && f.session.Settings().Shortcuts && to.Partitioning == nil && to.Temporary == 0 &&
+		slices.Equal(to.Ordinals(k.Referenced), to.Key) && slices.EqualFunc(to.Key, set.types, isSameType)
 }
 
 // checkReferrers checks that nobody refers to keys that are gone. It looks at what all others have done.
