@@ -31,6 +31,30 @@ func (c client) requireFailure(state, sql string) {
 	requireState(c.t, state, err)
 }
 
+// A small table moves by itself to the table that begins to refer to it, and the foreign key holds afterwards.
+func TestReferencedTableFollows(t *testing.T) {
+	fastitest.Parallel(t)
+	c := fastitest.StartCluster(t)
+	a := client{t, c.Nodes[1].Connect(t)}
+	a.run("SELECT fasti.balance_shards(false)")
+	a.run("CREATE TABLE topic (id int PRIMARY KEY); INSERT INTO topic VALUES (1), (2)")
+	a.run("CREATE TABLE message (id int PRIMARY KEY, topic int); INSERT INTO message VALUES (1, 1)")
+	a.run("ALTER TABLE message ADD FOREIGN KEY (topic) REFERENCES topic")
+	const groups = "SELECT count(DISTINCT group_id) FROM fasti.shards WHERE table_name IN ('topic', 'message')"
+	if a.run(groups) == "1" {
+		a.move("topic", "")
+	}
+	require.Equal(t, "2", a.run(groups))
+	a.run("SELECT fasti.balance_shards(true)")
+	a.await("1", groups)
+	for i, n := range c.Nodes {
+		b := client{t, n.Connect(t)}
+		b.run("INSERT INTO message VALUES (%d, 2)", 10+i)
+		b.requireFailure("23503", "INSERT INTO message VALUES (2, 3)")
+		b.requireFailure("23503", "DELETE FROM topic WHERE id = 2")
+	}
+}
+
 // TestMoveShards moves shards on request, under each feature that knows where rows are stored.
 func TestMoveShards(t *testing.T) {
 	fastitest.Parallel(t)

@@ -47,6 +47,8 @@ type Balancer struct {
 	jointCounts map[replica.TablePair]int64
 	// stragglers are the families of small tables that have moved in part.
 	stragglers []batch
+	// largeStrays keeps a stray that is too large to move from causing a detailed survey in every round.
+	largeStrays map[schema.TableID]rest
 }
 
 // jointUse is what the manager remembers of two tables that commit together.
@@ -76,7 +78,10 @@ type batch struct {
 
 // NewBalancer returns a Balancer that uses a Mover.
 func NewBalancer(m *Mover) *Balancer {
-	return &Balancer{mover: m, rests: map[schema.ShardID]rest{}, failures: map[schema.TableID]rest{}, joint: map[replica.TablePair]jointUse{}}
+	return &Balancer{
+		mover: m, rests: map[schema.ShardID]rest{}, failures: map[schema.TableID]rest{}, joint: map[replica.TablePair]jointUse{},
+		largeStrays: map[schema.TableID]rest{},
+	}
 }
 
 // Round surveys the cluster, and moves shards if it has been uneven for some rounds with the same leaders.
@@ -95,6 +100,9 @@ func (b *Balancer) Round(ctx context.Context) error {
 	b.surveys = b.surveys.with(s)
 	if stragglers := b.dueStragglers(view); len(stragglers) > 0 {
 		return b.carryOut(ctx, stragglers)
+	}
+	if x := b.dueStray(ctx, view); x != nil {
+		return b.carryOut(ctx, []batch{*x})
 	}
 	groups := b.surveys.weighGroups(view)
 	if !b.active {
@@ -133,6 +141,7 @@ func (b *Balancer) remember(s *survey) {
 	maps.DeleteFunc(b.joint, func(_ replica.TablePair, use jointUse) bool { return s.at.Sub(use.at) > jointLife })
 	maps.DeleteFunc(b.rests, func(_ schema.ShardID, r rest) bool { return s.at.Sub(r.until) > maxRest })
 	maps.DeleteFunc(b.failures, func(_ schema.TableID, r rest) bool { return s.at.Sub(r.until) > maxRest })
+	maps.DeleteFunc(b.largeStrays, func(_ schema.TableID, r rest) bool { return s.at.Sub(r.until) > maxRest })
 	counts := map[replica.TablePair]int64{}
 	counted := map[replica.TablePair]schema.GroupID{}
 	for id, g := range s.groups {
