@@ -168,11 +168,11 @@ func (c troupe) keyLockedInEarlierTerm() {
 		if err != nil {
 			return r.rollBack(err)
 		}
+		require.True(c.t, isLocked || !c.isUndisturbed())
 		require.NoError(c.t, c.group.Transfer(r.ctx, c.heirID))
 		return writeRow(2)(r)
 	})
-	if c.isUndisturbed() {
-		require.True(c.t, isLocked)
+	if isLocked {
 		require.NotEqual(c.t, committed, f)
 	}
 }
