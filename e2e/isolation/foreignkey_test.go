@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -93,6 +94,64 @@ func TestReferenceShortcuts(t *testing.T) {
 			require.Equal(t, "ROLLBACK", owner("ROLLBACK"))
 		}
 	})
+}
+
+// In a cluster, autocommit statements leave their references to the commit. They race here with deletes of the
+// referenced rows, which lie in the same group or in several others.
+func TestReferencesCheckedAtCommit(t *testing.T) {
+	fastitest.Parallel(t)
+	c := fastitest.StartCluster(t)
+	turn := 0
+	dsn := func() string {
+		turn++
+		return c.Nodes[turn%len(c.Nodes)].DSN()
+	}
+	owner := dial(t, dsn())
+	for _, layout := range [][2]string{{"", ""}, {"WITH (partitions = 3)", ""}, {"", "WITH (partitions = 3)"}} {
+		require.NotContains(t, owner(`DROP TABLE IF EXISTS child, parent; CREATE TABLE parent (id int PRIMARY KEY) %s;
+			CREATE TABLE child (id serial PRIMARY KEY, parent int REFERENCES parent ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED) %s`, layout[0], layout[1]), "ERROR")
+		require.NotContains(t, owner("INSERT INTO parent SELECT generate_series(1, 60)"), "ERROR")
+		require.Equal(t, "INSERT 0 1", owner("INSERT INTO child (parent) VALUES (60)"))
+
+		// The errors and the values of the sequence are PostgreSQL's, although a statement may run twice.
+		for i := range len(c.Nodes) {
+			run := dial(t, dsn())
+			require.Equal(t, "INSERT 0 1", run("INSERT INTO child VALUES (%d, 60)", -1-i))
+			require.Contains(t, run("INSERT INTO child VALUES (1, 99)"), "ERROR 23505")
+			require.Contains(t, run("INSERT INTO child SELECT g, g + 60 FROM generate_series(1, 30) g"), "ERROR 23505")
+			require.Contains(t, run("INSERT INTO child SELECT -100 - g, g + 40 FROM generate_series(1, 21) g"), "ERROR 23503")
+			require.Contains(t, run("INSERT INTO child VALUES (1, 60) ON CONFLICT (id) DO UPDATE SET parent = 99"), "ERROR 23503")
+			require.Contains(t, run("UPDATE child SET parent = 99 WHERE id = 1"), "ERROR 23503")
+			require.Contains(t, run("INSERT INTO child (parent) VALUES (60), (99)"), "ERROR 23503")
+			require.Equal(t, run("SELECT %d AS n", 3+2*i), run("SELECT lastval()::int AS n"))
+
+			require.NotContains(t, owner("BEGIN; SELECT FROM parent WHERE id = 60 FOR UPDATE"), "ERROR")
+			require.Equal(t, "SET", run("SET lock_timeout = 20"))
+			require.Contains(t, run("INSERT INTO child VALUES (-9, 60)"), "ERROR 55P03")
+			require.Equal(t, "ROLLBACK", owner("ROLLBACK"))
+		}
+
+		// One worker deletes each parent in turn, and the others refer to the one that is about to go.
+		var next atomic.Int32
+		next.Store(1)
+		workers(t, dsn, 7, func(ctx context.Context, worker int, c *pgx.Conn) error {
+			for id := next.Load(); id < 60; id = next.Load() {
+				sql := []string{"INSERT INTO child (parent) VALUES ($1)", "INSERT INTO child (parent) VALUES ($1), ($1), (60)"}[worker%2]
+				if worker == 0 {
+					sql = "DELETE FROM parent WHERE id = $1"
+				}
+				_, err := c.Exec(ctx, sql, id)
+				if worker == 0 {
+					next.Add(1)
+				}
+				if pg, ok := errors.AsType[*pgconn.PgError](err); err != nil && (!ok || pg.Code != "23503" || worker == 0) {
+					return err
+				}
+			}
+			return nil
+		})
+		require.Equal(t, owner("SELECT 0::bigint AS n"), owner("SELECT count(*) AS n FROM child WHERE parent <> 60"), "orphans with %q", layout)
+	}
 }
 
 // oneOfFamily changes something of a parent or a child. That a foreign key or another transaction is in the way is

@@ -55,6 +55,11 @@ func TestAnalyze(t *testing.T) {
 	locked := &physical.Lock{Input: lookup(referring), Rows: []physical.RowLock{{Table: referring}}}
 	require.NotNil(t, Analyze(&physical.Update{Table: referring, Input: locked, KeepsReferences: true}))
 	require.NotNil(t, Analyze(&physical.Delete{Table: referring, Input: lookup(referring)}))
+	// A new reference is checked by the commit, but only the session knows the referenced table.
+	for _, n := range []physical.Node{&physical.Update{Table: referring, Input: locked}, &physical.Insert{Table: referring, Input: lookup(t1)}} {
+		require.Equal(t, []*schema.Table{referring}, Analyze(n).Referring)
+		require.False(t, Analyze(n).MayDelegate())
+	}
 
 	referenced, temporary := keyedTable(3), keyedTable(4)
 	referenced.PartitionOf, temporary.Temporary = &schema.PartitionBound{}, 1
@@ -64,8 +69,7 @@ func TestAnalyze(t *testing.T) {
 		"a system table":    &physical.Insert{Table: t1, Input: &physical.VirtualScan{}},
 		"a temporary table": lookup(temporary),
 		"a foreign key":     &physical.Delete{Table: referenced, Input: lookup(referenced)},
-		"a new reference":   &physical.Update{Table: referring, Input: locked},
-		"a referring row":   &physical.Insert{Table: referring, Input: lookup(t1)},
+		"copied references": &physical.Insert{Table: referring, Input: &physical.Input{}},
 		"a trigger":         &physical.Delete{Table: t1, Input: lookup(t1), Triggers: &physical.Triggers{}},
 		"the session":       calling("current_database()"),
 		"a side effect":     calling("pg_sleep(float8)"),

@@ -5,8 +5,9 @@
 // This package decides which plans qualify, and has what the two sides do with a plan.
 //
 // A plan qualifies if it finds its rows by a key or an index, or picks them with a LIMIT, and uses no
-// triggers, system tables or user-defined functions. It must have no foreign key to check. Such a plan may also run
+// triggers, system tables or user-defined functions. It must not write a table that a foreign key refers to. Such a plan may also run
 // provisionally on its own node, because running it twice leaves no trace. session.go lists what it may need of its session.
+// A plan that adds references through a foreign key runs only there.
 //
 // Package txn also asks that all rows which the statement may read are in one group. For a table with
 // partitions, that depends on the parameters of each run (partition.go).

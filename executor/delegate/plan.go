@@ -44,6 +44,8 @@ type Plan struct {
 	SendsSession bool
 	// KeepsReferences means that it needs cluster.LevelKeptReferences.
 	KeepsReferences bool
+	// Referring has the tables to which the plan may add references. Only its session can pass those on to the commit.
+	Referring []*schema.Table
 
 	node  physical.Node
 	ahead certainCalls
@@ -87,7 +89,8 @@ func (p *Plan) add(n physical.Node, isLimited bool) bool {
 	case *physical.Limit:
 		isLimited = isLimited || n.Count != nil
 	case *physical.Input:
-		p.staysHere = true // the rows of a COPY
+		// These are the rows of a COPY, which has too many references for a commit to check.
+		p.staysHere, ok = true, p.Referring == nil
 	case *physical.Aggregate:
 		ok = !slices.ContainsFunc(n.Aggs, func(a physical.Agg) bool { return !fragment.IsPortableCall(a.Func, a.Args, a.T) })
 	case *physical.ProjectSet:
@@ -132,9 +135,8 @@ func (p *Plan) reads(t *schema.Table, columns []int) bool {
 func (p *Plan) writes(n physical.Node, t *schema.Table, triggers *physical.Triggers) bool {
 	p.Footprint.Add(t, true)
 	p.tables = append(p.tables, t)
-	met := shortcut.Provisional
-	if !physical.MayAddReferences(n) { // so a consumer's lease and its acknowledgement qualify
-		met |= shortcut.References
+	if shortcut.References.AnyIn(t) && physical.MayAddReferences(n) { // a consumer's lease and its acknowledgement add none
+		p.Referring, p.staysHere = append(p.Referring, t), true
 	}
-	return triggers == nil && met.Allows(t)
+	return triggers == nil && shortcut.Provisional.Allows(t)
 }

@@ -49,7 +49,8 @@ const (
 	// in between, because its error would hide a duplicate key.
 	LateKeyCheck = Planning | Defaults | Policies | Referrers | OwnNode | SameStorage | Expiry
 	// Provisional runs a statement that may be repeated, perhaps on another node and so without its session.
-	Provisional = Planning | Defaults | Policies | SameStorage | Expiry
+	// One that adds references stays in its session.
+	Provisional = Planning | Defaults | Policies | References | SameStorage | Expiry
 	// LockAsRead locks a row as soon as its key is found. lock.ByKey looks for checks and triggers in
 	// the plan, which has only those that apply to the statement.
 	LockAsRead = Planning | Defaults | Policies | Triggers | References | Referrers | Routing | Ancestry | OwnNode | SameStorage

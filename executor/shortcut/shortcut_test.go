@@ -43,7 +43,7 @@ func TestRefusedShortcuts(t *testing.T) {
 		{func(t *table) { t.Columns[0].Default = "1" }, "direct"},
 		{func(t *table) { t.RowSecurity.Enabled = true }, "direct"},
 		{func(t *table) { t.Triggers = []schema.Trigger{{}} }, "direct load keys provisional"},
-		{func(t *table) { t.ForeignKeys = []schema.ForeignKey{{}} }, "direct load keys provisional"},
+		{func(t *table) { t.ForeignKeys = []schema.ForeignKey{{}} }, "direct load keys"},
 		{func(t *table) { t.Referrers = []schema.TableID{1} }, "provisional"},
 		{func(t *table) { t.Partitioning = &schema.Partitioning{} }, "direct load keys provisional"},
 		{func(t *table) { t.PartitionOf = &schema.PartitionBound{} }, "direct keys provisional"},

@@ -151,6 +151,11 @@ func (j *Judge) CheckBasis(ctx context.Context, rev int64, b *replica.Basis) err
 	return err
 }
 
+// CheckReferences implements replica.Guard.
+func (j *Judge) CheckReferences(ctx context.Context, locators [][]byte, ts schema.Timestamp) []bool {
+	return j.opts.Router.CheckReferences(ctx, locators, ts)
+}
+
 // IsCurrent reports whether a statement's basis agrees with the given metadata. It may return false
 // for a change that the statement has seen.
 func IsCurrent(b *replica.Basis, definitions int64, shards *cluster.View) bool {

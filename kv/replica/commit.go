@@ -30,6 +30,8 @@ type commitRequest struct {
 	d     *deciding
 	leave func()
 	done  chan commitResult // of capacity 1
+
+	references [][]byte
 }
 
 // Commit commits a transaction whose writes are all in this group and returns its
@@ -41,7 +43,7 @@ type commitRequest struct {
 // deciding, and only then a timestamp and an entry of the log. The last two are the
 // committer's, for all transactions that wait.
 func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, error) {
-	if len(r.WriteSet) > MaxInline {
+	if len(r.WriteSet) > MaxInline || len(r.References) > MaxReferences {
 		return 0, ErrTooLarge
 	}
 	l, err := g.current(ctx)
@@ -57,7 +59,10 @@ func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, 
 		g.leave(leave)
 		return o.TS, err
 	}
-	a, err := l.admit(ctx, &r.Write)
+	var a *admitted
+	if err = l.precheckReferences(r.References); err == nil {
+		a, err = l.admit(ctx, &r.Write)
+	}
 	if err != nil {
 		g.leave(leave)
 		return 0, l.refuse(ctx, err)
@@ -66,7 +71,10 @@ func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, 
 	if r.isSmall() {
 		defer g.noteSmallCommit(time.Now())
 	}
-	c := &commitRequest{l: l, w: &r.Write, basis: r.Basis, a: a, d: &deciding{txn: r.Txn, locks: a.o, queued: true}, leave: leave, done: make(chan commitResult, 1)}
+	c := &commitRequest{
+		l: l, w: &r.Write, basis: r.Basis, references: r.References, a: a,
+		d: &deciding{txn: r.Txn, locks: a.o, queued: true}, leave: leave, done: make(chan commitResult, 1),
+	}
 	g.m.mu.Lock()
 	if !l.alive() {
 		leave()
@@ -265,7 +273,7 @@ func (g *Group) commitBatch(ctx context.Context, batch []*commitRequest) *propos
 	l.notify()
 	g.m.mu.Unlock()
 	raise(&g.h.commits.stamped, first+schema.Timestamp(len(batch)-1))
-	batch = l.checkGuard(ctx, rev, batch)
+	batch = l.checkReferences(ctx, l.checkGuard(ctx, rev, batch))
 	if len(batch) == 0 {
 		return nil
 	}

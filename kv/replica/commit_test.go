@@ -389,6 +389,8 @@ func (f schemaFunc) Check(_ context.Context, rev int64, _ TxnID, tables []TableV
 
 func (schemaFunc) CheckBasis(context.Context, int64, *Basis) error { return nil }
 
+func (schemaFunc) CheckReferences(context.Context, [][]byte, schema.Timestamp) []bool { return nil }
+
 // New keys are free and others are taken, also where many series of keys grow at once: at their ends or not,
 // and more of them in one commit than the machine notes.
 func TestCommitSeries(t *testing.T) {

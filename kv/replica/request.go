@@ -32,6 +32,9 @@ type Guard interface {
 	// CheckBasis returns ErrSchemaChanged if the metadata at that revision, or a later one, differs
 	// from what the statement has used.
 	CheckBasis(ctx context.Context, rev int64, b *Basis) error
+	// CheckReferences is Group.CheckReferences for rows of other groups. It does not wait long, and
+	// reports false for the rows of a group that gives no answer.
+	CheckReferences(ctx context.Context, locators [][]byte, ts schema.Timestamp) []bool
 }
 
 // HeldLocks names a group in which a transaction holds locks, and the term in which they are valid.
@@ -79,6 +82,9 @@ type CommitRequest struct {
 	Write
 	// Basis, unless it is nil, is checked by the Guard. It needs cluster.LevelProvisional.
 	Basis *Basis
+	// References has the locators of at most MaxReferences rows, of any groups. The commit fails with
+	// ErrLocked unless they pass Group.CheckReferences. It needs cluster.LevelCommitReferences.
+	References [][]byte
 }
 
 // PrepareRequest asks a group to promise the commit of its part of a transaction.

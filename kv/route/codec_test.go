@@ -26,24 +26,26 @@ func roundTrip[T any](t *testing.T, b []byte, read func(*wire.Reader) T, write f
 	return true
 }
 
-func decodeAll(t *testing.T, b []byte) [4]bool {
+func decodeAll(t *testing.T, b []byte) [5]bool {
 	return [...]bool{
 		roundTrip(t, b, readWrite, func(w *wire.Writer, x replica.Write) { writeWrite(w, &x) }),
 		roundTrip(t, b, readLock, writeLock),
 		roundTrip(t, b, readDecide, func(w *wire.Writer, x replica.DecideRequest) { writeDecide(w, &x) }),
 		roundTrip(t, b, ReadShardIDs, WriteShardIDs),
+		roundTrip(t, b, readLocators, writeLocators),
 	}
 }
 
 // samples returns one valid request for each decoder of decodeAll.
-func samples() [4][]byte {
-	var w [4]wire.Writer
+func samples() [5][]byte {
+	var w [5]wire.Writer
 	txn := replica.TxnID{1, 2, 3}
 	writeWrite(&w[0], &replica.Write{Txn: txn, Tables: []replica.TableVersion{{Table: 4, Version: 5}}})
 	writeLock(&w[1], &replica.LockRequest{Txn: txn})
 	writeDecide(&w[2], &replica.DecideRequest{Txn: txn, AttemptTS: 6, Held: []replica.HeldLocks{{Group: 7, Term: 8}}})
 	WriteShardIDs(&w[3], []schema.ShardID{{Table: 9, Start: -10, Sequence: 11}})
-	return [...][]byte{w[0].B, w[1].B, w[2].B, w[3].B}
+	writeLocators(&w[4], [][]byte{{12, 13}, {14}})
+	return [...][]byte{w[0].B, w[1].B, w[2].B, w[3].B, w[4].B}
 }
 
 func TestDamagedRequests(t *testing.T) {

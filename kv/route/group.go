@@ -51,10 +51,16 @@ func (g *Group) Commit(ctx context.Context, r replica.CommitRequest) (ts schema.
 		}
 	}
 	method := methodCommit
-	if r.Basis != nil {
+	if len(r.References) > 0 {
+		method = methodCommitReferring
+	} else if r.Basis != nil {
 		method = methodCommitOn
 	}
 	err = g.Call(ctx, once(method), func(w *wire.Writer) {
+		if len(r.References) > 0 {
+			writeLocators(w, r.References)
+			w.Bool(r.Basis != nil)
+		}
 		if r.Basis != nil {
 			writeBasis(w, r.Basis)
 		}

@@ -96,6 +96,8 @@ type Group struct {
 	// asking holds a token while the replicas are being asked, and guards askedAt.
 	asking  chan struct{}
 	askedAt time.Time
+	// isSilent says that the last check of references has had no answer, and isProbing that another is under way.
+	isSilent, isProbing atomic.Bool
 }
 
 // leadership names the leader of a term. The zero value means that none is known.

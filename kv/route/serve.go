@@ -14,6 +14,8 @@ func (r *Router) serve() {
 		r.opts.Mux.Handle(methodLeader, r.serveLeader),
 		r.Handle(once(methodCommit), serveCommit),
 		r.Handle(once(methodCommitOn), serveCommitOnBasis),
+		r.Handle(once(methodCommitReferring), serveCommitReferring),
+		r.Handle(Reading(methodReferences), serveReferences),
 		r.Handle(repeatable(methodPrepare), servePrepare),
 		r.Handle(once(methodDecide), serveDecide),
 		r.Handle(once(methodDecideValidated), r.serveDecideValidated),
@@ -50,15 +52,16 @@ func (r *Router) serveLeader(_ context.Context, request []byte) ([]byte, error) 
 }
 
 func serveCommit(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
-	return answerCommit(ctx, g, nil, in, out)
+	return answerCommit(ctx, g, replica.CommitRequest{}, in, out)
 }
 
 func serveCommitOnBasis(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
-	return answerCommit(ctx, g, readBasis(in), in, out)
+	return answerCommit(ctx, g, replica.CommitRequest{Basis: readBasis(in)}, in, out)
 }
 
-func answerCommit(ctx context.Context, g *replica.Group, basis *replica.Basis, in *wire.Reader, out *wire.Writer) error {
-	r := replica.CommitRequest{Write: readWrite(in), Basis: basis}
+// answerCommit completes a request with its writes, which come last in a message, and commits it.
+func answerCommit(ctx context.Context, g *replica.Group, r replica.CommitRequest, in *wire.Reader, out *wire.Writer) error {
+	r.Write = readWrite(in)
 	if err := in.Done(); err != nil {
 		return err
 	}

@@ -25,6 +25,8 @@ var queueWorld = [2]string{"kv/sim", "TestQueues"}
 
 var provisionalScenarios = [2]string{"kv/sim", "TestProvisionalScenarios"}
 
+var referenceScenarios = [2]string{"kv/sim", "TestReferenceScenarios"}
+
 var moveScenarios = [2]string{"kv/sim", "TestMoveScenarios"}
 
 var mergeScenarios = [2]string{"kv/sim", "TestMergeScenarios"}
@@ -721,6 +723,33 @@ var protocolMutants = []mutant{
 	}},
 	{"a commit does not name the term of a referenced row's lock", provisionalScenarios, []edit{
 		{"kv/txn/keylock_share.go", "lockAnswer{term: row.Term}", "lockAnswer{}"},
+	}},
+	{"a reference ignores the lock of a transaction that may remove its row", referenceScenarios, []edit{
+		{"kv/replica/references.go", "return o.Strength.Excludes(KeyShare)", "return false"},
+	}},
+	{"a reference to a missing row is accepted", referenceScenarios, []edit{
+		{"kv/replica/references.go", "mvcc.IsRow(v.Value) && v.TS < ts", "v.TS < ts"},
+	}},
+	{"a reference to a row that is newer than the commit is accepted", referenceScenarios, []edit{
+		{"kv/replica/references.go", "mvcc.IsRow(v.Value) && v.TS < ts", "mvcc.IsRow(v.Value)"},
+	}},
+	{"a reference within the group is checked only before the timestamp", referenceScenarios, []edit{
+		{"kv/replica/references.go", "= safe && err == nil", "= safe || err == nil"},
+	}},
+	{"a reference to another group is not checked", referenceScenarios, []edit{
+		{"kv/replica/references.go", "isSafe[string(foreign[i])] = safe", "isSafe[string(foreign[i])] = safe || true"},
+	}},
+	{"a reference of a two-phase commit is not checked", referenceScenarios, []edit{
+		{"kv/txn/commit.go", "request.Validate = t.referenceCheck()", "_ = t.referenceCheck()"},
+	}},
+	{"a reference is checked by a deposed leader", referenceScenarios, []edit{
+		{"kv/replica/references.go", "err = l.confirm(ctx)", "_ = l"},
+	}},
+	{"a reference is checked in a shard that has moved away", referenceScenarios, []edit{
+		{"kv/replica/references.go", " || g.Moves().readOnly(shard)", ""},
+	}},
+	{"a reference to an unavailable group delays every commit", referenceScenarios, []edit{
+		{"kv/route/references.go", "if !g.isSilent.Load() {", "if !g.isSilent.Load() || true {"},
 	}},
 	{"a row that was read ahead is validated against the statement's timestamp", provisionalScenarios, []edit{
 		{"kv/txn/keylock_ahead.go", "max(before.hold, row.TS)", "t.readTS"},

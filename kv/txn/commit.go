@@ -242,7 +242,7 @@ func (t *Txn) attempt(ctx context.Context) (schema.Timestamp, error) {
 func (t *Txn) commitOne(ctx context.Context, p participant) error {
 	attempt, err := t.attempt(ctx)
 	if err == nil {
-		r := replica.CommitRequest{Write: t.write(p, attempt)}
+		r := replica.CommitRequest{Write: t.write(p, attempt), References: t.references}
 		t.provisional.amend(&r)
 		t.committedAt, err = p.list.Group.Commit(ctx, r)
 		if t.provisional != nil && errors.Is(err, replica.ErrExpired) {
@@ -308,9 +308,9 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 	if records := t.buffered.RecordBuffer(); records != nil {
 		anchor = records.Group // only this group knows how many timestamps the commit needs
 	}
-	// DDL and the validation of reads both need a commit timestamp that has already come.
+	// DDL, and the checks of reads and of references, need a commit timestamp that has already come.
 	// Nobody reads what a guarded transaction writes.
-	isScheduled := publish == nil && reads == nil && !t.guarded && slices.ContainsFunc(parts, t.db.isLarge) && t.db.mayScheduleCommits()
+	isScheduled := publish == nil && reads == nil && t.references == nil && !t.guarded && slices.ContainsFunc(parts, t.db.isLarge) && t.db.mayScheduleCommits()
 	attempt, err := t.attempt(ctx)
 	if err == nil {
 		err = t.prepare(ctx, parts, replica.PrepareRequest{Anchor: anchor.ID(), Participants: ids, IsScheduled: isScheduled}, attempt)
@@ -336,6 +336,8 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 	request := replica.DecideRequest{Txn: t.id, AttemptTS: attempt, Commit: true, Held: held}
 	if reads != nil {
 		request.Validate = reads.Validate
+	} else if t.references != nil {
+		request.Validate = t.referenceCheck()
 	}
 	if isScheduled {
 		request.Booked = scheduled.ts

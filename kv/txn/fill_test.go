@@ -84,6 +84,8 @@ type versions struct{ *catalog.Catalog }
 
 func (versions) CheckBasis(context.Context, int64, *replica.Basis) error { return nil }
 
+func (versions) CheckReferences(context.Context, [][]byte, schema.Timestamp) []bool { return nil }
+
 func (v versions) Check(_ context.Context, _ int64, _ replica.TxnID, tables []replica.TableVersion, _ []replica.HeldLocks) error {
 	for _, t := range tables {
 		if now := v.View().TableByID(t.Table); now == nil || now.Version != t.Version {

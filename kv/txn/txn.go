@@ -119,6 +119,8 @@ type Txn struct {
 	inserted int
 	// byKey is the state of a statement that locks its only row as it reads it.
 	byKey keyLocker
+	// references has the locators of the rows that the commit must check; see ReferAtCommit.
+	references [][]byte
 	// advisory has the advisory locks that end with the transaction; nil for none.
 	advisory *Advisory
 	// outdated: the statement has to begin again; unlocked: something written has no lock.

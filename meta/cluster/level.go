@@ -40,6 +40,8 @@ const (
 	// LevelKeptReferences lets a node delegate an update of a table with foreign keys. An earlier release would
 	// refuse its plan as corrupt.
 	LevelKeptReferences = 14
+	// LevelCommitReferences lets a commit check the rows that it refers to. An earlier release lacks the calls for that.
+	LevelCommitReferences = 14
 
 	// LevelIndexSizes lets a node ask others how much space each index takes.
 	LevelIndexSizes = 14

@@ -29,14 +29,14 @@ const lockKeysMost = 1 << 17
 // checkReferred checks that a table has the keys that rows of another have got, and has it keep them until the
 // transaction ends. late says that the rows may be gone since.
 func (f *Enforcer) checkReferred(ctx context.Context, set *keySet, late bool) error {
-	k, _, to := f.foreignKey(set.of)
+	k, from, to := f.foreignKey(set.of)
 	if k == nil {
 		return nil
 	}
 	if err := f.mayLookUp(to, k.Referenced); err != nil {
 		return err
 	}
-	if f.isOnePrimaryKey(set, k, to) {
+	if set.keys.Len() == 1 && f.isPrimaryKey(set, k, from, to) { // the usual case of a one-row INSERT
 		if isLocked, err := f.session.Txn().TryLockKey(ctx, to, rowOf(set.keys.Keys(), 0)); isLocked || err != nil {
 			return err
 		}
@@ -63,12 +63,10 @@ func (f *Enforcer) checkReferred(ctx context.Context, set *keySet, late bool) er
 	})
 }
 
-// isOnePrimaryKey reports whether a set has a single key, which needs no cast or reordering to be a primary key
-// of the referenced table. That is the usual case of a one-row INSERT.
-func (f *Enforcer) isOnePrimaryKey(set *keySet, k *schema.ForeignKey, to *schema.Table) bool {
+// isPrimaryKey reports whether the keys of a set may be looked up as they are, as primary keys of the referenced table.
+func (f *Enforcer) isPrimaryKey(set *keySet, k *schema.ForeignKey, from, to *schema.Table) bool {
 	isSameType := func(ordinal int, t types.Type) bool { return to.Columns[ordinal].Type.ID == t.ID }
-	return set.keys.Len() == 1 && f.session.Settings().Shortcuts && to.Partitioning == nil && to.Temporary == 0 &&
-		slices.Equal(to.Ordinals(k.Referenced), to.Key) && slices.EqualFunc(to.Key, set.types, isSameType)
+	return f.session.Settings().Shortcuts && refersToPrimaryKey(k, from, to) && slices.EqualFunc(to.Key, set.types, isSameType)
 }
 
 // checkReferrers checks that nobody refers to keys that are gone. It looks at what all others have done.

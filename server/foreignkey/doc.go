@@ -7,7 +7,8 @@
 //
 // Two rules keep concurrent transactions from breaking a foreign key:
 //
-//   - A transaction that adds a reference locks the referenced row FOR KEY SHARE.
+//   - A transaction that adds a reference locks the referenced row FOR KEY SHARE. A short
+//     autocommit statement in a cluster has its commit check that row instead (atcommit.go).
 //   - A transaction that removes a key first locks its row, and then looks for references among
 //     everything that is committed by then, not only in its snapshot.
 //

@@ -31,6 +31,9 @@ type Session interface {
 	Txn() *txn.Txn
 	// LockEagerly makes the transaction lock rows as it writes them, even in autocommit.
 	LockEagerly()
+	// ChecksAtCommit reports whether the running statement may leave its references to its commit. It is
+	// then the only one of its transaction, removes no keys, and runs again after a conflict.
+	ChecksAtCommit() bool
 	// BlockWriters keeps other transactions from writing t until this one ends.
 	BlockWriters(ctx context.Context, t *schema.Table) error
 	// Run runs a statement without privilege checks, and restarts it after a write conflict. Each
@@ -141,6 +144,9 @@ func (f *Enforcer) EndTransaction() {
 // Enforce runs after a statement. It carries out the referential actions, which may change further
 // keys, and then checks the foreign keys that are not deferred.
 func (f *Enforcer) Enforce(ctx context.Context) error {
+	if len(f.now) > 0 && f.session.ChecksAtCommit() {
+		return f.enforceAtCommit(ctx)
+	}
 	var checks []*keySet
 	for len(f.now) > 0 {
 		sets := f.now

@@ -104,7 +104,11 @@ func (w *watcher) add(k keyWatch) {
 func (w *watcher) Columns() []int { return w.columns }
 
 // Begin implements write.Keys: what is looked at afterwards has to be locked by then.
-func (w *watcher) Begin() { w.enforcer.session.LockEagerly() }
+func (w *watcher) Begin() {
+	if s := w.enforcer.session; !s.ChecksAtCommit() {
+		s.LockEagerly()
+	}
+}
 
 // Changed implements write.Keys.
 func (w *watcher) Changed(q *op.Context, old, now []*vector.Vector, rows vector.Rows) error {

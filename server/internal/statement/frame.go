@@ -30,6 +30,8 @@ type frame struct {
 	// delivery is that of the sink, and isDelegated says that the plan has to run on its group's leader.
 	delivery    Delivery
 	isDelegated bool
+	// checksAtCommit says that the plan may leave its foreign keys to the commit.
+	checksAtCommit bool
 	// promised is what the sink has said about its rows since.
 	promised facts
 	// isFromClient is set while Run takes the snapshot of a client's statement, which has these params.

@@ -35,6 +35,11 @@ func (k keySession) LockEagerly()                 { k.runner.LockEagerly() }
 func (k keySession) Settings() *settings.Values   { return k.runner.Vars.Values() }
 func (k keySession) ValueFormat() *value.Settings { return k.runner.ValuesNow() }
 
+func (k keySession) ChecksAtCommit() bool {
+	tx := &k.runner.tx
+	return tx.frame.checksAtCommit && tx.alone && tx.again
+}
+
 func (k keySession) EstimateRows(t *schema.Table) (int64, bool) { return k.runner.Engine.rows(t) }
 
 func (k keySession) MayRead(t *schema.Table, columns []schema.ColumnID) bool {

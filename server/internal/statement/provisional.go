@@ -3,11 +3,13 @@ package statement
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/dejaq/fasti/executor/delegate"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
 )
 
 // In a cluster, an autocommit statement may begin without a timestamp, and may run on the leader of its
@@ -48,11 +50,19 @@ func (r *Runner) provisionalFacts(p *Plan) facts {
 	if x == nil || x.UsesRandom && r.random.IsRepeatable() {
 		return 0
 	}
+	if x.Referring != nil && !r.mayCheckAtCommit(x.Referring) {
+		return 0
+	}
 	// The site commits before this node has encoded the rows, so a conversion must not be able to fail.
 	mayFailLate := p.Writes && p.Fields != nil && settings.ClientEncoding != nil
 	level := r.Engine.Cluster.View().Level()
 	isUnderstood := (!x.SendsSession || level >= cluster.LevelDelegatedSession) && (!x.KeepsReferences || level >= cluster.LevelKeptReferences)
 	return repeatable | portable.when(x.MayDelegate() && settings.Pushdown && isUnderstood && !mayFailLate)
+}
+
+// mayCheckAtCommit reports whether the running statement can leave the foreign keys of some tables to its commit.
+func (r *Runner) mayCheckAtCommit(tables []*schema.Table) bool {
+	return r.tx.again && !slices.ContainsFunc(tables, func(t *schema.Table) bool { return !r.foreign.AllowsCheckAtCommit(r.Engine.DB, t) })
 }
 
 // needsSession reports whether running a plan takes more than opening its operators at a new snapshot.

@@ -232,13 +232,15 @@ func (r *Runner) take(ctx context.Context, p *Plan) (bool, error) {
 // takeSnapshot takes the snapshot of a plan from the source that its mode names.
 func (r *Runner) takeSnapshot(ctx context.Context, p *Plan) (err error) {
 	t, f := r.Txn(), &r.tx.frame
-	f.isDelegated = false
+	f.isDelegated, f.checksAtCommit = false, false
 	// The first two cases are those of a transaction without earlier statements, and so without cursors.
 	switch m := r.modeOf(p, 0); m.snapshot {
 	case recentSnapshot:
 		err = t.AutocommitStatement(ctx, p.definitions)
 	case provisionalSnapshot:
 		f.isDelegated, err = t.BeginProvisional(ctx, p.definitions, p.provisional.FootprintOf(f.params), m.onLeader)
+		// A violation makes the statement run twice, and only a provisional one keeps its values of nextval.
+		f.checksAtCommit = p.provisional.Referring != nil && (t.IsProvisional() || !p.provisional.CallsNextval)
 	case snapshotWithLock:
 		return r.nextStatementByKey(ctx, t, p)
 	case newSnapshot:

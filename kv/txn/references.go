@@ -1,0 +1,74 @@
+package txn
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/internal/reading/localscan"
+	"github.com/dejaq/fasti/kv/layout"
+	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// A small autocommit statement does not lock the rows that it refers to through foreign keys. Its commit
+// checks them instead, which saves several round trips. docs/commit-protocol.md has the proof, under
+// "References without locks".
+
+var errReferenceRefused = errors.New("txn: a referenced row is missing, locked or unavailable")
+
+// AllowsReferences reports whether ReferAtCommit can be of use for the rows of a table: their keys say
+// where they are, and this node is in a cluster whose nodes all know the check.
+func (db *DB) AllowsReferences(tbl *schema.Table) bool {
+	return db.shared() && db.opts.Cluster.View().Level() >= cluster.LevelCommitReferences &&
+		!tbl.Sliced() && layout.Of(tbl).KeyCheck == layout.InRowPlace
+}
+
+// ReferAtCommit makes Commit fail with ErrConflict unless the row of a primary key exists, and nobody is
+// about to remove it. The conflict may be a false alarm, so the caller has to run the transaction again with locks.
+//
+// It reports false if the transaction is too large for this, or the row is certain to be missing. The caller
+// then has to look for the row and lock it.
+func (t *Txn) ReferAtCommit(ctx context.Context, tbl *schema.Table, key []vector.Datum) (bool, error) {
+	// A large commit would lose too much work, and has to be free to take a timestamp in the future.
+	if !t.CallerRetries || t.reads != nil || t.buffered.Bytes() > MaxProvisionalBytes || !t.db.AllowsReferences(tbl) {
+		return false, nil
+	}
+	w, err := t.writes(ctx, tbl) // the table's lock keeps the row in its group, and holds up DDL
+	if err != nil {
+		return false, err
+	}
+	placement, sn := layout.Of(tbl), localscan.Snapshot{Env: &t.db.local, View: t.view}
+	home, _ := sn.HomeShards(&read.Spec{Table: tbl, Key: key, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}, w.codec, &placement, key)
+	if len(home) != 1 {
+		return false, nil
+	}
+	locator := localscan.LocatorOf(w.codec, &home[0], key)
+	if slices.ContainsFunc(t.references, func(other []byte) bool { return bytes.Equal(other, locator) }) {
+		return true, nil
+	}
+	if len(t.references) == replica.MaxReferences {
+		return false, nil
+	}
+	t.references = append(t.references, locator)
+	return true, nil
+}
+
+// ForgetReferences takes back all calls of ReferAtCommit, because the caller will lock the rows instead.
+func (t *Txn) ForgetReferences() { t.references = nil }
+
+// referenceCheck returns the replica.DecideRequest.Validate of a two-phase commit with references.
+func (t *Txn) referenceCheck() func(context.Context, schema.Timestamp) error {
+	router, references := t.db.router, t.references // the anchor may call back after the transaction has ended
+	return func(ctx context.Context, commit schema.Timestamp) error {
+		if slices.Contains(router.CheckReferences(ctx, references, commit), false) {
+			return errReferenceRefused
+		}
+		return nil
+	}
+}
