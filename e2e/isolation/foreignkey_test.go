@@ -125,6 +125,8 @@ func TestReferencesCheckedAtCommit(t *testing.T) {
 			require.Contains(t, run("INSERT INTO child (parent) VALUES (60), (99)"), "ERROR 23503")
 			require.Equal(t, run("SELECT %d AS n", 3+2*i), run("SELECT lastval()::int AS n"))
 
+			requireNoRowsBeforeDuplicate(t, dsn())
+
 			require.NotContains(t, owner("BEGIN; SELECT FROM parent WHERE id = 60 FOR UPDATE"), "ERROR")
 			require.Equal(t, "SET", run("SET lock_timeout = 20"))
 			require.Contains(t, run("INSERT INTO child VALUES (-9, 60)"), "ERROR 55P03")
@@ -152,6 +154,16 @@ func TestReferencesCheckedAtCommit(t *testing.T) {
 		})
 		require.Equal(t, owner("SELECT 0::bigint AS n"), owner("SELECT count(*) AS n FROM child WHERE parent <> 60"), "orphans with %q", layout)
 	}
+}
+
+// requireNoRowsBeforeDuplicate inserts rows with too many parents for the commit, which then finds a duplicate key.
+func requireNoRowsBeforeDuplicate(t *testing.T, dsn string) {
+	conn, err := pgx.Connect(t.Context(), dsn)
+	require.NoError(t, err)
+	defer func() { _ = conn.Close(context.Background()) }()
+	rows, _ := conn.Query(t.Context(), "INSERT INTO child SELECT g, g FROM generate_series(1, 20) g RETURNING id")
+	require.False(t, rows.Next())
+	require.ErrorContains(t, rows.Err(), "23505")
 }
 
 // oneOfFamily changes something of a parent or a child. That a foreign key or another transaction is in the way is

@@ -59,10 +59,8 @@ func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, 
 		g.leave(leave)
 		return o.TS, err
 	}
-	var a *admitted
-	if err = l.precheckReferences(r.References); err == nil {
-		a, err = l.admit(ctx, &r.Write)
-	}
+	g.h.preloadReferences(r.References)
+	a, err := l.admit(ctx, &r.Write)
 	if err != nil {
 		g.leave(leave)
 		return 0, l.refuse(ctx, err)

@@ -53,25 +53,30 @@ func (l *leader) mayReferTo(locator []byte, ts schema.Timestamp) (bool, error) {
 	if !isFree {
 		return false, nil
 	}
-	lookup := g.h.rows.NewLookup(rowstore.One)
-	v, err := lookup.Get(locator, mvcc.Query{At: mvcc.MaxTimestamp, Since: mvcc.MaxTimestamp})
 	// A version above ts could belong to a row that did not exist at ts.
-	isSafe := mvcc.IsRow(v.Value) && v.TS < ts
-	return isSafe && g.Holds(l.term), errors.Join(err, lookup.Close())
+	written, err := g.h.newestRow(locator)
+	return written != 0 && written < ts && g.Holds(l.term), err
 }
 
-// precheckReferences reads the referenced rows of this group before a commit joins the queue. The check that
-// counts then finds them in the cache, and does not make other commits wait for the disk.
-func (l *leader) precheckReferences(locators [][]byte) error {
+// preloadReferences reads the referenced rows whose groups this node leads, before a commit joins the queue.
+// The check then finds them in the cache. No timeout could interrupt its wait for the disk.
+func (h *Host) preloadReferences(locators [][]byte) {
 	for _, locator := range locators {
-		if !l.hasRow(locator) {
-			continue
-		}
-		if isSafe, err := l.mayReferTo(locator, mvcc.MaxTimestamp); !isSafe {
-			return errors.Join(ErrLocked, err)
+		id, _, _, err := mvcc.SplitLocator(locator)
+		if g := h.Group(id); err == nil && g != nil && g.Serving() != 0 {
+			_, _ = h.newestRow(locator) // the check will meet any error again
 		}
 	}
-	return nil
+}
+
+// newestRow returns the commit timestamp of a row's newest version, or 0 if the row does not exist.
+func (h *Host) newestRow(locator []byte) (ts schema.Timestamp, err error) {
+	lookup := h.rows.NewLookup(rowstore.One)
+	v, err := lookup.Get(locator, mvcc.Query{At: mvcc.MaxTimestamp, Since: mvcc.MaxTimestamp})
+	if mvcc.IsRow(v.Value) {
+		ts = v.TS
+	}
+	return ts, errors.Join(err, lookup.Close())
 }
 
 // hasRow reports whether a locator names a row of this group.

@@ -65,7 +65,6 @@ func (g *Group) checkUnlessSilent(ctx context.Context, locators [][]byte, ts sch
 		return check(ctx)
 	}
 	if g.isProbing.CompareAndSwap(false, true) {
-		locators = nil // they belong to the caller
 		go func() {
 			defer g.isProbing.Store(false)
 			check(context.WithoutCancel(ctx))

@@ -728,12 +728,12 @@ var protocolMutants = []mutant{
 		{"kv/replica/references.go", "return o.Strength.Excludes(KeyShare)", "return false"},
 	}},
 	{"a reference to a missing row is accepted", referenceScenarios, []edit{
-		{"kv/replica/references.go", "mvcc.IsRow(v.Value) && v.TS < ts", "v.TS < ts"},
+		{"kv/replica/references.go", "written != 0 && written < ts", "written < ts"},
 	}},
 	{"a reference to a row that is newer than the commit is accepted", referenceScenarios, []edit{
-		{"kv/replica/references.go", "mvcc.IsRow(v.Value) && v.TS < ts", "mvcc.IsRow(v.Value)"},
+		{"kv/replica/references.go", "written != 0 && written < ts", "written != 0"},
 	}},
-	{"a reference within the group is checked only before the timestamp", referenceScenarios, []edit{
+	{"a reference within the group is not checked", referenceScenarios, []edit{
 		{"kv/replica/references.go", "= safe && err == nil", "= safe || err == nil"},
 	}},
 	{"a reference to another group is not checked", referenceScenarios, []edit{

@@ -23,7 +23,7 @@ func TestReferenceScenarios(t *testing.T) {
 		defer w.stop()
 		w.startWithRows()
 		for _, scenario := range []func(cast){
-			cast.lockedReference, cast.missingReference, cast.lockAfterPrecheck, cast.newerReference,
+			cast.lockedReference, cast.missingReference, cast.lockBeforeTimestamp, cast.newerReference,
 			cast.deposedReferenceLeader, cast.silentReferenceLeader, cast.movingReference,
 		} {
 			scenario(w.newCast())
@@ -100,7 +100,7 @@ func (c cast) missingReference() {
 
 // The row is locked while a commit in its own group waits for the oracle. The holder may have looked for
 // references below that commit's timestamp.
-func (c cast) lockAfterPrecheck() {
+func (c cast) lockBeforeTimestamp() {
 	if c.lockLeader.up().leads(schema.SystemGroup) != nil { // the manager's own timestamps cannot be delayed
 		replicas, _ := c.members(schema.SystemGroup)
 		require.NoError(c.t, replicas[0].Transfer(c.t.Context(), replicas[1].Replica()))

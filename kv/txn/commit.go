@@ -92,6 +92,10 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 			reads = nil
 		}
 	}
+	if t.references != nil && (reads != nil || publish != nil) {
+		_ = t.abandon(ctx)
+		return ErrConflict // such a commit would not check them
+	}
 	// The only participant checks its own locks when it commits.
 	onePhase := len(parts) == 1 && publish == nil && reads == nil && !t.db.isLarge(parts[0]) &&
 		!slices.ContainsFunc(held, func(h replica.HeldLocks) bool { return h.Group != parts[0].list.Group.ID() })

@@ -65,6 +65,8 @@ type transaction struct {
 	wrote bool
 	// alone: it has one statement, which may lock what it changes when it commits.
 	alone bool
+	// hasLateWrites means that it has written like that, even if the check of a foreign key has ended alone since.
+	hasLateWrites bool
 	// again means that the transaction is retried after a conflict.
 	again bool
 	// behind: a plan wanted an index that is newer than the snapshot; statements are
@@ -240,7 +242,8 @@ func (r *Runner) takeSnapshot(ctx context.Context, p *Plan) (err error) {
 	case provisionalSnapshot:
 		f.isDelegated, err = t.BeginProvisional(ctx, p.definitions, p.provisional.FootprintOf(f.params), m.onLeader)
 		// A violation makes the statement run twice, and only a provisional one keeps its values of nextval.
-		f.checksAtCommit = p.provisional.Referring != nil && (t.IsProvisional() || !p.provisional.CallsNextval)
+		f.checksAtCommit = p.provisional.Referring != nil && (t.IsProvisional() || !p.provisional.CallsNextval) && r.isolation() == txn.ReadCommitted
+		r.tx.hasLateWrites = r.tx.hasLateWrites || f.checksAtCommit
 	case snapshotWithLock:
 		return r.nextStatementByKey(ctx, t, p)
 	case newSnapshot:

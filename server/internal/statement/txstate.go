@@ -22,7 +22,7 @@ func (r *Runner) InScript() bool { return r.several }
 func (r *Runner) HasOtherStatements() bool { return r.InBlock() || r.tx.statements > 1 }
 
 // IsAutocommit reports whether the statement is alone in its transaction and leaves its locks to the commit.
-func (r *Runner) IsAutocommit() bool { return r.tx.alone }
+func (r *Runner) IsAutocommit() bool { return r.tx.alone || r.tx.hasLateWrites && r.tx.again }
 
 // IsReadOnly reports whether the transaction must not write.
 func (r *Runner) IsReadOnly() bool { return r.tx.isReadOnly(r) }
