@@ -102,3 +102,6 @@ func (s *Shard) LoadWantedRanges() {
 
 // Ranges returns the number of loaded ranges.
 func (d *Directory) Ranges() int { return int(d.ranges.Load()) }
+
+// KeptSlices is how many shards a Journal may have before empty slices have to leave.
+const KeptSlices = keptSlices

@@ -147,7 +147,7 @@ func (s *Shard) worthLoading() bool {
 // seemsToFit estimates whether the shard can be loaded.
 func (s *Shard) seemsToFit(size Size) bool {
 	d, rows := s.j.d, max(size.Rows-int64(s.rows.count), 0)
-	return d.bytes.Load()+rows*(size.Bytes/max(size.Rows, 1)+rowOverhead) <= d.loadLimit()
+	return d.bytes.Load()+rows*(size.Bytes/max(size.Rows, 1)+rowOverhead) <= s.loadLimit(size)
 }
 
 // journalLimits returns how long a journal may be before it is cleaned, and how much of it stays then.
@@ -267,7 +267,7 @@ func (s *Shard) step() (err error) {
 		if loadErr != nil {
 			d.opts.Logger.Warn("failed to load a shard into memory", slog.Any("shard", s.id.Shard), slog.Any("error", loadErr))
 		}
-		if loadErr != nil || d.bytes.Load() > d.loadLimit() && !s.complete {
+		if loadErr != nil || !s.complete && d.bytes.Load() > s.loadLimit(s.size()) {
 			s.loading, s.policy.loadWork = nil, 4*s.missed.Load()
 		}
 	}

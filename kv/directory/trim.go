@@ -93,7 +93,9 @@ func (j *Journal) Trim(id schema.ShardID, horizon, clean schema.Timestamp) (remo
 			}
 			more = more || s.compactSome()
 			removed, err = removed+n, s.survive(err)
-			s.plan()
+			if s.plan(); !more && err == nil {
+				err = s.leaveIfDrained()
+			}
 		}
 		j.Unlock()
 	}

@@ -87,7 +87,7 @@ func (m *machine) takeVersions(ws []byte, ts schema.Timestamp) (err error) {
 	if !m.isWritingAhead {
 		raise(&m.highest, ts)
 	}
-	m.rows.BeginSet(ws)
+	err = m.rows.BeginSet(ws)
 	it, export := mvcc.ReadWrites(ws), m.tap.Load()
 	for err == nil && it.Next() {
 		w := &it.Write

@@ -125,11 +125,15 @@ func (p *sealPass) fillWithSummaries(ctx context.Context, b *store.Batch, t *sch
 	for ; len(due) > 0 && b.Len() < segment.SummaryBatchBytes; due = due[1:] {
 		d, isMoving := due[0], p.group.Moves().Of(due[0].Shard) != nil
 		// If the newest commit is still the one from before the snapshot, the snapshot shows that commit.
-		if now, _ := p.group.Shard(d.Shard); now.LastTS != d.commit || d.commit > reader.read.Timestamp || isMoving {
+		now, _ := p.group.Shard(d.Shard)
+		if now.LastTS != d.commit || d.commit > reader.read.Timestamp || isMoving {
 			continue
 		}
-		m, err := reader.summaryOf(ctx, t, d.SummaryID)
-		if err != nil {
+		// A queue leaves thousands of empty slices behind. Only a unique index has entries for the rows of other shards.
+		var m *segment.Summary
+		if x := t.Index(d.Index); now.Rows == 0 && (x == nil || !x.Unique) {
+			m = segment.NewSummaryBuilder(t, x).Finish()
+		} else if m, err = reader.summaryOf(ctx, t, d.SummaryID); err != nil {
 			return nil, err
 		}
 		m.Shard, m.Commit = d.Shard, d.commit

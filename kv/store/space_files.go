@@ -86,7 +86,7 @@ func (t *busyTables) nextBound(start []byte) []byte {
 		if samples[i] != samples[i-busySamples+1] || samples[i] == [tablePrefixLen]byte{} {
 			continue
 		}
-		if bytes.HasPrefix(start, samples[i][:]) && isJournalKey(start) {
+		if bytes.HasPrefix(start, samples[i][:]) && isJournalKey(start) && !isInShortSliceJournal(start) {
 			return journalFileEnd(start)
 		}
 		if bound := tablePrefix(samples[i]).boundAfter(start); bound != nil {
@@ -101,6 +101,13 @@ const kindRow, kindPage, kindBody, positionOffset = 0x10, 0x14, 0x15, 21
 
 func isJournalKey(key []byte) bool {
 	return len(key) > positionOffset+8 && (key[4] == kindPage || key[4] == kindBody)
+}
+
+// isInShortSliceJournal reports whether a journal's key belongs to a slice, and is among its first. A queue that
+// is sliced by its due time may write and delete a hundred such journals a second, so they share their files.
+func isInShortSliceJournal(key []byte) bool {
+	const shortBytes, noSlice = 1 << 20, 1 << 63 // a regular table's shards have that in place of a slice's start
+	return binary.BigEndian.Uint64(key[tablePrefixLen:]) != noSlice && binary.BigEndian.Uint64(key[positionOffset:]) < shortBytes
 }
 
 // journalFileEnd keeps a file to one stretch of one journal. Journals grow at one end and are deleted at

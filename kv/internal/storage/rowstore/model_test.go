@@ -142,7 +142,7 @@ func (m *model) finishSnapshots() {
 
 func (m *model) step(id schema.ShardID) {
 	which := m.IntN(4) / 3 // the follower lags, and is seldom read
-	switch m.IntN(32) {
+	switch m.IntN(35) {
 	default:
 		m.commit(id, m.tick(), nil)
 	case 0: // a commit arrives after a newer one
@@ -199,6 +199,16 @@ func (m *model) step(id schema.ShardID) {
 			m.commit(id, m.tick(), nil)
 			m.collect()
 		}
+	case 20, 21, 22: // a consumer's commit, which may share its entry with an earlier one
+		first := len(m.log)
+		if m.IntN(2) == 0 {
+			m.commit(id, m.tick(), nil)
+		}
+		m.append(func(o *testOwner) error { return o.BeginSet(setOf(rowsOf(mvcc.Delete, minConsumedRows, id))) })
+		m.commit(id, m.tick(), nil)
+		parts := slices.Clone(m.log[first:])
+		m.log = m.log[:first]
+		m.append(func(o *testOwner) error { return each(parts, func(e entry) error { return e.change(o) }) })
 	case 17, 18:
 		m.finishSnapshots()
 		m.finish = append(m.finish, m.snapshot(m.current(which), id))

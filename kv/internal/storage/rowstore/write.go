@@ -34,6 +34,7 @@ type writer struct {
 	target       *directory.Shard
 	holdsForms   bool // see holdCollector
 	isIndexBuild bool // see BeginSet
+	entryLoads   int  // see admitConsumed
 	// isFirstEntry says that no entry has been applied since the state was loaded. A part of the next one may be
 	// in the store already, because a long entry takes several batches.
 	isFirstEntry bool
@@ -55,11 +56,12 @@ func (g *Group) Unlock() {
 //
 // A concurrent index build writes each entry as if it replaced one, which hardly any does. The collector
 // therefore scans their range once, instead of seeking each of them.
-func (g *Group) BeginSet(ws []byte) {
+func (g *Group) BeginSet(ws []byte) error {
 	g.isIndexBuild = len(ws) > smallSet
 	for it := mvcc.ReadWrites(ws); g.isIndexBuild && it.Next(); {
 		g.isIndexBuild = it.Write.Index && it.Write.Kind == mvcc.Replace && it.Write.Check == mvcc.None
 	}
+	return g.admitConsumed(ws)
 }
 
 // Apply adds a write that has committed at ts, from a write set of setBytes. Its key and value must stay
@@ -205,7 +207,7 @@ func (g *Group) Publish() {
 		s.newest, *p = max(s.newest, p.newest), pendingWrites{top: p.top[:0]}
 		s.changes.Add(1)
 	}
-	g.touched, g.isFirstEntry = g.touched[:0], false
+	g.touched, g.isFirstEntry, g.entryLoads = g.touched[:0], false, 0
 	g.ends.publish()
 	g.collector.take(&g.over)
 	if cap(g.taken.keys) > g.s.data.MemTableBytes()/32 {
