@@ -20,8 +20,8 @@ const (
 	// A scan steps over the tombstones of deferred deletions. Once scans have done so stepsPerDeferral times for
 	// each, the rows are evidently consumed in key order, and the shard defers nothing for deferTicks.
 	stepsPerDeferral = 8
-	// A shard defers deletions if it is larger than 1/deferShare of Options.Limit. A regular table
-	// has eight shards, so that is when the table exceeds the limit.
+	// A shard defers deletions if it would take more than 1/deferShare of Options.Limit. A regular table
+	// has eight shards, and so do the keys of a sliced one, so that is when the table exceeds the limit.
 	deferShare = 8
 )
 
@@ -59,7 +59,8 @@ func (j *Journal) CleanUpTo(horizon schema.Timestamp) schema.Timestamp {
 // usualTrimming returns how the shard's garbage is collected.
 func (s *Shard) usualTrimming() trimming {
 	// The rows of a smaller shard are about to be loaded, and few compactions rewrite them.
-	if s.complete || s.policy.promptTicks > 0 || s.size().Bytes <= s.j.d.opts.Limit/deferShare {
+	size := s.size()
+	if s.complete || s.policy.promptTicks > 0 || size.Bytes+size.Rows*rowOverhead <= s.j.d.opts.Limit/deferShare {
 		return collecting
 	}
 	return deferring

@@ -320,10 +320,13 @@ func (g *Group) Shard(id schema.ShardID) (ShardStat, bool) {
 
 // LastTS sets dst[i] to the newest commit timestamp of shard ids[i], 0 for a shard
 // that the group does not have.
-func (g *Group) LastTS(ids []schema.ShardID, dst []schema.Timestamp) {
+func (g *Group) LastTS(ids []schema.ShardID, dst []schema.Timestamp) { g.LastCommits(ids, dst, nil) }
+
+// LastCommits is LastTS. Unless areEmpty is nil, it also notes there which shards that commit has left without rows.
+func (g *Group) LastCommits(ids []schema.ShardID, dst []schema.Timestamp, areEmpty []bool) {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
-	g.m.shards.lastCommits(ids, dst)
+	g.m.shards.lastCommits(ids, dst, areEmpty)
 }
 
 // Shards returns the figures of the shards of a table in the group, in order of

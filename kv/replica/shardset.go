@@ -191,8 +191,8 @@ func (set *shardSet) eachAfter(table schema.TableID, since schema.Timestamp, vis
 	}
 }
 
-// lastCommits is Group.LastTS. Scans ask about thousands of neighbours, so it tries the next shard first.
-func (set *shardSet) lastCommits(ids []schema.ShardID, dst []schema.Timestamp) {
+// lastCommits is Group.LastCommits. Scans ask about thousands of neighbours, so it tries the next shard first.
+func (set *shardSet) lastCommits(ids []schema.ShardID, dst []schema.Timestamp, areEmpty []bool) {
 	var r pageReader
 	next := 0
 	for i, id := range ids {
@@ -205,7 +205,9 @@ func (set *shardSet) lastCommits(ids []schema.ShardID, dst []schema.Timestamp) {
 		}
 		if dst[i] = 0; found {
 			s, _ := r.at(next)
-			dst[i], next = s.lastTS, next+1
+			if dst[i], next = s.lastTS, next+1; areEmpty != nil {
+				areEmpty[i] = s.rows == 0
+			}
 		}
 	}
 }

@@ -9,6 +9,9 @@ import (
 // summary describes the keys of a shard. The sealer stores it.
 type summary segment.Summary
 
+// emptySummary is that of a shard without keys. It never changes.
+var emptySummary = new(summary)
+
 func (m *summary) isEmpty() bool { return m.Columns == nil }
 
 // mayHave reports whether the shard may have a key in the range.
@@ -40,19 +43,25 @@ func (s *Scan) summariesOf(shards []schema.Shard) []*summary {
 	var id segment.ID
 	var block segment.BlockSummaries
 	hint, isRefreshed := 0, false
-	for i, commit := range s.newestCommits(shards) {
+	// A shard without rows has no entries of such an index. The leases of a queue that is sliced by its due time
+	// would otherwise search each consumed slice until that gets its summary.
+	var areDrained []bool
+	if s.index != nil && s.index.index.Placement == indexkey.WithRow {
+		areDrained = make([]bool, len(shards))
+	}
+	for i, commit := range s.newestCommits(shards, areDrained) {
 		sh := &shards[i]
 		if commit == 0 || commit > s.at { // the shard is elsewhere, or the scan sees older keys
+			continue
+		}
+		if areDrained != nil && areDrained[i] {
+			all[i] = emptySummary
 			continue
 		}
 		if next := (segment.ID{Group: sh.Group, Table: sh.ID.Table, Block: segment.Block(t, sh.ID.Start)}); next != id {
 			id, block, hint, isRefreshed = next, cache.Summaries(next, index, false), 0, false
 		}
 		m := block.Find(sh.ID, commit, &hint)
-		if m == nil && s.isDrained(sh) {
-			all[i] = new(summary)
-			continue
-		}
 		if m == nil && !isRefreshed {
 			block, isRefreshed = cache.Summaries(id, index, true), true
 			m = block.Find(sh.ID, commit, &hint)
@@ -62,19 +71,9 @@ func (s *Scan) summariesOf(shards []schema.Shard) []*summary {
 	return all
 }
 
-// isDrained reports whether a shard has no entries for the scan because it has no rows. The leases of a queue
-// that is sliced by its due time would otherwise search each consumed slice until that gets its summary.
-func (s *Scan) isDrained(sh *schema.Shard) bool {
-	g := s.env.Host.Group(sh.Group)
-	if g == nil || s.index == nil || s.index.index.Placement != indexkey.WithRow {
-		return false
-	}
-	stat, ok := g.Shard(sh.ID)
-	return ok && stat.Rows == 0 && stat.LastTS <= s.at
-}
-
-// newestCommits returns the timestamp of the newest commit in each shard, or 0 if it is not known.
-func (s *Scan) newestCommits(shards []schema.Shard) []schema.Timestamp {
+// newestCommits returns the timestamp of the newest commit in each shard, or 0 if it is not known. Unless
+// areEmpty is nil, it notes there which shards have no rows.
+func (s *Scan) newestCommits(shards []schema.Shard, areEmpty []bool) []schema.Timestamp {
 	commits := make([]schema.Timestamp, len(shards))
 	var buffer [128]schema.ShardID
 	for from := 0; from < len(shards); {
@@ -82,7 +81,9 @@ func (s *Scan) newestCommits(shards []schema.Shard) []schema.Timestamp {
 		for i := from; i < len(shards) && len(ids) < len(buffer) && shards[i].Group == shards[from].Group; i++ {
 			ids = append(ids, shards[i].ID)
 		}
-		if g := s.env.Host.Group(shards[from].Group); g != nil {
+		if g := s.env.Host.Group(shards[from].Group); g != nil && areEmpty != nil {
+			g.LastCommits(ids, commits[from:], areEmpty[from:])
+		} else if g != nil {
 			g.LastTS(ids, commits[from:from+len(ids)])
 		}
 		from += len(ids)
