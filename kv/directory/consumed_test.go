@@ -50,6 +50,35 @@ func TestIdleSlicesMakeRoom(t *testing.T) {
 	require.Nil(t, m.journal.Shard(sliceAt(slices-left-1)))
 	require.NotNil(t, m.journal.Shard(sliceAt(slices-left)))
 	require.Equal(t, slices-left, m.count(keys.KindRow))
+
+	// One commit needs two slices, and the second must not take the place of the first.
+	m.now = 1 // the model reports that as the last commit of both
+	for n := slices; n < slices+2; n++ {
+		_, err := m.journal.AdmitConsumed(sliceAt(n), 100)
+		require.NoError(t, err)
+	}
+	require.NotNil(t, m.journal.Shard(sliceAt(slices)))
+}
+
+// A commit that changes a small part of a slice is no sign of a consumer.
+func TestLargeSliceIsNotConsumed(t *testing.T) {
+	m := newModel(t, all)
+	m.size.Rows = 100_000
+	_, err := m.journal.AdmitConsumed(sliceAt(0), 1000)
+	require.NoError(t, err)
+	require.Nil(t, m.journal.Shard(sliceAt(0)))
+}
+
+// The applier does not read all of a slice that has few rows among many deleted ones.
+func TestPromptLoadIsShort(t *testing.T) {
+	m := newModel(t, all)
+	for n := range 20_000 {
+		m.write(sliceAt(0), false, n, "", m.now)
+	}
+	m.consume(sliceAt(0), "message")
+	hasWorked, err := m.journal.Shard(sliceAt(0)).Step()
+	require.NoError(t, err)
+	require.True(t, hasWorked)
 }
 
 // A tiny slice is loaded although a large shard has filled the directory.

@@ -32,8 +32,8 @@
 //   - A shard is often written or searched by key: it enters the directory, if its table has a
 //     primary key and the shard has no parts. A node admits 1,024 shards.
 //   - A commit changes many rows of slices, as a consumer does in a queue that is sliced by its due time: those
-//     slices enter just before it is applied, and small ones are loaded at once (consumed.go). They leave when
-//     they are empty, or when newer slices need their place.
+//     slices enter just before it is applied, and small ones are loaded at once (consumed.go). Empty
+//     slices, and then idle ones, leave to make room for newer ones.
 //   - Searching the store has cost about as much as reading the whole shard: its stored rows are
 //     loaded into memory, if they fit. From then on, current reads do not search the store.
 //   - The rows do not fit, and searches for missing keys have cost about as much as reading the

@@ -107,7 +107,7 @@ func (d *demand) add(id ID, work int64, written bool) (due bool) {
 }
 
 // Admit adds a busy shard to the directory, if it is being written or is worth loading. The applier
-// calls it between two entries.
+// calls it between two entries, or before an entry has written the shard.
 func (j *Journal) Admit(id schema.ShardID) {
 	d, size := j.d, j.replica.Size(id)
 	if j.closed || j.shards[id] != nil || len(d.view.Load().shards) >= maxShards {

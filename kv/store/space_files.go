@@ -103,8 +103,9 @@ func isJournalKey(key []byte) bool {
 	return len(key) > positionOffset+8 && (key[4] == kindPage || key[4] == kindBody)
 }
 
-// isInShortSliceJournal reports whether a journal's key belongs to a slice, and is among its first. A queue that
-// is sliced by its due time may write and delete a hundred such journals a second, so they share their files.
+// isInShortSliceJournal reports whether a key lies in the first megabyte of a slice's journal. A queue that is
+// sliced by its due time may write and delete a hundred such journals a second, so a file that begins there
+// may take the table's later journals too. Compactions then rewrite the pages of any long one among those.
 func isInShortSliceJournal(key []byte) bool {
 	const shortBytes, noSlice = 1 << 20, 1 << 63 // a regular table's shards have that in place of a slice's start
 	return binary.BigEndian.Uint64(key[tablePrefixLen:]) != noSlice && binary.BigEndian.Uint64(key[positionOffset:]) < shortBytes

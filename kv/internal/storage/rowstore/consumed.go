@@ -15,8 +15,6 @@ import (
 const (
 	// A write set is taken for a consumer's if it replaces or deletes at least minConsumedRows rows of slices.
 	minConsumedRows = 16
-	// seeksPerRow is the work that the directory saves for each row that such a set writes.
-	seeksPerRow = 4
 	// maxEntryLoads bounds the slices that one log entry loads, because the group's commits wait meanwhile.
 	maxEntryLoads = 4
 	// maxConsumedSlices bounds the slices of a set that are considered.
@@ -42,8 +40,8 @@ func (g *Group) admitConsumed(ws []byte) error {
 		if g.journal.Shard(s.id) != nil || g.bypassed.has(s.id) || !g.isUnwritten(s.id) || !(*allowed)(s.id.Table) {
 			continue
 		}
-		isLoaded, err := g.journal.AdmitConsumed(s.id, s.rows*seeksPerRow)
-		if g.current = nil; isLoaded {
+		hasSearched, err := g.journal.AdmitConsumed(s.id, s.rows)
+		if g.current = nil; hasSearched {
 			g.entryLoads++
 		}
 		if err != nil || g.entryLoads == maxEntryLoads {
