@@ -34,7 +34,7 @@ func TestJournalFiles(t *testing.T) {
 				require.NoError(t, b.Close())
 			}
 			require.NoError(t, s.Flush())
-			require.EqualValues(t, c.files, s.Metrics().Levels[0].TablesCount)
+			require.Equal(t, c.files, s.Metrics().Levels[0].TablesCount)
 		})
 	}
 }
