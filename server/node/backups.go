@@ -146,7 +146,7 @@ func (w backupWorker) connect(ctx context.Context) (*pgconn.PgConn, error) {
 	// The owner of one database must not be able to stop the backups of all with ALTER DATABASE SET.
 	config.RuntimeParams = map[string]string{
 		"application_name": backupApplication, "lock_timeout": "0", "statement_timeout": "0", "idle_session_timeout": "0",
-		"max_query_memory": "1GB", "work_mem": "256MB", "temp_file_limit": "-1",
+		"transaction_timeout": "0", "max_query_memory": "1GB", "work_mem": "256MB", "temp_file_limit": "-1",
 	}
 	config.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
 	config.DialFunc = func(context.Context, string, string) (net.Conn, error) { return dialBackground(w.c.wire, user) }

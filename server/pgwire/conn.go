@@ -1,6 +1,7 @@
 package pgwire
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
@@ -109,6 +110,9 @@ func (c *conn) serve() {
 	defer c.running.close()
 	c.frames.reserve = c.reserve
 	err := c.loop()
+	if reason := c.endReason.Load(); reason != nil && sqlerr.Code(err) == sqlerr.AdminShutdown {
+		err = reason
+	}
 	if c.endCause = err; err != nil && !errors.As(err, new(*sqlerr.Error)) {
 		c.endCause = sqlerr.New(sqlerr.ConnectionFailure, "connection to client lost")
 	}
@@ -424,10 +428,17 @@ func (c *conn) signal(end bool) {
 	}
 	c.draining.Store(true)
 	c.ended.Store(true)
-	c.interrupt(errShutdown())
+	c.interrupt(cmp.Or(c.endReason.Load(), errShutdown()))
 	now := time.Now()
 	_ = c.net.SetReadDeadline(now)
 	_ = c.net.SetWriteDeadline(now.Add(time.Second))
+}
+
+// terminate is Startup.Terminate.
+func (c *conn) terminate(reason *sqlerr.Error) {
+	reason.Severity = "FATAL"
+	c.endReason.Store(reason)
+	c.signal(true)
 }
 
 // drain ends the connection at its next idle moment.
@@ -482,9 +493,6 @@ func (c *conn) pace(typ byte) error {
 func (c *conn) end(err error) {
 	var e *sqlerr.Error
 	if errors.As(err, &e) {
-		if reason := c.endReason.Load(); reason != nil && e.Code == sqlerr.AdminShutdown {
-			e = reason
-		}
 		c.out.error(e)
 		_ = c.net.SetWriteDeadline(time.Now().Add(time.Second))
 		_ = c.out.flush()

@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/auth"
 	"github.com/dejaq/fasti/sql/charset"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // Handler is the session behind one connection. All methods are called by the
@@ -102,8 +103,8 @@ type Startup struct {
 	// Interrupt cancels the running statement, or ends the connection. It may be called by
 	// any goroutine.
 	Interrupt func(end bool)
-	// Terminate ends the connection with 57P01 (admin_shutdown) and the given texts. Wake schedules
-	// a call of Handler.Deliver. Any goroutine may call them, and they do not block.
-	Terminate func(message, detail string)
+	// Terminate ends the connection with an error, which it makes FATAL. Wake schedules a call of
+	// Handler.Deliver. Any goroutine may call them, and they do not block.
+	Terminate func(*sqlerr.Error)
 	Wake      func()
 }

@@ -48,14 +48,6 @@ func (c *conn) wake() {
 	}
 }
 
-// terminate is Startup.Terminate.
-func (c *conn) terminate(message, detail string) {
-	e := errShutdown()
-	e.Message, e.Detail = message, detail
-	c.endReason.Store(e)
-	c.signal(true)
-}
-
 // deliver appends the pending notifications to the replies.
 func (c *conn) deliver() {
 	if c.wakeup.pending.Swap(false) {

@@ -357,7 +357,7 @@ func (r *repair) connect(ctx context.Context, database *schema.Object) error {
 	c.Database, r.sqlDatabase = database.Name, database.ID
 	// These override the defaults of the database, which its owner can set.
 	c.RuntimeParams = map[string]string{
-		"statement_timeout": "0", "idle_session_timeout": "0", "default_transaction_read_only": "off",
+		"statement_timeout": "0", "transaction_timeout": "0", "idle_session_timeout": "0", "default_transaction_read_only": "off",
 		"default_transaction_isolation": "read committed", "client_encoding": "UTF8", "lock_timeout": "0",
 		"role": "none", "search_path": "pg_catalog", "max_query_memory": "1GB", "work_mem": "256MB", "temp_file_limit": "-1",
 	}

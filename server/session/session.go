@@ -141,15 +141,12 @@ func (s *Session) TxStatus() byte {
 	}
 }
 
-// Patience is idle_in_transaction_session_timeout, the rest of transaction_timeout, or idle_session_timeout.
+// Patience is idle_in_transaction_session_timeout or idle_session_timeout.
 func (s *Session) Patience() (time.Duration, error) {
 	limits := s.runner.Vars.Values()
 	timeout, code, text := limits.IdleSessionTimeout, sqlerr.IdleSessionTimeout, "idle-session"
 	if s.runner.Status() == statement.Block || s.runner.Status() == statement.Failed {
 		timeout, code, text = limits.IdleInTransactionTimeout, sqlerr.IdleInTransactionTimeout, "idle-in-transaction"
-		if left, ok := s.runner.TransactionTimeLeft(); ok && (timeout == 0 || left < timeout) {
-			return left, statement.ErrTransactionTimeout()
-		}
 	}
 	if timeout == 0 {
 		return 0, nil

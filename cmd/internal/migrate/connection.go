@@ -10,6 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // commonSettings make both servers print a value as the same text, which the checksums rely on.
@@ -23,7 +25,7 @@ SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; SELECT p
 // The check of the connection releases our locks soon after the command is killed.
 const sourceSettings = commonSettings + `SET default_transaction_read_only = on; SET lock_timeout = '1min';
 SET synchronize_seqscans = off; SET max_parallel_workers_per_gather = 0; SET jit = off;
-SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN ('transaction_timeout', 'idle_session_timeout');
+SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'idle_session_timeout';
 SELECT set_config(name, '200', false) FROM pg_settings WHERE name = 'client_connection_check_interval' AND version() ~ 'linux';
 SELECT set_config(name, 'on', false) FROM pg_settings
 WHERE name ~ '^timescaledb\.enable_(optimizations|transparent_decompression|columnarscan|tiered_reads)$' AND setting = 'off'`
@@ -50,6 +52,11 @@ func connect(ctx context.Context, config *pgconn.Config, settings string) (conne
 		return connection{}, err
 	}
 	c := connection{conn}
+	// This comes first and by itself, so that a short timeout cannot end the other settings.
+	// PostgreSQL has the parameter only from version 17 on.
+	if err := c.exec(ctx, "SET transaction_timeout = 0"); err != nil && !hasState(err, sqlerr.UndefinedObject) {
+		return c, err
+	}
 	return c, c.exec(ctx, settings)
 }
 

@@ -52,6 +52,8 @@ type Runner struct {
 	pid            uint32
 	server         netip.AddrPort // where the client has come to, zero for a Unix socket
 	workers        int            // overrides Engine.Workers unless it is 0
+	// terminate is pgwire.Startup.Terminate.
+	terminate func(*sqlerr.Error)
 
 	rights Authority // as far as they still hold
 	// assumed are the roles that the session has been, by name: one of the same name
@@ -138,7 +140,7 @@ type Replies interface {
 // role, the database and the client, and shows the session in pg_stat_activity.
 func NewRunner(e *Engine, h Host, st pgwire.Startup, database, role *schema.Object) (*Runner, error) {
 	r := &Runner{
-		halted: e.DB.Halted().Done(),
+		halted: e.DB.Halted().Done(), terminate: st.Terminate,
 		Engine: e, host: h, user: st.User, pid: st.PID, server: st.Server, database: database.Name, databaseID: database.ID,
 		assumed: map[string]schema.ObjectID{role.Name: role.ID},
 		Vars:    e.Settings.NewVariables(),
@@ -156,7 +158,9 @@ func NewRunner(e *Engine, h Host, st pgwire.Startup, database, role *schema.Obje
 	r.Notifications = e.Notifications.NewSession(st.PID, e.Epoch, notify.Client{
 		Wake: st.Wake, ChannelPrefix: notify.ChannelPrefix(database.ID),
 		Disconnect: func(reason string) {
-			st.Terminate("terminating connection because it may have missed a notification", reason)
+			e := sqlerr.New(sqlerr.AdminShutdown, "terminating connection because it may have missed a notification")
+			e.Detail = reason
+			st.Terminate(e)
 		},
 	})
 	if err := r.Vars.Together(func() error { return r.applyStartupSettings(database, role, st.Parameters) }); err != nil {
@@ -206,6 +210,7 @@ func (r *Runner) EnterStatement(text string, isLast bool, to Replies) time.Time 
 
 // LeaveStatement ends a statement of the client, and sends its remaining notices.
 func (r *Runner) LeaveStatement() {
+	r.watchTransactionTime()
 	r.Slots.Confirm()
 	r.SendNotices()
 	r.tx.frame, r.replies = frame{}, nil

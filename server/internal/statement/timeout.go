@@ -8,7 +8,7 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// WithStatementTimeout returns ctx with the deadline that the timeouts of statements and transactions set. A statement may
+// WithStatementTimeout returns ctx with the deadline of statement_timeout. A statement may
 // come in several messages, and its time starts with the first. Until the scope ends, parsing and
 // planning also end with the returned context.
 func (r *Runner) WithStatementTimeout(ctx context.Context) (context.Context, TimeoutScope) {
@@ -21,39 +21,31 @@ func (r *Runner) WithStatementTimeout(ctx context.Context) (context.Context, Tim
 		}
 		ctx, cancel = context.WithDeadlineCause(ctx, r.due, sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to statement timeout"))
 	}
-	if left, ok := r.TransactionTimeLeft(); ok {
-		cancelStatement := cancel
-		limited, cancelTransaction := context.WithTimeoutCause(ctx, left, ErrTransactionTimeout())
-		ctx, cancel = limited, func() { cancelTransaction(); cancelStatement() }
-	}
 	before := r.running
 	r.running = ctx
 	return ctx, TimeoutScope{r, before, cancel}
 }
 
-// TransactionTimeLeft returns how long transaction_timeout still lets the open transaction run, or
-// the next one if none is open. ok is false if there is no such timeout.
-func (r *Runner) TransactionTimeLeft() (left time.Duration, ok bool) {
-	if left = r.Vars.Values().TransactionTimeout; left == 0 {
-		r.tx.deadline = time.Time{}
-		return 0, false
-	}
-	if r.tx.status != NoTransaction {
+// watchTransactionTime starts or stops the timer of transaction_timeout, as the setting now asks. The timer
+// ends the session wherever it is: in a statement, or waiting for a client that neither sends nor reads.
+func (r *Runner) watchTransactionTime() {
+	switch timeout := r.Vars.Values().TransactionTimeout; {
+	case timeout == 0:
+		r.tx.stopTimeout()
+	case r.tx.timeout == nil && r.tx.status != NoTransaction:
 		// As in PostgreSQL, the time counts from when the timeout was turned on, and another value does not move it.
-		now := r.Engine.Clock()
-		if r.tx.deadline.IsZero() {
-			r.tx.deadline = now.Add(left)
-		}
-		left = r.tx.deadline.Sub(now)
+		terminate := r.terminate
+		r.tx.timeout = time.AfterFunc(timeout, func() {
+			terminate(sqlerr.New(sqlerr.TransactionTimeout, "terminating connection due to transaction timeout"))
+		})
 	}
-	return max(left, time.Nanosecond), true
 }
 
-// ErrTransactionTimeout returns the error with which transaction_timeout ends a session.
-func ErrTransactionTimeout() error {
-	e := sqlerr.New(sqlerr.TransactionTimeout, "terminating connection due to transaction timeout")
-	e.Severity = "FATAL"
-	return e
+func (t *transaction) stopTimeout() {
+	if t.timeout != nil {
+		t.timeout.Stop()
+		t.timeout = nil
+	}
 }
 
 // TimeoutScope undoes WithStatementTimeout. A closure would cost an allocation for each message.

@@ -1,31 +1,49 @@
 package statement
 
 import (
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/server/settings"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // transaction_timeout counts from when it is turned on, or from the start of a later transaction. The test has its own clock.
-func TestTransactionTimeLeft(t *testing.T) {
-	now := time.Unix(1e9, 0)
-	r := &Runner{Engine: &Engine{Clock: func() time.Time { return now }}, Vars: settings.NewRegistry("test", 1).NewVariables()}
-	setAfterAMinute := func(timeout string) time.Duration {
-		now = now.Add(time.Minute)
-		require.NoError(t, r.Vars.Set(settings.Session, "transaction_timeout", timeout))
-		left, _ := r.TransactionTimeLeft()
-		return left
-	}
-	r.BeginImplicit()
-	require.Equal(t, 5*time.Minute, setAfterAMinute("5min"))
-	require.Equal(t, 4*time.Minute, setAfterAMinute("1h"))
-	require.Zero(t, setAfterAMinute("0"))
-	require.Equal(t, time.Hour, setAfterAMinute("1h"))
+func TestTransactionTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ends atomic.Int32
+		r := &Runner{
+			Engine: &Engine{Clock: time.Now}, Vars: settings.NewRegistry("test", 1).NewVariables(),
+			terminate: func(*sqlerr.Error) { ends.Add(1) },
+		}
+		setAfterAMinute := func(timeout string) {
+			time.Sleep(time.Minute)
+			require.NoError(t, r.Vars.Set(settings.Session, "transaction_timeout", timeout))
+			r.watchTransactionTime()
+		}
+		requireEndAfter := func(d time.Duration) {
+			time.Sleep(d - time.Second)
+			require.Zero(t, ends.Load())
+			time.Sleep(2 * time.Second)
+			require.EqualValues(t, 1, ends.Swap(0))
+			r.tx = transaction{}
+		}
+		r.BeginImplicit()
+		setAfterAMinute("5min")
+		setAfterAMinute("1h")
+		requireEndAfter(4 * time.Minute)
 
-	r.tx = transaction{}
-	r.BeginImplicit()
-	require.Equal(t, 59*time.Minute, setAfterAMinute("1h"))
+		r.BeginImplicit()
+		setAfterAMinute("0")
+		setAfterAMinute("2h")
+		requireEndAfter(2 * time.Hour)
+
+		r.BeginImplicit()
+		setAfterAMinute("1h")
+		requireEndAfter(119 * time.Minute)
+	})
 }

@@ -49,8 +49,8 @@ type transaction struct {
 	// definedBytes adds up the sizes of all descriptors that it has made, also of replaced ones.
 	definedBytes int64
 	start        time.Time
-	// deadline is when transaction_timeout ends the session, or zero.
-	deadline time.Time
+	// timeout is the timer of transaction_timeout, or nil.
+	timeout *time.Timer
 	// samples has the results of ANALYZE that the commit will publish. It may be nil.
 	samples *statistics.Pending
 	// asOf is the time of AS OF SYSTEM TIME, zero for the present.
@@ -176,9 +176,7 @@ func (r *Runner) BeginImplicit() {
 			status: Implicit, start: r.Engine.Clock(), saved: r.Vars.Save(),
 			isolation: r.tx.isolationName(r), readOnly: r.IsReadOnly(), deferrable: r.tx.isDeferrable(r),
 		}
-		if timeout := r.Vars.Values().TransactionTimeout; timeout > 0 {
-			r.tx.deadline = r.tx.start.Add(timeout)
-		}
+		r.watchTransactionTime()
 	}
 }
 
@@ -301,6 +299,7 @@ func (r *Runner) Commit(ctx context.Context) error {
 	r.Recorder.CountCommit()
 	r.memory.endTransaction()
 	r.Vars.EndTransaction()
+	r.tx.stopTimeout()
 	r.tx = transaction{}
 	if t.status == Block || t.wrote || len(r.temporary.pending) > 0 {
 		if err := r.commitTemporary(ctx); err != nil {
@@ -348,6 +347,7 @@ func (r *Runner) discardTransaction() {
 	r.Notifications.RollbackTo(notify.Mark{})
 	r.release()
 	r.Vars.Restore(r.tx.saved)
+	r.tx.stopTimeout()
 	r.tx = transaction{}
 }
 

@@ -1,0 +1,39 @@
+package isolation
+
+import (
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+// transaction_timeout ends a session and frees its rows wherever the client stalls. Each client locks a row,
+// sends some messages without a Sync, and then neither sends nor reads.
+func TestTransactionTimeoutEndsStalledClient(t *testing.T) {
+	fastitest.Parallel(t)
+	s := fastitest.StartSuite(t, "--memory")
+	other := s.Connect(t)
+	exec(t, other, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2); SET lock_timeout = '1min'")
+	run := func(sql string, rows uint32) []pgproto3.FrontendMessage {
+		return []pgproto3.FrontendMessage{&pgproto3.Parse{Query: sql}, &pgproto3.Bind{}, &pgproto3.Execute{MaxRows: rows}, &pgproto3.Flush{}}
+	}
+	for name, stall := range map[string][]pgproto3.FrontendMessage{
+		"in a batch":       run("SELECT 1", 0),
+		"between fetches":  run("TABLE t", 1),
+		"in COPY":          run("COPY t FROM STDIN", 0),
+		"with unread rows": run("SELECT repeat('x', 1000) FROM generate_series(1, 100000)", 0),
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := s.Connect(t)
+			exec(t, c, "BEGIN; SELECT FROM t FOR UPDATE")
+			f := c.PgConn().Frontend()
+			for _, m := range append(run("SET transaction_timeout = '200ms'", 0), stall...) {
+				f.Send(m)
+			}
+			require.NoError(t, f.Flush())
+			exec(t, other, "SELECT FROM t FOR UPDATE")
+		})
+	}
+}
