@@ -2,6 +2,7 @@ package span
 
 import (
 	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
@@ -142,9 +143,11 @@ func (b *bounder) column(op physical.KeyOp, v expr.Expr) []physical.KeyCond {
 }
 
 // weak handles column op v where v is of a finer type or the session's zone
-// stands between them: v is rounded to the column's type with a day to spare.
+// stands between them: v is rounded to the column's type with 24 hours to spare. A day of the
+// calendar would not do, because a zone may have skipped it, as Samoa's did.
 func (b *bounder) weak(op physical.KeyOp, v expr.Expr) []physical.KeyCond {
-	return b.ends(op, moved(v, "-", days(1)), physical.KeyAtMost, moved(v, "+", days(1)))
+	spare := intervalConst(vector.Interval{Micros: (24 * time.Hour).Microseconds()})
+	return b.ends(op, moved(v, "-", spare), physical.KeyAtMost, moved(v, "+", spare))
 }
 
 // converted returns v in another type. It returns nil if v is nil or has no such cast.
