@@ -2,6 +2,7 @@ package executor
 
 import (
 	"github.com/dejaq/fasti/executor/bucket"
+	"github.com/dejaq/fasti/executor/demand"
 	"github.com/dejaq/fasti/executor/join"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/sort"
@@ -95,5 +96,13 @@ func (b *builder) allowBuckets(build *join.Build, n *physical.Join) {
 	if b.serial || b.chunk != nil || b.env.Tables == nil || b.env.analysis.On(n) != nil {
 		return
 	}
-	build.AllowBuckets(b.env.ForcesBuckets, func() float64 { return estimate.Plan(n.Left, b.env.Tables.Estimates())[n.Left].Rows })
+	env := b.env
+	build.AllowBuckets(env.ForcesBuckets, func() join.Forecast {
+		all := estimate.Plan(n, env.Tables.Estimates())
+		left := all[n.Left]
+		return join.Forecast{
+			LeftRows: left.Rows, LeftBytes: left.Rows * float64(left.Width), RightRows: all[n.Right].Rows,
+			MayEndEarly: demand.MayEndEarly(env.plan, n, env.MayEndEarly),
+		}
+	})
 }

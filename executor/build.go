@@ -36,7 +36,7 @@ import (
 // built many times.
 func Build(n physical.Node, env *Env) (op.Operator, error) {
 	own := *env
-	own.analysis = demand.Analyze(n, env.Demand)
+	own.plan, own.analysis = n, demand.Analyze(n, env.Demand)
 	b := &builder{env: &own, serial: env.ChangesSettings, ctes: map[int]*values.CTE{}}
 	return b.root(n)
 }

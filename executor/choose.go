@@ -134,14 +134,25 @@ func (c *choice) feed(q *op.Context) (*op.Context, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.fed, err = join.NewBuild(probe, &physical.Join{Kind: physical.Semi, Right: n.Probes[0], Feed: n.Feed}); err != nil {
+	if c.fed, err = join.NewFeed(probe, n); err != nil {
 		return nil, err
 	}
-	q, err = c.fed.Feed(q)
-	if c.taken = n.Branches[0]; err == nil && q.Params[n.Feed.Values[0].Param-1].S == "" { // the Feed has given up
-		c.taken = n.Branches[n.Otherwise]
+	fed, err := c.fed.Feed(q)
+	if c.taken = n.Branches[0]; err != nil || fed.Params[n.Feed.Values[0].Param-1].S != "" {
+		return fed, err
 	}
-	return q, err
+	if c.taken = n.Branches[n.Otherwise]; n.Most == 0 { // the probe may be unfinished, and its workers still busy
+		err, c.fed = c.fed.Close(), nil
+		return q, err
+	}
+	return fed, nil
+}
+
+// Divert implements op.Diverter.
+func (c *choice) Divert(to op.Sinks) {
+	if len(c.node.Order) == 0 {
+		op.Divert(c.running, to)
+	}
 }
 
 // Next returns the next rows of the branch.

@@ -47,6 +47,8 @@ type Env struct {
 	Pushdown *fragment.Coordinator
 	// Demand is set by a caller that may not take all rows of the plan.
 	Demand *op.Demand
+	// MayEndEarly says that of a plan without side effects too, which needs no Demand.
+	MayEndEarly bool
 	// Cursor is set if the plan cannot restart after a conflict. The plan must be lock.Resumable.
 	Cursor lock.Snapshot
 
@@ -54,7 +56,8 @@ type Env struct {
 	Tables interface{ Estimates() estimate.Source }
 	// ForcesBuckets divides even a few rows among workers, for tests.
 	ForcesBuckets bool
-	// analysis is that of the plan, in the copy of the Env that Build makes.
+	// plan and its analysis are set in the copy of the Env that Build makes.
+	plan     physical.Node
 	analysis demand.Analysis
 }
 

@@ -424,10 +424,13 @@ func (x *explainer) describe(n physical.Node) *block {
 		return x.join(n)
 	case *physical.Choose:
 		b := x.leaf("Choose", "")
-		if len(n.Probes) > 0 {
-			b.add("Probe Limit", "%d", n.Most)
-		} else {
+		switch {
+		case len(n.Probes) == 0:
 			b.add("Row Limit", "%d", n.Most)
+		case n.Most == 0 && n.Feed != nil:
+			b.add("Key Limit", "%d", n.Feed.Most)
+		default:
+			b.add("Probe Limit", "%d", n.Most)
 		}
 		b.add("Default Branch", "%d", n.Otherwise+1)
 		return b

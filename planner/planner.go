@@ -289,14 +289,28 @@ func (p *Prepared) planTree(root logical.Node, out []logical.Col, options rules.
 	if err != nil {
 		return nil, err
 	}
-	if !p.ChangesSettings {
-		root = rules.BoundWindows(root, &options)
+	if p.ChangesSettings {
+		return p.choosePaths(root, out, options, o)
 	}
+	bounded, first, values := rules.BoundWindows(root, &options)
+	plan, err := p.choosePaths(bounded, out, options, o)
+	if values == nil || err != nil {
+		return plan, err
+	}
+	unbounded, err := p.choosePaths(root, out, options, o)
+	return &physical.Precompute{Input: plan, Otherwise: unbounded, First: first, Values: values}, err
+}
+
+// choosePaths completes the plan of a tree to which the rules have been applied.
+func (p *Prepared) choosePaths(root logical.Node, out []logical.Col, options rules.Options, o Options) (physical.Node, error) {
 	if !p.ChangesSettingsPerRow { // a kept table would keep the rows of the first setting
 		root = rules.KeepSmallTables(root, options)
 	}
 	if p.HidesRows {
 		root = rules.PrecomputePerRow(root, &options)
+	}
+	if p.HidesRows && p.ChangesSettings && !p.ChangesSettingsPerRow {
+		root = rules.PrecomputeLate(root, &options)
 	}
 	if o.Placeholders != nil {
 		findDecisive(root, o.Placeholders)

@@ -55,7 +55,7 @@ type Queue struct {
 
 // Init fills an empty Queue with the tasks of a finished Store.
 func (u *Queue) Init(q *op.Context, s *Store, o Options) {
-	free := workMem(q) - s.account.Used()
+	free := q.OperatorMemory() - s.account.Used()
 	if o.Streamed != nil {
 		free -= o.Streamed.account.Used()
 	}
@@ -70,7 +70,7 @@ func (u *Queue) Init(q *op.Context, s *Store, o Options) {
 		largest = max(largest, factor*t.size.bytes)
 	}
 	u.workers = max(min(q.Workers, len(u.tasks), int(free/largest)), 1)
-	u.workMem = min(free/int64(u.workers), workMem(q))
+	u.workMem = min(free/int64(u.workers), q.OperatorMemory())
 	if !o.IsOrdered { // a large task at the end would leave the other workers idle
 		slices.SortStableFunc(u.tasks, func(a, b Task) int { return cmp.Compare(b.size.bytes, a.size.bytes) })
 		return

@@ -16,6 +16,15 @@ func (s *Store) MayHaveNulls(columns int) bool { return s.notNull < columns }
 // one bucket keep their order.
 func (s *Store) Rows(t Task) op.Operator { return readBlocks(s.blocks, t.from, t.to) }
 
+// All returns an operator over all rows. If releases is set, it frees the memory of the blocks that it has read.
+func (s *Store) All(releases bool) op.Operator {
+	r := &blockReader{blocks: s.blocks, to: buckets}
+	if releases {
+		r.owner = s
+	}
+	return op.Cut(r, nil)
+}
+
 func readBlocks(blocks []*block, from, to int) op.Operator {
 	return op.Cut(&blockReader{blocks: blocks, from: from, to: to}, nil)
 }
@@ -24,6 +33,7 @@ func readBlocks(blocks []*block, from, to int) op.Operator {
 type blockReader struct {
 	blocks   []*block
 	from, to int
+	owner    *Store // nil unless the blocks are to be released
 
 	q      *op.Context
 	given  int // rows of the first block
@@ -44,6 +54,8 @@ func (r *blockReader) Next() (*vector.Batch, error) {
 		b := r.blocks[0]
 		first := int(b.starts[r.from]) + r.given
 		switch rows := min(int(b.starts[r.to])-first, r.q.BatchRows); {
+		case rows == 0 && r.owner != nil:
+			r.owner.release(b)
 		case rows == 0:
 		case b.file != nil:
 			return r.nextInFile(b)

@@ -2,11 +2,11 @@ package bucket
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/spool"
@@ -29,6 +29,7 @@ type Store struct {
 	kinds      []vector.Kind
 	workMem    int64 // bounds the blocks in memory
 	blockBytes int64
+	written    atomic.Int64
 
 	mu      sync.Mutex
 	account *op.Account
@@ -56,18 +57,30 @@ type block struct {
 
 // NewStore returns an empty Store that keeps at most a share of work_mem in memory.
 func NewStore(q *op.Context, columns []types.Type, share float64) *Store {
-	s := &Store{notNull: len(columns), account: q.Memory.Child("repartitioning"), workMem: int64(share * float64(workMem(q)))}
+	s := &Store{notNull: len(columns), account: q.Memory.Child("repartitioning"), workMem: int64(min(share*float64(q.OperatorMemory()), math.MaxInt64/2))}
 	for _, t := range columns {
 		s.kinds = append(s.kinds, vector.KindOf(t))
 	}
 	// The buffers of all writers take at most an eighth of the memory, because they grow by doubling.
 	parts := 16 * int64(q.Workers)
-	s.blockBytes = min(max(workMem(q)/parts, minBlockBytes), max(q.Memory.Room()/parts, spool.PieceSize), maxBlockBytes)
+	s.blockBytes = min(max(q.OperatorMemory()/parts, minBlockBytes), max(q.Memory.Room()/parts, spool.PieceSize), maxBlockBytes)
 	return s
 }
 
-// workMem returns how many bytes one operator may keep.
-func workMem(q *op.Context) int64 { return min(cmp.Or(q.WorkMem, math.MaxInt64), q.Memory.Limit()) }
+// Written returns the size of the rows that have been added so far.
+func (s *Store) Written() int64 { return s.written.Load() }
+
+// InMemory returns the memory that a finished Store uses.
+func (s *Store) InMemory() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.account.Used()
+}
+
+// HasFiles reports whether a finished Store has rows on disk.
+func (s *Store) HasFiles() bool {
+	return slices.ContainsFunc(s.writers, func(w *Writer) bool { return w.file != nil })
+}
 
 // Writer adds rows to a Store, which owns it.
 type Writer struct {
@@ -91,6 +104,7 @@ func (s *Store) Writer() *Writer {
 
 // Add copies the selected rows of b. Row i goes to the bucket to[i], or to the first bucket if to is nil.
 func (w *Writer) Add(q *op.Context, b *vector.Batch, to []uint8) error {
+	before := w.rows.Used()
 	if err := w.rows.Append(b); err != nil {
 		return q.Explain(err)
 	}
@@ -105,6 +119,7 @@ func (w *Writer) Add(q *op.Context, b *vector.Batch, to []uint8) error {
 		}
 	}
 	used := w.rows.Used()
+	w.store.written.Add(used - before)
 	w.account.Overshoot(2*used + int64(cap(w.buckets)+4*cap(w.order)))
 	if w.rows.Len() <= blockRows-vector.MaxRows && used < w.store.blockBytes {
 		return q.Check()

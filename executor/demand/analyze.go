@@ -16,6 +16,17 @@ type Analysis struct {
 	// queries has the WITH queries by ID, and partlyRead those of which a reader may stop early.
 	queries    map[int]physical.Node
 	partlyRead map[int]bool
+	// least is the effect that every node is taken to have.
+	least expr.Effect
+}
+
+// MayEndEarly reports whether the consumer of a node in a plan may stop before its last row, even if the node is pure.
+// isPartial says that of the plan's own consumer.
+func MayEndEarly(plan, n physical.Node, isPartial bool) bool {
+	a := Analysis{least: expr.Fails}
+	a.findEffects(plan, false)
+	a.assign(plan, newIf(isPartial))
+	return a.On(n) != nil
 }
 
 // Analyze examines a plan. wanted is the demand of its consumer.
@@ -46,7 +57,7 @@ func put[K comparable, V any](m *map[K]V, key K, value V) {
 }
 
 func (a *Analysis) findEffects(n physical.Node, inWithQuery bool) expr.Effect {
-	effect := physical.OwnEffect(n)
+	effect := max(physical.OwnEffect(n), a.least)
 	switch n := n.(type) {
 	case *physical.With:
 		put(&a.queries, n.ID, n.Query)

@@ -30,6 +30,8 @@ const (
 	denseSpread = 64
 	// sideShare is the part of work_mem that the buckets of each side may fill.
 	sideShare = 0.375
+	// pairShare is that part for both sides together.
+	pairShare = 2 * sideShare
 )
 
 // levelMax is how often rows are spread over files: a join whose right side still
@@ -61,27 +63,36 @@ func (b *Build) inBuckets() *physical.Join {
 	return &n
 }
 
-// bucketChoice decides whether a right side that fits in memory goes into buckets.
-type bucketChoice struct {
-	leftRows func() float64 // nil if it must not
-	isForced bool
-	minRows  float64 // 0 until leftRows has been asked
-	lo, hi   int64   // the bounds of a sample of the keys, if they are single integers
+// Forecast is what the plan expects of a join.
+type Forecast struct {
+	LeftRows, LeftBytes, RightRows float64
+	// MayEndEarly says that a LIMIT or a cursor may want only the first rows, which buckets would delay.
+	MayEndEarly bool
 }
 
-// AllowBuckets lets a join without side effects use buckets for speed, and start workers for them. leftRows
-// estimates the left side. isForced asks for buckets whatever the sizes are, for tests.
-func (b *Build) AllowBuckets(isForced bool, leftRows func() float64) {
+// bucketChoice decides whether a right side that fits in memory goes into buckets.
+type bucketChoice struct {
+	forecast func() Forecast // nil if it must not
+	expected *Forecast       // nil until forecast has been called
+	isForced bool
+	// isTaken says that the buckets are for speed, not for lack of memory.
+	isTaken bool
+	lo, hi  int64 // the bounds of a sample of the keys, if they are single integers
+}
+
+// AllowBuckets lets a join without side effects use buckets for speed, and start workers for them. It calls forecast
+// only for a large right side. isForced asks for buckets whatever the sizes are, for tests.
+func (b *Build) AllowBuckets(isForced bool, forecast func() Forecast) {
 	// The other joins spend their time within a key, and may have too few keys for the workers.
 	if n := b.node; n.Asof == physical.NotAsof && len(n.Inequalities) == 0 && n.Kind != physical.AntiNull {
-		b.choice = bucketChoice{leftRows: leftRows, isForced: isForced, lo: math.MaxInt64, hi: math.MinInt64}
+		b.choice = bucketChoice{forecast: forecast, isForced: isForced, lo: math.MaxInt64, hi: math.MinInt64}
 	}
 }
 
 // prefersBuckets is asked after each batch of the right side, which had these keys.
 func (b *Build) prefersBuckets(q *op.Context, keys []*vector.Vector, sel []uint16) bool {
 	c := &b.choice
-	if c.leftRows == nil || b.keys == nil || b.parts != nil {
+	if c.forecast == nil || b.keys == nil || b.parts != nil {
 		return false
 	}
 	isInteger := len(keys) == 1 && keyfilter.IsInteger(b.types[0])
@@ -97,18 +108,27 @@ func (b *Build) prefersBuckets(q *op.Context, keys []*vector.Vector, sel []uint1
 		return b.spills()
 	case rows < minBucketRows || q.Workers == 1 || isInteger && uint64(c.hi-c.lo)/denseSpread < uint64(rows):
 		return false
-	case c.minRows == 0:
-		c.minRows = c.leftRows() / maxLeftRatio
+	case c.expected == nil:
+		c.expected = new(c.forecast())
 	}
-	return float64(rows) >= c.minRows && b.spills()
+	if c.expected.MayEndEarly || float64(rows) < c.expected.LeftRows/maxLeftRatio || !b.spills() {
+		return false
+	}
+	// Buckets pay if both sides stay in memory, or if the right side is going to need files anyway.
+	memory, rightBytes := float64(q.OperatorMemory()), float64(b.bytes())*max(1, c.expected.RightRows/float64(rows))
+	return rightBytes+c.expected.LeftBytes <= pairShare*memory || rightBytes > 2*memory
 }
 
-// newStore returns empty buckets for the rows of one side.
-func (b *Build) newStore(q *op.Context, side physical.Node) *bucket.Store {
-	if b.level > 0 { // the buckets of the first level have the memory
-		return bucket.NewStore(q, fieldTypes(side), 0)
+// newRightStore returns empty buckets for the right rows.
+func (b *Build) newRightStore(q *op.Context, side physical.Node) *bucket.Store {
+	share := sideShare
+	switch {
+	case b.level > 0: // the buckets of the first level have the memory
+		share = 0
+	case b.choice.isTaken:
+		share = pairShare
 	}
-	return bucket.NewStore(q, fieldTypes(side), sideShare)
+	return bucket.NewStore(q, fieldTypes(side), share)
 }
 
 // sideWriter writes the rows of one worker to the buckets of one side.
@@ -144,7 +164,7 @@ func (b *Build) spill(q *op.Context) error {
 	if !b.keep {
 		cols = b.table.Keys()
 	}
-	b.parts = b.newStore(q, n.Right)
+	b.parts = b.newRightStore(q, n.Right)
 	sink, err := bucket.WithKeys(n.RightKeys, fieldTypes(n.Right), b.newWriter(b.parts, b.keepsUnmatched()).add)
 	var w vector.Window
 	for at := 0; at < cols[0].Len && err == nil; at += vector.MaxRows {
@@ -191,6 +211,46 @@ type round struct {
 	err     error
 	done    chan struct{}
 	tasks   bucket.Queue
+	// room is how many bytes of left rows the round takes, if the right side does not need buckets. Otherwise it is
+	// negative. isFull says that further left rows remain. All left rows then stream past Build.united instead.
+	room   int64
+	isFull atomic.Bool
+}
+
+// newRound returns an empty round. The caller holds b.mu.
+func (b *Build) newRound(q *op.Context) *round {
+	r := &round{room: -1, done: make(chan struct{})}
+	memory := float64(q.OperatorMemory())
+	share := max(0, pairShare-float64(b.parts.InMemory())/memory)
+	switch {
+	case b.level > 0:
+		share = 0
+	case b.choice.isTaken && !b.parts.HasFiles():
+		r.room, share = min(int64(share*memory), q.Memory.Room()/4), math.Inf(1)
+		r.isFull.Store(b.united != nil)
+	default:
+		share = min(share, sideShare)
+	}
+	r.left = bucket.NewStore(q, fieldTypes(b.node.Left), share)
+	return r
+}
+
+// fill passes the rows of an open operator to a sink of r.left. isDrained is false if the round is full before they end.
+func (r *round) fill(q *op.Context, left op.Operator, to op.Sinks) (isDrained bool, err error) {
+	if r.room < 0 {
+		return true, op.Drain(q, left, to)
+	}
+	sink, err := to()
+	for err == nil && !r.isFull.Load() {
+		var b *vector.Batch
+		if b, err = left.Next(); b == nil || err != nil {
+			return true, err
+		}
+		if err = sink(q, b); r.left.Written() > r.room {
+			r.isFull.Store(true)
+		}
+	}
+	return false, err
 }
 
 // enterRound adds a writer to the current round.
@@ -198,7 +258,7 @@ func (b *Build) enterRound(q *op.Context) *round {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if n := len(b.rounds); n == 0 || b.rounds[n-1].writers == 0 {
-		b.rounds = append(b.rounds, &round{left: b.newStore(q, b.node.Left), done: make(chan struct{})})
+		b.rounds = append(b.rounds, b.newRound(q))
 	}
 	r := b.rounds[len(b.rounds)-1]
 	r.writers++
@@ -220,7 +280,7 @@ func (j *Join) divide() error {
 		return nil
 	}
 	r := b.enterRound(q)
-	err := op.Drain(q, j.left, func() (op.Sink, error) {
+	isDrained, err := r.fill(q, j.left, func() (op.Sink, error) {
 		// A NULL key finds no partner, and for NOT IN it is not certain to have none.
 		w := b.newWriter(r.left, j.kind == physical.Left || j.kind == physical.Full || j.kind == physical.Anti)
 		return bucket.WithKeys(b.node.LeftKeys, fieldTypes(b.node.Left), w.add)
@@ -229,7 +289,12 @@ func (j *Join) divide() error {
 		if r.err == nil {
 			r.err = r.left.Finish(q)
 		}
-		if r.err == nil {
+		switch {
+		case r.err != nil:
+		case r.isFull.Load():
+			r.tasks.Init(q, r.left, bucket.Options{})
+			r.err = b.unite(q)
+		default:
 			r.tasks.Init(q, b.parts, bucket.Options{IsForced: b.choice.isForced, Streamed: r.left})
 			j.leftFigures = r.left.Figures()
 		}
@@ -246,8 +311,11 @@ func (j *Join) divide() error {
 	if r.err != nil {
 		return r.err
 	}
+	if r.isFull.Load() {
+		return j.stream(r, isDrained)
+	}
 	joins := bucketJoins{b, r, b.inBuckets()}
-	if j.parted = r.tasks.Worker(joins.join); j.owned && b.choice.leftRows != nil {
+	if j.parted = r.tasks.Worker(joins.join); j.owned && b.choice.forecast != nil {
 		j.parted = exchange.New(joins, j.parted) // no Gather above provides the workers
 	}
 	return j.parted.Open(q)

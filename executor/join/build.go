@@ -43,6 +43,8 @@ type Build struct {
 	reusable bool
 	choice   bucketChoice
 	rounds   []*round
+	// united has the rows of parts in one table again, once the left side has proved too large for buckets in memory.
+	united *Build
 
 	// What follows is constant once done.
 	table   *hash.Table
@@ -177,10 +179,14 @@ func (b *Build) read(q *op.Context) error {
 				return err
 			}
 		}
+		if b.stopsEarly(q) {
+			return nil
+		}
 		if err := b.fit(q); err != nil {
 			return err
 		}
 		if b.prefersBuckets(q, keys, rows.Selection()) {
+			b.choice.isTaken = true
 			if err := b.spill(q); err != nil {
 				return err
 			}
@@ -410,6 +416,9 @@ func (b *Build) Close() error {
 	err := errors.Join(b.input.Close(), b.parts.Close())
 	for _, r := range b.rounds {
 		err = errors.Join(err, r.left.Close())
+	}
+	if b.united != nil {
+		err = errors.Join(err, b.united.Close())
 	}
 	return err
 }

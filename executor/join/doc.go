@@ -32,7 +32,8 @@
 //
 // If the right side does not fit in memory, or both sides are large, they are divided into buckets by
 // the hash of their keys (package bucket). One worker then joins each pair of buckets, and may divide
-// it again.
+// it again. A join whose right side fits in memory writes no files: if its left side overflows the
+// buckets, it returns to one hash table.
 //
 // # Concurrency
 //

@@ -22,6 +22,27 @@ func (b *Build) FilterScans() {
 	}
 }
 
+// NewFeed returns a Build that only computes the Feed of a choice from its probe.
+func NewFeed(probe op.Operator, n *physical.Choose) (*Build, error) {
+	j := &physical.Join{Kind: physical.Semi, Right: n.Probes[0], Feed: n.Feed}
+	if n.Most == 0 {
+		j.RightKeys = []expr.Expr{n.Feed.Values[0].Value}
+	}
+	b, err := NewBuild(probe, j)
+	if err == nil {
+		b.feeder.mayStop = n.Most == 0
+	}
+	return b, err
+}
+
+// stopsEarly reports whether a Build that only serves a Feed has read too many keys for it.
+func (b *Build) stopsEarly(q *op.Context) bool {
+	const share = 16 // the scan that gets the keys and the operators above it keep several larger copies
+	f := &b.feeder
+	f.hasStopped = f.mayStop && (b.table.Len() > b.node.Feed.Most || b.bytes() > q.OperatorMemory()/share && b.table.Len() > op.ReusedRows)
+	return f.hasStopped
+}
+
 // Feed opens the Build, and returns the context in which the left side is to be opened, once. If the join
 // has a physical.Feed or key filters, it reads the right side, and the context has them until Close.
 func (b *Build) Feed(q *op.Context) (*op.Context, error) {
@@ -76,6 +97,8 @@ type feeder struct {
 	// computes them all from the right rows.
 	keys   []int
 	values *compute.Program
+	// mayStop says that nothing else needs the right rows, and hasStopped that some have been left unread.
+	mayStop, hasStopped bool
 }
 
 // prepareFeed decides where the values of the Feed come from. in has the types of the right columns.
@@ -113,7 +136,7 @@ func (b *Build) setParameters(fed *op.Context, f *physical.Feed) {
 // fedArrays returns an array for each value of f, or nil if the Feed gives up. It does so if a value fails,
 // because the error is the statement's only if the join computes that value for a left row.
 func (b *Build) fedArrays(q *op.Context, f *physical.Feed) []nested.Builder {
-	if b.parts != nil {
+	if b.parts != nil || b.feeder.hasStopped {
 		return nil
 	}
 	arrays := make([]nested.Builder, len(f.Values))

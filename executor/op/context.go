@@ -213,6 +213,14 @@ func (q *Context) Keep(a *Account, n int64) (spill bool, err error) {
 	return q.WorkMem > 0 && n > q.WorkMem || a.crowdsNode(n) || !a.Grow(n-a.used), nil
 }
 
+// OperatorMemory returns how many bytes one operator may keep.
+func (q *Context) OperatorMemory() int64 {
+	if q.WorkMem == 0 {
+		return q.Memory.Limit()
+	}
+	return min(q.WorkMem, q.Memory.Limit())
+}
+
 // Close gives back what expressions hold. Check stays callable.
 func (q *Context) Close() { q.Text.drain() }
 

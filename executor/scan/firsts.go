@@ -104,6 +104,10 @@ func (f *firsts) choose(cols []*vector.Vector, rows vector.Rows, seq uint64) []u
 			f.sel = append(f.sel, r)
 		}
 	}
+	if f.leads != nil && f.leads.listed != nil && len(f.sel) > 0 {
+		_ = f.leads.listed.Find(f.ids, f.keys, vector.Rows{N: rows.N, Sel: f.sel})
+		f.sel = slices.DeleteFunc(f.sel, func(r uint16) bool { return f.ids[r] == hash.None })
+	}
 	f.removed += int64(rows.Count() - len(f.sel))
 	return f.sel
 }
@@ -163,6 +167,9 @@ func (f *firsts) give(rows vector.Rows) error {
 	bytes := f.table.Bytes() + 8*int64(cap(f.best))
 	if f.leads != nil {
 		if err := f.leads.note(f.keys[0], f.table.Fresh()); err != nil {
+			return err
+		}
+		if err := f.leads.listIfStray(f); err != nil {
 			return err
 		}
 		bytes += f.leads.bytes()

@@ -55,10 +55,26 @@ type leadTracker struct {
 	keys    int // how many keys the scan had given when the reader was last told
 	// probed counts the rows whose series have been looked up since then.
 	probed int
+	// listed has the pending series once the reader has returned many others, and is nil before.
+	listed *hash.Table
 }
+
+// maxStrayLeads is how many series a scan remembers that it was not asked for. It drops the rows of further ones.
+const maxStrayLeads = 4096
 
 // probesPerSkip is how many lookups of a series cost as much as passing one to SkipLeads, unless it is an integer.
 const probesPerSkip = 8
+
+// listIfStray fills listed if the scan has met too many series that cannot all be among those asked for.
+func (t *leadTracker) listIfStray(f *firsts) error {
+	if t.pending == nil || t.listed != nil || f.table.Len() <= t.keys+len(t.pending)+maxStrayLeads {
+		return nil
+	}
+	t.listed = hash.NewNumbers(f.types)
+	return t.eachPending(func(ids []uint32, keys []*vector.Vector, some []vector.Datum) error {
+		return t.listed.Map(ids, keys, vector.Rows{N: len(some)})
+	})
+}
 
 // note records the rows of a batch that had new series.
 func (t *leadTracker) note(key *vector.Vector, fresh []uint32) error {
@@ -74,8 +90,11 @@ func (t *leadTracker) note(key *vector.Vector, fresh []uint32) error {
 	return t.given.AppendRows([]*vector.Vector{key}, fresh)
 }
 
-// bytes returns the memory of given, and of the reader's copy.
+// bytes returns the memory of listed, or of given and the reader's copy.
 func (t *leadTracker) bytes() int64 {
+	if t.listed != nil {
+		return t.listed.Bytes()
+	}
 	if t.given == nil {
 		return 0
 	}
@@ -100,6 +119,9 @@ func (t *leadTracker) narrow(f *firsts, reader read.Reader) (complete bool, err 
 	isInteger := t.kind == vector.Int32 || t.kind == vector.Int64
 	if t.keys == f.table.Len() || t.pending == nil && !isInteger && t.probed < probesPerSkip*f.table.Len() {
 		return false, nil
+	}
+	if len(t.pending) > maxCheckedLeads && t.probed < len(t.pending) && probesPerSkip*(f.table.Len()-t.keys) < len(t.pending) {
+		return false, nil // going through a long list for each stretch would cost more than its rows
 	}
 	t.keys, t.probed = f.table.Len(), 0
 	seeker, seeks := reader.(leadSeeker)
@@ -134,23 +156,34 @@ func (t *leadTracker) stopIfComplete(f *firsts, reader read.Reader) error {
 
 // missing returns the pending series that have no row yet.
 func (t *leadTracker) missing(f *firsts) (left []vector.Datum, err error) {
-	ids := make([]uint32, min(len(t.pending), vector.MaxRows))
-	keys := vector.NewBuilder(t.kind)
-	for some := range slices.Chunk(t.pending, len(ids)) {
-		keys.Reset()
-		for i := range some {
-			if err := keys.AppendDatums(some[i : i+1]); err != nil {
-				return nil, err
-			}
-		}
-		if err := f.table.Find(ids, keys.Columns(), vector.Rows{N: len(some)}); err != nil {
-			return nil, err
+	err = t.eachPending(func(ids []uint32, keys []*vector.Vector, some []vector.Datum) error {
+		if err := f.table.Find(ids, keys, vector.Rows{N: len(some)}); err != nil {
+			return err
 		}
 		for i, d := range some {
 			if ids[i] == hash.None {
 				left = append(left, d)
 			}
 		}
+		return nil
+	})
+	return left, err
+}
+
+// eachPending calls do for each batch of the pending series, with a buffer for their numbers in a hash table.
+func (t *leadTracker) eachPending(do func(ids []uint32, keys []*vector.Vector, some []vector.Datum) error) error {
+	ids := make([]uint32, min(len(t.pending), vector.MaxRows))
+	keys := vector.NewBuilder(t.kind)
+	for some := range slices.Chunk(t.pending, len(ids)) {
+		keys.Reset()
+		for i := range some {
+			if err := keys.AppendDatums(some[i : i+1]); err != nil {
+				return err
+			}
+		}
+		if err := do(ids, keys.Columns(), some); err != nil {
+			return err
+		}
 	}
-	return left, nil
+	return nil
 }

@@ -203,7 +203,7 @@ func (s *rowSecurity) bindTest(t policyTest, row *item, when expr.Expr, subs *[]
 
 // barrierOver returns a barrier above a scan, which hides all rows until reveal is called.
 func barrierOver(scan *logical.Scan) *logical.Limit {
-	return &logical.Limit{Input: &logical.Filter{Input: scan, Conds: []expr.Expr{boolean(false)}}, Barrier: new(logical.Barrier)}
+	return &logical.Limit{Input: &logical.Filter{Input: scan, Conds: []expr.Expr{boolean(false)}}, Barrier: &logical.Barrier{IsPolicy: true}}
 }
 
 // reveal makes the barrier above a scan return the rows that the policies allow for all of a set of

@@ -57,6 +57,10 @@ func (e *Estimator) compute(n logical.Node) Relation {
 		return e.Of(n.Input)
 	case *logical.With:
 		return e.Of(n.Input)
+	case *logical.Choose:
+		if n.On != nil {
+			return e.Of(n.Branches[0])
+		}
 	case *logical.ProjectSet:
 		in, rows := e.Of(n.Input), 1.0
 		for _, c := range n.Calls {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
 )
 
 // Choose runs one of its Branches, which have the same column IDs; see physical.Choose.
@@ -12,6 +13,9 @@ type Choose struct {
 	Most, Otherwise  int
 	Feed             *physical.Feed
 	Order            []physical.SortKey
+	// On, if not nil, leaves the rest to package path. It equates a column of the first branch with the only column of
+	// the only probe. The consumer needs only the rows that have such a partner, and the second branch has them too.
+	On expr.Expr
 }
 
 // Cols returns those of the Otherwise branch.

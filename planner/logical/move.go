@@ -33,6 +33,8 @@ type Barrier struct {
 	// Own has the calls that the policies or the view make themselves. It is filled only in
 	// builds that check their plans.
 	Own map[CallSite]bool
+	// IsPolicy says that only a table and its policies are below the barrier.
+	IsPolicy bool
 }
 
 // CallSite names a call by its function and its position in the text that it was bound from.
@@ -83,8 +85,10 @@ func isVolatile(e expr.Expr) bool { return expr.VolatilityOf(e) == function.Vola
 func commutes(n Node, cond expr.Expr) bool {
 	keepsWholeGroups := func(by Set) bool { return by.Covers(cond) && !TellsEqualsApart(cond) }
 	switch n := n.(type) {
-	case *Filter, *Project, *Append, *Lock:
+	case *Filter, *Project, *Append, *Lock, *Precompute:
 		return true
+	case *Choose:
+		return n.On != nil
 	case *Sort:
 		return n.Limit < 0 && n.Count == nil
 	case *Limit:

@@ -4,7 +4,7 @@ import (
 	"github.com/dejaq/fasti/sql/expr"
 )
 
-// Precompute is a physical.Precompute at the top of the right side of a lateral join. Input and Otherwise
+// Precompute is a physical.Precompute below the top of a plan. Input and Otherwise
 // have the same column IDs.
 type Precompute struct {
 	Input, Otherwise Node

@@ -17,15 +17,31 @@ func ChangesSettings(root Node) (changes, isPerRow bool) {
 	return isNoticed && (f.setsInBranch || f.setsPerRow), isNoticed && f.setsPerRow
 }
 
-// settingCalls sums up the calls of a statement. A volatile function of the user may both set and read.
+// MaySetSettings reports whether n may change a setting that the other side of a join has to see. That is not
+// expected of a user's function that only tests the rows of a scan.
+func MaySetSettings(n Node) bool {
+	f := settingCalls{ignoresScans: true}
+	f.visit(n, true)
+	return f.setsInBranch
+}
+
+// settingCalls sums up the calls of a statement. A volatile function of the user may both set and read, unless a
+// policy calls it. Many such functions merely lack STABLE, and no order is defined for the calls of a policy.
 type settingCalls struct {
 	reads, sets, setsInBranch, setsPerRow bool
 	callsVolatile                         bool
+	// ignoresScans is set for MaySetSettings, and isInPolicy while the policies of a table are visited.
+	ignoresScans, isInPolicy bool
 }
 
 func (f *settingCalls) visit(n Node, isInBranch bool) {
+	if b := BarrierOf(n); b != nil && b.IsPolicy && !f.isInPolicy {
+		f.isInPolicy = true
+		defer func() { f.isInPolicy = false }()
+	}
 	var buf [2]Node
 	inputs := inputsIn(&buf, n)
+	_, isScan := n.(*Scan)
 	note := func(e expr.Expr) bool {
 		switch call, ok := e.(expr.Call); {
 		case !ok:
@@ -33,17 +49,21 @@ func (f *settingCalls) visit(n Node, isInBranch bool) {
 			f.sets, f.setsInBranch = true, f.setsInBranch || isInBranch
 			f.setsPerRow = f.setsPerRow || !Constant(e)
 		case call.Func.IsRoutine() && function.ByID(call.Func).Volatility == function.Volatile:
+			onlyTests := f.isInPolicy || f.ignoresScans && isScan
 			f.callsVolatile = true
-			f.setsInBranch = f.setsInBranch || isInBranch
+			f.setsInBranch = f.setsInBranch || isInBranch && !onlyTests
 		default:
 			f.reads = f.reads || ReadsSetting(e)
 		}
 		return true
 	}
-	if set, ok := n.(*ProjectSet); ok {
-		for _, c := range set.Calls {
+	switch n := n.(type) {
+	case *ProjectSet:
+		for _, c := range n.Calls {
 			note(expr.Call{Func: c.Func})
 		}
+	case *CTEScan:
+		f.setsInBranch = f.setsInBranch || f.ignoresScans && n.Effect == expr.Acts // its query is out of sight
 	}
 	Exprs(n, func(e expr.Expr) { expr.Walk(e, note) })
 	for _, in := range inputs {

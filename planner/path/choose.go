@@ -219,9 +219,11 @@ func (c *chooser) plan(n logical.Node, g goal) plan {
 	case *logical.Join:
 		return c.join(n, g)
 	case *logical.Precompute:
-		p := c.plan(n.Input, g).unordered()
-		p.node = n.With([]logical.Node{p.node, c.plan(n.Otherwise, g).node})
-		return p
+		return c.precompute(n, g)
+	case *logical.Choose:
+		if n.On != nil {
+			return c.searchOrRead(n)
+		}
 	case *logical.With:
 		c.est.Queries = append(slices.Clip(c.est.Queries), n)
 	}
@@ -231,6 +233,17 @@ func (c *chooser) plan(n logical.Node, g goal) plan {
 		return inputs[len(inputs)-1].node
 	})
 	return combined(chosen, 0, inputs...)
+}
+
+// precompute gives the alternative of n the order that its input has.
+func (c *chooser) precompute(n *logical.Precompute, g goal) plan {
+	p := c.plan(n.Input, g)
+	if p.slices {
+		p = c.sorted(p, n.Input, g)
+	}
+	g = g.withKeys(g.keys[:p.keys])
+	p.node = n.With([]logical.Node{p.node, c.sorted(c.plan(n.Otherwise, g), n.Otherwise, g).node})
+	return p
 }
 
 // total returns the cost of a plan of n for a goal, together with the sort that it still needs.

@@ -1,6 +1,7 @@
 package path
 
 import (
+	"math/bits"
 	"slices"
 
 	"github.com/dejaq/fasti/planner/logical"
@@ -47,6 +48,26 @@ func (c *chooser) withPreview(n *logical.Join, p plan) plan {
 	sides := p.node.Inputs()
 	choose := &logical.Choose{Probes: []logical.Node{limit}, Branches: []logical.Node{searched.node, sides[1]}, Most: feed.Most + 1, Otherwise: 1, Feed: feed}
 	p.node, p.feeds = p.node.With([]logical.Node{sides[0], choose}), slices.Concat(p.feeds, searched.feeds, first.feeds)
+	return p
+}
+
+// searchOrRead plans a Choose with a condition. Its first branch searches for the values of the probe, unless
+// they turn out to be so many that sorting all rows of the second branch costs less.
+func (c *chooser) searchOrRead(n *logical.Choose) plan {
+	probe, all := n.Probes[0], c.whole(n.Branches[1])
+	values := c.est.Of(probe).Groups([]expr.Expr{probe.Cols()[0].Ref()})
+	probed, f := c.probe([]expr.Expr{n.On}, probe, n.Branches[0], values)
+	searched := c.whole(probed)
+	feed := f.take(&searched)
+	if feed == nil {
+		return all
+	}
+	affordable := min(c.rows(n.Branches[1])*sortRowCost/seekCost, maxFedSeries)
+	// A power of two lets slightly different estimates give equal plans.
+	feed.Most = min(feed.Most, 1<<bits.Len(uint(max(affordable, physical.MinFedRows)-1)))
+	first := c.whole(probe)
+	p := combined(&logical.Choose{Probes: []logical.Node{first.node}, Branches: []logical.Node{searched.node, all.node}, Otherwise: 1, Feed: feed}, 0, first, searched)
+	p.feeds = append(p.feeds, all.feeds...)
 	return p
 }
 

@@ -39,6 +39,12 @@ func restrict(n logical.Node, conds []expr.Expr, role logical.Role, apply atScan
 		}
 	case *logical.Filter, *logical.ProjectSet, *logical.Sort, *logical.Limit, *logical.DistinctOn, *logical.Window:
 		return input(conds)
+	case *logical.Precompute:
+		if in := restrict(x.Input, conds, role, apply); in != x.Input {
+			return x.With([]logical.Node{in, x.Otherwise})
+		}
+	case *logical.Choose:
+		return logical.MapInputs(n, func(in logical.Node) logical.Node { return restrict(in, conds, role, apply) })
 	case *logical.Project:
 		return input(inline(conds, x.Out, x.Exprs))
 	case *logical.Aggregate:
@@ -131,7 +137,7 @@ type feedUse struct{ param, most int }
 // the side outer. It returns inner itself if no scan has a use for them.
 func (c *chooser) probe(on []expr.Expr, outer, inner logical.Node, rows float64) (logical.Node, *feed) {
 	f := &feed{probe: logical.Probe{First: c.Params + 1, Rows: rows, IsSingle: logical.IsOneRow(outer)}}
-	if c.ChangesSettings && logical.EffectOf(inner) == expr.Acts && logical.EffectOf(outer) != expr.Acts {
+	if c.ChangesSettings && logical.MaySetSettings(inner) && logical.EffectOf(outer) != expr.Acts {
 		return inner, f // a Feed would read the outer side before the setting has changed
 	}
 	outerColumns, innerColumns := logical.Columns(outer), logical.Columns(inner)

@@ -13,7 +13,8 @@ type Choose struct {
 	// Otherwise is the position of the branch that runs if all probes have more rows.
 	Otherwise int
 	// Feed, if not nil, gives the rows of the only probe to the scans of its branch. That branch lacks the rows
-	// for which the join above has no use.
+	// for which the join above has no use. If Most is 0, the Feed has one value and takes its distinct values from any
+	// number of rows. It then also gives up if they need more than a small share of work_mem.
 	Feed *Feed
 	// Order, if not nil, is the order of all branches. The Otherwise branch is then one scan, which starts early:
 	// the probes advance only as that scan examines rows, so they cost little if a LIMIT ends it soon. If a probe

@@ -25,6 +25,14 @@ type Evaluator struct {
 	Each []vector.Datum
 	// IsInexact is set when a condition has been ignored, or has given keys that may not satisfy it.
 	IsInexact bool
+
+	// opened has the arrays of Feeds. Opening one checks all its elements, so it must not happen for each row.
+	opened []fedArray
+}
+
+type fedArray struct {
+	bytes string
+	array nested.Array
 }
 
 // FedRows returns the number of rows that a fed condition has values for. ok is false if its Feed has
@@ -39,11 +47,20 @@ func (e *Evaluator) fed(param expr.Expr) (a nested.Array, ok bool) {
 	if !ok || d.S == "" {
 		return a, false
 	}
+	for i := range e.opened {
+		if known := &e.opened[i]; len(known.bytes) == len(d.S) && unsafe.StringData(known.bytes) == unsafe.StringData(d.S) {
+			return known.array, true
+		}
+	}
+	const longArray = 16 // a shorter one is checked faster than it is remembered
 	a, err := nested.OpenArray(bytesOf(d))
+	if err == nil && a.Len() >= longArray {
+		e.opened = append(e.opened, fedArray{d.S, a})
+	}
 	return a, err == nil
 }
 
-// bytesOf returns the bytes of a value without copying them. A Feed's array is opened for each of its rows.
+// bytesOf returns the bytes of a value without copying them.
 func bytesOf(d vector.Datum) []byte { return unsafe.Slice(unsafe.StringData(d.S), len(d.S)) }
 
 // Operand returns value i of a condition, in its own type.

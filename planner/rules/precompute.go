@@ -29,6 +29,8 @@ func Precompute(root logical.Node, o *Options) (_ logical.Node, values []expr.Ex
 type precomputer struct {
 	*Options
 	values []expr.Expr
+	// isLate says that the values are computed after the statement has changed its settings.
+	isLate bool
 }
 
 func (p *precomputer) visit(n logical.Node) logical.Node {
@@ -70,6 +72,28 @@ func precomputePerRow(n logical.Node, o *Options, nesting int) logical.Node {
 	return logical.MapInputs(n, func(in logical.Node) logical.Node { return precomputePerRow(in, o, nesting) })
 }
 
+// PrecomputeLate serves the operands that Precompute has left alone because they read a setting which the statement
+// may change. They are computed when their scan opens, just as they would be without a barrier.
+func PrecomputeLate(n logical.Node, o *Options) logical.Node {
+	if _, isDone := n.(*logical.Precompute); isDone {
+		return n
+	}
+	n = logical.MapInputs(n, func(in logical.Node) logical.Node { return PrecomputeLate(in, o) })
+	f, ok := n.(*logical.Filter)
+	if !ok || logical.BarrierOf(f.Input) == nil || !expr.Any(logical.Conjunction(f.Conds), logical.ReadsSetting) {
+		return n
+	}
+	if changes, _ := logical.ChangesSettings(f); changes {
+		return n
+	}
+	p, first := precomputer{Options: o, isLate: true}, o.Params+1
+	conds := p.conditions(f.Conds)
+	if p.values == nil {
+		return n
+	}
+	return &logical.Precompute{Input: push(f.Input, conds), Otherwise: f, First: first, Values: p.values}
+}
+
 // passBarriers rewrites the conditions that PushDown has left just above a barrier, and pushes them again.
 func (p *precomputer) passBarriers(n logical.Node) logical.Node {
 	if j, ok := n.(*logical.Join); ok && j.Lateral { // the parameters of its right side have no values yet
@@ -100,7 +124,7 @@ func (p *precomputer) conditions(conds []expr.Expr) (rewritten []expr.Expr) {
 	placeholder := func(e expr.Expr, _ []expr.Expr) expr.Expr { return expr.Const{T: e.Type()} }
 	// As in PostgreSQL, a condition without columns guards all others, wherever it stands.
 	known, others := split(logical.Conjuncts(nil, logical.Conjunction(conds)), isKnown)
-	isTooEarly := func(c expr.Expr) bool { return p.ChangesSettings && expr.Any(c, logical.ReadsSetting) }
+	isTooEarly := func(c expr.Expr) bool { return p.ChangesSettings && !p.isLate && expr.Any(c, logical.ReadsSetting) }
 	var skips []expr.Expr
 	for i, c := range slices.Concat(known, others) {
 		if !logical.IsHarmless(c) && !isTooEarly(c) && logical.IsHarmless(replaceKnown(c, skips, placeholder)) {

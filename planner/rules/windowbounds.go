@@ -21,29 +21,92 @@ import (
 //	some rows, without partitions              the bound, and that many rows beyond it
 //	anything else                              no bound
 //
-// It runs after Apply, which has removed the calls that nobody reads. It takes column IDs from o.
-func BoundWindows(root logical.Node, o *Options) logical.Node {
-	return windowBounder{root, o}.rewrite(root)
+// A bound that can fail, such as $1::timestamptz, may be guarded by other conditions. BoundWindows turns it into a
+// parameter, like Precompute, and returns those values that no lateral join computes.
+//
+// It runs after Apply, which has removed the calls that nobody reads. It takes column IDs from o, and advances o.Params.
+// The values are the parameters from first on.
+func BoundWindows(root logical.Node, o *Options) (_ logical.Node, first int, values []expr.Expr) {
+	o.Params = max(o.Params, logical.LastBoundParam(root))
+	return boundWindowsIn(root, root, o)
+}
+
+// boundWindowsIn is BoundWindows for the statement or the right side of a lateral join.
+func boundWindowsIn(n, root logical.Node, o *Options) (_ logical.Node, first int, values []expr.Expr) {
+	b := windowBounder{root: root, options: o, early: &precomputer{Options: o}}
+	first = o.Params + 1
+	// The parameters of one scope must have consecutive numbers, so the inner scopes come afterwards.
+	n = b.rewriteLaterals(b.rewrite(n))
+	return n, first, b.early.values
 }
 
 type windowBounder struct {
 	root    logical.Node
 	options *Options
+	early   *precomputer
 }
 
+func (b windowBounder) rewriteLaterals(n logical.Node) logical.Node {
+	j, ok := n.(*logical.Join)
+	if !ok || !j.Lateral {
+		return logical.MapInputs(n, b.rewriteLaterals)
+	}
+	right, first, values := boundWindowsIn(j.Right, b.root, b.options)
+	if values != nil {
+		right = &logical.Precompute{Input: right, Otherwise: j.Right, First: first, Values: values}
+	}
+	if left := b.rewriteLaterals(j.Left); left != j.Left || right != j.Right {
+		return j.With([]logical.Node{left, right})
+	}
+	return n
+}
+
+// rewrite bounds the windows in n, apart from those on the right side of a lateral join.
 func (b windowBounder) rewrite(n logical.Node) logical.Node {
-	if f, ok := n.(*logical.Filter); ok {
-		if w, ok := f.Input.(*logical.Window); ok {
-			if input, used := b.boundedInput(w, f.Conds); input != nil {
-				// The calls have wrong results outside the bounds, so no other condition may see those rows.
-				others := slices.DeleteFunc(slices.Clone(f.Conds), func(c expr.Expr) bool {
-					return slices.ContainsFunc(used, func(u expr.Expr) bool { return expr.Equal(u, c) })
-				})
-				return filter(filter(w.With([]logical.Node{b.rewrite(input)}), used), others)
+	switch n := n.(type) {
+	case *logical.Join:
+		if !n.Lateral {
+			break
+		}
+		if left := b.rewrite(n.Left); left != n.Left {
+			return n.With([]logical.Node{left, n.Right})
+		}
+		return n
+	case *logical.Filter:
+		w, ok := n.Input.(*logical.Window)
+		if !ok {
+			break
+		}
+		if input, used := b.boundedInput(w, n.Conds); input != nil {
+			others := slices.DeleteFunc(slices.Clone(n.Conds), func(c expr.Expr) bool {
+				return slices.ContainsFunc(used, func(u expr.Expr) bool { return expr.Equal(u, c) })
+			})
+			if b.precompute(used) {
+				input, _ = b.boundedInput(w, used)
 			}
+			// The calls have wrong results outside the bounds, so no other condition may see those rows.
+			return filter(filter(w.With([]logical.Node{b.rewrite(input)}), used), others)
 		}
 	}
 	return logical.MapInputs(n, b.rewrite)
+}
+
+// precompute replaces the values that may fail in some comparisons by parameters, and reports whether there were any.
+func (b windowBounder) precompute(comparisons []expr.Expr) (found bool) {
+	for i, c := range comparisons {
+		if operands := expr.Children(c); mayFail(operands[1]) {
+			comparisons[i], found = expr.WithChildren(c, []expr.Expr{operands[0], b.early.compute(operands[1], nil)}), true
+		}
+	}
+	return found
+}
+
+// mayFail reports whether a statement might guard a value. None guards now() - interval '1 hour' against an overflow.
+func mayFail(value expr.Expr) bool {
+	return expr.Any(value, func(e expr.Expr) bool {
+		call, ok := e.(expr.Call)
+		return ok && len(call.Args) > 0 && !call.IsTotal() && !slices.Contains([]string{"+", "-"}, function.ByID(call.Func).Name)
+	})
 }
 
 // windowSide is the lower or the upper end of the values that a query wants of a window's order.
@@ -252,15 +315,17 @@ func (b windowBounder) neighbours(w *logical.Window, s windowSide, wanted []expr
 	present := func(conds ...expr.Expr) (logical.Node, expr.Expr) {
 		key := logical.Col{ID: b.options.NextID, Name: "series", T: series.Type()}
 		b.options.NextID++
-		groups := &logical.Aggregate{Input: restricted(w.Input, slices.Concat(wanted, conds)...), Keys: w.Partition, KeyCols: []logical.Col{key}}
-		return Prune(groups, logical.Columns(groups)), key.Ref()
+		keys := &logical.Project{Input: restricted(w.Input, slices.Concat(wanted, conds)...), Exprs: w.Partition, Out: []logical.Col{key}}
+		return Prune(keys, logical.Columns(keys)), key.Ref()
 	}
 	all, key := present()
 	same := equalValues(series, key)
 	if same == nil {
 		return nil
 	}
-	found := []logical.Node{&logical.Join{Kind: physical.Semi, Left: firstOfEach(restricted(w.Input, outside), series, outwards), Right: all, On: []expr.Expr{same}}}
+	// Further rows beyond the bounds do no harm. For very many series, it costs less to take all of them.
+	branches := []logical.Node{firstOfEach(restricted(w.Input, outside), series, outwards), restricted(w.Input, outside)}
+	found := []logical.Node{&logical.Choose{Probes: []logical.Node{all}, Branches: branches, Otherwise: 1, On: same}}
 	if isNull := (expr.IsNull{X: series}); !isNeverNull(w.Input, series) {
 		null, _ := present(isNull)
 		found = append(found, &logical.Join{Kind: physical.Semi, Left: nearest(outside, isNull), Right: null})

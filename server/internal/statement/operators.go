@@ -39,7 +39,8 @@ func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (o
 		return operators{root: e.Plan.provisional.Operator(t, r.Engine.Version)}, nil
 	}
 	// Side effects must not happen for rows that the sink may never read.
-	isPartial := p.Effect != expr.Pure && !p.Writes && (how.Lifetime != WithinRun || how.Limit > 0 || how.IsStreamed)
+	mayEndEarly := !p.Writes && (how.Lifetime != WithinRun || how.Limit > 0 || how.IsStreamed)
+	isPartial := p.Effect != expr.Pure && mayEndEarly
 	if o, ok := r.resting[p]; ok && e.statement != nil && e.onDemand == nil && isPartial == (o.demand != nil) {
 		delete(r.resting, p)
 		o.txn.Rebind(t)
@@ -47,7 +48,7 @@ func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (o
 	}
 	o := operators{txn: executor.Over(t)}
 	env := r.Env(o.txn)
-	env.Input, env.Profile, env.ChangesSettings = how.Input, how.Profile, p.ChangesSettings
+	env.Input, env.Profile, env.ChangesSettings, env.MayEndEarly = how.Input, how.Profile, p.ChangesSettings, mayEndEarly
 	if p.DDL {
 		env.Catalog = definitions{runner: r, tag: p.Tag}
 	}

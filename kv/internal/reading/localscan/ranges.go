@@ -18,6 +18,9 @@ import (
 // maxSeekTests bounds the product of the ranges and the shards of a scan that may read all rows instead.
 const maxSeekTests = 1 << 22
 
+// maxShardTests is the number of ranges after which shardsWithKeys keeps a shard without testing further ones.
+const maxShardTests = 1024
+
 // keyRange is an encoded range of a primary key or an index.
 type keyRange struct {
 	// from and to are bounds of store keys in the zero shard. If to is beyond that shard, so is the
@@ -158,12 +161,8 @@ func (s *Scan) findSeeksBy(mayHave func(*summary, *keyRange) bool, ranges []keyR
 		found.shards, found.summaries, found.all = make([]schema.Shard, 0, n), make([]*summary, 0, n), make([]seek, 0, n)
 	}
 	for i := range shards {
-		sh, first, end := &shards[i], 0, len(ranges)
-		var known *summary
-		if summaries != nil && summaries[i] != nil && !s.hasWritten(sh) {
-			known = summaries[i]
-			first, end = known.overlap(ranges)
-		}
+		sh := &shards[i]
+		known, first, end := s.candidates(ranges, sh, summaries, i)
 		before := len(found.all)
 		for r := first; r < end; r++ {
 			if k := &ranges[r]; k.isPlacedIn(sh) && (known == nil || mayHave(known, k)) {
@@ -178,6 +177,33 @@ func (s *Scan) findSeeksBy(mayHave func(*summary, *keyRange) bool, ranges []keyR
 		}
 	}
 	return found
+}
+
+// candidates returns the summary of a shard, or nil, and the ranges [first, end) that its bounds allow. summaries is the
+// result of summariesOf for a list that has the shard at position i.
+func (s *Scan) candidates(ranges []keyRange, sh *schema.Shard, summaries []*summary, i int) (known *summary, first, end int) {
+	if summaries == nil || summaries[i] == nil || s.hasWritten(sh) {
+		return nil, 0, len(ranges)
+	}
+	first, end = summaries[i].overlap(ranges)
+	return summaries[i], first, end
+}
+
+// shardsWithKeys returns the shards that may have a key in one of the ranges. It stops testing a shard at
+// its first such range, so that its cost is not the product of the ranges and the shards.
+func (s *Scan) shardsWithKeys(ranges []keyRange, shards []schema.Shard) []schema.Shard {
+	summaries, found := s.summariesOf(shards), seeks{shards: make([]schema.Shard, 0, len(shards))}
+	for i := range shards {
+		sh := &shards[i]
+		known, first, end := s.candidates(ranges, sh, summaries, i)
+		for r := first; r < end; r++ {
+			if k := &ranges[r]; r-first == maxShardTests || k.isPlacedIn(sh) && (known == nil || known.mayHave(k)) {
+				found.shards = append(found.shards, *sh)
+				break
+			}
+		}
+	}
+	return s.shardsOf(&found, shards)
 }
 
 // keep removes the seeks that a test of the summaries rules out.

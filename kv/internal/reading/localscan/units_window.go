@@ -71,14 +71,13 @@ func (s *Scan) cutInSliceOrder(set ShardSet) {
 		if set.view != nil { // a list has been pruned already
 			shards = s.pruneOverflow(shards)
 		}
-		if hasKeys {
-			found := s.findSeeks(ranges, shards, !o.Merges())
-			if o.Merges() {
-				s.units = found.appendUnits(s.units)
-				return
-			}
-			// The ranges only choose the shards here, because a window has to keep its rows together.
-			shards = s.shardsOf(&found, shards)
+		if o.Merges() {
+			found := s.findSeeks(ranges, shards, false)
+			s.units = found.appendUnits(s.units)
+			return
+		}
+		if hasKeys { // the ranges only choose the shards here, because a window has to keep its rows together
+			shards = s.shardsWithKeys(ranges, shards)
 		}
 		s.addUnits(shards, most)
 	})
