@@ -59,5 +59,8 @@ func (f *pruneFlags) run(p place.Place) int {
 		return fail(exitFailure, err)
 	}
 	fmt.Fprintf(os.Stdout, "%s %d of %d backups and %s of files\n", verb, len(pruned.Removed), len(pruned.Removed)+pruned.Kept, formatBytes(pruned.Bytes))
+	if pruned.KeepsVersions {
+		fmt.Fprintln(os.Stderr, "warning:", archive.VersionsWarning)
+	}
 	return 0
 }

@@ -113,6 +113,9 @@ func (w backupWorker) Prune(ctx context.Context, location string, e schedule.Exp
 	pruned, err := archive.Prune(ctx, p, archive.PruneOptions{
 		Before: e.Before, ThinBefore: e.ThinBefore, Cluster: w.n.cluster.View().ClusterID(), Clock: w.n.clock.Now,
 	})
+	if pruned.KeepsVersions {
+		w.log.Warn("a scheduled prune has freed no space", slog.String("reason", archive.VersionsWarning))
+	}
 	return len(pruned.Removed), err
 }
 

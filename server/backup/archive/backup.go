@@ -93,9 +93,6 @@ func Write(ctx context.Context, conn *pgconn.PgConn, p place.Place, o Options) (
 		w.Note(fmt.Sprintf("the bucket has archived %d files, so earlier backups cannot be read; this backup writes again what it needs. "+
 			"Remove the lifecycle rule, because it will archive files of this backup too", w.archived))
 	}
-	if err := w.exec(ctx, sessionSettings); err != nil {
-		return Result{}, err
-	}
 	for attempt := 1; ; attempt++ {
 		if err = w.attempt(ctx, attempt > attemptsWithoutLocks); err == nil {
 			w.manifest.Added = w.added
@@ -103,6 +100,10 @@ func Write(ctx context.Context, conn *pgconn.PgConn, p place.Place, o Options) (
 		}
 		if err == nil {
 			break
+		}
+		if errors.Is(err, errPruned) {
+			// A place that does not list its files looks as if they had been pruned.
+			err = cmp.Or(CheckAccess(ctx, p), err)
 		}
 		w.saveProgress(ctx)
 		if !isRetryable(err) || attempt == maxAttempts || w.exec(ctx, "ROLLBACK") != nil {
@@ -130,7 +131,7 @@ func Write(ctx context.Context, conn *pgconn.PgConn, p place.Place, o Options) (
 	return Result{w.manifest, w.copiedRows, err}, nil
 }
 
-const beginBackup = "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY"
+const beginBackup = "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY" + localSettings
 
 // takeSnapshot begins the transaction of an attempt.
 func (w *writer) takeSnapshot(ctx context.Context, lock bool) (summary protocol.Summary, err error) {
@@ -146,10 +147,25 @@ func (w *writer) takeSnapshot(ctx context.Context, lock bool) (summary protocol.
 	}
 }
 
+// dateSnapshot returns a time, in whole milliseconds, after which nothing in the snapshot was committed. The
+// timestamp alone does not tell that, because timestamps stand still during a large commit.
+func (w *writer) dateSnapshot(ctx context.Context, snapshot schema.Timestamp) (time.Time, error) {
+	clock := w.conn.ExecParams(ctx, "SELECT pg_catalog.clock_timestamp()", nil, nil, nil, nil).Read()
+	if clock.Err != nil {
+		return time.Time{}, clock.Err
+	}
+	now, err := time.Parse("2006-01-02 15:04:05Z07", string(clock.Rows[0][0]))
+	return time.UnixMilli(max(now.UnixMilli()+1, int64(snapshot>>schema.LogicalBits))).UTC(), err
+}
+
 // attempt fills the manifest from one snapshot. With lock, DDL waits until its table has been read.
 func (w *writer) attempt(ctx context.Context, lock bool) error {
 	w.manifest = nil
 	summary, err := w.takeSnapshot(ctx, lock)
+	if err != nil {
+		return err
+	}
+	at, err := w.dateSnapshot(ctx, summary.Timestamp)
 	if err != nil {
 		return err
 	}
@@ -161,7 +177,6 @@ func (w *writer) attempt(ctx context.Context, lock bool) error {
 			return err
 		}
 	}
-	at := time.UnixMilli(int64(summary.Timestamp >> schema.LogicalBits)).UTC()
 	// IDs decide which backup is the latest. While the cluster's clock is ahead of the wall clock, only
 	// its logical part advances, so two snapshots can have the same millisecond.
 	if !at.After(w.previous) {

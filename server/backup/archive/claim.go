@@ -45,7 +45,7 @@ func readCondemned(ctx context.Context, p place.Place) (map[string]bool, error) 
 		if !validID.MatchString(id) {
 			continue
 		}
-		data, err := p.Get(ctx, condemnedFolder+"/"+id, maxManifestBytes)
+		data, err := readListed(ctx, p, condemnedFolder, id)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}

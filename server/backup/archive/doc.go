@@ -16,7 +16,7 @@
 //
 // A manifest lists the files with the catalog, which are the JSON of a server/backup.Catalog, and
 // the chunks of each table. A chunk has the rows of consecutive slices, or of a range of a regular
-// table's key, in the text format of COPY, written with the parameters in sessionSettings.
+// table's key, in the text format of COPY, written with the parameters in localSettings.
 // The content of a chunk or of the catalog is the
 // concatenation of its files, which may end within a row. A value with a huge text has the form that
 // server/copyio/compact.go describes.

@@ -46,7 +46,7 @@ func (w *writer) shareSnapshot(ctx context.Context, summary protocol.Summary) (r
 
 // join begins a transaction at an exported snapshot.
 func (s server) join(ctx context.Context, snapshot string, want protocol.Summary) error {
-	for _, sql := range []string{sessionSettings, beginBackup, "SET TRANSACTION SNAPSHOT '" + strings.ReplaceAll(snapshot, "'", "''") + "'"} {
+	for _, sql := range []string{beginBackup, "SET TRANSACTION SNAPSHOT '" + strings.ReplaceAll(snapshot, "'", "''") + "'"} {
 		if err := s.exec(ctx, sql); err != nil {
 			return err
 		}

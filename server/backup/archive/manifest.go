@@ -190,11 +190,34 @@ func writeManifest(ctx context.Context, p place.Place, folder string, m *Manifes
 	return p.Put(ctx, manifestName(folder, m.ID), data)
 }
 
-// errBadManifest begins the error for a manifest that was read but is not valid.
+// errBadManifest begins the error for a manifest that exists, but is not valid or cannot be fetched.
 var errBadManifest = errors.New("cannot use")
 
+// readListed reads a file that a listing has shown. It returns fs.ErrNotExist only if a new listing confirms that
+// the file is gone, because a proxy can answer 404 for a file that exists.
+func readListed(ctx context.Context, p place.Place, folder, name string) ([]byte, error) {
+	path := folder + "/" + name
+	data, err := p.Get(ctx, path, maxManifestBytes)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return data, err
+	}
+	files, listErr := p.List(ctx, folder)
+	if listErr != nil {
+		// This error may say "not found" too, so only its text is kept.
+		return nil, fmt.Errorf("cannot tell whether %s still exists: %s", path, listErr.Error())
+	}
+	if _, isListed := files[name]; !isListed {
+		return nil, err
+	}
+	// A running backup may have written its record of progress again.
+	if data, err = p.Get(ctx, path, maxManifestBytes); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w %s: the place lists it, but does not find it for reading; check any proxy in between", errBadManifest, path)
+	}
+	return data, err
+}
+
 func readManifest(ctx context.Context, p place.Place, folder, id string) (*Manifest, error) {
-	data, err := p.Get(ctx, manifestName(folder, id), maxManifestBytes)
+	data, err := readListed(ctx, p, folder, id+manifestSuffix)
 	if err != nil {
 		return nil, err
 	}

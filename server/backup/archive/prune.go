@@ -51,7 +51,13 @@ type Pruned struct {
 	Removed []string
 	Kept    int
 	Bytes   int64
+	// KeepsVersions says that Bytes are not free yet, because the bucket keeps what is deleted.
+	KeepsVersions bool
 }
+
+// VersionsWarning explains Pruned.KeepsVersions to the user.
+const VersionsWarning = "the bucket keeps versions of deleted files, so a prune frees no space by itself; " +
+	"add a lifecycle rule that expires noncurrent versions"
 
 // pruner is the state of one prune.
 type pruner struct {
@@ -103,6 +109,7 @@ func Prune(ctx context.Context, from place.Place, o PruneOptions) (Pruned, error
 		p.place = unchangedPlace{from}
 	}
 	err = p.remove(ctx)
+	p.result.KeepsVersions = err == nil && p.result.Bytes > 0 && from.KeepsVersions(ctx)
 	return p.result, err
 }
 
@@ -307,10 +314,18 @@ func (p *pruner) removeLeftovers(ctx context.Context) error {
 // CheckAccess checks that a place allows everything that backups and prunes do.
 func CheckAccess(ctx context.Context, p place.Place) error {
 	// An empty list has no effect, and is pruned if it stays behind.
-	name := condemnedFolder + "/" + newID(time.Now())
+	id := newID(time.Now())
+	name := condemnedFolder + "/" + id
 	if err := p.Put(ctx, name, []byte("\n")); err != nil {
 		return err
 	}
-	_, err := readCondemned(ctx, p)
+	lists, err := p.List(ctx, condemnedFolder)
+	if _, isListed := lists[id]; err == nil && !isListed {
+		err = errors.New("the place does not list a file that was just written to it; " +
+			"if its prefix contains //, /./ or /../, write it without those, because some S3 services store such a file under another name")
+	}
+	if err == nil {
+		_, err = readCondemned(ctx, p)
+	}
 	return errors.Join(err, p.Delete(ctx, name))
 }

@@ -77,6 +77,8 @@ func (m memory) Delete(_ context.Context, name string) error {
 	return nil
 }
 
+func (memory) KeepsVersions(context.Context) bool { return false }
+
 func (memory) Tidy(context.Context, string, time.Time) error { return nil }
 
 // backups writes backups whose only table has one file.
@@ -273,4 +275,50 @@ func (b backups) checkIntact(p memory, isOver bool, seed uint64) {
 			require.True(b, exists, "seed %d: backup %s", seed, id)
 		}
 	}
+}
+
+// proxied lists all files, but answers that those in one folder do not exist.
+type proxied struct {
+	memory
+	hidden string
+}
+
+func (p proxied) Get(ctx context.Context, name string, limit int64) ([]byte, error) {
+	if path.Dir(name) == p.hidden {
+		return nil, fs.ErrNotExist
+	}
+	return p.memory.Get(ctx, name, limit)
+}
+
+// TestListedFilesAreNotGone hides each kind of announcement from those who must respect it.
+func TestListedFilesAreNotGone(t *testing.T) {
+	for _, folder := range []string{completeFolder, claimFolder, partialFolder} {
+		b, p := newBackups(t), memory{files: &sync.Map{}}
+		b.write(p, "a", 18, "first")
+		m := b.write(p, "a", 19, "second")
+		require.NoError(t, p.Delete(t.Context(), manifestName(completeFolder, m.ID)))
+		m.Complete = folder == completeFolder
+		require.NoError(t, writeManifest(t.Context(), p, folder, m))
+		before := p.in(dataFolder)
+		_, err := Prune(t.Context(), proxied{p, folder}, pruneBefore(20))
+		require.ErrorContains(t, err, "the place lists it", folder)
+		require.Equal(t, before, p.in(dataFolder), folder)
+	}
+	p := memory{files: &sync.Map{}}
+	require.NoError(t, p.Put(t.Context(), condemnedFolder+"/"+newID(onDay(1)), []byte("a.zst")))
+	_, err := readCondemned(t.Context(), proxied{p, condemnedFolder})
+	require.ErrorContains(t, err, "the place lists it")
+}
+
+// unlisted stores files where its listings do not look.
+type unlisted struct{ memory }
+
+func (unlisted) List(context.Context, string) (map[string]place.Info, error) { return nil, nil }
+
+// TestAccessNeedsListings checks a place that lists nothing, like a service that shortens // in the names of objects.
+func TestAccessNeedsListings(t *testing.T) {
+	p := memory{files: &sync.Map{}}
+	require.NoError(t, CheckAccess(t.Context(), p))
+	require.ErrorContains(t, CheckAccess(t.Context(), unlisted{p}), "prefix")
+	require.Empty(t, p.in(condemnedFolder))
 }

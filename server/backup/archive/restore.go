@@ -85,8 +85,11 @@ func Restore(ctx context.Context, conn *pgconn.PgConn, p place.Place, m *Manifes
 	if err == nil && o.Announce != nil {
 		o.Announce(planned.Replaced)
 	}
-	if err != nil || o.DryRun {
+	if err != nil {
 		return done, err
+	}
+	if o.DryRun {
+		return done, s.exec(ctx, "ROLLBACK")
 	}
 	if err := d.check(ctx, m.files(), o.Progress("checking", m.Size())); err != nil {
 		return done, err
@@ -123,7 +126,12 @@ func (m *Manifest) find(database string, name Name) (*Table, error) {
 	return nil, fmt.Errorf("backup %s has both %s and %s; name the schema", m.ID, found[0], found[1])
 }
 
-const beginRestore = "BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE"
+const (
+	beginRestore = "BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE" + localSettings
+	// continueRestore begins the next transaction in the same request. The server keeps the plan in the session, which
+	// must therefore never be idle: a pooler would hand it on, and idle_session_timeout would end it.
+	continueRestore = "COMMIT; " + beginRestore
+)
 
 // limitedBuffer is a buffer for the catalog.
 type limitedBuffer struct{ data []byte }
@@ -147,23 +155,18 @@ func planRestore(ctx context.Context, s server, d *downloader, m *Manifest, def 
 	if err != nil {
 		return fmt.Errorf("the backup is damaged: catalog: %w", err)
 	}
-	for _, sql := range []string{sessionSettings, beginRestore} {
-		if err := s.exec(ctx, sql); err != nil {
-			return err
-		}
+	if err := s.exec(ctx, beginRestore); err != nil {
+		return err
 	}
 	if _, err := s.send(ctx, protocol.Request{Step: protocol.StepPlan}, bytes.NewReader(encoded)); err != nil {
 		return err
 	}
-	return s.exec(ctx, "COMMIT")
+	return s.exec(ctx, continueRestore)
 }
 
 // describePlan asks what the planned restore will replace. A server of an earlier release cannot tell, and has
 // planned to restore all databases. That is an error if isRequired is set.
 func describePlan(ctx context.Context, s server, isRequired bool) (planned protocol.Planned, err error) {
-	if err := s.exec(ctx, beginRestore); err != nil {
-		return planned, err
-	}
 	err = s.ask(ctx, protocol.Request{Step: protocol.StepDescribe}, &planned)
 	if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.Code == sqlerr.FeatureNotSupported {
 		if isRequired {
@@ -171,14 +174,11 @@ func describePlan(ctx context.Context, s server, isRequired bool) (planned proto
 		}
 		planned.Replaced, err = []string{"everything that has the name of a restored object; the server's release cannot list it"}, nil
 	}
-	return planned, cmp.Or(err, s.exec(ctx, "COMMIT"))
+	return planned, cmp.Or(err, s.exec(ctx, continueRestore))
 }
 
-// restorePart runs one transaction, and reports whether another must follow.
+// restorePart completes the open transaction, and reports whether another must follow, which it then begins.
 func restorePart(ctx context.Context, s server, d *downloader, m *Manifest, jobs int, done *Restored, advance func(int64)) (more bool, err error) {
-	if err := s.exec(ctx, beginRestore); err != nil {
-		return false, err
-	}
 	var part protocol.Defined
 	if err := s.ask(ctx, protocol.Request{Step: protocol.StepDefine}, &part); err != nil {
 		return false, err
@@ -202,8 +202,13 @@ func restorePart(ctx context.Context, s server, d *downloader, m *Manifest, jobs
 		}
 		rows += loaded
 	}
-	if err := s.exec(ctx, "COMMIT"); err != nil {
+	commit := "COMMIT"
+	if part.More {
+		commit = continueRestore
+	}
+	if results, err := s.conn.Exec(ctx, commit).ReadAll(); err != nil {
 		refusal, isRefused := errors.AsType[*pgconn.PgError](err)
+		done.Changed = done.Changed || len(results) > 0 && results[0].Err == nil
 		done.Unknown = !isRefused || refusal.Severity != "ERROR" || refusal.Code == sqlerr.TransactionResolutionUnknown
 		return false, err
 	}

@@ -14,11 +14,12 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// sessionSettings fix the text of values whatever the role's defaults are, and keep the role's
-// timeouts from ending a long transfer.
-const sessionSettings = `SET client_encoding = 'UTF8'; SET DateStyle = 'ISO, MDY'; SET IntervalStyle = 'postgres';
-SET TimeZone = 'UTC'; SET extra_float_digits = 3; SET bytea_output = 'hex'; SET search_path = pg_catalog;
-SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; SET idle_session_timeout = 0`
+// localSettings fix the text of values whatever the role's defaults are, and keep the role's timeouts from
+// ending a long transfer. They follow each BEGIN and end with its transaction, because a pooler may give the
+// session to another client after that.
+const localSettings = `; SET LOCAL client_encoding = 'UTF8'; SET LOCAL DateStyle = 'ISO, MDY'; SET LOCAL IntervalStyle = 'postgres';
+SET LOCAL TimeZone = 'UTC'; SET LOCAL extra_float_digits = 3; SET LOCAL bytea_output = 'hex'; SET LOCAL search_path = pg_catalog;
+SET LOCAL statement_timeout = 0; SET LOCAL transaction_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = 0`
 
 // server sends the steps of the protocol.
 type server struct{ conn *pgconn.PgConn }

@@ -144,4 +144,6 @@ func (d directory) Tidy(_ context.Context, folder string, before time.Time) erro
 	return err
 }
 
+func (directory) KeepsVersions(context.Context) bool { return false }
+
 func (directory) Close() {}

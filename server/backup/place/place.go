@@ -24,6 +24,8 @@ type Place interface {
 	Delete(ctx context.Context, name string) error
 	// Tidy removes from a folder what the calls of Put have left that were killed before a time.
 	Tidy(ctx context.Context, folder string, before time.Time) error
+	// KeepsVersions reports whether the place is known to keep deleted files, which then still take space.
+	KeepsVersions(ctx context.Context) bool
 	// Close releases the connections.
 	Close()
 }

@@ -78,3 +78,25 @@ func TestArchivedAndMissingFiles(t *testing.T) {
 	require.ErrorIs(t, err, ErrArchived)
 	require.NoError(t, p.Delete(t.Context(), "data/gone"))
 }
+
+// TestVersionedBucket finds versions by the bucket's setting, or by a deletion if the keys may not read that.
+func TestVersionedBucket(t *testing.T) {
+	for _, c := range []struct {
+		status, marker string
+		want           bool
+	}{{"Enabled", "", true}, {"", "true", true}, {"Suspended", "", false}, {"", "", false}} {
+		p := openFake(t, time.Minute, func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.Method == http.MethodDelete:
+				w.Header().Set("X-Amz-Delete-Marker", c.marker)
+				w.WriteHeader(http.StatusNoContent)
+			case c.status == "":
+				w.WriteHeader(http.StatusForbidden)
+			default:
+				_, _ = fmt.Fprintf(w, "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>", c.status)
+			}
+		})
+		require.NoError(t, p.Delete(t.Context(), "data/a"))
+		require.Equal(t, c.want, p.KeepsVersions(t.Context()), c)
+	}
+}

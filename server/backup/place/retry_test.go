@@ -1,11 +1,14 @@
 package place
 
 import (
+	"cmp"
+	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -69,4 +72,34 @@ func TestRefusalsAreFinal(t *testing.T) {
 	_, err := p.Get(t.Context(), "data/a", 1000)
 	require.ErrorIs(t, err, fs.ErrNotExist)
 	require.EqualValues(t, 1, requests.Load())
+}
+
+// TestListingContinues lets a service break off each listing at its third page, more often than a transfer is repeated.
+// A service that lists in another order cannot be continued, and must still yield all files.
+func TestListingContinues(t *testing.T) {
+	const files = 60
+	for _, isOrdered := range []bool{true, false} {
+		var pages atomic.Int64
+		p := openFake(t, time.Minute, func(w http.ResponseWriter, r *http.Request) {
+			query, first := r.URL.Query(), 0
+			if after := cmp.Or(query.Get("continuation-token"), query.Get("start-after")); after != "" {
+				n, _ := strconv.Atoi(strings.TrimPrefix(after, "data/"))
+				first = n + 1
+			}
+			if page := pages.Add(1); page == 3 || isOrdered && page%3 == 0 {
+				_, _ = io.WriteString(w, "<ListBucketResult><Contents>")
+				return
+			}
+			key := first
+			if !isOrdered {
+				key = files - 1 - first
+			}
+			_, _ = fmt.Fprintf(w, "<ListBucketResult><Contents><Key>data/%02d</Key></Contents><IsTruncated>%t</IsTruncated>"+
+				"<NextContinuationToken>data/%02d</NextContinuationToken></ListBucketResult>", key, first < files-1, first)
+		})
+		listed, err := p.List(t.Context(), "data")
+		require.NoError(t, err)
+		require.Len(t, listed, files)
+		require.LessOrEqual(t, pages.Load(), int64(files*3/2))
+	}
 }

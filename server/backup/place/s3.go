@@ -12,6 +12,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -32,6 +33,8 @@ type bucket struct {
 	name, prefix string
 	patience     patience
 	keys         *credentials.Credentials
+	// hasDeleteMarkers is set once the service has answered a deletion with a marker.
+	hasDeleteMarkers atomic.Bool
 }
 
 func openS3(path string, o S3Options, p patience) (Place, error) {
@@ -58,7 +61,7 @@ func openS3(path string, o S3Options, p patience) (Place, error) {
 	}
 	detectStalls(b.transport, p.stall)
 	b.client, err = minio.New(endpoint.Host, &minio.Options{
-		Creds: keys, Secure: isSecure, Transport: b.transport,
+		Creds: keys, Secure: isSecure, Transport: b,
 		// The second try lets minio-go follow a bucket to its region. All others are left to retry.
 		MaxRetries: 2,
 		Region:     region,
@@ -153,21 +156,56 @@ func (b *bucket) getOnce(ctx context.Context, name string, limit int64) (data []
 	return readAll(body, name, info.Size, limit)
 }
 
+// List continues a listing that fails after its last key, and is patient anew whenever it has made progress.
+// Otherwise a service that throttles after some pages would never let a long listing end.
 func (b *bucket) List(ctx context.Context, folder string) (map[string]Info, error) {
-	return transfer(ctx, b, func() (map[string]Info, error) { return b.listOnce(ctx, folder) })
+	l := listing{folder: folder, files: map[string]Info{}}
+	for !l.isComplete {
+		_, err := transfer(ctx, b, func() (struct{}, error) {
+			before := l.last
+			err := b.continueListing(ctx, &l)
+			if l.last > before && !l.isUnordered {
+				err = nil
+			}
+			return struct{}{}, err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return l.files, nil
 }
 
-func (b *bucket) listOnce(ctx context.Context, folder string) (map[string]Info, error) {
-	files, prefix := map[string]Info{}, b.prefix+folder+"/"
-	for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix}) {
+// listing is the progress of List.
+type listing struct {
+	folder string
+	files  map[string]Info
+	// last is the greatest key so far. It does not tell where to continue if the service lists in another order.
+	last                    string
+	isUnordered, isComplete bool
+}
+
+func (b *bucket) continueListing(ctx context.Context, l *listing) error {
+	o, previous := minio.ListObjectsOptions{Prefix: b.prefix + l.folder + "/"}, ""
+	if l.isUnordered {
+		clear(l.files)
+	} else {
+		o.StartAfter = l.last
+	}
+	for object := range b.client.ListObjectsIter(ctx, b.name, o) {
 		if object.Err != nil {
-			return nil, b.describe(folder, object.Err)
+			return b.describe(l.folder, object.Err)
 		}
+		if strings.HasSuffix(object.Key, "/") {
+			continue // folders come after the files of each page
+		}
+		l.isUnordered, l.last, previous = l.isUnordered || object.Key < previous, max(l.last, object.Key), object.Key
 		// A temporary copy of an archived object does not count, because it expires.
 		isArchived := object.StorageClass == "GLACIER" || object.StorageClass == "DEEP_ARCHIVE"
-		files[strings.TrimPrefix(object.Key, prefix)] = Info{Size: object.Size, Modified: object.LastModified, IsArchived: isArchived}
+		l.files[strings.TrimPrefix(object.Key, o.Prefix)] = Info{Size: object.Size, Modified: object.LastModified, IsArchived: isArchived}
 	}
-	return files, ctx.Err()
+	l.isComplete = ctx.Err() == nil
+	return ctx.Err()
 }
 
 func (b *bucket) Delete(ctx context.Context, name string) error {
@@ -182,6 +220,24 @@ func (b *bucket) Delete(ctx context.Context, name string) error {
 		return nil
 	}
 	return err
+}
+
+// RoundTrip implements http.RoundTripper. It watches for delete markers, which minio-go does not report.
+func (b *bucket) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := b.transport.RoundTrip(r)
+	if err == nil && r.Method == http.MethodDelete && response.Header.Get("X-Amz-Delete-Marker") == "true" {
+		b.hasDeleteMarkers.Store(true)
+	}
+	return response, err
+}
+
+// KeepsVersions asks the service, unless a deletion has shown the answer. The keys need not have the right to ask.
+func (b *bucket) KeepsVersions(ctx context.Context) bool {
+	if b.hasDeleteMarkers.Load() {
+		return true
+	}
+	versioning, err := b.client.GetBucketVersioning(ctx, b.name)
+	return err == nil && versioning.Enabled()
 }
 
 // Tidy has nothing to do, because an object is written by one request.
