@@ -243,16 +243,17 @@ func TestChosenDamage(t *testing.T) {
 		return func(b []byte) { copy(b, bytes.ReplaceAll(b, text, append([]byte{text[0] ^ bits}, text[1:]...))) }
 	}
 	t.Run("a bit in a message and in its columnar copy", func(t *testing.T) {
-		s, err := startOn(t, damaged(t, "data/0*", invert(mark[8:56], 1)))
+		dir := damaged(t, "data/0*", invert(mark[8:56], 1))
+		s, err := startOn(t, dir)
 		require.NoError(t, err)
-		c := s.Connect(t)
-		require.EqualValues(t, 64, count(t, c, "SELECT length(body) FROM messages WHERE at >= 3000 ORDER BY at LIMIT 1 FOR UPDATE SKIP LOCKED"))
+		_, err = readTables(t, s.Connect(t))
+		require.ErrorContains(t, err, "XX001", "a read must not guess")
 		require.Contains(t, health(t, s), "is damaged")
-		_, err = c.Exec(t.Context(), "VACUUM messages")
-		require.NoError(t, err)
-		got, err := readTables(t, c)
-		require.NoError(t, err)
-		require.Equal(t, x.rows, got)
+		s.Kill()
+		report, differences := x.recoverAndCompare(t, dir)
+		require.Zero(t, differences, report)
+		require.Regexp(t, `table public.messages\n  doubtful.*: \(id\) >= \('2\d+'\) AND \(id\) <= \('3\d+'\)`, report)
+		require.NotContains(t, report, "No row is lost")
 	})
 	t.Run("a byte in both", func(t *testing.T) {
 		dir := damaged(t, "data/0*", invert(mark[8:56], 0xff))
@@ -286,4 +287,50 @@ func TestChosenDamage(t *testing.T) {
 			require.Zero(t, differences, report)
 		})
 	}
+}
+
+// TestBlankManifestEnd blanks all records of the store's manifest that list files, after the log has dropped their rows.
+// Neither a start nor fasti recover may cost a file, so the node has all rows once the manifest is back.
+func TestBlankManifestEnd(t *testing.T) {
+	fastitest.Parallel(t)
+	dir := t.TempDir()
+	s, err := startOn(t, dir)
+	require.NoError(t, err)
+	manifests, err := filepath.Glob(filepath.Join(dir, "data/MANIFEST-*"))
+	require.NoError(t, err)
+	manifest := slices.Max(manifests)
+	empty, err := os.ReadFile(manifest)
+	require.NoError(t, err)
+	c := s.Connect(t)
+	_, err = c.Exec(t.Context(), "CREATE TABLE t (id int PRIMARY KEY, v text)")
+	require.NoError(t, err)
+	// The log begins a second file only after 16 MiB, and drops the first when the store has flushed it.
+	var rows int64
+	for first := filepath.Join(dir, "raft", "0000000001.wal"); fileExists(first); rows += 500 {
+		_, err = c.Exec(t.Context(), "INSERT INTO t SELECT $1::int + g, repeat(md5(g::text), 30) FROM generate_series(1, 500) g", rows)
+		require.NoError(t, err)
+		require.Less(t, rows, int64(1_000_000), "the log keeps its first file")
+	}
+	require.Positive(t, rows)
+	s.Stop(t)
+
+	var intact []byte
+	rewrite(t, manifest, func(b []byte) { intact = bytes.Clone(b); clear(b[len(empty):]) })
+	for range 2 {
+		_, err = startOn(t, dir)
+		require.ErrorContains(t, err, "the data is lost")
+	}
+	out, err := fastitest.Run(t, "recover", "--yes", "--data", dir)
+	require.Error(t, err)
+	require.Contains(t, out, "restore a backup")
+
+	require.NoError(t, os.WriteFile(manifest, intact, 0o600))
+	s, err = startOn(t, dir)
+	require.NoError(t, err)
+	require.EqualValues(t, rows, count(t, s.Connect(t), "SELECT count(v) FROM t"))
+}
+
+func fileExists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }

@@ -83,7 +83,10 @@ func checkGroup(log *raftlog.Store, data *store.Store, id schema.GroupID) (entri
 		return 0, err
 	}
 	first, last := l.First(), l.Last()
-	if m.applied+1 < first || m.applied > last {
+	if m.applied+1 < first {
+		return 0, fmt.Errorf("the data is at index %d, the log begins at %d: %w", m.applied, first, ErrDataBehindLog)
+	}
+	if m.applied > last {
 		return 0, fmt.Errorf("the data is at index %d, the log has entries %d to %d", m.applied, first, last)
 	}
 	term, err := l.Term(first - 1)

@@ -20,6 +20,8 @@ var (
 	// ErrExpired is returned by Commit, Prepare and Decide for a transaction whose
 	// record may have been dropped: whether it committed can no longer be told.
 	ErrExpired = errors.New("replica: transaction too old, outcome unknown")
+	// ErrDataBehindLog says that a stopped node's data store lacks entries which its log no longer has.
+	ErrDataBehindLog = errors.New("the data is lost or of another node; if the end of its manifest is damaged, restore a backup")
 	// ErrConflict is what a ConflictError unwraps to.
 	ErrConflict = errors.New("replica: write conflict")
 	// ErrLocked is what a LockedError unwraps to.

@@ -139,7 +139,7 @@ func openGroup(h *Host, id schema.GroupID, boot *raftlog.Batch, replica uint64, 
 		return nil, fmt.Errorf("group %d: data at index %d is ahead of the log at %d: the log is lost or of another node", id, applied, last)
 	}
 	if first := g.log.First(); applied < first-1 {
-		return nil, fmt.Errorf("group %d: data at index %d, the log begins at %d: the data is lost or of another node", id, applied, first)
+		return nil, fmt.Errorf("group %d: data at index %d, the log begins at %d: %w", id, applied, first, ErrDataBehindLog)
 	}
 	if g.log.Hard.GetCommit() < applied {
 		// A new commit index alone is not synced.

@@ -55,6 +55,12 @@ func PatchState(log *raftlog.Store, data *store.Store, id schema.GroupID, replic
 	return mayLackCommits, errors.Join(err, data.Apply(m.batch), log.Commit(b))
 }
 
+// HasHoleInState reports whether a hole touches the keys of a group on which its last commits depend.
+func HasHoleInState(id schema.GroupID, hasHole func(from, to []byte) bool) bool {
+	kinds := []keys.Kind{keys.KindApplied, keys.KindTxn, kindProgress, keys.KindChunk, kindPrep}
+	return slices.ContainsFunc(kinds, func(kind keys.Kind) bool { return hasHole(keys.KindBounds(id, kind)) })
+}
+
 // DistrustShard rewrites the state of a shard, or creates it, so that scans read its rows instead of relying on
 // its counts or copies. The counts are wrong afterwards, so the table has to be rebuilt.
 func DistrustShard(data *store.Store, group schema.GroupID, id schema.ShardID, now schema.Timestamp) error {

@@ -29,7 +29,7 @@ func (s *Store) Check(ctx context.Context, progress func(read, all uint64), repo
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if err := s.validateFile(ctx, path, corrector{}); err != nil {
+		if err := s.validateFile(ctx, path, nil); err != nil {
 			sound = false
 			report(damageAt(path, err))
 		}

@@ -33,15 +33,15 @@ func (g guardedFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 		return g.FS.Open(name, opts...)
 	}
 	if !strings.HasSuffix(name, blobExtension) {
-		return openTable(g.FS, name, g.s.readCorrector(), opts...)
+		return openTable(g.FS, name, nil, opts...)
 	}
 	checked := checkedBlobFile{path: name, s: g.s}
-	r, err := g.s.openBlobFile(context.Background(), name, g.s.readCorrector()) // Pebble must not find a corrupt footer itself
+	r, err := g.s.openBlobFile(context.Background(), name, nil) // Pebble must not find a corrupt footer itself
 	if err == nil {
 		err = r.Close()
 	}
 	if err == nil {
-		checked.File, err = openTable(g.FS, name, g.s.readCorrector(), opts...)
+		checked.File, err = openTable(g.FS, name, nil, opts...)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		err = Corruption(err)
@@ -138,15 +138,14 @@ func (t checkedTable) ReadAt(block []byte, offset int64) (int, error) {
 func (t checkedTable) correct(block []byte, offset int64, isFooter bool) (ok bool) {
 	var bit int
 	switch {
-	case len(block) > t.fix.maxBlock:
+	case t.fix == nil:
 	case isFooter:
 		bit, ok = correctFooter(block)
 	default:
 		bit, ok = correctBlock(block, offset)
 	}
-	if ok && !t.fix.accept(Flip{t.path, 8*offset + int64(bit)}) {
-		FlipBit(block, bit)
-		return false
+	if ok {
+		t.fix(Flip{t.path, 8*offset + int64(bit)})
 	}
 	return ok
 }

@@ -17,6 +17,7 @@
 //     The process may go on after OnFatal; see Options.Park.
 //   - S5: corruption in the store fails only the reads that need the corrupt bytes, and Damage
 //     describes such an error. A damaged manifest fails Open, and leaves all files as they are.
+//     Damage to its end looks like a crash, so only the Raft log can reveal it; see Options.KeepsFiles.
 //
 // # Concurrency
 //

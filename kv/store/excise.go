@@ -34,7 +34,7 @@ func (s *Store) checkCuts(ctx context.Context, from, to []byte) error {
 			continue
 		}
 		path := s.fs.PathJoin(s.opts.Dir, fmt.Sprintf("%s.sst", t.BackingSSTNum))
-		err := s.readTable(ctx, path, s.readCorrector(), func(r *sstable.Reader) error {
+		err := s.readTable(ctx, path, nil, func(r *sstable.Reader) error {
 			it, err := r.NewIter(sstable.NoTransforms, nil, nil, sstable.DebugHandlesBlobContext) // no value is read
 			if err != nil {
 				return err

@@ -3,7 +3,6 @@ package store
 import (
 	"bytes"
 	"encoding/binary"
-	"fmt"
 	"hash/crc32"
 	"math/bits"
 	"slices"
@@ -12,10 +11,9 @@ import (
 // This file finds single flipped bits. A CRC is linear, so the difference between the stored and the computed
 // checksum depends only on the position of the bit. CRC-32C never takes two flipped bits for one. It takes
 // arbitrary damage for one bit with a chance of one in 65,536 for a block of 8 KiB, which grows with the size.
+// The result is therefore a guess. Only a recovery uses it, and tells the operator; ordinary reads fail.
 
 const (
-	// maxCorrectedRead is the largest block that a read corrects by itself. The chance is then one in 2,048.
-	maxCorrectedRead = 256 << 10
 	// The footers of Pebble's formats, and where each has its checksum.
 	tableFooterLen, tableFooterChecksum = 61, 45
 	blobFooterLen, blobFooterChecksum   = 38, 0
@@ -95,21 +93,5 @@ func correctFooter(footer []byte) (bit int, ok bool) {
 	return TryFlips(footer, isValid)
 }
 
-// corrector lets the reads of a file correct flipped bits. The zero value corrects none.
-type corrector struct {
-	maxBlock int
-	// accept reports whether a corrected block may be used.
-	accept func(Flip) bool
-}
-
-// readCorrector returns the corrector of ordinary reads. The file still counts as damaged, so that the
-// operator learns of it.
-func (s *Store) readCorrector() corrector {
-	if s.opts.IsOnlyCopy == nil {
-		return corrector{}
-	}
-	return corrector{maxCorrectedRead, func(f Flip) bool {
-		s.noteDamage(&DamageError{Path: f.Path, Reason: fmt.Sprintf("a bit of byte %d is flipped", f.Bit/8)})
-		return s.opts.IsOnlyCopy()
-	}}
-}
+// corrector, unless nil, lets the reads of a file guess at flipped bits, and is told of each.
+type corrector func(Flip)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
 )
@@ -34,7 +35,11 @@ func checkManifest(files FS, dir string) error {
 func ManifestFlips(files FS, dir string) (flips []Flip, err error) {
 	name, err := atomicfs.ReadMarker(files, dir, "manifest")
 	if errors.Is(err, os.ErrNotExist) || err == nil && name == "" {
-		return nil, nil // the store is new
+		// The store is new, unless it has files of rows. Pebble would delete those.
+		if names, _ := files.List(dir); slices.ContainsFunc(names, hasBlocks) {
+			return nil, &DamageError{Path: files.PathJoin(dir, "marker.manifest.*"), Reason: "the file is missing"}
+		}
+		return nil, nil
 	} else if err != nil {
 		return nil, err
 	}

@@ -46,9 +46,8 @@ type Options struct {
 	CheckCompactionSpace func() error
 	// Admission paces compactions (backlog.go). Default: they never wait.
 	Admission *admission.Controller
-	// IsOnlyCopy reports whether no other node has the data. Reads then correct a flipped bit instead of
-	// failing (flip.go). Default: they fail, because another copy is more certain.
-	IsOnlyCopy func() bool
+	// KeepsFiles makes the store delete none of the files that it has found, until Store.ReleaseFiles (keep.go).
+	KeepsFiles bool
 	// Background runs the store's jobs. Default: they run on their own.
 	Background *background.Registry
 

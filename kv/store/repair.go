@@ -107,7 +107,7 @@ func (s *Store) Verify(ctx context.Context, groups GroupRange) error {
 
 // verifyFile records a file as damaged if its checksums are wrong. It returns only other failures.
 func (s *Store) verifyFile(ctx context.Context, path string) error {
-	switch err := s.validateFile(ctx, path, corrector{}); {
+	switch err := s.validateFile(ctx, path, nil); {
 	case pebble.IsCorruptionError(err):
 		s.noteDamage(damageAt(path, err))
 	case !errors.Is(err, os.ErrNotExist): // else a compaction has read and replaced it

@@ -37,14 +37,15 @@ func (h Hole) Contains(key []byte) bool {
 type Damaged struct {
 	s       *Store
 	options Options
-	// Flips are the bits that can be corrected, and Broken are the files that have wider damage.
-	Flips  []Flip
+	// Broken are the files that cannot be read in whole. Flips are the bits in them that would explain the wrong
+	// checksums of some blocks. CopyTo does not use those guesses.
 	Broken []*DamageError
+	Flips  []Flip
 }
 
 // OpenDamaged reads all files of the store in o.Dir on the disk. Its manifest must be intact.
 func OpenDamaged(ctx context.Context, o Options) (*Damaged, error) {
-	o.FS, o.isSalvage, o.Logger, o.IsOnlyCopy = Overlay(DiskFS()), true, nil, func() bool { return true }
+	o.FS, o.isSalvage, o.Logger = Overlay(DiskFS()), true, nil
 	s, err := Open(o)
 	if err != nil {
 		return nil, err
@@ -65,23 +66,22 @@ func (d *Damaged) examine(ctx context.Context) error {
 		return err
 	}
 	for _, path := range slices.Sorted(maps.Keys(files)) {
-		switch err := d.s.validateFile(ctx, path, d.corrector()); {
-		case isLoss(err):
+		err := d.s.validateFile(ctx, path, nil)
+		if isLoss(err) {
 			d.Broken = append(d.Broken, damageAt(path, err))
-		case err != nil || ctx.Err() != nil:
+			err = d.s.validateFile(ctx, path, d.noteFlip)
+		}
+		if err != nil && !isLoss(err) || ctx.Err() != nil {
 			return cmp.Or(err, ctx.Err())
 		}
 	}
 	return nil
 }
 
-func (d *Damaged) corrector() corrector {
-	return corrector{math.MaxInt, func(f Flip) bool {
-		if !slices.Contains(d.Flips, f) {
-			d.Flips = append(d.Flips, f)
-		}
-		return true
-	}}
+func (d *Damaged) noteFlip(f Flip) {
+	if !slices.Contains(d.Flips, f) {
+		d.Flips = append(d.Flips, f)
+	}
 }
 
 // isLoss reports whether an error means that bytes are gone. Others, such as a missing permission, must not cost data.

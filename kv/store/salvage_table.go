@@ -24,7 +24,7 @@ func (d *Damaged) replaceTable(ctx context.Context, path string) (holes []Hole, 
 		return nil, err
 	}
 	c := tableCopy{w: sstable.NewRawWriter(objstorageprovider.NewFileWritable(f), d.s.tables)}
-	err = d.s.readTable(ctx, path, d.corrector(), func(r *sstable.Reader) error {
+	err = d.s.readTable(ctx, path, nil, func(r *sstable.Reader) error {
 		return cmp.Or(c.copyEntries(ctx, r), c.copyDeletions(ctx, r))
 	})
 	if isLoss(err) { // of an index, the footer or the deleted ranges

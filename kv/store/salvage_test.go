@@ -87,9 +87,9 @@ func TestCopyOfDamagedStore(t *testing.T) {
 	}
 }
 
-// A flipped bit in a block, an index or a footer is found, and reads of the only copy get past it.
+// A flipped bit in a block, an index or a footer is found, and its file still counts as broken.
 func TestFlippedBits(t *testing.T) {
-	dir, want := twoLayers(t)
+	dir, _ := twoLayers(t)
 	tables, err := filepath.Glob(filepath.Join(dir, "*.sst"))
 	require.NoError(t, err)
 	for _, path := range []string{tables[len(tables)-1], blobPaths(t, dir)[0]} {
@@ -99,12 +99,7 @@ func TestFlippedBits(t *testing.T) {
 			d, err := OpenDamaged(t.Context(), Options{Dir: dir})
 			require.NoError(t, err)
 			require.Equal(t, []Flip{{path, int64(bit)}}, d.Flips, fromEnd)
-			for key, expected := range want {
-				value, closer, err := d.s.Get([]byte(key))
-				require.NoError(t, err)
-				require.Equal(t, expected, string(value))
-				require.NoError(t, closer.Close())
-			}
+			require.Len(t, d.Broken, 1)
 			require.NoError(t, d.Close())
 			undo()
 		}
@@ -133,6 +128,45 @@ func TestDamagedManifest(t *testing.T) {
 	_, err = Open(Options{Dir: dir})
 	require.NotNil(t, Damage(err))
 	require.Equal(t, before, blobPaths(t, dir))
+}
+
+// A manifest whose end is blank, or that no marker names, costs no file before the store's owner has agreed.
+func TestFilesOutlastTheirManifest(t *testing.T) {
+	dir := t.TempDir()
+	find := func(pattern string) []string {
+		paths, err := filepath.Glob(filepath.Join(dir, pattern))
+		require.NoError(t, err)
+		return paths
+	}
+	s, err := Open(Options{Dir: dir})
+	require.NoError(t, err)
+	b := s.NewBatch()
+	require.NoError(t, errors.Join(b.Set([]byte("key\x00"), nil, nil), s.Apply(b), b.Close(), s.Close()))
+	tables, marker := find("*.sst"), find("marker.manifest.*")[0]
+
+	require.NoError(t, os.Rename(marker, filepath.Join(dir, "aside")))
+	_, err = Open(Options{Dir: dir})
+	require.NotNil(t, Damage(err))
+	require.NoError(t, os.Rename(filepath.Join(dir, "aside"), marker))
+
+	editFile(t, slices.Max(find("MANIFEST-*")), func(b []byte) []byte { clear(b[len(b)-20:]); return b })
+	before := find("*")
+	for _, verdict := range []string{"reject", "none", "release"} {
+		require.Subset(t, find("*"), before)
+		s, err = Open(Options{Dir: dir, KeepsFiles: true})
+		require.NoError(t, err)
+		b = s.NewBatch()
+		require.NoError(t, errors.Join(b.Set([]byte("other\x00"), nil, nil), s.Apply(b), b.Close()))
+		switch verdict {
+		case "reject":
+			s.Reject()
+		case "release":
+			require.NoError(t, s.ReleaseFiles())
+		}
+		require.NoError(t, s.Close())
+		require.Equal(t, verdict == "reject", slices.Equal(before, find("*")), verdict)
+	}
+	require.NoFileExists(t, tables[0])
 }
 
 // FuzzFlips finds one flipped bit in any data, and never takes two for one. It also reads the data as a manifest.

@@ -74,7 +74,7 @@ func (s *Store) deletedRanges(ctx context.Context) ([]pebble.KeyRange, error) {
 			continue
 		}
 		read[path] = true
-		err := s.readTable(ctx, path, corrector{}, func(r *sstable.Reader) error {
+		err := s.readTable(ctx, path, nil, func(r *sstable.Reader) error {
 			it, err := r.NewRawRangeDelIter(ctx, sstable.NoFragmentTransforms, sstable.NoReadEnv)
 			if it == nil || err != nil {
 				return err

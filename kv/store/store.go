@@ -58,6 +58,7 @@ type Store struct {
 	cache *Cache // owned; nil when the caller gave one
 
 	fs      FS
+	keeping *keepingFS            // nil without Options.KeepsFiles
 	tables  sstable.WriterOptions // of imports
 	reading sstable.ReaderOptions // of Check
 	imports atomic.Uint64
@@ -124,8 +125,12 @@ func Open(o Options) (*Store, error) {
 	s.long.load(s.fs, o.Dir)
 	names, _ := s.fs.List(o.Dir) // a new store has no directory yet
 	s.hadBlobFiles = slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, blobExtension) })
+	if p.FS = s.fs; o.KeepsFiles {
+		s.keeping = newKeepingFS(s.fs, o.Dir, names)
+		p.FS = s.keeping
+	}
 	if !InMemory(s.fs) {
-		p.FS = guardedFS{s.fs, s}
+		p.FS = guardedFS{p.FS, s}
 		p.WithFSDefaults() // tells of operations that take long
 	}
 	if o.CheckCompactionSpace != nil {
@@ -292,7 +297,7 @@ func (s *Store) Close() error {
 		// Without a write-ahead log the memtables would have to be replayed.
 		err = s.db.Flush()
 	}
-	err = errors.Join(err, s.db.Close())
+	err = errors.Join(err, s.db.Close(), s.keeping.undoIfRejected(s.opts.Dir))
 	s.cache.Close()
 	return err
 }

@@ -294,7 +294,7 @@ func (n *Node) start(ctx context.Context) error {
 		Dir: n.storePath(dir, "data"), FS: fs, Cache: cache,
 		Logger: n.log, OnFatal: n.opts.OnFatal, Park: n.parks(),
 		CheckCompactionSpace: n.health.disk.Load().CheckCompactionSpace, Admission: n.turns, Background: n.jobs,
-		IsOnlyCopy: func() bool { return n.self.KnownMembers() == nil },
+		KeepsFiles: n.opts.inspect == nil,
 	})
 	if err != nil {
 		return fmt.Errorf("open data store: %w", err)
@@ -330,6 +330,9 @@ func (n *Node) start(ctx context.Context) error {
 		if d := store.Damage(err); d != nil {
 			err = d
 		}
+		if errors.Is(err, replica.ErrDataBehindLog) { // no group has run yet
+			n.data.Reject()
+		}
 		return fmt.Errorf("open replication groups: %w", err)
 	}
 	n.openRouting()
@@ -361,6 +364,9 @@ func (n *Node) start(ctx context.Context) error {
 	n.recordVitals()
 	if err := n.exportMetrics(exported); err != nil {
 		return err
+	}
+	if err := n.data.ReleaseFiles(); err != nil {
+		n.log.Warn("failed to delete obsolete files", slog.Any("error", err))
 	}
 	close(n.ready)
 	n.log.Info("node is up",

@@ -35,8 +35,9 @@
 // # On a single node
 //
 // A node that runs alone is recovered from damaged files (single.go). Flipped bits are corrected in copies of
-// their files, and nothing else changes. After wider damage, all readable keys are copied into a new store, which
-// then passes through the steps above as the only survivor (holes.go). All that happens in the staged directory
+// their files. After any damage to the files of rows, all readable keys are copied into a new store, which
+// then passes through the steps above as the only survivor (holes.go). The rows that only a corrected bit has saved
+// are reported as doubtful, because wider damage can look like one bit. All that happens in the staged directory
 // before the operator is asked, because only then is it known what is lost.
 //
 // # Why the result is a new cluster

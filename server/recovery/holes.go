@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/salvage"
+	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/value"
@@ -30,8 +30,6 @@ type losses struct {
 
 // rebuildNode makes the staged stores consistent, and recovers them as the only survivor of a cluster.
 func (s *single) rebuildNode(ctx context.Context) error {
-	// The oracle's bound may be lost.
-	s.lastTimestamp = schema.Timestamp(time.Now().UnixMilli()) << schema.LogicalBits
 	lost, err := s.patchStores(ctx)
 	if err != nil {
 		return err
@@ -71,14 +69,25 @@ func (s *single) patchStores(ctx context.Context) (l losses, err error) {
 		return l, err
 	}
 	defer func() { err = errors.Join(err, log.Close()) }()
-	l, s.damaged = losses{map[schema.TableID][]salvage.Gap{}, map[schema.GroupID]bool{}}, map[schema.TableID]bool{}
+	l.behind, s.damaged = map[schema.GroupID]bool{}, map[schema.TableID]bool{}
 	for _, g := range s.view.Groups() {
 		if l.behind[g.ID], err = replica.PatchState(log, data, g.ID, g.Replicas[0].ID, s.holes.Touch); err != nil {
 			return l, fmt.Errorf("group %d: %w", g.ID, err)
 		}
 	}
+	l.gaps, err = s.salvageTables(ctx, data, s.holes, slices.Concat(s.holes, s.doubts))
+	for id := range l.gaps {
+		s.damaged[id] = true
+	}
+	return l, err
+}
+
+// salvageTables makes the tables readable that have keys in the ranges of suspect, and returns an entry for each, with
+// the gaps that the holes leave in it.
+func (s *single) salvageTables(ctx context.Context, data *store.Store, holes, suspect salvage.Holes) (gaps map[schema.TableID][]salvage.Gap, err error) {
+	gaps = map[schema.TableID][]salvage.Gap{}
 	isHit := func(storage schema.TableID) bool {
-		return slices.ContainsFunc(s.view.AllGroups(storage), func(g schema.GroupID) bool { return s.holes.TouchStorage(g, storage) })
+		return slices.ContainsFunc(s.view.AllGroups(storage), func(g schema.GroupID) bool { return suspect.TouchStorage(g, storage) })
 	}
 	for _, t := range s.catalog.TablesWithKept() {
 		isDamaged := isHit(t.Storage())
@@ -94,12 +103,11 @@ func (s *single) patchStores(ctx context.Context) (l losses, err error) {
 				shards = append(shards, salvage.Place{Group: x.Group, Shard: x.ID})
 			}
 		}
-		s.damaged[t.ID] = true
-		if l.gaps[t.ID], err = salvage.Table(ctx, data, t, shards, s.holes, s.lastTimestamp); err != nil {
-			return l, fmt.Errorf("%s: %w", describeTable(s.catalog, t), err)
+		if gaps[t.ID], err = salvage.Table(ctx, data, t, shards, holes, s.lastTimestamp); err != nil {
+			return nil, fmt.Errorf("%s: %w", describeTable(s.catalog, t), err)
 		}
 	}
-	return l, nil
+	return gaps, nil
 }
 
 func (s *single) reportLosses(l losses) error {
@@ -108,12 +116,9 @@ func (s *single) reportLosses(l losses) error {
 		if t.Temporary != 0 {
 			continue
 		}
-		lines, err := describeGaps(t, l.gaps[t.ID])
+		lines, err := s.describeLosses(t, l)
 		if err != nil {
 			return err
-		}
-		if slices.ContainsFunc(s.view.AllGroups(t.Storage()), func(g schema.GroupID) bool { return l.behind[g] }) {
-			lines = append(lines, "may lack its last writes, above all if the node crashed")
 		}
 		if len(lines) == 0 {
 			intact++
@@ -125,13 +130,36 @@ func (s *single) reportLosses(l losses) error {
 	return nil
 }
 
+// describeLosses returns the lines of the report about one table.
+func (s *single) describeLosses(t *schema.Table, l losses) (lines []string, err error) {
+	lostRanges, err := describeGaps(t, l.gaps[t.ID])
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range lostRanges {
+		lines = append(lines, "may be lost or outdated: "+r)
+	}
+	doubtfulRanges, err := describeGaps(t, s.doubtful[t.ID])
+	for _, r := range doubtfulRanges {
+		if !slices.Contains(lostRanges, r) {
+			lines = append(lines, "doubtful, may have wrong values: "+r)
+		}
+	}
+	switch groups := s.view.AllGroups(t.Storage()); {
+	case slices.ContainsFunc(groups, func(g schema.GroupID) bool { return l.behind[g] }):
+		lines = append(lines, "may lack its last writes, above all if the node crashed")
+	case slices.ContainsFunc(groups, func(g schema.GroupID) bool { return replica.HasHoleInState(g, s.doubts.Touch) }):
+		lines = append(lines, "doubtful: its last writes, if the node crashed")
+	}
+	return lines, err
+}
+
 // describeGaps returns a line for each range of keys, and for each range of slices whose keys are not known.
 func describeGaps(t *schema.Table, gaps []salvage.Gap) (lines []string, err error) {
 	codec, err := mvcc.NewCodec(t)
 	if err != nil {
 		return nil, err
 	}
-	const verdict = "may be lost or outdated: "
 	slices.SortStableFunc(gaps, func(a, b salvage.Gap) int { return bytes.Compare(a.First, b.First) })
 	var whole []timeRange
 	for _, g := range gaps {
@@ -144,13 +172,13 @@ func describeGaps(t *schema.Table, gaps []salvage.Gap) (lines []string, err erro
 		case len(conditions) == 0:
 			whole = append(whole, times)
 		case t.Sliced():
-			lines = append(lines, verdict+strings.Join(conditions, " AND ")+", with "+times.describe(t))
+			lines = append(lines, strings.Join(conditions, " AND ")+", with "+times.describe(t))
 		default:
-			lines = append(lines, verdict+strings.Join(conditions, " AND "))
+			lines = append(lines, strings.Join(conditions, " AND "))
 		}
 	}
 	for _, times := range mergeRanges(whole) {
-		lines = append(lines, verdict+times.describe(t))
+		lines = append(lines, times.describe(t))
 	}
 	return slices.Compact(lines), nil
 }

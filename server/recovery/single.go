@@ -12,18 +12,22 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dejaq/fasti/kv/raftlog"
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/salvage"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/wal"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/datadir"
 )
 
-// This file finds the damage in the directory of a single node, and corrects flipped bits.
+// This file finds the damage in the directory of a single node, and corrects flipped bits. Only the
+// checksum that was wrong confirms such a correction, so the report calls all that depends on one doubtful.
 
 // single is the recovery of a node that runs alone.
 type single struct {
@@ -31,11 +35,16 @@ type single struct {
 	target, staged *datadir.Dir
 	self           *datadir.Identity
 	view           *cluster.View
-	// corrected has the files that were repaired without a loss, relative to the directory.
+	// corrected has the files that were repaired in place, relative to the directory.
 	corrected []string
-	// needsRebuild says that some damage is wider than a bit.
+	// hasGuessed says that a bit has been corrected.
+	hasGuessed bool
+	// needsRebuild says that rows or metadata are damaged, or that the log is beyond repair.
 	needsRebuild bool
 	holes        salvage.Holes
+	// doubts are the holes that the store would have without its corrected bits, and doubtful the gaps, by table.
+	doubts   salvage.Holes
+	doubtful map[schema.TableID][]salvage.Gap
 }
 
 func recoverSingle(ctx context.Context, o *Options, target *datadir.Dir, self *datadir.Identity) (err error) {
@@ -50,7 +59,7 @@ func recoverSingle(ctx context.Context, o *Options, target *datadir.Dir, self *d
 		return fmt.Errorf("the recovery failed, and %s is unchanged: %w", o.Data, err)
 	}
 	switch {
-	case s.needsRebuild:
+	case s.needsRebuild, s.hasGuessed:
 	case len(s.corrected) == 0:
 		o.say("There is nothing to recover: %s holds a node that runs alone, and its files are intact. Start it with fasti start.", o.Data)
 		return nil
@@ -78,7 +87,9 @@ func (s *single) prepare(ctx context.Context) error {
 	if s.target.NeedsUpgrade() {
 		return errors.New("the directory has the format of an earlier release; start it once with this one")
 	}
-	for _, step := range []func(context.Context) error{s.readMetadata, s.mendLog, s.mendStore} {
+	// The oracle's bound may be lost.
+	s.lastTimestamp = schema.Timestamp(time.Now().UnixMilli()) << schema.LogicalBits
+	for _, step := range []func(context.Context) error{s.readMetadata, s.mendLog, s.mendStore, s.compareStores} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -158,7 +169,7 @@ func (s *single) mendLog(context.Context) error {
 		return err
 	}
 	flips, err := wal.FindFlips(store.DiskFS(), dir)
-	if err = cmp.Or(err, s.correct(flips)); err == nil {
+	if err = cmp.Or(err, s.correct(flips, "the last writes of any table are doubtful")); err == nil {
 		var log *raftlog.Store
 		if log, err = raftlog.OpenStore(raftlog.Options{Dir: dir, Logger: s.Logger}); err == nil {
 			return log.Close()
@@ -181,15 +192,25 @@ func (s *single) mendStore(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot read the list of the store's files; restore a backup: %w", err)
 	}
-	if err := s.correct(flips); err != nil {
+	if err := s.correct(flips, "the list of the store's files is doubtful; run fasti check afterwards"); err != nil {
 		return err
 	}
 	old, err := s.openDamaged(ctx, dir)
 	if err != nil {
 		return err
 	}
-	if err := s.correct(old.Flips); err != nil || len(old.Broken) == 0 {
-		return errors.Join(err, old.Close())
+	if len(old.Broken) == 0 {
+		return old.Close()
+	}
+	// Even a corrected store is copied and rebuilt, so that no filter, index or columnar copy rests on a guess.
+	s.needsRebuild = true
+	if len(old.Flips) > 0 {
+		if err := errors.Join(s.findDoubts(ctx, old, copied), s.correct(old.Flips, "the rows that depend on it are doubtful")); err != nil {
+			return err
+		}
+		if old, err = s.openDamaged(ctx, dir); err != nil {
+			return err
+		}
 	}
 	for _, d := range old.Broken {
 		s.reportBroken(d)
@@ -201,6 +222,47 @@ func (s *single) mendStore(ctx context.Context) error {
 	}
 	s.holes, err = old.CopyTo(ctx, data)
 	return errors.Join(err, old.Close(), data.Close(), os.RemoveAll(dir), os.Rename(copied, dir))
+}
+
+// findDoubts finds the rows that depend on corrected bits, by recovering a scratch copy without those. It closes old.
+func (s *single) findDoubts(ctx context.Context, old *store.Damaged, scratch string) error {
+	data, err := s.openStore(scratch, nil)
+	if err != nil {
+		return errors.Join(err, old.Close())
+	}
+	if s.doubts, err = old.CopyTo(ctx, data); err == nil {
+		s.doubtful, err = s.salvageTables(ctx, data, s.doubts, s.doubts)
+	}
+	return errors.Join(err, old.Close(), data.Close(), os.RemoveAll(scratch))
+}
+
+// compareStores finds the damage that no checksum shows: a store whose state does not fit the log.
+func (s *single) compareStores(context.Context) (err error) {
+	if s.needsRebuild {
+		return nil // the rebuild makes them fit, and reports what that costs
+	}
+	overlay := store.Overlay(store.DiskFS())
+	log, err := raftlog.OpenStore(raftlog.Options{Dir: s.staged.Sub("raft"), FS: overlay, Logger: s.Logger, OnFatal: s.OnFatal})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, log.Close()) }()
+	data, err := s.openStore(s.staged.Sub("data"), overlay)
+	if err != nil {
+		return err
+	}
+	var misfits []error
+	_, _, err = replica.Check(log, data, func(misfit error) { misfits = append(misfits, misfit) })
+	for _, misfit := range misfits {
+		// A rebuild would drop the files that the manifest has forgotten, and they may hold most of the rows.
+		if errors.Is(misfit, replica.ErrDataBehindLog) {
+			err = errors.Join(err, fmt.Errorf("cannot find all of the store's files: %w", misfit))
+			break
+		}
+		s.say("DAMAGED: %v", misfit)
+		s.needsRebuild = true
+	}
+	return errors.Join(err, data.Close())
 }
 
 // openDamaged opens the staged store. Its options file has no checksum, but every start writes a new one,
@@ -237,7 +299,8 @@ func (s *single) reportBroken(d *store.DamageError) {
 }
 
 // correct inverts bits in staged files. It replaces those files, because they may be links to the originals.
-func (s *single) correct(flips []store.Flip) error {
+// consequence tells the operator what a wrong guess would affect.
+func (s *single) correct(flips []store.Flip, consequence string) error {
 	for _, f := range flips {
 		content, err := os.ReadFile(f.Path)
 		if err != nil {
@@ -251,7 +314,8 @@ func (s *single) correct(flips []store.Flip) error {
 			return err
 		}
 		name := nameOf(f.Path)
-		if s.say("DAMAGED: %s has a flipped bit in byte %d, which its checksum corrects", name, f.Bit/8); !slices.Contains(s.corrected, name) {
+		s.say("DAMAGED: %s seems to have a flipped bit in byte %d. Its correction is a guess, so %s", name, f.Bit/8, consequence)
+		if s.hasGuessed = true; !slices.Contains(s.corrected, name) {
 			s.corrected = append(s.corrected, name)
 		}
 	}
