@@ -255,15 +255,15 @@ large-data: ## three nodes with SCALE times 3 GB are upgraded from OLD_BINARY, r
 
 # The previous release is built from the history, with the flags of the tests so that its dependencies are cached.
 .PHONY: rollback
-PREVIOUS_RELEASE = 42e0a24a
+PREVIOUS_RELEASE = 6d28bf27
 bin/fasti-%:
 	rm -rf $@.src && mkdir -p $@.src && git archive $* | tar -x -C $@.src
 	$(GO) build -C $@.src -buildvcs=false -o '$(abspath $@)' ./cmd/fasti
 	rm -rf $@.src
 
 .PHONY: previous
-RELEASES ?= acabede d92d46a8 b78e1b5f 23a4e031 169bd909 $(PREVIOUS_RELEASE)
-BUILT_RELEASES ?= 169bd909 $(PREVIOUS_RELEASE)
+RELEASES ?= acabede d92d46a8 b78e1b5f 23a4e031 169bd909 42e0a24a $(PREVIOUS_RELEASE)
+BUILT_RELEASES ?= 169bd909 42e0a24a $(PREVIOUS_RELEASE)
 previous: test-binary $(addprefix bin/fasti-,$(BUILT_RELEASES)) ## the logic tests and examples of RELEASES still pass, and generated statements do as well as on BUILT_RELEASES; needs psql
 	@status=0; for release in $(RELEASES); do \
 	  echo "the files of $$release"; sources=$$(mktemp -d); git archive $$release | tar -x -C "$$sources"; \

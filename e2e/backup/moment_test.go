@@ -2,6 +2,7 @@ package backup
 
 import (
 	"fmt"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -39,4 +40,41 @@ func TestRestoreAt(t *testing.T) {
 	fastitest.AwaitValue(t, dsn, "SELECT count(*)::text FROM fasti.backup_runs", "1")
 	require.Equal(t, "t", psql(t, dsn, "SELECT succeeded AND backups_removed >= 2 FROM fasti.backup_runs"))
 	succeeds(t, "backup", "--verify", "--to", place)
+}
+
+// TestMomentsOfLargeCommit counts up in one table while a large commit to another holds the timestamps back. For the
+// moment before each step, neither a read of the past nor the choice of a backup may see that step.
+func TestMomentsOfLargeCommit(t *testing.T) {
+	fastitest.Parallel(t)
+	s, place := fastitest.Start(t, "--in-memory"), t.TempDir()
+	dsn, loader := s.DSN(), s.Connect(t)
+	psql(t, dsn, "CREATE TABLE counter (n int) WITH (gc_ttl = '1 hour')", "INSERT INTO counter VALUES (0)",
+		"CREATE TABLE bulk (id int PRIMARY KEY, a text)", "CREATE INDEX ON bulk (a)", "INSERT INTO bulk VALUES (0)")
+	backUp(t, dsn, place)
+	_, err := loader.Exec(t.Context(), "BEGIN; INSERT INTO bulk SELECT g, md5(g::text) FROM generate_series(1, 300000) g")
+	require.NoError(t, err)
+	committed := make(chan error, 1)
+	go func() {
+		_, err := loader.Exec(t.Context(), "COMMIT")
+		committed <- err
+	}()
+	var moments []string
+	for len(moments) == 0 || len(committed) == 0 && len(moments) < 20 {
+		moments = append(moments, psql(t, dsn, "SELECT clock_timestamp()", "SELECT FROM pg_sleep(0.01)", "UPDATE counter SET n = n + 1"))
+		backUp(t, dsn, place, "--skip-rows", "fasti.public.bulk")
+	}
+	require.NoError(t, <-committed)
+	for n, moment := range moments {
+		copied := fmt.Sprint("counter", n)
+		succeeds(t, restoreArgs(dsn, place, "--at", moment, "--table", "counter", "--as", copied)...)
+		require.LessOrEqual(t, count(t, psql(t, dsn, "TABLE "+copied)), n, "the restore at %s", moment)
+		require.LessOrEqual(t, count(t, psql(t, dsn, "SELECT n FROM counter AS OF SYSTEM TIME '"+moment+"'")), n, "the read at %s", moment)
+	}
+}
+
+func count(t *testing.T, text string) int {
+	t.Helper()
+	n, err := strconv.Atoi(text)
+	require.NoError(t, err)
+	return n
 }

@@ -13,15 +13,47 @@ import (
 
 const levelQuery = "SELECT string_agg(DISTINCT cluster_level || ' ' || holds_level, ', ') FROM fasti.nodes"
 
-// tryUnlogged creates a table with a feature of level 13, and returns its relpersistence and the notices.
-func tryUnlogged(t *testing.T, s *fastitest.Server) (persistence, notices string) {
+// connectWithNotices returns a connection that appends its notices to a string.
+func connectWithNotices(t *testing.T, s *fastitest.Server, notices *string) *pgx.Conn {
 	t.Helper()
 	options, err := pgx.ParseConfig(s.DSN())
 	require.NoError(t, err)
-	options.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices += n.Message }
+	options.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { *notices += n.Message }
 	c, err := pgx.ConnectConfig(t.Context(), options)
 	require.NoError(t, err)
-	_, err = c.Exec(t.Context(), "CREATE UNLOGGED TABLE trial (n int)")
+	return c
+}
+
+// tryLevel14 reports whether a change to timestamptz reads the table's rows, and returns what undrop says about the
+// losses of a kept table. The release of level 13 can read neither an unchanged table nor a list of losses.
+func tryLevel14(t *testing.T, s *fastitest.Server) (hasRewritten bool, notices string) {
+	t.Helper()
+	c := connectWithNotices(t, s, &notices)
+	run := func(sql string) {
+		notices = ""
+		_, err := c.Exec(t.Context(), sql)
+		require.NoError(t, err, sql)
+	}
+	rowsRead := func() (rows int64) {
+		require.NoError(t, c.QueryRow(t.Context(), "SELECT sum(tup_returned)::int8 FROM pg_stat_database").Scan(&rows))
+		return rows
+	}
+	run("SET TimeZone = 'UTC'; CREATE TABLE trial (id int PRIMARY KEY, seen timestamp); INSERT INTO trial VALUES (1, '2024-05-05')")
+	before := rowsRead()
+	run("ALTER TABLE trial ALTER seen TYPE timestamptz")
+	hasRewritten = rowsRead() > before
+	run("CREATE VIEW v AS TABLE trial")
+	run("DROP TABLE trial CASCADE")
+	run("SELECT fasti.undrop('trial'); SET fasti.keep_dropped = 0; DROP TABLE trial")
+	require.NoError(t, c.Close(t.Context()))
+	return hasRewritten, notices
+}
+
+// tryUnlogged creates a table with a feature of level 13, and returns its relpersistence and the notices.
+func tryUnlogged(t *testing.T, s *fastitest.Server) (persistence, notices string) {
+	t.Helper()
+	c := connectWithNotices(t, s, &notices)
+	_, err := c.Exec(t.Context(), "CREATE UNLOGGED TABLE trial (n int)")
 	require.NoError(t, err)
 	require.NoError(t, c.QueryRow(t.Context(), "SELECT relpersistence::text FROM pg_class WHERE relname = 'trial'").Scan(&persistence))
 	_, err = c.Exec(t.Context(), "DROP TABLE trial")
@@ -75,8 +107,21 @@ func TestHoldLevel(t *testing.T) {
 		s.Kill()
 		awaitLog(t, fastitest.Start(t, "--data", dir, "--hold-level"), "--hold-level comes too late")
 	})
+	t.Run("level 13", func(t *testing.T) {
+		dir := filepath.Join(unpack(t, release13, "single.tar.gz"), "single")
+		s := fastitest.Start(t, "--data", dir, "--hold-level")
+		hasRewritten, notices := tryLevel14(t, s)
+		require.True(t, hasRewritten)
+		require.Empty(t, notices)
+		s.Kill()
+		s = fastitest.Start(t, "--data", dir)
+		awaitLog(t, s, "raised the cluster's level")
+		hasRewritten, notices = tryLevel14(t, s)
+		require.False(t, hasRewritten)
+		require.Contains(t, notices, "view public.v")
+	})
 	t.Run("new store", func(t *testing.T) {
-		fastitest.AwaitValue(t, fastitest.Start(t, "--in-memory", "--hold-level").DSN(), levelQuery, "13 true")
+		fastitest.AwaitValue(t, fastitest.Start(t, "--in-memory", "--hold-level").DSN(), levelQuery, "14 true")
 	})
 	t.Run("older format", func(t *testing.T) {
 		dir := filepath.Join(unpack(t, format1, "single.tar.gz"), "single")

@@ -31,6 +31,10 @@ const release12 = "testdata/release12"
 // table, and two rewritten queues whose due indexes lack entries.
 const release13 = "testdata/release13"
 
+// release14 is the same for commit 6d28bf27. It adds to release12 packed indexes with later changes, a column that has
+// become a timestamptz without a rewrite, and a scheduled commit.
+const release14 = "testdata/release14"
+
 // A release is a fixture with the addresses of its cluster, and a check that may write.
 type release struct {
 	fixture, addressFormat string
@@ -44,6 +48,7 @@ var (
 	level11 = release{release11, "127.83.12.%d:22999", requireRelease11Works, false}
 	level12 = release{release12, "127.83.14.%d:21999", requireRelease12Works, true}
 	level13 = release{release13, "127.83.15.%d:20999", requireRelease13Works, true}
+	level14 = release{release14, "127.83.16.%d:19999", requireRelease14Works, true}
 )
 
 func TestRelease10Node(t *testing.T)    { level10.testNode(t) }
@@ -58,6 +63,9 @@ func TestRelease12Backups(t *testing.T) { level12.testBackups(t) }
 func TestRelease13Node(t *testing.T)    { level13.testNode(t) }
 func TestRelease13Cluster(t *testing.T) { level13.testCluster(t) }
 func TestRelease13Backups(t *testing.T) { level13.testBackups(t) }
+func TestRelease14Node(t *testing.T)    { level14.testNode(t) }
+func TestRelease14Cluster(t *testing.T) { level14.testCluster(t) }
+func TestRelease14Backups(t *testing.T) { level14.testBackups(t) }
 
 // A table that the release of level 13 has kept comes back, and the repaired due indexes pass fasti check.
 func TestRelease13Repairs(t *testing.T) {
@@ -213,6 +221,26 @@ func requireRelease13Works(t *testing.T, s *fastitest.Server) {
 		require.NoError(t, err, queue)
 		require.Equal(t, "2", due.Payload, queue)
 		requireDue() // now through the repaired index
+	}
+	requireRelease12Works(t, s)
+}
+
+// requireRelease14Works packs the rows and the indexes again, and then changes rows through those indexes.
+func requireRelease14Works(t *testing.T, s *fastitest.Server) {
+	t.Helper()
+	c := s.Connect(t)
+	_, err := c.Exec(t.Context(), "VACUUM FULL packed, zoned")
+	require.NoError(t, err)
+	requireOldAnswers(t, release14, s)
+	for _, step := range []struct{ sql, tag string }{
+		{"UPDATE packed SET kind = 8 WHERE kind = 7", "UPDATE 10"},
+		{"DELETE FROM packed WHERE kind = 8", "DELETE 18"},
+		{"SELECT FROM packed WHERE id <= 10", "SELECT 7"},
+		{"INSERT INTO bulk SELECT generate_series(6991, 7010) ON CONFLICT DO NOTHING", "INSERT 0 10"},
+	} {
+		tag, err := c.Exec(t.Context(), step.sql)
+		require.NoError(t, err, step.sql)
+		require.Equal(t, step.tag, tag.String(), step.sql)
 	}
 	requireRelease12Works(t, s)
 }

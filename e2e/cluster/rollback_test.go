@@ -50,7 +50,7 @@ func TestRollBack(t *testing.T) {
 			// With this variable, the previous release would have founded the cluster at the level before its own.
 			t.Setenv("FASTI_HOLD_LEVEL", "true")
 			r.restartEach("")
-			fastitest.AwaitValue(t, c.DSN(), levelQuery, "13 true")
+			fastitest.AwaitValue(t, c.DSN(), levelQuery, "14 true")
 			r.restoreIntoPreviousRelease()
 			r.restartEach(*previousRelease)
 
@@ -59,9 +59,9 @@ func TestRollBack(t *testing.T) {
 			for i, m := range r.load.members {
 				r.restart(m, "", "--hold-level="+strconv.FormatBool(i == 0))
 			}
-			require.InDelta(t, 13, c.Nodes[size-1].Metric(t, "fasti_cluster_level"), 0)
+			require.InDelta(t, 14, c.Nodes[size-1].Metric(t, "fasti_cluster_level"), 0)
 			r.restart(r.load.members[0], "", "--hold-level=false")
-			fastitest.AwaitValue(t, c.DSN(), levelQuery, "14 false")
+			fastitest.AwaitValue(t, c.DSN(), levelQuery, "15 false")
 			r.write(c.Nodes[0])
 			r.compareAll()
 			r.load.audit()

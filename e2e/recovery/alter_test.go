@@ -145,53 +145,50 @@ func TestPrimaryKeyKeepsRows(t *testing.T) {
 	}
 }
 
-// A change between timestamp and timestamptz reads no rows in UTC, whether they are packed or not. Other zones,
-// expressions over the column and a held level need a rewrite. The values are the same either way.
+// A change between timestamp and timestamptz reads no rows in UTC, whether they are packed or not. Other zones and
+// expressions over the column need a rewrite. The values are the same either way.
 func TestZoneChangeKeepsRows(t *testing.T) {
 	fastitest.Parallel(t)
 	c := fastitest.Start(t, "--memory").Connect(t)
-	held := fastitest.Start(t, "--memory", "--hold-level").Connect(t)
 	const both = "ALTER ts TYPE timestamptz, ALTER seen TYPE timestamptz USING seen::timestamptz"
 	for _, x := range []struct {
-		c             *pgx.Conn
 		before, alter string
 		keepsRows     bool
 		hoursEast     int
 	}{
-		{c, "", both, true, 0},
-		{c, "CREATE INDEX ON t (seen); CREATE INDEX ON t (id, ts)", both, true, 0},
-		{c, "ALTER TABLE t ADD PRIMARY KEY (id, ts), ADD CHECK (id > 0)", both, true, 0},
-		{c, "DROP TABLE t; CREATE TABLE t (id int PRIMARY KEY, ts timestamp, seen timestamp)", both, true, 0},
-		{c, "SET timezone = 'Etc/GMT'", both, true, 0},
-		{c, "", both + ", ALTER id TYPE int8", false, 0},
-		{c, "SET timezone = 'Europe/London'", both, false, 1},
-		{c, "SET timezone = 'Etc/GMT-2'", both, false, 2},
-		{c, "ALTER TABLE t ADD CHECK (seen::text <> '')", both, false, 0},
-		{c, "CREATE INDEX ON t (id) WHERE seen IS NOT NULL", both, false, 0},
-		{held, "", both, false, 0},
+		{"", both, true, 0},
+		{"CREATE INDEX ON t (seen); CREATE INDEX ON t (id, ts)", both, true, 0},
+		{"ALTER TABLE t ADD PRIMARY KEY (id, ts), ADD CHECK (id > 0)", both, true, 0},
+		{"DROP TABLE t; CREATE TABLE t (id int PRIMARY KEY, ts timestamp, seen timestamp)", both, true, 0},
+		{"SET timezone = 'Etc/GMT'", both, true, 0},
+		{"", both + ", ALTER id TYPE int8", false, 0},
+		{"SET timezone = 'Europe/London'", both, false, 1},
+		{"SET timezone = 'Etc/GMT-2'", both, false, 2},
+		{"ALTER TABLE t ADD CHECK (seen::text <> '')", both, false, 0},
+		{"CREATE INDEX ON t (id) WHERE seen IS NOT NULL", both, false, 0},
 	} {
 		t.Run(x.before+x.alter, func(t *testing.T) {
-			execAll(t, x.c, "SET timezone = 'UTC'; DROP TABLE IF EXISTS t; CREATE TABLE t (id int, ts timestamp NOT NULL, seen timestamp)")
-			execAll(t, x.c, x.before+";")
+			execAll(t, c, "SET timezone = 'UTC'; DROP TABLE IF EXISTS t; CREATE TABLE t (id int, ts timestamp NOT NULL, seen timestamp)")
+			execAll(t, c, x.before+";")
 			const insert = "INSERT INTO t SELECT g, at, at FROM generate_series(%d, %d) g, LATERAL (SELECT timestamp '2024-05-05' + g * interval '1 minute') s (at)"
-			execAll(t, x.c, fmt.Sprintf(insert, 1, 3000))
-			execAll(t, x.c, "VACUUM t")
-			execAll(t, x.c, fmt.Sprintf(insert, 3001, 3005))
-			before := count(t, x.c, rowsRead)
-			execAll(t, x.c, "ALTER TABLE t "+x.alter)
-			require.Equal(t, x.keepsRows, before == count(t, x.c, rowsRead))
+			execAll(t, c, fmt.Sprintf(insert, 1, 3000))
+			execAll(t, c, "VACUUM t")
+			execAll(t, c, fmt.Sprintf(insert, 3001, 3005))
+			before := count(t, c, rowsRead)
+			execAll(t, c, "ALTER TABLE t "+x.alter)
+			require.Equal(t, x.keepsRows, before == count(t, c, rowsRead))
 
-			execAll(t, x.c, fmt.Sprintf(insert, 3006, 3100))
+			execAll(t, c, fmt.Sprintf(insert, 3006, 3100))
 			for _, step := range []string{";", "VACUUM FULL t"} {
-				execAll(t, x.c, step)
+				execAll(t, c, step)
 				at := fmt.Sprintf("timestamptz '2024-05-05 00:00+%d' + ", x.hoursEast)
-				require.EqualValues(t, 3100, count(t, x.c, "SELECT count(*) FROM t WHERE ts = seen AND ts = "+at+"id * interval '1 minute'"))
+				require.EqualValues(t, 3100, count(t, c, "SELECT count(*) FROM t WHERE ts = seen AND ts = "+at+"id * interval '1 minute'"))
 				for _, column := range []string{"ts", "seen"} {
-					require.EqualValues(t, 60, count(t, x.c, "SELECT sum(id)::int8 FROM t WHERE "+column+" = "+at+"interval '1 hour'"))
+					require.EqualValues(t, 60, count(t, c, "SELECT sum(id)::int8 FROM t WHERE "+column+" = "+at+"interval '1 hour'"))
 				}
 			}
-			execAll(t, x.c, "ALTER TABLE t ALTER ts TYPE timestamp")
-			require.EqualValues(t, 120, count(t, x.c, "SELECT sum(id)::int8 FROM t WHERE ts = timestamp '2024-05-05 02:00'"))
+			execAll(t, c, "ALTER TABLE t ALTER ts TYPE timestamp")
+			require.EqualValues(t, 120, count(t, c, "SELECT sum(id)::int8 FROM t WHERE ts = timestamp '2024-05-05 02:00'"))
 		})
 	}
 }

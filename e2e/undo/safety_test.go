@@ -4,7 +4,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -166,22 +165,4 @@ func testWhatIsKept(c client) {
 	c.expect("90min", "SET fasti.keep_dropped = '1 hour 30 minutes'", "SHOW fasti.keep_dropped")
 	c.run("INSERT INTO t VALUES (1); ALTER DATABASE " + c.run("SELECT current_database()") + " SET fasti.keep_dropped = 0")
 	c.another().expect("3", "DROP TABLE t", "SELECT count(*) FROM fasti.kept_tables")
-}
-
-// TestHeldLevel checks that a kept table stores no list of losses as long as the previous release may take over again.
-func TestHeldLevel(t *testing.T) {
-	fastitest.Parallel(t)
-	dir := t.TempDir()
-	server := fastitest.Start(t, "--data", dir, "--hold-level")
-	dropAndUndrop := func() (notices string) {
-		c := connect(t, server.DSN())
-		c.run("CREATE TABLE IF NOT EXISTS t AS SELECT 1 AS n; CREATE VIEW v AS TABLE t", "DROP TABLE t CASCADE")
-		return c.noticesOf("SELECT fasti.undrop('t')")
-	}
-	require.Empty(t, dropAndUndrop())
-	server.Stop(t)
-
-	server = fastitest.Start(t, "--data", dir)
-	require.Eventually(t, func() bool { return strings.Contains(server.Log(), "raised the cluster's level") }, time.Minute, 20*time.Millisecond)
-	require.Contains(t, dropAndUndrop(), "view public.v")
 }

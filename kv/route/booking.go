@@ -16,6 +16,7 @@ import (
 const (
 	methodBook          = "oracle.book"
 	methodUpdateBooking = "oracle.update-booking"
+	methodBefore        = "oracle.before"
 	methodWriteAhead    = "group.write-ahead"
 )
 
@@ -66,6 +67,22 @@ func (o *Oracle) serveUpdateBooking(ctx context.Context, g *replica.Group, in *w
 	}
 	now, err := o.On(g).UpdateBooking(ctx, u)
 	out.Uint(uint64(now))
+	return err
+}
+
+// Before is tso.Oracle.Before at the leader of the system group. It needs cluster.LevelLagMarks.
+func (o *Oracle) Before(ctx context.Context, moment schema.Timestamp) (ts schema.Timestamp, err error) {
+	err = o.group.Call(ctx, Reading(methodBefore), func(w *wire.Writer) { w.Uint(uint64(moment)) }, func(r *wire.Reader) { ts = ReadTimestamp(r) })
+	return ts, err
+}
+
+func (o *Oracle) serveBefore(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
+	moment := ReadTimestamp(in)
+	if err := endOracleRequest(g, in); err != nil {
+		return err
+	}
+	ts, err := o.On(g).Before(ctx, moment)
+	out.Uint(uint64(ts))
 	return err
 }
 

@@ -111,7 +111,7 @@ func (o *Oracle) UpdateBooking(ctx context.Context, u BookingUpdate) (schema.Tim
 	if err != nil {
 		return 0, err
 	}
-	l.update(u)
+	l.update(u, o.wall())
 	now, _, err := o.Now(ctx, 1) // this also confirms that no other oracle has taken over
 	return now, err
 }
@@ -127,7 +127,7 @@ func (l *lease) book(r BookingRequest, wall uint64) (last, missing uint64) {
 		return l.bookings[i].last, 0
 	}
 	if len(l.bookings) == maxBookings {
-		l.endThrough(0)
+		l.endThrough(0, wall)
 	}
 	// Changing next after the flag makes every concurrent reserve start again and see the flag.
 	if !l.hasBookings.Swap(true) {
@@ -170,13 +170,13 @@ func (l *lease) place(b *booking, count, next, present uint64) (position int) {
 	return position
 }
 
-func (l *lease) update(u BookingUpdate) {
+func (l *lease) update(u BookingUpdate, wall uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i, b := range slices.Backward(l.bookings) {
 		switch {
 		case u.Action == End && b.txn == u.Txn, u.Action == EndInGroup && slices.Contains(b.lockedGroups, u.Group):
-			l.endThrough(i)
+			l.endThrough(i, wall)
 			return
 		case u.Action == Renew && b.txn == u.Txn:
 			b.renewedAt, b.remaining = time.Now(), u.Remaining
@@ -187,7 +187,8 @@ func (l *lease) update(u BookingUpdate) {
 }
 
 // endThrough ends the bookings up to a position by moving past them. The caller holds mu.
-func (l *lease) endThrough(position int) {
+func (l *lease) endThrough(position int, wall uint64) {
+	l.noteLag(l.next.Load(), wall) // their commits become visible only now
 	l.next.Store(max(l.next.Load(), l.bookings[position].last+1))
 	l.bookings = slices.Delete(l.bookings, 0, position+1)
 }
@@ -215,10 +216,11 @@ func (l *lease) reserveAroundBookings(n, wall uint64) (first uint64, ok bool) {
 		first = max(next, clock)
 		switch {
 		case len(l.bookings) > 0 && (first+n > l.bookings[0].first || l.bookings[0].isOver(now)):
-			l.endThrough(0)
+			l.endThrough(0, wall)
 		case first+n > l.bound.Load():
 			return 0, false
 		case l.next.CompareAndSwap(next, first+n):
+			l.noteLag(first, wall)
 			l.hasBookings.Store(len(l.bookings) > 0)
 			return first, true
 		}
@@ -245,7 +247,7 @@ func (o *Oracle) endFencedBookings(ctx context.Context, l *lease) {
 	defer cancel()
 	for _, b := range unchecked {
 		if !o.isAlive(ctx, rev, b.txn) {
-			l.update(BookingUpdate{Action: End, Txn: b.txn})
+			l.update(BookingUpdate{Action: End, Txn: b.txn}, o.wall())
 			continue
 		}
 		l.mu.Lock()

@@ -114,3 +114,27 @@ func TestBookedTimestampsAreUnique(t *testing.T) {
 	defer n.close(t)
 	require.Greater(t, n.mustUpdate(t, 9, Renew), booked)
 }
+
+// Each moment of a stopped clock leads back to the last timestamp before it, and to an earlier one once its mark is merged.
+func TestMomentsOfStoppedClock(t *testing.T) {
+	withOracle(t, func(t *testing.T, n *node) {
+		booked := n.mustBook(t, 1, 100*time.Millisecond)
+		var moments, taken []schema.Timestamp
+		for range maxLagMarks + 1000 {
+			taken, moments = append(taken, n.mustUpdate(t, 1, Renew)), append(moments, LastOfMillisecond(time.Now()))
+			time.Sleep(time.Millisecond)
+		}
+		require.Greater(t, n.mustUpdate(t, 1, Release), booked)
+		taken = append(taken, booked)
+		for i := 0; i < len(moments); i += 7 {
+			at, err := n.Before(t.Context(), moments[i])
+			require.NoError(t, err)
+			require.Less(t, at, taken[i+1]-1, "a renewal takes two timestamps")
+			require.True(t, at >= taken[i] || i < maxLagMarks*2/3 && at >= taken[i-1], i)
+		}
+		now := LastOfMillisecond(time.Now())
+		at, err := n.Before(t.Context(), now)
+		require.NoError(t, err)
+		require.Equal(t, now, at)
+	})
+}

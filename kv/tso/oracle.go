@@ -55,6 +55,8 @@ type lease struct {
 	hasBookings atomic.Bool
 	mu          sync.Mutex
 	bookings    []*booking
+	// lags ascend in both fields, and are guarded by mu.
+	lags []lagMark
 }
 
 var _ replica.Oracle = (*Oracle)(nil)

@@ -42,9 +42,10 @@ type Oracle interface {
 	replica.Oracle
 	// Announce returns when every later timestamp comes with a metadata revision of at least rev.
 	Announce(ctx context.Context, rev int64) error
-	// Book and UpdateBooking are those of tso.Oracle.
+	// Book, UpdateBooking and Before are those of tso.Oracle.
 	Book(context.Context, tso.BookingRequest) (schema.Timestamp, error)
 	UpdateBooking(context.Context, tso.BookingUpdate) (schema.Timestamp, error)
+	Before(ctx context.Context, moment schema.Timestamp) (schema.Timestamp, error)
 }
 
 // Options says what a DB stands on, all of which outlives it. Host, Oracle, Cluster,

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/tso"
 	"github.com/dejaq/fasti/meta/cluster"
@@ -27,13 +28,24 @@ const (
 	bookingPoll = 5 * time.Millisecond
 	// bookingTimeout bounds a call to the oracle about a booking.
 	bookingTimeout = learnTimeout
-	// A stop of the oracle's clock is logged from loggedStop on, because it makes AS OF SYSTEM TIME inexact.
+	// A stop of the oracle's clock is logged from loggedStop on, because the next oracle knows nothing of it.
 	loggedStop = time.Second
 )
 
 // mayScheduleCommits reports whether all nodes know scheduled commits.
 func (db *DB) mayScheduleCommits() bool {
 	return db.opts.Cluster.View().Level() >= cluster.LevelScheduledCommits
+}
+
+// TimestampAt returns the timestamp at which a reader sees what was committed up to the end of a time's millisecond. It
+// may not have been handed out yet.
+func (db *DB) TimestampAt(ctx context.Context, t time.Time) (schema.Timestamp, error) {
+	moment := tso.LastOfMillisecond(t)
+	if db.opts.Cluster.View().Level() < cluster.LevelLagMarks {
+		return moment, nil
+	}
+	ts, err := db.opts.Oracle.Before(ctx, moment)
+	return ts, txnerr.FromGroup(err)
 }
 
 // scheduledCommit is a prepared transaction that has booked its commit timestamp.
@@ -112,7 +124,7 @@ func (c *scheduledCommit) finish(o replica.Outcome, err error) error {
 	// After a failure, the readers and the sweepers finish the steps, as they do for any other commit.
 	_ = c.writeAhead()
 	if late := time.Since(c.dueAt); late >= loggedStop {
-		c.t.db.opts.Logger.Info("timestamps have waited for a large commit; AS OF SYSTEM TIME is inexact in that period",
+		c.t.db.opts.Logger.Info("timestamps have waited for a large commit; after a restart of the manager, AS OF SYSTEM TIME is inexact in that period",
 			slog.Time("from", c.dueAt), slog.Duration("for", late.Round(time.Millisecond)))
 	}
 	for c.t.db.halted.Err() == nil {

@@ -22,9 +22,12 @@ const (
 	// MinLevel is the lowest level that this program supports.
 	MinLevel = 5
 	// MaxLevel is the highest.
-	MaxLevel = 14
+	MaxLevel = 15
 	// PreviousLevel is the MaxLevel of the previous release. A node that holds the level founds a cluster there.
-	PreviousLevel = 13
+	PreviousLevel = 14
+
+	// LevelLagMarks lets a node ask the oracle for the timestamp of a time. An earlier release lacks the call.
+	LevelLagMarks = 15
 
 	// LevelScheduledCommits lets a large transaction commit at a timestamp in the near future. An earlier
 	// release would stop at its prepare record, and lacks the calls.

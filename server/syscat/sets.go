@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/kv/feed"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/function"
@@ -204,7 +203,7 @@ func (r *Reader) controlCheckpoint(q *op.Context, _ []vector.Datum, add func([]v
 	position, timeline := value.LSNDatum(now), vector.IntDatum(1)
 	row := []vector.Datum{position, position, vector.StringDatum(walFileName(uint64(now))), timeline, timeline, vector.BoolDatum(true), vector.StringDatum("0:0")}
 	row = append(row, slices.Repeat([]vector.Datum{vector.IntDatum(0)}, counters)...)
-	return add(append(row, timestamp(feed.TimeOf(now))))
+	return add(append(row, timestamp(q.Clock)))
 }
 
 // SystemID identifies the cluster to clients.

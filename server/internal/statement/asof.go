@@ -63,7 +63,9 @@ func (r *Runner) PastTime(ctx context.Context, asOf ast.Expr) (t time.Time, at s
 	}
 	// What was committed within the millisecond is seen: its client may have asked for the
 	// time after that.
-	at = schema.Timestamp(max(0, t.UnixMilli())+1)<<schema.LogicalBits - 1
+	if at, err = r.Engine.DB.TimestampAt(ctx, t); err != nil {
+		return t, 0, r.Translate(err)
+	}
 	return t, min(at, now), nil
 }
 

@@ -20,6 +20,6 @@ DROP TABLE undone
 SELECT FROM fasti.undrop('undone')
 REINDEX TABLE rewritten
 REINDEX TABLE CONCURRENTLY past
--- This release makes the due index keep its entries, with a field that the previous one ignores.
+-- The due index gets its entries back, and gives them up again.
 DROP INDEX CONCURRENTLY queue_bucket_at_idx
 CREATE INDEX ON queue (bucket, at)

@@ -25,7 +25,7 @@ CREATE TABLE future (at timestamp NOT NULL, id int, kind int) WITH (origin = '21
 INSERT INTO future SELECT at + interval '100 years', id, kind FROM series
 VACUUM past, future, filled
 
--- Indexes of packed slices, made before and after the packing. The previous release needs their entries.
+-- Indexes of packed slices, made before and after the packing.
 CREATE TABLE packed (at timestamp NOT NULL, id int, kind int) WITH (origin = '2024-02-01')
 CREATE INDEX ON packed (id)
 INSERT INTO packed SELECT timestamp '2024-02-01' + n * interval '100 ms', n, n % 500 FROM generate_series(1, 2500) AS g (n)
