@@ -99,6 +99,15 @@ func (f *File) adopt(v version) error {
 	if i := slices.IndexFunc(v.rules, func(r Rule) bool { return r.Type == "hostssl" }); i >= 0 && !f.opts.HasTLS {
 		f.opts.Logger.Warn("a hostssl rule cannot match, because the node offers no TLS; set --tls-cert", slog.Int("line", v.rules[i].Line))
 	}
+	for _, r := range v.rules {
+		switch {
+		case !r.Address.Is4In6():
+		case r.Method == Reject:
+			f.opts.Logger.Warn("a rule with a ::ffff: range rejects IPv4 clients, which it does not in PostgreSQL; write the IPv4 range", slog.Int("line", r.Line))
+		default:
+			f.opts.Logger.Warn("a rule with a ::ffff: range admits no IPv4 client; write the IPv4 range", slog.Int("line", r.Line))
+		}
+	}
 	return nil
 }
 

@@ -49,29 +49,31 @@ func client(text string) Client {
 func TestMatch(t *testing.T) {
 	own := []netip.Prefix{netip.MustParsePrefix("10.1.0.5/16")}
 	for text, clients := range map[string]string{
-		"local all all trust":                                    "a d socket | a d 127.0.0.1",
-		"host all all all trust":                                 "a d ::1, a d 10.0.0.1 tls | a d socket",
-		"hostssl all all all trust":                              "a d ::1 tls | a d ::1",
-		"hostnossl all all all trust":                            "a d ::1 | a d ::1 tls",
-		"host all all 10.1.2.3/16 trust":                         "a d 10.1.9.9, a d ::ffff:10.1.0.1 | a d 10.2.0.1, a d ::a01:1",
-		"host all all 10.0.0.7 255.0.0.255 trust":                "a d 10.9.9.7 | a d 10.0.0.8",
-		"host all all 0.0.0.0/0 trust":                           "a d 10.0.0.1 | a d ::1",
-		"host all all ::/0 trust":                                "a d fe80::1%eth0 | a d 10.0.0.1, a d ::ffff:10.0.0.1",
-		"host all all ::ffff:10.0.0.0/95 trust":                  "a d ::fffe:0:1 | a d 10.0.0.1, a d ::ffff:10.0.0.1",
-		"host all all 0/0 trust":                                 "a d 10.0.0.1 | a d ::1",
-		"host all all 10/8 trust":                                "a d 0.1.2.3 | a d 10.0.0.1",
-		"host all all 012.0x1.258 0xffffffff trust":              "a d 10.1.1.2 | a d 12.1.1.2",
-		"host all all fd00::%eth0 ffff:: trust":                  "a d fd00:1::1 | a d fd01::1",
-		"host all all samehost trust":                            "a d 10.1.0.5 | a d 10.1.0.6",
-		"host all all samenet trust":                             "a d 10.1.0.6 | a d 10.2.0.5",
-		"host all all localhost trust":                           "a d ::1, a d 127.0.0.1 | a d 10.1.0.5",
-		"local sameuser all trust":                               "a a socket | a sameuser socket",
-		"local samerole all trust":                               "ann staff socket, a a socket | bob staff socket",
-		"local replication,d all trust":                          "a d socket | a replication socket",
-		`local "all","replication" "all" trust`:                  "all replication socket | a all socket, all d socket",
-		`local all +staff,"+x" trust`:                            "ann d socket, +x d socket | bob d socket, x d socket",
-		"local D, e @team,eve trust":                             "bob D socket, c_d e socket, eve e socket | bob d socket, two e socket",
-		"\ufeff# c \\\r\nlocal\r\nlocal a\\\r\nb \"#\"\"\" md5#": `#" ab socket | #" a socket`,
+		"local all all trust":                                            "a d socket | a d 127.0.0.1",
+		"host all all all trust":                                         "a d ::1, a d 10.0.0.1 tls | a d socket",
+		"hostssl all all all trust":                                      "a d ::1 tls | a d ::1",
+		"hostnossl all all all trust":                                    "a d ::1 | a d ::1 tls",
+		"host all all 10.1.2.3/16 trust":                                 "a d 10.1.9.9, a d ::ffff:10.1.0.1 | a d 10.2.0.1, a d ::a01:1",
+		"host all all 10.0.0.7 255.0.0.255 trust":                        "a d 10.9.9.7 | a d 10.0.0.8",
+		"host all all 0.0.0.0/0 trust":                                   "a d 10.0.0.1 | a d ::1",
+		"host all all ::/0 trust":                                        "a d fe80::1%eth0 | a d 10.0.0.1, a d ::ffff:10.0.0.1",
+		"host all all ::ffff:10.0.0.0/95 trust":                          "a d ::fffe:0:1 | a d 10.0.0.1, a d ::ffff:10.0.0.1",
+		"host all all ::ffff:10.0.0.0/104 reject":                        "a d 10.0.0.1, a d ::ffff:10.9.0.1 | a d 11.0.0.1, a d ::a00:1",
+		"host all all ::ffff:0:0 ffff:ffff:ffff:ffff:ffff:ffff:: reject": "a d 10.0.0.1 | a d ::1",
+		"host all all 0/0 trust":                                         "a d 10.0.0.1 | a d ::1",
+		"host all all 10/8 trust":                                        "a d 0.1.2.3 | a d 10.0.0.1",
+		"host all all 012.0x1.258 0xffffffff trust":                      "a d 10.1.1.2 | a d 12.1.1.2",
+		"host all all fd00::%eth0 ffff:: trust":                          "a d fd00:1::1 | a d fd01::1",
+		"host all all samehost trust":                                    "a d 10.1.0.5 | a d 10.1.0.6",
+		"host all all samenet trust":                                     "a d 10.1.0.6 | a d 10.2.0.5",
+		"host all all localhost trust":                                   "a d ::1, a d 127.0.0.1 | a d 10.1.0.5",
+		"local sameuser all trust":                                       "a a socket | a sameuser socket",
+		"local samerole all trust":                                       "ann staff socket, a a socket | bob staff socket",
+		"local replication,d all trust":                                  "a d socket | a replication socket",
+		`local "all","replication" "all" trust`:                          "all replication socket | a all socket, all d socket",
+		`local all +staff,"+x" trust`:                                    "ann d socket, +x d socket | bob d socket, x d socket",
+		"local D, e @team,eve trust":                                     "bob D socket, c_d e socket, eve e socket | bob d socket, two e socket",
+		"\ufeff# c \\\r\nlocal\r\nlocal a\\\r\nb \"#\"\"\" md5#":         `#" ab socket | #" a socket`,
 	} {
 		rules := parse(text)
 		require.Len(t, rules, 1, text)
@@ -82,6 +84,15 @@ func TestMatch(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestWarnsOfMappedRanges opens a file with two such ranges, and finds their lines in the log.
+func TestWarnsOfMappedRanges(t *testing.T) {
+	path, log := filepath.Join(t.TempDir(), "hba"), new(bytes.Buffer)
+	require.NoError(t, os.WriteFile(path, []byte("host all all ::ffff:10.0.0.0/104 reject\nhost all all ::ffff:0:0/96 trust\nhost all all ::/0 trust"), 0o600))
+	_, err := Open(Options{Path: path, Logger: slog.New(slog.NewTextHandler(log, nil))})
+	require.NoError(t, err)
+	require.Regexp(t, `^.*WARN.*rejects IPv4 clients.*line=1\n.*WARN.*admits no IPv4 client.*line=2\n$`, log.String())
 }
 
 // TestGSSEncryption checks that such lines are valid, and match no client, because none has that encryption.

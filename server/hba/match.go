@@ -45,8 +45,9 @@ func (r *Rule) matchesOrigin(c *Client, own []netip.Prefix) bool {
 	case "samenet":
 		return slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Contains(c.Address) })
 	}
-	// An IPv4 client matches no IPv6 range, not even ::ffff:a.b.c.d, as in PostgreSQL.
-	if c.Address.Is4() != r.Address.Is4() {
+	// As in PostgreSQL, no IPv6 range admits an IPv4 client. But whoever rejects ::ffff:a.b.c.d means
+	// that client, and ignoring the line would let it in.
+	if c.Address.Is4() != (r.Address.Is4() || r.Address.Is4In6() && r.Method == Reject && c.Address.Is4()) {
 		return false
 	}
 	client, address, mask := c.Address.As16(), r.Address.As16(), r.Mask.As16()
