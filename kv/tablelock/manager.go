@@ -118,6 +118,9 @@ type Held struct {
 	Claim       uint64
 }
 
+// Mode returns the mode of the lock.
+func (h Held) Mode() Mode { return h.mode }
+
 // All selects every lock in a call of ReleaseIf.
 func All(Held) bool { return true }
 

@@ -84,7 +84,8 @@ func (r *Runner) ready(ctx context.Context, st *Statement) (*Plan, error) {
 type ddlLocks struct {
 	isSynced bool
 	name     txn.AdvisoryKey
-	storages map[schema.TableID]bool
+	// storages are locked exclusively, and related only against DDL.
+	storages, related map[schema.TableID]bool
 }
 
 // lockForDDL takes the locks of a plan, and then brings the transaction's catalog up to date. It does
@@ -93,7 +94,9 @@ func (r *Runner) lockForDDL(ctx context.Context, st *Statement, plan *Plan, held
 	name, hasName := r.nameToLock(st.AST, plan.Plan)
 	hasName = hasName && name != held.name
 	storages := slices.DeleteFunc(ChangedStorages(plan.Plan, r.View()), func(id schema.TableID) bool { return held.storages[id] })
-	if held.isSynced && !hasName && len(storages) == 0 {
+	// DDL on the other table of a foreign key would judge the key by its old definition, and could leave orphans.
+	related := slices.DeleteFunc(r.storagesOfValidatedKeys(plan), func(id schema.TableID) bool { return held.related[id] })
+	if held.isSynced && !hasName && len(storages)+len(related) == 0 {
 		return false, nil
 	}
 	t := r.Txn()
@@ -112,19 +115,28 @@ func (r *Runner) lockForDDL(ctx context.Context, st *Statement, plan *Plan, held
 		change = t.ChangeTableYielding
 	}
 	if !held.isSynced {
-		held.isSynced, held.storages = true, map[schema.TableID]bool{}
+		held.isSynced, held.storages, held.related = true, map[schema.TableID]bool{}, map[schema.TableID]bool{}
 	}
-	for _, id := range storages {
+	err = t.ChangeTablesBeside(ctx, storages, related, func(id schema.TableID) error {
 		if x := r.View().Stored(id); x != nil && x.Kept != nil {
 			if err := t.LockKeptTable(ctx, id, true); err != nil && !errors.Is(err, txn.ErrTableGone) {
-				return false, r.Translate(err)
+				return err
 			}
 		}
-		// A transaction that has changed the table in the meantime has also changed the catalog.
-		if err := change(ctx, id); err != nil && !errors.Is(err, txn.ErrTableGone) {
-			return false, r.Translate(err)
-		}
+		return change(ctx, id)
+	})
+	if err == nil && len(storages) > 0 {
+		// A holder of a weak lock on another node may have committed DDL that this node has not seen yet.
+		err = r.Engine.DB.Sync(ctx)
+	}
+	if err != nil {
+		return false, r.Translate(err)
+	}
+	for _, id := range storages {
 		held.storages[id] = true
+	}
+	for _, id := range related {
+		held.related[id] = true
 	}
 	return true, r.RefreshCatalog(ctx)
 }
