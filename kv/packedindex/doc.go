@@ -75,6 +75,5 @@
 //   - L5: a move copies the marks, and a merged shard is marked if any source was. Neither copies pages.
 //     A shard gets no mark while it is being copied.
 //   - L6: a marked shard is not in the directory (package directory).
-//   - L7: whatever needs all entries of a shard reads them through a Scanner. The validation of a
-//     serializable transaction is the exception: it counts any change in a marked shard as a conflict.
+//   - L7: whatever needs all entries of a shard reads them through a Scanner.
 package packedindex

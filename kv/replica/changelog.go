@@ -110,7 +110,8 @@ type loggedShards struct {
 // publish moves what noteTimes has noted into the shard's log. The shard's lastTS must not include
 // the entry yet.
 func (l *loggedShards) publish(s *shard) {
-	if s.changes == nil && s.addChange.newest != 0 {
+	// A commit of index entries needs the log too. Otherwise it would pass for a change of all rows.
+	if s.changes == nil && (s.addChange.newest != 0 || s.addTS != 0 && s.addUnknownTS == 0) {
 		s.changes = &changeLog{unknownTS: s.lastTS}
 		if len(l.ring) < maxLoggedShards {
 			l.ring = append(l.ring, s)

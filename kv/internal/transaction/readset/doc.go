@@ -20,8 +20,8 @@
 //  3. Each leader passes the read barrier at C − 1, for the transactions that write the table or
 //     the keys. It skips the shards and times that have not changed since R, and looks for versions
 //     in the rest. It also checks the row of each index entry. If that row is in another group, the
-//     coordinator asks there in a second round. If a position list has replaced a shard's entries, any
-//     change at the times that were read counts.
+//     coordinator asks there in a second round. If a position list has replaced a shard's entries, the
+//     leader finds those rows through the list.
 //  4. If nothing has changed, the anchor writes the outcome record. Otherwise, or after 5 seconds,
 //     it refuses the commit.
 //

@@ -70,7 +70,7 @@ func (e *Env) validateHere(ctx context.Context, g *replica.Group, q *readQuery) 
 		return readAnswer{}, err
 	}
 	c := spanChecker{
-		rows: g.Rows().Live(), group: g.ID(), since: q.point.Present, until: q.point.At,
+		ctx: ctx, local: local, rows: g.Rows().Live(), group: g.ID(), since: q.point.Present, until: q.point.At,
 		seeker: g.Rows().NewLookupIn(g.Rows().Live()), view: view.PlacedAt(q.point.Storage, q.point.Placement),
 	}
 	c.answer.changed, err = c.checkGroup(g, c.view, q)
@@ -91,6 +91,8 @@ func (e *Env) validateHere(ctx context.Context, g *replica.Group, q *readQuery) 
 // below the horizon, so each such change is a version. The exception is a part that an insert into a
 // table without a primary key has written, which no span of row keys can contain.
 type spanChecker struct {
+	ctx          context.Context
+	local        *localscan.Env
 	rows         *mvcc.View
 	group        schema.GroupID
 	view         *cluster.View
@@ -98,8 +100,11 @@ type spanChecker struct {
 	seeker       *rowstore.Lookup
 	it           *mvcc.Scanner      // nil until a range needs it
 	pages        *packedindex.Pages // nil until a span of an index needs it
-	steps        int
-	answer       readAnswer
+	// listed has a scanner of snapshot for each index that a marked shard has needed.
+	listed   map[schema.TableID]*packedindex.Scanner
+	snapshot *mvcc.View
+	steps    int
+	answer   readAnswer
 }
 
 func (c *spanChecker) close() (err error) {
@@ -108,6 +113,12 @@ func (c *spanChecker) close() (err error) {
 	}
 	if c.pages != nil {
 		err = errors.Join(err, c.pages.Close())
+	}
+	for _, s := range c.listed {
+		err = errors.Join(err, s.Close())
+	}
+	if c.snapshot != nil {
+		err = errors.Join(err, c.snapshot.Close())
 	}
 	return errors.Join(err, c.seeker.Close())
 }
@@ -171,10 +182,6 @@ func (c *spanChecker) checkSpan(span *readSpan, shard schema.ShardID) (changed b
 	case span.point:
 		return c.checkRow(append(prefix, span.rowKey()...))
 	case span.index != 0:
-		// A change of other columns shows only in the row, and no stored entry leads to a listed row.
-		if isMarked, err := c.isMarked(span, shard); isMarked || err != nil {
-			return true, err
-		}
 		prefix = slices.Clip(keys.AppendIndexPrefix(nil, c.group, shard))
 	case span.from == "" && span.to == "":
 		return true, nil // the caller has seen a change at the span's times
@@ -189,6 +196,19 @@ func (c *spanChecker) checkSpan(span *readSpan, shard schema.ShardID) (changed b
 	if bytes.Compare(from, to) >= 0 {
 		return false, nil
 	}
+	if changed, err = c.checkStoredKeys(span, from, to); changed || err != nil {
+		return changed, err
+	}
+	// Writers store entries and their tombstones in a marked shard too. But a change of other columns shows
+	// only in the row, and no stored entry leads to a listed row.
+	if isMarked, err := c.isMarked(span, shard); !isMarked || err != nil {
+		return false, err
+	}
+	return c.checkListedRows(span.index, shard.Table, from, to)
+}
+
+// checkStoredKeys reports whether a key in [from, to) has changed, or the row of an index entry there.
+func (c *spanChecker) checkStoredKeys(span *readSpan, from, to []byte) (changed bool, err error) {
 	if c.it == nil {
 		if c.it, err = mvcc.NewKeyScanner(c.rows, c.until, c.since); err != nil {
 			return false, err
@@ -213,7 +233,7 @@ func (c *spanChecker) checkSpan(span *readSpan, shard schema.ShardID) (changed b
 // isMarked reports whether a shard lacks some entries of a span's index (package packedindex). A shard gets
 // no mark while a transaction can read the state before its last change, so the answer holds for the whole check.
 func (c *spanChecker) isMarked(span *readSpan, shard schema.ShardID) (_ bool, err error) {
-	if span.apart {
+	if span.index == 0 || span.apart {
 		return false, nil
 	}
 	if c.pages == nil {
@@ -225,6 +245,49 @@ func (c *spanChecker) isMarked(span *readSpan, shard schema.ShardID) (_ bool, er
 	}
 	state, err := c.pages.State(c.group, shard, span.index)
 	return state.IsMarked, err
+}
+
+// checkListedRows checks the rows of the entries that a marked shard had in [from, to) when they were read.
+func (c *spanChecker) checkListedRows(index, storage schema.TableID, from, to []byte) (changed bool, err error) {
+	entries, err := c.scannerOf(index, storage)
+	if entries == nil || err != nil {
+		return true, err
+	}
+	for entries.Seek(from, to, nil); !changed && err == nil; {
+		key, value, ok, nextErr := entries.NextEntry()
+		if !ok || nextErr != nil {
+			return false, nextErr
+		}
+		if c.steps++; c.steps > maxValidationSteps {
+			return true, nil
+		}
+		changed, err = c.checkRowOfEntry(key, value)
+	}
+	return changed, err
+}
+
+// scannerOf returns a scanner of an index as of the transaction's snapshot, or nil if the index is gone.
+func (c *spanChecker) scannerOf(index, storage schema.TableID) (*packedindex.Scanner, error) {
+	if s := c.listed[index]; s != nil {
+		return s, nil
+	}
+	tbl := c.local.Table(storage)
+	if tbl == nil || tbl.Index(index) == nil {
+		return nil, nil
+	}
+	codec, err := c.local.Codec(tbl)
+	if err != nil {
+		return nil, err
+	}
+	if c.snapshot == nil {
+		c.listed = map[schema.TableID]*packedindex.Scanner{}
+		c.snapshot = c.local.Host.Rows().Snapshot(c.local.Data.Mark(), func(id schema.GroupID) bool { return id == c.group }, storage, c.since)
+	}
+	s, err := packedindex.Open(c.ctx, packedindex.Index{Table: tbl, Index: tbl.Index(index), View: c.snapshot, At: c.since, Codec: codec})
+	if err == nil {
+		c.listed[index] = s
+	}
+	return s, err
 }
 
 // checkRowOfEntry checks the row that an index entry names. An update of columns outside the index
