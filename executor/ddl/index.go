@@ -53,10 +53,11 @@ func buildNewIndexes(q *op.Context, c Catalog, db DB, made *schema.Change, list 
 		t := newest[n.Table].Clone()
 		x := t.IndexNamed(n.Name)
 		if n.IsRebuilt {
-			var err error
-			if x.ID, err = c.NewIndexID(q.Go); err != nil {
+			id, err := c.NewIndexID(q.Go)
+			if err != nil {
 				return err
 			}
+			x.TakeID(id)
 		}
 		if x.Purpose == schema.DueIndex { // it may need no entries
 			if err := settleDue(q, c, db, t); err != nil {

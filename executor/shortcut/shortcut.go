@@ -98,7 +98,7 @@ var features = []feature{
 	{fields: "Database Name KeyName Comment KeyComment KeyIndexComment Depends Changed LastColumn TimeChoice UnitUnknown FixedOrigin OrderSource OrderWithin"},
 	{fields: "Retention RetentionMonths Policies MergeAfter Column.Name Column.NotNullName Column.Collation Column.Depends Column.Comment"},
 	{fields: "Index.Name Index.Constraint Index.Include Index.Depends Index.Since Index.Comment Index.ConstraintComment Index.Hash Index.Options"},
-	{fields: "Index.KeepsEntries Index.Replaces"},
+	{fields: "Index.KeepsEntries Index.Replaces Index.FirstID"},
 }
 
 func inColumn(has func(*schema.Column) bool) func(*schema.Table) bool {

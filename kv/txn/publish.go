@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
 	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
@@ -60,8 +61,25 @@ func (t *Txn) CommitWith(ctx context.Context, publish func(ctx context.Context, 
 		if err := t.db.announceCommitted(); err != nil {
 			return t.doubt(err)
 		}
+		// Only snapshots from before the announcement can use the entries that REINDEX has replaced. If the
+		// oracle does not answer, those entries are left to cleanup.Collector.ReleaseOrphanedIndexes.
+		if len(t.indexes) > 0 && t.db.liftAboveAllSnapshots(ctx) != nil {
+			t.indexes = slices.DeleteFunc(t.indexes, func(x cleanup.Index) bool {
+				tbl := t.db.opts.Table(x.Storage)
+				return tbl != nil && tbl.HasRebuilt(x.ID)
+			})
+		}
 		return nil
 	})
+}
+
+// liftAboveAllSnapshots makes readers.last exceed the snapshots that any node has taken so far.
+func (db *DB) liftAboveAllSnapshots(ctx context.Context) error {
+	now, err := db.Now(ctx)
+	if err == nil {
+		db.readers.lift(now)
+	}
+	return err
 }
 
 // doubt gives this coordinator up, because only its death can settle the transaction.

@@ -108,7 +108,7 @@ func (s site) Verify(ctx context.Context, p read.Point, mark store.Mark, groups 
 		return nil
 	}
 	switch t := db.opts.Table(p.Storage); {
-	case t == nil && !db.Shards.IsFormerAt(p.Storage, p.At, p.Past), t != nil && p.Index != 0 && t.Index(p.Index) == nil:
+	case t == nil && !db.Shards.IsFormerAt(p.Storage, p.At, p.Past), t != nil && p.Index != 0 && t.Index(p.Index) == nil && !t.HasRebuilt(p.Index):
 		return ErrTableGone
 	}
 	return nil

@@ -254,6 +254,7 @@ func (x *Index) fields(c *codec) {
 	signed(c, 15, &x.Unit)
 	c.flag(16, &x.KeepsEntries)
 	unsigned(c, 17, &x.Replaces)
+	unsigned(c, 18, &x.FirstID)
 }
 
 func (k *IndexKey) fields(c *codec) {

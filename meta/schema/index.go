@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -53,6 +54,18 @@ type Index struct {
 	// Replaces is the ID of the index that takes over this one's entries when they are complete, or 0.
 	// REINDEX CONCURRENTLY sets it. A release that ignores this field keeps both indexes.
 	Replaces uint32
+	// FirstID is the ID that the index had before it was first rebuilt, or 0; see Table.HasRebuilt. A
+	// release that ignores this field fails the statements that still read the former entries.
+	FirstID uint32
+}
+
+// TakeID gives the index the ID of its rebuilt entries.
+func (x *Index) TakeID(id TableID) { x.ID, x.FirstID = id, cmp.Or(x.FirstID, uint32(x.ID)) }
+
+// HasRebuilt reports whether an index of t may have had an ID before a rebuild. A statement that was planned
+// with that ID can go on reading its entries, which are complete at the statement's snapshot and outlast it.
+func (t *Table) HasRebuilt(id TableID) bool {
+	return slices.ContainsFunc(t.Indexes, func(x Index) bool { return x.FirstID != 0 && TableID(x.FirstID) <= id && id < x.ID })
 }
 
 // Referable reports whether a foreign key could refer to the keys of the index.

@@ -126,7 +126,7 @@ func (b *binder) likeIndexes(t, src *schema.Table) {
 			continue // it belongs to a table option, and LIKE copies no options
 		}
 		n := x
-		n.ID, n.State, n.Since, n.ConstraintComment = 0, schema.IndexReady, 0, ""
+		n.ID, n.FirstID, n.State, n.Since, n.ConstraintComment = 0, 0, schema.IndexReady, 0, ""
 		if n.Unbuilt != "" {
 			n.State = schema.IndexImplied
 		}

@@ -173,7 +173,7 @@ func finishIndex(e *statement.Engine, q *op.Context, locking txn.Locking, work i
 		replaced := schema.TableID(x.Replaces)
 		tbl.Indexes = slices.DeleteFunc(tbl.Indexes, func(x schema.Index) bool { return x.ID == work.index })
 		if old := tbl.Index(replaced); old != nil && old.State == schema.IndexReady && !work.drop {
-			old.ID = work.index
+			old.TakeID(work.index)
 		}
 	})
 	return err

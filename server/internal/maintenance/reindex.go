@@ -51,7 +51,7 @@ func addReplacement(view *catalog.View, t *schema.Table, id schema.TableID) stri
 	}
 	x := *old
 	x.ID, x.Replaces, x.State, x.Since = 0, uint32(id), schema.IndexBuilding, 0
-	x.Constraint, x.Purpose, x.Unit = false, schema.UserIndex, 0
+	x.Constraint, x.Purpose, x.Unit, x.FirstID = false, schema.UserIndex, 0, 0
 	const maxPrefixBytes = 50 // leaves room for the suffix
 	base := strings.ToValidUTF8(old.Name[:min(len(old.Name), maxPrefixBytes)], "") + "_ccnew"
 	isTaken := func(name string) bool {

@@ -26,13 +26,17 @@ type unusedIndex struct {
 type Index struct{ Storage, ID schema.TableID }
 
 // Release takes those of some indexes that no table has any more. Scans of them return
-// ErrTableGone from now on.
+// ErrTableGone from now on, unless the index was rebuilt. In that case LastRead must be above the snapshots
+// of all nodes that show the old index.
 func (c *Collector) Release(list []Index) {
 	for _, x := range list {
-		if tbl := c.local.Table(x.Storage); tbl == nil || tbl.Index(x.ID) != nil {
+		tbl := c.local.Table(x.Storage)
+		if tbl == nil || tbl.Index(x.ID) != nil {
 			continue // all of the table goes, or the index stays
 		}
-		c.Leaders.Gone.AddIndex(x.Storage, x.ID)
+		if !tbl.HasRebuilt(x.ID) {
+			c.Leaders.Gone.AddIndex(x.Storage, x.ID)
+		}
 		at := c.LastRead()
 		c.unused.mu.Lock()
 		c.unused.list = append(c.unused.list, unusedIndex{x, at})
