@@ -125,6 +125,30 @@ func TestHold(t *testing.T) {
 	})
 }
 
+// A run that outlasts a hold is no longer held afterwards, and the call of Hold returns with the hold's end.
+func TestHoldEndsDuringRun(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fixture) {
+		var run context.Context
+		f.start(Job{Name: "a", Every: time.Hour, Run: Do(func(ctx context.Context) { run = ctx; <-ctx.Done() })})
+		for _, isReleased := range []bool{true, false} {
+			returned := make(chan error, 1)
+			go func() { returned <- f.Hold(t.Context(), All, time.Minute) }()
+			pass(time.Second)
+			require.True(t, IsHeld(run))
+			require.Empty(t, returned)
+			if isReleased {
+				require.NoError(t, f.Hold(t.Context(), "a", 0))
+				synctest.Wait()
+			} else {
+				pass(time.Minute)
+			}
+			require.False(t, IsHeld(run))
+			require.Len(t, returned, 1)
+			require.NoError(t, <-returned)
+		}
+	})
+}
+
 // A hold applies to jobs that register later, but not to vital ones, nor while the debt is 1.
 func TestLimitsOfHolds(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fixture) {

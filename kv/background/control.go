@@ -28,6 +28,7 @@ var (
 	ErrUnknown = errors.New("no background job has this name")
 	ErrVital   = errors.New("the node cannot work without this background job")
 	ErrStopped = errors.New("the background job has stopped")
+	ErrOwnRun  = errors.New("a background job cannot wait for its own next run")
 )
 
 // CheckHold returns ErrUnknown or ErrVital if holding a name would have no effect on the jobs so far.
@@ -44,7 +45,7 @@ func (r *Registry) CheckHold(name string) error {
 	return nil
 }
 
-// Hold keeps a job from running for some time, and waits for the end of its current run. It replaces
+// Hold keeps a job from running for some time, and waits until its current run or the hold ends. It replaces
 // an earlier hold, so a length of 0 releases the job. The hold stays if ctx ends first.
 //
 // The job may register later. The caller therefore checks a name that comes from a user.
@@ -54,7 +55,8 @@ func (r *Registry) Hold(ctx context.Context, name string, length time.Duration) 
 	if name == All {
 		clear(r.holds)
 	}
-	r.holds[name] = time.Now().Add(min(length, Forever))
+	until := time.Now().Add(min(length, Forever))
+	r.holds[name] = until
 	r.notify()
 	active := map[*runner]*run{}
 	for _, w := range r.runners() {
@@ -63,15 +65,26 @@ func (r *Registry) Hold(ctx context.Context, name string, length time.Duration) 
 		}
 		w.kind.isOverridden = false
 		Signal(w.poke)
-		if w.active != nil && length > 0 {
+		if w.active == nil {
+			continue
+		}
+		if w.active.heldUntil.Store(&until); length > 0 {
 			w.active.shouldStop.Store(true)
 			active[w] = w.active
 		}
 	}
-	return r.await(ctx, func() bool {
-		maps.DeleteFunc(active, func(w *runner, current *run) bool { return current.hasEnded || w.hasStopped })
+	whileHeld, cancel := context.WithDeadline(ctx, until)
+	defer cancel()
+	err := r.await(whileHeld, func() bool {
+		maps.DeleteFunc(active, func(w *runner, current *run) bool {
+			return current.hasEnded || w.hasStopped || w.Name == Caller(ctx) || w.heldFor(time.Now()) <= 0
+		})
 		return len(active) == 0
 	})
+	if ctx.Err() == nil {
+		return nil
+	}
+	return err
 }
 
 func (r *Registry) heldUntil(name string) time.Time { return cmp.Or(r.holds[name], r.holds[All]) }
@@ -93,6 +106,9 @@ func (r *Registry) Run(ctx context.Context, name string) (failures error) {
 	k := r.kinds[name]
 	if k == nil || len(k.runners) == 0 {
 		return ErrUnknown
+	}
+	if name == Caller(ctx) {
+		return ErrOwnRun
 	}
 	for _, w := range slices.Backward(slices.Clone(k.runners)) {
 		wanted := w.want()
@@ -136,7 +152,7 @@ func (r *Registry) AwaitIdle(ctx context.Context) (busy []string) {
 		isIdle := func() bool {
 			busy = nil
 			for _, w := range r.runners() {
-				if w.isAwaitable() && (w.isBusy() || round[w] != nil && !round[w].hasEnded) {
+				if w.isAwaitable() && w.Name != Caller(ctx) && (w.isBusy() || round[w] != nil && !round[w].hasEnded) {
 					busy = append(busy, w.Name)
 				}
 			}

@@ -59,6 +59,8 @@ func Signal(wake chan<- struct{}) {
 type run struct {
 	isRequested, isAwaited bool
 	shouldStop             atomic.Bool
+	// heldUntil is the end of the last hold that has met the run, or nil.
+	heldUntil atomic.Pointer[time.Time]
 	// againIn is the argument of RunAgainIn.
 	againIn time.Duration
 
@@ -88,6 +90,27 @@ func IsAwaited(ctx context.Context) bool { return runOf(ctx).isAwaited }
 // ShouldStop reports whether ctx has ended, or a hold waits for the end of the current run. A job with
 // long runs checks it between its steps. The job runs again when the hold ends.
 func ShouldStop(ctx context.Context) bool { return ctx.Err() != nil || runOf(ctx).shouldStop.Load() }
+
+// IsHeld is like ShouldStop, but turns false again when the hold ends. It is for a job that starts tasks
+// during its run, so that one long task does not keep the others waiting after a release.
+func IsHeld(ctx context.Context) bool {
+	until := runOf(ctx).heldUntil.Load()
+	return ctx.Err() != nil || until != nil && time.Now().Before(*until)
+}
+
+type callerKey struct{}
+
+// WithCaller marks the work of ctx as a part of a job's run. The methods of Registry do not wait for
+// that job, whose run cannot end before they return.
+func WithCaller(ctx context.Context, name string) context.Context {
+	return context.WithValue(ctx, callerKey{}, name)
+}
+
+// Caller returns the name of the job on whose behalf ctx works, or "". Job.Run gets such a context.
+func Caller(ctx context.Context) string {
+	name, _ := ctx.Value(callerKey{}).(string)
+	return name
+}
 
 // RunAgainIn sets the pause after the current run, in place of Job.Every. Only Run's goroutine may call it.
 func RunAgainIn(ctx context.Context, pause time.Duration) { runOf(ctx).againIn = pause }

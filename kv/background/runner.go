@@ -143,7 +143,7 @@ func (w *runner) execute(ctx context.Context, current *run) {
 	if w.Debt != nil {
 		defer w.followDebt()()
 	}
-	more, err := w.Run(context.WithValue(ctx, runKey{}, current))
+	more, err := w.Run(WithCaller(context.WithValue(ctx, runKey{}, current), w.Name))
 	if ctx.Err() != nil {
 		return // an error only says that the job was stopped
 	}

@@ -54,7 +54,7 @@ type compactionJob struct {
 func (j *compactionJob) allowsStart() bool {
 	wake(j.wanted)
 	run := j.run.Load()
-	return run != nil && !background.ShouldStop(*run) || j.manual.Load() > 0 || !j.isRegistered.Load()
+	return run != nil && !background.IsHeld(*run) || j.manual.Load() > 0 || !j.isRegistered.Load()
 }
 
 func (c *compactionScheduler) runJob(ctx context.Context) error {

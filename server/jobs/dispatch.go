@@ -69,14 +69,14 @@ func (s *Scheduler) start() {
 // waiting for a Tick. The caller holds s.mu.
 func (s *Scheduler) startNext(kind schema.JobKind) {
 	l, g := &s.lanes[kind], &s.gates[kind]
-	if len(l.waiting) == 0 || s.runs.Err() != nil || g.run == nil || background.ShouldStop(g.run) {
+	if len(l.waiting) == 0 || s.runs.Err() != nil || g.run == nil || background.IsHeld(g.run) {
 		return
 	}
 	t := l.next(time.Now())
 	if t == nil {
 		return
 	}
-	ctx, cancel := context.WithCancel(admission.WithTask(s.runs, admission.TaskOf(g.run)))
+	ctx, cancel := context.WithCancel(admission.WithTask(background.WithCaller(s.runs, background.Caller(g.run)), admission.TaskOf(g.run)))
 	t.cancel = cancel
 	s.workers.Go(func() {
 		defer cancel()

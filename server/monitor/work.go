@@ -30,6 +30,8 @@ type workQuestions struct {
 
 type workRequest struct {
 	Name string
+	// Caller is the background job that makes the request, if any. An earlier release ignores it.
+	Caller string `json:",omitzero"`
 	// Length is that of a hold, or the timeout of a wait.
 	Length time.Duration
 	// Committed has the log index that the replicas of each group should apply first.
@@ -59,7 +61,7 @@ func (m *Monitor) serveWork() {
 			ctx, cancel := context.WithCancel(ctx)
 			defer cancel()
 			defer context.AfterFunc(open, cancel)()
-			err := do(ctx, request)
+			err := do(background.WithCaller(ctx, request.Caller), request)
 			result := workResult{Node: self, IsUnknown: errors.Is(err, background.ErrUnknown)}
 			if err != nil && !result.IsUnknown {
 				result.Failure = err.Error()
@@ -86,7 +88,7 @@ func (m *Monitor) HoldWork(ctx context.Context, name string, length time.Duratio
 	if err := m.opts.Host.Background().CheckHold(name); err != nil {
 		return err
 	}
-	results, failed := m.work.hold.askAll(ctx, background.Forever, workRequest{Name: name, Length: length})
+	results, failed := m.work.hold.askAll(ctx, background.Forever, workRequest{Name: name, Caller: background.Caller(ctx), Length: length})
 	return workError(ErrRunFailed, results, failed)
 }
 
@@ -95,7 +97,7 @@ func (m *Monitor) RunWork(ctx context.Context, name string) error {
 	if err := m.exposeWork(ctx); err != nil {
 		return err
 	}
-	results, failed := m.work.run.askAll(ctx, background.Forever, workRequest{Name: name})
+	results, failed := m.work.run.askAll(ctx, background.Forever, workRequest{Name: name, Caller: background.Caller(ctx)})
 	return workError(ErrRunFailed, results, failed)
 }
 
@@ -110,7 +112,7 @@ func (m *Monitor) AwaitIdle(ctx context.Context, timeout time.Duration) error {
 		if err := m.exposeWork(limited); err != nil && limited.Err() == nil {
 			return err
 		}
-		request := workRequest{Committed: map[schema.GroupID]uint64{}}
+		request := workRequest{Caller: background.Caller(ctx), Committed: map[schema.GroupID]uint64{}}
 		for _, g := range m.Groups(limited) {
 			request.Committed[g.ID] = g.Committed
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/ddl"
@@ -62,8 +63,9 @@ func (c *coordinator) callJob(ctx context.Context, j *policy.Job) error {
 		return sqlerr.New(sqlerr.UndefinedObject, "job %d not found", j.ID)
 	}
 	startup := pgwire.Startup{User: owner.Name, Database: database.Name, Parameters: map[string]string{"application_name": j.Title()}}
+	caller := background.Caller(ctx) // the session has a context of its own
 	return c.wire.RunLocal(ctx, startup, func(ctx context.Context, h pgwire.Handler, w *pgwire.Writer) error {
-		err := h.Query(ctx, "DO "+format.String(j.Block()), w)
+		err := h.Query(background.WithCaller(ctx, caller), "DO "+format.String(j.Block()), w)
 		return cmp.Or(err, h.Sync(ctx, err != nil, w))
 	})
 }
