@@ -77,6 +77,7 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 	if err := recheckDeadlines(t); err != nil {
 		return nil, err
 	}
+	warnOfLocalDeadlines(st, r.Table, t)
 	b.spareKeyRewrite(b.altered, actions)
 	if n := newDeadlineIndexes(t); n > 0 {
 		// If the statement only adds one index, building it is enough. Otherwise a rewrite fills it.

@@ -200,6 +200,33 @@ func recheckDeadlines(t *schema.Table) error {
 	return nil
 }
 
+// warnOfLocalDeadlines warns of the options of t that have come to name a timestamp without time zone. old is
+// nil for a new table. The session's zone does not matter, because those of the writers may differ.
+func warnOfLocalDeadlines(st *bound.Statement, old, t *schema.Table) {
+	localColumn := func(t *schema.Table, p schema.IndexPurpose) schema.Column {
+		if t != nil {
+			if d, ok := t.Deadline(p); ok && t.Columns[d.Column].Type.ID == types.Timestamp {
+				return t.Columns[d.Column]
+			}
+		}
+		return schema.Column{}
+	}
+	for _, p := range deadlinePurposes() {
+		c := localColumn(t, p)
+		if c.Name == "" || localColumn(old, p).Name != "" && localColumn(old, p).ID == c.ID {
+			continue
+		}
+		effect := "expire too early west of UTC, and too late east of it"
+		if p == schema.DueIndex {
+			effect = "are announced too often west of UTC, and too late east of it"
+		}
+		w := sqlerr.New(sqlerr.Warning, "%s_column \"%s\" has no time zone, so it is read as UTC", optionPrefix(p), c.Name).
+			WithDetail("Rows with local times %s.", effect).WithHint("Use the type timestamptz, or write now() AT TIME ZONE 'UTC'.")
+		w.Severity = "WARNING"
+		st.Notices = append(st.Notices, w)
+	}
+}
+
 // releaseDeadlineColumn lets DROP COLUMN drop column i. That resets the options which name the column,
 // and so it requires CASCADE: otherwise listeners would stop being woken without a word.
 func releaseDeadlineColumn(st *bound.Statement, t *schema.Table, i int, cascade bool) error {

@@ -147,8 +147,11 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 	if t.RetentionSuspended() { // a dump of such a table must restore
 		st.Notices = append(st.Notices, SuspendedRetention(t))
 	}
-	if err := b.setDeadlines(t, deadlines, false); err != nil || seen["gc_ttl"] {
+	if err := b.setDeadlines(t, deadlines, false); err != nil {
 		return err
+	}
+	if warnOfLocalDeadlines(st, nil, t); seen["gc_ttl"] {
+		return nil
 	}
 	return b.defaultHistory(t)
 }

@@ -40,6 +40,8 @@
 // is what a lease does. Otherwise the timer waits until the row is free and looks it up (locked.go).
 // Of locks that it cannot list, it knows only the transaction, and catches up when that releases any.
 //
+// A column of the type timestamp gets further announcements, for consumers west of UTC (zones.go).
+//
 // # Catching up
 //
 // A timer that starts announces every due_by value that has a due row, and it does so again after

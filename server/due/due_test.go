@@ -95,10 +95,13 @@ func newQueueWith(t *testing.T, indexes ...schema.Index) *queue {
 		},
 	})
 	opened(q.db, err)
-	bigint := types.Of(types.Int8)
+	bigint, timeType := types.Of(types.Int8), types.Of(types.Int8)
+	if indexes[0].Unit == 0 {
+		timeType = types.Of(types.Timestamp)
+	}
 	q.table, err = tables.CreateTable(ctx, schema.Table{
 		Namespace: "public", Name: "jobs", Time: -1, Partitions: 1, Replicas: 1, Key: []int{0}, KeyName: "jobs_pkey",
-		Columns: []schema.Column{{ID: 1, Name: "id", Type: bigint, NotNull: true}, {ID: 2, Name: "at", Type: bigint}, {ID: 3, Name: "topic", Type: types.Of(types.Text)}},
+		Columns: []schema.Column{{ID: 1, Name: "id", Type: bigint, NotNull: true}, {ID: 2, Name: "at", Type: timeType}, {ID: 3, Name: "topic", Type: types.Of(types.Text)}},
 		Indexes: indexes,
 	})
 	require.NoError(t, err)
@@ -166,6 +169,23 @@ func (q *queue) awaitAll(topics []string, due ...string) {
 	}
 }
 
+// awaitCatchUp returns when no timer is catching up, which would announce all due topics.
+func (q *queue) awaitCatchUp() {
+	require.Eventually(q.t, func() bool {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		var timers []*timer
+		for _, l := range q.led {
+			l.eachTimer(func(t *timer) { timers = append(timers, t) })
+		}
+		return len(timers) > 0 && !slices.ContainsFunc(timers, func(t *timer) bool {
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			return t.catchingUp.running
+		})
+	}, time.Minute, time.Millisecond)
+}
+
 // A row is announced once the clock reaches its time, not before, and not after its deletion.
 func TestAnnouncesDueRows(t *testing.T) {
 	t.Run("by time", func(t *testing.T) {
@@ -197,6 +217,40 @@ func announceDueRows(t *testing.T, q *queue) {
 	index, _ := indexOf(q.table, schema.DueIndex)
 	q.ListenersChanged(index.channel)
 	q.await("overdue", "many", "next", "late")
+}
+
+// A timestamp without time zone is announced again when its time comes in a zone west of UTC, and only then.
+func TestLocalDueTimes(t *testing.T) {
+	at, topic := schema.IndexKey{Column: 1}, schema.IndexKey{Column: 2}
+	for name, indexes := range map[string][]schema.Index{
+		"by time": {{Name: "jobs_at", Purpose: schema.DueIndex, Keys: []schema.IndexKey{at, topic}, State: schema.IndexReady}},
+		"by topic": {
+			{Name: "jobs_at", Purpose: schema.DueIndex, Keys: []schema.IndexKey{at, topic}, Unbuilt: "btree", State: schema.IndexImplied},
+			{Name: "jobs_topic", Keys: []schema.IndexKey{topic, at}, State: schema.IndexReady},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			const start, hour = 1_000_000, 3600
+			q := newQueueWith(t, indexes...)
+			q.seconds.Store(start)
+			add := func(seconds int64, topic string) {
+				q.add(schema.Deadline{}.Reached(seconds*1e6), topic)
+				q.await(topic, "New York", "Marquesas", "long ago")
+			}
+			add(start+60-5*hour, "New York")
+			q.awaitCatchUp()
+			add(start+120-9*hour-hour/2, "Marquesas")
+			add(start+60-13*hour, "long ago")
+			// A row that is due now comes after the repetitions of the others, and no offset moves it into the test.
+			q.add(schema.Deadline{}.Reached((start+1)*1e6), "mark")
+			q.seconds.Store(start + 2)
+			q.await("mark", "New York", "Marquesas", "long ago")
+			q.seconds.Store(start + 61)
+			q.await("New York", "mark")
+			q.seconds.Store(start + 121)
+			q.await("Marquesas", "mark")
+		})
+	}
 }
 
 // With more topics than a timer has spans, each topic is still announced when its time comes, and not before.

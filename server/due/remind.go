@@ -37,6 +37,7 @@ func (t *timer) remindOf(unsettled, reached int64) {
 	defer t.mu.Unlock()
 	t.recent = recentRows{min(t.recent.from, unsettled), max(t.recent.to, reached), time.Now()}
 	t.scheduleReminder()
+	t.followZones()
 }
 
 // slowestClockFell repeats the announcements that may have relied on an outdated reading of a clock.

@@ -152,7 +152,10 @@ func (s *Service) followClocks(w *clockWatch) {
 	if step := fastest.Sub(w.fastest) - now.Sub(w.fastestAt); step.Abs() > minClockStep {
 		w.fastest, w.fastestAt = fastest, now
 		for _, l := range s.led {
-			l.eachTimer(func(t *timer) { t.trigger(&t.firing) })
+			l.eachTimer(func(t *timer) {
+				t.trigger(&t.firing)
+				t.trigger(&t.zoning)
+			})
 		}
 	}
 	if step := slowest.Sub(w.slowest) - now.Sub(w.slowestAt); step.Abs() > minClockStep {

@@ -34,6 +34,8 @@ type timer struct {
 
 	mu                            sync.Mutex // guards the following fields, which the group's applier writes too
 	firing, catchingUp, reminding task
+	zoning                        task
+	zones                         zonePasses
 	// wakeUp triggers firing at the earliest alarm. It is nil before the first one.
 	wakeUp *time.Timer
 	// reached is the time up to which the timer has read the index, or is reading it.
@@ -83,7 +85,7 @@ func startTimer(l *leadership, index dueIndex) *timer {
 		noteEarlierLocks()
 		return l.inTurn(ctx, t.catchUp)
 	}
-	t.reminding.run = t.remind
+	t.reminding.run, t.zoning.run = t.remind, t.announceInZones
 	t.trigger(&t.firing)
 	t.trigger(&t.catchingUp)
 	return t
@@ -99,6 +101,9 @@ func (t *timer) stop() {
 	}
 	if t.reminder != nil {
 		t.reminder.Stop()
+	}
+	if t.zones.wakeUp != nil {
+		t.zones.wakeUp.Stop()
 	}
 }
 

@@ -1,0 +1,37 @@
+package isolation
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+// Each statement that makes an option name a timestamp without time zone warns once that it is read as UTC.
+func TestWarnsOfLocalDeadlines(t *testing.T) {
+	fastitest.Parallel(t)
+	config, err := pgconn.ParseConfig(fastitest.Start(t, "--memory").DSN())
+	require.NoError(t, err)
+	var warned []string
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
+		if n.Severity == "WARNING" && strings.Contains(n.Message, "UTC") {
+			warned = append(warned, strings.Fields(n.Message)[0])
+		}
+	}
+	conn, err := pgconn.ConnectConfig(t.Context(), config)
+	require.NoError(t, err)
+	defer conn.Close(t.Context())
+	for _, step := range [][2]string{
+		{"CREATE TABLE t (id int PRIMARY KEY, a timestamp, b timestamptz) WITH (due_column = 'a', ttl_column = 'b')", "due_column"},
+		{"ALTER TABLE t RENAME a TO c; ALTER TABLE t ADD d int", ""},
+		{"ALTER TABLE t ALTER b TYPE timestamp", "ttl_column"},
+		{"ALTER TABLE t SET (ttl_column = 'c')", "ttl_column"},
+	} {
+		warned = nil
+		require.NoError(t, conn.Exec(t.Context(), step[0]).Close())
+		require.Equal(t, step[1], strings.Join(warned, " "), step[0])
+	}
+}
