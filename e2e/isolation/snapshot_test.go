@@ -21,6 +21,7 @@ func TestSharedSnapshots(t *testing.T) {
 		t.Run("export", func(t *testing.T) { testExport(t, dsn) })
 		t.Run("parallel dump", func(t *testing.T) { testParallelDump(t, dsn) })
 		t.Run("running", func(t *testing.T) { testRunning(t, dsn) })
+		t.Run("gap", func(t *testing.T) { testGapInSerialIDs(t, dsn) })
 		t.Run("outbox", func(t *testing.T) { testOutbox(t, dsn) })
 	})
 }
@@ -79,6 +80,34 @@ func testRunning(t *testing.T, dsn func() string) {
 	// A transaction that fails or rolls back holds nothing back.
 	writer("BEGIN; SELECT pg_current_xact_id(); SELECT 1 / count(*) FROM stamped WHERE tx IS NULL")
 	require.Equal(t, "(t)", reader("SELECT pg_snapshot_xmin(s) = pg_snapshot_xmax(s) FROM pg_current_snapshot() s"))
+}
+
+// testGapInSerialIDs has writers that never ask for their IDs. A reader who sees a gap must be told to
+// wait for exactly those that were open at its snapshot.
+func testGapInSerialIDs(t *testing.T, dsn func() string) {
+	slow, other, reader := dial(t, dsn()), dial(t, dsn()), dial(t, dsn())
+	const insert = "INSERT INTO numbered (v) VALUES (0)"
+	other("CREATE TABLE numbered (id serial PRIMARY KEY, v int)")
+	mark := func() string { return strings.Trim(reader("SELECT pg_snapshot_xmax(pg_current_snapshot())"), "()") }
+	const hasPassed = "SELECT pg_snapshot_xmin(pg_current_snapshot()) >= '%s'"
+
+	require.Equal(t, "BEGIN; INSERT 0 1", slow("BEGIN; "+insert))
+	gap := mark()
+	require.Equal(t, "BEGIN; INSERT 0 1", other("BEGIN; "+insert))
+	require.Equal(t, "(f)", reader(hasPassed, gap))
+	slow("SELECT pg_current_xact_id()")
+	reader("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
+	require.Equal(t, "COMMIT", slow("COMMIT"))
+	require.Equal(t, "(f); COMMIT", reader(hasPassed+"; COMMIT", gap))
+	require.Equal(t, "(t)", reader(hasPassed, gap))
+
+	// A single statement has drawn its number, and waits for the key that the other transaction has written.
+	other("INSERT INTO numbered VALUES (-1, 0)")
+	waiter := startWaiting(t, dsn, "INSERT INTO numbered VALUES (DEFAULT, 0), (-1, 0)")
+	require.Equal(t, "(2)", reader("SELECT count(*) FROM pg_snapshot_xip(pg_current_snapshot())"))
+	require.Equal(t, "ROLLBACK", other("ROLLBACK"))
+	require.Equal(t, "INSERT 0 2", <-waiter)
+	require.Equal(t, "(0)", reader("SELECT count(*) FROM pg_snapshot_xip(pg_current_snapshot())"))
 }
 
 // testOutbox has readers follow an outbox below the snapshot's xmin, while writers commit in another

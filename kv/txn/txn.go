@@ -673,8 +673,8 @@ func (t *Txn) end() {
 	if !t.done { // after endUnknown this is another goroutine, and the session may still read the field
 		t.done = true
 	}
-	if t.xid != nil {
-		t.xid.end(t.committedAt)
+	for x := t.xid; x != nil; x = x.next {
+		x.end(t.committedAt)
 	}
 	t.endSharing()
 	t.db.readers.leave(t)

@@ -22,6 +22,8 @@ import (
 // own transactions. A statement at timestamp R asks all coordinators for the XIDs up to that of R that had
 // not committed at R. Every other such XID has aborted, or the statement sees its writes.
 //
+// A transaction that writes without asking is listed under a placeholder (xid_placeholder.go).
+//
 // Consumers of change feeds drop a transaction whose 32-bit ID precedes their snapshot, modulo 2^32. The low
 // 32 bits of timestamps wrap every 16 seconds. So an XID is spaced: it has two zero bits above its low 30 bits.
 // A feed's IDs lie between XIDLowLimit and twice that, and therefore follow every snapshot.
@@ -45,9 +47,11 @@ const (
 // XID is an assigned transaction ID. Its owner passes it to Txn.Carry, or calls Release.
 type XID struct {
 	db *DB
-	// assigned is closed when the oracle has answered. id stays 0 if it has failed.
+	// assigned is closed when the oracle has answered. id stays 0 if it has failed. A placeholder has no channel.
 	assigned chan struct{}
 	id       schema.Timestamp
+	// next is another XID that the same Txn carries.
+	next *XID
 }
 
 // xids lists the XIDs of one coordinator.
@@ -59,6 +63,10 @@ type xids struct {
 	pruneAt   int
 	// forgotten is the newest commit timestamp that has been dropped from committed.
 	forgotten schema.Timestamp
+	// described is the newest snapshot for which the XIDs were listed.
+	described schema.Timestamp
+	// placeholders stands for the committed transactions that had one.
+	placeholders []committedXID
 	// areSpaced says that new XIDs are spaced, whatever level this node knows.
 	areSpaced bool
 }
@@ -85,10 +93,7 @@ func (db *DB) NewXID(ctx context.Context) (*XID, error) {
 	// The XID is listed before it has its number, so that no later snapshot can miss it.
 	x, l := &XID{db: db, assigned: make(chan struct{})}, &db.xids
 	l.mu.Lock()
-	if l.running == nil {
-		l.running = map[*XID]struct{}{}
-	}
-	l.running[x] = struct{}{}
+	l.add(x)
 	isSpaced := db.spacesXIDs()
 	l.mu.Unlock()
 	defer close(x.assigned)
@@ -99,6 +104,14 @@ func (db *DB) NewXID(ctx context.Context) (*XID, error) {
 	}
 	x.id = xidOf(id, isSpaced)
 	return x, nil
+}
+
+// add lists a running transaction. The caller holds mu.
+func (l *xids) add(x *XID) {
+	if l.running == nil {
+		l.running = map[*XID]struct{}{}
+	}
+	l.running[x] = struct{}{}
 }
 
 // ID returns the number.
@@ -113,7 +126,7 @@ func (t *Txn) Carry(x *XID) {
 		x.Release()
 		return
 	}
-	t.xid = x
+	x.next, t.xid = t.xid, x
 }
 
 // end notes that the transaction has committed its rows at a timestamp, or none if that is 0.
@@ -123,6 +136,10 @@ func (x *XID) end(committed schema.Timestamp) {
 	defer l.mu.Unlock()
 	delete(l.running, x)
 	if committed == 0 {
+		return
+	}
+	if x.assigned == nil {
+		l.placeholders = addPlaceholder(l.placeholders, committedXID{x.id, committed})
 		return
 	}
 	l.committed = append(l.committed, committedXID{x.id, committed})
@@ -146,11 +163,13 @@ func (x *XID) end(committed schema.Timestamp) {
 func (db *DB) runningHere(ctx context.Context, at schema.Timestamp, isSpaced bool) (ids []schema.Timestamp, err error) {
 	l, last := &db.xids, xidOf(at, isSpaced)
 	l.mu.Lock()
-	l.areSpaced = l.areSpaced || isSpaced
+	l.areSpaced, l.described = l.areSpaced || isSpaced, max(l.described, at)
 	running, forgotten := slices.Collect(maps.Keys(l.running)), l.forgotten
-	for _, c := range l.committed {
-		if c.id <= last && at < c.at {
-			ids = append(ids, c.id)
+	for _, list := range [][]committedXID{l.committed, l.placeholders} {
+		for _, c := range list {
+			if c.id <= last && at < c.at {
+				ids = append(ids, c.id)
+			}
 		}
 	}
 	l.mu.Unlock()
@@ -158,10 +177,12 @@ func (db *DB) runningHere(ctx context.Context, at schema.Timestamp, isSpaced boo
 		return nil, replica.ErrTooOld
 	}
 	for _, x := range running {
-		select {
-		case <-x.assigned:
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
+		if x.assigned != nil {
+			select {
+			case <-x.assigned:
+			case <-ctx.Done():
+				return nil, context.Cause(ctx)
+			}
 		}
 		if x.id != 0 && x.id <= last {
 			ids = append(ids, x.id)
@@ -215,7 +236,7 @@ func (s StatementSnapshot) RunningXIDs(ctx context.Context) (running []schema.Ti
 	})
 	running = slices.Concat(lists...)
 	slices.Sort(running)
-	return running, xidOf(at+1, isSpaced), err
+	return slices.Compact(running), xidOf(at+1, isSpaced), err
 }
 
 // noteCoordinators returns a view of the registry that lacks only coordinators which cannot commit

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -28,4 +29,17 @@ func TestXIDsWhileTheLevelRises(t *testing.T) {
 	defer spaced.Release()
 	require.Greater(t, spaced.id, SpacedXID(at))
 	require.Less(t, uint32(spaced.id), uint32(XIDLowLimit))
+}
+
+// The list of committed placeholders stays bounded, and still has a number for each snapshot that a commit follows.
+func TestPlaceholdersAreMerged(t *testing.T) {
+	var list []committedXID
+	const commits = 5 * maxPlaceholders
+	for id := schema.Timestamp(1); id <= commits; id++ {
+		list = addPlaceholder(list, committedXID{id, id + 3})
+	}
+	require.LessOrEqual(t, len(list), maxPlaceholders)
+	for id := schema.Timestamp(1); id <= commits; id += 97 {
+		require.True(t, slices.ContainsFunc(list, func(c committedXID) bool { return c.id <= id && id+2 < c.at }), id)
+	}
 }

@@ -115,6 +115,7 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 	if err != nil {
 		return err
 	}
+	r.noteWriter(p.Writes)
 	batchRows := 0
 	if how.Limit > 0 && !p.Writes && (p.Locks != "" || p.Routines) {
 		batchRows = int(min(how.Limit, vector.MaxRows)) // no row beyond the limit is locked or computed

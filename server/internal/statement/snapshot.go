@@ -21,6 +21,9 @@ import (
 type xidState struct {
 	mu  sync.Mutex
 	xid *txn.XID // nil until the transaction asks for one
+	// placeholder lists a transaction that has written without an ID. isInFirstWrite is set until the next plan opens.
+	placeholder    *txn.XID
+	isInFirstWrite bool
 	// described is the last snapshot that DescribeSnapshot was given, and description its result.
 	described   txn.StatementSnapshot
 	description vector.Datum
@@ -35,8 +38,21 @@ func (r *Runner) TransactionID(ctx context.Context) (id uint64, err error) {
 		if r.xids.xid, err = r.Engine.DB.NewXID(ctx); err != nil {
 			return 0, err
 		}
+		// The ID is late for the snapshots that have met the transaction's earlier writes.
+		if r.xids.isInFirstWrite && r.xids.placeholder.ReleaseUnseen() {
+			r.xids.placeholder, r.xids.isInFirstWrite = nil, false
+		}
 	}
 	return r.xids.xid.ID(), nil
+}
+
+// noteWriter makes pg_current_snapshot list the transaction if a plan writes. It precedes the plan's calls of nextval.
+func (r *Runner) noteWriter(writes bool) {
+	r.xids.mu.Lock()
+	defer r.xids.mu.Unlock()
+	if r.xids.isInFirstWrite = writes && r.xids.xid == nil && r.xids.placeholder == nil; r.xids.isInFirstWrite {
+		r.xids.placeholder = r.Engine.DB.NewPlaceholder()
+	}
 }
 
 // AssignedTransactionID is syscat.Session's.
@@ -53,14 +69,16 @@ func (r *Runner) AssignedTransactionID() uint64 {
 func (r *Runner) handOverXID(t *txn.Txn) {
 	r.xids.mu.Lock()
 	defer r.xids.mu.Unlock()
-	switch xid := r.xids.xid; {
-	case xid == nil:
-	case t == nil:
-		xid.Release()
-	default:
-		t.Carry(xid)
+	for _, xid := range [...]*txn.XID{r.xids.xid, r.xids.placeholder} {
+		switch {
+		case xid == nil:
+		case t == nil:
+			xid.Release()
+		default:
+			t.Carry(xid)
+		}
 	}
-	r.xids.xid = nil
+	r.xids.xid, r.xids.placeholder, r.xids.isInFirstWrite = nil, nil, false
 }
 
 // DescribeSnapshot is syscat.Session's. It asks the other nodes only once for each snapshot.
