@@ -35,7 +35,7 @@ func TestDoubts(t *testing.T) {
 	area, err := workbook.ParseRange("B2:C4")
 	require.NoError(t, err)
 	price := map[string]string{"price": "numeric"}
-	skipTotals, shortRows := Options{Text: textfile.Options{TotalRow: "skip"}}, Options{Text: textfile.Options{ShortRows: true}}
+	shortRows := Options{Text: textfile.Options{ShortRows: true}}
 	for name, c := range map[string]struct {
 		file string
 		// refusal is a pattern for the error without flags, and want has the rows with them.
@@ -56,21 +56,34 @@ func TestDoubts(t *testing.T) {
 			"area,site,n\na,x,1\na,y,2\na Total,,3\nb,x,4\nb,y,5\nSubtotal,,9\nTotal,,12\nAverage,,3\n", "line 4: the row seems to be a total",
 			"a x 1|a y 2|b x 4|b y 5", skipTotals,
 		},
-		"total on top":      {"site,n\nTotal,30\nx,10\ny,20\n", "line 2", "x 10|y 20", skipTotals},
-		"total as category": {"sex,n\nTotal,3\nf,1\nm,2\nTotal,7\nf,3\nm,4\n", "", "Total 3|f 1|m 2|Total 7|f 3|m 4", Options{}},
-		"total in a name":   {"film,n\nHeat,1\nUp,5\nTotal Recall,2\n", "", "Heat 1|Up 5|Total Recall 2", Options{}},
-		"sum by chance":     {"id,s\n1,a\n2,b\n3,\n", "", `1 a|2 b|3 \N`, Options{}},
-		"lone value":        {"name,a,b\nann,1,2\nbob,,\n", "", `ann 1 2|bob \N \N`, Options{}},
-		"footnote":          {"site,n\nx,1\nread by the owner,\n", "line 3.*--footnotes", "x 1", Options{Text: textfile.Options{Footnotes: "skip"}}},
-		"title or units":    {"Report,,March\nday,site,n\n2026-03-01,x,1\n", "--header-line", "2026-03-01 x 1", Options{Text: textfile.Options{HeaderLine: 2}}},
-		"list of columns":   {"{\n\"columns\": [{\"name\": \"n\"}], \"rows\": [[5], [6]]}", `both "columns" and "rows"`, "", Options{}},
-		"nested rivals":     {"{\n\"r\": {\"fields\": [{\"id\": 1}], \"records\": [{\"n\": 5}]}}", `--json-rows "r.records"`, "5", Options{Text: textfile.Options{JSONRows: "r.records"}}},
-		"indented":          {sheetOf(t, ",,,Report||,,,site,day,n|,,,x,2026-03-01,10"), "", "x 2026-03-01 10", Options{}},
-		"merged total":      {sheetOf(t, ",Report|,site,kind,n|,x,a,10|,y,b,20|,All,,30|Read in May", "B1:D1", "B5:C5"), "line 5", "x a 10|y b 20", skipTotals},
-		"merged number":     {sheetOf(t, "site,n,m|x,7,1|y,,2", "B2:B3"), "B2:B3.*--merged-cells", "x 7 1|y 7 2", Options{Workbook: workbook.Options{MergedCells: "fill"}}},
-		"merged amount":     {sheetOf(t, "site,n,m|x,7,|y,1,2", "B2:C2"), "B2:C2", `x 7 \N|y 1 2`, Options{Workbook: workbook.Options{MergedCells: "first"}}},
-		"formula":           {sheetOf(t, "n,twice|2,=A2*2"), "B2 has a formula", "2 0", Options{Workbook: workbook.Options{StoredResults: true}}},
-		"range":             {sheetOf(t, "a,b,c,d|e,site,n,=A1|,x,1,9|,y,2|,z,3"), "formula", "x 1|y 2", Options{Workbook: workbook.Options{Range: area}}},
+		"total on top":        {"site,n\nTotal,30\nx,10\ny,20\n", "line 2", "x 10|y 20", skipTotals},
+		"total as category":   {"sex,n\nTotal,3\nf,1\nm,2\nTotal,7\nf,3\nm,4\n", "", "Total 3|f 1|m 2|Total 7|f 3|m 4", Options{}},
+		"total in a name":     {"film,n\nHeat,1\nUp,5\nTotal Recall,2\n", "", "Heat 1|Up 5|Total Recall 2", Options{}},
+		"sum by chance":       {"id,s\n1,a\n2,b\n3,\n", "", `1 a|2 b|3 \N`, Options{}},
+		"lone value":          {"name,a,b\nann,1,2\nbob,,\n", "", `ann 1 2|bob \N \N`, Options{}},
+		"footnote":            {"site,n\nx,1\nread by the owner,\n", "line 3.*--footnotes", "x 1", Options{Text: textfile.Options{Footnotes: "skip"}}},
+		"title or units":      {"Report,,March\nday,site,n\n2026-03-01,x,1\n", "--header-line", "2026-03-01 x 1", Options{Text: textfile.Options{HeaderLine: 2}}},
+		"list of columns":     {"{\n\"columns\": [{\"name\": \"n\"}], \"rows\": [[5], [6]]}", `both "columns" and "rows"`, "", Options{}},
+		"nested rivals":       {"{\n\"r\": {\"fields\": [{\"id\": 1}], \"records\": [{\"n\": 5}]}}", `--json-rows "r.records"`, "5", Options{Text: textfile.Options{JSONRows: "r.records"}}},
+		"both marks":          {"a,b,c\n1.322.247,1.527,122.5\n570.360,305,7.1\n", "point: 1.527\n.*comma: 1527", "1322247 1527 122.5|570360 305 7.1", Options{DecimalMark: ','}},
+		"list beside point":   {"a,b,c\n\"1,2\",1.527,122.5\n", "", "1.2 1.527 122.5", Options{}},
+		"empty page":          {"{\n\"orders\": [], \"links\": [{\"rel\": \"self\"}]}", `"orders" is empty`, "self", Options{Text: textfile.Options{JSONRows: "links"}}},
+		"null page":           {"{\n\"errors\": [{\"code\": 7}], \"data\": null}", `"data" is empty`, "", Options{}},
+		"only links":          {"{\n\"count\": 0, \"links\": [{\"rel\": \"self\"}]}", "seem to be links", "", Options{}},
+		"no errors":           {"{\n\"errors\": [], \"orders\": [{\"n\": 5}], \"tags\": []}", "", "5", Options{}},
+		"quoted years":        {"land,\"2023\"\nx,5\ny,6\n", "", "x 5|y 6", Options{}},
+		"last remark":         {"site|n|by\nx|10|van\ny|20|van\nz|30\n", "", `x 10 van|y 20 van|z 30 \N`, Options{}},
+		"meter without times": {"meter,n\nTotal load,1\nTotal load,1\nTotal load,2\n", "", "Total load 1|Total load 1|Total load 2", Options{}},
+		"sum of the meters": {
+			"meter,ts,n\na,2026-03-01,1\nb,2026-03-01,2\nTotal power,2026-03-01,3\nTotal power,2026-03-02,3\n", "",
+			"a 2026-03-01 1|b 2026-03-01 2|Total power 2026-03-01 3|Total power 2026-03-02 3", Options{},
+		},
+		"indented":      {sheetOf(t, ",,,Report||,,,site,day,n|,,,x,2026-03-01,10"), "", "x 2026-03-01 10", Options{}},
+		"merged total":  {sheetOf(t, ",Report|,site,kind,n|,x,a,10|,y,b,20|,All,,30|Read in May", "B1:D1", "B5:C5"), "line 5", "x a 10|y b 20", skipTotals},
+		"merged number": {sheetOf(t, "site,n,m|x,7,1|y,,2", "B2:B3"), "B2:B3.*--merged-cells", "x 7 1|y 7 2", Options{Workbook: workbook.Options{MergedCells: "fill"}}},
+		"merged amount": {sheetOf(t, "site,n,m|x,7,|y,1,2", "B2:C2"), "B2:C2", `x 7 \N|y 1 2`, Options{Workbook: workbook.Options{MergedCells: "first"}}},
+		"formula":       {sheetOf(t, "n,twice|2,=A2*2"), "B2 has a formula", "2 0", Options{Workbook: workbook.Options{StoredResults: true}}},
+		"range":         {sheetOf(t, "a,b,c,d|e,site,n,=A1|,x,1,9|,y,2|,z,3"), "formula", "x 1|y 2", Options{Workbook: workbook.Options{Range: area}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if c.refusal != "" {

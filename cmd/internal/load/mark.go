@@ -47,11 +47,15 @@ func (p *planner) chooseMark(in input, isInteger bool) (byte, error) {
 	switch {
 	case p.DecimalMark != 0 && in.seen&(eitherMark|loneMark|isAmount) == needsPoint && slices.ContainsFunc(in.source.columns, hasDoubtfulAmounts):
 		return '.', nil // the flag is meant for amounts such as Rp20.000, and this column has only one reading
+	case p.DecimalMark != 0 && in.isSurely(needsPoint) && in.source.hasColumnThat(needsComma):
+		return '.', nil // the file has both marks, so the flag is meant for the columns that show neither
+	case p.DecimalMark != 0 && in.isSurely(needsComma) && in.source.hasColumnThat(needsPoint):
+		return ',', nil
 	case p.DecimalMark != 0:
 		return p.DecimalMark, nil
 	case in.seen&eitherMark == eitherMark:
 		return 0, in.errorAt(needsComma, "and %s have different decimal marks; correct one of them", in.describe(needsPoint))
-	case evidence == needsPoint:
+	case evidence == needsPoint && (in.seen.has(needsPoint) || !in.seen.has(hasLonePoint) || !in.source.hasColumnThat(needsComma)):
 		return '.', nil
 	case evidence == needsComma && (in.seen.has(needsComma) || in.source.mayGroupWithPoints || !in.seen.has(hasLonePoint)):
 		return ',', nil
@@ -59,10 +63,21 @@ func (p *planner) chooseMark(in input, isInteger bool) (byte, error) {
 		return '.', nil
 	case in.seen.has(hasLoneComma):
 		return 0, in.undecidedMark(hasLoneComma, "comma")
-	case in.seen.has(hasLonePoint) && (in.source.mayGroupWithPoints || in.seen.has(isAmount) || in.evidence(eitherMark) == needsComma):
+	case in.seen.has(hasLonePoint) && (in.source.mayGroupWithPoints || in.seen.has(isAmount) || in.evidence(eitherMark) == needsComma),
+		in.seen.has(hasLonePoint) && in.source.hasColumnThat(needsComma):
 		return 0, in.undecidedMark(hasLonePoint, "point")
 	}
 	return '.', nil
+}
+
+// isSurely reports whether a column holds quantities, which all allow one mark and not all the other.
+func (c *column) isSurely(needs traits) bool {
+	isNumeric := !c.seen.has(isText) || c.seen.has(isAmount) || c.typedCells > c.textCells
+	return c.seen&eitherMark == needs && c.seen.has(isQuantity) && !c.seen.has(isCode) && isNumeric
+}
+
+func (s *source) hasColumnThat(needs traits) bool {
+	return slices.ContainsFunc(s.columns, func(c *column) bool { return c.isSurely(needs) })
 }
 
 func hasDoubtfulAmounts(c *column) bool { return c.seen.has(isAmount) && c.seen.has(hasLonePoint) }

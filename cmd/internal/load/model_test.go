@@ -201,6 +201,8 @@ func TestKnownTables(t *testing.T) {
 			}
 			if cause == "" {
 				undamaged++
+			} else if r.isSheet {
+				o.Text.Footnotes = "skip" // a formula is reported after the last row, and so after any doubt about that
 			}
 			switch _, loaded, err := convert(t.Context(), file, o, nil); {
 			case err == nil:

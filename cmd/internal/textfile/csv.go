@@ -2,6 +2,7 @@ package textfile
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -16,7 +17,7 @@ import (
 // skipped.
 const nullMarker = `\N`
 
-const emptyLines = "empty line(s)"
+const emptyLines, unitLines = "empty line(s)", "row(s) of units"
 
 // CSVReader reads a file of delimited fields.
 type CSVReader struct {
@@ -42,11 +43,14 @@ type CSVReader struct {
 	isAnnotated bool
 	// unitRows counts the rows of units that are yet to be skipped.
 	unitRows int
+	// timelessRows counts the rows after those that may belong to the header too. It is 0 once the first is judged.
+	timelessRows int
 	// namedColumns is the width of the table without its empty margins.
 	namedColumns int
 	profiles     []profile
 	short        shortRows
 	footer       footer
+	totals       totals
 	// sums is nil after maxSummedCells.
 	sums        []columnSums
 	summedCells int
@@ -132,7 +136,7 @@ func (r *CSVReader) nextData() ([]field, error) {
 			r.omissions.Add(emptyLines, 1)
 			continue
 		}
-		isTotal := false
+		isTotal, followsTotal := false, r.footer.followsTotal
 		if r.footer.followsNote, err = r.isFootnote(fields); err == nil && !r.footer.followsNote {
 			isTotal, err = r.isSkippedTotal(fields)
 		}
@@ -145,10 +149,14 @@ func (r *CSVReader) nextData() ([]field, error) {
 			r.omissions.Add("total(s)", 1)
 			continue
 		default:
-			err = r.checkLength(fields)
+			err = cmp.Or(r.checkTimelessRow(fields), r.checkLength(fields))
 		}
 		if err != nil {
 			return nil, atLine(r.firstLine, err)
+		}
+		if r.footer.rows++; r.footer.rows > 1 {
+			r.footer.blanksDivide = r.footer.blanksDivide || r.footer.followsBlank
+			r.footer.totalsDivide = r.footer.totalsDivide || followsTotal
 		}
 		return fields, nil
 	}
@@ -239,6 +247,9 @@ func (r *CSVReader) Notes() []string {
 	}
 	if r.short.first > 0 {
 		notes = append(notes, fmt.Sprintf("rows that end early got NULL in their last columns, first on line %d", r.short.first))
+	}
+	if r.totals.kept != "" {
+		notes = append(notes, r.totals.kept)
 	}
 	if r.trimmed > 0 {
 		notes = append(notes, fmt.Sprintf("spaces around fields were removed, first on line %d; --verbatim keeps them", r.trimmed))

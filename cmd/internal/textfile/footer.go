@@ -15,6 +15,9 @@ import (
 // tailBytes is how much of a file's end may be totals and footnotes.
 const tailBytes = 32 << 10
 
+// minSentenceWords is the length from which a text is taken for a sentence rather than a name.
+const minSentenceWords = 7
+
 // noteMarker matches the usual beginnings of a footnote.
 var noteMarker = regexp.MustCompile(`(?i)^(\*+ ?\pL|# |[†‡©¹²³]|[(\[]?\d[)\]] |(sources?|notes?|quelle|fuente|fonte) ?:)`)
 
@@ -27,6 +30,10 @@ type footer struct {
 	labelledRows int
 	// followsBlank, followsTotal and followsNote describe the lines since the last row of data.
 	followsBlank, followsTotal, followsNote bool
+	// rows counts the rows of data so far. blanksDivide and totalsDivide mean that one of them has followed such
+	// a line, which therefore does not show the end of the table.
+	rows                       int
+	blanksDivide, totalsDivide bool
 	// hasLoneValues means that a row of the sample above the footer has the form of a footnote.
 	hasLoneValues bool
 }
@@ -107,8 +114,14 @@ func (r *CSVReader) isFootnote(row []field) (bool, error) {
 	isOwnLine := r.footer.followsBlank || !r.isShort(row)
 	isSure := isMarked || r.footer.followsNote || r.footer.followsTotal || isOwnLine && (isOutside || isProse && isForeign) ||
 		r.footer.followsBlank && (isProse || isForeign && !r.lines.isUnfinished)
+	// A text in a column of names, with room for the other cells, may be a row whose values are missing.
+	if filled == 1 && column.content&hasWords != 0 && (!r.isShort(row) || r.short.isHabit || r.options.ShortRows) {
+		isSentence := len(bytes.Fields(text)) >= max(minSentenceWords, 2*column.maxWords+3)
+		isSure = isMarked || r.footer.followsNote || r.footer.followsTotal && (!r.footer.totalsDivide || isSentence) ||
+			r.footer.followsBlank && !r.footer.blanksDivide && isSentence
+	}
 	// Programs write rows with a single value, but in a sheet, such a row is more likely a remark.
-	isPossible := isSure || isProse || !r.footer.hasLoneValues && !column.values[string(text)] && (r.footer.followsBlank || r.options.IsSheet && r.namedColumns > 2)
+	isPossible := isSure || isProse || r.footer.followsTotal || !r.footer.hasLoneValues && !column.values[string(text)] && (r.footer.followsBlank || r.options.IsSheet && r.namedColumns > 2)
 	choice, err := record.Choose("the line could be a footnote",
 		record.Reading{Flag: "--footnotes skip", Value: "no row", IsChosen: r.options.Footnotes == "skip", IsRuledOut: !isPossible},
 		record.Reading{Flag: "--footnotes keep", Value: r.showRow(row), IsChosen: r.options.Footnotes == "keep", IsRuledOut: isSure})

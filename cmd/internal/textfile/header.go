@@ -78,6 +78,11 @@ func withoutCurrency(text []byte) []byte {
 
 // examineRows decides from a sample of the rows below the header what nextRow skips.
 func (r *CSVReader) examineRows(header []field, rows [][]field) error {
+	if r.options.HeaderLine == 0 && r.resemblesRows(header, rows) {
+		return record.Undecided("the header seems to be missing, because this line has numbers or dates like those below it",
+			record.Reading{Flag: "--no-header", Value: "the row " + r.showRow(header)},
+			record.Reading{Flag: fmt.Sprint("--header-line ", r.firstLine), Value: "no row"})
+	}
 	totals, _ := r.findFooter(rows)
 	r.header = cloneFields(header)
 	// In a table of nothing but text, a row may equal the header by chance.
@@ -93,9 +98,76 @@ func (r *CSVReader) examineRows(header []field, rows [][]field) error {
 		}
 		r.notes = append(r.notes, fmt.Sprintf("%d row(s) of units below the header were skipped; --unit-rows 0 keeps them", r.unitRows))
 	}
+	if r.options.UnitRows == nil {
+		r.timelessRows = r.countTimelessRows(r.withoutFootnotes(rows[r.unitRows:]))
+	}
 	rows = r.withoutFootnotes(rows[min(r.unitRows, len(rows)):])
 	r.profileColumns(rows)
 	r.examineShortRows(rows)
+	return nil
+}
+
+// resemblesRows reports whether the supposed header has a quoted time or number above a column of such values.
+// sniff has let it pass, because quotes usually mark a name.
+func (r *CSVReader) resemblesRows(header []field, rows [][]field) bool {
+	kindOf := func(f field) content {
+		_, isTime := literal.ParseTime(bytes.TrimSpace(f.text))
+		switch {
+		case isTime:
+			return hasTimes
+		case f.isQuoted && looksLikeData(bytes.TrimSpace(f.text)):
+			return hasNumbers
+		}
+		return hasWords
+	}
+	for i, name := range header {
+		alike := 0
+		for _, row := range rows {
+			if kind := kindOf(name); kind != hasWords && i < len(row) && kindOf(row[i]) == kind {
+				alike++
+			}
+		}
+		if 2*alike > len(rows) {
+			return true
+		}
+	}
+	return false
+}
+
+// countTimelessRows returns how many of the first rows have numbers, but lack the time that the later rows have.
+// Loggers write the numbers or heights of their sensors like that.
+func (r *CSVReader) countTimelessRows(rows [][]field) int {
+	for i := range r.columns {
+		hasTime := func(row []field) bool { return i < len(row) && r.contentOf(row[i]) == hasTimes }
+		n := slices.IndexFunc(rows, hasTime)
+		if n <= 0 || n > maxUnitRows || len(rows) < n+2 {
+			continue
+		}
+		// Totals have no time either.
+		lacksTime := func(row []field) bool {
+			_, label := r.findLabel(row)
+			return !hasTime(row) && label == noLabel && !r.equalsHeader(row)
+		}
+		all := r.contentOf(slices.Concat(rows[:n]...)...)
+		if all&hasTimes == 0 && all&hasNumbers != 0 && !slices.ContainsFunc(rows[n:len(rows)-1], lacksTime) {
+			return n
+		}
+	}
+	return 0
+}
+
+// checkTimelessRow judges the first row of data if countTimelessRows has counted it.
+func (r *CSVReader) checkTimelessRow(row []field) error {
+	n, units := r.timelessRows, int(r.omissions[unitLines])
+	switch r.timelessRows = 0; {
+	case n == 0:
+	case units == 0:
+		r.notes = append(r.notes, fmt.Sprintf("line %d has no time, unlike the rows below it, and was loaded; --unit-rows %d skips it", r.firstLine, n))
+	default:
+		return record.Undecided("the row has no time, so it could belong to the header like the units above it",
+			record.Reading{Flag: fmt.Sprint("--unit-rows ", units+n), Value: "no row"},
+			record.Reading{Flag: fmt.Sprint("--unit-rows ", units), Value: r.showRow(row)})
+	}
 	return nil
 }
 
@@ -160,7 +232,7 @@ func (r *CSVReader) nextRow() ([]field, error) {
 		case r.unitRows == 0 || isBlank(fields):
 			return fields, nil
 		default:
-			r.omissions.Add("row(s) of units", 1)
+			r.omissions.Add(unitLines, 1)
 			r.unitRows--
 		}
 	}

@@ -31,6 +31,8 @@ type jsonDocument struct {
 	depth int
 	// isGuessed means that the user has not named the path, so that other rows must not be passed over.
 	isGuessed bool
+	// areLinks means that the guessed rows look like the links that a service adds to its answer.
+	areLinks bool
 	// isInArray means that the next token is an element, a comma or the closing bracket. hasElement means a comma is due.
 	isInArray, hasElement bool
 	hasEntered            bool
@@ -53,6 +55,7 @@ func newJSONDocument(lines *lineReader, sample []byte, option string) *jsonDocum
 		first := &jsonDocument{lines: &lineReader{in: bufio.NewReader(bytes.NewReader(sample)), end: lines.end}}
 		if object, err := first.cutValue(); err != nil || len(object) == len(sample) {
 			d.path, d.isGuessed = findRows(gjson.ParseBytes(sample), maxRowsDepth)
+			d.areLinks = d.isGuessed && namesLinks.MatchString(d.path[len(d.path)-1]) && gjson.GetBytes(sample, strings.Join(d.path, ".")+".0.rel").Exists()
 		}
 	}
 	lines.number = 1
@@ -65,6 +68,11 @@ var (
 	anyArray       = regexp.MustCompile(`^\[`)
 	// describesColumns matches the names under which services list the columns of a result.
 	describesColumns = regexp.MustCompile(`(?i)column|^(cols|fields|headers?|schema|meta(data)?)$`)
+	// namesRows and namesAsides match the usual members of a page of results.
+	namesRows   = regexp.MustCompile(`(?i)^(data|results?|items|records|rows|values?|entries|hits|features|content|elements)$`)
+	namesAsides = regexp.MustCompile(`(?i)^_?(links|errors|warnings|facets|filters|included|sort|pages|paging|pagination)$`)
+	namesLinks  = regexp.MustCompile(`(?i)^_?links$`)
+	emptyArray  = regexp.MustCompile(`^\[\s*\]`)
 )
 
 // findRows returns the path to the first array of objects in a value.
@@ -162,6 +170,10 @@ func (d *jsonDocument) leave() error {
 			return err
 		}
 	}
+	if guess := strings.Join(d.path, "."); d.areLinks {
+		return record.Undecided(fmt.Sprintf("the objects in %q seem to be links, and the document has no other rows", guess),
+			record.Reading{Flag: fmt.Sprintf("--json-rows %q", guess), Value: "a row for each link"}, record.Reading{Flag: "--json-rows .", Value: "the document as one row"})
+	}
 	return nil
 }
 
@@ -199,14 +211,16 @@ func (d *jsonDocument) skipMember(key string) error {
 
 // checkIsNoRival fails if a member could have the rows as well as the one that was guessed.
 func (d *jsonDocument) checkIsNoRival(key string, member gjson.Result) error {
-	rival := arrayOfRows
+	if !d.isGuessed {
+		return nil
+	}
+	rival, guess := arrayOfRows, strings.Join(d.path, ".")
 	if slices.ContainsFunc(d.path, describesColumns.MatchString) {
 		rival = anyArray
 	}
-	if _, isRival := findArray(member, maxRowsDepth, rival); !isRival || !d.isGuessed {
-		return nil
+	if _, isRival := findArray(member, maxRowsDepth, rival); !isRival {
+		return d.checkIsNoEmptyPage(key, member)
 	}
-	guess := strings.Join(d.path, ".")
 	other := record.Reading{Value: fmt.Sprintf("the rows are in %q, and must be turned into objects first", key)}
 	if inner, ok := findRows(member, maxRowsDepth); ok {
 		path := strings.Join(slices.Concat(d.path[:d.depth], []string{key}, inner), ".")
@@ -214,6 +228,23 @@ func (d *jsonDocument) checkIsNoRival(key string, member gjson.Result) error {
 	}
 	return record.Undecided(fmt.Sprintf("both %q and %q could have the rows", guess, key),
 		record.Reading{Flag: fmt.Sprintf("--json-rows %q", guess), Value: "a row for each object in " + guess}, other)
+}
+
+// checkIsNoEmptyPage fails if the names suggest that a member without elements is the place of the rows. Most
+// empty arrays, such as one of errors, raise no doubt.
+func (d *jsonDocument) checkIsNoEmptyPage(key string, member gjson.Result) error {
+	inner, isEmpty := findArray(member, maxRowsDepth, emptyArray)
+	path, guessed := slices.Concat(d.path[:d.depth], []string{key}, inner), d.path[len(d.path)-1]
+	name := path[len(path)-1]
+	isLikelier := namesRows.MatchString(name) && !namesRows.MatchString(guessed) || namesAsides.MatchString(guessed) && !namesAsides.MatchString(name)
+	isNull := member.Type == gjson.Null && namesRows.MatchString(name) && namesAsides.MatchString(guessed)
+	if !isNull && (!isEmpty || !isLikelier) {
+		return nil
+	}
+	guess := strings.Join(d.path, ".")
+	return record.Undecided(fmt.Sprintf("both %q and %q could have the rows", guess, key),
+		record.Reading{Flag: fmt.Sprintf("--json-rows %q", guess), Value: "a row for each object in " + guess},
+		record.Reading{Value: fmt.Sprintf("the document has no rows, because %q is empty", strings.Join(path, "."))})
 }
 
 // peek skips white space, and returns the next byte without consuming it.

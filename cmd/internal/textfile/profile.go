@@ -25,11 +25,15 @@ func (r *CSVReader) profileColumns(rows [][]field) {
 	for i := range r.profiles {
 		r.profiles[i].values = map[string]bool{}
 	}
-	for _, row := range rows {
-		if _, kind := r.findLabel(row); kind == totalLabel {
+	for place, row := range rows {
+		at, kind := r.findLabel(row)
+		if kind == totalLabel {
 			r.footer.labelledRows++
-			continue
-		} else if kind == weakLabel || r.isShort(row) || r.equalsHeader(row) {
+		}
+		if kind >= weakLabel {
+			r.totals.noteLabel(row[at], place)
+		}
+		if kind >= weakLabel || r.isShort(row) || r.equalsHeader(row) {
 			continue
 		}
 		for i, f := range row[:min(len(row), len(r.profiles))] {
