@@ -128,8 +128,9 @@ func TestHold(t *testing.T) {
 // A run that outlasts a hold is no longer held afterwards, and the call of Hold returns with the hold's end.
 func TestHoldEndsDuringRun(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fixture) {
-		var run context.Context
-		f.start(Job{Name: "a", Every: time.Hour, Run: Do(func(ctx context.Context) { run = ctx; <-ctx.Done() })})
+		runs := make(chan context.Context, 1)
+		f.start(Job{Name: "a", Every: time.Hour, Run: Do(func(ctx context.Context) { runs <- ctx; <-ctx.Done() })})
+		run := <-runs
 		for _, isReleased := range []bool{true, false} {
 			returned := make(chan error, 1)
 			go func() { returned <- f.Hold(t.Context(), All, time.Minute) }()
