@@ -21,7 +21,7 @@ const (
 	pollEvery = 2 * time.Millisecond
 )
 
-// Controller admits the long work of one node. It is safe for concurrent use. A nil Controller admits
+// Controller admits the statements and the background work of one node. It is safe for concurrent use. A nil Controller admits
 // everything at once.
 type Controller struct {
 	start time.Time // times are measured from here
@@ -33,6 +33,9 @@ type Controller struct {
 	// busyUntil is when the last pressure above Idle expires.
 	busyUntil   atomic.Int64
 	yieldThread func()
+	// statements and leases are the slots of Admit and AdmitLease.
+	statements, leases *slots
+	impatience         impatience
 
 	mu      sync.Mutex
 	share   share
@@ -47,10 +50,12 @@ type Controller struct {
 // New returns a Controller for a process that may use so many cores.
 func New(cores int) *Controller {
 	samples := []metrics.Sample{{Name: "/sched/goroutines/running:goroutines"}, {Name: "/sched/goroutines/runnable:goroutines"}}
-	return &Controller{share: share{cores: float64(cores), now: float64(cores)}, start: time.Now(), yieldThread: yieldThread, busy: func() int {
+	c := &Controller{share: share{cores: float64(cores), now: float64(cores)}, start: time.Now(), yieldThread: yieldThread, busy: func() int {
 		metrics.Read(samples)
 		return max(0, int(samples[0].Value.Uint64()+samples[1].Value.Uint64())-1)
 	}}
+	c.statements, c.leases = newSlots(c, cores+spareSlots, true), newSlots(c, leasesPerSlot*(cores+spareSlots), false)
+	return c
 }
 
 func (c *Controller) now() time.Duration { return time.Since(c.start) }
@@ -116,10 +121,7 @@ func (c *Controller) preemptFor(t *Task) (found bool) {
 // that want a core, or -1 if the caller has not counted them. mu is held.
 func (c *Controller) dispatch(now time.Duration, busy int) {
 	c.forgetExpired(now)
-	used := 0
-	for _, t := range c.running {
-		used += t.width()
-	}
+	used := c.runningWidth()
 	if busy >= 0 {
 		used = min(used, busy)
 	}
@@ -146,6 +148,14 @@ func (c *Controller) dispatch(now time.Duration, busy int) {
 		c.polling = true
 		time.AfterFunc(pollEvery, c.poll)
 	}
+}
+
+// runningWidth returns the number of goroutines of the tasks that have turns. mu is held.
+func (c *Controller) runningWidth() (width int) {
+	for _, t := range c.running {
+		width += t.width()
+	}
+	return width
 }
 
 func (c *Controller) forgetExpired(now time.Duration) {

@@ -1,4 +1,21 @@
-// Package admission makes long work give way to short statements.
+// Package admission decides when statements and background jobs run. It bounds the short statements
+// that run at once, and makes long work give way to them.
+//
+// # Short statements
+//
+// If hundreds of statements ran at once, each would take its snapshot and then wait for a core. A consumer
+// would then find that others have taken all the rows it sees. So a statement first waits for a slot
+// (Task.Admit), of which there are two more than cores. It gives the slot up for good (StepAside) when it waits
+// for a lock, its commit, its client or another node, and when it becomes long.
+//
+// Sessions that hold locks or a snapshot go first. Next come statements of a kind that has no other
+// waiter, in turns with all others, each in the order of arrival. While clients abandon their waiting
+// statements, the newest goes first instead (slots.go), and logins are paced (impatience.go).
+//
+// In a cluster, a statement with SKIP LOCKED also needs a slot of a second set, which it keeps while it waits
+// for other nodes (Task.AdmitLease).
+//
+// # Long work
 //
 // Go's scheduler has no priorities. If long work keeps all its processors busy, a small commit waits
 // up to 10 ms at each of its hand-overs between goroutines. A Controller therefore bounds the long
@@ -45,6 +62,10 @@
 //     twice maxHandicap can overtake a waiting one.
 //   - A3: the cores of the share do not stay idle. If the tasks that have turns are blocked, more
 //     tasks are admitted.
+//   - A4: a slot ends by the clock too, so a missing StepAside costs time but causes no deadlock.
+//   - A5: no short statement starves. Each lane gets a part of the slots, and newer statements overtake
+//     a waiting one for at most maxOvertaken.
+//   - A6: slots are added while statements wait and cores are idle, as when the running ones read from the disk.
 //
 // The package changes no setting of the Go runtime, so it also works in an embedded node.
 //

@@ -34,6 +34,8 @@ type Task struct {
 	continues atomic.Bool
 	// extraWorkers counts the task's parallel goroutines beyond the first.
 	extraWorkers atomic.Int64
+	// running and leasing are its places in Controller.statements and Controller.leases.
+	running, leasing slotClaim
 
 	// The Controller's mutex guards these fields.
 	admitted       chan struct{} // nil unless the task is in the queue
@@ -93,6 +95,7 @@ func (t *Task) Pace(ctx context.Context) {
 		t.runUntil.Store(int64(now + stepLength))
 		return
 	}
+	t.StepAside()
 	if admitted := t.controller.request(t); admitted != nil {
 		select {
 		case <-admitted:
@@ -101,8 +104,9 @@ func (t *Task) Pace(ctx context.Context) {
 	}
 }
 
-// Finish passes the rest of the task's turn on, and resets the task for its next use.
+// Finish passes the task's slot or the rest of its turn on, and resets the task for its next use.
 func (t *Task) Finish() {
+	t.StepAside()
 	if t != nil && !t.continues.Swap(false) && t.steps.Swap(0) > freeSteps {
 		t.controller.remove(t)
 	}
@@ -115,14 +119,14 @@ func (t *Task) Continue() {
 	}
 }
 
-// IsWaiting reports whether the task is waiting for a turn.
+// IsWaiting reports whether the task is waiting for a turn or a slot.
 func (t *Task) IsWaiting() bool {
 	if t == nil {
 		return false
 	}
 	t.controller.mu.Lock()
 	defer t.controller.mu.Unlock()
-	return t.admitted != nil
+	return t.admitted != nil || t.running.isQueued.Load() || t.leasing.isQueued.Load()
 }
 
 // RunWorker calls work as the task's parallel worker with a number, which counts from 0. A worker for

@@ -1,0 +1,90 @@
+package admission
+
+import (
+	"context"
+	"time"
+)
+
+const (
+	// spareSlots is how many more short statements run at once than there are cores. They fill the gaps
+	// in which others wait for a mutex or a page. Many more would only make every snapshot older.
+	spareSlots = 2
+	// A lease spends most of its time between nodes, so leasesPerSlot times as many may be on their way.
+	leasesPerSlot = 2
+)
+
+// Ticket describes a statement that asks for a slot.
+type Ticket struct {
+	// Kind is equal for statements that do the same, such as those with one text.
+	Kind uint64
+	// IsUnderway says that the session holds locks or a snapshot, so that others may be waiting for it.
+	IsUnderway bool
+}
+
+// Admit returns when a statement may begin, or with the cause if ctx ends first. It must precede the statement's
+// snapshot, which would otherwise age in the queue. The task then has a slot until it steps aside, becomes long
+// or finishes. Admit does nothing for a task that has a slot already, or is long.
+func (t *Task) Admit(ctx context.Context, ticket Ticket) error {
+	if !t.isShort() || t.running.hasSlot.Load() || t.controller.statements.takeOrQueue(&t.running, ticket) {
+		return nil
+	}
+	return t.controller.statements.waitForSlot(ctx, &t.running)
+}
+
+// AdmitLease is a second Admit, for a statement with SKIP LOCKED in a cluster. Such statements compete for the
+// same rows, and each has to pass over all that others take between its snapshot and its locks. So they
+// are bounded while they wait for other nodes too.
+func (t *Task) AdmitLease(ctx context.Context, ticket Ticket) error {
+	if !t.isShort() || t.leasing.hasSlot.Load() || t.controller.leases.takeOrQueue(&t.leasing, ticket) {
+		return nil
+	}
+	t.AwaitNode()
+	return t.controller.leases.waitForSlot(ctx, &t.leasing)
+}
+
+func (t *Task) isShort() bool { return t != nil && t.class == Awaited && t.steps.Load() <= freeSteps }
+
+// StepAside passes the task's slots on, if it has any. The caller is about to wait for a lock, the log or
+// a client. It goes on without a slot afterwards, because others may then be waiting for it.
+func (t *Task) StepAside() {
+	if t != nil {
+		t.controller.statements.release(&t.running)
+		t.controller.leases.release(&t.leasing)
+	}
+}
+
+// StepAside is Task.StepAside for the task of a context.
+func StepAside(ctx context.Context) { TaskOf(ctx).StepAside() }
+
+// AwaitNode is StepAside for a wait for another node. It keeps the slot of AdmitLease.
+func (t *Task) AwaitNode() {
+	if t != nil {
+		t.controller.statements.release(&t.running)
+	}
+}
+
+// SlotStats describes the queues of short statements.
+type SlotStats struct {
+	// Waiting is their length.
+	Waiting int
+	// Waits counts the waits that have ended, and Abandoned those that a cancel or a timeout has ended.
+	Waits, Abandoned int64
+	Waited           time.Duration
+}
+
+// SlotStats returns the totals since New.
+func (c *Controller) SlotStats() (sum SlotStats) {
+	for _, s := range []*slots{c.statements, c.leases} {
+		s.mu.Lock()
+		sum = SlotStats{sum.Waiting + s.stats.Waiting, sum.Waits + s.stats.Waits, sum.Abandoned + s.stats.Abandoned, sum.Waited + s.stats.Waited}
+		s.mu.Unlock()
+	}
+	return sum
+}
+
+// idleCores returns how many cores have no work, or only long work, which gives way.
+func (c *Controller) idleCores() int {
+	c.forgetExpired(c.lock())
+	defer c.mu.Unlock()
+	return int(c.share.cores) - (c.busy() - c.runningWidth())
+}
