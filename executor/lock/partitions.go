@@ -63,6 +63,20 @@ func (p partitionStore) Lock(ctx context.Context, t *schema.Table, locators *vec
 	return held, nil
 }
 
+// LockFirst implements chooser. It chooses among the first rows that are in one partition.
+func (p partitionStore) LockFirst(ctx context.Context, t *schema.Table, locators *vector.Vector, rows []uint16, s replica.Strength, limit int, held []uint16) (_ []uint16, tried int, err error) {
+	storage, n := StorageOf(locators, rows[0]), 1
+	for n < len(rows) && StorageOf(locators, rows[n]) == storage {
+		n++
+	}
+	if c, ok := p.store.(chooser); ok && n > limit && p.byStorage[storage] != nil {
+		return c.LockFirst(ctx, p.byStorage[storage], locators, rows[:n], s, limit, held)
+	}
+	rows = rows[:min(limit, len(rows))]
+	held, err = p.Lock(ctx, t, locators, vector.Rows{N: locators.Len, Sel: rows}, s, replica.SkipLocked, held)
+	return held, len(rows), err
+}
+
 // StorageOf returns the storage ID of the table that has the row of a locator, or 0 if it names no row.
 func StorageOf(locators *vector.Vector, row uint16) schema.TableID {
 	if locators.IsNull(int(row)) {

@@ -23,11 +23,14 @@ type Client struct {
 	router   *route.Router
 	system   *route.Group
 	registry Registry
+	suspects suspects
 }
 
 // NewClient returns the client of a node.
 func NewClient(router *route.Router, registry Registry) *Client {
-	return &Client{router, router.Group(schema.SystemGroup), registry}
+	c := &Client{router: router, system: router.Group(schema.SystemGroup), registry: registry}
+	c.suspects.init(c.Waits)
+	return c
 }
 
 // Beat is the manager's answer to a heartbeat.

@@ -92,6 +92,9 @@ func (c *Client) Deadlock(ctx context.Context, waiter replica.SessionID) (yield 
 	if len(c.registry.View().Coordinators()) == 1 && c.registry.View().Alone() {
 		return false, nil
 	}
+	if !c.suspects.includes(ctx, waiter) {
+		return false, nil
+	}
 	err = c.system.Call(ctx, route.Reading(methodDeadlock),
 		func(w *wire.Writer) { w.Uint(uint64(waiter)) },
 		func(r *wire.Reader) { yield = r.Bool() })

@@ -44,8 +44,8 @@ const overtakings = 16
 // The groups are looked at one after the other. A circle that is found is therefore
 // looked at again: if each of its waits still is what it was, all of them were there
 // between the two looks.
-func (h *Host) deadlock(ctx context.Context, w *rowlock.Waiter) error {
-	if circleOf(h.waits(), w, true) == nil {
+func (h *Host) deadlock(ctx context.Context, l *leader, w *rowlock.Waiter) error {
+	if !h.waiters.mayBeAwaited(l, w) || circleOf(h.waits(), w, true) == nil {
 		return nil
 	}
 	// This may call other nodes, so it runs before the lock is taken.
@@ -167,6 +167,9 @@ func circleOf(all map[*rowlock.Waiter]*wait, w *rowlock.Waiter, lines bool) []*w
 	// Who waits, by what others may wait for.
 	bySession, byTxn := map[SessionID][]*wait{}, map[TxnID][]*wait{}
 	for _, x := range all {
+		if x.w.IsBrief {
+			continue
+		}
 		bySession[x.w.Owner.Session] = append(bySession[x.w.Owner.Session], x)
 		byTxn[x.w.Owner.Txn] = append(byTxn[x.w.Owner.Txn], x)
 	}

@@ -233,6 +233,7 @@ type Host struct {
 	sending, receiving chan struct{}
 
 	rowWaits, advisoryWaits WaitCounter
+	waiters                 waiterIndex
 
 	// ctx ends when the Host stops serving; stop is for the workers.
 	ctx       context.Context

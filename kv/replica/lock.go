@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dejaq/fasti/kv/internal/storage/rowstore"
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/rowlock"
 	"github.com/dejaq/fasti/kv/wire"
@@ -24,13 +24,17 @@ const (
 	NoWait
 )
 
+// BriefWait is the longest LockRequest.Timeout with which a wait cannot be part of a deadlock. Such a wait ends
+// the cycle itself, so no other member has to fail.
+const BriefWait = 10 * time.Millisecond
+
 // LockRequest asks for locks that a transaction keeps until Unlock.
 type LockRequest struct {
 	Txn      TxnID
 	Session  SessionID
 	Strength Strength
 	Wait     Wait
-	// Limit, if not 0, ends a request with SkipLocked when it has locked so many keys. The answer
+	// Limit, if not 0, ends a request with SkipLocked when so many keys are Held. The answer
 	// then leaves the remaining keys out.
 	Limit int
 	// Timeout bounds the wait for each key; 0 is for ever.
@@ -75,38 +79,14 @@ func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locke
 	if err != nil {
 		return dst, 0, err
 	}
-	from := len(dst)
 	o := &rowlock.Owner{Txn: r.Txn, Session: r.Session.Or(r.Txn), Strength: r.Strength, Lasting: true, Level: r.Level}
 	if r.Brief {
 		o.Brief = make(chan struct{})
 	}
-	var pushed []TxnID
-	reporter := lockReporter{watches: &g.m.watches, txn: r.Txn}
-	for it, held := mvcc.ReadWrites(r.Keys), 0; r.Limit == 0 || held < r.Limit; {
-		if !it.Next() {
-			if err := it.Err(); err != nil {
-				return dst, l.term, err
-			}
-			break
-		}
-		// A switch can still arrive after its move has given up the table's lock.
-		if err := l.awaitWritable(ctx, it.Write.Shard); err != nil {
-			return dst, l.term, err
-		}
-		ok, err := l.lockKey(ctx, o, l.locks.Hash(&it.Write), r, &pushed)
-		switch {
-		case errors.Is(err, errBusy):
-			return dst, l.term, &LockedError{it.Write.Shard, slices.Clone(it.Write.Key)}
-		case err != nil:
-			return dst, l.term, err
-		case ok:
-			dst, held = append(dst, Held), held+1
-			reporter.report(&it.Write)
-		default:
-			dst = append(dst, Skipped)
-		}
-	}
-	return dst, l.term, l.look(r, o, dst[from:])
+	run := lockRun{l: l, r: r, o: o, got: dst, unlocked: mvcc.ReadWrites(r.Keys), unchecked: mvcc.ReadWrites(r.Keys)}
+	run.reporter = lockReporter{watches: &g.m.watches, txn: r.Txn}
+	err = run.lockAll(ctx)
+	return run.got, l.term, err
 }
 
 // LockedByOther reports whether another transaction holds a row so that a request with SkipLocked
@@ -185,6 +165,7 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 			return false, errBusy
 		case w == nil:
 			w, waitBegan = t.Enqueue(o, h), l.g.waitCounter().Begin()
+			w.IsBrief = r.Timeout > 0 && r.Timeout <= BriefWait
 		default:
 			w.Again()
 		}
@@ -197,45 +178,6 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 		}
 	}
 	return false, ErrNotLeader
-}
-
-// look finds out which of the locked rows have a version that is newer than what the
-// request knows.
-func (l *leader) look(r *LockRequest, o *rowlock.Owner, got []Locked) (err error) {
-	k := l.g.h.rows.NewLookup(rowstore.Some)
-	defer func() { err = errors.Join(err, k.Close()) }()
-	var shard schema.ShardID
-	changes, first := rowstore.Changes{}, true
-	it := mvcc.ReadWrites(r.Keys)
-	for i := 0; i < len(got) && it.Next(); i++ {
-		w := &it.Write
-		if got[i] != Held || w.Kind != mvcc.Lock {
-			continue
-		}
-		if first || shard != w.Shard {
-			shard, first = w.Shard, false
-			l.g.m.mu.Lock()
-			changes = l.g.m.changesOf(shard)
-			l.g.m.mu.Unlock()
-		}
-		if !changes.MayInclude(w) {
-			continue
-		}
-		v, err := k.GetWritten(l.g.id, it)
-		if err != nil {
-			return err
-		}
-		if v.TS <= w.CheckTS {
-			continue
-		}
-		if got[i] = Changed; len(v.Value) == 0 {
-			got[i] = Gone
-		}
-		if r.Wait == SkipLocked {
-			l.giveBackKey(o, l.locks.Hash(w))
-		}
-	}
-	return it.Err()
 }
 
 // giveBackKey releases a key if the request of o has just taken it.
@@ -330,6 +272,9 @@ func (l *leader) await(ctx context.Context, w *rowlock.Waiter, timeout time.Dura
 	// A cancelled request that went on waiting could be granted the lock, and would block others until
 	// the sweeper finds that its transaction has ended.
 	wire.WatchCaller(ctx)
+	admission.StepAside(ctx)
+	l.g.h.waiters.add(l, w)
+	defer l.g.h.waiters.remove(w)
 	var late <-chan time.Time
 	if timeout > 0 {
 		t := time.NewTimer(timeout)
@@ -361,7 +306,7 @@ func (l *leader) await(ctx context.Context, w *rowlock.Waiter, timeout time.Dura
 				return err
 			}
 		}
-		if err := l.g.h.deadlock(ctx, w); err != nil {
+		if err := l.g.h.deadlock(ctx, l, w); err != nil {
 			return err
 		}
 		if err := l.clusterDeadlock(ctx, w); err != nil {

@@ -19,7 +19,7 @@ type WaitEdge struct {
 // WaitEdges returns the waits for row locks in the groups that this node leads.
 func (h *Host) WaitEdges() (edges []WaitEdge) {
 	for w, x := range h.waits() {
-		if len(x.blockers)+len(x.ahead) == 0 {
+		if len(x.blockers)+len(x.ahead) == 0 || w.IsBrief {
 			continue
 		}
 		session := w.Owner.Session

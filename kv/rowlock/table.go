@@ -88,6 +88,8 @@ type Waiter struct {
 	Hash  uint64
 	Ready chan struct{} // closed when its turn has come
 	Woken bool
+	// IsBrief says that the wait ends so soon by itself that searches for deadlocks ignore it.
+	IsBrief bool
 }
 
 // NewTable returns a table without locks.
@@ -316,10 +318,19 @@ func (t *Table) Leave(w *Waiter) {
 
 // wake tells those in line for a key that may have it now.
 func (t *Table) wake(hash uint64) {
-	for _, w := range t.queues[hash] {
-		if !w.Woken && t.Free(w.Owner, hash, w) {
+	queue := t.queues[hash]
+	if len(queue) == 0 {
+		return
+	}
+	// A queue can have thousands of waiters, and each of them gets here. So Free is asked only about
+	// those that nobody ahead excludes, and those that skip the queue because they hold the key.
+	holders, ahead := t.Holders(hash), KeyShare
+	for i, w := range queue {
+		mayBeFree := i == 0 || !ahead.Excludes(w.Owner.Strength) || slices.ContainsFunc(holders, w.Owner.passes)
+		if mayBeFree && !w.Woken && t.Free(w.Owner, hash, w) {
 			w.Woken = true
 			close(w.Ready)
 		}
+		ahead = max(ahead, w.Owner.Strength)
 	}
 }

@@ -20,6 +20,15 @@ func (t *Table) Waiters() iter.Seq[*Waiter] {
 	}
 }
 
+// Holders returns the owners that hold a key.
+func (t *Table) Holders(h uint64) (holders []*Owner) {
+	t.Any(h, func(o *Owner) bool {
+		holders = append(holders, o)
+		return false
+	})
+	return holders
+}
+
 // Blockers returns the owners whose locks conflict with a waiter, and the waiters ahead of it that
 // it has to wait for. Both are empty if it has left its queue.
 func (t *Table) Blockers(w *Waiter) (holders []*Owner, ahead []*Waiter) {
