@@ -124,6 +124,10 @@ func (r *remote) send(withPlan bool) (result []byte, wrote bool, err error) {
 	}
 	predictsOneRow := p.oneRowRuns >= minOneRowRuns
 	w.Bool(predictsOneRow)
+	if p.onlyLocks {
+		result, err = r.txn.DelegateLock(q.Go, &p.Footprint, w.B)
+		return result, false, err
+	}
 	isQuery := len(p.Footprint.Written) == 0
 	if isQuery && p.wasQuick {
 		result, err = r.txn.DelegateQuery(q.Go, w.B)

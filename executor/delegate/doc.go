@@ -12,6 +12,8 @@
 // Package txn also asks that all rows which the statement may read are in one group. For a table with
 // partitions, that depends on the parameters of each run (partition.go).
 //
+// Of any other statement, the leader can still run a Lock with SKIP LOCKED and the scan below it (lock.go).
+//
 // # Messages
 //
 //	job      protocol, version, SHA-256 of the encoded plan, that plan or nothing, the options of

@@ -54,6 +54,8 @@ type Plan struct {
 	partitionValues *partitionValues
 	// staysHere is set if the plan must not be delegated.
 	staysHere bool
+	// onlyLocks marks the part of a plan that a leaderLock sends.
+	onlyLocks bool
 	// hash is zero until the plan has been sent.
 	hash planHash
 	// wroteNothing is true if its last run did.

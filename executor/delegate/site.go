@@ -184,7 +184,7 @@ func (j *job) Run(ctx context.Context, t *txn.Txn, dst []byte) ([]byte, error) {
 	options := j.options
 	options.Memory, options.Spool, options.Workers = resources.Memory, resources.Spool.Space(j.fileLimit), resources.Workers
 	options.Notice = func(*sqlerr.Error) { hasNotice.Store(true) }
-	q := op.NewContext(resources.Admission.Ensure(ctx), options)
+	q := op.NewContext(ctx, options)
 	defer q.Close()
 	q.Rows, q.Scalars = &op.RowCounts{Node: resources.Rows}, &o.scalars
 

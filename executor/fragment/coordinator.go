@@ -71,7 +71,7 @@ func (c *Coordinator) Start(q *op.Context, f *Fragment, spec read.Spec, sides []
 	var mu sync.Mutex
 	err := c.Router.AtSites(ctx, spec, func(ctx context.Context, node schema.NodeID, read []byte) (err error) {
 		message := slices.Concat(common, read)
-		s := &stream{node: node, began: time.Now(), paced: m.paced, profiled: profiled, bytes: int64(len(message))}
+		s := &stream{node: node, began: time.Now(), paced: m.paced, staysPaced: spec.Hints.SkipLocked, profiled: profiled, bytes: int64(len(message))}
 		if s.pipe, err = c.Network.Stream(ctx, node, Method, message); err != nil {
 			return err
 		}

@@ -18,13 +18,15 @@ const pacedMessages = 4
 
 // stream is the coordinator's end of a fragment on one site. It belongs to one goroutine at a time.
 type stream struct {
-	node     schema.NodeID
-	pipe     wire.Stream // nil once it is closed
-	began    time.Time
-	paced    bool
-	profiled bool
-	owed     bool // the site waits for a reply
-	stopping bool
+	node  schema.NodeID
+	pipe  wire.Stream // nil once it is closed
+	began time.Time
+	paced bool
+	// staysPaced is for a consumer with SKIP LOCKED. It may pass over many rows, but never wants all.
+	staysPaced bool
+	profiled   bool
+	owed       bool // the site waits for a reply
+	stopping   bool
 	// unread is the message with which a brief fragment has opened, or the second of a pair.
 	unread []byte
 
@@ -173,7 +175,7 @@ func (s *stream) reply() error {
 	switch {
 	case s.stopping:
 		reply = replyStop
-	case !s.profiled && s.messages >= pacedMessages:
+	case !s.profiled && !s.staysPaced && s.messages >= pacedMessages:
 		reply, s.paced = replyAll, false
 	}
 	s.owed = false

@@ -1,6 +1,7 @@
 package write
 
 import (
+	"context"
 	"errors"
 	"slices"
 
@@ -224,7 +225,7 @@ func (c *Conflict) ask(b *vector.Batch) error {
 	for i := range c.arbiters {
 		a := &c.arbiters[i]
 		a.in.Reset()
-		if err := c.store.Conflicts(c.q.Go, c.node.Table, a.index, b, a.in); err != nil {
+		if err := c.lookUp(a, b); err != nil {
 			return err
 		}
 		keys := a.of(b.Cols)
@@ -256,6 +257,20 @@ func (c *Conflict) ask(b *vector.Batch) error {
 		used += a.seen.Bytes() + int64(cap(a.made))
 	}
 	return c.account.Set(used)
+}
+
+// orderedStore is a Store that locks the keys of an upsert in the order of its rows; see txn.Txn.ConflictsForUpdate.
+type orderedStore interface {
+	ConflictsForUpdate(ctx context.Context, t *schema.Table, index schema.TableID, b *vector.Batch, s replica.Strength, dst *vector.Builder) error
+	MayLockOutOfOrder() bool
+}
+
+// lookUp finds the rows that hold an arbiter's keys.
+func (c *Conflict) lookUp(a *arbiter, b *vector.Batch) error {
+	if s, ok := c.store.(orderedStore); ok && c.node.Update {
+		return s.ConflictsForUpdate(c.q.Go, c.node.Table, a.index, b, max(replica.Strength(c.node.Lock), replica.NoKeyUpdate), a.in)
+	}
+	return c.store.Conflicts(c.q.Go, c.node.Table, a.index, b, a.in)
 }
 
 // again reports whether a row collides with one that this statement inserts.

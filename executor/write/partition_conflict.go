@@ -85,7 +85,7 @@ func (c *partitionedConflict) Next() (b *vector.Batch, err error) {
 				return nil, err
 			}
 			c.pending, err = c.route(c.q, c.batch.Cols, c.batch.Rows())
-			if len(c.pending) > 1 && (c.KeepsOrder || c.hasRowTriggers()) {
+			if len(c.pending) > 1 && (c.KeepsOrder || c.hasRowTriggers() || c.mustLockInOrder()) {
 				c.pending = inRuns(c.batch, c.pending)
 			}
 		}
@@ -93,6 +93,12 @@ func (c *partitionedConflict) Next() (b *vector.Batch, err error) {
 			return nil, c.q.Explain(err)
 		}
 	}
+}
+
+// mustLockInOrder reports whether taking the rows partition by partition could cause a deadlock.
+func (c *partitionedConflict) mustLockInOrder() bool {
+	s, ok := c.all.Store.(orderedStore)
+	return ok && !s.MayLockOutOfOrder()
 }
 
 // start gives some rows of the batch to their partition's part.

@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"sync"
 	"time"
+
+	"github.com/dejaq/fasti/kv/admission"
 )
 
 // A sender lets other goroutines run at most maxYields times. It stops after maxGathering, because
@@ -42,6 +44,7 @@ type batch[T any] struct {
 func (q *Queue[T]) Do(ctx context.Context, add func(*T) (isFull bool), send func(*T)) (*T, error) {
 	b, isSender := q.join(add)
 	for !isSender {
+		admission.TaskOf(ctx).AwaitNode()
 		select {
 		case <-b.done:
 			return &b.data, nil

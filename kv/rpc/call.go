@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -96,6 +97,7 @@ func (p *Peers) Stream(ctx context.Context, node schema.NodeID, method string, r
 
 // start sends a request on an idle channel, or on a new one.
 func (p *pool) start(ctx context.Context, method string, request []byte) (*call, error) {
+	admission.TaskOf(ctx).AwaitNode()
 	p.remote.waiting.Store(true)
 	for {
 		if ctx.Err() != nil {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
@@ -239,6 +240,7 @@ func (l *Manager) Lock(ctx context.Context, o *Holder, id schema.TableID, m Mode
 		changed := t.changed
 		l.mu.Unlock()
 		var err error
+		admission.StepAside(ctx)
 		search := false
 		select {
 		case <-changed:

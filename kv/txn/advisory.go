@@ -65,6 +65,9 @@ func (db *DB) Advisory(session replica.SessionID, lost func()) *Advisory {
 
 func (a *Advisory) group() *route.Group { return a.db.leader(schema.SystemGroup) }
 
+// HoldsAny reports whether the session has any lock.
+func (a *Advisory) HoldsAny() bool { return a.term.Load() != 0 }
+
 // endedBefore reports whether the session has locks of a term before the given one.
 func (a *Advisory) endedBefore(term uint64) bool {
 	held := a.term.Load()

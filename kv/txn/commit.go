@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/internal/transaction/readset"
 	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
 	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
@@ -71,6 +72,9 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 	if err != nil {
 		_ = t.abandon(ctx)
 		return txnerr.FromGroup(err)
+	}
+	if len(parts) > 0 {
+		admission.StepAside(ctx) // most of what follows is a wait for the log
 	}
 	held, err := t.heldLocks(publish != nil)
 	switch {

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -23,6 +24,12 @@ import (
 // If WrittenByFunction, it also considers all that the transaction has written since the statement
 // began. A key that such a write has freed gives NULL, and one that it has taken an empty locator.
 func (t *Txn) Conflicts(ctx context.Context, tbl *schema.Table, index schema.TableID, b *vector.Batch, dst *vector.Builder) error {
+	return t.ConflictsForUpdate(ctx, tbl, index, b, replica.KeyShare, dst)
+}
+
+// ConflictsForUpdate is Conflicts for a caller that goes on to lock the conflicting rows with a strength above
+// KeyShare. Both take the locks at once if the caller would otherwise take them out of the batch's order.
+func (t *Txn) ConflictsForUpdate(ctx context.Context, tbl *schema.Table, index schema.TableID, b *vector.Batch, s replica.Strength, dst *vector.Builder) error {
 	w, err := t.writes(ctx, tbl)
 	if err != nil {
 		return err
@@ -31,7 +38,15 @@ func (t *Txn) Conflicts(ctx context.Context, tbl *schema.Table, index schema.Tab
 		w.arbiters, w.everArbiter = make(map[schema.TableID]bool), make(map[schema.TableID]bool)
 	}
 	w.arbiters[index], w.everArbiter[index] = true, true
-	return t.keyHolders(ctx, tbl, index, b, dst, t.WrittenByFunction(tbl))
+	first := dst.Len()
+	if err := t.keyHolders(ctx, tbl, index, b, dst, t.WrittenByFunction(tbl)); err != nil || !t.Early || b.Count() < 2 || t.inserted >= earlyInserts {
+		return err
+	}
+	wanted, err := w.upsertKeys(ctx, index, b.Rows().Selection(), dst.Columns()[0], first, s != replica.KeyShare)
+	if err != nil {
+		return err
+	}
+	return w.lockInOrder(ctx, wanted, s)
 }
 
 // KeyHolders appends the locators that the statement sees, as Conflicts does, but a later insert of

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/wire"
@@ -105,6 +106,7 @@ func (t *Txn) Delegate(ctx context.Context, job []byte, expected Expectation) (r
 	if d.mayCommit {
 		t.register()
 	}
+	admission.StepAside(ctx) // the site admits it
 	watched, cancel := context.WithCancelCause(wire.Brief(ctx))
 	d.cancel, d.unwatch = cancel, p.group.Watch(watched, node, cancel)
 	p.delegation = d
@@ -115,6 +117,9 @@ func (t *Txn) Delegate(ctx context.Context, job []byte, expected Expectation) (r
 			confirmation = d.confirm(ctx)
 		}
 		result, err = d.stream.Recv()
+	}
+	if err != nil && ctx.Err() != nil {
+		db.Admission().NoteAbandoned() // it has probably waited at its site, which cannot pace this node's logins
 	}
 	if err == nil && len(result) > 0 && result[0] == replyCommitting {
 		d.hasResult = true
@@ -278,7 +283,12 @@ func (db *DB) ServeDelegated(open func(job []byte) (Job, error)) (remove func())
 	removeBatch := mux.HandleExchange(methodDelegateBatch, func(ctx context.Context, request []byte, _ wire.Pipe) ([]byte, error) {
 		return db.serveBatch(ctx, request, open)
 	})
+	removeLock := mux.Handle(methodDelegateLock, func(ctx context.Context, request []byte) (_ []byte, err error) {
+		defer db.sites.SurvivePanic(&err)
+		return orDeclined(db.runDelegatedLock(ctx, request, open))
+	})
 	return func() {
+		removeLock()
 		removeSingle()
 		removeBatch()
 	}
@@ -287,7 +297,11 @@ func (db *DB) ServeDelegated(open func(job []byte) (Job, error)) (remove func())
 // serveDelegated runs a statement, and returns its last reply. pipe is nil for a query of a batch.
 func (db *DB) serveDelegated(ctx context.Context, request []byte, pipe wire.Pipe, open func([]byte) (Job, error)) (last []byte, err error) {
 	defer db.sites.SurvivePanic(&err)
-	last, err = db.runDelegated(ctx, request, pipe, open)
+	return orDeclined(db.runDelegated(ctx, request, pipe, open))
+}
+
+// orDeclined returns the last reply of a site, which is a refusal after any error but ErrUnknown.
+func orDeclined(last []byte, err error) ([]byte, error) {
 	if err == nil || errors.Is(err, ErrUnknown) {
 		return last, err
 	}
@@ -312,6 +326,14 @@ func (db *DB) runDelegated(ctx context.Context, request []byte, pipe wire.Pipe, 
 	job, err := open(encoded)
 	if err != nil {
 		return nil, err
+	}
+	task := db.Admission().NewTask()
+	defer task.Finish()
+	// The queries of a batch do not wait, because each coordinator has only a few batches on their way.
+	if ctx = admission.WithTask(ctx, task); pipe != nil {
+		if err := task.Admit(ctx, admission.Ticket{Kind: job.Footprint().kind()}); err != nil {
+			return nil, err
+		}
 	}
 	t.locks.Txn, t.buffered, p.footprint = t.id, db.buffers.NewSet(t.id), job.Footprint()
 	defer func() { _ = t.Rollback(db.halted) }() // it does nothing after Commit, and the sweeper makes up for a failure

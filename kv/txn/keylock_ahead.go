@@ -55,7 +55,7 @@ func (t *Txn) StatementByKey(ctx context.Context, lock *KeyLock, key []vector.Da
 	t.db.readers.pin(before, t)
 	defer t.db.readers.leave(before)
 	row, err := t.statement().beginWhileLocking(ctx, group, &remotescan.RowLock{
-		Txn: t.id, Rev: t.db.neededRev(), Locator: locator, Session: t.Session, Strength: lock.Strength, Timeout: t.Timeout, Level: t.level,
+		Txn: t.id, Rev: t.db.neededRev(), Locator: locator, Session: t.Session, Strength: lock.Strength, Timeout: t.Timeout, Level: t.lockLevel,
 	})
 	if err == nil && row.TS > t.readTS {
 		// The row has changed since the timestamp. A later one also brings the metadata that its version needs.

@@ -36,7 +36,7 @@ func (t *Txn) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Da
 	w.lockedRows = true
 	t.lockedIn(group) // the group must be unlocked whatever becomes of the request
 	row, err := t.db.sites.LockRow(ctx, group, &remotescan.RowLock{
-		Txn: t.id, Rev: t.db.neededRev(), Locator: locator, Session: t.Session, Strength: replica.KeyShare, Timeout: t.Timeout, Level: t.level,
+		Txn: t.id, Rev: t.db.neededRev(), Locator: locator, Session: t.Session, Strength: replica.KeyShare, Timeout: t.Timeout, Level: t.lockLevel,
 	})
 	switch {
 	case errors.Is(err, replica.ErrTooManyLocks), errors.Is(err, replica.ErrLocksLost), errors.Is(err, ErrLost):

@@ -261,6 +261,8 @@ type lockAnswer struct {
 	from int
 	term uint64
 	err  error
+	// mayRetreat says that the request has had restartPatience as its timeout.
+	mayRetreat bool
 }
 
 // send requests the locks of the added keys. It changes nothing of the transaction, so several
@@ -268,7 +270,10 @@ type lockAnswer struct {
 func (k *locker) send(ctx context.Context) lockAnswer {
 	t, a := k.w.t, lockAnswer{from: len(k.got)}
 	r := replica.LockRequest{
-		Txn: t.id, Session: t.Session, Strength: k.strength, Wait: k.wait, Limit: k.limit, Timeout: t.Timeout, Level: t.level, Brief: k.brief, Keys: k.keys.Bytes(),
+		Txn: t.id, Session: t.Session, Strength: k.strength, Wait: k.wait, Limit: k.limit, Timeout: t.Timeout, Level: t.lockLevel, Brief: k.brief, Keys: k.keys.Bytes(),
+	}
+	if a.mayRetreat = k.wait == replica.WaitForLock && t.mayRetreat(); a.mayRetreat {
+		r.Timeout = restartPatience
 	}
 	k.got, a.term, a.err = k.list.Group.Lock(ctx, &r, k.got)
 	return a
@@ -286,10 +291,14 @@ func (k *locker) record(a lockAnswer) error {
 	if err == nil && at.term != term {
 		err = replica.ErrLocksLost
 	}
+	if a.mayRetreat && errors.Is(err, replica.ErrLockTimeout) {
+		return t.retreat()
+	}
 	if err != nil {
 		return k.w.lockError(err)
 	}
 	k.keys.Reset()
+	t.statementLocks.spent += len(k.got) - from
 	if k.wait == replica.SkipLocked {
 		return nil
 	}
@@ -453,7 +462,7 @@ func (t *Txn) removed(tbl *schema.Table, ts schema.Timestamp) error {
 func (t *Txn) Outdated() bool { return t.outdated }
 
 // Restart undoes what the current statement has written. Its locks stay, so that it finds
-// the same rows unchanged when it runs again. Scans must be closed.
+// the same rows unchanged when it runs again; lock_order.go has the exception. Scans must be closed.
 func (t *Txn) Restart() error {
 	if t.done {
 		return ErrDone
@@ -467,6 +476,7 @@ func (t *Txn) Restart() error {
 	}
 	t.recount()
 	t.nesting.cut(t.nesting.firstChange)
+	t.restartLocks()
 	return t.broken
 }
 
@@ -474,8 +484,16 @@ func (t *Txn) Restart() error {
 // finds out within seconds that the transaction is over.
 const unlockTimeout = time.Second
 
-// unlock releases the row locks and advisory locks that were taken at a level of at least from.
-func (t *Txn) unlock(from uint32) {
+// unlock releases the advisory locks and the row locks that were taken from a savepoint's levels on.
+func (t *Txn) unlock(level, lockLevel uint32) {
+	t.unlockRows(lockLevel)
+	if t.advisory != nil {
+		t.advisory.release(level)
+	}
+}
+
+// unlockRows releases the row locks whose level is at least from.
+func (t *Txn) unlockRows(from uint32) {
 	var remote []*route.Group
 	for _, l := range t.locked {
 		if local := l.group.Local(); local != nil {
@@ -486,9 +504,6 @@ func (t *Txn) unlock(from uint32) {
 	}
 	if len(remote) > 0 {
 		t.unlockRemote(remote, from)
-	}
-	if t.advisory != nil {
-		t.advisory.release(from)
 	}
 }
 

@@ -23,6 +23,7 @@ type Suspended struct {
 	firstChange     int
 	statement       uint64
 	changesRows     bool
+	locks           statementLocks
 }
 
 // nesting is what a transaction keeps about its suspended statements.
@@ -61,7 +62,7 @@ func (t *Txn) Suspend(changesRows bool) Suspended {
 	s := Suspended{
 		readTS: t.readTS, present: t.present, moment: t.moment, changes: t.changes, barriers: t.barriers,
 		seen: make([]writebuf.Position, len(t.buffered.Buffers)), firstChange: t.nesting.firstChange, changesRows: changesRows,
-		statement: t.nesting.statement,
+		statement: t.nesting.statement, locks: t.statementLocks,
 	}
 	if t.isolation == ReadCommitted {
 		t.barriers = nil // Statement would clear the map
@@ -91,7 +92,7 @@ func (t *Txn) Resume(s *Suspended) {
 	if s.changesRows {
 		t.nesting.writers--
 	}
-	t.nesting.firstChange, t.nesting.statement = s.firstChange, s.statement
+	t.nesting.firstChange, t.nesting.statement, t.statementLocks = s.firstChange, s.statement, s.locks
 	if s.readTS != 0 { // else the inner statement has taken the transaction's first snapshot
 		t.readTS, t.present, t.moment, t.changes, t.barriers = s.readTS, s.present, s.moment, s.changes, s.barriers
 	}

@@ -67,6 +67,14 @@ func (f *Footprint) Add(t *schema.Table, isWritten bool) {
 	}
 }
 
+// kind returns the admission.Ticket.Kind of a delegated statement, whose text its site does not know.
+func (f *Footprint) kind() (kind uint64) {
+	for _, id := range f.Storages {
+		kind = kind<<8 ^ uint64(id)
+	}
+	return kind<<1 | uint64(min(len(f.Written), 1))
+}
+
 // home caches the result of Footprint.group for one state of the shards.
 type home struct {
 	shardsRev int64
@@ -205,7 +213,7 @@ func (t *Txn) BeginProvisional(ctx context.Context, definitions int64, f *Footpr
 		local = p.group.Local()
 		// A query on its leader needs one round trip either way. A commit that relies on advisory locks
 		// has to confirm them, which only their coordinator can do.
-		hasAdvisory := t.Advisory != nil && t.Advisory.term.Load() != 0
+		hasAdvisory := t.Advisory != nil && t.Advisory.HoldsAny()
 		if delegate = local == nil; delegate && (!mayDelegate || hasAdvisory) || !delegate && len(f.Written) == 0 {
 			return false, t.Statement(ctx)
 		}

@@ -111,12 +111,13 @@ type Txn struct {
 	xid         *XID
 	committedAt schema.Timestamp
 
-	// locked has the groups with locks of the transaction, level the number of its
-	// savepoints, which the locks remember. inserted counts the keys that are locked for
-	// inserts.
-	locked   []lockedGroup
-	level    uint32
-	inserted int
+	// locked has the groups with locks of the transaction. level is the number of its savepoints, which
+	// table locks and advisory locks remember. Row locks remember lockLevel, which statements raise too.
+	// inserted counts the keys that are locked for inserts.
+	locked           []lockedGroup
+	level, lockLevel uint32
+	inserted         int
+	statementLocks   statementLocks
 	// byKey is the state of a statement that locks its only row as it reads it.
 	byKey keyLocker
 	// references has the locators of the rows that the commit must check; see ReferAtCommit.
@@ -186,6 +187,7 @@ func (t *Txn) Statement(ctx context.Context) error {
 	}
 	t.nesting.beginStatement()
 	t.byKey = keyLocker{}
+	t.beginStatementLocks()
 	for _, w := range t.tables {
 		clear(w.arbiters)
 	}
@@ -590,8 +592,8 @@ func (t *Txn) Own(ctx context.Context, storage schema.TableID) error {
 
 // Mark is a point in a transaction's writes: a savepoint.
 type Mark struct {
-	ends  []writebuf.Position // by buffer
-	level uint32
+	ends             []writebuf.Position // by buffer
+	level, lockLevel uint32
 	// changes is the length of nesting.log.
 	changes int
 }
@@ -599,7 +601,8 @@ type Mark struct {
 // Savepoint returns the present point of the transaction.
 func (t *Txn) Savepoint() Mark {
 	t.level++
-	m := Mark{ends: make([]writebuf.Position, len(t.buffered.Buffers)), level: t.level, changes: len(t.nesting.log)}
+	t.lockLevel++
+	m := Mark{ends: make([]writebuf.Position, len(t.buffered.Buffers)), level: t.level, lockLevel: t.lockLevel, changes: len(t.nesting.log)}
 	for i, l := range t.buffered.Buffers {
 		_ = t.fail(l.Spill())
 		m.ends[i] = l.End()
@@ -625,7 +628,8 @@ func (t *Txn) RollbackTo(m Mark) error {
 		}
 	}
 	t.nesting.cut(m.changes)
-	t.unlock(m.level)
+	t.unlock(m.level, m.lockLevel)
+	t.statementLocks.isRestarting, t.statementLocks.mustRetreat = false, false
 	t.db.unlockTables(&t.locks, func(h tablelock.Held) bool { return h.Level >= m.level })
 	for id, w := range t.tables {
 		if w.keys != nil && !w.keys.rollBack(m.level) {
@@ -679,7 +683,7 @@ func (t *Txn) end() {
 	t.endSharing()
 	t.db.readers.leave(t)
 	t.buffered.Close()
-	t.unlock(0)
+	t.unlock(0, 0)
 	t.db.unlockTables(&t.locks, func(h tablelock.Held) bool { return !slices.Contains(t.kept, h.Storage) })
 	if t.registered {
 		t.db.unregister(t.id)

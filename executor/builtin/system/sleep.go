@@ -6,6 +6,7 @@ import (
 
 	"github.com/dejaq/fasti/executor/builtin/datetime"
 	"github.com/dejaq/fasti/executor/kernel"
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/vector"
 )
 
@@ -69,6 +70,7 @@ func wait(e *kernel.Env, seconds float64) error {
 	if seconds < d.Seconds() {
 		d = time.Duration(math.Ceil(seconds * float64(time.Second)))
 	}
+	admission.StepAside(e.Q.Go)
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {

@@ -1,0 +1,198 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dejaq/fasti/kv/internal/storage/indexkey"
+	"github.com/dejaq/fasti/kv/layout"
+	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// Programs avoid deadlocks by locking rows in one order, as with ORDER BY id FOR UPDATE or a sorted upsert.
+// That works only if a statement never waits for a row while it holds a later one. Two things would break the rule:
+//
+//   - A restarted statement keeps its locks, but its new snapshot may select an earlier row. So it waits
+//     only briefly. After that it gives back all that it has locked, and begins again in order.
+//   - An upsert inserts its new rows before it updates the others. So it first locks all their keys in order.
+
+const (
+	// restartPatience is that brief wait. Searches for deadlocks ignore it; see replica.BriefWait.
+	restartPatience = 10 * time.Millisecond
+	// Giving locks back loses the guarantee that a statement makes progress. It therefore stops doing so
+	// when it has asked for retreatBudget keys in all its attempts. Each retreat counts as retreatCost keys.
+	retreatBudget, retreatCost = 1 << 16, 1 << 10
+	// maxLockLevels bounds the levels that statements begin, because each costs the leaders some memory.
+	// Later statements of the transaction keep their locks.
+	maxLockLevels = 1 << 10
+)
+
+// statementLocks describes the row locks of the current statement, over all its attempts.
+type statementLocks struct {
+	// Its locks are those with a level of at least from, unless isMixed says that earlier ones are among them.
+	from    uint32
+	isMixed bool
+	// spent is the used part of retreatBudget.
+	spent int
+	// isRestarting is set between Restart and the next Statement. isOutOfOrder says that the current
+	// attempt may hold locks out of order, and mustRetreat that it has waited for another in vain.
+	isRestarting, isOutOfOrder, mustRetreat bool
+	hasRetreated                            bool
+}
+
+// beginStatementLocks tells the locks of a new statement from those of the earlier ones.
+func (t *Txn) beginStatementLocks() {
+	if s := &t.statementLocks; s.isRestarting {
+		s.isRestarting = false
+		return
+	}
+	from, ok := t.nextLockLevel()
+	t.statementLocks = statementLocks{from: from, isMixed: !ok}
+}
+
+// nextLockLevel returns a level that only locks from now on have.
+func (t *Txn) nextLockLevel() (level uint32, ok bool) {
+	if len(t.locked) > 0 {
+		if t.lockLevel >= maxLockLevels {
+			return 0, false
+		}
+		t.lockLevel++
+	}
+	return t.lockLevel, true
+}
+
+// restartLocks is the part of Restart that concerns row locks.
+func (t *Txn) restartLocks() {
+	s := &t.statementLocks
+	s.isRestarting, s.isOutOfOrder = true, s.spent > 0 && !s.mustRetreat
+	if s.mustRetreat {
+		s.mustRetreat, s.hasRetreated, s.spent = false, true, s.spent+retreatCost
+		t.unlockRows(s.from)
+	}
+}
+
+// MayLockOutOfOrder reports whether the statement may take its next locks in any order, where that is faster.
+// If it then has to wait, it gives its locks back and restarts, and the answer is no.
+func (t *Txn) MayLockOutOfOrder() bool {
+	s := &t.statementLocks
+	s.isOutOfOrder = s.isOutOfOrder || t.Early && !s.hasRetreated
+	return !s.hasRetreated
+}
+
+// mayRetreat reports whether the statement should give back its locks instead of waiting for long. A cursor
+// rules that out, because a function of the statement may have fetched rows that have to stay locked.
+func (t *Txn) mayRetreat() bool {
+	s := &t.statementLocks
+	return s.isOutOfOrder && !s.isMixed && s.spent < retreatBudget && t.nesting.cursors == 0 &&
+		t.isolation == ReadCommitted && (t.Timeout == 0 || t.Timeout > restartPatience)
+}
+
+// retreat returns the error that restarts the statement without its locks.
+func (t *Txn) retreat() error {
+	t.outdated, t.statementLocks.mustRetreat = true, true
+	return ErrConflict
+}
+
+// orderedKey is a key that an upsert is going to lock.
+type orderedKey struct {
+	located
+	// home is the target that checks a new key, and nil for an existing row.
+	home    *target
+	isIndex bool
+}
+
+// upsertKeys returns what the loaded rows of an upsert lock: the conflicting row if there is one and
+// locksRows is set, or else the new key in an index. found has the results of Conflicts, from first on.
+func (w *table) upsertKeys(ctx context.Context, index schema.TableID, rows []uint16, found *vector.Vector, first int, locksRows bool) (wanted []orderedKey, err error) {
+	at := slices.IndexFunc(w.entries.list, func(x indexkey.Index) bool { return x.ID == index })
+	var row located
+	unresolved := map[*target]bool{}
+	var unknown []*target
+	for i, r := range rows {
+		if !found.IsNull(first + i) {
+			if locator := found.Bytes(first + i); locksRows && len(locator) > 0 {
+				if row, err = w.locateToLock(locator, &row); err != nil {
+					return nil, err
+				}
+				wanted = append(wanted, orderedKey{located: row})
+			}
+			continue
+		}
+		k, place := orderedKey{isIndex: at >= 0}, w.route.placeOf(w.enc.Columns(), int(r), layout.Place{}, 0)
+		switch {
+		case at < 0:
+			k.rowKey = w.enc.Key(int(r))
+			k.home = w.route.target(w.route.KeyPlace(place, k.rowKey))
+		case w.entries.state[at].todo[r] && w.entries.state[at].judged[r]:
+			k.rowKey = w.entryKey(at, r)
+			k.home = w.route.target(w.entries.list[at].Place(&w.route.Layout, place, k.rowKey))
+		default:
+			continue // the key has a NULL, or the index leaves the row out
+		}
+		if !k.home.resolved && !unresolved[k.home] {
+			unresolved[k.home], unknown = true, append(unknown, k.home)
+		}
+		wanted = append(wanted, k)
+	}
+	if len(unknown) > 0 {
+		if err := w.resolve(ctx, unknown); err != nil {
+			return nil, err
+		}
+	}
+	for i := range wanted {
+		switch k := &wanted[i]; {
+		case k.home == nil:
+		case k.isIndex:
+			k.list, k.shard = k.home.home, k.home.first()
+		case w.route.KeyCheck == layout.InKeyShard:
+			k.list, k.shard = k.home.list, k.home.shard.ID
+		default:
+			k.list, k.shard = k.home.keyList, k.home.keyShard
+		}
+	}
+	return wanted, nil
+}
+
+// lockInOrder locks the keys of an upsert, and its existing rows with a strength.
+func (w *table) lockInOrder(ctx context.Context, wanted []orderedKey, s replica.Strength) error {
+	t := w.t
+	// Updates keep the order of their rows, and so do inserts within one shard.
+	if !slices.ContainsFunc(wanted, func(k orderedKey) bool { return k.home != wanted[0].home }) {
+		return nil
+	}
+	if !slices.ContainsFunc(wanted, func(k orderedKey) bool { return k.home == nil }) {
+		s = replica.Update // which the inserts need anyway
+	}
+	// Keys that alternate between groups would need a request each. Usually none is locked, and then any order will do.
+	if slices.ContainsFunc(wanted, func(k orderedKey) bool { return k.list != wanted[0].list }) {
+		if from, ok := t.nextLockLevel(); ok {
+			byGroup := slices.Clone(wanted)
+			slices.SortStableFunc(byGroup, func(a, b orderedKey) int { return int(a.list.Group.ID()) - int(b.list.Group.ID()) })
+			err := w.lockKeys(ctx, byGroup, s, replica.NoWait)
+			if _, isLocked := errors.AsType[*LockedError](err); !isLocked {
+				return err
+			}
+			t.unlockRows(from)
+		}
+	}
+	return w.lockKeys(ctx, wanted, s, replica.WaitForLock)
+}
+
+func (w *table) lockKeys(ctx context.Context, wanted []orderedKey, s replica.Strength, wait replica.Wait) error {
+	k := locker{w: w, strength: s, wait: wait}
+	for _, key := range wanted {
+		kind := mvcc.Lock
+		if key.home != nil {
+			kind = mvcc.Retract
+		}
+		if err := k.add(ctx, key.list, key.shard, kind, key.isIndex, key.rowKey); err != nil {
+			return w.t.optional(err)
+		}
+	}
+	return w.t.optional(k.flush(ctx))
+}
