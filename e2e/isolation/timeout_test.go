@@ -37,3 +37,25 @@ func TestTransactionTimeoutEndsStalledClient(t *testing.T) {
 		})
 	}
 }
+
+// With client_connection_check_interval, a statement ends when its client has gone, whether it waits for a
+// lock or sleeps. Its changes are not committed.
+func TestStatementEndsWithItsClient(t *testing.T) {
+	fastitest.Parallel(t)
+	s := fastitest.StartSuite(t, "--memory")
+	holder := s.Connect(t)
+	exec(t, holder, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
+	exec(t, holder, "BEGIN; SELECT FROM t WHERE id = 1 FOR UPDATE")
+	for _, sql := range []string{"UPDATE t SET n = 1 WHERE id = 1", "UPDATE t SET n = 1 FROM pg_sleep(600) WHERE id = 2"} {
+		c := s.Connect(t)
+		exec(t, c, "SET client_connection_check_interval = 20; SET tcp_keepalives_idle = 5")
+		c.PgConn().Frontend().Send(&pgproto3.Query{String: sql})
+		require.NoError(t, c.PgConn().Frontend().Flush())
+		running := "SELECT count(*)::text FROM pg_stat_activity WHERE query = '" + sql + "'"
+		fastitest.AwaitValue(t, s.DSN(), running, "1")
+		require.NoError(t, c.PgConn().Conn().Close())
+		fastitest.AwaitValue(t, s.DSN(), running, "0")
+	}
+	exec(t, holder, "COMMIT")
+	fastitest.AwaitValue(t, s.DSN(), "SELECT sum(n)::text FROM t", "0")
+}

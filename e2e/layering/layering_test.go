@@ -45,10 +45,10 @@ var order = []string{
 	"executor/window", "executor/piece", "executor/gapfill", "executor/lock", "executor/values", "executor/trigger", "executor/write", "executor/ddl",
 	"executor/sqlfunc", "executor/plpgsql", "executor/fragment", "executor", "executor/delegate",
 
-	"server/config", "server/logsummary", "server/audit", "server/clock", "server/notify", "server/due", "server/auth", "server/hba", "server/rowenc", "server/pgoutput", "server/copyio", "server/pgwire", "server/stats", "server/vitals", "server/monitor", "server/statistics", "server/jobs", "server/backup/schedule", "server/syscat",
+	"server/config", "server/logsummary", "server/audit", "server/clock", "server/notify", "server/due", "server/auth", "server/hba", "server/rowenc", "server/pgoutput", "server/copyio", "server/socket", "server/pgwire", "server/stats", "server/vitals", "server/monitor", "server/statistics", "server/jobs", "server/backup/schedule", "server/syscat",
 	"server/settings", "server/expiry", "server/rollup", "server/backup", "server/backup/place", "server/backup/archive", "server/kept", "server/foreignkey", "server/sequence", "server/quota", "server/udf",
 	"server/internal/statement", "server/internal/maintenance", "server/internal/timescale", "server/internal/undo", "server/internal/dump", "server/internal/replication", "server/session", "server/admin",
-	"server/point", "server/prom/sample/sampletest", "server/prom/sample", "server/prom/seriesindex", "server/prom/store", "server/prom/readapi", "server/ingest/load", "server/ingest", "server/console", "server/disk", "server/metrics", "server/socket", "server/peer", "server/datadir", "server/recovery", "server/node", "server/embedded",
+	"server/point", "server/prom/sample/sampletest", "server/prom/sample", "server/prom/seriesindex", "server/prom/store", "server/prom/readapi", "server/ingest/load", "server/ingest", "server/console", "server/disk", "server/metrics", "server/peer", "server/datadir", "server/recovery", "server/node", "server/embedded",
 	"server/prom/query", // after the node, so that programs that embed one do not depend on Prometheus
 
 	"cmd/internal/record", "cmd/internal/literal", "cmd/internal/textfile", "cmd/internal/parquetfile", "cmd/internal/workbook", "cmd/internal/load", "cmd/internal/export",

@@ -44,7 +44,7 @@ type Backend struct {
 	// Interrupt cancels the running statement, or ends the session. Any goroutine may call it.
 	Interrupt func(end bool)
 	Advisory  *txn.Advisory // nil for a job
-	// Task admits the long work of the session's statements. It may be nil.
+	// Task admits the session's statements. It may be nil.
 	Task *admission.Task
 
 	mu          sync.Mutex // guards the fields below
@@ -75,7 +75,7 @@ type Session struct {
 	// Executing means that a statement is being executed. The memory figures are that statement's.
 	Executing              bool
 	MemoryUsed, MemoryPeak int64
-	// AwaitsAdmission means that the statement is long and waits for its turn.
+	// AwaitsAdmission means that the statement waits to begin, or is long and waits for its turn.
 	AwaitsAdmission bool
 }
 

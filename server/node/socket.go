@@ -110,6 +110,9 @@ type limitedConn struct {
 	release func()
 }
 
+// Unwrap implements socket.Wrapper.
+func (c *limitedConn) Unwrap() net.Conn { return c.Conn }
+
 func (c *limitedConn) Close() error {
 	defer c.release()
 	return c.Conn.Close()

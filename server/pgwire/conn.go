@@ -17,7 +17,9 @@ import (
 
 	"github.com/jackc/pgproto3/v2"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/server/auth"
+	"github.com/dejaq/fasti/server/socket"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
@@ -32,6 +34,7 @@ type conn struct {
 	out     out
 	handler Handler
 	writer  Writer
+	task    *admission.Task
 
 	// These are the memory of the current message, of the unnamed portal's parameters, and of a line of COPY.
 	message, portal, line charge
@@ -80,7 +83,8 @@ type conn struct {
 func newConn(s *Server, n net.Conn) *conn {
 	c := &conn{server: s, net: n, client: end(n.RemoteAddr()), endCause: errPanicked}
 	c.frames.r, c.frames.reserve = n, refuseLarge
-	c.out.w = n
+	c.out.w, c.task = n, s.opts.Admission.NewTask()
+	c.out.task, c.frames.task = c.task, c.task
 	c.writer.c = c
 	return c
 }
@@ -92,6 +96,7 @@ var errPanicked = errors.New("the connection has panicked")
 func (c *conn) serve() {
 	defer func() { _ = c.net.Close() }()
 	defer c.endTLS()
+	defer c.task.StepAside()
 	defer func() {
 		if p := recover(); p != nil {
 			c.server.opts.Logger.Error("connection panicked", slog.Any("panic", p), slog.String("stack", string(debug.Stack())))
@@ -140,6 +145,10 @@ func (c *conn) begin() error {
 			c.reportRefusal(&startup, err)
 		}
 		return err
+	}
+	isClient := !c.isInProcess && c.authenticated == ""
+	if isClient && !s.opts.Admission.AdmitLogin(s.takingClients, func() bool { return socket.IsPeerGone(c.net) }) && !s.closing.Load() {
+		return errSilent
 	}
 	if s.closing.Load() {
 		return fatal(sqlerr.CannotConnectNow, "the database system is shutting down")

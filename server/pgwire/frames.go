@@ -46,6 +46,8 @@ type frames struct {
 	small []byte
 	// data counts the bytes of a CopyData body not yet taken by copyData.
 	data int
+	// task is Startup.Task.
+	task *admission.Task
 	// reserve, unless nil, is asked before a body of more than freeMessage bytes is read. It gets the
 	// first byte of the body. If it fails, the frame is dropped, and advance returns a refusedError.
 	reserve func(typ byte, size int, first byte) error
@@ -171,6 +173,7 @@ func (f *frames) hasInput() bool { return f.start < f.end || f.data > 0 }
 
 // read reads input that the connection's goroutine is going to work on.
 func (f *frames) read(b []byte) (int, error) {
+	f.task.StepAside()
 	n, err := f.r.Read(b)
 	if n >= largeRead {
 		admission.KeepPolling()

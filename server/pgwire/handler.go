@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/auth"
 	"github.com/dejaq/fasti/sql/charset"
@@ -107,4 +108,8 @@ type Startup struct {
 	// Handler.Deliver. Any goroutine may call them, and they do not block.
 	Terminate func(*sqlerr.Error)
 	Wake      func()
+	// WatchClient applies the session's settings for a client that vanishes. Any goroutine may call it.
+	WatchClient func(ClientChecks)
+	// Task admits the session's statements, and may be nil. It steps aside whenever the connection waits for its client.
+	Task *admission.Task
 }

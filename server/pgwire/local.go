@@ -48,10 +48,10 @@ func (s *Server) RunLocal(ctx context.Context, startup Startup, use func(context
 	}
 	defer s.sessions.Add(-1)
 	defer c.running.close()
+	defer c.task.StepAside()
 	return c.run(func(running context.Context) error {
 		defer context.AfterFunc(ctx, func() { c.interrupt(context.Cause(ctx)) })()
-		startup.PID, startup.Interrupt, startup.Terminate, startup.Wake = c.pid, c.signal, c.terminate, c.wake
-		startup.Origin, startup.EndCause = c.origin(), func() error { return c.endCause }
+		c.introduce(&startup)
 		handler, err := s.open(running, startup, nil)
 		if err != nil {
 			// A write request tries to open further sessions, and does without them.

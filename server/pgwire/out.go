@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgproto3/v2"
 
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/sql/charset"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -21,6 +22,8 @@ type out struct {
 	reword func(string) string
 	w      io.Writer
 	buf    []byte
+	// task is Startup.Task.
+	task *admission.Task
 	// small is the connection's own buffer while buf is a borrowed one.
 	small []byte
 	// written counts the bytes that have left the buffer.
@@ -67,6 +70,7 @@ func (o *out) spill() error {
 // flush writes what is buffered. It blocks while the client does not read.
 func (o *out) flush() error {
 	if o.err == nil && len(o.buf) > 0 {
+		o.task.StepAside()
 		_, o.err = o.w.Write(o.buf)
 	}
 	o.written += int64(len(o.buf))

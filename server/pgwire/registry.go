@@ -97,6 +97,7 @@ type running struct {
 	active bool
 	ctx    context.Context
 	cancel context.CancelCauseFunc
+	watch  clientWatch
 }
 
 // begin returns the context of a message, which interrupt may cancel until end.
@@ -107,6 +108,7 @@ func (r *running) begin(server context.Context) context.Context {
 		r.ctx, r.cancel = context.WithCancelCause(server)
 	}
 	r.active = true
+	r.watch.arm()
 	return r.ctx
 }
 
@@ -131,5 +133,8 @@ func (r *running) close() {
 	defer r.mu.Unlock()
 	if r.cancel != nil {
 		r.cancel(nil)
+	}
+	if r.watch.timer != nil {
+		r.watch.timer.Stop()
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/server/auth"
 	"github.com/dejaq/fasti/server/hba"
@@ -41,6 +42,8 @@ type Options struct {
 	MessageMemory int64
 	// NodeMemory, unless nil, is also charged for those messages.
 	NodeMemory *op.Account
+	// Admission, unless nil, gives each connection the task under which its statements are admitted.
+	Admission *admission.Controller
 	// MemoryWait is the longest that a message waits for that memory before it is refused. Default 20 s.
 	MemoryWait time.Duration
 	// Account looks up the role that a client asks for. Default: every name is a superuser

@@ -91,12 +91,18 @@ func end(a net.Addr) netip.AddrPort {
 	return netip.AddrPort{}
 }
 
+// introduce fills in the fields by which a session reaches its connection.
+func (c *conn) introduce(s *Startup) {
+	s.PID, s.Interrupt, s.Terminate, s.Wake, s.WatchClient, s.Task = c.pid, c.signal, c.terminate, c.wake, c.watchClient, c.task
+	s.Origin, s.EndCause = c.origin(), func() error { return c.endCause }
+}
+
 // startupMessage decodes the message, whatever its minor version, and answers
 // versions and options that we do not know (NegotiateProtocolVersion).
 func (c *conn) startupMessage(packet []byte) (Startup, error) {
 	minor := binary.BigEndian.Uint32(packet) & 0xffff
-	s := Startup{Parameters: map[string]string{}, PID: c.pid, Interrupt: c.signal, Client: c.client, Server: end(c.net.LocalAddr())}
-	s.Terminate, s.Wake, s.Origin, s.EndCause = c.terminate, c.wake, c.origin(), func() error { return c.endCause }
+	s := Startup{Parameters: map[string]string{}, Client: c.client, Server: end(c.net.LocalAddr())}
+	c.introduce(&s)
 	if !bytes.Equal(packet[4:], []byte{0}) {
 		if len(packet) < 6 || packet[len(packet)-1] != 0 || packet[len(packet)-2] != 0 {
 			return s, fatal(sqlerr.ProtocolViolation, "invalid startup packet layout: expected terminator as last byte")

@@ -32,7 +32,7 @@ func (d *Direct) InSnapshot(ctx context.Context, use func() error) error {
 // control begins or ends a transaction, without an entry in the statistics of statements or in the log.
 func (d *Direct) control(ctx context.Context, text string, st ast.Stmt) error {
 	r := d.s.runner
-	r.EnterStatement(text, true, d.w)
+	r.EnterStatement(text, 0, true, d.w)
 	_, err := r.Control(ctx, st)
 	if r.LeaveStatement(); err != nil {
 		err = r.Fail(err, text)

@@ -128,6 +128,9 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 			if err := s.runner.SyncCatalog(ctx); err != nil {
 				return s.runner.Fail(err, text)
 			}
+			if err := s.runner.AdmitPlanning(ctx, st); err != nil {
+				return s.runner.Fail(err, text)
+			}
 		}
 		if err := s.runner.ResolveParameters(st); err != nil {
 			return s.failBeforeRun(st, err, text)

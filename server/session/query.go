@@ -90,7 +90,7 @@ func (s *Session) execute(ctx context.Context, p *portal, limit uint32, last boo
 	if p.done {
 		return s.again(p, w)
 	}
-	began := s.runner.EnterStatement(p.statement.Text, last, w)
+	began := s.runner.EnterStatement(p.statement.Text, p.statement.Described.Fingerprint, last, w)
 	defer s.runner.LeaveStatement()
 	measured := s.beginExecution(p)
 	ctx, scope := s.runner.WithStatementTimeout(admission.WithTask(ctx, s.runner.Backend.Task))

@@ -19,7 +19,7 @@ func (s *Session) replicate(ctx context.Context, text string, w *pgwire.Writer) 
 	case s.runner.Status() == statement.Failed:
 		return statement.ErrAborted()
 	}
-	began := s.runner.EnterStatement(text, true, w)
+	began := s.runner.EnterStatement(text, 0, true, w)
 	defer func() { s.logReplication(text, began, err) }()
 	defer s.runner.LeaveStatement()
 	if err := s.slots.Run(ctx, command, w); err != nil {

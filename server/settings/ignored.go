@@ -40,18 +40,18 @@ func ignoredSettings() (list []Definition) {
 		zero_damaged_pages=off`)
 	add(func(name string) func(string) (string, error) { return integer(name, 0, math.MaxInt32) }, `commit_delay=0 commit_siblings=5
 		debug_discard_caches=0 geqo_effort=5 geqo_generations=0 geqo_pool_size=0 geqo_threshold=12 gin_fuzzy_search_limit=0
-		maintenance_io_concurrency=10 scram_iterations=4096 tcp_keepalives_count=0 vacuum_cost_limit=200 vacuum_cost_page_dirty=20
+		maintenance_io_concurrency=10 scram_iterations=4096 vacuum_cost_limit=200 vacuum_cost_page_dirty=20
 		vacuum_cost_page_hit=1 vacuum_cost_page_miss=2 vacuum_failsafe_age=1600000000 vacuum_freeze_min_age=50000000
 		vacuum_freeze_table_age=150000000 vacuum_multixact_failsafe_age=1600000000 vacuum_multixact_freeze_min_age=5000000
 		vacuum_multixact_freeze_table_age=150000000`)
 	add(func(name string) func(string) (string, error) { return number(name, -1, math.MaxFloat64) }, `cursor_tuple_fraction=0.1 geqo_seed=0
 		geqo_selection_bias=2 hash_mem_multiplier=2 jit_above_cost=100000 jit_inline_above_cost=500000 jit_optimize_above_cost=500000
 		log_statement_sample_rate=1 log_transaction_sample_rate=0 recursive_worktable_factor=10 vacuum_max_eager_freeze_failure_rate=0.03`)
-	add(func(name string) func(string) (string, error) { return millisecondsFrom(name, -1) }, `client_connection_check_interval=0
-		deadlock_timeout=1s log_min_duration_sample=-1 tcp_user_timeout=0 vacuum_cost_delay=0`)
+	add(func(name string) func(string) (string, error) { return millisecondsFrom(name, -1) }, `
+		deadlock_timeout=1s log_min_duration_sample=-1 vacuum_cost_delay=0`)
 	add(quantity, `backend_flush_after=0 gin_pending_list_limit=4MB io_combine_limit=128kB log_parameter_max_length=-1
 		log_parameter_max_length_on_error=0 log_temp_files=-1 logical_decoding_work_mem=64MB max_stack_depth=2MB min_parallel_index_scan_size=512kB
-		min_parallel_table_scan_size=8MB tcp_keepalives_idle=0 tcp_keepalives_interval=0 vacuum_buffer_usage_limit=2MB wal_skip_threshold=2MB`)
+		min_parallel_table_scan_size=8MB vacuum_buffer_usage_limit=2MB wal_skip_threshold=2MB`)
 	add(func(string) func(string) (string, error) { return nil }, `backtrace_functions createrole_self_grant default_tablespace
 		dynamic_library_path=$libdir extension_control_path=$system local_preload_libraries restrict_nonsystem_relation_kind
 		session_preload_libraries temp_tablespaces timezone_abbreviations=Default wal_consistency_checking`)

@@ -118,7 +118,7 @@ func NewRegistry(version string, maxConnections int, more ...Definition) *Regist
 	for _, d := range tuning {
 		r.tuning[d.Name] = true
 	}
-	for _, d := range slices.Concat(settingList(version, maxConnections, r.zones), auditSettings(), clientSettings(), tuning, more) {
+	for _, d := range slices.Concat(settingList(version, maxConnections, r.zones), auditSettings(), clientSettings(), connectionSettings(), tuning, more) {
 		r.byName[strings.ToLower(d.Name)] = &d
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.byName)) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/server/audit"
+	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/sql/charset"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -45,6 +46,9 @@ type Values struct {
 
 	// The timeouts are 0 if there is none.
 	StatementTimeout, LockTimeout, IdleSessionTimeout, IdleInTransactionTimeout, TransactionTimeout, WALSenderTimeout time.Duration
+
+	// ClientChecks says how the session finds out that its client has gone.
+	ClientChecks pgwire.ClientChecks
 
 	// KeepDropped is how long the rows that DDL takes from a table are kept, or 0.
 	KeepDropped time.Duration
@@ -132,6 +136,7 @@ func (v *Variables) rebuild() {
 		IdleInTransactionTimeout: v.duration("idle_in_transaction_session_timeout"),
 		LogMinDuration:           v.duration(LogMinDurationName),
 		Audit:                    policyOf(v.text),
+		ClientChecks:             v.clientChecks(),
 		MaxQueryMemory:           v.bytes("max_query_memory"),
 		WorkMem:                  v.bytes("work_mem"),
 		TempFileLimit:            v.bytes("temp_file_limit"),

@@ -79,6 +79,9 @@ func (c *conn) transfer(d *direction, b []byte) (int, error) {
 	return d.count, nil
 }
 
+// Unwrap implements Wrapper.
+func (c *conn) Unwrap() net.Conn { return c.Conn }
+
 // Read implements net.Conn.
 func (c *conn) Read(b []byte) (int, error) {
 	if len(b) == 0 {

@@ -6,7 +6,8 @@
 // # The life of a statement
 //
 // [Runner.EnterStatement] begins a statement of the client. [Runner.Retry] then repeats an attempt until
-// its outcome is final, and each attempt calls [Runner.Run], which does the same for every plan:
+// its outcome is final. Each attempt waits until the node has room for it (admit.go), and calls [Runner.Run],
+// which does the same for every plan:
 //
 //  1. It plans the statement, unless the last plan still holds (plan.go, cachekey.go), and takes its
 //     snapshot. DDL locks its tables instead (ddl.go).

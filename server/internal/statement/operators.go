@@ -3,6 +3,7 @@ package statement
 import (
 	"github.com/dejaq/fasti/executor"
 	"github.com/dejaq/fasti/executor/compute"
+	"github.com/dejaq/fasti/executor/delegate"
 	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/txn"
@@ -82,6 +83,9 @@ func (r *Runner) Env(t *executor.Bound) *executor.Env {
 	// A single node does not even look for parts of a plan that could run elsewhere.
 	if e := r.Engine; r.Vars.Values().Pushdown && len(e.Cluster.View().Nodes()) > 1 {
 		env.Pushdown = &fragment.Coordinator{Router: t, Network: e.DB.Network(), Version: e.Version}
+		if r.Vars.Values().Shortcuts {
+			env.LockAtLeader = delegate.LocksAtLeader(t, e.Version)
+		}
 	}
 	return env
 }

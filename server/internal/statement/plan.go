@@ -72,7 +72,9 @@ type Plan struct {
 	// keyLock is nil unless the plan locks one row by its key. knowsKeyLock says whether that is known yet.
 	keyLock      *keyLock
 	knowsKeyLock bool
-	described    []pgwire.Column // see Columns
+	// isLease says that the plan locks rows with SKIP LOCKED, if knowsIsLease is set.
+	isLease, knowsIsLease bool
+	described             []pgwire.Column // see Columns
 	// The rest serves statements inside functions.
 	binding  *routine.Binding // supplies the parameters
 	examined *udf.Plan        // see Examine

@@ -91,6 +91,11 @@ func (r *Runner) Retry(ctx context.Context, at Level, result interface{ Close() 
 	point := r.beginAttempts(at, result)
 	for transactions := 0; ; {
 		r.tx.frame.beginAttempt(at)
+		if at == ClientLevel || at == FunctionLevel {
+			if err := r.admit(ctx); err != nil {
+				return err
+			}
+		}
 		err := attempt()
 		if at == ClientLevel {
 			err = r.ConfirmFailure(ctx, err)

@@ -79,6 +79,8 @@ type Runner struct {
 	notices []*sqlerr.Error // not sent yet
 	// flushed is when notices were last sent in the middle of a statement.
 	flushed time.Time
+	// kind is the admission.Ticket.Kind of the client's statement.
+	kind uint64
 	// isCommitted says that the client's statement has ended a transaction, so that it cannot be repeated.
 	isCommitted bool
 	// several says that the running statement is one of several in a query string or a function. They
@@ -168,10 +170,11 @@ func NewRunner(e *Engine, h Host, st pgwire.Startup, database, role *schema.Obje
 	}
 	r.Backend = &monitor.Backend{
 		Identity:  monitor.Identity{PID: r.pid, User: r.user, Database: r.database, DatabaseID: r.databaseID, Client: st.Client, Start: e.Clock(), IsReplication: st.IsReplication, Encryption: st.Encryption},
-		Interrupt: st.Interrupt, Advisory: r.Advisory, Task: e.DB.Admission().NewTask(),
+		Interrupt: st.Interrupt, Advisory: r.Advisory, Task: st.Task,
 	}
 	r.Vars.Watch(func(v *settings.Values) {
 		r.Backend.SetApplication(v.ApplicationName)
+		st.WatchClient(v.ClientChecks)
 		r.memory.revert(&r.memory.settings, v.Bytes())
 	})
 	e.Activity.Add(r.Backend)
@@ -198,13 +201,14 @@ func (r *Runner) SetWorkers(n int) { r.workers = n }
 // SetScript says whether the following statements are among several of one query string.
 func (r *Runner) SetScript(hasSeveral bool) { r.several = hasSeveral }
 
-// EnterStatement begins a statement of the client, and returns the time. isLast says that nothing
-// follows in an implicit transaction. The caller must call LeaveStatement.
-func (r *Runner) EnterStatement(text string, isLast bool, to Replies) time.Time {
+// EnterStatement begins a statement of the client, and returns the time. fingerprint is that of parse.Statement,
+// or 0. isLast says that nothing follows in an implicit transaction. The caller must call LeaveStatement.
+func (r *Runner) EnterStatement(text string, fingerprint uint64, isLast bool, to Replies) time.Time {
 	r.BeginImplicit()
 	r.tx.statements++
 	r.tx.alone = isLast && r.tx.status == Implicit && r.tx.statements == 1
 	r.tx.frame, r.isCommitted, r.replies = frame{}, false, to
+	r.kind = fingerprint
 	return r.active(text)
 }
 

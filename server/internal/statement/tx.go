@@ -231,6 +231,9 @@ func (r *Runner) take(ctx context.Context, p *Plan) (bool, error) {
 
 // takeSnapshot takes the snapshot of a plan from the source that its mode names.
 func (r *Runner) takeSnapshot(ctx context.Context, p *Plan) (err error) {
+	if err := r.admitLease(ctx, p); err != nil {
+		return err
+	}
 	t, f := r.Txn(), &r.tx.frame
 	f.isDelegated, f.checksAtCommit = false, false
 	// The first two cases are those of a transaction without earlier statements, and so without cursors.
