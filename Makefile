@@ -221,6 +221,10 @@ claims: ## 64 connections take 100,000 jobs by SKIP LOCKED
 leases: ## 500 workers on three nodes lease messages under kill -9: no two hold one message, none is lost
 	$(GO) test ./e2e/cluster -run TestLeasesUnderKill -leases -count 1 -v -timeout 1h
 
+.PHONY: crowd-storm
+crowd-storm: ## for LENGTH, 1,000 consumers on three nodes come, go and time out under kill -9: no message is lost, and the rate comes back
+	$(GO) test ./e2e/cluster -run TestCrowdUnderKill -crowd $(LENGTH) -count 1 -v -timeout 24h
+
 PROMETHEUS ?= prometheus
 NODE_EXPORTER ?= prometheus-node-exporter
 prometheus: ## a real Prometheus (the binary PROMETHEUS) writes through restarts: no sample is lost or doubled, and the dashboard agrees
@@ -401,6 +405,8 @@ bench.timeline = ./e2e/bench -run '^TestTimeline$$' -timeline $(MILLIONS) -queue
 bench.due = $(bench.timeline)
 ### workday: the waits of a broker and a dashboard during large chores, on one node and three; WORKDAY has further flags
 bench.workday = ./e2e/bench -run TestWorkday -workday $(WORKDAY)
+### crowds: hundreds of consumers, patient or not, beside 16, on one node and three, each for SPAN; CROWDS has further flags
+bench.crowds = ./e2e/bench -run '^TestCrowds$$' -crowds -queue-span $(SPAN) $(CROWDS)
 ### river: the job queue River inserts and works 100,000 jobs
 bench.river = $(report) -run TestRiverRate
 ### fresh: a one-host query during a load and on the idle server

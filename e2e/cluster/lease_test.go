@@ -31,6 +31,7 @@ const (
 		WHERE id IN (SELECT id FROM messages WHERE bucket = $1 AND at <= now() ORDER BY at LIMIT $2 FOR UPDATE SKIP LOCKED)
 		RETURNING id, version, now(), at, body`
 	messageBuckets = 4
+	leaseLimit     = 10
 )
 
 // lease is one row of leaseMessages. From and Until are by the server's clock.
@@ -179,24 +180,28 @@ func (b *broker) consumer() func(context.Context, *pgx.Conn) (idle bool, err err
 // crashes would, so that messages are leased more than once. Another one in five it holds for a
 // while and then rolls back, without trying again.
 func (b *broker) consume(ctx context.Context, conn *pgx.Conn, bucket int) (isEmpty bool, err error) {
-	const limit = 10
 	if rand.N(5) == 0 {
 		if _, err := conn.Exec(ctx, "BEGIN"); err != nil {
 			return false, err
 		}
-		held, err := takeLeases(ctx, conn, bucket, limit)
+		held, err := takeLeases(ctx, conn, bucket, leaseLimit)
 		if len(held) > 0 {
 			time.Sleep(rand.N(time.Second))
 		}
 		_, failure := conn.Exec(ctx, "ROLLBACK")
-		return err == nil && len(held) < limit, cmp.Or(err, failure)
+		return err == nil && len(held) < leaseLimit, cmp.Or(err, failure)
 	}
+	return b.leaseAndDelete(ctx, conn, bucket, rand.N(5) == 0)
+}
+
+// leaseAndDelete leases some messages, and deletes them unless it abandons them.
+func (b *broker) leaseAndDelete(ctx context.Context, conn *pgx.Conn, bucket int, abandons bool) (isEmpty bool, err error) {
 	began := time.Now()
-	leases, err := takeLeases(ctx, conn, bucket, limit)
+	leases, err := takeLeases(ctx, conn, bucket, leaseLimit)
 	if err != nil || len(leases) == 0 {
 		return err == nil, err
 	}
-	isEmpty = len(leases) < limit
+	isEmpty = len(leases) < leaseLimit
 	var ids []string
 	b.mu.Lock()
 	for _, l := range leases {
@@ -206,7 +211,7 @@ func (b *broker) consume(ctx context.Context, conn *pgx.Conn, bucket int) (isEmp
 		ids, b.leases[l.ID] = append(ids, l.ID), append(b.leases[l.ID], l)
 	}
 	b.mu.Unlock()
-	if rand.N(5) == 0 {
+	if abandons {
 		return isEmpty, nil
 	}
 	if _, err = conn.Exec(ctx, "DELETE FROM messages WHERE id = ANY($1)", ids); err != nil {

@@ -60,14 +60,20 @@ func StartPostgres18(t testing.TB, flags ...string) (dsn string) {
 	return startPostgres(t, postgres18Bin(), initdb(), defaultPort, flags...)
 }
 
+// StartPostgresOnTCP is StartPostgres for clients that connect through loopback TCP.
+func StartPostgresOnTCP(t testing.TB, flags ...string) (dsn string) {
+	t.Helper()
+	host, port, err := net.SplitHostPort(FreeAddress(t))
+	require.NoError(t, err)
+	startPostgres(t, postgresBin, initdb(), port, append([]string{"-c", "listen_addresses=" + host}, flags...)...)
+	return "host=" + host + " port=" + port + " user=postgres dbname=postgres sslmode=disable"
+}
+
 // StartReplicatedPostgres is StartPostgres with two standbys, one of which must confirm each commit.
 // All connections use loopback TCP, like those of a cluster.
 func StartReplicatedPostgres(t testing.TB, flags ...string) (dsn string) {
 	t.Helper()
-	host, port, err := net.SplitHostPort(FreeAddress(t))
-	require.NoError(t, err)
-	startPostgres(t, postgresBin, initdb(), port, append([]string{"-c", "listen_addresses=" + host, "-c", "synchronous_standby_names=ANY 1 (one, two)"}, flags...)...)
-	dsn = "host=" + host + " port=" + port + " user=postgres dbname=postgres sslmode=disable"
+	dsn = StartPostgresOnTCP(t, append([]string{"-c", "synchronous_standby_names=ANY 1 (one, two)"}, flags...)...)
 	for _, name := range []string{"one", "two"} {
 		backup := []string{"pg_basebackup", "-d", dsn + " application_name=" + name, "--write-recovery-conf", "--checkpoint=fast", "--no-sync"}
 		startPostgres(t, postgresBin, backup, defaultPort, flags...)

@@ -1,0 +1,115 @@
+package bench
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+)
+
+// crowd is a number of clients, each of which repeats a round of statements without a pause.
+type crowd struct {
+	name    string
+	clients int
+	// patience is how long a client waits for a round. It then cancels, disconnects and connects again, as drivers do.
+	patience time.Duration
+	// In round, @n is a random number, and @got the first value that the round has returned so far.
+	round []string
+}
+
+// crowdResult describes the rounds that have succeeded, and those of a bystander with a table of its own.
+type crowdResult struct {
+	rate                   float64
+	median, p99, bystander time.Duration
+	failures               int
+}
+
+// run spreads the clients over the servers, and lets them work for a span.
+func (c crowd) run(t *testing.T, dsns []string, span time.Duration) (r crowdResult) {
+	clients := make([]*crowdClient, c.clients+1)
+	for i := range clients {
+		conn, err := pgx.Connect(t.Context(), dsns[i%len(dsns)])
+		require.NoError(t, err)
+		clients[i] = &crowdClient{conn: conn, config: conn.Config(), patience: c.patience, round: c.round}
+	}
+	bystander := clients[0]
+	bystander.patience, bystander.pause, bystander.round = time.Minute, 50*time.Millisecond, []string{"UPDATE bystander SET n = n + 1 WHERE id = 1"}
+	began := time.Now()
+	var all sync.WaitGroup
+	for _, client := range clients {
+		all.Go(func() { client.work(t.Context(), began.Add(span)) })
+	}
+	all.Wait()
+	var times []time.Duration
+	for _, client := range clients[1:] {
+		times, r.failures = append(times, client.times...), r.failures+client.failures
+	}
+	require.NotEmpty(t, bystander.times)
+	r.rate, r.bystander = float64(len(times))/time.Since(began).Seconds(), median(bystander.times)
+	if slices.Sort(times); len(times) > 0 {
+		r.median, r.p99 = times[len(times)/2], times[len(times)*99/100]
+	}
+	return r
+}
+
+type crowdClient struct {
+	conn            *pgx.Conn // nil after a failure
+	config          *pgx.ConnConfig
+	patience, pause time.Duration
+	round           []string
+
+	times    []time.Duration
+	failures int
+}
+
+func (c *crowdClient) work(ctx context.Context, until time.Time) {
+	for ; time.Now().Before(until); time.Sleep(c.pause) {
+		began := time.Now()
+		limited, cancel := context.WithTimeout(ctx, c.patience)
+		if err := c.runRound(limited); err == nil {
+			c.times = append(c.times, time.Since(began))
+		} else {
+			c.failures++
+			c.disconnect(limited)
+		}
+		cancel()
+	}
+	c.disconnect(ctx)
+}
+
+func (c *crowdClient) disconnect(ctx context.Context) {
+	if c.conn != nil {
+		_ = c.conn.Close(ctx) // the connection may have failed already
+		c.conn = nil
+	}
+}
+
+func (c *crowdClient) runRound(ctx context.Context) (err error) {
+	if c.conn == nil {
+		if c.conn, err = pgx.ConnectConfig(ctx, c.config); err != nil {
+			return err
+		}
+	}
+	named := pgx.NamedArgs{"n": rand.N(100_000), "got": nil}
+	for _, sql := range c.round {
+		var args []any
+		if strings.Contains(sql, "@") {
+			args = []any{named}
+		}
+		rows, _ := c.conn.Query(ctx, sql, args...) // rows.Err has the error too
+		if rows.Next() && named["got"] == nil {
+			values, _ := rows.Values()
+			named["got"] = append(values, nil)[0]
+		}
+		if rows.Close(); rows.Err() != nil {
+			return rows.Err()
+		}
+	}
+	return nil
+}
