@@ -26,7 +26,7 @@
 //   - TestWork generates short statements over large tables. It also bounds the rows that Fasti
 //     examines, wherever PostgreSQL examines few. The flags -work-statements and -work-rows enlarge it.
 //   - TestBoundedWork bounds the work of some fixed statements that a poor plan makes quadratic.
-//   - TestEarlierBinary compares Fasti with an earlier release instead; see package previous.
+//   - TestEarlierBinary, TestEarlierCosts and TestEarlierPairs compare Fasti with an earlier release instead; see package previous.
 //
 // For a longer run, use the following command. It prints each difference with the schema and the
 // query that show it.

@@ -4,7 +4,9 @@
 //   - TestEarlierFiles in e2e/logictest runs the logic tests of an earlier release on today's binary.
 //   - TestEarlierExamples in e2e/manual does so with the examples of its manual.
 //   - TestEarlierBinary in e2e/differential runs generated statements on both binaries.
+//   - TestEarlierCosts there compares the CPU time, temporary files and memory of large queries, on data where shortcuts lose.
+//   - TestEarlierPairs there counts the errors of transactions that are interleaved with maintenance and background jobs.
 //
-// A statement that now fails, answers otherwise or examines ten times the rows fails its test, unless
+// A statement that now fails, answers otherwise or costs several times as much fails its test, unless
 // corrected.txt names it.
 package previous
