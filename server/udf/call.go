@@ -148,7 +148,7 @@ func (r *Runtime) invoke(f *Frame, c *callee, call *routine.Call) (result vector
 	}
 	if d.SecurityDefiner || len(d.Settings) > 0 {
 		f.mayCommit, f.keepsRole = false, f.keepsRole || d.SecurityDefiner
-		restore, err := r.applySettings(c)
+		restore, err := r.applySettings(c.clauses)
 		if err != nil {
 			return result, err
 		}

@@ -29,18 +29,20 @@ type routineCache struct {
 	count     int // of callees
 	casts     map[[2]types.Type]*expressions
 	dynamic   map[dynamicKey][]Statement
-	// owners keeps the settings of ActAsOwner for each role, so that triggers can reuse their plans.
-	owners map[schema.ObjectID]*callee
+	// entered has the settings with which functions have run. Reusing them keeps the functions' plans valid.
+	entered map[entry]settings.Snapshot
 }
 
-// routines returns the cache, which is emptied when the catalog changes, because programs depend on
+// routines returns the cache, which is emptied when a descriptor changes, because programs depend on
 // the types and tables that their declarations name.
 func (r *Runtime) routines() *routineCache {
 	c := &r.cache
-	if view := r.session.View(); c.view == nil || c.view.Stamp() != view.Stamp() || c.view.DatabaseID() != view.DatabaseID() {
+	view := r.session.View()
+	if c.view == nil || c.view.Stamp().OfDescriptors() != view.Stamp().OfDescriptors() || c.view.DatabaseID() != view.DatabaseID() {
 		r.plans.RemoveAll(quota.Program, quota.Function, quota.Dynamic)
-		*c = routineCache{view: view}
+		*c = routineCache{}
 	}
+	c.view = view
 	return c
 }
 
@@ -58,10 +60,7 @@ type callee struct {
 	programBytes int64
 	kind         quota.Kind // of its statements
 	calls        int        // that are running
-	// inside are the settings that the function had in its last call, which began with outside.
-	// Reusing them keeps the function's plans valid.
-	inside  settings.Snapshot
-	outside *settings.Values
+	clauses      clauses
 }
 
 // findCallee returns the function with an ID, with its polymorphic types replaced by those of a call.
@@ -77,6 +76,7 @@ func (r *Runtime) findCallee(id schema.ObjectID, args, results []types.Type, rel
 		return nil, sqlerr.New(sqlerr.UndefinedFunction, "function with OID %d does not exist", id)
 	}
 	c := &callee{definition: o.Function, owner: o.Owner, args: args, results: results, relations: relations, kind: quota.Function}
+	c.clauses = clausesOf(o.Function, o.Owner)
 	c.describe(o.Name, cache.view)
 	c.function.OID = uint32(id)
 	if cache.count++; cache.functions == nil || cache.count > maxCached {

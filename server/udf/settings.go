@@ -12,16 +12,7 @@ import (
 // SECURITY DEFINER function were running. The session must have saved its settings for a restart of
 // the statement, which would otherwise keep the role.
 func (r *Runtime) ActAsOwner(t *schema.Table) (restore func(), err error) {
-	cache := r.routines()
-	c := cache.owners[t.Owner]
-	if c == nil {
-		if cache.owners == nil || len(cache.owners) >= maxCached {
-			cache.owners = map[schema.ObjectID]*callee{}
-		}
-		c = &callee{definition: &schema.Function{SecurityDefiner: true}, owner: t.Owner}
-		cache.owners[t.Owner] = c
-	}
-	restoreSettings, err := r.applySettings(c)
+	restoreSettings, err := r.applySettings(clauses{isDefiner: true, owner: t.Owner})
 	if err != nil {
 		return nil, err
 	}
@@ -33,19 +24,70 @@ func (r *Runtime) ActAsOwner(t *schema.Table) (restore func(), err error) {
 	}, nil
 }
 
-// applySettings applies SECURITY DEFINER and the SET clauses of a function until restore is called.
-func (r *Runtime) applySettings(c *callee) (restore func(), err error) {
-	outside, before := r.vars.Save(), r.vars.Values()
-	if c.outside == before {
-		r.vars.Restore(c.inside)
+// clauses are the SECURITY DEFINER and SET clauses of a function. Functions with equal clauses share their
+// settings, so a helper that several of them call keeps its plans.
+type clauses struct {
+	isDefiner bool
+	owner     schema.ObjectID // 0 unless isDefiner
+	settings  string          // each name=value ends with a NUL, which no text has
+}
+
+func clausesOf(f *schema.Function, owner schema.ObjectID) (c clauses) {
+	if f.SecurityDefiner {
+		c.isDefiner, c.owner = true, owner
+	}
+	if len(f.Settings) > 0 {
+		c.settings = strings.Join(f.Settings, "\x00") + "\x00"
+	}
+	return c
+}
+
+// each returns the names and values of the SET clauses.
+func (c clauses) each(yield func(name, text string) bool) {
+	for rest := c.settings; rest != ""; {
+		var setting string
+		setting, rest, _ = strings.Cut(rest, "\x00")
+		if name, text, _ := strings.Cut(setting, "="); !yield(name, text) {
+			return
+		}
+	}
+}
+
+// entry is a call of a function with some clauses, from a caller with some settings.
+type entry struct {
+	clauses
+	outside *settings.Values
+}
+
+// remember keeps the current settings as the result of an entry.
+func (r *Runtime) remember(e entry) {
+	const maxEntered = 64
+	cache := r.routines()
+	if len(cache.entered) >= maxEntered {
+		for old := range cache.entered {
+			r.plans.Remove(quota.Function, old)
+		}
+		cache.entered = nil
+	}
+	if cache.entered == nil {
+		cache.entered = map[entry]settings.Snapshot{}
+	}
+	cache.entered[e] = r.vars.Save()
+	r.plans.Add(quota.Function, e, r.vars.Values().Bytes(), func() { delete(cache.entered, e) })
+}
+
+// applySettings applies the clauses of a function until restore is called.
+func (r *Runtime) applySettings(c clauses) (restore func(), err error) {
+	outside, call := r.vars.Save(), entry{c, r.vars.Values()}
+	if known, ok := r.routines().entered[call]; ok {
+		r.vars.Restore(known)
 	} else {
 		if err := r.assignSettings(c); err != nil {
 			r.vars.Restore(outside)
 			return nil, err
 		}
-		r.plans.Remove(quota.Function, c)
-		c.inside, c.outside = r.vars.Save(), before
-		r.plans.Add(quota.Function, c, r.vars.Values().Bytes(), func() { c.inside, c.outside = settings.Snapshot{}, nil })
+		r.remember(call)
+		r.remember(entry{c, r.vars.Values()}) // applying the same clauses again changes nothing
 	}
 	inside := r.vars.Values()
 	return func() {
@@ -54,24 +96,22 @@ func (r *Runtime) applySettings(c *callee) (restore func(), err error) {
 			return
 		}
 		// The body has changed parameters, and those changes stay.
-		if c.definition.SecurityDefiner {
+		if c.isDefiner {
 			r.vars.RestoreLocal(outside, "role")
 		}
-		for _, setting := range c.definition.Settings {
-			name, _, _ := strings.Cut(setting, "=")
+		for name := range c.each {
 			r.vars.RestoreLocal(outside, name)
 		}
 	}, nil
 }
 
-func (r *Runtime) assignSettings(c *callee) error {
-	if c.definition.SecurityDefiner {
+func (r *Runtime) assignSettings(c clauses) error {
+	if c.isDefiner {
 		if err := r.session.BecomeRole(c.owner); err != nil {
 			return err
 		}
 	}
-	for _, setting := range c.definition.Settings {
-		name, text, _ := strings.Cut(setting, "=")
+	for name, text := range c.each {
 		if err := r.session.SetLocal(name, text); err != nil {
 			return err
 		}

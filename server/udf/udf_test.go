@@ -138,3 +138,37 @@ func TestCommitRules(t *testing.T) {
 		}
 	}
 }
+
+// settingSession is a fakeSession that can set parameters.
+type settingSession struct {
+	*fakeSession
+	vars *settings.Variables
+}
+
+func (s settingSession) SetLocal(name, text string) error {
+	return s.vars.Set(settings.Local, name, text)
+}
+
+// Plans are valid for one *settings.Values. A helper must get the same one from all callers with equal SET clauses,
+// and from a caller without any.
+func TestEqualClausesShareSettings(t *testing.T) {
+	s := settingSession{&fakeSession{view: (&catalog.View{}).In(schema.FirstDatabase)}, settings.NewRegistry("test", 1).NewVariables()}
+	plans := quota.NewCache(op.NewAccount(nil, 64<<20))
+	r, outside := New(s, s.vars, &plans), s.vars.Values()
+	innermost := func(calls ...string) *settings.Values {
+		for _, setting := range calls {
+			restore, err := r.applySettings(clausesOf(&schema.Function{Settings: []string{setting}}, 0))
+			require.NoError(t, err)
+			defer restore()
+		}
+		return s.vars.Values()
+	}
+	const pinned, other = "search_path=app", "work_mem=1MB"
+	alone, nested := innermost(pinned), innermost(other, pinned)
+	require.Equal(t, []string{"app"}, alone.SearchPath("me"))
+	require.EqualValues(t, 1<<20, nested.WorkMem)
+	require.Same(t, alone, innermost(pinned, pinned))
+	require.Same(t, alone, innermost(pinned))
+	require.Same(t, nested, innermost(other, pinned))
+	require.Same(t, outside, s.vars.Values())
+}
