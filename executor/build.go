@@ -112,6 +112,8 @@ type builder struct {
 	task    *bucketTask
 	// bypassed is the node whose rows go into buckets. If it is a partial aggregation, it need not reduce them.
 	bypassed physical.Node
+	// limits are those above the node that is being built, and earlier ones.
+	limits []guessedLimit
 	// pieceBudget is set when a chain over time pieces is opened.
 	pieceBudget piece.Budget
 }
@@ -225,6 +227,7 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 	case *physical.Project:
 		return b.project(n)
 	case *physical.Limit:
+		b.noteLimit(n)
 		in, err := b.build(n.Input)
 		if err != nil {
 			return nil, err
@@ -524,8 +527,12 @@ func (b *builder) chunked(n *physical.Chunked) (op.Operator, error) {
 		body := &builder{env: b.env, serial: b.serial, work: b.work, ctes: b.ctes, chunk: source}
 		return body.build(n.Body)
 	})
-	if err == nil && b.env.analysis.ForbidsReadAhead(n.Input) {
+	switch {
+	case err != nil:
+	case b.env.analysis.ForbidsReadAhead(n.Input):
 		c.ReadNoRowAhead()
+	default:
+		c.ResizeFirstChunk(b.firstRowsOf(n))
 	}
 	return made(c, err)
 }
@@ -651,7 +658,9 @@ func (b *builder) scan(n *physical.Scan) (op.Operator, error) {
 	if s := b.scans[n]; s != nil {
 		return made(scan.New(s, false))
 	}
-	s, err := scan.New(scan.NewSource(b.env.Txn, n), true)
+	source := scan.NewSource(b.env.Txn, n)
+	source.ResizeFirstBatch(b.firstRowsOf(n))
+	s, err := scan.New(source, true)
 	if err == nil {
 		s.Steer(b.pace, b.floors[n])
 		if n.Order.Skip > 0 && physical.VisitsEach(n.IndexSpans) {

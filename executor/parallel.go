@@ -41,7 +41,7 @@ func (b *builder) gather(n *physical.Gather) (op.Operator, error) {
 
 // alone returns a builder for a part of b's plan that is built once and not shared by workers.
 func (b *builder) alone() *builder {
-	return &builder{env: b.env, work: b.work, ctes: b.ctes, placed: b.placed, inputs: b.inputs, chunk: b.chunk, floors: b.floors, bypassed: b.bypassed}
+	return &builder{env: b.env, work: b.work, ctes: b.ctes, placed: b.placed, inputs: b.inputs, chunk: b.chunk, floors: b.floors, bypassed: b.bypassed, limits: b.limits}
 }
 
 // divisible reports whether workers that share the scans of n give, together,

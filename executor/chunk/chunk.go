@@ -23,6 +23,7 @@ type Chunked struct {
 	source    Source
 	firstRows int64
 	isSteady  bool
+	resize    op.Resizer // may be nil
 	// newBody makes the operators of the body. body is kept between chunks if it is reusable.
 	newBody func(*Source) (op.Operator, error)
 	body    op.Operator
@@ -49,10 +50,16 @@ func New(input op.Operator, in []types.Type, n *physical.Chunked, newBody func(*
 // not compute rows that the consumer may not take.
 func (c *Chunked) ReadNoRowAhead() { c.firstRows, c.isSteady = 1, true }
 
+// ResizeFirstChunk has each Open correct the size of the first chunk. resize may be nil.
+func (c *Chunked) ResizeFirstChunk(resize op.Resizer) { c.resize = resize }
+
 // Open opens the input.
 func (c *Chunked) Open(q *op.Context) error {
 	s := &c.source
 	c.rows, c.chunks, s.q, s.isEnded, s.err = c.firstRows, 0, q, false, nil
+	if c.resize != nil {
+		c.rows = int64(c.resize(q, int(c.firstRows)))
+	}
 	return s.input.Open(q)
 }
 

@@ -26,6 +26,9 @@ func (d *Demand) Of(n int) int {
 	return int(min(int64(n), max(d.rows, 1)))
 }
 
+// Resizer returns how many rows an operator should read first in one run of a plan, instead of those planned.
+type Resizer func(q *Context, planned int) int
+
 // IsRowError reports whether err is caused by the values of one row, as a division by zero is. The
 // rows before that row are valid and may satisfy a LIMIT. An operator that buffers rows must
 // therefore return them before it returns such an error.

@@ -46,7 +46,11 @@ type Source struct {
 	// onSkip is read.EntryHints.OnSkip.
 	onSkip func() error
 	pieces *read.PieceSize
+	resize op.Resizer // may be nil
 }
+
+// ResizeFirstBatch has each Open correct the size of the first batch of a scan in an order. resize may be nil.
+func (s *Source) ResizeFirstBatch(resize op.Resizer) { s.resize = resize }
 
 // NewSource returns the scan of node from store.
 func NewSource(store Store, node *physical.Scan) *Source { return &Source{store: store, node: node} }
@@ -82,6 +86,9 @@ func (s *Source) Open(q *op.Context) error {
 		if s.err = value.CheckRowTid(string(locator)); s.err != nil {
 			return s.err
 		}
+	}
+	if s.resize != nil {
+		r.Order.Wanted = s.resize(q, r.Order.Wanted)
 	}
 	r.Hints.OnSkip, r.Pieces = s.onSkip, s.pieces
 	s.rows, s.err = s.store.Scan(q.Go, r.Spec)

@@ -1,5 +1,7 @@
 package path
 
+import "github.com/dejaq/fasti/planner/estimate"
+
 // A cost is a time in nanoseconds, although only the ratios matter. Each constant is within about a factor of
 // two of what `make bench NAME=planner-costs` measures. Those of seeks and lookups are rounded up, because that
 // benchmark has all data in the cache. No plan may depend on such a factor, which `make doubled-costs` tests.
@@ -29,7 +31,7 @@ const (
 	// slicedShards is how many shards of a time-partitioned table a seek is guessed to visit.
 	slicedShards = 20
 	// limitGuess is the value of a LIMIT that is not a constant.
-	limitGuess = 100
+	limitGuess = estimate.LimitRows
 	// margin is how many times cheaper a plan must be in order to replace the usual one, which works on
 	// whole columns and in parallel.
 	margin = 3
