@@ -34,7 +34,7 @@ func (b *builder) defersErrors(n physical.Node) bool {
 }
 
 func (b *builder) filter(n *physical.Filter) (op.Operator, error) {
-	in, err := b.build(n.Input)
+	in, err := b.filterInput(n)
 	if err != nil {
 		return nil, err
 	}

@@ -2,7 +2,10 @@ package executor
 
 import (
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/values"
+	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 )
 
@@ -14,6 +17,32 @@ func (b *builder) keep(n physical.Node, o op.Operator) {
 	if b.kept != nil && readsWithQuery(n) {
 		b.kept[n] = o
 	}
+}
+
+// filterInput builds the input of n. On the right side of an Apply, a WITH query is searched by an equality of n.
+func (b *builder) filterInput(n *physical.Filter) (op.Operator, error) {
+	rows, ok := n.Input.(*physical.CTEScan)
+	if !ok || b.kept == nil || physical.OwnEffect(n) >= expr.Raises {
+		return b.build(n.Input)
+	}
+	for _, cond := range n.Conds {
+		call, ok := cond.(expr.Call)
+		if !ok || len(call.Args) != 2 || function.ByID(call.Func).Name != "=" || expr.VolatilityOf(cond) == function.Volatile {
+			continue
+		}
+		key, value, ok := logical.SameType(call.Args[0], call.Args[1])
+		if ok && expr.IsConstant(key) {
+			key, value = value, key
+		}
+		if ok && expr.IsConstant(value) && !expr.IsConstant(key) && expr.IsTotal(key) && expr.VolatilityOf(key) == function.Immutable && !hasParams(key) {
+			return b.wrap(rows, values.NewSearch(b.ctes[rows.ID], rows, key, value)), nil
+		}
+	}
+	return b.build(n.Input)
+}
+
+func hasParams(e expr.Expr) bool {
+	return expr.Any(e, func(x expr.Expr) bool { _, is := x.(expr.Param); return is })
 }
 
 // readsWithQuery reports whether one scan of a WITH query is the only source of n's rows.

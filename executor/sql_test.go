@@ -110,7 +110,8 @@ func (d *database) run(t testing.TB, sql string) (rows [][]vector.Datum, p *plan
 			return nil
 		}), sql)
 		if !strings.Contains(sql, "random") {
-			require.Equal(t, rows, again, "%s, when its operators run again", sql)
+			// The rows are compared as text, in which NaN equals itself.
+			require.Equal(t, fmt.Sprintf("%#v", rows), fmt.Sprintf("%#v", again), "%s, when its operators run again", sql)
 		}
 	}
 	q.Close()

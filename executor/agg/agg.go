@@ -46,6 +46,12 @@ type Aggregate struct {
 	bypass        *bypass     // nil if all rows go into the table
 	passedAccount *op.Account // of the states of rows that have bypassed it
 
+	// deciding are the positions of the keys that tell groups apart, or nil for all.
+	deciding []int
+	// isReusable says that Close has prepared the operator for another run, and isSpent that it has not.
+	isReusable, isSpent bool
+	widest              int // the length of the longest batch of the input
+
 	given  int // groups
 	slices []vector.Scratch
 	cols   []column
@@ -277,6 +283,7 @@ var typeOf = [...]types.Type{
 
 // Open opens the input.
 func (a *Aggregate) Open(q *op.Context) error {
+	a.isReusable = false
 	a.prepare(q)
 	// A table that is too large from the start would make the aggregation spill.
 	const bytesPerGroup = 128
@@ -381,6 +388,7 @@ func (a *Aggregate) build() (passed *vector.Batch, _ error) {
 			}
 			return nil, a.frozen.parts.Finish()
 		}
+		a.widest = max(a.widest, b.Len)
 		switch bypasses, err := a.bypasses(cols, b.Rows()); {
 		case err != nil:
 			return nil, err
@@ -759,6 +767,9 @@ func (a *Aggregate) Close() error {
 	if a.gids != nil {
 		a.q.Pool.Put(a.gids)
 		a.gids = nil
+	}
+	if a.rewind() {
+		return a.input.Close()
 	}
 	err := a.closeFiles()
 	a.table, a.calls, a.bypass = nil, nil, nil

@@ -17,7 +17,7 @@ import (
 // forgets all and begins anew.
 const memoBytesMax = 4 << 20
 
-// Apply is the operator of physical.Apply. The right side is made anew for each
+// Apply is the operator of physical.Apply. The right side runs again for each
 // left row with other parameters than those remembered, and not at all for one
 // that a condition which is just a left column refuses.
 type Apply struct {
@@ -42,6 +42,9 @@ type Apply struct {
 	account *op.Account
 	child   *op.Context // with the parameters
 	right   op.Operator // nil while none is open
+	// idle is the right side of an earlier row if that can be opened again, or else nil.
+	idle         op.Operator
+	readsVirtual bool
 
 	batch *vector.Batch // of the left side
 	sel   []uint16      // rows of it still to do
@@ -71,7 +74,7 @@ func NewApply(left op.Operator, right func() (op.Operator, error), n *physical.A
 	l, r := fieldTypes(n.Left), fieldTypes(n.Right)
 	a := &Apply{
 		kind: n.Kind, left: left, make: right, params: n.Params, first: n.First, memo: n.Memo, isLimited: n.IsLimited,
-		lkinds: kindsOf(l), rkinds: kindsOf(r), known: map[string][2]int{},
+		lkinds: kindsOf(l), rkinds: kindsOf(r), readsVirtual: readsVirtual(n.Right),
 	}
 	a.kept, a.row = vector.NewBuilder(a.rkinds...), make([]vector.Datum, len(l))
 	outs := a.lkinds
@@ -116,7 +119,9 @@ func (a *Apply) Open(q *op.Context) error {
 	if a.batchRows = q.BatchRows; a.isLimited {
 		a.batchRows = 1
 	}
-	a.child = q.Child(q.Go)
+	if a.child = q.Child(q.Go); a.memo {
+		a.known = map[string][2]int{}
+	}
 	params := make([]vector.Datum, max(len(q.Params), a.first-1+len(a.params)))
 	copy(params, q.Params)
 	a.child.Params = params
@@ -216,9 +221,11 @@ func (a *Apply) step() error {
 		for i, p := range a.params {
 			a.child.Params[a.first-1+i] = a.row[p]
 		}
-		var err error
-		if a.right, err = a.make(); err != nil {
-			return err
+		if a.right, a.idle = a.idle, nil; a.right == nil {
+			var err error
+			if a.right, err = a.make(); err != nil {
+				return err
+			}
 		}
 		if err := a.right.Open(a.child); err != nil {
 			return err
@@ -303,8 +310,7 @@ func (a *Apply) match(b *vector.Batch) error {
 // finish ends the left row in work.
 func (a *Apply) finish() error {
 	if a.right != nil {
-		err := a.right.Close()
-		if a.right = nil; err != nil {
+		if err := a.closeRight(); err != nil {
 			return err
 		}
 	}
@@ -320,6 +326,15 @@ func (a *Apply) finish() error {
 	}
 	a.sel = a.sel[1:]
 	a.begin()
+	return err
+}
+
+func (a *Apply) closeRight() error {
+	right := a.right
+	err := right.Close()
+	if a.right = nil; err == nil && op.CanReuse(right) {
+		a.idle = right
+	}
 	return err
 }
 
@@ -348,12 +363,13 @@ func appendKey(dst []byte, d vector.Datum) []byte {
 func (a *Apply) Close() error {
 	var err error
 	if a.right != nil {
-		err = a.right.Close()
-		a.right = nil
+		err = a.closeRight()
 	}
 	if a.child != nil {
 		a.child.Close()
+		a.child = nil
 	}
+	a.rewind()
 	a.account.Close()
 	return errors.Join(err, a.left.Close())
 }

@@ -366,6 +366,11 @@ func (b *Build) endKeys() {
 	b.starts[0] = 0
 }
 
+// matchesNothing reports whether a Build that has been read has no rows, or only rows with a NULL key.
+func (b *Build) matchesNothing() bool {
+	return b.count == 0 || b.keys != nil && b.parts == nil && b.wild == nil && b.table.Len() == 0
+}
+
 // unique reports whether no key occurs twice.
 func (b *Build) unique() bool { return b.keys != nil && b.starts == nil }
 

@@ -55,7 +55,7 @@ func (b *Build) Feed(q *op.Context) (*op.Context, error) {
 	switch {
 	case err != nil && f != nil:
 		return nil, err
-	case err != nil || b.count == 0:
+	case err != nil || b.matchesNothing():
 		b.fed = q.Child(keyfilter.Unread(q.Go))
 	default:
 		b.fed = q.Child(b.withFilters(q))

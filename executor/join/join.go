@@ -176,7 +176,7 @@ func (j *Join) start() error {
 	// Nothing can come of an empty right side here, nor of NOT IN with a NULL.
 	switch j.kind {
 	case physical.Inner, physical.Right, physical.Semi:
-		j.ended = b.count == 0
+		j.ended = b.matchesNothing()
 	case physical.Anti:
 		j.ended = b.count > 0 && j.keys == nil && j.residual == nil
 	case physical.AntiNull:

@@ -1,17 +1,48 @@
 package join
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/planner/physical"
 )
 
-// This file lets a prepared statement reuse the operators of a small hash join from one run to the next.
+// This file lets a prepared statement reuse the operators of a small join from one run to the next.
 
-// Reusable reports whether both sides are reusable and the last run has left little memory.
+// Reusable reports whether both sides are reusable and the last run has left little memory. If the Build is
+// shared, its owner must have closed it.
 func (j *Join) Reusable() bool {
-	return j.owned && j.build.reusable && cap(j.lefts) <= 2*op.ReusedRows && keepsLittleText(j.keys) && keepsLittleText(j.residual) &&
+	return j.build.reusable && cap(j.lefts) <= 2*op.ReusedRows && keepsLittleText(j.keys) && keepsLittleText(j.residual) &&
 		op.CanReuse(j.left) && op.CanReuse(j.build.input)
+}
+
+// Reusable reports whether the left side is reusable and the last run has left little memory.
+func (a *Apply) Reusable() bool {
+	return !a.readsVirtual && a.out.Bytes()+a.kept.Bytes() <= op.ReusedRowBytes && cap(a.reps) <= 2*op.ReusedRows &&
+		keepsLittleText(a.residual) && op.CanReuse(a.left)
+}
+
+// rewind forgets the last run, and the references to the text of its rows.
+func (a *Apply) rewind() {
+	a.batch, a.sel, a.sent, a.known, a.window, a.cut = nil, nil, 0, nil, vector.Window{}, vector.Window{}
+	clear(a.row)
+	clear(a.pair[:cap(a.pair)])
+	if !op.CanReuse(a.idle) {
+		a.idle = nil
+	}
+	a.out.Reset()
+	a.kept.Reset()
+}
+
+// readsVirtual reports whether n reads a system table or a transition table. Their provider serves one run.
+func readsVirtual(n physical.Node) bool {
+	if p, ok := n.(*physical.Precompute); ok && readsVirtual(p.Otherwise) {
+		return true
+	}
+	_, is := n.(*physical.VirtualScan)
+	return is || slices.ContainsFunc(n.Inputs(), readsVirtual)
 }
 
 func keepsLittleText(p *compute.Program) bool { return p == nil || p.Text() <= op.ReusedBytes }
@@ -25,14 +56,16 @@ func (j *Join) rewind() {
 	clear(j.pairs.cols)
 }
 
-// rewind prepares the Build to be opened again, if it is a plain hash table of few rows. It reports
+// rewind prepares the Build to be opened again, if it is a plain hash table or list of few rows. It reports
 // whether it is.
 func (b *Build) rewind() bool {
-	b.reusable = b.table != nil && b.err == nil && b.parts == nil && b.times == nil && b.wild == nil && b.ranges == nil &&
+	b.reusable = b.rows != nil && b.err == nil && b.parts == nil && b.times == nil && b.wild == nil && b.ranges == nil &&
 		b.rows.Len() <= op.ReusedRows && b.rows.Bytes() <= op.ReusedRowBytes && keepsLittleText(b.keys) && keepsLittleText(b.feeder.values)
 	if b.reusable {
 		b.rows.Reset()
-		b.table, b.numbers, b.starts, b.list = b.newTable(), nil, nil, nil
+		if b.numbers, b.starts, b.list = nil, nil, nil; b.keys != nil {
+			b.table = b.newTable()
+		}
 	}
 	return b.reusable
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/spool"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/planner/physical"
 )
 
 // CTE is a WITH query that is computed once: it keeps the rows that its query has
@@ -25,6 +26,10 @@ type CTE struct {
 	pieces  []*vector.Builder // the rows so far, immutable each
 	bytes   int64             // of pieces
 	file    *spool.File       // the rows behind those of pieces, if any
+	// indexes are those of the Searches.
+	indexes map[*physical.CTEScan]*index
+	// wasClosed says that an earlier run has closed the query, and hasSpilled that one has needed a file.
+	wasClosed, hasSpilled bool
 }
 
 // NewCTE returns the CTE of query, whose columns are of kinds.
@@ -94,7 +99,7 @@ func (c *CTE) next() (*vector.Batch, error) {
 // spill writes b and all that follows to a file.
 func (c *CTE) spill(b *vector.Batch) error {
 	file := c.q.Spool.File(c.kinds...)
-	c.file = file
+	c.file, c.hasSpilled = file, true
 	for b != nil {
 		if err := file.Append(b); err != nil {
 			return err
@@ -110,9 +115,12 @@ func (c *CTE) spill(b *vector.Batch) error {
 func (c *CTE) close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	err := errors.Join(c.file.Close(), c.query.Close())
+	err := c.file.Close()
+	if c.opened || !c.wasClosed {
+		err = errors.Join(err, c.query.Close())
+	}
 	c.account.Close()
-	c.pieces, c.file, c.ended = nil, nil, true
+	c.pieces, c.file, c.indexes, c.opened, c.ended, c.wasClosed = nil, nil, nil, false, true, true
 	return err
 }
 
@@ -131,9 +139,10 @@ func NewWith(c *CTE, input op.Operator, writes bool) *With {
 
 // Open runs a query that writes, and opens the input.
 func (w *With) Open(q *op.Context) error {
-	w.cte.q, w.cte.account = q, q.Memory.Child("WITH query")
+	c := w.cte
+	c.q, c.account, c.ended, c.err, c.bytes = q, q.Memory.Child("WITH query"), false, nil, 0
 	if w.writes {
-		if err := w.cte.begin(); err != nil {
+		if err := c.begin(); err != nil {
 			return err
 		}
 	}
@@ -160,6 +169,11 @@ func (w *With) Figures() []op.Figure {
 		disk = w.cte.file.OnDisk()
 	}
 	return op.MemoryFigures(w.cte.account, disk)
+}
+
+// Reusable reports whether the query and the input are, and the rows were few. Idle scans still refer to them.
+func (w *With) Reusable() bool {
+	return w.cte.bytes <= op.ReusedRowBytes && !w.cte.hasSpilled && op.CanReuse(w.cte.query) && op.CanReuse(w.input)
 }
 
 // Close closes the input, and then the query.
