@@ -7,7 +7,9 @@ import "github.com/dejaq/fasti/planner/physical"
 func (x *explainer) chunked(n *physical.Chunked) *block {
 	core := n.Body
 	for {
-		if j, ok := core.(*physical.Join); ok {
+		if j, ok := core.(*physical.Join); ok && j.Kind >= physical.Semi { // it tests the chunks against a whole subquery
+			return x.chunkedAs(n, x.join(j), n.Input, j.Right)
+		} else if ok {
 			return x.chunkedAs(n, x.lookupJoin(j), n.Input, j.Left)
 		}
 		if a, ok := core.(*physical.Aggregate); ok {

@@ -27,6 +27,35 @@ func (a attachment) needsGuard(sc *scope) bool {
 	return effect != expr.Pure || !a.of(nil, sc) || mayReturnTooMany(a.node)
 }
 
+// repeats reports whether a only takes a value from the single row of a WITH query that an earlier subquery has read
+// without a guard. It then has nothing left to do or to fail at, and a scan can use its value as a bound.
+func (a attachment) repeats(earlier []attachment, sc *scope) bool {
+	id := singleRowOfQuery(a.node)
+	return id != 0 && sc.clause == inWhere && slices.ContainsFunc(earlier, func(e attachment) bool {
+		return len(e.guards) == 0 && singleRowOfQuery(e.node) == id
+	})
+}
+
+// singleRowOfQuery returns the ID of the WITH query if n is a scalar subquery that only selects one of its columns, or else 0.
+func singleRowOfQuery(n logical.Node) int {
+	single, ok := n.(*logical.SingleRow)
+	if !ok || len(logical.Free(n)) > 0 {
+		return 0
+	}
+	for n = single.Input; ; n = n.Inputs()[0] {
+		switch n := n.(type) {
+		case *logical.CTEScan:
+			return n.ID
+		case *logical.Project:
+			if slices.ContainsFunc(n.Exprs, func(e expr.Expr) bool { return !expr.IsTotal(e) || expr.VolatilityOf(e) == function.Volatile }) {
+				return 0
+			}
+		default:
+			return 0
+		}
+	}
+}
+
 // pinVolatile returns a column with the value of x, if x is volatile and decides whether a subquery
 // in the later operands runs. Both the subquery's guard and the expression itself read that value,
 // and x must be evaluated only once. Otherwise it returns x.

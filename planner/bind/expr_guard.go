@@ -127,6 +127,12 @@ func atMostOne(n logical.Node) bool {
 	switch n := n.(type) {
 	case *logical.Project:
 		return atMostOne(n.Input)
+	case *logical.CTEScan:
+		return n.HasAtMostOneRow
+	case *logical.Lock:
+		return atMostOne(n.Input)
+	case *logical.Aggregate:
+		return len(n.Keys) == 0
 	case *logical.Limit:
 		c, ok := n.Count.(expr.Const)
 		return ok && !c.Value.Null && c.Value.I <= 1 && len(n.Ties) == 0

@@ -192,7 +192,7 @@ func (b *Binder) scalar(a attachment, sc *scope, pos int) error {
 			return sqlerr.New(sqlerr.DatatypeMismatch, "row comparison operator must not return a set").At(pos)
 		}
 	}
-	if sc.guard != nil || logical.EffectOf(a.node) == expr.Acts {
+	if (sc.guard != nil || logical.EffectOf(a.node) == expr.Acts) && !a.repeats(*sc.scalars, sc) {
 		a.guards, a.asked = sc.guards(), b.col("asked", expr.Bool)
 	}
 	*sc.scalars = append(*sc.scalars, a)
@@ -488,11 +488,12 @@ func (b *Binder) inValue(e *ast.In, sc *scope) (expr.Expr, error) {
 	large := b.entered-before > maxCopiedQuery // binding it twice would double with each nested IN
 	effect := logical.EffectOf(r[0].node)
 	large = large || effect == expr.Acts // a second copy would act again
-	// A guard cannot hold back the hash table. It is given up if the subquery acts, or if only one
-	// value would be looked up in it.
+	// A guard cannot hold back the hash table of a join. That is given up if only one value would be looked up in it.
+	// If the subquery acts, each row that passes the guard searches the stored rows instead.
 	guarded := sc.guard != nil && (effect == expr.Acts || effect != expr.Pure && expr.IsConstant(x))
+	isPerRow := guarded && !expr.IsConstant(x) && expr.VolatilityOf(x) != function.Volatile && expr.EffectOf(x) < expr.Raises
 	switch {
-	case len(logical.Free(r[0].node)) > 0, guarded, large && readsWork(r[0].node, nil):
+	case len(logical.Free(r[0].node)) > 0, guarded && !isPerRow, large && readsWork(r[0].node, nil):
 		return b.anyOf([]expr.Expr{x}, "=", false, e.Not, r[0], sc, e.Pos)
 	case large:
 		r = b.scanTwice(r[0])
@@ -507,17 +508,14 @@ func (b *Binder) inValue(e *ast.In, sc *scope) (expr.Expr, error) {
 		return nil, err
 	}
 	equal := eq.(expr.Call)
-	x, cast := equal.Args[0], equal.Args[1] // which may make different values equal
-	if !expr.Equal(cast, y.Ref()) {
-		y = b.col(y.Name, cast.Type())
-		equal.Args = []expr.Expr{x, y.Ref()}
+	x = equal.Args[0]
+	var found expr.Expr
+	if isPerRow {
+		found, err = b.searchValues(r[0].node, equal, sc, e.Pos)
+	} else {
+		found, err = b.joinValues(r[0].node, y, equal, sc, e.Pos)
 	}
-	values := attachment{
-		node: &logical.Aggregate{Input: r[0].node, Keys: []expr.Expr{cast}, KeyCols: []logical.Col{y}},
-		on:   []expr.Expr{equal},
-	}
-	found := b.marked(&values)
-	if err := b.scalar(values, sc, e.Pos); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	int8 := types.Of(types.Int8)
@@ -530,9 +528,11 @@ func (b *Binder) inValue(e *ast.In, sc *scope) (expr.Expr, error) {
 		}
 		count.Aggs = append(count.Aggs, logical.Agg{Func: sig.ID, Args: args, T: int8})
 	}
-	unguarded := *sc
-	unguarded.guard = nil // the hash table has run the subquery anyway
-	if err := b.scalar(attachment{node: count}, &unguarded, e.Pos); err != nil {
+	counted := *sc
+	if !isPerRow {
+		counted.guard = nil // the hash table has run the subquery anyway
+	}
+	if err := b.scalar(attachment{node: count}, &counted, e.Pos); err != nil {
 		return nil, err
 	}
 	zero := expr.Const{Value: vector.IntDatum(0), T: int8}
@@ -551,6 +551,39 @@ func (b *Binder) inValue(e *ast.In, sc *scope) (expr.Expr, error) {
 		{Cond: empty, Then: truth(false)},
 		{Cond: expr.Or{Args: []expr.Expr{expr.IsNull{X: x}, nulls}}, Then: unknown},
 	}}, nil
+}
+
+// joinValues returns whether a row of n, whose only column is y, satisfies an equality with the outer row. It joins the distinct values.
+func (b *Binder) joinValues(n logical.Node, y logical.Col, equal expr.Call, sc *scope, pos int) (found expr.Expr, _ error) {
+	cast := equal.Args[1] // which may make different values equal
+	if !expr.Equal(cast, y.Ref()) {
+		y = b.col(y.Name, cast.Type())
+		equal.Args = []expr.Expr{equal.Args[0], y.Ref()}
+	}
+	values := attachment{
+		node: &logical.Aggregate{Input: n, Keys: []expr.Expr{cast}, KeyCols: []logical.Col{y}},
+		on:   []expr.Expr{equal},
+	}
+	found = b.marked(&values)
+	return found, b.scalar(values, sc, pos)
+}
+
+// searchValues is joinValues by a search for each outer row. n scans a WITH query, whose rows the executor indexes.
+func (b *Binder) searchValues(n logical.Node, equal expr.Expr, sc *scope, pos int) (found expr.Expr, _ error) {
+	count, err := function.Resolve("count", nil)
+	if err != nil {
+		return nil, err
+	}
+	int8 := types.Of(types.Int8)
+	matches := b.col("count", int8)
+	search := &logical.Aggregate{
+		Input: &logical.Filter{Input: n, Conds: []expr.Expr{equal}},
+		Aggs:  []logical.Agg{{Func: count.ID, T: int8}}, AggCols: []logical.Col{matches},
+	}
+	if err := b.scalar(attachment{node: search}, sc, pos); err != nil {
+		return nil, err
+	}
+	return b.call(">", []expr.Expr{matches.Ref(), expr.Const{Value: vector.IntDatum(0), T: int8}}, pos)
 }
 
 // subqueryWidth checks the columns of a subquery that is compared with n values.

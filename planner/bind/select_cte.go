@@ -46,7 +46,7 @@ func (b *Binder) share(c *cteScope, r result) {
 // that the query can stand in its place, and others with fresh ones.
 func (b *Binder) scanCTE(c *cteScope, alias string) *logical.CTEScan {
 	w := &c.shared.with
-	s := &logical.CTEScan{ID: w.ID, Name: w.Name, Alias: alias, Out: w.Out}
+	s := &logical.CTEScan{ID: w.ID, Name: w.Name, Alias: alias, Out: w.Out, HasAtMostOneRow: atMostOne(w.Query)}
 	if !c.shared.writes { // a query that writes runs whether or not it is scanned
 		s.Effect = logical.EffectOf(w.Query)
 	}

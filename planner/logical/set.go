@@ -215,3 +215,16 @@ func IsOneRow(n Node) bool {
 	_, ok := n.(*SingleRow)
 	return ok
 }
+
+// IsAtMostOneRow is like IsOneRow, but also accepts such a row under a condition.
+func IsAtMostOneRow(n Node) bool {
+	switch n := n.(type) {
+	case *Project:
+		return IsAtMostOneRow(n.Input)
+	case *Filter:
+		return IsAtMostOneRow(n.Input)
+	case *Join:
+		return n.Kind == physical.Inner && !n.Lateral && IsAtMostOneRow(n.Left) && IsAtMostOneRow(n.Right)
+	}
+	return IsOneRow(n)
+}

@@ -24,6 +24,8 @@ type (
 		Out         []Col
 		// Effect is that of the query, which runs as far as it is scanned.
 		Effect expr.Effect
+		// HasAtMostOneRow is set if the form of the query shows that.
+		HasAtMostOneRow bool
 	}
 )
 

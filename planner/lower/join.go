@@ -42,7 +42,7 @@ func lowerJoin(n *logical.Join, need logical.Set) rel {
 			j.Kind, j.LeftKeys, j.RightKeys = physical.AntiNull, left.exprs(l), right.exprs(r)
 		}
 	}
-	if !n.Asof && j.Kind != physical.AntiNull && !logical.IsOneRow(n.Right) {
+	if !n.Asof && j.Kind != physical.AntiNull && !logical.IsAtMostOneRow(n.Right) {
 		for _, x := range inequalities(conds, lcols, rcols) {
 			j.Inequalities = append(j.Inequalities, physical.Inequality{Right: right.expr(x.Right), Op: x.Op, Left: left.expr(x.Left)})
 		}

@@ -51,6 +51,9 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 	if joinsValue(n) {
 		return c.withValue(n, g)
 	}
+	if isGate(n) && !g.isAllRows() {
+		return c.gated(n, g)
+	}
 	hashed := c.hashJoin(n)
 	best := hashed
 	if n.Asof {
@@ -88,6 +91,9 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 			best, cost, isDriven = p, c.total(p, n, g), true
 		}
 	}
+	if p, ok := c.testInChunks(n, g); ok && c.total(p, n, g) < cost/margin {
+		return p
+	}
 	if best.node == hashed.node {
 		return c.withPreview(n, hashed)
 	}
@@ -111,10 +117,8 @@ func (c *chooser) hashJoin(n *logical.Join) plan {
 		rowCost += c.rows(*built) * c.rows(*streamed) * probeRowCost
 	}
 	a, b := c.whole(*streamed), c.whole(*built)
-	if len(j.On) == 0 && (j.Kind == physical.Semi || j.Kind == physical.Anti) && isLinear(*built) {
-		// An EXISTS that is not correlated needs one row.
-		b = c.plan(*built, goal{rows: 1})
-		b.node = &logical.Limit{Input: b.node, Count: integer(1)}
+	if isGate(n) {
+		b = c.firstRow(*built)
 	}
 	if *streamed, *built = a.node, b.node; f != nil {
 		j.Feed = f.take(&a)
@@ -255,10 +259,7 @@ func exprsOf(keys []physical.SortKey) []expr.Expr {
 func (c *chooser) lookup(s sides, g goal, needed float64) (_ plan, ok bool) {
 	isTest := s.kind == physical.Semi || s.kind == physical.Anti
 	on := estimate.SplitCondition(s.on, logical.Columns(s.outer), logical.Columns(s.inner))
-	// The rows of an Input arrive one at a time, and the next may not exist until this one has been answered.
-	isInput := func(leaf logical.Node) bool { _, is := leaf.(*logical.Input); return is }
-	if !isRepeatable(s.inner) || reads(s.outer, isInput) || slices.ContainsFunc(s.on, isUnrepeatable) ||
-		len(on.LeftKeys) == 0 && (isTest || on.Inequalities == 0) {
+	if !s.suitsChunks() || len(on.LeftKeys) == 0 && (isTest || on.Inequalities == 0) {
 		return plan{}, false
 	}
 	probed, f := c.probe(s.on, s.outer, s.inner, needed)
@@ -288,6 +289,13 @@ func (c *chooser) lookup(s sides, g goal, needed float64) (_ plan, ok bool) {
 		p.rows.Likely = max(inner.rows.Likely, outer.rows.Likely)
 	}
 	return p, true
+}
+
+// suitsChunks reports whether the join may run once for each chunk of its outer side.
+func (s sides) suitsChunks() bool {
+	// The rows of an Input arrive one at a time, and the next may not exist until this one has been answered.
+	isInput := func(leaf logical.Node) bool { _, is := leaf.(*logical.Input); return is }
+	return isRepeatable(s.inner) && !reads(s.outer, isInput) && !slices.ContainsFunc(s.on, isUnrepeatable)
 }
 
 func isUnrepeatable(e expr.Expr) bool {

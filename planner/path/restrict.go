@@ -136,7 +136,7 @@ type feedUse struct{ param, most int }
 // probe returns the side inner of a join with the probes that its conditions give, for so many rows of
 // the side outer. It returns inner itself if no scan has a use for them.
 func (c *chooser) probe(on []expr.Expr, outer, inner logical.Node, rows float64) (logical.Node, *feed) {
-	f := &feed{probe: logical.Probe{First: c.Params + 1, Rows: rows, IsSingle: logical.IsOneRow(outer)}}
+	f := &feed{probe: logical.Probe{First: c.Params + 1, Rows: rows, IsSingle: logical.IsAtMostOneRow(outer)}}
 	if c.ChangesSettings && logical.MaySetSettings(inner) && logical.EffectOf(outer) != expr.Acts {
 		return inner, f // a Feed would read the outer side before the setting has changed
 	}

@@ -11,13 +11,13 @@ import (
 // This file plans the joins that give a statement the value of a scalar subquery.
 
 func joinsValue(n *logical.Join) bool {
-	return n.Kind == physical.Inner && !n.Lateral && !n.Asof && logical.IsOneRow(n.Right)
+	return n.Kind == physical.Inner && !n.Lateral && !n.Asof && logical.IsAtMostOneRow(n.Right)
 }
 
 // withValue plans an inner join with the single row of a scalar subquery. It keeps the order of its left
 // side, whose scans can use the subquery's value like a parameter.
 func (c *chooser) withValue(n *logical.Join, g goal) plan {
-	n = joinValuesFirst(n)
+	n = c.joinValuesFirst(n)
 	g = g.withKeys(keysOver(g.keys, logical.Columns(n.Left)))
 	// Only a scan that has a disjunction in its filter can use a key or a time bound for each arm.
 	if c.isComparingValues || !slices.ContainsFunc(n.On, func(cond expr.Expr) bool { _, is := cond.(expr.Or); return is }) || !c.mayTry() {
@@ -53,7 +53,7 @@ func (c *chooser) feedingValue(n *logical.Join, g goal) plan {
 
 // bindingValue is withValue by a nested loop of one round, which makes the values ordinary parameters.
 func (c *chooser) bindingValue(n *logical.Join, g goal) (_ plan, ok bool) {
-	if !isRepeatable(n.Right) {
+	if !c.mayRunFirst(n.Right) {
 		return plan{}, false
 	}
 	j, ok := c.parametrized(sides{physical.Inner, n.Right, n.Left, n.On})
@@ -70,12 +70,29 @@ func (c *chooser) bindingValue(n *logical.Join, g goal) (_ plan, ok bool) {
 	return p, true
 }
 
+// mayRunFirst reports whether a scalar subquery may run before the rows that need its value are read. A WITH query
+// runs only once, so it may even lock rows, as it does for a Feed.
+func (c *chooser) mayRunFirst(n logical.Node) bool {
+	if isRepeatable(n) {
+		return true
+	}
+	switch n.(type) {
+	case *logical.CTEScan:
+		return !c.ChangesSettings
+	case *logical.Project, *logical.SingleRow, *logical.Join:
+		isPlain := true
+		logical.Exprs(n, func(e expr.Expr) { isPlain = isPlain && !isUnrepeatable(e) })
+		return isPlain && !slices.ContainsFunc(n.Inputs(), func(in logical.Node) bool { return !c.mayRunFirst(in) })
+	}
+	return false
+}
+
 // joinValuesFirst combines the rows of several scalar subqueries into one, if a condition needs them together, as
 // in "id IN ((SELECT …), (SELECT …))". One Feed can then give the scan all values of that condition.
-func joinValuesFirst(n *logical.Join) *logical.Join {
+func (c *chooser) joinValuesFirst(n *logical.Join) *logical.Join {
 	for {
 		below, isJoin := n.Left.(*logical.Join)
-		if !isJoin || !joinsValue(below) || !isRepeatable(below.Right) || !isRepeatable(n.Right) ||
+		if !isJoin || !joinsValue(below) || !c.mayRunFirst(below.Right) || !c.mayRunFirst(n.Right) ||
 			!slices.ContainsFunc(expr.Columns(n.On...), logical.Columns(below.Right).Has) {
 			return n
 		}
