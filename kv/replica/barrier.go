@@ -123,10 +123,55 @@ func (g *Group) barrier(ctx context.Context, ts schema.Timestamp, scope *barrier
 	validating := scope.validating // a copy, so that scope stays on the stack
 	for _, p := range preps {
 		all.Go(func() error {
-			return l.push(ctx, p, ts, validating)
+			if validating || p.isScheduled || ts == mvcc.MaxTimestamp {
+				return l.push(ctx, p, ts, validating)
+			}
+			return l.pushShared(ctx, p, ts)
 		})
 	}
 	return all.Wait()
+}
+
+// sharedPush lets the readers of a group share their questions about one PREP. In a crowd, each of n readers would
+// otherwise call the anchors of n writers. The group's mutex guards it.
+type sharedPush struct {
+	// wanted is the highest timestamp of a reader so far, and done the highest for which a push has succeeded.
+	wanted, done schema.Timestamp
+	// ended is closed when the push that is on its way ends. It is nil if there is none.
+	ended chan struct{}
+}
+
+// pushShared is push for a timestamp from the oracle. One push serves all readers that have arrived before it
+// begins, because the oracle had given their timestamps by then.
+func (l *leader) pushShared(ctx context.Context, p *prep, ts schema.Timestamp) (err error) {
+	mu := &l.g.m.mu
+	mu.Lock()
+	defer mu.Unlock()
+	s := l.sharedPushes[p.txn]
+	if s == nil {
+		if s = new(sharedPush); l.prepared[p.txn] != nil { // or nothing would remove it
+			l.sharedPushes[p.txn] = s
+		}
+	}
+	s.wanted = max(s.wanted, ts)
+	for err == nil && s.done < ts {
+		if ended := s.ended; ended != nil {
+			mu.Unlock()
+			err = l.waitFor(ctx, ended)
+			mu.Lock()
+			continue
+		}
+		upTo := s.wanted
+		s.ended = make(chan struct{})
+		mu.Unlock()
+		err = l.push(ctx, p, upTo, false)
+		mu.Lock()
+		if close(s.ended); err == nil {
+			s.done = upTo
+		}
+		s.ended = nil
+	}
+	return err
 }
 
 // pushes bounds how many transactions a barrier asks for at once.

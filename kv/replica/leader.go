@@ -62,6 +62,8 @@ type leader struct {
 	proposals map[uint64]*proposal
 	// resolving holds the transactions that a caller is resolving.
 	resolving map[TxnID]chan struct{}
+	// sharedPushes has at most one entry for each of prepared.
+	sharedPushes map[TxnID]*sharedPush
 	// resolved holds the committed transactions that need their record no more.
 	resolved map[TxnID]struct{}
 	// seen holds the transactions that the last sweep saw.
@@ -102,7 +104,8 @@ func (g *Group) elected(term uint64) {
 		locks: rowlock.NewTable(), active: map[TxnID]chan struct{}{}, deciding: map[*deciding]struct{}{},
 		prepared: map[TxnID]*rowlock.Owner{}, reserved: map[TxnID]map[*shard]int64{}, proposals: map[uint64]*proposal{},
 		resolving: map[TxnID]chan struct{}{}, resolved: map[TxnID]struct{}{}, seen: map[TxnID]struct{}{},
-		writing: map[TxnID][]shardUse{}, positions: map[TxnID]int{}, scheduled: map[TxnID]schema.Timestamp{},
+		sharedPushes: map[TxnID]*sharedPush{},
+		writing:      map[TxnID][]shardUse{}, positions: map[TxnID]int{}, scheduled: map[TxnID]schema.Timestamp{},
 	}
 	g.leaderTerm = term
 	g.m.mu.Lock()
@@ -308,6 +311,7 @@ func (g *Group) prepGone(txn TxnID) {
 	}
 	if o := l.prepared[txn]; o != nil {
 		delete(l.prepared, txn)
+		delete(l.sharedPushes, txn)
 		delete(l.positions, txn)
 		delete(l.scheduled, txn)
 		delete(l.writing, txn)

@@ -17,7 +17,8 @@ package txn
 //  3. It waits for each transaction that is deciding, unless that transaction already has a C above
 //     R, or asks for its timestamp after R was reserved.
 //  4. For each prepare record, it asks the anchor for the transaction's Status. The anchor also
-//     confirms its leadership first, and waits if the transaction is deciding there.
+//     confirms its leadership first, and waits if the transaction is deciding there. Readers share such
+//     a question if it is asked after their timestamps were reserved, with the highest of them as R.
 //
 // What the barrier then does depends on the anchor's answer:
 //
