@@ -34,8 +34,9 @@ type Controller struct {
 	busyUntil   atomic.Int64
 	yieldThread func()
 	// statements and leases are the slots of Admit and AdmitLease.
-	statements, leases *slots
-	impatience         impatience
+	statements slots
+	leases     [leaseSets]slots
+	impatience impatience
 
 	mu      sync.Mutex
 	share   share
@@ -54,7 +55,10 @@ func New(cores int) *Controller {
 		metrics.Read(samples)
 		return max(0, int(samples[0].Value.Uint64()+samples[1].Value.Uint64())-1)
 	}}
-	c.statements, c.leases = newSlots(c, cores+spareSlots, true), newSlots(c, leasesPerSlot*(cores+spareSlots), false)
+	c.statements = slots{controller: c, limit: cores + spareSlots, lasts: slotLasts, fillsIdleCores: true}
+	for i := range c.leases {
+		c.leases[i] = slots{controller: c, limit: leasesPerSlot * (cores + spareSlots), lasts: leaseSlotLasts}
+	}
 	return c
 }
 

@@ -9,8 +9,13 @@ const (
 	// spareSlots is how many more short statements run at once than there are cores. They fill the gaps
 	// in which others wait for a mutex or a page. Many more would only make every snapshot older.
 	spareSlots = 2
-	// A lease spends most of its time between nodes, so leasesPerSlot times as many may be on their way.
-	leasesPerSlot = 2
+	// While others wait, a statement loses its slot after slotLasts, whatever it is doing (A4).
+	slotLasts = 50 * time.Millisecond
+	// A lease spends most of its time between nodes. So leasesPerSlot times as many may be on their way to
+	// each table, and they keep their slots for longer.
+	leasesPerSlot, leaseSlotLasts = 3, time.Second
+	// Tables share leaseSets sets of such slots. A table whose leader is lost thus holds up few others.
+	leaseSets = 64
 )
 
 // Ticket describes a statement that asks for a slot.
@@ -31,15 +36,19 @@ func (t *Task) Admit(ctx context.Context, ticket Ticket) error {
 	return t.controller.statements.waitForSlot(ctx, &t.running)
 }
 
-// AdmitLease is a second Admit, for a statement with SKIP LOCKED in a cluster. Such statements compete for the
+// AdmitLease is a second Admit, for a statement with SKIP LOCKED in a cluster. Those on one table compete for the
 // same rows, and each has to pass over all that others take between its snapshot and its locks. So they
-// are bounded while they wait for other nodes too.
-func (t *Task) AdmitLease(ctx context.Context, ticket Ticket) error {
-	if !t.isShort() || t.leasing.hasSlot.Load() || t.controller.leases.takeOrQueue(&t.leasing, ticket) {
+// are bounded while they wait for other nodes too. table is any number that identifies the table.
+func (t *Task) AdmitLease(ctx context.Context, table uint64, ticket Ticket) error {
+	if !t.isShort() || t.leasing.hasSlot.Load() {
+		return nil
+	}
+	s := &t.controller.leases[table%leaseSets]
+	if t.leases.Store(s); s.takeOrQueue(&t.leasing, ticket) {
 		return nil
 	}
 	t.AwaitNode()
-	return t.controller.leases.waitForSlot(ctx, &t.leasing)
+	return s.waitForSlot(ctx, &t.leasing)
 }
 
 func (t *Task) isShort() bool { return t != nil && t.class == Awaited && t.steps.Load() <= freeSteps }
@@ -47,9 +56,8 @@ func (t *Task) isShort() bool { return t != nil && t.class == Awaited && t.steps
 // StepAside passes the task's slots on, if it has any. The caller is about to wait for a lock, the log or
 // a client. It goes on without a slot afterwards, because others may then be waiting for it.
 func (t *Task) StepAside() {
-	if t != nil {
-		t.controller.statements.release(&t.running)
-		t.controller.leases.release(&t.leasing)
+	if t.AwaitNode(); t != nil && t.leasing.hasSlot.Load() {
+		t.leases.Load().release(&t.leasing)
 	}
 }
 
@@ -74,10 +82,14 @@ type SlotStats struct {
 
 // SlotStats returns the totals since New.
 func (c *Controller) SlotStats() (sum SlotStats) {
-	for _, s := range []*slots{c.statements, c.leases} {
+	add := func(s *slots) {
 		s.mu.Lock()
+		defer s.mu.Unlock()
 		sum = SlotStats{sum.Waiting + s.stats.Waiting, sum.Waits + s.stats.Waits, sum.Abandoned + s.stats.Abandoned, sum.Waited + s.stats.Waited}
-		s.mu.Unlock()
+	}
+	add(&c.statements)
+	for i := range c.leases {
+		add(&c.leases[i])
 	}
 	return sum
 }

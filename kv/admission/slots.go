@@ -11,8 +11,6 @@ import (
 const (
 	// maxExtraSlots bounds the slots that are added while statements are blocked and the cores idle.
 	maxExtraSlots = 256
-	// While others wait, a statement loses its slot after slotLasts, whatever it is doing (A4).
-	slotLasts = 50 * time.Millisecond
 	// One slot in lowerLaneEvery goes to a lower lane, so that no lane starves (A5).
 	lowerLaneEvery = 8
 	// A statement that has waited for maxOvertaken is served next even among impatient clients (A5).
@@ -48,6 +46,8 @@ type slots struct {
 	// limit is the usual number of slots. With fillsIdleCores, poll adds extra ones.
 	limit          int
 	fillsIdleCores bool
+	// lasts is how long a claim keeps its slot while others wait.
+	lasts time.Duration
 
 	mu      sync.Mutex
 	extra   int
@@ -59,10 +59,6 @@ type slots struct {
 	wasRare bool // the last waiter from a lower lane came from rareLane
 	polling bool // a call of poll is scheduled
 	stats   SlotStats
-}
-
-func newSlots(c *Controller, limit int, fillsIdleCores bool) *slots {
-	return &slots{controller: c, limit: limit, fillsIdleCores: fillsIdleCores, kinds: map[uint64]int{}}
 }
 
 // waitForSlot returns when a claim has a slot, or with the cause if ctx ends first.
@@ -90,6 +86,9 @@ func (s *slots) takeOrQueue(w *slotClaim, ticket Ticket) bool {
 	}
 	if w.granted == nil {
 		w.granted = make(chan struct{}, 1)
+	}
+	if s.kinds == nil {
+		s.kinds = map[uint64]int{}
 	}
 	w.isQueued.Store(true)
 	w.lane, w.kind, w.since = underwayLane, ticket.Kind, now
@@ -214,7 +213,7 @@ func (s *slots) poll() {
 	} else {
 		s.extra -= (s.extra + 3) / 4
 	}
-	for len(s.holders) > 0 && now-s.holders[0].since >= slotLasts {
+	for len(s.holders) > 0 && now-s.holders[0].since >= s.lasts {
 		s.free(0)
 	}
 	s.dispatch(now)

@@ -162,22 +162,25 @@ func TestLeasesAreBounded(t *testing.T) {
 		c := New(1)
 		c.busy = func() int { return 1 }
 		var admitted atomic.Int64
-		tasks := make([]*Task, 2*c.leases.limit)
+		tasks := make([]*Task, 2*c.leases[1].limit)
 		for i := range tasks {
 			tasks[i] = c.NewTask()
 			go func() {
-				if tasks[i].Admit(t.Context(), Ticket{}) == nil && tasks[i].AdmitLease(t.Context(), Ticket{}) == nil {
+				if tasks[i].Admit(t.Context(), Ticket{}) == nil && tasks[i].AdmitLease(t.Context(), 1, Ticket{}) == nil {
 					tasks[i].AwaitNode()
 					admitted.Add(1)
 				}
 			}()
 			synctest.Wait()
 		}
-		require.EqualValues(t, c.leases.limit, admitted.Load())
+		require.EqualValues(t, c.leases[1].limit, admitted.Load())
 		require.Empty(t, c.statements.holders)
+		began := time.Now()
+		require.NoError(t, c.NewTask().AdmitLease(t.Context(), 2, Ticket{}))
+		require.Zero(t, time.Since(began), "another table has slots of its own")
 		tasks[0].StepAside()
 		synctest.Wait()
-		require.EqualValues(t, c.leases.limit+1, admitted.Load())
+		require.EqualValues(t, c.leases[1].limit+1, admitted.Load())
 		time.Sleep(time.Minute) // all slots expire
 	})
 }

@@ -34,8 +34,9 @@ type Task struct {
 	continues atomic.Bool
 	// extraWorkers counts the task's parallel goroutines beyond the first.
 	extraWorkers atomic.Int64
-	// running and leasing are its places in Controller.statements and Controller.leases.
+	// running and leasing are its places in Controller.statements and in leases.
 	running, leasing slotClaim
+	leases           atomic.Pointer[slots]
 
 	// The Controller's mutex guards these fields.
 	admitted       chan struct{} // nil unless the task is in the queue

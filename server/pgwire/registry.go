@@ -74,20 +74,22 @@ func (r *registry) all() []*conn {
 }
 
 // cancel cancels the running statement of connection pid if the secret is
-// right; it answers nothing else, whatever happened.
-func (r *registry) cancel(pid, secret uint32) {
+// right, and reports whether it was. The client gets no answer, whatever happened.
+func (r *registry) cancel(pid, secret uint32) bool {
 	r.mu.Lock()
 	c := r.conns[pid]
 	r.mu.Unlock()
 	if c == nil {
-		return
+		return false
 	}
 	var want, got [4]byte
 	binary.BigEndian.PutUint32(want[:], c.secret)
 	binary.BigEndian.PutUint32(got[:], secret)
-	if subtle.ConstantTimeCompare(want[:], got[:]) == 1 {
-		c.interrupt(errCanceled())
+	if subtle.ConstantTimeCompare(want[:], got[:]) != 1 {
+		return false
 	}
+	c.interrupt(errCanceled())
+	return true
 }
 
 // running has the context of what a connection executes. One serves message after message until it is

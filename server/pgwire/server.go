@@ -17,6 +17,8 @@ import (
 	"github.com/dejaq/fasti/server/auth"
 	"github.com/dejaq/fasti/server/hba"
 	"github.com/dejaq/fasti/sql/sqlerr"
+
+	"golang.org/x/time/rate"
 )
 
 // DefaultMaxConnections is how many sessions a node has at one time at the most.
@@ -25,6 +27,8 @@ const DefaultMaxConnections = 2000
 // ReservedConnections is how many of the last connection slots only superusers may take, so that
 // an administrator can log in when applications have used up the others.
 const ReservedConnections = 3
+
+const usualCancelsPerSecond = 20
 
 // Options tunes a Server. The zero value is ready to use.
 type Options struct {
@@ -119,6 +123,9 @@ type Server struct {
 	open     Open
 	opts     Options
 	registry registry
+	// usualCancels allows the cancel requests that are no sign of overload. A flood of them is one even if no statement
+	// is queued here, because in a cluster most of a statement's time is spent waiting for other nodes.
+	usualCancels *rate.Limiter
 	// passwords serves Authenticate.
 	passwords auth.Cache
 
@@ -141,13 +148,18 @@ func NewServer(open Open, o Options) *Server {
 	o.ensureDefaults()
 	s := &Server{open: open, opts: o, registry: registry{node: o.Node, conns: map[uint32]*conn{}}}
 	s.mediumMessages, s.largeMessages = newPool(o.NodeMemory, o.MessageMemory/2), newPool(o.NodeMemory, o.MessageMemory)
+	s.usualCancels = rate.NewLimiter(usualCancelsPerSecond, usualCancelsPerSecond)
 	s.ctx, s.stop = context.WithCancelCause(context.Background())
 	s.takingClients, s.stopTaking = context.WithCancel(context.Background())
 	return s
 }
 
 // Cancel cancels the running statement of one of this server's connections, if the secret is right.
-func (s *Server) Cancel(pid, secret uint32) { s.registry.cancel(pid, secret) }
+func (s *Server) Cancel(pid, secret uint32) {
+	if s.registry.cancel(pid, secret) && !s.usualCancels.Allow() {
+		s.opts.Admission.NoteAbandoned()
+	}
+}
 
 // routeCancel delivers a client's cancel request. It waits for the other node, because a client
 // takes the end of the connection as the sign that it can safely send its next statement.

@@ -2,9 +2,9 @@ package statement
 
 import (
 	"context"
-	"slices"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
 )
 
@@ -29,16 +29,24 @@ func (r *Runner) admitLease(ctx context.Context, p *Plan) error {
 	if !r.Engine.DB.AllowsProvisional() {
 		return nil
 	}
-	if !p.knowsIsLease {
-		p.isLease, p.knowsIsLease = p.Plan != nil && skipsLockedRows(p.Plan), true
+	if !p.knowsLeased && p.Plan != nil {
+		p.leased, p.knowsLeased = leasedTable(p.Plan), true
 	}
-	if !p.isLease {
+	if p.leased == nil {
 		return nil
 	}
-	return admission.TaskOf(ctx).AdmitLease(ctx, r.ticket(r.kind, r.tx.ran > 1))
+	return admission.TaskOf(ctx).AdmitLease(ctx, uint64(p.leased.ID), r.ticket(r.kind, r.tx.ran > 1))
 }
 
-func skipsLockedRows(n physical.Node) bool {
-	l, ok := n.(*physical.Lock)
-	return ok && l.Rows[0].Wait == physical.SkipLocked || slices.ContainsFunc(n.Inputs(), skipsLockedRows)
+// leasedTable returns the first table in which a plan locks rows with SKIP LOCKED, or nil.
+func leasedTable(n physical.Node) *schema.Table {
+	if l, ok := n.(*physical.Lock); ok && l.Rows[0].Wait == physical.SkipLocked {
+		return l.Rows[0].Table
+	}
+	for _, in := range n.Inputs() {
+		if t := leasedTable(in); t != nil {
+			return t
+		}
+	}
+	return nil
 }

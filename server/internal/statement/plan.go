@@ -72,9 +72,10 @@ type Plan struct {
 	// keyLock is nil unless the plan locks one row by its key. knowsKeyLock says whether that is known yet.
 	keyLock      *keyLock
 	knowsKeyLock bool
-	// isLease says that the plan locks rows with SKIP LOCKED, if knowsIsLease is set.
-	isLease, knowsIsLease bool
-	described             []pgwire.Column // see Columns
+	// leased is the result of leasedTable, if knowsLeased is set.
+	leased      *schema.Table
+	knowsLeased bool
+	described   []pgwire.Column // see Columns
 	// The rest serves statements inside functions.
 	binding  *routine.Binding // supplies the parameters
 	examined *udf.Plan        // see Examine
