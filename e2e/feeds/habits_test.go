@@ -27,6 +27,7 @@ func habits() map[string]func(*testing.T, fixture) {
 		"expired_rows": testExpiredRows, "filled_table": testFilledTable, "ranges_of_blocks": testRangesOfBlocks,
 		"styles": testStyles, "unlogged": testUnlogged, "slot_limit": testSlotLimit,
 		"messages": testMessages, "copied_slot": testCopiedSlot, "partition_roots": testPartitionRoots,
+		"transaction_timeout": testTransactionTimeout,
 	}
 }
 
@@ -188,6 +189,14 @@ func testStyles(t *testing.T, f fixture) {
 		require.Equal(t, strings.ReplaceAll("[[I styled @ U styled O:@ @]]", "@", row), fmt.Sprint(feed.untilMark()))
 		feed.stop()
 	}
+}
+
+// A stream is no transaction, so it outlasts the transaction_timeout of its role or database.
+func testTransactionTimeout(_ *testing.T, f fixture) {
+	f.run("CREATE TABLE late (n int)")
+	feed := f.replication("transaction_timeout", "500ms").stream(f.slot, 0)
+	f.run("SELECT pg_sleep(0.7)", "INSERT INTO late VALUES (1)")
+	feed.expectChanges(f.client, "[[I late 1]]")
 }
 
 func testUnlogged(_ *testing.T, f fixture) {

@@ -20,6 +20,7 @@ func (s *Session) replicate(ctx context.Context, text string, w *pgwire.Writer) 
 		return statement.ErrAborted()
 	}
 	began := s.runner.EnterStatement(text, 0, true, w)
+	s.runner.SuspendTransactionTimeout() // a stream lasts as long as its subscriber wants
 	defer func() { s.logReplication(text, began, err) }()
 	defer s.runner.LeaveStatement()
 	if err := s.slots.Run(ctx, command, w); err != nil {

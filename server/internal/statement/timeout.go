@@ -41,6 +41,9 @@ func (r *Runner) watchTransactionTime() {
 	}
 }
 
+// SuspendTransactionTimeout turns transaction_timeout off until the running statement ends.
+func (r *Runner) SuspendTransactionTimeout() { r.tx.stopTimeout() }
+
 func (t *transaction) stopTimeout() {
 	if t.timeout != nil {
 		t.timeout.Stop()
