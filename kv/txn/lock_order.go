@@ -89,7 +89,7 @@ func (t *Txn) MayLockOutOfOrder() bool {
 func (t *Txn) mayRetreat() bool {
 	s := &t.statementLocks
 	return s.isOutOfOrder && !s.isMixed && s.spent < retreatBudget && t.nesting.cursors == 0 &&
-		t.isolation == ReadCommitted && (t.Timeout == 0 || t.Timeout > restartPatience)
+		(t.Timeout == 0 || t.Timeout > restartPatience)
 }
 
 // retreat returns the error that restarts the statement without its locks.
