@@ -36,6 +36,7 @@ func TestLeaseInTransaction(t *testing.T) {
 	}
 	streams := func() float64 { return c.Nodes[1].Metric(t, fastitest.Streams) }
 
+	require.Equal(t, "1 2", picked(gateway, pick)) // the gateway learns who leads
 	gateway.run("BEGIN")
 	before := streams()
 	require.Equal(t, "1 2", picked(gateway, pick))

@@ -14,6 +14,9 @@ const (
 	// A lease spends most of its time between nodes. So leasesPerSlot times as many may be on their way to
 	// each table, and they keep their slots for longer.
 	leasesPerSlot, leaseSlotLasts = 3, time.Second
+	// Distant nodes need more leases on their way for the same rate. So a table gets that many slots for each
+	// nearLease that its fastest leases take.
+	nearLease = 5 * time.Millisecond
 	// Tables share leaseSets sets of such slots. A table whose leader is lost thus holds up few others.
 	leaseSets = 64
 )
@@ -24,6 +27,8 @@ type Ticket struct {
 	Kind uint64
 	// IsUnderway says that the session holds locks or a snapshot, so that others may be waiting for it.
 	IsUnderway bool
+	// BeforeWait, unless nil, is called if Admit has to wait.
+	BeforeWait func(context.Context)
 }
 
 // Admit returns when a statement may begin, or with the cause if ctx ends first. It must precede the statement's
@@ -32,6 +37,9 @@ type Ticket struct {
 func (t *Task) Admit(ctx context.Context, ticket Ticket) error {
 	if !t.isShort() || t.running.hasSlot.Load() || t.controller.statements.takeOrQueue(&t.running, ticket) {
 		return nil
+	}
+	if ticket.BeforeWait != nil {
+		ticket.BeforeWait(ctx)
 	}
 	return t.controller.statements.waitForSlot(ctx, &t.running)
 }
@@ -44,6 +52,7 @@ func (t *Task) AdmitLease(ctx context.Context, table uint64, ticket Ticket) erro
 		return nil
 	}
 	s := &t.controller.leases[table%leaseSets]
+	defer t.hasAwaitedNode.Store(false)
 	if t.leases.Store(s); s.takeOrQueue(&t.leasing, ticket) {
 		return nil
 	}
@@ -56,9 +65,31 @@ func (t *Task) isShort() bool { return t != nil && t.class == Awaited && t.steps
 // StepAside passes the task's slots on, if it has any. The caller is about to wait for a lock, the log or
 // a client. It goes on without a slot afterwards, because others may then be waiting for it.
 func (t *Task) StepAside() {
-	if t.AwaitNode(); t != nil && t.leasing.hasSlot.Load() {
-		t.leases.Load().release(&t.leasing)
+	if t == nil {
+		return
 	}
+	t.controller.statements.release(&t.running)
+	if t.leasing.hasSlot.Load() {
+		s := t.leases.Load()
+		if t.hasAwaitedNode.Load() {
+			s.scaleToDistance(&t.leasing)
+		}
+		s.release(&t.leasing)
+	}
+}
+
+// scaleToDistance sets the extra slots by the time for which a lease has had its slot. Overload makes leases slow
+// too, so only one that was alone can raise the estimate.
+func (s *slots) scaleToDistance(w *slotClaim) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch took := s.controller.now() - w.since; {
+	case s.fastest == 0 || took < s.fastest:
+		s.fastest = max(took, 1)
+	case len(s.holders) == 1:
+		s.fastest += (took - s.fastest) / 8
+	}
+	s.extra = min(s.limit*max(int(s.fastest/nearLease)-1, 0), maxExtraSlots)
 }
 
 // StepAside is Task.StepAside for the task of a context.
@@ -67,6 +98,7 @@ func StepAside(ctx context.Context) { TaskOf(ctx).StepAside() }
 // AwaitNode is StepAside for a wait for another node. It keeps the slot of AdmitLease.
 func (t *Task) AwaitNode() {
 	if t != nil {
+		t.hasAwaitedNode.Store(true)
 		t.controller.statements.release(&t.running)
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// maxExtraSlots bounds the slots that are added while statements are blocked and the cores idle.
+	// maxExtraSlots bounds the slots that are added to a limit.
 	maxExtraSlots = 256
 	// One slot in lowerLaneEvery goes to a lower lane, so that no lane starves (A5).
 	lowerLaneEvery = 8
@@ -49,8 +49,10 @@ type slots struct {
 	// lasts is how long a claim keeps its slot while others wait.
 	lasts time.Duration
 
-	mu      sync.Mutex
-	extra   int
+	mu    sync.Mutex
+	extra int
+	// fastest estimates how long a lease keeps its slot without load. It is 0 until one has waited for another node.
+	fastest time.Duration
 	holders []*slotClaim // oldest first
 	// The lanes have at most one entry for each session and each delegated statement.
 	lanes   [lanes][]*slotClaim
@@ -65,7 +67,11 @@ type slots struct {
 func (s *slots) waitForSlot(ctx context.Context, w *slotClaim) error {
 	select {
 	case <-w.granted:
-		return nil
+		if ctx.Err() == nil {
+			return nil
+		}
+		s.release(w)
+		return context.Cause(ctx)
 	case <-ctx.Done():
 	}
 	if !s.abandon(w) { // it has got a slot meanwhile
@@ -80,7 +86,7 @@ func (s *slots) takeOrQueue(w *slotClaim, ticket Ticket) bool {
 	now := s.controller.now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.hasRoom() { // so nobody waits
+	if s.hasRoom() && s.stats.Waiting == 0 {
 		s.give(w, now)
 		return true
 	}
@@ -210,14 +216,14 @@ func (s *slots) poll() {
 	now := s.controller.now()
 	if idleCores > 0 && s.stats.Waiting > 0 {
 		s.extra = min(s.extra+max(idleCores, s.extra/4), maxExtraSlots)
-	} else {
+	} else if s.fillsIdleCores {
 		s.extra -= (s.extra + 3) / 4
 	}
 	for len(s.holders) > 0 && now-s.holders[0].since >= s.lasts {
 		s.free(0)
 	}
 	s.dispatch(now)
-	if s.polling = s.stats.Waiting > 0 || s.extra > 0; s.polling {
+	if s.polling = s.stats.Waiting > 0 || s.fillsIdleCores && s.extra > 0; s.polling {
 		time.AfterFunc(pollEvery, s.poll)
 	}
 }

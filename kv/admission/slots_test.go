@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -183,6 +184,35 @@ func TestLeasesAreBounded(t *testing.T) {
 		require.EqualValues(t, c.leases[1].limit+1, admitted.Load())
 		time.Sleep(time.Minute) // all slots expire
 	})
+}
+
+// Leases between distant nodes get more slots, so that the bound costs them no more than half of their rate.
+// Leases that have only become slow in a crowd get none.
+func TestLeasesOfDistantNodes(t *testing.T) {
+	const clients, slow = 50, 12 * nearLease
+	for first, isBounded := range map[time.Duration]bool{slow: false, nearLease: true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := New(1)
+			lease := func(takes time.Duration) {
+				task := c.NewTask()
+				if err := task.AdmitLease(t.Context(), 1, Ticket{}); err != nil {
+					t.Error(err)
+				}
+				task.AwaitNode()
+				time.Sleep(takes)
+				task.Finish()
+			}
+			lease(first)
+			began := time.Now()
+			var all sync.WaitGroup
+			for range clients {
+				all.Go(func() { lease(slow) })
+			}
+			all.Wait()
+			require.Equal(t, isBounded, time.Since(began) > 2*slow)
+			time.Sleep(time.Minute) // the last poll ends
+		})
+	}
 }
 
 // Logins are paced only while clients give up. A patient client then gets in after maxOvertaken.

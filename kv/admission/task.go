@@ -37,6 +37,8 @@ type Task struct {
 	// running and leasing are its places in Controller.statements and in leases.
 	running, leasing slotClaim
 	leases           atomic.Pointer[slots]
+	// hasAwaitedNode says that AwaitNode has been called since AdmitLease.
+	hasAwaitedNode atomic.Bool
 
 	// The Controller's mutex guards these fields.
 	admitted       chan struct{} // nil unless the task is in the queue

@@ -331,7 +331,7 @@ func (db *DB) runDelegated(ctx context.Context, request []byte, pipe wire.Pipe, 
 	defer task.Finish()
 	// The queries of a batch do not wait, because each coordinator has only a few batches on their way.
 	if ctx = admission.WithTask(ctx, task); pipe != nil {
-		if err := task.Admit(ctx, admission.Ticket{Kind: job.Footprint().kind()}); err != nil {
+		if err := task.Admit(ctx, admission.Ticket{Kind: job.Footprint().kind(), BeforeWait: wire.WatchCaller}); err != nil {
 			return nil, err
 		}
 	}

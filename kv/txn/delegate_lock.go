@@ -82,6 +82,10 @@ func (db *DB) callLeader(ctx context.Context, group *route.Group, method string,
 	if err != nil {
 		return nil, err
 	}
+	if node == db.opts.Node {
+		// The site would end a second Txn with the same ID here, and leaders would take the first for ended too.
+		return nil, errStale
+	}
 	watched, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer group.Watch(watched, node, cancel)()
@@ -114,7 +118,7 @@ func (db *DB) runDelegatedLock(ctx context.Context, request []byte, open func([]
 	}
 	task := db.Admission().NewTask()
 	defer task.Finish()
-	if err := task.Admit(ctx, admission.Ticket{IsUnderway: true}); err != nil {
+	if err := task.Admit(ctx, admission.Ticket{IsUnderway: true, BeforeWait: wire.WatchCaller}); err != nil {
 		return nil, err
 	}
 	t.present, t.moment = t.readTS, db.Leaders.Emptied.Now()
