@@ -13,8 +13,7 @@ import (
 
 // startJobs registers the store's background work.
 func (s *Store) startJobs(p *pebble.Options) (stop func()) {
-	s.scheduler.job.isRegistered.Store(true)
-	wake(s.scheduler.job.wanted) // Pebble may have begun already
+	wake(s.scheduler.job.wanted) // the last process may have left work
 	jobs := []background.Job{
 		{
 			Name: "compactions", Class: admission.Owed, Wake: s.scheduler.job.wanted,
@@ -40,12 +39,14 @@ func (s *Store) startJobs(p *pebble.Options) (stop func()) {
 
 // compactionJob makes Pebble's compactions a background job. Pebble picks them and runs them in its own
 // goroutines, but may start one only during a run of the job. That run lasts until none is left.
+//
+// In particular, none starts while the store is being opened. Pebble's Open would wait for it, and after a
+// load the first one can rewrite most of the store.
 type compactionJob struct {
 	// wanted wakes the job, and progress tells its run that compactions have begun or ended.
 	wanted, progress chan struct{}
 	// run is the context of the current run, or nil.
-	run          atomic.Pointer[context.Context]
-	isRegistered atomic.Bool
+	run atomic.Pointer[context.Context]
 	// manual counts the running calls of Store.compactDespiteHold.
 	manual atomic.Int32
 }
@@ -54,10 +55,18 @@ type compactionJob struct {
 func (j *compactionJob) allowsStart() bool {
 	wake(j.wanted)
 	run := j.run.Load()
-	return run != nil && !background.IsHeld(*run) || j.manual.Load() > 0 || !j.isRegistered.Load()
+	return run != nil && !background.IsHeld(*run) || j.manual.Load() > 0
 }
 
 func (c *compactionScheduler) runJob(ctx context.Context) error {
+	// The node's start replays its logs, and needs the cores more. A compaction would free no space yet either.
+	if k := c.s.keeping; k != nil {
+		select {
+		case <-k.released:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 	c.job.run.Store(&ctx)
 	defer c.job.run.Store(nil)
 	for wake(c.changed); ; {

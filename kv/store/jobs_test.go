@@ -47,3 +47,27 @@ func TestCompactionsAreAJob(t *testing.T) {
 		}
 	})
 }
+
+// A store that opens with a backlog compacts nothing until its owner has started, and then does so by itself.
+func TestOpenLeavesBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		files, jobs := MemFS(), background.New(nil, nil)
+		require.NoError(t, jobs.Hold(t.Context(), "compactions", background.Forever))
+		s, err := Open(Options{Dir: "data", FS: files, Background: jobs})
+		require.NoError(t, err)
+		for range overlappingFiles {
+			b := s.NewBatch()
+			require.NoError(t, errors.Join(b.Set(tableKey(0, 0), nil, nil), b.Set(tableKey(9, 0), nil, nil), s.Apply(b), b.Close(), s.Flush()))
+		}
+		require.NoError(t, s.Close())
+
+		s, err = Open(Options{Dir: "data", FS: files, KeepsFiles: true})
+		require.NoError(t, err)
+		defer func() { require.NoError(t, s.Close()) }()
+		time.Sleep(time.Minute)
+		require.EqualValues(t, overlappingFiles, s.Metrics().Levels[0].Sublevels)
+		require.NoError(t, s.ReleaseFiles())
+		time.Sleep(time.Minute)
+		require.Zero(t, s.Metrics().Levels[0].Sublevels)
+	})
+}

@@ -14,6 +14,9 @@ import (
 // keepingFS defers the removal of the files that a directory had at first.
 type keepingFS struct {
 	FS
+	// released is closed by Store.ReleaseFiles.
+	released chan struct{}
+
 	mu sync.Mutex
 	// found has the paths of those files, with true for each whose removal was asked for. It is nil after release.
 	found map[string]bool
@@ -22,7 +25,7 @@ type keepingFS struct {
 }
 
 func newKeepingFS(files FS, dir string, names []string) *keepingFS {
-	k := &keepingFS{FS: files, found: map[string]bool{}}
+	k := &keepingFS{FS: files, released: make(chan struct{}), found: map[string]bool{}}
 	for _, name := range names {
 		k.found[files.PathJoin(dir, name)] = false
 	}
@@ -98,6 +101,9 @@ func (s *Store) ReleaseFiles() (failed error) {
 	found := k.found
 	k.found = nil
 	k.mu.Unlock()
+	if found != nil {
+		close(k.released)
+	}
 	for path, isObsolete := range found {
 		if !isObsolete {
 			continue

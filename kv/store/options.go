@@ -47,6 +47,7 @@ type Options struct {
 	// Admission paces compactions (backlog.go). Default: they never wait.
 	Admission *admission.Controller
 	// KeepsFiles makes the store delete none of the files that it has found, until Store.ReleaseFiles (keep.go).
+	// Automatic compactions wait for that too.
 	KeepsFiles bool
 	// Background runs the store's jobs. Default: they run on their own.
 	Background *background.Registry
