@@ -12,6 +12,10 @@ import (
 // compactions would rewrite the rows to get rid of them. So trimming defers such deletions: the version that
 // hides the garbage stays in memory, even if it is a tombstone. The next sweep deletes the garbage in key order,
 // in the same run as the rows that it stores.
+//
+// The replica does not count anything as collected that is newer than a deferred deletion. After a restart, it therefore
+// searches again for the stored index entries of all those rows. The replay defers these searches too, to a sweep that
+// begins at once, so that the node can serve meanwhile.
 
 const (
 	// Deferred deletions keep the replica from recording its progress in collecting, which lengthens its next
@@ -31,6 +35,8 @@ type deferrals struct {
 	oldest schema.Timestamp
 	count  int64
 	ticks  int // that have passed since the first
+	// hasEntries says that some are of index entries.
+	hasEntries bool
 }
 
 func (d *deferrals) add(ts schema.Timestamp) {
@@ -67,12 +73,13 @@ func (s *Shard) usualTrimming() trimming {
 }
 
 // canDefer reports whether trimming may leave the stored garbage below a record to the next sweep.
-func (s *Shard) canDefer(x ref) bool {
-	// Index entries are left out, because a queue's readers would have to step over their tombstones. A stored
+func (s *Shard) canDefer(x ref, how trimming) bool {
+	// Index entries are usually left out, because a queue's readers would have to step over their tombstones. A stored
 	// version may have no page, so that neither a sweep nor a replay would come across it.
 	// The cleaner's copies have been trimmed before, and deferring them again would never end.
 	r := s.arena.record(x)
-	return s.treeOf(r.key()) == s.rows && r.ts() > s.trimmedTS && s.chainHas(x, coversStored) && !s.chainHas(x, stored)
+	mayDefer := how == deferringAll || how == deferring && s.treeOf(r.key()) == s.rows
+	return mayDefer && r.ts() > s.trimmedTS && s.chainHas(x, coversStored) && !s.chainHas(x, stored)
 }
 
 // deferBelow removes the versions that a record has superseded, and returns their number. The record takes over
@@ -95,6 +102,7 @@ func (s *Shard) deferBelow(u untrimmed) (removed int) {
 	if r.setFlags(r.flags()&^listed | coversStored | defersDeletion); knows && isKnown && storedTS < oldest.ts() {
 		r.setStoredBelow(storedTS)
 	}
+	s.deferred.hasEntries = s.deferred.hasEntries || s.treeOf(r.key()) == s.entries
 	if s.deferred.add(u.ts); s.sweep != nil {
 		s.sweep.deferred.add(u.ts)
 	}
@@ -104,7 +112,7 @@ func (s *Shard) deferBelow(u untrimmed) (removed int) {
 // deleteDeferred deletes the deferred garbage of the keys that a sweep visits next. It returns how many
 // keys the sweep may visit before it has to call again.
 func (s *Shard) deleteDeferred(from cursor) (keyCount int, err error) {
-	j, a := s.j, s.arena
+	j, a, t := s.j, s.arena, s.treeOf(s.spans[from.span].from)
 	from.from = append([]byte(nil), from.from...) // the walk overwrites it
 	j.refs = j.refs[:0]
 	s.walkFrom(&from, func(x ref) bool {
@@ -130,18 +138,18 @@ func (s *Shard) deleteDeferred(from cursor) (keyCount int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.storeChanged()
-	before := s.rows.count
+	before := t.count
 	for _, x := range j.refs {
 		if r := a.record(x); isCorrupt {
 			// Trimming knows how to get past a corrupt block.
 			r.setFlags(r.flags() &^ defersDeletion)
-			s.trimLater(x, s.rows.leaf(r.key()))
+			s.trimLater(x, t.leaf(r.key()))
 			s.policy.promptTicks = deferTicks
 		} else {
 			s.trimBelow(untrimmed{ref: x}, collecting)
 		}
 	}
-	return keyCount - (before - s.rows.count), nil
+	return keyCount - (before - t.count), nil
 }
 
 // planDeferred begins a sweep if the deferred deletions have waited too long, or slow scans down.
@@ -154,7 +162,7 @@ func (s *Shard) planDeferred() {
 	if s.skippedRows.Load() > stepsPerDeferral*d.count+minWork {
 		s.policy.promptTicks = deferTicks
 	}
-	if s.sweep == nil && (d.ticks >= deferTicks || s.policy.promptTicks > 0) {
+	if s.sweep == nil && (d.ticks >= deferTicks || d.hasEntries || s.policy.promptTicks > 0) {
 		s.beginSweep(cleaning, s.first)
 	}
 }

@@ -60,6 +60,36 @@ func TestRestartWithDeferredDeletions(t *testing.T) {
 	m.checkNothingIsLeft()
 }
 
+// A restart searches the store neither for deferred rows nor for their index entries. A sweep then does so by itself.
+func TestRestartDefersSearchesForEntries(t *testing.T) {
+	const count = 1000 // several steps
+	m, _ := newLargeQueue(t, count)
+	writeEntries := func(value string) {
+		m.now += millisecond
+		for n := range count {
+			m.write(shards[0], true, n, value, m.now)
+		}
+		require.NoError(t, m.journal.Flush())
+	}
+	writeEntries("entry")
+	require.NoError(t, m.journal.Remove(shards[0]))
+	m.collect(m.now)
+	m.admit(shards[0])
+	m.commit(0, count, "")
+	writeEntries("")
+	m.collect(m.now)
+	require.Less(t, m.clean, m.now)
+
+	m.restart(all)
+	s := m.journal.Shard(shards[0])
+	require.Zero(t, s.Searches())
+	m.lookUp(m.now)
+	m.steps(s, all)
+	require.Equal(t, m.now, m.journal.CleanUpTo(m.now))
+	require.Zero(t, m.count(keys.KindRow)+m.count(keys.KindIndex))
+	m.checkNothingIsLeft()
+}
+
 // A deferred deletion outlasts neither the page of its tombstone nor a later insert of the key.
 func TestInsertAboveDeferredDeletion(t *testing.T) {
 	m, s := newLargeQueue(t, 1)

@@ -59,13 +59,15 @@ type replay struct {
 	position uint64
 	// hasBegun says that a page has been read, and marked that the journal has the marker of shrinkReplayed.
 	hasBegun, marked bool
+	// isStart says that the node's start waits for the replay.
+	isStart bool
 }
 
 // replayAll adds all pages of the shard to memory.
 func (s *Shard) replayAll(c Collected) error {
 	r, err := s.beginReplay(c.Clean)
 	for done := false; err == nil && !done; {
-		r.unreadable = c.Unreadable[s.id.Shard.Table]
+		r.unreadable, r.isStart = c.Unreadable[s.id.Shard.Table], true
 		done, err = s.replaySome(r)
 	}
 	if !s.complete {
@@ -156,6 +158,9 @@ func (s *Shard) shrinkReplayed(r *replay) (err error) {
 	if !r.marked {
 		// The marker is deleted after the replay, so a marked replay must delete its garbage at once.
 		how, err = s.usualTrimming(), s.trimAll(r.clean, replaying)
+	}
+	if how == deferring && r.isStart {
+		how = deferringAll
 	}
 	if err = errors.Join(err, s.trimAll(max(r.clean, r.unreadable), how)); err != nil {
 		return err

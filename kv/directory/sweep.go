@@ -75,7 +75,7 @@ func (s *Shard) sweepSome() (err error) {
 		return s.finishSweep()
 	}
 	visited, maxVisited, copied := 0, 8*stepKeys, 0
-	if s.deferred.oldest != 0 && s.treeOf(s.spans[w.span].from) == s.rows {
+	if s.deferred.oldest != 0 && (s.deferred.hasEntries || s.treeOf(s.spans[w.span].from) == s.rows) {
 		// No deferred deletion may outlive the pages of its version (J10).
 		if maxVisited, err = s.deleteDeferred(w.cursor); maxVisited == 0 && s.hasKeysFrom(&w.cursor) || err != nil {
 			return err

@@ -27,6 +27,8 @@ const (
 	collecting trimming = iota
 	// deferring is collecting, but leaves the deletion of stored rows to the next sweep (deferred.go).
 	deferring
+	// deferringAll is deferring for index entries too. A start uses it, so that it need not search the store.
+	deferringAll
 	// replaying leaves the store alone, because they have been collected before.
 	replaying
 	// storingHistory stores them, because an old snapshot may read them.
@@ -129,12 +131,12 @@ func (s *Shard) trimSome(horizon schema.Timestamp, how trimming) (removed int, m
 		case a.record(x).state() == dead:
 		case how == storingHistory:
 			j.refs, err = append(j.refs, x), s.storeChain(x, true)
-		case how == deferring && s.canDefer(x):
+		case s.canDefer(x, how):
 		case s.chainHas(x, stored|coversStored):
 			j.refs = append(j.refs, x)
 		}
 	}
-	collects := how == collecting || how == deferring
+	collects := how == collecting || how == deferring || how == deferringAll
 	if err == nil && collects {
 		removed, err = s.deleteAllStored(j.refs)
 	}
@@ -316,12 +318,12 @@ func (s *Shard) trimBelow(u untrimmed, how trimming) (removed int) {
 	if r.state() == dead {
 		return 0
 	}
-	if how == deferring && s.canDefer(u.ref) {
+	if s.canDefer(u.ref, how) {
 		return s.deferBelow(u)
 	}
 	f := r.flags() &^ (listed | defersDeletion)
 	switch how {
-	case collecting, deferring:
+	case collecting, deferring, deferringAll:
 		f &^= coversStored
 	case replaying:
 		if !s.complete {
