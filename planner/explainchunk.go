@@ -7,9 +7,10 @@ import "github.com/dejaq/fasti/planner/physical"
 func (x *explainer) chunked(n *physical.Chunked) *block {
 	core := n.Body
 	for {
-		if j, ok := core.(*physical.Join); ok && j.Kind >= physical.Semi { // it tests the chunks against a whole subquery
-			return x.chunkedAs(n, x.join(j), n.Input, j.Right)
-		} else if ok {
+		if j, ok := core.(*physical.Join); ok {
+			if j.Kind >= physical.Semi { // it tests the chunks against a whole subquery
+				return x.chunkedAs(n, x.join(j), n.Input, j.Right)
+			}
 			return x.chunkedAs(n, x.lookupJoin(j), n.Input, j.Left)
 		}
 		if a, ok := core.(*physical.Aggregate); ok {
