@@ -20,19 +20,27 @@ help:
 
 ##@ Run and build
 
-# The demo is compiled with the flags of CHECKS, so that make test finds the dependencies in the build cache.
-demo: ## start a node in memory with sample data, and say how to connect
-	GOFLAGS='$(CHECK_FLAGS)' CGO_ENABLED=0 $(GO) build -o bin/ ./cmd/fasti
+# make build, the targets that run its binary, and the CHECKS below compile with the same flags and without cgo. They
+# therefore share Go's build cache, whereas any other flags compile all dependencies again. Debug information is left
+# out because it slows the compiler and the linker; stack traces and profiles do not need it.
+CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -ldflags=-w -gcflags=all=-dwarf=false
+
+demo: build ## start a node in memory with sample data, and say how to connect
 	@bin/fasti demo
 
-run: ## start a node on disk with defaults
-	$(GO) run ./cmd/fasti start --data $(DATA)
+run: build ## start a node on disk with defaults
+	bin/fasti start --data $(DATA)
 
 cluster: build ## start five nodes on this machine, with their data in fasti-cluster/
 	@bash e2e/local-cluster.sh bin/fasti fasti-cluster
 
 build: ## the binary, into bin/
-	CGO_ENABLED=0 $(GO) build -trimpath -o bin/ ./cmd/fasti
+	GOFLAGS='$(CHECK_FLAGS)' CGO_ENABLED=0 $(GO) build -o bin/ ./cmd/fasti
+
+# GOFLAGS is emptied in case the shell has exported CHECK_FLAGS, as CONTRIBUTING.md suggests.
+.PHONY: build-debug
+build-debug: ## a binary for a debugger, into bin/debug/; compiles all dependencies again
+	GOFLAGS= CGO_ENABLED=0 $(GO) build -gcflags='all=-N -l' -o bin/debug/ ./cmd/fasti
 
 .PHONY: dist
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
@@ -51,10 +59,8 @@ clean: ## remove bin/, dist/ and the linked test binaries, but no data
 ##@ Test and lint (PKG=./kv/... selects packages)
 
 # Lint and the tests compile everything only twice: with the race detector, and without cgo as the binary is shipped.
-# Debug information is left out because it slows the compiler and the linker; stack traces do not need it.
 # GOGC lets the Go tools and the tests trade memory for time. fastitest.Main removes it for the servers, whose memory is measured.
 CHECKS = lint test test-slow test-console test-binary test-race test-rest test-deferred test-oracle sql-histories hidden-rows promql mutants rollback previous test-arm64 vet-darwin
-CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -ldflags=-w -gcflags=all=-dwarf=false
 $(CHECKS): export GOFLAGS := $(CHECK_FLAGS)
 $(CHECKS): export CGO_ENABLED = 0
 $(CHECKS): export GOGC = 400
