@@ -440,7 +440,7 @@ var protocolMutants = []mutant{
 
 	// The rules of moving shards.
 	{"a moving shard grants locks after it has closed", [2]string{"kv/replica", "TestMoveClosesShards"}, []edit{
-		{"kv/replica/lock.go", "it.Write.Shard); err != nil {", "it.Write.Shard); err != nil && false {"},
+		{"kv/replica/lock_run.go", "it.Write.Shard); err != nil {", "it.Write.Shard); err != nil && false {"},
 	}},
 	{"a moving shard takes writes after it has closed", [2]string{"kv/replica", "TestMoveClosesShards"}, []edit{
 		{"kv/replica/admit.go", ".readOnly(id) {", ".readOnly(id) && false {"},
