@@ -76,7 +76,8 @@ func TestDoubts(t *testing.T) {
 		"meter without times": {"meter,n\nTotal load,1\nTotal load,1\nTotal load,2\n", "", "Total load 1|Total load 1|Total load 2", Options{}},
 		"sum of the meters": {
 			"meter,ts,n\na,2026-03-01,1\nb,2026-03-01,2\nTotal power,2026-03-01,3\nTotal power,2026-03-02,3\n", "",
-			"a 2026-03-01 1|b 2026-03-01 2|Total power 2026-03-01 3|Total power 2026-03-02 3", Options{},
+			"a 2026-03-01 1|b 2026-03-01 2|Total power 2026-03-01 3|Total power 2026-03-02 3",
+			Options{},
 		},
 		"indented":      {sheetOf(t, ",,,Report||,,,site,day,n|,,,x,2026-03-01,10"), "", "x 2026-03-01 10", Options{}},
 		"merged total":  {sheetOf(t, ",Report|,site,kind,n|,x,a,10|,y,b,20|,All,,30|Read in May", "B1:D1", "B5:C5"), "line 5", "x a 10|y b 20", skipTotals},
