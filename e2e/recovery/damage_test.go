@@ -327,7 +327,7 @@ func TestBlankManifestEnd(t *testing.T) {
 	require.NoError(t, os.WriteFile(manifest, intact, 0o600))
 	s, err = startOn(t, dir)
 	require.NoError(t, err)
-	require.EqualValues(t, rows, count(t, s.Connect(t), "SELECT count(v) FROM t"))
+	require.Equal(t, rows, count(t, s.Connect(t), "SELECT count(v) FROM t"))
 }
 
 func fileExists(path string) bool {

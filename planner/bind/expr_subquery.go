@@ -574,16 +574,16 @@ func (b *Binder) searchValues(n logical.Node, equal expr.Expr, sc *scope, pos in
 	if err != nil {
 		return nil, err
 	}
-	int8 := types.Of(types.Int8)
-	matches := b.col("count", int8)
+	bigint := types.Of(types.Int8)
+	matches := b.col("count", bigint)
 	search := &logical.Aggregate{
 		Input: &logical.Filter{Input: n, Conds: []expr.Expr{equal}},
-		Aggs:  []logical.Agg{{Func: count.ID, T: int8}}, AggCols: []logical.Col{matches},
+		Aggs:  []logical.Agg{{Func: count.ID, T: bigint}}, AggCols: []logical.Col{matches},
 	}
 	if err := b.scalar(attachment{node: search}, sc, pos); err != nil {
 		return nil, err
 	}
-	return b.call(">", []expr.Expr{matches.Ref(), expr.Const{Value: vector.IntDatum(0), T: int8}}, pos)
+	return b.call(">", []expr.Expr{matches.Ref(), expr.Const{Value: vector.IntDatum(0), T: bigint}}, pos)
 }
 
 // subqueryWidth checks the columns of a subquery that is compared with n values.

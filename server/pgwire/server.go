@@ -11,14 +11,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/server/audit"
 	"github.com/dejaq/fasti/server/auth"
 	"github.com/dejaq/fasti/server/hba"
 	"github.com/dejaq/fasti/sql/sqlerr"
-
-	"golang.org/x/time/rate"
 )
 
 // DefaultMaxConnections is how many sessions a node has at one time at the most.
