@@ -234,6 +234,10 @@ func (n *node) requests(t testing.TB) (list []request) {
 	}
 	_, err := n.client.Heartbeat(n.other).Send(t.Context(), Horizon{All: 1000})
 	require.NoError(t, err)
+	// Only a session that may be on a cycle asks the manager.
+	n.client.suspects.gather = func(context.Context) []Edge {
+		return []Edge{{WaitEdge: replica.WaitEdge{Waiter: 1000, Blocker: 1001}}, {WaitEdge: replica.WaitEdge{Waiter: 1001, Blocker: 1000}}}
+	}
 	_, err = n.client.Deadlock(t.Context(), 1000)
 	require.NoError(t, err)
 	for _, change := range shardChanges() {
