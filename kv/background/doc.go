@@ -16,8 +16,8 @@
 //
 // # Invariants
 //
-//   - B1: the runs of one Job never overlap, so its state needs no lock.
-//   - B2: no wake-up is lost. One that arrives during a run or a hold leads to a later run.
-//   - B3: a hold cannot stop a node. Vital jobs ignore holds, and so does a job whose debt is 1.
-//   - B4: the Registry has no timer of its own, and periodic jobs wake up together (package tick).
+//   - H1: the runs of one Job never overlap, so its state needs no lock.
+//   - H2: no wake-up is lost. One that arrives during a run or a hold leads to a later run.
+//   - H3: a hold cannot stop a node. Vital jobs ignore holds, and so does a job whose debt is 1.
+//   - H4: the Registry has no timer of its own, and periodic jobs wake up together (package tick).
 package background

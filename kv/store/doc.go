@@ -29,13 +29,14 @@
 // Budgets lists all that takes memory out of the store's cache (--cache), with its limit. Each cache says
 // in its own comment what invalidates an entry. A few small ones have a fixed number of entries instead.
 //
-// # Why each cache stays
+// # What the caches gain
 //
-// A cache stays only if it saves 5 % on some workload. Each figure is a node's CPU time with the
-// cache disabled in the source, divided by that of an unchanged node, on the most favourable of the
-// workloads tried. The two nodes take turns at equal batches of prepared statements, from one or
-// four connections. The figures are medians of three rounds of at most ten seconds, which can
-// differ by a third. The cycle is that of the queue benchmark in docs/benchmarks.md.
+// Each figure is a node's CPU time with the cache disabled in the source, divided by that of an
+// unchanged node, on the most favourable of the workloads tried. The two nodes take turns at equal
+// batches of prepared statements, from one or four connections. The figures are medians of three
+// rounds of at most ten seconds, which can differ by a third. So a figure of 1.1 or 1.2 does not
+// prove a gain. SegmentChanges, KeySummaries and SortedRows have not been measured in this way.
+// The cycle is that of the queue benchmark in docs/benchmarks-queues.md.
 //
 //   - Written rows: 4.9 with a cache of 512 MiB. Update one of 200,000 joined rows, and read the
 //     continuous aggregate.

@@ -10,10 +10,8 @@
 //	fill        loads and restores, which write drafts            load.go, fill.go
 //	indexbuild  the passes and transactions of an index build     index_build.go
 //	check       compares a table with its indexes                 check.go
-//	maintain    orders to the leaders: drop, pack, compact        upkeep.go
-//	garbage     removes old versions and unused index entries     upkeep.go
-//	upkeep      drops storages, and shards without rows           upkeep.go
-//	retention   drops old slices                                  expire.go
+//	leadertask  orders to the leaders: drop, pack, compact        upkeep.go
+//	cleanup     removes old versions, shards and old slices       upkeep.go, expire.go
 //
 // # In a cluster
 //
