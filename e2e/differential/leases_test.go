@@ -41,6 +41,11 @@ func TestLeasesBesideSubqueries(t *testing.T) {
 		check(fmt.Sprintf(next, "nobody", lock), 100)
 		require.Equal(t, "21000", run(t, b.ours, fmt.Sprintf(next, "twice", lock)).code)
 	}
+	// Behind a condition that refuses all rows, the WITH query neither locks its rows nor fails.
+	for _, gate := range []string{"(SELECT count(*) FROM m) = 1", "NOT EXISTS (SELECT FROM queues WHERE is_paused)", "now() < '2000-01-01'"} {
+		b.check(`WITH m AS (SELECT * FROM marks WHERE reader = 'twice' FOR UPDATE) SELECT count(*) FROM events
+			WHERE ` + gate + " AND (txn < (SELECT txn FROM m) OR txn < 9 AND n = (SELECT n FROM m))")
+	}
 	b.check("WITH m AS MATERIALIZED (TABLE marks) SELECT n FROM events WHERE n > 0 OR n = (SELECT n FROM m) OR n = (SELECT txn FROM m) ORDER BY 1 LIMIT 1")
 
 	b.both("PREPARE take(int) AS SELECT id FROM tasks ORDER BY due LIMIT $1 FOR UPDATE SKIP LOCKED")

@@ -27,11 +27,22 @@ func (a attachment) needsGuard(sc *scope) bool {
 	return effect != expr.Pure || !a.of(nil, sc) || mayReturnTooMany(a.node)
 }
 
+// unguardRepeats takes the guards from those subqueries of a WHERE that repeat an earlier one. A scan then asks for their
+// values before it reads a row. isGated says that another condition may refuse all rows at once, and so must come before
+// a subquery that acts.
+func unguardRepeats(subs []attachment, isGated bool) {
+	for i, a := range subs {
+		if a.repeats(subs[:i]) && (!isGated || logical.EffectOf(a.node) != expr.Acts) {
+			subs[i].guards, subs[i].asked = nil, logical.Col{}
+		}
+	}
+}
+
 // repeats reports whether a only takes a value from the single row of a WITH query that an earlier subquery has read
 // without a guard. It then has nothing left to do or to fail at, and a scan can use its value as a bound.
-func (a attachment) repeats(earlier []attachment, sc *scope) bool {
+func (a attachment) repeats(earlier []attachment) bool {
 	id := singleRowOfQuery(a.node)
-	return id != 0 && sc.clause == inWhere && slices.ContainsFunc(earlier, func(e attachment) bool {
+	return id != 0 && slices.ContainsFunc(earlier, func(e attachment) bool {
 		return len(e.guards) == 0 && singleRowOfQuery(e.node) == id
 	})
 }

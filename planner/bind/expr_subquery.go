@@ -192,7 +192,7 @@ func (b *Binder) scalar(a attachment, sc *scope, pos int) error {
 			return sqlerr.New(sqlerr.DatatypeMismatch, "row comparison operator must not return a set").At(pos)
 		}
 	}
-	if (sc.guard != nil || logical.EffectOf(a.node) == expr.Acts) && !a.repeats(*sc.scalars, sc) {
+	if sc.guard != nil || logical.EffectOf(a.node) == expr.Acts {
 		a.guards, a.asked = sc.guards(), b.col("asked", expr.Bool)
 	}
 	*sc.scalars = append(*sc.scalars, a)

@@ -1,6 +1,8 @@
 package bind
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/ast"
@@ -38,6 +40,10 @@ func (b *Binder) filter(n logical.Node, where ast.Expr, sc *scope) (logical.Node
 			return nil, err
 		}
 		conds = logical.Conjuncts(conds, clean(x, sc.level))
+	}
+	if sc.clause == inWhere && len(subs) > 1 {
+		row := n.Cols()
+		unguardRepeats(subs, len(tests) > 0 || slices.ContainsFunc(conds, func(c expr.Expr) bool { return !ReadsAny(c, row) }))
 	}
 	n, err := attach(n, subs, sc, nil)
 	if err != nil {
