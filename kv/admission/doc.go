@@ -23,7 +23,7 @@
 //
 // Each statement and each background job is a Task, and calls Pace wherever it checks for
 // cancellation. A task runs freely for its first 10 ms of work. After that it is long, and runs in turns
-// of 20 ms. Between two turns it waits behind the other long tasks. No other code decides when to rest.
+// of 20 ms. Between two turns it waits behind the other long tasks. Some periodic jobs also pause between their rounds.
 //
 // # The share
 //
