@@ -87,6 +87,7 @@ func TestReindex(t *testing.T) {
 		require.Equal(t, "7", value("SELECT id::text FROM events WHERE abs(n) = 7 AND id > 1"), sql)
 		require.Equal(t, "7", value("SELECT id::text FROM events WHERE tags @> '{7}'"), sql)
 		require.Equal(t, before, value(definitions), sql)
+		require.Equal(t, "1", value("SELECT count(*)::text FROM pg_inherits WHERE inhparent = 'by_size'::regclass"), sql)
 		_, err := c.Exec(t.Context(), "INSERT INTO jobs VALUES (2, NULL, 'taken')")
 		require.ErrorContains(t, err, `"jobs_name_key"`, sql)
 	}

@@ -26,7 +26,7 @@ func SameKey(parent, child *schema.Table) bool {
 // The copy has no ID and no name.
 func copyIndex(x *schema.Index, from, to *schema.Table) schema.Index {
 	c := *x
-	c.ID, c.Name, c.State, c.Since, c.Comment, c.ConstraintComment = 0, "", schema.IndexReady, 0, "", ""
+	c.ID, c.FirstID, c.Name, c.State, c.Since, c.Comment, c.ConstraintComment = 0, 0, "", schema.IndexReady, 0, "", ""
 	c.Keys, c.Include, c.Depends = slices.Clone(x.Keys), nil, slices.Clone(x.Depends)
 	for i, k := range x.Keys {
 		if k.Column >= 0 {

@@ -251,7 +251,7 @@ func forgetStorage(d descriptor) {
 	}
 	t.DropUnfinishedIndexes()
 	for i := range t.Indexes {
-		t.Indexes[i].Since = 0
+		t.Indexes[i].Since, t.Indexes[i].FirstID = 0, 0
 	}
 }
 
