@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -28,6 +29,7 @@ type crowdResult struct {
 	rate                   float64
 	median, p99, bystander time.Duration
 	failures               int
+	failure                error // one of them
 }
 
 // run spreads the clients over the servers, and lets them work for a span.
@@ -49,6 +51,7 @@ func (c crowd) run(t *testing.T, dsns []string, span time.Duration) (r crowdResu
 	var times []time.Duration
 	for _, client := range clients[1:] {
 		times, r.failures = append(times, client.times...), r.failures+client.failures
+		r.failure = cmp.Or(r.failure, client.failure)
 	}
 	require.NotEmpty(t, bystander.times)
 	r.rate, r.bystander = float64(len(times))/time.Since(began).Seconds(), median(bystander.times)
@@ -66,6 +69,7 @@ type crowdClient struct {
 
 	times    []time.Duration
 	failures int
+	failure  error // the last one
 }
 
 func (c *crowdClient) work(ctx context.Context, until time.Time) {
@@ -75,7 +79,7 @@ func (c *crowdClient) work(ctx context.Context, until time.Time) {
 		if err := c.runRound(limited); err == nil {
 			c.times = append(c.times, time.Since(began))
 		} else {
-			c.failures++
+			c.failures, c.failure = c.failures+1, err
 			c.disconnect(limited)
 		}
 		cancel()

@@ -107,7 +107,7 @@ func (w *crowdWorkload) measure(t *testing.T, isFasti bool, dsns []string) (resu
 	s.exec(t, "INSERT INTO jobs (topic, due, body) SELECT 0, now(), repeat('x', 200) FROM generate_series(1, 50000)")
 	s.exec(t, "ANALYZE")
 	crowds := w.crowds(t)
-	require.Zero(t, crowds[0].run(t, dsns, *spanFlag/4).failures) // it warms the caches
+	require.NoError(t, crowds[0].run(t, dsns, *spanFlag/4).failure, w.name) // it warms the caches
 	for _, c := range crowds {
 		results = append(results, c.run(t, dsns, *spanFlag))
 	}
