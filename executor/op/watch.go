@@ -15,10 +15,13 @@ type watched struct {
 	out    *vector.Batch
 	failed bool
 	closed bool
+	// wasReusable is the last answer since Close. By the time of Open the operator can no longer give it, if
+	// a Gather has already opened what its workers share.
+	wasReusable bool
 }
 
 func (w *watched) Open(q *Context) error {
-	invariants.Check(!w.closed || w.Reusable(), "%T: Open after Close", w.in)
+	invariants.Check(!w.closed || w.wasReusable || w.Reusable(), "%T: Open after Close", w.in)
 	w.closed = false
 	err := w.in.Open(q)
 	w.failed = err != nil
@@ -53,7 +56,7 @@ func (w *watched) poison() {
 
 func (w *watched) Close() error {
 	invariants.Check(!w.closed, "%T: Close twice", w.in)
-	w.closed = true
+	w.closed, w.wasReusable = true, false
 	w.poison()
 	return w.in.Close()
 }
@@ -62,7 +65,10 @@ func (w *watched) Close() error {
 func (w *watched) Choose(column int, keep Keep) { Choose(w.in, column, keep) }
 
 // Reusable passes the operator's answer on.
-func (w *watched) Reusable() bool { return CanReuse(w.in) }
+func (w *watched) Reusable() bool {
+	w.wasReusable = CanReuse(w.in)
+	return w.wasReusable
+}
 
 // RowsAffected passes the operator's number on.
 func (w *watched) RowsAffected() int64 {
