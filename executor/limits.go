@@ -29,13 +29,15 @@ func (b *builder) noteLimit(n *physical.Limit) {
 	if slices.ContainsFunc(b.limits, func(g guessedLimit) bool { return g.limit == n }) { // a nested loop builds it again
 		return
 	}
+	var readers []guessedLimit
+	var leaps bool
 	var follow func(below physical.Node)
 	follow = func(below physical.Node) {
 		switch x := below.(type) {
 		case *physical.Scan:
-			b.limits = append(slices.Clip(b.limits), guessedLimit{n, x})
+			readers, leaps = append(readers, guessedLimit{n, x}), leaps || x.Order.Groups > 0
 		case *physical.Chunked:
-			b.limits = append(slices.Clip(b.limits), guessedLimit{n, x})
+			readers = append(readers, guessedLimit{n, x})
 			follow(x.Input)
 		case *physical.Sort:
 			if x.Presorted > 0 {
@@ -57,7 +59,10 @@ func (b *builder) noteLimit(n *physical.Limit) {
 			follow(below.Inputs()[0])
 		}
 	}
-	follow(n.Input)
+	// A scan that seeks each group starts from a smaller guess of its own, which must not be scaled down again.
+	if follow(n.Input); !leaps {
+		b.limits = slices.Concat(b.limits, readers)
+	}
 }
 
 // firstRowsOf returns a function that scales the first batch of a node to the actual LIMIT, or nil if that is as planned.
