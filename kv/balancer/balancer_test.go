@@ -16,9 +16,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/txnid"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
@@ -211,6 +213,33 @@ func TestLifeOfACluster(t *testing.T) {
 	w.settled(2, 3, 5)
 	require.False(t, w.manager.View().Node(3).Down)
 	require.Eventually(t, func() bool { return w.manager.View().Node(4).State == cluster.NodeDead }, time.Minute, 20*time.Millisecond)
+}
+
+// A transaction that keeps its locks puts off a handover for balance, but not one that is needed.
+func TestHandOverWithLocks(t *testing.T) {
+	w := newWorld(t)
+	const id, table = 1, 1
+	shard := schema.ShardID{Table: table}
+	require.NoError(t, w.node(1).host.Group(id).OpenShards(t.Context(), []replica.ShardOpen{{ID: shard}}, 1))
+	require.NoError(t, w.node(1).host.Group(id+1).OpenShards(t.Context(), []replica.ShardOpen{{ID: shard}}, 1))
+	for id := schema.NodeID(2); id <= 4; id++ {
+		w.start(id)
+	}
+	w.settled(2, 3, 4)
+	var keys mvcc.WriteSet
+	keys.Begin(shard, 1)
+	keys.Add(mvcc.Lock, 0, []byte("key\x00"), nil)
+	holder := txnid.New(2, 1, 1)
+	retry(t, func(c require.TestingT) { // a busy machine can cause an election
+		g := w.node(w.manager.View().Leader(id)).host.Group(id)
+		_, term, err := g.Lock(t.Context(), &replica.LockRequest{Txn: holder, Strength: replica.Update, Keys: keys.Bytes()}, nil)
+		require.NoError(c, err)
+		l, heir := &leadership{group: g, term: term}, g.Successor(func(uint64) bool { return true })
+		require.NoError(c, handOver(t.Context(), l, heir, false))
+		require.True(c, g.Holds(term), "the lock is lost")
+		require.NoError(c, handOver(t.Context(), l, heir, true))
+		require.False(c, g.Holds(term), "the leader has stayed")
+	})
 }
 
 // attempt is a require.TestingT that only remembers its failure.

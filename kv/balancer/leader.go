@@ -17,8 +17,7 @@ import (
 const (
 	// changeTimeout limits one attempt to change Raft's members.
 	changeTimeout = 10 * time.Second
-	// lockWait is how long a leader waits for a moment without locks before it hands over anyway.
-	// The transactions that hold locks then have to be retried.
+	// lockWait is how long a leader waits for the holders of row locks before a handover.
 	lockWait = time.Second
 	// transferTimeout limits a handover. It is just below the time after which Raft gives up.
 	transferTimeout = 900 * time.Millisecond
@@ -75,6 +74,11 @@ func isDown(view *cluster.View, id schema.NodeID) bool {
 	return n == nil || n.Down
 }
 
+// mustLeave reports whether a node has to give up its groups. Other nodes only do so to even out the load.
+func mustLeave(view *cluster.View, id schema.NodeID) bool {
+	return isDown(view, id) || view.Node(id).State != cluster.NodeActive
+}
+
 // reachableHeir returns the node that should take a group over from a leader that the manager has
 // marked as down, or 0 if there is none. Such a leader can still reach its followers, so Raft keeps
 // it. But it gets no commit timestamps, and the manager cannot ask it to hand over.
@@ -98,7 +102,7 @@ func (a *Agent) work(ctx context.Context, l *leadership, desc *cluster.Group, ag
 	var err error
 	if to != 0 {
 		r, _ := desc.ReplicaOn(to)
-		err = a.handOver(ctx, l, r.ID)
+		err = handOver(ctx, l, r.ID, mustLeave(a.opts.Cluster.View(), a.opts.Cluster.Node()))
 	} else if generation, e := a.changeMembers(ctx, l, desc); e != nil {
 		err = e
 	} else {
@@ -145,34 +149,45 @@ func (a *Agent) changeMembers(ctx context.Context, l *leadership, desc *cluster.
 		return 0, errors.New("no replica that stays has caught up")
 	}
 	if i := slices.IndexFunc(heirs, func(id uint64) bool { return slices.Contains(have.Voters, id) }); i >= 0 {
-		return 0, a.handOver(ctx, l, heirs[i])
+		return 0, handOver(ctx, l, heirs[i], true)
 	}
 	want.Voters = append(want.Voters, info.Replica) // the heir needs its vote first
 	if err := l.group.ChangeInTerm(change, l.term, want); err != nil {
 		return 0, err
 	}
-	return 0, a.handOver(ctx, l, heirs[0])
+	return 0, handOver(ctx, l, heirs[0], true)
 }
 
-// handOver gives the group to another replica, preferably at a moment when no transaction holds locks.
-func (a *Agent) handOver(ctx context.Context, l *leadership, to uint64) error {
+// handOver gives the group to another replica. That would end the transactions that hold row locks, so it waits
+// for them, and only a handover that isNeeded goes on without them. If it does nothing, the manager asks again.
+func handOver(ctx context.Context, l *leadership, to uint64, isNeeded bool) error {
+	// This wait delays nobody. It spares a group with long transactions the pause of each attempt.
+	if !isNeeded && !l.group.AwaitLockHolders(ctx, lockWait) {
+		return nil
+	}
 	l.group.PrepareTransfer(ctx)
-	for end := time.Now().Add(lockWait); l.group.HasLocks() && time.Now().Before(end); {
-		if !sleep(ctx, 2*time.Millisecond) {
-			return ctx.Err()
-		}
-	}
-	info := l.group.Info()
-	if info.Term != l.term || !slices.Contains(caughtUp(&info), to) || !slices.Contains(raftMembers(&info).Voters, to) {
-		return nil // the manager asks again if it still wants to
-	}
-	transfer, cancel := context.WithTimeout(ctx, transferTimeout)
-	defer cancel()
-	if err := l.group.Transfer(transfer, to); err != nil {
+	if err := transfer(ctx, l, to, isNeeded); err != nil {
 		sleep(ctx, handOverPause)
 		return fmt.Errorf("hand over to node %d: %w", schema.ReplicaNode(to), err)
 	}
 	return nil
+}
+
+// transfer is the part of handOver during which clients wait.
+func transfer(ctx context.Context, l *leadership, to uint64, isNeeded bool) error {
+	resume := l.group.HoldBackLocks()
+	defer resume()
+	isFree := l.group.AwaitLockHolders(ctx, lockWait)
+	info := l.group.Info()
+	switch {
+	case info.Term != l.term || !slices.Contains(caughtUp(&info), to) || !slices.Contains(raftMembers(&info).Voters, to):
+		return nil
+	case !isFree && !isNeeded:
+		return errors.New("transactions still hold row locks")
+	}
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+	return l.group.Transfer(ctx, to)
 }
 
 // raftMembers returns the members that a group's leader has in Raft.

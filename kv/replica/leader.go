@@ -32,6 +32,8 @@ type leader struct {
 	witness int
 
 	locks *rowlock.Table
+	// lockGate is nil unless HoldBackLocks is in force, whose end closes it.
+	lockGate chan struct{}
 	// active holds the requests that commit, prepare or decide a transaction, one
 	// at a time each; the channel is closed when the request ends.
 	active map[TxnID]chan struct{}

@@ -126,6 +126,16 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 	var waitBegan time.Time
 	defer func() { l.g.waitCounter().End(waitBegan) }()
 	for l.alive() {
+		if l.isHeldBack(o.Txn) {
+			if w != nil { // the holders of other locks may be queued behind it
+				t.Leave(w)
+				w = nil
+			}
+			if err := l.awaitLockGate(ctx); err != nil {
+				return false, err
+			}
+			continue
+		}
 		if t.Free(o, h, w) {
 			t.Keep(o, h)
 			if w != nil {
@@ -164,7 +174,9 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 		case r.Wait == NoWait:
 			return false, errBusy
 		case w == nil:
-			w, waitBegan = t.Enqueue(o, h), l.g.waitCounter().Begin()
+			if w = t.Enqueue(o, h); waitBegan.IsZero() {
+				waitBegan = l.g.waitCounter().Begin()
+			}
 			w.IsBrief = r.Timeout > 0 && r.Timeout <= BriefWait
 		default:
 			w.Again()

@@ -97,3 +97,36 @@ func TestDeadlockBehindCrowd(t *testing.T) {
 		require.Empty(t, g.h.waiters.bySession)
 	})
 }
+
+// While locks are held back, a holder can finish, and neither its waiter nor a newcomer takes over from it.
+func TestHoldBackLocks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := openNode(t, store.MemFS(), nodeOptions{groups: 1})
+		defer n.close()
+		n.openShards(0, 1)
+		g, at := n.g(1), n.oracle.now()
+		lock := func(txn TxnID, wait Wait, key string) error {
+			_, _, err := g.Lock(ctx, &LockRequest{Txn: txn, Strength: Update, Wait: wait, Keys: keysOf(at, key)}, nil)
+			return err
+		}
+		holder, waiter, newcomer, granted := n.ids.Next(), n.ids.Next(), n.ids.Next(), make(chan error, 2)
+		require.NoError(t, lock(holder, WaitForLock, "a"))
+		go func() { granted <- lock(waiter, WaitForLock, "a") }()
+		synctest.Wait()
+
+		resume := g.HoldBackLocks()
+		go func() { granted <- lock(newcomer, SkipLocked, "b") }()
+		require.False(t, g.AwaitLockHolders(ctx, time.Second))
+		require.NoError(t, lock(holder, WaitForLock, "c"))
+		time.AfterFunc(time.Second/2, func() { g.Unlock(holder, 0) })
+		require.True(t, g.AwaitLockHolders(ctx, time.Second))
+		synctest.Wait()
+		require.Empty(t, granted)
+		require.Zero(t, g.leader.locks.Kept())
+
+		resume()
+		require.NoError(t, <-granted)
+		require.NoError(t, <-granted)
+		require.Equal(t, 2, g.leader.locks.Kept())
+	})
+}

@@ -142,13 +142,6 @@ func (g *Group) Changing() bool {
 	return len(g.m.members.GetVotersOutgoing()) > 0
 }
 
-// HasLocks reports whether transactions hold locks that a change of leader would take from them.
-func (g *Group) HasLocks() bool {
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
-	return g.leader != nil && g.leader.locks.Kept() > 0
-}
-
 // Bytes returns the size of the group's live rows and index entries. Unlike the size on disk it
 // leaves out staged writes and old versions, and does not change with compactions.
 func (g *Group) Bytes() (total int64) {

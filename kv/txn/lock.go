@@ -263,6 +263,8 @@ type lockAnswer struct {
 	err  error
 	// mayRetreat says that the request has had restartPatience as its timeout.
 	mayRetreat bool
+	// isEmptyHanded says that the request has skipped all keys.
+	isEmptyHanded bool
 }
 
 // send requests the locks of the added keys. It changes nothing of the transaction, so several
@@ -276,6 +278,7 @@ func (k *locker) send(ctx context.Context) lockAnswer {
 		r.Timeout = restartPatience
 	}
 	k.got, a.term, a.err = k.list.Group.Lock(ctx, &r, k.got)
+	a.isEmptyHanded = a.err == nil && k.wait == replica.SkipLocked && !slices.Contains(k.got[a.from:], replica.Held)
 	return a
 }
 
@@ -283,12 +286,14 @@ func (k *locker) send(ctx context.Context) lockAnswer {
 func (k *locker) record(a lockAnswer) error {
 	t, from, term, err := k.w.t, a.from, a.term, a.err
 	at := t.lockedIn(k.list.Group)
-	if at.term == 0 {
+	// A consumer that has found all rows taken has nothing to lose when the leader changes.
+	hasNoLock := at.term == 0 && a.isEmptyHanded
+	if at.term == 0 && !hasNoLock {
 		at.term = term
 	}
 	// A change of a key that other rows refer to takes a stronger lock than its write would.
 	at.unwritten = at.unwritten || k.only || k.brief || k.w.tbl != nil && k.w.tbl.MayBeReferenced()
-	if err == nil && at.term != term {
+	if err == nil && at.term != term && !hasNoLock {
 		err = replica.ErrLocksLost
 	}
 	if a.mayRetreat && errors.Is(err, replica.ErrLockTimeout) {

@@ -36,8 +36,8 @@ func (p *planner) placeLeaders(byBytes bool) {
 	}
 }
 
-// electing reports whether leaders are changing by themselves at the moment. A handover ends the
-// transactions that hold locks in the group, so balancing waits until the picture is clear.
+// electing reports whether leaders are changing by themselves at the moment. A handover pauses the
+// group's writes, so balancing waits until the picture is clear.
 func (p *planner) electing() bool {
 	return slices.ContainsFunc(p.nodes, func(n *node) bool { return n.Data && n.member() && !n.live && !n.Down }) ||
 		slices.ContainsFunc(p.groups, func(g *group) bool { return g.leader == nil && p.hasLiveMajority(g.Replicas) })
