@@ -223,3 +223,34 @@ func TestAwaitIdle(t *testing.T) {
 		require.Equal(t, 6*time.Second, time.Since(began))
 	})
 }
+
+// A job with a duty cycle keeps running, but spends only that share of the time on its costly step. A job
+// without an interval runs again when its rest ends, and a requested run does not rest.
+func TestDutyCycle(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fixture) {
+		var steps atomic.Int64
+		run := Do(func(ctx context.Context) {
+			if !IsResting(ctx) {
+				steps.Add(1)
+				time.Sleep(time.Second)
+				Charge(ctx, time.Second)
+			}
+		})
+		wake := make(chan struct{}, 1)
+		runs := f.start(Job{Name: "a", Wake: wake, DutyCycle: 0.1, Run: run})
+		for range 3 {
+			Signal(wake)
+			pass(3 * time.Second)
+		}
+		require.Equal(t, []int64{3, 1}, []int64{runs.Load(), steps.Load()})
+		pass(3 * time.Second)
+		require.Equal(t, []int64{4, 2}, []int64{runs.Load(), steps.Load()})
+		require.NoError(t, f.Run(t.Context(), "a"))
+		require.EqualValues(t, 3, steps.Load())
+
+		steps.Store(0)
+		f.start(Job{Name: "b", Every: time.Second, DutyCycle: 0.1, Run: run})
+		pass(95 * time.Second)
+		require.EqualValues(t, 10, steps.Load())
+	})
+}

@@ -25,6 +25,9 @@ type Job struct {
 	Delay time.Duration
 	// Retry is the pause after a failure. The default is Every, or a second if that is 0.
 	Retry time.Duration
+	// DutyCycle, if not 0, bounds the share of the time that the job spends on a step whose cost grows with
+	// the data. Run skips that step while IsResting, and reports its duration with Charge.
+	DutyCycle float64
 	// Debt says how far the job is behind: 0 means not at all, and 1 that users suffer. It is called
 	// concurrently with Run, and must be quick.
 	Debt func() float64
@@ -63,6 +66,9 @@ type run struct {
 	heldUntil atomic.Pointer[time.Time]
 	// againIn is the argument of RunAgainIn.
 	againIn time.Duration
+	// isResting is the result of IsResting, and charged the sum of the durations given to Charge.
+	isResting bool
+	charged   atomic.Int64
 
 	// The Registry's mutex guards the remaining fields.
 	began    time.Time
@@ -114,3 +120,10 @@ func Caller(ctx context.Context) string {
 
 // RunAgainIn sets the pause after the current run, in place of Job.Every. Only Run's goroutine may call it.
 func RunAgainIn(ctx context.Context, pause time.Duration) { runOf(ctx).againIn = pause }
+
+// IsResting reports whether the job has used up its Job.DutyCycle, and must skip its costly step. Another
+// run follows when the rest ends. A run that a caller waits for never rests.
+func IsResting(ctx context.Context) bool { return runOf(ctx).isResting }
+
+// Charge counts the duration of a costly step towards the Job.DutyCycle of the current run.
+func Charge(ctx context.Context, took time.Duration) { runOf(ctx).charged.Add(int64(took)) }

@@ -37,6 +37,8 @@ type runner struct {
 
 	// dueAt is when the next run begins. It is zero if that needs a wake-up.
 	dueAt time.Time
+	// restsUntil is when the job is within its DutyCycle again.
+	restsUntil time.Time
 	// hasWork says that the next run follows a wake-up or continues the last one.
 	hasWork bool
 	// active is the current run, and wanted the next one if a caller waits for it.
@@ -119,6 +121,7 @@ func (w *runner) next(isWoken bool, debt float64) (_ *run, pause time.Duration, 
 	}
 	w.active, w.wanted = cmp.Or(w.wanted, &run{}), nil
 	w.active.began, w.hasWork, w.dueAt = now, false, time.Time{}
+	w.active.isResting = now.Before(w.restsUntil) && !w.active.isAwaited && !w.active.isRequested
 	if w.Every > 0 {
 		pause := tick.Until(w.Every)
 		w.dueAt = time.Now().Add(pause)
@@ -161,6 +164,9 @@ func (w *runner) end(current *run, more bool, err error) (isNewFailure bool) {
 	w.countedWait += w.addTimes(totals, now)
 	totals.Runs++
 	current.hasEnded, current.err, w.active, w.failure = true, err, nil, ""
+	if charged := current.charged.Load(); charged > 0 && w.DutyCycle > 0 {
+		w.restsUntil = current.began.Add(time.Duration(float64(charged) / w.DutyCycle))
+	}
 	if err != nil {
 		w.failure, w.dueAt = err.Error(), now.Add(cmp.Or(w.Retry, w.Every, defaultRetry))
 		totals.Failures++
@@ -172,6 +178,9 @@ func (w *runner) end(current *run, more bool, err error) (isNewFailure bool) {
 		w.dueAt = now
 	} else if current.againIn > 0 {
 		w.dueAt = now.Add(current.againIn)
+	}
+	if current.isResting && (w.dueAt.IsZero() || w.restsUntil.Before(w.dueAt)) {
+		w.dueAt = w.restsUntil
 	}
 	return false
 }

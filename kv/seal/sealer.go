@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/kv/admission"
@@ -24,9 +23,11 @@ import (
 const (
 	// sealInterval is how often the sealer looks for shards that have come to rest.
 	sealInterval = time.Second
-	// A pass lists all shards of each table that has changed. When those are millions, the interval
-	// grows to intervalPerShard for each, so that listing takes a few percent of a core.
-	intervalPerShard = 2 * time.Microsecond
+	// A pass lists all shards of each table that has changed. When those are millions, passes become rarer,
+	// so that listing takes only this share of the time. Packing itself is not limited.
+	listingDutyCycle = 0.02
+	// listingCost is charged for each shard. The clock would also count the wait for the group's mutex.
+	listingCost = 40 * time.Nanosecond
 	// The changed shards of a segment are rewritten once they hold 1/sealGrowth of the slice
 	// group's rows.
 	sealGrowth = 4
@@ -56,8 +57,6 @@ type Sealer struct {
 	failed  map[segment.ID]failure           // blocks that could not be sealed
 	// progress lets background passes skip the tables and blocks that have not changed.
 	progress map[tableIn]*tableProgress
-	// listed counts the shards that the passes have listed.
-	listed atomic.Int64
 	// reordered holds the segments that were sorted again. A shard that is still unsorted then is too
 	// wide for the sorter's memory, and must not make the sealer rewrite its segment for ever.
 	reordered map[segment.ID]bool
@@ -167,10 +166,9 @@ func (s *Sealer) packingJob() background.Job {
 			quiet = -1
 		}
 		pause = min(2*pause, interval)
-		due := background.IsAwaited(ctx) || time.Since(last) >= max(interval, time.Duration(s.listed.Load())*intervalPerShard)
+		due := background.IsAwaited(ctx) || time.Since(last) >= interval && !background.IsResting(ctx)
 		if due {
 			last = time.Now()
-			s.listed.Store(0)
 			s.noticeTableChanges(ctx)
 		}
 		for _, g := range s.node.LedGroups() {
@@ -196,7 +194,7 @@ func (s *Sealer) packingJob() background.Job {
 		background.RunAgainIn(ctx, pause)
 		return failures
 	}
-	return background.Job{Name: JobName, Class: admission.Optional, Every: interval, Delay: interval, Run: background.Step(run)}
+	return background.Job{Name: JobName, Class: admission.Optional, Every: interval, Delay: interval, DutyCycle: listingDutyCycle, Run: background.Step(run)}
 }
 
 // noticeTableChanges makes the next passes look at all groups if a sliced table's descriptor or
@@ -325,7 +323,7 @@ func (p *sealPass) changedTable(ctx context.Context, t *schema.Table, state tabl
 		return
 	}
 	shards, othersSettled := p.group.Shards(t.Storage()), p.settled
-	p.listed.Add(int64(len(shards)))
+	background.Charge(ctx, time.Duration(len(shards))*listingCost)
 	p.finished, p.settled, progress.finished = progress.blocks, true, tableState{}
 	if p.table(ctx, t, shards); p.settled && ctx.Err() == nil {
 		progress.finished = state

@@ -13,15 +13,20 @@ import (
 // so it pays only while it stays in the cache. The last level has most filters. Once those are too large,
 // the store ignores IterOptions.UseL6Filters.
 
-// filterCheckInterval is the least time between two measurements of the filters.
-const filterCheckInterval = time.Minute
+const (
+	// filterCheckInterval is the least time between two measurements of the filters.
+	filterCheckInterval = time.Minute
+	// A measurement opens every table, which takes long in a large store.
+	filterDutyCycle = 0.001
+)
 
 // checkFilters is the job that keeps skipsLastFilters current.
 func (s *Store) checkFilters(ctx context.Context) {
-	began := time.Now()
-	s.measureFilters()
-	// A measurement opens every table, which takes long in a large store.
-	background.RunAgainIn(ctx, max(filterCheckInterval, 1000*time.Since(began)))
+	if !background.IsResting(ctx) {
+		began := time.Now()
+		s.measureFilters()
+		background.Charge(ctx, time.Since(began))
+	}
 }
 
 func (s *Store) measureFilters() {

@@ -19,7 +19,7 @@ func (s *Store) startJobs(p *pebble.Options) (stop func()) {
 			Name: "compactions", Class: admission.Owed, Wake: s.scheduler.job.wanted,
 			Debt: s.CompactionDebt, Task: s.CompactionTask(), Run: background.Step(s.scheduler.runJob),
 		},
-		{Name: "filter_sizing", Class: admission.Optional, Every: filterCheckInterval, Delay: filterCheckInterval, Run: background.Do(s.checkFilters)},
+		{Name: "filter_sizing", Class: admission.Optional, Every: filterCheckInterval, Delay: filterCheckInterval, DutyCycle: filterDutyCycle, Run: background.Do(s.checkFilters)},
 	}
 	if !p.DisableAutomaticCompactions {
 		// It is also periodic, because counting the tombstones may take longer than the delay.

@@ -16,8 +16,8 @@ const (
 	maxPostponed = 16
 	// indexDelay lets one update of the index cover the requests that a sender makes together.
 	indexDelay = 100 * time.Millisecond
-	// After following writes, the index pauses for followPause times as long, so that writers lose little.
-	followPause = 20
+	// followDutyCycle is the share of the time in which the index may follow writes, so that writers lose little.
+	followDutyCycle = 0.05
 )
 
 // postponedUpdate is an update of the index that a query has left to the background.
@@ -58,18 +58,15 @@ func (s *Store) updateIndex(ctx context.Context) (failures error) {
 // followWrites brings the index up to date for the databases that have new samples, as the role that has
 // written them. Otherwise the next alert would have to read the new samples of all series.
 func (s *Store) followWrites(ctx context.Context) error {
-	if pause := time.Until(s.followAfter); pause > 0 && !background.IsAwaited(ctx) {
-		background.RunAgainIn(ctx, min(pause, maintainEvery))
+	if background.IsResting(ctx) {
 		return nil
 	}
-	var took time.Duration
-	defer func() { s.followAfter = time.Now().Add(followPause * took) }()
 	return s.maintain(func(db *database, _ *schema.Table) error {
 		login := db.unfollowed.Swap(nil)
 		if login == nil {
 			return nil
 		}
-		defer func(began time.Time) { took += time.Since(began) }(time.Now())
+		defer func(began time.Time) { background.Charge(ctx, time.Since(began)) }(time.Now())
 		return s.withIndex(ctx, *login, func(ctx context.Context, index *seriesindex.Snapshot) error { return index.Follow(ctx) })
 	})
 }

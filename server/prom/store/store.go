@@ -57,9 +57,8 @@ type Store struct {
 
 	index     *seriesindex.Index
 	postponed chan postponedUpdate
-	// indexWake wakes updateIndex, which alone uses followAfter: the end of its pause in following writes.
-	indexWake   chan struct{}
-	followAfter time.Time
+	// indexWake wakes updateIndex.
+	indexWake chan struct{}
 
 	// lastCheck is the last check of checkVersion that has passed, or nil.
 	lastCheck  atomic.Pointer[versionCheck]
@@ -220,6 +219,6 @@ func (s *Store) Jobs() []background.Job {
 	}
 	index := job("series_index", s.updateIndex)
 	index.Class = admission.Awaited // a selector with many series waits for an update that has begun
-	index.Wake, index.Delay = s.indexWake, indexDelay
+	index.Wake, index.Delay, index.DutyCycle = s.indexWake, indexDelay, followDutyCycle
 	return []background.Job{job("metric_views", s.MaintainViews), job("series_sweeps", s.MaintainSeries), index}
 }
