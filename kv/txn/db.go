@@ -250,7 +250,7 @@ type DB struct {
 	peers  peerState
 	claims claims
 	// blockers remembers who has kept upkeep from locking each table.
-	blockers cleanup.Blockers
+	blockers tablelock.Blockers
 	stopJobs func()
 	ids      *replica.TxnIDs
 	closed   atomic.Bool

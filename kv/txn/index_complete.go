@@ -8,7 +8,6 @@ import (
 	"errors"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/dejaq/fasti/kv/internal/storage/indexkey"
 	"github.com/dejaq/fasti/kv/internal/transaction/indexbuild"
@@ -17,7 +16,6 @@ import (
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -239,39 +237,4 @@ func (w *table) firstAt(p layout.Place) (schema.GroupID, schema.ShardID) {
 	id := p.FirstShard(w.tbl.Storage())
 	s, _ := w.t.view.Shard(id)
 	return s.Group, id
-}
-
-// How long ChangeTableYielding stands in line at a time, at first and at most, and how many times that it stays away then.
-const (
-	yieldWait     = 10 * time.Millisecond
-	yieldWaitMost = tablelock.YieldTime / 4
-	yieldAway     = 4
-)
-
-// ChangeTableYielding is ChangeTable for who must not hold writers up for long. New ones stand in line behind who waits
-// for a table, so it leaves the line again and again, and stays a little longer each time.
-func (t *Txn) ChangeTableYielding(ctx context.Context, storage schema.TableID) error {
-	if t.Timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, t.Timeout, replica.ErrLockTimeout)
-		defer cancel()
-	}
-	errLater := errors.New("txn: later")
-	for wait := yieldWait; ; wait = min(wait+wait/4, yieldWaitMost) {
-		err := t.usable()
-		if err == nil {
-			err = t.lockTable(ctx, storage, tablelock.AccessExclusive, t.level, lockWait{wait, errLater})
-		}
-		if err == nil {
-			return t.ChangeTable(ctx, storage)
-		}
-		if !errors.Is(err, errLater) {
-			return err
-		}
-		select {
-		case <-time.After(yieldAway * wait):
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
 }

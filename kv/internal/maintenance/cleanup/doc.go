@@ -6,8 +6,6 @@
 //     that its caller names.
 //   - Slices removes whole slices of a table, for its retention period and for drop_chunks.
 //
-// Blockers finds the moments at which such work can lock a table without holding up its writers.
-//
 // An open transaction pins the timestamp at which it reads. Once it has written, it also pins the
 // timestamp at which its first write was checked. Ten times a second, the Collector removes the
 // versions that no pinned timestamp can see. Tables with a gc_ttl keep more, for transactions that

@@ -2,6 +2,8 @@ package txn
 
 import (
 	"context"
+	"errors"
+	"math"
 	"sync"
 	"time"
 
@@ -13,6 +15,25 @@ import (
 )
 
 const methodOldestBlocker = "table.oldest-blocker"
+
+// ChangeTableYielding is ChangeTable for a statement that must not hold writers up for long. It waits
+// as long as ChangeTable, but leaves the lock's queue again and again.
+func (t *Txn) ChangeTableYielding(ctx context.Context, storage schema.TableID) error {
+	if t.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, t.Timeout, replica.ErrLockTimeout)
+		defer cancel()
+	}
+	if err := t.db.lockPolitely(ctx, storage, math.MaxInt64, nil, func(wait lockWait) error {
+		if err := t.usable(); err != nil {
+			return err
+		}
+		return t.lockTable(ctx, storage, tablelock.AccessExclusive, t.level, wait)
+	}); err != nil {
+		return err
+	}
+	return t.ChangeTable(ctx, storage)
+}
 
 // LockForUpkeep is LockTable for work that can be tried again later. It looks for a quiet moment for the
 // time limit, and never keeps writers waiting for longer. It returns since when they have been waiting,
@@ -37,7 +58,22 @@ func (db *DB) lockForUpkeep(ctx context.Context, o *tablelock.Holder, storage sc
 
 func (db *DB) lockWhenQuiet(ctx context.Context, storage schema.TableID, m tablelock.Mode, limit time.Duration, lock func(lockWait) error) error {
 	oldest := func() (replica.TxnID, time.Duration) { return db.oldestBlocker(ctx, storage, m) }
-	return db.blockers.LockWhenQuiet(ctx, storage, limit, oldest, func(wait time.Duration) error { return lock(lockWait{wait, ErrBusy}) })
+	return db.lockPolitely(ctx, storage, limit, oldest, lock)
+}
+
+// lockPolitely is tablelock.Blockers.LockPolitely. It returns ErrBusy if the limit passes.
+func (db *DB) lockPolitely(ctx context.Context, storage schema.TableID, limit time.Duration, oldest func() (replica.TxnID, time.Duration), lock func(lockWait) error) error {
+	isLocked, err := db.blockers.LockPolitely(ctx, storage, limit, oldest, func(wait time.Duration) (bool, error) {
+		err := lock(lockWait{wait, ErrBusy})
+		if errors.Is(err, ErrBusy) {
+			return false, nil
+		}
+		return err == nil, err
+	})
+	if !isLocked && err == nil {
+		return ErrBusy
+	}
+	return err
 }
 
 // oldestBlocker is tablelock.Manager.OldestBlocker for all nodes.
