@@ -1,15 +1,17 @@
 package read
 
 import (
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/route"
+	"math"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/txnid"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
 // Point says as of when, and for which transaction, a node reads a table for a coordinator.
 type Point struct {
-	Txn replica.TxnID
+	Txn txnid.ID
 	// At selects the versions, and Present is the timestamp of the read barrier.
 	At, Present schema.Timestamp
 	// Rev is the revision of the metadata that the node must have reached.
@@ -27,7 +29,25 @@ type Point struct {
 	// Placement is the cluster.View.PlacementRev by which the coordinator has chosen the groups.
 	Placement int64
 	// Vouched has the leaders on the coordinator's node that need no confirmation, or is nil. It is not encoded.
-	Vouched *replica.Vouched
+	Vouched *Vouched
+}
+
+// Vouched lists the leaders on this node for which the reader answers: each has been confirmed in
+// its term since UpTo was reserved, or will be before the reader uses what it has read.
+type Vouched struct {
+	UpTo  schema.Timestamp
+	Terms []GroupTerm
+}
+
+// GroupTerm names one term of a group.
+type GroupTerm struct {
+	Group schema.GroupID
+	Term  uint64
+}
+
+// Has reports whether a term is listed. v may be nil.
+func (v *Vouched) Has(group schema.GroupID, term uint64) bool {
+	return v != nil && slices.Contains(v.Terms, GroupTerm{group, term})
 }
 
 // These flags end an encoded Point. Placement follows only if it is set, which it never is in a
@@ -60,10 +80,11 @@ func (p *Point) Write(w *wire.Writer) {
 
 // DecodePoint reads what Point.Write has written.
 func DecodePoint(r *wire.Reader) Point {
-	p := Point{
-		Txn: route.ReadTxnID(r), At: route.ReadTimestamp(r), Present: route.ReadTimestamp(r), Rev: r.Int(),
-		Storage: route.ReadTableID(r), Index: route.ReadTableID(r), Locked: r.Bool(),
-	}
+	var p Point
+	copy(p.Txn[:], r.Raw(len(p.Txn)))
+	p.At, p.Present, p.Rev = schema.Timestamp(r.Uint()), schema.Timestamp(r.Uint()), r.Int()
+	p.Storage, p.Index = schema.TableID(r.UintMax(math.MaxUint32)), schema.TableID(r.UintMax(math.MaxUint32))
+	p.Locked = r.Bool()
 	flags := r.UintMax(flagPast | flagPlacement | flagHoldsTables)
 	p.HoldsTables = flags&flagHoldsTables != 0
 	if p.Past = flags&flagPast != 0; flags&flagPlacement != 0 {

@@ -7,7 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/segment"
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/txnid"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
@@ -26,7 +28,7 @@ func TestShardTimes(t *testing.T) {
 
 // The bytes of a Point are part of the protocol between releases.
 func TestPointEncoding(t *testing.T) {
-	p := Point{Txn: replica.TxnID{9}, At: 1, Present: 2, Rev: 3, Storage: 4, Index: 5, Locked: true}
+	p := Point{Txn: txnid.ID{9}, At: 1, Present: 2, Rev: 3, Storage: 4, Index: 5, Locked: true}
 	var w wire.Writer
 	p.Write(&w)
 	require.Equal(t, slices.Concat(p.Txn[:], []byte{1, 2, 6, 4, 5, 1, 0}), w.B)
@@ -45,4 +47,20 @@ func TestBatchMorsel(t *testing.T) {
 	require.Equal(t, []int64{11, 12}, v.I64[:v.Len])
 	require.NoError(t, m.DecodeSel(0, []uint16{0, 2}, &v))
 	require.Equal(t, []int64{10, 12}, v.I64[:v.Len])
+}
+
+// relievedHost says whether its node has handed its damaged groups over.
+type relievedHost bool
+
+func (h relievedHost) AwaitRelief(error) bool { return bool(h) }
+
+// Corruption names the shards, unless the statement can run again elsewhere. Other errors stay as they are.
+func TestExplain(t *testing.T) {
+	o := Origin{Host: relievedHost(false), Table: &schema.Table{Time: -1}, First: schema.ShardID{Partition: 3}}
+	var damaged *DamagedError
+	require.ErrorAs(t, o.Explain(segment.ErrCorrupt), &damaged)
+	require.Equal(t, o.First, damaged.First)
+	require.Same(t, ErrTooManyChanges, o.Explain(ErrTooManyChanges))
+	o.Host = relievedHost(true)
+	require.ErrorIs(t, o.Explain(segment.ErrCorrupt), store.ErrReplaced)
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/dejaq/fasti/kv/encoding"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -49,10 +48,16 @@ type Unit struct {
 	Shards []schema.ShardID
 }
 
+// Host is the node whose store is read. replica.Host implements it.
+type Host interface {
+	// AwaitRelief reports whether a read that has failed with err is worth repeating at other nodes.
+	AwaitRelief(err error) bool
+}
+
 // Origin says where the current morsel of a Reader comes from. The Reader keeps it up to date, and
 // the morsels of its Source point to it, so that no Source has to number morsels or explain errors.
 type Origin struct {
-	Host  *replica.Host
+	Host  Host
 	Table *schema.Table
 	// First and Last are the shards of the unit that is being read.
 	First, Last schema.ShardID

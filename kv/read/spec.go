@@ -7,7 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/rowlock"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -139,7 +139,7 @@ type EntryHints struct {
 	Comparisons []EntryComparison
 	// SkipLocked leaves out rows that other transactions hold against a lock of this Strength.
 	SkipLocked bool
-	Strength   replica.Strength
+	Strength   rowlock.Strength
 	// OnSkip, if not nil, is called from Reader.Next while a scan in IndexOrder passes over many entries. Its
 	// error ends the scan.
 	OnSkip func() error

@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -29,7 +28,7 @@ func (r TimeRange) Clip(s mvcc.TimeSpan) TimeRange {
 // SliceTimes returns the times of a shard's slice, or all times for a shard of a regular table.
 func SliceTimes(s *schema.Shard) mvcc.TimeSpan {
 	if s.ID.Start == 0 && s.End == 0 {
-		return replica.AllTimes
+		return mvcc.TimeSpan{First: math.MinInt64, Last: math.MaxInt64}
 	}
 	return mvcc.TimeSpan{First: s.ID.Start, Last: s.End - 1}
 }

@@ -4,29 +4,19 @@ import (
 	"context"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
 // This file has what lets a read skip the confirmation of its leader. kv/txn/doc_statements.go
 // explains it under "Statements without a timestamp".
 
-// Vouched lists the leaders on this node for which the reader answers: each has been confirmed in
-// its term since UpTo was reserved, or will be before the reader uses what it has read.
-type Vouched struct {
-	UpTo  schema.Timestamp
-	Terms []GroupTerm
-}
-
-// GroupTerm names one term of a group.
-type GroupTerm struct {
-	Group schema.GroupID
-	Term  uint64
-}
-
-// Has reports whether a term is listed. v may be nil.
-func (v *Vouched) Has(group schema.GroupID, term uint64) bool {
-	return v != nil && slices.Contains(v.Terms, GroupTerm{group, term})
-}
+type (
+	// Vouched lists the leaders on this node for which the reader answers.
+	Vouched = read.Vouched
+	// GroupTerm names one term of a group.
+	GroupTerm = read.GroupTerm
+)
 
 type vouchedKey struct{}
 
