@@ -23,10 +23,12 @@ const module = "github.com/dejaq/fasti/"
 var order = []string{
 	"meta/tick", "meta/types", "meta/schema", "meta/etcd", "meta/live", "meta/catalog", "meta/cluster", "meta/placement",
 
-	"kv/invariants", "kv/portable", "kv/admission", "kv/background", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/store", "kv/directory", "kv/segment",
-	"kv/mvcc", "kv/wire", "kv/batch", "kv/hashtable", "kv/keysort", "kv/internal/storage/rowstore", "kv/txnid", "kv/rowlock", "kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
-	"kv/layout", "kv/tablelock", "kv/internal/reading/sortcache", "kv/internal/storage/indexkey", "kv/packedindex", "kv/seal", "kv/writeindex",
-	"kv/read", "kv/internal/transaction/txnerr", "kv/internal/transaction/writebuf", "kv/internal/reading/colscan", "kv/internal/reading/localscan", "kv/internal/reading/remotescan", "kv/internal/transaction/readset",
+	"kv/invariants", "kv/portable", "kv/admission", "kv/background", "kv/batch", "kv/hashtable", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/wire",
+	"kv/store", "kv/directory", "kv/segment", "kv/mvcc", "kv/keysort", "kv/internal/storage/rowstore", "kv/internal/storage/copies", "kv/internal/storage/rowsort", "kv/layout",
+	"kv/internal/storage/indexkey", "kv/writeindex", "kv/txnid", "kv/rowlock",
+	"kv/read", "kv/internal/reading/readtest", "kv/internal/reading/sortcache", "kv/internal/reading/colscan", "kv/packedindex",
+	"kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
+	"kv/tablelock", "kv/seal", "kv/internal/transaction/txnerr", "kv/internal/transaction/writebuf", "kv/internal/reading/localscan", "kv/internal/reading/remotescan", "kv/internal/transaction/readset",
 	"kv/internal/maintenance/check", "kv/internal/transaction/fill", "kv/internal/transaction/indexbuild", "kv/internal/maintenance/leadertask", "kv/internal/maintenance/cleanup",
 	"kv/txn", "kv/txn/txntest", "kv/feed", "kv/move", "kv/balancer", "kv/heal", "kv/rescue", "kv/salvage", "kv/sim",
 

@@ -7,9 +7,9 @@ import (
 	"errors"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -73,7 +73,7 @@ func (b *Builder) Close() error { return errors.Join(b.parts.Close(), b.copy.clo
 
 // Build returns the list of a shard, whose newest commit in the snapshot is last. It returns nil if the
 // shard cannot have one, above all if its rows have not been released to a segment.
-func (b *Builder) Build(ctx context.Context, g schema.GroupID, shard schema.ShardID, last schema.Timestamp, purpose Purpose) (_ *replica.PackedIndex, err error) {
+func (b *Builder) Build(ctx context.Context, g schema.GroupID, shard schema.ShardID, last schema.Timestamp, purpose Purpose) (_ *copies.PackedIndex, err error) {
 	at := place{g, shard}
 	copied, err := b.copy.moveTo(at)
 	if copied == nil || err != nil || copied.Rows > maxListedRows {
@@ -123,7 +123,7 @@ func (b *Builder) Build(ctx context.Context, g schema.GroupID, shard schema.Shar
 		return nil, corrupt("cannot be built, because two rows of a segment have the same key")
 	}
 	w.flush(afterEntries)
-	list := &replica.PackedIndex{Shard: shard, Last: last, Index: b.copy.ID, Pages: w.pages, EntryBytes: w.entryBytes}
+	list := &copies.PackedIndex{Shard: shard, Last: last, Index: b.copy.ID, Pages: w.pages, EntryBytes: w.entryBytes}
 	if proof != nil {
 		list.ReplacesEntries, list.Kept = true, proof.kept
 	}
@@ -165,7 +165,7 @@ type pageWriter struct {
 	stamp
 	entries   batch
 	positions []uint32
-	pages     []replica.Pair
+	pages     []copies.Pair
 	// count and entryBytes are the number of all entries, and the size that they would have in the store.
 	count      int
 	entryBytes int64
@@ -182,7 +182,7 @@ func (w *pageWriter) add(x sortedEntry) {
 }
 
 func (w *pageWriter) flush(key []byte) {
-	w.pages = append(w.pages, replica.Pair{Key: key, Value: appendPage(make([]byte, 0, 3*len(w.positions)), w.stamp, &w.entries, w.positions)})
+	w.pages = append(w.pages, copies.Pair{Key: key, Value: appendPage(make([]byte, 0, 3*len(w.positions)), w.stamp, &w.entries, w.positions)})
 	w.entries.reset()
 	w.positions = w.positions[:0]
 }
@@ -195,9 +195,9 @@ type entryProof struct {
 	// isComplete says that the shard should have the entries of all its rows.
 	isComplete bool
 	// next is the first stored entry that has not been compared, or nil at the end.
-	next replica.Pair
+	next copies.Pair
 	// kept has the stored entries that the list lacks.
-	kept      []replica.Pair
+	kept      []copies.Pair
 	keptBytes int
 }
 
@@ -223,8 +223,8 @@ func (p *entryProof) close() error { return errors.Join(p.stored.Close(), p.chan
 
 func (p *entryProof) advance() error {
 	key, value, ok, err := p.stored.NextEntry()
-	if p.next = (replica.Pair{}); ok {
-		p.next = replica.Pair{Key: key[keys.EntryOffset:], Value: value}
+	if p.next = (copies.Pair{}); ok {
+		p.next = copies.Pair{Key: key[keys.EntryOffset:], Value: value}
 	}
 	return err
 }
@@ -235,7 +235,7 @@ func (p *entryProof) keepBelow(key []byte) error {
 		if p.keptBytes += len(p.next.Key) + len(p.next.Value); p.keptBytes > maxKeptBytes {
 			return errUnfit
 		}
-		p.kept = append(p.kept, replica.Pair{Key: bytes.Clone(p.next.Key), Value: bytes.Clone(p.next.Value)})
+		p.kept = append(p.kept, copies.Pair{Key: bytes.Clone(p.next.Key), Value: bytes.Clone(p.next.Value)})
 		if err := p.advance(); err != nil {
 			return err
 		}

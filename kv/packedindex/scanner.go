@@ -5,11 +5,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/dejaq/fasti/kv/internal/storage/indexkey"
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/meta/schema"
 )
 
 // A range begins with a batch of firstBatch entries, or of firstMergeBatch if the caller reads only a few at a time.
@@ -19,7 +17,7 @@ const firstBatch, firstMergeBatch = 256, 4
 // mvcc.Scanner, but each range must lie within one shard. It belongs to one goroutine.
 type Scanner struct {
 	// Host saves some seeks, if it is set. The caller must have passed the read barriers before it took the snapshot.
-	Host *replica.Host
+	Host copies.Facts
 	// IsMerging says that the caller goes back and forth between shards, and reads a few entries each time.
 	IsMerging bool
 	// WantsOnlyValues allows keys that end after the indexed values, and may therefore repeat.
@@ -119,7 +117,7 @@ func (s *Scanner) seekMarked(from, to []byte, own *mvcc.Overlay, isBackward bool
 		return nil
 	}
 	at := placeOf(from)
-	if s.Host != nil && !s.Host.Rows().MayBeMarked(at.group, at.shard) { // L6; a queue's leases need not touch the store
+	if s.Host != nil && !s.Host.MayBeMarked(at.group, at.shard) { // L6; a queue's leases need not touch the store
 		return nil
 	}
 	var buffer [keys.EntryOffset]byte
@@ -160,34 +158,31 @@ func (s *Scanner) chooseSource(r entryRange, hasPage bool) error {
 	if s.IsMerging {
 		first = firstMergeBatch
 	}
-	// The rows have all committed entries. Only the transaction's own must be added then.
-	if m.usesList, m.needsStored = false, m.own != nil; hasPage {
+	state := copies.Absent
+	if hasPage {
 		copied, err := m.list.copy.moveTo(m.at)
 		if err != nil {
 			return err
 		}
-		m.usesList = copied != nil && copied.LastTS == s.pages.current.copied && copied.LastTS <= s.index.At
+		state = s.shardAt(m.at).List(copied, s.pages.current.copied, s.pages.current.exact)
 	}
-	if !m.usesList {
+	m.usesList, m.mayHaveChanged = state == copies.Current || state == copies.Changed, state == copies.Changed
+	// The rows have all committed entries. Only the transaction's own must be added then.
+	if m.needsStored = m.own != nil; !m.usesList {
 		m.rows.begin(m.at, r, first)
 		return nil
 	}
-	m.mayHaveChanged = !s.isUnchangedSince(m.at, s.pages.current.exact)
 	m.needsStored = m.needsStored || m.mayHaveChanged
 	m.list.copy.omitsRowKeys = s.WantsOnlyValues && !m.needsStored
 	return m.list.begin(r, first)
 }
 
-// isUnchangedSince reports whether a commit is known to be the newest of a shard, and the Scanner sees it.
-func (s *Scanner) isUnchangedSince(at place, commit schema.Timestamp) bool {
-	if s.Host == nil || commit == 0 || commit > s.index.At {
-		return false
+// shardAt returns a shard as the Scanner sees it. Without a Host, every list counts as changed.
+func (s *Scanner) shardAt(at place) copies.Shard {
+	if s.Host == nil {
+		return copies.SeenAt(0, s.index.At)
 	}
-	var newest [1]schema.Timestamp
-	if g := s.Host.Group(at.group); g != nil {
-		g.LastTS([]schema.ShardID{at.shard}, newest[:])
-	}
-	return newest[0] == commit
+	return copies.SeenAt(s.Host.NewestCommit(at.group, at.shard), s.index.At)
 }
 
 // markedShard merges the stored entries in a range of a marked shard with those from its list or its rows.
@@ -261,7 +256,7 @@ func (m *markedShard) next(stored *mvcc.Scanner) (key, value []byte, ok bool, er
 		m.key = append(m.key[:keys.EntryOffset], m.entries.entryAt(s)...)
 		// If the transaction has written this entry, it has deleted it. Otherwise the stored scanner would have had it.
 		if _, isWritten := m.own.Get(m.key); !isWritten {
-			m.value = indexkey.AppendLocalValue(m.value[:0], s.end-s.rowKey)
+			m.value = keys.AppendLocalValue(m.value[:0], s.end-s.rowKey)
 			return m.key, m.value, true, nil
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -27,7 +28,7 @@ func Verify(x Index, g schema.GroupID, shard schema.ShardID) (err error) {
 		return err
 	}
 	_, hasPage, err := pages.seek(at, x.ID, nil)
-	if !hasPage || err != nil || p.copied != copied.LastTS {
+	if !hasPage || err != nil || !copies.ListFits(copied, p.copied) {
 		return err
 	}
 	var entries batch

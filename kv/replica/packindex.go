@@ -5,42 +5,19 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
 // This file stores the position lists of package packedindex, whose comment has the invariants L1 to L7.
 
-// Pair is a key, without the prefix that its place implies, and a value.
-type Pair struct{ Key, Value []byte }
-
-// PackedIndex marks an index in a shard, and gives it a new list.
-type PackedIndex struct {
-	Shard schema.ShardID
-	// Last is the newest commit of the shard when the list was built.
-	Last  schema.Timestamp
-	Index schema.TableID
-	Pages []Pair
-	// ReplacesEntries deletes the index's entries in the shard, except for Kept. Nobody may read below Last any more.
-	ReplacesEntries bool
-	Kept            []Pair
-	// EntryBytes is the size of the entries that the list stands for, as ShardStat.Bytes counts it.
-	EntryBytes int64
-	// Done is set when the list has been stored.
-	Done bool
-	// addedBytes is added to the size of the shard. It is 0 unless the rewrite must be logged.
-	addedBytes int64
-}
-
-// Size returns about how many bytes the list takes in the log.
-func (x *PackedIndex) Size() (bytes int) {
-	for _, pairs := range [][]Pair{x.Pages, x.Kept} {
-		for _, p := range pairs {
-			bytes += len(p.Key) + len(p.Value)
-		}
-	}
-	return bytes
-}
+type (
+	// Pair is a key, without the prefix that its place implies, and a value.
+	Pair = copies.Pair
+	// PackedIndex marks an index in a shard, and gives it a new list.
+	PackedIndex = copies.PackedIndex
+)
 
 // PackIndexes stores lists of one table. It skips a shard under the conditions of Repack, and while a move
 // copies it. It needs cluster.LevelPackedIndexes.
@@ -55,7 +32,7 @@ func (l Local) PackNewIndex(ctx context.Context, lists []*PackedIndex) error {
 	marks := make([]*PackedIndex, len(lists))
 	for i, x := range lists {
 		// The shard grows as if it had got the entries, because deleting a row subtracts its entry.
-		marks[i] = &PackedIndex{Shard: x.Shard, Last: x.Last, Index: x.Index, addedBytes: x.EntryBytes}
+		marks[i] = &PackedIndex{Shard: x.Shard, Last: x.Last, Index: x.Index, AddedBytes: x.EntryBytes}
 	}
 	w := l.rewriteOf(marks)
 	w.mustBeLogged = true
@@ -97,7 +74,7 @@ func appendPackedIndexes(dst []byte, lists []*PackedIndex) []byte {
 		if x.ReplacesEntries {
 			dst[len(dst)-1] = 1
 		}
-		dst = binary.AppendUvarint(dst, uint64(x.addedBytes))
+		dst = binary.AppendUvarint(dst, uint64(x.AddedBytes))
 		appendPairs(x.Pages)
 		appendPairs(x.Kept)
 	}
@@ -108,7 +85,7 @@ func decodePackedIndexes(b []byte) ([]*PackedIndex, error) {
 	r := reader{b: b}
 	readPairs := func() (pairs []Pair) {
 		for range r.count(2) {
-			pairs = append(pairs, Pair{r.blob(), r.blob()})
+			pairs = append(pairs, Pair{Key: r.blob(), Value: r.blob()})
 		}
 		return pairs
 	}
@@ -119,7 +96,7 @@ func decodePackedIndexes(b []byte) ([]*PackedIndex, error) {
 			x.Shard = keys.Shard(id)
 		}
 		x.Last, x.Index, x.ReplacesEntries = r.ts(), schema.TableID(r.uint32()), r.byte() == 1
-		x.addedBytes, x.Pages, x.Kept = int64(r.uvarint()), readPairs(), readPairs()
+		x.AddedBytes, x.Pages, x.Kept = int64(r.uvarint()), readPairs(), readPairs()
 		lists[i] = x
 	}
 	return lists, r.done()
@@ -143,10 +120,10 @@ func (m *machine) packIndexes(lists []*PackedIndex) (done []bool, err error) {
 		if err := m.putList(x); err != nil {
 			return nil, err
 		}
-		if x.addedBytes > 0 {
+		if x.AddedBytes > 0 {
 			s := m.shardToWrite(x.Shard)
 			m.markTouched(s)
-			s.addBytes += x.addedBytes
+			s.addBytes += x.AddedBytes
 		}
 		if x.ReplacesEntries {
 			newest = max(newest, x.Last)

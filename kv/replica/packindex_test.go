@@ -14,8 +14,8 @@ import (
 // byte makes the decoder panic.
 func TestPackedIndexesEncoding(t *testing.T) {
 	lists := []*PackedIndex{{
-		Shard: schema.ShardID{Table: 5}, Last: 7, Index: 9, ReplacesEntries: true, addedBytes: 3,
-		Pages: []Pair{{[]byte{0xfe}, []byte("pg")}}, Kept: []Pair{{[]byte("k"), []byte("v")}},
+		Shard: schema.ShardID{Table: 5}, Last: 7, Index: 9, ReplacesEntries: true, AddedBytes: 3,
+		Pages: []Pair{{Key: []byte{0xfe}, Value: []byte("pg")}}, Kept: []Pair{{Key: []byte("k"), Value: []byte("v")}},
 	}}
 	const golden = "01" + "00000005" + "8000000000000000" + "00000000" + "0700000000000000" + "09000000" + "01" + "03" +
 		"01" + "01fe" + "027067" + "01" + "016b" + "0176"

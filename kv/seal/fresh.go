@@ -98,7 +98,8 @@ func (s *Sealer) sortShard(ctx context.Context, g *replica.Group, key sortcache.
 	}
 	defer func() { err = errors.Join(err, parts.Close()) }()
 	return s.opts.Sorted.Extend(key, &sortcache.Source{
-		Watch: watch, Codec: p.codec, Rows: p.rows, Parts: parts, Morsel: p.m, GroupRows: s.opts.GroupRows,
+		Watch: watch, To: watch.To, AsOf: watch.AsOf,
+		Codec: p.codec, Rows: p.rows, Parts: parts, Morsel: p.m, GroupRows: s.opts.GroupRows,
 		Pace: func() error { return admission.Pace(ctx) },
 	})
 }

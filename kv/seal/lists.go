@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/background"
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/packedindex"
@@ -109,7 +110,7 @@ func (p *sealPass) dueLists(t *schema.Table, x *schema.Index, h *segment.Header,
 			return nil, false, err
 		}
 		isWanted := state.IsMarked || !packedindex.KeepsEntries(t) && p.isWorthMarking(sh.Rows)
-		if !isWanted || state.Listed == d.copied || p.unlisted[indexIn{shardIn{g, sh.ID}, x.ID}] == d {
+		if !isWanted || copies.ListFits(copied, state.Listed) || p.unlisted[indexIn{shardIn{g, sh.ID}, x.ID}] == d {
 			continue
 		}
 		if first, err := parts.FirstSealed(g, sh.ID); err != nil {
@@ -214,9 +215,8 @@ func (b *listBuilder) isFull() bool { return b.bytes >= PackBytes || len(b.lists
 
 // add builds a list, and reports whether the shard can have one. d.last must be from before the snapshot.
 func (b *listBuilder) add(ctx context.Context, d dueList) (isBuilt bool, err error) {
-	// If the newest commit is still the one from before the snapshot, the snapshot shows that commit.
 	now, _ := b.packer.group.Shard(d.shard)
-	if now.LastTS != d.last || d.last > b.packer.read.Timestamp {
+	if !b.packer.shows(d.last, now.LastTS) {
 		return false, errChanged
 	}
 	const bytesPerRow = 64
@@ -297,7 +297,7 @@ func (b *listBuilder) storeNew(ctx context.Context) error {
 
 // awaitsList reports whether one of some idle shards is marked, and needs a new copy in the segment for its next list.
 func (s *Sealer) awaitsList(g *replica.Group, t *schema.Table, sealed map[schema.ShardID]*segment.Shard, all []sealShard) (_ bool, err error) {
-	isLeftOut := func(sh sealShard) bool { return sh.rests && (sealed[sh.id] == nil || sealed[sh.id].LastTS != sh.last) }
+	isLeftOut := func(sh sealShard) bool { return sh.needsCopy(sealed[sh.id]) }
 	indexes := s.packableIndexes(t)
 	if len(indexes) == 0 || !slices.ContainsFunc(all, isLeftOut) {
 		return false, nil

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -45,7 +46,7 @@ func (s *Sealer) pack(ctx context.Context, g *replica.Group, shards []schema.Sha
 	}
 	last := make([]schema.Timestamp, len(shards))
 	g.LastTS(shards, last)
-	known := func(i int) bool { return s.packed[shardIn{g.ID(), shards[i]}] == last[i] }
+	known := func(i int) bool { return s.packed.has(shardIn{g.ID(), shards[i]}, last[i]) }
 	if i := 0; !slices.ContainsFunc(shards, func(schema.ShardID) bool { i++; return !known(i - 1) }) {
 		return false, true, nil
 	}
@@ -87,12 +88,12 @@ func (s *Sealer) worthPacking(p *packer, shards []schema.ShardID, last []schema.
 	defer func() { err = errors.Join(err, it.Close()) }()
 	all = true
 	for i, id := range shards {
-		if s.packed[shardIn{p.group.ID(), id}] == last[i] {
+		if s.packed.has(shardIn{p.group.ID(), id}, last[i]) {
 			continue
 		}
 		st, _ := p.group.Shard(id)
 		few := st.Rows > 0 && st.Rows < int64(s.opts.PackRows) // their versions are smaller
-		isInSegment := sealed[id] != nil && sealed[id].LastTS == last[i]
+		isInSegment := copies.Latest(last[i]).Segment(sealed[id]) == copies.Current
 		if few || !loose(it, p.group, id, &st, isInSegment) {
 			if err := it.Error(); err != nil {
 				return nil, false, err
@@ -349,4 +350,10 @@ func (p *packer) part(from, to, count int) (out replica.Repacked, err error) {
 	out.RowKey = bytes.Clone(p.m.LocatorOf(from)[keys.RowOffset:])
 	out.Part = p.enc.AppendPart(nil, p.sel, p.ids)
 	return out, nil
+}
+
+// shows reports whether the snapshot has a shard exactly as of a commit, so that a copy may be stamped with it.
+// That commit was the shard's newest before the snapshot was taken, and newest was read afterwards.
+func (p *packer) shows(commit, newest schema.Timestamp) bool {
+	return copies.SeenAt(newest, p.read.Timestamp).Copy(commit) == copies.Current
 }

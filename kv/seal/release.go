@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -32,7 +33,8 @@ func (s *Sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 		for at < len(h.Shards) && h.Shards[at].ID.Compare(sh) < 0 {
 			at++
 		}
-		if at < len(h.Shards) && h.Shards[at].ID == sh && h.Shards[at].LastTS == last[i] && s.released[shardIn{g.ID(), sh}] != last[i] {
+		if at < len(h.Shards) && h.Shards[at].ID == sh && copies.Latest(last[i]).Segment(&h.Shards[at]) == copies.Current &&
+			!s.released.has(shardIn{g.ID(), sh}, last[i]) {
 			due = append(due, sh)
 		}
 	}
@@ -81,7 +83,7 @@ func (s *Sealer) release(ctx context.Context, g *replica.Group, id segment.ID, h
 	}
 	for i, sh := range due {
 		sealed := r.find(r.header, sh)
-		if sealed == nil || sealed.LastTS != last[i] {
+		if copies.Latest(last[i]).Segment(sealed) != copies.Current {
 			continue // somebody writes it
 		}
 		if sealed.Rows < uint32(s.opts.PackRows) { // it is not worth it
@@ -336,7 +338,7 @@ func (s *Sealer) unseal(ctx context.Context, g *replica.Group, sealed map[schema
 	for i := range all {
 		sh := &all[i]
 		has := sealed[sh.id]
-		if !sh.rests || has != nil && has.LastTS == sh.last {
+		if !sh.needsCopy(has) {
 			continue
 		}
 		if has != nil {

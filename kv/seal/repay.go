@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -36,7 +37,7 @@ func repackDelay(quiet time.Duration, rows, changed int64) (delay time.Duration,
 // use the segment as it is, all rows count.
 func (s *Sealer) changedRows(g *replica.Group, t *schema.Table, id segment.ID, sealed *segment.Shard, now *replica.ShardStat) (rows int64, err error) {
 	key, all := shardIn{id.Group, now.ID}, int64(sealed.Rows)
-	if known := s.changed[key]; known.commit == now.LastTS {
+	if known := s.changed[key]; now.LastTS == 0 || copies.Latest(now.LastTS).Copy(known.commit) == copies.Current {
 		return known.rows, nil
 	}
 	parts, err := mvcc.NewParts(g.Rows().Live(), mvcc.MaxTimestamp)

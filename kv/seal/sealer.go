@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/internal/reading/sortcache"
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -66,7 +67,7 @@ type Sealer struct {
 	// table's descriptor that noticeTableChanges saw last.
 	storages map[schema.TableID]uint32
 	// Of shards, as of a commit: their rows lie in parts, or a segment alone has them.
-	packed, released map[shardIn]schema.Timestamp
+	packed, released finishedShards
 	changed          map[shardIn]changeCount
 	// resorted has the shards whose rows have moved in their segment since they were released.
 	resorted map[shardIn]bool
@@ -81,6 +82,14 @@ type Sealer struct {
 type shardIn struct {
 	group schema.GroupID
 	id    schema.ShardID
+}
+
+// finishedShards has the commits as of which shards need a step of packing no more.
+type finishedShards map[shardIn]schema.Timestamp
+
+// has reports whether the step is finished for a shard with this newest commit. A shard without one needs none.
+func (f finishedShards) has(key shardIn, newest schema.Timestamp) bool {
+	return newest == 0 || copies.Latest(newest).Copy(f[key]) == copies.Current
 }
 
 // tableIn names a table's shards in one group.
@@ -142,7 +151,7 @@ type failure struct {
 func Start(node Coordinator, o Options) *Sealer {
 	s := &Sealer{node: node, opts: o, stopJobs: func() {}, turn: admission.NewMutex(), state: map[schema.GroupID]replica.Local{}}
 	s.headers, s.settled, s.failed = map[segment.ID]*segment.Header{}, map[schema.GroupID]uint64{}, map[segment.ID]failure{}
-	s.packed, s.released = map[shardIn]schema.Timestamp{}, map[shardIn]schema.Timestamp{}
+	s.packed, s.released = finishedShards{}, finishedShards{}
 	s.freed, s.progress = map[schema.TableID]freedRows{}, map[tableIn]*tableProgress{}
 	s.storages, s.hot = map[schema.TableID]uint32{}, map[shardIn]hotShard{}
 	s.reordered, s.resorted = map[segment.ID]bool{}, map[shardIn]bool{}
@@ -502,7 +511,9 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 			continue
 		}
 		rests := quiet < 0 || sh.LastTS <= limit
-		isSealed := sealed[sh.ID] != nil && sealed[sh.ID].LastTS == sh.LastTS
+		has := sealed[sh.ID]
+		state := copies.Latest(sh.LastTS).Segment(has)
+		isSealed, isStale := state == copies.Current, state == copies.Changed
 		if rests && quiet > 0 && !isSealed && (awaitsScans || awaitsItsTime(t, sh.ID)) {
 			rests = false
 		}
@@ -522,8 +533,6 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 		}
 		done = done && rests
 		full := packs && homes.MayForward(view, sh.ID)
-		has := sealed[sh.ID]
-		isStale := has != nil && has.LastTS != sh.LastTS
 		if packs && !full && rests && isStale && quiet > 0 {
 			count, err := s.changedRows(g, t, id, has, &sh)
 			if err != nil {
@@ -664,4 +673,14 @@ type sealShard struct {
 	id    schema.ShardID
 	last  schema.Timestamp
 	rests bool
+}
+
+// needsCopy reports whether the shard is idle, and its copy in a segment is outdated or nil.
+func (sh sealShard) needsCopy(copied *segment.Shard) bool {
+	return sh.rests && copies.Latest(sh.last).Segment(copied) != copies.Current
+}
+
+// IsCurrent reports whether a copy in a segment has all commits of its shard.
+func IsCurrent(shard *replica.ShardStat, copied *segment.Shard) bool {
+	return copies.Latest(shard.LastTS).Segment(copied) == copies.Current
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/packedindex"
@@ -18,10 +19,6 @@ import (
 )
 
 // This file stores the summaries by which searches leave shards out (segment.Summary).
-//
-// A summary is valid as long as the newest commit of its shard is the same. That holds although commits
-// are applied out of order. The sealer has passed the read barrier at a timestamp that is not below the
-// newest commit, so every commit that is applied later has a greater timestamp.
 
 // rowsPerQuiet says how long a changed shard must be idle before its keys are read again: one more quiet
 // time for so many rows. Small changes of a large shard then take a tiny share of the sealer's time.
@@ -76,7 +73,7 @@ func (p *sealPass) summarize(ctx context.Context, t *schema.Table, id segment.ID
 				written = newest // messages arrive for all future slices, so one of them is idle only by chance
 			}
 			switch {
-			case sh.ID.Index() || sh.LastTS == 0 || old != nil && old.Commit == sh.LastTS:
+			case sh.ID.Index() || sh.LastTS == 0 || copies.Latest(sh.LastTS).Summary(old) == copies.Current:
 			case len(shards) == 1 && sh.Rows < int64(p.opts.PackRows): // finding the summary would cost as much as the seek
 			// The end of a move may delete the keys at any moment, and they may come back with the same commit.
 			case p.group.Moves().Of(sh.ID) != nil, p.quiet >= 0 && written > p.ago(pause):
@@ -124,9 +121,8 @@ func (p *sealPass) fillWithSummaries(ctx context.Context, b *store.Batch, t *sch
 	defer func() { err = errors.Join(err, reader.close()) }()
 	for ; len(due) > 0 && b.Len() < segment.SummaryBatchBytes; due = due[1:] {
 		d, isMoving := due[0], p.group.Moves().Of(due[0].Shard) != nil
-		// If the newest commit is still the one from before the snapshot, the snapshot shows that commit.
 		now, _ := p.group.Shard(d.Shard)
-		if now.LastTS != d.commit || d.commit > reader.read.Timestamp || isMoving {
+		if !reader.shows(d.commit, now.LastTS) || isMoving {
 			continue
 		}
 		// A queue leaves thousands of empty slices behind. Only a unique index has entries for the rows of other shards.

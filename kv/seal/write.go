@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
@@ -35,8 +36,6 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 		return nil, ErrTableGone
 	}
 	defer func() { err = errors.Join(err, p.close()) }()
-	// Every commit at or below the read timestamp was published by the barrier. Where
-	// the newest one is still the one of before, it is what the snapshot shows.
 	g.LastTS(shards, after)
 
 	tbl := p.codec.Table()
@@ -80,15 +79,16 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 	var resorted []schema.ShardID
 	for i, sh := range shards {
 		has := old.find(w.Old(), sh)
-		renew := all[i].rests && (whole || has == nil) && before[i] == after[i] && after[i] != 0 && after[i] <= p.read.Timestamp
-		if renew && has != nil && has.LastTS != after[i] && out.parts != nil {
+		state := copies.Latest(after[i]).Segment(has)
+		renew := all[i].rests && (whole || has == nil) && p.shows(before[i], after[i])
+		if renew && state == copies.Changed && out.parts != nil {
 			only, err := mvcc.HasSealed(p.snap, g.ID(), sh)
 			if err != nil {
 				return nil, err
 			}
 			renew = !only // nobody else has these rows
 		}
-		switch keep := has != nil && (!renew || has.LastTS == after[i]); {
+		switch keep := has != nil && (!renew || state == copies.Current); {
 		case keep && reorder:
 			// The segment may be the only copy of these rows, so they are read from it. The shard's
 			// sealed parts stay valid, because they can find their rows by ID.

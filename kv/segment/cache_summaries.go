@@ -32,14 +32,22 @@ type blockIndex struct {
 	index schema.TableID
 }
 
-// Find returns the summary of a shard at a commit, or nil. hint is the position at which it is likely to
-// be, and is advanced for the next shard.
+// Find is Of, but returns nil unless the summary is as of a certain commit.
 func (b BlockSummaries) Find(shard schema.ShardID, commit schema.Timestamp, hint *int) *Summary {
+	if m := b.Of(shard, hint); m != nil && m.Commit == commit {
+		return m
+	}
+	return nil
+}
+
+// Of returns the summary of a shard, which may be outdated, or nil. hint is the position at which it is
+// likely to be, and is advanced for the next shard.
+func (b BlockSummaries) Of(shard schema.ShardID, hint *int) *Summary {
 	at, ok := *hint, *hint < len(b.list) && b.list[*hint].Shard == shard
 	if !ok {
 		at, ok = slices.BinarySearchFunc(b.list, shard, func(m *Summary, id schema.ShardID) int { return m.Shard.Compare(id) })
 	}
-	if *hint = at + 1; !ok || b.list[at].Commit != commit {
+	if *hint = at + 1; !ok {
 		return nil
 	}
 	return b.list[at]

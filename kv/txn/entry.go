@@ -287,7 +287,7 @@ func (w *table) makeEntry(i int, r uint16, g schema.GroupID, shard schema.ShardI
 		s.key = w.appendRowKey(s.key, int(r), ids)
 	}
 	if local {
-		s.value = indexkey.AppendLocalValue(s.value[:0], len(s.key)-n)
+		s.value = keys.AppendLocalValue(s.value[:0], len(s.key)-n)
 		return
 	}
 	s.value = indexkey.AppendRowShard(s.value[:0], g, shard)

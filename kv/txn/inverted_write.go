@@ -30,7 +30,7 @@ func (w *table) termsOf(buf []int64, x *indexkey.Index, cols []*vector.Vector, r
 func (w *table) makeTermEntry(x *indexkey.Index, term int64, rowKey []byte) {
 	s := &w.entries
 	s.key = append(x.AppendTerm(s.key[:0], term), rowKey...)
-	s.value = indexkey.AppendLocalValue(s.value[:0], len(rowKey))
+	s.value = keys.AppendLocalValue(s.value[:0], len(rowKey))
 }
 
 // writeTerms adds or retracts the entries of a row, for those of terms that are not in except. Both

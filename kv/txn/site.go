@@ -35,7 +35,7 @@ func (db *DB) initReadPath() {
 		Host: o.Host, Data: o.Data, View: o.Cluster.View, Table: o.Table, Codec: db.codec,
 		Dropped: db.Leaders.Gone.Has, IsIndexDropped: db.Leaders.Gone.HasIndex, Shared: db.shared, UnitShards: o.UnitShards, LookupRows: o.lookupRows,
 		Columns: colscan.Env{
-			Group: db.local.Group, Changes: colscan.NewChangeCache(o.Data), SearchRows: o.searchRows,
+			Facts: o.Host, Changes: colscan.NewChangeCache(o.Data), SearchRows: o.searchRows,
 			Sorted: sortcache.New(o.Data, o.sorting),
 		},
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/seal"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/wire"
@@ -103,11 +104,8 @@ func (m *Monitor) localSlices(ctx context.Context, g *replica.Group, q Query) (m
 	if _, err := g.TableBarrier(ctx, q.After, q.Storage); err != nil {
 		return nil, err
 	}
-	type packedShard struct {
-		last  schema.Timestamp
-		bytes int64
-	}
-	packed := map[schema.ShardID]packedShard{}
+	shards := g.OwnShards(q.Storage)
+	packed := map[schema.ShardID]int64{} // the bytes of the current copies in segments
 	var failed error
 	err := segment.List(m.opts.Data.Reader(), g.ID(), q.Storage, func(id segment.ID, h *segment.Header) {
 		if h == nil {
@@ -121,19 +119,20 @@ func (m *Monitor) localSlices(ctx context.Context, g *replica.Group, q Query) (m
 			rows += int64(sh.Rows)
 		}
 		for _, sh := range h.Shards {
-			if sh.LastTS >= packed[sh.ID].last { // a segment from level 11 may have an older copy
-				packed[sh.ID] = packedShard{sh.LastTS, int64(float64(size) * float64(sh.Rows) / float64(max(rows, 1)))}
+			i, ok := slices.BinarySearchFunc(shards, sh.ID, func(s replica.ShardStat, id schema.ShardID) int { return s.ID.Compare(id) })
+			if ok && seal.IsCurrent(&shards[i], &sh) {
+				packed[sh.ID] = int64(float64(size) * float64(sh.Rows) / float64(max(rows, 1)))
 			}
 		}
 	})
 	found := map[int64]Slice{}
-	for _, sh := range g.OwnShards(q.Storage) {
+	for _, sh := range shards {
 		if sh.ID.Index() || sh.ID.Partition == schema.NullPartition {
 			continue
 		}
 		add := Slice{Written: sh.Bytes}
-		if p, ok := packed[sh.ID]; ok && p.last == sh.LastTS {
-			add.Packed, add.PackedShards = p.bytes, 1
+		if bytes, ok := packed[sh.ID]; ok {
+			add.Packed, add.PackedShards = bytes, 1
 		} else if sh.Rows > 0 {
 			add.Loose, add.LooseShards = sh.Bytes, 1
 		}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/segment"
@@ -68,12 +69,12 @@ func (x *changes) of(c *mvcc.Codec, h *segment.Header) bool {
 		x.header.Generation == h.Generation && slices.Equal(x.header.Shards, h.Shards) && slices.Equal(x.header.Groups, h.Groups))
 }
 
-// last returns the commit as of which the segment and x, which may be nil, have shard number i.
-func (x *changes) last(h *segment.Header, i int) schema.Timestamp {
+// state says what the segment and x, which may be nil, are worth together for shard number i.
+func (x *changes) state(seen copies.Shard, h *segment.Header, i int) copies.State {
 	if x == nil {
-		return h.Shards[i].LastTS
+		return seen.Segment(&h.Shards[i])
 	}
-	return x.shards[i].last
+	return seen.Copy(x.shards[i].last)
 }
 
 // addedOf returns where the added rows of shard number i are.
@@ -241,8 +242,8 @@ func (c *Source) changes(id segment.ID, h *segment.Header, numbers []int, last [
 	}
 	var renew []int
 	for i, n := range numbers {
-		sh := &h.Shards[n]
-		if old.shards[n].last == last[i] || b.tooMany[sh.ID] == last[i] {
+		sh, seen := &h.Shards[n], copies.SeenAt(last[i], s.At)
+		if old.state(seen, h, n) == copies.Current || seen.Copy(b.tooMany[sh.ID]) == copies.Current {
 			continue
 		}
 		if c.parts != nil { // a shard that was packed since is read from its parts
@@ -260,7 +261,7 @@ func (c *Source) changes(id segment.ID, h *segment.Header, numbers []int, last [
 				continue
 			}
 		}
-		if sh.Rows >= ChangesTwice && b.wanted[sh.ID] != last[i] {
+		if sh.Rows >= ChangesTwice && seen.Copy(b.wanted[sh.ID]) != copies.Current {
 			b.wanted[sh.ID] = last[i]
 			continue
 		}
@@ -296,7 +297,10 @@ func (c *Source) findChanges(id segment.ID, b *changedBlock, old *changes, numbe
 	defer func() { <-b.finders }()
 	// Another scan may have done the work while this one has waited.
 	b.mu.Lock()
-	if b.now.of(old.codec, old.header) && !slices.ContainsFunc(renew, func(i int) bool { return b.now.shards[numbers[i]].last != last[i] }) {
+	isMissing := func(i int) bool {
+		return b.now.state(copies.SeenAt(last[i], c.scan.At), old.header, numbers[i]) != copies.Current
+	}
+	if b.now.of(old.codec, old.header) && !slices.ContainsFunc(renew, isMissing) {
 		defer b.mu.Unlock()
 		return b.now, nil
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/internal/reading/sortcache"
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
@@ -144,7 +145,7 @@ func (c *Source) fromSegment(found *foundSegment, shards []schema.ShardID, dst [
 			dst = c.patched(dst, extent{kind: fromSegment, id: id, header: h, patch: patch, at: p.row, end: p.end(h), shard: p})
 			continue
 		}
-		if p.number < 0 || c.last[i] > c.scan.At || c.last[i] != x.last(h, p.number) {
+		if p.number < 0 || x.state(c.seen(i), h, p.number) != copies.Current {
 			dst = c.unsealedShards(dst, id.Group, shards[i:i+1])
 			continue
 		}
@@ -218,12 +219,8 @@ func (c *Source) unsealed(dst []extent, g schema.GroupID, first, last schema.Sha
 // far as they matter and are known, else nil.
 func (c *Source) find(found *foundSegment, shards []schema.ShardID) (*changes, error) {
 	id, h := found.id, found.header
-	g, err := c.scan.Env.Group(id.Group)
-	if err != nil {
-		return nil, err
-	}
 	c.last = slices.Grow(c.last[:0], len(shards))[:len(shards)]
-	g.LastTS(shards, c.last)
+	c.scan.Env.Facts.NewestCommits(id.Group, shards, c.last)
 	c.places, c.changed, c.commits = c.places[:0], c.changed[:0], c.commits[:0]
 	clear(c.patches)
 	at, row := found.passed.number, found.passed.row
@@ -244,10 +241,12 @@ func (c *Source) find(found *foundSegment, shards []schema.ShardID) (*changes, e
 		if c.own != nil {
 			own = c.own.Within(keys.ShardBounds(id.Group, sh))
 		}
-		if c.last[i] == h.Shards[at].LastTS && own == nil {
+		if copies.Latest(c.last[i]).Segment(&h.Shards[at]) == copies.Current && own == nil {
 			continue
 		}
-		switch p, err := c.patchOf(id, h, c.places[i], c.last[i], own); {
+		seen := c.seen(i)
+		commit, isShared := seen.Stamp()
+		switch p, err := c.patchOf(id, h, c.places[i], seen, own); {
 		case err != nil:
 			return nil, err
 		case p != nil:
@@ -257,8 +256,8 @@ func (c *Source) find(found *foundSegment, shards []schema.ShardID) (*changes, e
 			c.patches[at] = p
 		case own != nil:
 			c.places[i].number = -1
-		case c.last[i] != 0 && c.last[i] <= c.scan.At: // the changes can be cached by that commit
-			c.changed, c.commits = append(c.changed, at), append(c.commits, c.last[i])
+		case isShared: // the changes can be cached by that commit
+			c.changed, c.commits = append(c.changed, at), append(c.commits, commit)
 		}
 	}
 	if found.passed = (sealed{at, row}); len(c.changed) == 0 || c.locators {
@@ -266,6 +265,9 @@ func (c *Source) find(found *foundSegment, shards []schema.ShardID) (*changes, e
 	}
 	return c.changes(id, h, c.changed, c.commits)
 }
+
+// seen returns the i-th of the shards that find was given last, as the scan sees it.
+func (c *Source) seen(i int) copies.Shard { return copies.SeenAt(c.last[i], c.scan.At) }
 
 // has is HasColumns for the scan's table.
 func (s *Scan) has(h *segment.Header, columns []int) bool {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"weak"
 
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/segment"
@@ -49,18 +50,18 @@ type patch struct {
 	keys       int      // how many were given to hide
 }
 
-// patchOf returns the patch of a shard whose newest commit is last, or nil if it can have none. own
-// has the transaction's writes in the shard.
-func (c *Source) patchOf(id segment.ID, h *segment.Header, at sealed, last schema.Timestamp, own *mvcc.Overlay) (*patch, error) {
+// patchOf returns the patch of a shard, or nil if it can have none. own has the transaction's writes in the shard.
+func (c *Source) patchOf(id segment.ID, h *segment.Header, at sealed, seen copies.Shard, own *mvcc.Overlay) (*patch, error) {
 	s, sh := &c.scan, &h.Shards[at.number]
 	if c.parts == nil || int(sh.Rows) < s.Env.SearchRows { // small shards are better read several at a time
 		return nil, nil
 	}
 	// A shard that has left the group since the snapshot has no commit by which to cache its patch.
-	isShared := own == nil && last != 0 && last <= s.At
+	last, isShared := seen.Stamp()
+	isShared = isShared && own == nil
 	var p *patch
 	if isShared {
-		p = s.Env.Changes.patch(sh.ID, h, s.Codec, last)
+		p = s.Env.Changes.patch(sh.ID, h, s.Codec, seen)
 	}
 	// A patch that needs no versions stays right when the sealer packs the shard again.
 	if p == nil || c.readsVersions(p) {
@@ -273,10 +274,10 @@ func (f *idFilter) skip(ids []int64) int {
 }
 
 // patch returns the cached patch of a shard, or nil.
-func (c *ChangeCache) patch(id schema.ShardID, h *segment.Header, codec *mvcc.Codec, commit schema.Timestamp) *patch {
+func (c *ChangeCache) patch(id schema.ShardID, h *segment.Header, codec *mvcc.Codec, seen copies.Shard) *patch {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if p := c.patches[id]; p != nil && p.commit == commit && p.codec == codec && p.header.Value() == h {
+	if p := c.patches[id]; p != nil && seen.Copy(p.commit) == copies.Current && p.codec == codec && p.header.Value() == h {
 		return p
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/internal/reading/sortcache"
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/meta/schema"
@@ -130,11 +131,8 @@ func (c *Source) isFinal(key sortcache.Key, run *sortcache.Run) bool {
 	if !run.IsFinal {
 		return false
 	}
-	var newest [1]schema.Timestamp
-	if g, err := c.scan.Env.Group(key.Group); err == nil {
-		g.LastTS([]schema.ShardID{key.Shard}, newest[:])
-	}
-	return newest[0] == run.AsOf
+	newest := c.scan.Env.Facts.NewestCommit(key.Group, key.Shard)
+	return copies.SeenAt(newest, c.scan.At).Copy(run.AsOf) == copies.Current
 }
 
 // countPart notes that the scan opens a part of a shard, which has so many rows.

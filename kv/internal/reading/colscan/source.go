@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 
 	"github.com/dejaq/fasti/kv/internal/reading/sortcache"
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
-	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -17,8 +17,7 @@ import (
 
 // Env has what the column scans of a node share.
 type Env struct {
-	// Group returns a group that has a replica on this node.
-	Group   func(schema.GroupID) (*replica.Group, error)
+	Facts   copies.Facts
 	Changes *ChangeCache
 	// Sorted has copies of shards that are being written. It may be nil.
 	Sorted *sortcache.Cache

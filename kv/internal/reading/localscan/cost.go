@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"github.com/dejaq/fasti/kv/internal/reading/colscan"
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/packedindex"
 	"github.com/dejaq/fasti/kv/read"
@@ -136,11 +137,14 @@ func (sn *Snapshot) isInSegment(sc *Scan, sh schema.Shard) bool {
 		return false
 	}
 	st, _ := g.Shard(sh.ID)
-	if st.LastTS > sn.At || !colscan.HasColumns(h, sc.codec, t, sc.spec.Columns) {
+	seen := copies.SeenAt(st.LastTS, sn.At)
+	if seen.Copy(st.LastTS) == copies.TooNew || !colscan.HasColumns(h, sc.codec, t, sc.spec.Columns) {
 		return false
 	}
 	// The changes of a packed shard are laid over its segment.
-	return st.Rows == 0 || slices.ContainsFunc(h.Shards, func(in segment.Shard) bool { return in.ID == sh.ID && (in.LastTS == st.LastTS || sc.codec.Packs()) })
+	return st.Rows == 0 || slices.ContainsFunc(h.Shards, func(in segment.Shard) bool {
+		return in.ID == sh.ID && (seen.Segment(&in) == copies.Current || sc.codec.Packs())
+	})
 }
 
 // rowsIn returns how many rows shards have.

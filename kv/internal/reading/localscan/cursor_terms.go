@@ -99,7 +99,7 @@ func (t *termReader) next() (key, value []byte, ok bool, err error) {
 	row := t.rows[t.position]
 	t.position++
 	t.key = append(append(t.key[:0], t.unit.From[:keys.RowOffset]...), row...)
-	t.value = indexkey.AppendLocalValue(t.value[:0], len(row))
+	t.value = keys.AppendLocalValue(t.value[:0], len(row))
 	return t.key, t.value, true, nil
 }
 

@@ -3,6 +3,7 @@ package localscan
 import (
 	"math"
 
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -33,12 +34,6 @@ func (s *Scan) missesTimes(sh *schema.Shard) bool {
 	}
 	id := segment.ID{Group: sh.Group, Table: sh.ID.Table, Block: segment.Block(s.spec.Table, sh.ID.Start)}
 	packed := s.env.Host.Rows().Live().Segments().LastSeen(id, sh.ID)
-	if packed == nil || !packed.Times.Miss(lo, hi) || packed.LastTS > s.at {
-		return false
-	}
-	var last [1]schema.Timestamp
-	if g := s.env.Host.Group(sh.Group); g != nil {
-		g.LastTS([]schema.ShardID{sh.ID}, last[:])
-	}
-	return last[0] == packed.LastTS
+	return packed != nil && packed.Times.Miss(lo, hi) &&
+		copies.SeenAt(s.env.Host.NewestCommit(sh.Group, sh.ID), s.at).Segment(packed) == copies.Current
 }

@@ -1,6 +1,7 @@
 package localscan
 
 import (
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/internal/storage/indexkey"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/meta/schema"
@@ -50,8 +51,8 @@ func (s *Scan) summariesOf(shards []schema.Shard) []*summary {
 		areDrained = make([]bool, len(shards))
 	}
 	for i, commit := range s.newestCommits(shards, areDrained) {
-		sh := &shards[i]
-		if commit == 0 || commit > s.at { // the shard is elsewhere, or the scan sees older keys
+		sh, seen := &shards[i], copies.SeenAt(commit, s.at)
+		if _, ok := seen.Stamp(); !ok { // the shard is elsewhere, or the scan sees older keys
 			continue
 		}
 		if areDrained != nil && areDrained[i] {
@@ -61,12 +62,14 @@ func (s *Scan) summariesOf(shards []schema.Shard) []*summary {
 		if next := (segment.ID{Group: sh.Group, Table: sh.ID.Table, Block: segment.Block(t, sh.ID.Start)}); next != id {
 			id, block, hint, isRefreshed = next, cache.Summaries(next, index, false), 0, false
 		}
-		m := block.Find(sh.ID, commit, &hint)
-		if m == nil && !isRefreshed {
+		m := block.Of(sh.ID, &hint)
+		if seen.Summary(m) != copies.Current && !isRefreshed {
 			block, isRefreshed = cache.Summaries(id, index, true), true
-			m = block.Find(sh.ID, commit, &hint)
+			m = block.Of(sh.ID, &hint)
 		}
-		all[i] = (*summary)(m)
+		if seen.Summary(m) == copies.Current {
+			all[i] = (*summary)(m)
+		}
 	}
 	return all
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -105,15 +106,12 @@ func (c *Cache) Runs(key Key, from []byte, columns []schema.ColumnID, at schema.
 		runs, e.usedAt = e.runs, time.Now()
 	}
 	c.mu.Unlock()
-	for len(runs) > 0 && runs[len(runs)-1].AsOf > at {
-		runs = runs[:len(runs)-1]
-	}
-	return intact(runs)
+	return current(runs, copies.SeenAt(0, at))
 }
 
-// intact returns the runs up to the last one whose watch is intact.
-func intact(runs []*Run) []*Run {
-	for len(runs) > 0 && !runs[len(runs)-1].watch.IsIntact() {
+// current returns the runs up to the last one that is current. Its watch covers the earlier ones too.
+func current(runs []*Run, shard copies.Shard) []*Run {
+	for len(runs) > 0 && shard.Watched(runs[len(runs)-1].watch, runs[len(runs)-1].AsOf) != copies.Current {
 		runs = runs[:len(runs)-1]
 	}
 	return runs
@@ -201,7 +199,7 @@ func (c *Cache) Due() (due []Key) {
 			c.remove(key)
 			continue
 		}
-		if n := len(intact(e.runs)); n < len(e.runs) {
+		if n := len(current(e.runs, copies.Latest(0))); n < len(e.runs) {
 			c.truncate(e, n)
 			c.backOff(e)
 		}

@@ -12,7 +12,7 @@
 //
 // # Why a run is right
 //
-// Each run has a replica.Watch that covers it and all runs before it. A scan uses the runs up to the
+// Each run has a copies.Watch that covers it and all runs before it. A scan uses the runs up to the
 // last one whose watch is intact and no newer than its timestamp. An update, a delete or a late insert
 // among the rows breaks the watch before it commits. Packing and garbage collection do not, because they
 // change no row that a reader sees.

@@ -6,11 +6,12 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
 )
 
 const (
@@ -28,7 +29,10 @@ const (
 
 // Source is a snapshot of a shard that was taken after Watch began.
 type Source struct {
-	Watch *replica.Watch
+	// Watch covers the row IDs below To, since the commit AsOf.
+	Watch copies.Watch
+	To    uint64
+	AsOf  schema.Timestamp
 	// Codec describes the rows of Rows and Parts.
 	Codec *mvcc.Codec
 	Rows  *mvcc.Scanner
@@ -60,7 +64,7 @@ func (c *Cache) Extend(key Key, src *Source) (isCut bool, err error) {
 	}
 	c.mu.Unlock()
 	// The new watch will vouch for the earlier runs too, so they must have been intact when it began.
-	if e == nil || !hasRoom || len(intact(state.runs)) < len(state.runs) {
+	if e == nil || !hasRoom || len(current(state.runs, copies.Latest(0))) < len(state.runs) {
 		return false, nil
 	}
 	w := spareWriters.Get().(*runWriter) //nolint:errcheck // the pool holds only this type
@@ -91,7 +95,7 @@ func (c *Cache) Extend(key Key, src *Source) (isCut bool, err error) {
 	if c.shards[key] != e || len(e.runs) != len(state.runs) { // a scan or a lack of memory has replaced them
 		return false, nil
 	}
-	run, next.watch, next.AsOf = next, src.Watch, src.Watch.AsOf
+	run, next.watch, next.AsOf = next, src.Watch, src.AsOf
 	c.truncate(e, kept)
 	e.runs = append(e.runs, run)
 	c.share.Add(run.bytes)
@@ -100,7 +104,7 @@ func (c *Cache) Extend(key Key, src *Source) (isCut bool, err error) {
 
 // nextRun returns a run that follows the first kept runs of a shard, or nil if the watch covers no new rows.
 func (c *Cache) nextRun(key Key, e *entry, w *runWriter, src *Source) (run *Run, kept int, isCut bool, err error) {
-	from, end := e.from, boundOf(key, src.Watch.To)
+	from, end := e.from, boundOf(key, src.To)
 	if len(e.runs) > 0 {
 		from = e.runs[len(e.runs)-1].End
 	}

@@ -7,7 +7,8 @@ import (
 	"sync"
 
 	"github.com/dejaq/fasti/kv/encoding"
-	"github.com/dejaq/fasti/kv/layout"
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
+	"github.com/dejaq/fasti/kv/internal/storage/rowsort"
 	"github.com/dejaq/fasti/kv/segment"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
@@ -30,15 +31,9 @@ type Run struct {
 	// chunks is indexed by row group, and then like Header.Columns.
 	chunks [][]encoding.Chunk
 	marks  []mark
-	watch  watch
+	watch  copies.Watch
 	// bytes is the run's memory, and plainBytes that of its rows while they are sorted.
 	bytes, plainBytes int64
-}
-
-// watch is a replica.Watch, or a fake in tests.
-type watch interface {
-	IsIntact() bool
-	Close()
 }
 
 // Rows returns the number of rows.
@@ -83,7 +78,7 @@ type runWriter struct {
 	ordinals  []int
 	groupRows int
 
-	sorter  layout.Sorter
+	sorter  rowsort.Sorter
 	order   []uint32
 	encoder encoding.Encoder
 	encoded []byte
@@ -122,7 +117,7 @@ func (w *runWriter) write(shard schema.ShardID, rows *vector.Builder) (*Run, err
 		w.order = append(w.order, uint32(row))
 	}
 	if w.sorter.Lead = t.Columns[t.OrderBy[0]].Type; rows.Len() > 0 {
-		layout.SortRows(&w.sorter, all, by, w.order)
+		rowsort.Sort(&w.sorter, all, by, w.order)
 	}
 	run, group := &Run{Header: h, bytes: runBytes, plainBytes: rows.Used()}, vector.RecycledBuilder(w.kinds()...)
 	defer group.Recycle()

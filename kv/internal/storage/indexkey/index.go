@@ -25,12 +25,6 @@ const (
 	Hashed                      // in a uniqueness shard, chosen by the hash of the keys
 )
 
-// The first byte of an entry's value.
-const (
-	entryHere    = 1 // uvarint: how many bytes at the key's end are the row key
-	entryLocator = 2 // the row's locator
-)
-
 // Index describes how the entries of an index are computed from a batch. The batch has the table's
 // columns, followed by the expressions and predicates of its indexes.
 type Index struct {
@@ -160,12 +154,12 @@ func (x *Index) Decode(entry []byte) ([]vector.Datum, error) {
 func AppendLocator(dst []byte, view *cluster.View, key, value []byte) ([]byte, error) {
 	if len(value) > 1 {
 		switch value[0] {
-		case entryLocator:
+		case keys.EntryLocator:
 			at := len(dst)
 			dst = append(dst, value[1:]...)
 			regroup(view, dst[at:])
 			return dst, nil
-		case entryHere:
+		case keys.EntryHere:
 			n, size := binary.Uvarint(value[1:])
 			if size > 0 && n <= uint64(len(key)-keys.RowOffset) {
 				at := len(dst)
@@ -190,29 +184,23 @@ func regroup(view *cluster.View, locator []byte) {
 
 // CurrentValue returns the value of a stored entry as it would be written now.
 func CurrentValue(view *cluster.View, value []byte) []byte {
-	if view.PlacementRev() != 0 && len(value) > 0 && value[0] == entryLocator {
+	if view.PlacementRev() != 0 && len(value) > 0 && value[0] == keys.EntryLocator {
 		value = bytes.Clone(value)
 		regroup(view, value[1:])
 	}
 	return value
 }
 
-// AppendLocalValue appends the value of an entry that is stored in the shard of its row. The key
-// of that entry ends with a row key of the given length.
-func AppendLocalValue(dst []byte, rowKeyLen int) []byte {
-	return binary.AppendUvarint(append(dst, entryHere), uint64(rowKeyLen))
-}
-
-// AppendRowShard begins the value of any other entry. The caller appends the row key.
+// AppendRowShard begins the value of an entry that is stored apart from its row. The caller appends the row key.
 func AppendRowShard(dst []byte, group schema.GroupID, shard schema.ShardID) []byte {
-	return keys.AppendRowPrefix(append(dst, entryLocator), group, shard)
+	return keys.AppendRowPrefix(append(dst, keys.EntryLocator), group, shard)
 }
 
 // Tail returns the last eight bytes of an entry's indexed values, or 0 if the entry does not say
 // where they end. If the last value is NULL the result is arbitrary, which is harmless because NULL
 // satisfies no comparison.
 func Tail(key, value []byte) uint64 {
-	if len(value) < 2 || value[0] != entryHere {
+	if len(value) < 2 || value[0] != keys.EntryHere {
 		return 0
 	}
 	rowKey, size := binary.Uvarint(value[1:])

@@ -43,11 +43,11 @@ func TestEntryRoundTrip(t *testing.T) {
 	require.Equal(t, []vector.Datum{vector.IntDatum(42)}, values)
 
 	key = append(key, rowKey...)
-	for _, value := range [][]byte{AppendLocalValue(nil, len(rowKey)), append(AppendRowShard(nil, 2, shard), rowKey...)} {
+	for _, value := range [][]byte{keys.AppendLocalValue(nil, len(rowKey)), append(AppendRowShard(nil, 2, shard), rowKey...)} {
 		locator, err := AppendLocator(nil, new(cluster.View), key, value)
 		require.NoError(t, err)
 		require.Equal(t, append(keys.AppendRowPrefix(nil, 2, shard), rowKey...), locator)
 	}
-	_, err = AppendLocator(nil, new(cluster.View), key, AppendLocalValue(nil, len(key)))
+	_, err = AppendLocator(nil, new(cluster.View), key, keys.AppendLocalValue(nil, len(key)))
 	require.Error(t, err, "the row key would be longer than the entry")
 }
