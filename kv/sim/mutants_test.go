@@ -42,7 +42,7 @@ type mutant struct {
 	edits []edit
 }
 
-var allMutants = slices.Concat(protocolMutants, scheduledMutants, listMutants)
+var allMutants = slices.Concat(protocolMutants, scheduledMutants, listMutants, copyMutants)
 
 var protocolMutants = []mutant{
 	{"a late commit hides a stored version", directoryModel, []edit{
