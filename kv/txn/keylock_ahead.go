@@ -45,7 +45,7 @@ func (db *DB) AllowsLockAhead() bool {
 // key. The table must be committed. The row may be locked afterwards, so the caller has already checked
 // that the statement is allowed to do that.
 func (t *Txn) StatementByKey(ctx context.Context, lock *KeyLock, key []vector.Datum) error {
-	group, locator := t.statement().remoteRow(ctx, lock, key)
+	group, locator := t.statement().rowToLock(ctx, lock, key, false) // the scan of a local row needs no round trip
 	if group == nil {
 		return t.Statement(ctx)
 	}
@@ -68,12 +68,12 @@ func (t *Txn) StatementByKey(ctx context.Context, lock *KeyLock, key []vector.Da
 	return err
 }
 
-// remoteRow returns the group and the locator of a key's row, and locks the table. The group is nil if the
-// row is not to be locked ahead.
-func (s statement) remoteRow(ctx context.Context, lock *KeyLock, key []vector.Datum) (*route.Group, []byte) {
+// rowToLock returns the group and the locator of a key's row, and locks the table. The group is nil if the
+// row cannot be locked without a scan, or if this node leads it and mayBeLocal is not set.
+func (s statement) rowToLock(ctx context.Context, lock *KeyLock, key []vector.Datum, mayBeLocal bool) (*route.Group, []byte) {
 	t, db, tbl := s.t, s.t.db, lock.Table
 	// The row of a time-series table may lie in a part, from which only a scan can take it.
-	if !db.AllowsLockAhead() || !t.locksByKey() || cmp.Or(t.usable(), t.broken) != nil || t.outdated || tbl.Sliced() {
+	if !mayBeLocal && !db.AllowsLockAhead() || !t.locksByKey() || cmp.Or(t.usable(), t.broken) != nil || t.outdated || tbl.Sliced() {
 		return nil, nil
 	}
 	if db.readers.last() == 0 {
@@ -89,8 +89,8 @@ func (s statement) remoteRow(ctx context.Context, lock *KeyLock, key []vector.Da
 		return nil, nil
 	}
 	group := db.leader(home[0].Group)
-	if group.Local() != nil {
-		return nil, nil // the scan needs no round trip
+	if isLocal := group.Local() != nil; isLocal && !mayBeLocal || !isLocal && !db.AllowsLockAhead() {
+		return nil, nil
 	}
 	// The table's lock must come before the row's, and keeps the row in its group. An ordinary statement does
 	// any waiting for it, because the holder will probably outdate the plan.

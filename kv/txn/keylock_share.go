@@ -5,27 +5,32 @@ import (
 	"errors"
 
 	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
+	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
 // TryLockKey locks the row of a primary key with replica.KeyShare, and reports whether that row exists.
-// It takes one request to the row's leader, where a statement needs a timestamp, a scan and a lock.
+// It takes one call of the row's leader, where a statement needs a timestamp, a scan and a lock.
 //
-// It is only a shortcut, for READ COMMITTED and a leader on another node. After false, the row may exist
-// all the same, and the caller has to look for it with a statement.
+// It is only a shortcut, for READ COMMITTED. After false, the row may exist all the same, and the caller
+// has to look for it with a statement.
 func (t *Txn) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Datum) (isLocked bool, err error) {
 	storage := tbl.Storage()
-	// The leader knows neither the rows nor the DDL of this transaction.
-	if t.tables[storage] != nil || t.locks.Has(storage, tablelock.AccessExclusive) || t.isBarred(storage) {
+	// The leader knows neither the changes nor the DDL of this transaction, so it could find a row that is gone.
+	if w := t.tables[storage]; w != nil && w.changedRows || t.locks.Has(storage, tablelock.AccessExclusive) || t.isBarred(storage) {
 		return false, nil
 	}
-	group, locator := t.statement().remoteRow(ctx, &KeyLock{Table: tbl, IsPlanCurrent: func() bool {
+	if t.mayRetreat() {
+		return false, nil // only a locker gives up its wait in time
+	}
+	group, locator := t.statement().rowToLock(ctx, &KeyLock{Table: tbl, IsPlanCurrent: func() bool {
 		stored := t.db.opts.Table(storage)
 		return stored != nil && stored.Version == tbl.Version && !t.db.tables.Changed.Since(storage, t.changes)
-	}}, key)
+	}}, key, true)
 	if group == nil {
 		return false, nil
 	}
@@ -35,7 +40,7 @@ func (t *Txn) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Da
 	}
 	w.lockedRows = true
 	t.lockedIn(group) // the group must be unlocked whatever becomes of the request
-	row, err := t.db.sites.LockRow(ctx, group, &remotescan.RowLock{
+	row, err := t.lockRow(ctx, group, &remotescan.RowLock{
 		Txn: t.id, Rev: t.db.neededRev(), Locator: locator, Session: t.Session, Strength: replica.KeyShare, Timeout: t.Timeout, Level: t.lockLevel,
 	})
 	switch {
@@ -50,4 +55,22 @@ func (t *Txn) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Da
 		return false, err
 	}
 	return len(row.Value) > 0, nil
+}
+
+// lockRow locks a row at its leader, if it finds the row. It need not find one that has just been inserted.
+func (t *Txn) lockRow(ctx context.Context, group *route.Group, request *remotescan.RowLock) (remotescan.LockedRow, error) {
+	local := group.Local()
+	if local == nil {
+		if !t.db.AllowsLockAhead() {
+			return remotescan.LockedRow{}, nil // this node has just lost the leadership
+		}
+		return t.db.sites.LockRow(ctx, group, request)
+	}
+	// A read barrier would wait for updates that the lock does not conflict with. It is not needed: a deposed
+	// leader may find a row that is gone, but the commit then fails to confirm the term of the lock.
+	row, err := t.db.sites.LockLocalRow(ctx, local, request)
+	if group.Moved(err) {
+		return remotescan.LockedRow{}, nil
+	}
+	return row, txnerr.FromGroup(err)
 }

@@ -66,7 +66,7 @@ func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 	if err != nil {
 		return err
 	}
-	if t.Early {
+	if w.changedRows = true; t.Early {
 		if ok, err := w.lockWritten(ctx, locators, rows.Selection(), replica.Update); !ok || err != nil {
 			return t.fail(err)
 		}
@@ -182,6 +182,7 @@ func (t *Txn) updateBatch(ctx context.Context, tbl *schema.Table, locators *vect
 	if len(rows) == 0 {
 		return nil
 	}
+	w.changedRows = true
 	w.load(b, rows)
 	w.useOld(old)
 	strength, err := w.strengthOf(locators, old, rows)

@@ -87,7 +87,7 @@ func (e *Env) serveLockRow(ctx context.Context, g *replica.Group, in *wire.Reade
 	if err := e.barrierFor(replica.WithWitness(ctx, id, witness), g, &point, list); err != nil {
 		return err
 	}
-	row, err := e.lockRowHere(ctx, g, &l)
+	row, err := e.LockLocalRow(ctx, g, &l)
 	if err != nil {
 		return err
 	}
@@ -97,7 +97,8 @@ func (e *Env) serveLockRow(ctx context.Context, g *replica.Group, in *wire.Reade
 	return e.Node.VerifyGroup(ctx, point, mark, g)
 }
 
-func (e *Env) lockRowHere(ctx context.Context, g *replica.Group, l *RowLock) (LockedRow, error) {
+// LockLocalRow is LockRow for a leader on this node. It passes no read barrier, so it may miss a new row.
+func (e *Env) LockLocalRow(ctx context.Context, g *replica.Group, l *RowLock) (LockedRow, error) {
 	// A statement that finds no row must neither wait for an insert of its key nor hold one up.
 	if before, err := e.newestRow(l.Locator); len(before.Value) == 0 || err != nil {
 		return LockedRow{}, err

@@ -1,0 +1,51 @@
+package txn
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/vector"
+)
+
+// On a single node, TryLockKey finds and keeps a stored row, and does not wait for an update of it. It claims
+// no row that is missing, or that this transaction or a concurrent one has deleted.
+func TestTryLockKey(t *testing.T) { simulate(t, testTryLockKey) }
+
+func testTryLockKey(t *testing.T) {
+	e := newEnv(t, nil)
+	tbl := e.table(keyed)
+	e.insert(tbl, row{0, 1, "a", 10}, row{0, 2, "b", 20})
+	try := func(tx *Txn, id int64) (isLocked bool) {
+		require.NoError(t, tx.Statement(bg))
+		isLocked, err := tx.TryLockKey(bg, tbl, []vector.Datum{vector.IntDatum(id)})
+		require.NoError(t, err)
+		return isLocked
+	}
+	remove := func(tx *Txn, id int64) error {
+		return runStatement(tx, func() error {
+			hit, err := readAll(tx, read.Spec{Table: tbl, Key: []vector.Datum{vector.IntDatum(id)}}, true, false)
+			if err != nil {
+				return err
+			}
+			return tx.Delete(bg, tbl, locatorsOf(hit), vector.Rows{N: len(hit)}, nil)
+		})
+	}
+
+	updater, referrer, deleter := e.early(ReadCommitted), e.early(ReadCommitted), e.early(ReadCommitted)
+	require.NoError(t, add(t, updater, tbl, 1, 1))
+	require.True(t, try(referrer, 1))
+	require.True(t, try(referrer, 2))
+	require.False(t, try(referrer, 3))
+	require.NoError(t, updater.Commit(bg))
+	require.NoError(t, blocked(t, func() error { return remove(deleter, 1) }, func() { require.NoError(t, referrer.Commit(bg)) }))
+	require.False(t, try(deleter, 1))
+
+	late, isLocked := e.early(ReadCommitted), true
+	require.NoError(t, blocked(t, func() error {
+		isLocked = try(late, 1)
+		return late.Rollback(bg)
+	}, func() { require.NoError(t, deleter.Commit(bg)) }))
+	require.False(t, isLocked)
+}
