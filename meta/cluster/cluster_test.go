@@ -423,7 +423,7 @@ func TestUnknownOutcome(t *testing.T) {
 	// Every first attempt of this plan is made known as uncertain.
 	attempts := 0
 	plan := func(_ context.Context, v *View) ([]etcd.Txn, error) {
-		txn, _, err := planShards(v, tbl, []schema.ShardID{{Table: tbl.ID, Start: 20}}, 0)
+		txn, _, err := planShards(v, tbl, []schema.ShardID{{Table: tbl.ID, Start: 20}}, 0, testNow())
 		require.NoError(t, err)
 		if attempts++; attempts == 1 {
 			txn.Fenced = true
@@ -583,6 +583,40 @@ func TestBeside(t *testing.T) {
 		days = append(days, schema.ShardID{Start: int64(i) * 960})
 	}
 	require.Greater(t, len(groupsOf(1, 1, days...)), 1)
+}
+
+// On a single node, the run of the current time and that of the next slice go to the home of the regular
+// tables. Other runs, and the runs of tables with partitions, are spread over the groups.
+func TestLiveRunJoinsRegularTables(t *testing.T) {
+	w := newWorld(t)
+	home, err := place(w.View().groups, placement{}, noGroup, nil)
+	require.NoError(t, err)
+	const now = 1_000_000 // testNow
+	staysHome := func(timeType types.ID, partitions int, origin, start int64) bool {
+		for range 8 { // a spread run may be in that group by chance
+			def := schema.Table{
+				Name: fmt.Sprint("t", len(w.catalog.View().Tables())), Columns: []schema.Column{{Name: "ts", Type: types.Of(timeType)}},
+				Origin: origin, Width: 10, Partitions: partitions,
+			}
+			if timeType == types.Int8 {
+				def.TimeUnit = 1
+			}
+			tbl, err := w.catalog.CreateTable(t.Context(), def)
+			require.NoError(t, err)
+			_, err = w.CreateShards(t.Context(), tbl, []schema.ShardID{{Table: tbl.ID, Start: start}}, 0)
+			require.NoError(t, err)
+			if w.View().AllShards(tbl.ID)[0].Group != home {
+				return false
+			}
+		}
+		return true
+	}
+	require.True(t, staysHome(types.Timestamp, 1, now-100, now-100))
+	require.True(t, staysHome(types.Timestamp, 1, now+10, now+10))
+	require.True(t, staysHome(types.Int8, 1, postgresEpochUs+now, postgresEpochUs+now))
+	require.False(t, staysHome(types.Timestamp, 1, now-100, now-110))
+	require.False(t, staysHome(types.Timestamp, 1, now+20, now+20))
+	require.False(t, staysHome(types.Timestamp, 4, now, now))
 }
 
 // checkShardGroups checks that ShardGroups and ShardsIn agree with Shards.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/etcd"
@@ -50,7 +51,7 @@ func (c *Cluster) CreateShards(ctx context.Context, t *schema.Table, want []sche
 				}
 			}
 			var txn etcd.Txn
-			if txn, rest, err = planShards(v, t, want, beside); err != nil || len(txn.Then) == 0 {
+			if txn, rest, err = planShards(v, t, want, beside, c.opts.Now()); err != nil || len(txn.Then) == 0 {
 				return nil, err
 			}
 			if err := c.recordCreation(ctx, &txn, v, t, want[:len(want)-len(rest)]); err != nil {
@@ -135,7 +136,7 @@ const (
 
 // planShards returns a transaction that creates the first of the wanted shards that v lacks, and the
 // wanted shards that it leaves to the next transaction. want is sorted.
-func planShards(v *View, t *schema.Table, want []schema.ShardID, beside schema.GroupID) (txn etcd.Txn, rest []schema.ShardID, err error) {
+func planShards(v *View, t *schema.Table, want []schema.ShardID, beside schema.GroupID, now time.Time) (txn etcd.Txn, rest []schema.ShardID, err error) {
 	ts := cmp.Or(v.tables.get(t.Storage()), &tableShards{})
 	// The shards that belong under one key are neighbours, except where those of rows without a
 	// time, whose start is 0, come between. Hence a map, and a list in the order of creation.
@@ -181,7 +182,7 @@ func planShards(v *View, t *schema.Table, want []schema.ShardID, beside schema.G
 	for _, owner := range owners {
 		for _, k := range assignKeys(t, ts.get(owner), missing[owner], limit) {
 			for _, id := range k.created {
-				group, err := k.edit.choose(v, t, id, beside, spread)
+				group, err := k.edit.choose(v, t, id, beside, spread, now)
 				if err != nil {
 					return txn, nil, err
 				}
@@ -228,7 +229,7 @@ func (e *runEdit) insert(s schema.Shard) {
 }
 
 // choose returns the group of a new shard. spread is nil if one node leads all groups.
-func (e *runEdit) choose(v *View, t *schema.Table, id schema.ShardID, beside schema.GroupID, spread *spreader) (schema.GroupID, error) {
+func (e *runEdit) choose(v *View, t *schema.Table, id schema.ShardID, beside schema.GroupID, spread *spreader, now time.Time) (schema.GroupID, error) {
 	// A shard can be dropped and created again during its move. The other group may still have the old rows.
 	if m := v.MoveOf(id); m != nil {
 		return m.Owner(), nil
@@ -262,8 +263,8 @@ func (e *runEdit) choose(v *View, t *schema.Table, id schema.ShardID, beside sch
 	case beside != 0 && v.takesShards(g):
 	case spread != nil:
 		beside, err = spread.choose(e, p, nil)
-	case unpartitioned(t):
-		// All such tables of a single node share a group, so that transactions commit in one phase.
+	case unpartitioned(t), isCurrent(t, id, now):
+		// All such shards of a single node share a group, so that transactions commit in one phase.
 		beside, err = place(v.groups, placement{}, noGroup, nil)
 	default:
 		load := make(map[schema.GroupID]int)
@@ -276,6 +277,22 @@ func (e *runEdit) choose(v *View, t *schema.Table, id schema.ShardID, beside sch
 		home[partition] = beside
 	}
 	return beside, err
+}
+
+// isCurrent reports whether a shard is in the run that takes the current rows of a table with one partition. Such
+// rows are often written together with those of regular tables. The run of the next slice counts too, because
+// a client whose clock is ahead creates it early.
+func isCurrent(t *schema.Table, id schema.ShardID, now time.Time) bool {
+	if !t.Sliced() || t.Partitions != 1 || !id.HasTimedRows() {
+		return false
+	}
+	us := now.UnixMicro()
+	if t.TimeUnit == 0 { // integer times count from the Unix epoch
+		us -= postgresEpochUs
+	}
+	current := schema.ShardID{Start: t.SliceStart(us)}
+	run := runOf(t, id)
+	return run == runOf(t, current) || run == runOf(t, schema.ShardID{Start: t.ShardEnd(current)})
 }
 
 // homes returns the group of each partition's first sequence in the run.

@@ -75,11 +75,12 @@
 // leads the fewest runs of its table, and an overflow shard to a group with another leader
 // (spread.go).
 //
-// Two exceptions let small transactions commit in one phase. First, a table with neither a time
+// Three exceptions let small transactions commit in one phase. First, a table with neither a time
 // column nor partition columns stays in one group, its home. On a single node all such tables have
 // the same home. In a cluster, tables share a home if foreign keys connect them. Second, when a
 // table with one partition starts a new run, the run is placed in a group that the writing
-// transaction has already written to.
+// transaction has already written to. Third, on a single node such a run otherwise goes to the home
+// of the regular tables if it contains the current time.
 //
 // # Invariants
 //

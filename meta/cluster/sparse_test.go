@@ -65,7 +65,7 @@ func TestSparseRunsShareKeys(t *testing.T) {
 func TestStalePlanIsRefused(t *testing.T) {
 	w := newWorld(t)
 	tbl := w.sliced(t, "t", 1)
-	stale, _, err := planShards(w.View(), tbl, oneInEachRun(tbl, 1, 201), 0)
+	stale, _, err := planShards(w.View(), tbl, oneInEachRun(tbl, 1, 201), 0, testNow())
 	require.NoError(t, err)
 	_, err = w.CreateShards(t.Context(), tbl, oneInEachRun(tbl, 0, 200), 0)
 	require.NoError(t, err)
