@@ -138,6 +138,46 @@ func TestLineProtocol(t *testing.T) {
 	c.expect("SELECT count(*) FROM lab.cpu", "1")
 }
 
+// TestInfluxDB3 writes through /api/v3/write_lp, and checks its precisions, its lists of rejected lines, and
+// that a request without partial writes stores all or nothing.
+func TestInfluxDB3(t *testing.T) {
+	c := start(t)
+	const route = "/api/v3/write_lp?db=public"
+	c.post(204, route, "m,u=s f=1 1700000000\nm,u=ms f=1 1700000000000\nm,u=us f=1 1700000000000000\nm,u=ns f=1 1700000000000000000")
+	c.post(204, route+"&precision=millisecond&no_sync=true&accept_partial=false", "m f=1 2000", "Authorization", "Bearer fasti:")
+	c.expect("SELECT extract(epoch FROM time)::int, count(*) FROM m GROUP BY 1 ORDER BY 1", "2|1", "1700000000|4")
+	c.post(400, route+"&precision=fortnight", "m f=1 1")
+	c.post(400, route+"&accept_partial=perhaps", "m f=1 1")
+
+	// Lines are rejected by the decoder, by their table's columns, and by its constraint.
+	c.exec("CREATE TABLE own (time timestamptz PRIMARY KEY, n int CHECK (n <> 13), s text)")
+	const conflict = `field type conflict: column \"n\" has type integer and cannot store this `
+	const violation = `new row for relation \"own\" violates check constraint \"own_n_check\" (SQLSTATE 23514)`
+	require.JSONEq(t, `{"error": "partial write of line protocol occurred", "data": [
+		{"line_number": 4, "original_line": "own n=13i 2", "error_message": "`+violation+`"},
+		{"line_number": 5, "original_line": "own n=t 3", "error_message": "`+conflict+`boolean"},
+		{"line_number": 6, "original_line": "own,a=1,a=2 n=1i 4", "error_message": "duplicate tag \"a\""},
+		{"line_number": 7, "original_line": "own n=0.5 5", "error_message": "`+conflict+`float"}]}`,
+		c.post(400, route, "# note\nown s=\"two\nlines\" 1\nown n=13i 2\r\nown n=t 3\nown,a=1,a=2 n=1i 4\nown n=0.5 5\nown n=6i 6"))
+	c.expect("SELECT count(*) FROM own", "2")
+
+	const atomic = route + "&accept_partial=false"
+	require.JSONEq(t, `{"error": "parsing failed for write_lp endpoint", "data":
+		{"line_number": 2, "original_line": "own n=t 8", "error_message": "`+conflict+`boolean"}}`, c.post(400, atomic, "new f=1 7\nown n=t 8"))
+	require.Contains(t, c.post(400, atomic, "new f=1 7\nnonsense"), `"line_number":2`)
+	c.expect("SELECT count(*) FROM pg_tables WHERE tablename = 'new'", "0")
+	var large []byte // it would otherwise take several transactions
+	for i := range 40_000 {
+		large = fmt.Appendf(large, "m f=2 %d\n", 1700000000000000001+i)
+	}
+	require.Contains(t, c.post(400, atomic, string(large)+"own n=13i 9"), "own_n_check")
+	c.expect("SELECT count(*) FROM m", "5")
+	for range 2 {
+		c.post(204, atomic, string(large)+"own n=9i 9")
+		c.expect("SELECT count(*), (SELECT count(*) FROM own) FROM m", "40005|3")
+	}
+}
+
 // TestTablesOfUsers writes to tables with their own key, types and constraints.
 func TestTablesOfUsers(t *testing.T) {
 	c := start(t)

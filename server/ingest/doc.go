@@ -1,9 +1,10 @@
 // Package ingest serves the HTTP routes through which metrics agents write points:
 //
-//	POST /write          InfluxDB 1 line protocol
-//	POST /api/v2/write   InfluxDB 2 line protocol
-//	POST /api/v1/write   Prometheus remote write 1.0
-//	GET  /ping, /health  the health checks of InfluxDB's clients
+//	POST /write            InfluxDB 1 line protocol
+//	POST /api/v2/write     InfluxDB 2 line protocol
+//	POST /api/v3/write_lp  InfluxDB 3 line protocol
+//	POST /api/v1/write     Prometheus remote write 1.0
+//	GET  /ping, /health    the health checks of InfluxDB's clients
 //
 // It also serves the Prometheus-compatible endpoint (docs/prometheus.md), with the packages in server/prom:
 //

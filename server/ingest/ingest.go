@@ -122,6 +122,7 @@ func New(o Options) *Handler {
 func (h *Handler) Register(mux *http.ServeMux) {
 	mux.HandleFunc("POST /write", h.route(lineProtocol))
 	mux.HandleFunc("POST /api/v2/write", h.route(lineProtocol))
+	mux.HandleFunc("POST /api/v3/write_lp", h.route(lineProtocol3))
 	mux.HandleFunc("POST /api/v1/write", h.route(remoteWrite))
 	mux.HandleFunc("POST /prometheus/api/v1/write", h.observe(h.serveRemoteWrite))
 	mux.HandleFunc("POST /prometheus/api/v1/otlp/v1/metrics", h.observe(h.serveOTLP))
@@ -194,7 +195,7 @@ func (h *Handler) write(ctx context.Context, p protocol, w http.ResponseWriter, 
 		} else if err != nil {
 			return err
 		}
-		return h.writePoints(ctx, a, namespace, w, r, &buf.batch)
+		return h.writePoints(ctx, a, namespace, w, r, buf, format.isAtomic)
 	})
 }
 
@@ -227,8 +228,9 @@ func (h *Handler) withBody(ctx context.Context, r *http.Request, encoding string
 }
 
 // writePoints stores a batch, and returns a refusal if any of its points were rejected.
-func (h *Handler) writePoints(ctx context.Context, a attempt, namespace string, w http.ResponseWriter, r *http.Request, batch *point.Batch) error {
-	result, err := h.store(ctx, a, namespace, r, batch)
+func (h *Handler) writePoints(ctx context.Context, a attempt, namespace string, w http.ResponseWriter, r *http.Request, buf *buffers, isAtomic bool) error {
+	batch := &buf.batch
+	result, err := h.store(ctx, a, namespace, r, batch, isAtomic)
 	if err != nil {
 		return a.refusePermanent(ctx, err)
 	}
@@ -240,21 +242,31 @@ func (h *Handler) writePoints(ctx context.Context, a attempt, namespace string, 
 		return nil
 	case result.Stored == 0 && result.Denied == batch.Rejected:
 		return refuse(http.StatusForbidden, "%s", reasons)
+	case isAtomic:
+		err = refuse(http.StatusBadRequest, "nothing is stored: %s", reasons)
 	default:
 		// Telegraf looks for the words "partial write", and then does not send the request again.
-		return refuse(http.StatusBadRequest, "partial write: %s stored=%d dropped=%d", reasons, result.Stored, batch.Rejected)
+		err = refuse(http.StatusBadRequest, "partial write: %s stored=%d dropped=%d", reasons, result.Stored, batch.Rejected)
 	}
+	if len(batch.RejectedLines) > 0 {
+		return withLines(err, batch.RejectedLines, buf.body, isAtomic)
+	}
+	return err
 }
 
 // store writes a batch to the database that its request names. Points for two unknown databases or
 // retention policies share their tables and can replace each other, so the operator is told.
-func (h *Handler) store(ctx context.Context, a attempt, namespace string, r *http.Request, batch *point.Batch) (load.Result, error) {
+func (h *Handler) store(ctx context.Context, a attempt, namespace string, r *http.Request, batch *point.Batch, isAtomic bool) (load.Result, error) {
 	name, policy := destination(r)
 	isUnknownPolicy := policy != "" && policy != "autogen" && policy != "default"
 	if isUnknownPolicy && h.opts.Strict {
 		return load.Result{}, refuse(http.StatusNotFound, "retention policy not found: %.100q", policy)
 	}
-	result, err := load.Write(ctx, a.db, a.login, load.Namespace{Name: namespace, MustExist: h.opts.Strict}, batch)
+	write := load.Write
+	if isAtomic {
+		write = load.WriteAll
+	}
+	result, err := write(ctx, a.db, a.login, load.Namespace{Name: namespace, MustExist: h.opts.Strict}, batch)
 	if errors.Is(err, load.ErrUnknownNamespace) {
 		return result, refuse(http.StatusNotFound, "database not found: %.100q", name)
 	}

@@ -15,28 +15,27 @@ type format struct {
 	// encoding is the compression, named as in Content-Encoding.
 	encoding string
 	decode   func(*point.Batch, []byte) error
+	// isAtomic says that all points are to be stored or none.
+	isAtomic bool
 }
 
 // protocol returns the format that the headers and parameters of a request ask for.
 type protocol func(*http.Request) (format, error)
 
-func lineProtocol(r *http.Request) (format, error) {
-	var precision time.Duration
-	switch name := r.URL.Query().Get("precision"); name {
-	case "", "n", "ns":
-		precision = time.Nanosecond
-	case "u", "us", "µ", "µs":
-		precision = time.Microsecond
-	case "ms":
-		precision = time.Millisecond
-	case "s":
-		precision = time.Second
-	case "m":
-		precision = time.Minute
-	case "h":
-		precision = time.Hour
-	default:
-		return format{}, refuse(http.StatusBadRequest, "invalid precision %.20q; use ns, us, ms, s, m or h", name)
+// precisions has the names that any version of InfluxDB takes.
+var precisions = map[string]time.Duration{
+	"auto": point.AutoPrecision, "n": time.Nanosecond, "ns": time.Nanosecond, "nanosecond": time.Nanosecond,
+	"u": time.Microsecond, "us": time.Microsecond, "µ": time.Microsecond, "µs": time.Microsecond, "microsecond": time.Microsecond,
+	"ms": time.Millisecond, "millisecond": time.Millisecond, "s": time.Second, "second": time.Second, "m": time.Minute, "h": time.Hour,
+}
+
+func lineProtocol(r *http.Request) (format, error) { return lineFormat(r, "ns") }
+
+func lineFormat(r *http.Request, defaultPrecision string) (format, error) {
+	name := cmp.Or(r.URL.Query().Get("precision"), defaultPrecision)
+	precision, ok := precisions[name]
+	if !ok {
+		return format{}, refuse(http.StatusBadRequest, "invalid precision %.20q; use ns, us, ms, s, m, h or auto", name)
 	}
 	return format{
 		encoding: contentEncoding(r, "identity"),

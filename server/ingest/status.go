@@ -60,6 +60,10 @@ func respond(w http.ResponseWriter, err error) int {
 	}
 	r := asRefusal(err)
 	setRefusalHeaders(header, r)
+	if lines, ok := errors.AsType[*linesError](err); ok {
+		respondJSON(w, r.Status, lines.body)
+		return r.Status
+	}
 	code := "invalid"
 	switch r.Status {
 	case http.StatusUnauthorized:

@@ -19,6 +19,8 @@ const (
 	maxTagBytes = 64 << 10
 	// maxReasons is the number of rejections that a Batch describes.
 	maxReasons = 5
+	// MaxRejectedLines bounds Batch.RejectedLines.
+	MaxRejectedLines = 1000
 	// fewColumns is up to how many columns a search is cheaper than building a map.
 	fewColumns = 16
 	// maxSpareTables bounds the tables that Reset keeps, and maxSparePoints the points and series of each.
@@ -74,6 +76,14 @@ type Point struct {
 	// Series is an index of Table.Series.
 	Series int32
 	Fields Span
+	// Line is the number, from 1, of the line on which the point begins. It is 0 in other protocols.
+	Line int32
+}
+
+// RejectedLine is a line of line protocol whose point is not stored.
+type RejectedLine struct {
+	Number int
+	Reason string
 }
 
 // Table has the points of one measurement or metric, in the order of the request.
@@ -106,6 +116,9 @@ type Batch struct {
 	// Rejected counts the points that are not stored. Reasons describes the first few rejections.
 	Rejected int
 	Reasons  []string
+	// RejectedLines has the first rejections of lines, in no order, if the caller has set ListsLines.
+	ListsLines    bool
+	RejectedLines []RejectedLine
 	// Discarded counts what is left out without a rejection.
 	Discarded Discarded
 
@@ -158,6 +171,16 @@ func (b *Batch) Reject(points int, format string, args ...any) {
 	// A reason may quote the request, so its length is limited.
 	if reason := fmt.Sprintf("%.400s", fmt.Sprintf(format, args...)); !slices.Contains(b.Reasons, reason) {
 		b.Reasons = append(b.Reasons, reason)
+	}
+}
+
+// WantsLines reports whether ListLine would record another line.
+func (b *Batch) WantsLines() bool { return b.ListsLines && len(b.RejectedLines) < MaxRejectedLines }
+
+// ListLine records which line a call of Reject is about.
+func (b *Batch) ListLine(number int, reason error) {
+	if b.WantsLines() {
+		b.RejectedLines = append(b.RejectedLines, RejectedLine{number, fmt.Sprintf("%.400s", reason.Error())})
 	}
 }
 
@@ -235,8 +258,8 @@ func (b *Batch) stringValue(column int32, text []byte) Value {
 }
 
 // addPoint adds a point whose fields are the values from the given index on.
-func (b *Batch) addPoint(t *Table, series int32, time int64, from int) {
-	t.Points = append(t.Points, Point{Time: time, Series: series, Fields: Span{int32(from), int32(len(b.values))}})
+func (b *Batch) addPoint(t *Table, series int32, time int64, from, line int) {
+	t.Points = append(t.Points, Point{Time: time, Series: series, Fields: Span{int32(from), int32(len(b.values))}, Line: int32(line)})
 	b.unreserved += pointBytes + valueBytes*(len(b.values)-from)
 }
 

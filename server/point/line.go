@@ -12,6 +12,10 @@ import (
 	"github.com/influxdata/line-protocol/v2/lineprotocol"
 )
 
+// AutoPrecision makes DecodeLines guess the unit of each timestamp from its size, as InfluxDB 3 does. The
+// guess is right for times from March 1970 to the year 2128.
+const AutoPrecision time.Duration = 0
+
 // DecodeLines decodes InfluxDB line protocol. Timestamps count in precision, and a point without one
 // gets the time now. The only errors are those of Reserve. The batch keeps no reference to data.
 func (b *Batch) DecodeLines(data []byte, precision time.Duration, now time.Time) error {
@@ -24,6 +28,8 @@ func (b *Batch) DecodeLines(data []byte, precision time.Duration, now time.Time)
 type lineDecoder struct {
 	*Batch
 	precision, now int64
+	// line is the number of the line that is being decoded.
+	line int
 	// known has the series by the text that precedes the fields of a line.
 	known map[string]knownSeries
 	tags  []tag
@@ -55,7 +61,7 @@ func (d *lineDecoder) decode(data []byte) error {
 		if len(line) == 0 || line[0] == '#' {
 			continue
 		}
-		seriesEnd = min(seriesEnd, len(line))
+		seriesEnd, d.line = min(seriesEnd, len(line)), number
 		series, ok := d.known[string(line[:seriesEnd])]
 		if !ok || d.libraryOnly || !d.decodeKnown(series, line[seriesEnd:]) {
 			if err := d.decodeLine(line, seriesEnd, series); err != nil {
@@ -64,6 +70,7 @@ func (d *lineDecoder) decode(data []byte) error {
 					err = syntax.Err
 				}
 				d.Reject(1, "unable to parse line %d: %v", number, err)
+				d.ListLine(number, err)
 			}
 		}
 		number += newlines
@@ -137,7 +144,7 @@ func (d *lineDecoder) decodeLine(line []byte, seriesEnd int, series knownSeries)
 		d.values = d.values[:from]
 		return err
 	}
-	d.addPoint(series.table, series.index, at, from)
+	d.addPoint(series.table, series.index, at, from, d.line)
 	return nil
 }
 
@@ -244,10 +251,23 @@ func (d *lineDecoder) decodeTime(decoder *lineprotocol.Decoder) (int64, error) {
 }
 
 func toNanoseconds(n, unit int64) (nanoseconds int64, ok bool) {
+	if unit == int64(AutoPrecision) {
+		unit = guessUnit(n)
+	}
 	if unit == 1 {
 		return n, true
 	}
 	return n * unit, n*unit/unit == n
+}
+
+// guessUnit returns the largest of seconds, milliseconds and microseconds in which a timestamp is within
+// five billion seconds of 1970, or else a nanosecond.
+func guessUnit(n int64) int64 {
+	unit := int64(time.Second)
+	for limit := int64(5e9); unit > 1 && (n >= limit || n <= -limit); limit *= 1000 {
+		unit /= 1000
+	}
+	return unit
 }
 
 // decodeKnown adds the point of a line whose series is known. rest begins with the space before the
@@ -278,7 +298,7 @@ func (d *lineDecoder) decodeKnown(series knownSeries, rest []byte) bool {
 	}
 	from := len(d.values)
 	d.values = values
-	d.addPoint(t, series.index, at, from)
+	d.addPoint(t, series.index, at, from, d.line)
 	return true
 }
 

@@ -67,6 +67,19 @@ func TestLines(t *testing.T) {
 	}
 }
 
+// TestAutoPrecision decodes timestamps on both sides of each threshold, with and without the shortcut for known series.
+func TestAutoPrecision(t *testing.T) {
+	for n, want := range map[int64]int64{
+		5e9 - 1: (5e9 - 1) * 1e9, 5e9: 5e15, 5e12 - 1: (5e12 - 1) * 1e6, 5e12: 5e15, 5e15 - 1: (5e15 - 1) * 1e3, 5e15: 5e15,
+		-1: -1e9, -5e9: -5e15, math.MinInt64: math.MinInt64,
+	} {
+		var b Batch
+		require.NoError(t, b.DecodeLines(fmt.Appendf(nil, "m f=1 %[1]d\nm f=1 %[1]d\nm f=1", n), AutoPrecision, time.Unix(0, 42)))
+		line := fmt.Sprint("m | | f=1 | ", want)
+		require.Equal(t, []string{line, line, "m | | f=1 | 42"}, dump(t, &b), n)
+	}
+}
+
 // TestStoredIdentities pins what users' tables depend on. The expected values are from sha256sum.
 func TestStoredIdentities(t *testing.T) {
 	var b Batch

@@ -117,7 +117,7 @@ func (d *remoteDecoder) decodeSeries(message []byte) error {
 			d.Reject(1, "metric %.100q: timestamp %d is not between the years 1678 and 2262", metric, millis)
 		case bits != staleMarker:
 			d.values = append(d.values, Value{Bits: bits, Column: column, Kind: Float})
-			d.addPoint(t, series, at, len(d.values)-1)
+			d.addPoint(t, series, at, len(d.values)-1, 0)
 		}
 		return d.reserve()
 	})

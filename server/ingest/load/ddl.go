@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,9 @@ func (l *loader) prepareTables(ctx context.Context, tables []*point.Table) ([]*p
 	}
 	// The login has brought this node's catalog up to date.
 	for attempt, pending := 0, l.needDDL(plans); len(pending) > 0; attempt++ {
+		if l.isAtomic && slices.ContainsFunc(plans, func(p *plan) bool { return len(p.accepted) < len(p.Points) }) {
+			break // nothing will be stored
+		}
 		if attempt == maxAttempts {
 			return nil, errTableChanged
 		}
@@ -47,9 +51,22 @@ func (l *loader) prepareTables(ctx context.Context, tables []*point.Table) ([]*p
 	for _, p := range plans {
 		if refused := len(p.Points) - len(p.accepted); refused > 0 {
 			l.reject(p.Name, refused, p.refusal)
+			l.listRefused(p)
 		}
 	}
 	return slices.DeleteFunc(plans, func(p *plan) bool { return len(p.accepted) == 0 }), nil
+}
+
+// listRefused lists the lines of the points that do not fit their table.
+func (l *loader) listRefused(p *plan) {
+	accepted := p.accepted
+	for i := 0; i < len(p.Points) && l.batch.WantsLines(); i++ {
+		if len(accepted) > 0 && int(accepted[0]) == i {
+			accepted = accepted[1:]
+		} else {
+			l.batch.ListLine(int(p.Points[i].Line), describe(cmp.Or(p.refusals[i], p.refusal)))
+		}
+	}
 }
 
 // needDDL matches plans with the current catalog, and returns those that need a table or a column.

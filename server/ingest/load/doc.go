@@ -17,7 +17,8 @@
 // without a plan (session.Direct.InsertAll), which is the cheapest way in.
 // If a key exists, the transaction runs again with INSERT … ON CONFLICT. Writing
 // a batch is therefore idempotent, and no state outside the table is needed: a sender may repeat a
-// request after any failure and through any node. For the same reason, a request need not be atomic.
+// request after any failure and through any node. For the same reason, a request need not be atomic,
+// unless its sender asks for that (WriteAll).
 //
 // # Failures
 //

@@ -71,6 +71,8 @@ type loader struct {
 	namespace string
 	role      schema.ObjectID
 	login     store.Login
+	// isAtomic means that all points are stored or none.
+	isAtomic bool
 	// rowSplits counts the transactions that were split in order to find a bad row.
 	rowSplits atomic.Int64
 
@@ -85,11 +87,24 @@ type loader struct {
 // Points that cannot be stored are added to the rejections of the batch. After an error, any part of
 // the batch may be stored. An error of the SQL session, such as a refused login, is a *sqlerr.Error.
 func Write(ctx context.Context, db Database, login store.Login, namespace Namespace, batch *point.Batch) (Result, error) {
-	l := &loader{db: db, login: login, database: db.View().DatabaseNamed(login.Database), batch: batch, namespace: namespace.Name}
-	if l.database == nil {
-		return Result{}, sqlerr.New(sqlerr.InvalidCatalogName, "database \"%s\" does not exist", login.Database)
+	return (&loader{db: db, login: login, batch: batch}).run(ctx, namespace)
+}
+
+// WriteAll is Write in one transaction, which stores nothing if any point is rejected. It may still
+// create tables and columns.
+func WriteAll(ctx context.Context, db Database, login store.Login, namespace Namespace, batch *point.Batch) (Result, error) {
+	if batch.Rejected > 0 {
+		return Result{}, nil
 	}
-	err := db.RunDirect(ctx, l.startup(), func(ctx context.Context, s *session.Direct) error {
+	return (&loader{db: db, login: login, batch: batch, isAtomic: true}).run(ctx, namespace)
+}
+
+func (l *loader) run(ctx context.Context, namespace Namespace) (Result, error) {
+	l.database, l.namespace = l.db.View().DatabaseNamed(l.login.Database), namespace.Name
+	if l.database == nil {
+		return Result{}, sqlerr.New(sqlerr.InvalidCatalogName, "database \"%s\" does not exist", l.login.Database)
+	}
+	err := l.db.RunDirect(ctx, l.startup(), func(ctx context.Context, s *session.Direct) error {
 		l.session = s
 		return l.load(ctx, namespace.MustExist)
 	})
@@ -165,7 +180,7 @@ func (l *loader) load(ctx context.Context, needsNamespace bool) error {
 	tables := slices.DeleteFunc(slices.Clone(l.batch.Tables), func(t *point.Table) bool { return len(t.Points) == 0 })
 	slices.SortFunc(tables, func(a, b *point.Table) int { return strings.Compare(a.Name, b.Name) })
 	plans, err := l.prepareTables(ctx, tables)
-	if err != nil {
+	if err != nil || l.isAtomic && l.batch.Rejected > 0 {
 		return err
 	}
 	return l.writeTables(ctx, plans)
@@ -175,13 +190,18 @@ func (l *loader) load(ctx context.Context, needsNamespace bool) error {
 func (l *loader) reject(table string, points int, reason error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if e, ok := errors.AsType[*sqlerr.Error](reason); ok {
-		if e.Code == sqlerr.InsufficientPrivilege {
-			l.result.Denied += points
-		}
-		reason = fmt.Errorf("%s (SQLSTATE %s)", e.Message, e.Code)
+	if e, ok := errors.AsType[*sqlerr.Error](reason); ok && e.Code == sqlerr.InsufficientPrivilege {
+		l.result.Denied += points
 	}
-	l.batch.Reject(points, "table %q: %v", table, reason)
+	l.batch.Reject(points, "table %q: %v", table, describe(reason))
+}
+
+// describe returns the reason for a rejection as the sender gets it.
+func describe(reason error) error {
+	if e, ok := errors.AsType[*sqlerr.Error](reason); ok {
+		return fmt.Errorf("%s (SQLSTATE %s)", e.Message, e.Code)
+	}
+	return reason
 }
 
 // errorClass returns the first two characters of the SQLSTATE of a failed statement, or "" if err

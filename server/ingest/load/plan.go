@@ -37,6 +37,8 @@ type plan struct {
 	accepted []int32
 	// refusal is why the first of the other points does not fit.
 	refusal error
+	// refusals says that of each such point by its index, if the batch lists rejected lines.
+	refusals map[int]error
 	// ddlFailure, once set, is why neither the table nor any column can be added.
 	ddlFailure error
 
@@ -54,6 +56,9 @@ type plan struct {
 // and those that do not. A point that is refused adds no column.
 func (p *plan) match(b *point.Batch, target *schema.Table) {
 	p.target, p.missing, p.accepted, p.refusal = target, 0, slices.Grow(p.accepted[:0], len(p.Points)), nil
+	if p.refusals = nil; b.ListsLines {
+		p.refusals = map[int]error{}
+	}
 	existing := map[string]column{}
 	room := point.MaxColumns - 3 // for the built-in columns
 	var changingKey []string
@@ -95,6 +100,9 @@ func (p *plan) match(b *point.Batch, target *schema.Table) {
 		if err != nil {
 			if p.refusal == nil {
 				p.refusal = err
+			}
+			if b.ListsLines && len(p.refusals) < point.MaxRejectedLines {
+				p.refusals[i] = err
 			}
 			continue
 		}

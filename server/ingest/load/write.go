@@ -53,6 +53,9 @@ func (l *loader) writeTables(ctx context.Context, plans []*plan) (err error) {
 		arranged = append(arranged, p.splitByDefaults(l.batch)...)
 	}
 	transactions := divide(arranged)
+	if l.isAtomic {
+		transactions = [][]rowRange{slices.Concat(transactions...)}
+	}
 	var next atomic.Int64
 	work := func(ctx context.Context, s *session.Direct) error {
 		w := &writer{loader: l, session: s}
@@ -144,6 +147,13 @@ func (w *writer) write(ctx context.Context, ranges []rowRange, mayExist bool) (e
 		return nil
 	case !isPermanent(err):
 		return err
+	case w.isAtomic && slices.ContainsFunc(ranges, func(r rowRange) bool { return !w.isCurrent(r.plan) }):
+		return errTableChanged
+	case w.isAtomic: // a search for the bad row would store the others
+		for _, r := range ranges {
+			w.reject(r.Name, r.points(), err)
+		}
+		return nil
 	case len(ranges) > 1:
 		return w.writeHalves(ctx, ranges[:len(ranges)/2], ranges[len(ranges)/2:], mayExist)
 	case !w.isCurrent(r.plan):
@@ -153,7 +163,18 @@ func (w *writer) write(ctx context.Context, ranges []rowRange, mayExist bool) (e
 		return w.writeHalves(ctx, []rowRange{{r.plan, r.from, middle}}, []rowRange{{r.plan, middle, r.to}}, mayExist)
 	}
 	w.reject(r.Name, r.points(), err)
+	w.listRows(r, err)
 	return nil
+}
+
+// listRows lists the lines of the points in rejected rows.
+func (w *writer) listRows(r rowRange, reason error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	reason = describe(reason)
+	for _, i := range r.accepted[r.rows[r.from]:r.rows[r.to]] {
+		w.batch.ListLine(int(r.Points[i].Line), reason)
+	}
 }
 
 func (w *writer) writeHalves(ctx context.Context, first, second []rowRange, mayExist bool) error {
