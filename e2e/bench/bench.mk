@@ -50,6 +50,8 @@ bench.due = $(bench.timeline)
 bench.workday = ./e2e/bench -run TestWorkday -workday $(WORKDAY)
 ### crowds: hundreds of consumers, patient or not, beside 16, on one node and three, each for SPAN; CROWDS has further flags
 bench.crowds = ./e2e/bench -run '^TestCrowds$$' -crowds -queue-span $(SPAN) $(CROWDS)
+### devices: single inserts, and one device's latest value or last hour, each for SPAN; DEVICES has further flags
+bench.devices = ./e2e/bench -run '^TestDevices$$' -devices -queue-span $(SPAN) $(DEVICES)
 ### river: the job queue River inserts and works 100,000 jobs
 bench.river = $(report) -run TestRiverRate
 ### fresh: a one-host query during a load and on the idle server
