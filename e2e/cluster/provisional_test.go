@@ -109,6 +109,45 @@ func testProvisional(t *testing.T, c *fastitest.Cluster) {
 	s[0].run("DROP TABLE tasks")
 }
 
+// Inserts into a series without a key, and queries for its latest rows, begin without a timestamp. They must see
+// each other through every node, and find the rows that are in other groups than the last slices.
+func testLatestRows(t *testing.T, c *fastitest.Cluster) {
+	s := connectAll(t, c)
+	s[0].run(`CREATE TABLE samples (ts timestamptz, device int, n int) WITH (origin = '2020-01-01 00:00+00', order_by = 'device, ts');
+		INSERT INTO samples SELECT timestamptz '2020-01-01 00:00+00' + d * interval '1 day' + h * interval '1 hour', device, 100 * d + h
+		FROM generate_series(0, 5) d, generate_series(0, 3) h, generate_series(0, 5) device WHERE device >= d`)
+	require.NotEqual(t, "1", s[0].run("SELECT count(DISTINCT group_id) FROM fasti.shards WHERE table_name = 'samples'"))
+	query := func(x client, sql string, device int) (n int) {
+		require.NoError(t, x.QueryRow(t.Context(), sql, device).Scan(&n))
+		return n
+	}
+	const (
+		last  = "SELECT n FROM samples WHERE device = $1 ORDER BY ts DESC NULLS LAST LIMIT 1"
+		today = "SELECT count(*) FROM samples WHERE device = $1 AND ts >= '2020-01-06 00:00+00'"
+		days  = "SELECT count(*) FROM samples WHERE device = $1 AND ts >= '2020-01-04 00:00+00'"
+	)
+	n := 0
+	for range 4 {
+		for i, x := range s {
+			n++
+			x.run("INSERT INTO samples VALUES (timestamptz '2020-01-06 05:00+00' + interval '%d s', 5, %[1]d)", n)
+			other := s[(i+1)%len(s)]
+			require.Equal(t, n, query(other, last, 5))
+			require.Equal(t, 4+n, query(other, today, 5))
+			require.Equal(t, 12+n, query(other, days, 5))
+		}
+	}
+	// Each of these is a new statement, so it is tried at the leader.
+	s[0].run("INSERT INTO samples SELECT NULL, generate_series(0, 5), -1")
+	for _, x := range s {
+		for device := range 5 {
+			require.Equal(t, 100*device+3, query(x, fmt.Sprint(last, " -- ", device), device))
+			require.Equal(t, -1, query(x, fmt.Sprint(strings.Replace(last, "LAST", "FIRST", 1), " -- ", device), device))
+		}
+	}
+	s[0].run("DROP TABLE samples")
+}
+
 // A prepared statement that keeps changing one row is predicted to do so again. Its count must be right when it
 // does something else, and when a timeout ends the wait for its leader's reply.
 func testPredictedResults(t *testing.T, c *fastitest.Cluster) {

@@ -72,6 +72,9 @@ func (r *remote) run() error {
 	}
 	if err != nil {
 		p.staysHere, p.wasQuick, p.oneRowRuns = reasonOf(err) == reasonNever, false, 0
+		if p.Footprint.ReadsRecent {
+			p.staysUntil = time.Now().Add(recentPause)
+		}
 		return err
 	}
 	if encoded == nil { // the reply is lost, so the statement has done as predicted or its commit will fail

@@ -78,6 +78,29 @@ func TestAnalyze(t *testing.T) {
 	}
 }
 
+// A query for one series qualifies if its times have a start but no end, or if it wants the latest few rows.
+func TestRecentRows(t *testing.T) {
+	series := keyedTable(1)
+	series.Time, series.Key = 0, nil
+	scan := func(desc bool, bounds ...physical.KeyOp) *physical.Scan {
+		n := &physical.Scan{Table: series, Path: physical.Path{Lead: &physical.KeyCond{Op: physical.KeyEqual}}}
+		n.Order = physical.ScanOrder{By: physical.SliceOrder, Desc: desc}
+		for _, o := range bounds {
+			n.Bounds = append(n.Bounds, physical.KeyCond{Op: o})
+		}
+		return n
+	}
+	first := func(in physical.Node) physical.Node {
+		return &physical.Limit{Input: in, Count: expr.Const{Value: vector.IntDatum(1), T: bigint}}
+	}
+	require.True(t, Analyze(scan(false, physical.KeyGreater)).Footprint.ReadsRecent)
+	require.True(t, Analyze(first(scan(true))).Footprint.ReadsRecent)
+	require.False(t, Analyze(&physical.Insert{Table: series, Input: first(scan(true))}).Footprint.ReadsRecent)
+	require.Nil(t, Analyze(scan(true)))
+	require.Nil(t, Analyze(first(scan(false))))
+	require.Nil(t, Analyze(scan(false, physical.KeyGreater, physical.KeyLess)))
+}
+
 // Values of a sequence are taken ahead only if every run needs them all. Otherwise the plan stays with its session.
 func TestValuesTakenAhead(t *testing.T) {
 	next := func(id int64) expr.Expr {

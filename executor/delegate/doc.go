@@ -10,7 +10,8 @@
 // A plan that adds references through a foreign key runs only there.
 //
 // Package txn also asks that all rows which the statement may read are in one group. For a table with
-// partitions, that depends on the parameters of each run (partition.go).
+// partitions, that depends on the parameters of each run (partition.go). A query for the latest rows of one series
+// qualifies too, and is tried in the group of its table's last slices (txn.Footprint.ReadsRecent).
 //
 // Of any other statement, the leader can still run a Lock with SKIP LOCKED and the scan below it (lock.go).
 //

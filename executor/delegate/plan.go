@@ -3,6 +3,7 @@ package delegate
 import (
 	"crypto/sha256"
 	"slices"
+	"time"
 
 	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/executor/shortcut"
@@ -19,6 +20,8 @@ const (
 	maxKeptResult  = 1 << 10
 	// After minOneRowRuns, the next run is predicted to be alike. A wrong prediction costs a second attempt.
 	minOneRowRuns = 16
+	// recentPause is for how long a plan stays on its coordinator after it has needed more than the last slices.
+	recentPause = time.Second
 )
 
 // The reasons of a *txn.DeclinedError.
@@ -54,6 +57,10 @@ type Plan struct {
 	partitionValues *partitionValues
 	// staysHere is set if the plan must not be delegated.
 	staysHere bool
+	// staysUntil is the end of a recentPause, or the zero value.
+	staysUntil time.Time
+	// recentScans counts the scans for which readsRecent holds.
+	recentScans int
 	// onlyLocks marks the part of a plan that a leaderLock sends.
 	onlyLocks bool
 	// hash is zero until the plan has been sent.
@@ -74,6 +81,7 @@ func Analyze(n physical.Node) *Plan {
 	if !p.add(n, false) || len(p.Footprint.Storages) == 0 || !p.addExprs() {
 		return nil
 	}
+	p.Footprint.ReadsRecent = p.recentScans == len(p.tables) && len(p.Footprint.Storages) == 1
 	if p.Footprint.Reads {
 		p.partitionValues = findPartitionValues(n, p.tables, p.Footprint.Written)
 	}
@@ -81,7 +89,9 @@ func Analyze(n physical.Node) *Plan {
 }
 
 // MayDelegate reports whether the plan can be sent to another node.
-func (p *Plan) MayDelegate() bool { return !p.staysHere }
+func (p *Plan) MayDelegate() bool {
+	return !p.staysHere && (p.staysUntil.IsZero() || time.Now().After(p.staysUntil))
+}
 
 // add adds a node and its inputs to the footprint, and reports whether they qualify. isLimited says
 // that the node is below a LIMIT.
@@ -103,15 +113,20 @@ func (p *Plan) add(n physical.Node, isLimited bool) bool {
 		// A scan of the whole table takes long enough to pay for its round trips, and too long to be repeated.
 		// The exception is one that picks a few rows to change, as a consumer does with ORDER BY id LIMIT 1.
 		picksRows := isLimited && slices.ContainsFunc(p.Footprint.Written, func(t *schema.Table) bool { return t.ID == n.Table.ID })
-		ok = (len(n.KeySpans) > 0 || n.Index != 0 && !n.IsForMoments || n.Locators != nil || picksRows) && n.Sample == nil && p.reads(n.Table, n.Columns)
+		isRecent := readsRecent(n, isLimited)
+		if isRecent {
+			p.recentScans++
+		}
+		ok = (len(n.KeySpans) > 0 || n.Index != 0 && !n.IsForMoments || n.Locators != nil || picksRows || isRecent) && n.Sample == nil && p.reads(n.Table, n.Columns)
 	case *physical.Fetch:
 		ok = p.reads(n.Table, n.Columns) && p.writes(n, n.Table, nil)
 	case *physical.Lock:
 		ok = !slices.ContainsFunc(n.Rows, func(l physical.RowLock) bool { return !p.writes(n, l.Table, nil) })
 	case *physical.Insert:
-		// An insert looks for an expired row with its key, and takes row IDs together with its timestamp.
+		// An insert looks for an expired row with its key. Without a key it needs row IDs, and only those of a
+		// time series come without a timestamp.
 		p.Footprint.Reads = p.Footprint.Reads || shortcut.Expiry.AnyIn(n.Table)
-		ok = len(n.Table.Key) > 0 && p.writes(n, n.Table, n.Triggers)
+		ok = (len(n.Table.Key) > 0 || n.Table.Sliced()) && p.writes(n, n.Table, n.Triggers)
 	case *physical.Conflict:
 		ok = p.reads(n.Table, nil) && p.writes(n, n.Table, n.Triggers)
 	case *physical.Upsert:
@@ -125,6 +140,15 @@ func (p *Plan) add(n physical.Node, isLimited bool) bool {
 		ok = n.Traits().Has(physical.Delegable)
 	}
 	return ok && !slices.ContainsFunc(n.Inputs(), func(in physical.Node) bool { return !p.add(in, isLimited) })
+}
+
+// readsRecent reports whether a scan wants the rows of one series since some time, or its last few.
+func readsRecent(n *physical.Scan, isLimited bool) bool {
+	if !n.Table.Sliced() || n.Table.Partitions != 1 || n.Lead == nil || n.Lead.Op != physical.KeyEqual || n.Lead.IsFed || n.Index != 0 {
+		return false
+	}
+	hasEnd := slices.ContainsFunc(n.Bounds, func(c physical.KeyCond) bool { return c.Op <= physical.KeyEqual })
+	return !hasEnd && len(n.Times) == 0 && (len(n.Bounds) > 0 || isLimited && n.Order.By == physical.SliceOrder && n.Order.Desc)
 }
 
 func (p *Plan) reads(t *schema.Table, columns []int) bool {

@@ -71,6 +71,9 @@ type Spec struct {
 	// Pieces, if not nil, asks a scan without an Order to be a PieceScan. The scan may ignore that. It is not
 	// sent to sites.
 	Pieces *PieceSize
+	// AtEnd, if not nil, is the error that a Reader of a scan in SliceOrder returns after the last window. It is
+	// for a caller that has left out further slices in the hope of not needing them. It is not sent to sites.
+	AtEnd error
 }
 
 // Times returns the time bounds of a scan as the view of the shards takes them.

@@ -280,6 +280,7 @@ type DB struct {
 	xids     xids
 	readers  readers
 	baseline baseline
+	idPool   idPool
 
 	// isInDoubt says that Options.Doubt was called, so the catalog may lack a committed change.
 	isInDoubt atomic.Bool

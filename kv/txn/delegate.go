@@ -384,6 +384,7 @@ func (p *provisional) beginVisit(ctx context.Context, definitions, shardsRev int
 	if _, own := db.opts.Peers.Catalog(); own != definitions || local == nil || p.footprint.group(view) != p.group.ID() {
 		return errStale
 	}
+	p.home = p.footprint.homeIn(view)
 	// Even if the statement takes a timestamp here, it is confirmed like a provisional one.
 	err = p.begin(ctx, definitions, view, local)
 	t.provisional = p

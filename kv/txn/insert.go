@@ -40,7 +40,7 @@ func (t *Txn) insertBatch(ctx context.Context, tbl *schema.Table, b *vector.Batc
 	}
 	var ids []uint64
 	if w.codec.RowID() {
-		first, err := t.rowIDs(ctx, len(rows))
+		first, err := t.rowIDs(ctx, tbl, len(rows))
 		if err != nil {
 			return err
 		}

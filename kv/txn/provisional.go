@@ -42,6 +42,8 @@ type Footprint struct {
 	Written  []*schema.Table
 	// Reads is false for a plan that only inserts rows, and may leave their keys to its commit.
 	Reads bool
+	// ReadsRecent says that the plan writes nothing, and probably reads only the last slices of its only table.
+	ReadsRecent bool
 
 	// narrowed, unless it is 0, is a regular table of which the statement uses only the rows of one partition.
 	narrowed  schema.TableID
@@ -75,10 +77,13 @@ func (f *Footprint) kind() (kind uint64) {
 	return kind<<1 | uint64(min(len(f.Written), 1))
 }
 
-// home caches the result of Footprint.group for one state of the shards.
+// home is where a statement reads, for one state of the shards.
 type home struct {
 	shardsRev int64
 	group     schema.GroupID
+	// isPartial says that the group has only the rows from a time on, which a plan with ReadsRecent may exceed.
+	isPartial bool
+	from      int64
 }
 
 // shardsRev returns a revision at or after the last change of the tables' shards.
@@ -90,10 +95,12 @@ func (f *Footprint) shardsRev(v *cluster.View) (rev int64) {
 }
 
 // group returns the group that has all shards which the statement may use, or the system group if there is none.
-func (f *Footprint) group(v *cluster.View) schema.GroupID {
+func (f *Footprint) group(v *cluster.View) schema.GroupID { return f.homeIn(v).group }
+
+func (f *Footprint) homeIn(v *cluster.View) *home {
 	rev := f.shardsRev(v)
 	if h := f.home.Load(); h != nil && h.shardsRev == rev {
-		return h.group
+		return h
 	}
 	h := &home{shardsRev: rev}
 	for i, id := range f.Storages {
@@ -104,8 +111,12 @@ func (f *Footprint) group(v *cluster.View) schema.GroupID {
 		}
 		h.group = groups[0]
 	}
+	if h.group == schema.SystemGroup && f.ReadsRecent {
+		h.group, h.from = lastGroup(v, f.Storages[0])
+		h.isPartial = true
+	}
 	f.home.Store(h)
-	return h.group
+	return h
 }
 
 // baseline has the timestamps below which a provisional statement must not read, because a group's
@@ -177,6 +188,8 @@ type provisional struct {
 	basis     replica.Basis
 	// group has the rows that the statement reads. It is nil if the statement reads none.
 	group *route.Group
+	// home is set at the site of a delegated statement.
+	home *home
 	// term is that of the leader on this node from which the statement reads. It is 0 for a blind
 	// statement, whose read timestamp is not high enough for any read.
 	term        uint64

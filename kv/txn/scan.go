@@ -26,6 +26,8 @@ func (t *Txn) Scan(ctx context.Context, s read.Spec) (sc read.Scan, err error) {
 	case err != nil:
 	case t.predates(s.Table):
 		return noRows{}, nil
+	case t.provisional.isConfined():
+		sc, err = t.provisional.openConfined(ctx, s)
 	case t.byKey.wanted != nil:
 		sc, err = t.byKey.scan(ctx, t.statement(), &s)
 	default:
@@ -59,7 +61,7 @@ func (noRows) Close() error               { return nil }
 // sites so that each row is found by exactly one. With an Order, each site returns its own rows in
 // that order.
 func (t *Txn) Divisible(ctx context.Context, s read.Spec) (bool, error) {
-	if !t.db.shared() {
+	if !t.db.shared() || t.provisional.isConfined() {
 		return false, nil
 	}
 	if err := t.beginRead(ctx); err != nil || t.predates(s.Table) {

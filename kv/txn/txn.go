@@ -217,9 +217,6 @@ func (t *Txn) Statement(ctx context.Context) error {
 	return nil
 }
 
-// statementIDs is how many row ids come with the timestamp of a statement in a cluster.
-const statementIDs = 16
-
 // takeSnapshot returns a timestamp to read at, and a view of the cluster that is new enough for it.
 func (t *Txn) takeSnapshot(ctx context.Context) (schema.Timestamp, *cluster.View, error) {
 	db, spare := t.db, 0
@@ -250,18 +247,6 @@ func (t *Txn) takeSnapshot(ctx context.Context) (schema.Timestamp, *cluster.View
 		t.changes = db.tables.Changed.Now()
 	}
 	return ts, view, nil
-}
-
-// rowIDs returns the first of n consecutive row ids.
-func (t *Txn) rowIDs(ctx context.Context, n int) (schema.Timestamp, error) {
-	if n <= t.spareIDs {
-		first := t.lastStamp + 1
-		t.lastStamp, t.spareIDs = t.lastStamp+schema.Timestamp(n), t.spareIDs-n
-		return first, nil
-	}
-	t.spareIDs = 0 // ids ascend within a transaction
-	first, _, err := t.db.opts.Oracle.Now(ctx, n)
-	return first, txnerr.FromGroup(err)
 }
 
 // Newest lets the statements that f runs see what is committed by now, also under RepeatableRead: for

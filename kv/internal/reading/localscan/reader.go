@@ -19,6 +19,8 @@ type worker struct {
 	task, number int
 	// stopping means that the current task is the last.
 	stopping bool
+	// isExhausted means that it has asked for a task after the scan's last one.
+	isExhausted bool
 }
 
 func (s *Scan) newWorker() worker {
@@ -32,6 +34,7 @@ func (w *worker) nextUnits() (units []read.Unit) {
 		w.task = int(s.nextTask.Add(1)) - 1
 		all, from, end := s.unitsOfTask(w.task)
 		w.pending, w.number, w.stopping = all[from:end], from, from == end
+		w.isExhausted = from == end
 	}
 	if len(w.pending) == 0 {
 		return nil
@@ -96,7 +99,9 @@ func (r *Reader) Next() (read.Morsel, error) {
 			r.reading = false
 		}
 		units := r.nextUnits()
-		if units == nil {
+		if units == nil && r.isExhausted {
+			return nil, r.scan.spec.AtEnd
+		} else if units == nil {
 			return nil, nil
 		}
 		if err := context.Cause(r.scan.ctx); err != nil {
