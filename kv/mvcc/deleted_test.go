@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"encoding/binary"
+	"errors"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -69,4 +70,51 @@ func TestDeletedEntries(t *testing.T) {
 		check(len(history) - 1)
 		check(1 + random.IntN(len(history)-1))
 	}
+}
+
+// Packing deletes the first versions of a shard again and again. Later readers must not step through those, and an
+// earlier snapshot must still find them, like a version that is stored among them afterwards.
+func TestPackedVersionsAreSkipped(t *testing.T) {
+	const rows, batch = 3000, 1000
+	data := openData(t)
+	defer func() { require.NoError(t, data.Close()) }()
+	source := NewSource(data, nil, func(_ schema.GroupID, begin func(), finish func() error) {
+		begin()
+		require.NoError(t, finish())
+	})
+	shard := schema.ShardID{Table: 7}
+	from, to := keys.ShardBounds(1, shard)
+	locator := func(id int) []byte { return binary.BigEndian.AppendUint64(keys.AppendRowPrefix(nil, 1, shard), uint64(id)) }
+	write := func(change func(*store.Batch) error) {
+		b := data.NewBatch()
+		require.NoError(t, errors.Join(change(b), data.Apply(b), b.Close()))
+	}
+	put := func(id int) {
+		key := keys.AppendVersion(locator(id), 1)
+		source.Storing(key)
+		write(func(b *store.Batch) error { return b.Set(key, []byte{1}, nil) })
+	}
+	snapshot := func() *View { return source.Snapshot(data.Mark(), nil, 0, 1) }
+	find := func(view *View, first int) (steps int) {
+		p, err := NewParts(view, 1)
+		require.NoError(t, err)
+		defer func() { require.NoError(t, errors.Join(p.Close(), view.Close())) }()
+		alone, err := p.Alone(from, to)
+		require.NoError(t, err)
+		require.False(t, alone)
+		require.Equal(t, keys.AppendEnd(locator(first)), p.FirstVersion())
+		return passedKeys(p.versions)
+	}
+	for id := range rows + 1 {
+		put(id)
+	}
+	for end := batch; end <= rows; end += batch {
+		earlier := snapshot()
+		write(func(b *store.Batch) error { return b.DeleteRange(from, keys.AppendEnd(locator(end)), nil) })
+		require.LessOrEqual(t, find(snapshot(), end), batch)
+		require.Zero(t, find(snapshot(), end))
+		find(earlier, end-batch)
+	}
+	put(17)
+	find(snapshot(), 17)
 }

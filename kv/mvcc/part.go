@@ -573,9 +573,31 @@ func (p *Parts) noneStored(from, to []byte) (bool, error) {
 	}
 	if p.looked == nil || bytes.Compare(from, p.looked) < 0 || p.more && bytes.Compare(p.versions.Key(), from) < 0 {
 		p.looked = append(p.looked[:0], from...)
-		p.more = p.versions.SeekGE(from)
+		p.more = p.seekVersion(from)
 	}
 	return !p.more || bytes.Compare(p.versions.Key(), to) >= 0, p.versions.Error()
+}
+
+// seekVersion moves to the first version from a bound on. The versions of a shard that is being written follow
+// thousands that packing has deleted, so the reader of a snapshot steps over known gaps, and reports new ones.
+func (p *Parts) seekVersion(from []byte) (found bool) {
+	gaps := p.reader.empty
+	if gaps.set == nil {
+		return p.versions.SeekGE(from)
+	}
+	from, before := gaps.after(from, p.at), passedKeys(p.versions)
+	// A gap after the last version would be cut to pieces by the next inserts.
+	if found = p.versions.SeekGE(from); found && worthGap(passedKeys(p.versions)-before) {
+		key := p.versions.Key()
+		gaps.set.suspect(from, keys.AppendEnd(bytes.Clone(key[:max(0, len(key)-keys.VersionLen)])))
+	}
+	return found
+}
+
+// passedKeys returns how many keys an iterator has stepped through, including those of deleted ranges.
+func passedKeys(it *store.Iterator) int {
+	stats := it.Stats()
+	return stats.ForwardStepCount[store.InternalIterCall] + int(stats.InternalStats.PointsCoveredByRangeTombstones)
 }
 
 // Changed appends the numbers of the rows of a part that have a version at or below the
