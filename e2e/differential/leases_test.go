@@ -46,6 +46,16 @@ func TestLeasesBesideSubqueries(t *testing.T) {
 		b.check(`WITH m AS (SELECT * FROM marks WHERE reader = 'twice' FOR UPDATE) SELECT count(*) FROM events
 			WHERE ` + gate + " AND (txn < (SELECT txn FROM m) OR txn < 9 AND n = (SELECT n FROM m))")
 	}
+	// Nor does it run if the table is empty, or no row passes the other conditions.
+	b.both("CREATE TABLE no_events (LIKE events INCLUDING ALL); SET enable_bitmapscan = off; SET enable_indexscan = off; SET enable_indexonlyscan = off")
+	for _, rows := range []string{"no_events WHERE", "events WHERE n < 0 AND", "events WHERE random() < 0 AND"} {
+		for _, cond := range []string{
+			"(txn = (SELECT txn FROM m) AND n > (SELECT n FROM m) OR txn > (SELECT txn FROM m))", "txn IN ((SELECT txn FROM m), (SELECT n FROM m))",
+		} {
+			b.check("WITH m AS (SELECT * FROM marks WHERE reader = 'twice' FOR UPDATE) SELECT n FROM " + rows + " " + cond + " ORDER BY txn, n LIMIT 5")
+		}
+	}
+	b.both("RESET ALL")
 	b.check("WITH m AS MATERIALIZED (TABLE marks) SELECT n FROM events WHERE n > 0 OR n = (SELECT n FROM m) OR n = (SELECT txn FROM m) ORDER BY 1 LIMIT 1")
 
 	b.both("PREPARE take(int) AS SELECT id FROM tasks ORDER BY due LIMIT $1 FOR UPDATE SKIP LOCKED")

@@ -17,15 +17,26 @@ func joinsValue(n *logical.Join) bool {
 // withValue plans an inner join with the single row of a scalar subquery. It keeps the order of its left
 // side, whose scans can use the subquery's value like a parameter.
 func (c *chooser) withValue(n *logical.Join, g goal) plan {
+	alone := n
 	n = c.joinValuesFirst(n)
 	g = g.withKeys(keysOver(g.keys, logical.Columns(n.Left)))
+	hasOr := slices.ContainsFunc(n.On, func(cond expr.Expr) bool { _, is := cond.(expr.Or); return is })
+	// A single value in a plain comparison comes before the scan in PostgreSQL too, as the key of an index.
+	awaitsRow := (hasOr || n != alone) && !isRepeatable(n.Right) && c.mayRunFirst(n.Right)
+	if awaitsRow && !isRepeatable(n.Left) {
+		return c.feedingValue(alone, g, neverFirst)
+	}
+	when := firstAlways
+	if awaitsRow {
+		when = firstIfNeeded
+	}
 	// Only a scan that has a disjunction in its filter can use a key or a time bound for each arm.
-	if c.isComparingValues || !slices.ContainsFunc(n.On, func(cond expr.Expr) bool { _, is := cond.(expr.Or); return is }) || !c.mayTry() {
-		return c.feedingValue(n, g)
+	if c.isComparingValues || !hasOr || !c.mayTry() {
+		return c.feedingValue(n, g, when)
 	}
 	c.isComparingValues = true
-	fed := c.feedingValue(n, g)
-	p, ok := c.bindingValue(n, g)
+	fed := c.feedingValue(n, g, when)
+	p, ok := c.bindingValue(n, g, when)
 	c.isComparingValues = false
 	isNarrower := fed.rows.Likely == 0 && (p.rows.Likely > 0 || p.rows.IsDoubtful() && !fed.rows.IsDoubtful())
 	if ok && (c.total(p, n, g) < c.total(fed, n, g)/2 || isNarrower && p.keys >= fed.keys) {
@@ -34,25 +45,53 @@ func (c *chooser) withValue(n *logical.Join, g goal) plan {
 	return fed
 }
 
+// valueOrder says when a scalar subquery may run before the rows that need its value are read.
+type valueOrder uint8
+
+const (
+	firstAlways valueOrder = iota
+	// firstIfNeeded is for a subquery that locks or changes rows. It must not run unless some row passes the other conditions.
+	firstIfNeeded
+	neverFirst
+)
+
+// leadingValue plans the subquery of n for running before the left side.
+func (c *chooser) leadingValue(n *logical.Join, when valueOrder) plan {
+	value := c.whole(n.Right)
+	if when != firstIfNeeded {
+		return value
+	}
+	anyRow := c.firstRow(n.Left)
+	return combined(&logical.Join{Kind: physical.Semi, Left: value.node, Right: anyRow.node}, 0, value, anyRow)
+}
+
 // feedingValue is withValue by a hash join with a Feed, whose left side can run in parallel with the operators above.
-func (c *chooser) feedingValue(n *logical.Join, g goal) plan {
-	left, f := c.probe(n.On, n.Right, n.Left, 1)
+func (c *chooser) feedingValue(n *logical.Join, g goal, when valueOrder) plan {
+	on := n.On
+	if when == neverFirst {
+		on = nil
+	}
+	left, f := c.probe(on, n.Right, n.Left, 1)
 	if g.isLimited() && left == n.Left {
 		g = g.scaled(c.rows(n.Left) / c.rows(n))
 	}
-	a, b := c.plan(left, g), c.whole(n.Right)
+	a := c.plan(left, g)
 	if a.slices { // a join does not keep the windows of a scan apart
 		a = c.sorted(a, left, g)
 	}
 	j := *n
-	j.Left, j.Right, j.Feed = a.node, b.node, f.take(&a)
+	if j.Feed = f.take(&a); j.Feed == nil {
+		when = neverFirst // the join itself waits for a left row
+	}
+	b := c.leadingValue(n, when)
+	j.Left, j.Right = a.node, b.node
 	p := combined(&j, 0, a, b)
 	p.keys, p.rows.Likely = a.keys, a.rows.Likely
 	return p
 }
 
 // bindingValue is withValue by a nested loop of one round, which makes the values ordinary parameters.
-func (c *chooser) bindingValue(n *logical.Join, g goal) (_ plan, ok bool) {
+func (c *chooser) bindingValue(n *logical.Join, g goal, when valueOrder) (_ plan, ok bool) {
 	if !c.mayRunFirst(n.Right) {
 		return plan{}, false
 	}
@@ -60,7 +99,7 @@ func (c *chooser) bindingValue(n *logical.Join, g goal) (_ plan, ok bool) {
 	if !ok {
 		return plan{}, false
 	}
-	value, rows := c.whole(j.Left), c.plan(j.Right, g)
+	value, rows := c.leadingValue(n, when), c.plan(j.Right, g)
 	if rows.slices { // a join does not keep the windows of a scan apart
 		rows = c.sorted(rows, j.Right, g)
 	}
@@ -71,7 +110,7 @@ func (c *chooser) bindingValue(n *logical.Join, g goal) (_ plan, ok bool) {
 }
 
 // mayRunFirst reports whether a scalar subquery may run before the rows that need its value are read. A WITH query
-// runs only once, so it may even lock rows, as it does for a Feed.
+// runs only once, so it may even lock rows; see firstIfNeeded.
 func (c *chooser) mayRunFirst(n logical.Node) bool {
 	if isRepeatable(n) {
 		return true
