@@ -1,6 +1,8 @@
 package executor
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/executor/scan"
 	"github.com/dejaq/fasti/executor/write"
@@ -14,6 +16,8 @@ type prunedAppend struct {
 	op.Operator
 	builder *builder
 	node    *physical.Append
+	// chosen are the partitions of Operator.
+	chosen []physical.Node
 }
 
 // Open chooses the partitions.
@@ -24,6 +28,9 @@ func (p *prunedAppend) Open(q *op.Context) error {
 			chosen = append(chosen, p.node.All[leaf.Leaf])
 		}
 	})
+	if p.chosen != nil && slices.Equal(chosen, p.chosen) && op.CanReuse(p.Operator) {
+		return p.Operator.Open(q)
+	}
 	inputs, err := p.builder.all(chosen)
 	if err != nil {
 		return err
@@ -32,9 +39,12 @@ func (p *prunedAppend) Open(q *op.Context) error {
 	if err != nil {
 		return err
 	}
-	p.Operator = all
+	p.Operator, p.chosen = all, chosen
 	return all.Open(q)
 }
+
+// Reusable reports whether the operators of the last run are. A run that needs other partitions builds its own.
+func (p *prunedAppend) Reusable() bool { return op.CanReuse(p.Operator) }
 
 // routingOf returns the Routing of a write or a Conflict, or nil.
 func routingOf(n physical.Node) *physical.Routing {

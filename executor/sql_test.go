@@ -79,7 +79,7 @@ func (d *database) Apply(_ context.Context, c *schema.Change) (*schema.Change, e
 	return c, nil
 }
 
-// run plans and executes one statement; one that only reads again, if its operators are reusable.
+// run plans and executes one statement; if its operators are reusable, it undoes it and runs them again.
 func (d *database) run(t testing.TB, sql string) (rows [][]vector.Datum, p *planner.Prepared, affected int64, err error) {
 	st, err := parse.Parse(sql, parse.Options{})
 	if err != nil {
@@ -103,13 +103,16 @@ func (d *database) run(t testing.TB, sql string) (rows [][]vector.Datum, p *plan
 	if err != nil {
 		d.Rollback(mark)
 	}
-	if err == nil && !p.Writes && !p.DDL && op.CanReuse(root) {
+	if err == nil && !p.DDL && op.CanReuse(root) {
 		var again [][]vector.Datum
+		affected := executor.RowsAffected(root)
+		d.Rollback(mark)
 		require.NoError(t, executor.Run(q, root, func(b *vector.Batch) error {
 			again = append(again, vectortest.Rows(b)...)
 			return nil
 		}), sql)
 		if !strings.Contains(sql, "random") {
+			require.Equal(t, affected, executor.RowsAffected(root), "%s, when its operators run again", sql)
 			// The rows are compared as text, in which NaN equals itself.
 			require.Equal(t, fmt.Sprintf("%#v", rows), fmt.Sprintf("%#v", again), "%s, when its operators run again", sql)
 		}

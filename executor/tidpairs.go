@@ -43,6 +43,8 @@ func (c *tidCheck) Open(q *op.Context) (err error) {
 	return c.Operator.Open(q)
 }
 
+func (c *tidCheck) Reusable() bool { return op.CanReuse(c.Operator) }
+
 func (c *tidCheck) Next() (*vector.Batch, error) {
 	b, err := c.Operator.Next()
 	if b == nil || err != nil {

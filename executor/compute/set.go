@@ -74,6 +74,15 @@ func (s *Set) start(q *op.Context) (more bool, err error) {
 	return true, s.kernel.Start(&s.env, s.argv, s.rows)
 }
 
+// Bytes estimates the memory that the call keeps from its last batch.
+func (s *Set) Bytes() int64 {
+	bytes := int64(s.args.Text() + cap(s.env.Buf) + cap(s.env.Buf2))
+	if k, ok := s.kernel.(interface{ Bytes() int64 }); ok {
+		bytes += k.Bytes()
+	}
+	return bytes
+}
+
 // Next is kernel.SetFunc's.
 func (s *Set) Next(max int) (cols []*vector.Vector, from []uint16, err error) {
 	for {

@@ -16,6 +16,8 @@ type gate struct {
 	conds  []expr.Expr
 	q      *op.Context // nil once the conditions have been tested
 	isOpen bool
+	// isClosed says that the input has been closed, and not opened since.
+	isClosed bool
 }
 
 func (g *gate) Open(q *op.Context) error {
@@ -31,6 +33,7 @@ func (g *gate) Next() (*vector.Batch, error) {
 				return nil, err
 			}
 		}
+		g.isClosed = false
 		if err := g.input.Open(q); err != nil {
 			return nil, err
 		}
@@ -42,4 +45,12 @@ func (g *gate) Next() (*vector.Batch, error) {
 	return g.input.Next()
 }
 
-func (g *gate) Close() error { return g.input.Close() }
+func (g *gate) Reusable() bool { return op.CanReuse(g.input) }
+
+func (g *gate) Close() error {
+	if g.q = nil; g.isClosed {
+		return nil
+	}
+	g.isClosed = true
+	return g.input.Close()
+}

@@ -29,6 +29,8 @@ func (l *late) Next() (*vector.Batch, error) {
 	return l.Operator.Next()
 }
 
+func (l *late) Reusable() bool { return op.CanReuse(l.Operator) }
+
 func (l *late) Close() error {
 	if l.pending != nil {
 		return nil

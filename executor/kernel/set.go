@@ -78,6 +78,9 @@ func (k *perRowKernel) Start(_ *Env, args []*vector.Vector, rows []uint16) error
 	return nil
 }
 
+// Bytes returns the memory of the results, which may be more than Next has given.
+func (k *perRowKernel) Bytes() int64 { return k.out.Bytes() + 2*int64(cap(k.from)) }
+
 func (k *perRowKernel) Next(e *Env, limit int) ([]*vector.Vector, []uint16, error) {
 	if k.sent == k.out.Len() {
 		k.out.Reset()

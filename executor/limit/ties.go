@@ -28,7 +28,14 @@ func NewTies(input op.Operator, count, offset expr.Expr, keys []int, ts []types.
 }
 
 // Open is Limit's.
-func (t *Ties) Open(q *op.Context) error { return t.limit.Open(q) }
+func (t *Ties) Open(q *op.Context) error {
+	t.last.Reset()
+	t.done = false
+	return t.limit.Open(q)
+}
+
+// Reusable reports whether it has compared few rows.
+func (t *Ties) Reusable() bool { return t.last.Bytes() <= op.ReusedBytes && t.limit.Reusable() }
 
 // Next returns the next rows inside the limits, and then those tied with the last.
 func (t *Ties) Next() (*vector.Batch, error) {

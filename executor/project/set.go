@@ -22,6 +22,7 @@ type Set struct {
 	rows  []uint16      // of batch, still to do
 	on    bool          // rows[0] has given rows already
 	n     int64         // how many
+	given int           // rows since Open
 
 	from  []uint32   // the input row of each row to send
 	take  [][]uint32 // per call its row, or NoRow
@@ -70,12 +71,20 @@ func NewSet(input op.Operator, in []types.Type, n *physical.ProjectSet) (*Set, e
 
 // Open opens the input.
 func (s *Set) Open(q *op.Context) error {
-	s.q = q
+	s.q, s.batch, s.given = q, nil, 0
 	return s.input.Open(q)
 }
 
 // Next returns the next rows.
 func (s *Set) Next() (*vector.Batch, error) {
+	b, err := s.next()
+	if b != nil {
+		s.given += b.Len
+	}
+	return b, err
+}
+
+func (s *Set) next() (*vector.Batch, error) {
 	for {
 		if err := s.q.Check(); err != nil {
 			return nil, err
@@ -247,6 +256,16 @@ func (s *Set) send() *vector.Batch {
 	}
 	s.out = vector.Batch{Len: len(s.from), Cols: out}
 	return &s.out
+}
+
+// Reusable reports whether it has given few rows, and its calls keep little memory.
+func (s *Set) Reusable() bool {
+	for _, c := range s.calls {
+		if c.set != nil && c.set.Bytes() > op.ReusedRowBytes || c.value != nil && c.value.Text() > op.ReusedBytes {
+			return false
+		}
+	}
+	return s.given <= op.ReusedRows && op.CanReuse(s.input)
 }
 
 // Close closes the input.

@@ -133,9 +133,24 @@ func (m *Merger) refill() error {
 	return nil
 }
 
-// Close closes the inputs.
+// Reusable reports whether the inputs are, and it has copied few rows.
+func (m *Merger) Reusable() bool {
+	for _, k := range m.inputs {
+		if k.exprs.Text() > op.ReusedBytes || !op.CanReuse(k.input) {
+			return false
+		}
+	}
+	return m.merge.out.Bytes() <= op.ReusedRowBytes
+}
+
+// Close closes the inputs, and forgets their batches.
 func (m *Merger) Close() error {
-	m.merge.account.Close()
+	g := &m.merge
+	g.account.Close()
+	m.started, m.drained, m.whole, g.heap, g.rows = false, false, vector.Batch{}, g.heap[:0], g.rows[:0]
+	for i, k := range m.inputs {
+		g.sources[i] = source{reader: k}
+	}
 	var errs []error
 	for _, k := range m.inputs {
 		errs = append(errs, k.input.Close())
@@ -192,6 +207,8 @@ type flattener struct {
 	flat   []vector.Scratch
 	out    vector.Batch
 }
+
+func (f *flattener) Reusable() bool { return op.CanReuse(f.Operator) }
 
 func (f *flattener) Next() (*vector.Batch, error) {
 	b, err := f.Operator.Next()

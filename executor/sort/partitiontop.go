@@ -52,6 +52,7 @@ func NewPartitionTop(input op.Operator, in []types.Type, n *physical.PartitionTo
 // Open opens the input.
 func (p *PartitionTop) Open(q *op.Context) error {
 	p.q, p.account, p.leading = q, q.Memory.Child("sort"), NewLeading(q, p.node.Order)
+	p.read, p.dropped = 0, 0
 	// The condition from which the count comes reports its errors, if there are any rows.
 	if count, err := compute.Eval(q, p.node.Count); err == nil && count.I <= maxPartitionTop {
 		p.count = int(max(count.I, 1))
@@ -145,6 +146,11 @@ func (p *PartitionTop) choose(rows []uint16, words []uint64) {
 func (p *PartitionTop) giveUp() {
 	p.account.Close()
 	p.count, p.partitions, p.best = 0, nil, nil
+}
+
+// Reusable reports whether it has read few rows.
+func (p *PartitionTop) Reusable() bool {
+	return cap(p.ids) <= 2*op.ReusedRows && p.exprs.Text() <= op.ReusedBytes && op.CanReuse(p.input)
 }
 
 // Close closes the input.

@@ -20,6 +20,7 @@ const chunkRows = vector.MaxRows
 // Window is the operator.
 type Window struct {
 	input     op.Operator
+	node      *physical.Window
 	in        []types.Type
 	partition []int // columns
 	order     []orderKey
@@ -53,7 +54,7 @@ type orderKey struct {
 
 // New returns the operator of n over input, whose columns have the types in.
 func New(input op.Operator, in []types.Type, n *physical.Window) (*Window, error) {
-	w := &Window{input: input, in: in}
+	w := &Window{input: input, node: n, in: in}
 	for _, e := range n.Partition {
 		w.partition = append(w.partition, e.(expr.Column).Index)
 	}
@@ -80,6 +81,13 @@ func New(input op.Operator, in []types.Type, n *physical.Window) (*Window, error
 
 // Open opens the input.
 func (w *Window) Open(q *op.Context) error {
+	if w.rows == nil { // it has been closed, and compiles too little for anything to be worth keeping
+		fresh, err := New(w.input, w.in, w.node)
+		if err != nil {
+			return err
+		}
+		*w = *fresh
+	}
 	w.q, w.account = q, q.Memory.Child("window functions")
 	w.chunk.q, w.chunk.in, w.chunk.order = q, w.in, w.order
 	return w.input.Open(q)
@@ -350,10 +358,13 @@ func (w *Window) compute() error {
 	return nil
 }
 
+// Reusable reports whether the input is.
+func (w *Window) Reusable() bool { return op.CanReuse(w.input) }
+
 // Close closes the input and forgets the rows.
 func (w *Window) Close() error {
 	w.account.Close()
 	err := w.large.close()
-	w.rows, w.spare, w.results, w.large = nil, nil, nil, nil
+	*w = Window{input: w.input, node: w.node, in: w.in, account: w.account}
 	return errors.Join(err, w.input.Close())
 }

@@ -63,6 +63,8 @@ func (s *checkedStatement) RowsAffected() int64 {
 	return 0
 }
 
+func (s *checkedStatement) Reusable() bool { return op.CanReuse(s.Operator) && op.CanReuse(s.query) }
+
 func (s *checkedStatement) Close() error { return errors.Join(s.Operator.Close(), s.query.Close()) }
 
 // rowSource returns the row that is being checked.
@@ -75,7 +77,12 @@ func (s *rowSource) Next() (row *vector.Batch, _ error) {
 	return row, nil
 }
 
-func (*rowSource) Close() error { return nil }
+func (*rowSource) Reusable() bool { return true }
+
+func (s *rowSource) Close() error {
+	s.row = nil
+	return nil
+}
 
 // UseQueries gives a writer the queries that its checks name. It comes before Open.
 func (w *writer) UseQueries(all CheckQueries) { w.rules.queries = all }

@@ -38,6 +38,8 @@ type Conflict struct {
 	place    []uint32        // row of old, by row of the batch
 	gathered vector.Window
 	locked   int // rows, since Open
+	// isLarge is set once a run has left much memory in the buffers.
+	isLarge bool
 
 	// verifyInParent, unless nil, checks the proposed rows of a partition for its partitioned table.
 	verifyInParent func(*vector.Batch) error
@@ -124,7 +126,7 @@ func NewConflict(input op.Operator, in []types.Type, store Store, n *physical.Co
 		for _, o := range k.cols {
 			k.types = append(k.types, in[o])
 		}
-		a := arbiter{uniqueKey: k, seen: hash.New(k.types), in: vector.NewBuilder(vector.Bytes), ids: make([]uint32, vector.MaxRows)}
+		a := arbiter{uniqueKey: k, seen: hash.New(k.types), in: vector.NewBuilder(vector.Bytes)}
 		c.arbiters = append(c.arbiters, a)
 	}
 	return c, nil
@@ -229,6 +231,7 @@ func (c *Conflict) ask(b *vector.Batch) error {
 			return err
 		}
 		keys := a.of(b.Cols)
+		a.ids = slices.Grow(a.ids[:0], b.Len)[:b.Len]
 		if err := a.seen.Map(a.ids, keys, b.Rows()); err != nil {
 			return err
 		}
@@ -363,8 +366,22 @@ func secondTime() error {
 		WithHint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
 }
 
-// Close closes the input.
+// Reusable reports whether it has met few rows.
+func (c *Conflict) Reusable() bool {
+	return !c.isLarge && c.triggers.Reusable() && op.CanReuse(c.input)
+}
+
+// Close forgets the keys that it has met, and closes the input.
 func (c *Conflict) Close() error {
 	c.account.Close()
+	c.isLarge = c.isLarge || c.old.Bytes() > op.ReusedBytes
+	for i := range c.arbiters {
+		a := &c.arbiters[i]
+		c.isLarge = c.isLarge || a.seen.Len() > op.ReusedRows || a.in.Bytes() > op.ReusedBytes
+		empty(a.seen, a.types...)
+		a.made = a.made[:0]
+	}
+	c.shared.forget()
+	c.pending, c.dense, c.gathered, c.oneRow, c.out = nil, vector.Window{}, vector.Window{}, vector.Window{}, vector.Batch{}
 	return c.input.Close()
 }

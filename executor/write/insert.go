@@ -60,7 +60,7 @@ func InsertPlain(q *op.Context, input op.Operator, store Store, t *schema.Table)
 }
 
 // Reusable reports whether it has kept nothing.
-func (i *Insert) Reusable() bool { return i.shared == nil && i.gathered == nil && i.reusable() }
+func (i *Insert) Reusable() bool { return i.gathered == nil && i.reusable() }
 
 func (i *Insert) insert(b *vector.Batch) (*vector.Batch, error) {
 	b, err := i.beforeRows(schema.OnInsert, b, 0, nil)

@@ -134,11 +134,24 @@ func inRuns(b *vector.Batch, groups []rowGroup) (runs []rowGroup) {
 	return runs
 }
 
-// Close closes the parts and the input.
+// Reusable reports whether it has met few rows in few partitions.
+func (c *partitionedConflict) Reusable() bool {
+	for _, part := range c.parts {
+		if !part.Reusable() {
+			return false
+		}
+	}
+	return len(c.parts) <= maxReusedParts && op.CanReuse(c.input)
+}
+
+// Close closes the parts that are open, and the input.
 func (c *partitionedConflict) Close() error {
 	err := c.input.Close()
 	for _, part := range c.parts {
-		err = errors.Join(err, part.Close())
+		if part.q != nil {
+			err, part.q = errors.Join(err, part.Close()), nil
+		}
 	}
+	c.batch, c.pending, c.current = nil, nil, nil
 	return err
 }

@@ -107,12 +107,29 @@ func (w *partitionedWriter) Open(q *op.Context) error {
 	return w.writer.Open(q)
 }
 
-// Close closes the parts and the input.
+// maxReusedParts bounds the parts that an idle operator keeps.
+const maxReusedParts = 16
+
+// Reusable reports whether it has written few rows to few partitions.
+func (w *partitionedWriter) Reusable() bool {
+	for _, part := range w.parts {
+		if !part.reusable() {
+			return false
+		}
+	}
+	return len(w.parts) <= maxReusedParts && w.reusable()
+}
+
+// Close closes the parts that are open, and the input.
 func (w *partitionedWriter) Close() error {
 	err := w.writer.Close()
 	for _, part := range w.parts {
-		err = errors.Join(err, part.Close())
+		if part.q != nil {
+			part.once.forget()
+			err, part.q = errors.Join(err, part.Close()), nil
+		}
 	}
+	w.locators, w.rules.locators, w.now = nil, nil, nil
 	return err
 }
 

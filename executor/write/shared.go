@@ -37,6 +37,24 @@ type madeKeys struct {
 
 func newLocators() *hash.Table { return hash.New([]types.Type{types.Of(types.Tid)}) }
 
+// empty removes the keys of a table, which may be nil. It works in place, because several operators may refer to the table.
+func empty(t *hash.Table, keys ...types.Type) {
+	if t != nil && t.Len() > 0 {
+		*t = *hash.New(keys)
+	}
+}
+
+// forget prepares for the next run. All sharers are closed together, so each may call it. s may be nil.
+func (s *shared) forget() {
+	if s == nil {
+		return
+	}
+	empty(s.changed, types.Of(types.Tid))
+	for _, m := range s.made {
+		empty(m.table, m.types...)
+	}
+}
+
 func (w *writer) share(s *shared) { w.shared = s }
 func (u *Update) share(s *shared) { u.shared, u.once = s, onceIn(s.changed) }
 func (d *Delete) share(s *shared) { d.shared, d.once = s, onceIn(s.changed) }

@@ -33,15 +33,13 @@ func NewUpdate(input op.Operator, in []types.Type, store Store, t *schema.Table,
 	return u, nil
 }
 
-// Reusable reports whether it has kept little, and shares nothing with other writers.
-func (u *Update) Reusable() bool { return u.shared == nil && u.once.isSmall() && u.reusable() }
+// Reusable reports whether it has kept little.
+func (u *Update) Reusable() bool { return u.reusable() }
 
-// Open forgets the rows of the last run, and opens the input.
-func (u *Update) Open(q *op.Context) error {
-	if u.shared == nil {
-		u.once.forget()
-	}
-	return u.writer.Open(q)
+// Close forgets the rows that it has changed, and closes the input.
+func (u *Update) Close() error {
+	u.once.forget()
+	return u.writer.Close()
 }
 
 func (u *Update) update(b *vector.Batch) (*vector.Batch, error) {
@@ -90,15 +88,13 @@ func NewDelete(input op.Operator, in []types.Type, store Store, t *schema.Table,
 	return d, nil
 }
 
-// Reusable reports whether it has kept little, and shares nothing with other writers.
-func (d *Delete) Reusable() bool { return d.shared == nil && d.once.isSmall() && d.reusable() }
+// Reusable reports whether it has kept little.
+func (d *Delete) Reusable() bool { return d.reusable() }
 
-// Open forgets the rows of the last run, and opens the input.
-func (d *Delete) Open(q *op.Context) error {
-	if d.shared == nil {
-		d.once.forget()
-	}
-	return d.writer.Open(q)
+// Close forgets the rows that it has changed, and closes the input.
+func (d *Delete) Close() error {
+	d.once.forget()
+	return d.writer.Close()
 }
 
 func (d *Delete) delete(b *vector.Batch) (*vector.Batch, error) {
@@ -140,13 +136,7 @@ func onceIn(seen *hash.Table) once {
 	return once{seen: seen, sel: []uint16{}} // nil would select all rows
 }
 
-func (o *once) isSmall() bool { return o.seen == nil || o.seen.Bytes() <= op.ReusedRowBytes }
-
-func (o *once) forget() {
-	if o.seen != nil && o.seen.Len() > 0 {
-		o.seen = newLocators()
-	}
-}
+func (o *once) forget() { empty(o.seen, types.Of(types.Tid)) }
 
 func (o *once) first(b *vector.Batch, account *op.Account) (*vector.Batch, error) {
 	if o.seen == nil {

@@ -1,6 +1,8 @@
 package write
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/executor/hash"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
@@ -27,9 +29,18 @@ func NewUpsert(input op.Operator, in []types.Type, store Store, t *schema.Table,
 	if err != nil {
 		return nil, err
 	}
-	u := &Upsert{writer: w, seen: newLocators(), twice: secondTime(), ids: make([]uint32, vector.MaxRows)}
+	u := &Upsert{writer: w, seen: newLocators(), twice: secondTime()}
 	u.apply, u.events = u.upsert, schema.OnInsert|schema.OnUpdate
 	return u, nil
+}
+
+// Reusable reports whether it has kept little.
+func (u *Upsert) Reusable() bool { return u.reusable() }
+
+// Close forgets the rows that it has changed, and closes the input.
+func (u *Upsert) Close() error {
+	empty(u.seen, types.Of(types.Tid))
+	return u.writer.Close()
 }
 
 func (u *Upsert) upsert(b *vector.Batch) (*vector.Batch, error) {
@@ -94,6 +105,7 @@ func (u *Upsert) upsert(b *vector.Batch) (*vector.Batch, error) {
 // once notes that rows are changed, which none may be twice.
 func (u *Upsert) once(locators *vector.Vector, rows vector.Rows) error {
 	used := u.seen.Bytes()
+	u.ids = slices.Grow(u.ids[:0], rows.N)[:rows.N]
 	if err := u.seen.Map(u.ids, []*vector.Vector{locators}, rows); err != nil {
 		return err
 	}

@@ -214,7 +214,8 @@ func (w *writer) storable(b, old *vector.Batch) (*vector.Batch, error) {
 
 // reusable is Reusable of the operators that keep no rows.
 func (w *writer) reusable() bool {
-	return w.triggers.Reusable() && (w.returning == nil || w.returning.Text() <= op.ReusedBytes) && w.affected <= op.ReusedRows && w.old.rows.Bytes() <= op.ReusedBytes && op.CanReuse(w.input)
+	return w.triggers.Reusable() && (w.returning == nil || w.returning.Text() <= op.ReusedBytes) && w.affected <= op.ReusedRows &&
+		w.old.rows.Bytes() <= op.ReusedBytes && op.CanReuse(w.input)
 }
 
 // RowsAffected returns the number of rows changed.
@@ -223,6 +224,7 @@ func (w *writer) RowsAffected() int64 { return w.affected }
 // Close closes the input and forgets the results.
 func (w *writer) Close() error {
 	w.account.Close()
+	w.shared.forget()
 	if w.expired != nil {
 		w.expired.deleted = once{}
 	}
