@@ -42,6 +42,11 @@ type program struct {
 
 // Compile is the routine.Language of PL/pgSQL.
 func Compile(rt routine.Runtime, f *routine.Function) (routine.Program, error) {
+	return CompileShared(rt, f, nil)
+}
+
+// CompileShared is Compile with a cache of parsed bodies, which may be nil.
+func CompileShared(rt routine.Runtime, f *routine.Function, bodies *plsyntax.Cache) (routine.Program, error) {
 	sig := plsyntax.Signature{
 		Name: f.Name, ReturnsSet: f.ReturnsSet, ReturnsVoid: f.Result.ID == types.Void,
 		Procedure: f.IsProcedure, Trigger: f.IsTrigger,
@@ -49,7 +54,7 @@ func Compile(rt routine.Runtime, f *routine.Function) (routine.Program, error) {
 	for _, p := range f.Params {
 		sig.Params = append(sig.Params, plsyntax.Param{Name: p.Name, In: p.In, Out: p.Out})
 	}
-	tree, err := plsyntax.ParseChecked(f.Body, sig, func() *sqlerr.Error {
+	tree, err := bodies.Parse(f.Body, sig, func() *sqlerr.Error {
 		e, _ := errors.AsType[*sqlerr.Error](rt.Check())
 		return e
 	})

@@ -19,7 +19,7 @@ type program struct {
 func Compile(f *routine.Function, body []ast.Stmt) routine.Program {
 	p := &program{function: f, statements: make([]routine.Statement, len(body))}
 	for i, tree := range body {
-		p.statements[i] = routine.Statement{Text: f.Body, Tree: tree, Scope: p}
+		p.statements[i] = routine.Statement{Text: f.Body, Tree: tree, Number: i, Scope: p}
 	}
 	return p
 }

@@ -12,6 +12,7 @@ const (
 	Prepared       // plans of prepared statements
 	Internal       // plans of the server's own statements
 	Template       // plans that are reused with other literals
+	Repeated       // trees and plans of texts that come again
 	Program        // compiled functions
 	// The remaining kinds are for the statements of functions, of DO, and of PL/pgSQL's EXECUTE.
 	Function

@@ -95,14 +95,10 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 	s.runner.Prepared.Remove("")
 	ctx, scope := s.runner.WithStatementTimeout(ctx)
 	defer scope.End()
-	list, err := parse.Parse(text, s.runner.ParseOptions())
+	st, err := s.parseOne(name, text)
 	if err != nil {
 		return s.failParse(err, text)
 	}
-	if len(list) > 1 {
-		return s.failParse(sqlerr.New(sqlerr.SyntaxError, "cannot insert multiple commands into a prepared statement"), text)
-	}
-	st := &statement.Statement{Text: text, IsWholeText: true}
 	for _, oid := range oids {
 		t, ok := types.ByOID(oid)
 		if !ok {
@@ -116,9 +112,7 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 		}
 		st.ParamTypes = append(st.ParamTypes, t)
 	}
-	if len(list) == 1 {
-		st.AST, st.Described = list[0].AST, describeForStats(&list[0])
-		st.Start, st.End = list[0].Pos, list[0].Pos+len(list[0].Source)
+	if st.AST != nil {
 		if err := s.runner.CheckAllowed(st.AST); err != nil {
 			return s.failBeforeRun(st, err, text)
 		}
@@ -142,6 +136,31 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 		return s.runner.Fail(err, text)
 	}
 	return nil
+}
+
+// parseOne returns the statement of a Parse message. Its tree is nil if the text has none.
+func (s *Session) parseOne(name, text string) (*statement.Statement, error) {
+	if name == "" {
+		if st := s.runner.RecallText(text); st != nil {
+			return st, nil
+		}
+	}
+	list, err := parse.Parse(text, s.runner.ParseOptions())
+	if err != nil {
+		return nil, err
+	}
+	if len(list) > 1 {
+		return nil, sqlerr.New(sqlerr.SyntaxError, "cannot insert multiple commands into a prepared statement")
+	}
+	st := &statement.Statement{Text: text, IsWholeText: true, IsLasting: name != ""}
+	if len(list) == 1 {
+		st.AST, st.Described = list[0].AST, describeForStats(&list[0])
+		st.Start, st.End = list[0].Pos, list[0].Pos+len(list[0].Source)
+		if name == "" && len(list[0].Notices) == 0 {
+			s.runner.NoteText(st)
+		}
+	}
+	return st, nil
 }
 
 // statement finds a prepared statement.

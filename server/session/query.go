@@ -27,6 +27,12 @@ func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) erro
 		}
 		return nil
 	}
+	if st := s.runner.RecallText(text); st != nil {
+		if err := s.execute(ctx, &portal{statement: st}, 0, true, w); err != nil {
+			return s.runner.Fail(err, text)
+		}
+		return nil
+	}
 	script, err := s.read(ctx, text)
 	if err != nil {
 		return s.failParse(err, text)
@@ -48,6 +54,9 @@ func (s *Session) Query(ctx context.Context, text string, w *pgwire.Writer) erro
 		p := &portal{statement: s.simpleStatement(text, next.AST)}
 		p.statement.Described, p.statement.IsWholeText = describeForStats(&next), script.Len == 1
 		p.statement.Start, p.statement.End = next.Pos, next.Pos+len(next.Source)
+		if len(script.Notices) == 0 {
+			s.runner.NoteText(p.statement)
+		}
 		last := i == script.Len-1
 		if err := s.execute(ctx, p, 0, last, w); err != nil {
 			return s.runner.Fail(err, text)

@@ -59,7 +59,7 @@ func settingList(version string, maxConnections int, zones *value.Zones) []Defin
 		{"fasti.count_hidden_rows", "off", false, false, boolean("fasti.count_hidden_rows"), "Shows all counts of a plan under row security, if the session user is a superuser."},
 		{"fasti.default_gc_ttl", "0", false, false, period("fasti.default_gc_ttl"), "Sets the gc_ttl of new regular tables that have no due_column."},
 		{"fasti.keep_dropped", "1h", false, false, period("fasti.keep_dropped"), "Sets how long the rows of dropped and truncated tables are kept; 0 erases them at once."},
-		{"fasti.reuse_plans", "on", false, false, boolean("fasti.reuse_plans"), "Reuses the plan of a query that comes again with other literals."},
+		{"fasti.reuse_plans", "on", false, false, boolean("fasti.reuse_plans"), "Reuses the plan of a query that comes again, perhaps with other literals."},
 		{"fasti.buckets", "off", false, false, boolean("fasti.buckets"), "Makes sorts, groupings and joins divide even a few rows among workers; for tests."},
 		{"fasti.pushdown", "on", false, false, boolean("fasti.pushdown"), "Runs parts of a query on the nodes that hold its rows."},
 		{"fasti.shortcuts", "on", false, false, boolean("fasti.shortcuts"), "Lets statements take shortcuts for their snapshots, locks and writes; off is for tests."},

@@ -37,7 +37,7 @@ type Values struct {
 	CountHiddenRows bool
 	// Pushdown lets parts of a plan run on the nodes that lead their shards.
 	Pushdown bool
-	// ReusePlans lets queries that differ only in literals share the work of planning.
+	// ReusePlans lets statements with the same text, or with other literals, share the work of planning.
 	ReusePlans bool
 	// Shortcuts is off in tests that compare the shortcuts of statements with the ordinary way.
 	Shortcuts bool

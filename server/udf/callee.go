@@ -173,7 +173,7 @@ func (c *callee) load(f *Frame) (routine.Program, error) {
 	return program, nil
 }
 
-func (c *callee) compile(rt routine.Runtime) (routine.Program, error) {
+func (c *callee) compile(f *Frame) (routine.Program, error) {
 	if c.definition.Language == "sql" {
 		body, err := parse.FunctionBody(c.definition.Body, c.definition.Standard)
 		if err != nil {
@@ -181,5 +181,8 @@ func (c *callee) compile(rt routine.Runtime) (routine.Program, error) {
 		}
 		return sqlfunc.Compile(&c.function, body), nil
 	}
-	return plpgsql.Compile(rt, &c.function)
+	if c.kind == quota.Block {
+		return plpgsql.Compile(f, &c.function)
+	}
+	return plpgsql.CompileShared(f, &c.function, f.r.session.Bodies())
 }

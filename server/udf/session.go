@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/server/quota"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/plsyntax"
 	"github.com/dejaq/fasti/sql/routine"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
@@ -31,6 +32,8 @@ type Environment interface {
 	Values() *value.Settings
 	Setting(name string) (string, bool)
 	ParseOptions() parse.Options
+	// Bodies returns the node's parsed bodies of PL/pgSQL functions, or nil.
+	Bodies() *plsyntax.Cache
 	PlanOptions(values *value.Settings) planner.Options
 	// SetLocal is SET LOCAL, with its checks of privileges.
 	SetLocal(name, text string) error
@@ -55,8 +58,8 @@ type Caller interface {
 type Transaction interface {
 	Status() Status
 	StateVersion() quota.StateVersion
-	// NewStatement returns a statement of text, whose plans are charged as kind.
-	NewStatement(text string, tree ast.Stmt, kind quota.Kind) Statement
+	// NewStatement returns the statement of text with a number, counted from 0. Its plans are charged as kind.
+	NewStatement(text string, number int, tree ast.Stmt, kind quota.Kind) Statement
 	// NewContext returns a context for simple expressions, and begins a transaction if necessary.
 	NewContext(ctx context.Context) (*op.Context, error)
 	// Authorize checks the privileges of a simple plan, and makes new sequences usable for it.

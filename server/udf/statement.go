@@ -48,7 +48,7 @@ func (f *Frame) parse(st *routine.Statement, prefix string) ([]Statement, error)
 	}
 	list, bytes := make([]Statement, len(parsed)), int64(0)
 	for i, p := range parsed {
-		list[i] = f.r.session.NewStatement(text, p.AST, kind)
+		list[i] = f.r.session.NewStatement(text, st.Number+i, p.AST, kind)
 		bytes += list[i].TreeSize()
 	}
 	if st.Cache = list; shared {

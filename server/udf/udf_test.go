@@ -15,6 +15,7 @@ import (
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/plsyntax"
 	"github.com/dejaq/fasti/sql/routine"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
@@ -34,6 +35,7 @@ func (s *fakeSession) View() *catalog.View              { return s.view }
 func (s *fakeSession) Values() *value.Settings          { return &s.values }
 func (s *fakeSession) Setting(string) (string, bool)    { return "", false }
 func (s *fakeSession) ParseOptions() parse.Options      { return parse.Options{} }
+func (s *fakeSession) Bodies() *plsyntax.Cache { return nil }
 func (s *fakeSession) Status() Status                   { return Status{HasTransaction: true} }
 func (s *fakeSession) StateVersion() quota.StateVersion { return quota.StateVersion{} }
 func (s *fakeSession) Pace(context.Context)             {}
@@ -67,7 +69,7 @@ func (s *fakeSession) EndTransaction(context.Context, bool, bool) error {
 	return nil
 }
 
-func (s *fakeSession) NewStatement(_ string, tree ast.Stmt, _ quota.Kind) Statement {
+func (s *fakeSession) NewStatement(_ string, _ int, tree ast.Stmt, _ quota.Kind) Statement {
 	s.statements++
 	return &fakeStatement{session: s, tree: tree}
 }

@@ -14,8 +14,8 @@ import (
 // variable, and each field of a row variable, into a parameter. So an index can serve a condition
 // such as id = NEW.id.
 type Binding struct {
+	// scope, vars, relations and names are set until Done. From then on the Binding is immutable.
 	scope Scope
-	// vars, relations and names are set until Done.
 	vars      []Value
 	relations []Relation
 	names     map[any]struct{}
@@ -23,6 +23,71 @@ type Binding struct {
 	params []Ref
 	// assumed has the types of the variables on which the plan depends.
 	assumed []Ref
+	// traits and answers are all that the scope has told the planner.
+	traits  scopeTraits
+	answers []answer
+}
+
+// scopeTraits is what a scope says about a statement as a whole.
+type scopeTraits struct {
+	conflict         Conflict
+	allowsAssignment bool
+	// function is the result of SQLFunction, and result and hasResult are those of SQLResult.
+	function  uint32
+	result    types.Type
+	hasResult bool
+}
+
+func traitsOf(stmt ast.Stmt, scope Scope) scopeTraits {
+	b := &Binding{scope: scope}
+	t := scopeTraits{conflict: b.Conflict(), allowsAssignment: b.AllowsAssignSubscript(), function: b.SQLFunction()}
+	t.result, t.hasResult = b.SQLResult(stmt)
+	return t
+}
+
+// answer is the slot of a name in a scope, or that of $position if the name is empty. It is -1 for none.
+type answer struct {
+	qualifier, name string
+	position, slot  int
+}
+
+// in returns the answer of a scope to the same question.
+func (a answer) in(scope Scope) answer {
+	var ok bool
+	if a.name == "" {
+		a.slot, ok = scope.Positional(a.position)
+	} else {
+		a.slot, ok = scope.Variable(a.qualifier, a.name)
+	}
+	if !ok {
+		a.slot = -1
+	}
+	return a
+}
+
+// ask returns the scope's answer to a question, and remembers it.
+func (b *Binding) ask(question answer) (slot int, ok bool) {
+	a := question.in(b.scope)
+	if !slices.Contains(b.answers, a) {
+		b.answers = append(b.answers, a)
+	}
+	return a.slot, a.slot >= 0
+}
+
+func (b *Binding) variable(qualifier, name string) (slot int, ok bool) {
+	return b.ask(answer{qualifier: qualifier, name: name})
+}
+
+// FitsScope reports whether a statement with the same source means the same in another scope, which may be nil.
+func (b *Binding) FitsScope(stmt ast.Stmt, scope Scope) bool {
+	if scope == nil {
+		scope = Positional(0)
+	}
+	traits := traitsOf(stmt, scope)
+	if SameType(traits.result, b.traits.result) {
+		traits.result = b.traits.result
+	}
+	return traits == b.traits && !slices.ContainsFunc(b.answers, func(a answer) bool { return a.in(scope) != a })
 }
 
 // Ref names a variable or, if Field is not negative, one of its fields.
@@ -36,7 +101,7 @@ func NewBinding(stmt ast.Stmt, scope Scope, vars []Value, relations []Relation) 
 	if scope == nil {
 		scope = Positional(0)
 	}
-	b := &Binding{scope: scope, vars: vars, relations: relations, names: map[any]struct{}{}}
+	b := &Binding{scope: scope, vars: vars, relations: relations, names: map[any]struct{}{}, traits: traitsOf(stmt, scope)}
 	ast.Walk(stmt, func(n any) bool {
 		switch n.(type) {
 		case *ast.ColumnRef, *ast.Param, *ast.Star, *ast.TableRef:
@@ -58,7 +123,7 @@ func (b *Binding) Owns(node any) bool {
 }
 
 // Done ends the planning.
-func (b *Binding) Done() { b.vars, b.relations, b.names = nil, nil, nil }
+func (b *Binding) Done() { b.scope, b.vars, b.relations, b.names = nil, nil, nil, nil }
 
 // Conflict returns the scope's rule for names that are also columns.
 func (b *Binding) Conflict() Conflict { return b.scope.Conflict() }
@@ -73,7 +138,7 @@ func (b *Binding) Relation(name string) *Relation {
 
 // Positional resolves $n.
 func (b *Binding) Positional(n int) (Ref, bool) {
-	slot, ok := b.scope.Positional(n)
+	slot, ok := b.ask(answer{position: n})
 	if !ok {
 		return Ref{}, false
 	}
@@ -85,20 +150,20 @@ func (b *Binding) Positional(n int) (Ref, bool) {
 func (b *Binding) Lookup(parts []string) (ref Ref, ok bool, missing *sqlerr.Error) {
 	switch len(parts) {
 	case 1:
-		if slot, ok := b.scope.Variable("", parts[0]); ok {
+		if slot, ok := b.variable("", parts[0]); ok {
 			return b.whole(slot), true, nil
 		}
 	case 2:
-		if slot, ok := b.scope.Variable("", parts[0]); ok && b.whole(slot).Type.ID == types.Record {
+		if slot, ok := b.variable("", parts[0]); ok && b.whole(slot).Type.ID == types.Record {
 			if ref, ok, missing = b.field(slot, parts[0], parts[1]); ok {
 				return ref, true, nil
 			}
 		}
-		if slot, ok := b.scope.Variable(parts[0], parts[1]); ok {
+		if slot, ok := b.variable(parts[0], parts[1]); ok {
 			return b.whole(slot), true, nil
 		}
 	case 3:
-		if slot, ok := b.scope.Variable(parts[0], parts[1]); ok && b.whole(slot).Type.ID == types.Record {
+		if slot, ok := b.variable(parts[0], parts[1]); ok && b.whole(slot).Type.ID == types.Record {
 			return b.field(slot, parts[1], parts[2])
 		}
 	}

@@ -125,8 +125,9 @@ type Statement struct {
 	// Text is one statement, or several that are separated by semicolons. For Runtime.Eval it is
 	// an expression, which may be followed by the other clauses of a SELECT, such as FROM.
 	Text string
-	// Tree, if set, is the statement already parsed.
-	Tree ast.Stmt
+	// Tree, if set, is the statement already parsed, and Number is its place among those of Text.
+	Tree   ast.Stmt
+	Number int
 	// Scope may be nil if the statement sees no variables.
 	Scope Scope
 	// Cache belongs to the runtime.

@@ -30,7 +30,8 @@ func (r *Runner) lookupKeyOf(view *catalog.View) lookupKey {
 }
 
 // planKey is everything that a plan depends on besides its statement. Row counts and the cluster's
-// level are covered by the catalog's stamp, because they are in the same store.
+// level are covered by the catalog's stamp, because they are in the same store. If only those
+// or the statistics have changed, the plan's basis decides whether it still holds.
 type planKey struct {
 	lookupKey
 	// statistics is the version of the samples of tables.
@@ -39,6 +40,12 @@ type planKey struct {
 	samples *statistics.Pending
 	// indexesAt, unless it is 0, hides the indexes that are newer.
 	indexesAt schema.Timestamp
+}
+
+// withoutData leaves out of a key what a plan's basis covers.
+func (k planKey) withoutData() planKey {
+	k.catalog, k.statistics = k.catalog.OfDescriptors(), 0
+	return k
 }
 
 // planKeyOf returns the key of what s plans over view, which must be its current one.

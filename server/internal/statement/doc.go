@@ -53,11 +53,17 @@
 // conflict then fails or reruns the whole transaction. drop_chunks removes its slices only after
 // the commit (slicedrop.go).
 //
+// # Sparing the planner
+//
+// A statement that needs a plan tries these in order: its own last plan; the plan of an earlier unnamed statement
+// with the same text (repeated.go); a plan that any session of the node has made for that text (sharedplans.go);
+// and a template for texts that differ only in their literals (templates.go).
+//
 // # Memory
 //
 // A session's memory is bounded in three parts. What the client has asked it to keep is refused
 // beyond a quota (memory.go). Plans are evicted beyond another quota (memory_cache.go), and are
-// valid while their keys match (cachekey.go). Nested calls count against the client's statement
+// valid while their keys match (cachekey.go, basis.go). Nested calls count against the client's statement
 // (package udf).
 //
 // Small transactions spend much of their time here. Requests, sinks and restart points are therefore

@@ -26,6 +26,7 @@ import (
 	"github.com/dejaq/fasti/server/stats"
 	"github.com/dejaq/fasti/server/syscat"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/plsyntax"
 	"github.com/dejaq/fasti/sql/skel"
 )
 
@@ -77,6 +78,9 @@ type Engine struct {
 	Clock   func() time.Time
 	Logger  *slog.Logger
 	Audit   *audit.Log
+
+	sharedPlans sharedPlans
+	bodies      plsyntax.Cache
 }
 
 // rows estimates the rows of a table from the last report of the leaders.

@@ -13,7 +13,7 @@ import (
 
 const (
 	// idleMost bounds the operators that a session keeps, each within the limits of op.Reusable.
-	idleMost = 32
+	idleMost = 64
 	// idleText is how many bytes of text their expressions and the parameters may have had.
 	idleText = 64 << 10
 	// idlePlan bounds the plan behind kept operators, unless the plan is charged to the session.

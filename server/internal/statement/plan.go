@@ -32,7 +32,8 @@ import (
 type Statement struct {
 	Text string   // the whole query string: positions of errors speak of it
 	AST  ast.Stmt // nil for an empty one
-	// Text[Start:End] is the source of AST if the client has sent it as a statement. Otherwise End is 0.
+	// Text[Start:End] is the source of AST if the client has sent it as a statement. Otherwise End is 0,
+	// and in a function Start is the number of the statement within Text.
 	Start, End int
 	// ParamTypes are the parameter types the client has said, Invalid leaves one open; and
 	// from the first plan on, all of them.
@@ -54,6 +55,10 @@ type Statement struct {
 	Kind      quota.Kind
 	charged   int64
 	treeBytes int64 // see TreeSize
+	// IsLasting says that the client will probably run the statement often, so its plan is worth sharing.
+	IsLasting bool
+	// repeated is nil unless the session keeps the text of an unnamed statement.
+	repeated *repeatedText
 	// pooled, unless nil, has the operators of LastPlan while the statement is in a PlanPool.
 	pooled *operators
 }
@@ -61,10 +66,10 @@ type Statement struct {
 // Plan is what the planner made of a statement, and when.
 type Plan struct {
 	*planner.Prepared
+	origin
 	key         planKey
 	definitions int64 // the DefinitionsRev of the catalog that it was planned over
 	ran         bool  // once at least, to its end
-	bytes       int64 // see size
 	isCharged   bool  // it is in the session's quota.Cache
 	// provisional is nil unless the plan may run provisionally. isAnalyzed says whether that is known yet.
 	provisional *delegate.Plan
@@ -77,9 +82,21 @@ type Plan struct {
 	knowsLeased bool
 	described   []pgwire.Column // see Columns
 	// The rest serves statements inside functions.
-	binding  *routine.Binding // supplies the parameters
 	examined *udf.Plan        // see Examine
 	columns  []types.Field    // see ResultFields
+}
+
+// origin says what a plan was made for. It belongs to no session.
+type origin struct {
+	// given are the types of the parameters as the planner got them.
+	given []types.Type
+	// binding supplies the parameters of a statement inside a function.
+	binding *routine.Binding
+	// basis is nil for a plan that any change of metadata outdates.
+	basis *basis
+	// isTimeless says that the plan is known not to contain the time at which it was made.
+	isTimeless bool
+	bytes      int64 // see Plan.size
 }
 
 // Columns describes the plan's rows to a client, or is nil if it gives none. The caller must not change
@@ -119,27 +136,21 @@ func (r *Runner) planStatement(st *Statement) (*Plan, error) {
 
 // planOver is planStatement over a view, for a statement that IsPlanned.
 func (r *Runner) planOver(st *Statement, view *catalog.View) (*Plan, error) {
-	key := r.planKeyOf(view)
-	if p := st.LastPlan; p != nil && p.key == key {
+	key, definitions := r.planKeyOf(view), view.DefinitionsRev()
+	isFirst := st.LastPlan == nil
+	if !isFirst && r.isCurrent(st.LastPlan, key, definitions) {
+		return st.LastPlan, nil
+	}
+	if p := st.repeated.planFor(st.ParamTypes); isFirst && p != nil && r.isCurrent(p, key, definitions) {
+		r.Recorder.CountReusedPlan()
+		st.LastPlan, st.ParamTypes, st.literals = p, p.Params, r.ValuesNow()
 		return p, nil
 	}
-	values := r.ValuesNow()
-	stmt := st.AST
-	if d, ok := stmt.(*ast.Declare); ok {
-		stmt = d.Query
-	}
-	o := r.PlanOptions(view, st.ParamTypes, st.reading(values))
-	if st.inner {
-		o.User, o.SessionUser, o.SearchPath = "", "", []string{"pg_catalog"}
-	}
-	if v := st.Variables; st.HasVariables {
-		o.Params, o.Variables = nil, routine.NewBinding(stmt, v.Scope, v.Values, v.Relations)
-		defer o.Variables.Done()
-	}
-	prepared, bytes, err := r.templates.plan(r, st, stmt, key, o)
-	if err != nil {
+	p := &Plan{key: key, definitions: definitions}
+	if err := r.findOrMakePlan(st, view, p); err != nil {
 		return nil, err
 	}
+	prepared := p.Prepared
 	if _, ok := st.AST.(*ast.Declare); ok && prepared.DDL {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "SELECT ... INTO is not allowed here")
 	}
@@ -149,11 +160,76 @@ func (r *Runner) planOver(st *Statement, view *catalog.View) (*Plan, error) {
 	if told := st.LastPlan != nil && !st.at.IsZero() && prepared.Copy == nil; told && !slices.EqualFunc(prepared.Fields, st.LastPlan.Fields, sameField) {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
 	}
-	st.ParamTypes = prepared.Params
-	p := &Plan{Prepared: prepared, binding: o.Variables, key: key, definitions: view.DefinitionsRev(), bytes: bytes}
-	st.LastPlan = p
+	st.LastPlan, st.ParamTypes = p, prepared.Params
 	st.chargePlan(r)
+	if st.repeated != nil && isFirst && p.isTimeless {
+		st.repeated.keep(r, p)
+	}
 	return p, nil
+}
+
+// findOrMakePlan completes p, which has only its key, with a plan that another session has made or else with a new one.
+func (r *Runner) findOrMakePlan(st *Statement, view *catalog.View, p *Plan) error {
+	now := r.ValuesNow()
+	o := r.PlanOptions(view, st.ParamTypes, st.reading(now))
+	if st.inner {
+		o.User, o.SessionUser, o.SearchPath = "", "", []string{"pg_catalog"}
+	}
+	if !isQueryOrWrite(st.AST) {
+		return r.makePlan(st, o, p)
+	}
+	key, isShareable := r.sharedKeyOf(st, p.key)
+	isShareable = isShareable && readsAlike(o.Values, now)
+	shared, descriptors := &r.Engine.sharedPlans, p.key.catalog.OfDescriptors()
+	if isShareable {
+		for _, other := range shared.variants(descriptors, key) {
+			if other.suits(st) && other.basis.holds(o.Level, r.Estimates()) {
+				r.Recorder.CountReusedPlan()
+				p.Prepared, p.origin = other.Prepared, other.origin
+				return nil
+			}
+		}
+	}
+	p.basis = recordBasis(&o)
+	if isShareable && (st.IsLasting || st.Kind != quota.NotCached) {
+		// Without a clock, the planner refuses a literal that would put the time into the plan, such as '{today}'.
+		timeless := o
+		timeless.Values = new(*o.Values)
+		timeless.Values.Now = time.Time{}
+		p.isTimeless = r.makePlan(st, timeless, p) == nil
+	}
+	if !p.isTimeless {
+		if err := r.makePlan(st, o, p); err != nil {
+			return err
+		}
+	}
+	if p.DDL || p.Calls || p.AsOf != nil {
+		p.basis, p.isTimeless = nil, false
+	}
+	if p.isTimeless && p.size() <= maxSharedPlan {
+		shared.add(descriptors, key, &sharedPlan{p.Prepared, p.origin}, func(old *sharedPlan) bool { return old.suits(st) })
+	}
+	return nil
+}
+
+// makePlan runs the planner, and puts the result into p.
+func (r *Runner) makePlan(st *Statement, o planner.Options, p *Plan) (err error) {
+	stmt := st.AST
+	if d, ok := stmt.(*ast.Declare); ok {
+		stmt = d.Query
+	}
+	if v := st.Variables; st.HasVariables {
+		o.Params, o.Variables = nil, routine.NewBinding(stmt, v.Scope, v.Values, v.Relations)
+		defer o.Variables.Done()
+	}
+	p.given, p.binding = o.Params, o.Variables
+	p.Prepared, p.bytes, err = r.templates.plan(r, st, stmt, p.key, o)
+	return err
+}
+
+// readsAlike reports whether a timeless literal means the same under two results of Statement.reading.
+func readsAlike(a, b *value.Settings) bool {
+	return a.Zone == b.Zone && a.DateOrder == b.DateOrder && a.IntervalStyle == b.IntervalStyle
 }
 
 // sameField reports whether two fields look the same to a client. It compares types by OID, because

@@ -15,6 +15,7 @@ import (
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/server/udf"
 	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/plsyntax"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -51,6 +52,7 @@ func (rs routineSession) View() *catalog.View                { return rs.runner.
 func (rs routineSession) Values() *value.Settings            { return rs.runner.ValuesNow() }
 func (rs routineSession) Setting(name string) (string, bool) { return rs.runner.Setting(name) }
 func (rs routineSession) ParseOptions() parse.Options        { return rs.runner.ParseOptions() }
+func (rs routineSession) Bodies() *plsyntax.Cache { return &rs.runner.Engine.bodies }
 func (rs routineSession) Pace(ctx context.Context)           { rs.runner.Backend.Task.Pace(ctx) }
 
 func (rs routineSession) PlanOptions(values *value.Settings) planner.Options {

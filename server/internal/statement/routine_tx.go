@@ -23,8 +23,8 @@ func (rs routineSession) StateVersion() quota.StateVersion {
 	return versionOf(&rs.runner.tx, rs.runner.Vars.Values())
 }
 
-func (rs routineSession) NewStatement(text string, tree ast.Stmt, kind quota.Kind) udf.Statement {
-	return rs.runner.host.NewRoutineStatement(&Statement{Text: text, AST: tree, Kind: kind})
+func (rs routineSession) NewStatement(text string, number int, tree ast.Stmt, kind quota.Kind) udf.Statement {
+	return rs.runner.host.NewRoutineStatement(&Statement{Text: text, Start: number, AST: tree, Kind: kind})
 }
 
 // transaction returns the storage transaction, which does not exist yet after COMMIT.

@@ -64,6 +64,7 @@ type Runner struct {
 	// values is the result of ValueFormat for valuesKey, and dated is that of ValuesNow, or nil.
 	values, dated *value.Settings
 	valuesKey     lookupKey
+	fingerprint   settingsFingerprint
 
 	tx        transaction
 	xids      xidState
@@ -96,6 +97,7 @@ type Runner struct {
 	memory    stateMemory
 	plans     quota.Cache
 	templates planTemplates
+	repeated  repeatedTexts
 	resting   map[*planner.Prepared]operators // closed, to be opened again
 	internal  map[string]*Statement           // the server's own statements, by text and parameter types
 }
