@@ -54,6 +54,8 @@ bench.crowds = ./e2e/bench -run '^TestCrowds$$' -crowds -queue-span $(SPAN) $(CR
 bench.devices = ./e2e/bench -run '^TestDevices$$' -devices -queue-span $(SPAN) $(DEVICES)
 ### river: the job queue River inserts and works 100,000 jobs
 bench.river = $(report) -run TestRiverRate
+### libraries: the CPU time of a job with five queue libraries, each for at most SPAN; needs Node.js 22.18; LIBRARIES has further flags
+bench.libraries = ./e2e/bench -run '^TestLibraries$$' -libraries -queue-span $(SPAN) $(LIBRARIES)
 ### fresh: a one-host query during a load and on the idle server
 bench.fresh = $(report) -run TestFreshRows
 ### rollup: a dashboard's queries over a continuous aggregate and over its source; a load with and without one (READINGS)
