@@ -312,10 +312,7 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 			others = append(others, l.Group)
 		}
 	}
-	anchor := groups[0]
-	if records := t.buffered.RecordBuffer(); records != nil {
-		anchor = records.Group // only this group knows how many timestamps the commit needs
-	}
+	anchor := t.chooseAnchor(groups)
 	// DDL, and the checks of reads and of references, need a commit timestamp that has already come.
 	// Nobody reads what a guarded transaction writes.
 	isScheduled := publish == nil && reads == nil && t.references == nil && !t.guarded && slices.ContainsFunc(parts, t.db.isLarge) && t.db.mayScheduleCommits()
@@ -375,6 +372,21 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 		t.db.resolver.add(j)
 	}
 	return nil
+}
+
+// chooseAnchor returns the participant whose log decides the commit.
+func (t *Txn) chooseAnchor(groups []*route.Group) *route.Group {
+	if records := t.buffered.RecordBuffer(); records != nil {
+		return records.Group // only this group knows how many timestamps the commit needs
+	}
+	// The anchor releases its row locks with the decision, a Raft round before the other participants.
+	// Programs lock their most contended rows last, so that group gains most.
+	for _, l := range slices.Backward(t.locked) {
+		if l.term != 0 && slices.Contains(groups, l.group) {
+			return l.group
+		}
+	}
+	return groups[0]
 }
 
 // prepare asks all groups for their promise, and returns the first refusal.
