@@ -43,8 +43,9 @@ type Balancer struct {
 	// failures is keyed by storage. A table that cannot be locked would hold its writers up with each attempt.
 	failures map[schema.TableID]rest
 	joint    map[replica.TablePair]jointUse
-	// jointCounts has the counts of the last survey.
+	// jointCounts has the counts of the last survey, which was taken at countedAt.
 	jointCounts map[replica.TablePair]int64
+	countedAt   time.Time
 	// stragglers are the families of small tables that have moved in part.
 	stragglers []batch
 	// largeStrays keeps a stray that is too large to move from causing a detailed survey in every round.
@@ -56,6 +57,8 @@ type jointUse struct {
 	at      time.Time
 	group   schema.GroupID
 	isLoose bool
+	// rate is in commits per second, between the survey at that time and the one before it.
+	rate float64
 }
 
 // rest is a pause that grows each time.
@@ -146,24 +149,26 @@ func (b *Balancer) remember(s *survey) {
 	counted := map[replica.TablePair]schema.GroupID{}
 	for id, g := range s.groups {
 		for pair, count := range g.joint {
-			if count > counts[pair] && pair[0] != pair[1] {
+			if count > counts[pair] {
 				counts[pair], counted[pair] = count, id
 			}
 		}
 	}
 	for pair, count := range counts {
 		_, isKnown := b.joint[pair]
-		if count >= minJointCommits && count != b.jointCounts[pair] && (isKnown || len(b.joint) < maxJoint) {
-			b.joint[pair] = jointUse{s.at, counted[pair], isLoose(pair, s.groups[counted[pair]].joint)}
+		added := count - b.jointCounts[pair]
+		if pair[0] != pair[1] && count >= minJointCommits && added != 0 && (isKnown || len(b.joint) < maxJoint) {
+			// If the tables are in two groups, only a table's own group has counted all of its transactions.
+			b.joint[pair] = jointUse{s.at, counted[pair], isLoose(pair, counts), float64(added) / s.at.Sub(b.countedAt).Seconds()}
 		}
 	}
-	b.jointCounts = counts
+	b.jointCounts, b.countedAt = counts, s.at
 }
 
 // ties returns the remembered pairs with their present rates.
 func (b *Balancer) ties() (ties []tie) {
 	for pair, use := range b.joint {
-		t := tie{pair: pair, isLoose: use.isLoose, group: use.group}
+		t := tie{pair: pair, isLoose: use.isLoose, isBusy: use.at.Equal(b.countedAt) && use.rate >= minStrayRate, group: use.group}
 		if b.surveys[0].groups[use.group] != nil {
 			t.rate = b.surveys.weigh(use.group, func(g *groupReport) usage { return usage{writes: g.joint[pair]} })[placement.Writes]
 		}

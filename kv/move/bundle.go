@@ -27,6 +27,8 @@ const maxLooseShare = 0.4
 type tie struct {
 	pair    replica.TablePair
 	isLoose bool
+	// isBusy is set if the pair has reached minStrayRate between the last two surveys.
+	isBusy bool
 	// rate is in commits per second, and group is where they are counted.
 	rate  float64
 	group schema.GroupID

@@ -10,12 +10,16 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// A table is created in the group of the tables that it refers to. But a foreign key may also be added when
-// both have rows, and then each insert locks a row in another group and commits in two phases. This file
-// moves the referenced table, here called a stray, to the tables that refer to it.
+// Tables are placed before anyone knows how they will be used. A transaction commits in two phases if it
+// writes tables in two groups, or inserts a row whose foreign key refers to another group. This file moves
+// a small table, here called a stray, to the tables with which it is used.
 
-// maxStrayBytes is the size up to which a stray is moved. Its copy must be quick, because nobody has asked for it.
-const maxStrayBytes = 64 << 20
+const (
+	// maxStrayBytes is the size up to which a stray is moved. Its copy must be quick, because nobody has asked for it.
+	maxStrayBytes = 64 << 20
+	// minStrayRate is from how many joint commits per second their second phase costs more than a move.
+	minStrayRate = 50
+)
 
 // layoutView is the part of a cluster.View that says where tables are.
 type layoutView interface {
@@ -23,52 +27,59 @@ type layoutView interface {
 	AllGroups(storage schema.TableID) []schema.GroupID
 }
 
-// stray is a referenced table whose referrers are all in another group.
+// stray is a table whose partners are all in another group.
 type stray struct {
-	table     *schema.Table
-	referrers []*schema.Table
-	to        schema.GroupID
+	table *schema.Table
+	// partners are the tables that refer to it or commit with it.
+	partners []*schema.Table
+	to       schema.GroupID
 }
 
 // findStrays returns the strays among tables that have shards. A table is no stray if its move might separate
-// it from another: from one that it refers to or commits with, or from a referrer whose place is unknown.
+// it from another: from one that it refers to, or from a partner whose place is unknown.
 func findStrays(view layoutView, tables []*schema.Table, ties []tie) (strays []stray) {
 	byID := map[schema.TableID]*schema.Table{}
 	for _, t := range tables {
 		byID[t.ID] = t
 	}
+	tiedTo, isBusy := map[schema.TableID][]schema.TableID{}, map[schema.TableID]bool{}
+	for _, x := range ties {
+		for i, id := range x.pair {
+			tiedTo[id] = append(tiedTo[id], x.pair[1-i])
+			// Balancing may have cut a loose tie on purpose.
+			isBusy[id] = isBusy[id] || x.isBusy && !x.isLoose
+		}
+	}
 	for _, t := range tables {
-		if len(t.Referrers) == 0 || len(t.ForeignKeys) > 0 || !view.KeepsTogether(t) {
+		if len(t.Referrers) == 0 && !isBusy[t.ID] || len(t.ForeignKeys) > 0 || !view.KeepsTogether(t) {
 			continue
 		}
-		var referrers []*schema.Table
+		ids := slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.Referrers, tiedTo[t.ID]))))
+		var partners []*schema.Table
 		var groups []schema.GroupID
-		for _, id := range t.Referrers {
-			if r := byID[id]; r != nil && view.KeepsTogether(r) {
-				referrers, groups = append(referrers, r), append(groups, view.AllGroups(r.Storage())...)
+		for _, id := range ids {
+			if p := byID[id]; p != nil && view.KeepsTogether(p) {
+				partners, groups = append(partners, p), append(groups, view.AllGroups(p.Storage())...)
 			}
 		}
 		own, wanted := view.AllGroups(t.Storage()), slices.Compact(groups)
-		isStranger := func(id schema.TableID) bool { return id != t.ID && !slices.Contains(t.Referrers, id) }
-		isTied := func(x tie) bool {
-			return slices.Contains(x.pair[:], t.ID) && slices.ContainsFunc(x.pair[:], isStranger)
-		}
-		if len(referrers) == len(t.Referrers) && len(own) == 1 && len(wanted) == 1 && own[0] != wanted[0] && !slices.ContainsFunc(ties, isTied) {
-			strays = append(strays, stray{t, referrers, wanted[0]})
+		if len(partners) == len(ids) && len(own) == 1 && len(wanted) == 1 && own[0] != wanted[0] {
+			strays = append(strays, stray{t, partners, wanted[0]})
 		}
 	}
 	return strays
 }
 
-// dueStray returns the move of a stray that is small enough and has rested, or nil.
-func (b *Balancer) dueStray(ctx context.Context, view *cluster.View) *batch {
+// dueStray returns the move of the smallest stray that is small enough and has rested, or nil. Two tables
+// that commit together are both strays, and only one of them has to move.
+func (b *Balancer) dueStray(ctx context.Context, view *cluster.View) (due *batch) {
 	// A family that has moved in part would otherwise be taken back.
 	if len(view.Moves()) > 0 || len(b.stragglers) > 0 {
 		return nil
 	}
 	var tables []*schema.Table
 	for _, storage := range view.Tables() {
-		if t := b.mover.opts.Table(storage); t != nil && t.Temporary == 0 && len(t.ForeignKeys)+len(t.Referrers) > 0 {
+		if t := b.mover.opts.Table(storage); t != nil && t.Temporary == 0 {
 			tables = append(tables, t)
 		}
 	}
@@ -79,6 +90,7 @@ func (b *Balancer) dueStray(ctx context.Context, view *cluster.View) *batch {
 		}
 		return bytes
 	}
+	limit := float64(maxStrayBytes)
 	for _, s := range findStrays(view, tables, b.ties()) {
 		x := batch{bundle{units: view.Units(s.table.Storage())}, s.to, cluster.MoveForAffinity}
 		if len(x.units) == 0 || b.mustWait(view, x.bundle) || time.Now().Before(b.largeStrays[s.table.ID].until) ||
@@ -92,12 +104,13 @@ func (b *Balancer) dueStray(ctx context.Context, view *cluster.View) *batch {
 			}
 			sizes = surveys{detailed}
 		}
-		// A very large referrer has no family (bundlesOf), so balancing could part the two again.
-		if bytesOf(s.table) <= maxStrayBytes && !slices.ContainsFunc(s.referrers, func(r *schema.Table) bool { return bytesOf(r) > maxTogetherBytes }) {
-			x.Group = x.units[0].Group
-			return &x
+		// A very large partner has no family (bundlesOf), so balancing could part the two again.
+		hasLargePartner := slices.ContainsFunc(s.partners, func(p *schema.Table) bool { return bytesOf(p) > maxTogetherBytes })
+		if bytes := bytesOf(s.table); bytes > maxStrayBytes || hasLargePartner {
+			b.largeStrays[s.table.ID] = b.largeStrays[s.table.ID].next(maxRest)
+		} else if bytes <= limit {
+			x.Group, due, limit = x.units[0].Group, &x, bytes
 		}
-		b.largeStrays[s.table.ID] = b.largeStrays[s.table.ID].next(maxRest)
 	}
-	return nil
+	return due
 }

@@ -16,6 +16,34 @@ type groupsByStorage map[schema.TableID][]schema.GroupID
 func (groupsByStorage) KeepsTogether(t *schema.Table) bool                  { return len(t.PartitionBy) == 0 }
 func (g groupsByStorage) AllGroups(storage schema.TableID) []schema.GroupID { return g[storage] }
 
+// A table follows those with which it often commits, if they are all in one group.
+func TestFindStraysByTies(t *testing.T) {
+	const jobs, topics, audit, spread = 1, 2, 3, 4
+	tables := []*schema.Table{{ID: jobs}, {ID: topics}, {ID: audit}, {ID: spread, PartitionBy: []int{0}}}
+	apart := groupsByStorage{jobs: {7}, topics: {8}, audit: {9}, spread: {7, 8}}
+	busy := func(a, b schema.TableID) tie { return tie{pair: replica.TablePair{a, b}, isBusy: true} }
+	type targets map[schema.TableID]schema.GroupID
+	for name, c := range map[string]struct {
+		groups groupsByStorage
+		ties   []tie
+		want   targets
+	}{
+		"a pair":              {apart, []tie{busy(jobs, topics)}, targets{jobs: 8, topics: 7}},
+		"three tables":        {apart, []tie{busy(jobs, topics), busy(jobs, audit)}, targets{topics: 7, audit: 7}},
+		"a rare pair":         {apart, []tie{{pair: replica.TablePair{jobs, topics}}}, targets{}},
+		"a loose tie":         {apart, []tie{{pair: replica.TablePair{jobs, topics}, isBusy: true, isLoose: true}}, targets{}},
+		"a spread partner":    {apart, []tie{busy(topics, spread)}, targets{}},
+		"together":            {groupsByStorage{jobs: {7}, topics: {7}}, []tie{busy(jobs, topics)}, targets{}},
+		"one partner at home": {groupsByStorage{jobs: {7}, topics: {8}, audit: {7}}, []tie{busy(jobs, topics), busy(jobs, audit)}, targets{topics: 7}},
+	} {
+		got := targets{}
+		for _, s := range findStrays(c.groups, tables, c.ties) {
+			got[s.table.ID] = s.to
+		}
+		require.Equal(t, c.want, got, name)
+	}
+}
+
 // A referenced table follows the tables that refer to it, unless that would separate it from another.
 func TestFindStrays(t *testing.T) {
 	const parent, child, other = 1, 2, 3
