@@ -50,7 +50,7 @@ clean: ## remove bin/, dist/ and the linked test binaries, but no data
 
 # Lint and the tests compile everything only twice: with the race detector, and without cgo as the binary is shipped.
 # GOGC lets the Go tools and the tests trade memory for time. fastitest.Main removes it for the servers, whose memory is measured.
-CHECKS = lint test test-slow test-console test-binary test-race test-rest test-deferred test-oracle sql-histories hidden-rows promql mutants rollback previous test-arm64 vet-darwin
+CHECKS = lint race-packages test test-slow test-console test-binary test-race test-rest test-deferred test-oracle sql-histories hidden-rows promql mutants rollback previous test-arm64 vet-darwin
 $(CHECKS): export GOFLAGS := $(CHECK_FLAGS)
 $(CHECKS): export CGO_ENABLED = 0
 $(CHECKS): export GOGC = 400
@@ -61,7 +61,8 @@ $(CHECKS): export FASTI_BINARY ?= $(CURDIR)/bin/test/fasti
 LINKED ?= $(shell $(GO) env GOCACHE)/fasti-test-binaries
 LINK_ONCE = $(if $(LINKED),-toolexec 'bash "$(CURDIR)/e2e/link-once.sh" "$(LINKED)"')
 # -count 1 turns off Go's cache of test results, which would not notice a change to the server's binary.
-GOTEST = $(GO) test -vet=off -count 1 -timeout 20m $(LINK_ONCE)
+GOTEST_CACHED = $(GO) test -vet=off -timeout 20m $(LINK_ONCE)
+GOTEST = $(GOTEST_CACHED) -count 1
 # The race detector needs cgo. The tag gives Pebble the zstd library that it ships with, instead of compiling one in C.
 # Property tests have tried all their cases without the race detector, and repeat the first 15 with it.
 GOTEST_RACE = GOGC=100 RAPID_CHECKS=15 CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GOTEST) -race -tags pebblegozstd
@@ -96,9 +97,11 @@ MODELS = ^TestModel(OfHotShards)?$$|^TestReadAt$$
 COARSE_TIMERS = { echo 1000000 >/proc/self/timerslack_ns; } 2>/dev/null;
 
 # run_half runs the quick or the slow tests of some packages. e2e/slow-tests.txt says which test is which.
+# A package of unit tests that has passed runs again only after a change to what it imports or reads.
 # Five packages run at once, because many tests wait more than they compute. fastitest.Parallel overlaps further ones.
 run_half = : >bin/test/deferred-$1; set -- $2; $(COARSE_TIMERS) [ $$\# = 0 ] || TEST_DEFERRED='$(CURDIR)/bin/test/deferred-$1' \
-	$(GOTEST) -p 5 -skip '^$(TIMED)' -exec 'bash "$(CURDIR)/e2e/select-tests.sh" $1' "$$@"
+	$(GOTEST_CACHED) -p 5 -skip '^$(TIMED)' -exec '$(CACHE_UNITS) bash "$(CURDIR)/e2e/select-tests.sh" $1' "$$@"
+CACHE_UNITS = bash "$(CURDIR)/e2e/cache-results.sh" $(firstword $(shell cat e2e/slow-tests.txt e2e/*.sh | cksum))
 SLOW_PACKAGES = $(filter $(addprefix github.com/dejaq/fasti/,$(shell awk '/^[a-z]/ { print $$1 }' e2e/slow-tests.txt)),$(PACKAGES))
 
 test: test-binary ## the quick tests of all packages; needs only Go, and installs nothing
@@ -128,6 +131,11 @@ test-race: test-binary
 	  $(if $(RACE_HALF),-exec 'bash "$(CURDIR)/e2e/select-tests.sh" $(RACE_HALF)') "$$@"
 	@set -- $(if $(filter quick,$(RACE_HALF)),,$(filter %/kv/txn,$(PACKAGES))); [ $$# = 0 ] || $(GOTEST_RACE) "$$@" -run '$(MODELS)' -rapid.checks 8 # with it Pebble notes a stack for each iterator
 
+# This compiles what test-race needs, so that CI can do so while other tests wait.
+.PHONY: race-packages
+race-packages:
+	@CGO_ENABLED=1 $(GO) build -race -tags pebblegozstd ./server/embedded
+
 # e2e/clients gets the race detector, because it also embeds a node. Some programs, such as ip, are in /usr/sbin.
 test-deferred: test-binary
 	@ls $(DEFERRED) >/dev/null || { echo 'run make test and make test-slow first, which list the tests that they leave out' >&2; exit 1; }
@@ -146,10 +154,8 @@ test-binary:
 
 check: lint test-all ## what a push needs
 
-lint: ## formatting, go vet and staticcheck on all code, golangci-lint on new code
+lint: ## formatting, vet and staticcheck on all code, and further linters on new code
 	@unformatted=$$($(GO) tool gofumpt -l .); if [ -n "$$unformatted" ]; then echo "not formatted (make fmt):"; echo "$$unformatted"; exit 1; fi
-	$(GO) vet $(PKG)
-	$(GO) tool staticcheck $(PKG)
 	GO=$(GO) .ci/golangci-lint $(PKG)
 
 # The web console's sources. Its bundle is committed, so building Fasti needs no Node.js.

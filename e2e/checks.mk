@@ -66,7 +66,7 @@ mutants: ## the simulation catches each broken rule within SEEDS clusters
 storm: ## each test that kills the server while clients work, for LENGTH: nothing lost, snapshots whole, one order
 	$(GO) test ./e2e/recovery -run 'Transfers|Rivals|Linearizable|Isolation|Serializable|Inserts|Migrations|Variety' -storm $(LENGTH) -storm-clocks -count 1 -v -timeout 24h
 
-cluster-growth: ## 100 queues and a year of slices spread from one node to five, and busy tables spread by their load
+cluster-growth: ## 100 queues and a year of slices spread from one node to five, and busy tables spread by their load, or gather by their commits
 	$(GO) test ./e2e/cluster -run Growth -growth -count 1 -v -timeout 1h
 
 SCALE ?= 1

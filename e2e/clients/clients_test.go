@@ -197,7 +197,7 @@ func TestLibPQ(t *testing.T) {
 	load := func(end func(*sql.Tx) error) {
 		tx, err := db.Begin()
 		require.NoError(t, err)
-		//lint:ignore SA1019 programs in the field use it
+		//nolint:staticcheck // deprecated, but programs in the field use it
 		st, err := tx.Prepare(pq.CopyIn("m", "ts", "host", "v"))
 		require.NoError(t, err)
 		for i := range 1000 {
