@@ -6,6 +6,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
 	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
+	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/route"
 	"github.com/dejaq/fasti/kv/tablelock"
@@ -20,8 +21,8 @@ import (
 // has to look for it with a statement.
 func (t *Txn) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Datum) (isLocked bool, err error) {
 	storage := tbl.Storage()
-	// The leader knows neither the changes nor the DDL of this transaction, so it could find a row that is gone.
-	if w := t.tables[storage]; w != nil && w.changedRows || t.locks.Has(storage, tablelock.AccessExclusive) || t.isBarred(storage) {
+	// The leader knows neither the deletes nor the DDL of this transaction, so it could find a row that is gone.
+	if w := t.tables[storage]; w != nil && w.removedRows || t.locks.Has(storage, tablelock.AccessExclusive) || t.isBarred(storage) {
 		return false, nil
 	}
 	if t.mayRetreat() {
@@ -37,6 +38,9 @@ func (t *Txn) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Da
 	w, err := t.writes(ctx, tbl)
 	if err != nil {
 		return false, err
+	}
+	if w.keys != nil && !w.stale && w.keys.has(locator[keys.RowOffset:]) {
+		return true, nil // this transaction has inserted the row, so no other can remove it
 	}
 	w.lockedRows = true
 	t.lockedIn(group) // the group must be unlocked whatever becomes of the request

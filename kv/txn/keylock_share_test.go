@@ -35,6 +35,7 @@ func testTryLockKey(t *testing.T) {
 
 	updater, referrer, deleter := e.early(ReadCommitted), e.early(ReadCommitted), e.early(ReadCommitted)
 	require.NoError(t, add(t, updater, tbl, 1, 1))
+	require.True(t, try(updater, 1))
 	require.True(t, try(referrer, 1))
 	require.True(t, try(referrer, 2))
 	require.False(t, try(referrer, 3))

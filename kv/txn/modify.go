@@ -66,7 +66,7 @@ func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 	if err != nil {
 		return err
 	}
-	if w.changedRows = true; t.Early {
+	if t.Early {
 		if ok, err := w.lockWritten(ctx, locators, rows.Selection(), replica.Update); !ok || err != nil {
 			return t.fail(err)
 		}
@@ -105,6 +105,7 @@ func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 
 // delete removes a row, and its stub if it does not lie at home. row is its position in the old rows.
 func (w *table) delete(ctx context.Context, own *keySet, r *located, row uint16) error {
+	w.removedRows = true
 	ws, err := r.list.Room(len(r.rowKey))
 	if err != nil {
 		return err
@@ -182,7 +183,6 @@ func (t *Txn) updateBatch(ctx context.Context, tbl *schema.Table, locators *vect
 	if len(rows) == 0 {
 		return nil
 	}
-	w.changedRows = true
 	w.load(b, rows)
 	w.useOld(old)
 	strength, err := w.strengthOf(locators, old, rows)

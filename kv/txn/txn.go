@@ -380,8 +380,8 @@ type table struct {
 	keysDropped bool
 	// lockedRows means that the transaction has locked rows of the table that it may not write.
 	lockedRows bool
-	// changedRows means that the transaction may have updated or deleted rows of the table.
-	changedRows bool
+	// removedRows means that the transaction may have deleted rows of the table, or changed their keys.
+	removedRows bool
 	// times covers the rows that the transaction has written.
 	times ownTimes
 	// oldTime is the time column of the rows that are being updated or deleted, nil if it is unknown.
@@ -446,7 +446,7 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 	n := t.table(tbl, codec)
 	if w != nil { // the transaction has changed the table itself, or undone that
 		n.version, n.everArbiter, n.lockedRows, n.times = w.version, w.everArbiter, w.lockedRows, w.times
-		n.changedRows = w.changedRows
+		n.removedRows = w.removedRows
 		n.inheritKeys(w)
 	}
 	t.keepTable(n)

@@ -83,7 +83,7 @@ func (r *Runner) runInternal(ctx context.Context, write func() foreignkey.Statem
 			if err != nil {
 				return err
 			}
-			return r.RunInternalPlan(ctx, plan, sql, each)
+			return r.runInternalPlan(ctx, st, plan, sql, each)
 		}
 	})
 }
@@ -106,6 +106,11 @@ func (r *Runner) RunInternalNested(ctx context.Context, write func() foreignkey.
 
 // RunInternalPlan runs the plan of one of the server's own statements, whose snapshot has been taken.
 func (r *Runner) RunInternalPlan(ctx context.Context, p *Plan, sql foreignkey.Statement, each func(*vector.Batch)) error {
+	return r.runInternalPlan(ctx, nil, p, sql, each)
+}
+
+// runInternalPlan also keeps the operators for the next run, if p is the plan of a statement st.
+func (r *Runner) runInternalPlan(ctx context.Context, st *Statement, p *Plan, sql foreignkey.Statement, each func(*vector.Batch)) error {
 	r.LockEagerly()
 	// As in PostgreSQL, the BEFORE triggers, defaults and checks of a referential action run as the
 	// table's owner, because the client may have no privileges on that table or on what they use.
@@ -121,7 +126,7 @@ func (r *Runner) RunInternalPlan(ctx context.Context, p *Plan, sql foreignkey.St
 	}
 	// The statement has no frame of its own.
 	defer func(outer *planner.Prepared) { r.tx.frame.plan = outer }(r.tx.frame.plan)
-	_, err := r.Run(ctx, Request{Origin: fromServer, Plan: p}, Sink{
+	_, err := r.Run(ctx, Request{Origin: fromServer, Statement: st, Plan: p}, Sink{
 		Accept: func(*Plan) (Opening, error) {
 			return Opening{Params: sql.Params, skipsTriggers: !sql.FiresTriggers}, nil
 		},
