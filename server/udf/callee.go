@@ -29,6 +29,7 @@ type routineCache struct {
 	count     int // of callees
 	casts     map[[2]types.Type]*expressions
 	dynamic   map[dynamicKey][]Statement
+	types     map[typeKey]types.Type
 	// entered has the settings with which functions have run. Reusing them keeps the functions' plans valid.
 	entered map[entry]settings.Snapshot
 }

@@ -1,6 +1,8 @@
 package udf
 
 import (
+	"strings"
+
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner"
@@ -86,8 +88,36 @@ func (f *Frame) castRow(v routine.Value, to []types.Field) (vector.Datum, error)
 	return routine.Row(to, row), nil
 }
 
+// typeKey is the name of a type, with the settings that say what it means.
+type typeKey struct {
+	name, searchPath, role string
+	isRow                  bool
+}
+
+// cachedType returns the type that find has last returned for a name. A function declares its variables in each call.
+func (f *Frame) cachedType(name string, isRow bool, find func() (types.Type, error)) (types.Type, error) {
+	searchPath, _ := f.r.session.Setting("search_path")
+	cache, key := f.r.routines(), typeKey{name, searchPath, f.r.vars.Values().CurrentUser(), isRow}
+	if t, ok := cache.types[key]; ok {
+		return t, nil
+	}
+	t, err := find()
+	if err != nil {
+		return t, err
+	}
+	if cache.types == nil || len(cache.types) == maxCached {
+		cache.types = map[typeKey]types.Type{}
+	}
+	cache.types[key] = t
+	return t, nil
+}
+
 // Type implements routine.Runtime.
 func (f *Frame) Type(name string) (types.Type, error) {
+	return f.cachedType(name, false, func() (types.Type, error) { return f.parseType(name) })
+}
+
+func (f *Frame) parseType(name string) (types.Type, error) {
 	list, err := parse.Parse("SELECT CAST(NULL AS "+name+"\n)", f.r.session.ParseOptions())
 	if err != nil {
 		return types.Type{}, withoutPosition(err)
@@ -108,6 +138,10 @@ func (f *Frame) lookupType(name ast.TypeName) (types.Type, error) {
 
 // RowType implements routine.Runtime.
 func (f *Frame) RowType(name []string) (types.Type, error) {
+	return f.cachedType(strings.Join(name, "\x00"), true, func() (types.Type, error) { return f.lookupRowType(name) })
+}
+
+func (f *Frame) lookupRowType(name []string) (types.Type, error) {
 	t, err := f.lookupType(ast.TypeName{Name: ast.Name{Parts: name}})
 	if err == nil && t.ID == types.Record && t.Def != nil {
 		return t, nil

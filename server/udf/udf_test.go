@@ -35,7 +35,7 @@ func (s *fakeSession) View() *catalog.View              { return s.view }
 func (s *fakeSession) Values() *value.Settings          { return &s.values }
 func (s *fakeSession) Setting(string) (string, bool)    { return "", false }
 func (s *fakeSession) ParseOptions() parse.Options      { return parse.Options{} }
-func (s *fakeSession) Bodies() *plsyntax.Cache { return nil }
+func (s *fakeSession) Bodies() *plsyntax.Cache          { return nil }
 func (s *fakeSession) Status() Status                   { return Status{HasTransaction: true} }
 func (s *fakeSession) StateVersion() quota.StateVersion { return quota.StateVersion{} }
 func (s *fakeSession) Pace(context.Context)             {}
