@@ -71,8 +71,10 @@ func (r *remote) run() error {
 		encoded, wrote, err = r.send(true)
 	}
 	if err != nil {
-		p.staysHere, p.wasQuick, p.oneRowRuns = reasonOf(err) == reasonNever, false, 0
-		if p.Footprint.ReadsRecent {
+		p.wasQuick, p.oneRowRuns = false, 0
+		if reasonOf(err) == reasonNever {
+			p.staysUntil = time.Now().Add(declinedPause)
+		} else if p.Footprint.ReadsRecent {
 			p.staysUntil = time.Now().Add(recentPause)
 		}
 		return err

@@ -58,7 +58,7 @@ func isSelfContained(n physical.Node) bool {
 func (l *leaderLock) Open(q *op.Context) error {
 	l.q, l.rows = q, nil
 	isUnderstood := !l.plan.SendsSession || l.txn.ClusterLevel() >= cluster.LevelDelegatedSession
-	if !l.plan.staysHere && isUnderstood && l.txn.MayDelegateLock(&l.plan.Footprint) {
+	if l.plan.MayDelegate() && isUnderstood && l.txn.MayDelegateLock(&l.plan.Footprint) {
 		return nil
 	}
 	return l.openLocal()

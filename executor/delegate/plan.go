@@ -22,6 +22,8 @@ const (
 	minOneRowRuns = 16
 	// recentPause is for how long a plan stays on its coordinator after it has needed more than the last slices.
 	recentPause = time.Second
+	// declinedPause is the same after reasonNever. A plan can outlast the cause, such as a rolling upgrade.
+	declinedPause = time.Minute
 )
 
 // The reasons of a *txn.DeclinedError.
@@ -57,7 +59,7 @@ type Plan struct {
 	partitionValues *partitionValues
 	// staysHere is set if the plan must not be delegated.
 	staysHere bool
-	// staysUntil is the end of a recentPause, or the zero value.
+	// staysUntil is the end of a recentPause or a declinedPause, or the zero value.
 	staysUntil time.Time
 	// recentScans counts the scans for which readsRecent holds.
 	recentScans int

@@ -13,8 +13,19 @@ import (
 // basis is what the planner has learned for one plan, besides the descriptors and the settings. It is
 // immutable once the plan is made.
 type basis struct {
-	level  uint32
-	tables map[schema.TableID]tableBasis // by storage ID
+	cluster clusterBasis
+	tables  map[schema.TableID]tableBasis // by storage ID
+}
+
+// clusterBasis is what a plan and its operators assume about the cluster.
+type clusterBasis struct {
+	level    uint32
+	hasPeers bool
+}
+
+func (r *Runner) clusterBasis() clusterBasis {
+	view := r.Engine.Cluster.View()
+	return clusterBasis{view.Level(), len(view.Nodes()) > 1}
 }
 
 // tableBasis is what was known about the rows of one table.
@@ -35,8 +46,8 @@ func isQueryOrWrite(stmt ast.Stmt) bool {
 }
 
 // recordBasis changes the options so that planning with them fills in the result.
-func recordBasis(o *planner.Options) *basis {
-	b, rows, statistics := &basis{level: o.Level}, o.Rows, o.Statistics
+func recordBasis(o *planner.Options, cluster clusterBasis) *basis {
+	b, rows, statistics := &basis{cluster: cluster}, o.Rows, o.Statistics
 	of := func(t *schema.Table) tableBasis {
 		known, ok := b.tables[t.Storage()]
 		if !ok {
@@ -55,8 +66,8 @@ func recordBasis(o *planner.Options) *basis {
 }
 
 // holds reports whether the planner would now learn about the same. b may be nil.
-func (b *basis) holds(level uint32, now estimate.Source) bool {
-	if b == nil || b.level != level {
+func (b *basis) holds(cluster clusterBasis, now estimate.Source) bool {
+	if b == nil || b.cluster != cluster {
 		return false
 	}
 	for _, then := range b.tables {
@@ -75,7 +86,7 @@ func (r *Runner) isCurrent(p *Plan, key planKey, definitions int64) bool {
 		return true
 	}
 	if p.definitions != definitions || p.key.withoutData() != key.withoutData() ||
-		!p.basis.holds(r.Engine.Cluster.View().Level(), r.Estimates()) {
+		!p.basis.holds(r.clusterBasis(), r.Estimates()) {
 		return false
 	}
 	p.key = key

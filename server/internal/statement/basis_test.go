@@ -20,18 +20,20 @@ func TestBasisFollowsItsTables(t *testing.T) {
 		Statistics: func(t *schema.Table) *estimate.Statistics { return samples[t] },
 	}
 	o := planner.Options{Level: 3, Rows: now.Rows, Statistics: now.Statistics}
-	b := recordBasis(&o)
+	alone := clusterBasis{level: 3}
+	b := recordBasis(&o, alone)
 	o.Rows(read)
 
 	rows[other], samples[other] = 5, &estimate.Statistics{}
 	for count, holds := range map[int64]bool{0: false, 800: false, 950: true, 1100: true, 1200: false} {
 		rows[read] = count
-		require.Equal(t, holds, b.holds(3, now), count)
+		require.Equal(t, holds, b.holds(alone, now), count)
 	}
 	rows[read] = 1000
-	require.False(t, b.holds(4, now))
+	require.False(t, b.holds(clusterBasis{level: 4}, now))
+	require.False(t, b.holds(clusterBasis{level: 3, hasPeers: true}, now))
 	samples[read] = &estimate.Statistics{}
-	require.False(t, b.holds(3, now))
+	require.False(t, b.holds(alone, now))
 }
 
 // The plans that a node shares stay within their bounds, however many texts and variants come.

@@ -82,8 +82,8 @@ type Plan struct {
 	knowsLeased bool
 	described   []pgwire.Column // see Columns
 	// The rest serves statements inside functions.
-	examined *udf.Plan        // see Examine
-	columns  []types.Field    // see ResultFields
+	examined *udf.Plan     // see Examine
+	columns  []types.Field // see ResultFields
 }
 
 // origin says what a plan was made for. It belongs to no session.
@@ -178,19 +178,21 @@ func (r *Runner) findOrMakePlan(st *Statement, view *catalog.View, p *Plan) erro
 	if !isQueryOrWrite(st.AST) {
 		return r.makePlan(st, o, p)
 	}
+	cluster := r.clusterBasis()
+	cluster.level = o.Level // the view may have changed since the options were made
 	key, isShareable := r.sharedKeyOf(st, p.key)
 	isShareable = isShareable && readsAlike(o.Values, now)
 	shared, descriptors := &r.Engine.sharedPlans, p.key.catalog.OfDescriptors()
 	if isShareable {
 		for _, other := range shared.variants(descriptors, key) {
-			if other.suits(st) && other.basis.holds(o.Level, r.Estimates()) {
+			if other.suits(st) && other.basis.holds(cluster, r.Estimates()) {
 				r.Recorder.CountReusedPlan()
 				p.Prepared, p.origin = other.Prepared, other.origin
 				return nil
 			}
 		}
 	}
-	p.basis = recordBasis(&o)
+	p.basis = recordBasis(&o, cluster)
 	if isShareable && (st.IsLasting || st.Kind != quota.NotCached) {
 		// Without a clock, the planner refuses a literal that would put the time into the plan, such as '{today}'.
 		timeless := o

@@ -52,7 +52,7 @@ func (rs routineSession) View() *catalog.View                { return rs.runner.
 func (rs routineSession) Values() *value.Settings            { return rs.runner.ValuesNow() }
 func (rs routineSession) Setting(name string) (string, bool) { return rs.runner.Setting(name) }
 func (rs routineSession) ParseOptions() parse.Options        { return rs.runner.ParseOptions() }
-func (rs routineSession) Bodies() *plsyntax.Cache { return &rs.runner.Engine.bodies }
+func (rs routineSession) Bodies() *plsyntax.Cache            { return &rs.runner.Engine.bodies }
 func (rs routineSession) Pace(ctx context.Context)           { rs.runner.Backend.Task.Pace(ctx) }
 
 func (rs routineSession) PlanOptions(values *value.Settings) planner.Options {

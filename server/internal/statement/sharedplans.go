@@ -36,7 +36,7 @@ type sharedPlans struct {
 
 // sharedKey identifies a statement, and the sessions in which it means the same.
 type sharedKey struct {
-	database schema.ObjectID
+	database          schema.ObjectID
 	user, sessionUser string
 	// settings is their fingerprint.
 	settings string
