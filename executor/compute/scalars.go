@@ -10,7 +10,7 @@ import (
 )
 
 // A ScalarCache keeps at most maxScalars programs, each with at most so many steps and bytes of text.
-const maxScalars, maxScalarSteps, maxScalarText = 8, 8, 2 << 10
+const maxScalars, maxScalarSteps, maxScalarText = 16, 16, 2 << 10
 
 // ScalarCache keeps the programs of Eval from one run of a plan to the next. A prepared statement
 // would otherwise compile each value like now() - $1 in every run, which costs far more than
@@ -71,9 +71,11 @@ func Eval(q *op.Context, e expr.Expr) (value vector.Datum, err error) {
 			return q.Params[e.N-1], nil
 		}
 	case expr.Call:
-		if c, ok := q.Scalars.(*ScalarCache); ok {
-			cache, call = c, e
-		}
+		call = e
+		cache, _ = q.Scalars.(*ScalarCache)
+	case expr.Coalesce:
+		call = expr.Call{Args: e.Args, T: e.T} // no function has that ID
+		cache, _ = q.Scalars.(*ScalarCache)
 	}
 	var p *Program
 	if cache != nil {
