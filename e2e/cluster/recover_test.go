@@ -20,7 +20,7 @@ import (
 
 	"github.com/dejaq/fasti/e2e/fastitest"
 	"github.com/dejaq/fasti/meta/cluster"
-	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 )
 
 // runRecover runs fasti recover, and requires it to succeed.
@@ -310,7 +310,7 @@ func TestRecoverKeepsLevel(t *testing.T) {
 	for _, level := range []uint32{6, cluster.LevelShardMoves} {
 		dir := filepath.Join(unpack(t, fmt.Sprint("testdata/level", level), "cluster.tar.gz"), "node1")
 		runRecover(t, dir, "--yes")
-		salvage, err := etcd.ReadSalvage(t.Context(), filepath.Join(dir, "etcd"))
+		salvage, err := etcdserver.ReadSalvage(t.Context(), filepath.Join(dir, "etcd"))
 		require.NoError(t, err)
 		view, err := cluster.SalvagedView(salvage)
 		require.NoError(t, err)

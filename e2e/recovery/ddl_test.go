@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -91,7 +92,7 @@ func migrate(ctx context.Context, c *pgx.Conn, id int64) error {
 
 // requireNothingLeft looks into the metadata store of a server that has stopped.
 func requireNothingLeft(t *testing.T, dir string) {
-	meta, err := etcd.Open(t.Context(), etcd.Options{Dir: filepath.Join(dir, "etcd")})
+	meta, err := etcd.Open(t.Context(), etcd.Options{Program: etcdserver.Program{}, Dir: filepath.Join(dir, "etcd")})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, meta.Close()) }()
 	tables, _, err := meta.List(t.Context(), "/t/")

@@ -24,6 +24,7 @@ import (
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 	"github.com/dejaq/fasti/meta/placement"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -50,7 +51,7 @@ type node struct {
 }
 
 func newWorld(t *testing.T) *world {
-	meta, err := etcd.Open(t.Context(), etcd.Options{Dir: t.TempDir(), NoSync: true})
+	meta, err := etcd.Open(t.Context(), etcd.Options{Program: etcdserver.Program{}, Dir: t.TempDir(), NoSync: true})
 	require.NoError(t, err)
 	w := &world{t: t, meta: meta, nodes: map[schema.NodeID]*node{}, disks: map[schema.NodeID]store.FS{}}
 	w.manager = w.open(1)

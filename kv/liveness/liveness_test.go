@@ -16,6 +16,7 @@ import (
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -43,7 +44,7 @@ func (r *laggingRegistry) View() *live.View { return r.view }
 
 func startNode(t testing.TB) *node {
 	closeLater := func(c interface{ Close() error }) { t.Cleanup(func() { require.NoError(t, c.Close()) }) }
-	meta, err := etcd.Open(t.Context(), etcd.Options{Dir: t.TempDir(), NoSync: true})
+	meta, err := etcd.Open(t.Context(), etcd.Options{Program: etcdserver.Program{}, Dir: t.TempDir(), NoSync: true})
 	require.NoError(t, err)
 	closeLater(meta)
 	registry, err := live.Open(t.Context(), meta)

@@ -19,6 +19,7 @@ import (
 	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -72,7 +73,7 @@ func (s *recordedShards) DropTable(_ context.Context, id schema.TableID) (int64,
 func startNode(t testing.TB, voters ...uint64) *node {
 	ctx := t.Context()
 	closeLater := func(c interface{ Close() error }) { t.Cleanup(func() { require.NoError(t, c.Close()) }) }
-	meta, err := etcd.Open(ctx, etcd.Options{Dir: t.TempDir(), NoSync: true})
+	meta, err := etcd.Open(ctx, etcd.Options{Program: etcdserver.Program{}, Dir: t.TempDir(), NoSync: true})
 	require.NoError(t, err)
 	closeLater(meta)
 	n := &node{meta: meta, shards: &recordedShards{}}

@@ -31,6 +31,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -116,7 +117,7 @@ func (e *env) openMeta() {
 	if _, ok := simulated.Load(e.t); ok {
 		e.meta, err = etcd.NewMemory().Connect(directLink{}, etcd.Options{})
 	} else {
-		e.meta, err = etcd.Open(bg, etcd.Options{Dir: e.dir, NoSync: true})
+		e.meta, err = etcd.Open(bg, etcd.Options{Program: etcdserver.Program{}, Dir: e.dir, NoSync: true})
 	}
 	require.NoError(e.t, err)
 	e.catalog, err = catalog.Open(bg, e.meta, catalog.Options{})

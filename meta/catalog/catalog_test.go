@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 )
@@ -21,7 +22,7 @@ import (
 // openStore opens a metadata store whose manager is this test.
 func openStore(t testing.TB, dir string) *etcd.Store {
 	t.Helper()
-	s, err := etcd.Open(t.Context(), etcd.Options{Dir: dir, NoSync: true, RequestTimeout: time.Minute})
+	s, err := etcd.Open(t.Context(), etcd.Options{Program: etcdserver.Program{}, Dir: dir, NoSync: true, RequestTimeout: time.Minute})
 	require.NoError(t, err)
 	m, err := s.Manager(t.Context())
 	require.NoError(t, err)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 )
@@ -42,7 +43,7 @@ func testNow() time.Time { return time.Unix(946684801, 0) }
 func (w *world) open(t testing.TB) {
 	t.Helper()
 	var err error
-	w.store, err = etcd.Open(t.Context(), etcd.Options{Dir: filepath.Join(w.dir, "etcd"), NoSync: !w.sync, RequestTimeout: patience})
+	w.store, err = etcd.Open(t.Context(), etcd.Options{Program: etcdserver.Program{}, Dir: filepath.Join(w.dir, "etcd"), NoSync: !w.sync, RequestTimeout: patience})
 	require.NoError(t, err)
 	w.catalog, err = catalog.Open(t.Context(), w.store, catalog.Options{Now: testNow})
 	require.NoError(t, err)
@@ -413,7 +414,7 @@ func TestUnknownOutcome(t *testing.T) {
 	tbl := w.sliced(t, "t", 1)
 	w.close(t)
 
-	store, err := etcd.Open(t.Context(), etcd.Options{Dir: filepath.Join(dir, "etcd"), NoSync: true, RequestTimeout: patience})
+	store, err := etcd.Open(t.Context(), etcd.Options{Program: etcdserver.Program{}, Dir: filepath.Join(dir, "etcd"), NoSync: true, RequestTimeout: patience})
 	require.NoError(t, err)
 	c, err := Open(t.Context(), store, Options{})
 	require.NoError(t, err)
@@ -544,7 +545,7 @@ func TestOptions(t *testing.T) {
 	_, err := Open(t.Context(), w.store, Options{Groups: maxGroups + 1})
 	require.ErrorContains(t, err, "101 groups")
 
-	s, err := etcd.Open(t.Context(), etcd.Options{Dir: filepath.Join(t.TempDir(), "etcd"), NoSync: true})
+	s, err := etcd.Open(t.Context(), etcd.Options{Program: etcdserver.Program{}, Dir: filepath.Join(t.TempDir(), "etcd"), NoSync: true})
 	require.NoError(t, err)
 	c, err := Open(t.Context(), s, Options{Groups: maxGroups})
 	require.NoError(t, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -23,7 +24,7 @@ type fleet struct {
 var thisRelease = Levels{MinLevel, MaxLevel}
 
 func newFleet(t *testing.T) *fleet {
-	store, err := etcd.Open(t.Context(), etcd.Options{Dir: filepath.Join(t.TempDir(), "etcd"), NoSync: true, RequestTimeout: patience})
+	store, err := etcd.Open(t.Context(), etcd.Options{Program: etcdserver.Program{}, Dir: filepath.Join(t.TempDir(), "etcd"), NoSync: true, RequestTimeout: patience})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
 	f := &fleet{t: t, store: store}

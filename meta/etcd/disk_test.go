@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 )
 
 // TestFullDisk: a write that finds no space, in the log or in the store behind it, ends the
@@ -36,7 +38,7 @@ func TestFullDisk(t *testing.T) {
 	require.Contains(t, log.String(), "no space left on device")
 
 	require.NoError(t, syscall.Mount("tmpfs", dir, "tmpfs", syscall.MS_REMOUNT, "size=1g"))
-	s, err := Open(t.Context(), Options{Dir: filepath.Join(dir, "etcd")})
+	s, err := Open(t.Context(), Options{Program: etcdserver.Program{}, Dir: filepath.Join(dir, "etcd")})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, s.Close()) }()
 	stored := strings.Fields(out.String())
@@ -51,7 +53,7 @@ func TestFullDisk(t *testing.T) {
 // fillDisk is the process of TestFullDisk: it prints the keys that were acknowledged.
 func fillDisk(t *testing.T, dir string) {
 	s, err := Open(t.Context(), Options{
-		Dir: filepath.Join(dir, "etcd"), Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		Program: etcdserver.Program{}, Dir: filepath.Join(dir, "etcd"), Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 		OnFatal: func(err error) {
 			_, _ = fmt.Fprintln(os.Stderr, err)
 			os.Exit(3)

@@ -1,6 +1,6 @@
 // Package etcd runs the embedded metadata store, which records what exists (tables, nodes) and
-// where it is placed (shards, groups). It is the only package that imports etcd. It gives the rest
-// of meta these operations:
+// where it is placed (shards, groups). Only it and the packages below it import etcd. It gives
+// the rest of meta these operations:
 //
 //   - reads, and listings at one revision;
 //   - compare-and-set transactions;

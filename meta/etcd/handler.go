@@ -6,12 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/server/v3/embed"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/etcdhttp"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/v3rpc"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/keepalive"
+	"github.com/dejaq/fasti/meta/etcd/member"
 )
 
 // Handler answers other nodes on behalf of this node's member. It refuses them while the node has
@@ -72,34 +67,11 @@ type apis struct {
 }
 
 // serve makes a member reachable, until the function that it returns is called.
-func (h *Handler) serve(e *embed.Etcd) (stop func()) {
-	a := &apis{
-		stopping: e.Server.StoppingNotify(),
-		peers:    etcdhttp.NewPeerHandler(e.GetLogger(), e.Server),
-		listener: &connListener{conns: make(chan net.Conn), closed: make(chan struct{})},
-	}
-	// The server of v3rpc.Server would refuse clients while the member is a learner, although a
-	// learner forwards reads and writes as any follower does.
-	clients := grpc.NewServer(
-		grpc.MaxRecvMsgSize(2*maxRequestBytes), // the member enforces its own, smaller limit
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingAfter / 2, PermitWithoutStream: true}),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingAfter, Timeout: pingTimeout}),
-		grpc.ConnectionTimeout(dialTimeout),
-		grpc.WaitForHandlers(true),
-	)
-	etcdserverpb.RegisterKVServer(clients, v3rpc.NewQuotaKVServer(e.Server))
-	etcdserverpb.RegisterWatchServer(clients, v3rpc.NewWatchServer(e.Server))
-	etcdserverpb.RegisterLeaseServer(clients, v3rpc.NewQuotaLeaseServer(e.Server))
-	etcdserverpb.RegisterClusterServer(clients, v3rpc.NewClusterServer(e.Server))
-	etcdserverpb.RegisterMaintenanceServer(clients, v3rpc.NewMaintenanceServer(e.Server, nil))
-	var serving sync.WaitGroup
-	serving.Go(func() { _ = clients.Serve(a.listener) }) // it only fails because it is stopped
+func (h *Handler) serve(server member.Server) (stop func()) {
+	a := &apis{stopping: server.Stopping(), listener: &connListener{conns: make(chan net.Conn), closed: make(chan struct{})}}
+	a.peers, stop = server.Serve(a.listener)
 	h.to.Store(a)
-	return func() {
-		_ = a.listener.Close()
-		clients.Stop()
-		serving.Wait()
-	}
+	return stop
 }
 
 // connListener is a net.Listener for connections that were accepted elsewhere.

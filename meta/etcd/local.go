@@ -14,13 +14,13 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.etcd.io/etcd/server/v3/embed"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
+
+	"github.com/dejaq/fasti/meta/etcd/member"
 )
 
 // localMember is one run of the etcd server in this process, and its client.
 type localMember struct {
-	server *embed.Etcd
+	server member.Server
 	client *clientv3.Client
 	// stopServing ends the client API for other nodes. It is nil while the store is not shared.
 	stopServing func()
@@ -28,19 +28,19 @@ type localMember struct {
 	once        sync.Once
 }
 
-func (r *localMember) id() uint64 { return uint64(r.server.Server.MemberID()) }
+func (r *localMember) id() uint64 { return r.server.ID() }
 
 // memberAddresses returns the members' addresses as far as this one has applied the log.
 func (r *localMember) memberAddresses() (addresses []string) {
-	for _, m := range r.server.Server.Cluster().Members() {
-		addresses = append(addresses, addressOf(m.PeerURLs))
+	for _, m := range r.server.Members() {
+		addresses = append(addresses, m.Address)
 	}
 	return addresses
 }
 
 func (r *localMember) stopped() bool {
 	select {
-	case <-r.server.Server.StoppingNotify():
+	case <-r.server.Stopping():
 		return true
 	default:
 		return false
@@ -66,12 +66,21 @@ func (r *localMember) close() (err error) {
 // startMember starts the server, and does not wait for it to answer. If it is new and joins a
 // store that exists, members lists the store's members, including the new one.
 func startMember(o *Options, p *Peer, members []Member) (*localMember, error) {
-	shrinkLogFiles()
-	server, err := embed.StartEtcd(config(o, p, members))
+	c := member.Config{
+		Dir: o.Dir, Name: o.NodeName, Logger: o.Logger, NoSync: o.NoSync,
+		Members: members, QuotaBytes: o.quota, SnapshotEagerly: o.snapshotEagerly,
+	}
+	if o.Park {
+		c.Park = o.OnFatal
+	}
+	if p != nil {
+		c.Address, c.CA, c.Cert, c.Key, c.ServerName = p.Address, p.CA, p.Cert, p.Key, p.ServerName
+	}
+	server, err := o.Program.Start(c)
 	if err != nil {
 		return nil, fmt.Errorf("etcd: start in %s: %w", o.Dir, err)
 	}
-	r := &localMember{server: server, client: v3client.New(server.Server)}
+	r := &localMember{server: server, client: server.Client()}
 	if p != nil {
 		r.stopServing = p.Handler.serve(server)
 		warnOfProxy(o.Logger, p.Address)
@@ -97,13 +106,13 @@ func startSoleMember(ctx context.Context, o *Options, p *Peer) (*localMember, er
 	defer timeout.Stop()
 	for err == nil {
 		select {
-		case <-r.server.Server.ReadyNotify():
+		case <-r.server.Ready():
 			return r, nil
-		case <-r.server.Server.StopNotify():
+		case <-r.server.Stopped():
 			err = errors.New("it stopped while it started")
 		case <-timeout.C:
 			// A member without peers is only slow, whereas one with peers cannot win its election here.
-			if len(r.server.Server.Cluster().Members()) > 1 {
+			if len(r.server.Members()) > 1 {
 				err = fmt.Errorf("it was not ready within %v", o.StartTimeout)
 			}
 		case <-ctx.Done():
@@ -156,8 +165,8 @@ func (s *Store) ReloadTLS(ctx context.Context, serverName string) error {
 		return err
 	}
 	select {
-	case <-r.server.Server.ReadyNotify():
-	case <-r.server.Server.StopNotify(): // the watchdog finds out why
+	case <-r.server.Ready():
+	case <-r.server.Stopped(): // the watchdog finds out why
 	case <-ctx.Done():
 		return fmt.Errorf("etcd: wait for the restarted member: %w", context.Cause(ctx))
 	}
@@ -213,7 +222,7 @@ func (s *Store) announce(ctx context.Context) error {
 		}
 		rctx, cancel := s.request(ctx)
 		defer cancel()
-		_, err = s.client().MemberUpdate(rctx, r.id(), []string{peerURL(address)})
+		_, err = s.client().MemberUpdate(rctx, r.id(), []string{member.PeerURL(address)})
 		return classify(ctx, err)
 	})
 	s.announced.Store(err == nil)
@@ -274,7 +283,7 @@ func (s *Store) addSelf(ctx context.Context) ([]Member, error) {
 	}
 	rctx, cancel := s.request(ctx)
 	defer cancel()
-	resp, err := s.client().MemberAddAsLearner(rctx, []string{peerURL(address)})
+	resp, err := s.client().MemberAddAsLearner(rctx, []string{member.PeerURL(address)})
 	if err != nil {
 		return nil, fmt.Errorf("etcd: add this node as a member: %w", err)
 	}
@@ -293,7 +302,7 @@ func (s *Store) watchdog(r *localMember) {
 	select {
 	case <-s.closing.Done():
 		return
-	case <-r.server.Server.StopNotify():
+	case <-r.server.Stopped():
 	}
 	if r.retired.Load() {
 		return

@@ -5,15 +5,12 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
-)
 
-// maxLearners lets the second and the third member join before either votes. Two voters would be
-// worse than one, because a write needs both.
-const maxLearners = 2
+	"github.com/dejaq/fasti/meta/etcd/member"
+)
 
 // Peer says how a store is shared by several nodes. Members talk to each other in HTTP/1.1 over
 // TLS, and authenticate with certificates.
@@ -36,13 +33,7 @@ type Peer struct {
 }
 
 // Member is a node that has a copy of the store.
-type Member struct {
-	ID      uint64
-	Name    string // "" until it has started once
-	Address string
-	// Learner is set while it has no vote.
-	Learner bool
-}
+type Member = member.Info
 
 // Members lists the members of the store. It is linearizable.
 func (s *Store) Members(ctx context.Context) (members []Member, err error) {
@@ -120,13 +111,13 @@ func (s *Store) Remove(ctx context.Context, id uint64) error {
 // The handover needs no write to this node's disk.
 func (s *Store) Resign(ctx context.Context, heirs []string) {
 	r := s.local.Load()
-	if r == nil || r.server.Server.Lead() != r.id() {
+	if r == nil || !r.server.IsLeader() {
 		return
 	}
-	for _, m := range r.server.Server.Cluster().Members() {
-		if !m.IsLearner && slices.Contains(heirs, m.Name) {
+	for _, m := range r.server.Members() {
+		if !m.Learner && slices.Contains(heirs, m.Name) {
 			ctx, cancel := s.request(ctx)
-			_ = r.server.Server.MoveLeader(ctx, r.id(), uint64(m.ID)) // if the member hangs, the others elect a leader
+			_ = r.server.MoveLeader(ctx, m.ID) // if the member hangs, the others elect a leader
 			cancel()
 			return
 		}
@@ -153,29 +144,7 @@ func (s *Store) moveLeadership(ctx context.Context, from Member, members []Membe
 func membersOf(list []*etcdserverpb.Member) []Member {
 	members := make([]Member, len(list))
 	for i, m := range list {
-		members[i] = Member{ID: m.ID, Name: m.Name, Address: addressOf(m.PeerURLs), Learner: m.IsLearner}
+		members[i] = Member{ID: m.ID, Name: m.Name, Address: member.AddressOf(m.PeerURLs), Learner: m.IsLearner}
 	}
 	return members
-}
-
-func addressOf(peerURLs []string) (address string) {
-	if len(peerURLs) > 0 {
-		_, address, _ = strings.Cut(peerURLs[0], "://")
-	}
-	return address
-}
-
-func peerURL(address string) string { return "https://" + address }
-
-// initialCluster formats the members as etcd's configuration wants them.
-func initialCluster(members []Member) string {
-	parts := make([]string, len(members))
-	for i, m := range members {
-		name := m.Name
-		if name == "" {
-			name = fmt.Sprintf("member-%x", m.ID) // has not started yet
-		}
-		parts[i] = name + "=" + peerURL(m.Address)
-	}
-	return strings.Join(parts, ",")
 }

@@ -20,11 +20,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 )
 
-// member is a node of a test that shares the store. Its port stays open while it is down, so that
+// testMember is a node of a test that shares the store. Its port stays open while it is down, so that
 // nobody else takes the address.
-type member struct {
+type testMember struct {
 	t    *testing.T
 	opts Options
 	peer Peer
@@ -46,10 +48,10 @@ type connKey struct{}
 const clientPath = "/client"
 
 // newMember serves the port of a node whose certificate is in the directory ca.
-func newMember(t *testing.T, name, ca string) *member {
+func newMember(t *testing.T, name, ca string) *testMember {
 	cert := filepath.Join(ca, "node.pem")
-	m := &member{t: t, conns: map[string][]net.Conn{}}
-	m.opts = Options{Dir: filepath.Join(t.TempDir(), "etcd"), NodeName: name, NoSync: true, RetryFor: time.Minute}
+	m := &testMember{t: t, conns: map[string][]net.Conn{}}
+	m.opts = Options{Program: etcdserver.Program{}, Dir: filepath.Join(t.TempDir(), "etcd"), NodeName: name, NoSync: true, RetryFor: time.Minute}
 	m.opts.OnFatal = func(err error) { t.Errorf("%s: %v", name, err) }
 	pair, err := tls.LoadX509KeyPair(cert, cert)
 	require.NoError(t, err)
@@ -87,7 +89,7 @@ func newMember(t *testing.T, name, ca string) *member {
 	return m
 }
 
-func (m *member) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (m *testMember) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == clientPath {
 		c, _, err := http.NewResponseController(w).Hijack()
 		if err != nil {
@@ -110,7 +112,7 @@ func (m *member) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	m.peer.Handler.ServeHTTP(w, r)
 }
 
-func (m *member) dial(ctx context.Context, config *tls.Config, address string) (net.Conn, error) {
+func (m *testMember) dial(ctx context.Context, config *tls.Config, address string) (net.Conn, error) {
 	c, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
@@ -140,7 +142,7 @@ func (c freezable) Read(p []byte) (int, error) {
 }
 
 // ignore cuts the link from another member to m, both for Raft and for m's client.
-func (m *member) ignore(other *member) {
+func (m *testMember) ignore(other *testMember) {
 	m.frozen.Store(other.peer.Address, true)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -176,7 +178,7 @@ func makeCA(t *testing.T) string {
 }
 
 // found creates a store and shares it.
-func (m *member) found() {
+func (m *testMember) found() {
 	m.t.Helper()
 	var err error
 	m.Store, err = Open(m.t.Context(), m.opts)
@@ -185,7 +187,7 @@ func (m *member) found() {
 }
 
 // start opens the store of a node that looks for members at the seeds.
-func (m *member) start(seeds ...*member) {
+func (m *testMember) start(seeds ...*testMember) {
 	m.t.Helper()
 	o, p := m.opts, m.peer
 	for _, s := range seeds {
@@ -200,7 +202,7 @@ func (m *member) start(seeds ...*member) {
 }
 
 // join makes a new node a learner.
-func (m *member) join(seed *member) {
+func (m *testMember) join(seed *testMember) {
 	m.t.Helper()
 	m.start(seed)
 	require.False(m.t, m.IsMember())
@@ -208,7 +210,7 @@ func (m *member) join(seed *member) {
 }
 
 // promote gives a learner its vote.
-func (m *member) promote(learner *member) {
+func (m *testMember) promote(learner *testMember) {
 	m.t.Helper()
 	eventually(m.t, "promoted", func() bool {
 		_ = m.Promote(m.t.Context(), learner.local.Load().id())
@@ -217,7 +219,7 @@ func (m *member) promote(learner *member) {
 	})
 }
 
-func (m *member) stop() {
+func (m *testMember) stop() {
 	m.t.Helper()
 	require.NoError(m.t, m.Close())
 	m.Store = nil
@@ -229,10 +231,10 @@ func eventually(t *testing.T, what string, holds func() bool) {
 }
 
 // leaderFirst moves the member that leads to the front.
-func leaderFirst(t *testing.T, all []*member) {
+func leaderFirst(t *testing.T, all []*testMember) {
 	eventually(t, "a leader", func() bool {
 		for i, m := range all {
-			if server := m.local.Load().server.Server; server.Leader() == server.MemberID() {
+			if m.local.Load().server.IsLeader() {
 				all[0], all[i] = all[i], all[0]
 				return true
 			}
@@ -242,7 +244,7 @@ func leaderFirst(t *testing.T, all []*member) {
 }
 
 // put writes a key, however often that takes.
-func (m *member) put(key string) int64 {
+func (m *testMember) put(key string) int64 {
 	m.t.Helper()
 	var rev int64
 	err := m.Retry(m.t.Context(), func(ctx context.Context) error {
@@ -269,7 +271,7 @@ func TestMembers(t *testing.T) {
 	require.NoError(t, a.Share(t.Context(), a.peer))
 	require.NoError(t, a.Share(t.Context(), a.peer), "a second time")
 
-	for i, m := range []*member{b, c} {
+	for i, m := range []*testMember{b, c} {
 		m.join(a)
 		require.NoError(t, m.Join(t.Context()), "a second time")
 		m.put(fmt.Sprint("/k/", i+1)) // a learner's write
@@ -283,7 +285,7 @@ func TestMembers(t *testing.T) {
 	c.promote(b)
 	c.promote(c)
 
-	for i, m := range []*member{a, b, c} {
+	for i, m := range []*testMember{a, b, c} {
 		mirror, err := NewMirror(t.Context(), m.Store, counting("/k/"))
 		require.NoError(t, err)
 		rev := c.put(fmt.Sprint("/k/", 3+i))
@@ -311,7 +313,7 @@ func TestMembers(t *testing.T) {
 	require.ErrorIs(t, err, ErrNotManager)
 
 	// Whoever leads is lost, comes back, and has what it missed.
-	all := []*member{a, b, c}
+	all := []*testMember{a, b, c}
 	leaderFirst(t, all)
 	all[0].stop()
 	rev := all[1].put("/k/lost")

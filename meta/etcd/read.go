@@ -3,27 +3,16 @@ package etcd
 import (
 	"context"
 
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/dejaq/fasti/meta/etcd/member"
 )
 
 // pageKeys is how many keys one request of List fetches.
 const pageKeys = 2000
 
 // KV is a key with its value at some revision.
-type KV struct {
-	Key   string
-	Value []byte // not to be changed
-	// ModRev is the revision of the last change of the key, > 0; what a
-	// condition compares with.
-	ModRev int64
-	// CreateRev is the revision at which the key was created.
-	CreateRev int64
-}
-
-func kvOf(kv *mvccpb.KeyValue) KV {
-	return KV{Key: string(kv.Key), Value: kv.Value, ModRev: kv.ModRevision, CreateRev: kv.CreateRevision}
-}
+type KV = member.KV
 
 // Get returns the newest value of a key, ok false when it does not exist, and
 // the store's revision at that moment. It is linearizable.
@@ -35,7 +24,7 @@ func (s *Store) Get(ctx context.Context, key string) (kv KV, ok bool, rev int64,
 	if len(resp.Kvs) == 0 {
 		return KV{}, false, resp.Header.Revision, nil
 	}
-	return kvOf(resp.Kvs[0]), true, resp.Header.Revision, nil
+	return member.KVOf(resp.Kvs[0]), true, resp.Header.Revision, nil
 }
 
 // Revision returns the store's newest revision: what was acknowledged before
@@ -81,7 +70,7 @@ func (s *Store) listOnce(ctx context.Context, prefixes []string) (kvs []KV, rev 
 				rev = resp.Header.Revision
 			}
 			for _, kv := range resp.Kvs {
-				kvs = append(kvs, kvOf(kv))
+				kvs = append(kvs, member.KVOf(kv))
 			}
 			if !resp.More || len(resp.Kvs) == 0 {
 				break

@@ -15,16 +15,12 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
+
+	"github.com/dejaq/fasti/meta/etcd/member"
 )
 
-const (
-	// A connection that has been silent for pingAfter, the least that gRPC allows, is pinged, and
-	// closed if no answer comes within pingTimeout. Failover does not wait for this.
-	pingAfter, pingTimeout = 10 * time.Second, 4 * time.Second
-	// maxRedialPause is the longest pause between two attempts to connect to a member.
-	maxRedialPause = 500 * time.Millisecond
-	dialTimeout    = 2 * time.Second
-)
+// maxRedialPause is the longest pause between two attempts to connect to a member.
+const maxRedialPause = 500 * time.Millisecond
 
 // remotes holds the connections to the client API of the other members.
 type remotes struct {
@@ -117,9 +113,9 @@ func connect(p *Peer, address string) (*remote, error) {
 		grpc.WithDisableServiceConfig(),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxRedialPause},
-			MinConnectTimeout: dialTimeout,
+			MinConnectTimeout: member.DialTimeout,
 		}),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingAfter, Timeout: pingTimeout, PermitWithoutStream: true}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: member.PingAfter, Timeout: member.PingTimeout, PermitWithoutStream: true}),
 	)
 	if err != nil {
 		return nil, err

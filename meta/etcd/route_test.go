@@ -11,8 +11,8 @@ import (
 )
 
 // threeVoters returns a store with three voting members, the leader first.
-func threeVoters(t *testing.T, ca string) []*member {
-	all := []*member{newMember(t, "a", ca), newMember(t, "b", ca), newMember(t, "c", ca)}
+func threeVoters(t *testing.T, ca string) []*testMember {
+	all := []*testMember{newMember(t, "a", ca), newMember(t, "b", ca), newMember(t, "c", ca)}
 	all[0].found()
 	for _, m := range all[1:] {
 		m.join(all[0])
@@ -29,11 +29,11 @@ func threeVoters(t *testing.T, ca string) []*member {
 
 // watched is a node with a mirror that was opened before the trouble began.
 type watched struct {
-	*member
+	*testMember
 	sees func(rev int64, key string)
 }
 
-func watch(m *member) watched {
+func watch(m *testMember) watched {
 	mirror, err := NewMirror(m.t.Context(), m.Store, counting("/k/"))
 	require.NoError(m.t, err)
 	m.t.Cleanup(mirror.Close)
@@ -48,7 +48,7 @@ func watch(m *member) watched {
 }
 
 // works checks that the node's mirror shows the write of another node, and that it writes and reads.
-func (w watched) works(other *member, key string) {
+func (w watched) works(other *testMember, key string) {
 	w.t.Helper()
 	w.sees(other.put(key+"/theirs"), key+"/theirs")
 	w.sees(w.put(key), key)
@@ -63,7 +63,7 @@ func TestCutFromLeader(t *testing.T) {
 	t.Parallel()
 	all := threeVoters(t, makeCA(t))
 	leader, cut, third := all[0], watch(all[1]), all[2]
-	leader.ignore(cut.member)
+	leader.ignore(cut.testMember)
 	cut.ignore(leader)
 	cut.works(third, "/k/cut")
 
@@ -101,7 +101,7 @@ func TestClient(t *testing.T) {
 	require.ErrorIs(t, err, ErrNotManager)
 
 	used := func() int {
-		return slices.IndexFunc(all, func(m *member) bool { return m.peer.Address == client.route.Load().address })
+		return slices.IndexFunc(all, func(m *testMember) bool { return m.peer.Address == client.route.Load().address })
 	}
 	frozen := all[used()]
 	m.frozen.Store(frozen.peer.Address, true)
@@ -135,7 +135,7 @@ func TestRemoveAndJoinAgain(t *testing.T) {
 	require.NoDirExists(t, b.opts.Dir)
 
 	eventually(t, "joined", func() bool { return b.Join(t.Context()) == nil })
-	<-b.local.Load().server.Server.ReadyNotify()
+	<-b.local.Load().server.Ready()
 	id = b.local.Load().id()
 	b.stop()
 	require.NoError(t, os.RemoveAll(b.opts.Dir))

@@ -62,10 +62,10 @@ func (s *Store) shrinkFile(ctx context.Context, bytes int64) error {
 	if r == nil {
 		return s.sleep(ctx, 2*fileCheckInterval)
 	}
-	if err := r.server.Server.Defragment(); err != nil {
+	if err := r.server.Defragment(); err != nil {
 		return fmt.Errorf("defragment: %w", err)
 	}
-	if r.server.Server.Backend().Size()+bytes > s.nearlyFull() {
+	if size, _ := r.server.FileBytes(); size+bytes > s.nearlyFull() {
 		return errors.New("the keys in use fill it")
 	}
 	return nil
@@ -96,11 +96,10 @@ func (s *Store) defragmentIfFull() error {
 	if r == nil || r.stopped() {
 		return nil
 	}
-	file := r.server.Server.Backend()
-	if size := file.Size(); size <= s.nearlyFull() || size-file.SizeInUse() < s.opts.quota/20 {
+	if size, used := r.server.FileBytes(); size <= s.nearlyFull() || size-used < s.opts.quota/20 {
 		return nil
 	}
-	return r.server.Server.Defragment()
+	return r.server.Defragment()
 }
 
 // MemberStatus describes this node's member of the store.
@@ -116,6 +115,6 @@ func (s *Store) MemberStatus() (MemberStatus, bool) {
 	if r == nil || r.stopped() {
 		return MemberStatus{}, false
 	}
-	file := r.server.Server.Backend()
-	return MemberStatus{file.Size(), file.SizeInUse(), s.opts.quota, r.server.Server.Lead() == r.id()}, true
+	size, used := r.server.FileBytes()
+	return MemberStatus{size, used, s.opts.quota, r.server.IsLeader()}, true
 }

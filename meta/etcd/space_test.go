@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 )
 
 // A store that is full of old revisions makes room for itself; one that is full of what is in
 // use refuses what would make it grow, and takes writes again when something is deleted.
 func TestQuota(t *testing.T) {
-	s, err := Open(t.Context(), Options{Dir: t.TempDir(), NoSync: true, quota: 16 << 20, RequestTimeout: patience})
+	s, err := Open(t.Context(), Options{Program: etcdserver.Program{}, Dir: t.TempDir(), NoSync: true, quota: 16 << 20, RequestTimeout: patience})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, s.Close()) }()
 	put := func(key string) error {
@@ -42,7 +44,7 @@ func TestQuota(t *testing.T) {
 // still answers "no space". Concurrent writers get there. None may be told that nothing was written
 // when its key is in the store.
 func TestQuotaOutcome(t *testing.T) {
-	s, err := Open(t.Context(), Options{Dir: t.TempDir(), NoSync: true, quota: 4 << 20, RequestTimeout: patience})
+	s, err := Open(t.Context(), Options{Program: etcdserver.Program{}, Dir: t.TempDir(), NoSync: true, quota: 4 << 20, RequestTimeout: patience})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, s.Close()) }()
 	var writers sync.WaitGroup
@@ -88,7 +90,11 @@ func TestQuotaOfAllMembers(t *testing.T) {
 	}
 	// The last write may have filled b's file again. Old revisions are removed only when a write is
 	// refused, so the writes go on until the file has shrunk.
-	for deadline := time.Now().Add(time.Minute); b.local.Load().server.Server.Backend().Size() >= quota; write() {
+	fileBytes := func() int64 {
+		size, _ := b.local.Load().server.FileBytes()
+		return size
+	}
+	for deadline := time.Now().Add(time.Minute); fileBytes() >= quota; write() {
 		require.True(t, time.Now().Before(deadline), "b's file stays above the quota")
 	}
 }

@@ -10,12 +10,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.etcd.io/etcd/server/v3/storage/datadir"
-	"go.etcd.io/etcd/server/v3/storage/wal"
+	"github.com/dejaq/fasti/meta/etcd/member"
 )
 
-// Options says how to open a Store. Dir is required.
+// Options says how to open a Store. Program and Dir are required.
 type Options struct {
+	// Program is etcdserver.Program.
+	Program member.Program
 	// Dir is the store's own directory; it is created with mode 0700.
 	Dir string
 	// NodeName is the stable and unique name of the node in the store's
@@ -75,7 +76,7 @@ func (o *Options) ensureDefaults() error {
 		o.RetryFor = 10 * time.Second
 	}
 	if o.quota == 0 {
-		o.quota = quotaBytes
+		o.quota = member.QuotaBytes
 	}
 	if o.StartTimeout == 0 {
 		o.StartTimeout = 30 * time.Second
@@ -122,6 +123,9 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	if err := o.ensureDefaults(); err != nil {
 		return nil, err
 	}
+	if o.Program == nil {
+		return nil, errors.New("etcd: Options.Program is nil")
+	}
 	s := &Store{opts: o, remotes: remotes{logger: o.Logger}, suspect: make(chan struct{}, 1)}
 	s.closing, s.beginEnd = context.WithCancel(context.Background())
 	open := s.openShared
@@ -153,7 +157,7 @@ func (s *Store) openShared(ctx context.Context) error {
 	p := s.opts.Peer
 	s.peer.Store(p)
 	s.remotes.open(p)
-	if HasStore(s.opts.Dir) {
+	if s.opts.Program.Exists(s.opts.Dir) {
 		r, err := startMember(&s.opts, p, nil)
 		if err != nil {
 			return err
@@ -173,9 +177,6 @@ func (s *Store) openShared(ctx context.Context) error {
 		}
 	}
 }
-
-// HasStore reports whether dir holds a member of a store.
-func HasStore(dir string) bool { return wal.Exist(datadir.ToWALDir(dir)) }
 
 // fatal tells the owner that the process cannot go on.
 func (s *Store) fatal(err error) {

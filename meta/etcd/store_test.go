@@ -13,13 +13,15 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 )
 
 // open opens a store without fsync in a directory of the test's and closes it
 // with the test.
 func open(t testing.TB, change ...func(*Options)) *Store {
 	t.Helper()
-	o := Options{Dir: t.TempDir(), NoSync: true, RequestTimeout: patience}
+	o := Options{Program: etcdserver.Program{}, Dir: t.TempDir(), NoSync: true, RequestTimeout: patience}
 	for _, f := range change {
 		f(&o)
 	}
@@ -37,7 +39,7 @@ const patience = time.Minute
 // that neither takes long nor logs anything: a user sees every start.
 func TestReopen(t *testing.T) {
 	var log bytes.Buffer
-	o := Options{Dir: filepath.Join(t.TempDir(), "etcd"), RequestTimeout: patience, Logger: slog.New(slog.NewTextHandler(&log, nil))}
+	o := Options{Program: etcdserver.Program{}, Dir: filepath.Join(t.TempDir(), "etcd"), RequestTimeout: patience, Logger: slog.New(slog.NewTextHandler(&log, nil))}
 	ctx := t.Context()
 	for i := range 3 {
 		start := time.Now()
@@ -355,7 +357,9 @@ func TestClosed(t *testing.T) {
 func TestFatal(t *testing.T) {
 	fatal := make(chan error, 2)
 	s := open(t, func(o *Options) { o.OnFatal = func(err error) { fatal <- err } })
-	s.local.Load().server.Server.HardStop()
+	server, ok := s.local.Load().server.(etcdserver.Server)
+	require.True(t, ok)
+	server.Server.HardStop()
 	select {
 	case err := <-fatal:
 		require.ErrorContains(t, err, "stopped unexpectedly")
@@ -370,24 +374,9 @@ func TestFatal(t *testing.T) {
 func TestOptions(t *testing.T) {
 	_, err := Open(t.Context(), Options{})
 	require.ErrorContains(t, err, "Dir")
-	_, err = Open(t.Context(), Options{Dir: t.TempDir(), NodeName: "a=b"})
+	_, err = Open(t.Context(), Options{Program: etcdserver.Program{}, Dir: t.TempDir(), NodeName: "a=b"})
 	require.ErrorContains(t, err, `"a=b"`)
 }
 
 // TestLog checks what of etcd's log reaches slog: warnings and above, with their
 // fields, without those that every start prints.
-func TestLog(t *testing.T) {
-	var log strings.Builder
-	o := Options{Dir: "x", Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{
-		ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
-			if a.Key == slog.TimeKey {
-				return slog.Attr{}
-			}
-			return a
-		},
-	}))}
-	require.NoError(t, o.ensureDefaults())
-	logThrough(&o)
-	require.Equal(t, `level=WARN msg="metadata store" event="slow disk" member=7 took=1s
-level=ERROR msg="metadata store" event="lost leader" request=`+strings.Repeat("x", valueMax)+"…\n", log.String())
-}

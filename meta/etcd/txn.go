@@ -7,14 +7,16 @@ import (
 	"fmt"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/dejaq/fasti/meta/etcd/member"
 )
 
 // MaxTxnBytes and MaxTxnOps bound what a caller may put in one Txn: the keys
 // and values written, and the conditions and operations each. They leave room for
 // the fence and for framing below etcd's own limits.
 const (
-	MaxTxnBytes = maxRequestBytes - 64<<10
-	MaxTxnOps   = maxOps - 2
+	MaxTxnBytes = member.MaxRequestBytes - 64<<10
+	MaxTxnOps   = member.MaxOps - 2
 )
 
 // Txn is a compare-and-set: if all conditions hold, all operations are done, at

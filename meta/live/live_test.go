@@ -7,13 +7,14 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func openRegistry(t *testing.T) *Registry {
 	t.Helper()
-	store, err := etcd.Open(t.Context(), etcd.Options{Dir: t.TempDir(), NoSync: true})
+	store, err := etcd.Open(t.Context(), etcd.Options{Program: etcdserver.Program{}, Dir: t.TempDir(), NoSync: true})
 	require.NoError(t, err)
 	r, err := Open(t.Context(), store)
 	require.NoError(t, err)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/kv/store"
-	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 )
 
 const (
@@ -179,7 +179,7 @@ func (d *Dir) CheckStores(hadStores bool) error {
 // start empty, and new tables would get the ids, and so the rows, of the old ones. The stores exist
 // before the metadata does, so empty ones only mean that the first start was interrupted.
 func (d *Dir) CheckMetadata(log *raftlog.Store, data *store.Store) error {
-	if etcd.HasStore(d.Sub("etcd")) {
+	if (etcdserver.Program{}).Exists(d.Sub("etcd")) {
 		return nil
 	}
 	it, err := data.NewIter(nil)

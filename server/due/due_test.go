@@ -29,6 +29,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -64,7 +65,7 @@ func newQueueWith(t *testing.T, indexes ...schema.Index) *queue {
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, c.Close()) })
 	}
-	meta, err := etcd.Open(ctx, etcd.Options{Dir: t.TempDir(), NoSync: true})
+	meta, err := etcd.Open(ctx, etcd.Options{Program: etcdserver.Program{}, Dir: t.TempDir(), NoSync: true})
 	opened(meta, err)
 	tables, err := catalog.Open(ctx, meta, catalog.Options{})
 	opened(tables, err)

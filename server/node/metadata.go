@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/raftlog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 	"github.com/dejaq/fasti/server/config"
 )
 
@@ -23,7 +24,7 @@ func (n *Node) openMetadata(ctx context.Context, raft *raftlog.Store) (err error
 		}
 	}
 	options := etcd.Options{
-		Dir: n.dir.Sub("etcd"), NodeName: name,
+		Program: etcdserver.Program{}, Dir: n.dir.Sub("etcd"), NodeName: name,
 		Logger: n.log.With(slog.String("component", "etcd")), NoSync: c.Memory, OnFatal: n.opts.OnFatal, Park: n.parks(),
 	}
 	if members != nil {

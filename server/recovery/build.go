@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/datadir"
@@ -63,7 +64,7 @@ func (p *plan) fill(ctx context.Context, target, staged *datadir.Dir) error {
 	}
 	p.say("writing the metadata")
 	kvs := cluster.Refound(live.WithoutCoordinators(p.metadata.metadata.KVs), p.metadata.cluster, node, descriptors)
-	options := etcd.Options{Dir: staged.Sub("etcd"), NodeName: fmt.Sprintf("node%d", node), Logger: p.Logger, OnFatal: p.OnFatal}
+	options := etcd.Options{Program: etcdserver.Program{}, Dir: staged.Sub("etcd"), NodeName: fmt.Sprintf("node%d", node), Logger: p.Logger, OnFatal: p.OnFatal}
 	if err := etcd.Create(ctx, options, kvs, p.lastRevision+revisionGap); err != nil {
 		return err
 	}

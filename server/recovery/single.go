@@ -22,6 +22,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/datadir"
 )
@@ -125,16 +126,16 @@ func (s *single) keepOriginals(folder string) (err error) {
 // readMetadata reads the metadata from those of its files that are intact. Its log has checksums and its database
 // has none, so the log decides if they differ.
 func (s *single) readMetadata(ctx context.Context) error {
-	read := func(source etcd.Source) (*etcd.Salvage, error) {
-		found, err := etcd.ReadSalvageFrom(ctx, s.target.Sub("etcd"), source)
+	read := func(source etcdserver.Source) (*etcd.Salvage, error) {
+		found, err := etcdserver.ReadSalvageFrom(ctx, s.target.Sub("etcd"), source)
 		if err == nil {
 			err = s.useMetadata(found)
 		}
 		return found, err
 	}
-	usual, damage := read(etcd.DatabaseAndLog)
+	usual, damage := read(etcdserver.DatabaseAndLog)
 	// Only the first node of a cluster has logged its whole history.
-	if logged, err := read(etcd.OnlyLog); err == nil && s.self.Node == 1 && (damage != nil || usual.Revision == logged.Revision) {
+	if logged, err := read(etcdserver.OnlyLog); err == nil && s.self.Node == 1 && (damage != nil || usual.Revision == logged.Revision) {
 		isSame := func(a, b etcd.KV) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) }
 		if damage != nil || !slices.EqualFunc(usual.KVs, logged.KVs, isSame) {
 			s.say("DAMAGED: the database in etcd; it is rebuilt from its log")
@@ -146,7 +147,7 @@ func (s *single) readMetadata(ctx context.Context) error {
 	if damage == nil {
 		return s.useMetadata(usual)
 	}
-	if _, err := read(etcd.OnlyDatabase); err != nil {
+	if _, err := read(etcdserver.OnlyDatabase); err != nil {
 		return fmt.Errorf("the metadata is damaged, without which the rows cannot be read; restore a backup: %w", damage)
 	}
 	s.say("DAMAGED: the log in etcd (%v)\nIf the node crashed, the definitions that changed in its last second may be lost.", damage)

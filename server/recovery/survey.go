@@ -15,6 +15,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/datadir"
@@ -150,9 +151,9 @@ func (p *plan) read(ctx context.Context, dir *datadir.Dir) (*survivor, error) {
 		return nil, err
 	}
 	s := &survivor{path: dir.Path(), identity: identity}
-	if salvage := p.mended; salvage != nil || etcd.HasStore(dir.Sub("etcd")) {
+	if salvage := p.mended; salvage != nil || (etcdserver.Program{}).Exists(dir.Sub("etcd")) {
 		if salvage == nil {
-			salvage, err = etcd.ReadSalvage(ctx, dir.Sub("etcd"))
+			salvage, err = etcdserver.ReadSalvage(ctx, dir.Sub("etcd"))
 		}
 		if err == nil {
 			s.cluster, err = cluster.SalvagedView(salvage)

@@ -19,6 +19,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 )
@@ -41,7 +42,7 @@ func Start(t *testing.T, cache *store.Cache) *Node {
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, c.Close()) })
 	}
-	meta, err := etcd.Open(ctx, etcd.Options{Dir: t.TempDir(), NoSync: true})
+	meta, err := etcd.Open(ctx, etcd.Options{Program: etcdserver.Program{}, Dir: t.TempDir(), NoSync: true})
 	closeLater(meta, err)
 	n.Catalog, err = catalog.Open(ctx, meta, catalog.Options{})
 	closeLater(n.Catalog, err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/etcd/etcdserver"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/server/statistics"
@@ -15,7 +16,7 @@ import (
 // The key of plans changes with each thing that they depend on, returns with it, and is computed
 // without allocating. A savepoint alone does not change it.
 func TestPlanKeyFollowsItsInputs(t *testing.T) {
-	store, err := etcd.Open(t.Context(), etcd.Options{Dir: t.TempDir(), NoSync: true})
+	store, err := etcd.Open(t.Context(), etcd.Options{Program: etcdserver.Program{}, Dir: t.TempDir(), NoSync: true})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, store.Close()) }()
 	_, err = store.Claim(t.Context(), etcd.Manager{Node: 1, Epoch: 1})

@@ -1,13 +1,17 @@
-package etcd
+package etcdserver
 
 import (
+	"fmt"
 	"net/url"
+	"strings"
 	"sync"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/zap"
+
+	"github.com/dejaq/fasti/meta/etcd/member"
 )
 
 const (
@@ -17,14 +21,9 @@ const (
 	// Several wait for each other, also for one whose disk or processor is busy.
 	tickMs, electionMs = 100, 1000
 
-	// maxRequestBytes bounds one transaction, maxOps its conditions and its
-	// operations each: a script that makes a schema of hundreds of tables commits at once.
-	maxRequestBytes = 8 << 20
-	maxOps          = 4 << 10
-
-	// quotaBytes bounds the store; beyond it old revisions go, and if that is not enough
-	// writes fail with ErrNoSpace.
-	quotaBytes = 2 << 30
+	// maxLearners lets the second and the third member join before either votes. Two voters would be
+	// worse than one, because a write needs both.
+	maxLearners = 2
 )
 
 // shrinkLogFiles must be called before a member starts.
@@ -33,49 +32,61 @@ const (
 // be read, and a longer record simply extends its file.
 var shrinkLogFiles = sync.OnceFunc(func() { wal.SegmentSizeBytes = 4 << 20 })
 
-// config returns the configuration of a member without listeners: other nodes reach it through
-// p.Handler. p is nil for a store that is alone. members is only given to a member that joins.
-func config(o *Options, p *Peer, members []Member) *embed.Config {
+// config returns the configuration of a member without listeners: other nodes reach it through Serve.
+func config(c *member.Config) *embed.Config {
 	// The address of a store that is alone is a placeholder: nobody dials it.
-	self := Member{Name: o.NodeName, Address: "127.0.0.1:1"}
+	self := member.Info{Name: c.Name, Address: "127.0.0.1:1"}
 	cfg := embed.NewConfig()
 	cfg.TickMs, cfg.ElectionMs = aloneTickMs, aloneElectionMs
 	cfg.ClusterState = embed.ClusterStateFlagNew
 	cfg.AdvertisePeerUrls = []url.URL{{Scheme: "http", Host: self.Address}}
 	cfg.InitialCluster = self.Name + "=http://" + self.Address
-	if p != nil {
+	if c.Address != "" {
 		cfg.TickMs, cfg.ElectionMs = tickMs, electionMs
-		cfg.AdvertisePeerUrls = []url.URL{{Scheme: "https", Host: p.Address}}
-		cfg.InitialCluster = self.Name + "=" + peerURL(p.Address)
-		if len(members) > 0 {
+		cfg.AdvertisePeerUrls = []url.URL{{Scheme: "https", Host: c.Address}}
+		cfg.InitialCluster = self.Name + "=" + member.PeerURL(c.Address)
+		if len(c.Members) > 0 {
 			cfg.ClusterState = embed.ClusterStateFlagExisting
-			cfg.InitialCluster = initialCluster(members)
+			cfg.InitialCluster = initialCluster(c.Members)
 		}
 		cfg.PeerTLSInfo = transport.TLSInfo{
-			CertFile: p.Cert, KeyFile: p.Key, TrustedCAFile: p.CA, ClientCertAuth: true, ServerName: p.ServerName,
+			CertFile: c.Cert, KeyFile: c.Key, TrustedCAFile: c.CA, ClientCertAuth: true, ServerName: c.ServerName,
 		}
 	}
-	cfg.Dir, cfg.Name = o.Dir, o.NodeName
+	cfg.Dir, cfg.Name = c.Dir, c.Name
 	cfg.ListenPeerUrls, cfg.ListenClientUrls, cfg.AdvertiseClientUrls = nil, nil, nil
 	cfg.InitialClusterToken = "fasti"
 	cfg.PreVote, cfg.StrictReconfigCheck = true, true
-	cfg.QuotaBackendBytes = o.quota
-	cfg.MaxRequestBytes, cfg.MaxTxnOps = maxRequestBytes, maxOps
+	cfg.QuotaBackendBytes = c.QuotaBytes
+	cfg.MaxRequestBytes, cfg.MaxTxnOps = member.MaxRequestBytes, member.MaxOps
 	cfg.AutoCompactionMode, cfg.AutoCompactionRetention = "periodic", "10m"
 	// Small, so that a restart never replays more than this many entries.
 	cfg.SnapshotCount, cfg.SnapshotCatchUpEntries = 5000, 5000
-	if o.snapshotEagerly {
+	if c.SnapshotEagerly {
 		cfg.SnapshotCount = 1
 	}
 	cfg.MaxLearners = maxLearners
 	cfg.EnableGRPCGateway = false
 	cfg.Metrics = "basic"
 	cfg.AuthToken = "" // no users: access is by function call
-	cfg.UnsafeNoFsync = o.NoSync
-	logger := zap.New(&slogCore{logger: o.Logger})
-	if o.Park {
-		logger = logger.WithOptions(zap.WithFatalHook(parkHook{o.OnFatal}), zap.WithPanicHook(parkHook{o.OnFatal}))
+	cfg.UnsafeNoFsync = c.NoSync
+	logger := zap.New(&slogCore{logger: c.Logger})
+	if c.Park != nil {
+		logger = logger.WithOptions(zap.WithFatalHook(parkHook{c.Park}), zap.WithPanicHook(parkHook{c.Park}))
 	}
 	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(logger)
 	return cfg
+}
+
+// initialCluster formats the members as etcd's configuration wants them.
+func initialCluster(members []member.Info) string {
+	parts := make([]string, len(members))
+	for i, m := range members {
+		name := m.Name
+		if name == "" {
+			name = fmt.Sprintf("member-%x", m.ID) // has not started yet
+		}
+		parts[i] = name + "=" + member.PeerURL(m.Address)
+	}
+	return strings.Join(parts, ",")
 }

@@ -1,4 +1,4 @@
-package etcd
+package etcdserver
 
 import (
 	"context"
@@ -68,7 +68,7 @@ func (c *slogCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 // Sync implements zapcore.Core; slog has no buffer of ours.
 func (c *slogCore) Sync() error { return nil }
 
-// parkHook replaces zap's exit or panic after a fatal entry; see Options.Park.
+// parkHook replaces zap's exit or panic after a fatal entry; see member.Config.Park.
 type parkHook struct{ onFatal func(error) }
 
 // OnWrite implements zapcore.CheckWriteHook. It never returns, because etcd would go on as if the

@@ -1,7 +1,6 @@
-package etcd
+package etcdserver
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
-	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/txn"
@@ -23,35 +21,15 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/dejaq/fasti/meta/etcd/member"
 )
 
-// This file reads a member's files without a majority, and creates a new store from them.
-//
-// etcd's own forced new cluster is not used, for three reasons. It discards the log entries that the
-// member does not know to be committed, although they may have been acknowledged. It cannot start
-// from a learner. And it keeps the old revisions, some of which the lost members have used already.
-
-// Salvage is the content of a stopped member, with its whole log applied.
-type Salvage struct {
-	// KVs are all keys in order, as of Revision.
-	KVs      []KV
-	Revision int64
-	// Member is the ID of the member that was read.
-	Member uint64
-	// Voters are the IDs of the voting members. It is nil if the log was changing them.
-	Voters []uint64
-
-	lastTerm, lastIndex uint64
-}
-
-// Compare orders two members by how recent their logs are, as a Raft election does.
-func (s *Salvage) Compare(o *Salvage) int {
-	return cmp.Or(cmp.Compare(s.lastTerm, o.lastTerm), cmp.Compare(s.lastIndex, o.lastIndex))
-}
+// This file reads a member's files without a majority. etcd.Create makes a new store from the result.
 
 // ReadSalvage reads the voter or learner in dir, which must not be running. It changes nothing in
 // dir and uses no network.
-func ReadSalvage(ctx context.Context, dir string) (*Salvage, error) {
+func ReadSalvage(ctx context.Context, dir string) (*member.Salvage, error) {
 	return ReadSalvageFrom(ctx, dir, DatabaseAndLog)
 }
 
@@ -68,7 +46,7 @@ const (
 )
 
 // ReadSalvageFrom is ReadSalvage for a member of which some files may be damaged.
-func ReadSalvageFrom(ctx context.Context, dir string, source Source) (s *Salvage, err error) {
+func ReadSalvageFrom(ctx context.Context, dir string, source Source) (s *member.Salvage, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // a damaged database can point outside its mapping
 	scratch, err := os.MkdirTemp("", "fasti-salvage-")
 	if err != nil {
@@ -137,15 +115,15 @@ func openBackendCopy(logger *zap.Logger, from, to string) (backend.Backend, erro
 		return nil, err
 	}
 	c := backend.DefaultBackendConfig(logger)
-	c.Path, c.UnsafeNoFsync, c.MmapSize = to, true, quotaBytes
+	c.Path, c.UnsafeNoFsync, c.MmapSize = to, true, member.QuotaBytes
 	return backend.New(c), nil
 }
 
 // replay applies to db all entries of the log in dir that it lacks, and lists the result. Without a
 // start, it reads no log.
-func replay(ctx context.Context, logger *zap.Logger, db backend.Backend, dir string, start *walpb.Snapshot) (_ *Salvage, err error) {
-	s := &Salvage{}
-	s.lastIndex, s.lastTerm = etcdschema.ReadConsistentIndex(db.ReadTx())
+func replay(ctx context.Context, logger *zap.Logger, db backend.Backend, dir string, start *walpb.Snapshot) (_ *member.Salvage, err error) {
+	s := &member.Salvage{}
+	s.LastIndex, s.LastTerm = etcdschema.ReadConsistentIndex(db.ReadTx())
 	members, _ := etcdschema.NewMembershipBackend(logger, db).MustReadMembersFromBackend()
 	for id, m := range members {
 		if !m.IsLearner {
@@ -159,7 +137,7 @@ func replay(ctx context.Context, logger *zap.Logger, db backend.Backend, dir str
 	kv := mvcc.NewStore(logger, db, leases, mvcc.StoreConfig{})
 	defer func() { err = errors.Join(err, kv.Close()) }()
 	if start != nil {
-		if err := s.applyLog(ctx, logger, dir, start, kv, leases); err != nil {
+		if err := applyLog(ctx, s, logger, dir, start, kv, leases); err != nil {
 			return nil, err
 		}
 	}
@@ -169,13 +147,13 @@ func replay(ctx context.Context, logger *zap.Logger, db backend.Backend, dir str
 	}
 	s.Revision = all.Header.Revision
 	for _, found := range all.Kvs {
-		s.KVs = append(s.KVs, kvOf(found))
+		s.KVs = append(s.KVs, member.KVOf(found))
 	}
 	return s, nil
 }
 
-// applyLog applies the entries after s.lastIndex.
-func (s *Salvage) applyLog(ctx context.Context, logger *zap.Logger, dir string, start *walpb.Snapshot, kv mvcc.KV, leases lease.Lessor) error {
+// applyLog applies the entries after s.LastIndex.
+func applyLog(ctx context.Context, s *member.Salvage, logger *zap.Logger, dir string, start *walpb.Snapshot, kv mvcc.KV, leases lease.Lessor) error {
 	log, err := wal.OpenForRead(logger, datadir.ToWALDir(dir), start)
 	if err != nil {
 		return err
@@ -188,10 +166,10 @@ func (s *Salvage) applyLog(ctx context.Context, logger *zap.Logger, dir string, 
 	}
 	s.Member = identity.GetNodeID()
 	for _, e := range entries {
-		if e.GetIndex() <= s.lastIndex {
+		if e.GetIndex() <= s.LastIndex {
 			continue
 		}
-		s.lastIndex, s.lastTerm = e.GetIndex(), e.GetTerm()
+		s.LastIndex, s.LastTerm = e.GetIndex(), e.GetTerm()
 		if e.GetType() != 0 { // a change of the members
 			s.Voters = nil
 			continue
@@ -214,67 +192,6 @@ func (s *Salvage) applyLog(ctx context.Context, logger *zap.Logger, dir string, 
 			_ = leases.Revoke(lease.LeaseID(r.LeaseRevoke.ID))
 		}
 		if err := ctx.Err(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// Create makes a store with one member in o.Dir, which must be new. The store has the given keys,
-// all at revisions above after, and no manager.
-func Create(ctx context.Context, o Options, kvs []KV, after int64) error {
-	// The jump of the revision is not in the log. A member that joins later must therefore start from a
-	// snapshot of the database, because replaying the log from its start would give it other revisions.
-	// A store that is reopened after a snapshot no longer has the start of its log.
-	first := o
-	first.snapshotEagerly = true
-	s, err := Open(ctx, first)
-	if err != nil {
-		return err
-	}
-	for range 4 { // entries that change no key
-		if _, err := s.Txn(ctx, Txn{Then: []Op{Delete(managerKey)}}); err != nil && !errors.Is(err, ErrUncertain) {
-			return errors.Join(err, s.Close())
-		}
-	}
-	// etcd never continues below the revision of its last compaction, and reads that when it starts.
-	db := s.local.Load().server.Server.Backend()
-	tx := db.BatchTx()
-	tx.LockOutsideApply()
-	mvcc.UnsafeSetScheduledCompact(tx, after)
-	mvcc.UnsafeSetFinishedCompact(tx, after)
-	tx.Unlock()
-	db.ForceCommit()
-	if err := s.Close(); err != nil {
-		return err
-	}
-	snapshots, err := wal.ValidSnapshotEntries(zap.NewNop(), datadir.ToWALDir(o.Dir))
-	if err != nil || len(snapshots) == 0 || snapshots[len(snapshots)-1].GetIndex() == 0 {
-		return errors.Join(errors.New("etcd: the new store has taken no snapshot"), err)
-	}
-	if s, err = Open(ctx, o); err != nil {
-		return err
-	}
-	return errors.Join(s.load(ctx, slices.DeleteFunc(slices.Clone(kvs), func(kv KV) bool { return kv.Key == managerKey })), s.Close())
-}
-
-// load stores keys in as many transactions as they need.
-func (s *Store) load(ctx context.Context, kvs []KV) error {
-	const batchBytes = 1 << 20
-	for len(kvs) > 0 {
-		var ops []Op
-		for size := 0; len(kvs) > 0 && len(ops) < MaxTxnOps; kvs = kvs[1:] {
-			op := Put(kvs[0].Key, kvs[0].Value)
-			if size += op.Size(); size > batchBytes && len(ops) > 0 {
-				break
-			}
-			ops = append(ops, op)
-		}
-		err := s.Retry(ctx, func(ctx context.Context) error {
-			_, err := s.Txn(ctx, Txn{Then: ops})
-			return err
-		})
-		if err != nil {
 			return err
 		}
 	}
