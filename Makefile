@@ -176,6 +176,8 @@ lint-console: $(WEB_MODULES) ## type-check and lint the web console, and check t
 
 # The frameworks that e2e/clients runs. The console's linter checks their test programs too.
 CLIENTS = e2e/clients/testdata
+# The drivers of make bench NAME=libraries are a Go module of their own, so ./... leaves them out.
+DRIVERS = e2e/bench/testdata/libraries
 CLIENT_MODULES = $(CLIENTS)/node/node_modules/.package-lock.json
 .PHONY: lint-clients
 
@@ -187,6 +189,7 @@ deps: $(CLIENT_MODULES)
 lint: lint-clients
 lint-clients: deps
 	cd $(CLIENTS)/node && $(CURDIR)/$(WEB)/node_modules/.bin/biome ci --colors=off --error-on-warnings
+	cd $(DRIVERS) && $(CURDIR)/$(WEB)/node_modules/.bin/biome ci --colors=off --error-on-warnings && $(GO) vet .
 	/usr/bin/python3 -m pyflakes $(CLIENTS)/django
 
 test-console: deps test-binary ## the web console's tests, in headless Chromium
