@@ -27,7 +27,7 @@ import (
 // session build all the plan's operators again for each run.
 var builtForEachRun = map[string][]string{
 	"the planner chooses it only for many rows, beside which building it costs little": {
-		"bucket.Repartition", "bucket.blockReader", "bucket.worker", "join.Merge", "join.resumed", "piece.Worker",
+		"bucket.blockReader", "bucket.worker", "join.Merge", "join.resumed", "piece.Worker",
 		"piece.finishedRows", "piece.input", "op.File",
 	},
 	"it is tied to the streams or the workers of one run": {
@@ -36,13 +36,13 @@ var builtForEachRun = map[string][]string{
 	"it builds the operators below it while it runs, so keeping it would save little": {
 		"join.PerRange", "values.Recursive", "values.Steps", "values.WorkScan",
 	},
-	"it only sends the plan to another node, which keeps the operators":      {"delegate.remote"},
-	"its provider shows the catalog or the transition tables of one run":     {"values.Virtual"},
-	"it returns a row for each bucket of a time range, and those are many":   {"gapfill.GapFill"},
-	"a plan of DDL runs only once":                                           {"ddl.CreateAs", "ddl.statement", "trigger.truncate"},
-	"EXPLAIN ANALYZE measures one run":                                       {"op.measured"},
-	"its caller supplies the rows of one run":                                {"optest.Batches", "optest.Source"},
-	"it is only the common part of the operators that write, which are each": {"write.writer"},
+	"it only sends the plan to another node, which keeps the operators":    {"delegate.remote"},
+	"its provider shows the catalog or the transition tables of one run":   {"values.Virtual"},
+	"it returns a row for each bucket of a time range, and those are many": {"gapfill.GapFill"},
+	"a plan of DDL runs only once":                                         {"ddl.CreateAs", "ddl.statement", "trigger.truncate"},
+	"EXPLAIN ANALYZE measures one run":                                     {"op.measured"},
+	"its caller supplies the rows of one run":                              {"optest.Batches", "optest.Source"},
+	"it is only a part of another operator, which answers for it":          {"write.writer", "write.writerPart", "executor.openProbe"},
 }
 
 // Every operator implements op.Reusable, unless builtForEachRun says why not. The test reads the source of the
