@@ -22,10 +22,11 @@ done
 [[ $inputs && $output ]] || exec "$@" # Go only asks for the linker's version
 
 kept=$dir/$name@$inputs
-# Go reads and hashes the linker's output, so a script of two lines stands in for the large binary.
+# Go reads and hashes the linker's output, so a short script stands in for the large binary. Go also finds
+# cached test results by that hash, so the scripts of different binaries must differ.
 # The hard link keeps the binary alive if a concurrent run replaces it.
 if [[ -s $kept ]] && { ln "$kept" "$output.bin" || cp "$kept" "$output.bin"; } 2>/dev/null; then
-	printf '#!/bin/sh\nexec "$0.bin" "$@"\n' >"$output" && chmod +x "$output" && exit
+	printf '#!/bin/sh\n# %s\nexec "$0.bin" "$@"\n' "$name@$inputs" >"$output" && chmod +x "$output" && exit
 fi
 "$@" || exit
 
