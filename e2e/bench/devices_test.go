@@ -70,7 +70,9 @@ func deviceWorkloads(t *testing.T) (list []deviceWorkload) {
 		if table == "keyed" {
 			prefix, insert = "keyed-", "INSERT INTO keyed VALUES (clock_timestamp(), "+id+", 1) ON CONFLICT DO NOTHING"
 		}
-		add := func(name string, round ...string) { list = append(list, deviceWorkload{name: prefix + name, round: round}) }
+		add := func(name string, round ...string) {
+			list = append(list, deviceWorkload{name: prefix + name, round: round})
+		}
 		add("last", last)
 		add("hour", hour)
 		add("day", day)

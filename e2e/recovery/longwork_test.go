@@ -50,7 +50,8 @@ func TestFewKeysReadFewRows(t *testing.T) {
 	for name, statements := range map[string][]string{
 		"foreign key to a table that was empty": {
 			"CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE child (id int REFERENCES parent); INSERT INTO parent VALUES (0)",
-			"ANALYZE", fill + "; INSERT INTO child VALUES (7); INSERT INTO child VALUES (8)",
+			// A single key would be checked without a query.
+			"ANALYZE", fill + "; INSERT INTO child VALUES (7), (8); INSERT INTO child VALUES (9), (10)",
 		},
 		"list of partial keys": {queue + fill, "DELETE FROM parent WHERE id IN (1, 2500, 5000)"},
 		"join by partial keys": {queue + fill, "DELETE FROM parent WHERE id IN (SELECT unnest('{1, 2500, 5000}'::int[]))"},

@@ -84,7 +84,9 @@ func TestPackedVersionsAreSkipped(t *testing.T) {
 	})
 	shard := schema.ShardID{Table: 7}
 	from, to := keys.ShardBounds(1, shard)
-	locator := func(id int) []byte { return binary.BigEndian.AppendUint64(keys.AppendRowPrefix(nil, 1, shard), uint64(id)) }
+	locator := func(id int) []byte {
+		return binary.BigEndian.AppendUint64(keys.AppendRowPrefix(nil, 1, shard), uint64(id))
+	}
 	write := func(change func(*store.Batch) error) {
 		b := data.NewBatch()
 		require.NoError(t, errors.Join(change(b), data.Apply(b), b.Close()))

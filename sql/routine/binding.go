@@ -15,7 +15,7 @@ import (
 // such as id = NEW.id.
 type Binding struct {
 	// scope, vars, relations and names are set until Done. From then on the Binding is immutable.
-	scope Scope
+	scope     Scope
 	vars      []Value
 	relations []Relation
 	names     map[any]struct{}
