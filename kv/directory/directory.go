@@ -68,9 +68,8 @@ type Directory struct {
 	mu   sync.Mutex // also held while view is replaced
 	pins map[*Pin]struct{}
 
-	demand     demand
-	found      foundVersions
-	readBodies readBodies
+	demand demand
+	found  foundVersions
 
 	// The cleaner stores a key with more than longChain versions instead of copying it. Each copy has to
 	// find its place among the others, which takes quadratic time.

@@ -220,9 +220,6 @@ func (s *Shard) addLongRow(w Write, top ref) error {
 
 // bodyEquals returns false for a body that cannot be read, so that an update replaces it.
 func (s *Shard) bodyEquals(ref bodyRef, want []byte) bool {
-	if sum, ok := s.j.d.readBodies.get(s, ref); ok {
-		return sum == fingerprintOf(want)
-	}
 	it, err := s.j.iter()
 	if err != nil {
 		return false

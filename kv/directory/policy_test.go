@@ -256,7 +256,7 @@ func TestTrimmingCausesLoad(t *testing.T) {
 	require.Positive(t, size)
 }
 
-// An update after a lookup keeps an equal body and replaces another, also in a shard that has left
+// An update keeps an equal body and replaces another, also in a shard that has left
 // the directory and reuses the positions of its pages.
 func TestUpdateAfterLookup(t *testing.T) {
 	m := newModel(t, all)

@@ -136,12 +136,7 @@ func (r *Reader) Value(v *Version) ([]byte, error) {
 	if !v.hasBody {
 		return v.value(), nil
 	}
-	value, err := r.bodyReader.wholeValue(r.bodies.it, idOf(v.data), v.value())
-	if err == nil && r.lookedIn != nil {
-		head, ref := splitValue(v.value())
-		r.d.readBodies.note(r.lookedIn, ref, value[len(head):])
-	}
-	return value, err
+	return r.bodyReader.wholeValue(r.bodies.it, idOf(v.data), v.value())
 }
 
 // Query says which versions a reader wants.

@@ -22,8 +22,6 @@ type Shard struct {
 	id    ID
 	spans [2]span // of its rows and its index entries
 	bytes atomic.Int64
-	// enteredAt is the Directory's clock when the Shard was created. No other has the same.
-	enteredAt uint64
 	// used says that the shard has been read or written since the last tick.
 	used atomic.Bool
 	// lookups counts up to manyLookups, and rowsScanned says that a range of rows has been read. Both are
@@ -97,7 +95,7 @@ type untrimmed struct {
 const untrimmedBytes = 32
 
 func newShard(j *Journal, id schema.ShardID, newest schema.Timestamp) *Shard {
-	s := &Shard{j: j, id: ID{j.group, id}, enteredAt: j.d.clock.Add(1), first: 1, next: 1, newest: newest, newestStored: newest}
+	s := &Shard{j: j, id: ID{j.group, id}, first: 1, next: 1, newest: newest, newestStored: newest}
 	for i, kind := range []keys.Kind{keys.KindRow, keys.KindIndex} {
 		s.spans[i].from, s.spans[i].to = s.id.bounds(kind)
 		s.spans[i].shard = s

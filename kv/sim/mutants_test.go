@@ -123,9 +123,6 @@ var protocolMutants = []mutant{
 	{"trimming trusts a scan of the past", [2]string{"kv/directory", "TestTrimAfterOldScan"}, []edit{
 		{"kv/directory/read.go", "s.newestStored <= q.At && ", ""},
 	}},
-	{"a body is taken for one of an earlier journal", [2]string{"kv/directory", "TestUpdateAfterLookup"}, []edit{
-		{"kv/directory/fingerprint.go", "bodyName{s.enteredAt,", "bodyName{0,"},
-	}},
 	{"trimming overlooks garbage below a version that was looked up", [2]string{"kv/directory", "TestTrimAfterLookup"}, []edit{
 		{"kv/directory/trim.go", " && ts <= s.clean", ""},
 	}},
