@@ -32,11 +32,12 @@ func newChangeFilter(e *encoder) (*changeFilter, error) {
 
 func (f *changeFilter) close() error { return f.versions.Close() }
 
-// apply removes the outdated entries of a shard from a batch.
-func (f *changeFilter) apply(at place, b *batch) error {
-	if f.knownAt != at && b.len() > 0 {
+// apply removes the outdated entries of a shard from a batch. It returns how many of those preceded all others,
+// and the last of them. hasManyChanges says that listing the shard's changes does not pay for a small batch.
+func (f *changeFilter) apply(at place, b *batch, hasManyChanges bool) (leading int, last []byte, _ error) {
+	if f.knownAt != at && b.len() > 0 && (!hasManyChanges || b.len() > firstBatch) {
 		if err := f.listChanges(at, stepsPerLookup*(1+b.len())); err != nil {
-			return err
+			return 0, nil, err
 		}
 	}
 	kept, isKnown := b.spans[:0], f.knownAt == at
@@ -45,15 +46,17 @@ func (f *changeFilter) apply(at place, b *batch) error {
 		if _, isChanged := f.changed[string(b.rowKeyAt(s))]; isChanged || !isKnown {
 			var err error
 			if isCurrent, err = f.isCurrent(at, b.entryAt(s), b.rowKeyAt(s)); err != nil {
-				return err
+				return 0, nil, err
 			}
 		}
 		if isCurrent {
 			kept = append(kept, s)
+		} else if len(kept) == 0 {
+			leading, last = leading+1, b.entryAt(s)
 		}
 	}
 	b.spans = kept
-	return nil
+	return leading, last, nil
 }
 
 // listChanges fills f.changed, unless the shard has more than so many changed rows.

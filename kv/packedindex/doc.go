@@ -25,6 +25,7 @@
 // A listed row may have changed since the segment was written. It then has a version, and its listed
 // entry counts only if that version has the same indexed values (changes.go). Otherwise the writer has
 // stored the row's new entry. The tombstone of the old entry is of no use, because it gets collected.
+// A node remembers the outdated entries at the start of a range, which a queue's leases would pass (consumed.go).
 //
 // # Searching
 //

@@ -18,6 +18,8 @@ const firstBatch, firstMergeBatch = 256, 4
 type Scanner struct {
 	// Host saves some seeks, if it is set. The caller must have passed the read barriers before it took the snapshot.
 	Host copies.Facts
+	// Consumed, if it is set, lets forward reads step over the listed rows that a queue's consumers have taken.
+	Consumed *Consumed
 	// IsMerging says that the caller goes back and forth between shards, and reads a few entries each time.
 	IsMerging bool
 	// WantsOnlyValues allows keys that end after the indexed values, and may therefore repeat.
@@ -174,7 +176,35 @@ func (s *Scanner) chooseSource(r entryRange, hasPage bool) error {
 	}
 	m.needsStored = m.needsStored || m.mayHaveChanged
 	m.list.copy.omitsRowKeys = s.WantsOnlyValues && !m.needsStored
+	if m.consumed = (consumedRun{}); m.mayHaveChanged {
+		if err := s.skipConsumed(&r); err != nil {
+			return err
+		}
+	}
+	if r.isEmpty() {
+		m.hasMore = false
+		return nil
+	}
 	return m.list.begin(r, first)
+}
+
+// skipConsumed moves the start of a list's range, and the pages, past the entries that are known to be outdated.
+func (s *Scanner) skipConsumed(r *entryRange) error {
+	m, listed := s.marked, s.pages.current.stamp
+	if s.Consumed == nil || r.isBackward || listed.exact == 0 {
+		return nil
+	}
+	m.consumed = consumedRun{known: s.Consumed, start: rangeStart{m.at, s.index.ID, listed, string(r.low)}}
+	entry := s.Consumed.frontierAt(m.consumed.start, s.index.At)
+	if entry == nil {
+		return nil
+	}
+	r.low, m.consumed.hasSkipped = entry, true
+	_, hasPage, err := s.pages.seek(m.at, s.index.ID, entry)
+	if !hasPage && err == nil {
+		return corrupt("lacks a page")
+	}
+	return err
 }
 
 // shardAt returns a shard as the Scanner sees it. Without a Host, every list counts as changed.
@@ -187,9 +217,10 @@ func (s *Scanner) shardAt(at place) copies.Shard {
 
 // markedShard merges the stored entries in a range of a marked shard with those from its list or its rows.
 type markedShard struct {
-	list    listSource
-	rows    rowSource
-	changes *changeFilter // nil until it is needed
+	list     listSource
+	rows     rowSource
+	changes  *changeFilter // nil until it is needed
+	consumed consumedRun
 
 	at         place
 	to         []byte
@@ -294,5 +325,9 @@ func (m *markedShard) readBatch() (err error) {
 		}
 		m.changes = changes
 	}
-	return m.changes.apply(m.at, &m.entries)
+	removed, last, err := m.changes.apply(m.at, &m.entries, m.consumed.hasSkipped)
+	if err == nil {
+		m.consumed.note(&m.entries, removed, last, m.changes.At)
+	}
+	return err
 }

@@ -76,3 +76,81 @@ func TestScannerInAllStates(t *testing.T) {
 	s.Release()
 	require.Equal(t, source{}, check(s.Now()))
 }
+
+// Reads that step over the consumed start of a range return the model's entries at every timestamp, also after a
+// consumed row has got its listed entry back. They look up few rows.
+func TestScannerSkipsConsumed(t *testing.T) {
+	s := readtest.New(t)
+	index := &schema.Index{ID: 9, State: schema.IndexReady, Keys: []schema.IndexKey{{Column: 2}}}
+	prefix := slices.Clip(keys.AppendIndex(nil, readtest.Group, keys.KindIndex, s.ID, index.ID))
+	entryOf := func(r readtest.Row) []byte {
+		return append(keys.AppendIndexedDatum(prefix, s.Table.Columns[2].Type, keys.Order{}, vector.IntDatum(r.N)), r.Key()...)
+	}
+	sorted := func(at schema.Timestamp) []readtest.Row {
+		return slices.SortedFunc(slices.Values(s.Rows(at)), func(a, b readtest.Row) int { return bytes.Compare(entryOf(a), entryOf(b)) })
+	}
+	var consumed Consumed
+	// check returns how many outdated entries the read has passed before its first row.
+	check := func(at schema.Timestamp) (passed int) {
+		scanner, err := Open(t.Context(), Index{Table: s.Table, Index: index, View: s.Snapshot(), At: at})
+		require.NoError(t, err)
+		defer func() { require.NoError(t, scanner.Close()) }()
+		scanner.Host, scanner.Consumed = s, &consumed
+		from, to := keys.Bounds(prefix)
+		scanner.Seek(from, to, nil)
+		for i, r := range sorted(at) {
+			key, _, ok, err := scanner.NextEntry()
+			require.NoError(t, err)
+			require.True(t, ok)
+			require.Equal(t, entryOf(r), key)
+			if i == 0 {
+				passed = scanner.marked.consumed.count
+			}
+		}
+		_, _, ok, err := scanner.NextEntry()
+		require.NoError(t, err)
+		require.False(t, ok)
+		return passed
+	}
+	buildList := func() {
+		b, err := NewBuilder(Index{Table: s.Table, Index: index, View: s.Snapshot(), At: s.Now()})
+		require.NoError(t, err)
+		b.SortBytes = 1 << 20
+		list, err := b.Build(t.Context(), readtest.Group, s.ID, s.Now(), Renew)
+		require.NoError(t, err)
+		require.NoError(t, b.Close())
+		for _, page := range list.Pages {
+			s.Put(keys.AppendEnd(append(keys.AppendIndex(nil, readtest.Group, keys.KindList, s.ID, index.ID), page.Key...)), page.Value)
+		}
+	}
+	s.Insert(2500)
+	s.Release()
+	s.Put(keys.AppendMark(nil, readtest.Group, s.ID, index.ID), keys.MarkValue())
+	buildList()
+	listedAt, first := s.Now(), sorted(s.Now())[0]
+
+	const step = 100
+	for range 2 * maxFrontiers {
+		s.Delete(sorted(s.Now())[:step]...)
+		require.LessOrEqual(t, check(s.Now()), step+1)
+	}
+	for at := listedAt; at <= s.Now(); at++ {
+		check(at)
+	}
+	require.LessOrEqual(t, check(s.Now()-1), 2*step+1)
+
+	s.Update(first)
+	s.Put(keys.AppendVersion(entryOf(first), s.Now()), keys.AppendLocalValue(nil, len(first.Key())))
+	check(s.Now())
+
+	// A new list of the changed shard replaces that stored entry. It has no exact commit, so nothing is known of it.
+	for range 2 {
+		buildList()
+		s.Put(keys.AppendVersion(entryOf(first), s.Now()), nil)
+		check(s.Now())
+
+		s.Delete(first)
+		check(s.Now())
+		s.Update(first)
+	}
+}

@@ -4,6 +4,8 @@ var scanModel = [2]string{"kv/internal/reading/colscan", "TestScansAgainstModel"
 
 var listStates = [2]string{"kv/packedindex", "TestScannerInAllStates"}
 
+var consumedLists = [2]string{"kv/packedindex", "TestScannerSkipsConsumed"}
+
 // copyMutants break the rules of package copies. The readers' own tests must return wrong rows.
 var copyMutants = []mutant{
 	{"copies: a copy outlasts a commit", scanModel, []edit{
@@ -23,5 +25,11 @@ var copyMutants = []mutant{
 	}},
 	{"copies: a list ignores later changes", listStates, []edit{
 		{"kv/internal/storage/copies/rules.go", "case s.Copy(exact) != Current:", "case false:"},
+	}},
+	{"copies: a reader skips entries that were consumed after its snapshot", consumedLists, []edit{
+		{"kv/packedindex/consumed.go", "if f.at <= at {", "if true {"},
+	}},
+	{"copies: consumed entries are remembered across a new list", consumedLists, []edit{
+		{"kv/packedindex/scanner.go", " || listed.exact == 0", ""},
 	}},
 }

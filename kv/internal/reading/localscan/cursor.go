@@ -56,6 +56,7 @@ func (s *Scan) newCursor(needsRowKeys bool) (cursor, error) {
 	if x := s.index.index.Index; packedindex.CanPack(s.spec.Table, x) {
 		all := packedindex.NewScanner(s.ctx, packedindex.Index{Table: s.spec.Table, Index: x, View: s.snap, At: s.at, Codec: s.codec}, stored)
 		all.Host, all.IsMerging, entries = s.env.Host, s.spec.Order.Merges(), all
+		all.Consumed = &s.env.consumed
 		all.WantsOnlyValues = !needsRowKeys && filter == nil && !all.IsMerging
 	}
 	if s.spec.Order.Merges() {

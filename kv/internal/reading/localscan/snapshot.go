@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
 	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
 	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/packedindex"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/store"
@@ -39,6 +40,7 @@ type Env struct {
 	LookupRows int64
 
 	termCounts termCounts
+	consumed   packedindex.Consumed
 }
 
 // Group returns a group that has a replica here.
