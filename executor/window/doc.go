@@ -18,6 +18,9 @@
 // more than O(log n) for each row. The exception is a RANGE frame over values whose order is not
 // preserved by adding the offset (see rangeFrame).
 //
+// A window without partitions that has only lag and lead, over a scan in the order of a key, is computed
+// for each batch as it arrives.
+//
 // A partition that does not fit in memory is written to a temporary file in pages (type large),
 // along with the starts of its peer groups. The functions are then computed one page at a time, and
 // other pages are read back as needed. An aggregate whose frame starts with the partition reads

@@ -25,6 +25,10 @@ type Window struct {
 	partition []int // columns
 	order     []orderKey
 	calls     []*call
+	// isStreamed says that rows are returned before their partition is complete; see stream.go. The calls
+	// then read so many rows behind and ahead of the current row.
+	isStreamed    bool
+	behind, ahead int
 
 	q       *op.Context
 	account *op.Account
@@ -76,6 +80,7 @@ func New(input op.Operator, in []types.Type, n *physical.Window) (*Window, error
 	w.results = make([]*result, len(w.calls))
 	w.slices = make([]vector.Scratch, len(in)+len(w.calls))
 	w.out.Cols = make([]*vector.Vector, len(in)+len(w.calls))
+	w.behind, w.ahead, w.isStreamed = streamReach(n)
 	return w, nil
 }
 
@@ -97,6 +102,14 @@ func (w *Window) Open(q *op.Context) error {
 func (w *Window) Next() (*vector.Batch, error) {
 	if err := w.q.Check(); err != nil {
 		return nil, err
+	}
+	for w.isStreamed && w.given == w.ready {
+		if w.done {
+			return nil, nil
+		}
+		if err := w.advance(); err != nil {
+			return nil, w.q.Explain(err)
+		}
 	}
 	for w.given == w.ready {
 		b, err := w.nextPage()
@@ -339,7 +352,12 @@ func (w *Window) compute() error {
 	if !w.done {
 		n-- // the last one is not whole
 	}
-	w.chunk.reset(w.rows.Columns(), w.parts[:n], w.ready)
+	return w.computeFirst(w.ready, w.parts[:n])
+}
+
+// computeFirst computes all calls over the first rows, whose partitions have some starts.
+func (w *Window) computeFirst(rows int, starts []uint32) error {
+	w.chunk.reset(w.rows.Columns(), starts, rows)
 	held := w.rows.Bytes() + w.spare.Bytes()
 	for i, call := range w.calls {
 		if err := w.q.Check(); err != nil {

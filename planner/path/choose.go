@@ -39,9 +39,13 @@ type chooser struct {
 	tries int
 	// unions is the number of unions whose branches are being planned.
 	unions int
+	// isSplitByPredicates says that one of those unions already has the branches for partial indexes.
+	isSplitByPredicates bool
 	// isComparingValues says that withValue is planning its left side twice. Doing so again inside would take
 	// exponential time.
 	isComparingValues bool
+	// readRows has, by the ID of a WITH query, the most rows that a plan of one of its scans expects to read.
+	readRows map[int]float64
 }
 
 // goal is what the consumer of a node wants.
@@ -62,6 +66,8 @@ type goal struct {
 	reads logical.Set
 	// isLocking says that the rows are locked as they come.
 	isLocking bool
+	// isLazy says that rows is what the scans of a WITH query are expected to read of it.
+	isLazy bool
 }
 
 func allRows() goal { return goal{rows: math.Inf(1)} }
@@ -226,6 +232,11 @@ func (c *chooser) plan(n logical.Node, g goal) plan {
 		}
 	case *logical.With:
 		c.est.Queries = append(slices.Clip(c.est.Queries), n)
+		if isSortedQuery(n.Query) && logical.EffectOf(n.Query) < expr.Raises {
+			return c.sortedWith(n)
+		}
+	case *logical.CTEScan:
+		c.noteRead(n, g)
 	}
 	var inputs []plan
 	chosen := logical.MapInputs(n, func(in logical.Node) logical.Node {
@@ -319,6 +330,9 @@ func (c *chooser) limit(n *logical.Limit, above goal) plan {
 	} else if n.Count != nil && !isKnown {
 		g.rows, g.isGuess = limitGuess, true
 	}
+	if len(above.keys) == 0 && above.isLazy { // the reader stops before the LIMIT does
+		g.rows = min(g.rows, above.rows)
+	}
 	if offset, isKnown := n.Offset.(expr.Const); isKnown {
 		g.rows += float64(max(offset.Value.I, 0))
 	} else if n.Offset != nil {
@@ -404,6 +418,9 @@ func (c *chooser) distinctOn(n *logical.DistinctOn, above goal) plan {
 // the order of the partitions.
 func (c *chooser) window(n *logical.Window, above goal) plan {
 	usual := c.whole(n.Input)
+	if p, ok := c.streamedWindow(n, above, usual); ok {
+		return p
+	}
 	if !above.isLimited() || len(n.Partition) == 0 || !c.mayTry() {
 		return usual.below(n)
 	}
@@ -424,6 +441,27 @@ func (c *chooser) window(n *logical.Window, above goal) plan {
 	w.Input, w.IsSorted = c.chunkOf(n.Input), true
 	p.node, p.keys = &logical.Chunked{Input: p.node, Body: &w, Rows: few(above.rows), Groups: n.Partition}, shared
 	return p
+}
+
+// streamedWindow plans a window without partitions that has only lag and lead, if a key gives its order.
+// The operator then returns rows as they arrive, so a search for the first gap ends at that gap.
+func (c *chooser) streamedWindow(n *logical.Window, above goal, usual plan) (_ plan, ok bool) {
+	isWide := func(call logical.WindowCall) bool { _, ok := physical.ShortShift(call.Func, call.Args); return !ok }
+	if !above.isLimited() || len(n.Partition) > 0 || len(n.Order) == 0 || slices.ContainsFunc(n.Calls, isWide) {
+		return plan{}, false
+	}
+	if sharedKeys(above.keys, n.Order) < len(above.keys) || len(keysOver(n.Order, logical.Columns(n.Input))) < len(n.Order) || !c.mayTry() {
+		return plan{}, false
+	}
+	_, ahead := n.Reach()
+	p := c.plan(n.Input, goal{keys: n.Order, rows: above.rows + float64(ahead.Rows)})
+	if p.keys < len(n.Order) || p.cost > usual.cost+c.rows(n.Input)*sortRowCost {
+		return plan{}, false
+	}
+	w := *n
+	w.Input, w.IsSorted = p.node, true
+	p.node, p.keys = &w, len(above.keys)
+	return p, true
 }
 
 // orderOfGroups returns an order in which rows with equal values of some expressions stand together. It

@@ -95,7 +95,9 @@ func namesKey(n *logical.Scan, conds []expr.Expr) bool {
 		}
 		ordinal := n.Ordinals[i]
 		inIndex := func(x schema.Index) bool {
-			return slices.ContainsFunc(x.Keys, func(k schema.IndexKey) bool { return k.Column == ordinal || k.Column < 0 }) || x.Predicate != ""
+			predicate, _ := predicateOf(n, &x)
+			return slices.ContainsFunc(x.Keys, func(k schema.IndexKey) bool { return k.Column == ordinal || k.Column < 0 }) ||
+				slices.Contains(expr.Columns(predicate...), id)
 		}
 		return ordinal == physical.LocatorColumn || ordinal == t.Time || slices.Contains(t.Key, ordinal) ||
 			slices.Index(t.SortedBy(), ordinal) == 0 || slices.ContainsFunc(t.Indexes, inIndex)

@@ -244,10 +244,22 @@ func (s *scanner) isDoubtful(o *option, best choice) bool {
 	}
 	if best.order.By != physical.NoOrder {
 		// A queue is leased too often to count its entries each time, if statistics speak for the order.
-		return o.entries.IsDoubtful() && (s.n.ColumnID(physical.LocatorColumn) == 0 || !s.hasStatistics())
+		return o.entries.IsDoubtful() && (s.n.ColumnID(physical.LocatorColumn) == 0 || !s.hasStatistics() || isSweep(o, best))
 	}
 	// Even the most rows may be so few that sorting them is quick.
 	return o.entries.IsDoubtful() && o.entries.High > min(max(minCounted, 2*o.entries.Likely), maxCounted)
+}
+
+// isSweep reports whether an option fixes a column and bounds the next by an unknown value, while the
+// choice inOrder passes over the whole table. The search for the expired jobs of a tenant is an example.
+// Statistics say nothing about such a range, and it is usually empty.
+func isSweep(o *option, inOrder choice) bool {
+	key := cmp.Or(inOrder.index, inOrder.primary)
+	if key == nil || key.isRestricted() || o.entries.Low > 0 || len(o.spans) != 1 {
+		return false
+	}
+	conds := o.spans[0]
+	return conds.Fixed() > 0 && !physical.VisitsEach(o.spans) && !conds[len(conds)-1].Op.Fixes()
 }
 
 // isLarge reports false if a sample has shown that reading the whole table takes little time.

@@ -1,6 +1,7 @@
 package path
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/dejaq/fasti/meta/schema"
@@ -28,36 +29,41 @@ func (c *chooser) union(n *logical.Scan, g goal, usual plan) (best plan, ok bool
 		return best, false
 	}
 	limit := 0.0
-	try := func(branches []branch) {
+	mayTry := func() bool {
 		if limit == 0 {
 			limit = c.total(usual, n, g) / 2
 		}
-		if limit < 2*openCost || !c.mayTry() {
-			return
-		}
-		p := c.unionOf(n, branches, g)
-		cost := c.total(p, n, g)
-		// Each branch counts its entries, so a guess that is too hopeful costs one scan for each at worst.
-		if p.rows.Likely > 0 && usual.rows.Likely == 0 && !usual.isOrdered() {
-			cost = min(cost, float64(len(branches))*openCost+p.rows.Likely*(entryCost+fetchCost))
-		}
-		if cost < limit {
-			best, ok, limit = p, true, cost
+		return limit >= 2*openCost && c.mayTry()
+	}
+	// The predicates come first, because several ORs can use up the statement's tries.
+	if splits := c.predicateSplits(n); len(splits) > 0 && mayTry() {
+		if p, cost, isUseful := c.byPredicates(n, splits, g, usual); isUseful {
+			best, ok, limit = p, true, min(limit, cost)
 		}
 	}
 	for i, cond := range n.Filter {
-		if or, isOr := cond.(expr.Or); isOr {
-			if branches := byArms(n, i, or); branches != nil {
-				try(branches)
+		or, isOr := cond.(expr.Or)
+		if !isOr {
+			continue
+		}
+		if branches := byArms(n, i, or); branches != nil && mayTry() {
+			p := c.unionOf(n, branches, g)
+			if cost := c.unionCost(p, len(branches), n, g, usual); cost < limit {
+				best, ok, limit = p, true, cost
 			}
 		}
 	}
-	for i := range n.Table.Indexes {
-		if branches := byPredicate(n, &n.Table.Indexes[i]); branches != nil {
-			try(branches)
-		}
-	}
 	return best, ok
+}
+
+// unionCost returns the cost by which the plan p of a union competes with the plan usual of a single scan.
+func (c *chooser) unionCost(p plan, branches int, n *logical.Scan, g goal, usual plan) float64 {
+	cost := c.total(p, n, g)
+	// Each branch counts its entries, so a guess that is too hopeful costs one scan for each at worst.
+	if p.rows.Likely > 0 && usual.rows.Likely == 0 && !usual.isOrdered() {
+		cost = min(cost, float64(branches)*openCost+p.rows.Likely*(entryCost+fetchCost))
+	}
+	return cost
 }
 
 // branch is one scan of a union.
@@ -107,32 +113,88 @@ func isSplittable(n *logical.Scan, or expr.Or) bool {
 	})
 }
 
-// byPredicate returns two branches if it depends on parameters whether a partial index has all wanted
-// rows, as with state = $1. The first runs if it does.
-func byPredicate(n *logical.Scan, x *schema.Index) []branch {
-	predicate, ok := predicateOf(n, x)
-	if !ok || predicate == nil || x.State != schema.IndexReady {
+// predicateSplit is a partial index that has all wanted rows for some values of the parameters only,
+// as with state = $1.
+type predicateSplit struct {
+	// tests have no columns. If they are true, the scan's filter implies the conditions missing,
+	// which complete the index's predicate.
+	tests, missing []expr.Expr
+	// cost is that of a union with a branch for this index alone.
+	cost float64
+}
+
+// predicateSplits returns the splits of a scan. Indexes with the same predicate share a split.
+func (c *chooser) predicateSplits(n *logical.Scan) (splits []predicateSplit) {
+	if c.isSplitByPredicates {
 		return nil
 	}
-	var missing, tests []expr.Expr
+	for i := range n.Table.Indexes {
+		s, ok := splitFor(n, &n.Table.Indexes[i])
+		isSame := func(o predicateSplit) bool { return slices.EqualFunc(o.missing, s.missing, expr.Equal) }
+		if ok && !slices.ContainsFunc(splits, isSame) {
+			splits = append(splits, s)
+		}
+	}
+	return splits
+}
+
+func splitFor(n *logical.Scan, x *schema.Index) (s predicateSplit, ok bool) {
+	predicate, ok := predicateOf(n, x)
+	if !ok || x.State != schema.IndexReady {
+		return s, false
+	}
 	for _, cond := range predicate {
 		if logical.Implies(n.Filter, cond) {
 			continue
 		}
 		test := logical.ImpliesIf(n.Filter, cond)
 		if test == nil {
-			return nil
+			return s, false
 		}
-		missing, tests = append(missing, cond), append(tests, test)
+		s.missing, s.tests = append(s.missing, cond), append(s.tests, test)
 	}
-	if missing == nil {
-		return nil
+	return s, s.missing != nil
+}
+
+// byPredicates plans a union with a branch for each split that helps, and a last branch for all other
+// parameter values. It judges each split alone, because trying their orders takes exponential time.
+func (c *chooser) byPredicates(n *logical.Scan, splits []predicateSplit, g goal, usual plan) (best plan, cost float64, ok bool) {
+	c.isSplitByPredicates = true
+	defer func() { c.isSplitByPredicates = false }()
+	var useful []predicateSplit
+	for _, s := range splits {
+		p := c.unionOf(n, predicateBranches(n, s), g)
+		s.cost = c.unionCost(p, 2, n, g, usual)
+		// The estimate is for an average value, but a poll often finds nothing. So any search is better
+		// than reading the whole table, which the scan still does if it finds too many entries.
+		isOnlySearch := len(n.Probes) == 0 && usual.rows.High == 0 && !usual.isOrdered() && p.rows.High > 0
+		if s.cost < c.total(usual, n, g)/2 || isOnlySearch {
+			best, useful = p, append(useful, s)
+		}
 	}
-	fails := isNotTrue(logical.Conjunction(tests))
-	if slices.ContainsFunc(n.Filter, func(cond expr.Expr) bool { return expr.Equal(cond, fails) }) {
-		return nil // this is the second branch already
+	if len(useful) == 0 {
+		return best, 0, false
 	}
-	return []branch{{slices.Concat(n.Filter, tests, missing), 1}, {append(slices.Clip(n.Filter), fails), unlikely}}
+	// If the parameters pass the tests of several splits, the cheapest split runs.
+	slices.SortStableFunc(useful, func(a, b predicateSplit) int { return cmp.Compare(a.cost, b.cost) })
+	if len(useful) > 1 {
+		best = c.unionOf(n, predicateBranches(n, useful...), g)
+	}
+	if !best.isOrdered() && !usual.isOrdered() { // at worst, its scan reads all rows too
+		best.cost = min(best.cost, usual.cost)
+	}
+	return best, useful[0].cost, true
+}
+
+// predicateBranches returns a branch for each split, which runs if its tests are the first that hold,
+// and a branch that runs if none do.
+func predicateBranches(n *logical.Scan, splits ...predicateSplit) (branches []branch) {
+	rest, weight := slices.Clip(n.Filter), 1.0
+	for _, s := range splits {
+		branches = append(branches, branch{slices.Concat(rest, s.tests, s.missing), weight})
+		rest, weight = append(rest, isNotTrue(logical.Conjunction(s.tests))), unlikely
+	}
+	return append(branches, branch{rest, unlikely})
 }
 
 // unionOf plans the branches of a scan. It merges them if one of them has the order of a limited goal.

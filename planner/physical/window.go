@@ -111,3 +111,26 @@ func (c *coder) window(n *Window) {
 	})
 	c.fields(&n.Out)
 }
+
+// ShortShift returns how many rows ahead a call of lead reads, or the negative number for lag. ok is false
+// for other functions, and unless the offset is a small constant.
+func ShortShift(f function.ID, args []expr.Expr) (rows int, ok bool) {
+	// An operator that streams copies so many rows from one batch to the next.
+	const maxShift = 256
+	sig := function.ByID(f)
+	if sig == nil || sig.Kind != function.Window || sig.Name != "lag" && sig.Name != "lead" {
+		return 0, false
+	}
+	rows = 1
+	if len(args) > 1 {
+		c, isConst := args[1].(expr.Const)
+		if !isConst || c.Value.Null || c.Value.I < 0 || c.Value.I > maxShift {
+			return 0, false
+		}
+		rows = int(c.Value.I)
+	}
+	if sig.Name == "lag" {
+		rows = -rows
+	}
+	return rows, true
+}

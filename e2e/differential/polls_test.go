@@ -1,0 +1,102 @@
+package differential
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+// checkExamined compares a statement's result with PostgreSQL's, and bounds the rows that it examines.
+func checkExamined(t *testing.T, b *buckets, sql string, most int) {
+	t.Helper()
+	b.check(sql)
+	plan := analyzed(t, b.ours, sql)
+	require.LessOrEqual(t, totalOf(t, plan, "Rows Examined"), most, "%s\n%s", sql, plan)
+}
+
+// A state that is a parameter finds its partial index among several, whatever other conditions there are.
+func TestPollsOfPartialIndexes(t *testing.T) {
+	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b.both(`CREATE TABLE runs (id int PRIMARY KEY, lane int, state text, born int, build text, owner text);
+		INSERT INTO runs SELECT i, i % 2, CASE WHEN i <= 10 THEN 'busy' WHEN i <= 20 THEN 'failed' WHEN i <= 30 THEN 'later'
+			WHEN i <= 40 THEN NULL WHEN i <= 900 THEN 'done' ELSE 'ready' END, 9000 - i, nullif('b' || i % 3, 'b0'), nullif('o' || i % 2, 'o1')
+			FROM generate_series(1, 8000) i;
+		CREATE INDEX ON runs (born) WHERE state = 'later'; CREATE INDEX ON runs (born) WHERE state = 'busy';
+		CREATE INDEX ON runs (state, born) WHERE state IN ('failed', 'lost');
+		CREATE INDEX ON runs (lane, state, born) WHERE state IN ('ready', 'busy')`)
+	b.both("ANALYZE")
+	const rows = "FROM runs WHERE lane = $1 AND state = $2 AND (build = $3 OR build IS NULL) AND (owner = $4 OR owner IS NULL)"
+	b.both("PREPARE take(int, text, text, text) AS SELECT id " + rows + " ORDER BY born LIMIT 5 FOR UPDATE SKIP LOCKED")
+	b.both("PREPARE take_all(int, text, text, text) AS SELECT id " + rows + " ORDER BY born FOR UPDATE SKIP LOCKED")
+	b.both("PREPARE tally(int, text, text, text) AS SELECT count(*) " + rows)
+	checkExamined(t, b, "EXECUTE take(1, 'ready', 'b1', 'o0')", 50)
+	for _, name := range []string{"take", "take_all", "tally"} {
+		for _, args := range []string{"0, 'busy'", "1, 'failed'", "1, 'later'", "7, 'ready'"} {
+			checkExamined(t, b, fmt.Sprintf("EXECUTE %s(%s, 'b1', 'o0')", name, args), 50)
+		}
+		for _, args := range []string{"0, 'ready'", "0, 'done'", "0, NULL", "NULL, 'busy'"} {
+			b.check(fmt.Sprintf("EXECUTE %s(%s, 'b1', 'o0')", name, args))
+		}
+	}
+	require.Zero(t, b.differences)
+}
+
+// A lease in the order of the primary key does not pass over the table when few of a tenant's rows are due.
+func TestSweepOfExpiredRows(t *testing.T) {
+	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b.both(`CREATE TABLE claims (id int PRIMARY KEY, tenant int, expires int); CREATE INDEX ON claims (tenant, expires);
+		INSERT INTO claims SELECT i, 1, 20000 - i FROM generate_series(1, 20000) i`)
+	b.both("ANALYZE")
+	b.both("PREPARE sweep(int, int, int) AS SELECT id FROM claims WHERE tenant = $1 AND expires < $2 ORDER BY id LIMIT $3 FOR UPDATE SKIP LOCKED")
+	for _, due := range []int{0, 7, 150, 20000} {
+		checkExamined(t, b, fmt.Sprintf("EXECUTE sweep(1, %d, 100)", due), 1000)
+	}
+	b.check("EXECUTE sweep(1, 3000, 100)")
+	b.check("EXECUTE sweep(1, 9000, NULL)")
+	require.Zero(t, b.differences)
+}
+
+// A sorted WITH query follows an index if its reader stops early, and still has all its rows if not.
+func TestSortedWithUnderLimit(t *testing.T) {
+	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b.both(`CREATE TABLE jobs (id int PRIMARY KEY, rank int, note text); CREATE INDEX ON jobs (rank);
+		INSERT INTO jobs SELECT i, 20000 - i, 'n' || i % 3 FROM generate_series(1, 20000) i`)
+	b.both("ANALYZE")
+	for _, limit := range []string{"", "LIMIT 9000", "LIMIT 9000 OFFSET 5"} {
+		with := "WITH w AS MATERIALIZED (SELECT id, note FROM jobs ORDER BY rank " + limit + ") "
+		checkExamined(t, b, with+"SELECT id FROM w WHERE note = 'n1' LIMIT 2", 1000)
+		checkExamined(t, b, with+"SELECT * FROM jobs WHERE id IN (SELECT id FROM w WHERE pg_try_advisory_xact_lock(id) LIMIT 1)", 1000)
+		b.check(with + "SELECT id FROM w WHERE id % 5000 = 1 LIMIT 3")
+		b.check(with + "SELECT (SELECT id FROM w LIMIT 1), (SELECT sum(id) FROM w)")
+		b.check(with + "SELECT id FROM w ORDER BY id LIMIT 3")
+	}
+	require.Zero(t, b.differences)
+}
+
+// The search for the first gap in a sequence ends at that gap, and lag and lead reach across batches.
+func TestFirstGap(t *testing.T) {
+	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b.both(`CREATE TABLE events (n bigint PRIMARY KEY, note text, kind int); CREATE INDEX ON events (kind);
+		INSERT INTO events SELECT i, nullif('e' || i % 700, 'e5'), i % 4 FROM generate_series(1, 20000) i WHERE i NOT IN (150, 9000, 19999)`)
+	b.both("ANALYZE")
+	b.both(`PREPARE gap(bigint) AS SELECT n FROM (SELECT n, lead(n) OVER (ORDER BY n) AS next FROM events WHERE n >= $1) g
+		WHERE next - n > 1 ORDER BY n LIMIT 1`)
+	for _, from := range []int{1, 149, 8900, 19990, 20000, 20001} {
+		checkExamined(t, b, fmt.Sprintf("EXECUTE gap(%d)", from), 1000)
+	}
+	b.check("EXECUTE gap(151)")
+	for _, calls := range []string{
+		"lag(note) OVER w, lead(note, 3, 'none') OVER w", "lag(n, 256, -n) OVER w, lead(n * 0.5, 256) OVER w", "lead(note, 0) OVER w, lag(kind > 1, 2) OVER w",
+		"lead(n, 257) OVER w, lag(n, -1) OVER w", "lead(n) OVER w, count(*) OVER w",
+	} {
+		for _, order := range []string{"n", "n DESC"} {
+			// Too few rows pass to reach the LIMIT, so the window runs to its end.
+			b.check(fmt.Sprintf(`SELECT * FROM (SELECT n, lead(n) OVER w AS next, %s FROM events WINDOW w AS (ORDER BY %s)) g (n, next, a, b)
+				WHERE coalesce(next, 0) %% 997 < 3 OR n < 4 ORDER BY %[2]s LIMIT 100`, calls, order))
+		}
+	}
+	require.Zero(t, b.differences)
+}
