@@ -35,14 +35,18 @@
 // unchanged node, on the most favourable of the workloads tried. The two nodes take turns at equal
 // batches of prepared statements, from one or four connections. The figures are medians of three
 // rounds of at most ten seconds, which can differ by a third. So a figure of 1.1 or 1.2 does not
-// prove a gain. SegmentChanges, KeySummaries and SortedRows have not been measured in this way.
+// prove a gain. A cache whose figure is below 1.15 is not worth its code.
 // The cycle is that of the queue benchmark in docs/benchmarks-queues.md.
 //
+//   - Changes of segments: 5.6 with the default cache. Sum 500,000 packed rows, of which 1 % have
+//     been updated.
 //   - Written rows: 4.9 with a cache of 512 MiB. Update one of 200,000 joined rows, and read the
 //     continuous aggregate.
 //   - Gaps: 2.7 with a cache of 32 MiB. The cycle, with 200,000 messages in one bucket.
-//   - Gaps of tombstones (mvcc/deleted.go): 1.1 with a cache of 1 GiB. The same, sliced by due time
-//     and packed.
+//   - Gaps of tombstones (mvcc/deleted.go): 1.17 with a cache of 32 MiB. The cycle, with a gc_ttl
+//     that keeps 150,000 deleted messages.
+//   - Sorted rows: 2.6 with the default cache. Insert a row for each of 100 series, and read the last
+//     hour of one.
 //   - Greatest keys: 2.6 with a cache of 512 MiB. Insert 1,000 rows with the key (host, time).
 //   - A shard's greatest key (top in rowstore): 1.2 with a cache of 128 MiB. Insert 10,000 rows with
 //     the key (time, host name).
@@ -57,6 +61,8 @@
 //   - Log entries: 1.3 with a cache of 512 MiB. Insert one row.
 //   - Found versions (directory/found.go): 1.3 with a cache of 32 MiB. The cycle, with 400,000
 //     messages.
-//   - Hashes of long rows (directory/fingerprint.go): 1.1 with a cache of 64 MiB. Lease 100 of
-//     25,000 messages of 4 kB.
+//   - Key summaries: 1.17 with the default cache. Find one of 200,000 rows in 23 days of slices by
+//     its ID alone.
+//   - Consumed entries of lists (packedindex/consumed.go): 9 with a cache of 1 GiB. The cycle, with
+//     200,000 packed messages that are sliced by due time.
 package store
