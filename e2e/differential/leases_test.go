@@ -48,11 +48,13 @@ func TestLeasesBesideSubqueries(t *testing.T) {
 	}
 	// Nor does it run if the table is empty, or no row passes the other conditions.
 	b.both("CREATE TABLE no_events (LIKE events INCLUDING ALL); SET enable_bitmapscan = off; SET enable_indexscan = off; SET enable_indexonlyscan = off")
-	for _, rows := range []string{"no_events WHERE", "events WHERE n < 0 AND", "events WHERE random() < 0 AND"} {
+	for _, rows := range []string{"no_events WHERE", "events WHERE n < 0 AND"} {
 		for _, cond := range []string{
 			"(txn = (SELECT txn FROM m) AND n > (SELECT n FROM m) OR txn > (SELECT txn FROM m))", "txn IN ((SELECT txn FROM m), (SELECT n FROM m))",
 		} {
 			b.check("WITH m AS (SELECT * FROM marks WHERE reader = 'twice' FOR UPDATE) SELECT n FROM " + rows + " " + cond + " ORDER BY txn, n LIMIT 5")
+			// A volatile condition must not be tested in advance, and then once more.
+			b.check("WITH m AS (SELECT * FROM marks WHERE reader = 'a' FOR UPDATE) SELECT n FROM " + rows + " random() < 2 AND " + cond + " ORDER BY txn, n LIMIT 5")
 		}
 	}
 	b.both("RESET ALL")

@@ -22,7 +22,8 @@ func (c *chooser) withValue(n *logical.Join, g goal) plan {
 	g = g.withKeys(keysOver(g.keys, logical.Columns(n.Left)))
 	hasOr := slices.ContainsFunc(n.On, func(cond expr.Expr) bool { _, is := cond.(expr.Or); return is })
 	// A single value in a plain comparison comes before the scan in PostgreSQL too, as the key of an index.
-	awaitsRow := (hasOr || n != alone) && !isRepeatable(n.Right) && c.mayRunFirst(n.Right)
+	hasList := slices.ContainsFunc(n.On, func(cond expr.Expr) bool { _, is := cond.(expr.In); return is })
+	awaitsRow := (hasOr || hasList || n != alone) && !isRepeatable(n.Right) && c.mayRunFirst(n.Right)
 	if awaitsRow && !isRepeatable(n.Left) {
 		return c.feedingValue(alone, g, neverFirst)
 	}
@@ -61,8 +62,26 @@ func (c *chooser) leadingValue(n *logical.Join, when valueOrder) plan {
 	if when != firstIfNeeded {
 		return value
 	}
-	anyRow := c.firstRow(n.Left)
+	anyRow := c.anyRow(n.Left)
 	return combined(&logical.Join{Kind: physical.Semi, Left: value.node, Right: anyRow.node}, 0, value, anyRow)
+}
+
+// anyRow is firstRow for a caller that runs often. A scan of a whole table would read a batch, so it follows the primary key.
+func (c *chooser) anyRow(n logical.Node) plan {
+	scan, ok := n.(*logical.Scan)
+	if !ok || len(scan.Filter) > 0 || len(scan.Table.Key) == 0 {
+		return c.firstRow(n)
+	}
+	i := slices.Index(scan.Ordinals, scan.Table.Key[0])
+	if i < 0 {
+		return c.firstRow(n)
+	}
+	p := c.plan(n, goal{keys: []physical.SortKey{{Expr: scan.Out[i].Ref()}}, rows: 1})
+	if p.slices { // a LIMIT does not keep the windows of a scan apart
+		return c.firstRow(n)
+	}
+	p.node = &logical.Limit{Input: p.node, Count: integer(1)}
+	return p
 }
 
 // feedingValue is withValue by a hash join with a Feed, whose left side can run in parallel with the operators above.
