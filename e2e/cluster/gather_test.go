@@ -43,7 +43,7 @@ func TestGrowthGathersTables(t *testing.T) {
 			return nil
 		})
 	}
-	a.await(home, fmt.Sprintf(groups, "'message', 'topic'"))
+	a.await(home, groups, "'message', 'topic'")
 	isDone.Store(true)
 	require.NoError(t, senders.Wait())
 	require.Equal(t, fmt.Sprint(sent.Load()), a.run("SELECT sum(sent) FROM topic"))

@@ -19,7 +19,7 @@ type lanes struct {
 
 // lanesOf is by width.
 //
-//nolint:unused // the assembly reads it
+//lint:ignore U1000 the assembly reads it
 var lanesOf = func() (all [simdWidth + 1]lanes) {
 	for width := range all {
 		l := &all[width]
@@ -63,7 +63,7 @@ func simdSumAt(p *packed, rows []uint16) uint64
 // halvesOf is lanesOf for wider values. The last four of eight values come from 16 bytes of their own,
 // which begin width/2 bytes after the first.
 //
-//nolint:unused // the assembly reads it
+//lint:ignore U1000 the assembly reads it
 var halvesOf = func() (all [unpackWidth + 1]lanes) {
 	for width := range all {
 		l := &all[width]

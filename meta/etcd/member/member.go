@@ -28,7 +28,8 @@ const (
 
 	// PingAfter is the silence after which a connection is pinged, and the least that gRPC allows. The
 	// connection is closed if no answer comes within PingTimeout. Failover does not wait for this.
-	PingAfter, PingTimeout = 10 * time.Second, 4 * time.Second
+	PingAfter   = 10 * time.Second
+	PingTimeout = 4 * time.Second
 	// DialTimeout bounds the opening of a connection.
 	DialTimeout = 2 * time.Second
 )
