@@ -175,6 +175,14 @@ func (l *Manager) mustYield(id schema.TableID, t *tableLock, m Mode) bool {
 	return t.wanted(m) && (m > RowExclusive || !l.isUnderMaintenance(id, t))
 }
 
+// IsWanted reports whether a new request for m would let waiters go first. A request that does not wait passes them.
+func (l *Manager) IsWanted(id schema.TableID, m Mode) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := l.m[id]
+	return t != nil && l.mustYield(id, t, m)
+}
+
 // isUnderMaintenance reports whether a transaction holds a table in ShareUpdateExclusive, and is not
 // itself waiting for a stronger mode.
 func (l *Manager) isUnderMaintenance(id schema.TableID, t *tableLock) bool {

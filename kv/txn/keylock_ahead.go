@@ -93,7 +93,11 @@ func (s statement) rowToLock(ctx context.Context, lock *KeyLock, key []vector.Da
 		return nil, nil
 	}
 	// The table's lock must come before the row's, and keeps the row in its group. An ordinary statement does
-	// any waiting for it, because the holder will probably outdate the plan.
+	// any waiting for it, because the holder will probably outdate the plan. It also queues behind a waiting
+	// ALTER TABLE or move, which a stream of these statements would otherwise starve.
+	if !t.locks.Has(tbl.Storage(), tablelock.RowExclusive) && db.tables.IsWanted(tbl.Storage(), tablelock.RowExclusive) {
+		return nil, nil
+	}
 	if t.lockTable(ctx, tbl.Storage(), tablelock.RowExclusive, t.level, t.lockWait(false)) != nil {
 		return nil, nil
 	}

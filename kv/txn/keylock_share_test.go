@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/vector"
 )
 
@@ -49,4 +50,29 @@ func testTryLockKey(t *testing.T) {
 		return late.Rollback(bg)
 	}, func() { require.NoError(t, deleter.Commit(bg)) }))
 	require.False(t, isLocked)
+}
+
+// A new transaction does not pass a statement that waits for the whole table, whereas the one that it waits for goes on.
+func TestLockByKeyYields(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		e := newEnv(t, nil)
+		tbl := e.table(keyed)
+		e.insert(tbl, row{0, 1, "a", 10})
+		holder, alterer, late := e.early(ReadCommitted), e.begin(ReadCommitted), e.early(ReadCommitted)
+		try := func(tx *Txn) (isLocked bool) {
+			require.NoError(t, tx.Statement(bg))
+			isLocked, err := tx.TryLockKey(bg, tbl, []vector.Datum{vector.IntDatum(1)})
+			require.NoError(t, err)
+			return isLocked
+		}
+		require.True(t, try(holder))
+		require.NoError(t, blocked(t, func() error { return alterer.LockTable(bg, tbl.Storage(), tablelock.Exclusive, true) }, func() {
+			hasPassed := try(late)
+			require.NoError(t, late.Rollback(bg))
+			require.True(t, try(holder))
+			require.NoError(t, holder.Commit(bg))
+			require.False(t, hasPassed)
+		}))
+		require.NoError(t, alterer.Rollback(bg))
+	})
 }
