@@ -43,7 +43,7 @@ func TestQueriesHoldOnlyResults(t *testing.T) {
 	require.Contains(t, c.get(422, instant("count(quantile_over_time(time() * 0, work_total[2d]))", seconds)), "memory")
 }
 
-// TestQueriesOfSortedRows reads fresh samples from their sorted copy, as a role that policies restrict.
+// TestQueriesOfSortedRows reads fresh samples from their head, as a role that policies restrict.
 // It does so through a gateway, and in a restored backup.
 func TestQueriesOfSortedRows(t *testing.T) {
 	nodes := fastitest.StartNodes(t, fastitest.NodeSpec{}, fastitest.NodeSpec{Roles: "gateway"}).Nodes
@@ -64,11 +64,10 @@ func TestQueriesOfSortedRows(t *testing.T) {
 		require.Contains(t, c.get(200, route, "Authorization", "Token viewer:v"), fmt.Sprintf(`,"%d"]`, 2*(all-10)))
 	}
 	checkSorted := func(c client, leader *fastitest.Server) {
-		// A shard is sorted once it has eight parts. One has so many even if a slice ends among the scrapes.
 		for range 16 {
 			scrape(c)
 		}
-		leader.AwaitScrape(t, "a sorted copy", func(metrics map[string]float64) bool {
+		leader.AwaitScrape(t, "a head", func(metrics map[string]float64) bool {
 			check(c)
 			return metrics[`fasti_cache_held_bytes{user="sorted_rows"}`] > 0
 		})

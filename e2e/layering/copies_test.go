@@ -18,21 +18,22 @@ import (
 // copyKeepers are the packages that make or read copies of a shard's rows. They test no two timestamps for equality.
 var copyKeepers = []string{
 	"kv/segment", "kv/read", "kv/packedindex", "kv/seal", "server/monitor", "kv/internal/maintenance/check",
-	"kv/internal/reading/sortcache", "kv/internal/reading/colscan", "kv/internal/reading/localscan",
+	"kv/internal/reading/head", "kv/internal/reading/colscan", "kv/internal/reading/localscan",
 }
 
 // stamps are the fields that say as of which commit a copy was made. No package compares them at all.
 var stamps = []string{
 	"segment.Shard.LastTS", "segment.Summary.Commit", "packedindex.State.Listed", "packedindex.stamp.copied", "packedindex.stamp.exact",
-	"sortcache.Run.AsOf", "colscan.patch.commit", "colscan.changedShard.last",
+	"head.head.base", "colscan.patch.commit", "colscan.changedShard.last",
 }
 
 // mayCompare lists the functions whose comparisons do not decide whether a copy is current.
 var mayCompare = []string{
-	"kv/segment Find",                   // whether a summary is the one that the cache already has
-	"kv/mvcc SealedEnd",                 // which generation of a segment a part refers to
-	"kv/seal now",                       // whether the clock has seen a newer timestamp
-	"kv/internal/reading/colscan shard", // which versions are the changes of a segment
+	"kv/segment Find",                     // whether a summary is the one that the cache already has
+	"kv/mvcc SealedEnd",                   // which generation of a segment a part refers to
+	"kv/internal/reading/head addVersion", // whether two writes are of one commit
+	"kv/seal now",                         // whether the clock has seen a newer timestamp
+	"kv/internal/reading/colscan shard",   // which versions are the changes of a segment
 }
 
 // Only package copies decides whether a copy of a shard's rows is current, because a wrong answer hides
@@ -43,7 +44,7 @@ func TestOnlyCopiesComparesCommits(t *testing.T) {
 	for _, pkg := range order {
 		isKeeper := slices.Contains(copyKeepers, pkg)
 		if pkg == "kv/internal/storage/copies" || !isKeeper && !slices.ContainsFunc(importsOf(t, pkg), func(imp string) bool {
-			return imp == module+"kv/segment" || imp == module+"kv/packedindex" || imp == module+"kv/internal/reading/sortcache"
+			return imp == module+"kv/segment" || imp == module+"kv/packedindex" || imp == module+"kv/internal/reading/head"
 		}) {
 			continue
 		}

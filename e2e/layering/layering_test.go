@@ -24,9 +24,9 @@ var order = []string{
 	"meta/tick", "meta/types", "meta/schema", "meta/etcd/member", "meta/etcd/etcdserver", "meta/etcd", "meta/live", "meta/catalog", "meta/cluster", "meta/placement",
 
 	"kv/invariants", "kv/portable", "kv/admission", "kv/background", "kv/batch", "kv/hashtable", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/wire",
-	"kv/store", "kv/directory", "kv/segment", "kv/mvcc", "kv/keysort", "kv/internal/storage/rowstore", "kv/internal/storage/copies", "kv/internal/storage/rowsort", "kv/layout",
+	"kv/store", "kv/directory", "kv/segment", "kv/mvcc", "kv/keysort", "kv/internal/storage/copies", "kv/internal/storage/rowstore", "kv/internal/storage/rowsort", "kv/layout",
 	"kv/internal/storage/indexkey", "kv/writeindex", "kv/txnid", "kv/rowlock",
-	"kv/read", "kv/internal/reading/readtest", "kv/internal/reading/sortcache", "kv/internal/reading/colscan", "kv/packedindex",
+	"kv/read", "kv/internal/reading/readtest", "kv/internal/reading/head", "kv/internal/reading/colscan", "kv/packedindex",
 	"kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
 	"kv/tablelock", "kv/seal", "kv/internal/transaction/txnerr", "kv/internal/transaction/writebuf", "kv/internal/reading/localscan", "kv/internal/reading/remotescan", "kv/internal/transaction/readset",
 	"kv/internal/maintenance/check", "kv/internal/transaction/fill", "kv/internal/transaction/indexbuild", "kv/internal/maintenance/leadertask", "kv/internal/maintenance/cleanup",

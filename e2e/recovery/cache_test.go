@@ -97,7 +97,7 @@ func checkFullCaches(t *testing.T, s *fastitest.Server, cache float64) {
 	}
 	t.Logf("the node has grown by %.2f times its cache", growth)
 	metrics := s.Metrics(t)
-	// These users may hold nothing between statements. No table here gets sorted copies, because all have a key.
+	// These users may hold nothing between statements. No table here gets heads, because none has series.
 	transient := []store.User{store.Sorting, store.LargeCommits, store.WriteIndexes, store.StagedWrites, store.LogPositions, store.SortedRows}
 	for user, budget := range store.Budgets() {
 		if slices.Contains(transient, store.User(user)) {

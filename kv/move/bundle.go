@@ -113,7 +113,7 @@ func (t *weighedTable) ignoreSizes(now int64) {
 	if !t.Sliced() || len(t.OrderBy) == 0 {
 		return
 	}
-	// Alerts read an unfinished slice from its leader's sorted copy, which a move loses. Such a slice can also
+	// Alerts read an unfinished slice from its leader's head, which a move loses. Such a slice can also
 	// seem idle between two scrapes, and would then have to move back for its writes.
 	for i, u := range t.units {
 		if slices.ContainsFunc(u.units[0].Shards, func(id schema.ShardID) bool { return id.HasTimedRows() && t.ShardEnd(id) > now }) {

@@ -67,7 +67,8 @@ func NewScanner(r *View, c *Codec, at schema.Timestamp, keys bool) (*Scanner, er
 	if c == nil || !c.RowID() { // tables without a primary key are never in the directory
 		s.dir = r.directory()
 	}
-	if s.dir.Directory() == nil {
+	// A snapshot is the same whenever it is opened, and a scan of segments and heads never needs it.
+	if s.dir.Directory() == nil && r.pin == nil {
 		return s, s.openStore()
 	}
 	return s, nil

@@ -197,7 +197,6 @@ func (l *leader) room(a *admitted, w *writes) error {
 			return ErrMoving
 		}
 		s.countWrites(1 + u.inserts/rowsPerWrite)
-		s.breakWatches(u.ids)
 		s.rowWrites += u.ids.writes + u.ids.parts*(PartWrites-1)
 		if s.maxRows == 0 {
 			continue

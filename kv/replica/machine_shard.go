@@ -41,8 +41,6 @@ type shard struct {
 	reserved int64
 	// rowWrites is the counter of Group.RowWrites: the leader's, under mu.
 	rowWrites int64
-	// watches are the open ones of this shard, under mu.
-	watches []*Watch
 	// writes is ShardLoad.Writes: the leader's, under mu.
 	writes int64
 

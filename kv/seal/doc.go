@@ -16,8 +16,7 @@
 // still being written (hot.go). It takes the row IDs after the last packed part, up to the first row
 // that has a commit above the horizon. A replica.Fence ensures that no write to these rows is lost.
 // The parts keep the order of the row IDs, so they are clustered by arrival, not sorted by series.
-// This happens after every 2,048 small writes. If scans for some series read such a shard, the sealer
-// also keeps a sorted copy of it in memory (fresh.go, package sortcache).
+// This happens after every 2,048 small writes. Scans for some series read such a shard from its head (package head).
 //
 // Rows with a primary key are packed only in time-partitioned tables, because the rows of other
 // tables change too often. Shards that hold forwarding entries (uniqueness shards and full shards)

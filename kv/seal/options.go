@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/background"
-	"github.com/dejaq/fasti/kv/internal/reading/sortcache"
+	"github.com/dejaq/fasti/kv/internal/reading/head"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/segment"
@@ -71,8 +71,8 @@ type Options struct {
 	// HotWrites is how many versions a shard of a sorted table receives before its older rows are
 	// packed although it is not idle. A part counts as replica.PartWrites versions.
 	HotWrites int
-	// Sorted is the cache that SortFresh fills. It may be nil.
-	Sorted *sortcache.Cache
+	// Heads is told which shards need their heads no more. It may be nil.
+	Heads *head.Cache
 	// SegmentRows is the fewest rows of a slice group that get a segment.
 	SegmentRows int64
 	// AddRows is the fewest rows of new shards for which a segment is rewritten.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/background"
-	"github.com/dejaq/fasti/kv/internal/reading/sortcache"
+	"github.com/dejaq/fasti/kv/internal/reading/head"
 	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -157,7 +157,7 @@ func Start(node Coordinator, o Options) *Sealer {
 	s.reordered, s.resorted = map[segment.ID]bool{}, map[shardIn]bool{}
 	s.changed, s.unlisted = map[shardIn]changeCount{}, map[indexIn]dueList{}
 	if o.Quiet >= 0 {
-		s.stopJobs = o.Background.Start(context.Background(), s.urgentSortJob(), s.packingJob())
+		s.stopJobs = o.Background.Start(context.Background(), s.packingJob())
 	}
 	return s
 }
@@ -192,8 +192,8 @@ func (s *Sealer) packingJob() background.Job {
 				failures = errors.Join(failures, fmt.Errorf("write columnar segments in group %d: %w", g.ID(), err))
 			}
 		}
-		if err := s.SortFresh(ctx); err != nil {
-			failures = errors.Join(failures, fmt.Errorf("sort fresh rows: %w", err))
+		if s.opts.Heads != nil {
+			s.opts.Heads.Expire()
 		}
 		for _, x := range s.worthCompacting(ctx, quiet) {
 			if err := s.node.CompactRows(ctx, x.storage, x.withEntries); err != nil {
@@ -619,8 +619,8 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 			if whole && sh.rests {
 				g.ResetChurn(sh.id, sh.last)
 			}
-			if sh.rests && s.opts.Sorted != nil {
-				s.opts.Sorted.Forget(sortcache.Key{Group: g.ID(), Shard: sh.id})
+			if sh.rests && s.opts.Heads != nil {
+				s.opts.Heads.Forget(head.Key{Group: g.ID(), Shard: sh.id})
 			}
 		}
 		if reorder {

@@ -109,6 +109,9 @@ type Domain struct {
 // Domain returns a dictionary that has all values of a column of the segment, and maybe others;
 // nil when it is not known, or some are NULL. d is used again.
 func (r *Reader) Domain(id ID, h *Header, col schema.ColumnID, d *Domain) (*vector.Dictionary, error) {
+	if err := r.open(); err != nil {
+		return nil, err
+	}
 	r.key = id.appendDomain(r.key[:0], h, col)
 	if !r.it.SeekGE(r.key) || !bytes.Equal(r.it.Key(), r.key) {
 		return nil, r.it.Error()

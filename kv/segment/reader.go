@@ -50,9 +50,11 @@ func List(r store.Reader, g schema.GroupID, t schema.TableID, f func(ID, *Header
 
 // Reader reads chunks. It belongs to one goroutine.
 type Reader struct {
-	it  *store.Iterator
-	key []byte
-	at  chunkKey // the chunk that was read last
+	it *store.Iterator
+	// snapshot is where a lazy Reader opens it.
+	snapshot store.Reader
+	key      []byte
+	at       chunkKey // the chunk that was read last
 	// version is the store.HeaderVersion of what it sees.
 	version uint64
 }
@@ -63,12 +65,27 @@ func NewReader(r store.Reader) (*Reader, error) {
 	return &Reader{it: it, version: store.HeaderVersion(r)}, err
 }
 
+// NewLazyReader is NewReader for a snapshot. It opens no iterator as long as a Cache has what it is asked for.
+func NewLazyReader(snapshot store.Reader) *Reader {
+	return &Reader{snapshot: snapshot, version: store.HeaderVersion(snapshot)}
+}
+
+func (r *Reader) open() (err error) {
+	if r.it == nil {
+		r.it, err = r.snapshot.NewIter(nil)
+	}
+	return err
+}
+
 // ReaderOf returns a Reader that sees what it does, and owns it.
 func ReaderOf(it *store.Iterator) *Reader { return &Reader{it: it} }
 
 // header returns the stored header of a segment, valid until the next call; ErrCorrupt when there is
 // none.
 func (r *Reader) header(id ID) ([]byte, error) {
+	if err := r.open(); err != nil {
+		return nil, err
+	}
 	// A seek for one prefix skips most files by their filters, but no step can follow it.
 	r.at = chunkKey{}
 	if r.key = keys.Segment(id.Group, id.Table, id.Block); !r.it.SeekPrefixGE(r.key) || !bytes.Equal(r.it.Key(), r.key) {
@@ -78,7 +95,12 @@ func (r *Reader) header(id ID) ([]byte, error) {
 }
 
 // Close releases the Reader.
-func (r *Reader) Close() error { return r.it.Close() }
+func (r *Reader) Close() error {
+	if r.it == nil {
+		return nil
+	}
+	return r.it.Close()
+}
 
 // Chunk is one column of one row group, with memory that is used again.
 type Chunk struct {
@@ -133,6 +155,9 @@ func (r *Reader) RowIDs(dst []int64, id ID, h *Header, g int) ([]int64, error) {
 }
 
 func (r *Reader) seek(id ID, h *Header, col schema.ColumnID, g int) ([]byte, error) {
+	if err := r.open(); err != nil {
+		return nil, err
+	}
 	r.key = id.appendChunk(r.key[:0], h.Groups[g], col)
 	// A column's chunks follow each other in the store, and a step costs less than a search.
 	next := r.at == chunkKey{h, col, g - 1} && r.it.Next() && bytes.Equal(r.it.Key(), r.key)

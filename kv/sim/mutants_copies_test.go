@@ -14,12 +14,6 @@ var copyMutants = []mutant{
 	{"copies: a reader uses a copy from its future", scanModel, []edit{
 		{"kv/internal/storage/copies/rules.go", "case commit > s.at:", "case false:"},
 	}},
-	{"copies: a sorted run outlasts its watch", scanModel, []edit{
-		{"kv/internal/storage/copies/rules.go", "case !w.IsIntact():", "case false:"},
-	}},
-	{"copies: a reader uses a sorted run from its future", scanModel, []edit{
-		{"kv/internal/storage/copies/rules.go", "case since > s.at:", "case false:"},
-	}},
 	{"copies: a list is used with a later segment", listStates, []edit{
 		{"kv/internal/storage/copies/rules.go", " && copied.LastTS == listed", ""},
 	}},

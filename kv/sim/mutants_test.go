@@ -42,7 +42,7 @@ type mutant struct {
 	edits []edit
 }
 
-var allMutants = slices.Concat(protocolMutants, scheduledMutants, listMutants, copyMutants)
+var allMutants = slices.Concat(protocolMutants, scheduledMutants, listMutants, copyMutants, headMutants)
 
 var protocolMutants = []mutant{
 	{"a late commit hides a stored version", directoryModel, []edit{
@@ -564,6 +564,9 @@ var protocolMutants = []mutant{
 		{"kv/seal/sealer.go", "!b.HoldAt(s.node.Horizon(id.Table))", "false"},
 	}},
 	{"a participant prepares a resolved commit again", [2]string{"kv/replica", "TestLatePrepareOfUncheckedWrites"}, []edit{
+		{"kv/replica/machine_txn.go", "if o.Committed && !isRecorded && storesRecord {", "if false {"},
+	}},
+	{"a participant without records prepares a resolved commit again", [2]string{"kv/replica", "TestLatePrepareWithoutRecord"}, []edit{
 		{"kv/replica/machine_txn.go", "if o.Committed && !isRecorded {", "if false {"},
 	}},
 	{"a move switches to a copy with other rows", moveScenarios, []edit{

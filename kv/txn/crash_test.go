@@ -51,7 +51,7 @@ func TestCrash(t *testing.T) {
 
 // crash is one node of TestCrash. With cached, the second table is a regular one, whose shards are cached.
 func crash(t *testing.T, rng *rand.Rand, crashes int, cached bool) {
-	e := newEnv(t, func(o *Options) { o.hotWrites, o.sorting = 1, sortsAtOnce })
+	e := newEnv(t, func(o *Options) { o.hotWrites, o.heads = 1, eagerHeads })
 	shapes := []func(*schema.Table){
 		func(t *schema.Table) { t.Partitions, t.OrderBy = 2, []int{2, 0} },
 		func(t *schema.Table) {

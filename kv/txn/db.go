@@ -13,9 +13,9 @@ import (
 	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
 	"github.com/dejaq/fasti/kv/internal/maintenance/leadertask"
+	"github.com/dejaq/fasti/kv/internal/reading/head"
 	"github.com/dejaq/fasti/kv/internal/reading/localscan"
 	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
-	"github.com/dejaq/fasti/kv/internal/reading/sortcache"
 	"github.com/dejaq/fasti/kv/internal/transaction/indexbuild"
 	"github.com/dejaq/fasti/kv/internal/transaction/readset"
 	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
@@ -130,8 +130,8 @@ type Options struct {
 	packRows int
 	// hotWrites is seal.Options.HotWrites. Default 2048.
 	hotWrites int
-	// sorting says when the rows of a shard that is being written are sorted. Default: 8 parts, a second.
-	sorting sortcache.Options
+	// heads says when the heads of shards are loaded and frozen.
+	heads head.Options
 	// sortWalks is how often scans walk through the writes of their own transaction before these are sorted.
 	// Default 16: most transactions have fewer statements.
 	sortWalks int
@@ -190,9 +190,6 @@ func (o *Options) setDefaults() error {
 	}
 	if o.hotWrites == 0 {
 		o.hotWrites = 2048
-	}
-	if o.sorting.MinParts == 0 {
-		o.sorting = sortcache.Options{MinParts: 8, Patience: time.Second}
 	}
 	if o.groupRows == 0 {
 		o.groupRows = segment.GroupRows
@@ -354,7 +351,7 @@ func (db *DB) Close() error {
 	db.halt()
 	db.peers.close()
 	db.local.Columns.Changes.Close()
-	db.local.Columns.Sorted.Close()
+	db.local.Columns.Heads.Close()
 	return nil
 }
 

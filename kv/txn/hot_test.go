@@ -29,7 +29,7 @@ func (e *env) packHot() (err error) {
 		_, failed := e.db.Leaders.Sealer.Follow(bg, g, time.Hour)
 		err = errors.Join(err, failed)
 	}
-	return errors.Join(err, e.db.Leaders.Sealer.SortFresh(bg))
+	return err
 }
 
 // A stream of single rows is packed as it arrives, but not beyond what an open snapshot can see.
@@ -98,9 +98,9 @@ func TestHotShardInPieces(t *testing.T) {
 	require.Equal(t, want, e.all(tbl))
 }
 
-// This is TestModel for sorted tables whose shards are packed and sorted before every step.
+// This is TestModel for sorted tables whose shards are packed before every step, and have heads.
 func TestModelOfHotShards(t *testing.T) {
-	e := newEnv(t, func(o *Options) { o.SealQuiet, o.hotWrites, o.packRows, o.sorting = -1, 1, 4, sortsAtOnce })
+	e := newEnv(t, func(o *Options) { o.SealQuiet, o.hotWrites, o.packRows, o.heads = -1, 1, 4, eagerHeads })
 	rapid.Check(t, func(t *rapid.T) {
 		tbl := e.table(func(tbl *schema.Table) {
 			hotTable(tbl)
@@ -115,7 +115,7 @@ func TestModelOfHotShards(t *testing.T) {
 
 // Writers insert, update and delete their newest rows while the sealer packs them and the collector runs.
 func TestHotShardUnderWrites(t *testing.T) {
-	e := newEnv(t, func(o *Options) { o.SealQuiet, o.hotWrites, o.packRows, o.sorting = -1, 1, 3, sortsAtOnce })
+	e := newEnv(t, func(o *Options) { o.SealQuiet, o.hotWrites, o.packRows, o.heads = -1, 1, 3, eagerHeads })
 	tbl := e.table(func(t *schema.Table) {
 		hotTable(t)
 		t.Partitions, t.PartitionBy = 2, []int{2} // so that some commits have two phases

@@ -194,7 +194,7 @@ var configurations = []struct {
 	tune func(*Options)
 }{
 	{"writes in memory", func(*Options) {}},
-	{"every piece staged, tiny row groups", func(o *Options) { o.StageBytes, o.groupRows, o.hotWrites, o.sorting = 1, 2, 1, sortsAtOnce }},
+	{"every piece staged, tiny row groups", func(o *Options) { o.StageBytes, o.groupRows, o.hotWrites, o.heads = 1, 2, 1, eagerHeads }},
 	{"many changes over segments, small row groups", func(o *Options) { o.SealQuiet, o.groupRows = -1, 5 }},
 	{"shards too small for patches", func(o *Options) { o.SealQuiet, o.groupRows, o.searchRows = -1, 5, 7 }},
 	{"blocks too small for segments", func(o *Options) { o.SealRows = 8 }},

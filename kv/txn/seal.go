@@ -17,7 +17,7 @@ func (db *DB) startSealer() {
 	db.Leaders.Sealer = seal.Start(sealCoordinator{db}, seal.Options{
 		Data: o.Data, Logger: o.Logger, Quiet: o.SealQuiet, PackRows: o.packRows, SegmentRows: o.SealRows,
 		AddRows: o.sealAdded, GroupRows: o.groupRows, CompactRows: o.freedRows,
-		HotWrites: o.hotWrites, Sorted: db.local.Columns.Sorted, Background: db.Background(), IsTracked: db.isTracked,
+		HotWrites: o.hotWrites, Heads: db.local.Columns.Heads, Background: db.Background(), IsTracked: db.isTracked,
 		NewestTimestamp: db.readers.last,
 	})
 }

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/internal/reading/colscan"
+	"github.com/dejaq/fasti/kv/internal/reading/head"
 	"github.com/dejaq/fasti/kv/internal/reading/localscan"
 	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
-	"github.com/dejaq/fasti/kv/internal/reading/sortcache"
 	"github.com/dejaq/fasti/kv/internal/transaction/readset"
 	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
 	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
@@ -36,7 +36,7 @@ func (db *DB) initReadPath() {
 		Dropped: db.Leaders.Gone.Has, IsIndexDropped: db.Leaders.Gone.HasIndex, Shared: db.shared, UnitShards: o.UnitShards, LookupRows: o.lookupRows,
 		Columns: colscan.Env{
 			Facts: o.Host, Changes: colscan.NewChangeCache(o.Data), SearchRows: o.searchRows,
-			Sorted: sortcache.New(o.Data, o.sorting),
+			Heads: head.New(o.Data.Cache(), o.Host.Rows(), o.heads),
 		},
 	}
 	db.sites = remotescan.Env{Node: site{db}, Local: &db.local, Writes: &db.buffers, Router: db.router, Logger: o.Logger}

@@ -246,7 +246,10 @@ func (c *Source) changes(id segment.ID, h *segment.Header, numbers []int, last [
 		if old.state(seen, h, n) == copies.Current || seen.Copy(b.tooMany[sh.ID]) == copies.Current {
 			continue
 		}
-		if c.parts != nil { // a shard that was packed since is read from its parts
+		if c.scan.Codec.Packs() { // a shard that was packed since is read from its parts
+			if err := c.useParts(); err != nil {
+				return nil, err
+			}
 			from, to := keys.ShardBounds(id.Group, sh.ID)
 			packed, err := c.parts.Alone(from, to)
 			if packed && err == nil { // not when late rows lie beside those that only a segment has

@@ -4,7 +4,8 @@
 //
 // A scan reads a shard from its segment, and lays later changes over it: it leaves out the replaced
 // rows and appends the new ones. There are two exceptions. A scan that needs row locators uses the
-// segment only if they are row IDs. A scan for a prefix of the primary key reads the parts.
+// segment only if they are row IDs. A scan for a prefix of the primary key reads the parts, unless
+// that is one series (series.go).
 //
 // If the segment is a shard's only copy, the shard's versions and the transaction's own writes are the
 // changes (patch.go). Otherwise, and for small shards, the scan compares the row keys of the segment and
@@ -18,8 +19,8 @@
 // is the second column of the order, it instead searches the run of each series for the time bounds,
 // or takes only the run's first or last row (Source.KeepEnds), and gathers those rows (seek_runs.go).
 //
-// The older rows of a shard that is still being written may have a sorted copy in memory, which a scan
-// with Spec.Leads reads like a segment (sorted.go), or from which it copies scattered series (sorted_pick.go).
+// A scan for some series reads a changed shard as its segment plus its head, if it has one (heads.go). It
+// searches the head's runs like segments, and copies recent rows and scattered series (heads_pick.go).
 //
 // A Morsel also reports what is known about its rows without decoding
 // them (Times, Dictionary, Sorted), which lets the executor skip most work.

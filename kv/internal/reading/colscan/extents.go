@@ -1,10 +1,11 @@
 package colscan
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
-	"github.com/dejaq/fasti/kv/internal/reading/sortcache"
+	"github.com/dejaq/fasti/kv/internal/reading/head"
 	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -23,8 +24,12 @@ type extent struct {
 	id       segment.ID
 	header   *segment.Header
 	changes  *changes
-	patch    *patch           // if not nil, the extent is one shard of a segment
-	run      *sortcache.Run   // if not nil, it is the segment
+	patch    *patch     // if not nil, the extent is one shard of a segment
+	head     *head.View // if not nil, the extent is one shard, and this layer of its head
+	layer    int
+	run      *head.Run        // if not nil, it is the segment
+	cursor   head.Cursor      // in a recent layer
+	shardID  schema.ShardID   // of a recent layer
 	added    []*vector.Vector // by column of the table
 	at, end  int              // rows, of a segment or of what was added to it
 	shard    sealed           // of a segment: the one that has row at, or one before it
@@ -39,7 +44,8 @@ const (
 	fromParts               // rows without versions
 	fromSegment
 	fromAdded
-	fromRows // all rows, one by one, because the transaction has written some
+	fromRecent // a layer of a head that is not frozen
+	fromRows   // all rows, one by one, because the transaction has written some
 )
 
 // foundSegment is a segment that a reader has looked up, and where the last unit has ended in it.
@@ -61,15 +67,12 @@ type sealed struct{ number, row int }
 // extents says where the rows of u are: in their order, but for those that were added to
 // segments, and those that have versions beside parts, which come last.
 func (c *Source) extents(u *read.Unit, dst []extent) ([]extent, error) {
-	c.beginSorted(u.Group)
-	if c.own != nil && (c.parts == nil || c.scan.Spec.HasKeys()) {
+	isKeyRange := c.scan.Spec.HasKeys() && !c.scan.IsSeries
+	if c.own != nil && (!c.scan.Codec.Packs() || isKeyRange) {
 		return append(dst, extent{kind: fromRows, from: u.From, to: u.To}), nil
 	}
 	var err error
-	if c.parts != nil {
-		c.parts.Ahead(u.To)
-	}
-	if c.scan.Spec.HasKeys() {
+	if c.unitEnd = u.To; isKeyRange {
 		dst = append(dst, extent{kind: fromParts, from: u.From, to: u.To})
 	} else {
 		dst, err = c.stored(u, dst)
@@ -81,6 +84,9 @@ func (c *Source) extents(u *read.Unit, dst []extent) ([]extent, error) {
 		if c.own.Within(dst[i].from, dst[i].to) != nil {
 			dst[i].kind = fromRows
 			continue
+		}
+		if err = c.useParts(); err != nil {
+			break
 		}
 		var alone bool
 		if alone, err = c.parts.Alone(dst[i].from, dst[i].to); !alone && err == nil {
@@ -97,7 +103,7 @@ func (c *Source) stored(u *read.Unit, dst []extent) ([]extent, error) {
 	if err != nil {
 		return nil, err
 	}
-	if found.header == nil {
+	if c.beginHeads(); found.header == nil && c.heads.use == noHeads {
 		return c.unsealedShards(dst, u.Group, u.Shards), nil
 	}
 	return c.fromSegment(found, u.Shards, dst)
@@ -122,16 +128,19 @@ func (c *Source) lookUp(id segment.ID, found *foundSegment) error {
 	if err != nil && !errors.Is(err, segment.ErrCorrupt) {
 		return err
 	}
-	if h != nil && c.scan.has(h, c.scan.Spec.Columns) {
+	if h != nil && c.scan.has(h, c.scan.Spec.Columns) && (!c.scan.IsSeries || c.ordered(h)) {
 		found.header = h
 	}
 	return nil
 }
 
+// noSegment stands in for a missing segment.
+var noSegment segment.Header
+
 // fromSegment adds the extents of neighbouring shards that a segment may have.
 func (c *Source) fromSegment(found *foundSegment, shards []schema.ShardID, dst []extent) ([]extent, error) {
-	id, h := found.id, found.header
-	x, err := c.find(found, shards)
+	id, h := found.id, cmp.Or(found.header, &noSegment)
+	x, err := c.find(found, h, shards)
 	if err != nil {
 		return nil, err
 	}
@@ -140,19 +149,32 @@ func (c *Source) fromSegment(found *foundSegment, shards []schema.ShardID, dst [
 	for i := range shards {
 		p := c.places[i]
 		prev := len(dst) - 1
+		view := c.heads.of[i]
+		if view != nil && c.heads.use == readHeads {
+			if view.HasBase() {
+				served, rows = served+1, rows+int(h.Shards[p.number].Rows)
+			}
+			dst = c.appendHead(dst, view, extent{kind: fromSegment, id: id, header: h, shard: p}, shards[i])
+			continue
+		}
 		if patch := c.patches[p.number]; patch != nil {
 			served, rows = served+1, rows+int(h.Shards[p.number].Rows)
-			dst = c.patched(dst, extent{kind: fromSegment, id: id, header: h, patch: patch, at: p.row, end: p.end(h), shard: p})
+			dst = c.patched(dst, extent{kind: fromSegment, id: id, header: h, patch: patch, at: p.row, end: p.end(h), shard: p}, view)
 			continue
 		}
 		if p.number < 0 || x.state(c.seen(i), h, p.number) != copies.Current {
-			dst = c.unsealedShards(dst, id.Group, shards[i:i+1])
+			if view != nil && !view.HasBase() {
+				from, to := keys.ShardBounds(id.Group, shards[i])
+				dst = c.appendLaterParts(dst, view, from, to)
+			} else {
+				dst = c.unsealedShards(dst, id.Group, shards[i:i+1])
+			}
 			continue
 		}
 		served++
 		n := int(h.Shards[p.number].Rows)
 		rows += n
-		if prev >= 0 && dst[prev].kind == fromSegment && dst[prev].header == h && dst[prev].changes == x && dst[prev].patch == nil && dst[prev].end == p.row {
+		if prev >= 0 && dst[prev].kind == fromSegment && dst[prev].header == h && dst[prev].changes == x && dst[prev].patch == nil && dst[prev].head == nil && dst[prev].end == p.row {
 			dst[prev].end += n
 		} else if n > 0 {
 			dst = append(dst, extent{kind: fromSegment, id: id, header: h, changes: x, at: p.row, end: p.row + n, shard: p})
@@ -170,8 +192,8 @@ func (c *Source) fromSegment(found *foundSegment, shards []schema.ShardID, dst [
 	return append(dst, c.added...), nil
 }
 
-// patched adds the extent of a shard that has a patch, followed by those of its new rows.
-func (c *Source) patched(dst []extent, e extent) []extent {
+// patched adds the extent of a shard that has a patch, followed by those of its new rows. view may be nil.
+func (c *Source) patched(dst []extent, e extent, view *head.View) []extent {
 	p := e.patch
 	from, to := keys.ShardBounds(e.id.Group, e.header.Shards[e.shard.number].ID)
 	if e.header.Shards[e.shard.number].Times.Miss(c.times.lo, c.times.hi) {
@@ -183,15 +205,18 @@ func (c *Source) patched(dst []extent, e extent) []extent {
 		dst = append(dst, extent{kind: fromAdded, added: p.added, end: p.addedRows})
 	}
 	if p.hasTail {
-		dst = c.appendTail(dst, sortcache.Key{Group: e.id.Group, Shard: e.header.Shards[e.shard.number].ID}, p.end, to)
+		dst = c.appendLaterParts(dst, view, p.end, to)
 	}
 	return dst
 }
 
-// unsealed adds neighbouring shards that no segment serves to the extents.
-func (c *Source) unsealed(dst []extent, g schema.GroupID, first, last schema.ShardID) []extent {
-	kind := fromVersions
-	if c.parts != nil {
+// unsealedShards adds neighbouring shards that neither a segment nor a head serves to the extents.
+func (c *Source) unsealedShards(dst []extent, g schema.GroupID, shards []schema.ShardID) []extent {
+	if c.scan.IsSeries {
+		return c.appendSeriesRanges(dst, g, shards)
+	}
+	kind, first, last := fromVersions, shards[0], shards[len(shards)-1]
+	if c.scan.Codec.Packs() {
 		kind = fromParts
 	}
 	from, _ := keys.ShardBounds(g, first)
@@ -215,10 +240,10 @@ func (c *Source) unsealed(dst []extent, g schema.GroupID, first, last schema.Sha
 	return append(dst, extent{kind: kind, from: from, to: to})
 }
 
-// find fills last and places for some shards, and returns the changes of their segment as
+// find fills last, places and heads.of for some shards, and returns the changes of their segment as
 // far as they matter and are known, else nil.
-func (c *Source) find(found *foundSegment, shards []schema.ShardID) (*changes, error) {
-	id, h := found.id, found.header
+func (c *Source) find(found *foundSegment, h *segment.Header, shards []schema.ShardID) (*changes, error) {
+	id := found.id
 	c.last = slices.Grow(c.last[:0], len(shards))[:len(shards)]
 	c.scan.Env.Facts.NewestCommits(id.Group, shards, c.last)
 	c.places, c.changed, c.commits = c.places[:0], c.changed[:0], c.commits[:0]
@@ -232,16 +257,30 @@ func (c *Source) find(found *foundSegment, shards []schema.ShardID) (*changes, e
 			row += int(h.Shards[at].Rows)
 			at++
 		}
-		if at == len(h.Shards) || h.Shards[at].ID != sh {
-			c.places = append(c.places, sealed{number: -1})
-			continue
+		c.places, c.heads.of = append(c.places, sealed{number: -1}), append(c.heads.of, nil)
+		var copied *segment.Shard
+		if at < len(h.Shards) && h.Shards[at].ID == sh && (h.Shards[at].Sorted || !c.scan.IsSeries) {
+			c.places[i], copied = sealed{at, row}, &h.Shards[at]
 		}
-		c.places = append(c.places, sealed{at, row})
 		var own *mvcc.Overlay
 		if c.own != nil {
 			own = c.own.Within(keys.ShardBounds(id.Group, sh))
 		}
-		if copies.Latest(c.last[i]).Segment(&h.Shards[at]) == copies.Current && own == nil {
+		isCopied := copies.Latest(c.last[i]).Segment(copied) == copies.Current
+		if isCopied && own == nil {
+			continue
+		}
+		var err error
+		if !isCopied && c.last[i] != 0 {
+			if c.heads.of[i], err = c.headOf(head.Key{Group: id.Group, Shard: sh}, copied, own); err != nil {
+				return nil, err
+			}
+		}
+		if copied == nil || c.heads.of[i] != nil && c.heads.use == readHeads {
+			continue
+		}
+		if c.scan.IsSeries { // seeking its keys costs less than finding the changes of all series
+			c.places[i].number = -1
 			continue
 		}
 		seen := c.seen(i)

@@ -54,6 +54,10 @@ func (m *morsel) Dictionary(col int) (*vector.Dictionary, error) {
 	if !m.inSegment() || m.isNewer(col) {
 		return nil, nil
 	}
+	// A search has found these series already, and their dictionary would have to be read from the store.
+	if s := &m.window.source.seeker; col == s.column && s.leads != nil && m.window.sorted && m.window.rows < OwnMorselRows {
+		return nil, nil
+	}
 	d, err := m.window.dictionary(col)
 	return d, m.Explain(err)
 }

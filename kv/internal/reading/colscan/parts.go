@@ -1,7 +1,6 @@
 package colscan
 
 import (
-	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/vector"
@@ -40,7 +39,6 @@ func (c *Source) takeParts(src *extent) (rows int, err error) {
 			c.ahead = true
 			return rows, nil
 		}
-		c.countPart(keys.Shard(next.Locator[keys.RowOffset-keys.ShardLen:]), next.Rows())
 		from, to, err := next.Within(src.from, src.to)
 		if err != nil {
 			return 0, err
@@ -104,14 +102,26 @@ func (w *window) join(col int) (*vector.Vector, error) {
 	return s.joined.Columns()[0], nil
 }
 
+// giveJoined sets out to rows [from, to) of the joined column v.
+func (s *slot) giveJoined(v *vector.Vector, from, to int, out *vector.Vector) {
+	own := *out
+	if *out = *s.picked.Slice(v, from, to); s.joined.Bytes() > keptJoinedBytes {
+		return
+	}
+	// The caller will decode other rows into the memory of out, when another scan may have the builder.
+	out.Bits, out.I32, out.I64 = append(own.Bits[:0], out.Bits...), append(own.I32[:0], out.I32...), append(own.I64[:0], out.I64...)
+	out.F64, out.W128 = append(own.F64[:0], out.F64...), append(own.W128[:0], out.W128...)
+	out.Spans, out.Codes = append(own.Spans[:0], out.Spans...), append(own.Codes[:0], out.Codes...)
+}
+
 // resetJoined empties the builder in which the rows of several parts are joined for a column.
 func (c *Source) resetJoined(col int) {
 	s := &c.slots[col]
-	if s.joined == nil {
-		kind := vector.Bytes
-		if o := c.scan.Spec.Columns[col]; o != read.Locator {
-			kind = vector.KindOf(c.scan.Spec.Table.Columns[o].Type)
-		}
+	kind := vector.Bytes
+	if o := c.scan.Spec.Columns[col]; o != read.Locator {
+		kind = vector.KindOf(c.scan.Spec.Table.Columns[o].Type)
+	}
+	if s.joined == nil || s.joined.Columns()[0].Kind != kind { // it may be that of an earlier scan
 		s.joined = vector.NewBuilder(kind)
 	}
 	s.joined.Reset()

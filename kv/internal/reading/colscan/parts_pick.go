@@ -107,7 +107,7 @@ func (c *Source) findWanted() (few bool, err error) {
 	n := k.part.Rows()
 	k.rows = k.rows[:0]
 	shard := k.part.Shard()
-	if c.countPart(shard, n); shard.Partition != schema.NullPartition && c.times.cuts(t, shard) {
+	if shard.Partition != schema.NullPartition && c.times.cuts(t, shard) {
 		lo, hi, ok, err := k.part.Bounds(t.Columns[t.Time].ID, 0, n)
 		if err != nil || ok && (hi < c.times.lo || lo > c.times.hi) {
 			return true, err

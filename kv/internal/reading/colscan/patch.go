@@ -53,7 +53,7 @@ type patch struct {
 // patchOf returns the patch of a shard, or nil if it can have none. own has the transaction's writes in the shard.
 func (c *Source) patchOf(id segment.ID, h *segment.Header, at sealed, seen copies.Shard, own *mvcc.Overlay) (*patch, error) {
 	s, sh := &c.scan, &h.Shards[at.number]
-	if c.parts == nil || int(sh.Rows) < s.Env.SearchRows { // small shards are better read several at a time
+	if !s.Codec.Packs() || int(sh.Rows) < s.Env.SearchRows { // small shards are better read several at a time
 		return nil, nil
 	}
 	// A shard that has left the group since the snapshot has no commit by which to cache its patch.
@@ -65,6 +65,9 @@ func (c *Source) patchOf(id segment.ID, h *segment.Header, at sealed, seen copie
 	}
 	// A patch that needs no versions stays right when the sealer packs the shard again.
 	if p == nil || c.readsVersions(p) {
+		if err := c.useParts(); err != nil {
+			return nil, err
+		}
 		end, hasMore, err := c.parts.SealedEnd(id, sh)
 		if end == nil || err != nil {
 			return nil, err
@@ -199,6 +202,9 @@ type groupIDs struct {
 // change them.
 func (w *window) hiddenIn(from, to int) (_ []uint16, err error) {
 	e, p := &w.extent, w.extent.patch
+	if e.head != nil {
+		return w.hiddenByHead(from, to)
+	}
 	if p == nil {
 		return e.changes.hiddenIn(w.group, from, to), nil
 	}

@@ -36,10 +36,11 @@ type leadRange struct{ lo, hi vector.Datum }
 // seeker holds the lead values that a Source looks for.
 type seeker struct {
 	leadOrder
-	column int         // position of the lead column in Spec.Columns
-	ranges []leadRange // disjoint and in order; nil if all rows are wanted
-	nulls  bool        // rows whose lead value is NULL are wanted too
-	bounds *leadRange  // of BoundLeads, or nil; all ranges lie within them
+	column int            // position of the lead column in Spec.Columns
+	ranges []leadRange    // disjoint and in order; nil if all rows are wanted
+	nulls  bool           // rows whose lead value is NULL are wanted too
+	leads  []vector.Datum // all values of the ranges, or nil
+	bounds *leadRange     // of BoundLeads, or nil; all ranges lie within them
 	// ranges[next:] can still occur in shard number shard of the segment with this header.
 	header      *segment.Header
 	shard, next int
@@ -69,8 +70,19 @@ func leadRanges(values []vector.Datum) (ranges []leadRange) {
 
 // KeepLeads implements read.Narrower.
 func (c *Source) KeepLeads(values []vector.Datum) {
-	c.seeker.want(leadRanges(c.seeker.normalize(values)), false)
-	c.known = knownLeads{}
+	if !c.scan.IsSeries { // that must return no other
+		c.keepLeads(values)
+	}
+}
+
+func (c *Source) keepLeads(values []vector.Datum) {
+	s := &c.seeker
+	normal := s.normalize(values)
+	s.want(leadRanges(normal), false)
+	// A head would return the rows of 1.5 again for 1.50.
+	if c.known = (knownLeads{}); len(values) > 0 && len(normal) == len(values) {
+		s.leads = values
+	}
 }
 
 func (s *seeker) want(ranges []leadRange, nulls bool) {
@@ -80,12 +92,15 @@ func (s *seeker) want(ranges []leadRange, nulls bool) {
 	if s.bounds != nil {
 		ranges, nulls = s.bounds.clip(ranges), false
 	}
-	s.ranges, s.nulls, s.header = ranges, nulls, nil
+	s.ranges, s.nulls, s.header, s.leads = ranges, nulls, nil, nil
 }
 
 // BoundLeads implements read.Narrower.
 func (c *Source) BoundLeads(lo, hi *vector.Datum) {
 	const longestRun = 32 // no value begins with so many bytes 0xff
+	if c.scan.IsSeries {
+		return
+	}
 	s := &c.seeker
 	r := leadRange{vector.IntDatum(math.MinInt64), vector.IntDatum(math.MaxInt64)}
 	if s.class != integerLeads {

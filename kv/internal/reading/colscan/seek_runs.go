@@ -136,7 +136,7 @@ func (c *Source) seeksFew() bool {
 func (c *Source) seekRuns(src *extent, w *window, n int) (ok bool, err error) {
 	r, number := &c.runs, src.shard.number
 	sh := &src.header.Shards[number]
-	if r.column < 0 || !sh.Sorted || int(sh.Rows) < c.scan.Env.SearchRows || sh.ID.Partition == schema.NullPartition {
+	if r.column < 0 || !sh.Sorted || int(sh.Rows) < c.searchRows || sh.ID.Partition == schema.NullPartition {
 		return false, nil
 	}
 	cuts := c.cutsEntered()
@@ -170,7 +170,11 @@ func (c *Source) seekRuns(src *extent, w *window, n int) (ok bool, err error) {
 	next, short := c.findSpans(&leads, times, from, to)
 	// Finding the hidden rows can cost more than the search, so it waits until some rows are wanted.
 	if len(r.spans) > 0 {
-		if r.hidden, err = w.hiddenIn(from, to); err != nil {
+		first, end := from, to
+		if r.end == wholeRuns {
+			first, end = r.spans[0].from, r.spans[len(r.spans)-1].to
+		}
+		if r.hidden, err = w.hiddenIn(first, end); err != nil {
 			return false, err
 		}
 		if len(r.hidden) > 0 && r.end != wholeRuns { // the end of a run may be hidden

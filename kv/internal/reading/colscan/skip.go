@@ -34,6 +34,9 @@ type knownLeads struct {
 
 // SkipLeads implements read.Narrower.
 func (c *Source) SkipLeads(values []vector.Datum) {
+	if c.scan.IsSeries {
+		return
+	}
 	var skipped []leadRange
 	if c.seeker.class == integerLeads {
 		skipped = leadRanges(values)

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/dejaq/fasti/kv/internal/reading/sortcache"
+	"github.com/dejaq/fasti/kv/internal/reading/head"
 	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
@@ -19,8 +19,8 @@ import (
 type Env struct {
 	Facts   copies.Facts
 	Changes *ChangeCache
-	// Sorted has copies of shards that are being written. It may be nil.
-	Sorted *sortcache.Cache
+	// Heads has the rows that the segments of changed shards lack. It may be nil.
+	Heads *head.Cache
 	// SearchRows is the size of a shard from which its wanted series are found by searching. Smaller
 	// shards are read several at a time.
 	SearchRows int
@@ -34,6 +34,8 @@ type Scan struct {
 	At       schema.Timestamp
 	Snap     *mvcc.View
 	Progress *Progress
+	// IsSeries says that Spec satisfies IsSeries, and that the units are not narrowed to its Key.
+	IsSeries bool
 }
 
 // Progress counts what all Sources of one scan have found in segments.
@@ -88,11 +90,12 @@ type Source struct {
 	first bool   // the unit is among these
 	slots []slot // by column of the scan
 	// seeker finds the rows of the wanted series.
-	seeker  seeker
-	known   knownLeads
-	times   timeRange // of the wanted rows
-	runs    runSeeker
-	entered *segment.Shard
+	seeker     seeker
+	searchRows int // replaces that of Env
+	known      knownLeads
+	times      timeRange // of the wanted rows
+	runs       runSeeker
+	entered    *segment.Shard
 	// locators are asked for: cached changes have none.
 	locators bool
 	order    []schema.ColumnID // by which the table says that rows are sorted
@@ -118,11 +121,12 @@ type Source struct {
 
 	// Of a table whose rows may lie in parts: those of the window, and whether parts has one
 	// that did not fit.
-	parts  *mvcc.Parts // nil for other tables
-	packs  []pack
-	ahead  bool
-	picker *partPicker // nil until it is used
-	sorted sortedReads
+	parts   *mvcc.Parts // nil for other tables, and until useParts
+	unitEnd []byte      // of a unit that parts has not been told of
+	packs   []pack
+	ahead   bool
+	picker  *partPicker // nil until it is used
+	heads   headReads
 	// gone are the rows of packs that have versions: those of packs[i] end at goneEnd[i].
 	gone    []uint16
 	goneEnd []int
@@ -154,20 +158,19 @@ type slot struct {
 	ready  bool
 }
 
+// A closed Source keeps so many extents, and so many bytes of each joined column.
+const keptExtents, keptJoinedBytes = 16, 8 << 10
+
 // closedSources keeps the buffers of closed Sources, because a short scan would take longer to
 // allocate them than to use them.
 var closedSources = sync.Pool{New: func() any { return new(Source) }}
 
-// New returns a Source. It takes over versions and closes it, also after an error.
-func New(s Scan, versions Versions, origin *read.Origin) (read.Source, error) {
-	spec, codec := s.Spec, s.Codec
-	r, err := segment.NewReader(s.Snap)
-	if err != nil {
-		return nil, errors.Join(err, versions.Close())
-	}
+// New returns a Source. It takes over versions and closes it.
+func New(s Scan, versions Versions, origin *read.Origin) *Source {
+	spec := s.Spec
 	c := closedSources.Get().(*Source) //nolint:errcheck // the pool holds only *Source
 	c.versions, c.morsel.Origin = versions, origin
-	c.scan, c.reader, c.cache, c.locators = s, r, s.Snap.Segments(), slices.Contains(spec.Columns, read.Locator)
+	c.scan, c.reader, c.cache, c.locators = s, segment.NewLazyReader(s.Snap), s.Snap.Segments(), slices.Contains(spec.Columns, read.Locator)
 	c.runs.column = runColumn(spec)
 	slots := max(len(spec.Columns), c.runs.column+1)
 	c.slots = slices.Grow(c.slots, slots)[:slots]
@@ -179,7 +182,12 @@ func New(s Scan, versions Versions, origin *read.Origin) (read.Source, error) {
 	if t := spec.Table; t.Searched() {
 		c.seeker.leadOrder = leadOrderOf(t.Columns[t.SortedBy()[0]].Type)
 	}
-	c.KeepLeads(spec.Leads)
+	if c.searchRows = s.Env.SearchRows; s.IsSeries {
+		c.searchRows = 0 // only a search leaves out all other series
+		c.keepLeads(spec.Key)
+	} else {
+		c.keepLeads(spec.Leads)
+	}
 	if spec.MinLead != nil || spec.MaxLead != nil {
 		c.BoundLeads(spec.MinLead, spec.MaxLead)
 	}
@@ -192,14 +200,21 @@ func New(s Scan, versions Versions, origin *read.Origin) (read.Source, error) {
 	for _, i := range spec.Runs {
 		c.slots[i].runs = true
 	}
-	if codec.Packs() {
-		parts, err := mvcc.NewParts(s.Snap, s.At)
-		if err != nil {
-			return nil, errors.Join(err, c.Close())
+	return c
+}
+
+// useParts comes before each use of parts. Opening them takes longer than reading a few rows from a segment.
+func (c *Source) useParts() (err error) {
+	if c.parts == nil {
+		if c.parts, err = mvcc.NewParts(c.scan.Snap, c.scan.At); err != nil {
+			return err
 		}
-		c.parts = parts
 	}
-	return c, nil
+	if c.unitEnd != nil {
+		c.parts.Ahead(c.unitEnd)
+		c.unitEnd = nil
+	}
+	return nil
 }
 
 // Close implements read.Source.
@@ -210,19 +225,26 @@ func (c *Source) Close() error {
 		if s.reader != nil {
 			err = errors.Join(err, s.reader.Close())
 		}
-		*s = slot{chunk: segment.Chunk{Chunk: s.chunk.Spare()}}
+		if s.joined != nil && s.joined.Bytes() > keptJoinedBytes {
+			s.joined = nil
+		}
+		*s = slot{chunk: segment.Chunk{Chunk: s.chunk.Spare()}, joined: s.joined}
 	}
 	if c.parts != nil {
 		err = errors.Join(err, c.parts.Close())
-		if c.picker != nil {
-			pickers.Put(c.picker)
-		}
+	}
+	if c.picker != nil {
+		pickers.Put(c.picker)
 	}
 	if c.filter != nil {
 		c.filter.set(nil)
 	}
 	runs, codes, ids := runSeeker{spans: c.runs.spans, rows: c.runs.rows}, c.all.Codes[:0], c.rowIDs.ids
-	*c = Source{slots: c.slots[:0], order: c.order[:0], near: c.near, rows: c.rows, last: c.last, places: c.places, filter: c.filter}
+	clear(c.unitExtents[:cap(c.unitExtents)])
+	*c = Source{
+		slots: c.slots[:0], order: c.order[:0], near: c.near, rows: c.rows, last: c.last, places: c.places, filter: c.filter,
+		unitExtents: c.unitExtents[:0:min(cap(c.unitExtents), keptExtents)], heads: c.heads.spare(),
+	}
 	c.runs, c.all.Codes, c.rowIDs.ids = runs, codes, ids
 	closedSources.Put(c)
 	return err
@@ -249,7 +271,7 @@ func (c *Source) Next() (read.Morsel, error) {
 			}
 			c.inVersions = false
 		}
-		if ok, err := c.pickRuns(); err != nil {
+		if ok, err := c.pickHeads(); err != nil {
 			return nil, err
 		} else if ok {
 			return &c.morsel, nil

@@ -33,7 +33,7 @@ type window struct {
 func (c *Source) nextWindow(src *extent, w *window) (ok bool, err error) {
 	*w = window{source: c, extent: *src, from: src.at}
 	switch src.kind {
-	case fromVersions, fromRows: // Source.Next passes these on
+	case fromVersions, fromRows, fromRecent: // Source.Next deals with these
 	case fromParts:
 		w.rows, err = c.takeParts(src)
 	case fromAdded:
@@ -45,6 +45,10 @@ func (c *Source) nextWindow(src *extent, w *window) (ok bool, err error) {
 			n := min(src.end, start+int(src.header.Groups[group].Rows)) - src.at
 			w.group, w.start, w.first = group, start, src.shardOf(src.at)
 			c.entered = &src.header.Shards[src.shard.number]
+			if c.times.column >= 0 && c.entered.Times.Miss(c.times.lo, c.times.hi) {
+				src.at, c.runs.long = min(src.end, src.shard.end(src.header)), rowSpan{}
+				continue
+			}
 			if long := c.runs.long; long.from < long.to {
 				if err := c.takeBest(src, w); err != nil {
 					return false, err
@@ -65,7 +69,7 @@ func (c *Source) nextWindow(src *extent, w *window) (ok bool, err error) {
 				continue
 			}
 			number := src.shard.number
-			if c.seeker.ranges != nil && int(src.header.Shards[number].Rows) >= c.scan.Env.SearchRows {
+			if c.seeker.ranges != nil && int(src.header.Shards[number].Rows) >= c.searchRows {
 				if n, err = c.seek(src, w, start, n); err != nil {
 					return false, err
 				}
@@ -175,11 +179,16 @@ func (s *Scan) columnID(col int) schema.ColumnID {
 // the row group, in ascending order.
 func (w *window) toLocators(v *vector.Vector, rowOf func(int) int) {
 	src := w.extent
+	setLocators(v, src.id.Group, func(i int) schema.ShardID { return src.shardOf(w.start + rowOf(i)) })
+}
+
+// setLocators replaces row IDs by locators. It does not write to the memory of the IDs.
+func setLocators(v *vector.Vector, g schema.GroupID, shardOf func(int) schema.ShardID) {
 	ids := v.I64[:v.Len]
 	*v = vector.Vector{Kind: vector.Bytes, Len: len(ids), Spans: make([]vector.Span, len(ids)), Arena: make([]byte, 0, len(ids)*(keys.RowOffset+mvcc.RowIDLen))}
 	for i, id := range ids {
 		at := len(v.Arena)
-		v.Arena = keys.AppendRowPrefix(v.Arena, src.id.Group, src.shardOf(w.start+rowOf(i)))
+		v.Arena = keys.AppendRowPrefix(v.Arena, g, shardOf(i))
 		v.Arena = binary.BigEndian.AppendUint64(v.Arena, uint64(id))
 		v.Spans[i] = vector.Span{Off: uint32(at), Len: uint32(len(v.Arena) - at)}
 	}
@@ -228,7 +237,7 @@ func (w *window) chunk(col int) (*segment.Chunk, error) {
 
 func (w *window) decode(col, from, to int, out *vector.Vector) error {
 	switch w.extent.kind {
-	case fromSegment, fromVersions, fromRows: // the first follows below, and the others have no window
+	case fromSegment, fromVersions, fromRows, fromRecent: // the first follows below, and the others have no window
 	case fromParts:
 		if c := w.source; len(c.packs) == 1 && len(c.gone) == 0 {
 			p := &c.packs[0]
@@ -236,7 +245,7 @@ func (w *window) decode(col, from, to int, out *vector.Vector) error {
 		}
 		v, err := w.join(col)
 		if err == nil {
-			*out = *w.source.slots[col].picked.Slice(v, from, to)
+			w.source.slots[col].giveJoined(v, from, to, out)
 		}
 		return err
 	case fromAdded:
@@ -287,7 +296,7 @@ func (w *window) decode(col, from, to int, out *vector.Vector) error {
 func (w *window) decodeSel(col int, rows []uint16, out *vector.Vector) error {
 	c := w.source
 	switch w.extent.kind {
-	case fromSegment, fromVersions, fromRows: // the first follows below, and the others have no window
+	case fromSegment, fromVersions, fromRows, fromRecent: // the first follows below, and the others have no window
 	case fromParts:
 		v, err := w.join(col)
 		if err == nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/internal/reading/colscan"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -119,6 +120,9 @@ func (sn *Snapshot) useRows(ctx context.Context, sc *Scan) (err error) {
 		}
 		s.KeyRanges = nil
 	}
+	if sc.isSeries = colscan.IsSeries(s, sc.codec) && sc.hasFewOwnWrites(); sc.isSeries {
+		sc.dropKeyRange()
+	}
 	bySlices := s.Order.By == read.SliceOrder || s.Order.By == read.KeyOrder && slices.Index(s.Table.Key, s.Table.Time) == 0
 	if bySlices && (len(s.Key) == 0 || len(s.Key) < len(s.Table.Key)) {
 		if set, ok := sn.unlistedSet(s); ok {
@@ -136,6 +140,10 @@ func (sn *Snapshot) useRows(ctx context.Context, sc *Scan) (err error) {
 	shards = sc.keepInstants(sc.pruneOverflow(shards))
 	if bySlices {
 		sc.cutInSliceOrder(listedSet(shards))
+		return nil
+	}
+	if sc.isSeries {
+		sc.cutRows(sc.shardsWithSeries(shards))
 		return nil
 	}
 	if s.Order.By == read.KeyOrder || s.HasKeys() {

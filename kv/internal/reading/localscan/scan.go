@@ -63,6 +63,8 @@ type Scan struct {
 	lookedUp bool
 	// wholeKeys means that the units are lists of locators.
 	wholeKeys bool
+	// isSeries means that Spec.Key is read like a lead, from segments and heads.
+	isSeries bool
 }
 
 // newSource chooses how a Reader reads its units.

@@ -16,8 +16,8 @@ func newColumnSource(s *Scan, origin *read.Origin) (read.Source, error) {
 		return nil, err
 	}
 	return colscan.New(colscan.Scan{
-		Env: &s.env.Columns, Spec: &s.spec, Codec: s.codec, At: s.at, Snap: s.snap, Progress: &s.segments,
-	}, versions, origin)
+		Env: &s.env.Columns, Spec: &s.spec, Codec: s.codec, At: s.at, Snap: s.snap, Progress: &s.segments, IsSeries: s.isSeries,
+	}, versions, origin), nil
 }
 
 // Begin implements colscan.Versions.

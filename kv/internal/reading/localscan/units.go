@@ -42,7 +42,10 @@ func (s *Scan) fitsMorsel(shards []schema.Shard) bool {
 // addUnits adds units of the shards, which are in order. A unit takes at most most shards of one block.
 func (s *Scan) addUnits(shards []schema.Shard, most int) {
 	before := len(s.units)
-	prefix := s.codec.AppendKeyPrefix(nil, s.spec.Key)
+	var prefix []byte
+	if !s.isSeries {
+		prefix = s.codec.AppendKeyPrefix(nil, s.spec.Key)
+	}
 	byGroup := make(map[schema.GroupID]int) // open unit
 	null := schema.ShardID{Table: s.spec.Table.Storage(), Partition: schema.NullPartition}
 	columns := s.readsColumns()
@@ -55,7 +58,7 @@ func (s *Scan) addUnits(shards []schema.Shard, most int) {
 		if !ok && s.spec.Table.Partitions > 1 {
 			open, ok = byGroup[sh.Group]
 		}
-		if ok && len(s.spec.Key) == 0 && !s.afterGap[sh.ID] && s.joins(s.units[open].Last, sh.ID, null) {
+		if ok && len(prefix) == 0 && !s.afterGap[sh.ID] && s.joins(s.units[open].Last, sh.ID, null) {
 			u := &s.units[open]
 			if u.Count < most && segment.Block(s.spec.Table, sh.ID.Start) == u.Block {
 				u.Last = sh.ID

@@ -61,7 +61,7 @@ func (s *Scan) cutSlices(set ShardSet, desc, nullsFirst bool, cut func([]schema.
 // key that begins with the time.
 func (s *Scan) cutInSliceOrder(set ShardSet) {
 	var ranges []keyRange
-	hasKeys, o, most := s.spec.HasKeys() || s.spec.Order.Merges(), s.spec.Order, s.env.UnitShards
+	hasKeys, o, most := s.spec.HasKeys() && !s.isSeries || s.spec.Order.Merges(), s.spec.Order, s.env.UnitShards
 	if hasKeys {
 		ranges = primaryRanges(&s.spec)
 		s.spec.KeyRanges = nil
@@ -78,6 +78,8 @@ func (s *Scan) cutInSliceOrder(set ShardSet) {
 		}
 		if hasKeys { // the ranges only choose the shards here, because a window has to keep its rows together
 			shards = s.shardsWithKeys(ranges, shards)
+		} else if s.isSeries {
+			shards = s.shardsWithSeries(shards)
 		}
 		s.addUnits(shards, most)
 	})

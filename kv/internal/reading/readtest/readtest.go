@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/segment"
@@ -31,32 +32,41 @@ const (
 	GroupRows = 64
 )
 
-// Row is a row of the table (ts, host, n), which has no primary key and is sorted by (host, ts).
+// Row is a row of the table (ts, host, n), which is sorted by (host, ts).
 type Row struct {
 	ID            uint64
 	Time, Host, N int64
 }
 
-// Key returns the row key.
+// Key returns the row key in a table without a primary key.
 func (r Row) Key() []byte { return binary.BigEndian.AppendUint64(nil, r.ID) }
 
-// Shard is a store with one shard. It implements copies.Facts.
+// Shard is a store with one shard. It implements copies.Facts and head.Rows.
 type Shard struct {
 	Data  *store.Store
 	Table *schema.Table
 	Codec *mvcc.Codec
 	ID    schema.ShardID
+	// Jitter disorders the times of new rows: each is Start plus the row's ID XOR Jitter.
+	Jitter uint64
+	// Tail is the argument of the last Follow. AfterFollow, if set, runs between that and its snapshot.
+	Tail        *copies.Tail
+	AfterFollow func()
 
 	t      *testing.T
 	source *mvcc.Source
 	// history has the rows as of each commit. The commits have the timestamps 1, 2, ….
 	history []map[uint64]Row
 	lastID  uint64
-	watches []*Watch
 }
 
-// New returns an empty shard, which is closed with the test.
-func New(t *testing.T) *Shard {
+// New returns an empty shard of a table without a primary key, which is closed with the test.
+func New(t *testing.T) *Shard { return open(t, nil) }
+
+// NewKeyed is New for a table with the primary key (host, ts).
+func NewKeyed(t *testing.T) *Shard { return open(t, []int{1, 0}) }
+
+func open(t *testing.T, key []int) *Shard {
 	data, err := store.Open(store.Options{Dir: "data", FS: store.MemFS()})
 	require.NoError(t, err)
 	s := &Shard{Data: data, t: t, source: mvcc.NewSource(data, nil, nil), history: []map[uint64]Row{{}}}
@@ -64,11 +74,14 @@ func New(t *testing.T) *Shard {
 		s.source.Close()
 		require.NoError(t, data.Close())
 	})
-	s.Table = &schema.Table{ID: 7, Name: "t", Width: Start, Origin: Start, Partitions: 1, OrderBy: []int{1, 0}, Columns: []schema.Column{
+	s.Table = &schema.Table{ID: 7, Name: "t", Width: Start, Origin: Start, Partitions: 1, Key: key, Columns: []schema.Column{
 		{ID: 1, Name: "ts", Type: types.Of(types.Timestamp), NotNull: true},
 		{ID: 2, Name: "host", Type: types.Of(types.Int8), NotNull: true},
 		{ID: 3, Name: "n", Type: types.Of(types.Int8), NotNull: true},
 	}}
+	if key == nil {
+		s.Table.OrderBy = []int{1, 0}
+	}
 	s.ID = schema.ShardID{Table: s.Table.Storage(), Start: Start}
 	s.Codec, err = mvcc.NewCodec(s.Table)
 	require.NoError(t, err)
@@ -90,6 +103,27 @@ func (s *Shard) NewestCommits(_ schema.GroupID, shards []schema.ShardID, dst []s
 
 // MayBeMarked implements copies.Facts.
 func (*Shard) MayBeMarked(schema.GroupID, schema.ShardID) bool { return true }
+
+// Follow implements head.Rows.
+func (s *Shard) Follow(_ schema.GroupID, _ schema.ShardID, tail *copies.Tail, _ schema.Timestamp) (*mvcc.View, schema.Timestamp) {
+	if s.Tail = tail; s.AfterFollow != nil {
+		s.AfterFollow()
+	}
+	return s.source.Snapshot(s.Data.Mark(), nil, 0, 0), s.Now()
+}
+
+// CountRows implements head.Rows.
+func (s *Shard) CountRows(schema.GroupID, schema.ShardID) int64 {
+	return int64(len(s.history[s.Now()]))
+}
+
+// KeyOf returns the row key of a row.
+func (s *Shard) KeyOf(r Row) []byte {
+	if s.Codec.RowID() {
+		return r.Key()
+	}
+	return s.Codec.AppendKeyPrefix(nil, []vector.Datum{vector.IntDatum(r.Host), vector.IntDatum(r.Time)})
+}
 
 // Rows returns the rows that a reader at a timestamp must see, in the order of their IDs.
 func (s *Shard) Rows(at schema.Timestamp) []Row {
@@ -115,48 +149,76 @@ func (s *Shard) apply(fill func(*store.Batch) error) {
 	require.NoError(s.t, b.Close())
 }
 
-// Insert commits so many new rows as one part.
-func (s *Shard) Insert(count int) {
+// NewRows returns so many rows that the shard has never had.
+func (s *Shard) NewRows(count int) []Row {
 	rows := make([]Row, count)
 	for i := range rows {
 		s.lastID++
 		n := int64(s.lastID)
-		rows[i] = Row{ID: s.lastID, Time: Start + n, Host: n % Hosts, N: n}
+		rows[i] = Row{ID: s.lastID, Time: Start + int64(s.lastID^s.Jitter), Host: n % Hosts, N: n}
 	}
-	s.commit(rows, false)
-	s.putPart(rows)
+	return rows
+}
+
+// Insert commits so many new rows: as one part, or as versions if the table has a primary key.
+func (s *Shard) Insert(count int) {
+	rows := s.NewRows(count)
+	if s.commit(rows, false); s.Codec.RowID() {
+		s.putPart(rows)
+	} else {
+		s.putVersions(s.Writes(mvcc.Insert, mvcc.Absent, rows))
+	}
 }
 
 // Update commits versions that replace the rows with the same IDs.
 func (s *Shard) Update(rows ...Row) {
 	s.commit(rows, false)
-	var set mvcc.WriteSet
-	set.Begin(s.ID, 0)
-	e, all, ids := s.load(rows)
-	_, size := e.Fit(all, mvcc.MorselBytes)
-	e.AppendWrites(&set, mvcc.Replace, mvcc.None, all, size, ids)
-	for writes := mvcc.ReadWrites(set.Bytes()); writes.Next(); {
-		s.Put(writes.Write.AppendKey(nil, Group, s.Now()), writes.Write.Value)
-	}
+	s.putVersions(s.Writes(mvcc.Replace, mvcc.Unchanged, rows))
 }
 
 // Delete commits tombstones for some rows.
 func (s *Shard) Delete(rows ...Row) {
 	s.commit(rows, true)
-	for _, r := range rows {
-		s.Put(keys.AppendVersion(append(keys.AppendRowPrefix(nil, Group, s.ID), r.Key()...), s.Now()), nil)
+	s.putVersions(s.Writes(mvcc.Delete, mvcc.Unchanged, rows))
+}
+
+// Writes returns a write for each of some rows, without committing them.
+func (s *Shard) Writes(kind mvcc.WriteKind, check mvcc.Check, rows []Row) (all []mvcc.Write) {
+	var set mvcc.WriteSet
+	if set.Begin(s.ID, 0); kind.Tombstone() {
+		for _, r := range rows {
+			set.Add(kind, check, s.KeyOf(r), nil)
+		}
+	} else {
+		e, positions, ids := s.load(rows)
+		_, size := e.Fit(positions, mvcc.MorselBytes)
+		e.AppendWrites(&set, kind, check, positions, size, ids)
+	}
+	for writes := mvcc.ReadWrites(set.Bytes()); writes.Next(); {
+		all = append(all, writes.Write)
+	}
+	return all
+}
+
+func (s *Shard) putVersions(writes []mvcc.Write) {
+	for i := range writes {
+		s.Put(writes[i].AppendKey(nil, Group, s.Now()), writes[i].Value)
+		s.tell(&writes[i])
 	}
 }
 
-// commit adds a state to the model, and breaks the watches of the rows.
+func (s *Shard) tell(w *mvcc.Write) {
+	if s.Tail != nil {
+		s.Tail.Add(w, s.Now())
+	}
+}
+
+// commit adds a state to the model.
 func (s *Shard) commit(rows []Row, areDeleted bool) {
 	next := maps.Clone(s.history[s.Now()])
 	for _, r := range rows {
 		if next[r.ID] = r; areDeleted {
 			delete(next, r.ID)
-		}
-		for _, w := range s.watches {
-			w.isBroken = w.isBroken || r.ID < w.To
 		}
 	}
 	s.history = append(s.history, next)
@@ -183,7 +245,9 @@ func (s *Shard) columns(rows []Row) []*vector.Vector {
 
 func (s *Shard) putPart(rows []Row) {
 	e, all, ids := s.load(rows)
-	s.Put(keys.AppendPart(nil, Group, s.ID, rows[0].Key()), mvcc.AppendPartValue(nil, s.Now(), e.AppendPart(nil, all, ids)))
+	part := e.AppendPart(nil, all, ids)
+	s.Put(keys.AppendPart(nil, Group, s.ID, rows[0].Key()), mvcc.AppendPartValue(nil, s.Now(), part))
+	s.tell(&mvcc.Write{Shard: s.ID, Kind: mvcc.Pack, Key: rows[0].Key(), Value: part})
 }
 
 // Segment returns the ID of the shard's segment.
@@ -191,14 +255,20 @@ func (s *Shard) Segment() segment.ID {
 	return segment.ID{Group: Group, Table: s.ID.Table, Block: segment.Block(s.Table, s.ID.Start)}
 }
 
+func (s *Shard) sortedRows() []Row {
+	return slices.SortedFunc(slices.Values(s.Rows(s.Now())), func(a, b Row) int { return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Time, b.Time)) })
+}
+
 // Copy writes the segment with the newest rows. Their parts and versions stay, so the shard must not have been released.
 func (s *Shard) Copy() {
-	rows := s.Rows(s.Now())
-	slices.SortFunc(rows, func(a, b Row) int { return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Time, b.Time)) })
+	rows, columns := s.sortedRows(), len(s.Table.Columns)
+	if s.Codec.RowID() {
+		columns++
+	}
 	w, err := segment.NewWriter(s.Data, s.Data.Apply, s.Segment(), s.Table)
 	require.NoError(s.t, err)
 	w.GroupRows = GroupRows
-	require.NoError(s.t, w.Append(&vector.Batch{Len: len(rows), Cols: s.columns(rows)}))
+	require.NoError(s.t, w.Append(&vector.Batch{Len: len(rows), Cols: s.columns(rows)[:columns]}))
 	w.Shard(segment.Shard{ID: s.ID, LastTS: s.Now(), Rows: uint32(len(rows)), Sorted: true})
 	_, err = w.Finish()
 	require.NoError(s.t, err)
@@ -214,24 +284,9 @@ func (s *Shard) Release() {
 	})
 	rows := s.Rows(s.Now())
 	sealed := mvcc.Sealed{Rows: len(rows), Block: s.Segment().Block, Last: rows[len(rows)-1].ID, Scattered: true, Column: s.Table.NextColumn() - 1}
-	s.Put(keys.AppendPart(nil, Group, s.ID, rows[0].Key()), mvcc.AppendPartValue(nil, s.Now(), sealed.Append(nil)))
+	if !s.Codec.RowID() {
+		rows = s.sortedRows()
+		sealed.Last, sealed.Scattered, sealed.Key = 0, false, s.Codec.PartKey(s.KeyOf(rows[len(rows)-1]))
+	}
+	s.Put(keys.AppendPart(nil, Group, s.ID, s.KeyOf(rows[0])), mvcc.AppendPartValue(nil, s.Now(), sealed.Append(nil)))
 }
-
-// Watch implements copies.Watch for the row IDs below To.
-type Watch struct {
-	To       uint64
-	isBroken bool
-}
-
-// Watch begins to watch all rows that have been inserted.
-func (s *Shard) Watch() *Watch {
-	w := &Watch{To: s.lastID + 1}
-	s.watches = append(s.watches, w)
-	return w
-}
-
-// IsIntact implements copies.Watch.
-func (w *Watch) IsIntact() bool { return !w.isBroken }
-
-// Close implements copies.Watch.
-func (w *Watch) Close() { w.isBroken = true }

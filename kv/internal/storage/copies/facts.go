@@ -12,11 +12,3 @@ type Facts interface {
 	// MayBeMarked reports whether a shard can have marks of package packedindex.
 	MayBeMarked(schema.GroupID, schema.ShardID) bool
 }
-
-// Watch notices writes to the rows from which a copy was made. replica.Watch implements it.
-type Watch interface {
-	// IsIntact reports whether no write to those rows has been admitted.
-	IsIntact() bool
-	// Close ends the watch, which is not intact afterwards.
-	Close()
-}

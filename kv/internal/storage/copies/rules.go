@@ -86,14 +86,17 @@ func ListFits(copied *segment.Shard, listed schema.Timestamp) bool {
 	return copied != nil && copied.LastTS == listed
 }
 
-// Watched is the rule for a copy of the rows that a Watch has covered since a commit. Commits to other
-// rows do not outdate it, so the newest commit may be unknown.
-func (s Shard) Watched(w Watch, since schema.Timestamp) State {
+// Head is the rule for a head, which has taken the writes of its tail after the reader's barrier, and has no
+// history below floor. Its layers lie over the segment's copy as of the commit base, or over nothing if that
+// is 0. copied is the copy that the reader has, or nil. Changed means that no later reader can use the head.
+func (s Shard) Head(tail *Tail, floor, base schema.Timestamp, copied *segment.Shard) State {
 	switch {
-	case since > s.at:
-		return TooNew
-	case !w.IsIntact():
+	case tail.IsBroken(), base != 0 && copied != nil && copied.LastTS > base:
 		return Changed
+	case floor > s.at:
+		return TooNew
+	case base != 0 && !ListFits(copied, base):
+		return Absent
 	}
 	return Current
 }

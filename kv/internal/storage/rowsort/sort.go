@@ -1,4 +1,4 @@
-// Package rowsort puts rows into the order in which parts, segments and sorted runs store them. That
+// Package rowsort puts rows into the order in which parts, segments and heads store them. That
 // order is part of the storage format.
 package rowsort
 

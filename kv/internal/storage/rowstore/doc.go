@@ -27,7 +27,8 @@
 // A statement that fetches many rows of a large queue reads them concurrently (readahead.go). A leader
 // that validates writes looks up only the rows that may have changed (recent.go).
 //
-// Scans read an mvcc.View, which joins the store, the directory and the ranges of deleted keys.
+// Scans read an mvcc.View, which joins the store, the directory and the ranges of deleted keys. The head of a
+// shard is loaded from one, and gets all later writes through a tail (follow.go).
 //
 // # Garbage collection
 //

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/directory"
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/meta/schema"
@@ -100,7 +101,7 @@ type Group struct {
 
 // Open loads a group. The writer's changes go into batch, which the Group may also apply in between.
 func (s *Store) Open(id schema.GroupID, owner Owner, mu *sync.Mutex, batch *store.Batch) (*Group, error) {
-	g := &Group{s: s, id: id, owner: owner, mu: mu, ends: ends{seed: maphash.MakeSeed(), epoch: 1}, writer: writer{batch: batch}}
+	g := &Group{s: s, id: id, owner: owner, mu: mu, ends: ends{seed: maphash.MakeSeed(), epoch: 1}, writer: writer{batch: batch, tails: map[schema.ShardID]*copies.Tail{}}}
 	g.running, g.stop = context.WithCancel(context.Background())
 	g.rows.share, g.ends.share = s.data.Cache().Share(store.Rows, mu, g.rows.age), s.data.Cache().Share(store.GreatestKeys, mu, g.ends.reset)
 	g.collector.trimTurn, g.collector.turn = admission.NewMutex(), admission.NewMutex()
@@ -129,6 +130,10 @@ func (g *Group) Stop() { g.stop() }
 func (g *Group) Close() {
 	g.stop()
 	g.s.groups.CompareAndDelete(g.id, g)
+	g.Lock()
+	g.breakAllTails()
+	g.tails = nil
+	g.Unlock()
 	g.journal.Close()
 	g.rows.share.Close()
 	g.ends.share.Close()

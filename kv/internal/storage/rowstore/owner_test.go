@@ -35,9 +35,10 @@ type testOwner struct {
 	infos map[schema.ShardID]ShardInfo
 	inUse map[schema.ShardID]*Shard
 	// calls wait for between, and onCall is told of each.
-	calls   []func()
-	onCall  func()
-	applied int
+	calls      []func()
+	onCall     func()
+	applied    int
+	isFollower bool
 }
 
 // openOwner opens a store. infosAt returns the shards after so many entries.
@@ -102,7 +103,7 @@ func (o *testOwner) InUse(id schema.ShardID) *Shard {
 
 func (o *testOwner) Withheld() []schema.Timestamp { return nil }
 
-func (o *testOwner) IsFollower() bool { return false }
+func (o *testOwner) IsFollower() bool { return o.isFollower }
 
 func (o *testOwner) BetweenEntries(f func()) {
 	o.calls = append(o.calls, f)

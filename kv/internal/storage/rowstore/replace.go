@@ -137,6 +137,9 @@ func (g *Group) ForgetPast(horizon schema.Timestamp, table schema.TableID, below
 
 // Drop deletes some shards, whose rows, entries and parts are in the ranges.
 func (g *Group) Drop(shards []schema.ShardID, ranges []Range) error {
+	for _, id := range shards {
+		g.breakTail(id)
+	}
 	return errors.Join(each(shards, g.journal.Drop), each(ranges, func(r Range) error { return g.batch.DeleteRange(r.From, r.To, nil) }))
 }
 
@@ -180,8 +183,12 @@ func (g *Group) Export(shards []schema.ShardID) (*mvcc.View, error) {
 
 // Import stores a version, a part or a mark as it is. Its shard must not be in the directory.
 func (g *Group) Import(storeKey, value []byte) error {
-	if kind := keys.Kind(storeKey[kindOffset]); kind != keys.KindPart && kind != keys.KindList {
+	kind := keys.Kind(storeKey[kindOffset])
+	if kind != keys.KindPart && kind != keys.KindList {
 		g.s.source.Storing(storeKey)
+	}
+	if kind == keys.KindRow || kind == keys.KindPart {
+		g.breakTail(keys.Shard(storeKey[keys.RowOffset-keys.ShardLen:]))
 	}
 	return g.batch.Set(storeKey, value, nil)
 }
@@ -198,6 +205,7 @@ func (g *Group) Install(replace func() error) error {
 	g.collector.raise(mvcc.MaxTimestamp) // nobody knows yet what the sender has collected
 	g.Lock()
 	defer g.Unlock()
+	g.breakAllTails()
 	if err := replace(); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/dejaq/fasti/kv/directory"
+	"github.com/dejaq/fasti/kv/internal/storage/copies"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
@@ -27,6 +28,7 @@ type writer struct {
 	taken    versions
 	bulk     *bulkVersions // replaces taken between BeginBulk and EndBulk
 	bypassed bypassedShards
+	tails    map[schema.ShardID]*copies.Tail // nil after Close
 	touched  []*Shard
 	over     superseded // keys that are not in the collector's list yet
 	// target is the journal of the shard current, or nil if its writes go to the store.
@@ -74,6 +76,7 @@ func (g *Group) Apply(s *Shard, w *mvcc.Write, ts schema.Timestamp, setBytes int
 	}
 	if !w.Index {
 		g.noteRecent(s, w, ts, setBytes)
+		g.addToTail(w, ts)
 	}
 	if p.newest = max(p.newest, ts); w.Kind == mvcc.Pack {
 		g.current, p.skipsRows, p.skipsTop = nil, true, true // the key is only that of the part's first row

@@ -1,4 +1,4 @@
-package sortcache
+package head
 
 import (
 	"slices"

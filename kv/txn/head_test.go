@@ -9,15 +9,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/internal/reading/sortcache"
+	"github.com/dejaq/fasti/kv/internal/reading/head"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// sortsAtOnce makes each scan for some series ask for the shards whose parts it opens.
-var sortsAtOnce = sortcache.Options{MinParts: 1}
+// eagerHeads makes each scan for some series load the heads of its shards, and freeze eight rows or more.
+var eagerHeads = head.Options{IsEager: true, FreezeRows: 1, GroupRows: 256}
 
 func sortedByTime(rows []row) []row {
 	return slices.SortedFunc(slices.Values(rows), func(a, b row) int { return int(a.ts - b.ts) })
@@ -53,11 +53,11 @@ func scanSeries(t *testing.T, tx *Txn, tbl *schema.Table, series ...int64) (got 
 	return sortedByTime(got), sorted, morsels
 }
 
-// A scan for one series of a shard that is being written reads the sorted copy. Whatever happens to the
+// A scan for one series of a shard that is being written reads its head. Whatever happens to the
 // shard afterwards, each transaction sees exactly the rows that the test has committed before its snapshot.
 func TestFreshRowsAreSorted(t *testing.T) {
 	const series = 40
-	e := newEnvOf(t, 1, func(o *Options) { o.SealQuiet, o.sorting, o.searchRows, o.groupRows = -1, sortsAtOnce, 1, 256 })
+	e := newEnvOf(t, 1, func(o *Options) { o.SealQuiet, o.heads, o.searchRows = -1, eagerHeads, 1 })
 	tbl := e.table(func(t *schema.Table) { t.OrderBy, t.Width = []int{1, 0}, 1e9 })
 	var want []row // of series 7
 	step := int64(0)
@@ -88,15 +88,12 @@ func TestFreshRowsAreSorted(t *testing.T) {
 	}
 	sortAll := func() {
 		t.Helper()
-		require.NoError(t, e.db.Leaders.Sealer.SortFresh(bg)) // this drops the runs that a write has made useless
-		check(nil, want)
-		require.NoError(t, e.db.Leaders.Sealer.SortFresh(bg))
+		check(nil, want) // this drops a head that cannot follow a write
 		require.Equal(t, len(want), check(nil, want))
 	}
 	held := func() int64 { return e.db.opts.Data.Cache().Held(store.SortedRows) }
 
 	write(20)
-	require.NoError(t, e.db.Leaders.Sealer.SortFresh(bg))
 	require.Zero(t, held(), "no scan has asked for the shard")
 	for _, scrapes := range []int{0, 3, 3, 30, 1} {
 		write(scrapes)
@@ -104,19 +101,17 @@ func TestFreshRowsAreSorted(t *testing.T) {
 	}
 	require.Positive(t, held())
 
-	// Packing joins the parts on both sides of the end of the runs.
+	// Packing joins parts that the head has with parts that are in its tail.
 	write(100)
-	require.Equal(t, len(want)-100, check(nil, want))
 	require.NoError(t, e.packHot())
 	sortAll()
 
-	// An open transaction holds the end of the runs back, so that committed rows follow them.
+	// Committed rows follow the row IDs of an open transaction.
 	write(1)
 	open := e.begin(ReadCommitted)
 	require.NoError(t, open.Insert(bg, tbl, batchOf(scrape())))
 	write(1)
 	check(nil, want)
-	require.NoError(t, e.db.Leaders.Sealer.SortFresh(bg))
 	check(nil, want)
 	require.NoError(t, open.Rollback(bg))
 
@@ -129,7 +124,6 @@ func TestFreshRowsAreSorted(t *testing.T) {
 	require.NoError(t, late.Commit(bg))
 	want = append(want, rows[7])
 	check(nil, want)
-	require.NoError(t, e.db.Leaders.Sealer.SortFresh(bg))
 	check(old, seen)
 	require.NoError(t, old.Commit(bg))
 	sortAll()
@@ -141,12 +135,11 @@ func TestFreshRowsAreSorted(t *testing.T) {
 		check(tx, slices.Delete(slices.Clone(want), 5, 6))
 	})
 	want = slices.Delete(want, 5, 6)
-	require.Zero(t, check(nil, want))
 	sortAll()
 	check(old, seen)
 	require.NoError(t, old.Commit(bg))
 
-	// The segment replaces the runs, and later rows get runs of their own.
+	// The segment replaces the head, and later rows get another.
 	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
 	require.Zero(t, held())
 	write(10)
@@ -156,9 +149,9 @@ func TestFreshRowsAreSorted(t *testing.T) {
 	sortAll()
 }
 
-// Scattered series are copied out of all sorted runs into one morsel, unless they have many rows.
+// Scattered series are copied out of all runs into one morsel, unless they have many rows.
 func TestSeriesArePickedFromRuns(t *testing.T) {
-	e := newEnvOf(t, 1, func(o *Options) { o.SealQuiet, o.sorting, o.searchRows, o.groupRows = -1, sortsAtOnce, 1, 256 })
+	e := newEnvOf(t, 1, func(o *Options) { o.SealQuiet, o.heads, o.searchRows = -1, eagerHeads, 1 })
 	tbl := e.table(func(t *schema.Table) { t.OrderBy, t.Width = []int{1, 0}, 1e9 })
 	var all []row
 	check := func(series ...int64) (morsels int) {
@@ -181,7 +174,6 @@ func TestSeriesArePickedFromRuns(t *testing.T) {
 			e.insert(tbl, all[before:]...)
 		}
 		check(0, 20)
-		require.NoError(t, e.db.Leaders.Sealer.SortFresh(bg))
 		for first := int64(-7); first < 20; first++ {
 			if morsels := check(math.MinInt64, first, first+1, first+20, first+42, math.MaxInt64); scrapes < 150 {
 				require.Equal(t, 1, morsels)
@@ -190,10 +182,10 @@ func TestSeriesArePickedFromRuns(t *testing.T) {
 	}
 }
 
-// A scan for all series from some time on skips the parts that the sorted copy knows to be earlier. It must still
-// find the rows that have arrived before their time, and those after the copy.
+// A scan for all series from some time on skips the parts that the head knows to be earlier. It must still
+// find the rows that have arrived before their time, and those after the load.
 func TestRecentRowsBesideSortedCopy(t *testing.T) {
-	e := newEnvOf(t, 1, func(o *Options) { o.SealQuiet, o.sorting = -1, sortsAtOnce })
+	e := newEnvOf(t, 1, func(o *Options) { o.SealQuiet, o.heads = -1, eagerHeads })
 	tbl := e.table(func(t *schema.Table) { t.OrderBy, t.Width = []int{1, 0}, 1e9 })
 	var times []int64
 	for step, time := range []int64{1, 2, 3, 4, 5, 6, 7, 8, 9, 14, 10, 11, 2, 12, 13, 15, 16, 17} {
@@ -203,41 +195,19 @@ func TestRecentRowsBesideSortedCopy(t *testing.T) {
 		}
 		e.insert(tbl, rows...)
 		tx := e.begin(RepeatableRead)
-		scanSeries(t, tx, tbl, 7)
+		if step == 7 {
+			scanSeries(t, tx, tbl, 7)
+		}
 		for lo := range int64(19) {
 			want := slices.DeleteFunc(slices.Clone(times), func(time int64) bool { return time < lo })
 			require.Equal(t, len(want), countFrom(t, tx, tbl, lo), "from %d at step %d", lo, step)
 		}
 		require.NoError(t, tx.Commit(bg))
-		if step == 7 || step > 8 && step%3 != 0 {
-			require.NoError(t, e.db.Leaders.Sealer.SortFresh(bg))
-		}
 		if step == 15 {
 			require.NoError(t, e.packHot())
 		}
 	}
 	require.Positive(t, e.db.opts.Data.Cache().Held(store.SortedRows))
-}
-
-// A scan for all series from some time on asks for no sorted copy, but has an existing one extended. The next
-// scan for one series then finds all its rows sorted.
-func TestRecentRowsExtendSortedCopy(t *testing.T) {
-	e := newEnvOf(t, 1, func(o *Options) { o.SealQuiet, o.sorting, o.searchRows, o.groupRows = -1, sortsAtOnce, 1, 256 })
-	tbl := e.table(func(t *schema.Table) { t.OrderBy, t.Width = []int{1, 0}, 1e9 })
-	for step, wantSorted := range []int{0, 2, 3} {
-		var rows []row
-		for s := range int64(40) {
-			rows = append(rows, row{int64(1 + step), s, "h", 0})
-		}
-		e.insert(tbl, rows...)
-		tx := e.begin(RepeatableRead)
-		require.Equal(t, len(rows), countFrom(t, tx, tbl, rows[0].ts))
-		require.NoError(t, e.db.Leaders.Sealer.SortFresh(bg))
-		_, sorted, _ := scanSeries(t, tx, tbl, 7)
-		require.Equal(t, wantSorted, sorted)
-		require.NoError(t, tx.Commit(bg))
-		require.NoError(t, e.db.Leaders.Sealer.SortFresh(bg))
-	}
 }
 
 // A shard is written again after it has been sealed. A scan for one series must pick its rows out of the new
