@@ -490,6 +490,9 @@ func (b *builder) newBuild(right op.Operator, n *physical.Join) (*join.Build, er
 		build.FilterScans()
 		b.allowBuckets(build, n)
 	}
+	if err == nil && b.defersRightErrors(n) {
+		build.DeferErrors()
+	}
 	return build, err
 }
 

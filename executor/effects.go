@@ -80,6 +80,25 @@ func (b *builder) awaitsLeftRow(n *physical.Join) bool {
 	return !isUncorrelatedTest && (mayConfigure || right >= b.env.analysis.Effect(n.Left))
 }
 
+// defersRightErrors reports whether a data error of a hash join's right side counts only if the
+// left side has a row. PostgreSQL runs a subquery regardless of the rows in two cases: if its value
+// is the key of an index, as that of a Feed is, and if its condition does not depend on the row.
+func (b *builder) defersRightErrors(n *physical.Join) bool {
+	if b.env.analysis.Effect(n.Right) >= expr.Raises || n.Feed != nil || n.Kind == physical.Right || n.Kind == physical.Full {
+		return false
+	}
+	isGate := len(n.LeftKeys)+len(n.Residual) == 0 && (n.Kind >= physical.Semi || endsWithFilter(n.Right))
+	return !isGate
+}
+
+func endsWithFilter(n physical.Node) bool {
+	if p, ok := n.(*physical.Project); ok {
+		return endsWithFilter(p.Input)
+	}
+	_, ok := n.(*physical.Filter)
+	return ok
+}
+
 // openedLate delays the opening of an operator if the plan changes settings, because a scan computes
 // its bounds when it opens.
 func (b *builder) openedLate(o op.Operator) op.Operator {

@@ -213,7 +213,10 @@ func (p *pushdown) readSide(q *op.Context, b *builder, j *physical.Join) (comple
 		return false, err
 	}
 	side, err := fragment.ReadSide(q, input, j.Right.Fields(), budget)
-	p.sides, b.placed.sides[j] = append(p.sides, side), side
+	if p.sides = append(p.sides, side); join.IsDataError(err) && b.defersRightErrors(j) {
+		return false, nil // the join stays here, reads the side again, and finds out whether a row needs it
+	}
+	b.placed.sides[j] = side
 	return side.Complete(), err
 }
 

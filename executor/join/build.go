@@ -29,6 +29,8 @@ type Build struct {
 	fed   *op.Context // of the left side; nil if Feed has added nothing to it
 	level int         // how many joins have passed the rows on in files
 
+	defersErrors bool
+
 	feeder  feeder
 	targets []keyfilter.Target
 	sets    []*keyfilter.Set // by key
@@ -113,7 +115,7 @@ func (b *Build) Open(q *op.Context) error {
 		return nil // Read reports its own error
 	}
 	if b.opened {
-		return b.err
+		return b.undeferred(b.err)
 	}
 	b.opened = true
 	b.account = q.Memory.Child("hash join")
@@ -121,7 +123,7 @@ func (b *Build) Open(q *op.Context) error {
 		b.table.Watch(q.Check)
 	}
 	b.err = b.input.Open(q)
-	return b.err
+	return b.undeferred(b.err)
 }
 
 // Read reads the input, the first time.

@@ -149,7 +149,7 @@ func (j *Join) start() error {
 		}
 	}
 	if err := j.build.Read(j.q); err != nil {
-		return err
+		return j.fail(err)
 	}
 	b := j.build
 	if b.parts != nil {

@@ -38,6 +38,51 @@ func unguardRepeats(subs []attachment, isGated bool) {
 	}
 }
 
+// splitVolatileGuards separates the volatile conditions of a WHERE that have to be tested before
+// its subqueries are joined, because those may fail. No rule moves a volatile condition later.
+//
+// PostgreSQL tests the conditions with fewer calls first, and otherwise keeps their order. A clause
+// with side effects is left alone: in "pg_try_advisory_lock(id) AND id = (SELECT …)", the subquery
+// has to choose the row that is locked.
+func splitVolatileGuards(conds []expr.Expr, subs []attachment) (first, rest []expr.Expr) {
+	var values, failing []logical.Col
+	for _, a := range subs {
+		if values = append(values, a.node.Cols()...); logical.EffectOf(a.node) != expr.Pure || mayReturnTooMany(a.node) {
+			failing = append(failing, a.node.Cols()...)
+		}
+	}
+	if len(failing) == 0 || expr.EffectOf(conds...) >= expr.Raises {
+		return nil, conds
+	}
+	for i, c := range conds {
+		// Another condition may keep c from failing, so c must not overtake it.
+		isFirst := expr.VolatilityOf(c) == function.Volatile && !ReadsAny(c, values) && (i == len(first) || expr.EffectOf(c) == expr.Pure)
+		for k := 0; k < len(conds) && isFirst; k++ {
+			if ReadsAny(conds[k], failing) {
+				own, other := countCalls(c), countCalls(conds[k])
+				isFirst = own < other || own == other && i < k
+			}
+		}
+		if isFirst {
+			first = append(first, c)
+		} else {
+			rest = append(rest, c)
+		}
+	}
+	return first, rest
+}
+
+// countCalls returns the number of calls that e makes for each row.
+func countCalls(e expr.Expr) (calls int) {
+	expr.Walk(e, func(x expr.Expr) bool {
+		if _, isCall := x.(expr.Call); isCall && !expr.IsConstant(x) {
+			calls++
+		}
+		return true
+	})
+	return calls
+}
+
 // repeats reports whether a only takes a value from the single row of a WITH query that an earlier subquery has read
 // without a guard. It then has nothing left to do or to fail at, and a scan can use its value as a bound.
 func (a attachment) repeats(earlier []attachment) bool {

@@ -45,6 +45,10 @@ func (b *Binder) filter(n logical.Node, where ast.Expr, sc *scope) (logical.Node
 		row := n.Cols()
 		unguardRepeats(subs, len(tests) > 0 || slices.ContainsFunc(conds, func(c expr.Expr) bool { return !ReadsAny(c, row) }))
 	}
+	first, conds := splitVolatileGuards(conds, subs)
+	if len(first) > 0 {
+		n = &logical.Filter{Input: n, Conds: first}
+	}
 	n, err := attach(n, subs, sc, nil)
 	if err != nil {
 		return nil, err
