@@ -104,6 +104,8 @@ type builder struct {
 	fetch *write.Fetch
 	// pace is set while the builder makes the scan that a Choose starts early.
 	pace scan.Pace
+	// resizeProbe is set while the builder makes a probe of such a Choose.
+	resizeProbe op.Resizer
 	// floors come from the merge joins above the scans.
 	floors map[*physical.Scan]scan.Floor
 	// buckets is the Repartition whose tasks the workers of a Gather share, and task is set while the builder makes
@@ -526,10 +528,18 @@ func (b *builder) chunked(n *physical.Chunked) (op.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
+	env, readsVirtual := b.env, physical.ReadsVirtual(n.Body)
+	if readsVirtual {
+		env = new(*env)
+		env.Virtual = env.Virtual.Once()
+	}
 	c, err := chunk.New(in, inputTypes(n), n, func(source *chunk.Source) (op.Operator, error) {
-		body := &builder{env: b.env, serial: b.serial, work: b.work, ctes: b.ctes, chunk: source}
+		body := &builder{env: env, serial: b.serial, work: b.work, ctes: b.ctes, chunk: source}
 		return body.build(n.Body)
 	})
+	if err == nil && readsVirtual {
+		c.ForbidReuse()
+	}
 	switch {
 	case err != nil:
 	case b.env.analysis.ForbidsReadAhead(n.Input):
@@ -555,6 +565,7 @@ func (b *builder) with(n *physical.With) (op.Operator, error) {
 	if rows := physical.InputOf(n.Query); rows != nil {
 		return b.withCheck(n, rows)
 	}
+	b.noteLimitOfQuery(n)
 	query, err := b.build(n.Query)
 	if err != nil {
 		return nil, err
@@ -662,7 +673,9 @@ func (b *builder) scan(n *physical.Scan) (op.Operator, error) {
 		return made(scan.New(s, false))
 	}
 	source := scan.NewSource(b.env.Txn, n)
-	source.ResizeFirstBatch(b.firstRowsOf(n))
+	if source.ResizeFirstBatch(b.firstRowsOf(n)); b.resizeProbe != nil {
+		source.ResizeFirstBatch(b.resizeProbe)
+	}
 	s, err := scan.New(source, true)
 	if err == nil {
 		s.Steer(b.pace, b.floors[n])

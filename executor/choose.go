@@ -2,6 +2,7 @@ package executor
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/dejaq/fasti/executor/join"
 	"github.com/dejaq/fasti/executor/op"
@@ -25,7 +26,9 @@ type choice struct {
 	// probes are those that are open. Each has returned at least probed rows.
 	probes []openProbe
 	probed int
-	early  earlyStart
+	// firstRound is the number of rows that the first round reads of each probe.
+	firstRound int
+	early      earlyStart
 }
 
 type openProbe struct {
@@ -34,13 +37,18 @@ type openProbe struct {
 }
 
 func (b *builder) choice(n *physical.Choose) *choice {
-	return &choice{builder: b, node: n, built: map[physical.Node]op.Operator{}}
+	return &choice{builder: b, node: n, built: map[physical.Node]op.Operator{}, firstRound: physical.FirstProbeRows}
 }
 
 // operator returns an operator of n that can be opened.
 func (c *choice) operator(n physical.Node) (_ op.Operator, err error) {
 	if !op.CanReuse(c.built[n]) {
-		c.built[n], err = c.builder.build(n)
+		b := c.builder
+		if len(c.node.Order) > 0 && slices.Contains(c.node.Probes, n) {
+			b = new(*b)
+			b.resizeProbe = func(_ *op.Context, planned int) int { return min(planned, c.firstRound) }
+		}
+		c.built[n], err = b.build(n)
 	}
 	return c.built[n], err
 }
@@ -82,7 +90,7 @@ func (c *choice) decide(q *op.Context) error {
 func (c *choice) race(rows int) (err error) {
 	n := c.node
 	for c.taken == nil && err == nil && c.probed < max(rows, 1) {
-		c.probed = min(2*c.probed+physical.FirstProbeRows, n.Most)
+		c.probed = min(2*c.probed+c.firstRound, n.Most)
 		for i := 0; i < len(n.Probes) && c.taken == nil && err == nil; i++ {
 			err = c.advance(i)
 		}

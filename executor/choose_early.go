@@ -15,6 +15,10 @@ import (
 // fraction of a row's time, so neither side of the race wastes much more than the winner needs.
 const probeSpeed = 3
 
+// minFirstRound is the least number of entries that a probe counts before the early scan starts.
+// Sorting fewer rows is quicker than searching for them in the order of another key.
+const minFirstRound = 8
+
 // errOvertaken ends the early scan when another operator has to go on.
 var errOvertaken = errors.New("executor: another branch has been chosen")
 
@@ -32,7 +36,13 @@ type earlyStart struct {
 func (c *choice) startEarly() (err error) {
 	e, branch := &c.early, c.node.Branches[c.node.Otherwise]
 	if len(c.node.Probes) > 0 {
-		if err := c.race(probeSpeed * firstBatch(branch)); err != nil {
+		entries := probeSpeed * c.firstBatch(branch)
+		// The doubling rounds add up to about the probe's limit only if the first is a power of two.
+		for c.firstRound = physical.FirstProbeRows; c.firstRound > minFirstRound && c.firstRound/2 >= entries; {
+			c.firstRound /= 2
+		}
+		// This is the last round that ends within those entries. The scan's pace asks for the later ones.
+		if err := c.race((entries-c.firstRound)/2 + 1); err != nil {
 			return err
 		}
 		if c.taken != nil {
@@ -51,11 +61,15 @@ func (c *choice) startEarly() (err error) {
 }
 
 // firstBatch returns the size of the first batch of the ordered scan in a branch.
-func firstBatch(n physical.Node) int {
-	if s, ok := n.(*physical.Scan); ok {
-		return s.Order.Wanted
+func (c *choice) firstBatch(n physical.Node) int {
+	s, ok := n.(*physical.Scan)
+	if !ok {
+		return c.firstBatch(n.Inputs()[0])
 	}
-	return firstBatch(n.Inputs()[0])
+	if resize := c.builder.firstRowsOf(s); resize != nil {
+		return resize(c.q, s.Order.Wanted)
+	}
+	return s.Order.Wanted
 }
 
 // pace is the scan.Pace of the early scan.

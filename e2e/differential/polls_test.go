@@ -100,3 +100,81 @@ func TestFirstGap(t *testing.T) {
 	}
 	require.Zero(t, b.differences)
 }
+
+// A small LIMIT shortens the first batches of a scan and of its probe, also as a parameter and above a WITH query.
+func TestFirstBatchesUnderSmallLimit(t *testing.T) {
+	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b.both(`CREATE TABLE jobs (id int PRIMARY KEY, rank int, due int); CREATE INDEX ON jobs (rank); CREATE INDEX ON jobs (due);
+		INSERT INTO jobs SELECT i, 20000 - i, i * 7919 % 20000 FROM generate_series(1, 20000) i`)
+	b.both("ANALYZE")
+	for _, typ := range []string{"bigint", "int", "numeric"} {
+		for _, limit := range []string{"", "LIMIT 1000", "LIMIT $3"} {
+			b.both(fmt.Sprintf(`PREPARE take(int, %s, %[1]s) AS SELECT * FROM jobs WHERE id IN (
+				WITH w AS MATERIALIZED (SELECT id FROM jobs WHERE due < $1 ORDER BY rank %s)
+				SELECT id FROM w WHERE pg_try_advisory_xact_lock(id) LIMIT $2) ORDER BY id`, typ, limit))
+			for _, due := range []int{20000, 5, 0} {
+				checkExamined(t, b, fmt.Sprintf("EXECUTE take(%d, 1, 1000)", due), 15)
+			}
+			for _, args := range []string{"20, 1, 1000", "300, 40, 1000", "20000, 700, 1000", "20000, 0, 5", "20000, 9, 2", "600, NULL, NULL"} {
+				b.check("EXECUTE take(" + args + ")")
+			}
+			b.both("DEALLOCATE take")
+		}
+	}
+	b.both("PREPARE page(int, int) AS SELECT id FROM jobs WHERE due < $1 ORDER BY rank LIMIT $2")
+	checkExamined(t, b, "EXECUTE page(20000, 10)", 50)
+	b.check("EXECUTE page(100, 10)")
+	b.check("EXECUTE page(20000, 5000)")
+	// The count of a correlated LIMIT has no value yet when the WITH query starts.
+	b.check(`WITH w AS MATERIALIZED (SELECT id FROM jobs ORDER BY rank)
+		SELECT n, id FROM generate_series(1, 3) n, LATERAL (SELECT id FROM w LIMIT n) f ORDER BY n, id`)
+	require.Zero(t, b.differences)
+}
+
+// A page of a range with unknown ends looks up its partners, however short the range is guessed to be.
+func TestJoinedPageOfRange(t *testing.T) {
+	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b.both(`CREATE TABLE topics (id uuid PRIMARY KEY, name text); CREATE TABLE posts (n bigint PRIMARY KEY, topic uuid, is_hidden bool);
+		INSERT INTO topics SELECT md5(i::text)::uuid, 't' || i FROM generate_series(0, 1999) i;
+		INSERT INTO posts SELECT i, md5((i % 2000)::text)::uuid, false FROM generate_series(1, 20000) i`)
+	b.both("ANALYZE")
+	const rows = "SELECT n, name FROM posts JOIN topics ON topic = id WHERE n > $1 AND n <= $2 AND is_hidden = false ORDER BY n "
+	b.both("PREPARE page(bigint, bigint, int) AS " + rows + "LIMIT $3")
+	b.both("PREPARE last_page(int, int) AS " + rows + "DESC LIMIT 200")
+	checkExamined(t, b, "EXECUTE page(5000, 15000, 100)", 400)
+	checkExamined(t, b, "EXECUTE page(5000, 5010, 500)", 40)
+	checkExamined(t, b, "EXECUTE last_page(5000, 15000)", 3000)
+	checkExamined(t, b, "EXECUTE page(0, 20000, NULL)", 30000)
+	require.Zero(t, b.differences)
+}
+
+// A search for the rows without a partner in a system table keeps their order, and ends at the LIMIT.
+func TestPageBesideSystemTable(t *testing.T) {
+	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b.both(`CREATE TABLE jobs (id int PRIMARY KEY, due int); CREATE INDEX ON jobs (due);
+		INSERT INTO jobs SELECT i, 20000 - i FROM generate_series(1, 20000) i`)
+	b.both("ANALYZE")
+	const isHeld = "l.locktype = 'advisory' AND l.objid = id::oid"
+	for _, rows := range []string{
+		"LEFT JOIN pg_locks l ON " + isHeld + " WHERE l.locktype IS NULL", "WHERE NOT EXISTS (SELECT FROM pg_locks l WHERE " + isHeld + ")",
+	} {
+		b.both("PREPARE free(int) AS SELECT id FROM jobs " + rows + " ORDER BY due LIMIT $1")
+		// Each run sees the locks of its own time.
+		for held := range 4 {
+			b.both(fmt.Sprintf("SELECT pg_advisory_lock(%d)", 20000-2*held))
+			b.check("EXECUTE free(10)")
+		}
+		checkExamined(t, b, "EXECUTE free(10)", 60)
+		b.both("SELECT pg_advisory_lock(i) FROM generate_series(19700, 19990) i")
+		checkExamined(t, b, "EXECUTE free(10)", 2000)
+		b.check("EXECUTE free(NULL)")
+		b.both("SELECT pg_advisory_unlock_all(); DEALLOCATE free")
+	}
+	// A join that needs a partner does not search the order for it.
+	checkExamined(t, b, "SELECT id FROM jobs JOIN pg_locks l ON "+isHeld+" ORDER BY due LIMIT 10", 60)
+	// All chunks see the same locks, although the statement takes more of them meanwhile.
+	b.both("SELECT pg_advisory_lock(i) FROM generate_series(19901, 19995) i")
+	b.check(`SELECT id, pg_try_advisory_xact_lock(id - 100) FROM (SELECT id FROM jobs LEFT JOIN pg_locks l ON ` + isHeld + `
+		WHERE l.locktype IS NULL ORDER BY due LIMIT 10) f`)
+	require.Zero(t, b.differences)
+}

@@ -23,6 +23,7 @@ type Chunked struct {
 	source    Source
 	firstRows int64
 	isSteady  bool
+	runsOnce  bool
 	resize    op.Resizer // may be nil
 	// newBody makes the operators of the body. body is kept between chunks if it is reusable.
 	newBody func(*Source) (op.Operator, error)
@@ -52,6 +53,9 @@ func (c *Chunked) ReadNoRowAhead() { c.firstRows, c.isSteady = 1, true }
 
 // ResizeFirstChunk has each Open correct the size of the first chunk. resize may be nil.
 func (c *Chunked) ResizeFirstChunk(resize op.Resizer) { c.resize = resize }
+
+// ForbidReuse is for a body whose rows are valid for only one run of the plan.
+func (c *Chunked) ForbidReuse() { c.runsOnce = true }
 
 // Open opens the input.
 func (c *Chunked) Open(q *op.Context) error {
@@ -122,7 +126,7 @@ func (c *Chunked) Figures() []op.Figure { return []op.Figure{{Name: "Chunks", Va
 
 // Reusable implements op.Reusable.
 func (c *Chunked) Reusable() bool {
-	return op.CanReuse(c.source.input) && cap(c.source.numbers.I64) <= op.ReusedRows
+	return !c.runsOnce && op.CanReuse(c.source.input) && cap(c.source.numbers.I64) <= op.ReusedRows
 }
 
 // Close closes the body and the input.

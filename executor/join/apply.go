@@ -74,7 +74,7 @@ func NewApply(left op.Operator, right func() (op.Operator, error), n *physical.A
 	l, r := fieldTypes(n.Left), fieldTypes(n.Right)
 	a := &Apply{
 		kind: n.Kind, left: left, make: right, params: n.Params, first: n.First, memo: n.Memo, isLimited: n.IsLimited,
-		lkinds: kindsOf(l), rkinds: kindsOf(r), readsVirtual: readsVirtual(n.Right),
+		lkinds: kindsOf(l), rkinds: kindsOf(r), readsVirtual: physical.ReadsVirtual(n.Right),
 	}
 	a.kept, a.row = vector.NewBuilder(a.rkinds...), make([]vector.Datum, len(l))
 	outs := a.lkinds

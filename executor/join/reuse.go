@@ -1,12 +1,9 @@
 package join
 
 import (
-	"slices"
-
 	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/planner/physical"
 )
 
 // This file lets a prepared statement reuse the operators of a small join from one run to the next.
@@ -34,15 +31,6 @@ func (a *Apply) rewind() {
 	}
 	a.out.Reset()
 	a.kept.Reset()
-}
-
-// readsVirtual reports whether n reads a system table or a transition table. Their provider serves one run.
-func readsVirtual(n physical.Node) bool {
-	if p, ok := n.(*physical.Precompute); ok && readsVirtual(p.Otherwise) {
-		return true
-	}
-	_, is := n.(*physical.VirtualScan)
-	return is || slices.ContainsFunc(n.Inputs(), readsVirtual)
 }
 
 func keepsLittleText(p *compute.Program) bool { return p == nil || p.Text() <= op.ReusedBytes }

@@ -1,6 +1,9 @@
 package values
 
 import (
+	"fmt"
+	"sync"
+
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/types"
@@ -10,6 +13,30 @@ import (
 // any length, all of rows elements and of the kind of their type. They may be
 // shared and are not changed. It is called once per scan.
 type Provider func(q *op.Context, namespace, name string, ordinals []int) (columns []*vector.Vector, rows int, err error)
+
+// Once returns a Provider that computes the same columns of a table only once. An operator that
+// scans a table such as pg_locks repeatedly then sees the same rows each time.
+func (p Provider) Once() Provider {
+	type table struct {
+		columns []*vector.Vector
+		rows    int
+	}
+	var mu sync.Mutex
+	known := map[string]table{}
+	return func(q *op.Context, namespace, name string, ordinals []int) (_ []*vector.Vector, _ int, err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		key := fmt.Sprintf("%q %q %v", namespace, name, ordinals)
+		t, ok := known[key]
+		if !ok {
+			if t.columns, t.rows, err = p(q, namespace, name, ordinals); err != nil {
+				return nil, 0, err
+			}
+			known[key] = t
+		}
+		return t.columns, t.rows, nil
+	}
+}
 
 // Virtual gives the rows of a system table.
 type Virtual struct {

@@ -132,7 +132,8 @@ func (e *Estimator) query(w *logical.With, n *logical.CTEScan) Relation {
 
 func (e *Estimator) join(n *logical.Join) Relation {
 	left, right := e.Of(n.Left), e.Of(n.Right)
-	on := SplitCondition(n.On, logical.Columns(n.Left), logical.Columns(n.Right))
+	rightColumns := logical.Columns(n.Right)
+	on := SplitCondition(n.On, logical.Columns(n.Left), rightColumns)
 	var foreignKeys map[int]column
 	if n.Kind == physical.Inner {
 		foreignKeys = describeForeignKeys(left, right, on)
@@ -146,7 +147,7 @@ func (e *Estimator) join(n *logical.Join) Relation {
 			return c
 		}
 		c := right.describe(expr.Column{Index: id})
-		c.isPadded = c.isPadded || c.sourceRows > 0 && (n.Kind == physical.Left || n.Kind == physical.Full)
+		c.isPadded = c.isPadded || rightColumns.Has(id) && (n.Kind == physical.Left || n.Kind == physical.Full)
 		return c
 	}}
 	if n.PerRange {

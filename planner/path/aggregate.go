@@ -235,11 +235,19 @@ func (c *chooser) chunkOf(n logical.Node) *logical.Chunk {
 func few(rows float64) int { return int(min(math.Ceil(max(rows, 1)), vector.MaxRows)) }
 
 // isRepeatable reports whether n can be read several times, with the same rows and no side effects.
-func isRepeatable(n logical.Node) bool {
+func isRepeatable(n logical.Node) bool { return repeatsForChunks(n) && !reads(n, isSystemTable) }
+
+func isSystemTable(leaf logical.Node) bool {
+	s, ok := leaf.(*logical.Scan)
+	return ok && s.Virtual
+}
+
+// repeatsForChunks is isRepeatable for the body of a Chunked, which computes a system table only once.
+func repeatsForChunks(n logical.Node) bool {
 	return logical.EffectOf(n) < expr.Raises && !logical.Volatile(n) && !reads(n, func(leaf logical.Node) bool {
 		switch leaf := leaf.(type) {
 		case *logical.Scan:
-			return leaf.Sample != nil || leaf.Virtual
+			return leaf.Sample != nil
 		case *logical.Input:
 			return true
 		}

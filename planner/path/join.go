@@ -85,7 +85,9 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 			limit = cost
 		}
 		if g.isLimited() && len(g.keys) > 0 && hashed.rows.IsDoubtful() { // its cost rests on a guess, and a page in order has a bound
-			limit = max(limit, cost)
+			if limit = max(limit, cost); !isDriven && c.isPageOfGuessedRows(n, s, g) {
+				limit += g.rows * (seekCost + fetchCost)
+			}
 		}
 		if p, ok := c.driven(n, s, g, limit); ok && c.total(p, n, g) < limit {
 			best, cost, isDriven = p, c.total(p, n, g), true
@@ -98,6 +100,14 @@ func (c *chooser) join(n *logical.Join, g goal) plan {
 		return c.withPreview(n, hashed)
 	}
 	return best
+}
+
+// isPageOfGuessedRows reports whether a goal asks for a page of an outer side whose size is a guess,
+// as that of "id > $1 AND id <= $2" is, and whose rows mostly have partners. The cost of a hash join
+// then has the lookups of only a few rows, and that of a lookup join has those of the whole page.
+// In fact the hash join needs at least as many.
+func (c *chooser) isPageOfGuessedRows(n *logical.Join, s sides, g goal) bool {
+	return g.rows <= maxCounted && c.rows(n) >= c.rows(s.outer)/2 && c.isCheapToPlan(s.outer) && c.whole(s.outer).rows.IsDoubtful()
 }
 
 // hashJoin plans a hash join with the sides that the rules have chosen. The side that is built probes the
@@ -180,7 +190,7 @@ func (c *chooser) driven(n *logical.Join, s sides, above goal, limit float64) (b
 	if !g.isLimited() && (mayBeMany || !reads(s.inner, c.mayBeLarge)) && len(split(n).LeftKeys) > 0 {
 		return best, false
 	}
-	if chunkCost+lookedUp*probeRowCost >= limit || !isRepeatable(s.inner) || !c.mayTry() {
+	if chunkCost+lookedUp*probeRowCost >= limit || !s.repeatsInner(g) || !c.mayTry() {
 		return best, false
 	}
 	if len(g.keys) > 0 && outerRows > maxSortedRows && !g.isLocking && !c.plan(s.outer, g).isOrdered() {
@@ -191,7 +201,7 @@ func (c *chooser) driven(n *logical.Join, s sides, above goal, limit float64) (b
 		best, ok = c.lookup(s, g, lookedUp)
 	}
 	isFed := ok && best.cost < limit || isBuilt && needed >= outerRows && len(split(n).LeftKeys) > 0
-	if needed*loopCost < limit && (!isFed || isTest && c.matches(s) > manyMatches || c.hasLargeGroups(s.inner)) {
+	if needed*loopCost < limit && isRepeatable(s.inner) && (!isFed || isTest && c.matches(s) > manyMatches || c.hasLargeGroups(s.inner)) {
 		if p, isPossible := c.nestedLoop(s, g); isPossible && (!ok || p.cost < best.cost) {
 			return p, true
 		}
@@ -259,7 +269,7 @@ func exprsOf(keys []physical.SortKey) []expr.Expr {
 func (c *chooser) lookup(s sides, g goal, needed float64) (_ plan, ok bool) {
 	isTest := s.kind == physical.Semi || s.kind == physical.Anti
 	on := estimate.SplitCondition(s.on, logical.Columns(s.outer), logical.Columns(s.inner))
-	if !s.suitsChunks() || len(on.LeftKeys) == 0 && (isTest || on.Inequalities == 0) {
+	if !s.suitsChunks(g) || len(on.LeftKeys) == 0 && (isTest || on.Inequalities == 0) {
 		return plan{}, false
 	}
 	probed, f := c.probe(s.on, s.outer, s.inner, needed)
@@ -275,7 +285,9 @@ func (c *chooser) lookup(s sides, g goal, needed float64) (_ plan, ok bool) {
 	// Without a Feed each chunk reads the whole inner side, so it should have all the rows that are needed.
 	chunked := &logical.Chunked{Input: outer.node, Rows: few(needed)}
 	if j.Feed == nil {
-		chunked.Rows, inner.cost = few(4*needed), 2*inner.cost
+		if inner.cost *= 2; !reads(s.inner, isSystemTable) || reads(s.inner, isStoredTable) { // a system table stays in memory
+			chunked.Rows = few(4 * needed)
+		}
 	} else if inner.rows.Likely > 0 && !g.isLimited() {
 		// If the search finds many more rows, it reads the side once, just as a hash join would.
 		inner.cost = min(inner.cost, openCost+inner.rows.Likely*(seekCost+fetchCost))
@@ -292,10 +304,26 @@ func (c *chooser) lookup(s sides, g goal, needed float64) (_ plan, ok bool) {
 }
 
 // suitsChunks reports whether the join may run once for each chunk of its outer side.
-func (s sides) suitsChunks() bool {
+func (s sides) suitsChunks(g goal) bool {
 	// The rows of an Input arrive one at a time, and the next may not exist until this one has been answered.
 	isInput := func(leaf logical.Node) bool { _, is := leaf.(*logical.Input); return is }
-	return isRepeatable(s.inner) && !reads(s.outer, isInput) && !slices.ContainsFunc(s.on, isUnrepeatable)
+	return s.repeatsInner(g) && !reads(s.outer, isInput) && !slices.ContainsFunc(s.on, isUnrepeatable)
+}
+
+// repeatsInner reports whether each chunk may read the inner side again. With a system table there,
+// that is worthwhile only if a LIMIT spares the rest of a stored table. The size of a system table
+// is unknown and often small, so a join that needs a partner there might pass over all outer rows.
+func (s sides) repeatsInner(g goal) bool {
+	if isRepeatable(s.inner) {
+		return true
+	}
+	needsPartner := s.kind == physical.Inner || s.kind == physical.Semi
+	return !needsPartner && g.isLimited() && repeatsForChunks(s.inner) && reads(s.outer, isStoredTable)
+}
+
+func isStoredTable(leaf logical.Node) bool {
+	s, ok := leaf.(*logical.Scan)
+	return ok && !s.Virtual
 }
 
 func isUnrepeatable(e expr.Expr) bool {

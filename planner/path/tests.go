@@ -38,7 +38,7 @@ func (c *chooser) firstRow(n logical.Node) plan {
 // chunks of the left side. But it reads the whole subquery for each, so it pays only if that is small.
 func (c *chooser) testInChunks(n *logical.Join, above goal) (_ plan, ok bool) {
 	hasKeys := n.Kind != physical.AntiNull && len(split(n).LeftKeys) > 0
-	if !n.Filters() || hasKeys || !above.isLimited() || len(above.keys) == 0 || !(sides{n.Kind, n.Left, n.Right, n.On}).suitsChunks() || !c.mayTry() {
+	if !n.Filters() || hasKeys || !above.isLimited() || len(above.keys) == 0 || !(sides{n.Kind, n.Left, n.Right, n.On}).suitsChunks(above) || !c.mayTry() {
 		return plan{}, false
 	}
 	g := above.scaled(1 / max(c.rows(n)/c.rows(n.Left), leastKept))

@@ -1,5 +1,7 @@
 package physical
 
+import "slices"
+
 // Traits is the set of properties by which the executor treats nodes of different kinds alike.
 type Traits uint16
 
@@ -104,4 +106,13 @@ func MayAddReferences(n Node) bool {
 		return false
 	}
 	return true
+}
+
+// ReadsVirtual reports whether n reads a system table or a transition table. Their provider serves one run.
+func ReadsVirtual(n Node) bool {
+	if p, ok := n.(*Precompute); ok && ReadsVirtual(p.Otherwise) {
+		return true
+	}
+	_, is := n.(*VirtualScan)
+	return is || slices.ContainsFunc(n.Inputs(), ReadsVirtual)
 }
