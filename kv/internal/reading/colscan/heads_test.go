@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/kv/internal/reading/readtest"
+	"github.com/dejaq/fasti/kv/vector"
 )
 
 // A changed shard is read as its segment plus its head, with or without a primary key, and neither from
@@ -67,4 +68,25 @@ func TestHeadSkipsEarlierParts(t *testing.T) {
 	require.Less(t, string(whole), string(f.locatorOf(f.Rows(f.Now())[0])))
 	require.Greater(t, string(firstKey()), string(f.locatorOf(f.Rows(f.Now())[2047])))
 	f.check(f.Now(), readtest.Start+3000)
+}
+
+// A caller decodes later rows into the memory of a vector that it was given. If that is a builder's, the builder
+// must not serve another scan, even though it has become small enough to be kept when its NULLs went away.
+func TestLentBuilderIsNotKept(t *testing.T) {
+	const rows = keptJoinedBytes / 8
+	f := newFixture(t, readtest.New(t), asLargeShard)
+	f.Insert(10)
+	source := f.open(&query{at: f.Now()})
+	s, out := &source.slots[0], new(vector.Vector)
+	for _, nulls := range [][]uint64{make([]uint64, rows/64), nil} {
+		source.resetJoined(0)
+		values := &vector.Vector{Kind: vector.Int64, Len: rows, I64: make([]int64, rows), Nulls: nulls}
+		require.NoError(t, s.joined.Append(&vector.Batch{Len: rows, Cols: []*vector.Vector{values}}))
+		require.Equal(t, nulls != nil, s.joined.Bytes() > keptJoinedBytes)
+		s.giveJoined(s.joined.Columns()[0], 0, rows, out)
+	}
+	require.NoError(t, source.Close())
+	if s.joined != nil {
+		require.NotSame(t, &s.joined.Columns()[0].I64[0], &out.I64[0])
+	}
 }

@@ -105,7 +105,8 @@ func (w *window) join(col int) (*vector.Vector, error) {
 // giveJoined sets out to rows [from, to) of the joined column v.
 func (s *slot) giveJoined(v *vector.Vector, from, to int, out *vector.Vector) {
 	own := *out
-	if *out = *s.picked.Slice(v, from, to); s.joined.Bytes() > keptJoinedBytes {
+	*out = *s.picked.Slice(v, from, to)
+	if s.isJoinedLent = s.isJoinedLent || s.joined.Bytes() > keptJoinedBytes; s.isJoinedLent {
 		return
 	}
 	// The caller will decode other rows into the memory of out, when another scan may have the builder.

@@ -156,6 +156,8 @@ type slot struct {
 	// Of a window of several parts, once it was asked for.
 	joined *vector.Builder
 	ready  bool
+	// isJoinedLent says that the caller's vector has memory of joined, which no later scan may then use.
+	isJoinedLent bool
 }
 
 // A closed Source keeps so many extents, and so many bytes of each joined column.
@@ -225,7 +227,7 @@ func (c *Source) Close() error {
 		if s.reader != nil {
 			err = errors.Join(err, s.reader.Close())
 		}
-		if s.joined != nil && s.joined.Bytes() > keptJoinedBytes {
+		if s.isJoinedLent || s.joined != nil && s.joined.Bytes() > keptJoinedBytes {
 			s.joined = nil
 		}
 		*s = slot{chunk: segment.Chunk{Chunk: s.chunk.Spare()}, joined: s.joined}
