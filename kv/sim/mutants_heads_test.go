@@ -41,8 +41,7 @@ var headMutants = []mutant{
 		{"kv/internal/storage/rowstore/replace.go", "g.breakAllTails()", ""},
 	}},
 	{"heads: a head outlasts its codec (H3)", [2]string{headDir, "TestShapeFollowsScans"}, []edit{
-		{headDir + "/cache.go", "(e.codec != q.Codec || !e.head.shape.has(q.Columns))", "!e.head.shape.has(q.Columns)"},
-		{headDir + "/cache.go", " || e.head.shape.codec != q.Codec", ""},
+		{headDir + "/shape.go", "s.codec == q.Codec && ", ""},
 	}},
 	{"heads: a tail outgrows the budget (H4)", [2]string{headDir, "TestBudget"}, []edit{
 		{"kv/internal/storage/copies/tail.go", "; !fits {", "; !fits && false {"},

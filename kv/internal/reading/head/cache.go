@@ -165,7 +165,7 @@ func (c *Cache) Read(q *Query, v *View) bool {
 func (c *Cache) visit(q *Query) (*entry, *head) {
 	c.mu.Lock()
 	e := c.shards[q.Key]
-	if e != nil && e.head != nil && (e.codec != q.Codec || !e.head.shape.has(q.Columns)) && q.MayLoad {
+	if e != nil && e.head != nil && !e.head.shape.serves(q) && q.MayLoad {
 		c.drop(e)
 	}
 	if e == nil || e.head == nil {
@@ -183,7 +183,7 @@ func (c *Cache) visit(q *Query) (*entry, *head) {
 		c.mu.Lock()
 	}
 	defer c.mu.Unlock()
-	if e == nil || e.head == nil || e.head.shape.codec != q.Codec || !e.head.shape.has(q.Columns) {
+	if e == nil || e.head == nil || !e.head.shape.serves(q) {
 		return nil, nil
 	}
 	return e, e.head

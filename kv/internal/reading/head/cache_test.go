@@ -190,3 +190,41 @@ func TestBudget(t *testing.T) {
 	f.read()
 	require.Equal(t, limit, f.held())
 }
+
+// A scan with a new codec arrives during the load for the old one. That head must not stay in its way.
+func TestCodecChangesDuringLoad(t *testing.T) {
+	f := newFixture(t, readtest.New(t), Options{})
+	f.Insert(1000)
+	codec, err := mvcc.NewCodec(f.Table)
+	require.NoError(t, err)
+	later := f.query
+	later.Codec, later.At = codec, f.Now()
+	f.AfterFollow = func() { f.cache.Read(&later, new(View)) }
+	f.visitsUntilLoaded()
+	f.query.Codec = codec
+	f.visitsUntilLoaded()
+}
+
+// The caller joins the rows of several layers in one morsel, so rows that are tested one by one must fit too.
+func TestPickKeepsToMaxRows(t *testing.T) {
+	f := newFixture(t, readtest.New(t), Options{IsEager: true})
+	f.Insert(4000)
+	f.Insert(4000)
+	require.True(t, f.read())
+	w := Wanted{Lo: math.MinInt64, Hi: math.MaxInt64, MaxRows: 3000, Filter: func(dst []uint32, hosts *vector.Vector, from, to int) []uint32 {
+		for row := from; row < to; row++ {
+			if hosts.Int(row) != 0 {
+				dst = append(dst, uint32(row))
+			}
+		}
+		return dst
+	}}
+	total := 0
+	for at, rows := new(Cursor), 1; rows > 0; total += rows {
+		var err error
+		rows, err = f.view.Pick(0, &w, at, nil)
+		require.NoError(t, err)
+		require.LessOrEqual(t, rows, w.MaxRows)
+	}
+	require.Equal(t, 6400, total)
+}

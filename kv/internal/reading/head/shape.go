@@ -67,8 +67,9 @@ func (s *shape) position(ordinal int) int {
 	return slices.Index(s.ordinals, ordinal)
 }
 
-func (s *shape) has(columns []int) bool {
-	return !slices.ContainsFunc(columns, func(o int) bool { return s.position(o) < 0 })
+// serves reports whether the shape has the codec and the columns of a scan.
+func (s *shape) serves(q *Query) bool {
+	return s.codec == q.Codec && !slices.ContainsFunc(q.Columns, func(o int) bool { return s.position(o) < 0 })
 }
 
 // segmentColumns describes the columns as a segment does.

@@ -15,6 +15,9 @@ import (
 // Base stands for the segment's copy among the layers of a View, which are numbered from 0 upward.
 const Base = -1
 
+// MinRoom is the number of rows for which a caller of Pick must have room.
+const MinRoom = 2 * fewRows
+
 // View is a head as one scan sees it. It stays valid whatever happens to the head. One goroutine uses it at a time.
 type View struct {
 	head   *head
@@ -127,7 +130,7 @@ type Wanted struct {
 	Lo, Hi int64
 	// Desc returns each indexed series from its latest row on, and EndsOnly may leave out all but its first row.
 	Desc, EndsOnly bool
-	// MaxRows bounds the rows of one call.
+	// MaxRows bounds the rows of one call. If it is below MinRoom, a call may return up to that many.
 	MaxRows int
 	// Columns are like those of Query.
 	Columns []int
@@ -161,12 +164,10 @@ func (v *View) Pick(layer int, w *Wanted, at *Cursor, dst []*vector.Builder) (ro
 		}
 	}
 	times, columns := r.times(h.shape), r.rows.Columns()
-	for size.indexed+at.tested < size.rows && len(v.rows) < most {
+	for room := max(w.MaxRows, MinRoom); size.indexed+at.tested < size.rows && len(v.rows) < most; {
+		// Testing fewRows at a time saves calls of the filter, but all of them may turn out to be wanted.
 		from, before := size.indexed+at.tested, len(v.rows)
-		to := min(size.rows, from+max(most-before, fewRows))
-		if before+to-from > vector.MaxRows {
-			break
-		}
+		to := min(size.rows, from+min(max(most-before, fewRows), room-before))
 		v.rows, at.tested = w.Filter(v.rows, columns[0], from, to), to-size.indexed
 		kept := slices.DeleteFunc(v.rows[before:], func(row uint32) bool {
 			return times != nil && (times[row] < w.Lo || w.Hi < times[row]) || !v.sees(r, row)
