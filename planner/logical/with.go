@@ -26,6 +26,8 @@ type (
 		Effect expr.Effect
 		// HasAtMostOneRow is set if the form of the query shows that.
 		HasAtMostOneRow bool
+		// IsRead says which of Out were needed when the plan was last pruned. It is nil before that.
+		IsRead []bool
 	}
 )
 

@@ -15,6 +15,8 @@ func Prune(n logical.Node, need logical.Set) logical.Node {
 	switch n := n.(type) {
 	case *logical.Scan:
 		return pruneScan(n, need)
+	case *logical.CTEScan:
+		return pruneCTEScan(n, need)
 	case *logical.Values:
 		return pruneValues(n, need)
 	case *logical.Project:

@@ -82,6 +82,7 @@ func Apply(root logical.Node, need logical.Set, o Options) (logical.Node, error)
 			tables.Queries = append(tables.Queries, &logical.With{ID: q.with.ID, Query: q.root, Out: q.with.Out})
 		}
 	}
+	pruneQueries(queries)
 	root = queries[len(queries)-1].root
 	for _, q := range slices.Backward(queries[:len(queries)-1]) {
 		root = q.with.With([]logical.Node{q.root, root})
