@@ -38,12 +38,12 @@ type column struct {
 	pair    pairTable
 
 	watch *watch
-	flat  vector.Scratch
-	value []uint64      // words of a batch, by row
-	nulls []uint64      // null bits of the batch, nil for none
-	codes []uint32      // numbers of a batch, by row
-	wide  [][2]uint64   // normalized intervals of a batch, by row
-	spans []vector.Span // normalized numerics and jsonb of a batch, by row
+	flat  *vector.Scratch // nil until it is needed, because it is half of a small table
+	value []uint64        // words of a batch, by row
+	nulls []uint64        // null bits of the batch, nil for none
+	codes []uint32        // numbers of a batch, by row
+	wide  [][2]uint64     // normalized intervals of a batch, by row
+	spans []vector.Span   // normalized numerics and jsonb of a batch, by row
 	arena []byte
 	remap remap
 	// large is the last dictionary that seemed too large to remap, and largeRows how many rows have used it.
@@ -126,7 +126,7 @@ func (c *column) number(ids []uint32, v *vector.Vector, rows vector.Rows, insert
 		return c.numberDict(ids, v, sel, insert, fresh)
 	}
 	if v.Form != vector.Scaled || c.t != types.Numeric {
-		v = c.flat.Flatten(v, rows)
+		v = c.flatten(v, rows)
 	}
 	switch c.class {
 	case texts:
@@ -350,7 +350,7 @@ func (c *column) numberDict(ids []uint32, v *vector.Vector, sel []uint16, insert
 // words gives the values of v, of class words, as c.value, and its null bits as
 // c.nulls.
 func (c *column) words(v *vector.Vector, rows vector.Rows) {
-	v = c.flat.Flatten(v, rows)
+	v = c.flatten(v, rows)
 	n := v.Len
 	c.value = resize(c.value, n)
 	w := c.value[:n]
@@ -471,4 +471,14 @@ func resize[T any](s []T, n int) []T {
 		return make([]T, n, max(n, min(2*n, vector.MaxRows)))
 	}
 	return s[:n]
+}
+
+func (c *column) flatten(v *vector.Vector, rows vector.Rows) *vector.Vector {
+	if v.Form == vector.Flat {
+		return v
+	}
+	if c.flat == nil {
+		c.flat = new(vector.Scratch)
+	}
+	return c.flat.Flatten(v, rows)
 }

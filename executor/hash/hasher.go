@@ -67,7 +67,7 @@ func (h *Hasher) hash(keys []*vector.Vector, rows vector.Rows) {
 			}
 			continue
 		}
-		v := c.flat.Flatten(keys[i], rows)
+		v := c.flatten(keys[i], rows)
 		if c.class == pairs {
 			vals := c.pairsOf(v)
 			for _, r := range sel {

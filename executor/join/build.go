@@ -261,7 +261,7 @@ func (b *Build) numberAll(q *op.Context, ids []uint32, buf *[]uint16) error {
 		if err := q.Check(); err != nil {
 			return err
 		}
-		batch := w.Slice(b.rows.Columns(), at, min(at+vector.MaxRows, n))
+		batch := w.Of(b.rows, at, min(at+vector.MaxRows, n))
 		keys, err := b.keys.Run(q, batch)
 		if err != nil {
 			return err

@@ -59,12 +59,21 @@ func (w *pairWindow) done(n int) *vector.Batch {
 // gather returns pairs of rows; NoRow on the right is NULL.
 func (w *pairWindow) gather(left []*vector.Vector, l []uint32, right []*vector.Vector, r []uint32) *vector.Batch {
 	for i, v := range left {
-		w.cols[i] = constantIfSingle(v, w.part(i).Gather(v, l))
+		if w.cols[i] = v; !isOnlyRow(v, l) {
+			w.cols[i] = constantIfSingle(v, w.part(i).Gather(v, l))
+		}
 	}
 	for i, v := range right {
-		w.cols[w.left+i] = constantIfSingle(v, w.part(w.left+i).Gather(v, r))
+		if w.cols[w.left+i] = v; !isOnlyRow(v, r) {
+			w.cols[w.left+i] = constantIfSingle(v, w.part(w.left+i).Gather(v, r))
+		}
 	}
 	return w.done(len(l))
+}
+
+// isOnlyRow reports whether gathering some rows would merely copy a column of one row, as in a lookup by key.
+func isOnlyRow(v *vector.Vector, rows []uint32) bool {
+	return v.Len == 1 && len(rows) == 1 && rows[0] == 0 && v.Form == vector.Flat
 }
 
 // constantIfSingle turns the gathered copies of a column's only value into a constant. Functions prepare
@@ -86,6 +95,8 @@ func (w *pairWindow) beside(left, right []*vector.Vector, r []uint32, equal []*v
 		switch {
 		case all && w.twins[i] >= 0:
 			w.cols[w.left+i] = equal[w.twins[i]]
+		case isOnlyRow(v, r):
+			w.cols[w.left+i] = v
 		case all:
 			w.cols[w.left+i] = constantIfSingle(v, w.part(w.left+i).GatherAll(v, r))
 		default:

@@ -186,7 +186,7 @@ func (q *Context) Child(ctx context.Context) *Context {
 		Go: ctx, Task: q.Task, BatchRows: q.BatchRows, Workers: q.Workers, Memory: q.Memory, WorkMem: q.WorkMem, Spool: q.Spool, Pool: q.Pool,
 		SiteWorkers: q.SiteWorkers,
 		Values:      q.Values, Now: q.Now, Clock: q.Clock, Expiry: q.Expiry, Params: q.Params, Session: q.Session, System: q.System, Notice: q.Notice,
-		Text: NewAccount(q.Memory, math.MaxInt64), TextBudget: q.TextBudget, Rows: q.Rows, CallsRoutines: q.CallsRoutines,
+		Text: NewAccount(q.Memory, math.MaxInt64), TextBudget: q.TextBudget, Rows: q.Rows, CallsRoutines: q.CallsRoutines, Scalars: q.Scalars,
 	}
 }
 

@@ -62,7 +62,10 @@ func (s *Source) Open(q *op.Context) error {
 	if s.opened {
 		return s.err
 	}
-	s.opened = true
+	if s.opened = true; keyfilter.IsUnread(q.Go) { // the barriers and the snapshot would be in vain
+		s.leads, s.keyFilters = nil, nil
+		return nil
+	}
 	if s.node.Sample != nil {
 		if s.sample, s.err = newSample(q, s.node.Sample); s.err != nil {
 			return s.err

@@ -128,7 +128,7 @@ func (w *writer) Next() (*vector.Batch, error) {
 	if len(w.order.ranks) > 1 {
 		return w.window.Gather(w.kept.Columns(), w.order.between(from, w.given)), nil
 	}
-	return w.window.Slice(w.kept.Columns(), from, w.given), nil
+	return w.window.Of(w.kept, from, w.given), nil
 }
 
 func (w *writer) run() error {

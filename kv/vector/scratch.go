@@ -380,6 +380,16 @@ func (w *Window) Slice(cols []*Vector, from, to int) *Batch {
 	return &w.batch
 }
 
+// Of is Slice for the rows of a Builder, which must not change while the batch is in use. It needs no
+// memory of its own if those are all, as they are in a short statement.
+func (w *Window) Of(b *Builder, from, to int) *Batch {
+	if from > 0 || to < b.Len() {
+		return w.Slice(b.Columns(), from, to)
+	}
+	w.batch = Batch{Len: to, Cols: b.Columns()}
+	return &w.batch
+}
+
 // Select returns the rows of b in sel as a dense batch.
 func (w *Window) Select(b *Batch, sel []uint16) *Batch {
 	w.prepare(len(b.Cols))

@@ -231,7 +231,8 @@ func (b *Binding) AppendArgs(dst []vector.Datum, vars []Value) ([]vector.Datum, 
 // not lend the parameters whose numbers are in whole, and lends nothing if loans is nil.
 func (b *Binding) LendArgs(dst []vector.Datum, vars []Value, loans *nested.Loans, whole []int) ([]vector.Datum, error) {
 	decoded := -1 // the slot whose fields are in fields
-	var fields []vector.Datum
+	var memory [16]vector.Datum
+	fields := memory[:0]
 	for i, ref := range b.params {
 		if ref.Field < 0 {
 			if v := &vars[ref.Slot]; loans != nil && v.IsLongArray() && !slices.Contains(whole, i+1) {
@@ -243,7 +244,7 @@ func (b *Binding) LendArgs(dst []vector.Datum, vars []Value, loans *nested.Loans
 		}
 		if decoded != ref.Slot {
 			var err error
-			if _, fields, err = Fields(vars[ref.Slot]); err != nil {
+			if _, fields, err = fieldsIn(fields, vars[ref.Slot]); err != nil {
 				return nil, err
 			}
 			decoded = ref.Slot

@@ -27,7 +27,10 @@ func Row(fields []types.Field, values []vector.Datum) vector.Datum {
 
 // Fields decodes a row. The fields of a NULL row are NULL. If the row's type has no Def, the
 // fields are named f1, f2 and so on, and have the types that the encoding records.
-func Fields(row Value) ([]types.Field, []vector.Datum, error) {
+func Fields(row Value) ([]types.Field, []vector.Datum, error) { return fieldsIn(nil, row) }
+
+// fieldsIn is Fields in the memory of dst.
+func fieldsIn(dst []vector.Datum, row Value) ([]types.Field, []vector.Datum, error) {
 	var fields []types.Field
 	if row.Type.Def != nil {
 		fields = row.Type.Def.Fields
@@ -39,7 +42,7 @@ func Fields(row Value) ([]types.Field, []vector.Datum, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	values := make([]vector.Datum, r.Len())
+	values := slices.Grow(dst[:0], r.Len())[:r.Len()]
 	for i := range values {
 		var id types.ID
 		if id, values[i], err = r.Next(); err != nil {

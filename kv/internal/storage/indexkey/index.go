@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"slices"
+	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -46,8 +47,27 @@ type Field struct {
 	Order  keys.Order
 }
 
-// Of describes the indexes of a table that have entries.
+// described has the results of Of for some tables, by their IDs. Every statement that writes a table or
+// searches an index needs them.
+var described [256]atomic.Pointer[description]
+
+type description struct {
+	table   *schema.Table
+	indexes []Index
+}
+
+// Of describes the indexes of a table that have entries. The caller must not change the result.
 func Of(s *layout.Layout) []Index {
+	slot := &described[int(s.Table.ID)%len(described)]
+	d := slot.Load()
+	if d == nil || d.table != s.Table {
+		d = &description{s.Table, describe(s)}
+		slot.Store(d)
+	}
+	return d.indexes
+}
+
+func describe(s *layout.Layout) []Index {
 	t := s.Table
 	var all []Index
 	derived := len(t.Columns)
