@@ -22,6 +22,7 @@ type Seeker struct {
 	key    []byte
 	reader *View
 	parts  *Parts // nil before one was looked for
+	spare  *Parts // closed; it takes kilobytes
 
 	dir         directory.Reader
 	inDirectory bool // the last key's shard is
@@ -35,7 +36,7 @@ func NewSeeker(r *View) *Seeker { return new(Seeker).Open(r) }
 
 // Open is NewSeeker in the memory of a Seeker that is new or has been closed.
 func (s *Seeker) Open(r *View) *Seeker {
-	*s = Seeker{key: s.key[:0], reader: r, dir: r.directory()}
+	*s = Seeker{key: s.key[:0], spare: s.spare, reader: r, dir: r.directory()}
 	return s
 }
 
@@ -47,7 +48,7 @@ func (s *Seeker) Close() error { return errors.Join(s.dir.Close(), s.closeStore(
 
 func (s *Seeker) closeStore() (err error) {
 	if s.parts != nil {
-		err = s.parts.Close()
+		s.spare, err = s.parts, s.parts.Close()
 	}
 	if s.it != nil {
 		err = errors.Join(err, s.it.Close())
@@ -93,9 +94,13 @@ func (s *Seeker) Get(key []byte, q Query) (v Version, err error) {
 		return v, err
 	}
 	if s.parts == nil {
-		if s.parts, err = partsBeside(s.reader, q.At); err != nil {
+		if s.spare == nil {
+			s.spare = new(Parts)
+		}
+		if err := s.spare.open(s.reader, q.At); err != nil {
 			return v, err
 		}
+		s.parts, s.spare = s.spare, nil
 	}
 	s.parts.at = q.At
 	part, _, err := s.parts.Find(s.key[:len(key)])

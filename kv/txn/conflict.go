@@ -6,6 +6,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
 	"github.com/dejaq/fasti/kv/internal/storage/indexkey"
+	"github.com/dejaq/fasti/kv/internal/storage/rowstore"
 	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/layout"
@@ -87,6 +88,9 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 	}
 	own, remote := &writebuf.Lookup{}, t.db.shared()
 	seek := t.statement().newProber(tbl.Storage(), remote)
+	if len(rows) == 1 {
+		seek.Access = rowstore.One // the insert asks for the same key
+	}
 	locators := make([][]byte, len(rows))
 	var arena []byte // of the locators
 	// Neighbouring rows mostly share their uniqueness shard, which is then looked up once.

@@ -152,9 +152,14 @@ func (t *tableShards) appendRange(dst []schema.Shard, lo, hi int64, nulls bool, 
 	if skip != nil {
 		runs = slices.DeleteFunc(slices.Clone(runs), skip)
 	}
+	const fewShards = 8
 	most := 0
 	for _, r := range runs {
-		most += r.live
+		if r.first >= lo && r.end <= hi {
+			most += r.live
+		} else { // a short range of times has few of them
+			most += min(r.live, fewShards)
+		}
 	}
 	dst = slices.Grow(dst, most)
 	for _, r := range runs {

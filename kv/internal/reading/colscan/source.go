@@ -52,7 +52,7 @@ type Versions interface {
 	Begin(u *read.Unit) (own *mvcc.Overlay, err error)
 	// SeekRange starts on the row versions and own writes in a range of store keys. The rows of parts
 	// are left out unless withParts is set.
-	SeekRange(from, to []byte, own *mvcc.Overlay, withParts bool)
+	SeekRange(from, to []byte, own *mvcc.Overlay, withParts bool) error
 }
 
 // Serves reports whether a scan without an index should use a Source. That is not worth it for a
@@ -282,7 +282,9 @@ func (c *Source) Next() (read.Morsel, error) {
 			return nil, nil
 		}
 		if e := &c.pending[0]; e.kind == fromVersions || e.kind == fromRows {
-			c.versions.SeekRange(e.from, e.to, c.own.Within(e.from, e.to), e.kind == fromRows)
+			if err := c.versions.SeekRange(e.from, e.to, c.own.Within(e.from, e.to), e.kind == fromRows); err != nil {
+				return nil, err
+			}
 			c.inVersions = true
 		} else if ok, err := c.nextWindow(e, &c.morsel.window); err != nil {
 			return nil, err

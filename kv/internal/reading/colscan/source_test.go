@@ -61,12 +61,13 @@ func (v *versions) Decode(col, from, to int, out *vector.Vector) error {
 func (v *versions) Begin(*read.Unit) (*mvcc.Overlay, error) { return v.own, nil }
 func (v *versions) Close() error                            { return v.scanner.Close() }
 
-func (v *versions) SeekRange(from, to []byte, own *mvcc.Overlay, withParts bool) {
+func (v *versions) SeekRange(from, to []byte, own *mvcc.Overlay, withParts bool) error {
 	if v.hasMore = true; withParts {
 		v.scanner.Seek(from, to, own)
 	} else {
 		v.scanner.SeekVersionsUnder(from, to, own)
 	}
+	return nil
 }
 
 func (v *versions) Next() (_ read.Morsel, err error) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/dejaq/fasti/kv/internal/storage/indexkey"
 	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
@@ -26,9 +27,9 @@ var errKeysInScope = errors.New("txn: a lookup of whole keys cannot be divided a
 func (sn *Snapshot) keep(ctx context.Context, sc *Scan) ([]schema.Shard, error) {
 	switch s := &sc.spec; {
 	case len(s.Key) == 0:
-		return sc.keepPartitionsOfLeads(sn.rowShards(s)), nil
+		return sc.keepPartitionsOfLeads(sn.appendPrefixShards(sc.listMemory(), s)), nil
 	case len(s.Key) < len(s.Table.Key):
-		return sn.PrefixShards(s), nil
+		return sn.appendPrefixShards(sc.listMemory(), s), nil
 	case sn.Scope != nil:
 		return nil, errKeysInScope
 	default:
@@ -87,19 +88,25 @@ func (s *Scan) keepOnly(shards []schema.Shard, isWanted func(position int, sh *s
 	return kept
 }
 
-// rowShards returns the shards within the time bounds of a scan.
-func (sn *Snapshot) rowShards(s *read.Spec) []schema.Shard {
-	lo, hi, nulls := s.Times()
-	return sn.shards(s.Table.Storage(), lo, hi, nulls)
+// shardLists has memory for the shards of a table with a day or two of slices. A scan for the latest row lists
+// them all and reads one, so fresh memory would be a large part of its cost.
+var shardLists = sync.Pool{New: func() any { return new(shardList) }}
+
+type shardList [256]schema.Shard
+
+// listMemory returns an empty list, which is valid until the scan is closed.
+func (s *Scan) listMemory() []schema.Shard {
+	s.list = shardLists.Get().(*shardList) //nolint:errcheck // the pool holds only this type
+	return s.list[:0]
 }
 
-// shards returns the shards of a sliced table that may hold times in [lo, hi).
-func (sn *Snapshot) shards(id schema.TableID, lo, hi int64, nulls bool) []schema.Shard {
+// shards returns the shards of a sliced table that may hold times in [lo, hi). It may use the memory of dst.
+func (sn *Snapshot) shards(dst []schema.Shard, id schema.TableID, lo, hi int64, nulls bool) []schema.Shard {
 	if lo >= hi && lo != math.MaxInt64 {
 		lo, hi = math.MinInt64, math.MinInt64 // no time at all
 	}
 	if sn.Scope == nil {
-		return sn.View.Shards(id, lo, hi, nulls)
+		return sn.View.AppendShards(dst, id, lo, hi, nulls)
 	}
 	return sn.View.ShardsIn(id, lo, hi, nulls, func(g schema.GroupID) bool {
 		_, wanted := sn.Scope.Witnesses[g]
@@ -160,13 +167,17 @@ func boundsOfKey(s *read.Spec, sp *layout.Layout, key []vector.Datum) keyBounds 
 
 // PrefixShards returns the shards that may hold rows of a scan that fixes a part of the primary
 // key.
-func (sn *Snapshot) PrefixShards(s *read.Spec) []schema.Shard {
+func (sn *Snapshot) PrefixShards(s *read.Spec) []schema.Shard { return sn.appendPrefixShards(nil, s) }
+
+// appendPrefixShards is PrefixShards in the memory of an empty list.
+func (sn *Snapshot) appendPrefixShards(dst []schema.Shard, s *read.Spec) []schema.Shard {
 	if len(s.Key) == 0 {
-		return sn.rowShards(s)
+		lo, hi, nulls := s.Times()
+		return sn.shards(dst, s.Table.Storage(), lo, hi, nulls)
 	}
 	tbl, sp := s.Table, layout.Of(s.Table)
 	b := boundsOfKey(s, &sp, s.Key)
-	shards := sn.shards(tbl.Storage(), b.lo, b.hi, s.Nulls && !sp.KeyHasTime)
+	shards := sn.shards(dst, tbl.Storage(), b.lo, b.hi, s.Nulls && !sp.KeyHasTime)
 	if b.partitioned && tbl.Partitions > 1 {
 		shards = slices.DeleteFunc(shards, func(sh schema.Shard) bool {
 			return sh.ID.Partition != b.at.Partition && sh.ID.Partition != schema.NullPartition

@@ -36,6 +36,7 @@ type Scan struct {
 	// afterGap has the shards that follow a pruned shard in their group. Each begins a unit, because
 	// a unit's key range would otherwise include that shard again.
 	afterGap map[schema.ShardID]bool
+	list     *shardList // see listMemory
 
 	cutting sync.Mutex // guards the next three fields from the first Open on
 	units   []read.Unit
@@ -81,7 +82,8 @@ func (s *Scan) newSource(origin *read.Origin) (read.Source, error) {
 	case s.readsColumns():
 		return newColumnSource(s, origin)
 	default:
-		return newVersionSource(s, origin)
+		v := &versionSource{scan: s, origin: origin}
+		return v, v.open()
 	}
 }
 
@@ -133,7 +135,7 @@ func (s *Scan) Small(rows int64) bool {
 	if s.cutNext != nil {
 		return false
 	}
-	if len(s.units) == 1 && s.units[0].Count > 1 && !s.spec.Table.Sliced() {
+	if len(s.units) == 1 && s.units[0].Count > 1 && (!s.spec.Table.Sliced() || s.readsOneSeries()) {
 		return true // a second reader would find no work
 	}
 	if s.index != nil && s.index.work > 0 {
@@ -185,6 +187,8 @@ func (s *Scan) Close() error {
 	if s.closed.Swap(true) {
 		return nil
 	}
-	s.cache.Close()
+	if s.cache.Close(); s.list != nil {
+		shardLists.Put(s.list)
+	}
 	return s.snap.Close()
 }

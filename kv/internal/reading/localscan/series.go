@@ -6,14 +6,18 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// This file prepares a scan for which colscan.IsSeries holds.
+// This file prepares the scans of one series.
 
 const (
 	// fewOwnBytes bounds the writes of the scan's transaction, because it lays those of all series over each unit.
 	fewOwnBytes = 4 << 10
-	// Up to fewSeriesShards are searched without asking their summaries first.
+	// Up to fewSeriesShards are searched by one worker, and without asking their summaries first.
 	fewSeriesShards = 8
 )
+
+func (s *Scan) readsOneSeries() bool {
+	return s.isSeries || len(s.spec.Leads) == 1 && s.spec.Table.Sliced() && s.readsColumns()
+}
 
 func (s *Scan) hasFewOwnWrites() bool {
 	for _, view := range s.own {

@@ -9,8 +9,10 @@ import (
 // versionSource reads ranges of row keys row by row. The scanner merges the store, the directory and
 // the transaction's own writes.
 type versionSource struct {
-	rowReader
-	scan *Scan
+	rowReader  // empty until open, because a scan of columns often has no use for it
+	scan       *Scan
+	origin     *read.Origin
+	isInOrigin bool // for the morsel
 	// inRange means that the scanner has more rows. pending has the ranges that follow them.
 	inRange bool
 	pending []read.Unit
@@ -18,20 +20,26 @@ type versionSource struct {
 	group schema.GroupID
 }
 
-func newVersionSource(s *Scan, origin *read.Origin) (*versionSource, error) {
-	rows, err := s.newRowReader(origin)
-	if err != nil {
-		return nil, err
+func (v *versionSource) open() (err error) {
+	if v.scanner == nil {
+		v.rowReader, err = v.scan.newRowReader(v.origin)
 	}
-	return &versionSource{rowReader: rows, scan: s}, nil
+	return err
+}
+
+func (v *versionSource) Close() error {
+	if v.scanner == nil {
+		return nil
+	}
+	return v.rowReader.Close()
 }
 
 func (v *versionSource) String() string { return "versions" }
 
 func (v *versionSource) Seek(units []read.Unit) error {
-	v.pending, v.inRange, v.morsel.inOrigin = units, false, true
+	v.pending, v.inRange, v.isInOrigin = units, false, true
 	if ranges := units[0].Ranges; ranges != nil {
-		v.pending, v.morsel.inOrigin = ranges, false
+		v.pending, v.isInOrigin = ranges, false
 	}
 	return nil
 }
@@ -51,6 +59,7 @@ func (v *versionSource) seekRange(u *read.Unit, own *mvcc.Overlay) {
 
 func (v *versionSource) Next() (_ read.Morsel, err error) {
 	rows := &v.morsel.rows
+	v.morsel.inOrigin = v.isInOrigin
 	for rows.Reset(); v.inRange || len(v.pending) > 0; {
 		if !v.inRange {
 			own, err := v.ownWrites(&v.pending[0])
@@ -65,7 +74,7 @@ func (v *versionSource) Next() (_ read.Morsel, err error) {
 			break
 		}
 	}
-	if !v.scan.spec.Table.Sliced() && v.morsel.inOrigin && v.group != 0 && rows.Rows() > 0 {
+	if !v.scan.spec.Table.Sliced() && v.isInOrigin && v.group != 0 && rows.Rows() > 0 {
 		v.scan.env.Host.Rows().CountScanned(v.group, v.scan.spec.Table.Storage(), rows.Rows())
 	}
 	return v.morsel.orNil(err)

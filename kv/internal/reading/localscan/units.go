@@ -18,6 +18,10 @@ func (s *Scan) cutRows(shards []schema.Shard) {
 		s.addUnits(shards, most) // a unit for each partition would cost more than its rows
 		return
 	}
+	if s.readsOneSeries() && len(shards) <= fewSeriesShards {
+		s.addUnits(shards, most)
+		return
+	}
 	// Small enough that all workers find work until the end, large enough that
 	// seeking does not show.
 	s.addUnits(shards, max(1, min(most, len(shards)/64)))
@@ -46,7 +50,10 @@ func (s *Scan) addUnits(shards []schema.Shard, most int) {
 	if !s.isSeries {
 		prefix = s.codec.AppendKeyPrefix(nil, s.spec.Key)
 	}
-	byGroup := make(map[schema.GroupID]int) // open unit
+	var byGroup map[schema.GroupID]int // the open unit, if partitions alternate
+	if s.spec.Table.Partitions > 1 {
+		byGroup = map[schema.GroupID]int{}
+	}
 	null := schema.ShardID{Table: s.spec.Table.Storage(), Partition: schema.NullPartition}
 	columns := s.readsColumns()
 	open := 0 // the unit of the shard before
@@ -69,7 +76,9 @@ func (s *Scan) addUnits(shards []schema.Shard, most int) {
 				continue
 			}
 		}
-		open, byGroup[sh.Group] = len(s.units), len(s.units)
+		if open = len(s.units); byGroup != nil {
+			byGroup[sh.Group] = open
+		}
 		u := read.Unit{Group: sh.Group, First: sh.ID, Last: sh.ID, Block: segment.Block(s.spec.Table, sh.ID.Start), Count: 1}
 		if columns {
 			u.Shards = append(make([]schema.ShardID, 0, min(most, len(shards)-j)), sh.ID)
