@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/executor"
 	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/scan"
 	"github.com/dejaq/fasti/executor/scan/scantest"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/wire"
@@ -88,7 +89,7 @@ func (c *cluster) AtSites(ctx context.Context, _ read.Spec, open func(context.Co
 	return nil
 }
 
-func (c *cluster) visit(_ context.Context, read []byte) (executor.Txn, func(), error) {
+func (c *cluster) visit(_ context.Context, read []byte) (scan.Store, func(), error) {
 	if len(read) != 1 {
 		return nil, nil, errors.New("invalid read")
 	}

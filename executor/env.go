@@ -130,12 +130,12 @@ func (t *Bound) AtSites(ctx context.Context, s read.Spec, open func(context.Cont
 
 // VisitsOf returns the Visit of a node's transactions.
 func VisitsOf(db *txn.DB) Visit {
-	return func(ctx context.Context, request []byte) (Txn, func(), error) {
+	return func(ctx context.Context, request []byte) (scan.Store, func(), error) {
 		v, err := db.Visit(ctx, request)
 		if err != nil {
 			return nil, nil, err
 		}
-		return siteTxn{reads: v}, v.Close, nil
+		return v, v.Close, nil
 	}
 }
 
@@ -145,6 +145,6 @@ type siteTxn struct {
 	reads scan.Store
 }
 
-func (t siteTxn) Scan(ctx context.Context, s read.Spec) (read.Scan, error) {
+func (t *siteTxn) Scan(ctx context.Context, s read.Spec) (read.Scan, error) {
 	return t.reads.Scan(ctx, s)
 }

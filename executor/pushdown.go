@@ -281,8 +281,8 @@ func (p *pushdown) Close() error {
 	return errors.Join(errs...)
 }
 
-// Visit returns the transaction in which a site reads for a coordinator, and a function that ends it.
-type Visit func(ctx context.Context, read []byte) (_ Txn, end func(), err error)
+// Visit returns the store from which a site reads for a coordinator, and a function that ends it.
+type Visit func(ctx context.Context, read []byte) (_ scan.Store, end func(), err error)
 
 // Build is the Build of a fragment.Site.
 func (visit Visit) Build(ctx context.Context, t fragment.Task) (_ op.Operator, release func(), err error) {
@@ -290,18 +290,24 @@ func (visit Visit) Build(ctx context.Context, t fragment.Task) (_ op.Operator, r
 	if err != nil {
 		return nil, nil, err
 	}
-	built := false
+	if t.Kept != nil && t.Kept.Root != nil {
+		t.Kept.Rebind(store)
+		return t.Kept.Root, end, nil
+	}
+	built, current := false, &siteTxn{reads: store}
 	defer func() { // also after a panic, or the transaction would hold back garbage collection
 		if !built {
 			end()
 		}
 	}()
 	// The coordinator may stop after any row, so the rows before a failing row have to reach it.
-	b := &builder{env: &Env{Txn: store, analysis: demand.Analyze(t.Plan, new(op.Demand))}, inputs: t.Inputs}
+	b := &builder{env: &Env{Txn: current, analysis: demand.Analyze(t.Plan, new(op.Demand))}, inputs: t.Inputs}
 	if t.Stats != nil {
 		b.env.Profile = &Profile{nodes: t.Stats}
 	}
 	root, err := b.build(t.Plan)
-	built = err == nil
+	if built = err == nil; built && t.Kept != nil {
+		t.Kept.Root, t.Kept.Rebind = root, func(store scan.Store) { current.reads = store }
+	}
 	return root, end, err
 }

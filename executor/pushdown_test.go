@@ -145,6 +145,26 @@ func TestPushdownCarriesSettings(t *testing.T) {
 	}
 }
 
+// A site keeps the operators of a short fragment, and runs them again with other parameters.
+func TestSitesReuseOperators(t *testing.T) {
+	d := readings(t)
+	d.cluster.site.Workers = 1
+	var mu sync.Mutex
+	runs, distinct := 0, map[op.Operator]bool{}
+	d.cluster.onBuild = func(root op.Operator) op.Operator {
+		mu.Lock()
+		defer mu.Unlock()
+		runs, distinct[root] = runs+1, true
+		return root
+	}
+	for n := range int64(6) {
+		d.options.Params = []vector.Datum{vector.IntDatum(n)}
+		require.NotEmpty(t, d.pushed(t, "SELECT max(f), count(*) FROM r WHERE n = $1"))
+	}
+	require.Equal(t, 6*d.cluster.sites, runs)
+	require.LessOrEqual(t, len(distinct), d.cluster.sites)
+}
+
 // A right side that exceeds the budget stays, and so do the joins above it. Those below it still go.
 func TestPushdownCutsBelowLargeJoin(t *testing.T) {
 	d := readings(t)

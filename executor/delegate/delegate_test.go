@@ -172,11 +172,11 @@ func TestSiteKeepsPlans(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, []schema.TableID{1}, j.Footprint().Storages)
 	}
-	for id := range schema.TableID(2 * maxPlans) {
+	for id := range schema.TableID(2 * fragment.MaxPlans) {
 		_, err := s.Open(encodeJob("v", physical.Encode(lookup(keyedTable(id+1))), true))
 		require.NoError(t, err)
 	}
-	require.Len(t, s.plans, maxPlans)
+	require.Equal(t, fragment.MaxPlans, s.plans.Len())
 }
 
 func encodedResult() []byte {

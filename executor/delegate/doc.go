@@ -33,5 +33,5 @@
 //
 //   - An encoded plan has at most maxPlanBytes, and a result at most maxResultBytes. A plan whose result
 //     was longer is not delegated again.
-//   - A site keeps at most maxPlans plans, and maxIdle sets of operators for all of them together.
+//   - A site keeps its plans and their operators in a fragment.PlanCache, which bounds both.
 package delegate

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,15 +18,9 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-const (
-	maxPlans = 256
-	maxIdle  = 256
-	// maxIdleText is how many bytes of text a job may have had whose operators are kept. They hold on to some.
-	maxIdleText = 64 << 10
-	// The queries of a batch run one after the other. That is faster than sending each by itself only if
-	// they take less than maxQuickRun, which excludes most that wait for the disk.
-	maxQuickRun = 250 * time.Microsecond
-)
+// The queries of a batch run one after the other. That is faster than sending each by itself only if
+// they take less than maxQuickRun, which excludes most that wait for the disk.
+const maxQuickRun = 250 * time.Microsecond
 
 var errNotice = errors.New("the statement has a notice for its client")
 
@@ -36,16 +29,7 @@ type Site struct {
 	// Resources are shared with the node's fragments. Its Build is not used.
 	Resources *fragment.Site
 
-	mu    sync.Mutex
-	plans map[planHash]*sitePlan
-	idle  int // sets of operators in all plans
-}
-
-// sitePlan is a plan that a site has received.
-type sitePlan struct {
-	*Plan
-	// idle has closed operators for the next runs. Site.mu guards it.
-	idle []*operators
+	plans fragment.PlanCache[Plan, operators]
 }
 
 type operators struct {
@@ -58,7 +42,7 @@ type operators struct {
 // job implements txn.Job.
 type job struct {
 	site      *Site
-	plan      *sitePlan
+	plan      *Plan
 	options   op.Options
 	fileLimit int64
 	bytes     int
@@ -90,11 +74,8 @@ func (s *Site) Open(encoded []byte) (_ txn.Job, err error) {
 }
 
 // find returns the plan with a hash, and decodes it if it is new.
-func (s *Site) find(hash planHash, encoded []byte) (*sitePlan, error) {
-	s.mu.Lock()
-	known := s.plans[hash]
-	s.mu.Unlock()
-	switch {
+func (s *Site) find(hash planHash, encoded []byte) (*Plan, error) {
+	switch known := s.plans.Find(hash); {
 	case known != nil:
 		return known, nil
 	case len(encoded) == 0:
@@ -106,63 +87,23 @@ func (s *Site) find(hash planHash, encoded []byte) (*sitePlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &sitePlan{Plan: Analyze(node)}
-	if p.Plan == nil || p.staysHere {
+	p := Analyze(node)
+	if p == nil || p.staysHere {
 		return nil, &txn.DeclinedError{Reason: reasonNever, Text: "the plan needs its session"}
 	}
 	p.hash = hash
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if known := s.plans[hash]; known != nil {
-		return known, nil
-	}
-	if s.plans == nil {
-		s.plans = map[planHash]*sitePlan{}
-	}
-	for random, old := range s.plans {
-		if len(s.plans) < maxPlans {
-			break
-		}
-		s.idle, old.idle = s.idle-len(old.idle), nil
-		delete(s.plans, random)
-	}
-	s.plans[hash] = p
-	return p, nil
+	return s.plans.Add(hash, p), nil
 }
 
 // take returns operators for a plan that run in t.
-func (s *Site) take(p *sitePlan, t *txn.Txn) (o *operators, err error) {
-	s.mu.Lock()
-	if last := len(p.idle) - 1; last >= 0 {
-		o, p.idle[last] = p.idle[last], nil
-		p.idle, s.idle = p.idle[:last], s.idle-1
-	}
-	s.mu.Unlock()
-	if o != nil {
+func (s *Site) take(p *Plan, t *txn.Txn) (o *operators, err error) {
+	if o = s.plans.Take(p.hash, p); o != nil {
 		o.txn.Rebind(t)
 		return o, nil
 	}
 	o = &operators{txn: executor.Over(t)}
 	o.root, err = executor.Build(p.node, &executor.Env{Txn: o.txn})
 	return o, err
-}
-
-// keep keeps closed operators for the next run of their plan, in place of another plan's if need be.
-func (s *Site) keep(p *sitePlan, o *operators) {
-	o.txn.Rebind(nil)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.plans[p.hash] != p {
-		return
-	}
-	if s.idle == maxIdle {
-		for _, random := range s.plans {
-			if s.idle, random.idle = s.idle-len(random.idle), nil; s.idle < maxIdle {
-				break
-			}
-		}
-	}
-	p.idle, s.idle = append(p.idle, o), s.idle+1
 }
 
 func (j *job) Footprint() *txn.Footprint { return j.plan.FootprintOf(j.options.Params) }
@@ -207,11 +148,12 @@ func (j *job) Run(ctx context.Context, t *txn.Txn, dst []byte) ([]byte, error) {
 	}
 	j.isOneRow = executor.RowsAffected(o.root) == 1 && len(w.B) == len(dst)
 	writeCounts(&w, executor.RowsAffected(o.root), q.Rows, time.Since(began) < maxQuickRun)
-	if op.CanReuse(o.root) && !t.Outdated() && int64(j.bytes)+q.Text.Used() <= maxIdleText {
-		if len(w.B) > maxIdleText {
+	if op.CanReuse(o.root) && !t.Outdated() && int64(j.bytes)+q.Text.Used() <= fragment.MaxIdleText {
+		if len(w.B) > fragment.MaxIdleText {
 			o.encoder = vector.BlockEncoder{} // it refers to the last batch
 		}
-		j.site.keep(j.plan, o)
+		o.txn.Rebind(nil)
+		j.site.plans.Keep(j.plan.hash, j.plan, o)
 	}
 	return w.B, nil
 }

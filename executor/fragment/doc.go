@@ -41,5 +41,6 @@
 //     the statement's session. These limits apply to each site separately.
 //   - A fragment never waits for other fragments, because two statements could then wait for each
 //     other on different sites.
+//   - A site keeps the plans of fragments without joins, and their operators, in a PlanCache.
 //   - The coordinator holds at most two messages of each site, in addition to the transport's window.
 package fragment

@@ -107,7 +107,8 @@ func (m *request) encode(version string) []byte {
 }
 
 // decodeRequest decodes and checks a request, and returns the read that follows it.
-func decodeRequest(b []byte, version string, zones *value.Zones) (m *request, read []byte, err error) {
+// It leaves the plan to decode, which is decodePlan or a cache of that.
+func decodeRequest(b []byte, version string, zones *value.Zones, decode func(encoded []byte, joins int) (physical.Node, error)) (m *request, read []byte, err error) {
 	r := wire.NewReader(b)
 	if r.Uint() != protocol || r.String() != version {
 		return nil, nil, ErrVersion
@@ -121,10 +122,19 @@ func decodeRequest(b []byte, version string, zones *value.Zones) (m *request, re
 	if read = r.Rest(); r.Err() != nil {
 		return nil, nil, r.Err()
 	}
-	if m.plan, err = physical.Decode(plan); err != nil {
+	if m.plan, err = decode(plan, len(m.chunks)); err != nil {
 		return nil, nil, err
 	}
-	return m, read, checkPlan(m.plan, len(m.chunks))
+	return m, read, nil
+}
+
+// decodePlan decodes and checks the plan of a request that has the right sides of so many joins.
+func decodePlan(encoded []byte, joins int) (physical.Node, error) {
+	plan, err := physical.Decode(encoded)
+	if err != nil {
+		return nil, err
+	}
+	return plan, checkPlan(plan, joins)
 }
 
 // WriteOptions appends the parameters, times, settings and limits of a statement.

@@ -41,12 +41,12 @@ func sampleRequest() *request {
 
 // reencodeRequest returns nil if b is no request. Otherwise it checks that the encoding is stable.
 func reencodeRequest(t *testing.T, b []byte) []byte {
-	m, _, err := decodeRequest(b, "v1", nil)
+	m, _, err := decodeRequest(b, "v1", nil, decodePlan)
 	if err != nil {
 		return nil
 	}
 	first := m.encode("v1")
-	m, _, err = decodeRequest(first, "v1", nil)
+	m, _, err = decodeRequest(first, "v1", nil, decodePlan)
 	require.NoError(t, err)
 	require.Equal(t, first, m.encode("v1"))
 	return first
@@ -106,7 +106,7 @@ func TestMessages(t *testing.T) {
 	for _, answer := range sampleAnswers() {
 		check(answer, reencodeAnswer)
 	}
-	_, _, err := decodeRequest(sampleRequest().encode("v2"), "v1", nil)
+	_, _, err := decodeRequest(sampleRequest().encode("v2"), "v1", nil, decodePlan)
 	require.ErrorIs(t, err, ErrVersion)
 }
 

@@ -3,6 +3,7 @@ package fragment
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -14,7 +15,9 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/executor/agg"
+	"github.com/dejaq/fasti/executor/compute"
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/scan"
 	"github.com/dejaq/fasti/executor/spool"
 	"github.com/dejaq/fasti/kv/admission"
 	"github.com/dejaq/fasti/kv/vector"
@@ -55,6 +58,21 @@ type Site struct {
 	Counters *Counters
 	// Rows, if not nil, counts the rows that the fragments read.
 	Rows *op.RowCounts
+
+	plans PlanCache[physical.Node, Operators]
+}
+
+// maxKeptPlanBytes bounds the encoding of a plan that a site keeps.
+const maxKeptPlanBytes = 16 << 10
+
+// Operators is what one run of a fragment leaves to the next.
+type Operators struct {
+	// Root is nil in the first run. Rebind makes it read from another store. Build sets both, unless it
+	// makes operators that cannot run again.
+	Root   op.Operator
+	Rebind func(scan.Store)
+
+	scalars compute.ScalarCache
 }
 
 // Counters says how many fragments a node has begun, and how many of them still run.
@@ -69,6 +87,8 @@ type Task struct {
 	Inputs map[*physical.Input]op.Operator
 	// Stats is where the operators of each node are measured; nil if nobody asked.
 	Stats map[physical.Node]*op.Stats
+	// Kept is nil if the operators will serve only this run.
+	Kept *Operators
 }
 
 // Serve is the handler of Method, for wire.Mux.HandleExchange. It returns the last message.
@@ -86,7 +106,23 @@ func (s *Site) Serve(ctx context.Context, message []byte, pipe wire.Pipe) (last 
 		}
 		err = knownErrors().Encode(err)
 	}()
-	m, read, err := decodeRequest(message, s.Version, s.Zones)
+	var hash [32]byte
+	var known *physical.Node
+	m, read, err := decodeRequest(message, s.Version, s.Zones, func(encoded []byte, joins int) (physical.Node, error) {
+		// The operators of a join hold its right side, which comes with each request.
+		if joins > 0 || len(encoded) > maxKeptPlanBytes {
+			return decodePlan(encoded, joins)
+		}
+		hash = sha256.Sum256(encoded)
+		if known = s.plans.Find(hash); known == nil {
+			plan, err := decodePlan(encoded, joins)
+			if err != nil {
+				return nil, err
+			}
+			known = s.plans.Add(hash, &plan)
+		}
+		return *known, nil
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -124,9 +160,17 @@ func (s *Site) Serve(ctx context.Context, message []byte, pipe wire.Pipe) (last 
 			stats = append(stats, task.Stats[n])
 		}
 	}
+	if known != nil && !m.profiled {
+		task.Kept = cmp.Or(s.plans.Take(hash, known), new(Operators))
+		q.Scalars = &task.Kept.scalars
+	}
 	busy, err := s.run(q, task, out)
 	if err != nil {
 		return nil, err
+	}
+	if o := task.Kept; o != nil && op.CanReuse(o.Root) && int64(len(message))+q.Text.Used() <= MaxIdleText {
+		o.Rebind(nil)
+		s.plans.Keep(hash, known, o)
 	}
 	if err := out.sendNotices(); err != nil {
 		return nil, err
