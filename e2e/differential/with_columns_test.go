@@ -1,6 +1,7 @@
 package differential
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -40,7 +41,5 @@ func TestUnreadColumnsOfWithQueries(t *testing.T) {
 		b.check(sql)
 	}
 	require.Zero(t, b.differences)
-	var plan string
-	require.NoError(t, b.ours.QueryRow(t.Context(), "EXPLAIN "+all+"SELECT kind FROM w").Scan(&plan))
-	require.Contains(t, plan, "width=4)")
+	require.Regexp(t, `Scan on jobs +\([^)]*width=4\)`, fmt.Sprint(run(t, b.ours, "EXPLAIN "+all+"SELECT kind FROM w").rows))
 }

@@ -78,6 +78,7 @@ func TestLentBuilderIsNotKept(t *testing.T) {
 	f.Insert(10)
 	source := f.open(&query{at: f.Now()})
 	s, out := &source.slots[0], new(vector.Vector)
+	s.joined = nil // that of an earlier scan may have room to spare
 	for _, nulls := range [][]uint64{make([]uint64, rows/64), nil} {
 		source.resetJoined(0)
 		values := &vector.Vector{Kind: vector.Int64, Len: rows, I64: make([]int64, rows), Nulls: nulls}

@@ -135,7 +135,7 @@ func (s *Scan) Small(rows int64) bool {
 	if s.cutNext != nil {
 		return false
 	}
-	if len(s.units) == 1 && s.units[0].Count > 1 && (!s.spec.Table.Sliced() || s.readsOneSeries()) {
+	if len(s.units) == 1 && s.units[0].Count > 1 && !s.spec.Table.Sliced() {
 		return true // a second reader would find no work
 	}
 	if s.index != nil && s.index.work > 0 {
@@ -155,15 +155,21 @@ func (s *Scan) Small(rows int64) bool {
 			continue
 		}
 		g := s.env.Host.Group(u.Group)
-		if rows -= ShardRows; rows < 0 || u.Count > 1 || g == nil {
+		if rows -= ShardRows * int64(u.Count); rows < 0 || u.Count > 1 && !s.readsOneSeries() || g == nil {
 			return false
 		}
-		st, _ := g.Shard(u.First)
-		if values > 0 {
-			st.Rows = st.Rows * int64(values) / int64(series)
+		shards := u.Shards
+		if u.Count == 1 {
+			shards = []schema.ShardID{u.First}
 		}
-		if rows -= st.Rows; rows < 0 {
-			return false
+		for _, id := range shards {
+			st, _ := g.Shard(id)
+			if values > 0 {
+				st.Rows = st.Rows * int64(values) / int64(series)
+			}
+			if rows -= st.Rows; rows < 0 {
+				return false
+			}
 		}
 	}
 	return true

@@ -11,7 +11,7 @@ import (
 const (
 	// fewOwnBytes bounds the writes of the scan's transaction, because it lays those of all series over each unit.
 	fewOwnBytes = 4 << 10
-	// Up to fewSeriesShards are searched by one worker, and without asking their summaries first.
+	// Up to fewSeriesShards may make one unit.
 	fewSeriesShards = 8
 )
 
@@ -44,7 +44,7 @@ func (s *Scan) dropKeyRange() {
 
 // shardsWithSeries leaves out the shards whose summaries lack the series, as most do for a device that seldom reports.
 func (s *Scan) shardsWithSeries(shards []schema.Shard) []schema.Shard {
-	if len(shards) <= fewSeriesShards {
+	if len(shards) <= 1 { // it probably has the series
 		return shards
 	}
 	return s.shardsWithKeys(primaryRanges(&s.spec), shards)

@@ -14,12 +14,9 @@ import (
 func (s *Scan) cutRows(shards []schema.Shard) {
 	s.kept = len(shards)
 	most := s.env.UnitShards
-	if !s.spec.Table.Sliced() && s.readsColumns() && s.fitsMorsel(shards) {
-		s.addUnits(shards, most) // a unit for each partition would cost more than its rows
-		return
-	}
-	if s.readsOneSeries() && len(shards) <= fewSeriesShards {
-		s.addUnits(shards, most)
+	if !s.spec.Table.Sliced() && s.readsColumns() && s.fitsMorsel(shards, 1) ||
+		s.readsOneSeries() && len(shards) <= fewSeriesShards && s.fitsMorsel(shards, max(s.spec.Series, narrowed)) {
+		s.addUnits(shards, most) // a unit for each shard would cost more than its rows
 		return
 	}
 	// Small enough that all workers find work until the end, large enough that
@@ -27,8 +24,8 @@ func (s *Scan) cutRows(shards []schema.Shard) {
 	s.addUnits(shards, max(1, min(most, len(shards)/64)))
 }
 
-// fitsMorsel reports whether the shards together have no more rows than one morsel.
-func (s *Scan) fitsMorsel(shards []schema.Shard) bool {
+// fitsMorsel reports whether one of so many equal parts of the shards' rows is no more than a morsel.
+func (s *Scan) fitsMorsel(shards []schema.Shard, parts int) bool {
 	rows := int64(0)
 	for i := range shards {
 		g := s.env.Host.Group(shards[i].Group)
@@ -36,7 +33,7 @@ func (s *Scan) fitsMorsel(shards []schema.Shard) bool {
 			return false
 		}
 		st, _ := g.Shard(shards[i].ID)
-		if rows += st.Rows; rows > vector.MaxRows {
+		if rows += st.Rows; rows > int64(parts)*vector.MaxRows {
 			return false
 		}
 	}

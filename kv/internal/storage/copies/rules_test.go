@@ -49,25 +49,26 @@ func TestLists(t *testing.T) {
 	require.Equal(t, Absent, SeenAt(5, 9).List(nil, 5, 5))
 }
 
-type watch bool
-
-func (w watch) IsIntact() bool { return bool(w) }
-func (watch) Close()           {}
-
-// A watched copy outlasts the commits that its watch does not notice.
-func TestWatched(t *testing.T) {
-	require.Equal(t, Current, SeenAt(7, 9).Watched(watch(true), 5))
-	require.Equal(t, Changed, SeenAt(5, 9).Watched(watch(false), 5))
-	require.Equal(t, TooNew, SeenAt(5, 4).Watched(watch(true), 5))
+// A head outlasts the commits that its tail has seen, but not its base.
+func TestHead(t *testing.T) {
+	tail, copied := NewTail(nil, 1, nil), &segment.Shard{LastTS: 3}
+	require.Equal(t, Current, SeenAt(7, 9).Head(tail, 5, 3, copied))
+	require.Equal(t, Current, SeenAt(7, 9).Head(tail, 5, 0, copied), "it has all rows")
+	require.Equal(t, TooNew, SeenAt(7, 4).Head(tail, 5, 3, copied))
+	require.Equal(t, Absent, SeenAt(7, 9).Head(tail, 5, 4, copied))
+	require.Equal(t, Absent, SeenAt(7, 9).Head(tail, 5, 3, nil))
+	require.Equal(t, Changed, SeenAt(7, 9).Head(tail, 5, 2, copied))
+	tail.Break()
+	require.Equal(t, Changed, SeenAt(7, 9).Head(tail, 5, 3, copied))
 }
 
 // Scans apply the rules to each of thousands of shards.
 func TestRulesDoNotAllocate(t *testing.T) {
-	var w Watch = watch(true)
+	tail := NewTail(nil, 1, nil)
 	var states [4]State
 	require.Zero(t, testing.AllocsPerRun(10, func() {
 		s, copied := SeenAt(5, 9), segment.Shard{LastTS: 5}
-		states = [...]State{s.Segment(&copied), s.Summary(&segment.Summary{Commit: 5}), s.List(&copied, 5, 5), s.Watched(w, 5)}
+		states = [...]State{s.Segment(&copied), s.Summary(&segment.Summary{Commit: 5}), s.List(&copied, 5, 5), s.Head(tail, 5, 5, &copied)}
 	}))
 	require.Equal(t, [...]State{Current, Current, Current, Current}, states)
 }
