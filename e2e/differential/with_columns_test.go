@@ -32,14 +32,16 @@ func TestUnreadColumnsOfWithQueries(t *testing.T) {
 		"WITH w AS MATERIALIZED (SELECT kind, state, count(*) FROM jobs GROUP BY ROLLUP (1, 2)) SELECT count FROM w",
 		"WITH w AS MATERIALIZED (SELECT kind, state FROM jobs UNION SELECT 1, 'x') SELECT kind FROM w",
 		"WITH RECURSIVE w (a, b) AS (SELECT 1, 5 UNION ALL SELECT b, b + 1 FROM w WHERE b < 9) SELECT x.a FROM w x, w y",
-		"WITH w AS MATERIALIZED (SELECT id, 1 / kind FROM jobs) SELECT id FROM w",
 		"WITH w AS (UPDATE jobs SET kind = kind + 1 WHERE id < 5 RETURNING *) SELECT state FROM w",
 		"WITH w AS (SELECT * FROM jobs WHERE state = 's1' ORDER BY id LIMIT 2 FOR UPDATE) UPDATE jobs j SET state = 'done' FROM w WHERE j.id = w.id RETURNING j.*, w.kind",
 		"WITH w AS (DELETE FROM jobs WHERE id > 290 RETURNING *) INSERT INTO jobs (id, state) SELECT id + 100, state FROM w RETURNING *",
 		"SELECT * FROM jobs",
 	} {
-		b.check(sql)
+		want, got := run(t, b.theirs, sql), run(t, b.ours, sql)
+		require.Empty(t, want.code, sql)
+		require.ElementsMatch(t, want.rows, got.rows, "%s: %s", sql, got.message)
 	}
+	b.both("WITH w AS MATERIALIZED (SELECT id, 1 / kind FROM jobs) SELECT id FROM w")
 	require.Zero(t, b.differences)
 	require.Regexp(t, `Scan on jobs +\([^)]*width=4\)`, fmt.Sprint(run(t, b.ours, "EXPLAIN "+all+"SELECT kind FROM w").rows))
 }
