@@ -30,6 +30,9 @@ func TestErrorsOfUnneededSubqueries(t *testing.T) {
 			"SELECT ? FROM items WHERE random() < 2", "SELECT sum(x + ?) FROM items WHERE x = 19999", "UPDATE items SET x = ? WHERE x = 7",
 			"SELECT * FROM items WHERE random() < 2 AND x + 1 > ?", "SELECT * FROM items WHERE random() < 0 AND x > ?",
 			"SELECT * FROM items WHERE x < 0 AND id = ?", "SELECT * FROM no_items WHERE ? = 1", "SELECT ?",
+			// These would give their scans key filters.
+			"SELECT count(*) FROM items WHERE x = ?", "SELECT count(*) FROM items WHERE x IN (SELECT 1 / v FROM zeros)",
+			"SELECT count(*) FROM items JOIN zeros ON x = 1 / v", "DELETE FROM items WHERE x NOT IN (SELECT id FROM items WHERE x = ?)",
 		} {
 			sql = strings.ReplaceAll(sql, "?", failing)
 			want := run(t, b.theirs, sql).code

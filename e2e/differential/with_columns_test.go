@@ -41,7 +41,14 @@ func TestUnreadColumnsOfWithQueries(t *testing.T) {
 		require.Empty(t, want.code, sql)
 		require.ElementsMatch(t, want.rows, got.rows, "%s: %s", sql, got.message)
 	}
-	b.both("WITH w AS MATERIALIZED (SELECT id, 1 / kind FROM jobs) SELECT id FROM w")
+	for _, failing := range []string{
+		"SELECT id, 1 / kind FROM jobs", "SELECT id, (SELECT kind FROM jobs) FROM jobs", "SELECT id, (SELECT kind FROM jobs WHERE id < j.id) FROM jobs j",
+		"SELECT id, (SELECT id FROM jobs WHERE 1 / (kind - kind) > 0 LIMIT 1) FROM jobs", "SELECT * FROM (VALUES (1, current_user::text::int), (2, 3)) v (id, n)",
+	} {
+		sql := "WITH w AS MATERIALIZED (" + failing + ") SELECT id FROM w"
+		require.NotEmpty(t, run(t, b.theirs, sql).code, sql)
+		b.both(sql)
+	}
 	require.Zero(t, b.differences)
 	require.Regexp(t, `Scan on jobs +\([^)]*width=4\)`, fmt.Sprint(run(t, b.ours, "EXPLAIN "+all+"SELECT kind FROM w").rows))
 }

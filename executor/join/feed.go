@@ -50,7 +50,8 @@ func (b *Build) Feed(q *op.Context) (*op.Context, error) {
 	if err := b.Open(q); err != nil || f == nil && (b.targets == nil || keyfilter.IsUnread(q.Go)) {
 		return q, err
 	}
-	// Read keeps its error. Without a Feed it is reported only if somebody asks the join for rows.
+	// Read keeps its error. Without a Feed it is reported only if somebody asks the join for rows, and maybe
+	// only if the left side has one.
 	err := b.Read(q)
 	switch {
 	case err != nil && f != nil:

@@ -45,7 +45,7 @@ func Of(ctx context.Context, scan *physical.Scan) (filters []Filter) {
 	return filters
 }
 
-// Unread returns a context for operators that are opened but will not be asked for rows.
+// Unread returns a context for operators that are opened but will probably not be asked for rows.
 func Unread(ctx context.Context) context.Context { return context.WithValue(ctx, unreadKey{}, true) }
 
 // IsUnread reports whether ctx comes from Unread. Making filters would be wasted work then.

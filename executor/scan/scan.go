@@ -27,12 +27,13 @@ type Source struct {
 	store Store
 	node  *physical.Scan
 
-	mu     sync.Mutex // guards what follows
-	opened bool
-	rows   read.Scan // nil when no row can match
-	lo, hi int64     // times in [lo, hi), µs since 2000-01-01 UTC, are within the bounds; set by Open
-	sample *sample   // nil for all rows; it does not change
-	err    error
+	mu          sync.Mutex // guards what follows
+	opened      bool
+	isPostponed bool      // see resume
+	rows        read.Scan // nil when no row can match
+	lo, hi      int64     // times in [lo, hi), µs since 2000-01-01 UTC, are within the bounds; set by Open
+	sample      *sample   // nil for all rows; it does not change
+	err         error
 	// segments are those that the readers have come to: true if one has read rows there.
 	segments map[segment.ID]bool
 	leads    []vector.Datum // Spec.Leads; set by Open
@@ -62,10 +63,26 @@ func (s *Source) Open(q *op.Context) error {
 	if s.opened {
 		return s.err
 	}
-	if s.opened = true; keyfilter.IsUnread(q.Go) { // the barriers and the snapshot would be in vain
-		s.leads, s.keyFilters = nil, nil
+	// The barriers and the snapshot would probably be in vain.
+	if s.opened, s.isPostponed = true, keyfilter.IsUnread(q.Go); s.isPostponed {
 		return nil
 	}
+	return s.start(q)
+}
+
+// resume starts a scan that Open has postponed, because somebody wants its rows after all.
+func (s *Source) resume(q *op.Context) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.isPostponed {
+		return s.err
+	}
+	s.isPostponed = false
+	return s.start(q)
+}
+
+// start evaluates the bounds and starts the scan. mu is held.
+func (s *Source) start(q *op.Context) error {
 	if s.node.Sample != nil {
 		if s.sample, s.err = newSample(q, s.node.Sample); s.err != nil {
 			return s.err
@@ -131,7 +148,7 @@ func (s *Source) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	rows := s.rows
-	s.keyFilters = nil
+	s.keyFilters, s.isPostponed = nil, false
 	s.rows, s.opened, s.err = nil, true, errors.New("scan: source is closed")
 	if rows == nil {
 		return nil
@@ -184,11 +201,12 @@ type Scan struct {
 
 	steering
 
-	q      *op.Context
-	reader read.Reader
-	morsel read.Morsel
-	how    *reading // of the morsel
-	at     int      // next row of the morsel
+	q           *op.Context
+	isPostponed bool // see openReader
+	reader      read.Reader
+	morsel      read.Morsel
+	how         *reading // of the morsel
+	at          int      // next row of the morsel
 
 	own    []vector.Vector // what Decode fills, per column
 	pooled buffers         // the memory of own, once a batch has been large
@@ -372,7 +390,7 @@ func gateOf(filter []expr.Expr, sampled bool) (gate, others []expr.Expr) {
 }
 
 // Open opens the source and a reader of it.
-func (s *Scan) Open(q *op.Context) (err error) {
+func (s *Scan) Open(q *op.Context) error {
 	s.q, s.read, s.given, s.unwanted, s.segments = q, 0, 0, 0, segmentCounts{}
 	s.reset()
 	if s.owned {
@@ -382,6 +400,19 @@ func (s *Scan) Open(q *op.Context) (err error) {
 		s.firsts.open(q)
 	}
 	if err := s.source.Open(q); err != nil {
+		return err
+	}
+	if s.isPostponed = keyfilter.IsUnread(q.Go); s.isPostponed {
+		return nil
+	}
+	return s.openReader()
+}
+
+// openReader is the part of Open that waits for the first Next if the rows are unlikely to be read.
+func (s *Scan) openReader() (err error) {
+	q := s.q
+	s.isPostponed = false
+	if err := s.source.resume(q); err != nil {
 		return err
 	}
 	if s.openKeyFilters(); s.source.rows == nil {
@@ -426,6 +457,11 @@ func (s *Scan) chooseKeyFilter() (err error) {
 
 // Next returns the next rows that pass the filter.
 func (s *Scan) Next() (*vector.Batch, error) {
+	if s.isPostponed {
+		if err := s.openReader(); err != nil {
+			return nil, err
+		}
+	}
 	for s.reader != nil {
 		if err := s.q.Check(); err != nil {
 			return nil, err

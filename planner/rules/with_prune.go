@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/sql/expr"
 )
 
 // This file drops the columns of WITH queries that no scan reads. ORMs write SELECT jobs.* there, of which
@@ -48,11 +49,38 @@ func keptColumns(q *query, scans []filteredScan) (kept []int) {
 	for i, col := range q.with.Out {
 		isRead := slices.ContainsFunc(scans, func(s filteredScan) bool { return s.IsRead == nil || s.IsRead[i] })
 		isLastChance := len(kept) == 0 && i == len(q.with.Out)-1
-		if isRead || isLastChance || len(scans) == 0 || !isCopied(q.root, col.ID) {
+		if isRead || isLastChance || len(scans) == 0 || !hasStoredColumn(q.root, col.ID) {
 			kept = append(kept, i)
 		}
 	}
 	return kept
+}
+
+// isStoredColumn reports whether a column of n is copied from a table, without a subquery in between. Only then
+// does dropping it drop no error.
+func isStoredColumn(n logical.Node, id int) bool {
+	at := func(cols []logical.Col) int {
+		return slices.IndexFunc(cols, func(c logical.Col) bool { return c.ID == id })
+	}
+	switch n := n.(type) {
+	case *logical.Scan, *logical.CTEScan:
+		return true
+	case *logical.Project:
+		c, isColumn := n.Exprs[at(n.Out)].(expr.Column)
+		return isColumn && hasStoredColumn(n.Input, c.Index)
+	case *logical.Join:
+		return hasStoredColumn(n.Left, id) || !n.IsSubquery && logical.EffectOf(n) == expr.Pure && hasStoredColumn(n.Right, id)
+	case *logical.Filter, *logical.Sort, *logical.Limit, *logical.Lock:
+		return hasStoredColumn(n.Inputs()[0], id)
+	case *logical.Fetch:
+		return at(n.Input.Cols()) < 0 || isStoredColumn(n.Input, id)
+	}
+	return false
+}
+
+// hasStoredColumn is isStoredColumn for a node that may lack the column.
+func hasStoredColumn(n logical.Node, id int) bool {
+	return slices.ContainsFunc(n.Cols(), func(c logical.Col) bool { return c.ID == id }) && isStoredColumn(n, id)
 }
 
 func narrowScans(n logical.Node, id int, kept []int) logical.Node {
