@@ -350,6 +350,9 @@ func (s *seeker) wants(v *vector.Vector, i int) bool {
 		return at < len(s.ranges) && encoding.CompareWords(s.ranges[at].lo.W, w) <= 0
 	}
 	text := s.bytesOf(v, i)
+	if r := &s.ranges[0]; len(s.ranges) == 1 && len(s.leads) == 1 && s.bounds == nil {
+		return r.lo.S == string(text)
+	}
 	at := sort.Search(len(s.ranges), func(k int) bool { return s.ranges[k].hi.S >= string(text) })
 	return at < len(s.ranges) && s.ranges[at].lo.S <= string(text)
 }

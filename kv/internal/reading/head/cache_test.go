@@ -1,7 +1,9 @@
 package head
 
 import (
+	"errors"
 	"math"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +14,8 @@ import (
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/store"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
 )
 
 // fixture reads the head of a shard of package readtest. Package colscan compares whole scans with a model.
@@ -163,6 +167,23 @@ func TestOvertakenWrite(t *testing.T) {
 	tail.Add(&f.Writes(mvcc.Insert, mvcc.None, row)[0], f.Now()+2)
 	tail.Add(&f.Writes(mvcc.Delete, mvcc.Unchanged, row)[0], f.Now()+1)
 	require.False(t, f.read())
+}
+
+// A head takes a few long rows among short ones, but not long ones alone.
+func TestLongRows(t *testing.T) {
+	codec, err := mvcc.NewCodec(&schema.Table{OrderBy: []int{1, 0}, Columns: []schema.Column{{ID: 1, Type: types.Of(types.Int8)}, {ID: 2, Type: types.Of(types.Text)}}})
+	require.NoError(t, err)
+	h := &head{shape: newShape(codec, nil), sortLimit: 1 << 30}
+	h.addLayer()
+	add := func(rows, length int) error {
+		b := vector.NewBuilder(h.shape.kinds...)
+		for range rows {
+			require.NoError(t, b.AppendDatums([]vector.Datum{vector.StringDatum(strings.Repeat("x", length)), {}}))
+		}
+		return h.append(b.Batch(), 0, 1)
+	}
+	require.NoError(t, errors.Join(add(100, 10), add(10, 10*maxRowBytes)))
+	require.ErrorIs(t, add(10, 10*maxRowBytes), errTooWide)
 }
 
 // Neither a head nor its tail outgrows the budget, and a tail that lacks writes serves no scan (H4).

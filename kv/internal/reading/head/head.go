@@ -16,6 +16,9 @@ import (
 const (
 	// maxHiddenKeys bounds the keys that all layers of a head hide. A new head has fewer, or no base.
 	maxHiddenKeys = 32 << 10
+	// The rows of a layer may take maxRowBytes on average, and spareBytes more in all. Longer ones would be
+	// copied and compressed again and again, and soon overflow the budget.
+	maxRowBytes, spareBytes = 4 << 10, 256 << 10
 	// headBytes is the memory of an empty head, with what its tail does not report.
 	headBytes = 12 << 10
 	// markRows is the least number of rows of a mark, except for the last.
@@ -28,6 +31,7 @@ const (
 var (
 	errNeedsRowIDs = errors.New("head: a row has changed, and the head has no row IDs")
 	errOvertaken   = errors.New("head: writes of one key may have been applied out of order")
+	errTooWide     = errors.New("head: the rows are too long")
 	errTooManyKeys = errors.New("head: too many rows have changed")
 )
 
@@ -137,6 +141,9 @@ func (h *head) append(batch *vector.Batch, leastID uint64, ts schema.Timestamp) 
 	r := h.open().recent
 	if err := r.append(batch, ts); err != nil {
 		return err
+	}
+	if r.rows.Used() > spareBytes+maxRowBytes*int64(r.rows.Len()) {
+		return errTooWide
 	}
 	h.rows += int64(batch.Len)
 	if times := r.times(h.shape); times != nil && h.shape.codec.RowID() {
