@@ -225,9 +225,27 @@ func TestSeriesArePickedAfterSegment(t *testing.T) {
 			e.release(tbl)
 		}
 	}
-	tx := e.begin(RepeatableRead)
 	leads := []vector.Datum{vector.IntDatum(1), vector.IntDatum(series - 2)}
-	sc, err := tx.Scan(bg, read.Spec{Table: tbl, Columns: []int{0, 1}, Leads: leads, Lo: 10, Hi: math.MaxInt64})
+	require.Equal(t, 4, countReturned(t, e, read.Spec{Table: tbl, Columns: []int{0, 1}, Leads: leads, Lo: 10, Hi: math.MaxInt64}))
+}
+
+// A small shard is read whole, but its morsel must not run on into the large one that follows.
+func TestSeriesAfterSmallShard(t *testing.T) {
+	e := newEnvOf(t, 1, func(o *Options) { o.SealQuiet, o.searchRows = -1, 100 })
+	tbl := e.table(func(t *schema.Table) { t.OrderBy, t.Origin = []int{1, 0}, 1 })
+	rows := []row{{1, 7, "h", 0}}
+	for s := range int64(2000) {
+		rows = append(rows, row{1e6 + 1, s, "h", 0})
+	}
+	e.insert(tbl, rows...)
+	e.release(tbl)
+	require.Equal(t, 2, countReturned(t, e, read.Spec{Table: tbl, Columns: []int{1}, Leads: []vector.Datum{vector.IntDatum(7)}, Hi: math.MaxInt64}))
+}
+
+// countReturned counts the rows that a scan returns, wanted or not.
+func countReturned(t *testing.T, e *env, spec read.Spec) int {
+	tx := e.begin(RepeatableRead)
+	sc, err := tx.Scan(bg, spec)
 	require.NoError(t, err)
 	r, err := sc.Open()
 	require.NoError(t, err)
@@ -237,7 +255,7 @@ func TestSeriesArePickedAfterSegment(t *testing.T) {
 		returned += m.Rows()
 	}
 	require.NoError(t, errors.Join(r.Close(), sc.Close(), tx.Commit(bg)))
-	require.Equal(t, 4, returned)
+	return returned
 }
 
 // countFrom counts the rows from a time on.

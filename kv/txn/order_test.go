@@ -222,7 +222,7 @@ func TestKeyOrder(t *testing.T) {
 	}
 }
 
-// A scan is small by the rows that it reads, of which a Lead leaves few, and by its shards.
+// A scan is small by the rows that it reads, of which a Lead leaves few, and by its shards. Those of one series share a unit.
 func TestSmall(t *testing.T) {
 	e := newEnv(t, nil)
 	tbl := e.table(func(t *schema.Table) { t.OrderBy, t.Origin = []int{2, 0}, 1 })
@@ -237,7 +237,7 @@ func TestSmall(t *testing.T) {
 		hi    int64
 		lead  []vector.Datum
 		takes int64
-	}{{1, nil, 0}, {2, nil, 1600 + localscan.ShardRows}, {2e6, nil, 2 * (1600 + localscan.ShardRows)}, {2e6, []vector.Datum{a}, 2 * (25 + localscan.ShardRows)}} {
+	}{{1, nil, 0}, {2, nil, 1600 + localscan.ShardRows}, {2e6, nil, 2 * (1600 + localscan.ShardRows)}, {2e6, []vector.Datum{a}, 2*25 + localscan.ShardRows*9/8}} {
 		sc, err := tx.Scan(bg, read.Spec{Table: tbl, Columns: []int{1}, Lo: 1, Hi: c.hi, Leads: c.lead})
 		require.NoError(t, err)
 		require.True(t, sc.Small(c.takes), "%+v", c)

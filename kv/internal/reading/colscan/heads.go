@@ -25,7 +25,7 @@ const (
 	// usualSeries is the guess for a table whose number of series is unknown.
 	usualSeries = 64
 	// keptViews is how many views a closed Source keeps.
-	keptViews = 4
+	keptViews = 128
 )
 
 // headUse says what a unit uses heads for.
@@ -61,10 +61,7 @@ type headReads struct {
 
 // spare returns what a closed Source keeps.
 func (h *headReads) spare() headReads {
-	for _, v := range h.views {
-		v.Reset()
-	}
-	clear(h.of[:cap(h.of)])
+	h.dropViews()
 	clear(h.views[min(len(h.views), keptViews):])
 	return headReads{
 		of: h.of[:0], views: h.views[:min(len(h.views), keptViews)], columns: h.columns, builders: h.builders[:0], ids: h.ids,
@@ -72,10 +69,20 @@ func (h *headReads) spare() headReads {
 	}
 }
 
+// dropViews lets go of the heads of the last unit.
+func (h *headReads) dropViews() {
+	for _, v := range h.views[:min(h.used+1, len(h.views))] { // a failed Read may have set one more
+		v.Reset()
+	}
+	clear(h.of)
+	h.of, h.used = h.of[:0], 0
+}
+
 // beginHeads decides what the next unit uses heads for.
 func (c *Source) beginHeads() {
 	h, codec := &c.heads, c.scan.Codec
-	h.use, h.of, h.used, h.leads, h.pieceRows = noHeads, h.of[:0], 0, c.seeker.leads, firstHeadPiece
+	h.dropViews()
+	h.use, h.leads, h.pieceRows = noHeads, c.seeker.leads, firstHeadPiece
 	switch {
 	case c.scan.Env.Heads == nil || !head.Supports(codec) || !readsSegments(c.scan.Spec, codec):
 	case c.seeker.ranges != nil:

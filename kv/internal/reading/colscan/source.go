@@ -160,8 +160,8 @@ type slot struct {
 	isJoinedLent bool
 }
 
-// A closed Source keeps so many extents, and so many bytes of each joined column.
-const keptExtents, keptJoinedBytes = 16, 8 << 10
+// A closed Source keeps so many bytes of each joined column.
+const keptJoinedBytes = 8 << 10
 
 // closedSources keeps the buffers of closed Sources, because a short scan would take longer to
 // allocate them than to use them.
@@ -242,14 +242,21 @@ func (c *Source) Close() error {
 		c.filter.set(nil)
 	}
 	runs, codes, ids := runSeeker{spans: c.runs.spans, rows: c.runs.rows}, c.all.Codes[:0], c.rowIDs.ids
-	clear(c.unitExtents[:cap(c.unitExtents)])
+	c.dropExtents()
 	*c = Source{
 		slots: c.slots[:0], order: c.order[:0], near: c.near, rows: c.rows, last: c.last, places: c.places, filter: c.filter,
-		unitExtents: c.unitExtents[:0:min(cap(c.unitExtents), keptExtents)], heads: c.heads.spare(),
+		unitExtents: c.unitExtents, added: c.added, heads: c.heads.spare(),
 	}
 	c.runs, c.all.Codes, c.rowIDs.ids = runs, codes, ids
 	closedSources.Put(c)
 	return err
+}
+
+// dropExtents empties the lists of extents, which would otherwise keep heads and segments in memory.
+func (c *Source) dropExtents() {
+	clear(c.unitExtents)
+	clear(c.added)
+	c.unitExtents, c.added = c.unitExtents[:0], c.added[:0]
 }
 
 func (c *Source) String() string { return "columns" }
@@ -258,7 +265,8 @@ func (c *Source) String() string { return "columns" }
 func (c *Source) Seek(units []read.Unit) (err error) {
 	c.pending, c.inVersions, c.runs.long = c.pending[:0], units[0].Ranges != nil, rowSpan{}
 	if c.own, err = c.versions.Begin(&units[0]); !c.inVersions && err == nil {
-		c.unitExtents, err = c.extents(&units[0], c.unitExtents[:0])
+		c.dropExtents()
+		c.unitExtents, err = c.extents(&units[0], c.unitExtents)
 		c.pending = c.unitExtents
 	}
 	return err

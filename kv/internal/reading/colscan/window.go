@@ -76,6 +76,8 @@ func (c *Source) nextWindow(src *extent, w *window) (ok bool, err error) {
 				if n == 0 {
 					continue
 				}
+			} else if c.seeker.ranges != nil {
+				n = src.rowsBeforeLarge(min(n, vector.MaxRows), c.searchRows)
 			}
 			if n, err = c.seekTimes(src, w, start, n); err != nil {
 				return false, err
@@ -97,6 +99,17 @@ func (c *Source) nextWindow(src *extent, w *window) (ok bool, err error) {
 		*w = window{}
 	}
 	return w.rows > 0, err
+}
+
+// rowsBeforeLarge returns how many of the next n rows precede the first shard that is worth searching.
+func (src *extent) rowsBeforeLarge(n, searchRows int) int {
+	for s := src.shard; s.row < src.at+n; s.number++ {
+		if int(src.header.Shards[s.number].Rows) >= searchRows {
+			return s.row - src.at
+		}
+		s.row = s.end(src.header)
+	}
+	return n
 }
 
 // setRange makes the window rows [from, to) of its row group, without the hidden ones.

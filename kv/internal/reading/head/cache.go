@@ -20,8 +20,9 @@ const (
 	// A head that no scan has read for keepFor is dropped. After yieldAfter it makes room for others, and
 	// a shard without a head loses its credit.
 	keepFor, yieldAfter = 15 * time.Minute, time.Minute
-	// Shards with fewer than minRows are better read several at a time.
-	minRows = 64
+	// Shards with fewer than minRows are better read several at a time, unless the table has a primary key.
+	// The scan would then seek its series in each.
+	minRows = 16
 	// A scan saves at least the cost of visitRows, and a load costs at least that of loadRows.
 	visitRows, loadRows = 128, 512
 	// maxFailures bounds how often the price of a load doubles.
@@ -134,7 +135,7 @@ func (c *Cache) Read(q *Query, v *View) bool {
 	hasGrown := h.catchUp()
 	state := copies.SeenAt(0, q.At).Head(h.tail, h.floor, h.base, q.Copied)
 	if state == copies.Current {
-		v.set(h, q.At, q.HasLeads)
+		hasGrown = v.set(h, q.At, q.HasLeads) || hasGrown
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -155,7 +156,7 @@ func (c *Cache) Read(q *Query, v *View) bool {
 		}
 	case copies.TooNew:
 	}
-	if c.account(e) && hasGrown && !c.opts.IsEager && (h.isDue(c.opts.FreezeRows) || h.firstClosed() >= 0) {
+	if hasGrown && c.account(e) && !c.opts.IsEager && (h.isDue(c.opts.FreezeRows) || h.firstClosed() >= 0) {
 		c.start(e)
 	}
 	return state == copies.Current
@@ -193,7 +194,7 @@ func (c *Cache) visit(q *Query) (*entry, *head) {
 func (c *Cache) credit(q *Query, rows int64) *entry {
 	e := c.shards[q.Key]
 	if e == nil {
-		if c.isClosed || len(c.shards) == maxShards || rows < minRows && !c.opts.IsEager || !q.Shard.HasTimedRows() {
+		if c.isClosed || len(c.shards) == maxShards || rows < minRows && q.Codec.RowID() && !c.opts.IsEager || !q.Shard.HasTimedRows() {
 			return nil
 		}
 		e = &entry{key: q.Key}

@@ -78,11 +78,11 @@ func (r *recent) times(s *shape) []int64 {
 	return r.rows.Columns()[s.time].I64
 }
 
-// indexIfWorthIt is called for each scan that could use the index.
-func (r *recent) indexIfWorthIt(s *shape) {
+// indexIfWorthIt is called for each scan that could use the index, and reports whether it has extended that.
+func (r *recent) indexIfWorthIt(s *shape) bool {
 	n := r.rows.Len() - r.indexed
 	if r.passed += n; n == 0 || n > fewRows && r.passed < indexPasses*n {
-		return
+		return false
 	}
 	if r.series == nil {
 		r.series = map[string]int{}
@@ -106,6 +106,7 @@ func (r *recent) indexIfWorthIt(s *shape) {
 		}
 		r.lists[i] = slices.Insert(list, at, uint32(row))
 	}
+	return true
 }
 
 func (r *recent) bytes() int64 {

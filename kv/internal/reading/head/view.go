@@ -35,8 +35,8 @@ type View struct {
 
 type layerSize struct{ rows, indexed int }
 
-// set makes v a view of a head whose mutex is held.
-func (v *View) set(h *head, at schema.Timestamp, usesIndex bool) {
+// set makes v a view of a head whose mutex is held. It reports whether that has extended an index.
+func (v *View) set(h *head, at schema.Timestamp, usesIndex bool) (hasIndexed bool) {
 	v.head, v.at, v.layers, v.sizes, v.topHiding = h, at, h.layers, v.sizes[:0], Base
 	for i, l := range h.layers {
 		if l.hides.since != nil {
@@ -46,11 +46,10 @@ func (v *View) set(h *head, at schema.Timestamp, usesIndex bool) {
 			v.sizes = append(v.sizes, layerSize{rows: l.run.Rows()})
 			continue
 		}
-		if usesIndex {
-			l.recent.indexIfWorthIt(h.shape)
-		}
+		hasIndexed = usesIndex && l.recent.indexIfWorthIt(h.shape) || hasIndexed
 		v.sizes = append(v.sizes, layerSize{l.recent.rows.Len(), l.recent.indexed})
 	}
+	return hasIndexed
 }
 
 // Reset lets go of the head, and keeps the view's own memory.

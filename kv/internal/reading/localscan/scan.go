@@ -155,7 +155,7 @@ func (s *Scan) Small(rows int64) bool {
 			continue
 		}
 		g := s.env.Host.Group(u.Group)
-		if rows -= ShardRows * int64(u.Count); rows < 0 || u.Count > 1 && !s.readsOneSeries() || g == nil {
+		if rows -= ShardRows + ShardRows/joinedShare*int64(u.Count-1); rows < 0 || u.Count > 1 && !s.readsOneSeries() || g == nil {
 			return false
 		}
 		shards := u.Shards

@@ -12,7 +12,9 @@ const (
 	// fewOwnBytes bounds the writes of the scan's transaction, because it lays those of all series over each unit.
 	fewOwnBytes = 4 << 10
 	// Up to fewSeriesShards may make one unit.
-	fewSeriesShards = 8
+	fewSeriesShards = 128
+	// A further shard of such a unit costs one part in joinedShare of ShardRows.
+	joinedShare = 8
 )
 
 func (s *Scan) readsOneSeries() bool {
