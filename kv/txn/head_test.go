@@ -242,6 +242,18 @@ func TestSeriesAfterSmallShard(t *testing.T) {
 	require.Equal(t, 2, countReturned(t, e, read.Spec{Table: tbl, Columns: []int{1}, Leads: []vector.Datum{vector.IntDatum(7)}, Hi: math.MaxInt64}))
 }
 
+// One unit has the recent rows of a head, and then the rows that were added to the copy of a shard without a head.
+func TestHeadBesideChangedCopy(t *testing.T) {
+	e := newEnvOf(t, 1, func(o *Options) { o.SealQuiet, o.heads = -1, head.Options{IsEager: true} })
+	tbl := e.table(func(t *schema.Table) { t.OrderBy, t.Origin, t.Width = []int{1, 0}, 380e6, 1e9 })
+	rows := []row{{null, 7, "h", 1}, {-5, 7, "h", 2}, {null, 7, "h", 3}, {-4, 7, "h", 4}}
+	e.insert(tbl, rows[:2]...)
+	require.NoError(t, e.db.Leaders.Seal(bg, tbl.ID))
+	e.insert(tbl, rows[2:]...)
+	spec := read.Spec{Table: tbl, Columns: []int{1}, Leads: []vector.Datum{vector.IntDatum(7)}, Lo: math.MinInt64, Hi: math.MaxInt64, Nulls: true}
+	require.Equal(t, len(rows), countReturned(t, e, spec))
+}
+
 // countReturned counts the rows that a scan returns, wanted or not.
 func countReturned(t *testing.T, e *env, spec read.Spec) int {
 	tx := e.begin(RepeatableRead)

@@ -180,7 +180,7 @@ func (c *Source) fromSegment(found *foundSegment, shards []schema.ShardID, dst [
 			dst = append(dst, extent{kind: fromSegment, id: id, header: h, changes: x, at: p.row, end: p.row + n, shard: p})
 		}
 		if from, to := x.addedOf(p.number); from < to {
-			if prev := len(c.added) - 1; prev >= 0 && c.added[prev].end == from {
+			if prev := len(c.added) - 1; prev >= 0 && c.added[prev].kind == fromAdded && c.added[prev].end == from {
 				c.added[prev].end = to
 			} else {
 				c.added = append(c.added, extent{kind: fromAdded, added: x.added, at: from, end: to})
