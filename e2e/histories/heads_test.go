@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +16,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -223,7 +223,7 @@ func startHeadHistory(t *testing.T, cluster *fastitest.Cluster, tables ...headTa
 		_ = h.conn.Close(ctx)
 		cancel()
 		for _, node := range cluster.Nodes {
-			assert.NotRegexp(t, "panic|XX00", node.Log())
+			require.NotRegexp(t, "panic|XX00", node.Log())
 		}
 	})
 	h.rows("SELECT fasti.balance_shards(false)")
@@ -608,7 +608,9 @@ func (h *headHistory) race(name string, action func()) {
 		conn, random := connect(h.t, h.cluster.Nodes[i%len(h.cluster.Nodes)].DSN(), "fasti"), rand.New(rand.NewPCG(h.random.Uint64(), 0))
 		group.Go(func() {
 			run(conn, random)
-			assert.NoError(h.t, conn.Close(h.ctx))
+			if err := conn.Close(h.ctx); err != nil {
+				h.t.Error(err)
+			}
 		})
 	}
 	for i := range 2 {
@@ -624,7 +626,9 @@ func (h *headHistory) race(name string, action func()) {
 			}
 			ask(h.ctx, conn, "ROLLBACK")
 			if !mayRetry(err) {
-				assert.NoError(h.t, err, name)
+				if err != nil {
+					h.t.Errorf("%s: %v", name, err)
+				}
 				round++
 			}
 		}
@@ -665,7 +669,8 @@ func (h *headHistory) writeUntil(stop context.Context, conn *pgconn.PgConn, rand
 			// A single time would make this a lookup of a whole key, which uses no head.
 			got, readErr := askInOrder(h.ctx, conn, fmt.Sprintf("SELECT n FROM %s WHERE device = %s AND ts >= %s AND ts < %s",
 				x.name, x.device(device), timeAt(second), timeAt(second+1)))
-			if !assert.NoError(h.t, errors.Join(err, readErr)) || !assert.Equal(h.t, step.want, got, step.sql) {
+			if err := errors.Join(err, readErr); err != nil || !reflect.DeepEqual(step.want, got) {
+				h.t.Errorf("after %s: got %v, want %v: %v", step.sql, got, step.want, err)
 				return
 			}
 		}

@@ -2,8 +2,11 @@ package fragment
 
 import "sync"
 
-// A PlanCache keeps at most MaxPlans plans, and maxIdle sets of operators for all of them together.
-const MaxPlans, maxIdle = 256, 256
+// MaxPlans bounds the plans of a PlanCache.
+const MaxPlans = 256
+
+// maxIdle bounds the sets of operators for all of them together.
+const maxIdle = 256
 
 // MaxIdleText is how many bytes of text a run may have had whose operators are kept. They hold on to some.
 const MaxIdleText = 64 << 10

@@ -190,7 +190,7 @@ func (v *View) sees(r *recent, row uint32) bool {
 func (v *View) pickSeries(r *recent, list []uint32, indexed uint32, w *Wanted, at *Cursor, most int) (isDone bool) {
 	times := r.times(v.head.shape)
 	// after returns the position of the first row that follows the given one.
-	after := func(time int64, row int64) int {
+	after := func(time, row int64) int {
 		return sort.Search(len(list), func(k int) bool {
 			if times != nil && times[list[k]] != time {
 				return times[list[k]] > time
