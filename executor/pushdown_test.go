@@ -165,6 +165,25 @@ func TestSitesReuseOperators(t *testing.T) {
 	require.LessOrEqual(t, len(distinct), d.cluster.sites)
 }
 
+// A site does not keep operators that have returned a large result, because they would hold on to it.
+func TestSitesDropOperatorsWithLargeResults(t *testing.T) {
+	d := newClusterDatabase(1)
+	d.cluster.site.Workers = 1
+	d.text(t, "CREATE TABLE docs (ts timestamptz NOT NULL, n int, body text)")
+	d.text(t, "INSERT INTO docs SELECT '2001-09-09Z', 1, repeat('x', 1 << 20)")
+	distinct := map[op.Operator]bool{}
+	d.cluster.onBuild = func(root op.Operator) op.Operator {
+		distinct[root] = true
+		return root
+	}
+	for range 3 {
+		rows, _, _, err := d.run(t, "SELECT body FROM docs WHERE n < 2")
+		require.NoError(t, err)
+		require.Len(t, rows, 1)
+	}
+	require.Len(t, distinct, 3)
+}
+
 // A right side that exceeds the budget stays, and so do the joins above it. Those below it still go.
 func TestPushdownCutsBelowLargeJoin(t *testing.T) {
 	d := readings(t)

@@ -168,7 +168,8 @@ func (s *Site) Serve(ctx context.Context, message []byte, pipe wire.Pipe) (last 
 	if err != nil {
 		return nil, err
 	}
-	if o := task.Kept; o != nil && op.CanReuse(o.Root) && int64(len(message))+q.Text.Used() <= MaxIdleText {
+	// Idle operators still hold their last result, which no account covers.
+	if o := task.Kept; o != nil && op.CanReuse(o.Root) && int64(len(message)+cap(out.rows))+q.Text.Used() <= MaxIdleText {
 		o.Rebind(nil)
 		s.plans.Keep(hash, known, o)
 	}
