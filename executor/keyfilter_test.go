@@ -123,3 +123,15 @@ func TestBuiltOuterSideKeepsLookupsAndCursors(t *testing.T) {
 	require.Equal(t, physical.Matched, topJoin(above.Left).Only)
 	require.NotNil(t, above.Feed)
 }
+
+// The left scan of a join with an empty right side does not start, even if workers share it.
+func TestUnreadScanBelowGatherDoesNotStart(t *testing.T) {
+	d := readings(t)
+	d.cluster, d.Specs = nil, nil
+	_, _, _, err := d.run(t, "SELECT count(*), sum(f) FROM r JOIN h USING (host) WHERE rack = 9")
+	require.NoError(t, err)
+	require.NotEmpty(t, d.Specs)
+	for _, s := range d.Specs {
+		require.Equal(t, "h", s.Table.Name)
+	}
+}

@@ -27,13 +27,13 @@ type Source struct {
 	store Store
 	node  *physical.Scan
 
-	mu          sync.Mutex // guards what follows
-	opened      bool
-	isPostponed bool      // see resume
-	rows        read.Scan // nil when no row can match
-	lo, hi      int64     // times in [lo, hi), µs since 2000-01-01 UTC, are within the bounds; set by Open
-	sample      *sample   // nil for all rows; it does not change
-	err         error
+	mu        sync.Mutex // guards what follows
+	opened    bool
+	postponed *op.Context // see resume
+	rows      read.Scan   // nil when no row can match
+	lo, hi    int64       // times in [lo, hi), µs since 2000-01-01 UTC, are within the bounds; set by Open
+	sample    *sample     // nil for all rows; it does not change
+	err       error
 	// segments are those that the readers have come to: true if one has read rows there.
 	segments map[segment.ID]bool
 	leads    []vector.Datum // Spec.Leads; set by Open
@@ -64,21 +64,31 @@ func (s *Source) Open(q *op.Context) error {
 		return s.err
 	}
 	// The barriers and the snapshot would probably be in vain.
-	if s.opened, s.isPostponed = true, keyfilter.IsUnread(q.Go); s.isPostponed {
+	if s.opened = true; keyfilter.IsUnread(q.Go) {
+		s.postponed = q
 		return nil
 	}
 	return s.start(q)
 }
 
-// resume starts a scan that Open has postponed, because somebody wants its rows after all.
-func (s *Source) resume(q *op.Context) error {
+// resume starts a scan that Open has postponed, because a reader wants its rows after all. It uses the
+// context of that Open, because a worker's context lacks the parameters that a join has fed to the scan.
+// The operator that made the context keeps it until its own Close.
+func (s *Source) resume() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.isPostponed {
+	q := s.postponed
+	if q == nil {
 		return s.err
 	}
-	s.isPostponed = false
+	s.postponed = nil
 	return s.start(q)
+}
+
+func (s *Source) isPostponed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.postponed != nil
 }
 
 // start evaluates the bounds and starts the scan. mu is held.
@@ -124,7 +134,7 @@ func (s *Source) Renew() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.rows == nil && s.opened {
-		s.opened, s.err = false, nil
+		s.opened, s.postponed, s.err = false, nil, nil
 		clear(s.segments)
 	}
 }
@@ -148,7 +158,7 @@ func (s *Source) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	rows := s.rows
-	s.keyFilters, s.isPostponed = nil, false
+	s.keyFilters, s.postponed = nil, nil
 	s.rows, s.opened, s.err = nil, true, errors.New("scan: source is closed")
 	if rows == nil {
 		return nil
@@ -402,7 +412,7 @@ func (s *Scan) Open(q *op.Context) error {
 	if err := s.source.Open(q); err != nil {
 		return err
 	}
-	if s.isPostponed = keyfilter.IsUnread(q.Go); s.isPostponed {
+	if s.isPostponed = s.source.isPostponed(); s.isPostponed {
 		return nil
 	}
 	return s.openReader()
@@ -412,7 +422,7 @@ func (s *Scan) Open(q *op.Context) error {
 func (s *Scan) openReader() (err error) {
 	q := s.q
 	s.isPostponed = false
-	if err := s.source.resume(q); err != nil {
+	if err := s.source.resume(); err != nil {
 		return err
 	}
 	if s.openKeyFilters(); s.source.rows == nil {
