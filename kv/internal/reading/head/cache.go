@@ -194,7 +194,11 @@ func (c *Cache) visit(q *Query) (*entry, *head) {
 func (c *Cache) credit(q *Query, rows int64) *entry {
 	e := c.shards[q.Key]
 	if e == nil {
-		if c.isClosed || len(c.shards) == maxShards || rows < minRows && q.Codec.RowID() && !c.opts.IsEager || !q.Shard.HasTimedRows() {
+		if c.isClosed || len(c.shards) == maxShards || !q.Shard.HasTimedRows() {
+			return nil
+		}
+		// Small shards leave half of the entries to the large ones, which gain far more from a head.
+		if rows < minRows && (q.Codec.RowID() && !c.opts.IsEager || len(c.shards) >= maxShards/2) {
 			return nil
 		}
 		e = &entry{key: q.Key}

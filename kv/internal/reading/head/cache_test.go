@@ -94,6 +94,20 @@ func TestCredit(t *testing.T) {
 	require.InDelta(t, first, f.visitsUntilLoaded(), 1)
 }
 
+// Scans of very many small shards leave an entry for a large shard.
+func TestSmallShardsLeaveEntries(t *testing.T) {
+	f := newFixture(t, readtest.NewKeyed(t), Options{})
+	f.Insert(minRows - 1)
+	for i := range maxShards {
+		small := f.query
+		small.Group += schema.GroupID(1 + i)
+		require.False(t, f.cache.Read(&small, &f.view))
+	}
+	require.Len(t, f.cache.shards, maxShards/2)
+	f.Insert(4000)
+	f.visitsUntilLoaded()
+}
+
 // A head follows a load without readers for a while, and is then dropped. So is one that nobody uses.
 func TestUpkeepEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
