@@ -1,9 +1,11 @@
 package txn
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -289,4 +291,142 @@ func countFrom(t *testing.T, tx *Txn, tbl *schema.Table, lo int64) (count int) {
 	require.NoError(t, r.Close())
 	require.NoError(t, sc.Close())
 	return count
+}
+
+// Scans of one series return the rows of a model, while random writes and packing leave many small shards
+// in every form. The seeds cover tables with and without a key, each with three settings of heads.
+func TestSparseSeriesMatchModel(t *testing.T) {
+	for seed := range uint64(6) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkSparseSeries(t, seed) })
+	}
+}
+
+func checkSparseSeries(t *testing.T, seed uint64) {
+	r := rand.New(rand.NewPCG(seed, 1))
+	isKeyed := seed%2 == 0
+	e := newEnvOf(t, 1, func(o *Options) {
+		o.SealQuiet, o.groupRows, o.searchRows = -1, []int{16, 700}[r.IntN(2)], []int{1, 12, 100}[r.IntN(3)]
+		o.heads = []head.Options{{}, {IsEager: true}, {IsEager: true, FreezeRows: 4, GroupRows: 256}}[seed/2%3]
+	})
+	tbl := e.table(func(t *schema.Table) {
+		if t.Origin = 1; isKeyed {
+			t.Key = []int{1, 0}
+		} else {
+			t.OrderBy = []int{1, 0}
+		}
+	})
+	var rows []row
+	next := int64(0)
+	fresh := func() (some []row) {
+		shard, n := r.Int64N(10), []int{1, 1, 2, 5, 40, 150}[r.IntN(6)]
+		for range n {
+			if next++; r.IntN(30) == 0 {
+				shard = r.Int64N(10)
+			}
+			id := r.Int64N(3)
+			some = append(some, row{(shard+1)*1e6 + 1 + next*7919%999983, id, seriesName(int(id)), next})
+		}
+		return some
+	}
+	check := func(tx *Txn, rows []row) {
+		rows = slices.SortedFunc(slices.Values(rows), compareRows)
+		for range 4 {
+			id := r.IntN(3)
+			s := read.Spec{Table: tbl, Columns: []int{3, 0, 2, 1}, Lo: math.MinInt64, Hi: math.MaxInt64}
+			if r.IntN(2) == 0 {
+				s.Lo = 1e6 + r.Int64N(6e6)
+				s.Hi = s.Lo + 1 + r.Int64N(9e6)
+			}
+			s.Order.Desc = r.IntN(2) == 0
+			isKey := isKeyed && r.IntN(3) > 0
+			if isKey {
+				s.Key = []vector.Datum{vector.IntDatum(int64(id))}
+			} else {
+				s.Leads = []vector.Datum{vector.IntDatum(int64(id))}
+			}
+			if !isKeyed && r.IntN(4) == 0 {
+				s.Columns = append(s.Columns, read.Locator)
+			}
+			if r.IntN(4) == 0 {
+				s.Order.By = read.SliceOrder
+			}
+			sc, err := tx.Scan(bg, s)
+			e.must(err)
+			reader, err := sc.Open()
+			e.must(err)
+			end := runEnd(r.IntN(5) % 3)
+			if end != wholeRuns {
+				e.narrower(reader).KeepEnds(end == lastRows)
+			} else if r.IntN(2) == 0 {
+				e.narrower(reader).BestFirst()
+			}
+			var got []found
+			for m, err := reader.Next(); m != nil || err != nil; m, err = reader.Next() {
+				e.must(err)
+				if tbl.SortedBy()[0] == 1 {
+					e.must(tellsTruth(tbl, m))
+				}
+				got, err = decodeRows(got, m, len(s.Columns), r.IntN(2) == 0)
+				e.must(err)
+			}
+			e.must(cmp.Or(reader.Close(), sc.Close()))
+			seen := map[row]bool{}
+			for _, f := range got {
+				if _, exists := slices.BinarySearchFunc(rows, f.row, compareRows); !exists || seen[f.row] || isKey && f.id != int64(id) {
+					t.Fatalf("%v: exists %v, twice %v, key %v", f.row, exists, seen[f.row], isKey)
+				}
+				seen[f.row] = true
+			}
+			require.Empty(t, slices.DeleteFunc(wantedRows(rows, s, []int{id}, end), func(w row) bool { return seen[w] }))
+		}
+	}
+	var old *Txn
+	var oldRows []row
+	for step := range 70 {
+		if step%10 == 3 {
+			old, oldRows = e.begin(RepeatableRead), slices.Clone(rows)
+			check(old, oldRows)
+		}
+		tx := e.begin(ReadCommitted)
+		switch op := r.IntN(10); {
+		case op < 5:
+			some := fresh()
+			e.must(tx.Insert(bg, tbl, batchOf(some)))
+			rows = append(rows, some...)
+		case op < 8:
+			shard, share := 1+r.Int64N(10), []int{1, 1, 5}[r.IntN(3)]
+			var some []found
+			var updated []row
+			rows = nil
+			for _, f := range scan(t, tx, read.Spec{Table: tbl}) {
+				if f.ts/1e6 == shard && r.IntN(share) == 0 {
+					some, updated = append(some, f), append(updated, row{f.ts, f.id, f.host, f.v + 1e6})
+				} else {
+					rows = append(rows, f.row)
+				}
+			}
+			if len(some) > 0 && op < 7 {
+				e.deleteAll(tx, tbl, some)
+			} else if len(some) > 0 {
+				e.must(tx.Update(bg, tbl, locatorsOf(some), batchOf(updated), batchOf(rowsOf(some))))
+				rows = append(rows, updated...)
+			}
+		case op == 8:
+			e.must(e.db.Leaders.Seal(bg, tbl.ID))
+		default:
+			e.release(tbl)
+		}
+		e.must(tx.Statement(bg))
+		check(tx, rows)
+		e.must(tx.Commit(bg))
+		tx = e.begin(ReadCommitted)
+		check(tx, rows)
+		e.must(tx.Commit(bg))
+		if old != nil {
+			if check(old, oldRows); step%10 == 6 {
+				e.must(old.Commit(bg))
+				old = nil
+			}
+		}
+	}
 }
