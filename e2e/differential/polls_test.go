@@ -178,3 +178,28 @@ func TestPageBesideSystemTable(t *testing.T) {
 		WHERE l.locktype IS NULL ORDER BY due LIMIT 10) f`)
 	require.Zero(t, b.differences)
 }
+
+// A scan for a few rows in any order starts with a small batch, and still finds the rows that come late.
+func TestFewRowsInAnyOrder(t *testing.T) {
+	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b.both(`CREATE TABLE log (batch int, n int, note text, PRIMARY KEY (batch, n));
+		INSERT INTO log SELECT i / 3, i, 'n' || i % 2 FROM generate_series(1, 6000) i;
+		CREATE TABLE readers (name text PRIMARY KEY, batch int, n int); INSERT INTO readers VALUES ('a', 1999, 5998)`)
+	b.both("ANALYZE")
+	b.both("PREPARE few(int, int) AS SELECT count(*) FROM (SELECT FROM log WHERE batch < $1 AND note = 'n1' LIMIT $2) l")
+	for _, sql := range []string{
+		"SELECT EXISTS (SELECT FROM log)", "SELECT EXISTS (SELECT FROM log WHERE note = 'n1')", "EXECUTE few(5000, 2)",
+		`WITH r AS (SELECT batch, n FROM readers WHERE name = 'a' FOR UPDATE)
+			SELECT n FROM log WHERE (batch = (SELECT batch FROM r) AND n > (SELECT n FROM r) OR batch > (SELECT batch FROM r))
+			AND batch < extract(year FROM now())::int ORDER BY batch, n LIMIT 100`,
+	} {
+		checkExamined(t, b, sql, 100)
+	}
+	b.both("BEGIN; DELETE FROM log WHERE n % 7 = 0; INSERT INTO log VALUES (3, -1, 'n1')")
+	for _, args := range []string{"5000, 2500", "5000, 5000", "5000, NULL", "5, 100", "0, 1"} {
+		b.check("EXECUTE few(" + args + ")")
+	}
+	b.check("SELECT n FROM log WHERE n % 6000 = 5999 LIMIT 2")
+	b.both("ROLLBACK")
+	require.Zero(t, b.differences)
+}

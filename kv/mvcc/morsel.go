@@ -24,6 +24,8 @@ const MorselBytes = 4 << 20
 type Morsel struct {
 	codec *Codec
 	rows  int
+	// unused is how many of the vector.MaxRows rows Limit has given up.
+	unused int
 	// header is the first row's, lay its layout; mixed says that another row has
 	// another header.
 	header uint16
@@ -60,7 +62,7 @@ func (p *pool[T]) get(n int) []T {
 
 // Reset forgets the rows.
 func (m *Morsel) Reset() {
-	m.rows, m.values, m.keys, m.mixed = 0, m.values[:0], m.keys[:0], false
+	m.rows, m.unused, m.values, m.keys, m.mixed = 0, 0, m.values[:0], m.keys[:0], false
 	m.nulls.reset()
 	m.text.reset()
 }
@@ -68,9 +70,14 @@ func (m *Morsel) Reset() {
 // Rows returns the number of rows, at most vector.MaxRows.
 func (m *Morsel) Rows() int { return m.rows }
 
-// Full reports whether the morsel takes no more rows: it has vector.MaxRows, or very
-// long ones.
-func (m *Morsel) Full() bool { return m.rows == vector.MaxRows || len(m.values) >= MorselBytes }
+// Limit makes the morsel full at so many rows, until Reset. rows is from 1 to vector.MaxRows.
+func (m *Morsel) Limit(rows int) { m.unused = vector.MaxRows - rows }
+
+// Full reports whether the morsel takes no more rows: it has vector.MaxRows or its Limit, or very
+// long rows.
+func (m *Morsel) Full() bool {
+	return m.rows+m.unused >= vector.MaxRows || len(m.values) >= MorselBytes
+}
 
 // scan prepares for rows of a codec.
 func (m *Morsel) scan(c *Codec, withKeys bool) { m.codec, m.hasKeys = c, withKeys }

@@ -18,7 +18,8 @@ type Order struct {
 	// Groups, if not 0, is how many leading keys of the index or the primary key make
 	// groups, of each of which only the first row is wanted.
 	Groups int
-	// Wanted is a guess how many rows will be read, 0 for none; orders of keys only.
+	// Wanted is a guess how many rows will be read, 0 for none. Without the order of a key, it sizes only
+	// the first morsels of row versions.
 	Wanted int
 }
 

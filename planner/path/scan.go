@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/estimate"
@@ -330,6 +331,10 @@ func (s *scanner) choose(g goal) plan {
 	}
 	if o := s.indexForMoments(best, indexes); o != nil {
 		s.path.Index, s.path.IndexSpans, s.path.IsForMoments = o.index.ID, o.spans, true
+	}
+	// A regular table is read row by row, so a whole morsel costs far more than the few rows that are wanted.
+	if len(g.keys) == 0 && g.rows < vector.MaxRows && best.order.By == physical.NoOrder && best.index == nil && !s.n.Table.Sliced() {
+		best.order.Wanted = few(g.rows)
 	}
 	p := s.finish(best)
 	if len(g.keys) == 0 && g.isLimited() && best.index != nil { // workers would look up rows beyond the limit

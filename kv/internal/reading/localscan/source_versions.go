@@ -3,6 +3,7 @@ package localscan
 import (
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -18,7 +19,12 @@ type versionSource struct {
 	pending []read.Unit
 	// group is that of the current range, or 0 if the range has a single key.
 	group schema.GroupID
+	// size is the limit of the last morsel, if the scan's caller wants few rows.
+	size int
 }
+
+// morselGrowth is the factor by which morsels grow while a caller that wanted few rows goes on reading.
+const morselGrowth = 8
 
 func (v *versionSource) open() (err error) {
 	if v.scanner == nil {
@@ -60,7 +66,12 @@ func (v *versionSource) seekRange(u *read.Unit, own *mvcc.Overlay) {
 func (v *versionSource) Next() (_ read.Morsel, err error) {
 	rows := &v.morsel.rows
 	v.morsel.inOrigin = v.isInOrigin
-	for rows.Reset(); v.inRange || len(v.pending) > 0; {
+	rows.Reset()
+	if wanted := v.scan.spec.Order.Wanted; wanted > 0 {
+		v.size = min(max(wanted, morselGrowth*v.size), vector.MaxRows)
+		rows.Limit(v.size)
+	}
+	for v.inRange || len(v.pending) > 0 {
 		if !v.inRange {
 			own, err := v.ownWrites(&v.pending[0])
 			if err != nil {
