@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/planner/logical"
+	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 )
@@ -54,7 +55,7 @@ func inlineLease(w *logical.With) logical.Node {
 // limitedLock returns the scan of a query that locks a limited number of rows of one table, or nil.
 func limitedLock(n logical.Node) *logical.Scan {
 	limits, locks := false, false
-	for ; len(n.Inputs()) == 1; n = n.Inputs()[0] {
+	for ; len(n.Inputs()) == 1 || onlyChoosesRows(n); n = n.Inputs()[0] {
 		switch n := n.(type) {
 		case *logical.Limit:
 			limits = true
@@ -64,7 +65,7 @@ func limitedLock(n logical.Node) *logical.Scan {
 			if slices.ContainsFunc(n.Exprs, func(e expr.Expr) bool { return expr.VolatilityOf(e) == function.Volatile }) {
 				return nil
 			}
-		case *logical.Filter, *logical.Sort:
+		case *logical.Filter, *logical.Sort, *logical.Join:
 		default:
 			return nil
 		}
@@ -73,6 +74,12 @@ func limitedLock(n logical.Node) *logical.Scan {
 		return s
 	}
 	return nil
+}
+
+// onlyChoosesRows reports whether n is a join that returns each left row at most once, as that of a subquery in WHERE does.
+func onlyChoosesRows(n logical.Node) bool {
+	j, ok := n.(*logical.Join)
+	return ok && (j.Filters() || j.Kind == physical.Inner && !j.Asof && logical.IsAtMostOneRow(j.Right) || keepsLeftRows(j))
 }
 
 // fetchOf returns the Fetch whose rows n only filters and projects, or nil.

@@ -206,7 +206,7 @@ func lockedPartner(j *logical.Join, target *logical.Scan) *logical.Scan {
 		return nil
 	}
 	n, locks := j.Right, false
-	for len(n.Inputs()) == 1 { // sourceOf refuses the nodes that could repeat a row
+	for len(n.Inputs()) == 1 || onlyChoosesRows(n) { // sourceOf refuses the other nodes that could repeat a row
 		_, isLock := n.(*logical.Lock)
 		n, locks = n.Inputs()[0], locks || isLock
 	}
@@ -225,7 +225,7 @@ func lockedPartner(j *logical.Join, target *logical.Scan) *logical.Scan {
 		}
 		left, ordinal := sourceOf(target, a.Index)
 		right, other := sourceOf(j.Right, b.Index)
-		if left == nil || right == nil || ordinal != other || !slices.Contains(target.Table.Key, ordinal) {
+		if left == nil || right != partner || ordinal != other || !slices.Contains(target.Table.Key, ordinal) {
 			return nil
 		}
 		compared = append(compared, ordinal)
