@@ -46,8 +46,6 @@ type Aggregate struct {
 	bypass        *bypass     // nil if all rows go into the table
 	passedAccount *op.Account // of the states of rows that have bypassed it
 
-	// deciding are the positions of the keys that tell groups apart, or nil for all.
-	deciding []int
 	// isReusable says that Close has prepared the operator for another run, and isSpent that it has not.
 	isReusable, isSpent bool
 	widest              int // the length of the longest batch of the input

@@ -15,7 +15,6 @@ const sortedKeys = 1024
 // DistinctOn keeps the first row of each key, in order of arrival. It streams.
 type DistinctOn struct {
 	input op.Operator
-	ts    []types.Type // of the keys
 	// sorted says that rows with equal keys stand together: only the last key can come
 	// again.
 	sorted bool
@@ -40,13 +39,12 @@ func NewDistinctOn(input op.Operator, in []types.Type, keys []expr.Expr, sorted 
 	if err != nil {
 		return nil, err
 	}
-	return &DistinctOn{input: input, ts: ts, sorted: sorted, keys: p}, nil
+	return &DistinctOn{input: input, sorted: sorted, keys: p, table: hash.New(ts)}, nil
 }
 
 // Open opens the input.
 func (d *DistinctOn) Open(q *op.Context) error {
 	d.q, d.account = q, q.Memory.Child("DISTINCT ON")
-	d.table = hash.New(d.ts)
 	d.keys.Feed(nil) // what a LIMIT has left of the last run
 	d.table.Watch(q.Check)
 	return d.input.Open(q)
@@ -86,7 +84,7 @@ func (d *DistinctOn) Next() (*vector.Batch, error) {
 		}
 		if d.sorted && d.table.Len() > sortedKeys {
 			sel := b.Rows().Selection()
-			d.table = hash.New(d.ts)
+			d.table.Reset()
 			if err := d.table.Map(d.ids, keys, vector.Rows{N: b.Len, Sel: sel[len(sel)-1:]}); err != nil {
 				return nil, d.q.Explain(err)
 			}
@@ -112,6 +110,6 @@ func (d *DistinctOn) Close() error {
 		d.q.Pool.Put(d.ids)
 		d.ids = nil
 	}
-	d.table = nil
+	d.table.Reset()
 	return d.input.Close()
 }

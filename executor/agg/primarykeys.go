@@ -29,20 +29,10 @@ func (a *Aggregate) UsePrimaryKeys() {
 		}
 	}
 	if len(deciding) < a.keys {
-		a.deciding = deciding
-		a.renewTable()
+		byRuns := a.table.ByRuns
+		a.table = hash.NewDecidedBy(a.keyTypes(), deciding)
+		a.table.ByRuns = byRuns
 	}
-}
-
-// renewTable replaces the table by an empty one.
-func (a *Aggregate) renewTable() {
-	byRuns := a.table.ByRuns
-	if a.deciding != nil {
-		a.table = hash.NewDecidedBy(a.keyTypes(), a.deciding)
-	} else {
-		a.table = hash.New(a.keyTypes())
-	}
-	a.table.ByRuns = byRuns
 }
 
 // origin is a column of a scanned table. The zero value stands for any other expression.

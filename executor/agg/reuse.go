@@ -40,7 +40,7 @@ func (a *Aggregate) rewind() bool {
 	}
 	if a.groups = 1; a.table != nil {
 		a.groups = 0
-		a.renewTable()
+		a.table.Reset()
 	} else {
 		a.resize()
 	}

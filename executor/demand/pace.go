@@ -36,6 +36,7 @@ func (p *pacer) Next() (*vector.Batch, error) {
 func (p *pacer) Reusable() bool { return op.CanReuse(p.input) }
 
 func (p *pacer) Close() error {
-	p.batch, p.rest, p.window = nil, nil, vector.Window{}
+	p.batch, p.rest = nil, nil
+	p.window.Release()
 	return p.input.Close()
 }

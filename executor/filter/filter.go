@@ -116,7 +116,7 @@ func (f *Filter) Reusable() bool { return f.cond.Text() <= op.ReusedBytes && op.
 
 // Close closes the input.
 func (f *Filter) Close() error {
-	f.dense = vector.Window{} // it refers to the text of the input
+	f.dense.Release() // it refers to the text of the input
 	f.failed, f.retry, f.oneRow = nil, nil, vector.Window{}
 	return f.input.Close()
 }

@@ -105,6 +105,37 @@ func newTable(keys []types.Type, mayBeNull bool) *Table {
 	return t
 }
 
+// maxKeptBytes bounds the memory for keys that Reset keeps.
+const maxKeptBytes = 4 << 10
+
+// Reset makes t empty and ends its Watch. That costs less than a new table, which matters in a short statement.
+// Its Finders and Keys are of no use afterwards.
+func (t *Table) Reset() {
+	for i := range t.columns {
+		c := &t.columns[i]
+		bits := c.bits
+		*c = newColumn(c.typ, len(t.columns) > 1)
+		c.bits = bits
+	}
+	for i, old := range t.steps {
+		s := newStep(old.first)
+		s.last, s.bits = old.last, old.bits
+		t.steps[i] = s
+	}
+	*t = Table{ByRuns: t.ByRuns, columns: t.columns, steps: t.steps, keys: t.keys, deciding: t.deciding}
+	switch {
+	case t.keys == nil:
+	case t.keys.Bytes() <= maxKeptBytes:
+		t.keys.Reset()
+	default:
+		var kinds []vector.Kind
+		for _, v := range t.keys.Columns() {
+			kinds = append(kinds, v.Kind)
+		}
+		t.keys = vector.NewBuilder(kinds...)
+	}
+}
+
 // Len returns the number of keys.
 func (t *Table) Len() int { return t.n }
 
@@ -175,9 +206,13 @@ func (t *Table) Find(ids []uint32, keys []*vector.Vector, rows vector.Rows) erro
 
 // Finder returns a table whose Find may run beside that of t and other Finders,
 // as long as nobody calls Map.
-func (t *Table) Finder() *Table {
-	f := &Table{columns: make([]column, len(t.columns)), steps: make([]step, len(t.steps)), keys: t.keys, n: t.n, deciding: t.deciding}
-	for i, c := range t.columns {
+func (t *Table) Finder() *Table { return t.FinderIn(new(Table)) }
+
+// FinderIn is Finder in the memory of f, which is the zero Table or an earlier Finder.
+func (t *Table) FinderIn(f *Table) *Table {
+	*f = Table{columns: resizeExactly(f.columns, len(t.columns)), steps: resizeExactly(f.steps, len(t.steps)), keys: t.keys, n: t.n, deciding: t.deciding}
+	for i := range t.columns {
+		c := &t.columns[i]
 		f.columns[i] = column{
 			t: c.t, typ: c.typ, class: c.class, width: c.width, bits: c.bits, n: c.n, null: c.null,
 			word: c.word, direct: c.direct, text: c.text, pair: c.pair,
@@ -186,13 +221,28 @@ func (t *Table) Finder() *Table {
 	for i, s := range t.steps {
 		f.steps[i] = step{first: s.first, last: s.last, bits: s.bits, n: s.n, word: s.word, pair: s.pair}
 	}
-	if t.steps == nil {
-		f.steps = nil
-	}
 	if t.watch != nil {
 		f.Watch(t.watch.check)
 	}
 	return f
+}
+
+// resizeExactly returns n elements, which are those of s if it has so many. It returns nil for none.
+func resizeExactly[T any](s []T, n int) []T {
+	switch n {
+	case 0:
+		return nil
+	case len(s):
+		return s
+	}
+	return make([]T, n)
+}
+
+// Release makes a Finder let go of its table, until it is passed to FinderIn.
+func (t *Table) Release() {
+	clear(t.columns)
+	clear(t.steps)
+	*t = Table{columns: t.columns, steps: t.steps}
 }
 
 func (t *Table) number(ids []uint32, keys []*vector.Vector, rows vector.Rows, insert bool) error {

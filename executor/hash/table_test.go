@@ -89,6 +89,7 @@ var keyTypes = []types.ID{types.Bool, types.Int4, types.Timestamp, types.Float8,
 // numbers, and None for what is not there.
 func TestTableMatchesMap(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
+	var reused hash.Table
 	for round := range 300 {
 		n := 1 + r.IntN(5)
 		if round%4 == 0 {
@@ -120,6 +121,11 @@ func TestTableMatchesMap(t *testing.T) {
 			}
 			return vectortest.Mix(r, vectortest.Batch(kinds, rows)), texts
 		}
+		if round%3 == 0 { // a table that has been reset is like a new one
+			b, _ := batch()
+			require.NoError(t, table.Map(ids, b.Cols, b.Rows()))
+			table.Reset()
+		}
 		for range 1 + r.IntN(6) {
 			b, texts := batch()
 			before := table.Len()
@@ -147,14 +153,18 @@ func TestTableMatchesMap(t *testing.T) {
 		}
 		domain *= 2
 		b, texts := batch()
-		table.Find(ids, b.Cols, b.Rows())
-		for i, text := range texts {
-			want, seen := model[text]
-			if !seen {
-				want = hash.None
+		for _, finder := range []*hash.Table{table, table.FinderIn(&reused)} {
+			clear(ids)
+			require.NoError(t, finder.Find(ids, b.Cols, b.Rows()))
+			for i, text := range texts {
+				want, seen := model[text]
+				if !seen {
+					want = hash.None
+				}
+				require.Equal(t, want, ids[b.Rows().Selection()[i]], "round %d: find %v %s", round, ts, text)
 			}
-			require.Equal(t, want, ids[b.Rows().Selection()[i]], "round %d: find %v %s", round, ts, text)
 		}
+		reused.Release()
 		// The keys come back: each is found under its number.
 		keys := table.Keys()
 		table2 := hash.New(ts)

@@ -26,6 +26,8 @@ type Join struct {
 	// tolerance tests the nearest right row, over the columns of both sides; nil for none.
 	tolerance *compute.Program
 
+	ownTable hash.Table // the memory of table
+
 	ready  bool
 	table  *hash.Table // the Build's, to look up in
 	wild   *wild
@@ -156,7 +158,7 @@ func (j *Join) start() error {
 		return j.q.Explain(j.divide())
 	}
 	if b.table != nil {
-		j.table = b.table.Finder()
+		j.table = b.table.FinderIn(&j.ownTable)
 	}
 	if b.times != nil {
 		j.finder = b.times.values.Finder()

@@ -23,7 +23,9 @@ func (a *Apply) Reusable() bool {
 
 // rewind forgets the last run, and the references to the text of its rows.
 func (a *Apply) rewind() {
-	a.batch, a.sel, a.sent, a.known, a.window, a.cut = nil, nil, 0, nil, vector.Window{}, vector.Window{}
+	a.batch, a.sel, a.sent, a.known = nil, nil, 0, nil
+	a.window.Release()
+	a.cut.Release()
 	clear(a.row)
 	clear(a.pair[:cap(a.pair)])
 	if !op.CanReuse(a.idle) {
@@ -39,8 +41,14 @@ func keepsLittleText(p *compute.Program) bool { return p == nil || p.Text() <= o
 func (j *Join) rewind() {
 	j.table, j.batch, j.sel, j.equal, j.seenRight = nil, nil, nil, nil, nil
 	j.ended, j.tail, j.ends, j.paired = false, 0, nil, 0
-	j.dense, j.narrow = vector.Window{}, vector.Batch{}
-	clear(j.pairs.parts)
+	j.narrow = vector.Batch{}
+	j.ownTable.Release()
+	j.dense.Release()
+	for _, part := range j.pairs.parts {
+		if part != nil {
+			part.Release()
+		}
+	}
 	clear(j.pairs.cols)
 }
 
@@ -52,7 +60,7 @@ func (b *Build) rewind() bool {
 	if b.reusable {
 		b.rows.Reset()
 		if b.numbers, b.starts, b.list = nil, nil, nil; b.keys != nil {
-			b.table = b.newTable()
+			b.table.Reset()
 		}
 	}
 	return b.reusable

@@ -378,10 +378,13 @@ func (c *Conflict) Close() error {
 	for i := range c.arbiters {
 		a := &c.arbiters[i]
 		c.isLarge = c.isLarge || a.seen.Len() > op.ReusedRows || a.in.Bytes() > op.ReusedBytes
-		empty(a.seen, a.types...)
+		empty(a.seen)
 		a.made = a.made[:0]
 	}
 	c.shared.forget()
-	c.pending, c.dense, c.gathered, c.oneRow, c.out = nil, vector.Window{}, vector.Window{}, vector.Window{}, vector.Batch{}
+	c.pending, c.out = nil, vector.Batch{}
+	c.dense.Release()
+	c.gathered.Release()
+	c.oneRow.Release()
 	return c.input.Close()
 }

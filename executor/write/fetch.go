@@ -86,6 +86,7 @@ func (f *Fetch) Close() error {
 	if f.fetched != nil {
 		f.fetched.Recycle()
 	}
-	f.batch, f.fetched, f.window, f.out = nil, nil, vector.Window{}, vector.Batch{}
+	f.batch, f.fetched, f.out = nil, nil, vector.Batch{}
+	f.window.Release()
 	return f.input.Close()
 }

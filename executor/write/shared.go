@@ -37,10 +37,10 @@ type madeKeys struct {
 
 func newLocators() *hash.Table { return hash.New([]types.Type{types.Of(types.Tid)}) }
 
-// empty removes the keys of a table, which may be nil. It works in place, because several operators may refer to the table.
-func empty(t *hash.Table, keys ...types.Type) {
+// empty removes the keys of a table, which may be nil.
+func empty(t *hash.Table) {
 	if t != nil && t.Len() > 0 {
-		*t = *hash.New(keys)
+		t.Reset()
 	}
 }
 
@@ -49,9 +49,9 @@ func (s *shared) forget() {
 	if s == nil {
 		return
 	}
-	empty(s.changed, types.Of(types.Tid))
+	empty(s.changed)
 	for _, m := range s.made {
-		empty(m.table, m.types...)
+		empty(m.table)
 	}
 }
 

@@ -136,7 +136,7 @@ func onceIn(seen *hash.Table) once {
 	return once{seen: seen, sel: []uint16{}} // nil would select all rows
 }
 
-func (o *once) forget() { empty(o.seen, types.Of(types.Tid)) }
+func (o *once) forget() { empty(o.seen) }
 
 func (o *once) first(b *vector.Batch, account *op.Account) (*vector.Batch, error) {
 	if o.seen == nil {

@@ -39,7 +39,7 @@ func (u *Upsert) Reusable() bool { return u.reusable() }
 
 // Close forgets the rows that it has changed, and closes the input.
 func (u *Upsert) Close() error {
-	empty(u.seen, types.Of(types.Tid))
+	empty(u.seen)
 	return u.writer.Close()
 }
 

@@ -231,7 +231,8 @@ func (w *writer) Close() error {
 	if w.kept != nil {
 		w.kept.Recycle()
 	}
-	w.kept, w.window = nil, vector.Window{}
+	w.kept = nil
+	w.window.Release()
 	clear(w.old.out.Cols)
 	return w.input.Close()
 }

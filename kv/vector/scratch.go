@@ -18,6 +18,14 @@ func (s *Scratch) reset(src *Vector, n int) *Vector {
 	return &s.v
 }
 
+// Release drops the references to the source, and all memory but what a few rows need.
+func (s *Scratch) Release() {
+	const maxKeptBytes = 256
+	if s.v = (Vector{}); s.own.Memory() > maxKeptBytes {
+		s.own = Vector{}
+	}
+}
+
 func (s *Scratch) clearNulls(n int) []uint64 {
 	s.own.Nulls = growBits(s.own.Nulls[:0], n)
 	return s.own.Nulls
@@ -367,6 +375,18 @@ type Window struct {
 func (w *Window) prepare(n int) {
 	if len(w.parts) != n {
 		w.parts, w.cols = make([]Scratch, n), make([]*Vector, n)
+	}
+}
+
+// Release is Scratch.Release for all columns.
+func (w *Window) Release() {
+	if w.batch.Cols == nil { // unused since the last time
+		return
+	}
+	w.batch = Batch{}
+	clear(w.cols)
+	for i := range w.parts {
+		w.parts[i].Release()
 	}
 }
 
