@@ -537,17 +537,19 @@ func (b *builder) chunked(n *physical.Chunked) (op.Operator, error) {
 		body := &builder{env: env, serial: b.serial, work: b.work, ctes: b.ctes, chunk: source}
 		return body.build(n.Body)
 	})
-	if err == nil && readsVirtual {
+	if err != nil {
+		return nil, err
+	}
+	if readsVirtual {
 		c.ForbidReuse()
 	}
-	switch {
-	case err != nil:
-	case b.env.analysis.ForbidsReadAhead(n.Input):
+	if b.env.analysis.ForbidsReadAhead(n.Input) {
 		c.ReadNoRowAhead()
-	default:
+	} else {
 		c.ResizeFirstChunk(b.firstRowsOf(n))
 	}
-	return made(c, err)
+	c.PassNullKeys(n)
+	return c, nil
 }
 
 // concatenate returns the operator of n over the operators of some of its inputs.

@@ -25,6 +25,7 @@ type Chunked struct {
 	isSteady  bool
 	runsOnce  bool
 	resize    op.Resizer // may be nil
+	unmatched *unmatched // may be nil
 	// newBody makes the operators of the body. body is kept between chunks if it is reusable.
 	newBody func(*Source) (op.Operator, error)
 	body    op.Operator
@@ -54,6 +55,9 @@ func (c *Chunked) ReadNoRowAhead() { c.firstRows, c.isSteady = 1, true }
 // ResizeFirstChunk has each Open correct the size of the first chunk. resize may be nil.
 func (c *Chunked) ResizeFirstChunk(resize op.Resizer) { c.resize = resize }
 
+// PassNullKeys lets rows with a NULL key go around the body of n, if that is an anti join.
+func (c *Chunked) PassNullKeys(n *physical.Chunked) { c.unmatched = unmatchedOf(n) }
+
 // ForbidReuse is for a body whose rows are valid for only one run of the plan.
 func (c *Chunked) ForbidReuse() { c.runsOnce = true }
 
@@ -73,6 +77,13 @@ func (c *Chunked) Next() (*vector.Batch, error) {
 		if !c.isOpen {
 			if found, err := c.source.fill(); !found {
 				return nil, err
+			}
+			most := vector.MaxRows
+			if c.isSteady {
+				most = 1
+			}
+			if b := c.unmatched.take(&c.source, most); b != nil {
+				return b, nil
 			}
 			if err := c.openBody(); err != nil {
 				return nil, err
@@ -133,7 +144,9 @@ func (c *Chunked) Reusable() bool {
 func (c *Chunked) Close() error {
 	err := c.closeBody()
 	s := &c.source
-	s.batch, s.rest, s.lastGroup, s.window, s.out = nil, nil, nil, vector.Window{}, vector.Batch{}
+	s.batch, s.rest, s.lastGroup, s.out = nil, nil, nil, vector.Batch{}
+	s.window.Release()
+	c.unmatched.release()
 	return errors.Join(err, s.input.Close())
 }
 
