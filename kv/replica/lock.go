@@ -83,7 +83,7 @@ func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locke
 	if r.Brief {
 		o.Brief = make(chan struct{})
 	}
-	run := lockRun{l: l, r: r, o: o, got: dst, unlocked: mvcc.ReadWrites(r.Keys), unchecked: mvcc.ReadWrites(r.Keys)}
+	run := lockRun{l: l, r: r, o: o, got: dst, unlocked: *mvcc.ReadWrites(r.Keys), unchecked: *mvcc.ReadWrites(r.Keys)}
 	run.reporter = lockReporter{watches: &g.m.watches, txn: r.Txn}
 	err = run.lockAll(ctx)
 	return run.got, l.term, err

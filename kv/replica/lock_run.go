@@ -21,7 +21,7 @@ type lockRun struct {
 	reporter lockReporter
 	pushed   []TxnID // see lockKey
 	// unlocked is before the next key to lock, and unchecked before the first key of the round.
-	unlocked, unchecked *mvcc.Writes
+	unlocked, unchecked mvcc.Writes
 	got                 []Locked
 	// held counts the outcomes that are Held.
 	held int
@@ -50,7 +50,7 @@ func (x *lockRun) lockAll(ctx context.Context) (err error) {
 
 // lockRound locks keys until the limit is reached, and reports whether none is left.
 func (x *lockRun) lockRound(ctx context.Context) (isLast bool, err error) {
-	l, it := x.l, x.unlocked
+	l, it := x.l, &x.unlocked
 	for x.r.Limit == 0 || x.held < x.r.Limit {
 		if !it.Next() {
 			return true, it.Err()
@@ -93,7 +93,7 @@ func (x *lockRun) checkRound(got []Locked) (err error) {
 		return err
 	}
 	x.versions, x.knowsChanges = x.l.g.h.rows.NewLookup(rowstore.Some), false
-	it := x.unchecked
+	it := &x.unchecked
 	for i := 0; i < len(got) && it.Next(); i++ {
 		if got[i] != Held {
 			continue

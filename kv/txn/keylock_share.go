@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"bytes"
 	"context"
 	"errors"
 
@@ -27,6 +28,9 @@ func (t *Txn) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Da
 	}
 	if t.mayRetreat() {
 		return false, nil // only a locker gives up its wait in time
+	}
+	if t.holdsOwnRow(tbl, key) {
+		return true, nil
 	}
 	group, locator := t.statement().rowToLock(ctx, &KeyLock{Table: tbl, IsPlanCurrent: func() bool {
 		stored := t.db.opts.Table(storage)
@@ -59,6 +63,24 @@ func (t *Txn) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Da
 		return false, err
 	}
 	return len(row.Value) > 0, nil
+}
+
+// holdsOwnRow reports whether the row of a primary key is the last one that the transaction has locked and updated in
+// its table. That lock excludes all that KeyShare would. Programs often update a row and then insert others that refer to it.
+func (t *Txn) holdsOwnRow(tbl *schema.Table, key []vector.Datum) bool {
+	w := t.tables[tbl.Storage()]
+	if w == nil || len(w.lastUpdated) == 0 || w.undone || w.tbl.Version != tbl.Version || !t.locksByKey() || t.outdated {
+		return false
+	}
+	var buffer [64]byte
+	return bytes.Equal(w.codec.AppendKeyPrefix(buffer[:0], key), w.lastUpdated)
+}
+
+// forgetOwnRows is called when updates are undone or locks are released.
+func (t *Txn) forgetOwnRows() {
+	for _, w := range t.tables {
+		w.lastUpdated = w.lastUpdated[:0]
+	}
 }
 
 // lockRow locks a row at its leader, if it finds the row. It need not find one that has just been inserted.

@@ -52,6 +52,37 @@ func testTryLockKey(t *testing.T) {
 	require.False(t, isLocked)
 }
 
+// The lock of an update serves for a reference to its row, but only until a rollback releases it.
+func TestTryLockUpdatedKey(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		e := newEnv(t, nil)
+		tbl := e.table(keyed)
+		e.insert(tbl, row{0, 1, "a", 10}, row{0, 2, "b", 20})
+		tx, deleter := e.early(ReadCommitted), e.early(ReadCommitted)
+		key := []vector.Datum{vector.IntDatum(1)}
+		require.NoError(t, add(t, tx, tbl, 2, 1)) // the table's state then outlives the rollback
+		mark := tx.Savepoint()
+		require.NoError(t, add(t, tx, tbl, 1, 1))
+		require.True(t, tx.holdsOwnRow(tbl, key))
+		require.False(t, tx.holdsOwnRow(tbl, []vector.Datum{vector.IntDatum(3)}))
+
+		require.NoError(t, tx.RollbackTo(mark))
+		require.NoError(t, runStatement(deleter, func() error {
+			hit, err := readAll(deleter, read.Spec{Table: tbl, Key: key}, true, false)
+			if err != nil {
+				return err
+			}
+			return deleter.Delete(bg, tbl, locatorsOf(hit), vector.Rows{N: len(hit)}, nil)
+		}))
+		require.NoError(t, deleter.Commit(bg))
+		require.NoError(t, tx.Statement(bg))
+		isLocked, err := tx.TryLockKey(bg, tbl, key)
+		require.NoError(t, err)
+		require.False(t, isLocked)
+		require.NoError(t, tx.Rollback(bg))
+	})
+}
+
 // A new transaction does not pass a statement that waits for the whole table, whereas the one that it waits for goes on.
 func TestLockByKeyYields(t *testing.T) {
 	simulate(t, func(t *testing.T) {

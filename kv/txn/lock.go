@@ -474,6 +474,7 @@ func (t *Txn) Restart() error {
 	}
 	t.broken, t.outdated = nil, false
 	t.provisional = nil // nothing is left that it would have to confirm
+	t.forgetOwnRows()
 	for _, l := range t.buffered.Buffers {
 		if err := l.Cut(l.Seen); err != nil && t.broken == nil {
 			t.broken = err
@@ -499,6 +500,7 @@ func (t *Txn) unlock(level, lockLevel uint32) {
 
 // unlockRows releases the row locks whose level is at least from.
 func (t *Txn) unlockRows(from uint32) {
+	t.forgetOwnRows()
 	var remote []*route.Group
 	for _, l := range t.locked {
 		if local := l.group.Local(); local != nil {

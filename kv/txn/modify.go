@@ -201,6 +201,9 @@ func (t *Txn) updateBatch(ctx context.Context, tbl *schema.Table, locators *vect
 		return err
 	}
 	err = w.update(ctx, locators, b, old, rows)
+	if locked && err == nil && !t.unlocked && !w.removedRows && w.route.KeyCheck == layout.InRowPlace && !tbl.Sliced() {
+		w.lastUpdated = append(w.lastUpdated[:0], w.enc.Key(int(rows[len(rows)-1]))...)
+	}
 	if !locked && errors.Is(err, ErrDuplicateKey) {
 		// The key is no duplicate if it is that of the row itself, which another has changed in the same way.
 		if ok, err := w.lockWritten(ctx, locators, rows, strength); !ok || err != nil {

@@ -46,7 +46,7 @@ func (w *table) release() {
 	clear(r.targets)
 	// Only buffers are listed, so a new field starts at its zero value.
 	*w = table{
-		keys: w.keys, ids: w.ids, locator: w.locator,
+		keys: w.keys, ids: w.ids, locator: w.locator, lastUpdated: w.lastUpdated[:0],
 		route:   router{targets: r.targets, spare: r.spare, order: r.order, runs: r.runs[:0], buf: r.buf},
 		entries: entries{own: e.own, state: e.state, starts: e.starts, key: e.key, value: e.value},
 	}

@@ -382,6 +382,8 @@ type table struct {
 	lockedRows bool
 	// removedRows means that the transaction may have deleted rows of the table, or changed their keys.
 	removedRows bool
+	// lastUpdated is the key of a row that the transaction has locked and updated, or empty; see holdsOwnRow.
+	lastUpdated []byte
 	// times covers the rows that the transaction has written.
 	times ownTimes
 	// oldTime is the time column of the rows that are being updated or deleted, nil if it is unknown.
