@@ -38,6 +38,8 @@ type program struct {
 	subscripts map[*plsyntax.Step]*subscriptPlans
 	// elementWrites holds the expressions of setElement, by their subscript.
 	elementWrites map[*plsyntax.SQL]*routine.Statement
+	// idle is a call that has ended, or nil.
+	idle *call
 }
 
 // Compile is the routine.Language of PL/pgSQL.
@@ -132,12 +134,32 @@ type call struct {
 	located bool
 }
 
+// newCall returns a call whose variables are not defined yet.
+func (p *program) newCall() *call {
+	c := p.idle
+	if p.idle = nil; c == nil {
+		return &call{program: p, vars: make([]routine.Value, len(p.Vars)), declared: make([]types.Type, len(p.Vars))}
+	}
+	clear(c.vars)
+	clear(c.declared)
+	return c
+}
+
+// release leaves the memory of c to the next call. The variables keep their types until then, because a
+// statement that has run in c still refers to them.
+func (c *call) release() {
+	for i := range c.vars {
+		c.vars[i].Datum, c.vars[i].Growing = vector.NullDatum, nil
+	}
+	*c = call{program: c.program, vars: c.vars, declared: c.declared}
+	c.idle = c
+}
+
 // Call implements routine.Program.
 func (p *program) Call(rt routine.Runtime, in *routine.Call) (vector.Datum, error) {
-	c := &call{
-		program: p, rt: rt, emit: in.Emit,
-		vars: make([]routine.Value, len(p.Vars)), declared: make([]types.Type, len(p.Vars)),
-	}
+	c := p.newCall()
+	defer c.release()
+	c.rt, c.emit = rt, in.Emit
 	for i, param := range p.function.Params {
 		c.define(p.Vars[i], param.Type, in.Args[i])
 	}

@@ -23,10 +23,12 @@ const chunkBytes = 256 << 10
 type eventLog struct {
 	memory *op.Account
 	spool  *spool.Space // nil: everything stays in memory
-	// The events are those of file, followed by those of chunks.
+	// The events are those of first, then those of file, and then those of chunks. first spares a short
+	// statement the memory for columns.
+	first       []rowEvent
 	file        *spool.File
 	chunks      []*vector.Builder
-	fullBytes   int64 // of all chunks but the last
+	fullBytes   int64 // of first, and of all chunks but the last
 	isCompleted bool
 }
 
@@ -36,6 +38,11 @@ func eventKinds() []vector.Kind {
 
 func (l *eventLog) add(e rowEvent) error {
 	if len(l.chunks) == 0 {
+		const eventBytes, maxFirstBytes = 160, 4 << 10
+		if size := l.fullBytes + int64(eventBytes+len(e.fires)+len(e.old.S)+len(e.now.S)); size <= maxFirstBytes {
+			l.first, l.fullBytes = append(l.first, e), size
+			return l.memory.Set(size)
+		}
 		l.chunks = append(l.chunks, vector.NewBuilder(eventKinds()...))
 	}
 	last := l.chunks[len(l.chunks)-1]
@@ -70,6 +77,11 @@ func (l *eventLog) each(visit func(rowEvent) error) error {
 		}
 		return nil
 	}
+	for _, e := range l.first {
+		if err := visit(e); err != nil {
+			return err
+		}
+	}
 	if l.file != nil {
 		if !l.isCompleted {
 			l.isCompleted = true
@@ -101,5 +113,5 @@ func (l *eventLog) each(visit func(rowEvent) error) error {
 func (l *eventLog) close() {
 	_ = l.file.Close() // the file has been unlinked, and nothing will read it
 	l.memory.Close()
-	l.file, l.chunks = nil, nil
+	l.first, l.file, l.chunks = nil, nil, nil
 }

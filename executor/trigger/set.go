@@ -33,6 +33,7 @@ type Set struct {
 	row     *vector.Builder // the new row as the last BEFORE trigger has left it
 	columns []*vector.Vector
 	values  []vector.Datum
+	sides   vector.Batch // the old and the new columns, as a condition reads them
 	// widest is the size of the largest row that a trigger has got, which buffers may still hold.
 	widest int
 }
@@ -323,14 +324,16 @@ func (s *Set) condition(g compiled, old, now []*vector.Vector, rows vector.Rows)
 	if g.when == nil {
 		return nil, nil
 	}
-	b := vector.Batch{Len: rows.N, Sel: rows.Sel}
+	b := &s.sides
+	*b = vector.Batch{Len: rows.N, Sel: rows.Sel, Cols: b.Cols[:0]}
+	defer func() { clear(b.Cols) }() // they may refer to much text
 	for _, side := range [][]*vector.Vector{old, now} {
 		b.Cols = append(b.Cols, side...)
 		for i := len(side); i < len(s.table.Columns); i++ { // a row that the event does not have
 			b.Cols = append(b.Cols, vector.ConstOf(vector.KindOf(s.table.Columns[i].Type), vector.NullDatum, rows.N))
 		}
 	}
-	results, err := g.when.Run(s.q, &b)
+	results, err := g.when.Run(s.q, b)
 	if err != nil {
 		return nil, err
 	}

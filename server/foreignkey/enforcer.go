@@ -67,6 +67,7 @@ type Enforcer struct {
 	deferred Deferred
 	memory   *op.Account // of all sets; nil for none
 	ids      []uint32
+	spare    []*keySet // empty, for later statements
 }
 
 // New returns the Enforcer of a session. The keys that it holds are counted against budget, and
@@ -172,6 +173,7 @@ func (f *Enforcer) Enforce(ctx context.Context) error {
 			err = f.postpone(set)
 		} else {
 			err = f.checkKeys(ctx, set, false)
+			f.recycle(set)
 		}
 		if err != nil {
 			return err

@@ -178,17 +178,44 @@ func (w *watcher) touched(k *keyWatch, old, now, cols []*vector.Vector, rows vec
 
 func sameValue(a, b vector.Datum) bool { return a == b || a.F != a.F && b.F != b.F }
 
+// maxSpareSets bounds Enforcer.spare.
+const maxSpareSets = 4
+
+// emptySet returns a set for keys in some columns of t.
+func (f *Enforcer) emptySet(t *schema.Table, columns []int) *keySet {
+	hasType := func(column int, typ types.Type) bool { return t.Columns[column].Type == typ }
+	for i, set := range f.spare {
+		if slices.EqualFunc(columns, set.types, hasType) {
+			f.spare = slices.Delete(f.spare, i, i+1)
+			return set
+		}
+	}
+	ts := make([]types.Type, len(columns))
+	for i, c := range columns {
+		ts[i] = t.Columns[c].Type
+	}
+	return &keySet{types: ts, keys: hash.New(ts)}
+}
+
+// recycle keeps a set that has been checked for emptySet. Making one costs more than the check of a single key.
+func (f *Enforcer) recycle(set *keySet) {
+	if len(f.spare) == maxSpareSets {
+		f.spare = slices.Delete(f.spare, 0, 1)
+	}
+	set.keys.Reset()
+	set.to, f.spare = nil, append(f.spare, set)
+}
+
 // noteKeys adds keys to those that the statement has changed.
 func (f *Enforcer) noteKeys(k *keyWatch, t *schema.Table, of side, action schema.Action, cols, to []*vector.Vector, rows vector.Rows) error {
 	i := slices.IndexFunc(f.now, func(o *keySet) bool { return o.of == k.of && o.side == of })
 	if i < 0 {
-		ts := make([]types.Type, len(k.columns))
-		kinds := make([]vector.Kind, len(k.columns))
-		for i, c := range k.columns {
-			ts[i], kinds[i] = t.Columns[c].Type, vector.KindOf(t.Columns[c].Type)
-		}
-		n := &keySet{of: k.of, side: of, gone: action, types: ts, keys: hash.New(ts)}
-		if to != nil {
+		n := f.emptySet(t, k.columns)
+		if n.of, n.side, n.gone = k.of, of, action; to != nil {
+			kinds := make([]vector.Kind, len(n.types))
+			for i, typ := range n.types {
+				kinds[i] = vector.KindOf(typ)
+			}
 			n.to = vector.NewBuilder(kinds...)
 		}
 		i, f.now = len(f.now), append(f.now, n)

@@ -6,6 +6,7 @@ import (
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/server/internal/statement"
+	"github.com/dejaq/fasti/sql/routine"
 )
 
 // This file runs the planned statements of functions, and passes their rows on.
@@ -19,12 +20,14 @@ type nestedRun struct {
 	// limit, if positive, is the most rows that are wanted.
 	limit int64
 	// stream, if set, takes the rows of a query as they come, and returns whether it wants more.
-	// Otherwise the rows are collected in rows if keep is set, and charged to memory.
+	// Otherwise the rows are collected if keep is set, and charged to memory.
 	stream func(*statement.Plan, *vector.Batch) (bool, error)
 	keep   bool
 	memory *op.Account
 
-	plan  *statement.Plan
+	plan *statement.Plan
+	// first is the first row that is kept, and rows has the others. Most statements of functions have only one.
+	first []vector.Datum
 	rows  *vector.Builder
 	count int64
 }
@@ -57,7 +60,7 @@ func (r *nestedRun) streams() bool {
 
 // attemptNested runs a statement inside a function once.
 func (f frameRunner) attemptNested(r *nestedRun) error {
-	r.plan, r.rows, r.count = nil, nil, 0
+	r.plan, r.first, r.rows, r.count = nil, nil, nil, 0
 	r.prepare()
 	accept := func(p *statement.Plan) (statement.Opening, error) {
 		r.plan = p
@@ -108,6 +111,19 @@ func (r *nestedRun) take(b *vector.Batch) (more bool, err error) {
 		goOn, err := r.stream(r.plan, b)
 		return more && goOn, err
 	}
+	return more, r.collect(b)
+}
+
+// collect keeps the rows of a batch.
+func (r *nestedRun) collect(b *vector.Batch) error {
+	if r.first == nil {
+		sel := b.Rows().Selection()
+		r.first = statement.AppendRow(make([]vector.Datum, 0, len(b.Cols)), b.Cols, int(sel[0]))
+		if len(sel) == 1 {
+			return r.memory.Set(sizeOfRow(r.first))
+		}
+		b = &vector.Batch{Len: b.Len, Sel: sel[1:], Cols: b.Cols}
+	}
 	if r.rows == nil {
 		kinds := make([]vector.Kind, len(b.Cols))
 		for i, v := range b.Cols {
@@ -116,9 +132,30 @@ func (r *nestedRun) take(b *vector.Batch) (more bool, err error) {
 		r.rows = vector.NewBuilder(kinds...)
 	}
 	if err := r.rows.Append(b); err != nil {
-		return false, err
+		return err
 	}
-	return more, r.memory.Set(r.rows.Bytes())
+	return r.memory.Set(sizeOfRow(r.first) + r.rows.Bytes())
+}
+
+// eachRow passes the kept rows to each, until that has had enough.
+func (r *nestedRun) eachRow(each routine.RowFunc) error {
+	row := r.first
+	for i := 0; row != nil; i++ {
+		if more, err := each(r.plan.ResultFields(), row); !more || err != nil || r.rows == nil || i == r.rows.Len() {
+			return err
+		}
+		row = statement.AppendRow(row[:0], r.rows.Columns(), i)
+	}
+	return nil
+}
+
+// sizeOfRow returns about how much memory a row takes.
+func sizeOfRow(row []vector.Datum) (size int64) {
+	const datumBytes = 64
+	for i := range row {
+		size += int64(datumBytes + len(row[i].S))
+	}
+	return size
 }
 
 // wanted returns how many more rows a statement inside a function has to compute. A FOR loop may exit

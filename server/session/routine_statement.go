@@ -107,9 +107,9 @@ func (f frameRunner) runPlanned(r *nestedRun, p *statement.Plan, each routine.Ro
 	}
 	r.keep, r.memory = each != nil || p.Procedure != nil, f.s.runner.Routines.Memory().Child("result of a statement in a function")
 	defer r.memory.Close()
-	var row []vector.Datum
 	// The body of a loop may commit, which an open plan would not survive.
 	if each != nil && r.limit <= 0 && !f.MayCommit() {
+		var row []vector.Datum
 		r.stream = func(p *statement.Plan, b *vector.Batch) (more bool, err error) {
 			for _, i := range b.Rows().Selection() {
 				row = statement.AppendRow(row[:0], b.Cols, int(i))
@@ -129,19 +129,16 @@ func (f frameRunner) runPlanned(r *nestedRun, p *statement.Plan, each routine.Ro
 			return result, statement.ErrSetForValue()
 		}
 		result.Outputs = procedure.Slots
-		row, err := callProcedure(f.Context(), f.s, r.plan.Prepared, statement.AppendRow(nil, r.rows.Columns(), 0), f.MayCommit())
+		row, err := callProcedure(f.Context(), f.s, r.plan.Prepared, r.first, f.MayCommit())
 		if err == nil && each != nil && row != nil {
 			_, err = each(result.Columns, row)
 		}
 		return result, err
 	}
-	for i := 0; r.rows != nil && result.Columns != nil && i < r.rows.Len(); i++ {
-		row = statement.AppendRow(row[:0], r.rows.Columns(), i)
-		if more, err := each(result.Columns, row); !more || err != nil {
-			return result, err
-		}
+	if result.Columns == nil {
+		return result, nil
 	}
-	return result, nil
+	return result, r.eachRow(each)
 }
 
 func errNotVolatile(command string) error {
@@ -309,16 +306,12 @@ func (f frameRunner) fetch(st *ast.Fetch, each routine.RowFunc) (routine.Result,
 			result.Columns[i] = types.Field{Name: column.Name, Type: column.Type}
 		}
 		step.send = func(from, to int) error {
-			const datumBytes = 64
-			size := 0
+			size := int64(0)
 			for _, i := range c.batch.Rows().Selection()[from:to] {
 				row := statement.AppendRow(nil, c.batch.Cols, int(i))
-				for _, d := range row {
-					size += datumBytes + len(d.S)
-				}
-				rows = append(rows, row)
+				rows, size = append(rows, row), size+sizeOfRow(row)
 			}
-			return memory.Set(memory.Used() + int64(size))
+			return memory.Set(memory.Used() + size)
 		}
 	}
 	unlink := c.Link(f.Context())

@@ -230,6 +230,7 @@ func (b *Binding) AppendArgs(dst []vector.Datum, vars []Value) ([]vector.Datum, 
 // LendArgs is like AppendArgs, but it adds long arrays to loans instead of passing their values. It does
 // not lend the parameters whose numbers are in whole, and lends nothing if loans is nil.
 func (b *Binding) LendArgs(dst []vector.Datum, vars []Value, loans *nested.Loans, whole []int) ([]vector.Datum, error) {
+	dst = slices.Grow(dst, len(b.params))
 	decoded := -1 // the slot whose fields are in fields
 	var memory [16]vector.Datum
 	fields := memory[:0]

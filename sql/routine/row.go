@@ -18,7 +18,8 @@ func RecordType(fields []types.Field) types.Type {
 
 // Row encodes a row that has one value for each field.
 func Row(fields []types.Field, values []vector.Datum) vector.Datum {
-	b := nested.AppendRecord(make([]byte, 0, 16*len(fields)), len(fields))
+	var buffer [512]byte // most rows fit, and are then allocated only once
+	b := nested.AppendRecord(buffer[:0], len(fields))
 	for i, f := range fields {
 		b = nested.AppendField(b, f.Type.ID, values[i])
 	}

@@ -3,6 +3,7 @@ package statement
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/dejaq/fasti/executor"
@@ -255,6 +256,7 @@ func ErrSetForValue() error {
 
 // AppendRow appends the values of one row of some columns to dst.
 func AppendRow(dst []vector.Datum, cols []*vector.Vector, row int) []vector.Datum {
+	dst = slices.Grow(dst, len(cols))
 	for _, v := range cols {
 		dst = append(dst, vector.At(v, row))
 	}
