@@ -34,6 +34,7 @@ type Source struct {
 	lo, hi    int64       // times in [lo, hi), µs since 2000-01-01 UTC, are within the bounds; set by Open
 	sample    *sample     // nil for all rows; it does not change
 	err       error
+	request   request // in use only during start, which would otherwise allocate it
 	// segments are those that the readers have come to: true if one has read rows there.
 	segments map[segment.ID]bool
 	leads    []vector.Datum // Spec.Leads; set by Open
@@ -102,7 +103,8 @@ func (s *Source) start(q *op.Context) error {
 	if s.err = q.Explain(err); s.err != nil {
 		return s.err
 	}
-	var r request
+	r := &s.request
+	defer func() { *r = request{} }()
 	isPossible := r.evaluate(q, s.node, each)
 	s.leads, s.keyFilters, s.counts = r.Leads, keyfilter.Of(q.Go, s.node), q.Rows
 	s.lastStretch.Store(math.MaxUint64)

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/dejaq/fasti/kv/directory"
 	"github.com/dejaq/fasti/kv/invariants"
@@ -56,13 +57,28 @@ type Scanner struct {
 
 	// singleLookups is how many more calls of FillNeighbours do nothing.
 	singleLookups int
+	isBorrowed    bool
 }
 
 // NewScanner returns a Scanner over r at a timestamp; keys says whether morsels need
 // the row keys, for locators and for columns of which Codec.NeedsKey holds. The
 // caller closes it before r.
 func NewScanner(r *View, c *Codec, at schema.Timestamp, keys bool) (*Scanner, error) {
-	s := &Scanner{codec: c, at: at, keys: keys, header: noHeader, reader: r, query: directory.Query{At: at, Since: at}}
+	return new(Scanner).init(r, c, at, keys)
+}
+
+// scanners holds closed Scanners. A Scanner is the largest thing that a scan of a few rows allocates.
+var scanners = sync.Pool{New: func() any { return new(Scanner) }}
+
+// BorrowScanner is NewScanner for a caller that closes the Scanner only once, and does not use it afterwards.
+func BorrowScanner(r *View, c *Codec, at schema.Timestamp, keys bool) (*Scanner, error) {
+	s := scanners.Get().(*Scanner) //nolint:errcheck // the pool holds only this type
+	s.isBorrowed = true
+	return s.init(r, c, at, keys)
+}
+
+func (s *Scanner) init(r *View, c *Codec, at schema.Timestamp, keys bool) (*Scanner, error) {
+	s.codec, s.at, s.keys, s.header, s.reader, s.query = c, at, keys, noHeader, r, directory.Query{At: at, Since: at}
 	s.merged.scanner, s.it = s, &s.merged
 	if c == nil || !c.RowID() { // tables without a primary key are never in the directory
 		s.dir = r.directory()
@@ -101,7 +117,19 @@ func (s *Scanner) NextKey() (key, value []byte, ts schema.Timestamp, ok bool, er
 func (s *Scanner) ExpectDeletions() { s.gaps, s.deleted = s.reader.empty, s.reader.deleted }
 
 // Close releases the Scanner.
-func (s *Scanner) Close() error { return errors.Join(s.dir.Close(), s.closeStore()) }
+func (s *Scanner) Close() error {
+	err := errors.Join(s.dir.Close(), s.closeStore())
+	if s.isBorrowed {
+		const maxKeptVersions = 64
+		batch := s.merged.batch
+		if *s = (Scanner{}); cap(batch) <= maxKeptVersions {
+			clear(batch[:cap(batch)]) // they refer to the directory's memory
+			s.merged.batch = batch[:0]
+		}
+		scanners.Put(s)
+	}
+	return err
+}
 
 func (s *Scanner) closeStore() error {
 	if s.stored == nil {

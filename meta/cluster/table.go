@@ -146,7 +146,7 @@ func (t *tableShards) overlapping(lo, hi int64) []*run {
 func (t *tableShards) appendRange(dst []schema.Shard, lo, hi int64, nulls bool, skip func(*run) bool) []schema.Shard {
 	base := len(dst)
 	for _, r := range t.keyed {
-		dst = r.shards.appendLive(dst)
+		dst = r.shards.appendLive(slices.Grow(dst, r.live))
 	}
 	runs := t.overlapping(lo, hi)
 	if skip != nil {

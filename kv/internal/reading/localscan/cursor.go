@@ -66,7 +66,7 @@ func (s *Scan) newCursor(needsRowKeys bool) (cursor, error) {
 }
 
 func (s *Scan) newEntryScanner() (*mvcc.Scanner, error) {
-	entries, err := mvcc.NewScanner(s.snap, s.codec, s.at, true)
+	entries, err := mvcc.BorrowScanner(s.snap, s.codec, s.at, true)
 	if err == nil {
 		entries.ExpectDeletions()
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
 	"github.com/dejaq/fasti/kv/keys"
@@ -33,11 +34,12 @@ type merge struct {
 	rows    keyScanner
 	filter  *entryFilter // nil for none
 	desc    bool
-	entries bool     // the keys are entries of an index; else rows, and stubs do not count
-	batch   int      // the next result of batchSize
-	begun   int      // streams that hold keys
-	streams []stream // a heap, the one with the next key on top
-	given   bool     // the key on top has been given
+	entries bool        // the keys are entries of an index; else rows, and stubs do not count
+	batch   int         // the next result of batchSize
+	begun   int         // streams that hold keys
+	streams []stream    // a heap, the one with the next key on top
+	memory  *fewStreams // may be nil
+	given   bool        // the key on top has been given
 	// group, if not nil, returns where in a key its group ends: of the keys that agree up
 	// to there only the first is given.
 	group func(key []byte) (int, error)
@@ -71,7 +73,19 @@ func newMerge(s *Scan, rows keyScanner, filter *entryFilter) merge {
 
 func (m *merge) String() string { return "a merge" }
 
-func (m *merge) close() error { return m.rows.Close() }
+// fewStreams is memory for the streams of a table with the usual number of partitions.
+type fewStreams [8]stream
+
+var streamMemory = sync.Pool{New: func() any { return new(fewStreams) }}
+
+func (m *merge) close() error {
+	if m.memory != nil {
+		clear(m.memory[:])
+		streamMemory.Put(m.memory)
+		m.memory, m.streams = nil, nil
+	}
+	return m.rows.Close()
+}
 
 func (m *merge) seek(units []read.Unit) error {
 	sc, own, n := m.scan, m.scan.own, len(units)
@@ -79,6 +93,10 @@ func (m *merge) seek(units []read.Unit) error {
 		own = sc.index.own
 	}
 	m.batch, m.begun = sc.spec.Order.FirstRows(), 0
+	if m.streams == nil && n > 1 && n <= len(fewStreams{}) {
+		m.memory = streamMemory.Get().(*fewStreams) //nolint:errcheck // the pool holds only this type
+		m.streams = m.memory[:0]
+	}
 	m.streams, m.given = slices.Grow(m.streams[:0], n), false
 	for i := range units {
 		if units[i].IsTight {

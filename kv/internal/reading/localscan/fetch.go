@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -25,7 +26,7 @@ type Fetcher struct {
 
 // NewFetcher returns a Fetcher of some columns, which the caller closes.
 func (e *Env) NewFetcher(codec *mvcc.Codec, at schema.Timestamp, columns []int) (Fetcher, error) {
-	rows, err := mvcc.NewScanner(e.Host.Rows().Live(), codec, at, true)
+	rows, err := mvcc.BorrowScanner(e.Host.Rows().Live(), codec, at, true)
 	if err != nil {
 		return Fetcher{}, err
 	}
@@ -62,19 +63,20 @@ func (f *Fetcher) AddValue(locator, value []byte) error {
 	return f.scanner.Add(&f.morsel.rows, locator, value)
 }
 
-// Batch decodes the rows that have been added. They are valid until Reset or Close.
+// Batch decodes the rows that have been added. They are valid until the next call, Reset or Close.
 func (f *Fetcher) Batch() (b vector.Batch, err error) {
 	m := f.morsel
 	if b.Len = m.Rows(); b.Len == 0 {
 		return b, nil
 	}
-	cols := make([]vector.Vector, len(m.columns))
-	b.Cols = make([]*vector.Vector, len(cols))
+	m.decoded = slices.Grow(m.decoded[:0], len(m.columns))[:len(m.columns)]
+	clear(m.decoded)
+	b.Cols = make([]*vector.Vector, len(m.columns))
 	for i, c := range m.columns {
-		if err := m.rows.Decode(c, 0, b.Len, &cols[i]); err != nil {
+		b.Cols[i] = &m.decoded[i]
+		if err := m.rows.Decode(c, 0, b.Len, b.Cols[i]); err != nil {
 			return b, err
 		}
-		b.Cols[i] = &cols[i]
 	}
 	return b, nil
 }
@@ -117,7 +119,7 @@ func (sn *Snapshot) Fetch(ctx context.Context, codec *mvcc.Codec, columns []int,
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	var memory [ReadAheadRows][]byte
+	memory := make([][]byte, min(ReadAheadRows, len(sel)))
 	// ahead has the prefetched locators, from that of sel[count] on.
 	var ahead [][]byte
 	for count < len(sel) && (all || count == 0) {

@@ -18,6 +18,8 @@ type versionMorsel struct {
 	columns []int
 	// inOrigin means that all rows are in the shards that the Origin names.
 	inOrigin bool
+	// decoded has the columns of Fetcher.Batch.
+	decoded []vector.Vector
 }
 
 // morsels holds unused versionMorsels, with the memory that they have grown to.
@@ -32,7 +34,8 @@ func newMorsel(origin *read.Origin, columns []int) *versionMorsel {
 
 func (m *versionMorsel) release() {
 	m.rows.Reset()
-	m.Origin, m.columns, m.inOrigin = nil, nil, false
+	clear(m.decoded)
+	m.Origin, m.columns, m.inOrigin, m.decoded = nil, nil, false, m.decoded[:0]
 	morsels.Put(m)
 }
 
@@ -70,7 +73,7 @@ type rowReader struct {
 func (s *Scan) newRowScanner() (*mvcc.Scanner, error) {
 	withKeys := slices.ContainsFunc(s.spec.Columns, func(o int) bool { return o == read.Locator || s.codec.NeedsKey(o) })
 	withKeys = withKeys || s.spec.Order.By == read.KeyOrder && s.codec.Packs() // see merge.readPacked
-	rows, err := mvcc.NewScanner(s.snap, s.codec, s.at, withKeys)
+	rows, err := mvcc.BorrowScanner(s.snap, s.codec, s.at, withKeys)
 	if err != nil {
 		return nil, err
 	}
