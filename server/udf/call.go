@@ -198,6 +198,9 @@ func (r *Runtime) initFrame(f *Frame, d *schema.Function) error {
 		return sqlerr.New(sqlerr.StatementTooComplex, "stack depth limit exceeded").
 			WithHint("Calls of functions can be nested at most %d deep.", maxCallDepth)
 	}
+	if n := len(r.spareArgs); n > 0 {
+		f.args, r.spareArgs = r.spareArgs[n-1], r.spareArgs[:n-1]
+	}
 	if caller == nil {
 		if f.q != nil {
 			r.memory, r.clock = f.q.Memory, f.q.Clock

@@ -58,6 +58,11 @@ func (f *Frame) close() {
 		f.q.Close()
 	}
 	f.memory.Close()
+	const maxSpare, maxArgs = 8, 32
+	if r := f.r; f.args != nil && cap(f.args) <= maxArgs && len(r.spareArgs) < maxSpare {
+		clear(f.args[:cap(f.args)])
+		r.spareArgs, f.args = append(r.spareArgs, f.args[:0]), nil
+	}
 }
 
 // Context returns the context of the calling statement.

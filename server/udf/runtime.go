@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/server/quota"
 	"github.com/dejaq/fasti/server/settings"
 	"github.com/dejaq/fasti/sql/routine"
@@ -24,6 +25,8 @@ type Runtime struct {
 	clock  time.Time
 	// keepsRole is set while a foreign key's action runs as the owner of its table.
 	keepsRole bool
+	// spareArgs is memory for Frame.args, from calls that have ended.
+	spareArgs [][]vector.Datum
 }
 
 // New returns the runtime of a session, whose parameters are vars. It charges what it compiles to plans.

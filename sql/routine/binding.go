@@ -231,9 +231,7 @@ func (b *Binding) AppendArgs(dst []vector.Datum, vars []Value) ([]vector.Datum, 
 // not lend the parameters whose numbers are in whole, and lends nothing if loans is nil.
 func (b *Binding) LendArgs(dst []vector.Datum, vars []Value, loans *nested.Loans, whole []int) ([]vector.Datum, error) {
 	dst = slices.Grow(dst, len(b.params))
-	decoded := -1 // the slot whose fields are in fields
-	var memory [16]vector.Datum
-	fields := memory[:0]
+	var fields fieldReader
 	for i, ref := range b.params {
 		if ref.Field < 0 {
 			if v := &vars[ref.Slot]; loans != nil && v.IsLongArray() && !slices.Contains(whole, i+1) {
@@ -243,14 +241,11 @@ func (b *Binding) LendArgs(dst []vector.Datum, vars []Value, loans *nested.Loans
 			}
 			continue
 		}
-		if decoded != ref.Slot {
-			var err error
-			if _, fields, err = fieldsIn(fields, vars[ref.Slot]); err != nil {
-				return nil, err
-			}
-			decoded = ref.Slot
+		d, err := fields.read(&vars[ref.Slot], ref.Field)
+		if err != nil {
+			return nil, err
 		}
-		dst = append(dst, fields[ref.Field])
+		dst = append(dst, d)
 	}
 	return dst, nil
 }

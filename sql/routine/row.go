@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"unsafe"
 
 	"github.com/dejaq/fasti/kv/nested"
 	"github.com/dejaq/fasti/kv/vector"
@@ -28,10 +29,7 @@ func Row(fields []types.Field, values []vector.Datum) vector.Datum {
 
 // Fields decodes a row. The fields of a NULL row are NULL. If the row's type has no Def, the
 // fields are named f1, f2 and so on, and have the types that the encoding records.
-func Fields(row Value) ([]types.Field, []vector.Datum, error) { return fieldsIn(nil, row) }
-
-// fieldsIn is Fields in the memory of dst.
-func fieldsIn(dst []vector.Datum, row Value) ([]types.Field, []vector.Datum, error) {
+func Fields(row Value) ([]types.Field, []vector.Datum, error) {
 	var fields []types.Field
 	if row.Type.Def != nil {
 		fields = row.Type.Def.Fields
@@ -43,7 +41,7 @@ func fieldsIn(dst []vector.Datum, row Value) ([]types.Field, []vector.Datum, err
 	if err != nil {
 		return nil, nil, err
 	}
-	values := slices.Grow(dst[:0], r.Len())[:r.Len()]
+	values := make([]vector.Datum, r.Len())
 	for i := range values {
 		var id types.ID
 		if id, values[i], err = r.Next(); err != nil {
@@ -57,6 +55,35 @@ func fieldsIn(dst []vector.Datum, row Value) ([]types.Field, []vector.Datum, err
 		values = append(values, vector.NullDatum)
 	}
 	return fields, values[:len(fields)], nil
+}
+
+// fieldReader decodes single fields of rows, without memory for the others. It is fastest in the order of the fields.
+type fieldReader struct {
+	row    *Value
+	record nested.Record
+	next   int // the field that record is at
+}
+
+// read returns one of the values that Fields would.
+func (r *fieldReader) read(row *Value, field int) (d vector.Datum, err error) {
+	if row.Datum.Null {
+		return vector.NullDatum, nil
+	}
+	if row != r.row || field < r.next {
+		// The record only reads these bytes.
+		encoded := unsafe.Slice(unsafe.StringData(row.Datum.S), len(row.Datum.S))
+		if r.record, err = nested.OpenRecord(encoded); err != nil {
+			return d, err
+		}
+		r.row, r.next = row, 0
+	}
+	if field >= r.record.Len() { // the type has gained fields since the row was encoded
+		return vector.NullDatum, nil
+	}
+	for ; r.next <= field && err == nil; r.next++ {
+		_, d, err = r.record.Next()
+	}
+	return d, err
 }
 
 // SameType reports whether two types are equal. Unlike ==, it compares row types by their fields.

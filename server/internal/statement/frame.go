@@ -51,6 +51,8 @@ type frame struct {
 
 	// undo is the state before the statement first called a user-defined function, or nil.
 	undo *savepoint
+	// undoMemory is where a statement of a function keeps its undo.
+	undoMemory *savepoint
 	// notified marks the notifications that stay.
 	notified notify.Mark
 	// unconfigured has the settings before the statement first called set_config, or is nil.
@@ -70,14 +72,17 @@ func (r *Runner) Nested(run func() error) error {
 		defer func(timeout time.Duration) { t.Timeout = timeout }(t.Timeout)
 	}
 	t := r.Txn()
-	outer, expiry := r.tx.frame, r.tx.expiry
+	outer, expiry := r.suspendedFrame(), r.tx.expiry
 	outer.hasSnapshot, outer.shown = false, nil // the inner statements take later snapshots
 	suspended := t.Suspend(outer.plan != nil && outer.plan.Writes)
 	keys, resumeAdvisory := r.foreign.Suspend(), r.Advisory.Nest()
 	r.triggers.Suspend()
-	r.tx.frame = frame{outer: &outer, caller: outer.caller, unconfigured: outer.unconfigured}
+	r.tx.frame = frame{outer: &outer.frame, caller: outer.caller, unconfigured: outer.unconfigured, undoMemory: &outer.innerUndo}
 	defer func() {
-		r.tx.frame = outer
+		r.tx.frame = outer.frame
+		if *outer = (suspendedFrame{}); len(r.spareFrames) < maxSpareFrames {
+			r.spareFrames = append(r.spareFrames, outer)
+		}
 		if !expiry.IsZero() {
 			r.tx.expiry = expiry
 		}
@@ -87,4 +92,23 @@ func (r *Runner) Nested(run func() error) error {
 		t.Resume(&suspended)
 	}()
 	return run()
+}
+
+// suspendedFrame is the memory of one call of Nested. A function makes many such calls, so the Runner keeps a few.
+type suspendedFrame struct {
+	frame
+	innerUndo savepoint
+}
+
+const maxSpareFrames = 8
+
+// suspendedFrame returns a copy of the running statement's frame.
+func (r *Runner) suspendedFrame() *suspendedFrame {
+	n := len(r.spareFrames)
+	if n == 0 {
+		return &suspendedFrame{frame: r.tx.frame}
+	}
+	s := r.spareFrames[n-1]
+	s.frame, r.spareFrames = r.tx.frame, r.spareFrames[:n-1]
+	return s
 }

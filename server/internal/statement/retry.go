@@ -125,7 +125,11 @@ func (r *Runner) beginAttempts(at Level, result interface{ Close() }) restartPoi
 		r.tx.ran++
 		point.replies, f.notified, f.unconfigured = r.replies.Mark(), r.Notifications.Mark(), nil
 	case FunctionLevel, StableLevel:
-		point.notices, f.undo = len(r.notices), new(r.newSavepoint())
+		// The memory serves only once, because an earlier savepoint of the frame may still be needed.
+		if f.undo, f.undoMemory = f.undoMemory, nil; f.undo == nil {
+			f.undo = new(savepoint)
+		}
+		point.notices, *f.undo = len(r.notices), r.newSavepoint()
 	case serverLevel:
 		point.events = r.triggers.Mark()
 	}

@@ -100,6 +100,8 @@ type Runner struct {
 	repeated  repeatedTexts
 	resting   map[*planner.Prepared]operators // closed, to be opened again
 	internal  map[string]*Statement           // the server's own statements, by text and parameter types
+	// spareFrames are left from calls of Nested.
+	spareFrames []*suspendedFrame
 }
 
 // Host is the session as its Runner sees it. The session owns the cursors, and knows the functions and
