@@ -93,6 +93,9 @@ func (sn *Snapshot) worthRanges(sc *Scan, found *seeks) (worth, isShort bool, er
 	}
 	// A regular table hashes its rows to its shards, so one shard shows how long the ranges are.
 	first := found.all[0].shard
+	if len(sc.own) == 0 && sn.rowsIn(found.shards[first:first+1]) < shortRangeRows {
+		return true, true, nil
+	}
 	if s.Order.Wanted > 0 && sn.segmentOf(s.Table, found.shards[first]) == nil {
 		return true, true, nil // counting would read more keys than the caller wants
 	}
