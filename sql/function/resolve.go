@@ -253,7 +253,13 @@ func (t *table) operator(name string, in []types.Type) (*Signature, error) {
 			return s, nil
 		}
 	}
-	fits := coercible(in, candidates(t.byName[name], len(in)))
+	// There are dozens of signatures of = and <, so only those that fit are collected.
+	var fits []candidate
+	for _, s := range t.byName[name] {
+		if c := (candidate{sig: s, args: s.Args}); len(s.Args) == len(in) && c.coercible(in) {
+			fits = append(fits, c)
+		}
+	}
 	if len(fits) > 1 {
 		fits = choose(in, fits)
 	}
