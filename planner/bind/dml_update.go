@@ -29,6 +29,8 @@ type changed struct {
 	barrier  *logical.Limit
 	// old has the IDs of the columns of a view with INSTEAD OF triggers, and is nil for a table.
 	old []int
+	// mayRepeat says that node has a join in which a row may find several partners.
+	mayRepeat bool
 }
 
 // rowsToChange binds the table, the other tables, WHERE and Cockroach's ORDER
@@ -95,19 +97,19 @@ func (b *Binder) joinOthers(c *changed, more []ast.TableExpr) (*changed, error) 
 			return nil, err
 		}
 		sc.entries = fsc.entries
-		c.node = &logical.Join{Kind: physical.Inner, Left: c.node, Right: n}
+		c.node, c.mayRepeat = &logical.Join{Kind: physical.Inner, Left: c.node, Right: n}, !atMostOne(n)
 	}
 	return c, nil
 }
 
 // restrict applies WHERE, ORDER BY and LIMIT. A row that joins with several
 // others is changed once.
-func (b *Binder) restrict(c *changed, where ast.Expr, tail *ast.Tail, joined bool) error {
+func (b *Binder) restrict(c *changed, where ast.Expr, tail *ast.Tail) error {
 	var err error
 	if c.node, err = b.filter(c.node, where, c.scope.in(inWhere)); err != nil {
 		return err
 	}
-	if joined && c.old == nil {
+	if c.mayRepeat && c.old == nil {
 		c.node = &logical.DistinctOn{Input: c.node, Keys: []expr.Expr{c.locator.Ref()}}
 	}
 	if len(tail.OrderBy) > 0 {
@@ -135,7 +137,7 @@ func (b *Binder) update(s *ast.Update) (*bound.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := b.restrict(c, s.Where, &s.Tail, len(s.From) > 0); err != nil {
+	if err := b.restrict(c, s.Where, &s.Tail); err != nil {
 		return nil, err
 	}
 	values := make([]expr.Expr, len(c.table.Columns))
@@ -365,7 +367,7 @@ func (b *Binder) delete(s *ast.Delete) (*bound.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := b.restrict(c, s.Where, &s.Tail, len(s.Using) > 0); err != nil {
+	if err := b.restrict(c, s.Where, &s.Tail); err != nil {
 		return nil, err
 	}
 	if err := b.unusedCTEs(ctes); err != nil {

@@ -54,7 +54,8 @@ func inlineLease(w *logical.With) logical.Node {
 
 // limitedLock returns the scan of a query that locks a limited number of rows of one table, or nil.
 func limitedLock(n logical.Node) *logical.Scan {
-	limits, locks := false, false
+	limits, locks, isVolatile := false, false, logical.Volatile(n)
+	filtered := logical.Set{} // the columns that the conditions above n read
 	for ; len(n.Inputs()) == 1 || onlyChoosesRows(n); n = n.Inputs()[0] {
 		switch n := n.(type) {
 		case *logical.Limit:
@@ -65,7 +66,20 @@ func limitedLock(n logical.Node) *logical.Scan {
 			if slices.ContainsFunc(n.Exprs, func(e expr.Expr) bool { return expr.VolatilityOf(e) == function.Volatile }) {
 				return nil
 			}
-		case *logical.Filter, *logical.Sort, *logical.Join:
+		case *logical.Filter:
+			if !limits && isVolatile { // the write's conditions would come first, and spare it some calls
+				return nil
+			}
+			for _, cond := range n.Conds {
+				filtered.AddExpr(cond)
+			}
+		case *logical.Join:
+			// The write would come between the chunks of a join, and a volatile function could see that. A subquery in
+			// the select list has to report its error even if the write does not read its value.
+			if isInWhere := n.Filters() || logical.Columns(n.Right).Meets(filtered); !limits || isVolatile || !isInWhere {
+				return nil
+			}
+		case *logical.Sort:
 		default:
 			return nil
 		}
