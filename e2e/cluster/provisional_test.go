@@ -109,6 +109,38 @@ func testProvisional(t *testing.T, c *fastitest.Cluster) {
 	s[0].run("DROP TABLE tasks")
 }
 
+// A table that has never had a row does not keep a lease from its leader. Its first row counts at once, through any node.
+func testEmptyTable(t *testing.T, c *fastitest.Cluster) {
+	s := connectAll(t, c)
+	s[0].run("CREATE TABLE letters (id int PRIMARY KEY, tries int); INSERT INTO letters VALUES (1, 0)")
+	tries := 0
+	for i, pauser := range s {
+		pauser.run("CREATE TABLE pauses%d (id int PRIMARY KEY)", i)
+		lease := fmt.Sprintf(`UPDATE letters SET tries = tries + 1 WHERE id = 1
+			AND NOT EXISTS (SELECT FROM pauses%d FOR UPDATE SKIP LOCKED) RETURNING tries`, i)
+		delegated := func() (sum float64) {
+			for _, n := range c.Nodes {
+				sum += n.Metric(t, "fasti_fragments_total")
+			}
+			return sum
+		}
+		before := delegated()
+		for range 5 {
+			for _, x := range s {
+				tries++
+				require.Equal(t, fmt.Sprint(tries), x.run("%s", lease))
+			}
+		}
+		require.Greater(t, delegated(), before, "no lease has run on its leader")
+		pauser.run("INSERT INTO pauses%d VALUES (1)", i)
+		for _, x := range s {
+			require.Empty(t, x.run("%s", lease))
+		}
+		pauser.run("DROP TABLE pauses%d", i)
+	}
+	s[0].run("DROP TABLE letters")
+}
+
 // Inserts into a series without a key, and queries for its latest rows, begin without a timestamp. They must see
 // each other through every node, and find the rows that are in other groups than the last slices.
 func testLatestRows(t *testing.T, c *fastitest.Cluster) {

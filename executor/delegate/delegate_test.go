@@ -61,6 +61,14 @@ func TestAnalyze(t *testing.T) {
 		require.False(t, Analyze(n).MayDelegate())
 	}
 
+	// A consumer may claim all free rows of a table, but not wait for all of them.
+	claim := func(wait physical.LockWait) physical.Node {
+		all := &physical.Lock{Input: &physical.Scan{Table: t2}, Rows: []physical.RowLock{{Table: t2, Wait: wait}}}
+		return &physical.Delete{Table: t1, Input: &physical.Join{Kind: physical.Semi, Left: lookup(t1), Right: all}}
+	}
+	require.NotNil(t, Analyze(claim(physical.SkipLocked)))
+	require.Nil(t, Analyze(claim(physical.WaitForLock)))
+
 	referenced, temporary := keyedTable(3), keyedTable(4)
 	referenced.PartitionOf, temporary.Temporary = &schema.PartitionBound{}, 1
 	for name, n := range map[string]physical.Node{

@@ -4,7 +4,7 @@
 // delegated one needs a single request. Package txn has the protocol that makes it safe (Txn.Delegate).
 // This package decides which plans qualify, and has what the two sides do with a plan.
 //
-// A plan qualifies if it finds its rows by a key or an index, or picks them with a LIMIT, and uses no
+// A plan qualifies if it finds its rows by a key or an index, or picks them with a LIMIT or SKIP LOCKED, and uses no
 // triggers, system tables or user-defined functions. It must not write a table that a foreign key refers to. Such a plan may also run
 // provisionally on its own node, because running it twice leaves no trace. session.go lists what it may need of its session.
 // A plan that adds references through a foreign key runs only there.

@@ -96,7 +96,7 @@ func (p *Plan) MayDelegate() bool {
 }
 
 // add adds a node and its inputs to the footprint, and reports whether they qualify. isLimited says
-// that the node is below a LIMIT.
+// that the node is below a LIMIT or a SKIP LOCKED.
 func (p *Plan) add(n physical.Node, isLimited bool) bool {
 	ok := true
 	switch n := n.(type) {
@@ -124,6 +124,8 @@ func (p *Plan) add(n physical.Node, isLimited bool) bool {
 		ok = p.reads(n.Table, n.Columns) && p.writes(n, n.Table, nil)
 	case *physical.Lock:
 		ok = !slices.ContainsFunc(n.Rows, func(l physical.RowLock) bool { return !p.writes(n, l.Table, nil) })
+		// A consumer may also claim all free rows of a small table, such as one of named queues.
+		isLimited = isLimited || slices.ContainsFunc(n.Rows, func(l physical.RowLock) bool { return l.Wait == physical.SkipLocked })
 	case *physical.Insert:
 		// An insert looks for an expired row with its key. Without a key it needs row IDs, and only those of a
 		// time series come without a timestamp.

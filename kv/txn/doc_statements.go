@@ -52,11 +52,11 @@ package txn
 // In a cluster, a short autocommit statement under READ COMMITTED is *provisional*: it begins
 // without asking the oracle, and is confirmed once, usually by its commit (Txn.BeginProvisional).
 // executor/delegate says which plans qualify. A statement that reads needs all shards of its tables
-// in one group. Of a regular table with partitions, only one partition counts if the statement's
-// constants and parameters confine all rows that it reads and writes to that partition. A plain
-// INSERT or COPY reads nothing, and leaves its keys to the commit. A delegated query for the latest
-// rows of a series needs only the last slices in one group, and fails if a scan goes beyond them
-// (provisional_recent.go).
+// in one group, and some of those tables may have no shard at all. Of a regular table with
+// partitions, only one partition counts if the statement's constants and parameters confine all rows
+// that it reads and writes to that partition. A plain INSERT or COPY reads nothing, and leaves its
+// keys to the commit. A delegated query for the latest rows of a series needs only the last slices in
+// one group, and fails if a scan goes beyond them (provisional_recent.go).
 //
 // The statement uses its node's copy of the metadata, which is its *basis*. It runs on the group's
 // leader, in a term t, and R is the highest of:

@@ -102,10 +102,15 @@ func (f *Footprint) homeIn(v *cluster.View) *home {
 	if h := f.home.Load(); h != nil && h.shardsRev == rev {
 		return h
 	}
-	h := &home{shardsRev: rev}
-	for i, id := range f.Storages {
+	h := &home{shardsRev: rev, group: schema.SystemGroup}
+	for _, id := range f.Storages {
 		groups := v.GroupsOf(id, func(shard schema.ShardID) bool { return id != f.narrowed || shard.Partition == f.partition })
-		if len(groups) != 1 || i > 0 && groups[0] != h.group {
+		// A table that has never had a row, such as a list of paused queues, is in no group. If it gets a shard
+		// meanwhile, the confirmation fails, as it does for a new shard of any other table.
+		if len(groups) == 0 {
+			continue
+		}
+		if len(groups) > 1 || h.group != schema.SystemGroup && groups[0] != h.group {
 			h.group = schema.SystemGroup
 			break
 		}
