@@ -38,6 +38,8 @@ type cluster struct {
 
 	mu    sync.Mutex
 	plans []string // the shapes of the fragments that the first site has run
+	// spreads counts the fragments that have been sent to the sites.
+	spreads atomic.Int32
 }
 
 func newClusterDatabase(sites int) *database {
@@ -75,6 +77,7 @@ func (c *cluster) coordinator() *fragment.Coordinator {
 func (c *cluster) Divisible(context.Context, read.Spec) (bool, error) { return !c.local, nil }
 
 func (c *cluster) AtSites(ctx context.Context, _ read.Spec, open func(context.Context, schema.NodeID, []byte) error) error {
+	c.spreads.Add(1)
 	errs := make([]error, c.sites)
 	var all sync.WaitGroup
 	for i := range c.sites {
@@ -122,4 +125,12 @@ func shape(n physical.Node) string {
 			names = append(names, strings.TrimPrefix(fmt.Sprintf("%T", n), "*physical."))
 		}
 	}
+}
+
+// spreadCount returns 0 without a cluster.
+func (c *cluster) spreadCount() int32 {
+	if c == nil {
+		return 0
+	}
+	return c.spreads.Load()
 }

@@ -102,7 +102,7 @@ type pushdown struct {
 	column int // the arguments of Choose
 	keep   op.Keep
 
-	root    op.Operator // nil before Open
+	root    op.Operator // nil before Open, and after Close unless it can run again
 	open    bool        // root must be closed
 	plain   bool        // root depends on nothing that Open has read or started, so it may be used again
 	sides   []*fragment.Side
@@ -135,6 +135,7 @@ func (p *pushdown) Open(q *op.Context) error {
 	placed.stays[stays] = true
 	plain := p.running == nil && stays == p.split.Scan && len(placed.sides) == 0
 	if !plain || !p.plain {
+		p.plain = false
 		if p.root, err = b.operator(p.split.Top); err != nil {
 			return err
 		}
@@ -149,6 +150,13 @@ func (p *pushdown) Open(q *op.Context) error {
 // start starts the fragment, or returns the node that prevents it.
 func (p *pushdown) start(q *op.Context, b *builder) (stays physical.Node, err error) {
 	s, c := p.split, b.env.Pushdown
+	// Whatever keys the joins will look up, a table that is wholly here is read here. The operators can then be
+	// kept for the next run. A time-partitioned table is seldom so, and may have many shards to look at.
+	if t := s.Scan.Table; !t.Sliced() && slices.ContainsFunc(s.Joins, func(j *physical.Join) bool { return j.Feed != nil }) {
+		if divisible, err := c.Router.Divisible(q.Go, read.Whole(t)); !divisible || err != nil {
+			return s.Scan, q.Explain(err)
+		}
+	}
 	// A join that tells the scan which keys to look up decides which shards are read.
 	// The highest join comes first, because its values may also restrict the right side of a lower one.
 	for _, j := range slices.Backward(s.Joins) {
@@ -256,8 +264,9 @@ func (p *pushdown) Figures() []op.Figure {
 	return nil
 }
 
-// Reusable implements op.Reusable. The next Open decides again where the plan runs.
-func (p *pushdown) Reusable() bool { return p.plain && op.CanReuse(p.root) }
+// Reusable implements op.Reusable. The next Open decides again where the plan runs, and builds what Close has
+// not kept. It would do so with the system tables of an earlier run.
+func (p *pushdown) Reusable() bool { return p.root != nil || !physical.ReadsVirtual(p.split.Top) }
 
 // Close closes the operators, and ends the fragment.
 func (p *pushdown) Close() error {
@@ -276,6 +285,9 @@ func (p *pushdown) Close() error {
 	}
 	for _, q := range p.fed {
 		q.Close()
+	}
+	if !p.plain || !op.CanReuse(p.root) {
+		p.root, p.plain = nil, false
 	}
 	p.open, p.running, p.sides, p.fed = false, nil, nil, nil
 	return errors.Join(errs...)

@@ -21,8 +21,11 @@ import (
 	"github.com/dejaq/fasti/executor/spool"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/vector/vectortest"
 	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
@@ -163,6 +166,39 @@ func TestSitesReuseOperators(t *testing.T) {
 	}
 	require.Equal(t, 6*d.cluster.sites, runs)
 	require.LessOrEqual(t, len(distinct), d.cluster.sites)
+}
+
+// The coordinator keeps its operators, whether a part of the plan has run at the sites, here, or not at all.
+func TestCoordinatorReusesOperators(t *testing.T) {
+	d := readings(t)
+	for _, sql := range []string{
+		"SELECT count(*), max(f) FROM r WHERE n < 50",
+		"SELECT n, rack FROM r JOIN h USING (host) WHERE n < 5 ORDER BY n",
+		"SELECT CASE WHEN id < 0 THEN (SELECT max(f) + k.id FROM r WHERE n < k.id) END FROM k WHERE id = 1",
+	} {
+		parsed, err := parse.Parse(sql, parse.Options{})
+		require.NoError(t, err)
+		p, err := planner.Plan(parsed[0].AST, planner.Options{Catalog: d})
+		require.NoError(t, err)
+		root, err := executor.Build(p.Plan, &executor.Env{Txn: d.Mem, Pushdown: d.cluster.coordinator()})
+		require.NoError(t, err)
+		var first [][]vector.Datum
+		for i, isLocal := range []bool{false, true, true, false, false} {
+			d.cluster.local = isLocal
+			var rows [][]vector.Datum
+			q := op.NewContext(t.Context(), op.Options{Workers: 1})
+			require.NoError(t, executor.Run(q, root, func(b *vector.Batch) error {
+				rows = append(rows, vectortest.Rows(b)...)
+				return nil
+			}))
+			if q.Close(); i == 0 {
+				first = rows
+			}
+			require.NotEmpty(t, rows, sql)
+			require.Equal(t, first, rows, sql)
+			require.True(t, op.CanReuse(root), sql)
+		}
+	}
 }
 
 // A site does not keep operators that have returned a large result, because they would hold on to it.

@@ -95,7 +95,7 @@ func (d *database) run(t testing.TB, sql string) (rows [][]vector.Datum, p *plan
 	if err != nil {
 		return nil, nil, 0, err
 	}
-	mark := d.Mark()
+	mark, spreads := d.Mark(), d.cluster.spreadCount()
 	err = executor.Run(q, root, func(b *vector.Batch) error {
 		rows = append(rows, vectortest.Rows(b)...)
 		return nil
@@ -103,7 +103,8 @@ func (d *database) run(t testing.TB, sql string) (rows [][]vector.Datum, p *plan
 	if err != nil {
 		d.Rollback(mark)
 	}
-	if err == nil && !p.DDL && op.CanReuse(root) {
+	// Sites answer in any order, and tests count their messages. TestCoordinatorReusesOperators runs such plans again.
+	if err == nil && !p.DDL && op.CanReuse(root) && d.cluster.spreadCount() == spreads {
 		var again [][]vector.Datum
 		affected := executor.RowsAffected(root)
 		d.Rollback(mark)
