@@ -145,8 +145,8 @@ func (p *program) newCall() *call {
 	return c
 }
 
-// release leaves the memory of c to the next call. The variables keep their types until then, because a
-// statement that has run in c still refers to them.
+// release leaves the memory of c to the next call. The variables lose their values, which may be large. They keep
+// their types, because a statement that c shares with an outer call may be planned with them once more.
 func (c *call) release() {
 	for i := range c.vars {
 		c.vars[i].Datum, c.vars[i].Growing = vector.NullDatum, nil

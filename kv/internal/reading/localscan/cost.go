@@ -97,7 +97,9 @@ func (sn *Snapshot) worthRanges(sc *Scan, found *seeks) (worth, isShort bool, er
 		return true, true, nil
 	}
 	if s.Order.Wanted > 0 && sn.segmentOf(s.Table, found.shards[first]) == nil {
-		return true, true, nil // counting would read more keys than the caller wants
+		// Counting would read more keys than the caller wants. The ranges may be long all the same, and
+		// their scans must then run in parallel and earn the table a segment.
+		return true, false, nil
 	}
 	end := sort.Search(len(found.all), func(i int) bool { return found.all[i].shard > first })
 	if isLong, err := sn.hasLongRanges(sc, found, found.all[:end]); isLong || err != nil {

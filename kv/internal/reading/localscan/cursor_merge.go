@@ -79,12 +79,16 @@ type fewStreams [8]stream
 var streamMemory = sync.Pool{New: func() any { return new(fewStreams) }}
 
 func (m *merge) close() error {
+	m.releaseStreams()
+	return m.rows.Close()
+}
+
+func (m *merge) releaseStreams() {
 	if m.memory != nil {
 		clear(m.memory[:])
 		streamMemory.Put(m.memory)
 		m.memory, m.streams = nil, nil
 	}
-	return m.rows.Close()
 }
 
 func (m *merge) seek(units []read.Unit) error {

@@ -20,6 +20,12 @@ func newMergeSource(s *Scan, origin *read.Origin) (read.Source, error) {
 
 func (m *mergeSource) String() string { return "merge" }
 
+// Close does not close the merge, because that has the scanner of the rowReader.
+func (m *mergeSource) Close() error {
+	m.merge.releaseStreams()
+	return m.rowReader.Close()
+}
+
 func (m *mergeSource) Seek(units []read.Unit) error { return m.merge.seek(units) }
 
 func (m *mergeSource) Next() (read.Morsel, error) {
