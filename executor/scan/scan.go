@@ -222,7 +222,7 @@ type Scan struct {
 
 	own    []vector.Vector // what Decode fills, per column
 	pooled buffers         // the memory of own, once a batch has been large
-	absent []vector.Vector // stand for columns that are not decoded yet; nil before there are any
+	absent []*vector.Vector // stand for columns that are not decoded yet; nil before there are any
 	cols   []*vector.Vector
 	sel    []uint16
 	rows   []uint16 // sel as row numbers of the morsel
@@ -647,14 +647,14 @@ func (s *Scan) window(from, to int) (*vector.Batch, error) {
 // leaveOut has NULL stand for n rows of columns that are not decoded, or not yet.
 func (s *Scan) leaveOut(columns []int, n int) {
 	if len(columns) > 0 && s.absent == nil {
-		s.absent = make([]vector.Vector, len(s.own))
-		for i := range s.absent {
-			s.absent[i] = *vector.ConstOf(s.own[i].Kind, vector.NullDatum, 0)
-		}
+		s.absent = make([]*vector.Vector, len(s.own))
 	}
 	for _, i := range columns {
+		if s.absent[i] == nil {
+			s.absent[i] = vector.ConstOf(s.own[i].Kind, vector.NullDatum, 0)
+		}
 		s.absent[i].Len = n
-		s.cols[i] = &s.absent[i]
+		s.cols[i] = s.absent[i]
 	}
 }
 

@@ -31,9 +31,16 @@ func (s Set) AddExpr(e expr.Expr) {
 
 // Columns returns the ids that node n puts out.
 func Columns(n Node) Set {
-	s := Set{}
-	for _, c := range n.Cols() {
-		s.Add(c.ID)
+	var buffer [32]Col // the columns of a join need no allocation of their own
+	var cols []Col
+	if j, ok := n.(*Join); ok {
+		cols = j.appendCols(buffer[:0])
+	} else {
+		cols = n.Cols()
+	}
+	s := make(Set, len(cols))
+	for i := range cols {
+		s.Add(cols[i].ID)
 	}
 	return s
 }

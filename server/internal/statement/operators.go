@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/executor/op"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/server/quota"
 	"github.com/dejaq/fasti/sql/expr"
 )
 
@@ -105,6 +106,8 @@ func (r *Runner) Finish(e *Execution) {
 	o, isUseful := e.operators, e.statement != nil && e.statement.LastPlan == e.Plan && e.onDemand == nil && little(e.Context)
 	e.Close()
 	if isUseful {
+		// A client names a statement in order to run it again, so its first run counts like a second.
+		e.Plan.ran = e.Plan.ran || e.statement.Kind == quota.Prepared
 		r.reuse(e.Plan, o)
 	}
 }
