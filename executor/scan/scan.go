@@ -220,8 +220,8 @@ type Scan struct {
 	how         *reading // of the morsel
 	at          int      // next row of the morsel
 
-	own    []vector.Vector // what Decode fills, per column
-	pooled buffers         // the memory of own, once a batch has been large
+	own    []vector.Vector  // what Decode fills, per column
+	pooled buffers          // the memory of own, once a batch has been large
 	absent []*vector.Vector // stand for columns that are not decoded yet; nil before there are any
 	cols   []*vector.Vector
 	sel    []uint16
