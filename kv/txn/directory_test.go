@@ -2,6 +2,7 @@ package txn
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"slices"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/kv/keys"
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
@@ -30,9 +32,19 @@ func cachedTable(t *testing.T, n int) (*env, *schema.Table, []row) {
 	e.insert(tbl, rows...)
 	for e.cachedShards() == 0 {
 		require.Len(t, e.all(tbl), n)
-		require.NoError(t, e.db.Background().Run(bg, "evictions"))
+		e.stepDirectory(t)
 	}
 	return e, tbl, rows
+}
+
+// stepDirectory runs the job that loads and evicts shards. The directory adds that job from a goroutine of its own.
+func (e *env) stepDirectory(t *testing.T) {
+	var err error
+	require.Eventually(t, func() bool {
+		err = e.db.Background().Run(bg, "evictions")
+		return !errors.Is(err, background.ErrUnknown)
+	}, time.Minute, time.Millisecond)
+	require.NoError(t, err)
 }
 
 func (e *env) cachedShards() int {

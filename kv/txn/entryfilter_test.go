@@ -48,7 +48,7 @@ func testEntryComparisons(t *testing.T, desc, cached bool) {
 	e.insert(tbl, rows[:1400]...)
 	for cached && e.cachedShards() == 0 {
 		e.all(tbl)
-		require.NoError(t, e.db.Background().Run(bg, "evictions"))
+		e.stepDirectory(t)
 	}
 	tx := e.begin(ReadCommitted)
 	defer func() { require.NoError(t, tx.Rollback(bg)) }()
