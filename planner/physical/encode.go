@@ -88,6 +88,14 @@ func (c *coder) fail(format string, args ...any) {
 	c.buf = nil
 }
 
+// store sets a field that has been read. Writing must not even store the same value again, because other
+// sessions may be running the plan.
+func store[T any](c *coder, field *T, value T) {
+	if c.reading {
+		*field = value
+	}
+}
+
 func (c *coder) uint(v *uint64) {
 	if !c.reading {
 		c.buf = binary.AppendUvarint(c.buf, *v)
@@ -104,14 +112,14 @@ func (c *coder) uint(v *uint64) {
 func (c *coder) int64(v *int64) {
 	u := uint64(*v<<1) ^ uint64(*v>>63)
 	c.uint(&u)
-	*v = int64(u>>1) ^ -int64(u&1)
+	store(c, v, int64(u>>1)^-int64(u&1))
 }
 
 // small codes a signed number that fits T.
 func small[T ~int | ~int32](c *coder, v *T) {
 	x := int64(*v)
 	c.int64(&x)
-	*v = T(x)
+	store(c, v, T(x))
 	if int64(*v) != x {
 		c.fail("number %d out of range", x)
 	}
@@ -121,9 +129,9 @@ func small[T ~int | ~int32](c *coder, v *T) {
 func enum[T ~uint8](c *coder, v *T, end T) {
 	x := uint64(*v)
 	c.uint(&x)
-	if *v = T(x); x >= uint64(end) {
+	if store(c, v, T(x)); x >= uint64(end) {
 		c.fail("number %d out of range", x)
-		*v = 0
+		store(c, v, 0)
 	}
 }
 
@@ -133,7 +141,7 @@ func (c *coder) bool(v *bool) {
 		x = 1
 	}
 	enum(c, &x, 2)
-	*v = x == 1
+	store(c, v, x == 1)
 }
 
 func (c *coder) string(v *string) {
@@ -179,9 +187,9 @@ func list[T any](c *coder, v *[]T, each func(*T)) {
 func (c *coder) typ(v *types.Type) {
 	id := uint64(v.ID)
 	c.uint(&id)
-	if v.ID = types.ID(id); uint64(v.ID) != id || !v.ID.Valid() {
+	if store(c, &v.ID, types.ID(id)); uint64(v.ID) != id || !v.ID.Valid() {
 		c.fail("type %d", id)
-		v.ID = types.Invalid
+		store(c, &v.ID, types.Invalid)
 	}
 	small(c, &v.Mod)
 	if v.ID.HasDef() {
@@ -234,7 +242,9 @@ func (c *coder) def(v **types.Def) {
 		c.string(&f.Name)
 		c.typ(&f.Type)
 	})
-	if d.OID, d.ArrayOID = uint32(oid), uint32(array); uint64(d.OID) != oid || uint64(d.ArrayOID) != array {
+	store(c, &d.OID, uint32(oid))
+	store(c, &d.ArrayOID, uint32(array))
+	if uint64(d.OID) != oid || uint64(d.ArrayOID) != array {
 		c.fail("definition with OID %d, %d", oid, array)
 	}
 	c.depth--
@@ -252,7 +262,7 @@ func (c *coder) ints(v *[]int) { list(c, v, func(i *int) { small(c, i) }) }
 func (c *coder) tableID(v *schema.TableID) {
 	u := uint64(*v)
 	c.uint(&u)
-	if *v = schema.TableID(u); uint64(*v) != u {
+	if store(c, v, schema.TableID(u)); uint64(*v) != u {
 		c.fail("table id %d out of range", u)
 	}
 }
@@ -260,7 +270,7 @@ func (c *coder) tableID(v *schema.TableID) {
 func (c *coder) id(v *function.ID) {
 	s := string(*v)
 	c.string(&s)
-	*v = function.ID(s)
+	store(c, v, function.ID(s))
 }
 
 // table codes a descriptor once and then its number.
@@ -353,14 +363,14 @@ func (c *coder) datum(v *vector.Datum) {
 		}
 	}
 	enum(c, &mask, 32)
-	v.Null = mask&1 != 0
+	store(c, &v.Null, mask&1 != 0)
 	if mask&2 != 0 {
 		c.int64(&v.I)
 	}
 	if mask&4 != 0 {
 		b := math.Float64bits(v.F)
 		c.uint(&b)
-		v.F = math.Float64frombits(b)
+		store(c, &v.F, math.Float64frombits(b))
 	}
 	if mask&8 != 0 {
 		c.uint(&v.W[0])

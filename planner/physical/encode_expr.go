@@ -61,51 +61,51 @@ func (c *coder) optional(v *expr.Expr) {
 	case expr.Column:
 		small(c, &e.Index)
 		c.typ(&e.T)
-		*v = e
+		storeExpr(c, v, e)
 	case expr.Const:
 		c.datum(&e.Value)
 		c.typ(&e.T)
-		*v = e
+		storeExpr(c, v, e)
 	case expr.Param:
 		small(c, &e.N)
 		c.typ(&e.T)
-		*v = e
+		storeExpr(c, v, e)
 	case expr.Call:
 		c.id(&e.Func)
 		c.exprs(&e.Args)
 		c.typ(&e.T)
 		small(c, &e.Pos)
-		*v = e
+		storeExpr(c, v, e)
 	case expr.And:
 		c.exprs(&e.Args)
-		*v = e
+		storeExpr(c, v, e)
 	case expr.Or:
 		c.exprs(&e.Args)
-		*v = e
+		storeExpr(c, v, e)
 	case expr.Not:
 		c.expr(&e.X)
-		*v = e
+		storeExpr(c, v, e)
 	case expr.IsNull:
 		c.expr(&e.X)
 		c.bool(&e.Not)
-		*v = e
+		storeExpr(c, v, e)
 	case expr.IsTruth:
 		c.expr(&e.X)
 		c.bool(&e.Want)
 		c.bool(&e.Not)
-		*v = e
+		storeExpr(c, v, e)
 	case expr.Distinct:
 		c.expr(&e.L)
 		c.expr(&e.R)
 		c.id(&e.Eq)
 		c.bool(&e.Not)
-		*v = e
+		storeExpr(c, v, e)
 	case expr.In:
 		c.expr(&e.X)
 		c.exprs(&e.List)
 		c.id(&e.Eq)
 		c.bool(&e.Not)
-		*v = e
+		storeExpr(c, v, e)
 	case expr.Case:
 		list(c, &e.Whens, func(w *expr.When) {
 			c.expr(&w.Cond)
@@ -113,16 +113,23 @@ func (c *coder) optional(v *expr.Expr) {
 		})
 		c.expr(&e.Else)
 		c.typ(&e.T)
-		*v = e
+		storeExpr(c, v, e)
 	case expr.Coalesce:
 		c.exprs(&e.Args)
 		c.typ(&e.T)
-		*v = e
+		storeExpr(c, v, e)
 	case expr.Extreme:
 		c.bool(&e.Max)
 		c.exprs(&e.Args)
 		c.id(&e.Less)
 		c.typ(&e.T)
-		*v = e
+		storeExpr(c, v, e)
+	}
+}
+
+// storeExpr is store for an expression. Writing does not allocate the copy that an interface would need.
+func storeExpr[T expr.Expr](c *coder, field *expr.Expr, e T) {
+	if c.reading {
+		*field = e
 	}
 }

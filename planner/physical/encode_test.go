@@ -6,6 +6,7 @@ import (
 	"os"
 	"reflect"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -475,5 +476,20 @@ func FuzzDecode(f *testing.F) {
 		if _, err := Decode(Encode(n)); err != nil {
 			t.Fatal(err)
 		}
+	})
+}
+
+// Sessions share plans, so encoding one or visiting its expressions must only read it. The race detector checks that.
+func TestEncodeOnlyReads(t *testing.T) {
+	tables := testTables()
+	rapid.Check(t, func(t *rapid.T) {
+		n := (&gen{t: t, tables: tables}).node(3)
+		var others sync.WaitGroup
+		var theirs []byte
+		others.Go(func() { theirs = Encode(n) })
+		others.Go(func() { EachExpr(n, func(expr.Expr) {}) })
+		own := Encode(n)
+		others.Wait()
+		require.Equal(t, own, theirs)
 	})
 }
