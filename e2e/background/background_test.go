@@ -50,6 +50,8 @@ func checkRuns(c client) {
 		"INSERT INTO cpu SELECT '2020-01-01'::timestamp + g * interval '10 s', g FROM generate_series(1, 20000) g",
 		"CREATE MATERIALIZED VIEW daily WITH (timescaledb.continuous) AS "+
 			"SELECT time_bucket('1 day', ts), count(*) FROM cpu GROUP BY 1 WITH NO DATA")
+	// This job tells expiry of new leaders and tables, and may not have run since the node has started.
+	c.run("SELECT fasti.run_work('due_timers')")
 	for _, job := range []struct{ name, isDone string }{
 		{"expiry", "SELECT rows = 1 FROM fasti.tables WHERE table_name = 'logins'"},
 		{"retention", "SELECT count(*) = 1 FROM old"},
