@@ -2,6 +2,7 @@ package quota
 
 import (
 	"reflect"
+	"sync"
 
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
@@ -43,14 +44,15 @@ func (m *measurement) isNew(v reflect.Value) bool {
 // addBoxed adds a value that has an allocation of its own.
 func (m *measurement) addBoxed(v reflect.Value) {
 	if v.IsValid() {
-		m.bytes += int64(v.Type().Size())
-		m.addReferenced(v)
+		l := layoutOf(v.Type())
+		m.bytes += l.size
+		m.addReferenced(v, l)
 	}
 }
 
-// addReferenced adds what v refers to, without v itself.
-func (m *measurement) addReferenced(v reflect.Value) {
-	switch v.Kind() {
+// addReferenced adds what v refers to, without v itself. l is the layout of its type.
+func (m *measurement) addReferenced(v reflect.Value, l *layout) {
+	switch l.kind {
 	case reflect.String:
 		if v.Len() <= shortString || m.isNew(v) {
 			m.bytes += int64(v.Len())
@@ -58,33 +60,91 @@ func (m *measurement) addReferenced(v reflect.Value) {
 	case reflect.Interface:
 		m.addBoxed(v.Elem())
 	case reflect.Pointer:
-		if !v.IsNil() && !isShared(v.Type()) && m.isNew(v) {
-			m.addBoxed(v.Elem())
+		if !v.IsNil() && m.isNew(v) {
+			m.bytes += l.elem.size
+			m.addReferenced(v.Elem(), l.elem)
 		}
 	case reflect.Struct:
-		if isShared(v.Type()) {
-			return
-		}
-		for i, n := 0, v.NumField(); i != n; i++ { // Value.Fields would also build a description of each field
-			m.addReferenced(v.Field(i))
+		for _, f := range l.fields {
+			m.addReferenced(v.Field(f.index), f.layout)
 		}
 	case reflect.Slice:
 		if v.Cap() == 0 || m.bytes > smallData && !m.isNew(v) {
 			return
 		}
-		m.bytes += int64(v.Cap()) * int64(v.Type().Elem().Size())
+		m.bytes += int64(v.Cap()) * l.elem.size
 		fallthrough
 	case reflect.Array:
+		if l.elem.kind == reflect.Invalid {
+			return
+		}
 		for i := range v.Len() {
-			m.addReferenced(v.Index(i))
+			m.addReferenced(v.Index(i), l.elem)
 		}
 	case reflect.Map:
+		if v.Len() == 0 {
+			return
+		}
 		for entry := v.MapRange(); entry.Next(); {
 			m.addBoxed(entry.Key())
 			m.addBoxed(entry.Value())
 		}
-	default: // numbers refer to nothing
+	default:
 	}
+}
+
+// layout tells the walk which parts of a type can refer to memory. Most fields of a plan cannot, and
+// each new statement is measured, so asking reflect about every field would cost a tenth of its planning.
+type layout struct {
+	size int64
+	// kind is Invalid if the values refer to nothing that counts.
+	kind   reflect.Kind
+	elem   *layout // of a pointer, a slice or an array
+	fields []fieldLayout
+}
+
+type fieldLayout struct {
+	index  int
+	layout *layout
+}
+
+// layouts maps a reflect.Type to its complete *layout.
+var layouts sync.Map
+
+func layoutOf(t reflect.Type) *layout {
+	l, ok := layouts.Load(t)
+	if !ok {
+		l, _ = layouts.LoadOrStore(t, newLayout(t, map[reflect.Type]*layout{}))
+	}
+	return l.(*layout) //nolint:errcheck // the map holds only *layout
+}
+
+// newLayout describes t. begun has the layouts of this call, because a type may refer to itself.
+func newLayout(t reflect.Type, begun map[reflect.Type]*layout) *layout {
+	if l := begun[t]; l != nil {
+		return l
+	}
+	l := &layout{size: int64(t.Size())}
+	if begun[t] = l; isShared(t) {
+		return l
+	}
+	switch l.kind = t.Kind(); l.kind {
+	case reflect.String, reflect.Interface, reflect.Map:
+	case reflect.Pointer, reflect.Slice, reflect.Array:
+		l.elem = newLayout(t.Elem(), begun)
+	case reflect.Struct:
+		for f := range t.Fields() {
+			if field := newLayout(f.Type, begun); field.kind != reflect.Invalid {
+				l.fields = append(l.fields, fieldLayout{f.Index[0], field})
+			}
+		}
+		if len(l.fields) == 0 {
+			l.kind = reflect.Invalid
+		}
+	default: // numbers refer to nothing
+		l.kind = reflect.Invalid
+	}
+	return l
 }
 
 // isShared reports whether the values of a type refer only to memory that the node owns.
