@@ -40,6 +40,10 @@ func inputsIn(buf *[2]Node, n Node) []Node {
 		buf[0] = n.Input
 	case *Limit:
 		buf[0] = n.Input
+	case *Lock:
+		buf[0] = n.Input
+	case *SingleRow:
+		buf[0] = n.Input
 	case *Join:
 		buf[0], buf[1] = n.Left, n.Right
 		return buf[:]

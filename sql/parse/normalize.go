@@ -14,14 +14,24 @@ const normalizeLookahead = 4
 // Normalize returns the text of one statement with its constants replaced by $n, numbered after
 // the statement's own parameters. In a utility statement it replaces only the strings, which
 // include passwords. A result longer than limit bytes is cut and ends with "...".
-func Normalize(source string, limit int) string {
+func Normalize(source string, limit int) (text string) {
 	isCut := len(source) > normalizeLookahead*limit
 	if isCut {
 		source = source[:normalizeLookahead*limit]
 	}
-	// The last token is EOF, or Bad if the cut fell inside a string. Neither is copied.
-	tokens := lex.Open(source).Toks
-	tokens = tokens[:len(tokens)-1]
+	_ = withCursor(source, nil, func(c *lex.Cursor) error { // nothing fails without a check
+		// The last token is EOF, or Bad if the cut fell inside a string. Neither is copied.
+		text = replaceConstants(source, c.Toks[:len(c.Toks)-1], limit)
+		return nil
+	})
+	if isCut || len(text) > limit {
+		return strings.ToValidUTF8(text[:min(len(text), limit)], "") + "..."
+	}
+	return text
+}
+
+// replaceConstants returns the source of the tokens with placeholders. It stops once the result exceeds limit.
+func replaceConstants(source string, tokens []lex.Token, limit int) string {
 	number := 0
 	for _, t := range tokens {
 		if t.Kind == lex.Param {
@@ -30,6 +40,7 @@ func Normalize(source string, limit int) string {
 		}
 	}
 	var out strings.Builder
+	out.Grow(min(len(source), limit))
 	finder := newConstantFinder(tokens)
 	for i := 0; i < len(tokens) && out.Len() <= limit; i++ {
 		if i > 0 {
@@ -43,11 +54,7 @@ func Normalize(source string, limit int) string {
 			out.WriteString(source[tokens[i].Pos:tokens[i].End])
 		}
 	}
-	text := out.String()
-	if isCut || len(text) > limit {
-		return strings.ToValidUTF8(text[:min(len(text), limit)], "") + "..."
-	}
-	return text
+	return out.String()
 }
 
 // fingerprint hashes the tokens of a statement without the constants that Normalize replaces. The
