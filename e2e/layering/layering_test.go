@@ -28,7 +28,7 @@ var order = []string{
 	"kv/internal/storage/indexkey", "kv/writeindex", "kv/txnid", "kv/rowlock",
 	"kv/read", "kv/internal/reading/readtest", "kv/internal/reading/head", "kv/internal/reading/colscan", "kv/packedindex",
 	"kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
-	"kv/tablelock", "kv/seal", "kv/internal/transaction/txnerr", "kv/internal/transaction/writebuf", "kv/internal/reading/localscan", "kv/internal/reading/remotescan", "kv/internal/transaction/readset",
+	"kv/tablelock", "kv/seal", "kv/internal/transaction/txnerr", "kv/internal/transaction/lookahead", "kv/internal/transaction/writebuf", "kv/internal/reading/localscan", "kv/internal/reading/remotescan", "kv/internal/transaction/readset",
 	"kv/internal/maintenance/check", "kv/internal/transaction/fill", "kv/internal/transaction/indexbuild", "kv/internal/maintenance/leadertask", "kv/internal/maintenance/cleanup",
 	"kv/txn", "kv/txn/txntest", "kv/feed", "kv/move", "kv/balancer", "kv/heal", "kv/rescue", "kv/salvage", "kv/sim",
 

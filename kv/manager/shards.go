@@ -17,6 +17,7 @@ import (
 
 const (
 	methodCreateShards  = "manager.create-shards"
+	methodCreateAhead   = "manager.create-shards-ahead"
 	methodSetShardState = "manager.set-shard-state"
 	methodRemoveShards  = "manager.remove-shards"
 	methodDropTable     = "manager.drop-table"
@@ -28,6 +29,7 @@ type Shards interface {
 	View() *cluster.View
 	WaitRev(ctx context.Context, rev int64) (*cluster.View, error)
 	CreateShards(ctx context.Context, t *schema.Table, want []schema.ShardID, beside schema.GroupID) (rev int64, err error)
+	CreateShardsAhead(ctx context.Context, tables []*schema.Table, want []schema.ShardID, catalogRev int64) (rev int64, err error)
 	SetShardState(ctx context.Context, ids []schema.ShardID, state schema.ShardState) (rev int64, err error)
 	RemoveShards(ctx context.Context, ids []schema.ShardID) (rev int64, err error)
 	DropTable(ctx context.Context, id schema.TableID) (rev int64, err error)
@@ -79,6 +81,13 @@ func (s *Server) serveShards() []func() {
 			t, want, beside := route.ReadTable(r), route.ReadShardIDs(r), route.ReadGroupID(r)
 			return func(ctx context.Context) (int64, error) { return shards.CreateShards(ctx, t, want, beside) }
 		}),
+		handle(methodCreateAhead, func(r *wire.Reader) change {
+			tables := wire.ReadList(r, func() *schema.Table { return route.ReadTable(r) })
+			want, catalogRev := route.ReadShardIDs(r), r.Int()
+			return func(ctx context.Context) (int64, error) {
+				return shards.CreateShardsAhead(ctx, tables, want, catalogRev)
+			}
+		}),
 		handle(methodSetShardState, func(r *wire.Reader) change {
 			ids, state := route.ReadShardIDs(r), schema.ShardState(r.UintMax(math.MaxUint8))
 			return func(ctx context.Context) (int64, error) { return shards.SetShardState(ctx, ids, state) }
@@ -128,6 +137,14 @@ func (s *routedShards) CreateShards(ctx context.Context, t *schema.Table, want [
 		route.WriteTable(w, t)
 		route.WriteShardIDs(w, want)
 		w.Uint(uint64(beside))
+	})
+}
+
+func (s *routedShards) CreateShardsAhead(ctx context.Context, tables []*schema.Table, want []schema.ShardID, catalogRev int64) (int64, error) {
+	return s.change(ctx, methodCreateAhead, func(w *wire.Writer) {
+		wire.WriteList(w, tables, func(t *schema.Table) { route.WriteTable(w, t) })
+		route.WriteShardIDs(w, want)
+		w.Int(catalogRev)
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"iter"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,7 @@ import (
 	"github.com/dejaq/fasti/kv/internal/reading/localscan"
 	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
 	"github.com/dejaq/fasti/kv/internal/transaction/indexbuild"
+	"github.com/dejaq/fasti/kv/internal/transaction/lookahead"
 	"github.com/dejaq/fasti/kv/internal/transaction/readset"
 	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
 	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
@@ -59,6 +61,8 @@ type Options struct {
 	// Table returns the newest committed descriptor of the table whose rows are stored under an
 	// id, nil if there is none.
 	Table func(storage schema.TableID) *schema.Table
+	// TablesFrom is catalog.Catalog.TablesFrom. Default: no shards are created ahead of their rows.
+	TablesFrom func(schema.TableID) (_ iter.Seq[*schema.Table], rev int64)
 	// Former is catalog.View.Former of the newest view. Default: no table has a former storage.
 	Former func(storage schema.TableID) (_ *schema.Table, until schema.Timestamp)
 	Data   *store.Store // the store of Host
@@ -272,6 +276,7 @@ type DB struct {
 	queryQueues sync.Map  // schema.NodeID → *queryQueue
 	resolver    resolver
 	states      stateKeeper
+	lookahead   lookahead.Predictor
 
 	exports  exports
 	xids     xids

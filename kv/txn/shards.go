@@ -215,47 +215,61 @@ func (w *table) reserveAhead(ctx context.Context, runs []run) error {
 // writes; beside is as cluster.CreateShards takes it. The order is the one of X1: create,
 // announce, open, write.
 func (db *DB) openShards(ctx context.Context, tbl *schema.Table, ids []schema.ShardID, beside schema.GroupID) ([]schema.Shard, error) {
-	view := db.opts.Cluster.View()
-	var want []schema.ShardID
-	for _, id := range ids {
-		if _, ok := view.Shard(id); !ok {
-			want = append(want, id)
+	if want := db.missingShards(ids); len(want) > 0 {
+		if err := db.openShardsAhead(ctx, tbl, want); err != nil {
+			return nil, err
 		}
 	}
-	if len(want) > 0 {
+	if want := db.missingShards(ids); len(want) > 0 {
 		if _, err := db.opts.Cluster.CreateShards(ctx, tbl, want, beside); err != nil {
 			return nil, txnerr.FromMetadata(err)
 		}
-		view = db.opts.Cluster.View()
 	}
-	open := make(map[schema.GroupID][]replica.ShardOpen)
-	var fresh []schema.ShardID
+	view := db.opts.Cluster.View()
 	shards := make([]schema.Shard, len(ids))
 	for i, id := range ids {
 		s, ok := view.Shard(id)
-		if !ok {
+		if !ok || s.State == schema.ShardDropping || s.State == schema.ShardExpired {
 			return nil, ErrTableGone
 		}
 		shards[i] = s
-		switch s.State {
-		case schema.ShardDropping, schema.ShardExpired:
-			return nil, ErrTableGone
-		case schema.ShardPre:
-			o := replica.ShardOpen{ID: s.ID, MaxRows: tbl.MaxRows}
-			if s.ID.Index() {
-				o.MaxRows = 0
-			}
-			open[s.Group] = append(open[s.Group], o)
-			fresh = append(fresh, s.ID)
+	}
+	return shards, db.openInGroups(ctx, shards, tbl.MaxRows, view.Rev())
+}
+
+// missingShards returns the IDs of the shards that do not exist.
+func (db *DB) missingShards(ids []schema.ShardID) (missing []schema.ShardID) {
+	view := db.opts.Cluster.View()
+	for _, id := range ids {
+		if _, ok := view.Shard(id); !ok {
+			missing = append(missing, id)
 		}
 	}
+	return missing
+}
+
+// openInGroups announces and opens the shards that are in the state pre at the revision rev. maxRows
+// is their row cap.
+func (db *DB) openInGroups(ctx context.Context, shards []schema.Shard, maxRows, rev int64) error {
+	open := make(map[schema.GroupID][]replica.ShardOpen)
+	var fresh []schema.ShardID
+	for _, s := range shards {
+		if s.State != schema.ShardPre {
+			continue
+		}
+		o := replica.ShardOpen{ID: s.ID, MaxRows: maxRows}
+		if s.ID.Index() {
+			o.MaxRows = 0
+		}
+		open[s.Group] = append(open[s.Group], o)
+		fresh = append(fresh, s.ID)
+	}
 	if len(open) == 0 {
-		return shards, nil
+		return nil
 	}
 	// Whoever made a shard that we found may not have announced it yet.
-	rev := view.Rev()
 	if err := db.announce(ctx, rev); err != nil {
-		return nil, err
+		return err
 	}
 	var all errgroup.Group
 	for id, list := range open {
@@ -265,10 +279,10 @@ func (db *DB) openShards(ctx context.Context, tbl *schema.Table, ids []schema.Sh
 		}
 	}
 	if err := all.Wait(); err != nil {
-		return nil, txnerr.FromGroup(err)
+		return txnerr.FromGroup(err)
 	}
 	db.states.set(schema.ShardOpen, fresh...)
-	return shards, nil
+	return nil
 }
 
 // stateKeeper tells the metadata which shards are open and full, a little later and

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"net/url"
 	"strconv"
 	"time"
@@ -133,6 +134,19 @@ func (c *Catalog) Table(id schema.TableID) *schema.Table { return c.View().Table
 // Stored returns the newest descriptor of the table whose rows are stored under an id, nil when
 // there is none.
 func (c *Catalog) Stored(id schema.TableID) *schema.Table { return c.View().Stored(id) }
+
+// TablesFrom returns the tables of all databases from an ID on, which is the order of their creation,
+// and the revision that they are from.
+func (c *Catalog) TablesFrom(id schema.TableID) (_ iter.Seq[*schema.Table], rev int64) {
+	v := c.View()
+	return func(yield func(*schema.Table) bool) {
+		for e := range v.byID.from(seekID(id)) {
+			if !yield(e.table) {
+				return
+			}
+		}
+	}, v.rev
+}
 
 // Former is View.Former of the current view.
 func (c *Catalog) Former(id schema.TableID) (*schema.Table, schema.Timestamp) {

@@ -137,6 +137,14 @@ const (
 // planShards returns a transaction that creates the first of the wanted shards that v lacks, and the
 // wanted shards that it leaves to the next transaction. want is sorted.
 func planShards(v *View, t *schema.Table, want []schema.ShardID, beside schema.GroupID, now time.Time) (txn etcd.Txn, rest []schema.ShardID, err error) {
+	if txn, rest, err = planRuns(v, t, want, beside, now); len(txn.Then) > 0 {
+		txn = guardCreation(txn, v)
+	}
+	return txn, rest, err
+}
+
+// planRuns is planShards without guardCreation, so the transactions of several tables can be joined.
+func planRuns(v *View, t *schema.Table, want []schema.ShardID, beside schema.GroupID, now time.Time) (txn etcd.Txn, rest []schema.ShardID, err error) {
 	ts := cmp.Or(v.tables.get(t.Storage()), &tableShards{})
 	// The shards that belong under one key are neighbours, except where those of rows without a
 	// time, whose start is 0, come between. Hence a map, and a list in the order of creation.
@@ -194,11 +202,17 @@ func planShards(v *View, t *schema.Table, want []schema.ShardID, beside schema.G
 			txn.If, txn.Then = append(txn.If, conds...), append(txn.Then, ops...)
 		}
 	}
-	// Which key a shard belongs under depends on the keys that exist. A plan from an old view could
-	// store it a second time, under a key whose condition still holds.
+	return txn, rest, nil
+}
+
+// guardCreation makes a transaction that creates shards fail if any have been created since v.
+//
+// Which key a shard belongs under depends on the keys that exist. A plan from an old view could
+// store it a second time, under a key whose condition still holds.
+func guardCreation(txn etcd.Txn, v *View) etcd.Txn {
 	txn.If = append(txn.If, etcd.Cond{Key: creationKey, ModRev: v.Rev(), AtMost: true})
 	txn.Then = append(txn.Then, etcd.Put(creationKey, nil))
-	return txn, rest, nil
+	return txn
 }
 
 // creationKey is written by every transaction that creates shards. Only its revision matters.

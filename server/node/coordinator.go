@@ -234,7 +234,7 @@ func (n *Node) openTransactions(c *coordinator) (err error) {
 		EmptyRecord: pgoutput.EmptyRecord(),
 		StageBytes:  n.memory.WriteChunks() * replica.MaxInline, StageCalls: n.memory.WriteChunks(),
 		Table: tables.Stored, Tables: tables.Select(func(t *schema.Table) bool { return t.History > 0 }), Settle: tables.Settle,
-		Former: tables.Former, Tracked: tables.TrackedStorages(store.TrackedTables),
+		TablesFrom: tables.TablesFrom, Former: tables.Former, Tracked: tables.TrackedStorages(store.TrackedTables),
 		Derive: func(ctx context.Context, t *schema.Table) (txn.Derive, func(), error) {
 			return deriveOf(ctx, tables.View(), t)
 		},

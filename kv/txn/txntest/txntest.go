@@ -62,7 +62,7 @@ func Start(t *testing.T, cache *store.Cache) *Node {
 	n.Group = host.Group(1)
 	n.DB, err = txn.New(txn.Options{
 		Host: host, Oracle: oracle, Cluster: n.Cluster, Table: n.Catalog.Stored, Data: n.Data, Node: node, Epoch: epoch,
-		SealQuiet: -1, CollectInterval: -1,
+		TablesFrom: n.Catalog.TablesFrom, SealQuiet: -1, CollectInterval: -1,
 	})
 	closeLater(n.DB, err)
 	return n

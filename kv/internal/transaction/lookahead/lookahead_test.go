@@ -1,0 +1,85 @@
+package lookahead
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+)
+
+// topics returns n regular tables of one definition, whose IDs count from first.
+func topics(first, n int) (tables []*schema.Table) {
+	for i := range n {
+		tables = append(tables, &schema.Table{
+			ID: schema.TableID(first + i), Time: -1, Partitions: 8, Key: []int{0},
+			Columns: []schema.Column{{Name: "id", Type: types.Of(types.Int8)}, {Name: "body", Type: types.Of(types.Text)}},
+		})
+	}
+	return tables
+}
+
+func acceptAll(*schema.Table) bool { return true }
+
+// trained returns a predictor that has seen enough topics to predict as many as it may.
+func trained() *Predictor {
+	var p Predictor
+	for _, t := range topics(1_000_000, MaxTables) {
+		p.Predict(t, slices.Values([]*schema.Table{}), acceptAll)
+	}
+	return &p
+}
+
+func TestPredictionsGrowWithEvidence(t *testing.T) {
+	var p Predictor
+	all := topics(1, 100)
+	var counts []int
+	for i, table := range all[:11] {
+		p.Predict(table, slices.Values(all[i:]), acceptAll) // a table that needs several shards is one piece of evidence
+		next := p.Predict(table, slices.Values(all[i:]), acceptAll)
+		require.True(t, slices.Equal(all[i+1:i+1+len(next)], next))
+		counts = append(counts, len(next))
+	}
+	require.Equal(t, []int{0, 0, 0, 6, 8, 10, 12, 14, 16, 16, 16}, counts)
+}
+
+func TestOtherTablesAreNotPredicted(t *testing.T) {
+	for name, change := range map[string]func(*schema.Table){
+		"column name":  func(t *schema.Table) { t.Columns[1].Name = "other" },
+		"column type":  func(t *schema.Table) { t.Columns[1].Type = types.Of(types.Int4) },
+		"key":          func(t *schema.Table) { t.Key = nil },
+		"index":        func(t *schema.Table) { t.Indexes = make([]schema.Index, 1) },
+		"partitions":   func(t *schema.Table) { t.Partitions = 2 },
+		"row cap":      func(t *schema.Table) { t.MaxRows = 10 },
+		"database":     func(t *schema.Table) { t.Database = 7 },
+		"time column":  func(t *schema.Table) { t.Time = 0 },
+		"spread":       func(t *schema.Table) { t.PartitionBy = []int{0} },
+		"partitioned":  func(t *schema.Table) { t.Partitioning = &schema.Partitioning{} },
+		"temporary":    func(t *schema.Table) { t.Temporary = 1 },
+		"kept":         func(t *schema.Table) { t.Kept = &schema.Kept{} },
+		"materialized": func(t *schema.Table) { t.Materialized = &schema.Materialized{} },
+	} {
+		all := topics(1, 3)
+		change(all[1])
+		require.Equal(t, all[2:], trained().Predict(all[0], slices.Values(all), acceptAll), name)
+		require.Empty(t, trained().Predict(all[1], slices.Values(all), acceptAll), name)
+	}
+}
+
+func TestEvidenceIsForgotten(t *testing.T) {
+	p, all := trained(), topics(1, 2)
+	for _, other := range topics(100, remembered) {
+		other.Key = nil
+		p.Predict(other, slices.Values(all), acceptAll)
+	}
+	require.Empty(t, p.Predict(all[0], slices.Values(all), acceptAll))
+	require.Len(t, p.latest, remembered)
+}
+
+func TestSearchIsBounded(t *testing.T) {
+	all, asked := topics(1, 3*maxSearched), 0
+	require.Empty(t, trained().Predict(all[0], slices.Values(all), func(*schema.Table) bool { asked++; return false }))
+	require.Equal(t, maxSearched-1, asked)
+}
