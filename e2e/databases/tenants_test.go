@@ -18,6 +18,7 @@ func TestTablesOfManyTenants(t *testing.T) {
 	changes := []string{
 		"DROP TABLE %[1]s; CREATE TABLE %[1]s (id int PRIMARY KEY, n int)",
 		"TRUNCATE %s",
+		"BEGIN; LOCK TABLE %s NOWAIT; COMMIT",
 		"ALTER TABLE %s SET (partitions = 3)",
 		"ALTER TABLE %s ALTER id TYPE bigint",
 		"ALTER TABLE %s ADD at timestamptz NOT NULL DEFAULT '2020-01-01'",

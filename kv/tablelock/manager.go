@@ -68,6 +68,9 @@ type Holder struct {
 	// GiveWay, unless nil, is called when the holder's ShareUpdateExclusive blocks a request for a stronger
 	// mode. It must return at once, and must not call the Manager.
 	GiveWay func()
+	// IsBrief marks the node's own holder that keeps its locks for a few syncs and waits for no lock. Even a
+	// request that does not wait outlasts it, so that NOWAIT does not fail on a table that no client uses.
+	IsBrief bool
 
 	// claimRev is the revision of the claim that the holder stands for, or 0.
 	claimRev int64
@@ -159,6 +162,11 @@ func (t *tableLock) blockers(o *Holder, m Mode) (list []*Holder) {
 	return list
 }
 
+// isBusy reports whether a request that does not wait must fail.
+func (t *tableLock) isBusy(o *Holder, m Mode) bool {
+	return slices.ContainsFunc(t.blockers(o, m), func(h *Holder) bool { return !h.IsBrief })
+}
+
 // wanted reports whether somebody waits for a stronger mode that conflicts with m.
 func (t *tableLock) wanted(m Mode) bool {
 	for o := m + 1; o < numModes; o++ {
@@ -207,7 +215,7 @@ func (t *tableLock) askToGiveWay(o *Holder, m Mode) {
 
 // Lock takes the lock of a table for o, at a savepoint level. It waits until ctx ends, and returns a
 // *replica.DeadlockError if it would wait for ever. If wait is false, it returns
-// replica.ErrLockTimeout instead of waiting.
+// replica.ErrLockTimeout instead of waiting for any but brief holders.
 func (l *Manager) Lock(ctx context.Context, o *Holder, id schema.TableID, m Mode, level uint32, wait bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -224,7 +232,7 @@ func (l *Manager) Lock(ctx context.Context, o *Holder, id schema.TableID, m Mode
 		}
 	}
 	t := l.lockOf(id)
-	if !wait && len(t.blockers(o, m)) > 0 {
+	if !wait && t.isBusy(o, m) {
 		return replica.ErrLockTimeout
 	}
 	t.waiting[m]++ // which keeps t in the map
@@ -262,6 +270,9 @@ func (l *Manager) Lock(ctx context.Context, o *Holder, id schema.TableID, m Mode
 		l.mu.Lock()
 		if search {
 			err = l.deadlock(ctx, o)
+		}
+		if err == nil && !wait && t.isBusy(o, m) {
+			err = replica.ErrLockTimeout
 		}
 		delete(l.waiters, o)
 		if err != nil {

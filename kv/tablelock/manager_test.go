@@ -111,6 +111,29 @@ func TestTableModes(t *testing.T) {
 	}
 }
 
+func TestNowaitOutlastsBriefHolders(t *testing.T) { synctest.Test(t, testNowaitOutlastsBriefHolders) }
+
+func testNowaitOutlastsBriefHolders(t *testing.T) {
+	l := New(Options{})
+	brief, ddl, writer := &Holder{Session: 1, IsBrief: true}, &Holder{Session: 2}, &Holder{Session: 3}
+	// A client's lock that is taken during the wait counts as usual.
+	for _, want := range []error{nil, replica.ErrLockTimeout} {
+		require.True(t, l.LockIfFree(brief, 1, RowExclusive, 0))
+		result := make(chan error, 1)
+		go func() { result <- l.Lock(bg, ddl, 1, AccessExclusive, 0, false) }()
+		synctest.Wait()
+		require.Empty(t, result)
+		if want != nil {
+			require.NoError(t, l.Lock(bg, writer, 1, RowExclusive, 0, false))
+		}
+		l.ReleaseIf(brief, All)
+		require.ErrorIs(t, <-result, want)
+		l.ReleaseIf(ddl, All)
+		l.ReleaseIf(writer, All)
+		require.Empty(t, l.m)
+	}
+}
+
 // TestLockIfFree tries all pairs of modes. It must grant only what Lock would grant at once.
 func TestLockIfFree(t *testing.T) {
 	for first := AccessShare; first <= AccessExclusive; first++ {

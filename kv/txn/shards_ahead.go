@@ -35,6 +35,7 @@ func (db *DB) openShardsAhead(ctx context.Context, tbl *schema.Table, want []sch
 	}
 	// Only a writer of a table creates its shards, so that none is opened after DROP TABLE has removed them (X6).
 	holder := db.newHolder()
+	holder.IsBrief = true
 	defer db.unlockTables(holder, tablelock.All)
 	view := db.opts.Cluster.View()
 	others := db.lookahead.Predict(tbl, candidates, func(t *schema.Table) bool {

@@ -57,7 +57,7 @@ type Options struct {
 	Setting func(name string) (string, bool)
 	// Check is asked now and then; its error ends the binding. nil: nothing does.
 	Check func() error
-	// HasShards reports whether rows have ever been written to the storage of a table. It may be nil.
+	// HasShards reports whether rows may have been written to the storage of a table. It may be nil.
 	HasShards func(*schema.Table) bool
 	// Level is the cluster's level (see meta/cluster). 0 allows every feature.
 	Level uint32

@@ -32,7 +32,7 @@ type Querier interface {
 }
 
 // Leader returns the ID of the node that leads a table, whose statements are fastest there. It returns 0
-// while the table has no rows yet. table is a name as SQL writes it. key is a value of the table's
+// while the table has no shard yet. table is a name as SQL writes it. key is a value of the table's
 // partition_by column, such as a bucket, or nil. The leader can change at any time, and every node
 // gives correct answers all the same.
 func Leader(ctx context.Context, q Querier, table string, key any) (nodeID int, err error) {

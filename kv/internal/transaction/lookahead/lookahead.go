@@ -79,13 +79,11 @@ func (p *Predictor) note(t *schema.Table) (alike int) {
 // isPredictable reports whether t is a regular table that stores rows in one group, and that any
 // session may write. The shards of such a table are numbered by their partitions alone.
 func isPredictable(t *schema.Table) bool {
-	return !t.Sliced() && len(t.PartitionBy) == 0 && t.Partitioning == nil && t.Temporary == 0 && t.Kept == nil && t.Materialized == nil
+	return !t.Sliced() && len(t.PartitionBy) == 0 && t.Partitioning == nil &&
+		t.Temporary == 0 && t.Kept == nil && t.Materialized == nil && t.RollupID() == 0
 }
 
 // areAlike reports whether two tables seem to come from the same statements.
-//
-// The indexes count because a table that lacks some may still be in its migration. Such a table must
-// stay without shards, or CREATE INDEX would no longer choose its row key.
 func areAlike(a, b *schema.Table) bool {
 	return a.Database == b.Database && a.Partitions == b.Partitions && a.MaxRows == b.MaxRows && slices.Equal(a.Key, b.Key) &&
 		slices.EqualFunc(a.Indexes, b.Indexes, func(x, y schema.Index) bool { return x.Unique == y.Unique && len(x.Keys) == len(y.Keys) }) &&

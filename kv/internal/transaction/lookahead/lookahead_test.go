@@ -58,6 +58,7 @@ func TestOtherTablesAreNotPredicted(t *testing.T) {
 		"spread":       func(t *schema.Table) { t.PartitionBy = []int{0} },
 		"partitioned":  func(t *schema.Table) { t.Partitioning = &schema.Partitioning{} },
 		"temporary":    func(t *schema.Table) { t.Temporary = 1 },
+		"rollup":       func(t *schema.Table) { t.Namespace, t.Depends = schema.RollupNamespace, []schema.Dependency{{ID: 9}} },
 		"kept":         func(t *schema.Table) { t.Kept = &schema.Kept{} },
 		"materialized": func(t *schema.Table) { t.Materialized = &schema.Materialized{} },
 	} {
