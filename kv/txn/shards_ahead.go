@@ -6,7 +6,9 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/internal/transaction/lookahead"
 	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
+	"github.com/dejaq/fasti/kv/replica"
 	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
@@ -38,7 +40,7 @@ func (db *DB) openShardsAhead(ctx context.Context, tbl *schema.Table, want []sch
 	holder.IsBrief = true
 	defer db.unlockTables(holder, tablelock.All)
 	view := db.opts.Cluster.View()
-	others := db.lookahead.Predict(tbl, candidates, func(t *schema.Table) bool {
+	take := func(t *schema.Table) bool {
 		isMissing := func(id schema.ShardID) bool {
 			id.Table = t.Storage()
 			_, exists := view.Shard(id)
@@ -46,7 +48,8 @@ func (db *DB) openShardsAhead(ctx context.Context, tbl *schema.Table, want []sch
 		}
 		return slices.ContainsFunc(want, isMissing) && !view.IsUnverified(t.Storage()) &&
 			db.tables.LockIfFree(holder, t.Storage(), tablelock.RowExclusive, 0)
-	})
+	}
+	others := db.lookahead.Predict(tbl, lookahead.Tables{Candidates: candidates, IsUnwritten: db.isUnwritten, Take: take})
 	if len(others) == 0 {
 		return nil
 	}
@@ -58,6 +61,17 @@ func (db *DB) openShardsAhead(ctx context.Context, tbl *schema.Table, want []sch
 		return nil
 	}
 	return err
+}
+
+// isUnwritten reports whether a table that stays in one group exists and has never had a row. It knows
+// only the groups that this node leads.
+func (db *DB) isUnwritten(t *schema.Table) bool {
+	shards := db.opts.Cluster.View().AllShards(t.Storage())
+	if len(shards) == 0 {
+		return db.opts.Table(t.Storage()) != nil
+	}
+	g := db.leader(shards[0].Group).Local()
+	return g != nil && !slices.ContainsFunc(g.Shards(t.Storage()), func(s replica.ShardStat) bool { return s.LastTS != 0 })
 }
 
 // openSameShards creates and opens the wanted shards for each of some tables, which are alike. The

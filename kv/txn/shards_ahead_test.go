@@ -41,6 +41,15 @@ func TestFirstShardsOfManyTablesAreCreatedTogether(t *testing.T) {
 	}
 }
 
+func TestFewUnwrittenTablesGetShardsAhead(t *testing.T) {
+	n := txntest.Start(t, nil)
+	tables := topics(n, 200, 0)
+	for i := 0; i < len(tables); i += 20 {
+		n.Insert(tables[i], 7)
+	}
+	require.Len(t, n.Cluster.View().Tables(), 10+32)
+}
+
 func TestLockedTablesGetNoShardsAhead(t *testing.T) {
 	n := txntest.Start(t, nil)
 	tables := topics(n, 7, 0)

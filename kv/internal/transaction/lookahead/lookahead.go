@@ -6,7 +6,8 @@
 // of many tables can share both syncs. So once several tables of one definition have needed shards, the
 // writer creates the same shards for the next such tables too, as a file system reads ahead.
 //
-// A wrong prediction leaves an empty shard, exactly as an INSERT that rolls back does.
+// A wrong prediction leaves an empty shard, exactly as an INSERT that rolls back does. Predictions
+// pause while too many earlier ones have not come true.
 package lookahead
 
 import (
@@ -18,51 +19,94 @@ import (
 )
 
 const (
-	// MaxTables bounds a prediction. The shards of that many tables together cost about as much
-	// again as one creation, so a wrong prediction at most doubles the cost.
+	// MaxTables bounds a prediction. The shards of that many tables cost about as much as the two
+	// syncs, so more would gain little.
 	MaxTables = 16
 	// minEvidence is how many other tables of a definition must have needed shards before any are
 	// predicted. Many schemas have two or three tables that are alike by chance.
 	minEvidence = 3
 	// remembered is how many of the latest tables count as evidence.
 	remembered = 64
+	// maxUnwritten bounds the predicted tables of one definition that have not been written since. A table
+	// with an empty shard takes memory, and five times as long to drop as a table without shards.
+	maxUnwritten = 2 * MaxTables
+	// rememberedUnwritten bounds the memory for such tables, of all definitions.
+	rememberedUnwritten = 1024
 	// maxSearched bounds the tables that one prediction looks at.
 	maxSearched = 1024
 )
 
-// Predictor remembers the tables that have lately needed shards. The zero value is ready, and it is safe
-// for concurrent use.
-type Predictor struct {
-	mu     sync.Mutex
-	latest []*schema.Table // the oldest first, each table once
+// Tables is what a prediction asks about other tables. The functions must not wait.
+type Tables struct {
+	// Candidates are the tables in the order in which they will probably be written.
+	Candidates iter.Seq[*schema.Table]
+	// IsUnwritten reports whether a table still exists and has never had a row.
+	IsUnwritten func(*schema.Table) bool
+	// Take is called for each table before it is predicted. The table is left out if it returns false.
+	Take func(*schema.Table) bool
 }
 
-// Predict notes that t needs shards, and returns the tables that will probably need the same. They are
-// the first of the candidates that are like t and that accept returns true for.
-func (p *Predictor) Predict(t *schema.Table, candidates iter.Seq[*schema.Table], accept func(*schema.Table) bool) (next []*schema.Table) {
+// Predictor remembers the tables that have lately needed shards, and its predictions that have yet to come
+// true. The zero value is ready, and it is safe for concurrent use.
+type Predictor struct {
+	mu sync.Mutex
+	// Both lists have each table once, the oldest first.
+	latest, unwritten []*schema.Table
+}
+
+// Predict notes that t needs shards, and returns the tables that will probably need the same.
+func (p *Predictor) Predict(t *schema.Table, tables Tables) (next []*schema.Table) {
 	if !isPredictable(t) {
 		return nil
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	evidence := p.note(t)
 	if evidence < minEvidence {
 		return nil
 	}
+	unwritten := p.countUnwritten(t, tables.IsUnwritten)
 	limit, searched := min(2*evidence, MaxTables), 0
-	for c := range candidates {
-		if c.ID != t.ID && isPredictable(c) && areAlike(t, c) && accept(c) {
-			next = append(next, c)
-		}
-		if searched++; len(next) == limit || searched == maxSearched {
+	for c := range tables.Candidates {
+		if searched++; len(next) == limit || searched > maxSearched {
 			break
 		}
+		if c.ID == t.ID || !isPredictable(c) || !areAlike(t, c) {
+			continue
+		}
+		isNewRisk := tables.IsUnwritten(c) && !slices.ContainsFunc(p.unwritten, func(o *schema.Table) bool { return o.ID == c.ID })
+		if isNewRisk && unwritten >= maxUnwritten {
+			break
+		}
+		if !tables.Take(c) {
+			continue
+		}
+		if next = append(next, c); isNewRisk {
+			p.unwritten = append(p.unwritten, c)
+			unwritten++
+		}
 	}
+	p.unwritten = slices.Delete(p.unwritten, 0, max(0, len(p.unwritten)-rememberedUnwritten))
 	return next
+}
+
+// countUnwritten returns how many predicted tables like t are still unwritten, and forgets the others like t.
+func (p *Predictor) countUnwritten(t *schema.Table, isUnwritten func(*schema.Table) bool) (n int) {
+	p.unwritten = slices.DeleteFunc(p.unwritten, func(o *schema.Table) bool {
+		if !areAlike(t, o) {
+			return false
+		}
+		if !isUnwritten(o) {
+			return true
+		}
+		n++
+		return false
+	})
+	return n
 }
 
 // note remembers t, and returns how many other remembered tables are like it.
 func (p *Predictor) note(t *schema.Table) (alike int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	p.latest = slices.DeleteFunc(p.latest, func(o *schema.Table) bool { return o.ID == t.ID })
 	if len(p.latest) == remembered {
 		p.latest = slices.Delete(p.latest, 0, 1)

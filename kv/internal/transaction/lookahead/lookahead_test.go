@@ -21,13 +21,20 @@ func topics(first, n int) (tables []*schema.Table) {
 	return tables
 }
 
-func acceptAll(*schema.Table) bool { return true }
+// written offers tables that have all been written, so that no prediction counts as wrong.
+func written(candidates []*schema.Table) Tables {
+	return Tables{
+		Candidates:  slices.Values(candidates),
+		IsUnwritten: func(*schema.Table) bool { return false },
+		Take:        func(*schema.Table) bool { return true },
+	}
+}
 
 // trained returns a predictor that has seen enough topics to predict as many as it may.
 func trained() *Predictor {
 	var p Predictor
 	for _, t := range topics(1_000_000, MaxTables) {
-		p.Predict(t, slices.Values([]*schema.Table{}), acceptAll)
+		p.Predict(t, written(nil))
 	}
 	return &p
 }
@@ -37,8 +44,8 @@ func TestPredictionsGrowWithEvidence(t *testing.T) {
 	all := topics(1, 100)
 	var counts []int
 	for i, table := range all[:11] {
-		p.Predict(table, slices.Values(all[i:]), acceptAll) // a table that needs several shards is one piece of evidence
-		next := p.Predict(table, slices.Values(all[i:]), acceptAll)
+		p.Predict(table, written(all[i:])) // a table that needs several shards is one piece of evidence
+		next := p.Predict(table, written(all[i:]))
 		require.True(t, slices.Equal(all[i+1:i+1+len(next)], next))
 		counts = append(counts, len(next))
 	}
@@ -64,8 +71,8 @@ func TestOtherTablesAreNotPredicted(t *testing.T) {
 	} {
 		all := topics(1, 3)
 		change(all[1])
-		require.Equal(t, all[2:], trained().Predict(all[0], slices.Values(all), acceptAll), name)
-		require.Empty(t, trained().Predict(all[1], slices.Values(all), acceptAll), name)
+		require.Equal(t, all[2:], trained().Predict(all[0], written(all)), name)
+		require.Empty(t, trained().Predict(all[1], written(all)), name)
 	}
 }
 
@@ -73,14 +80,32 @@ func TestEvidenceIsForgotten(t *testing.T) {
 	p, all := trained(), topics(1, 2)
 	for _, other := range topics(100, remembered) {
 		other.Key = nil
-		p.Predict(other, slices.Values(all), acceptAll)
+		p.Predict(other, written(all))
 	}
-	require.Empty(t, p.Predict(all[0], slices.Values(all), acceptAll))
+	require.Empty(t, p.Predict(all[0], written(all)))
 	require.Len(t, p.latest, remembered)
 }
 
 func TestSearchIsBounded(t *testing.T) {
 	all, asked := topics(1, 3*maxSearched), 0
-	require.Empty(t, trained().Predict(all[0], slices.Values(all), func(*schema.Table) bool { asked++; return false }))
+	tables := written(all)
+	tables.Take = func(*schema.Table) bool { asked++; return false }
+	require.Empty(t, trained().Predict(all[0], tables))
 	require.Equal(t, maxSearched-1, asked)
+}
+
+func TestWrongPredictionsPausePredicting(t *testing.T) {
+	p, all := trained(), topics(0, 1000)
+	writtenBelow := schema.TableID(0)
+	predictFrom := func(i int) []*schema.Table {
+		tables := written(all[i:])
+		tables.IsUnwritten = func(t *schema.Table) bool { return t.ID >= writtenBelow }
+		return p.Predict(all[i], tables)
+	}
+	require.Len(t, predictFrom(0), MaxTables)
+	require.Len(t, predictFrom(100), MaxTables)
+	require.Empty(t, predictFrom(200))
+	require.Len(t, predictFrom(100), MaxTables, "another shard of the same tables adds no risk")
+	writtenBelow = 6
+	require.Len(t, predictFrom(300), 5)
 }
