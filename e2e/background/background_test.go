@@ -2,6 +2,7 @@
 package background
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -50,8 +51,6 @@ func checkRuns(c client) {
 		"INSERT INTO cpu SELECT '2020-01-01'::timestamp + g * interval '10 s', g FROM generate_series(1, 20000) g",
 		"CREATE MATERIALIZED VIEW daily WITH (timescaledb.continuous) AS "+
 			"SELECT time_bucket('1 day', ts), count(*) FROM cpu GROUP BY 1 WITH NO DATA")
-	// This job tells expiry of new leaders and tables, and may not have run since the node has started.
-	c.run("SELECT fasti.run_work('due_timers')")
 	for _, job := range []struct{ name, isDone string }{
 		{"expiry", "SELECT rows = 1 FROM fasti.tables WHERE table_name = 'logins'"},
 		{"retention", "SELECT count(*) = 1 FROM old"},
@@ -81,6 +80,28 @@ func TestOneNode(t *testing.T) {
 	}
 	server.AwaitMetrics(t, map[string]float64{`fasti_background_state{class="owed",name="garbage",state="held",waiting_for="release"}`: 1})
 	checkRuns(c)
+}
+
+// A requested run of expiry removes the rows at once, however new their table or their node is.
+func TestExpiryRunsAtOnce(t *testing.T) {
+	args := []string{"--data", t.TempDir(), "--hold-work", "expiry"}
+	const run = "SELECT fasti.run_work('expiry')"
+	const stored = "SELECT sum(rows) FROM fasti.tables WHERE table_name LIKE 'logins%'"
+	for start := range 3 {
+		server := fastitest.Start(t, args...)
+		c := client{t, server.Connect(t)}
+		if start > 0 {
+			require.Equal(t, "0", c.run(run, stored), "after a restart")
+		}
+		var insert string
+		for i := range 10 {
+			insert = fmt.Sprintf("INSERT INTO logins_%d_%d VALUES (1, now() - interval '1 h')", start, i)
+			c.run(fmt.Sprintf("CREATE TABLE logins_%d_%d (id int PRIMARY KEY, until timestamptz) WITH (ttl_column = 'until')", start, i))
+			require.Equal(t, "0", c.run(insert, run, stored), "in a new table")
+		}
+		require.Equal(t, "1", c.run(insert, stored))
+		server.Stop(t)
+	}
 }
 
 // Calls through a gateway reach all nodes, and a restart ends the holds of that node alone.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/kv/background"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -20,7 +21,14 @@ type expiryWatch struct {
 // Expired returns the permanent tables with a ttl_column that may have expired rows in the groups
 // that this node leads. It returns a table again and again until those rows are gone. It reads an
 // index only when one of its entries has reached its time.
+//
+// The supervisor learns of new leaders and tables with a delay. If ctx is that of a job's run for
+// which a user waits, Expired therefore runs the supervisor first.
 func (s *Service) Expired(ctx context.Context, now time.Time) (tables []schema.TableID) {
+	// The supervisor itself never fails, so an error means that ctx or the Service has ended.
+	if background.IsAwaited(ctx) && s.opts.Host.Background().Run(ctx, supervisorJob) != nil {
+		return nil
+	}
 	s.mu.Lock()
 	led := slices.Collect(maps.Values(s.led))
 	s.mu.Unlock()

@@ -16,6 +16,8 @@ import (
 )
 
 const (
+	// supervisorJob is the name of the supervisor's background job.
+	supervisorJob = "due_timers"
 	// superviseEvery is how often a node checks which groups it leads, and whether the catalog has
 	// changed. The cost of that does not depend on the number of tables.
 	superviseEvery = 50 * time.Millisecond
@@ -89,7 +91,7 @@ func Start(o Options) *Service {
 	s.indexes.Store(new(map[schema.TableID]*trackedIndex))
 	s.byStorage.Store(new(map[schema.TableID]*trackedIndex))
 	stop := o.Host.Background().Start(ctx, background.Job{
-		Name: "due_timers", Class: admission.Vital, Every: superviseEvery, Wake: s.wake, Run: background.Do(s.newSupervisor()),
+		Name: supervisorJob, Class: admission.Vital, Every: superviseEvery, Wake: s.wake, Run: background.Do(s.newSupervisor()),
 	})
 	s.cancel = func() {
 		cancel()
@@ -130,7 +132,7 @@ func (s *Service) newSupervisor() func(context.Context) {
 		for _, l := range s.led {
 			l.followMoves()
 		}
-		if v := s.opts.Catalog.View(); v.TablesRev() != rev && time.Now().After(notBefore) {
+		if v := s.opts.Catalog.View(); v.TablesRev() != rev && (time.Now().After(notBefore) || background.IsAwaited(ctx)) {
 			rev, notBefore = v.TablesRev(), time.Now().Add(time.Duration(len(v.Tables()))*pausePerTable)
 			s.followCatalog(v)
 		}
