@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 	"github.com/dejaq/fasti/kv/mvcc"
 	"github.com/dejaq/fasti/kv/read"
 	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -167,6 +170,49 @@ func TestOldSnapshotOfCachedShard(t *testing.T) {
 	require.Equal(t, rows, rowsOf(seen))
 	e.deleteAll(old, tbl, seen)
 	require.ErrorIs(t, old.Commit(bg), ErrConflict)
+}
+
+// A regular table that is larger than the cache gets a segment after two scans. A long range of keys
+// counts as a scan, even if a LIMIT has suggested that few of its rows will be read.
+func TestLongScansUnderLimitEarnSegment(t *testing.T) {
+	e := newEnv(t, func(o *Options) { o.CollectInterval, o.SealQuiet = -1, -1 })
+	e.stop()
+	e.cache = store.NewCache(1 << 20)
+	defer e.cache.Close()
+	e.start()
+	tbl := e.table(func(tbl *schema.Table) { tbl.Time, tbl.Width, tbl.Origin, tbl.Key = -1, 0, 0, []int{1} })
+	rows := make([]row, 4096)
+	for i := range rows {
+		rows[i] = row{0, int64(i), strings.Repeat("h", 512), int64(i)}
+	}
+	e.insert(tbl, rows...)
+	time.Sleep(2 * time.Millisecond) // the shard must be idle, and timestamps count milliseconds
+	hasSegmentAfterPass := func() bool {
+		for _, g := range e.host.Groups() {
+			e.must(e.db.Leaders.Sealer.Pass(bg, g, time.Nanosecond, 0))
+		}
+		return e.count(keys.KindSegment) > 0
+	}
+	s := read.Spec{
+		Table: tbl, Columns: []int{1}, Order: read.Order{Wanted: 1},
+		KeyRanges: []read.IndexRange{{Lo: &read.IndexBound{Value: vector.IntDatum(-1)}}},
+	}
+	for range 2 {
+		require.False(t, hasSegmentAfterPass())
+		tx := e.begin(ReadCommitted)
+		sc, err := tx.Scan(bg, s)
+		e.must(err)
+		reader, err := sc.Open()
+		e.must(err)
+		count := 0
+		for m, err := reader.Next(); m != nil || err != nil; m, err = reader.Next() {
+			e.must(err)
+			count += m.Rows()
+		}
+		e.must(errors.Join(reader.Close(), sc.Close(), tx.Commit(bg)))
+		require.Equal(t, len(rows), count)
+	}
+	require.True(t, hasSegmentAfterPass())
 }
 
 // A regular table gets no segment while it is busy with lookups alone.
