@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -350,26 +349,11 @@ func checkSparseSeries(t *testing.T, seed uint64) {
 			if r.IntN(4) == 0 {
 				s.Order.By = read.SliceOrder
 			}
+			end := runEnd(r.IntN(5) % 3)
 			sc, err := tx.Scan(bg, s)
 			e.must(err)
-			reader, err := sc.Open()
-			e.must(err)
-			end := runEnd(r.IntN(5) % 3)
-			if end != wholeRuns {
-				e.narrower(reader).KeepEnds(end == lastRows)
-			} else if r.IntN(2) == 0 {
-				e.narrower(reader).BestFirst()
-			}
-			var got []found
-			for m, err := reader.Next(); m != nil || err != nil; m, err = reader.Next() {
-				e.must(err)
-				if tbl.SortedBy()[0] == 1 {
-					e.must(tellsTruth(tbl, m))
-				}
-				got, err = decodeRows(got, m, len(s.Columns), r.IntN(2) == 0)
-				e.must(err)
-			}
-			e.must(cmp.Or(reader.Close(), sc.Close()))
+			got := e.readNarrowed(r, sc, s, end)
+			e.must(sc.Close())
 			seen := map[row]bool{}
 			for _, f := range got {
 				if _, exists := slices.BinarySearchFunc(rows, f.row, compareRows); !exists || seen[f.row] || isKey && f.id != int64(id) {

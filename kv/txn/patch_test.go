@@ -35,6 +35,26 @@ func patchReadings(series, times int) (rows []row) {
 	return rows
 }
 
+// readNarrowed returns the rows of sc, which is the scan of s, and checks each morsel's bounds and order.
+// The reader may drop all rows but the given end of each series.
+func (e *env) readNarrowed(r *rand.Rand, sc read.Scan, s read.Spec, end runEnd) (got []found) {
+	reader, err := sc.Open()
+	e.must(err)
+	if end != wholeRuns {
+		e.narrower(reader).KeepEnds(end == lastRows)
+	} else if r.IntN(2) == 0 {
+		e.narrower(reader).BestFirst()
+	}
+	for m, err := reader.Next(); m != nil || err != nil; m, err = reader.Next() {
+		e.must(err)
+		e.must(tellsTruth(s.Table, m))
+		got, err = decodeRows(got, m, len(s.Columns), r.IntN(2) == 0)
+		e.must(err)
+	}
+	e.must(reader.Close())
+	return got
+}
+
 // checkSeeks compares random searches for series, times and the ends of series with the rows that a
 // transaction must see. The column v identifies a version of a row.
 func (e *env) checkSeeks(r *rand.Rand, tx *Txn, tbl *schema.Table, rows []row) {
@@ -54,25 +74,12 @@ func (e *env) checkSeeks(r *rand.Rand, tx *Txn, tbl *schema.Table, rows []row) {
 		for id := r.IntN(12); id < 6; id += 1 + r.IntN(5) {
 			ids, s.Leads = append(ids, id), append(s.Leads, vector.IntDatum(int64(id)))
 		}
+		end := runEnd(r.IntN(4) % 3)
 		sc, err := tx.Scan(bg, s)
 		e.must(err)
-		reader, err := sc.Open()
-		e.must(err)
-		end := runEnd(r.IntN(4) % 3)
-		if end != wholeRuns {
-			e.narrower(reader).KeepEnds(end == lastRows)
-		} else if r.IntN(2) == 0 {
-			e.narrower(reader).BestFirst()
-		}
-		var got []found
-		for m, err := reader.Next(); m != nil || err != nil; m, err = reader.Next() {
-			e.must(err)
-			e.must(tellsTruth(tbl, m))
-			got, err = decodeRows(got, m, len(s.Columns), r.IntN(2) == 0)
-			e.must(err)
-		}
+		got := e.readNarrowed(r, sc, s, end)
 		require.Equal(e.t, 1, segmentShards(sc), "the scan has left the segment")
-		e.must(cmp.Or(reader.Close(), sc.Close()))
+		e.must(sc.Close())
 		seen := map[row]bool{}
 		for _, f := range got {
 			if i, exists := slices.BinarySearchFunc(rows, f.row, compareRows); !exists || seen[f.row] || f.locator != "" && f != all[i] {
