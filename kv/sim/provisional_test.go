@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -38,6 +39,9 @@ func (r *roles) newJob(a action, row byte, number uint32) *job {
 	j := &job{roles: r, action: a, row: row, number: number}
 	j.footprint.Reads = a != insert
 	j.footprint.Add(r.w.meta.table, a != readAll)
+	if other := r.w.otherTable.Load(); other != nil {
+		j.footprint.Add(other, false)
+	}
 	return j
 }
 
@@ -187,7 +191,7 @@ func TestProvisionalScenarios(t *testing.T) {
 			troupe.lateQuery, troupe.busyRow, troupe.busyRowAndCatalog, troupe.missingRow, troupe.lockLostBeforeTimestamp,
 			troupe.lockedInEarlierTerm, troupe.deposedLocker, troupe.lockedTable, troupe.lateLockRequest, troupe.movingRow,
 			troupe.keyLockedInEarlierTerm,
-			troupe.wrongPrediction, troupe.changedShards,
+			troupe.wrongPrediction, troupe.firstShard, troupe.changedShards,
 		} {
 			scenario(w.newTroupe())
 		}
@@ -462,6 +466,43 @@ func (c troupe) changedCatalog() {
 	change(b.roles, by)
 	if o := <-answer; o.isDelegated {
 		c.expect(txn.ErrConflict, o)
+	}
+}
+
+// A statement that has taken one of its tables for empty is refused if that table has got its first shard,
+// although neither the coordinator nor the site has heard of the shard.
+func (c troupe) firstShard() {
+	defer c.otherTable.Store(nil)
+	for i, s := range []struct {
+		isDelegated bool
+		action      action
+		row         byte
+	}{
+		{false, write, 1}, {false, readOne, 1},
+		{true, write, 1}, {true, write, 2}, {true, readOne, 1}, {true, readAll, 2}, {true, readAll, batchedRow},
+	} {
+		by, b := c.heir.enterCoordinator()
+		empty, err := b.roles.catalog.As(by.Coordinator).CreateTable(by.ctx, schema.Table{
+			Namespace: "public", Name: fmt.Sprint("empty", i), Time: -1, Partitions: 1, Replicas: 1, Columns: slices.Clone(c.meta.table.Columns),
+		})
+		by.users.Done()
+		require.NoError(c.t, err)
+		c.otherTable.Store(empty)
+		// The manager hears of the shards that it creates, so it must be neither the coordinator nor the site.
+		for c = c.newTroupe(); c.leader.up().leads(schema.SystemGroup) != nil || c.follower.up().leads(schema.SystemGroup) != nil; c = c.newTroupe() {
+			replicas, _ := c.members(schema.SystemGroup)
+			other := slices.IndexFunc(replicas, func(m led) bool { return m.id != c.leader.id && m.id != c.follower.id })
+			require.NoError(c.t, replicas[0].Transfer(c.t.Context(), replicas[other].Replica()))
+		}
+		n := c.leader
+		if s.isDelegated {
+			n = c.follower
+			c.net.stall(c.leader.id, 300*time.Millisecond)
+		}
+		c.refusedAfter(func(r *roles, by *coordinator) {
+			_, err := r.manager.Shards(r.cluster, by.Coordinator).CreateShards(by.ctx, empty, []schema.ShardID{{Table: empty.Storage()}}, 0)
+			require.NoError(c.t, err)
+		}, n, s.action, s.row)
 	}
 }
 

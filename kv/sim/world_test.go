@@ -88,6 +88,8 @@ type world struct {
 	stageHook atomic.Pointer[func(move.Stage)]
 	// jobHook, if set, is called when a delegated statement has reached its site.
 	jobHook atomic.Pointer[func()]
+	// otherTable, unless it is nil, is in the footprint of every job too.
+	otherTable atomic.Pointer[schema.Table]
 	history
 	counts
 	// slotLimit is feed.Options.Limit, or 0 for none.
