@@ -206,28 +206,41 @@ var errDeposed = errors.New("another node leads the group now")
 // Watch calls cancel if another node than the given one turns out to lead the group. The returned
 // function stops watching.
 func (g *Group) Watch(ctx context.Context, node schema.NodeID, cancel context.CancelCauseFunc) (stop func()) {
-	var mu sync.Mutex // guards timer, which is nil after stop
-	var timer *time.Timer
-	mu.Lock()
-	defer mu.Unlock()
-	timer = time.AfterFunc(watchEvery, func() {
+	w := new(Watcher)
+	w.Start(ctx, g, node, cancel)
+	return w.Stop
+}
+
+// Watcher is the state of Group.Watch. A caller saves allocations by making it a field of a struct.
+type Watcher struct {
+	mu    sync.Mutex
+	timer *time.Timer // nil after Stop
+}
+
+// Start is Group.Watch. It must be called only once.
+func (w *Watcher) Start(ctx context.Context, g *Group, node schema.NodeID, cancel context.CancelCauseFunc) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.timer = time.AfterFunc(watchEvery, func() {
 		g.Refresh(ctx)
-		mu.Lock()
-		defer mu.Unlock()
+		w.mu.Lock()
+		defer w.mu.Unlock()
 		switch leader := g.known().node; {
-		case timer == nil || ctx.Err() != nil:
+		case w.timer == nil || ctx.Err() != nil:
 		case leader != 0 && leader != node:
 			cancel(errDeposed)
 		default:
-			timer.Reset(watchEvery)
+			w.timer.Reset(watchEvery)
 		}
 	})
-	return func() {
-		mu.Lock()
-		defer mu.Unlock()
-		timer.Stop()
-		timer = nil
-	}
+}
+
+// Stop ends the watch.
+func (w *Watcher) Stop() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.timer.Stop()
+	w.timer = nil
 }
 
 // Backoff paces the attempts to reach a leader. The zero value is ready to use.
