@@ -205,19 +205,39 @@ func testPredictedResults(t *testing.T, c *fastitest.Cluster) {
 	}
 
 	gateway.run("SET statement_timeout = 2")
-	mayHaveCommitted := 0.0
 	for range 200 {
-		if _, err := tally("{1}"); sqlstate(err) == "08007" { // only before the prediction has begun
-			mayHaveCommitted++
-		} else if err != nil {
+		if _, err := tally("{1}"); err != nil {
 			requireState(t, "57014", err)
 		}
 	}
 	var stored int64
 	require.NoError(t, s[0].QueryRow(ctx, "SELECT sum(n) FROM tallies").Scan(&stored))
-	require.GreaterOrEqual(t, stored, total)
-	require.InDelta(t, total, stored, mayHaveCommitted)
+	require.Equal(t, total, stored)
 	s[0].run("DROP TABLE tallies")
+}
+
+// A lease whose timeout ends at its leader returns its rows, or fails and deletes nothing.
+func testCancelledLeases(t *testing.T, c *fastitest.Cluster) {
+	const jobs = 2000
+	s := connectAll(t, c)
+	gateway, ctx := s[len(s)-1], t.Context()
+	s[0].run("CREATE TABLE errands (id int PRIMARY KEY); INSERT INTO errands SELECT generate_series(1, %d); ANALYZE errands", jobs)
+	_, err := gateway.PgConn().Prepare(ctx, "lease",
+		"DELETE FROM errands WHERE id IN (SELECT id FROM errands ORDER BY id LIMIT 2 FOR UPDATE SKIP LOCKED) RETURNING id", nil)
+	require.NoError(t, err)
+	leased := 0
+	for i := range 300 {
+		gateway.run("SET statement_timeout = %d", i%4)
+		result := gateway.PgConn().ExecPrepared(ctx, "lease", nil, nil, nil).Read()
+		if result.Err != nil {
+			requireState(t, "57014", result.Err)
+			continue
+		}
+		require.Len(t, result.Rows, 2)
+		leased += 2
+	}
+	require.Equal(t, fmt.Sprint(jobs-leased), s[0].run("SELECT count(*) FROM errands"))
+	s[0].run("DROP TABLE errands")
 }
 
 // A statement that stays in one partition runs on that partition's leader. One that does not must still see

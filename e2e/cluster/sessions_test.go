@@ -102,6 +102,7 @@ func TestSessions(t *testing.T) {
 	t.Run("no gaps", func(t *testing.T) { testNoGaps(t, c) })
 	t.Run("one partition", func(t *testing.T) { testOnePartition(t, c) })
 	t.Run("predicted results", func(t *testing.T) { testPredictedResults(t, c) })
+	t.Run("cancelled leases", func(t *testing.T) { testCancelledLeases(t, c) })
 	t.Run("empty table", func(t *testing.T) { testEmptyTable(t, c) })
 	t.Run("latest rows", func(t *testing.T) { testLatestRows(t, c) })
 	t.Run("locks", func(t *testing.T) { testLocks(t, c) })

@@ -208,7 +208,7 @@ func (p peers) Stream(ctx context.Context, node schema.NodeID, method string, re
 	if err != nil {
 		return nil, err
 	}
-	return &stream{Stream: s, link: p.link, site: b}, nil
+	return &stream{Stream: s, ctx: ctx, method: method, link: p.link, site: b}, nil
 }
 
 // delegateMethod is the one stream that writes.
@@ -223,13 +223,22 @@ func (deafPipe) Recv() ([]byte, error) { return nil, errReset }
 // stream is a stream that may break before any of its messages, or before its end.
 type stream struct {
 	wire.Stream
-	link link
-	site *boot
+	ctx    context.Context
+	method string
+	link   link
+	site   *boot
 }
 
 func (s *stream) Recv() ([]byte, error) {
 	message, err := s.Stream.Recv()
 	l := s.link
+	if s.method == delegateMethod {
+		if hook := l.beforeReply.Swap(nil); hook != nil {
+			if (*hook)(); s.ctx.Err() != nil { // the end of a real stream drops the messages on their way
+				return nil, wire.Broken(s.ctx)
+			}
+		}
+	}
 	if s.site.dead.Load() || l.from.dead.Load() || !l.passes(s.site.id, l.from.id) || l.chance(100) {
 		return nil, errReset
 	}

@@ -688,6 +688,9 @@ var protocolMutants = []mutant{
 	{"a lost answer counts as a refusal", provisionalScenarios, []edit{
 		{"kv/txn/delegate.go", "case errors.Is(err, wire.ErrUnreachable):", "default:"},
 	}},
+	{"a cancellation drops the result of a delegated write", [2]string{"kv/sim", "TestCancelledDelegation"}, []edit{
+		{"kv/txn/delegate.go", "d.mayCommit && expected != ExpectPredicted", "false"},
+	}},
 	{"a site commits a result that was not predicted", provisionalScenarios, []edit{
 		{"kv/txn/delegate.go", "else if !isRight {", "else if !isRight && !isMade {"},
 	}},

@@ -77,6 +77,11 @@ func (j *job) Prediction() (isMade, isRight bool) {
 
 // Run returns the timestamp of the statement and the rows that it has read.
 func (j *job) Run(ctx context.Context, x *txn.Txn, dst []byte) ([]byte, error) {
+	if hook := j.roles.w.runHook.Swap(nil); hook != nil {
+		if (*hook)(ctx); ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+	}
 	tbl, w := j.roles.w.meta.table, wire.Writer{B: dst}
 	if j.action == insert {
 		w.Uint(0)
@@ -122,14 +127,19 @@ func (w *world) autocommit(n *node, a action, row byte) outcomeOf {
 }
 
 // autocommitFailing is autocommit, and calls fail between the statement and its commit.
-func (w *world) autocommitFailing(n *node, a action, row byte, fail func() error) (o outcomeOf) {
+func (w *world) autocommitFailing(n *node, a action, row byte, fail func() error) outcomeOf {
+	return w.autocommitIn(n, a, row, func(ctx context.Context) context.Context { return ctx }, fail)
+}
+
+// autocommitIn is autocommitFailing, and derives the context of the statement with wrap.
+func (w *world) autocommitIn(n *node, a action, row byte, wrap func(context.Context) context.Context, fail func() error) (o outcomeOf) {
 	o.err = txn.ErrClosed
 	w.transactAt(n, txn.ReadCommitted, false, func(r *runner) (fate, error) {
 		b := n.up()
 		if b == nil {
 			return r.rollBack(txn.ErrClosed)
 		}
-		ctx, x, j := r.ctx, r.x, b.roles.newJob(a, row, r.t.n)
+		ctx, x, j := wrap(r.ctx), r.x, b.roles.newJob(a, row, r.t.n)
 		x.CallerRetries, x.Keys, r.t.provisional = true, txn.FirstKeysAtCommit, true
 		if a == write || a == insert {
 			r.t.writes = []key{{row: row}}

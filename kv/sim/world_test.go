@@ -88,6 +88,8 @@ type world struct {
 	stageHook atomic.Pointer[func(move.Stage)]
 	// jobHook, if set, is called when a delegated statement has reached its site.
 	jobHook atomic.Pointer[func()]
+	// runHook, if set, is called once, when the next autocommit statement begins to run.
+	runHook atomic.Pointer[func(context.Context)]
 	// otherTable, unless it is nil, is in the footprint of every job too.
 	otherTable atomic.Pointer[schema.Table]
 	history

@@ -420,11 +420,21 @@ func (t *Txn) prepare(ctx context.Context, parts []participant, common replica.P
 // and find its locks free. So the transaction is then aborted explicitly, and the first decision in
 // the group's log counts.
 func (t *Txn) learn(g *route.Group, attempt schema.Timestamp, again func(context.Context) (replica.Outcome, error)) (replica.Outcome, error) {
-	ctx, cancel := context.WithTimeout(t.db.halted, learnTimeout)
+	return t.learnWithin(learnTimeout, g, attempt, again)
+}
+
+// abortDoubted asks a group to record an abort, and returns the first decision in its log.
+func (t *Txn) abortDoubted(ctx context.Context, g *route.Group, attempt schema.Timestamp) (replica.Outcome, error) {
+	return g.DecideWith(ctx, replica.DecideRequest{Txn: t.id, AttemptTS: attempt, Doubted: true})
+}
+
+// learnWithin is learn with another limit than learnTimeout.
+func (t *Txn) learnWithin(
+	limit time.Duration, g *route.Group, attempt schema.Timestamp, again func(context.Context) (replica.Outcome, error),
+) (replica.Outcome, error) {
+	ctx, cancel := context.WithTimeout(t.db.halted, limit)
 	defer cancel()
-	abort := func(ctx context.Context) (replica.Outcome, error) {
-		return g.DecideWith(ctx, replica.DecideRequest{Txn: t.id, AttemptTS: attempt, Doubted: true})
-	}
+	abort := func(ctx context.Context) (replica.Outcome, error) { return t.abortDoubted(ctx, g, attempt) }
 	hopeless := func(err error) bool { return errors.Is(err, replica.ErrExpired) || errors.Is(err, replica.ErrClosed) }
 	for {
 		o, err := again(ctx)

@@ -60,16 +60,16 @@ type delegation struct {
 	node    schema.NodeID
 	attempt schema.Timestamp
 	// stream is nil once it is closed, which closeStream does.
-	stream  wire.Stream
-	cancel  context.CancelCauseFunc
-	unwatch func()
+	stream *siteStream
 	// mayCommit is set until the site has said that it commits nothing.
 	mayCommit bool
 	// hasResult says that the result has arrived, or was predicted.
 	hasResult bool
 	// isCommitted says that the outcome has come with the result.
 	isCommitted bool
-	// lost says why the reply to a predicted statement is missing.
+	// isOverdue says that the site has not answered within learnTimeout of a cancellation.
+	isOverdue bool
+	// lost says why the outcome is missing, if the stream has ended with the result known.
 	lost error
 	// confirmedAt is the timestamp whose metadata revision has confirmed the statement, or 0.
 	confirmedAt schema.Timestamp
@@ -90,7 +90,10 @@ const (
 
 // Delegate sends a job to the leader of the statement's group, and returns its result. BeginProvisional
 // has asked for that. The result of a query is final. That of a statement which writes counts only when
-// Commit has succeeded, and ctx must last until then.
+// Commit has succeeded, and ctx must last until then. Delegate does not keep job.
+//
+// If ctx ends and the site commits all the same, Delegate still returns the result and Commit succeeds.
+// A caller that has a result should therefore go on to Commit, whether or not ctx has ended.
 //
 // After a *DeclinedError with a Reason, Delegate may be called again.
 func (t *Txn) Delegate(ctx context.Context, job []byte, expected Expectation) (result []byte, wrote bool, err error) {
@@ -102,27 +105,35 @@ func (t *Txn) Delegate(ctx context.Context, job []byte, expected Expectation) (r
 	if err != nil {
 		return nil, false, &DeclinedError{Text: err.Error()}
 	}
-	d := &delegation{p: p, node: node, attempt: t.lastStamp, mayCommit: len(p.footprint.Written) > 0}
+	if ctx.Err() != nil {
+		db.Admission().NoteAbandoned()
+		return nil, false, context.Cause(ctx)
+	}
+	both := &struct { // one allocation
+		delegation
+		siteStream
+	}{delegation: delegation{p: p, node: node, attempt: t.lastStamp, mayCommit: len(p.footprint.Written) > 0}}
+	d, stream := &both.delegation, &both.siteStream
 	if d.mayCommit {
 		t.register()
 	}
 	admission.StepAside(ctx) // the site admits it
-	watched, cancel := context.WithCancelCause(wire.Brief(ctx))
-	d.cancel, d.unwatch = cancel, p.group.Watch(watched, node, cancel)
 	p.delegation = d
 
 	var confirmation error
-	if d.stream, err = db.Network().Stream(watched, node, methodDelegate, d.request(job)); err == nil {
+	if err = d.openStream(ctx, stream, job, d.mayCommit && expected != ExpectPredicted); err == nil {
 		if expected == ExpectNoWrite { // the oracle answers while the site works
 			confirmation = d.confirm(ctx)
 		}
-		result, err = d.stream.Recv()
+		result, err = stream.Recv()
 	}
-	if err != nil && ctx.Err() != nil {
+	if ctx.Err() != nil {
 		db.Admission().NoteAbandoned() // it has probably waited at its site, which cannot pace this node's logins
+		cause := context.Cause(stream.ctx)
+		d.mayCommit, d.isOverdue = d.mayCommit && !errors.Is(cause, errAbortWon), err != nil && errors.Is(cause, errSiteSilent)
 	}
 	if err == nil && len(result) > 0 && result[0] == replyCommitting {
-		d.hasResult = true
+		d.noteResult(ctx)
 		return result[1:], true, nil
 	}
 	d.closeStream()
@@ -187,8 +198,9 @@ func (d *delegation) confirm(ctx context.Context) error {
 func (d *delegation) decline(ctx context.Context, reply []byte, err error) error {
 	switch {
 	case err == nil && len(reply) >= 2 && reply[0] == replyDeclined:
-		d.mayCommit = false
-		return &DeclinedError{Reason: reply[1], Text: string(reply[2:])}
+		if d.mayCommit = false; ctx.Err() == nil {
+			return &DeclinedError{Reason: reply[1], Text: string(reply[2:])}
+		}
 	case err == nil:
 		err = wire.ErrCorrupt
 	case errors.Is(err, wire.ErrUnreachable):
@@ -198,18 +210,6 @@ func (d *delegation) decline(ctx context.Context, reply []byte, err error) error
 		return context.Cause(ctx)
 	}
 	return &DeclinedError{Text: err.Error()}
-}
-
-func (d *delegation) closeStream() {
-	if d.unwatch == nil {
-		return
-	}
-	if d.stream != nil {
-		d.stream.Close()
-	}
-	d.unwatch()
-	d.cancel(nil)
-	d.stream, d.unwatch = nil, nil
 }
 
 // end ends the transaction. With wantsCommit it is Commit. Otherwise the statement has failed here, and
@@ -253,7 +253,11 @@ func (d *delegation) outcome(ctx context.Context, wantsCommit bool) (isCommitted
 		return false, err
 	}
 	// The site may commit yet, or its request may still be on its way. The first decision in the log stands.
-	o, failure := t.learn(d.p.group, d.attempt, func(context.Context) (replica.Outcome, error) { return replica.Outcome{}, errStale })
+	limit := learnTimeout
+	if d.isOverdue {
+		limit = 0 // interrupt has used up the time
+	}
+	o, failure := t.learnWithin(limit, d.p.group, d.attempt, func(context.Context) (replica.Outcome, error) { return replica.Outcome{}, errStale })
 	if t.committedAt = o.TS; o.Committed {
 		return true, nil
 	}

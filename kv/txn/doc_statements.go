@@ -105,6 +105,8 @@ package txn
 //     outcome afterwards. If the outcome does not arrive, the coordinator asks the group to record
 //     an abort, and the first decision stands. Only then may it run the statement again. If the
 //     commit stands but the result is lost, the client gets 08007 (transaction_resolution_unknown).
+//   - A write that is cancelled. The coordinator asks the group to record an abort before it ends
+//     the stream. If the commit has won, it reads the result and reports success (delegate_cancel.go).
 //   - A statement with a predictable result. The coordinator may predict that the statement changes
 //     exactly one row. The site then skips the message with the result and sends only the outcome.
 //     It declines to commit any other result, so the coordinator knows the result even if the reply

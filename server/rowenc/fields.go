@@ -175,6 +175,8 @@ type Fields struct {
 	byteaEscape bool
 	settings    value.Settings // of datums
 	ended       error          // what settings.Progress has answered: a value is incomplete
+	// ignoresProgress says that the Progress of the caller's settings is not asked.
+	ignoresProgress bool
 }
 
 // NewFields returns the fields of these columns. formats has a code per column,
@@ -204,8 +206,11 @@ func (f *Fields) init(ts []types.Type, formats []int16, s *value.Settings) error
 				f.ended = value.ErrTextTooLong()
 				return f.ended
 			}
+			if !f.ignoresProgress {
+				f.ended = s.Progress(held)
+			}
 			// The size of a row is otherwise checked only after it has been written.
-			if f.ended = s.Progress(held); f.ended == nil && held >= rowMax {
+			if f.ended == nil && held >= rowMax {
 				f.ended = sqlerr.New(sqlerr.ProgramLimitExceeded, "the text of a value is too large")
 			}
 			return f.ended

@@ -84,6 +84,10 @@ func (r *Runner) prepareNextval(q *op.Context, t *txn.Txn, x *delegate.Plan) err
 	return x.TakeAhead(q)
 }
 
+// IsDelegated reports whether the running statement runs on the leader of its group. That node commits
+// a write without waiting for this one, so a cancellation must not drop rows that have arrived.
+func (r *Runner) IsDelegated() bool { return r.tx.frame.isDelegated }
+
 // ConfirmFailure returns the error to report for an attempt that has failed with err.
 func (r *Runner) ConfirmFailure(ctx context.Context, err error) error {
 	if err == nil || r.tx.txn == nil || r.MustRestart() {
