@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"errors"
 	"math"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/dejaq/fasti/executor/fragment"
@@ -105,6 +107,19 @@ func (r *remote) run() error {
 	return nil
 }
 
+// spareJobs holds the buffers of jobs that have been sent. Package txn copies a job into its request.
+var spareJobs = sync.Pool{New: func() any { return new(wire.Writer) }}
+
+// maxSpareJob is the capacity of the largest buffer that is kept.
+const maxSpareJob = 16 << 10
+
+func recycleJob(w *wire.Writer) {
+	if cap(w.B) <= maxSpareJob {
+		w.B = w.B[:0]
+		spareJobs.Put(w)
+	}
+}
+
 func (r *remote) send(withPlan bool) (result []byte, wrote bool, err error) {
 	p, q := r.plan, r.q
 	var plan []byte
@@ -114,18 +129,20 @@ func (r *remote) send(withPlan bool) (result []byte, wrote bool, err error) {
 		}
 		p.hash = sha256.Sum256(plan)
 	}
-	w := wire.Writer{B: make([]byte, 0, 256+len(plan)+24*len(q.Params))}
+	w := spareJobs.Get().(*wire.Writer) //nolint:errcheck // the pool holds only this type
+	defer recycleJob(w)
+	w.B = slices.Grow(w.B, 256+len(plan)+24*len(q.Params))
 	w.Uint(protocol)
 	w.String(r.version)
 	w.Raw(p.hash[:])
 	w.Bytes(plan)
-	fragment.WriteOptions(&w, &op.Options{
+	fragment.WriteOptions(w, &op.Options{
 		Params: q.Params, Now: q.Now, Clock: q.Clock, Expiry: q.Expiry, Values: q.Values,
 		BatchRows: q.BatchRows, MemoryLimit: q.Memory.Limit(), WorkMem: q.WorkMem,
 	})
 	w.Int(q.Spool.Limit())
 	if p.SendsSession {
-		writeSession(&w, &q.Session, time.Now())
+		writeSession(w, &q.Session, time.Now())
 	}
 	predictsOneRow := p.oneRowRuns >= minOneRowRuns
 	w.Bool(predictsOneRow)
