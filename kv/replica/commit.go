@@ -132,7 +132,11 @@ func (g *Group) commitsDue() bool {
 
 // landed frees a place in flight; mu is held.
 func (g *Group) landed() {
-	if g.inflight--; g.inflight == 0 && !g.sole.Load() {
+	switch g.inflight--; {
+	case g.inflight > 0:
+	case g.sole.Load():
+		g.delay.beginBehindBacklog(g.h.opts.Admission, g.h.rowWaits.begun.Load()+g.h.advisoryWaits.begun.Load(), g.wakeCommitter)
+	default:
 		g.delay.begin(len(g.commits), g.wakeCommitter)
 	}
 	if g.commitsDue() {

@@ -1,6 +1,10 @@
 package replica
 
-import "time"
+import (
+	"time"
+
+	"github.com/dejaq/fasti/kv/admission"
+)
 
 const (
 	// minDelayClients is the number of concurrent commits from which a delay pays.
@@ -9,6 +13,8 @@ const (
 	maxCommitDelay = 2 * time.Millisecond
 	// When maxMisses more delays have run out than have succeeded, the next pausedEntries get none.
 	maxMisses, pausedEntries = 8, 256
+	// contendedEntries is how many entries of a sole voter get no delay after a wait for a lock has begun.
+	contendedEntries = 8
 )
 
 // commitDelay lets the clients of a busy group share fewer log entries, like PostgreSQL's commit_delay
@@ -17,6 +23,10 @@ const (
 // If the next entry left as soon as the last one is applied, the clients that have just been answered
 // would narrowly miss it, and wait for two entries each. So it waits until most clients are back, but at
 // most for the time of two entries. Clients that do not come back that soon switch the delay off.
+//
+// An entry of a sole voter costs only one sync, which is not worth an idle core. So that entry waits only
+// for the statements that are queueing for a core anyway (beginBehindBacklog).
+//
 // The group's mutex guards all fields.
 type commitDelay struct {
 	// size and began describe the newest entry.
@@ -26,20 +36,25 @@ type commitDelay struct {
 	wanted int
 	until  time.Time
 	timer  *time.Timer
+	// If isBehindBacklog is set, the delay also ends when backlog has been served.
+	isBehindBacklog bool
+	backlog         admission.Backlog
+	// lockWaits is the last argument of that name to beginBehindBacklog.
+	lockWaits int64
 
 	misses, paused int
 }
 
 // holds reports whether so many commits should wait for more.
 func (d *commitDelay) holds(waiting int) bool {
-	return waiting < d.wanted && time.Now().Before(d.until)
+	return waiting < d.wanted && !(d.isBehindBacklog && d.backlog.IsServed()) && time.Now().Before(d.until)
 }
 
 // noteEntry ends the delay, because an entry with so many commits begins.
 func (d *commitDelay) noteEntry(size int) {
 	if d.wanted > 0 {
 		d.timer.Stop()
-		if size >= d.wanted {
+		if size >= d.wanted || d.isBehindBacklog && size > 1 {
 			d.misses = max(0, d.misses-1)
 		} else if d.misses++; d.misses == maxMisses {
 			d.misses, d.paused = 0, pausedEntries
@@ -56,7 +71,32 @@ func (d *commitDelay) begin(waiting int, wake func()) {
 	if d.paused = max(0, d.paused-1); d.paused > 0 || clients < minDelayClients || waiting >= wanted {
 		return
 	}
-	delay := min(2*time.Since(d.began), maxCommitDelay)
+	d.isBehindBacklog = false
+	d.hold(wanted, min(2*time.Since(d.began), maxCommitDelay), wake)
+}
+
+// beginBehindBacklog is begin for a sole voter. lockWaits counts the node's waits for locks so far.
+//
+// On a fast disk, an entry leaves with the first two or three commits, and its sync and its hand-overs between
+// goroutines take a third of the processors' time. When statements queue for a core, that time is missing for
+// them. So the entry waits until those statements have begun to run. A commit thus waits at most as long as a
+// statement does, and the cores never run out of work because of it.
+func (d *commitDelay) beginBehindBacklog(cores *admission.Controller, lockWaits int64, wake func()) {
+	// A commit holds its locks while it waits, which would slow down the writers of a popular row.
+	if lockWaits != d.lockWaits {
+		d.lockWaits, d.paused = lockWaits, max(d.paused, contendedEntries+1)
+	}
+	if d.paused = max(0, d.paused-1); d.paused > 0 {
+		return
+	}
+	if d.backlog = cores.WatchBacklog(wake); !d.backlog.IsServed() {
+		d.isBehindBacklog = true
+		d.hold(commitsPerEntry, maxCommitDelay, wake)
+	}
+}
+
+// hold starts a delay that ends with so many commits, or after some time with a call of wake.
+func (d *commitDelay) hold(wanted int, delay time.Duration, wake func()) {
 	d.wanted, d.until = wanted, time.Now().Add(delay)
 	d.timer = time.AfterFunc(delay, wake)
 }
