@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/kv/mvcc"
@@ -32,6 +33,10 @@ type commitRequest struct {
 	done  chan commitResult // of capacity 1
 
 	references [][]byte
+
+	began time.Time
+	// held is the time.Duration for which commitDelay has kept the request behind a backlog.
+	held atomic.Int64
 }
 
 // Commit commits a transaction whose writes are all in this group and returns its
@@ -66,12 +71,13 @@ func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, 
 		return 0, l.refuse(ctx, err)
 	}
 	defer a.releaseBudget()
-	if r.isSmall() {
-		defer g.noteSmallCommit(time.Now())
-	}
 	c := &commitRequest{
-		l: l, w: &r.Write, basis: r.Basis, references: r.References, a: a,
+		l: l, w: &r.Write, basis: r.Basis, references: r.References, a: a, began: time.Now(),
 		d: &deciding{txn: r.Txn, locks: a.o, queued: true}, leave: leave, done: make(chan commitResult, 1),
+	}
+	if r.isSmall() {
+		// A wait behind short statements is no sign that long work should give way.
+		defer func() { g.noteSmallCommit(c.began.Add(time.Duration(c.held.Load()))) }()
 	}
 	g.m.mu.Lock()
 	if !l.alive() {
@@ -135,7 +141,8 @@ func (g *Group) landed() {
 	switch g.inflight--; {
 	case g.inflight > 0:
 	case g.sole.Load():
-		g.delay.beginBehindBacklog(g.h.opts.Admission, g.h.rowWaits.begun.Load()+g.h.advisoryWaits.begun.Load(), g.wakeCommitter)
+		lockWaits := g.h.rowWaits.begun.Load() + g.h.advisoryWaits.begun.Load()
+		g.delay.beginBehindBacklog(len(g.commits), g.h.opts.Admission, lockWaits, g.wakeCommitter)
 	default:
 		g.delay.begin(len(g.commits), g.wakeCommitter)
 	}
@@ -236,6 +243,7 @@ func (g *Group) takeCommits() (batch []*commitRequest) {
 	batch = append([]*commitRequest(nil), g.commits[:n]...)
 	for _, c := range batch {
 		c.d.queued, c.d.above = false, schema.Timestamp(g.h.commits.stamped.Load())
+		c.held.Store(int64(g.delay.heldBehindBacklog(c.began)))
 	}
 	rest := copy(g.commits, g.commits[n:])
 	clear(g.commits[rest:])

@@ -39,6 +39,8 @@ type commitDelay struct {
 	// If isBehindBacklog is set, the delay also ends when backlog has been served.
 	isBehindBacklog bool
 	backlog         admission.Backlog
+	// enough is the size of an entry for which the delay has paid.
+	enough int
 	// lockWaits is the last argument of that name to beginBehindBacklog.
 	lockWaits int64
 
@@ -54,7 +56,7 @@ func (d *commitDelay) holds(waiting int) bool {
 func (d *commitDelay) noteEntry(size int) {
 	if d.wanted > 0 {
 		d.timer.Stop()
-		if size >= d.wanted || d.isBehindBacklog && size > 1 {
+		if size >= d.enough {
 			d.misses = max(0, d.misses-1)
 		} else if d.misses++; d.misses == maxMisses {
 			d.misses, d.paused = 0, pausedEntries
@@ -71,7 +73,7 @@ func (d *commitDelay) begin(waiting int, wake func()) {
 	if d.paused = max(0, d.paused-1); d.paused > 0 || clients < minDelayClients || waiting >= wanted {
 		return
 	}
-	d.isBehindBacklog = false
+	d.isBehindBacklog, d.enough = false, wanted
 	d.hold(wanted, min(2*time.Since(d.began), maxCommitDelay), wake)
 }
 
@@ -79,9 +81,9 @@ func (d *commitDelay) begin(waiting int, wake func()) {
 //
 // On a fast disk, an entry leaves with the first two or three commits, and its sync and its hand-overs between
 // goroutines take a third of the processors' time. When statements queue for a core, that time is missing for
-// them. So the entry waits until those statements have begun to run. A commit thus waits at most as long as a
-// statement does, and the cores never run out of work because of it.
-func (d *commitDelay) beginBehindBacklog(cores *admission.Controller, lockWaits int64, wake func()) {
+// them. So the entry waits until those statements have begun to run. The delay is thus no longer than the
+// queue, and the cores never run out of work because of it.
+func (d *commitDelay) beginBehindBacklog(waiting int, cores *admission.Controller, lockWaits int64, wake func()) {
 	// A commit holds its locks while it waits, which would slow down the writers of a popular row.
 	if lockWaits != d.lockWaits {
 		d.lockWaits, d.paused = lockWaits, max(d.paused, contendedEntries+1)
@@ -90,9 +92,20 @@ func (d *commitDelay) beginBehindBacklog(cores *admission.Controller, lockWaits 
 		return
 	}
 	if d.backlog = cores.WatchBacklog(wake); !d.backlog.IsServed() {
-		d.isBehindBacklog = true
+		d.isBehindBacklog, d.enough = true, max(waiting, 1)+1
 		d.hold(commitsPerEntry, maxCommitDelay, wake)
 	}
+}
+
+// heldBehindBacklog returns about how long the current delay has kept a commit that arrived at some time. It
+// is 0 unless that delay is behind a backlog.
+func (d *commitDelay) heldBehindBacklog(arrived time.Time) time.Duration {
+	if d.wanted == 0 || !d.isBehindBacklog {
+		return 0
+	}
+	// The delay began maxCommitDelay before until. Whatever keeps a commit beyond until is something else.
+	untilEnd := min(d.until.Sub(arrived), maxCommitDelay)
+	return max(0, untilEnd-max(0, time.Until(d.until)))
 }
 
 // hold starts a delay that ends with so many commits, or after some time with a call of wake.

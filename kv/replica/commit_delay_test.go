@@ -65,9 +65,10 @@ func TestCommitDelayBehindBacklog(t *testing.T) {
 		}
 		var d commitDelay
 		var wakes atomic.Int32
+		waiting := 0
 		isDelayed := func(size int, lockWaits int64) bool {
 			d.noteEntry(size)
-			d.beginBehindBacklog(cores, lockWaits, func() { wakes.Add(1) })
+			d.beginBehindBacklog(waiting, cores, lockWaits, func() { wakes.Add(1) })
 			return d.holds(1)
 		}
 		require.False(t, isDelayed(3, 0), "the cores are free")
@@ -85,9 +86,13 @@ func TestCommitDelayBehindBacklog(t *testing.T) {
 		require.EqualValues(t, 1, wakes.Load())
 
 		require.True(t, isDelayed(3, 0))
+		began := time.Now()
+		time.Sleep(maxCommitDelay / 2)
+		require.Equal(t, maxCommitDelay/2, d.heldBehindBacklog(began.Add(-time.Second)))
 		time.Sleep(maxCommitDelay)
 		synctest.Wait()
 		require.False(t, d.holds(1))
+		require.Equal(t, maxCommitDelay/4, d.heldBehindBacklog(began.Add(maxCommitDelay*3/4)))
 		require.EqualValues(t, 2, wakes.Load())
 
 		queue(2)
@@ -97,11 +102,13 @@ func TestCommitDelayBehindBacklog(t *testing.T) {
 		for range 2 * maxMisses {
 			require.True(t, isDelayed(2, 1))
 		}
-		// A writer that is alone among readers gains nothing.
-		for range maxMisses - 1 {
-			require.True(t, isDelayed(1, 1))
+		// A few writers among readers gain nothing if they all wait already.
+		waiting = 2
+		for range maxMisses {
+			require.True(t, isDelayed(2, 1))
 		}
-		require.False(t, isDelayed(1, 1))
+		require.False(t, isDelayed(2, 1))
+		require.Zero(t, d.heldBehindBacklog(began))
 		time.Sleep(time.Minute) // all slots expire
 	})
 }
