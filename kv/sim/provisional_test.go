@@ -488,8 +488,13 @@ func (c troupe) firstShard() {
 		action      action
 		row         byte
 	}{
-		{false, write, 1}, {false, readOne, 1},
-		{true, write, 1}, {true, write, 2}, {true, readOne, 1}, {true, readAll, 2}, {true, readAll, batchedRow},
+		{false, write, 1},
+		{false, readOne, 1},
+		{true, write, 1},
+		{true, write, 2},
+		{true, readOne, 1},
+		{true, readAll, 2},
+		{true, readAll, batchedRow},
 	} {
 		by, b := c.heir.enterCoordinator()
 		empty, err := b.roles.catalog.As(by.Coordinator).CreateTable(by.ctx, schema.Table{
