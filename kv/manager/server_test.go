@@ -56,6 +56,14 @@ func (s *recordedShards) CreateShards(_ context.Context, t *schema.Table, want [
 	return s.record("create", t.Name, want, beside)
 }
 
+func (s *recordedShards) CreateShardsAhead(_ context.Context, tables []*schema.Table, want []schema.ShardID, catalogRev int64) (int64, error) {
+	var names []string
+	for _, t := range tables {
+		names = append(names, t.Name)
+	}
+	return s.record("create ahead", names, want, catalogRev)
+}
+
 func (s *recordedShards) SetShardState(_ context.Context, ids []schema.ShardID, state schema.ShardState) (int64, error) {
 	return s.record("state", ids, state)
 }
@@ -182,6 +190,9 @@ func shardChanges() []func(context.Context, Shards) (int64, error) {
 	return []func(context.Context, Shards) (int64, error){
 		func(ctx context.Context, s Shards) (int64, error) { return s.CreateShards(ctx, sampleTable(), ids, 3) },
 		func(ctx context.Context, s Shards) (int64, error) {
+			return s.CreateShardsAhead(ctx, []*schema.Table{sampleTable(), sampleTable()}, ids, 9)
+		},
+		func(ctx context.Context, s Shards) (int64, error) {
 			return s.SetShardState(ctx, ids, schema.ShardExpired)
 		},
 		func(ctx context.Context, s Shards) (int64, error) { return s.RemoveShards(ctx, ids) },
@@ -227,7 +238,7 @@ type request struct {
 // requests returns a valid request of each method, as the client writes it.
 func (n *node) requests(t testing.TB) (list []request) {
 	mux := n.opts.Router.Mux()
-	for _, method := range []string{methodBeat, methodDeadlock, methodCreateShards, methodSetShardState, methodRemoveShards, methodDropTable} {
+	for _, method := range []string{methodBeat, methodDeadlock, methodCreateShards, methodCreateAhead, methodSetShardState, methodRemoveShards, methodDropTable} {
 		mux.Handle(method, func(_ context.Context, message []byte) ([]byte, error) {
 			list = append(list, request{method, message})
 			return make([]byte, 3), nil
@@ -245,7 +256,7 @@ func (n *node) requests(t testing.TB) (list []request) {
 		_, err := change(t.Context(), n.client.Shards(&recordedShards{}, n.other))
 		require.NoError(t, err)
 	}
-	require.Len(t, list, 6)
+	require.Len(t, list, 7)
 	t.Cleanup(Serve(n.opts).Close) // which replaces the handlers above
 	return list
 }
