@@ -49,7 +49,7 @@ type commitDelay struct {
 
 // holds reports whether so many commits should wait for more.
 func (d *commitDelay) holds(waiting int) bool {
-	return waiting < d.wanted && !(d.isBehindBacklog && d.backlog.IsServed()) && time.Now().Before(d.until)
+	return waiting < d.wanted && (!d.isBehindBacklog || !d.backlog.IsServed()) && time.Now().Before(d.until)
 }
 
 // noteEntry ends the delay, because an entry with so many commits begins.

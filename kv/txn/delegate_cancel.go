@@ -64,7 +64,7 @@ func (*uncancelled) Err() error                  { return nil }
 func (d *delegation) openStream(ctx context.Context, s *siteStream, job []byte, protectsResult bool) (err error) {
 	parent := ctx
 	if protectsResult {
-		s.parent.Context = ctx
+		s.parent = uncancelled{ctx}
 		parent = &s.parent
 	}
 	s.ctx, s.cancel = context.WithCancelCause(wire.Brief(parent))
