@@ -70,7 +70,7 @@ GOTEST_RACE = GOGC=100 RAPID_CHECKS=15 CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(
 # The packages that take longest start first, so that none of them is left to run alone at the end. Those that
 # mostly wait come next, while the first ones keep the processors busy. Those that mostly compute come last.
 LONGEST = %/e2e/recovery %/e2e/cluster %/kv/txn %/e2e/logictest %/e2e/clients %/meta/etcd %/e2e/ingest %/e2e/isolation \
-	%/kv/replica %/server/node %/kv/store %/cmd/broker %/server/embedded %/kv/rpc %/e2e/backup %/e2e/rollup %/kv/sim %/e2e/databases
+	%/kv/replication/replica %/server/node %/kv/storage/store %/cmd/broker %/server/embedded %/kv/replication/rpc %/e2e/backup %/e2e/rollup %/kv/cluster/sim %/e2e/databases
 longest_first = $(foreach p,$(LONGEST),$(filter $p,$1)) $(filter-out $(LONGEST),$1)
 PACKAGES = $(call longest_first,$(shell $(GO) list $(PKG)))
 # The end-to-end suites are clients of separate server processes, so the race detector would see only the tests' own code.
@@ -81,7 +81,7 @@ DEFERRED = bin/test/deferred-quick bin/test/deferred-slow
 packages_with = $(addprefix %/,$(shell grep -rl --include='*_test.go' '$1' meta kv sql planner executor server cmd | sed 's,/[^/]*$$,,'))
 ORACLES = $(filter $(call packages_with,FASTI_PG),$(PACKAGES))
 # The race detector has nothing to find in the SQL front end and the file readers, unless a package or its tests mention concurrency.
-CONCURRENT = ^[[:space:]]*go |\.Go\b|\.Parallel\b|"sync|"unsafe"|kv/invariants|meta/etcd|server/embedded
+CONCURRENT = ^[[:space:]]*go |\.Go\b|\.Parallel\b|"sync|"unsafe"|kv/base/invariants|meta/etcd|server/embedded
 SEQUENTIAL = $(shell for d in $$(find sql planner cmd/internal -type d); do grep -qsE '$(CONCURRENT)' $$d/*.go || echo %/$$d; done)
 
 # These tests measure how soon a statement stops, so they run after the others.
@@ -122,7 +122,7 @@ test-all: ## make test and make test-slow, then the race detector, PostgreSQL 15
 	@$(MAKE) --no-print-directory test-rest
 
 test-rest: deps test-binary ## the last part of test-all, after make test and make test-slow
-	@$(MAKE) --no-print-directory --keep-going --jobs 2 test-race test-deferred test-oracle $(if $(filter ./... ./server/... ./server/console,$(PKG)),test-console)
+	@$(MAKE) --no-print-directory --keep-going --jobs 2 test-race test-deferred test-oracle $(if $(filter ./... ./server/... ./server/http/console,$(PKG)),test-console)
 
 # RACE_HALF=quick or slow limits the race detector to the tests of make test or of make test-slow.
 RACE_PACKAGES = $(filter-out $(SEQUENTIAL) $(E2E),$(if $(filter slow,$(RACE_HALF)),$(SLOW_PACKAGES),$(PACKAGES)))
@@ -159,7 +159,7 @@ lint: ## formatting, vet and staticcheck on all code, and further linters on new
 	GO=$(GO) .ci/golangci-lint $(PKG)
 
 # The web console's sources. Its bundle is committed, so building Fasti needs no Node.js.
-WEB = server/console/web
+WEB = server/http/console/web
 WEB_MODULES = $(WEB)/node_modules/.package-lock.json
 .PHONY: console lint-console test-console
 
@@ -167,7 +167,7 @@ $(WEB_MODULES): $(WEB)/package-lock.json
 	@command -v npm >/dev/null || bash e2e/deps.sh
 	cd $(WEB) && npm ci --ignore-scripts
 
-console: $(WEB_MODULES) ## format the web console's sources and rebuild its bundle in server/console/dist
+console: $(WEB_MODULES) ## format the web console's sources and rebuild its bundle in server/http/console/dist
 	cd $(WEB) && npm run --silent format && npm run --silent build
 
 lint: lint-console

@@ -2,7 +2,7 @@ module github.com/dejaq/fasti
 
 go 1.26.7
 
-ignore ./server/console/web
+ignore ./server/http/console/web
 
 require (
 	github.com/KimMachineGun/automemlimit v1.0.2

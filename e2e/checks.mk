@@ -19,7 +19,7 @@ fuzz: ## each fuzz target for FUZZTIME
 	    echo "$$p $$f"; $(GO) test $$p -run '^$$' -fuzz "^$$f$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 50x || exit 1; done; done
 
 crashes: ## 1,000 cuts of the power each, of the log files, of replication groups and of tables
-	$(GO) test ./kv/raftlog ./kv/replica ./kv/txn -run '^TestCrash$$' -crashes 1000 -timeout 60m
+	$(GO) test ./kv/replication/raftlog ./kv/replication/replica ./kv/txn -run '^TestCrash$$' -crashes 1000 -timeout 60m
 
 HISTORIES ?= 300
 histories: ## HISTORIES fresh random histories of tables against a model, some over 2,000 slices
@@ -54,14 +54,14 @@ promql: ## Prometheus's own PromQL test suite on Fasti's storage, and generated 
 	$(GO) test -C e2e/promql -vet=off -count 1 -timeout 1h -run '$(ONLY)' .
 
 sim: ## SEEDS simulated clusters from SEED on, with crashes and bad networks; a seed replays its world
-	$(GO) test ./kv/sim -run TestSeeds -count 1 -v -timeout 24h -seeds $(SEEDS) -seed $(SEED)
+	$(GO) test ./kv/cluster/sim -run TestSeeds -count 1 -v -timeout 24h -seeds $(SEEDS) -seed $(SEED)
 
 .PHONY: merges
 merges: ## SEEDS simulated clusters merge and close shards under faults, and under late and duplicate writes
-	$(GO) test ./kv/sim -run TestLedgers -count 1 -v -timeout 24h -ledgers $(SEEDS)
+	$(GO) test ./kv/cluster/sim -run TestLedgers -count 1 -v -timeout 24h -ledgers $(SEEDS)
 
 mutants: ## the simulation catches each broken rule within SEEDS clusters
-	$(GO) test -vet=off ./kv/sim -run 'TestMutants/$(ONLY)' -count 1 -v -timeout 24h -mutants $(SEEDS)
+	$(GO) test -vet=off ./kv/cluster/sim -run 'TestMutants/$(ONLY)' -count 1 -v -timeout 24h -mutants $(SEEDS)
 
 storm: ## each test that kills the server while clients work, for LENGTH: nothing lost, snapshots whole, one order
 	$(GO) test ./e2e/recovery -run 'Transfers|Rivals|Linearizable|Isolation|Serializable|Inserts|Migrations|Variety' -storm $(LENGTH) -storm-clocks -count 1 -v -timeout 24h
@@ -128,9 +128,9 @@ soak: ## a server under mixed work for LENGTH keeps its bounds of memory and dis
 
 # Unit tests run under the emulator. End-to-end tests run natively, and start the emulated server through a script.
 .PHONY: test-arm64 vet-darwin
-ARM64_UNITS ?= ./kv/portable ./kv/decimal ./kv/vector ./kv/nested ./kv/encoding ./kv/keys ./kv/segment ./kv/mvcc ./kv/wal ./kv/raftlog ./meta/schema \
-	./sql/value ./sql/summary ./sql/pghash ./sql/tochar ./sql/textsearch ./planner/physical \
-	./executor/sketch ./executor/builtin/... ./executor/compute ./executor/hash ./executor/agg
+ARM64_UNITS ?= ./kv/base/portable ./kv/column/decimal ./kv/column/vector ./kv/column/nested ./kv/column/encoding ./kv/column/keys ./kv/storage/segment ./kv/storage/mvcc ./kv/replication/wal ./kv/replication/raftlog ./meta/schema \
+	./sql/value ./sql/value/summary ./sql/value/pghash ./sql/value/tochar ./sql/value/textsearch ./planner/physical \
+	./executor/base/sketch ./executor/eval/builtin/... ./executor/eval/compute ./executor/base/hash ./executor/operator/agg
 # Patterns for the names of the logic test files, and for the tests that open what earlier releases have stored.
 ARM64_FILES ?= *
 ARM64_FIXTURES ?= ^TestUpgrade|^TestRelease|^TestFixtures$$|^TestAwkwardBackup$$|Earlier(Release|Bodies)$$

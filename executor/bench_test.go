@@ -11,15 +11,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/executor"
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/op/optest"
-	"github.com/dejaq/fasti/executor/scan/scantest"
-	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/kv/vector/vectortest"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/base/op/optest"
+	"github.com/dejaq/fasti/executor/operator/scan/scantest"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/column/vector/vectortest"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner"
-	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/syntax/parse"
 )
 
 // cpuTime is what the process has used, in ns: on a shared machine the only figure

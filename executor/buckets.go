@@ -1,11 +1,11 @@
 package executor
 
 import (
-	"github.com/dejaq/fasti/executor/bucket"
-	"github.com/dejaq/fasti/executor/demand"
-	"github.com/dejaq/fasti/executor/join"
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/sort"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/operator/bucket"
+	"github.com/dejaq/fasti/executor/operator/demand"
+	"github.com/dejaq/fasti/executor/operator/join"
+	"github.com/dejaq/fasti/executor/operator/sort"
 	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/physical"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/executor/op/optest"
+	"github.com/dejaq/fasti/executor/base/op/optest"
 	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/executor/scan/scantest"
+	"github.com/dejaq/fasti/executor/operator/scan/scantest"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )

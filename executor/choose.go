@@ -4,9 +4,9 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/dejaq/fasti/executor/join"
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/operator/join"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/planner/physical"
 )
 

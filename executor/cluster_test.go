@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/executor"
+	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/executor/fragment"
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/scan"
-	"github.com/dejaq/fasti/executor/scan/scantest"
-	"github.com/dejaq/fasti/kv/read"
-	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/executor/operator/scan"
+	"github.com/dejaq/fasti/executor/operator/scan/scantest"
+	"github.com/dejaq/fasti/kv/column/wire"
+	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
 )

@@ -25,7 +25,7 @@
 //     Ordering (ordering.go). If it has expressions, list them in OwnEffect (effect.go).
 //  3. Produce it in planner/lower. Show it in planner/explain.go and planner/deparse.go, and
 //     estimate its rows in planner/estimate.
-//  4. Write its operator in a subpackage of executor, by the contract of executor/op, and create it
+//  4. Write its operator in a subpackage of executor, by the contract of executor/base/op, and create it
 //     in executor/build.go.
 //  5. It runs on the coordinator, unless you let executor/fragment send it to other nodes.
 //  6. Add a golden plan to planner/testdata/plans, and a logic test, which also runs with batches
@@ -35,4 +35,14 @@
 //
 // The operators of a plan run on one goroutine. The exception is the part below a Gather, of which
 // each worker runs its own copy.
+//
+// # Packages in this folder
+//
+// The code in this folder may touch plans and other nodes.
+//
+//   - sqlfunc: runs functions in LANGUAGE sql that the planner has not inlined.
+//   - plpgsql: the interpreter of PL/pgSQL.
+//   - fragment: runs parts of a plan on the nodes that lead the shards.
+//   - delegate: runs a short autocommit statement as a whole on the node that leads its group, and
+//     of other statements the search and the locks of a lease.
 package executor

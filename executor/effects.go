@@ -3,11 +3,11 @@ package executor
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/executor/demand"
-	"github.com/dejaq/fasti/executor/filter"
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/project"
-	"github.com/dejaq/fasti/executor/write"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/operator/demand"
+	"github.com/dejaq/fasti/executor/operator/filter"
+	"github.com/dejaq/fasti/executor/operator/project"
+	"github.com/dejaq/fasti/executor/operator/write"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 )

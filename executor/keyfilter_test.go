@@ -8,11 +8,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/executor/lock"
-	"github.com/dejaq/fasti/executor/op/optest"
+	"github.com/dejaq/fasti/executor/base/op/optest"
+	"github.com/dejaq/fasti/executor/operator/lock"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/syntax/parse"
 )
 
 // randomRelation returns a query with the columns a and b. Each join key is followed by a #.

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/dejaq/fasti/executor/exchange"
-	"github.com/dejaq/fasti/executor/join"
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/scan"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/operator/exchange"
+	"github.com/dejaq/fasti/executor/operator/join"
+	"github.com/dejaq/fasti/executor/operator/scan"
 	"github.com/dejaq/fasti/planner/physical"
 )
 

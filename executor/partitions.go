@@ -3,9 +3,9 @@ package executor
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/scan"
-	"github.com/dejaq/fasti/executor/write"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/operator/scan"
+	"github.com/dejaq/fasti/executor/operator/write"
 	"github.com/dejaq/fasti/planner/partition"
 	"github.com/dejaq/fasti/planner/physical"
 )

@@ -1,10 +1,10 @@
 package executor
 
 import (
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/piece"
-	"github.com/dejaq/fasti/executor/sort"
-	"github.com/dejaq/fasti/executor/values"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/operator/piece"
+	"github.com/dejaq/fasti/executor/operator/sort"
+	"github.com/dejaq/fasti/executor/operator/values"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )

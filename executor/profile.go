@@ -3,7 +3,7 @@ package executor
 import (
 	"sync"
 
-	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/planner/physical"
 )
 

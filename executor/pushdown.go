@@ -6,15 +6,15 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/dejaq/fasti/executor/demand"
-	"github.com/dejaq/fasti/executor/exchange"
+	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/executor/fragment"
-	"github.com/dejaq/fasti/executor/join"
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/scan"
-	"github.com/dejaq/fasti/executor/values"
-	"github.com/dejaq/fasti/kv/read"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/executor/operator/demand"
+	"github.com/dejaq/fasti/executor/operator/exchange"
+	"github.com/dejaq/fasti/executor/operator/join"
+	"github.com/dejaq/fasti/executor/operator/scan"
+	"github.com/dejaq/fasti/executor/operator/values"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/planner/physical"
 )
 

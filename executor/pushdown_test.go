@@ -17,16 +17,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/executor"
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/spool"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/base/spool"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/column/vector/vectortest"
+	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/txn"
-	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/kv/vector/vectortest"
-	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/parse"
 	"github.com/dejaq/fasti/sql/value"
 )
 

@@ -1,8 +1,8 @@
 package executor
 
 import (
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/values"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/operator/values"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"

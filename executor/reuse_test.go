@@ -15,12 +15,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/executor"
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/scan/scantest"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/operator/scan/scantest"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
-	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/syntax/parse"
 )
 
 // builtForEachRun lists the operators that are never reusable, by the reason. One of them in a plan makes a

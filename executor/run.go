@@ -3,9 +3,9 @@ package executor
 import (
 	"errors"
 
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/scan"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/operator/scan"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/planner/physical"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/executor/op/optest"
+	"github.com/dejaq/fasti/executor/base/op/optest"
 )
 
 func TestOneGroupMayExceedMemory(t *testing.T) {

@@ -17,14 +17,14 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dejaq/fasti/executor"
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/scan/scantest"
-	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/kv/vector/vectortest"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/operator/scan/scantest"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/column/vector/vectortest"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
-	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/parse"
 	"github.com/dejaq/fasti/sql/value"
 )
 

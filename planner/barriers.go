@@ -3,7 +3,7 @@ package planner
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/kv/invariants"
+	"github.com/dejaq/fasti/kv/base/invariants"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/rules"
 	"github.com/dejaq/fasti/sql/expr"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/syntax/parse"
 )
 
 // BenchmarkPlan measures planning without parsing.

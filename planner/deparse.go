@@ -8,7 +8,7 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
-	"github.com/dejaq/fasti/sql/lex"
+	"github.com/dejaq/fasti/sql/syntax/lex"
 )
 
 // deparser prints expressions of a physical plan as PostgreSQL's EXPLAIN does.

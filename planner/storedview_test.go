@@ -8,7 +8,7 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/syntax/parse"
 )
 
 // Earlier releases stored views whose pg_lsn columns were text.

@@ -16,10 +16,10 @@ import (
 
 	"github.com/dejaq/fasti/cmd/internal/load"
 	"github.com/dejaq/fasti/kv/txn"
-	protocol "github.com/dejaq/fasti/server/backup"
-	"github.com/dejaq/fasti/server/backup/archive"
-	"github.com/dejaq/fasti/server/backup/place"
-	"github.com/dejaq/fasti/server/datadir"
+	"github.com/dejaq/fasti/server/node/datadir"
+	protocol "github.com/dejaq/fasti/server/service/backup"
+	"github.com/dejaq/fasti/server/service/backup/archive"
+	"github.com/dejaq/fasti/server/service/backup/place"
 )
 
 // placeFlags are the flags that backup and restore share.

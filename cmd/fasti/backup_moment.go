@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/server/backup/archive"
-	"github.com/dejaq/fasti/server/backup/schedule"
+	"github.com/dejaq/fasti/server/service/backup/archive"
+	"github.com/dejaq/fasti/server/service/backup/schedule"
 	"github.com/dejaq/fasti/sql/value"
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/backup/archive"
-	"github.com/dejaq/fasti/server/backup/place"
-	"github.com/dejaq/fasti/server/backup/schedule"
+	"github.com/dejaq/fasti/server/service/backup/archive"
+	"github.com/dejaq/fasti/server/service/backup/place"
+	"github.com/dejaq/fasti/server/service/backup/schedule"
 )
 
 // pruneFlags are the flags of fasti backup --prune.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dejaq/fasti/server/recovery"
+	"github.com/dejaq/fasti/server/node/recovery"
 )
 
 func newNodeRecoverCommand(dsn *string) *cobra.Command {

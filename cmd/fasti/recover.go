@@ -16,7 +16,7 @@ import (
 
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/node"
-	"github.com/dejaq/fasti/server/recovery"
+	"github.com/dejaq/fasti/server/node/recovery"
 )
 
 func newRecoverCommand() *cobra.Command {

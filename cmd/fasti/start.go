@@ -16,14 +16,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dejaq/fasti/cmd/internal/gcpace"
-	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/server/config"
-	"github.com/dejaq/fasti/server/hba"
 	"github.com/dejaq/fasti/server/node"
 	"github.com/dejaq/fasti/server/prom/query"
+	"github.com/dejaq/fasti/server/protocol/hba"
 )
 
-// spareProcessors is how many more goroutines may run at once than there are cores (see kv/admission).
+// spareProcessors is how many more goroutines may run at once than there are cores (see kv/base/admission).
 const spareProcessors = 2
 
 func newStartCommand() *cobra.Command {

@@ -15,13 +15,13 @@ const module = "github.com/dejaq/fasti/"
 // mayFuse has prefixes of the functions in which the last bit of a float changes no result and no stored row.
 var mayFuse = []string{
 	// Costs and estimates.
-	"planner/estimate.", "planner/path.", "planner/rules.", "server/statistics.", "server/prom/query.", "kv/internal/reading/colscan.",
+	"planner/estimate.", "planner/path.", "planner/rules.", "server/service/statistics.", "server/prom/query.", "kv/scan/colscan.",
 	// One node balances the load, and stores what it has decided.
-	"meta/placement.", "kv/move.",
+	"meta/placement.", "kv/cluster/move.",
 	// These multiply by zero, which is exact.
-	"executor/builtin/numeric.addFloats", "executor/builtin/numeric.infinite",
+	"executor/eval/builtin/numeric.addFloats", "executor/eval/builtin/numeric.infinite",
 	// This calls math.FMA, which rounds once on every processor. The checksums of its package test that.
-	"kv/portable.Exp",
+	"kv/base/portable.Exp",
 }
 
 // No code of ours, apart from mayFuse, has a fused multiply-add, which rounds once where amd64 rounds twice.

@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
-	"github.com/dejaq/fasti/server/backup/archive"
-	"github.com/dejaq/fasti/server/backup/place"
+	"github.com/dejaq/fasti/server/service/backup/archive"
+	"github.com/dejaq/fasti/server/service/backup/place"
 )
 
 // TestSessionStaysAsItWas backs up and restores over a connection with unusual settings, as a pooler would lend one.

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
-	"github.com/dejaq/fasti/sql/charset"
+	"github.com/dejaq/fasti/sql/value/charset"
 )
 
 // TestConversionTables compares our conversions with PostgreSQL's: every byte of the single-byte

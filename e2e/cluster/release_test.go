@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
-	"github.com/dejaq/fasti/server/peer"
+	"github.com/dejaq/fasti/server/node/peer"
 )
 
 // release10 has what commit b78e1b5f, the release of level 10, has stored of the same data: a killed

@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
-	"github.com/dejaq/fasti/server/datadir"
-	"github.com/dejaq/fasti/server/peer"
+	"github.com/dejaq/fasti/server/node/datadir"
+	"github.com/dejaq/fasti/server/node/peer"
 )
 
 func tokenOf(t *testing.T, n *fastitest.ClusterNode) string {

@@ -15,7 +15,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/rpc/rpctest"
+	"github.com/dejaq/fasti/kv/replication/rpc/rpctest"
 )
 
 // Cluster is several processes that form one cluster.

@@ -24,7 +24,7 @@
 // DDL, merges, moves, restores and kills. After each step it compares scans of every index with plain scans.
 //
 // The tests in heads_test.go need no PostgreSQL either. They compare queries for some series, which read
-// heads (kv/internal/reading/head), with plain scans and with a model of the acknowledged writes.
+// heads (kv/scan/head), with plain scans and with a model of the acknowledged writes.
 //
 // Each history has its own schemas and roles, so a batch of histories can share a server. The batch
 // ends with the backup and the dump of package roundtrip.

@@ -17,8 +17,8 @@ import (
 
 // copyKeepers are the packages that make or read copies of a shard's rows. They test no two timestamps for equality.
 var copyKeepers = []string{
-	"kv/segment", "kv/read", "kv/packedindex", "kv/seal", "server/monitor", "kv/internal/maintenance/check",
-	"kv/internal/reading/head", "kv/internal/reading/colscan", "kv/internal/reading/localscan",
+	"kv/storage/segment", "kv/scan/read", "kv/scan/packedindex", "kv/replication/seal", "server/service/monitor", "kv/txn/internal/check",
+	"kv/scan/head", "kv/scan/colscan", "kv/txn/internal/localscan",
 }
 
 // stamps are the fields that say as of which commit a copy was made. No package compares them at all.
@@ -29,11 +29,11 @@ var stamps = []string{
 
 // mayCompare lists the functions whose comparisons do not decide whether a copy is current.
 var mayCompare = []string{
-	"kv/segment Find",                     // whether a summary is the one that the cache already has
-	"kv/mvcc SealedEnd",                   // which generation of a segment a part refers to
-	"kv/internal/reading/head addVersion", // whether two writes are of one commit
-	"kv/seal now",                         // whether the clock has seen a newer timestamp
-	"kv/internal/reading/colscan shard",   // which versions are the changes of a segment
+	"kv/storage/segment Find",   // whether a summary is the one that the cache already has
+	"kv/storage/mvcc SealedEnd", // which generation of a segment a part refers to
+	"kv/scan/head addVersion",   // whether two writes are of one commit
+	"kv/replication/seal now",   // whether the clock has seen a newer timestamp
+	"kv/scan/colscan shard",     // which versions are the changes of a segment
 }
 
 // Only package copies decides whether a copy of a shard's rows is current, because a wrong answer hides
@@ -41,10 +41,10 @@ var mayCompare = []string{
 func TestOnlyCopiesComparesCommits(t *testing.T) {
 	sources := sourceImporter{token.NewFileSet(), map[string]*types.Package{}}
 	var found []string
-	for _, pkg := range order {
+	for _, pkg := range packages(t) {
 		isKeeper := slices.Contains(copyKeepers, pkg)
-		if pkg == "kv/internal/storage/copies" || !isKeeper && !slices.ContainsFunc(importsOf(t, pkg), func(imp string) bool {
-			return imp == module+"kv/segment" || imp == module+"kv/packedindex" || imp == module+"kv/internal/reading/head"
+		if pkg == "kv/storage/copies" || !isKeeper && !slices.ContainsFunc(importsOf(t, pkg), func(imp string) bool {
+			return imp == module+"kv/storage/segment" || imp == module+"kv/scan/packedindex" || imp == module+"kv/scan/head"
 		}) {
 			continue
 		}
@@ -60,7 +60,7 @@ func TestOnlyCopiesComparesCommits(t *testing.T) {
 				for node := range ast.Preorder(declaration) {
 					if e, ok := node.(*ast.BinaryExpr); ok && comparesCommits(info, e, isKeeper) {
 						if found = append(found, name); !slices.Contains(mayCompare, name) {
-							t.Errorf("%s: %s: ask kv/internal/storage/copies instead", sources.files.Position(e.Pos()), types.ExprString(e))
+							t.Errorf("%s: %s: ask kv/storage/copies instead", sources.files.Position(e.Pos()), types.ExprString(e))
 						}
 					}
 				}

@@ -3,8 +3,9 @@ package layering
 import (
 	"go/build"
 	"os"
-	"path"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,59 +20,18 @@ func importsOf(t *testing.T, pkg string) []string {
 	return dir.Imports
 }
 
-// group is a table of the code map, with its position there.
-type group struct {
-	name     string
-	position int
-}
-
-// readCodeMap returns the group of each package that has a row in the code map.
-func readCodeMap(t *testing.T) map[string]group {
+// The code map of ARCHITECTURE.md names the layers in their order, each with a link to its description.
+func TestCodeMapNamesTheLayers(t *testing.T) {
 	text, err := os.ReadFile("../../ARCHITECTURE.md")
 	require.NoError(t, err)
 	_, codeMap, _ := strings.Cut(string(text), "\n## Code map\n")
-	groups, current := map[string]group{}, group{}
-	for line := range strings.Lines(codeMap) {
-		if strings.HasPrefix(line, "#") {
-			current = group{strings.Trim(line, "# \n"), current.position + 1}
-		} else if cells := strings.Split(line, "|"); len(cells) > 2 && strings.Contains(cells[1], "/") {
-			folder, _, _ := strings.Cut(strings.TrimSpace(cells[1]), "/")
-			for name := range strings.SplitSeq(cells[1], ",") { // a later name may lack the folder
-				groups[folder+"/"+strings.TrimPrefix(strings.TrimSpace(name), folder+"/")] = current
-			}
+	var named []string
+	for _, link := range regexp.MustCompile(`\[([\w/]+)\]\(([\w/]+)/\w+\.go\)`).FindAllStringSubmatch(codeMap, -1) {
+		if link[1] == link[2] && slices.Contains(layers, link[1]) {
+			named = append(named, link[1])
 		}
 	}
-	return groups
-}
-
-// A group of the code map imports only the groups before it, so no two import each other. A package without
-// a row belongs to the group of its parent, or else to its top-level folder if that is a single group.
-func TestGroupsImportEarlierGroups(t *testing.T) {
-	groups := readCodeMap(t)
-	for pkg := range groups {
-		require.Contains(t, order, pkg, "the code map has a package that does not exist")
-	}
-	groups["planner"], groups["executor"] = groups["planner/bind"], groups["executor/op"]
-	groupOf := func(pkg string) group {
-		for ; groups[pkg].name == "" && pkg != "."; pkg = path.Dir(pkg) {
-		}
-		return groups[pkg]
-	}
-	for _, pkg := range order {
-		if strings.HasPrefix(pkg, "e2e/") {
-			continue
-		}
-		own := groupOf(pkg)
-		if own.name == "" {
-			t.Errorf("%s has no row in the code map", pkg)
-			continue
-		}
-		for _, imp := range importsOf(t, pkg) {
-			if other := groupOf(strings.TrimPrefix(imp, module)); strings.HasPrefix(imp, module) && other.position > own.position {
-				t.Errorf("%s (%s) imports %s of a later group (%s)", pkg, own.name, imp, other.name)
-			}
-		}
-	}
+	require.Equal(t, layers[:len(layers)-1], named, "e2e is described in CONTRIBUTING.md")
 }
 
 // The readers of stored rows, with their tests, link neither Raft nor etcd.
@@ -89,12 +49,12 @@ func TestReadersNeedNoCluster(t *testing.T) {
 			}
 		}
 	}
-	for pkg, g := range readCodeMap(t) {
-		if g.name == "Reading" {
+	for _, pkg := range packages(t) {
+		if strings.HasPrefix(pkg, "kv/scan/") {
 			dir, err := build.ImportDir(filepath.Join("../..", pkg), 0)
 			require.NoError(t, err)
 			visit(pkg, append(append(dir.Imports, dir.TestImports...), dir.XTestImports...))
 		}
 	}
-	require.Contains(t, importers, "kv/store", "the code map has no group Reading")
+	require.Contains(t, importers, "kv/storage/store")
 }

@@ -7,57 +7,74 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 )
 
 const module = "github.com/dejaq/fasti/"
 
-// order lists every package, bottom first, which is also the order to read them
-// in. A package may import those before it. This is a statement of policy: do not
-// edit it to make a build pass.
-var order = []string{
-	"meta/tick", "meta/types", "meta/schema", "meta/etcd/member", "meta/etcd/etcdserver", "meta/etcd", "meta/live", "meta/catalog", "meta/cluster", "meta/placement",
+// layers lists the folders, bottom first, which is also the order to read them in. A package belongs
+// to the innermost listed folder that contains it, and may import its own layer and those before it.
+// This is a statement of policy: do not edit it to make a build pass.
+var layers = []string{
+	"meta",
+	"kv/base", "kv/column", "kv/storage", "kv/scan", "kv/replication", "kv/txn", "kv/cluster",
+	"sql/sqlerr", "sql/value", "sql/syntax", "sql/function", "sql/expr", "sql/routine",
+	"planner",
+	"executor/base", "executor/eval", "executor/operator", "executor",
+	"server/config", "server/protocol", "server/service", "server/session", "server/prom", "server/http", "server/node", "server/embedded",
+	"cmd",
+	"e2e",
+}
 
-	"kv/invariants", "kv/portable", "kv/admission", "kv/background", "kv/batch", "kv/hashtable", "kv/decimal", "kv/vector", "kv/vector/vectortest", "kv/nested", "kv/encoding", "kv/keys", "kv/wire",
-	"kv/store", "kv/directory", "kv/segment", "kv/mvcc", "kv/keysort", "kv/internal/storage/copies", "kv/internal/storage/rowstore", "kv/internal/storage/rowsort", "kv/layout",
-	"kv/internal/storage/indexkey", "kv/writeindex", "kv/txnid", "kv/rowlock",
-	"kv/read", "kv/internal/reading/readtest", "kv/internal/reading/head", "kv/internal/reading/colscan", "kv/packedindex",
-	"kv/wal", "kv/raftlog", "kv/replica", "kv/rpc/rpctest", "kv/rpc", "kv/tso", "kv/route", "kv/liveness", "kv/manager",
-	"kv/tablelock", "kv/seal", "kv/internal/transaction/txnerr", "kv/internal/transaction/lookahead", "kv/internal/transaction/writebuf", "kv/internal/reading/localscan", "kv/internal/reading/remotescan", "kv/internal/transaction/readset",
-	"kv/internal/maintenance/check", "kv/internal/transaction/fill", "kv/internal/transaction/indexbuild", "kv/internal/maintenance/leadertask", "kv/internal/maintenance/cleanup",
-	"kv/txn", "kv/txn/txntest", "kv/feed", "kv/move", "kv/balancer", "kv/heal", "kv/rescue", "kv/salvage", "kv/sim",
+// private lists the packages that only their own top-level folder may import. Several layers of that
+// folder use each of them, so none can be below an internal folder of its layer.
+var private = []string{
+	"kv/storage/copies", "kv/storage/indexkey", "kv/storage/rowsort", "kv/storage/rowstore",
+	"kv/scan/colscan", "kv/scan/head", "kv/scan/readtest", "kv/txn/cleanup",
+	"server/session/maintenance", "server/session/statement",
+}
 
-	"sql/sqlerr", "sql/charset", "sql/regex", "sql/json/jsontest", "sql/ranges", "sql/json", "sql/json/path", "sql/textsearch", "sql/trigram", "sql/inverted", "sql/lex", "sql/ast", "sql/ast/asttest", "sql/shape", "sql/skel", "sql/translate",
-	"sql/utility", "sql/parse", "sql/redact", "sql/plsyntax", "sql/format", "sql/summary", "sql/value", "sql/pghash", "sql/tochar", "sql/function", "sql/expr", "sql/routine",
+// layerOf returns the position of a package's layer in layers, or -1.
+func layerOf(pkg string) int {
+	for ; pkg != "."; pkg = path.Dir(pkg) {
+		if i := slices.Index(layers, pkg); i >= 0 {
+			return i
+		}
+	}
+	return -1
+}
 
-	"planner/privilege", "planner/policy", "planner/partition", "planner/keytype", "planner/physical", "planner/logical", "planner/span", "planner/resolve", "planner/stored", "planner/bound", "planner/acl", "planner/bind",
-	"planner/ddl", "planner/joingraph", "planner/estimate", "planner/path", "planner/lower", "planner/rules", "planner", "planner/reuse",
+// goFiles returns the paths, from the repository's root, of all Go files outside test data.
+func goFiles(t *testing.T) (files []string) {
+	t.Helper()
+	require.NoError(t, fs.WalkDir(os.DirFS("../.."), ".", func(file string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && (slices.Contains([]string{"testdata", "bin", "node_modules"}, d.Name()) || file != "." && d.Name()[0] == '.'):
+			return fs.SkipDir
+		case path.Ext(file) == ".go":
+			files = append(files, file)
+		}
+		return nil
+	}))
+	return files
+}
 
-	"executor/shortcut", "executor/spool", "executor/op", "executor/op/optest", "executor/sketch", "executor/kernel",
-	"executor/builtin/compare", "executor/builtin/numeric", "executor/builtin/datetime", "executor/builtin/text", "executor/builtin/array",
-	"executor/builtin/json", "executor/builtin/inet", "executor/builtin/ranges", "executor/builtin/series", "executor/builtin/system", "executor/builtin/cast", "executor/builtin/toolkit", "executor/builtin/search",
-	"executor/builtin", "executor/compute", "executor/hash", "executor/keyfilter", "executor/demand", "executor/filter",
-	"executor/project", "executor/sort", "executor/limit", "executor/scan", "executor/scan/scantest", "executor/agg",
-	"executor/exchange", "executor/bucket", "executor/join", "executor/chunk",
-	"executor/window", "executor/piece", "executor/gapfill", "executor/lock", "executor/values", "executor/trigger", "executor/write", "executor/ddl",
-	"executor/sqlfunc", "executor/plpgsql", "executor/fragment", "executor", "executor/delegate",
-
-	"server/config", "server/logsummary", "server/audit", "server/clock", "server/notify", "server/due", "server/auth", "server/hba", "server/rowenc", "server/pgoutput", "server/copyio", "server/socket", "server/pgwire", "server/stats", "server/vitals", "server/monitor", "server/statistics", "server/jobs", "server/backup/schedule", "server/syscat",
-	"server/settings", "server/expiry", "server/rollup", "server/backup", "server/backup/place", "server/backup/archive", "server/kept", "server/foreignkey", "server/sequence", "server/quota", "server/udf",
-	"server/internal/statement", "server/internal/maintenance", "server/internal/timescale", "server/internal/undo", "server/internal/dump", "server/internal/replication", "server/session", "server/admin",
-	"server/point", "server/prom/sample/sampletest", "server/prom/sample", "server/prom/seriesindex", "server/prom/store", "server/prom/readapi", "server/ingest/load", "server/ingest", "server/console", "server/disk", "server/metrics", "server/peer", "server/datadir", "server/recovery", "server/node", "server/embedded",
-	"server/prom/query", // after the node, so that programs that embed one do not depend on Prometheus
-
-	"cmd/internal/record", "cmd/internal/literal", "cmd/internal/textfile", "cmd/internal/parquetfile", "cmd/internal/workbook", "cmd/internal/load", "cmd/internal/export",
-	"cmd/internal/connstring", "cmd/internal/demo", "cmd/internal/migrate", "cmd/internal/gcpace",
-	"cmd/fasti", "cmd/broker",
-
-	"e2e/layering", "e2e/fastitest", "e2e/sicknode", "e2e/roundtrip", "e2e/previous", "e2e/logictest", "e2e/isolation", "e2e/differential", "e2e/hiddenrows", "e2e/clients", "e2e/manual", "e2e/ingest", "e2e/promql", "e2e/install", "e2e/recovery", "e2e/rollup", "e2e/aging", "e2e/background", "e2e/histories", "e2e/backup", "e2e/undo", "e2e/databases", "e2e/access", "e2e/migrate", "e2e/feeds", "e2e/cluster", "e2e/arm64", "e2e/bench",
+// packages returns the folders that have Go files, sorted by name.
+func packages(t *testing.T) (folders []string) {
+	t.Helper()
+	for _, file := range goFiles(t) {
+		folders = append(folders, path.Dir(file))
+	}
+	slices.Sort(folders)
+	return slices.Compact(folders)
 }
 
 // doors names, for each large dependency, the one package that imports it. Raft has a second one,
@@ -65,91 +82,62 @@ var order = []string{
 var doors = map[string]string{
 	"go.etcd.io/etcd":                     "meta/etcd meta/etcd/member meta/etcd/etcdserver",
 	"go.etcd.io/etcd/server/v3/embed":     "meta/etcd/etcdserver",
-	"go.etcd.io/raft":                     "kv/replica kv/raftlog",
-	"github.com/cockroachdb/pebble":       "kv/store",
-	"github.com/pingcap/tidb/pkg/parser":  "sql/skel",
-	"github.com/jackc/pgproto3":           "server/pgwire",
+	"go.etcd.io/raft":                     "kv/replication/replica kv/replication/raftlog",
+	"github.com/cockroachdb/pebble":       "kv/storage/store",
+	"github.com/pingcap/tidb/pkg/parser":  "sql/syntax/skel",
+	"github.com/jackc/pgproto3":           "server/protocol/pgwire",
 	"github.com/parquet-go/parquet-go":    "cmd/internal/parquetfile",
 	"github.com/xuri":                     "cmd/internal/workbook",
-	"github.com/blevesearch/snowballstem": "sql/textsearch",
-	"github.com/minio/minio-go":           "server/backup/place",
+	"github.com/blevesearch/snowballstem": "sql/value/textsearch",
+	"github.com/minio/minio-go":           "server/service/backup/place",
 	"github.com/prometheus/prometheus":    "server/prom/query e2e/promql",
-	"github.com/xdg-go/scram":             "server/auth",
+	"github.com/xdg-go/scram":             "server/protocol/auth",
 
 	// Any other importer would link the server into most test binaries. Tests may start it.
-	module + "meta/etcd/etcdserver": "kv/txn/txntest server/datadir server/recovery server/node",
+	module + "meta/etcd/etcdserver": "kv/txn/txntest server/node/datadir server/node/recovery server/node",
 
 	// Journals are the business of the row store alone.
-	module + "kv/directory": "kv/directory kv/mvcc kv/internal/storage/rowstore",
+	module + "kv/storage/directory": "kv/storage/directory kv/storage/mvcc kv/storage/rowstore",
 }
 
 // journalNames are the names that tell of journals, or read around the row store. Only tests and the
-// packages that may import kv/directory use them. The IsBusy without arguments is that of kv/admission.
+// packages that may import kv/storage/directory use them. The IsBusy without arguments is that of kv/base/admission.
 var journalNames = regexp.MustCompile(`\.(IsBusy\b([^(]|\([^)])|NewSeeker\b)`)
 
-// never lists imports that order would allow and the architecture does not.
+// never lists imports that layers would allow and the architecture does not.
 var never = map[string][]string{
-	"planner": {"kv/store", "kv/mvcc", "kv/replica", "kv/read", "kv/txn"}, // planning touches no stored data
-	"sql":     {"kv/store", "kv/mvcc", "kv/replica", "kv/read", "kv/txn", "meta/etcd", "meta/catalog", "meta/cluster"},
+	"planner": {"kv/storage/store", "kv/storage/mvcc", "kv/replication/replica", "kv/scan/read", "kv/txn"}, // planning touches no stored data
+	"sql":     {"kv/storage/store", "kv/storage/mvcc", "kv/replication/replica", "kv/scan/read", "kv/txn", "meta/etcd", "meta/catalog", "meta/cluster"},
 	"kv":      {"meta/catalog"},
 }
 
 // TestImportsPointDown parses the imports of every Go file, tests included, and
-// compares them with order, doors and never.
+// compares them with layers, private, doors and never.
 func TestImportsPointDown(t *testing.T) {
-	const root = "../.."
 	fset := token.NewFileSet()
-	seen := map[string]bool{}
-	err := filepath.WalkDir(root, func(file string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case d.IsDir() && (d.Name() == "testdata" || d.Name() == "bin" || strings.HasPrefix(d.Name(), ".") && len(d.Name()) > 2):
-			return fs.SkipDir
-		case filepath.Ext(file) != ".go":
-			return nil
+	for _, file := range goFiles(t) {
+		pkg, isTest := path.Dir(file), strings.HasSuffix(file, "_test.go")
+		if layerOf(pkg) < 0 {
+			t.Errorf("%s: package %s is in no layer", file, pkg)
 		}
-		rel, err := filepath.Rel(root, file)
-		if err != nil {
-			return err
-		}
-		pkg := path.Dir(filepath.ToSlash(rel))
-		if !seen[pkg] && !slices.Contains(order, pkg) {
-			t.Errorf("%s: package %s is missing from order", rel, pkg)
-		}
-		seen[pkg] = true
-		source, err := os.ReadFile(file)
-		if err != nil {
-			return err
-		}
-		if strings.HasPrefix(pkg, "kv/") && !strings.HasSuffix(file, "_test.go") && !slices.Contains(strings.Fields(doors[module+"kv/directory"]), pkg) {
+		source, err := os.ReadFile("../../" + file)
+		require.NoError(t, err)
+		if strings.HasPrefix(pkg, "kv/") && !isTest && !slices.Contains(strings.Fields(doors[module+"kv/storage/directory"]), pkg) {
 			if name := journalNames.Find(source); name != nil {
-				t.Errorf("%s: uses %s: only the row store may", rel, name)
+				t.Errorf("%s: uses %s: only the row store may", file, name)
 			}
 		}
 		f, err := parser.ParseFile(fset, file, source, parser.ImportsOnly)
-		if err != nil {
-			return err
-		}
+		require.NoError(t, err)
 		for _, spec := range f.Imports {
 			imp, err := strconv.Unquote(spec.Path.Value)
-			if err != nil {
-				return err
-			}
-			if why := forbidden(pkg, imp, strings.HasSuffix(file, "_test.go")); why != "" {
-				t.Errorf("%s: imports %s: %s", rel, imp, why)
+			require.NoError(t, err)
+			if why := forbidden(pkg, imp, isTest); why != "" {
+				t.Errorf("%s: imports %s: %s", file, imp, why)
 			}
 		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
-	for _, pkg := range order {
-		if !seen[pkg] {
-			t.Errorf("order lists %s, which has no Go file", pkg)
-		}
-	}
+	require.Subset(t, packages(t), private)
 }
 
 // forbidden returns why pkg may not import imp, or "". A test may look up inside
@@ -168,9 +156,12 @@ func forbidden(pkg, imp string, test bool) string {
 		return ""
 	}
 	folder, _, _ := strings.Cut(pkg, "/")
+	sameFolder := strings.HasPrefix(local, folder+"/")
 	switch {
-	case slices.Index(order, local) > slices.Index(order, pkg) && !(test && strings.HasPrefix(local, folder+"/")):
-		return "imports point down; see order"
+	case layerOf(local) > layerOf(pkg) && (!test || !sameFolder):
+		return "imports point down; see layers"
+	case slices.Contains(private, local) && !sameFolder:
+		return "see private"
 	case slices.Contains(never[folder], local) && !test && !strings.HasSuffix(pkg, "test"): // only tests import such a helper
 		return "see never"
 	}

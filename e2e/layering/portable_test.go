@@ -16,16 +16,16 @@ var inexact = regexp.MustCompile(`^(A?([Ss]in|[Cc]os|[Tt]an)h?|Atan2|Sincos|Exp(
 
 // mayBeInexact lists the packages in which the last bit of a float changes no result of SQL.
 var mayBeInexact = []string{
-	"kv/portable",      // it asks package math only about special values
+	"kv/base/portable", // it asks package math only about special values
 	"meta/cluster",     // one node chooses the group of a new shard, and stores its choice
 	"planner/estimate", // costs
 }
 
-// An index on an expression needs the same value on every processor, so the server calls kv/portable
+// An index on an expression needs the same value on every processor, so the server calls kv/base/portable
 // instead of the inexact functions of package math. The test searches the syntax trees for them.
 func TestFloatsArePortable(t *testing.T) {
 	fset := token.NewFileSet()
-	for _, pkg := range order {
+	for _, pkg := range packages(t) {
 		if slices.Contains(mayBeInexact, pkg) || strings.HasPrefix(pkg, "e2e/") || strings.HasPrefix(pkg, "cmd/") {
 			continue
 		}
@@ -41,7 +41,7 @@ func TestFloatsArePortable(t *testing.T) {
 			for node := range ast.Preorder(tree) {
 				if s, ok := node.(*ast.SelectorExpr); ok {
 					if x, ok := s.X.(*ast.Ident); ok && x.Name == "math" && inexact.MatchString(s.Sel.Name) {
-						t.Errorf("%s: math.%s differs between processors; use kv/portable", fset.Position(s.Pos()), s.Sel.Name)
+						t.Errorf("%s: math.%s differs between processors; use kv/base/portable", fset.Position(s.Pos()), s.Sel.Name)
 					}
 				}
 			}

@@ -22,7 +22,7 @@ var (
 	waitsForTime = regexp.MustCompile(`^(time\.(After|Sleep|NewTimer)|tick\.\w+|(.*\.)?sleep|pause|.*[tT]imer\.Reset)$`)
 )
 
-// Periodic work belongs in kv/background. This test finds the server's functions that wait for a timer
+// Periodic work belongs in kv/base/background. This test finds the server's functions that wait for a timer
 // in a loop, and compares them with the list of exceptions.
 func TestTimerLoopsAreJobs(t *testing.T) {
 	list, err := os.ReadFile("timer-loops.txt")
@@ -41,7 +41,7 @@ func TestTimerLoopsAreJobs(t *testing.T) {
 			switch {
 			case err != nil:
 				return err
-			case d.Name() == "node_modules" || d.Name() == "testdata" || file == "kv/background":
+			case d.Name() == "node_modules" || d.Name() == "testdata" || file == "kv/base/background":
 				return fs.SkipDir
 			case path.Ext(file) != ".go" || strings.HasSuffix(file, "_test.go"):
 				return nil

@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/server/ingest"
+	"github.com/dejaq/fasti/server/http/ingest"
 	"github.com/dejaq/fasti/server/prom/query"
 	"github.com/dejaq/fasti/server/prom/sample/sampletest"
 )

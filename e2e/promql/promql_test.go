@@ -27,7 +27,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/server/config"
-	"github.com/dejaq/fasti/server/ingest"
+	"github.com/dejaq/fasti/server/http/ingest"
 	"github.com/dejaq/fasti/server/node"
 	"github.com/dejaq/fasti/server/prom/query"
 	"github.com/dejaq/fasti/server/prom/sample/sampletest"

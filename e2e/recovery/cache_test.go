@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
-	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/storage/store"
 )
 
 var fillsCaches = flag.Bool("full-caches", false, "run TestFullCaches, which needs a server that is built without cgo")

@@ -27,7 +27,7 @@ func TestFullDisk(t *testing.T) {
 	fastitest.Parallel(t)
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1g"); err != nil {
-		t.Skipf("no disk of its own (server/disk tests the same with a simulated one): %v", err)
+		t.Skipf("no disk of its own (server/service/disk tests the same with a simulated one): %v", err)
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 	data := filepath.Join(dir, "data")

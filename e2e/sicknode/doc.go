@@ -9,7 +9,7 @@
 //	behind   the clock is a year behind
 //
 // The faults spare etcd, which opens its files and reads the clock by itself. The environment variable
-// TEST_DIRECTORY, a size such as 16KiB, bounds the memory of kv/directory.
+// TEST_DIRECTORY, a size such as 16KiB, bounds the memory of kv/storage/directory.
 //
 // With --embedded the node runs through package embedded instead, and has none of these faults.
 package main

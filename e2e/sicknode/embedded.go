@@ -7,9 +7,9 @@ import (
 	"os"
 
 	"github.com/dejaq/fasti/server/config"
-	"github.com/dejaq/fasti/server/datadir"
 	"github.com/dejaq/fasti/server/embedded"
 	"github.com/dejaq/fasti/server/node"
+	"github.com/dejaq/fasti/server/node/datadir"
 )
 
 const embeddedFlag = "--embedded"

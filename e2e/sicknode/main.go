@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/server/config"
 	"github.com/dejaq/fasti/server/node"
 )

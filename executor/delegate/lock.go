@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/executor"
-	"github.com/dejaq/fasti/executor/limit"
-	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/operator/limit"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
-	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/planner/physical"
 )

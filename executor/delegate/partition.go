@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/layout"
+	"github.com/dejaq/fasti/kv/column/keys"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/storage/layout"
 	"github.com/dejaq/fasti/kv/txn"
-	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/executor/base/shortcut"
 	"github.com/dejaq/fasti/executor/fragment"
-	"github.com/dejaq/fasti/executor/shortcut"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
-	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
 )

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/executor/fragment"
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"

@@ -8,12 +8,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/sort"
-	"github.com/dejaq/fasti/executor/values"
-	"github.com/dejaq/fasti/kv/read"
-	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/operator/sort"
+	"github.com/dejaq/fasti/executor/operator/values"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/column/wire"
+	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
 )

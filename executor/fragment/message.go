@@ -5,10 +5,10 @@ import (
 	"math"
 	"time"
 
-	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/txn"
-	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"

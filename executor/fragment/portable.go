@@ -5,8 +5,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/dejaq/fasti/executor/compute"
-	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/eval/compute"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"

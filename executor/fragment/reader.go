@@ -4,8 +4,8 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/kv/column/vector"
 )
 
 // reader is the operator of one site's rows. Running.Close closes its stream.

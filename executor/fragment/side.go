@@ -3,10 +3,10 @@ package fragment
 import (
 	"fmt"
 
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/values"
-	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/operator/values"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/planner/physical"
 )
 

@@ -7,8 +7,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/txn"
-	"github.com/dejaq/fasti/kv/wire"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )

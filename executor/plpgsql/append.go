@@ -1,11 +1,11 @@
 package plpgsql
 
 import (
-	"github.com/dejaq/fasti/kv/nested"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/nested"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/sql/plsyntax"
 	"github.com/dejaq/fasti/sql/routine"
+	"github.com/dejaq/fasti/sql/syntax/plsyntax"
 )
 
 // This file changes array variables in place. Computing a new array for each element would make

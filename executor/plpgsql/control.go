@@ -3,12 +3,12 @@ package plpgsql
 import (
 	"fmt"
 
-	"github.com/dejaq/fasti/kv/nested"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/nested"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/sql/plsyntax"
 	"github.com/dejaq/fasti/sql/routine"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/plsyntax"
 )
 
 // jump is a transfer of control that is under way. The zero value goes on to the next statement.

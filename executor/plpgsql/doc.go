@@ -1,4 +1,4 @@
-// Package plpgsql interprets PL/pgSQL. It walks the tree that sql/plsyntax has parsed, and runs all
+// Package plpgsql interprets PL/pgSQL. It walks the tree that sql/syntax/plsyntax has parsed, and runs all
 // embedded SQL, including every expression, through a routine.Runtime.
 //
 // A program keeps the plans of its SQL between calls. Each call has its own variables, so a program

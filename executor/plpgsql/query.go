@@ -4,12 +4,12 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/sql/lex"
-	"github.com/dejaq/fasti/sql/plsyntax"
 	"github.com/dejaq/fasti/sql/routine"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/lex"
+	"github.com/dejaq/fasti/sql/syntax/plsyntax"
 )
 
 // prepare returns the statement of a query and the variables that it sees.

@@ -9,10 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
-	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/replication/route"
+	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

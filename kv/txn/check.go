@@ -5,12 +5,12 @@ import (
 	"errors"
 	"math"
 
-	"github.com/dejaq/fasti/kv/internal/maintenance/check"
-	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/layout"
-	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/read"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/keys"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/scan/read"
+	"github.com/dejaq/fasti/kv/storage/layout"
+	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/kv/txn/internal/check"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

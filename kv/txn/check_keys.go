@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 
-	"github.com/dejaq/fasti/kv/internal/maintenance/check"
-	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
-	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/route"
-	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/kv/column/wire"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/replication/route"
+	"github.com/dejaq/fasti/kv/txn/internal/check"
+	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
+	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
-	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
-	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/layout"
-	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/column/keys"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/storage/layout"
+	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
+	"github.com/dejaq/fasti/kv/txn/internal/writebuf"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )

@@ -13,14 +13,14 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/dejaq/fasti/kv/admission"
-	"github.com/dejaq/fasti/kv/internal/transaction/readset"
-	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
-	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
-	"github.com/dejaq/fasti/kv/liveness"
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/route"
-	"github.com/dejaq/fasti/kv/tablelock"
+	"github.com/dejaq/fasti/kv/base/admission"
+	"github.com/dejaq/fasti/kv/replication/liveness"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/replication/route"
+	"github.com/dejaq/fasti/kv/txn/internal/readset"
+	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
+	"github.com/dejaq/fasti/kv/txn/internal/writebuf"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

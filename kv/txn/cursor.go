@@ -3,7 +3,7 @@ package txn
 import (
 	"context"
 
-	"github.com/dejaq/fasti/kv/internal/reading/localscan"
+	"github.com/dejaq/fasti/kv/txn/internal/localscan"
 )
 
 // Cursor is the snapshot of a query that continues after later statements have begun. It keeps the

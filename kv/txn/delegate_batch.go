@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"github.com/dejaq/fasti/kv/batch"
-	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
-	"github.com/dejaq/fasti/kv/route"
-	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/kv/base/batch"
+	"github.com/dejaq/fasti/kv/column/wire"
+	"github.com/dejaq/fasti/kv/replication/route"
+	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

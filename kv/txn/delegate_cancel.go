@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/route"
-	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/kv/column/wire"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/replication/route"
 )
 
 // The stream of a delegated write carries the only copy of its result, and the site commits without

@@ -6,11 +6,11 @@ import (
 	"math"
 	"slices"
 
-	"github.com/dejaq/fasti/kv/admission"
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/route"
-	"github.com/dejaq/fasti/kv/tablelock"
-	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/kv/base/admission"
+	"github.com/dejaq/fasti/kv/column/wire"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/replication/route"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

@@ -11,13 +11,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/background"
-	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/read"
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/store"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/base/background"
+	"github.com/dejaq/fasti/kv/column/keys"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/scan/read"
+	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

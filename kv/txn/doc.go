@@ -1,7 +1,7 @@
 // Package txn coordinates transactions. It buffers a transaction's writes, routes rows to shards
 // and shards to replication groups, commits in one or two phases, and decides which rows a
 // statement may see. It is the only package that knows both where data is placed (meta/cluster)
-// and how data is changed (kv/replica). docs/commit-protocol.md describes the commit protocol, and
+// and how data is changed (kv/replication/replica). docs/commit-protocol.md describes the commit protocol, and
 // ARCHITECTURE.md defines the terms slice, shard, part and segment.
 //
 // Work that is more than one transaction is in internal packages, most of which a caller reaches through
@@ -225,4 +225,22 @@
 // writer until someone notices it. The price is the passes and two changes of the
 // descriptor, each of which makes new writers wait briefly. Even NOWAIT and SKIP LOCKED wait for
 // the build's short row locks.
+//
+// # Packages in this folder
+//
+// The code in this folder may touch several groups in one transaction.
+//
+//   - tablelock: a node's table locks, in PostgreSQL's eight modes.
+//   - internal/txnerr: the errors that kv/txn shares with the packages below it.
+//   - internal/writebuf: holds a transaction's uncommitted writes, and shows them to its scans on
+//     any node.
+//   - internal/localscan: prunes shards, chooses a source, and reads versions and indexes on this
+//     node.
+//   - internal/remotescan: reads from other nodes, and serves their reads.
+//   - internal/lookahead: predicts which tables will need shards next, so that one write of the
+//     metadata creates them all.
+//   - internal/readset: records the reads of a serializable transaction, and validates them at
+//     commit.
+//   - cleanup: decides what to remove: old versions, unused index entries, empty or dropped shards,
+//     and expired slices.
 package txn

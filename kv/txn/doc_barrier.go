@@ -68,5 +68,5 @@ package txn
 // before C was reserved, so the reader's copy contains the shard. Announcements are kept only in
 // memory, so the oracle of a new manager starts from etcd's newest revision.
 //
-// A shard can also change its group. kv/move describes that protocol, and why a reader may use the
+// A shard can also change its group. kv/cluster/move describes that protocol, and why a reader may use the
 // old group for a while.

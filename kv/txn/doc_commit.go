@@ -69,7 +69,7 @@ package txn
 // # Invariants
 //
 // Comments and tests in kv/ cite these by number. The oracle's invariants T1 to T3 are in
-// kv/tso/doc.go, and the coordinator's X1 to X7 are in doc.go.
+// kv/replication/tso/doc.go, and the coordinator's X1 to X7 are in doc.go.
 //
 //   - I1: The effects of a log entry, including its applied index, are one batch in the data store.
 //   - I2: As an exception to I1, journal pages and the versions of a large transaction may be

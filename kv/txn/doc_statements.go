@@ -122,7 +122,7 @@ package txn
 //     commits, and all of its own are below them. So it returns the state at one timestamp within
 //     the statement.
 //   - Short queries travel in batches (Txn.DelegateQuery). A coordinator has one batch on its way
-//     to each site, and the queries that arrive meanwhile form the next one (kv/batch). A second
+//     to each site, and the queries that arrive meanwhile form the next one (kv/base/batch). A second
 //     batch leaves with 4 queries, and any further one with 16. The batch takes one timestamp as it
 //     leaves, when all its queries have begun. If the coordinator or the site is the manager, that
 //     timestamp needs no messages of its own (Oracle.NowWithCall). A query that has not finished

@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/read"
-	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/column/keys"
+	"github.com/dejaq/fasti/kv/scan/read"
+	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

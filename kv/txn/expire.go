@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
-	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
-	"github.com/dejaq/fasti/kv/tablelock"
+	"github.com/dejaq/fasti/kv/txn/cleanup"
+	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

@@ -3,9 +3,9 @@ package txn
 import (
 	"context"
 
-	"github.com/dejaq/fasti/kv/internal/maintenance/leadertask"
-	"github.com/dejaq/fasti/kv/internal/transaction/fill"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/txn/internal/fill"
+	"github.com/dejaq/fasti/kv/txn/internal/leadertask"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/internal/reading/head"
-	"github.com/dejaq/fasti/kv/read"
-	"github.com/dejaq/fasti/kv/store"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/scan/head"
+	"github.com/dejaq/fasti/kv/scan/read"
+	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

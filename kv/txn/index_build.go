@@ -4,12 +4,12 @@ import (
 	"context"
 	"math"
 
-	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
-	"github.com/dejaq/fasti/kv/internal/storage/indexkey"
-	"github.com/dejaq/fasti/kv/internal/transaction/indexbuild"
-	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/packedindex"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/scan/packedindex"
+	"github.com/dejaq/fasti/kv/storage/indexkey"
+	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/kv/txn/cleanup"
+	"github.com/dejaq/fasti/kv/txn/internal/indexbuild"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

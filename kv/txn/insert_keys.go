@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/dejaq/fasti/kv/internal/storage/indexkey"
+	"github.com/dejaq/fasti/kv/storage/indexkey"
 )
 
 // KeyTiming says whether Insert looks up the keys of new rows. Commit checks them in any case, so

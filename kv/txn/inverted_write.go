@@ -3,11 +3,11 @@ package txn
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/kv/internal/storage/indexkey"
-	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
-	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/keys"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/storage/indexkey"
+	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/kv/txn/internal/writebuf"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/read"
-	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/scan/read"
+	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 
-	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
-	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
-	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/route"
-	"github.com/dejaq/fasti/kv/tablelock"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/keys"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/replication/route"
+	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
+	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

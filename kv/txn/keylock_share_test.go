@@ -5,9 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/read"
-	"github.com/dejaq/fasti/kv/tablelock"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/scan/read"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 )
 
 // On a single node, TryLockKey finds and keeps a stored row, and does not wait for an update of it. It claims

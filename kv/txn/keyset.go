@@ -4,7 +4,7 @@ import (
 	"hash/maphash"
 	"slices"
 
-	"github.com/dejaq/fasti/kv/mvcc"
+	"github.com/dejaq/fasti/kv/storage/mvcc"
 )
 
 // keySet remembers for the primary keys that a transaction has written whether they

@@ -8,14 +8,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
-	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
-	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
-	"github.com/dejaq/fasti/kv/layout"
-	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/route"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/replication/route"
+	"github.com/dejaq/fasti/kv/storage/layout"
+	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
+	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
+	"github.com/dejaq/fasti/kv/txn/internal/writebuf"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/tablelock"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/live"
 )
 

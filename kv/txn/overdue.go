@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/dejaq/fasti/kv/tablelock"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/read"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

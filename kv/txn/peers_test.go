@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/manager"
-	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/replication/manager"
+	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/etcd"
 )

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"sync"
 
-	"github.com/dejaq/fasti/kv/manager"
+	"github.com/dejaq/fasti/kv/replication/manager"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

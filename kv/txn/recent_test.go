@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/read"
+	"github.com/dejaq/fasti/kv/scan/read"
 )
 
 // A query does not wait for a commit that waits for the disk, and does not see it. It sees the commit

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/txn/internal/writebuf"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

@@ -7,11 +7,11 @@ import (
 	"math"
 	"slices"
 
-	"github.com/dejaq/fasti/kv/internal/reading/localscan"
-	"github.com/dejaq/fasti/kv/layout"
-	"github.com/dejaq/fasti/kv/read"
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/scan/read"
+	"github.com/dejaq/fasti/kv/storage/layout"
+	"github.com/dejaq/fasti/kv/txn/internal/localscan"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )

@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/replication/route"
+	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/meta/cluster"
 )
 

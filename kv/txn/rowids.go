@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
+	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

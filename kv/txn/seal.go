@@ -3,10 +3,10 @@ package txn
 import (
 	"context"
 
-	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/seal"
+	"github.com/dejaq/fasti/kv/column/keys"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/replication/seal"
+	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )

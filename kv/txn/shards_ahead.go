@@ -6,10 +6,10 @@ import (
 	"log/slog"
 	"slices"
 
-	"github.com/dejaq/fasti/kv/internal/transaction/lookahead"
-	"github.com/dejaq/fasti/kv/internal/transaction/txnerr"
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/tablelock"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/txn/internal/lookahead"
+	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
 )

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/tablelock"
 	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/kv/txn/txntest"
 	"github.com/dejaq/fasti/meta/schema"
 )

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/dejaq/fasti/kv/read"
-	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/column/wire"
+	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

@@ -4,14 +4,14 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/dejaq/fasti/kv/internal/reading/localscan"
-	"github.com/dejaq/fasti/kv/internal/reading/remotescan"
-	"github.com/dejaq/fasti/kv/internal/transaction/writebuf"
-	"github.com/dejaq/fasti/kv/mvcc"
-	"github.com/dejaq/fasti/kv/read"
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/store"
-	"github.com/dejaq/fasti/kv/tablelock"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/scan/read"
+	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/kv/storage/store"
+	"github.com/dejaq/fasti/kv/txn/internal/localscan"
+	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
+	"github.com/dejaq/fasti/kv/txn/internal/writebuf"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"time"
 
-	"github.com/dejaq/fasti/kv/admission"
-	"github.com/dejaq/fasti/kv/background"
-	"github.com/dejaq/fasti/kv/internal/maintenance/cleanup"
-	"github.com/dejaq/fasti/kv/internal/maintenance/leadertask"
-	"github.com/dejaq/fasti/kv/layout"
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/tablelock"
+	"github.com/dejaq/fasti/kv/base/admission"
+	"github.com/dejaq/fasti/kv/base/background"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/storage/layout"
+	"github.com/dejaq/fasti/kv/txn/cleanup"
+	"github.com/dejaq/fasti/kv/txn/internal/leadertask"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 

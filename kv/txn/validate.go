@@ -6,10 +6,10 @@ import (
 	"math"
 	"time"
 
-	"github.com/dejaq/fasti/kv/internal/transaction/readset"
-	"github.com/dejaq/fasti/kv/read"
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/tablelock"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/scan/read"
+	"github.com/dejaq/fasti/kv/txn/internal/readset"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 )
 
 // ErrReadChanged means that another transaction has changed what a serializable transaction has

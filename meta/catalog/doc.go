@@ -28,7 +28,7 @@
 // changed and lacks /postgres.
 //
 // The schemas fasti, pg_catalog and information_schema are virtual; package
-// server/syscat computes their relations.
+// server/service/syscat computes their relations.
 //
 // # Databases
 //

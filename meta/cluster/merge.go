@@ -13,7 +13,7 @@ import (
 const mergePrefix = movesPrefix + "-merge/"
 
 // Merge is the record of shards that are being replaced by fewer and wider ones. It exists as long as
-// groups may have both copies of the rows. Package kv/move has the protocol.
+// groups may have both copies of the rows. Package kv/cluster/move has the protocol.
 type Merge struct {
 	// ID is a timestamp from the start of the merge. The groups know the targets as a move with that ID,
 	// and the sources as one with SourcesID, because one group may have both.

@@ -48,7 +48,7 @@ const (
 func (r MoveReason) String() string { return [...]string{"requested", "size", "load", "affinity"}[r] }
 
 // Move is the record of shards that move to another group. It exists as long as both groups may have
-// a copy of them. Package kv/move has the protocol.
+// a copy of them. Package kv/cluster/move has the protocol.
 type Move struct {
 	// ID is a timestamp from the start of the move.
 	ID       schema.Timestamp

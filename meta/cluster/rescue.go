@@ -17,7 +17,7 @@ const (
 )
 
 // Rescue records that a group which has lost its majority starts again from one replica (package
-// kv/rescue). The record stays until the group's tables have been repaired.
+// kv/cluster/rescue). The record stays until the group's tables have been repaired.
 type Rescue struct {
 	Group schema.GroupID
 	// Replica is the only voter in this Generation of the group's descriptor.

@@ -39,7 +39,7 @@
 //	/td/<id>                  uncommitted descriptors             (meta/catalog)
 //	/ddl, /decision           the last DDL commit                 (meta/catalog)
 //	/turn/…                   nodes that wait to change the catalog (meta/catalog)
-//	/slot/<name>              a replication slot                  (kv/feed)
+//	/slot/<name>              a replication slot                  (kv/cluster/feed)
 //	/seq/<id>                 a sequence's counter                (meta/catalog)
 //
 // All keys begin with "/". Names inside keys are path-escaped, so they contain no "/". The values of
@@ -61,7 +61,7 @@
 //
 // # Simulation
 //
-// Memory stands in for the servers in kv/sim. A Store that is connected to it runs its usual code
+// Memory stands in for the servers in kv/cluster/sim. A Store that is connected to it runs its usual code
 // for transactions, retries and mirrors, over a Link that the simulation controls.
 //
 // # Concurrency

@@ -148,7 +148,7 @@ func (v *View) Lapsed(c Coordinator) bool {
 	return living == c && !leased && string(v.values[c.key()].Value) == valueShared
 }
 
-// Banned reports whether groups may have been restarted without a node (package kv/rescue). Its
+// Banned reports whether groups may have been restarted without a node (package kv/cluster/rescue). Its
 // replicas must not be trusted, even if they have elected a leader.
 func (v *View) Banned(node schema.NodeID) bool { return slices.Contains(v.banned, node) }
 

@@ -1,7 +1,7 @@
 // Package placement decides where replicas and leaders belong. Next is a pure function from the
-// stored descriptors and the nodes' latest reports to the next steps. Package kv/balancer
+// stored descriptors and the nodes' latest reports to the next steps. Package kv/cluster/balancer
 // collects the reports and carries the steps out. NextShardMoves decides in the same way which shards
-// move to other groups, for package kv/move.
+// move to other groups, for package kv/cluster/move.
 //
 // # Priorities
 //

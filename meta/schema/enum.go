@@ -62,7 +62,7 @@ func (o *Object) TypeDef() *types.Def {
 
 // ArrayOID returns the OID of arrays over the type with the id, which has no
 // record of its own. Bit 31 tells it from the ids of objects; bits 28 to 30 are
-// the kind of derived OID, as server/syscat numbers them; the low bits of the id
+// the kind of derived OID, as server/service/syscat numbers them; the low bits of the id
 // follow from bit 11 on.
 func (id ObjectID) ArrayOID() uint32 { return 1<<31 | 1<<28 | uint32(id)<<11&(1<<28-1) }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // This file describes kept tables. A kept table has the storage that DROP TABLE, TRUNCATE or ALTER TABLE
-// has taken from another table, so that the mistake can be undone. Package server/kept has the rules.
+// has taken from another table, so that the mistake can be undone. Package server/service/kept has the rules.
 
 // KeptNamespace holds the kept tables. It is not a schema, and only superusers may name it.
 const KeptNamespace = "pg_kept"

@@ -6,7 +6,7 @@ import "fmt"
 // their state. It is not a schema, so statements cannot name these tables.
 const RollupNamespace = "pg_rollup"
 
-// Rollup makes a view a continuous aggregate. Package server/rollup describes how it is kept.
+// Rollup makes a view a continuous aggregate. Package server/service/rollup describes how it is kept.
 type Rollup struct {
 	// Source is the time-partitioned table, or the other continuous aggregate, whose time the view
 	// divides into buckets.

@@ -82,7 +82,7 @@ type Column struct {
 	// Depends lists what the default names.
 	Depends []Dependency
 	// Missing is the value of rows that were stored before the column was added,
-	// as kv/mvcc stores it; nil for NULL.
+	// as kv/storage/mvcc stores it; nil for NULL.
 	Missing []byte
 	Comment string
 	ACL     []Grant

@@ -1,6 +1,6 @@
 // Package types names the logical column types of SQL, each with the OID, the
 // size and the names that PostgreSQL 15 gives it. It knows no values and no
-// operations: sql/value has the text and binary forms, kv/vector the memory
+// operations: sql/value has the text and binary forms, kv/column/vector the memory
 // layout.
 package types
 
@@ -71,7 +71,7 @@ const (
 	Regcollation
 	Xid // what system columns of transactions have
 	Tid // the place of a row
-	// The results of the TimescaleDB toolkit's aggregates; sql/summary defines their values.
+	// The results of the TimescaleDB toolkit's aggregates; sql/value/summary defines their values.
 	CounterSummary
 	GaugeSummary
 	TimeWeightSummary

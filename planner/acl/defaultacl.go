@@ -9,8 +9,8 @@ import (
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // defaultKind is a kind of objects that default privileges speak of.

@@ -9,10 +9,10 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/parse"
 )
 
 // AsDefaultError words a type mismatch of a default as cookDefault does.

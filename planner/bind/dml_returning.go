@@ -7,8 +7,8 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/logical"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // returned is a bound RETURNING list.

@@ -10,11 +10,11 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
-	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/parse"
 )
 
 // through is a view through which rows of a table are written: its query reads one table, or

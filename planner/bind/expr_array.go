@@ -5,14 +5,14 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dejaq/fasti/kv/nested"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/nested"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 	"github.com/dejaq/fasti/sql/value"
 )
 
@@ -146,7 +146,7 @@ func bracketsOf(e *ast.Subscript) brackets {
 }
 
 // bounds binds the subscripts as integers. Of slices pattern says which bounds
-// are there (see executor/compute); in a row with a slice, [n] is [1:n].
+// are there (see executor/eval/compute); in a row with a slice, [n] is [1:n].
 func (b *Binder) bounds(r brackets, sc *scope) (args []expr.Expr, pattern string, err error) {
 	if len(r.subs) > nested.MaxDims {
 		return nil, "", resolve.WithPosition(value.TooManyDims(len(r.subs)), loc(r.x))

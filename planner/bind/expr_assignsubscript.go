@@ -2,9 +2,9 @@ package bind
 
 import (
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/routine"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // isSubscriptAssignment reports whether a call is routine.AssignSubscript.

@@ -37,7 +37,7 @@ func orderable(t types.Type, pos int) error {
 }
 
 // CheckKeyType refuses the types that cannot be in a primary key: those without an
-// order (42704), and jsonb, whose order kv/keys does not know.
+// order (42704), and jsonb, whose order kv/column/keys does not know.
 func CheckKeyType(t types.Type) error {
 	switch {
 	case !comparable(t) && !t.ID.IsArray():

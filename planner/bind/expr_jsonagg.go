@@ -3,7 +3,7 @@ package bind
 import (
 	"strings"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
@@ -11,7 +11,7 @@ import (
 )
 
 // jsonArguments makes the arguments of an aggregate that gives json or jsonb
-// values of these types, which is what its states take: executor/agg knows no
+// values of these types, which is what its states take: executor/operator/agg knows no
 // conversions. An array of json texts has one more argument, what divides them;
 // PostgreSQL begins a line for each array or row.
 func (b *Binder) jsonArguments(sig *function.Signature, args []expr.Expr, pos int) ([]expr.Expr, error) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // outputName is FigureColname: how an expression without AS is called.

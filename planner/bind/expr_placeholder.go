@@ -5,8 +5,8 @@ import (
 
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 	"github.com/dejaq/fasti/sql/value"
 )
 

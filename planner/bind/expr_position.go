@@ -1,6 +1,6 @@
 package bind
 
-import "github.com/dejaq/fasti/sql/ast"
+import "github.com/dejaq/fasti/sql/syntax/ast"
 
 // loc is exprLocation: where PostgreSQL points when it means a whole expression,
 // its leftmost token.

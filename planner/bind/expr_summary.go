@@ -6,9 +6,9 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // This file binds what is special about the summaries of the TimescaleDB toolkit: accessors that

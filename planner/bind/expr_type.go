@@ -3,7 +3,7 @@ package bind
 import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // current returns t with the definition that the statement's view has of it.

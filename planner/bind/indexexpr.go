@@ -5,9 +5,9 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/stored"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // indexExpr binds an expression of an index over the ids of row.

@@ -10,9 +10,9 @@ import (
 	"github.com/dejaq/fasti/planner/partition"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/stored"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // Partitions binds the definitions of partitioned tables and their partitions for one statement.

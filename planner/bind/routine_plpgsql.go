@@ -3,16 +3,16 @@ package bind
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/parse"
-	"github.com/dejaq/fasti/sql/plsyntax"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/parse"
+	"github.com/dejaq/fasti/sql/syntax/plsyntax"
 )
 
 // The entries of indexes and the rows of continuous aggregates are also computed outside sessions,

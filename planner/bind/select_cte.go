@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/planner/logical"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // sharedCTE is a WITH query that is bound once, whatever refers to it. Whether it

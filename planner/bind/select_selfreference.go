@@ -3,8 +3,8 @@ package bind
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // references lists the tables that a statement names without a schema, in their order and as

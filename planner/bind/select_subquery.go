@@ -5,8 +5,8 @@ import (
 
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // conjuncts appends the operands of nested ANDs to dst.

@@ -4,19 +4,19 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/planner/stored"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/format"
-	"github.com/dejaq/fasti/sql/parse"
-	"github.com/dejaq/fasti/sql/skel"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/format"
+	"github.com/dejaq/fasti/sql/syntax/parse"
+	"github.com/dejaq/fasti/sql/syntax/skel"
 )
 
 // viewing is what the text of a view being bound refers to: each table reference,

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // A view sees the columns that a relation had when the view was created, with one exception: a

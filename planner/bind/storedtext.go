@@ -6,9 +6,9 @@ import (
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/planner/stored"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/format"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/format"
 )
 
 // This file binds stored SQL: for a statement that runs it, and for package stored, whose

@@ -9,7 +9,7 @@ import (
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/planner/stored"
-	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // naming records what the names of the analyzed text stand for, while b binds that text. Its methods

@@ -4,7 +4,7 @@ import (
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // binder binds one statement that changes definitions.

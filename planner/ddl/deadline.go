@@ -4,14 +4,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/sql/ast"
-	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/format"
 )
 
 // This file binds the options due_column, due_by, due_unit, ttl_column and ttl_unit. Each of the two

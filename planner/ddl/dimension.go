@@ -7,13 +7,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
-	"github.com/dejaq/fasti/sql/ast"
-	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/format"
 )
 
 // dimension is a way to divide a hypertable. by_range and by_hash return it as JSON.

@@ -5,7 +5,7 @@
 // known only while that query runs. The session passes each call to BindCall at that point, and
 // runs the result as a statement of the same transaction.
 //
-// The result is a plan that applies a catalog change; executor/ddl runs it. Binding does no I/O and
+// The result is a plan that applies a catalog change; executor/operator/ddl runs it. Binding does no I/O and
 // changes nothing. When an ALTER TABLE must check or rewrite stored rows, the plan says so, and the
 // executor does the work in the same transaction.
 //

@@ -11,9 +11,9 @@ import (
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // defineDomain gives the new type o its base type, default and constraints.

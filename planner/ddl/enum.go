@@ -11,8 +11,8 @@ import (
 	"github.com/dejaq/fasti/planner/acl"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // maxLabel is the longest label of an enumeration, in bytes.

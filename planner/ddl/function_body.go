@@ -8,11 +8,11 @@ import (
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/planner/stored"
-	"github.com/dejaq/fasti/sql/ast"
-	"github.com/dejaq/fasti/sql/format"
-	"github.com/dejaq/fasti/sql/parse"
-	"github.com/dejaq/fasti/sql/plsyntax"
 	"github.com/dejaq/fasti/sql/routine"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/format"
+	"github.com/dejaq/fasti/sql/syntax/parse"
+	"github.com/dejaq/fasti/sql/syntax/plsyntax"
 )
 
 // checkBody validates the body of a new function, unless check_function_bodies is off. A body in

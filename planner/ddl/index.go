@@ -15,11 +15,11 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/planner/stored"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
-	"github.com/dejaq/fasti/sql/format"
-	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/format"
+	"github.com/dejaq/fasti/sql/syntax/parse"
 )
 
 // immutable refuses what an index cannot store: e, its "expression" or "predicate", may
@@ -373,7 +373,7 @@ func (b *binder) checkOrderedKey(t types.Type) error {
 	return indexable(t)
 }
 
-// indexable refuses the types whose keys have no order: kv/keys lists them that have.
+// indexable refuses the types whose keys have no order: kv/column/keys lists them that have.
 func indexable(t types.Type) error {
 	switch t.ID.Elem() {
 	case types.Bool, types.Int2, types.Int4, types.Int8, types.Float4, types.Float8, types.Numeric, types.Date, types.Time, types.Timetz,

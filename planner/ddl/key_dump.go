@@ -7,9 +7,9 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
-	"github.com/dejaq/fasti/sql/ast"
-	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/format"
 )
 
 // pg_dump adds a primary key after the rows. That is too late if the key chooses the time column,

@@ -5,7 +5,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // Since PostgreSQL 18, NOT NULL is a constraint with a name. Fasti keeps the name for ALTER TABLE only,

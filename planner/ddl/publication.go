@@ -10,8 +10,8 @@ import (
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // maxPublications bounds those of a database, because each record of a change names all that want it.

@@ -8,8 +8,8 @@ import (
 	"github.com/dejaq/fasti/planner/partition"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // reindex binds REINDEX. An index is rebuilt under a new ID, and its old entries are removed like those

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // RollupOptions returns the options, as name=value, that create the continuous aggregate o with its

@@ -12,8 +12,8 @@ import (
 	"github.com/dejaq/fasti/planner/acl"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // sequenceRange is a type that a sequence may have, with its range.

@@ -3,8 +3,8 @@ package ddl
 import (
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // statistics binds CREATE, ALTER and DROP STATISTICS. The planner uses no extended statistics, so

@@ -11,10 +11,10 @@ import (
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/sql/ast"
-	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/routine"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/format"
 )
 
 // maxTriggers bounds the triggers of one relation, because their OIDs are derived from its OID.

@@ -8,8 +8,8 @@ import (
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 func (b *binder) truncate(s *ast.Truncate) (*bound.Statement, error) {

@@ -7,8 +7,8 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/stored"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // alterViewDefault applies SET DEFAULT or DROP DEFAULT to a column of a view. The view itself depends on what the

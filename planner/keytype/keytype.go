@@ -10,7 +10,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 )
 

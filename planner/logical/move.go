@@ -3,7 +3,7 @@ package logical
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"

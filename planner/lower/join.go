@@ -1,7 +1,7 @@
 package lower
 
 import (
-	"github.com/dejaq/fasti/kv/invariants"
+	"github.com/dejaq/fasti/kv/base/invariants"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/sql/expr"

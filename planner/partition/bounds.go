@@ -7,13 +7,13 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/dejaq/fasti/kv/keys"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/keys"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/sql/pghash"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
+	"github.com/dejaq/fasti/sql/value/pghash"
 )
 
 // The words among schema.PartitionBound.Values.

@@ -7,7 +7,7 @@
 // stores no rows. Attaching, detaching and dropping a partition therefore move no data.
 //
 // A statement is bound against the parent, as against any table. planner/rules then replaces each
-// scan of the parent by scans of the partitions that may have matching rows. executor/write passes
+// scan of the parent by scans of the partitions that may have matching rows. executor/operator/write passes
 // each new row to the partition that its key selects, and each stored row to the partition that its
 // locator names.
 //

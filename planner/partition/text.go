@@ -8,8 +8,8 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/sql/format"
-	"github.com/dejaq/fasti/sql/lex"
+	"github.com/dejaq/fasti/sql/syntax/format"
+	"github.com/dejaq/fasti/sql/syntax/lex"
 )
 
 // literalText returns the contents of the first quoted literal in a value of a bound.

@@ -10,7 +10,7 @@ type RowLock struct {
 	Wait     LockWait
 }
 
-// LockStrength is how rows are locked. The numbers are those of kv/replica.
+// LockStrength is how rows are locked. The numbers are those of kv/replication/replica.
 type LockStrength uint8
 
 // The strengths of FOR KEY SHARE to FOR UPDATE.
@@ -22,7 +22,7 @@ const (
 )
 
 // LockWait is what happens to rows that others have locked. The numbers are those of
-// kv/replica.
+// kv/replication/replica.
 type LockWait uint8
 
 // The policies: wait, SKIP LOCKED, NOWAIT.

@@ -3,7 +3,7 @@ package physical
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/kv/keys"
+	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/sql/expr"
 )
 

@@ -7,7 +7,7 @@ import (
 )
 
 type (
-	// Pieces runs a window over each time piece of a scan separately; see package executor/piece. From the top,
+	// Pieces runs a window over each time piece of a scan separately; see package executor/operator/piece. From the top,
 	// Input consists of steps (see IsPieceStep), a Window, its Sort, filters and projections, and a Scan.
 	//
 	// The steps get the rows for which the piece has Behind earlier and Ahead later rows of the partition. The

@@ -3,7 +3,7 @@
 // Jobs have no records of their own. They follow from a table's descriptor: from its retention, from
 // its being a continuous aggregate, and from the policies that it stores (schema.Policy). A job
 // therefore commits, rolls back and is dropped together with its table. Package planner/ddl changes
-// the policies, server/jobs runs the jobs, and server/syscat shows them.
+// the policies, server/service/jobs runs the jobs, and server/service/syscat shows them.
 //
 // # Why a job is part of its table
 //

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/sql/format"
+	"github.com/dejaq/fasti/sql/syntax/format"
 )
 
 // Procedures returns the jobs that add_job has created.

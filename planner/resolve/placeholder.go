@@ -1,8 +1,8 @@
 package resolve
 
 import (
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // FirstPlaceholder is the parameter number of slot 0. It is above those of clients and of rules.

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/sql/ast"
-	"github.com/dejaq/fasti/sql/format"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/format"
 )
 
 // LookupNamespace finds a namespace by its name.

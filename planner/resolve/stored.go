@@ -7,8 +7,8 @@ import (
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/sql/ast"
-	"github.com/dejaq/fasti/sql/format"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/format"
 	"github.com/dejaq/fasti/sql/value"
 )
 

@@ -2,8 +2,8 @@ package resolve
 
 import (
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // Temporary says where the temporary objects of the session are. The zero value is a

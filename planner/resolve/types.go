@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // BuiltinTypeID returns the built-in type with the name. It knows CockroachDB's spellings too.

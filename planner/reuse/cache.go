@@ -8,7 +8,7 @@ import (
 
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/estimate"
-	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/estimate"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/sql/syntax/parse"
 	"github.com/dejaq/fasti/sql/value"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // This file finds the literals of a statement that may vary.

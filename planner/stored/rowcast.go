@@ -6,7 +6,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // RowCastError says that a text casts a value to a row type, and cannot follow a change of its fields.

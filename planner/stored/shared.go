@@ -3,7 +3,7 @@ package stored
 import (
 	"sync"
 
-	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // The cache has at most maxShared trees, of texts of at most maxSharedBytes. It is emptied when it is full.

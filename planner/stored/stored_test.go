@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/sql/format"
+	"github.com/dejaq/fasti/sql/syntax/format"
 )
 
 // TestColumnAliases changes the columns (a, b) of a relation. The aliases must keep the old names, and

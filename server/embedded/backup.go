@@ -10,10 +10,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/dejaq/fasti/server/backup"
-	"github.com/dejaq/fasti/server/backup/archive"
-	"github.com/dejaq/fasti/server/backup/place"
-	"github.com/dejaq/fasti/server/datadir"
+	"github.com/dejaq/fasti/server/node/datadir"
+	"github.com/dejaq/fasti/server/service/backup"
+	"github.com/dejaq/fasti/server/service/backup/archive"
+	"github.com/dejaq/fasti/server/service/backup/place"
 )
 
 // Backup describes a complete backup.

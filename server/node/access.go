@@ -9,10 +9,10 @@ import (
 	"net/http"
 
 	"github.com/dejaq/fasti/meta/catalog"
-	"github.com/dejaq/fasti/server/admin"
-	"github.com/dejaq/fasti/server/auth"
-	"github.com/dejaq/fasti/server/hba"
-	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/http/admin"
+	"github.com/dejaq/fasti/server/protocol/auth"
+	"github.com/dejaq/fasti/server/protocol/hba"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
 )
 
 // maxDelayedLogins bounds the failed logins that wait for their answers.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dejaq/fasti/kv/admission"
-	"github.com/dejaq/fasti/kv/background"
+	"github.com/dejaq/fasti/kv/base/admission"
+	"github.com/dejaq/fasti/kv/base/background"
 )
 
 // sleep waits for d, and reports whether ctx is still live.

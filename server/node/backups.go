@@ -8,15 +8,15 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/dejaq/fasti/kv/admission"
+	"github.com/dejaq/fasti/kv/base/admission"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/tick"
-	"github.com/dejaq/fasti/server/backup/archive"
-	"github.com/dejaq/fasti/server/backup/place"
-	"github.com/dejaq/fasti/server/backup/schedule"
-	"github.com/dejaq/fasti/server/datadir"
-	"github.com/dejaq/fasti/server/jobs"
+	"github.com/dejaq/fasti/server/node/datadir"
+	"github.com/dejaq/fasti/server/service/backup/archive"
+	"github.com/dejaq/fasti/server/service/backup/place"
+	"github.com/dejaq/fasti/server/service/backup/schedule"
+	"github.com/dejaq/fasti/server/service/jobs"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 

@@ -15,8 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dejaq/fasti/server/auth"
 	"github.com/dejaq/fasti/server/config"
+	"github.com/dejaq/fasti/server/protocol/auth"
 )
 
 // clientTLS returns what SQL and HTTP clients are encrypted with, nil for nothing: the operator's

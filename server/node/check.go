@@ -10,19 +10,19 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/write"
-	"github.com/dejaq/fasti/kv/raftlog"
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/operator/write"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/replication/raftlog"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/kv/txn"
-	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/server/config"
-	"github.com/dejaq/fasti/server/datadir"
-	"github.com/dejaq/fasti/server/syscat"
+	"github.com/dejaq/fasti/server/node/datadir"
+	"github.com/dejaq/fasti/server/service/syscat"
 )
 
 // inspector looks into a node instead of letting it serve. Unless Options.inspectInPlace is set,

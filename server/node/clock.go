@@ -7,7 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/clock"
+	"github.com/dejaq/fasti/server/service/clock"
 )
 
 // openClock starts to compare this node's clock with those of the others. The first comparison

@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/admin"
-	"github.com/dejaq/fasti/server/auth"
-	"github.com/dejaq/fasti/server/console"
-	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/http/admin"
+	"github.com/dejaq/fasti/server/http/console"
+	"github.com/dejaq/fasti/server/protocol/auth"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
 )
 
 // newConsole returns the handler of the web console, which ends when the node closes.

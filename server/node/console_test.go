@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/server/config"
-	"github.com/dejaq/fasti/server/console"
+	"github.com/dejaq/fasti/server/http/console"
 )
 
 // TestConsoleRulesForRemoteClients calls the handler directly, in order to choose the client's address.

@@ -39,4 +39,14 @@
 //
 // A node with --join never founds a cluster by itself, even if nobody answers. Otherwise a node
 // with an empty disk would found a second cluster during an outage.
+//
+// # Packages in this folder
+//
+// The code in this folder may touch everything.
+//
+//   - logsummary: the summaries of repeated warnings.
+//   - peer, datadir: the TLS and the port between nodes; the data directory's lock, format and
+//     identity.
+//   - recovery: fasti recover: builds a cluster of one node from the directories that survive, or
+//     from a damaged single node. fasti node recover shares its report and repairs.
 package node

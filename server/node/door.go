@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dejaq/fasti/server/peer"
-	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/node/peer"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 

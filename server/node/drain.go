@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/dejaq/fasti/meta/cluster"
-	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/dejaq/fasti/server/due"
-	"github.com/dejaq/fasti/server/notify"
+	"github.com/dejaq/fasti/server/service/due"
+	"github.com/dejaq/fasti/server/service/notify"
 )
 
 // startDueTimers notifies listeners when rows fall due in the groups that this node leads.

@@ -10,7 +10,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
 )
 
 // expireEvery is how often the expirer runs.

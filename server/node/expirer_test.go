@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/datadir"
-	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/node/datadir"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
 )
 
 // The manager expires ordinary tables. A temporary table is left to the node of its session, because

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/dejaq/fasti/kv/admission"
-	"github.com/dejaq/fasti/kv/feed"
+	"github.com/dejaq/fasti/kv/base/admission"
+	"github.com/dejaq/fasti/kv/cluster/feed"
 )
 
 // tightSlotBytes is what a slot may keep on a nearly full disk. A consumer that keeps up needs less, so only

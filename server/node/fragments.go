@@ -8,7 +8,7 @@ import (
 	"github.com/dejaq/fasti/executor"
 	"github.com/dejaq/fasti/executor/delegate"
 	"github.com/dejaq/fasti/executor/fragment"
-	"github.com/dejaq/fasti/kv/rpc"
+	"github.com/dejaq/fasti/kv/replication/rpc"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/sql/value"
 )

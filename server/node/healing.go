@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dejaq/fasti/kv/heal"
+	"github.com/dejaq/fasti/kv/cluster/heal"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )

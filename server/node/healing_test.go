@@ -19,8 +19,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/server/config"
 )
 

@@ -4,11 +4,11 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/dejaq/fasti/kv/raftlog"
-	"github.com/dejaq/fasti/kv/store"
+	"github.com/dejaq/fasti/kv/replication/raftlog"
+	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/disk"
+	"github.com/dejaq/fasti/server/service/disk"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/config"
-	"github.com/dejaq/fasti/server/datadir"
-	"github.com/dejaq/fasti/server/peer"
+	"github.com/dejaq/fasti/server/node/datadir"
+	"github.com/dejaq/fasti/server/node/peer"
 )
 
 // ErrLeftCluster is returned by Start, and passed to Options.OnStop, on a node that was

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dejaq/fasti/kv/background"
+	"github.com/dejaq/fasti/kv/base/background"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"

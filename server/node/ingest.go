@@ -9,12 +9,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/meta/catalog"
-	"github.com/dejaq/fasti/server/admin"
-	"github.com/dejaq/fasti/server/ingest"
-	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/http/admin"
+	"github.com/dejaq/fasti/server/http/ingest"
 	"github.com/dejaq/fasti/server/prom/store"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/server/session"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/server/config"
-	"github.com/dejaq/fasti/server/peer"
+	"github.com/dejaq/fasti/server/node/peer"
 )
 
 // Init founds a cluster from nodes that were started with Config.Join and wait for one. It asks the

@@ -9,7 +9,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
 )
 
 // janitorEvery is how often the manager of a cluster looks for the remains of dead coordinators.

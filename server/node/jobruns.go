@@ -7,12 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dejaq/fasti/kv/tablelock"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/policy"
-	"github.com/dejaq/fasti/server/monitor"
-	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
+	"github.com/dejaq/fasti/server/service/monitor"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 

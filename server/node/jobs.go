@@ -6,15 +6,15 @@ import (
 	"errors"
 	"log/slog"
 
-	"github.com/dejaq/fasti/kv/background"
+	"github.com/dejaq/fasti/kv/base/background"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/ddl"
 	"github.com/dejaq/fasti/planner/policy"
-	"github.com/dejaq/fasti/server/jobs"
-	"github.com/dejaq/fasti/server/pgwire"
-	"github.com/dejaq/fasti/sql/format"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
+	"github.com/dejaq/fasti/server/service/jobs"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/format"
 )
 
 // openJobs creates the coordinator's job scheduler, which runs nothing until it gets its first tick.

@@ -3,8 +3,8 @@ package node
 import (
 	"context"
 
-	"github.com/dejaq/fasti/kv/admission"
-	"github.com/dejaq/fasti/server/kept"
+	"github.com/dejaq/fasti/kv/base/admission"
+	"github.com/dejaq/fasti/server/service/kept"
 )
 
 func (n *Node) newKeptService(c *coordinator) *kept.Service {

@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"net/http"
 
-	"github.com/dejaq/fasti/kv/background"
-	"github.com/dejaq/fasti/server/audit"
-	"github.com/dejaq/fasti/server/logsummary"
+	"github.com/dejaq/fasti/kv/base/background"
+	"github.com/dejaq/fasti/server/node/logsummary"
+	"github.com/dejaq/fasti/server/protocol/audit"
 )
 
 // openLog sets up the node's log, which summarizes repeated warnings, and its audit trail, which does not.

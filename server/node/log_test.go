@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/server/audit"
+	"github.com/dejaq/fasti/server/protocol/audit"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"slices"
 
-	"github.com/dejaq/fasti/kv/raftlog"
+	"github.com/dejaq/fasti/kv/replication/raftlog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/etcd/etcdserver"

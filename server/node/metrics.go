@@ -8,9 +8,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"github.com/dejaq/fasti/kv/raftlog"
-	"github.com/dejaq/fasti/server/metrics"
-	"github.com/dejaq/fasti/server/vitals"
+	"github.com/dejaq/fasti/kv/replication/raftlog"
+	"github.com/dejaq/fasti/server/http/metrics"
+	"github.com/dejaq/fasti/server/service/vitals"
 )
 
 // withProcessMetrics adds the metrics of the process and the Go runtime to the node's own. They are

@@ -4,10 +4,10 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/dejaq/fasti/kv/admission"
-	"github.com/dejaq/fasti/kv/move"
+	"github.com/dejaq/fasti/kv/base/admission"
+	"github.com/dejaq/fasti/kv/cluster/move"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/rollup"
+	"github.com/dejaq/fasti/server/service/rollup"
 )
 
 // startMover lets a coordinator take part in moves of shards, and drive them while its node is the manager.

@@ -3,10 +3,10 @@ package node
 import (
 	"context"
 
-	"github.com/dejaq/fasti/kv/replica"
+	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/notify"
+	"github.com/dejaq/fasti/server/service/notify"
 )
 
 // openNotifications starts the hub of LISTEN and NOTIFY. It outlives managers and coordinators.

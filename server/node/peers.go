@@ -9,9 +9,9 @@ import (
 	"net/http"
 	"os"
 
-	"github.com/dejaq/fasti/kv/rpc"
+	"github.com/dejaq/fasti/kv/replication/rpc"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/peer"
+	"github.com/dejaq/fasti/server/node/peer"
 )
 
 // What etcd reads from files, made from the secret at each start and rotation.

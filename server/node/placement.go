@@ -4,8 +4,8 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/dejaq/fasti/kv/balancer"
-	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/kv/cluster/balancer"
+	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/meta/placement"
 )
 

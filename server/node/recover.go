@@ -8,14 +8,14 @@ import (
 	"net"
 	"strings"
 
-	"github.com/dejaq/fasti/kv/admission"
-	"github.com/dejaq/fasti/kv/feed"
-	"github.com/dejaq/fasti/kv/rescue"
+	"github.com/dejaq/fasti/kv/base/admission"
+	"github.com/dejaq/fasti/kv/cluster/feed"
+	"github.com/dejaq/fasti/kv/cluster/rescue"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/config"
-	"github.com/dejaq/fasti/server/datadir"
-	"github.com/dejaq/fasti/server/pgwire"
-	"github.com/dejaq/fasti/server/recovery"
+	"github.com/dejaq/fasti/server/node/datadir"
+	"github.com/dejaq/fasti/server/node/recovery"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
 )
 
 // Recover turns the directories that are left of a cluster into a cluster of one node; see package

@@ -14,7 +14,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/peer"
+	"github.com/dejaq/fasti/server/node/peer"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 

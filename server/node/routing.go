@@ -6,15 +6,15 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/dejaq/fasti/kv/liveness"
-	"github.com/dejaq/fasti/kv/manager"
-	"github.com/dejaq/fasti/kv/replica"
-	"github.com/dejaq/fasti/kv/route"
+	"github.com/dejaq/fasti/kv/replication/liveness"
+	"github.com/dejaq/fasti/kv/replication/manager"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/live"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/sequence"
+	"github.com/dejaq/fasti/server/service/sequence"
 )
 
 // routing connects the replicas of this node to leaders and coordinators on all nodes.

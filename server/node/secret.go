@@ -16,7 +16,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/peer"
+	"github.com/dejaq/fasti/server/node/peer"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/dejaq/fasti/server/pgwire"
-	"github.com/dejaq/fasti/server/socket"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
+	"github.com/dejaq/fasti/server/protocol/socket"
 )
 
 // listenSocket listens in a directory on the Unix socket where libpq, told the directory as its

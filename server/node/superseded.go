@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dejaq/fasti/meta/cluster"
-	"github.com/dejaq/fasti/server/peer"
+	"github.com/dejaq/fasti/server/node/peer"
 )
 
 const (

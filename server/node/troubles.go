@@ -8,7 +8,7 @@ import (
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/placement"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/metrics"
+	"github.com/dejaq/fasti/server/http/metrics"
 )
 
 // This file says what is wrong with a node and its cluster, for /healthz and the metrics. It reads

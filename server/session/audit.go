@@ -5,13 +5,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dejaq/fasti/server/audit"
-	"github.com/dejaq/fasti/server/internal/statement"
-	"github.com/dejaq/fasti/server/settings"
-	"github.com/dejaq/fasti/server/stats"
-	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/server/protocol/audit"
+	"github.com/dejaq/fasti/server/protocol/settings"
+	"github.com/dejaq/fasti/server/service/stats"
+	"github.com/dejaq/fasti/server/session/statement"
 	"github.com/dejaq/fasti/sql/function"
-	"github.com/dejaq/fasti/sql/redact"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/redact"
 )
 
 // This file decides which statements enter the audit trail, and with which text. As in PostgreSQL,

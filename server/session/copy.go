@@ -6,18 +6,18 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/shortcut"
-	"github.com/dejaq/fasti/executor/write"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/base/shortcut"
+	"github.com/dejaq/fasti/executor/operator/write"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/server/copyio"
-	"github.com/dejaq/fasti/server/internal/dump"
-	"github.com/dejaq/fasti/server/internal/statement"
-	"github.com/dejaq/fasti/server/pgwire"
-	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/server/protocol/copyio"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
+	"github.com/dejaq/fasti/server/session/internal/dump"
+	"github.com/dejaq/fasti/server/session/statement"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // maxKeptCopy is the longest text of a COPY whose plan a session keeps.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"sync"
 
-	"github.com/dejaq/fasti/server/copyio"
-	"github.com/dejaq/fasti/server/internal/statement"
-	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/protocol/copyio"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
+	"github.com/dejaq/fasti/server/session/statement"
 )
 
 // A client sends the data of a COPY only once. A provisional COPY therefore keeps it until the

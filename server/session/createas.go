@@ -3,10 +3,10 @@ package session
 import (
 	"context"
 
-	"github.com/dejaq/fasti/server/internal/statement"
-	"github.com/dejaq/fasti/server/pgwire"
-	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
+	"github.com/dejaq/fasti/server/session/statement"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // createTableExecute is CREATE TABLE AS EXECUTE: CREATE TABLE AS of the prepared

@@ -3,8 +3,8 @@ package session
 import (
 	"sort"
 
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/kv/column/vector"
 )
 
 // past keeps the rows of a cursor that can go back, or that outlives its

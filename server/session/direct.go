@@ -6,15 +6,15 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
-	"github.com/dejaq/fasti/server/internal/statement"
-	"github.com/dejaq/fasti/server/pgwire"
-	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
+	"github.com/dejaq/fasti/server/session/statement"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/parse"
 )
 
 // Direct is a session whose client is code in this process. Rows pass in both directions as

@@ -6,16 +6,16 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/executor"
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/executor/shortcut"
-	"github.com/dejaq/fasti/executor/write"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/base/shortcut"
+	"github.com/dejaq/fasti/executor/operator/write"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
-	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/planner/resolve"
-	"github.com/dejaq/fasti/server/internal/statement"
+	"github.com/dejaq/fasti/server/session/statement"
 )
 
 // A request of a metrics agent can have a few rows for each of a thousand tables. A statement for

@@ -4,13 +4,13 @@ import (
 	"context"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
-	"github.com/dejaq/fasti/kv/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/privilege"
-	"github.com/dejaq/fasti/server/internal/statement"
-	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/server/session/statement"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // This file serves callers that derive a cache from tables and share it between roles.

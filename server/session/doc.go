@@ -27,4 +27,22 @@
 // # Concurrency
 //
 // A Session belongs to the goroutine of its connection. All sessions of a node share one Engine.
+//
+// # Packages in this folder
+//
+// The code in this folder may touch one connection's state.
+//
+//   - foreignkey: checks and referential actions of foreign keys.
+//   - quota: bounds the memory that a session keeps: its state and its cached plans.
+//   - udf: calls user-defined functions: compiles them, applies their attributes, and computes
+//     their simple expressions.
+//   - statement: a session's transaction and cached plans. Runs every plan, and restarts statements
+//     after conflicts.
+//   - maintenance: VACUUM, ANALYZE, LOCK TABLE, concurrent index builds, and emptying a database of
+//     sessions.
+//   - internal/timescale: TimescaleDB's management functions.
+//   - internal/undo: fasti.undrop and fasti.keep_table.
+//   - internal/replication: the commands and functions of logical replication.
+//   - internal/dump: the steps of backups and restores within a session, and the relations that
+//     only pg_dump copies.
 package session

@@ -3,14 +3,14 @@ package session
 import (
 	"context"
 
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/server/internal/dump"
-	"github.com/dejaq/fasti/server/internal/maintenance"
-	"github.com/dejaq/fasti/server/internal/statement"
-	"github.com/dejaq/fasti/server/internal/timescale"
-	"github.com/dejaq/fasti/server/internal/undo"
-	"github.com/dejaq/fasti/server/syscat"
-	"github.com/dejaq/fasti/server/udf"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/server/service/syscat"
+	"github.com/dejaq/fasti/server/session/internal/dump"
+	"github.com/dejaq/fasti/server/session/internal/timescale"
+	"github.com/dejaq/fasti/server/session/internal/undo"
+	"github.com/dejaq/fasti/server/session/maintenance"
+	"github.com/dejaq/fasti/server/session/statement"
+	"github.com/dejaq/fasti/server/session/udf"
 )
 
 func (s *Session) forMaintenance() maintenance.Session {

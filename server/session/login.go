@@ -8,7 +8,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/privilege"
-	"github.com/dejaq/fasti/server/auth"
+	"github.com/dejaq/fasti/server/protocol/auth"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )

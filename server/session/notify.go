@@ -1,10 +1,10 @@
 package session
 
 import (
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/server/notify"
-	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
+	"github.com/dejaq/fasti/server/service/notify"
 )
 
 // Listening reports whether the session listens on a channel.

@@ -3,13 +3,13 @@ package session
 import (
 	"context"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/planner"
-	"github.com/dejaq/fasti/server/internal/statement"
-	"github.com/dejaq/fasti/server/internal/timescale"
-	"github.com/dejaq/fasti/server/pgwire"
-	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
+	"github.com/dejaq/fasti/server/session/internal/timescale"
+	"github.com/dejaq/fasti/server/session/statement"
 	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // This file has CALL and DO. No plan is running while their bodies run, so they can end the

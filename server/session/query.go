@@ -3,17 +3,17 @@ package session
 import (
 	"context"
 
-	"github.com/dejaq/fasti/kv/admission"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/base/admission"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/server/internal/maintenance"
-	"github.com/dejaq/fasti/server/internal/replication"
-	"github.com/dejaq/fasti/server/internal/statement"
-	"github.com/dejaq/fasti/server/internal/timescale"
-	"github.com/dejaq/fasti/server/pgwire"
-	"github.com/dejaq/fasti/server/rowenc"
-	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
+	"github.com/dejaq/fasti/server/protocol/rowenc"
+	"github.com/dejaq/fasti/server/session/internal/replication"
+	"github.com/dejaq/fasti/server/session/internal/timescale"
+	"github.com/dejaq/fasti/server/session/maintenance"
+	"github.com/dejaq/fasti/server/session/statement"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/parse"
 )
 
 // Query runs a simple query string.

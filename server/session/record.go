@@ -3,10 +3,10 @@ package session
 import (
 	"time"
 
-	"github.com/dejaq/fasti/server/audit"
-	"github.com/dejaq/fasti/server/stats"
-	"github.com/dejaq/fasti/sql/ast"
-	"github.com/dejaq/fasti/sql/parse"
+	"github.com/dejaq/fasti/server/protocol/audit"
+	"github.com/dejaq/fasti/server/service/stats"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/parse"
 )
 
 // describeForStats returns what the statistics need to know of a parsed statement.

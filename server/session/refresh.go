@@ -1,11 +1,11 @@
 package session
 
 import (
-	"github.com/dejaq/fasti/executor/builtin/system"
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/eval/builtin/system"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/server/internal/statement"
+	"github.com/dejaq/fasti/server/session/statement"
 	"github.com/dejaq/fasti/sql/function"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/dejaq/fasti/server/internal/replication"
-	"github.com/dejaq/fasti/server/internal/statement"
-	"github.com/dejaq/fasti/server/pgwire"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
+	"github.com/dejaq/fasti/server/session/internal/replication"
+	"github.com/dejaq/fasti/server/session/statement"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 

@@ -3,9 +3,9 @@ package session
 import (
 	"cmp"
 
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/server/internal/statement"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/server/session/statement"
 	"github.com/dejaq/fasti/sql/routine"
 )
 

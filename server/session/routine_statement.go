@@ -4,13 +4,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/server/internal/statement"
-	"github.com/dejaq/fasti/server/udf"
-	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/server/session/statement"
+	"github.com/dejaq/fasti/server/session/udf"
 	"github.com/dejaq/fasti/sql/routine"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // routineStatement is a statement of a function.

@@ -9,14 +9,14 @@ import (
 
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/internal/dump"
-	"github.com/dejaq/fasti/server/internal/maintenance"
-	"github.com/dejaq/fasti/server/internal/replication"
-	"github.com/dejaq/fasti/server/internal/statement"
-	"github.com/dejaq/fasti/server/pgwire"
-	"github.com/dejaq/fasti/server/settings"
-	"github.com/dejaq/fasti/sql/charset"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
+	"github.com/dejaq/fasti/server/protocol/settings"
+	"github.com/dejaq/fasti/server/session/internal/dump"
+	"github.com/dejaq/fasti/server/session/internal/replication"
+	"github.com/dejaq/fasti/server/session/maintenance"
+	"github.com/dejaq/fasti/server/session/statement"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value/charset"
 )
 
 // portalsMax bounds the portals of one session.

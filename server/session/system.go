@@ -4,7 +4,7 @@ import (
 	"context"
 	"sort"
 
-	"github.com/dejaq/fasti/server/syscat"
+	"github.com/dejaq/fasti/server/service/syscat"
 )
 
 // Statements is syscat.Session's: the named prepared statements.

@@ -5,15 +5,15 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner"
-	"github.com/dejaq/fasti/server/internal/maintenance"
-	"github.com/dejaq/fasti/server/internal/statement"
-	"github.com/dejaq/fasti/server/pgwire"
-	"github.com/dejaq/fasti/server/settings"
-	"github.com/dejaq/fasti/sql/ast"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
+	"github.com/dejaq/fasti/server/protocol/settings"
+	"github.com/dejaq/fasti/server/session/maintenance"
+	"github.com/dejaq/fasti/server/session/statement"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // utility runs a statement that is not planned. ok is false for one that is. A

@@ -1,6 +1,6 @@
 package function
 
-// aggregates: owner of their states is executor/agg. count() is count(*).
+// aggregates: owner of their states is executor/operator/agg. count() is count(*).
 // first(value, time) and last(value, time) are TimescaleDB's: the value beside
 // the least or the greatest time. percentile_agg and rollup make sketches of
 // percentiles, as bytea.

@@ -142,7 +142,7 @@ json_object_agg(any,any) json s n
 jsonb_object_agg(any,any) jsonb n
 `
 
-// jsonSets are the functions that take json apart: kernels in executor/builtin.
+// jsonSets are the functions that take json apart: kernels in executor/eval/builtin.
 const jsonSets = `
 json_array_elements(json) value:json
 json_array_elements_text(json) value:text

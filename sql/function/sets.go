@@ -2,7 +2,7 @@ package function
 
 import "github.com/dejaq/fasti/meta/types"
 
-// setFunctions: kernels in executor/builtin.
+// setFunctions: kernels in executor/eval/builtin.
 const setFunctions = `
 generate_series(int4,int4,int4) int4
 generate_series(int4,int4) int4

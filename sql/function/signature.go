@@ -44,7 +44,7 @@ const (
 const Any = types.Invalid
 
 // Signature is one function, operator, cast or aggregate over fixed types. It
-// holds no code that computes: executor/builtin and executor/agg pair each ID
+// holds no code that computes: executor/eval/builtin and executor/operator/agg pair each ID
 // with its kernel.
 type Signature struct {
 	ID         ID

@@ -1,6 +1,6 @@
 package function
 
-// windowFunctions: owner of their computation is executor/window.
+// windowFunctions: owner of their computation is executor/operator/window.
 const windowFunctions = `
 row_number() int8
 rank() int8

@@ -4,8 +4,8 @@ import (
 	"math"
 	"unsafe"
 
-	"github.com/dejaq/fasti/kv/nested"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/nested"
+	"github.com/dejaq/fasti/kv/column/vector"
 )
 
 // GrowingArray is an array of one dimension whose elements can be appended and replaced without copying

@@ -3,11 +3,11 @@ package routine
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/kv/nested"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/nested"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/sql/ast"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
 // Binding connects one plan of a statement with the variables that it reads. The binder turns each

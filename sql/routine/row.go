@@ -6,8 +6,8 @@ import (
 	"slices"
 	"unsafe"
 
-	"github.com/dejaq/fasti/kv/nested"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/nested"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dejaq/fasti/kv/decimal"
+	"github.com/dejaq/fasti/kv/column/decimal"
 	"github.com/dejaq/fasti/meta/types"
 )
 

@@ -4,11 +4,11 @@ import (
 	"encoding/binary"
 	"math"
 
-	"github.com/dejaq/fasti/kv/decimal"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/decimal"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
-	"github.com/dejaq/fasti/sql/textsearch"
+	"github.com/dejaq/fasti/sql/value/textsearch"
 )
 
 // errShort and errLong are PostgreSQL's words for a binary value of a wrong

@@ -5,8 +5,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/sql/json"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value/json"
 )
 
 const hexDigits = "0123456789abcdef"

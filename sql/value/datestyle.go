@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 )
 
 // DateStyle is how dates and timestamps are printed (manual 8.5.2).

@@ -16,4 +16,19 @@
 //
 // Settings and Zones may be shared. A TimestampWriter or a ZoneMemo caches its last value and is
 // used by one goroutine.
+//
+// # Packages in this folder
+//
+// The code in this folder may touch values, never statements.
+//
+//   - charset: conversion between UTF-8 and the encodings of clients and files.
+//   - json, json/path: json, jsonb and jsonpath.
+//   - textsearch, trigram: tsvector and tsquery, wrapping the Snowball stemmer; the similarities of
+//     pg_trgm.
+//   - inverted: the terms under which gin indexes store values, and those that a search looks up.
+//   - summary: the summaries of counter_agg, time_weight and stats_agg: their arithmetic and
+//     encoding.
+//   - ranges: the values of range types: their set operations and encoding.
+//   - pghash: PostgreSQL's hash functions.
+//   - regex, tochar: PostgreSQL's regular expressions, and the format language of to_char.
 package value

@@ -3,7 +3,7 @@ package value
 import (
 	"errors"
 
-	"github.com/dejaq/fasti/kv/decimal"
+	"github.com/dejaq/fasti/kv/column/decimal"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -44,7 +44,7 @@ func binaryFormat(format string, args ...any) error {
 	return sqlerr.New(sqlerr.InvalidBinaryRepresentation, format, args...)
 }
 
-// NumericError gives an error of kv/decimal its SQLSTATE and PostgreSQL's words;
+// NumericError gives an error of kv/column/decimal its SQLSTATE and PostgreSQL's words;
 // other errors pass.
 func NumericError(err error) error {
 	var field *decimal.FieldError

@@ -3,7 +3,7 @@ package value
 import (
 	"strconv"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 )
 
 // span is an interval cut into the fields that are printed; the signs may differ.

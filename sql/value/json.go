@@ -3,10 +3,10 @@ package value
 import (
 	"unsafe"
 
-	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/sql/json"
-	"github.com/dejaq/fasti/sql/json/path"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value/json"
+	"github.com/dejaq/fasti/sql/value/json/path"
 )
 
 // bytesOf returns the bytes of s, which must not be changed.

@@ -5,7 +5,7 @@ import (
 	"math/big"
 	"strings"
 
-	"github.com/dejaq/fasti/kv/decimal"
+	"github.com/dejaq/fasti/kv/column/decimal"
 	"github.com/dejaq/fasti/meta/types"
 )
 
@@ -34,7 +34,7 @@ func numericTypmod(t types.Type, d decimal.Decimal) (decimal.Decimal, error) {
 	return d, nil
 }
 
-// AppendNumeric writes the text of a numeric column's value (kv/decimal's
+// AppendNumeric writes the text of a numeric column's value (kv/column/decimal's
 // encoding). Bytes that no encoder wrote print as NaN; storage checks what it
 // reads.
 func AppendNumeric[T []byte | string](dst []byte, enc T) []byte {

@@ -3,10 +3,10 @@ package value
 import (
 	"strconv"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
-	"github.com/dejaq/fasti/sql/textsearch"
+	"github.com/dejaq/fasti/sql/value/textsearch"
 )
 
 // Parse reads text as t's input function does, its modifier included: varchar(n)

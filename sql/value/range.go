@@ -5,10 +5,10 @@ import (
 	"encoding/binary"
 	"strings"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/sql/ranges"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value/ranges"
 )
 
 // rangeSpace are the characters that may surround a range's text.

@@ -4,10 +4,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
-	"github.com/dejaq/fasti/sql/textsearch"
+	"github.com/dejaq/fasti/sql/value/textsearch"
 )
 
 // Names finds the objects that values of the reg types name. The session's

@@ -3,7 +3,7 @@ package value
 import (
 	"time"
 
-	"github.com/dejaq/fasti/sql/json"
+	"github.com/dejaq/fasti/sql/value/json"
 )
 
 // Settings are the session's choices that change the text of values. The zero

@@ -1,10 +1,10 @@
 package value
 
 import (
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
-	"github.com/dejaq/fasti/sql/summary"
+	"github.com/dejaq/fasti/sql/value/summary"
 )
 
 // parseSummary reads the text of a toolkit summary, which is its encoding written as a bytea.

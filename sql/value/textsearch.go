@@ -1,9 +1,9 @@
 package value
 
 import (
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/sql/textsearch"
+	"github.com/dejaq/fasti/sql/value/textsearch"
 )
 
 // The datum of a tsvector or a tsquery is its canonical text.

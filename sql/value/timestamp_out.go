@@ -3,7 +3,7 @@ package value
 import (
 	"time"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 )
 
 func isInfinite(us int64) bool {

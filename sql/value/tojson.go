@@ -3,10 +3,10 @@ package value
 import (
 	"bytes"
 
-	"github.com/dejaq/fasti/kv/decimal"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/decimal"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/sql/json"
+	"github.com/dejaq/fasti/sql/value/json"
 )
 
 // AppendJSON writes d as to_json does (datum_to_json of PostgreSQL's json.c): a

@@ -3,9 +3,9 @@ package value
 import (
 	"strconv"
 
-	"github.com/dejaq/fasti/kv/nested"
+	"github.com/dejaq/fasti/kv/column/nested"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/sql/json"
+	"github.com/dejaq/fasti/sql/value/json"
 )
 
 // JSONLines is what array_to_json and row_to_json put between the members of the

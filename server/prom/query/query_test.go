@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/sql/json"
+	"github.com/dejaq/fasti/sql/value/json"
 )
 
 // TestLookups checks which matchers use the index. One that accepts a missing label must not.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/dejaq/fasti/server/point"
+	"github.com/dejaq/fasti/server/protocol/point"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/dejaq/fasti/server/point"
+	"github.com/dejaq/fasti/server/protocol/point"
 )
 
 const (

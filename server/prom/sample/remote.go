@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/dejaq/fasti/server/point"
+	"github.com/dejaq/fasti/server/protocol/point"
 )
 
 // The tags of remote write. The creation times of series are skipped.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/base/op"
 )
 
 // Work is counted in samples that an update reads, each of which takes some nanoseconds.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/sql/json"
+	"github.com/dejaq/fasti/sql/value/json"
 )
 
 type row struct {

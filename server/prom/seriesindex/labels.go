@@ -3,7 +3,7 @@ package seriesindex
 import (
 	"iter"
 
-	"github.com/dejaq/fasti/sql/json"
+	"github.com/dejaq/fasti/sql/value/json"
 )
 
 // Labels is the labels of a series as they are stored: a jsonb object of strings.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dejaq/fasti/executor/op"
+	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/prom/sample"
 )

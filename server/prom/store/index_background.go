@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/dejaq/fasti/kv/background"
+	"github.com/dejaq/fasti/kv/base/background"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/prom/seriesindex"
 	"github.com/dejaq/fasti/server/session"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/dejaq/fasti/server/prom/sample"
 	"github.com/dejaq/fasti/server/prom/seriesindex"
-	"github.com/dejaq/fasti/sql/json"
+	"github.com/dejaq/fasti/sql/value/json"
 )
 
 // Labels is the labels of a series as they are stored.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dejaq/fasti/kv/nested"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/nested"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"

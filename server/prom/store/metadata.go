@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/server/prom/sample"
 )
 

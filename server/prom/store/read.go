@@ -8,14 +8,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dejaq/fasti/kv/vector"
-	"github.com/dejaq/fasti/kv/wire"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/server/prom/sample"
 	"github.com/dejaq/fasti/server/prom/seriesindex"
 	"github.com/dejaq/fasti/server/session"
-	"github.com/dejaq/fasti/sql/json"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value/json"
 )
 
 // serialSpan is up to how much time, summed over its series, one goroutine reads the samples of a selector.

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dejaq/fasti/kv/admission"
-	"github.com/dejaq/fasti/kv/background"
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/base/admission"
+	"github.com/dejaq/fasti/kv/base/background"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/server/session"

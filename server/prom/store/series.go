@@ -6,10 +6,10 @@ import (
 	"math"
 	"slices"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
-	"github.com/dejaq/fasti/sql/json"
+	"github.com/dejaq/fasti/sql/value/json"
 )
 
 // resolveSeries fills in w.facts, from the cache, from the table, or by creating series. The ID of

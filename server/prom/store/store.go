@@ -13,12 +13,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dejaq/fasti/executor/op"
-	"github.com/dejaq/fasti/kv/admission"
-	"github.com/dejaq/fasti/kv/background"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/kv/base/admission"
+	"github.com/dejaq/fasti/kv/base/background"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/pgwire"
 	"github.com/dejaq/fasti/server/prom/seriesindex"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )

@@ -11,11 +11,11 @@ import (
 
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/point"
 	"github.com/dejaq/fasti/server/prom/sample"
+	"github.com/dejaq/fasti/server/protocol/point"
 	"github.com/dejaq/fasti/server/session"
-	"github.com/dejaq/fasti/sql/format"
-	"github.com/dejaq/fasti/sql/lex"
+	"github.com/dejaq/fasti/sql/syntax/format"
+	"github.com/dejaq/fasti/sql/syntax/lex"
 )
 
 // This file repairs the views of metrics that exist. An earlier release has created them without

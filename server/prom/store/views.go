@@ -10,17 +10,17 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/privilege"
-	"github.com/dejaq/fasti/server/point"
 	"github.com/dejaq/fasti/server/prom/sample"
+	"github.com/dejaq/fasti/server/protocol/point"
 	"github.com/dejaq/fasti/server/session"
-	"github.com/dejaq/fasti/sql/format"
-	"github.com/dejaq/fasti/sql/json"
-	"github.com/dejaq/fasti/sql/parse"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/format"
+	"github.com/dejaq/fasti/sql/syntax/parse"
+	"github.com/dejaq/fasti/sql/value/json"
 )
 
 // Each metric has an ordinary view, so that tools list it, and users can grant it and build on it.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dejaq/fasti/kv/vector"
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/prom/sample"
 	"github.com/dejaq/fasti/server/session"

@@ -1,3 +1,0 @@
-// Package json has the kernels over json, jsonb and jsonpath. Parsing, the stored format and the
-// evaluation of paths are in sql/json; this package applies them to batches.
-package json

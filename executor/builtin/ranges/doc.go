@@ -1,3 +1,0 @@
-// Package ranges has the kernels of the range types: their constructors, accessors and operators.
-// Package sql/ranges does the arithmetic.
-package ranges

@@ -1,4 +1,0 @@
-// Package toolkit has the accessors of the TimescaleDB toolkit: the functions that read the
-// summaries of counter_agg, gauge_agg, time_weight and stats_agg. Package sql/summary defines the
-// summaries, and executor/agg makes them.
-package toolkit

@@ -1,0 +1,127 @@
+package balancer
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/dejaq/fasti/kv/base/background"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// countsEvery is how often the sizes of tables are published. The query planner's estimates may be
+// that old, unless ANALYZE has asked for them.
+const countsEvery = 30 * time.Second
+
+// statesEvery is how often a leader looks whether a replica has fallen behind or caught up.
+const statesEvery = time.Second
+
+// Reporter publishes the status of the groups that a node leads in the metadata store. Other nodes
+// learn the leaders from it.
+type Reporter struct {
+	cluster *cluster.Cluster
+	host    *replica.Host
+	log     *slog.Logger
+
+	// turn holds a token during a report, and guards reported.
+	turn     chan struct{}
+	reported map[schema.GroupID]position
+}
+
+// position is how far a group was at its last report.
+type position struct {
+	term, applied uint64
+	replicas      []cluster.ReplicaStatus
+	// checked is when the replicas were last compared with the present ones.
+	checked time.Time
+}
+
+// NewReporter returns the reporter of a node.
+func NewReporter(c *cluster.Cluster, h *replica.Host, log *slog.Logger) *Reporter {
+	return &Reporter{cluster: c, host: h, log: log, turn: make(chan struct{}, 1), reported: map[schema.GroupID]position{}}
+}
+
+// Run reports a group as soon as this node leads it, and later whenever its counts are due. It
+// returns when ctx ends.
+func (r *Reporter) Run(ctx context.Context) {
+	counted := time.Now()
+	r.host.Background().Serve(ctx, job("group_status", func(ctx context.Context) error {
+		due := time.Since(counted) >= countsEvery || background.IsRequested(ctx)
+		if due {
+			counted = time.Now()
+		}
+		return r.report(ctx, due)
+	}))
+}
+
+// ReportAll reports every group that is led here and has changed since its last report.
+func (r *Reporter) ReportAll(ctx context.Context) error { return r.report(ctx, true) }
+
+// report reports the groups that are in a new term, or whose replicas have changed their states.
+// With counts it also reports those that have applied entries since their last report.
+func (r *Reporter) report(ctx context.Context, counts bool) (errs error) {
+	select {
+	case r.turn <- struct{}{}:
+		defer func() { <-r.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	for _, g := range r.host.Groups() {
+		last := r.reported[g.ID()]
+		statesDue := (len(last.replicas) > 1 || len(g.Voters()) > 1) && time.Since(last.checked) >= statesEvery
+		if term := g.Serving(); term == 0 || term == last.term && !counts && !statesDue {
+			continue
+		}
+		info := g.Info()
+		now := position{info.Term, info.Applied, replicaStates(&info, info.Term != last.term), time.Now()}
+		isSame := slices.EqualFunc(now.replicas, last.replicas, func(a, b cluster.ReplicaStatus) bool { return a.Replica == b.Replica && a.State == b.State })
+		if !info.Leading || isSame && now.term == last.term && (!counts || now.applied == last.applied) {
+			last.checked = now.checked
+			r.reported[g.ID()] = last
+			continue
+		}
+		status := r.status(g, now)
+		err := r.cluster.ReportGroup(ctx, status)
+		if errors.Is(err, cluster.ErrTooManyShards) {
+			// The leader matters more than the estimates.
+			r.log.Warn("failed to publish the sizes of shards", slog.Any("error", err))
+			status.Shards = nil
+			err = r.cluster.ReportGroup(ctx, status)
+		}
+		if err == nil || errors.Is(err, cluster.ErrStaleTerm) || errors.Is(err, cluster.ErrNoGroup) {
+			r.reported[g.ID()] = now
+		} else {
+			errs = errors.Join(errs, err)
+		}
+	}
+	return errs
+}
+
+func replicaStates(info *replica.GroupInfo, isNewTerm bool) (list []cluster.ReplicaStatus) {
+	for _, p := range info.Replicas {
+		state := cluster.ReplicaInSync
+		switch {
+		case !p.Active, isNewTerm && p.Match == 0: // its first answer may be on the way, which is no lag
+			state = cluster.ReplicaDead
+		case p.IsBehind:
+			state = cluster.ReplicaLagging
+		}
+		list = append(list, cluster.ReplicaStatus{Replica: p.ID, Node: schema.ReplicaNode(p.ID), Match: p.Match, State: state})
+	}
+	return list
+}
+
+func (r *Reporter) status(g *replica.Group, at position) *cluster.GroupStatus {
+	s := &cluster.GroupStatus{Group: g.ID(), Leader: r.cluster.Node(), Term: at.term, Applied: at.applied, Replicas: at.replicas}
+	for _, sh := range g.OwnTables(0) {
+		s.Shards = append(s.Shards, cluster.ShardCount{
+			ID: sh.ID, Rows: sh.Rows, Bytes: sh.Bytes, MinTime: vector.TimeInfinity, MaxTime: vector.TimeNegInfinity,
+		})
+	}
+	return s
+}

@@ -1,0 +1,269 @@
+package move
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/dejaq/fasti/kv/column/keys"
+	"github.com/dejaq/fasti/kv/column/wire"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/replication/route"
+	"github.com/dejaq/fasti/kv/storage/layout"
+	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// The Mover calls these methods at the leaders. Each request begins with the ID of the move.
+const (
+	methodBegin    = "move.begin"
+	methodExport   = "move.export"
+	methodRead     = "move.read"
+	methodReceive  = "move.receive"
+	methodClose    = "move.close"
+	methodInstall  = "move.install"
+	methodActivate = "move.activate"
+	methodEnd      = "move.end"
+	methodCount    = "move.count"
+
+	// Merges use these in place of an export.
+	methodReadRows     = "merge.rows"
+	methodReadEntries  = "merge.entries"
+	methodCloseSources = "merge.close"
+
+	methodMeasureKeys = "close.measure"
+)
+
+// exportIdle is how long a node keeps an export that nobody reads. Its snapshot holds disk space.
+const exportIdle = 30 * time.Second
+
+var errNoExport = fmt.Errorf("%w: the source's leader has changed", replica.ErrMoveStep)
+
+func method(name string) route.Method { return route.Method{Name: name, Repeatable: true} }
+
+// server carries out the steps of moves in the groups that a node leads.
+type server struct {
+	opts *Options
+	// turn holds a token while the following fields are used. Moves copy one at a time, so a node
+	// needs only one export.
+	turn   chan struct{}
+	export *export
+	closed bool
+}
+
+// export is a replica.Export with its last page, for a request that is repeated.
+type export struct {
+	*replica.Export
+	id    schema.Timestamp
+	codec *mvcc.Codec
+	pages uint64
+	last  replica.Page
+	idle  *time.Timer
+}
+
+// step is the request of a method. Each method uses some of the fields.
+type step struct {
+	id     schema.Timestamp
+	phase  replica.MovePhase
+	shards []schema.ShardID
+	token  [2]uint64
+	page   uint64
+	at     schema.Timestamp
+	keep   bool
+	data   []byte
+}
+
+func (s *step) write(w *wire.Writer) {
+	for _, n := range []uint64{uint64(s.id), uint64(s.phase), s.token[0], s.token[1], s.page, uint64(s.at)} {
+		w.Uint(n)
+	}
+	route.WriteShardIDs(w, s.shards)
+	w.Bool(s.keep)
+	w.Bytes(s.data)
+}
+
+func readStep(r *wire.Reader) *step {
+	return &step{
+		id: route.ReadTimestamp(r), phase: replica.MovePhase(r.UintMax(math.MaxUint8)), token: [2]uint64{r.Uint(), r.Uint()},
+		page: r.Uint(), at: route.ReadTimestamp(r), shards: route.ReadShardIDs(r), keep: r.Bool(), data: r.Bytes(),
+	}
+}
+
+// serve registers the handlers, and returns the functions that remove them.
+func (s *server) serve() (remove []func()) {
+	for _, name := range []string{
+		methodBegin, methodExport, methodRead, methodReceive, methodClose, methodInstall, methodActivate, methodEnd,
+		methodCount, methodReadRows, methodReadEntries, methodCloseSources, methodMeasureKeys,
+	} {
+		remove = append(remove, s.opts.Router.Handle(method(name), func(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
+			request := readStep(in)
+			if err := in.Done(); err != nil {
+				return err
+			}
+			return s.run(ctx, g, name, request, out)
+		}))
+	}
+	return remove
+}
+
+func (s *server) run(ctx context.Context, g *replica.Group, name string, r *step, out *wire.Writer) error {
+	switch name {
+	case methodBegin:
+		return g.BeginMove(ctx, &replica.Move{ID: r.id, Phase: r.phase, Shards: r.shards})
+	case methodReceive:
+		return g.ReceivePage(ctx, r.id, r.page, r.data)
+	case methodInstall:
+		return g.InstallMove(ctx, r.id, r.at, r.page, r.data)
+	case methodActivate:
+		return g.ActivateMove(ctx, r.id)
+	case methodEnd:
+		defer s.expire(r.id)
+		return g.EndMove(ctx, r.id, r.keep, r.at)
+	case methodCount:
+		return s.countRows(ctx, g, r, out)
+	case methodReadRows:
+		return s.readSources(ctx, g, keys.KindRow, r, out)
+	case methodReadEntries:
+		return s.readSources(ctx, g, keys.KindIndex, r, out)
+	case methodMeasureKeys:
+		return s.measureKeys(ctx, g, r, out)
+	case methodCloseSources:
+		commits, err := g.CloseMove(ctx, r.id)
+		for _, ts := range commits {
+			out.Uint(uint64(ts))
+		}
+		return err
+	}
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if name == methodExport {
+		return s.startExport(ctx, g, r.id, out)
+	}
+	// Pages of two exports do not fit together, because the rows may have been packed in between.
+	x := s.export
+	if x == nil || x.id != r.id || x.Token != r.token {
+		return errNoExport
+	}
+	x.idle.Reset(exportIdle)
+	if name == methodRead {
+		return s.read(x, r.page, out)
+	}
+	summary, err := x.CloseShards(ctx)
+	out.Bytes(summary)
+	return err
+}
+
+func (s *server) startExport(ctx context.Context, g *replica.Group, id schema.Timestamp, out *wire.Writer) (err error) {
+	if s.closed || s.export != nil && s.export.id > id {
+		return errNoExport
+	}
+	if s.export == nil || s.export.id != id {
+		s.dropExport()
+		x := &export{id: id}
+		if x.Export, err = g.Export(ctx, id); err != nil {
+			return err
+		}
+		s.export, x.idle = x, time.AfterFunc(exportIdle, func() { s.expire(id) })
+		if x.codec, err = s.codecOf(ctx, x.Storage()); err != nil {
+			s.dropExport()
+			return err
+		}
+	}
+	out.Uint(s.export.Token[0])
+	out.Uint(s.export.Token[1])
+	return nil
+}
+
+// scan calls f with a scanner for r.shards, which belong to one table. It reads at r.at, or at a new
+// timestamp if that is 0. draft is as for Mover.measureKeys.
+func (s *server) scan(ctx context.Context, g *replica.Group, r *step, draft []byte, f func(*mvcc.Scanner, *mvcc.Codec, schema.Timestamp) error) (err error) {
+	if len(r.shards) == 0 {
+		return replica.ErrMoveStep
+	}
+	read, err := s.opts.DB.ReadGroup(ctx, g.ID())
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, read.End()) }()
+	var codec *mvcc.Codec
+	if len(draft) > 0 {
+		codec, err = draftCodec(draft)
+	} else {
+		codec, err = s.codecOf(ctx, r.shards[0].Table)
+	}
+	if err != nil {
+		return err
+	}
+	at := cmp.Or(r.at, read.Timestamp)
+	scanner, err := mvcc.NewScanner(read.Snapshot, codec, at, true)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, scanner.Close()) }()
+	return f(scanner, codec, at)
+}
+
+// codecOf returns a codec that has every column of the rows that were committed before the call.
+func (s *server) codecOf(ctx context.Context, storage schema.TableID) (*mvcc.Codec, error) {
+	if err := s.opts.DB.Sync(ctx); err != nil {
+		return nil, err
+	}
+	t := s.opts.Table(storage)
+	if t == nil {
+		return nil, errTableGone
+	}
+	codec, err := mvcc.NewCodec(t)
+	if err != nil || !codec.Packs() {
+		return codec, err
+	}
+	return mvcc.NewCodec(layout.WithDroppedColumns(t))
+}
+
+func (s *server) read(x *export, page uint64, out *wire.Writer) (err error) {
+	if page == x.pages {
+		if x.last, err = x.Next(x.codec, s.opts.PageBytes); err != nil {
+			s.dropExport()
+			return err
+		}
+		x.pages++
+	}
+	if page+1 != x.pages {
+		return fmt.Errorf("%w: page %d is not the current one", replica.ErrMoveStep, page)
+	}
+	out.Bytes(x.last.Pairs)
+	out.Int(int64(x.last.Shards))
+	out.Bool(x.last.CaughtUp)
+	return nil
+}
+
+// dropExport closes the export, if there is one. The caller has the turn.
+func (s *server) dropExport() {
+	if s.export != nil {
+		s.export.idle.Stop()
+		_ = s.export.Close() // it only repeats the error of a read
+		s.export = nil
+	}
+}
+
+// expire closes the export of a move, if this node has it.
+func (s *server) expire(id schema.Timestamp) {
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
+	if s.export != nil && s.export.id == id {
+		s.dropExport()
+	}
+}
+
+func (s *server) close() {
+	s.turn <- struct{}{}
+	defer func() { <-s.turn }()
+	s.dropExport()
+	s.closed = true
+}

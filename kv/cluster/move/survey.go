@@ -1,0 +1,211 @@
+package move
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dejaq/fasti/kv/column/wire"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/replication/route"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/placement"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// This file asks the leaders how large and how busy their shards are.
+
+const (
+	methodSurvey = "move.survey"
+	// surveyCalls bounds the concurrent calls of a survey.
+	surveyCalls = 16
+	// surveyedShards is about how many shards a detailed survey lists. The manager needs 300 bytes for each.
+	surveyedShards = 200_000
+	// minJointCommits is from how many common transactions on two tables belong together.
+	minJointCommits = 8
+)
+
+// usage describes shards. writes is a running count, as in replica.ShardLoad.
+type usage struct{ bytes, rows, writes int64 }
+
+func (u usage) plus(o usage) usage {
+	return usage{u.bytes + o.bytes, u.rows + o.rows, u.writes + o.writes}
+}
+
+func (u usage) write(w *wire.Writer) {
+	w.Int(u.bytes)
+	w.Int(u.rows)
+	w.Int(u.writes)
+}
+
+func readUsage(r *wire.Reader) usage { return usage{r.Int(), r.Int(), r.Int()} }
+
+// groupReport is the answer of one leader.
+type groupReport struct {
+	term   uint64
+	leader schema.NodeID
+	total  usage
+	// tables counts those for which cluster.View.KeepsTogether holds.
+	tables int64
+	joint  map[replica.TablePair]int64
+	// shards is empty unless the survey is detailed.
+	shards map[schema.ShardID]usage
+	// listed has the storages of shards.
+	listed map[schema.TableID]bool
+}
+
+// survey has a report of each data group.
+type survey struct {
+	at       time.Time
+	detailed bool
+	groups   map[schema.GroupID]*groupReport
+}
+
+func (m *Mover) survey(ctx context.Context, view *cluster.View, detailed bool) (*survey, error) {
+	ctx, cancel := context.WithTimeout(ctx, route.RetryFor)
+	defer cancel()
+	s := &survey{at: time.Now(), detailed: detailed, groups: map[schema.GroupID]*groupReport{}}
+	var all errgroup.Group
+	all.SetLimit(surveyCalls)
+	for _, g := range view.Groups()[1:] {
+		report := new(groupReport)
+		s.groups[g.ID] = report
+		all.Go(func() error {
+			return m.opts.Router.Group(g.ID).Call(ctx, route.Reading(methodSurvey), func(w *wire.Writer) { w.Bool(detailed) }, report.read)
+		})
+	}
+	return s, all.Wait()
+}
+
+func (g *groupReport) read(r *wire.Reader) {
+	g.term, g.leader, g.total, g.tables = r.Uint(), schema.NodeID(r.Uint()), readUsage(r), r.Int()
+	g.joint, g.shards, g.listed = map[replica.TablePair]int64{}, map[schema.ShardID]usage{}, map[schema.TableID]bool{}
+	for range r.Len() {
+		pair := replica.TablePair{route.ReadTableID(r), route.ReadTableID(r)}
+		g.joint[pair] = r.Int()
+	}
+	for range r.Len() {
+		id := route.ReadShardID(r)
+		g.shards[id], g.listed[id.Table] = readUsage(r), true
+	}
+}
+
+func (m *Mover) serveSurvey(_ context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
+	detailed := in.Bool()
+	if err := in.Done(); err != nil {
+		return err
+	}
+	view, loads, joint := m.opts.Cluster.View(), g.OwnTables(0), g.JointCommits()
+	isTogether := func(storage schema.TableID) bool {
+		t := m.opts.Table(storage)
+		return t != nil && t.Temporary == 0 && view.KeepsTogether(t)
+	}
+	var total usage
+	var tables int64
+	for _, t := range loads {
+		if total = total.plus(usage{t.Bytes, t.Rows, t.Writes}); isTogether(t.ID.Table) {
+			tables++
+		}
+	}
+	out.Uint(g.Serving())
+	out.Uint(uint64(m.opts.Cluster.Node()))
+	total.write(out)
+	out.Int(tables)
+	out.Len(len(joint))
+	for pair, count := range joint {
+		out.Uint(uint64(pair[0]))
+		out.Uint(uint64(pair[1]))
+		out.Int(count)
+	}
+	var shards []replica.ShardLoad
+	if detailed {
+		listed, rest := heaviest(loads, total, surveyedShards/len(view.Groups()))
+		for _, t := range listed {
+			shards = append(shards, g.Loads(t.ID.Table)...)
+		}
+		// A table that is kept together must be in the plan, or its relatives would move without it.
+		for _, t := range rest {
+			if isTogether(t.ID.Table) {
+				shards = append(shards, t.ShardLoad)
+			}
+		}
+	}
+	wire.WriteList(out, shards, func(s replica.ShardLoad) {
+		route.WriteShardID(out, s.ID)
+		usage{s.Bytes, s.Rows, s.Writes}.write(out)
+	})
+	return nil
+}
+
+// heaviest splits the tables of a group. It lists those with the largest share of the total, until they
+// have limit shards. Later surveys come to the rest, when these have moved in part.
+func heaviest(tables []replica.TableLoad, total usage, limit int) (listed, rest []replica.TableLoad) {
+	share := func(t replica.TableLoad) float64 {
+		return max(float64(t.Bytes)/float64(total.bytes+1), float64(t.Rows)/float64(total.rows+1), float64(t.Writes)/float64(total.writes+1))
+	}
+	slices.SortStableFunc(tables, func(a, b replica.TableLoad) int { return cmp.Compare(share(b), share(a)) })
+	n := 0
+	for ; n < len(tables) && limit >= 0; n++ {
+		limit -= tables[n].Shards
+	}
+	return tables[:n], tables[n:]
+}
+
+// surveys is a series of surveys with the same groups and leaders, oldest first.
+type surveys []*survey
+
+// keptSurveys is the length of a full series.
+const keptSurveys = 3
+
+// with returns the series with a new survey. After a change of leader it starts again.
+func (l surveys) with(s *survey) surveys {
+	for id, g := range s.groups {
+		if len(l) > 0 && (l[0].groups[id] == nil || l[0].groups[id].term != g.term) {
+			l = nil
+		}
+	}
+	return append(slices.Clone(l[max(0, len(l)+1-keptSurveys):]), s)
+}
+
+// weigh returns the weight of what pick selects from a group's reports. The rate of writes is the
+// lowest of all intervals, so that a short burst moves nothing.
+func (l surveys) weigh(group schema.GroupID, pick func(*groupReport) usage) (w placement.Weight) {
+	var last usage
+	for i, s := range l {
+		now := pick(s.groups[group])
+		if i > 0 {
+			rate := float64(max(0, now.writes-last.writes)) / s.at.Sub(l[i-1].at).Seconds()
+			if i == 1 || rate < w[placement.Writes] {
+				w[placement.Writes] = rate
+			}
+		}
+		last = now
+	}
+	w[placement.Bytes], w[placement.Rows] = float64(last.bytes), float64(last.rows)
+	return w
+}
+
+func (l surveys) weighUnit(u cluster.Unit) placement.Weight {
+	return l.weigh(u.Group, func(g *groupReport) (sum usage) {
+		for _, id := range u.Shards {
+			sum = sum.plus(g.shards[id])
+		}
+		return sum
+	})
+}
+
+// weighGroups returns the data groups of the view with which the last survey was taken.
+func (l surveys) weighGroups(view *cluster.View) (groups []placement.WeighedGroup) {
+	for _, g := range view.Groups()[1:] {
+		last := l[len(l)-1].groups[g.ID]
+		w := l.weigh(g.ID, func(g *groupReport) usage { return g.total })
+		w[placement.Tables] = float64(last.tables)
+		groups = append(groups, placement.WeighedGroup{
+			ID: g.ID, Leader: last.leader, Weight: w, TakesShards: g.State == cluster.GroupOpen && view.FullNode(g.ID) == 0,
+		})
+	}
+	return groups
+}

@@ -1,0 +1,354 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dejaq/fasti/kv/base/admission"
+	"github.com/dejaq/fasti/kv/column/wire"
+	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/kv/storage/rowlock"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// Wait says what Lock does about a key that somebody else has locked.
+type Wait uint8
+
+// The policies: wait for it, go on without it, or fail with a *LockedError.
+const (
+	WaitForLock Wait = iota
+	SkipLocked
+	NoWait
+)
+
+// BriefWait is the longest LockRequest.Timeout with which a wait cannot be part of a deadlock. Such a wait ends
+// the cycle itself, so no other member has to fail.
+const BriefWait = 10 * time.Millisecond
+
+// LockRequest asks for locks that a transaction keeps until Unlock.
+type LockRequest struct {
+	Txn      TxnID
+	Session  SessionID
+	Strength Strength
+	Wait     Wait
+	// Limit, if not 0, ends a request with SkipLocked when so many keys are Held. The answer
+	// then leaves the remaining keys out.
+	Limit int
+	// Timeout bounds the wait for each key; 0 is for ever.
+	Timeout time.Duration
+	// Level is what Unlock refers to. It never falls but by Unlock.
+	Level uint32
+	// Apart: the lock counts beside others that the transaction has on the key with another
+	// strength or level, which may be unlocked before it.
+	Apart bool
+	// Brief: the transaction waits for nobody until it ends, which is soon. Others who would skip its
+	// locks or fail for them wait instead, so that they do not notice it. It is so in all its requests or in none.
+	Brief bool
+	// Keys is a mvcc.WriteSet of at most MaxInline bytes whose writes name the keys;
+	// only those of the kind Lock are looked up.
+	Keys []byte
+}
+
+// Locked is what became of a key of a LockRequest.
+type Locked uint8
+
+// The outcomes. Held keys are locked, and the newest version is at or below the check
+// timestamp of their block, or above it: Changed, or Gone if that is a tombstone. With
+// SkipLocked only Held ones are locked, and those that the transaction had locked before.
+const (
+	Held Locked = iota
+	Changed
+	Gone
+	Skipped
+)
+
+// Lock locks keys for a transaction, one after the other, and appends to dst what became
+// of each. It returns the term in which the locks are valid, for Write.LockTerm, also
+// after an error, when the transaction may have some of them.
+//
+// Everything that was committed to a locked key is applied, so that a snapshot of the
+// data store taken afterwards has its newest version.
+func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locked, uint64, error) {
+	l, err := g.current(ctx)
+	if err == nil {
+		err = l.endEarlierBookings(ctx)
+	}
+	if err != nil {
+		return dst, 0, err
+	}
+	o := &rowlock.Owner{Txn: r.Txn, Session: r.Session.Or(r.Txn), Strength: r.Strength, Lasting: true, Level: r.Level}
+	if r.Brief {
+		o.Brief = make(chan struct{})
+	}
+	run := lockRun{l: l, r: r, o: o, got: dst, unlocked: *mvcc.ReadWrites(r.Keys), unchecked: *mvcc.ReadWrites(r.Keys)}
+	run.reporter = lockReporter{watches: &g.m.watches, txn: r.Txn}
+	err = run.lockAll(ctx)
+	return run.got, l.term, err
+}
+
+// LockedByOther reports whether another transaction holds a row so that a request with SkipLocked
+// would skip it now. It takes no lock, and returns false on a replica that is not the leader.
+//
+// Unlike Lock, it does not ask whether a prepared holder has committed. The caller has passed the
+// read barrier, so such a commit is later than its snapshot, and Lock would skip the changed row too.
+func (g *Group) LockedByOther(txn TxnID, s Strength, shard schema.ShardID, rowKey []byte) bool {
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	if g.leader == nil || g.leader.locks.Held() == 0 {
+		return false
+	}
+	t := g.leader.locks
+	h := t.Hash(&mvcc.Write{Shard: shard, Kind: mvcc.Lock, Key: rowKey})
+	return t.Any(h, func(x *rowlock.Owner) bool { return x.Txn != txn && x.Brief == nil && x.Strength.Excludes(s) })
+}
+
+// errBusy is returned by lockKey for a key that it would have to wait for.
+var errBusy = errors.New("replica: locked")
+
+// lockKey takes one lock for a transaction; ok is false when it is to be skipped. o says
+// who wants it. pushed lists the prepared transactions whose outcome the request has asked for:
+// one that holds many of the keys is asked only once.
+func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *LockRequest, pushed *[]TxnID) (ok bool, err error) {
+	mu := &l.g.m.mu
+	mu.Lock()
+	defer mu.Unlock()
+	t := l.locks
+	if t.Reuse(o, h, r.Apart) {
+		return true, nil
+	}
+	if !t.HasRoom(o.Txn, l.g.h.opts.LocksMax) {
+		return false, ErrTooManyLocks
+	}
+	var w *rowlock.Waiter
+	var waitBegan time.Time
+	defer func() { l.g.waitCounter().End(waitBegan) }()
+	for l.alive() {
+		if l.isHeldBack(o.Txn) {
+			if w != nil { // the holders of other locks may be queued behind it
+				t.Leave(w)
+				w = nil
+			}
+			if err := l.awaitLockGate(ctx); err != nil {
+				return false, err
+			}
+			continue
+		}
+		if t.Free(o, h, w) {
+			t.Keep(o, h)
+			if w != nil {
+				t.Leave(w)
+			}
+			return true, nil
+		}
+		if x := t.Find(h, o.Outlasts); x != nil && r.Wait != WaitForLock {
+			mu.Unlock()
+			wire.WatchCaller(ctx) // for the same reason as in await
+			err := l.waitFor(ctx, x.Brief)
+			mu.Lock()
+			if err != nil {
+				return false, err
+			}
+			continue
+		}
+		// A transaction that has committed holds its locks until its groups have heard of it. Its
+		// client has the answer already, and must not find the rows locked.
+		if x := t.Find(h, func(x *rowlock.Owner) bool { return x.Prepared.Load() }); x != nil && r.Wait != WaitForLock && !slices.Contains(*pushed, x.Txn) {
+			if p := l.g.m.preps[x.Txn]; p != nil {
+				*pushed = append(*pushed, x.Txn)
+				mu.Unlock()
+				wire.WatchCaller(ctx)
+				err := l.push(ctx, p, mvcc.MaxTimestamp, false)
+				mu.Lock()
+				if err != nil {
+					return false, err
+				}
+				continue
+			}
+		}
+		switch {
+		case r.Wait == SkipLocked:
+			return false, nil
+		case r.Wait == NoWait:
+			return false, errBusy
+		case w == nil:
+			if w = t.Enqueue(o, h); waitBegan.IsZero() {
+				waitBegan = l.g.waitCounter().Begin()
+			}
+			w.IsBrief = r.Timeout > 0 && r.Timeout <= BriefWait
+		default:
+			w.Again()
+		}
+		mu.Unlock()
+		err := l.await(ctx, w, r.Timeout)
+		mu.Lock()
+		if err != nil {
+			t.Leave(w)
+			return false, err
+		}
+	}
+	return false, ErrNotLeader
+}
+
+// giveBackKey releases a key if the request of o has just taken it.
+func (l *leader) giveBackKey(o *rowlock.Owner, h uint64) {
+	l.g.m.mu.Lock()
+	defer l.g.m.mu.Unlock()
+	l.locks.GiveBack(o, h)
+}
+
+// Unlock releases what a transaction has locked at a level of at least from. It does
+// nothing to the locks that a Commit or Prepare of the transaction has taken over.
+func (g *Group) Unlock(txn TxnID, from uint32) {
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	if g.leader != nil {
+		g.leader.locks.Unlock(txn, from)
+	}
+}
+
+// UnlockKeys releases the keys of a request that Lock has granted, whatever else the
+// transaction has at that level.
+func (g *Group) UnlockKeys(r *LockRequest) error {
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	l := g.leader
+	if l == nil {
+		return nil // the locks are lost with the term
+	}
+	o := &rowlock.Owner{Txn: r.Txn, Strength: r.Strength, Level: r.Level}
+	it := mvcc.ReadWrites(r.Keys)
+	for it.Next() {
+		l.locks.UnlockKey(o, l.locks.Hash(&it.Write))
+	}
+	return it.Err()
+}
+
+// Holds reports whether locks of a term are still valid.
+func (g *Group) Holds(term uint64) bool { return g.serving.Load() == term }
+
+// lock takes all locks of a request, waiting for others until ctx or the term ends.
+func (l *leader) lock(ctx context.Context, o *rowlock.Owner, r *Write) error {
+	if len(o.Hashes) == 0 {
+		return nil
+	}
+	mu := &l.g.m.mu
+	mu.Lock()
+	defer mu.Unlock()
+	var w *rowlock.Waiter
+	var waitBegan time.Time
+	defer func() { l.g.waitCounter().End(waitBegan) }()
+	for {
+		if !l.alive() {
+			return ErrNotLeader
+		}
+		hash, ok := l.locks.Take(o, w)
+		switch {
+		case w != nil && !ok && hash == w.Hash:
+			w.Again()
+		case w != nil:
+			// Out of the old line only now: nobody behind may overtake.
+			l.locks.Leave(w)
+			w = nil
+		}
+		if ok {
+			return nil
+		}
+		if r.Again && l.locks.Any(hash, func(x *rowlock.Owner) bool { return x.Lasting }) {
+			if w != nil {
+				l.locks.Leave(w)
+			}
+			return ErrLocked
+		}
+		if w == nil {
+			w = l.locks.Enqueue(o, hash)
+		}
+		if waitBegan.IsZero() {
+			waitBegan = l.g.waitCounter().Begin()
+		}
+		mu.Unlock()
+		err := l.await(ctx, w, r.LockTimeout)
+		mu.Lock()
+		if err != nil {
+			l.locks.Leave(w)
+			return err
+		}
+	}
+}
+
+// await waits for w's turn. After each Options.DeadlockTimeout it asks for the fate of
+// a prepared transaction that stands in the way, and looks for a circle.
+func (l *leader) await(ctx context.Context, w *rowlock.Waiter, timeout time.Duration) error {
+	// A cancelled request that went on waiting could be granted the lock, and would block others until
+	// the sweeper finds that its transaction has ended.
+	wire.WatchCaller(ctx)
+	admission.StepAside(ctx)
+	l.g.h.waiters.add(l, w)
+	defer l.g.h.waiters.remove(w)
+	var late <-chan time.Time
+	if timeout > 0 {
+		t := time.NewTimer(timeout)
+		defer t.Stop()
+		late = t.C
+	}
+	first := l.g.h.opts.DeadlockTimeout
+	if !w.Owner.Lasting {
+		// Two that are prepared in several groups at once meet in a circle easily.
+		first /= 50
+	}
+	check := time.NewTimer(first)
+	defer check.Stop()
+	for {
+		select {
+		case <-w.Ready:
+			return nil
+		case <-l.lost:
+			return ErrNotLeader
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-late:
+			return ErrLockTimeout
+		case <-check.C:
+		}
+		check.Reset(l.g.h.opts.DeadlockTimeout)
+		if p := l.prepOf(w); p != nil {
+			if err := l.push(ctx, p, mvcc.MaxTimestamp, false); err != nil {
+				return err
+			}
+		}
+		if err := l.g.h.deadlock(ctx, l, w); err != nil {
+			return err
+		}
+		if err := l.clusterDeadlock(ctx, w); err != nil {
+			return err
+		}
+	}
+}
+
+// prepOf returns a PREP that w waits for, nil if there is none.
+func (l *leader) prepOf(w *rowlock.Waiter) (p *prep) {
+	l.g.m.mu.Lock()
+	defer l.g.m.mu.Unlock()
+	l.locks.Any(w.Hash, func(o *rowlock.Owner) bool {
+		if o.Prepared.Load() {
+			p = l.g.m.preps[o.Txn]
+		}
+		return p != nil
+	})
+	return p
+}
+
+// LockedError says that a key is locked by another transaction. It unwraps to ErrLocked.
+type LockedError struct {
+	Shard schema.ShardID
+	Key   []byte
+}
+
+func (e *LockedError) Error() string {
+	return fmt.Sprintf("replica: key %x of table %d is locked", e.Key, e.Shard.Table)
+}
+
+// Unwrap lets errors.Is(err, ErrLocked) hold.
+func (e *LockedError) Unwrap() error { return ErrLocked }

@@ -1,0 +1,168 @@
+package replica
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"slices"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/dejaq/fasti/kv/storage/store"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// Message is a message of raft.
+type Message = pb.Message
+
+// Transport reaches the replicas of a group on other nodes. It knows the node of a
+// replica by the group's metadata.
+type Transport interface {
+	// Send passes a message on to replica m.To of the group: to Receive of its Host. It
+	// does not block, and it may lose, delay, repeat and reorder messages; it reports false
+	// for one that is lost for certain. The message must not change any more.
+	Send(g schema.GroupID, m *Message) bool
+	// SendSnapshot brings a snapshot to replica m.To: what write writes is read by
+	// ReceiveSnapshot of its Host, whose error it returns. It must not return while write is
+	// still running, because the caller then releases the state that write reads.
+	SendSnapshot(ctx context.Context, g schema.GroupID, m *Message, write func(io.Writer) error) error
+}
+
+// Participant is a group as others see it that share a transaction with it: on whatever
+// node its leader is.
+type Participant interface {
+	Status(ctx context.Context, txn TxnID, attempt schema.Timestamp) (Status, schema.Timestamp, error)
+	StatusAt(ctx context.Context, txn TxnID, attempt, at schema.Timestamp) (Status, schema.Timestamp, error)
+	Decide(ctx context.Context, txn TxnID, attempt schema.Timestamp, commit bool) (Outcome, error)
+	Resolve(ctx context.Context, txn TxnID, o Outcome) error
+}
+
+// Urgent reports whether a message keeps a leader in office or elects one: whoever holds
+// it up behind others causes elections.
+func Urgent(m *Message) bool {
+	switch m.GetType() {
+	case pb.MsgHeartbeat, pb.MsgHeartbeatResp, pb.MsgVote, pb.MsgVoteResp, pb.MsgPreVote, pb.MsgPreVoteResp, pb.MsgTimeoutNow:
+		return true
+	}
+	return false
+}
+
+var _ Participant = (*Group)(nil)
+
+// participant returns a group wherever it is led, nil if it cannot be reached.
+func (h *Host) participant(id schema.GroupID) Participant {
+	if h.opts.Participant != nil {
+		return h.opts.Participant(id)
+	}
+	if g := h.Group(id); g != nil {
+		return g
+	}
+	return nil
+}
+
+// inboxMax bounds the messages of other nodes that wait for a group's worker; raft
+// repeats what is dropped.
+const inboxMax = 4096
+
+// Receive takes a message that the Transport of another node has sent. One for a replica
+// that is not here, or not any more, is dropped.
+func (h *Host) Receive(gid schema.GroupID, m *Message) { h.receive(gid, m, false) }
+
+// ReceiveAndRun is Receive, but takes the worker's turn if the worker is idle, and applies what that
+// commits if it is small. That saves waking other goroutines, but may wait for the disk, so it must not
+// be used where Urgent messages would queue behind it.
+func (h *Host) ReceiveAndRun(gid schema.GroupID, m *Message) { h.receive(gid, m, true) }
+
+func (h *Host) receive(gid schema.GroupID, m *Message, mayRun bool) {
+	if h.opts.Banned(schema.ReplicaNode(m.GetFrom())) {
+		return
+	}
+	g := h.Group(gid)
+	if g == nil || g.silent.Load() || m.GetTo() != g.log.Replica || m.GetType() == pb.MsgProp || m.GetType() == pb.MsgSnap || raft.IsLocalMsg(m.GetType()) {
+		return
+	}
+	g.notePressure(m)
+	add := func(in *letters) {
+		if len(in.msgs) < inboxMax {
+			in.msgs = append(in.msgs, m)
+		}
+	}
+	switch {
+	case !mayRun:
+		g.post(add)
+	case len(m.Entries) > 0:
+		// The leader waits for the sync of these entries. The applier can take the earlier ones meanwhile.
+		g.takeTurn(add, false)
+	default:
+		g.drive(add)
+	}
+}
+
+// SetSilent makes the replica drop all messages from and to the others, or ends that. Its log then
+// stops growing. To Raft this is a network partition, so it is safe at any time.
+func (g *Group) SetSilent(silent bool) { g.silent.Store(silent) }
+
+// Silent reports what SetSilent has set.
+func (g *Group) Silent() bool { return g.silent.Load() }
+
+// send passes a message on to where it belongs.
+func (g *Group) send(m *Message) {
+	g.reportAppendOnly(m)
+	g.reportPressure(m)
+	switch {
+	case m.GetTo() == g.log.Replica:
+		g.postMessage(m)
+	case g.h.opts.Transport == nil:
+	case m.GetType() == pb.MsgSnap:
+		g.h.wg.Go(func() { g.sendSnapshot(m) })
+	case g.silent.Load():
+	case !g.h.opts.Transport.Send(g.id, m):
+		g.post(func(in *letters) {
+			if !slices.Contains(in.unreachable, m.GetTo()) {
+				in.unreachable = append(in.unreachable, m.GetTo())
+			}
+		})
+	}
+}
+
+// sendSnapshot sends the present state for the one that raft has named, which is older,
+// and tells raft how it went.
+func (g *Group) sendSnapshot(m *Message) {
+	to := m.GetTo()
+	took, err := g.h.sendState(g, m)
+	if err != nil && g.ctx.Err() == nil {
+		g.h.logger.Warn("failed to send a snapshot", slog.Uint64("group", uint64(g.id)), slog.Uint64("to", to), slog.Any("error", err))
+		g.snapshotFailed(to, err, took)
+	}
+	g.post(func(in *letters) {
+		in.calls = append(in.calls, func() {
+			status := raft.SnapshotFinish
+			if err != nil {
+				status = raft.SnapshotFailure
+			}
+			g.raft.ReportSnapshot(to, status)
+		})
+	})
+}
+
+// snapshotPause bounds, in ticks, how long raft does not hear that a snapshot has failed.
+const snapshotPause = 300
+
+// snapshotFailed returns when raft may try again, which it does at once: after a few times as long as the attempt took. If
+// that has met damaged rows, another node gets to lead, whose replica may be sound; once, for it may not.
+func (g *Group) snapshotFailed(to uint64, err error, took time.Duration) {
+	h, most := g.h, snapshotPause*g.h.opts.Tick
+	if heir := g.successor(); store.Damage(err) != nil && heir != 0 && heir != to && g.resigned.CompareAndSwap(false, true) {
+		ctx, cancel := context.WithTimeout(h.ctx, most)
+		defer cancel()
+		if err := g.Transfer(ctx, heir); err != nil || g.Serving() != 0 { // nobody has taken over
+			g.resigned.Store(false)
+		}
+	}
+	select {
+	case <-time.After(min(4*took, most)):
+	case <-h.ctx.Done():
+	}
+}

@@ -1,0 +1,212 @@
+package cleanup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/scan/read"
+	"github.com/dejaq/fasti/kv/storage/indexkey"
+	"github.com/dejaq/fasti/kv/txn/internal/leadertask"
+	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
+	"github.com/dejaq/fasti/meta/cluster"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// SlicesOptions says what Slices needs of its coordinator.
+type SlicesOptions struct {
+	Shards *Shards
+	// Lock takes a storage in AccessExclusive at a quiet moment. unlock exchanges that lock for a writer's, calls
+	// Trim and then releases it.
+	Lock func(ctx context.Context, storage schema.TableID) (unlock func() error, _ error)
+	// IsIndexing reports whether this node is building an index of a storage.
+	IsIndexing func(storage schema.TableID) bool
+	// Begin starts a transaction with one snapshot.
+	Begin func() Reader
+	// Derive returns what computes the expressions of a table's indexes, and what releases that.
+	Derive func(context.Context, *schema.Table) (_ indexkey.Derive, end func(), _ error)
+	// Halted ends with the coordinator.
+	Halted context.Context
+}
+
+// Slices removes the slices of tables. It is safe for concurrent use.
+type Slices struct {
+	SlicesOptions
+	leaders      *leadertask.Leaders
+	beforeDrop   atomic.Pointer[DropHook]
+	expiryFilter atomic.Pointer[DropFilter]
+	// trimming holds a token during Trim, so that waiting writers do not all repeat its work.
+	trimming chan struct{}
+}
+
+// NewSlices returns the Slices of a coordinator.
+func NewSlices(o SlicesOptions) *Slices {
+	return &Slices{SlicesOptions: o, leaders: o.Shards.Leaders, trimming: make(chan struct{}, 1)}
+}
+
+// Expire removes the slices of a table that are older than its retention says, and returns
+// how many shards that were. Rows at the infinities and without a time stay. current returns
+// the table's newest descriptor, nil when it is gone.
+//
+// It waits for the transactions that write the table, but not longer than
+// others would have to wait behind it, and gives up with ErrBusy then. Statements that read
+// meanwhile may miss the rows that go.
+func (r *Slices) Expire(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, now time.Time) (removed int, err error) {
+	ids, err := r.remove(ctx, id, current, removal{times: func(t *schema.Table) read.TimeRange { return expiredTimes(t, now) }, filter: r.expiryFilter.Load()})
+	return len(ids), err
+}
+
+// DropSlices removes the slices of a table that lie in [from, before), in µs as its time
+// column counts them, as Expire does, and returns their shards.
+func (r *Slices) DropSlices(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, from, before int64) ([]schema.ShardID, error) {
+	return r.remove(ctx, id, current, removal{times: fixedTimes(from, before)})
+}
+
+// DropSlicesIf is DropSlices for a caller that may hold the table's lock, as one of locked. check runs
+// under that lock, and its error keeps the slices.
+func (r *Slices) DropSlicesIf(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, from, before int64, locked []schema.TableID, check func(*schema.Table) error) ([]schema.ShardID, error) {
+	return r.remove(ctx, id, current, removal{times: fixedTimes(from, before), locked: locked, check: check})
+}
+
+// DropHook is told which shards of t Expire or DropSlices is about to remove, and can still read
+// them. It is called twice: first while the table can be written, so that slow work holds nobody up,
+// and then with locked set, while writers wait. If it fails, the shards stay.
+type DropHook func(ctx context.Context, t *schema.Table, shards []schema.ShardID, locked bool) error
+
+// OnDrop sets the DropHook.
+func (r *Slices) OnDrop(hook DropHook) { r.beforeDrop.Store(&hook) }
+
+// DropFilter returns those of the shards, whose slices lie in [from, before), that may be removed now.
+type DropFilter func(t *schema.Table, from, before int64, shards []schema.ShardID) []schema.ShardID
+
+// FilterExpiry sets the DropFilter by which Expire holds slices back.
+func (r *Slices) FilterExpiry(filter DropFilter) { r.expiryFilter.Store(&filter) }
+
+func (r *Slices) callDropHook(ctx context.Context, t *schema.Table, shards []schema.ShardID, locked bool) error {
+	if hook := r.beforeDrop.Load(); hook != nil {
+		return (*hook)(ctx, t, shards, locked)
+	}
+	return nil
+}
+
+// removal says which shards of a table are to be removed.
+type removal struct {
+	// times returns the range in which the slices lie. filter, if not nil, holds some of them back.
+	times  func(*schema.Table) read.TimeRange
+	filter *DropFilter
+	// locked are the storages whose locks the caller holds.
+	locked []schema.TableID
+	// check, if not nil, runs under the table's lock. Its error keeps the shards.
+	check func(*schema.Table) error
+}
+
+func fixedTimes(from, before int64) func(*schema.Table) read.TimeRange {
+	return func(*schema.Table) read.TimeRange { return read.TimeRange{Lo: from, Hi: before} }
+}
+
+// selectSlices returns the slices of a removal. t may be nil.
+func (r *Slices) selectSlices(t *schema.Table, what removal) []schema.ShardID {
+	times := what.times(t)
+	ids := r.List(t, times.Lo, times.Hi)
+	if what.filter != nil && len(ids) > 0 {
+		return (*what.filter)(t, times.Lo, times.Hi, ids)
+	}
+	return ids
+}
+
+// remove removes shards of a table. It locks the table unless the caller has.
+func (r *Slices) remove(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, what removal) (ids []schema.ShardID, err error) {
+	if r.leaders.IsClosed() {
+		return nil, txnerr.ErrClosed
+	}
+	t := current(id)
+	if len(r.selectSlices(t, what)) == 0 {
+		return nil, nil
+	}
+	locked := slices.Contains(what.locked, t.Storage())
+	if !locked && r.IsIndexing(t.Storage()) {
+		return nil, txnerr.ErrBusy // to wait would only hold writers up
+	}
+	if err := r.callDropHook(ctx, t, r.selectSlices(t, what), false); err != nil {
+		return nil, err
+	}
+	storage, unlock := t.Storage(), func() error { return nil }
+	if !locked {
+		unlock, err = r.Lock(ctx, storage)
+	}
+	if err != nil {
+		if _, deadlock := errors.AsType[*replica.DeadlockError](err); deadlock {
+			err = txnerr.ErrBusy
+		}
+		return nil, err
+	}
+	// It may have another retention by now, or another storage.
+	if t = current(id); t != nil && t.Storage() == storage {
+		if what.check != nil {
+			err = what.check(t)
+		}
+		if err == nil {
+			ids, err = r.expire(ctx, t, r.selectSlices(t, what), what.times(t))
+		}
+	}
+	if err = errors.Join(err, unlock()); len(ids) == 0 || err != nil {
+		return ids, err
+	}
+	// The slices are gone, so a cancellation comes too late.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), RemovalTimeout)
+	defer cancel()
+	return ids, r.leaders.ClearSegments(ctx, storage)
+}
+
+// expire removes shards of a table, with its lock.
+func (r *Slices) expire(ctx context.Context, t *schema.Table, ids []schema.ShardID, times read.TimeRange) ([]schema.ShardID, error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+	id := t.Storage()
+	if name := t.TimelessIndex(); name != "" { // it has entries of all slices together
+		return nil, fmt.Errorf("txn: table %s cannot expire: unique index %s does not include the time column", t.Name, name)
+	}
+	if err := r.leaders.AwaitCommits(ctx, r.leaders.GroupsOf(id), id); err != nil {
+		return nil, err
+	}
+	if err := r.callDropHook(ctx, t, ids, true); err != nil {
+		return nil, err
+	}
+	view := r.Shards.Cluster.View()
+	whole, trimmed := splitMerged(view, t, ids, times)
+	if len(trimmed) > 0 && view.Level() < cluster.LevelExpiredSlices { // only the lock keeps writers out of them
+		if err := r.trim(r.Halted, id, func() ([]schema.ShardID, error) { return trimmed, nil }); err != nil {
+			return nil, err
+		}
+		trimmed = nil
+	}
+	return ids, r.Shards.Remove(ctx, id, append(whole, trimmed...))
+}
+
+// expiredTimes returns the times of a table that are beyond its retention. An integer
+// time column counts from 1970.
+func expiredTimes(t *schema.Table, now time.Time) read.TimeRange {
+	if t == nil || t.Retention == 0 || t.RetentionSuspended() {
+		return read.TimeRange{Lo: math.MinInt64, Hi: math.MinInt64}
+	}
+	before := t.RetainedFrom(now)
+	if t.TimeUnit == 0 {
+		before -= vector.EpochUnixMicro
+	}
+	return read.TimeRange{Lo: math.MinInt64, Hi: before}
+}
+
+// List is cluster.View.Slices of the newest view. t may be nil.
+func (r *Slices) List(t *schema.Table, from, before int64) []schema.ShardID {
+	if t == nil {
+		return nil
+	}
+	return r.Shards.Cluster.View().Slices(t, from, before)
+}

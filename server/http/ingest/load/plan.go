@@ -1,0 +1,235 @@
+package load
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/server/protocol/point"
+)
+
+// column is the column of a tag or field.
+type column struct {
+	name string
+	// ordinal is the position in the table, if the column exists.
+	ordinal int
+	// typ is types.Invalid for a column that the table lacks and that no accepted point needs.
+	typ types.ID
+	// exists says that the table has the column, and used that an accepted point has a value for it.
+	exists, used bool
+	// isField says that an accepted point has the column as a field, not as a tag.
+	isField bool
+}
+
+// plan says how the points of a table are written.
+type plan struct {
+	*point.Table
+	// target is nil if the table does not exist.
+	target *schema.Table
+	// columns corresponds to Table.Columns.
+	columns []column
+	// missing counts the columns that the accepted points need and the table lacks.
+	missing int
+	// accepted has the indexes of the points that fit the table.
+	accepted []int32
+	// refusal is why the first of the other points does not fit.
+	refusal error
+	// refusals says that of each such point by its index, if the batch lists rejected lines.
+	refusals map[int]error
+	// ddlFailure, once set, is why neither the table nor any column can be added.
+	ddlFailure error
+
+	// The remaining fields are set by arrange.
+
+	// builtin has those of the series, time and nanosecond columns that the table has.
+	builtin []column
+	// written has the indexes of the used columns.
+	written []int32
+	// rows has, for each row and for the end of the last row, the index in accepted of its first point.
+	rows []int32
+}
+
+// match sorts the points into those that fit the target, given the columns that can be added to it,
+// and those that do not. A point that is refused adds no column.
+func (p *plan) match(b *point.Batch, target *schema.Table) {
+	p.target, p.missing, p.accepted, p.refusal = target, 0, slices.Grow(p.accepted[:0], len(p.Points)), nil
+	if p.refusals = nil; b.ListsLines {
+		p.refusals = map[int]error{}
+	}
+	existing := map[string]column{}
+	room := point.MaxColumns - 3 // for the built-in columns
+	var changingKey []string
+	if target != nil {
+		changingKey = changingKeyColumns(target)
+		for i := range target.Columns {
+			c := &target.Columns[i]
+			existing[c.Name] = column{ordinal: i, typ: c.Type.ID, exists: true}
+		}
+		if p.refusal = checkTarget(target, existing); p.refusal != nil {
+			return
+		}
+		room = point.MaxColumns - len(target.Columns)
+	}
+	// A table without series IDs is the user's own design, in which a tag may be meant for the key.
+	if _, hasSeries := existing[point.SeriesColumn]; hasSeries || target == nil {
+		b.SeparateTagsFromFields(p.Table, func(name string) (exists, isText bool) {
+			c := existing[name]
+			return c.exists, c.typ == types.Text || c.typ == types.Varchar
+		})
+	}
+	p.columns = make([]column, len(p.Columns))
+	for i, name := range p.Columns {
+		p.columns[i] = existing[name]
+		p.columns[i].name = name
+	}
+
+	seriesFits := make([]bool, len(p.Series))
+	for i, pt := range p.Points {
+		var tags []point.Value
+		if !seriesFits[pt.Series] {
+			tags = b.Values(p.Series[pt.Series].Tags)
+		}
+		fields := b.Values(pt.Fields)
+		err := p.checkPoint(tags, fields, room)
+		if err == nil && changingKey != nil {
+			err = p.checkKey(b, pt, changingKey)
+		}
+		if err != nil {
+			if p.refusal == nil {
+				p.refusal = err
+			}
+			if b.ListsLines && len(p.refusals) < point.MaxRejectedLines {
+				p.refusals[i] = err
+			}
+			continue
+		}
+		seriesFits[pt.Series] = true
+		p.accepted = append(p.accepted, int32(i))
+		for _, v := range tags {
+			p.use(v)
+		}
+		for _, v := range fields {
+			p.use(v)
+			p.columns[v.Column].isField = true
+		}
+	}
+}
+
+// checkTarget returns an error if a table that a user has created cannot take points.
+func checkTarget(t *schema.Table, columns map[string]column) error {
+	if typ := columns[point.TimeColumn].typ; typ != types.Timestamptz && typ != types.Timestamp {
+		return errors.New(`the table needs a column "time" of type timestamptz`)
+	}
+	// Without such a key, a request that is sent again would double its points.
+	if !slices.ContainsFunc(t.PrimaryKey(), func(i int) bool { return t.Columns[i].Name == point.TimeColumn }) {
+		return errors.New(`the table needs a primary key that includes "time", such as (series_id, time)`)
+	}
+	if c := columns[point.SeriesColumn]; c.exists && c.typ != types.Int8 {
+		return errors.New(`the column "series_id" must be of type bigint`)
+	}
+	if c := columns[point.NanosColumn]; c.exists && c.typ != types.Int2 {
+		return errors.New(`the column "time_ns" must be of type smallint`)
+	}
+	return nil
+}
+
+var errTooManyColumns = fmt.Errorf("the table would have more than %d columns", point.MaxColumns)
+
+// checkPoint returns why a point does not fit. room is the number of columns that may be added.
+func (p *plan) checkPoint(tags, fields []point.Value, room int) error {
+	added := 0
+	for _, values := range [2][]point.Value{tags, fields} {
+		for _, v := range values {
+			switch c := &p.columns[v.Column]; {
+			case c.typ == types.Invalid:
+				added++
+			case c.typ == defaultType(v.Kind):
+			case !fits(c.typ, v) && !c.widens(v):
+				return &typeConflict{c.name, c.typ, v.Kind}
+			}
+		}
+	}
+	switch {
+	case p.ddlFailure != nil && (added > 0 || p.target == nil):
+		return p.ddlFailure
+	case added > 0 && p.missing+added > room:
+		return errTooManyColumns
+	}
+	return nil
+}
+
+// use notes that an accepted point has the value v. The first value decides a new column's type.
+func (p *plan) use(v point.Value) {
+	c := &p.columns[v.Column]
+	c.used = true
+	if c.typ == types.Invalid {
+		c.typ = defaultType(v.Kind)
+		p.missing++
+	} else if c.widens(v) {
+		c.typ = types.Float8
+	}
+}
+
+// defaultType returns the type of a column that is created for a value.
+func defaultType(k point.Kind) types.ID {
+	return [...]types.ID{point.Float: types.Float8, point.Int: types.Int8, point.Uint: types.Numeric, point.Bool: types.Bool, point.String: types.Text}[k]
+}
+
+// widens reports whether v turns an integer column that is yet to be created into a float column.
+func (c *column) widens(v point.Value) bool {
+	return !c.exists && v.Kind == point.Float && (c.typ == types.Int8 || c.typ == types.Numeric)
+}
+
+type typeConflict struct {
+	column string
+	typ    types.ID
+	kind   point.Kind
+}
+
+func (e *typeConflict) Error() string {
+	typ := "an enum or composite type"
+	if !e.typ.HasDef() {
+		typ = "type " + types.Of(e.typ).String()
+	}
+	return fmt.Sprintf("field type conflict: column %q has %s and cannot store this %s", e.column, typ, e.kind)
+}
+
+// fits reports whether a column can store a value. Numbers convert if they keep their value, except
+// that a float column may round them.
+func fits(typ types.ID, v point.Value) bool {
+	switch {
+	case v.Kind == point.String:
+		return typ == types.Text || typ == types.Varchar
+	case v.Kind == point.Bool:
+		return typ == types.Bool
+	case typ == types.Float8, typ == types.Numeric:
+		return true
+	case typ == types.Float4:
+		f := asFloat(v)
+		return !(math.Abs(f) > math.MaxFloat32) || math.IsInf(f, 0)
+	}
+	n, ok := asInt(v)
+	return ok && (typ == types.Int8 || typ == types.Int4 && n == int64(int32(n)) || typ == types.Int2 && n == int64(int16(n)))
+}
+
+func asFloat(v point.Value) float64 {
+	if v.Kind == point.Int {
+		return float64(int64(v.Bits))
+	}
+	if v.Kind == point.Uint {
+		return float64(v.Bits)
+	}
+	return math.Float64frombits(v.Bits)
+}
+
+// asInt returns a number as an int64, if it is one.
+func asInt(v point.Value) (n int64, ok bool) {
+	if v.Kind != point.Float {
+		return int64(v.Bits), v.Kind == point.Int || v.Bits <= math.MaxInt64
+	}
+	f := math.Float64frombits(v.Bits)
+	return int64(f), f == math.Trunc(f) && f >= -(1<<63) && f < 1<<63
+}

@@ -1,0 +1,198 @@
+package settings
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/server/protocol/audit"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
+	"github.com/dejaq/fasti/sql/value"
+	"github.com/dejaq/fasti/sql/value/charset"
+)
+
+// Values holds the parameters that affect how statements run, in typed form. It is immutable.
+type Values struct {
+	// SessionUser is session_authorization. Role is the role of SET ROLE, or "" if there is none.
+	SessionUser, Role string
+	ApplicationName   string
+	// Format says how values are read and written as text: TimeZone, DateStyle and the like.
+	Format value.Settings
+	// ClientEncoding is nil if the client's text needs no conversion.
+	ClientEncoding *charset.Encoding
+	// ClientMinMessages is the least severity of the messages that the client gets.
+	ClientMinMessages Severity
+
+	// DefaultIsolation is the isolation level of new transactions, in lower case.
+	DefaultIsolation  string
+	DefaultReadOnly   bool
+	DefaultDeferrable bool
+	// ReplicaRole says that session_replication_role is replica, which turns foreign keys off.
+	ReplicaRole    bool
+	CopyFromAtomic bool
+	// CountHiddenRows shows the counts of plans under row security to a superuser who has set another role.
+	CountHiddenRows bool
+	// Pushdown lets parts of a plan run on the nodes that lead their shards.
+	Pushdown bool
+	// ReusePlans lets statements with the same text, or with other literals, share the work of planning.
+	ReusePlans bool
+	// Shortcuts is off in tests that compare the shortcuts of statements with the ordinary way.
+	Shortcuts bool
+	// ForcesBuckets is on in tests of the plans for large inputs.
+	ForcesBuckets bool
+
+	// The timeouts are 0 if there is none.
+	StatementTimeout, LockTimeout, IdleSessionTimeout, IdleInTransactionTimeout, TransactionTimeout, WALSenderTimeout time.Duration
+
+	// ClientChecks says how the session finds out that its client has gone.
+	ClientChecks pgwire.ClientChecks
+
+	// KeepDropped is how long the rows that DDL takes from a table are kept, or 0.
+	KeepDropped time.Duration
+
+	// LogMinDuration is the duration from which statements are logged. It is negative for none.
+	LogMinDuration time.Duration
+	Audit          audit.Policy
+
+	// MaxQueryMemory, WorkMem and TempFileLimit are in bytes. TempFileLimit is -1 for no limit.
+	MaxQueryMemory, WorkMem, TempFileLimit int64
+	BatchRows                              int
+
+	searchPath []string
+	// system is what these values have taken from ALTER SYSTEM.
+	system *systemValues
+	// bytes and allocated are size and allocated of the Variables.
+	bytes, allocated int64
+}
+
+// Bytes estimates the memory of all parameters that the session has set.
+func (v *Values) Bytes() int64 { return v.bytes }
+
+// BytesSince estimates the memory that a Snapshot with these values does not share with an older one.
+func (v *Values) BytesSince(older *Values) int64 {
+	return max(0, min(v.bytes, v.allocated-older.allocated))
+}
+
+// Severity is a level of client_min_messages. The server sends nothing below Notice.
+type Severity uint8
+
+// The severities, in ascending order.
+const (
+	Notice Severity = iota
+	Warning
+	Error
+)
+
+// CurrentUser returns the name of the role whose privileges the session has.
+func (v *Values) CurrentUser() string {
+	if v.Role != "" {
+		return v.Role
+	}
+	return v.SessionUser
+}
+
+// SearchPath returns the schemas of search_path in order, with user in place of "$user".
+func (v *Values) SearchPath(user string) []string {
+	var path []string
+	for _, name := range v.searchPath {
+		if name == "$user" {
+			if user == catalog.Fasti {
+				continue // that schema is not the role's: its views would hide tables named nodes or groups
+			}
+			name = user
+		}
+		if name != "" && !slices.Contains(path, name) {
+			path = append(path, name)
+		}
+	}
+	return path
+}
+
+// rebuild derives Values from the texts.
+func (v *Variables) rebuild() {
+	values := &Values{
+		SessionUser:              v.text("session_authorization"),
+		ApplicationName:          v.text("application_name"),
+		Format:                   v.format(),
+		ClientEncoding:           checked(charset.Lookup(v.text("client_encoding"))),
+		DefaultIsolation:         v.text("default_transaction_isolation"),
+		DefaultDeferrable:        v.text("default_transaction_deferrable") == "on",
+		DefaultReadOnly:          v.text("default_transaction_read_only") == "on",
+		ReplicaRole:              v.text("session_replication_role") == "replica",
+		CopyFromAtomic:           v.text("copy_from_atomic") == "on",
+		ReusePlans:               v.text("fasti.reuse_plans") == "on",
+		CountHiddenRows:          v.text("fasti.count_hidden_rows") == "on",
+		ForcesBuckets:            v.text("fasti.buckets") == "on",
+		Shortcuts:                v.text("fasti.shortcuts") == "on",
+		Pushdown:                 v.text("fasti.pushdown") == "on",
+		StatementTimeout:         v.duration("statement_timeout"),
+		TransactionTimeout:       v.duration("transaction_timeout"),
+		LockTimeout:              v.duration("lock_timeout"),
+		WALSenderTimeout:         v.duration("wal_sender_timeout"),
+		IdleSessionTimeout:       v.duration("idle_session_timeout"),
+		IdleInTransactionTimeout: v.duration("idle_in_transaction_session_timeout"),
+		LogMinDuration:           v.duration(LogMinDurationName),
+		Audit:                    policyOf(v.text),
+		ClientChecks:             v.clientChecks(),
+		MaxQueryMemory:           v.bytes("max_query_memory"),
+		WorkMem:                  v.bytes("work_mem"),
+		TempFileLimit:            v.bytes("temp_file_limit"),
+		KeepDropped:              v.duration("fasti.keep_dropped"),
+		BatchRows:                checked(strconv.Atoi(v.text("fasti.batch_rows"))),
+	}
+	values.bytes, values.allocated, values.system = v.size, v.allocated, v.system
+	values.searchPath, _ = splitIdentifiers(v.text("search_path"))
+	if role := v.text("role"); role != "none" {
+		values.Role = role
+	}
+	switch v.text("client_min_messages") {
+	case "warning":
+		values.ClientMinMessages = Warning
+	case "error":
+		values.ClientMinMessages = Error
+	}
+	if v.text("fasti.spill") == "on" {
+		values.WorkMem = 1 // so that every operator spills
+	}
+	v.publish(values)
+}
+
+func (v *Variables) format() value.Settings {
+	zone, _ := v.registry.zones.Load(v.text("timezone")) // Set has loaded it before
+	style, order, _ := strings.Cut(v.text("datestyle"), ", ")
+	return value.Settings{
+		Zone: zone, Zones: v.registry.zones,
+		DateStyle: value.DateStyleOf(style), DateOrder: order, IntervalStyle: v.text("intervalstyle"),
+		ExtraFloatDigits: checked(strconv.Atoi(v.text("extra_float_digits"))),
+		ByteaEscape:      v.text("bytea_output") == "escape",
+	}
+}
+
+// text returns the value of a parameter that is defined.
+func (v *Variables) text(name string) string {
+	text, _ := v.get(name)
+	return text
+}
+
+func (v *Variables) duration(name string) time.Duration {
+	return time.Duration(checked(parseMilliseconds(v.text(name)))) * time.Millisecond
+}
+
+func (v *Variables) bytes(name string) int64 {
+	if text := v.text(name); text != "-1" {
+		return checked(parseSize(text))
+	}
+	return -1
+}
+
+// checked returns the result of parsing a stored value. Only a parameter's own check produces
+// such values, so an error is a bug.
+func checked[T any](parsed T, err error) T {
+	if err != nil {
+		panic(fmt.Sprintf("settings: a stored value does not parse: %v", err))
+	}
+	return parsed
+}

@@ -1,0 +1,79 @@
+package due
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/scan/packedindex"
+	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+var errTableChanged = errors.New("the table's index has changed")
+
+// reader reads one index in a group that this node leads.
+type reader struct {
+	opts  *Options
+	index dueIndex
+	group *replica.Group
+	// codec is required by a scanner, although index entries are read without it.
+	codec atomic.Pointer[mvcc.Codec]
+}
+
+// isRoutine reports whether a read has failed only because its table or its leader has changed.
+func isRoutine(err error) bool {
+	return errors.Is(err, errTableChanged) || errors.Is(err, replica.ErrNotLeader)
+}
+
+// read calls f with a snapshot that has every commit which was acknowledged before the call.
+func (r *reader) read(ctx context.Context, f func(*snapshot) error) error {
+	for {
+		ts, rev, err := r.opts.Oracle.Now(ctx, 1)
+		if err != nil {
+			return err
+		}
+		// The rows of a table that was dropped or truncated are removed only later.
+		view, err := r.opts.Catalog.WaitRev(ctx, rev)
+		if err != nil {
+			return err
+		}
+		table := view.TableByID(r.index.table)
+		if x, ok := indexOf(table, r.index.purpose); !ok || x != r.index {
+			return errTableChanged
+		}
+		if _, err := r.group.TableBarrier(ctx, ts, r.index.storage); errors.Is(err, replica.ErrTooOld) {
+			continue
+		} else if err != nil {
+			return err
+		}
+		if r.codec.Load() == nil {
+			codec, err := mvcc.NewCodec(table)
+			if err != nil {
+				return err
+			}
+			r.codec.Store(codec)
+		}
+		// No transaction holds the horizon back for the timer. The store's snapshot keeps what is there
+		// now, so it is enough that no version at ts has been collected yet.
+		reads := func(id schema.GroupID) bool { return id == r.group.ID() }
+		stored := r.opts.Host.Rows().Snapshot(r.opts.Data.Mark(), reads, table.Storage(), ts)
+		if r.group.Horizon() > ts {
+			if err := stored.Close(); err != nil {
+				return err
+			}
+			continue
+		}
+		entries, err := mvcc.NewScanner(stored, r.codec.Load(), ts, false)
+		if err != nil {
+			return errors.Join(err, stored.Close())
+		}
+		entries.ExpectDeletions()
+		// The timers may use an index that was packed before the table became a queue.
+		scanner := packedindex.NewScanner(ctx, packedindex.Index{Table: table, Index: table.Index(r.index.id), View: stored, At: ts}, entries)
+		scanner.Host = r.opts.Host
+		err = f(&snapshot{ctx: ctx, index: &r.index, group: r.group.ID(), scanner: scanner, table: table, stored: stored, host: r.opts.Host, at: ts})
+		return errors.Join(err, scanner.Close(), stored.Close())
+	}
+}

@@ -1,0 +1,99 @@
+package rollup
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/lex"
+)
+
+// FrozenRange is a range of whole buckets whose rows cannot be computed from the source any more,
+// so that a dump has to carry them. Both ends are included, and are values of the bucket's type.
+type FrozenRange struct {
+	Rollup   schema.ObjectID
+	From, To int64
+}
+
+// Frozen returns the frozen ranges of all continuous aggregates as the statement of tx sees them.
+// Those of a continuous aggregate come before those of the ones that are built on it.
+func (s *Service) Frozen(ctx context.Context, tx *txn.Txn, view *catalog.View) (ranges []FrozenRange, err error) {
+	views := slices.Clone(view.Objects(schema.ViewObject))
+	slices.SortFunc(views, func(a, b *schema.Object) int { return cmp.Compare(a.ID, b.ID) })
+	for _, o := range views {
+		if o.Rollup() == nil {
+			continue
+		}
+		r, err := lookUp(view, o.ID, s.Values.Zones)
+		if err != nil {
+			return nil, err
+		}
+		stored, err := r.readState(ctx, tx)
+		if err != nil {
+			return nil, err
+		}
+		for _, x := range stored.frozen {
+			ranges = append(ranges, FrozenRange{o.ID, x.from, x.to})
+		}
+	}
+	return ranges, nil
+}
+
+// RestoreFrozen freezes a range in the caller's transaction and deletes its stored rows. The caller
+// then inserts the rows of the dump into the continuous aggregate's table.
+func (s *Service) RestoreFrozen(ctx context.Context, tx *txn.Txn, view *catalog.View, f FrozenRange) error {
+	r, err := lookUp(view, f.Rollup, s.Values.Zones)
+	if err != nil {
+		return err
+	}
+	times := span{f.From, f.To}
+	if times.empty() || r.buckets.inside(times.intersect(r.buckets.all)) != times {
+		return sqlerr.New(sqlerr.InvalidParameterValue, "frozen range of continuous aggregate \"%s\" does not consist of whole buckets", r.view.Name)
+	}
+	// A COPY cannot be retried after a conflict, so it locks out the refreshes before it reads the
+	// states. It locks the rows first, as they do.
+	if err := tx.LockTable(ctx, r.rows.Storage(), tablelock.RowExclusive, true); err != nil {
+		return err
+	}
+	if err := lockStates(ctx, tx, view, r.view); err != nil {
+		return err
+	}
+	if err := tx.Statement(ctx); err != nil {
+		return err
+	}
+	c := &change{rollup: r, snapshot: snapshot{s, tx, view, 1}}
+	if c.now, _, err = c.stateNow(ctx, r); err != nil {
+		return err
+	}
+	c.now.frozen = c.now.frozen.union(times)
+	if err := c.save(ctx, nil); err != nil {
+		return err
+	}
+	if err := c.restampDependents(ctx, r, times); err != nil {
+		return err
+	}
+	remove, err := c.plan("DELETE FROM %s WHERE %s BETWEEN $1 AND $2", nameOf(r.rows), lex.QuoteIdent(r.rows.Columns[r.rows.Time].Name))
+	if err != nil {
+		return err
+	}
+	return c.run(ctx, remove, vector.IntDatum(f.From), vector.IntDatum(f.To))
+}
+
+// lockStates locks the state of the continuous aggregate o, and of those built on it, against writers.
+func lockStates(ctx context.Context, tx *txn.Txn, view *catalog.View, o *schema.Object) error {
+	if err := tx.LockTable(ctx, view.TableByID(o.Rollup().State).Storage(), tablelock.Exclusive, true); err != nil {
+		return err
+	}
+	for _, above := range view.RollupsOn(o.ID) {
+		if err := lockStates(ctx, tx, view, above); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,152 @@
+package sequence
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/dejaq/fasti/kv/base/batch"
+	"github.com/dejaq/fasti/kv/column/wire"
+	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/replication/route"
+	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/schema"
+)
+
+// returnTimeout bounds how long a manager that stops spends on returning unused values.
+const returnTimeout = 500 * time.Millisecond
+
+// Service reaches the counters of sequences, wherever the manager runs. It is safe for concurrent use.
+type Service struct {
+	system *route.Group
+	remove []func()
+	// managing is set while this node is the manager.
+	managing atomic.Pointer[term]
+	// queues let sessions share a call of nextval. The ID of a sequence selects its queue.
+	queues [61]batch.Queue[sharedNext]
+}
+
+// term is the allocator of one term of the system group.
+type term struct {
+	*allocator
+	number uint64
+}
+
+// NewService returns the service of a node. The caller closes it.
+func NewService(router *route.Router) *Service {
+	s := &Service{system: router.Group(schema.SystemGroup)}
+	for _, op := range []operation{opNext, opSet, opPosition} {
+		s.remove = append(s.remove, router.Handle(op.method(), func(ctx context.Context, g *replica.Group, in *wire.Reader, out *wire.Writer) error {
+			r := readRequest(in, op)
+			if err := in.Done(); err != nil {
+				return err
+			}
+			answer, err := s.execute(ctx, g, r)
+			answer.write(out)
+			return err
+		}))
+	}
+	return s
+}
+
+// Close stops serving other nodes.
+func (s *Service) Close() {
+	for _, remove := range s.remove {
+		remove()
+	}
+}
+
+// Manage hands out values for the whole cluster during a term of the system group, until stop is
+// called. The writes of store must be fenced by the manager's claim for that term.
+func (s *Service) Manage(store Store, number uint64) (stop func(context.Context)) {
+	t := &term{newAllocator(store, time.Now), number}
+	s.managing.Store(t)
+	return func(ctx context.Context) {
+		s.managing.CompareAndSwap(t, nil)
+		ctx, cancel := context.WithTimeout(ctx, returnTimeout)
+		defer cancel()
+		t.close(ctx)
+	}
+}
+
+// isLocal reports whether this node is the manager.
+func (s *Service) isLocal() bool { return s.managing.Load() != nil }
+
+// execute runs a request on the manager.
+func (s *Service) execute(ctx context.Context, g *replica.Group, r request) (a answer, err error) {
+	t := s.managing.Load()
+	if t == nil || g.ID() != schema.SystemGroup {
+		return a, errClosed
+	}
+	if err := g.Confirm(ctx, t.number); err != nil {
+		return a, err
+	}
+	switch r.op {
+	case opNext:
+		a.values, err = t.next(ctx, r.object, r.count)
+	case opSet:
+		err = t.set(ctx, r.object, r.to)
+	case opPosition:
+		a.position, err = t.position(ctx, r.object)
+	}
+	if errors.Is(err, etcd.ErrNotManager) { // so that the caller tries the successor
+		err = fmt.Errorf("%w: %w", replica.ErrNotLeader, err)
+	}
+	return a, err
+}
+
+// sharedNext is one call of nextval for several sessions.
+type sharedNext struct {
+	request request
+	answer  answer
+}
+
+// call runs a request. In a cluster, concurrent requests for a few values of a sequence share one round trip.
+// It begins after all of them did, so no session gets a lower value than one that was returned before.
+func (s *Service) call(ctx context.Context, r request) (answer, error) {
+	if g := s.system.Local(); r.op != opNext || r.count > minBlock || g != nil && g.Sole() {
+		return s.callAlone(ctx, r)
+	}
+	before := int64(-1) // how many of the shared values are for earlier callers
+	var failure error
+	shared, err := s.queues[int(r.object.ID)%len(s.queues)].Do(ctx, func(b *sharedNext) (isFull bool) {
+		if b.request.object != nil && b.request.object != r.object {
+			return true // the batch leaves now, and this caller asks by itself afterwards
+		}
+		before = b.request.count
+		b.request = request{op: opNext, object: r.object, count: before + r.count}
+		return false
+	}, func(b *sharedNext) {
+		if b.answer, failure = s.callAlone(ctx, b.request); failure != nil {
+			b.answer = answer{}
+		}
+	})
+	if err != nil || failure != nil && before >= 0 {
+		return answer{}, cmp.Or(err, failure)
+	}
+	values := shared.answer.values
+	if before < 0 || before >= values.count { // the manager's block has ended, or another session's call has failed
+		return s.callAlone(ctx, r)
+	}
+	values.take(before)
+	return answer{values: values.take(r.count)}, nil
+}
+
+// callAlone runs a request, here or on another node.
+func (s *Service) callAlone(ctx context.Context, r request) (answer, error) {
+	if g := s.system.Local(); g != nil && s.isLocal() {
+		if a, err := s.execute(ctx, g, r); !s.system.Moved(err) {
+			return a, err
+		}
+	}
+	return s.callRemote(ctx, r)
+}
+
+// callRemote is a function of its own so that the local path allocates nothing.
+func (s *Service) callRemote(ctx context.Context, r request) (a answer, err error) {
+	err = s.system.Call(ctx, r.op.method(), r.write, func(in *wire.Reader) { a = readAnswer(in, r) })
+	return a, err
+}

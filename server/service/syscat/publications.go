@@ -1,0 +1,81 @@
+package syscat
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// publicationSources are the catalogs of publications.
+func publicationSources() map[string]source {
+	each := func(rows func(*Reader, *emitter, *schema.Object)) source {
+		return source{rows: func(r *Reader, e *emitter) error {
+			for _, o := range r.view.Objects(schema.PublicationObject) {
+				rows(r, e, o)
+			}
+			return nil
+		}}
+	}
+	return map[string]source{
+		"pg_publication": each(func(_ *Reader, e *emitter, o *schema.Object) {
+			has := func(op schema.Operations) bool { return o.Publication.Operations&op != 0 }
+			e.add(uint32(o.ID), o.Name, owner(o.Owner), o.Publication.AllTables, has(schema.OpInsert), has(schema.OpUpdate), has(schema.OpDelete), has(schema.OpTruncate), o.Publication.IsViaRoot)
+		}),
+		"pg_publication_rel": each(func(r *Reader, e *emitter, o *schema.Object) {
+			for _, t := range r.view.Tables() {
+				if t.IsListedIn(o) {
+					e.add(derived(tableOID(t), partRule, 1+t.Feed.Find(o)), uint32(o.ID), tableOID(t), nil, nil)
+				}
+			}
+		}),
+		"pg_publication_namespace": each(func(r *Reader, e *emitter, o *schema.Object) {
+			for i, id := range o.Publication.Namespaces {
+				if r.view.ObjectByID(id) != nil {
+					e.add(derived(uint32(o.ID), partRule, i), uint32(o.ID), r.namespaceOID(r.view.ObjectByID(id).Name))
+				}
+			}
+		}),
+		"pg_publication_tables": each(func(r *Reader, e *emitter, o *schema.Object) {
+			for _, t := range r.publishedTables(o) {
+				var columns []string
+				for i := range t.Columns {
+					columns = append(columns, t.Columns[i].Name)
+				}
+				e.add(o.Name, t.Namespace, t.Name, columns, nil)
+			}
+		}),
+	}
+}
+
+// publishedTables returns the tables under whose names a publication sends rows.
+func (r *Reader) publishedTables(o *schema.Object) []*schema.Table {
+	return slices.DeleteFunc(r.userTables(), func(t *schema.Table) bool {
+		i := t.Feed.Find(o)
+		return i < 0 || t.Feed.Publications[i].Root.Height > 0 || t.Partitioning != nil && !o.Publication.IsViaRoot
+	})
+}
+
+// tablesOfPublication is pg_get_publication_tables.
+func (r *Reader) tablesOfPublication(_ *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
+	o := r.view.Object(schema.PublicationObject, "", args[0].S)
+	if o == nil {
+		return sqlerr.New(sqlerr.UndefinedObject, "publication \"%s\" does not exist", args[0].S)
+	}
+	for _, t := range r.publishedTables(o) {
+		if err := add([]vector.Datum{number(t.ID), vector.NullDatum, vector.NullDatum}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// identityIndex returns the OID of the index of REPLICA IDENTITY USING INDEX, or 0.
+func identityIndex(t *schema.Table) uint32 {
+	if t.Feed.Identity == schema.ReplicaIndex && t.IdentityKey() != nil {
+		return referencedIndex(t, t.Feed.IdentityKey)
+	}
+	return 0
+}

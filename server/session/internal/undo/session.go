@@ -1,0 +1,96 @@
+package undo
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/planner/ddl"
+	"github.com/dejaq/fasti/server/protocol/settings"
+	"github.com/dejaq/fasti/server/service/sequence"
+	"github.com/dejaq/fasti/server/session/statement"
+	"github.com/dejaq/fasti/server/session/udf"
+	"github.com/dejaq/fasti/sql/expr"
+	"github.com/dejaq/fasti/sql/function"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/format"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+// Session is the session on whose behalf this package works.
+type Session struct {
+	Runner
+	Engine    *statement.Engine
+	Vars      *settings.Variables
+	Sequences *sequence.Session
+	Routines  *udf.Runtime
+}
+
+// Runner is the part of statement.Runner that this package uses.
+type Runner interface {
+	ApplyChange(ctx context.Context, c *schema.Change) (*schema.Change, error)
+	Authority() (*statement.Authority, error)
+	BeginWrite(command string) error
+	CatalogTx() *catalog.Tx
+	EnterCall(q *op.Context, name string) (leave func(), err error)
+	Nested(run func() error) error
+	Notice(e *sqlerr.Error)
+	OpenDrafts(ctx context.Context) error
+	PastTime(ctx context.Context, asOf ast.Expr) (t time.Time, at schema.Timestamp, err error)
+	PlanOptions(view *catalog.View, given []types.Type, values *value.Settings) planner.Options
+	RefreshCatalog(ctx context.Context) error
+	SearchPath() []string
+	Translate(err error) error
+	Try(ctx context.Context, body func() error) (caught *sqlerr.Error, err error)
+	Txn() *txn.Txn
+	TxnAtSnapshot(ctx context.Context) (*txn.Txn, error)
+	ValuesNow() *value.Settings
+	View() *catalog.View
+}
+
+// Call computes one of the functions for which function.Undoes holds. Each returns the name of a table.
+func Call(s Session, q *op.Context, sig *function.Signature, argTypes []types.Type, args []vector.Datum) ([][]vector.Datum, error) {
+	c := &ddl.Call{Sig: sig}
+	for i, d := range args {
+		c.Args = append(c.Args, expr.Const{Value: d, T: argTypes[i]})
+	}
+	if !s.Engine.Kept.IsAvailable() {
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "%s is not supported %s", sig.Name, s.Engine.Cluster.View().UntilLevelRises())
+	}
+	leave, err := s.EnterCall(q, sig.Name)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	if err := s.BeginWrite(sig.Name + "()"); err != nil {
+		return nil, err
+	}
+	compute := s.undrop
+	if sig.Name == "keep_table" {
+		compute = s.keepTable
+	}
+	t, err := compute(q, c)
+	if err != nil {
+		return nil, s.Translate(err)
+	}
+	return [][]vector.Datum{{vector.StringDatum(qualified(t))}}, nil
+}
+
+// qualified returns the name of a table as SQL writes it.
+func qualified(t *schema.Table) string { return format.Ident(t.Namespace) + "." + format.Ident(t.Name) }
+
+func notice(format string, args ...any) *sqlerr.Error {
+	return &sqlerr.Error{Severity: "NOTICE", Code: sqlerr.SuccessfulCompletion, Message: fmt.Sprintf(format, args...)}
+}
+
+func errNull(argument string) error {
+	return sqlerr.New(sqlerr.NullValueNotAllowed, "%s must not be NULL", argument)
+}

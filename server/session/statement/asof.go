@@ -1,0 +1,101 @@
+package statement
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+// followerLag is how far in the past follower_read_timestamp() is, as in CockroachDB.
+const followerLag = 4800 * time.Millisecond
+
+// readsPast applies the AS OF SYSTEM TIME of a statement, nil for none, which must be alone
+// in its transaction.
+func (r *Runner) readsPast(ctx context.Context, asOf ast.Expr) error {
+	past, block := !r.tx.asOf.IsZero(), r.tx.status == Block
+	alone := !block && r.tx.statements == 1
+	switch {
+	case asOf == nil && (block || !past), past && alone: // the last one is planned again
+		return nil
+	case alone:
+		return r.readPast(ctx, asOf)
+	}
+	return sqlerr.NotSupported("AS OF SYSTEM TIME of one statement among several of a transaction").WithHint("Use BEGIN AS OF SYSTEM TIME.")
+}
+
+// readPast lets the transaction, which has not begun to read, read at a past time only.
+func (r *Runner) readPast(ctx context.Context, asOf ast.Expr) error {
+	t, at, err := r.PastTime(ctx, asOf)
+	if err != nil {
+		return err
+	}
+	if err := r.Txn().ReadAt(ctx, at); err != nil {
+		return r.Translate(err)
+	}
+	r.tx.asOf = t
+	return nil
+}
+
+// PastTime returns the time that the expression of an AS OF SYSTEM TIME means, and the timestamp to read at.
+func (r *Runner) PastTime(ctx context.Context, asOf ast.Expr) (t time.Time, at schema.Timestamp, err error) {
+	now, err := r.Engine.DB.Now(ctx)
+	if err != nil {
+		return t, 0, r.Translate(err)
+	}
+	// Timestamps lag behind the clock while they wait for a large commit.
+	present := timeOf(now)
+	if clock := r.Engine.Clock(); clock.After(present) {
+		present = clock
+	}
+	if t, err = r.systemTime(asOf, present); err != nil {
+		return t, 0, err
+	}
+	if t.After(present.Add(time.Millisecond)) {
+		return t, 0, sqlerr.New(sqlerr.InvalidParameterValue, "AS OF SYSTEM TIME: cannot specify timestamp in the future (%s > %s)",
+			t.UTC().Format(time.RFC3339Nano), present.UTC().Format(time.RFC3339Nano)).At(ast.Start(asOf))
+	}
+	// What was committed within the millisecond is seen: its client may have asked for the
+	// time after that.
+	if at, err = r.Engine.DB.TimestampAt(ctx, t); err != nil {
+		return t, 0, r.Translate(err)
+	}
+	return t, min(at, now), nil
+}
+
+// timeOf returns the time that a timestamp of the oracle was taken at.
+func timeOf(ts schema.Timestamp) time.Time { return time.UnixMilli(int64(ts >> schema.LogicalBits)) }
+
+// systemTime evaluates the expression behind AS OF SYSTEM TIME: a time, an interval to add
+// to now, or follower_read_timestamp().
+func (r *Runner) systemTime(e ast.Expr, now time.Time) (time.Time, error) {
+	if f, ok := e.(*ast.FuncCall); ok && len(f.Args) == 0 && slices.Equal(f.Name.Parts, []string{"follower_read_timestamp"}) {
+		return now.Add(-followerLag), nil
+	}
+	text := e
+	if c, ok := e.(*ast.Cast); ok && len(c.Type.Name.Parts) == 1 && slices.Contains([]string{"timestamp", "timestamptz", "interval"}, c.Type.Name.Parts[0]) {
+		text = c.X
+	}
+	c, ok := text.(*ast.Const)
+	if !ok || c.Kind != ast.String {
+		return now, sqlerr.New(sqlerr.SyntaxError,
+			"AS OF SYSTEM TIME: only constant times, intervals or follower_read_timestamp are allowed").At(ast.Start(e))
+	}
+	values := r.ValuesNow()
+	d, err := value.Parse(types.Of(types.Timestamptz), c.Raw, values)
+	if err == nil && d.I != vector.TimeInfinity && d.I != vector.TimeNegInfinity {
+		return time.UnixMicro(d.I + vector.EpochUnixMicro), nil
+	}
+	if d, err = value.Parse(types.Of(types.Interval), c.Raw, values); err != nil {
+		return now, sqlerr.New(sqlerr.InvalidDatetimeFormat,
+			"AS OF SYSTEM TIME: value is neither timestamp nor interval: %q", c.Raw).At(c.Pos)
+	}
+	v := vector.IntervalOf(d.W)
+	return now.AddDate(0, int(v.Months), int(v.Days)).Add(time.Duration(v.Micros) * time.Microsecond), nil
+}

@@ -1,0 +1,330 @@
+package statement
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+)
+
+// EndTimeout bounds the removal of rows that no statement waits for; what it leaves is
+// removed at the next start.
+const EndTimeout = time.Minute
+
+// View is the catalog as the session sees it: what is committed, and what its transaction
+// has changed.
+func (r *Runner) View() *catalog.View {
+	if r.tx.catalog != nil {
+		return r.tx.catalog.View().In(r.databaseID)
+	}
+	return r.Engine.Catalog.View().In(r.databaseID)
+}
+
+// RefreshCatalog lets the open transaction see what others have committed in the catalog.
+func (r *Runner) RefreshCatalog(ctx context.Context) error {
+	if r.tx.catalog == nil {
+		return nil
+	}
+	return r.Translate(r.tx.catalog.Refresh(ctx))
+}
+
+// ready returns the plan of a statement over the catalog as it is now. The tables that it
+// changes are locked then, and stay so until the transaction ends.
+func (r *Runner) ready(ctx context.Context, st *Statement) (*Plan, error) {
+	if err := r.RefreshCatalog(ctx); err != nil {
+		return nil, err
+	}
+	var held ddlLocks
+	for {
+		planned := r.View().DefinitionsRev()
+		plan, err := r.Plan(st)
+		if err == nil && plan != nil {
+			err = r.readsPast(ctx, plan.AsOf)
+		}
+		if err == nil && plan != nil {
+			var hasLocked bool
+			if hasLocked, err = r.holdPartitions(ctx, plan); hasLocked && err == nil && r.View().DefinitionsRev() != planned {
+				continue
+			}
+		}
+		if err == nil && plan != nil && len(r.tx.drops) > 0 {
+			err = r.deleteDropped(ctx, plan)
+		}
+		if err == nil && plan != nil && plan.AsOf != nil { // the transaction has its snapshot only now
+			plan, err = r.planOverFormers(st, plan)
+		}
+		if err != nil || plan == nil || !plan.DDL {
+			return plan, err
+		}
+		hasWaited, err := r.lockForDDL(ctx, st, plan, &held)
+		if err != nil {
+			return nil, err
+		}
+		// A plan that was made under all its locks stands, whatever others have committed since. Planning
+		// again for each of their changes would never end while many sessions run DDL.
+		if !hasWaited || r.View().DefinitionsRev() == planned {
+			// A plan of DDL runs only once, because it may contain the time of its transaction.
+			plan.key = planKey{}
+			return plan, nil
+		}
+	}
+}
+
+// ddlLocks is what a statement has locked for its earlier plans.
+type ddlLocks struct {
+	isSynced bool
+	name     txn.AdvisoryKey
+	// storages are locked exclusively, and related only against DDL.
+	storages, related map[schema.TableID]bool
+}
+
+// lockForDDL takes the locks of a plan, and then brings the transaction's catalog up to date. It does
+// nothing, and returns false, if it has done all that before the plan was made.
+func (r *Runner) lockForDDL(ctx context.Context, st *Statement, plan *Plan, held *ddlLocks) (hasWaited bool, err error) {
+	name, hasName := r.nameToLock(st.AST, plan.Plan)
+	hasName = hasName && name != held.name
+	storages := slices.DeleteFunc(ChangedStorages(plan.Plan, r.View()), func(id schema.TableID) bool { return held.storages[id] })
+	// DDL on the other table of a foreign key would judge the key by its old definition, and could leave orphans.
+	related := slices.DeleteFunc(r.storagesOfValidatedKeys(plan), func(id schema.TableID) bool { return held.related[id] })
+	if held.isSynced && !hasName && len(storages)+len(related) == 0 {
+		return false, nil
+	}
+	t := r.Txn()
+	if hasName {
+		if err := r.lockName(ctx, t, name); err != nil {
+			return false, r.Translate(err)
+		}
+		held.name = name
+	}
+	if err := r.Engine.DB.Sync(ctx); err != nil {
+		return false, r.Translate(err)
+	}
+	r.CatalogTx()
+	change := t.ChangeTable
+	if ConcurrentIndex(plan.Plan) != nil || DropsConcurrently(st.AST) {
+		change = t.ChangeTableYielding
+	}
+	if !held.isSynced {
+		held.isSynced, held.storages, held.related = true, map[schema.TableID]bool{}, map[schema.TableID]bool{}
+	}
+	err = t.ChangeTablesBeside(ctx, storages, related, func(id schema.TableID) error {
+		if x := r.View().Stored(id); x != nil && x.Kept != nil {
+			if err := t.LockKeptTable(ctx, id, true); err != nil && !errors.Is(err, txn.ErrTableGone) {
+				return err
+			}
+		}
+		return change(ctx, id)
+	})
+	if err == nil && len(storages) > 0 {
+		// A holder of a weak lock on another node may have committed DDL that this node has not seen yet.
+		err = r.Engine.DB.Sync(ctx)
+	}
+	if err != nil {
+		return false, r.Translate(err)
+	}
+	for _, id := range storages {
+		held.storages[id] = true
+	}
+	for _, id := range related {
+		held.related[id] = true
+	}
+	return true, r.RefreshCatalog(ctx)
+}
+
+// definitions is the catalog of the session's transaction, as DDL operators change it.
+type definitions struct {
+	runner *Runner
+	// tag is that of the statement, or "" for a change without a plan.
+	tag string
+}
+
+// Apply makes a change, and then checks what can be judged only by the resulting catalog. After an
+// error the caller's rollback undoes the change.
+func (d definitions) Apply(ctx context.Context, c *schema.Change) (*schema.Change, error) {
+	r := d.runner
+	before := r.PlanOptions(r.View(), nil, r.ValuesNow())
+	endings := r.endingsAfter(ctx, c, d.tag)
+	made, err := r.tx.catalog.Apply(ctx, c)
+	if err == nil {
+		r.tx.endings = endings
+		err = r.memory.chargeChange(&r.tx, made, before.View, r.Engine.Catalog.View())
+	}
+	if err != nil {
+		return nil, err
+	}
+	if keepsNames(before.View, c) {
+		return made, nil
+	}
+	after := before
+	after.View, after.Catalog = r.View(), tables{r.Engine, r.View(), r.snapshot()}
+	return made, planner.CheckStoredCalls(before, after)
+}
+
+// keepsNames reports whether a change leaves alone everything that a function's body can name, as
+// CREATE INDEX does. Checking each of those would make the restore of many indexes take quadratic time.
+func keepsNames(before *catalog.View, c *schema.Change) bool {
+	if len(c.Objects)+len(c.Drop) > 0 {
+		return false
+	}
+	return !slices.ContainsFunc(c.Tables, func(t *schema.Table) bool {
+		old := before.TableByID(t.ID)
+		return old == nil || old.Name != t.Name || old.Namespace != t.Namespace || !reflect.DeepEqual(old.Columns, t.Columns)
+	})
+}
+
+func (d definitions) Draft(ctx context.Context, t *schema.Table) (*schema.Table, error) {
+	return d.runner.tx.catalog.Draft(ctx, t)
+}
+
+func (d definitions) NewIndexID(ctx context.Context) (schema.TableID, error) {
+	return d.runner.tx.catalog.NewIndexID(ctx)
+}
+
+// ChangedStorages returns the storages of the tables that a plan changes or drops.
+func ChangedStorages(n physical.Node, view *catalog.View) (storages []schema.TableID) {
+	add := func(id schema.TableID) {
+		if t := view.TableByID(id); t != nil {
+			storages = append(storages, t.Storage())
+		}
+	}
+	switch n := n.(type) {
+	case *physical.Change:
+		for _, t := range n.Change.Tables {
+			add(t.ID)
+		}
+		for _, id := range n.Change.Drop {
+			add(schema.TableID(id))
+		}
+	case *physical.Truncate:
+		for _, t := range n.Tables {
+			add(t.ID)
+		}
+	case *physical.CreateIndex:
+		add(n.Table.ID)
+		for _, p := range n.Partitions {
+			add(p.Table.ID)
+		}
+	}
+	return storages
+}
+
+// OpenDrafts lets statements write rows to the tables that the transaction has made.
+func (r *Runner) OpenDrafts(ctx context.Context) error {
+	if r.tx.catalog == nil {
+		return nil
+	}
+	opened, err := r.tx.catalog.Open(ctx)
+	if err != nil || len(opened) == 0 {
+		return err
+	}
+	t := r.Txn()
+	for _, id := range opened {
+		if err := t.Own(ctx, id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// commitRows commits the transaction t, with what it has changed in the catalog.
+func (r *Runner) commitRows(ctx context.Context, t *txn.Txn, c *catalog.Tx) error {
+	if c == nil || !c.Changes() {
+		var err error
+		if t != nil {
+			err = t.Commit(ctx)
+		}
+		r.giveUp(c)
+		return err
+	}
+	r.keepEnded(ctx, t, c)
+	var gone []schema.TableID
+	err := t.CommitWith(ctx, func(ctx context.Context, with txn.With) (err error) {
+		gone, err = c.Commit(ctx, catalog.Rows(with))
+		r.Engine.DB.Shards.Retire(gone...)
+		return err
+	})
+	if err != nil {
+		r.giveUp(c)
+		return err
+	}
+	r.RemoveStorages(gone)
+	if after := r.afterCatalogCommit; after != nil {
+		r.afterCatalogCommit = nil
+		after()
+	}
+	return nil
+}
+
+// giveUp gives up what a transaction has changed in the catalog.
+func (r *Runner) giveUp(c *catalog.Tx) {
+	if c == nil || c.Idle() {
+		return
+	}
+	ctx, cancel := r.DetachedContext(EndTimeout)
+	defer cancel()
+	gone, err := c.Rollback(ctx)
+	if err != nil {
+		r.Engine.Logger.Warn("failed to remove uncommitted descriptors; the next start will remove them", slog.Any("error", err))
+		return
+	}
+	r.RemoveStorages(gone)
+}
+
+// DetachedContext returns a context for what is done whether or not the client still waits: it lasts at most
+// so long, and ends with the coordinator.
+func (r *Runner) DetachedContext(limit time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(r.Engine.DB.Halted(), limit)
+}
+
+// RemoveStorages removes the rows of storages that no table has any more.
+func (r *Runner) RemoveStorages(storages []schema.TableID) {
+	ctx, cancel := r.DetachedContext(EndTimeout)
+	defer cancel()
+	for _, id := range storages {
+		if err := r.Engine.DB.Shards.DropTable(ctx, id); err != nil {
+			r.Engine.Logger.Warn("failed to delete the rows of a dropped table; the next start will delete them",
+				slog.Uint64("storage", uint64(id)), slog.Any("error", err))
+		}
+	}
+}
+
+// ApplyChange makes a change of the catalog for which there is no plan. The caller has locked its tables.
+func (r *Runner) ApplyChange(ctx context.Context, c *schema.Change) (*schema.Change, error) {
+	return definitions{runner: r}.Apply(ctx, c)
+}
+
+// ConcurrentIndex returns the plan of CREATE INDEX CONCURRENTLY, nil for another.
+func ConcurrentIndex(p physical.Node) *physical.CreateIndex {
+	if n, ok := p.(*physical.CreateIndex); ok && n.Index().State == schema.IndexBuilding {
+		return n
+	}
+	return nil
+}
+
+// DropsConcurrently reports whether a statement is DROP INDEX CONCURRENTLY.
+func DropsConcurrently(stmt ast.Stmt) bool {
+	drop, ok := stmt.(*ast.DropIndex)
+	return ok && drop.Concurrently
+}
+
+// PlanWithoutLocks shows what a DDL statement is about to change. It fails if the session may not run it.
+func (r *Runner) PlanWithoutLocks(ctx context.Context, st *Statement) (*Plan, error) {
+	if err := cmp.Or(r.alone(st.AST), r.SyncCatalog(ctx)); err != nil {
+		return nil, err
+	}
+	p, err := r.Plan(st)
+	if err != nil {
+		return nil, err
+	}
+	return p, r.writable(p)
+}

@@ -1,0 +1,114 @@
+package statement
+
+import (
+	"time"
+
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/planner/privilege"
+	"github.com/dejaq/fasti/server/protocol/settings"
+	"github.com/dejaq/fasti/server/service/notify"
+)
+
+// frame is what one running statement has for itself. A statement that a function runs gets its own
+// frame, and that of the calling statement waits in outer.
+type frame struct {
+	outer *frame
+	// plan is set while the operators of a statement that may run other statements are at work.
+	plan *planner.Prepared
+	// clientPlan is the plan that was opened last, if it is that of a client's statement.
+	clientPlan *planner.Prepared
+
+	// hasSnapshot says that the statement's snapshot has been taken, and its plan not opened yet.
+	hasSnapshot bool
+	// shown is the catalog of that snapshot until the plan is open. A newer catalog may have changes
+	// whose rows the snapshot does not show.
+	shown *catalog.View
+
+	// delivery is that of the sink, and isDelegated says that the plan has to run on its group's leader.
+	delivery    Delivery
+	isDelegated bool
+	// checksAtCommit says that the plan may leave its foreign keys to the commit.
+	checksAtCommit bool
+	// promised is what the sink has said about its rows since.
+	promised facts
+	// isFromClient is set while Run takes the snapshot of a client's statement, which has these params.
+	isFromClient bool
+	params       []vector.Datum
+
+	// caller is the running plan if it may call functions that change tables. During such a call it
+	// is nil, and callerWrites has its Access.
+	caller       *planner.Prepared
+	callerWrites []*privilege.Access
+	// hasCalled says that the statement has made such a call.
+	hasCalled bool
+	// hasDelivered says that the statement has passed on rows that cannot be taken back.
+	hasDelivered bool
+
+	// The rest is what a restart of the statement returns to.
+
+	// undo is the state before the statement first called a user-defined function, or nil.
+	undo *savepoint
+	// undoMemory is where a statement of a function keeps its undo.
+	undoMemory *savepoint
+	// notified marks the notifications that stay.
+	notified notify.Mark
+	// unconfigured has the settings before the statement first called set_config, or is nil.
+	unconfigured *settings.Snapshot
+}
+
+// Nested suspends the running statement, calls run in a new frame, and resumes the statement. The
+// statements of run have their own snapshots, foreign key checks and restarts, so a write conflict
+// repeats only one of them.
+func (r *Runner) Nested(run func() error) error {
+	if r.MustRestart() {
+		return txn.ErrConflict // the outer statement will restart and call the function again
+	}
+	r.tx.alone = false
+	r.tx.ran++
+	if t := r.tx.txn; t != nil { // a SET clause may have changed lock_timeout
+		defer func(timeout time.Duration) { t.Timeout = timeout }(t.Timeout)
+	}
+	t := r.Txn()
+	outer, expiry := r.suspendedFrame(), r.tx.expiry
+	outer.hasSnapshot, outer.shown = false, nil // the inner statements take later snapshots
+	suspended := t.Suspend(outer.plan != nil && outer.plan.Writes)
+	keys, resumeAdvisory := r.foreign.Suspend(), r.Advisory.Nest()
+	r.triggers.Suspend()
+	r.tx.frame = frame{outer: &outer.frame, caller: outer.caller, unconfigured: outer.unconfigured, undoMemory: &outer.innerUndo}
+	defer func() {
+		r.tx.frame = outer.frame
+		if *outer = (suspendedFrame{}); len(r.spareFrames) < maxSpareFrames {
+			r.spareFrames = append(r.spareFrames, outer)
+		}
+		if !expiry.IsZero() {
+			r.tx.expiry = expiry
+		}
+		resumeAdvisory()
+		r.foreign.Resume(keys)
+		r.triggers.Resume()
+		t.Resume(&suspended)
+	}()
+	return run()
+}
+
+// suspendedFrame is the memory of one call of Nested. A function makes many such calls, so the Runner keeps a few.
+type suspendedFrame struct {
+	frame
+	innerUndo savepoint
+}
+
+const maxSpareFrames = 8
+
+// suspendedFrame returns a copy of the running statement's frame.
+func (r *Runner) suspendedFrame() *suspendedFrame {
+	n := len(r.spareFrames)
+	if n == 0 {
+		return &suspendedFrame{frame: r.tx.frame}
+	}
+	s := r.spareFrames[n-1]
+	s.frame, r.spareFrames = r.tx.frame, r.spareFrames[:n-1]
+	return s
+}

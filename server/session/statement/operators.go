@@ -1,0 +1,139 @@
+package statement
+
+import (
+	"github.com/dejaq/fasti/executor"
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/delegate"
+	"github.com/dejaq/fasti/executor/eval/compute"
+	"github.com/dejaq/fasti/executor/fragment"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/server/session/quota"
+	"github.com/dejaq/fasti/sql/expr"
+)
+
+const (
+	// idleMost bounds the operators that a session keeps, each within the limits of op.Reusable.
+	idleMost = 64
+	// idleText is how many bytes of text their expressions and the parameters may have had.
+	idleText = 64 << 10
+	// idlePlan bounds the plan behind kept operators, unless the plan is charged to the session.
+	idlePlan = 256 << 10
+)
+
+// operators are those of a plan, with the transaction that they run in.
+type operators struct {
+	root op.Operator
+	txn  *executor.Bound
+	// load stands between the operators of INSERT … SELECT and txn. It is nil for other plans.
+	load *Load
+	// demand is nil if the operators were built for a caller that reads all rows.
+	demand *op.Demand
+	// scalars is nil until the operators are kept for another run.
+	scalars *compute.ScalarCache
+}
+
+// build makes the operators of a plan, or takes those that its last run has left. isSerial says that
+// other statements use the transaction while they are open.
+func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (operators, error) {
+	p := e.Plan.Prepared
+	if r.tx.frame.isDelegated {
+		return operators{root: e.Plan.provisional.Operator(t, r.Engine.Version)}, nil
+	}
+	// Side effects must not happen for rows that the sink may never read.
+	mayEndEarly := !p.Writes && (how.Lifetime != WithinRun || how.Limit > 0 || how.IsStreamed)
+	isPartial := p.Effect != expr.Pure && mayEndEarly
+	if o, ok := r.resting[p]; ok && e.statement != nil && e.onDemand == nil && isPartial == (o.demand != nil) {
+		delete(r.resting, p)
+		o.txn.Rebind(t)
+		return o, nil
+	}
+	o := operators{txn: executor.Over(t)}
+	env := r.Env(o.txn)
+	env.Input, env.Profile, env.ChangesSettings, env.MayEndEarly = how.Input, how.Profile, p.ChangesSettings, mayEndEarly
+	if p.DDL {
+		env.Catalog = definitions{runner: r, tag: p.Tag}
+	}
+	if how.ReplaceTxn != nil {
+		env.Txn = how.ReplaceTxn.Replace(o.txn)
+	} else if o.load = newQueryLoad(r, e.Plan); o.load != nil {
+		env.Txn = o.load.Replace(o.txn)
+	}
+	if how.skipsTriggers {
+		env.Triggers = nil
+	}
+	if isPartial {
+		o.demand = new(op.Demand)
+		env.Demand = o.demand
+	}
+	if e.onDemand != nil {
+		env.Cursor = e.onDemand
+	}
+	if isSerial {
+		env.Pushdown = nil // its goroutines would use the transaction too
+	}
+	var err error
+	o.root, err = executor.Build(p.Plan, env)
+	return o, err
+}
+
+// Env returns the surroundings of operators that run in t.
+func (r *Runner) Env(t *executor.Bound) *executor.Env {
+	env := &executor.Env{Txn: t, DB: t.Txn, Catalog: definitions{runner: r}, Virtual: r.virtualTables(), Keys: r.foreign.Watch, Triggers: r.triggers}
+	env.Tables, env.ForcesBuckets = r.Engine, r.Vars.Values().ForcesBuckets
+	// A single node does not even look for parts of a plan that could run elsewhere.
+	if e := r.Engine; r.Vars.Values().Pushdown && len(e.Cluster.View().Nodes()) > 1 {
+		env.Pushdown = &fragment.Coordinator{Router: t, Network: e.DB.Network(), Version: e.Version}
+		if r.Vars.Values().Shortcuts {
+			env.LockAtLeader = delegate.LocksAtLeader(t, e.Version)
+		}
+	}
+	return env
+}
+
+// little reports whether the operators have met little text in a run: they hold some of it until the next.
+func little(q *op.Context) bool {
+	n := q.Text.Used()
+	for i := range q.Params {
+		n += int64(len(q.Params[i].S))
+	}
+	return n <= idleText
+}
+
+// Finish closes an execution that has succeeded, and keeps its operators if they are of use.
+func (r *Runner) Finish(e *Execution) {
+	// Operators that fetch on demand are tied to this execution.
+	o, isUseful := e.operators, e.statement != nil && e.statement.LastPlan == e.Plan && e.onDemand == nil && little(e.Context)
+	e.Close()
+	if isUseful {
+		// A client names a statement in order to run it again, so its first run counts like a second.
+		e.Plan.ran = e.Plan.ran || e.statement.Kind == quota.Prepared
+		r.reuse(e.Plan, o)
+	}
+}
+
+// reuse keeps the operators of a closed execution for the next run of its
+// plan. The first run keeps none, since most plans have no other.
+func (r *Runner) reuse(p *Plan, o operators) {
+	switch {
+	case !p.ran:
+		p.ran = true
+		return
+	case o.root == nil || !op.CanReuse(o.root), !p.isCharged && p.size() > idlePlan:
+		return
+	}
+	if r.resting == nil {
+		r.resting = make(map[*planner.Prepared]operators)
+	}
+	for old := range r.resting {
+		if len(r.resting) < idleMost {
+			break
+		}
+		delete(r.resting, old)
+	}
+	o.txn.Txn = nil
+	if o.scalars == nil {
+		o.scalars = new(compute.ScalarCache)
+	}
+	r.resting[p.Prepared] = o
+}

@@ -1,0 +1,38 @@
+package statement
+
+import (
+	"slices"
+
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+)
+
+// Subject returns the statement that st explains, with the same parameters and variables. For any
+// statement other than EXPLAIN, it returns st itself.
+func (st *Statement) Subject() *Statement {
+	explain, ok := st.AST.(*ast.Explain)
+	if !ok {
+		return st
+	}
+	subject := &Statement{Text: st.Text, AST: explain.Stmt, ParamTypes: st.ParamTypes}
+	if st.HasVariables {
+		subject.Use(st.Variables)
+	}
+	return subject
+}
+
+// ResolveParameters completes st.ParamTypes by planning the subject of st. A statement that is not
+// planned has exactly the parameters that the client has declared, as in PostgreSQL.
+func (r *Runner) ResolveParameters(st *Statement) error {
+	subject := st.Subject()
+	if _, err := r.Plan(subject); err != nil {
+		return err
+	}
+	st.ParamTypes = subject.ParamTypes
+	isOpen := func(t types.Type) bool { return t.ID == types.Invalid }
+	if i := slices.IndexFunc(st.ParamTypes, isOpen); i >= 0 && !IsPlanned(subject.AST) {
+		return sqlerr.New(sqlerr.IndeterminateDatatype, "could not determine data type of parameter $%d", i+1)
+	}
+	return nil
+}

@@ -1,0 +1,109 @@
+package statement
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/eval/builtin/system"
+	"github.com/dejaq/fasti/executor/operator/write"
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/server/protocol/settings"
+	"github.com/dejaq/fasti/server/session/udf"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/parse"
+	"github.com/dejaq/fasti/sql/syntax/plsyntax"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+// This file connects the Runner to its udf.Runtime.
+
+// CallAsViewOwner calls a function for REFRESH MATERIALIZED VIEW. It runs it as the view's owner, who
+// could otherwise run any code as the role that refreshes the view.
+func (r *Runner) CallAsViewOwner(q *op.Context, site *system.RoutineSite, args []vector.Datum, emit func([]vector.Datum) error) (vector.Datum, error) {
+	owner := r.View().Object(schema.RoleObject, "", q.Session.User)
+	if owner == nil {
+		return vector.Datum{}, sqlerr.New(sqlerr.UndefinedObject, "role \"%s\" does not exist", q.Session.User)
+	}
+	r.saveForRestart()
+	defer r.Vars.Restore(r.Vars.Save())
+	if err := (routineSession{r}).BecomeRole(owner.ID); err != nil {
+		return vector.Datum{}, err
+	}
+	return r.Routines.CallRestricted(q, site, args, emit)
+}
+
+// ActAsOwner makes the owner of t the current role until restore is called.
+func (r *Runner) ActAsOwner(t *schema.Table) (restore func(), err error) {
+	r.saveForRestart()
+	return r.Routines.ActAsOwner(t)
+}
+
+// routineSession is the session as its udf.Runtime sees it.
+type routineSession struct{ runner *Runner }
+
+var _ udf.Session = routineSession{}
+
+func (rs routineSession) View() *catalog.View                { return rs.runner.View() }
+func (rs routineSession) Values() *value.Settings            { return rs.runner.ValuesNow() }
+func (rs routineSession) Setting(name string) (string, bool) { return rs.runner.Setting(name) }
+func (rs routineSession) ParseOptions() parse.Options        { return rs.runner.ParseOptions() }
+func (rs routineSession) Bodies() *plsyntax.Cache            { return &rs.runner.Engine.bodies }
+func (rs routineSession) Pace(ctx context.Context)           { rs.runner.Backend.Task.Pace(ctx) }
+
+func (rs routineSession) PlanOptions(values *value.Settings) planner.Options {
+	return rs.runner.PlanOptions(rs.runner.View(), nil, values)
+}
+
+func (rs routineSession) SetLocal(name, text string) error {
+	return rs.runner.Set(settings.Local, name, text)
+}
+
+// BecomeRole makes a role the current one without checking membership.
+func (rs routineSession) BecomeRole(id schema.ObjectID) error {
+	r := rs.runner
+	if id == 0 {
+		id = schema.BootstrapRole
+	}
+	role := r.View().ObjectByID(id)
+	if role == nil {
+		return sqlerr.New(sqlerr.UndefinedObject, "role with OID %d does not exist", id)
+	}
+	r.assumed[role.Name] = role.ID
+	return r.Vars.Set(settings.Local, "role", role.Name)
+}
+
+func (rs routineSession) EnterCall(ctx context.Context) (leave func()) {
+	r := rs.runner
+	r.saveForRestart()
+	several, running := r.several, r.running
+	r.several, r.running = true, ctx // the statements of a function behave as in a transaction block
+	return func() { r.several, r.running = several, running }
+}
+
+func (rs routineSession) NewBudget() (*op.Account, time.Time) {
+	return op.NewAccount(rs.runner.Engine.Memory, rs.runner.Vars.Values().MaxQueryMemory), rs.runner.statementTime()
+}
+
+// DetachError removes from an error what would be misread outside its statement: the position in the
+// text, and the failing row. It also removes values that the current role may not read, because
+// an exception handler can read the detail.
+func (rs routineSession) DetachError(ctx context.Context, err error) error {
+	r := rs.runner
+	var e *sqlerr.Error
+	if err = r.Translate(r.WithCause(ctx, err)); !errors.As(err, &e) {
+		return err
+	}
+	c := *e
+	c.Pos = 0
+	if t, columns := write.Shown(e); t != nil {
+		if c.Cause = nil; !r.mayRead(t, columns) {
+			c.Detail = ""
+		}
+	}
+	return &c
+}

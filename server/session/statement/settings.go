@@ -1,0 +1,278 @@
+package statement
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner"
+	"github.com/dejaq/fasti/server/protocol/audit"
+	"github.com/dejaq/fasti/server/protocol/settings"
+	"github.com/dejaq/fasti/server/service/syscat"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/lex"
+	"github.com/dejaq/fasti/sql/value"
+)
+
+// applyStartupSettings sets the role's default parameters, and then those that the client sent.
+func (r *Runner) applyStartupSettings(database, role *schema.Object, parameters map[string]string) error {
+	for _, setting := range append([]string{"session_authorization=" + r.user}, settingsOf(database, role)...) {
+		name, text, _ := strings.Cut(setting, "=")
+		if err := r.Vars.Set(settings.Startup, name, text); err != nil {
+			return err
+		}
+	}
+	set := func(name, text string) error {
+		if strings.EqualFold(name, "session_authorization") {
+			return r.Set(settings.DryRun, name, text) // as in PostgreSQL, it stays who logged in
+		}
+		return r.Set(settings.Startup, name, text)
+	}
+	if err := settings.ParseStartupOptions(parameters["options"], set); err != nil {
+		return err
+	}
+	for name, text := range parameters {
+		if name == "options" {
+			continue
+		}
+		if err := set(name, text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Setting is current_setting.
+func (r *Runner) Setting(name string) (string, bool) {
+	switch name {
+	case "transaction_isolation":
+		return r.tx.isolationName(r), true
+	case "is_superuser":
+		a, err := r.Authority()
+		return settings.OnOff(err == nil && a.IsSuperuser), true
+	case "transaction_deferrable":
+		return settings.OnOff(r.tx.isDeferrable(r)), true
+	case "transaction_read_only":
+		return settings.OnOff(r.IsReadOnly()), true
+	}
+	return r.Vars.Get(name)
+}
+
+// settingsOf returns the settings, name=value each, with which sessions of a role begin;
+// the last of a name counts, as in process_settings of PostgreSQL.
+func settingsOf(database, role *schema.Object) []string {
+	var all, own []string
+	for _, s := range database.Settings {
+		switch s.Role {
+		case 0:
+			all = append(all, s.Text)
+		case role.ID:
+			own = append(own, s.Text)
+		default: // for another role
+		}
+	}
+	return slices.Concat(all, role.Role.Settings, own)
+}
+
+// AuditPolicy returns what a new session of a role in a database would log. Either may be missing.
+func (e *Engine) AuditPolicy(user, database string) audit.Policy {
+	view, none := e.Catalog.View(), &schema.Object{Role: &schema.Role{}}
+	return e.Settings.AuditPolicy(settingsOf(cmp.Or(view.DatabaseNamed(database), none), cmp.Or(view.Object(schema.RoleObject, "", user), none)))
+}
+
+// checkMaySet refuses to let an ordinary role change a parameter that is reserved for superusers.
+func (r *Runner) checkMaySet(name string) error {
+	if !settings.IsForSuperusers(name) {
+		return nil
+	}
+	a, err := r.Authority()
+	if err == nil && !a.IsSuperuser {
+		err = errMayNotSet(name)
+	}
+	return err
+}
+
+func errMayNotSet(name string) error {
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set parameter \"%s\"", name)
+}
+
+// checkMayChange is checkMaySet for the session's own parameters. If isIgnored is set, the caller must
+// succeed without storing the value.
+func (r *Runner) checkMayChange(scope settings.Scope, name, text string) (isIgnored bool, err error) {
+	if settings.IsFixedAtLogin(name) && scope != settings.Startup {
+		return false, nil // Variables refuses it for every role
+	}
+	if err = r.checkMaySet(name); err == nil || !strings.EqualFold(name, settings.LogStatementName) {
+		return false, err
+	}
+	// Earlier releases let every role set log_statement, so programs may set the value that it has.
+	// Storing that value would hide a later ALTER SYSTEM.
+	if current, _ := r.Vars.Get(name); strings.EqualFold(text, current) {
+		return true, nil
+	}
+	return false, err
+}
+
+// ResetAll is RESET ALL.
+func (r *Runner) ResetAll() {
+	a, err := r.Authority()
+	r.Vars.ResetAll(err == nil && a.IsSuperuser)
+}
+
+// Set gives a parameter a value, if the current role may.
+func (r *Runner) Set(scope settings.Scope, name, text string) error {
+	if settings.IsRole(name) {
+		return r.assume(scope, strings.ToLower(name), text)
+	}
+	if isIgnored, err := r.checkMayChange(scope, name, text); isIgnored || err != nil {
+		return err
+	}
+	// The value is charged before it is stored. Afterwards the charge is corrected, because the value
+	// may have been refused or have replaced another.
+	if err := r.memory.resize(&r.memory.settings, r.Vars.Values().Bytes()+settings.Size(name, text), "settings"); err != nil {
+		return err
+	}
+	err := r.Vars.Set(scope, name, text)
+	r.memory.revert(&r.memory.settings, r.Vars.Values().Bytes())
+	return err
+}
+
+// Reset gives a parameter the value that it had at the start.
+func (r *Runner) Reset(scope settings.Scope, name string) error {
+	text, _ := r.Vars.ResetValue(name)
+	if isIgnored, err := r.checkMayChange(scope, name, text); isIgnored || err != nil {
+		return err
+	}
+	if !settings.IsRole(name) {
+		return r.Vars.Reset(scope, name)
+	}
+	return r.assume(scope, strings.ToLower(name), text)
+}
+
+// SettingText joins the values of SET; a list is stored as SHOW prints it.
+func (r *Runner) SettingText(st *ast.SetVar) (string, error) {
+	path := strings.EqualFold(st.Name, "search_path")
+	list := path || strings.EqualFold(st.Name, "datestyle")
+	if len(st.Values) > 1 && !list {
+		return "", sqlerr.New(sqlerr.InvalidParameterValue, "SET %s takes only one argument", st.Name)
+	}
+	var words []string
+	for _, v := range st.Values {
+		switch e := v.(type) {
+		case *ast.Const:
+			word := e.Raw
+			switch e.Kind {
+			case ast.True:
+				word = "true"
+			case ast.False:
+				word = "false"
+			case ast.String:
+				if path {
+					word = lex.QuoteIdent(word)
+				}
+			default: // it is taken as it was written
+			}
+			words = append(words, word)
+		case *ast.ColumnRef:
+			word := strings.Join(e.Parts, ".")
+			if path {
+				word = lex.QuoteIdent(word)
+			}
+			words = append(words, word)
+		case *ast.Cast:
+			word, err := r.zoneInterval(e)
+			if err != nil {
+				return "", err
+			}
+			words = append(words, word)
+		default:
+			return "", sqlerr.NotSupported("this form of SET %s", st.Name)
+		}
+	}
+	return strings.Join(words, ", "), nil
+}
+
+// zoneInterval is SET TIME ZONE INTERVAL '…': the seconds east of Greenwich, as the
+// hours that the setting takes.
+func (r *Runner) zoneInterval(e *ast.Cast) (string, error) {
+	c, ok := e.X.(*ast.Const)
+	if !ok {
+		return "", sqlerr.NotSupported("this form of SET TIME ZONE").At(e.Pos)
+	}
+	t, err := planner.Type(e.Type, planner.Options{})
+	if err != nil {
+		return "", err
+	}
+	values := r.ValueFormat()
+	d, err := value.Parse(t, c.Raw, values)
+	if err != nil {
+		return "", err
+	}
+	v := vector.IntervalOf(d.W)
+	if t.ID != types.Interval || v.Months != 0 || v.Days != 0 {
+		return "", settings.Invalid("TimeZone", c.Raw).WithDetail("Cannot specify months or days in time zone interval.")
+	}
+	return strconv.FormatFloat(float64(v.Micros)/3.6e9, 'g', -1, 64), nil
+}
+
+// Settings is syscat.Session's: all parameters but placeholders.
+func (r *Runner) Settings() []syscat.Setting {
+	r.configuring.Lock()
+	defer r.configuring.Unlock()
+	var list []syscat.Setting
+	for _, def := range r.Engine.Settings.All() {
+		if settings.IsRole(def.Name) {
+			continue
+		}
+		value, _ := r.Setting(def.Name)
+		reset, _ := r.Vars.ResetValue(def.Name)
+		list = append(list, syscat.Setting{
+			Name: def.Name, Value: value, Boot: def.Default, Reset: reset, Changed: r.Vars.IsChanged(def.Name), Description: def.Description,
+		})
+	}
+	return list
+}
+
+// Configure is syscat.Session's; it may be called by several goroutines of a
+// statement.
+func (r *Runner) Configure(name string, value *string, local bool) (string, error) {
+	r.configuring.Lock()
+	defer r.configuring.Unlock()
+	if r.tx.frame.unconfigured == nil {
+		r.tx.frame.unconfigured = new(r.Vars.Save())
+	}
+	scope := settings.Session
+	if local {
+		scope = settings.Local
+	}
+	var err error
+	if value == nil {
+		err = r.Reset(scope, name)
+	} else {
+		err = r.Set(scope, name, *value)
+	}
+	if err != nil {
+		return "", err
+	}
+	text, _ := r.Setting(strings.ToLower(name))
+	return text, nil
+}
+
+// settingNow is Setting for the goroutines of a statement.
+func (r *Runner) settingNow(name string) (string, bool) {
+	r.configuring.Lock()
+	defer r.configuring.Unlock()
+	return r.Setting(name)
+}
+
+// Exclusively calls f while no other worker of the running statement uses the session's settings or roles.
+func (r *Runner) Exclusively(f func() error) error {
+	r.configuring.Lock()
+	defer r.configuring.Unlock()
+	return f()
+}
