@@ -203,7 +203,7 @@ deps:
 	@$(MAKE) --silent $(WEB_MODULES)
 
 # The release that make rollback goes back to. .ci/run reads this line.
-PREVIOUS_RELEASE = 6d28bf27
+PREVIOUS_RELEASE = fd86d1b6
 
 include e2e/checks.mk
 include e2e/bench/bench.mk

@@ -82,8 +82,8 @@ bin/fasti-%:
 	rm -rf $@.src
 
 .PHONY: previous
-RELEASES ?= acabede d92d46a8 b78e1b5f 23a4e031 169bd909 42e0a24a $(PREVIOUS_RELEASE)
-BUILT_RELEASES ?= 169bd909 42e0a24a $(PREVIOUS_RELEASE)
+RELEASES ?= acabede d92d46a8 b78e1b5f 23a4e031 169bd909 42e0a24a 6d28bf27 $(PREVIOUS_RELEASE)
+BUILT_RELEASES ?= 169bd909 42e0a24a 6d28bf27 $(PREVIOUS_RELEASE)
 previous: test-binary $(addprefix bin/fasti-,$(BUILT_RELEASES)) ## the logic tests and examples of RELEASES still pass, and generated statements do as well as on BUILT_RELEASES; needs psql
 	@status=0; for release in $(RELEASES); do \
 	  echo "the files of $$release"; sources=$$(mktemp -d); git archive $$release | tar -x -C "$$sources"; \

@@ -22,9 +22,9 @@ const (
 	// MinLevel is the lowest level that this program supports.
 	MinLevel = 5
 	// MaxLevel is the highest.
-	MaxLevel = 15
+	MaxLevel = 16
 	// PreviousLevel is the MaxLevel of the previous release. A node that holds the level founds a cluster there.
-	PreviousLevel = 14
+	PreviousLevel = 15
 
 	// LevelLagMarks lets a node ask the oracle for the timestamp of a time. An earlier release lacks the call.
 	LevelLagMarks = 15
