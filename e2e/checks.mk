@@ -96,6 +96,10 @@ previous: test-binary $(addprefix bin/fasti-,$(BUILT_RELEASES)) ## the logic tes
 rollback: test-binary $(if $(OLD_BINARY),,bin/fasti-$(PREVIOUS_RELEASE)) ## under load, one node and three go from the previous release (or OLD_BINARY) to this one and back
 	$(GO) test -vet=off ./e2e/cluster -run 'TestRollBack/$(ONLY)' -previous '$(abspath $(or $(OLD_BINARY),bin/fasti-$(PREVIOUS_RELEASE)))' -count 1 -v -timeout 1h
 
+.PHONY: lift
+lift: test-binary bin/fasti-42e0a24a ## this release waits beside running nodes of a level below its floor, and shuts out one that was cut off
+	$(GO) test -vet=off ./e2e/cluster -run TestStartBesideOldNodes -below-floor '$(abspath bin/fasti-42e0a24a)' -count 1 -v
+
 cluster-storm: ## for LENGTH, nodes are killed, frozen, cut off, added, removed, and get sick disks and clocks while clients work: nothing lost, no stale read
 	$(GO) test ./server/node -run Fault -faults -count 1 -v
 	$(GO) test ./e2e/cluster -run 'Storm|Fault' -storm $(LENGTH) -count 1 -v -timeout 24h

@@ -3,7 +3,6 @@ package planner
 import (
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/catalog"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/acl"
@@ -317,7 +316,7 @@ func (p *Prepared) choosePaths(root logical.Node, out []logical.Col, options rul
 	}
 	paths := path.Options{
 		Tables: estimate.Source{Rows: o.Rows, Statistics: o.Statistics, Evaluate: o.Evaluate},
-		NextID: options.NextID, Params: options.Params, MergesSlices: o.Level == 0 || o.Level >= cluster.LevelKeyRanges,
+		NextID: options.NextID, Params: options.Params,
 		ChangesSettings: options.ChangesSettings,
 	}
 	chosen := path.Choose(root, paths)
@@ -335,7 +334,6 @@ func (p *Prepared) choosePaths(root logical.Node, out []logical.Col, options rul
 	}
 	return lower.Parallelize(plan, lower.ParallelOptions{
 		Tables: paths.Tables, IsTemplate: o.Placeholders != nil && len(o.Placeholders.Uses) > 0, IsForced: o.ForcesBuckets,
-		SitesReduce: o.Level == 0 || o.Level >= cluster.LevelPartialValues,
 	}), nil
 }
 

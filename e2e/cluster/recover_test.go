@@ -303,19 +303,18 @@ func TestRecoverFromSeveral(t *testing.T) {
 	})
 }
 
-// One node of an old cluster may have missed a move only if its level allows moves. Otherwise the recovery
-// must not record one, because that would raise the level and lock the old release out.
-func TestRecoverKeepsLevel(t *testing.T) {
+// The recovery takes one node of a cluster of any level, and leaves it at a level that this release supports.
+func TestRecoverOldCluster(t *testing.T) {
 	fastitest.Parallel(t)
-	for _, level := range []uint32{6, cluster.LevelShardMoves} {
-		dir := filepath.Join(unpack(t, fmt.Sprint("testdata/level", level), "cluster.tar.gz"), "node1")
+	for _, fixture := range []string{level6, level8, release13} {
+		dir := filepath.Join(unpack(t, fixture, "cluster.tar.gz"), "node1")
 		runRecover(t, dir, "--yes")
 		salvage, err := etcdserver.ReadSalvage(t.Context(), filepath.Join(dir, "etcd"))
 		require.NoError(t, err)
 		view, err := cluster.SalvagedView(salvage)
 		require.NoError(t, err)
-		require.Equal(t, level, view.Level())
-		require.Equal(t, level >= cluster.LevelShardMoves, view.PlacementRev() != 0)
+		require.EqualValues(t, cluster.MinLevel, view.Level())
+		requireOldAnswers(t, fixture, fastitest.Start(t, "--data", dir))
 	}
 }
 

@@ -35,6 +35,9 @@ const release13 = "testdata/release13"
 // become a timestamptz without a rewrite, and a scheduled commit.
 const release14 = "testdata/release14"
 
+// release15 has the data of release14, as commit fd86d1b6 has stored it.
+const release15 = "testdata/release15"
+
 // A release is a fixture with the addresses of its cluster, and a check that may write.
 type release struct {
 	fixture, addressFormat string
@@ -49,6 +52,7 @@ var (
 	level12 = release{release12, "127.83.14.%d:21999", requireRelease12Works, true}
 	level13 = release{release13, "127.83.15.%d:20999", requireRelease13Works, true}
 	level14 = release{release14, "127.83.16.%d:19999", requireRelease14Works, true}
+	level15 = release{release15, "127.83.17.%d:18999", requireRelease14Works, true}
 )
 
 func TestRelease10Node(t *testing.T)    { level10.testNode(t) }
@@ -66,6 +70,9 @@ func TestRelease13Backups(t *testing.T) { level13.testBackups(t) }
 func TestRelease14Node(t *testing.T)    { level14.testNode(t) }
 func TestRelease14Cluster(t *testing.T) { level14.testCluster(t) }
 func TestRelease14Backups(t *testing.T) { level14.testBackups(t) }
+func TestRelease15Node(t *testing.T)    { level15.testNode(t) }
+func TestRelease15Cluster(t *testing.T) { level15.testCluster(t) }
+func TestRelease15Backups(t *testing.T) { level15.testBackups(t) }
 
 // A table that the release of level 13 has kept comes back, and the repaired due indexes pass fasti check.
 func TestRelease13Repairs(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
+	"github.com/dejaq/fasti/meta/cluster"
 )
 
 var previousRelease = flag.String("previous", "", "run TestRollBack with this binary of the previous release")
@@ -50,7 +51,7 @@ func TestRollBack(t *testing.T) {
 			// With this variable, the previous release would have founded the cluster at the level before its own.
 			t.Setenv("FASTI_HOLD_LEVEL", "true")
 			r.restartEach("")
-			fastitest.AwaitValue(t, c.DSN(), levelQuery, "14 true")
+			fastitest.AwaitValue(t, c.DSN(), levelQuery, heldLevel)
 			r.restoreIntoPreviousRelease()
 			r.restartEach(*previousRelease)
 
@@ -59,9 +60,9 @@ func TestRollBack(t *testing.T) {
 			for i, m := range r.load.members {
 				r.restart(m, "", "--hold-level="+strconv.FormatBool(i == 0))
 			}
-			require.InDelta(t, 14, c.Nodes[size-1].Metric(t, "fasti_cluster_level"), 0)
+			require.InDelta(t, cluster.PreviousLevel, c.Nodes[size-1].Metric(t, "fasti_cluster_level"), 0)
 			r.restart(r.load.members[0], "", "--hold-level=false")
-			fastitest.AwaitValue(t, c.DSN(), levelQuery, "15 false")
+			fastitest.AwaitValue(t, c.DSN(), levelQuery, finalLevel)
 			r.write(c.Nodes[0])
 			r.compareAll()
 			r.load.audit()

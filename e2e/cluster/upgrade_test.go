@@ -175,8 +175,8 @@ func rewriteLevel6(t *testing.T, s *fastitest.Server) {
 	requireOldAnswers(t, level6, s)
 }
 
-// startOldCluster starts the three nodes of a fixture, and checks the answers of each.
-func startOldCluster(t *testing.T, fixture, addressFormat string) []*fastitest.Server {
+// unpackCluster returns a function that gives the flags of a fixture's nodes, from 1 to 3.
+func unpackCluster(t *testing.T, fixture, addressFormat string) func(id int) []string {
 	t.Helper()
 	dir := unpack(t, fixture, "cluster.tar.gz")
 	// The nodes find each other at the loopback addresses that their metadata names. Another run of
@@ -189,9 +189,18 @@ func startOldCluster(t *testing.T, fixture, addressFormat string) []*fastitest.S
 		}
 		return err == nil
 	}, 5*time.Minute, 100*time.Millisecond, "cannot listen on %s", address(4))
+	return func(id int) []string {
+		return []string{"--data", filepath.Join(dir, fmt.Sprint("node", id)), "--rpc", address(id), "--cache", "16MiB"}
+	}
+}
+
+// startOldCluster starts the three nodes of a fixture, and checks the answers of each.
+func startOldCluster(t *testing.T, fixture, addressFormat string) []*fastitest.Server {
+	t.Helper()
+	flags := unpackCluster(t, fixture, addressFormat)
 	var nodes []*fastitest.Server
 	for id := 1; id <= 3; id++ {
-		nodes = append(nodes, fastitest.Launch(t, "--data", filepath.Join(dir, fmt.Sprint("node", id)), "--rpc", address(id), "--cache", "16MiB"))
+		nodes = append(nodes, fastitest.Launch(t, flags(id)...))
 	}
 	for _, n := range nodes {
 		require.NoError(t, n.AwaitReady())

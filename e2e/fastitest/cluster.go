@@ -140,7 +140,7 @@ func (n *ClusterNode) Launch(t testing.TB, args ...string) {
 	n.rpc.Store(&rpc)
 	bin, err := Binary()
 	require.NoError(t, err)
-	n.Server = launch(t, cmp.Or(n.Program, bin), append(slices.Clip(n.args), "--rpc", rpc)...)
+	n.Server = LaunchProgram(t, cmp.Or(n.Program, bin), append(slices.Clip(n.args), "--rpc", rpc)...)
 }
 
 // Restart is Launch and AwaitReady.

@@ -139,10 +139,11 @@ func Launch(t testing.TB, args ...string) *Server {
 	t.Helper()
 	bin, err := Binary()
 	require.NoError(t, err)
-	return launch(t, bin, args...)
+	return LaunchProgram(t, bin, args...)
 }
 
-func launch(t testing.TB, bin string, args ...string) *Server {
+// LaunchProgram is Launch with another binary, such as that of an earlier release.
+func LaunchProgram(t testing.TB, bin string, args ...string) *Server {
 	t.Helper()
 	args = append([]string{"start", "--sql", FreeAddress(t), "--http", FreeAddress(t), "--rpc", FreeAddress(t)}, args...)
 	s := &Server{cmd: exec.Command(bin, args...), log: &lockedBuffer{}, exit: make(chan error, 1)}

@@ -9,7 +9,6 @@ import (
 	"github.com/dejaq/fasti/executor/operator/limit"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/planner/physical"
 )
 
@@ -57,8 +56,7 @@ func isSelfContained(n physical.Node) bool {
 
 func (l *leaderLock) Open(q *op.Context) error {
 	l.q, l.rows = q, nil
-	isUnderstood := !l.plan.SendsSession || l.txn.ClusterLevel() >= cluster.LevelDelegatedSession
-	if l.plan.MayDelegate() && isUnderstood && l.txn.MayDelegateLock(&l.plan.Footprint) {
+	if l.plan.MayDelegate() && l.txn.MayDelegateLock(&l.plan.Footprint) {
 		return nil
 	}
 	return l.openLocal()

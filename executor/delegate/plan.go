@@ -45,10 +45,8 @@ type Plan struct {
 	CallsNextval bool
 	// UsesRandom means that a run would disturb the numbers that follow setseed.
 	UsesRandom bool
-	// SendsSession means that delegating the plan needs cluster.LevelDelegatedSession.
+	// SendsSession means that a delegated run carries values of its session.
 	SendsSession bool
-	// KeepsReferences means that it needs cluster.LevelKeptReferences.
-	KeepsReferences bool
 	// Referring has the tables to which the plan may add references. Only its session can pass those on to the commit.
 	Referring []*schema.Table
 
@@ -136,7 +134,6 @@ func (p *Plan) add(n physical.Node, isLimited bool) bool {
 	case *physical.Upsert:
 		ok = p.writes(n, n.Table, n.Triggers)
 	case *physical.Update:
-		p.KeepsReferences = p.KeepsReferences || n.KeepsReferences
 		ok = p.writes(n, n.Table, n.Triggers)
 	case *physical.Delete:
 		ok = p.writes(n, n.Table, n.Triggers)

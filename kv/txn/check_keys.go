@@ -17,7 +17,7 @@ const methodHashKeys = "site.hash-keys"
 
 // KeysAgree reports whether the index entries and forwarding entries of a table are those that its rows
 // require. Unlike Check it reads at a snapshot, so it works in a cluster and while others write. A
-// concurrent move or DDL can make it return false for a sound table. It needs cluster.LevelTwoFailures.
+// concurrent move or DDL can make it return false for a sound table.
 func (db *DB) KeysAgree(ctx context.Context, tbl *schema.Table, derive Derive) (_ bool, err error) {
 	t := db.Begin(RepeatableRead)
 	defer func() { err = errors.Join(err, t.Rollback(context.WithoutCancel(ctx))) }()

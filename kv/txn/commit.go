@@ -315,7 +315,7 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 	anchor := t.chooseAnchor(groups)
 	// DDL, and the checks of reads and of references, need a commit timestamp that has already come.
 	// Nobody reads what a guarded transaction writes.
-	isScheduled := publish == nil && reads == nil && t.references == nil && !t.guarded && slices.ContainsFunc(parts, t.db.isLarge) && t.db.mayScheduleCommits()
+	isScheduled := publish == nil && reads == nil && t.references == nil && !t.guarded && slices.ContainsFunc(parts, t.db.isLarge)
 	attempt, err := t.attempt(ctx)
 	if err == nil {
 		err = t.prepare(ctx, parts, replica.PrepareRequest{Anchor: anchor.ID(), Participants: ids, IsScheduled: isScheduled}, attempt)

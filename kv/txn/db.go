@@ -303,11 +303,7 @@ func New(o Options) (*DB, error) {
 		RowWaits: o.Host.Waits, InCluster: db.shared, ClusterDeadlock: db.clusterDeadlock, Waits: db.opts.TableWaits,
 	})
 	o.Host.Rows().AllowJournals(db.mayJournal)
-	o.Host.AllowCheckpoints(func() bool { return db.opts.Cluster.View().Level() >= cluster.LevelCheckpoints })
-	o.Host.AllowPredecessors(func() bool { return db.opts.Cluster.View().Level() >= cluster.LevelPredecessors })
-	o.Host.AllowOutcomeRecords(func() bool { return db.opts.Cluster.View().Level() >= cluster.LevelOutcomeRecords })
-	o.Data.AllowBlobFiles(func() bool { return db.opts.Cluster.View().Level() >= cluster.LevelBlobFiles })
-	o.Host.AllowSteps(db.resolvesInSteps)
+	o.Data.AllowBlobFiles()
 	o.Host.TrackRows(db.isTracked)
 	if o.Peers != nil {
 		db.router = o.Peers.Router
@@ -333,7 +329,7 @@ func New(o Options) (*DB, error) {
 // mayJournal reports whether the shards of a table may enter the directory.
 func (db *DB) mayJournal(storage schema.TableID) bool {
 	tbl := db.opts.Table(storage)
-	return tbl != nil && len(tbl.Key) > 0 && db.opts.Cluster.View().Level() >= cluster.LevelJournal
+	return tbl != nil && len(tbl.Key) > 0
 }
 
 // Halt says that this coordinator is about to end: what waits for groups gives up, and their

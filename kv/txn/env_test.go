@@ -58,12 +58,11 @@ type env struct {
 	db       *DB
 	tables   int
 	groups   int
-	levels   cluster.Levels // zero: those of this release
-	locks    int            // replica.Options.LocksMax
-	syncs    sync.RWMutex   // while it is locked, nothing is synced
-	still    atomic.Int64   // the time at which the oracle's clock stands, 0 while it goes
-	ending   atomic.Bool    // TestCrash closes the metadata
-	off      chan struct{}  // closed when it has the image of the crash
+	locks    int           // replica.Options.LocksMax
+	syncs    sync.RWMutex  // while it is locked, nothing is synced
+	still    atomic.Int64  // the time at which the oracle's clock stands, 0 while it goes
+	ending   atomic.Bool   // TestCrash closes the metadata
+	off      chan struct{} // closed when it has the image of the crash
 }
 
 var bg = context.Background()
@@ -72,12 +71,7 @@ var bg = context.Background()
 func newEnv(t testing.TB, tune func(*Options)) *env { return newEnvOf(t, 3, tune) }
 
 func newEnvOf(t testing.TB, groups int, tune func(*Options)) *env {
-	return newEnvAt(t, groups, cluster.Levels{}, tune)
-}
-
-// newEnvAt starts a node whose release supports some levels.
-func newEnvAt(t testing.TB, groups int, levels cluster.Levels, tune func(*Options)) *env {
-	e := &env{t: t, dir: t.TempDir(), groups: groups, levels: levels}
+	e := &env{t: t, dir: t.TempDir(), groups: groups}
 	e.openMeta()
 	e.disk, e.tune = store.NewCrashableMem(), tune
 	if _, ok := t.(*testing.B); ok { // files in memory are copied whenever they grow
@@ -129,7 +123,7 @@ func (e *env) openMeta() {
 // start opens what lies on the disk.
 func (e *env) start() {
 	var err error
-	e.cluster, err = cluster.Open(bg, e.meta, cluster.Options{Groups: e.groups, Levels: e.levels})
+	e.cluster, err = cluster.Open(bg, e.meta, cluster.Options{Groups: e.groups})
 	require.NoError(e.t, err)
 	require.NoError(e.t, e.cluster.Lead(bg, e.cluster.Epoch()))
 	dir, fs := e.dir, store.FS(nil)

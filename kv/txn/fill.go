@@ -6,7 +6,6 @@ import (
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn/internal/fill"
 	"github.com/dejaq/fasti/kv/txn/internal/leadertask"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -77,7 +76,6 @@ func (db *DB) fill(ctx context.Context, t *schema.Table, restores bool, jobs int
 
 // newFiller returns a Filler for a draft. restores allows the long rows of Restore.
 func (db *DB) newFiller(t *schema.Table, restores bool) *fill.Filler {
-	restores = restores && db.opts.Cluster.View().Level() >= cluster.LevelLongRestoredRows
 	o := fill.Options{Table: t, MaxTxnBytes: db.opts.MaxTxnBytes, SurvivePanic: db.sites.SurvivePanic, Begin: func() fill.Txn {
 		tx := db.Begin(ReadCommitted)
 		tx.guarded, tx.restores = true, restores

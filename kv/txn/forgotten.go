@@ -8,7 +8,6 @@ import (
 	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -18,7 +17,7 @@ const methodForgotten = "site.forgotten"
 // In a cluster, a scan asks only the groups that have shards for it, and so would miss an emptied shard.
 func (s statement) checkPastOfAllGroups(ctx context.Context, tbl *schema.Table) error {
 	t := s.t
-	if !t.past || !tbl.Sliced() || !t.db.shared() || t.view.Level() < cluster.LevelMerges {
+	if !t.past || !tbl.Sliced() || !t.db.shared() {
 		return nil
 	}
 	storage := tbl.Storage()

@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -21,7 +20,7 @@ type holdScope struct{ storages map[schema.TableID]struct{} }
 // A read of another table may then fail with replica.ErrTooOld. The call does nothing and returns false
 // if earlier writes, cursors or outer statements need the snapshot.
 func (t *Txn) HoldOnly(storages ...schema.TableID) bool {
-	if t.buffered.Bytes() > 0 || t.nesting.needsOldSnapshot() || t.reads != nil || t.db.opts.Cluster.View().Level() < cluster.LevelTableHorizons {
+	if t.buffered.Bytes() > 0 || t.nesting.needsOldSnapshot() || t.reads != nil {
 		return false
 	}
 	scope := &holdScope{storages: make(map[schema.TableID]struct{}, len(storages))}

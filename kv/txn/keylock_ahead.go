@@ -16,7 +16,6 @@ import (
 	"github.com/dejaq/fasti/kv/txn/internal/localscan"
 	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/kv/txn/tablelock"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -35,10 +34,9 @@ type rowAhead struct {
 	seenAt schema.Timestamp
 }
 
-// AllowsLockAhead reports whether StatementByKey can be of use: this node is in a cluster whose nodes all
-// know its request.
+// AllowsLockAhead reports whether StatementByKey can be of use: this node is in a cluster.
 func (db *DB) AllowsLockAhead() bool {
-	return db.shared() && db.opts.Cluster.View().Level() >= cluster.LevelLockRow
+	return db.shared()
 }
 
 // StatementByKey is Statement for a statement that will call LockAsRead with the same lock, and then scan

@@ -21,7 +21,6 @@ import (
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/storage/store"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 )
@@ -52,9 +51,9 @@ var listedIndexes = []schema.Index{
 }
 
 // newListed starts a node of one group that packs only on request, unless tune says otherwise. Its table has no indexes yet.
-func newListed(t *testing.T, levels cluster.Levels, tune func(*Options), change func(*schema.Table)) *listed {
+func newListed(t *testing.T, tune func(*Options), change func(*schema.Table)) *listed {
 	l := new(listed)
-	l.env = newEnvAt(t, 1, levels, func(o *Options) {
+	l.env = newEnvOf(t, 1, func(o *Options) {
 		o.SealQuiet, o.CollectInterval, o.groupRows = -1, -1, 500
 		o.Room = func(g schema.GroupID) error {
 			if !l.isDiskFull.Load() {
@@ -260,7 +259,7 @@ func (l *listed) tamper(key, value []byte) {
 func TestPackedIndexes(t *testing.T) {
 	for name, layout := range listedLayouts {
 		t.Run(name, func(t *testing.T) {
-			l := newListed(t, cluster.Levels{}, nil, layout)
+			l := newListed(t, nil, layout)
 			l.createIndexes()
 			l.fill()
 			l.seal()
@@ -304,7 +303,7 @@ func TestPackedIndexes(t *testing.T) {
 
 // Sorting a segment again moves the rows without a commit. The lists follow.
 func TestListsOfResortedSegment(t *testing.T) {
-	l := newListed(t, cluster.Levels{}, nil, nil)
+	l := newListed(t, nil, nil)
 	l.createIndexes()
 	l.fill()
 	l.seal()
@@ -323,7 +322,7 @@ func TestListsOfResortedSegment(t *testing.T) {
 func TestCreatePackedIndex(t *testing.T) {
 	for name, layout := range listedLayouts {
 		t.Run(name, func(t *testing.T) {
-			l := newListed(t, cluster.Levels{}, nil, layout)
+			l := newListed(t, nil, layout)
 			l.fill()
 			l.seal()
 			l.commit(func(r *row) bool { return r.ts > 2_500_000 && r.ts < 3_500_000 && r.id%10 < 2 })
@@ -355,7 +354,7 @@ func TestCreatePackedIndex(t *testing.T) {
 
 // The request for the lists of a new index may be repeated. The shard's size counts the entries only once.
 func TestRepeatedPackNewIndex(t *testing.T) {
-	l := newListed(t, cluster.Levels{}, nil, nil)
+	l := newListed(t, nil, nil)
 	l.fill()
 	l.seal()
 	l.must(l.changeIndex(l.id, listedIndexes[0]))
@@ -368,7 +367,7 @@ func TestRepeatedPackNewIndex(t *testing.T) {
 
 // An index on a column that the segment lacks gets entries. Its shards lose them once they have been packed again.
 func TestIndexOnAddedColumn(t *testing.T) {
-	l := newListed(t, cluster.Levels{}, nil, nil)
+	l := newListed(t, nil, nil)
 	l.fill()
 	l.seal()
 	wider, number := l.tbl().Clone(), types.Of(types.Int8)
@@ -388,7 +387,7 @@ func TestIndexOnAddedColumn(t *testing.T) {
 
 // newWithEntries returns a table whose first shard is released and has entries, and in which one row has changed since.
 func newWithEntries(t *testing.T, tune func(*Options)) *listed {
-	l := newListed(t, cluster.Levels{}, tune, nil)
+	l := newListed(t, tune, nil)
 	l.add(0, 4000)
 	l.seal()
 	l.commit(changeEvery(1e6, 400))
@@ -462,7 +461,7 @@ func TestListMustMatchEntries(t *testing.T) {
 
 // A serializable transaction conflicts with a change of a row that it has found through a list, although no entry changes.
 func TestSerializableReadOfList(t *testing.T) {
-	l := newListed(t, cluster.Levels{}, nil, nil)
+	l := newListed(t, nil, nil)
 	l.createIndexes()
 	l.fill()
 	l.seal()
@@ -488,7 +487,7 @@ func TestSerializableReadOfList(t *testing.T) {
 // A marked shard whose rows have all become versions stays out of the directory, where scans look for no marks.
 func TestBusyMarkedShard(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		l := newListed(t, cluster.Levels{}, nil, listedLayouts["key"])
+		l := newListed(t, nil, listedLayouts["key"])
 		l.host.Rows().AllowJournals(func(schema.TableID) bool { return true })
 		l.createIndexes()
 		l.add(0, 100)
@@ -508,12 +507,11 @@ func TestBusyMarkedShard(t *testing.T) {
 	})
 }
 
-// Tables with a due_column, a ttl_column or a gc_ttl keep their entries. So does every table while an earlier release may have to read them.
+// Tables with a due_column, a ttl_column or a gc_ttl keep their entries.
 func TestEntriesThatStay(t *testing.T) {
-	held := cluster.Levels{Min: 1, Max: cluster.LevelPackedIndexes - 1}
-	for name, levels := range map[string]cluster.Levels{"level": held, "queue": {}, "ttl": {}, "history": {}} {
+	for _, name := range []string{"queue", "ttl", "history"} {
 		t.Run(name, func(t *testing.T) {
-			l := newListed(t, levels, nil, func(s *schema.Table) {
+			l := newListed(t, nil, func(s *schema.Table) {
 				if name == "history" {
 					s.History = 1 // so short that it does not keep the rows from being packed
 				}
@@ -533,7 +531,7 @@ func TestEntriesThatStay(t *testing.T) {
 
 // Check finds a list whose positions or hints are wrong, and a shard that has lost both its entries and its mark.
 func TestCheckLists(t *testing.T) {
-	l := newListed(t, cluster.Levels{}, nil, nil)
+	l := newListed(t, nil, nil)
 	l.createIndexes()
 	l.add(0, 60)
 	l.seal()

@@ -180,10 +180,9 @@ func (db *DB) noteFresh(ts schema.Timestamp) {
 	db.baseline.freshAt = time.Now()
 }
 
-// AllowsProvisional reports whether BeginProvisional can be of use: this node is in a cluster whose
-// nodes all know such statements.
+// AllowsProvisional reports whether BeginProvisional can be of use: this node is in a cluster.
 func (db *DB) AllowsProvisional() bool {
-	return db.shared() && db.opts.Cluster.View().Level() >= cluster.LevelProvisional
+	return db.shared()
 }
 
 // provisional is the state of a provisional statement. Its methods do nothing on nil.

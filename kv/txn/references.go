@@ -12,7 +12,6 @@ import (
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/storage/layout"
 	"github.com/dejaq/fasti/kv/txn/internal/localscan"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -23,10 +22,9 @@ import (
 var errReferenceRefused = errors.New("txn: a referenced row is missing, locked or unavailable")
 
 // AllowsReferences reports whether ReferAtCommit can be of use for the rows of a table: their keys say
-// where they are, and this node is in a cluster whose nodes all know the check.
+// where they are, and this node is in a cluster.
 func (db *DB) AllowsReferences(tbl *schema.Table) bool {
-	return db.shared() && db.opts.Cluster.View().Level() >= cluster.LevelCommitReferences &&
-		!tbl.Sliced() && layout.Of(tbl).KeyCheck == layout.InRowPlace
+	return db.shared() && !tbl.Sliced() && layout.Of(tbl).KeyCheck == layout.InRowPlace
 }
 
 // ReferAtCommit makes Commit fail with ErrConflict unless the row of a primary key exists, and nobody is

@@ -13,7 +13,6 @@ import (
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
-	"github.com/dejaq/fasti/meta/cluster"
 )
 
 const (
@@ -149,12 +148,7 @@ func (db *DB) abort(txn replica.TxnID, anchor *route.Group, groups []*route.Grou
 	}
 }
 
-// resolvesInSteps reports whether groups apply a large prepared transaction without holding up other commits.
-func (db *DB) resolvesInSteps() bool {
-	return db.opts.Cluster.View().Level() >= cluster.LevelResolveSteps
-}
-
 // isLarge reports whether a participant's writes are resolved in steps.
 func (db *DB) isLarge(p participant) bool {
-	return p.staged >= cmp.Or(db.opts.LargeChunks, replica.LargeChunks+1) && db.resolvesInSteps()
+	return p.staged >= cmp.Or(db.opts.LargeChunks, replica.LargeChunks+1)
 }

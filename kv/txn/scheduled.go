@@ -32,11 +32,6 @@ const (
 	loggedStop = time.Second
 )
 
-// mayScheduleCommits reports whether all nodes know scheduled commits.
-func (db *DB) mayScheduleCommits() bool {
-	return db.opts.Cluster.View().Level() >= cluster.LevelScheduledCommits
-}
-
 // TimestampAt returns the timestamp at which a reader sees what was committed up to the end of a time's millisecond. It
 // may not have been handed out yet.
 func (db *DB) TimestampAt(ctx context.Context, t time.Time) (schema.Timestamp, error) {

@@ -26,7 +26,7 @@ func (t *Txn) ChangedRows(ctx context.Context, tbl *schema.Table, columns []int,
 		return all, err
 	}
 	w, unknown := t.tables[tbl.Storage()], read.RowChanges{IsUnknown: true}
-	if t.view.Level() < cluster.LevelChangedRows || w != nil && (len(w.times.spans) > 0 || w.times.nulls) {
+	if w != nil && (len(w.times.spans) > 0 || w.times.nulls) {
 		return unknown, nil
 	}
 	if t.recordsReads(tbl) {

@@ -144,6 +144,3 @@ func (w *table) inBuffers() (_ writebuf.Table, err error) {
 	}
 	return writebuf.Table{Storage: w.tbl.Storage(), Codec: w.unpacker, Packed: w.part != nil}, err
 }
-
-// ClusterLevel returns the level of the cluster, which says which stored formats all nodes know.
-func (t *Txn) ClusterLevel() uint32 { return t.db.opts.Cluster.View().Level() }

@@ -27,15 +27,10 @@ import (
 // Consumers of change feeds drop a transaction whose 32-bit ID precedes their snapshot, modulo 2^32. The low
 // 32 bits of timestamps wrap every 16 seconds. So an XID is spaced: it has two zero bits above its low 30 bits.
 // A feed's IDs lie between XIDLowLimit and twice that, and therefore follow every snapshot.
-//
-// Below levelSpacedXIDs an XID is the timestamp itself, which is below all spaced XIDs. The nodes learn of that
-// level at different times. A request for the XIDs of a spaced snapshot therefore makes its receiver space its XIDs too.
 
 const (
 	// XIDLowLimit is above the low 32 bits of every spaced XID.
 	XIDLowLimit = 1 << 30
-	// levelSpacedXIDs is the cluster level from which XIDs are spaced.
-	levelSpacedXIDs = 13
 
 	methodRunning = "coordinator.running"
 	// maxCommittedXIDs bounds the committed XIDs that a node remembers for older snapshots.
@@ -67,24 +62,10 @@ type xids struct {
 	described schema.Timestamp
 	// placeholders stands for the committed transactions that had one.
 	placeholders []committedXID
-	// areSpaced says that new XIDs are spaced, whatever level this node knows.
-	areSpaced bool
 }
 
 // SpacedXID returns the spaced XID of a timestamp.
 func SpacedXID(ts schema.Timestamp) schema.Timestamp { return ts/XIDLowLimit<<32 | ts%XIDLowLimit }
-
-func xidOf(ts schema.Timestamp, isSpaced bool) schema.Timestamp {
-	if isSpaced {
-		return SpacedXID(ts)
-	}
-	return ts
-}
-
-// spacesXIDs reports whether this coordinator's XIDs are spaced. The caller holds xids.mu.
-func (db *DB) spacesXIDs() bool {
-	return db.xids.areSpaced || db.opts.Cluster.View().Level() >= levelSpacedXIDs
-}
 
 type committedXID struct{ id, at schema.Timestamp }
 
@@ -94,7 +75,6 @@ func (db *DB) NewXID(ctx context.Context) (*XID, error) {
 	x, l := &XID{db: db, assigned: make(chan struct{})}, &db.xids
 	l.mu.Lock()
 	l.add(x)
-	isSpaced := db.spacesXIDs()
 	l.mu.Unlock()
 	defer close(x.assigned)
 	id, err := db.Now(ctx)
@@ -102,7 +82,7 @@ func (db *DB) NewXID(ctx context.Context) (*XID, error) {
 		x.Release()
 		return nil, err
 	}
-	x.id = xidOf(id, isSpaced)
+	x.id = SpacedXID(id)
 	return x, nil
 }
 
@@ -160,10 +140,10 @@ func (x *XID) end(committed schema.Timestamp) {
 }
 
 // runningHere returns the XIDs of this coordinator that are at most that of a timestamp, and had not committed at it.
-func (db *DB) runningHere(ctx context.Context, at schema.Timestamp, isSpaced bool) (ids []schema.Timestamp, err error) {
-	l, last := &db.xids, xidOf(at, isSpaced)
+func (db *DB) runningHere(ctx context.Context, at schema.Timestamp) (ids []schema.Timestamp, err error) {
+	l, last := &db.xids, SpacedXID(at)
 	l.mu.Lock()
-	l.areSpaced, l.described = l.areSpaced || isSpaced, max(l.described, at)
+	l.described = max(l.described, at)
 	running, forgotten := slices.Collect(maps.Keys(l.running)), l.forgotten
 	for _, list := range [][]committedXID{l.committed, l.placeholders} {
 		for _, c := range list {
@@ -214,9 +194,6 @@ func (t *Txn) StatementSnapshot() StatementSnapshot {
 // knew when its transactions committed.
 func (s StatementSnapshot) RunningXIDs(ctx context.Context) (running []schema.Timestamp, next schema.Timestamp, err error) {
 	db, at := s.db, s.at
-	db.xids.mu.Lock()
-	isSpaced := db.spacesXIDs()
-	db.xids.mu.Unlock()
 	nodes := []live.Coordinator{db.self()}
 	if db.shared() {
 		for _, v := range []*live.View{s.coordinators, db.opts.Peers.Registry.View()} {
@@ -228,15 +205,15 @@ func (s StatementSnapshot) RunningXIDs(ctx context.Context) (running []schema.Ti
 	lists := make([][]schema.Timestamp, len(nodes))
 	err = remotescan.InParallel(ctx, len(nodes), func(ctx context.Context, i int) (err error) {
 		if i == 0 {
-			lists[i], err = db.runningHere(ctx, at, isSpaced)
+			lists[i], err = db.runningHere(ctx, at)
 		} else {
-			lists[i], err = db.askRunning(ctx, nodes[i], at, isSpaced)
+			lists[i], err = db.askRunning(ctx, nodes[i], at)
 		}
 		return err
 	})
 	running = slices.Concat(lists...)
 	slices.Sort(running)
-	return slices.Compact(running), xidOf(at+1, isSpaced), err
+	return slices.Compact(running), SpacedXID(at + 1), err
 }
 
 // noteCoordinators returns a view of the registry that lacks only coordinators which cannot commit
@@ -254,15 +231,13 @@ func (db *DB) noteCoordinators(earlier *live.View, rev int64) *live.View {
 }
 
 // askRunning is runningHere at another coordinator.
-func (db *DB) askRunning(ctx context.Context, c live.Coordinator, at schema.Timestamp, isSpaced bool) ([]schema.Timestamp, error) {
+func (db *DB) askRunning(ctx context.Context, c live.Coordinator, at schema.Timestamp) ([]schema.Timestamp, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, runningTimeout, fmt.Errorf("%w: node %d does not answer", ErrNoGroup, c.Node))
 	defer cancel()
 	var w wire.Writer
 	w.Uint(c.Epoch)
 	w.Uint(uint64(at))
-	if isSpaced {
-		w.Bool(true) // an earlier release would refuse this field
-	}
+	w.Bool(true) // asks a node of level 14 or 15 for spaced XIDs
 	for !db.opts.Peers.Registry.View().Dead(c) {
 		attempt, cancel := context.WithTimeout(ctx, route.RetryFor)
 		response, err := db.Network().Call(attempt, c.Node, methodRunning, w.B)
@@ -286,14 +261,14 @@ func (db *DB) askRunning(ctx context.Context, c live.Coordinator, at schema.Time
 func (db *DB) serveRunning(ctx context.Context, request []byte) ([]byte, error) {
 	r := wire.NewReader(request)
 	epoch, at := r.Uint(), route.ReadTimestamp(r)
-	isSpaced := len(r.Rest()) > 0
+	r.Bool() // see askRunning
 	if err := r.Done(); err != nil {
 		return nil, err
 	}
 	if epoch != db.opts.Epoch {
 		return nil, Errors().Encode(ErrClosed)
 	}
-	ids, err := db.runningHere(ctx, at, isSpaced)
+	ids, err := db.runningHere(ctx, at)
 	if err != nil {
 		return nil, Errors().Encode(err)
 	}

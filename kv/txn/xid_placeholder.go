@@ -14,7 +14,7 @@ func (db *DB) NewPlaceholder() *XID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// A writer must not hold back the readers whose snapshots came before it.
-	x := &XID{db: db, id: xidOf(max(lastRead, l.described+1), db.spacesXIDs())}
+	x := &XID{db: db, id: SpacedXID(max(lastRead, l.described+1))}
 	l.add(x)
 	return x
 }
@@ -24,7 +24,7 @@ func (x *XID) ReleaseUnseen() bool {
 	l := &x.db.xids
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if x.id <= xidOf(l.described, x.db.spacesXIDs()) {
+	if x.id <= SpacedXID(l.described) {
 		return false
 	}
 	delete(l.running, x)

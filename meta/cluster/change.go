@@ -88,7 +88,7 @@ func planChange(v *View, b batch, ids []schema.ShardID, strict bool, change func
 		e.change(id, change)
 	}
 	for _, e := range order {
-		conds, ops := e.changes(v.level)
+		conds, ops := e.changes()
 		if t := v.tables.get(e.table); len(t.merged)+len(t.closed) > 0 {
 			ops = slices.Concat(ops, e.emptiedRanges(t.get(e.id)), e.emptiedClosures(t.get(e.id), t.closed))
 		}

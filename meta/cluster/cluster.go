@@ -80,7 +80,7 @@ type Cluster struct {
 
 // Open records the boot of this node, creates the groups if this is the first boot
 // ever, and returns with the view filled. It does not own the store. Only the manager
-// writes more: see Lead.
+// writes more: see Lead. While the level is below MinLevel, the node must do nothing but call Lift.
 func Open(ctx context.Context, store *etcd.Store, o Options) (*Cluster, error) {
 	if err := o.ensureDefaults(); err != nil {
 		return nil, err
@@ -123,7 +123,7 @@ func (c *Cluster) boot(ctx context.Context) error {
 }
 
 // bootTxn returns the transaction that records this boot. It also creates the cluster at its very
-// first boot, and upgrades a cluster below MinLevel.
+// first boot.
 func (c *Cluster) bootTxn(ctx context.Context) (etcd.Txn, error) {
 	record, founded, _, err := c.store.Get(ctx, clusterKey)
 	if err != nil {
@@ -156,15 +156,16 @@ func (c *Cluster) bootTxn(ctx context.Context) (etcd.Txn, error) {
 		Then: []etcd.Op{etcd.Put(key, appendNode(nil, &n))},
 	}
 	if founded {
-		id, level, err := decodeCluster(record.Value)
+		_, level, err := decodeCluster(record.Value)
 		if err != nil {
 			return etcd.Txn{}, err
 		}
-		if level < MinLevel {
-			level = MinLevel
-			txn.Then = append(txn.Then, etcd.Put(clusterKey, encodeCluster(id, level)))
+		lowest := c.opts.Levels.Min
+		if level < lowest && n.HoldsLevel {
+			return etcd.Txn{}, refuse("the cluster is at level %d, and this release needs level %d, so this upgrade cannot be rolled back; "+
+				"take a backup, stop all nodes, and start them without --hold-level", level, lowest)
 		}
-		return txn, c.opts.Levels.check(level)
+		return txn, c.opts.Levels.check(max(level, lowest))
 	}
 	level := c.opts.Levels.Max
 	if n.HoldsLevel {

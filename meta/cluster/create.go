@@ -198,7 +198,7 @@ func planRuns(v *View, t *schema.Table, want []schema.ShardID, beside schema.Gro
 					beside = group
 				}
 			}
-			conds, ops := k.edit.changes(v.level)
+			conds, ops := k.edit.changes()
 			txn.If, txn.Then = append(txn.If, conds...), append(txn.Then, ops...)
 		}
 	}

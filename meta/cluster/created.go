@@ -47,8 +47,7 @@ func (c CreationTimes) Of(start int64) Creation {
 	return Creation{0, math.MaxInt64}
 }
 
-// CreationTimes reads the times of a table. They are recorded only for tables with a fixed origin,
-// from LevelCreationTimes on.
+// CreationTimes reads the times of a table. They are recorded only for tables with a fixed origin.
 func (c *Cluster) CreationTimes(ctx context.Context, t *schema.Table) (CreationTimes, error) {
 	if !t.FixedOrigin {
 		return nil, nil
@@ -63,7 +62,7 @@ func (c *Cluster) CreationTimes(ctx context.Context, t *schema.Table) (CreationT
 // recordCreation adds the times of new slices to a transaction that creates shards. That
 // transaction's condition on creationKey also guards the record.
 func (c *Cluster) recordCreation(ctx context.Context, txn *etcd.Txn, v *View, t *schema.Table, created []schema.ShardID) error {
-	if !t.FixedOrigin || v.level < LevelCreationTimes {
+	if !t.FixedOrigin {
 		return nil
 	}
 	var existing, added []int64

@@ -51,7 +51,7 @@
 //
 // # The record of a run, version 2
 //
-// From cluster level 9 on, slices that differ only in their times are stored once (stretch.go). The
+// Slices that differ only in their times are stored once (stretch.go). The
 // record lists the first slice of each such stretch as version 1 does. Two uvarints follow for each
 // stretch: the low and the high half of a bitmap, whose bit i stands for the slice i widths later.
 // A view has this form whatever the record's version, and takes about 220 bytes for a slice group.

@@ -62,7 +62,7 @@ func FuzzDecode(f *testing.F) {
 	for i, record := range [][]byte{
 		encodeListedRun(shards),
 		encodeRescue(&Rescue{Replica: 7, Generation: 3, Tables: []schema.TableID{5, 6}, Unverified: []schema.TableID{6}}),
-		encodeRun(daySlices(5, 0), MaxLevel),
+		encodeRun(daySlices(5, 0)),
 		appendGroup(nil, &Group{Generation: 1, Replicas: []Replica{{ID: 1, Node: 1}}}),
 		appendNode(nil, &Node{Name: "a", Epoch: 300}),
 		appendStatus(nil, &GroupStatus{Leader: 1, Replicas: []ReplicaStatus{{1, 1, 1, 1}}}),
@@ -76,7 +76,7 @@ func FuzzDecode(f *testing.F) {
 			func(b []byte) (any, []byte, error) { v, err := decodeRescue(5, b); return v, encodeRescue(v), err },
 			func(b []byte) (any, []byte, error) {
 				v, err := decodeRun(5, b)
-				return v.expand(), encodeRun(v.expand(), MaxLevel), err
+				return v.expand(), encodeRun(v.expand()), err
 			},
 			func(b []byte) (any, []byte, error) { return again(b, 1, decodeGroup, appendGroup) },
 			func(b []byte) (any, []byte, error) { return again(b, 1, decodeNode, appendNode) },

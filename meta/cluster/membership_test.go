@@ -146,8 +146,8 @@ func TestRollingUpgrade(t *testing.T) {
 	f := newFleet(t)
 	f.join(Node{})
 	next, afterNext := Levels{MaxLevel, MaxLevel + 1}, Levels{MaxLevel + 1, MaxLevel + 2}
-	_, err := f.boot(2, afterNext, Node{})
-	requireRefusal(t, err, "upgrade all nodes to a release in between")
+	_, err := f.first.AddNode(t.Context(), Applicant{RPC: "host:3", Levels: afterNext}, 100)
+	requireRefusal(t, err, "upgrade its nodes first")
 	for id, want := range []uint32{MaxLevel, MaxLevel + 1} {
 		_, err := f.boot(schema.NodeID(id+1), next, Node{})
 		require.NoError(t, err)
@@ -193,7 +193,7 @@ func TestHoldLevel(t *testing.T) {
 	requireLevel(MaxLevel+2, "upgraded")
 }
 
-// The first boot rewrites a cluster record of version 1, which makes older releases refuse it.
+// The lift rewrites a cluster record of version 1, which makes older releases refuse it.
 func TestUpgradeClusterRecord(t *testing.T) {
 	f := newFleet(t)
 	old := schema.AppendRecord(nil, 1, func(b []byte) []byte { return append(b, "old-id"...) })
@@ -202,11 +202,57 @@ func TestUpgradeClusterRecord(t *testing.T) {
 	c, err := f.boot(1, thisRelease, Node{})
 	require.NoError(t, err)
 	require.Equal(t, "old-id", c.ID())
-	require.EqualValues(t, 5, c.View().Level())
+	_, err = c.Lift(t.Context(), func(schema.NodeID) bool { return true })
+	require.NoError(t, err)
+	require.EqualValues(t, MinLevel, c.View().Level())
 	kv, _, _, err := f.store.Get(t.Context(), clusterKey)
 	require.NoError(t, err)
 	_, _, err = schema.OpenRecord(kv.Value, 1)
 	require.ErrorIs(t, err, schema.ErrNewer)
+}
+
+// A level below the floor stays while a node of the old release runs. Afterwards that release cannot boot.
+func TestLift(t *testing.T) {
+	f, oldRelease := newFleet(t), Levels{5, MinLevel - 1}
+	f.join(Node{})
+	f.join(Node{})
+	_, err := f.store.Txn(t.Context(), etcd.Txn{Then: []etcd.Op{etcd.Put(clusterKey, encodeCluster(f.first.ID(), oldRelease.Max))}})
+	require.NoError(t, err)
+	for id := range schema.NodeID(3) {
+		_, err := f.boot(id+1, oldRelease, Node{})
+		require.NoError(t, err)
+	}
+	_, err = f.boot(1, thisRelease, Node{HoldsLevel: true})
+	requireRefusal(t, err, "start them without --hold-level")
+	require.True(t, f.view().IsOutdated(1), "a refused boot is not recorded")
+
+	c, err := f.boot(1, thisRelease, Node{})
+	require.NoError(t, err)
+	others, err := c.Lift(t.Context(), func(id schema.NodeID) bool { return id != 3 })
+	require.NoError(t, err)
+	require.Equal(t, []schema.NodeID{2}, others)
+	require.Equal(t, oldRelease.Max, f.view().Level())
+
+	// Node 3 boots the old release between the look at it and the write.
+	hasBooted := false
+	others, err = c.Lift(t.Context(), func(id schema.NodeID) bool {
+		if id != 3 || hasBooted {
+			return id == 3
+		}
+		_, err := f.boot(3, oldRelease, Node{})
+		hasBooted = err == nil
+		return false
+	})
+	require.NoError(t, err)
+	require.Equal(t, []schema.NodeID{3}, others)
+
+	others, err = c.Lift(t.Context(), func(id schema.NodeID) bool { return id == 1 })
+	require.NoError(t, err)
+	require.Empty(t, others)
+	require.EqualValues(t, MinLevel, c.View().Level())
+	require.Equal(t, []bool{false, true}, []bool{c.View().IsOutdated(1), c.View().IsOutdated(2)})
+	_, err = f.boot(2, oldRelease, Node{})
+	requireRefusal(t, err, "upgrade the node")
 }
 
 func FuzzDecodeCluster(f *testing.F) {

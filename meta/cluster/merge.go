@@ -117,7 +117,7 @@ const mergeVersion = 1
 func encodeMerge(m *Merge) []byte {
 	return schema.AppendRecord(nil, mergeVersion, func(b []byte) []byte {
 		b = appendShards(appendUvarints(b, uint64(m.State), uint64(m.Storage())), m.Targets)
-		return append(b, encodeRun(m.Sources, LevelMerges)...)
+		return append(b, encodeRun(m.Sources)...)
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -52,8 +51,6 @@ func TestMerge(t *testing.T) {
 	require.Empty(t, w.View().Slices(tbl, math.MinInt64, slice(2).Start))
 
 	require.NoError(t, w.RemoveMerge(ctx, m.ID))
-	require.NoError(t, w.write(ctx, etcd.Put(clusterKey, encodeCluster(w.ID(), LevelMerges-1))))
-	require.ErrorContains(t, w.BeginMerge(ctx, plan(40)), "earlier release")
 	_, err = w.RemoveShards(ctx, []schema.ShardID{target.ID})
 	require.NoError(t, err)
 	require.Empty(t, w.View().Merged(tbl.ID))

@@ -27,8 +27,6 @@ func (c *Cluster) BeginMerge(ctx context.Context, m *Merge) error {
 		switch {
 		case v.Merge(m.ID) != nil:
 			return nil, nil
-		case v.level < LevelMerges:
-			return nil, fmt.Errorf("%w: some nodes run an earlier release", ErrCannotMove)
 		case len(v.merges) >= MaxMerges || len(m.Sources) > MaxMergeShards:
 			return nil, fmt.Errorf("%w: %d merges are unfinished, and this one has %d shards", ErrCannotMove, len(v.merges), len(m.Sources))
 		case slices.ContainsFunc(m.Sources, func(s schema.Shard) bool { return v.IsCopied(s.ID) }):
@@ -112,7 +110,7 @@ func planMerge(v *View, t *schema.Table, m *Merge) (etcd.Txn, error) {
 		merged.absorb(&txn, table.merged, sources)
 	}
 	for _, e := range edits {
-		conds, ops := e.changes(v.level)
+		conds, ops := e.changes()
 		txn.If, txn.Then = append(txn.If, conds...), append(txn.Then, ops...)
 	}
 	return txn, nil

@@ -165,7 +165,7 @@ func planSlices(v *View, ids []schema.ShardID, exist bool) []etcd.Txn {
 	edits := rangeEdits{}
 	for _, id := range ids {
 		r := v.absorbing(id)
-		if r != nil && r.HasSlice(id.Start) != exist && (exist || r.IsExpired(id.Start) || v.level < LevelExpiredSlices) {
+		if r != nil && r.HasSlice(id.Start) != exist && (exist || r.IsExpired(id.Start)) {
 			r = edits.of(id.Table, r)
 			r.setBit(r.present, id.Start, exist)
 			r.setBit(r.expired, id.Start, false)
@@ -179,7 +179,7 @@ func planExpiry(v *View, ids []schema.ShardID) (_ batch, others []schema.ShardID
 	edits := rangeEdits{}
 	for _, id := range ids {
 		switch r := v.absorbing(id); {
-		case r == nil || v.level < LevelExpiredSlices:
+		case r == nil:
 			others = append(others, id)
 		case r.HasSlice(id.Start) && !r.IsExpired(id.Start):
 			r = edits.of(id.Table, r)

@@ -44,8 +44,6 @@ type MetaState struct {
 	// Members must have been read before Nodes, so that no member's appointment is missing there.
 	Members []etcd.Member
 	Nodes   []*Node
-	// Level is the cluster's level.
-	Level uint32
 	// Lost are the nodes that have been down for so long that a spare should take their vote.
 	Lost []schema.NodeID
 	// Answers reports whether a member is up and has caught up. It is only called when that matters.
@@ -108,7 +106,7 @@ func newMetaPlan(s MetaState) *metaPlan {
 // countSeats returns five if five nodes can vote, and three otherwise.
 func (p *metaPlan) countSeats() int {
 	// etcd takes two learners at a time, so a single voter gets to five by way of three.
-	if p.Level < LevelTwoFailures || p.voters < Copies {
+	if p.voters < Copies {
 		return Copies
 	}
 	fit, spread, zones := 0, 0, map[string]int{}

@@ -19,7 +19,6 @@ type metaWorld struct {
 	members []etcd.Member
 	lost    []schema.NodeID
 	lastID  uint64
-	level   uint32
 	// silent is a node that has crashed, although it may not be marked as down.
 	silent *Node
 }
@@ -56,7 +55,7 @@ func (w *metaWorld) voters() (ids []schema.NodeID, up int) {
 // whether anything happened.
 func (w *metaWorld) step() bool {
 	_, upBefore := w.voters()
-	s := NextMetaStep(MetaState{Nodes: w.nodes, Members: w.members, Level: w.level, Lost: w.lost, Answers: w.answers})
+	s := NextMetaStep(MetaState{Nodes: w.nodes, Members: w.members, Lost: w.lost, Answers: w.answers})
 	at := slices.Index(w.members, s.Member)
 	switch s.Action {
 	case MetaAppoint, MetaDismiss:
@@ -103,17 +102,17 @@ func TestMetaMembers(t *testing.T) {
 	w.add(Node{Data: true, Meta: true})
 	require.Equal(t, ids{1, 4, 5}, w.settle())
 
-	w.add(Node{Data: true, Meta: true})
-	w.add(Node{Meta: true})
 	w.add(Node{Data: true, Meta: true, Zone: "b"})
-	require.Equal(t, ids{1, 4, 5}, w.settle(), "further meta nodes are clients")
+	require.Equal(t, ids{1, 4, 5}, w.settle(), "a fourth meta node is a client")
+	w.add(Node{Data: true, Meta: true})
 	w.nodes[0].State = NodeDecommissioning
-	require.Equal(t, ids{4, 5, 8}, w.settle(), "another zone comes first")
+	require.Equal(t, ids{4, 5, 6}, w.settle(), "another zone comes first")
 	require.False(t, w.nodes[0].MetaMember || w.nodes[0].MetaVoter)
 	w.nodes[3].Down = true
-	require.Equal(t, ids{4, 5, 8}, w.settle(), "a voter that is down may come back")
+	require.Equal(t, ids{4, 5, 6}, w.settle(), "a voter that is down may come back")
 	w.nodes[3].State = NodeDead
-	require.Equal(t, ids{5, 7, 8}, w.settle(), "a node without data comes next")
+	w.add(Node{Meta: true})
+	require.Equal(t, ids{5, 6, 8}, w.settle(), "a node without data comes next")
 	w.nodes[4].Meta = false
 	require.Equal(t, ids{6, 7, 8}, w.settle(), "a node that has given up the role is relieved")
 	w.nodes[5].Meta = false
@@ -130,7 +129,6 @@ func TestMetaMembers(t *testing.T) {
 func TestMetaMembersProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newMetaWorld(t)
-		w.level = rapid.Uint32Range(LevelTwoFailures-1, LevelTwoFailures).Draw(t, "level")
 		for range rapid.IntRange(1, 40).Draw(t, "events") {
 			n := rapid.SampledFrom(w.nodes).Draw(t, "node")
 			switch state := rapid.SampledFrom([]NodeState{NodeActive, NodeDecommissioning, NodeDead}).Draw(t, "state"); {
@@ -148,7 +146,7 @@ func TestMetaMembersProperties(t *testing.T) {
 		}
 		voters := w.settle()
 		seats := Copies
-		if w.level == LevelTwoFailures && len(voters) > Copies {
+		if len(voters) > Copies {
 			seats = MaxCopies
 		}
 		require.Contains(t, []int{1, seats}, len(voters))
@@ -167,7 +165,7 @@ func TestMetaMembersProperties(t *testing.T) {
 func TestMetaMembersSpreadOverZones(t *testing.T) {
 	w := newMetaWorld(t)
 	w.nodes[0].Zone = "a"
-	for _, zone := range []string{"a", "b", "b", ""} {
+	for _, zone := range []string{"a", "b"} {
 		w.add(Node{Data: true, Meta: true, Zone: zone})
 		w.settle()
 	}
@@ -175,7 +173,7 @@ func TestMetaMembersSpreadOverZones(t *testing.T) {
 	w.nodes[2].Down = true
 	require.Equal(t, []schema.NodeID{1, 2, 3}, w.settle(), "nothing moves while a voter is down")
 	w.nodes[2].Down = false
-	require.Equal(t, []schema.NodeID{1, 3, 6}, w.settle())
+	require.Equal(t, []schema.NodeID{1, 3, 4}, w.settle())
 }
 
 // Five nodes all vote, unless that would give one zone a majority. Two lost voters are replaced, or else
@@ -183,7 +181,7 @@ func TestMetaMembersSpreadOverZones(t *testing.T) {
 func TestFiveMetaMembers(t *testing.T) {
 	type ids = []schema.NodeID
 	w := newMetaWorld(t)
-	w.level, w.nodes[0].Zone = LevelTwoFailures, "a"
+	w.nodes[0].Zone = "a"
 	join := func(zones ...string) ids {
 		for _, zone := range zones {
 			w.add(Node{Data: true, Meta: true, Zone: zone})
@@ -203,7 +201,6 @@ func TestFiveMetaMembers(t *testing.T) {
 // A voter crashes just before five voters shrink to three. The three that work keep their votes.
 func TestShrinkKeepsWorkingVoters(t *testing.T) {
 	w := newMetaWorld(t)
-	w.level = LevelTwoFailures
 	for range 4 {
 		w.add(Node{Data: true, Meta: true})
 	}

@@ -100,7 +100,7 @@ func (v *View) MoveOf(id schema.ShardID) *Move {
 }
 
 // BalancesShards reports whether the manager may start moves by itself.
-func (v *View) BalancesShards() bool { return v.level >= LevelShardMoves && !v.balancingOff }
+func (v *View) BalancesShards() bool { return !v.balancingOff }
 
 // PlacementRev returns the last revision at which shards have moved, merged or closed, or 0 if none ever has.
 func (v *View) PlacementRev() int64 { return v.placementRev }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -42,11 +41,6 @@ func TestMove(t *testing.T) {
 	require.Equal(t, m.To, w.create(t, tbl, ids[1]))
 	require.NoError(t, w.RemoveMove(ctx, m.ID))
 	require.Empty(t, w.View().Moves())
-
-	// A node of the previous level would not understand a move.
-	require.NoError(t, w.write(ctx, etcd.Put(clusterKey, encodeCluster(w.ID(), LevelShardMoves-1))))
-	require.ErrorContains(t, w.BeginMove(ctx, &Move{ID: 9, From: m.To, To: from, Shards: m.Shards}), "earlier release")
-	require.False(t, w.View().BalancesShards())
 }
 
 // FuzzMove checks that the record of a move decodes without a panic, and survives a round trip.

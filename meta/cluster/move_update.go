@@ -28,8 +28,6 @@ func (c *Cluster) BeginMove(ctx context.Context, m *Move) error {
 		switch {
 		case v.Move(m.ID) != nil:
 			return nil, nil
-		case v.level < LevelShardMoves:
-			return nil, fmt.Errorf("%w: some nodes run an earlier release", ErrCannotMove)
 		case len(v.moves) >= MaxMoves:
 			return nil, fmt.Errorf("%w: %d moves are unfinished", ErrCannotMove, len(v.moves))
 		case m.From == m.To || !v.takesShards(v.Group(m.To)):
@@ -112,9 +110,7 @@ func (c *Cluster) write(ctx context.Context, op etcd.Op) error {
 func (c *Cluster) ReassignShards(ctx context.Context, ids []schema.ShardID, to schema.GroupID) error {
 	_, err := c.update(ctx, func(_ context.Context, v *View) ([]etcd.Txn, error) {
 		txns, err := planChange(v, batch{}, ids, true, func(c *chunk, i int) { c.shards[i].Group = to }, func(s *schema.Shard) bool { return s.Group != to })
-		// A move proves that the cluster had reached its level, even if the surviving metadata is older.
-		level := etcd.Put(clusterKey, encodeCluster(v.id, max(v.level, LevelShardMoves)))
-		return append(txns, etcd.Txn{Then: []etcd.Op{etcd.Put(moveSwitchedKey, nil), level}}), err
+		return append(txns, etcd.Txn{Then: []etcd.Op{etcd.Put(moveSwitchedKey, nil)}}), err
 	})
 	return err
 }

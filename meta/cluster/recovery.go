@@ -67,15 +67,14 @@ func (c *Cluster) AdoptShard(ctx context.Context, t *schema.Table, id schema.Sha
 			for _, created := range k.created {
 				k.edit.add(t, created, group)
 			}
-			conds, ops := k.edit.changes(v.level)
+			conds, ops := k.edit.changes()
 			txn.If, txn.Then = append(txn.If, conds...), append(txn.Then, ops...)
 		}
 		if id.Tier > 0 && shards.merged.At(id.Start) == nil {
-			// It is not known which slices have rows. The shard proves that the cluster had reached its level.
+			// It is not known which slices have rows.
 			r := newMergedRange(id.Start, t.ShardEnd(id), id.Tier)
 			r.present = bytes.Repeat([]byte{0xff}, len(r.present))
-			txn.Then = append(txn.Then, etcd.Put(mergedRangeKey(id.Table, id.Start), r.encode()), etcd.Put(moveSwitchedKey, nil),
-				etcd.Put(clusterKey, encodeCluster(v.id, max(v.level, LevelMerges))))
+			txn.Then = append(txn.Then, etcd.Put(mergedRangeKey(id.Table, id.Start), r.encode()), etcd.Put(moveSwitchedKey, nil))
 		}
 		err := c.recordCreation(ctx, &txn, v, t, []schema.ShardID{id})
 		return []etcd.Txn{txn}, err

@@ -12,12 +12,12 @@ import (
 // The record of a run lists every shard in version 1, and stretches in version 2. doc.go has both.
 const listedRunVersion, runVersion = 1, 2
 
-// encodeRun returns the record of a chunk in a cluster of a level. Its shards are of one table, in
+// encodeRun returns the record of a chunk. Its shards are of one table, in
 // order and at least one.
-func encodeRun(shards []schema.Shard, level uint32) []byte {
+func encodeRun(shards []schema.Shard) []byte {
 	l := newShardList(shards)
 	patterns := slices.Collect(l.patterns)
-	if level < LevelSliceBitmaps || len(patterns) == len(shards) {
+	if len(patterns) == len(shards) {
 		return encodeListedRun(shards)
 	}
 	return schema.AppendRecord(nil, runVersion, func(b []byte) []byte {

@@ -25,7 +25,7 @@ func (v *View) Replicas() int {
 	return Copies
 }
 
-// SetReplicas sets what View.Replicas returns. It needs LevelTwoFailures, and may return a *RefusedError.
+// SetReplicas sets what View.Replicas returns. It may return a *RefusedError.
 func (c *Cluster) SetReplicas(ctx context.Context, replicas int) error {
 	switch nodes := countStaying(c.View().nodes, nil, hasDataRole); {
 	case replicas == Copies:
@@ -41,7 +41,7 @@ func (c *Cluster) SetReplicas(ctx context.Context, replicas int) error {
 // Repairs returns the nodes whose replicas an operator wants rebuilt without further waiting.
 func (v *View) Repairs() []schema.NodeID { return v.repairs }
 
-// RequestRepair adds a node that is down to View.Repairs. It needs LevelTwoFailures, and returns
+// RequestRepair adds a node that is down to View.Repairs. It returns
 // ErrNoNode or a *RefusedError.
 func (c *Cluster) RequestRepair(ctx context.Context, id schema.NodeID) error {
 	if err := checkDown(c.View().Node(id)); err != nil {

@@ -67,7 +67,7 @@ func (v *View) BlockingNode(id schema.GroupID, alsoFull schema.NodeID) schema.No
 		full = alsoFull
 	}
 	hasRoom := func(n schema.NodeID) bool { return n != alsoFull && v.Up(n) && !v.Node(n).Full }
-	if full != 0 && v.level >= LevelFullFollowers && g.HasMajority(hasRoom) {
+	if full != 0 && g.HasMajority(hasRoom) {
 		return 0
 	}
 	return full

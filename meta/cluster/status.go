@@ -55,10 +55,9 @@ func (s ReplicaState) String() string {
 	return [...]string{"insync", "lagging", "snapshot", "dead"}[s&3]
 }
 
-// Laggards returns the replicas that a group's leader has reported as absent or behind. It returns none
-// below LevelReplicaLag, where such a report may be long outdated.
+// Laggards returns the replicas that a group's leader has reported as absent or behind.
 func (v *View) Laggards(id schema.GroupID) (list []ReplicaStatus) {
-	if s := v.status[id]; s != nil && s.head != nil && v.Level() >= LevelReplicaLag {
+	if s := v.status[id]; s != nil && s.head != nil {
 		for _, r := range s.head.Replicas {
 			if r.State != ReplicaInSync {
 				list = append(list, r)

@@ -22,12 +22,11 @@ func daySlices(table schema.TableID, day int64) (shards []schema.Shard) {
 	return shards
 }
 
-// A slice group with gaps is one stretch, and its record has fixed bytes. Below its level it is listed.
+// A slice group with gaps is one stretch, and its record has fixed bytes.
 func TestSliceGroupRecord(t *testing.T) {
 	shards := slices.Delete(daySlices(5, 1), 7, 20)
 	require.Len(t, newShardList(shards), 1)
-	require.Equal(t, "02018080bbdd830580d293ad0300000301ff80c0ffffffffffff01ffffffff0f0e181ffa", hex.EncodeToString(encodeRun(shards, LevelSliceBitmaps)))
-	require.Equal(t, encodeListedRun(shards), encodeRun(shards, LevelSliceBitmaps-1))
+	require.Equal(t, "02018080bbdd830580d293ad0300000301ff80c0ffffffffffff01ffffffff0f0e181ffa", hex.EncodeToString(encodeRun(shards)))
 }
 
 // A decoded list of random shards answers as the plain shards do, also at the ends of time.
@@ -45,7 +44,7 @@ func TestShardListMatchesShards(t *testing.T) {
 		})
 		shards := rapid.SliceOfNDistinct(shard, 1, 200, func(s schema.Shard) schema.ShardID { return s.ID }).Draw(t, "shards")
 		slices.SortFunc(shards, compareShards)
-		l, err := decodeRun(5, encodeRun(shards, MaxLevel))
+		l, err := decodeRun(5, encodeRun(shards))
 		require.NoError(t, err)
 		require.Equal(t, shards, l.expand())
 		check := func(got []schema.Shard, keep func(schema.Shard) bool) {

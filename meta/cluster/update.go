@@ -171,7 +171,7 @@ func (e *runEdit) removeIf(condition func(schema.Shard) bool) {
 
 // changes returns the operations that store the change. They are conditioned on all chunks of the
 // run, since a shard is in one of them only.
-func (e *runEdit) changes(level uint32) (conds []etcd.Cond, ops []etcd.Op) {
+func (e *runEdit) changes() (conds []etcd.Cond, ops []etcd.Op) {
 	if len(e.changed) == 0 {
 		return nil, nil
 	}
@@ -183,7 +183,7 @@ func (e *runEdit) changes(level uint32) (conds []etcd.Cond, ops []etcd.Op) {
 		case len(c.shards) == 0:
 			ops = append(ops, etcd.Delete(key))
 		default:
-			ops = append(ops, etcd.Put(key, encodeRun(c.shards, level)))
+			ops = append(ops, etcd.Put(key, encodeRun(c.shards)))
 		}
 	}
 	return conds, ops

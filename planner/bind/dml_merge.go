@@ -117,9 +117,6 @@ func (m *merging) join(s *ast.Merge) error {
 		}
 	}
 	if slices.ContainsFunc(s.Whens, func(w ast.MergeWhen) bool { return w.BySource }) {
-		if err := m.requireRecentSQL("WHEN NOT MATCHED BY SOURCE"); err != nil {
-			return err
-		}
 		marker := m.col("source", expr.Bool)
 		marked := &logical.Project{Input: source, Exprs: []expr.Expr{boolConst(true)}, Out: []logical.Col{marker}}
 		for _, c := range source.Cols() {

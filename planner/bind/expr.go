@@ -261,11 +261,6 @@ func (b *Binder) arguments(sig *function.Signature, args []expr.Expr, pos int) (
 	if err != nil {
 		return nil, result, resolve.WithPosition(err, pos)
 	}
-	if sig.Recent {
-		if err := b.requireRecentSQL("function " + sig.Name); err != nil {
-			return nil, result, err
-		}
-	}
 	if err := rowArgument(sig, result); err != nil {
 		return nil, result, err
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/column/vector"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/expr"
@@ -15,17 +14,10 @@ import (
 	"github.com/dejaq/fasti/sql/syntax/parse"
 )
 
-func (b *Binder) requireRecentSQL(what string) error {
-	return b.RequireLevel(cluster.LevelRecentSQL, what)
-}
-
 // recentCall binds the functions of PostgreSQL 16 and later that no signature can describe. It returns
 // nil for other calls.
 func (b *Binder) recentCall(name string, e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 	if bind := b.sqlJSON(name, e, sc); bind != nil {
-		if err := b.requireRecentSQL("function " + name); err != nil {
-			return nil, err
-		}
 		return bind()
 	}
 	switch {
@@ -46,7 +38,7 @@ func (b *Binder) recentCall(name string, e *ast.FuncCall, sc *scope) (expr.Expr,
 // inputIsValid binds pg_input_is_valid. A constant type name is looked up once, and any other for each row.
 func (b *Binder) inputIsValid(e *ast.FuncCall, sc *scope) (expr.Expr, error) {
 	args, _, err := b.callArgs(e, sc)
-	if err = cmp.Or(err, refuseAggregateSyntax("pg_input_is_valid", e), b.requireRecentSQL("function pg_input_is_valid")); err != nil {
+	if err = cmp.Or(err, refuseAggregateSyntax("pg_input_is_valid", e)); err != nil {
 		return nil, err
 	}
 	text, ok, err := b.Coerce(args[0], types.Of(types.Text), function.Implicit, e.Pos)
@@ -153,7 +145,7 @@ func (b *Binder) byteaCast(e expr.Expr, to types.Type, pos int) (expr.Expr, erro
 	case isInteger(from) && to.ID == types.Bytea && !to.IsDomain():
 		return b.call(from.Udt()+"send", []expr.Expr{e}, pos)
 	case from.ID == types.Bytea && isInteger(to) && !to.IsDomain():
-		return callOf(function.ID("fasti_bytea_to_"+to.Udt()+"(bytea)"), to.ID, e), b.requireRecentSQL("a cast of bytea to an integer")
+		return callOf(function.ID("fasti_bytea_to_"+to.Udt()+"(bytea)"), to.ID, e), nil
 	}
 	return nil, nil
 }

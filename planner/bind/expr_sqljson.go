@@ -229,7 +229,7 @@ func (b *Binder) isJSON(e *ast.IsTest, options string, sc *scope) (expr.Expr, er
 	default:
 		err = sqlerr.New(sqlerr.DatatypeMismatch, "cannot use type %s in IS JSON predicate", t.Plain())
 	}
-	if err = cmp.Or(err, b.requireRecentSQL("IS JSON")); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	kind, unique := strings.CutSuffix(options, " WITH UNIQUE KEYS")

@@ -168,7 +168,7 @@ func (b *Binder) bindJSONTable(e *ast.FuncCall, sc *scope) (logical.SetCall, err
 		return t.set, sqlerr.New(sqlerr.SyntaxError, "invalid ON ERROR behavior").At(e.Pos)
 	}
 	document, variables, err := t.documentAndVariables()
-	if err = cmp.Or(err, b.requireRecentSQL("JSON_TABLE")); err != nil {
+	if err != nil {
 		return t.set, err
 	}
 	rows, err := t.column(root)

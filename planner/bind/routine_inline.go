@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"github.com/dejaq/fasti/kv/column/vector"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/logical"
@@ -177,7 +176,7 @@ func (b *Binder) bindScalarBody(c *routineCall, sc *scope, derived bool) (in inl
 	tree := loneExpression(b.inlinableQuery(c.object))
 	f := c.object.Function
 	// Only sessions compute a generated column, so it can call the function instead.
-	trusted := derived && sc.clause != inGenerated && f.Volatility == 'i' && b.RequireLevel(cluster.LevelMoreIndexes, "") == nil
+	trusted := derived && sc.clause != inGenerated && f.Volatility == 'i'
 	if folds := trusted && f.Language == "plpgsql" && b.mayInline(c.object); tree == nil && !folds {
 		return in
 	}

@@ -146,7 +146,7 @@ func (b *binder) alterOther(c *bound.Change, st *bound.Statement, o *schema.Obje
 			if n.Sequence == nil {
 				return sqlerr.New(sqlerr.WrongObjectType, "\"%s\" is not a table or sequence", o.Name)
 			}
-			n.Sequence.IsUnlogged = b.allowUnlogged(st, a.Kind == "SET UNLOGGED")
+			n.Sequence.IsUnlogged = a.Kind == "SET UNLOGGED"
 		case "SEQUENCE":
 			return b.alterSequence(c, o, a.Sequence)
 		default:
@@ -275,7 +275,7 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 		if a.To != "" && (HasConstraint(t, a.To) || slices.ContainsFunc(t.Columns, func(c schema.Column) bool { return c.NotNullName == a.To && c.Name != a.Name })) {
 			return constraintTaken(t, a.To)
 		}
-		if b.nameNotNull(&t.Columns[i], a.To); t.Columns[i].NotNull {
+		if nameNotNull(&t.Columns[i], a.To); t.Columns[i].NotNull {
 			return nil
 		}
 		t.Columns[i].NotNull = true
@@ -380,7 +380,7 @@ func (b *binder) alterTable(c *bound.Change, st *bound.Statement, t *schema.Tabl
 		}
 		st.Notice("%s has no effect", a.Kind)
 	case "SET LOGGED", "SET UNLOGGED":
-		return b.alterUnlogged(c, st, t, a.Kind == "SET UNLOGGED")
+		return b.alterUnlogged(c, t, a.Kind == "SET UNLOGGED")
 	case "SET WITHOUT OIDS", "SET WITHOUT CLUSTER", "SET TABLESPACE", "SET ACCESS METHOD":
 		// Every table is so.
 	case "ENABLE ROW LEVEL SECURITY", "DISABLE ROW LEVEL SECURITY", "FORCE ROW LEVEL SECURITY", "NO FORCE ROW LEVEL SECURITY":
@@ -448,7 +448,7 @@ func (b *binder) addTableConstraint(c *bound.Change, st *bound.Statement, t *sch
 				b.altered.noNulls(i)
 			}
 		}, func() error { return keyFits(t, keyed.Key) })
-		if b.canReorderKey(t, keyed.OrderBy) {
+		if t.CanReorderKey(keyed.OrderBy) {
 			t.OrderBy, t.OrderSource = keyed.OrderBy, keyed.OrderSource
 		}
 		return err
@@ -630,7 +630,7 @@ func (b *binder) renameConstraint(t *schema.Table, a *ast.AlterAction) error {
 	}
 	if i := notNullNamed(t, a.Name, true); name == nil && i >= 0 {
 		t.Columns[i].NotNullName = ""
-		b.nameNotNull(&t.Columns[i], a.To)
+		nameNotNull(&t.Columns[i], a.To)
 		return nil
 	}
 	if name == nil {

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/column/vector"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
@@ -193,9 +192,8 @@ func (b *binder) isRuledOut(t *schema.Table, cond expr.Expr) bool {
 // keepFormer lets older snapshots go on reading the present storage, if a rewrite changes no value.
 func (b *binder) keepFormer(r *alterRows) {
 	isComputed := func(c schema.Column) bool { return c.Generated && r.old.ColumnByID(c.ID) < 0 }
-	isKnown := b.Options.Level == 0 || b.Options.Level >= cluster.LevelFormerStorages
 	r.table.Former = nil
-	if isKnown && len(r.values) == 0 && !slices.ContainsFunc(r.table.Columns, isComputed) && r.old.Partitioning == nil && r.old.Temporary == 0 {
+	if len(r.values) == 0 && !slices.ContainsFunc(r.table.Columns, isComputed) && r.old.Partitioning == nil && r.old.Temporary == 0 {
 		r.table.KeepFormer(r.old)
 	}
 }

@@ -1,7 +1,6 @@
 package ddl
 
 import (
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/stored"
@@ -20,7 +19,7 @@ type retyping struct {
 // retypingOf returns the circumstances for column i of t.
 func (b *binder) retypingOf(t *schema.Table, i int) retyping {
 	id := t.Columns[i].Type.Base().ID
-	if id != types.Timestamp && id != types.Timestamptz || !b.Options.Values.IsUTC() || b.RequireLevel(cluster.LevelZoneChanges, "") != nil {
+	if id != types.Timestamp && id != types.Timestamptz || !b.Options.Values.IsUTC() {
 		return retyping{}
 	}
 	// An expression may have other results although the values stay, as a cast to text does. A rewrite

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/resolve"
@@ -139,7 +138,7 @@ func (b *binder) commentIndex(c *bound.Change, s *ast.Comment, text string) erro
 	}
 	if x == nil {
 		c.Table(t).KeyIndexComment = text
-		return b.RequireLevel(cluster.LevelDumpDetails, "COMMENT ON INDEX of a primary key")
+		return nil
 	}
 	c.Table(t).Index(x.ID).Comment = text
 	return nil

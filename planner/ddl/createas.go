@@ -54,7 +54,7 @@ func (b *binder) createTableAs(s *ast.CreateTable) (*bound.Statement, error) {
 	if len(t.Columns) > maxTableColumns {
 		return nil, sqlerr.New(sqlerr.TooManyColumns, "tables can have at most %d columns", maxTableColumns)
 	}
-	b.setUnlogged(st, t, s.Unlogged)
+	t.Feed.IsUnlogged = s.Unlogged
 	if err := b.tableOptions(st, t, s.Options); err != nil {
 		return nil, err
 	}

@@ -36,7 +36,7 @@ func (b *binder) createTable(s *ast.CreateTable) (*bound.Statement, error) {
 		return nil, err
 	}
 	st := &bound.Statement{Plan: &physical.CreateTable{Table: t, IfNotExists: s.IfNotExists}, Tag: "CREATE TABLE", Writes: true}
-	b.setUnlogged(st, t, s.Unlogged)
+	t.Feed.IsUnlogged = s.Unlogged
 	if len(s.Columns) > maxTableColumns {
 		return nil, sqlerr.New(sqlerr.TooManyColumns, "tables can have at most %d columns", maxTableColumns)
 	}
@@ -119,7 +119,7 @@ func (b *binder) createTable(s *ast.CreateTable) (*bound.Statement, error) {
 			return nil, err
 		}
 	}
-	b.chooseRowKey(t)
+	t.UseRowKey(t.BestRowKey())
 	if len(c.Plan.Change.Objects)+len(t.ForeignKeys) == 0 && parent == nil {
 		t.ID = 0
 	} else {
@@ -297,7 +297,7 @@ func (b *binder) columnDef(t *schema.Table, d ast.ColumnDef) (_ schema.Column, e
 		}
 	}
 	c.NotNull = d.NotNull
-	b.nameNotNull(&c, d.NotNullName)
+	nameNotNull(&c, d.NotNullName)
 	for _, k := range d.Constraints {
 		switch k.Kind {
 		case "PRIMARY KEY", "UNIQUE", "CHECK", "FOREIGN KEY", "GENERATED", "IDENTITY":

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
@@ -41,9 +40,8 @@ func (b *binder) bindDerived(depends *[]schema.Dependency, mutable error, bindEx
 		if b.View().ObjectByID(schema.ObjectID(sig.Routine)).Function.Volatility != 'i' {
 			return nil, mutable
 		}
-		err = b.RequireLevel(cluster.LevelMoreIndexes, "function "+sig.DisplayName()+" in an index or generated column")
 	}
-	return e, err
+	return e, nil
 }
 
 // calledRoutines returns the user-defined functions in the expressions that have not been inlined.

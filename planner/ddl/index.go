@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bind"
@@ -175,7 +174,7 @@ func (b *binder) newIndex(t *schema.Table, s *ast.CreateIndex) (x schema.Index, 
 			if err := b.immutable(e, "expression"); err != nil {
 				return x, nil, nil, err
 			}
-			if err := b.checkOrderedKey(e.Type()); err != nil && ordered {
+			if err := checkOrderedKey(e.Type()); err != nil && ordered {
 				return x, nil, nil, err
 			}
 			key := schema.IndexKey{Column: -1, Desc: k.Desc, NullsFirst: k.NullsFirst}
@@ -366,9 +365,9 @@ func jsonbColumnOf(t *schema.Table, key schema.IndexKey) int {
 }
 
 // checkOrderedKey is indexable for a key that can be an expression.
-func (b *binder) checkOrderedKey(t types.Type) error {
+func checkOrderedKey(t types.Type) error {
 	if t.ID == types.JSONB {
-		return b.RequireLevel(cluster.LevelMoreIndexes, "a B-tree index on jsonb")
+		return nil
 	}
 	return indexable(t)
 }
@@ -437,7 +436,7 @@ func (b *binder) uniqueConstraint(t *schema.Table, k ast.Constraint, cols []stri
 		if slices.Contains(stored.KeyColumns(t, &x), o) {
 			return sqlerr.New(sqlerr.DuplicateColumn, "column \"%s\" appears twice in unique constraint", name).At(k.Pos)
 		}
-		if err := b.checkOrderedKey(t.Columns[o].Type); err != nil {
+		if err := checkOrderedKey(t.Columns[o].Type); err != nil {
 			return err
 		}
 		key := schema.IndexKey{Column: o}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/dejaq/fasti/kv/column/vector"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
@@ -45,7 +44,7 @@ func (b *binder) addJob(c *Call) (*bound.Statement, error) {
 		return nil, sqlerr.New(sqlerr.InvalidParameterValue, "proc and schedule_interval cannot be NULL")
 	}
 	f, err := c.namedRoutine(b.Resolver, "proc", types.Of(types.Int4), types.Of(types.JSONB))
-	switch err = cmp.Or(err, c.Refuse("check_config"), b.RequireLevel(cluster.LevelProcedureJobs, c.Sig.Name)); {
+	switch err = cmp.Or(err, c.Refuse("check_config")); {
 	case err != nil:
 		return nil, err
 	case f == nil:

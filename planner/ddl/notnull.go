@@ -3,7 +3,6 @@ package ddl
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/sql/syntax/ast"
 )
@@ -11,10 +10,9 @@ import (
 // Since PostgreSQL 18, NOT NULL is a constraint with a name. Fasti keeps the name for ALTER TABLE only,
 // because its catalogs are those of version 15.
 
-// nameNotNull gives the NOT NULL of a column a name, unless it has one. An earlier release would lose
-// the name, so it is kept only once all nodes know it.
-func (b *binder) nameNotNull(c *schema.Column, name string) {
-	if name != "" && c.NotNullName == "" && b.RequireLevel(cluster.LevelRecentSQL, "a name for NOT NULL") == nil {
+// nameNotNull gives the NOT NULL of a column a name, unless it has one.
+func nameNotNull(c *schema.Column, name string) {
+	if c.NotNullName == "" {
 		c.NotNullName = name
 	}
 }

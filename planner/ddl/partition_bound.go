@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bind"
@@ -39,7 +38,7 @@ func (b *binder) setPartitioning(t *schema.Table, by *ast.PartitionBy) error {
 			return err
 		}
 	}
-	return b.RequireLevel(cluster.LevelPartitions, "a partitioned table")
+	return nil
 }
 
 func (b *binder) setPartitionKey(t *schema.Table, key *schema.PartitionKey, written ast.IndexKey) error {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/privilege"
@@ -58,7 +57,7 @@ func includeRepublished(c *bound.Change) error {
 }
 
 func (b *binder) createPublication(c *bound.Change, s *ast.Publication) error {
-	switch err := cmp.Or(b.RequireLevel(cluster.LevelChangeFeeds, "a publication"), b.CheckCreateSchema(), b.checkPublicationName(s.Name)); {
+	switch err := cmp.Or(b.CheckCreateSchema(), b.checkPublicationName(s.Name)); {
 	case err != nil:
 		return err
 	case s.AllTables && !b.IsSuperuser():
@@ -188,8 +187,8 @@ func (b *binder) setPublicationOptions(p *schema.Publication, options []ast.Opti
 		case w.Name == "publish_via_partition_root":
 			if isOn, invalid := v.boolean(w.Name); invalid != nil {
 				err = sqlerr.New(sqlerr.SyntaxError, "%s requires a Boolean value", w.Name)
-			} else if p.IsViaRoot = isOn; isOn {
-				err = b.RequireLevel(cluster.LevelPartitionRoots, w.Name)
+			} else {
+				p.IsViaRoot = isOn
 			}
 		case w.Name == "publish_generated_columns":
 			if v == nil || !strings.EqualFold(v.text, "none") {
@@ -222,31 +221,14 @@ func parseOperations(v *option) (all schema.Operations, err error) {
 	return all, nil
 }
 
-// levelUnlogged is the cluster level from which a table can be unlogged. An earlier release would publish it.
-const levelUnlogged = 13
-
-// setUnlogged says whether a table is kept out of publications.
-func (b *binder) setUnlogged(st *bound.Statement, t *schema.Table, isUnlogged bool) {
-	t.Feed.IsUnlogged = b.allowUnlogged(st, isUnlogged)
-}
-
-// allowUnlogged returns isUnlogged if the cluster can record that, and otherwise false with a notice.
-func (b *binder) allowUnlogged(st *bound.Statement, isUnlogged bool) bool {
-	if isUnlogged && b.RequireLevel(levelUnlogged, "UNLOGGED") != nil {
-		st.Notice("UNLOGGED has no effect %s", b.UntilLevelRises())
-		return false
-	}
-	return isUnlogged
-}
-
 // alterUnlogged applies SET LOGGED or SET UNLOGGED. As in PostgreSQL 15, they do nothing to a partitioned table.
-func (b *binder) alterUnlogged(c *bound.Change, st *bound.Statement, t *schema.Table, isUnlogged bool) error {
+func (b *binder) alterUnlogged(c *bound.Change, t *schema.Table, isUnlogged bool) error {
 	if isUnlogged && slices.ContainsFunc(t.Feed.Publications, func(p schema.Published) bool { return p.IsListed }) {
 		return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "cannot change table \"%s\" to unlogged because it is part of a publication", t.Name).
 			WithDetail("Unlogged relations cannot be replicated.")
 	}
 	if t.Partitioning == nil {
-		b.setUnlogged(st, t, isUnlogged)
+		t.Feed.IsUnlogged = isUnlogged
 	}
 	for _, o := range b.View().Objects(schema.SequenceObject) {
 		if o.Sequence.OwnerTable == schema.ObjectID(t.ID) && o.Sequence.IsUnlogged != t.Feed.IsUnlogged {

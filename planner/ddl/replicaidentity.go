@@ -3,7 +3,6 @@ package ddl
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/stored"
@@ -13,10 +12,6 @@ import (
 
 // setReplicaIdentity binds ALTER TABLE … REPLICA IDENTITY.
 func (b *binder) setReplicaIdentity(st *bound.Statement, t *schema.Table, a *ast.AlterAction) error {
-	if b.RequireLevel(cluster.LevelChangeFeeds, a.Kind) != nil {
-		st.Notice("%s has no effect %s", a.Kind, b.UntilLevelRises()) // earlier releases accept it
-		return nil
-	}
 	kinds := map[string]schema.ReplicaIdentity{"DEFAULT": schema.ReplicaDefault, "FULL": schema.ReplicaFull, "NOTHING": schema.ReplicaNothing, "": schema.ReplicaIndex}
 	if t.Feed.Identity, t.Feed.IdentityKey = kinds[a.To], nil; a.Name == "" {
 		return nil

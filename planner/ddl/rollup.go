@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/acl"
@@ -154,9 +153,6 @@ func (b *binder) rollupRows(o *schema.Object, def bind.RollupDefinition) (*schem
 		}
 	}
 	if def.HiddenBucket != nil {
-		if err := b.RequireLevel(cluster.LevelHiddenBuckets, "a continuous aggregate that does not select its bucket"); err != nil {
-			return nil, err
-		}
 		t.Columns = append(t.Columns, *def.HiddenBucket)
 		nameRollupColumns(t, o.View)
 	}

@@ -3,7 +3,6 @@ package ddl
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/resolve"
@@ -13,31 +12,15 @@ import (
 // This file decides when a table gets another row key; schema.Table.BestRowKey says which. ALTER TABLE works
 // on the table as it was declared (newAlterRows), and settleRowKey then puts the row key back or replaces it.
 
-func (b *binder) choosesRowKeys() bool {
-	return b.Options.Level == 0 || b.Options.Level >= cluster.LevelRowKeys
-}
-
 // isUnwritten reports whether t is known to have no rows.
 func (b *binder) isUnwritten(t *schema.Table) bool {
 	return b.Options.HasShards != nil && !b.Options.HasShards(t)
 }
 
-// canReorderKey is t.CanReorderKey, once all nodes understand the result.
-func (b *binder) canReorderKey(t *schema.Table, order []int) bool {
-	return b.choosesRowKeys() && t.CanReorderKey(order)
-}
-
-// chooseRowKey gives the best row key to a table whose rows have yet to be written.
-func (b *binder) chooseRowKey(t *schema.Table) {
-	if b.choosesRowKeys() {
-		t.UseRowKey(t.BestRowKey())
-	}
-}
-
 // settleRowKey gives an altered table its row key, and asks for a rewrite if that differs from the stored one.
 func (b *binder) settleRowKey(r *alterRows) {
 	if r.anew = r.anew || b.needsNewRowKey(r.old, r.table); r.anew {
-		b.chooseRowKey(r.table)
+		r.table.UseRowKey(r.table.BestRowKey())
 		return
 	}
 	r.table.UseRowKey(storedKey(r.old, r.table))
@@ -51,7 +34,7 @@ func (b *binder) spareKeyRewrite(r *alterRows, actions []ast.AlterAction) {
 		return
 	}
 	rewritten := r.table.Clone()
-	b.chooseRowKey(rewritten)
+	rewritten.UseRowKey(rewritten.BestRowKey())
 	rewritten.SettleIndexes()
 	keepsIndexes := slices.EqualFunc(rewritten.Indexes, r.table.Indexes, func(x, y schema.Index) bool { return x.State == y.State })
 	r.anew = !keepsIndexes || !rewritten.SameLayout(r.old) || rewritten.MaxRows != r.old.MaxRows
@@ -69,7 +52,7 @@ func (b *binder) needsNewRowKey(old, t *schema.Table) bool {
 	// Any other rewrite is optional. It must be this statement that has made another key the best.
 	wasBest := t.Ordinals(resolve.ColumnIDs(old, old.AsDeclared().BestRowKey()))
 	isBuilding := slices.ContainsFunc(t.Indexes, func(x schema.Index) bool { return x.State == schema.IndexBuilding })
-	if !b.choosesRowKeys() || slices.Equal(best, stored) || slices.Equal(best, wasBest) || isBuilding {
+	if slices.Equal(best, stored) || slices.Equal(best, wasBest) || isBuilding {
 		return false
 	}
 	// A table without a primary key takes a new order at any time, so its unique index must give way. But with

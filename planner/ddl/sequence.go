@@ -244,7 +244,7 @@ func (b *binder) createSequence(s *ast.CreateSequence) (*bound.Statement, error)
 		return st, nil
 	}
 	o := &schema.Object{Kind: schema.SequenceObject, Namespace: ns, Name: name, Owner: b.User(), ACL: acl.Default(b.Resolver, "SEQUENCES", b.User(), ns), Sequence: &schema.Sequence{}}
-	o.Sequence.IsUnlogged = b.allowUnlogged(st, s.Unlogged)
+	o.Sequence.IsUnlogged = s.Unlogged
 	if err := sequenceOptions(o.Sequence, s.Options, types.Int8, true); err != nil {
 		return nil, err
 	}

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/dejaq/fasti/kv/column/vector"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
@@ -138,7 +137,7 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 		return err
 	}
 	b.recordTimeChoice(t, !o.guessed && (o.timeColumn != nil || o.slice != nil || o.hypertable))
-	if _, err := setCompression(st, t, compression, false, b.choosesRowKeys()); err != nil {
+	if _, err := setCompression(st, t, compression, false, true); err != nil {
 		return err
 	}
 	if err := b.pauseRetention(t, list, false); err != nil {
@@ -327,24 +326,14 @@ func (b *binder) applyOptions(t *schema.Table, o *options) error {
 			return err
 		}
 	}
-	if o.stripe > 0 {
-		if err := b.RequireLevel(cluster.LevelStripes, "option \"partition_stripe\""); err != nil {
-			return err
-		}
-	}
 	if o.maxRows != nil {
 		t.MaxRows = *o.maxRows
 	}
 	if err := partitioning(t, o); err != nil {
 		return err
 	}
-	if len(t.OrderBy) > 0 && len(t.Key) > 0 && !b.canReorderKey(t, t.OrderBy) {
+	if len(t.OrderBy) > 0 && len(t.Key) > 0 && !t.CanReorderKey(t.OrderBy) {
 		return sqlerr.NotSupported("option \"order_by\" of a table with a primary key")
-	}
-	if t.StripesNarrow {
-		if err := b.RequireLevel(cluster.LevelNarrowStripes, "option \"partition_stripe\" on an int or a smallint"); err != nil {
-			return err
-		}
 	}
 	return canExpire(t)
 }
@@ -400,7 +389,7 @@ func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option
 			return err
 		}
 	}
-	mayReorderKey := len(compression) > 0 && b.choosesRowKeys() && (r.anew || r.old.Declared != nil || b.isUnwritten(r.old))
+	mayReorderKey := len(compression) > 0 && (r.anew || r.old.Declared != nil || b.isUnwritten(r.old))
 	rewrite, err := setCompression(st, t, compression, reset, mayReorderKey)
 	if err != nil {
 		return err
@@ -502,9 +491,7 @@ func (b *binder) history(t *schema.Table, v *option) (err error) {
 
 // mergeAfter binds the option merge_after, which is an interval or off.
 func (b *binder) mergeAfter(t *schema.Table, v *option) (err error) {
-	switch err := b.RequireLevel(cluster.LevelMerges, "option \"merge_after\""); {
-	case err != nil:
-		return err
+	switch {
 	case !t.Sliced():
 		return sqlerr.New(sqlerr.InvalidParameterValue, "option \"merge_after\" requires a time column").At(v.pos)
 	case slices.Contains([]string{"off", "false", "never"}, strings.ToLower(v.text)):

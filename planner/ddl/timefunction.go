@@ -8,7 +8,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/catalog"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/resolve"
@@ -109,7 +108,7 @@ func TimeFunctionOf(view *catalog.View, t *schema.Table) *TimeFunction {
 func (b *binder) addTimeFunction(c *Call, r *alterRows, d dimension) error {
 	t := r.table
 	column, err := namedColumn(t, d.Column)
-	switch err = cmp.Or(err, b.RequireLevel(cluster.LevelTimeFunctions, "a time partitioning function")); {
+	switch {
 	case err != nil:
 		return err
 	case c.Given("partitioning_column") || c.Given("number_partitions"):

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/resolve"
@@ -39,7 +38,7 @@ func IsTimeSeries(t *schema.Table) bool {
 // recordTimeChoice notes who has chosen the time column of t.
 func (b *binder) recordTimeChoice(t *schema.Table, declared bool) {
 	switch {
-	case !t.Sliced() || b.Options.Level != 0 && b.Options.Level < cluster.LevelTimeChoice:
+	case !t.Sliced():
 		t.TimeChoice = schema.TimeUnrecorded
 	case declared:
 		t.TimeChoice = schema.TimeDeclared
@@ -58,8 +57,7 @@ const maxPartitionWidth = 7 * day
 func (b *binder) widenSlices(t, parent *schema.Table) {
 	by, bound := parent.Partitioning, t.PartitionOf
 	if t.TimeChoice != schema.TimeGuessed || IsTimeSeries(t) || by.Strategy != schema.ByRange || bound.IsDefault || by.Keys[0].Column == 0 ||
-		parent.Columns[parent.ColumnByID(by.Keys[0].Column)].Name != t.Columns[t.Time].Name ||
-		b.Options.Level != 0 && b.Options.Level < cluster.LevelKeyRanges {
+		parent.Columns[parent.ColumnByID(by.Keys[0].Column)].Name != t.Columns[t.Time].Name {
 		return
 	}
 	// The ends are in microseconds. MINVALUE and MAXVALUE do not parse, and leave the width at its greatest.
@@ -90,5 +88,5 @@ func (b *binder) declareTimeColumn(t *schema.Table, w ast.Option) error {
 		return sqlerr.NotSupported("changing option \"%s\" of an existing table", w.Name).At(w.Pos)
 	}
 	b.recordTimeChoice(t, true)
-	return b.RequireLevel(cluster.LevelTimeChoice, "declaring the time column of an existing table")
+	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bind"
@@ -230,7 +229,7 @@ func (b *binder) triggerFunction(n ast.Name) (schema.ObjectID, error) {
 	name := resolve.JoinName(n.Parts)
 	o := b.FindFunction(n, nil)
 	if id := routine.BuiltinTriggerID(n.Parts); o == nil && id != 0 {
-		return id, b.RequireLevel(cluster.LevelRecentSQL, "function "+name)
+		return id, nil
 	}
 	if o == nil {
 		return 0, sqlerr.New(sqlerr.UndefinedFunction, "function %s() does not exist", name)

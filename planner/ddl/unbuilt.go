@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bind"
@@ -106,7 +105,7 @@ func (b *binder) settleUnbuilt(x *schema.Index, s *ast.CreateIndex, derived []ex
 		return err
 	}
 	x.Unbuilt, x.State, x.Inverted = cmp.Or(s.Method, "btree"), schema.IndexImplied, false
-	return b.RequireLevel(cluster.LevelMoreIndexes, "this "+x.Unbuilt+" index")
+	return nil
 }
 
 // retypeUnbuilt checks the expressions of an unbuilt index as CREATE INDEX does, after a column of t

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/acl"
 	"github.com/dejaq/fasti/planner/bind"
@@ -186,14 +185,10 @@ func (b *binder) viewOption(w ast.Option) (string, error) {
 				return "", err
 			}
 		}
-		yes, err := v.boolean(w.Name)
-		if err != nil {
+		if _, err := v.boolean(w.Name); err != nil {
 			return "", sqlerr.New(sqlerr.InvalidParameterValue, "invalid value for boolean option \"%s\": %s", w.Name, v.text)
 		}
-		if yes {
-			err = b.RequireLevel(cluster.LevelViewSecurity, w.Name)
-		}
-		return w.Name + "=" + v.text, err
+		return w.Name + "=" + v.text, nil
 	case "check_option":
 		v, err := optionValue(w)
 		if err != nil {

@@ -3,7 +3,6 @@ package ddl
 import (
 	"slices"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/stored"
@@ -21,9 +20,6 @@ func (b *binder) alterViewDefault(o *schema.Object, a *ast.AlterAction) error {
 	i := t.Column(a.Name)
 	if i < 0 {
 		return sqlerr.New(sqlerr.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", a.Name, o.Name)
-	}
-	if err := b.RequireLevel(cluster.LevelDumpDetails, "a default of a view's column"); err != nil {
-		return err
 	}
 	before := t.Columns[i].Depends
 	if err := b.alterDefault(t, i, a.Expr); err != nil {

@@ -21,8 +21,6 @@ type ParallelOptions struct {
 	IsTemplate bool
 	// IsForced takes every input for large, for tests.
 	IsForced bool
-	// SitesReduce says that all nodes know physical.PartitionTop, physical.Pieces and physical.Agg.CollectsValues.
-	SitesReduce bool
 }
 
 // Parallelize changes a plan in place, and returns its new root. The plan must have neither volatile

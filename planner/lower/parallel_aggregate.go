@@ -59,7 +59,7 @@ func (p *parallelizer) overAllRows(n *physical.Aggregate) physical.Node {
 		return n
 	case len(n.Keys) == 0 && hasOneDistinctArgument(n):
 		return p.groupByArgument(g, n)
-	case p.SitesReduce && !slices.ContainsFunc(n.Aggs, func(g physical.Agg) bool { return g.NeedsAllRows() && !g.CollectsValues() }):
+	case !slices.ContainsFunc(n.Aggs, func(g physical.Agg) bool { return g.NeedsAllRows() && !g.CollectsValues() }):
 		return p.final(splitAt(g, n))
 	case len(n.Keys) > 0 && slices.ContainsFunc(n.Aggs, func(g physical.Agg) bool { return !g.Distinct && len(g.Order) > 0 && g.Filter == nil }):
 		return p.groupInBuckets(n) // such a call keeps all rows anyway

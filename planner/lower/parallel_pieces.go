@@ -22,7 +22,7 @@ type piecewiseWindow struct {
 // considerPieces notes the window w below g if it can run over time pieces, and that is likely to pay.
 func (p *parallelizer) considerPieces(g *physical.Gather, w *physical.Window, s *physical.Sort, buckets *physical.Repartition) {
 	below, ok := buckets.Input.(*physical.Gather)
-	if !ok || !p.SitesReduce || len(w.Order) == 0 {
+	if !ok || len(w.Order) == 0 {
 		return
 	}
 	scan, pieces := scanOfTime(below.Input, w.Order[0].Expr), piecesFor(w)

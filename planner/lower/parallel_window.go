@@ -117,7 +117,7 @@ func rankBound(w *physical.Window, cond expr.Expr) *physical.PartitionTop {
 
 // addPartitionTop puts top into the workers below a sort, and reports whether it could.
 func (p *parallelizer) addPartitionTop(s *physical.Sort, top *physical.PartitionTop) bool {
-	if _, isColumn := top.Order.Expr.(expr.Column); !isColumn || !p.SitesReduce {
+	if _, isColumn := top.Order.Expr.(expr.Column); !isColumn {
 		return false
 	}
 	g := p.workersOf(&s.Input)

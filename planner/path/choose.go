@@ -17,8 +17,6 @@ type Options struct {
 	Tables estimate.Source
 	// NextID is the first column ID that is free, and Params the number of the statement's parameters.
 	NextID, Params int
-	// MergesSlices says that all nodes can read a time-partitioned table in the order of its primary key.
-	MergesSlices bool
 	// ChangesSettings is the result of logical.ChangesSettings.
 	ChangesSettings bool
 }

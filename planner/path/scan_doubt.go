@@ -313,7 +313,7 @@ func (s *scanner) entriesOf(o *option, first int) plan {
 	var order physical.ScanOrder
 	if o.index != nil && !o.index.Inverted {
 		order = physical.ScanOrder{By: physical.IndexOrder, Wanted: first}
-	} else if o.index == nil && (!s.n.Table.Sliced() || s.MergesSlices) {
+	} else if o.index == nil {
 		order = physical.ScanOrder{By: physical.KeyOrder, Wanted: first}
 	}
 	return own.finish(entries.choice(order))

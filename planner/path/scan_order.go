@@ -136,7 +136,7 @@ func (s *scanner) inOrderOf(o *option, g goal, matching float64, usual choice) (
 	switch {
 	case order.keys == 0, x == nil && order.skip > 0, multipliesLists(o.spans, order.skip):
 		return c, 0, false
-	case t.Sliced() && x == nil && (!s.MergesSlices || order.timed && t.Key[0] != t.Time || !g.isLimited()):
+	case t.Sliced() && x == nil && (order.timed && t.Key[0] != t.Time || !g.isLimited()):
 		return c, 0, false // the scan reads slice by slice, or in no order, much faster
 	case t.Sliced() && x != nil && t.RepeatsOrder(x) && (order.timed || !s.findsSingleRows(o)):
 		return c, 0, false

@@ -91,7 +91,7 @@ func (g Agg) Selects() bool {
 }
 
 // CollectsValues reports whether g has DISTINCT or an order, and can still be split. Its partial state
-// then lists the values of its argument. Other nodes know that state from cluster.LevelPartialValues on.
+// then lists the values of its argument.
 func (g Agg) CollectsValues() bool {
 	if !g.Distinct {
 		return g.Selects()

@@ -5,31 +5,20 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
 )
 
-// LookupType resolves a type name to a built-in, user-defined or row type. For a name in the text of a
-// view, stored is the type that it meant when the view was created; otherwise stored is nil.
-func (r *Resolver) LookupType(n ast.TypeName, stored *types.Def) (types.Type, error) {
-	t, err := r.lookupType(n, stored)
-	if id := t.ID.Elem(); err == nil && (id == types.TSVector || id == types.TSQuery || id == types.Citext) {
-		err = r.RequireLevel(cluster.LevelRecentSQL, "type "+t.String())
-	} else if err == nil && id == types.LSN {
-		err = r.RequireLevel(cluster.LevelChangeFeeds, "type pg_lsn")
-	}
-	return t, err
-}
-
 // standardDomains has the base types of the domains in information_schema, whose views use those too.
 var standardDomains = map[string]string{
 	"sql_identifier": "name", "character_data": "varchar", "yes_or_no": "varchar", "cardinal_number": "int4", "time_stamp": "timestamptz",
 }
 
-func (r *Resolver) lookupType(n ast.TypeName, stored *types.Def) (types.Type, error) {
+// LookupType resolves a type name to a built-in, user-defined or row type. For a name in the text of a
+// view, stored is the type that it meant when the view was created; otherwise stored is nil.
+func (r *Resolver) LookupType(n ast.TypeName, stored *types.Def) (types.Type, error) {
 	parts := n.Name.Parts
 	name := parts[len(parts)-1]
 	if len(parts) == 1 || parts[len(parts)-2] == "pg_catalog" {

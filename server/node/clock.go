@@ -37,10 +37,10 @@ func (n *Node) openClock(ctx context.Context) {
 	}))
 }
 
-// clockPeers returns the other members of the cluster whose release compares clocks.
+// clockPeers returns the other members of the cluster.
 func (n *Node) clockPeers() (ids []schema.NodeID) {
 	for _, other := range n.cluster.View().Nodes() {
-		if other.ID != n.self.Node && other.State != cluster.NodeDead && other.Level >= clock.Level {
+		if other.ID != n.self.Node && other.State != cluster.NodeDead {
 			ids = append(ids, other.ID)
 		}
 	}

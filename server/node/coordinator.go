@@ -334,7 +334,7 @@ func (n *Node) openSessions(c *coordinator) {
 		maintenance.DueSearchJob(&c.engine.Engine),
 		background.Job{Name: maintenance.IndexJob, Class: admission.Awaited, Every: indexesEvery, Run: background.Do(c.engine.FinishIndexes)},
 		periodic(maintenance.IndexJob, admission.Awaited, expireEvery, n.asManager(func(ctx context.Context) error {
-			c.engine.SettleDueIndexes(ctx, n.cluster.View().Level())
+			c.engine.SettleDueIndexes(ctx)
 			return nil
 		})),
 		background.Job{Name: "statistics", Class: admission.Optional, Every: statistics.RefreshEvery, Run: background.Do(c.engine.Statistics.Refresh)})

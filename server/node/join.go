@@ -110,7 +110,7 @@ func (n *Node) tryJoin(ctx context.Context) error {
 		Data: c.HasRole(config.RoleData), Meta: c.HasRole(config.RoleMeta), Replace: schema.NodeID(c.Replace), ReplaceSelf: c.ReplaceSelf,
 	}
 	if n.isEphemeral() {
-		request.Ephemeral, request.Levels.Min = true, cluster.LevelEphemeralNodes
+		request.Ephemeral = true
 	}
 	others, _ := n.survey(ctx)
 	failures := []error{errors.New("no node has admitted this one yet")}

@@ -47,7 +47,7 @@ type membershipManager struct {
 func (m *membershipManager) run(ctx context.Context) error {
 	err := m.n.raiseLevel(ctx)
 	if err == nil {
-		err = errors.Join(m.reconcile(ctx), m.retireLostGateways(ctx))
+		err = errors.Join(m.reconcile(ctx), m.retireLostGateways(ctx), m.n.fenceOutdated(ctx))
 	}
 	return err
 }
@@ -68,7 +68,7 @@ func (m *membershipManager) reconcile(ctx context.Context) error {
 			return err
 		}
 		step := cluster.NextMetaStep(cluster.MetaState{
-			Nodes: view.Nodes(), Members: members, Level: view.Level(), Lost: m.lostNodes(view),
+			Nodes: view.Nodes(), Members: members, Lost: m.lostNodes(view),
 			Answers: func(x etcd.Member) bool { return n.meta.Answers(ctx, x) },
 		})
 		if step.Action == cluster.MetaNothing {

@@ -311,10 +311,14 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 
+	if err := n.liftLevel(ctx); err != nil {
+		return err
+	}
+
 	host := replica.Options{
 		Log: raft, Data: n.data, Node: n.cluster.Node(), Epoch: n.cluster.Epoch(), DirectoryBytes: n.opts.Testing.DirectoryBytes,
 		Room: n.health.disk.Load().Reserve, Admission: n.turns, Background: n.jobs, HasOtherVoters: n.hasOtherVoters,
-		Logger: n.log.With(slog.String("component", "replica")), OnFatal: n.opts.OnFatal, Banned: n.registry.Banned, FastFailover: n.opts.Config.FastFailover,
+		Logger: n.log.With(slog.String("component", "replica")), OnFatal: n.opts.OnFatal, Banned: n.isShunned, FastFailover: n.opts.Config.FastFailover,
 		SpareBytes: n.health.disk.Load().Spare, Laggards: n.laggards,
 		CommitLocksMax: 2 * n.memory.TransactionKeys(), // a lock takes half as much as a key
 	}

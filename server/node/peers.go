@@ -79,9 +79,9 @@ func (n *Node) advertised() string {
 	return net.JoinHostPort(host, port)
 }
 
-// addressOf returns where a node is reached, "" if it is not known.
+// addressOf returns where a node is reached, "" if it is not known or must get no messages.
 func (n *Node) addressOf(id schema.NodeID) string {
-	if x := n.cluster.View().Node(id); x != nil {
+	if x := n.cluster.View().Node(id); x != nil && !n.isOutdated(id) {
 		return x.RPC
 	}
 	return ""

@@ -82,7 +82,7 @@ func (n *Node) openCatalog(ctx context.Context) (err error) {
 // openRouting completes n.routing, once the replicas are open.
 func (n *Node) openRouting() {
 	r := &n.routing
-	options := route.Options{Host: n.host, Self: n.self.Node, Mux: &n.mux, Replicas: n.nodesOf, Banned: n.registry.Banned}
+	options := route.Options{Host: n.host, Self: n.self.Node, Mux: &n.mux, Replicas: n.nodesOf, Banned: n.isShunned}
 	if n.peers != nil {
 		options.Network = n.peers
 	}
@@ -92,7 +92,7 @@ func (n *Node) openRouting() {
 		Seen: func() int64 { return max(n.catalog.View().DefinitionsRev(), n.registry.View().ChangedRev()) },
 	})
 	r.judge = liveness.New(liveness.Options{
-		Registry: n.registry, Router: r.router, Announce: r.oracle.Announce, CheckTables: n.checkTables,
+		Registry: n.registry, Router: r.router, Announce: r.oracle.Announce, CheckTables: n.checkTables, IsOutdated: n.isOutdated,
 		Metadata: func(ctx context.Context, rev int64) (int64, *cluster.View, error) {
 			view, shards, err := n.viewsAt(ctx, rev)
 			if err != nil {
@@ -104,7 +104,7 @@ func (n *Node) openRouting() {
 	r.manager = manager.NewClient(r.router, n.registry)
 	r.sequences = sequence.NewService(r.router)
 	n.host.SetGuard(r.judge)
-	n.host.SetEndBookings(r.judge.EndBookings(r.oracle))
+	n.host.SetEndBookings(liveness.EndBookings(r.oracle))
 	n.host.SetOracle(r.oracle)
 	close(r.ready)
 }

@@ -34,9 +34,9 @@ type Engine struct {
 // FindIndexes leaves all half-built indexes to FinishIndexes. Call it when a coordinator has died.
 func (e *Engine) FindIndexes() { e.indexes.Find(&e.Engine) }
 
-// SettleDueIndexes is maintenance.SettleDueIndexes, at a level of the cluster.
-func (e *Engine) SettleDueIndexes(ctx context.Context, level uint32) {
-	maintenance.SettleDueIndexes(ctx, &e.Engine, level)
+// SettleDueIndexes is maintenance.SettleDueIndexes.
+func (e *Engine) SettleDueIndexes(ctx context.Context) {
+	maintenance.SettleDueIndexes(ctx, &e.Engine)
 }
 
 // FinishIndexes completes or drops the indexes that no statement looks after.

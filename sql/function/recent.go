@@ -79,7 +79,7 @@ const sendFunctions = "bool int2 int4 int8 float4 float8 oid bytea numeric_ date
 // IsSend reports whether s returns the binary form of its argument.
 func (s *Signature) IsSend() bool { return s.Recent && strings.HasSuffix(s.Name, "send") }
 
-// addRecent adds the functions that need cluster.LevelRecentSQL.
+// addRecent adds the functions that are Signature.Recent.
 func (t *table) addRecent() {
 	first := len(t.all)
 	t.addLines(Scalar, recentFunctions+sqlJSONFunctions)

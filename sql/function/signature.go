@@ -78,7 +78,7 @@ type Signature struct {
 	// ManagesTables marks timescaleFunctions. A statement that calls a function with ChangesTables
 	// counts as a write. Procedure says that CALL takes the function.
 	ManagesTables, ChangesTables, Procedure bool
-	// Recent marks the functions that need cluster.LevelRecentSQL.
+	// Recent marks the functions of text search, citext, pg_trgm and PostgreSQL 16 to 18.
 	Recent bool
 	// Routine is the OID of a user-defined function, and 0 for a built-in one.
 	Routine uint32

@@ -33,8 +33,6 @@ type DB interface {
 	Fill(ctx context.Context, t *schema.Table, next func() (*vector.Batch, error)) (rows int64, err error)
 	// BuildIndex makes the entries of a new index of t, and returns its Since.
 	BuildIndex(ctx context.Context, t *schema.Table, x schema.Index, derive txn.Derive) (since schema.Timestamp, err error)
-	// ClusterLevel says which stored formats all nodes know.
-	ClusterLevel() uint32
 	// RecordInserts and RecordTruncate tell change feeds what they cannot learn from the writes of rows.
 	RecordInserts(t *schema.Table, b *vector.Batch) error
 	RecordTruncate(tables []*schema.Table, cascade, restartIdentity bool) error

@@ -2,7 +2,6 @@ package ddl
 
 import (
 	"github.com/dejaq/fasti/executor/base/op"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -11,12 +10,12 @@ import (
 // the table has no substitute, or once it has been searched by the due time alone (KeepsEntries).
 
 // NeedsDueSettled reports whether t's due index stores entries that it need not, or lacks them.
-func NeedsDueSettled(t *schema.Table, level uint32) bool {
+func NeedsDueSettled(t *schema.Table) bool {
 	d, ok := t.Due()
 	if !ok {
 		return false
 	}
-	isSpare := t.DueSubstitute() != nil && !d.Index.KeepsEntries && level >= cluster.LevelDueSubstitutes
+	isSpare := t.DueSubstitute() != nil && !d.Index.KeepsEntries
 	return isSpare != (d.Index.Unbuilt != "")
 }
 
@@ -29,7 +28,7 @@ func ReconsiderDue(t *schema.Table, x *schema.Index) {
 
 // settleDue gives up or builds the entries of t's due index, if NeedsDueSettled. It updates t.
 func settleDue(q *op.Context, c Catalog, db DB, t *schema.Table) (err error) {
-	if !NeedsDueSettled(t, db.ClusterLevel()) {
+	if !NeedsDueSettled(t) {
 		return nil
 	}
 	// With a new ID, the old entries are removed like those of any dropped index.
@@ -48,7 +47,7 @@ func settleDue(q *op.Context, c Catalog, db DB, t *schema.Table) (err error) {
 
 // SettleDue is settleDue for a table that the catalog has, and that the transaction has locked for a change.
 func SettleDue(q *op.Context, c Catalog, db DB, t *schema.Table) error {
-	if !NeedsDueSettled(t, db.ClusterLevel()) {
+	if !NeedsDueSettled(t) {
 		return nil
 	}
 	t = t.Clone()

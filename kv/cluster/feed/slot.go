@@ -200,7 +200,7 @@ func (s *Service) take(ctx context.Context, name string, holder Holder, claim fu
 }
 
 // Create creates a slot with the given Name, Database, IsTemporary and Holder. It calls snapshot, which must
-// take a new timestamp, and the slot delivers the commits after that. It needs cluster.LevelChangeFeeds.
+// take a new timestamp, and the slot delivers the commits after that.
 func (s *Service) Create(ctx context.Context, wanted Slot, snapshot func(context.Context) (schema.Timestamp, error)) (*Handle, error) {
 	now, err := s.Now(ctx)
 	if err != nil {

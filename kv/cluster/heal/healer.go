@@ -199,7 +199,7 @@ func (h *Healer) mustBeSilent(g *replica.Group, view *cluster.View, d diagnosis)
 	case d.disk(self) == stalled:
 		// A leader that has failed to hand over stops its heartbeats, so that the others hold an election.
 		return !leads || d[self].Syncs.Waiting > stallAfter+transferTimeout
-	case !d[self].Full || g.ID() == schema.SystemGroup || view.Level() < cluster.LevelFullFollowers:
+	case !d[self].Full || g.ID() == schema.SystemGroup:
 		return false
 	}
 	return !leads && !wouldShrink(g, view.GroupStatus(g.ID()))

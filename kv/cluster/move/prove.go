@@ -14,7 +14,6 @@ import (
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/txn"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -53,9 +52,6 @@ func (t *transfer) proveBesideWriters(ctx context.Context) error {
 
 // proveCopy lets both groups count the rows at a timestamp, which the caller keeps from being collected.
 func (t *transfer) proveCopy(ctx context.Context, at schema.Timestamp) error {
-	if t.opts.Cluster.View().Level() < cluster.LevelMoveProofs {
-		return nil
-	}
 	m := &t.record
 	source, target := rowCount{group: m.From, shards: m.Shards}, rowCount{group: m.To, shards: m.Shards}
 	// The source's first answer shows that it has applied every commit up to the timestamp. The next

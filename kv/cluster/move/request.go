@@ -31,8 +31,8 @@ func requestMethod(name string) route.Method {
 	}}
 }
 
-// Request has the manager move units to a group, and returns how many shards have moved. It needs
-// cluster.LevelShardMoves. Many units take several moves, and an error does not undo the earlier ones.
+// Request has the manager move units to a group, and returns how many shards have moved.
+// Many units take several moves, and an error does not undo the earlier ones.
 func (m *Mover) Request(ctx context.Context, units []cluster.Unit, to schema.GroupID) (moved int, err error) {
 	for _, u := range m.opts.Cluster.View().MergeUnits(units) {
 		if u.Group == to {
@@ -115,7 +115,7 @@ func (m *Mover) serveTidy(ctx context.Context, _ *replica.Group, in *wire.Reader
 	return nil
 }
 
-// SetBalancing says whether the manager starts moves by itself. It needs cluster.LevelShardMoves.
+// SetBalancing says whether the manager starts moves by itself.
 func (m *Mover) SetBalancing(ctx context.Context, on bool) error {
 	return m.opts.Router.Group(schema.SystemGroup).Call(ctx, requestMethod(methodBalancing), func(w *wire.Writer) { w.Bool(on) }, nil)
 }

@@ -97,7 +97,7 @@ func (u *Upkeep) Round(ctx context.Context) (errs error) {
 
 // needsUpkeep is false for a temporary table, because only its own node knows its locks.
 func needsUpkeep(view *cluster.View, t *schema.Table) bool {
-	return view.Level() >= cluster.LevelMerges && t != nil && t.Sliced() && t.Temporary == 0 && !view.IsUnverified(t.Storage())
+	return t != nil && t.Sliced() && t.Temporary == 0 && !view.IsUnverified(t.Storage())
 }
 
 // beginVisit reports whether a visit is due, and then notes the table's state.

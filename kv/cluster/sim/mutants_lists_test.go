@@ -60,7 +60,4 @@ var listMutants = []mutant{
 	{"lists: a list is built without its column", [2]string{"kv/txn", "TestIndexOnAddedColumn"}, []edit{
 		{"kv/scan/packedindex/copy.go", "err == nil && c.hasColumns(h)", "err == nil"},
 	}},
-	{"lists: shards are marked below the cluster level", [2]string{"kv/txn", "TestEntriesThatStay"}, []edit{
-		{"kv/replication/seal/lists.go", ">= cluster.LevelPackedIndexes", ">= cluster.LevelPackedIndexes-1"},
-	}},
 }

@@ -190,9 +190,6 @@ var protocolMutants = []mutant{
 	{"a checkpoint ignores a snapshot", [2]string{"kv/replication/replica", "TestCheckpointBesideSnapshot"}, []edit{
 		{"kv/storage/rowstore/checkpoint.go", "return 0, r.forgetShard(c.Shard)", "return 0, nil"},
 	}},
-	{"a checkpoint is sent to an earlier release", [2]string{"kv/replication/replica", "TestCheckpointsNeedTheirLevel"}, []edit{
-		{"kv/replication/replica/checkpoint.go", " || !(*allowed)()", ""},
-	}},
 	{"a collection ignores a snapshot of the directory", [2]string{"kv/storage/rowstore", "TestSnapshotDuringCollection"}, []edit{
 		{"kv/storage/rowstore/horizon.go", "; pinned {", "; pinned && below == 0 {"},
 	}},

@@ -141,7 +141,7 @@ func (r *roles) start(clock func() time.Time) {
 	})
 	r.manager = manager.NewClient(r.router, r.registry)
 	b.host.SetGuard(r.judge)
-	b.host.SetEndBookings(r.judge.EndBookings(r.oracle))
+	b.host.SetEndBookings(liveness.EndBookings(r.oracle))
 	b.host.SetOracle(r.oracle)
 	close(r.ready)
 	b.started.Store(true)

@@ -249,9 +249,6 @@ func (w *world) openBoot(n *node) *boot {
 	b.host, err = replica.Open(o)
 	require.NoError(w.t, err)
 	b.host.Rows().AllowJournals(func(schema.TableID) bool { return !w.packs })
-	b.host.AllowOutcomeRecords(func() bool { return true })
-	b.host.AllowPredecessors(func() bool { return true })
-	b.host.AllowCheckpoints(func() bool { return true })
 	clock := func() time.Time { return time.Now().Add(-time.Duration(n.id) * time.Second) } // no clock is right
 	if w.meta != nil {
 		b.roles.start(clock)

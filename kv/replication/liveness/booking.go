@@ -6,7 +6,6 @@ import (
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/kv/replication/tso"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -22,20 +21,9 @@ func IsAlive(registry Registry) func(context.Context, int64, replica.TxnID) bool
 }
 
 // EndBookings returns the function for replica.Host.SetEndBookings.
-func (j *Judge) EndBookings(oracle *route.Oracle) func(context.Context, schema.GroupID) error {
+func EndBookings(oracle *route.Oracle) func(context.Context, schema.GroupID) error {
 	return func(ctx context.Context, group schema.GroupID) error {
-		_, view, err := j.opts.Metadata(ctx, 0)
-		if err == nil && view.Level() < cluster.LevelScheduledCommits {
-			// The oracle may run an earlier release, or this node may not have heard of the level yet. A
-			// coordinator announces the level before it books, so a new timestamp tells which is the case.
-			var rev int64
-			if _, rev, err = oracle.Now(ctx, 1); err == nil {
-				_, view, err = j.opts.Metadata(ctx, rev)
-			}
-		}
-		if err == nil && view.Level() >= cluster.LevelScheduledCommits {
-			_, err = oracle.UpdateBooking(ctx, tso.BookingUpdate{Action: tso.EndInGroup, Group: group})
-		}
+		_, err := oracle.UpdateBooking(ctx, tso.BookingUpdate{Action: tso.EndInGroup, Group: group})
 		return err
 	}
 }

@@ -57,6 +57,8 @@ type Options struct {
 	// Metadata returns the revision of the catalog's last change, and the shards, as of a revision or a
 	// later one.
 	Metadata func(ctx context.Context, rev int64) (definitions int64, shards *cluster.View, err error)
+	// IsOutdated, unless nil, is cluster.View.IsOutdated. The coordinators of such nodes count as dead.
+	IsOutdated func(schema.NodeID) bool
 }
 
 // Judge decides for the groups of one node which transactions can no longer commit. It is safe for
@@ -128,6 +130,8 @@ func (j *Judge) Check(ctx context.Context, rev int64, txn replica.TxnID, tables 
 		return fmt.Errorf("%w: the cluster has given up the node that leads its group", replica.ErrAborted)
 	case decided(v, txn):
 		return nil // its commit point has passed
+	case j.opts.IsOutdated != nil && j.opts.IsOutdated(txn.Node()):
+		return fmt.Errorf("%w: its coordinator, node %d, runs a release that is too old", replica.ErrAborted, txn.Node())
 	case v.Dead(coordinatorOf(txn)):
 		return fmt.Errorf("%w: its coordinator, node %d, has been declared dead", replica.ErrAborted, txn.Node())
 	}

@@ -46,8 +46,7 @@ func (h *Horizon) include(other Horizon) {
 	}
 }
 
-// writeTables ends a message with h.Tables. It writes nothing if there are none, which is always so
-// below cluster.LevelTableHorizons, so earlier releases understand the message.
+// writeTables ends a message with h.Tables. It writes nothing if there are none.
 func (h Horizon) writeTables(w *wire.Writer) {
 	if len(h.Tables) == 0 {
 		return

@@ -20,14 +20,11 @@ const (
 	checkpointTicks = 10
 )
 
-// AllowCheckpoints sets the function that says whether all nodes can apply checkpoints. Until then none is sent.
-func (h *Host) AllowCheckpoints(allowed func() bool) { h.checkpointsAllowed.Store(&allowed) }
-
 // checkpointSender returns the function that logs the checkpoints of one trimming, or nil unless this replica
 // leads others. They do without a checkpoint that takes too long, or has a row that is too long for an entry.
 func (g *Group) checkpointSender(ctx context.Context) func([]byte) bool {
-	allowed, l := g.h.checkpointsAllowed.Load(), g.Local().leader
-	if l == nil || !g.followed.Load() || g.h.opts.FastFailover || allowed == nil || !(*allowed)() {
+	l := g.Local().leader
+	if l == nil || !g.followed.Load() || g.h.opts.FastFailover {
 		return nil
 	}
 	return l.optionalSender(ctx, cmdCheckpoint)

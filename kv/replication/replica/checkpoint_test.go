@@ -35,7 +35,6 @@ func newQueuePair(t *testing.T, edit func(*Options)) queuePair {
 	p.leader.journalShard(1)
 	p.follower.journalShard(1)
 	p.leader.mustCommit(1, insert("busy", "0"), insert("waits", "for long"))
-	p.leader.AllowCheckpoints(func() bool { return true })
 	return p
 }
 
@@ -64,12 +63,9 @@ func (p queuePair) tryCheckpoint() bool {
 	return p.follower.g(1).m.rows.NeedsRebuild()
 }
 
-func TestCheckpointsNeedTheirLevel(t *testing.T) {
+func TestCheckpointMakesOnlyFollowersAppendOnly(t *testing.T) {
 	t.Parallel()
 	p := newQueuePair(t, nil)
-	p.leader.AllowCheckpoints(func() bool { return false })
-	require.False(t, p.tryCheckpoint())
-	p.leader.AllowCheckpoints(func() bool { return true })
 	require.True(t, p.tryCheckpoint())
 	require.False(t, p.leader.g(1).m.rows.NeedsRebuild())
 }

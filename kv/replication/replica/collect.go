@@ -40,16 +40,11 @@ func (g *Group) trimAsLeader(ctx context.Context, h Horizons) (removed int, err 
 		if err != nil {
 			return err
 		}
-		if allowed := g.h.predecessorsAllowed.Load(); allowed != nil && (*allowed)() {
-			g.m.rows.NamePredecessors(&h, l.optionalSender(ctx, cmdPredecessors))
-		}
+		g.m.rows.NamePredecessors(&h, l.optionalSender(ctx, cmdPredecessors))
 		_, err = l.submit(ctx, cmdCollect, 8+12*len(h.Kept), func(b []byte) []byte { return appendHorizons(b, h) })
 		return err
 	}, g.checkpointSender(ctx)))
 }
-
-// AllowPredecessors sets the function that says whether all nodes know cmdPredecessors. Until then none is sent.
-func (h *Host) AllowPredecessors(allowed func() bool) { h.predecessorsAllowed.Store(&allowed) }
 
 // applyPredecessors applies a cmdPredecessors, unless this replica leads.
 func (m *machine) applyPredecessors(list []byte) error {

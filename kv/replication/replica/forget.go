@@ -9,7 +9,7 @@ import (
 )
 
 // ForgetPast makes the group refuse reads of a storage's past below a timestamp, as if it had collected
-// those versions. It needs cluster.LevelMerges.
+// those versions.
 func (g *Group) ForgetPast(ctx context.Context, storage schema.TableID, below schema.Timestamp) error {
 	l, err := g.current(ctx)
 	if err != nil {

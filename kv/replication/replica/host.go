@@ -206,14 +206,6 @@ type Host struct {
 	proposals atomic.Uint64
 	commits   commitClock
 	rows      *rowstore.Store
-	// checkpointsAllowed is the argument of AllowCheckpoints.
-	checkpointsAllowed atomic.Pointer[func() bool]
-	// predecessorsAllowed is the argument of AllowPredecessors.
-	predecessorsAllowed atomic.Pointer[func() bool]
-	// outcomeRecordsAllowed is the argument of AllowOutcomeRecords.
-	outcomeRecordsAllowed atomic.Pointer[func() bool]
-	// stepsAllowed is the argument of AllowSteps.
-	stepsAllowed atomic.Pointer[func() bool]
 	// endBookings is the argument of SetEndBookings.
 	endBookings atomic.Pointer[func(context.Context, schema.GroupID) error]
 	// rowsTracked is the function that TrackRows has set, or nil.

@@ -13,7 +13,6 @@ import (
 func TestLatePrepareOfUncheckedWrites(t *testing.T) {
 	fs := store.MemFS()
 	n := openNode(t, fs, nodeOptions{groups: 2})
-	n.AllowOutcomeRecords(func() bool { return true })
 	n.openShards(0, 1)
 	txn, unchecked := n.ids.Next(), blind("a", "1")
 	require.NoError(t, n.prepare(txn, 2, []int{1, 2}, 1, unchecked))
@@ -28,15 +27,16 @@ func TestLatePrepareOfUncheckedWrites(t *testing.T) {
 	require.False(t, n.g(1).isPrepared(txn))
 }
 
-// Until all nodes know such records, a participant stores none, and remembers the commit in memory.
+// With the entry of an earlier release, a participant stores no record, and remembers the commit in memory.
 func TestLatePrepareWithoutRecord(t *testing.T) {
 	n := openNode(t, store.MemFS(), nodeOptions{groups: 2})
 	defer n.close()
-	n.AllowOutcomeRecords(func() bool { return false })
 	n.openShards(0, 1)
 	g, txn, unchecked := n.g(1), n.ids.Next(), blind("a", "1")
 	require.NoError(t, n.prepare(txn, 2, []int{1, 2}, 1, unchecked))
-	require.NoError(t, g.Resolve(ctx, txn, Outcome{Committed: true, TS: n.oracle.now()}))
+	outcome := Outcome{Committed: true, TS: n.oracle.now()}
+	_, err := g.Local().submit(ctx, cmdResolve, 32, func(b []byte) []byte { return appendOutcome(b, txn, outcome) })
+	require.NoError(t, err)
 	require.NoError(t, n.prepare(txn, 2, []int{1, 2}, 1, unchecked))
 	require.False(t, g.isPrepared(txn))
 	g.m.mu.Lock()

@@ -143,7 +143,7 @@ func (g *Group) OwnShards(table schema.TableID) []ShardStat {
 	return slices.DeleteFunc(g.Shards(table), func(s ShardStat) bool { return moves.readOnly(s.ID) })
 }
 
-// BeginMove records a move in the phase MoveSending or MoveReceiving. It needs cluster.LevelShardMoves.
+// BeginMove records a move in the phase MoveSending or MoveReceiving.
 // The IDs of a group's moves must ascend.
 func (g *Group) BeginMove(ctx context.Context, v *Move) error {
 	return g.moveStep(ctx, stepBegin, v.ID, encodeMove(v))

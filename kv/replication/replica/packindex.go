@@ -20,7 +20,7 @@ type (
 )
 
 // PackIndexes stores lists of one table. It skips a shard under the conditions of Repack, and while a move
-// copies it. It needs cluster.LevelPackedIndexes.
+// copies it.
 func (l Local) PackIndexes(ctx context.Context, lists []*PackedIndex) error {
 	return l.rewrite(ctx, l.rewriteOf(lists))
 }

@@ -24,7 +24,6 @@ type Local struct {
 
 // OfDraft returns a Local for a table that no transaction reads or writes below its newest commit. Its
 // rewrites leave the group's horizon alone, so they need not wait for the readers of other tables.
-// It needs cluster.LevelTableHorizons.
 func (l Local) OfDraft() Local { return Local{leader: l.leader, isDraft: true} }
 
 // draftFlag is set in the piece count of a cmdRewrite that comes from Local.OfDraft.

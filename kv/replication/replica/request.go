@@ -80,10 +80,10 @@ type Write struct {
 // CommitRequest asks a group to commit a transaction that wrote nowhere else.
 type CommitRequest struct {
 	Write
-	// Basis, unless it is nil, is checked by the Guard. It needs cluster.LevelProvisional.
+	// Basis, unless it is nil, is checked by the Guard.
 	Basis *Basis
 	// References has the locators of at most MaxReferences rows, of any groups. The commit fails with
-	// ErrLocked unless they pass Group.CheckReferences. It needs cluster.LevelCommitReferences.
+	// ErrLocked unless they pass Group.CheckReferences.
 	References [][]byte
 }
 
@@ -95,7 +95,7 @@ type PrepareRequest struct {
 	// Participants lists all groups of the transaction in ascending order, Anchor
 	// included. At most 256.
 	Participants []schema.GroupID
-	// IsScheduled says that the commit timestamp may lie in the future. It needs cluster.LevelScheduledCommits.
+	// IsScheduled says that the commit timestamp may lie in the future.
 	IsScheduled bool
 }
 

@@ -3,23 +3,11 @@ package replica
 // This file keeps a participant from applying a two-phase commit twice. A late duplicate of the prepare
 // request would pass if its writes need no check, so the participant has to remember the commit.
 
-// AllowOutcomeRecords sets the function that says whether all nodes know cmdResolveAndRecord.
-func (h *Host) AllowOutcomeRecords(allowed func() bool) { h.outcomeRecordsAllowed.Store(&allowed) }
-
-// resolveCommand returns the command with which a leader resolves a transaction. The leader chooses, so that
-// all replicas store the same records. A leader of an earlier release would not drop those that it lacks.
-func (h *Host) resolveCommand() command {
-	if allowed := h.outcomeRecordsAllowed.Load(); allowed != nil && (*allowed)() {
-		return cmdResolveAndRecord
-	}
-	return cmdResolve
-}
-
 // resolvedPerGeneration bounds a resolvedSet, which has up to twice as many transactions.
 const resolvedPerGeneration = 1 << 14
 
-// resolvedSet has the commits that a replica has lately resolved without storing a record. It is only in
-// memory, and so misses the commits that came with a snapshot.
+// resolvedSet has the commits that a replica has lately resolved without storing a record, as the leaders
+// of earlier releases may ask. It is only in memory, and so misses the commits that came with a snapshot.
 type resolvedSet struct{ newer, older map[TxnID]struct{} }
 
 func (s *resolvedSet) add(txn TxnID) {

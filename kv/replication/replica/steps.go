@@ -27,9 +27,6 @@ const (
 	untilDone time.Duration = math.MaxInt64
 )
 
-// AllowSteps sets the function that says whether all nodes can apply such steps. Until then none is sent.
-func (h *Host) AllowSteps(allowed func() bool) { h.stepsAllowed.Store(&allowed) }
-
 // progress says that the chunks below next have become versions at ts.
 type progress struct {
 	ts   schema.Timestamp
@@ -45,12 +42,12 @@ func (r *reader) progress() progress { return progress{r.ts(), r.uint32()} }
 // takeSteps applies the chunks of a committed transaction if it is large or scheduled, for about a
 // duration. It returns how many chunks are left. Several callers may take the same step, which does no harm.
 func (l *leader) takeSteps(ctx context.Context, txn TxnID, ts schema.Timestamp, limit time.Duration) (left uint32, err error) {
-	m, allowed := l.g.m, l.g.h.stepsAllowed.Load()
+	m := l.g.m
 	for began := time.Now(); err == nil; {
 		m.mu.Lock()
 		p, next := m.preps[txn], m.progress[txn].next
 		m.mu.Unlock()
-		if p == nil || !p.isScheduled && (p.staged <= LargeChunks || allowed == nil || !(*allowed)()) {
+		if p == nil || !p.isScheduled && p.staged <= LargeChunks {
 			return 0, nil
 		}
 		if left = p.staged - next; left > 0 && next == 0 {

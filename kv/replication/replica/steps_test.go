@@ -14,7 +14,6 @@ const stepTestChunks = 2 * LargeChunks
 
 // decideLarge commits, but does not resolve, a transaction. Each chunk inserts a row, and writes the key "all".
 func (n *node) decideLarge() (TxnID, Outcome) {
-	n.AllowSteps(func() bool { return true })
 	n.openShards(0, 1)
 	txn, ts := n.ids.Next(), n.mustCommit(1, insert("all", "old"))
 	for chunk := range uint32(stepTestChunks) {

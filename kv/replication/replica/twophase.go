@@ -279,7 +279,7 @@ func (g *Group) Resolve(ctx context.Context, txn TxnID, o Outcome) error {
 		return err
 	}
 	ch := make(chan error, 1)
-	err = l.propose(ctx, g.h.resolveCommand(), 32, func(b []byte) []byte { return appendOutcome(b, txn, o) },
+	err = l.propose(ctx, cmdResolveAndRecord, 32, func(b []byte) []byte { return appendOutcome(b, txn, o) },
 		func(r *result) {
 			if r.err == nil && !o.Committed {
 				l.unreserve(txn)

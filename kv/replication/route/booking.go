@@ -11,7 +11,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// This file has the calls of scheduled commits. All of them need cluster.LevelScheduledCommits.
+// This file has the calls of scheduled commits.
 
 const (
 	methodBook          = "oracle.book"

@@ -306,7 +306,7 @@ func (g *Group) ReadBarrier(ctx context.Context, ts schema.Timestamp) error {
 	return g.Call(ctx, Reading(methodBarrier), func(w *wire.Writer) { w.Uint(uint64(ts)) }, nil)
 }
 
-// TableBarrier is ReadBarrier for one storage. It needs cluster.LevelTableBarrier.
+// TableBarrier is ReadBarrier for one storage.
 func (g *Group) TableBarrier(ctx context.Context, ts schema.Timestamp, storage schema.TableID) error {
 	if local := g.Local(); local != nil {
 		if _, err := local.TableBarrier(ctx, ts, storage); !g.Moved(err) {

@@ -153,7 +153,7 @@ func (o *Oracle) Now(ctx context.Context, n int) (schema.Timestamp, int64, error
 }
 
 // NowVouched is Now for a reader. It also returns the leaders on this node that the same round trip has
-// confirmed, or nil. It needs cluster.LevelProvisional.
+// confirmed, or nil.
 func (o *Oracle) NowVouched(ctx context.Context, n int) (schema.Timestamp, int64, *replica.Vouched, error) {
 	return o.now(ctx, n, true)
 }

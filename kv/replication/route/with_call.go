@@ -23,7 +23,7 @@ const (
 
 // NowWithCall takes a timestamp like Now, and calls a node within the same round trip. The handler
 // must be an exchange that returns one message, and callCtx bounds the call alone. response is nil if the
-// call has failed, which is no error. It needs cluster.LevelProvisional.
+// call has failed, which is no error.
 func (o *Oracle) NowWithCall(ctx, callCtx context.Context, node schema.NodeID, method string, request []byte) (ts schema.Timestamp, rev int64, response []byte, err error) {
 	network, system := o.group.router.network, o.group.Local()
 	wrap := func() *wire.Writer {

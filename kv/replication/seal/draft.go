@@ -24,7 +24,7 @@ type Draft struct {
 }
 
 // PackDraft replaces the row versions of a draft in one group with parts. It returns how many rows
-// it has packed, and whether those were all that are due. It needs cluster.LevelTableHorizons.
+// it has packed, and whether those were all that are due.
 func (s *Sealer) PackDraft(ctx context.Context, g *replica.Group, d Draft) (rows int64, done bool, err error) {
 	// A request can be repeated, or outlive the filling. Two packers of one shard would write overlapping
 	// parts. So this call announces itself and then looks for the table, and newPacker does the reverse.
@@ -73,7 +73,7 @@ func (s *Sealer) PackDraft(ctx context.Context, g *replica.Group, d Draft) (rows
 // dueInDraft returns the shards of a draft in which 1/packGrowth of the rows are versions. Rows that
 // arrive out of order come to the same shards again and again, and this share bounds their rewrites.
 func (s *Sealer) dueInDraft(p *packer, d Draft) (due []replica.Exchange, err error) {
-	if !s.mayPack(p.codec) {
+	if !p.codec.Packs() {
 		return nil, nil
 	}
 	it, err := p.snap.NewIter(nil)

@@ -51,7 +51,7 @@ func (s *Sealer) passed(g *replica.Group, shards []replica.ShardStat) (passed []
 		return nil
 	}
 	c, err := s.node.Codec(t)
-	if err != nil || c.RowID() || !s.mayPack(c) { // Pass reports the error; loads without a key are parts
+	if err != nil || c.RowID() || !c.Packs() { // Pass reports the error; loads without a key are parts
 		return nil
 	}
 	homes, view := layout.Of(t), s.node.View()

@@ -15,7 +15,6 @@ import (
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/storage/segment"
 	"github.com/dejaq/fasti/kv/storage/store"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -42,10 +41,10 @@ type dueList struct {
 	purpose      packedindex.Purpose
 }
 
-// packableIndexes returns the indexes of a table that can have lists at the cluster's level.
+// packableIndexes returns the indexes of a table that can have lists.
 func (s *Sealer) packableIndexes(t *schema.Table) (all []*schema.Index) {
 	for i := range t.Indexes {
-		if x := &t.Indexes[i]; packedindex.CanPack(t, x) && s.node.View().Level() >= cluster.LevelPackedIndexes {
+		if x := &t.Indexes[i]; packedindex.CanPack(t, x) {
 			all = append(all, x)
 		}
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/storage/segment"
 	"github.com/dejaq/fasti/kv/storage/store"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -71,11 +70,6 @@ func (s *Sealer) pack(ctx context.Context, g *replica.Group, shards []schema.Sha
 		}
 	}
 	return len(due) > 0, done, err
-}
-
-// mayPack reports whether a table's rows can be stored in parts that all nodes can read.
-func (s *Sealer) mayPack(c *mvcc.Codec) bool {
-	return c.Packs() && (!c.HasTypedKey() || s.node.View().Level() >= cluster.LevelTypedPartKeys)
 }
 
 // worthPacking returns the shards that are to be packed now, as of their commits last; all is false when others

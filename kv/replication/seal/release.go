@@ -15,7 +15,6 @@ import (
 	"github.com/dejaq/fasti/kv/storage/copies"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/storage/segment"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -134,7 +133,7 @@ const positionsShare = 16
 
 // positionRows returns the size from which the sealed parts of a sorted shard store their rows' positions.
 func (s *Sealer) positionRows(t *schema.Table) uint32 {
-	if !hasEntries(t) || len(t.Key) > 0 || s.node.View().Level() < cluster.LevelRowPositions {
+	if !hasEntries(t) || len(t.Key) > 0 {
 		return math.MaxUint32
 	}
 	return uint32(s.opts.GroupRows / positionsShare)

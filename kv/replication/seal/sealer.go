@@ -499,7 +499,7 @@ func (s *Sealer) block(ctx context.Context, g *replica.Group, t *schema.Table, i
 	room := segment.MaxRows(s.opts.GroupRows) - dropped // which still counts all of the segment's rows
 	limit := s.ago(quiet)
 	var all []sealShard
-	packs := s.mayPack(c) && s.opts.PackRows > 0
+	packs := c.Packs() && s.opts.PackRows > 0
 	homes, view := layout.Of(t), s.node.View()
 	var rest []schema.ShardID // to pack
 	var rows, changed, added int64

@@ -26,7 +26,7 @@ const rowsPerQuiet = 1 << 14
 
 // hasSummaries reports whether a table has enough shards for summaries.
 func hasSummaries(view *cluster.View, t *schema.Table) bool {
-	return t.Sliced() && view.Level() >= cluster.LevelKeySummaries && view.ShardCount(t.Storage()) >= segment.MinSummarizedShards
+	return t.Sliced() && view.ShardCount(t.Storage()) >= segment.MinSummarizedShards
 }
 
 // summarizedKeys returns the IDs of the indexes that get summaries, and 0 for the primary key.

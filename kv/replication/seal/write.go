@@ -13,7 +13,6 @@ import (
 	"github.com/dejaq/fasti/kv/storage/copies"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
 	"github.com/dejaq/fasti/kv/storage/segment"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 )
@@ -47,9 +46,7 @@ func (s *Sealer) write(ctx context.Context, g *replica.Group, id segment.ID, all
 	w.GroupRows, w.IsFetched = s.opts.GroupRows, p.codec.Packs() && hasEntries(tbl)
 	// The IDs of unsorted rows ascend, and pack well enough to be searched without expanding them.
 	w.CompactIDs = len(tbl.OrderBy) > 0
-	if s.node.View().Level() >= cluster.LevelWordDictionaries {
-		w.AllowWordDictionaries()
-	}
+	w.AllowWordDictionaries()
 	defer func() {
 		if err != nil && len(g.Tables(id.Table)) == 0 { // what came behind the end of the table
 			err = errors.Join(err, segment.Delete(s.opts.Data, p.local.Apply, id))
@@ -268,7 +265,7 @@ func (b *sealBuffer) readParts(from, to []byte, visit func(*vector.Batch) error)
 
 // recordsTimes reports whether the segments of a table get segment.Times.
 func (s *Sealer) recordsTimes(t *schema.Table) bool {
-	if !t.Sliced() || s.node.View().Level() < cluster.LevelShardTimes {
+	if !t.Sliced() {
 		return false
 	}
 	kind := t.Columns[t.Time].Type.ID

@@ -44,8 +44,7 @@ const (
 	// time. Morsel.Seq numbers the windows. The rows within a window have no order. Each Reader
 	// takes whole windows, in ascending order.
 	SliceOrder
-	// KeyOrder returns the rows in the order of the primary key. One Reader merges the shards. For a
-	// time-partitioned table it needs cluster.LevelKeyRanges.
+	// KeyOrder returns the rows in the order of the primary key. One Reader merges the shards.
 	KeyOrder
 	// IndexOrder gives the rows of Spec.Ranges in the order of the entries of
 	// Spec.Index: by its keys, and where rows agree in them, unless they are a unique

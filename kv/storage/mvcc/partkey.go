@@ -42,7 +42,6 @@ func (c *Codec) KeyIDs() []schema.ColumnID {
 }
 
 // HasTypedKey reports whether row keys can be made of the key's columns only by knowing their types.
-// Parts of such a table need cluster.LevelTypedPartKeys.
 func (c *Codec) HasTypedKey() bool {
 	for _, k := range c.key {
 		if !keys.Lossless(k.typ) && vector.KindOf(k.typ) != vector.Float64 {

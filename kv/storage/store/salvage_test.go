@@ -28,7 +28,7 @@ func twoLayers(t *testing.T) (dir string, want map[string]string) {
 	dir, want = t.TempDir(), map[string]string{}
 	s, err := Open(Options{Dir: dir, MemTableSize: 4 << 20})
 	require.NoError(t, err)
-	s.AllowBlobFiles(func() bool { return true })
+	s.AllowBlobFiles()
 	changeWideRows(t, s, 3, kindRow, false, 0)
 	b := s.NewBatch()
 	require.NoError(t, b.DeleteRange(wideKey(3, kindRow, 0), wideKey(3, kindRow, 100), nil))

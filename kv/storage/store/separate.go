@@ -24,17 +24,14 @@ const (
 	blobExtension = ".blob"
 )
 
-// AllowBlobFiles sets the function that says whether the store may separate values. Earlier releases neither
-// check nor repair such files, so it must return false while one of them may open the store.
-func (s *Store) AllowBlobFiles(allowed func() bool) { s.maySeparate.Store(&allowed) }
+// AllowBlobFiles lets the store separate values. Releases below level 13 neither check nor repair such files,
+// so call it only once none of them can open the store again.
+func (s *Store) AllowBlobFiles() { s.maySeparate.Store(true) }
 
 // valueStorage says whether the file that begins with a key may have its values separated.
 func (s *Store) valueStorage(start []byte) pebble.ValueStoragePolicy {
-	if isRowKey(start) && s.long.has(tablePrefix(start)) {
-		// Until the node knows its level again after a start, it must not undo the separation.
-		if allowed := s.maySeparate.Load(); s.hadBlobFiles || allowed != nil && (*allowed)() {
-			return pebble.ValueStorageDefault
-		}
+	if isRowKey(start) && s.long.has(tablePrefix(start)) && s.maySeparate.Load() {
+		return pebble.ValueStorageDefault
 	}
 	return pebble.ValueStorageLowReadLatency
 }

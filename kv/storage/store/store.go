@@ -79,9 +79,8 @@ type Store struct {
 	writes sync.RWMutex
 	busy   busyTables
 	long   longTables
-	// maySeparate is the argument of AllowBlobFiles. hadBlobFiles says that an earlier process was allowed to.
-	maySeparate  atomic.Pointer[func() bool]
-	hadBlobFiles bool
+	// maySeparate is set by AllowBlobFiles, or from the start if an earlier process was allowed to.
+	maySeparate atomic.Bool
 	// valueRewrites counts the running calls of rewriteValues.
 	valueRewrites atomic.Int32
 	// compacting has the fileRange of each running compaction, by its job.
@@ -124,7 +123,7 @@ func Open(o Options) (*Store, error) {
 	}
 	s.long.load(s.fs, o.Dir)
 	names, _ := s.fs.List(o.Dir) // a new store has no directory yet
-	s.hadBlobFiles = slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, blobExtension) })
+	s.maySeparate.Store(slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, blobExtension) }))
 	if p.FS = s.fs; o.KeepsFiles {
 		s.keeping = newKeepingFS(s.fs, o.Dir, names)
 		p.FS = s.keeping

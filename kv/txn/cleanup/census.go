@@ -38,7 +38,7 @@ type Census struct {
 	Sizes   map[schema.ShardID]ShardSize
 }
 
-// Census asks the leaders about the shards of a table. It needs cluster.LevelMerges.
+// Census asks the leaders about the shards of a table.
 func (u *Shards) Census(ctx context.Context, t *schema.Table) (*Census, error) {
 	c, end, err := u.node.BeginCensus(ctx, t)
 	if err != nil {

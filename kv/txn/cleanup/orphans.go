@@ -12,7 +12,6 @@ import (
 	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -22,9 +21,6 @@ const methodStoredIndexes = "site.stored-indexes"
 // leaves them behind if it stops during a build or soon after a drop. The result is ErrBusy if the
 // caller should try again later.
 func (c *Collector) ReleaseOrphanedIndexes(ctx context.Context, t *schema.Table) error {
-	if c.local.View().Level() < cluster.LevelUpkeepQueries {
-		return txnerr.ErrBusy
-	}
 	storage := t.Storage()
 	var suspects []Index
 	for _, g := range c.Leaders.GroupsOf(storage) {

@@ -15,7 +15,6 @@ import (
 	"github.com/dejaq/fasti/kv/storage/indexkey"
 	"github.com/dejaq/fasti/kv/txn/internal/leadertask"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -181,12 +180,6 @@ func (r *Slices) expire(ctx context.Context, t *schema.Table, ids []schema.Shard
 	}
 	view := r.Shards.Cluster.View()
 	whole, trimmed := splitMerged(view, t, ids, times)
-	if len(trimmed) > 0 && view.Level() < cluster.LevelExpiredSlices { // only the lock keeps writers out of them
-		if err := r.trim(r.Halted, id, func() ([]schema.ShardID, error) { return trimmed, nil }); err != nil {
-			return nil, err
-		}
-		trimmed = nil
-	}
 	return ids, r.Shards.Remove(ctx, id, append(whole, trimmed...))
 }
 

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/replication/replica"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -46,14 +45,7 @@ func (r *repair) settleMoves(ctx context.Context) error {
 	if err := r.node.DB.Leaders.CatchUp(ctx); err != nil {
 		return err
 	}
-	// The metadata may be from before the level rose, so only the groups know whether shards have moved.
-	mayHaveMoved := view.Level() >= cluster.LevelShardMoves
 	for _, g := range r.node.Host.Groups() {
-		standing, err := g.Standing(ctx)
-		if err != nil {
-			return err
-		}
-		mayHaveMoved = mayHaveMoved || standing.LastMove != 0
 		for _, m := range g.Moves() {
 			if err := g.EndMove(ctx, m.ID, true, 0); err != nil {
 				return err
@@ -80,7 +72,7 @@ func (r *repair) settleMoves(ctx context.Context) error {
 			}
 		}
 		// Even without such shards, index entries may name an earlier group of one that is newer than the metadata.
-		if len(moved) > 0 || !r.metadataComplete && mayHaveMoved {
+		if len(moved) > 0 || !r.metadataComplete {
 			if err := r.node.Cluster.ReassignShards(ctx, moved, g.ID()); err != nil {
 				return err
 			}

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/column/vector"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/prom/sample"
@@ -15,9 +14,6 @@ import (
 // A native histogram is a row of prometheus.samples like any other, so retention, the search for
 // duplicates and the removal of series cover it. Its value is its count, and the column histogram has
 // the rest. The first histogram of a database adds that column.
-
-// histogramLevel is the cluster level from which on no node would read such a row as a plain number.
-const histogramLevel = cluster.LevelKeyRanges
 
 // hasHistograms reports whether the samples have the column.
 func (l *layout) hasHistograms() bool {
@@ -54,12 +50,11 @@ func numberBits(columns []*vector.Vector) []uint64 {
 	return make([]uint64, (columns[0].Len+63)/64)
 }
 
-// ensureHistograms adds the column if the batch needs it and the cluster can have it. Only the owner may
+// ensureHistograms adds the column if the batch needs it. Only the owner may
 // alter the table, but any role that may add samples may also add histograms.
 func (w *writer) ensureHistograms(ctx context.Context) error {
 	l, err := findLayout(w.conn.View())
-	if l == nil || l.hasHistograms() || w.store.opts.Engine.Cluster.View().Level() < histogramLevel ||
-		!slices.ContainsFunc(w.batch.Samples, sample.Sample.IsHistogram) {
+	if l == nil || l.hasHistograms() || !slices.ContainsFunc(w.batch.Samples, sample.Sample.IsHistogram) {
 		return err
 	}
 	// An empty insert makes the checks of privileges and of read-only roles.

@@ -10,7 +10,6 @@ import (
 	"github.com/dejaq/fasti/kv/column/nested"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/catalog"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/prom/sample"
@@ -82,12 +81,7 @@ func (s *Store) ensureLayout(ctx context.Context, conn *session.Direct) error {
 	if l, err := findLayout(conn.View()); l != nil || err != nil {
 		return err
 	}
-	script := layoutSQL
-	if level := s.opts.Engine.Cluster.View().Level(); level >= cluster.LevelMerges {
-		script += "ALTER TABLE prometheus.samples SET (" + stripeOptions + ", " + sliceOptions + ")"
-	} else if level >= cluster.LevelStripes {
-		script += "ALTER TABLE prometheus.samples SET (" + stripeOptions + ")"
-	}
+	script := layoutSQL + "ALTER TABLE prometheus.samples SET (" + stripeOptions + ", " + sliceOptions + ")"
 	// CREATE SCHEMA IF NOT EXISTS would need the privilege even if the schema exists.
 	for _, name := range []string{tableSchema, viewSchema} {
 		if !conn.View().HoldsTables(name) {

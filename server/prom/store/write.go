@@ -182,7 +182,7 @@ func (w *writer) chooseRows(ctx context.Context) error {
 		case w.facts[slot].id == 0:
 			beyondLimit++
 		case s.IsHistogram() && !takesHistograms:
-			w.batch.Reject(1, "native histograms need all nodes to be upgraded, and a column prometheus.samples.histogram of type bytea")
+			w.batch.Reject(1, "native histograms need a column prometheus.samples.histogram of type bytea")
 		default:
 			w.rows = append(w.rows, row{w.facts[slot].id, s.Time, int32(i), slot})
 			w.written.count(s, 1)

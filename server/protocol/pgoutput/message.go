@@ -18,7 +18,7 @@ const kindTransactional, kindImmediate = 5, 6
 const messageHeadLen = 15
 
 // RecordMessage records a call of pg_logical_emit_message. A message that is not transactional must be the
-// only record of its transaction. It needs cluster.LevelLogicalMessages.
+// only record of its transaction.
 func RecordMessage(database schema.ObjectID, isTransactional bool, prefix, content string, add txn.AddRecord) error {
 	size := len(prefix) + len(content)
 	if size > maxRecordBytes {

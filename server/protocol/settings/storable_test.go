@@ -14,7 +14,7 @@ import (
 func TestStorableFrom(t *testing.T) {
 	for name, want := range map[string]uint32{
 		"work_mem": cluster.MinLevel, "TimeZone": cluster.MinLevel, "app.tenant": cluster.MinLevel,
-		"lc_messages": 13, "LC_TIME": 13, "default_with_oids": 13, "log_connections": 13, "not_yet_invented": cluster.MaxLevel,
+		"lc_messages": cluster.MinLevel, "LC_TIME": cluster.MinLevel, "default_with_oids": cluster.MinLevel, "log_connections": cluster.MinLevel, "not_yet_invented": cluster.MaxLevel,
 	} {
 		require.Equal(t, want, StorableFrom(name), name)
 	}

@@ -10,10 +10,6 @@ import (
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
-// SystemLevel is the cluster level that ALTER SYSTEM needs, because an earlier release would ignore its
-// values.
-const SystemLevel = 13
-
 const (
 	// systemPrefix is followed by a parameter's name in lower case. The value is a record with its text.
 	systemPrefix        = "/system-settings/"

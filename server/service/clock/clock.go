@@ -17,8 +17,6 @@ import (
 const (
 	// Method is the name under which a node serves Clock.Answer.
 	Method = "clock.compare"
-	// Level is the lowest cluster.MaxLevel of a release that serves Method. The cluster need not have reached it.
-	Level = 6
 	// CompareEvery is how often a node should call Clock.Compare. An answer that takes longer is ignored.
 	CompareEvery = time.Second
 	// tolerance is how far a clock may be from the median. It is well above the error of a reading.

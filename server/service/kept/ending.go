@@ -36,8 +36,6 @@ type Statement struct {
 	// Tag is the command tag, or "" if the server makes the change itself.
 	Tag     string
 	KeepFor time.Duration
-	// MayStoreLosses says that the cluster has reached LevelKeptLosses.
-	MayStoreLosses bool
 	// Position returns where a sequence of Before stands.
 	Position func(*schema.Object) (schema.SequencePosition, error)
 }
@@ -68,7 +66,7 @@ func (e Endings) With(s Statement) Endings {
 		}
 		if i >= 0 && cause == schema.KeptByDrop {
 			firstDropped = cmp.Or(firstDropped, old.ID)
-			if e[i].firstDropped = firstDropped; s.MayStoreLosses && e[i].parent == 0 {
+			if e[i].firstDropped = firstDropped; e[i].parent == 0 {
 				e[i].table.Kept.Losses = losses()
 			}
 		}

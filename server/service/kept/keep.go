@@ -53,9 +53,6 @@ type Service struct {
 	countedAt time.Time
 }
 
-// IsAvailable reports whether all nodes know kept tables.
-func (s *Service) IsAvailable() bool { return s.Cluster.View().Level() >= cluster.LevelKeptTables }
-
 // HasSpace reports whether tables may be kept now. Other nodes say only whether they refuse writes. If one
 // is merely short of space, its own Purge soon drops what was kept here.
 func (s *Service) HasSpace() bool {

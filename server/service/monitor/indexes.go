@@ -8,7 +8,6 @@ import (
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/replication/route"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -38,10 +37,10 @@ func (s Shares) Divide(total, minRows int64) map[schema.TableID]int64 {
 func storesEntries(x schema.Index) bool { return x.State != schema.IndexImplied }
 
 // Shares measures the indexes of a table, with all commits up to after. The result is empty if no index
-// stores anything, or if some nodes may not know the question.
+// stores anything.
 func (m *Monitor) Shares(ctx context.Context, t *schema.Table, after schema.Timestamp) (Shares, error) {
 	all := Shares{}
-	if !slices.ContainsFunc(t.Indexes, storesEntries) || m.opts.Cluster.View().Level() < cluster.LevelIndexSizes {
+	if !slices.ContainsFunc(t.Indexes, storesEntries) {
 		return all, nil
 	}
 	parts, err := askGroups(ctx, m.groupsOf(t.Storage()), func(ctx context.Context, id schema.GroupID) (Shares, error) {

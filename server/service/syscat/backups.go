@@ -77,7 +77,7 @@ func (*Reader) backupRunRows(s *schedule.Schedule) (rows [][]vector.Datum) {
 
 // controlBackups is schedule_backups, unschedule_backups and request_backup.
 func (c *call) controlBackups() (vector.Datum, error) {
-	err := c.checkOperator(schedule.Level)
+	err := c.checkOperator()
 	switch {
 	case err != nil:
 	case c.Backups == nil:
@@ -114,9 +114,6 @@ func (c *call) scheduleBackups() error {
 		s.Timezone = c.text(4)
 	}
 	if !c.args[5].Null {
-		if c.cluster.View().Level() < schedule.LevelThinning {
-			return sqlerr.New(sqlerr.FeatureNotSupported, "thin_after is not supported %s", c.cluster.View().UntilLevelRises())
-		}
 		s.ThinAfter = new(interval(5))
 	}
 	if err := c.Backups.Set(c.q.Go, s); err != nil {

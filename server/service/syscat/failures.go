@@ -21,7 +21,7 @@ func (c *call) groupReplicas() (vector.Datum, error) {
 		view, err := c.cluster.Newest(c.q.Go)
 		return number(view.Replicas()), err
 	}
-	if err := c.checkOperator(cluster.LevelTwoFailures); err != nil {
+	if err := c.checkOperator(); err != nil {
 		return vector.NullDatum, err
 	}
 	count := int(c.number(0))
@@ -32,16 +32,16 @@ func (c *call) groupReplicas() (vector.Datum, error) {
 }
 
 func (c *call) repairNode() (vector.Datum, error) {
-	return c.changeNode(cluster.LevelTwoFailures, c.cluster.RequestRepair)
+	return c.changeNode(c.cluster.RequestRepair)
 }
 
 func (c *call) abandonNode() (vector.Datum, error) {
-	return c.changeNode(cluster.LevelTwoFailures, func(ctx context.Context, id schema.NodeID) error { return c.cluster.AbandonNodes(ctx, id) })
+	return c.changeNode(func(ctx context.Context, id schema.NodeID) error { return c.cluster.AbandonNodes(ctx, id) })
 }
 
 // recoverGroups is recover_groups and recovery_report.
 func (c *call) recoverGroups() (vector.Datum, error) {
-	if err := c.checkOperator(cluster.LevelTwoFailures); err != nil {
+	if err := c.checkOperator(); err != nil {
 		return vector.NullDatum, err
 	}
 	if c.RecoverGroups == nil {

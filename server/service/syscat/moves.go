@@ -33,7 +33,7 @@ func (r *Reader) moveRows() (rows [][]vector.Datum) {
 
 // checkMayMove returns why the caller cannot control moves.
 func (c *call) checkMayMove() error {
-	err := c.checkOperator(cluster.LevelShardMoves)
+	err := c.checkOperator()
 	if err == nil && c.Mover == nil {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "%s needs a node", c.sig.Name)
 	}

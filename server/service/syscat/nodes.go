@@ -128,24 +128,21 @@ func (r *Reader) jobRows() [][]vector.Datum {
 // takes effect at once and is not undone by a rollback. The manager does the work; see fasti.jobs.
 func requestNodeState(state cluster.NodeState) code {
 	return func(c *call) (vector.Datum, error) {
-		return c.changeNode(0, func(ctx context.Context, id schema.NodeID) error { return c.cluster.RequestNodeState(ctx, id, state) })
+		return c.changeNode(func(ctx context.Context, id schema.NodeID) error { return c.cluster.RequestNodeState(ctx, id, state) })
 	}
 }
 
-// checkOperator returns an error unless the caller is a superuser, and the cluster has reached a level.
-func (c *call) checkOperator(level uint32) error {
-	switch me := c.roleNamed(c.q.Session.User); {
-	case !me.ok() || !me.bool("rolsuper"):
+// checkOperator returns an error unless the caller is a superuser.
+func (c *call) checkOperator() error {
+	if me := c.roleNamed(c.q.Session.User); !me.ok() || !me.bool("rolsuper") {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", c.sig.Name)
-	case c.cluster.View().Level() < level:
-		return sqlerr.New(sqlerr.FeatureNotSupported, "%s is not supported %s", c.sig.Name, c.cluster.View().UntilLevelRises())
 	}
 	return nil
 }
 
 // changeNode runs a function whose argument is the ID of a node.
-func (c *call) changeNode(level uint32, change func(context.Context, schema.NodeID) error) (vector.Datum, error) {
-	if err := c.checkOperator(level); err != nil {
+func (c *call) changeNode(change func(context.Context, schema.NodeID) error) (vector.Datum, error) {
+	if err := c.checkOperator(); err != nil {
 		return vector.NullDatum, err
 	}
 	id, err := c.number(0), cluster.ErrNoNode
@@ -168,7 +165,7 @@ func refusalError(err error) error {
 
 // rotateSecret is rotate_secret. Like a change of a node's state, it is not undone by a rollback.
 func (c *call) rotateSecret() (vector.Datum, error) {
-	if err := c.checkOperator(0); err != nil {
+	if err := c.checkOperator(); err != nil {
 		return vector.NullDatum, err
 	}
 	if c.RotateSecret == nil {

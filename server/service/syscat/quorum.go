@@ -11,18 +11,10 @@ import (
 
 // This file judges from the leaders' answers whether the cluster can do without a node.
 
-// legacyMaxLag is how many entries a replica may lack while leaders of earlier releases, which do not
-// set ReplicaInfo.IsBehind, may be running.
-const legacyMaxLag = 256
-
-func isBehind(view *cluster.View, g *replica.GroupInfo, r replica.ReplicaInfo) bool {
-	return r.IsBehind || view.Level() < cluster.LevelReplicaLag && (r.Match+legacyMaxLag < g.Committed || r.Match+1 < g.First)
-}
-
 // votersCatchingUp counts a group's voters that run, but are behind.
 func votersCatchingUp(view *cluster.View, g *replica.GroupInfo) (count int) {
 	for _, r := range g.Replicas {
-		if !r.Learner && r.Active && view.Up(schema.ReplicaNode(r.ID)) && isBehind(view, g, r) {
+		if !r.Learner && r.Active && view.Up(schema.ReplicaNode(r.ID)) && r.IsBehind {
 			count++
 		}
 	}
@@ -56,7 +48,7 @@ func needFor(node *cluster.Node, view *cluster.View, groups []replica.GroupInfo)
 		}
 		voters := slices.DeleteFunc(slices.Clone(g.Replicas), func(r cluster.Replica) bool { return !r.Voter() })
 		others := slices.DeleteFunc(slices.Clone(info.Replicas), func(r replica.ReplicaInfo) bool {
-			return schema.ReplicaNode(r.ID) == node.ID || r.Learner || !r.Active || isBehind(view, &info, r)
+			return schema.ReplicaNode(r.ID) == node.ID || r.Learner || !r.Active || r.IsBehind
 		})
 		n.add(len(voters), len(others))
 	}

@@ -91,7 +91,7 @@ func (c *call) terminateBackend() (vector.Datum, error) {
 
 // reloadConfiguration is pg_reload_conf, for all nodes. As in PostgreSQL, a bad file does not make it fail.
 func (c *call) reloadConfiguration() (vector.Datum, error) {
-	if err := c.checkOperator(0); err != nil {
+	if err := c.checkOperator(); err != nil {
 		return vector.NullDatum, err
 	}
 	for _, failure := range c.monitor.Reload(c.q.Go, monitor.ReloadRequest{Files: true}) {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/base/background"
 	"github.com/dejaq/fasti/kv/column/vector"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/server/service/monitor"
@@ -47,7 +46,7 @@ func (r *Reader) workRows(e *emitter) error {
 
 // controlWork is hold_work, run_work and await_idle. A rollback does not undo them.
 func (c *call) controlWork() (vector.Datum, error) {
-	if err := c.checkOperator(cluster.LevelScheduledCommits); err != nil {
+	if err := c.checkOperator(); err != nil {
 		return vector.NullDatum, err
 	}
 	if c.sig.Name == "run_work" {

@@ -20,7 +20,7 @@ import (
 
 // SettleDueIndexes gives up the due indexes that are spare, and builds those that lack entries. It finds work
 // after an upgrade, a restore or a crash. A table that is busy is left to the next call.
-func SettleDueIndexes(ctx context.Context, e *statement.Engine, level uint32) {
+func SettleDueIndexes(ctx context.Context, e *statement.Engine) {
 	for _, t := range e.Catalog.View().Tables() {
 		var err error
 		switch d, isQueue := t.Due(); {
@@ -29,7 +29,7 @@ func SettleDueIndexes(ctx context.Context, e *statement.Engine, level uint32) {
 			err = inBackground(ctx, func(ctx context.Context, locking txn.Locking) error {
 				return finishLeft(ctx, e, locking, indexWork{table: t.ID, index: d.Index.ID})
 			})
-		case !ddl.NeedsDueSettled(t, level):
+		case !ddl.NeedsDueSettled(t):
 		case d.Index.Unbuilt != "":
 			err = buildDueIndexInBackground(ctx, e, t.ID)
 		default:

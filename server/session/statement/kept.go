@@ -6,7 +6,6 @@ import (
 
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/service/kept"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -18,12 +17,11 @@ import (
 // change, because the positions of dropped sequences are gone afterwards.
 func (r *Runner) endingsAfter(ctx context.Context, c *schema.Change, tag string) kept.Endings {
 	keepFor := r.Vars.Values().KeepDropped
-	if keepFor == 0 || r.Engine.Kept == nil || !r.Engine.Kept.IsAvailable() {
+	if keepFor == 0 || r.Engine.Kept == nil {
 		return r.tx.endings
 	}
 	return r.tx.endings.With(kept.Statement{
 		Before: r.View(), Committed: r.Engine.Catalog.View(), Change: c, Tag: tag, KeepFor: keepFor,
-		MayStoreLosses: r.Engine.Cluster.View().Level() >= cluster.LevelKeptLosses,
 		Position: func(o *schema.Object) (schema.SequencePosition, error) {
 			last, called, err := r.Sequences.State(ctx, uint32(o.ID))
 			return schema.SequencePosition{ID: o.ID, Last: last, Called: called}, err

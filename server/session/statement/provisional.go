@@ -8,7 +8,6 @@ import (
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/executor/delegate"
 	"github.com/dejaq/fasti/kv/txn"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -55,9 +54,7 @@ func (r *Runner) provisionalFacts(p *Plan) facts {
 	}
 	// The site commits before this node has encoded the rows, so a conversion must not be able to fail.
 	mayFailLate := p.Writes && p.Fields != nil && settings.ClientEncoding != nil
-	level := r.Engine.Cluster.View().Level()
-	isUnderstood := (!x.SendsSession || level >= cluster.LevelDelegatedSession) && (!x.KeepsReferences || level >= cluster.LevelKeptReferences)
-	return repeatable | portable.when(x.MayDelegate() && settings.Pushdown && isUnderstood && !mayFailLate)
+	return repeatable | portable.when(x.MayDelegate() && settings.Pushdown && !mayFailLate)
 }
 
 // mayCheckAtCommit reports whether the running statement can leave the foreign keys of some tables to its commit.

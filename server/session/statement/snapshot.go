@@ -135,14 +135,11 @@ func (r *Runner) ReleaseSnapshot() {
 	}
 }
 
-// levelSnapshotExpiry is the cluster level from which every node can read the name of a snapshot with an expiry time.
-const levelSnapshotExpiry = 13
-
 // ExportSnapshot exports the snapshot of a transaction. Its importers judge by expiry whether a row has expired,
 // however late they begin. That time is the last part of the name.
 func (e *Engine) ExportSnapshot(t *txn.Txn, expiry time.Time) (string, error) {
 	name, err := t.ExportSnapshot()
-	if err == nil && e.Cluster.View().Level() >= levelSnapshotExpiry {
+	if err == nil {
 		name += "-" + strconv.FormatInt(expiry.UnixMicro(), 10)
 	}
 	return name, err

@@ -3,7 +3,6 @@ package statement
 import (
 	"context"
 
-	"github.com/dejaq/fasti/server/protocol/settings"
 	"github.com/dejaq/fasti/server/service/monitor"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
@@ -24,9 +23,6 @@ func (r *Runner) AlterSystem(ctx context.Context, st *ast.AlterSystem) error {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to perform ALTER SYSTEM RESET ALL")
 	case !a.IsSuperuser:
 		return errMayNotSet(st.Set.Name)
-	}
-	if err := r.checkLevel(settings.SystemLevel, "ALTER SYSTEM"); err != nil {
-		return err
 	}
 	if err := r.storeSystemValue(ctx, st.Set); err != nil {
 		return err

@@ -450,9 +450,6 @@ func (m *memMorsel) DecodeSel(col int, rows []uint16, out *vector.Vector) error 
 	return nil
 }
 
-// ClusterLevel allows no stored format that has a level.
-func (m *Mem) ClusterLevel() uint32 { return 0 }
-
 // BuildIndex does nothing: there are no entries.
 func (m *Mem) BuildIndex(context.Context, *schema.Table, schema.Index, txn.Derive) (schema.Timestamp, error) {
 	return 1, nil

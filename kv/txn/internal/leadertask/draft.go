@@ -14,7 +14,6 @@ import (
 	"github.com/dejaq/fasti/kv/txn/internal/fill"
 	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -32,9 +31,9 @@ func (l *Leaders) CloseDraftsWith(newCloser func(*schema.Table) DraftCloser) {
 	l.newCloser.Store(&newCloser)
 }
 
-// DraftPacker returns the fill.Options.EndRound that packs a draft, or nil if its rows cannot be packed yet.
+// DraftPacker returns the fill.Options.EndRound that packs a draft, or nil if its rows cannot be packed.
 func (l *Leaders) DraftPacker(t *schema.Table) func(ctx context.Context, rows int64, jobs int) error {
-	if c, err := l.Sites.Local.Codec(t); err != nil || !c.Packs() || l.Sites.Local.View().Level() < cluster.LevelTableHorizons {
+	if c, err := l.Sites.Local.Codec(t); err != nil || !c.Packs() {
 		return nil
 	}
 	p := &draftPacker{leaders: l, table: t}

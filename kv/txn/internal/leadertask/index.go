@@ -21,7 +21,7 @@ const methodPackIndex = "site.pack-index"
 // PackNewIndex has the leaders build position lists for the only index of t, and returns the shards that
 // therefore need no entries. The caller keeps writers out of the table, and view has all its shards.
 func (l *Leaders) PackNewIndex(ctx context.Context, view *cluster.View, t *schema.Table) (map[schema.ShardID]bool, error) {
-	if view.Level() < cluster.LevelPackedIndexes || !packedindex.CanPack(t, &t.Indexes[0]) {
+	if !packedindex.CanPack(t, &t.Indexes[0]) {
 		return nil, nil
 	}
 	groups, packed := l.Sites.GroupsWith(nil, view.AllShards(t.Storage())), map[schema.ShardID]bool{}

@@ -14,7 +14,6 @@ import (
 	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/kv/txn/tablelock"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -103,9 +102,6 @@ func (l *Leaders) AwaitCommits(ctx context.Context, groups []*route.Group, stora
 // ReadBarriers is AwaitCommits for the commits up to a timestamp that the caller holds.
 func (l *Leaders) ReadBarriers(ctx context.Context, groups []*route.Group, storage schema.TableID, ts schema.Timestamp) error {
 	return txnerr.FromGroup(remotescan.InParallel(ctx, len(groups), func(ctx context.Context, i int) error {
-		if l.Sites.Local.View().Level() < cluster.LevelTableBarrier {
-			return groups[i].ReadBarrier(ctx, ts)
-		}
 		return groups[i].TableBarrier(ctx, ts, storage)
 	}))
 }

@@ -45,8 +45,8 @@ type LockedRow struct {
 	IsRepeated bool
 }
 
-// LockRow locks a row at its leader if it exists, and reads it. It needs no read timestamp, but
-// cluster.LevelLockRow. The row may be locked even after an error.
+// LockRow locks a row at its leader if it exists, and reads it. It needs no read timestamp.
+// The row may be locked even after an error.
 func (e *Env) LockRow(ctx context.Context, g *route.Group, l *RowLock) (row LockedRow, err error) {
 	copies := 0
 	err = g.Call(ctx, lockRowMethod, func(w *wire.Writer) {

@@ -13,7 +13,6 @@ import (
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -132,9 +131,6 @@ func (st *Statement) scanSites(ctx context.Context, s *scan, p *scanPlan) (err e
 
 func (st *Statement) openStreams(s *scan, p *scanPlan, mode scanMode, together bool) error {
 	spec, kinds, network := p.spec, entryColumns(), st.Env.Router.Network()
-	if st.Local.View.Level() < cluster.LevelKeyRanges {
-		spec.KeyRanges = nil // the caller filters the rows anyway
-	}
 	if mode != sendLocators {
 		kinds = read.KindsOf(spec.Table, spec.Columns)
 	}

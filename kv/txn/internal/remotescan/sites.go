@@ -14,7 +14,6 @@ import (
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/kv/txn/internal/writebuf"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -132,7 +131,6 @@ func (st *Statement) encodeRead(point *read.Point, groups []*route.Group) ([]byt
 		return w.B, nil
 	}
 	route.WriteTable(&w, tbl)
-	siteIndexes := st.Local.View.Level() >= cluster.LevelSiteIndexes
-	err := writes.Encode(&w, writebuf.Table{Storage: point.Storage, Packed: packed}, groups, siteIndexes)
+	err := writes.Encode(&w, writebuf.Table{Storage: point.Storage, Packed: packed}, groups)
 	return w.B, err
 }

@@ -36,7 +36,7 @@ func writeSpec(w *wire.Writer, s *read.Spec) {
 	w.Len(s.Order.Skip)
 	w.Len(s.Order.Groups)
 	w.Len(min(s.Order.Wanted, math.MaxInt32))
-	hasKeyRanges := s.KeyRanges != nil // only from cluster.LevelKeyRanges on
+	hasKeyRanges := s.KeyRanges != nil
 	if len(s.Leads) > 1 || hasKeyRanges {
 		writeDatums(w, s.Leads)
 	}

@@ -96,7 +96,7 @@ func TestEncode(t *testing.T) {
 		require.NoError(t, f.put(strconv.Itoa(i)))
 		f.buf.Seen = f.buf.End()
 		var w wire.Writer
-		require.NoError(t, f.buf.set.Encode(&w, tbl, []*route.Group{f.buf.Group}, true))
+		require.NoError(t, f.buf.set.Encode(&w, tbl, []*route.Group{f.buf.Group}))
 		require.Equal(t, i > f.env.SortWalks, len(w.B) < SiteIndexBytes)
 		in, err := f.env.Decode(wire.NewReader(w.B), f.buf.set.Txn, f.router)
 		require.NoError(t, err)

@@ -12,15 +12,15 @@ import (
 )
 
 // Encode appends the writes to a table in some groups, as the current statement sees them. They must
-// be the end of the message. siteIndexes says that the receiver is able to keep an index of them.
-func (s *Set) Encode(w *wire.Writer, tbl Table, groups []*route.Group, siteIndexes bool) (err error) {
+// be the end of the message.
+func (s *Set) Encode(w *wire.Writer, tbl Table, groups []*route.Group) (err error) {
 	var updates []*indexUpdate
 	for _, buf := range s.Buffers {
 		if !buf.isIn(groups) {
 			continue
 		}
 		var u *indexUpdate
-		if siteIndexes && s.bytes >= SiteIndexBytes {
+		if s.bytes >= SiteIndexBytes {
 			u, err = buf.nextIndexUpdate(tbl)
 		}
 		if u != nil {

@@ -13,10 +13,6 @@ import (
 )
 
 const (
-	// Level is the cluster level that a schedule needs. An earlier manager would take no backups.
-	Level = 9
-	// LevelThinning is the level that Settings.ThinAfter needs. An earlier manager would forget it.
-	LevelThinning = 13
 	// The pause after a failed backup begins with firstRetry, and doubles up to maxDoublings times.
 	firstRetry   = 15 * time.Second
 	maxDoublings = 7

@@ -7,18 +7,13 @@ import (
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/server/protocol/pgoutput"
-	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 )
 
 // EmitMessage is pg_logical_emit_message. As in PostgreSQL, any role may call it. The message gets its position
 // only at its commit, so the result is an earlier one, which follows all commits before the call.
 func (s *Session) EmitMessage(q *op.Context, args []vector.Datum) (vector.Datum, error) {
-	if view := s.engine.Cluster.View(); view.Level() < cluster.LevelLogicalMessages {
-		return vector.NullDatum, sqlerr.New(sqlerr.FeatureNotSupported, "pg_logical_emit_message is not supported %s", view.UntilLevelRises())
-	}
 	position, err := s.engine.Feeds.Now(q.Go)
 	if err != nil {
 		return vector.NullDatum, s.r.Translate(err)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/cluster/feed"
-	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/protocol/pgoutput"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -38,8 +37,6 @@ func (s *Session) holder() feed.Holder {
 // create makes a slot at the timestamp that snapshot takes, and returns that.
 func (s *Session) create(ctx context.Context, c *Command, snapshot func(context.Context) (schema.Timestamp, error)) (schema.Timestamp, error) {
 	switch {
-	case s.engine.Cluster.View().Level() < cluster.LevelChangeFeeds:
-		return 0, sqlerr.New(sqlerr.FeatureNotSupported, "a replication slot is not supported %s", s.engine.Cluster.View().UntilLevelRises())
 	case c.slot == "" || len(c.slot) > maxNameBytes || strings.Trim(c.slot, "abcdefghijklmnopqrstuvwxyz0123456789_") != "":
 		return 0, sqlerr.New(sqlerr.InvalidName, "invalid replication slot name \"%s\"", c.slot).
 			WithHint("A name has 1 to %d lower case letters, digits and underscores.", maxNameBytes)

@@ -62,9 +62,6 @@ func Call(s Session, q *op.Context, sig *function.Signature, argTypes []types.Ty
 	for i, d := range args {
 		c.Args = append(c.Args, expr.Const{Value: d, T: argTypes[i]})
 	}
-	if !s.Engine.Kept.IsAvailable() {
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "%s is not supported %s", sig.Name, s.Engine.Cluster.View().UntilLevelRises())
-	}
 	leave, err := s.EnterCall(q, sig.Name)
 	if err != nil {
 		return nil, err
