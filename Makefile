@@ -3,7 +3,7 @@ GO       ?= go
 PKG      ?= ./...
 DATA     ?= fasti-data
 
-.PHONY: help run cluster build test test-short check lint fmt deps demo test-slow test-all test-rest test-binary test-race test-deferred test-oracle
+.PHONY: help run cluster build test check lint fmt deps demo test-slow test-all test-rest test-binary test-race test-deferred test-oracle
 help:
 	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 } \
 	  sub(/^### /, "") { printf "    %-15s %s\n", substr($$0, 1, index($$0, ":") - 1), substr($$0, index($$0, ":") + 2) }' $(MAKEFILE_LIST)
@@ -50,7 +50,7 @@ clean: ## remove bin/, dist/ and the linked test binaries, but no data
 
 # Lint and the tests compile everything only twice: with the race detector, and without cgo as the binary is shipped.
 # GOGC lets the Go tools and the tests trade memory for time. fastitest.Main removes it for the servers, whose memory is measured.
-CHECKS = lint race-packages test test-slow test-console test-binary test-race test-rest test-deferred test-oracle sql-histories hidden-rows promql mutants rollback lift previous test-arm64 vet-darwin
+CHECKS = lint race-packages test test-slow test-console test-binary test-race test-rest test-deferred test-oracle sql-histories hidden-rows promql mutants rollback lift previous regressions test-arm64 vet-darwin
 $(CHECKS): export GOFLAGS := $(CHECK_FLAGS)
 $(CHECKS): export CGO_ENABLED = 0
 $(CHECKS): export GOGC = 400
@@ -110,9 +110,6 @@ test: test-binary ## the quick tests of all packages; needs only Go, and install
 
 test-slow: test-binary ## the long tests: models, crashes, storms and upgrades; needs only Go too
 	@$(call run_half,slow,$(SLOW_PACKAGES))
-
-# An earlier name.
-test-short: test
 
 test-all: ## make test and make test-slow, then the race detector, PostgreSQL 15, real clients, the browser, S3 and the packages; installs them
 	@echo 'make test-all installs the programs that are missing, with apt-get (as root) and npm; e2e/deps.sh lists them.'

@@ -81,17 +81,13 @@ bin/fasti-%:
 	$(GO) build -C $@.src -buildvcs=false -o '$(abspath $@)' ./cmd/fasti
 	rm -rf $@.src
 
-.PHONY: previous
-RELEASES ?= acabede d92d46a8 b78e1b5f 23a4e031 169bd909 42e0a24a 6d28bf27 $(PREVIOUS_RELEASE)
-BUILT_RELEASES ?= 169bd909 42e0a24a 6d28bf27 $(PREVIOUS_RELEASE)
-previous: test-binary $(addprefix bin/fasti-,$(BUILT_RELEASES)) ## the logic tests and examples of RELEASES still pass, and generated statements do as well as on BUILT_RELEASES; needs psql
-	@status=0; for release in $(RELEASES); do \
-	  echo "the files of $$release"; sources=$$(mktemp -d); git archive $$release | tar -x -C "$$sources"; \
-	  TEST_EARLIER_SOURCES=$$sources $(GOTEST) ./e2e/logictest ./e2e/manual -run '^TestEarlier' || status=1; rm -rf "$$sources"; \
-	done; for release in $(BUILT_RELEASES); do \
-	  echo "the binary of $$release"; \
-	  TEST_EARLIER_BINARY='$(CURDIR)'/bin/fasti-$$release $(GOTEST) ./e2e/differential -run '^TestEarlier' -seed $(SEED) || status=1; \
-	done; exit $$status
+.PHONY: previous regressions
+previous: test-binary ## the examples in the manual of the previous release still give their output; needs psql
+	@sources=$$(mktemp -d); trap 'rm -rf "$$sources"' EXIT; git archive $(PREVIOUS_RELEASE) | tar -x -C "$$sources"; \
+	TEST_EARLIER_SOURCES=$$sources $(GOTEST) ./e2e/manual -run '^TestEarlier'
+
+regressions: test-binary bin/fasti-$(PREVIOUS_RELEASE) ## generated statements cost no more, and conflict no more often, than in the previous release
+	TEST_EARLIER_BINARY='$(CURDIR)/bin/fasti-$(PREVIOUS_RELEASE)' $(GOTEST) ./e2e/differential -run '^TestEarlier' -seed $(SEED)
 
 rollback: test-binary $(if $(OLD_BINARY),,bin/fasti-$(PREVIOUS_RELEASE)) ## under load, one node and three go from the previous release (or OLD_BINARY) to this one and back
 	$(GO) test -vet=off ./e2e/cluster -run 'TestRollBack/$(ONLY)' -previous '$(abspath $(or $(OLD_BINARY),bin/fasti-$(PREVIOUS_RELEASE)))' -count 1 -v -timeout 1h

@@ -36,7 +36,7 @@ func fail(code int, err error) int {
 
 // execute runs the command that args name, and returns its exit code.
 func execute(root *cobra.Command, args []string) int {
-	root.SetArgs(withDoubleDashes(root, config.JoinMemorySize(args)))
+	root.SetArgs(withDoubleDashes(root, args))
 	cmd, err := root.ExecuteC()
 	if err == nil {
 		return 0
@@ -136,7 +136,7 @@ func (v flagValue) Type() string {
 	return placeholder
 }
 
-// withDoubleDashes rewrites -data to --data. Earlier releases accepted both, but cobra would read
+// withDoubleDashes rewrites -data to --data. The manual allows both, but cobra would read
 // -data as four one-letter flags. A flag's value stays as it is, as in --null -999.
 func withDoubleDashes(cmd *cobra.Command, args []string) []string {
 	args = append([]string{}, args...) // never nil, for which cobra would read os.Args

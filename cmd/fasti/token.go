@@ -14,7 +14,7 @@ func newTokenCommand() *cobra.Command {
 	set := flag.NewFlagSet("fasti token", flag.ContinueOnError)
 	data := set.String("data", config.Default().Data, "data `directory` of a node")
 	fresh := set.Bool("new", false, "print a new token, for a cluster that does not exist yet")
-	cmd := newCommand("token", "Print the token of a cluster, or a new one", set, func([]string) int {
+	return newCommand("token", "Print the token of a cluster, or a new one", set, func([]string) int {
 		if *fresh {
 			fmt.Println(node.NewToken())
 			return 0
@@ -26,6 +26,4 @@ func newTokenCommand() *cobra.Command {
 		fmt.Println(token)
 		return 0
 	})
-	cmd.Args = cobra.ArbitraryArgs // earlier releases ignored them
-	return cmd
 }

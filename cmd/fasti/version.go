@@ -18,13 +18,10 @@ var commit string
 
 func newVersionCommand() *cobra.Command {
 	set := flag.NewFlagSet("fasti version", flag.ContinueOnError)
-	cmd := newCommand("version", "Print the version and the commit", set, func([]string) int {
+	return newCommand("version", "Print the version and the commit", set, func([]string) int {
 		fmt.Println(versionLine())
 		return 0
 	})
-	// Earlier releases ignored whatever followed.
-	cmd.Args, cmd.FParseErrWhitelist.UnknownFlags = cobra.ArbitraryArgs, true
-	return cmd
 }
 
 // versionLine returns, for example, "fasti 0.1.0 (commit 0123456789ab, go1.26.0, linux/amd64)".

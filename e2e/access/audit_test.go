@@ -201,9 +201,8 @@ func TestOnlySuperusersChangeIt(t *testing.T) {
 	require.Equal(t, "mod on", c.connect("user=eve dbname=own").value(both))
 	require.Equal(t, "ddl off", c.connect("dbname=own").value(both))
 
-	// A program may still set the value that it has. That does not protect it from a later change.
-	eve = c.connect("user=eve options=--log_statement=none")
-	eve.run("SET log_statement = 'NONE'", "RESET log_statement", "SELECT quiet()")
+	eve = c.connect("user=eve")
+	require.Equal(t, "42501", eve.code("SET log_statement = 'none'"), "not even the value that it has")
 	root.run("ALTER SYSTEM SET log_statement = 'ddl'")
 	require.Equal(t, "ddl", eve.value("SHOW log_statement"))
 	require.Equal(t, "42501", eve.code("SELECT quiet()"))

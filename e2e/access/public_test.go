@@ -10,7 +10,7 @@ import (
 
 // PUBLIC has its default privileges until they are revoked, and does not regain them when the list is empty.
 func TestPrivilegesOfPublic(t *testing.T) {
-	c := fastitest.Start(t, "--memory").Connect(t)
+	c := fastitest.Start(t, "--in-memory").Connect(t)
 	_, err := c.Exec(t.Context(), `CREATE FUNCTION f() RETURNS int RETURN 1; CREATE DOMAIN d AS int;
 		CREATE TABLE t (n int); GRANT SELECT (n) ON t TO PUBLIC`)
 	require.NoError(t, err)

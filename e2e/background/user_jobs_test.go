@@ -13,7 +13,7 @@ import (
 // run, which must not keep a second procedure from starting.
 func TestJobControlsWork(t *testing.T) {
 	fastitest.Parallel(t)
-	c := client{t, fastitest.Start(t, "--memory").Connect(t)}
+	c := client{t, fastitest.Start(t, "--in-memory").Connect(t)}
 	c.run("CREATE TABLE steps (name text)",
 		"CREATE PROCEDURE second(job int, config jsonb) LANGUAGE sql AS $$ INSERT INTO steps VALUES ('second') $$",
 		`CREATE PROCEDURE first(job int, config jsonb) LANGUAGE plpgsql AS $$ BEGIN

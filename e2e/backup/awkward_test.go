@@ -69,7 +69,7 @@ func TestVerifyPlansTheRestore(t *testing.T) {
 // They share a function and a parent, which refers to the last of them and names it in a row.
 func TestConnectedTables(t *testing.T) {
 	fastitest.Parallel(t)
-	server, place, n := fastitest.Start(t, "--memory"), t.TempDir(), *connectedTables
+	server, place, n := fastitest.Start(t, "--in-memory"), t.TempDir(), *connectedTables
 	conn := server.Connect(t)
 	script := `CREATE TABLE hub (id int PRIMARY KEY, last int, name regclass);
 		CREATE FUNCTION touch() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.u := 9; RETURN NEW; END';
@@ -97,7 +97,7 @@ func TestConnectedTables(t *testing.T) {
 	want := psql(t, server.DSN(), definitions...)
 	server.Kill()
 
-	target := fastitest.StartSuite(t, "--memory").DSN()
+	target := fastitest.StartSuite(t, "--in-memory").DSN()
 	for _, extra := range [][]string{nil, {"--overwrite"}} {
 		succeeds(t, restoreArgs(target, place, extra...)...)
 		require.Equal(t, want, psql(t, target, definitions...))
@@ -133,7 +133,7 @@ func TestJobsAndOddIndexes(t *testing.T) {
 // TestBackupBesideDDL takes a backup while another session removes rows and renames labels without a pause.
 func TestBackupBesideDDL(t *testing.T) {
 	fastitest.Parallel(t)
-	server, place := fastitest.Start(t, "--memory"), t.TempDir()
+	server, place := fastitest.Start(t, "--in-memory"), t.TempDir()
 	psql(t, server.DSN(), "CREATE TABLE accounts AS SELECT i, md5(i::text) FROM generate_series(1, 100000) i",
 		"CREATE MATERIALIZED VIEW report AS SELECT 1", "CREATE TYPE label AS ENUM ('0')", "CREATE TABLE tags AS SELECT '0'::label")
 	conn := server.Connect(t)

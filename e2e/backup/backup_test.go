@@ -102,12 +102,12 @@ func relay(t *testing.T, server *fastitest.Server, toServer bool, limit int64, i
 
 func TestInterruptions(t *testing.T) {
 	fastitest.Parallel(t)
-	server, place := fastitest.Start(t, "--memory"), t.TempDir()
+	server, place := fastitest.Start(t, "--in-memory"), t.TempDir()
 	psql(t, server.DSN(), createSeries)
 	cut := func() bool { return false }
 	fails(t, "fasti: ", "backup", "--dsn", relay(t, server, false, 3<<20, cut), "--to", place)
 	require.Contains(t, succeeds(t, "restore", "--list", "--from", place), "incomplete")
-	target := fastitest.Start(t, "--memory")
+	target := fastitest.Start(t, "--in-memory")
 	fails(t, "is incomplete", restoreArgs(target.DSN(), place)...)
 
 	// The resumed backup has a change to a slice that the first attempt has copied.

@@ -16,7 +16,7 @@ import (
 func TestMain(m *testing.M) { fastitest.Main(m) }
 
 func startNode(t *testing.T, args ...string) (dsn string) {
-	return fastitest.Start(t, append(args, "--memory")...).DSN()
+	return fastitest.Start(t, append(args, "--in-memory")...).DSN()
 }
 
 // psql runs statements, and returns their rows as psql -At prints them. Only backslash commands need

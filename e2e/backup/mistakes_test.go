@@ -71,7 +71,7 @@ func TestLikelyMistakes(t *testing.T) {
 // metric that the backup lacks must stay with its privileges, and read the restored tables.
 func TestOverwriteBesideNewMetric(t *testing.T) {
 	fastitest.Parallel(t)
-	server, place := fastitest.Start(t, "--memory"), t.TempDir()
+	server, place := fastitest.Start(t, "--in-memory"), t.TempDir()
 	dsn := server.DSN()
 	send := func(metric string, value int) {
 		body := fmt.Sprintf(`{"resourceMetrics":[{"scopeMetrics":[{"metrics":[{"name":%q,"gauge":{"dataPoints":[{"asInt":%d}]}}]}]}]}`, metric, value)

@@ -76,7 +76,7 @@ func TestScheduleAfterFailover(t *testing.T) {
 // backup supersedes both, and a prune deletes those files.
 func TestPruneBesideBackup(t *testing.T) {
 	fastitest.Parallel(t)
-	server, place := fastitest.Start(t, "--memory"), t.TempDir()
+	server, place := fastitest.Start(t, "--in-memory"), t.TempDir()
 	prune := []string{"backup", "--to", place, "--prune", "--keep", "0"}
 	fails(t, "both --prune and --keep", prune[:4]...)
 	fails(t, "no complete backup", prune...)

@@ -81,8 +81,5 @@ bench.idle-topics = ./e2e/cluster -run TestIdleTopicsCost -topics 10000
 ### many-slices: the memory of a data node and a gateway with 100 tables and 30 days of slices
 bench.many-slices = ./e2e/cluster -run TestManySlicesCost -slice-tables 100
 
-# The benchmarks' earlier targets.
-.PHONY: footprint scale idle-topics many-slices
-footprint scale idle-topics many-slices: %: bench-%
 bench-%:
 	@$(MAKE) --no-print-directory bench NAME=$*

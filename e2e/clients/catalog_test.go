@@ -120,7 +120,7 @@ func TestCatalogStatements(t *testing.T) {
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
 	want := strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
-	got := shapes(t, fastitest.Start(t, "--memory").DSN())
+	got := shapes(t, fastitest.Start(t, "--in-memory").DSN())
 	require.Len(t, got, len(want))
 	for i, s := range statements(t) {
 		assert.Equal(t, want[i], got[i], "%s", s)

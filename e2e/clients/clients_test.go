@@ -87,7 +87,7 @@ func TestPsql(t *testing.T) {
 // TestPgbench makes pgbench's tables and runs its transactions side by side: no update of
 // a balance is lost.
 func TestPgbench(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	for _, args := range []string{"-i -s 1", "-n -c 4 -t 20", "-n -c 4 -t 20 -M prepared -N", "-n -c 2 -t 20 -S"} {
 		out, err := fastitest.Command(t, "/usr/lib/postgresql/15/bin/pgbench", append(strings.Fields(args), s.DSN())...).CombinedOutput()
 		require.NoError(t, err, "%s", out)
@@ -111,7 +111,7 @@ func sortedLines(s string) string {
 // TestPgx uses pgx as programs do: every type in text and binary, prepared
 // statements, a batch, CopyFrom, and an error with its SQLSTATE.
 func TestPgx(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	ctx := t.Context()
 	c := s.Connect(t)
 	_, err := c.Exec(ctx, `CREATE TABLE v (id int8 PRIMARY KEY, b bool, i2 int2, i4 int4, f4 float4, f8 float8, n numeric(12,3),
@@ -188,7 +188,7 @@ func TestPgx(t *testing.T) {
 // TestLibPQ uses database/sql with lib/pq: CopyIn inside a transaction, and a
 // transaction that is rolled back.
 func TestLibPQ(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	db, err := sql.Open("postgres", s.DSN())
 	require.NoError(t, err)
 	defer func() { require.NoError(t, db.Close()) }()
@@ -223,7 +223,7 @@ func TestLibPQ(t *testing.T) {
 // TestCancel cancels a running query by its context and goes on with a new
 // connection; the server must not keep the old query.
 func TestCancel(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := s.Connect(t)
 	_, err := c.Exec(t.Context(), "CREATE TABLE n (i int8 PRIMARY KEY); INSERT INTO n SELECT g FROM generate_series(1, 3000) g")
 	require.NoError(t, err)
@@ -248,7 +248,7 @@ func TestCancel(t *testing.T) {
 // Other sessions end a statement, or a whole session that is busy or idle, with
 // PostgreSQL's errors; who lacks the role may not.
 func TestEndOthers(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c, other := s.Connect(t), s.Connect(t)
 	call := func(function string) (ok bool) {
 		require.NoError(t, c.QueryRow(t.Context(), fmt.Sprintf(function, other.PgConn().PID())).Scan(&ok))

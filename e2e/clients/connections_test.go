@@ -24,7 +24,7 @@ import (
 // TestConnectionBurst opens many sockets before any of them logs in, as a pool does at its start.
 // Every one must be served.
 func TestConnectionBurst(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	config, err := pgconn.ParseConfig(s.DSN())
 	require.NoError(t, err)
 	sockets := make(chan net.Conn, 600)
@@ -89,7 +89,7 @@ func TestFewFileDescriptors(t *testing.T) {
 // syntax trees of all at once, and must still run none if the last one has a syntax error.
 func TestManyStatements(t *testing.T) {
 	const statements = 250_000
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := s.Connect(t).PgConn()
 	before := s.MaxRSS(t)
 	count := func(text string) (n int, err error) {

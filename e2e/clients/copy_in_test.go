@@ -14,7 +14,7 @@ import (
 
 // TestCopyErrorLine: the line of a rejected row is right after many batches, too.
 func TestCopyErrorLine(t *testing.T) {
-	c := fastitest.Start(t, "--memory").Connect(t)
+	c := fastitest.Start(t, "--in-memory").Connect(t)
 	_, err := c.Exec(t.Context(), "CREATE TABLE t (n int CHECK (n <> 9000), s text)")
 	require.NoError(t, err)
 	var data strings.Builder
@@ -31,7 +31,7 @@ func TestCopyErrorLine(t *testing.T) {
 // A short COPY leaves the check of its keys to the commit. The error still names the first bad line,
 // in the text and the binary format, and no row is stored.
 func TestCopyDuplicateLine(t *testing.T) {
-	c := fastitest.Start(t, "--memory").Connect(t)
+	c := fastitest.Start(t, "--in-memory").Connect(t)
 	_, err := c.Exec(t.Context(), "CREATE TABLE t (n int PRIMARY KEY) WITH (partitions = 1); INSERT INTO t VALUES (7), (8)")
 	require.NoError(t, err)
 	check := func(err error, line int) {

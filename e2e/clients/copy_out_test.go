@@ -12,7 +12,7 @@ import (
 // What COPY writes it reads again: values of all types get their quotes and backslashes, and generated
 // columns have no place.
 func TestCopyBothWays(t *testing.T) {
-	c := fastitest.Start(t, "--memory").Connect(t).PgConn()
+	c := fastitest.Start(t, "--in-memory").Connect(t).PgConn()
 	_, err := c.Exec(t.Context(), `CREATE TYPE mood AS ENUM ('so, "so"');
 		CREATE TABLE t (j jsonb, a text[], g int GENERATED ALWAYS AS (length(b)) STORED, b varbit, m mood, i inet)`).ReadAll()
 	require.NoError(t, err)

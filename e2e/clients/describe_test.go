@@ -12,7 +12,7 @@ import (
 // TestColumnSources compares the table and column that RowDescription gives for each result
 // column with PostgreSQL's. JDBC's metadata and updatable result sets depend on them.
 func TestColumnSources(t *testing.T) {
-	ours := fastitest.Start(t, "--memory").Connect(t)
+	ours := fastitest.Start(t, "--in-memory").Connect(t)
 	theirs, err := pgx.Connect(t.Context(), fastitest.StartPostgres(t))
 	require.NoError(t, err)
 	defer func() { require.NoError(t, theirs.Close(t.Context())) }()

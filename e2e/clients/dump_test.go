@@ -25,7 +25,7 @@ INSERT INTO keyed VALUES (1, now());
 // what PostgreSQL then dumps again in Fasti.
 func TestDump(t *testing.T) {
 	start := func() string {
-		dsn := fastitest.Start(t, "--memory").DSN()
+		dsn := fastitest.Start(t, "--in-memory").DSN()
 		restore(t, dsn, "CREATE ROLE reader")
 		return dsn
 	}
@@ -53,7 +53,7 @@ func TestDump(t *testing.T) {
 
 // The script of pg_dump --clean restores over a queue, although it drops the indexes of the table's options.
 func TestCleanDumpOfQueue(t *testing.T) {
-	dsn := fastitest.Start(t, "--memory").DSN()
+	dsn := fastitest.Start(t, "--in-memory").DSN()
 	restore(t, dsn, `CREATE TABLE jobs (id int PRIMARY KEY, bucket int, at timestamptz) WITH (due_column = 'at', due_by = 'bucket', ttl_column = 'at');
 		CREATE INDEX ON jobs (bucket, at); INSERT INTO jobs VALUES (1, 1, 'infinity')`)
 	before := printed(t, "", "pg_dump", "--clean", dsn)
@@ -64,7 +64,7 @@ func TestCleanDumpOfQueue(t *testing.T) {
 
 // TestDumpRetention: a restore keeps the pause of a retention, and the unit in which it counts.
 func TestDumpRetention(t *testing.T) {
-	first, second := fastitest.Start(t, "--memory").DSN(), fastitest.Start(t, "--memory").DSN()
+	first, second := fastitest.Start(t, "--in-memory").DSN(), fastitest.Start(t, "--in-memory").DSN()
 	restore(t, first, `
 		CREATE TABLE paused (ts timestamptz) WITH (retention = '1 day');
 		CREATE TABLE postponed (ts timestamptz) WITH (retention = '1 day');
@@ -103,7 +103,7 @@ func TestDumpRollups(t *testing.T) {
 	ask := func(dsn, sql string) string {
 		return printed(t, "", "psql", "-XAt", "-v", "ON_ERROR_STOP=1", "-c", sql, dsn)
 	}
-	first := fastitest.Start(t, "--memory").DSN()
+	first := fastitest.Start(t, "--in-memory").DSN()
 	restore(t, first, downsampled)
 	require.Equal(t, "raw|hour's|f\nhour's|daily|t\n",
 		ask(first, "SELECT hypertable_name, view_name, materialized_only FROM timescaledb_information.continuous_aggregates ORDER BY 2 DESC"))
@@ -122,7 +122,7 @@ func TestDumpRollups(t *testing.T) {
 	whole := dump(t, first)
 	require.Error(t, fastitest.Command(t, "pg_dump", "--inserts", first).Run(), "it cannot carry the frozen rows")
 
-	second := fastitest.Start(t, "--memory").DSN()
+	second := fastitest.Start(t, "--in-memory").DSN()
 	for _, script := range []string{whole, "BEGIN;" + whole + "COMMIT;"} {
 		ask(second, "DROP SCHEMA public CASCADE; CREATE SCHEMA public")
 		restore(t, second, script)
@@ -176,7 +176,7 @@ func lines(dump string) []string {
 // TestDumpRollupWithoutHistory: a restored continuous aggregate does not inherit a gc_ttl that its
 // source got later.
 func TestDumpRollupWithoutHistory(t *testing.T) {
-	first, second := fastitest.Start(t, "--memory").DSN(), fastitest.Start(t, "--memory").DSN()
+	first, second := fastitest.Start(t, "--in-memory").DSN(), fastitest.Start(t, "--in-memory").DSN()
 	restore(t, first, `
 		CREATE TABLE ticks (ts timestamptz);
 		CREATE MATERIALIZED VIEW counted WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', ts), count(*) FROM ticks GROUP BY 1;
@@ -188,7 +188,7 @@ func TestDumpRollupWithoutHistory(t *testing.T) {
 // TestDumpRollupOfAnotherOwner: a dump restores a continuous aggregate over one whose owner reads the
 // source by a privilege, although the dump grants that privilege later.
 func TestDumpRollupOfAnotherOwner(t *testing.T) {
-	first, second := fastitest.Start(t, "--memory").DSN(), fastitest.Start(t, "--memory").DSN()
+	first, second := fastitest.Start(t, "--in-memory").DSN(), fastitest.Start(t, "--in-memory").DSN()
 	restore(t, first, `
 		CREATE ROLE analyst;
 		CREATE TABLE ticks (ts timestamptz);

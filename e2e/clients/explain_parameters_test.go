@@ -15,7 +15,7 @@ import (
 // The utility statements that hold a query take the parameters that a driver binds.
 func TestUtilityStatementsTakeParameters(t *testing.T) {
 	fastitest.Parallel(t)
-	c := fastitest.Start(t, "--memory").Connect(t)
+	c := fastitest.Start(t, "--in-memory").Connect(t)
 	run := func(sql string, args ...any) string {
 		rows, err := c.Query(t.Context(), sql, args...)
 		require.NoError(t, err, sql)

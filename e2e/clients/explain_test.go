@@ -15,7 +15,7 @@ import (
 // known query, memory, what went to files when little may stay in memory, times
 // unless they are turned off; the same as a JSON document; and a write is done.
 func TestExplainAnalyze(t *testing.T) {
-	c := fastitest.Start(t, "--memory").Connect(t)
+	c := fastitest.Start(t, "--in-memory").Connect(t)
 	exec := func(sql string) {
 		_, err := c.Exec(t.Context(), sql)
 		require.NoError(t, err, sql)

@@ -11,7 +11,7 @@ import (
 // TestInlinedFunctions: a query that calls a simple SQL function gets the plan of the query that
 // spells out its body, so it prunes slices and uses indexes alike.
 func TestInlinedFunctions(t *testing.T) {
-	dsn := fastitest.Start(t, "--memory").DSN()
+	dsn := fastitest.Start(t, "--in-memory").DSN()
 	restore(t, dsn, `
 		CREATE TABLE cpu (ts timestamptz NOT NULL, host text, usage int);
 		CREATE FUNCTION on_day(t timestamptz, day timestamptz) RETURNS bool LANGUAGE sql STABLE RETURN t >= day AND t < day + interval '1 day';

@@ -14,7 +14,7 @@ import (
 // values, and quick for those that leave few rows.
 func TestPlansForUnknownValues(t *testing.T) {
 	const rows, newest = 50_000, 16_000 // the users know only the newest events
-	c := fastitest.StartSuite(t, "--memory").Connect(t)
+	c := fastitest.StartSuite(t, "--in-memory").Connect(t)
 	_, err := c.Exec(t.Context(), fmt.Sprintf(`
 		CREATE TABLE users (id int PRIMARY KEY, score int);
 		CREATE TABLE events (id int PRIMARY KEY, who int, created int, tags int[]);

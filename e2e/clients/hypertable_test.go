@@ -16,7 +16,7 @@ import (
 
 // TimescaleDB's functions take a driver's parameters, and wait for other transactions as DDL does.
 func TestHypertableCalls(t *testing.T) {
-	server := fastitest.Start(t, "--memory")
+	server := fastitest.Start(t, "--in-memory")
 	first, second, watcher := server.Connect(t), server.Connect(t), server.Connect(t)
 	exec := func(c *pgx.Conn, sql string, args ...any) {
 		_, err := c.Exec(t.Context(), sql, args...)
@@ -55,7 +55,7 @@ func TestHypertableCalls(t *testing.T) {
 
 // The first or last rows by time are found without reading all of a wide slice.
 func TestEndsOfWideSlice(t *testing.T) {
-	c := fastitest.Start(t, "--memory").Connect(t)
+	c := fastitest.Start(t, "--in-memory").Connect(t)
 	lines := func(sql string) string {
 		rows, err := c.Query(t.Context(), sql, pgx.QueryExecModeSimpleProtocol)
 		require.NoError(t, err, sql)

@@ -14,7 +14,7 @@ import (
 
 // A job queue completes thousands of jobs in one statement. That must not read its whole table.
 func TestJoinLooksUpThousandsOfKeys(t *testing.T) {
-	conn := fastitest.Start(t, "--memory").Connect(t)
+	conn := fastitest.Start(t, "--in-memory").Connect(t)
 	_, err := conn.Exec(t.Context(), `CREATE TABLE jobs (id int PRIMARY KEY, done bool);
 		INSERT INTO jobs SELECT generate_series(1, 40000), false; ANALYZE jobs`)
 	require.NoError(t, err)

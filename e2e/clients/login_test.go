@@ -22,7 +22,7 @@ import (
 // every kind with pgx and looking at the answer; and that what one session grants and
 // revokes holds in another at once.
 func TestLogin(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	ctx := context.Background()
 	admin := s.Connect(t)
 	for _, text := range []string{
@@ -99,7 +99,7 @@ func TestLogin(t *testing.T) {
 // takes it, by connecting with options for roles that the user is in, is not in, and that
 // do not exist. The outcomes are PostgreSQL's.
 func TestStartupRole(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	ctx := context.Background()
 	_, err := s.Connect(t).Exec(ctx, "CREATE ROLE cat; CREATE ROLE dog; CREATE ROLE keeper LOGIN IN ROLE cat")
 	require.NoError(t, err)
@@ -133,7 +133,7 @@ func TestStartupRole(t *testing.T) {
 // of another of the same name, by making a superuser of the name that an open session
 // logged in with, and one that an open session has set.
 func TestRoleMadeAgain(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	ctx := context.Background()
 	admin := s.Connect(t)
 	must := func(c *pgx.Conn, text string) {
@@ -178,7 +178,7 @@ func TestRoleMadeAgain(t *testing.T) {
 // TestUnusualPasswords sets passwords that SASLprep maps, normalizes or refuses, and logs in with
 // each through libpq.
 func TestUnusualPasswords(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	admin := s.Connect(t)
 	for i, password := range []string{
 		"a\u200bb", "a\u2150b", "a\u1806b", "a\u00adb", "\u00ad", "a\u00a0b", "\u2168", "e\u0301", "a\u0340", "\u0627\u00a01", "\u0627\u00a0\u0628", "\U0001f511\u00a0",
@@ -197,7 +197,7 @@ func TestUnusualPasswords(t *testing.T) {
 // it may not read, and nobody sees the cluster's token in the command line.
 func TestHiddenFromOthers(t *testing.T) {
 	const token = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
-	s := fastitest.Start(t, "--memory", "--token", token)
+	s := fastitest.Start(t, "--in-memory", "--token", token)
 	c := s.Connect(t)
 	run := func(text string) {
 		_, err := c.Exec(t.Context(), text)
@@ -227,6 +227,6 @@ func TestHiddenFromOthers(t *testing.T) {
 	defer func() { require.NoError(t, response.Body.Close()) }()
 	body, err := io.ReadAll(response.Body)
 	require.NoError(t, err)
-	require.Contains(t, string(body), "--memory")
+	require.Contains(t, string(body), "--in-memory")
 	require.NotContains(t, string(body), token)
 }

@@ -23,7 +23,7 @@ func answers(t *testing.T, s *fastitest.Server, script string) string {
 }
 
 func TestStatementStatistics(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	conn := s.Connect(t)
 	run(t, conn, `CREATE EXTENSION pg_stat_statements; CREATE EXTENSION IF NOT EXISTS pg_stat_statements;
 		CREATE TABLE t (id int PRIMARY KEY, v text); GRANT ALL ON t TO PUBLIC; CREATE ROLE watcher IN ROLE pg_read_all_stats`)
@@ -66,7 +66,7 @@ TABLE t|2|5`, answers(t, s, `SELECT query, calls, rows FROM pg_stat_statements
 }
 
 func TestRowAndTransactionCounters(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	answers(t, s, `CREATE TABLE parent (id int PRIMARY KEY, v int);
 		CREATE TABLE child (id int REFERENCES parent ON DELETE CASCADE);
 		COPY parent (id) FROM STDIN;
@@ -97,7 +97,7 @@ func TestRowAndTransactionCounters(t *testing.T) {
 }
 
 func TestLog(t *testing.T) {
-	s := fastitest.Start(t, "--memory", "--log-format", "json", "--log-min-duration-statement", "1h")
+	s := fastitest.Start(t, "--in-memory", "--log-format", "json", "--log-min-duration-statement", "1h")
 	conn := s.Connect(t)
 	require.Equal(t, "1h", answers(t, s, "SHOW log_min_duration_statement"))
 	run(t, conn, "CREATE ROLE r")
@@ -127,11 +127,11 @@ func TestLog(t *testing.T) {
 	require.Contains(t, routine, "node is up")
 	require.LessOrEqual(t, len(routine), 5, routine)
 
-	quiet := fastitest.Start(t, "--memory", "--log-level", "warn")
+	quiet := fastitest.Start(t, "--in-memory", "--log-level", "warn")
 	quiet.Stop(t)
 	require.NotContains(t, quiet.Log(), "INFO")
 
-	out, err := fastitest.Run(t, "start", "--log-format", "json", "--memory", "--sql", "no address")
+	out, err := fastitest.Run(t, "start", "--log-format", "json", "--in-memory", "--sql", "no address")
 	require.Error(t, err)
 	require.True(t, json.Valid([]byte(out)), out)
 }
@@ -139,7 +139,7 @@ func TestLog(t *testing.T) {
 // TestPostgresExporter lets the real exporter scrape with its default collectors, as a role that
 // is no superuser.
 func TestPostgresExporter(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	answers(t, s, "CREATE ROLE exporter LOGIN IN ROLE pg_monitor; CREATE TABLE t AS SELECT generate_series(1, 7) AS n")
 	address := fastitest.FreeAddress(t)
 	exporter := fastitest.Command(t, "prometheus-postgres-exporter", "--web.listen-address", address)

@@ -42,7 +42,7 @@ func TestProtocol(t *testing.T) {
 				require.NoError(t, writeScenarios(path, all))
 				return
 			}
-			server := fastitest.Start(t, "--memory")
+			server := fastitest.Start(t, "--in-memory")
 			for _, s := range all {
 				t.Run(s.name, func(t *testing.T) {
 					want := s.reply

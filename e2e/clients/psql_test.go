@@ -26,7 +26,7 @@ func TestBackslash(t *testing.T) {
 		require.NoError(t, writeScenarios(path, all))
 		return
 	}
-	got := backslash(t, fastitest.Start(t, "--memory").DSN(), all)
+	got := backslash(t, fastitest.Start(t, "--in-memory").DSN(), all)
 	for i, s := range all {
 		want := s.reply
 		if s.differ != nil {

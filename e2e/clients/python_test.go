@@ -11,7 +11,7 @@ import (
 // TestPythonDrivers runs programs that use asyncpg and psycopg 3, unchanged, and check their own
 // results. With -record it runs them against PostgreSQL instead, to confirm what they expect.
 func TestPythonDrivers(t *testing.T) {
-	start := func(t *testing.T) string { return fastitest.Start(t, "--memory").DSN() }
+	start := func(t *testing.T) string { return fastitest.Start(t, "--in-memory").DSN() }
 	if *record {
 		start = func(t *testing.T) string { return fastitest.StartPostgres(t) }
 	}

@@ -13,7 +13,7 @@ import (
 
 // These features need COPY or a second session, which the logic tests lack.
 func TestSessionFeatures(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	exec := func(c *pgx.Conn, sql string) error {
 		_, err := c.Exec(t.Context(), sql)
 		return err
@@ -48,7 +48,7 @@ func TestSessionFeatures(t *testing.T) {
 
 // Other sessions see the result of ANALYZE only after its transaction has committed.
 func TestUncommittedStatistics(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	writer, other := s.Connect(t), s.Connect(t)
 	for _, step := range [][3]string{
 		{"CREATE TABLE offers (state text); INSERT INTO offers VALUES ('sent'), ('sent'); ANALYZE offers", "{sent}", "{sent}"},

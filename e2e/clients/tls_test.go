@@ -39,7 +39,7 @@ func TestCertificate(t *testing.T) {
 		require.NoError(t, os.Chtimes(cert, at, at))
 	}
 	write(time.Now().Add(-time.Hour))
-	s := fastitest.Start(t, "--memory", "--tls-cert", cert, "--tls-key", key)
+	s := fastitest.Start(t, "--in-memory", "--tls-cert", cert, "--tls-key", key)
 	dsn := strings.Replace(strings.Replace(s.DSN(), "127.0.0.1", "localhost", 1), "sslmode=disable", "sslmode=verify-full&sslrootcert="+cert, 1)
 	require.Contains(t, dsn, "verify-full")
 	connect := func() {

@@ -25,7 +25,7 @@ type transfer struct {
 }
 
 func newTransfer(t *testing.T, serverArgs ...string) transfer {
-	server := fastitest.Start(t, append(serverArgs, "--memory")...)
+	server := fastitest.Start(t, append(serverArgs, "--in-memory")...)
 	return transfer{t, server.DSN(), t.TempDir(), server.Connect(t)}
 }
 

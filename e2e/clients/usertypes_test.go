@@ -32,7 +32,7 @@ COMMENT ON COLUMN x_item.n IS 'how many';
 // TestUserTypesDump carries composite types and domains to PostgreSQL and back with pg_dump, and
 // compares what psql shows on the way.
 func TestUserTypesDump(t *testing.T) {
-	first, second, postgres := fastitest.Start(t, "--memory").DSN(), fastitest.Start(t, "--memory").DSN(), fastitest.StartPostgres(t)
+	first, second, postgres := fastitest.Start(t, "--in-memory").DSN(), fastitest.Start(t, "--in-memory").DSN(), fastitest.StartPostgres(t)
 	restore(t, first, userTypes)
 	restore(t, postgres, "CREATE ROLE fasti SUPERUSER;"+dump(t, first))
 	restore(t, second, dump(t, postgres))
@@ -48,7 +48,7 @@ func TestUserTypesDump(t *testing.T) {
 // TestUserTypesInDriver sends and receives rows in the binary format, and checks that parameters and
 // COPY cannot bypass a domain.
 func TestUserTypesInDriver(t *testing.T) {
-	ctx, dsn := t.Context(), fastitest.Start(t, "--memory").DSN()
+	ctx, dsn := t.Context(), fastitest.Start(t, "--in-memory").DSN()
 	restore(t, dsn, userTypes)
 	conn, err := pgx.Connect(ctx, dsn)
 	require.NoError(t, err)
@@ -95,7 +95,7 @@ func oidOf(t *testing.T, conn *pgx.Conn, typ string) (oid uint32) {
 
 // TestDomainPlans checks that tables with domains get the plans of tables with their base types.
 func TestDomainPlans(t *testing.T) {
-	dsn := fastitest.Start(t, "--memory").DSN()
+	dsn := fastitest.Start(t, "--in-memory").DSN()
 	plans := func(instant, label string) string {
 		script := strings.NewReplacer("INSTANT", instant, "LABEL", label).Replace(`
 			CREATE TABLE m (ts INSTANT NOT NULL, host LABEL, v int) WITH (time_column = ts);

@@ -13,7 +13,7 @@ import (
 
 func TestIsolation(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	a := connect(t, s, "fasti", "fasti")
 	a.run("CREATE DATABASE other")
 	b := connect(t, s, "fasti", "other")
@@ -53,7 +53,7 @@ func TestIsolation(t *testing.T) {
 
 func TestBackgroundWork(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s, "postgres", "postgres")
 	c.run("CREATE TYPE e AS ENUM ('x')", "CREATE TABLE q (id int PRIMARY KEY, e e, at timestamptz) WITH (due_column = 'at')",
 		"LISTEN q_due", "INSERT INTO q VALUES (1, 'x', now())")
@@ -68,7 +68,7 @@ func TestBackgroundWork(t *testing.T) {
 
 func TestPrivileges(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	admin := connect(t, s, "fasti", "fasti")
 	admin.run("CREATE USER ada CREATEDB", "CREATE USER bob")
 	// A role without a database of its own name gets the default one.
@@ -104,7 +104,7 @@ func TestPrivileges(t *testing.T) {
 
 func TestTemplatesAndRenaming(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	admin, template := connect(t, s, "fasti", "postgres"), connect(t, s, "fasti", "template1")
 	template.run("CREATE SCHEMA s")
 	admin.run("CREATE USER IF NOT EXISTS fasti", "CREATE DATABASE IF NOT EXISTS a", "CREATE DATABASE IF NOT EXISTS a", "ALTER DATABASE a RENAME TO b")
@@ -154,7 +154,7 @@ func TestDropOnCluster(t *testing.T) {
 
 func TestIngest(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	admin := connect(t, s, "fasti", "fasti")
 	admin.run("CREATE DATABASE metrics", "CREATE DATABASE both_kinds", "CREATE SCHEMA both_kinds")
 	for i, query := range []string{"db=metrics", "db=both_kinds", "db=neither", "u=postgres"} {

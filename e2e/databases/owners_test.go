@@ -10,7 +10,7 @@ import (
 
 // startWithUsers starts a node, and connects a superuser and two ordinary roles.
 func startWithUsers(t *testing.T) (s *fastitest.Server, admin, ada, bob client) {
-	s = fastitest.Start(t, "--memory")
+	s = fastitest.Start(t, "--in-memory")
 	admin = connect(t, s, "fasti", "fasti")
 	admin.run("CREATE USER ada", "CREATE USER bob", "GRANT ALL ON SCHEMA public TO ada, bob")
 	return s, admin, connect(t, s, "ada", "fasti"), connect(t, s, "bob", "fasti")

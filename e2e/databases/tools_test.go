@@ -13,7 +13,7 @@ import (
 
 // startFilled starts a node whose databases have different objects under the same names.
 func startFilled(t *testing.T) *fastitest.Server {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	connect(t, s, "fasti", "fasti").run("CREATE USER ada")
 	tool(t, s, "", "createdb", "-O", "ada", "-E", "UTF8", "-T", "template0", "--locale=C", "shop", "a comment")
 	for _, name := range []string{"fasti", "postgres", "shop"} {
@@ -42,7 +42,7 @@ func TestDumpAll(t *testing.T) {
 	want := contents(t, from)
 	require.Contains(t, want, "1\tshop\n")
 	for _, args := range [][]string{nil, {"--clean", "--if-exists"}} {
-		to := fastitest.Start(t, "--memory")
+		to := fastitest.Start(t, "--in-memory")
 		dump, _ := tool(t, from, "", "pg_dumpall", args...)
 		_, complaints := tool(t, to, dump, "psql", "-Xq", "postgres")
 		// As in PostgreSQL, the statements that create or drop what a new cluster has are refused.
@@ -65,7 +65,7 @@ func TestCommands(t *testing.T) {
 
 func TestBackup(t *testing.T) {
 	fastitest.Parallel(t)
-	from, to, place := startFilled(t), fastitest.Start(t, "--memory"), t.TempDir()
+	from, to, place := startFilled(t), fastitest.Start(t, "--in-memory"), t.TempDir()
 	fasti := func(args ...string) {
 		out, err := fastitest.Run(t, args...)
 		require.NoError(t, err, out)

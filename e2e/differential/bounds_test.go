@@ -15,7 +15,7 @@ import (
 // Statements that a poor plan makes quadratic stay within a bound on the rows that their steps return or examine.
 func TestBoundedWork(t *testing.T) {
 	const rows = 2000
-	c := connect(t, fastitest.StartSuite(t, "--memory").DSN())
+	c := connect(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	mustRun(t, `CREATE TABLE posts (id int PRIMARY KEY, tenant int, tag_ids int[], doc jsonb);
 		CREATE TABLE tags (id int PRIMARY KEY, tenant int, weight int);
 		CREATE TABLE hits (grp int, id int, name text, PRIMARY KEY (grp, id));

@@ -19,7 +19,7 @@ var bucketQueries = flag.Int("bucket-queries", 600, "how many queries TestBucket
 // rows are divided into buckets. The tables differ in their NULLs, slices and storage, and some get little memory.
 func TestBuckets(t *testing.T) {
 	const queriesPerTable = 100
-	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.own("SET fasti.buckets = on")
 	for n := range *bucketQueries / queriesPerTable {
 		b.r, b.made = rand.New(rand.NewPCG(*seed, 9<<32+uint64(n))), nil
@@ -36,7 +36,7 @@ func TestBuckets(t *testing.T) {
 // several blocks, for partial aggregates that give up or return early, and for joins that choose buckets.
 func TestBucketsOfManyRows(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "4")
-	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both("CREATE TABLE big (ts timestamp NOT NULL, id int NOT NULL, s int NOT NULL, v int, k bigint, name text)")
 	b.both("CREATE INDEX ON big (s, ts)")
 	b.both(`INSERT INTO big SELECT timestamp '2025-03-01' + i * interval '1 second', i, i % 100, nullif(i * 7919 % 100003, 5), i * 742938285 % 2147483647,
@@ -80,7 +80,7 @@ func TestBucketsOfManyRows(t *testing.T) {
 
 // TestWindowBoundsInLocalTime bounds a timestamp column by instants at which local times are skipped or repeated.
 func TestWindowBoundsInLocalTime(t *testing.T) {
-	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both("SET timezone = 'Europe/Berlin'")
 	b.both("CREATE TABLE r (ts timestamp, s int, id int, PRIMARY KEY (s, ts))")
 	b.both("INSERT INTO r SELECT d + i * interval '10 minutes', i % 2, i FROM unnest('{2025-03-30,2025-10-26}'::date[]) d, generate_series(0, 30) i")
@@ -96,7 +96,7 @@ func TestWindowBoundsInLocalTime(t *testing.T) {
 // TestFramesOfUnevenLength bounds windows whose frames end earlier for a later row: across a change of
 // summer time, or at the end of a month. The rows before the bound then decide where a frame ends.
 func TestFramesOfUnevenLength(t *testing.T) {
-	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both("SET timezone = 'Europe/Berlin'")
 	for _, x := range []struct{ column, first, length string }{
 		{"timestamptz", "2025-03-29", "1 day"}, {"timestamptz", "2025-10-26", "1 day"}, {"timestamp", "2025-01-30", "1 month"},

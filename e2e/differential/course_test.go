@@ -32,7 +32,7 @@ const courseTables = `
 // Some plans change their course after they have returned rows: a Choose switches to another branch, a merge
 // join seeks past a gap, and the scan of a shard pauses. They must lose and repeat no row, and save the work.
 func TestChangeOfCourse(t *testing.T) {
-	servers := fastitest.StartSuite(t, "--memory")
+	servers := fastitest.StartSuite(t, "--in-memory")
 	ours, theirs := connect(t, servers.DSN()), connect(t, fastitest.StartPostgres(t))
 	mustRun(t, courseTables+"; ANALYZE", ours, theirs)
 	const switched, merged = "Branch Taken: 1, 2", "Merge Cond"

@@ -38,7 +38,7 @@ func TestMain(m *testing.M) { fastitest.Main(m) }
 
 // TestDifferential runs random queries on both servers and compares the results.
 func TestDifferential(t *testing.T) {
-	servers, theirs := fastitest.StartSuite(t, "--memory"), connect(t, fastitest.StartPostgres(t))
+	servers, theirs := fastitest.StartSuite(t, "--in-memory"), connect(t, fastitest.StartPostgres(t))
 	// In a cluster one node creates the tables, and the queries take turns among all nodes.
 	nodes := make([]*pgconn.PgConn, servers.Nodes())
 	for i := range nodes {

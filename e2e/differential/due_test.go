@@ -14,7 +14,7 @@ import (
 // A queue whose due index stores nothing is still searched by the due time alone. The answers must be those
 // of a table without indexes.
 func TestSearchByDueTime(t *testing.T) {
-	c := connect(t, fastitest.StartSuite(t, "--memory").DSN())
+	c := connect(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	for _, bucket := range []struct{ typ, value string }{{"int", "nullif(i % 7, 3)"}, {"text", "'topic ' || nullif(i % 7, 3)"}} {
 		mustRun(t, fmt.Sprintf(`DROP TABLE IF EXISTS waiting, waiting_plain;
 			CREATE TABLE waiting (id int PRIMARY KEY, bucket %s, at bigint, body text) WITH (due_column = 'at', due_by = 'bucket', due_unit = 's');
@@ -51,7 +51,7 @@ func TestSearchByDueTime(t *testing.T) {
 // Searches by the due time alone succeed among more buckets than the statistics know, and then make the
 // due index store its entries again. Cheap searches, leases within a bucket and large changes do not.
 func TestSearchAmongManyBuckets(t *testing.T) {
-	servers := fastitest.StartSuite(t, "--memory")
+	servers := fastitest.StartSuite(t, "--in-memory")
 	c := connect(t, servers.DSN())
 	mustRun(t, "SET statement_timeout = 0", c)
 	for _, table := range []string{"few", "grown", "leased"} {

@@ -25,7 +25,7 @@ var writes = regexp.MustCompile(`^(UPDATE|DELETE|INSERT|TRUNCATE|WITH \w+ AS \((
 
 // withTables connects to both servers, which have the tables that the grammars name.
 func withTables(t *testing.T) (ours, theirs *pgconn.PgConn) {
-	ours, theirs = connect(t, fastitest.StartSuite(t, "--memory").DSN()), connect(t, fastitest.StartPostgres(t))
+	ours, theirs = connect(t, fastitest.StartSuite(t, "--in-memory").DSN()), connect(t, fastitest.StartPostgres(t))
 	tables, err := grammars.ReadFile("testdata/tables.sql")
 	require.NoError(t, err)
 	_, err = theirs.Exec(t.Context(), "SET log_min_messages = panic; SET log_min_error_statement = panic").ReadAll()

@@ -14,7 +14,7 @@ import (
 // A time range above lag has the result of the window over all rows, and needs no more memory, however many
 // series lack an earlier row.
 func TestLagAmongShortSeries(t *testing.T) {
-	c := connect(t, fastitest.StartSuite(t, "--memory").DSN())
+	c := connect(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	mustRun(t, `SET statement_timeout = '3min'; CREATE TABLE hits (ts timestamptz NOT NULL, visit text, n int) WITH (order_by = 'visit, ts', slice = '1 day');
 		INSERT INTO hits SELECT timestamptz '2025-01-01' + i * interval '5 s', CASE WHEN i % 9000 > 0 THEN repeat(md5((i / 2)::text), 3) END, i FROM generate_series(1, 200000) i;
 		CREATE VIEW steps AS SELECT ts, n - lag(n) OVER (PARTITION BY visit ORDER BY ts) AS step FROM hits`, c)
@@ -34,7 +34,7 @@ func TestLagAmongShortSeries(t *testing.T) {
 // LIMIT or a cursor it reads little of that side.
 func TestJoinThatFitsInMemory(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "4")
-	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both("CREATE TABLE owners (id bigint, age int); CREATE TABLE notes (owner bigint, body text)")
 	b.both("INSERT INTO owners SELECT i * 99991, i FROM generate_series(1::bigint, 135000) i")
 	b.both("INSERT INTO notes SELECT nullif(i % 130000 + 9000, 9007) * 99991, repeat('n', 200) || i FROM generate_series(1::bigint, 200000) i")
@@ -54,7 +54,7 @@ func TestJoinThatFitsInMemory(t *testing.T) {
 
 // Bounds that fail are guarded, unread calls are not computed, and a skipped day keeps its rows.
 func TestBoundsAndUnreadCalls(t *testing.T) {
-	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE levels (ts timestamptz NOT NULL, tank int NOT NULL, v int, PRIMARY KEY (tank, ts));
 		INSERT INTO levels SELECT timestamptz '2025-05-01' + i * interval '1 hour', i % 2, i FROM generate_series(0, 200) i;
 		CREATE VIEW changes AS SELECT *, v - lag(v) OVER (PARTITION BY tank ORDER BY ts) AS change FROM levels;
@@ -94,7 +94,7 @@ func TestBoundsAndUnreadCalls(t *testing.T) {
 
 // Functions that lack STABLE do not keep a statement that reads a setting from its indexes.
 func TestLookupsBesideVolatileFunctions(t *testing.T) {
-	c := connect(t, fastitest.StartSuite(t, "--memory").DSN())
+	c := connect(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	mustRun(t, `CREATE FUNCTION allows(g int) RETURNS bool LANGUAGE plpgsql AS $$ BEGIN RETURN g >= 0; END $$;
 		CREATE FUNCTION my_groups() RETURNS SETOF int LANGUAGE plpgsql AS $$ BEGIN RETURN QUERY SELECT generate_series(0, 4); END $$;
 		CREATE TABLE groups AS SELECT i AS id, 'g' || i AS name FROM generate_series(0, 4) i;

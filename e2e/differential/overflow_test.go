@@ -14,7 +14,7 @@ import (
 // they still find rows that move into a range. The oracle is a condition that gives the scan no bounds.
 func TestOverflowTimes(t *testing.T) {
 	const shards, seconds = 4, 1700 // each shard has ten hosts for so many seconds
-	dsn := fastitest.Start(t, "--memory").DSN()
+	dsn := fastitest.Start(t, "--in-memory").DSN()
 	c, old := connect(t, dsn), connect(t, dsn)
 	exec := func(sql string) { require.NoError(t, c.Exec(t.Context(), sql).Close(), sql) }
 	exec(fmt.Sprintf(`CREATE TABLE m (ts timestamptz NOT NULL, host int, v int)

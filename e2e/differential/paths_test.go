@@ -25,7 +25,7 @@ const pathQueries = 90
 // are sliced, partitioned, capped, copied into columns, or none of it; half of the
 // statements run in a transaction that has written to them.
 func TestPaths(t *testing.T) {
-	p := &paths{t: t, ours: connect(t, fastitest.StartSuite(t, "--memory").DSN()), theirs: connect(t, fastitest.StartPostgres(t))}
+	p := &paths{t: t, ours: connect(t, fastitest.StartSuite(t, "--in-memory").DSN()), theirs: connect(t, fastitest.StartPostgres(t))}
 	for n := range *pathTables {
 		p.r = rand.New(rand.NewPCG(*seed, 1<<32+n))
 		p.table()

@@ -22,7 +22,7 @@ const planQueries = 150
 // TestPlans compares queries for which the planner has a choice: joins, subqueries, groups and orders over keys
 // and indexes, of tables that differ in size and are analyzed. All values are small integers, so that rows meet and tie.
 func TestPlans(t *testing.T) {
-	p := &plans{paths: paths{t: t, ours: connect(t, fastitest.StartSuite(t, "--memory").DSN()), theirs: connect(t, fastitest.StartPostgres(t))}}
+	p := &plans{paths: paths{t: t, ours: connect(t, fastitest.StartSuite(t, "--in-memory").DSN()), theirs: connect(t, fastitest.StartPostgres(t))}}
 	var compared uint64
 	for n := range *planSchemas {
 		p.r, p.made, p.indexes = rand.New(rand.NewPCG(*seed, 2<<32+n)), nil, nil

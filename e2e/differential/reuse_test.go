@@ -73,7 +73,7 @@ var (
 // TestReusedPlans runs queries with random literals in a session that reuses plans and in one that does
 // not, while settings and the catalog change. The rows, the columns and the errors must be the same.
 func TestReusedPlans(t *testing.T) {
-	server := fastitest.Start(t, "--memory")
+	server := fastitest.Start(t, "--in-memory")
 	admin, reusing, fresh := connect(t, server.DSN()), connect(t, server.DSN()), connect(t, server.DSN()+"&fasti.reuse_plans=off")
 	exec := func(sql string, sessions ...*pgconn.PgConn) {
 		for _, c := range sessions {

@@ -10,7 +10,7 @@ import (
 // A prepared statement keeps its operators from its second run on. They must remember nothing of earlier runs,
 // whose keys, rows and partitions come again here.
 func TestReusedOperatorsForget(t *testing.T) {
-	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	const upsert = "ON CONFLICT (id) DO UPDATE SET n = t.n + excluded.n"
 	statements := []string{
 		"WITH w AS (INSERT INTO t VALUES ($1, 1), ($1 + 3, 2), ($1, 3) ON CONFLICT DO NOTHING RETURNING *) SELECT * FROM w ORDER BY id",

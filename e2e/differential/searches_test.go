@@ -31,7 +31,7 @@ func startSearchPair(t *testing.T) searchPair {
 	postgres, err := pgx.Connect(t.Context(), fastitest.StartPostgres(t))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = postgres.PgConn().Conn().Close() }) // the server ends with the test
-	p := searchPair{t, fastitest.StartSuite(t, "--memory").Connect(t), postgres}
+	p := searchPair{t, fastitest.StartSuite(t, "--in-memory").Connect(t), postgres}
 	p.both("SET timezone = 'UTC'")
 	return p
 }

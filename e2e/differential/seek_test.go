@@ -102,7 +102,7 @@ var (
 // TestSeeks compares the queries that seek in a table sorted by series and time with PostgreSQL, over
 // fresh, sealed, changed and uncommitted rows. It also checks that they read few of the sealed rows.
 func TestSeeks(t *testing.T) {
-	ours, theirs := connect(t, fastitest.StartSuite(t, "--memory").DSN()), connect(t, fastitest.StartPostgres(t))
+	ours, theirs := connect(t, fastitest.StartSuite(t, "--in-memory").DSN()), connect(t, fastitest.StartPostgres(t))
 	for _, c := range []struct{ kind, wide, host, options, index string }{
 		{"int", "int8", "(%s)", ", order_by = 'host, ts'", ""},
 		{"int2", "int8", "(%s)", "", "; ALTER TABLE m ADD PRIMARY KEY (host, ts)"},

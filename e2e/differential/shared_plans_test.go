@@ -13,7 +13,7 @@ import (
 // Sessions send the same texts again and again, so that they share and keep plans. Each must get its own
 // answer, whatever its settings, its role, the variables of a function, the clock and DDL make of a text.
 func TestSharedPlans(t *testing.T) {
-	server := fastitest.Start(t, "--memory")
+	server := fastitest.Start(t, "--in-memory")
 	admin := connect(t, server.DSN())
 	exec := func(c *pgconn.PgConn, sql string) { require.NoError(t, c.Exec(t.Context(), sql).Close(), sql) }
 	exec(admin, `CREATE SCHEMA other; CREATE TABLE notes (id int PRIMARY KEY, owner name); CREATE TABLE other.notes (id text);

@@ -11,7 +11,7 @@ import (
 
 // A subquery fails a statement only if a row needs its value, or if PostgreSQL runs it before all rows.
 func TestErrorsOfUnneededSubqueries(t *testing.T) {
-	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE items (id int PRIMARY KEY, x int); INSERT INTO items SELECT i, i FROM generate_series(1, 20000) i;
 		CREATE TABLE no_items (LIKE items INCLUDING ALL); CREATE TABLE zeros (v int); INSERT INTO zeros VALUES (0), (0)`)
 	b.both("ANALYZE")

@@ -11,7 +11,7 @@ import (
 
 // A WITH query returns only the columns that its scans read. That changes no result, and hides no error.
 func TestUnreadColumnsOfWithQueries(t *testing.T) {
-	b := newBuckets(t, fastitest.StartSuite(t, "--memory").DSN())
+	b := newBuckets(t, fastitest.StartSuite(t, "--in-memory").DSN())
 	b.both(`CREATE TABLE jobs (id int PRIMARY KEY, kind int, state text, args jsonb);
 		INSERT INTO jobs SELECT i, i % 7, 's' || i % 3, jsonb_build_object('n', i) FROM generate_series(1, 300) i`)
 	const all = "WITH w AS MATERIALIZED (SELECT * FROM jobs) "

@@ -14,7 +14,7 @@ import (
 // A role that searches an index for a hidden value cannot tell from the counts or estimated rows whether it exists. A
 // superuser can ask for those counts.
 func TestCountsOfHiddenRows(t *testing.T) {
-	s := connect(t, fastitest.Start(t, "--memory").DSN())
+	s := connect(t, fastitest.Start(t, "--in-memory").DSN())
 	s.mustRun(`CREATE ROLE reader; CREATE TABLE docs (id int PRIMARY KEY, team int, code text); CREATE INDEX ON docs (code);
 		INSERT INTO docs SELECT g, g % 2, CASE WHEN g % 50 = 0 THEN 'secret' ELSE g::text END FROM generate_series(1, 5000) g;
 		ALTER TABLE docs ENABLE ROW LEVEL SECURITY; CREATE POLICY odd ON docs USING (team = 1); GRANT SELECT ON docs TO reader;

@@ -64,7 +64,7 @@ func (c client) expectScalar(query string, second int64, want string) {
 
 // TestEndpointReads writes in all three protocols, and reads through each route and with SQL.
 func TestEndpointReads(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s)
 	c.expectData("labels", "[]")
 	c.expectData(instant("up", 0), `{"resultType":"vector","result":[]}`)
@@ -138,7 +138,7 @@ func TestEndpointBesideOtherRoutes(t *testing.T) {
 
 // TestEndpointSeries checks the identity of series: equal hashes, the limit, deletion and retention.
 func TestEndpointSeries(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c, now := connect(t, s), time.Now().Unix()
 	const contents = "SELECT labels ->> 'k', count(time) FROM prometheus.series LEFT JOIN prometheus.samples ON series_id = id GROUP BY 1, id ORDER BY 1"
 	c.push(at(now, 1, "m", "k", "a"), at(now, 1, "m", "k", "a", "empty", ""))
@@ -176,7 +176,7 @@ func TestEndpointSeries(t *testing.T) {
 
 // TestEndpointPrivileges writes and reads as ordinary roles in a second database.
 func TestEndpointPrivileges(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s)
 	c.exec("CREATE DATABASE second")
 	c.exec("CREATE ROLE agent LOGIN PASSWORD 'a'; CREATE ROLE viewer LOGIN PASSWORD 'v'")
@@ -264,7 +264,7 @@ func TestEndpointRepeats(t *testing.T) {
 // TestEndpointCopies compares a backup and a pg_dump with the original, and goes on writing to both.
 func TestEndpointCopies(t *testing.T) {
 	fastitest.Need(t, fastitest.PostgresProgram("pg_dump"))
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	first := at(10, 1, "m", "k", "a") + at(20, math.Float64frombits(sample.StaleBits), "m", "k", "a")
 	connect(t, s).push(first)
 	fastitest.AwaitValue(t, s.DSN(), "SELECT k FROM metrics.m", "a")
@@ -319,7 +319,7 @@ func TestEndpointLabelMemory(t *testing.T) {
 // TestEndpointViewLimit checks that the log names a metric that gets no view, and that the view
 // follows when the limit is raised.
 func TestEndpointViewLimit(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s)
 	c.exec("ALTER DATABASE fasti SET prometheus.max_views = 1")
 	c.push(at(1, 1, "first"), at(1, 2, "second"))

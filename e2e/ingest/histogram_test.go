@@ -23,7 +23,7 @@ func nativeAt(second, count int64) string {
 // TestCurrentPrometheus writes native histograms in all three protocols into tables that had only numbers.
 // It also asks for labels by time range, and with the longest parameters that dashboards send.
 func TestCurrentPrometheus(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s)
 	c.push(at(10, 1, "up", "pod", "pod-of-a-deployment-7d9f8c6b5d-04999"), at(5000, 1, "up", "pod", "late", "zone", "a"))
 
@@ -66,7 +66,7 @@ func TestCurrentPrometheus(t *testing.T) {
 // TestLongRanges joins a batch of OTLP points with target_info, asks for a percentile of 60 histograms over
 // six hours, and ends a histogram's series.
 func TestLongRanges(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s)
 	send := func(instance int, metric string, points []string) {
 		c.post(200, api+"otlp/v1/metrics", fmt.Sprintf(`{"resourceMetrics":[{"resource":{"attributes":[{"key":"site","value":{"stringValue":"north"}},

@@ -30,7 +30,7 @@ type client struct {
 
 func connect(t *testing.T, s *fastitest.Server) client { return client{t, s.HTTP, s.Connect(t)} }
 
-func start(t *testing.T) client { return connect(t, fastitest.Start(t, "--memory")) }
+func start(t *testing.T) client { return connect(t, fastitest.Start(t, "--in-memory")) }
 
 // send returns the status and body of the response. headers alternates names and values.
 func (c client) send(method, path, body string, headers ...string) (int, string, error) {
@@ -254,7 +254,7 @@ func TestLargeRequest(t *testing.T) {
 // TestTypeChangesDuringRequest lets a request wait for a transaction that changes a column's type.
 // The request must not store the bits of the old type.
 func TestTypeChangesDuringRequest(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s)
 	c.post(204, "/write", "m n=1i 1")
 	c.exec("BEGIN; ALTER TABLE m ALTER n TYPE float8")

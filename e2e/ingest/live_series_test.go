@@ -41,7 +41,7 @@ func (c client) expectPods(user string, second int64, want ...string) {
 // reads on the node that writes, and through a gateway that sees none of the writes.
 func TestLiveSeriesFollowChanges(t *testing.T) {
 	t.Run("one node", func(t *testing.T) {
-		s := fastitest.Start(t, "--memory")
+		s := fastitest.Start(t, "--in-memory")
 		checkLiveSeries(t, s, s)
 	})
 	t.Run("gateway", func(t *testing.T) {
@@ -102,7 +102,7 @@ func checkLiveSeries(t *testing.T, writing, reading *fastitest.Server) {
 
 // TestLiveSeriesUnderLoad lets several clients create series and read at once. Each must see all of its own.
 func TestLiveSeriesUnderLoad(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s)
 	c.push(at(1000, 1, "m"))
 	s.AwaitScrape(t, "an index that small selectors have asked for", func(metrics map[string]float64) bool {
@@ -151,7 +151,7 @@ func TestEndedSeriesCostNothing(t *testing.T) {
 // alert runs no statement over the samples of all series.
 func TestIndexFollowsWrites(t *testing.T) {
 	// Other jobs could change the shards, after which a query reads the last minute again.
-	c := connect(t, fastitest.Start(t, "--memory", "--hold-work", "all"))
+	c := connect(t, fastitest.Start(t, "--in-memory", "--hold-work", "all"))
 	c.push(at(1000, 1, "m", "pod", "a"))
 	c.exec("CREATE ROLE ruler LOGIN SUPERUSER")
 	c.expectPods("ruler", 1010, "a=1")
@@ -176,7 +176,7 @@ func TestIndexFollowsWrites(t *testing.T) {
 // TestPolicyUsesTheIndex asks once as a role that sees one series. Its policy could hide any number of ended
 // ones, so the query must not take itself for a small one.
 func TestPolicyUsesTheIndex(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s)
 	c.push(at(1000, 1, "m", "pod", "a"), at(1000, 2, "m", "pod", "b"))
 	c.exec(`CREATE ROLE viewer LOGIN; GRANT USAGE ON SCHEMA prometheus TO viewer; GRANT SELECT ON ALL TABLES IN SCHEMA prometheus TO viewer;

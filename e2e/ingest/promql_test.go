@@ -33,7 +33,7 @@ func TestPromQLSteps(t *testing.T) {
 // TestPromQLStops starts a query that would take hours within one series. Its timeout, its client's
 // leaving and the node's shutdown must each end it. What cannot be ended must be refused.
 func TestPromQLStops(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s)
 	endless := instant("quantile_over_time(0.5, stddev_over_time(vector(time())[10d:1s])[10d:1s])", 0)
 	require.Contains(t, c.get(503, endless+"&timeout=500ms"), "time limit")

@@ -23,7 +23,7 @@ func (c client) otlp(resource, metrics string) string {
 // TestConflictingSamples sends repeats and other values for one series and time, within a request
 // and across requests. Only the other values may be rejected.
 func TestConflictingSamples(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c, stale := connect(t, s), math.Float64frombits(sample.StaleBits)
 	first := at(1, 1, "m") + at(2, math.NaN(), "m") + at(3, stale, "m")
 	c.push(first, first)
@@ -39,7 +39,7 @@ func TestConflictingSamples(t *testing.T) {
 
 // TestDiscardedParts checks that a successful request names what it has not stored, and that the node counts it.
 func TestDiscardedParts(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c, field := connect(t, s), sampletest.Field
 	discarded := func(path, body string) string {
 		response, err := http.Post("http://"+c.http+path, "", strings.NewReader(body))

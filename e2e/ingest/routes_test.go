@@ -69,7 +69,7 @@ func TestOTLPSenders(t *testing.T) {
 			{"attributes":[{"key":"zone","value":{"stringValue":"own"}}],"startTimeUnixNano":"%d","timeUnixNano":"%d","asInt":"%d"}]}}]}]}]}`,
 			host, start*1e9, second*1e9, value), "Content-Type", "application/json")
 	}
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := connect(t, s)
 	require.JSONEq(t, "{}", send(c, "a", 1, 10, 1000))
 	require.JSONEq(t, "{}", send(c, "a", 1, 20, 1001))
@@ -80,7 +80,7 @@ func TestOTLPSenders(t *testing.T) {
 	s.AwaitScrape(t, "three collisions", func(metrics map[string]float64) bool { return metrics["fasti_ingest_collisions_total"] == 3 })
 
 	for promoted, more := range map[string]string{"zone, host.name": "", "*": `,"service_name":"shop"`} {
-		c = connect(t, fastitest.Start(t, "--memory", "--otlp-promote-resource-attributes", promoted))
+		c = connect(t, fastitest.Start(t, "--in-memory", "--otlp-promote-resource-attributes", promoted))
 		for i := range int64(4) {
 			require.JSONEq(t, "{}", send(c, "a", 1, 10+2*i, 1000+i))
 			require.JSONEq(t, "{}", send(c, "b", 1, 11+2*i, i))

@@ -61,8 +61,8 @@ func TestTagAndFieldOfOneName(t *testing.T) {
 
 // TestUnknownDatabase checks that an unknown name is counted and logged, or refused on request.
 func TestUnknownDatabase(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
-	lenient, strict := connect(t, s), connect(t, fastitest.Start(t, "--memory", "--ingest-strict"))
+	s := fastitest.Start(t, "--in-memory")
+	lenient, strict := connect(t, s), connect(t, fastitest.Start(t, "--in-memory", "--ingest-strict"))
 	for _, query := range []string{"", "db=fasti", "db=public&rp=autogen"} {
 		lenient.post(204, "/write?"+query, "m v=1 1")
 		strict.post(204, "/write?"+query, "m v=1 1")

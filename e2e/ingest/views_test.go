@@ -38,7 +38,7 @@ func TestViewHidesOtherMetrics(t *testing.T) {
 // TestViewsFollowNewTables renames the schema of the tables. All views must then read the new tables,
 // also those whose metrics get no samples. The log must name an edited view, which stays.
 func TestViewsFollowNewTables(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c, long := connect(t, s), strings.Repeat("long'", 20)
 	c.push(at(1, 1, "busy", "job", "a"), at(1, 1, long), at(1, 1, "edited", "job", "a"))
 	fastitest.AwaitValue(t, s.DSN(), "SELECT count(*)::text FROM pg_views WHERE schemaname = 'metrics'", "3")

@@ -25,10 +25,9 @@ func runFasti(t *testing.T, line string, env ...string) (stdout, stderr string, 
 	return out.String(), errs.String(), cmd.ProcessState.ExitCode()
 }
 
-// TestCompatibleCommandLines checks the forms and exit codes that scripts rely on. It also passes
-// when FASTI_BINARY names the release of level 4, whose flags were parsed by the standard package.
+// TestCompatibleCommandLines checks the forms and exit codes that scripts rely on.
 func TestCompatibleCommandLines(t *testing.T) {
-	server := fastitest.Start(t, "-memory", "-zone=-a", "-cache", "64MiB", "--insecure=false")
+	server := fastitest.Start(t, "-in-memory", "-zone=-a", "-cache", "64MiB", "--insecure=false")
 	csv := filepath.Join(t.TempDir(), "in.csv")
 	require.NoError(t, os.WriteFile(csv, []byte("a,b\n-999,1\n"), 0o600))
 	for _, c := range []struct {
@@ -41,19 +40,21 @@ func TestCompatibleCommandLines(t *testing.T) {
 		{"help", 0, "start"},
 		{"-h", 0, "start"},
 		{"version", 0, "fasti 0.1.0"},
-		{"version extra --unknown", 0, "fasti 0.1.0"},
+		{"version extra", 2, ""},
 		{"--version", 0, "fasti 0.1.0"},
 		{"-v", 2, ""},
 		{"start -help", 0, ""},
 		{"start --h", 0, ""},
 		{"start -hello", 2, ""},
 		{"start extra", 2, ""},
-		{"start -memory true", 2, ""},
+		{"start -in-memory true", 2, ""},
 		{"start -cache=1", 2, ""},
 		{"start --data", 2, ""},
-		{"start -memory -http= -rpc= -sql " + server.SQL, 1, ""},
+		{"start -in-memory -http= -rpc= -sql " + server.SQL, 1, ""},
 		{"init", 2, ""},
-		{"token -new extra", 0, "\n"},
+		{"token -new", 0, "\n"},
+		{"token -new extra", 2, ""},
+		{"start --memory", 2, ""},
 		{"token -data missing", 1, ""},
 		{"check -data=missing", 1, ""},
 		{"check extra", 2, ""},

@@ -14,7 +14,7 @@ import (
 // their times are in the dropped range.
 func TestDropChunksKeepsLaterRows(t *testing.T) {
 	fastitest.Parallel(t)
-	dsn := serverWith(t, "--memory")
+	dsn := serverWith(t, "--in-memory")
 	dropper, writer, watcher := newExpiryClient(t, dsn), newExpiryClient(t, dsn), newExpiryClient(t, dsn)
 	dropper.expect("CREATE TABLE reloaded (ts timestamptz, v int)", "CREATE TABLE")
 	dropper.expect("INSERT INTO reloaded VALUES (PAST, 0)", "INSERT 0 1")
@@ -36,7 +36,7 @@ func TestDropChunksKeepsLaterRows(t *testing.T) {
 // joins, whose lock ends with the commit if the transaction drops chunks of another table too.
 func TestDropChunksOfJoinedTableKeepsLaterRows(t *testing.T) {
 	fastitest.Parallel(t)
-	dsn := serverWith(t, "--memory")
+	dsn := serverWith(t, "--in-memory")
 	dropper, writer, watcher := newExpiryClient(t, dsn), newExpiryClient(t, dsn), newExpiryClient(t, dsn)
 	for _, table := range []string{"source", "joined", "unrelated"} {
 		dropper.expect("CREATE TABLE "+table+" (ts timestamptz, v int)", "CREATE TABLE")

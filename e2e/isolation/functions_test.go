@@ -19,7 +19,7 @@ import (
 func TestQueueInFunction(t *testing.T) {
 	fastitest.Parallel(t)
 	const jobs, clients = 300, 8
-	dsn := serverWith(t, "--memory")
+	dsn := serverWith(t, "--in-memory")
 	c := connectForNotices(t, dsn(), nil)
 	_, err := c.Exec(t.Context(), `
 		CREATE TABLE job (id int PRIMARY KEY);
@@ -81,7 +81,7 @@ func TestFunctionsOnTheWire(t *testing.T) {
 	fastitest.Parallel(t)
 	var notices []string
 	ctx := t.Context()
-	c := connectForNotices(t, serverWith(t, "--memory")(), &notices)
+	c := connectForNotices(t, serverWith(t, "--in-memory")(), &notices)
 	_, err := c.Exec(ctx, `
 		CREATE TABLE t (id int PRIMARY KEY);
 		CREATE FUNCTION put(k int) RETURNS int LANGUAGE sql AS 'SELECT 1; INSERT INTO t VALUES (k) RETURNING id';

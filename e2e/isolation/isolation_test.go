@@ -51,7 +51,7 @@ func TestIsolation(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		// The scripts mostly wait, so each file has its own server and the files overlap.
 		fastitest.Parallel(t)
-		dsn := serverWith(t, "--memory")
+		dsn := serverWith(t, "--in-memory")
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			recorded := d.Expected
 			if d.Rewrite {

@@ -13,7 +13,7 @@ import (
 // Each statement that makes an option name a timestamp without time zone warns once that it is read as UTC.
 func TestWarnsOfLocalDeadlines(t *testing.T) {
 	fastitest.Parallel(t)
-	config, err := pgconn.ParseConfig(fastitest.Start(t, "--memory").DSN())
+	config, err := pgconn.ParseConfig(fastitest.Start(t, "--in-memory").DSN())
 	require.NoError(t, err)
 	var warned []string
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {

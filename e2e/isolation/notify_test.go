@@ -59,7 +59,7 @@ func (s *subscriber) exec(t *testing.T, sql string) {
 //	go test ./e2e/isolation -run 'TestNotify$' -postgres -rewrite
 func TestNotify(t *testing.T) {
 	fastitest.Parallel(t)
-	dsn := serverWith(t, "--memory")
+	dsn := serverWith(t, "--in-memory")
 	datadriven.RunTest(t, "notify.txt", func(t *testing.T, d *datadriven.TestData) string {
 		var out strings.Builder
 		subscribers, names := map[string]*subscriber{}, map[uint32]string{}
@@ -91,7 +91,7 @@ func TestNotify(t *testing.T) {
 // because the cursors do not run again.
 func TestNotifyFromCursorSurvivesRestart(t *testing.T) {
 	fastitest.Parallel(t)
-	dsn := serverWith(t, "--memory")
+	dsn := serverWith(t, "--in-memory")
 	a, other := newSubscriber(t, dsn()), newExpiryClient(t, dsn)
 	a.exec(t, "CREATE TABLE counter (id int PRIMARY KEY, n int); INSERT INTO counter VALUES (1, 0); LISTEN c")
 	other.expect("BEGIN; UPDATE counter SET n = 1", "UPDATE 1")
@@ -118,7 +118,7 @@ func TestNotifyFromCursorSurvivesRestart(t *testing.T) {
 func TestNotifyUnderContention(t *testing.T) {
 	fastitest.Parallel(t)
 	const writers, rounds = 4, 40
-	dsn := serverWith(t, "--memory")
+	dsn := serverWith(t, "--in-memory")
 	listener := newSubscriber(t, dsn())
 	listener.exec(t, "CREATE TABLE counter (id int PRIMARY KEY, n int); INSERT INTO counter VALUES (1, 0); LISTEN counted")
 	var running sync.WaitGroup
@@ -155,7 +155,7 @@ func TestNotifyUnderContention(t *testing.T) {
 // Waking a session for a notification must not disable its idle_session_timeout.
 func TestNotifyKeepsIdleTimeout(t *testing.T) {
 	fastitest.Parallel(t)
-	dsn := serverWith(t, "--memory")
+	dsn := serverWith(t, "--in-memory")
 	listener, sender := newSubscriber(t, dsn()), newSubscriber(t, dsn())
 	listener.exec(t, "LISTEN c; SET idle_session_timeout = '300ms'")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -19,7 +19,7 @@ import (
 // some are new, or locks the rows that match a condition which others keep changing.
 func TestOrderedLocksNeverDeadlock(t *testing.T) {
 	fastitest.Parallel(t)
-	dsn := serverWith(t, "--memory")
+	dsn := serverWith(t, "--in-memory")
 	for i, create := range []string{
 		"CREATE TABLE %s (k int PRIMARY KEY, n int)",
 		"CREATE TABLE %s (id bigserial PRIMARY KEY, k int UNIQUE, n int)",
@@ -69,7 +69,7 @@ func TestOrderedLocksNeverDeadlock(t *testing.T) {
 // transaction's earlier statements.
 func TestRestartGivesBackOnlyItsLocks(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.StartSuite(t, "--memory")
+	s := fastitest.StartSuite(t, "--in-memory")
 	first, second, waiter := s.Connect(t), s.Connect(t), s.Connect(t)
 	exec(t, first, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 1), (3, 1), (4, 0)")
 	exec(t, first, "BEGIN; UPDATE t SET n = 2 WHERE id = 3")

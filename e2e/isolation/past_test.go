@@ -83,7 +83,7 @@ func TestPast(t *testing.T) {
 // What AS OF SYSTEM TIME cannot do is refused.
 func TestNoPast(t *testing.T) {
 	fastitest.Parallel(t)
-	c := fastitest.StartSuite(t, "--memory").Connect(t)
+	c := fastitest.StartSuite(t, "--in-memory").Connect(t)
 	_, err := c.Exec(t.Context(), "CREATE TABLE q (k int PRIMARY KEY, v int); CREATE TABLE r (k int)")
 	require.NoError(t, err)
 	time.Sleep(2 * time.Millisecond)

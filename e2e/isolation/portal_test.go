@@ -13,7 +13,7 @@ import (
 // A portal that has failed while another statement took its rows does not begin anew.
 func TestFailedPortal(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.StartSuite(t, "--memory")
+	s := fastitest.StartSuite(t, "--in-memory")
 	a, b := s.Connect(t), s.Connect(t)
 	exec(t, a, `CREATE TABLE t AS SELECT generate_series(1, 20000) n; CREATE TABLE u AS TABLE t`)
 	exec(t, a, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM t LIMIT 1")
@@ -27,7 +27,7 @@ func TestFailedPortal(t *testing.T) {
 // A block that was planning without a newer index, and has failed, refuses to describe a statement and goes on.
 func TestDescribeInFailedBlock(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.StartSuite(t, "--memory")
+	s := fastitest.StartSuite(t, "--in-memory")
 	a, b := s.Connect(t), s.Connect(t)
 	exec(t, a, `CREATE TABLE t AS SELECT generate_series(1, 20000) n`)
 	require.Empty(t, send(t, a, &pgproto3.Parse{Name: "s", Query: `SELECT n FROM t`}))
@@ -69,7 +69,7 @@ func send(t *testing.T, c *pgx.Conn, messages ...pgproto3.FrontendMessage) (code
 // second connection counts the rows that are still free.
 func TestPortalRunsOnDemand(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.StartSuite(t, "--memory")
+	s := fastitest.StartSuite(t, "--in-memory")
 	a, b := s.Connect(t), s.Connect(t)
 	exec(t, a, `CREATE TABLE t AS SELECT generate_series(1, 10) n;
 		CREATE FUNCTION take(n int) RETURNS bool LANGUAGE plpgsql AS 'BEGIN RETURN pg_try_advisory_xact_lock(n); END'`)

@@ -50,7 +50,7 @@ func TestLimitedReturning(t *testing.T) {
 
 // afterWait has update add one to all rows of a table, while another transaction changes one of them.
 func afterWait(t *testing.T, update func(*pgx.Conn) error) {
-	s := fastitest.StartSuite(t, "--memory")
+	s := fastitest.StartSuite(t, "--in-memory")
 	a, b := s.Connect(t), s.Connect(t)
 	_, err := a.Exec(t.Context(), `CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT i, 0 FROM generate_series(1, 1000) i`)
 	require.NoError(t, err)

@@ -27,7 +27,7 @@ func TestSerializable(t *testing.T) {
 // inBothPlaces runs a test on one node and on a cluster, whose nodes take turns in dsn.
 func inBothPlaces(t *testing.T, test func(t *testing.T, dsn func() string)) {
 	t.Run("node", func(t *testing.T) {
-		s := fastitest.Start(t, "--memory")
+		s := fastitest.Start(t, "--in-memory")
 		test(t, s.DSN)
 	})
 	t.Run("cluster", func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 // sends some messages without a Sync, and then neither sends nor reads.
 func TestTransactionTimeoutEndsStalledClient(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.StartSuite(t, "--memory")
+	s := fastitest.StartSuite(t, "--in-memory")
 	other := s.Connect(t)
 	exec(t, other, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2); SET lock_timeout = '1min'")
 	run := func(sql string, rows uint32) []pgproto3.FrontendMessage {
@@ -42,7 +42,7 @@ func TestTransactionTimeoutEndsStalledClient(t *testing.T) {
 // lock or sleeps. Its changes are not committed.
 func TestStatementEndsWithItsClient(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.StartSuite(t, "--memory")
+	s := fastitest.StartSuite(t, "--in-memory")
 	holder := s.Connect(t)
 	exec(t, holder, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
 	exec(t, holder, "BEGIN; SELECT FROM t WHERE id = 1 FOR UPDATE")

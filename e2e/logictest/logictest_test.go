@@ -54,7 +54,7 @@ func TestFiles(t *testing.T) {
 			t.Run(name+"/"+configuration, func(t *testing.T) {
 				var dsn string
 				if needsNewServer.Match(text) {
-					dsn = fastitest.StartSuite(t, "--memory").DSN()
+					dsn = fastitest.StartSuite(t, "--in-memory").DSN()
 				} else {
 					dsn = shared.take(t)
 				}
@@ -151,7 +151,7 @@ func TestSame(t *testing.T) {
 func TestRowsOfStatement(t *testing.T) {
 	records, err := parse("statement ok\nSELECT 1 AS a\n\nstatement ok\nCREATE TABLE t (a int)\n")
 	require.NoError(t, err)
-	c := connect(t, fastitest.Start(t, "--memory").DSN(), nil)
+	c := connect(t, fastitest.Start(t, "--in-memory").DSN(), nil)
 	for i, want := range []string{"int4\n----\n1", "ok"} {
 		got, err := run(t.Context(), c, &records[i])
 		require.NoError(t, err)

@@ -84,7 +84,7 @@ func copyPoints(records []record) (points []int) {
 }
 
 func runRoundTrips(t *testing.T, file string, records []record, points []int) {
-	dsn := fastitest.Start(t, "--memory").DSN()
+	dsn := fastitest.Start(t, "--in-memory").DSN()
 	require.NoError(t, connect(t, dsn, nil).Exec(t.Context(), "CREATE DATABASE second").Close())
 	c := connect(t, dsn+"&dbname=second", nil)
 	reported := map[string]bool{}

@@ -39,7 +39,7 @@ func (s *sharedServers) take(t *testing.T) string {
 		t.Logf("replacing the shared servers: %v", err)
 		s.suite.Kill()
 	}
-	s.suite = fastitest.StartSuite(outliving{t, s.owner}, "--memory")
+	s.suite = fastitest.StartSuite(outliving{t, s.owner}, "--in-memory")
 	dsn := s.suite.DSN()
 	var err error
 	s.initial, err = column(t.Context(), connect(t, dsn, nil), leftovers)

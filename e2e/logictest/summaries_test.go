@@ -60,7 +60,7 @@ var formulas = map[string][][2]string{
 // TestSummariesMatchPlainSQL loads random series in random order. It compares the accessors with
 // plain SQL, for summaries made directly, by rollups of stored rollups, and as window functions.
 func TestSummariesMatchPlainSQL(t *testing.T) {
-	conn := fastitest.StartSuite(t, "--memory").Connect(t)
+	conn := fastitest.StartSuite(t, "--in-memory").Connect(t)
 	exec := func(sql string) {
 		_, err := conn.Exec(t.Context(), sql)
 		require.NoError(t, err, sql)

@@ -1,7 +1,6 @@
 package manual
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"testing"
@@ -16,16 +15,13 @@ var wording = regexp.MustCompile(`(?m)^(ERROR):.*|^(?:NOTICE|WARNING|DETAIL|HINT
 // TestEarlierExamples runs the examples in the manual of an earlier release, and compares their output.
 func TestEarlierExamples(t *testing.T) {
 	t.Chdir(filepath.Join(previous.Sources(t), "e2e", "logictest")) // from here, root leads to that release
-	if _, err := os.Stat("../manual"); err != nil {
-		t.Skip("the examples of that release were not made to be run")
-	}
 	for _, page := range pages(t) {
 		examples := example.FindAllStringSubmatch(read(t, page), -1)
 		if len(examples) == 0 {
 			continue
 		}
 		t.Run(filepath.Base(page), func(t *testing.T) {
-			server := fastitest.Start(t, "--memory")
+			server := fastitest.Start(t, "--in-memory")
 			for _, match := range examples {
 				sql, want, isCorrected := match[1], match[2], previous.IsCorrected(match[1])
 				got := psql(t, server, sql, want != "" || isCorrected)

@@ -50,7 +50,7 @@ func TestExamples(t *testing.T) {
 			continue
 		}
 		t.Run(filepath.Base(page), func(t *testing.T) {
-			server := fastitest.Start(t, "--memory")
+			server := fastitest.Start(t, "--in-memory")
 			var recorded strings.Builder
 			copied := 0
 			for _, at := range examples {

@@ -1,8 +1,8 @@
-// Package previous supports make previous, which tests the promise that programs keep working (docs/releases.md).
-// The tests are beside those whose files and generators they use:
+// Package previous supports the comparisons with the previous release. make previous runs TestEarlierExamples in
+// e2e/manual, which tests the promise that what its manual shows keeps working (docs/releases.md).
 //
-//   - TestEarlierFiles in e2e/logictest runs the logic tests of an earlier release on today's binary.
-//   - TestEarlierExamples in e2e/manual does so with the examples of its manual.
+// make regressions looks for accidents beyond that promise:
+//
 //   - TestEarlierBinary in e2e/differential runs generated statements on both binaries.
 //   - TestEarlierCosts there compares the CPU time, temporary files and memory of large queries, on data where shortcuts lose.
 //   - TestEarlierPairs there counts the errors of transactions that are interleaved with maintenance and background jobs.

@@ -32,7 +32,7 @@ func Binary(t testing.TB) string { return fromMake(t, "TEST_EARLIER_BINARY") }
 func fromMake(t testing.TB, variable string) string {
 	path := os.Getenv(variable)
 	if path == "" {
-		t.Skip("needs an earlier release; run by make previous")
+		t.Skip("needs an earlier release; run by make previous or make regressions")
 	}
 	return path
 }

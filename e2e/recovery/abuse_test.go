@@ -33,7 +33,7 @@ func message(typ byte, body string) []byte {
 // memory must stay small.
 func TestAbuse(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	send := func(name string, chunks ...[]byte) {
 		t.Helper()
 		c, err := net.Dial("tcp", s.SQL)
@@ -94,7 +94,7 @@ func TestAbuse(t *testing.T) {
 // nothing of it stays, and the next client is served.
 func TestVanishDuringCopy(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	_, err := s.Connect(t).Exec(t.Context(), "CREATE TABLE m (ts timestamp, k int)")
 	require.NoError(t, err)
 	c, err := net.Dial("tcp", s.SQL)
@@ -117,7 +117,7 @@ func TestVanishDuringCopy(t *testing.T) {
 // nothing of that COPY stays.
 func TestMalformedCSV(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	conn := s.Connect(t)
 	_, err := conn.Exec(t.Context(), "CREATE TABLE e (ts timestamp NOT NULL, n int, s varchar(3))")
 	require.NoError(t, err)

@@ -30,7 +30,7 @@ func execAll(t *testing.T, c *pgx.Conn, sql string) {
 // rows. Similar statements that have no such proof still find the row that is wrong.
 func TestAlterTableReadsNoRows(t *testing.T) {
 	fastitest.Parallel(t)
-	c := fastitest.Start(t, "--memory").Connect(t)
+	c := fastitest.Start(t, "--in-memory").Connect(t)
 	check := func(cond string) string { return "ALTER TABLE t ADD CONSTRAINT k CHECK (" + cond + ")" }
 	by := func(key, cond string) string {
 		return "CREATE TABLE p (LIKE t) PARTITION BY " + key + ";" + check(cond)
@@ -109,7 +109,7 @@ func TestAlterTableReadsNoRows(t *testing.T) {
 // A new primary key rewrites a table only if its rows or indexes must be stored otherwise.
 func TestPrimaryKeyKeepsRows(t *testing.T) {
 	fastitest.Parallel(t)
-	c := fastitest.Start(t, "--memory").Connect(t)
+	c := fastitest.Start(t, "--in-memory").Connect(t)
 	const unique, using = "CREATE UNIQUE INDEX i ON t ", "ADD PRIMARY KEY USING INDEX i"
 	for _, x := range []struct {
 		before, alter string
@@ -149,7 +149,7 @@ func TestPrimaryKeyKeepsRows(t *testing.T) {
 // expressions over the column need a rewrite. The values are the same either way.
 func TestZoneChangeKeepsRows(t *testing.T) {
 	fastitest.Parallel(t)
-	c := fastitest.Start(t, "--memory").Connect(t)
+	c := fastitest.Start(t, "--in-memory").Connect(t)
 	const both = "ALTER ts TYPE timestamptz, ALTER seen TYPE timestamptz USING seen::timestamptz"
 	for _, x := range []struct {
 		before, alter string
@@ -196,7 +196,7 @@ func TestZoneChangeKeepsRows(t *testing.T) {
 // ATTACH and DETACH PARTITION check foreign keys without reading the other partitions. Row security hides no violation.
 func TestPartitionChecksOnlyItsKeys(t *testing.T) {
 	fastitest.Parallel(t)
-	c := fastitest.Start(t, "--memory").Connect(t)
+	c := fastitest.Start(t, "--in-memory").Connect(t)
 	execAll(t, c, `CREATE ROLE app; GRANT ALL ON SCHEMA public TO app; SET ROLE app;
 		CREATE TABLE kinds (kind int PRIMARY KEY); INSERT INTO kinds VALUES (1);
 		CREATE TABLE p (id int PRIMARY KEY, kind int REFERENCES kinds) PARTITION BY RANGE (id);
@@ -221,7 +221,7 @@ func TestPartitionChecksOnlyItsKeys(t *testing.T) {
 // VALIDATE CONSTRAINT reads the rows beside an open writer, and does not read them again under its lock.
 func TestValidateBesideWriters(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c, writer := s.Connect(t), s.Connect(t)
 	execAll(t, c, alteredTables+`CREATE TABLE few (n int PRIMARY KEY); INSERT INTO few SELECT generate_series(2, 100); CREATE SEQUENCE calls;
 		ALTER TABLE t ADD CONSTRAINT k CHECK (n + 0 * nextval('calls') > 1) NOT VALID, ADD CONSTRAINT f FOREIGN KEY (n) REFERENCES few NOT VALID;

@@ -13,7 +13,7 @@ import (
 // the table stay.
 func TestFailedLoadLeavesNoShards(t *testing.T) {
 	fastitest.Parallel(t)
-	c := fastitest.Start(t, "--memory").Connect(t)
+	c := fastitest.Start(t, "--in-memory").Connect(t)
 	_, err := c.Exec(t.Context(), `CREATE TABLE daily (ts timestamptz NOT NULL, v int); INSERT INTO daily VALUES ('1900-03-01', 7)`)
 	require.NoError(t, err)
 	_, err = c.Exec(t.Context(), `INSERT INTO daily SELECT timestamptz '1900-01-01' + i * interval '1 day', 1 / (9000 - i) FROM generate_series(1, 9000) i`)

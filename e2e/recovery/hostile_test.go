@@ -19,7 +19,7 @@ import (
 // limits: each is answered by rows or by an error of the classes for limits, in
 // bounded time, and the connection goes on.
 func TestHostileQueries(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := s.Connect(t)
 	exec := func(sql string) string {
 		_, err := c.Exec(t.Context(), sql, pgx.QueryExecModeSimpleProtocol)

@@ -53,7 +53,7 @@ func TestLargeRows(t *testing.T) {
 // With copy_from_atomic = off, the batches fit the smallest limit, whatever the shape of the rows.
 func TestCopyInPiecesUnderSmallLimit(t *testing.T) {
 	fastitest.Parallel(t)
-	c := fastitest.Start(t, "--memory", "--max-txn-bytes", "1MiB").Connect(t)
+	c := fastitest.Start(t, "--in-memory", "--max-txn-bytes", "1MiB").Connect(t)
 	for _, table := range []struct {
 		definition, row string
 		rows            int
@@ -81,7 +81,7 @@ func TestCopyInPiecesUnderSmallLimit(t *testing.T) {
 // fails it tells how many rows are committed.
 func TestCopyInPieces(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.Start(t, "--memory", "--max-txn-bytes", "16MiB")
+	s := fastitest.Start(t, "--in-memory", "--max-txn-bytes", "16MiB")
 	config, err := pgx.ParseConfig(s.DSN())
 	require.NoError(t, err)
 	var notice string

@@ -51,7 +51,7 @@ func TestLoadOfEmptyTable(t *testing.T) {
 	fastitest.Parallel(t)
 	flags := []string{"--max-txn-bytes", loadLimit}
 	t.Run("one node", func(t *testing.T) {
-		s := fastitest.Start(t, append(flags, "--memory")...)
+		s := fastitest.Start(t, append(flags, "--in-memory")...)
 		testLoads(t, loader{t, s.Connect(t)}, loader{t, s.Connect(t)})
 	})
 	t.Run("three nodes", func(t *testing.T) {

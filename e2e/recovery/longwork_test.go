@@ -16,7 +16,7 @@ import (
 
 // More endless statements than cores wait for their turns, show that, and can still be cancelled.
 func TestLongStatementsTakeTurns(t *testing.T) {
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := s.Connect(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -57,7 +57,7 @@ func TestFewKeysReadFewRows(t *testing.T) {
 		"join by partial keys": {queue + fill, "DELETE FROM parent WHERE id IN (SELECT unnest('{1, 2500, 5000}'::int[]))"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := fastitest.Start(t, "--memory").Connect(t)
+			c := fastitest.Start(t, "--in-memory").Connect(t)
 			for _, sql := range statements {
 				_, err := c.Exec(t.Context(), sql, pgx.QueryExecModeSimpleProtocol)
 				require.NoError(t, err)

@@ -164,7 +164,7 @@ func TestDirectoryInUse(t *testing.T) {
 // statement is running.
 func TestSecondSignal(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := s.Connect(t)
 	_, err := c.Exec(t.Context(), "CREATE TABLE n (i int8 PRIMARY KEY); INSERT INTO n SELECT g FROM generate_series(1, 4000) g")
 	require.NoError(t, err)

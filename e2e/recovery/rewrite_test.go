@@ -63,7 +63,7 @@ func TestKillDuringRewrite(t *testing.T) {
 // sees fewer rows than one before it, or fails.
 func TestRewriteBesideOthers(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := s.Connect(t)
 	_, err := c.Exec(t.Context(), `CREATE TABLE t (client int, n int, v int, UNIQUE (client, n));
 		INSERT INTO t SELECT 99, g, g FROM generate_series(1, 20000) g`)

@@ -23,7 +23,7 @@ func loopOf(rounds int, body string) string {
 // must have its memory back after each.
 func TestSessionStateIsBounded(t *testing.T) {
 	fastitest.Parallel(t)
-	c := fastitest.Start(t, "--memory", "--cache", "128MiB").Connect(t)
+	c := fastitest.Start(t, "--in-memory", "--cache", "128MiB").Connect(t)
 	for name, sql := range map[string]string{
 		"settings":    loopOf(150, "PERFORM set_config('app.v' || i, mb, false)"),
 		"prepared":    loopOf(150, "EXECUTE 'PREPARE p' || i || ' AS SELECT 1 --' || mb"),
@@ -52,7 +52,7 @@ func TestSessionStateIsBounded(t *testing.T) {
 // before it reaches the limit of its depth. One that holds little does not.
 func TestNestedCallsAreBounded(t *testing.T) {
 	fastitest.Parallel(t)
-	c := fastitest.Start(t, "--memory").Connect(t)
+	c := fastitest.Start(t, "--in-memory").Connect(t)
 	require.NoError(t, runScript(t, c, `SET max_query_memory = '16MB'; CREATE TABLE t (n int, s text);
 		CREATE FUNCTION again() RETURNS trigger LANGUAGE plpgsql AS
 			'BEGIN INSERT INTO t VALUES (NEW.n - 1, NEW.s); RETURN NULL; END';
@@ -80,7 +80,7 @@ func TestNestedCallsAreBounded(t *testing.T) {
 // columns. The view puts a long constant into each plan.
 func TestEvictedPlansAreMadeAgain(t *testing.T) {
 	fastitest.Parallel(t)
-	c := fastitest.Start(t, "--memory", "--cache", "128MiB").Connect(t)
+	c := fastitest.Start(t, "--in-memory", "--cache", "128MiB").Connect(t)
 	require.NoError(t, runScript(t, c, "CREATE TABLE t AS SELECT 1 AS n; CREATE VIEW v AS SELECT '"+strings.Repeat("x", 400000)+"' AS s"))
 	require.NoError(t, runScript(t, c, loopOf(100, "EXECUTE format('PREPARE p%s AS SELECT length(s || n) + %1$s, t.* FROM v, t', i)")))
 	require.NoError(t, runScript(t, c, loopOf(100, "DECLARE n int; BEGIN EXECUTE 'EXECUTE p' || i INTO n; ASSERT n = 400001 + i; END")))
@@ -93,7 +93,7 @@ func TestEvictedPlansAreMadeAgain(t *testing.T) {
 // Appending does not copy the array. Copies of 10,000 growing arrays would allocate 200 MB.
 func TestAppendingToArraysAllocatesLittle(t *testing.T) {
 	fastitest.Parallel(t)
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := s.Connect(t)
 	const allocated = "go_memstats_alloc_bytes_total"
 	for _, body := range []string{"a := array_append(a, i)", "a := a || i", "a := a || ARRAY[i]", "a[i] := i"} {

@@ -11,7 +11,7 @@ import (
 // What does not fit into memory goes to files, whichever limit it meets, and gives the same answer.
 func TestSpills(t *testing.T) {
 	fastitest.Parallel(t)
-	c := fastitest.Start(t, "--memory").Connect(t)
+	c := fastitest.Start(t, "--in-memory").Connect(t)
 	_, err := c.Exec(t.Context(), `CREATE SEQUENCE s`)
 	require.NoError(t, err)
 	for _, q := range []struct {

@@ -19,7 +19,7 @@ import (
 // since its own background work does.
 func TestStatementTimeout(t *testing.T) {
 	fastitest.NeedLinux(t) // for Server.CPU
-	s := fastitest.Start(t, "--memory")
+	s := fastitest.Start(t, "--in-memory")
 	c := s.Connect(t)
 	exec := func(sql string) error {
 		_, err := c.Exec(t.Context(), sql, pgx.QueryExecModeSimpleProtocol)

@@ -56,7 +56,7 @@ var timelines = []timeline{
 // many kinds of bucket, single rows are written and deleted there, between refreshes.
 func TestAwkwardBuckets(t *testing.T) {
 	fastitest.Parallel(t)
-	server := fastitest.Start(t, "--memory")
+	server := fastitest.Start(t, "--in-memory")
 	eachSeed(t, 1, func(r *run) {
 		c := r.newClient()
 		require.NoError(r.t, r.connect(c, server.DSN()))

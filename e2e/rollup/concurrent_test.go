@@ -21,7 +21,7 @@ func execAll(t *testing.T, conn *pgx.Conn, statements ...string) {
 // 40001 instead only if a dropped bucket was stale in its snapshot.
 func TestReadsDuringDrop(t *testing.T) {
 	fastitest.Parallel(t)
-	suite := fastitest.StartSuite(t, "--memory")
+	suite := fastitest.StartSuite(t, "--in-memory")
 	reader, writer := suite.Connect(t), suite.Connect(t)
 	const repeatable = "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE m"
 	for name, c := range map[string]struct {
@@ -64,7 +64,7 @@ func TestReadsDuringDrop(t *testing.T) {
 // can be cancelled, other retentions go on, and the continuous aggregate can be dropped.
 func TestEndlessJob(t *testing.T) {
 	fastitest.Parallel(t)
-	suite := fastitest.StartSuite(t, "--memory")
+	suite := fastitest.StartSuite(t, "--in-memory")
 	conn := suite.Connect(t)
 	execAll(t, conn, `CREATE TABLE m AS SELECT timestamptz '2024-01-01' AS ts, 10000000000000 AS n;
 		CREATE MATERIALIZED VIEW endless WITH (timescaledb.continuous) AS

@@ -27,7 +27,7 @@ func (r *run) contents(c *client) map[string][]string {
 // refresh changes no view; and a view on another view equals its query of that view.
 func TestViewsOutliveDroppedSlices(t *testing.T) {
 	fastitest.Parallel(t)
-	server := fastitest.Start(t, "--memory")
+	server := fastitest.Start(t, "--in-memory")
 	eachSeed(t, 1, func(r *run) {
 		ctx := r.t.Context()
 		c := r.create(server.DSN())

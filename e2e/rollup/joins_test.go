@@ -207,7 +207,7 @@ func TestJoinedChangesCostOnlyTheirGroups(t *testing.T) {
 // then never rewritten, but they are wrong for that snapshot.
 func TestUndoneChangeBeforeDrop(t *testing.T) {
 	fastitest.Parallel(t)
-	suite := fastitest.StartSuite(t, "--memory")
+	suite := fastitest.StartSuite(t, "--in-memory")
 	reader, writer := suite.Connect(t), suite.Connect(t)
 	execAll(t, writer, "CREATE TABLE m AS SELECT timestamptz '2024-01-01Z' AS ts, 1 AS k", "CREATE TABLE d AS SELECT 1 AS k, 1 AS price",
 		view{name: "r", query: byDay + "k, sum(price) FROM m JOIN d USING (k) GROUP BY 1, 2"}.create(true),

@@ -11,7 +11,7 @@ import (
 // The results of one slice may exceed --max-txn-bytes, in a refresh and before a drop. Those of one bucket may not.
 func TestSliceAboveTransactionLimit(t *testing.T) {
 	fastitest.Parallel(t)
-	conn := fastitest.Start(t, "--memory", "--max-txn-bytes", "1MiB").Connect(t)
+	conn := fastitest.Start(t, "--in-memory", "--max-txn-bytes", "1MiB").Connect(t)
 	view := func(name, width string) string {
 		return "CREATE MATERIALIZED VIEW " + name + " WITH (timescaledb.continuous) AS SELECT time_bucket('" + width +
 			"', ts), n, max(repeat(md5(n::text), 30)) FROM r GROUP BY 1, 2 WITH NO DATA"

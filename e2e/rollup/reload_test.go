@@ -12,7 +12,7 @@ import (
 // A late row replaces downsampled history only if a window names its time, and never silently.
 func TestReplacingHistoryWarns(t *testing.T) {
 	fastitest.Parallel(t)
-	config, err := pgconn.ParseConfig(fastitest.Start(t, "--memory").DSN())
+	config, err := pgconn.ParseConfig(fastitest.Start(t, "--in-memory").DSN())
 	require.NoError(t, err)
 	var warnings []string
 	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {

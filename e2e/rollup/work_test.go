@@ -34,7 +34,7 @@ func (r *run) sourceWork(c *client, view string) (scans, rows int) {
 func TestReadsComputeOnlyChangedBuckets(t *testing.T) {
 	fastitest.Parallel(t)
 	r := &run{t: t, source: source{width: "7 days"}}
-	c := r.create(fastitest.Start(t, "--memory").DSN())
+	c := r.create(fastitest.Start(t, "--in-memory").DSN())
 	exec := func(sql string) { r.check(c, c.exec(t.Context(), sql)) }
 	exec("INSERT INTO readings SELECT t, 1, 1 FROM generate_series(timestamptz '2024-02-01 00:00Z', '2024-03-31 23:50Z', '10 minutes') t")
 	for _, v := range []string{"hourly", "daily", "monthly"} {

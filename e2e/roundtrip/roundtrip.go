@@ -51,7 +51,7 @@ func Check(t testing.TB, dsn string, options Options) (problems []string) {
 		return []string{"original: " + err.Error()}
 	}
 	try := func(name string, m method, copyTo func(target string) []string) {
-		node := fastitest.Start(t, "--memory")
+		node := fastitest.Start(t, "--in-memory")
 		defer node.Kill()
 		found := copyTo(node.DSN())
 		// A backup that failed has restored nothing, whereas psql continues after an error.

@@ -32,7 +32,7 @@ INSERT INTO app.readings (ts, mood) VALUES ('2024-01-01', 'sad');`
 // TestCheck copies a server with many kinds of objects, and expects no problem. It then changes the
 // server in one respect at a time, and expects the comparison to name each change.
 func TestCheck(t *testing.T) {
-	server := fastitest.Start(t, "--memory")
+	server := fastitest.Start(t, "--in-memory")
 	conn := server.Connect(t)
 	_, err := conn.Exec(t.Context(), objects)
 	require.NoError(t, err)

@@ -13,7 +13,7 @@ import (
 // TestKeepTable copies the past of tables.
 func TestKeepTable(t *testing.T) {
 	fastitest.Parallel(t)
-	server := fastitest.Start(t, "--memory")
+	server := fastitest.Start(t, "--in-memory")
 	for name, test := range map[string]func(client){
 		"wrong update": testWrongUpdate, "under load": testCopyUnderLoad, "layouts": testCopyLayouts, "default gc_ttl": testDefaultHistory,
 	} {

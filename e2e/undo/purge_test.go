@@ -44,7 +44,7 @@ func TestPurge(t *testing.T) {
 // TestTooManyToKeep drops so many tables and indexes that their kept tables do not all fit into the commit.
 func TestTooManyToKeep(t *testing.T) {
 	fastitest.Parallel(t)
-	c := connect(t, fastitest.Start(t, "--memory").DSN())
+	c := connect(t, fastitest.Start(t, "--in-memory").DSN())
 	// A comment is a part of the saved definition, and one request holds 8 MiB.
 	var names []string
 	for i := range 10 {

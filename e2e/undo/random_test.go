@@ -26,7 +26,7 @@ const insertRandomRows = `INSERT INTO t (id, ts, n, f, s, b, u, j, a, r, i, v, e
 // between savepoints. Each kept table must equal what the table had just before that statement.
 func TestRandomChanges(t *testing.T) {
 	fastitest.Parallel(t)
-	server := fastitest.Start(t, "--memory")
+	server := fastitest.Start(t, "--in-memory")
 	for name, create := range map[string]string{
 		"regular": "CREATE TABLE t (%s, PRIMARY KEY (id), UNIQUE (s))",
 		"keyless": "CREATE TABLE t (%s) WITH (time_column = 'ts', slice = '1 hour', merge_after = '1 day', order_by = 's, ts')",

@@ -18,7 +18,7 @@ func inFirstDatabase(dsn string) string { return databaseInDSN.ReplaceAllString(
 // isolation of concurrent transactions.
 func TestSafety(t *testing.T) {
 	fastitest.Parallel(t)
-	server := fastitest.Start(t, "--memory")
+	server := fastitest.Start(t, "--in-memory")
 	for name, test := range map[string]func(client){
 		"other roles": testOtherRoles, "dropped roles": testDroppedRoles, "read only": testReadOnly, "old statements": testOldStatements,
 		"waiting for locks": testWaitingForLocks, "isolation": testIsolation, "what is kept": testWhatIsKept, "indexes": testIndexesOfNewStorage,

@@ -13,7 +13,7 @@ import (
 // TestDroppedTogether brings back tables that were tied to other tables or objects.
 func TestDroppedTogether(t *testing.T) {
 	fastitest.Parallel(t)
-	server := fastitest.Start(t, "--memory")
+	server := fastitest.Start(t, "--in-memory")
 	for name, test := range map[string]func(client){
 		"losses of others": testLossesOfOthers, "shared sequence": testSharedSequence, "cycle of policies": testPolicyCycle, "reassigned": testReassigned,
 	} {
@@ -69,7 +69,7 @@ func testReassigned(c client) {
 // TestPrometheusSchema drops the endpoint's schema, which has an empty table and a trigger, and writes to it again.
 func TestPrometheusSchema(t *testing.T) {
 	fastitest.Parallel(t)
-	server := fastitest.Start(t, "--memory")
+	server := fastitest.Start(t, "--in-memory")
 	c := connect(t, server.DSN())
 	send := func(millisecond byte) {
 		// A request of remote write with one sample of up, as a Snappy literal.

@@ -89,7 +89,7 @@ func TestEverything(t *testing.T) {
 func TestCopiesLeaveOutKeptTables(t *testing.T) {
 	for name, options := range map[string]roundtrip.Options{"backup": {SkipDump: true}, "pg_dump": {SkipBackup: true}} {
 		t.Run(name, func(t *testing.T) {
-			server := fastitest.Start(t, "--memory")
+			server := fastitest.Start(t, "--in-memory")
 			c := connect(t, server.DSN())
 			c.run(`CREATE TYPE mood AS ENUM ('sad'); CREATE TABLE gone AS SELECT 'sad'::mood AS m;
 				CREATE TABLE back (id serial PRIMARY KEY, n int UNIQUE); INSERT INTO back (n) VALUES (1); CREATE TABLE emptied AS SELECT 1 AS n`,
@@ -107,7 +107,7 @@ func TestCopiesLeaveOutKeptTables(t *testing.T) {
 // TestLargeTable brings back a table with indexes that is many times as large as --max-txn-bytes.
 func TestLargeTable(t *testing.T) {
 	fastitest.Parallel(t)
-	c := connect(t, fastitest.Start(t, "--memory", "--max-txn-bytes", "1MiB").DSN())
+	c := connect(t, fastitest.Start(t, "--in-memory", "--max-txn-bytes", "1MiB").DSN())
 	c.run("CREATE TABLE big (id int PRIMARY KEY, code text UNIQUE, n int)", "CREATE INDEX ON big (n)",
 		"INSERT INTO big SELECT g, repeat(md5(g::text), 3), g % 1000 FROM generate_series(1, 60000) g",
 		"CREATE TABLE child (id int REFERENCES big); INSERT INTO child VALUES (1)", "ALTER TABLE big SET (gc_ttl = '1 hour')")
@@ -123,7 +123,7 @@ func TestLargeTable(t *testing.T) {
 // TestUndrop tries the ways to name a table, and what may have happened since its drop.
 func TestUndrop(t *testing.T) {
 	fastitest.Parallel(t)
-	server := fastitest.Start(t, "--memory")
+	server := fastitest.Start(t, "--in-memory")
 	for name, test := range map[string]func(client){
 		"spellings": testSpellings, "name is taken": testNameIsTaken, "transactions": testTransactions, "foreign keys": testForeignKeys,
 		"partitions": testPartitions, "missing objects": testMissingObjects, "renamed objects": testRenamedObjects, "types": testTypes,

@@ -128,9 +128,6 @@ type Config struct {
 	// names. LogStatement is "none", also if empty, "ddl", "mod" or "all".
 	LogStatement                      string
 	LogConnections, LogDisconnections bool
-	// Warning, unless empty, says why the configuration is probably a mistake. Flags.Load sets it. The
-	// node repeats it in its log, in /healthz and at each login.
-	Warning string
 }
 
 // Default returns the configuration of a node that is told nothing.
@@ -163,7 +160,7 @@ func (c *Config) Validate() error {
 		case c.Token == "":
 			complain("--join needs --token-file or --token: what fasti token prints on a node of the cluster")
 		case c.Memory && (c.HasRole(RoleData) || c.HasRole(RoleMeta)):
-			complain("--join with --in-memory or a bare --memory: a node of a cluster needs a data directory, unless it has --roles=gateway")
+			complain("--join with --in-memory: a node of a cluster needs a data directory, unless it has --roles=gateway")
 		case c.RPC == "":
 			complain("--join needs --rpc: an address for other nodes")
 		}

@@ -39,7 +39,7 @@ func TestParse(t *testing.T) {
 		{[]string{"--sql", "nonsense"}, "--sql"},
 		{[]string{"--sql", "", "--socket", "/tmp"}, "--socket"},
 		{[]string{"--join", "a:1"}, "--token"},
-		{[]string{"--join", "a:1", "--token", "x", "--memory"}, "--memory"},
+		{[]string{"--join", "a:1", "--token", "x", "--in-memory"}, "--in-memory"},
 		{[]string{"--join", "a", "--token", "x"}, `--join="a"`},
 		{[]string{"--replace", "65537"}, "--replace=65537"},
 		{[]string{"--advertise", "a"}, "--advertise"},

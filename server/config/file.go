@@ -181,8 +181,8 @@ func scalarText(node *yaml.Node) (string, error) {
 // trySet sets a flag. It replaces the "parse error" of package flag with what the flag expects.
 func trySet(option *flag.Flag, value string) error {
 	err := option.Value.Set(value)
-	if _, explainsItself := option.Value.(*memoryFlag); err == nil || explainsItself {
-		return err
+	if err == nil {
+		return nil
 	}
 	switch currentValue(option).(type) {
 	case bool:

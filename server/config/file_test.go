@@ -38,7 +38,8 @@ func TestFilePrecedence(t *testing.T) {
 	want.Zone, want.Roles, want.Join, want.Token, want.RepairAfter = "007", []string{RoleData}, []string{"a:1", "[::1]:2"}, "secret", 90*time.Second
 	require.Equal(t, want, got)
 
-	got, _, err = ParseInit(nil, env, io.Discard)
+	initFlags, _ := InitFlags()
+	got, err = initFlags.Load(env)
 	require.NoError(t, err)
 	require.Equal(t, want.Join, got.Join)
 
@@ -63,7 +64,7 @@ func TestFileErrors(t *testing.T) {
 		"sql: 5433":                    `:2: --sql="5433"`,
 		"tls-key: k":                   ":2: --tls-cert and --tls-key",
 		"token-file: /missing":         ":2: --token-file: open /missing",
-		"memory: maybe":                `:2: memory: "maybe" is neither true nor false`,
+		"in-memory: maybe":             `:2: in-memory: "maybe" is neither true nor false`,
 		"repair-after: 5":              `:2: repair-after: "5" is not a duration`,
 		"http:":                        ":2: http: the value is missing",
 		"data: [a, b]":                 ":2: data: expected a single value",

@@ -1,12 +1,10 @@
 package config
 
 import (
-	"cmp"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
-	"maps"
 	"strings"
 	"time"
 )
@@ -22,7 +20,6 @@ type Flags struct {
 	file      string
 	tokenFile string
 	needsJoin bool
-	memory    memoryFlag
 }
 
 // StartFlags returns the flags of fasti start.
@@ -36,7 +33,6 @@ func StartFlags() *Flags {
 		return err
 	})
 	set.BoolVar(&c.Memory, "in-memory", false, "keep all data in memory, and lose it when the process ends")
-	set.Var(&f.memory, "memory", "older spelling of --max-memory if a size follows, and of --in-memory otherwise")
 	set.StringVar(&c.SQL, "sql", c.SQL, "`address` to listen on for SQL clients")
 	set.StringVar(&c.Socket, "socket", "", "`directory` for a Unix socket for local SQL clients (default none)")
 	set.StringVar(&c.HTTP, "http", c.HTTP, "`address` to listen on for health checks, metrics, line protocol and remote write")
@@ -94,20 +90,9 @@ func InitFlags() (*Flags, *time.Duration) {
 // Parse reads flags, the environment and the file that --config names.
 // Usage and complaints about flags go to out.
 func Parse(args []string, env func(string) (string, bool), out io.Writer) (Config, error) {
-	return StartFlags().parse(args, env, out)
-}
-
-// ParseInit reads the flags and environment of fasti init. It returns a Config whose Join and Token
-// are set, and how long to wait for the nodes.
-func ParseInit(args []string, env func(string) (string, bool), out io.Writer) (Config, time.Duration, error) {
-	f, timeout := InitFlags()
-	c, err := f.parse(args, env, out)
-	return c, *timeout, err
-}
-
-func (f *Flags) parse(args []string, env func(string) (string, bool), out io.Writer) (Config, error) {
+	f := StartFlags()
 	f.Set.SetOutput(tokenHider{out})
-	if err := f.Set.Parse(JoinMemorySize(args)); err != nil {
+	if err := f.Set.Parse(args); err != nil {
 		return f.config, WithoutTokens(err)
 	}
 	if f.Set.NArg() > 0 {
@@ -121,7 +106,6 @@ func (f *Flags) parse(args []string, env func(string) (string, bool), out io.Wri
 func (f *Flags) Load(env func(string) (string, bool)) (Config, error) {
 	given := map[string]bool{}
 	f.Set.Visit(func(option *flag.Flag) { given[option.Name] = true })
-	commandLine := maps.Clone(given)
 	var errs []error
 	f.Set.VisitAll(func(option *flag.Flag) {
 		name := "FASTI_" + strings.ToUpper(strings.ReplaceAll(option.Name, "-", "_"))
@@ -139,19 +123,9 @@ func (f *Flags) Load(env func(string) (string, bool)) (Config, error) {
 			return f.config, WithoutTokens(errors.Join(append(errs, err)...))
 		}
 	}
-	errs = append(errs, f.applyMemoryFlag(func(name string) source {
-		switch {
-		case commandLine[name]:
-			return fromCommandLine
-		case given[name]:
-			return fromEnvironment
-		case lines[name] > 0:
-			return fromFile
-		}
-		return notGiven
-	}))
-	if line, ok := lines["memory"]; ok { // Validate names only the current spellings
-		lines["max-memory"], lines["in-memory"] = cmp.Or(lines["max-memory"], line), cmp.Or(lines["in-memory"], line)
+	// Other unknown variables are ignored, but without this one a node could outgrow its memory, or store what it should not.
+	if _, ok := env("FASTI_MEMORY"); ok && !f.needsJoin {
+		errs = append(errs, errors.New("FASTI_MEMORY is not supported; set FASTI_MAX_MEMORY or FASTI_IN_MEMORY instead"))
 	}
 	if c := &f.config; c.MaxMemory > 0 && !given["cache"] && lines["cache"] == 0 {
 		c.Cache = min(c.Cache, CacheFor(c.MaxMemory))

@@ -28,7 +28,7 @@ var optionOfFlag = map[string]string{
 // phrases covers the commands, and the flags that have no option of their own.
 var phrases = strings.NewReplacer(
 	"--token-file or --token", "--token", "--token or --token-file", "--token",
-	"--roles=gateway", "Options.Gateway", "--in-memory or a bare --memory", "--in-memory",
+	"--roles=gateway", "Options.Gateway",
 	"fasti token prints", "node.Token returns", "run fasti init", "call node.Init",
 )
 

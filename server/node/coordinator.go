@@ -342,7 +342,7 @@ func (n *Node) openSessions(c *coordinator) {
 	c.wire = pgwire.NewServer(n.unlessDraining(c.engine.Open), pgwire.Options{
 		MaxConnections: n.files.Sessions, MessageMemory: n.memory.Statements, Account: c.engine.Account, DecoyKey: n.self.DecoyKey(),
 		Node: uint16(n.self.Node), BeforeLogin: c.engine.CatchUp, ForwardCancel: c.engine.Monitor.ForwardCancel,
-		Admission: n.turns, NodeMemory: c.otherMemory, TLS: n.tls, Guard: !n.opts.Config.Insecure, LoginWarning: n.opts.Config.Warning,
+		Admission: n.turns, NodeMemory: c.otherMemory, TLS: n.tls, Guard: !n.opts.Config.Insecure,
 		Rules: n.access.rules, IsMember: c.engine.IsMember, Authority: n.access.authority, Throttle: n.access.throttle,
 		Logger: n.log.With(slog.String("component", "pgwire")), Audit: n.audit, ResolveDatabase: c.engine.ResolveDatabase,
 	})

@@ -206,9 +206,6 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 // found before anything is written.
 func (n *Node) start(ctx context.Context) error {
 	c := &n.opts.Config
-	if c.Warning != "" {
-		n.log.Warn("the configuration is probably a mistake", slog.String("warning", c.Warning), slog.String("data", c.Data))
-	}
 	for _, name := range c.HoldWork {
 		if err := n.jobs.Hold(ctx, name, background.Forever); err != nil {
 			return err

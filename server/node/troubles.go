@@ -17,9 +17,6 @@ import (
 // troubles returns a line for each problem that an operator should look at.
 func (n *Node) troubles() []string {
 	lines := n.health.troubles()
-	if warning := n.opts.Config.Warning; warning != "" {
-		lines = append(lines, warning)
-	}
 	if rules := n.access.rules; rules != nil && rules.IsRefused() {
 		lines = append(lines, "the --hba-file is invalid: the old rules apply, and this node would not start again; see its log")
 	}

@@ -32,14 +32,12 @@ type journal struct {
 	isResumed bool
 	// steps holds the steps that are done or refused, by key.
 	steps map[string]record
-	// lacksDetails means that an earlier release has created the journal, without that column.
-	lacksDetails bool
 }
 
 // A record is a row of the journal's table steps. Its exported fields are stored as JSON in the column details.
 type record struct {
 	key, label, refusal string
-	// Reversal is nil for a refusal, for a mark of progress, and in the records of earlier releases.
+	// Reversal is nil for a refusal and for a mark of progress.
 	Reversal *reversal `json:",omitempty"`
 	// Amendment is the digest of the step's amendment.
 	Amendment string `json:",omitempty"`
@@ -65,14 +63,17 @@ func openJournal(ctx context.Context, target connection) (*journal, error) {
 		return nil, err
 	}
 	j := &journal{target: target, steps: map[string]record{}}
-	rows, err = target.query(ctx, "SELECT * FROM fasti_migration.steps")
+	rows, err = target.query(ctx, "SELECT key, label, refusal, details FROM fasti_migration.steps")
+	if hasState(err, sqlerr.UndefinedColumn) {
+		return nil, errors.New("an earlier release of fasti migrate has begun this migration; finish it with that release, or start again in a new database")
+	}
 	if hasState(err, sqlerr.UndefinedTable, sqlerr.InvalidSchemaName) {
 		return j, checkEmpty(ctx, target)
 	}
 	j.isResumed = true
 	for _, row := range rows {
 		r := record{key: row[0], label: row[1], refusal: row[2]}
-		if j.lacksDetails = len(row) < 4; !j.lacksDetails && row[3] != "" {
+		if row[3] != "" {
 			if err := json.Unmarshal([]byte(row[3]), &r); err != nil {
 				return nil, fmt.Errorf("fasti_migration.steps has invalid details for %s: %w", r.label, err)
 			}
@@ -89,14 +90,6 @@ func checkEmpty(ctx context.Context, target connection) error {
 		return fmt.Errorf("the target database is not empty: it has %s; create a new database for the migration", name)
 	}
 	return err
-}
-
-// upgrade makes the journal of an earlier release fit for writing.
-func (j *journal) upgrade(ctx context.Context) error {
-	if !j.lacksDetails {
-		return nil
-	}
-	return j.target.exec(ctx, "ALTER TABLE fasti_migration.steps ADD details text")
 }
 
 // recordOf returns the statement that stores a refusal or a mark of progress.
@@ -127,10 +120,6 @@ func (j *journal) create(ctx context.Context, p *plan, further string) error {
 // resume recalls the trial's result, and checks that the target can be brought to the plan.
 func (j *journal) resume(p *plan) error {
 	for _, s := range p.steps {
-		if r, ok := j.steps[s.formerKey()]; ok {
-			delete(j.steps, s.formerKey())
-			j.steps[s.key()] = r
-		}
 		if j.has(s) {
 			s.refusal = j.steps[s.key()].refusal
 		}
@@ -143,7 +132,7 @@ func (j *journal) resume(p *plan) error {
 func (j *journal) refresh(ctx context.Context, p *plan) error {
 	for _, s := range p.steps {
 		if r, ok := j.steps[s.key()]; ok && r.refusal == "" && !reflect.DeepEqual(r.Reversal, s.reversal()) {
-			r.key, r.Reversal = s.key(), s.reversal()
+			r.Reversal = s.reversal()
 			if err := j.commit(ctx, j.forget(r.key), r); err != nil {
 				return err
 			}
@@ -195,9 +184,8 @@ func (j *journal) commit(ctx context.Context, sql string, r record) error {
 // forget removes a record from memory, and returns the statement that deletes it. The caller must
 // commit that statement, or stop using the journal.
 func (j *journal) forget(key string) string {
-	stored := j.steps[key].key
 	delete(j.steps, key)
-	return "DELETE FROM fasti_migration.steps WHERE key = " + literal(stored) + ";"
+	return "DELETE FROM fasti_migration.steps WHERE key = " + literal(key) + ";"
 }
 
 func (j *journal) drop(ctx context.Context) error {

@@ -142,9 +142,6 @@ func (m *migration) enter(ctx context.Context) error {
 	if err != nil || m.Check {
 		return err
 	}
-	if err := m.journal.upgrade(ctx); err != nil {
-		return err
-	}
 	return m.reopen(ctx)
 }
 

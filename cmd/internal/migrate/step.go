@@ -62,9 +62,6 @@ func (s *step) key() string {
 	return definitionPrefix + digest(s.label+"\x00"+strings.TrimSuffix(s.sql, s.amendment)+s.owner)
 }
 
-// formerKey is the key of a definition in a journal that an earlier release has begun.
-func (s *step) formerKey() string { return definitionPrefix + digest(s.label+"\x00"+s.sql) }
-
 func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 
 const definitionPrefix = "definition "

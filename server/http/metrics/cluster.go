@@ -131,7 +131,6 @@ func (c *Collector) addReplicas(host *replica.Host) {
 	leaderless := c.gauge("fasti_replica_groups_leaderless", "Replicas on this node that know no leader of their group.")
 	cache := c.gauge("fasti_shard_cache_bytes", "Memory of the rows and index entries of busy shards.")
 	appended := c.gauge("fasti_append_only_bytes", "Journals that this node would have to replay to lead their groups.")
-	rowFiles := c.gauge("fasti_row_file_bytes", "Always 0. The name stays for the dashboards that use it.")
 	c.addReader(func(s *samples) {
 		groups := host.Groups()
 		var numLed, numLeaderless float64
@@ -171,7 +170,6 @@ func (c *Collector) addReplicas(host *replica.Host) {
 		}
 		cached, inJournals := host.Rows().Usage()
 		s.add(appended, float64(inJournals))
-		s.add(rowFiles, 0)
 		s.add(cache, float64(cached))
 		return nil
 	})

@@ -53,9 +53,6 @@ func (c *conn) login(startup *Startup) error {
 		return e
 	}
 	c.out.encoding = c.handler.Encoding
-	if text := s.opts.LoginWarning; text != "" {
-		c.out.notice(&sqlerr.Error{Severity: "WARNING", Code: sqlerr.Warning, Message: text})
-	}
 	return nil
 }
 

@@ -75,8 +75,6 @@ type Options struct {
 	Authority *auth.Authority
 	// Throttle limits wrong passwords. Default: one of the server's own, which delays no answer.
 	Throttle *auth.Throttle
-	// LoginWarning, unless empty, is sent as a warning to each client that has logged in.
-	LoginWarning string
 	// Logger gets one line per lost connection. Default: none.
 	Logger *slog.Logger
 	// Audit gets one line per failed login. Default: Logger does.

@@ -101,21 +101,12 @@ func errMayNotSet(name string) error {
 	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set parameter \"%s\"", name)
 }
 
-// checkMayChange is checkMaySet for the session's own parameters. If isIgnored is set, the caller must
-// succeed without storing the value.
-func (r *Runner) checkMayChange(scope settings.Scope, name, text string) (isIgnored bool, err error) {
+// checkMayChange is checkMaySet for the session's own parameters.
+func (r *Runner) checkMayChange(scope settings.Scope, name string) error {
 	if settings.IsFixedAtLogin(name) && scope != settings.Startup {
-		return false, nil // Variables refuses it for every role
+		return nil // Variables refuses it for every role
 	}
-	if err = r.checkMaySet(name); err == nil || !strings.EqualFold(name, settings.LogStatementName) {
-		return false, err
-	}
-	// Earlier releases let every role set log_statement, so programs may set the value that it has.
-	// Storing that value would hide a later ALTER SYSTEM.
-	if current, _ := r.Vars.Get(name); strings.EqualFold(text, current) {
-		return true, nil
-	}
-	return false, err
+	return r.checkMaySet(name)
 }
 
 // ResetAll is RESET ALL.
@@ -129,7 +120,7 @@ func (r *Runner) Set(scope settings.Scope, name, text string) error {
 	if settings.IsRole(name) {
 		return r.assume(scope, strings.ToLower(name), text)
 	}
-	if isIgnored, err := r.checkMayChange(scope, name, text); isIgnored || err != nil {
+	if err := r.checkMayChange(scope, name); err != nil {
 		return err
 	}
 	// The value is charged before it is stored. Afterwards the charge is corrected, because the value
@@ -145,7 +136,7 @@ func (r *Runner) Set(scope settings.Scope, name, text string) error {
 // Reset gives a parameter the value that it had at the start.
 func (r *Runner) Reset(scope settings.Scope, name string) error {
 	text, _ := r.Vars.ResetValue(name)
-	if isIgnored, err := r.checkMayChange(scope, name, text); isIgnored || err != nil {
+	if err := r.checkMayChange(scope, name); err != nil {
 		return err
 	}
 	if !settings.IsRole(name) {

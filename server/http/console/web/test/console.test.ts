@@ -5,7 +5,7 @@ import { after, test } from "node:test";
 import { Console, expectTexts, launchBrowser } from "./browser";
 import { eventually, FastiNode } from "./node";
 
-const [node, browser] = await Promise.all([FastiNode.start("--memory"), launchBrowser()]);
+const [node, browser] = await Promise.all([FastiNode.start("--in-memory"), launchBrowser()]);
 after(() => Promise.all([browser.close(), node.kill()]));
 
 // These names would break unquoted SQL, and would add elements if they were read as HTML.

@@ -8,7 +8,7 @@ import { quoteName } from "../src/lib/sql";
 import { Console, expectTexts, launchBrowser } from "./browser";
 import { FastiNode } from "./node";
 
-const [node, browser] = await Promise.all([FastiNode.start("--memory"), launchBrowser()]);
+const [node, browser] = await Promise.all([FastiNode.start("--in-memory"), launchBrowser()]);
 const backups = mkdtempSync(join(tmpdir(), "fasti-console-"));
 after(async () => {
   await Promise.all([browser.close(), node.kill()]);
