@@ -50,7 +50,7 @@ func defineImportFlags(set *flag.FlagSet, o *load.Options) {
 	set.BoolVar(&o.Workbook.StoredResults, "stored-results", false, "load the stored results of formulas, even if they may never have been computed")
 	set.StringVar(&o.Text.JSONRows, "json-rows", "", "the `member` of a JSON document that has the rows, such as result.data, or . for the top")
 	set.BoolVar(&o.Text.ShortRows, "short-rows", false, "let rows end early, and read their missing fields as NULL")
-	set.Func("encoding", "the `encoding` of files without a byte order mark, such as windows-1250", func(s string) error {
+	set.Func("encoding", "the `encoding` of files without a byte order mark, such as windows-1250 (default utf-8)", func(s string) error {
 		o.Text.Encoding = s
 		_, err := textfile.LookupEncoding(s)
 		return err
@@ -86,6 +86,7 @@ func defineImportFlags(set *flag.FlagSet, o *load.Options) {
 	})
 	set.BoolVar(&o.Text.NoQuotes, "no-quotes", false, "read quotation marks as ordinary characters")
 	set.BoolVar(&o.Text.Verbatim, "verbatim", false, "keep spaces around fields, and apostrophes that guard against formulas")
+	set.BoolVar(&o.Text.Trim, "trim", false, "remove those spaces and apostrophes even from the text of an existing table")
 	set.Func("null", "a `text` that stands for NULL; may be repeated", func(s string) error {
 		o.Text.Nulls = append(o.Text.Nulls, s)
 		return nil
@@ -93,6 +94,7 @@ func defineImportFlags(set *flag.FlagSet, o *load.Options) {
 	actions := map[string]string{"skip": "skip", "keep": "keep"}
 	choiceFlag(set, &o.Text.TotalRow, "total-row", "the `action` for rows that seem to be totals", actions)
 	choiceFlag(set, &o.Text.Footnotes, "footnotes", "the `action` for last rows that have a single text", actions)
+	numberFlag(set, &o.Text.SkipLast, "skip-last", "the `number` of lines at the end that are no rows, not counting empty ones", 0, 1000)
 	choiceFlag(set, &o.DecimalMark, "decimal", "the decimal `mark`", map[string]byte{"point": '.', "comma": ','})
 	choiceFlag(set, &o.DateOrder, "date-order", "the `order` of fields in dates such as 03/04/2024",
 		map[string]literal.Order{"dmy": literal.DMY, "mdy": literal.MDY, "ymd": literal.YMD})

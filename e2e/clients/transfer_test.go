@@ -98,7 +98,7 @@ func TestImportForms(t *testing.T) {
 	x := newTransfer(t)
 	files := []string{
 		x.file("clean.csv", "time,city_name,temp\n2024-01-31 10:00:00+00,Zürich,1234.5\n2024-02-01 00:00:00+00,,-3\n"),
-		x.file("excel.csv", "Weather;;\r\n\r\nTime;City Name;TEMP\r\n31.01.2024 11:00 +01:00;Z\xfcrich;1.234,5\r\n;;\r\n01.02.2024 00:00 UTC;;-3\r\n"),
+		x.file("excel.csv", "Weather;;\r\n\r\nTime;City Name;TEMP\r\n31.01.2024 11:00 +01:00;Zürich;1.234,5\r\n;;\r\n01.02.2024 00:00 UTC;;-3\r\n"),
 		x.file("epoch.tsv.gz", "\ufefftime\tcity_name\ttemp\n1706695200000\tZürich\t1,234.5\n1706745600000\t\t-3\n"),
 		x.file("log.jsonl", `{"time":"2024-01-31T10:00:00Z","city_name":"Zürich","temp":1234.5}`+"\n"+`{"temp":-3,"time":1706745600}`),
 	}
@@ -136,7 +136,7 @@ func TestImportCountsOmissions(t *testing.T) {
 	x := newTransfer(t)
 	x.sql("CREATE TABLE t (site text, price numeric)")
 	report := x.file("a.csv", "Prices\n\nsite,price,more\nx,$1,a\ny,$2,\nTotal,$3,\n\nSource: the shop\n")
-	require.Contains(t, x.run("import", "--table", "t", "--total-row", "skip", "--skip-extra-columns", report, x.file("b.jsonl", "{\"more\":1,\"price\":4}\n\n")),
+	require.Contains(t, x.run("import", "--table", "t", "--total-row", "skip", "--footnotes", "skip", "--skip-extra-columns", report, x.file("b.jsonl", "{\"more\":1,\"price\":4}\n\n")),
 		"not loaded: 2 cells of skipped columns, 2 empty lines, 1 footnote, 2 lines above the table, 1 total\nloaded 3 rows")
 	x.refuse(`"€6" is not in $`, "import", "--table", "t", x.file("c.csv", "price\n$5\n"), x.file("d.csv", "price\n€6\n"))
 	x.refuse("--range needs a workbook", "import", "--table", "t", "--range", "A3:B5", report)

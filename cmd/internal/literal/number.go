@@ -48,8 +48,8 @@ func AppendNumber(dst, s []byte, mark byte) ([]byte, bool) {
 	fraction := 0
 	if len(s) > 0 && s[0] == mark {
 		fraction = CountDigits(s[1:])
-		// "1." is a number in many programs, but "1," and ",5" are more likely parts of a list.
-		if mark == ',' && (whole == 0 || fraction == 0) {
+		// "1." is a number in many programs, but "1," is more likely part of a list.
+		if mark == ',' && fraction == 0 {
 			return dst, false
 		}
 		dst = append(append(dst, '.'), s[1:1+fraction]...)

@@ -12,6 +12,9 @@ import (
 
 const copyNull = `\N`
 
+// noRowHint ends the message about a word among numbers or times.
+const noRowHint = "; if the line is no row, use --header-line, --unit-rows or --skip-last"
+
 // appendCell appends a cell that is not NULL in the text format of COPY. Unless the rule is for
 // text, v is the classified cell. An error completes a sentence that starts with the cell.
 func (o *Options) appendCell(dst []byte, cell record.Cell, v *value, r *rule) ([]byte, error) {
@@ -35,9 +38,9 @@ func (o *Options) appendCell(dst []byte, cell record.Cell, v *value, r *rule) ([
 	case r.kind.isTime() && yearAndMonth.Match(v.text):
 		return append(append(dst, v.text...), "-01"...), nil
 	case !v.traits.has(isNumber) && r.kind.isTime():
-		return nil, errors.New("is not a valid date or time; correct it, or read it as NULL with --null")
+		return nil, errors.New("is not a valid date or time; correct it, or read it as NULL with --null" + noRowHint)
 	case !v.traits.has(isNumber | isAmount):
-		return nil, errors.New("is not a number; correct it, or read it as NULL with --null")
+		return nil, errors.New("is not a number; correct it, or read it as NULL with --null" + noRowHint)
 	}
 	number := v.point
 	if r.mark == ',' {

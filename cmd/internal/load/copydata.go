@@ -74,6 +74,9 @@ func (d *copyData) appendRow() error {
 		if i < len(cells) {
 			cell = cells[i]
 		}
+		if cell.Untrimmed != nil && c.rule.kind == asText && c.rule.target != "" && d.im.existing != nil {
+			cell = record.Cell{Text: cell.Untrimmed, Kind: record.Untyped}
+		}
 		if c.rule.kind.isTime() && cell.Kind != record.Null {
 			// Neighbouring rows often have the same time, and reading it is the largest cost.
 			if last := &d.lastTimes[i]; cell.Kind == last.cell.Kind && bytes.Equal(cell.Text, last.cell.Text) {

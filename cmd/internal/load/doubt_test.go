@@ -47,40 +47,35 @@ func TestDoubts(t *testing.T) {
 		"rupiah, decided": {"price,rating\nRp20.000,4.8\nRp500,4.9\n", "--decimal", "20000 4.8|500 4.9", Options{Types: price, DecimalMark: ','}},
 		"fuel":            {"price\n$1.259\n$1.3\n", "", "1.259|1.3", Options{Types: price}},
 		"date order":      {"d\n03/04/2024\n", "dmy: 2024-04-03\n.*mdy: 2024-03-04", "", Options{}},
-		"cut":             {"s,kwh,state\nx,125.75,ok\ny,225.75,ok\nz,4", `line 4(?s).*"z", "4", NULL.*cut off`, `x 125.75 ok|y 225.75 ok|z 4 \N`, shortRows},
-		"cut at the end":  {"s,kwh\nw,1.25\nx,5.75\ny,2.75\nz,4", "line 5(?s).*cut off", "w 1.25|x 5.75|y 2.75|z 4", shortRows},
+		"cut":             {"s,kwh,state\nx,125.75,ok\ny,225.75,ok\nz,4", "line 4.*--short-rows", `x 125.75 ok|y 225.75 ok|z 4 \N`, shortRows},
 		"no line end":     {"s,kwh\nw,1.5\nx,5.5\ny,2.5\nz,4", "", "w 1.5|x 5.5|y 2.5|z 4", Options{}},
-		"line break":      {"a,b,c\nx,,p\ny,big,q\nw,big,q\nz,very\nbig,r\n", "line 6(?s).*stray line break", "", Options{}},
-		"lost middle":     {"s,low,high\nx,1,5\ny,6\nz,7\n", `line 3(?s).*"y", "6", NULL.*"y", NULL, "6"`, `x 1 5|y 6 \N|z 7 \N`, shortRows},
+		"line break":      {"a,b,c\nx,,p\ny,big,q\nw,big,q\nz,very\nbig,r\n", "line 5.*--short-rows", "", Options{}},
+		"lost middle":     {"s,low,high\nx,1,5\ny,6\nz,7\n", "line 3.*--short-rows", `x 1 5|y 6 \N|z 7 \N`, shortRows},
 		"subtotals": {
-			"area,site,n\na,x,1\na,y,2\na Total,,3\nb,x,4\nb,y,5\nSubtotal,,9\nTotal,,12\nAverage,,3\n", "line 4: the row seems to be a total",
+			"area,site,n\na,x,1\na,y,2\na Total,,3\nb,x,4\nb,y,5\nSubtotal,,9\nTotal,,12\n", "line 4: the row seems to be a total",
 			"a x 1|a y 2|b x 4|b y 5", skipTotals,
 		},
-		"total on top":        {"site,n\nTotal,30\nx,10\ny,20\n", "line 2", "x 10|y 20", skipTotals},
-		"total as category":   {"sex,n\nTotal,3\nf,1\nm,2\nTotal,7\nf,3\nm,4\n", "", "Total 3|f 1|m 2|Total 7|f 3|m 4", Options{}},
-		"total in a name":     {"film,n\nHeat,1\nUp,5\nTotal Recall,2\n", "", "Heat 1|Up 5|Total Recall 2", Options{}},
-		"sum by chance":       {"id,s\n1,a\n2,b\n3,\n", "", `1 a|2 b|3 \N`, Options{}},
-		"lone value":          {"name,a,b\nann,1,2\nbob,,\n", "", `ann 1 2|bob \N \N`, Options{}},
-		"footnote":            {"site,n\nx,1\nread by the owner,\n", "line 3.*--footnotes", "x 1", Options{Text: textfile.Options{Footnotes: "skip"}}},
-		"title or units":      {"Report,,March\nday,site,n\n2026-03-01,x,1\n", "--header-line", "2026-03-01 x 1", Options{Text: textfile.Options{HeaderLine: 2}}},
-		"list of columns":     {"{\n\"columns\": [{\"name\": \"n\"}], \"rows\": [[5], [6]]}", `both "columns" and "rows"`, "", Options{}},
-		"nested rivals":       {"{\n\"r\": {\"fields\": [{\"id\": 1}], \"records\": [{\"n\": 5}]}}", `--json-rows "r.records"`, "5", Options{Text: textfile.Options{JSONRows: "r.records"}}},
-		"both marks":          {"a,b,c\n1.322.247,1.527,122.5\n570.360,305,7.1\n", "point: 1.527\n.*comma: 1527", "1322247 1527 122.5|570360 305 7.1", Options{DecimalMark: ','}},
-		"list beside point":   {"a,b,c\n\"1,2\",1.527,122.5\n", "", "1.2 1.527 122.5", Options{}},
-		"empty page":          {"{\n\"orders\": [], \"links\": [{\"rel\": \"self\"}]}", `"orders" is empty`, "self", Options{Text: textfile.Options{JSONRows: "links"}}},
-		"null page":           {"{\n\"errors\": [{\"code\": 7}], \"data\": null}", `"data" is empty`, "", Options{}},
-		"only links":          {"{\n\"count\": 0, \"links\": [{\"rel\": \"self\"}]}", "seem to be links", "", Options{}},
-		"no errors":           {"{\n\"errors\": [], \"orders\": [{\"n\": 5}], \"tags\": []}", "", "5", Options{}},
-		"quoted years":        {"land,\"2023\"\nx,5\ny,6\n", "", "x 5|y 6", Options{}},
-		"last remark":         {"site|n|by\nx|10|van\ny|20|van\nz|30\n", "", `x 10 van|y 20 van|z 30 \N`, Options{}},
-		"meter without times": {"meter,n\nTotal load,1\nTotal load,1\nTotal load,2\n", "", "Total load 1|Total load 1|Total load 2", Options{}},
+		"units":             {"day,n\n,kWh\n2026-03-01,1\n2026-03-02,2\n", "line 2.*--unit-rows", "2026-03-01 1|2026-03-02 2", Options{Text: textfile.Options{UnitRows: new(1)}}},
+		"no whole part":     {"s;n\nx;-,01\ny;,5\n", "", "x -.01|y .5", Options{DecimalMark: ','}},
+		"total in a name":   {"film,n\nHeat,1\nUp,5\nTotal Recall,2\n", "line 4", "Heat 1|Up 5|Total Recall 2", Options{Text: textfile.Options{TotalRow: "keep"}}},
+		"lone value":        {"name,a,b\nann,1,2\nbob,,\n", "line 3", `ann 1 2|bob \N \N`, Options{Text: textfile.Options{Footnotes: "keep"}}},
+		"footnote":          {"site,n\nx,1\nread by the owner,\n", "line 3.*--footnotes", "x 1", Options{Text: textfile.Options{Footnotes: "skip"}}},
+		"list of columns":   {"{\n\"columns\": [{\"name\": \"n\"}], \"rows\": [[5], [6]]}", `both "columns" and "rows"`, "", Options{}},
+		"nested rivals":     {"{\n\"r\": {\"fields\": [{\"id\": 1}], \"records\": [{\"n\": 5}]}}", `--json-rows "r.records"`, "5", Options{Text: textfile.Options{JSONRows: "r.records"}}},
+		"both marks":        {"a,b,c\n1.322.247,1.527,122.5\n570.360,305,7.1\n", "point: 1.527\n.*comma: 1527", "1322247 1527 122.5|570360 305 7.1", Options{DecimalMark: ','}},
+		"list beside point": {"a,b,c\n\"1,2\",1.527,122.5\n", "", "1.2 1.527 122.5", Options{}},
+		"empty page":        {"{\n\"orders\": [], \"links\": [{\"rel\": \"self\"}]}", `"orders" is empty`, "self", Options{Text: textfile.Options{JSONRows: "links"}}},
+		"null page":         {"{\n\"errors\": [{\"code\": 7}], \"data\": null}", `"data" is empty`, "", Options{}},
+		"only links":        {"{\n\"count\": 0, \"links\": [{\"rel\": \"self\"}]}", "seem to be links", "", Options{}},
+		"no errors":         {"{\n\"errors\": [], \"orders\": [{\"n\": 5}], \"tags\": []}", "", "5", Options{}},
+		"quoted years":      {"land,\"2023\"\nx,5\ny,6\n", "", "x 5|y 6", Options{}},
 		"sum of the meters": {
 			"meter,ts,n\na,2026-03-01,1\nb,2026-03-01,2\nTotal power,2026-03-01,3\nTotal power,2026-03-02,3\n", "",
 			"a 2026-03-01 1|b 2026-03-01 2|Total power 2026-03-01 3|Total power 2026-03-02 3",
 			Options{},
 		},
 		"indented":      {sheetOf(t, ",,,Report||,,,site,day,n|,,,x,2026-03-01,10"), "", "x 2026-03-01 10", Options{}},
-		"merged total":  {sheetOf(t, ",Report|,site,kind,n|,x,a,10|,y,b,20|,All,,30|Read in May", "B1:D1", "B5:C5"), "line 5", "x a 10|y b 20", skipTotals},
+		"merged total":  {sheetOf(t, ",Report|,site,kind,n|,x,a,10|,y,b,20|,Total,,30|Read in May", "B1:D1", "B5:C5"), "line 5", "x a 10|y b 20", Options{Text: textfile.Options{TotalRow: "skip", Footnotes: "skip"}}},
 		"merged number": {sheetOf(t, "site,n,m|x,7,1|y,,2", "B2:B3"), "B2:B3.*--merged-cells", "x 7 1|y 7 2", Options{Workbook: workbook.Options{MergedCells: "fill"}}},
 		"merged amount": {sheetOf(t, "site,n,m|x,7,|y,1,2", "B2:C2"), "B2:C2", `x 7 \N|y 1 2`, Options{Workbook: workbook.Options{MergedCells: "first"}}},
 		"formula":       {sheetOf(t, "n,twice|2,=A2*2"), "B2 has a formula", "2 0", Options{Workbook: workbook.Options{StoredResults: true}}},
@@ -98,5 +93,18 @@ func TestDoubts(t *testing.T) {
 				require.Equal(t, c.want, strings.NewReplacer("\t", " ", "\n", "|").Replace(rows))
 			}
 		})
+	}
+}
+
+// An existing text column keeps its spaces, as COPY does, unless the header shows padding or the user asks to trim.
+func TestSpacesInExistingText(t *testing.T) {
+	existing := []Column{{Name: "n", Type: "integer"}, {Name: "s", Type: "text"}}
+	for _, c := range []struct {
+		header, want string
+		trim         bool
+	}{{"n,s", "1\t  a \n2\t ", false}, {"n,s", "1\ta\n2\t\\N", true}, {"n, s", "1\ta\n2\t\\N", false}} {
+		_, rows, err := convert(t.Context(), c.header+"\n 1,  a \n2, \n", Options{Text: textfile.Options{Trim: c.trim}}, existing)
+		require.NoError(t, err)
+		require.Equal(t, c.want, rows)
 	}
 }

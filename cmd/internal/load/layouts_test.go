@@ -21,15 +21,11 @@ var skipTotals = Options{Text: textfile.Options{TotalRow: "skip"}}
 
 var traps = map[string]trap{
 	"subtotals": func(r *report) (Options, bool) {
-		label := pick(r, "Total %s", "%s Total", "Subtotal %s", "Subtotal%.0s", "Total%.0s", "%.0s")
+		label := pick(r, "Total %s", "%s Total", "Subtotal %s", "Subtotal%.0s", "Total%.0s")
 		r.rows, r.want = r.rows[:1], nil
-		for group, site := range []string{"north", "Old Mill", "south"} {
+		for _, site := range []string{"north", "Old Mill", "south"} {
 			sums := make([]int, 3)
-			rows := 1 + r.IntN(3)
-			if group == 0 && label == "%.0s" { // without a label, only a real sum raises the first doubt
-				rows = 2
-			}
-			for range rows {
+			for range 1 + r.IntN(3) {
 				r.addReading(site, sums)
 			}
 			r.addRow(0, []savedCell{{text: fmt.Sprintf(label, site)}, {}, r.number("kwh", sums[2])})
@@ -37,14 +33,8 @@ var traps = map[string]trap{
 		return skipTotals, false
 	},
 	"trailer": func(r *report) (Options, bool) {
-		r.columns, r.rows[0] = []string{"site", "kwh", "state"}, textCells("site", "kwh", "state")
-		for i, want := range r.want {
-			r.rows[i+1], r.want[i] = []savedCell{r.rows[i+1][0], r.rows[i+1][2], {text: "ok"}}, []string{want[0], want[2], "ok"}
-		}
-		count := len(r.want)
-		r.addRow(0, pick(r, textCells("RECORDS", fmt.Sprint(count)), textCells("Z", fmt.Sprintf("%06d", count)),
-			textCells("TRAILER", fmt.Sprint(count+2), ""), textCells("Row count", fmt.Sprint(count), "")))
-		return skipTotals, false
+		r.addRow(0, textCells("RECORDS", fmt.Sprint(len(r.want))))
+		return Options{Text: textfile.Options{SkipLast: 1}}, false
 	},
 	"series named total": func(r *report) (Options, bool) {
 		name, sums := pick(r, "Total power", "Grid total", "Total"), make([]int, 3)
@@ -55,7 +45,7 @@ var traps = map[string]trap{
 		r.addReading(name, make([]int, 3))
 		last := len(r.want) - 1
 		r.rows[last+1][2], r.want[last][2] = r.number("kwh", sums[2]), fmt.Sprint(float64(sums[2])/100)
-		return pick(r, Options{}, skipTotals), true
+		return Options{}, true
 	},
 	"last rows without readings": func(r *report) (Options, bool) {
 		if r.oneIn(2) {
@@ -100,7 +90,7 @@ func (r *report) addReading(site string, sums []int) {
 }
 
 // TestTraps saves known tables with each trap, in random locales. Without flags a table must load equal, or be
-// refused with two readings if it leaves a doubt. With its flags it must load equal.
+// refused with a line and a flag if it leaves a doubt. With its flags it must load equal.
 func TestTraps(t *testing.T) {
 	for name, lay := range traps {
 		t.Run(name, func(t *testing.T) {
@@ -117,7 +107,7 @@ func TestTraps(t *testing.T) {
 					require.NoError(t, err, file)
 					r.requireEqual(t, loaded, file)
 				} else {
-					require.Regexp(t, `(?s); use --.*\n  --.*\n  `, err.Error(), file)
+					require.Regexp(t, `line \d+.* --[a-z]`, err.Error(), file)
 				}
 				_, loaded, err := convert(t.Context(), file, flags, nil)
 				require.NoError(t, err, file)

@@ -72,8 +72,7 @@ func newReport(seed uint64) *report {
 	r := &report{Rand: rand.New(rand.NewPCG(seed, 0))}
 	r.locale, r.isSheet, r.margin = pick(r, locales...), r.oneIn(3), pick(r, 0, 0, 0, 1, 2, 6)
 	r.columns = strings.Fields(pick(r, "day site kwh", "site day kwh price", "day kwh state", "site kwh", "day site price kwh state", "site state kwh"))
-	r.addRemarks(pick(r, nil, nil, [][]string{{"Energy report"}}, [][]string{{"Energy report"}, {}}, [][]string{{}, {"Meters"}, {"Spring, by site"}, {}},
-		[][]string{{"Energy report"}, {"Created:", "2026-04-01"}, {}}))
+	r.addRemarks(pick(r, nil, nil, [][]string{{"Energy report"}}, [][]string{{"Energy report"}, {}}, [][]string{{}, {"Meters"}, {"Spring, by site"}, {}}))
 	r.addRow(r.margin, textCells(r.columns...))
 	sums := make([]int, len(r.columns))
 	for n := range pick(r, 5, 8, 12, 30, 30, 30, 30, 230) {
@@ -84,7 +83,7 @@ func newReport(seed uint64) *report {
 	}
 	if r.hasTotal = r.oneIn(3); r.hasTotal {
 		total := make([]savedCell, len(sums))
-		total[0].text = pick(r, "Total", "TOTAL:", "Grand Total", "Summe", "Total 2026", "Jumlah", "")
+		total[0].text = pick(r, "Total", "TOTAL:", "Grand Total", "Summe", "Total 2026")
 		for i, sum := range sums {
 			if sum > 0 {
 				total[i] = r.number(r.columns[i], sum)
@@ -148,8 +147,9 @@ func (r *report) save(t *testing.T) (file, cause string) {
 	cause = fmt.Sprintf(`line (%d|%d)\b`, victim+1, victim+2)
 	inNumber := strings.LastIndex(lines[victim], r.rows[victim][kwh].text) + 1
 	switch r.IntN(3) {
-	case 0:
-		return strings.Join(append(lines[:victim], lines[victim][:inNumber]), end), cause
+	case 0: // a cut within the last cell would look like a shorter number
+		cut := strings.LastIndex(lines[victim][:inNumber], r.delimiter)
+		return strings.Join(append(lines[:victim], lines[victim][:cut]), end), cause
 	case 1:
 		lines[victim] = lines[victim][:inNumber] + end + lines[victim][inNumber:]
 	default: // this row and the one above lack a cell
@@ -199,17 +199,18 @@ func TestKnownTables(t *testing.T) {
 				require.Error(t, err, about)
 				o.Text.TotalRow = "skip"
 			}
+			if cause == "" || r.isSheet { // the flag would also skip a row that is cut after its name
+				o.Text.Footnotes = "skip"
+			}
 			if cause == "" {
 				undamaged++
-			} else if r.isSheet {
-				o.Text.Footnotes = "skip" // a formula is reported after the last row, and so after any doubt about that
 			}
 			switch _, loaded, err := convert(t.Context(), file, o, nil); {
 			case err == nil:
 				r.requireEqual(t, loaded, about)
 			case cause != "":
-				// Another doubt may come first, and a damaged number keeps a foreign label from being known as a total.
-				require.Regexp(t, cause+`|is ambiguous|could separate|"Jumlah" is not`, err.Error(), about)
+				// Another doubt may come first.
+				require.Regexp(t, cause+`|is ambiguous|could separate|has found no row|could be a footnote`, err.Error(), about)
 			default:
 				require.Regexp(t, `(?s); use --.*\n  --.*\n  `, err.Error(), "the message must show two readings; %s", about)
 				refused++

@@ -367,7 +367,7 @@ func (p *planner) chooseType(name string, inputs []input) (string, error) {
 		}
 	}
 	in, _ := findInput(inputs, bad)
-	return "", in.errorAt(bad, "is not %s, as other cells of the column are; correct it, read it as NULL with --null, or keep the text with --type '%s=text'", expected, name)
+	return "", in.errorAt(bad, "is not %s, as other cells of the column are; correct it, read it as NULL with --null, or keep the text with --type '%s=text'"+noRowHint, expected, name)
 }
 
 func (p *planner) chooseNumberType(name string, seen traits, inputs []input) (string, error) {

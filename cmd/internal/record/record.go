@@ -25,6 +25,8 @@ const (
 type Cell struct {
 	Text []byte
 	Kind Kind
+	// Untrimmed, unless nil, is the cell with the spaces around it, which may be part of a text.
+	Untrimmed []byte
 }
 
 // Column describes a column of a file.

@@ -3,9 +3,9 @@
 //	bytes ─▶ encoding.go ─▶ UTF-8 ─▶ sniff.go ─▶ split.go ─▶ csv.go ─▶ cells
 //	                          └────▶ jsondoc.go ─▶ jsonl.go ──────────▶ cells
 //
-// sniff.go finds the delimiter and the header in the first lines, and header.go the rows of units
-// and repeated headers below it. total.go, footer.go and short.go judge unusual rows by what profile.go
-// has seen in the first ones. split.go cuts records into fields.
+// No line that may be data is dropped by a guess. sniff.go finds the delimiter, and header.go the header.
+// Every line below that is a row, unless a flag says otherwise: footer.go stops at totals and footnotes
+// until one does. split.go cuts records into fields.
 // It does not use encoding/csv, because that package hides whether a field was quoted, and the
 // quotes are what tells empty text from NULL.
 //

@@ -3,137 +3,211 @@ package textfile
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
-	"regexp"
 	"slices"
+	"unicode"
 
 	"github.com/dejaq/fasti/cmd/internal/record"
 )
 
-// This file finds the end of the table, and judges the footnotes below it.
+// This file handles totals, footnotes and trailers. It never skips one unasked, because "Total" may be the
+// name of a company, and a lone text a row whose values are missing.
 
-// tailBytes is how much of a file's end may be totals and footnotes.
-const tailBytes = 32 << 10
+// maxFootnotes bounds the rows that wait for the end of the file. Those further above are data.
+const maxFootnotes = 1000
 
-// minSentenceWords is the length from which a text is taken for a sentence rather than a name.
-const minSentenceWords = 7
+var totalWords = bytes.Fields([]byte("total totale totales totals totaal subtotal sum summe zwischensumme gesamt gesamtsumme gesamtergebnis " +
+	"insgesamt razem итого всего 合計 合计 总计"))
 
-// noteMarker matches the usual beginnings of a footnote.
-var noteMarker = regexp.MustCompile(`(?i)^(\*+ ?\pL|# |[†‡©¹²³]|[(\[]?\d[)\]] |(sources?|notes?|quelle|fuente|fonte) ?:)`)
-
-// footer is what a reader knows about the lines below the data.
-type footer struct {
-	// The lines from notesLine on have the form of footnotes. Those from totalsLine on are the last row,
-	// or a block of labelled rows, above them. Both are 0 until the end of the file is in sight.
-	totalsLine, notesLine int64
-	// labelledRows counts the rows of the sample that are labelled as totals.
-	labelledRows int
-	// followsBlank, followsTotal and followsNote describe the lines since the last row of data.
-	followsBlank, followsTotal, followsNote bool
-	// rows counts the rows of data so far. blanksDivide and totalsDivide mean that one of them has followed such
-	// a line, which therefore does not show the end of the table.
-	rows                       int
-	blanksDivide, totalsDivide bool
-	// hasLoneValues means that a row of the sample above the footer has the form of a footnote.
-	hasLoneValues bool
+// A row is a record below the header.
+type row struct {
+	fields []field
+	line   int64
 }
 
-// lookAhead finds the footer once the rest of the file is short. It invalidates the last record.
-func (r *CSVReader) lookAhead() error {
-	if r.footer.notesLine != 0 || r.lines.in.Buffered() >= tailBytes {
-		return nil
+func (x row) clone() row { return row{cloneFields(x.fields), x.line} }
+
+// first returns the index of the first filled field, or of the last field if there is none.
+func (x row) first() int {
+	i := 0
+	for i < len(x.fields)-1 && x.fields[i].isEmpty() {
+		i++
 	}
-	tail, err := r.lines.in.Peek(tailBytes)
-	if !errors.Is(err, io.EOF) {
-		return err
+	return i
+}
+
+// nextData returns the next row of the table.
+func (r *CSVReader) nextData() (row, error) {
+	for {
+		x, err := r.take()
+		if errors.Is(err, io.EOF) && r.options.TotalRow == "skip" && r.omissions[totalLines] == 0 {
+			return x, atLine(r.lines.number, errors.New(`the file ends, and --total-row skip has found no row with a word such as "total"; `+
+				"leave the flag out, or remove the last lines with --skip-last N"))
+		} else if err != nil {
+			return x, err
+		}
+		kind, isSkipped := totalLines, false
+		if r.mayBeTotal(x) {
+			isSkipped, err = r.isSkippedTotal(&x)
+		} else if r.mayBeFootnote(x) {
+			kind = "footnote(s)"
+			isSkipped, err = r.isSkippedFootnote(&x)
+		}
+		if err != nil || !isSkipped {
+			return x, err
+		}
+		r.skip(kind, x.line)
 	}
-	var rows [][]field
-	var lines []int64
-	s := newSampleSplitter(tail, r.lines.end, r.delimiter, 0, r.options)
-	for row, err := s.next(); err == nil; row, err = s.next() { // the reader itself reports an error
-		if filled, _ := filledFields(row); filled > 0 && !isBlank(row) {
-			rows, lines = append(rows, cloneFields(row)), append(lines, r.lines.number+s.firstLine)
+}
+
+// take returns the next row, which may have been read ahead.
+func (r *CSVReader) take() (row, error) {
+	if len(r.ahead) == 0 {
+		return r.nextRow()
+	}
+	x := r.ahead[0]
+	r.ahead = r.ahead[1:]
+	return x, nil
+}
+
+// isAtEnd reports whether only possible footnotes follow a row. It reads ahead, and so gives x its own memory.
+func (r *CSVReader) isAtEnd(x *row) (bool, error) {
+	*x = x.clone()
+	// All rows that were read ahead are possible footnotes, except perhaps the last.
+	for len(r.ahead) == 0 || len(r.ahead) < maxFootnotes && r.mayBeFootnote(r.ahead[len(r.ahead)-1]) {
+		next, err := r.nextRow()
+		if errors.Is(err, io.EOF) {
+			return true, nil
+		} else if err != nil {
+			return false, err
+		}
+		r.ahead = append(r.ahead, next.clone())
+	}
+	return false, nil
+}
+
+// mayBeFootnote reports whether a row of a wider table is a single text, and the user has not said to keep it.
+func (r *CSVReader) mayBeFootnote(x row) bool {
+	const maxBytes = 32 << 10 // it bounds the memory of the rows that are read ahead
+	i := x.first()
+	return r.options.Footnotes != "keep" && r.namedColumns > 1 && !slices.ContainsFunc(x.fields[i+1:], func(f field) bool { return !f.isEmpty() }) &&
+		len(x.fields[i].text) < maxBytes && r.contentOf(x.fields[i]) == hasWords && !r.isExportedText(x.fields, i)
+}
+
+func (r *CSVReader) isSkippedFootnote(x *row) (bool, error) {
+	isAtEnd, err := r.isAtEnd(x)
+	if isAtEnd && r.options.Footnotes != "skip" {
+		return false, atLine(x.line, record.Undecided("the line could be a footnote",
+			record.Reading{Flag: "--footnotes skip", Value: "no row"}, record.Reading{Flag: "--footnotes keep", Value: r.showRow(x.fields)}))
+	}
+	return isAtEnd, err
+}
+
+// mayBeTotal reports whether a row has no date and a word such as "total" in its first filled cell, and the
+// user has not said to keep it.
+func (r *CSVReader) mayBeTotal(x row) bool {
+	const maxLabelBytes = 64
+	i := x.first()
+	if label := x.fields[i].text; r.options.TotalRow != "keep" && len(x.fields) > 1 && len(label) <= maxLabelBytes {
+		for word := range bytes.FieldsFuncSeq(label, separatesWords) {
+			if isTotalWord(word) {
+				return r.contentOf(x.fields...)&hasTimes == 0 && !r.isExportedText(x.fields, i)
+			}
 		}
 	}
-	lines = append(lines, r.lines.number+s.lines.number+1)
-	totals, notes := r.findFooter(rows)
-	r.footer.totalsLine, r.footer.notesLine = lines[max(min(totals, notes-1), 0)], lines[notes]
-	return nil
+	return false
 }
 
-// findFooter returns where the last rows with different labels begin, and where the footnotes below them do.
-func (r *CSVReader) findFooter(rows [][]field) (totals, notes int) {
-	for notes = len(rows); notes > 0 && r.mayBeFootnote(rows[notes-1]); {
-		notes--
+// separatesWords leaves a name such as requests_total whole.
+func separatesWords(c rune) bool {
+	return c == ':' || c == '-' || c == ',' || c == '(' || c == ')' || c == '*' || unicode.IsSpace(c)
+}
+
+func isTotalWord(word []byte) bool {
+	return word[0] > '9' && slices.ContainsFunc(totalWords, func(w []byte) bool { return len(w) == len(word) && bytes.EqualFold(w, word) })
+}
+
+func (r *CSVReader) isSkippedTotal(x *row) (bool, error) {
+	if r.options.TotalRow != "skip" {
+		return false, atLine(x.line, record.Undecided("the row seems to be a total",
+			record.Reading{Flag: "--total-row skip", Value: "no row"}, record.Reading{Flag: "--total-row keep", Value: r.showRow(x.fields)}))
 	}
-	var labels []string
-	for totals = notes; totals > 0; totals-- {
-		row := rows[totals-1]
-		i, kind := r.findLabel(row)
-		if kind == noLabel || slices.Contains(labels, string(row[i].text)) {
-			break
+	if r.isSubtotal(*x) {
+		return true, nil
+	}
+	isAtEnd, err := r.isAtEnd(x)
+	if err == nil && !isAtEnd {
+		err = atLine(x.line, fmt.Errorf("the row %s could be a total or data, and does not come last; use --total-row keep, "+
+			"and remove the real totals with --skip-last N or by hand", r.showRow(x.fields)))
+	}
+	return isAtEnd, err
+}
+
+// isSubtotal reports whether a possible total has an empty cell, and a label that says nothing more than that it is the
+// total of the rows above. "Total Recall" is a film, even if its genre is missing.
+func (r *CSVReader) isSubtotal(x row) bool {
+	i := x.first()
+	hasGap := false
+	for k, c := range r.columns {
+		hasGap = hasGap || c.Name != "" && (k >= len(x.fields) || x.fields[k].isEmpty())
+	}
+	for word := range bytes.FieldsFuncSeq(x.fields[i].text, separatesWords) {
+		isPlain := isTotalWord(word) || bytes.EqualFold(word, []byte("sub")) || bytes.EqualFold(word, []byte("grand"))
+		namesGroup := slices.ContainsFunc(bytes.FieldsFunc(r.group, separatesWords), func(w []byte) bool { return bytes.EqualFold(w, word) })
+		if !isPlain && !namesGroup {
+			return false
 		}
-		labels = append(labels, string(row[i].text))
 	}
-	return totals, notes
+	return hasGap
 }
 
-// mayBeFootnote reports whether a row of a wider table is one text, or a pair such as "Source:" and a name.
-func (r *CSVReader) mayBeFootnote(row []field) bool {
-	filled, first := filledFields(row)
-	if filled == 0 || r.namedColumns < 2 || r.contentOf(row[first]) != hasWords {
-		return false
-	}
-	if _, kind := r.findLabel(row); kind == totalLabel {
-		return false
-	}
-	// The delimiter may split the sentence of a footnote that has no quotes.
-	text := bytes.TrimSpace(row[first].text)
-	return filled == 1 || filled == 2 && r.namedColumns > 2 && text[len(text)-1] == ':' || r.isShort(row) && noteMarker.Match(text)
+// withoutLast is the input of a lineReader without its last lines.
+type withoutLast struct {
+	lines lineReader
+	count int
+	// onSkip gets the numbers of the lines that are left out and not empty.
+	onSkip func(line int64)
+	// text has the held lines, after the first free bytes, which may be read.
+	text []byte
+	free int
+	held []heldLine
 }
 
-// isFootnote judges a row below the last one that surely is data.
-func (r *CSVReader) isFootnote(row []field) (bool, error) {
-	filled, i := filledFields(row)
-	if r.footer.notesLine == 0 || r.firstLine < r.footer.notesLine || filled == 0 || !r.footer.followsBlank && r.isExportedText(row, i) {
-		return false, nil
-	}
-	var column profile
-	if i < len(r.profiles) {
-		column = r.profiles[i]
-	}
-	text := bytes.TrimSpace(row[i].text)
-	isProse := len(bytes.Fields(text)) > column.maxWords+1 || text[len(text)-1] == ':'
-	isMarked := noteMarker.Match(text)
-	for value := range column.values {
-		isMarked = isMarked && !noteMarker.MatchString(value)
-	}
-	isOutside := len(column.values) == 0 && (i >= len(r.columns) || r.columns[i].Name == "")
-	isForeign := column.content != 0 && column.content&hasWords == 0
-	// A short line right below a row could be the rest of that row.
-	isOwnLine := r.footer.followsBlank || !r.isShort(row)
-	isSure := isMarked || r.footer.followsNote || r.footer.followsTotal || isOwnLine && (isOutside || isProse && isForeign) ||
-		r.footer.followsBlank && (isProse || isForeign && !r.lines.isUnfinished)
-	// A text in a column of names, with room for the other cells, may be a row whose values are missing.
-	if filled == 1 && column.content&hasWords != 0 && (!r.isShort(row) || r.short.isHabit || r.options.ShortRows) {
-		isSentence := len(bytes.Fields(text)) >= max(minSentenceWords, 2*column.maxWords+3)
-		isSure = isMarked || r.footer.followsNote || r.footer.followsTotal && (!r.footer.totalsDivide || isSentence) ||
-			r.footer.followsBlank && !r.footer.blanksDivide && isSentence
-	}
-	// Programs write rows with a single value, but in a sheet, such a row is more likely a remark.
-	isPossible := isSure || isProse || r.footer.followsTotal || !r.footer.hasLoneValues && !column.values[string(text)] && (r.footer.followsBlank || r.options.IsSheet && r.namedColumns > 2)
-	choice, err := record.Choose("the line could be a footnote",
-		record.Reading{Flag: "--footnotes skip", Value: "no row", IsChosen: r.options.Footnotes == "skip", IsRuledOut: !isPossible},
-		record.Reading{Flag: "--footnotes keep", Value: r.showRow(row), IsChosen: r.options.Footnotes == "keep", IsRuledOut: isSure})
-	return choice == 0, err
+// A heldLine is a line that is not empty. Its size includes the empty lines that follow it.
+type heldLine struct {
+	number int64
+	size   int
 }
 
-// withoutFootnotes returns the rows of a sample that are above its possible footnotes.
-func (r *CSVReader) withoutFootnotes(rows [][]field) [][]field {
-	_, notes := r.findFooter(rows)
-	if notes == 0 { // all rows are like that, so they are the data
-		notes = len(rows)
+func (w *withoutLast) Read(p []byte) (int, error) {
+	for w.free == 0 {
+		line, err := w.lines.next()
+		if errors.Is(err, io.EOF) {
+			for _, h := range w.held {
+				w.onSkip(h.number)
+			}
+			w.held = nil
+		}
+		if err != nil {
+			return 0, err
+		}
+		if w.text = append(w.text, line...); len(w.text) > 2*record.MaxRowBytes {
+			return 0, atLine(w.lines.number, errors.New("the lines that --skip-last may leave out are too long"))
+		}
+		switch {
+		case !isEmptyLine(line):
+			w.held = append(w.held, heldLine{w.lines.number, len(line)})
+		case len(w.held) > 0:
+			w.held[len(w.held)-1].size += len(line)
+		default:
+			w.free = len(line)
+		}
+		if len(w.held) > w.count {
+			w.free, w.held = w.held[0].size, w.held[1:]
+		}
 	}
-	r.footer.hasLoneValues = slices.ContainsFunc(rows[:notes], r.mayBeFootnote)
-	return rows[:notes]
+	n := copy(p, w.text[:w.free])
+	w.text, w.free = w.text[n:], w.free-n
+	return n, nil
 }

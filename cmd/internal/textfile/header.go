@@ -3,24 +3,104 @@ package textfile
 import (
 	"bytes"
 	"errors"
-	"fmt"
+	"io"
 	"regexp"
 	"slices"
 
 	"github.com/dejaq/fasti/cmd/internal/literal"
-	"github.com/dejaq/fasti/cmd/internal/record"
 )
 
-// This file recognizes the rows below the header that are no data: units, and the header again.
-
-// maxUnitRows is the largest number of rows of units that is detected.
-const maxUnitRows = 3
+// This file finds the header. The lines above it are the only ones that are skipped without a flag, apart
+// from its copies and from what a file declares to be no row.
 
 var (
 	// annotation starts the rows that InfluxDB writes above each header of a result.
-	annotation    = regexp.MustCompile(`^#(group|datatype|default)(,|$)`)
-	bracketedUnit = regexp.MustCompile(`^(\[.*\]|\(.*\))$`)
+	annotation = regexp.MustCompile(`^#(group|datatype|default)(,|$)`)
+	// comment matches the start of a line that cannot be a row, as "#ff0000,red" could.
+	comment = regexp.MustCompile(`^#[#\s]`)
 )
+
+// loggerUnitRows is how many rows follow the names in a TOA5 file.
+const loggerUnitRows = 2
+
+// findHeader returns the index of the first record that is no title. doubt is the line of a title that could be the header too.
+func findHeader(shapes []shape, width int) (start int, doubt int64) {
+	// span leaves out the empty columns after the table, such as that of a delimiter at the end of each row.
+	span, isOneColumn := 0, true
+	for _, sh := range shapes {
+		if sh.fields == width {
+			span, isOneColumn = max(span, sh.used), isOneColumn && sh.filled <= 1
+		}
+	}
+	start = slices.IndexFunc(shapes, func(sh shape) bool {
+		if isOneColumn { // every row has one filled field
+			return !sh.isComment || !sh.isTitle
+		}
+		return sh.fields == 0 || !sh.isTitle && (sh.fields >= span || sh.hasData)
+	})
+	if start <= 0 {
+		return 0, 0
+	}
+	last := shapes[start-1]
+	if shapes[start].hasData {
+		// The header may be a comment, or lack a name, as that of an index does in ",value".
+		if last.isComment && last.fields >= span && last.fields <= width || !last.isTitle || width == 2 && last.used == 2 {
+			return start - 1, 0
+		}
+		return start, 0
+	}
+	// Among nothing but text, the first row looks like a header, and would be lost as one.
+	if !isOneColumn && !slices.ContainsFunc(shapes[start:], func(sh shape) bool { return sh.hasData }) {
+		for _, sh := range shapes[:start] {
+			if sh.fields >= span || !sh.isTitle && !sh.beforeBlank {
+				return start, sh.line
+			}
+		}
+	}
+	return start, 0
+}
+
+// takeSample returns the next whole lines without consuming them. It first consumes a block of
+// comments, which could fill the sample, except for its last line, which may be the header.
+func (r *CSVReader) takeSample() ([]byte, error) {
+	for lines := r.lines; ; {
+		sample, err := lines.in.Peek(sampleBytes)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return nil, err
+		}
+		if i := bytes.LastIndexByte(sample, lines.end); i > 0 && len(sample) == sampleBytes {
+			sample = sample[:i+1]
+		}
+		var comments int64
+		for rest := sample; r.options.HeaderLine == 0 && comment.Match(rest[:min(len(rest), 2)]); comments++ {
+			_, rest, _ = bytes.Cut(rest, []byte{lines.end})
+		}
+		if comments <= 1 {
+			return sample, nil
+		}
+		if err := r.skipTitles(comments - 1); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (r *CSVReader) skipTitles(count int64) error {
+	for range count {
+		line, err := r.lines.next()
+		if err != nil {
+			return err
+		}
+		if isEmptyLine(line) {
+			r.omissions.Add(titleLines, 1)
+		} else {
+			r.skip(titleLines, r.lines.number)
+		}
+	}
+	return nil
+}
+
+// isEmptyLine is isBlank for a line that has not been split.
+func isEmptyLine(line []byte) bool { return len(bytes.Trim(line, usualDelimiters+" \r\n\x1a")) == 0 }
 
 func cloneFields(fields []field) []field {
 	fields = slices.Clone(fields)
@@ -76,37 +156,6 @@ func withoutCurrency(text []byte) []byte {
 	return text
 }
 
-// examineRows decides from a sample of the rows below the header what nextRow skips.
-func (r *CSVReader) examineRows(header []field, rows [][]field) error {
-	if r.options.HeaderLine == 0 && r.resemblesRows(header, rows) {
-		return record.Undecided("the header seems to be missing, because this line has numbers or dates like those below it",
-			record.Reading{Flag: "--no-header", Value: "the row " + r.showRow(header)},
-			record.Reading{Flag: fmt.Sprint("--header-line ", r.firstLine), Value: "no row"})
-	}
-	totals, _ := r.findFooter(rows)
-	r.header = cloneFields(header)
-	// In a table of nothing but text, a row may equal the header by chance.
-	r.mayRepeatHeader = r.isAnnotated || len(header) > 1 && r.contentOf(header...) == hasWords &&
-		slices.ContainsFunc(rows, func(row []field) bool { return r.contentOf(row...)&hasNumbers != 0 })
-	if r.options.UnitRows != nil {
-		r.unitRows = *r.options.UnitRows
-	} else if r.unitRows = r.countUnitRows(rows[:totals]); r.unitRows > 0 {
-		if filled, _ := filledFields(rows[0]); filled > r.namedColumns && r.options.HeaderLine == 0 {
-			return record.Undecided("the line could be a title above the header, or the header above a row of units",
-				record.Reading{Flag: "--header-line with the next line that is not empty", Value: "the columns " + r.showRow(rows[0])},
-				record.Reading{Flag: fmt.Sprint("--unit-rows ", r.unitRows), Value: "the columns " + r.showRow(header)})
-		}
-		r.notes = append(r.notes, fmt.Sprintf("%d row(s) of units below the header were skipped; --unit-rows 0 keeps them", r.unitRows))
-	}
-	if r.options.UnitRows == nil {
-		r.timelessRows = r.countTimelessRows(r.withoutFootnotes(rows[r.unitRows:]))
-	}
-	rows = r.withoutFootnotes(rows[min(r.unitRows, len(rows)):])
-	r.profileColumns(rows)
-	r.examineShortRows(rows)
-	return nil
-}
-
 // resemblesRows reports whether the supposed header has a quoted time or number above a column of such values.
 // sniff has let it pass, because quotes usually mark a name.
 func (r *CSVReader) resemblesRows(header []field, rows [][]field) bool {
@@ -134,106 +183,36 @@ func (r *CSVReader) resemblesRows(header []field, rows [][]field) bool {
 	return false
 }
 
-// countTimelessRows returns how many of the first rows have numbers, but lack the time that the later rows have.
-// Loggers write the numbers or heights of their sensors like that.
-func (r *CSVReader) countTimelessRows(rows [][]field) int {
-	for i := range r.columns {
-		hasTime := func(row []field) bool { return i < len(row) && r.contentOf(row[i]) == hasTimes }
-		n := slices.IndexFunc(rows, hasTime)
-		if n <= 0 || n > maxUnitRows || len(rows) < n+2 {
-			continue
-		}
-		// Totals have no time either.
-		lacksTime := func(row []field) bool {
-			_, label := r.findLabel(row)
-			return !hasTime(row) && label == noLabel && !r.equalsHeader(row)
-		}
-		all := r.contentOf(slices.Concat(rows[:n]...)...)
-		if all&hasTimes == 0 && all&hasNumbers != 0 && !slices.ContainsFunc(rows[n:len(rows)-1], lacksTime) {
-			return n
-		}
-	}
-	return 0
-}
-
-// checkTimelessRow judges the first row of data if countTimelessRows has counted it.
-func (r *CSVReader) checkTimelessRow(row []field) error {
-	n, units := r.timelessRows, int(r.omissions[unitLines])
-	switch r.timelessRows = 0; {
-	case n == 0:
-	case units == 0:
-		r.notes = append(r.notes, fmt.Sprintf("line %d has no time, unlike the rows below it, and was loaded; --unit-rows %d skips it", r.firstLine, n))
-	default:
-		return record.Undecided("the row has no time, so it could belong to the header like the units above it",
-			record.Reading{Flag: fmt.Sprint("--unit-rows ", units+n), Value: "no row"},
-			record.Reading{Flag: fmt.Sprint("--unit-rows ", units), Value: r.showRow(row)})
-	}
-	return nil
-}
-
-// countUnitRows returns how many of the first rows hold units. Such a row has only words, one of
-// them above a column of numbers. That alone could be a row with a bad cell, so the row must also
-// lack the time that the other rows have, or have its unit in brackets.
-func (r *CSVReader) countUnitRows(rows [][]field) int {
-	first := slices.IndexFunc(rows, func(row []field) bool { return r.contentOf(row...)&^hasWords != 0 })
-	if first <= 0 || first > maxUnitRows {
-		return 0
-	}
-	columns := make([]content, len(r.columns))
-	for _, row := range rows[first:] {
-		if r.equalsHeader(row) {
-			break
-		}
-		for i, f := range row[:min(len(row), len(columns))] {
-			columns[i] |= r.contentOf(f)
-		}
-	}
-	hasTimeColumn := slices.Contains(columns, hasTimes)
-	for n, row := range rows[:first] {
-		hasUnit := false
-		for i, f := range row[:min(len(row), len(columns))] {
-			hasUnit = hasUnit || columns[i] == hasNumbers && r.contentOf(f) == hasWords && (hasTimeColumn || bracketedUnit.Match(bytes.TrimSpace(f.text)))
-		}
-		if !hasUnit {
-			return n
-		}
-	}
-	return first
-}
-
 func (r *CSVReader) equalsHeader(fields []field) bool {
 	return slices.EqualFunc(fields, r.header, func(a, b field) bool { return a.isQuoted == b.isQuoted && bytes.Equal(a.text, b.text) })
 }
 
-// nextRow returns the next record that is not part of a header.
-func (r *CSVReader) nextRow() ([]field, error) {
-	if first := r.pending; first != nil {
-		r.pending = nil
-		return first, nil
-	}
+// nextRow returns the next record that is neither blank nor part of a header.
+func (r *CSVReader) nextRow() (row, error) {
 	for needsHeader := false; ; {
-		if err := r.lookAhead(); err != nil {
-			return nil, err
-		}
 		fields, err := r.next()
-		switch {
-		case err != nil:
-			return nil, err
+		if err != nil {
+			return row{}, err
+		}
+		isHeader := r.mayRepeatHeader && r.equalsHeader(fields)
+		switch r.dropNeedlessQuotes(fields); {
 		case r.isAnnotated && annotation.Match(fields[0].text):
 			needsHeader = true
-			r.omissions.Add("annotation(s)", 1)
-		case r.mayRepeatHeader && r.equalsHeader(fields):
-			r.omissions.Add("repeated header(s)", 1)
-			if needsHeader = false; r.repeated == 0 {
-				r.repeated = r.firstLine
-			}
+			r.skip("annotation(s)", r.firstLine)
+		case isHeader:
+			needsHeader = false
+			r.skip("repeated header(s)", r.firstLine)
 		case needsHeader:
-			return nil, atLine(r.firstLine, errors.New("a table with other columns begins; split the file here, and import the parts together"))
-		case r.unitRows == 0 || isBlank(fields):
-			return fields, nil
-		default:
-			r.omissions.Add(unitLines, 1)
+			return row{}, atLine(r.firstLine, errors.New("a table with other columns begins; split the file here, and import the parts together"))
+		case isBlank(fields):
+			r.omissions.Add(emptyLines, 1)
+		// Somebody may have removed the units of a logger's file.
+		case r.unitRows > 0 && (r.options.UnitRows != nil || r.contentOf(fields...)&^hasWords == 0):
+			r.skip("row(s) of units", r.firstLine)
 			r.unitRows--
+		default:
+			r.unitRows = 0
+			return row{fields, r.firstLine}, nil
 		}
 	}
 }

@@ -70,7 +70,7 @@ var (
 	describesColumns = regexp.MustCompile(`(?i)column|^(cols|fields|headers?|schema|meta(data)?)$`)
 	// namesRows and namesAsides match the usual members of a page of results.
 	namesRows   = regexp.MustCompile(`(?i)^(data|results?|items|records|rows|values?|entries|hits|features|content|elements)$`)
-	namesAsides = regexp.MustCompile(`(?i)^_?(links|errors|warnings|facets|filters|included|sort|pages|paging|pagination)$`)
+	namesAsides = regexp.MustCompile(`(?i)^_?(links|errors|warnings|facets|filters?|included|sort|pages|paging|pagination)$`)
 	namesLinks  = regexp.MustCompile(`(?i)^_?links$`)
 	emptyArray  = regexp.MustCompile(`^\[\s*\]`)
 )
@@ -197,6 +197,9 @@ func (d *jsonDocument) skipMember(key string) error {
 	if err != nil {
 		return err
 	}
+	if err := d.lines.decoder.checkText(text); err != nil {
+		return atLine(d.firstLine, err)
+	}
 	if text, err = validJSON(text); err != nil {
 		return atLine(d.firstLine, err)
 	}
@@ -236,7 +239,9 @@ func (d *jsonDocument) checkIsNoEmptyPage(key string, member gjson.Result) error
 	inner, isEmpty := findArray(member, maxRowsDepth, emptyArray)
 	path, guessed := slices.Concat(d.path[:d.depth], []string{key}, inner), d.path[len(d.path)-1]
 	name := path[len(path)-1]
-	isLikelier := namesRows.MatchString(name) && !namesRows.MatchString(guessed) || namesAsides.MatchString(guessed) && !namesAsides.MatchString(name)
+	// What a service echoes of its request, such as the values of a filter, is no page.
+	isPage := len(inner) == 0 || len(inner) == 1 && !namesAsides.MatchString(key)
+	isLikelier := isPage && namesRows.MatchString(name) && !namesRows.MatchString(guessed) || namesAsides.MatchString(guessed) && !namesAsides.MatchString(name)
 	isNull := member.Type == gjson.Null && namesRows.MatchString(name) && namesAsides.MatchString(guessed)
 	if !isNull && (!isEmpty || !isLikelier) {
 		return nil

@@ -32,10 +32,14 @@ type Options struct {
 	NoQuotes bool
 	// Verbatim keeps the spaces around fields, and the apostrophes that guard against formulas.
 	Verbatim bool
+	// Trim removes both even where Open would leave the choice to the loader, or stop.
+	Trim bool
 	// Nulls are further texts that stand for NULL.
 	Nulls []string
 	// TotalRow is "skip" or "keep", for the rows that may be totals. Footnotes is the same for single texts below the table.
 	TotalRow, Footnotes string
+	// SkipLast is the number of lines at the end that are no rows. Empty ones do not count.
+	SkipLast int
 	// ShortRows lets any row lack its last fields.
 	ShortRows bool
 	// JSONRows is the path to the array of rows in a JSON document, such as "result.data", or "." for the top.
@@ -59,7 +63,9 @@ const (
 	lineField = lineName + `=(?:"(?:[^"\\]|\\.)*"|[-+.\w]+)`
 )
 
-// Open detects the encoding and the format of a file, and returns a reader of its rows.
+var errZeroByte = errors.New("the line has a zero byte; the file is not text, or needs --encoding, such as utf-16le")
+
+// Open detects the format of a file, and returns a reader of its rows.
 func Open(r io.Reader, o Options) (record.Reader, error) {
 	if o.IsSheet {
 		o.Format, o.Encoding, o.Delimiter, o.Aligned, o.NoQuotes = "csv", "utf-8", ',', false, false
@@ -75,6 +81,8 @@ func Open(r io.Reader, o Options) (record.Reader, error) {
 		return nil, err
 	case err != nil && len(bytes.TrimSpace(sample)) == 0:
 		return nil, errors.New("the file is empty")
+	case bytes.IndexByte(sample[:min(len(sample), 4)], 0) >= 0:
+		return nil, atLine(1, errZeroByte)
 	case o.Format == "" && o.Delimiter == 0 && !o.Aligned && linePoint.Match(sample):
 		return nil, errors.New("the file is in InfluxDB's line protocol; send it to the server's HTTP port, as in " +
 			"curl http://127.0.0.1:8433/write --data-binary @FILE, or read it as a table with --format csv")

@@ -31,9 +31,9 @@ type shape struct {
 	fields, filled int
 	// hasData means that a field is a number or a date, which a header rarely has.
 	hasData bool
-	// isRemark means that the record starts like "# comment" or "Station:".
-	isRemark    bool
-	beforeBlank bool
+	// isComment means that the record starts with #. isTitle means that a space follows, or that only one field is filled.
+	isComment, isTitle bool
+	beforeBlank        bool
 	// hasStrayQuote means that an unquoted field has a quotation mark, as it does when the record
 	// is split at a character inside a quoted field.
 	hasStrayQuote bool
@@ -60,41 +60,14 @@ type layout struct {
 	header shape
 	// score is higher the more records, from the header on, have that width.
 	score int
+	// doubt is the line of a title that could be the header too, or 0.
+	doubt int64
 	// cutsRows means that the records, including the supposed header, seem to have another delimiter.
 	cutsRows bool
 }
 
 func (l layout) reading() record.Reading {
 	return record.Reading{Flag: fmt.Sprintf("--delimiter %q", l.delimiter), Value: fmt.Sprint(l.width, " columns")}
-}
-
-// comment matches the start of a line that cannot be a row, as "#ff0000,red" could.
-var comment = regexp.MustCompile(`^#[#\s]`)
-
-// takeSample returns the next whole lines without consuming them. It first consumes a block of
-// comments, which could fill the sample, except for its last line, which may be the header.
-func takeSample(lines *lineReader, o Options) ([]byte, error) {
-	for {
-		sample, err := lines.in.Peek(sampleBytes)
-		if err != nil && !errors.Is(err, io.EOF) {
-			return nil, err
-		}
-		if i := bytes.LastIndexByte(sample, lines.end); i > 0 && len(sample) == sampleBytes {
-			sample = sample[:i+1]
-		}
-		comments := 0
-		for rest := sample; o.HeaderLine == 0 && comment.Match(rest[:min(len(rest), 2)]); comments++ {
-			_, rest, _ = bytes.Cut(rest, []byte{lines.end})
-		}
-		if comments <= 1 {
-			return sample, nil
-		}
-		for range comments - 1 {
-			if _, err := lines.next(); err != nil {
-				return nil, err
-			}
-		}
-	}
 }
 
 // sniff returns the delimiter, and the line of the header or else of the first row. It counts lines
@@ -113,13 +86,14 @@ func sniff(sample []byte, lines *lineReader, o Options) (delimiter byte, headerL
 	for rest := sample; o.HeaderLine == 0 && annotation.Match(rest); skip++ {
 		_, rest, _ = bytes.Cut(rest, []byte{lines.end})
 	}
+	isDeclared := o.HeaderLine != 0 || loggerLine.Match(sample) || annotation.Match(sample)
 	delimiters := []byte(usualDelimiters)
 	if o.Delimiter != 0 {
 		delimiters = []byte{o.Delimiter}
 	}
 	var tables, columns []layout
 	for _, d := range delimiters {
-		l := chooseHeader(sampleShapes(newSampleSplitter(sample, lines.end, d, skip, o)), o.HeaderLine != 0)
+		l := chooseHeader(sampleShapes(newSampleSplitter(sample, lines.end, d, skip, o)), isDeclared)
 		if l.delimiter = d; l.width > 1 {
 			tables = append(tables, l)
 		} else {
@@ -145,9 +119,11 @@ func sniff(sample []byte, lines *lineReader, o Options) (delimiter byte, headerL
 	case o.HeaderLine != 0 || best[0].header.line == 0:
 		return best[0].delimiter, skip + 1, nil
 	case best[0].header.hasData, best[0].header.hidesData && len(tables) > 1 && tables[1].score >= 0:
-		line := lines.number + best[0].header.line
-		return 0, 0, atLine(line, fmt.Errorf("the header seems to be missing, because this line has numbers or dates; use --no-header, "+
-			"or name the header's line, as in --header-line %d (and its --delimiter, if that is not %q)", line, best[0].delimiter))
+		return 0, 0, atLine(lines.number+best[0].header.line, fmt.Errorf("the header seems to be missing, because this line has numbers or dates; "+
+			"use --no-header, or name the line of the header with --header-line (and its --delimiter, if that is not %q)", best[0].delimiter))
+	case best[0].doubt != 0:
+		line := lines.number + best[0].doubt
+		return 0, 0, atLine(line, fmt.Errorf("the line could be a title or the header; use --header-line %d or --header-line %d", lines.number+best[0].header.line, line))
 	}
 	return best[0].delimiter, best[0].header.line, nil
 }
@@ -177,10 +153,13 @@ func sampleShapes(s *splitter) []shape {
 			}
 			sh.hasStrayQuote = sh.hasStrayQuote || !f.isQuoted && bytes.IndexByte(text, '"') >= 0
 			sh.hasData = sh.hasData || (!f.isQuoted || allQuoted || bytes.IndexByte(text, s.delimiter) >= 0) && looksLikeData(text)
-			sh.isRemark = sh.isRemark || sh.filled == 1 && !f.isQuoted && looksLikeRemark(text)
+			if sh.filled == 1 && !f.isQuoted && text[0] == '#' {
+				sh.isComment, sh.isTitle = true, comment.Match(f.text)
+			}
 		}
+		sh.isTitle = sh.isTitle || sh.filled == 1
 		if sh.filled > 0 || err != nil {
-			if shapes = append(shapes, sh); sh.isRemark || sh.fields == 1 {
+			if shapes = append(shapes, sh); sh.isComment || sh.fields == 1 {
 				prose++
 			}
 		} else if len(shapes) > 0 {
@@ -224,8 +203,6 @@ func hidesData(text []byte) bool {
 	return slices.ContainsFunc(pieces, func(piece []byte) bool { return looksLikeData(bytes.TrimSpace(piece)) })
 }
 
-func looksLikeRemark(text []byte) bool { return text[0] == '#' || text[len(text)-1] == ':' }
-
 func looksLikeData(text []byte) bool {
 	_, isTime := literal.ParseTime(text)
 	_, hasPoint := literal.AppendNumber(nil, text, '.')
@@ -236,35 +213,12 @@ func looksLikeData(text []byte) bool {
 // chooseHeader finds the width of the table and its header. If isFirst is set, the header is known
 // to be the first record.
 func chooseHeader(shapes []shape, isFirst bool) layout {
-	if shapes = withoutTrailingProse(shapes); !isFirst {
-		shapes = shapes[findTable(shapes):]
+	if shapes = withoutTrailingProse(shapes); len(shapes) == 0 {
+		return layout{}
 	}
-	var l layout
-	counts := map[int]int{}
-	// A legend may be longer than its table, so leading remarks do not decide the width. The last of
-	// them may be the header.
-	remarks := slices.IndexFunc(shapes, func(sh shape) bool { return !sh.isRemark || sh.hasData && sh.fields > 1 })
-	for _, sh := range shapes[max(remarks-1, 0):] {
-		if counts[sh.fields]++; counts[sh.fields] > counts[l.width] || counts[sh.fields] == counts[l.width] && sh.fields > l.width {
-			l.width = sh.fields
-		}
-	}
-	if len(shapes) == 0 {
-		return l
-	}
-	// A header with several names shows the width even if most rows are broken.
-	if l.width <= 1 && shapes[0].filled > 1 && !shapes[0].beforeBlank {
-		l.width = shapes[0].fields
-	}
-	start := 0
+	l, start := layout{width: usualWidth(shapes)}, 0
 	if !isFirst {
-		span := min(l.width, slices.MaxFunc(shapes, func(a, b shape) int { return a.filled - b.filled }).filled)
-		for i := range shapes {
-			if !isPreamble(shapes[i:], l.width, span) {
-				start = i
-				break
-			}
-		}
+		start, l.doubt = findHeader(shapes, l.width)
 	}
 	l.header = shapes[start]
 	// A delimiter at the end of the header or of the rows adds no column.
@@ -297,6 +251,28 @@ func chooseHeader(shapes []shape, isFirst bool) layout {
 	return l
 }
 
+// usualWidth returns the most frequent number of fields. The prose around a table may be longer than the table.
+func usualWidth(shapes []shape) (width int) {
+	// The last of the leading comments may be the header.
+	first := slices.IndexFunc(shapes, func(sh shape) bool { return !sh.isComment || sh.hasData && !sh.isTitle })
+	shapes = shapes[max(first-1, 0):]
+	voters := slices.DeleteFunc(slices.Clone(shapes), func(sh shape) bool { return !sh.hasData })
+	if len(voters) < 2 {
+		voters = shapes
+	}
+	counts := map[int]int{}
+	for _, sh := range voters {
+		if counts[sh.fields]++; counts[sh.fields] > counts[width] || counts[sh.fields] == counts[width] && sh.fields > width {
+			width = sh.fields
+		}
+	}
+	// A header with several names shows the width even if most rows are broken.
+	if width <= 1 && !shapes[0].isTitle && !shapes[0].isComment && !shapes[0].beforeBlank {
+		return shapes[0].fields
+	}
+	return width
+}
+
 // withoutTrailingProse keeps the footnotes below an evident table from counting against its delimiter.
 func withoutTrailingProse(shapes []shape) []shape {
 	end := len(shapes)
@@ -312,74 +288,4 @@ func withoutTrailingProse(shapes []shape) []shape {
 		return shapes
 	}
 	return shapes[:end]
-}
-
-// findTable returns the start of an evident table that extends to the end of the sample, or 0. What
-// is above the table may be longer than it, and then must not decide the width. That is prose, or a
-// small table with one row, such as the position of a weather station.
-func findTable(shapes []shape) int {
-	start := len(shapes) - 1
-	for start > 0 && shapes[start-1].fields == shapes[start].fields && !shapes[start-1].isRemark {
-		start--
-	}
-	// The header may be the last remark, unless rows that only look like remarks come before it.
-	if start > 0 && shapes[start].hasData && shapes[start-1].fields == shapes[start].fields &&
-		!slices.ContainsFunc(shapes[:start], func(sh shape) bool { return sh.hasData && sh.fields == shapes[start].fields }) {
-		start--
-	}
-	if start <= 0 || shapes[start].filled < 2 || shapes[start].hasData {
-		return 0
-	}
-	countRows := func(shapes []shape) (rows int) {
-		for _, sh := range shapes {
-			if sh.hasData && !sh.isRemark {
-				rows++
-			}
-		}
-		return rows
-	}
-	above := shapes[:start]
-	rows, rowsAbove := countRows(shapes[start:]), countRows(above)
-	isProse := !slices.ContainsFunc(above, func(sh shape) bool { return !sh.isRemark && (sh.fields > 1 || sh.hasData || rows < 2) })
-	// A record that is as wide as the table could be its header, followed by a broken row.
-	isSetApart := above[start-1].beforeBlank && rowsAbove <= 1 &&
-		!slices.ContainsFunc(above, func(sh shape) bool { return sh.fields == shapes[start].fields })
-	if rows > rowsAbove && (isProse || isSetApart) {
-		return start
-	}
-	return 0
-}
-
-// isPreamble reports whether the first of shapes is a title or a remark above the header. When in
-// doubt it says no, because a wrong header fails loudly while a skipped row would be lost.
-// span is the width without the empty columns beside the table.
-func isPreamble(shapes []shape, width, span int) bool {
-	sh := shapes[0]
-	if len(shapes) == 1 || sh.fields == 0 {
-		return false
-	}
-	next := shapes[1]
-	if width == 1 || span == 1 && sh.fields > 1 && !sh.isRemark {
-		return len(shapes) > 2 && !sh.hasData && (sh.isRemark || sh.beforeBlank) && !next.hasData && shapes[2].hasData
-	}
-	// A later record must look like the header.
-	i := slices.IndexFunc(shapes[1:], func(later shape) bool { return later.filled*2 > span && !later.isRemark && later.filled > sh.filled })
-	switch {
-	case sh.fields == 1:
-		return true
-	case i < 0:
-		// A table of two columns is as wide as "Station:,Oslo".
-		return sh.isRemark && (sh.fields != width || next.isRemark || sh.beforeBlank && !next.hasData)
-	case sh.isRemark:
-		return true
-	case shapes[1+i].hasData:
-		return false
-	}
-	// Names above names above data are a title, or the upper row of a header that groups columns.
-	if sh.filled == 1 && width > 2 || sh.filled*2 <= width && len(shapes) > 2+i && shapes[2+i].hasData {
-		return true
-	}
-	// A short record of names could be the header of a table of text that lacks some names.
-	isSetApart := slices.ContainsFunc(shapes[:1+i], func(above shape) bool { return above.beforeBlank || above.isRemark })
-	return isSetApart || sh.hasData || sh.filled*2 <= width && sh.fields < width
 }

@@ -20,8 +20,6 @@ type lineReader struct {
 	decoder *decoder
 	number  int64
 	long    []byte
-	// isUnfinished means that the last line had no ending.
-	isUnfinished bool
 }
 
 // next returns a line with its ending. The line is valid until the next call.
@@ -43,7 +41,6 @@ func (l *lineReader) next() ([]byte, error) {
 	if err != nil && (err != io.EOF || len(line) == 0) {
 		return nil, err
 	}
-	l.isUnfinished = err != nil
 	if l.decoder != nil {
 		if err := l.decoder.checkText(line); err != nil {
 			return nil, atLine(l.number, err)
@@ -58,6 +55,8 @@ type field struct {
 	text     []byte
 	isQuoted bool
 }
+
+func (f field) isEmpty() bool { return len(bytes.TrimSpace(f.text)) == 0 }
 
 // splitter cuts lines into the fields of RFC 4180. It also allows spaces around a quoted field, and
 // quotation marks inside an unquoted one.

@@ -59,8 +59,8 @@ func encode(t require.TestingT, e encoding.Encoding, text string) string {
 // TestSavedForms: a table reads the same in any combination of the ways in which people save it.
 func TestSavedForms(t *testing.T) {
 	encodings := []encoding.Encoding{
-		unicode.UTF8, unicode.UTF8BOM, charmap.Windows1252, unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
-		unicode.UTF16(unicode.BigEndian, unicode.UseBOM), unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
+		unicode.UTF8, unicode.UTF8BOM, unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
+		unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		want := [][]string{{"day", "city", "value"}}
@@ -116,6 +116,9 @@ func TestWriteThenRead(t *testing.T) {
 		}
 		require.NoError(t, w.Close())
 		got, err := readAll(bytes.NewReader(file.Bytes()), Options{})
+		if err != nil && strings.Contains(err.Error(), "--trim") { // COPY could have written the same file
+			got, err = readAll(bytes.NewReader(file.Bytes()), Options{Trim: true})
+		}
 		require.NoError(t, err, "%q", file.String())
 		require.Equal(t, want, got, "%q", file.String())
 
@@ -123,7 +126,7 @@ func TestWriteThenRead(t *testing.T) {
 		require.NoError(t, err)
 		for _, row := range shown {
 			for _, s := range row {
-				require.NotRegexp(t, `^ *[-=+@\t\r]`, s)
+				require.NotRegexp(t, `^ *([=@\t\r]|[-+].*[^-\d ])`, s)
 			}
 		}
 	})
@@ -137,7 +140,12 @@ func TestFiles(t *testing.T) {
 		// want is the header and the last row, or a part of the error.
 		want string
 	}{
-		"late accent":               {file: ascii + "\xe9,2\n", want: "a|b é|2"},
+		"late accent":               {file: ascii + "\xe9,2\n", want: "the text is not valid UTF-8"},
+		"UTF-16 without a mark":     {file: "a\x00,\x00b\x00", want: "line 1: the line has a zero byte"},
+		"damaged UTF-16":            {file: "\xff\xfea\x00\n\x00\x00\xd8b\x00", want: "line 2: the text is not valid UTF-16"},
+		"mark over flag":            {file: "\ufeffa\né\n", options: Options{Encoding: "cp1251"}, want: "a é"},
+		"damaged JSON member":       {file: "{\n\"n\": \"\xe9\", \"d\": [{\"a\":1}]}", want: "line 2: the text is not valid UTF-8"},
+		"echoed filter":             {file: "{\n\"f\": {\"s\": {\"values\": []}}, \"tickets\": [{\"a\":1}]}", want: "a 1"},
 		"late UTF-8":                {file: ascii + "é,2\n", want: "a|b é|2"},
 		"damaged UTF-8":             {file: "a,b\né,1\n\xe9,2\n", want: "line 3: the text is not valid UTF-8"},
 		"Cyrillic":                  {file: encode(t, charmap.Windows1251, "a,b\nМосква,1\n"), want: "line 2: the text is not valid UTF-8; name the file's encoding with --encoding"},
@@ -153,16 +161,16 @@ func TestFiles(t *testing.T) {
 		"lists of numbers":          {file: "id,all\n" + strings.Repeat("1,5;6;7\n", 12), want: "id|all 1|5;6;7"},
 		"no header":                 {file: "2024-01-01,5\n2024-01-02,6\n", want: "line 1: the header seems to be missing"},
 		"years as names":            {file: "land,2023\nx,5\n", options: Options{HeaderLine: 1}, want: "land|2023 x|5"},
-		"two header rows":           {file: "Place,,Values,\ncity,land,low,high\nx,y,1,2\n", want: "city|land|low|high x|y|1|2"},
+		"two header rows":           {file: "Place,,Values,\ncity,land,low,high\nx,y,1,2\n", options: Options{HeaderLine: 2}, want: "city|land|low|high x|y|1|2"},
 		"unnamed index":             {file: ",a\n0,x\n1,y\n", want: "|a 1|y"},
-		"unnamed text index":        {file: ",a\nx,\ny,z\n", want: "|a y|z"},
+		"unnamed text index":        {file: ",a\nx,\ny,z\n", want: "line 1: the line could be a title or the header"},
 		"short rows":                {file: "a,b,c\nx,y\nx,y\nx,y\n", want: "line 2: the row has 2 field"},
-		"long rows":                 {file: "a,b\nx,y,z\nx,y,z\nx,y,z\n", want: "line 2: the row has 3 field"},
+		"long rows":                 {file: "a,b\nx,y,z\nx,y,z\nx,y,z\n", want: "line 1: the line could be a title or the header"},
 		"line after newlines":       {file: "a,b\n\"1\n2\",3\n\n4\n", want: "line 5: the row has 1 field"},
 		"open quote":                {file: "a,b\n1,2\n\"3,4\n5,6\n", want: "line 3: a quotation mark is never closed"},
 		"no quotes":                 {file: "a\tb\n\"3\t4\n", options: Options{NoQuotes: true}, want: `a|b "3|4`},
 		"endless row":               {file: "a,b\n1,2\n\"" + strings.Repeat("x", record.MaxRowBytes+1), want: "line 3: the row is longer than 16 MiB"},
-		"total":                     {file: "a,b\nx,1\nTotal,1\n\n", want: "line 3: the last row seems to be a total"},
+		"total":                     {file: "a,b\nx,1\nTotal,1\n\n", want: "line 3: the row seems to be a total"},
 		"total skipped":             {file: "a,b\nx,1\nTotal,1\n", options: Options{TotalRow: "skip"}, want: "a|b x|1"},
 		"one column":                {file: "name\nAda\nDoe, J\n", want: "name Doe, J"},
 		"JSON":                      {file: "{\"b\":1}\n\n{\"a\":[1, 2],\"b\":\"\\u00e9\"}\n", want: "b|a é|[1, 2]"},
@@ -180,12 +188,12 @@ func TestFiles(t *testing.T) {
 		"rows by flag":              {file: `{"d":[{"a":1}],"e":[{"a":2}]}`, options: Options{JSONRows: "e"}, want: "a 2"},
 		"rows by a wrong flag":      {file: `{"d":[{"a":1}]}`, options: Options{JSONRows: "e"}, want: `no member "e"`},
 		"one line is one row":       {file: `{"d":[{"a":1}]}`, want: `d [{"a":1}]`},
-		"omitted ends":              {file: "d,a,b\n2024-01-01,,2\n2024-01-02,3\n2024-01-03\n", want: "d|a|b 2024-01-03|<NULL>|<NULL>"},
-		"omitted remark":            {file: "a,b,c\n1,2,ok\n3,4\n", want: "a|b|c 3|4|<NULL>"},
+		"omitted ends":              {file: "d,a,b\n2024-01-01,,2\n2024-01-02,3\n2024-01-03\n", want: "line 3: the row has 2 field"},
+		"omitted remark":            {file: "a,b,c\n1,2,ok\n3,4\n", want: "use --short-rows"},
 		"one lost number":           {file: "a,b,c\n1,2,3\n4,5\n", want: "use --short-rows"},
 		"short rows by flag":        {file: "a,b,c\n1,2,3\n4\n", options: Options{ShortRows: true}, want: "a|b|c 4|<NULL>|<NULL>"},
-		"legend beside rows":        {file: "Station;No\nX;7\n\nd;t;;Key:\n2025-01-10;1.5;;G = good\n" + strings.Repeat("2025-01-11;2\n", 5), want: "d|t||Key: 2025-01-11|2|<NULL>|<NULL>"},
-		"rows of a sheet":           {file: "\"A\ntitle\",\r\ra,b\rx,1\rTotal,1\r", options: Options{IsSheet: true}, want: "line 5: the last row seems to be a total"},
+		"legend beside rows":        {file: "Station;No\nX;7\n\nd;t;;Key:\n2025-01-10;1.5;;G = good\n" + strings.Repeat("2025-01-11;2\n", 5), options: Options{HeaderLine: 4, ShortRows: true}, want: "d|t||Key: 2025-01-11|2|<NULL>|<NULL>"},
+		"rows of a sheet":           {file: "\"A\ntitle\",\r\ra,b\rx,1\rTotal,1\r", options: Options{IsSheet: true}, want: "line 5: the row seems to be a total"},
 		"empty":                     {file: "\xef\xbb\xbf\n", want: "the file is empty"},
 	} {
 		rows, err := readAll(strings.NewReader(c.file), c.options)
@@ -197,8 +205,7 @@ func TestFiles(t *testing.T) {
 	}
 }
 
-// TestRowsThatAreNoData reads whole files, to see that remarks, units and headers are skipped, and
-// that rows which resemble them are not.
+// TestRowsThatAreNoData reads whole files, to see that titles and headers are skipped, and that no row is.
 func TestRowsThatAreNoData(t *testing.T) {
 	const result = "#datatype,long\n#default,\n,v\n,1\n\n#datatype,double\n#default,\n"
 	for name, c := range map[string]struct {
@@ -207,27 +214,38 @@ func TestRowsThatAreNoData(t *testing.T) {
 		// want is all rows, or a part of the error.
 		want string
 	}{
-		"many comments":         {file: strings.Repeat("# a, b\n", sampleBytes/3) + "a\tb\nx\t1\n", want: "a|b x|1"},
-		"line after comments":   {file: "# a\n# b\n# c\n1,2\n3,4\n", want: "line 4: the header seems to be missing"},
-		"much prose":            {file: strings.Repeat("About the gauge\n", 300) + "a;b\nx;1\ny;2\n", want: "a|b x|1 y|2"},
-		"colours":               {file: "rgb,n\n#ff0000,1\n#00ff00,2\n", want: "rgb|n #ff0000|1 #00ff00|2"},
-		"table above":           {file: "lat,lon,zone\n1,2,UTC\n\na,b\nx,1\ny,2\n", want: "a|b x|1 y|2"},
-		"summary below":         {file: "a,b,c\n1,2,3\n4,5,6\n\nof,is\nmin,1\nmax,6\nn,2\n", want: "line 5: the row has 2 field"},
-		"units":                 {file: "day,t\n,°C\n,mean\n2024-01-31,1\n", want: "day|t 2024-01-31|1"},
-		"units in brackets":     {file: "s,t\n[m],[K]\n1,2\n", want: "s|t 1|2"},
-		"units by flag":         {file: "s,t\nm,K\n1,2\n", options: Options{UnitRows: new(1)}, want: "s|t 1|2"},
-		"bad first row":         {file: "s,t\nx,error\ny,2\n", want: "s|t x|error y|2"},
-		"missing values":        {file: "day,t\nNA,NA\n2024-01-31,1\n", want: "day|t NA|NA 2024-01-31|1"},
-		"logger":                {file: "\"TOA5\",\"7\"\n\"TS\",\"T\"\n\"TS\",\"K\"\n\"2024-01-31\",1\n", want: "TS|T 2024-01-31|1"},
-		"joined files":          {file: "a,b\nx,1\na,b\ny,2\n", want: "a|b x|1 y|2"},
-		"text like the header":  {file: "a,b\nx,y\na,b\n", want: "a|b x|y a|b"},
-		"InfluxDB":              {file: result + ",v\n,2.5\n", want: "|v <NULL>|1 <NULL>|2.5"},
-		"InfluxDB, new columns": {file: result + ",w\n,2.5\n", want: "line 8: a table with other columns"},
-		"spaces":                {file: "a  b\n1  2\n3 -4\n", want: "use --delimiter spaces"},
-		"spaces by flag":        {file: " a  b\n\"x  y\"\t 2 \n", options: Options{Aligned: true}, want: "a|b x  y|2"},
-		"words":                 {file: "room\nHall 1\nHall 2\n", want: "room Hall 1 Hall 2"},
-		"line protocol":         {file: "# DML\nm,k=a\\ b s=\"x, y\",n=1i 5\n", want: "line protocol"},
-		"Python's JSON":         {file: `{"a":NaN,"b":[-Infinity],"c":"\"NaN"}`, want: `a|b|c NaN|["-Infinity"]|"NaN`},
+		"many comments":            {file: strings.Repeat("# a, b\n", sampleBytes/3) + "a\tb\nx\t1\n", want: "a|b x|1"},
+		"line after comments":      {file: "# a\n# b\n# c\n1,2\n3,4\n", want: "line 4: the header seems to be missing"},
+		"much prose":               {file: strings.Repeat("About the gauge\n", 300) + "a;b\nx;1\ny;2\n", want: "a|b x|1 y|2"},
+		"colours":                  {file: "rgb,n\n#ff0000,1\n#00ff00,2\n", want: "rgb|n #ff0000|1 #00ff00|2"},
+		"table above":              {file: "lat,lon,zone\n1,2,UTC\n\na,b\nx,1\ny,2\n", want: "line 4: the row has 2 field"},
+		"summary below":            {file: "a,b,c\n1,2,3\n4,5,6\n\nof,is\nmin,1\nmax,6\nn,2\n", want: "line 5: the row has 2 field"},
+		"units":                    {file: "day,t\n,°C\n,mean\n2024-01-31,1\n", want: "day|t <NULL>|°C <NULL>|mean 2024-01-31|1"},
+		"units in brackets":        {file: "s,t\n[m],[K]\n1,2\n", want: "s|t [m]|[K] 1|2"},
+		"units by flag":            {file: "s,t\nm,K\n1,2\n", options: Options{UnitRows: new(1)}, want: "s|t 1|2"},
+		"longer header":            {file: "d,t\n2024-01-01,4\n\nd,t,w\n2024-01-02,5,6\n2024-01-03,7,8\n", want: "line 4: the row has 3 field"},
+		"years below a title":      {file: "Report,,\nland,2023,2024\nx,5,6\n", want: "line 2: the header seems to be missing"},
+		"star":                     {file: "p,n\nBolt,1\n*Washer,\n", want: "line 3: the line could be a footnote"},
+		"lone texts":               {file: "p,n\nx,\ny,1\nz,\n\nw\n", options: Options{Footnotes: "skip"}, want: "p|n x|<NULL> y|1"},
+		"film":                     {file: "f,g,n\nUp,kids,1\nTotal Recall,,1\nHeat,crime,2\nTotal,,4\n", options: Options{TotalRow: "skip"}, want: "line 3: the row \"Total Recall\", NULL, \"1\" could be"},
+		"company":                  {file: "s,n\nShell,4\nTotal,4\nEsso,1\nTotal,9\n", options: Options{TotalRow: "skip"}, want: "line 3: the row"},
+		"no total":                 {file: "s,n\nbody,4\nfooter,2\n", options: Options{TotalRow: "skip"}, want: "has found no row"},
+		"trailer":                  {file: "s,n\nTotal,4\n\ny,2\n\n\"end\n,\nRECORDS,2\n\n", options: Options{TotalRow: "keep", SkipLast: 2}, want: "s|n Total|4 y|2"},
+		"apostrophe from COPY":     {file: "n,s\n1,\"'-1', it said\"\n2,plain\n", want: "n|s 1|'-1', it said 2|plain"},
+		"apostrophe in doubt":      {file: "n,s\n1,\"'-1', it said\"\n", want: "use --verbatim or --trim"},
+		"guarded telephone number": {file: "s\n\"'+49 30\"\n", want: "s +49 30"},
+		"bad first row":            {file: "s,t\nx,error\ny,2\n", want: "s|t x|error y|2"},
+		"missing values":           {file: "day,t\nNA,NA\n2024-01-31,1\n", want: "day|t NA|NA 2024-01-31|1"},
+		"logger":                   {file: "\"TOA5\",\"7\"\n\"TS\",\"T\"\n\"TS\",\"K\"\n\"2024-01-31\",1\n", want: "TS|T 2024-01-31|1"},
+		"joined files":             {file: "a,b\nx,1\na,b\ny,2\n", want: "a|b x|1 y|2"},
+		"text like the header":     {file: "a,b\nx,y\na,b\n", want: "a|b x|y a|b"},
+		"InfluxDB":                 {file: result + ",v\n,2.5\n", want: "|v <NULL>|1 <NULL>|2.5"},
+		"InfluxDB, new columns":    {file: result + ",w\n,2.5\n", want: "line 8: a table with other columns"},
+		"spaces":                   {file: "a  b\n1  2\n3 -4\n", want: "use --delimiter spaces"},
+		"spaces by flag":           {file: " a  b\n\"x  y\"\t 2 \n", options: Options{Aligned: true}, want: "a|b x  y|2"},
+		"words":                    {file: "room\nHall 1\nHall 2\n", want: "room Hall 1 Hall 2"},
+		"line protocol":            {file: "# DML\nm,k=a\\ b s=\"x, y\",n=1i 5\n", want: "line protocol"},
+		"Python's JSON":            {file: `{"a":NaN,"b":[-Infinity],"c":"\"NaN"}`, want: `a|b|c NaN|["-Infinity"]|"NaN`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			rows, err := readAll(strings.NewReader(c.file), c.options)
@@ -263,7 +281,7 @@ func FuzzOpen(f *testing.F) {
 
 // TestShortTableBelowLegend puts two rows below forty remarks of several forms.
 func TestShortTableBelowLegend(t *testing.T) {
-	for _, remark := range []string{"#%2d. Quantity q\n", "#%d) Power, in W\n", "#Column%d: a; b\n", "#%d\n", "#%d. Height, 2, m, mean\n"} {
+	for _, remark := range []string{"#%2d. Quantity q\n", "#%d) Power, in W\n", "#Column%d: a; b\n", "#%d\n", "# %d. Height, 2, m, mean\n"} {
 		for _, table := range []string{"# time;watts;cloud\n1;5;1\n2;5;1\n", "#time,watts,cloud\n1,5,1\n2,5,1\n", "time\twatts\tcloud\n1\t5\t1\n2\t5\t1\n"} {
 			var file strings.Builder
 			for i := range 40 {
@@ -273,5 +291,26 @@ func TestShortTableBelowLegend(t *testing.T) {
 			require.NoError(t, err, remark+table)
 			require.Equal(t, [][]string{{"1", "5", "1"}, {"2", "5", "1"}}, rows[1:], remark+table)
 		}
+	}
+}
+
+// The notes give the number of each skipped line that is not empty.
+func TestSkippedLinesAreNamed(t *testing.T) {
+	const file = "Report\n\n# of May\n# by hand\ns,n\n,kg\nx,1\ns,n\ny,2\nTotal,3\nestimated\nEND\n"
+	r, err := Open(strings.NewReader(file), Options{UnitRows: new(1), TotalRow: "skip", Footnotes: "skip", SkipLast: 1})
+	for err == nil {
+		_, err = r.Next()
+	}
+	require.ErrorIs(t, err, io.EOF)
+	require.Equal(t, []string{
+		"skipped as footnotes: line 11", "skipped as last lines: line 12", "skipped as lines above the table: line 1, 3-4",
+		"skipped as repeated headers: line 8", "skipped as rows of units: line 6", "skipped as totals: line 10",
+	}, r.Notes())
+}
+
+// Only what can be a formula is guarded.
+func TestGuard(t *testing.T) {
+	for text, want := range map[string]bool{"+49 30": false, "-": false, "+1 (555) 010-99": false, "=1": true, "-2+3": true, "+cmd|x": true, "'+49": true} {
+		require.Equal(t, want, needsGuard([]byte(text)), text)
 	}
 }

@@ -32,12 +32,17 @@ func NewCSVWriter(out io.Writer, names []string, verbatim bool) (*CSVWriter, err
 // nameNeedsQuotes reports whether a reader could misread a column name without quotes.
 func nameNeedsQuotes(name []byte) bool {
 	return len(name) == 0 || bytes.ContainsAny(name, "\",;|\t\r\n\\{[=\x1a\ufeff") || len(bytes.TrimSpace(name)) < len(name) ||
-		needsGuard(name) || looksLikeData(name) || looksLikeRemark(name)
+		startsLikeFormula(name) || looksLikeData(name) || name[0] == '#' || name[len(name)-1] == ':'
 }
 
-// needsGuard reports whether text would start a formula. Text that has only apostrophes before
-// such a start is guarded too, so that the reader can always remove exactly one.
+// needsGuard reports whether text can be a formula. A signed number or a telephone number cannot call anything.
 func needsGuard(text []byte) bool {
+	return startsLikeFormula(text) && (text[0] != '+' && text[0] != '-' || len(bytes.Trim(text[1:], "0123456789 ()./-")) > 0)
+}
+
+// startsLikeFormula passes over apostrophes, so that text with its own is guarded too, and the reader
+// can always remove exactly one.
+func startsLikeFormula(text []byte) bool {
 	text = bytes.TrimLeft(bytes.TrimLeft(text, "'"), " ")
 	return len(text) > 0 && strings.IndexByte("=+-@\t\r\n", text[0]) >= 0
 }
