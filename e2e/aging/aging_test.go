@@ -170,7 +170,7 @@ func TestDropMergedSlices(t *testing.T) {
 	for _, sql := range []string{
 		"SELECT drop_chunks('@.t', older_than => timestamp '2020-01-02 05:07')",
 		"SELECT drop_chunks('@.t', newer_than => timestamp '2020-01-05 03:00', older_than => timestamp '2020-01-05 09:00')",
-		"INSERT INTO @.t VALUES ('2020-01-01 01:00', 1, 1), ('2020-01-02 01:00', 1, 2)",
+		"SET fasti.late_rows = 'discard'; INSERT INTO @.t VALUES ('2020-01-01 01:00', 1, 1), ('2020-01-02 01:00', 1, 2)",
 		fmt.Sprintf("ALTER TABLE @.t SET (retention = '%s seconds')", age),
 	} {
 		w.same(sql, "VACUUM @.t")

@@ -66,7 +66,7 @@ func TestFrozenGaps(t *testing.T) {
 	for _, hours := range []int{127, 129} { // 64 slices, and one more
 		w.same(fmt.Sprintf("SELECT drop_chunks('@.t', timestamp '2020-01-01' + interval '%d hours')", hours))
 	}
-	w.same("INSERT INTO @.t (at) VALUES (timestamp '2020-01-01' + interval '127 hours')", "SELECT sum(count) FROM @.hours")
+	w.same("SET fasti.late_rows = 'discard'", "INSERT INTO @.t (at) VALUES (timestamp '2020-01-01' + interval '127 hours')", "SELECT sum(count) FROM @.hours")
 }
 
 // A row has the same ctid through its partition and through the parent, before and after a merge.

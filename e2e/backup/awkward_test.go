@@ -179,9 +179,9 @@ func TestChangesAfterTheBackup(t *testing.T) {
 
 	// The first run is a minute after the restore. A job that had run would be due in 23 hours.
 	before := psql(t, node, "SELECT now()")
-	succeeds(t, restoreArgs(node, place, "--table", "m", "--as", "rescued")...)
+	succeeds(t, restoreArgs(node, place, "--table", "m", "--overwrite")...)
 	fastitest.AwaitValue(t, node, "SELECT (next_start - '"+before+"' BETWEEN '59 seconds' AND '1 hour')::text "+
-		"FROM timescaledb_information.jobs WHERE hypertable_name = 'rescued'", "true")
+		"FROM timescaledb_information.jobs WHERE hypertable_name = 'm'", "true")
 }
 
 // TestDumpKeepsWhatComesLate copies tables and continuous aggregates that depend on what pg_dump

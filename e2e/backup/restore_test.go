@@ -121,7 +121,7 @@ func TestOneTable(t *testing.T) {
 	require.Equal(t, "5", psql(t, node, "SELECT count(*) FROM edges"))
 	fails(t, "depends on it", restoreArgs(node, place, "--table", "cpu", "--overwrite")...)
 	fails(t, `has no table "nothing"`, restoreArgs(node, place, "--table", "nothing")...)
-	fails(t, "0A000", restoreArgs(node, place, "--table", "hourly", "--as", "h")...)
+	fails(t, "already exists", restoreArgs(node, place, "--table", "hourly")...)
 	fails(t, `schema "nowhere" does not exist`, restoreArgs(node, place, "--table", "cpu", "--as", "nowhere.cpu")...)
 
 	// The copy has its own indexes and sequence, and shares the enum.

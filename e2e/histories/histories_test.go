@@ -69,9 +69,11 @@ func runBatch(t *testing.T, oracle, shortcuts string, first, end uint64) {
 	if *nodeCount > 1 {
 		fastitest.AwaitLeaders(t, cluster.DSN(), *nodeCount)
 	}
+	// PostgreSQL has no frozen buckets that would refuse a row.
+	settings := "&fasti.late_rows=discard&fasti.shortcuts=" + shortcuts
 	var nodes []string
 	for _, node := range cluster.Nodes {
-		nodes = append(nodes, node.DSN()+"&fasti.shortcuts="+shortcuts)
+		nodes = append(nodes, node.DSN()+settings)
 	}
 	mustRun(t, nodes[0], "fasti", "CREATE DATABASE shop")
 	mustRun(t, nodes[0], "fasti", "DO $$ BEGIN ASSERT current_setting('fasti.shortcuts') = '"+shortcuts+"'; END $$")
@@ -80,7 +82,7 @@ func runBatch(t *testing.T, oracle, shortcuts string, first, end uint64) {
 	for parity := range uint64(2) {
 		for seed := first + (first+parity)%2; seed < end; seed += 2 {
 			if parity == 1 && len(nodes) == *nodeCount {
-				nodes = append(nodes, cluster.Add(t, fastitest.NodeSpec{Roles: "gateway"}).DSN()+"&fasti.shortcuts="+shortcuts)
+				nodes = append(nodes, cluster.Add(t, fastitest.NodeSpec{Roles: "gateway"}).DSN()+settings)
 			}
 			h := &history{generator: newGenerator(seed), t: t, seed: seed, nodes: nodes, oracle: oracle, script: []string{"CREATE DATABASE shop;"}}
 			if len(nodes) == 1 {

@@ -189,7 +189,7 @@ func TestTablesOfUsers(t *testing.T) {
 	}
 	lines := string(text)
 	for range 2 {
-		require.Contains(t, c.post(400, "/write?precision=s", lines), "stored=100 dropped=5")
+		require.Contains(t, c.post(400, "/write?precision=s", lines), "stored=101 dropped=4")
 		c.expect("SELECT count(*), sum(n), sum(r), min(d) FROM own", "99|4937|49.5|-10001")
 	}
 	c.exec("ALTER TABLE own ALTER n TYPE float8; DROP TABLE fine")

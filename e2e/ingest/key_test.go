@@ -35,8 +35,8 @@ func TestKeysAndDefaults(t *testing.T) {
 			[]string{"a|1|4", "b|7|2", "none|3|"},
 		},
 		{
-			"merged", "host text, PRIMARY KEY (host, time)", "merged,host=h0,rack=r w=1 1\n" + merged.String(), "", "host, core, rack, v, w",
-			[]string{"h0|11998|r|11998|1", "h1|11999||11999|"},
+			"merged", "host text, PRIMARY KEY (host, time)", "merged,host=h0,core=0 w=1 1\n" + merged.String(), "stored=3 dropped=11998", "host, core, v, w",
+			[]string{"h0|0|0|1", "h1|1|1|"},
 		},
 		{
 			"field_key", "sensor int, v float8, PRIMARY KEY (sensor, time)", "field_key sensor=1i,v=1 1\nfield_key sensor=2i,v=2 1\nfield_key sensor=1i,v=3 1",
@@ -62,4 +62,37 @@ func TestKeysAndDefaults(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestUsualHypertables writes to tables without a primary key, with another time column and with typed tags.
+func TestUsualHypertables(t *testing.T) {
+	c := start(t)
+	c.exec(`CREATE TYPE mood AS ENUM ('calm'); CREATE ROLE agent LOGIN;
+		CREATE TABLE keyless (ts timestamptz NOT NULL, id serial, host text, v float8) WITH (tsdb.hypertable);
+		CREATE TABLE typed (ts timestamptz NOT NULL, device int, id uuid, peer inet, mood mood, code char(2), v float8) WITH (tsdb.hypertable);
+		CREATE UNIQUE INDEX ON typed (device, ts); GRANT INSERT ON typed TO agent`)
+	c.post(204, "/write?precision=s", "keyless,host=a v=1 1\nkeyless,host=b v=2 1")
+	c.expect("SELECT extract(epoch FROM ts)::int, host, v FROM keyless ORDER BY v", "1|a|1", "1|b|2")
+
+	const id = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"
+	const tags = "typed,device=7,id=" + id + ",peer=10.0.0.1,mood=calm,code=ab"
+	c.post(204, "/write?precision=s", tags+" v=1 1")
+	c.post(204, "/write?precision=s", tags+" v=2 1")
+	c.post(204, "/write?precision=s&u=agent", tags+" v=3 1")
+	require.Contains(t, c.post(400, "/write?precision=s", "typed,device=x v=4 1\ntyped,device=8,code=abc v=4 1\ntyped,device=9 v=5 1"), "stored=1 dropped=2")
+	require.Contains(t, c.post(400, "/write?precision=s", "typed,device=7,peer=10.0.0.2 v=6 1\ntyped,device=9 v=7 1"), "other tags")
+	c.expect("SELECT device, id, peer, mood, code, v FROM typed ORDER BY 1", "7|"+id+"|10.0.0.1|calm|ab|2", "9|||||7")
+}
+
+// TestOldPoints sends points that neither the table nor a continuous aggregate would keep. Only those are rejected.
+func TestOldPoints(t *testing.T) {
+	c := start(t)
+	c.post(204, "/write", "cpu v=1")
+	c.exec("ALTER TABLE cpu SET (retention = '7 days')")
+	require.Contains(t, c.post(400, "/write?precision=s", "cpu v=1 1000\ncpu,host=a v=1"), "stored=1 dropped=1")
+	c.exec("CREATE MATERIALIZED VIEW minutes WITH (timescaledb.continuous) AS SELECT time_bucket('1 min', time), sum(v) FROM cpu GROUP BY 1")
+	c.post(204, "/write?precision=s", "cpu v=1 1000")
+	c.exec("VACUUM cpu")
+	require.Contains(t, c.post(400, "/write?precision=s", "cpu v=1 1001\ncpu v=1 90000"), "frozen bucket")
+	c.expect("SELECT sum(sum) FROM minutes", "4")
 }

@@ -31,6 +31,7 @@ func TestViewsOutliveDroppedSlices(t *testing.T) {
 	eachSeed(t, 1, func(r *run) {
 		ctx := r.t.Context()
 		c := r.create(server.DSN())
+		r.check(c, c.exec(ctx, "SET fasti.late_rows = 'discard'"))
 		dropped := 0
 		for round := range 6 {
 			for range 6 {

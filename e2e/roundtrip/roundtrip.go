@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -70,7 +71,14 @@ func Check(t testing.TB, dsn string, options Options) (problems []string) {
 		}
 	}
 	if !options.SkipBackup {
-		try("backup", backup, func(target string) []string { return copyByBackup(t, dsn, target) })
+		var notes string
+		try("backup", backup, func(target string) (failures []string) {
+			notes, failures = copyByBackup(t, dsn, target)
+			return failures
+		})
+		if strings.Contains(notes, "retention_paused") { // the retention would have dropped restored rows
+			problems = slices.DeleteFunc(problems, pausedRetention.MatchString)
+		}
 	}
 	if !options.SkipDump {
 		try("pg_dump", dump, func(target string) []string { return copyByDump(ctx, dsn, target) })
@@ -78,7 +86,11 @@ func Check(t testing.TB, dsn string, options Options) (problems []string) {
 	return problems
 }
 
-func copyByBackup(t testing.TB, source, target string) (problems []string) {
+// pausedRetention matches the differences that the pause of a retention causes.
+var pausedRetention = regexp.MustCompile(`"policy_retention"|retention_paused=`)
+
+// copyByBackup also returns what the restore has printed.
+func copyByBackup(t testing.TB, source, target string) (out string, problems []string) {
 	place := t.TempDir()
 	defer func() { _ = os.RemoveAll(place) }()
 	for _, args := range [][]string{
@@ -86,11 +98,12 @@ func copyByBackup(t testing.TB, source, target string) (problems []string) {
 		{"backup", "--to", place, "--verify"},
 		{"restore", "--dsn", target, "--from", place},
 	} {
-		if out, err := fastitest.Run(t, args...); err != nil {
-			return []string{fmt.Sprintf("fasti %s: %v: %s", strings.Join(args, " "), err, out)}
+		var err error
+		if out, err = fastitest.Run(t, args...); err != nil {
+			return out, []string{fmt.Sprintf("fasti %s: %v: %s", strings.Join(args, " "), err, out)}
 		}
 	}
-	return nil
+	return out, nil
 }
 
 // builtIn matches the errors that every dump causes, because a new node has these objects.

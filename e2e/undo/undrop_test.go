@@ -311,8 +311,9 @@ func testContinuousAggregate(c client) {
 		"CREATE MATERIALIZED VIEW plain AS TABLE t; CREATE TEMP TABLE scratch AS TABLE t", "DROP TABLE t, scratch CASCADE")
 	c.expect("daily|drop t|drop", listKept)
 	c.expect("3", "SELECT sum FROM "+c.newestKept("daily"))
-	c.fails("0A000", "SELECT fasti.undrop('daily')")
+	c.fails("42704", "SELECT fasti.undrop('daily')")
 	c.expect("3", "SELECT fasti.undrop('t')", "SELECT sum(n) FROM t")
+	c.expect("3", "SELECT fasti.undrop('daily')", "SELECT sum FROM daily")
 }
 
 func testPublications(c client) {

@@ -236,6 +236,9 @@ func (o *Options) setDefaults() error {
 
 // DB runs transactions. It may be used by any number of goroutines.
 type DB struct {
+	// gates is set by SetGates.
+	gates atomic.Pointer[Gates]
+
 	// Leaders orders packing, compactions and other work from the leaders of groups.
 	Leaders leadertask.Leaders
 	// Shards measures the shards of tables and removes them, and Retention removes old slices.

@@ -85,10 +85,17 @@ func (t *Txn) Delete(ctx context.Context, tbl *schema.Table, locators *vector.Ve
 	if own != nil {
 		own.reserve(len(rows.Selection()))
 	}
+	gate, err := t.gateOf(ctx, tbl, t.Bypass.Deletes)
+	if err != nil {
+		return err
+	}
 	w.useOld(old)
 	var at located
 	for _, row := range rows.Selection() {
 		if at, err = w.locate(locators.Bytes(int(row)), &at); err != nil {
+			return t.fail(err)
+		}
+		if err := w.checkDelete(ctx, gate, &at, row); err != nil {
 			return t.fail(err)
 		}
 		if len(w.entries.list) > 0 {
@@ -165,6 +172,9 @@ func (w *table) homeOfRow(ctx context.Context, r *located) (schema.ShardID, *wri
 func (t *Txn) Update(ctx context.Context, tbl *schema.Table, locators *vector.Vector, b, old *vector.Batch) error {
 	if err := t.updateBatch(ctx, tbl, locators, b, old); err != nil {
 		return t.explainDuplicate(ctx, err)
+	}
+	if err := t.CheckGate(ctx, tbl, b, old); err != nil {
+		return t.fail(err)
 	}
 	return t.record(tbl, schema.OpUpdate, b.Rows(), b, old)
 }

@@ -42,8 +42,9 @@ const (
 // scans.
 type Txn struct {
 	Locking
-	db *DB
-	id replica.TxnID
+	Bypass Bypass
+	db     *DB
+	id     replica.TxnID
 	// isolation is ReadCommitted or RepeatableRead. A serializable transaction has the latter, and
 	// also reads, which is nil otherwise. readsSince is its snapshot, even during Newest.
 	isolation  Isolation

@@ -28,6 +28,10 @@ const (
 
 	// LevelLagMarks lets a node ask the oracle for the timestamp of a time. An earlier release lacks the call.
 	LevelLagMarks = 15
+
+	// LevelKeptRollups lets a dropped continuous aggregate keep its definition and its state. An earlier
+	// release would bring it back as a broken table.
+	LevelKeptRollups = 16
 )
 
 // Levels is the range of levels that a program supports.

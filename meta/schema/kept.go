@@ -53,6 +53,9 @@ type Kept struct {
 	Losses []string
 }
 
+// IsRollupState reports whether the table has the state of a continuous aggregate. Its Parent has the rows.
+func (k *Kept) IsRollupState() bool { return k.Namespace == RollupNamespace }
+
 // SequencePosition holds the arguments of setval for a sequence.
 type SequencePosition struct {
 	ID     ObjectID

@@ -172,6 +172,40 @@ func RetentionPaused(t *schema.Table) bool {
 	return ok && (j.Paused || j.NextStart == vector.TimeInfinity)
 }
 
+// PauseRetention pauses the retention of t. It reports whether that was running.
+func PauseRetention(t *schema.Table) bool {
+	j, ok := Get(t, schema.JobRetention)
+	if !ok || RetentionPaused(t) {
+		return false
+	}
+	j.Paused = true
+	t.SetPolicy(j.Policy)
+	return true
+}
+
+// StartOffset returns the start_offset of the refresh policy of t in µs, with months of 30 days. It returns 0
+// if there is none, or if the unit of the time column is unknown.
+func StartOffset(t *schema.Table) int64 {
+	var config struct {
+		Offset any `json:"start_offset"`
+	}
+	if p := t.Policy(schema.JobRefreshPolicy); p == nil || t.UnitUnknown || json.Unmarshal([]byte(p.Config), &config) != nil {
+		return 0
+	}
+	const longest = 1 << 62
+	switch offset := config.Offset.(type) {
+	case float64:
+		return t.IntegerTime(int64(min(max(offset, 0), longest)))
+	case string:
+		if d, err := value.Parse(types.Of(types.Interval), offset, value.Default()); err == nil {
+			iv := vector.IntervalOf(d.W)
+			days := float64(30*int64(iv.Months) + int64(iv.Days))
+			return int64(min(max(float64(days*value.Day)+float64(iv.Micros), 0), longest))
+		}
+	}
+	return 0
+}
+
 // IntervalDatum returns iv as an SQL value.
 func IntervalDatum(iv schema.Interval) vector.Datum {
 	return vector.WordDatum(vector.Interval{Months: iv.Months, Days: iv.Days, Micros: iv.Micros}.Word())

@@ -323,6 +323,7 @@ func (n *Node) openEngine(c *coordinator, registry *settings.Registry, system *s
 		Workers: c.engine.Workers, Version: Version, Clock: c.engine.Clock, Statistics: samples.Of,
 	}
 	c.engine.Kept = n.newKeptService(c)
+	c.db.SetGates(c.engine.Rollups.Gate)
 	c.db.Retention.OnDrop(c.engine.Rollups.BeforeDrop)
 	c.db.Retention.FilterExpiry(c.engine.Rollups.Droppable)
 }

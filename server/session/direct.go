@@ -9,8 +9,10 @@ import (
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/server/session/statement"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -39,6 +41,25 @@ func RunDirect(ctx context.Context, server *pgwire.Server, startup pgwire.Startu
 
 // View returns the catalog of the session's database.
 func (d *Direct) View() *catalog.View { return d.s.runner.View() }
+
+// CheckTimes returns a function that says why rows at a time would be lost in t, or nil if they are safe at all
+// times. The function takes a value of the time column, which is a timestamp.
+func (d *Direct) CheckTimes(ctx context.Context, t *schema.Table) (func(int64) error, error) {
+	engine := d.s.runner.Engine
+	// Continuous aggregates count the rows that are beyond the retention before it drops them.
+	check, err := engine.Rollups.LateRows(ctx, t)
+	if check != nil || err != nil || t.Retention == 0 || policy.RetentionPaused(t) {
+		return check, d.s.runner.Translate(err)
+	}
+	first := t.RetainedFrom(engine.Clock()) - vector.EpochUnixMicro
+	refusal := errors.New("points beyond the table's retention would be dropped at once")
+	return func(at int64) error {
+		if at < first {
+			return refusal
+		}
+		return nil
+	}, nil
+}
 
 // SetWorkers sets how many goroutines each later statement may use on a node. 0 restores the default.
 func (d *Direct) SetWorkers(n int) { d.s.runner.SetWorkers(n) }

@@ -31,3 +31,6 @@ func (s *Session) HasFrozenRows(ctx context.Context) (bool, error) {
 	ranges, err := s.runner.Engine.Rollups.Frozen(ctx, s.runner.CurrentTxn(), s.runner.View())
 	return len(ranges) > 0, err
 }
+
+// IsDump is syscat.Session's.
+func (s *Session) IsDump() bool { return s.runner.Vars.Values().IsDump }

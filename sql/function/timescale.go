@@ -22,7 +22,7 @@ set_number_partitions(regclass,int4,name) void d
 enable_chunk_skipping(regclass,name,bool) column_stats_id:int4,enabled:bool d
 show_chunks(regclass,any,any,any,any) text r
 drop_chunks(regclass,any,any,bool,any,any) text r d
-refresh_continuous_aggregate(regclass,any,any,bool) void d p
+refresh_continuous_aggregate(regclass,any,any,bool,bool) void d p
 
 add_retention_policy(regclass,any,bool,interval,timestamptz,text,interval) int4 d
 remove_retention_policy(regclass,bool) void d
@@ -67,7 +67,7 @@ set_number_partitions(regclass,int4,name) hypertable number_partitions dimension
 enable_chunk_skipping(regclass,name,bool) hypertable column_name if_not_exists=false
 show_chunks(regclass,any,any,any,any) relation older_than=NULL newer_than=NULL created_before=NULL created_after=NULL
 drop_chunks(regclass,any,any,bool,any,any) relation older_than=NULL newer_than=NULL verbose=false created_before=NULL created_after=NULL
-refresh_continuous_aggregate(regclass,any,any,bool) continuous_aggregate window_start window_end force=false
+refresh_continuous_aggregate(regclass,any,any,bool,bool) continuous_aggregate window_start window_end force=false thaw=false
 
 add_retention_policy(regclass,any,bool,interval,timestamptz,text,interval) relation drop_after=NULL if_not_exists=false schedule_interval=NULL initial_start=NULL timezone=NULL drop_created_before=NULL
 remove_retention_policy(regclass,bool) relation if_exists=false

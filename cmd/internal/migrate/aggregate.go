@@ -120,7 +120,7 @@ func (m *migration) copyHistory(ctx context.Context, a *aggregate) error {
 	var err error
 	begun := &step{label: "freezing of " + a.name}
 	if m.journal.has(begun) { // discard the buckets of the earlier snapshot
-		err = w.target.exec(ctx, "CALL pg_catalog.refresh_continuous_aggregate("+literal(a.name)+", NULL, NULL, force => true)")
+		err = w.target.exec(ctx, "CALL pg_catalog.refresh_continuous_aggregate("+literal(a.name)+", NULL, NULL, thaw => true)")
 	} else {
 		err = m.journal.mark(ctx, begun)
 	}

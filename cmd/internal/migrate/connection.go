@@ -34,7 +34,8 @@ WHERE name ~ '^timescaledb\.enable_(optimizations|transparent_decompression|colu
 // plan.searchPath adds the source's schemas.
 // Our own statements therefore name pg_catalog, or they could call a function that came from the source.
 const targetSettings = commonSettings + `SET check_function_bodies = off; SET idle_session_timeout = 0; SET lock_timeout = 0;
-SET default_transaction_read_only = off; SET default_transaction_isolation = 'read committed'; SET search_path = public`
+SET default_transaction_read_only = off; SET default_transaction_isolation = 'read committed'; SET search_path = public;
+SET fasti.late_rows = 'discard'; SET fasti.erase_history = on`
 
 // applicationName gets a random suffix on the source, by which a command knows its own sessions.
 const applicationName = "fasti migrate"

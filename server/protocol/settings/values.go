@@ -33,6 +33,11 @@ type Values struct {
 	// ReplicaRole says that session_replication_role is replica, which turns foreign keys off.
 	ReplicaRole    bool
 	CopyFromAtomic bool
+	// IsDump and IsRestore say that the session has the settings with which pg_dump reads, and those with
+	// which its scripts begin.
+	IsDump, IsRestore bool
+	// DiscardsLateRows and ErasesHistory allow writes that cost continuous aggregates rows or buckets.
+	DiscardsLateRows, ErasesHistory bool
 	// CountHiddenRows shows the counts of plans under row security to a superuser who has set another role.
 	CountHiddenRows bool
 	// Pushdown lets parts of a plan run on the nodes that lead their shards.
@@ -123,6 +128,8 @@ func (v *Variables) rebuild() {
 		DefaultReadOnly:          v.text("default_transaction_read_only") == "on",
 		ReplicaRole:              v.text("session_replication_role") == "replica",
 		CopyFromAtomic:           v.text("copy_from_atomic") == "on",
+		DiscardsLateRows:         v.text("fasti.late_rows") == "discard",
+		ErasesHistory:            v.text("fasti.erase_history") == "on",
 		ReusePlans:               v.text("fasti.reuse_plans") == "on",
 		CountHiddenRows:          v.text("fasti.count_hidden_rows") == "on",
 		ForcesBuckets:            v.text("fasti.buckets") == "on",
@@ -145,6 +152,9 @@ func (v *Variables) rebuild() {
 	}
 	values.bytes, values.allocated, values.system = v.size, v.allocated, v.system
 	values.searchPath, _ = splitIdentifiers(v.text("search_path"))
+	if !slices.ContainsFunc(values.searchPath, func(name string) bool { return name != "" }) {
+		values.IsDump, values.IsRestore = v.text("synchronize_seqscans") == "off", v.text("check_function_bodies") == "off"
+	}
 	if role := v.text("role"); role != "none" {
 		values.Role = role
 	}

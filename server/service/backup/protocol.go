@@ -150,6 +150,8 @@ type Definition struct {
 	AsSchema  string `json:"as_schema,omitzero"`
 	AsName    string `json:"as_name,omitzero"`
 	Overwrite bool   `json:"overwrite,omitzero"`
+	// Oldest has, for each time-partitioned table with rows, the Start of its oldest Range.
+	Oldest map[schema.TableID]int64 `json:"oldest,omitzero"`
 }
 
 // Planned is the result of StepDescribe.

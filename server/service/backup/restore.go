@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
@@ -25,6 +26,8 @@ type Target struct {
 	UntilLevelRises string
 	// User is the current role. It owns a single restored table whose owner does not exist.
 	User schema.ObjectID
+	// Now is the present time.
+	Now time.Time
 	// ReserveIDs returns the first of n unused IDs.
 	ReserveIDs func(n int) (schema.ObjectID, error)
 }
@@ -61,6 +64,8 @@ type planner struct {
 	home *catalog.View
 	// database is the ID in the backup of the only database to restore, or 0.
 	database schema.ObjectID
+	// root is the ID in the backup of the only table or continuous aggregate to restore, or 0.
+	root schema.ObjectID
 	// saved has all descriptors of the backup.
 	saved map[schema.ObjectID]descriptor
 	// wanted are the descriptors to restore. They are decoded copies, which the planner changes.
@@ -106,6 +111,7 @@ func PlanRestore(def Definition, target Target) (*Restore, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.pauseDeletion()
 	if err := p.matchNames(); err != nil {
 		return nil, err
 	}
@@ -309,7 +315,7 @@ func (p *planner) matchNames() error {
 			continue // it is named after the new ID of its view
 		}
 		// A single table uses the types and sequences that it shares with others, and never replaces them.
-		borrowed := p.def.Table != 0 && d.table == nil && d.partOf() != schema.ObjectID(p.def.Table)
+		borrowed := p.def.Table != 0 && d.table == nil && d.partOf() != p.root && d.id() != p.root
 		old := p.existing(d)
 		switch {
 		case !old.exists():

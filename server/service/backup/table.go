@@ -22,15 +22,19 @@ func (p *planner) selectTable() error {
 	switch {
 	case t == nil:
 		return sqlerr.New(sqlerr.UndefinedTable, "the backup has no table with the ID %d", p.def.Table)
-	case t.Materialized != nil || t.RollupID() != 0:
-		return sqlerr.NotSupported("restoring a materialized view or a continuous aggregate without its sources")
+	case t.Materialized != nil:
+		return sqlerr.NotSupported("restoring a materialized view without its sources")
+	case t.RollupID() != 0:
+		if root = byID[t.RollupID()]; root.object.Rollup() == nil {
+			return errInvalid("table %d lacks its continuous aggregate", t.ID)
+		}
 	case t.Partitioning != nil:
 		return sqlerr.NotSupported("restoring a partitioned table without its partitions").WithHint("Restore each partition with --table, and attach it.")
 	case t.PartitionOf != nil:
 		p.notes = append(p.notes, fmt.Sprintf("the table was a partition of %s and is not attached to it", byID[schema.ObjectID(t.PartitionOf.Parent)]))
 		t.PartitionOf, t.Depends = nil, nil
 	}
-	p.ids[root.database()] = p.home.DatabaseID()
+	p.root, p.ids[root.database()] = root.id(), p.home.DatabaseID()
 	// The rows of other tables are from another time, so a foreign key to them might not hold.
 	t.ForeignKeys = slices.DeleteFunc(t.ForeignKeys, func(k schema.ForeignKey) bool {
 		if k.Table != t.ID {
@@ -46,7 +50,7 @@ func (p *planner) selectTable() error {
 			own = append(own, d)
 		}
 	}
-	if err := p.rename(t, own[1:]); err != nil {
+	if err := p.rename(root, t, own[1:]); err != nil {
 		return err
 	}
 
@@ -58,8 +62,8 @@ func (p *planner) selectTable() error {
 		if !d.exists() || selected[d.id()] || d.is(schema.RoleObject) || d.is(schema.DatabaseObject) {
 			return
 		}
-		if d.table != nil && d.table != t || d.object.Rollup() != nil {
-			if old := p.existing(d); p.canBorrow(d, old) {
+		if (d.table != nil || d.object.Rollup() != nil) && !slices.Contains(own, d) {
+			if old := p.existing(d); p.canBorrow(d, old) && (root.table != nil || canFeedRollup(d, old)) {
 				p.ids[d.id()] = old.id()
 			}
 			return
@@ -87,7 +91,7 @@ func (p *planner) selectTable() error {
 func (p *planner) repairSelection() error {
 	var present, absent []descriptor
 	for _, d := range p.wanted {
-		if d.table == nil && p.existing(d).exists() {
+		if d.table == nil && d.id() != p.root && p.existing(d).exists() {
 			present = append(present, d)
 		} else {
 			absent = append(absent, d)
@@ -112,6 +116,14 @@ func (p *planner) canBorrow(d, old descriptor) bool {
 	}
 	return old.is(d.object.Kind) && slices.EqualFunc(d.object.TypedColumns(), old.object.TypedColumns(), sameColumn) &&
 		!slices.ContainsFunc(d.object.Labels, func(label string) bool { return !slices.Contains(old.object.Labels, label) })
+}
+
+// canFeedRollup reports whether a continuous aggregate that has read d may read old.
+func canFeedRollup(d, old descriptor) bool {
+	if d.table == nil {
+		return old.object.Rollup() != nil
+	}
+	return !old.table.RowSecurity.Enabled && old.table.Time == d.table.Time && old.table.TimeUnit == d.table.TimeUnit
 }
 
 // leaveOutPolicies removes the policies that read other tables or views, which are not restored.
@@ -186,18 +198,22 @@ func (p *planner) matchRoles(all []descriptor) {
 	}
 }
 
-// rename gives t its new name. Its indexes and sequences are renamed too, because they share the
-// namespace with those of the original table.
-func (p *planner) rename(t *schema.Table, parts []descriptor) error {
-	oldName, namespace, name := t.Name, cmp.Or(p.def.AsSchema, t.Namespace), cmp.Or(p.def.AsName, t.Name)
-	if namespace == t.Namespace && name == t.Name {
+// rename gives root, which is t or the continuous aggregate that t stores, its new name. Indexes and sequences
+// are renamed too, because they share the namespace with those of the original table.
+func (p *planner) rename(root descriptor, t *schema.Table, parts []descriptor) error {
+	oldName, namespace, name := root.name(), cmp.Or(p.def.AsSchema, root.namespace()), cmp.Or(p.def.AsName, root.name())
+	if namespace == root.namespace() && name == oldName {
 		return nil
 	}
 	if len(name) > maxNameBytes || strings.ContainsRune(name, 0) {
 		return sqlerr.New(sqlerr.InvalidName, "the new name of the table must have at most %d bytes, and no zero byte", maxNameBytes)
 	}
-	if namespace != t.Namespace && (!p.Catalog.HoldsTables(namespace) || schema.TemporaryNamespace(namespace)) {
+	if namespace != root.namespace() && (!p.Catalog.HoldsTables(namespace) || schema.TemporaryNamespace(namespace)) {
 		return sqlerr.New(sqlerr.InvalidSchemaName, "schema \"%s\" does not exist", namespace)
+	}
+	if o := root.object; o != nil {
+		o.Namespace, o.Name = namespace, name
+		return nil
 	}
 	t.Namespace, t.Name, t.Feed.Publications = namespace, name, nil
 	taken := map[string]bool{name: true}

@@ -160,6 +160,13 @@ func (s *Scheduler) RunNow(ctx context.Context, j *policy.Job) error {
 	return f(ctx, j.Table)
 }
 
+type scheduledKey struct{}
+
+// IsScheduled reports whether a Func runs because of its job's schedule, and not because somebody has asked for it.
+func IsScheduled(ctx context.Context) bool {
+	return ctx.Value(scheduledKey{}) != nil && !background.IsRequested(ctx)
+}
+
 // NextStart returns when a job is due according to its stored status; see the function NextStart.
 func (s *Scheduler) NextStart(ctx context.Context, j *policy.Job) (int64, error) {
 	statuses, err := Load(ctx, s.opts.Store)
@@ -334,7 +341,7 @@ func (s *Scheduler) runWithinLimit(ctx context.Context, j *policy.Job, start int
 	if s.opts.Supervise != nil && j.Table != nil {
 		defer s.opts.Supervise(j, cancel)()
 	}
-	err := s.RunNow(ctx, j)
+	err := s.RunNow(context.WithValue(ctx, scheduledKey{}, true), j)
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

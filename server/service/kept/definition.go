@@ -10,7 +10,7 @@ import (
 //
 // The table, its schema, its sequences and its types are complete, because fasti.undrop may create them.
 // So are the functions that are dropped with it and need no other object, such as those of triggers.
-// Other tables, views and functions are outlines, which only serve to find them again by name. Roles,
+// So is the view of a continuous aggregate. Other tables, views and functions are outlines, which only serve to find them again by name. Roles,
 // databases and publications are known only by their IDs.
 func define(view *catalog.View, t *schema.Table, isDropped map[schema.ObjectID]bool) *schema.Change {
 	t = t.Clone()
@@ -66,6 +66,12 @@ func (d *definition) add(id schema.ObjectID) {
 		d.addSchema(o.Namespace)
 		backup.EachID(nil, o, d.add)
 	case schema.ViewObject:
+		if id == d.table.RollupID() && d.table.StoresRollup() {
+			d.Objects = append(d.Objects, o)
+			d.addSchema(o.Namespace)
+			backup.EachID(nil, o, d.add)
+			return
+		}
 		outline.View = &schema.View{Columns: outlineColumns(o.View.Columns)}
 		d.Objects = append(d.Objects, outline)
 	case schema.FunctionObject:
@@ -94,6 +100,9 @@ func (d *definition) needsOnlyRoles(o *schema.Object) bool {
 // outline returns the name and the columns of another table, with its foreign keys to the dropped one.
 func (d *definition) outline(t *schema.Table) *schema.Table {
 	outline := &schema.Table{ID: t.ID, Namespace: t.Namespace, Name: t.Name, Owner: t.Owner, Columns: outlineColumns(t.Columns), Time: -1, Partitions: 1}
+	if d.table.StoresRollup() && t.Sliced() { // the buckets hold only for the same time column
+		outline.Time, outline.TimeUnit, outline.Width = t.Time, t.TimeUnit, t.Width
+	}
 	for _, k := range t.ForeignKeys {
 		if k.Table == d.table.ID {
 			outline.ForeignKeys = append(outline.ForeignKeys, k)

@@ -36,6 +36,8 @@ type Statement struct {
 	// Tag is the command tag, or "" if the server makes the change itself.
 	Tag     string
 	KeepFor time.Duration
+	// MayKeepRollups says that it has reached LevelKeptRollups.
+	MayKeepRollups bool
 	// Position returns where a sequence of Before stands.
 	Position func(*schema.Object) (schema.SequencePosition, error)
 }
@@ -50,7 +52,7 @@ func (e Endings) With(s Statement) Endings {
 	var firstDropped schema.TableID
 	losses := sync.OnceValue(func() []string { return lossesOf(s.Before, s.Change) })
 	end := func(old *schema.Table, cause schema.KeepCause) {
-		if !isKeepable(old, cause) {
+		if !s.isKeepable(old, cause) {
 			return
 		}
 		if !isCopy {
@@ -91,9 +93,9 @@ func (e Endings) index(id schema.TableID) int {
 
 // isKeepable reports whether the rows of a table can be worth keeping. A continuous aggregate cannot compute
 // its frozen buckets again, whereas a materialized view can be refreshed.
-func isKeepable(t *schema.Table, cause schema.KeepCause) bool {
+func (s *Statement) isKeepable(t *schema.Table, cause schema.KeepCause) bool {
 	if t.RollupID() != 0 {
-		return t.StoresRollup() && cause == schema.KeptByDrop
+		return (t.StoresRollup() || s.MayKeepRollups) && cause == schema.KeptByDrop
 	}
 	return t.Kept == nil && t.Materialized == nil && !schema.TemporaryNamespace(t.Namespace)
 }
@@ -131,8 +133,14 @@ func (r *recorder) newEnding(old *schema.Table, cause schema.KeepCause, earlier 
 	e := Ending{table: old.AsKept(cause), keepFor: r.KeepFor, former: old.ID}
 	k := e.table.Kept
 	if o := r.Before.ObjectByID(old.RollupID()); o != nil {
-		k.Namespace, k.Name, k.Owner = o.Namespace, o.Name, cmp.Or(o.Owner, old.Owner)
-		return e
+		if k.Owner = cmp.Or(o.Owner, old.Owner); old.StoresRollup() {
+			k.Namespace, k.Name = o.Namespace, o.Name
+		} else {
+			e.parent = o.Rollup().Rows // the state says which buckets are frozen
+		}
+		if !r.MayKeepRollups {
+			return e
+		}
 	}
 	// A parent that an earlier statement has truncated was saved then, and may have had other columns.
 	if p := old.PartitionOf; p != nil && r.isDropped[schema.ObjectID(p.Parent)] && earlier.index(p.Parent) < 0 {

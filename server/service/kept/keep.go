@@ -71,7 +71,9 @@ func (s *Service) Keep(ctx context.Context, endings Endings, tx *txn.Txn, change
 		return nil, nil
 	}
 	for _, e := range endings {
-		lost = append(lost, e.table.Kept.Name)
+		if k := e.table.Kept; !k.IsRollupState() {
+			lost = append(lost, k.Name)
+		}
 	}
 	if !s.HasSpace() {
 		return lost, ErrNoSpace
@@ -161,7 +163,7 @@ func (s *Service) withRows(ctx context.Context, endings Endings, tx *txn.Txn) En
 	isWanted := map[schema.TableID]bool{}
 	for _, e := range endings {
 		storage := e.table.Storage()
-		isWanted[e.former] = s.Cluster.View().ShardCount(storage) > 0 && (tx.HasWritten(storage) || s.mayHaveRows(ctx, storage))
+		isWanted[e.former] = !e.table.Kept.IsRollupState() && s.Cluster.View().ShardCount(storage) > 0 && (tx.HasWritten(storage) || s.mayHaveRows(ctx, storage))
 	}
 	return endings.connectedTo(isWanted)
 }

@@ -35,8 +35,8 @@
 // Before retention or drop_chunks removes slices, [Service.BeforeDrop] refreshes their buckets and
 // marks them as frozen. A read takes frozen buckets from the stored rows whatever has changed. Slices
 // of a continuous aggregate's own table are dropped in the same way, which leaves frozen buckets
-// without rows. Buckets that have not ended yet become stale instead. A refresh by the user thaws the
-// buckets whose rows have been loaded again (reload.go), after it has completed any drop in progress.
+// without rows. Buckets that have not ended yet become stale instead. The source then refuses rows
+// for the frozen buckets (gate.go), until the user thaws them with a refresh.
 //
 // Dropped slices are gone for older snapshots too. A read therefore also looks at the newest state,
 // and fails with 40001 (serialization_failure) if it would need their rows (read.go).
@@ -46,5 +46,5 @@
 // The state is a record (schema.AppendRecord) of version 1 whose body consists of uvarints: the
 // timestamp, the list of storage IDs, the list of current spans, and the list of frozen spans. A list
 // is its length followed by its elements. A span is its first and last time, in two's complement.
-// The state table's second row, the drop log, is such a record with two lists of spans. It may be missing.
+// The state table may have a second row, which earlier releases wrote and which is not used.
 package rollup

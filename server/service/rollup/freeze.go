@@ -5,9 +5,12 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"time"
 
+	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/policy"
 )
 
 // maxFrozenSpans is how many spans state.frozen has before the gaps between new ones are frozen too.
@@ -48,6 +51,35 @@ func (s *Service) Droppable(t *schema.Table, from, before int64, shards []schema
 	return shards
 }
 
+// loadingIntervals is for how many intervals of its job the retention spares slices that are being loaded,
+// and maxLoadingPause bounds that time.
+const loadingIntervals, maxLoadingPause = 10, time.Hour
+
+// ExpiryTime returns the time by which a scheduled run applies the retention of t. That is now, unless rows
+// beyond the retention have just been written. Their buckets would freeze halfway through a load in batches.
+func (s *Service) ExpiryTime(ctx context.Context, t *schema.Table, now time.Time) (time.Time, error) {
+	job, hasJob := policy.Get(t, schema.JobRetention)
+	retained := instantOf(t, t.RetainedFrom(now))
+	if !hasJob || s.gateOf(t) == nil || len(s.DB.Retention.List(t, math.MinInt64, retained)) == 0 {
+		return now, nil
+	}
+	// Rows that arrive on time have been unchanged for the whole retention, so they are never spared.
+	pause := min(maxLoadingPause.Microseconds(), t.Retention/2)
+	if job.Every.Months == 0 && job.Every.Days == 0 {
+		pause = min(pause, multiplySaturating(job.Every.Micros, loadingIntervals))
+	}
+	spared := retained
+	err := s.atPresent(ctx, func(present *txn.Txn) error {
+		since := present.ReadTS() - min(present.ReadTS(), schema.Timestamp(pause/1000)<<schema.LogicalBits)
+		changes, err := present.ChangedSince(ctx, t, math.MinInt64, retained, since)
+		if i := slices.IndexFunc(changes.Ranges, func(c txn.ChangedRange) bool { return c.Newest > since }); i >= 0 {
+			spared = changes.Ranges[i].Lo
+		}
+		return err
+	})
+	return time.UnixMicro(addSaturating(now.UnixMicro(), addSaturating(spared, -retained))), err
+}
+
 // drop describes the slices that a table is about to lose.
 type drop struct {
 	table *schema.Table
@@ -55,8 +87,6 @@ type drop struct {
 	// past is the times whose buckets are history. Later buckets are yet to get their rows, so they are
 	// not frozen, and follow the source as after a DELETE.
 	past span
-	// keepsOlder says that the table keeps a slice before these.
-	keepsOlder bool
 }
 
 func (s *Service) describeDrop(t *schema.Table, shards []schema.ShardID) *drop {
@@ -69,11 +99,12 @@ func (s *Service) describeDrop(t *schema.Table, shards []schema.ShardID) *drop {
 			first, end = min(first, id.Start), max(end, t.SliceEnd(id.Start))
 		}
 	}
-	d.times, d.keepsOlder = d.times.union(), slices.ContainsFunc(s.DB.Retention.List(t, math.MinInt64, first), hasRows)
+	d.times = d.times.union()
+	keepsOlder := slices.ContainsFunc(s.DB.Retention.List(t, math.MinInt64, first), hasRows)
 	// A table that loses its oldest slices although they lie in the future does not go by the clock.
 	// It may hold a simulation, for example.
 	now := instantOf(t, s.Clock().UnixMicro())
-	hasOwnTime := t.UnitUnknown || first > now && !d.keepsOlder && slices.ContainsFunc(s.DB.Retention.List(t, end, math.MaxInt64), hasRows)
+	hasOwnTime := t.UnitUnknown || first > now && !keepsOlder && slices.ContainsFunc(s.DB.Retention.List(t, end, math.MaxInt64), hasRows)
 	if !hasOwnTime {
 		d.past = timesOf(t, math.MinInt64, now)
 	}
@@ -160,11 +191,6 @@ func (c *change) freeze(ctx context.Context, d *drop, own bool) error {
 	c.now.frozen, c.now.current = c.now.frozen.union(final...), c.now.current.minus(unfinished)
 	if err := c.save(ctx, stale); err != nil {
 		return err
-	}
-	if d.table.ID == c.source.ID {
-		if err := c.logDrop(ctx, d); err != nil {
-			return err
-		}
 	}
 	// The record of changes goes with the slices, so the levels above must take note of them now.
 	return c.restampDependents(ctx, c.rollup, unfinished.hull())

@@ -43,14 +43,25 @@ type Window struct {
 type Outcome struct {
 	// Refreshed says that there were stale buckets.
 	Refreshed bool
-	// Replaced says that frozen buckets have given way to new rows, without force.
-	Replaced bool
+	// KeptFrozen says that a forced refresh has left frozen buckets of its window alone.
+	KeptFrozen bool
 }
 
-// Refresh stores the stale buckets that lie wholly in the window. Frozen buckets count as stale if their
-// rows have been loaded again. With force it computes all buckets again, from the rows that the source
-// has now.
-func (s *Service) Refresh(ctx context.Context, id schema.ObjectID, w Window, force bool) (done Outcome, err error) {
+// Mode says which buckets a refresh computes.
+type Mode uint8
+
+// Each mode includes the buckets of those before it.
+const (
+	// Stale is the buckets that have changed.
+	Stale Mode = iota
+	// Force is all that are not frozen.
+	Force
+	// Thaw is the frozen ones too. They lose what the source no longer has.
+	Thaw
+)
+
+// Refresh stores buckets that lie wholly in the window.
+func (s *Service) Refresh(ctx context.Context, id schema.ObjectID, w Window, mode Mode) (done Outcome, err error) {
 	times := span{math.MinInt64, math.MaxInt64}
 	if w.Start != nil && w.End != nil && *w.Start >= *w.End {
 		return done, sqlerr.New(sqlerr.InvalidParameterValue, "invalid refresh window").WithHint("The start of the window must be before the end.")
@@ -59,8 +70,7 @@ func (s *Service) Refresh(ctx context.Context, id schema.ObjectID, w Window, for
 		times.from = *w.Start
 	}
 	err = s.update(ctx, id, s.Workers, func(c *change) (err error) {
-		hasStart, hasEnd := w.Start != nil && *w.Start > c.buckets.all.from, w.End != nil && *w.End < c.buckets.all.to
-		if hasEnd {
+		if w.End != nil && *w.End < c.buckets.all.to {
 			times.to = addSaturating(*w.End, -1)
 		}
 		whole := c.buckets.inside(times)
@@ -73,11 +83,15 @@ func (s *Service) Refresh(ctx context.Context, id schema.ObjectID, w Window, for
 		if _, err := planner.PlanRollupRefresh(c.view, nil, c.planOptions()); err != nil {
 			return err
 		}
-		if times = whole; force {
-			return c.thaw(ctx, spans{whole})
+		switch times = whole; mode {
+		case Stale:
+			return nil
+		case Force:
+			done.KeptFrozen = len(c.now.frozen.intersect(spans{whole})) > 0
+		case Thaw:
+			c.now.frozen = c.now.frozen.minus(spans{whole})
 		}
-		done.Replaced, err = c.thawReloaded(ctx, whole, hasStart && hasEnd)
-		return err
+		return c.invalidate(ctx, whole)
 	})
 	if err != nil {
 		return Outcome{}, err

@@ -3,6 +3,7 @@ package rollup
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 
 	"github.com/dejaq/fasti/kv/column/vector"
@@ -96,4 +97,75 @@ func lockStates(ctx context.Context, tx *txn.Txn, view *catalog.View, o *schema.
 		}
 	}
 	return nil
+}
+
+// Resume lets a continuous aggregate that tx has brought back follow its source again. It freezes the stored
+// buckets whose source has been dropped meanwhile, and makes all that are not frozen stale.
+func (s *Service) Resume(ctx context.Context, tx *txn.Txn, view *catalog.View, id schema.ObjectID) error {
+	r, err := lookUp(view, id, s.Values.Zones)
+	if err == nil {
+		err = tx.Statement(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	c := &change{rollup: r, snapshot: snapshot{s, tx, view, 1}}
+	stored, err := r.readState(ctx, tx)
+	if err != nil {
+		return err
+	}
+	gaps, err := c.gapsOfSource(ctx)
+	if err != nil {
+		return err
+	}
+	plan, err := c.plan("SELECT min(%[1]s), max(%[1]s) FROM %[2]s WHERE %[1]s BETWEEN $1 AND $2", lex.QuoteIdent(r.rows.Columns[r.rows.Time].Name), nameOf(r.rows))
+	if err != nil {
+		return err
+	}
+	past := r.buckets.all
+	if !r.source.UnitUnknown {
+		past = r.buckets.inside(timesOf(r.source, math.MinInt64, instantOf(r.source, s.Clock().UnixMicro())))
+	}
+	c.now = state{at: tx.ReadTS(), inputs: r.inputs(), frozen: stored.frozen}
+	for _, gap := range gaps {
+		whole := spans{}.union(r.buckets.inside(gap).intersect(past)).minus(stored.frozen)
+		if err := c.executeOver(ctx, plan, whole, eachRow(func(ends []vector.Datum) error {
+			if ends[0].Null {
+				return nil
+			}
+			lost := r.buckets.covering(span{ends[0].I, ends[1].I})
+			// The next bucket may begin in the gap, and has then lost some of its rows too.
+			if lost.to < gap.to && lost.to == r.buckets.inside(gap).to {
+				lost.to = r.buckets.last(gap.to)
+			}
+			c.now.frozen = c.now.frozen.union(lost.intersect(past))
+			return nil
+		})); err != nil {
+			return err
+		}
+	}
+	return c.writeState(ctx, r, &c.now)
+}
+
+// gapsOfSource returns the times at which the relation that the query divides into buckets has no rows, and
+// may have lost some.
+func (c *change) gapsOfSource(ctx context.Context) (spans, error) {
+	table, gaps := c.source, spans{c.buckets.all}
+	if len(c.levels) > 1 {
+		below, err := lookUp(c.catalog, c.view.Rollup().Source, c.service.Values.Zones)
+		if err != nil {
+			return nil, err
+		}
+		stored, err := below.readState(ctx, c.tx)
+		if err != nil {
+			return nil, err
+		}
+		table, gaps = below.rows, stored.frozen
+	}
+	ranges, err := c.tx.StoredRanges(ctx, table, math.MinInt64, math.MaxInt64)
+	var stored spans
+	for _, r := range ranges {
+		stored = append(stored, timesOf(table, r.Lo, r.Hi))
+	}
+	return gaps.minus(stored.union()), err
 }

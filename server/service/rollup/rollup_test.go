@@ -81,21 +81,6 @@ func FuzzDecodeState(f *testing.F) {
 	})
 }
 
-// Whatever decodes as a drop log survives being stored again.
-func FuzzDecodeDropLog(f *testing.F) {
-	f.Add([]byte{1, 2, 9, 1, 2, 3})
-	f.Fuzz(func(t *testing.T, body []byte) {
-		d, err := decodeDropLog(schema.AppendRecord(nil, stateVersion, func(b []byte) []byte { return append(b, body...) }))
-		if err != nil {
-			require.ErrorIs(t, err, schema.ErrCorrupt)
-			return
-		}
-		again, err := decodeDropLog(d.encode())
-		require.NoError(t, err)
-		require.Equal(t, d, again)
-	})
-}
-
 // A span that cut a bucket in two would make a read return that bucket twice.
 func TestSpansEndAtBucketBoundaries(t *testing.T) {
 	const hour = int64(time.Hour / time.Microsecond)

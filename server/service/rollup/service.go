@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/executor/base/op"
@@ -24,9 +25,8 @@ import (
 )
 
 const (
-	// stateKey and dropLogKey are the primary keys of the rows of a state table.
-	stateKey   = 1
-	dropLogKey = 2
+	// stateKey is the primary key of the row of a state table.
+	stateKey = 1
 	// maxAttempts bounds how often one transaction is tried. Each conflict means that another refresh
 	// has made progress.
 	maxAttempts = 100
@@ -59,6 +59,7 @@ type Service struct {
 	// Statistics is planner.Options.Statistics.
 	Statistics func(*schema.Table) *estimate.Statistics
 
+	gates    atomic.Pointer[gates]
 	analyses cache[schema.ObjectID, analysis]
 	patches  cache[patchKey, patch]
 	// pieceWidths limits the time range of one transaction, in the units of the time column (width.go).
@@ -179,15 +180,11 @@ func (c *change) save(ctx context.Context, stale spans) error {
 }
 
 func (c *change) writeState(ctx context.Context, r *rollup, s *state) error {
-	return c.writeRecord(ctx, r, stateKey, s.encode())
-}
-
-func (c *change) writeRecord(ctx context.Context, r *rollup, key int64, record []byte) error {
-	plan, err := c.plan("INSERT INTO %s VALUES (%d, $1) ON CONFLICT (id) DO UPDATE SET state = excluded.state", nameOf(r.state), key)
+	plan, err := c.plan("INSERT INTO %s VALUES (%d, $1) ON CONFLICT (id) DO UPDATE SET state = excluded.state", nameOf(r.state), stateKey)
 	if err != nil {
 		return err
 	}
-	return c.run(ctx, plan, vector.StringDatum(string(record)))
+	return c.run(ctx, plan, vector.StringDatum(string(s.encode())))
 }
 
 // restampDependents stores the state, as of the snapshot, of every continuous aggregate that is

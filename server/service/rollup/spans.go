@@ -62,6 +62,15 @@ func (a spans) minus(b spans) spans {
 	return out
 }
 
+// contains reports whether a has the time t. It is fastest for times after all spans.
+func (a spans) contains(t int64) bool {
+	if len(a) == 0 || t > a[len(a)-1].to {
+		return false
+	}
+	i, _ := slices.BinarySearchFunc(a, t, func(s span, t int64) int { return cmp.Compare(s.to, t) })
+	return a[i].from <= t
+}
+
 // intersect returns the times that are in both a and b.
 func (a spans) intersect(b spans) spans { return a.minus(a.minus(b)) }
 

@@ -30,8 +30,12 @@ func (r *Reader) extensionRows(e *emitter) error {
 	if r.hasProcedureJobs() {
 		e.add(derived(oidDumpedJobs, partLabel, 0), DumpedJobs, uint32(schema.BootstrapRole), uint32(schema.CatalogNamespace), false, "1.0", []int{oidDumpedJobs}, []string{""})
 	}
-	if r.hasRollups() {
-		e.add(oidRollupExtension, RollupExtension, uint32(schema.BootstrapRole), uint32(schema.CatalogNamespace), false, "1.0", []int{oidFrozenRows}, []string{""})
+	var frozen []int
+	for _, t := range r.frozenTables() {
+		frozen = append(frozen, int(t.ID))
+	}
+	if len(frozen) > 0 {
+		e.add(oidRollupExtension, RollupExtension, uint32(schema.BootstrapRole), uint32(schema.CatalogNamespace), false, "1.0", frozen, make([]string, len(frozen)))
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ func keptViews() []fastiTable {
 func (r *Reader) keptRows(ts schema.Timestamp) (rows [][]vector.Datum, _ error) {
 	me := r.view.Object(schema.RoleObject, "", r.q.Session.User)
 	tables := slices.DeleteFunc(slices.Clone(r.view.KeptTables()), func(t *schema.Table) bool {
-		return me == nil || !privilege.Owns(r.view, me.ID, t.Kept.Owner)
+		return me == nil || t.Kept.IsRollupState() || !privilege.Owns(r.view, me.ID, t.Kept.Owner)
 	})
 	if len(tables) == 0 {
 		return nil, nil

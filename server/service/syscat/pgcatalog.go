@@ -228,7 +228,7 @@ func (r *Reader) classRows(e *emitter) error {
 		id := tableOID(t)
 		r.addClass(e, classRow{
 			oid: id, name: t.Name, namespace: r.namespaceOID(t.Namespace), rowType: id, owner: oidBootstrapRole,
-			kind: string(r.relations[name{t.Namespace, t.Name}].kind), persistence: "p", columns: len(t.Columns), acl: ownACL(), rows: -1,
+			kind: string(r.relations[name{r.Table(t.Namespace, t.Name).Namespace, t.Name}].kind), persistence: "p", columns: len(t.Columns), acl: ownACL(), rows: -1,
 		})
 	}
 	earlyKeys := ddl.FindEarlyKeys(r.view)

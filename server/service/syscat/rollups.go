@@ -14,6 +14,9 @@ import (
 // been dropped, because pg_dump dumps no rows of a view. It does dump the rows of an extension's
 // "configuration table". So while there are continuous aggregates, the catalogs list the extension
 // RollupExtension with the table pg_catalog.FrozenRows, and the session implements COPY for it.
+//
+// With --schema, pg_dump passes over the configuration tables in other schemas. It is therefore shown
+// one such table in each schema that has continuous aggregates, with the rows of that schema.
 const (
 	RollupExtension = "fasti_rollups"
 	FrozenRows      = "fasti_frozen_rows"
@@ -36,19 +39,29 @@ func (r *Reader) refuseFrozenRows(*emitter) error {
 		return err
 	}
 	return sqlerr.NotSupported("reading %s other than with COPY", FrozenRows).
-		WithHint("Run pg_dump without --inserts, or with --exclude-table-data=pg_catalog.%s.", FrozenRows)
+		WithHint("Run pg_dump without --inserts, or with --exclude-table-data='*.%s'.", FrozenRows)
 }
 
-func (r *Reader) hasRollups() bool {
-	return slices.ContainsFunc(r.view.Objects(schema.ViewObject), func(o *schema.Object) bool { return o.Rollup() != nil })
+// frozenTables returns the tables named FrozenRows that the catalogs list.
+func (r *Reader) frozenTables() (tables []*schema.Table) {
+	def := r.Table(pgCatalog, FrozenRows)
+	for _, o := range r.view.Objects(schema.ViewObject) {
+		switch {
+		case o.Rollup() == nil || slices.ContainsFunc(tables, func(t *schema.Table) bool { return t.Namespace == o.Namespace }):
+		case !r.isDump:
+			return []*schema.Table{def}
+		default:
+			t := new(*def)
+			t.Namespace, t.ID = o.Namespace, schema.TableID(derived(uint32(o.Rollup().State), partRule, 0))
+			tables = append(tables, t)
+		}
+	}
+	return tables
 }
 
 // ownRelations returns the system tables that PostgreSQL does not have and that the catalogs list.
 func (r *Reader) ownRelations() []*schema.Table {
-	list := slices.Clip(r.own)
-	if r.hasRollups() {
-		list = append(list, r.Table(pgCatalog, FrozenRows))
-	}
+	list := slices.Concat(r.own, r.frozenTables())
 	if r.hasProcedureJobs() {
 		list = append(list, r.Table(pgCatalog, DumpedJobs))
 	}

@@ -40,6 +40,9 @@ func (r *Runner) beginWithoutExpired(ctx context.Context, st *Statement) (*Plan,
 	if err != nil || !p.DDL {
 		return p, err
 	}
+	if err := r.checkTruncate(ctx, p); err != nil {
+		return nil, err
+	}
 	tables := r.tablesToPurge(p)
 	if len(tables) == 0 {
 		return p, nil

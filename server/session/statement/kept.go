@@ -6,6 +6,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/service/kept"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -22,6 +23,7 @@ func (r *Runner) endingsAfter(ctx context.Context, c *schema.Change, tag string)
 	}
 	return r.tx.endings.With(kept.Statement{
 		Before: r.View(), Committed: r.Engine.Catalog.View(), Change: c, Tag: tag, KeepFor: keepFor,
+		MayKeepRollups: r.Engine.Cluster.View().Level() >= cluster.LevelKeptRollups,
 		Position: func(o *schema.Object) (schema.SequencePosition, error) {
 			last, called, err := r.Sequences.State(ctx, uint32(o.ID))
 			return schema.SequencePosition{ID: o.ID, Last: last, Called: called}, err

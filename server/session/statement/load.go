@@ -65,7 +65,10 @@ func (l *Load) begin(q *op.Context, isTopLevel, hasQuery bool) {
 
 // Insert implements write.Store.
 func (l *Load) Insert(ctx context.Context, t *schema.Table, b *vector.Batch) error {
-	return l.load.Insert(ctx, t, b)
+	if err := l.load.Insert(ctx, t, b); err != nil || !l.load.HasDraft() {
+		return err
+	}
+	return l.Txn.CheckGate(ctx, t, b, nil) // the transactions that fill a draft pass no gate
 }
 
 // Expect implements write.Store.

@@ -54,7 +54,7 @@ func (r *Runner) provisionalFacts(p *Plan) facts {
 	}
 	// The site commits before this node has encoded the rows, so a conversion must not be able to fail.
 	mayFailLate := p.Writes && p.Fields != nil && settings.ClientEncoding != nil
-	return repeatable | portable.when(x.MayDelegate() && settings.Pushdown && !mayFailLate)
+	return repeatable | portable.when(x.MayDelegate() && settings.Pushdown && !r.bypassesGate(p) && !mayFailLate)
 }
 
 // mayCheckAtCommit reports whether the running statement can leave the foreign keys of some tables to its commit.

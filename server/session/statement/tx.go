@@ -202,6 +202,7 @@ func (r *Runner) Txn() *txn.Txn {
 		Session: replica.SessionID(r.pid), Advisory: r.Advisory, Timeout: r.Vars.Values().LockTimeout,
 		Early: m.locks != lockAtCommit, CallerRetries: m.isRetried, Keys: m.keys,
 	}
+	r.tx.txn.Bypass = r.bypass()
 	return r.tx.txn
 }
 

@@ -28,6 +28,12 @@ func (l *loader) prepareTables(ctx context.Context, tables []*point.Table) ([]*p
 	plans := make([]*plan, len(tables))
 	for i, t := range tables {
 		plans[i] = &plan{Table: t}
+		if target := l.view().Table(l.namespace, t.Name); target != nil && target.Sliced() {
+			var err error
+			if plans[i].checkTime, err = l.session.CheckTimes(ctx, target); err != nil {
+				return nil, err
+			}
+		}
 	}
 	// The login has brought this node's catalog up to date.
 	for attempt, pending := 0, l.needDDL(plans); len(pending) > 0; attempt++ {

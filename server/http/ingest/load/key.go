@@ -10,6 +10,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/protocol/point"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // This file handles the primary keys and defaults of tables that users have created.
@@ -23,15 +24,35 @@ var constantDefault = regexp.MustCompile(`^(?i)\(?('([^']|'')*'|-?[\d.]+|true|fa
 
 func hasDefault(c *schema.Column) bool { return c.Default != "" || c.Sequence != 0 }
 
-func isBuiltin(name string) bool {
-	return name == point.TimeColumn || name == point.SeriesColumn || name == point.NanosColumn
+// isBuiltin reports whether a column of the target gets its values from the time or the series of a point.
+func (p *plan) isBuiltin(ordinal int) bool {
+	name := p.target.Columns[ordinal].Name
+	return ordinal == p.time || name == point.SeriesColumn || name == point.NanosColumn
 }
 
+// looseTags returns the written columns that are tags and that the key does not tell apart.
+func (p *plan) looseTags() (tags []column) {
+	if p.key == nil || p.keyHas(point.SeriesColumn) {
+		return nil
+	}
+	for _, i := range p.written {
+		if c := p.columns[i]; !c.isField && !slices.Contains(p.key, c.ordinal) {
+			tags = append(tags, c)
+		}
+	}
+	return tags
+}
+
+func (p *plan) keyHas(name string) bool { return slices.Contains(p.key, p.target.Column(name)) }
+
+// errOtherSeries rejects a point that would overwrite one of another series.
+var errOtherSeries = sqlerr.New(sqlerr.CheckViolation, "a point with other tags has the same key and time; add those tags to the table's key")
+
 // changingKeyColumns returns the key columns whose default may differ each time, such as a serial.
-func changingKeyColumns(t *schema.Table) (names []string) {
-	for _, i := range t.Key {
-		c := &t.Columns[i]
-		if hasDefault(c) && !isBuiltin(c.Name) && !c.Generated && !constantDefault.MatchString(c.Default) {
+func (p *plan) changingKeyColumns() (names []string) {
+	for _, i := range p.key {
+		c := &p.target.Columns[i]
+		if hasDefault(c) && !p.isBuiltin(i) && !c.Generated && !constantDefault.MatchString(c.Default) {
 			names = append(names, c.Name)
 		}
 	}
@@ -44,25 +65,25 @@ func (p *plan) checkKey(b *point.Batch, pt point.Point, changing []string) error
 	for _, name := range changing {
 		isNamed := func(v point.Value) bool { return p.Columns[v.Column] == name }
 		if !slices.ContainsFunc(b.Values(p.Series[pt.Series].Tags), isNamed) && !slices.ContainsFunc(b.Values(pt.Fields), isNamed) {
-			return fmt.Errorf("the primary key column %q would get a new value each time that the point is sent; use a key such as (series_id, time)", name)
+			return fmt.Errorf("the key column %q would get a new value each time that the point is sent; use a key such as (series_id, time)", name)
 		}
 	}
 	return nil
 }
 
-// keyRanks returns a number for each accepted point that is equal for points whose primary keys
+// keyRanks returns a number for each accepted point that is equal for points whose keys
 // differ only in time. It returns nil if the series ID is such a number, as in tables made on demand.
 func (p *plan) keyRanks(b *point.Batch) []int64 {
 	var hasSeries, hasField bool
 	var columns []int32
-	for _, at := range p.target.Key {
+	for _, at := range p.key {
 		name := p.target.Columns[at].Name
 		hasSeries = hasSeries || name == point.SeriesColumn
 		if i := slices.Index(p.Columns, name); i >= 0 {
 			columns, hasField = append(columns, int32(i)), hasField || p.columns[i].isField
 		}
 	}
-	if hasSeries && !hasField {
+	if hasSeries && !hasField || p.key == nil {
 		return nil
 	}
 	keys, bySeries, ranks := make([]string, len(p.accepted)), make([]string, len(p.Series)), map[string]int64{}
@@ -151,7 +172,7 @@ func (p *plan) splitByDefaults(b *point.Batch) []*plan {
 			if len(parts) == maxDefaultSets {
 				return []*plan{p}
 			}
-			part = &plan{Table: p.Table, target: p.target, columns: p.columns, builtin: p.builtin, rows: []int32{0}}
+			part = &plan{Table: p.Table, target: p.target, time: p.time, key: p.key, columns: p.columns, builtin: p.builtin, rows: []int32{0}}
 			for _, column := range p.written {
 				if lastRow[column] == row+1 || !slices.Contains(defaulted, column) {
 					part.written = append(part.written, column)

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/server/protocol/point"
@@ -22,6 +23,8 @@ type column struct {
 	exists, used bool
 	// isField says that an accepted point has the column as a field, not as a tag.
 	isField bool
+	// parsedAs, unless "", names the type to which the database converts the column's values, which are strings.
+	parsedAs string
 }
 
 // plan says how the points of a table are written.
@@ -29,6 +32,12 @@ type plan struct {
 	*point.Table
 	// target is nil if the table does not exist.
 	target *schema.Table
+	// time is the ordinal of the column for the points' time. key has the ordinals of the primary key or unique
+	// index by which a point finds its row, and is empty if points are appended.
+	time int
+	key  []int
+	// checkTime, unless nil, refuses the times at which a row would be lost.
+	checkTime func(int64) error
 	// columns corresponds to Table.Columns.
 	columns []column
 	// missing counts the columns that the accepted points need and the table lacks.
@@ -63,14 +72,14 @@ func (p *plan) match(b *point.Batch, target *schema.Table) {
 	room := point.MaxColumns - 3 // for the built-in columns
 	var changingKey []string
 	if target != nil {
-		changingKey = changingKeyColumns(target)
 		for i := range target.Columns {
 			c := &target.Columns[i]
 			existing[c.Name] = column{ordinal: i, typ: c.Type.ID, exists: true}
 		}
-		if p.refusal = checkTarget(target, existing); p.refusal != nil {
+		if p.refusal = p.chooseKey(existing); p.refusal != nil {
 			return
 		}
+		changingKey = p.changingKeyColumns()
 		room = point.MaxColumns - len(target.Columns)
 	}
 	// A table without series IDs is the user's own design, in which a tag may be meant for the key.
@@ -85,6 +94,9 @@ func (p *plan) match(b *point.Batch, target *schema.Table) {
 		p.columns[i] = existing[name]
 		p.columns[i].name = name
 	}
+	if target != nil {
+		p.chooseParsed(b)
+	}
 
 	seriesFits := make([]bool, len(p.Series))
 	for i, pt := range p.Points {
@@ -94,6 +106,10 @@ func (p *plan) match(b *point.Batch, target *schema.Table) {
 		}
 		fields := b.Values(pt.Fields)
 		err := p.checkPoint(tags, fields, room)
+		if err == nil && p.checkTime != nil && target != nil && p.time == target.Time {
+			micros, _ := splitTime(pt.Time)
+			err = p.checkTime(micros - vector.EpochUnixMicro)
+		}
 		if err == nil && changingKey != nil {
 			err = p.checkKey(b, pt, changingKey)
 		}
@@ -118,14 +134,27 @@ func (p *plan) match(b *point.Batch, target *schema.Table) {
 	}
 }
 
-// checkTarget returns an error if a table that a user has created cannot take points.
-func checkTarget(t *schema.Table, columns map[string]column) error {
-	if typ := columns[point.TimeColumn].typ; typ != types.Timestamptz && typ != types.Timestamp {
-		return errors.New(`the table needs a column "time" of type timestamptz`)
+// chooseKey sets time and key. It returns an error if a table that a user has created cannot take points.
+func (p *plan) chooseKey(columns map[string]column) error {
+	t := p.target
+	isTime := func(i int) bool {
+		return i >= 0 && (t.Columns[i].Type.ID == types.Timestamptz || t.Columns[i].Type.ID == types.Timestamp)
 	}
-	// Without such a key, a request that is sent again would double its points.
-	if !slices.ContainsFunc(t.PrimaryKey(), func(i int) bool { return t.Columns[i].Name == point.TimeColumn }) {
-		return errors.New(`the table needs a primary key that includes "time", such as (series_id, time)`)
+	// A column with the protocol's name wins, unless the user has declared another one.
+	if p.time = t.Column(point.TimeColumn); !isTime(p.time) || isTime(t.Time) && t.TimeChoice == schema.TimeDeclared && !slices.Contains(t.PrimaryKey(), p.time) {
+		p.time = t.Time
+	}
+	if !isTime(p.time) {
+		return errors.New("the table needs a time column of type timestamptz")
+	}
+	if p.key = t.PrimaryKey(); !slices.Contains(p.key, p.time) {
+		p.key = nil
+		isKey := func(x schema.Index) bool {
+			return x.Referable() && !x.IsUnfinished() && slices.Contains(x.Columns(), p.time)
+		}
+		if i := slices.IndexFunc(t.Indexes, isKey); i >= 0 {
+			p.key = t.Indexes[i].Columns()
+		}
 	}
 	if c := columns[point.SeriesColumn]; c.exists && c.typ != types.Int8 {
 		return errors.New(`the column "series_id" must be of type bigint`)
@@ -134,6 +163,27 @@ func checkTarget(t *schema.Table, columns map[string]column) error {
 		return errors.New(`the column "time_ns" must be of type smallint`)
 	}
 	return nil
+}
+
+// chooseParsed lets the database parse the strings for existing columns that are not of a string type, as COPY
+// would. That is so for a number or a boolean only if it is a tag, because a field has a type of its own.
+func (p *plan) chooseParsed(b *point.Batch) {
+	isTag := make([]bool, len(p.columns))
+	for _, series := range p.Series {
+		for _, v := range b.Values(series.Tags) {
+			isTag[v.Column] = true
+		}
+	}
+	for i := range p.columns {
+		c := &p.columns[i]
+		if !c.exists || c.typ == types.Text || c.typ == types.Varchar || c.ordinal == p.time {
+			continue
+		}
+		// Without its modifier, the type does not cut a value that is too long.
+		if typ := p.target.Columns[c.ordinal].Type.Base().Plain(); isTag[i] || !typ.IsNumber() && typ.ID != types.Bool {
+			c.typ, c.parsedAs = types.Text, typ.Qualified(quote)
+		}
+	}
 }
 
 var errTooManyColumns = fmt.Errorf("the table would have more than %d columns", point.MaxColumns)
@@ -148,6 +198,9 @@ func (p *plan) checkPoint(tags, fields []point.Value, room int) error {
 				added++
 			case c.typ == defaultType(v.Kind):
 			case !fits(c.typ, v) && !c.widens(v):
+				if c.exists {
+					return &typeConflict{c.name, p.target.Columns[c.ordinal].Type.ID, v.Kind}
+				}
 				return &typeConflict{c.name, c.typ, v.Kind}
 			}
 		}

@@ -22,14 +22,15 @@ func splitTime(nanoseconds int64) (micros, rest int64) {
 
 // arrange chooses the columns to write and groups the accepted points into rows, in key order. The
 // points of one row stay in the order of the request, so that a later field replaces an earlier one.
-func (p *plan) arrange(b *point.Batch) {
+// It takes out and returns the points that have the key of an earlier point of another series.
+func (p *plan) arrange(b *point.Batch) (colliding []int32) {
 	p.builtin, p.written = make([]column, 0, 3), make([]int32, 0, len(p.columns))
 	for i := range p.target.Columns {
-		if c := &p.target.Columns[i]; isBuiltin(c.Name) {
+		if c := &p.target.Columns[i]; p.isBuiltin(i) {
 			p.builtin = append(p.builtin, column{name: c.Name, typ: c.Type.ID, ordinal: i})
 		}
 	}
-	hasNanos := slices.ContainsFunc(p.target.Key, func(i int) bool { return p.target.Columns[i].Name == point.NanosColumn })
+	hasNanos := p.keyHas(point.NanosColumn) || p.key == nil
 	for i, c := range p.columns {
 		if c.used {
 			p.written = append(p.written, int32(i))
@@ -60,14 +61,20 @@ func (p *plan) arrange(b *point.Batch) {
 		}
 		return int(a.point - b.point)
 	})
-	p.rows = make([]int32, 0, len(keys)+1)
+	p.rows, p.accepted = make([]int32, 0, len(keys)+1), p.accepted[:0]
+	var first key // of the row
 	for i, k := range keys {
-		p.accepted[i] = k.point
-		if i == 0 || k.series != keys[i-1].series || k.time != keys[i-1].time {
-			p.rows = append(p.rows, int32(i))
+		switch {
+		case i == 0 || k.series != first.series || k.time != first.time:
+			first, p.rows = k, append(p.rows, int32(len(p.accepted)))
+		case ranks != nil && p.Series[p.Points[k.point].Series].ID != p.Series[p.Points[first.point].Series].ID:
+			colliding = append(colliding, k.point)
+			continue
 		}
+		p.accepted = append(p.accepted, k.point)
 	}
-	p.rows = append(p.rows, int32(len(keys)))
+	p.rows = append(p.rows, int32(len(p.accepted)))
+	return colliding
 }
 
 // writtenColumns returns the columns of the statements, in order.
@@ -107,12 +114,12 @@ func (e *rowEncoder) encode(b *point.Batch, r rowRange) []*vector.Vector {
 	}
 	e.cells = slices.Grow(e.cells[:0], len(r.columns))[:len(r.columns)]
 	for row := r.from; row < r.to; row++ {
-		// A row merges the points with one key. If the key has only some tags, their series may differ.
+		// A row merges the points with one key.
 		clear(e.cells)
 		var last *point.Point
 		for _, i := range r.accepted[r.rows[row]:r.rows[row+1]] {
 			pt := &r.Points[i]
-			if last == nil || pt.Series != last.Series {
+			if last == nil {
 				e.setCells(r.plan, b.Values(r.Series[pt.Series].Tags))
 			}
 			e.setCells(r.plan, b.Values(pt.Fields))
@@ -121,10 +128,10 @@ func (e *rowEncoder) encode(b *point.Batch, r rowRange) []*vector.Vector {
 		at := row - r.from
 		micros, nanos := splitTime(last.Time)
 		for i := range r.builtin {
-			switch r.builtin[i].name {
-			case point.TimeColumn:
+			switch c := &r.builtin[i]; {
+			case c.ordinal == r.time:
 				e.vectors[i].I64[at] = micros - vector.EpochUnixMicro
-			case point.SeriesColumn:
+			case c.name == point.SeriesColumn:
 				e.vectors[i].I64[at] = r.Series[last.Series].ID
 			default:
 				e.vectors[i].I32[at] = int32(nanos)

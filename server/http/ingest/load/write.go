@@ -49,10 +49,18 @@ func (r rowRange) points() int { return int(r.rows[r.to] - r.rows[r.from]) }
 func (l *loader) writeTables(ctx context.Context, plans []*plan) (err error) {
 	var arranged []*plan
 	for _, p := range plans {
-		p.arrange(l.batch)
+		if colliding := p.arrange(l.batch); len(colliding) > 0 {
+			l.reject(p.Name, len(colliding), errOtherSeries)
+			for _, i := range colliding {
+				l.batch.ListLine(int(p.Points[i].Line), describe(errOtherSeries))
+			}
+		}
 		arranged = append(arranged, p.splitByDefaults(l.batch)...)
 	}
 	transactions := divide(arranged)
+	if l.isAtomic && l.batch.Rejected > 0 {
+		return nil
+	}
 	if l.isAtomic {
 		transactions = [][]rowRange{slices.Concat(transactions...)}
 	}
@@ -205,7 +213,7 @@ func columnList(columns []column) string {
 // needsPlan reports whether rows must be inserted by an SQL statement.
 func (w *writer) needsPlan(r rowRange) bool {
 	w.ordinals = r.appendOrdinals(w.ordinals[:0])
-	return w.session.NeedsPlan(r.target, w.ordinals)
+	return w.session.NeedsPlan(r.target, w.ordinals) || slices.ContainsFunc(r.written, func(i int32) bool { return r.columns[i].parsedAs != "" })
 }
 
 // insertRows inserts rows in one transaction, which fails if any of their keys exists.
@@ -234,8 +242,12 @@ func (w *writer) runStatements(ctx context.Context, ranges []rowRange, statement
 		if err != nil {
 			return cmp.Or(w.session.Exec(ctx, "ROLLBACK"), err)
 		}
-		if len(inserted) > 0 { // only an upsert that may not update returns a count
-			w.ignored += r.to - r.from - int(inserted[0][0].I)
+		if len(inserted) > 0 { // an upsert that may pass over rows returns a count
+			passed := r.to - r.from - int(inserted[0][0].I)
+			if passed > 0 && w.mayUpdate(r.plan) {
+				return cmp.Or[error](w.session.Exec(ctx, "ROLLBACK"), errOtherSeries)
+			}
+			w.ignored += passed
 		}
 	}
 	// The tables are locked now. A column that has become an integer would have rounded its values.
@@ -248,9 +260,11 @@ func (w *writer) runStatements(ctx context.Context, ranges []rowRange, statement
 // insertStatement returns an INSERT that takes one array for each column.
 func (w *writer) insertStatement(p *plan) string {
 	columns := p.writtenColumns()
-	arrays := make([]string, len(columns))
+	arrays, values := make([]string, len(columns)), make([]string, len(columns))
 	for i, c := range columns {
-		arrays[i] = fmt.Sprintf("$%d::%s[]", i+1, types.Of(c.typ))
+		if arrays[i], values[i] = fmt.Sprintf("$%d::%s[]", i+1, types.Of(c.typ)), quote(c.name); c.parsedAs != "" {
+			values[i] += "::" + c.parsedAs
+		}
 	}
 	// A point may set an identity column, as COPY may. Row-level security rules out COPY, so the
 	// stricter rule of INSERT applies there.
@@ -258,14 +272,17 @@ func (w *writer) insertStatement(p *plan) string {
 	if privilege.RowSecurityApplies(w.view(), w.role, p.target) {
 		overriding = ""
 	}
-	return fmt.Sprintf("INSERT INTO %s AS stored (%s) %s SELECT * FROM unnest(%s)",
-		w.qualified(p.Name), columnList(columns), overriding, strings.Join(arrays, ", "))
+	return fmt.Sprintf("INSERT INTO %s AS stored (%s) %s SELECT %s FROM unnest(%s) AS points (%[2]s)",
+		w.qualified(p.Name), columnList(columns), overriding, strings.Join(values, ", "), strings.Join(arrays, ", "))
 }
 
 // upsertStatement is insertStatement that merges the rows into those that exist.
 func (w *writer) upsertStatement(p *plan) string {
-	var key, updates []string
-	for _, i := range p.target.Key {
+	if p.key == nil {
+		return w.insertStatement(p)
+	}
+	var key, updates, sameTags []string
+	for _, i := range p.key {
 		key = append(key, quote(p.target.Columns[i].Name))
 	}
 	for _, c := range p.writtenColumns() {
@@ -278,15 +295,37 @@ func (w *writer) upsertStatement(p *plan) string {
 	// A role that may only insert must still be able to repeat a request. The clause names the
 	// primary key, because it would otherwise also drop the rows that another unique constraint refuses.
 	keep := w.insertStatement(p) + " ON CONFLICT ON CONSTRAINT " + quote(bind.AnyPrimaryKey) + " DO NOTHING"
-	const needed = schema.Select | schema.Update
-	switch have, _ := privilege.Rights(w.view(), w.role, privilege.Table(p.target)); {
+	target := " ON CONFLICT (" + strings.Join(key, ", ") + ") DO "
+	if !slices.Equal(p.key, p.target.PrimaryKey()) {
+		keep = w.insertStatement(p) + target + "NOTHING"
+		// Naming the columns needs SELECT. No other constraint can be meant if there is no other.
+		isUnique := func(x schema.Index) bool { return x.Unique && !slices.Equal(x.Columns(), p.key) }
+		if len(p.target.PrimaryKey()) == 0 && !slices.ContainsFunc(p.target.Indexes, isUnique) {
+			keep = w.insertStatement(p) + " ON CONFLICT DO NOTHING"
+		}
+	}
+	for _, c := range p.looseTags() {
+		sameTags = append(sameTags, fmt.Sprintf("stored.%[1]s IS NOT DISTINCT FROM excluded.%[1]s", quote(c.name)))
+	}
+	counted := func(statement string) string {
+		return "WITH inserted AS (" + statement + " RETURNING 1) SELECT pg_catalog.count(*) FROM inserted"
+	}
+	update := w.insertStatement(p) + target + "UPDATE SET " + strings.Join(updates, ", ")
+	switch {
 	case len(updates) == 0:
 		return keep
-	case have&needed != needed:
-		// Comparing the values would tell the role something about rows that it may not read.
-		return "WITH inserted AS (" + keep + " RETURNING 1) SELECT pg_catalog.count(*) FROM inserted"
+	case !w.mayUpdate(p):
+		return counted(keep) // comparing the values would tell the role something about rows that it may not read
+	case len(sameTags) > 0:
+		return counted(update + " WHERE " + strings.Join(sameTags, " AND "))
 	}
-	return w.insertStatement(p) + " ON CONFLICT (" + strings.Join(key, ", ") + ") DO UPDATE SET " + strings.Join(updates, ", ")
+	return update
+}
+
+func (w *writer) mayUpdate(p *plan) bool {
+	const needed = schema.Select | schema.Update
+	have, _ := privilege.Rights(w.view(), w.role, privilege.Table(p.target))
+	return have&needed == needed
 }
 
 // columnArrays returns the parameters of insertStatement.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/dejaq/fasti/meta/schema"
 	protocol "github.com/dejaq/fasti/server/service/backup"
 	"github.com/dejaq/fasti/server/service/backup/place"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -71,6 +72,7 @@ func Restore(ctx context.Context, conn *pgconn.PgConn, p place.Place, m *Manifes
 		}
 		def.Table, m = t.ID, &Manifest{Catalog: m.Catalog, Tables: []Table{*t}}
 	}
+	def.Oldest = m.oldest()
 	d, err := newDownloader(p)
 	if err != nil {
 		return done, err
@@ -99,6 +101,17 @@ func Restore(ctx context.Context, conn *pgconn.PgConn, p place.Place, m *Manifes
 		more, err = restorePart(ctx, s, d, m, o.Jobs, &done, advance)
 	}
 	return done, err
+}
+
+// oldest returns protocol.Definition.Oldest.
+func (m *Manifest) oldest() map[schema.TableID]int64 {
+	starts := map[schema.TableID]int64{}
+	for _, t := range m.Tables {
+		if i := slices.IndexFunc(t.Chunks, func(c Chunk) bool { return c.Rows > 0 && !c.Untimed }); i >= 0 && !t.RowsSkipped {
+			starts[t.ID] = t.Chunks[i].Start
+		}
+	}
+	return starts
 }
 
 // find returns the table with a name. Without a schema, the name must be unique or be in public. It

@@ -25,7 +25,7 @@ import (
 
 // namesFrozenRows reports whether a COPY names syscat.FrozenRows as pg_dump does.
 func namesFrozenRows(st *ast.Copy) bool {
-	return st.Table != nil && slices.Equal(st.Table.Parts, []string{"pg_catalog", syscat.FrozenRows})
+	return st.Table != nil && len(st.Table.Parts) == 2 && st.Table.Parts[1] == syscat.FrozenRows
 }
 
 // copyFrozenRows runs COPY to or from syscat.FrozenRows, by which a dump carries the rows of
@@ -42,11 +42,12 @@ func (s *Session) copyFrozenRows(ctx context.Context, st *ast.Copy, options copy
 	if st.From {
 		return s.restoreFrozenRows(ctx, table, options, w)
 	}
-	return s.dumpFrozenRows(ctx, options, w)
+	return s.dumpFrozenRows(ctx, st.Table.Parts[0], options, w)
 }
 
-// dumpFrozenRows reads the frozen ranges with an ordinary query, which needs SELECT on their views.
-func (s *Session) dumpFrozenRows(ctx context.Context, options copyio.Options, w *pgwire.Writer) (int64, error) {
+// dumpFrozenRows reads the frozen ranges with an ordinary query, which needs SELECT on their views. It reads
+// those of one schema, or all for pg_catalog.
+func (s *Session) dumpFrozenRows(ctx context.Context, namespace string, options copyio.Options, w *pgwire.Writer) (int64, error) {
 	t, err := s.TxnAtSnapshot(ctx)
 	if err != nil {
 		return 0, err
@@ -55,6 +56,10 @@ func (s *Session) dumpFrozenRows(ctx context.Context, options copyio.Options, w 
 	if err != nil {
 		return 0, err
 	}
+	ranges = slices.DeleteFunc(ranges, func(f rollup.FrozenRange) bool {
+		o := s.View().ObjectByID(f.Rollup)
+		return o != nil && namespace != "pg_catalog" && o.Namespace != namespace
+	})
 	a, err := s.Authority()
 	if err != nil {
 		return 0, err

@@ -61,7 +61,7 @@ func (s *Session) planRestore(ctx context.Context, user schema.ObjectID, w *pgwi
 	}
 	view, nodes := s.View(), s.Engine.Cluster.View()
 	s.restorePlan, err = backup.PlanRestore(def, backup.Target{
-		Catalog: view, Level: nodes.Level(), UntilLevelRises: nodes.UntilLevelRises(), User: user,
+		Catalog: view, Level: nodes.Level(), UntilLevelRises: nodes.UntilLevelRises(), User: user, Now: s.Engine.Clock(),
 		ReserveIDs: func(n int) (schema.ObjectID, error) { return s.Engine.Catalog.ReserveIDs(ctx, n) },
 	})
 	return err

@@ -24,7 +24,7 @@ func Populate(ctx context.Context, r Session, namespace, name string) error {
 	if o.Rollup() == nil {
 		return nil
 	}
-	_, err := r.Engine.Rollups.Refresh(ctx, o.ID, rollup.Window{}, false)
+	_, err := r.Engine.Rollups.Refresh(ctx, o.ID, rollup.Window{}, rollup.Stale)
 	if err != nil && ctx.Err() == nil {
 		r.Notice(statement.Warning(sqlerr.Code(r.Translate(err)), fmt.Sprintf("failed to refresh continuous aggregate \"%s\": %v", name, err)))
 		return nil
@@ -65,12 +65,18 @@ func refreshRollup(r Session, q *op.Context, c *ddl.Call, commitsCaller bool) ([
 			return nil, err
 		}
 	}
-	done, err := r.Engine.Rollups.Refresh(q.Go, o.ID, w, c.Bool("force"))
-	if done.Replaced {
-		r.Notice(statement.Warning(sqlerr.Warning, fmt.Sprintf("replaced frozen buckets of continuous aggregate \"%s\"", o.Name)).
-			WithDetail("Buckets that got rows after their chunks were dropped now count only those rows."))
+	mode := rollup.Stale
+	if c.Bool("thaw") {
+		mode = rollup.Thaw
+	} else if c.Bool("force") {
+		mode = rollup.Force
 	}
-	if err == nil && !done.Refreshed {
+	done, err := r.Engine.Rollups.Refresh(q.Go, o.ID, w, mode)
+	if done.KeptFrozen {
+		r.Notice(statement.Warning(sqlerr.Warning, fmt.Sprintf("frozen buckets of continuous aggregate \"%s\" were not refreshed", o.Name)).
+			WithDetail("Their source rows have been dropped.").WithHint("With thaw => true, they are replaced by whatever rows the source has now."))
+	}
+	if err == nil && !done.Refreshed && !done.KeptFrozen {
 		r.Notice(&sqlerr.Error{
 			Severity: "NOTICE", Code: sqlerr.SuccessfulCompletion, Message: fmt.Sprintf("continuous aggregate \"%s\" is already up-to-date", o.Name),
 		})

@@ -148,7 +148,7 @@ func (s Session) findKept(name tableName) (*schema.Table, error) {
 		if name.namespace == schema.KeptNamespace {
 			return t.Name != name.name
 		}
-		return t.Kept.Name != name.name || name.namespace != "" && t.Kept.Namespace != name.namespace
+		return t.Kept.IsRollupState() || t.Kept.Name != name.name || name.namespace != "" && t.Kept.Namespace != name.namespace
 	})
 	if len(named) == 0 {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "no dropped table \"%s\" is kept", name.name).
@@ -191,7 +191,7 @@ func checkReturnable(view *catalog.View, t *schema.Table) error {
 		return sqlerr.New(sqlerr.UndefinedTable, "no dropped table \"%s\" is kept", k.Name).
 			WithHint("A superuser can copy its former rows from %s.", qualified(t))
 	case k.Definition == nil:
-		return sqlerr.NotSupported("bringing back a continuous aggregate").WithHint("A superuser can read its stored rows in %s.", qualified(t))
+		return sqlerr.NotSupported("bringing back a continuous aggregate that was dropped below cluster level 16").WithHint("A superuser can read its stored rows in %s.", qualified(t))
 	case parent != nil && parent.Kept != nil:
 		return sqlerr.New(sqlerr.WrongObjectType, "table \"%s\" was dropped as a partition of \"%s\"", k.Name, parent.Kept.Name).
 			WithHint("Bring back %s.%s, which includes its partitions.", format.Ident(parent.Kept.Namespace), format.Ident(parent.Kept.Name))

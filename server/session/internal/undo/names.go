@@ -92,13 +92,19 @@ func (p *plan) chooseNames(newName string) error {
 		}
 		chosen[free], *name = true, free.name
 	}
-	for i, t := range p.change.Tables {
-		if t.Namespace = p.namespaces[t.Namespace]; i == 0 {
-			if t.Name = cmp.Or(newName, t.Name); isTaken(tableName{t.Namespace, t.Name}) {
-				return sqlerr.New(sqlerr.DuplicateTable, "relation \"%s\" already exists", t.Name).
-					WithHint("Rename or drop it, or pass a new name as the second argument.")
-			}
+	root := &p.change.Tables[0].Name
+	if o := p.rollup(); o != nil {
+		root = &o.Name
+	}
+	if *root = cmp.Or(newName, *root); isTaken(tableName{p.namespaces[p.rootNamespace()], *root}) {
+		return sqlerr.New(sqlerr.DuplicateTable, "relation \"%s\" already exists", *root).
+			WithHint("Rename or drop it, or pass a new name as the second argument.")
+	}
+	for _, t := range p.change.Tables {
+		if t.RollupID() != 0 {
+			continue
 		}
+		t.Namespace = p.namespaces[t.Namespace]
 		choose("table", t.Namespace, &t.Name)
 		if len(t.PrimaryKey()) > 0 {
 			choose("primary key", t.Namespace, &t.KeyName)

@@ -115,6 +115,9 @@ func definitionOf(kept *schema.Table) (*schema.Change, error) {
 
 func (p *plan) addSaved(k *schema.Kept, objects []*schema.Object) {
 	for _, o := range objects {
+		if p.objects[o.ID].Rollup() != nil {
+			continue // the state of a continuous aggregate has only an outline of its view
+		}
 		if p.objects[o.ID] = o; o.Kind == schema.NamespaceObject {
 			p.schemas[o.Name] = o
 		}
@@ -154,6 +157,9 @@ func (p *plan) fail(err error) { p.err = cmp.Or(p.err, err) }
 // reserved is the first of maxNewIDs unused IDs.
 func (p *plan) translate(reserved schema.ObjectID) error {
 	p.nextID = reserved
+	if saved := p.savedRollup(); saved != nil {
+		p.ids[saved.ID] = p.create(saved)
+	}
 	for _, m := range p.members {
 		for _, x := range m.saved.Indexes {
 			p.ids[schema.ObjectID(x.ID)] = p.newID()
@@ -177,6 +183,9 @@ func (p *plan) translate(reserved schema.ObjectID) error {
 	if p.err != nil {
 		return p.err
 	}
+	if p.rollup() != nil {
+		(&schema.Change{Tables: p.change.Tables}).Renumber(nil) // it names the hidden tables after their view
+	}
 	return p.repair()
 }
 
@@ -187,7 +196,9 @@ func (p *plan) isMember(id schema.ObjectID) bool {
 // restore returns the descriptor of a member without what links.go adds later. It has the saved IDs.
 func (p *plan) restore(m member) *schema.Table {
 	t := m.saved.Clone()
-	p.namespace(t.Namespace)
+	if t.RollupID() == 0 {
+		p.namespace(t.Namespace)
+	}
 	t.ForeignKeys, t.Referrers = nil, nil
 	if m == p.members[0] && t.PartitionOf != nil {
 		if t.PartitionOf = nil; t.Partitioning == nil {
@@ -251,6 +262,12 @@ func (p *plan) restorePrivileges(owner *schema.ObjectID, acl *[]schema.Grant, co
 // repair leaves out the parts that need a missing object. It fails if one of them is a policy, because the
 // table could then show rows that it used to hide, or if it says in which partition the rows are.
 func (p *plan) repair() error {
+	if o := p.rollup(); o != nil {
+		isBroken := false
+		if o.Needs(func(d schema.Dependency) { isBroken = isBroken || d.ID == missingID }); isBroken {
+			return p.errMissing(p.describe(p.savedRollup().ID))
+		}
+	}
 	for _, t := range p.change.Tables {
 		if (t.Partitioning != nil || t.PartitionOf != nil) && slices.Contains(t.Depends, schema.Dependency{ID: missingID}) {
 			return p.errMissing("the partitioning of table " + qualified(t))

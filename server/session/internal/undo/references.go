@@ -228,7 +228,7 @@ func (p *plan) create(saved *schema.Object) schema.ObjectID {
 	}
 	if s := o.Sequence; s != nil && !p.isMember(s.OwnerTable) {
 		s.OwnerTable, s.OwnerColumn, s.Identity = 0, 0, false
-	} else if s == nil {
+	} else if s == nil && o.Rollup() == nil {
 		p.note("%s was created again", p.describe(saved.ID))
 	}
 	// No role can create objects in the name of another.

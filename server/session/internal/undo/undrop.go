@@ -38,7 +38,7 @@ func (s Session) undrop(q *op.Context, c *ddl.Call) (*schema.Table, error) {
 	var p *plan
 	// The indexes are built at a snapshot of their own, which the calling query must not get.
 	if err := s.Nested(func() (err error) {
-		if p, err = s.planUndrop(q.Go, name, newName); err != nil {
+		if p, err = s.planUndrop(q.Go, name, newName, map[schema.TableID]bool{}); err != nil {
 			return err
 		}
 		return s.bringBack(q, p)
@@ -53,16 +53,23 @@ func (s Session) undrop(q *op.Context, c *ddl.Call) (*schema.Table, error) {
 			s.Notice(notice("table %s was brought back too, because the policies of these tables need each other", qualified(p.change.Tables[i])))
 		}
 	}
-	if losses := p.members[0].kept.Kept.Losses; len(losses) > 0 {
+	losses := p.members[0].kept.Kept.Losses
+	if saved := p.savedRollup(); saved != nil {
+		losses = slices.DeleteFunc(slices.Clone(losses), func(loss string) bool { return loss == p.describe(saved.ID) })
+	}
+	if len(losses) > 0 {
 		s.Notice(statement.Warning(sqlerr.Warning, "these were dropped with the table, and were not brought back: "+join(losses)).
 			WithHint("Create them again, unless you already have."))
+	}
+	if o := p.rollup(); o != nil {
+		return &schema.Table{Namespace: o.Namespace, Name: o.Name}, nil
 	}
 	root := p.change.Tables[0]
 	return root, s.relink(q.Go, p, root.Name != p.members[0].saved.Name)
 }
 
-// planUndrop locks the kept tables, and returns their complete plan.
-func (s Session) planUndrop(ctx context.Context, name, newName tableName) (*plan, error) {
+// planUndrop locks the kept tables, and returns their complete plan. isLocked is for lockSources.
+func (s Session) planUndrop(ctx context.Context, name, newName tableName, isLocked map[schema.TableID]bool) (*plan, error) {
 	family, err := s.lockFamily(ctx, name)
 	if err != nil {
 		return nil, err
@@ -75,6 +82,11 @@ func (s Session) planUndrop(ctx context.Context, name, newName tableName) (*plan
 	if err != nil {
 		return nil, err
 	}
+	if isOutdated, err := s.lockSources(ctx, p, isLocked); err != nil {
+		return nil, err
+	} else if isOutdated {
+		return s.planUndrop(ctx, name, newName, isLocked)
+	}
 	reserved, err := s.Engine.Catalog.ReserveIDs(ctx, p.maxNewIDs())
 	if err != nil {
 		return nil, err
@@ -82,7 +94,7 @@ func (s Session) planUndrop(ctx context.Context, name, newName tableName) (*plan
 	if err := p.translate(reserved); err != nil {
 		return nil, err
 	}
-	if newName.namespace != "" && newName.namespace != p.namespaces[p.members[0].saved.Namespace] {
+	if newName.namespace != "" && newName.namespace != p.namespaces[p.rootNamespace()] {
 		return nil, sqlerr.NotSupported("bringing a table back into another schema").WithHint("Use ALTER TABLE … SET SCHEMA afterwards.")
 	}
 	return p, p.rename(newName.name, s.bindingOptions)
@@ -118,6 +130,9 @@ func (s Session) bringBack(q *op.Context, p *plan) error {
 	}
 	if err := s.OpenDrafts(q.Go); err != nil {
 		return err
+	}
+	if o := p.rollup(); o != nil {
+		return s.Engine.Rollups.Resume(q.Go, tx, s.View(), o.ID)
 	}
 	for _, id := range sortedKeys(p.objects) {
 		isCreated := slices.ContainsFunc(p.change.Objects, func(o *schema.Object) bool { return o.ID == p.ids[id] })

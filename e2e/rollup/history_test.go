@@ -1,0 +1,187 @@
+package rollup
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+// script runs statements, one on each line. A comment at its end gives the first row or the SQLSTATE.
+func script(t *testing.T, conn *pgx.Conn, lines string) {
+	t.Helper()
+	for line := range strings.Lines(lines) {
+		sql, want, isChecked := strings.Cut(strings.TrimSpace(line), " -- ")
+		results, err := conn.PgConn().Exec(t.Context(), sql).ReadAll()
+		got := sqlState(err)
+		if !isChecked {
+			require.NoError(t, err, sql)
+			continue
+		}
+		if err == nil && len(results[len(results)-1].Rows) > 0 {
+			got = string(bytes.Join(results[len(results)-1].Rows[0], []byte(" ")))
+		}
+		require.Equal(t, want, got, "%s: %v", sql, err)
+	}
+}
+
+// telemetry has a row for each hour of January 2024, of which the raw table keeps those from the 21st on.
+const telemetry = `SET TIME ZONE 'UTC'
+	CREATE TABLE m (ts timestamptz NOT NULL, sensor int, v int) WITH (tsdb.hypertable, slice = '1 day')
+	INSERT INTO m SELECT generate_series(timestamptz '2024-01-01', '2024-01-31 23:00', '1 hour'), 1, 1
+	CREATE MATERIALIZED VIEW hourly WITH (timescaledb.continuous) AS SELECT time_bucket('1 hour', ts) AS hour, sensor, count(*) AS n FROM m GROUP BY 1, 2
+	CREATE MATERIALIZED VIEW daily WITH (timescaledb.continuous) AS SELECT time_bucket('1 day', hour) AS day, sum(n) AS n FROM hourly GROUP BY 1
+	SELECT count(*) FROM drop_chunks('m', timestamptz '2024-01-21') -- 20`
+
+const totals = "SELECT (SELECT sum(n) FROM hourly), (SELECT sum(n) FROM daily)"
+
+// Every way to put a row into a frozen bucket fails, through each node, and no refresh but a thaw changes such a bucket.
+func TestFrozenBucketsRefuseRows(t *testing.T) {
+	fastitest.Parallel(t)
+	suite := fastitest.StartSuite(t, "--in-memory")
+	conn := suite.Connect(t)
+	script(t, conn, telemetry)
+	for range suite.Nodes() {
+		other := suite.Connect(t)
+		script(t, other, `INSERT INTO m VALUES ('2024-01-25Z', 2, 1), ('2024-01-05Z', 2, 1) -- 23514
+			INSERT INTO m VALUES ('2024-01-05Z', 2, 1) -- 23514
+			UPDATE m SET ts = ts - interval '20 days' -- 23514
+			MERGE INTO m USING (SELECT) s ON false WHEN NOT MATCHED THEN INSERT VALUES ('2024-01-20 23:59Z', 2, 1) -- 23514`)
+		_, err := other.PgConn().CopyFrom(t.Context(), strings.NewReader("2024-01-05Z\t2\t1\n"), "COPY m FROM STDIN")
+		require.Equal(t, "23514", sqlState(err))
+	}
+	script(t, conn, `INSERT INTO m VALUES ('2024-01-21', 2, 1), ('2023-06-01', 2, 1)
+		SET fasti.late_rows = 'discard'
+		INSERT INTO m VALUES ('2024-01-05', 2, 1)
+		RESET fasti.late_rows
+		CALL refresh_continuous_aggregate('hourly', '2024-01-05', '2024-01-06')
+		CALL refresh_continuous_aggregate('hourly', '2024-01-01', '2025-01-01', force => true)
+		CALL refresh_continuous_aggregate('hourly', NULL, NULL, force => true)
+		`+totals+` -- 746 746
+		CALL refresh_continuous_aggregate('hourly', '2024-01-05', '2024-01-06', thaw => true)
+		INSERT INTO m VALUES ('2024-01-05 01:00', 2, 1)
+		`+totals+` -- 724 724`)
+}
+
+// A run of the retention job leaves slices alone while they are being loaded.
+func TestRetentionSparesLoad(t *testing.T) {
+	fastitest.Parallel(t)
+	suite := fastitest.StartSuite(t, "--in-memory")
+	conn := suite.Connect(t)
+	script(t, conn, telemetry+`
+		SELECT add_retention_policy('m', interval '30 days', initial_start => now())`)
+	fastitest.AwaitValue(t, suite.DSN(), "SELECT sum(total_successes)::text FROM timescaledb_information.job_stats WHERE hypertable_name = 'm'", "1")
+	script(t, conn, `INSERT INTO m VALUES ('2024-01-31 23:30', 1, 1)
+		VACUUM m
+		SELECT count(*) FROM m -- 0
+		`+totals+` -- 745 745`)
+}
+
+// With a refresh policy, raw rows before its start_offset are removed only by a session that means to erase history.
+func TestDeleteKeepsHistory(t *testing.T) {
+	fastitest.Parallel(t)
+	script(t, fastitest.StartSuite(t, "--in-memory").Connect(t), telemetry+`
+		DELETE FROM m WHERE ts = '2024-01-31'
+		SELECT add_continuous_aggregate_policy('daily', interval '3 days', NULL, interval '1 hour')
+		INSERT INTO m VALUES (now(), 1, 1), (now(), 2, 1)
+		DELETE FROM m WHERE sensor = 2
+		DELETE FROM m WHERE ts < '2024-01-25' -- 23001
+		MERGE INTO m USING (SELECT) s ON ts = '2024-01-25' WHEN MATCHED THEN DELETE -- 23001
+		TRUNCATE m -- 23001
+		TRUNCATE m RESTART IDENTITY -- 23001
+		`+totals+` -- 744 744
+		SET fasti.erase_history = on
+		DELETE FROM m WHERE ts = '2024-01-25'
+		RESET fasti.erase_history
+		SELECT drop_chunks('m', timestamptz '2024-02-01')
+		TRUNCATE m
+		`+totals+` -- 742 742`)
+}
+
+// A dropped continuous aggregate returns with its frozen buckets, and with those whose source went meanwhile.
+func TestUndrop(t *testing.T) {
+	fastitest.Parallel(t)
+	script(t, fastitest.StartSuite(t, "--in-memory").Connect(t), telemetry+`
+		CREATE ROLE reader; GRANT SELECT ON hourly TO reader
+		DROP MATERIALIZED VIEW hourly CASCADE
+		SELECT string_agg(former_name, ' ' ORDER BY former_name) FROM fasti.kept_tables -- daily hourly
+		SELECT fasti.undrop('daily') -- 42704
+		SELECT drop_chunks('m', timestamptz '2024-01-25')
+		DELETE FROM m WHERE ts = '2024-01-30'
+		ALTER TABLE m ENABLE ROW LEVEL SECURITY
+		SELECT fasti.undrop('hourly') -- 0A000
+		ALTER TABLE m DISABLE ROW LEVEL SECURITY; ALTER TABLE m RENAME TO raw
+		BEGIN; SELECT fasti.undrop('hourly'); ROLLBACK
+		SELECT fasti.undrop('hourly') -- public.hourly
+		SELECT fasti.undrop('daily') -- public.daily
+		INSERT INTO raw VALUES ('2024-01-23', 2, 1) -- 23514
+		INSERT INTO raw VALUES ('2024-01-26', 2, 1), ('2024-01-26', 3, 1)
+		`+totals+` -- 745 745
+		SELECT has_table_privilege('reader', 'hourly', 'SELECT'), count(*) FROM fasti.kept_tables -- t 0
+		CALL refresh_continuous_aggregate('hourly', NULL, NULL)
+		DROP TABLE raw CASCADE
+		SELECT fasti.undrop('raw')
+		SELECT fasti.undrop('hourly', 'hours') -- public.hours
+		SELECT sum(n) FROM hours -- 745`)
+}
+
+// A continuous aggregate is restored alone, and restored rows are not deleted before their owner says so.
+func TestRestoreKeepsHistory(t *testing.T) {
+	fastitest.Parallel(t)
+	server, place := fastitest.Start(t, "--in-memory"), t.TempDir()
+	run := func(s *fastitest.Server, args ...string) string {
+		out, err := fastitest.Run(t, append(args, "--dsn", s.DSN())...)
+		require.NoError(t, err, out)
+		return out
+	}
+	conn := server.Connect(t)
+	script(t, conn, telemetry+`
+		CREATE TABLE old (ts timestamptz NOT NULL) WITH (retention = '30 days'); CREATE TABLE fresh (ts timestamptz NOT NULL) WITH (retention = '30 days')
+		SELECT alter_job(job_id, next_start => now() + interval '1 day') FROM timescaledb_information.jobs WHERE hypertable_name = 'old'
+		CREATE TABLE logins (until timestamptz) WITH (ttl_column = 'until')
+		INSERT INTO old VALUES ('2024-01-01'); INSERT INTO fresh VALUES (now()); INSERT INTO logins VALUES ('2200-01-01')`)
+	run(server, "backup", "--to", place)
+	script(t, conn, "DROP MATERIALIZED VIEW hourly CASCADE")
+	for _, table := range []string{"hourly", "daily"} {
+		run(server, "restore", "--from", place, "--table", table)
+	}
+	for _, table := range []string{"hourly", "fresh", "logins"} {
+		run(server, "restore", "--from", place, "--table", table, "--as", table+"_copy")
+	}
+	const paused = "SELECT string_agg(hypertable_name, ' ') FROM timescaledb_information.jobs WHERE NOT scheduled"
+	script(t, conn, `INSERT INTO m VALUES (now(), 1, 1)
+		`+totals+`, sum(n) FROM hourly_copy -- 745 745 745
+		INSERT INTO logins_copy VALUES ('2020-01-01'); SELECT count(*) FROM logins_copy -- 2
+		`+paused+` -- fresh_copy
+		DROP TABLE m CASCADE`)
+	require.Contains(t, run(server, "restore", "--from", place, "--table", "hourly"), "as a table")
+	script(t, conn, "SELECT sum(n) FROM hourly -- 480")
+
+	other := fastitest.Start(t, "--in-memory")
+	run(other, "restore", "--from", place)
+	script(t, other.Connect(t), `VACUUM
+		SELECT count(*) FROM old -- 1
+		`+paused+` -- old
+		INSERT INTO m VALUES ('2024-01-05', 2, 1) -- 23514`)
+}
+
+// A dump of one schema has the frozen buckets of that schema, and restores although raw rows lie in one of them.
+func TestDumpOfSchema(t *testing.T) {
+	fastitest.Need(t, "pg_dump", "psql")
+	fastitest.Parallel(t)
+	from, to := fastitest.Start(t, "--in-memory"), fastitest.Start(t, "--memory")
+	script(t, from.Connect(t), telemetry+"\nCREATE SCHEMA plant; SET search_path = plant\n"+telemetry+`
+		SET fasti.late_rows = 'discard'; INSERT INTO m VALUES ('2024-01-05', 2, 1)`)
+	dump, err := fastitest.Command(t, "pg_dump", "--schema=plant", from.DSN()).Output()
+	require.NoError(t, err)
+	load := fastitest.Command(t, "psql", "-X", "-v", "ON_ERROR_STOP=1", to.DSN())
+	load.Stdin = bytes.NewReader(dump)
+	out, err := load.CombinedOutput()
+	require.NoError(t, err, string(out))
+	script(t, to.Connect(t), "SET search_path = plant; "+totals+` -- 744 744
+		INSERT INTO m VALUES ('2024-01-06', 2, 1) -- 23514`)
+}

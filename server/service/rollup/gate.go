@@ -1,0 +1,217 @@
+package rollup
+
+import (
+	"context"
+	"errors"
+	"math"
+	"sync"
+	"sync/atomic"
+
+	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/storage/layout"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/policy"
+	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/lex"
+)
+
+// This file refuses the writes to a source that would lose data unnoticed: a new row that a frozen bucket
+// would not count, and a DELETE that would erase buckets which TimescaleDB keeps.
+
+// gate is the txn.Gate of a table that has continuous aggregates.
+type gate struct {
+	service *Service
+	source  *schema.Table
+	rollups []schema.ObjectID
+	known   atomic.Pointer[limits]
+}
+
+// limits is what a gate has read about its continuous aggregates.
+type limits struct {
+	// shardsRev is the cluster's revision from before the read. A bucket freezes only together with a change
+	// of shards, and a row for a dropped slice needs a new shard, so the limits hold as long as that revision.
+	shardsRev int64
+	list      []limit
+}
+
+// limit has the times of one continuous aggregate, in the µs by which slices count.
+type limit struct {
+	view   *schema.Object
+	frozen spans
+	// retainedFrom is where the continuous aggregate's own retention begins. It wants no earlier rows.
+	retainedFrom int64
+	// startOffset is that of its refresh policy in µs, or 0.
+	startOffset int64
+}
+
+// gates has the gates of all tables in one state of the catalog.
+type gates struct {
+	stamp catalog.Stamp
+	of    map[schema.TableID]*gate
+}
+
+func (s *Service) gateOf(t *schema.Table) *gate {
+	view, all := s.Catalog.View(), s.gates.Load()
+	if stamp := view.Stamp().OfDescriptors(); all == nil || all.stamp != stamp {
+		all = &gates{stamp, map[schema.TableID]*gate{}}
+		for _, o := range view.Rollups() {
+			source := view.RollupSource(o)
+			if all.of[source.ID] == nil {
+				all.of[source.ID] = &gate{service: s, source: source}
+			}
+			all.of[source.ID].rollups = append(all.of[source.ID].rollups, o.ID)
+		}
+		s.gates.Store(all)
+	}
+	return all.of[t.ID]
+}
+
+// Gate is for txn.DB.SetGates.
+func (s *Service) Gate(ctx context.Context, t *schema.Table) (txn.Gate, error) {
+	g := s.gateOf(t)
+	if g == nil {
+		return nil, nil
+	}
+	if known := g.known.Load(); known == nil || known.shardsRev != s.Cluster.View().ShardsRev() {
+		if err := g.load(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return g, nil
+}
+
+func (g *gate) load(ctx context.Context) error {
+	s, places := g.service, layout.Of(g.source)
+	known := &limits{shardsRev: s.Cluster.View().ShardsRev()}
+	return s.atPresent(ctx, func(present *txn.Txn) error {
+		for _, id := range g.rollups {
+			r, err := lookUp(s.Catalog.View(), id, s.Values.Zones)
+			if errors.Is(err, errDropped) {
+				continue
+			} else if err != nil {
+				return err
+			}
+			frozen, err := s.frozenAt(ctx, present, r)
+			if err != nil {
+				return err
+			}
+			l := limit{view: r.view, retainedFrom: math.MinInt64, startOffset: policy.StartOffset(r.rows)}
+			l.frozen = frozen.aligned(func(x span) span { return span{places.Micros(x.from), places.Micros(x.to)} })
+			if r.rows.Retention != 0 && !r.rows.RetentionSuspended() {
+				l.retainedFrom = instantOf(r.rows, r.rows.RetainedFrom(s.Clock()))
+			}
+			known.list = append(known.list, l)
+		}
+		g.known.Store(known)
+		return nil
+	})
+}
+
+// ignoring returns a continuous aggregate that would not count a new row, or nil.
+func (g *gate) ignoring(us int64) *schema.Object {
+	list := g.known.Load().list
+	for i := range list {
+		if l := &list[i]; l.frozen.contains(us) && us >= l.retainedFrom {
+			return l.view
+		}
+	}
+	return nil
+}
+
+// CheckInsert implements txn.Gate.
+func (g *gate) CheckInsert(ctx context.Context, us int64) error {
+	if g.ignoring(us) == nil {
+		return nil
+	}
+	if err := g.load(ctx); err != nil { // thawing changes no shard
+		return err
+	}
+	if o := g.ignoring(us); o != nil {
+		return errLateRow(g.source, o)
+	}
+	return nil
+}
+
+func errLateRow(source *schema.Table, o *schema.Object) error {
+	return sqlerr.New(sqlerr.CheckViolation, "new row for relation \"%s\" lies in a frozen bucket of continuous aggregate \"%s\"", source.Name, o.Name).
+		WithDetail("The other rows of that bucket have been dropped, so it could not count this one.").
+		WithHint("To replace buckets, call refresh_continuous_aggregate for them with thaw => true, and load all their rows again. " +
+			"To load the remaining rows, run SET fasti.late_rows = 'discard'.")
+}
+
+// LateRows returns the check of CheckInsert as of now, for a caller that sorts out many rows in advance. It
+// returns nil if no continuous aggregate reads t.
+func (s *Service) LateRows(ctx context.Context, t *schema.Table) (check func(us int64) error, _ error) {
+	g := s.gateOf(t)
+	if _, err := s.Gate(ctx, t); g == nil || err != nil {
+		return nil, err
+	}
+	// The first late row reads the state again. If that fails, the state of a moment ago serves.
+	reload, refusals := sync.OnceFunc(func() { _ = g.load(ctx) }), map[*schema.Object]error{}
+	return func(us int64) error {
+		if g.ignoring(us) == nil {
+			return nil
+		}
+		reload()
+		o := g.ignoring(us)
+		if o != nil && refusals[o] == nil {
+			refusals[o] = errLateRow(t, o)
+		}
+		return refusals[o]
+	}, nil
+}
+
+// protectedUntil returns the time before which a DELETE must not change the buckets of l.
+func (g *gate) protectedUntil(l *limit) int64 {
+	if l.startOffset <= 0 {
+		return math.MinInt64
+	}
+	return addSaturating(instantOf(g.source, g.service.Clock().UnixMicro()), -l.startOffset)
+}
+
+// CheckDelete implements txn.Gate.
+func (g *gate) CheckDelete(_ context.Context, us int64) error {
+	list := g.known.Load().list
+	for i := range list {
+		if l := &list[i]; us < g.protectedUntil(l) && us >= l.retainedFrom && !l.frozen.contains(us) {
+			return errErasesHistory(g.source, l.view)
+		}
+	}
+	return nil
+}
+
+func errErasesHistory(source *schema.Table, o *schema.Object) error {
+	const restrictViolation = "23001"
+	return sqlerr.New(restrictViolation, "deleting old rows of \"%s\" would erase history in continuous aggregate \"%s\"", source.Name, o.Name).
+		WithDetail("The rows are older than the start_offset of its refresh policy.").
+		WithHint("drop_chunks and retention remove rows and keep their buckets. To remove the rows from the buckets too, run SET fasti.erase_history = on.")
+}
+
+// CheckTruncate fails if t has a committed row that its gate would not let a DELETE remove.
+func (s *Service) CheckTruncate(ctx context.Context, t *schema.Table) error {
+	g := s.gateOf(t)
+	if _, err := s.Gate(ctx, t); g == nil || err != nil {
+		return err
+	}
+	t = g.source
+	for _, l := range g.known.Load().list {
+		until := g.protectedUntil(&l)
+		if until <= l.retainedFrom {
+			continue
+		}
+		protected := spans{{l.retainedFrom, until - 1}}.minus(l.frozen).aligned(func(x span) span { return timesOf(t, x.from, x.to+1) })
+		if err := s.atPresent(ctx, func(present *txn.Txn) error {
+			c := &change{snapshot: snapshot{s, present, s.Catalog.View().In(t.Database), 1}}
+			plan, err := c.plan("SELECT 1 FROM %s WHERE %s BETWEEN $1 AND $2 LIMIT 1", nameOf(t), lex.QuoteIdent(t.Columns[t.Time].Name))
+			if err != nil {
+				return err
+			}
+			return c.executeOver(ctx, plan, protected, eachRow(func([]vector.Datum) error { return errErasesHistory(t, l.view) }))
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
