@@ -201,7 +201,7 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 		return b.env.Input, nil
 	case *physical.Values:
 		v := values.New(n.Rows, typesOf(n.Out))
-		v.Follow(b.env.analysis.On(n))
+		v.Follow(b.demandOn(n))
 		return v, nil
 	case *physical.Append:
 		if n.Pruning != nil {

@@ -17,7 +17,7 @@ import (
 // paced limits the batches that n gets from its input, if n has side effects and its consumer may
 // stop early.
 func (b *builder) paced(n physical.Node, input op.Operator) op.Operator {
-	d := b.env.analysis.On(n)
+	d := b.demandOn(n)
 	if d == nil || physical.OwnEffect(n) < expr.Raises {
 		return input
 	}
@@ -25,6 +25,28 @@ func (b *builder) paced(n physical.Node, input op.Operator) op.Operator {
 		d = new(op.Demand) // a single input row may satisfy the whole demand
 	}
 	return demand.Pace(input, d)
+}
+
+// demandOn returns the demand that n follows, or nil. If currval may be asked, a row has to pass all later
+// operators before the next one takes its value from a sequence.
+func (b *builder) demandOn(n physical.Node) *op.Demand {
+	if b.env.RecallsValues && movesSequence(n) {
+		return new(op.Demand)
+	}
+	return b.env.analysis.On(n)
+}
+
+func movesSequence(n physical.Node) bool {
+	var exprs []expr.Expr
+	switch n := n.(type) {
+	case *physical.Project:
+		exprs = n.Exprs
+	case *physical.Values:
+		exprs = slices.Concat(n.Rows...)
+	}
+	return slices.ContainsFunc(exprs, func(e expr.Expr) bool {
+		return expr.Any(e, func(x expr.Expr) bool { call, ok := x.(expr.Call); return ok && call.Func == "fasti_nextval(oid)" })
+	})
 }
 
 // defersErrors reports whether n has to return the rows before a failing row first, because its

@@ -38,6 +38,8 @@ type Env struct {
 	// ChangesSettings says that the plan may read a setting which it has changed. Each side of a join then begins
 	// only when its rows are needed.
 	ChangesSettings bool
+	// RecallsValues says that the plan may call currval or lastval. It then calls nextval for one row at a time.
+	RecallsValues bool
 	// Input is what physical.Input stands for.
 	Input op.Operator
 	// Profile collects what the operators of each node do; nil for nobody.

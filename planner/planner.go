@@ -115,6 +115,8 @@ type Prepared struct {
 	Effect expr.Effect
 	// ChangesSettings and ChangesSettingsPerRow are the results of logical.ChangesSettings.
 	ChangesSettings, ChangesSettingsPerRow bool
+	// RecallsValues reports that it may call currval or lastval.
+	RecallsValues bool
 	// Procedure is set for a CALL of a user-defined procedure. Plan then returns one row with the
 	// input arguments, and Fields are the output parameters.
 	Procedure *bound.Procedure
@@ -263,7 +265,7 @@ func (p *Prepared) optimize(st *bound.Statement, o Options) (err error) {
 	options := rules.Options{Rows: o.Rows, Statistics: o.Statistics, NextID: st.NextID, Params: len(st.Params), Check: o.Check, Evaluate: o.Evaluate}
 	options.Partitions = func() rules.Partitions { return bind.NewPartitions(bind.New(surroundings(o))) }
 	p.ChangesSettings, p.ChangesSettingsPerRow = logical.ChangesSettings(st.Root)
-	options.ChangesSettings = p.ChangesSettings
+	options.ChangesSettings, p.RecallsValues = p.ChangesSettings, mayRecallValues(st, o.View)
 	if p.HidesRows = logical.HasBarrier(st.Root); p.HidesRows && isChecking() {
 		noteOwnCalls(st.Root)
 	}

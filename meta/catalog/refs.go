@@ -70,6 +70,13 @@ func objectRefs(o *schema.Object) []reference {
 	if o.Rollup() != nil {
 		keys = append(keys, derivedKey)
 	}
+	if o.Function != nil { // the other words of a quoted body are not indexed
+		for word := range schema.Words(o.Function.Body) {
+			if slices.Contains(recallingWords, word) {
+				keys = append(keys, hashOf(word))
+			}
+		}
+	}
 	return references(o.ID, keys, o.Needs, o.StoredSQL())
 }
 
@@ -135,6 +142,16 @@ func (v *View) ObjectsMentioning(kind schema.ObjectKind, words ...string) []*sch
 		keys[i] = hashOf(word)
 	}
 	return slices.DeleteFunc(v.listObjectsUnder(keys...), func(o *schema.Object) bool { return o.Kind != kind })
+}
+
+// recallingWords name the functions that tell which value a session has taken from a sequence.
+var recallingWords = []string{"currval", "lastval"}
+
+// MayRecallValues is false if no function, view, default or other stored SQL mentions currval or lastval.
+func (v *View) MayRecallValues() bool {
+	return slices.ContainsFunc(recallingWords, func(word string) bool {
+		return len(v.listObjectsUnder(hashOf(word)))+len(v.TablesMentioning(word)) > 0
+	})
 }
 
 // OwnedSequences returns the sequences that belong to the columns of a table, in the order of Objects.

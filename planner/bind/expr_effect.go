@@ -72,6 +72,19 @@ func splitVolatileGuards(conds []expr.Expr, subs []attachment) (first, rest []ex
 	return first, rest
 }
 
+// splitActing separates the conditions of a WHERE that act on a row, such as pg_try_advisory_lock(id). They have to
+// wait for its tests with subqueries, or they would act on rows that those exclude. A subquery may need a new setting.
+func splitActing(conds []expr.Expr, row []logical.Col) (rest, acting []expr.Expr) {
+	for _, c := range conds {
+		if expr.EffectOf(c) == expr.Acts && ReadsAny(c, row) && !expr.Any(c, logical.IsSetConfig) {
+			acting = append(acting, c)
+		} else {
+			rest = append(rest, c)
+		}
+	}
+	return rest, acting
+}
+
 // countCalls returns the number of calls that e makes for each row.
 func countCalls(e expr.Expr) (calls int) {
 	expr.Walk(e, func(x expr.Expr) bool {

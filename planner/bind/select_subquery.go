@@ -45,6 +45,10 @@ func (b *Binder) filter(n logical.Node, where ast.Expr, sc *scope) (logical.Node
 		row := n.Cols()
 		unguardRepeats(subs, len(tests) > 0 || slices.ContainsFunc(conds, func(c expr.Expr) bool { return !ReadsAny(c, row) }))
 	}
+	var last []expr.Expr
+	if len(tests) > 0 {
+		conds, last = splitActing(conds, n.Cols())
+	}
 	first, conds := splitVolatileGuards(conds, subs)
 	if len(first) > 0 {
 		n = &logical.Filter{Input: n, Conds: first}
@@ -56,7 +60,10 @@ func (b *Binder) filter(n logical.Node, where ast.Expr, sc *scope) (logical.Node
 	if len(conds) > 0 {
 		n = &logical.Filter{Input: n, Conds: conds}
 	}
-	return b.subqueryTests(n, tests, sc, nil)
+	if n, err = b.subqueryTests(n, tests, sc, nil); err != nil || len(last) == 0 {
+		return n, err
+	}
+	return &logical.Filter{Input: n, Conds: last}, nil
 }
 
 // isSubqueryTest reports whether e is [NOT] EXISTS, [NOT] IN (query) or the

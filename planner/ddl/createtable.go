@@ -3,6 +3,7 @@ package ddl
 import (
 	"slices"
 
+	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bind"
@@ -80,11 +81,14 @@ func (b *binder) createTable(s *ast.CreateTable) (*bound.Statement, error) {
 		if from[i].source != nil {
 			err = b.likeValue(c, t, i, &from[i])
 		} else {
-			err = b.columnValue(c, t, i, d)
+			err = b.ownValue(c, t, i, d)
 		}
 		if err != nil {
 			return nil, err
 		}
+	}
+	if err := b.tableDefaults(c, t, s.Columns); err != nil {
+		return nil, err
 	}
 	for _, d := range s.Columns {
 		if err := b.tableChecks(t, d.Constraints); err != nil {
@@ -160,9 +164,39 @@ func (b *binder) cockroachElements(st *bound.Statement, t *schema.Table, list []
 	return nil
 }
 
+// tableDefaults sets the defaults of a new table. As in PostgreSQL, they may name the sequences that c creates for it.
+func (b *binder) tableDefaults(c *bound.Change, t *schema.Table, columns []ast.ColumnDef) (err error) {
+	if len(c.Plan.Change.Objects) > 0 && slices.ContainsFunc(columns, func(d ast.ColumnDef) bool { return d.Default != nil }) {
+		var sequences schema.Change
+		for _, o := range c.Plan.Change.Objects {
+			o = o.Clone()
+			if id := b.View().DatabaseID(); id != schema.FirstDatabase {
+				o.Database = id
+			}
+			sequences.Objects = append(sequences.Objects, o)
+		}
+		defer func(view *catalog.View) { b.Options.View = view }(b.Options.View)
+		b.Options.View, err = b.View().Preview(&sequences)
+	}
+	for i, d := range columns {
+		if err == nil && d.Default != nil {
+			err = b.setDefault(t, i, d.Default)
+		}
+	}
+	return err
+}
+
 // columnValue gives column i what d says about its value: a default, a sequence, or
 // the expression that generates it.
 func (b *binder) columnValue(c *bound.Change, t *schema.Table, i int, d ast.ColumnDef) error {
+	if err := b.ownValue(c, t, i, d); err != nil || d.Default == nil {
+		return err
+	}
+	return b.setDefault(t, i, d.Default)
+}
+
+// ownValue is columnValue without the default.
+func (b *binder) ownValue(c *bound.Change, t *schema.Table, i int, d ast.ColumnDef) error {
 	col := &t.Columns[i]
 	_, serial := serialType(d.Type)
 	value := d.Default != nil || serial
@@ -207,10 +241,7 @@ func (b *binder) columnValue(c *bound.Change, t *schema.Table, i int, d ast.Colu
 		_, err := b.ownSequence(c, t, i, nil, false)
 		return err
 	}
-	if d.Default == nil {
-		return nil
-	}
-	return b.setDefault(t, i, d.Default)
+	return nil
 }
 
 // setDefault sets the default of column i, which it binds for its errors and for

@@ -205,7 +205,14 @@ func (c *chooser) plan(n logical.Node, g goal) plan {
 		if g.isLimited() {
 			factor = c.rows(n.Input) / c.rows(n)
 		}
-		return c.plan(n.Input, g.scaled(factor)).below(n)
+		g = g.scaled(factor)
+		p := c.plan(n.Input, g)
+		// A condition that acts, such as pg_try_advisory_lock(id), must not run for all rows because a subquery's test
+		// has lost their order.
+		if test, ok := n.Input.(*logical.Join); ok && test.Filters() && g.isLimited() && expr.EffectOf(n.Conds...) == expr.Acts {
+			p = c.sorted(p, n.Input, g)
+		}
+		return p.below(n)
 	case *logical.Sort:
 		return c.sort(n, g)
 	case *logical.Limit:

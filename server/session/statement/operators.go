@@ -51,6 +51,7 @@ func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (o
 	o := operators{txn: executor.Over(t)}
 	env := r.Env(o.txn)
 	env.Input, env.Profile, env.ChangesSettings, env.MayEndEarly = how.Input, how.Profile, p.ChangesSettings, mayEndEarly
+	env.RecallsValues = p.RecallsValues
 	if p.DDL {
 		env.Catalog = definitions{runner: r, tag: p.Tag}
 	}
