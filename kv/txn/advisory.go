@@ -38,10 +38,15 @@ type Advisory struct {
 	// listed is what pg_locks shows.
 	listed advisoryList
 
-	mu sync.Mutex
+	mu              sync.Mutex
+	deadlockTimeout time.Duration
 	// held counts how often the session has locked what it holds beyond transactions,
 	// and before what it was when the statement began. saved: before is set.
 	held, before map[advisoryLock]int
+	// floor, unless nil, is before of the outermost running statement that has called HoldUnlocksBack.
+	// lingering has those of its locks that the session has given back, and the leader still has.
+	floor     map[advisoryLock]int
+	lingering map[advisoryLock]bool
 	// used means that the leader may have locks of the session, and inTxn some of its transaction.
 	used, inTxn bool
 }
@@ -82,7 +87,7 @@ func (a *Advisory) unlock(send func(context.Context) error) error {
 	err := send(ctx)
 	if err != nil {
 		a.lost()
-	} else if len(a.held) == 0 && !a.inTxn {
+	} else if len(a.held)+len(a.lingering) == 0 && !a.inTxn {
 		a.term.Store(0)
 	}
 	return txnerr.FromGroup(err)
@@ -120,9 +125,13 @@ func (a *Advisory) Lock(ctx context.Context, t *Txn, key AdvisoryKey, shared boo
 	case t != nil:
 		t.advisory = a
 		r.Level = advisorySession + 1 + t.level
-	case a.held[l] > 0:
+	case a.held[l] > 0 || a.lingering[l]:
 		a.held[l]++
+		delete(a.lingering, l)
 		return true, nil
+	}
+	if a.db.knowsLockPurposes() {
+		r.DeadlockTimeout = a.deadlockTimeout
 	}
 	if !a.used {
 		a.used = true
@@ -152,6 +161,13 @@ func (a *Advisory) Lock(ctx context.Context, t *Txn, key AdvisoryKey, shared boo
 	return true, nil
 }
 
+// SetDeadlockTimeout sets what Locking.DeadlockTimeout is for a transaction.
+func (a *Advisory) SetDeadlockTimeout(d time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.deadlockTimeout = d
+}
+
 // Unlock gives back a lock of the session once; false: it has none.
 func (a *Advisory) Unlock(key AdvisoryKey, shared bool) (bool, error) {
 	a.mu.Lock()
@@ -170,6 +186,10 @@ func (a *Advisory) set(l advisoryLock, n int) error {
 		return nil
 	}
 	delete(a.held, l)
+	if a.floor[l] > 0 {
+		a.lingering[l] = true
+		return nil
+	}
 	a.listed.removeSessionLock(l)
 	return a.unlock(func(ctx context.Context) error { return a.group().UnlockKeys(ctx, a.request(l)) })
 }
@@ -194,8 +214,29 @@ func (a *Advisory) Begin() {
 	}
 }
 
-// Undo gives back what was locked for the session since Begin: the statement runs again.
-// What it has given back itself is not taken again.
+// HoldUnlocksBack is for a statement that locks or writes rows. The locks that the session had at its beginning
+// stay with the leader until End, because the statement may compute an unlock before it has its row, or restart.
+func (a *Advisory) HoldUnlocksBack() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.floor == nil && a.before != nil {
+		a.floor, a.lingering = a.before, map[advisoryLock]bool{}
+	}
+}
+
+// End follows the last attempt of the statement that has called Begin.
+func (a *Advisory) End() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.floor = nil
+	for l := range a.lingering {
+		delete(a.lingering, l)
+		_ = a.set(l, 0) // a failure ends the session
+	}
+}
+
+// Undo returns to the session's locks at Begin: the statement runs again. A lock that the leader
+// has released meanwhile is not taken again.
 func (a *Advisory) Undo() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -203,6 +244,12 @@ func (a *Advisory) Undo() error {
 	for l, n := range a.held {
 		if before := a.before[l]; n > before {
 			errs = append(errs, a.set(l, before))
+		}
+	}
+	for l, before := range a.before {
+		if a.held[l] > 0 || a.lingering[l] {
+			a.held[l] = before
+			delete(a.lingering, l)
 		}
 	}
 	return errors.Join(errs...)

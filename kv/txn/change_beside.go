@@ -17,7 +17,7 @@ import (
 // It gives the new exclusive locks back while it waits for a related table, because the transaction that
 // is changing that table may want to write the others next.
 func (t *Txn) ChangeTablesBeside(ctx context.Context, storages, related []schema.TableID, change func(schema.TableID) error) error {
-	fresh := slices.DeleteFunc(slices.Clone(storages), func(id schema.TableID) bool { return t.locks.Has(id, tablelock.AccessExclusive) })
+	fresh := slices.DeleteFunc(slices.Clone(storages), func(id schema.TableID) bool { return t.isChanging(id) })
 	for {
 		for _, id := range storages {
 			if err := change(id); err != nil && !errors.Is(err, ErrTableGone) {
@@ -29,7 +29,7 @@ func (t *Txn) ChangeTablesBeside(ctx context.Context, storages, related []schema
 			return err
 		}
 		t.db.unlockTables(&t.locks, func(h tablelock.Held) bool {
-			return h.Mode() == tablelock.AccessExclusive && slices.Contains(fresh, h.Storage)
+			return h.Mode().AllowsChange() && slices.Contains(fresh, h.Storage)
 		})
 		if err := t.LockTable(ctx, busy, tablelock.AccessShare, true); err != nil && !errors.Is(err, ErrTableGone) {
 			return err

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,6 +105,11 @@ func (db *DB) lockEverywhere(ctx context.Context, o *tablelock.Holder, storage s
 	if m <= tablelock.RowExclusive || o.Has(storage, m) || !db.isPublic(storage) {
 		return db.lockHere(ctx, o, storage, m, level, wait)
 	}
+	return db.lockByClaim(ctx, o, storage, m, level, wait)
+}
+
+// lockByClaim is lockEverywhere for a lock that other nodes have to grant.
+func (db *DB) lockByClaim(ctx context.Context, o *tablelock.Holder, storage schema.TableID, m tablelock.Mode, level uint32, wait lockWait) error {
 	for {
 		var err error
 		number := db.claims.begin(&db.peers.shared)
@@ -111,7 +117,7 @@ func (db *DB) lockEverywhere(ctx context.Context, o *tablelock.Holder, storage s
 			err = db.awaitClaim(ctx, live.Lock{
 				LockID: live.LockID{Coordinator: db.self(), Number: number}, Storage: storage, Mode: uint8(m),
 				Session: uint64(o.Session), Txn: o.Txn,
-			}, wait)
+			}, wait, cmp.Or(o.DeadlockTimeout, tablelock.DeadlockAfter))
 			wait := lockWait{-1, wait.expired} // the granted claim keeps everybody else away
 			if err == nil {
 				err = db.lockHere(ctx, o, storage, m, level, wait)
@@ -200,8 +206,9 @@ func (db *DB) endClaim(number uint64) {
 var errYield = errors.New("txn: the claim must let another transaction pass")
 
 // awaitClaim stores a claim and waits until every living coordinator has granted it. A coordinator
-// that starts later applies the claim before it takes clients.
-func (db *DB) awaitClaim(ctx context.Context, l live.Lock, wait lockWait) error {
+// that starts later applies the claim before it takes clients. The first search for a deadlock comes
+// when the claim has been blocked for searchAt.
+func (db *DB) awaitClaim(ctx context.Context, l live.Lock, wait lockWait, searchAt time.Duration) error {
 	p := db.opts.Peers
 	rev, err := p.Registry.PutLock(ctx, l)
 	if err == nil {
@@ -211,11 +218,11 @@ func (db *DB) awaitClaim(ctx context.Context, l live.Lock, wait lockWait) error 
 		return err
 	}
 	pending := slices.Clone(p.Registry.View().Coordinators())
-	var blockedFor, checkedAt time.Duration
+	var blockedFor time.Duration
 	var waitBegan time.Time
 	defer func() { db.opts.TableWaits.End(waitBegan) }()
 	for answered := time.Now(); ; {
-		poll := claimPoll
+		poll := min(claimPoll, searchAt-blockedFor)
 		if wait.limit != 0 {
 			poll = max(0, min(poll, wait.limit-blockedFor))
 		}
@@ -242,8 +249,8 @@ func (db *DB) awaitClaim(ctx context.Context, l live.Lock, wait lockWait) error 
 			return fmt.Errorf("%w: node %d does not answer, so the table cannot be locked", ErrNoGroup, silent)
 		case blocked && wait.limit != 0 && blockedFor >= wait.limit:
 			return wait.expired
-		case blockedFor-checkedAt >= tablelock.DeadlockAfter:
-			checkedAt = blockedFor
+		case blockedFor >= searchAt:
+			searchAt = blockedFor + tablelock.DeadlockAfter
 			if yield, err := p.Manager.Deadlock(ctx, replica.SessionID(l.Session)); yield {
 				return errYield
 			} else if err != nil {
@@ -315,7 +322,7 @@ func (db *DB) serveAwaitClaim(ctx context.Context, request []byte) ([]byte, erro
 	select {
 	case <-c.Granted():
 		// The holder may remove shards, so no state of theirs may still be on its way from here.
-		if c.Mode() == tablelock.AccessExclusive {
+		if c.Mode().AllowsChange() {
 			db.states.forget(c.Storage())
 		}
 		w.Bool(true)

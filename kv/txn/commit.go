@@ -20,7 +20,6 @@ import (
 	"github.com/dejaq/fasti/kv/txn/internal/readset"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/kv/txn/internal/writebuf"
-	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -227,7 +226,7 @@ func (t *Txn) write(p participant, attempt schema.Timestamp) replica.Write {
 // versions returns the tables written that others may have changed.
 func (t *Txn) versions() (list []replica.TableVersion) {
 	for id, tb := range t.tables {
-		if !t.guarded && !t.locks.Has(id, tablelock.AccessExclusive) {
+		if tb.isWritten && !t.guarded && !t.isChanging(id) {
 			list = append(list, replica.TableVersion{Table: tb.tbl.ID, Version: tb.version})
 		}
 	}

@@ -3,6 +3,7 @@ package txn
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/dejaq/fasti/kv/column/keys"
 	"github.com/dejaq/fasti/kv/column/vector"
@@ -10,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/kv/storage/indexkey"
 	"github.com/dejaq/fasti/kv/storage/layout"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/kv/storage/rowlock"
 	"github.com/dejaq/fasti/kv/storage/rowstore"
 	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/kv/txn/internal/writebuf"
@@ -25,12 +27,6 @@ import (
 // If WrittenByFunction, it also considers all that the transaction has written since the statement
 // began. A key that such a write has freed gives NULL, and one that it has taken an empty locator.
 func (t *Txn) Conflicts(ctx context.Context, tbl *schema.Table, index schema.TableID, b *vector.Batch, dst *vector.Builder) error {
-	return t.ConflictsForUpdate(ctx, tbl, index, b, replica.KeyShare, dst)
-}
-
-// ConflictsForUpdate is Conflicts for a caller that goes on to lock the conflicting rows with a strength above
-// KeyShare. Both take the locks at once if the caller would otherwise take them out of the batch's order.
-func (t *Txn) ConflictsForUpdate(ctx context.Context, tbl *schema.Table, index schema.TableID, b *vector.Batch, s replica.Strength, dst *vector.Builder) error {
 	w, err := t.writes(ctx, tbl)
 	if err != nil {
 		return err
@@ -39,15 +35,107 @@ func (t *Txn) ConflictsForUpdate(ctx context.Context, tbl *schema.Table, index s
 		w.arbiters, w.everArbiter = make(map[schema.TableID]bool), make(map[schema.TableID]bool)
 	}
 	w.arbiters[index], w.everArbiter[index] = true, true
+	return t.keyHolders(ctx, tbl, index, b, dst, t.WrittenByFunction(tbl))
+}
+
+// ConflictsForUpdate is Conflicts for a caller that goes on to lock the conflicting rows with a strength.
+// It takes the locks at once if the caller would otherwise take them out of the batch's order.
+func (t *Txn) ConflictsForUpdate(ctx context.Context, tbl *schema.Table, index schema.TableID, b *vector.Batch, s replica.Strength, dst *vector.Builder) error {
 	first := dst.Len()
-	if err := t.keyHolders(ctx, tbl, index, b, dst, t.WrittenByFunction(tbl)); err != nil || !t.Early || b.Count() < 2 || t.inserted >= earlyInserts {
+	if err := t.Conflicts(ctx, tbl, index, b, dst); err != nil || !t.locksInOrder(b) {
 		return err
 	}
-	wanted, err := w.upsertKeys(ctx, index, b.Rows().Selection(), dst.Columns()[0], first, s != replica.KeyShare)
+	w := t.tables[tbl.Storage()] // which has the rows of b loaded
+	wanted, err := w.upsertKeys(ctx, index, b.Rows().Selection(), dst.Columns()[0], first)
 	if err != nil {
 		return err
 	}
 	return w.lockInOrder(ctx, wanted, s)
+}
+
+// locksInOrder reports whether the keys of a batch are locked ahead of their inserts.
+func (t *Txn) locksInOrder(b *vector.Batch) bool {
+	return t.Early && b.Count() > 1 && t.inserted < earlyInserts
+}
+
+// LockNewKeys is for a caller that skips conflicting rows, and is about to insert those of b. It locks their
+// keys in some indexes if the inserts would take those locks out of the batch's order.
+func (t *Txn) LockNewKeys(ctx context.Context, tbl *schema.Table, indexes []schema.TableID, b *vector.Batch) error {
+	if t.statementLocks.skipsConflicts = true; !t.locksInOrder(b) || t.outdated {
+		return nil
+	}
+	w, err := t.writes(ctx, tbl)
+	if err != nil {
+		return err
+	}
+	rows := b.Rows().Selection()
+	w.load(b, rows)
+	for _, index := range indexes {
+		wanted, err := w.upsertKeys(ctx, index, rows, nil, 0)
+		if err == nil {
+			err = w.lockInOrder(ctx, wanted, replica.Update)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// AwaitKeyHolders is for a caller that skips the rows of b, because the rows that holders names at the same
+// positions have their keys in an index. It waits for the transactions that are changing those rows, and locks
+// nothing. Otherwise a job would be lost if its key is sent again while its worker is about to commit a delete.
+//
+// Under ReadCommitted, a key that has been given up makes the statement Outdated. Under RepeatableRead, any
+// change of its row is a *ConflictError.
+func (t *Txn) AwaitKeyHolders(ctx context.Context, tbl *schema.Table, index schema.TableID, b *vector.Batch, holders *vector.Vector) error {
+	w, err := t.writes(ctx, tbl)
+	if err != nil || !t.db.knowsLockPurposes() {
+		return err
+	}
+	rows := slices.DeleteFunc(slices.Clone(b.Rows().Selection()), func(r uint16) bool { return len(holders.Bytes(int(r))) == 0 })
+	wanted := make([]orderedKey, len(rows))
+	var at located
+	for i, r := range rows {
+		if at, err = w.locateToLock(holders.Bytes(int(r)), &at); err != nil {
+			return err
+		}
+		wanted[i].located = at
+	}
+	got, err := w.watch(ctx, wanted)
+	if err != nil || !slices.ContainsFunc(got, isChanged) {
+		return err
+	}
+	if t.isolation != ReadCommitted {
+		return &ConflictError{Table: tbl}
+	}
+	// A restart for every change would never end on a busy row. So only its key counts: a row that has another
+	// primary key is Gone, and any other key has an entry of its own.
+	isFreed := slices.Contains(got, replica.Gone)
+	if !isFreed && index != 0 {
+		w.load(b, rows)
+		if wanted, err = w.upsertKeys(ctx, index, rows, nil, 0); err == nil {
+			got, err = w.watch(ctx, wanted)
+		}
+		isFreed = slices.ContainsFunc(got, isChanged)
+	}
+	t.outdated = t.outdated || isFreed
+	return err
+}
+
+func isChanged(got replica.Locked) bool { return got != replica.Held }
+
+// watch waits for the writers of some keys, and returns in any order whether they have changed since the snapshot.
+func (w *table) watch(ctx context.Context, wanted []orderedKey) ([]replica.Locked, error) {
+	sortByGroup(wanted)
+	k := locker{w: w, purpose: rowlock.ToWatch}
+	for _, key := range wanted {
+		if err := k.add(ctx, key.list, key.shard, mvcc.Lock, key.isIndex, key.rowKey); err != nil {
+			return nil, err
+		}
+	}
+	err := k.flush(ctx)
+	return k.got, err
 }
 
 // KeyHolders appends the locators that the statement sees, as Conflicts does, but a later insert of
@@ -88,6 +176,13 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 	}
 	own, remote := &writebuf.Lookup{}, t.db.shared()
 	seek := t.statement().newProber(tbl.Storage(), remote)
+	// An index that was rebuilt after the snapshot has only later entries. Their rows tell whether they are too new.
+	isRebuilt := at >= 0 && w.entries.list[at].Since > t.readTS && t.db.knowsLockPurposes()
+	if isRebuilt {
+		if seek, err = w.newKeyProber(ctx, remote); err != nil {
+			return err
+		}
+	}
 	if len(rows) == 1 {
 		seek.Access = rowstore.One // the insert asks for the same key
 	}
@@ -154,8 +249,20 @@ func (t *Txn) keyHolders(ctx context.Context, tbl *schema.Table, index schema.Ta
 	if err := seek.Run(ctx); err != nil {
 		return err
 	}
-	err = w.conflicts(&seek, own, at >= 0, rows, locators, inClosed, dst)
-	return errors.Join(err, seek.Close())
+	from := dst.Len()
+	err = errors.Join(w.conflicts(&seek, own, at >= 0, rows, locators, inClosed, dst), seek.Close())
+	if err != nil || !isRebuilt {
+		return err
+	}
+	wanted, err := w.upsertKeys(ctx, index, rows, dst.Columns()[0], from)
+	if err != nil {
+		return err
+	}
+	got, err := w.watch(ctx, slices.DeleteFunc(wanted, func(k orderedKey) bool { return k.home != nil }))
+	if err == nil && slices.ContainsFunc(got, isChanged) {
+		err = t.overtaken(&ConflictError{Table: tbl})
+	}
+	return err
 }
 
 // lookUpOwn fills own from the writes that the statement sees, or with latest from all writes.

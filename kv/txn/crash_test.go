@@ -15,6 +15,7 @@ import (
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/storage/store"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -295,7 +296,7 @@ func (e *env) nextOfIndex(id schema.TableID, x schema.Index) error {
 	}
 	tx := e.db.Begin(ReadCommitted)
 	defer func() { _ = tx.Rollback(bg) }()
-	if err := tx.ChangeTableYielding(bg, id); err != nil {
+	if err := tx.ChangeTableYielding(bg, id, tablelock.Redefine); err != nil {
 		return err
 	}
 	next := e.catalog.Table(id).Clone()

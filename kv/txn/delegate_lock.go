@@ -10,7 +10,6 @@ import (
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/replication/route"
-	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -30,7 +29,7 @@ func (t *Txn) MayDelegateLock(f *Footprint) bool {
 	}
 	// The leader knows neither the transaction's writes nor its own descriptors.
 	storage := f.Storages[0]
-	if t.HasWritten(storage) && t.buffered.Bytes() > 0 || t.locks.Has(storage, tablelock.AccessExclusive) {
+	if t.HasWritten(storage) && t.buffered.Bytes() > 0 || t.isChanging(storage) {
 		return false
 	}
 	id := f.group(t.view)
@@ -41,7 +40,7 @@ func (t *Txn) MayDelegateLock(f *Footprint) bool {
 // the caller can run the plan itself, at the same snapshot. Any rows that the leader has locked stay locked.
 func (t *Txn) DelegateLock(ctx context.Context, f *Footprint, job []byte) ([]byte, error) {
 	// The table's lock keeps its shards in their group.
-	w, err := t.writes(ctx, f.Written[0])
+	w, err := t.locksRows(ctx, f.Written[0])
 	if err != nil {
 		return nil, err
 	}

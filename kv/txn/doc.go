@@ -128,8 +128,8 @@
 // therefore cause a conflict at commit, but not a lost update. A caller that depends on the locks
 // themselves checks Unlocked.
 //
-// Tables are locked in PostgreSQL's modes (package tablelock). Writing or locking rows takes RowExclusive,
-// and changing the descriptor takes AccessExclusive. If another transaction has held AccessExclusive
+// Tables are locked in PostgreSQL's modes (package tablelock). Locking rows takes RowShare, writing them
+// RowExclusive, and changing the descriptor a mode that AllowsChange. If another transaction has held such a mode
 // since a statement began, the statement's first write also counts as a conflict, because its plan
 // may be for an older definition of the table.
 //

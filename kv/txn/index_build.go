@@ -107,8 +107,8 @@ func (t *Txn) indexOwnRows(ctx context.Context, b *indexbuild.Build, isOwn func(
 		return err
 	}
 	w := t.table(b.Table, codec)
-	if t.tables[b.Table.Storage()] == nil { // later statements have to know that there are writes
-		w.undone = true
+	if old := t.tables[b.Table.Storage()]; old == nil || !old.isWritten { // later statements have to know that there are writes
+		w.undone, w.isWritten, w.lockedRows = true, true, old != nil && old.lockedRows
 		t.keepTable(w)
 	}
 	return b.WriteIn(ctx, indexTxn{Txn: t, w: w}, isOwn)

@@ -121,7 +121,7 @@ func (e *env) completeIndex(id schema.TableID, name string, derive Derive) error
 	if err := tx.CompleteIndex(bg, only, derive); err != nil {
 		return err
 	}
-	if err := tx.ChangeTableYielding(bg, id); err != nil {
+	if err := tx.ChangeTableYielding(bg, id, tablelock.Redefine); err != nil {
 		return err
 	}
 	x.State = schema.IndexReady

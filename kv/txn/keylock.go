@@ -8,6 +8,7 @@ import (
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -25,6 +26,13 @@ type KeyLock struct {
 	IsWritten bool
 	// IsPlanCurrent reports whether this node's catalog is still the one that the statement was planned with.
 	IsPlanCurrent func() bool
+}
+
+func (l *KeyLock) tableMode() tablelock.Mode {
+	if l.IsWritten {
+		return tablelock.RowExclusive
+	}
+	return tablelock.RowShare
 }
 
 // keyLocker is the state of such a statement. The next statement resets it, and so does RollbackTo.
@@ -96,7 +104,7 @@ func (k *keyLocker) open(ctx context.Context, s statement, lock *KeyLock, spec *
 
 // lock locks a row that the scan has found. The statement is outdated afterwards if the row has changed.
 func (k *keyLocker) lock(ctx context.Context, t *Txn, lock *KeyLock, locator []byte) (row located, err error) {
-	w, err := t.writes(ctx, lock.Table)
+	w, err := t.use(ctx, lock.Table, lock.tableMode())
 	if err != nil {
 		return row, err
 	}
@@ -104,7 +112,7 @@ func (k *keyLocker) lock(ctx context.Context, t *Txn, lock *KeyLock, locator []b
 		return row, err
 	}
 	w.lockedRows = w.lockedRows || !lock.IsWritten
-	l := locker{w: w, strength: lock.Strength, only: !lock.IsWritten, list: row.list}
+	l := locker{w: w, strength: lock.Strength, only: !lock.IsWritten, purpose: purposeOf(lock.IsWritten), list: row.list}
 	if k.ahead != nil && bytes.Equal(locator, k.ahead.locator) {
 		return row, l.record(lockAnswer{term: k.ahead.Term})
 	}

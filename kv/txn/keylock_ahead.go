@@ -15,7 +15,6 @@ import (
 	"github.com/dejaq/fasti/kv/storage/layout"
 	"github.com/dejaq/fasti/kv/txn/internal/localscan"
 	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
-	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -52,9 +51,7 @@ func (t *Txn) StatementByKey(ctx context.Context, lock *KeyLock, key []vector.Da
 	before := &Txn{db: t.db}
 	t.db.readers.pin(before, t)
 	defer t.db.readers.leave(before)
-	row, err := t.statement().beginWhileLocking(ctx, group, &remotescan.RowLock{
-		Txn: t.id, Rev: t.db.neededRev(), Locator: locator, Session: t.Session, Strength: lock.Strength, Timeout: t.Timeout, Level: t.lockLevel,
-	})
+	row, err := t.statement().beginWhileLocking(ctx, group, t.rowLock(locator, lock.Strength, lock.IsWritten))
 	if err == nil && row.TS > t.readTS {
 		// The row has changed since the timestamp. A later one also brings the metadata that its version needs.
 		err = t.Statement(ctx)
@@ -64,6 +61,15 @@ func (t *Txn) StatementByKey(ctx context.Context, lock *KeyLock, key []vector.Da
 		t.db.readers.pin(t, before) // a group refuses a check below its horizon
 	}
 	return err
+}
+
+// rowLock returns the request for the lock of one row.
+func (t *Txn) rowLock(locator []byte, s replica.Strength, isWritten bool) *remotescan.RowLock {
+	r := &remotescan.RowLock{Txn: t.id, Rev: t.db.neededRev(), Locator: locator, Session: t.Session, Strength: s, Timeout: t.Timeout, Level: t.lockLevel}
+	if t.db.knowsLockPurposes() {
+		r.Purpose, r.DeadlockTimeout = purposeOf(isWritten), t.DeadlockTimeout
+	}
+	return r
 }
 
 // rowToLock returns the group and the locator of a key's row, and locks the table. The group is nil if the
@@ -93,10 +99,10 @@ func (s statement) rowToLock(ctx context.Context, lock *KeyLock, key []vector.Da
 	// The table's lock must come before the row's, and keeps the row in its group. An ordinary statement does
 	// any waiting for it, because the holder will probably outdate the plan. It also queues behind a waiting
 	// ALTER TABLE or move, which a stream of these statements would otherwise starve.
-	if !t.locks.Has(tbl.Storage(), tablelock.RowExclusive) && db.tables.IsWanted(tbl.Storage(), tablelock.RowExclusive) {
+	if !t.locks.Has(tbl.Storage(), lock.tableMode()) && db.tables.IsWanted(tbl.Storage(), lock.tableMode()) {
 		return nil, nil
 	}
-	if t.lockTable(ctx, tbl.Storage(), tablelock.RowExclusive, t.level, t.lockWait(false)) != nil {
+	if t.lockTable(ctx, tbl.Storage(), lock.tableMode(), t.level, t.lockWait(false)) != nil {
 		return nil, nil
 	}
 	if !lock.IsPlanCurrent() || db.opts.Cluster.View().PlacementRev() != sn.View.PlacementRev() {

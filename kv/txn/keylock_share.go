@@ -11,7 +11,6 @@ import (
 	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
-	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -23,7 +22,7 @@ import (
 func (t *Txn) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Datum) (isLocked bool, err error) {
 	storage := tbl.Storage()
 	// The leader knows neither the deletes nor the DDL of this transaction, so it could find a row that is gone.
-	if w := t.tables[storage]; w != nil && w.removedRows || t.locks.Has(storage, tablelock.AccessExclusive) || t.isBarred(storage) {
+	if w := t.tables[storage]; w != nil && w.removedRows || t.isChanging(storage) || t.isBarred(storage) {
 		return false, nil
 	}
 	if t.mayRetreat() {
@@ -39,7 +38,7 @@ func (t *Txn) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Da
 	if group == nil {
 		return false, nil
 	}
-	w, err := t.writes(ctx, tbl)
+	w, err := t.locksRows(ctx, tbl)
 	if err != nil {
 		return false, err
 	}
@@ -48,9 +47,7 @@ func (t *Txn) TryLockKey(ctx context.Context, tbl *schema.Table, key []vector.Da
 	}
 	w.lockedRows = true
 	t.lockedIn(group) // the group must be unlocked whatever becomes of the request
-	row, err := t.lockRow(ctx, group, &remotescan.RowLock{
-		Txn: t.id, Rev: t.db.neededRev(), Locator: locator, Session: t.Session, Strength: replica.KeyShare, Timeout: t.Timeout, Level: t.lockLevel,
-	})
+	row, err := t.lockRow(ctx, group, t.rowLock(locator, replica.KeyShare, false))
 	switch {
 	case errors.Is(err, replica.ErrTooManyLocks), errors.Is(err, replica.ErrLocksLost), errors.Is(err, ErrLost):
 		return false, nil // a statement knows what to do about these, such as following a shard that is moving

@@ -13,9 +13,11 @@ import (
 	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/kv/storage/layout"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/kv/storage/rowlock"
 	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/kv/txn/internal/writebuf"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -34,6 +36,8 @@ type Locking struct {
 	Keys KeyTiming
 	// Timeout bounds each wait for a lock; 0 is for ever.
 	Timeout time.Duration
+	// DeadlockTimeout is how long a wait for a lock lasts before it looks for a deadlock; 0 is the default.
+	DeadlockTimeout time.Duration
 	// GiveWay is that of tablelock.Holder. It must be set before the first table is locked.
 	GiveWay func()
 	// Advisory has the session's advisory locks, or is nil. Commit fails if they have been lost.
@@ -61,7 +65,7 @@ type lockedGroup struct {
 // under RepeatableRead, a *ConflictError. Under ReadCommitted a row that has changed
 // makes the statement Outdated.
 func (t *Txn) Lock(ctx context.Context, tbl *schema.Table, locators *vector.Vector, rows vector.Rows, s replica.Strength, wait replica.Wait, held []uint16) ([]uint16, error) {
-	w, err := t.writes(ctx, tbl)
+	w, err := t.locksRows(ctx, tbl)
 	if err != nil {
 		return held, err
 	}
@@ -95,7 +99,7 @@ func (t *Txn) Lock(ctx context.Context, tbl *schema.Table, locators *vector.Vect
 // If the rows are in one group, its leader chooses among them. Otherwise workers that have read the
 // same candidates would all ask for the same first rows, and all but one would have to ask again.
 func (t *Txn) LockFirst(ctx context.Context, tbl *schema.Table, locators *vector.Vector, rows []uint16, s replica.Strength, limit int, held []uint16) (_ []uint16, tried int, err error) {
-	w, err := t.writes(ctx, tbl)
+	w, err := t.locksRows(ctx, tbl)
 	if err != nil {
 		return held, 0, err
 	}
@@ -207,6 +211,7 @@ func flushAll(ctx context.Context, groups []*locker) (err error) {
 type locker struct {
 	w        *table
 	strength replica.Strength
+	purpose  rowlock.Purpose
 	wait     replica.Wait
 	only     bool // nothing is changed: then a row that is gone is told as a changed one
 	brief    bool // as replica.LockRequest has it
@@ -252,8 +257,23 @@ func (k *locker) flush(ctx context.Context) error {
 	if k.keys.Len() == 0 {
 		return nil
 	}
+	if k.purpose == rowlock.ToWatch {
+		return k.endRequest(k.send(ctx))
+	}
 	k.w.t.lockedIn(k.list.Group) // the group must be unlocked whatever becomes of the request
 	return k.record(k.send(ctx))
+}
+
+// knowsLockPurposes reports whether all leaders understand the Purpose and the DeadlockTimeout of a request.
+func (db *DB) knowsLockPurposes() bool {
+	return !db.shared() || db.opts.Cluster.View().Level() >= cluster.LevelLockPurposes
+}
+
+func purposeOf(isWritten bool) rowlock.Purpose {
+	if isWritten {
+		return rowlock.ToWrite
+	}
+	return rowlock.ToHold
 }
 
 // lockAnswer is the outcome of a locker's request. Its results are those of locker.got after from.
@@ -274,6 +294,9 @@ func (k *locker) send(ctx context.Context) lockAnswer {
 	r := replica.LockRequest{
 		Txn: t.id, Session: t.Session, Strength: k.strength, Wait: k.wait, Limit: k.limit, Timeout: t.Timeout, Level: t.lockLevel, Brief: k.brief, Keys: k.keys.Bytes(),
 	}
+	if t.db.knowsLockPurposes() {
+		r.Purpose, r.DeadlockTimeout = k.purpose, t.DeadlockTimeout
+	}
 	if a.mayRetreat = k.wait == replica.WaitForLock && t.mayRetreat(); a.mayRetreat {
 		r.Timeout = restartPatience
 	}
@@ -282,9 +305,21 @@ func (k *locker) send(ctx context.Context) lockAnswer {
 	return a
 }
 
+// endRequest returns the error of a request, and prepares for the next.
+func (k *locker) endRequest(a lockAnswer) error {
+	if a.mayRetreat && errors.Is(a.err, replica.ErrLockTimeout) {
+		return k.w.t.retreat()
+	}
+	if a.err != nil {
+		return k.w.lockError(a.err)
+	}
+	k.keys.Reset()
+	return nil
+}
+
 // record notes in the transaction what a request has locked.
 func (k *locker) record(a lockAnswer) error {
-	t, from, term, err := k.w.t, a.from, a.term, a.err
+	t, from, term := k.w.t, a.from, a.term
 	at := t.lockedIn(k.list.Group)
 	// A consumer that has found all rows taken has nothing to lose when the leader changes.
 	hasNoLock := at.term == 0 && a.isEmptyHanded
@@ -293,16 +328,12 @@ func (k *locker) record(a lockAnswer) error {
 	}
 	// A change of a key that other rows refer to takes a stronger lock than its write would.
 	at.unwritten = at.unwritten || k.only || k.brief || k.w.tbl != nil && k.w.tbl.MayBeReferenced()
-	if err == nil && at.term != term && !hasNoLock {
-		err = replica.ErrLocksLost
+	if a.err == nil && at.term != term && !hasNoLock {
+		a.err = replica.ErrLocksLost
 	}
-	if a.mayRetreat && errors.Is(err, replica.ErrLockTimeout) {
-		return t.retreat()
+	if err := k.endRequest(a); err != nil {
+		return err
 	}
-	if err != nil {
-		return k.w.lockError(err)
-	}
-	k.keys.Reset()
 	t.statementLocks.spent += len(k.got) - from
 	if k.wait == replica.SkipLocked {
 		return nil
@@ -359,7 +390,7 @@ func (t *Txn) Unlocked() bool { return t.unlocked }
 // It reports whether they can be: after a change by others they are only locked, since
 // the statement will begin again.
 func (w *table) lockWritten(ctx context.Context, locators *vector.Vector, rows []uint16, s replica.Strength) (ok bool, err error) {
-	k := locker{w: w, strength: s}
+	k := locker{w: w, strength: s, purpose: rowlock.ToWrite}
 	var at located
 	for i := 0; i < len(rows) && err == nil; i++ {
 		if at, err = w.locate(locators.Bytes(int(rows[i])), &at); err == nil {
@@ -448,6 +479,10 @@ func (t *Txn) insertsLocked(n int) bool {
 // have seen had it begun later. A transaction that locks early begins it again.
 func (t *Txn) overtaken(e *ConflictError) error {
 	t.outdated = t.outdated || t.Early && t.isolation == ReadCommitted
+	// ON CONFLICT DO NOTHING is going to skip the key, and must not keep the lock that it has waited for.
+	if s := &t.statementLocks; t.outdated && s.skipsConflicts && t.mayGiveLocksBack() {
+		s.mustRetreat = true
+	}
 	return e
 }
 

@@ -43,6 +43,8 @@ type statementLocks struct {
 	// attempt may hold locks out of order, and mustRetreat that it has waited for another in vain.
 	isRestarting, isOutOfOrder, mustRetreat bool
 	hasRetreated                            bool
+	// skipsConflicts says that the statement has ON CONFLICT DO NOTHING.
+	skipsConflicts bool
 }
 
 // beginStatementLocks tells the locks of a new statement from those of the earlier ones.
@@ -84,12 +86,16 @@ func (t *Txn) MayLockOutOfOrder() bool {
 	return !s.hasRetreated
 }
 
-// mayRetreat reports whether the statement should give back its locks instead of waiting for long. A cursor
-// rules that out, because a function of the statement may have fetched rows that have to stay locked.
+// mayRetreat reports whether the statement should give back its locks instead of waiting for long.
 func (t *Txn) mayRetreat() bool {
+	return t.statementLocks.isOutOfOrder && t.mayGiveLocksBack() && (t.Timeout == 0 || t.Timeout > restartPatience)
+}
+
+// mayGiveLocksBack reports whether the statement can restart without its locks. A cursor rules that out,
+// because a function of the statement may have fetched rows that have to stay locked.
+func (t *Txn) mayGiveLocksBack() bool {
 	s := &t.statementLocks
-	return s.isOutOfOrder && !s.isMixed && s.spent < retreatBudget && t.nesting.cursors == 0 &&
-		(t.Timeout == 0 || t.Timeout > restartPatience)
+	return !s.isMixed && s.spent < retreatBudget && t.nesting.cursors == 0
 }
 
 // retreat returns the error that restarts the statement without its locks.
@@ -106,16 +112,16 @@ type orderedKey struct {
 	isIndex bool
 }
 
-// upsertKeys returns what the loaded rows of an upsert lock: the conflicting row if there is one and
-// locksRows is set, or else the new key in an index. found has the results of Conflicts, from first on.
-func (w *table) upsertKeys(ctx context.Context, index schema.TableID, rows []uint16, found *vector.Vector, first int, locksRows bool) (wanted []orderedKey, err error) {
+// upsertKeys returns what the loaded rows of an upsert lock: the conflicting row if there is one, or else
+// the new key in an index. found has the results of Conflicts, from first on. It is nil if all keys are wanted.
+func (w *table) upsertKeys(ctx context.Context, index schema.TableID, rows []uint16, found *vector.Vector, first int) (wanted []orderedKey, err error) {
 	at := slices.IndexFunc(w.entries.list, func(x indexkey.Index) bool { return x.ID == index })
 	var row located
 	unresolved := map[*target]bool{}
 	var unknown []*target
 	for i, r := range rows {
-		if !found.IsNull(first + i) {
-			if locator := found.Bytes(first + i); locksRows && len(locator) > 0 {
+		if found != nil && !found.IsNull(first+i) {
+			if locator := found.Bytes(first + i); len(locator) > 0 {
 				if row, err = w.locateToLock(locator, &row); err != nil {
 					return nil, err
 				}
@@ -172,7 +178,7 @@ func (w *table) lockInOrder(ctx context.Context, wanted []orderedKey, s replica.
 	if slices.ContainsFunc(wanted, func(k orderedKey) bool { return k.list != wanted[0].list }) {
 		if from, ok := t.nextLockLevel(); ok {
 			byGroup := slices.Clone(wanted)
-			slices.SortStableFunc(byGroup, func(a, b orderedKey) int { return int(a.list.Group.ID()) - int(b.list.Group.ID()) })
+			sortByGroup(byGroup)
 			err := w.lockKeys(ctx, byGroup, s, replica.NoWait)
 			if _, isLocked := errors.AsType[*LockedError](err); !isLocked {
 				return err
@@ -181,6 +187,10 @@ func (w *table) lockInOrder(ctx context.Context, wanted []orderedKey, s replica.
 		}
 	}
 	return w.lockKeys(ctx, wanted, s, replica.WaitForLock)
+}
+
+func sortByGroup(keys []orderedKey) {
+	slices.SortStableFunc(keys, func(a, b orderedKey) int { return int(a.list.Group.ID()) - int(b.list.Group.ID()) })
 }
 
 func (w *table) lockKeys(ctx context.Context, wanted []orderedKey, s replica.Strength, wait replica.Wait) error {

@@ -16,9 +16,9 @@ import (
 
 const methodOldestBlocker = "table.oldest-blocker"
 
-// ChangeTableYielding is ChangeTable for a statement that must not hold writers up for long. It waits
-// as long as ChangeTable, but leaves the lock's queue again and again.
-func (t *Txn) ChangeTableYielding(ctx context.Context, storage schema.TableID) error {
+// ChangeTableYielding is ChangeTableIn for a statement that must not hold writers up for long. It waits
+// just as long, but leaves the lock's queue again and again.
+func (t *Txn) ChangeTableYielding(ctx context.Context, storage schema.TableID, m tablelock.Mode) error {
 	if t.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, t.Timeout, replica.ErrLockTimeout)
@@ -28,11 +28,11 @@ func (t *Txn) ChangeTableYielding(ctx context.Context, storage schema.TableID) e
 		if err := t.usable(); err != nil {
 			return err
 		}
-		return t.lockTable(ctx, storage, tablelock.AccessExclusive, t.level, wait)
+		return t.lockTable(ctx, storage, m, t.level, wait)
 	}); err != nil {
 		return err
 	}
-	return t.ChangeTable(ctx, storage)
+	return t.ChangeTableIn(ctx, storage, m)
 }
 
 // LockForUpkeep is LockTable for work that can be tried again later. It looks for a quiet moment for the

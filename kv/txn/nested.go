@@ -180,10 +180,13 @@ func (n *nesting) noteChanges(locators *vector.Vector, rows []uint16, deleting b
 // Nest is Begin for an inner statement. The returned function gives Undo back to the outer one.
 func (a *Advisory) Nest() (resume func()) {
 	a.mu.Lock()
-	outer := a.before
+	outer, holdsBack := a.before, a.floor != nil
 	a.mu.Unlock()
 	a.Begin()
 	return func() {
+		if !holdsBack {
+			a.End()
+		}
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.before = outer

@@ -111,7 +111,7 @@ func (t *Txn) FetchSome(ctx context.Context, tbl *schema.Table, columns []int, l
 }
 
 func (t *Txn) fetch(ctx context.Context, tbl *schema.Table, columns []int, locators *vector.Vector, sel []uint16, dst *vector.Builder, all bool) (int, error) {
-	w, err := t.writes(ctx, tbl)
+	w, err := t.locksRows(ctx, tbl)
 	if err != nil {
 		return 0, err
 	}

@@ -81,7 +81,7 @@ func (s statement) Point(storage schema.TableID) read.Point {
 	}
 	return read.Point{
 		Txn: t.id, At: t.readTS, Present: t.present, Rev: max(rev, placement), Placement: placement, Storage: storage,
-		Locked: t.guarded || t.locks.Has(storage, tablelock.AccessShare), Past: t.past, Vouched: s.vouched(),
+		Locked: t.guarded || t.locks.Has(storage, tablelock.RowShare) || t.locks.Has(storage, tablelock.AccessShare), Past: t.past, Vouched: s.vouched(),
 		HoldsTables: t.scope != nil,
 	}
 }

@@ -369,6 +369,8 @@ type table struct {
 	// arbiters are the unique indexes, 0 the primary key, that the statement asks for
 	// Conflicts before it inserts; everArbiter those that one of the transaction did.
 	arbiters, everArbiter map[schema.TableID]bool
+	// isWritten is false while the transaction only locks rows. Others may then Redefine the table.
+	isWritten bool
 	// undone: the table may be another one since a RollbackTo.
 	undone bool
 	// inserting: the rows being stored are new to the table, not moved in it.
@@ -394,6 +396,15 @@ type table struct {
 // writes returns the state of a table that the current statement writes, locking the
 // table the first time.
 func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
+	return t.use(ctx, tbl, tablelock.RowExclusive)
+}
+
+// locksRows is writes for a table whose rows the statement only locks.
+func (t *Txn) locksRows(ctx context.Context, tbl *schema.Table) (*table, error) {
+	return t.use(ctx, tbl, tablelock.RowShare)
+}
+
+func (t *Txn) use(ctx context.Context, tbl *schema.Table, m tablelock.Mode) (*table, error) {
 	if err := t.usable(); err != nil {
 		return nil, err
 	}
@@ -415,14 +426,16 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 	}
 	t.nesting.noteWriter(tbl.Storage())
 	w := t.tables[tbl.Storage()]
+	isWrite := m == tablelock.RowExclusive
 	switch {
 	case w == nil || w.undone:
+	case !w.isWritten && (isWrite || w.tbl.Version != tbl.Version):
 	case w.tbl == tbl:
 		return w, nil
 	case w.tbl.Version == tbl.Version:
 		w.tbl = tbl
 		return w, nil
-	case !t.locks.Has(tbl.Storage(), tablelock.AccessExclusive):
+	case !t.isChanging(tbl.Storage()):
 		// Somebody else has changed the table: rows of two descriptors do not commit together.
 		return nil, ErrTableGone
 	}
@@ -430,7 +443,7 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 		if t.db.opts.Cluster.View().IsUnverified(tbl.Storage()) {
 			return nil, &UnverifiedError{tbl}
 		}
-		err := t.lockTable(ctx, tbl.Storage(), tablelock.RowExclusive, t.level, t.lockWait(true))
+		err := t.lockTable(ctx, tbl.Storage(), m, t.level, t.lockWait(true))
 		if err == nil && t.db.tables.Changed.Since(tbl.Storage(), t.changes) {
 			err = ErrTableGone
 		}
@@ -442,14 +455,19 @@ func (t *Txn) writes(ctx context.Context, tbl *schema.Table) (*table, error) {
 	if err := t.statement().followMoves(ctx); err != nil {
 		return nil, err
 	}
+	if w != nil && !w.undone && w.tbl.Version == tbl.Version { // it has only locked rows so far
+		w.tbl, w.isWritten = tbl, true
+		return w, nil
+	}
 	codec, err := t.db.codec(tbl)
 	if err != nil {
 		return nil, err
 	}
 	n := t.table(tbl, codec)
-	if w != nil { // the transaction has changed the table itself, or undone that
-		n.version, n.everArbiter, n.lockedRows, n.times = w.version, w.everArbiter, w.lockedRows, w.times
-		n.removedRows = w.removedRows
+	n.isWritten, n.lockedRows = isWrite, w != nil && w.lockedRows
+	if w != nil && w.isWritten { // the transaction has changed the table itself, or undone that
+		n.version, n.everArbiter, n.times = w.version, w.everArbiter, w.times
+		n.isWritten, n.removedRows = true, w.removedRows
 		n.inheritKeys(w)
 	}
 	t.keepTable(n)
@@ -472,7 +490,7 @@ func (w *table) inheritKeys(old *table) {
 // keepTable makes w the state of its table.
 func (t *Txn) keepTable(w *table) {
 	id := w.tbl.Storage()
-	if t.tables[id] == nil && t.locks.Has(id, tablelock.AccessExclusive) {
+	if old := t.tables[id]; (old == nil || !old.isWritten) && t.isChanging(id) {
 		if committed := t.db.opts.Table(id); committed != nil { // RollbackTo may take the transaction's own change back
 			w.version = committed.Version
 		}
@@ -483,12 +501,22 @@ func (t *Txn) keepTable(w *table) {
 	t.tables[id] = w
 }
 
+// isChanging reports whether the transaction has the lock that a change of a table needs.
+func (t *Txn) isChanging(storage schema.TableID) bool {
+	return t.locks.Has(storage, tablelock.RedefineParent)
+}
+
 // ChangeTable takes a storage in AccessExclusive, which has to come before a change of the
 // table: those that have written it have ended when it returns, and the transaction may then
 // write its rows under both descriptors. Errors are those of LockTable, and ErrConflict if
 // the transaction keeps a snapshot that does not show all rows.
 func (t *Txn) ChangeTable(ctx context.Context, storage schema.TableID) error {
-	err := t.LockTable(ctx, storage, tablelock.AccessExclusive, true)
+	return t.ChangeTableIn(ctx, storage, tablelock.AccessExclusive)
+}
+
+// ChangeTableIn is ChangeTable in a mode that AllowsChange.
+func (t *Txn) ChangeTableIn(ctx context.Context, storage schema.TableID, m tablelock.Mode) error {
+	err := t.LockTable(ctx, storage, m, true)
 	if tbl := t.db.opts.Table(storage); err == nil && tbl != nil {
 		for i := range tbl.Indexes {
 			t.indexes = append(t.indexes, cleanup.Index{Storage: storage, ID: tbl.Indexes[i].ID})
@@ -543,9 +571,9 @@ func (t *Txn) LockKeptTable(ctx context.Context, storage schema.TableID, wait bo
 	return t.lockTable(ctx, storage, tablelock.AccessExclusive, t.level, t.lockWait(wait))
 }
 
-// UnlockRead releases the weak locks of a storage early, unless the transaction may have written it.
+// UnlockRead releases the weak locks of a storage early, unless the transaction may have locked or written its rows.
 func (t *Txn) UnlockRead(storage schema.TableID) {
-	if t.locks.Has(storage, tablelock.RowExclusive) {
+	if t.locks.Has(storage, tablelock.RowShare) {
 		return
 	}
 	t.db.unlockTables(&t.locks, func(h tablelock.Held) bool { return h.Storage == storage && !h.ClusterWide })
@@ -564,15 +592,21 @@ func (t *Txn) lockTable(ctx context.Context, storage schema.TableID, m tablelock
 	if t.isBarred(storage) {
 		return errUndecided
 	}
-	if t.locks.Session == 0 {
-		t.locks.Session, t.locks.GiveWay = t.Session.Or(t.id), t.GiveWay
-	}
-	err := t.db.lockEverywhere(ctx, &t.locks, storage, m, level, wait)
+	err := t.db.lockEverywhere(ctx, t.holder(), storage, m, level, wait)
 	if err == nil && t.db.Leaders.Gone.Has(storage) {
 		t.db.unlockTables(&t.locks, func(h tablelock.Held) bool { return h.Storage == storage })
 		err = ErrTableGone
 	}
 	return err
+}
+
+// holder returns the holder of the transaction's table locks, ready for a request.
+func (t *Txn) holder() *tablelock.Holder {
+	if t.locks.Session == 0 {
+		t.locks.Session, t.locks.GiveWay = t.Session.Or(t.id), t.GiveWay
+	}
+	t.locks.DeadlockTimeout = t.DeadlockTimeout
+	return &t.locks
 }
 
 // Own takes a storage that the transaction makes and nobody else knows. It has it to its
@@ -629,7 +663,8 @@ func (t *Txn) RollbackTo(m Mark) error {
 		if !w.entries.own.rollBack(m.level) {
 			w.entries.stale = true
 		}
-		if w.undone = t.locks.Has(id, tablelock.RowExclusive); !w.undone {
+		w.isWritten = w.isWritten && t.locks.Has(id, tablelock.RowExclusive)
+		if w.undone = t.locks.Has(id, tablelock.RowShare); !w.undone {
 			delete(t.tables, id) // all that it has was written since
 		}
 	}
@@ -688,3 +723,6 @@ func (t *Txn) end() {
 
 // HasWritten reports whether the transaction may have written a storage.
 func (t *Txn) HasWritten(storage schema.TableID) bool { return t.tables[storage] != nil }
+
+// HasWrites reports whether the transaction has written any row.
+func (t *Txn) HasWrites() bool { return t.buffered.Bytes() > 0 }

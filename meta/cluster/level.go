@@ -26,6 +26,9 @@ const (
 	// PreviousLevel is the MaxLevel of the previous release. A node that holds the level founds a cluster there.
 	PreviousLevel = 15
 
+	// LevelLockPurposes lets a request for row locks carry a purpose and a deadlock timeout. An earlier release would refuse it.
+	LevelLockPurposes = 16
+
 	// LevelLagMarks lets a node ask the oracle for the timestamp of a time. An earlier release lacks the call.
 	LevelLagMarks = 15
 

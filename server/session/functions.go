@@ -113,6 +113,7 @@ func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (v
 			ok, err := a.Lock(q.Go, t, key, shared, replica.SkipLocked, 0)
 			return vector.BoolDatum(ok), err
 		}
+		a.SetDeadlockTimeout(f.s.runner.Vars.Values().DeadlockTimeout)
 		_, err := a.Lock(q.Go, t, key, shared, replica.WaitForLock, f.s.runner.Vars.Values().LockTimeout)
 		return none, q.Explain(err)
 	}

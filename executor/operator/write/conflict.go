@@ -30,6 +30,7 @@ type Conflict struct {
 	q           *op.Context
 	account     *op.Account
 	sel         []uint16
+	skipped     []uint16 // the rows that DO NOTHING drops for one arbiter
 	dense       vector.Window
 	out         vector.Batch
 
@@ -198,7 +199,11 @@ func (c *Conflict) Next() (*vector.Batch, error) {
 		if err := c.constraints.verify(c.q, b.Cols[:len(c.node.Table.Columns)], b.Rows()); err != nil {
 			return nil, c.q.Explain(err)
 		}
-		if err := c.ask(b); err != nil {
+		derived, err := c.derive.Derive(c.q, b)
+		if err == nil {
+			err = c.ask(derived)
+		}
+		if err != nil {
 			return nil, c.q.Explain(err)
 		}
 		if c.node.Update {
@@ -210,6 +215,9 @@ func (c *Conflict) Next() (*vector.Batch, error) {
 				c.sel = append(c.sel, uint16(i))
 			}
 		}
+		if err := c.awaitOthers(derived); err != nil {
+			return nil, c.q.Explain(Error(err, c.q.Values))
+		}
 		if len(c.sel) > 0 {
 			c.out = vector.Batch{Len: b.Len, Sel: c.sel, Cols: b.Cols}
 			return &c.out, nil
@@ -217,12 +225,8 @@ func (c *Conflict) Next() (*vector.Batch, error) {
 	}
 }
 
-// ask finds out about the keys of a batch.
+// ask finds out about the keys of a batch, which has its derived columns.
 func (c *Conflict) ask(b *vector.Batch) error {
-	b, err := c.derive.Derive(c.q, b)
-	if err != nil {
-		return err
-	}
 	used, seesAllWrites := int64(0), c.store.WrittenByFunction(c.node.Table)
 	for i := range c.arbiters {
 		a := &c.arbiters[i]
@@ -265,7 +269,40 @@ func (c *Conflict) ask(b *vector.Batch) error {
 // orderedStore is a Store that locks the keys of an upsert in the order of its rows; see txn.Txn.ConflictsForUpdate.
 type orderedStore interface {
 	ConflictsForUpdate(ctx context.Context, t *schema.Table, index schema.TableID, b *vector.Batch, s replica.Strength, dst *vector.Builder) error
+	LockNewKeys(ctx context.Context, t *schema.Table, indexes []schema.TableID, b *vector.Batch) error
+	AwaitKeyHolders(ctx context.Context, t *schema.Table, index schema.TableID, b *vector.Batch, holders *vector.Vector) error
 	MayLockOutOfOrder() bool
+}
+
+// awaitOthers does the waiting of DO NOTHING, when all arbiters have judged a batch. It waits for the
+// transactions that are changing the rows in the way, and locks only the keys of the rows that are inserted.
+func (c *Conflict) awaitOthers(b *vector.Batch) error {
+	s, ok := c.store.(orderedStore)
+	if !ok {
+		return nil
+	}
+	for i := range c.arbiters {
+		a := &c.arbiters[i]
+		c.skipped = c.skipped[:0]
+		for r, isBlocked := range a.blocked {
+			// One row in the way is enough. If it goes, the statement restarts and finds the next.
+			if isBlocked && !slices.ContainsFunc(c.arbiters[:i], func(earlier arbiter) bool { return earlier.blocked[r] }) {
+				c.skipped = append(c.skipped, uint16(r))
+			}
+		}
+		if len(c.skipped) == 0 {
+			continue
+		}
+		c.out = vector.Batch{Len: b.Len, Sel: c.skipped, Cols: b.Cols}
+		if err := s.AwaitKeyHolders(c.q.Go, c.node.Table, a.index, &c.out, a.in.Columns()[0]); err != nil {
+			return err
+		}
+	}
+	if len(c.sel) == 0 {
+		return nil
+	}
+	c.out = vector.Batch{Len: b.Len, Sel: c.sel, Cols: b.Cols}
+	return s.LockNewKeys(c.q.Go, c.node.Table, c.node.Arbiters, &c.out)
 }
 
 // lookUp finds the rows that hold an arbiter's keys.

@@ -33,16 +33,19 @@ type LockRequest struct {
 	Txn      TxnID
 	Session  SessionID
 	Strength Strength
+	Purpose  rowlock.Purpose
 	Wait     Wait
 	// Limit, if not 0, ends a request with SkipLocked when so many keys are Held. The answer
 	// then leaves the remaining keys out.
 	Limit int
 	// Timeout bounds the wait for each key; 0 is for ever.
 	Timeout time.Duration
+	// DeadlockTimeout is how long a wait lasts before it looks for a deadlock; 0 is Options.DeadlockTimeout.
+	DeadlockTimeout time.Duration
 	// Level is what Unlock refers to. It never falls but by Unlock.
 	Level uint32
 	// Apart: the lock counts beside others that the transaction has on the key with another
-	// strength or level, which may be unlocked before it.
+	// strength or level, which may be unlocked before it. Such a request never passes a waiter.
 	Apart bool
 	// Brief: the transaction waits for nobody until it ends, which is soon. Others who would skip its
 	// locks or fail for them wait instead, so that they do not notice it. It is so in all its requests or in none.
@@ -51,6 +54,8 @@ type LockRequest struct {
 	// only those of the kind Lock are looked up.
 	Keys []byte
 }
+
+func (r *LockRequest) waitsBriefly() bool { return r.Timeout > 0 && r.Timeout <= BriefWait }
 
 // Locked is what became of a key of a LockRequest.
 type Locked uint8
@@ -79,7 +84,7 @@ func (g *Group) Lock(ctx context.Context, r *LockRequest, dst []Locked) ([]Locke
 	if err != nil {
 		return dst, 0, err
 	}
-	o := &rowlock.Owner{Txn: r.Txn, Session: r.Session.Or(r.Txn), Strength: r.Strength, Lasting: true, Level: r.Level}
+	o := &rowlock.Owner{Txn: r.Txn, Session: r.Session.Or(r.Txn), Strength: r.Strength, Purpose: r.Purpose, KeepsOrder: r.Apart, Lasting: true, Level: r.Level}
 	if r.Brief {
 		o.Brief = make(chan struct{})
 	}
@@ -116,6 +121,9 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 	mu.Lock()
 	defer mu.Unlock()
 	t := l.locks
+	if o.Purpose == rowlock.ToWatch {
+		return true, l.awaitWriters(ctx, o, h, r)
+	}
 	if t.Reuse(o, h, r.Apart) {
 		return true, nil
 	}
@@ -177,12 +185,12 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 			if w = t.Enqueue(o, h); waitBegan.IsZero() {
 				waitBegan = l.g.waitCounter().Begin()
 			}
-			w.IsBrief = r.Timeout > 0 && r.Timeout <= BriefWait
+			w.IsBrief = r.waitsBriefly()
 		default:
 			w.Again()
 		}
 		mu.Unlock()
-		err := l.await(ctx, w, r.Timeout)
+		err := l.await(ctx, w, r.Timeout, r.DeadlockTimeout)
 		mu.Lock()
 		if err != nil {
 			t.Leave(w)
@@ -190,6 +198,22 @@ func (l *leader) lockKey(ctx context.Context, o *rowlock.Owner, h uint64, r *Loc
 		}
 	}
 	return false, ErrNotLeader
+}
+
+// awaitWriters is lockKey for a watcher; mu is held. One moment without a writer is enough, so the
+// watcher does not look again after its turn, when the next writer of a busy row may have come.
+func (l *leader) awaitWriters(ctx context.Context, o *rowlock.Owner, h uint64, r *LockRequest) error {
+	if l.locks.Free(o, h, nil) {
+		return nil
+	}
+	defer l.g.waitCounter().End(l.g.waitCounter().Begin())
+	w := l.locks.Enqueue(o, h)
+	w.IsBrief = r.waitsBriefly()
+	l.g.m.mu.Unlock()
+	err := l.await(ctx, w, r.Timeout, r.DeadlockTimeout)
+	l.g.m.mu.Lock()
+	l.locks.Leave(w)
+	return err
 }
 
 // giveBackKey releases a key if the request of o has just taken it.
@@ -269,7 +293,7 @@ func (l *leader) lock(ctx context.Context, o *rowlock.Owner, r *Write) error {
 			waitBegan = l.g.waitCounter().Begin()
 		}
 		mu.Unlock()
-		err := l.await(ctx, w, r.LockTimeout)
+		err := l.await(ctx, w, r.LockTimeout, 0)
 		mu.Lock()
 		if err != nil {
 			l.locks.Leave(w)
@@ -279,8 +303,9 @@ func (l *leader) lock(ctx context.Context, o *rowlock.Owner, r *Write) error {
 }
 
 // await waits for w's turn. After each Options.DeadlockTimeout it asks for the fate of
-// a prepared transaction that stands in the way, and looks for a circle.
-func (l *leader) await(ctx context.Context, w *rowlock.Waiter, timeout time.Duration) error {
+// a prepared transaction that stands in the way, and looks for a circle. If searchAfter is
+// not 0, the first search comes after that time instead.
+func (l *leader) await(ctx context.Context, w *rowlock.Waiter, timeout, searchAfter time.Duration) error {
 	// A cancelled request that went on waiting could be granted the lock, and would block others until
 	// the sweeper finds that its transaction has ended.
 	wire.WatchCaller(ctx)
@@ -297,6 +322,10 @@ func (l *leader) await(ctx context.Context, w *rowlock.Waiter, timeout time.Dura
 	if !w.Owner.Lasting {
 		// Two that are prepared in several groups at once meet in a circle easily.
 		first /= 50
+	}
+	searchAt := time.Now().Add(searchAfter)
+	if searchAfter > 0 {
+		first = min(first, searchAfter)
 	}
 	check := time.NewTimer(first)
 	defer check.Stop()
@@ -317,6 +346,10 @@ func (l *leader) await(ctx context.Context, w *rowlock.Waiter, timeout time.Dura
 			if err := l.push(ctx, p, mvcc.MaxTimestamp, false); err != nil {
 				return err
 			}
+		}
+		if left := time.Until(searchAt); left > 0 {
+			check.Reset(min(left, l.g.h.opts.DeadlockTimeout))
+			continue
 		}
 		if err := l.g.h.deadlock(ctx, l, w); err != nil {
 			return err

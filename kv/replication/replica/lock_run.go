@@ -78,7 +78,9 @@ func (x *lockRun) lockRound(ctx context.Context) (isLast bool, err error) {
 			return false, err
 		case ok:
 			x.got, x.held = append(x.got, Held), x.held+1
-			x.reporter.report(&it.Write)
+			if x.r.Purpose != rowlock.ToWatch {
+				x.reporter.report(&it.Write)
+			}
 		default:
 			x.got = append(x.got, Skipped)
 		}

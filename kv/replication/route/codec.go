@@ -7,6 +7,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/replication/replica"
+	"github.com/dejaq/fasti/kv/storage/rowlock"
 	"github.com/dejaq/fasti/kv/storage/store"
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -180,6 +181,24 @@ func writeLock(w *wire.Writer, x *replica.LockRequest) {
 	w.Bool(x.Apart)
 	w.Bool(x.Brief)
 	w.Bytes(x.Keys)
+	WriteLockPurpose(w, x.Purpose, x.DeadlockTimeout)
+}
+
+// WriteLockPurpose ends a request for locks. It writes nothing for the zero values, which are the only ones
+// below cluster.LevelLockPurposes.
+func WriteLockPurpose(w *wire.Writer, p rowlock.Purpose, deadlockTimeout time.Duration) {
+	if p != rowlock.ToHold || deadlockTimeout != 0 {
+		w.Uint(uint64(p))
+		w.Int(int64(deadlockTimeout))
+	}
+}
+
+// ReadLockPurpose reads what WriteLockPurpose has written.
+func ReadLockPurpose(r *wire.Reader) (p rowlock.Purpose, deadlockTimeout time.Duration) {
+	if !r.HasMore() {
+		return rowlock.ToHold, 0
+	}
+	return rowlock.Purpose(r.UintMax(uint64(rowlock.ToWatch))), time.Duration(r.Int())
 }
 
 func readLock(r *wire.Reader) *replica.LockRequest {
@@ -191,6 +210,7 @@ func readLock(r *wire.Reader) *replica.LockRequest {
 		x.Wait, x.Limit = replica.SkipLocked, int(r.UintMax(replica.MaxInline))
 	}
 	x.Timeout, x.Level, x.Apart, x.Brief, x.Keys = time.Duration(r.Int()), readUint32(r), r.Bool(), r.Bool(), r.Bytes()
+	x.Purpose, x.DeadlockTimeout = ReadLockPurpose(r)
 	return x
 }
 

@@ -11,5 +11,6 @@
 // transaction later sends a commit or prepare request, that request takes over the transaction's
 // locks instead of waiting for them.
 //
-// The waiters for a key form a queue, first come first served.
+// The waiters for a key form a queue, first come first served. A new request that conflicts with no
+// holder passes them, unless it KeepsOrder.
 package rowlock

@@ -47,7 +47,7 @@ func (t *Table) Reuse(o *Owner, h uint64, apart bool) bool {
 		if apart {
 			return o.passes(x) && x.Strength == o.Strength && x.Level == o.Level
 		}
-		return o.passes(x) && x.Strength >= o.Strength && x.Level <= o.Level
+		return o.passes(x) && x.Strength >= o.Strength && x.Purpose >= o.Purpose && x.Level <= o.Level
 	})
 	if x != nil && x.taker != o {
 		x.taker = nil
@@ -66,11 +66,11 @@ func firstAtLevel(owners []*Owner, level uint32) int {
 func (t *Table) Keep(o *Owner, h uint64) {
 	all := t.lasting[o.Txn]
 	i := firstAtLevel(all, o.Level)
-	for i < len(all) && all[i].Level == o.Level && all[i].Strength != o.Strength {
+	for i < len(all) && all[i].Level == o.Level && (all[i].Strength != o.Strength || all[i].Purpose != o.Purpose) {
 		i++
 	}
 	if i == len(all) || all[i].Level != o.Level {
-		all = slices.Insert(all, i, &Owner{Txn: o.Txn, Session: o.Session, Strength: o.Strength, Hashes: o.Hashes, Lasting: o.Lasting, Level: o.Level, Brief: o.Brief})
+		all = slices.Insert(all, i, &Owner{Txn: o.Txn, Session: o.Session, Strength: o.Strength, Purpose: o.Purpose, Hashes: o.Hashes, Lasting: o.Lasting, Level: o.Level, Brief: o.Brief})
 		t.lasting[o.Txn] = all
 	}
 	if all[i].taker != o {
@@ -116,11 +116,11 @@ func (t *Table) GiveBack(o *Owner, h uint64) {
 	}
 }
 
-// keeperOf returns the owner of the lasting locks with the transaction, strength and level of o, or nil.
+// keeperOf returns the owner of the lasting locks with the transaction, strength, purpose and level of o, or nil.
 func (t *Table) keeperOf(o *Owner) *Owner {
 	all := t.lasting[o.Txn]
 	for _, x := range all[firstAtLevel(all, o.Level):] {
-		if x.Strength == o.Strength && x.Level == o.Level {
+		if x.Strength == o.Strength && x.Purpose == o.Purpose && x.Level == o.Level {
 			return x
 		}
 	}

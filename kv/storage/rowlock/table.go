@@ -29,6 +29,16 @@ const (
 // Excludes reports whether two transactions cannot have these locks on one key.
 func (s Strength) Excludes(o Strength) bool { return s+o >= 3 }
 
+// Purpose says why a transaction asks for a key.
+type Purpose uint8
+
+// The purposes. ToWatch takes no lock: it waits until no other transaction is changing the key, and delays nobody.
+const (
+	ToHold Purpose = iota
+	ToWrite
+	ToWatch
+)
+
 // Table has the row locks of one group. The caller serializes all methods but Hash.
 type Table struct {
 	seed maphash.Seed
@@ -51,7 +61,10 @@ type Owner struct {
 	Txn      txnid.ID
 	Session  txnid.Session
 	Strength Strength
-	Hashes   []uint64 // distinct; those of a request are sorted
+	Purpose  Purpose
+	// KeepsOrder makes the owner queue behind all waiters that it excludes, even if no holder is in its way.
+	KeepsOrder bool
+	Hashes     []uint64 // distinct; those of a request are sorted
 	// Blind are the shards, rising, in which a request writes keys that it need not lock.
 	Blind []schema.ShardID
 	// Prepared: the locks now belong to the transaction's PREP. Searches for deadlocks ask
@@ -67,6 +80,14 @@ type Owner struct {
 	// request relies on one of them.
 	taker     *Owner
 	takenFrom int
+}
+
+// yieldsTo reports whether o has to wait for x, which belongs to another transaction.
+func (o *Owner) yieldsTo(x *Owner) bool {
+	if o.Purpose == ToWatch {
+		return x.Purpose == ToWrite || !x.Lasting && x.Strength >= NoKeyUpdate
+	}
+	return x.Purpose != ToWatch && x.Strength.Excludes(o.Strength)
 }
 
 // Outlasts reports whether o can wait for x, who is brief, whatever it does about others.
@@ -176,7 +197,7 @@ func (t *Table) Free(o *Owner, h uint64, w *Waiter) bool {
 	if !o.Lasting && t.Any(h, func(x *Owner) bool { return o.passes(x) && x.Strength >= NoKeyUpdate }) {
 		return true
 	}
-	if t.Any(h, func(x *Owner) bool { return !o.passes(x) && x.Strength.Excludes(o.Strength) }) {
+	if t.Any(h, func(x *Owner) bool { return !o.passes(x) && o.yieldsTo(x) }) {
 		return false
 	}
 	// An owner that upgrades its lock skips the queue. Otherwise it would wait behind transactions
@@ -185,15 +206,18 @@ func (t *Table) Free(o *Owner, h uint64, w *Waiter) bool {
 }
 
 // turn reports whether nobody who came earlier wants the key in a way that excludes o.
+//
+// As in PostgreSQL, a new request passes the waiters that are blocked anyway. Otherwise a program that
+// shares a row between two transactions would wait for itself whenever somebody has queued in between.
 func (t *Table) turn(o *Owner, h uint64, w *Waiter) bool {
-	if len(t.queues) == 0 {
+	if len(t.queues) == 0 || o.Purpose == ToWatch {
 		return true
 	}
 	for _, q := range t.queues[h] {
 		if q == w {
 			return true
 		}
-		if q.Owner.Strength.Excludes(o.Strength) {
+		if o.yieldsTo(q.Owner) && (w != nil || q.Woken || o.KeepsOrder) {
 			return false
 		}
 	}
@@ -326,7 +350,7 @@ func (t *Table) wake(hash uint64) {
 	// those that nobody ahead excludes, and those that skip the queue because they hold the key.
 	holders, ahead := t.Holders(hash), KeyShare
 	for i, w := range queue {
-		mayBeFree := i == 0 || !ahead.Excludes(w.Owner.Strength) || slices.ContainsFunc(holders, w.Owner.passes)
+		mayBeFree := i == 0 || w.Owner.Purpose == ToWatch || !ahead.Excludes(w.Owner.Strength) || slices.ContainsFunc(holders, w.Owner.passes)
 		if mayBeFree && !w.Woken && t.Free(w.Owner, hash, w) {
 			w.Woken = true
 			close(w.Ready)

@@ -38,16 +38,16 @@ func (t *Table) Blockers(w *Waiter) (holders []*Owner, ahead []*Waiter) {
 		return nil, nil
 	}
 	t.Any(w.Hash, func(o *Owner) bool {
-		if !w.Owner.passes(o) && o.Strength.Excludes(w.Owner.Strength) {
+		if !w.Owner.passes(o) && w.Owner.yieldsTo(o) {
 			holders = append(holders, o)
 		}
 		return false
 	})
-	if t.Any(w.Hash, w.Owner.passes) {
-		return holders, nil // a transaction that has the key does not wait for the queue
+	if w.Owner.Purpose == ToWatch || t.Any(w.Hash, w.Owner.passes) {
+		return holders, nil // neither a watcher nor a transaction that has the key waits for the queue
 	}
 	for _, q := range slices.Backward(queue[:at]) {
-		if !q.Owner.Strength.Excludes(w.Owner.Strength) {
+		if !w.Owner.yieldsTo(q.Owner) {
 			continue
 		}
 		ahead = append(ahead, q)

@@ -52,7 +52,10 @@ func (l *Manager) ApplyClaims(v *live.View, ending func(storage schema.TableID))
 	for _, lock := range v.Locks() {
 		c := l.claims[lock.LockID]
 		if c == nil {
-			c = &Claim{id: lock.LockID, storage: lock.Storage, mode: min(Mode(lock.Mode), AccessExclusive), granted: make(chan struct{})}
+			c = &Claim{id: lock.LockID, storage: lock.Storage, mode: Mode(lock.Mode), granted: make(chan struct{})}
+			if c.mode >= numModes {
+				c.mode = AccessExclusive
+			}
 			c.holder = Holder{Session: replica.SessionID(lock.Session), Txn: lock.Txn, claimRev: lock.Rev}
 			l.addClaim(c)
 		}
@@ -83,7 +86,7 @@ func (l *Manager) removeClaim(c *Claim) {
 	t.claims = slices.DeleteFunc(t.claims, func(x *Claim) bool { return x == c })
 	if !c.isGranted {
 		t.waiting[c.mode]--
-	} else if c.mode == AccessExclusive {
+	} else if c.mode.AllowsChange() {
 		l.Changed.Record(c.storage)
 	}
 	t.holders = slices.DeleteFunc(t.holders, func(h tableHolder) bool { return h.Holder == &c.holder })

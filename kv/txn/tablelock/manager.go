@@ -1,6 +1,7 @@
 package tablelock
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -28,7 +29,7 @@ type Options struct {
 
 // Manager has the table locks of one node. It is safe for concurrent use.
 type Manager struct {
-	// Changed records when an AccessExclusive lock was released, after which the table's definition
+	// Changed records when a lock that AllowsChange was released, after which the table's definition
 	// may be different.
 	Changed EventClock
 
@@ -54,7 +55,7 @@ const (
 	// YieldTime is how long a request lets waiters for a stronger mode go first. It is limited because
 	// two transactions that each queue behind such a waiter could otherwise block each other for ever.
 	YieldTime = time.Second
-	// DeadlockAfter is how long a request waits before it looks for a deadlock.
+	// DeadlockAfter is the time between two searches for a deadlock, and the default of Holder.DeadlockTimeout.
 	DeadlockAfter = time.Second
 )
 
@@ -65,6 +66,8 @@ type Holder struct {
 	Session replica.SessionID
 	// Txn is the transaction, or zero. Claims of the same transaction do not block the holder.
 	Txn replica.TxnID
+	// DeadlockTimeout, unless it is 0, is how long a request waits before its first search for a deadlock.
+	DeadlockTimeout time.Duration
 	// GiveWay, unless nil, is called when the holder's ShareUpdateExclusive blocks a request for a stronger
 	// mode. It must return at once, and must not call the Manager.
 	GiveWay func()
@@ -88,7 +91,7 @@ func (o *Holder) isSameTxn(other *Holder) bool {
 
 // Has reports whether o holds a table in m or in a mode that covers m.
 func (o *Holder) Has(id schema.TableID, m Mode) bool {
-	return m <= o.strongest && slices.ContainsFunc(o.held, func(h Held) bool { return h.Storage == id && h.mode.covers(m) })
+	return min(m, AccessExclusive) <= o.strongest && slices.ContainsFunc(o.held, func(h Held) bool { return h.Storage == id && h.mode.covers(m) })
 }
 
 // Storages returns the tables that o holds in m or in a mode that covers m, possibly more than once.
@@ -241,10 +244,10 @@ func (l *Manager) Lock(ctx context.Context, o *Holder, id schema.TableID, m Mode
 	defer func() { l.opts.Waits.End(waitBegan) }()
 	for wait && polite && l.mustYield(id, t, m) || len(t.blockers(o, m)) > 0 {
 		if patience == nil {
-			timer, search := time.NewTimer(YieldTime), time.NewTicker(DeadlockAfter)
-			defer timer.Stop()
-			defer search.Stop()
-			patience, deadlock = timer.C, search.C
+			patience, deadlock = time.After(YieldTime), time.After(cmp.Or(o.DeadlockTimeout, DeadlockAfter))
+			if !polite && l.isAwaitedBy(o, t.blockers(o, m), id) {
+				deadlock = time.After(0)
+			}
 			waitBegan = l.opts.Waits.Begin()
 		}
 		t.askToGiveWay(o, m)
@@ -263,7 +266,7 @@ func (l *Manager) Lock(ctx context.Context, o *Holder, id schema.TableID, m Mode
 		case <-patience:
 			polite = false
 		case <-deadlock:
-			search = true
+			search, deadlock = true, time.After(DeadlockAfter)
 		case <-ctx.Done():
 			err = context.Cause(ctx)
 		}
@@ -284,6 +287,15 @@ func (l *Manager) Lock(ctx context.Context, o *Holder, id schema.TableID, m Mode
 	t.waiting[m]--
 	t.grant(o, Held{Storage: id, mode: m, Level: level})
 	return nil
+}
+
+// isAwaitedBy reports whether one of some holders waits for o's lock on a table. If o waits for them too, as when
+// both strengthen their locks, the deadlock is certain, and o gives up at once as in PostgreSQL.
+func (l *Manager) isAwaitedBy(o *Holder, holders []*Holder, id schema.TableID) bool {
+	return slices.ContainsFunc(holders, func(h *Holder) bool {
+		_, isWaiting := l.waiters[h]
+		return isWaiting && h.waits == id && slices.Contains(l.m[id].blockers(h, h.mode), o)
+	})
 }
 
 // LockIfFree takes a holder's first lock on a table, if Lock would do so without waiting. It changes
@@ -334,7 +346,7 @@ func (l *Manager) ReleaseIf(o *Holder, wanted func(h Held) bool) {
 			return false
 		}
 		t := l.m[h.Storage]
-		if h.mode == AccessExclusive {
+		if h.mode.AllowsChange() {
 			l.Changed.Record(h.Storage)
 		}
 		i := slices.IndexFunc(t.holders, func(x tableHolder) bool { return x.Holder == o && x.mode == h.mode })

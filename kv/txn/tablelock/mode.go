@@ -1,10 +1,10 @@
 package tablelock
 
-// Mode is a table lock mode of PostgreSQL. The modes are ordered from weakest to strongest.
+// Mode is a table lock mode. Those of PostgreSQL are ordered from weakest to strongest.
 type Mode uint8
 
-// Writing a table or locking its rows takes RowExclusive, and changing its definition takes
-// AccessExclusive. LOCK TABLE can take any mode.
+// Locking a table's rows takes RowShare, and writing them RowExclusive. LOCK TABLE can take any mode up to
+// AccessExclusive. Changing a table's definition takes AccessExclusive or one of the modes after it.
 const (
 	AccessShare Mode = iota
 	RowShare
@@ -14,19 +14,26 @@ const (
 	ShareRowExclusive
 	Exclusive
 	AccessExclusive
+	// Redefine is AccessExclusive without the conflict with RowShare. It serves changes that leave the rows and
+	// their keys alone, such as a new trigger. An earlier release takes it and the next for AccessExclusive.
+	Redefine
+	// RedefineParent also spares RowExclusive. It serves a partitioned table, whose rows lie in other tables.
+	RedefineParent
 	numModes
 )
 
 // conflicts has, for each mode, a bit for every mode that another holder may not have at the same time.
-var conflicts = [numModes]uint8{
-	AccessShare:          1 << AccessExclusive,
+var conflicts = [numModes]uint16{
+	AccessShare:          1<<AccessExclusive | 1<<Redefine | 1<<RedefineParent,
 	RowShare:             1<<Exclusive | 1<<AccessExclusive,
-	RowExclusive:         1<<Share | 1<<ShareRowExclusive | 1<<Exclusive | 1<<AccessExclusive,
-	ShareUpdateExclusive: 1<<ShareUpdateExclusive | 1<<Share | 1<<ShareRowExclusive | 1<<Exclusive | 1<<AccessExclusive,
-	Share:                1<<RowExclusive | 1<<ShareUpdateExclusive | 1<<ShareRowExclusive | 1<<Exclusive | 1<<AccessExclusive,
-	ShareRowExclusive:    ^uint8(1<<AccessShare | 1<<RowShare),
-	Exclusive:            ^uint8(1 << AccessShare),
-	AccessExclusive:      ^uint8(0),
+	RowExclusive:         1<<Share | 1<<ShareRowExclusive | 1<<Exclusive | 1<<AccessExclusive | 1<<Redefine,
+	ShareUpdateExclusive: ^uint16(1<<AccessShare | 1<<RowShare | 1<<RowExclusive),
+	Share:                ^uint16(1<<AccessShare | 1<<RowShare | 1<<Share),
+	ShareRowExclusive:    ^uint16(1<<AccessShare | 1<<RowShare),
+	Exclusive:            ^uint16(1 << AccessShare),
+	AccessExclusive:      ^uint16(0),
+	Redefine:             ^uint16(1 << RowShare),
+	RedefineParent:       ^uint16(1<<RowShare | 1<<RowExclusive),
 }
 
 // conflicts reports whether two holders cannot have m and o at the same time.
@@ -34,3 +41,6 @@ func (m Mode) conflicts(o Mode) bool { return conflicts[m]>>o&1 != 0 }
 
 // covers reports whether a holder of m need not take o.
 func (m Mode) covers(o Mode) bool { return conflicts[o]&^conflicts[m] == 0 }
+
+// AllowsChange reports whether a holder of m may change the table's definition.
+func (m Mode) AllowsChange() bool { return m >= AccessExclusive }

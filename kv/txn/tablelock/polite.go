@@ -2,6 +2,7 @@ package tablelock
 
 import (
 	"context"
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -37,7 +38,8 @@ func (l *Blockers) LockPolitely(ctx context.Context, storage schema.TableID, lim
 	lock func(wait time.Duration) (isLocked bool, err error),
 ) (isLocked bool, err error) {
 	for began, patience := time.Now(), firstWait; ; patience = min(patience+patience/4, longestWait) {
-		wait, pause := patience, awayFactor*patience
+		// The pauses vary, so that two requests which block each other sometimes wait together, and find their deadlock.
+		wait, pause := patience, awayFactor*patience-patience/4+rand.N(patience/2)
 		if oldest != nil {
 			switch blocker, age := oldest(); {
 			case age < briefLock:

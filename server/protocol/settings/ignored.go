@@ -48,7 +48,7 @@ func ignoredSettings() (list []Definition) {
 		geqo_selection_bias=2 hash_mem_multiplier=2 jit_above_cost=100000 jit_inline_above_cost=500000 jit_optimize_above_cost=500000
 		log_statement_sample_rate=1 log_transaction_sample_rate=0 recursive_worktable_factor=10 vacuum_max_eager_freeze_failure_rate=0.03`)
 	add(func(name string) func(string) (string, error) { return millisecondsFrom(name, -1) }, `
-		deadlock_timeout=1s log_min_duration_sample=-1 vacuum_cost_delay=0`)
+		log_min_duration_sample=-1 vacuum_cost_delay=0`)
 	add(quantity, `backend_flush_after=0 gin_pending_list_limit=4MB io_combine_limit=128kB log_parameter_max_length=-1
 		log_parameter_max_length_on_error=0 log_temp_files=-1 logical_decoding_work_mem=64MB max_stack_depth=2MB min_parallel_index_scan_size=512kB
 		min_parallel_table_scan_size=8MB vacuum_buffer_usage_limit=2MB wal_skip_threshold=2MB`)

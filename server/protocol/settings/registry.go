@@ -52,6 +52,7 @@ func settingList(version string, maxConnections int, zones *value.Zones) []Defin
 		{"client_min_messages", "notice", false, false, enum("client_min_messages", "debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error"), "Sets the message levels that are sent to the client."},
 		{"copy_from_atomic", "on", false, false, boolean("copy_from_atomic"), "Runs COPY FROM as one transaction; when off, it commits in batches."},
 		{"DateStyle", "ISO, MDY", true, false, dateStyle, "Sets the display format for date and time values."},
+		{"deadlock_timeout", "1s", false, false, millisecondsFrom("deadlock_timeout", 1), "Sets the time to wait on a lock before checking for deadlock."},
 		{"default_text_search_config", "pg_catalog.english", false, false, searchConfig, "Sets default text search configuration."},
 		{"default_transaction_isolation", "read committed", false, false, Isolation, "Sets the transaction isolation level of each new transaction."},
 		{"default_transaction_read_only", "off", true, false, boolean("default_transaction_read_only"), "Sets the default read-only status of new transactions."},

@@ -50,7 +50,7 @@ type Values struct {
 	ForcesBuckets bool
 
 	// The timeouts are 0 if there is none.
-	StatementTimeout, LockTimeout, IdleSessionTimeout, IdleInTransactionTimeout, TransactionTimeout, WALSenderTimeout time.Duration
+	StatementTimeout, LockTimeout, DeadlockTimeout, IdleSessionTimeout, IdleInTransactionTimeout, TransactionTimeout, WALSenderTimeout time.Duration
 
 	// ClientChecks says how the session finds out that its client has gone.
 	ClientChecks pgwire.ClientChecks
@@ -137,6 +137,7 @@ func (v *Variables) rebuild() {
 		Pushdown:                 v.text("fasti.pushdown") == "on",
 		StatementTimeout:         v.duration("statement_timeout"),
 		TransactionTimeout:       v.duration("transaction_timeout"),
+		DeadlockTimeout:          v.duration("deadlock_timeout"),
 		LockTimeout:              v.duration("lock_timeout"),
 		WALSenderTimeout:         v.duration("wal_sender_timeout"),
 		IdleSessionTimeout:       v.duration("idle_session_timeout"),

@@ -50,8 +50,8 @@ func (r *run) take(n int64) run {
 
 func (r run) last() int64 { return r.first + (r.count-1)*r.step }
 
-// counterID names a counter. ALTER SEQUENCE RESTART begins a new epoch, and other sessions use the
-// old one until that commits.
+// counterID names a counter. ALTER SEQUENCE RESTART begins a new epoch, so that a rollback
+// finds the old one unchanged.
 type counterID struct {
 	sequence schema.ObjectID
 	epoch    uint32

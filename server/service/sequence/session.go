@@ -20,6 +20,8 @@ type Connection interface {
 	Role() (schema.ObjectID, error)
 	// ReadOnly reports whether the current transaction is read-only.
 	ReadOnly() bool
+	// Lock waits for a transaction that is altering a sequence, and blocks further ones until the current transaction ends.
+	Lock(ctx context.Context, id schema.ObjectID) error
 }
 
 // Session implements the sequence functions for one client. One goroutine uses it at a time.
@@ -91,12 +93,18 @@ func (s *Session) lookupAllowed(id uint32, function string) (*schema.Object, err
 
 // lookupWritable is lookupAllowed for a function that changes the sequence. A read-only transaction
 // may change only temporary ones.
-func (s *Session) lookupWritable(id uint32, function string) (*schema.Object, error) {
+func (s *Session) lookupWritable(ctx context.Context, id uint32, function string) (*schema.Object, error) {
 	o, err := s.lookupAllowed(id, function)
-	if err == nil && !schema.TemporaryNamespace(o.Namespace) && s.conn.ReadOnly() {
-		err = sqlerr.New(sqlerr.ReadOnlySQLTransaction, "cannot execute %s() in a read-only transaction", function)
+	if err != nil || schema.TemporaryNamespace(o.Namespace) {
+		return o, err
 	}
-	return o, err
+	if s.conn.ReadOnly() {
+		return nil, sqlerr.New(sqlerr.ReadOnlySQLTransaction, "cannot execute %s() in a read-only transaction", function)
+	}
+	if err := s.conn.Lock(ctx, o.ID); err != nil {
+		return nil, err
+	}
+	return s.lookup(id) // it may have been altered during the wait
 }
 
 // Find checks a call whose sequence is not known until the statement runs.
@@ -118,7 +126,7 @@ func (s *Session) checkPrivilege(o *schema.Object, function string) error {
 
 // Next is nextval for n rows.
 func (s *Session) Next(ctx context.Context, id uint32, n int, give func(i int, v int64)) error {
-	o, err := s.lookupWritable(id, "nextval")
+	o, err := s.lookupWritable(ctx, id, "nextval")
 	if err != nil {
 		return err
 	}
@@ -217,7 +225,7 @@ func (s *Session) State(ctx context.Context, id uint32) (last int64, called bool
 // Set is setval. v is the last value, or the next one if called is false. It changes currval but
 // not the sequence that lastval refers to.
 func (s *Session) Set(ctx context.Context, id uint32, v int64, called bool) error {
-	o, err := s.lookupWritable(id, "setval")
+	o, err := s.lookupWritable(ctx, id, "setval")
 	if err != nil {
 		return err
 	}

@@ -62,7 +62,7 @@ func (r *Reader) activityRows(e *emitter) error {
 		var waitType, waitEvent any
 		if s.AwaitsAdmission {
 			waitType, waitEvent = "IPC", "Admission"
-		} else if s.Executing && int32(s.PID) != r.q.Session.BackendPID && awaitedLocks()[s.PID] != "" {
+		} else if s.State == "active" && int32(s.PID) != r.q.Session.BackendPID && awaitedLocks()[s.PID] != "" {
 			waitType, waitEvent = "Lock", string(awaitedLocks()[s.PID])
 		}
 		var from, port any = nil, int32(-1)

@@ -182,7 +182,7 @@ func finishIndex(e *statement.Engine, q *op.Context, locking txn.Locking, work i
 // changeIndexes edits the descriptor of a result of keepTable, commits t, and returns the new descriptor.
 // An index without an ID gets one. Writers wait only for a moment.
 func changeIndexes(ctx context.Context, e *statement.Engine, t *txn.Txn, tbl *schema.Table, edit func(*schema.Table)) (*schema.Table, error) {
-	if err := t.ChangeTableYielding(ctx, tbl.Storage()); err != nil {
+	if err := t.ChangeTableYielding(ctx, tbl.Storage(), tablelock.Redefine); err != nil {
 		return nil, err
 	}
 	c := e.Catalog.Begin()

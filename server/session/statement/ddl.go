@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner"
@@ -57,6 +58,9 @@ func (r *Runner) ready(ctx context.Context, st *Statement) (*Plan, error) {
 				continue
 			}
 		}
+		if err == nil && plan != nil && !onlyValidates(st.AST) {
+			err = r.lockValidated(ctx, plan)
+		}
 		if err == nil && plan != nil && len(r.tx.drops) > 0 {
 			err = r.deleteDropped(ctx, plan)
 		}
@@ -86,6 +90,7 @@ type ddlLocks struct {
 	name     txn.AdvisoryKey
 	// storages are locked exclusively, and related only against DDL.
 	storages, related map[schema.TableID]bool
+	objects           map[objectLock]bool
 }
 
 // lockForDDL takes the locks of a plan, and then brings the transaction's catalog up to date. It does
@@ -96,7 +101,8 @@ func (r *Runner) lockForDDL(ctx context.Context, st *Statement, plan *Plan, held
 	storages := slices.DeleteFunc(ChangedStorages(plan.Plan, r.View()), func(id schema.TableID) bool { return held.storages[id] })
 	// DDL on the other table of a foreign key would judge the key by its old definition, and could leave orphans.
 	related := slices.DeleteFunc(r.storagesOfValidatedKeys(plan), func(id schema.TableID) bool { return held.related[id] })
-	if held.isSynced && !hasName && len(storages)+len(related) == 0 {
+	objects := slices.DeleteFunc(r.objectLocks(plan.Plan), func(l objectLock) bool { return held.objects[l] })
+	if held.isSynced && !hasName && len(storages)+len(related)+len(objects) == 0 {
 		return false, nil
 	}
 	t := r.Txn()
@@ -110,12 +116,13 @@ func (r *Runner) lockForDDL(ctx context.Context, st *Statement, plan *Plan, held
 		return false, r.Translate(err)
 	}
 	r.CatalogTx()
-	change := t.ChangeTable
+	change, mode := t.ChangeTableIn, changeMode(st.AST)
 	if ConcurrentIndex(plan.Plan) != nil || DropsConcurrently(st.AST) {
 		change = t.ChangeTableYielding
 	}
 	if !held.isSynced {
 		held.isSynced, held.storages, held.related = true, map[schema.TableID]bool{}, map[schema.TableID]bool{}
+		held.objects = map[objectLock]bool{}
 	}
 	err = t.ChangeTablesBeside(ctx, storages, related, func(id schema.TableID) error {
 		if x := r.View().Stored(id); x != nil && x.Kept != nil {
@@ -123,9 +130,19 @@ func (r *Runner) lockForDDL(ctx context.Context, st *Statement, plan *Plan, held
 				return err
 			}
 		}
-		return change(ctx, id)
+		if r.tx.frame.isValidated && !t.HasWritten(id) {
+			r.tx.validated = append(r.tx.validated, id)
+			return t.LockTable(ctx, id, tablelock.ShareUpdateExclusive, true)
+		}
+		return change(ctx, id, modeFor(r.View().Stored(id), mode))
 	})
-	if err == nil && len(storages) > 0 {
+	// A statement locks its table before it calls nextval, so sequences come after tables here too.
+	for _, l := range objects {
+		if held.objects[l] = true; err == nil {
+			err = t.ChangeObject(ctx, l.id, l.excludesUse)
+		}
+	}
+	if err == nil && len(storages)+len(objects) > 0 {
 		// A holder of a weak lock on another node may have committed DDL that this node has not seen yet.
 		err = r.Engine.DB.Sync(ctx)
 	}

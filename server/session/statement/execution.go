@@ -117,6 +117,9 @@ func (r *Runner) openOperators(ctx context.Context, req Request, e *Execution, h
 		return err
 	}
 	r.noteWriter(p.Writes)
+	if p.Writes || p.Locks != "" {
+		r.Advisory.HoldUnlocksBack()
+	}
 	batchRows := 0
 	if how.Limit > 0 && !p.Writes && (p.Locks != "" || p.Routines) {
 		batchRows = int(min(how.Limit, vector.MaxRows)) // no row beyond the limit is locked or computed

@@ -53,6 +53,8 @@ type frame struct {
 	undo *savepoint
 	// undoMemory is where a statement of a function keeps its undo.
 	undoMemory *savepoint
+	// isValidated is set while a VALIDATE CONSTRAINT whose rows have passed takes its locks.
+	isValidated bool
 	// notified marks the notifications that stay.
 	notified notify.Mark
 	// unconfigured has the settings before the statement first called set_config, or is nil.

@@ -77,6 +77,8 @@ type Plan struct {
 	// keyLock is nil unless the plan locks one row by its key. knowsKeyLock says whether that is known yet.
 	keyLock      *keyLock
 	knowsKeyLock bool
+	// targets is nil until lockTargets needs it.
+	targets []target
 	// leased is the result of leasedTable, if knowsLeased is set.
 	leased      *schema.Table
 	knowsLeased bool

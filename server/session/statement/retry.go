@@ -82,6 +82,7 @@ func (r *Runner) Retry(ctx context.Context, at Level, result interface{ Close() 
 	if at == ClientLevel {
 		r.tx.again = isAutocommit
 		r.Advisory.Begin()
+		defer r.Advisory.End()
 		defer r.Sequences.EndStatement()
 	}
 	if at == serverLevel {

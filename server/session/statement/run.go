@@ -128,6 +128,9 @@ func (r *Runner) Run(ctx context.Context, req Request, to Sink) (p *Plan, err er
 	if err := r.validateForeignKeys(ctx, p); err != nil {
 		return nil, err
 	}
+	if p.Writes && req.Origin == FromClient && !r.Routines.InCall() {
+		r.forgetIdleWriter()
+	}
 	return p, nil
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
@@ -70,7 +71,7 @@ func (r *Runner) DropsSlice(t *schema.Table, start int64) bool {
 // LockForDrop waits for the writers of t, and keeps new ones out until the transaction ends.
 func (r *Runner) LockForDrop(ctx context.Context, t *schema.Table) error {
 	x := r.Txn()
-	if err := x.ChangeTableYielding(ctx, t.Storage()); err != nil && !errors.Is(err, txn.ErrTableGone) {
+	if err := x.ChangeTableYielding(ctx, t.Storage(), tablelock.AccessExclusive); err != nil && !errors.Is(err, txn.ErrTableGone) {
 		return r.Translate(err)
 	}
 	if err := r.Engine.DB.Sync(ctx); err != nil {

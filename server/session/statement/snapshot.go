@@ -55,6 +55,20 @@ func (r *Runner) noteWriter(writes bool) {
 	}
 }
 
+// forgetIdleWriter follows a client's statement that might have written. If the transaction has still neither written nor
+// taken a value of a sequence, it must not hold xmin back: a worker may stay in it for long after an empty poll.
+func (r *Runner) forgetIdleWriter() {
+	if r.tx.alone || r.tx.usesSequence || r.tx.catalog != nil || r.tx.txn == nil || r.tx.txn.HasWrites() {
+		return
+	}
+	r.xids.mu.Lock()
+	defer r.xids.mu.Unlock()
+	if r.xids.placeholder != nil {
+		r.xids.placeholder.Release()
+		r.xids.placeholder, r.xids.isInFirstWrite = nil, false
+	}
+}
+
 // AssignedTransactionID is syscat.Session's.
 func (r *Runner) AssignedTransactionID() uint64 {
 	r.xids.mu.Lock()

@@ -12,6 +12,7 @@ import (
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/etcd"
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/server/protocol/settings"
 	"github.com/dejaq/fasti/server/service/backup"
 	"github.com/dejaq/fasti/server/service/kept"
@@ -46,6 +47,10 @@ type transaction struct {
 	catalog *catalog.Tx
 	// names has the locks of CREATE … IF NOT EXISTS, or is nil.
 	names *txn.Advisory
+	// validated has the storages whose constraints it has validated without the lock for that change; see lockValidated.
+	validated []schema.TableID
+	// usesSequence means that it has called nextval or setval.
+	usesSequence bool
 	// definedBytes adds up the sizes of all descriptors that it has made, also of replaced ones.
 	definedBytes int64
 	start        time.Time
@@ -199,7 +204,7 @@ func (r *Runner) Txn() *txn.Txn {
 	}
 	m := chooseMode(r.txFacts())
 	r.tx.txn.Locking = txn.Locking{
-		Session: replica.SessionID(r.pid), Advisory: r.Advisory, Timeout: r.Vars.Values().LockTimeout,
+		Session: replica.SessionID(r.pid), Advisory: r.Advisory, Timeout: r.Vars.Values().LockTimeout, DeadlockTimeout: r.Vars.Values().DeadlockTimeout,
 		Early: m.locks != lockAtCommit, CallerRetries: m.isRetried, Keys: m.keys,
 	}
 	r.tx.txn.Bypass = r.bypass()
@@ -232,6 +237,9 @@ func (r *Runner) take(ctx context.Context, p *Plan) (bool, error) {
 
 // takeSnapshot takes the snapshot of a plan from the source that its mode names.
 func (r *Runner) takeSnapshot(ctx context.Context, p *Plan) (err error) {
+	if err := r.lockTargets(ctx, p); err != nil {
+		return err
+	}
 	if err := r.admitLease(ctx, p); err != nil {
 		return err
 	}
@@ -282,6 +290,9 @@ func (r *Runner) Commit(ctx context.Context) error {
 	}
 	if err == nil {
 		err = r.host.FinishHeld(ctx)
+	}
+	if err == nil {
+		err = r.lockValidated(ctx, nil)
 	}
 	if err != nil {
 		r.rollback()

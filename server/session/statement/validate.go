@@ -5,8 +5,10 @@ import (
 	"slices"
 
 	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/txn/tablelock"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/physical"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
 )
@@ -15,6 +17,8 @@ import (
 // and waits for the writers just to change the descriptor. A lock that it held during that wait would
 // deadlock with a writer that goes on to DDL. The result of the read counts only if no DDL has changed
 // the tables by then, including those that the foreign keys refer to.
+//
+// In a transaction block, the statement only keeps other DDL away, and the commit waits for the writers.
 
 // validationTries is how often the rows are read beside writers, if DDL keeps changing the tables.
 const validationTries = 3
@@ -32,17 +36,39 @@ func (r *Runner) planValidation(ctx context.Context, st *Statement) (*Plan, erro
 	if err != nil {
 		return nil, err
 	}
-	p, err := r.beginWithoutExpired(ctx, st)
-	if err != nil || checked == nil || !slices.Equal(checked, r.validatedTables(p)) {
-		return p, err
+	r.tx.frame.isValidated = checked != nil && r.tx.status == Block
+	p, err := r.PlanAtSnapshot(ctx, st)
+	if r.tx.frame.isValidated = false; err != nil {
+		return nil, err
 	}
-	if change, ok := p.Plan.(*physical.Change); ok {
-		rest := *change
-		rest.Checks = nil
-		p = p.withChange(&rest)
-		p.Validate = nil
+	change, ok := p.Plan.(*physical.Change)
+	if !ok || checked == nil || !slices.Equal(checked, r.validatedTables(p)) {
+		return r.beginWithoutExpired(ctx, st)
 	}
+	rest := *change
+	rest.Checks = nil
+	p = p.withChange(&rest)
+	p.Validate = nil
 	return p, nil
+}
+
+// lockValidated takes the locks that VALIDATE CONSTRAINT has put off: all of them if p is nil, and else those of the
+// tables that p uses. Without the lock, package txn would take their descriptors for those that other nodes know.
+func (r *Runner) lockValidated(ctx context.Context, p *Plan) error {
+	for i, id := range r.tx.validated {
+		uses := func(a *privilege.Access) bool { return storedAmong(r.View(), a, r.tx.validated[i:i+1]) != nil }
+		// A rollback to a savepoint may have undone the change.
+		own, committed := r.View().Stored(id), r.Engine.Catalog.View().Stored(id)
+		if own == nil || committed == nil || own.Version <= committed.Version || p != nil && !slices.ContainsFunc(p.Access, uses) {
+			continue
+		}
+		t := r.Txn()
+		t.DeadlockTimeout = tablelock.YieldTime / 10 // each single wait is shorter than the usual timeout
+		if err := t.ChangeTableYielding(ctx, id, modeFor(own, tablelock.Redefine)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // validateBesideWriters returns the tables whose rows have passed the checks, or nil if the checks

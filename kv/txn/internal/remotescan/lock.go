@@ -11,6 +11,7 @@ import (
 	"github.com/dejaq/fasti/kv/replication/route"
 	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/storage/mvcc"
+	"github.com/dejaq/fasti/kv/storage/rowlock"
 	"github.com/dejaq/fasti/kv/txn/internal/localscan"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/meta/schema"
@@ -27,10 +28,12 @@ type RowLock struct {
 	Rev     int64
 	Locator []byte
 	// The rest is as in replica.LockRequest.
-	Session  replica.SessionID
-	Strength replica.Strength
-	Timeout  time.Duration
-	Level    uint32
+	Session         replica.SessionID
+	Strength        replica.Strength
+	Timeout         time.Duration
+	Level           uint32
+	Purpose         rowlock.Purpose
+	DeadlockTimeout time.Duration
 }
 
 // LockedRow is the answer to a RowLock.
@@ -59,6 +62,7 @@ func (e *Env) LockRow(ctx context.Context, g *route.Group, l *RowLock) (row Lock
 		w.Uint(uint64(l.Strength))
 		w.Int(int64(l.Timeout))
 		w.Uint(uint64(l.Level))
+		route.WriteLockPurpose(w, l.Purpose, l.DeadlockTimeout)
 	}, func(r *wire.Reader) {
 		row = LockedRow{Term: r.Uint(), TS: route.ReadTimestamp(r), Value: r.Bytes(), IsRepeated: copies > 1}
 	})
@@ -72,6 +76,7 @@ func (e *Env) serveLockRow(ctx context.Context, g *replica.Group, in *wire.Reade
 	list := readStoreKeys(in, g.ID())
 	l.Session, l.Strength = replica.SessionID(in.Uint()), replica.Strength(in.UintMax(uint64(replica.Update)))
 	l.Timeout, l.Level = time.Duration(in.Int()), uint32(in.UintMax(math.MaxUint32))
+	l.Purpose, l.DeadlockTimeout = route.ReadLockPurpose(in)
 	if err := in.Done(); err != nil {
 		return err
 	}
@@ -106,7 +111,10 @@ func (e *Env) LockLocalRow(ctx context.Context, g *replica.Group, l *RowLock) (L
 	var key mvcc.WriteSet
 	key.Begin(localscan.ShardOfKey(l.Locator), 0)
 	key.Add(mvcc.Retract, mvcc.None, l.Locator[keys.RowOffset:], nil) // this kind is only locked, and not looked up
-	request := replica.LockRequest{Txn: l.Txn, Session: l.Session, Strength: l.Strength, Timeout: l.Timeout, Level: l.Level, Keys: key.Bytes()}
+	request := replica.LockRequest{
+		Txn: l.Txn, Session: l.Session, Strength: l.Strength, Purpose: l.Purpose, Timeout: l.Timeout, DeadlockTimeout: l.DeadlockTimeout,
+		Level: l.Level, Keys: key.Bytes(),
+	}
 	_, term, err := g.Lock(ctx, &request, nil)
 	if err != nil {
 		return LockedRow{}, err
