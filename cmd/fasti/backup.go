@@ -60,7 +60,7 @@ func (f *placeFlags) run(work func(place.Place) int) int {
 	if (f.list || f.verify) && len(f.skipRows) > 0 {
 		return fail(exitUsage, errors.New("--skip-rows does not apply to --list and --verify"))
 	}
-	p, err := place.Open(f.location, f.s3)
+	p, err := place.Open(context.Background(), f.location, f.s3)
 	if err != nil {
 		return fail(exitUsage, err)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/dejaq/fasti/server/node"
 	"github.com/dejaq/fasti/server/prom/query"
 	"github.com/dejaq/fasti/server/protocol/hba"
+	"github.com/dejaq/fasti/server/service/backup/place"
 )
 
 // spareProcessors is how many more goroutines may run at once than there are cores (see kv/base/admission).
@@ -39,6 +40,7 @@ and both override the file.`
 // ignoreProxy keeps the traffic between nodes away from the HTTP proxy that the environment may
 // name. The embedded etcd would use it, and has no option against that.
 func ignoreProxy() {
+	place.Proxy() // backups still need it
 	for _, name := range []string{"HTTPS_PROXY", "https_proxy"} {
 		_ = os.Unsetenv(name)
 	}
@@ -52,6 +54,7 @@ func start(flags *config.Flags) int {
 	reloads := make(chan os.Signal, 1)
 	signal.Notify(reloads, syscall.SIGHUP)
 
+	flags.Environment = os.Environ()
 	c, err := flags.Load(os.LookupEnv)
 	logger := startLogging(&c)
 	if err != nil {

@@ -24,7 +24,7 @@ func TestSessionStaysAsItWas(t *testing.T) {
 		return all
 	}
 	before := settings()
-	p, err := place.Open(t.TempDir(), place.S3Options{})
+	p, err := place.Open(t.Context(), t.TempDir(), place.S3Options{})
 	require.NoError(t, err)
 	defer p.Close()
 	progress := func(phase string, _ int64) func(int64) {

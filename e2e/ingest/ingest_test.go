@@ -213,9 +213,9 @@ func TestAccess(t *testing.T) {
 	c.post(401, "/write", line, "Authorization", "Token opaque")
 	c.post(403, "/write?u=agent&p=se:cret", "m f=2 2\nnew f=1 1")
 
-	// A role that may only insert can repeat a request, but cannot change a row or a table.
+	// A role that may only insert gets its new points stored, but cannot change a row or a table.
 	c.exec("GRANT INSERT ON m TO agent")
-	c.post(204, "/write", "m f=9 1\nm f=2 2", "Authorization", token, "Host", "proxy.example")
+	c.post(400, "/write", "m f=9 1\nm f=2 2", "Authorization", token, "Host", "proxy.example")
 	require.Contains(t, c.post(400, "/write", "m f=3 3\nm g=4 4\nnew f=1 1", "Authorization", "Basic YWdlbnQ6c2U6Y3JldA=="), "stored=1 dropped=2")
 	c.expect("SELECT f FROM m ORDER BY f", "1", "2", "3")
 	c.exec("GRANT SELECT, UPDATE ON m TO agent; GRANT CREATE ON SCHEMA public TO agent")
@@ -347,7 +347,7 @@ func TestThroughSeveralNodes(t *testing.T) {
 	race(t, clients...)
 }
 
-// TestOtherUniqueConstraint: a role that cannot update may repeat a point, but must hear of one that
+// TestOtherUniqueConstraint: a role that cannot update must hear of a repeated point, and of one that
 // a unique constraint other than the primary key refuses.
 func TestOtherUniqueConstraint(t *testing.T) {
 	c := start(t)
@@ -361,10 +361,10 @@ func TestOtherUniqueConstraint(t *testing.T) {
 				fmt.Fprintf(&lines, "m,host=h%d ticket=%di 1000\n", i, i)
 			}
 			c.post(204, "/write?u=agent", lines.String())
-			c.post(204, "/write?u=agent", lines.String()+"m,host=new ticket=20i 1000")
+			require.Contains(t, c.post(400, "/write?u=agent", lines.String()+"m,host=new ticket=20i 1000"), "stored=1 dropped=20")
 			body := c.post(400, "/write?u=agent", lines.String()+"m,host=taken ticket=7i 1000\nm,host=free ticket=21i 1000")
 			require.Contains(t, body, "23505")
-			require.Contains(t, body, "stored=21 dropped=1")
+			require.Contains(t, body, "stored=1 dropped=21")
 			c.expect("SELECT count(*) FROM m", "22")
 		}
 	}

@@ -78,7 +78,7 @@ func TestUsualHypertables(t *testing.T) {
 	const tags = "typed,device=7,id=" + id + ",peer=10.0.0.1,mood=calm,code=ab"
 	c.post(204, "/write?precision=s", tags+" v=1 1")
 	c.post(204, "/write?precision=s", tags+" v=2 1")
-	c.post(204, "/write?precision=s&u=agent", tags+" v=3 1")
+	c.post(400, "/write?precision=s&u=agent", tags+" v=3 1")
 	require.Contains(t, c.post(400, "/write?precision=s", "typed,device=x v=4 1\ntyped,device=8,code=abc v=4 1\ntyped,device=9 v=5 1"), "stored=1 dropped=2")
 	require.Contains(t, c.post(400, "/write?precision=s", "typed,device=7,peer=10.0.0.2 v=6 1\ntyped,device=9 v=7 1"), "other tags")
 	c.expect("SELECT device, id, peer, mood, code, v FROM typed ORDER BY 1", "7|"+id+"|10.0.0.1|calm|ab|2", "9|||||7")

@@ -58,11 +58,7 @@ func TestDiscardedParts(t *testing.T) {
 		c.otlp(`"attributes":[{"key":"host","value":{"stringValue":"a"}}]`, `{"name":"g","gauge":{"dataPoints":[{"asInt":"1","exemplars":[{}]}]}}`))
 	require.Regexp(t, `has no value.*3 counts for 1 bounds.*"rejectedDataPoints":"2"`, c.otlp("", `{"name":"g","gauge":{"dataPoints":[{}]}},
 		{"name":"h","histogram":{"dataPoints":[{"explicitBounds":[1],"bucketCounts":[1,2,3]}]}}`))
-
-	c.exec("CREATE ROLE agent LOGIN; CREATE TABLE cpu (time timestamptz PRIMARY KEY, v float8); GRANT INSERT ON cpu TO agent")
-	require.Empty(t, discarded("/write?u=agent&precision=s", "cpu v=1 1"))
-	require.Equal(t, "existing_points=1", discarded("/write?u=agent&precision=s", "cpu v=2 1\ncpu v=3 2"))
-	s.AwaitMetrics(t, map[string]float64{`fasti_ingest_discarded_total{part="exemplars"}`: 5, `fasti_ingest_discarded_total{part="existing_points"}`: 1})
+	s.AwaitMetrics(t, map[string]float64{`fasti_ingest_discarded_total{part="exemplars"}`: 5})
 	require.Contains(t, s.Log(), "discarded parts of a write request")
 }
 

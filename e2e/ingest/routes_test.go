@@ -59,12 +59,12 @@ func TestPanelsWithoutEngine(t *testing.T) {
 	}
 }
 
-// TestOTLPSenders sends one counter from two hosts without an instance ID. They must be told that they
-// collide, unless the host is promoted to a label. A host that takes over from another is no collision.
+// TestOTLPSenders sends one counter from two workers without an instance ID. They must be told that they
+// collide, unless the worker is promoted to a label. A worker that takes over from another is no collision.
 func TestOTLPSenders(t *testing.T) {
 	send := func(c client, host string, start, second, value int64) string {
 		return c.post(200, api+"otlp/v1/metrics", fmt.Sprintf(`{"resourceMetrics":[{"resource":{"attributes":[
-			{"key":"service.name","value":{"stringValue":"shop"}}, {"key":"host.name","value":{"stringValue":%q}}, {"key":"zone","value":{"stringValue":"outer"}}]},
+			{"key":"service.name","value":{"stringValue":"shop"}}, {"key":"worker.name","value":{"stringValue":%q}}, {"key":"zone","value":{"stringValue":"outer"}}]},
 			"scopeMetrics":[{"metrics":[{"name":"orders","sum":{"isMonotonic":true,"aggregationTemporality":2,"dataPoints":[
 			{"attributes":[{"key":"zone","value":{"stringValue":"own"}}],"startTimeUnixNano":"%d","timeUnixNano":"%d","asInt":"%d"}]}}]}]}]}`,
 			host, start*1e9, second*1e9, value), "Content-Type", "application/json")
@@ -79,15 +79,15 @@ func TestOTLPSenders(t *testing.T) {
 	require.Contains(t, send(c, "d", 0, 32, 1), "collisions=1", "there is no start time")
 	s.AwaitScrape(t, "three collisions", func(metrics map[string]float64) bool { return metrics["fasti_ingest_collisions_total"] == 3 })
 
-	for promoted, more := range map[string]string{"zone, host.name": "", "*": `,"service_name":"shop"`} {
+	for promoted, more := range map[string]string{"zone, worker.name": "", "*": `,"service_name":"shop"`} {
 		c = connect(t, fastitest.Start(t, "--in-memory", "--otlp-promote-resource-attributes", promoted))
 		for i := range int64(4) {
 			require.JSONEq(t, "{}", send(c, "a", 1, 10+2*i, 1000+i))
 			require.JSONEq(t, "{}", send(c, "b", 1, 11+2*i, i))
 		}
 		c.expectScalar("sum(orders_total - orders_total offset 9s)", 20, "6")
-		c.expectData("series?match[]="+url.QueryEscape("{host_name='a'}"), `[{"__name__":"orders_total","host_name":"a","job":"shop","zone":"own"`+more+`},
-			{"__name__":"target_info","host_name":"a","job":"shop","zone":"outer"}]`)
+		c.expectData("series?match[]="+url.QueryEscape("{worker_name='a'}"), `[{"__name__":"orders_total","worker_name":"a","job":"shop","zone":"own"`+more+`},
+			{"__name__":"target_info","worker_name":"a","job":"shop","zone":"outer"}]`)
 	}
 }
 

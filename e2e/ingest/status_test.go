@@ -59,7 +59,7 @@ func TestTagAndFieldOfOneName(t *testing.T) {
 	c.expect("SELECT code_tag, code FROM m ORDER BY time_ns", "ok|", "|200")
 }
 
-// TestUnknownDatabase checks that an unknown name is counted and logged, or refused on request.
+// TestUnknownDatabase checks that an unknown name is counted, or refused on request.
 func TestUnknownDatabase(t *testing.T) {
 	s := fastitest.Start(t, "--in-memory")
 	lenient, strict := connect(t, s), connect(t, fastitest.Start(t, "--in-memory", "--ingest-strict"))
@@ -73,7 +73,6 @@ func TestUnknownDatabase(t *testing.T) {
 	}
 	strict.expect("SELECT v FROM m", "1")
 	require.Equal(t, 3, int(s.Metric(t, "fasti_ingest_fallbacks_total")))
-	require.Eventually(t, func() bool { return strings.Contains(s.Log(), "db=other") }, time.Minute, 10*time.Millisecond)
 }
 
 // TestHealthChecks asks a healthy node, a drained one, and one without a majority.

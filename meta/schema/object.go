@@ -208,7 +208,9 @@ type Role struct {
 	Superuser, Inherit, CreateRole, CreateDB, Login, Replication, BypassRLS bool
 	// Limit is the connection limit, -1 for none.
 	Limit int
-	// Password is the stored secret, "" for none; it is not checked by Fasti.
+	// HadDatabase says that the database with the role's name was dropped or renamed.
+	HadDatabase bool
+	// Password is the stored verifier, "" if the role has never had one, or LockedPassword.
 	Password string
 	// ValidUntil is the text of VALID UNTIL.
 	ValidUntil string
@@ -217,6 +219,9 @@ type Role struct {
 	// Settings are those of ALTER ROLE … SET, as "name=value".
 	Settings []string
 }
+
+// LockedPassword is the Role.Password that was cleared. Like any text that is no verifier, it matches no password.
+const LockedPassword = "!"
 
 // Member is one grant of a role to another.
 type Member struct {
@@ -292,5 +297,5 @@ func (o *Object) Validate() error {
 }
 
 func (r *Role) flags() []*bool {
-	return []*bool{&r.Superuser, &r.Inherit, &r.CreateRole, &r.CreateDB, &r.Login, &r.Replication, &r.BypassRLS}
+	return []*bool{&r.Superuser, &r.Inherit, &r.CreateRole, &r.CreateDB, &r.Login, &r.Replication, &r.BypassRLS, &r.HadDatabase}
 }

@@ -127,9 +127,9 @@ func (b *binder) roleOptions(st *bound.Statement, r *schema.Role, options []ast.
 }
 
 // password stores the verifier of a password. One that is a verifier already stays
-// as it is.
+// as it is. Clearing it locks the role, as in PostgreSQL, although a role that never had one trusts local clients.
 func (b *binder) password(st *bound.Statement, r *schema.Role, o ast.RoleOption) error {
-	r.Password = ""
+	r.Password = schema.LockedPassword
 	switch {
 	case o.Text == nil:
 		return nil
@@ -228,6 +228,11 @@ func (b *binder) alterRole(s *ast.CreateRole) (*bound.Statement, error) {
 		return nil, resolve.PermissionError("must be superuser to change bypassrls attribute")
 	case !b.CanCreateRoles() && (!onlyPassword || o.ID != b.User()):
 		return nil, resolve.PermissionError("permission denied")
+	}
+	// Whoever gives fasti a password takes the node for closed, and may not know of the second superuser.
+	if other := b.View().ObjectByID(schema.BootstrapRole); o.ID == schema.FastiRole && sets("PASSWORD") && other.Version == 0 && other.Role.Password == "" {
+		c.Object(other).Role.Password = schema.LockedPassword
+		st.Notice("superuser \"%s\" now needs a password too", other.Name)
 	}
 	return st, nil
 }

@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 )
 
@@ -15,6 +14,8 @@ import (
 type Flags struct {
 	// Set holds the flags. The caller may add its own before it parses the command line.
 	Set *flag.FlagSet
+	// Environment, in the form of os.Environ, lets Load refuse misspelt variables.
+	Environment []string
 
 	config    Config
 	file      string
@@ -108,7 +109,7 @@ func (f *Flags) Load(env func(string) (string, bool)) (Config, error) {
 	f.Set.Visit(func(option *flag.Flag) { given[option.Name] = true })
 	var errs []error
 	f.Set.VisitAll(func(option *flag.Flag) {
-		name := "FASTI_" + strings.ToUpper(strings.ReplaceAll(option.Name, "-", "_"))
+		name := variableOf(option.Name)
 		if v, ok := env(name); ok && !given[option.Name] {
 			given[option.Name] = true
 			if err := option.Value.Set(v); err != nil {
@@ -123,7 +124,12 @@ func (f *Flags) Load(env func(string) (string, bool)) (Config, error) {
 			return f.config, WithoutTokens(errors.Join(append(errs, err)...))
 		}
 	}
-	// Other unknown variables are ignored, but without this one a node could outgrow its memory, or store what it should not.
+	f.Set.VisitAll(func(option *flag.Flag) {
+		if !given[option.Name] && lines[option.Name] == 0 {
+			errs = append(errs, f.checkSpelling(option.Name))
+		}
+	})
+	// Without this variable a node could outgrow its memory, or store what it should not.
 	if _, ok := env("FASTI_MEMORY"); ok && !f.needsJoin {
 		errs = append(errs, errors.New("FASTI_MEMORY is not supported; set FASTI_MAX_MEMORY or FASTI_IN_MEMORY instead"))
 	}

@@ -134,7 +134,7 @@ func explainRestore(err error, done archive.Restored) error {
 // ListBackups returns the complete backups in a location. If some of them cannot be read, it returns
 // the others together with an error.
 func ListBackups(ctx context.Context, location string) (list []Backup, err error) {
-	p, err := place.Open(location, place.S3Options{})
+	p, err := place.Open(ctx, location, place.S3Options{})
 	if err != nil {
 		return nil, reword(err)
 	}
@@ -155,7 +155,7 @@ func (db *DB) withPlace(ctx context.Context, location string, login *pgx.ConnCon
 	if location == "" {
 		return errors.New("the location of the backups is empty")
 	}
-	p, err := place.Open(location, place.S3Options{})
+	p, err := place.Open(ctx, location, place.S3Options{})
 	if err != nil {
 		return err
 	}

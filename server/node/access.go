@@ -69,15 +69,15 @@ func (n *Node) Reload() error {
 
 // httpAccess returns how the HTTP port protects profiles and logs requests.
 func (n *Node) httpAccess() admin.Access {
-	return admin.Access{IsSuperuser: n.isSuperuser, ChecksLoopback: n.access.rules != nil, Audit: n.auditRequests}
+	return admin.Access{HasLogin: n.hasLogin, ChecksLoopback: n.access.rules != nil, Audit: n.auditRequests}
 }
 
-// isSuperuser checks a login for profiles. It refuses everybody while the node has no coordinator.
-func (n *Node) isSuperuser(r *http.Request) bool {
+// hasLogin checks a login for profiles or metrics. It refuses everybody while the node has no coordinator.
+func (n *Node) hasLogin(r *http.Request, needsSuperuser bool) bool {
 	c := n.coordinator.Load()
 	user, password, hasLogin := r.BasicAuth()
-	return c != nil && (hasLogin || n.access.rules != nil) && c.wire.CheckSuperuser(r.Context(), pgwire.Credentials{
+	return c != nil && (hasLogin || needsSuperuser && n.access.rules != nil) && c.wire.CheckInspector(r.Context(), pgwire.Credentials{
 		User: cmp.Or(user, admin.DefaultUser(r)), Password: password, Database: catalog.DefaultDatabase,
-		Client: admin.ClientOf(r), Encrypted: admin.IsEncrypted(r), Certificates: admin.CertificatesOf(r),
-	})
+		Client: admin.ClientOf(r), IsForwarded: admin.IsForwarded(r), Encrypted: admin.IsEncrypted(r), Certificates: admin.CertificatesOf(r),
+	}, needsSuperuser)
 }

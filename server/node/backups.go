@@ -65,7 +65,7 @@ func (backupWorker) Check(ctx context.Context, location string) error {
 	if err := place.CheckStorable(location); err != nil {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "%v", err)
 	}
-	p, err := place.Open(location, place.S3Options{})
+	p, err := place.Open(ctx, location, place.S3Options{})
 	if err == nil {
 		defer p.Close()
 		err = archive.CheckAccess(ctx, p)
@@ -78,7 +78,7 @@ func (backupWorker) Check(ctx context.Context, location string) error {
 }
 
 func (w backupWorker) BackUp(ctx context.Context, location string) (schedule.Backup, error) {
-	p, err := place.Open(location, place.S3Options{})
+	p, err := place.Open(ctx, location, place.S3Options{})
 	if err != nil {
 		return schedule.Backup{}, err
 	}
@@ -105,7 +105,7 @@ func (w backupWorker) BackUp(ctx context.Context, location string) (schedule.Bac
 }
 
 func (w backupWorker) Prune(ctx context.Context, location string, e schedule.Expiry) (int, error) {
-	p, err := place.Open(location, place.S3Options{})
+	p, err := place.Open(ctx, location, place.S3Options{})
 	if err != nil {
 		return 0, err
 	}

@@ -228,7 +228,7 @@ func (n *Node) start(ctx context.Context) error {
 		l := admin.WithConnectionLimit(admin.WithOptionalTLS(n.http, n.tls), n.maxHTTPConnections())
 		a := admin.Serve(l, withProcessMetrics(exported), n.takesClients, n.troubles, n.httpAccess(),
 			admin.Probe("/caughtupz", n.newCatchUpProbe()), n.newIngest(exported).Register, n.newConsole().Register)
-		n.onClose(a.Close)
+		n.closeHTTPInTime(a)
 	}
 
 	dir, fs, err := n.openDirectory()
@@ -352,6 +352,12 @@ func (n *Node) start(ctx context.Context) error {
 		return fmt.Errorf("open folder of temporary files: %w", err)
 	}
 
+	if n.opts.inspect == nil {
+		if err := dir.Protect(); err != nil {
+			return err
+		}
+	}
+
 	if server != nil {
 		server.Ready()
 	}
@@ -413,6 +419,18 @@ func (n *Node) startRoles(ctx context.Context) error {
 		n.startJobs(&n.closers, vital("coordinator_role", pollEvery, n.keepCoordinator()))
 	}
 	return nil
+}
+
+// closeHTTPInTime keeps stalled HTTP clients from delaying Close. The port closes last, so that probes get their answers.
+func (n *Node) closeHTTPInTime(s *admin.Server) {
+	// A handler that waits for its client may hold a session, which SQL gives 10 seconds to end.
+	const patience, lastAnswers = 9 * time.Second, time.Second
+	context.AfterFunc(n.closing, func() { time.AfterFunc(patience, s.Abort) })
+	n.onClose(func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, lastAnswers) // no request can reach the data any more
+		defer cancel()
+		return s.Close(ctx)
+	})
 }
 
 func (n *Node) listen() error {

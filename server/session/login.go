@@ -31,8 +31,8 @@ func (e *Engine) Account(user string) auth.Account {
 		return auth.Account{}
 	}
 	// A superuser that may not log in gets neither a reserved connection nor profiles.
-	a := auth.Account{Exists: true, Superuser: o.Role.Superuser && o.Role.Login}
-	if o.Role.Password != "" {
+	a := auth.Account{Exists: true, Superuser: o.Role.Superuser && o.Role.Login, NoLogin: !o.Role.Login, IsLocked: o.Role.Password == schema.LockedPassword}
+	if o.Role.Password != "" && !a.IsLocked {
 		var ok bool
 		if a.Password, ok = auth.Parse(o.Role.Password); !ok {
 			a.Password = auth.Unknown()
@@ -76,6 +76,9 @@ func (e *Engine) admit(ctx context.Context, user string) (*schema.Object, error)
 // ResolveDatabase is pgwire.Options.ResolveDatabase.
 func (e *Engine) ResolveDatabase(name, user string) string {
 	view := e.Catalog.View()
+	if role := view.Object(schema.RoleObject, "", name); role != nil && role.Role.HadDatabase {
+		return name
+	}
 	// Clients send the user's name if they are given no database, and tools connect to postgres.
 	if (name == user || name == catalog.PostgresDatabase) && view.DatabaseNamed(name) == nil && view.DatabaseNamed(DefaultDatabase) != nil {
 		return DefaultDatabase

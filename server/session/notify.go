@@ -3,7 +3,11 @@ package session
 import (
 	"github.com/dejaq/fasti/executor/base/op"
 	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/planner/privilege"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
+	"github.com/dejaq/fasti/server/service/due"
 	"github.com/dejaq/fasti/server/service/notify"
 )
 
@@ -13,7 +17,55 @@ func (s *Session) Listening() bool { return s.runner.Notifications.IsListening()
 // Deliver sends the notifications that are waiting.
 func (s *Session) Deliver(w *pgwire.Writer) {
 	// The connection remembers a failed write and ends.
-	_ = s.runner.Notifications.Deliver(func(n notify.Notification) error { return w.Notification(n.PID, n.Channel, n.Payload) })
+	_ = s.runner.Notifications.Deliver(func(n notify.Notification) error {
+		// Only timers send without a process. Their payload is a value of a table.
+		if n.PID == 0 && n.Payload != "" && !s.seesDuePayloads(n.Channel) {
+			n.Payload = ""
+		}
+		return w.Notification(n.PID, n.Channel, n.Payload)
+	})
+}
+
+// duePayloads remembers for which channels a role may see the payloads, as long as the catalog stays the same.
+type duePayloads struct {
+	view      *catalog.View
+	role      schema.ObjectID
+	isVisible map[string]bool
+}
+
+// seesDuePayloads reports whether the current role may select all due_by values of the tables that share a channel.
+func (s *Session) seesDuePayloads(channel string) bool {
+	a, err := s.runner.Authority()
+	if err != nil || a.IsSuperuser {
+		return err == nil
+	}
+	known := &s.duePayloads
+	if known.view != a.View || known.role != a.Current.ID {
+		*known = duePayloads{a.View, a.Current.ID, map[string]bool{}}
+	}
+	isVisible, isKnown := known.isVisible[channel]
+	if isKnown {
+		return isVisible
+	}
+	for _, t := range a.View.Tables() {
+		if d, ok := t.Due(); ok && d.By >= 0 && due.Channel(t) == channel {
+			if isVisible = seesColumn(a.View, a.Current.ID, t, t.Columns[d.By].ID); !isVisible {
+				break
+			}
+		}
+	}
+	known.isVisible[channel] = isVisible
+	return isVisible
+}
+
+func seesColumn(view *catalog.View, role schema.ObjectID, t *schema.Table, column schema.ColumnID) bool {
+	if namespace := view.Object(schema.NamespaceObject, "", t.Namespace); namespace != nil {
+		if have, _ := privilege.Rights(view, role, privilege.Object(namespace)); have&schema.Usage == 0 {
+			return false
+		}
+	}
+	read := &privilege.Access{Relation: schema.ObjectID(t.ID), Need: schema.Select, Read: []schema.ColumnID{column}}
+	return privilege.Check(view, role, []*privilege.Access{read}) == nil && !privilege.RowSecurityApplies(view, role, t)
 }
 
 // pgNotify is pg_notify. As in PostgreSQL, NULL counts as an empty string.

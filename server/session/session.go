@@ -56,6 +56,7 @@ type Session struct {
 	taggedRows int64
 	// cursors counts the cursors that have been declared, and unnamed the names made for them.
 	cursors, unnamed int
+	duePayloads      duePayloads
 	// textRows receives the result of SHOW or EXPLAIN inside a function.
 	textRows [][]string
 	lastCopy *statement.Statement // see simpleStatement; nil for none

@@ -3,6 +3,7 @@ package migrate
 import (
 	"context"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -109,10 +110,11 @@ var pathElement = regexp.MustCompile(`"((?:[^"]|"")*)"|([^\s,]+)`)
 // addSettings confines the settings of roles to the target database, because the roles may be in
 // use in others.
 func (p *planner) addSettings(ctx context.Context, database string) {
-	for _, row := range p.query(ctx, `SELECT DISTINCT ON (setrole, split_part(setting, '=', 1)) nullif(setrole, 0)::regrole, setting
+	rows := p.query(ctx, `SELECT DISTINCT ON (setrole, split_part(setting, '=', 1)) nullif(setrole, 0)::regrole, setting
 		FROM pg_db_role_setting LEFT JOIN pg_database d ON d.oid = setdatabase, unnest(setconfig) setting
 		WHERE (setdatabase = 0 OR datname = current_database()) AND setting !~ '^timescaledb\.(restoring|telemetry_level)='
-		ORDER BY setrole, split_part(setting, '=', 1), setdatabase DESC`) {
+		ORDER BY setrole, split_part(setting, '=', 1), setdatabase DESC`)
+	for _, row := range append(rows, p.serverDefaults(ctx, rows)...) {
 		name, value, _ := strings.Cut(row[1], "=")
 		values := []string{literal(value)}
 		if name == "search_path" && value != "" {
@@ -137,6 +139,54 @@ func (p *planner) addSettings(ctx context.Context, database string) {
 		}
 		p.add(s)
 	}
+}
+
+// resultSettings change what an application reads or writes. Each has the spellings of Fasti's default.
+var resultSettings = map[string][]string{
+	"TimeZone": {"UTC", "Etc/UTC", "GMT", "Etc/GMT"}, "DateStyle": {"ISO, MDY"}, "IntervalStyle": {"postgres"}, "bytea_output": {"hex"},
+	"default_transaction_isolation": {"read committed"}, "search_path": {`"$user", public`, `"$user",public`},
+	"transform_null_equals": {"off"}, "array_nulls": {"on"}, "timezone_abbreviations": {"Default"},
+}
+
+// serverDefaults returns the resultSettings that the source has from its server's configuration, in the form of the
+// stored settings. It leaves out those that the database overrides.
+func (p *planner) serverDefaults(ctx context.Context, stored [][]string) (rows [][]string) {
+	for _, name := range slices.Sorted(maps.Keys(resultSettings)) {
+		if slices.ContainsFunc(stored, func(row []string) bool {
+			return row[0] == "" && strings.HasPrefix(strings.ToLower(row[1]), strings.ToLower(name)+"=")
+		}) {
+			continue
+		}
+		switch value, isKnown := p.serverDefault(ctx, name); {
+		case !isKnown:
+			p.refuse("default of "+name+" on the source's server", "a setting of this role or connection hides it; unset that, or store the default with ALTER DATABASE")
+		case value != "" && !slices.ContainsFunc(resultSettings[name], func(usual string) bool { return strings.EqualFold(usual, value) }):
+			rows = append(rows, []string{"", name + "=" + value})
+		}
+	}
+	return rows
+}
+
+// serverDefault returns the value with which a session starts if neither its role nor its client sets one. It is
+// empty for PostgreSQL's built-in default.
+func (p *planner) serverDefault(ctx context.Context, name string) (value string, isKnown bool) {
+	p.query(ctx, "SAVEPOINT server_default")
+	p.query(ctx, "RESET "+name)
+	rows := p.query(ctx, "SELECT setting, source IN ('user', 'database user', 'client'), current_setting('is_superuser') FROM pg_settings WHERE name = "+literal(name))
+	p.query(ctx, "ROLLBACK TO server_default")
+	p.query(ctx, "RELEASE server_default")
+	switch {
+	case len(rows) == 0:
+		return "", true
+	case rows[0][1] == "f":
+		return rows[0][0], true
+	case rows[0][2] != "on":
+		return "", false
+	}
+	for _, row := range p.query(ctx, "SELECT setting FROM pg_file_settings WHERE applied AND lower(name) = lower("+literal(name)+") ORDER BY seqno") {
+		value = row[0]
+	}
+	return value, true
 }
 
 // isOn matches the spellings of true in a setting.

@@ -21,7 +21,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
 // Server is the HTTP server of a node.
@@ -54,8 +53,7 @@ func Serve(l net.Listener, metrics prometheus.Gatherer, ready func() bool, troub
 		_, _ = w.Write([]byte(strings.Join(lines, "\n") + "\n"))
 	})
 	Probe("/readyz", ready)(mux)
-	// One faulty metric must not hide all others, and with them all alerts.
-	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError}))
+	mux.Handle("GET /metrics", access.metrics(metrics))
 	mux.Handle("GET /debug/pprof/", access.protect(profiles()))
 	s := &Server{
 		http: http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: maxHeaderBytes},
@@ -82,6 +80,9 @@ func Probe(path string, ready func() bool) func(*http.ServeMux) {
 		})
 	}
 }
+
+// Abort closes the listener and all connections, which frees the handlers that wait for a client. Close must follow.
+func (s *Server) Abort() { _ = s.http.Close() }
 
 // Close stops the server, waiting at most until ctx ends for running requests.
 func (s *Server) Close(ctx context.Context) error {

@@ -56,7 +56,7 @@ func TestServe(t *testing.T) {
 
 // TestProfileLogin calls the handler with requests that claim to come from another machine.
 func TestProfileLogin(t *testing.T) {
-	handler := Access{IsSuperuser: func(r *http.Request) bool {
+	handler := Access{HasLogin: func(r *http.Request, _ bool) bool {
 		user, password, _ := r.BasicAuth()
 		return user == "admin" && password == "right"
 	}}.protect(profiles())

@@ -145,7 +145,10 @@ func serveAPI(serve func(*call) error) http.Handler {
 func (h *Handler) credentials(c *call, db Database, user, database string) pgwire.Credentials {
 	database = db.ResolveDatabase(cmp.Or(database, catalog.DefaultDatabase), user)
 	audit.Identify(c.r.Context(), user, database)
-	return pgwire.Credentials{User: user, Database: database, Client: admin.ClientOf(c.r), Encrypted: h.opts.IsEncrypted(c.r), Certificates: admin.CertificatesOf(c.r)}
+	return pgwire.Credentials{
+		User: user, Database: database, Client: admin.ClientOf(c.r), IsForwarded: admin.IsForwarded(c.r),
+		Encrypted: h.opts.IsEncrypted(c.r), Certificates: admin.CertificatesOf(c.r),
+	}
 }
 
 // checkOrigin refuses a request that a page of another origin has sent, or could have sent.

@@ -174,7 +174,8 @@ func (h *Handler) authorize(c *call) (*login, error) {
 	}
 	// The rules for logins depend on the client's address and on TLS. A token must not carry what
 	// they have allowed to a connection for which they are stricter.
-	if !isBearer || l == nil || l.client.Client.Addr().IsLoopback() && !admin.ClientOf(c.r).Addr().IsLoopback() || l.client.Encrypted && !h.opts.IsEncrypted(c.r) {
+	if !isBearer || l == nil || !l.client.IsForwarded && admin.IsForwarded(c.r) ||
+		l.client.Client.Addr().IsLoopback() && !admin.ClientOf(c.r).Addr().IsLoopback() || l.client.Encrypted && !h.opts.IsEncrypted(c.r) {
 		return nil, errLoggedOut()
 	}
 	if err := l.checkHost(c.r); err != nil {

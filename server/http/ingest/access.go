@@ -28,7 +28,7 @@ func (h *Handler) authenticate(ctx context.Context, db Database, r *http.Request
 	client := admin.ClientOf(r)
 	c := pgwire.Credentials{
 		User: cmp.Or(user, admin.DefaultUser(r)), Password: password, Database: database,
-		Client: client, Encrypted: h.opts.IsEncrypted(r), Certificates: admin.CertificatesOf(r),
+		Client: client, IsForwarded: admin.IsForwarded(r), Encrypted: h.opts.IsEncrypted(r), Certificates: admin.CertificatesOf(r),
 	}
 	proof, err := db.Authenticate(ctx, c)
 	if err != nil {

@@ -11,11 +11,11 @@ import (
 	"github.com/dejaq/fasti/server/protocol/point"
 )
 
-// This file has what sets InfluxDB 3's route apart from the older ones: its parameters, and an error
+// This file has what sets InfluxDB 3's route apart from the older ones: its parameters and escapes, and an error
 // body that names each rejected line.
 
 func lineProtocol3(r *http.Request) (format, error) {
-	f, err := lineFormat(r, "auto")
+	f, err := lineFormat(r, "auto", (*point.Batch).DecodeLines3)
 	if err != nil {
 		return f, err
 	}

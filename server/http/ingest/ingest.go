@@ -3,7 +3,6 @@ package ingest
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"strconv"
@@ -11,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -77,9 +77,7 @@ type Handler struct {
 	// lastWarning is the Unix time of the last log line about a failed request.
 	lastWarning atomic.Int64
 	fallbacks   prometheus.Counter
-	// lastFallback is the minute, in Unix time, of the last log line about a fallback.
-	lastFallback atomic.Int64
-	// lastDiscard and lastCollision are the same for discarded parts and for collisions.
+	// lastDiscard and lastCollision are the minutes, in Unix time, of the last log lines about those.
 	lastDiscard, lastCollision atomic.Int64
 	collisions                 prometheus.Counter
 }
@@ -101,7 +99,7 @@ func New(o Options) *Handler {
 			Name: "fasti_ingest_collisions_total", Help: "OTLP samples whose series another sender is writing too.",
 		}),
 		fallbacks: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "fasti_ingest_fallbacks_total", Help: "Write requests whose unknown database or retention policy was ignored.",
+			Name: "fasti_ingest_fallbacks_total", Help: "Write requests that name an unknown database or retention policy.",
 		}),
 	}
 	for part := range len(point.Discarded{}) {
@@ -146,7 +144,8 @@ func (h *Handler) route(p protocol) http.HandlerFunc {
 func (h *Handler) observe(serve func(context.Context, http.ResponseWriter, *http.Request) (int, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		deadline := time.Now().Add(requestTimeout)
-		ctx, cancel := context.WithDeadline(r.Context(), deadline)
+		// Go cancels a request whose sender hangs up, as small devices do right after the body.
+		ctx, cancel := context.WithDeadline(context.WithoutCancel(r.Context()), deadline)
 		defer cancel()
 		_ = http.NewResponseController(w).SetReadDeadline(deadline) // fails only for a test's recorder
 		status, err := serve(ctx, w, r)
@@ -254,28 +253,29 @@ func (h *Handler) writePoints(ctx context.Context, a attempt, namespace string, 
 	return err
 }
 
-// store writes a batch to the database that its request names. Points for two unknown databases or
-// retention policies share their tables and can replace each other, so the operator is told.
+// store writes a batch to the database that its request names.
 func (h *Handler) store(ctx context.Context, a attempt, namespace string, r *http.Request, batch *point.Batch, isAtomic bool) (load.Result, error) {
 	name, policy := destination(r)
 	isUnknownPolicy := policy != "" && policy != "autogen" && policy != "default"
 	if isUnknownPolicy && h.opts.Strict {
 		return load.Result{}, refuse(http.StatusNotFound, "retention policy not found: %.100q", policy)
 	}
+	if !isUnknownPolicy {
+		policy = ""
+	}
+	if !utf8.ValidString(name+policy) || strings.ContainsRune(name+policy, 0) || len(name+policy) > 512 {
+		return load.Result{}, refuse(http.StatusBadRequest, "invalid name of a database or a retention policy")
+	}
 	write := load.Write
 	if isAtomic {
 		write = load.WriteAll
 	}
-	result, err := write(ctx, a.db, a.login, load.Namespace{Name: namespace, MustExist: h.opts.Strict}, batch)
+	result, err := write(ctx, a.db, a.login, load.Namespace{Name: namespace, Origin: name, Policy: policy, MustExist: h.opts.Strict}, batch)
 	if errors.Is(err, load.ErrUnknownNamespace) {
 		return result, refuse(http.StatusNotFound, "database not found: %.100q", name)
 	}
 	if err == nil && (isUnknownPolicy || result.IgnoredNamespace) {
 		h.fallbacks.Inc()
-		if minute := time.Now().Unix() / 60; h.lastFallback.Swap(minute) != minute {
-			h.opts.Logger.Warn("ignored an unknown database or retention policy of a write request", slog.String("client", r.RemoteAddr),
-				slog.String("db", fmt.Sprintf("%.100s", name)), slog.String("rp", fmt.Sprintf("%.100s", policy)))
-		}
 	}
 	return result, err
 }

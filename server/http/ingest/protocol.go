@@ -29,9 +29,11 @@ var precisions = map[string]time.Duration{
 	"ms": time.Millisecond, "millisecond": time.Millisecond, "s": time.Second, "second": time.Second, "m": time.Minute, "h": time.Hour,
 }
 
-func lineProtocol(r *http.Request) (format, error) { return lineFormat(r, "ns") }
+func lineProtocol(r *http.Request) (format, error) {
+	return lineFormat(r, "ns", (*point.Batch).DecodeLines)
+}
 
-func lineFormat(r *http.Request, defaultPrecision string) (format, error) {
+func lineFormat(r *http.Request, defaultPrecision string, decode func(*point.Batch, []byte, time.Duration, time.Time) error) (format, error) {
 	name := cmp.Or(r.URL.Query().Get("precision"), defaultPrecision)
 	precision, ok := precisions[name]
 	if !ok {
@@ -39,7 +41,7 @@ func lineFormat(r *http.Request, defaultPrecision string) (format, error) {
 	}
 	return format{
 		encoding: contentEncoding(r, "identity"),
-		decode:   func(b *point.Batch, body []byte) error { return b.DecodeLines(body, precision, time.Now()) },
+		decode:   func(b *point.Batch, body []byte) error { return decode(b, body, precision, time.Now()) },
 	}, nil
 }
 

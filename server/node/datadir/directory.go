@@ -60,6 +60,26 @@ func Open(path string) (*Dir, error) {
 	return d, nil
 }
 
+// Protect closes the directory's folders to other users. The directory itself may be a mount point that
+// belongs to somebody else, and the stores create their files with the default mode.
+func (d *Dir) Protect() error {
+	entries, err := os.ReadDir(d.path)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		info, err := os.Stat(d.Sub(e.Name()))
+		if err != nil || !info.IsDir() || info.Mode().Perm()&0o077 == 0 || e.Name() == "lost+found" {
+			continue
+		}
+		// A node that reaches its volume through a group cannot change the mode, and need not.
+		if err := os.Chmod(d.Sub(e.Name()), info.Mode()&^0o077); err != nil && info.Mode().Perm()&0o007 != 0 {
+			return fmt.Errorf("all users can read the data, and the node cannot prevent it: %w", err)
+		}
+	}
+	return nil
+}
+
 // OpenTemporary creates the directory of a node in memory, which needs one for the files of etcd.
 func OpenTemporary() (*Dir, error) {
 	sweepTemporary()

@@ -135,8 +135,42 @@ func newTarget(b *Batch, r *resource.Resource) *target {
 	if job, ok := t.identity["job"]; ok && namespace != "" {
 		t.identity["job"] = append([]byte(namespace+"/"), job...)
 	}
+	if _, ok := t.identity["instance"]; !ok {
+		if instance := b.deriveInstance(r.GetAttributes()); instance != "" {
+			t.identity["instance"] = []byte(instance)
+		}
+	}
 	t.promoted, t.resourceHash = labelsOf(promoted), hashAttributes(r.GetAttributes())
 	return t
+}
+
+// deriveInstance names a sender by its pod or machine, so that two of them do not share their series. It returns ""
+// if the resource names neither, or if that attribute becomes a label anyway.
+func (b *Batch) deriveInstance(attributes []*common.KeyValue) string {
+	find := func(key string) *common.KeyValue {
+		if i := slices.IndexFunc(attributes, func(a *common.KeyValue) bool { return a.GetKey() == key }); i >= 0 {
+			return attributes[i]
+		}
+		return nil
+	}
+	for _, keys := range [][]string{
+		{"k8s.pod.name", "k8s.namespace.name", "k8s.container.name"}, {"k8s.pod.uid"}, {"faas.instance"}, {"host.name", "container.name"}, {"host.id"}, {"container.id"},
+	} {
+		a := find(keys[0])
+		if a == nil {
+			continue
+		} else if b.promotes(a) {
+			return ""
+		}
+		instance := attributeText(a.GetValue())
+		for _, key := range keys[1:] {
+			if more := find(key); more != nil {
+				instance += "/" + attributeText(more.GetValue())
+			}
+		}
+		return instance
+	}
+	return ""
 }
 
 func (b *Batch) promotes(a *common.KeyValue) bool {

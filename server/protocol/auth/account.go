@@ -13,8 +13,11 @@ import (
 type Account struct {
 	Exists    bool
 	Superuser bool
+	NoLogin   bool
 	// Password is nil for a role without one.
 	Password *Verifier
+	// IsLocked says that the password was cleared, so that not even a local client is trusted.
+	IsLocked bool
 	// Expired says that the password's VALID UNTIL has passed.
 	Expired bool
 }
@@ -30,6 +33,8 @@ func (a Account) Challenge(user string, needPassword bool, decoyKey []byte) (v *
 	switch {
 	case !a.Exists:
 		refusal = "the role does not exist"
+	case a.IsLocked:
+		refusal = "the role is locked; give it a password with ALTER ROLE"
 	case a.Password == nil && needPassword:
 		refusal = "the role has no password, which this client needs; set one with ALTER ROLE"
 	case a.Password != nil && a.Expired:

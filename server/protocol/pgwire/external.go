@@ -43,14 +43,18 @@ func (s *Server) Recheck(ctx context.Context, c Credentials, proof Proof) error 
 	return s.reportExternal(ctx, &c, err)
 }
 
-// CheckSuperuser is Authenticate for a superuser who wants to inspect the node. It works without a majority of
+// CheckInspector is Authenticate for a role that wants to inspect the node. It works without a majority of
 // the cluster, and the built-in rules do not ask it for TLS.
-func (s *Server) CheckSuperuser(ctx context.Context, c Credentials) bool {
+func (s *Server) CheckInspector(ctx context.Context, c Credentials, needsSuperuser bool) bool {
 	audit.Identify(ctx, c.User, c.Database)
 	c.Encrypted = c.Encrypted || s.opts.Rules == nil
 	account := s.opts.Account(c.User)
 	_, err := s.prove(&c, account)
-	if err == nil && !account.Superuser {
+	switch {
+	case err != nil:
+	case !account.Exists || account.NoLogin:
+		err = fatal(sqlerr.InvalidAuthorization, "the role may not log in")
+	case needsSuperuser && !account.Superuser:
 		err = fatal(sqlerr.InsufficientPrivilege, "the role is not a superuser")
 	}
 	return s.reportExternal(ctx, &c, err) == nil

@@ -29,15 +29,15 @@ func TestAuthenticate(t *testing.T) {
 			require.Equal(t, wantCode, sqlerr.Code(err))
 		}
 	}
-	check(Credentials{"open", "", "d", local, false, nil}, false, "")
-	check(Credentials{"open", "", "d", remote, true, nil}, false, sqlerr.InvalidPassword)
-	check(Credentials{"missing", "", "d", local, false, nil}, false, sqlerr.InvalidPassword)
-	check(Credentials{"closed", "secret", "d", local, false, nil}, true, "")
-	check(Credentials{"closed", "secret", "d", remote, true, nil}, true, "")
-	check(Credentials{"closed", "secret", "d", remote, false, nil}, false, sqlerr.InvalidAuthorization)
-	check(Credentials{"closed", "wrong", "d", local, false, nil}, false, sqlerr.InvalidPassword)
+	check(Credentials{"open", "", "d", local, false, false, nil}, false, "")
+	check(Credentials{"open", "", "d", remote, false, true, nil}, false, sqlerr.InvalidPassword)
+	check(Credentials{"missing", "", "d", local, false, false, nil}, false, sqlerr.InvalidPassword)
+	check(Credentials{"closed", "secret", "d", local, false, false, nil}, true, "")
+	check(Credentials{"closed", "secret", "d", remote, false, true, nil}, true, "")
+	check(Credentials{"closed", "secret", "d", remote, false, false, nil}, false, sqlerr.InvalidAuthorization)
+	check(Credentials{"closed", "wrong", "d", local, false, false, nil}, false, sqlerr.InvalidPassword)
 
 	// The cache does not keep an expired password alive.
 	accounts["closed"] = auth.Account{Exists: true, Password: verifier, Expired: true}
-	check(Credentials{"closed", "secret", "d", local, false, nil}, false, sqlerr.InvalidPassword)
+	check(Credentials{"closed", "secret", "d", local, false, false, nil}, false, sqlerr.InvalidPassword)
 }

@@ -23,6 +23,8 @@ type Credentials struct {
 	User, Password, Database string
 	// Client is zero for a Unix socket.
 	Client netip.AddrPort
+	// IsForwarded says that Client is a proxy. Its own client may be anywhere, and so gets no trust for being local.
+	IsForwarded bool
 	// Encrypted says that the client has used TLS, and Certificates is the chain that it has shown there.
 	Encrypted    bool
 	Certificates []*x509.Certificate
@@ -72,7 +74,10 @@ func (s *Server) termsFor(c *Credentials, account auth.Account) (t terms, err er
 		}
 		t.hasCertificate = true
 	}
-	if t.method = rule.Method; t.method == hba.SCRAM {
+	if t.method = rule.Method; t.method == hba.Trust && c.IsForwarded && c.Client.Addr().IsLoopback() && !t.hasCertificate {
+		t.method = hba.SCRAM
+	}
+	if t.method == hba.SCRAM {
 		t.verifier, t.whyDecoy = account.Challenge(c.User, true, s.opts.DecoyKey)
 	}
 	return t, nil
@@ -85,7 +90,7 @@ func (s *Server) builtinTerms(c *Credentials, account auth.Account) (t terms, er
 		return t, fatal(sqlerr.InvalidAuthorization, "connections from other machines must use TLS").WithHint("Connect with sslmode=require.")
 	}
 	t.method = hba.Trust
-	if t.verifier, t.whyDecoy = account.Challenge(c.User, isGuarded, s.opts.DecoyKey); t.verifier != nil {
+	if t.verifier, t.whyDecoy = account.Challenge(c.User, isGuarded || s.opts.Guard && c.IsForwarded, s.opts.DecoyKey); t.verifier != nil {
 		t.method = hba.SCRAM
 	}
 	return t, nil

@@ -108,7 +108,7 @@ func TestCheckSuperuser(t *testing.T) {
 	s, _ := serve(t, Options{Guard: true, Account: func(user string) auth.Account { return accounts[user] }})
 	remote := end(distant{}.RemoteAddr())
 	for user := range accounts {
-		require.Equal(t, user == "admin", s.CheckSuperuser(t.Context(), Credentials{User: user, Password: "secret", Client: remote}), user)
-		require.False(t, s.CheckSuperuser(t.Context(), Credentials{User: user, Client: remote}), user)
+		require.Equal(t, user == "admin", s.CheckInspector(t.Context(), Credentials{User: user, Password: "secret", Client: remote}, true), user)
+		require.False(t, s.CheckInspector(t.Context(), Credentials{User: user, Client: remote}, true), user)
 	}
 }

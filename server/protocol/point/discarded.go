@@ -10,14 +10,12 @@ const (
 	Metadata
 	// ResourceAttributes are those of an OTLP resource that has neither a job nor an instance.
 	ResourceAttributes
-	// ExistingPoints have the key of a row that their role may not update. They may be mere repeats.
-	ExistingPoints
 	parts
 )
 
 // String returns the name that senders and metrics show.
 func (p Part) String() string {
-	return [parts]string{"exemplars", "metadata", "resource_attributes", "existing_points"}[p]
+	return [parts]string{"exemplars", "metadata", "resource_attributes"}[p]
 }
 
 // Discarded counts the elements of each Part.

@@ -22,6 +22,17 @@ func (b *Batch) DecodeLines(data []byte, precision time.Duration, now time.Time)
 	return newLineDecoder(b, precision, now).decode(data)
 }
 
+// DecodeLines3 is DecodeLines with the escapes of InfluxDB 3, where two backslashes stand for one in names and
+// tags too, and a tag's value may have a bare =.
+func (b *Batch) DecodeLines3(data []byte, precision time.Duration, now time.Time) error {
+	d := newLineDecoder(b, precision, now)
+	if d.isVersion3, d.hasHidden = true, bytes.Contains(data, []byte(`\\`)); d.hasHidden {
+		data = []byte(hider.Replace(string(data)))
+		d.unreserved += len(data)
+	}
+	return d.decode(data)
+}
+
 // lineDecoder leaves the syntax and its errors to the lineprotocol library. Most lines, however,
 // repeat the series of an earlier line and the field names of the previous one. decodeKnown takes
 // those lines without reading their tags again.
@@ -35,6 +46,8 @@ type lineDecoder struct {
 	tags  []tag
 	// libraryOnly turns decodeKnown off, so that tests can compare the two.
 	libraryOnly bool
+	// hasHidden says that the text has gone through hider.
+	isVersion3, hasHidden bool
 }
 
 type knownSeries struct {
@@ -124,7 +137,7 @@ func indexFrom(data []byte, from int, c byte) int {
 
 // decodeLine decodes any line. series has no table if the line's series is not known yet.
 func (d *lineDecoder) decodeLine(line []byte, seriesEnd int, series knownSeries) (err error) {
-	decoder := lineprotocol.NewDecoderWithBytes(line)
+	decoder := lineprotocol.NewDecoderWithBytes(d.forLibrary(line, seriesEnd))
 	if !decoder.Next() {
 		return errors.New("no measurement name found")
 	}
@@ -150,7 +163,7 @@ func (d *lineDecoder) decodeLine(line []byte, seriesEnd int, series knownSeries)
 
 func (d *lineDecoder) decodeSeries(decoder *lineprotocol.Decoder) (knownSeries, error) {
 	name, err := decoder.Measurement()
-	if err == nil {
+	if name = d.reveal(name); err == nil {
 		err = checkName(name)
 	}
 	if err != nil {
@@ -166,7 +179,7 @@ func (d *lineDecoder) decodeSeries(decoder *lineprotocol.Decoder) (knownSeries, 
 		if name == nil {
 			break
 		}
-		d.tags = append(d.tags, tag{name, value})
+		d.tags = append(d.tags, tag{d.reveal(name), d.reveal(value)})
 	}
 	index, err := d.addSeries(t, d.tags, false)
 	return knownSeries{t, index}, err
@@ -191,6 +204,7 @@ func (d *lineDecoder) decodeFields(decoder *lineprotocol.Decoder, series knownSe
 		case count == MaxColumns:
 			return fmt.Errorf("more than %d fields", MaxColumns)
 		}
+		key = d.reveal(key)
 		if err := checkName(key); err != nil {
 			return fmt.Errorf("field %.100q: %w", key, err)
 		}
@@ -227,10 +241,11 @@ func (d *lineDecoder) fieldValue(column int32, value lineprotocol.Value) (Value,
 			v.Bits = 1
 		}
 	case lineprotocol.String:
-		if err := checkText(value.BytesV()); err != nil {
+		text := d.reveal(value.BytesV())
+		if err := checkText(text); err != nil {
 			return v, err
 		}
-		v = d.stringValue(column, value.BytesV())
+		v = d.stringValue(column, text)
 	case lineprotocol.Unknown:
 		return v, errors.New("unknown type")
 	}

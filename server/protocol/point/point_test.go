@@ -225,3 +225,28 @@ func TestReusedBatch(t *testing.T) {
 		}
 	})
 }
+
+// Backslashes mean what they mean to InfluxDB 1 and to InfluxDB 3. Each line has one tag and one string field.
+func TestEscapes(t *testing.T) {
+	for _, c := range []struct {
+		line       string
+		isVersion3 bool
+		want       []string
+	}{
+		{`m,t=a\\b s="C:\new\table\\r\"x"`, false, []string{`a\\b`, `C:\new\table\r"x`}},
+		{`m,t=a\,b\=c s\ 1="x\r\\"`, false, []string{`a,b=c`, `x\r\`}},
+		{`m,t=a\\b s="C:\new\\table\\"`, true, []string{`a\b`, `C:\new\table\`}},
+		{`m,t=a\\\ b\\ s="=\""`, true, []string{`a\ b\`, `="`}},
+		{`m,t=page?id=7\=8 s="x"`, true, []string{`page?id=7=8`, `x`}},
+	} {
+		var b Batch
+		decode := b.DecodeLines
+		if c.isVersion3 {
+			decode = b.DecodeLines3
+		}
+		require.NoError(t, decode([]byte(c.line), time.Second, time.Now()))
+		require.Empty(t, b.Reasons, c.line)
+		tag, field := b.Values(b.Tables[0].Series[0].Tags)[0], b.Values(b.Tables[0].Points[0].Fields)[0]
+		require.Equal(t, c.want, []string{string(b.Text(tag)), string(b.Text(field))}, c.line)
+	}
+}

@@ -54,7 +54,7 @@ func indexOf(t *schema.Table, purpose schema.IndexPurpose) (dueIndex, bool) {
 	x := dueIndex{
 		table: t.ID, storage: t.Storage(), id: stored.ID, purpose: purpose, isByFirst: stored.Keys[0].Column == d.By,
 		clock: schema.Deadline{Unit: d.Unit}, timeType: t.Columns[d.Column].Type,
-		channel: notify.ChannelPrefix(t.Database) + truncate(t.Name+"_due", maxChannel), // as LISTEN truncates the identifier
+		channel: notify.ChannelPrefix(t.Database) + Channel(t),
 	}
 	if d.By >= 0 {
 		x.hasBy, x.byType = true, t.Columns[d.By].Type
@@ -72,6 +72,9 @@ func truncate(s string, n int) string {
 	}
 	return s[:n]
 }
+
+// Channel returns the channel of a table, which is cut as LISTEN cuts an identifier.
+func Channel(t *schema.Table) string { return truncate(t.Name+"_due", maxChannel) }
 
 // split returns the due time in the key of an entry, or never for NULL, its encoded due_by value, and the row's key.
 func (x *dueIndex) split(entry []byte) (at int64, by, rowKey []byte, err error) {

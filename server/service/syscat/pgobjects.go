@@ -95,7 +95,10 @@ func (r *Reader) roleRows(e *emitter) error {
 		if predefined(o) {
 			continue // the archive has it
 		}
-		a := o.Role
+		a := *o.Role
+		if a.Password == schema.LockedPassword {
+			a.Password = ""
+		}
 		e.add(uint32(o.ID), o.Name, a.Superuser, a.Inherit, a.CreateRole, a.CreateDB, a.Login, a.Replication, a.BypassRLS, a.Limit,
 			textOrNil(a.Password), textOrNil(a.ValidUntil))
 	}

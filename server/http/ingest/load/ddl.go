@@ -28,7 +28,7 @@ func (l *loader) prepareTables(ctx context.Context, tables []*point.Table) ([]*p
 	plans := make([]*plan, len(tables))
 	for i, t := range tables {
 		plans[i] = &plan{Table: t}
-		if target := l.view().Table(l.namespace, t.Name); target != nil && target.Sliced() {
+		if target := l.findTable(l.view(), plans[i]); target != nil && target.Sliced() {
 			var err error
 			if plans[i].checkTime, err = l.session.CheckTimes(ctx, target); err != nil {
 				return nil, err
@@ -80,7 +80,7 @@ func (l *loader) needDDL(plans []*plan) (pending []*plan) {
 	view := l.view()
 	room := MaxTables - len(view.Tables())
 	for _, p := range plans {
-		target := view.Table(l.namespace, p.Name)
+		target := l.findTable(view, p)
 		if target == nil && p.ddlFailure == nil {
 			if view.Relation(l.namespace, p.Name) != 0 || view.TableByKeyName(l.namespace, p.Name) != nil {
 				p.ddlFailure = errNameTaken
@@ -106,7 +106,7 @@ func (l *loader) runDDL(ctx context.Context, plans []*plan, attempt int) error {
 	}
 	err := l.session.Exec(ctx, strings.Join(statements, "; "))
 	switch {
-	case isConflict(err), sqlerr.Code(err) == sqlerr.UndefinedTable:
+	case isConflict(err), sqlerr.Code(err) == sqlerr.UndefinedTable, sqlerr.Code(err) == sqlerr.DuplicateTable && attempt < maxAttempts/2:
 		return backOff(ctx, attempt)
 	case !isPermanent(err):
 		return err
@@ -140,6 +140,10 @@ func (l *loader) ddl(p *plan) string {
 	if l.batch.Nanoseconds {
 		rest = `time_ns smallint NOT NULL DEFAULT 0, PRIMARY KEY (series_id, "time", time_ns)) WITH (time_column = 'time')`
 	}
-	return "CREATE TABLE IF NOT EXISTS " + l.qualified(p.Name) + ` ("time" timestamptz NOT NULL, ` +
-		strings.Join(columns, ", ") + ", series_id bigint NOT NULL, " + rest
+	table := l.qualified(p.Name) + ` ("time" timestamptz NOT NULL, ` + strings.Join(columns, ", ") + ", series_id bigint NOT NULL, " + rest
+	if l.origin == "" {
+		return "CREATE TABLE IF NOT EXISTS " + table
+	}
+	// The comment must not land on the table of a concurrent request.
+	return "CREATE TABLE " + table + "; " + l.recordOrigin(p)
 }

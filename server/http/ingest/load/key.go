@@ -135,9 +135,12 @@ func appendKeyValue(dst []byte, b *point.Batch, values point.Span, column int32)
 	return dst
 }
 
+var errManyDefaultSets = fmt.Errorf("the points omit more than %d different sets of columns with defaults; send smaller requests", maxDefaultSets)
+
 // splitByDefaults returns plans that share the rows of an arranged plan, so that a column with a
 // default is written only for the rows that have a value for it. The others would get NULL.
-func (p *plan) splitByDefaults(b *point.Batch) []*plan {
+// rest, unless nil, has the rows that did not fit into maxDefaultSets plans.
+func (p *plan) splitByDefaults(b *point.Batch) (parts []*plan, rest *plan) {
 	var defaulted []int32
 	for i := range p.target.Columns {
 		if c := &p.target.Columns[i]; hasDefault(c) {
@@ -147,9 +150,8 @@ func (p *plan) splitByDefaults(b *point.Batch) []*plan {
 		}
 	}
 	if len(defaulted) == 0 {
-		return []*plan{p}
+		return []*plan{p}, nil
 	}
-	var parts []*plan
 	byOmitted := map[string]*plan{}
 	// lastRow is 1 more than the last row that had a value for each column.
 	lastRow, omitted := make([]int, len(p.columns)), make([]byte, len(defaulted))
@@ -170,7 +172,9 @@ func (p *plan) splitByDefaults(b *point.Batch) []*plan {
 		part := byOmitted[string(omitted)]
 		if part == nil {
 			if len(parts) == maxDefaultSets {
-				return []*plan{p}
+				rest = new(*p)
+				rest.rows = p.rows[row:]
+				return parts, rest
 			}
 			part = &plan{Table: p.Table, target: p.target, time: p.time, key: p.key, columns: p.columns, builtin: p.builtin, rows: []int32{0}}
 			for _, column := range p.written {
@@ -183,5 +187,5 @@ func (p *plan) splitByDefaults(b *point.Batch) []*plan {
 		part.accepted = append(part.accepted, points...)
 		part.rows = append(part.rows, int32(len(part.accepted)))
 	}
-	return parts
+	return parts, nil
 }

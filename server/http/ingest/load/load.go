@@ -52,6 +52,8 @@ type Result struct {
 type Namespace struct {
 	// Name may be empty.
 	Name string
+	// Origin is the InfluxDB database that the request names, and Policy its retention policy unless that is the default.
+	Origin, Policy string
 	// MustExist makes Write return ErrUnknownNamespace for an unknown name, instead of ignoring it.
 	MustExist bool
 }
@@ -69,8 +71,12 @@ type loader struct {
 	batch     *point.Batch
 	database  *schema.Object
 	namespace string
-	role      schema.ObjectID
-	login     store.Login
+	// origin is what new tables record as their sender's database and policy. mayRedirect says that the request
+	// has not named the place of its tables.
+	origin      string
+	mayRedirect bool
+	role        schema.ObjectID
+	login       store.Login
 	// isAtomic means that all points are stored or none.
 	isAtomic bool
 	// rowSplits counts the transactions that were split in order to find a bad row.
@@ -101,6 +107,9 @@ func WriteAll(ctx context.Context, db Database, login store.Login, namespace Nam
 
 func (l *loader) run(ctx context.Context, namespace Namespace) (Result, error) {
 	l.database, l.namespace = l.db.View().DatabaseNamed(l.login.Database), namespace.Name
+	if l.origin, l.mayRedirect = namespace.Origin, namespace.Policy != ""; l.mayRedirect {
+		l.origin += "/" + namespace.Policy
+	}
 	if l.database == nil {
 		return Result{}, sqlerr.New(sqlerr.InvalidCatalogName, "database \"%s\" does not exist", l.login.Database)
 	}
@@ -162,6 +171,7 @@ func (l *loader) load(ctx context.Context, needsNamespace bool) error {
 			return ErrUnknownNamespace
 		}
 		l.result.IgnoredNamespace = l.namespace != ""
+		l.mayRedirect = l.mayRedirect || l.result.IgnoredNamespace
 		path, err := nested.OpenArray([]byte(current[0][1].S))
 		if err != nil {
 			return err

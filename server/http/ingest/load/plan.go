@@ -23,6 +23,8 @@ type column struct {
 	exists, used bool
 	// isField says that an accepted point has the column as a field, not as a tag.
 	isField bool
+	// needsInteger says that a float would round the value of an accepted point.
+	needsInteger bool
 	// parsedAs, unless "", names the type to which the database converts the column's values, which are strings.
 	parsedAs string
 }
@@ -32,6 +34,8 @@ type plan struct {
 	*point.Table
 	// target is nil if the table does not exist.
 	target *schema.Table
+	// isRedirected says that Name begins with the request's origin; see findTable.
+	isRedirected bool
 	// time is the ordinal of the column for the points' time. key has the ordinals of the primary key or unique
 	// index by which a point finds its row, and is empty if points are appended.
 	time int
@@ -217,7 +221,7 @@ func (p *plan) checkPoint(tags, fields []point.Value, room int) error {
 // use notes that an accepted point has the value v. The first value decides a new column's type.
 func (p *plan) use(v point.Value) {
 	c := &p.columns[v.Column]
-	c.used = true
+	c.used, c.needsInteger = true, c.needsInteger || isRounded(v, asFloat(v))
 	if c.typ == types.Invalid {
 		c.typ = defaultType(v.Kind)
 		p.missing++
@@ -233,7 +237,7 @@ func defaultType(k point.Kind) types.ID {
 
 // widens reports whether v turns an integer column that is yet to be created into a float column.
 func (c *column) widens(v point.Value) bool {
-	return !c.exists && v.Kind == point.Float && (c.typ == types.Int8 || c.typ == types.Numeric)
+	return !c.exists && !c.needsInteger && v.Kind == point.Float && (c.typ == types.Int8 || c.typ == types.Numeric)
 }
 
 type typeConflict struct {
@@ -251,21 +255,28 @@ func (e *typeConflict) Error() string {
 }
 
 // fits reports whether a column can store a value. Numbers convert if they keep their value, except
-// that a float column may round them.
+// that a real column rounds floats.
 func fits(typ types.ID, v point.Value) bool {
 	switch {
 	case v.Kind == point.String:
 		return typ == types.Text || typ == types.Varchar
 	case v.Kind == point.Bool:
 		return typ == types.Bool
-	case typ == types.Float8, typ == types.Numeric:
+	case typ == types.Numeric:
 		return true
+	case typ == types.Float8:
+		return !isRounded(v, asFloat(v))
 	case typ == types.Float4:
 		f := asFloat(v)
-		return !(math.Abs(f) > math.MaxFloat32) || math.IsInf(f, 0)
+		return (!(math.Abs(f) > math.MaxFloat32) || math.IsInf(f, 0)) && !isRounded(v, float64(float32(f)))
 	}
 	n, ok := asInt(v)
 	return ok && (typ == types.Int8 || typ == types.Int4 && n == int64(int32(n)) || typ == types.Int2 && n == int64(int16(n)))
+}
+
+// isRounded reports whether v is an integer that differs from its float f.
+func isRounded(v point.Value, f float64) bool {
+	return v.Kind == point.Int && (f >= 1<<63 || int64(f) != int64(v.Bits)) || v.Kind == point.Uint && (f >= 1<<64 || uint64(f) != v.Bits)
 }
 
 func asFloat(v point.Value) float64 {

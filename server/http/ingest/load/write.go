@@ -16,7 +16,6 @@ import (
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/privilege"
-	"github.com/dejaq/fasti/server/protocol/point"
 	"github.com/dejaq/fasti/server/session"
 	"github.com/dejaq/fasti/sql/sqlerr"
 )
@@ -36,6 +35,9 @@ const (
 	maxRowSplits = 5000
 )
 
+// errExisting is also the answer to a mere repeat, because the role may not learn the stored values.
+var errExisting = sqlerr.New(sqlerr.UniqueViolation, "a row of this series and time exists, and adding or replacing its fields needs SELECT and UPDATE")
+
 // rowRange is the rows [from, to) of a plan. One statement writes them.
 type rowRange struct {
 	*plan
@@ -44,10 +46,8 @@ type rowRange struct {
 
 func (r rowRange) points() int { return int(r.rows[r.to] - r.rows[r.from]) }
 
-// writeTables writes the accepted points. The transactions of a large request run concurrently, so
-// that one of them computes while another waits for the disk or for other nodes.
-func (l *loader) writeTables(ctx context.Context, plans []*plan) (err error) {
-	var arranged []*plan
+// writeTables writes the accepted points.
+func (l *loader) writeTables(ctx context.Context, plans []*plan) error {
 	for _, p := range plans {
 		if colliding := p.arrange(l.batch); len(colliding) > 0 {
 			l.reject(p.Name, len(colliding), errOtherSeries)
@@ -55,12 +55,31 @@ func (l *loader) writeTables(ctx context.Context, plans []*plan) (err error) {
 				l.batch.ListLine(int(p.Points[i].Line), describe(errOtherSeries))
 			}
 		}
-		arranged = append(arranged, p.splitByDefaults(l.batch)...)
 	}
-	transactions := divide(arranged)
-	if l.isAtomic && l.batch.Rejected > 0 {
-		return nil
+	for len(plans) > 0 {
+		var now, later []*plan
+		for _, p := range plans {
+			parts, rest := p.splitByDefaults(l.batch)
+			if now = append(now, parts...); rest != nil && l.isAtomic {
+				l.reject(p.Name, len(p.accepted), errManyDefaultSets)
+			} else if rest != nil {
+				later = append(later, rest)
+			}
+		}
+		if l.isAtomic && l.batch.Rejected > 0 {
+			return nil
+		}
+		if err := l.writeTransactions(ctx, divide(now)); err != nil {
+			return err
+		}
+		plans = later
 	}
+	return nil
+}
+
+// writeTransactions runs the transactions of a large request concurrently, so that one of them computes while
+// another waits for the disk or for other nodes.
+func (l *loader) writeTransactions(ctx context.Context, transactions [][]rowRange) (err error) {
 	if l.isAtomic {
 		transactions = [][]rowRange{slices.Concat(transactions...)}
 	}
@@ -120,8 +139,8 @@ type writer struct {
 	session  *session.Direct
 	encoder  rowEncoder
 	ordinals []int
-	// ignored counts the rows of the last transaction that existed, and that the role may not update.
-	ignored int
+	// passed counts for each statement of the last transaction the rows that existed, and that the role may not update.
+	passed []int
 }
 
 // write stores rows in one transaction, or in several if some of the rows have to be rejected.
@@ -131,7 +150,7 @@ func (w *writer) write(ctx context.Context, ranges []rowRange, mayExist bool) (e
 		return nil
 	}
 	if !mayExist {
-		w.ignored = 0
+		w.passed = nil
 		err = w.insertRows(ctx, ranges)
 		mayExist = sqlerr.Code(err) == sqlerr.UniqueViolation || isConflict(err)
 	}
@@ -146,12 +165,16 @@ func (w *writer) write(ctx context.Context, ranges []rowRange, mayExist bool) (e
 	r := ranges[0]
 	switch {
 	case err == nil:
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		for _, r := range ranges {
-			w.result.Stored += r.points()
+		for i, r := range ranges {
+			stored := r.points()
+			if len(w.passed) > 0 && w.passed[i] > 0 {
+				stored -= w.passed[i]
+				w.reject(r.Name, w.passed[i], errExisting)
+			}
+			w.mu.Lock()
+			w.result.Stored += stored
+			w.mu.Unlock()
 		}
-		w.batch.Discarded[point.ExistingPoints] += w.ignored
 		return nil
 	case !isPermanent(err):
 		return err
@@ -236,8 +259,8 @@ func (w *writer) runStatements(ctx context.Context, ranges []rowRange, statement
 	if err := w.session.Exec(ctx, "BEGIN"); err != nil {
 		return err
 	}
-	w.ignored = 0
-	for _, r := range ranges {
+	w.passed = make([]int, len(ranges))
+	for i, r := range ranges {
 		inserted, err := w.session.Rows(ctx, statement(r.plan), w.columnArrays(r)...)
 		if err != nil {
 			return cmp.Or(w.session.Exec(ctx, "ROLLBACK"), err)
@@ -247,7 +270,9 @@ func (w *writer) runStatements(ctx context.Context, ranges []rowRange, statement
 			if passed > 0 && w.mayUpdate(r.plan) {
 				return cmp.Or[error](w.session.Exec(ctx, "ROLLBACK"), errOtherSeries)
 			}
-			w.ignored += passed
+			if w.passed[i] = passed; passed > 0 && w.isAtomic {
+				return cmp.Or[error](w.session.Exec(ctx, "ROLLBACK"), errExisting)
+			}
 		}
 	}
 	// The tables are locked now. A column that has become an integer would have rounded its values.
@@ -292,7 +317,7 @@ func (w *writer) upsertStatement(p *plan) string {
 			updates = append(updates, fmt.Sprintf("%[1]s = coalesce(excluded.%[1]s, stored.%[1]s)", name))
 		}
 	}
-	// A role that may only insert must still be able to repeat a request. The clause names the
+	// A role that may only insert must still get its new points stored when it repeats a request. The clause names the
 	// primary key, because it would otherwise also drop the rows that another unique constraint refuses.
 	keep := w.insertStatement(p) + " ON CONFLICT ON CONSTRAINT " + quote(bind.AnyPrimaryKey) + " DO NOTHING"
 	target := " ON CONFLICT (" + strings.Join(key, ", ") + ") DO "

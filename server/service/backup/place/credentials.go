@@ -10,13 +10,22 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"golang.org/x/net/http/httpproxy"
 )
+
+// Proxy returns the function that chooses the proxy for S3. Its first call reads the environment, so a program
+// calls it before it hides HTTPS_PROXY from other libraries.
+var Proxy = sync.OnceValue(func() func(*http.Request) (*url.URL, error) {
+	choose := httpproxy.FromEnvironment().ProxyFunc()
+	return func(r *http.Request) (*url.URL, error) { return choose(r.URL) }
+})
 
 // findCredentials returns the first credentials that are configured, in the order of AWS's own tools. It
 // never asks a machine's metadata service, so a backup contacts only the endpoints that its user has chosen.
-func findCredentials(region string, p patience) (*credentials.Credentials, error) {
+func findCredentials(ctx context.Context, region string, p patience) (*credentials.Credentials, error) {
 	areSet := func(keys *credentials.Credentials) bool {
 		v, err := keys.GetWithContext(nil)
 		return err == nil && v.AccessKeyID != ""
@@ -25,7 +34,7 @@ func findCredentials(region string, p patience) (*credentials.Credentials, error
 		return keys, nil
 	}
 	if tokenFile, role := os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"), os.Getenv("AWS_ROLE_ARN"); tokenFile != "" && role != "" {
-		return assumeRole(tokenFile, role, region, p)
+		return assumeRole(ctx, tokenFile, role, region, p)
 	}
 	if keys := credentials.New(&credentials.FileAWSCredentials{}); areSet(keys) {
 		return keys, nil
@@ -47,19 +56,19 @@ func stsEndpoint(region string) string {
 }
 
 // assumeRole returns temporary keys for the web identity in a file, which renew themselves before they expire.
-func assumeRole(tokenFile, role, region string, p patience) (*credentials.Credentials, error) {
+func assumeRole(ctx context.Context, tokenFile, role, region string, p patience) (*credentials.Credentials, error) {
 	identity := &webIdentity{tokenFile: tokenFile}
 	identity.STSWebIdentity = credentials.STSWebIdentity{
 		STSEndpoint: stsEndpoint(region), RoleARN: role, GetWebIDTokenExpiry: identity.readToken,
 		Client: &http.Client{
 			Timeout:   p.stall,
-			Transport: namedSession{outageDetector{&http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}}, os.Getenv("AWS_ROLE_SESSION_NAME")},
+			Transport: namedSession{outageDetector{boundTo{ctx, &http.Transport{Proxy: Proxy(), DisableKeepAlives: true}}}, os.Getenv("AWS_ROLE_SESSION_NAME")},
 			// A redirect would take the token to another host.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}
 	keys := credentials.New(identity)
-	_, err := retry(context.Background(), p, func() (credentials.Value, error) { return keys.GetWithContext(nil) })
+	_, err := retry(ctx, p, func() (credentials.Value, error) { return keys.GetWithContext(nil) })
 	return keys, err
 }
 
@@ -97,6 +106,20 @@ func (w *webIdentity) RetrieveWithCredContext(cc *credentials.CredContext) (cred
 		message = strings.NewReplacer(w.token, "[redacted]", url.QueryEscape(w.token), "[redacted]").Replace(message)
 	}
 	return v, redactedError{err, message}
+}
+
+// boundTo ends requests with a context, for which minio-go's provider has no option.
+type boundTo struct {
+	ctx context.Context
+	http.RoundTripper
+}
+
+// RoundTrip implements http.RoundTripper.
+func (b boundTo) RoundTrip(r *http.Request) (*http.Response, error) {
+	ctx, cancel := context.WithCancel(r.Context())
+	stop := context.AfterFunc(b.ctx, cancel)
+	context.AfterFunc(ctx, func() { stop() }) // the client's timeout ends ctx once the body is closed
+	return b.RoundTripper.RoundTrip(r.WithContext(ctx))
 }
 
 // outageDetector turns a status such as 502 into an error. minio-go's provider reports only the body

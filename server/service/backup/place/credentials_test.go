@@ -3,9 +3,11 @@ package place
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"sync"
@@ -53,7 +55,7 @@ func TestWebIdentity(t *testing.T) {
 		t.Setenv(name, value)
 	}
 	open := func() (Place, error) {
-		return openS3("bucket", S3Options{Endpoint: mock.URL, Region: "here"}, patience{stall: time.Minute, pause: time.Millisecond, attempts: 3})
+		return openS3(t.Context(), "bucket", S3Options{Endpoint: mock.URL, Region: "here"}, patience{stall: time.Minute, pause: time.Millisecond, attempts: 3})
 	}
 	requireSigned := func(p Place, want string) {
 		t.Helper()
@@ -123,7 +125,7 @@ func TestKeysAreRenewed(t *testing.T) {
 		t.Setenv(name, value)
 	}
 	options := S3Options{Endpoint: mock.URL, Region: "here"}
-	p, err := openS3("bucket", options, patience{stall: time.Minute, pause: time.Millisecond, attempts: 4})
+	p, err := openS3(t.Context(), "bucket", options, patience{stall: time.Minute, pause: time.Millisecond, attempts: 4})
 	require.NoError(t, err)
 	defer p.Close()
 	expired.Store(issued.Load())
@@ -137,7 +139,7 @@ func TestKeysAreRenewed(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "own")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "key")
 	t.Setenv("AWS_SESSION_TOKEN", fmt.Sprint("token-", expired.Load()))
-	fixed, err := openS3("bucket", options, patience{stall: time.Minute, pause: time.Hour, attempts: 4})
+	fixed, err := openS3(t.Context(), "bucket", options, patience{stall: time.Minute, pause: time.Hour, attempts: 4})
 	require.NoError(t, err)
 	defer fixed.Close()
 	require.ErrorContains(t, fixed.Put(t.Context(), "data/a", nil), "too old: [redacted]")
@@ -148,7 +150,7 @@ func TestAmazonEndpointIsKept(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "test")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "test")
 	for _, host := range []string{"s3.eu-west-1.amazonaws.com", "s3.dualstack.eu-west-1.amazonaws.com"} {
-		p, err := openS3("bucket", S3Options{Endpoint: "https://" + host, Region: "eu-west-1"}, defaultPatience())
+		p, err := openS3(t.Context(), "bucket", S3Options{Endpoint: "https://" + host, Region: "eu-west-1"}, defaultPatience())
 		require.NoError(t, err)
 		b, ok := p.(*bucket)
 		require.True(t, ok)
@@ -157,4 +159,31 @@ func TestAmazonEndpointIsKept(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "bucket."+host, address.Host)
 	}
+}
+
+// The exchange of a token goes through the proxy, and ends with the context although nobody answers.
+func TestExchangeThroughSilentProxy(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	asked := make(chan string, 1)
+	proxy := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		asked <- r.Host
+		_, _ = io.Copy(io.Discard, r.Body) // the server notices a closed connection only after the body
+		cancel()
+		<-r.Context().Done()
+	}))
+	defer proxy.Close()
+	usual := Proxy
+	defer func() { Proxy = usual }()
+	Proxy = func() func(*http.Request) (*url.URL, error) {
+		return func(*http.Request) (*url.URL, error) { return url.Parse(proxy.URL) }
+	}
+	endpoint := httptest.NewServer(http.NotFoundHandler())
+	defer endpoint.Close()
+	tokenFile := filepath.Join(t.TempDir(), "token")
+	require.NoError(t, os.WriteFile(tokenFile, []byte("token"), 0o600))
+	t.Setenv("AWS_ENDPOINT_URL_STS", endpoint.URL)
+	_, err := assumeRole(ctx, tokenFile, "role", "here", patience{stall: time.Hour, pause: time.Hour, attempts: 3})
+	require.ErrorIs(t, err, context.Canceled)
+	require.Equal(t, endpoint.Listener.Addr().String(), <-asked)
 }

@@ -58,14 +58,14 @@ func CheckStorable(location string) error {
 	return nil
 }
 
-// Open returns the place at a path, or at an address s3://BUCKET/PREFIX.
-func Open(location string, o S3Options) (Place, error) {
+// Open returns the place at a path, or at an address s3://BUCKET/PREFIX. It can get keys only until ctx ends.
+func Open(ctx context.Context, location string, o S3Options) (Place, error) {
 	scheme, rest, isURL := strings.Cut(location, "://")
 	switch {
 	case !isURL:
 		return impatient{directory(location)}, nil
 	case scheme == "s3":
-		return openS3(rest, o, defaultPatience())
+		return openS3(ctx, rest, o, defaultPatience())
 	}
 	return nil, fmt.Errorf("%s:// is not supported; use a directory or s3://BUCKET/PREFIX", scheme)
 }

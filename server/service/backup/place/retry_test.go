@@ -21,7 +21,7 @@ func openFake(t *testing.T, stall time.Duration, handler http.HandlerFunc) Place
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "test")
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
-	p, err := openS3("bucket", S3Options{Endpoint: server.URL, Region: "test"}, patience{stall: stall, pause: time.Millisecond, attempts: 20})
+	p, err := openS3(t.Context(), "bucket", S3Options{Endpoint: server.URL, Region: "test"}, patience{stall: stall, pause: time.Millisecond, attempts: 20})
 	require.NoError(t, err)
 	t.Cleanup(p.Close)
 	return p

@@ -37,7 +37,7 @@ type bucket struct {
 	hasDeleteMarkers atomic.Bool
 }
 
-func openS3(path string, o S3Options, p patience) (Place, error) {
+func openS3(ctx context.Context, path string, o S3Options, p patience) (Place, error) {
 	name, prefix, _ := strings.Cut(path, "/")
 	if err := s3utils.CheckValidBucketName(name); err != nil {
 		return nil, fmt.Errorf("write s3://BUCKET/PREFIX: %w", err)
@@ -50,7 +50,7 @@ func openS3(path string, o S3Options, p patience) (Place, error) {
 		return nil, errors.New("the S3 endpoint must be http://HOST[:PORT] or https://HOST[:PORT]")
 	}
 	region := cmp.Or(o.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
-	keys, err := findCredentials(region, p)
+	keys, err := findCredentials(ctx, region, p)
 	if err != nil {
 		return nil, err
 	}
@@ -59,6 +59,7 @@ func openS3(path string, o S3Options, p patience) (Place, error) {
 	if b.transport, err = minio.DefaultTransport(isSecure); err != nil {
 		return nil, err
 	}
+	b.transport.Proxy = Proxy()
 	detectStalls(b.transport, p.stall)
 	b.client, err = minio.New(endpoint.Host, &minio.Options{
 		Creds: keys, Secure: isSecure, Transport: b,

@@ -1,0 +1,113 @@
+package access
+
+import (
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/e2e/fastitest"
+)
+
+// Clearing a password locks a role, and a password for fasti locks the other superuser.
+func TestClearedPasswordLocks(t *testing.T) {
+	c := start(t)
+	root := c.connect("user=fasti")
+	root.run("CREATE ROLE ann LOGIN PASSWORD 'a'", "ALTER ROLE ann PASSWORD NULL", "CREATE ROLE bob LOGIN", "ALTER ROLE bob PASSWORD ''")
+	require.Equal(t, "0", root.value("SELECT count(rolpassword)::text FROM pg_authid"))
+	for _, login := range []string{"user=ann", "user=ann password=a", "user=bob password=!"} {
+		require.Equal(t, "28P01", c.login(login), login)
+	}
+	require.Equal(t, http.StatusUnauthorized, c.status("/write?u=ann", "m v=1"))
+	require.Empty(t, c.login("user=postgres"))
+	root.run("ALTER ROLE ann PASSWORD 'b'", "ALTER ROLE fasti PASSWORD 'c'")
+	require.Empty(t, c.login("user=ann password=b"))
+	require.Equal(t, "28P01", c.login("user=postgres"))
+}
+
+// A request through a local proxy needs a password on every route, and sees no names of tables without one.
+func TestForwardedRequests(t *testing.T) {
+	rules := filepath.Join(t.TempDir(), "pg_hba.conf")
+	require.NoError(t, os.WriteFile(rules, []byte("host all all 127.0.0.1/32 trust\n"), 0o600))
+	for _, flags := range [][]string{nil, {"--hba-file", rules}} {
+		c := start(t, flags...)
+		c.connect("").run("CREATE ROLE agent LOGIN SUPERUSER PASSWORD 'a'", "CREATE TABLE payroll (at timestamptz) WITH (due_column = 'at')",
+			"INSERT INTO payroll VALUES (now())")
+		token := c.console("login", "", `{"user": "fasti"}`).Token
+		c.server.AwaitScrape(t, "the queue", func(m map[string]float64) bool {
+			_, ok := m[`fasti_queue_lateness_seconds{database="fasti",schema="public",table="payroll"}`]
+			return ok
+		})
+		for _, header := range []string{"X-Forwarded-For", "Forwarded", "X-Real-IP"} {
+			for path, body := range map[string]string{"/write": "m v=1", "/prometheus/api/v1/labels": "", "/debug/pprof/cmdline": ""} {
+				require.Equal(t, http.StatusUnauthorized, c.status(path, body, header, "x"), path)
+			}
+			for call, body := range map[string]string{"login": `{"user": "fasti"}`, "query": `{"sql": "SELECT 1"}`} {
+				require.Equal(t, http.StatusUnauthorized,
+					c.status("/console/api/"+call, body, header, "x", "Content-Type", "application/json", "Authorization", "Bearer "+token), call)
+			}
+			require.Equal(t, http.StatusNoContent, c.status("/write?u=agent&p=a", "m v=1", header, "x"))
+		}
+		_, metrics := c.request("/metrics", "", "X-Forwarded-For", "x")
+		require.NotContains(t, metrics, "payroll")
+		require.Contains(t, metrics, "\nfasti_queue_lateness_seconds ")
+		_, metrics = c.request("/metrics", "", "X-Forwarded-For", "x", "Authorization", "Basic YWdlbnQ6YQ==")
+		require.Contains(t, metrics, "payroll")
+	}
+}
+
+// A due notification has its payload only while the role may select all values of the column.
+func TestDuePayloadNeedsSelect(t *testing.T) {
+	c := start(t)
+	root := c.connect("")
+	root.run("CREATE ROLE ann LOGIN", "CREATE TABLE q (at timestamptz, who text) WITH (due_column = 'at', due_by = 'who')", "INSERT INTO q VALUES (now(), 'x')")
+	ann := c.connect("user=ann")
+	for _, step := range [][2]string{
+		{"GRANT SELECT (at) ON q TO ann", ""},
+		{"GRANT SELECT (who) ON q TO ann", "x"},
+		{"ALTER TABLE q ENABLE ROW LEVEL SECURITY", ""},
+		{"ALTER TABLE q DISABLE ROW LEVEL SECURITY", "x"},
+		{"REVOKE USAGE ON SCHEMA public FROM PUBLIC", ""},
+	} {
+		root.run(step[0])
+		// A reminder from before the change may still be waiting, so the marker comes first.
+		ann.run("LISTEN marker", "NOTIFY marker")
+		for channel := ""; channel != "marker"; {
+			n, err := ann.WaitForNotification(t.Context())
+			require.NoError(t, err)
+			channel = n.Channel
+		}
+		ann.run("LISTEN q_due")
+		n, err := ann.WaitForNotification(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, step[1], n.Payload, step[0])
+	}
+}
+
+// The clients of a database that has gone do not land in fasti.
+func TestFormerDatabase(t *testing.T) {
+	c := start(t)
+	root := c.connect("")
+	root.run("CREATE ROLE ada LOGIN", "CREATE ROLE bea LOGIN")
+	require.Empty(t, c.login("user=ada dbname=ada"))
+	root.run("CREATE DATABASE ada", "DROP DATABASE ada", "CREATE DATABASE bea", "ALTER DATABASE bea RENAME TO old")
+	require.Equal(t, "3D000", c.login("user=ada dbname=ada"))
+	require.Equal(t, "3D000", c.login("user=bea dbname=bea"))
+	root.run("CREATE DATABASE ada")
+	require.Empty(t, c.login("user=ada dbname=ada"))
+}
+
+// Other users cannot reach the stores of a directory that is open to them.
+func TestStoresAreClosed(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.Chmod(dir, 0o755))
+	fastitest.Start(t, "--data", dir)
+	for _, name := range []string{"data", "raft", "etcd", "NODE"} {
+		info, err := os.Stat(filepath.Join(dir, name))
+		require.NoError(t, err)
+		require.Equal(t, fs.FileMode(0), info.Mode().Perm()&0o077, name)
+	}
+}
