@@ -173,7 +173,7 @@ func TestRestoreKeepsHistory(t *testing.T) {
 func TestDumpOfSchema(t *testing.T) {
 	fastitest.Need(t, "pg_dump", "psql")
 	fastitest.Parallel(t)
-	from, to := fastitest.Start(t, "--in-memory"), fastitest.Start(t, "--memory")
+	from, to := fastitest.Start(t, "--in-memory"), fastitest.Start(t, "--in-memory")
 	script(t, from.Connect(t), telemetry+"\nCREATE SCHEMA plant; SET search_path = plant\n"+telemetry+`
 		SET fasti.late_rows = 'discard'; INSERT INTO m VALUES ('2024-01-05', 2, 1)`)
 	dump, err := fastitest.Command(t, "pg_dump", "--schema=plant", from.DSN()).Output()
