@@ -50,7 +50,7 @@ func (o *Options) ensureDefaults() error {
 		o.Node = 1
 	}
 	if o.Groups == 0 {
-		o.Groups = 8
+		o.Groups = firstGroups
 	}
 	if o.Now == nil {
 		o.Now = time.Now

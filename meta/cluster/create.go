@@ -275,11 +275,10 @@ func (e *runEdit) choose(v *View, t *schema.Table, id schema.ShardID, beside sch
 	var err error
 	switch g := v.Group(beside); {
 	case beside != 0 && v.takesShards(g):
+	case startsAtHome(t, id, now) && v.isHomeUsable():
+		beside = HomeGroup(v.groups)
 	case spread != nil:
 		beside, err = spread.choose(e, p, nil)
-	case unpartitioned(t), isCurrent(t, id, now):
-		// All such shards of a single node share a group, so that transactions commit in one phase.
-		beside, err = place(v.groups, placement{}, noGroup, nil)
 	default:
 		load := make(map[schema.GroupID]int)
 		for _, g := range home {
@@ -291,6 +290,18 @@ func (e *runEdit) choose(v *View, t *schema.Table, id schema.ShardID, beside sch
 		home[partition] = beside
 	}
 	return beside, err
+}
+
+// startsAtHome reports whether a new shard belongs in the HomeGroup.
+func startsAtHome(t *schema.Table, id schema.ShardID, now time.Time) bool {
+	_, isQueue := t.Due()
+	return unpartitioned(t) || isQueue && hasKeyWithoutTime(t) || isCurrent(t, id, now)
+}
+
+// isHomeUsable reports whether the HomeGroup can take new shards, or is no worse than any other group.
+func (v *View) isHomeUsable() bool {
+	home := v.Group(HomeGroup(v.groups))
+	return home != nil && home.State == GroupOpen && (!v.Spread() || v.takesShards(home) && v.FullNode(home.ID) == 0)
 }
 
 // isCurrent reports whether a shard is in the run that takes the current rows of a table with one partition. Such

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"math"
+	"slices"
 
 	"github.com/dejaq/fasti/meta/schema"
 )
@@ -43,6 +44,23 @@ func place(groups []*Group, p placement, avoid schema.GroupID, load map[schema.G
 		return 0, ErrNoGroup
 	}
 	return best, nil
+}
+
+// firstGroups is how many data groups a new cluster has by default.
+const firstGroups = 8
+
+// HomeGroup returns the group in which small tables start, so that their transactions commit in one
+// phase. It returns 0 if no group is open. groups is in the order of their IDs.
+//
+// Only the first groups compete for that role, because it must not pass to a group that a growing
+// cluster adds. When all of those are sealed, the oldest open group takes it.
+func HomeGroup(groups []*Group) schema.GroupID {
+	end := slices.IndexFunc(groups, func(g *Group) bool { return g.State == GroupOpen }) + 1
+	for end < len(groups) && groups[end].ID <= firstGroups {
+		end++
+	}
+	home, _ := place(groups[:end], placement{}, noGroup, nil) // the error means that none is open
+	return home
 }
 
 // noGroup is no group's id.

@@ -11,7 +11,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 )
 
-// This file chooses the groups of new shards when several nodes can lead groups. Writes and scans
+// This file chooses the groups of the new shards that do not start in the HomeGroup. Writes and scans
 // run at the leaders, so it spreads shards over the leaders' nodes rather than over the groups.
 
 const (
@@ -106,11 +106,16 @@ func unpartitioned(t *schema.Table) bool { return !t.Sliced() && len(t.Partition
 // primary key lacks the time column, every write changes both, and would otherwise need a two-phase commit.
 // In a cluster only queues are kept together, because other tables gain more from using all nodes.
 func followsKeys(v *View, t *schema.Table) bool {
-	if !t.Sliced() || t.Partitions != 1 || len(t.Key) == 0 || slices.Contains(t.Key, t.Time) {
+	if !hasKeyWithoutTime(t) {
 		return false
 	}
 	_, isQueue := t.Due()
 	return isQueue || !v.Spread()
+}
+
+// hasKeyWithoutTime reports whether a time-partitioned table with one partition checks its primary key in uniqueness shards.
+func hasKeyWithoutTime(t *schema.Table) bool {
+	return t.Sliced() && t.Partitions == 1 && len(t.Key) > 0 && !slices.Contains(t.Key, t.Time)
 }
 
 // keyGroup returns the group of the first uniqueness shard of a table for which followsKeys holds. Before
@@ -231,8 +236,7 @@ func (l *load) addRun(shards iter.Seq[schema.Shard], indexes bool) {
 type spreader struct {
 	view  *View
 	table *schema.Table
-	// load is the table's runs, or for an unpartitioned table the homes of all regular tables. It
-	// is nil until the first choice.
+	// load is the table's runs. It is nil until the first choice.
 	load *load
 }
 
@@ -246,12 +250,7 @@ func newSpreader(v *View, t *schema.Table) *spreader {
 
 func (s *spreader) measure(around runID) *load {
 	l := newLoad(s.view)
-	if unpartitioned(s.table) {
-		for home, count := range s.view.tables.homeCounts() {
-			l.byGroup[home] = count
-			l.byNode[s.view.Leader(home)] += count
-		}
-	} else if t := s.view.tables.get(s.table.Storage()); t != nil {
+	if t := s.view.tables.get(s.table.Storage()); t != nil {
 		i, _ := findRun(t.sliced, around)
 		for _, r := range t.sliced[max(i-loadWindow, 0):min(i+loadWindow, len(t.sliced))] {
 			l.addRun(r.shards.patterns, false)

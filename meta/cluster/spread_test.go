@@ -131,7 +131,8 @@ func TestSpreadOverflow(t *testing.T) {
 	require.Equal(t, []int{8, 8, 8, 8, 8}, w.shardsByLeader(table))
 }
 
-func TestSpreadRegularTables(t *testing.T) {
+// Regular tables start in one group, also in a cluster, unless a foreign key ties them to a table elsewhere.
+func TestRegularTablesStartTogether(t *testing.T) {
 	w := newWorld(t)
 	regular := func(parents ...*schema.Table) *schema.Table {
 		table := schema.Table{
@@ -152,18 +153,39 @@ func TestSpreadRegularTables(t *testing.T) {
 	w.grow(t)
 	require.Equal(t, home, w.create(t, old, schema.ShardID{Partition: 5}))
 
-	leaders := map[schema.NodeID]bool{w.View().Leader(home): true}
-	for range 4 {
-		topic := regular()
-		group := w.create(t, topic, schema.ShardID{Partition: 1})
-		leaders[w.View().Leader(group)] = true
-		require.Equal(t, group, w.create(t, topic, schema.ShardID{Partition: 0}, schema.ShardID{Partition: 7}))
-		require.Equal(t, group, w.create(t, regular(regular(), topic), schema.ShardID{}), "a foreign key")
-		parent := regular()
-		parent.Referrers = []schema.TableID{topic.ID}
-		require.Equal(t, group, w.create(t, parent, schema.ShardID{}), "a foreign key the other way")
+	require.Equal(t, home, HomeGroup(w.View().Groups()))
+	require.Equal(t, home, w.create(t, regular(), schema.ShardID{}))
+
+	// A table that is first written while the home group has a full disk starts elsewhere.
+	setFull := func(isFull bool) {
+		require.NoError(t, w.UpdateNode(t.Context(), w.View().Group(home).Replicas[0].Node, func(n *Node) { n.Full = isFull }))
 	}
-	require.Len(t, leaders, 5)
+	setFull(true)
+	topic := regular()
+	group := w.create(t, topic, schema.ShardID{Partition: 1})
+	require.NotEqual(t, home, group)
+	setFull(false)
+	require.Equal(t, group, w.create(t, topic, schema.ShardID{Partition: 0}, schema.ShardID{Partition: 7}))
+	require.Equal(t, group, w.create(t, regular(regular(), topic), schema.ShardID{}), "a foreign key")
+	parent := regular()
+	parent.Referrers = []schema.TableID{topic.ID}
+	require.Equal(t, group, w.create(t, parent, schema.ShardID{}), "a foreign key the other way")
+}
+
+// The home group stays the same while a cluster grows, and passes on when it is sealed.
+func TestHomeGroup(t *testing.T) {
+	groups := []*Group{{State: GroupSystem}}
+	for id := schema.GroupID(1); id <= 400; id++ {
+		groups = append(groups, &Group{ID: id})
+	}
+	home := HomeGroup(groups[:1+firstGroups])
+	require.NotZero(t, home)
+	require.Equal(t, home, HomeGroup(groups))
+	for range firstGroups {
+		groups[HomeGroup(groups)].State = GroupSealed
+	}
+	require.EqualValues(t, firstGroups+1, HomeGroup(groups))
+	require.Zero(t, HomeGroup(groups[:1+firstGroups]))
 }
 
 // The followers of a group are down. Neither the next slice of a day in that group nor a new day goes there.

@@ -12,8 +12,6 @@ import (
 type tableMap struct {
 	// The number of buckets is prime, because tables with indexes get their IDs in even steps.
 	buckets [127]map[schema.TableID]*tableShards
-	// homes counts the tables for each result of tableShards.home but 0.
-	homes map[schema.GroupID]int
 }
 
 // get returns the shards of a table, or nil if it has none.
@@ -35,20 +33,11 @@ func (m *tableMap) ids(yield func(schema.TableID) bool) {
 	}
 }
 
-// homeCounts returns how many regular tables have their first shard in each group.
-func (m *tableMap) homeCounts() map[schema.GroupID]int {
-	if m == nil {
-		return nil
-	}
-	return m.homes
-}
-
 // with returns a copy in which some tables have other shards. It leaves out the tables that have none.
 func (m *tableMap) with(changed map[schema.TableID]*tableShards) *tableMap {
-	next := &tableMap{homes: map[schema.GroupID]int{}}
+	next := new(tableMap)
 	if m != nil {
 		next.buckets = m.buckets
-		maps.Copy(next.homes, m.homes)
 	}
 	var isCopied [len(next.buckets)]bool
 	for id, t := range changed {
@@ -58,13 +47,10 @@ func (m *tableMap) with(changed map[schema.TableID]*tableShards) *tableMap {
 			maps.Copy(bucket, next.buckets[i])
 			next.buckets[i], isCopied[i] = bucket, true
 		}
-		next.homes[m.get(id).home()]--
-		next.homes[t.home()]++
 		if next.buckets[i][id] = t; t.empty() {
 			delete(next.buckets[i], id)
 		}
 	}
-	maps.DeleteFunc(next.homes, func(home schema.GroupID, count int) bool { return home == 0 || count == 0 })
 	return next
 }
 

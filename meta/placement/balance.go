@@ -24,7 +24,7 @@ func (p *planner) servingNodes() []*node {
 
 // canBalance reports whether the replica of g may move between two nodes for the sake of balance.
 func (p *planner) canBalance(g *group, from, to *node) bool {
-	return to.accepts(g) && !to.Sick && to.room > 2*g.lead.Bytes+spareRoom && p.healthy(g) && p.canCopy(g, to) &&
+	return !p.isAtHome(g, from) && to.accepts(g) && !to.Sick && to.room > 2*g.lead.Bytes+spareRoom && p.healthy(g) && p.canCopy(g, to) &&
 		p.zoneMates(g, from, to) <= p.zoneMates(g, from, from)
 }
 

@@ -12,9 +12,11 @@
 //  2. Empty the nodes that are being decommissioned, have lost their role or have a full disk.
 //  3. Separate replicas that share a zone.
 //  4. Seal large groups, remove sealed groups that are empty, and create new groups.
-//  5. Even out the number of open groups' replicas to within one, as far as zones allow.
+//  5. Give the manager a replica of the home group. Even out the number of open groups' replicas to
+//     within one, as far as zones allow.
 //  6. Even out bytes when a node is 20 % above the mean.
-//  7. Take leaders from draining nodes, and even out their number to within one, then their bytes.
+//  7. Take leaders from draining nodes, and hand the home group to the manager. Even out the number of
+//     leaders to within one, then their bytes.
 //
 // The plan comes to rest, because each step improves its own measure and never worsens that of an
 // earlier step. For example, step 6 swaps a large replica for a small one when a plain move would

@@ -24,6 +24,9 @@ func (p *planner) placeLeaders(byBytes bool) {
 	}
 	for _, g := range p.groups {
 		p.relieve(g, led[g.State])
+		if g.system() { // so that a draining manager hands both groups to the same node
+			p.leadHome(led[cluster.GroupOpen])
+		}
 	}
 	if p.electing() {
 		return
@@ -73,7 +76,14 @@ func (p *planner) relieve(g *group, led leaderships) {
 	if g.leader == nil || g.leader.State == cluster.NodeActive {
 		return
 	}
-	if nodes := p.successors(g); len(nodes) > 0 {
+	nodes := p.successors(g)
+	// The home group follows the manager, which takes a copy of it unless the new manager has a replica.
+	if lacksHome := func(n *node) bool { return p.home.on(n.ID) == nil }; g.system() && p.home != nil {
+		if near := slices.DeleteFunc(slices.Clone(nodes), lacksHome); len(near) > 0 {
+			nodes = near
+		}
+	}
+	if len(nodes) > 0 {
 		p.handOver(g, slices.MinFunc(nodes, func(a, b *node) int { return cmp.Compare(len(led[a]), len(led[b])) }), led)
 	}
 }
@@ -97,8 +107,8 @@ func (p *planner) shedLeader(from *node, led leaderships) bool {
 		var next []*node
 		for _, n := range level {
 			for _, g := range led[n] {
-				if !g.ready() {
-					continue // a new leader would have to start the snapshot again
+				if !p.mayRebalance(g) {
+					continue
 				}
 				for _, to := range p.successors(g) {
 					if _, seen := via[to]; !seen {
@@ -141,7 +151,7 @@ func (p *planner) evenLedBytes(led map[cluster.GroupState]leaderships) {
 		}
 		best := exchange{gain: max(minLeaderGain, mean/10)}
 		for _, give := range from.groups {
-			if give.leader != from || !give.ready() {
+			if give.leader != from || !p.mayRebalance(give) {
 				continue
 			}
 			peers := led[give.State]
@@ -154,7 +164,7 @@ func (p *planner) evenLedBytes(led map[cluster.GroupState]leaderships) {
 					best.consider(to, give, nil, bytes[from]-bytes[to])
 				}
 				for _, take := range peers[to] {
-					if take.ready() && slices.Contains(p.successors(take), from) {
+					if p.mayRebalance(take) && slices.Contains(p.successors(take), from) {
 						best.consider(to, give, take, bytes[from]-bytes[to])
 					}
 				}

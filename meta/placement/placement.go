@@ -146,6 +146,7 @@ func Next(s State, policy Policy) Plan {
 		}
 	}
 	p.resize()
+	p.copyHome()
 	p.evenReplicas()
 	p.evenBytes()
 	p.placeLeaders(!s.MovingShards)

@@ -15,6 +15,8 @@ type planner struct {
 	nodes  []*node
 	byID   map[schema.NodeID]*node
 	groups []*group
+	// home is cluster.HomeGroup, or nil.
+	home *group
 	// outage is set while a third of the data nodes are down. That is more likely a network failure
 	// than lost disks, and repairs would overload the remaining nodes.
 	outage bool
@@ -85,6 +87,7 @@ func newPlanner(s State, policy Policy) *planner {
 	for _, stored := range s.Groups {
 		p.addGroup(stored, leads[stored.ID], leaders[stored.ID])
 	}
+	p.findHome(s.Groups)
 	return p
 }
 

@@ -2,7 +2,6 @@ package placement
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/dejaq/fasti/meta/schema"
@@ -14,12 +13,10 @@ import (
 // Measure is something that the nodes should lead equal shares of.
 type Measure int
 
-// Tables counts those that are kept in one group, such as queues, because each may become busy at any
-// moment. Writes is a rate per second.
+// Writes is a rate per second. It makes only a node whose cores are full shed shards.
 const (
 	Bytes Measure = iota
 	Rows
-	Tables
 	Writes
 	measures
 )
@@ -36,7 +33,7 @@ func (w Weight) Plus(o Weight) Weight {
 }
 
 // negligible is by how much a node may exceed the mean in any case. Less is not worth a move.
-func negligible() Weight { return Weight{Bytes: 1 << 20, Rows: 10_000, Tables: 4, Writes: 100} }
+func negligible() Weight { return Weight{Bytes: 1 << 20, Rows: 10_000, Writes: 100} }
 
 // WeighedGroup is a group with the weight of all its shards.
 type WeighedGroup struct {
@@ -45,6 +42,8 @@ type WeighedGroup struct {
 	Weight Weight
 	// TakesShards means that the group may be the target of a move.
 	TakesShards bool
+	// HasSpareCores means that the leader could take more writes.
+	HasSpareCores bool
 }
 
 // Bundle is a set of shards in one group that move together or not at all.
@@ -77,18 +76,26 @@ type shares struct {
 	led  map[schema.NodeID]Weight
 	mean Weight
 	// crumbs adds up, for each node and measure, the bundles that are crumbs in that measure.
-	crumbs map[schema.NodeID]Weight
+	crumbs        map[schema.NodeID]Weight
+	hasSpareCores map[schema.NodeID]bool
 }
 
 func newShares(groups []WeighedGroup) *shares {
-	s := &shares{led: map[schema.NodeID]Weight{}, crumbs: map[schema.NodeID]Weight{}}
+	s := &shares{led: map[schema.NodeID]Weight{}, crumbs: map[schema.NodeID]Weight{}, hasSpareCores: map[schema.NodeID]bool{}}
 	for _, g := range groups {
 		s.led[g.Leader], s.mean = s.led[g.Leader].Plus(g.Weight), s.mean.Plus(g.Weight)
+		s.hasSpareCores[g.Leader] = g.HasSpareCores
 	}
 	for m := range s.mean {
 		s.mean[m] /= float64(len(s.led))
 	}
 	return s
+}
+
+// suffersFrom reports whether leading much of a measure is a reason for a node to shed shards. A table that leaves
+// the manager pays a round trip for each timestamp, so writes stay wherever there are cores to spare.
+func (s *shares) suffersFrom(node schema.NodeID, m Measure) bool {
+	return m != Writes || !s.hasSpareCores[node]
 }
 
 // relative makes the values of different measures comparable.
@@ -133,7 +140,7 @@ func (s *shares) relief(node schema.NodeID, w Weight) (sum float64, main Measure
 	var most float64
 	for m := range measures {
 		// Moving a few crumbs does not help a node with one large table. Thousands of queues are all crumbs.
-		if s.isCrumb(m, w[m]) && s.crumbs[node][m] < s.tolerance(m) {
+		if !s.suffersFrom(node, m) || s.isCrumb(m, w[m]) && s.crumbs[node][m] < s.tolerance(m) {
 			continue
 		}
 		led := s.led[node][m]
@@ -157,9 +164,9 @@ func (s *shares) burden(node schema.NodeID, w Weight) (sum float64) {
 // 10 %, so a cluster that has been evened out needs a real change to become uneven again.
 func Uneven(groups []WeighedGroup) bool {
 	s := newShares(groups)
-	for led := range maps.Values(s.led) {
+	for node, led := range s.led {
 		for m := range measures {
-			if led[m] > s.mean[m]+max(s.mean[m]/5, negligible()[m]) {
+			if s.suffersFrom(node, m) && led[m] > s.mean[m]+max(s.mean[m]/5, negligible()[m]) {
 				return true
 			}
 		}

@@ -37,7 +37,7 @@ func evenOut(t require.TestingT, bundles []Bundle) (count int) {
 
 // Each measure alone spreads 20 bundles of one node, and no bundle moves twice.
 func TestShardsSpread(t *testing.T) {
-	for m, w := range []Weight{{Bytes: 1 << 20}, {Rows: 5000}, {Tables: 1}, {Writes: 50}} {
+	for m, w := range []Weight{{Bytes: 1 << 20}, {Rows: 5000}, {Writes: 50}} {
 		bundles := slices.Repeat([]Bundle{{Group: 1, Weight: w}}, 20)
 		require.True(t, Uneven(weigh(bundles)))
 		require.LessOrEqual(t, evenOut(t, bundles), 16)
@@ -71,7 +71,7 @@ func TestShardsComeToRest(t *testing.T) {
 
 // Thousands of bundles spread, although each is far too small to matter by itself.
 func TestCrumbsSpread(t *testing.T) {
-	for _, w := range []Weight{{Bytes: 100_000}, {Rows: 100}, {Tables: 1}, {Writes: 1}} {
+	for _, w := range []Weight{{Bytes: 100_000}, {Rows: 100}, {Writes: 1}} {
 		bundles := slices.Repeat([]Bundle{{Group: 1, Weight: w}}, 10_000)
 		require.LessOrEqual(t, evenOut(t, bundles), 8000)
 		require.False(t, Uneven(weigh(bundles)))
@@ -85,4 +85,15 @@ func TestPriceOfTwoPhases(t *testing.T) {
 	}
 	require.Greater(t, evenOut(t, queues(100)), 5)
 	require.Zero(t, evenOut(t, queues(300)))
+}
+
+// Busy tables stay together while their node has cores to spare, but large ones still spread.
+func TestSpareCoresKeepWrites(t *testing.T) {
+	for w, moves := range map[Weight]bool{{Writes: 5000}: false, {Bytes: 1 << 30}: true} {
+		bundles := slices.Repeat([]Bundle{{Group: 1, Weight: w}}, 20)
+		groups := weigh(bundles)
+		groups[0].HasSpareCores = true
+		require.Equal(t, moves, Uneven(groups))
+		require.Equal(t, moves, len(NextShardMoves(groups, bundles)) > 0)
+	}
 }

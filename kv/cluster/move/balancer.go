@@ -50,6 +50,8 @@ type Balancer struct {
 	stragglers []batch
 	// largeStrays keeps a stray that is too large to move from causing a detailed survey in every round.
 	largeStrays map[schema.TableID]rest
+	// ungathered does the same, by storage, for the families that have to stay outside the home group.
+	ungathered map[schema.TableID]rest
 }
 
 // jointUse is what the manager remembers of two tables that commit together.
@@ -77,13 +79,15 @@ type batch struct {
 	bundle
 	to     schema.GroupID
 	reason cluster.MoveReason
+	// isRemainder means that the tables with which the batch belongs are in the target already.
+	isRemainder bool
 }
 
 // NewBalancer returns a Balancer that uses a Mover.
 func NewBalancer(m *Mover) *Balancer {
 	return &Balancer{
 		mover: m, rests: map[schema.ShardID]rest{}, failures: map[schema.TableID]rest{}, joint: map[replica.TablePair]jointUse{},
-		largeStrays: map[schema.TableID]rest{},
+		largeStrays: map[schema.TableID]rest{}, ungathered: map[schema.TableID]rest{},
 	}
 }
 
@@ -103,6 +107,9 @@ func (b *Balancer) Round(ctx context.Context) error {
 	b.surveys = b.surveys.with(s)
 	if stragglers := b.dueStragglers(view); len(stragglers) > 0 {
 		return b.carryOut(ctx, stragglers)
+	}
+	if batches := b.dueGathering(ctx, view); len(batches) > 0 {
+		return b.carryOut(ctx, batches)
 	}
 	if x := b.dueStray(ctx, view); x != nil {
 		return b.carryOut(ctx, []batch{*x})
@@ -143,8 +150,9 @@ func isCalm(view *cluster.View) bool {
 func (b *Balancer) remember(s *survey) {
 	maps.DeleteFunc(b.joint, func(_ replica.TablePair, use jointUse) bool { return s.at.Sub(use.at) > jointLife })
 	maps.DeleteFunc(b.rests, func(_ schema.ShardID, r rest) bool { return s.at.Sub(r.until) > maxRest })
-	maps.DeleteFunc(b.failures, func(_ schema.TableID, r rest) bool { return s.at.Sub(r.until) > maxRest })
-	maps.DeleteFunc(b.largeStrays, func(_ schema.TableID, r rest) bool { return s.at.Sub(r.until) > maxRest })
+	for _, rests := range []map[schema.TableID]rest{b.failures, b.largeStrays, b.ungathered} {
+		maps.DeleteFunc(rests, func(_ schema.TableID, r rest) bool { return s.at.Sub(r.until) > maxRest })
+	}
 	counts := map[replica.TablePair]int64{}
 	counted := map[replica.TablePair]schema.GroupID{}
 	for id, g := range s.groups {
@@ -214,11 +222,9 @@ func (b *Balancer) plan(view *cluster.View, groups []placement.WeighedGroup) (ba
 			continue
 		}
 		for _, u := range slices.DeleteFunc(view.Units(storage), func(u cluster.Unit) bool { return !isListed(u.Group) }) {
-			weighed.units = append(weighed.units, bundle{placement.Bundle{Group: u.Group, Weight: b.surveys.weighUnit(u)}, []cluster.Unit{u}})
+			weighed.units = append(weighed.units, bundle{Bundle: placement.Bundle{Group: u.Group, Weight: b.surveys.weighUnit(u)}, units: []cluster.Unit{u}})
 		}
-		if storesAllEverywhere(view) {
-			weighed.ignoreSizes(timeOf(t, schema.Timestamp(time.Now().UnixMilli())<<schema.LogicalBits))
-		}
+		weighed.ignoreSizes(storesAllEverywhere(view), timeOf(t, schema.Timestamp(time.Now().UnixMilli())<<schema.LogicalBits))
 		tables = append(tables, weighed)
 	}
 	// Moving whole families costs no transaction a second phase, so that is tried first.
@@ -254,7 +260,7 @@ func (b *Balancer) planBundles(view *cluster.View, groups []placement.WeighedGro
 	}
 	positions := map[path]int{}
 	for _, m := range placement.NextShardMoves(groups, weights) {
-		x := batch{bundles[m.Bundle], m.To, cluster.MoveForSize}
+		x := batch{bundle: bundles[m.Bundle], to: m.To, reason: cluster.MoveForSize}
 		if m.For == placement.Writes {
 			x.reason = cluster.MoveForLoad
 		}
@@ -273,14 +279,14 @@ func (b *Balancer) carryOut(ctx context.Context, batches []batch) (errs error) {
 	began := time.Now()
 	for _, x := range batches {
 		view := b.awaitRoom(ctx, began.Add(planLife))
-		isStraggler := x.reason == cluster.MoveForAffinity
+		isStraggler := x.isRemainder
 		if !isStraggler && (time.Since(began) > planLife || !view.BalancesShards() || !isCalm(view) || len(view.Moves()) > cluster.MaxMoves/2) {
 			break
 		}
 		if !isStraggler && b.mustWait(view, x.bundle) {
 			continue // an earlier move of its table has failed
 		}
-		isSplit, isFamily := isStraggler, x.Weight[placement.Tables] > 0
+		isSplit, isFamily := isStraggler, x.isFamily
 		if isFamily {
 			x.units = x.leftInSource(view)
 		}
@@ -297,7 +303,7 @@ func (b *Balancer) carryOut(ctx context.Context, batches []batch) (errs error) {
 		}
 		// A failure leaves tables behind, and the shards that are created during a copy stay behind too.
 		if isFamily && isSplit && len(b.stragglers) < cluster.MaxMoves {
-			if x.units, x.reason = x.leftInSource(b.mover.opts.Cluster.View()), cluster.MoveForAffinity; len(x.units) > 0 {
+			if x.units, x.reason, x.isRemainder = x.leftInSource(b.mover.opts.Cluster.View()), cluster.MoveForAffinity, true; len(x.units) > 0 {
 				b.stragglers = append(b.stragglers, x)
 			}
 		}

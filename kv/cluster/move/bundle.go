@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// maxSmallBytes is the size up to which a table that is kept together moves just to even out the nodes'
-	// bytes, even if every node stores it anyway.
-	maxSmallBytes = 1 << 30
+	// maxSmallBytes is the size up to which a table is small. It then moves to the tables with which it is
+	// used, but never for its size. Its copy must be quick, because nobody has asked for it.
+	maxSmallBytes = 64 << 20
 	// maxTogetherBytes is how much of such a table stays in one group, if there are more nodes than replicas.
 	// Spreading makes its batches commit in two phases, so it comes as late as a group's size allows.
 	maxTogetherBytes = 32 << 30
@@ -44,6 +44,8 @@ func isLoose(pair replica.TablePair, counts map[replica.TablePair]int64) bool {
 type bundle struct {
 	placement.Bundle
 	units []cluster.Unit
+	// isFamily means that the bundle has all units that some tables have in its group.
+	isFamily bool
 }
 
 // leftInSource returns all units that the bundle's tables have in its group now.
@@ -103,39 +105,32 @@ func halves(units []bundle) (bundles []bundle) {
 	return bundles
 }
 
-// ignoreSizes is for a table that every node stores anyway. It lets the units whose move would cost their
-// users too much move only for their load. now comes from timeOf.
-func (t *weighedTable) ignoreSizes(now int64) {
-	if t.together {
-		t.units = withoutSize(t.units)
-		return
-	}
-	if !t.Sliced() || len(t.OrderBy) == 0 {
-		return
-	}
-	// Alerts read an unfinished slice from its leader's head, which a move loses. Such a slice can also
-	// seem idle between two scrapes, and would then have to move back for its writes.
-	for i, u := range t.units {
-		if slices.ContainsFunc(u.units[0].Shards, func(id schema.ShardID) bool { return id.HasTimedRows() && t.ShardEnd(id) > now }) {
-			t.units[i].Weight[placement.Bytes], t.units[i].Weight[placement.Rows] = 0, 0
+// ignoreSizes lets the units whose move would cost their users too much move only for their load.
+// isEverywhere says that every node stores the table anyway. now comes from timeOf.
+func (t *weighedTable) ignoreSizes(isEverywhere bool, now int64) {
+	ignore := func(units []bundle) {
+		bytes := 0.0
+		for _, u := range units {
+			bytes += u.Weight[placement.Bytes]
+		}
+		for i := 0; i < len(units) && (isEverywhere || bytes <= maxSmallBytes); i++ {
+			units[i].Weight[placement.Bytes], units[i].Weight[placement.Rows] = 0, 0
 		}
 	}
-}
-
-// withoutSize returns the units of a large table as if they took no space, so that they move only for their load.
-func withoutSize(units []bundle) []bundle {
-	bytes := 0.0
-	for _, u := range units {
-		bytes += u.Weight[placement.Bytes]
+	if t.together {
+		ignore(t.units)
+		return
 	}
-	if bytes <= maxSmallBytes {
-		return units
+	if !t.Sliced() || t.Partitions != 1 && len(t.OrderBy) == 0 {
+		return
 	}
-	units = slices.Clone(units)
-	for i := range units {
-		units[i].Weight[placement.Bytes], units[i].Weight[placement.Rows] = 0, 0
+	// An unfinished slice is written together with other tables, and alerts read it from its leader's head, which
+	// a move loses. It can also seem idle between two scrapes, and would then have to move back for its writes.
+	for i, u := range t.units {
+		if slices.ContainsFunc(u.units[0].Shards, func(id schema.ShardID) bool { return id.HasTimedRows() && t.ShardEnd(id) > now }) {
+			ignore(t.units[i : i+1])
+		}
 	}
-	return units
 }
 
 // bundlesOf says which units must move together, so that transactions of one phase do not need two
@@ -165,16 +160,14 @@ func bundlesOf(tables []weighedTable, ties []tie, cutsLoose bool) (bundles []bun
 		table schema.TableID
 		group schema.GroupID
 	}
-	positions, counted := map[tableIn]int{}, map[tableIn]bool{}
+	positions := map[tableIn]int{}
 	for _, t := range tables {
 		if small[t.ID] == 0 {
 			bundles = append(bundles, split[t.ID]...)
 			continue
 		}
 		for _, u := range t.units {
-			if own := (tableIn{t.ID, u.Group}); !counted[own] {
-				counted[own], u.Weight[placement.Tables] = true, 1
-			}
+			u.isFamily = true
 			family := tableIn{small.root(t.ID), u.Group}
 			if i, ok := positions[family]; ok {
 				bundles[i].Weight, bundles[i].units = bundles[i].Weight.Plus(u.Weight), append(bundles[i].units, u.units...)

@@ -21,7 +21,7 @@ func TestBundles(t *testing.T) {
 		x := weighedTable{Table: &schema.Table{ID: id}, together: true}
 		for partition := range uint16(2) {
 			unit := cluster.Unit{Group: group, Shards: []schema.ShardID{{Table: id, Partition: partition}}}
-			x.units = append(x.units, bundle{placement.Bundle{Group: group, Weight: placement.Weight{placement.Bytes: bytes}}, []cluster.Unit{unit}})
+			x.units = append(x.units, bundle{Bundle: placement.Bundle{Group: group, Weight: placement.Weight{placement.Bytes: bytes}}, units: []cluster.Unit{unit}})
 		}
 		return x
 	}
@@ -58,7 +58,7 @@ func TestLooseTies(t *testing.T) {
 	var tables []weighedTable
 	for id := schema.TableID(1); id <= 8; id++ {
 		unit := cluster.Unit{Group: 1, Shards: []schema.ShardID{{Table: id}}}
-		tables = append(tables, weighedTable{&schema.Table{ID: id}, true, []bundle{{placement.Bundle{Group: 1}, []cluster.Unit{unit}}}})
+		tables = append(tables, weighedTable{&schema.Table{ID: id}, true, []bundle{{Bundle: placement.Bundle{Group: 1}, units: []cluster.Unit{unit}}}})
 	}
 	require.Len(t, bundlesOf(tables, ties, false), 2)
 	var prices []float64
@@ -96,7 +96,7 @@ func TestLargeQueueSpreadsLate(t *testing.T) {
 		units := make([]bundle, 8)
 		for i := range units {
 			unit := cluster.Unit{Group: 1, Shards: []schema.ShardID{{Table: 1, Partition: uint16(i)}}}
-			units[i] = bundle{placement.Bundle{Group: 1, Weight: placement.Weight{placement.Bytes: bytes / 8}}, []cluster.Unit{unit}}
+			units[i] = bundle{Bundle: placement.Bundle{Group: 1, Weight: placement.Weight{placement.Bytes: bytes / 8}}, units: []cluster.Unit{unit}}
 		}
 		return units
 	}
@@ -108,7 +108,9 @@ func TestLargeQueueSpreadsLate(t *testing.T) {
 	}
 	require.Equal(t, []int{8}, sizes(queue(maxTogetherBytes)))
 	require.Equal(t, []int{4, 4}, sizes(queue(maxTogetherBytes+8)))
-	require.Equal(t, []int{8}, sizes(withoutSize(queue(10*maxTogetherBytes))))
+	everywhere := weighedTable{together: true, units: queue(10 * maxTogetherBytes)}
+	everywhere.ignoreSizes(true, 0)
+	require.Equal(t, []int{8}, sizes(everywhere.units))
 }
 
 // Of a sorted table, only the slices that have ended move for their size.
@@ -118,9 +120,9 @@ func TestUnfinishedSlicesMoveOnlyForLoad(t *testing.T) {
 		table := weighedTable{Table: &schema.Table{ID: 1, Width: 100, OrderBy: orderBy}}
 		for _, start := range []int64{100, 200, 300} {
 			unit := cluster.Unit{Shards: []schema.ShardID{{Table: 1, Start: start}}}
-			table.units = append(table.units, bundle{placement.Bundle{Weight: whole}, []cluster.Unit{unit}})
+			table.units = append(table.units, bundle{Bundle: placement.Bundle{Weight: whole}, units: []cluster.Unit{unit}})
 		}
-		table.ignoreSizes(250)
+		table.ignoreSizes(true, 250)
 		for _, u := range table.units {
 			all = append(all, u.Weight)
 		}
@@ -128,4 +130,28 @@ func TestUnfinishedSlicesMoveOnlyForLoad(t *testing.T) {
 	}
 	require.Equal(t, []placement.Weight{whole, load, load}, weights(1, 0))
 	require.Equal(t, []placement.Weight{whole, whole, whole}, weights())
+}
+
+// In a cluster with more nodes than replicas, a table moves for its size only once it is large.
+func TestSmallTablesMoveOnlyForLoad(t *testing.T) {
+	for bytes, want := range map[float64]float64{maxSmallBytes: 0, maxSmallBytes + 1: maxSmallBytes + 1} {
+		table := weighedTable{together: true, units: []bundle{{Bundle: placement.Bundle{Weight: placement.Weight{placement.Bytes: bytes}}}}}
+		table.ignoreSizes(false, 0)
+		require.InDelta(t, want, table.units[0].Weight[placement.Bytes], 0)
+	}
+}
+
+// A node's load is the range of its intervals, and a node that has not been measured counts as full.
+func TestLoad(t *testing.T) {
+	var series surveys
+	for i, busy := range []time.Duration{time.Second, 1250 * time.Millisecond, 2 * time.Second} {
+		series = append(series, &survey{at: time.Unix(int64(i), 0), busy: map[schema.NodeID]time.Duration{1: busy}})
+	}
+	load := func(l surveys, node schema.NodeID) []float64 {
+		least, most := l.load(node)
+		return []float64{least, most}
+	}
+	require.Equal(t, []float64{0.25, 0.75}, load(series, 1))
+	require.Equal(t, []float64{1, 1}, load(series, 2))
+	require.Equal(t, []float64{1, 1}, load(series[:1], 1))
 }

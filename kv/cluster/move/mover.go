@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/replication/route"
@@ -30,6 +31,8 @@ type Options struct {
 	Table func(storage schema.TableID) *schema.Table
 	// IsAggregated reports whether a continuous aggregate follows the changes of a table. Default: none does.
 	IsAggregated func(*schema.Table) bool
+	// ProcessorTime returns how long the process has used its cores. Default: not at all.
+	ProcessorTime func() time.Duration
 	// Counters outlives the coordinator. Default: nobody reads them.
 	Counters *Counters
 	// PageBytes is how much is copied with one log entry. Default 512 KiB.
@@ -77,6 +80,8 @@ type Mover struct {
 	// turn holds a token during a move or a merge, and running is its ID.
 	turn    chan struct{}
 	running atomic.Uint64
+	// requested has a key for each storage that this node has moved at the request of an operator.
+	requested sync.Map
 
 	mu sync.Mutex
 	// reopened has, by the ID of a move, a timestamp from which on all transactions use the shards' owner.
@@ -89,6 +94,9 @@ func New(o Options) *Mover {
 	if o.AtStage == nil {
 		o.AtStage = func(Stage) {}
 	}
+	if o.ProcessorTime == nil {
+		o.ProcessorTime = func() time.Duration { return 0 }
+	}
 	if o.IsAggregated == nil {
 		o.IsAggregated = func(*schema.Table) bool { return false }
 	}
@@ -100,6 +108,7 @@ func New(o Options) *Mover {
 		o.Router.Handle(requestMethod(methodTidy), m.serveTidy),
 		o.Router.Handle(closeDraftMethod(), m.serveCloseDraft),
 		o.Router.Handle(requestMethod(methodBalancing), m.serveBalancing),
+		o.Router.Mux().Handle(methodLoad, m.serveLoad),
 		o.Router.Handle(route.Reading(methodSurvey), m.serveSurvey))
 	o.DB.Leaders.CloseDraftsWith(m.newDraftCloser)
 	return m

@@ -71,6 +71,7 @@ func (m *Mover) serveRequest(ctx context.Context, _ *replica.Group, in *wire.Rea
 			break
 		}
 	}
+	m.requested.Store(u.Shards[0].Table, nil)
 	err := m.Move(ctx, u, to, cluster.MoveRequested)
 	if err != nil && !errors.Is(err, cluster.ErrCannotMove) {
 		// Keep only the text: the caller must not take another group's failure for the manager's.

@@ -14,12 +14,8 @@ import (
 // writes tables in two groups, or inserts a row whose foreign key refers to another group. This file moves
 // a small table, here called a stray, to the tables with which it is used.
 
-const (
-	// maxStrayBytes is the size up to which a stray is moved. Its copy must be quick, because nobody has asked for it.
-	maxStrayBytes = 64 << 20
-	// minStrayRate is from how many joint commits per second their second phase costs more than a move.
-	minStrayRate = 50
-)
+// minStrayRate is from how many joint commits per second their second phase costs more than a move.
+const minStrayRate = 50
 
 // layoutView is the part of a cluster.View that says where tables are.
 type layoutView interface {
@@ -90,9 +86,9 @@ func (b *Balancer) dueStray(ctx context.Context, view *cluster.View) (due *batch
 		}
 		return bytes
 	}
-	limit := float64(maxStrayBytes)
+	limit := float64(maxSmallBytes)
 	for _, s := range findStrays(view, tables, b.ties()) {
-		x := batch{bundle{units: view.Units(s.table.Storage())}, s.to, cluster.MoveForAffinity}
+		x := batch{bundle: bundle{units: view.Units(s.table.Storage())}, to: s.to, reason: cluster.MoveForAffinity, isRemainder: true}
 		if len(x.units) == 0 || b.mustWait(view, x.bundle) || time.Now().Before(b.largeStrays[s.table.ID].until) ||
 			view.Group(s.to).State != cluster.GroupOpen || view.FullNode(s.to) != 0 {
 			continue
@@ -106,7 +102,7 @@ func (b *Balancer) dueStray(ctx context.Context, view *cluster.View) (due *batch
 		}
 		// A very large partner has no family (bundlesOf), so balancing could part the two again.
 		hasLargePartner := slices.ContainsFunc(s.partners, func(p *schema.Table) bool { return bytesOf(p) > maxTogetherBytes })
-		if bytes := bytesOf(s.table); bytes > maxStrayBytes || hasLargePartner {
+		if bytes := bytesOf(s.table); bytes > maxSmallBytes || hasLargePartner {
 			b.largeStrays[s.table.ID] = b.largeStrays[s.table.ID].next(maxRest)
 		} else if bytes <= limit {
 			x.Group, due, limit = x.units[0].Group, &x, bytes

@@ -48,8 +48,6 @@ type groupReport struct {
 	term   uint64
 	leader schema.NodeID
 	total  usage
-	// tables counts those for which cluster.View.KeepsTogether holds.
-	tables int64
 	joint  map[replica.TablePair]int64
 	// shards is empty unless the survey is detailed.
 	shards map[schema.ShardID]usage
@@ -62,6 +60,8 @@ type survey struct {
 	at       time.Time
 	detailed bool
 	groups   map[schema.GroupID]*groupReport
+	// busy has the leaders' answers to askLoad.
+	busy map[schema.NodeID]time.Duration
 }
 
 func (m *Mover) survey(ctx context.Context, view *cluster.View, detailed bool) (*survey, error) {
@@ -77,11 +77,24 @@ func (m *Mover) survey(ctx context.Context, view *cluster.View, detailed bool) (
 			return m.opts.Router.Group(g.ID).Call(ctx, route.Reading(methodSurvey), func(w *wire.Writer) { w.Bool(detailed) }, report.read)
 		})
 	}
-	return s, all.Wait()
+	if err := all.Wait(); err != nil || view.Level() < cluster.LevelNodeLoads {
+		return s, err
+	}
+	s.busy = map[schema.NodeID]time.Duration{}
+	for _, g := range s.groups {
+		if _, isKnown := s.busy[g.leader]; !isKnown {
+			busy, err := m.askLoad(ctx, g.leader)
+			if s.busy[g.leader] = busy; err != nil {
+				return s, err
+			}
+		}
+	}
+	return s, nil
 }
 
 func (g *groupReport) read(r *wire.Reader) {
-	g.term, g.leader, g.total, g.tables = r.Uint(), schema.NodeID(r.Uint()), readUsage(r), r.Int()
+	g.term, g.leader, g.total = r.Uint(), schema.NodeID(r.Uint()), readUsage(r)
+	r.Int() // unused since level 16
 	g.joint, g.shards, g.listed = map[replica.TablePair]int64{}, map[schema.ShardID]usage{}, map[schema.TableID]bool{}
 	for range r.Len() {
 		pair := replica.TablePair{route.ReadTableID(r), route.ReadTableID(r)}
@@ -104,16 +117,13 @@ func (m *Mover) serveSurvey(_ context.Context, g *replica.Group, in *wire.Reader
 		return t != nil && t.Temporary == 0 && view.KeepsTogether(t)
 	}
 	var total usage
-	var tables int64
 	for _, t := range loads {
-		if total = total.plus(usage{t.Bytes, t.Rows, t.Writes}); isTogether(t.ID.Table) {
-			tables++
-		}
+		total = total.plus(usage{t.Bytes, t.Rows, t.Writes})
 	}
 	out.Uint(g.Serving())
 	out.Uint(uint64(m.opts.Cluster.Node()))
 	total.write(out)
-	out.Int(tables)
+	out.Int(0) // a manager below level 16 reads a count of tables here
 	out.Len(len(joint))
 	for pair, count := range joint {
 		out.Uint(uint64(pair[0]))
@@ -202,9 +212,10 @@ func (l surveys) weighGroups(view *cluster.View) (groups []placement.WeighedGrou
 	for _, g := range view.Groups()[1:] {
 		last := l[len(l)-1].groups[g.ID]
 		w := l.weigh(g.ID, func(g *groupReport) usage { return g.total })
-		w[placement.Tables] = float64(last.tables)
+		load, _ := l.load(last.leader)
 		groups = append(groups, placement.WeighedGroup{
 			ID: g.ID, Leader: last.leader, Weight: w, TakesShards: g.State == cluster.GroupOpen && view.FullNode(g.ID) == 0,
+			HasSpareCores: load < fullLoad,
 		})
 	}
 	return groups

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-func processorTime() time.Duration {
+// ProcessorTime returns how long the process has used its cores, in the kernel and outside it.
+func ProcessorTime() time.Duration {
 	var usage syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for invalid arguments
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
