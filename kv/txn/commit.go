@@ -99,10 +99,25 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 		_ = t.abandon(ctx)
 		return ErrConflict // such a commit would not check them
 	}
-	// The only participant checks its own locks when it commits.
-	onePhase := len(parts) == 1 && publish == nil && reads == nil && !t.db.isLarge(parts[0]) &&
-		!slices.ContainsFunc(held, func(h replica.HeldLocks) bool { return h.Group != parts[0].list.Group.ID() })
-	if err := t.provisional.beforeCommit(ctx, parts, onePhase); err != nil {
+	onePhase := len(parts) == 1 && publish == nil && reads == nil && !t.db.isLarge(parts[0])
+	var local localCommit
+	if onePhase && (len(held) > 0 || t.Reliance != nil) {
+		// The only participant checks its own locks when it commits, and on the manager also the advisory ones.
+		group := parts[0].list.Group
+		local = t.db.newLocalCommit(group)
+		for _, h := range held {
+			if h.Group != group.ID() {
+				local.isNeeded, onePhase = true, onePhase && local.covers(replica.GroupTerm{Group: h.Group, Term: h.Term})
+			}
+		}
+	}
+	if !onePhase {
+		local = localCommit{}
+	}
+	if err = t.provisional.beforeCommit(ctx, parts, onePhase); err == nil {
+		err = local.takeOver(t.Reliance)
+	}
+	if err != nil {
 		_ = t.abandon(ctx)
 		return err
 	}
@@ -122,7 +137,9 @@ func (t *Txn) commit(ctx context.Context, publish func(ctx context.Context, with
 		_ = t.abandon(ctx) // there is nothing that could fail to commit
 		return nil
 	case onePhase:
-		err = t.commitOne(ctx, parts[0])
+		if err = t.commitOne(ctx, parts[0], &local); err != nil {
+			local.giveBack(t.Reliance)
+		}
 	default:
 		err = t.commitTwo(ctx, parts, held, reads, publish)
 	}
@@ -246,11 +263,13 @@ func (t *Txn) attempt(ctx context.Context) (schema.Timestamp, error) {
 }
 
 // commitOne commits a transaction of one group.
-func (t *Txn) commitOne(ctx context.Context, p participant) error {
+func (t *Txn) commitOne(ctx context.Context, p participant, local *localCommit) error {
 	attempt, err := t.attempt(ctx)
+	r := replica.CommitRequest{Write: t.write(p, attempt), References: t.references}
+	if t.provisional.amend(&r); err == nil {
+		err = local.amend(&r)
+	}
 	if err == nil {
-		r := replica.CommitRequest{Write: t.write(p, attempt), References: t.references}
-		t.provisional.amend(&r)
 		t.committedAt, err = p.list.Group.Commit(ctx, r)
 		if t.provisional != nil && errors.Is(err, replica.ErrExpired) {
 			// The attempt's timestamp was not fresh. No earlier copy of this request exists, so it has not committed.

@@ -47,6 +47,25 @@ package txn
 // conflict it restarts at a new R. COPY FROM cannot restart, so it always takes a new R, and so do
 // writes that call functions or fire triggers.
 //
+// # Confirming afterwards
+//
+// The manager has the oracle and the sequences, and leads the group of the small tables. A READ COMMITTED
+// request of its own clients uses all of them without asking a follower, and notes each (group, term) in
+// a Reliance. However many statements its functions and triggers run, it is then confirmed once:
+//
+//   - A one-phase commit on this node confirms its own group's term by its log entry, and the oracle's by
+//     C, which has to come from that term (replica.CommitRequest.OracleTerm). The oracle confirms its
+//     term after it has reserved C, so this also covers advisory locks.
+//   - Anything else takes one round trip, which the waiting sessions share (route.Oracle.Confirm). That
+//     precedes any other commit, any reply to the client, and any effect that a rollback does not undo. It
+//     also runs in the background after 100 ms.
+//
+// The proof is that of the read barrier. It needs each leader to confirm its term after R was reserved, and
+// not that this precedes the read. A term is noted after its timestamp was reserved, and a confirmation covers
+// only the terms that were noted before it began. So no other oracle had handed out a timestamp when R was
+// reserved, and no other leader had committed at or below R. The timestamps of a deposed oracle harm nobody
+// else, because they are below all those of its successor.
+//
 // # Statements without a timestamp
 //
 // In a cluster, a short autocommit statement under READ COMMITTED is *provisional*: it begins

@@ -104,7 +104,7 @@ func (t *Txn) ImportSnapshot(ctx context.Context, text string) error {
 		return ErrNoSnapshot
 	}
 	// The view of a later timestamp has all shards of the snapshot.
-	_, view, err := t.takeSnapshot(ctx)
+	_, view, err := t.takeSnapshot(ctx, nil)
 	if err != nil {
 		return err
 	}

@@ -42,6 +42,8 @@ type Locking struct {
 	GiveWay func()
 	// Advisory has the session's advisory locks, or is nil. Commit fails if they have been lost.
 	Advisory *Advisory
+	// Reliance, unless nil, lets the statements of a READ COMMITTED transaction defer their confirmations.
+	Reliance *Reliance
 }
 
 // earlyInserts bounds the keys that a transaction locks for its inserts. What it inserts
@@ -500,6 +502,9 @@ func (t *Txn) removed(tbl *schema.Table, ts schema.Timestamp) error {
 // What it has returned must then be dropped, and Restart called, for the statement to
 // begin again.
 func (t *Txn) Outdated() bool { return t.outdated }
+
+// Outdate makes the statement Outdated, because it has relied on a deposed leader.
+func (t *Txn) Outdate() { t.outdated = true }
 
 // Restart undoes what the current statement has written. Its locks stay, so that it finds
 // the same rows unchanged when it runs again; lock_order.go has the exception. Scans must be closed.

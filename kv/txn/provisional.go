@@ -235,6 +235,12 @@ func (t *Txn) BeginProvisional(ctx context.Context, definitions int64, f *Footpr
 			return false, t.Statement(ctx)
 		}
 	}
+	if delegate { // the other node commits without asking this one
+		t.Reliance.Close()
+		if err := t.Reliance.Confirm(); err != nil {
+			return false, err
+		}
+	}
 	err = p.begin(ctx, definitions, view, local)
 	return delegate && t.provisional != nil, err
 }
@@ -258,6 +264,9 @@ func (p *provisional) begin(ctx context.Context, definitions int64, view *cluste
 	}
 	if !ok {
 		err := t.Statement(ctx)
+		if err == nil {
+			err = t.Reliance.Confirm() // other sessions will build on this timestamp
+		}
 		if err == nil && len(t.barred) == 0 {
 			db.baseline.note(t.readTS, definitions, view.PlacementRev(), in)
 		}

@@ -208,7 +208,11 @@ func (t *Txn) Statement(ctx context.Context) error {
 		}
 		return err
 	}
-	ts, view, err := t.takeSnapshot(ctx)
+	reliance := t.Reliance
+	if t.isolation != ReadCommitted {
+		reliance = nil // no restart could replace this snapshot
+	}
+	ts, view, err := t.takeSnapshot(ctx, reliance)
 	if err != nil {
 		return err
 	}
@@ -219,7 +223,8 @@ func (t *Txn) Statement(ctx context.Context) error {
 }
 
 // takeSnapshot returns a timestamp to read at, and a view of the cluster that is new enough for it.
-func (t *Txn) takeSnapshot(ctx context.Context) (schema.Timestamp, *cluster.View, error) {
+// reliance may be nil.
+func (t *Txn) takeSnapshot(ctx context.Context, reliance *Reliance) (schema.Timestamp, *cluster.View, error) {
 	db, spare := t.db, 0
 	db.publishing.RLock()
 	defer db.publishing.RUnlock()
@@ -233,7 +238,7 @@ func (t *Txn) takeSnapshot(ctx context.Context) (schema.Timestamp, *cluster.View
 	db.readers.enter(t)
 	coordinators := db.peers.coordinators.Load()
 	placement := db.opts.Cluster.View().PlacementRev()
-	s, err := db.stampForReader(ctx, 1+spare)
+	s, err := reliance.stamp(ctx, db, 1+spare)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -273,7 +278,7 @@ func (t *Txn) ReadAt(ctx context.Context, at schema.Timestamp) error {
 		return err
 	}
 	// The histories that reach back to at now do so until t ends. Other tables keep nothing for it.
-	now, view, err := t.takeSnapshot(ctx)
+	now, view, err := t.takeSnapshot(ctx, nil)
 	if err != nil {
 		return err
 	}

@@ -38,7 +38,12 @@ func (f functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]
 	if sig := function.ByID(id); sig != nil && sig.Name == "pg_listening_channels" {
 		return f.s.listeningChannels
 	} else if sig != nil && f.s.slots.Set(sig.Name) != nil {
-		return f.s.slots.Set(sig.Name)
+		return func(q *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
+			if err := f.s.runner.Confirm(); err != nil { // no rollback moves a slot back
+				return err
+			}
+			return f.s.slots.Set(sig.Name)(q, args, add)
+		}
 	}
 	if id == "pg_snapshot_xip(pg_snapshot)" {
 		return runningIDs
@@ -52,6 +57,27 @@ func (f functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]
 // Function is op.System's.
 func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (vector.Datum, error) {
 	sig := function.ByID(id)
+	call := f.function(id, sig)
+	if call == nil || sig == nil || !mayHaveLastingEffect(sig) {
+		return call
+	}
+	return func(q *op.Context, args []vector.Datum) (vector.Datum, error) {
+		if err := f.s.runner.Confirm(); err != nil {
+			return vector.NullDatum, err
+		}
+		return call(q, args)
+	}
+}
+
+// mayHaveLastingEffect reports whether a function of the system may do something that a rollback does not undo.
+// Advisory locks do not count, because those of a deposed manager are void.
+func mayHaveLastingEffect(sig *function.Signature) bool {
+	isUndone := sig.Name == "pg_notify" || sig.Name == "set_config" || strings.Contains(sig.Name, "advisory")
+	return sig.Administers() || sig.Volatility == function.Volatile && !isUndone
+}
+
+// function is Function without the confirmation. sig may be nil.
+func (f functions) function(id function.ID, sig *function.Signature) func(*op.Context, []vector.Datum) (vector.Datum, error) {
 	switch {
 	case sig != nil && sig.Name == "pg_blocking_pids":
 		return func(q *op.Context, args []vector.Datum) (vector.Datum, error) {
@@ -158,6 +184,9 @@ var _ system.TableManager = functions{}
 
 // Manage is system.TableManager's.
 func (f functions) Manage(q *op.Context, sig *function.Signature, argTypes []types.Type, args []vector.Datum) ([][]vector.Datum, error) {
+	if err := f.s.runner.Confirm(); err != nil {
+		return nil, err
+	}
 	f.s.auditCall(sig)
 	if function.Undoes(sig.Name) {
 		return undo.Call(f.s.forUndo(), q, sig, argTypes, args)

@@ -92,6 +92,11 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 	if s.runner.Prepared.Lookup(name) != nil && name != "" {
 		return s.runner.Fail(sqlerr.New(sqlerr.DuplicatePreparedStatement, "prepared statement %q already exists", name), "")
 	}
+	if name != "" { // withdrawing the reply would not take the statement back
+		if err := s.runner.Settle(nil); err != nil {
+			return s.runner.Fail(err, "")
+		}
+	}
 	s.runner.Prepared.Remove("")
 	ctx, scope := s.runner.WithStatementTimeout(ctx)
 	defer scope.End()
@@ -119,7 +124,11 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 		s.runner.BeginImplicit() // literals may be now, the start of the transaction
 		// The client is told the result columns, which must not be those of an outdated table.
 		if statement.IsPlanned(st.Subject().AST) {
-			if err := s.runner.SyncCatalog(ctx); err != nil {
+			syncCatalog := s.runner.SyncCatalog
+			if name == "" {
+				syncCatalog = s.runner.SyncCatalogForParse
+			}
+			if err := syncCatalog(ctx); err != nil {
 				return s.runner.Fail(err, text)
 			}
 			if err := s.runner.AdmitPlanning(ctx, st); err != nil {

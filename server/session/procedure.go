@@ -23,6 +23,7 @@ func (s *Session) mayCommit() bool {
 // doStatement runs a DO that the client has sent.
 func (s *Session) doStatement(ctx context.Context, p *portal, st *ast.Do, last bool) error {
 	return s.retryPortal(ctx, p, func() error {
+		s.runner.DeferConfirmation()
 		if err := s.runner.BeginWithoutPlan(ctx); err != nil {
 			return err
 		}
@@ -65,6 +66,9 @@ func (s *Session) callStatement(ctx context.Context, p *portal, plan *statement.
 func callProcedure(ctx context.Context, s *Session, p *planner.Prepared, inputs []vector.Datum, mayCommit bool) ([]vector.Datum, error) {
 	if p.Procedure.Builtin == "" {
 		return s.runner.Routines.CallProcedure(ctx, p, inputs, mayCommit)
+	}
+	if err := s.runner.Confirm(); err != nil {
+		return nil, err
 	}
 	s.auditCall(function.ByID(p.Procedure.Builtin))
 	return nil, timescale.CallProcedure(ctx, s.forTimescale(), p, inputs, mayCommit)

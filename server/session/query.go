@@ -13,6 +13,7 @@ import (
 	"github.com/dejaq/fasti/server/session/maintenance"
 	"github.com/dejaq/fasti/server/session/statement"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/syntax/ast"
 	"github.com/dejaq/fasti/sql/syntax/parse"
 )
 
@@ -96,6 +97,11 @@ func (s *Session) execute(ctx context.Context, p *portal, limit uint32, last boo
 		s.logUnrun(p.statement, err)
 		return err
 	}
+	if _, isCommit := p.statement.AST.(*ast.Commit); !isCommit && !mayDeferConfirmation(p.statement.AST) {
+		if err := s.runner.Settle(nil); err != nil {
+			return err
+		}
+	}
 	if p.done {
 		return s.again(p, w)
 	}
@@ -113,6 +119,9 @@ func (s *Session) execute(ctx context.Context, p *portal, limit uint32, last boo
 		}
 	}()
 	err := s.runner.WithCause(ctx, s.dispatch(ctx, p, limit, last, w))
+	if err != nil || last {
+		err = s.runner.Settle(err)
+	}
 	hasReturned = true
 	s.endExecution(p, measured, began, err)
 	if p.done {
@@ -174,7 +183,21 @@ func (s *Session) query(ctx context.Context, p *portal, limit uint32, last bool,
 			return err
 		}
 	}
-	return s.retryPortal(ctx, p, func() error { return s.attempt(ctx, p, limit, last, w) })
+	return s.retryPortal(ctx, p, func() error {
+		if mayDeferConfirmation(p.statement.AST) {
+			s.runner.DeferConfirmation()
+		}
+		return s.attempt(ctx, p, limit, last, w)
+	})
+}
+
+// mayDeferConfirmation reports whether a rollback undoes all that a kind of statement does by itself.
+func mayDeferConfirmation(st ast.Stmt) bool {
+	switch st.(type) {
+	case ast.Query, *ast.Insert, *ast.Update, *ast.Delete, *ast.Merge, *ast.Call, *ast.Do:
+		return true
+	}
+	return false
 }
 
 // retryPortal is Retry for the statement of a portal.

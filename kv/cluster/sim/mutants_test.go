@@ -23,6 +23,8 @@ var rowModel = [2]string{"kv/storage/rowstore", "TestModel"}
 
 var queueWorld = [2]string{"kv/cluster/sim", "TestQueues"}
 
+var relianceScenarios = [2]string{"kv/cluster/sim", "TestRelianceScenarios"}
+
 var provisionalScenarios = [2]string{"kv/cluster/sim", "TestProvisionalScenarios"}
 
 var referenceScenarios = [2]string{"kv/cluster/sim", "TestReferenceScenarios"}
@@ -625,6 +627,30 @@ var protocolMutants = []mutant{
 	}},
 
 	// The rules of provisional statements.
+	{"a request does not note the oracle's term", relianceScenarios, []edit{
+		{"kv/txn/reliance.go", "err != nil || !r.Rely(replica.GroupTerm{Group: schema.SystemGroup, Term: term})", "err != nil || term == 0"},
+	}},
+	{"a request does not note the term of a read barrier", relianceScenarios, []edit{
+		{"kv/txn/reliance.go", "Rely: r.Rely}", "Rely: func(replica.GroupTerm) bool { return true }}"},
+	}},
+	{"a request that commits nothing is not confirmed", relianceScenarios, []edit{
+		{"kv/txn/reliance.go", "len(c.taken) > 0\n\treturn r.Confirm()", "len(c.taken) > 0\n\treturn nil"},
+	}},
+	{"a request commits at the timestamp of another oracle", relianceScenarios, []edit{
+		{"kv/replication/replica/commit.go", "err == nil && c.oracleTerm != 0", "err == nil && c.oracleTerm != 0 && false"},
+	}},
+	{"a request commits in a later term of its group", relianceScenarios, []edit{
+		{"kv/txn/reliance.go", "r.LockTerm, r.OracleTerm = c.own.Term, c.oracle.Term", "r.OracleTerm = c.oracle.Term"},
+	}},
+	{"a commit in one phase ignores advisory locks", relianceScenarios, []edit{
+		{"kv/txn/commit.go", "local.isNeeded, onePhase = true,", "local.isNeeded, onePhase = false,"},
+	}},
+	{"a commit that fails counts as a confirmation", relianceScenarios, []edit{
+		{"kv/txn/commit.go", "local.giveBack(t.Reliance)", "_ = local.giveBack"},
+	}},
+	{"a long request is confirmed only at its end", relianceScenarios, []edit{
+		{"kv/txn/reliance.go", "confirmAfter = 100 * time.Millisecond", "confirmAfter = time.Hour"},
+	}},
 	{"a statement that commits nothing is not confirmed", provisionalScenarios, []edit{
 		{"kv/txn/provisional.go", "case onePhase && (p.group", "case len(parts) == 0, onePhase && (p.group"},
 	}},

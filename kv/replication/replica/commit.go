@@ -33,6 +33,7 @@ type commitRequest struct {
 	done  chan commitResult // of capacity 1
 
 	references [][]byte
+	oracleTerm uint64
 
 	began time.Time
 	// held is the time.Duration for which commitDelay has kept the request behind a backlog.
@@ -72,7 +73,7 @@ func (g *Group) Commit(ctx context.Context, r CommitRequest) (schema.Timestamp, 
 	}
 	defer a.releaseBudget()
 	c := &commitRequest{
-		l: l, w: &r.Write, basis: r.Basis, references: r.References, a: a, began: time.Now(),
+		l: l, w: &r.Write, basis: r.Basis, references: r.References, oracleTerm: r.OracleTerm, a: a, began: time.Now(),
 		d: &deciding{txn: r.Txn, locks: a.o, queued: true}, leave: leave, done: make(chan commitResult, 1),
 	}
 	if r.isSmall() {
@@ -324,6 +325,11 @@ func (l *leader) checkGuard(ctx context.Context, rev int64, batch []*commitReque
 		err := (*guard).Check(ctx, rev, c.w.Txn, c.w.Tables, nil)
 		if err == nil && c.basis != nil {
 			err = (*guard).CheckBasis(ctx, rev, c.basis)
+		}
+		if err == nil && c.oracleTerm != 0 {
+			if system := l.g.h.Group(schema.SystemGroup); system == nil || !system.HasIssued(c.oracleTerm, c.d.ts) {
+				err = ErrLocksLost
+			}
 		}
 		if err != nil {
 			l.endCommits([]*commitRequest{c}, func(int) commitResult { return commitResult{err: err} })

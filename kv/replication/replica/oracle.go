@@ -54,6 +54,14 @@ func (g *Group) Bound() schema.Timestamp {
 	return g.m.bound
 }
 
+// HasIssued reports whether a timestamp comes from the oracle of this replica's given term. The caller has
+// requested it after that term began. Since the oracle confirms its term after it has reserved a timestamp,
+// the term has then lasted beyond the request.
+func (g *Group) HasIssued(term uint64, ts schema.Timestamp) bool {
+	// Later terms start at the bound. While the replica still serves, none of them has raised it.
+	return ts < g.Bound() && g.Serving() == term
+}
+
 // RaiseBound makes bound the oracle's bound if it is above the present one, on
 // behalf of the leader of a term, and returns when that is applied.
 func (g *Group) RaiseBound(ctx context.Context, term uint64, bound schema.Timestamp) error {

@@ -32,7 +32,7 @@ func WithVouched(ctx context.Context, v *Vouched) context.Context {
 // isVouchedFor reports whether the caller of a read barrier at ts answers for this leader.
 func (l *leader) isVouchedFor(ctx context.Context, ts schema.Timestamp) bool {
 	v, _ := ctx.Value(vouchedKey{}).(*Vouched)
-	return v.Has(l.g.id, l.term) && ts <= v.UpTo
+	return v != nil && ts <= v.UpTo && (v.Has(l.g.id, l.term) || v.Rely != nil && v.Rely(GroupTerm{Group: l.g.id, Term: l.term}))
 }
 
 // ConfirmedBy returns the term in which this replica leads, if it forms a majority with a witness.

@@ -85,6 +85,10 @@ type CommitRequest struct {
 	// References has the locators of at most MaxReferences rows, of any groups. The commit fails with
 	// ErrLocked unless they pass Group.CheckReferences.
 	References [][]byte
+	// OracleTerm, unless it is 0, is a term in which this node leads the system group. The commit fails with
+	// ErrLocksLost unless its timestamp comes from that term. The field is not sent to other nodes, so
+	// LockTerm must name a term of the leader on this node.
+	OracleTerm uint64
 }
 
 // PrepareRequest asks a group to promise the commit of its part of a transaction.

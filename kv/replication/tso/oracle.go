@@ -135,12 +135,28 @@ func (o *Oracle) NowWith(ctx context.Context, n int, ask func() replica.Witness)
 	if err := o.group.Confirm(ctx, l.term); err != nil {
 		return 0, 0, err
 	}
-	if l.bound.Load()-first-uint64(n) < uint64(low.Milliseconds())<<schema.LogicalBits {
-		o.raiseAhead(l)
-	}
+	o.keepAhead(l, first+uint64(n))
 	// The revision is read after the reservation: a change announced before a
 	// timestamp below ours was reserved is in it (I11).
 	return schema.Timestamp(first), o.metaRev.Load(), nil
+}
+
+// Reserve is Now without the confirmation. The timestamps are never handed out again, but a successor may have
+// handed out higher ones already. The caller must confirm the returned term before it relies on their order.
+func (o *Oracle) Reserve(ctx context.Context, n int) (first schema.Timestamp, metaRev int64, term uint64, err error) {
+	l, reserved, err := o.reserve(ctx, uint64(n))
+	if err != nil {
+		return 0, 0, 0, err
+	}
+	o.keepAhead(l, reserved+uint64(n))
+	return schema.Timestamp(reserved), o.metaRev.Load(), l.term, nil
+}
+
+// keepAhead raises the bound in the background if little is left above the timestamps in use.
+func (o *Oracle) keepAhead(l *lease, used uint64) {
+	if l.bound.Load()-used < uint64(low.Milliseconds())<<schema.LogicalBits {
+		o.raiseAhead(l)
+	}
 }
 
 // reserve takes n timestamps from the lease of the present term, and raises its bound if it has to.

@@ -37,6 +37,9 @@ type Point struct {
 type Vouched struct {
 	UpTo  schema.Timestamp
 	Terms []GroupTerm
+	// Rely, unless nil, is asked about any other term. If it returns true, the reader has noted the term,
+	// and will confirm it.
+	Rely func(GroupTerm) bool
 }
 
 // GroupTerm names one term of a group.

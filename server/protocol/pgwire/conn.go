@@ -193,6 +193,7 @@ func (c *conn) loop() error {
 			isHandled = !c.skipping
 		}
 		c.settle(typ, body, isHandled)
+		c.passGate()
 		if err := c.pace(typ); err != nil {
 			return err
 		}

@@ -110,6 +110,8 @@ type Startup struct {
 	Wake      func()
 	// WatchClient applies the session's settings for a client that vanishes. Any goroutine may call it.
 	WatchClient func(ClientChecks)
+	// Replies is the Writer that the Handler's methods get.
+	Replies *Writer
 	// Task admits the session's statements, and may be nil. It steps aside whenever the connection waits for its client.
 	Task *admission.Task
 }

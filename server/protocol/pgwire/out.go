@@ -29,6 +29,8 @@ type out struct {
 	// written counts the bytes that have left the buffer.
 	written int64
 	err     error // of a write; everything after it is dropped
+	// gate, unless nil, has to pass the replies before they are written.
+	gate Gate
 	// encoding returns the client's encoding. It is nil until the session is open.
 	encoding func() *charset.Encoding
 }
@@ -69,6 +71,11 @@ func (o *out) spill() error {
 
 // flush writes what is buffered. It blocks while the client does not read.
 func (o *out) flush() error {
+	if o.gate != nil {
+		if err := o.gate.Confirm(); err != nil {
+			return err
+		}
+	}
 	if o.err == nil && len(o.buf) > 0 {
 		o.task.StepAside()
 		_, o.err = o.w.Write(o.buf)

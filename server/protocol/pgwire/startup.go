@@ -94,7 +94,7 @@ func end(a net.Addr) netip.AddrPort {
 // introduce fills in the fields by which a session reaches its connection.
 func (c *conn) introduce(s *Startup) {
 	s.PID, s.Interrupt, s.Terminate, s.Wake, s.WatchClient, s.Task = c.pid, c.signal, c.terminate, c.wake, c.watchClient, c.task
-	s.Origin, s.EndCause = c.origin(), func() error { return c.endCause }
+	s.Replies, s.Origin, s.EndCause = &c.writer, c.origin(), func() error { return c.endCause }
 }
 
 // startupMessage decodes the message, whatever its minor version, and answers

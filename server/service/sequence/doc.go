@@ -20,7 +20,7 @@
 // # Changes of the manager
 //
 // A deposed manager must not keep handing out its reserved values after its successor has handed
-// out later values or has executed setval. The allocator therefore confirms for every request that
-// its node still leads the system group. In addition, the metadata store refuses its writes once
+// out later values or has executed setval. Each request therefore confirms that the node still
+// leads the system group, or leaves that to its statement (Reliance). In addition, the metadata store refuses its writes once
 // another node has become the manager.
 package sequence

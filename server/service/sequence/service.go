@@ -84,6 +84,11 @@ func (s *Service) execute(ctx context.Context, g *replica.Group, r request) (a a
 	if err := g.Confirm(ctx, t.number); err != nil {
 		return a, err
 	}
+	return t.execute(ctx, r)
+}
+
+// execute runs a request without confirming the term.
+func (t *term) execute(ctx context.Context, r request) (a answer, err error) {
 	switch r.op {
 	case opNext:
 		a.values, err = t.next(ctx, r.object, r.count)
@@ -102,6 +107,18 @@ func (s *Service) execute(ctx context.Context, g *replica.Group, r request) (a a
 type sharedNext struct {
 	request request
 	answer  answer
+}
+
+// callRelying is call for a statement that may confirm the manager's term later. A deposed manager's values
+// are still unique, and the statement then fails before anybody can see that they are out of order.
+func (s *Service) callRelying(ctx context.Context, r request, reliance Reliance) (answer, error) {
+	t, g := s.managing.Load(), s.system.Local()
+	if t != nil && g != nil && r.op == opNext && g.Serving() == t.number && reliance.Rely(replica.GroupTerm{Group: g.ID(), Term: t.number}) {
+		if a, err := t.execute(ctx, r); !s.system.Moved(err) {
+			return a, err
+		}
+	}
+	return s.call(ctx, r)
 }
 
 // call runs a request. In a cluster, concurrent requests for a few values of a sequence share one round trip.

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/privilege"
@@ -22,6 +23,14 @@ type Connection interface {
 	ReadOnly() bool
 	// Lock waits for a transaction that is altering a sequence, and blocks further ones until the current transaction ends.
 	Lock(ctx context.Context, id schema.ObjectID) error
+	// Reliance returns that of the running statement.
+	Reliance() Reliance
+}
+
+// Reliance lets a statement have the manager's term confirmed later. *txn.Reliance implements it.
+type Reliance interface {
+	Rely(replica.GroupTerm) bool
+	Confirm() error
 }
 
 // Session implements the sequence functions for one client. One goroutine uses it at a time.
@@ -177,7 +186,12 @@ func (s *Session) take(ctx context.Context, o *schema.Object, n int64) (run, err
 }
 
 func (s *Session) call(ctx context.Context, r request) (answer, error) {
-	a, err := s.service.call(ctx, r)
+	if r.op == opSet { // no rollback undoes it
+		if err := s.conn.Reliance().Confirm(); err != nil {
+			return answer{}, err
+		}
+	}
+	a, err := s.service.callRelying(ctx, r, s.conn.Reliance())
 	if errors.Is(err, catalog.ErrNoObject) {
 		err = sqlerr.New(sqlerr.UndefinedTable, "relation \"%s\" does not exist", r.object.Name)
 	}

@@ -105,6 +105,9 @@ func (r *Runner) lockForDDL(ctx context.Context, st *Statement, plan *Plan, held
 	if held.isSynced && !hasName && len(storages)+len(related)+len(objects) == 0 {
 		return false, nil
 	}
+	if err := r.Confirm(); err != nil { // a function may run DDL
+		return false, err
+	}
 	t := r.Txn()
 	if hasName {
 		if err := r.lockName(ctx, t, name); err != nil {

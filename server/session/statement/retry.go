@@ -99,7 +99,7 @@ func (r *Runner) Retry(ctx context.Context, at Level, result interface{ Close() 
 		}
 		err := attempt()
 		if at == ClientLevel {
-			err = r.ConfirmFailure(ctx, err)
+			err = r.settleAttempt(r.ConfirmFailure(ctx, err), &point)
 		}
 		if r.wantsRestart(at, err) && r.takeBackOutput(at, point) {
 			if err = r.undoAttempt(ctx, at, point); err == nil {
@@ -170,7 +170,7 @@ func (r *Runner) takeBackOutput(at Level, point restartPoint) bool {
 	if at == serverLevel {
 		return true // the caller is told to forget them
 	}
-	return !r.tx.frame.hasDelivered && (at != ClientLevel || r.replies.Rewind(point.replies))
+	return !r.tx.frame.hasDelivered && (at != ClientLevel || !r.hasLostReplies && r.replies.Rewind(point.replies))
 }
 
 // MarkDelivered notes that the running statement has passed on rows that cannot be taken back, so

@@ -73,13 +73,16 @@ func (r *Runner) EndInProcedure(ctx context.Context, commit, chain bool) (err er
 	// The client's statement cannot be run again once a part of it has been committed.
 	r.isCommitted = true
 	defer r.Slots.Confirm()
-	old := r.tx
+	old, wasDeferred := r.tx, r.deferral.reliance != nil
 	if commit {
 		err = r.Commit(ctx)
 	} else {
 		r.rollback()
 	}
 	r.BeginImplicit()
+	if wasDeferred {
+		defer r.DeferConfirmation() // after the notices, which end a deferral
+	}
 	r.tx.statements = old.statements
 	if chain {
 		r.tx.isolation, r.tx.readOnly = old.isolation, old.readOnly

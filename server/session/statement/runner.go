@@ -78,6 +78,12 @@ type Runner struct {
 	// replies takes the output of the client's statement, and is nil between statements.
 	replies Replies
 	notices []*sqlerr.Error // not sent yet
+	// connection is the client's, also between statements, and deferral says which of its replies are held back.
+	connection *pgwire.Writer
+	deferral   deferral
+	// hasMetDeposed says that a confirmation of the client's statement has failed, and hasLostReplies that the
+	// replies to earlier messages were withdrawn for that. isLast is the argument of EnterStatement.
+	hasMetDeposed, hasLostReplies, isLast bool
 	// flushed is when notices were last sent in the middle of a statement.
 	flushed time.Time
 	// kind is the admission.Ticket.Kind of the client's statement.
@@ -146,7 +152,7 @@ type Replies interface {
 // role, the database and the client, and shows the session in pg_stat_activity.
 func NewRunner(e *Engine, h Host, st pgwire.Startup, database, role *schema.Object) (*Runner, error) {
 	r := &Runner{
-		halted: e.DB.Halted().Done(), terminate: st.Terminate,
+		halted: e.DB.Halted().Done(), terminate: st.Terminate, connection: st.Replies,
 		Engine: e, host: h, user: st.User, pid: st.PID, server: st.Server, database: database.Name, databaseID: database.ID,
 		assumed: map[string]schema.ObjectID{role.Name: role.ID},
 		Vars:    e.Settings.NewVariables(),
@@ -190,6 +196,7 @@ func NewRunner(e *Engine, h Host, st pgwire.Startup, database, role *schema.Obje
 func (r *Runner) Close() {
 	defer r.memory.quota.Close()
 	defer r.plans.Close()
+	r.deferral.reliance.Close()
 	r.rollback()
 	r.Advisory.Close()
 	r.Notifications.Close()
@@ -212,7 +219,8 @@ func (r *Runner) EnterStatement(text string, fingerprint uint64, isLast bool, to
 	r.tx.statements++
 	r.tx.alone = isLast && r.tx.status == Implicit && r.tx.statements == 1
 	r.tx.frame, r.isCommitted, r.replies = frame{}, false, to
-	r.kind = fingerprint
+	r.kind, r.isLast, r.hasMetDeposed, r.hasLostReplies = fingerprint, isLast, false, false
+	r.deferral.hasRun = r.deferral.reliance != nil
 	return r.active(text)
 }
 
@@ -222,6 +230,7 @@ func (r *Runner) LeaveStatement() {
 	r.Slots.Confirm()
 	r.SendNotices()
 	r.tx.frame, r.replies = frame{}, nil
+	r.deferral.hasResults = r.deferral.hasRun
 }
 
 // VisitDatabase makes the session resolve names in another database until leave is called. Backups

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/server/service/sequence"
 )
 
 // sequenceConnection implements sequence.Connection.
@@ -29,3 +30,5 @@ func (c sequenceConnection) Role() (schema.ObjectID, error) {
 	}
 	return a.Current.ID, nil
 }
+
+func (c sequenceConnection) Reliance() sequence.Reliance { return c.runner.deferral.reliance }

@@ -205,7 +205,7 @@ func (r *Runner) Txn() *txn.Txn {
 	m := chooseMode(r.txFacts())
 	r.tx.txn.Locking = txn.Locking{
 		Session: replica.SessionID(r.pid), Advisory: r.Advisory, Timeout: r.Vars.Values().LockTimeout, DeadlockTimeout: r.Vars.Values().DeadlockTimeout,
-		Early: m.locks != lockAtCommit, CallerRetries: m.isRetried, Keys: m.keys,
+		Early: m.locks != lockAtCommit, CallerRetries: m.isRetried, Keys: m.keys, Reliance: r.deferral.reliance,
 	}
 	r.tx.txn.Bypass = r.bypass()
 	return r.tx.txn
@@ -265,20 +265,22 @@ func (r *Runner) takeSnapshot(ctx context.Context, p *Plan) (err error) {
 
 // EndImplicit commits the implicit transaction when the client has no more statements for it, or rolls it
 // back if one of them has failed.
-func (r *Runner) EndImplicit(ctx context.Context, failed bool) error {
+func (r *Runner) EndImplicit(ctx context.Context, failed bool) (err error) {
 	defer r.idle()
 	r.due = time.Time{}
-	switch {
-	case failed && r.tx.status == Implicit:
-		r.rollback()
-	case failed:
-		r.failed() // the session may not have seen the message
-	case r.tx.status == Implicit:
-		err := r.Commit(ctx)
-		r.countError(err)
-		return err
+	if !failed && r.tx.status == Implicit {
+		err = r.Commit(ctx)
 	}
-	return nil
+	err = r.Settle(err)
+	r.countError(err)
+	switch {
+	case !failed && err == nil:
+	case r.tx.status == Implicit:
+		r.rollback()
+	default:
+		r.failed() // the session may not have seen the message
+	}
+	return err
 }
 
 // Commit commits what is open; after an error it is rolled back.
@@ -293,6 +295,9 @@ func (r *Runner) Commit(ctx context.Context) error {
 	}
 	if err == nil {
 		err = r.lockValidated(ctx, nil)
+	}
+	if err == nil && r.tx.txn == nil {
+		err = r.Confirm() // otherwise the commit of the rows does that
 	}
 	if err != nil {
 		r.rollback()
@@ -310,6 +315,9 @@ func (r *Runner) Commit(ctx context.Context) error {
 		return r.Translate(err)
 	}
 	r.isCommitted = true
+	if r.deferral.reliance != nil {
+		r.setDeferral(deferral{}, nil) // the commit has confirmed it
+	}
 	r.publishSamples(ctx, t.samples)
 	r.Recorder.CountCommit()
 	r.memory.endTransaction()
