@@ -57,10 +57,10 @@ func (c client) awaitTrue(sql string) {
 }
 
 // TestGrowth fills queues and slices on one node, and adds four nodes while a client writes. In the end
-// no node leads more than 30 % of the rows or of the queues, and tables that commit together share a group.
+// no node leads more than 30 % of the slices' rows, and the queues, which are small, are still together.
 func TestGrowth(t *testing.T) {
 	fastitest.Parallel(t)
-	queues, messages, days := 20, 2000, 10
+	queues, messages, days := 20, 500, 80
 	if *fullGrowth {
 		queues, messages, days = 100, 5000, 365
 	}
@@ -87,9 +87,9 @@ func TestGrowth(t *testing.T) {
 	for range 4 {
 		c.Add(t, fastitest.NodeSpec{})
 	}
-	admin.awaitTrue(`SELECT max(rows) <= 0.3 * sum(rows) AND max(queues) <= 0.3 * sum(queues) AND NOT EXISTS (TABLE fasti.moves), array_agg(rows), array_agg(queues)
-		FROM (SELECT sum(rows) AS rows, count(DISTINCT table_name) FILTER (WHERE table_name LIKE 'queue%') AS queues FROM fasti.shards GROUP BY leader) n`)
-	admin.awaitTrue("SELECT count(DISTINCT group_id) = 1 FROM fasti.shards WHERE table_name IN ('queue0', 'receipt')")
+	admin.awaitTrue(`SELECT max(rows) <= 0.3 * sum(rows) AND NOT EXISTS (TABLE fasti.moves), array_agg(rows)
+		FROM (SELECT sum(rows) AS rows FROM fasti.shards WHERE table_name = 'reading' GROUP BY leader) n`)
+	admin.awaitTrue(isAllAtHome + " WHERE table_name <> 'reading'")
 	times := stop()
 
 	all := []byte("SELECT n, 1 - n AS loaded FROM reading")
@@ -113,17 +113,44 @@ func TestGrowth(t *testing.T) {
 	}
 }
 
-// TestGrowthByLoad writes three tiny tables of one group, which only their load can separate.
+// TestGrowthByLoad fills the manager's only core with the writes of six tiny tables. Some of them leave, and
+// return when the load is over.
 func TestGrowthByLoad(t *testing.T) {
 	if !*fullGrowth {
-		t.Skip("needs a steady rate of writes; make cluster-growth runs it")
+		t.Skip("needs an idle machine; make cluster-growth runs it")
 	}
+	t.Setenv("GOMAXPROCS", "1")
 	c := fastitest.StartCluster(t)
-	admin := client{t, c.Connect(t)}
-	for i := range 3 {
-		admin.run("CREATE TABLE busy%d (id int PRIMARY KEY, n int); INSERT INTO busy%[1]d SELECT generate_series(1, 50), 0", i)
-		admin.run("SELECT fasti.move_shards('busy%d', 1)", i)
-		defer writeUntil(client{t, c.Connect(t)}, 20*time.Millisecond, func() string { return fmt.Sprintf("UPDATE busy%d SET n = n + 1", i) })()
+	manager := c.Nodes[c.Manager(t)]
+	admin := client{t, manager.Connect(t)}
+	for i := range 6 {
+		admin.run("CREATE TABLE busy%d (id int PRIMARY KEY, n text); INSERT INTO busy%[1]d SELECT generate_series(1, 50), ''", i)
 	}
-	admin.awaitTrue("SELECT count(DISTINCT leader) = 3 FROM fasti.shards")
+	admin.awaitTrue(isAllAtHome)
+	var stops []func() []time.Duration
+	for i := range 6 {
+		stops = append(stops, writeUntil(client{t, manager.Connect(t)}, 0, func() string {
+			return fmt.Sprintf("UPDATE busy%d SET n = md5(repeat(n, 500))", i)
+		}))
+	}
+	admin.awaitTrue("SELECT count(DISTINCT leader) > 1 FROM fasti.shards")
+	for _, stop := range stops {
+		stop()
+	}
+	admin.awaitTrue(isAllAtHome)
+}
+
+// A small table that is elsewhere returns to the others, which follow a new manager.
+func TestSmallTablesGather(t *testing.T) {
+	fastitest.Parallel(t)
+	c := fastitest.StartCluster(t)
+	first := c.Manager(t)
+	admin := client{t, c.Nodes[(first+1)%3].Connect(t)}
+	admin.run("CREATE TABLE near AS SELECT 1 AS n; CREATE TABLE far AS SELECT generate_series(1, 1000) AS n")
+	admin.move("far", "")
+	require.Equal(t, "false", admin.run(isAllAtHome))
+	c.Nodes[first].Stop(t) // the next manager does not know that the move was requested
+	c.Nodes[first].Restart(t)
+	admin.awaitTrue(isAllAtHome)
+	require.Equal(t, "500500", admin.run("SELECT sum(n) FROM far"))
 }

@@ -21,6 +21,9 @@ import (
 	"github.com/dejaq/fasti/e2e/fastitest"
 )
 
+// isAllAtHome tells whether all shards are in one group, which the manager leads.
+const isAllAtHome = `SELECT (count(DISTINCT group_id) = 1 AND min(leader) = (SELECT leader FROM fasti.groups WHERE group_id = 0))::text FROM fasti.shards`
+
 // replicaPattern matches one replica in the column fasti.groups.replicas.
 var replicaPattern = regexp.MustCompile(`node (\d+): `)
 
@@ -116,11 +119,11 @@ func TestPlacement(t *testing.T) {
 	// ANALYZE makes every node publish now.
 	exec("ANALYZE")
 
-	// Different regular tables are led by different nodes, unless a foreign key ties them.
+	// Regular tables start in one group, which the manager leads.
 	for i := range len(zones) {
 		exec(fmt.Sprintf("CREATE TABLE topic%d (id int PRIMARY KEY); INSERT INTO topic%[1]d SELECT generate_series(1, 50)", i))
 	}
-	require.Equal(t, []int{1, 2, 3, 4, 5}, ints("SELECT leader FROM fasti.shards WHERE table_name LIKE 'topic%' GROUP BY table_name, leader ORDER BY 1"))
+	fastitest.AwaitValue(t, gateway.DSN(), isAllAtHome, "true")
 	exec("CREATE TABLE ack (id int PRIMARY KEY REFERENCES topic3)")
 	exec("INSERT INTO ack SELECT generate_series(1, 50)")
 	require.Len(t, ints("SELECT DISTINCT group_id FROM fasti.shards WHERE table_name IN ('topic3', 'ack')"), 1)

@@ -1,4 +1,9 @@
 package cluster
 
-// LevelNodeLoads lets the manager ask the nodes how busy their cores are. An earlier release lacks the call.
-const LevelNodeLoads = 16
+// An earlier release lacks the calls of these.
+const (
+	// LevelNodeLoads lets the manager ask the nodes how busy their cores are.
+	LevelNodeLoads = 16
+	// LevelForwarding lets a node forward a statement to the manager.
+	LevelForwarding = 16
+)

@@ -67,6 +67,19 @@ func (w *world) move(u cluster.Unit, to schema.GroupID) error {
 	return err
 }
 
+// leaveManager moves the table to a group that the manager does not lead, so that its leader needs the network for timestamps.
+func (w *world) leaveManager() {
+	for id := schema.GroupID(1); id <= w.groups; id++ {
+		if replicas, _ := w.members(id); replicas[0].id != w.manager().id {
+			for _, u := range w.units() {
+				require.NoError(w.t, w.move(u, id))
+			}
+			return
+		}
+	}
+	w.t.Fatal("the manager leads all groups")
+}
+
 // moveShards moves random units until stop is closed. It lingers between the steps, so that writes
 // and faults fall there.
 func (w *world) moveShards(rng *rand.Rand, stop <-chan struct{}) {

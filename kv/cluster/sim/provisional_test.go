@@ -195,6 +195,7 @@ func TestProvisionalScenarios(t *testing.T) {
 		defer w.stop()
 		w.inOneGroup, w.recordAge = true, time.Minute
 		w.startWithRows()
+		w.leaveManager()
 		for _, scenario := range []func(troupe){
 			troupe.seesLastCommit, troupe.preparedCommit, troupe.lateRequest, troupe.failureAfterCommit, troupe.newTerm,
 			troupe.sharedBatches, troupe.deposedLeader, troupe.deposedSite, troupe.deposedManager, troupe.changedCatalog,
