@@ -23,7 +23,7 @@ func SuiteNodes() int {
 
 // Suite is what the suites that compare SQL results run on: a single node, or SuiteNodes data nodes
 // and a gateway, for whose clients all rows are on other nodes. TEST_GATEWAY=off leaves the gateway
-// out, and TEST_PUSHDOWN sets fasti.pushdown.
+// out. TEST_PUSHDOWN and TEST_FORWARD set fasti.pushdown and fasti.forward.
 type Suite struct {
 	// Either single, which was started with args, or cluster is set.
 	single  *Server
@@ -65,8 +65,10 @@ func (s *Suite) DSN() string {
 	}
 	nodes := s.cluster.Nodes
 	dsn := nodes[int(suiteTurn.Add(1))%len(nodes)].DSN()
-	if pushdown := os.Getenv("TEST_PUSHDOWN"); pushdown != "" {
-		dsn += "&fasti.pushdown=" + pushdown
+	for _, setting := range []string{"pushdown", "forward"} {
+		if value := os.Getenv("TEST_" + strings.ToUpper(setting)); value != "" {
+			dsn += "&fasti." + setting + "=" + value
+		}
 	}
 	return dsn
 }

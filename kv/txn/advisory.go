@@ -35,6 +35,8 @@ type Advisory struct {
 	// term is that of the system group in which the locks were granted, and 0 while there are none.
 	term atomic.Uint64
 	lost func()
+	// isGuest is set by Guest.Advisory.
+	isGuest bool
 	// listed is what pg_locks shows.
 	listed advisoryList
 

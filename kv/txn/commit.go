@@ -251,11 +251,19 @@ func (t *Txn) versions() (list []replica.TableVersion) {
 }
 
 // attempt returns the timestamp by which groups tell whether they may have forgotten
-// the transaction.
-func (t *Txn) attempt(ctx context.Context) (schema.Timestamp, error) {
-	if t.provisional.isVisiting() {
+// the transaction. It precedes any request that could commit it.
+func (t *Txn) attempt(ctx context.Context, anchor *route.Group) (schema.Timestamp, error) {
+	switch {
+	case t.provisional.isVisiting():
 		return t.provisional.attempt, nil
+	case t.guest != nil:
+		return t.guest.announce(ctx, t, anchor)
 	}
+	return t.freshAttempt(ctx)
+}
+
+// freshAttempt returns a recent timestamp.
+func (t *Txn) freshAttempt(ctx context.Context) (schema.Timestamp, error) {
 	if t.lastStamp != 0 && time.Since(t.stamped) < recentStamp {
 		return t.lastStamp, nil
 	}
@@ -264,14 +272,14 @@ func (t *Txn) attempt(ctx context.Context) (schema.Timestamp, error) {
 
 // commitOne commits a transaction of one group.
 func (t *Txn) commitOne(ctx context.Context, p participant, local *localCommit) error {
-	attempt, err := t.attempt(ctx)
+	attempt, err := t.attempt(ctx, p.list.Group)
 	r := replica.CommitRequest{Write: t.write(p, attempt), References: t.references}
 	if t.provisional.amend(&r); err == nil {
 		err = local.amend(&r)
 	}
 	if err == nil {
 		t.committedAt, err = p.list.Group.Commit(ctx, r)
-		if t.provisional != nil && errors.Is(err, replica.ErrExpired) {
+		if (t.provisional != nil || t.guest != nil) && errors.Is(err, replica.ErrExpired) {
 			// The attempt's timestamp was not fresh. No earlier copy of this request exists, so it has not committed.
 			err = errStale
 		}
@@ -334,7 +342,7 @@ func (t *Txn) commitTwo(ctx context.Context, parts []participant, held []replica
 	// DDL, and the checks of reads and of references, need a commit timestamp that has already come.
 	// Nobody reads what a guarded transaction writes.
 	isScheduled := publish == nil && reads == nil && t.references == nil && !t.guarded && slices.ContainsFunc(parts, t.db.isLarge)
-	attempt, err := t.attempt(ctx)
+	attempt, err := t.attempt(ctx, anchor)
 	if err == nil {
 		err = t.prepare(ctx, parts, replica.PrepareRequest{Anchor: anchor.ID(), Participants: ids, IsScheduled: isScheduled}, attempt)
 	}

@@ -286,6 +286,7 @@ type DB struct {
 	readers  readers
 	baseline baseline
 	idPool   idPool
+	tickets  tickets
 
 	// isInDoubt says that Options.Doubt was called, so the catalog may lack a committed change.
 	isInDoubt atomic.Bool

@@ -66,6 +66,22 @@ package txn
 // reserved, and no other leader had committed at or below R. The timestamps of a deposed oracle harm nobody
 // else, because they are below all those of its successor.
 //
+// # Forwarded statements
+//
+// Any other node, the origin, may forward an autocommit statement to the manager (DB.Forward). There it
+// is a Guest, and runs in transactions of the manager's own coordinator, with its locks and its horizon.
+//
+//   - The origin must be able to name every commit, because it may lose the stream at any moment. So each
+//     reply brings it a ticket, which is an unused transaction ID, for a later request. The request adds the
+//     group and the attempt timestamp that it expects. The manager commits without waiting only under
+//     exactly that name. Otherwise it sends the name and waits for an answer.
+//   - If the stream breaks, the origin asks the named group to record an abort, and the first decision
+//     stands. Only after an abort does it run the statement itself. The manager sends the reply before
+//     it commits, so the origin almost always has it. If not, the client gets 08007 (transaction_resolution_unknown).
+//   - A statement without effects leaves its confirmation to the origin, if that is one of three voters
+//     of each group that it has used. The manager still had each term after its last use, and the origin
+//     has it when the reply arrives. They are a majority, so no later leader existed at the last use.
+//
 // # Statements without a timestamp
 //
 // In a cluster, a short autocommit statement under READ COMMITTED is *provisional*: it begins

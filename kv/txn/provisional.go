@@ -229,9 +229,9 @@ func (t *Txn) BeginProvisional(ctx context.Context, definitions int64, f *Footpr
 		p.group = db.leader(id)
 		local = p.group.Local()
 		// A query on its leader needs one round trip either way. A commit that relies on advisory locks
-		// has to confirm them, which only their coordinator can do.
+		// has to confirm them, which only their coordinator can do. A Guest has to announce its commit.
 		hasAdvisory := t.Advisory != nil && t.Advisory.HoldsAny()
-		if delegate = local == nil; delegate && (!mayDelegate || hasAdvisory) || !delegate && len(f.Written) == 0 {
+		if delegate = local == nil; delegate && (!mayDelegate || hasAdvisory || t.guest != nil) || !delegate && len(f.Written) == 0 {
 			return false, t.Statement(ctx)
 		}
 	}

@@ -84,6 +84,8 @@ type Txn struct {
 	vouchedFor int64
 	// provisional is set if the statement has begun without a timestamp of its own.
 	provisional *provisional
+	// guest is set if another node has forwarded the transaction.
+	guest *Guest
 	// past is set by ReadAt.
 	past bool
 	// pastChecked maps a storage ID to the TableShardsRev at which checkPastOfAllGroups has passed.
@@ -140,8 +142,10 @@ type Txn struct {
 
 // Begin starts a transaction. It costs nothing until the first Statement. The caller
 // ends it with Commit or Rollback.
-func (db *DB) Begin(i Isolation) *Txn {
-	t := &Txn{db: db, id: db.ids.Next()}
+func (db *DB) Begin(i Isolation) *Txn { return db.beginAs(db.ids.Next(), i) }
+
+func (db *DB) beginAs(id replica.TxnID, i Isolation) *Txn {
+	t := &Txn{db: db, id: id}
 	t.locks.Txn, t.buffered = t.id, db.buffers.NewSet(t.id)
 	t.SetIsolation(i)
 	return t

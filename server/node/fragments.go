@@ -23,7 +23,9 @@ func (n *Node) serveFragments(e *session.Engine) (stop func()) {
 	}
 	stopFragments := n.mux.HandleExchange(fragment.Method, site.Serve)
 	stopStatements := e.DB.ServeDelegated((&delegate.Site{Resources: site}).Open)
+	stopWorkers := e.ServeForwarded(&n.stats.Fragments, func() { n.forwarded.Add(1) })
 	return func() {
+		stopWorkers()
 		stopStatements()
 		stopFragments()
 	}
@@ -36,6 +38,7 @@ func registerTrafficMetrics(reg *prometheus.Registry, n *Node) {
 		reg.MustRegister(prometheus.NewCounterFunc(opts, func() float64 { return float64(value()) }))
 	}
 	counter("fasti_fragments_total", "Parts of queries that this node has run for any coordinator.", nil, n.fragments.Total.Load)
+	counter("fasti_forwarded_statements_total", "Statements that other nodes have forwarded to this one.", nil, n.forwarded.Load)
 	running := prometheus.GaugeOpts{Name: "fasti_fragments_running", Help: "Parts of queries that this node is running."}
 	reg.MustRegister(prometheus.NewGaugeFunc(running, func() float64 { return float64(n.fragments.Running.Load()) }))
 

@@ -118,6 +118,7 @@ type Node struct {
 	port           *peer.Port // nil without rpc
 	peers          *rpc.Peers
 	fragments      fragment.Counters
+	forwarded      atomic.Int64
 	mux            wire.Mux // handlers of calls from other nodes
 	data           *store.Store
 	meta           *etcd.Store

@@ -35,11 +35,14 @@ var _ op.System = functions{}
 
 // Set is op.System's: the catalogs' sets and pg_listening_channels.
 func (f functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]vector.Datum) error) error {
+	if f.s.isWorker {
+		return func(*op.Context, []vector.Datum, func([]vector.Datum) error) error { return f.s.runner.NeedOrigin() }
+	}
 	if sig := function.ByID(id); sig != nil && sig.Name == "pg_listening_channels" {
 		return f.s.listeningChannels
 	} else if sig != nil && f.s.slots.Set(sig.Name) != nil {
 		return func(q *op.Context, args []vector.Datum, add func([]vector.Datum) error) error {
-			if err := f.s.runner.Confirm(); err != nil { // no rollback moves a slot back
+			if err := f.s.runner.BeginLastingEffect(); err != nil { // no rollback moves a slot back
 				return err
 			}
 			return f.s.slots.Set(sig.Name)(q, args, add)
@@ -58,11 +61,11 @@ func (f functions) Set(id function.ID) func(*op.Context, []vector.Datum, func([]
 func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (vector.Datum, error) {
 	sig := function.ByID(id)
 	call := f.function(id, sig)
-	if call == nil || sig == nil || !mayHaveLastingEffect(sig) {
+	if call == nil || sig == nil || !mayHaveLastingEffect(sig) && (!f.s.isWorker || runsInWorker(sig)) {
 		return call
 	}
 	return func(q *op.Context, args []vector.Datum) (vector.Datum, error) {
-		if err := f.s.runner.Confirm(); err != nil {
+		if err := f.s.runner.BeginLastingEffect(); err != nil {
 			return vector.NullDatum, err
 		}
 		return call(q, args)
@@ -74,6 +77,16 @@ func (f functions) Function(id function.ID) func(*op.Context, []vector.Datum) (v
 func mayHaveLastingEffect(sig *function.Signature) bool {
 	isUndone := sig.Name == "pg_notify" || sig.Name == "set_config" || strings.Contains(sig.Name, "advisory")
 	return sig.Administers() || sig.Volatility == function.Volatile && !isUndone
+}
+
+// runsInWorker reports whether a function of the system is known to need only the catalog and the transaction.
+func runsInWorker(sig *function.Signature) bool {
+	switch sig.Name {
+	case "pg_notify", "set_config", "pg_trigger_depth", "txid_current", "pg_current_xact_id", "pg_current_snapshot", "txid_current_snapshot",
+		"to_regclass", "format_type", "pg_get_serial_sequence", "pg_has_role":
+		return true
+	}
+	return strings.Contains(sig.Name, "advisory_xact") || strings.HasPrefix(sig.Name, "has_")
 }
 
 // function is Function without the confirmation. sig may be nil.
@@ -184,7 +197,7 @@ var _ system.TableManager = functions{}
 
 // Manage is system.TableManager's.
 func (f functions) Manage(q *op.Context, sig *function.Signature, argTypes []types.Type, args []vector.Datum) ([][]vector.Datum, error) {
-	if err := f.s.runner.Confirm(); err != nil {
+	if err := f.s.runner.BeginLastingEffect(); err != nil {
 		return nil, err
 	}
 	f.s.auditCall(sig)

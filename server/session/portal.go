@@ -104,18 +104,8 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 	if err != nil {
 		return s.failParse(err, text)
 	}
-	for _, oid := range oids {
-		t, ok := types.ByOID(oid)
-		if !ok {
-			t, ok = s.runner.View().TypeByOID(oid)
-		}
-		if !ok && oid != 0 {
-			return s.runner.Fail(sqlerr.NotSupported("parameter type with OID %d", oid), text)
-		}
-		if t.ID == types.Unknown {
-			t = types.Type{}
-		}
-		st.ParamTypes = append(st.ParamTypes, t)
+	if st.ParamTypes, err = s.typesOf(oids); err != nil {
+		return s.runner.Fail(err, text)
 	}
 	if st.AST != nil {
 		if err := s.runner.CheckAllowed(st.AST); err != nil {
@@ -145,6 +135,24 @@ func (s *Session) Parse(ctx context.Context, name, text string, oids []uint32) e
 		return s.runner.Fail(err, text)
 	}
 	return nil
+}
+
+// typesOf returns the types of parameters. The zero type leaves one open.
+func (s *Session) typesOf(oids []uint32) (list []types.Type, _ error) {
+	for _, oid := range oids {
+		t, ok := types.ByOID(oid)
+		if !ok {
+			t, ok = s.runner.View().TypeByOID(oid)
+		}
+		if !ok && oid != 0 {
+			return nil, sqlerr.NotSupported("parameter type with OID %d", oid)
+		}
+		if t.ID == types.Unknown {
+			t = types.Type{}
+		}
+		list = append(list, t)
+	}
+	return list, nil
 }
 
 // parseOne returns the statement of a Parse message. Its tree is nil if the text has none.

@@ -67,7 +67,7 @@ func callProcedure(ctx context.Context, s *Session, p *planner.Prepared, inputs 
 	if p.Procedure.Builtin == "" {
 		return s.runner.Routines.CallProcedure(ctx, p, inputs, mayCommit)
 	}
-	if err := s.runner.Confirm(); err != nil {
+	if err := s.runner.BeginLastingEffect(); err != nil {
 		return nil, err
 	}
 	s.auditCall(function.ByID(p.Procedure.Builtin))

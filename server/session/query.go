@@ -147,7 +147,7 @@ func (s *Session) dispatch(ctx context.Context, p *portal, limit uint32, last bo
 		err = s.fetch(ctx, p, limit, w)
 	default:
 		if tag, ok, err = s.utility(ctx, p, last, w); !ok {
-			err = s.query(ctx, p, limit, last, w)
+			err = s.forwardOrQuery(ctx, p, limit, last, w)
 			break
 		}
 		p.done = true

@@ -165,6 +165,11 @@ func (f frameRunner) runUtility(st *statement.Statement, vars udf.Variables, eac
 			return result, errNotVolatile(commandOf(st))
 		}
 	}
+	if needsOrigin(st.AST) {
+		if err := s.runner.NeedOrigin(); err != nil {
+			return result, err
+		}
+	}
 	p := &portal{statement: st}
 	switch tree := st.AST.(type) {
 	case *ast.Do:
@@ -195,6 +200,17 @@ func (f frameRunner) runUtility(st *statement.Statement, vars udf.Variables, eac
 		return result, err
 	}
 	return f.deliverText(p, each)
+}
+
+// needsOrigin reports whether a utility statement may use or leave state that a worker does not have.
+func needsOrigin(st ast.Stmt) bool {
+	switch st := st.(type) {
+	case *ast.Do, *ast.Notify, *ast.SetVar, *ast.Show, *ast.LockTable, *ast.SetConstraints, *ast.Close:
+		return false
+	case *ast.Declare:
+		return st.Hold
+	}
+	return true
 }
 
 // commandOf returns the first word of a utility statement.

@@ -29,6 +29,7 @@ const DefaultDatabase = catalog.DefaultDatabase
 type Engine struct {
 	statement.Engine
 	indexes maintenance.LeftIndexes
+	guesses forwardGuesses
 }
 
 // FindIndexes leaves all half-built indexes to FinishIndexes. Call it when a coordinator has died.
@@ -68,6 +69,10 @@ type Session struct {
 	// endCause is pgwire.Startup.EndCause.
 	endCause func() error
 
+	// guesses is nil for a session that forwards nothing. isWorker is set for one that runs what others forward.
+	guesses  *forwardGuesses
+	isWorker bool
+
 	indexes *maintenance.LeftIndexes
 	slots   *replication.Session
 	dump    *dump.Session // nil until the first COPY of a backup or a dump
@@ -97,6 +102,9 @@ func (e *Engine) Open(ctx context.Context, st pgwire.Startup, status func(name, 
 	s := &Session{portals: map[string]*portal{}, indexes: &e.indexes, endCause: st.EndCause}
 	if s.runner, err = statement.NewRunner(&e.Engine, sessionHost{s}, st, database, role); err != nil {
 		return nil, err
+	}
+	if status != nil && !st.IsReplication { // only the connection of a client can replay a worker's replies
+		s.guesses = &e.guesses
 	}
 	s.catalog = catalogSession{s.runner, s}
 	s.slots = replication.NewSession(s.runner, role.ID)

@@ -98,9 +98,18 @@ func StepAside(ctx context.Context) { TaskOf(ctx).StepAside() }
 // AwaitNode is StepAside for a wait for another node. It keeps the slot of AdmitLease.
 func (t *Task) AwaitNode() {
 	if t != nil {
+		t.nodeWaits.Add(1)
 		t.hasAwaitedNode.Store(true)
 		t.controller.statements.release(&t.running)
 	}
+}
+
+// NodeWaits returns how often AwaitNode has been called.
+func (t *Task) NodeWaits() int64 {
+	if t == nil {
+		return 0
+	}
+	return t.nodeWaits.Load()
 }
 
 // SlotStats describes the queues of short statements.

@@ -24,8 +24,9 @@ type Task struct {
 	debt   atomic.Uint64
 	waited atomic.Int64
 	// runUntil is the end of the current step or turn.
-	runUntil atomic.Int64
-	steps    atomic.Int64
+	runUntil  atomic.Int64
+	steps     atomic.Int64
+	nodeWaits atomic.Int64
 	// promotions counts the calls of Promote that have not been undone.
 	promotions atomic.Int32
 	// yieldAt is when the task next offers its core.

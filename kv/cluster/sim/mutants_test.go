@@ -23,6 +23,8 @@ var rowModel = [2]string{"kv/storage/rowstore", "TestModel"}
 
 var queueWorld = [2]string{"kv/cluster/sim", "TestQueues"}
 
+var forwardScenarios = [2]string{"kv/cluster/sim", "TestForwardScenarios"}
+
 var relianceScenarios = [2]string{"kv/cluster/sim", "TestRelianceScenarios"}
 
 var provisionalScenarios = [2]string{"kv/cluster/sim", "TestProvisionalScenarios"}
@@ -650,6 +652,15 @@ var protocolMutants = []mutant{
 	}},
 	{"a long request is confirmed only at its end", relianceScenarios, []edit{
 		{"kv/txn/reliance.go", "confirmAfter = 100 * time.Millisecond", "confirmAfter = time.Hour"},
+	}},
+	{"a guest commits under a name that its origin does not know", forwardScenarios, []edit{
+		{"kv/txn/guest.go", "err == nil && awaitsAnswer {\n\t\t_, err = g.pipe.Recv()", "true {\n\t\terr = nil"},
+	}},
+	{"an origin runs a lost job again without an abort", forwardScenarios, []edit{
+		{"kv/txn/forward.go", "errors.Is(err, wire.ErrUnreachable) ||", "errors.Is(err, wire.ErrUnreachable) || mayWrite ||"},
+	}},
+	{"an origin witnesses a term that it has left", forwardScenarios, []edit{
+		{"kv/txn/forward.go", "g.Witness() == witness", "g.Witness().Replica == witness.Replica"},
 	}},
 	{"a statement that commits nothing is not confirmed", provisionalScenarios, []edit{
 		{"kv/txn/provisional.go", "case onePhase && (p.group", "case len(parts) == 0, onePhase && (p.group"},

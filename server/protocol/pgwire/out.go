@@ -29,6 +29,8 @@ type out struct {
 	// written counts the bytes that have left the buffer.
 	written int64
 	err     error // of a write; everything after it is dropped
+	// isRecording means that the replies stay in buf; see NewRecording.
+	isRecording bool
 	// gate, unless nil, has to pass the replies before they are written.
 	gate Gate
 	// encoding returns the client's encoding. It is nil until the session is open.
@@ -71,6 +73,9 @@ func (o *out) spill() error {
 
 // flush writes what is buffered. It blocks while the client does not read.
 func (o *out) flush() error {
+	if o.isRecording {
+		return o.checkRecorded()
+	}
 	if o.gate != nil {
 		if err := o.gate.Confirm(); err != nil {
 			return err

@@ -42,6 +42,8 @@ type Values struct {
 	CountHiddenRows bool
 	// Pushdown lets parts of a plan run on the nodes that lead their shards.
 	Pushdown bool
+	// Forwards lets the manager run a statement. With ForwardsAlways, it need not have proved short first.
+	Forwards, ForwardsAlways bool
 	// ReusePlans lets statements with the same text, or with other literals, share the work of planning.
 	ReusePlans bool
 	// Shortcuts is off in tests that compare the shortcuts of statements with the ordinary way.
@@ -134,6 +136,8 @@ func (v *Variables) rebuild() {
 		CountHiddenRows:          v.text("fasti.count_hidden_rows") == "on",
 		ForcesBuckets:            v.text("fasti.buckets") == "on",
 		Shortcuts:                v.text("fasti.shortcuts") == "on",
+		Forwards:                 v.text("fasti.forward") != "off",
+		ForwardsAlways:           v.text("fasti.forward") == "always",
 		Pushdown:                 v.text("fasti.pushdown") == "on",
 		StatementTimeout:         v.duration("statement_timeout"),
 		TransactionTimeout:       v.duration("transaction_timeout"),

@@ -55,16 +55,19 @@ func (m *Monitor) localLocks(context.Context, struct{}) (list []Lock, _ error) {
 	for _, l := range m.opts.DB.TableLocks() {
 		list = append(list, Lock{Kind: RelationLock, PID: pidOf(l.Session), Mode: l.Mode, Granted: l.Granted, Storage: l.Storage})
 	}
+	advisory := m.opts.DB.GuestLocks()
 	for _, b := range m.opts.Activity.list(filter{}) {
-		if b.IsJob {
-			continue
+		if !b.IsJob {
+			advisory[replica.SessionID(b.PID)] = b.Advisory.List()
 		}
-		for _, l := range b.Advisory.List() {
+	}
+	for session, locks := range advisory {
+		for _, l := range locks {
 			mode := tablelock.Exclusive
 			if l.Shared {
 				mode = tablelock.Share
 			}
-			list = append(list, Lock{Kind: AdvisoryLock, PID: b.PID, Mode: mode, Granted: l.Granted, Key: l.Key})
+			list = append(list, Lock{Kind: AdvisoryLock, PID: pidOf(session), Mode: mode, Granted: l.Granted, Key: l.Key})
 		}
 	}
 	for _, w := range m.opts.DB.RowWaits() {

@@ -111,9 +111,9 @@ type sharedNext struct {
 
 // callRelying is call for a statement that may confirm the manager's term later. A deposed manager's values
 // are still unique, and the statement then fails before anybody can see that they are out of order.
-func (s *Service) callRelying(ctx context.Context, r request, reliance Reliance) (answer, error) {
+func (s *Service) callRelying(ctx context.Context, r request, conn Connection) (answer, error) {
 	t, g := s.managing.Load(), s.system.Local()
-	if t != nil && g != nil && r.op == opNext && g.Serving() == t.number && reliance.Rely(replica.GroupTerm{Group: g.ID(), Term: t.number}) {
+	if t != nil && g != nil && r.op == opNext && g.Serving() == t.number && conn.Rely(replica.GroupTerm{Group: g.ID(), Term: t.number}) {
 		if a, err := t.execute(ctx, r); !s.system.Moved(err) {
 			return a, err
 		}

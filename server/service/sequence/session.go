@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
@@ -23,14 +24,12 @@ type Connection interface {
 	ReadOnly() bool
 	// Lock waits for a transaction that is altering a sequence, and blocks further ones until the current transaction ends.
 	Lock(ctx context.Context, id schema.ObjectID) error
-	// Reliance returns that of the running statement.
-	Reliance() Reliance
-}
-
-// Reliance lets a statement have the manager's term confirmed later. *txn.Reliance implements it.
-type Reliance interface {
+	// Rely is txn.Reliance.Rely for the running statement.
 	Rely(replica.GroupTerm) bool
-	Confirm() error
+	// BeginLastingEffect precedes a change that no rollback undoes.
+	BeginLastingEffect() error
+	// NeedOrigin fails if the statement has been forwarded, and so lacks the values of earlier ones.
+	NeedOrigin() error
 }
 
 // Session implements the sequence functions for one client. One goroutine uses it at a time.
@@ -186,12 +185,12 @@ func (s *Session) take(ctx context.Context, o *schema.Object, n int64) (run, err
 }
 
 func (s *Session) call(ctx context.Context, r request) (answer, error) {
-	if r.op == opSet { // no rollback undoes it
-		if err := s.conn.Reliance().Confirm(); err != nil {
+	if r.op == opSet {
+		if err := s.conn.BeginLastingEffect(); err != nil {
 			return answer{}, err
 		}
 	}
-	a, err := s.service.callRelying(ctx, r, s.conn.Reliance())
+	a, err := s.service.callRelying(ctx, r, s.conn)
 	if errors.Is(err, catalog.ErrNoObject) {
 		err = sqlerr.New(sqlerr.UndefinedTable, "relation \"%s\" does not exist", r.object.Name)
 	}
@@ -213,7 +212,7 @@ func (s *Session) Current(id uint32) (int64, error) {
 	}
 	v, ok := s.current[o.ID]
 	if !ok {
-		return 0, sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "currval of sequence \"%s\" is not yet defined in this session", o.Name)
+		return 0, s.undefined("currval of sequence \"" + o.Name + "\"")
 	}
 	return v, nil
 }
@@ -223,7 +222,35 @@ func (s *Session) Last() (int64, error) {
 	if v, ok := s.current[s.last]; ok && s.conn.View().ObjectByID(s.last) != nil {
 		return v, nil
 	}
-	return 0, sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "lastval is not yet defined in this session")
+	return 0, s.undefined("lastval")
+}
+
+// undefined returns the error for a value that the session lacks.
+func (s *Session) undefined(what string) error {
+	if err := s.conn.NeedOrigin(); err != nil {
+		return err
+	}
+	return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "%s is not yet defined in this session", what)
+}
+
+// Export appends currval and lastval, for the session that has forwarded a statement to this one.
+func (s *Session) Export(w *wire.Writer) {
+	w.Uint(uint64(s.last))
+	w.Len(len(s.current))
+	for id, v := range s.current {
+		w.Uint(uint64(id))
+		w.Int(v)
+	}
+}
+
+// Import adopts the values that Export has written, as if this session had taken them.
+func (s *Session) Import(r *wire.Reader) {
+	s.last = cmp.Or(schema.ObjectID(r.Uint()), s.last)
+	for range r.Len() {
+		id := schema.ObjectID(r.Uint())
+		s.setCurrent(id, r.Int())
+		delete(s.cached, id) // those values are lower
+	}
 }
 
 // State returns the columns last_value and is_called of a sequence.

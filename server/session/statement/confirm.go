@@ -63,8 +63,7 @@ func (r *Runner) SyncCatalogForParse(ctx context.Context) error {
 	return r.RefreshCatalog(ctx)
 }
 
-// Confirm confirms what the request has relied on, and defers nothing from now on. It precedes any effect that a
-// rollback does not undo, and any goroutine of a statement may call it.
+// Confirm confirms what the request has relied on, and defers nothing from now on. Any goroutine of a statement may call it.
 func (r *Runner) Confirm() error {
 	d := &r.deferral
 	d.reliance.Close()

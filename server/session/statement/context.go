@@ -44,6 +44,7 @@ func (r *Runner) newContext(ctx context.Context, params []vector.Datum, batchRow
 		Session: op.Session{
 			User: rights.Current.Name, SessionUser: rights.session.Name, Database: r.database, Version: r.version(), SearchPath: r.SearchPath(),
 			Client: r.Backend.Client, Server: r.server, BackendPID: int32(r.pid), Query: r.Backend.State().Query, Random: &r.random, Setting: r.settingNow, Sequences: r.Sequences,
+			ClockOffset: r.clockOffset,
 		},
 		System: r.host.Functions(r.system(), false),
 	})
@@ -104,6 +105,9 @@ func (r *Runner) system() *syscat.Reader {
 // virtualTables returns the provider of system tables and, inside a trigger, of transition tables.
 func (r *Runner) virtualTables() values.Provider {
 	system := r.system().Scan
+	if r.isWorker { // some of those tables describe the session or its node
+		system = func(*op.Context, string, string, []int) ([]*vector.Vector, int, error) { return nil, 0, r.NeedOrigin() }
+	}
 	relations := r.Routines.Relations()
 	if relations == nil {
 		return system

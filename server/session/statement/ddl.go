@@ -70,6 +70,9 @@ func (r *Runner) ready(ctx context.Context, st *Statement) (*Plan, error) {
 		if err != nil || plan == nil || !plan.DDL {
 			return plan, err
 		}
+		if err := r.BeginLastingEffect(); err != nil { // a function may run DDL, which stores drafts
+			return nil, err
+		}
 		hasWaited, err := r.lockForDDL(ctx, st, plan, &held)
 		if err != nil {
 			return nil, err
@@ -104,9 +107,6 @@ func (r *Runner) lockForDDL(ctx context.Context, st *Statement, plan *Plan, held
 	objects := slices.DeleteFunc(r.objectLocks(plan.Plan), func(l objectLock) bool { return held.objects[l] })
 	if held.isSynced && !hasName && len(storages)+len(related)+len(objects) == 0 {
 		return false, nil
-	}
-	if err := r.Confirm(); err != nil { // a function may run DDL
-		return false, err
 	}
 	t := r.Txn()
 	if hasName {

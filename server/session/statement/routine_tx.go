@@ -67,6 +67,9 @@ func (rs routineSession) EndTransaction(ctx context.Context, commit, chain bool)
 // EndInProcedure commits or rolls back for a procedure, and begins the next transaction. chain gives that
 // the modes of the old one.
 func (r *Runner) EndInProcedure(ctx context.Context, commit, chain bool) (err error) {
+	if err := r.NeedOrigin(); err != nil {
+		return err
+	}
 	if err := r.host.FinishPinned(ctx); err != nil {
 		return err
 	}

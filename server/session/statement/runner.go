@@ -100,6 +100,14 @@ type Runner struct {
 	// due is when statement_timeout ends the statement whose messages come; zero before the first.
 	due time.Time
 
+	// identity is the result of Identity for the settings identityOf.
+	identity   []byte
+	identityOf *settings.Values
+	// isWorker is set by NewWorker. clockOffset is how far the clock of its visit's origin is ahead.
+	isWorker    bool
+	visit       visit
+	clockOffset time.Duration
+
 	memory    stateMemory
 	plans     quota.Cache
 	templates planTemplates
@@ -148,13 +156,12 @@ type Replies interface {
 	Flush()
 }
 
-// NewRunner returns the Runner of a session that role has logged in to. It applies the settings of the
-// role, the database and the client, and shows the session in pg_stat_activity.
-func NewRunner(e *Engine, h Host, st pgwire.Startup, database, role *schema.Object) (*Runner, error) {
+// newRunner returns what NewRunner and NewWorker have in common. user is the ID of st.User.
+func newRunner(e *Engine, h Host, st pgwire.Startup, database *schema.Object, user schema.ObjectID) *Runner {
 	r := &Runner{
 		halted: e.DB.Halted().Done(), terminate: st.Terminate, connection: st.Replies,
 		Engine: e, host: h, user: st.User, pid: st.PID, server: st.Server, database: database.Name, databaseID: database.ID,
-		assumed: map[string]schema.ObjectID{role.Name: role.ID},
+		assumed: map[string]schema.ObjectID{st.User: user},
 		Vars:    e.Settings.NewVariables(),
 		Audit:   e.Audit.Session(audit.Actor{User: st.User, Database: database.Name, Client: st.Origin}, st.PID),
 		memory:  stateMemory{quota: quota.New(e.StateMemory)},
@@ -165,8 +172,15 @@ func NewRunner(e *Engine, h Host, st pgwire.Startup, database, role *schema.Obje
 	r.foreign = foreignkey.New(keySession{r}, e.Memory)
 	r.Routines = udf.New(routineSession{r}, r.Vars, &r.plans)
 	r.triggers = trigger.NewQueue(triggerSession{r}, e.Memory)
-	r.Advisory = e.DB.Advisory(replica.SessionID(st.PID), func() { st.Interrupt(true) })
 	r.temporary.namespace = schema.TemporaryOf(uint64(r.pid))
+	return r
+}
+
+// NewRunner returns the Runner of a session that role has logged in to. It applies the settings of the
+// role, the database and the client, and shows the session in pg_stat_activity.
+func NewRunner(e *Engine, h Host, st pgwire.Startup, database, role *schema.Object) (*Runner, error) {
+	r := newRunner(e, h, st, database, role.ID)
+	r.Advisory = e.DB.Advisory(replica.SessionID(st.PID), func() { st.Interrupt(true) })
 	r.Notifications = e.Notifications.NewSession(st.PID, e.Epoch, notify.Client{
 		Wake: st.Wake, ChannelPrefix: notify.ChannelPrefix(database.ID),
 		Disconnect: func(reason string) {
@@ -197,7 +211,9 @@ func (r *Runner) Close() {
 	defer r.memory.quota.Close()
 	defer r.plans.Close()
 	r.deferral.reliance.Close()
-	r.rollback()
+	if r.rollback(); r.isWorker {
+		return // each visit has cleaned up after itself
+	}
 	r.Advisory.Close()
 	r.Notifications.Close()
 	r.closeTemporary()

@@ -3,9 +3,9 @@ package statement
 import (
 	"context"
 
+	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/server/service/sequence"
 )
 
 // sequenceConnection implements sequence.Connection.
@@ -31,4 +31,8 @@ func (c sequenceConnection) Role() (schema.ObjectID, error) {
 	return a.Current.ID, nil
 }
 
-func (c sequenceConnection) Reliance() sequence.Reliance { return c.runner.deferral.reliance }
+func (c sequenceConnection) Rely(t replica.GroupTerm) bool { return c.runner.deferral.reliance.Rely(t) }
+
+func (c sequenceConnection) BeginLastingEffect() error { return c.runner.BeginLastingEffect() }
+
+func (c sequenceConnection) NeedOrigin() error { return c.runner.NeedOrigin() }

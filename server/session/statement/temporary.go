@@ -66,6 +66,9 @@ func (r *Runner) needTemporary(stmt ast.Stmt) error {
 	if r.temporary.made || !ddl.WantsTemporary(stmt, r.temporaryFirst()) {
 		return nil
 	}
+	if err := r.BeginLastingEffect(); err != nil {
+		return err
+	}
 	ctx, cancel := r.DetachedContext(temporaryTimeout)
 	defer cancel()
 	// Process ids are reused, and an earlier session with this one may have failed to drop its tables.

@@ -178,7 +178,7 @@ func (t *transaction) isDeferrable(r *Runner) bool {
 func (r *Runner) BeginImplicit() {
 	if r.tx.status == NoTransaction {
 		r.tx = transaction{
-			status: Implicit, start: r.Engine.Clock(), saved: r.Vars.Save(),
+			status: Implicit, start: r.Engine.Clock().Add(r.clockOffset), saved: r.Vars.Save(),
 			isolation: r.tx.isolationName(r), readOnly: r.IsReadOnly(), deferrable: r.tx.isDeferrable(r),
 		}
 		r.watchTransactionTime()
@@ -199,7 +199,11 @@ func (r *Runner) isolation() txn.Isolation {
 // Txn returns the transaction of the storage layer, which locks as the current
 // statement has to.
 func (r *Runner) Txn() *txn.Txn {
-	if r.tx.txn == nil {
+	switch {
+	case r.tx.txn != nil:
+	case r.isWorker:
+		r.tx.txn = r.visit.guest.Begin(r.isolation())
+	default:
 		r.tx.txn = r.Engine.DB.Begin(r.isolation())
 	}
 	m := chooseMode(r.txFacts())
@@ -295,6 +299,9 @@ func (r *Runner) Commit(ctx context.Context) error {
 	}
 	if err == nil {
 		err = r.lockValidated(ctx, nil)
+	}
+	if err == nil && r.isWorker {
+		err = r.prepareGuestCommit(ctx)
 	}
 	if err == nil && r.tx.txn == nil {
 		err = r.Confirm() // otherwise the commit of the rows does that

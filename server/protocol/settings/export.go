@@ -1,0 +1,34 @@
+package settings
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/dejaq/fasti/kv/column/wire"
+)
+
+// Export appends the values that outlast a transaction. Equal values give equal bytes.
+func (v *Variables) Export(w *wire.Writer) {
+	for _, scope := range []map[string]string{v.startup, v.session} {
+		wire.WriteList(w, slices.Sorted(maps.Keys(scope)), func(name string) {
+			w.String(name)
+			w.String(scope[name])
+		})
+	}
+}
+
+// Import gives new Variables the values that Export has written on another node, which has checked them.
+func (v *Variables) Import(r *wire.Reader) {
+	for _, scope := range []map[string]string{v.startup, v.session} {
+		for range r.Len() {
+			name := r.String()
+			scope[name] = r.String()
+		}
+	}
+	v.recount()
+}
+
+// HasLastingChanges reports whether a value that was set since a saved state would outlast the transaction.
+func (v *Variables) HasLastingChanges(since Snapshot) bool {
+	return v.Values() != since.values && !maps.Equal(v.session, since.session)
+}

@@ -1,0 +1,199 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/kv/base/admission"
+	"github.com/dejaq/fasti/kv/column/wire"
+	"github.com/dejaq/fasti/kv/txn"
+	"github.com/dejaq/fasti/server/protocol/pgwire"
+	"github.com/dejaq/fasti/server/session/internal/replication"
+	"github.com/dejaq/fasti/server/session/statement"
+	"github.com/dejaq/fasti/sql/sqlerr"
+)
+
+// This file runs the statements that other nodes forward to this one; see forward.go and statement.NewWorker.
+
+// maxIdleWorkers bounds the workers that a node keeps for their plans.
+const maxIdleWorkers = 256
+
+var errOtherCatalog = errors.New("session: the origin has planned the statement over another catalog")
+
+// worker is a session that runs forwarded statements.
+type worker struct {
+	*Session
+	identity string
+	replies  *pgwire.Writer
+}
+
+// workers has a node's idle workers. It is safe for concurrent use.
+type workers struct {
+	engine *Engine
+	rows   *op.RowCounts
+
+	mu sync.Mutex
+	// idle has the longest idle worker first.
+	idle []*worker
+}
+
+// ServeForwarded runs the statements that other nodes forward, until stop is called. rows counts what they read,
+// and onRun is called for each.
+func (e *Engine) ServeForwarded(rows *op.RowCounts, onRun func()) (stop func()) {
+	ws := &workers{engine: e, rows: rows}
+	remove := e.DB.ServeForwarded(func(ctx context.Context, g *txn.Guest, job []byte) error {
+		onRun()
+		return ws.serve(ctx, g, job)
+	})
+	return func() {
+		remove() // which waits for the running ones
+		for _, w := range ws.idle {
+			w.runner.Close()
+		}
+	}
+}
+
+// take returns a worker for an identity. The one that was used last is the most likely to be in the processor's cache.
+func (ws *workers) take(identity []byte) (_ *worker, err error) {
+	ws.mu.Lock()
+	for i, w := range slices.Backward(ws.idle) {
+		if w.identity == string(identity) {
+			ws.idle = slices.Delete(ws.idle, i, i+1)
+			ws.mu.Unlock()
+			return w, nil
+		}
+	}
+	ws.mu.Unlock()
+	s := &Session{portals: map[string]*portal{}, isWorker: true}
+	w := &worker{s, string(identity), pgwire.NewRecording(s.Encoding)}
+	if s.runner, err = statement.NewWorker(&ws.engine.Engine, sessionHost{s}, identity, w.replies, ws.rows); err != nil {
+		return nil, err
+	}
+	s.catalog, s.slots = catalogSession{s.runner, s}, replication.NewSession(s.runner, 0)
+	s.runner.Slots = s.slots
+	return w, nil
+}
+
+func (ws *workers) put(w *worker) {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	if len(ws.idle) == maxIdleWorkers {
+		ws.idle[0].runner.Close()
+		ws.idle = slices.Delete(ws.idle, 0, 1)
+	}
+	ws.idle = append(ws.idle, w)
+}
+
+// serve runs one job.
+func (ws *workers) serve(ctx context.Context, g *txn.Guest, job []byte) error {
+	in := wire.NewReader(job)
+	w, err := ws.take(in.Bytes())
+	if err != nil {
+		return err
+	}
+	hasReturned := false
+	defer func() {
+		if w.replies.Record(false); hasReturned {
+			ws.put(w)
+		} else { // after a panic
+			w.runner.Close()
+		}
+	}()
+	err = w.serve(ctx, g, in)
+	hasReturned = true
+	return err
+}
+
+// serve runs a statement for its origin, and sets the reply.
+func (w *worker) serve(ctx context.Context, g *txn.Guest, in *wire.Reader) error {
+	r, p := w.runner, new(portal)
+	began, nodeWaits := time.Now(), r.Backend.Task.NodeWaits()
+	reply := func(v verdict, hasRun bool, failure *sqlerr.Error) {
+		out := wire.Writer{B: make([]byte, 0, 96+len(w.replies.Recorded()))}
+		out.Uint(uint64(v))
+		if out.Bool(hasRun); hasRun {
+			w.writeOutcome(&out, p, w.replies.Recorded(), failure)
+		}
+		g.SetReply(out.B)
+	}
+	var q request
+	ctx, leave := r.Visit(admission.WithTask(ctx, r.Backend.Task), g, in, func() error {
+		if p.statement.LastPlan.Definitions() != q.definitions {
+			return errOtherCatalog
+		}
+		v, t := verdictHit, r.CurrentTxn()
+		if !w.isShort(began) || r.Backend.Task.NodeWaits() != nodeWaits || t != nil && t.WritesElsewhere() {
+			v = verdictMiss
+		}
+		reply(v, true, nil)
+		return nil
+	})
+	defer leave()
+	defer r.Backend.Task.Finish()
+	if q = readRequest(in); in.Done() != nil {
+		return in.Done()
+	}
+	err := w.run(ctx, &q, p)
+	if err == nil {
+		return nil
+	}
+	failure, isSQL := errors.AsType[*sqlerr.Error](r.Translate(err))
+	switch {
+	case errors.Is(err, txn.ErrUnknown):
+		return err
+	case errors.Is(context.Cause(ctx), statement.ErrNeedsOrigin):
+		reply(verdictNeedsOrigin, false, nil)
+	case !isSQL || isAboutNode(failure):
+		reply(verdictMiss, false, nil)
+	default:
+		position := failure.Pos // the origin turns it into characters
+		failure, _ = errors.AsType[*sqlerr.Error](r.Fail(err, q.text))
+		failure.Pos = position
+		w.replies.DropResult()
+		reply(verdictHit, true, failure)
+	}
+	// A statement that the origin runs again is counted there.
+	r.Recorder.Rows.Take()
+	r.Recorder.Rows.TakeExamined()
+	return nil
+}
+
+// isAboutNode reports whether an error may come from the worker's node and not from the statement. The origin
+// then runs the statement, and meets the error again if it is the statement's own.
+func isAboutNode(e *sqlerr.Error) bool {
+	// These are the classes of connections, conflicts, resources, interventions, system errors and internal errors.
+	return e.Severity != "" || e.Code != sqlerr.DeadlockDetected && slices.Contains([]string{"08", "40", "53", "57", "58", "XX"}, e.Code[:min(2, len(e.Code))])
+}
+
+// run is Session.execute for a forwarded statement. Its replies are complete before the commit begins.
+func (w *worker) run(ctx context.Context, q *request, p *portal) (err error) {
+	r := w.runner
+	if r.View().DefinitionsRev() > q.definitions {
+		return errOtherCatalog
+	}
+	ctx, scope := r.WithStatementTimeout(ctx)
+	defer scope.End()
+	defer r.ResetTimeout()
+	if p.statement, err = w.parseOne("", q.text); err != nil {
+		return err
+	}
+	if p.statement.ParamTypes, err = w.typesOf(q.paramOIDs); err != nil || !isForwardable(p.statement.AST) {
+		return errOtherCatalog // the origin has found the types
+	}
+	p.params, p.results, w.taggedRows = q.params, q.results, 0
+	w.replies.Record(q.isSimple)
+	r.EnterStatement(q.text, p.statement.Described.Fingerprint, true, w.replies)
+	defer r.LeaveStatement()
+	defer p.Close()
+	return r.WithCause(ctx, r.Settle(w.retryPortal(ctx, p, func() error {
+		r.DeferConfirmation()
+		if err := w.attempt(ctx, p, 0, false, w.replies); err != nil {
+			return err
+		}
+		return r.Commit(ctx)
+	})))
+}
