@@ -87,6 +87,7 @@ func TestFragments(t *testing.T) {
 	c.gateway = c.Nodes[3]
 	fastitest.AwaitLeaders(t, c.gateway.DSN(), 3)
 	c.conn = c.gateway.Connect(t)
+	c.lines(t, "SET fasti.forward = off") // the tests count the gateway's own traffic
 	// Merging would soon leave about five shards of readings, and a node might then lead none of them.
 	c.lines(t, `CREATE TABLE reading (ts timestamptz NOT NULL, host text, n int, load float8) WITH (merge_after = 'off');
 		CREATE TABLE host (host text PRIMARY KEY, rack int);

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -149,7 +150,11 @@ func TestMoveShards(t *testing.T) {
 	run("a cursor that locks", func(t *testing.T, a, b client) {
 		a.run("CREATE TABLE turn (id int PRIMARY KEY, n int); INSERT INTO turn VALUES (1, 0), (2, 0)")
 		b.run("BEGIN; DECLARE c CURSOR FOR SELECT n FROM turn ORDER BY id FOR UPDATE")
+		// The cursor has locked its table in ROW SHARE, as in PostgreSQL, so a move has to wait for it.
+		a.requireFailure("55000", fmt.Sprintf("SELECT fasti.move_shards('turn', %s)", a.run(freeGroup, "turn")))
+		b.run("COMMIT")
 		a.move("turn", "")
+		b.run("BEGIN; DECLARE c CURSOR FOR SELECT n FROM turn ORDER BY id FOR UPDATE")
 		a.run("UPDATE turn SET n = 5")
 		require.Equal(t, "5", b.run("FETCH c"))
 		a.requireFailure("55P03", "SELECT FROM turn FOR UPDATE NOWAIT")
