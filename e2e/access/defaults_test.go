@@ -1,12 +1,16 @@
 package access
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"github.com/dejaq/fasti/e2e/fastitest"
@@ -110,4 +114,56 @@ func TestStoresAreClosed(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, fs.FileMode(0), info.Mode().Perm()&0o077, name)
 	}
+}
+
+// A setting that changes results or guards a session takes effect, or is refused.
+func TestStrictSettings(t *testing.T) {
+	c := start(t)
+	s := c.connect("")
+	for _, sql := range []string{"SET array_nulls = off", "SET transform_null_equals = on", "ALTER ROLE postgres SET timezone_abbreviations = 'India'"} {
+		require.Equal(t, "0A000", s.code(sql), sql)
+	}
+	s.run("SET array_nulls = true", "SET timezone_abbreviations = 'default'", "CREATE TABLE t (n int)", "CREATE VIEW v AS TABLE t",
+		"SET restrict_nonsystem_relation_kind = 'view, foreign-table'", "TABLE t", "TABLE pg_roles", "SELECT pg_get_viewdef('v')")
+	require.Equal(t, "55000", s.code("TABLE v"))
+	require.Equal(t, "55000", s.code("INSERT INTO v VALUES (1)"))
+	require.Equal(t, "22023", s.code("SET restrict_nonsystem_relation_kind = 'views'"))
+	s.run("SET restrict_nonsystem_relation_kind = ''", "TABLE v")
+
+	for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeSimpleProtocol, pgx.QueryExecModeExec} {
+		exiting := c.connect("exit_on_error=on")
+		exiting.run("BEGIN", "INSERT INTO t VALUES (1)")
+		_, err := exiting.Exec(t.Context(), "SELECT 1 / $1::int", mode, 0)
+		require.Equal(t, "22012", codeOf(err))
+		require.True(t, exiting.IsClosed())
+	}
+	require.Equal(t, "0", s.value("SELECT count(*)::text FROM t"))
+}
+
+// The console needs TLS and a password from another address, and its token is good only as it was issued.
+func TestConsoleOverTLS(t *testing.T) {
+	server := issue(t, nil, "server", time.Hour)
+	rules := writeRules(t, `
+		host all postgres 127.0.0.1/32 trust
+		hostssl all all 127.0.0.2/32 scram-sha-256`)
+	plain := start(t, "--hba-file", rules, "--tls-cert", server.certFile, "--tls-key", server.keyFile)
+	plain.connect("").run("CREATE ROLE ann LOGIN PASSWORD 'pw'")
+	plain = plain.at("127.0.0.2")
+	c := plain
+	c.tls = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}
+	c.tls.RootCAs.AddCert(server.Leaf)
+
+	const ann, query = `{"user": "ann", "password": "pw"}`, `{"sql": "SELECT current_user"}`
+	for _, login := range []string{`{"user": "fasti"}`, `{"user": "ann"}`, `{"user": "ann", "password": "other"}`} {
+		require.Equal(t, http.StatusUnauthorized, c.console("login", "", login).Status, login)
+	}
+	require.Empty(t, plain.console("login", "", ann).Token)
+	require.Empty(t, c.at("127.0.0.3").console("login", "", ann).Token)
+	token := c.console("login", "", ann).Token
+	_, rows := c.request("/console/api/query", query, "Content-Type", "application/json", "Authorization", "Bearer "+token)
+	require.Contains(t, rows, `[["ann"]]`)
+	require.Equal(t, http.StatusUnauthorized, plain.console("query", token, query).Status)
+	require.Equal(t, http.StatusUnauthorized, c.at("127.0.0.3").console("query", token, query).Status)
+	require.Equal(t, http.StatusOK, c.console("logout", token, "{}").Status)
+	require.Equal(t, http.StatusUnauthorized, c.console("query", token, query).Status)
 }

@@ -165,6 +165,9 @@ func (s *Session) Patience() (time.Duration, error) {
 	return timeout, e
 }
 
+// ExitsOnError is exit_on_error.
+func (s *Session) ExitsOnError() bool { return s.runner.Vars.Values().ExitsOnError }
+
 // reported returns the parameters that clients are told of, as SHOW names them.
 func (s *Session) reported() map[string]string {
 	r := map[string]string{}

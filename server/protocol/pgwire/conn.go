@@ -78,6 +78,8 @@ type conn struct {
 	// and impatient what ends the connection then.
 	patience  time.Duration
 	impatient error
+	// exit is the error that ends the connection because of exit_on_error.
+	exit *sqlerr.Error
 }
 
 func newConn(s *Server, n net.Conn) *conn {
@@ -194,6 +196,9 @@ func (c *conn) loop() error {
 		}
 		c.settle(typ, body, isHandled)
 		c.passGate()
+		if c.exit != nil {
+			return c.exit
+		}
 		if err := c.pace(typ); err != nil {
 			return err
 		}
@@ -411,8 +416,9 @@ func (c *conn) sync() {
 	if err != nil {
 		c.fail(err)
 	}
-	c.skipping = false
-	c.ready()
+	if c.skipping = false; c.exit == nil {
+		c.ready()
+	}
 }
 
 // run calls f, which may take long, with a context that a cancel request, a shutdown or
@@ -465,7 +471,13 @@ func (c *conn) drain() {
 // fail answers an error.
 func (c *conn) fail(err error) {
 	c.failed = true
-	c.out.error(asError(err))
+	e := asError(err)
+	if c.handler.ExitsOnError() {
+		e.Severity = "FATAL"
+		c.exit = cmp.Or(c.exit, e)
+		return
+	}
+	c.out.error(e)
 }
 
 // failExtended answers an error and drops what comes up to Sync, a Flush too.

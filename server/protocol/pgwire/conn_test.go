@@ -133,6 +133,8 @@ func (h *fake) Encoding() *charset.Encoding { return nil }
 
 func (h *fake) TxStatus() byte { return 'I' }
 
+func (h *fake) ExitsOnError() bool { return false }
+
 func (h *fake) Patience() (time.Duration, error) { return 0, nil }
 
 func (h *fake) Listening() bool { return false }

@@ -45,6 +45,8 @@ type Handler interface {
 	// Patience returns how long the client may be silent after the next ReadyForQuery, 0
 	// for ever, and the FATAL error that ends the connection then.
 	Patience() (time.Duration, error)
+	// ExitsOnError reports whether every error ends the connection.
+	ExitsOnError() bool
 	// Listening reports whether the session listens on a channel.
 	Listening() bool
 	// Deliver sends the waiting notifications with Writer.Notification. It is called after

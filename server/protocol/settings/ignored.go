@@ -2,6 +2,7 @@ package settings
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -30,13 +31,13 @@ func ignoredSettings() (list []Definition) {
 			}
 		}
 	}
-	add(boolean, `allow_in_place_tablespaces=off allow_system_table_mods=off array_nulls=on debug_pretty_print=on debug_print_parse=off
+	add(boolean, `allow_in_place_tablespaces=off allow_system_table_mods=off debug_pretty_print=on debug_print_parse=off
 		debug_print_plan=off debug_print_rewritten=off enable_distinct_reordering=on enable_group_by_reordering=on enable_presorted_aggregate=on
-		enable_self_join_elimination=on event_triggers=on exit_on_error=off ignore_checksum_failure=off jit_dump_bitcode=off jit_expressions=on
+		enable_self_join_elimination=on event_triggers=on ignore_checksum_failure=off jit_dump_bitcode=off jit_expressions=on
 		jit_tuple_deforming=on lo_compat_privileges=off log_duration=off log_executor_stats=off log_lock_failures=off log_lock_waits=off
 		log_parser_stats=off log_planner_stats=off log_replication_commands=off log_statement_stats=off md5_password_warnings=on
 		parallel_leader_participation=on trace_notify=off trace_sort=off track_activities=on track_cost_delay_timing=off track_io_timing=off
-		track_wal_io_timing=off transform_null_equals=off update_process_title=on vacuum_truncate=on wal_init_zero=on wal_recycle=on
+		track_wal_io_timing=off update_process_title=on vacuum_truncate=on wal_init_zero=on wal_recycle=on
 		zero_damaged_pages=off`)
 	add(func(name string) func(string) (string, error) { return integer(name, 0, math.MaxInt32) }, `commit_delay=0 commit_siblings=5
 		debug_discard_caches=0 geqo_effort=5 geqo_generations=0 geqo_pool_size=0 geqo_threshold=12 gin_fuzzy_search_limit=0
@@ -53,8 +54,8 @@ func ignoredSettings() (list []Definition) {
 		log_parameter_max_length_on_error=0 log_temp_files=-1 logical_decoding_work_mem=64MB max_stack_depth=2MB min_parallel_index_scan_size=512kB
 		min_parallel_table_scan_size=8MB vacuum_buffer_usage_limit=2MB wal_skip_threshold=2MB`)
 	add(func(string) func(string) (string, error) { return nil }, `backtrace_functions createrole_self_grant default_tablespace
-		dynamic_library_path=$libdir extension_control_path=$system local_preload_libraries restrict_nonsystem_relation_kind
-		session_preload_libraries temp_tablespaces timezone_abbreviations=Default wal_consistency_checking`)
+		dynamic_library_path=$libdir extension_control_path=$system local_preload_libraries
+		session_preload_libraries temp_tablespaces wal_consistency_checking`)
 	const levels = "debug5 debug4 debug3 debug2 debug1 info notice warning error log fatal panic"
 	add(among(levels), "log_min_messages=warning log_min_error_statement=error")
 	add(among("disabled "+levels), "icu_validation_level=warning")
@@ -71,6 +72,37 @@ func ignoredSettings() (list []Definition) {
 	add(among("pglz lz4 zstd on off"), "wal_compression=off")
 	add(among("base64 hex"), "xmlbinary=base64")
 	return list
+}
+
+// strictSettings change results or guard a session in PostgreSQL. A notice reaches no program, so each of their
+// values either takes effect or is refused.
+func strictSettings() []Definition {
+	only := func(name, value string, check func(string) (string, error)) Definition {
+		return Definition{Name: name, Default: value, Description: "Can only be " + value + " in Fasti.", check: func(text string) (string, error) {
+			text, err := check(text)
+			if err == nil && !strings.EqualFold(text, value) {
+				err = sqlerr.New(sqlerr.FeatureNotSupported, "%s can only be %s", name, value)
+			}
+			return value, err
+		}}
+	}
+	return []Definition{
+		only("array_nulls", "on", boolean("array_nulls")),
+		only("transform_null_equals", "off", boolean("transform_null_equals")),
+		only("timezone_abbreviations", "Default", func(text string) (string, error) { return text, nil }),
+		{Name: "exit_on_error", Default: "off", check: boolean("exit_on_error"), Description: "Terminate session on any error."},
+		{Name: restrictedKindsName, check: relationKinds, Description: "Prohibits access to non-system relations of specified kinds."},
+	}
+}
+
+const restrictedKindsName = "restrict_nonsystem_relation_kind"
+
+func relationKinds(text string) (string, error) {
+	kinds, ok := splitIdentifiers(text)
+	if !ok || slices.ContainsFunc(kinds, func(kind string) bool { return kind != "view" && kind != "foreign-table" }) {
+		return "", Invalid(restrictedKindsName, text)
+	}
+	return text, nil
 }
 
 // quantity checks a number with an optional unit of size or time, and keeps it as it is written.

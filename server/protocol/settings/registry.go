@@ -122,7 +122,8 @@ func NewRegistry(version string, maxConnections int, more ...Definition) *Regist
 	for _, d := range tuning {
 		r.tuning[d.Name] = true
 	}
-	for _, d := range slices.Concat(settingList(version, maxConnections, r.zones), auditSettings(), clientSettings(), connectionSettings(), tuning, more) {
+	for _, d := range slices.Concat(settingList(version, maxConnections, r.zones), auditSettings(), clientSettings(), connectionSettings(),
+		strictSettings(), tuning, more) {
 		r.byName[strings.ToLower(d.Name)] = &d
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.byName)) {

@@ -54,6 +54,9 @@ type Values struct {
 	// The timeouts are 0 if there is none.
 	StatementTimeout, LockTimeout, DeadlockTimeout, IdleSessionTimeout, IdleInTransactionTimeout, TransactionTimeout, WALSenderTimeout time.Duration
 
+	// ExitsOnError is exit_on_error. RestrictsViews says that restrict_nonsystem_relation_kind names views.
+	ExitsOnError, RestrictsViews bool
+
 	// ClientChecks says how the session finds out that its client has gone.
 	ClientChecks pgwire.ClientChecks
 
@@ -139,6 +142,8 @@ func (v *Variables) rebuild() {
 		Forwards:                 v.text("fasti.forward") != "off",
 		ForwardsAlways:           v.text("fasti.forward") == "always",
 		Pushdown:                 v.text("fasti.pushdown") == "on",
+		ExitsOnError:             v.text("exit_on_error") == "on",
+		RestrictsViews:           strings.Contains(strings.ToLower(v.text(restrictedKindsName)), "view"),
 		StatementTimeout:         v.duration("statement_timeout"),
 		TransactionTimeout:       v.duration("transaction_timeout"),
 		DeadlockTimeout:          v.duration("deadlock_timeout"),

@@ -119,6 +119,19 @@ func (*Runner) checkPopulated(p *Plan) error {
 	return nil
 }
 
+// checkViewsAllowed applies restrict_nonsystem_relation_kind.
+func (r *Runner) checkViewsAllowed(p *Plan) error {
+	if !r.Vars.Values().RestrictsViews {
+		return nil
+	}
+	for _, a := range p.Access {
+		if o := r.View().ObjectByID(a.Relation); o != nil && o.Kind == schema.ViewObject {
+			return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "access to non-system view \"%s\" is restricted", a.Name)
+		}
+	}
+	return nil
+}
+
 // checkNotFetched refuses to alter or drop a table that a cursor may still read on demand.
 func (r *Runner) checkNotFetched(p *Plan) error {
 	if !disturbsReaders(p.Tag) {

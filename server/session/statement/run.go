@@ -72,6 +72,7 @@ var planChecks = []struct {
 	{whenPlanned, fromUser, func(r *Runner, p *Plan) error { return r.Authorize(p.Prepared) }},
 	{whenPlanned, fromServer, (*Runner).mayUseSequences},
 	{whenPlanned, fromUser, (*Runner).checkPopulated},
+	{whenPlanned, fromUser, (*Runner).checkViewsAllowed},
 	{whenPlanned, fromUser, (*Runner).checkNotFetched},
 	{whenReadable, fromUser, (*Runner).checkPartitions},
 	{whenReadable, fromUser, (*Runner).checkNotReplaced},

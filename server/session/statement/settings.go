@@ -23,7 +23,8 @@ import (
 func (r *Runner) applyStartupSettings(database, role *schema.Object, parameters map[string]string) error {
 	for _, setting := range append([]string{"session_authorization=" + r.user}, settingsOf(database, role)...) {
 		name, text, _ := strings.Cut(setting, "=")
-		if err := r.Vars.Set(settings.Startup, name, text); err != nil {
+		// An earlier release may have stored a value that it accepted and ignored. That must not lock the role out.
+		if err := r.Vars.Set(settings.Startup, name, text); err != nil && sqlerr.Code(err) != sqlerr.FeatureNotSupported {
 			return err
 		}
 	}
