@@ -53,7 +53,10 @@ func TestChangedRoleEndsLogin(t *testing.T) {
 		{"", "ALTER ROLE r PASSWORD 'first'"},
 		{"", "DROP ROLE r; CREATE ROLE r LOGIN SUPERUSER"},
 	} {
-		root.run("", "DROP ROLE IF EXISTS r; CREATE ROLE r LOGIN PASSWORD '"+c.password+"'")
+		root.run("", "DROP ROLE IF EXISTS r; CREATE ROLE r LOGIN")
+		if c.password != "" {
+			root.run("", "ALTER ROLE r PASSWORD '"+c.password+"'")
+		}
 		p := root.as("r", c.password)
 		session := p.open()
 		root.run("", c.change)

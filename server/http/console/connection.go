@@ -45,8 +45,8 @@ type connection struct {
 	pid, secret uint32
 	// status is the transaction status after the last query.
 	status byte
-	// encoding is the session's client_encoding.
-	encoding string
+	// reported has the settings that the server reports, such as client_encoding.
+	reported map[string]string
 	// broken means that the connection cannot be used again.
 	broken bool
 }
@@ -62,7 +62,7 @@ func connect(ctx context.Context, db Database, client pgwire.Credentials, settin
 	if err != nil {
 		return nil, err
 	}
-	c := &connection{db: db, conn: conn, life: ctx, frontend: pgproto3.NewFrontend(conn, conn)}
+	c := &connection{db: db, conn: conn, life: ctx, reported: map[string]string{}, frontend: pgproto3.NewFrontend(conn, conn)}
 	c.frontend.SetMaxBodyLen(maxMessageBytes)
 	c.stopWatching = context.AfterFunc(ctx, func() {
 		// The server does not notice a closed connection while it runs a statement, so run must
@@ -114,7 +114,7 @@ func (c *connection) run(ctx context.Context, request *queryRequest) (*queryResp
 	response := newResponse(request.MaxRows)
 	err := c.receive(response, extended)
 	response.ElapsedMs = float64(time.Since(began).Microseconds()) / 1000
-	if err == nil && c.encoding != "UTF8" {
+	if err == nil && c.reported["client_encoding"] != "UTF8" {
 		// The next request is UTF-8 whatever the session believes, and would be stored garbled.
 		response.warn(sqlerr.FeatureNotSupported, "the console supports only UTF8 as client_encoding")
 		c.frontend.Send(&pgproto3.Query{String: "SET client_encoding = 'UTF8'"})
@@ -131,6 +131,7 @@ func (c *connection) run(ctx context.Context, request *queryRequest) (*queryResp
 		}
 	}
 	response.Transaction = transactionStates[c.status]
+	response.addISOTimes(c.reported["DateStyle"], c.reported["TimeZone"])
 	return response, nil
 }
 
@@ -194,9 +195,7 @@ func (c *connection) receive(response *queryResponse, extended bool) error {
 		case *pgproto3.BackendKeyData:
 			c.pid, c.secret = m.ProcessID, binary.BigEndian.Uint32(m.SecretKey)
 		case *pgproto3.ParameterStatus:
-			if m.Name == "client_encoding" {
-				c.encoding = m.Value
-			}
+			c.reported[m.Name] = m.Value
 		case *pgproto3.CopyInResponse:
 			c.frontend.Send(&pgproto3.CopyFail{Message: "the console cannot send data; use psql or fasti import"})
 			if extended { // the server has ignored the first Sync, which arrived during the COPY

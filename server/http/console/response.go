@@ -50,6 +50,8 @@ type result struct {
 	Tag string `json:"tag"`
 	// Truncated means that Rows has only the first rows.
 	Truncated bool `json:"truncated"`
+	// Times maps the dates and timestamps in Rows to the ISO style, if DateStyle is another one.
+	Times map[string]string `json:"times,omitempty"`
 }
 
 type column struct {

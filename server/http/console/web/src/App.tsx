@@ -1,5 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
-import { type Identity, logOut, onLoginExpired, resumeLogin } from "./api/client";
+import { type Identity, logOut, onLoginExpired, resumeLogin, toMessage } from "./api/client";
+import type { Message } from "./api/types";
 import { Header } from "./components/Header";
 import { Loading } from "./components/states";
 import { type Route, useRoute } from "./hooks/useRoute";
@@ -18,11 +19,16 @@ export function App() {
   // The identity is undefined until the server has answered, and null when nobody is logged in.
   const [identity, setIdentity] = useState<Identity | null>();
   const [expired, setExpired] = useState(false);
+  const [problem, setProblem] = useState<Message>();
+  const [unfinished, setUnfinished] = useState(false);
   const [theme, toggleTheme] = useTheme();
   const route = useRoute();
 
   useEffect(() => {
-    void resumeLogin().then(setIdentity);
+    resumeLogin().then(setIdentity, (error) => {
+      setProblem(toMessage(error));
+      setIdentity(null);
+    });
     onLoginExpired(() => {
       setExpired(true);
       setIdentity(null);
@@ -30,19 +36,26 @@ export function App() {
   }, []);
 
   async function leave() {
+    if (unfinished && !confirm("The editor has an open transaction or a running statement. Log out and roll it back?"))
+      return;
     await logOut();
     setExpired(false);
     setIdentity(null);
   }
 
+  function enter(entered: Identity) {
+    setProblem(undefined);
+    setIdentity(entered);
+  }
+
   if (identity === undefined) return <Loading />;
-  if (identity === null) return <LoginPage expired={expired} onLogin={setIdentity} />;
+  if (identity === null) return <LoginPage expired={expired} problem={problem} onLogin={enter} />;
   return (
     <ThemeContext.Provider value={theme}>
       <Header identity={identity} page={route.page} onToggleTheme={toggleTheme} onLogOut={leave} />
       <main>
         {/* The editor stays mounted, so that its transaction and running statement outlive a visit to another page. */}
-        <QueryPage user={identity.user} hidden={route.page !== "query"} />
+        <QueryPage user={identity.user} hidden={route.page !== "query"} onUnfinished={setUnfinished} />
         <MonitoringPage route={route} identity={identity} />
       </main>
     </ThemeContext.Provider>

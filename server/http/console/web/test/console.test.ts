@@ -133,6 +133,66 @@ test("a statement does not run by itself after its transaction was lost", async 
   await expectTexts(c.cells, ["0"]);
 });
 
+test("a double click runs once, and a failed script shows only what it has committed", async (t) => {
+  await node.sql("CREATE TABLE clicks (n int)");
+  const c = await Console.open(t, browser, node);
+  await c.write("INSERT INTO clicks VALUES (1)");
+  await c.button("Run").hover();
+  for (const clickCount of [1, 2]) {
+    await c.page.mouse.down({ clickCount });
+    await c.page.mouse.up({ clickCount });
+    await c.page.getByText("INSERT 0 1").first().waitFor();
+  }
+  await c.run(
+    "BEGIN; INSERT INTO clicks VALUES (2) RETURNING n; COMMIT; INSERT INTO clicks VALUES (3) RETURNING n; SELECT 1 / 0",
+    "ControlOrMeta+Shift+Enter",
+  );
+  await c.page.getByText("has rolled back 1 statement").waitFor();
+  await expectTexts(c.cells, ["2"]);
+  assert.deepEqual(await node.sql("SELECT n FROM clicks ORDER BY n"), [["1"], ["2"]]);
+
+  await c.write(`SELECT nosuch${"\n".repeat(300)};`);
+  await c.button("Run all").click();
+  await c.page.locator(".cm-sql-error").waitFor();
+});
+
+test("the state of a transaction is true after a lost answer, and logging out asks first", async (t) => {
+  const c = await Console.open(t, browser, node);
+  await c.run("BEGIN");
+  await Promise.all([c.page.waitForEvent("dialog").then((dialog) => dialog.dismiss()), c.button("Log out").click()]);
+  await c.page.route("**/query", async (route) => {
+    const response = await route.fetch();
+    await (route.request().postData()?.includes('"COMMIT"') ? route.abort() : route.fulfill({ response }));
+  });
+  await c.button("Commit").click();
+  await c.page.getByText("The statement may have taken effect.").waitFor();
+  assert.equal(await c.button("Commit").count(), 0);
+  await c.page.unrouteAll({ behavior: "wait" });
+
+  await c.page.route("**/query", (route) => route.abort());
+  await c.run("BEGIN");
+  await c.page.getByText("Transaction unknown").waitFor();
+});
+
+test("times in another DateStyle are sorted and drawn", async (t) => {
+  const c = await Console.open(t, browser, node);
+  await c.run("SET DateStyle = German; SET TimeZone = 'Europe/Berlin'", "ControlOrMeta+Shift+Enter");
+  await c.run("VALUES (timestamptz '2024-06-01 12:00Z', 1), ('2024-01-02 12:00Z', 2)");
+  await c.page.getByRole("columnheader", { name: /column1/ }).click();
+  await expectTexts(c.cells, ["02.01.2024 13:00:00 CET", "2", "01.06.2024 14:00:00 CEST", "1"]);
+  await c.page.getByText("Chart", { exact: true }).click();
+  await c.page.locator(".chart canvas").waitFor();
+});
+
+test("the login form says why a node takes no login", async (t) => {
+  const c = await Console.open(t, browser, node);
+  await c.page.route("**/whoami", (route) =>
+    route.fulfill({ status: 503, json: { error: { message: "no majority" } } }),
+  );
+  await c.page.reload();
+  await c.page.getByRole("alert").getByText("no majority").waitFor();
+});
+
 test("a statement can be cancelled in the editor and in the list of running statements", async (t) => {
   const c = await Console.open(t, browser, node);
   const cancelled = () => expectTexts(c.page.locator(".messages code"), ["57014"]);
@@ -196,9 +256,13 @@ test("a role logs in with its password, and has its own privileges", async (t) =
   await c.run("DELETE FROM cpu");
   await expectTexts(c.page.getByRole("alert").locator("code"), ["42501"]);
 
-  await node.sql("ALTER ROLE reader NOLOGIN");
   await c.visit("Tables");
+  await expectTexts(c.card("All tables").getByRole("link"), ["cpu"]);
+
+  await node.sql("ALTER ROLE reader NOLOGIN");
   await c.page.getByText("Your login has ended").waitFor();
+  await c.page.reload();
+  await c.button("Log in").waitFor();
 });
 
 test("every page fits a narrow screen, and the theme follows the system until it is switched", async (t) => {

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { EditorState } from "@codemirror/state";
 import fc from "fast-check";
 import { toCsv } from "../src/lib/csv";
-import { formatBytes, formatDuration } from "../src/lib/format";
+import { formatBytes, formatCompact, formatDuration, formatTicks } from "../src/lib/format";
 import { isolatedPoints } from "../src/lib/gaps";
 import { readPlan } from "../src/lib/plan";
 import { buildSeries, maxSeries } from "../src/lib/series";
@@ -127,6 +127,25 @@ test("a semicolon in a string, a name or a comment does not end a statement", ()
       }
     }),
   );
+});
+
+test("the body of a routine or a rule is part of its statement", () => {
+  for (const want of [
+    "CREATE FUNCTION f() RETURNS int BEGIN ATOMIC DELETE FROM t; SELECT CASE WHEN true THEN 1 END AS end; END;",
+    "create procedure p() begin /* ; */ atomic end;",
+    "CREATE RULE r AS ON INSERT TO t DO (DELETE FROM a; DELETE FROM b);",
+  ]) {
+    const doc = `BEGIN; SELECT (1;\n${want}\nEND;`;
+    for (let i = 0; i <= want.length; i++) {
+      const span = statementAtCursor(EditorState.create({ doc, selection: { anchor: doc.indexOf(want) + i } }));
+      assert.equal(doc.slice(span?.from, span?.to), want);
+    }
+  }
+});
+
+test("ticks have distinct labels", () => {
+  assert.deepEqual(formatTicks([100_000, 150_000], formatCompact), ["100K", "150K"]);
+  assert.deepEqual(formatTicks([101_300, 101_310], formatCompact), ["101,300", "101,310"]);
 });
 
 test("the cursor chooses the statement on its line, or else the one before it", () => {

@@ -94,7 +94,11 @@ test("tables show their indexes, their partitions, and a definition that can be 
   await expectDefinition(/ATTACH PARTITION public.low FOR VALUES FROM \(0\) TO \(10\)/);
 
   await node.sql("CREATE SCHEMA private", { database: "postgres" });
+  await node.sql("GRANT USAGE ON SCHEMA private TO clerk; GRANT SELECT ON private.cpu, orders TO clerk", {
+    database: shop,
+  });
   await c.visit("Tables");
+  await c.row("All tables", /^orders.* 25 /).waitFor();
   await c.visit("private.cpu");
   await expectDefinition(/retention = '100 years'/);
 });
@@ -131,7 +135,7 @@ test("jobs, continuous aggregates and backups show what the role may see", async
   await c.visit("Jobs");
   await c.row("Scheduled jobs", /^broken .* failing 1 h /).waitFor();
   await c
-    .row("Failed runs", /P0001 <b>no luck<\/b>/)
+    .row("Failed runs", /^broken .* P0001 <b>no luck<\/b>/)
     .first()
     .waitFor();
   await c.row("Continuous aggregates", /^private.<u>daily<\/u> private.cpu .* 2 [\d.]+ k?B$/).waitFor();
@@ -162,7 +166,11 @@ test("jobs, continuous aggregates and backups show what the role may see", async
   );
   await c.visit("Databases");
   await c.row("All databases", /^fasti no access/).waitFor();
+  await node.sql("GRANT USAGE ON SCHEMA private TO clerk; GRANT SELECT ON private.cpu, orders TO clerk", {
+    database: shop,
+  });
   await c.visit("Tables");
+  await c.row("All tables", /^orders.* 25 /).waitFor();
   await c.visit("private.cpu");
   await c.card("Definition").getByText("CREATE TABLE private.cpu").waitFor();
   await expectNoMarkupOrError(c);

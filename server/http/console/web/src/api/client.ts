@@ -25,6 +25,8 @@ export function toMessage(error: unknown): Message {
   return { message: error instanceof Error ? error.message : String(error) };
 }
 
+const defaultRole = "fasti";
+
 let token = tabStore.get("token");
 let loginExpired = () => {};
 
@@ -61,22 +63,29 @@ async function call<T>(name: string, body: object, options: RequestInit = {}): P
 export async function logIn(user: string, password: string, database: string): Promise<Identity> {
   const login = await call<Identity & { token: string }>("login", { user, password, database });
   setToken(login.token);
-  tabStore.set("loggedOut", null);
+  // When the login of another role ends, a reload must not turn it into the superuser's.
+  tabStore.set("asksForLogin", user === defaultRole ? null : "true");
   return login;
+}
+
+/** Turns a refused login into null. Other failures, such as a lost majority, would stop every login and are passed on. */
+function unlessRefused(error: unknown): null {
+  if (error instanceof ApiError && [401, 403, 404].includes(error.status)) return null;
+  throw error;
 }
 
 /** Continues this tab's login. Without one it tries the default role, which needs no password on a new local node. */
 export async function resumeLogin(): Promise<Identity | null> {
-  const resumed = token ? await call<Identity>("whoami", {}).catch(() => null) : null;
-  if (resumed || tabStore.get("loggedOut")) return resumed;
-  return logIn("fasti", "", chosenDatabase()).catch(() => null);
+  const resumed = token ? await call<Identity>("whoami", {}).catch(unlessRefused) : null;
+  if (resumed || tabStore.get("asksForLogin")) return resumed;
+  return logIn(defaultRole, "", chosenDatabase()).catch(unlessRefused);
 }
 
 export async function logOut() {
   // If the node does not answer, the login expires there by itself.
   await call("logout", {}).catch(() => {});
   setToken(null);
-  tabStore.set("loggedOut", "true");
+  tabStore.set("asksForLogin", "true");
 }
 
 export async function openSession(): Promise<string> {

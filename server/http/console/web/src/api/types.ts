@@ -13,6 +13,8 @@ export interface Result {
   rows: Value[][];
   tag: string;
   truncated: boolean;
+  /** Maps the dates and timestamps in the rows to the ISO style, if DateStyle is another one. */
+  times?: Record<string, string>;
 }
 
 /** An error or a notice. */
@@ -26,7 +28,8 @@ export interface Message {
   position?: number;
 }
 
-export type TransactionState = "idle" | "open" | "failed";
+/** The server never says "unknown". That is the state after an answer was lost. */
+export type TransactionState = "idle" | "open" | "failed" | "unknown";
 
 export interface QueryRequest {
   sql: string;

@@ -2,7 +2,7 @@ import { useContext, useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 import { ThemeContext } from "../hooks/useTheme";
 import { resolveColor } from "../lib/colors";
-import { formatBytes, formatCompact } from "../lib/format";
+import { formatBytes, formatCompact, formatTicks, largest } from "../lib/format";
 import { isolatedPoints } from "../lib/gaps";
 
 export type PlotOptions = Omit<uPlot.Options, "width" | "height">;
@@ -29,8 +29,8 @@ function themedAxes(formatY: (value: number) => string, wholeNumbers: boolean): 
     { ...common, values: timeLabels, space: 80, size: 50 },
     {
       ...common,
-      values: (_, ticks) => ticks.map(label),
-      size: 62,
+      values: (_, ticks) => (formatY === formatCompact ? formatTicks(ticks, label) : ticks.map(label)),
+      size: (_, labels) => Math.max(62, 20 + 7 * largest(labels ?? [], (text) => text.length)),
       ...(formatY === formatBytes && { incrs: byteSteps }),
     },
   ];

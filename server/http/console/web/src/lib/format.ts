@@ -2,6 +2,7 @@ type Numeric = number | string;
 
 const grouped = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 const threeDigits = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 });
+const allDigits = new Intl.NumberFormat("en", { maximumSignificantDigits: 15 });
 const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 4 });
 
 export function formatCount(n: Numeric): string {
@@ -10,6 +11,14 @@ export function formatCount(n: Numeric): string {
 
 export function formatCompact(n: number): string {
   return compact.format(n);
+}
+
+/** Labels the ticks of an axis. Where that would give two of them the same label, it writes all digits. */
+export function formatTicks(ticks: number[], format: (value: number) => string): string[] {
+  const labels = ticks.map(format);
+  const shown = labels.filter((label) => label !== "");
+  if (new Set(shown).size === shown.length) return labels;
+  return ticks.map((tick, i) => (labels[i] ? allDigits.format(tick) : ""));
 }
 
 export function plural(n: Numeric, noun: string): string {

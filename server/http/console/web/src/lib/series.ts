@@ -43,11 +43,11 @@ export function defaultChartColumns(columns: Column[]): ChartColumns | null {
   return time === undefined || values.length === 0 ? null : { time, values, labels };
 }
 
-export function buildSeries(rows: Result["rows"], columns: ChartColumns): ChartData {
+export function buildSeries(rows: Result["rows"], columns: ChartColumns, isoTimes?: Result["times"]): ChartData {
   const groups = new Map<string, { label: string; rowAt: Map<number, Result["rows"][number]> }>();
   let duplicates = 0;
   for (const row of rows) {
-    const time = parseTime(row[columns.time]);
+    const time = parseTime(isoTimes?.[row[columns.time] ?? ""] ?? row[columns.time]);
     if (time === null) continue;
     const labels = columns.labels.map((i) => row[i]);
     const key = JSON.stringify(labels);

@@ -4,8 +4,15 @@ import type { Message } from "../api/types";
 import { Alert } from "../components/states";
 import { chosenDatabase, databaseHref, defaultDatabase } from "../lib/database";
 
-export function LoginPage({ expired, onLogin }: { expired: boolean; onLogin: (identity: Identity) => void }) {
-  const [error, setError] = useState<Message>();
+interface Props {
+  expired: boolean;
+  /** Says why the node cannot take any login at the moment. */
+  problem?: Message;
+  onLogin: (identity: Identity) => void;
+}
+
+export function LoginPage({ expired, problem, onLogin }: Props) {
+  const [error, setError] = useState(problem);
   const [busy, setBusy] = useState(false);
   const [database, setDatabase] = useState(chosenDatabase);
   const user = useRef<HTMLInputElement>(null);

@@ -61,7 +61,7 @@ export function Jobs() {
   );
 }
 
-interface FailedRun {
+interface FailedRun extends TableName {
   title: string;
   start_time: string;
   sqlerrcode: string;
@@ -69,12 +69,22 @@ interface FailedRun {
 }
 
 const failuresSql = `
-SELECT application_name AS title, start_time, sqlerrcode, err_message
-FROM timescaledb_information.job_errors JOIN timescaledb_information.jobs USING (job_id)
+SELECT application_name AS title, coalesce(j.hypertable_schema, j.proc_schema) AS schema,
+       coalesce(j.hypertable_name, j.proc_name) AS name, start_time, sqlerrcode, err_message
+FROM timescaledb_information.job_errors JOIN timescaledb_information.jobs j USING (job_id)
 ORDER BY start_time DESC LIMIT 100`;
 
 const failureFields: Field<FailedRun>[] = [
-  textField("Job", (run) => run.title),
+  {
+    title: "Job",
+    class: "prose",
+    sortKey: tableLabel,
+    cell: (run) => (
+      <div>
+        {tableLabel(run)} <div class="muted">{run.title}</div>
+      </div>
+    ),
+  },
   timeField("Started", (run) => run.start_time),
   textField("SQLSTATE", (run) => run.sqlerrcode),
   { title: "Error", class: "prose", cell: (run) => run.err_message },

@@ -17,7 +17,14 @@ import { Running, Welcome } from "./Welcome";
 const isNarrow = () => matchMedia("(max-width: 760px)").matches;
 const changesCatalog = (tag: string) => /^(CREATE|ALTER|DROP|COMMIT)/.test(tag);
 
-export function QueryPage({ user, hidden }: { user: string; hidden: boolean }) {
+interface Props {
+  user: string;
+  hidden: boolean;
+  /** Is told whether the end of the session would roll back a transaction or cancel a statement. */
+  onUnfinished: (unfinished: boolean) => void;
+}
+
+export function QueryPage({ user, hidden, onUnfinished }: Props) {
   const session = useSession();
   const catalog = useCatalog();
   const history = useHistory(user);
@@ -85,6 +92,9 @@ export function QueryPage({ user, hidden }: { user: string; hidden: boolean }) {
       created.destroy();
     };
   }, [user]);
+
+  const unfinished = running || session.transaction !== "idle";
+  useLayoutEffect(() => onUnfinished(unfinished), [unfinished, onUnfinished]);
 
   useEffect(() => editor.current?.setRelations(catalog.rows ?? []), [catalog.rows]);
   useEffect(() => {

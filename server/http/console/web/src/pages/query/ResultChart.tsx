@@ -39,7 +39,7 @@ function splitIntoPanels(series: Series[], columns: ChartColumns): Series[][] {
 
 function Chart({ result, initial }: { result: Result; initial: ChartColumns }) {
   const [chosen, setChosen] = useState(initial);
-  const data = useMemo(() => buildSeries(result.rows, chosen), [result, chosen]);
+  const data = useMemo(() => buildSeries(result.rows, chosen, result.times), [result, chosen]);
   const panels = useMemo(() => splitIntoPanels(data.series, chosen), [data, chosen]);
   const timeColumns = columnsWhere(result.columns, isTimeType);
 

@@ -22,11 +22,11 @@ const keyMoves: Record<string, [rows: number, columns: number]> = {
   End: [Infinity, 0],
 };
 
-function sortKey(value: Value, type: string): SortKey {
+function sortKey(value: Value, type: string, isoTimes: Result["times"]): SortKey {
   if (value === null) return null;
   if (type === "int8") return BigInt(value);
   if (isNumericType(type)) return value === "NaN" ? Infinity : Number(value);
-  if (isTimeType(type)) return parseTime(value) ?? (/^-|BC$/.test(value) ? -Infinity : Infinity);
+  if (isTimeType(type)) return parseTime(isoTimes?.[value] ?? value) ?? (/^-|BC$/.test(value) ? -Infinity : Infinity);
   return value;
 }
 
@@ -51,7 +51,7 @@ export function ResultGrid({ result }: { result: Result }) {
   const rows = useMemo(() => {
     if (!order) return result.rows;
     const type = result.columns[order.column]?.type ?? "";
-    return sortBy(result.rows, (row) => sortKey(row[order.column] ?? null, type), order.descending);
+    return sortBy(result.rows, (row) => sortKey(row[order.column] ?? null, type, result.times), order.descending);
   }, [result, order]);
 
   useLayoutEffect(() => {

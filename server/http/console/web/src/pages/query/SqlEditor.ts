@@ -147,7 +147,8 @@ export class SqlEditor {
       const from = source.from + Math.min(offset, source.sql.length - 1);
       span = { from, to: Math.max(from + 1, state.wordAt(from)?.to ?? 0) };
     }
-    this.view.dispatch({ effects: setErrorSpan.of(span) });
+    const reveal = span ? [EditorView.scrollIntoView(span.from)] : [];
+    this.view.dispatch({ effects: [setErrorSpan.of(span), ...reveal] });
   }
 
   /** Selects a statement, after adding it at the end unless the text ends with it already. */

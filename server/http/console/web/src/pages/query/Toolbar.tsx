@@ -14,6 +14,9 @@ const otherActions: [action: Action, label: string, help: string][] = [
   ["analyze", "Analyze", `Run the statement, measure its plan and roll back its changes (${modifierKey}+Shift+E)`],
 ];
 
+/** Ignores the second click of a double click, which would run a statement again or cancel it. */
+const once = (action: () => void) => (event: MouseEvent) => event.detail > 1 || action();
+
 interface Props {
   running: boolean;
   transaction: TransactionState;
@@ -31,7 +34,7 @@ export function Toolbar(props: Props) {
     <div class="toolbar">
       <IconButton icon="sidebar" label="Show or hide the schema and history" onClick={props.onToggleSidebar} />
       {running ? (
-        <button type="button" class="danger run" aria-label="Cancel" onClick={props.onCancel}>
+        <button type="button" class="danger run" aria-label="Cancel" onClick={once(props.onCancel)}>
           <Icon name="stop" /> Cancel <kbd>Esc</kbd>
         </button>
       ) : (
@@ -40,28 +43,28 @@ export function Toolbar(props: Props) {
           class="primary run"
           aria-label="Run"
           title="Run the selection, or the statement at the cursor"
-          onClick={() => props.onAction("run")}
+          onClick={once(() => props.onAction("run"))}
         >
           <Icon name="run" /> Run <kbd>{modifierKey} ↵</kbd>
         </button>
       )}
       {otherActions.map(([action, label, help]) => (
-        <button key={action} type="button" title={help} disabled={running} onClick={() => props.onAction(action)}>
+        <button key={action} type="button" title={help} disabled={running} onClick={once(() => props.onAction(action))}>
           {label}
         </button>
       ))}
       <span class="spacer" />
       {transaction !== "idle" && (
         <>
-          <Badge tone={transaction === "open" ? "warn" : "bad"}>Transaction {transaction}</Badge>
+          <Badge tone={transaction === "failed" ? "bad" : "warn"}>Transaction {transaction}</Badge>
           <button
             type="button"
             disabled={running || transaction === "failed"}
-            onClick={() => props.onEndTransaction("COMMIT")}
+            onClick={once(() => props.onEndTransaction("COMMIT"))}
           >
             Commit
           </button>
-          <button type="button" disabled={running} onClick={() => props.onEndTransaction("ROLLBACK")}>
+          <button type="button" disabled={running} onClick={once(() => props.onEndTransaction("ROLLBACK"))}>
             Roll back
           </button>
         </>

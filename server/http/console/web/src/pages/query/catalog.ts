@@ -24,6 +24,7 @@ JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
 JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid
 JOIN pg_catalog.pg_type t ON t.oid = a.atttypid
 WHERE c.relkind IN ('r', 'p', 'v', 'm') AND c.relpersistence <> 't' AND a.attnum > 0 AND NOT a.attisdropped
+  AND has_schema_privilege(n.oid, 'USAGE') AND has_any_column_privilege(c.oid, 'SELECT')
 ORDER BY n.nspname, c.relname, a.attnum`;
 
 export function isSystemSchema(schema: string): boolean {
@@ -47,7 +48,7 @@ function groupColumns(rows: ColumnRow[]): Relation[] {
   return relations;
 }
 
-/** Loads all tables and views with their columns, for the sidebar and for completion. */
+/** Loads the readable tables and views with their columns, for the sidebar and for completion. */
 export function useCatalog(): Rows<Relation> {
   const { rows, error, reload } = useRows<ColumnRow>(columnsSql, { refreshMs: 60_000 });
   return { rows: useMemo(() => rows && groupColumns(rows), [rows]), error, reload };

@@ -35,10 +35,33 @@ function blockCommentEnd(text: string, offset: number): number {
   return delimiter.lastIndex;
 }
 
+/** Follows the tokens of a statement, and knows where a semicolon belongs to the body of a routine or a rule. */
+class Nesting {
+  private first = "";
+  private previous = "";
+  private parentheses = 0;
+  private atomic = false;
+
+  add(word: string) {
+    this.first ||= word;
+    if (word === "(") this.parentheses++;
+    else if (word === ")") this.parentheses--;
+    else if (word === "atomic" && this.previous === "begin") this.atomic = true;
+    // The END of a CASE follows an expression instead.
+    else if (word === "end" && (this.previous === ";" || this.previous === "atomic")) this.atomic = false;
+    this.previous = word;
+  }
+
+  get inBody(): boolean {
+    return this.first === "create" && (this.atomic || this.parentheses > 0);
+  }
+}
+
 /** Returns each statement from its first token to its semicolon, or to its last token if it has none. */
 function splitStatements(text: string): Span[] {
   const statements: Span[] = [];
   let current: Span | undefined;
+  let nesting = new Nesting();
   token.lastIndex = 0;
   for (let found = token.exec(text); found; found = token.exec(text)) {
     if (found[0] === "/*") {
@@ -47,9 +70,11 @@ function splitStatements(text: string): Span[] {
       if (!current) {
         current = { from: found.index, to: found.index };
         statements.push(current);
+        nesting = new Nesting();
       }
       current.to = token.lastIndex;
-      if (found[0] === ";") current = undefined;
+      nesting.add(found[0].toLowerCase());
+      if (found[0] === ";" && !nesting.inBody) current = undefined;
     }
   }
   return statements;

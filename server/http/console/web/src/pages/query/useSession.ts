@@ -1,8 +1,11 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { ApiError, cancelQuery, closeSession, openSession, query, toMessage } from "../../api/client";
 import type { Message, QueryResponse, TransactionState } from "../../api/types";
+import { withoutRolledBack } from "./rollback";
 
+const sessionBusy = 409;
 const sessionGone = 410;
+const stateTimeoutMs = 3000;
 
 const sessionReplaced: Message = {
   severity: "WARNING",
@@ -11,7 +14,7 @@ const sessionReplaced: Message = {
 };
 
 const transactionLost: Message = {
-  message: "The editor's session has ended, and its transaction was rolled back.",
+  message: "The editor's session has ended. Whatever it had not committed was rolled back.",
   detail: "This statement did not run.",
 };
 
@@ -19,6 +22,24 @@ const outcomeUnknown: Message = {
   message: "The connection to the node was lost.",
   hint: "The statement may have taken effect. Check before you run it again.",
 };
+
+const statusOf = (error: unknown) => (error instanceof ApiError ? error.status : 0);
+
+/** Reports whether a call may have run although it failed. A proxy answers 502 or 504 in that case. */
+const isAnswerLost = (error: unknown) => [0, 502, 504].includes(statusOf(error));
+
+/** Asks for the state of a session with an empty statement. The session may still be ending the previous one. */
+async function askState(session: string): Promise<TransactionState> {
+  const timeout = AbortSignal.timeout(stateTimeoutMs);
+  for (;;) {
+    try {
+      return (await query({ sql: "", session }, timeout)).transaction;
+    } catch (error) {
+      if (statusOf(error) !== sessionBusy) return "unknown";
+      await new Promise((resolve) => setTimeout(resolve, 100));
+    }
+  }
+}
 
 /** The editor's SQL session, which keeps settings and an open transaction between statements. */
 export function useSession() {
@@ -40,9 +61,11 @@ export function useSession() {
     state.id ||= await openSession();
     state.queryId = crypto.getRandomValues(new Uint32Array(2)).join("-");
     try {
-      return await query({ sql, maxRows, session: state.id, id: state.queryId });
+      return withoutRolledBack(await query({ sql, maxRows, session: state.id, id: state.queryId }));
     } catch (error) {
-      throw error instanceof ApiError && error.status === 0 ? new ApiError(0, outcomeUnknown) : error;
+      if (!isAnswerLost(error)) throw error;
+      state.transaction = await askState(state.id);
+      throw new ApiError(0, outcomeUnknown);
     } finally {
       state.queryId = "";
     }
@@ -52,7 +75,7 @@ export function useSession() {
     try {
       return await send(sql, maxRows);
     } catch (error) {
-      if (!(error instanceof ApiError && error.status === sessionGone)) throw error;
+      if (statusOf(error) !== sessionGone) throw error;
       state.id = "";
       // A statement that was meant for a transaction must not commit by itself in a new session.
       if (state.transaction !== "idle") {

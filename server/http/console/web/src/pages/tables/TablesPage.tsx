@@ -7,7 +7,7 @@ import { useRows } from "../../hooks/useRows";
 import { formatBytes, formatCount, formatInterval, largest, sum } from "../../lib/format";
 import { quoteTable, tableLabel } from "../../lib/sql";
 import { openInEditor } from "../query/editorRequests";
-import { addUpPartitions, type TableRow, tablesSql } from "./tableRows";
+import { addUpPartitions, readableTablesSql, type TableRow } from "./tableRows";
 
 const exampleTable = "CREATE TABLE cpu (ts timestamptz NOT NULL, host text, usage float8);";
 
@@ -40,7 +40,7 @@ function fields(maxBytes: number): Field<TableRow>[] {
 }
 
 export function TablesPage() {
-  const tables = useRows<TableRow>(`${tablesSql} ORDER BY 1, 2`, { refreshMs: 5000 });
+  const tables = useRows<TableRow>(`${readableTablesSql} ORDER BY 1, 2`, { refreshMs: 5000 });
   return (
     <div class="page">
       <h1>Tables</h1>
@@ -65,8 +65,11 @@ function NoTables() {
 function TableList({ tables }: { tables: TableRow[] }) {
   const [search, setSearch] = useState("");
   const totals = addUpPartitions(tables).sort((a, b) => Number(b.bytes) - Number(a.bytes));
+  const listed = new Set<string | null>(tables.map((table) => table.oid));
   // Partitions would crowd out the other tables, so only a search lists them.
-  const found = totals.filter((table) => (search ? matchesSearch(tableLabel(table), search) : table.parent === null));
+  const found = totals.filter((table) =>
+    search ? matchesSearch(tableLabel(table), search) : !listed.has(table.parent),
+  );
   return (
     <>
       <Stats

@@ -29,6 +29,11 @@ SELECT table_schema AS schema, table_name AS name, rows, bytes, shards, time_col
        table_id::oid AS oid, relkind, inhparent AS parent, pg_get_expr(relpartbound, c.oid) AS bounds
 FROM fasti.tables LEFT JOIN pg_class c ON c.oid = table_id::oid LEFT JOIN pg_inherits ON inhrelid = c.oid`;
 
+/** Keeps the tables that the role may read, with the partitions that count towards their totals. */
+export const readableTablesSql = `${tablesSql}
+WHERE has_schema_privilege(relnamespace, 'USAGE') AND has_any_column_privilege(c.oid, 'SELECT')
+   OR relispartition AND has_any_column_privilege(pg_partition_root(c.oid)::oid, 'SELECT')`;
+
 /** Gives each partitioned table the rows, bytes and shards of its partitions at all levels. */
 export function addUpPartitions(tables: TableRow[]): TableRow[] {
   const totals = new Map<string | null, TableRow>(tables.map((table) => [table.oid, { ...table }]));
