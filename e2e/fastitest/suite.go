@@ -23,7 +23,7 @@ func SuiteNodes() int {
 
 // Suite is what the suites that compare SQL results run on: a single node, or SuiteNodes data nodes
 // and a gateway, for whose clients all rows are on other nodes. TEST_GATEWAY=off leaves the gateway
-// out. TEST_PUSHDOWN and TEST_FORWARD set fasti.pushdown and fasti.forward.
+// out, and TEST_GATEWAY=only sends all clients there. TEST_PUSHDOWN and TEST_FORWARD set fasti.pushdown and fasti.forward.
 type Suite struct {
 	// Either single, which was started with args, or cluster is set.
 	single  *Server
@@ -64,6 +64,9 @@ func (s *Suite) DSN() string {
 		return s.single.DSN()
 	}
 	nodes := s.cluster.Nodes
+	if os.Getenv("TEST_GATEWAY") == "only" {
+		nodes = nodes[len(nodes)-1:]
+	}
 	dsn := nodes[int(suiteTurn.Add(1))%len(nodes)].DSN()
 	for _, setting := range []string{"pushdown", "forward"} {
 		if value := os.Getenv("TEST_" + strings.ToUpper(setting)); value != "" {

@@ -28,8 +28,6 @@ type Connection interface {
 	Rely(replica.GroupTerm) bool
 	// BeginLastingEffect precedes a change that no rollback undoes.
 	BeginLastingEffect() error
-	// NeedOrigin fails if the statement has been forwarded, and so lacks the values of earlier ones.
-	NeedOrigin() error
 }
 
 // Session implements the sequence functions for one client. One goroutine uses it at a time.
@@ -212,7 +210,7 @@ func (s *Session) Current(id uint32) (int64, error) {
 	}
 	v, ok := s.current[o.ID]
 	if !ok {
-		return 0, s.undefined("currval of sequence \"" + o.Name + "\"")
+		return 0, undefined("currval of sequence \"" + o.Name + "\"")
 	}
 	return v, nil
 }
@@ -222,18 +220,15 @@ func (s *Session) Last() (int64, error) {
 	if v, ok := s.current[s.last]; ok && s.conn.View().ObjectByID(s.last) != nil {
 		return v, nil
 	}
-	return 0, s.undefined("lastval")
+	return 0, undefined("lastval")
 }
 
 // undefined returns the error for a value that the session lacks.
-func (s *Session) undefined(what string) error {
-	if err := s.conn.NeedOrigin(); err != nil {
-		return err
-	}
+func undefined(what string) error {
 	return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "%s is not yet defined in this session", what)
 }
 
-// Export appends currval and lastval, for the session that has forwarded a statement to this one.
+// Export appends currval and lastval, which travel with a forwarded statement and with its reply.
 func (s *Session) Export(w *wire.Writer) {
 	w.Uint(uint64(s.last))
 	w.Len(len(s.current))
@@ -247,9 +242,11 @@ func (s *Session) Export(w *wire.Writer) {
 func (s *Session) Import(r *wire.Reader) {
 	s.last = cmp.Or(schema.ObjectID(r.Uint()), s.last)
 	for range r.Len() {
-		id := schema.ObjectID(r.Uint())
-		s.setCurrent(id, r.Int())
-		delete(s.cached, id) // those values are lower
+		id, v := schema.ObjectID(r.Uint()), r.Int()
+		if v != s.current[id] {
+			delete(s.cached, id) // those values are lower
+		}
+		s.setCurrent(id, v)
 	}
 }
 

@@ -34,5 +34,3 @@ func (c sequenceConnection) Role() (schema.ObjectID, error) {
 func (c sequenceConnection) Rely(t replica.GroupTerm) bool { return c.runner.deferral.reliance.Rely(t) }
 
 func (c sequenceConnection) BeginLastingEffect() error { return c.runner.BeginLastingEffect() }
-
-func (c sequenceConnection) NeedOrigin() error { return c.runner.NeedOrigin() }

@@ -72,6 +72,7 @@ func (r *Runner) WriteOrigin(w *wire.Writer) {
 		encoded, _ := end.AppendBinary(buffer[:0]) // it never fails
 		w.Bytes(encoded)
 	}
+	r.Sequences.Export(w)
 }
 
 // visit is a worker's state during one statement.
@@ -92,6 +93,7 @@ func (r *Runner) Visit(ctx context.Context, g *txn.Guest, in *wire.Reader, befor
 			in.Fail("invalid address")
 		}
 	}
+	r.Sequences.Import(in)
 	ctx, decline := context.WithCancelCause(ctx)
 	r.visit = visit{g, decline, beforeCommit}
 	r.Advisory = g.Advisory(replica.SessionID(r.pid))
