@@ -68,6 +68,8 @@ func TestCancelledDrop(t *testing.T) {
 	require.Equal(t, "96", interruptDrop(t, server, func(w *twins, dropper uint32) {
 		_, err := w.conn.Exec(t.Context(), "SELECT pg_cancel_backend($1)", dropper)
 		require.NoError(t, err)
+		w.must(refreshFirstDay)
+		fastitest.AwaitValue(t, server.DSN(), inFirstDay, "0")
 		w.requireDropped()
 	}))
 }
@@ -91,7 +93,10 @@ func TestWritersOfDroppedSlices(t *testing.T) {
 		"BEGIN; SELECT FROM aged.t" + lastRow + " FOR UPDATE; UPDATE aged.t SET n = 0" + lastRow + "; COMMIT": "0",
 		"ALTER TABLE aged.t SET (slice = '1 day')":                                                            "0",
 	} {
-		require.Equal(t, "96", interruptDrop(t, server, func(w *twins, _ uint32) { w.must(sql) }), sql)
+		require.Equal(t, "96", interruptDrop(t, server, func(w *twins, _ uint32) {
+			w.must("SET fasti.late_rows = 'discard'")
+			w.must(sql)
+		}), sql)
 		require.Equal(t, rows, (&twins{t, server.Connect(t)}).must(inFirstDay), sql)
 	}
 }

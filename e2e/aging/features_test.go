@@ -53,7 +53,7 @@ func TestHistoryOutlastsEmptiedSlice(t *testing.T) {
 	w.same(fill+" AND g < 30", "SELECT pg_sleep(0.01)")
 	before := w.must("SELECT now()")
 	w.same("SELECT pg_sleep(0.01)", "DELETE FROM @.t WHERE n < 20", "SELECT drop_chunks('@.t', timestamp '2020-01-01 00:15')", "VACUUM aged.t")
-	require.Equal(t, "21", w.must("SELECT count(*) FROM aged.t AS OF SYSTEM TIME '"+before+"'"))
+	require.Equal(t, "21", w.must("SELECT count(*) FROM aged.t AS OF SYSTEM TIME '"+before+"' WHERE at >= '2020-01-01 00:15'"))
 }
 
 // A continuous aggregate bounds its list of frozen buckets by freezing the gaps between them too. That also

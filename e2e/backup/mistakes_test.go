@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -46,7 +47,8 @@ func TestLikelyMistakes(t *testing.T) {
 	inside, safe := filepath.Join(outside, "link", "new", "place"), filepath.Join(outside, "place")
 	require.Contains(t, succeeds(t, "backup", "--dsn", dsn, "--to", inside), "warning: the place is inside the data directory")
 	require.NotContains(t, succeeds(t, "backup", "--dsn", dsn, "--to", safe), "warning")
-	require.Contains(t, succeeds(t, "backup", "--to", safe, "--prune", "--keep", "6m"), "warning: --keep is only 6 minutes")
+	fails(t, "m is unclear", "backup", "--to", safe, "--prune", "--keep", "6m")
+	require.Contains(t, succeeds(t, "backup", "--to", safe, "--prune", "--keep", "6min"), "warning: --keep is only 6 minutes")
 	out := succeeds(t, "backup", "--to", safe, "--prune", "--keep", "36h")
 	require.Contains(t, out, "keeping the backups of the last 1 day 12 hours")
 	require.NotContains(t, out, "warning")
@@ -64,7 +66,30 @@ func TestLikelyMistakes(t *testing.T) {
 		return notices
 	}
 	require.Equal(t, "NOTICE: backups are scheduled at intervals of 1 day, and are kept for 6 months\n", schedule(safe, "6 months"))
-	require.Regexp(t, "WARNING: keep is only 30 seconds.*\nWARNING: the place is inside", schedule(inside, "30"))
+	require.Regexp(t, "WARNING: keep is only 30 seconds.*\nWARNING: the place is inside", schedule(inside, "30 s"))
+	require.ErrorContains(t, conn.Exec(t.Context(), "SELECT fasti.schedule_backups('"+safe+"', '1 day', '30')").Close(), "unclear")
+}
+
+// TestScheduleKeepsToItsPlace checks that neither a copy of the data directory nor a bare mount point gets backups.
+func TestScheduleKeepsToItsPlace(t *testing.T) {
+	fastitest.Parallel(t)
+	data, place := t.TempDir(), filepath.Join(t.TempDir(), "place")
+	server := fastitest.Start(t, "--data", data)
+	psql(t, server.DSN(), scheduleDaily(place))
+	fastitest.AwaitValue(t, server.DSN(), "SELECT succeeded FROM fasti.backup_runs", "t")
+	server.Stop(t)
+	failsWith := func(data, reason string) {
+		dsn := fastitest.Start(t, "--data", data).DSN()
+		psql(t, dsn, "SELECT fasti.request_backup()")
+		fastitest.AwaitValue(t, dsn, "SELECT state FROM fasti.backup_schedule WHERE last_error LIKE '%"+reason+"%'", "failing")
+	}
+	staging := filepath.Join(t.TempDir(), "staging")
+	require.NoError(t, exec.CommandContext(t.Context(), "cp", "-a", data, staging).Run())
+	failsWith(staging, "copied")
+
+	require.NoError(t, os.Rename(place, place+".away"))
+	failsWith(data, "mount its storage")
+	require.NoDirExists(t, filepath.Join(place, "backups"))
 }
 
 // TestOverwriteBesideNewMetric restores over the tables of the Prometheus endpoint. The view of a

@@ -71,6 +71,8 @@ var documented = regexp.MustCompile(strings.Join([]string{
 	`^0A000 writing through view .* which has a subquery`,
 	// From docs/tables.md and docs/hypertables.md.
 	`^0A000 (drop_chunks|retention) of a table with the unique index`,
+	// From docs/retention.md.
+	`^42702 (drop_chunks|retention) requires the option`,
 	// From docs/rollups.md and docs/security.md.
 	`^0A000 .*continuous aggregate.* row level security`,
 	`^0A000 row level security on a table that continuous aggregate`,

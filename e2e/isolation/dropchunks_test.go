@@ -62,3 +62,41 @@ func TestDropChunksOfJoinedTableKeepsLaterRows(t *testing.T) {
 	watcher.expect("SELECT count(*) FROM joined", "0")
 	watcher.expect("DROP TABLE source, joined, unrelated CASCADE", "DROP TABLE")
 }
+
+// A snapshot from before a drop of slices fails if it needs them, and goes on otherwise.
+func TestDroppedSlicesFailOlderSnapshots(t *testing.T) {
+	fastitest.Parallel(t)
+	dsn := serverWith(t, "--in-memory")
+	dropper, reader := newExpiryClient(t, dsn), newExpiryClient(t, dsn)
+	dropper.expect("CREATE TABLE aging (ts timestamptz, v int) WITH (gc_ttl = '1 hour')", "CREATE TABLE")
+	dropper.expect("INSERT INTO aging VALUES (now(), 1)", "INSERT 0 1")
+	for _, drop := range []string{"SELECT drop_chunks('aging', timestamptz '2021-01-01')", "ALTER TABLE aging SET (retention = '1 year')"} {
+		dropper.expect("INSERT INTO aging VALUES ('2020-01-01', 2)", "INSERT 0 1")
+		reader.expect("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1", "1")
+		before := dropper.answer("SELECT clock_timestamp() FROM pg_sleep(0.01)")
+		dropper.answer("SELECT pg_sleep(0.01); " + drop)
+		dropper.expect("VACUUM aging", "VACUUM")
+		reader.expect("SELECT sum(v) FROM aging WHERE ts > '2022-01-01'", "1")
+		require.Contains(t, reader.answer("SELECT sum(v) FROM aging"), "40001")
+		reader.expect("ROLLBACK; SELECT sum(v) FROM aging", "1")
+		require.Contains(t, reader.answer("SELECT sum(v) FROM aging AS OF SYSTEM TIME '"+before+"'"), "72000")
+	}
+	dropper.expect("DROP TABLE aging", "DROP TABLE")
+}
+
+// Two serializable transactions each see both old rows, and remove one of them.
+func TestDropChunksIsSerializable(t *testing.T) {
+	fastitest.Parallel(t)
+	dsn := serverWith(t, "--in-memory")
+	first, second := newExpiryClient(t, dsn), newExpiryClient(t, dsn)
+	for _, table := range []string{"skew_a", "skew_b"} {
+		first.expect("CREATE TABLE "+table+" (ts timestamptz); INSERT INTO "+table+" VALUES (PAST)", "INSERT 0 1")
+	}
+	for _, c := range []expiryClient{first, second} {
+		c.expect("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT count(*) FROM skew_a, skew_b", "1")
+	}
+	first.expect("SELECT drop_chunks('skew_a', now()); COMMIT", "COMMIT")
+	require.Contains(t, second.answer("SELECT drop_chunks('skew_b', now()); COMMIT"), "40001")
+	first.expect("SELECT count(*) FROM skew_b", "1")
+	first.expect("DROP TABLE skew_a, skew_b", "DROP TABLE")
+}

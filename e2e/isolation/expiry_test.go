@@ -166,7 +166,7 @@ func testExpiryTypes(t *testing.T, dsn func() string) {
 	c := newExpiryClient(t, dsn)
 	c.expect("SET TimeZone = 'Asia/Tokyo'", "SET")
 	for i, x := range []struct{ column, options, value string }{
-		{"timestamp", "", "(now() AT TIME ZONE 'UTC') + k * interval '1 hour'"},
+		{"timestamp", ", ttl_zone = 'UTC'", "(now() AT TIME ZONE 'UTC') + k * interval '1 hour'"},
 		{"int", ", ttl_unit = 's'", "extract(epoch FROM now()) + k * 3600"},
 		{"bigint", ", ttl_unit = 'ms'", "(extract(epoch FROM now()) + k * 3600) * 1e3"},
 		{"bigint", ", ttl_unit = 'ns'", "(extract(epoch FROM now()) + k * 3600) * 1e9"},

@@ -29,9 +29,11 @@ func TestWarnsOfLocalDeadlines(t *testing.T) {
 		{"ALTER TABLE t RENAME a TO c; ALTER TABLE t ADD d int", ""},
 		{"ALTER TABLE t ALTER b TYPE timestamp", "ttl_column"},
 		{"ALTER TABLE t SET (ttl_column = 'c')", "ttl_column"},
+		{"SET TIME ZONE 'America/New_York'; ALTER TABLE t SET (ttl_column = 'b', ttl_zone = 'UTC')", ""},
 	} {
 		warned = nil
 		require.NoError(t, conn.Exec(t.Context(), step[0]).Close())
 		require.Equal(t, step[1], strings.Join(warned, " "), step[0])
 	}
+	require.ErrorContains(t, conn.Exec(t.Context(), "ALTER TABLE t SET (ttl_column = 'c')").Close(), "22023")
 }

@@ -142,7 +142,7 @@ func (r *remote) send(withPlan bool) (result []byte, wrote bool, err error) {
 	})
 	w.Int(q.Spool.Limit())
 	if p.SendsSession {
-		writeSession(w, &q.Session, time.Now())
+		writeSession(w, &q.Session, q.Session.Now())
 	}
 	predictsOneRow := p.oneRowRuns >= minOneRowRuns
 	w.Bool(predictsOneRow)

@@ -1,11 +1,14 @@
 package txn
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/dejaq/fasti/kv/column/wire"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/replication/route"
+	"github.com/dejaq/fasti/kv/scan/read"
 	"github.com/dejaq/fasti/kv/txn/internal/remotescan"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
 	"github.com/dejaq/fasti/meta/schema"
@@ -48,4 +51,28 @@ func serveForgotten(ctx context.Context, g *replica.Group, in *wire.Reader, out 
 	}
 	out.Uint(uint64(g.Forgot(storage)))
 	return g.Confirm(ctx, g.Serving())
+}
+
+// errSlicesDropped lets a statement restart, and a transaction be retried.
+var errSlicesDropped = fmt.Errorf("%w: %w: slices were dropped after the snapshot", ErrConflict, ErrTableGone)
+
+// checkNotDropped refuses a scan that would miss the rows of slices which were dropped after its snapshot.
+// The caller has opened the scan, so a later drop takes nothing from it.
+func (t *Txn) checkNotDropped(s *read.Spec) error {
+	now := t.db.opts.Cluster.View()
+	keepsSnapshot, then := t.isolation != ReadCommitted, t.view
+	if keepsSnapshot {
+		then = cmp.Or(t.firstView, then)
+	}
+	for _, d := range now.Drops(s.Table.Storage()) {
+		switch {
+		case d.From >= s.Hi || d.Before <= s.Lo:
+		case t.past && d.At > t.readTS:
+			return txnerr.ErrForgotten
+		// A snapshot from just after the timestamp of the drop may still have shown its slices.
+		case keepsSnapshot && d.At > t.readTS, then != nil && now.HasLostSlices(then, s.Table, d, s.Lo, s.Hi):
+			return errSlicesDropped
+		}
+	}
+	return nil
 }

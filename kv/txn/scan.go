@@ -33,6 +33,11 @@ func (t *Txn) Scan(ctx context.Context, s read.Spec) (sc read.Scan, err error) {
 	default:
 		sc, err = t.statement().open(ctx, &s)
 	}
+	if err == nil {
+		if err = t.checkNotDropped(&s); err != nil {
+			err = errors.Join(err, sc.Close())
+		}
+	}
 	if err != nil {
 		return nil, t.scanError(s.Table, err)
 	}
@@ -86,6 +91,9 @@ func (t *Txn) AtSites(ctx context.Context, s read.Spec, open func(ctx context.Co
 	if err == nil {
 		t.noteScan(&s)
 		err = t.statement().remote().AtSites(ctx, &s, open)
+	}
+	if err == nil {
+		err = t.checkNotDropped(&s)
 	}
 	return t.scanError(s.Table, err)
 }

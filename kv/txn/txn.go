@@ -71,6 +71,8 @@ type Txn struct {
 	// for it; barriers are the groups that have all of it.
 	readTS schema.Timestamp
 	view   *cluster.View
+	// firstView is the view of the snapshot that a RepeatableRead transaction keeps, once view has moved on.
+	firstView *cluster.View
 	// moment and changes are when the statement began, for Leaders.Emptied and tablelock.Manager.Changed.
 	moment   uint64
 	changes  uint64
@@ -208,7 +210,7 @@ func (t *Txn) Statement(ctx context.Context) error {
 		}
 		view, err := t.db.awaitViews(ctx, 0) // for the shards that the transaction made
 		if err == nil {
-			t.view, t.moment = view, moment
+			t.firstView, t.view, t.moment = cmp.Or(t.firstView, t.view), view, moment
 		}
 		return err
 	}

@@ -56,6 +56,10 @@ func (t *Txn) protectReads(ctx context.Context) error {
 	return v.ValidateNow(ctx)
 }
 
+// ValidateForDrop precedes the commit of a transaction that drops slices afterwards. Commit alone would take one
+// that has written no row for a reader.
+func (t *Txn) ValidateForDrop(ctx context.Context) error { return t.protectReads(ctx) }
+
 // explainDuplicate handles the error of a write in a serializable transaction. Keys are checked
 // against the newest rows, so a key that the transaction has found free may turn out to be taken.
 // The client then has to get a serialization failure, which it retries, as in PostgreSQL.

@@ -86,7 +86,7 @@ func Open(ctx context.Context, store *etcd.Store, o Options) (*Cluster, error) {
 		return nil, err
 	}
 	m, err := etcd.NewMirror(ctx, store, etcd.Feed[*View]{
-		Prefixes: []string{clusterKey, nodePrefix, groupPrefix, statusPrefix, shardPrefix, movesPrefix},
+		Prefixes: []string{clusterKey, nodePrefix, groupPrefix, statusPrefix, shardPrefix, droppedPrefix, movesPrefix},
 		Reset:    reset,
 		Apply:    apply,
 	})

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -17,13 +18,14 @@ import (
 // the shards they would make every slice differ from its neighbours, and so defeat stretch.go.
 
 const (
+	creationPrefix       = "/created/"
 	creationTimesVersion = 1
 	// maxCreationSteps bounds a record to about 16 KiB.
 	maxCreationSteps = 1024
 )
 
 func creationTimesKey(storage schema.TableID) string {
-	return "/created/" + strconv.FormatUint(uint64(storage), 10)
+	return creationPrefix + strconv.FormatUint(uint64(storage), 10)
 }
 
 // Creation bounds the time at which a slice was created, in µs since the Unix epoch. Both bounds are
@@ -59,6 +61,24 @@ func (c *Cluster) CreationTimes(ctx context.Context, t *schema.Table) (CreationT
 	return decodeCreationTimes(kv.Value)
 }
 
+// AllCreationTimes reads the times of those tables that have some, and returns them by the tables' IDs.
+func (c *Cluster) AllCreationTimes(ctx context.Context, tables []*schema.Table) (all map[schema.TableID]CreationTimes, _ error) {
+	kvs, _, err := c.store.List(ctx, creationPrefix)
+	if err != nil || len(kvs) == 0 {
+		return nil, err
+	}
+	records, all := map[string][]byte{}, map[schema.TableID]CreationTimes{}
+	for _, kv := range kvs {
+		records[kv.Key] = kv.Value
+	}
+	for _, t := range tables {
+		if record := records[creationTimesKey(t.Storage())]; record != nil && err == nil {
+			all[t.ID], err = decodeCreationTimes(record)
+		}
+	}
+	return all, err
+}
+
 // recordCreation adds the times of new slices to a transaction that creates shards. That
 // transaction's condition on creationKey also guards the record.
 func (c *Cluster) recordCreation(ctx context.Context, txn *etcd.Txn, v *View, t *schema.Table, created []schema.ShardID) error {
@@ -89,6 +109,62 @@ func (c *Cluster) recordCreation(ctx context.Context, txn *etcd.Txn, v *View, t 
 	}
 	txn.Then = append(txn.Then, etcd.Put(creationTimesKey(t.Storage()), times.with(existing, added, c.opts.Now().UnixMicro()).encode()))
 	return nil
+}
+
+// InheritCreation gives the slices of a draft the creation times of the slices of from that they overlap. times
+// are those of from, which is the table whose rows the draft has got.
+func (c *Cluster) InheritCreation(ctx context.Context, draft, from *schema.Table, times CreationTimes) error {
+	own, err := c.CreationTimes(ctx, draft)
+	if len(own) == 0 || err != nil {
+		return err
+	}
+	v := c.View()
+	starts := func(t *schema.Table) (list []int64) {
+		for _, id := range v.Slices(t, math.MinInt64, math.MaxInt64) {
+			if !id.Index() {
+				list = append(list, id.Start)
+			}
+		}
+		return slices.Compact(list)
+	}
+	var next CreationTimes
+	older := starts(from)
+	for _, start := range starts(draft) {
+		for len(older) > 0 && older[0] != start && from.SliceEnd(older[0]) <= start {
+			older = older[1:]
+		}
+		created := own.Of(start)
+		rewritten := created.Latest
+		for i := 0; i < len(older) && (older[i] == start || older[i] < draft.SliceEnd(start)); i++ {
+			was := times.Of(older[i])
+			if was.Latest = min(was.Latest, rewritten); i == 0 {
+				created = was
+			}
+			created = Creation{min(created.Earliest, was.Earliest), max(created.Latest, was.Latest)}
+		}
+		next = append(next, creationStep{start, created})
+	}
+	if len(next) == 0 {
+		return nil
+	}
+	return c.store.Retry(ctx, func(ctx context.Context) error {
+		_, err := c.store.Txn(ctx, etcd.Txn{Then: []etcd.Op{etcd.Put(creationTimesKey(draft.Storage()), slices.Clone(next).bounded().encode())}})
+		return err
+	})
+}
+
+// MarshalText lets a backup carry the times.
+func (c CreationTimes) MarshalText() ([]byte, error) {
+	return base64.StdEncoding.AppendEncode(nil, c.encode()), nil
+}
+
+// UnmarshalText is the inverse of MarshalText.
+func (c *CreationTimes) UnmarshalText(text []byte) error {
+	record, err := base64.StdEncoding.AppendDecode(nil, text)
+	if err == nil {
+		*c, err = decodeCreationTimes(record)
+	}
+	return err
 }
 
 // forgetCreation returns the operations that delete the records of the tables which lose their last shards.
@@ -123,11 +199,16 @@ func (c CreationTimes) with(existing, added []int64, now int64) CreationTimes {
 		next = append(next, creationStep{start, Creation{now, now}})
 	}
 	sort.Slice(next, func(i, j int) bool { return next[i].start < next[j].start })
-	next = next.merge(0)
-	for tolerance := int64(1000); len(next) > maxCreationSteps; tolerance *= 2 {
-		next = next.merge(tolerance)
+	return next.bounded()
+}
+
+// bounded joins steps in place, until there are at most maxCreationSteps.
+func (c CreationTimes) bounded() CreationTimes {
+	c = c.merge(0)
+	for tolerance := int64(1000); len(c) > maxCreationSteps; tolerance *= 2 {
+		c = c.merge(tolerance)
 	}
-	return next
+	return c
 }
 
 // merge joins neighbouring steps in place, if they are equal or their times are within tolerance µs.

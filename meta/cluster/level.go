@@ -38,6 +38,12 @@ const (
 	// LevelKeptRollups lets a dropped continuous aggregate keep its definition and its state. An earlier
 	// release would bring it back as a broken table.
 	LevelKeptRollups = 16
+	// LevelDropRecords stores when slices were dropped. An earlier release would drop slices without that record.
+	LevelDropRecords = 16
+	// LevelTimeline stores how timestamps relate to dates. An earlier release would not keep that record up to date.
+	LevelTimeline = 16
+	// LevelBackupMarkers lets a node ask others whether they see a directory for backups. An earlier release lacks the call.
+	LevelBackupMarkers = 16
 )
 
 // Levels is the range of levels that a program supports.

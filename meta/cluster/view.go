@@ -24,6 +24,7 @@ type View struct {
 	nodes  []*Node  // by id
 	status map[schema.GroupID]*status
 	tables *tableMap
+	drops  map[schema.TableID][]Drop
 
 	shardsRev, statusRev int64
 
@@ -356,7 +357,7 @@ func applyAll(old *View, rev int64, events iter.Seq[etcd.Event]) (*View, error) 
 // edit is a view in the making. It copies a collection before the first change.
 type edit struct {
 	View
-	ownGroups, ownNodes bool
+	ownGroups, ownNodes, ownDrops bool
 	// tableEdits holds the tables whose shards have changed.
 	tableEdits map[schema.TableID]*tableEdit
 	// ownStatus holds the groups whose status has changed.
@@ -368,6 +369,8 @@ func (e *edit) event(ev *etcd.Event) error {
 	case strings.HasPrefix(ev.Key, shardPrefix):
 		e.shardsRev = e.rev
 		return e.shardEvent(ev)
+	case strings.HasPrefix(ev.Key, droppedPrefix):
+		return e.dropEvent(ev)
 	case strings.HasPrefix(ev.Key, mergePrefix):
 		return e.mergeEvent(ev)
 	case strings.HasPrefix(ev.Key, movesPrefix):

@@ -77,7 +77,9 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 	if err := recheckDeadlines(t); err != nil {
 		return nil, err
 	}
-	warnOfLocalDeadlines(st, r.Table, t)
+	if err := b.checkLocalDeadlines(st, r.Table, t); err != nil {
+		return nil, err
+	}
 	b.spareKeyRewrite(b.altered, actions)
 	if n := newDeadlineIndexes(t); n > 0 {
 		// If the statement only adds one index, building it is enough. Otherwise a rewrite fills it.

@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/planner/bind"
 	"github.com/dejaq/fasti/planner/bound"
 	"github.com/dejaq/fasti/planner/physical"
@@ -9,6 +10,8 @@ import (
 
 // binder binds one statement that changes definitions.
 type binder struct {
+	// confirmsUTC says for which of due_column and ttl_column the statement names the zone.
+	confirmsUTC [schema.TTLIndex + 1]bool
 	*bind.Binder
 	// altered collects what the actions of ALTER TABLE do with the table's rows.
 	altered *alterRows
@@ -127,4 +130,13 @@ func (b *binder) definingQuery(q ast.Query) (*bound.Statement, error) {
 		return st, err
 	}
 	return b.selectInto(q)
+}
+
+// loadsDump reports whether the session has the setting with which a script of pg_dump begins.
+func (b *binder) loadsDump() bool {
+	if b.Options.Setting == nil {
+		return false
+	}
+	checks, _ := b.Options.Setting("check_function_bodies")
+	return checks == "off"
 }

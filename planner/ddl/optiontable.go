@@ -189,6 +189,8 @@ var allOptions = []tableOption{
 	deadlineColumnOption("ttl_column", schema.TTLIndex, func(d schema.Deadline) int { return d.Column }),
 	deadlineUnitOption("ttl_unit", schema.TTLIndex),
 	deadlineIndexOption("ttl_index", schema.TTLIndex),
+	deadlineZoneOption("due_zone"),
+	deadlineZoneOption("ttl_zone"),
 	{
 		name: "merge_after", kind: plainOption, column: "interval", apply: (*binder).mergeAfter,
 		clear: func(t *schema.Table, _ bool) { t.MergeAfter = 0 },
@@ -224,6 +226,12 @@ func deadlineUnitOption(name string, p schema.IndexPurpose) tableOption {
 		d, ok := t.Deadline(p)
 		return d.UnitName(), ok && d.Unit != 0
 	}}
+}
+
+// deadlineZoneOption describes the option that confirms the zone of a timestamp. It is not stored, because the
+// zone is always UTC.
+func deadlineZoneOption(name string) tableOption {
+	return tableOption{name: name, kind: deadlineOption, text: func(*schema.Table) (string, bool) { return "", false }}
 }
 
 // deadlineIndexOption describes the option that names the index. A dump also has a CREATE INDEX with

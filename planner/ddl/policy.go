@@ -121,7 +121,7 @@ func (b *binder) addRetentionPolicy(c *Call) (*bound.Statement, error) {
 		return b.policyExists(c, schema.JobRetention, name, n.Retention == t.Retention && n.RetentionMonths == t.RetentionMonths)
 	}
 	p := policy.Default(schema.JobRetention)
-	if err := cmp.Or(canExpire(n), checkRetentionUnit(n), b.setSchedule(c, &p)); err != nil {
+	if err := cmp.Or(canExpire(n), CheckTimeChosen(t, "retention"), checkRetentionUnit(n), b.setSchedule(c, &p)); err != nil {
 		return nil, err
 	}
 	if p.Config, err = configText(map[string]any{"drop_after": after.config}); err != nil {
@@ -313,6 +313,9 @@ func (b *binder) ageArgument(c *Call, t *schema.Table, param string) (a age, ok 
 		text := c.Text(param)
 		arg.T = types.Of(types.Int8)
 		if arg.Value, err = value.Parse(arg.T, text, b.Options.Values); err != nil || t.TimeUnit == 0 {
+			if err := policy.CheckUnit(param, text); err != nil && param == "drop_after" {
+				return a, false, err
+			}
 			arg.T = types.Of(types.Interval)
 			if arg.Value, err = value.Parse(arg.T, text, b.Options.Values); err != nil {
 				return a, false, err

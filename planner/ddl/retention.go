@@ -6,6 +6,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/policy"
+	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
 	"github.com/dejaq/fasti/sql/syntax/format"
@@ -19,6 +20,9 @@ func (b *binder) retention(t *schema.Table, v *option) (err error) {
 	}
 	if v.num && t.TimeUnit == 0 { // microseconds: hardly what is meant
 		return bad("An interval is expected, such as '30 days'.")
+	}
+	if err := policy.CheckUnit("retention", v.text); err != nil && !v.num {
+		return resolve.WithPosition(err, v.pos)
 	}
 	if p := t.Policy(schema.JobRetention); p != nil {
 		p.Config = "" // it has the old drop_after

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/bound"
+	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
@@ -137,6 +138,9 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 		return err
 	}
 	b.recordTimeChoice(t, !o.guessed && (o.timeColumn != nil || o.slice != nil || o.hypertable))
+	if t.TimeChoice == schema.TimeDeclared && o.timeColumn == nil && !o.hypertable && rivalTimeColumn(t) != "" {
+		t.TimeChoice = schema.TimeGuessed // the width does not say which column is meant
+	}
 	if _, err := setCompression(st, t, compression, false, true); err != nil {
 		return err
 	}
@@ -149,8 +153,11 @@ func (b *binder) tableOptions(st *bound.Statement, t *schema.Table, list []ast.O
 	if err := b.setDeadlines(t, deadlines, false); err != nil {
 		return err
 	}
-	if warnOfLocalDeadlines(st, nil, t); seen["gc_ttl"] {
-		return nil
+	if err := CheckTimeChosen(t, "retention"); err != nil && t.Retention != 0 && !b.loadsDump() {
+		return err
+	}
+	if err := b.checkLocalDeadlines(st, nil, t); err != nil || seen["gc_ttl"] {
+		return err
 	}
 	return b.defaultHistory(t)
 }
@@ -412,7 +419,9 @@ func (b *binder) setOptions(st *bound.Statement, r *alterRows, list []ast.Option
 			return err
 		}
 		if err = optionNamed(w.Name).apply(b, t, v); err == nil && w.Name == "retention" {
-			err = checkRetentionUnit(t)
+			if err = checkRetentionUnit(t); err == nil && was.Retention == 0 {
+				err = CheckTimeChosen(t, "retention")
+			}
 		}
 		if err != nil {
 			return err
@@ -477,12 +486,13 @@ func (b *binder) setLayout(r *alterRows, list []ast.Option, reset bool) error {
 	return nil
 }
 
-// history sets how long t keeps what its rows were. A number is seconds, as
-// Cockroach's gc.ttlseconds.
+// history sets how long t keeps what its rows were.
 func (b *binder) history(t *schema.Table, v *option) (err error) {
+	if err := policy.CheckUnit("gc_ttl", v.text); err != nil {
+		return resolve.WithPosition(err, v.pos)
+	}
 	if v.num || v.text == "0" { // pg_dump quotes every value
-		t.History, err = v.integer("gc_ttl", 0, math.MaxInt32)
-		t.History *= 1000000
+		t.History, err = v.integer("gc_ttl", 0, 0)
 		return err
 	}
 	t.History, err = b.duration(t, "gc_ttl", v)

@@ -10,6 +10,7 @@ import (
 	"github.com/dejaq/fasti/planner/resolve"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/syntax/ast"
+	"github.com/dejaq/fasti/sql/syntax/format"
 	"github.com/dejaq/fasti/sql/value"
 )
 
@@ -33,6 +34,33 @@ func IsTimeSeries(t *schema.Table) bool {
 		return !slices.Contains(t.Key, t.Time)
 	}
 	return t.Columns[t.Time].Type.ID == types.Date
+}
+
+// rivalTimeColumn returns another column that the user may take for the time of the rows of t, or "". A
+// column of the primary key has rivals only there, because retention could not go by any other.
+func rivalTimeColumn(t *schema.Table) string {
+	due, isQueue := t.Due()
+	ttl, expires := t.TTL()
+	for i, c := range t.Columns {
+		isKey := slices.Contains(t.Key, i)
+		isTime := c.Type.ID == types.Timestamp || c.Type.ID == types.Timestamptz || c.Type.ID == types.Date && isKey
+		if isTime && i != t.Time && (isKey || !slices.Contains(t.Key, t.Time)) && (!isQueue || i != due.Column) && (!expires || i != ttl.Column) {
+			return c.Name
+		}
+	}
+	return ""
+}
+
+// CheckTimeChosen refuses to delete by a time column that Fasti has guessed among several. what names the action.
+func CheckTimeChosen(t *schema.Table, what string) error {
+	isChosen := t.TimeChoice == schema.TimeDeclared || t.TimeUnit != 0 || t.RollupID() != 0 || t.TimeChoice == schema.TimeUnrecorded && t.FixedOrigin
+	if !t.Sliced() || isChosen || rivalTimeColumn(t) == "" {
+		return nil
+	}
+	column := format.Ident(t.Columns[t.Time].Name)
+	return sqlerr.New(sqlerr.AmbiguousColumn, "%s requires the option \"time_column\", because table \"%s\" has several times", what, t.Name).
+		WithDetail("Rows would be dropped by column %s, and not by %s.", column, format.Ident(rivalTimeColumn(t))).
+		WithHint("Confirm that with the option time_column = %s. create_hypertable gives an existing table another time column.", format.String(column))
 }
 
 // recordTimeChoice notes who has chosen the time column of t.

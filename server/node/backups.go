@@ -3,13 +3,16 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
+	"path/filepath"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/dejaq/fasti/kv/base/admission"
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/tick"
 	"github.com/dejaq/fasti/server/node/datadir"
@@ -31,8 +34,12 @@ func (n *Node) startBackups(c *coordinator) {
 		Term: n.managerTerm.Load, Clock: n.clock.Now, ConfirmedClock: n.clock.Confirmed, WarnAboutPlace: datadir.WarnAboutBackups, Logger: log,
 	})
 	c.engine.System.Backups = s
-	c.onClose(func(context.Context) error { s.Close(); return nil })
+	remove := n.mux.Handle(markedMethod, func(ctx context.Context, path []byte) ([]byte, error) { return nil, n.checkMarked(ctx, string(path)) })
+	c.onClose(func(context.Context) error { remove(); s.Close(); return nil })
 	n.startJobs(&c.closers, periodic("backups", admission.Awaited, jobs.TickEvery, func(ctx context.Context) error {
+		if err := n.disownSchedule(ctx, s); err != nil {
+			return err
+		}
 		// The run lasts as long as its backup. Meanwhile it follows the schedule, which may cancel that backup.
 		for {
 			stored, err := s.Tick(ctx)
@@ -51,6 +58,22 @@ func (n *Node) startBackups(c *coordinator) {
 	}))
 }
 
+// disownSchedule keeps a copy of a single node from backing up into the place of the original. A copied directory
+// that is a member of a cluster has only moved.
+func (n *Node) disownSchedule(ctx context.Context, s *schedule.Service) error {
+	if !n.isCopy.Load() {
+		return nil
+	}
+	if len(n.clockPeers()) == 0 {
+		if err := s.Disown(ctx); err != nil {
+			return err
+		}
+	}
+	n.isCopy.Store(false)
+	n.noteRun()
+	return nil
+}
+
 func (n *Node) backupHealth() schedule.Health { return n.backupSchedule.Load().Health(n.clock.Now()) }
 
 // backupWorker is a schedule.Worker that runs the code of fasti backup over an in-process connection.
@@ -61,7 +84,7 @@ type backupWorker struct {
 	log *slog.Logger
 }
 
-func (backupWorker) Check(ctx context.Context, location string) error {
+func (w backupWorker) Check(ctx context.Context, location string) error {
 	if err := place.CheckStorable(location); err != nil {
 		return sqlerr.New(sqlerr.InvalidParameterValue, "%v", err)
 	}
@@ -70,6 +93,9 @@ func (backupWorker) Check(ctx context.Context, location string) error {
 		defer p.Close()
 		err = archive.CheckAccess(ctx, p)
 	}
+	if err == nil && filepath.IsAbs(location) {
+		err = w.mark(ctx, p, location)
+	}
 	if err == nil || ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -77,7 +103,43 @@ func (backupWorker) Check(ctx context.Context, location string) error {
 		WithHint("The server writes the backups, with its own user and environment.")
 }
 
+// markedMethod asks a node whether it sees a directory that mark has prepared. The request is the path.
+const markedMethod = "backup.marked"
+
+// mark makes a directory recognizable, and checks that it is the same on all nodes that run.
+func (w backupWorker) mark(ctx context.Context, p place.Place, location string) error {
+	view := w.n.cluster.View()
+	if err := archive.Mark(ctx, p, view.ClusterID()); err != nil || view.Level() < cluster.LevelBackupMarkers {
+		return err
+	}
+	for _, id := range w.n.clockPeers() {
+		if !view.Up(id) || !view.Node(id).Data { // only a data node can be the manager
+			continue
+		}
+		if _, err := w.n.peers.Call(ctx, id, markedMethod, []byte(location)); err != nil {
+			return fmt.Errorf("node %d does not see the same directory; mount shared storage on all nodes: %w", id, err)
+		}
+	}
+	return nil
+}
+
+// checkMarked fails if the place is a directory, and not the one that mark has prepared.
+func (n *Node) checkMarked(ctx context.Context, location string) error {
+	if !filepath.IsAbs(location) {
+		return nil
+	}
+	p, err := place.Open(ctx, location, place.S3Options{})
+	if err != nil {
+		return err
+	}
+	defer p.Close()
+	return archive.CheckMarked(ctx, p, n.cluster.View().ClusterID())
+}
+
 func (w backupWorker) BackUp(ctx context.Context, location string) (schedule.Backup, error) {
+	if err := w.n.checkMarked(ctx, location); err != nil {
+		return schedule.Backup{}, err
+	}
 	p, err := place.Open(ctx, location, place.S3Options{})
 	if err != nil {
 		return schedule.Backup{}, err
@@ -111,7 +173,7 @@ func (w backupWorker) Prune(ctx context.Context, location string, e schedule.Exp
 	}
 	defer p.Close()
 	pruned, err := archive.Prune(ctx, p, archive.PruneOptions{
-		Before: e.Before, ThinBefore: e.ThinBefore, Cluster: w.n.cluster.View().ClusterID(), Clock: w.n.clock.Now,
+		Before: e.Before, ThinBefore: e.ThinBefore, Cluster: w.n.cluster.View().ClusterID(), Clock: w.n.clock.Trusted,
 	})
 	if pruned.KeepsVersions {
 		w.log.Warn("a scheduled prune has freed no space", slog.String("reason", archive.VersionsWarning))

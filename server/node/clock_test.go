@@ -58,3 +58,32 @@ func TestWrongClockDeletesNothing(t *testing.T) {
 	require.Equal(t, []int{1, 1}, []int{logs, leases})
 	require.Contains(t, strings.Join(manager.troubles(), "\n"), "clock")
 }
+
+// The clock of a single node jumps a year ahead. No rows go until an operator confirms that clock.
+func TestJumpOfOnlyClockDeletesNothing(t *testing.T) {
+	c := config.Default()
+	c.Data, c.SQL, c.HTTP, c.RPC, c.Cache = t.TempDir(), "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", 32<<20
+	var years atomic.Int64
+	n, err := Start(t.Context(), Options{Config: c, Testing: Testing{Clock: func() time.Time { return time.Now().AddDate(int(years.Load()), 0, 0) }}})
+	require.NoError(t, err)
+	defer func() { require.NoError(t, n.Close(t.Context())) }()
+	conn, err := pgx.Connect(t.Context(), n.DSN())
+	require.NoError(t, err)
+	defer func() { require.NoError(t, conn.Close(t.Context())) }()
+	run := func(sql string) error { return conn.PgConn().Exec(t.Context(), sql).Close() }
+	remaining := func() (rows int) {
+		require.NoError(t, run("VACUUM logs"))
+		require.NoError(t, conn.QueryRow(t.Context(), "SELECT count(*) FROM logs").Scan(&rows))
+		return rows
+	}
+	require.NoError(t, run(`CREATE TABLE logs (ts timestamptz) WITH (retention = '30 days'); INSERT INTO logs VALUES (now());
+		CREATE TABLE leases (id int PRIMARY KEY, until timestamptz) WITH (ttl_column = 'until');
+		INSERT INTO leases VALUES (1, now() + interval '1 day')`))
+	years.Store(1)
+	require.Equal(t, 1, remaining())
+	require.ErrorContains(t, run("SELECT drop_chunks('logs', interval '1 day')"), "clock may be ahead")
+	require.ErrorContains(t, run("INSERT INTO leases VALUES (1, NULL)"), "clock may be ahead")
+	require.Eventually(t, func() bool { return strings.Contains(strings.Join(n.troubles(), "\n"), "jumped ahead") }, time.Minute, pollEvery)
+	require.NoError(t, run("SELECT fasti.confirm_clock()"))
+	require.Zero(t, remaining())
+}

@@ -309,10 +309,11 @@ func (n *Node) openEngine(c *coordinator, registry *settings.Registry, system *s
 		Settings: registry, SystemSettings: system, Skeletons: skel.NewCache(skeletonBytes),
 		Memory: c.statementMemory, Spool: n.spool,
 		StateMemory: op.NewAccount(c.otherMemory, n.memory.Statements), PlanMemory: op.NewAccount(c.otherMemory, n.memory.Statements/2),
-		Workers: n.opts.Workers, Version: Version, Clock: n.clock.Now, ConfirmedClock: n.clock.Confirmed,
+		Workers: n.opts.Workers, Version: Version, Clock: n.clock.Now, ConfirmedClock: n.clock.Confirmed, TrustedClock: n.clock.Trusted,
 		Logger: n.log.With(slog.String("component", "session")), Audit: n.audit,
 	}}
 	c.engine.System.RotateSecret, c.engine.System.Feeds, c.engine.System.Rules = n.rotateSecret, n.feeds, n.access.rules
+	c.engine.System.ConfirmClock = n.clock.Confirm
 	c.engine.System.RecoverGroups = func(ctx context.Context, lost []schema.NodeID, dryRun bool) (string, error) {
 		return n.recoverGroups(ctx, c, lost, dryRun)
 	}

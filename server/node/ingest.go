@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -21,6 +22,7 @@ import (
 // newIngest returns the handler of line protocol and remote write.
 func (n *Node) newIngest(metrics prometheus.Registerer) *ingest.Handler {
 	return ingest.New(ingest.Options{
+		Clock: func() time.Time { return n.clock.Now() }, // the node has no clock yet
 		NodeMemory: func() *op.Account {
 			if c := n.coordinator.Load(); c != nil {
 				return c.otherMemory

@@ -9,7 +9,7 @@ import (
 
 func (n *Node) newKeptService(c *coordinator) *kept.Service {
 	return &kept.Service{
-		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, Monitor: c.engine.Monitor, Clock: n.clock.Now, ConfirmedClock: n.clock.Confirmed,
+		Catalog: c.catalog, Cluster: n.cluster, DB: c.db, Monitor: c.engine.Monitor, Clock: n.clock.Latest, ConfirmedClock: n.clock.Confirmed,
 		Shortage: func() int64 {
 			shortage := n.health.disk.Load().Shortage()
 			if shortage > 0 && len(n.host.Groups()) == 0 {

@@ -103,9 +103,15 @@ type Node struct {
 	audit *audit.Log
 	began time.Time
 	clock *clock.Clock
-	files config.FileLimits
-	turns *admission.Controller
-	jobs  *background.Registry
+	// clockStep is the last result of clock.Review.
+	clockStep atomic.Int64
+	// isCopy says that the data directory has been copied, and that its backup schedule may still be the original's.
+	isCopy atomic.Bool
+	// notingRun guards the file in which the node notes that and the time.
+	notingRun sync.Mutex
+	files     config.FileLimits
+	turns     *admission.Controller
+	jobs      *background.Registry
 	closers
 
 	sql, http, rpc net.Listener

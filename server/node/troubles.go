@@ -43,7 +43,7 @@ func (n *Node) troubles() []string {
 	if !n.meta.Reachable() {
 		lines = append(lines, "the metadata store does not answer: a majority of its members is down or unreachable")
 	}
-	if n.peers == nil || n.isAlone() {
+	if lines = append(lines, n.clockTroubles()...); n.peers == nil || n.isAlone() {
 		return lines
 	}
 	if skew := n.clock.Skew(); skew != 0 {

@@ -51,7 +51,7 @@ func (d *Direct) CheckTimes(ctx context.Context, t *schema.Table) (func(int64) e
 	if check != nil || err != nil || t.Retention == 0 || policy.RetentionPaused(t) {
 		return check, d.s.runner.Translate(err)
 	}
-	first := t.RetainedFrom(engine.Clock()) - vector.EpochUnixMicro
+	first := t.RetainedFrom(engine.TrustedClock()) - vector.EpochUnixMicro
 	refusal := errors.New("points beyond the table's retention would be dropped at once")
 	return func(at int64) error {
 		if at < first {

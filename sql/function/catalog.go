@@ -140,7 +140,9 @@ recovery_report(_int4) text v
 recover_groups() text v
 recover_groups(_int4) text v
 schedule_backups(text,interval,interval,timestamptz,text,interval) void v n
+schedule_backups(text,interval,text,timestamptz,text,interval) void v n
 unschedule_backups() void v
+confirm_clock() void v
 request_backup() void v
 hold_work(text,interval) void v
 run_work(text) void v

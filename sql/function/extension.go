@@ -30,7 +30,7 @@ func IsRelocatable(name string) bool {
 // ManagesNodes reports whether name is that of a function that changes the state of nodes, or changes or tells what they store.
 func ManagesNodes(name string) bool {
 	switch name {
-	case "drain_node", "undrain_node", "decommission_node", "repair_node", "abandon_node", "rotate_secret",
+	case "drain_node", "undrain_node", "decommission_node", "repair_node", "abandon_node", "rotate_secret", "confirm_clock",
 		"leader_node", "move_shards", "balance_shards", "group_replicas", "recovery_report", "recover_groups",
 		"schedule_backups", "unschedule_backups", "request_backup", "hold_work", "run_work", "await_idle":
 		return true

@@ -93,6 +93,7 @@ pg_copy_logical_replication_slot(name,name,bool) src_slot_name dst_slot_name tem
 pg_copy_logical_replication_slot(name,name,bool,name) src_slot_name dst_slot_name temporary plugin
 pg_create_physical_replication_slot(name,bool,bool) slot_name immediately_reserve=false temporary=false
 pg_replication_slot_advance(name,pg_lsn) slot_name upto_lsn
+schedule_backups(text,interval,text,timestamptz,text,interval) place schedule_interval keep initial_start=NULL timezone=NULL thin_after=NULL
 schedule_backups(text,interval,interval,timestamptz,text,interval) place schedule_interval keep initial_start=NULL timezone=NULL thin_after=NULL
 hold_work(text,interval) name duration
 run_work(text) name

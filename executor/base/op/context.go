@@ -82,7 +82,8 @@ type Session struct {
 	BackendPID     int32
 	// Query is what current_query() gives: the text that the client has sent.
 	Query string
-	// ClockOffset is added to this node's wall clock, to get that of the session's node.
+	// Clock is that of the session's node. Where it is nil, ClockOffset is added to this node's wall clock.
+	Clock       Clock
 	ClockOffset time.Duration
 	// Random makes the numbers of random(). Default one of the statement's own.
 	Random *Random
@@ -90,6 +91,21 @@ type Session struct {
 	Setting func(name string) (string, bool)
 	// Sequences answers nextval and its relatives; nil: there are none.
 	Sequences Sequences
+}
+
+// Clock is a node's time, checked against jumps and against other nodes.
+type Clock interface {
+	Now() time.Time
+	// CheckClock returns an error unless an instant has certainly come.
+	CheckClock(at time.Time) error
+}
+
+// Now returns the present time of the session.
+func (s *Session) Now() time.Time {
+	if s.Clock != nil {
+		return s.Clock.Now()
+	}
+	return time.Now().Add(s.ClockOffset)
 }
 
 // Sequences gives the values of sequences, named by their ids.

@@ -39,6 +39,7 @@ type node struct {
 
 // recordedShards keeps the last change instead of making it.
 type recordedShards struct {
+	Shards
 	last string
 	err  error
 }

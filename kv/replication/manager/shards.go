@@ -33,6 +33,7 @@ type Shards interface {
 	SetShardState(ctx context.Context, ids []schema.ShardID, state schema.ShardState) (rev int64, err error)
 	RemoveShards(ctx context.Context, ids []schema.ShardID) (rev int64, err error)
 	DropTable(ctx context.Context, id schema.TableID) (rev int64, err error)
+	RecordDrop(ctx context.Context, storage schema.TableID, d cluster.Drop, exists func(schema.TableID) bool) (rev int64, err error)
 }
 
 // MetadataErrors returns the errors of groups and of the metadata that keep their identity between nodes.

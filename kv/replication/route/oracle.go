@@ -24,6 +24,8 @@ const maxShared = 1 << 19
 type OracleOptions struct {
 	// Clock is the wall clock that timestamps follow.
 	Clock func() time.Time
+	// Timeline is the argument of tso.Oracle.KeepTimeline. It may be zero.
+	Timeline tso.Timeline
 	// Revision returns the newest revision of the metadata store. A new leader starts from it,
 	// because it does not know what was announced to earlier ones.
 	Revision func(context.Context) (int64, error)
@@ -119,6 +121,7 @@ func (o *Oracle) On(g *replica.Group) *tso.Oracle {
 	}
 	l := &localOracle{tso.New(g, o.opts.Clock), g}
 	l.StartFrom(o.opts.Revision)
+	l.KeepTimeline(o.opts.Timeline)
 	l.WatchFencing(o.opts.IsAlive)
 	o.local.Store(l)
 	return l.Oracle

@@ -10,6 +10,9 @@ import (
 // lagValidFor is how long a measured lag counts if no further timestamp is taken.
 const lagValidFor = 2 * time.Second
 
+// maxAhead is how far timestamps are ahead of a right clock after a restart.
+const maxAhead = 3 * time.Second
+
 // timestampClock follows the oracle's clock, which stops during a large commit. By the real clock, all
 // shards would look idle then. It does not ask the oracle, because that would make an idle node write.
 type timestampClock struct {
@@ -33,6 +36,10 @@ func (c *timestampClock) now(newest schema.Timestamp) time.Time {
 		c.lag = 0
 	}
 	c.seenAt = now
+	// Timestamps go on after the wall clock has been set back.
+	if paced := time.UnixMilli(int64(newest >> schema.LogicalBits)).Add(now.Sub(c.changedAt)); newest != 0 && paced.Sub(now) > maxAhead {
+		return paced
+	}
 	return now.Add(-c.lag)
 }
 

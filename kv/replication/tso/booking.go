@@ -97,6 +97,7 @@ func (o *Oracle) Book(ctx context.Context, r BookingRequest) (schema.Timestamp, 
 		// The stored bound must cover the booking, so that the next term starts above it (T4).
 		last, missing := l.book(r, o.wall())
 		if missing == 0 {
+			o.noteStop(ctx, l)
 			return schema.Timestamp(last), nil
 		}
 		err = o.raise(ctx, l, missing)
@@ -113,6 +114,9 @@ func (o *Oracle) UpdateBooking(ctx context.Context, u BookingUpdate) (schema.Tim
 	}
 	l.update(u, o.wall())
 	now, _, err := o.Now(ctx, 1) // this also confirms that no other oracle has taken over
+	if u.Action != Renew && err == nil {
+		o.noteStop(ctx, l)
+	}
 	return now, err
 }
 

@@ -5,7 +5,8 @@
 // A timestamp has 64 bits: 46 bits of milliseconds since the Unix epoch and an 18-bit counter. It
 // follows the wall clock so that people and retention can interpret it, but the order of
 // transactions does not depend on the clock being right. Timestamps lag behind the clock for up to 90 seconds while a
-// large commit writes its rows (booking.go). So never date anything by a timestamp, and let Before find the timestamp of a time.
+// large commit writes its rows (booking.go). They stay ahead of a clock that is
+// set back (timeline.go). So never date anything by a timestamp, and let Before find the timestamp of a time.
 //
 // The oracle runs on the leader of the system group. That group stores a bound, and every timestamp
 // handed out so far is below the bound. A new leader starts at the stored bound, raises it with a

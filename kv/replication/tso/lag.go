@@ -11,7 +11,7 @@ import (
 
 // While a booking has stopped the clock, a timestamp says nothing about the time at which it was handed out. This
 // file remembers those times, so that a read of the past still sees no later commit. It keeps them in memory, for
-// the present term only.
+// the present term only. Later terms know only when the clock stood still (timeline.go).
 
 // maxLagMarks bounds the marks of a term, which take 16 bytes each. That suffices for a minute of a stopped clock under
 // full load. Older marks then get coarser.
@@ -42,10 +42,14 @@ func LastOfMillisecond(t time.Time) schema.Timestamp {
 }
 
 // Before takes the result of LastOfMillisecond, and lowers it below all timestamps that were handed out after that time.
+// It allows for steps of the clock, and may return Stopped or Ambiguous.
 func (o *Oracle) Before(ctx context.Context, moment schema.Timestamp) (schema.Timestamp, error) {
 	l, _, err := o.reserve(ctx, 1)
 	if err != nil {
 		return 0, err
+	}
+	if moment = o.line.momentOf(moment, millisOf(o.wall())); moment <= Ambiguous {
+		return moment, nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -27,6 +27,7 @@ const MaxBatch = 1 << 29
 type Oracle struct {
 	group *replica.Group
 	now   func() time.Time
+	line  timeline
 	// metaRev is the newest metadata revision that was announced.
 	metaRev atomic.Int64
 	// revision returns the metadata revision from which a new term starts; nil for none.
@@ -66,6 +67,7 @@ var _ replica.Oracle = (*Oracle)(nil)
 // before the Host of the group.
 func New(group *replica.Group, now func() time.Time) *Oracle {
 	o := &Oracle{group: group, now: now, turn: make(chan struct{}, 1)}
+	o.line.base = time.Now()
 	o.ctx, o.cancel = context.WithCancel(context.Background())
 	return o
 }
@@ -179,9 +181,6 @@ func (o *Oracle) reserve(ctx context.Context, n uint64) (l *lease, first uint64,
 	}
 }
 
-// wall returns the first timestamp of the present millisecond.
-func (o *Oracle) wall() uint64 { return stamp(o.now()) }
-
 func stamp(t time.Time) uint64 { return uint64(max(0, t.UnixMilli())) << schema.LogicalBits }
 
 // reserve takes n timestamps at or above wall; it fails when the bound is too near.
@@ -225,6 +224,9 @@ func (o *Oracle) begin(ctx context.Context) (*lease, error) {
 	// The state of the term: all entries of earlier ones are applied.
 	l := &lease{term: term}
 	bound := uint64(o.group.Bound())
+	if err := o.resumeTimeline(ctx, bound); err != nil {
+		return nil, err
+	}
 	l.next.Store(bound)
 	l.bound.Store(bound)
 	o.lease.Store(l)

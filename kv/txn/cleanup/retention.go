@@ -15,6 +15,7 @@ import (
 	"github.com/dejaq/fasti/kv/storage/indexkey"
 	"github.com/dejaq/fasti/kv/txn/internal/leadertask"
 	"github.com/dejaq/fasti/kv/txn/internal/txnerr"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -26,6 +27,8 @@ type SlicesOptions struct {
 	Lock func(ctx context.Context, storage schema.TableID) (unlock func() error, _ error)
 	// IsIndexing reports whether this node is building an index of a storage.
 	IsIndexing func(storage schema.TableID) bool
+	// Now returns a new timestamp.
+	Now func(context.Context) (schema.Timestamp, error)
 	// Begin starts a transaction with one snapshot.
 	Begin func() Reader
 	// Derive returns what computes the expressions of a table's indexes, and what releases that.
@@ -54,8 +57,8 @@ func NewSlices(o SlicesOptions) *Slices {
 // the table's newest descriptor, nil when it is gone.
 //
 // It waits for the transactions that write the table, but not longer than
-// others would have to wait behind it, and gives up with ErrBusy then. Statements that read
-// meanwhile may miss the rows that go.
+// others would have to wait behind it, and gives up with ErrBusy then. Readers with an
+// older snapshot fail if they need the rows that go.
 func (r *Slices) Expire(ctx context.Context, id schema.TableID, current func(schema.TableID) *schema.Table, now time.Time) (removed int, err error) {
 	ids, err := r.remove(ctx, id, current, removal{times: func(t *schema.Table) read.TimeRange { return expiredTimes(t, now) }, filter: r.expiryFilter.Load()})
 	return len(ids), err
@@ -178,9 +181,26 @@ func (r *Slices) expire(ctx context.Context, t *schema.Table, ids []schema.Shard
 	if err := r.callDropHook(ctx, t, ids, true); err != nil {
 		return nil, err
 	}
+	if err := r.recordDrop(ctx, t, ids); err != nil {
+		return nil, err
+	}
 	view := r.Shards.Cluster.View()
 	whole, trimmed := splitMerged(view, t, ids, times)
 	return ids, r.Shards.Remove(ctx, id, append(whole, trimmed...))
+}
+
+// recordDrop tells the readers with older snapshots that some slices, which are sorted, are about to go.
+func (r *Slices) recordDrop(ctx context.Context, t *schema.Table, ids []schema.ShardID) error {
+	ids = slices.DeleteFunc(slices.Clone(ids), schema.ShardID.Index)
+	now, err := r.Now(ctx)
+	if len(ids) == 0 || err != nil {
+		return err
+	}
+	d := cluster.Drop{From: ids[0].Start, Before: t.SliceEnd(ids[len(ids)-1].Start), At: now}
+	_, err = r.Shards.Cluster.RecordDrop(ctx, t.Storage(), d, func(storage schema.TableID) bool {
+		return r.leaders.Sites.Local.Table(storage) != nil || r.Shards.Cluster.View().ShardCount(storage) > 0
+	})
+	return txnerr.FromMetadata(err)
 }
 
 // expiredTimes returns the times of a table that are beyond its retention. An integer

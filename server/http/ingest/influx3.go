@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/dejaq/fasti/server/protocol/point"
 )
@@ -26,9 +27,9 @@ func lineProtocol3(r *http.Request) (format, error) {
 		return f, refuse(http.StatusBadRequest, "invalid accept_partial %.20q; use true or false", text)
 	}
 	decode := f.decode
-	f.isAtomic, f.decode = !acceptsPartial, func(b *point.Batch, body []byte) error {
+	f.isAtomic, f.decode = !acceptsPartial, func(b *point.Batch, body []byte, now time.Time) error {
 		b.ListsLines = true
-		return decode(b, body)
+		return decode(b, body, now)
 	}
 	return f, nil
 }

@@ -43,6 +43,8 @@ type Options struct {
 	Database func() Database
 	// IsReady reports whether the node takes new sessions. A drained node does not, for example.
 	IsReady func() bool
+	// Clock gives the time of a point that has none.
+	Clock func() time.Time
 	// Strict refuses the requests that name an unknown database or retention policy.
 	Strict bool
 	// MaxMemory bounds the bodies and the decoded points of all write requests together. The read
@@ -189,7 +191,7 @@ func (h *Handler) write(ctx context.Context, p protocol, w http.ResponseWriter, 
 	}
 	return h.withBody(ctx, r, format.encoding, func(buf *buffers, memory *reservation) error {
 		buf.batch.Reserve = memory.grow
-		if err := format.decode(&buf.batch, buf.body); errors.Is(err, point.ErrMalformed) {
+		if err := format.decode(&buf.batch, buf.body, h.opts.Clock()); errors.Is(err, point.ErrMalformed) {
 			return refuse(http.StatusBadRequest, "%v", err)
 		} else if err != nil {
 			return err

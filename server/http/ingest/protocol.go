@@ -14,7 +14,7 @@ import (
 type format struct {
 	// encoding is the compression, named as in Content-Encoding.
 	encoding string
-	decode   func(*point.Batch, []byte) error
+	decode   func(b *point.Batch, body []byte, now time.Time) error
 	// isAtomic says that all points are to be stored or none.
 	isAtomic bool
 }
@@ -41,7 +41,7 @@ func lineFormat(r *http.Request, defaultPrecision string, decode func(*point.Bat
 	}
 	return format{
 		encoding: contentEncoding(r, "identity"),
-		decode:   func(b *point.Batch, body []byte) error { return decode(b, body, precision, time.Now()) },
+		decode:   func(b *point.Batch, body []byte, now time.Time) error { return decode(b, body, precision, now) },
 	}, nil
 }
 
@@ -51,7 +51,8 @@ func remoteWrite(r *http.Request) (format, error) {
 	if message := params["proto"]; message != "" && message != "prometheus.WriteRequest" {
 		return format{}, refuse(http.StatusUnsupportedMediaType, "the message %.100q is not supported; send prometheus.WriteRequest", message)
 	}
-	return format{encoding: contentEncoding(r, "snappy"), decode: (*point.Batch).DecodeRemoteWrite}, nil
+	decode := func(b *point.Batch, body []byte, _ time.Time) error { return b.DecodeRemoteWrite(body) }
+	return format{encoding: contentEncoding(r, "snappy"), decode: decode}, nil
 }
 
 func contentEncoding(r *http.Request, otherwise string) string {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/types"
+	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/sql/sqlerr"
 	"github.com/dejaq/fasti/sql/value"
 	"github.com/dejaq/fasti/sql/value/charset"
@@ -184,11 +185,11 @@ func formatMilliseconds(ms int64) string {
 }
 
 // period checks a duration that is written as an interval, as the options of tables are: '1h' or '1 hour'.
-// A number without a unit means seconds, and a month has 30 days.
+// A month has 30 days.
 func period(name string) func(string) (string, error) {
 	return func(text string) (string, error) {
 		d, err := value.Parse(types.Of(types.Interval), text, value.Default())
-		if err != nil {
+		if err != nil || policy.CheckUnit(name, text) != nil {
 			return "", Invalid(name, text).WithHint("Write an interval, such as '1 hour'.")
 		}
 		const day, maxMilliseconds = 86400e3, 100 * 366 * 86400e3

@@ -66,7 +66,7 @@ func (p *planner) arrange(stored, survivors []descriptor) *schedule {
 func (p *planner) divide(s *schedule, c *Catalog, final *catalog.View) (parts []*Part) {
 	creator, writes := map[schema.ObjectID]*Part{}, map[schema.ObjectID]uint32{}
 	for _, edits := range s.transactions {
-		part := &Part{Change: schema.Change{At: schema.ByVersions}, Tables: map[schema.TableID]schema.TableID{}, Final: final, dropped: p.dropped}
+		part := &Part{Change: schema.Change{At: schema.ByVersions}, Tables: map[schema.TableID]schema.TableID{}, Created: c.Created, Final: final, dropped: p.dropped}
 		parts = append(parts, part)
 		for _, id := range slices.Sorted(maps.Keys(edits)) {
 			e, old := edits[id], lookUp(p.Catalog, id)

@@ -3,6 +3,7 @@ package backup
 import (
 	"encoding/json"
 
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 )
 
@@ -123,6 +124,8 @@ type Catalog struct {
 	Descriptors []byte          `json:"descriptors"`
 	Sequences   []SequenceState `json:"sequences"`
 	Frozen      []FrozenRange   `json:"frozen"`
+	// Created has the creation times of the slices of hypertables.
+	Created map[schema.TableID]cluster.CreationTimes `json:"created,omitzero"`
 }
 
 // SequenceState holds the arguments of setval for a sequence.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/meta/catalog"
+	"github.com/dejaq/fasti/meta/cluster"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/privilege"
@@ -50,6 +51,8 @@ type Part struct {
 	Tables    map[schema.TableID]schema.TableID
 	Sequences []SequenceState
 	Frozen    []FrozenRange
+	// Created is Catalog.Created, and has the IDs in the backup.
+	Created map[schema.TableID]cluster.CreationTimes
 	// Final is the catalog after the last part. Rows and indexes may name objects of later parts.
 	Final *catalog.View
 	// dropped has a key for everything that the whole restore overwrites.

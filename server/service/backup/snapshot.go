@@ -28,6 +28,7 @@ type Snapshot struct {
 	Catalog *catalog.View
 	Cluster *cluster.View
 	Frozen  []rollup.FrozenRange
+	Created map[schema.TableID]cluster.CreationTimes
 	// Locked says that the transaction has called LockTables.
 	Locked bool
 }
@@ -69,7 +70,7 @@ func unusedDatabases(view *catalog.View) map[schema.ObjectID]bool {
 // are not transactional, so they may be ahead of the snapshot, but they are never behind it.
 func (s *Snapshot) Summarize(position func(schema.ObjectID) (last int64, called bool, err error)) (*Summary, error) {
 	summary := &Summary{Cluster: s.Cluster.ClusterID(), Timestamp: s.Timestamp, Locked: s.Locked}
-	c := Catalog{Level: s.Cluster.Level()}
+	c := Catalog{Level: s.Cluster.Level(), Created: s.Created}
 	var all schema.Change
 	unused := unusedDatabases(s.Catalog)
 	for _, o := range allObjects(s.Catalog) {

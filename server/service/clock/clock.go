@@ -30,6 +30,8 @@ type Options struct {
 	Self schema.NodeID
 	// Own is the machine's clock.
 	Own func() time.Time
+	// LastTrusted is a recent result of Clock.Trusted from the node's last run, or zero.
+	LastTrusted time.Time
 	// Others returns the other nodes of the cluster that can answer when they run.
 	Others func() []schema.NodeID
 	// Call is wire.Network's.
@@ -43,6 +45,7 @@ type Clock struct {
 	base time.Time
 	// middle is nil without readings.
 	middle atomic.Pointer[middle]
+	trust  trust
 
 	mu       sync.Mutex
 	readings map[schema.NodeID]reading
@@ -66,7 +69,9 @@ type middle struct {
 
 // New returns a Clock that has no readings yet.
 func New(o Options) *Clock {
-	return &Clock{opts: o, base: time.Now(), readings: map[schema.NodeID]reading{}}
+	c := &Clock{opts: o, base: time.Now(), readings: map[schema.NodeID]reading{}}
+	c.beginTrust()
+	return c
 }
 
 // Now returns the machine's time, or the median of the cluster if the two are far apart. If half
@@ -107,7 +112,7 @@ func (c *Clock) Cautious() time.Time {
 	return now
 }
 
-// Confirmed is Cautious for deleting data. It fails if this node's clock is the only one that it knows,
+// Confirmed is Trusted for deleting data. It fails if this node's clock is the only one that it knows,
 // although the cluster has others.
 func (c *Clock) Confirmed() (time.Time, error) {
 	m := c.middle.Load()
@@ -115,8 +120,7 @@ func (c *Clock) Confirmed() (time.Time, error) {
 		return time.Time{}, sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "old rows stay because no other node confirms this node's clock").
 			WithHint("Start the other nodes, or remove them from the cluster.")
 	}
-	now, _ := c.read(m)
-	return now, nil
+	return c.Trusted(), nil
 }
 
 // Skew returns how far the machine's clock is ahead of Cautious. It is 0 while that clock is trusted.

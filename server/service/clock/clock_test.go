@@ -58,7 +58,6 @@ func TestMedian(t *testing.T) {
 			own, want time.Duration
 			others    []time.Duration
 		}{
-			{year, year, nil},
 			{year, 0, []time.Duration{0}},
 			{0, 0, []time.Duration{year}},
 			{year, 0, []time.Duration{0, 0}},

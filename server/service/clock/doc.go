@@ -8,6 +8,10 @@
 // Of an even number of clocks the earlier median decides about deleting, which can be made up for later.
 // A node that hears no other node of its cluster deletes nothing by age.
 //
+// A node without others has only its monotonic clock, and the time that it stored when it ran last. It follows
+// a step backward at once, and a step forward only after [Probation] or [Clock.Confirm] (trust.go). Timestamps
+// follow that trusted time, but never a step backward; see package tso.
+//
 // # Format
 //
 // A request is the sender's node ID as a uvarint and its time as a varint of µs since the Unix epoch.

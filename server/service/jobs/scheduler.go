@@ -242,6 +242,9 @@ func (s *Scheduler) queueDue() {
 			s.entries[j.ID] = e
 			delete(s.old, j.ID)
 		}
+		if e.Rewind(now) {
+			e.changes, e.savedAt = e.changes+1, time.Time{}
+		}
 		if s.tasks[j.ID] == nil && s.isDue(&j, e, now) {
 			due = append(due, &task{id: j.ID, owner: j.Owner()})
 		}

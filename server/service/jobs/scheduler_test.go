@@ -184,3 +184,13 @@ func TestFixedSchedule(t *testing.T) {
 		require.Equal(t, at(c.want), NextStart(&p, &s, value.NewZones()), c.want)
 	}
 }
+
+// Runs that lie in the future because the clock was set back count as just finished.
+func TestRewind(t *testing.T) {
+	day := (24 * time.Hour).Microseconds()
+	s := Status{First: day}
+	s.Record(Run{Start: 3 * day, Finish: 3 * day})
+	require.False(t, s.Rewind(3*day-1))
+	require.True(t, s.Rewind(2*day))
+	require.Equal(t, []int64{day, 2 * day, 2 * day}, []int64{s.First, s.LastSuccess, s.History[0].Finish})
+}

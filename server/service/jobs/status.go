@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/dejaq/fasti/meta/etcd"
 	"github.com/dejaq/fasti/meta/schema"
@@ -18,6 +20,8 @@ const (
 	maxHistory = 5
 	// maxMessage bounds the stored error message of a run, in bytes.
 	maxMessage = 500
+	// maxStepBack is how far the clock of a new manager may be behind that of the last one.
+	maxStepBack = 10 * time.Second
 )
 
 // Run describes a finished run. Instants are µs since the Unix epoch.
@@ -54,6 +58,21 @@ func (s *Status) Last() (Run, bool) {
 		return Run{}, false
 	}
 	return s.History[len(s.History)-1], true
+}
+
+// Rewind makes the times that lie in the future count as now, because the clock has been set back since. It
+// reports whether there were any. Like Record, it never modifies the old History.
+func (s *Status) Rewind(now int64) bool {
+	last, hasRun := s.Last()
+	if limit := now + maxStepBack.Microseconds(); last.Finish <= limit && (s.First <= limit || !hasRun && s.First <= limit+maxFirstDelay.Microseconds()) {
+		return false
+	}
+	s.First, s.LastSuccess, s.History = min(s.First, now), min(s.LastSuccess, now), slices.Clone(s.History)
+	for i := range s.History {
+		r := &s.History[i]
+		r.Start, r.Finish = min(r.Start, now), min(r.Finish, now)
+	}
+	return true
 }
 
 // Record adds a finished run. It never modifies the old History, which copies of s may share.

@@ -1,14 +1,14 @@
 package syscat
 
 import (
-	"strings"
-
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/meta/catalog"
 	"github.com/dejaq/fasti/meta/schema"
+	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/planner/policy"
 	"github.com/dejaq/fasti/server/service/backup/schedule"
 	"github.com/dejaq/fasti/sql/sqlerr"
+	"github.com/dejaq/fasti/sql/value"
 )
 
 // This file has the views and functions of scheduled backups. A rollback undoes none of the functions.
@@ -99,11 +99,21 @@ func (c *call) scheduleBackups() error {
 			return sqlerr.New(sqlerr.NullValueNotAllowed, "%s must not be NULL", c.sig.Names[i])
 		}
 	}
-	interval := func(i int) schema.Interval {
-		iv := vector.IntervalOf(c.args[i].W)
+	interval := func(d vector.Datum) schema.Interval {
+		iv := vector.IntervalOf(d.W)
 		return schema.Interval{Months: iv.Months, Days: iv.Days, Micros: iv.Micros}
 	}
-	s := schedule.Settings{Place: c.text(0), Every: interval(1), Keep: interval(2)}
+	keep := c.args[2]
+	if c.sig.Args[2] == types.Text { // a literal arrives as text, so that its unit can be checked
+		var err error
+		if keep, err = value.Parse(types.Of(types.Interval), c.text(2), c.q.Values); err != nil {
+			return err
+		}
+		if err := policy.CheckUnit("keep", c.text(2)); err != nil {
+			return err
+		}
+	}
+	s := schedule.Settings{Place: c.text(0), Every: interval(c.args[1]), Keep: interval(keep)}
 	if start := c.args[3]; !start.Null {
 		if start.I < -vector.EpochUnixMicro || start.I >= vector.TimeInfinity-vector.EpochUnixMicro {
 			return sqlerr.New(sqlerr.InvalidParameterValue, "initial_start must be finite and not before 1970")
@@ -114,7 +124,7 @@ func (c *call) scheduleBackups() error {
 		s.Timezone = c.text(4)
 	}
 	if !c.args[5].Null {
-		s.ThinAfter = new(interval(5))
+		s.ThinAfter = new(interval(c.args[5]))
 	}
 	if err := c.Backups.Set(c.q.Go, s); err != nil {
 		return err
@@ -123,9 +133,6 @@ func (c *call) scheduleBackups() error {
 	c.q.Note(sqlerr.SuccessfulCompletion, "%s", meaning)
 	for _, warning := range warnings {
 		c.warn("%s", warning)
-	}
-	if strings.HasPrefix(s.Place, "/") && len(c.cluster.View().Nodes()) > 1 {
-		c.warn("unless all nodes share this directory, each backup is stored only on the node that is the manager at its time")
 	}
 	return nil
 }

@@ -88,6 +88,8 @@ func functionNamed(name string) code {
 		return (*call).controlBackups
 	case "hold_work", "run_work", "await_idle":
 		return (*call).controlWork
+	case "confirm_clock":
+		return (*call).confirmClock
 	case "rotate_secret":
 		return (*call).rotateSecret
 	case "undrain_node":

@@ -174,3 +174,12 @@ func (c *call) rotateSecret() (vector.Datum, error) {
 	report, err := c.RotateSecret(c.q.Go)
 	return vector.StringDatum(report), err
 }
+
+// confirmClock is confirm_clock.
+func (c *call) confirmClock() (vector.Datum, error) {
+	err := c.checkOperator()
+	if err == nil && c.ConfirmClock != nil {
+		c.ConfirmClock()
+	}
+	return text(""), err
+}

@@ -30,6 +30,8 @@ import (
 type Tables struct {
 	// Mover runs fasti.move_shards. The node sets it before the first statement.
 	Mover *move.Mover
+	// ConfirmClock runs fasti.confirm_clock. The node sets it before the first statement.
+	ConfirmClock func()
 	// RotateSecret runs fasti.rotate_secret. The node sets it before the first statement.
 	RotateSecret func(context.Context) (report string, err error)
 	// RecoverGroups runs fasti.recover_groups or fasti.recovery_report. The node sets it too.

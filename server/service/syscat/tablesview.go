@@ -73,7 +73,7 @@ func (r *Reader) tableRows(ts schema.Timestamp) ([][]vector.Datum, error) {
 	}
 	columns := tableColumns()
 	var rows [][]vector.Datum
-	for _, t := range r.Tables.catalog.View().In(r.view.DatabaseID()).Tables() {
+	for _, t := range r.view.Tables() {
 		if t.RollupID() != 0 {
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dejaq/fasti/kv/column/vector"
+	"github.com/dejaq/fasti/kv/replication/tso"
 	"github.com/dejaq/fasti/meta/schema"
 	"github.com/dejaq/fasti/meta/types"
 	"github.com/dejaq/fasti/sql/sqlerr"
@@ -49,12 +50,13 @@ func (r *Runner) PastTime(ctx context.Context, asOf ast.Expr) (t time.Time, at s
 	if err != nil {
 		return t, 0, r.Translate(err)
 	}
-	// Timestamps lag behind the clock while they wait for a large commit.
-	present := timeOf(now)
-	if clock := r.Engine.Clock(); clock.After(present) {
-		present = clock
+	// Timestamps lag behind the clock while they wait for a large commit, and are a little ahead after a restart.
+	present := r.Engine.Clock()
+	if lead := timeOf(now).Sub(present); lead > 0 && lead <= tso.MaxAhead {
+		present = timeOf(now)
 	}
-	if t, err = r.systemTime(asOf, present); err != nil {
+	t, isRelative, err := r.systemTime(asOf, present)
+	if err != nil {
 		return t, 0, err
 	}
 	if t.After(present.Add(time.Millisecond)) {
@@ -66,6 +68,15 @@ func (r *Runner) PastTime(ctx context.Context, asOf ast.Expr) (t time.Time, at s
 	if at, err = r.Engine.DB.TimestampAt(ctx, t); err != nil {
 		return t, 0, r.Translate(err)
 	}
+	unknown := sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old")
+	switch {
+	case at == tso.Stopped:
+		return t, 0, unknown.WithDetail("A large commit was being written at that time, and the manager has changed since.").WithHint("Choose an earlier time.")
+	case at == tso.Ambiguous && isRelative: // timestamps measure the time that has passed
+		at = tso.LastOfMillisecond(timeOf(now).Add(t.Sub(present)))
+	case at == tso.Ambiguous:
+		return t, 0, unknown.WithDetail("The clock has been set, and has shown that time twice or never.").WithHint("Give an interval, such as '-5 minutes'.")
+	}
 	return t, min(at, now), nil
 }
 
@@ -74,9 +85,9 @@ func timeOf(ts schema.Timestamp) time.Time { return time.UnixMilli(int64(ts >> s
 
 // systemTime evaluates the expression behind AS OF SYSTEM TIME: a time, an interval to add
 // to now, or follower_read_timestamp().
-func (r *Runner) systemTime(e ast.Expr, now time.Time) (time.Time, error) {
+func (r *Runner) systemTime(e ast.Expr, now time.Time) (_ time.Time, isRelative bool, _ error) {
 	if f, ok := e.(*ast.FuncCall); ok && len(f.Args) == 0 && slices.Equal(f.Name.Parts, []string{"follower_read_timestamp"}) {
-		return now.Add(-followerLag), nil
+		return now.Add(-followerLag), true, nil
 	}
 	text := e
 	if c, ok := e.(*ast.Cast); ok && len(c.Type.Name.Parts) == 1 && slices.Contains([]string{"timestamp", "timestamptz", "interval"}, c.Type.Name.Parts[0]) {
@@ -84,18 +95,18 @@ func (r *Runner) systemTime(e ast.Expr, now time.Time) (time.Time, error) {
 	}
 	c, ok := text.(*ast.Const)
 	if !ok || c.Kind != ast.String {
-		return now, sqlerr.New(sqlerr.SyntaxError,
+		return now, false, sqlerr.New(sqlerr.SyntaxError,
 			"AS OF SYSTEM TIME: only constant times, intervals or follower_read_timestamp are allowed").At(ast.Start(e))
 	}
 	values := r.ValuesNow()
 	d, err := value.Parse(types.Of(types.Timestamptz), c.Raw, values)
 	if err == nil && d.I != vector.TimeInfinity && d.I != vector.TimeNegInfinity {
-		return time.UnixMicro(d.I + vector.EpochUnixMicro), nil
+		return time.UnixMicro(d.I + vector.EpochUnixMicro), false, nil
 	}
 	if d, err = value.Parse(types.Of(types.Interval), c.Raw, values); err != nil {
-		return now, sqlerr.New(sqlerr.InvalidDatetimeFormat,
+		return now, false, sqlerr.New(sqlerr.InvalidDatetimeFormat,
 			"AS OF SYSTEM TIME: value is neither timestamp nor interval: %q", c.Raw).At(c.Pos)
 	}
 	v := vector.IntervalOf(d.W)
-	return now.AddDate(0, int(v.Months), int(v.Days)).Add(time.Duration(v.Micros) * time.Microsecond), nil
+	return now.AddDate(0, int(v.Months), int(v.Days)).Add(time.Duration(v.Micros) * time.Microsecond), true, nil
 }

@@ -44,7 +44,7 @@ func (r *Runner) newContext(ctx context.Context, params []vector.Datum, batchRow
 		Session: op.Session{
 			User: rights.Current.Name, SessionUser: rights.session.Name, Database: r.database, Version: r.version(), SearchPath: r.SearchPath(),
 			Client: r.Backend.Client, Server: r.server, BackendPID: int32(r.pid), Query: r.Backend.State().Query, Random: &r.random, Setting: r.settingNow, Sequences: r.Sequences,
-			ClockOffset: r.clockOffset,
+			Clock: sessionClock{r},
 		},
 		System: r.host.Functions(r.system(), false),
 	})

@@ -173,6 +173,9 @@ type definitions struct {
 func (d definitions) Apply(ctx context.Context, c *schema.Change) (*schema.Change, error) {
 	r := d.runner
 	before := r.PlanOptions(r.View(), nil, r.ValuesNow())
+	if err := r.inheritCreation(ctx, c); err != nil {
+		return nil, err
+	}
 	endings := r.endingsAfter(ctx, c, d.tag)
 	made, err := r.tx.catalog.Apply(ctx, c)
 	if err == nil {
@@ -258,6 +261,12 @@ func (r *Runner) OpenDrafts(ctx context.Context) error {
 
 // commitRows commits the transaction t, with what it has changed in the catalog.
 func (r *Runner) commitRows(ctx context.Context, t *txn.Txn, c *catalog.Tx) error {
+	if len(r.tx.drops) > 0 {
+		if err := t.ValidateForDrop(ctx); err != nil {
+			defer r.giveUp(c)
+			return errors.Join(err, t.Rollback(ctx))
+		}
+	}
 	if c == nil || !c.Changes() {
 		var err error
 		if t != nil {

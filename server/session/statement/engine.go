@@ -55,6 +55,8 @@ type Engine struct {
 	Epoch         uint64
 	// ConfirmedClock is Clock for retention. It fails if the time is too uncertain to delete by.
 	ConfirmedClock func() (time.Time, error)
+	// TrustedClock is the time up to which statements may delete by age. If it is nil, that is any time.
+	TrustedClock func() time.Time
 	// Rollups refreshes continuous aggregates.
 	Rollups *rollup.Service
 	// Kept keeps the rows of dropped tables. If it is nil, none are kept.

@@ -9,6 +9,7 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 	"github.com/dejaq/fasti/server/service/expiry"
 	"github.com/dejaq/fasti/server/session/foreignkey"
+	"github.com/dejaq/fasti/sql/sqlerr"
 )
 
 // advanceExpiry follows each new statement snapshot. Rows expire between snapshots and never
@@ -17,6 +18,15 @@ func (r *Runner) advanceExpiry() {
 	if r.tx.expiry.IsZero() || !r.KeepsSnapshot() {
 		r.tx.expiry = r.Engine.Clock()
 	}
+}
+
+// CheckClock refuses to delete what has expired by an instant that the node does not trust to have come.
+func (e *Engine) CheckClock(at time.Time) error {
+	if e.TrustedClock == nil || at.Sub(e.TrustedClock()) <= time.Second {
+		return nil
+	}
+	return sqlerr.New(sqlerr.ObjectNotInPrerequisiteState, "old rows stay because this node's clock may be ahead").
+		WithHint("Set the clocks of all nodes right. If a single node's clock is right, call fasti.confirm_clock().")
 }
 
 // expiryTime returns the instant by which the current statement judges whether a row has expired.
@@ -56,6 +66,9 @@ func (r *Runner) beginWithoutExpired(ctx context.Context, st *Statement) (*Plan,
 	if _, err := r.TxnAtSnapshot(ctx); err != nil { // it advances the expiry time
 		return nil, err
 	}
+	if err := r.Engine.CheckClock(r.expiryTime()); err != nil {
+		return nil, err
+	}
 	for _, t := range tables {
 		purge := foreignkey.Statement{Text: "DELETE FROM " + expiry.TableAs(t) + " WHERE " + expiry.Condition(t, r.expiryTime())}
 		if err := r.runInternal(ctx, func() foreignkey.Statement { return purge }, func(*vector.Batch) {}); err != nil {
@@ -90,3 +103,9 @@ func (r *Runner) tablesToPurge(p *Plan) (tables []*schema.Table) {
 	}
 	return tables
 }
+
+// sessionClock implements op.Clock. In a worker it has the time of the origin.
+type sessionClock struct{ r *Runner }
+
+func (c sessionClock) Now() time.Time                { return c.r.Engine.Clock().Add(c.r.clockOffset) }
+func (c sessionClock) CheckClock(at time.Time) error { return c.r.Engine.CheckClock(at) }

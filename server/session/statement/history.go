@@ -10,7 +10,7 @@ import (
 	"github.com/dejaq/fasti/planner/privilege"
 )
 
-// This file applies the session's settings to the gates that protect the history in continuous aggregates.
+// This file keeps statements from losing the history of time-partitioned tables and of their continuous aggregates.
 
 // bypass returns the gates that the session's writes need not pass.
 func (r *Runner) bypass() txn.Bypass {
@@ -40,6 +40,24 @@ func (r *Runner) checkTruncate(ctx context.Context, p *Plan) error {
 			return err
 		}
 		if err := r.Engine.Rollups.CheckTruncate(ctx, tables[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// inheritCreation lets the slices of the hypertables that a change has rewritten keep their creation times.
+func (r *Runner) inheritCreation(ctx context.Context, c *schema.Change) error {
+	for _, t := range c.Tables {
+		old := r.View().TableByID(t.ID)
+		if old == nil || !old.FixedOrigin || !old.Sliced() || !t.Sliced() || old.Storage() == t.Storage() {
+			continue
+		}
+		times, err := r.Engine.Cluster.CreationTimes(ctx, old)
+		if err == nil {
+			err = r.Engine.Cluster.InheritCreation(ctx, t, old, times)
+		}
+		if err != nil {
 			return err
 		}
 	}

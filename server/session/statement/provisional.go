@@ -54,7 +54,9 @@ func (r *Runner) provisionalFacts(p *Plan) facts {
 	}
 	// The site commits before this node has encoded the rows, so a conversion must not be able to fail.
 	mayFailLate := p.Writes && p.Fields != nil && settings.ClientEncoding != nil
-	return repeatable | portable.when(x.MayDelegate() && settings.Pushdown && !r.bypassesGate(p) && !mayFailLate)
+	// A site would take the keys of expired rows by this node's time, unchecked.
+	mayMisjudge := p.Writes && r.Engine.CheckClock(sessionClock{r}.Now()) != nil
+	return repeatable | portable.when(!mayMisjudge && x.MayDelegate() && settings.Pushdown && !r.bypassesGate(p) && !mayFailLate)
 }
 
 // mayCheckAtCommit reports whether the running statement can leave the foreign keys of some tables to its commit.

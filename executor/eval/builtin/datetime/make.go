@@ -32,7 +32,7 @@ func kernelStatementTime(e *kernel.Env, out *vector.Vector, _ []*vector.Vector, 
 
 func kernelClock(e *kernel.Env, out *vector.Vector, _ []*vector.Vector, rows vector.Rows) error {
 	for i := range rows.N {
-		out.I64[i] = Micros(time.Now().Add(e.Q.Session.ClockOffset))
+		out.I64[i] = Micros(e.Q.Session.Now())
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package system
 import (
 	"crypto/rand"
 	"encoding/binary"
-	"time"
 
 	"github.com/dejaq/fasti/executor/eval/builtin/datetime"
 	"github.com/dejaq/fasti/executor/eval/kernel"
@@ -33,7 +32,7 @@ func uuidEntries() kernel.Table {
 func bindUUIDv7(kernel.Site) kernel.DatumFunc {
 	var last int64 // the time of the last UUID, in 4096ths of a millisecond
 	return func(e *kernel.Env, args []vector.Datum) (vector.Datum, error) {
-		now := time.Now().Add(e.Q.Session.ClockOffset)
+		now := e.Q.Session.Now()
 		last = max(last+1, now.UnixMilli()<<fractionBits|int64(now.Nanosecond()%1e6)<<fractionBits/1e6)
 		ms := last >> fractionBits
 		if len(args) > 0 {

@@ -107,6 +107,12 @@ func (v *Validator) Explain(refusal error) error {
 }
 
 func (v *Validator) validateTable(ctx context.Context, view *cluster.View, reads tableReads, commit schema.Timestamp) error {
+	// Dropped slices leave no versions.
+	for _, d := range view.Drops(reads.storage) {
+		if d.At > v.since && slices.ContainsFunc(reads.spans, func(s readSpan) bool { return s.times.Lo < d.Before && d.From < s.times.Hi }) {
+			return ErrChanged
+		}
+	}
 	q := readQuery{
 		point: read.Point{Txn: v.txn, At: commit - 1, Present: v.since, Rev: v.env.NeededRev(), Storage: reads.storage, Locked: true},
 		spans: reads.spans,

@@ -28,6 +28,8 @@ const (
 	checkpointInterval = time.Second
 	// maxBaseSearch is how many manifests are read in the search for the cluster's latest one.
 	maxBaseSearch = 50
+	// maxTimestampLead is how far timestamps can be ahead of dates unless the clock has been set back.
+	maxTimestampLead = 5 * time.Second
 )
 
 // Options configure a backup.
@@ -62,7 +64,7 @@ type writer struct {
 	// recording guards the following fields and the progress while chunks are copied.
 	recording sync.Mutex
 	stored    storedChunks
-	// previous is the time of the cluster's latest complete backup.
+	// previous is the time in the ID of the cluster's latest complete backup.
 	previous time.Time
 	// partials are the IDs of the progress records that the finished backup makes obsolete.
 	partials   []string
@@ -155,7 +157,11 @@ func (w *writer) dateSnapshot(ctx context.Context, snapshot schema.Timestamp) (t
 		return time.Time{}, clock.Err
 	}
 	now, err := time.Parse("2006-01-02 15:04:05Z07", string(clock.Rows[0][0]))
-	return time.UnixMilli(max(now.UnixMilli()+1, int64(snapshot>>schema.LogicalBits))).UTC(), err
+	at := time.UnixMilli(now.UnixMilli() + 1)
+	if stamped := time.UnixMilli(int64(snapshot >> schema.LogicalBits)); stamped.After(at) && stamped.Sub(at) < maxTimestampLead {
+		at = stamped
+	}
+	return at.UTC(), err
 }
 
 // attempt fills the manifest from one snapshot. With lock, DDL waits until its table has been read.
@@ -177,12 +183,8 @@ func (w *writer) attempt(ctx context.Context, lock bool) error {
 			return err
 		}
 	}
-	// IDs decide which backup is the latest. While the cluster's clock is ahead of the wall clock, only
-	// its logical part advances, so two snapshots can have the same millisecond.
-	if !at.After(w.previous) {
-		at = w.previous.Add(time.Millisecond).UTC()
-	}
-	m := &Manifest{ID: newID(at), Cluster: summary.Cluster, Time: at}
+	// IDs decide which backup is the latest, so they rise even if an earlier backup was dated by a wrong clock.
+	m := &Manifest{ID: newID(slices.MaxFunc([]time.Time{at, w.previous.Add(time.Millisecond)}, time.Time.Compare)), Cluster: summary.Cluster, Time: at}
 
 	for _, name := range summary.Tables {
 		m.Tables = append(m.Tables, Table{TableName: name})
@@ -258,7 +260,7 @@ func (w *writer) findStoredChunks(ctx context.Context, cluster string) error {
 				}
 			}
 			if m.Complete {
-				w.previous = m.Time
+				w.previous, _ = time.Parse(idTimeLayout, id[:len(idTimeLayout)]) // listIDs has checked it
 				break
 			}
 			w.partials = append(w.partials, id)

@@ -51,9 +51,11 @@ func Choose(ctx context.Context, p place.Place, s Selection) (Choice, error) {
 	seen := map[string]bool{}
 	for _, id := range slices.Backward(ids) {
 		m, err := readManifest(ctx, p, completeFolder, id)
-		switch {
+		switch isLater := !s.At.IsZero() && id[:len(idTimeLayout)] > s.At.UTC().Format(idTimeLayout); {
+		case isLater && (isUnusable(err) || err == nil && m.Time.After(s.At)):
+			continue // an ID is later than the time of its backup if the clock has been set back
 		case err == nil:
-		case choice.Manifest != nil && (errors.Is(err, errBadManifest) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, place.ErrArchived)):
+		case choice.Manifest != nil && isUnusable(err):
 			continue // an older backup that nobody can restore is no rival
 		default:
 			return Choice{}, err
@@ -77,10 +79,12 @@ func Choose(ctx context.Context, p place.Place, s Selection) (Choice, error) {
 
 func (s Selection) matchingIDs(ctx context.Context, p place.Place, folder string) ([]string, error) {
 	ids, err := listIDs(ctx, p, folder)
-	latest := s.At.UTC().Format(idTimeLayout)
-	return slices.DeleteFunc(ids, func(id string) bool {
-		return !strings.HasPrefix(id, s.ID) || !s.At.IsZero() && id[:len(idTimeLayout)] > latest
-	}), err
+	return slices.DeleteFunc(ids, func(id string) bool { return !strings.HasPrefix(id, s.ID) }), err
+}
+
+// isUnusable reports whether readManifest has failed because of that one manifest.
+func isUnusable(err error) bool {
+	return errors.Is(err, errBadManifest) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, place.ErrArchived)
 }
 
 func (s Selection) explainAbsence(ctx context.Context, p place.Place) error {

@@ -72,6 +72,12 @@ type pruner struct {
 	expired []manifestRef
 	// good has the backups that are known to be good, among them all that no other supersedes.
 	good []goodBackup
+	// newest has the first of those for each cluster, and nearest the oldest complete backup that stays so far.
+	newest, nearest map[string]*Manifest
+	// intact has the files whose checksums have been verified.
+	intact map[File]bool
+	// damage says why the first expired backup stays.
+	damage error
 	// unexamined has the IDs of the complete backups that stay and are not known to be good, newest
 	// first. Examining one plans its restore, so that waits until it could replace another.
 	unexamined map[clusterDay][]string
@@ -80,12 +86,12 @@ type pruner struct {
 // clusterDay identifies the backups that thinning reduces to one.
 type clusterDay struct{ cluster, day string }
 
-// dayOf returns the day of a backup in UTC, with which its ID begins.
-func dayOf(id string) string { return id[:len("20060102")] }
+// dayOf returns the day of a backup in UTC.
+func dayOf(m *Manifest) string { return m.Time.UTC().Format(time.DateOnly) }
 
 type goodBackup struct {
-	cluster, id string
-	skipped     []schema.TableID
+	cluster, id, day string
+	skipped          []schema.TableID
 }
 
 type manifestRef struct{ folder, id string }
@@ -100,7 +106,7 @@ func Prune(ctx context.Context, from place.Place, o PruneOptions) (Pruned, error
 	defer d.close()
 	p := &pruner{
 		PruneOptions: o, downloader: d, needed: map[string]bool{}, released: map[string]bool{}, kept: map[string]bool{},
-		unexamined: map[clusterDay][]string{},
+		unexamined: map[clusterDay][]string{}, newest: map[string]*Manifest{}, nearest: map[string]*Manifest{}, intact: map[File]bool{},
 	}
 	if err := p.plan(ctx); err != nil {
 		return Pruned{}, fmt.Errorf("nothing was pruned: %w", err)
@@ -110,7 +116,7 @@ func Prune(ctx context.Context, from place.Place, o PruneOptions) (Pruned, error
 	}
 	err = p.remove(ctx)
 	p.result.KeepsVersions = err == nil && p.result.Bytes > 0 && from.KeepsVersions(ctx)
-	return p.result, err
+	return p.result, cmp.Or(err, p.damage)
 }
 
 // unchangedPlace ignores all changes.
@@ -131,14 +137,15 @@ func (p *pruner) plan(ctx context.Context) error {
 		return err
 	}
 	return p.visit(ctx, func(folder string, m *Manifest) {
-		if p.hasExpired(ctx, folder, m) {
+		if p.hasExpired(ctx, folder, m) && (folder != completeFolder || p.isReplaced(ctx, m)) {
 			p.expire(folder, m)
 			return
 		}
 		p.keep(folder, m)
 		if folder == completeFolder {
 			p.result.Kept++
-			if key := (clusterDay{m.Cluster, dayOf(m.ID)}); p.isSuperseded(m, "") {
+			p.nearest[m.Cluster] = m
+			if key := (clusterDay{m.Cluster, dayOf(m)}); p.isSuperseded(m, "") {
 				p.unexamined[key] = append(p.unexamined[key], m.ID)
 			} else {
 				p.recordIfGood(ctx, m)
@@ -179,9 +186,39 @@ func (p *pruner) hasExpired(ctx context.Context, folder string, m *Manifest) boo
 	return m.Time.Before(p.Before) && p.isSuperseded(m, "") || m.Time.Before(p.ThinBefore) && p.isSupersededOnItsDay(ctx, m)
 }
 
+// isReplaced reports whether a later backup that stays has no damage that m lacks, so that m cannot be the last
+// undamaged one. Only the files that m does not share need to be read, and the next backup has the fewest of those.
+func (p *pruner) isReplaced(ctx context.Context, m *Manifest) bool {
+	shared := map[File]bool{}
+	for _, f := range m.files() {
+		shared[f] = true
+	}
+	candidates := []*Manifest{p.newest[m.Cluster]}
+	if next := p.nearest[m.Cluster]; next != nil && next != candidates[0] && len(next.skipped()) == 0 {
+		candidates = slices.Insert(candidates, 0, next)
+	}
+	var failure error
+	for _, later := range candidates {
+		files := slices.DeleteFunc(later.files(), func(f File) bool { return shared[f] || p.intact[f] })
+		if err := p.check(ctx, files, func(int64) {}); err != nil {
+			if _, gone := readManifest(ctx, p.place, completeFolder, later.ID); errors.Is(gone, fs.ErrNotExist) {
+				continue // another prune has removed it
+			}
+			failure = fmt.Errorf("backup %s stays, because the later backup %s cannot be read; take one with --full: %w", m.ID, later.ID, err)
+			continue
+		}
+		for _, f := range files {
+			p.intact[f] = true
+		}
+		return true
+	}
+	p.damage = cmp.Or(p.damage, failure)
+	return false
+}
+
 // isSupersededOnItsDay reports whether a later good backup of the same day can take the place of m.
 func (p *pruner) isSupersededOnItsDay(ctx context.Context, m *Manifest) bool {
-	key := clusterDay{m.Cluster, dayOf(m.ID)}
+	key := clusterDay{m.Cluster, dayOf(m)}
 	for !p.isSuperseded(m, key.day) {
 		ids := p.unexamined[key]
 		if len(ids) == 0 {
@@ -196,12 +233,12 @@ func (p *pruner) isSupersededOnItsDay(ctx context.Context, m *Manifest) bool {
 	return true
 }
 
-// isSuperseded reports whether a later good backup, whose ID has a prefix, can take the place of m.
-func (p *pruner) isSuperseded(m *Manifest, prefix string) bool {
+// isSuperseded reports whether a later good backup, of some day unless that is "", can take the place of m.
+func (p *pruner) isSuperseded(m *Manifest, day string) bool {
 	skipped := m.skipped()
 	hasRows := func(id schema.TableID) bool { return !slices.Contains(skipped, id) }
 	return slices.ContainsFunc(p.good, func(g goodBackup) bool {
-		return g.cluster == m.Cluster && g.id > m.ID && strings.HasPrefix(g.id, prefix) && !slices.ContainsFunc(g.skipped, hasRows)
+		return g.cluster == m.Cluster && g.id > m.ID && (day == "" || g.day == day) && !slices.ContainsFunc(g.skipped, hasRows)
 	})
 }
 
@@ -218,7 +255,8 @@ func (p *pruner) recordIfGood(ctx context.Context, m *Manifest) {
 	if p.copy(ctx, &catalog, m.Catalog, func(int64) {}) != nil || rehearse(m, catalog.data, func(string) {}) != nil {
 		return
 	}
-	p.good = append(p.good, goodBackup{m.Cluster, m.ID, m.skipped()})
+	p.good = append(p.good, goodBackup{m.Cluster, m.ID, dayOf(m), m.skipped()})
+	p.newest[m.Cluster] = cmp.Or(p.newest[m.Cluster], m)
 }
 
 func (p *pruner) keep(folder string, m *Manifest) {

@@ -123,6 +123,23 @@ func pruneBefore(n int) PruneOptions {
 	return PruneOptions{Before: onDay(n), Clock: func() time.Time { return onDay(n) }}
 }
 
+// A later backup whose rows have the right size and the wrong content replaces none.
+func TestPruneKeepsLastUndamaged(t *testing.T) {
+	b, p := newBackups(t), memory{files: &sync.Map{}}
+	b.write(p, "a", 1, "whole")
+	name := b.write(p, "a", 2, "rotten").Tables[0].files()[0].name()
+	data, err := p.Get(t.Context(), name, 0)
+	require.NoError(t, err)
+	data[len(data)-1]++
+	pruned, err := Prune(t.Context(), p, pruneBefore(20))
+	require.ErrorContains(t, err, "cannot be read")
+	require.Empty(t, pruned.Removed)
+	b.write(p, "a", 3, "new")
+	pruned, err = Prune(t.Context(), p, pruneBefore(20))
+	require.NoError(t, err)
+	require.Len(t, pruned.Removed, 2)
+}
+
 // TestPruneChooses prunes a place with backups of two clusters, some of which cannot replace others.
 func TestPruneChooses(t *testing.T) {
 	b, p := newBackups(t), memory{files: &sync.Map{}}

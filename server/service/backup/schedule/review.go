@@ -37,7 +37,7 @@ func (s *Service) Review(settings Settings) (meaning string, warnings []string) 
 	every, keep := Spell(settings.Every), Spell(settings.Keep)
 	const units = "; a number without a unit means seconds, and m means minutes"
 	if seconds(settings.Keep) < ShortKeep.Seconds() {
-		warnings = append(warnings, "keep is only "+keep+", which leaves little time to notice a loss"+units)
+		warnings = append(warnings, "keep is only "+keep+", which leaves little time to notice a loss")
 	}
 	if seconds(settings.Every) < time.Minute.Seconds() {
 		warnings = append(warnings, "schedule_interval is only "+every+units)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"github.com/dejaq/fasti/meta/etcd"
@@ -48,6 +49,8 @@ type Service struct {
 	zones *value.Zones
 	// current is the run that was started last, or nil.
 	current *run
+	// hasSet says that Set has been called.
+	hasSet atomic.Bool
 }
 
 // run is one backup and the prune that follows it.
@@ -181,7 +184,7 @@ func (s *Service) work(ctx context.Context, r *run) (o Outcome, err error) {
 		return o, errors.New("the backup was interrupted twice by a restart or a change of the manager")
 	}
 	if r.due.Cluster != s.opts.Cluster {
-		return o, errors.New("the schedule is that of the cluster from which this one was recovered; call fasti.schedule_backups again")
+		return o, errors.New("the schedule is that of the cluster from which this one was recovered or copied; call fasti.schedule_backups again")
 	}
 	if o.Backup, err = s.opts.Worker.BackUp(ctx, r.due.Place); err != nil {
 		return o, err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/dejaq/fasti/meta/etcd"
@@ -86,6 +87,7 @@ func (s *Service) Set(ctx context.Context, settings Settings) error {
 	if err := s.opts.Worker.Check(ctx, settings.Place); err != nil {
 		return err
 	}
+	s.hasSet.Store(true)
 	return s.update(ctx, false, func(stored *Schedule) error {
 		if stored.Place != settings.Place || stored.Cluster != s.opts.Cluster {
 			*stored = Schedule{Cluster: s.opts.Cluster, Status: jobs.Status{First: s.opts.Clock().UnixMicro()}}
@@ -93,6 +95,22 @@ func (s *Service) Set(ctx context.Context, settings Settings) error {
 		stored.Settings = settings
 		return nil
 	})
+}
+
+// Disown makes the runs of the schedule fail until it is set again, because it belongs to another copy of the
+// cluster. It spares a schedule that this Service has set.
+func (s *Service) Disown(ctx context.Context) error {
+	err := s.update(ctx, false, func(stored *Schedule) error {
+		if stored.Place == "" || s.hasSet.Load() {
+			return errReplaced
+		}
+		stored.Cluster = ""
+		return nil
+	})
+	if errors.Is(err, errReplaced) {
+		return nil
+	}
+	return err
 }
 
 // Remove deletes the schedule, if there is one. The manager then cancels a running backup.

@@ -136,6 +136,9 @@ func (s *Session) takeBackupSnapshot(ctx context.Context, lock, isImported bool)
 	if snapshot.Frozen, err = s.Engine.Rollups.Frozen(ctx, t, view); err != nil {
 		return nil, err
 	}
+	if snapshot.Created, err = s.Engine.Cluster.AllCreationTimes(ctx, view.All().Tables()); err != nil {
+		return nil, err
+	}
 	s.BackupState().Snapshot = snapshot
 	summary, err := snapshot.Summarize(func(id schema.ObjectID) (int64, bool, error) {
 		defer s.VisitDatabase(view.ObjectByID(id).Database)()

@@ -194,7 +194,7 @@ func (s *Session) loadRestored(ctx context.Context, id schema.TableID, jobs int,
 	reader.AllowLines(backup.MaxLineBytes)
 	reader.LimitBatches(vector.MaxRows, lookaheadBytes) // a batch must fit into one transaction
 	rows := newLookahead(table, reader)
-	return t.Restore(ctx, backup.WithoutLateIndexes(table), jobs, func() (*vector.Batch, error) {
+	loaded, err := t.Restore(ctx, backup.WithoutLateIndexes(table), jobs, func() (*vector.Batch, error) {
 		if err := q.Check(); err != nil {
 			return nil, err
 		}
@@ -207,6 +207,10 @@ func (s *Session) loadRestored(ctx context.Context, id schema.TableID, jobs int,
 		}
 		return deriver.Derive(q, b)
 	})
+	if err != nil {
+		return loaded, err
+	}
+	return loaded, s.Engine.Cluster.InheritCreation(ctx, table, table, part.Created[id])
 }
 
 // lookaheadRows and lookaheadBytes bound the rows that a lookahead holds.

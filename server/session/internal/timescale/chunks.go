@@ -1,6 +1,7 @@
 package timescale
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -106,7 +107,10 @@ func checkMayDropChunks(r Session, t *schema.Table) error {
 		return sqlerr.NotSupported("drop_chunks of a table with the unique index \"%s\"", name).
 			WithHint("Add column \"%s\" to the index.", t.Columns[t.Time].Name)
 	}
-	return nil
+	if t.Retention != 0 || ddl.HasTimeFunction(t) { // the column is settled
+		return r.Engine.CheckClock(r.Engine.Clock())
+	}
+	return cmp.Or(ddl.CheckTimeChosen(t, "drop_chunks"), r.Engine.CheckClock(r.Engine.Clock()))
 }
 
 // selectChunks returns the starts of the slices that a call of show_chunks or drop_chunks selects, in
