@@ -21,7 +21,8 @@
 // dies in between, the broker disconnects all listeners. This also makes it safe to publish again
 // over a new link after an unknown outcome: no listener that got the first copy is left.
 //
-// A listener stays in the first and the last case if all its channels catch up (Hub.KeepListeners).
+// A listener stays in the first and the last case if all its channels catch up (Hub.KeepListeners),
+// and it has heard no session on them.
 // The hub repeats LISTEN for it, and disconnects it only if there is no link for retryFor.
 //
 // A new broker knows only the declarations of the hubs that have attached to it. It therefore does
@@ -35,6 +36,6 @@
 // # Why nothing is stored
 //
 // Users' traffic could fill etcd, and a replicated table would add a second group to every commit
-// that notifies. Because notifications are published after the commit, those of overlapping commits
-// need not be in commit order.
+// that notifies. Notifications are published after the commit, in the order in which the commits of
+// their node began (order.go). Those of overlapping commits on different nodes can come in any order.
 package notify

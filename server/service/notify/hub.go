@@ -42,6 +42,7 @@ type Hub struct {
 	work chan struct{}
 	// subscribing keeps the requests to listen and to unlisten in order. It is taken before mu.
 	subscribing sync.Mutex
+	turns       turns
 
 	mu sync.Mutex
 	// uplink is nil while the hub is not attached. attached is closed when it is set.

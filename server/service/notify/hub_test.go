@@ -305,3 +305,40 @@ func TestKeptListeners(t *testing.T) {
 		require.True(t, kept.disconnected.Load())
 	})
 }
+
+// A commit that has released its locks, and is slow to return, is still heard before a later one. A commit that
+// fails or takes long holds nobody up for ever.
+func TestCommitsAreHeardInOrder(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *testCluster) {
+		listener := c.session(1, "a")
+		commitSlowly := func(payload string, d time.Duration, failure error) {
+			s := c.session(2)
+			require.NoError(t, s.Notify("a", payload))
+			go func() {
+				_ = s.Commit(t.Context(), func() (bool, error) { time.Sleep(d); return false, failure })
+			}()
+			synctest.Wait()
+		}
+		commitSlowly("large", time.Minute, nil)
+		commitSlowly("first", turnPatience/2, nil)
+		commitSlowly("failed", turnPatience/4, errors.New("conflict"))
+		c.session(2).send("a", "second")
+		settle()
+		require.Equal(t, []string{"first", "second"}, listener.payloads())
+		time.Sleep(time.Minute)
+		require.Equal(t, []string{"large"}, listener.payloads())
+	})
+}
+
+// Nothing repeats a session's notification, so a listener that has heard one cannot catch up.
+func TestListenerOfSessionsIsNotKept(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *testCluster) {
+		c.hubs[2].KeepListeners(func(string) bool { return true })
+		listener := c.session(2, "due")
+		c.session(1).send("due", "own")
+		settle()
+		c.elect(3)
+		settle()
+		require.True(t, listener.disconnected.Load())
+	})
+}

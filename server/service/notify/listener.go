@@ -35,12 +35,14 @@ type Client struct {
 
 // listener is the subscription of one session. The hub's lock guards its fields.
 type listener struct {
-	hub      *Hub
-	client   Client
-	channels map[string]struct{}
-	queue    []*batch
-	backlog  int    // the bytes of the batches in queue
-	newest   uint64 // the number of the last batch that was queued
+	// hearsSessions says that a session has notified one of its channels. Nothing would repeat such a notification.
+	hearsSessions bool
+	hub           *Hub
+	client        Client
+	channels      map[string]struct{}
+	queue         []*batch
+	backlog       int    // the bytes of the batches in queue
+	newest        uint64 // the number of the last batch that was queued
 	// active is set once a LISTEN has succeeded. Before that, the session cannot miss anything.
 	active       bool
 	disconnected bool
@@ -200,11 +202,11 @@ func (l *listener) disconnect(reason string) {
 // the hub repeats LISTEN.
 func (h *Hub) interrupt(reason string) {
 	for channel, listeners := range h.listeners {
-		if h.catchesUp != nil && h.catchesUp(channel) {
-			continue
-		}
+		catchesUp := h.catchesUp != nil && h.catchesUp(channel)
 		for l := range listeners {
-			l.disconnect(reason)
+			if !catchesUp || l.hearsSessions {
+				l.disconnect(reason)
+			}
 		}
 	}
 	if h.resubscribe = len(h.listeners) > 0; h.resubscribe {
@@ -225,13 +227,19 @@ func (h *Hub) disconnectAll(reason string) {
 func (h *Hub) enqueue(m message) {
 	b := &batch{notifications: m.notifications, bytes: m.size()}
 	h.batches++
-	seen := map[string]bool{}
+	type source struct {
+		channel   string
+		isSession bool
+	}
+	seen := map[source]bool{}
 	for _, n := range b.notifications {
-		if seen[n.Channel] {
+		from := source{n.Channel, n.PID != 0}
+		if seen[from] {
 			continue
 		}
-		seen[n.Channel] = true
+		seen[from] = true
 		for l := range h.listeners[n.Channel] {
+			l.hearsSessions = l.hearsSessions || from.isSession
 			if l.newest == h.batches {
 				continue
 			}

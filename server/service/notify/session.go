@@ -191,7 +191,12 @@ func (s *Session) Commit(ctx context.Context, commit func() (ambiguous bool, err
 	}
 	err := s.prepare(ctx, requested, len(notifications) > 0)
 	ambiguous := false
+	var place *turn
 	if err == nil {
+		if len(notifications) > 0 {
+			place = s.hub.turns.take()
+			defer s.hub.turns.giveUp(place) // which does nothing once it is sent
+		}
 		ambiguous, err = commit()
 	}
 	if err == nil {
@@ -203,7 +208,9 @@ func (s *Session) Commit(ctx context.Context, commit func() (ambiguous bool, err
 	switch {
 	case len(notifications) == 0:
 	case err == nil:
-		_ = s.hub.publish(s.epoch, notifications) // it reports a loss itself
+		s.hub.turns.send(place, notifications, func(all []Notification) {
+			_ = s.hub.publish(s.epoch, all) // it reports a loss itself
+		})
 	case ambiguous:
 		s.hub.reportLoss()
 	}
