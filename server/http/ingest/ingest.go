@@ -67,6 +67,7 @@ type Handler struct {
 	opts Options
 	// sessions holds one element for each request that is being decoded or written.
 	sessions chan struct{}
+	writers  *load.Writers
 	// memory is the number of bytes that all requests have reserved.
 	memory atomic.Int64
 	// queries and queryMemory are the same for read requests, which must not crowd out writes.
@@ -87,7 +88,7 @@ type Handler struct {
 // New returns a Handler and registers its metrics.
 func New(o Options) *Handler {
 	h := &Handler{
-		opts: o, sessions: make(chan struct{}, maxSessions), queries: make(chan struct{}, maxQueries),
+		opts: o, writers: load.NewWriters(o.MaxMemory), sessions: make(chan struct{}, maxSessions), queries: make(chan struct{}, maxQueries),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "fasti_ingest_requests_total", Help: "Write requests on the HTTP port, by status code.",
 		}, []string{"code"}),
@@ -268,9 +269,9 @@ func (h *Handler) store(ctx context.Context, a attempt, namespace string, r *htt
 	if !utf8.ValidString(name+policy) || strings.ContainsRune(name+policy, 0) || len(name+policy) > 512 {
 		return load.Result{}, refuse(http.StatusBadRequest, "invalid name of a database or a retention policy")
 	}
-	write := load.Write
+	write := h.writers.Write
 	if isAtomic {
-		write = load.WriteAll
+		write = h.writers.WriteAll
 	}
 	result, err := write(ctx, a.db, a.login, load.Namespace{Name: namespace, Origin: name, Policy: policy, MustExist: h.opts.Strict}, batch)
 	if errors.Is(err, load.ErrUnknownNamespace) {

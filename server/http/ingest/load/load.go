@@ -66,6 +66,7 @@ var errTableChanged = errors.New("a table was changed concurrently")
 
 // loader writes one batch.
 type loader struct {
+	writers   *Writers
 	db        Database
 	session   *session.Direct
 	batch     *point.Batch
@@ -92,17 +93,17 @@ type loader struct {
 //
 // Points that cannot be stored are added to the rejections of the batch. After an error, any part of
 // the batch may be stored. An error of the SQL session, such as a refused login, is a *sqlerr.Error.
-func Write(ctx context.Context, db Database, login store.Login, namespace Namespace, batch *point.Batch) (Result, error) {
-	return (&loader{db: db, login: login, batch: batch}).run(ctx, namespace)
+func (w *Writers) Write(ctx context.Context, db Database, login store.Login, namespace Namespace, batch *point.Batch) (Result, error) {
+	return (&loader{writers: w, db: db, login: login, batch: batch}).run(ctx, namespace)
 }
 
 // WriteAll is Write in one transaction, which stores nothing if any point is rejected. It may still
 // create tables and columns.
-func WriteAll(ctx context.Context, db Database, login store.Login, namespace Namespace, batch *point.Batch) (Result, error) {
+func (w *Writers) WriteAll(ctx context.Context, db Database, login store.Login, namespace Namespace, batch *point.Batch) (Result, error) {
 	if batch.Rejected > 0 {
 		return Result{}, nil
 	}
-	return (&loader{db: db, login: login, batch: batch, isAtomic: true}).run(ctx, namespace)
+	return (&loader{writers: w, db: db, login: login, batch: batch, isAtomic: true}).run(ctx, namespace)
 }
 
 func (l *loader) run(ctx context.Context, namespace Namespace) (Result, error) {

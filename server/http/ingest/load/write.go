@@ -83,6 +83,11 @@ func (l *loader) writeTransactions(ctx context.Context, transactions [][]rowRang
 	if l.isAtomic {
 		transactions = [][]rowRange{slices.Concat(transactions...)}
 	}
+	release, ok := l.writers.admit(ctx, transactions, true)
+	if !ok {
+		return context.Cause(ctx)
+	}
+	defer release()
 	var next atomic.Int64
 	work := func(ctx context.Context, s *session.Direct) error {
 		w := &writer{loader: l, session: s}
@@ -96,7 +101,12 @@ func (l *loader) writeTransactions(ctx context.Context, transactions [][]rowRang
 	}
 	var group errgroup.Group
 	for range min(len(transactions), maxWriters) - 1 {
+		release, ok := l.writers.admit(ctx, transactions, false)
+		if !ok {
+			break
+		}
 		group.Go(func() error {
+			defer release()
 			// If the role or the node has no connection to spare, the first session does the work.
 			hasSession := false
 			err := l.db.RunDirect(ctx, l.startup(), func(ctx context.Context, s *session.Direct) error {
