@@ -100,6 +100,8 @@ type builder struct {
 	checks write.CheckQueries
 	// chunk is what a physical.Chunk stands for, in the body of a Chunked.
 	chunk *chunk.Source
+	// test is that body's subqueryTest, or nil.
+	test *subqueryTest
 	// fetch is the Fetch that was built last.
 	fetch *write.Fetch
 	// pace is set while the builder makes the scan that a Choose starts early.
@@ -206,6 +208,9 @@ func (b *builder) operator(n physical.Node) (op.Operator, error) {
 	case *physical.Append:
 		if n.Pruning != nil {
 			return &prunedAppend{Operator: values.NewAppend(nil), builder: b, node: n}, nil
+		}
+		if s, err := newSwitches(n); s != nil && b.missing == nil || err != nil {
+			return &prunedAppend{Operator: values.NewAppend(nil), builder: b, node: n, switches: s}, err
 		}
 		all, err := b.all(b.missing.prune(n.All))
 		if err != nil {
@@ -434,7 +439,10 @@ func (b *builder) join(n *physical.Join) (op.Operator, error) {
 		return b.mergeJoin(n)
 	}
 	build, shared := b.builds[n]
-	if !shared {
+	isTest := b.test != nil && b.test.node == n
+	if isTest && b.test.isRead() {
+		build = b.test.build
+	} else if !shared {
 		right, err := b.right(n)
 		if err != nil {
 			return nil, err
@@ -451,6 +459,10 @@ func (b *builder) join(n *physical.Join) (op.Operator, error) {
 	j, err := join.New(b.paced(n, left), build, !shared, n)
 	if err == nil && b.awaitsLeftRow(n) {
 		j.AwaitLeftRow()
+	}
+	if err == nil && isTest {
+		b.test.build = build
+		j.KeepBuild()
 	}
 	return made(j, err)
 }
@@ -533,8 +545,9 @@ func (b *builder) chunked(n *physical.Chunked) (op.Operator, error) {
 		env = new(*env)
 		env.Virtual = env.Virtual.Once()
 	}
+	test := subqueryTestOf(n.Body)
 	c, err := chunk.New(in, inputTypes(n), n, func(source *chunk.Source) (op.Operator, error) {
-		body := &builder{env: env, serial: b.serial, work: b.work, ctes: b.ctes, chunk: source}
+		body := &builder{env: env, serial: b.serial, work: b.work, ctes: b.ctes, chunk: source, test: test}
 		return body.build(n.Body)
 	})
 	if err != nil {
@@ -542,6 +555,9 @@ func (b *builder) chunked(n *physical.Chunked) (op.Operator, error) {
 	}
 	if readsVirtual {
 		c.ForbidReuse()
+	}
+	if test != nil {
+		c.Share(test)
 	}
 	if b.env.analysis.ForbidsReadAhead(n.Input) {
 		c.ReadNoRowAhead()

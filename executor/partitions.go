@@ -10,24 +10,24 @@ import (
 	"github.com/dejaq/fasti/planner/physical"
 )
 
-// prunedAppend reads the partitions that match the parameters of one run. It builds their operators
-// only when it is opened, so the other partitions cost nothing.
+// prunedAppend reads the partitions, or other branches, that match the parameters of one run. It builds their
+// operators only when it is opened, so the others cost nothing.
 type prunedAppend struct {
 	op.Operator
 	builder *builder
 	node    *physical.Append
+	// switches is nil if the node has a Pruning.
+	switches *switches
 	// chosen are the partitions of Operator.
 	chosen []physical.Node
 }
 
 // Open chooses the partitions.
 func (p *prunedAppend) Open(q *op.Context) error {
-	var chosen []physical.Node
-	p.node.Pruning.EachMatch(new(scan.NewEvaluator(q)), func(leaf *physical.PartitionTree) {
-		if leaf.Leaf != partition.None {
-			chosen = append(chosen, p.node.All[leaf.Leaf])
-		}
-	})
+	chosen, err := p.choose(q)
+	if err != nil {
+		return err
+	}
 	if p.chosen != nil && slices.Equal(chosen, p.chosen) && op.CanReuse(p.Operator) {
 		return p.Operator.Open(q)
 	}
@@ -41,6 +41,18 @@ func (p *prunedAppend) Open(q *op.Context) error {
 	}
 	p.Operator, p.chosen = all, chosen
 	return all.Open(q)
+}
+
+func (p *prunedAppend) choose(q *op.Context) (chosen []physical.Node, _ error) {
+	if p.switches != nil {
+		return p.switches.branchesOn(q)
+	}
+	p.node.Pruning.EachMatch(new(scan.NewEvaluator(q)), func(leaf *physical.PartitionTree) {
+		if leaf.Leaf != partition.None {
+			chosen = append(chosen, p.node.All[leaf.Leaf])
+		}
+	})
+	return chosen, nil
 }
 
 // Reusable reports whether the operators of the last run are. A run that needs other partitions builds its own.

@@ -1,7 +1,10 @@
 package executor
 
 import (
+	"slices"
+
 	"github.com/dejaq/fasti/executor/base/op"
+	"github.com/dejaq/fasti/executor/operator/join"
 	"github.com/dejaq/fasti/executor/operator/values"
 	"github.com/dejaq/fasti/planner/logical"
 	"github.com/dejaq/fasti/planner/physical"
@@ -11,6 +14,43 @@ import (
 
 // An Apply runs its right side for each left row. Over a small table in memory, building the operators
 // costs more than running them, so the builder keeps them from one row to the next.
+
+// subqueryTest is NOT IN, or another test without a key to look up, in the body of a Chunked. Its subquery is
+// the same for all chunks, so they share one hash table. It implements chunk.Test.
+type subqueryTest struct {
+	node  *physical.Join
+	build *join.Build // nil before the first chunk
+}
+
+// subqueryTestOf returns the test of a body, or nil.
+func subqueryTestOf(body physical.Node) *subqueryTest {
+	switch n := body.(type) {
+	case *physical.Sort, *physical.Project:
+		return subqueryTestOf(n.Inputs()[0])
+	case *physical.Join:
+		isTest := n.Kind == physical.AntiNull || n.Kind >= physical.Semi && len(n.LeftKeys) == 0
+		if isTest && n.Feed == nil && n.Only == physical.AllRows && !readsChunk(n.Right) {
+			return &subqueryTest{node: n}
+		}
+	}
+	return nil
+}
+
+func readsChunk(n physical.Node) bool {
+	_, isChunk := n.(*physical.Chunk)
+	return isChunk || slices.ContainsFunc(n.Inputs(), readsChunk)
+}
+
+func (t *subqueryTest) isRead() bool { return t.build != nil && t.build.IsInMemory() }
+
+func (t *subqueryTest) ExcludesAll() bool { return t.isRead() && t.build.ExcludesAll() }
+
+func (t *subqueryTest) Close() error {
+	if !t.isRead() {
+		return nil
+	}
+	return t.build.Close()
+}
 
 // keep remembers the operator of n if the next run of an Apply's right side may use it again.
 func (b *builder) keep(n physical.Node, o op.Operator) {

@@ -46,9 +46,10 @@ func TestLeasesBesideSubqueries(t *testing.T) {
 		b.check(`WITH m AS (SELECT * FROM marks WHERE reader = 'twice' FOR UPDATE) SELECT count(*) FROM events
 			WHERE ` + gate + " AND (txn < (SELECT txn FROM m) OR txn < 9 AND n = (SELECT n FROM m))")
 	}
-	// Nor does it run if the table is empty, or no row passes the other conditions.
-	b.both("CREATE TABLE no_events (LIKE events INCLUDING ALL); SET enable_bitmapscan = off; SET enable_indexscan = off; SET enable_indexonlyscan = off")
-	for _, rows := range []string{"no_events WHERE", "events WHERE n < 0 AND"} {
+	// Unless it bounds an index, it does not run if the table is empty, or no row passes the other conditions.
+	b.both("CREATE TABLE no_events (LIKE events); CREATE TABLE unindexed AS TABLE events")
+	b.both("SET enable_bitmapscan = off; SET enable_indexscan = off; SET enable_indexonlyscan = off")
+	for _, rows := range []string{"no_events WHERE", "unindexed WHERE n < 0 AND"} {
 		for _, cond := range []string{
 			"(txn = (SELECT txn FROM m) AND n > (SELECT n FROM m) OR txn > (SELECT txn FROM m))", "txn IN ((SELECT txn FROM m), (SELECT n FROM m))",
 		} {

@@ -96,33 +96,64 @@ func countCalls(e expr.Expr) (calls int) {
 	return calls
 }
 
-// repeats reports whether a only takes a value from the single row of a WITH query that an earlier subquery has read
-// without a guard. It then has nothing left to do or to fail at, and a scan can use its value as a bound.
+// repeats reports whether a only takes a value from the single row that an earlier subquery has read without a guard.
+// It then has nothing left to do or to fail at, and a scan can use its value as a bound.
 func (a attachment) repeats(earlier []attachment) bool {
-	id := singleRowOfQuery(a.node)
-	return id != 0 && slices.ContainsFunc(earlier, func(e attachment) bool {
-		return len(e.guards) == 0 && singleRowOfQuery(e.node) == id
+	source := sourceOfValue(a.node)
+	return source != nil && slices.ContainsFunc(earlier, func(e attachment) bool {
+		return len(e.guards) == 0 && hasSameRows(sourceOfValue(e.node), source)
 	})
 }
 
-// singleRowOfQuery returns the ID of the WITH query if n is a scalar subquery that only selects one of its columns, or else 0.
-func singleRowOfQuery(n logical.Node) int {
+// sourceOfValue returns what n reads if it is a scalar subquery that only selects a column of that, or else nil.
+func sourceOfValue(n logical.Node) logical.Node {
 	single, ok := n.(*logical.SingleRow)
 	if !ok || len(logical.Free(n)) > 0 {
-		return 0
+		return nil
 	}
 	for n = single.Input; ; n = n.Inputs()[0] {
-		switch n := n.(type) {
-		case *logical.CTEScan:
-			return n.ID
-		case *logical.Project:
-			if slices.ContainsFunc(n.Exprs, func(e expr.Expr) bool { return !expr.IsTotal(e) || expr.VolatilityOf(e) == function.Volatile }) {
-				return 0
-			}
-		default:
-			return 0
+		p, ok := n.(*logical.Project)
+		if !ok {
+			return n
+		}
+		if slices.ContainsFunc(p.Exprs, func(e expr.Expr) bool { return !expr.IsTotal(e) || expr.VolatilityOf(e) == function.Volatile }) {
+			return nil
 		}
 	}
+}
+
+// hasSameRows reports whether a and b read the same WITH query or stored table, under the same conditions.
+func hasSameRows(a, b logical.Node) bool {
+	switch a := a.(type) {
+	case *logical.CTEScan:
+		b, ok := b.(*logical.CTEScan)
+		return ok && a.ID == b.ID
+	case *logical.Scan:
+		b, ok := b.(*logical.Scan)
+		isPlain := func(s *logical.Scan) bool { return !s.Virtual && s.Sample == nil && len(s.Filter) == 0 }
+		return ok && a.Table == b.Table && isPlain(a) && isPlain(b) && slices.Equal(a.Ordinals, b.Ordinals)
+	case *logical.Filter:
+		b, ok := b.(*logical.Filter)
+		if !ok || !hasSameRows(a.Input, b.Input) {
+			return false
+		}
+		ours, theirs := a.Input.Cols(), b.Input.Cols()
+		return len(ours) == len(theirs) && slices.EqualFunc(a.Conds, b.Conds, func(x, y expr.Expr) bool {
+			return expr.VolatilityOf(x) != function.Volatile && expr.Equal(byPosition(x, ours), byPosition(y, theirs))
+		})
+	}
+	return false
+}
+
+// byPosition returns e with the positions of some columns in place of their IDs.
+func byPosition(e expr.Expr, cols []logical.Col) expr.Expr {
+	return expr.Rewrite(e, func(x expr.Expr) expr.Expr {
+		if c, ok := x.(expr.Column); ok {
+			c.Index = slices.IndexFunc(cols, func(col logical.Col) bool { return col.ID == c.Index })
+			return c
+		}
+		return x
+	})
 }
 
 // pinVolatile returns a column with the value of x, if x is volatile and decides whether a subquery

@@ -470,8 +470,8 @@ func (b *Binder) existsValue(e *ast.Exists, sc *scope) (expr.Expr, error) {
 // up; where x is not among them the answer is unknown if there is a NULL on
 // either side of a comparison, which two counts over all values tell.
 func (b *Binder) inValue(e *ast.In, sc *scope) (expr.Expr, error) {
-	if _, ok := e.X.(*ast.Row); ok {
-		return b.anyValue(e.X, "=", false, e.Not, e.Query, sc, e.Pos)
+	if row, ok := e.X.(*ast.Row); ok {
+		return b.rowInValue(e, row, sc)
 	}
 	x, err := b.bind(e.X, sc)
 	if err != nil {

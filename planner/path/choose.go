@@ -320,6 +320,8 @@ func (c *chooser) sort(n *logical.Sort, above goal) plan {
 		s := *n
 		s.Input, s.Presorted, s.Slices = p.node, p.keys, p.slices
 		p.node = &s
+	} else {
+		p = c.givingWay(p, n, g)
 	}
 	p.keys, p.slices = shared, false
 	return p

@@ -35,7 +35,7 @@ func (c *chooser) firstRow(n logical.Node) plan {
 }
 
 // testInChunks plans NOT IN, or another test without keys, for the first rows in an order. Like a lookup join, it tests growing
-// chunks of the left side. But it reads the whole subquery for each, so it pays only if that is small.
+// chunks of the left side. But it reads the whole subquery, so it pays only if that is small.
 func (c *chooser) testInChunks(n *logical.Join, above goal) (_ plan, ok bool) {
 	hasKeys := n.Kind != physical.AntiNull && len(split(n).LeftKeys) > 0
 	if !n.Filters() || hasKeys || !above.isLimited() || len(above.keys) == 0 || !(sides{n.Kind, n.Left, n.Right, n.On}).suitsChunks(above) || !c.mayTry() {
@@ -56,4 +56,41 @@ func (c *chooser) testInChunks(n *logical.Join, above goal) (_ plan, ok bool) {
 	p := combined(&logical.Chunked{Input: left.node, Body: body, Rows: few(g.rows)}, chunkCost, left, right)
 	p.keys = left.keys
 	return p, true
+}
+
+// givingWay guards the plan walk of a sort's input against the case that few rows pass its test in chunks, as when all
+// queues are paused. Fetching rows in the order of an index then costs many times more than a scan. So once the walk
+// has cost about as much as the scan and the sort would, they take over.
+func (c *chooser) givingWay(walk plan, n *logical.Sort, g goal) plan {
+	scan := scanBelowTest(walk.node)
+	// A lease fetches only the rows that it locks, and needs a plain plan for that.
+	if scan == nil || scan.Path.Order.By != physical.IndexOrder || g.isLocking || len(walk.feeds) > 0 || !isRepeatable(n) || !c.mayTry() {
+		return walk
+	}
+	all, late := c.whole(n.Input), *n
+	if len(all.feeds) > 0 {
+		return walk
+	}
+	late.Input = all.node
+	// The scan has its margin, and the doubling batches of the walk may run up to twice as far.
+	const maxWalked = 1 << 30
+	most := powerOfTwo(max(all.cost/(entryCost+fetchCost)/(2*margin), minCounted, 4*float64(scan.Path.Order.Wanted)), maxWalked)
+	walk.node = &logical.Choose{Branches: []logical.Node{&late, walk.node}, Most: most, Otherwise: 1, Order: n.Keys}
+	return walk
+}
+
+// scanBelowTest returns the scan that a result of testInChunks reads directly, or nil for another plan.
+func scanBelowTest(n logical.Node) *logical.Scan {
+	switch n := n.(type) {
+	case *logical.Project:
+		return scanBelowTest(n.Input)
+	case *logical.Chunked:
+		if body, ok := n.Body.(*logical.Sort); ok {
+			if test, ok := body.Input.(*logical.Join); ok && test.Filters() && test.Feed == nil {
+				scan, _ := n.Input.(*logical.Scan)
+				return scan
+			}
+		}
+	}
+	return nil
 }

@@ -21,23 +21,19 @@ func (c *chooser) withValue(n *logical.Join, g goal) plan {
 	n = c.joinValuesFirst(n)
 	g = g.withKeys(keysOver(g.keys, logical.Columns(n.Left)))
 	hasOr := slices.ContainsFunc(n.On, func(cond expr.Expr) bool { _, is := cond.(expr.Or); return is })
-	// A single value in a plain comparison comes before the scan in PostgreSQL too, as the key of an index.
+	// A value that bounds an index comes before the scan in PostgreSQL too, even if its subquery locks rows. But a
+	// disjunction is no reason to run such a subquery before conditions with side effects.
 	hasList := slices.ContainsFunc(n.On, func(cond expr.Expr) bool { _, is := cond.(expr.In); return is })
-	awaitsRow := (hasOr || hasList || n != alone) && !isRepeatable(n.Right) && c.mayRunFirst(n.Right)
-	if awaitsRow && !isRepeatable(n.Left) {
-		return c.feedingValue(alone, g, neverFirst)
-	}
-	when := firstAlways
-	if awaitsRow {
-		when = firstIfNeeded
+	if (hasOr || hasList || n != alone) && !isRepeatable(n.Right) && c.mayRunFirst(n.Right) && !isRepeatable(n.Left) {
+		return c.feedingValue(alone, g, nil)
 	}
 	// Only a scan that has a disjunction in its filter can use a key or a time bound for each arm.
 	if c.isComparingValues || !hasOr || !c.mayTry() {
-		return c.feedingValue(n, g, when)
+		return c.feedingValue(n, g, n.On)
 	}
 	c.isComparingValues = true
-	fed := c.feedingValue(n, g, when)
-	p, ok := c.bindingValue(n, g, when)
+	fed := c.feedingValue(n, g, n.On)
+	p, ok := c.bindingValue(n, g)
 	c.isComparingValues = false
 	isNarrower := fed.rows.Likely == 0 && (p.rows.Likely > 0 || p.rows.IsDoubtful() && !fed.rows.IsDoubtful())
 	if ok && (c.total(p, n, g) < c.total(fed, n, g)/2 || isNarrower && p.keys >= fed.keys) {
@@ -46,50 +42,9 @@ func (c *chooser) withValue(n *logical.Join, g goal) plan {
 	return fed
 }
 
-// valueOrder says when a scalar subquery may run before the rows that need its value are read.
-type valueOrder uint8
-
-const (
-	firstAlways valueOrder = iota
-	// firstIfNeeded is for a subquery that locks or changes rows. It must not run unless some row passes the other conditions.
-	firstIfNeeded
-	neverFirst
-)
-
-// leadingValue plans the subquery of n for running before the left side.
-func (c *chooser) leadingValue(n *logical.Join, when valueOrder) plan {
-	value := c.whole(n.Right)
-	if when != firstIfNeeded {
-		return value
-	}
-	anyRow := c.anyRow(n.Left)
-	return combined(&logical.Join{Kind: physical.Semi, Left: value.node, Right: anyRow.node}, 0, value, anyRow)
-}
-
-// anyRow is firstRow for a caller that runs often. A scan of a whole table would read a batch, so it follows the primary key.
-func (c *chooser) anyRow(n logical.Node) plan {
-	scan, ok := n.(*logical.Scan)
-	if !ok || len(scan.Filter) > 0 || len(scan.Table.Key) == 0 {
-		return c.firstRow(n)
-	}
-	i := slices.Index(scan.Ordinals, scan.Table.Key[0])
-	if i < 0 {
-		return c.firstRow(n)
-	}
-	p := c.plan(n, goal{keys: []physical.SortKey{{Expr: scan.Out[i].Ref()}}, rows: 1})
-	if p.slices { // a LIMIT does not keep the windows of a scan apart
-		return c.firstRow(n)
-	}
-	p.node = &logical.Limit{Input: p.node, Count: integer(1)}
-	return p
-}
-
 // feedingValue is withValue by a hash join with a Feed, whose left side can run in parallel with the operators above.
-func (c *chooser) feedingValue(n *logical.Join, g goal, when valueOrder) plan {
-	on := n.On
-	if when == neverFirst {
-		on = nil
-	}
+// on has the conditions that may bound its scans. If none does, the join waits for a left row.
+func (c *chooser) feedingValue(n *logical.Join, g goal, on []expr.Expr) plan {
 	left, f := c.probe(on, n.Right, n.Left, 1)
 	if g.isLimited() && left == n.Left {
 		g = g.scaled(c.rows(n.Left) / c.rows(n))
@@ -99,10 +54,8 @@ func (c *chooser) feedingValue(n *logical.Join, g goal, when valueOrder) plan {
 		a = c.sorted(a, left, g)
 	}
 	j := *n
-	if j.Feed = f.take(&a); j.Feed == nil {
-		when = neverFirst // the join itself waits for a left row
-	}
-	b := c.leadingValue(n, when)
+	j.Feed = f.take(&a)
+	b := c.whole(n.Right)
 	j.Left, j.Right = a.node, b.node
 	p := combined(&j, 0, a, b)
 	p.keys, p.rows.Likely = a.keys, a.rows.Likely
@@ -110,7 +63,7 @@ func (c *chooser) feedingValue(n *logical.Join, g goal, when valueOrder) plan {
 }
 
 // bindingValue is withValue by a nested loop of one round, which makes the values ordinary parameters.
-func (c *chooser) bindingValue(n *logical.Join, g goal, when valueOrder) (_ plan, ok bool) {
+func (c *chooser) bindingValue(n *logical.Join, g goal) (_ plan, ok bool) {
 	if !c.mayRunFirst(n.Right) {
 		return plan{}, false
 	}
@@ -118,7 +71,7 @@ func (c *chooser) bindingValue(n *logical.Join, g goal, when valueOrder) (_ plan
 	if !ok {
 		return plan{}, false
 	}
-	value, rows := c.leadingValue(n, when), c.plan(j.Right, g)
+	value, rows := c.whole(n.Right), c.plan(j.Right, g)
 	if rows.slices { // a join does not keep the windows of a scan apart
 		rows = c.sorted(rows, j.Right, g)
 	}
@@ -129,7 +82,7 @@ func (c *chooser) bindingValue(n *logical.Join, g goal, when valueOrder) (_ plan
 }
 
 // mayRunFirst reports whether a scalar subquery may run before the rows that need its value are read. A WITH query
-// runs only once, so it may even lock rows; see firstIfNeeded.
+// runs only once, so it may even lock rows.
 func (c *chooser) mayRunFirst(n logical.Node) bool {
 	if isRepeatable(n) {
 		return true

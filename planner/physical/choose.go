@@ -16,7 +16,7 @@ type Choose struct {
 	// for which the join above has no use. If Most is 0, the Feed has one value and takes its distinct values from any
 	// number of rows. It then also gives up if they need more than a small share of work_mem.
 	Feed *Feed
-	// Order, if not nil, is the order of all branches. The Otherwise branch is then one scan, which starts early:
+	// Order, if not nil, is the order of all branches. The Otherwise branch then follows one scan, and starts early:
 	// the probes advance only as that scan examines rows, so they cost little if a LIMIT ends it soon. If a probe
 	// ends, its branch continues after the rows that have been returned. Without Probes, the first branch does so
 	// once the scan has examined Most rows.

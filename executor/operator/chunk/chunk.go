@@ -26,6 +26,7 @@ type Chunked struct {
 	runsOnce  bool
 	resize    op.Resizer // may be nil
 	unmatched *unmatched // may be nil
+	test      Test       // may be nil
 	// newBody makes the operators of the body. body is kept between chunks if it is reusable.
 	newBody func(*Source) (op.Operator, error)
 	body    op.Operator
@@ -58,6 +59,17 @@ func (c *Chunked) ResizeFirstChunk(resize op.Resizer) { c.resize = resize }
 // PassNullKeys lets rows with a NULL key go around the body of n, if that is an anti join.
 func (c *Chunked) PassNullKeys(n *physical.Chunked) { c.unmatched = unmatchedOf(n) }
 
+// Test is the subquery of a test in the body, which the first chunk reads for all.
+type Test interface {
+	// ExcludesAll reports whether it is known that no row can pass.
+	ExcludesAll() bool
+	// Close follows the last chunk.
+	Close() error
+}
+
+// Share tells the operator about the Test of its body.
+func (c *Chunked) Share(t Test) { c.test = t }
+
 // ForbidReuse is for a body whose rows are valid for only one run of the plan.
 func (c *Chunked) ForbidReuse() { c.runsOnce = true }
 
@@ -75,6 +87,9 @@ func (c *Chunked) Open(q *op.Context) error {
 func (c *Chunked) Next() (*vector.Batch, error) {
 	for {
 		if !c.isOpen {
+			if c.test != nil && c.test.ExcludesAll() {
+				return nil, nil
+			}
 			if found, err := c.source.fill(); !found {
 				return nil, err
 			}
@@ -143,6 +158,11 @@ func (c *Chunked) Reusable() bool {
 // Close closes the body and the input.
 func (c *Chunked) Close() error {
 	err := c.closeBody()
+	if c.test != nil {
+		if err = errors.Join(err, c.test.Close()); !op.CanReuse(c.body) {
+			c.body = nil
+		}
+	}
 	s := &c.source
 	s.batch, s.rest, s.lastGroup, s.out = nil, nil, nil, vector.Batch{}
 	s.window.Release()

@@ -138,6 +138,17 @@ func (b *Build) Read(q *op.Context) error {
 	return b.err
 }
 
+// IsInMemory reports whether the input has been read into one table, and the Build has not been closed since.
+func (b *Build) IsInMemory() bool {
+	return b.done && b.err == nil && b.parts == nil && !b.reusable && b.rows != nil
+}
+
+// ExcludesAll reports whether no left row can pass an anti join with a Build that IsInMemory.
+func (b *Build) ExcludesAll() bool {
+	return b.kind == physical.AntiNull && b.null && b.wild == nil ||
+		b.kind == physical.Anti && b.count > 0 && b.keys == nil && len(b.node.Residual) == 0
+}
+
 func (b *Build) read(q *op.Context) error {
 	ids := make([]uint32, vector.MaxRows)
 	var buf []uint16

@@ -19,10 +19,12 @@ type Join struct {
 	matches
 	left  op.Operator
 	build *Build
-	owned bool             // the Build is this operator's alone
-	keys  *compute.Program // of the left side; nil without keys
-	asof  physical.Asof
-	time  *compute.Program // of the left side; nil without asof
+	owned bool // the Build is this operator's alone
+	// keepsBuild is set by KeepBuild.
+	keepsBuild bool
+	keys       *compute.Program // of the left side; nil without keys
+	asof       physical.Asof
+	time       *compute.Program // of the left side; nil without asof
 	// tolerance tests the nearest right row, over the columns of both sides; nil for none.
 	tolerance *compute.Program
 
@@ -89,6 +91,12 @@ func fieldTypes(n physical.Node) []types.Type {
 
 // AwaitLeftRow makes the join read its right side only after the left side has returned a row.
 func (j *Join) AwaitLeftRow() { j.left = &lookahead{Operator: j.left} }
+
+// KeepBuild makes Close leave the Build open if it IsInMemory, so that other left rows can be joined with it.
+// The caller closes it in the end. The join must have no Feed, and must not filter its left scans.
+func (j *Join) KeepBuild() { j.keepsBuild = true }
+
+func (j *Join) isBuildKept() bool { return j.keepsBuild && j.build.IsInMemory() }
 
 // Open opens both sides.
 func (j *Join) Open(q *op.Context) error {
@@ -179,10 +187,8 @@ func (j *Join) start() error {
 	switch j.kind {
 	case physical.Inner, physical.Right, physical.Semi:
 		j.ended = b.matchesNothing()
-	case physical.Anti:
-		j.ended = b.count > 0 && j.keys == nil && j.residual == nil
-	case physical.AntiNull:
-		j.ended = b.null && j.wild == nil
+	default:
+		j.ended = b.ExcludesAll()
 	}
 	return nil
 }
@@ -463,7 +469,7 @@ func (j *Join) Close() error {
 		err = errors.Join(err, j.parted.Close())
 	}
 	j.rewind()
-	if j.owned {
+	if j.owned && !j.isBuildKept() {
 		err = errors.Join(err, j.build.Close())
 	}
 	return err

@@ -11,8 +11,8 @@ import (
 // Reusable reports whether both sides are reusable and the last run has left little memory. If the Build is
 // shared, its owner must have closed it.
 func (j *Join) Reusable() bool {
-	return j.build.reusable && cap(j.lefts) <= 2*op.ReusedRows && keepsLittleText(j.keys) && keepsLittleText(j.residual) &&
-		op.CanReuse(j.left) && op.CanReuse(j.build.input)
+	return (j.isBuildKept() || j.build.reusable && op.CanReuse(j.build.input)) && cap(j.lefts) <= 2*op.ReusedRows &&
+		keepsLittleText(j.keys) && keepsLittleText(j.residual) && op.CanReuse(j.left)
 }
 
 // Reusable reports whether the left side is reusable and the last run has left little memory.
