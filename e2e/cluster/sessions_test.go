@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -106,6 +107,7 @@ func TestSessions(t *testing.T) {
 	t.Run("empty table", func(t *testing.T) { testEmptyTable(t, c) })
 	t.Run("latest rows", func(t *testing.T) { testLatestRows(t, c) })
 	t.Run("locks", func(t *testing.T) { testLocks(t, c) })
+	t.Run("blocked leases", func(t *testing.T) { testBlockedLeases(t, c) })
 	t.Run("sizes", func(t *testing.T) { testSizes(t, c) })
 	t.Run("index build", func(t *testing.T) { testIndexBuild(t, c) })
 	t.Run("frozen node", func(t *testing.T) { testFrozenNode(t, c) })
@@ -212,6 +214,31 @@ func testRoles(t *testing.T, c *fastitest.Cluster) {
 	visitor.await("<insufficient privilege>|", "SELECT query, state FROM pg_stat_activity WHERE pid = %d", admin.pid())
 	_, err = visitor.try("SELECT pg_terminate_backend(%d)", admin.pid())
 	requireState(t, "42501", err)
+}
+
+// Consumers that wait for a row on another node give up their slots for leases. So more of them than there are slots
+// reach that row, and none waits for admission.
+func testBlockedLeases(t *testing.T, c *fastitest.Cluster) {
+	holder, gateway := client{t, c.Nodes[0].Connect(t)}, c.Nodes[3]
+	holder.run(`CREATE TABLE tally (id int PRIMARY KEY, n int); INSERT INTO tally VALUES (1, 0);
+		CREATE TABLE chores (id int PRIMARY KEY); INSERT INTO chores SELECT generate_series(1, 1000)`)
+	holder.run("BEGIN; UPDATE tally SET n = 0")
+	observer := client{t, c.Nodes[1].Connect(t)}
+	var consumers []<-chan error
+	for range min(3*(runtime.NumCPU()+2)+1, 40) {
+		consumer := client{t, gateway.Connect(t)}
+		consumers = append(consumers, consumer.start(`BEGIN; UPDATE tally SET n = n + 1
+			WHERE id = (SELECT sign(id)::int FROM chores ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED); COMMIT`))
+		event := ""
+		for event == "" {
+			event = observer.run("SELECT wait_event FROM pg_stat_activity WHERE pid = %d", consumer.pid())
+		}
+		require.Equal(t, "transactionid", event)
+	}
+	holder.run("COMMIT")
+	for _, done := range consumers {
+		require.NoError(t, <-done)
+	}
 }
 
 func testLocks(t *testing.T, c *fastitest.Cluster) {

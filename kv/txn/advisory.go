@@ -140,6 +140,7 @@ func (a *Advisory) Lock(ctx context.Context, t *Txn, key AdvisoryKey, shared boo
 		a.db.register(a.owner, a)
 	}
 	a.listed.request(l, wait == replica.WaitForLock)
+	stepAsideFor(ctx, a.group(), wait)
 	got, term, err := a.group().Lock(ctx, r, nil)
 	granted := err == nil && len(got) > 0 && got[0] == replica.Held
 	a.listed.answer(granted, r.Level)

@@ -375,18 +375,15 @@ func (db *DB) clusterDeadlock(ctx context.Context, s replica.SessionID) error {
 	return err
 }
 
-// Blockers returns the sessions that hold a lock that s waits for, or are ahead of s in the queue
-// for it, in ascending order. It returns none if s does not wait.
-func (db *DB) Blockers(ctx context.Context, s replica.SessionID) (list []replica.SessionID) {
-	if db.shared() {
-		for _, e := range db.opts.Peers.Manager.Waits(ctx) {
-			if e.Waiter == s {
-				list = append(list, e.Blocker)
-			}
-		}
-	} else {
-		list = db.tables.Blockers(s)
+// Blockers returns, for each session that waits, the sessions that hold its lock or are ahead of it in the queue.
+// They are in no order, and may repeat.
+func (db *DB) Blockers(ctx context.Context) map[replica.SessionID][]replica.SessionID {
+	if !db.shared() {
+		return db.tables.Blockers()
 	}
-	slices.Sort(list)
-	return slices.Compact(list)
+	all := map[replica.SessionID][]replica.SessionID{}
+	for _, e := range db.opts.Peers.Manager.Waits(ctx) {
+		all[e.Waiter] = append(all[e.Waiter], e.Blocker)
+	}
+	return all
 }

@@ -36,7 +36,7 @@ func TestCompleteIndex(t *testing.T) {
 	defer wait.Wait()
 	endWhenAwaited := func(tx *Txn) {
 		wait.Go(func() {
-			assert.Eventually(t, func() bool { return len(e.db.Blockers(bg, builderSession)) > 0 }, time.Minute, time.Millisecond)
+			assert.Eventually(t, func() bool { return len(e.db.Blockers(bg)[builderSession]) > 0 }, time.Minute, time.Millisecond)
 			assert.NoError(t, tx.Rollback(bg))
 		})
 	}

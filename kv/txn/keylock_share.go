@@ -87,6 +87,7 @@ func (t *Txn) lockRow(ctx context.Context, group *route.Group, request *remotesc
 		if !t.db.AllowsLockAhead() {
 			return remotescan.LockedRow{}, nil // this node has just lost the leadership
 		}
+		stepAsideFor(ctx, group, replica.WaitForLock)
 		return t.db.sites.LockRow(ctx, group, request)
 	}
 	// A read barrier would wait for updates that the lock does not conflict with. It is not needed: a deposed

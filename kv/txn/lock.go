@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dejaq/fasti/kv/base/admission"
 	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/replication/route"
@@ -266,6 +267,14 @@ func (k *locker) flush(ctx context.Context) error {
 	return k.record(k.send(ctx))
 }
 
+// stepAsideFor precedes a request for locks. A leader on another node does not tell when the request begins to wait. So
+// the statement gives up its slot for leases now, or the consumers of one blocked queue would starve all others.
+func stepAsideFor(ctx context.Context, g *route.Group, wait replica.Wait) {
+	if wait == replica.WaitForLock && g.Local() == nil {
+		admission.StepAside(ctx)
+	}
+}
+
 // knowsLockPurposes reports whether all leaders understand the Purpose and the DeadlockTimeout of a request.
 func (db *DB) knowsLockPurposes() bool {
 	return !db.shared() || db.opts.Cluster.View().Level() >= cluster.LevelLockPurposes
@@ -302,6 +311,7 @@ func (k *locker) send(ctx context.Context) lockAnswer {
 	if a.mayRetreat = k.wait == replica.WaitForLock && t.mayRetreat(); a.mayRetreat {
 		r.Timeout = restartPatience
 	}
+	stepAsideFor(ctx, k.list.Group, k.wait)
 	k.got, a.term, a.err = k.list.Group.Lock(ctx, &r, k.got)
 	a.isEmptyHanded = a.err == nil && k.wait == replica.SkipLocked && !slices.Contains(k.got[a.from:], replica.Held)
 	return a

@@ -1,8 +1,8 @@
 package session
 
 import (
-	"context"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -93,8 +93,13 @@ func runsInWorker(sig *function.Signature) bool {
 func (f functions) function(id function.ID, sig *function.Signature) func(*op.Context, []vector.Datum) (vector.Datum, error) {
 	switch {
 	case sig != nil && sig.Name == "pg_blocking_pids":
+		// This function serves one batch of rows. They share a reading, because each asks all nodes for all their waits.
+		var all map[replica.SessionID][]replica.SessionID
 		return func(q *op.Context, args []vector.Datum) (vector.Datum, error) {
-			return f.blockers(q.Go, replica.SessionID(args[0].I), types.Of(sig.Result))
+			if all == nil {
+				all = f.s.runner.Engine.DB.Blockers(q.Go)
+			}
+			return processArray(all[replica.SessionID(args[0].I)], types.Of(sig.Result))
 		}
 	case sig != nil && sig.Administers() && f.Reader.Function(id) != nil:
 		return func(q *op.Context, args []vector.Datum) (vector.Datum, error) {
@@ -158,10 +163,10 @@ func (f functions) function(id function.ID, sig *function.Signature) func(*op.Co
 	}
 }
 
-// blockers returns an array of the processes that keep a session waiting.
-func (f functions) blockers(ctx context.Context, session replica.SessionID, array types.Type) (vector.Datum, error) {
+// processArray returns the distinct process IDs of some sessions, in ascending order.
+func processArray(sessions []replica.SessionID, array types.Type) (vector.Datum, error) {
 	var pids []string
-	for _, s := range f.s.runner.Engine.DB.Blockers(ctx, session) {
+	for _, s := range slices.Compact(slices.Sorted(slices.Values(sessions))) {
 		if s <= math.MaxInt32 { // else a transaction that no session runs
 			pids = append(pids, strconv.FormatUint(uint64(s), 10))
 		}

@@ -1,6 +1,8 @@
 package compute
 
 import (
+	"unsafe"
+
 	"github.com/dejaq/fasti/executor/eval/kernel"
 	"github.com/dejaq/fasti/kv/column/vector"
 )
@@ -80,9 +82,12 @@ func (r *register) nulls(n int) []uint64 {
 	return r.own.Nulls
 }
 
+// maxCopiedBytes is the length above which a register refers to a parameter instead of copying it. A loop that passes
+// an array to a statement for each of its elements would otherwise take quadratic time.
+const maxCopiedBytes = 4 << 10
+
 // constant makes the register the Const d for n rows.
 func (r *register) constant(k vector.Kind, d vector.Datum, n int) *vector.Vector {
-	arena := append(r.own.Arena[:0], d.S...)
 	v := r.prepare(k, 1)
 	v.Form, v.Len = vector.Const, n
 	if d.Null {
@@ -101,8 +106,12 @@ func (r *register) constant(k vector.Kind, d vector.Datum, n int) *vector.Vector
 	case vector.Word128:
 		v.W128[0] = d.W
 	case vector.Bytes:
-		r.own.Arena = arena
-		v.Arena = arena
+		if len(d.S) > maxCopiedBytes {
+			v.Arena = unsafe.Slice(unsafe.StringData(d.S), len(d.S)) // no step writes to its arguments
+		} else {
+			r.own.Arena = append(r.own.Arena[:0], d.S...)
+			v.Arena = r.own.Arena
+		}
 		v.Spans[0] = vector.Span{Len: uint32(len(d.S))}
 	}
 	return v

@@ -135,6 +135,7 @@ func All(Held) bool { return true }
 type tableLock struct {
 	holders []tableHolder
 	claims  []*Claim      // granted or not, in the order of their revisions
+	queue   []*Holder     // the waiters in modes that conflict with themselves, first come first
 	waiting [numModes]int // the number of waiters for each mode
 	changed chan struct{} // closed at the next release; nil until a request waits
 }
@@ -163,6 +164,13 @@ func (t *tableLock) blockers(o *Holder, m Mode) (list []*Holder) {
 		}
 	}
 	return list
+}
+
+// isOthersTurn reports whether an earlier waiter for m is about to take the lock. Waiters wake up in any order,
+// so migrations that wait for one table would otherwise overtake each other.
+func (t *tableLock) isOthersTurn(o *Holder, m Mode) bool {
+	i := slices.IndexFunc(t.queue, func(x *Holder) bool { return x.mode == m })
+	return i >= 0 && t.queue[i] != o && len(t.blockers(t.queue[i], m)) == 0
 }
 
 // isBusy reports whether a request that does not wait must fail.
@@ -242,8 +250,12 @@ func (l *Manager) Lock(ctx context.Context, o *Holder, id schema.TableID, m Mode
 	var patience, deadlock <-chan time.Time
 	var waitBegan time.Time
 	defer func() { l.opts.Waits.End(waitBegan) }()
-	for wait && polite && l.mustYield(id, t, m) || len(t.blockers(o, m)) > 0 {
+	for wait && (polite && l.mustYield(id, t, m) || t.isOthersTurn(o, m)) || len(t.blockers(o, m)) > 0 {
 		if patience == nil {
+			if m.conflicts(m) {
+				t.queue = append(t.queue, o)
+				defer func() { t.queue = slices.DeleteFunc(t.queue, func(x *Holder) bool { return x == o }) }()
+			}
 			patience, deadlock = time.After(YieldTime), time.After(cmp.Or(o.DeadlockTimeout, DeadlockAfter))
 			if !polite && l.isAwaitedBy(o, t.blockers(o, m), id) {
 				deadlock = time.After(0)

@@ -63,11 +63,23 @@ func (l *Manager) waits() map[replica.SessionID][]replica.SessionID {
 	return waits
 }
 
-// Blockers returns the sessions on this node that s waits for, because of rows or of tables.
-func (l *Manager) Blockers(s replica.SessionID) []replica.SessionID {
+// Blockers returns whom each session on this node waits for, because of rows or of tables. That includes
+// the waiters that it lets go first for a while.
+func (l *Manager) Blockers() map[replica.SessionID][]replica.SessionID {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.waits()[s]
+	waits := l.waits()
+	for x := range l.waiters {
+		if len(waits[x.Session]) > 0 {
+			continue
+		}
+		for first := range l.waiters {
+			if first.waits == x.waits && first.mode > x.mode && first.mode.conflicts(x.mode) {
+				waits[x.Session] = append(waits[x.Session], first.Session)
+			}
+		}
+	}
+	return waits
 }
 
 // Wait says that one session waits for a table lock behind another.

@@ -82,6 +82,7 @@ type Engine struct {
 	Audit   *audit.Log
 
 	sharedPlans sharedPlans
+	resting     restingBudget
 	bodies      plsyntax.Cache
 }
 

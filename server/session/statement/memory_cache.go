@@ -30,7 +30,7 @@ func (st *Statement) chargePlan(r *Runner) {
 	p.isCharged = true
 	r.plans.Add(st.Kind, st, p.size(), func() {
 		p.isCharged = false
-		delete(r.resting, p.Prepared)
+		r.resting.forget(p.Prepared)
 		switch {
 		case st.LastPlan != p: // it has been replaced
 		case st.at.IsZero():

@@ -7,7 +7,6 @@ import (
 	"github.com/dejaq/fasti/executor/eval/compute"
 	"github.com/dejaq/fasti/executor/fragment"
 	"github.com/dejaq/fasti/kv/txn"
-	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/server/session/quota"
 	"github.com/dejaq/fasti/sql/expr"
 )
@@ -43,10 +42,11 @@ func (r *Runner) build(e *Execution, t *txn.Txn, how *Opening, isSerial bool) (o
 	// Side effects must not happen for rows that the sink may never read.
 	mayEndEarly := !p.Writes && (how.Lifetime != WithinRun || how.Limit > 0 || how.IsStreamed)
 	isPartial := p.Effect != expr.Pure && mayEndEarly
-	if o, ok := r.resting[p]; ok && e.statement != nil && e.onDemand == nil && isPartial == (o.demand != nil) {
-		delete(r.resting, p)
-		o.txn.Rebind(t)
-		return o, nil
+	if e.statement != nil && e.onDemand == nil {
+		if o, ok := r.resting.take(p); ok && isPartial == (o.demand != nil) {
+			o.txn.Rebind(t)
+			return o, nil
+		}
 	}
 	o := operators{txn: executor.Over(t)}
 	env := r.Env(o.txn)
@@ -92,11 +92,16 @@ func (r *Runner) Env(t *executor.Bound) *executor.Env {
 	return env
 }
 
-// little reports whether the operators have met little text in a run: they hold some of it until the next.
-func little(q *op.Context) bool {
+// mayKeep reports whether the operators have met little text in a run: they hold some of it until the next. A
+// function may pass a long variable in a loop, so its operators are kept until the client's statement ends.
+func (r *Runner) mayKeep(q *op.Context) bool {
 	n := q.Text.Used()
 	for i := range q.Params {
 		n += int64(len(q.Params[i].S))
+	}
+	if n > idleText && q.Text.Used() <= idleText && r.tx.frame.outer != nil {
+		r.restsLongParams = true
+		return true
 	}
 	return n <= idleText
 }
@@ -104,7 +109,7 @@ func little(q *op.Context) bool {
 // Finish closes an execution that has succeeded, and keeps its operators if they are of use.
 func (r *Runner) Finish(e *Execution) {
 	// Operators that fetch on demand are tied to this execution.
-	o, isUseful := e.operators, e.statement != nil && e.statement.LastPlan == e.Plan && e.onDemand == nil && little(e.Context)
+	o, isUseful := e.operators, e.statement != nil && e.statement.LastPlan == e.Plan && e.onDemand == nil && r.mayKeep(e.Context)
 	e.Close()
 	if isUseful {
 		// A client names a statement in order to run it again, so its first run counts like a second.
@@ -123,18 +128,9 @@ func (r *Runner) reuse(p *Plan, o operators) {
 	case o.root == nil || !op.CanReuse(o.root), !p.isCharged && p.size() > idlePlan:
 		return
 	}
-	if r.resting == nil {
-		r.resting = make(map[*planner.Prepared]operators)
-	}
-	for old := range r.resting {
-		if len(r.resting) < idleMost {
-			break
-		}
-		delete(r.resting, old)
-	}
 	o.txn.Txn = nil
 	if o.scalars == nil {
 		o.scalars = new(compute.ScalarCache)
 	}
-	r.resting[p.Prepared] = o
+	r.rest(p.Prepared, o)
 }

@@ -97,9 +97,10 @@ func (sh *PlanSharing) Take(text string) *Statement {
 // created a temporary table, and later plans are then of no use to other sessions.
 func (sh *PlanSharing) Release(st *Statement) {
 	if p := st.LastPlan; sh.pool != nil && p != nil && p.key.settings == sh.values && !p.key.hasTemporary && p.size() <= idlePlan {
-		if o, ok := sh.runner.resting[p.Prepared]; ok && !p.Routines && onlyScans(p.Plan) {
-			delete(sh.runner.resting, p.Prepared)
-			st.pooled = &o
+		if !p.Routines && onlyScans(p.Plan) {
+			if o, ok := sh.runner.resting.take(p.Prepared); ok {
+				st.pooled = &o
+			}
 		}
 		sh.pool.put(pooledKey{sh.database, sh.fingerprint, st.Text}, st)
 	}

@@ -86,7 +86,7 @@ func (t *repeatedText) keep(r *Runner, p *Plan) {
 		delete(r.repeated.kept, text)
 		if t.plan = nil; p != nil {
 			p.isCharged = false
-			delete(r.resting, p.Prepared)
+			r.resting.forget(p.Prepared)
 		}
 	})
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/dejaq/fasti/kv/replication/replica"
 	"github.com/dejaq/fasti/kv/txn"
 	"github.com/dejaq/fasti/meta/schema"
-	"github.com/dejaq/fasti/planner"
 	"github.com/dejaq/fasti/server/protocol/audit"
 	"github.com/dejaq/fasti/server/protocol/pgwire"
 	"github.com/dejaq/fasti/server/protocol/settings"
@@ -112,8 +111,10 @@ type Runner struct {
 	plans     quota.Cache
 	templates planTemplates
 	repeated  repeatedTexts
-	resting   map[*planner.Prepared]operators // closed, to be opened again
-	internal  map[string]*Statement           // the server's own statements, by text and parameter types
+	resting   restingOperators // closed, to be opened again
+	// restsLongParams says that some of those refer to long values; see mayKeep.
+	restsLongParams bool
+	internal        map[string]*Statement // the server's own statements, by text and parameter types
 	// spareFrames are left from calls of Nested.
 	spareFrames []*suspendedFrame
 }
@@ -210,6 +211,7 @@ func NewRunner(e *Engine, h Host, st pgwire.Startup, database, role *schema.Obje
 func (r *Runner) Close() {
 	defer r.memory.quota.Close()
 	defer r.plans.Close()
+	defer func() { r.resting.forgetAll() }()
 	r.deferral.reliance.Close()
 	if r.rollback(); r.isWorker {
 		return // each visit has cleaned up after itself
@@ -247,6 +249,10 @@ func (r *Runner) LeaveStatement() {
 	r.SendNotices()
 	r.tx.frame, r.replies = frame{}, nil
 	r.deferral.hasResults = r.deferral.hasRun
+	if r.restsLongParams {
+		r.resting.forgetAll()
+		r.restsLongParams = false
+	}
 }
 
 // VisitDatabase makes the session resolve names in another database until leave is called. Backups
