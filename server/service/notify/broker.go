@@ -21,6 +21,9 @@ var errDetached = errors.New("notify: the node is not attached to this manager")
 type broker struct {
 	// confirm returns nil if this node was still the manager at some moment during the call.
 	confirm func(context.Context) error
+	// self is this node. unconfirmed has a signal after its sessions have published without confirm.
+	self        schema.NodeID
+	unconfirmed chan struct{}
 
 	mu    sync.Mutex
 	links map[schema.NodeID]*link // nil after close
@@ -50,32 +53,52 @@ type link struct {
 func (h *Hub) Manage(term uint64) (stop func()) {
 	b := &broker{
 		confirm: func(ctx context.Context) error { return h.opts.Confirm(ctx, term) },
-		links:   map[schema.NodeID]*link{}, listening: map[string]int{},
+		self:    h.opts.Self, unconfirmed: make(chan struct{}, 1),
+		links: map[schema.NodeID]*link{}, listening: map[string]int{},
 	}
 	removeAttach := h.opts.Mux.HandleStream(methodAttach, b.serveLink)
 	removeCall := h.opts.Mux.Handle(methodCall, b.serveCall)
 	h.broker.Store(b)
 	signal(h.work)
 
-	done := make(chan struct{})
+	managing, end := context.WithCancel(h.ctx)
 	var watcher sync.WaitGroup
+	watcher.Go(func() { b.confirmAfterwards(managing, h.reportLoss) })
 	watcher.Go(func() {
 		for {
 			select {
 			case <-tick.After(checkEvery):
 				b.noticeDeaths(h.opts.Dead)
-			case <-done:
+			case <-managing.Done():
 				return
 			}
 		}
 	})
 	return func() {
 		h.broker.CompareAndSwap(b, nil)
-		close(done)
+		b.close() // nothing is published from now on
+		end()
 		watcher.Wait()
-		b.close()
 		removeAttach()
 		removeCall()
+	}
+}
+
+// confirmAfterwards confirms the term after the publications of this node's sessions, until ctx ends. If that
+// fails, the listeners of a successor may have missed one.
+func (b *broker) confirmAfterwards(ctx context.Context, reportLoss func()) {
+	for {
+		select {
+		case <-b.unconfirmed:
+			if b.confirm(ctx) != nil {
+				reportLoss()
+			}
+		case <-ctx.Done():
+			if len(b.unconfirmed) > 0 {
+				reportLoss()
+			}
+			return
+		}
 	}
 }
 
@@ -141,7 +164,9 @@ func (b *broker) noticeDeaths(dead func(schema.NodeID, uint64) bool) {
 // execute runs a request. It returns the number of events that the link has been sent so far.
 func (b *broker) execute(ctx context.Context, q request) (position uint64, err error) {
 	// A deposed manager must not accept these, because its successor's listeners would miss them.
-	if q.kind == kindNotify || q.kind == kindReset {
+	// Its own sessions do not wait for that, which would cost each of their commits a round trip.
+	isDeferred := q.kind == kindNotify && q.node == b.self && q.epoch != 0
+	if !isDeferred && (q.kind == kindNotify || q.kind == kindReset) {
 		if err := b.confirm(ctx); err != nil {
 			return 0, err
 		}
@@ -157,7 +182,9 @@ func (b *broker) execute(ctx context.Context, q request) (position uint64, err e
 	}
 	switch q.kind {
 	case kindNotify:
-		b.publish(q.notifications)
+		if b.publish(q.notifications); isDeferred {
+			signal(b.unconfirmed)
+		}
 	case kindListen:
 		b.listen(l, q.channels)
 	case kindUnlisten:

@@ -14,7 +14,8 @@
 //   - to the listeners of a node whose link ends, because the manager changed, the connection
 //     broke, or the node fell more than maxLinkBytes behind;
 //   - to the listener with the longest backlog when a node's queue exceeds maxQueueBytes;
-//   - to all listeners when a commit may have succeeded without its notifications being published.
+//   - to all listeners when a commit may have succeeded without its notifications being published,
+//     or a manager turns out to have been deposed when its own session published.
 //
 // To detect the last case, a coordinator declares to the broker that it sends notifications before
 // its first such commit, and withdraws the declaration when it shuts down. If its link ends or it

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -19,6 +20,7 @@ import (
 
 // testCluster is three hubs in simulated time. Node 1 is the first manager.
 type testCluster struct {
+	resign      [4]func() // stops a node's broker
 	t           *testing.T
 	hubs        [4]*Hub // by node ID
 	muxes       [4]wire.Mux
@@ -60,7 +62,8 @@ func withCluster(t *testing.T, f func(*testing.T, *testCluster)) {
 // elect starts a broker on a node. Earlier brokers keep running, as on a manager that is cut off.
 func (c *testCluster) elect(node schema.NodeID) {
 	c.manager.Store(uint32(node))
-	c.t.Cleanup(c.hubs[node].Manage(1))
+	c.resign[node] = sync.OnceFunc(c.hubs[node].Manage(1))
+	c.t.Cleanup(c.resign[node])
 }
 
 func settle() {
@@ -215,6 +218,24 @@ func TestDeposedManagerPassesNothingOn(t *testing.T) {
 		require.True(t, old.disconnected.Load())
 		require.False(t, listener.disconnected.Load())
 		require.Equal(t, []string{"x"}, listener.payloads())
+	})
+}
+
+// The manager's own sessions publish before its term is confirmed, so its successor's listeners must hear of a failure.
+func TestDeposedManagerReportsItsOwnLoss(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *testCluster) {
+		sender := c.session(1)
+		require.NoError(t, sender.Notify("a", "x"))
+		var listener *testSession
+		require.NoError(t, sender.Commit(t.Context(), func() (bool, error) {
+			c.elect(2)
+			synctest.Wait()
+			listener = c.session(2, "a")
+			return false, nil
+		}))
+		c.resign[1]()
+		settle()
+		require.True(t, listener.disconnected.Load())
 	})
 }
 
