@@ -55,13 +55,13 @@ func (s *Session) copy(ctx context.Context, p *portal, st *ast.Copy, last bool, 
 
 // copyRows runs a COPY, commits it if last is set, and returns the number of its rows.
 func (s *Session) copyRows(ctx context.Context, st *statement.Statement, tree *ast.Copy, last bool, w *pgwire.Writer) (rows int64, err error) {
-	isProvisional := tree.From && !dump.Handles(tree) && s.runner.Vars.Values().CopyFromAtomic && s.runner.MayCopyProvisionally(st)
+	isProvisional := tree.From && !dump.Handles(tree, s.hasRelation) && s.runner.Vars.Values().CopyFromAtomic && s.runner.MayCopyProvisionally(st)
 	if !isProvisional {
 		if err := s.runner.SyncCatalog(ctx); err != nil {
 			return 0, err
 		}
 	}
-	if dump.Handles(tree) {
+	if dump.Handles(tree, s.hasRelation) {
 		if s.dump == nil {
 			s.dump = s.forDump()
 			s.dump.AuditRestore = s.auditRestore
@@ -350,4 +350,8 @@ func (s *Session) sendCopyRows(e *statement.Execution, out *copyio.Writer, isBin
 	}
 	w.CopyDone()
 	return rows, nil
+}
+
+func (s *Session) hasRelation(namespace, name string) bool {
+	return s.runner.View().Relation(namespace, name) != 0
 }

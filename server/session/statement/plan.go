@@ -289,7 +289,8 @@ type tables struct {
 
 // Table resolves a name; virtual tables are the server's own.
 func (t tables) Table(namespace, name string) (table *schema.Table, virtual bool) {
-	if table := t.engine.System.Table(namespace, name); table != nil {
+	// One system table appears in every schema, unless a user has taken its name there.
+	if table := t.engine.System.Table(namespace, name); table != nil && (table.Namespace == namespace || t.view.Relation(namespace, name) == 0) {
 		return table, true
 	}
 	if namespace == schema.RollupNamespace {

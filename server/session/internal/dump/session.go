@@ -87,9 +87,10 @@ type Runner interface {
 	VisitDatabase(id schema.ObjectID) (leave func())
 }
 
-// Handles reports whether a COPY names one of the relations that this package serves.
-func Handles(st *ast.Copy) bool {
-	return namesBackup(st) || restoresJobs(st) || namesFrozenRows(st)
+// Handles reports whether a COPY names one of the relations that this package serves. hasRelation says
+// whether a user has one of some name, which then comes first.
+func Handles(st *ast.Copy, hasRelation func(namespace, name string) bool) bool {
+	return namesBackup(st) || restoresJobs(st) || namesFrozenRows(st) && !hasRelation(st.Table.Parts[0], st.Table.Parts[1])
 }
 
 // Copy runs a COPY for which Handles holds, and returns the number of its rows. It does not commit.
