@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -47,6 +48,21 @@ func TestForwarding(t *testing.T) {
 				test(forwarder{client{t, n.Connect(t)}, client{t, admin.Conn}, c.Nodes[manager]})
 			})
 		}
+	}
+
+	// A worker gives its locks up if its origin freezes before it has agreed to the commit.
+	origin, holder := client{t, c.Nodes[3].Connect(t)}, client{t, c.Nodes[manager].Connect(t)}
+	holder.run("SELECT pg_advisory_lock(6)")
+	origin.run("SET fasti.forward = always")
+	done := origin.start("SELECT enqueue(6, 'frozen')")
+	admin.await("1", "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted")
+	require.NoError(t, c.Nodes[3].Signal(syscall.SIGSTOP))
+	holder.run("SELECT pg_sleep(1), pg_advisory_unlock(6)") // which outlasts the ticket
+	admin.run("SET lock_timeout = '2min'; SELECT pg_advisory_xact_lock(6)")
+	require.Equal(t, "0", admin.run("SELECT count(*) FROM jobs WHERE token = 'frozen'"))
+	require.NoError(t, c.Nodes[3].Signal(syscall.SIGCONT))
+	if <-done == nil { // on a slow machine the origin is fenced meanwhile
+		require.Equal(t, "1", admin.run("SELECT count(*) FROM jobs WHERE token = 'frozen'"))
 	}
 }
 
@@ -143,6 +159,7 @@ func (x forwarder) keepsSessionState() {
 	id := x.run("SELECT enqueue(3, NULL)")
 	for i, step := range []struct{ inside, check, want, undo string }{
 		{"SELECT set_config('app.seen', currval('jobs_id_seq')::text, false)", "SHOW app.seen", id, ""},
+		{"DO 'BEGIN FOR i IN 1..500 LOOP RAISE NOTICE ''%'', i; END LOOP; END'", "SELECT 4", "4", ""},
 		{"SET work_mem = '7MB'", "SHOW work_mem", "7MB", ""},
 		{"LISTEN woken", "SELECT pg_listening_channels()", "woken", "UNLISTEN *"},
 		{"PREPARE kept AS SELECT 5", "EXECUTE kept", "5", ""},
@@ -160,8 +177,8 @@ func (x forwarder) keepsSessionState() {
 		}
 	}
 	x.run("CALL twice()")
-	require.Len(x.t, x.run("SELECT repeat('x', 2000000 + run('SELECT'))"), 2_000_011)
-	require.Equal(x.t, "11", x.admin.run("SELECT total(2)"))
+	require.Len(x.t, x.run("SELECT repeat('x', 2000000 + run('SELECT'))"), 2_000_012)
+	require.Equal(x.t, "12", x.admin.run("SELECT total(2)"))
 }
 
 // A forwarded statement shows its waits, and ends with a cancellation or a timeout.

@@ -17,6 +17,9 @@ import (
 // attempt is older than their records, so a slower job agrees on a new attempt with its origin.
 const ticketLife = 500 * time.Millisecond
 
+// maxUnblockedSend is a size of message that fits into the buffers of any connection.
+const maxUnblockedSend = 4 << 10
+
 // Guest is a job that another node has forwarded to this one; see forward.go. It belongs to the job's goroutine.
 type Guest struct {
 	db     *DB
@@ -134,6 +137,10 @@ func (g *Guest) announce(ctx context.Context, t *Txn, anchor *route.Group) (_ sc
 	w.Bool(awaitsAnswer)
 	name.write(&w)
 	w.Raw(g.reply)
+	// The transaction holds its locks meanwhile, and they are this node's, so fencing a frozen origin would not free them.
+	if awaitsAnswer || len(w.B) > maxUnblockedSend {
+		defer time.AfterFunc(route.RetryFor, func() { wire.HangUp(g.pipe) }).Stop()
+	}
 	if err = g.pipe.Send(w.B); err == nil && awaitsAnswer {
 		_, err = g.pipe.Recv()
 	}

@@ -119,9 +119,7 @@ func (s *Session) forward(ctx context.Context, p *portal, plan *statement.Plan, 
 	}
 	in := wire.NewReader(reply)
 	v, hasRun := verdict(in.Uint()), in.Bool()
-	if ctx.Err() == nil {
-		guess.noteVerdict(v)
-	}
+	guess.noteVerdict(v)
 	if !hasRun {
 		return txn.ErrNotForwarded
 	}

@@ -120,16 +120,18 @@ func (w *worker) serve(ctx context.Context, g *txn.Guest, in *wire.Reader) error
 		}
 		g.SetReply(out.B)
 	}
+	judge := func() verdict {
+		if t := r.CurrentTxn(); !w.isShort(began) || r.Backend.Task.NodeWaits() != nodeWaits || t != nil && t.WritesElsewhere() {
+			return verdictMiss
+		}
+		return verdictHit
+	}
 	var q request
 	ctx, leave := r.Visit(admission.WithTask(ctx, r.Backend.Task), g, in, func() error {
 		if p.statement.LastPlan.Definitions() != q.definitions {
 			return errOtherCatalog
 		}
-		v, t := verdictHit, r.CurrentTxn()
-		if !w.isShort(began) || r.Backend.Task.NodeWaits() != nodeWaits || t != nil && t.WritesElsewhere() {
-			v = verdictMiss
-		}
-		reply(v, true, nil)
+		reply(judge(), true, nil)
 		return nil
 	})
 	defer leave()
@@ -154,7 +156,7 @@ func (w *worker) serve(ctx context.Context, g *txn.Guest, in *wire.Reader) error
 		failure, _ = errors.AsType[*sqlerr.Error](r.Fail(err, q.text))
 		failure.Pos = position
 		w.replies.DropResult()
-		reply(verdictHit, true, failure)
+		reply(judge(), true, failure)
 	}
 	// A statement that the origin runs again is counted there.
 	r.Recorder.Rows.Take()

@@ -71,9 +71,10 @@ func (m *Mover) serveRequest(ctx context.Context, _ *replica.Group, in *wire.Rea
 			break
 		}
 	}
-	m.requested.Store(u.Shards[0].Table, nil)
 	err := m.Move(ctx, u, to, cluster.MoveRequested)
-	if err != nil && !errors.Is(err, cluster.ErrCannotMove) {
+	if err == nil {
+		m.requested.Store(u.Shards[0].Table, nil)
+	} else if !errors.Is(err, cluster.ErrCannotMove) {
 		// Keep only the text: the caller must not take another group's failure for the manager's.
 		err = fmt.Errorf("%w: %s", cluster.ErrCannotMove, err.Error())
 	}

@@ -74,6 +74,14 @@ func (m *Mux) HandleExchange(name string, h func(ctx context.Context, request []
 	return m.add(name, h)
 }
 
+// HangUp ends the call of a handler that is blocked in its pipe, because the caller's process is frozen. Any
+// goroutine may call it. It does nothing on a transport within one process.
+func HangUp(pipe Pipe) {
+	if p, ok := pipe.(interface{ HangUp() }); ok {
+		p.HangUp()
+	}
+}
+
 type briefKey struct{}
 
 // Brief returns a context for a stream that is as short as a call. The transport may then give it a

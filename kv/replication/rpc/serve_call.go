@@ -53,7 +53,7 @@ func (s *Server) serveCall(ctx context.Context, stream packetStream, hangUp func
 	if kind != kindRequest || r.Err() != nil {
 		return errFrame
 	}
-	response, err := s.mux.Serve(ctx, method, request, serverPipe{stream}, hangUp)
+	response, err := s.mux.Serve(ctx, method, request, serverPipe{stream, hangUp}, hangUp)
 	failure, failed := errors.AsType[*wire.Failure](err)
 	switch {
 	case ctx.Err() != nil:
@@ -70,7 +70,13 @@ func (s *Server) serveCall(ctx context.Context, stream packetStream, hangUp func
 }
 
 // serverPipe is the handler's side of a stream.
-type serverPipe struct{ stream packetStream }
+type serverPipe struct {
+	stream packetStream
+	hangUp func()
+}
+
+// HangUp serves wire.HangUp.
+func (p serverPipe) HangUp() { p.hangUp() }
 
 func (p serverPipe) Send(message []byte) error {
 	if err := sendMessage(p.stream, kindMessage, nil, message); err != nil {
