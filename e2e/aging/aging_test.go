@@ -109,7 +109,8 @@ func TestMergeKeepsFarRows(t *testing.T) {
 	require.Equal(t, "194 2", w.must("SELECT count(*), count(*) FILTER (WHERE at > now()) FROM aged.t"))
 }
 
-// A locking cursor whose table merges before its first FETCH returns its rows, and really locks them.
+// A locking cursor holds its table from DECLARE on, as in PostgreSQL. A VACUUM before its first FETCH does not
+// disturb it: it returns its rows and really locks them. The table merges afterwards.
 func TestLockingCursorAcrossMerge(t *testing.T) {
 	server := fastitest.StartSuite(t, "--data", t.TempDir())
 	for _, isolation := range []string{"READ COMMITTED", "REPEATABLE READ"} {
@@ -117,10 +118,11 @@ func TestLockingCursorAcrossMerge(t *testing.T) {
 			w, worker := newTwins(t, server.Connect(t), columns, merging, keeping), &twins{t, server.Connect(t)}
 			w.must(strings.ReplaceAll(fill, "@.", "aged."))
 			worker.must("BEGIN ISOLATION LEVEL " + isolation + "; DECLARE c CURSOR FOR SELECT n FROM aged.t ORDER BY at FOR UPDATE " + wait)
-			w.vacuumUntil(8)
+			w.must("VACUUM aged.t")
 			require.Equal(t, "0\n1", worker.must("FETCH 2 c"), "%s %s", isolation, wait)
 			require.Equal(t, "2", w.must("SELECT n FROM aged.t ORDER BY at LIMIT 1 FOR UPDATE SKIP LOCKED"))
 			worker.must("DELETE FROM aged.t WHERE n = 1; COMMIT")
+			w.vacuumUntil(8)
 		}
 	}
 }
