@@ -127,7 +127,7 @@ func catchBuilding(t *testing.T, s *server, c *pgx.Conn, column string) bool {
 		default:
 		}
 	}
-	exec("BEGIN; SELECT FROM big ORDER BY id DESC LIMIT 1 FOR UPDATE")
+	exec("BEGIN; LOCK big IN ROW EXCLUSIVE MODE; SELECT FROM big ORDER BY id DESC LIMIT 1 FOR UPDATE")
 	if count(t, c, "SELECT count(*) FROM pg_index WHERE NOT indisvalid") == 1 {
 		return true
 	}
