@@ -1,4 +1,4 @@
--- Fills the tables of RTABench's create.sql with a synthetic shop, for docs/benchmarks-analytics.md. Run it on
+-- Fills the tables of RTABench's create.sql with a synthetic shop, for docs/benchmarks.md. Run it on
 -- PostgreSQL 15, whose random numbers the seed repeats, and copy the rows to the other server.
 SELECT setseed(0.5);
 
