@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -84,7 +83,7 @@ func TestScheduleKeepsToItsPlace(t *testing.T) {
 		fastitest.AwaitValue(t, dsn, "SELECT state FROM fasti.backup_schedule WHERE last_error LIKE '%"+reason+"%'", "failing")
 	}
 	staging := filepath.Join(t.TempDir(), "staging")
-	require.NoError(t, exec.CommandContext(t.Context(), "cp", "-a", data, staging).Run())
+	require.NoError(t, os.CopyFS(staging, os.DirFS(data)))
 	failsWith(staging, "copied")
 
 	require.NoError(t, os.Rename(place, place+".away"))
