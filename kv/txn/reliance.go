@@ -61,6 +61,9 @@ func (r *Reliance) Rely(term replica.GroupTerm) bool {
 	if r == nil {
 		return false
 	}
+	if g := r.db.opts.Host.Group(term.Group); g == nil || !g.AllowsReliance(term.Term) {
+		return false
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.isClosed {

@@ -23,7 +23,7 @@ func TestRelianceScenarios(t *testing.T) {
 		w.inOneGroup, w.recordAge = true, time.Minute
 		w.startWithRows()
 		for _, scenario := range []func(home){
-			home.undisturbed, home.confirmedInBackground,
+			home.undisturbed, home.confirmedInBackground, home.handedOver,
 			func(h home) { h.readsAfter(h.deposeLeader) }, func(h home) { h.readsAfter(h.deposeManager) },
 			func(h home) { h.commitsAfter(h.deposeLeader) }, func(h home) { h.commitsAfter(h.deposeManager) },
 			home.lostAdvisoryLock,
@@ -101,12 +101,22 @@ func (h home) undisturbed() {
 	}))
 }
 
-// A long request does not fail for a handover that comes well after its last read.
+// A request does not fail for an orderly handover.
+func (h home) handedOver() {
+	require.NoError(h.t, h.request(func(r *runner) {
+		require.NoError(h.t, r.statement(1, readOne))
+		require.NoError(h.t, h.group.Transfer(r.ctx, h.heirID))
+		require.NoError(h.t, h.system.Transfer(r.ctx, h.systemHeir))
+		require.NoError(h.t, r.statement(2, readOne))
+	}))
+}
+
+// A long request does not fail for a change of leader that comes well after its last read.
 func (h home) confirmedInBackground() {
 	require.NoError(h.t, h.request(func(r *runner) {
 		require.NoError(h.t, r.statement(1, readOne))
 		time.Sleep(200 * time.Millisecond)
-		require.NoError(h.t, h.group.Transfer(r.ctx, h.heirID))
+		h.deposeLeader()
 	}))
 }
 

@@ -97,6 +97,8 @@ type Group struct {
 	// smallCommitAt is when the last small commit began here, in ns since the Unix epoch.
 	smallCommitAt atomic.Int64
 	debts         followerDebts
+
+	reliance reliance
 }
 
 // openGroup recovers a group: its state from the data store, its log behind it.

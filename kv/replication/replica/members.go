@@ -174,6 +174,7 @@ func (g *Group) Transfer(ctx context.Context, to uint64) error {
 	if err != nil {
 		return err
 	}
+	defer l.settleReliance(ctx)()
 	for {
 		g.post(func(in *letters) {
 			in.calls = append(in.calls, func() { g.raft.TransferLeader(to) })

@@ -25,7 +25,22 @@ func (o *Oracle) Reserve(ctx context.Context, n int) (first schema.Timestamp, me
 
 // Confirm returns nil if some leaders on this node have all kept their terms until after the call began.
 // With three voters that takes one round trip, which the callers that wait at the same time share.
+// It may change terms. A leader that has handed over in order has confirmed its term by itself; see replica.Group.HasSettled.
 func (o *Oracle) Confirm(ctx context.Context, terms []replica.GroupTerm) error {
+	hasSettled := func(t replica.GroupTerm) bool {
+		g := o.group.router.opts.Host.Group(t.Group)
+		return g != nil && g.HasSettled(t.Term)
+	}
+	for terms = slices.DeleteFunc(terms, hasSettled); len(terms) > 0; terms = slices.DeleteFunc(terms, hasSettled) {
+		// A handover may begin and end during the round trip.
+		if err := o.confirm(ctx, terms); err == nil || !slices.ContainsFunc(terms, hasSettled) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (o *Oracle) confirm(ctx context.Context, terms []replica.GroupTerm) error {
 	host := o.group.router.opts.Host
 	leaders := make([]*replica.Group, len(terms))
 	for i, t := range terms {
