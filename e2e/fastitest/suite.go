@@ -67,13 +67,13 @@ func (s *Suite) DSN() string {
 	if os.Getenv("TEST_GATEWAY") == "only" {
 		nodes = nodes[len(nodes)-1:]
 	}
-	dsn := nodes[int(suiteTurn.Add(1))%len(nodes)].DSN()
+	parts := []string{nodes[int(suiteTurn.Add(1))%len(nodes)].DSN()}
 	for _, setting := range []string{"pushdown", "forward"} {
 		if value := os.Getenv("TEST_" + strings.ToUpper(setting)); value != "" {
-			dsn += "&fasti." + setting + "=" + value
+			parts = append(parts, "fasti."+setting+"="+value)
 		}
 	}
-	return dsn
+	return strings.Join(parts, "&")
 }
 
 // Connect opens a pgx connection to the next node. It ends with the test.

@@ -51,7 +51,7 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 		return st, b.alterRollup(c, st, r.Object, s.Actions)
 	}
 	if r.Object != nil {
-		return st, b.alterOther(c, st, r.Object, s.Actions)
+		return st, b.alterOther(c, r.Object, s.Actions)
 	}
 	if a.Partition != nil {
 		return st, b.alterPartition(c, st, r.Table, a)
@@ -98,7 +98,7 @@ func (b *binder) alterRelation(s *ast.Alter) (*bound.Statement, error) {
 }
 
 // alterOther applies actions to a view or a sequence.
-func (b *binder) alterOther(c *bound.Change, st *bound.Statement, o *schema.Object, actions []ast.AlterAction) error {
+func (b *binder) alterOther(c *bound.Change, o *schema.Object, actions []ast.AlterAction) error {
 	n := c.Object(o)
 	for _, a := range actions {
 		switch a.Kind {

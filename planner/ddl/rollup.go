@@ -268,7 +268,7 @@ func (b *binder) alterRollup(c *bound.Change, st *bound.Statement, o *schema.Obj
 			a.Options = others
 			err = b.alterRollupTable(c, st, rows, &a)
 		default:
-			err = b.alterOther(c, st, o, actions[i:i+1])
+			err = b.alterOther(c, o, actions[i:i+1])
 		}
 		if err != nil {
 			return err

@@ -3,8 +3,9 @@ package op
 import (
 	"testing"
 
-	"github.com/dejaq/fasti/kv/column/vector"
 	"github.com/stretchr/testify/require"
+
+	"github.com/dejaq/fasti/kv/column/vector"
 )
 
 // Goal: equal seeds give PostgreSQL's numbers, and only rows that count take one.

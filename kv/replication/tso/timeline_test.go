@@ -52,7 +52,7 @@ func TestTimeline(t *testing.T) {
 		after(time.Second)
 		twice := date()
 		second := after(2*time.Minute - time.Second)
-		require.EqualValues(t, (2 * time.Minute).Milliseconds(), millisOf(uint64(second-first)))
+		require.Equal(t, (2 * time.Minute).Milliseconds(), millisOf(uint64(second-first)))
 		once := date()
 		third := after(time.Minute)
 		synctest.Wait()

@@ -162,13 +162,13 @@ func (b *Batch) deriveInstance(attributes []*common.KeyValue) string {
 		} else if b.promotes(a) {
 			return ""
 		}
-		instance := attributeText(a.GetValue())
+		parts := []string{attributeText(a.GetValue())}
 		for _, key := range keys[1:] {
 			if more := find(key); more != nil {
-				instance += "/" + attributeText(more.GetValue())
+				parts = append(parts, attributeText(more.GetValue()))
 			}
 		}
-		return instance
+		return strings.Join(parts, "/")
 	}
 	return ""
 }

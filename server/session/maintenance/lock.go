@@ -71,6 +71,7 @@ func lockable(r Session, name ast.Name, m tablelock.Mode) (storages []schema.Tab
 		need = schema.Select
 	case tablelock.RowExclusive:
 		need |= schema.Insert
+	default:
 	}
 	var wrong error
 	var seen []schema.ObjectID

@@ -106,7 +106,7 @@ func (r *Runner) system() *syscat.Reader {
 func (r *Runner) virtualTables() values.Provider {
 	system := r.system().Scan
 	if r.isWorker { // some of those tables describe the session or its node
-		system = func(*op.Context, string, string, []int) ([]*vector.Vector, int, error) { return nil, 0, r.NeedOrigin() }
+		system = r.refuseScan
 	}
 	relations := r.Routines.Relations()
 	if relations == nil {
@@ -119,6 +119,11 @@ func (r *Runner) virtualTables() values.Provider {
 		}
 		return columnsOfRelation(&relations[i], ordinals)
 	}
+}
+
+// refuseScan is the values.Provider of a worker.
+func (r *Runner) refuseScan(*op.Context, string, string, []int) ([]*vector.Vector, int, error) {
+	return nil, 0, r.NeedOrigin()
 }
 
 // columnsOfRelation joins the batches of a transition table for the wanted columns.
