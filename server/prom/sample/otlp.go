@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/prometheus/otlptranslator"
 	common "go.opentelemetry.io/proto/otlp/common/v1"
