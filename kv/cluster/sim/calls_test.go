@@ -195,7 +195,7 @@ func (p peers) Stream(ctx context.Context, node schema.NodeID, method string, re
 	request = bytes.Clone(request)
 	var hasFailed atomic.Bool
 	if err := p.exchange(ctx, node, method, func(ctx context.Context) bool {
-		if b := p.w.node(node).up(); b != nil && method == delegateMethod && hasFailed.Load() {
+		if b := p.w.node(node).up(); b != nil && (method == delegateMethod || method == forwardMethod) && hasFailed.Load() {
 			_, _ = b.mux.Serve(ctx, method, request, deafPipe{}, func() {})
 		}
 		return true
@@ -211,8 +211,8 @@ func (p peers) Stream(ctx context.Context, node schema.NodeID, method string, re
 	return &stream{Stream: s, ctx: ctx, method: method, link: p.link, site: b}, nil
 }
 
-// delegateMethod is the one stream that writes.
-const delegateMethod = "site.statement"
+// These are the streams that write.
+const delegateMethod, forwardMethod = "site.statement", "forward.run"
 
 // deafPipe belongs to a handler that does not know yet that its caller has gone.
 type deafPipe struct{}

@@ -83,7 +83,7 @@ func (h home) forward(origin *node, j *forwardedJob) (string, error) {
 func (h home) lateJob() {
 	for _, restarts := range []bool{false, false, true} {
 		j := &forwardedJob{action: write, restarts: restarts}
-		h.net.delayNext("forward.run")
+		h.net.delayNext(forwardMethod)
 		_, err := h.forward(h.follower, j)
 		require.ErrorIs(h.t, err, txn.ErrNotForwarded)
 		require.Zero(h.t, j.commits.Load())
